@@ -14,6 +14,7 @@ RUN apt-get update \
  && useradd --uid 10001 --user-group --home-dir /var/lib/ssmr ssmr \
  && install -d -o ssmr -g ssmr /var/lib/ssmr /etc/ssmr/certs
 COPY --from=build /usr/local/bin/ssmr-server /usr/local/bin/ssmr-server
+COPY LICENSE THIRD_PARTY_NOTICES /usr/share/doc/ssmr/
 USER 10001:10001
 WORKDIR /var/lib/ssmr
 VOLUME /var/lib/ssmr

@@ -1,29 +1,30 @@
 # What CI calls, and what a developer calls before a commit.
 GO ?= go
-STATICCHECK ?= $(GO) tool staticcheck
 
-# The build tags of tests that "go test ./..." leaves out. See CONTRIBUTING.md.
-TEST_TAGS = integration,long,cluster
-TAGGED = GO='$(GO)' tests/run-tagged
+# Runs "go test" and prints the failed and skipped tests. With -tags, it runs only the tests that the tags add, in JOBS
+# packages at a time. More than one package for every processor makes the tests that depend on timing fail.
+JOBS ?= 2
+RUN = $(GO) run ./tests/runner -jobs $(JOBS)
 
-.PHONY: check format vet staticcheck imports formats formats-fixture test race fuzz build
-.PHONY: integration postgres drivers applications long cluster queries planted nightly
+.PHONY: check build lint imports formats formats-fixture test race fuzz
+.PHONY: integration postgres drivers applications long cluster queries planted soak nightly
 
-check: format vet staticcheck test race
+check: lint test race
 
+# "go run" leaves the two servers that the tests start in the build cache.
 build:
 	$(GO) build ./...
+	$(GO) run -exec true ./server/ssmr-server
+	$(GO) run -exec true -tags fault,planted ./server/ssmr-server
 
-format:
+# The second run of golangci-lint covers the hooks that replace other files if the tags are set.
+lint:
 	@files=$$(gofmt -l $$(git ls-files '*.go')); if [ -n "$$files" ]; then echo "not formatted:"; echo "$$files"; exit 1; fi
-
-# No file is excluded by TEST_TAGS, so the first command also covers the build without tags.
-vet:
-	$(GO) vet -tags $(TEST_TAGS) ./...
-	$(GO) vet -tags fault,planted ./internal/storage ./internal/planted ./internal/crashpoint ./oracle ./tests/simulation ./server/...
-
-staticcheck:
-	$(STATICCHECK) -tags $(TEST_TAGS) ./...
+	$(GO) mod tidy -diff
+	.ci/install linters
+	. .ci/env && actionlint
+	. .ci/env && golangci-lint run
+	. .ci/env && golangci-lint run --build-tags fault,planted ./internal/storage ./internal/testhooks/...
 
 imports:
 	$(GO) test -count=1 ./tests/imports
@@ -37,69 +38,85 @@ formats:
 formats-fixture:
 	$(GO) test ./tests/datadir -regenerate
 
-# The README's test command. It needs only Go.
-test:
-	$(GO) test ./...
+# Regenerates the third-party notices after a change of the server's dependencies.
+.PHONY: notices
+notices:
+	GO='$(GO)' tests/notices/generate > THIRD_PARTY_NOTICES
 
-# Runs the packages that start goroutines under the race detector, which makes computation about ten times slower.
-# With -short, tests use smaller counts and skip long computations on one goroutine.
-SOURCES = ./internal ./pgwire ./planner ./oracle ./partitions ./plugins ./server
-RACE = GORACE=atexit_sleep_ms=0 $(GO) test -race -vet=off -parallel 2 -tags $(TEST_TAGS)
-STARTS_GOROUTINE = ^[[:space:]]*go [[:alpha:]]|\.(Go|AfterFunc)\(
-CONCURRENT = $(sort $(dir $(shell grep -rlE --include='*.go' '$(STARTS_GOROUTINE)' $(SOURCES))))
+# The README's test command, "go test ./...". It needs only Go.
+test:
+	$(RUN)
+
+# Runs the tests of concurrent code under the race detector, which makes computation about ten times slower. With -short,
+# tests use smaller counts and skip long computations on one goroutine. The build keeps the jobs from compiling the same
+# packages at the same time.
+SOURCES = ./internal ./pgwire ./planner ./oracle ./partitions ./plugins ./server ./tests/sql/execution
+race nightly: export GORACE = atexit_sleep_ms=0
 race:
-	$(RACE) -short $(CONCURRENT)
+	$(GO) build -race ./server
+	$(RUN) -concurrent $(SOURCES) -- -race -short -parallel 2
 
 # Tests that need other programs or the network. The next three targets run parts of them.
 integration:
-	@$(TAGGED) integration
+	$(RUN) -tags integration
 
 postgres:
-	@$(TAGGED) integration ./internal/textsearch/analyzer ./planner/bind ./tests/pgcompare ./tests/protocol ./tests/docexamples ./tests/tpch ./tests/plans
+	$(RUN) -tags integration ./internal/sql/textsearch/analyzer ./planner/bind ./planner/pgcatalog ./tests/sql/pgcompare ./tests/sql/protocol ./tests/docexamples ./tests/lib/tpch ./tests/sql/plans
 
 drivers applications:
-	@$(TAGGED) integration ./tests/$@
+	$(RUN) -tags integration ./tests/sql/$@
 
 # Slow tests that start no server process.
 long:
-	@$(TAGGED) long
+	$(RUN) -tags long
 
 # Server processes under load and failures.
 cluster:
-	@$(TAGGED) cluster
+	$(RUN) -tags cluster
 
 cluster-%:
-	@$(TAGGED) cluster ./tests/$*
+	$(RUN) -tags cluster $(wildcard ./tests/$* ./tests/cluster/$*)
 
-# Random queries, compared with PostgreSQL and across ssmr's own plans: many more than "postgres" sends. SEED=0 takes a new seed.
+# Not part of CI. Random queries, compared with PostgreSQL and across ssmr's own plans: many more than "postgres" sends.
+# SEED=0 takes a new seed.
 SEED ?= 2
 queries:
-	$(GO) test -count=1 -vet=off -timeout 15m -tags integration ./tests/pgcompare -run TestRandomQueries -v -seed $(SEED) -queries 4000 -agreeing 200
+	$(GO) test -count=1 -vet=off -timeout 15m -tags integration ./tests/sql/pgcompare -run TestRandomQueries -v -seed $(SEED) -queries 4000 -agreeing 200
 
-# Bugs that are planted are found by the simulation; tests/fault plants them in processes,
-# and one that the simulation has no part of (stale-read). The simulation has no single-entry commits either (split-retry).
+# The tests of the fault injection hooks, and the planted bugs that the simulation must find. The simulation has no
+# single-entry commits, so a test of package partitions must find split-retry.
 planted:
-	@for bug in lost-release double-move left-entry duplicate missing-prepare no-dedup lost-rewrite stale-layout stale-copy split-read; do \
-		FAULT_PLANT=$$bug $(GO) test -count=1 -vet=off -tags fault,planted -run Planted ./tests/simulation || exit 1; done
+	$(RUN) -tags fault,planted
 	@FAULT_PLANT=split-retry $(GO) test -count=1 -vet=off -tags fault,planted -run LostReplyAcrossSplit ./partitions | grep -q 'the values are -2 and 2'
+
+# Not part of CI. The combination test with new seeds, for as long as SOAK says. See tests/fault/README.md.
+SOAK ?= 15m
+soak:
+	$(GO) run ./tests/fault -soak $(SOAK) -keep
 
 # Under the race detector, these tests would take many minutes each or exceed their memory limits.
 UNFIT_FOR_RACE = TestEveryFunctionRespectsResourceLimits|TestImmutableFunctionsIgnoreSettings|TestFunctionsNeverPanic|TestDamageIsNeverSilent|TestTooLong|TestParsingMemoryPerByte
 
-# Not part of CI. Longer runs of the randomized tests, mostly with new seeds, and the race detector on every package.
-nightly:
-	$(GO) test -count=1 -timeout 30m -tags cluster ./tests/cluster -run '^TestLinearizableUnderFailures$$' -duration 5m
+# Not part of CI. Longer runs of the randomized tests, mostly with new seeds, the planted bugs in real processes, the
+# SQL comparisons on every configuration, and the race detector on every test.
+nightly: soak
+	$(GO) test -count=1 -timeout 60m -tags cluster ./tests/fault -run 'FindPlantedBugs$$' -slow-plants
+	$(GO) test -count=1 -timeout 30m -tags cluster ./tests/cluster/consistency -run '^TestLinearizableUnderFailures$$' -duration 5m
 	$(GO) test -count=1 -timeout 90m -tags cluster ./tests/fault -run '^(TestFailures|TestPlacement)$$' -duration 10m
-	$(GO) test -count=1 -timeout 30m -tags cluster ./tests/operations -run '^TestRandomStatements$$' -seed 0 -duration 10m
-	$(GO) test -count=1 -timeout 90m -tags integration ./tests/pgcompare -run '^TestRandom|^TestGenerated' -v \
+	$(GO) test -count=1 -timeout 30m -tags cluster ./tests/cluster/operations -run '^TestRandomStatements$$' -seed 0 -duration 10m
+	$(GO) test -count=1 -timeout 90m -tags integration ./tests/sql/pgcompare -run '^TestRandom|^TestGenerated' -v \
 		-seed 0 -queries 40000 -agreeing 2000 -writes 10000 -generated 15000
-	$(GO) test -count=1 -timeout 30m -tags integration ./tests/protocol -run '^TestRandomMessages$$' -seed 0 -scripts 600
+	$(GO) test -count=1 -timeout 90m -tags integration ./tests/sql/pgcompare -all
+	$(GO) test -count=1 -timeout 30m -tags integration ./tests/sql/protocol -run '^TestRandomMessages$$' -seed 0 -scripts 600
+	$(RUN) -tags integration ./tests/sql/applications -- -run '^TestApplications$$' -nodes 1
+	$(GO) test -count=1 -timeout 30m ./partitions/state -run '^Test(Model|TransactModel|Views)$$' -model.runs 50
+	$(GO) test -count=1 ./tests/lib/checker -run '^TestAgainstBruteForce$$' -histories 100000
 	$(GO) run ./tests/simulation -seed $$(date +%s) -schedules 0 -duration 10m
-	$(RACE) -timeout 60m -skip '^($(UNFIT_FOR_RACE))$$' $(addsuffix /...,$(SOURCES))
+	$(GO) test -race -vet=off -parallel 2 -tags integration,long,cluster -timeout 60m -skip '^($(UNFIT_FOR_RACE))$$' $(addsuffix /...,$(SOURCES))
 
 # Not part of CI. Each fuzz target of FUZZPACKAGES whose name matches FUZZ runs for FUZZTIME, in processes that cannot get
 # more than FUZZMEMORY bytes: an input that takes more is a finding. The default is what strangers can reach, and the log.
-FUZZPACKAGES ?= ./pgwire ./tests/protocol ./internal/cluster ./internal/replication ./internal/wire ./internal/command ./partitions ./partitions/state ./oracle ./oracle/state ./internal/backup
+FUZZPACKAGES ?= ./pgwire ./tests/sql/protocol ./internal/transport ./internal/replication ./internal/lib/wire ./internal/command ./partitions ./partitions/state ./oracle ./oracle/state ./internal/backup
 FUZZ ?= Fuzz
 FUZZTIME ?= 1m
 FUZZMEMORY ?= 1073741824

@@ -5,8 +5,8 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/auth"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/security/auth"
 )
 
 // Config is the complete, validated configuration of a node.
@@ -181,7 +181,7 @@ type Timing struct {
 	// LeaderWait is how long a statement waits for a partition or the oracle to get a leader.
 	// An election takes two to three times Heartbeat.
 	LeaderWait time.Duration
-	// Drain is how long running statements may continue after SIGTERM.
+	// Drain is how long open transactions may continue after SIGTERM or at the end of a decommission.
 	Drain time.Duration
 }
 

@@ -15,7 +15,7 @@ import (
 	"github.com/spf13/viper"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/ssmr/ssmr/internal/spelling"
+	"github.com/ssmr/ssmr/internal/lib/spelling"
 )
 
 // Load parses command-line arguments, without the program name, and then calls FromFlags.

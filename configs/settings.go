@@ -140,7 +140,7 @@ var sections = []section{
 			durationValue(func(c *Config) *time.Duration { return &c.Timing.Heartbeat }, 50*time.Millisecond, time.Minute)},
 		{"timing.leader-wait", "10s", "how long a statement waits for a Raft leader before it fails; raised to at least five times timing.heartbeat",
 			durationValue(func(c *Config) *time.Duration { return &c.Timing.LeaderWait }, time.Second, time.Hour)},
-		{"timing.drain", "10s", "how long running statements may continue after SIGTERM",
+		{"timing.drain", "10s", "how long open transactions may continue after SIGTERM or at the end of a decommission",
 			durationValue(func(c *Config) *time.Duration { return &c.Timing.Drain }, 0, time.Hour)},
 	}},
 	{"Plugins", []setting{

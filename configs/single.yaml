@@ -41,7 +41,7 @@ storage:
 timing:
   heartbeat: 700ms            # a follower starts an election after this long without a heartbeat
   leader-wait: 10s            # how long a statement waits for a Raft leader before it fails
-  drain: 10s                  # how long running statements may continue after SIGTERM
+  drain: 10s                  # how long open transactions may continue after SIGTERM
 
 plugins:                      # placement plugins; see CREATE PLACEMENT POLICY
   dir: ""                     # if empty, "plugins" next to the data directory

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/auth"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/security/auth"
 )
 
 // A binding connects a setting to its field in Config and defines the values that it accepts.

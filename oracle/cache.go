@@ -9,13 +9,13 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/backoff"
-	"github.com/ssmr/ssmr/internal/broadcast"
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/lib/backoff"
+	"github.com/ssmr/ssmr/internal/lib/broadcast"
+	"github.com/ssmr/ssmr/internal/lib/wire"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/wire"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/oracle/codec"
 	"github.com/ssmr/ssmr/oracle/locationcache"
 	"github.com/ssmr/ssmr/oracle/state"
@@ -236,10 +236,14 @@ func (c *Cache) fetchLocations(ctx context.Context, ids []object.ID, confirm boo
 // had a location keeps it. Assign fails with 40001 if a table is being changed or does not exist, or if a partition
 // no longer accepts the table's objects (catalog.PlacementRules). No id is assigned to such a partition.
 func (c *Cache) Assign(ctx context.Context, assignments []catalog.LocationAssignment) ([]object.Location, error) {
-	snap := c.Catalog()
 	for i := range assignments {
-		if p := assignments[i].Partition; p == 0 || snap.Partition(p) == nil {
-			return nil, errNoPartition(p)
+		if p := assignments[i].Partition; c.Catalog().Partition(p) == nil { // the catalog may be stale
+			if err := c.RefreshPlaces(ctx); err != nil {
+				return nil, err
+			}
+			if c.Catalog().Partition(p) == nil {
+				return nil, errNoPartition(p)
+			}
 		}
 	}
 	assignments, of := c.assignmentsOf(assignments)

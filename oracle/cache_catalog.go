@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/lib/wire"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/waits"
-	"github.com/ssmr/ssmr/internal/wire"
+	"github.com/ssmr/ssmr/internal/observe/waits"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/oracle/locationcache"
 	"github.com/ssmr/ssmr/oracle/state"
 )
@@ -63,8 +63,8 @@ func (c *Cache) Current(ctx context.Context) error {
 	return c.Refresh(ctx)
 }
 
-// RefreshPlaces is like Refresh, but does not wait for committing transactions that change the catalog. It is for a
-// transaction that is itself committing and needs to locate objects.
+// RefreshPlaces is like Refresh, but does not wait for committing transactions that change the catalog. It is for
+// callers that such a commit may depend on: the transaction itself, a starting node, and changes of replicas.
 func (c *Cache) RefreshPlaces(ctx context.Context) error { return c.fetchCatalog(ctx, true) }
 
 // tryRefreshTimeout limits how long TryRefresh waits for the oracle.
@@ -292,9 +292,6 @@ func (c *Cache) changeCatalog(ctx context.Context, m *state.SchemaRequest) (*sch
 // Move moves objects and returns when every object that can be moved has arrived. A request from a placement policy
 // does not wait for large placement groups.
 func (c *Cache) Move(ctx context.Context, request catalog.MoveRequest) ([]catalog.MoveResult, error) {
-	if c.Catalog().Partition(request.To) == nil {
-		return nil, errNoPartition(request.To)
-	}
 	if len(request.IDs) > state.MaxRequestObjects {
 		return nil, pgerror.New(pgerror.ProgramLimitExceeded, "cannot move more than %d objects in one request (%d requested)", state.MaxRequestObjects, len(request.IDs))
 	}

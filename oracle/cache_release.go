@@ -4,8 +4,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/lib/wire"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/wire"
 )
 
 // releaseBatchDelay is how long released ids accumulate before they are sent.

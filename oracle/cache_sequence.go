@@ -6,15 +6,13 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/backoff"
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/format"
+	"github.com/ssmr/ssmr/internal/lib/backoff"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/oracle/state"
 )
-
-// sequenceReturnVersion is the format version that added state.ReturnSequenceValues and reservations without a holder.
-const sequenceReturnVersion = 10
 
 // newHolderID returns a random id that distinguishes this cache from all others.
 func newHolderID() uint64 { return 1 + rand.Uint64N(state.ManyHolders-1) }
@@ -114,7 +112,7 @@ func (c *Cache) fillBlock(ctx context.Context, d *catalog.Definition, b *sequenc
 		prefetch = b.prefetch(asked)
 	}
 	holder, lease := c.sequences.holder, sequenceLease
-	if prefetch == 0 && c.Catalog().Cluster.Version >= sequenceReturnVersion {
+	if prefetch == 0 && c.Catalog().Cluster.Has(format.SequenceReturns) {
 		holder, lease = 0, 0
 	}
 	answer, err := c.fetchSequenceBlock(ctx, d, min(max(demand, n)+prefetch, state.MaxSequenceBlock), holder)
@@ -156,7 +154,7 @@ func (c *Cache) returnIdleBlocks() {
 // returnBlocks returns the values of the blocks that have been unused for the given time. It reports whether other
 // blocks have values.
 func (c *Cache) returnBlocks(ctx context.Context, idle time.Duration) (busy bool) {
-	if c.Catalog().Cluster.Version < sequenceReturnVersion {
+	if !c.Catalog().Cluster.Has(format.SequenceReturns) {
 		return false
 	}
 	for _, b := range c.sequences.all() {
@@ -177,7 +175,7 @@ func (c *Cache) returnBlocks(ctx context.Context, idle time.Duration) (busy bool
 func (c *Cache) returnValues(ctx context.Context, b *sequenceBlock) {
 	unused, snap := b.Cut(b.N), c.Catalog()
 	d := snap.Definitions.Get(b.id)
-	if unused.N == 0 || snap.Cluster.Version < sequenceReturnVersion || d == nil || d.Sequence.State != b.definition.State {
+	if unused.N == 0 || !snap.Cluster.Has(format.SequenceReturns) || d == nil || d.Sequence.State != b.definition.State {
 		return
 	}
 	_, _ = c.client.call(ctx, methodReturnSequenceValues, state.EncodeCommand(&state.ReturnSequenceValues{

@@ -12,10 +12,11 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/cluster"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
+	"github.com/ssmr/ssmr/internal/transport"
 )
 
 // A response must never be older than its request. A caller that arrives while a call is in flight therefore waits
@@ -70,7 +71,7 @@ func TestBatchingIsBoundedAndCancelable(t *testing.T) {
 		go ask()
 		go ask()
 		synctest.Wait()
-		if _, err := g.do(ctx, []int{1, 2}); !errors.Is(err, cluster.ErrOverloaded) {
+		if _, err := g.do(ctx, []int{1, 2}); !errors.Is(err, transport.ErrOverloaded) {
 			t.Errorf("over the limit: %v", err)
 		}
 		cancel()
@@ -88,6 +89,7 @@ func TestBatchingIsBoundedAndCancelable(t *testing.T) {
 
 // The absence of a location is never cached, because the ID may be assigned at any time.
 func TestMissingLocationIsNotCached(t *testing.T) {
+	t.Parallel()
 	o := startOracle(t)
 	d := o.createTable("t", false)
 	ids := []object.ID{idOf(t, d.ID, 1)}
@@ -114,6 +116,30 @@ func TestMissingLocationIsNotCached(t *testing.T) {
 	}
 }
 
+// A node that has not yet heard of a partition must not report that the partition does not exist.
+func TestStaleCacheAcceptsNewPartition(t *testing.T) {
+	o := startOracle(t)
+	ids := []object.ID{idOf(t, o.createTable("t", false).ID, 1)}
+	forgetPartition := func() {
+		o.cache.snapshotMu.Lock()
+		defer o.cache.snapshotMu.Unlock()
+		stale := *o.cache.Catalog()
+		stale.Version, stale.Partitions = 0, stale.Partitions[:1]
+		o.cache.snapshot.Store(&stale)
+	}
+	forgetPartition()
+	if _, err := o.cache.Assign(o.ctx(), []catalog.LocationAssignment{{ID: ids[0], Partition: 2}}); err != nil {
+		t.Errorf("assigning to partition 2: %v", err)
+	}
+	forgetPartition()
+	if _, err := o.cache.Move(o.ctx(), catalog.MoveRequest{To: 2, IDs: ids}); err != nil {
+		t.Errorf("moving to partition 2: %v", err)
+	}
+	if _, err := o.cache.Move(o.ctx(), catalog.MoveRequest{To: 9, IDs: ids}); sqlState(err) != pgerror.InvalidParameterValue {
+		t.Errorf("moving to partition 9 returns %v, want 22023", err)
+	}
+}
+
 func sqlState(err error) string {
 	if e := pgerror.As(err); e != nil {
 		return e.Code
@@ -123,6 +149,7 @@ func sqlState(err error) string {
 
 // The oracle pushes updates to a node's cache when an object moves or is deleted.
 func TestUpdatesReachTheCache(t *testing.T) {
+	t.Parallel()
 	o := startOracle(t)
 	d := o.createTable("t", false)
 	ids := o.fill(d)
@@ -136,6 +163,7 @@ func TestUpdatesReachTheCache(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer other.Close()
+	o.awaitSubscribers(2)
 	if err := other.Refresh(o.ctx()); err != nil {
 		t.Fatal(err)
 	}
@@ -143,21 +171,21 @@ func TestUpdatesReachTheCache(t *testing.T) {
 		t.Fatal(err)
 	}
 	before := other.lastContact.Load()
-	eventually(t, "the other node learns of the leader", func() bool { return other.lastContact.Load() != before })
+	poll.Until(t, "the other node learns of the leader", func() bool { return other.lastContact.Load() != before })
 	for _, list := range [][]object.ID{ids, staticIDs} {
 		if _, err := o.cache.Move(o.ctx(), catalog.MoveRequest{To: 4, IDs: list}); err != nil {
 			t.Fatal(err)
 		}
 	}
 	for _, id := range ids {
-		eventually(t, "the other node learns of the move", func() bool {
+		poll.Until(t, "the other node learns of the move", func() bool {
 			got, ok := other.Lookup(id)
 			return ok && got.Partition == 4 && !got.Arriving
 		})
 	}
 	for _, id := range staticIDs {
 		if other.Catalog().Home(static, id).Partition != 4 {
-			eventually(t, "the other node learns of the exception", func() bool {
+			poll.Until(t, "the other node learns of the exception", func() bool {
 				got, ok := other.Lookup(id)
 				return ok && got.Partition == 4
 			})
@@ -167,7 +195,7 @@ func TestUpdatesReachTheCache(t *testing.T) {
 	delete(o.partitions.all[4].objects, ids[0])
 	o.partitions.mu.Unlock()
 	o.cache.Release(ids[:1])
-	eventually(t, "the entry is gone everywhere", func() bool {
+	poll.Until(t, "the entry is gone everywhere", func() bool {
 		_, ok := other.Lookup(ids[0])
 		return !ok
 	})
@@ -175,6 +203,7 @@ func TestUpdatesReachTheCache(t *testing.T) {
 
 // After a leader change, the update stream resumes from the new leader, and the cache keeps its entries.
 func TestCacheFollowsTheNextLeader(t *testing.T) {
+	t.Parallel()
 	o := startOracle(t)
 	d := o.createTable("t", false)
 	ids := o.fill(d)
@@ -188,13 +217,13 @@ func TestCacheFollowsTheNextLeader(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range 2 { // the first message may still be from the old leader
-		eventually(t, "the stream comes from the next leader", func() bool { return o.cache.lastContact.Load() > changed })
+		poll.Until(t, "the stream comes from the next leader", func() bool { return o.cache.lastContact.Load() > changed })
 		changed = o.cache.lastContact.Load()
 	}
 	if _, err := o.cache.Move(o.ctx(), catalog.MoveRequest{To: 4, IDs: ids}); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "updates come from the next leader", func() bool {
+	poll.Until(t, "updates come from the next leader", func() bool {
 		got, _ := o.cache.Lookup(ids[0])
 		return got.Partition == 4 && !got.Arriving
 	})
@@ -202,10 +231,11 @@ func TestCacheFollowsTheNextLeader(t *testing.T) {
 
 // Catalog changes reach a node without a request. Unchanged descriptors keep their pointer identity.
 func TestCatalogIsPushed(t *testing.T) {
+	t.Parallel()
 	o := startOracle(t)
 	first := o.createTable("t", true)
 	o.createTable("u", true)
-	eventually(t, "both tables", func() bool { return o.cache.Catalog().TablesByName.Len() == 2 })
+	poll.Until(t, "both tables", func() bool { return o.cache.Catalog().TablesByName.Len() == 2 })
 	if o.cache.Catalog().Relation("public", "t") != first {
 		t.Error("an unchanged descriptor lost its pointer identity")
 	}
@@ -220,6 +250,7 @@ func TestCatalogIsPushed(t *testing.T) {
 // An answer from a replica that is not the leader must not make the catalog count as current, or an isolated node would
 // honor revoked privileges forever.
 func TestFollowerDoesNotRenewCatalog(t *testing.T) {
+	t.Parallel()
 	o := startOracle(t)
 	o.cache.Close()
 	o.cache.lastContact.Store(0)
@@ -241,6 +272,7 @@ func TestFollowerDoesNotRenewCatalog(t *testing.T) {
 // A node that has not heard from the oracle for a while refreshes its catalog before using it. If the oracle does
 // not respond, the node does not use the catalog.
 func TestStaleCatalogIsRefreshed(t *testing.T) {
+	t.Parallel()
 	o := startOracle(t)
 	if err := o.cache.Refresh(o.ctx()); err != nil {
 		t.Fatal(err)
@@ -249,12 +281,12 @@ func TestStaleCatalogIsRefreshed(t *testing.T) {
 	if err := o.cache.Current(o.ctx()); err != nil || o.transport.count(methodCatalog) != asked {
 		t.Errorf("the oracle was queried although the catalog is fresh, %v", err)
 	}
-	eventually(t, "a question", func() bool { // retry, as a stream message may renew lastContact
+	poll.Until(t, "a question", func() bool { // retry, as a stream message may renew lastContact
 		o.cache.lastContact.Store(0)
 		return o.cache.Current(o.ctx()) == nil && o.transport.count(methodCatalog) > asked
 	})
 	o.group.lose()
-	eventually(t, "an error", func() bool {
+	poll.Until(t, "an error", func() bool {
 		ctx, cancel := context.WithTimeout(o.ctx(), 20*time.Millisecond)
 		defer cancel()
 		o.cache.lastContact.Store(0)
@@ -264,6 +296,7 @@ func TestStaleCatalogIsRefreshed(t *testing.T) {
 
 // TryRefresh fetches a change that the update stream has not delivered. During an outage, only its first call waits.
 func TestTryRefresh(t *testing.T) {
+	t.Parallel()
 	o := startOracle(t)
 	lagging, err := NewCache(CacheConfig{}, o.client)
 	if err != nil {
@@ -290,6 +323,7 @@ func TestTryRefresh(t *testing.T) {
 }
 
 func TestSequenceValuesAreUnique(t *testing.T) {
+	t.Parallel()
 	o := startOracle(t)
 	seq := o.createSequence("s")
 	other, err := NewCache(CacheConfig{}, o.client)
@@ -337,6 +371,7 @@ func TestSequenceValuesAreUnique(t *testing.T) {
 
 // Concurrent assignments of the same ID all return the same location.
 func TestConcurrentAssignmentsAgree(t *testing.T) {
+	t.Parallel()
 	o := startOracle(t)
 	d := o.createTable("t", false)
 	const workers, keys = 8, 50
@@ -363,6 +398,7 @@ func TestConcurrentAssignmentsAgree(t *testing.T) {
 }
 
 func TestCacheIgnoresOlderLocations(t *testing.T) {
+	t.Parallel()
 	o := startOracle(t)
 	d := o.createTable("t", false)
 	id := idOf(t, d.ID, 1)

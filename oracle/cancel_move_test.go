@@ -113,6 +113,7 @@ func TestPoliciesDoNotWaitForCopies(t *testing.T) {
 
 // An ID that is already moving to another partition does not block the other moves in a placement policy's request.
 func TestBusyIDDoesNotBlockPolicyMoves(t *testing.T) {
+	t.Parallel()
 	o, _, ids := budgeted(t, catalog.MoveBudget{}, 2)
 	o.partitions.mu.Lock()
 	o.partitions.before = func(p object.PartitionID, _ command.Body) error {

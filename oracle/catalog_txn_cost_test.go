@@ -9,6 +9,7 @@ import (
 
 // A transaction that claims one table after another does not replay its earlier steps.
 func TestClaimsDoNotReplaySteps(t *testing.T) {
+	t.Parallel()
 	o := startOracle(t)
 	var tables []*catalog.Table
 	for i := range 5 {

@@ -12,9 +12,10 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
 )
 
 func transaction(n uint64) object.TransactionID {
@@ -31,8 +32,8 @@ func (o *oracleUnderTest) newCatalogTxn(n uint64) *CatalogTxn {
 // free waits until no catalog transactions or schema jobs remain, and then refreshes the cache.
 func (o *oracleUnderTest) free() {
 	o.t.Helper()
-	eventually(o.t, "no catalog transaction is left", func() bool { return len(o.group.machine.CatalogTxns()) == 0 })
-	eventually(o.t, "no job is left", func() bool { return len(o.group.machine.Work().Jobs) == 0 })
+	poll.Until(o.t, "no catalog transaction is left", func() bool { return len(o.group.machine.CatalogTxns()) == 0 })
+	poll.Until(o.t, "no job is left", func() bool { return len(o.group.machine.Work().Jobs) == 0 })
 	if err := o.cache.Refresh(o.ctx()); err != nil {
 		o.t.Fatal(err)
 	}
@@ -40,6 +41,7 @@ func (o *oracleUnderTest) free() {
 
 // The objects that a catalog transaction creates are private until it commits, and are then published atomically.
 func TestCatalogTransactionPublishesAtomically(t *testing.T) {
+	t.Parallel()
 	o := startOracle(t)
 	ctx := o.ctx()
 	d := o.newCatalogTxn(1)
@@ -77,6 +79,7 @@ func TestCatalogTransactionPublishesAtomically(t *testing.T) {
 // A table that a catalog transaction changes is fenced for other sessions. A rollback restores its previous
 // definition.
 func TestCatalogTransactionRollback(t *testing.T) {
+	t.Parallel()
 	o := startOracle(t)
 	ctx := o.ctx()
 	was, gone := o.createTable("t", true), o.createTable("gone", true)
@@ -124,6 +127,7 @@ func TestCatalogTransactionRollback(t *testing.T) {
 // Rolling back to a savepoint gives the restored descriptor a new version, and keeps the changes from before the
 // savepoint.
 func TestCatalogTransactionRollbackToSavepoint(t *testing.T) {
+	t.Parallel()
 	o := startOracle(t)
 	ctx := o.ctx()
 	d := o.newCatalogTxn(1)
@@ -163,6 +167,7 @@ func TestCatalogTransactionRollbackToSavepoint(t *testing.T) {
 
 // A catalog transaction is rebased onto concurrent catalog changes. It fails if both have changed the same object.
 func TestCatalogTransactionRebase(t *testing.T) {
+	t.Parallel()
 	o := startOracle(t)
 	ctx := o.ctx()
 	d := o.newCatalogTxn(1)
@@ -193,6 +198,7 @@ func TestCatalogTransactionRebase(t *testing.T) {
 
 // A catalog transaction that needs a name or table held by another one waits until that one ends.
 func TestCatalogTransactionsWaitForEachOther(t *testing.T) {
+	t.Parallel()
 	o := startOracle(t)
 	table := o.createTable("t", true)
 	first, second := o.newCatalogTxn(1), o.newCatalogTxn(2)
@@ -233,6 +239,7 @@ func TestCatalogTransactionsWaitForEachOther(t *testing.T) {
 // If a node fails, the oracle publishes its catalog transaction if the transaction committed, and aborts it
 // otherwise. Until the outcome is known, no node gets a catalog that may be stale.
 func TestCatalogTransactionOfFailedNode(t *testing.T) {
+	t.Parallel()
 	for name, committed := range map[string]bool{"committed": true, "not committed": false} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -278,6 +285,7 @@ func TestCatalogTransactionOfFailedNode(t *testing.T) {
 // A catalog transaction that is too large to publish in one log entry is rejected as a whole, without affecting
 // other sessions.
 func TestCatalogTransactionSizeLimit(t *testing.T) {
+	t.Parallel()
 	o := startOracle(t)
 	ctx := o.ctx()
 	const tables = 8
@@ -312,6 +320,7 @@ func TestCatalogTransactionSizeLimit(t *testing.T) {
 // Each step of a catalog transaction retains a descriptor. The memory estimate must use the in-memory size of its
 // columns, which exceeds their encoded size.
 func TestCatalogTransactionMemoryIncludesColumns(t *testing.T) {
+	t.Parallel()
 	o := startOracle(t)
 	d, spec := o.newCatalogTxn(1), tableSpec("t", true)
 	for c := range 1000 {
@@ -333,6 +342,7 @@ func groupedSpec(name string) catalog.TableSpec {
 // A catalog transaction can create tables with placement groups, and assign locations to the placement groups,
 // before the tables are published.
 func TestCatalogTransactionWithPlacementGroups(t *testing.T) {
+	t.Parallel()
 	o := startOracle(t)
 	ctx := o.ctx()
 	first, second := o.newCatalogTxn(1), o.newCatalogTxn(2)
@@ -381,6 +391,7 @@ func TestCatalogTransactionWithPlacementGroups(t *testing.T) {
 // If a transaction alters and then drops a table, its reads of the table are validated with the last descriptor
 // that the partitions received. This also holds after the catalog transaction is rebased onto a newer catalog.
 func TestCatalogTransactionRemembersDroppedTables(t *testing.T) {
+	t.Parallel()
 	o := startOracle(t)
 	ctx := o.ctx()
 	gone, other := o.createTable("t", true), o.createTable("other", true)
@@ -404,6 +415,7 @@ func TestCatalogTransactionRemembersDroppedTables(t *testing.T) {
 
 // Publishing a catalog transaction must not undo changes that other sessions made while it was being prepared.
 func TestCatalogTransactionKeepsConcurrentChanges(t *testing.T) {
+	t.Parallel()
 	o := startOracle(t)
 	ctx := o.ctx()
 	change := func(name string) {
@@ -437,6 +449,7 @@ func TestCatalogTransactionKeepsConcurrentChanges(t *testing.T) {
 // A catalog transaction's tables are published before the partitions have installed them. A node can wait for the
 // installation, and does so once per catalog version.
 func TestAwaitInstalled(t *testing.T) {
+	t.Parallel()
 	o := startOracle(t)
 	d := o.newCatalogTxn(1)
 	made, _, err := d.CreateTable(o.ctx(), tableSpec("t", true))
@@ -465,7 +478,7 @@ func TestAwaitInstalled(t *testing.T) {
 	if o.cache.installed.Load() != o.cache.Catalog().Version {
 		t.Error("the node would query the oracle again")
 	}
-	eventually(t, "nothing is left to wait for", func() bool { return len(o.group.machine.InstallingJobs()) == 0 })
+	poll.Until(t, "nothing is left to wait for", func() bool { return len(o.group.machine.InstallingJobs()) == 0 })
 	o.partitions.mu.Lock()
 	defer o.partitions.mu.Unlock()
 	if o.partitions.all[2].tables[made.ID] == nil {

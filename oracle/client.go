@@ -9,13 +9,13 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/backoff"
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/cluster"
 	"github.com/ssmr/ssmr/internal/format"
+	"github.com/ssmr/ssmr/internal/lib/backoff"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/waits"
+	"github.com/ssmr/ssmr/internal/observe/waits"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/transport"
 	"github.com/ssmr/ssmr/oracle/codec"
 	"github.com/ssmr/ssmr/oracle/state"
 )
@@ -70,6 +70,14 @@ func NewClient(cfg ClientConfig) (*Client, error) {
 // errAmbiguousResult marks a call that received no reply but may have taken effect.
 var errAmbiguousResult = errors.New("the oracle may have executed the request")
 
+// markAmbiguous adds errAmbiguousResult to the final error of a call if an earlier attempt may have taken effect.
+func markAmbiguous(err error, maybe bool) error {
+	if !maybe {
+		return err
+	}
+	return fmt.Errorf("%w: %w", err, errAmbiguousResult)
+}
+
 // Call sends an RPC to the node of the oracle's leader. It is for methods that another component, not the oracle,
 // has registered on that node. It finds the leader and retries like the client's other methods.
 func (c *Client) Call(ctx context.Context, method uint16, req []byte) ([]byte, error) {
@@ -77,8 +85,8 @@ func (c *Client) Call(ctx context.Context, method uint16, req []byte) ([]byte, e
 }
 
 // call sends a request to the leader and retries until it receives a reply. It returns the handler's error, the
-// context's error, or 57P03 after LeaderTimeout. The 57P03 error also wraps errAmbiguousResult if an attempt may
-// have taken effect.
+// context's error, or 57P03 after LeaderTimeout. The first and the last also wrap errAmbiguousResult if an
+// attempt may have taken effect.
 func (c *Client) call(ctx context.Context, method uint16, req []byte) ([]byte, error) {
 	defer waits.Begin(ctx, waits.Oracle).End()
 	var delay backoff.Exponential
@@ -86,7 +94,7 @@ func (c *Client) call(ctx context.Context, method uint16, req []byte) ([]byte, e
 	for began := time.Now(); ; {
 		node := c.target()
 		attempt, cancel := context.WithTimeout(ctx, attemptTimeoutFor(method))
-		answer, err := c.cfg.Transport.Call(attempt, node, method, req)
+		answer, err := c.callNode(attempt, node, method, req)
 		cancel()
 		if err == nil {
 			if p := c.leader.Load(); p == nil || *p != node {
@@ -100,7 +108,7 @@ func (c *Client) call(ctx context.Context, method uint16, req []byte) ([]byte, e
 		if ctx.Err() != nil {
 			return nil, fmt.Errorf("the oracle did not answer: %w", ctx.Err())
 		}
-		var notLeader *cluster.NotLeader
+		var notLeader *transport.NotLeader
 		switch {
 		case errors.As(err, &notLeader):
 			c.setLeader(notLeader.Leader)
@@ -109,22 +117,18 @@ func (c *Client) call(ctx context.Context, method uint16, req []byte) ([]byte, e
 			if redirected = !redirected && notLeader.Leader != "" && notLeader.Leader != node; redirected {
 				continue
 			}
-		case errors.Is(err, cluster.ErrUnreachable):
+		case errors.Is(err, transport.ErrUnreachable):
 			c.forgetLeader(node)
-		case errors.Is(err, cluster.ErrInterrupted), errors.Is(err, context.DeadlineExceeded):
+		case errors.Is(err, transport.ErrInterrupted), errors.Is(err, context.DeadlineExceeded):
 			maybe = true
 			c.forgetLeader(node)
-		case errors.Is(err, cluster.ErrOverloaded):
+		case errors.Is(err, transport.ErrOverloaded):
 		default:
-			return nil, err
+			return nil, markAmbiguous(err, maybe)
 		}
 		c.outage.CompareAndSwap(nil, new(time.Now()))
 		if time.Since(began) > c.cfg.CurrentLeaderTimeout() {
-			unavailable := error(pgerror.Unavailable("the oracle"))
-			if maybe {
-				unavailable = fmt.Errorf("%w: %w", unavailable, errAmbiguousResult)
-			}
-			return nil, unavailable
+			return nil, markAmbiguous(pgerror.Unavailable("the oracle"), maybe)
 		}
 		if !backoff.Sleep(ctx, delay.Next(initialCallBackoff, maxCallBackoff)) {
 			return nil, fmt.Errorf("the oracle did not answer: %w (last: %w)", ctx.Err(), err)
@@ -202,10 +206,10 @@ func (c *Client) schema(ctx context.Context, m *state.SchemaRequest) (*schemaRep
 }
 
 // unknownOutcome returns an error with SQLSTATE 40003 if err leaves the outcome of an operation unknown, and
-// otherwise returns err. The logged argument says that the operation is already in the oracle's log. In that case
-// even 57P03, which normally means that a call had no effect, leaves the outcome unknown.
+// otherwise returns err. The logged argument says that the operation is already in the oracle's log. In that case, and
+// after a lost reply, err describes only the last attempt, so its SQLSTATE does not matter.
 func unknownOutcome(err error, logged bool, what string) error {
-	if e := pgerror.As(err); e != nil && (e.Code != pgerror.CannotConnectNow || !logged && !errors.Is(err, errAmbiguousResult)) {
+	if e := pgerror.As(err); e != nil && (e.Code == pgerror.StatementCompletionUnknown || !logged && !errors.Is(err, errAmbiguousResult)) {
 		return err
 	}
 	return fmt.Errorf("%w: %w", pgerror.New(pgerror.StatementCompletionUnknown, "could not determine whether the %s took effect", what).

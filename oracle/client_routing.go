@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/cluster"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/transport"
 )
 
 // Leader returns the last known leader of the oracle, or an empty id if the leader is unknown.
@@ -76,7 +76,7 @@ func (c *Client) SetLocal(s *Service) {
 	}
 	for method := range s.handlers() {
 		c.cfg.Transport.Handle(method, func(context.Context, object.NodeID, []byte) ([]byte, error) {
-			return nil, &cluster.NotLeader{Leader: c.remoteLeader()}
+			return nil, &transport.NotLeader{Leader: c.remoteLeader()}
 		})
 	}
 	c.cfg.Transport.HandleStream(streamUpdates, func(_ context.Context, _ object.NodeID, conn net.Conn) {

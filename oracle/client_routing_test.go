@@ -5,8 +5,8 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/ssmr/ssmr/internal/cluster"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/transport"
 )
 
 // routedTransport sends calls to the transports of other nodes.
@@ -20,7 +20,7 @@ func (r routedTransport) Node() object.NodeID { return r.self }
 
 func (r routedTransport) Call(ctx context.Context, to object.NodeID, method uint16, req []byte) ([]byte, error) {
 	if r.nodes[to] == nil {
-		return nil, cluster.ErrUnreachable
+		return nil, transport.ErrUnreachable
 	}
 	return r.nodes[to].Call(ctx, "a", method, req)
 }
@@ -57,6 +57,7 @@ func TestClientFindsMovedOracle(t *testing.T) {
 }
 
 func TestCacheNoticesRolledBackOracle(t *testing.T) {
+	t.Parallel()
 	o := startOracle(t)
 	ahead := *o.cache.Catalog()
 	ahead.Version += 100

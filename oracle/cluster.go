@@ -16,7 +16,7 @@ func (s *Service) handleSwapCluster(ctx context.Context, req []byte) ([]byte, er
 	if err := format.Unmarshal(req, c); err != nil {
 		return nil, codec.ErrMalformed
 	}
-	result, err := s.propose(ctx, c)
+	result, err := s.propose(s.withinClusterChange(ctx, &c.Next), c)
 	if err != nil {
 		return nil, err
 	}

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/throttle"
+	"github.com/ssmr/ssmr/internal/resource/throttle"
 )
 
 // A large placement group is copied in steps, and its old copy is discarded in steps. The steps run in the

@@ -8,10 +8,11 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/lib/wire"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/wire"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/oracle/state"
 )
 
@@ -62,7 +63,7 @@ func atEveryStep(t *testing.T, prepare func(o *oracleUnderTest), run func(o *ora
 					o.changeLeader()
 					err = <-ended
 				case err = <-ended:
-					eventually(t, "the leader is idle", func() bool {
+					poll.Until(t, "the leader is idle", func() bool {
 						w := o.group.machine.Work()
 						return len(w.Batches)+len(w.Cleanups)+len(w.Jobs) == 0 || isClosed(happened)
 					})
@@ -74,7 +75,7 @@ func atEveryStep(t *testing.T, prepare func(o *oracleUnderTest), run func(o *ora
 				if err != nil {
 					t.Fatal(err)
 				}
-				eventually(t, "the new leader finishes the pending work", func() bool {
+				poll.Until(t, "the new leader finishes the pending work", func() bool {
 					w := o.group.machine.Work()
 					return len(w.Batches)+len(w.Cleanups)+len(w.Jobs) == 0
 				})
@@ -139,6 +140,7 @@ func (o *oracleUnderTest) fill(d *catalog.Table) []object.ID {
 }
 
 func TestLeaderLostAtEveryStepOfAMove(t *testing.T) {
+	t.Parallel()
 	for _, static := range []bool{true, false} {
 		t.Run(fmt.Sprintf("static %v", static), func(t *testing.T) {
 			var ids []object.ID
@@ -172,6 +174,7 @@ func TestLeaderLostAtEveryStepOfAMove(t *testing.T) {
 }
 
 func TestLeaderLostAtEveryStepOfARelease(t *testing.T) {
+	t.Parallel()
 	var ids []object.ID
 	atEveryStep(t, func(o *oracleUnderTest) {
 		d := o.createTable("t", true)
@@ -179,7 +182,7 @@ func TestLeaderLostAtEveryStepOfARelease(t *testing.T) {
 		if _, err := o.cache.Move(o.ctx(), catalog.MoveRequest{To: 3, IDs: ids}); err != nil {
 			o.t.Fatal(err)
 		}
-		eventually(o.t, "moves are cleaned up", func() bool { return len(o.group.machine.Work().Cleanups) == 0 })
+		poll.Until(o.t, "moves are cleaned up", func() bool { return len(o.group.machine.Work().Cleanups) == 0 })
 		o.partitions.mu.Lock()
 		defer o.partitions.mu.Unlock()
 		for _, id := range ids { // simulate deleting the objects
@@ -224,6 +227,7 @@ func refOf(d *catalog.Table) catalog.TableRef {
 }
 
 func TestLeaderLostAtEveryStepOfASchemaChange(t *testing.T) {
+	t.Parallel()
 	var base *catalog.Table
 	atEveryStep(t, func(o *oracleUnderTest) {
 		base = o.createTable("t", true)
@@ -254,6 +258,7 @@ func (o *oracleUnderTest) everyPartitionHas(d *catalog.Table) {
 }
 
 func TestLeaderLostAtEveryStepOfAFailingSchemaChange(t *testing.T) {
+	t.Parallel()
 	var base *catalog.Table
 	atEveryStep(t, func(o *oracleUnderTest) {
 		base = o.createTable("t", true)
@@ -275,6 +280,7 @@ func TestLeaderLostAtEveryStepOfAFailingSchemaChange(t *testing.T) {
 }
 
 func TestLeaderLostAtEveryStepOfTruncate(t *testing.T) {
+	t.Parallel()
 	var base *catalog.Table
 	var ids []object.ID
 	atEveryStep(t, func(o *oracleUnderTest) {
@@ -311,6 +317,7 @@ func TestLeaderLostAtEveryStepOfTruncate(t *testing.T) {
 }
 
 func TestLeaderLostAtEveryStepOfAdoption(t *testing.T) {
+	t.Parallel()
 	var base *catalog.Table
 	var ids []object.ID
 	atEveryStep(t, func(o *oracleUnderTest) {

@@ -30,8 +30,8 @@ type Partitions interface {
 
 // RaftGroup is the oracle's interface to its Raft group.
 type RaftGroup interface {
-	// Propose replicates a command and returns its result from Machine.Apply. A *cluster.NotLeader error means that
-	// the command had no effect. cluster.ErrInterrupted means that the outcome is unknown.
+	// Propose replicates a command and returns its result from Machine.Apply. A *transport.NotLeader error means that
+	// the command had no effect. transport.ErrInterrupted means that the outcome is unknown.
 	Propose(ctx context.Context, cmd []byte) (any, error)
 	// Read runs fn on the leader's applied state. The reads made by fn are linearizable if Read returns nil.
 	Read(ctx context.Context, fn func() error) error

@@ -7,9 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/backoff"
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/crashpoint"
+	"github.com/ssmr/ssmr/internal/lib/backoff"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/oracle/state"
 )
@@ -198,9 +197,7 @@ func (e *rejectionError) Error() string {
 // execute sends a command to a partition and returns a rejection as a *rejectionError. If the partition lacks the
 // table's descriptor, execute installs it so that a retry can succeed.
 func (d *driver) execute(p object.PartitionID, table object.TableID, body command.Body) (any, error) {
-	crashpoint.Before(body)
 	outcome, err := d.partitions.Execute(d.ctx, p, body)
-	crashpoint.After(body)
 	if d.ctx.Err() == nil {
 		d.unavailable.recordResult(p, err)
 	}
@@ -229,13 +226,6 @@ func (d *driver) execute(p object.PartitionID, table object.TableID, body comman
 		}
 	}
 	return nil, &rejectionError{p, rejection}
-}
-
-// propose replicates a command through the oracle's log, with crash points for fault tests.
-func (d *driver) propose(ctx context.Context, c state.Command) (any, error) {
-	crashpoint.Before(c)
-	defer crashpoint.After(c)
-	return d.Service.propose(ctx, c)
 }
 
 // forAllPartitions calls fn concurrently for every partition, retrying each call until it succeeds. It returns

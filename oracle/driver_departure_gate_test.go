@@ -104,6 +104,7 @@ func TestGatePausesDepartures(t *testing.T) {
 
 // The source partition is notified of the arrival even if the oracle cannot finish the move.
 func TestSourceIsNotifiedOfArrival(t *testing.T) {
+	t.Parallel()
 	o := startOracle(t)
 	ids := o.fill(o.createTable("t", false))
 	heard, tried := make(chan object.LocationVersion, 8), make(chan struct{}, 1000)

@@ -7,9 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/backoff"
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/crashpoint"
+	"github.com/ssmr/ssmr/internal/lib/backoff"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/oracle/state"
 )
@@ -125,9 +124,7 @@ func (d *driver) transfer(b *state.MoveBatch) *command.DepartResult {
 	if len(depart.Spans) == 0 || d.machine.Table(b.Table) == nil || !d.liveBatch(b.Move)() {
 		return nil
 	}
-	crashpoint.Before(depart)
 	departed, err := d.partitions.MoveInOneEntry(d.ctx, b.From, depart)
-	crashpoint.After(depart)
 	if err != nil || departed == nil || len(departed.Objects) != len(b.IDs) {
 		return nil
 	}

@@ -7,8 +7,9 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/testhooks/inject"
 	"github.com/ssmr/ssmr/oracle/state"
 )
 
@@ -49,7 +50,7 @@ func (b *groupBackfill) addGroupsOf(t *catalog.Table) error {
 			if id == last {
 				continue
 			}
-			if last, b.pending[id] = id, true; len(b.pending) >= backfillBatchSize {
+			if last, b.pending[id] = id, true; len(b.pending) >= inject.Shrink(inject.BuildSteps, backfillBatchSize, 16) {
 				if err := b.flush(); err != nil {
 					return false, err
 				}

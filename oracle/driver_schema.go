@@ -10,10 +10,11 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/inject"
 	"github.com/ssmr/ssmr/oracle/state"
 )
 
@@ -181,7 +182,7 @@ func (d *driver) installSlots(j *state.SchemaJob) bool {
 func (d *driver) purgeDroppedTables(j *state.SchemaJob) bool {
 	for at := 0; at != state.PurgeDone; {
 		if !d.retry(fmt.Sprintf("clean up after job %d", j.ID), d.liveJob(j), func() error {
-			result, err := d.propose(d.ctx, &state.PurgeDirectory{Job: j.ID, Limit: purgeBatchSize, From: at, Tables: purgeBatchTables})
+			result, err := d.propose(d.ctx, &state.PurgeDirectory{Job: j.ID, Limit: inject.Shrink(inject.BuildSteps, purgeBatchSize, 2), From: at, Tables: purgeBatchTables})
 			if err == nil {
 				at = result.(int)
 			}
@@ -259,7 +260,7 @@ func (d *driver) backfillTable(j *state.SchemaJob) bool {
 				if err != nil {
 					return false, err
 				}
-				if c.IDs = append(c.IDs, id); len(c.IDs) >= backfillBatchSize {
+				if c.IDs = append(c.IDs, id); len(c.IDs) >= inject.Shrink(inject.BuildSteps, backfillBatchSize, 16) {
 					if err := flush(); err != nil {
 						return false, err
 					}

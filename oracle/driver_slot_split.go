@@ -6,10 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/backoff"
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/crashpoint"
+	"github.com/ssmr/ssmr/internal/lib/backoff"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/oracle/state"
 )
@@ -137,9 +136,7 @@ func (t *splitTask) trySwitch() (timedOut bool) {
 	ctx, cancel := context.WithTimeout(t.ctx, switchTimeout)
 	defer cancel()
 	b := t.command(command.SplitSwitch)
-	crashpoint.Before(b)
 	_, _ = t.partitions.Execute(ctx, t.split.Source, b)
-	crashpoint.After(b)
 	return ctx.Err() != nil
 }
 

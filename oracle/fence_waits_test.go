@@ -6,11 +6,12 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 )
 
 // If two catalog transactions wait for each other, one of them gets a deadlock error.
 func TestCatalogTransactionDeadlock(t *testing.T) {
+	t.Parallel()
 	o := startOracle(t)
 	tables := []*catalog.Table{o.createTable("a", true), o.createTable("b", true)}
 	errs := make(chan error, 2)

@@ -2,21 +2,30 @@ package oracle
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/cluster"
-	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
+	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/storage"
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
+	"github.com/ssmr/ssmr/internal/transport"
 	"github.com/ssmr/ssmr/oracle/state"
 )
+
+// TestMain raises the default of -parallel, because the tests mostly wait for timers.
+func TestMain(m *testing.M) {
+	_ = flag.Set("test.parallel", "16")
+	m.Run()
+}
 
 // memoryGroup is an in-memory stand-in for a Raft group with one replica. It applies proposals immediately.
 type memoryGroup struct {
@@ -98,7 +107,7 @@ func (g *memoryGroup) Propose(ctx context.Context, cmd []byte) (any, error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if !g.leading {
-		return nil, &cluster.NotLeader{}
+		return nil, &transport.NotLeader{}
 	}
 	if g.before != nil {
 		if err := g.before(c); err != nil {
@@ -118,7 +127,7 @@ func (g *memoryGroup) Read(_ context.Context, fn func() error) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if !g.leading {
-		return &cluster.NotLeader{}
+		return &transport.NotLeader{}
 	}
 	return fn()
 }
@@ -169,6 +178,7 @@ type memoryTransport struct {
 	streams  map[string]func(context.Context, object.NodeID, net.Conn)
 	calls    map[uint16]int
 	hold     chan struct{} // if not nil, calls block on this channel
+	fed      atomic.Int64  // the number of streams on which the oracle has sent a frame
 }
 
 func newTransport() *memoryTransport {
@@ -202,11 +212,11 @@ func (m *memoryTransport) Call(ctx context.Context, to object.NodeID, method uin
 		select {
 		case <-hold:
 		case <-ctx.Done():
-			return nil, cluster.ErrInterrupted
+			return nil, transport.ErrInterrupted
 		}
 	}
 	if h == nil || to != "a" {
-		return nil, cluster.ErrUnreachable
+		return nil, transport.ErrUnreachable
 	}
 	return h(ctx, "a", req)
 }
@@ -222,11 +232,23 @@ func (m *memoryTransport) DialStream(_ context.Context, to object.NodeID, name s
 	h := m.streams[name]
 	m.mu.Unlock()
 	if h == nil || to != "a" {
-		return nil, cluster.ErrUnreachable
+		return nil, transport.ErrUnreachable
 	}
 	near, far := net.Pipe()
-	go h(context.Background(), "a", far)
+	go h(context.Background(), "a", &firstWrite{Conn: far, then: func() { m.fed.Add(1) }})
 	return near, nil
+}
+
+// firstWrite is a connection that calls a function at its first write.
+type firstWrite struct {
+	net.Conn
+	once sync.Once
+	then func()
+}
+
+func (c *firstWrite) Write(b []byte) (int, error) {
+	c.once.Do(c.then)
+	return c.Conn.Write(b)
 }
 
 // oracleUnderTest is a complete oracle with a simulated network and simulated partitions.
@@ -267,7 +289,15 @@ func startOracleOf(t testing.TB, record catalog.Cluster) *oracleUnderTest {
 	if err := o.cache.Refresh(ctx); err != nil {
 		t.Fatal(err)
 	}
+	o.awaitSubscribers(1)
 	return o
+}
+
+// awaitSubscribers waits until the oracle has accepted n subscriptions. A cache subscribes in the background, and
+// does not receive the location updates that precede its subscription.
+func (o *oracleUnderTest) awaitSubscribers(n int64) {
+	o.t.Helper()
+	poll.Until(o.t, "the cache has subscribed", func() bool { return o.transport.fed.Load() >= n })
 }
 
 func (o *oracleUnderTest) startService() {
@@ -332,19 +362,7 @@ func idOf(t testing.TB, table object.TableID, key int64) object.ID {
 	return object.NewID(table, b)
 }
 
-// eventually waits until a condition holds.
-func eventually(t testing.TB, what string, holds func() bool) {
-	t.Helper()
-	deadline := time.Now().Add(60 * time.Second)
-	for !holds() {
-		if time.Now().After(deadline) {
-			t.Fatalf("timed out: %s", what)
-		}
-		time.Sleep(time.Millisecond)
-	}
-}
-
-var errInjected = fmt.Errorf("injected failure: %w", cluster.ErrInterrupted)
+var errInjected = fmt.Errorf("injected failure: %w", transport.ErrInterrupted)
 
 // Prefixes of the oracle's stored keys. TestFormatOfRecords in package state ensures that they never change.
 const (

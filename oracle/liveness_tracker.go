@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 )
 
 // requesterTimeout is how long the requester of a schema change may be silent before it is considered gone. A live

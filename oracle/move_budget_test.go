@@ -65,6 +65,7 @@ func budgeted(t *testing.T, b catalog.MoveBudget, objects int) (*oracleUnderTest
 
 // The move budget limits how many objects a placement policy moves per second. It does not limit users.
 func TestMoveBudgetLimitsObjects(t *testing.T) {
+	t.Parallel()
 	o, clock, ids := budgeted(t, catalog.MoveBudget{Moves: 3}, 10)
 	policy := catalog.MoveRequest{To: 2, IDs: ids, Origin: byGeo}
 	got := o.ask(policy)
@@ -95,6 +96,7 @@ func TestMoveBudgetLimitsObjects(t *testing.T) {
 }
 
 func TestMoveBudgetLimitsBytes(t *testing.T) {
+	t.Parallel()
 	o, clock, ids := budgeted(t, catalog.MoveBudget{Bytes: 1000}, 4)
 	sizes := []int64{600, 5000, 10, 10}
 	policy := catalog.MoveRequest{To: 2, IDs: ids, Origin: byGeo, Bytes: sizes}
@@ -163,6 +165,7 @@ func TestCooldown(t *testing.T) {
 // Repeating a request for moves that are already in flight does not use the budget again, and does not defer those
 // moves.
 func TestMoveBudgetIsChargedOnce(t *testing.T) {
+	t.Parallel()
 	o, _, ids := budgeted(t, catalog.MoveBudget{Moves: 2}, 3)
 	request := &catalog.MoveRequest{To: 2, IDs: ids, Origin: byGeo}
 	w := func() *pendingMoveRequest {
@@ -197,6 +200,7 @@ func (o *oracleUnderTest) hold(on bool) {
 // A placement group counts as one move, with the total size of its rows. The budget comes from the tables that
 // share the placement groups.
 func TestMoveBudgetForPlacementGroups(t *testing.T) {
+	t.Parallel()
 	o, clock, _ := budgeted(t, catalog.MoveBudget{}, 0)
 	spec := groupedSpec("chat")
 	spec.Table.Rules.Budget = catalog.MoveBudget{Moves: 2, Bytes: 1000}

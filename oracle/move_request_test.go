@@ -8,7 +8,8 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/oracle/state"
 )
 
@@ -145,6 +146,7 @@ func TestDeferredObjectsGetFollowUpMove(t *testing.T) {
 // several batches, each of which defers some objects. One log entry records the intent for all of them, so either
 // all move or none does.
 func TestLeaderLostAtEveryStepOfManyMoves(t *testing.T) {
+	t.Parallel()
 	const objects = 9
 	var ids []object.ID
 	atEveryStep(t, func(o *oracleUnderTest) {
@@ -207,6 +209,7 @@ func (o *oracleUnderTest) changeLeaderTo(batch int) {
 
 // A move request waits for ids that are busy, and then moves all of its objects.
 func TestRequestWaitsForBusyIDs(t *testing.T) {
+	t.Parallel()
 	o := startOracle(t)
 	ids := o.fill(o.createTable("t", false))
 	arrived, hold := make(chan struct{}), make(chan struct{})
@@ -239,7 +242,7 @@ func TestRequestWaitsForBusyIDs(t *testing.T) {
 	second := first%4 + 1
 	calls := o.transport.count(methodMove)
 	go move(second, ids)
-	eventually(t, "the request has waited once", func() bool { return o.transport.count(methodMove) > calls+1 })
+	poll.Until(t, "the request has waited once", func() bool { return o.transport.count(methodMove) > calls+1 })
 	if w := o.group.machine.Work(); len(w.Batches) != 1 {
 		t.Errorf("%d batches are in flight", len(w.Batches))
 	}
@@ -258,6 +261,7 @@ func TestRequestWaitsForBusyIDs(t *testing.T) {
 
 // A request that moves more than state.MaxMoveObjects objects is rejected.
 func TestOversizedMoveRequestIsRejected(t *testing.T) {
+	t.Parallel()
 	o := startOracle(t)
 	d := o.createTable("t", true)
 	ids := slices.Repeat([]object.ID{idOf(t, d.ID, 1)}, state.MaxMoveObjects+1)

@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/oracle/state"
 )
 
@@ -55,6 +56,7 @@ var (
 
 // A placement policy cannot move an object that a user has pinned until it is unpinned.
 func TestPinnedObjectsStay(t *testing.T) {
+	t.Parallel()
 	for _, static := range []bool{true, false} {
 		t.Run(fmt.Sprintf("static %v", static), func(t *testing.T) {
 			o := startOracle(t)
@@ -100,6 +102,7 @@ func (o *oracleUnderTest) home(id object.ID) object.PartitionID {
 // An object of a statically placed table can be pinned in its home partition. It then gets a directory entry that
 // every node learns of, so that deleting the object removes the pin.
 func TestPinInHomePartition(t *testing.T) {
+	t.Parallel()
 	o := startOracle(t)
 	id := o.fill(o.createTable("t", true))[0]
 	home := o.home(id)
@@ -108,7 +111,7 @@ func TestPinInHomePartition(t *testing.T) {
 		t.Fatalf("pinned at home: %v", got)
 	}
 	o.wantHistory(id, catalog.PlacementEvent{From: home, To: home, PlacementOrigin: byAnn, Pinned: true})
-	eventually(t, "the node knows of the entry", func() bool {
+	poll.Until(t, "the node knows of the entry", func() bool {
 		known, ok := o.cache.Lookup(id)
 		return ok && known.Partition == home && known.Version != 0
 	})
@@ -134,7 +137,7 @@ func TestPinInHomePartition(t *testing.T) {
 // quiet waits until the leader has no pending batches, cleanups or jobs.
 func (o *oracleUnderTest) quiet() {
 	o.t.Helper()
-	eventually(o.t, "the leader is idle", func() bool {
+	poll.Until(o.t, "the leader is idle", func() bool {
 		w := o.group.machine.Work()
 		return len(w.Batches)+len(w.Cleanups)+len(w.Jobs) == 0
 	})
@@ -151,6 +154,7 @@ func (o *oracleUnderTest) checkNoLeftovers(t *testing.T) {
 // Deleting an object removes its pin, in whichever partition it is. A pin on a nonexistent object is removed
 // immediately.
 func TestDeleteRemovesPin(t *testing.T) {
+	t.Parallel()
 	for _, static := range []bool{true, false} {
 		for _, away := range []bool{true, false} {
 			t.Run(fmt.Sprintf("static %v, away %v", static, away), func(t *testing.T) {
@@ -174,7 +178,7 @@ func TestDeleteRemovesPin(t *testing.T) {
 				delete(o.partitions.all[to].objects, id)
 				o.partitions.mu.Unlock()
 				o.cache.Release([]object.ID{id})
-				eventually(t, "the id is released", func() bool { return len(o.history(id)) == 0 })
+				poll.Until(t, "the id is released", func() bool { return len(o.history(id)) == 0 })
 				if entries, _, err := o.group.machine.ScanDirectory("", 10); err != nil || slices.ContainsFunc(entries, func(e state.DirectoryItem) bool { return e.ID == id }) {
 					t.Errorf("entries %v, %v", entries, err)
 				}
@@ -187,13 +191,14 @@ func TestDeleteRemovesPin(t *testing.T) {
 }
 
 func TestPinNonexistentObject(t *testing.T) {
+	t.Parallel()
 	o := startOracle(t)
 	d := o.createTable("t", true)
 	id := idOf(t, d.ID, 7)
 	if got := o.ask(catalog.MoveRequest{To: o.home(id), IDs: []object.ID{id}, Pin: catalog.Pin, Origin: byAnn}); !all(got, catalog.AlreadyThere) {
 		t.Errorf("pinned: %v", got)
 	}
-	eventually(t, "the directory entry is gone", func() bool { return len(o.history(id)) == 0 })
+	poll.Until(t, "the directory entry is gone", func() bool { return len(o.history(id)) == 0 })
 	o.checkNoLeftovers(t)
 	if got := o.ask(catalog.MoveRequest{To: 2, IDs: []object.ID{idOf(t, o.createTable("u", false).ID, 7)}, Pin: catalog.Pin}); !all(got, catalog.NotFound) {
 		t.Errorf("for a table without static placement: %v", got)
@@ -276,6 +281,7 @@ func TestRacePinAndPolicyMove(t *testing.T) {
 // A move carries its requester, reason and pin mode. Each move is recorded in the history exactly once, regardless
 // of the step at which the leader fails.
 func TestLeaderLostAtEveryStepOfAPin(t *testing.T) {
+	t.Parallel()
 	var ids []object.ID
 	var from []object.PartitionID
 	reasons := []string{"one", "two", "three"}

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 )
 
 // geoPolicy returns a placement policy that is implemented by a plugin.
@@ -35,6 +35,7 @@ func policyNames(snap *catalog.Snapshot) []string {
 }
 
 func TestCreateReplaceAndDropPolicy(t *testing.T) {
+	t.Parallel()
 	o := startOracle(t)
 	change := func(c catalog.PlacementPolicyChange) error { return o.cache.ChangePolicy(o.ctx(), c) }
 	if err := change(catalog.PlacementPolicyChange{Policy: geoPolicy()}); err != nil {
@@ -85,6 +86,7 @@ func TestCreateReplaceAndDropPolicy(t *testing.T) {
 // A placement policy cannot be dropped while a table uses it, and a table cannot be created with a dropped
 // placement policy.
 func TestPolicyInUseCannotBeDropped(t *testing.T) {
+	t.Parallel()
 	o := startOracle(t)
 	if _, _, err := o.cache.CreateTable(o.ctx(), placedBy("t", "geo")); sqlState(err) != pgerror.UndefinedObject {
 		t.Fatalf("a table with a nonexistent policy: %v, want 42704", err)
@@ -126,6 +128,7 @@ func TestPolicyInUseCannotBeDropped(t *testing.T) {
 // If a placement policy is dropped while tables are concurrently created and altered, no table ends up with a
 // nonexistent placement policy.
 func TestRaceDropPolicyAndTableDDL(t *testing.T) {
+	t.Parallel()
 	o := startOracle(t)
 	ends := make(map[string]int)
 	for round := range 30 {
@@ -175,6 +178,7 @@ func TestRaceDropPolicyAndTableDDL(t *testing.T) {
 }
 
 func TestPartitionLimits(t *testing.T) {
+	t.Parallel()
 	o := startOracle(t)
 	limits := catalog.PartitionLimits{Labels: map[string]string{"region": "eu"}, Capacity: 10 << 30, Closed: true}
 	before := o.cache.Catalog()

@@ -4,10 +4,10 @@ import (
 	"context"
 	"slices"
 
-	"github.com/ssmr/ssmr/internal/batch"
-	"github.com/ssmr/ssmr/internal/cluster"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/waits"
+	"github.com/ssmr/ssmr/internal/lib/batch"
+	"github.com/ssmr/ssmr/internal/observe/waits"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/transport"
 	"github.com/ssmr/ssmr/oracle/codec"
 )
 
@@ -29,7 +29,7 @@ func newRequestBatcher[Q, A any](ctx context.Context, limits batchLimits, call f
 	b := &requestBatcher[Q, A]{ctx: ctx, call: call, maxItems: limits.maxItems}
 	b.queue = batch.New(batch.Config[[]Q, []A]{
 		Run: b.send, Parallel: limits.parallel,
-		MaxWaiting: limits.maxQueued, Weight: func(items []Q) int { return len(items) }, ErrFull: cluster.ErrOverloaded,
+		MaxWaiting: limits.maxQueued, Weight: func(items []Q) int { return len(items) }, ErrFull: transport.ErrOverloaded,
 		NewFilter: func() func([]Q) bool {
 			total := 0
 			return func(items []Q) bool { total += len(items); return total <= b.maxItems }

@@ -5,9 +5,10 @@ import (
 	"encoding/binary"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/lib/wire"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/wire"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/crashpoint"
 	"github.com/ssmr/ssmr/oracle/codec"
 	"github.com/ssmr/ssmr/oracle/state"
 )
@@ -70,7 +71,9 @@ func (r *Restore) apply(ctx context.Context, phase state.RestorePhase, build fun
 		if err != nil {
 			return err
 		}
+		crashpoint.Restore.Before("PublishCatalog")
 		reply, err := c.client.schema(ctx, &state.SchemaRequest{Prepare: state.RestoreChanges(r.txn.id, phase, base, step)})
+		crashpoint.Restore.After("PublishCatalog")
 		if err != nil || !reply.Stale {
 			return err
 		}

@@ -8,15 +8,17 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/cluster"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/replication"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
+	"github.com/ssmr/ssmr/internal/transport"
 	"github.com/ssmr/ssmr/oracle/state"
 )
 
 func TestNamesAreUnique(t *testing.T) {
+	t.Parallel()
 	o := startOracle(t)
 	first := o.createTable("t", true)
 	if _, _, err := o.cache.CreateTable(o.ctx(), tableSpec("t", false)); sqlState(err) != pgerror.DuplicateTable {
@@ -37,6 +39,7 @@ func TestNamesAreUnique(t *testing.T) {
 
 // A change that is based on an outdated descriptor version fails with 40001. Table IDs are never reused.
 func TestChangesNeedTheCurrentVersion(t *testing.T) {
+	t.Parallel()
 	o := startOracle(t)
 	d := o.createTable("t", true)
 	changed, err := o.cache.AlterTable(o.ctx(), alter(d))
@@ -66,6 +69,7 @@ func TestChangesNeedTheCurrentVersion(t *testing.T) {
 
 // An error while evaluating the validation expression aborts the schema change and rolls it back.
 func TestValidationErrorAbortsSchemaChange(t *testing.T) {
+	t.Parallel()
 	o := startOracle(t)
 	d := o.createTable("t", true)
 	o.partitions.put(1, idOf(t, d.ID, 1), "divide by zero", 0)
@@ -112,6 +116,7 @@ func TestSweep(t *testing.T) {
 // The leader raises the version floor when that lets the partitions discard enough markers, and sends the new floor
 // to them.
 func TestVersionFloorIsRaised(t *testing.T) {
+	t.Parallel()
 	o := startOracle(t)
 	o.service.Close()
 	var err error
@@ -127,7 +132,7 @@ func TestVersionFloorIsRaised(t *testing.T) {
 	if _, err := o.cache.Move(o.ctx(), catalog.MoveRequest{To: 1, IDs: ids}); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "all partitions know a version floor", func() bool {
+	poll.Until(t, "all partitions know a version floor", func() bool {
 		o.partitions.mu.Lock()
 		defer o.partitions.mu.Unlock()
 		for _, p := range o.partitions.all {
@@ -151,7 +156,7 @@ func TestVersionFloorIsRaised(t *testing.T) {
 // follower is a RaftGroup on a node that is not the leader.
 type follower struct{ RaftGroup }
 
-func (follower) Read(context.Context, func() error) error { return &cluster.NotLeader{} }
+func (follower) Read(context.Context, func() error) error { return &transport.NotLeader{} }
 
 // Moves beyond the limit on batches in flight are reported as busy and must wait.
 func TestMovesAreBounded(t *testing.T) {
@@ -170,7 +175,7 @@ func TestMovesAreBounded(t *testing.T) {
 	if _, err := (&Service{machine: w.group.machine, group: w.group}).handleMove(t.Context(), appendMoveRequest(nil, &catalog.MoveRequest{To: 77, IDs: w.ids[:1]})); sqlState(err) != pgerror.InvalidParameterValue {
 		t.Errorf("a partition that does not exist: %v", err)
 	}
-	var not *cluster.NotLeader
+	var not *transport.NotLeader
 	if _, err := (&Service{machine: w.group.machine, group: follower{w.group}}).handleMove(t.Context(), appendMoveRequest(nil, &catalog.MoveRequest{To: 77, IDs: w.ids[:1]})); !errors.As(err, &not) {
 		t.Errorf("a node that may not know the partition yet reports %v", err)
 	}
@@ -178,6 +183,7 @@ func TestMovesAreBounded(t *testing.T) {
 
 // A table is dropped before one of the partitions has learned of its creation.
 func TestDropOvertakesCreate(t *testing.T) {
+	t.Parallel()
 	o := startOracle(t)
 	version := make(chan object.SchemaVersion, 1)
 	o.partitions.mu.Lock()
@@ -207,7 +213,7 @@ func TestDropOvertakesCreate(t *testing.T) {
 	if err := <-ended; sqlState(err) != pgerror.SerializationFailure {
 		t.Errorf("create table: %v, want 40001", err)
 	}
-	eventually(t, "no job is left", func() bool { return len(o.group.machine.Work().Jobs) == 0 })
+	poll.Until(t, "no job is left", func() bool { return len(o.group.machine.Work().Jobs) == 0 })
 }
 
 // Objects that a departure deferred are moved by the next batch.
@@ -264,6 +270,7 @@ func TestFinishedMoveHasOutcome(t *testing.T) {
 
 // If many tables are dropped together, their directory entries are all purged, but over several log entries.
 func TestDroppedTablesArePurgedInBatches(t *testing.T) {
+	t.Parallel()
 	o := startOracle(t)
 	var drop catalog.DropRequest
 	for i := range purgeBatchTables + 2 {

@@ -9,8 +9,9 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/oracle/state"
 )
 
@@ -61,6 +62,7 @@ func (s *sequenceNodes) wantNext(c *Cache, want int64) {
 }
 
 func TestSequenceBlocksExpire(t *testing.T) {
+	t.Parallel()
 	s := startSequenceNodes(t, 9, false) // nodes of this version return no values
 	s.draw(s.a, 100)
 	s.pass(time.Minute)
@@ -72,6 +74,7 @@ func TestSequenceBlocksExpire(t *testing.T) {
 }
 
 func TestQuietSequenceSkipsNothing(t *testing.T) {
+	t.Parallel()
 	s := startSequenceNodes(t, 10, false)
 	for i := range int64(20) {
 		s.wantNext([]*Cache{s.a, s.b}[i%2], i+1)
@@ -83,6 +86,7 @@ func TestQuietSequenceSkipsNothing(t *testing.T) {
 }
 
 func TestSequenceBlocksFollowRate(t *testing.T) {
+	t.Parallel()
 	s := startSequenceNodes(t, 10, false)
 	for _, perSecond := range []int{10_000, 100} {
 		before := s.transport.count(methodSequence)
@@ -101,6 +105,7 @@ func TestSequenceBlocksFollowRate(t *testing.T) {
 }
 
 func TestUnusedSequenceValuesAreReturned(t *testing.T) {
+	t.Parallel()
 	s := startSequenceNodes(t, 10, false)
 	s.draw(s.a, 1000)
 	key := s.a.Catalog().Definitions.Get(s.id).Sequence.State
@@ -109,11 +114,7 @@ func TestUnusedSequenceValuesAreReturned(t *testing.T) {
 		t.Fatalf("a burst has reserved only %d values", reserved.Last)
 	}
 	s.pass(blockIdleTime)
-	for deadline := time.Now().Add(time.Minute); s.group.machine.SequenceStatus(s.id, key).Last != 1000; time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("the idle block was not returned")
-		}
-	}
+	poll.Until(t, "the idle block is returned", func() bool { return s.group.machine.SequenceStatus(s.id, key).Last == 1000 })
 
 	// The command is resent after another node has reserved the same values.
 	if v, err := s.b.AllocateSequence(s.ctx(), s.id, int(reserved.Last-1000)); err != nil || v.First != 1001 {
@@ -131,6 +132,7 @@ func TestUnusedSequenceValuesAreReturned(t *testing.T) {
 }
 
 func TestEndOfSequenceIsNotPrefetched(t *testing.T) {
+	t.Parallel()
 	s := startSequenceNodes(t, 10, false)
 	if err := s.a.RestartSequence(s.ctx(), s.id, catalog.SequencePosition{Last: math.MaxInt64 - 20}); err != nil {
 		t.Fatal(err)
@@ -140,6 +142,7 @@ func TestEndOfSequenceIsNotPrefetched(t *testing.T) {
 }
 
 func TestOrderedCallsShareWrites(t *testing.T) {
+	t.Parallel()
 	s := startSequenceNodes(t, 10, true)
 	for i := range int64(10) {
 		s.wantNext([]*Cache{s.a, s.a, s.b}[i%3], i+1)
@@ -153,9 +156,7 @@ func TestOrderedCallsShareWrites(t *testing.T) {
 	for i := range values {
 		wg.Go(func() { values[i] = s.draw(s.a, 1) })
 	}
-	for block.demand.Load() < 8 {
-		time.Sleep(time.Millisecond)
-	}
+	poll.Until(t, "all callers wait for the block", func() bool { return block.demand.Load() >= 8 })
 	block.unlock()
 	wg.Wait()
 	slices.Sort(values)

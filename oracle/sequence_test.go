@@ -8,14 +8,15 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/oracle/state"
 )
 
 // After a sequence has been set, no node returns a value that it had cached earlier, and no value is returned
 // twice.
 func TestRestartedSequence(t *testing.T) {
+	t.Parallel()
 	o := startOracle(t)
 	seq := o.createSequence("s")
 	other, err := NewCache(CacheConfig{}, o.client)
@@ -73,6 +74,7 @@ func TestRestartedSequence(t *testing.T) {
 
 // Ordered values increase across nodes, even if the nodes hold blocks, and the sequence's position includes them.
 func TestOrderedSequence(t *testing.T) {
+	t.Parallel()
 	o := startOracle(t)
 	seq := o.createSequence("s")
 	other, err := NewCache(CacheConfig{}, o.client)
@@ -124,6 +126,7 @@ func (o *oracleUnderTest) define(d catalog.Definition) object.OID {
 // A sequence that reaches its limit has returned each value exactly once across all nodes. A cycling sequence then
 // wraps around. The position survives a leader change.
 func TestSequenceReachesLimit(t *testing.T) {
+	t.Parallel()
 	o := startOracle(t)
 	short := catalog.NewSequence(datum.Int4)
 	short.Max, short.Increment = 9, 3
@@ -161,6 +164,7 @@ func TestSequenceReachesLimit(t *testing.T) {
 
 // A node that has not yet learned of a changed increment must not return values that the oracle has not reserved.
 func TestSequenceWithOldIncrement(t *testing.T) {
+	t.Parallel()
 	o := startOracle(t)
 	wide := catalog.NewSequence(datum.Int8)
 	wide.Increment = 10
@@ -178,6 +182,7 @@ func TestSequenceWithOldIncrement(t *testing.T) {
 // After a change that restarts a sequence has returned, no node returns values from the old sequence state, even if
 // it has not learned of the change.
 func TestSequenceRestartAppliesToAllNodes(t *testing.T) {
+	t.Parallel()
 	restart := func(o *oracleUnderTest, id object.OID) catalog.DefinitionChange {
 		d := *o.cache.Catalog().Definitions.Get(id)
 		s := *d.Sequence
@@ -252,6 +257,7 @@ func TestSequenceRestartAppliesToAllNodes(t *testing.T) {
 // After DROP SEQUENCE has returned, no node returns the sequence's cached values, even if it has not learned of the
 // drop. Another sequence may have taken the name.
 func TestDropSequenceAppliesToAllNodes(t *testing.T) {
+	t.Parallel()
 	o := startOracle(t)
 	id := o.createSequence("s")
 	other, err := NewCache(CacheConfig{}, o.client)

@@ -5,18 +5,21 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"log/slog"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/cluster"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/throttle"
+	"github.com/ssmr/ssmr/internal/resource/throttle"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/crashpoint"
+	"github.com/ssmr/ssmr/internal/testhooks/inject"
+	"github.com/ssmr/ssmr/internal/transport"
 	"github.com/ssmr/ssmr/oracle/codec"
 	"github.com/ssmr/ssmr/oracle/state"
 )
@@ -56,12 +59,12 @@ func (c ServiceConfig) withDefaults() (ServiceConfig, error) {
 		c.ParallelMoves = 8
 	}
 	if c.MoveBatch <= 0 || c.MoveBatch > state.MaxBatchObjects {
-		c.MoveBatch = 512
+		c.MoveBatch = inject.Shrink(inject.MoveSteps, 512, 8)
 	}
 	if c.MoveBytes <= 0 {
 		c.MoveBytes = 1 << 20
 	}
-	c.FloorAfter = cmp.Or(c.FloorAfter, 50000)
+	c.FloorAfter = cmp.Or(c.FloorAfter, inject.Shrink(inject.VersionFloor, 50000, uint64(8)))
 	c.Sweep = cmp.Or(c.Sweep, time.Minute)
 	if c.Heartbeat <= 0 {
 		c.Heartbeat = time.Second
@@ -152,7 +155,10 @@ func (s *Service) trackStream() bool {
 
 // propose replicates and applies a command, and returns its result.
 func (s *Service) propose(ctx context.Context, c state.Command) (any, error) {
-	return s.group.Propose(ctx, state.EncodeCommand(c))
+	crashpoint.Before(ctx, c)
+	result, err := s.group.Propose(ctx, state.EncodeCommand(c))
+	crashpoint.After(ctx, c)
+	return result, err
 }
 
 func (s *Service) handleLocate(ctx context.Context, req []byte) ([]byte, error) {
@@ -252,14 +258,23 @@ func (s *Service) await(ctx context.Context, changed <-chan struct{}, deadline <
 	case <-deadline:
 		done = true
 	case <-s.ctx.Done():
-		return false, &cluster.NotLeader{}
+		return false, &transport.NotLeader{}
 	case <-ctx.Done():
 		return false, ctx.Err()
 	}
 	if role := s.group.Role(); !role.Leading {
-		return false, &cluster.NotLeader{Leader: role.Leader}
+		return false, &transport.NotLeader{Leader: role.Leader}
 	}
 	return done, nil
+}
+
+// afterLogging converts the error of a handler that has logged an operation. NotLeader and ErrOverloaded would tell the
+// client that the call had no effect, although the operation continues under this leader or the next one.
+func afterLogging(err error, logged bool) error {
+	if logged && (errors.As(err, new(*transport.NotLeader)) || errors.Is(err, transport.ErrOverloaded)) {
+		return fmt.Errorf("%w: %v", transport.ErrInterrupted, err)
+	}
+	return err
 }
 
 func (s *Service) handleRelease(ctx context.Context, req []byte) ([]byte, error) {
@@ -451,7 +466,7 @@ func (s *Service) handleSchema(ctx context.Context, req []byte) ([]byte, error) 
 	if m.Claim != nil {
 		s.txnLiveness.recordContact(m.Claim.Txn)
 	}
-	for {
+	for logged := false; ; {
 		changed := s.machine.Changed()
 		r, known := s.machine.Request(m.Request)
 		if !known {
@@ -474,6 +489,7 @@ func (s *Service) handleSchema(ctx context.Context, req []byte) ([]byte, error) 
 			}
 			answer := result.(state.SchemaChangeResult)
 			r, known = answer.Request, !answer.Busy
+			logged = logged || known
 			if !answer.Holder.IsZero() {
 				if cycle := s.fences.addUnlessDeadlock(FenceWait{m.Claim.Txn, answer.Holder}); cycle != nil {
 					return json.Marshal(schemaReply{Err: cycle})
@@ -484,7 +500,7 @@ func (s *Service) handleSchema(ctx context.Context, req []byte) ([]byte, error) 
 			return json.Marshal(schemaReply{Created: r.Created, Table: r.Table, Reserved: r.Reserved, Stale: r.Stale, Voided: r.Voided, Err: r.Err})
 		}
 		if done, err := s.await(ctx, changed, deadline.C); err != nil {
-			return nil, err
+			return nil, afterLogging(err, logged)
 		} else if done {
 			if err := s.unavailable.blockedError("schema change", known, s.machine.PartitionIDs()); err != nil {
 				return nil, err

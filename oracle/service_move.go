@@ -9,7 +9,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/oracle/state"
 )
 
@@ -57,19 +57,20 @@ func (s *Service) handleMove(ctx context.Context, req []byte) ([]byte, error) {
 	}
 	deadline := time.NewTimer(longPollTimeout)
 	defer deadline.Stop()
-	for {
+	for logged := false; ; {
 		changed := s.machine.Changed()
 		if err := s.proposeMoves(ctx, w); err != nil {
-			return nil, err
+			return nil, afterLogging(err, logged)
 		}
+		logged = logged || len(w.byBatch) > 0
 		w.collectOutcomes(s.machine)
 		if len(w.byBatch) == 0 && len(w.todo) == 0 {
 			return appendMoveResults(nil, w.results), nil
 		}
 		if done, err := s.await(ctx, changed, deadline.C); err != nil {
-			return nil, err
+			return nil, afterLogging(err, logged)
 		} else if done {
-			if err := s.unavailable.blockedError("move", len(w.byBatch) > 0, w.partitions(s.machine)); err != nil {
+			if err := s.unavailable.blockedError("move", logged, w.partitions(s.machine)); err != nil {
 				return nil, err
 			}
 			w.skipBusy(func(int) bool { return true })

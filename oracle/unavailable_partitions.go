@@ -5,7 +5,7 @@ import (
 	"sync"
 
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 )
 
 // unavailablePartitions is the set of partitions that the driver has found without a leader. Logged work for these

@@ -1,21 +1,25 @@
 package oracle
 
 import (
+	"context"
+	"encoding/json"
 	"testing"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/oracle/state"
 )
 
 // If the oracle has no leader, calls time out with an error that shows whether they may have taken effect.
 func TestOracleWithoutLeader(t *testing.T) {
+	t.Parallel()
 	o := startOracle(t)
 	d := o.createTable("t", false)
-	o.client.cfg.LeaderTimeout = 50 * time.Millisecond
+	o.client.cfg.CurrentLeaderTimeout = func() time.Duration { return 50 * time.Millisecond }
 	o.group.mu.Lock()
 	o.group.after = func(c state.Command) error {
 		if _, ok := c.(*state.CreateTable); !ok {
@@ -49,6 +53,7 @@ func TestOracleWithoutLeader(t *testing.T) {
 // Work that needs a leaderless partition resumes when the partition has a leader again. The client gets an error
 // instead of waiting.
 func TestPartitionWithoutLeader(t *testing.T) {
+	t.Parallel()
 	o := startOracle(t)
 	away := func(p object.PartitionID, _ command.Body) error {
 		if p == 3 {
@@ -65,7 +70,7 @@ func TestPartitionWithoutLeader(t *testing.T) {
 	o.partitions.mu.Lock()
 	o.partitions.before = nil
 	o.partitions.mu.Unlock()
-	eventually(t, "the table is there", func() bool {
+	poll.Until(t, "the table is there", func() bool {
 		if err := o.cache.Refresh(o.ctx()); err != nil {
 			t.Fatal(err)
 		}
@@ -76,4 +81,58 @@ func TestPartitionWithoutLeader(t *testing.T) {
 		}
 		return false
 	})
+}
+
+// A leader that steps down while it waits for a logged operation must not answer that the call had no effect, because
+// the next leader completes the operation.
+func TestLeaderStepsDownAfterLogging(t *testing.T) {
+	t.Parallel()
+	for name, call := range map[string]func(*oracleUnderTest, object.ID) error{
+		"CreateTable": func(o *oracleUnderTest, _ object.ID) error {
+			_, _, err := o.cache.CreateTable(o.ctx(), tableSpec("u", true))
+			return err
+		},
+		"Move": func(o *oracleUnderTest, id object.ID) error {
+			to := o.cache.Catalog().Home(o.cache.Catalog().Tables.Get(id.Table()), id).Partition%4 + 1
+			_, err := o.cache.Move(o.ctx(), catalog.MoveRequest{To: to, IDs: []object.ID{id}})
+			return err
+		},
+	} {
+		o := startOracle(t)
+		id := o.fill(o.createTable("t", true))[0]
+		o.client.cfg.CurrentLeaderTimeout = func() time.Duration { return 50 * time.Millisecond }
+		o.group.mu.Lock()
+		o.group.after = func(c state.Command) error {
+			switch c.(type) {
+			case *state.CreateTable, *state.BeginMoves:
+				o.group.loseLocked()
+			}
+			return nil
+		}
+		o.group.mu.Unlock()
+		if err := call(o, id); sqlState(err) != pgerror.StatementCompletionUnknown {
+			t.Errorf("%s: %v, want 40003", name, err)
+		}
+	}
+}
+
+// The error of a repeated request says nothing about an earlier attempt that was lost or is still pending.
+func TestErrorOfRepeatedRequestLeavesOutcomeUnknown(t *testing.T) {
+	t.Parallel()
+	for _, first := range []error{errInjected, nil} {
+		for _, later := range []error{pgerror.Unavailable("partition 1"), pgerror.New(pgerror.SerializationFailure, "partition 1 did not answer")} {
+			o, sent := startOracle(t), false
+			o.transport.Handle(methodSchema, func(context.Context, object.NodeID, []byte) ([]byte, error) {
+				if sent {
+					return nil, later
+				}
+				sent = true
+				pending, _ := json.Marshal(schemaReply{Pending: true})
+				return pending, first
+			})
+			if _, _, err := o.cache.CreateTable(o.ctx(), tableSpec("t", true)); sqlState(err) != pgerror.StatementCompletionUnknown {
+				t.Errorf("%v, then %q: got %v, want 40003", first, later, err)
+			}
+		}
+	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
+	"github.com/ssmr/ssmr/internal/testhooks/crashpoint"
 	"github.com/ssmr/ssmr/partitions/state"
 )
 
@@ -50,6 +51,7 @@ type admittedEntry struct {
 // propose enqueues a command after all previously admitted ones. It waits while a latch blocks the command. After
 // an error, the command is not in the log and never will be. cost is the value of state.Machine.Cost.
 func (a *logAdmission) propose(ctx context.Context, g raftGroupHandle, p object.PartitionID, encoded []byte, body command.Body, cost time.Duration) (admittedEntry, error) {
+	passProposal(ctx, crashpoint.Before, body)
 	var began time.Time
 	if isStep(body, cost) {
 		if err := a.awaitStep(ctx, body); err != nil {
@@ -75,6 +77,7 @@ func (a *logAdmission) propose(ctx context.Context, g raftGroupHandle, p object.
 // is used to wait for latches and to track the commands while they are in flight. The addressed argument holds
 // the log entry's contents: the same commands, optionally preceded by a command for the oracle.
 func (a *logAdmission) proposeSingleEntry(ctx context.Context, g raftGroupHandle, commands []partitionCommand, addressed []replication.AddressedCommand, cost time.Duration) (admittedEntry, error) {
+	passProposal(ctx, crashpoint.Before, commands[0].body)
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if err := a.awaitLatches(ctx, noAge, commands); err != nil {
@@ -86,6 +89,7 @@ func (a *logAdmission) proposeSingleEntry(ctx context.Context, g raftGroupHandle
 // proposeEvaluated is like proposeSingleEntry, for one or more commands that were evaluated on the leader. If any
 // of the read sets has changed since the evaluation, it proposes nothing and returns false.
 func (a *logAdmission) proposeEvaluated(ctx context.Context, g raftGroupHandle, commands []partitionCommand, cost time.Duration, reads []*readSet) (e admittedEntry, ok bool, err error) {
+	passProposal(ctx, crashpoint.Before, commands[0].body)
 	addressed := make([]replication.AddressedCommand, len(commands))
 	for i, c := range commands {
 		addressed[i] = replication.AddressedCommand{To: c.partition.Machine(), Command: c.encoded}
@@ -188,6 +192,7 @@ func (a *logAdmission) finish(number uint64, commands int) {
 // the outcome is a *state.PendingCommand, and the caller must call finishAfter.
 func (e admittedEntry) result(ctx context.Context) (any, error) {
 	outcome, err := e.proposal.Result(ctx)
+	e.passCrashPoint(ctx)
 	if !e.began.IsZero() {
 		e.a.pacer.recordDuration(time.Since(e.began))
 	}

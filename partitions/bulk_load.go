@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/testhooks/crashpoint"
 	"github.com/ssmr/ssmr/partitions/twophase"
 )
 
@@ -20,6 +21,7 @@ var errNotStaged = errors.New("a participant could not stage part of the bulk lo
 func (x *txnCoordinator) runBulkLoad(ctx context.Context, l *command.BulkLoad) ([]*command.Vote, error) {
 	x.register()
 	x.bulkLoadSpans = l.Spans
+	x.ctx = crashpoint.Within(x.ctx, crashpoint.BulkLoad)
 	err := x.lockBulkLoad()
 	if err == nil {
 		err = l.Stream(func(parts []command.ParticipantPart) ([]*command.Vote, error) {

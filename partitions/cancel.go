@@ -5,10 +5,10 @@ import (
 	"errors"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/backoff"
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/lib/backoff"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 )
 
 // minCancelInterval and maxCancelInterval bound how long the client waits for a command's outcome before it repeats
@@ -18,38 +18,29 @@ const (
 	maxCancelInterval = 500 * time.Millisecond
 )
 
-// resolveAmbiguous determines the outcome of a command after the caller's context has ended. If the command is
-// waiting for locks, it is canceled. Otherwise it is resent, and the partition replies with the original outcome.
-// The unanswered argument is the error of the interrupted call. It is returned if the outcome is still unknown after
-// ClientConfig.GracePeriod.
-func (c *Client) resolveAmbiguous(ctx context.Context, r *leaderRouter, k *commandCall, unanswered error) (any, error) {
-	switch k.body.(type) {
-	case *command.Write, *command.Prepare:
-	case *command.Finalize, *command.Resolve, *command.CancelCommand, *command.CleanUpMove, *command.RaiseVersionFloor, *command.BuildIndex, *command.Discard, *command.ForgetResults:
-		return nil, unanswered // these commands never wait for locks
-	default:
-		c.cancelAsync(k)
-		return nil, unanswered
-	}
+// resolveAmbiguous determines the outcome of command k after the caller's context has ended. It cancels the command,
+// in case it is waiting for locks, and calls resend, to which the partition replies with the original outcome.
+//
+// unanswered is the error of the interrupted call. It is the only error that resolveAmbiguous returns, if the outcome is
+// still unknown after ClientConfig.GracePeriod. The errors of later calls say nothing about the first one.
+func resolveAmbiguous[T any](ctx context.Context, c *Client, k *commandCall, unanswered error, resend func(context.Context) (T, error)) (unknown T, _ error) {
 	grace, cancel := context.WithTimeout(context.WithoutCancel(ctx), c.cfg.GracePeriod)
 	defer cancel()
 	defer context.AfterFunc(c.closingContext, cancel)()
 	var interval backoff.Exponential
 	for {
 		if _, err := c.send(grace, k.p, &command.CancelCommand{Command: k.id}); err != nil {
-			return nil, unanswered
+			return unknown, unanswered
 		}
 		callCtx, stop := context.WithTimeout(grace, interval.Next(minCancelInterval, maxCancelInterval))
-		outcome, err := c.sendToLeader(callCtx, r, k)
+		outcome, err := resend(callCtx)
 		late := callCtx.Err() != nil
 		stop()
-		switch {
-		case err == nil && wasCanceled(outcome):
-			return nil, c.notExecuted(ctx, k.p)
-		case err == nil:
+		if err == nil {
 			return outcome, nil
-		case !late || grace.Err() != nil:
-			return nil, unanswered
+		}
+		if !late || grace.Err() != nil {
+			return unknown, unanswered
 		}
 	}
 }

@@ -14,8 +14,9 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/waits"
+	"github.com/ssmr/ssmr/internal/observe/waits"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/crashpoint"
 )
 
 // Client sends commands and reads to partition leaders. It is safe for concurrent use. Each node has one Client.
@@ -30,6 +31,7 @@ type Client struct {
 	undecided       sync.Map      // sequence numbers of the undecided transactions that this node coordinates
 	lockOwners      lockOwnerRegistry
 	snapshotBatcher snapshotBatcher
+	cleanups        cleanupQueues
 
 	mu             sync.RWMutex // guards the fields below
 	clientSessions map[object.PartitionID]*clientSession
@@ -41,18 +43,13 @@ type Client struct {
 	closingContext context.Context
 	stop           context.CancelFunc
 	background     sync.WaitGroup
-	asyncCallSlots chan struct{} // semaphore that limits concurrent callAsync RPCs
 	bulkLoadSlot   chan struct{} // semaphore of size one, held while a bulk load batch is staged
 
 	randMu sync.Mutex // guards cfg.Rand
 }
 
-// maxAsyncCalls limits the concurrent fire-and-forget RPCs, such as those of CloseCursor. Further calls are dropped.
-// If a CloseCursor is dropped, the remote cursor expires after its idle timeout.
-const (
-	maxAsyncCalls = 64
-	closeTimeout  = 2 * time.Second
-)
+// closeTimeout limits one attempt to free a resource on another node.
+const closeTimeout = 2 * time.Second
 
 func (c ClientConfig) withDefaults() ClientConfig {
 	c.LeaderTimeout = cmp.Or(c.LeaderTimeout, 10*time.Second)
@@ -84,9 +81,8 @@ func NewClient(cfg ClientConfig, network Network, service *Service) (*Client, er
 	c := &Client{
 		cfg: cfg.withDefaults(), network: waitReportingNetwork{network}, service: service, node: network.Node(),
 		clientSessions: make(map[object.PartitionID]*clientSession), peerMonitors: make(map[object.NodeID]*peerMonitor),
-		finalizers: make(map[object.PartitionID]*txnFinalizer), asyncCallSlots: make(chan struct{}, maxAsyncCalls),
-		bulkLoadSlot: make(chan struct{}, 1),
-		lockOwners:   lockOwnerRegistry{locked: make(map[uint64]map[object.PartitionID]struct{})},
+		finalizers: make(map[object.PartitionID]*txnFinalizer), bulkLoadSlot: make(chan struct{}, 1),
+		lockOwners: lockOwnerRegistry{locked: make(map[uint64]map[object.PartitionID]struct{})},
 	}
 	c.closingContext, c.stop = context.WithCancel(context.Background())
 	c.closing = c.closingContext.Done()
@@ -168,11 +164,25 @@ func (c *Client) sendWithLockTimeout(ctx context.Context, p object.PartitionID, 
 		defer time.AfterFunc(lockTimeout, func() { c.cancelIfQueued(waiting, p, k.id) }).Stop()
 	}
 	r := leaderRouter{c: c, p: p, l: l}
+	crashpoint.Before(ctx, body)
 	outcome, err := c.sendToLeader(ctx, &r, &k)
-	if err != nil && r.outcomeUnknown && ctx.Err() != nil {
-		return c.resolveAmbiguous(ctx, &r, &k, err)
+	crashpoint.After(ctx, body)
+	if err == nil || !r.outcomeUnknown || ctx.Err() == nil {
+		return outcome, err
 	}
-	return outcome, err
+	switch body.(type) {
+	case *command.Write, *command.Prepare:
+		outcome, err = resolveAmbiguous(ctx, c, &k, err, func(ctx context.Context) (any, error) { return c.sendToLeader(ctx, &r, &k) })
+		if err == nil && wasCanceled(outcome) {
+			return nil, c.notExecuted(ctx, p)
+		}
+		return outcome, err
+	case *command.Finalize, *command.Resolve, *command.CancelCommand, *command.CleanUpMove, *command.RaiseVersionFloor, *command.BuildIndex, *command.Discard, *command.ForgetResults:
+		// These commands never wait for locks.
+	default:
+		c.cancelAsync(&k)
+	}
+	return nil, err
 }
 
 func (c *Client) sendToLeader(ctx context.Context, r *leaderRouter, k *commandCall) (any, error) {

@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
+	"github.com/ssmr/ssmr/internal/testhooks/inject"
 )
 
 // Read starts a read and returns its first chunk. If the chunk's Cursor is not zero, the caller must either call
@@ -82,6 +83,10 @@ func markNoEffect(err error) error {
 
 // Next returns the next chunk of a read. If the cursor was lost, the error has SQLSTATE 40001.
 func (c *Client) Next(ctx context.Context, p object.PartitionID, cursor command.Cursor) (*command.ReadChunk, error) {
+	if inject.Now(inject.CursorLost) {
+		c.CloseCursor(p, cursor)
+		return nil, errCursorLost()
+	}
 	if cursor.Node == c.node && c.service != nil {
 		return c.service.next(ctx, p, cursor)
 	}
@@ -114,29 +119,5 @@ func (c *Client) CloseCursor(p object.PartitionID, cursor command.Cursor) {
 		c.service.cursors.end(cursor)
 		return
 	}
-	c.callAsync(cursor.Node, methodClose, cursorRequest(p, cursor))
-}
-
-// callAsync sends an RPC without waiting for the response. It drops the RPC if maxAsyncCalls are already in flight.
-func (c *Client) callAsync(node object.NodeID, method uint16, request []byte) {
-	c.runAsync(func() {
-		ctx, cancel := context.WithTimeout(c.closingContext, closeTimeout)
-		defer cancel()
-		_, _ = c.call(ctx, node, method, request)
-	})
-}
-
-// runAsync runs a function that frees a remote resource in the background, unless too many are running.
-func (c *Client) runAsync(free func()) {
-	select {
-	case c.asyncCallSlots <- struct{}{}:
-	default:
-		return // the remote resource will expire on its own
-	}
-	if !c.startBackground(func() {
-		defer func() { <-c.asyncCallSlots }()
-		free()
-	}) {
-		<-c.asyncCallSlots
-	}
+	c.cleanUp(cursor.Node, methodClose, cursorRequest(p, cursor))
 }

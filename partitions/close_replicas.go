@@ -1,12 +1,12 @@
 package partitions
 
 import (
-	"github.com/ssmr/ssmr/internal/cluster"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/transport"
 )
 
 // CloseRaftGroup stops serving the partitions of a Raft group, so that the caller can delete the node's replica of it.
-// Later requests get *cluster.NotLeader, and commands that are waiting get cluster.ErrInterrupted. Cursors and pinned
+// Later requests get *transport.NotLeader, and commands that are waiting get transport.ErrInterrupted. Cursors and pinned
 // states stay readable, because they have their own snapshots. Open may then serve a new replica of the Raft group.
 func (s *Service) CloseRaftGroup(g object.RaftGroupID) {
 	var closed []*replica
@@ -30,7 +30,7 @@ func (s *Service) CloseRaftGroup(g object.RaftGroupID) {
 // partition has left its Raft group, because the read may then have missed rows that were being erased.
 func (r *replica) checkOpen() error {
 	if r.closed.Load() {
-		return &cluster.NotLeader{}
+		return &transport.NotLeader{}
 	}
 	return r.group.CheckOwned()
 }

@@ -5,14 +5,15 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/ssmr/ssmr/internal/cluster"
 	"github.com/ssmr/ssmr/internal/replication"
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
+	"github.com/ssmr/ssmr/internal/transport"
 )
 
 // convergeOn makes the given members the voters of the test partition.
 func convergeOn(t *testing.T, nodes []*node, wanted ...replication.MemberID) {
 	t.Helper()
-	eventually(t, "the new members", func() bool {
+	poll.Until(t, "the new members", func() bool {
 		return leaderOf(t, nodes).host.RaftGroup(1).Converge(testContext(t), replication.Target{
 			Voters: func(context.Context) ([]replication.MemberID, error) { return wanted, nil },
 		}) == nil
@@ -85,7 +86,7 @@ func TestReadOfDeletedReplicaFails(t *testing.T) {
 		n.deleteReplica(t)
 		paused.closed.Store(r.closed.Load())
 	}}
-	if chunk, _, err := paused.read(testContext(t), pointRead(1), false); !errors.As(err, new(*cluster.NotLeader)) {
+	if chunk, _, err := paused.read(testContext(t), pointRead(1), false); !errors.As(err, new(*transport.NotLeader)) {
 		t.Errorf("got %+v, %v", chunk, err)
 	}
 }

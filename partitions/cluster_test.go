@@ -8,19 +8,20 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/cluster"
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/storage"
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
+	"github.com/ssmr/ssmr/internal/transport"
 )
 
 // TestMain raises the default of -parallel, because the parallel tests mostly wait for elections and timeouts. Tests
 // that keep a processor busy must not call t.Parallel.
 func TestMain(m *testing.M) {
-	_ = flag.Set("test.parallel", "4")
+	_ = flag.Set("test.parallel", "8")
 	m.Run()
 }
 
@@ -33,7 +34,7 @@ const (
 // node is one node of an in-process test cluster.
 type node struct {
 	id        object.NodeID
-	transport *cluster.Transport
+	transport *transport.Transport
 	host      *replication.Host
 	service   *Service
 	client    *Client
@@ -129,7 +130,7 @@ func (n *node) machine(id object.StateMachineID) (replication.StateMachine, erro
 func startNode(t testing.TB, id object.NodeID, l net.Listener, peers map[object.NodeID]string, ids []object.NodeID, groups layout, config func(*Config)) *node {
 	t.Helper()
 	// Each test has its own cluster name, because a parallel test may get the port of a node that has stopped.
-	transport, err := cluster.Listen(l, cluster.Config{Node: id, Cluster: t.Name(), Peers: peers})
+	network, err := transport.Listen(l, transport.Config{Node: id, Cluster: t.Name(), Peers: peers})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -142,7 +143,7 @@ func startNode(t testing.TB, id object.NodeID, l net.Listener, peers map[object.
 	}
 	state, log := open(false), open(true)
 	host, err := replication.NewHost(replication.Config{
-		Network: transport, State: state, Log: log, Timing: replication.Timing{Heartbeat: 500 * time.Millisecond},
+		Network: network, State: state, Log: log, Timing: replication.Timing{Heartbeat: 500 * time.Millisecond},
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -151,23 +152,23 @@ func startNode(t testing.TB, id object.NodeID, l net.Listener, peers map[object.
 	if config != nil {
 		config(&cfg)
 	}
-	service, err := NewService(cfg, transport)
+	service, err := NewService(cfg, network)
 	if err != nil {
 		t.Fatal(err)
 	}
 	client, err := NewClient(ClientConfig{
 		Incarnation: 1, LeaderTimeout: time.Minute, Replicas: func(object.PartitionID) []object.NodeID { return ids },
 		RaftGroup: func(p object.PartitionID) (object.RaftGroupID, bool) { return groups(p), true },
-	}, transport, service)
+	}, network, service)
 	if err != nil {
 		t.Fatal(err)
 	}
-	n := &node{id: id, transport: transport, host: host, service: service, client: client}
+	n := &node{id: id, transport: network, host: host, service: service, client: client}
 	n.close = func() {
 		_ = client.Close()
 		_ = service.Close()
 		_ = host.Close()
-		_ = transport.Close()
+		_ = network.Close()
 		_ = state.Close()
 		_ = log.Close()
 	}
@@ -270,7 +271,7 @@ func mustWrite(t testing.TB, c *Client, w *command.Write) *command.Result {
 func leaderOf(t testing.TB, nodes []*node) *node {
 	t.Helper()
 	var found *node
-	eventually(t, "a leader", func() bool {
+	poll.Until(t, "a leader", func() bool {
 		for _, n := range nodes {
 			if r, err := n.service.replica(testPartition); err == nil && r.group.IsLeader() {
 				found = n
@@ -280,16 +281,6 @@ func leaderOf(t testing.TB, nodes []*node) *node {
 		return false
 	})
 	return found
-}
-
-func eventually(t testing.TB, what string, f func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(60 * time.Second); !f(); {
-		if time.Now().After(deadline) {
-			t.Fatalf("timed out waiting for %s", what)
-		}
-		time.Sleep(5 * time.Millisecond)
-	}
 }
 
 func scanAll(t testing.TB, c *Client, q *command.Read) (ids []int64, chunks int) {

@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/spill"
-	"github.com/ssmr/ssmr/internal/throttle"
+	"github.com/ssmr/ssmr/internal/resource/memory"
+	"github.com/ssmr/ssmr/internal/resource/spill"
+	"github.com/ssmr/ssmr/internal/resource/throttle"
 	"github.com/ssmr/ssmr/partitions/state"
 )
 
@@ -40,7 +40,7 @@ const (
 	methodHandOverLocks       uint16 = 0x0114
 )
 
-// Network is the subset of cluster.Transport that this package uses.
+// Network is the subset of transport.Transport that this package uses.
 type Network interface {
 	Node() object.NodeID
 	Handle(method uint16, h func(ctx context.Context, from object.NodeID, req []byte) ([]byte, error))
@@ -69,8 +69,8 @@ type Config struct {
 	Throttle *throttle.Throttle
 	// CursorIdle is how long an unused cursor stays open. Default: 5 minutes.
 	CursorIdle time.Duration
-	// MaxPins limits the partition states that are pinned on the node for snapshots. Beyond the limit, a snapshot
-	// fails with 53400. Default: 4096.
+	// MaxPins limits the states of one partition that are pinned on the node. Beyond the limit, a snapshot
+	// fails with 53400. Default: 4096. The size of Memory limits the states of all partitions together.
 	MaxPins int
 	// PinIdle is how long an unused pinned state is kept. Default: 1 minute.
 	PinIdle time.Duration

@@ -6,12 +6,13 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/backoff"
-	"github.com/ssmr/ssmr/internal/cluster"
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/lib/backoff"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/planted"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/crashpoint"
+	"github.com/ssmr/ssmr/internal/testhooks/planted"
+	"github.com/ssmr/ssmr/internal/transport"
 	"github.com/ssmr/ssmr/partitions/twophase"
 )
 
@@ -124,7 +125,7 @@ func (x *txnCoordinator) perform(s twophase.Step) {
 	switch s.Kind {
 	case twophase.Prepare:
 		if !x.c.startBackground(func() { x.prepare(p, s.Wait) }) {
-			x.voted(p, twophase.No, nil, &NoResponseError{Partition: p, Cause: cluster.ErrClosed})
+			x.voted(p, twophase.No, nil, &NoResponseError{Partition: p, Cause: transport.ErrClosed})
 		}
 	case twophase.Resolve:
 		if !x.c.startBackground(func() { x.resolve(p) }) {
@@ -144,6 +145,9 @@ func (x *txnCoordinator) perform(s twophase.Step) {
 
 // finalized is called by a txnFinalizer after partition p has executed the commit or abort.
 func (x *txnCoordinator) finalized(p object.PartitionID) {
+	if len(x.bulkLoadSpans) > 0 {
+		crashpoint.BulkLoad.After("Finalize")
+	}
 	x.report(func(a *twophase.Attempt) { a.Finalized(p) })
 }
 

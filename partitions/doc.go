@@ -94,12 +94,12 @@
 //
 // Always call Unlock, whatever the outcome of the other calls.
 //
-// The leader of a Raft group keeps the row locks of all its partitions in memory (package internal/rowlocks). They
+// The leader of a Raft group keeps the row locks of all its partitions in memory (package internal/coordination/rowlocks). They
 // need no replication. A leadership transfer or a split hands them to the new leader (lock_handover.go), and any other
 // election loses them. Correctness does not depend on them: it comes from the
 // validation at COMMIT. A transaction that does depend on its locks (FOR UPDATE) names them in ParticipantPart.Grant. Its
 // commit is then rejected with command.LocksLost if the locks were lost, even if that happens while the commit is
-// being proposed.
+// being proposed. After a split, it must first complete its grants with rowlocks.Verify.
 //
 // Every command checks the lock table before it is proposed (replica.acquireCommandLocks) and waits for conflicting
 // sessions. A Prepare of a transaction that spans Raft groups is rejected instead of waiting. Its sender then takes
@@ -130,7 +130,7 @@
 // # Splits
 //
 // Service.SplitRaftGroup moves partitions to a new Raft group, and Service.Open then serves them from there. Clients
-// see the same as in an election: requests get cluster.NotLeader until the new Raft group has a leader, row locks are
+// see the same as in an election: requests get transport.NotLeader until the new Raft group has a leader, row locks are
 // drained or lost, and everything else moves with the partition's state. A single-entry commit whose participants have
 // been separated falls back to two-phase commit, but first looks up the outcome of any attempt whose reply was lost.
 //
@@ -157,7 +157,8 @@
 //
 // A pinned state is kept for Config.PinIdle after its last use, or longer after Snapshot.KeepAlive. It lives in the
 // store of the node that pinned it. It survives a loss of leadership, but it is lost if that node stops, because no
-// other node keeps old states.
+// other node keeps old states. A client retries a lost request to drop a pinned state. If the client never learned
+// of the state because a reply was lost, the node drops the state after about two seconds.
 //
 // # Reads
 //

@@ -6,15 +6,20 @@ import (
 	"encoding/binary"
 
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
+	"github.com/ssmr/ssmr/internal/resource/memory"
+	"github.com/ssmr/ssmr/internal/testhooks/inject"
+	"github.com/ssmr/ssmr/internal/transport"
 )
 
 // linearizableRead calls the pin callback once the replica has the latest state. The argument named following allows
 // a follower read: the replica may then be a follower that is confirmed to be up to date. Otherwise the replica must
 // be the leader, and the read relies on the leader lease.
 func (r *replica) linearizableRead(ctx context.Context, following bool, pin func() error) error {
+	if inject.Now(inject.NotLeader) {
+		return &transport.NotLeader{}
+	}
 	if following {
 		return r.group.ReadOnFollower(ctx, pin)
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/testhooks/inject"
 )
 
 const (
@@ -205,7 +206,7 @@ func (d *txnFinalizer) nextBatch(closing bool) (body *command.Finalize, list []f
 	if len(d.list) == 0 && (len(d.forgets) == 0 || len(d.forgets) < forgetBatchSize && !closing) {
 		return nil, nil
 	}
-	body = &command.Finalize{Objects: maxFinalizeChanges}
+	body = &command.Finalize{Objects: inject.Shrink(inject.CommitChunks, maxFinalizeChanges, 8)}
 	n := min(len(d.list), maxFinalizeBatch)
 	list = d.list[:n:n]
 	if d.list = d.list[n:]; len(d.list) == 0 {

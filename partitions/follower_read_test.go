@@ -9,6 +9,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/replication"
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
 )
 
 // followerOf returns a follower, after waiting until it serves reads from its own replica.
@@ -30,7 +31,7 @@ func followerOf(t *testing.T, nodes []*node) *node {
 func serves(t *testing.T, n *node, q *command.Read) *command.ReadChunk {
 	t.Helper()
 	var chunk *command.ReadChunk
-	eventually(t, "a response from the node's own replica", func() (ok bool) {
+	poll.Until(t, "a response from the node's own replica", func() (ok bool) {
 		var err error
 		chunk, err = n.service.read(testContext(t), n.id, testPartition, q, true)
 		return err == nil
@@ -83,7 +84,7 @@ func TestFollowerReadsWaitOrRedirect(t *testing.T) {
 			t.Errorf("waiting read: %v %+v", err, chunk)
 		}
 	})
-	eventually(t, "the read to wait", func() bool { // on the leader, if the follower was lagging
+	poll.Until(t, "the read to wait", func() bool { // on the leader, if the follower was lagging
 		parked := 0
 		for _, n := range nodes {
 			parked += n.service.Status()[0].Parked
@@ -138,11 +139,11 @@ func TestFollowerHidesWritesAfterReadIndex(t *testing.T) {
 				_, err := n.service.read(testContext(t), n.id, testPartition, pointRead(1), following)
 				return err == nil
 			}
-			eventually(t, "the write to be applied", serves)
+			poll.Until(t, "the write to be applied", serves)
 			looked = true
 		}
 		var err error
-		eventually(t, "the state to be pinned", func() bool {
+		poll.Until(t, "the state to be pinned", func() bool {
 			_, err = computeOnLatestState(testContext(t), r, following, true, func() pinnedComputation[command.EvaluateResult] {
 				return lateEvaluation{r.machine.Evaluate(&command.EvaluateRequest{Write: incrementOf(1)}, nil), write}
 			}, func(out *command.EvaluateResult) *command.Rejection { return out.Rejection })
@@ -153,7 +154,7 @@ func TestFollowerHidesWritesAfterReadIndex(t *testing.T) {
 		}
 		if looked = false; following {
 			late := &replica{machine: r.machine, group: lateGroup{r.group, write}}
-			eventually(t, "a read to be pinned", func() bool {
+			poll.Until(t, "a read to be pinned", func() bool {
 				_, _, err = late.begin(testContext(t), pointRead(1), true)
 				return looked
 			})

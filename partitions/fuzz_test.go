@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/lib/wire"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/wire"
 )
 
 // FuzzCalls sends arbitrary requests to the partition service's RPC handlers.

@@ -5,7 +5,8 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
 )
 
 // The leader builds an index even if no session waits for it.
@@ -27,7 +28,7 @@ func TestLeaderBuildsIndexes(t *testing.T) {
 		t.Fatal(err)
 	}
 	machine := nodes[0].service.replicas[testPartition].machine
-	eventually(t, "the index", func() bool { return len(machine.PendingIndexBuilds()) == 0 })
+	poll.Until(t, "the index", func() bool { return len(machine.PendingIndexBuilds()) == 0 })
 	if err := machine.CheckIndexes(); err != nil {
 		t.Fatal(err)
 	}

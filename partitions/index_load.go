@@ -6,9 +6,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/backoff"
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/extsort"
+	"github.com/ssmr/ssmr/internal/format"
+	"github.com/ssmr/ssmr/internal/lib/backoff"
+	"github.com/ssmr/ssmr/internal/resource/extsort"
+	"github.com/ssmr/ssmr/internal/testhooks/inject"
 	"github.com/ssmr/ssmr/partitions/state/indexes"
 )
 
@@ -55,7 +57,7 @@ func (s *Service) startIndexLoad(r *replica, b command.BuildIndex) *indexLoader 
 	if s.cfg.Cluster == nil || !r.group.IsLeader() || !r.machine.ShouldLoadIndex(b) {
 		return nil
 	}
-	if c := s.cfg.Cluster(); c == nil || c.Version < 10 {
+	if c := s.cfg.Cluster(); c == nil || !c.Has(format.IndexLoads) {
 		return nil
 	}
 	id := indexLoadID{r, b}
@@ -170,7 +172,7 @@ func (l *indexLoader) scan(ctx context.Context, sorter *extsort.Sorter) error {
 func (l *indexLoader) send(ctx context.Context, sorter *extsort.Sorter) error {
 	return sorter.Drain(ctx, func(key, value []byte) error {
 		l.batch.Entries = command.AppendIndexEntry(l.batch.Entries, key, value)
-		if l.entries++; l.entries < indexBatchEntries && len(l.batch.Entries) < indexBatchBytes {
+		if l.entries++; l.entries < inject.Shrink(inject.BuildSteps, indexBatchEntries, 16) && len(l.batch.Entries) < indexBatchBytes {
 			return nil
 		}
 		return l.propose(ctx)

@@ -7,9 +7,10 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/resource/memory"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/inject"
 	"github.com/ssmr/ssmr/partitions/state/reads"
 )
 
@@ -80,8 +81,9 @@ type evaluatedChange struct {
 // from the command, so the state machine does not lock them. If the transaction committed in a later entry, the
 // objects could change in between.
 func validatesOnLeader(body command.Body, commands int) bool {
+	threshold := inject.Shrink(inject.LeaderEvaluation, minLeaderValidated, 3)
 	b, ok := body.(*command.Prepare)
-	if !ok || len(b.Part.Effects) < minLeaderValidated || len(b.Participants) != commands || b.More || b.Continues || b.Placed || len(b.Part.Writes)+len(b.BulkLoadSpans) > 0 {
+	if !ok || len(b.Part.Effects) < threshold || len(b.Participants) != commands || b.More || b.Continues || b.Placed || len(b.Part.Writes)+len(b.BulkLoadSpans) > 0 {
 		return false
 	}
 	n := 0
@@ -90,7 +92,7 @@ func validatesOnLeader(body command.Body, commands int) bool {
 			n++
 		}
 	}
-	return n >= minLeaderValidated
+	return n >= threshold
 }
 
 // onlyValidated reports whether a replica would look up the effect's object only to check its revision. That is the
@@ -174,7 +176,7 @@ func rangeLocks(set command.SpanSet) (ranges []command.ReadRange) {
 // changeLimit returns the maximum number of changes that this command may carry. The commands argument is the number
 // of commands in the log entry, which share the entry's limit equally.
 func (v *leaderEvaluation) changeLimit(commands int) int {
-	n := maxEntryChanges
+	n := inject.Shrink(inject.LeaderEvaluation, maxEntryChanges, 16)
 	if v.write != nil {
 		n = min(n, v.r.machine.MaxObjectsPerEntry(v.write.Table))
 	}
@@ -349,7 +351,7 @@ func (v *leaderEvaluation) add(got *command.EvaluateResult) {
 func (v *leaderEvaluation) next(term uint64) (body *command.Prepare, last bool) {
 	n, bytes := 0, 0
 	_, single := v.body.(*command.Write)
-	whole, limit := v.write == nil || single && len(v.write.Spans) == 0 || !single && v.maxChanges > 0, maxStagedChanges
+	whole, limit := v.write == nil || single && len(v.write.Spans) == 0 || !single && v.maxChanges > 0, inject.Shrink(inject.LeaderEvaluation, maxStagedChanges, 8)
 	if single {
 		limit = v.maxChanges
 	}

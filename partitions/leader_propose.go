@@ -6,11 +6,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/cluster"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/replication"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/transport"
 )
 
 // needsEvaluation reports whether the leader must evaluate body before proposing it. commands is the number of
@@ -176,7 +176,7 @@ func (v *leaderEvaluation) stageRest(ctx context.Context, term uint64, first *co
 		outcome, err := e.result(ctx)
 		vote, ok := outcome.(*command.Vote)
 		switch {
-		case last && errors.Is(err, cluster.ErrInterrupted):
+		case last && errors.Is(err, transport.ErrInterrupted):
 			return nil, err // it may be prepared; any other error would imply that nothing is staged
 		case err != nil || !ok || !vote.Yes():
 			return v.abort(ctx, vote), nil

@@ -6,11 +6,12 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/backoff"
-	"github.com/ssmr/ssmr/internal/cluster"
+	"github.com/ssmr/ssmr/internal/lib/backoff"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/waits"
+	"github.com/ssmr/ssmr/internal/observe/waits"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/inject"
+	"github.com/ssmr/ssmr/internal/transport"
 )
 
 // Bounds of the backoff after all replicas have been tried without success.
@@ -35,13 +36,16 @@ type leaderRouter struct {
 	unexpectedErrors int
 	delay            backoff.Exponential
 	since            time.Time // time of the first failure
-	last             time.Time // time of the latest failure
+	last             time.Time // start of the latest attempt that followed a failure
 	// outcomeUnknown means that an earlier attempt may have taken effect.
 	outcomeUnknown bool
 }
 
 // callLeader calls ask on one node after another, until an attempt succeeds or the router gives up.
 func callLeader[T any](ctx context.Context, r *leaderRouter, ask func(node object.NodeID) (T, error)) (T, error) {
+	if inject.Enabled {
+		ask = withInjectedErrors(ctx, r, ask)
+	}
 	for {
 		node := r.node()
 		answer, err := ask(node)
@@ -88,7 +92,7 @@ func (r *leaderRouter) handleError(ctx context.Context, node object.NodeID, err 
 		r.since = now
 	}
 	r.last = now
-	var notLeader *cluster.NotLeader
+	var notLeader *transport.NotLeader
 	switch {
 	case errors.As(err, &notLeader):
 		r.l.setLeader("")
@@ -97,15 +101,20 @@ func (r *leaderRouter) handleError(ctx context.Context, node object.NodeID, err 
 			r.l.setLeader(leader)
 			return nil
 		}
-	case errors.Is(err, cluster.ErrInterrupted):
+	case errors.Is(err, transport.ErrInterrupted):
 		r.outcomeUnknown = true
 		r.l.setLeader("")
-	case errors.Is(err, cluster.ErrUnreachable), errors.Is(err, cluster.ErrClosed):
+	case errors.Is(err, transport.ErrUnreachable), errors.Is(err, transport.ErrClosed):
 		r.l.setLeader("")
-	case errors.Is(err, cluster.ErrOverloaded):
+	case errors.Is(err, transport.ErrOverloaded):
 	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
 		return r.noResponse(ctx, err)
-	case pgerror.As(err) != nil, errors.Is(err, errSeparated):
+	case errors.Is(err, errSeparated):
+		return err
+	case pgerror.As(err) != nil:
+		if r.outcomeUnknown && !r.noSideEffects { // err says nothing about the earlier attempt
+			return r.noResponse(ctx, err)
+		}
 		return err
 	default:
 		r.outcomeUnknown = true
@@ -121,6 +130,7 @@ func (r *leaderRouter) handleError(ctx context.Context, node object.NodeID, err 
 	if wait := r.wait(ctx); wait != nil {
 		return r.noResponse(ctx, err)
 	}
+	r.last = r.c.cfg.Clock.Now() // the backoff is not time spent at a live leader
 	return nil
 }
 
@@ -152,7 +162,7 @@ func (c *Client) sleepWithJitter(ctx context.Context, delay time.Duration) error
 	case <-ctx.Done():
 		return ctx.Err()
 	case <-c.closing:
-		return cluster.ErrClosed
+		return transport.ErrClosed
 	}
 }
 

@@ -6,8 +6,9 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/partitions/state"
 )
 
@@ -127,7 +128,7 @@ func TestNewLeaderTracksQueuedCommands(t *testing.T) {
 	if err := old.host.RaftGroup(apart(1)).TransferLeadership(ctx, ""); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "another leader", func() bool { return leaderOf(t, nodes) != old })
+	poll.Until(t, "another leader", func() bool { return leaderOf(t, nodes) != old })
 
 	r := must(leaderOf(t, nodes).service.replica(1))
 	v := must(newEvaluation(ctx, r, &command.Prepare{Participants: []object.PartitionID{1}, Part: part}, 1))

@@ -3,14 +3,15 @@ package partitions
 import (
 	"context"
 	"encoding/binary"
+	"slices"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/backoff"
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/coordination/rowlocks"
+	"github.com/ssmr/ssmr/internal/lib/backoff"
+	"github.com/ssmr/ssmr/internal/lib/wire"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
-	"github.com/ssmr/ssmr/internal/rowlocks"
-	"github.com/ssmr/ssmr/internal/wire"
 	"github.com/ssmr/ssmr/partitions/locality"
 )
 
@@ -45,14 +46,15 @@ func (g *raftGroupLocks) begin(term uint64) {
 	defer g.beginning.Unlock()
 	if g.Term() < term {
 		carried := g.predecessorLocks(term)
-		g.Begin(term, func() []*rowlocks.Request { return append(carried, g.preparedLocks()...) })
+		g.Begin(term, func() []*rowlocks.Request { return append(carried, g.collect((*replica).loggedLocks)...) })
 	}
 }
 
 // predecessorLocks returns the locks of the leader before the given term. It returns nil after an ordinary election.
 func (g *raftGroupLocks) predecessorLocks(term uint64) []*rowlocks.Request {
 	if parent := g.parent.Swap(nil); parent != nil && parent.term+1 == term {
-		return parent.table.Export(parent.term)
+		// The transactions that took their first lock after the split have none on the child's rows.
+		return slices.DeleteFunc(parent.table.Export(parent.term), func(q *rowlocks.Request) bool { return !rowlocks.IsCopied(q.Grant) })
 	}
 	group := g.group.Load()
 	if group == nil {

@@ -7,8 +7,9 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/coordination/rowlocks"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/rowlocks"
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
 )
 
 // Locks keep their modes through several leadership transfers, and their transaction commits.
@@ -18,12 +19,9 @@ func TestTransferKeepsRowLocks(t *testing.T) {
 		nodes := newClusterIn(t, 3, 2, groups, nil)
 		c := nodes[0].client
 		fill(t, c, 2, 3)
-		leaderTerm := func() (term uint64) {
+		leaderTerm := func() uint64 {
 			isLocked(t, c, 1002, command.ForUpdate) // waits for a leader
-			for _, n := range nodes {
-				term = max(term, must(n.service.replica(1)).group.Role().Term)
-			}
-			return term
+			return latestTerm(nodes)
 		}
 		for { // until no other election interferes
 			owner, before := c.NewTransaction(), leaderTerm()
@@ -36,11 +34,12 @@ func TestTransferKeepsRowLocks(t *testing.T) {
 				leaderTerm()
 			}
 			x.Parts = append(x.Parts, dependentWrite(t, c, owner, 2).Parts...)
+			kept := isLocked(t, c, 1000, command.ForKeyShare) && isLocked(t, c, 1001, command.ForUpdate) && !isLocked(t, c, 1001, command.ForShare)
 			if leaderTerm() != before+2 {
 				c.Unlock(owner)
 				continue
 			}
-			if !isLocked(t, c, 1000, command.ForKeyShare) || !isLocked(t, c, 1001, command.ForUpdate) || isLocked(t, c, 1001, command.ForShare) {
+			if !kept {
 				t.Error("the new leader has other locks")
 			}
 			mustTransact(t, c, x)
@@ -81,7 +80,7 @@ func TestRowLocksExcludeAcrossTransfers(t *testing.T) {
 	}
 	for range 6 {
 		before := commits.Load()
-		eventually(t, "commits", func() bool { return commits.Load() > before+5 })
+		poll.Until(t, "commits", func() bool { return commits.Load() > before+5 })
 		transferLeadership(t, nodes, 1)
 	}
 	stop()
@@ -93,4 +92,12 @@ func FuzzDecodeLocks(f *testing.F) {
 	owner := object.TransactionID{Node: "a", Incarnation: 1, Sequence: 1}
 	f.Add(appendLocks(nil, []*rowlocks.Request{{Owner: owner, Partition: 1, Mode: command.ForUpdate, IDs: []object.ID{idOf(1)}}}))
 	f.Fuzz(func(t *testing.T, b []byte) { _, _ = decodeLocks(b) })
+}
+
+// latestTerm returns the highest term that a replica of partition 1 knows.
+func latestTerm(nodes []*node) (term uint64) {
+	for _, n := range nodes {
+		term = max(term, must(n.service.replica(1)).group.Role().Term)
+	}
+	return term
 }

@@ -6,7 +6,8 @@ import (
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
 )
 
 // Without a majority, every call fails with 57P03, or with 40003 if the command may be in a log. The code 40001
@@ -21,7 +22,7 @@ func TestMajorityLost(t *testing.T) {
 	left.client.cfg.LeaderTimeout = time.Second
 
 	ctx := testContext(t)
-	eventually(t, "the leader's lease to expire", func() bool {
+	poll.Until(t, "the leader's lease to expire", func() bool {
 		_, err := left.client.Read(ctx, testPartition, pointRead(1))
 		return err != nil
 	})

@@ -5,7 +5,8 @@ import (
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/inject"
 )
 
 // Size limits for commands. oneEntryBytes and oneEntryTargets limit a transaction that executes in one log entry,
@@ -48,7 +49,7 @@ type prepareChunk struct {
 // a log entry. A Write over spans gets its own chunk unless it is the only Write, because it may need continuation
 // commands before the next Write runs.
 func splitIntoChunks(part *command.TransactionPart) []prepareChunk {
-	if withinLimits([]command.ParticipantPart{{Part: *part}}, chunkBytes, chunkTargets) {
+	if withinLimits([]command.ParticipantPart{{Part: *part}}, chunkBytes, maxChunkTargets()) {
 		return []prepareChunk{{part: *part}}
 	}
 	s := chunkSplitter{}
@@ -71,6 +72,8 @@ func splitIntoChunks(part *command.TransactionPart) []prepareChunk {
 	return s.chunks
 }
 
+func maxChunkTargets() int { return inject.Shrink(inject.CommitChunks, chunkTargets, 12) }
+
 type chunkSplitter struct {
 	chunks         []prepareChunk
 	current        prepareChunk
@@ -79,7 +82,7 @@ type chunkSplitter struct {
 
 // reserve accounts for more bytes. It first starts a new chunk if they do not fit in the current one.
 func (s *chunkSplitter) reserve(bytes int) {
-	if s.bytes > 0 && s.bytes+bytes > chunkBytes || s.targets >= chunkTargets || len(s.current.part.Writes) >= chunkWrites {
+	if s.bytes > 0 && s.bytes+bytes > chunkBytes || s.targets >= maxChunkTargets() || len(s.current.part.Writes) >= chunkWrites {
 		s.end()
 	}
 	s.bytes += bytes
@@ -107,7 +110,7 @@ func (s *chunkSplitter) write(index int, w *command.Write) {
 	s.reserve(head)
 	for from := 0; from < len(w.Targets); {
 		to, bytes := from, 0
-		for to < len(w.Targets) && s.targets < chunkTargets {
+		for to < len(w.Targets) && s.targets < maxChunkTargets() {
 			t := &w.Targets[to]
 			size := len(t.ID) + len(t.Row) + 16
 			if to > from && s.bytes+bytes+size > chunkBytes {
@@ -140,7 +143,7 @@ func (s *chunkSplitter) add(index, offset int, w *command.Write) {
 // fitsOneEntry reports whether parts can be executed in one log entry. A Write over spans qualifies only if it is
 // the only Write of the only part.
 func fitsOneEntry(parts []command.ParticipantPart) bool {
-	return withinLimits(parts, oneEntryBytes, oneEntryTargets)
+	return withinLimits(parts, oneEntryBytes, inject.Shrink(inject.CommitChunks, oneEntryTargets, 16))
 }
 
 func withinLimits(parts []command.ParticipantPart, maxBytes, maxTargets int) bool {

@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/cluster"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/transport"
 )
 
 // If a node is frozen or its network drops packets, RPCs to it hang long after another leader has been elected. The
@@ -51,14 +51,14 @@ func (c *Client) monitorFor(node object.NodeID) *peerMonitor {
 	return w
 }
 
-// call is like Network.Call, but fails if the node stops responding to pings. The error is cluster.ErrInterrupted
+// call is like Network.Call, but fails if the node stops responding to pings. The error is transport.ErrInterrupted
 // if the node may have executed the request.
 func (c *Client) call(ctx context.Context, node object.NodeID, method uint16, request []byte) ([]byte, error) {
 	if err := ctx.Err(); err != nil { // encoding stops early if ctx ends, so request may be incomplete
 		return nil, err
 	}
 	if node == "" {
-		return nil, &cluster.NotLeader{}
+		return nil, &transport.NotLeader{}
 	}
 	if node == c.node || c.closingContext.Err() != nil && ctx.Value(shutdownFlushKey{}) != nil {
 		return c.network.Call(ctx, node, method, request)
@@ -75,7 +75,7 @@ func (c *Client) call(ctx context.Context, node object.NodeID, method uint16, re
 	defer stop()
 	answer, err := c.network.Call(ctx, node, method, request)
 	if err != nil && alive.Err() != nil {
-		return nil, fmt.Errorf("node %s does not answer: %w", node, cluster.ErrInterrupted)
+		return nil, fmt.Errorf("node %s does not answer: %w", node, transport.ErrInterrupted)
 	}
 	return answer, err
 }
@@ -88,7 +88,7 @@ func (w *peerMonitor) enter() (context.Context, error) {
 		w.running = true
 	}
 	if w.unresponsive {
-		return nil, fmt.Errorf("node %s does not answer: %w", w.node, cluster.ErrUnreachable)
+		return nil, fmt.Errorf("node %s does not answer: %w", w.node, transport.ErrUnreachable)
 	}
 	w.calls++
 	return w.alive, nil

@@ -7,20 +7,21 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/cluster"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
+	"github.com/ssmr/ssmr/internal/transport"
 )
 
 // hanging is a Network in which calls to one node get no response, as if its process were suspended.
 type hanging struct {
-	*cluster.Transport
+	*transport.Transport
 	to atomic.Pointer[object.NodeID]
 }
 
 func (h *hanging) Call(ctx context.Context, to object.NodeID, method uint16, req []byte) ([]byte, error) {
 	if node := h.to.Load(); node != nil && *node == to {
 		<-ctx.Done()
-		return nil, fmt.Errorf("%w: %w", cluster.ErrInterrupted, ctx.Err())
+		return nil, fmt.Errorf("%w: %w", transport.ErrInterrupted, ctx.Err())
 	}
 	return h.Transport.Call(ctx, to, method, req)
 }
@@ -60,7 +61,7 @@ func TestSuspendedLeader(t *testing.T) {
 	transfer := r.group.(interface {
 		TransferLeadership(context.Context, object.NodeID) error
 	})
-	eventually(t, "another leader", func() bool {
+	poll.Until(t, "another leader", func() bool {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
 		_ = transfer.TransferLeadership(ctx, other.id)
@@ -76,7 +77,7 @@ func TestSuspendedLeader(t *testing.T) {
 		t.Error("a suspended node responded")
 	}
 	network.to.Store(nil)
-	eventually(t, "the node to be trusted again", func() bool {
+	poll.Until(t, "the node to be trusted again", func() bool {
 		_, err := c.call(testContext(t), leader.id, methodPing, nil)
 		return err == nil
 	})

@@ -6,9 +6,10 @@ import (
 	"sync/atomic"
 
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/coordination/rowlocks"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
-	"github.com/ssmr/ssmr/internal/rowlocks"
+	"github.com/ssmr/ssmr/partitions/state"
 )
 
 // raftGroupLocks is the row lock table of a Raft group. A prepared transaction may depend on row locks, and
@@ -22,6 +23,7 @@ type raftGroupLocks struct {
 	beginning  sync.Mutex                  // makes requests wait while a new leader gets the locks of its predecessor
 	parent     atomic.Pointer[parentLocks] // set for a child, from the split until this node leads it
 	handedOver atomic.Uint64               // the last term whose locks a successor has copied
+	localMoves atomic.Int64                // moves in flight that ignore row locks, because they stay in the Raft group
 
 	mu       sync.Mutex
 	replicas []*replica // the Raft group's replicas on this node; guarded by mu
@@ -33,7 +35,7 @@ func (g *raftGroupLocks) add(r *replica) {
 	g.replicas = append(g.replicas, r)
 	g.mu.Unlock()
 	if table, err := r.rowLocks(); err == nil { // the term may have started before r was added
-		table.Inherit(r.preparedLocks())
+		table.Inherit(r.loggedLocks())
 	}
 }
 
@@ -59,16 +61,41 @@ func (g *raftGroupLocks) ownersIn(r *replica) []rowlocks.OwnerInfo {
 	return g.Owners(r.id)
 }
 
-// preparedLocks returns requests for all locks that the Raft group's prepared transactions depend on.
-func (g *raftGroupLocks) preparedLocks() (requests []*rowlocks.Request) {
+// collect returns the locks of all replicas.
+func (g *raftGroupLocks) collect(locksOf func(*replica) []*rowlocks.Request) (requests []*rowlocks.Request) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, r := range g.replicas {
-		requests = append(requests, r.preparedLocks()...)
+		requests = append(requests, locksOf(r)...)
 	}
 	return requests
 }
 
+// loggedLocks returns the locks that a new leader restores from the state machine.
+func (r *replica) loggedLocks() []*rowlocks.Request {
+	return append(r.preparedLocks(), r.queuedLocks(r.machine.Waiting()...)...)
+}
+
+// queuedLocks returns the locks of commands in the state machine's lock queue. Such a command outlives its sender and its
+// leader, and must not write or move a row that a transaction has locked in the meantime.
+func (r *replica) queuedLocks(queued ...*state.PendingCommand) (requests []*rowlocks.Request) {
+	for _, p := range queued {
+		q := &rowlocks.Request{Partition: r.id, Mode: command.ForNoKeyUpdate, Until: p.Done()}
+		switch b := p.Body().(type) {
+		case *command.Depart:
+			addMoveLocks(q, b)
+		case *command.Write:
+			addWriteLocks(q, b)
+		case *command.Prepare:
+			addPrepareLocks(q, b)
+			q.Owner = object.TransactionID{} // its session may end before it is executed
+		}
+		requests = append(requests, q)
+	}
+	return requests
+}
+
+// preparedLocks returns the locks that the partition's prepared transactions depend on.
 func (r *replica) preparedLocks() (requests []*rowlocks.Request) {
 	for owner, list := range r.machine.LockDependencies() {
 		for _, l := range list {
@@ -94,7 +121,11 @@ func (r *replica) withDependentLocks(body command.Body) command.Body {
 // releaseOrphanedLocks releases the locks of a transaction whose session appears to be gone. It keeps them and
 // returns false if the transaction may still commit.
 func (r *replica) releaseOrphanedLocks(owner object.TransactionID) bool {
-	return r.locks.Abandon(owner, func() bool { // check in-flight commands first, because they become prepared ones
-		return r.admission.hasLockDependent(owner) || slices.ContainsFunc(r.locks.preparedLocks(), func(q *rowlocks.Request) bool { return q.Owner == owner })
-	})
+	return r.locks.Abandon(owner, func() bool { return r.locks.isUndecided(r.admission, owner) })
+}
+
+// isUndecided reports whether a commit that depends on the locks of owner is in flight or prepared.
+func (g *raftGroupLocks) isUndecided(admission *logAdmission, owner object.TransactionID) bool {
+	return admission.hasLockDependent(owner) || // first, because commands in flight become prepared ones
+		slices.ContainsFunc(g.collect((*replica).preparedLocks), func(q *rowlocks.Request) bool { return q.Owner == owner })
 }

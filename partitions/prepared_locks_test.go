@@ -6,15 +6,16 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/cluster"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
+	"github.com/ssmr/ssmr/internal/transport"
 )
 
 // transferLeadership transfers the leadership of a partition to another node.
 func transferLeadership(t *testing.T, nodes []*node, p object.PartitionID) {
 	t.Helper()
-	eventually(t, "a leadership transfer", func() bool {
+	poll.Until(t, "a leadership transfer", func() bool {
 		for _, n := range nodes {
 			r := must(n.service.replica(p))
 			if r.group.IsLeader() {
@@ -168,9 +169,19 @@ func TestLocksSurviveBetweenPrepares(t *testing.T) {
 			}
 		}},
 	} {
-		x, first := halfCommitted(t, c)
-		if outcome, err := c.Execute(testContext(t), 1, first); err != nil || !must(asVote(1, outcome)).Yes() {
-			t.Fatalf("%s: %v %+v", loss.name, err, outcome)
+		var x *txnCoordinator
+		var first *command.Prepare
+		for { // until no election drops the lock before the Prepare
+			before := latestTerm(nodes)
+			x, first = halfCommitted(t, c)
+			vote := must(asVote(1, must(c.Execute(testContext(t), 1, first))))
+			if vote.Yes() {
+				break
+			} else if latestTerm(nodes) == before {
+				t.Fatalf("%s: %+v, %+v", loss.name, vote, vote.Rejection)
+			}
+			forgetSession(c, first.Owner)
+			x.unregister()
 		}
 		loss.lose(first.Owner)
 		if !isLocked(t, c, 1000, command.ForUpdate) {
@@ -209,7 +220,7 @@ func TestLocksSurviveWhilePrepareIsQueued(t *testing.T) {
 		header := command.AppendHeader(nil, object.CommandID{Node: "gone", Incarnation: 1, Sequence: 1}, 0)
 		_, _ = r.execute(ctx, nodes[0].id, command.AppendBody(header, first), first, false)
 	}()
-	eventually(t, "the command to be queued", func() bool { return r.lockWaits.Load() > 0 })
+	poll.Until(t, "the command to be queued", func() bool { return r.lockWaits.Load() > 0 })
 	cancel()
 	<-sent
 	if r.releaseOrphanedLocks(first.Owner) || !isLocked(t, c, 1000, command.ForUpdate) {
@@ -233,7 +244,7 @@ func (n silentB) Call(ctx context.Context, to object.NodeID, method uint16, req 
 	}
 	n.called()
 	<-ctx.Done()
-	return nil, fmt.Errorf("%w: %w", cluster.ErrInterrupted, ctx.Err())
+	return nil, fmt.Errorf("%w: %w", transport.ErrInterrupted, ctx.Err())
 }
 
 // A session's locks outlive the session if its commit may still be prepared in a partition that does not respond.
@@ -320,13 +331,11 @@ func TestMoveLockedObject(t *testing.T) {
 		}
 		mustLock(t, c, owner, 1, 1002)
 		c.Unlock(owner)
-		move := 101
-		for ; depart(move, 1002) != "gone " && move < 1000; move++ { // Unlock is asynchronous
-			time.Sleep(time.Millisecond)
-		}
-		if move == 1000 {
-			t.Error("an object that is no longer locked did not move")
-		}
+		move := 100
+		poll.Until(t, "the unlocked object moves", func() bool { // Unlock is asynchronous
+			move++
+			return depart(move, 1002) == "gone "
+		})
 	})
 }
 

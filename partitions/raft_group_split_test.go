@@ -2,17 +2,19 @@ package partitions
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/cluster"
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/coordination/rowlocks"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/replication"
-	"github.com/ssmr/ssmr/internal/rowlocks"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
+	"github.com/ssmr/ssmr/internal/transport"
 )
 
 // splitCluster has partitions 1 and 2 in the oracle's Raft group, until split moves partition 2 to Raft group 5.
@@ -43,9 +45,9 @@ func (c *splitCluster) attempt() error {
 
 // split splits the Raft group, and serves the child on all nodes.
 func (c *splitCluster) split() {
-	eventually(c.t, "the split", func() bool { return c.attempt() == nil })
+	poll.Until(c.t, "the split", func() bool { return c.attempt() == nil })
 	for _, n := range c.nodes {
-		eventually(c.t, "the split on each node", func() bool { return n.host.RaftGroup(object.OracleRaftGroup).HasSplit(childGroup) })
+		poll.Until(c.t, "the split on each node", func() bool { return n.host.RaftGroup(object.OracleRaftGroup).HasSplit(childGroup) })
 		if err := n.service.Open(2, must(n.host.Start(replication.RaftGroupConfig{ID: childGroup, Machine: n.machine}))); err != nil {
 			c.t.Fatal(err)
 		}
@@ -82,7 +84,7 @@ func TestTransfersThroughSplit(t *testing.T) {
 	}
 	for _, step := range []func(){c.split, func() { c.listed.Store(true) }, stop} {
 		before := transfers.Load()
-		eventually(t, "transfers", func() bool { return transfers.Load() > before+30 })
+		poll.Until(t, "transfers", func() bool { return transfers.Load() > before+30 })
 		step()
 	}
 	clients.Wait()
@@ -109,7 +111,7 @@ func (n *lostReply) Call(ctx context.Context, to object.NodeID, method uint16, r
 	}
 	n.done.Store(true)
 	n.then()
-	return nil, cluster.ErrInterrupted
+	return nil, transport.ErrInterrupted
 }
 
 // The participants of a single-entry commit are separated before the client has learned its outcome. Whether the client
@@ -160,6 +162,98 @@ func dependentWrite(t *testing.T, c *Client, owner object.TransactionID, p objec
 	}}
 }
 
+// verified returns x with the lock grants that rowlocks.Verify finds.
+func verified(t *testing.T, c *Client, x *command.Transaction) *command.Transaction {
+	t.Helper()
+	grants, parts := make(map[object.PartitionID]command.LockGrant), make(map[object.PartitionID]command.TransactionPart)
+	for _, part := range x.Parts {
+		grants[part.Partition], parts[part.Partition] = part.Grant, part.Part
+	}
+	if held, err := rowlocks.Verify(grants, func(p object.PartitionID) (*command.LockResponse, error) {
+		return c.Lock(testContext(t), p, &command.LockRequest{Owner: x.Owner, Mode: command.ForKeyShare})
+	}); !held {
+		t.Fatalf("the locks are lost: %v", err)
+	}
+	with := &command.Transaction{Owner: x.Owner}
+	for p, grant := range grants {
+		with.Parts = append(with.Parts, command.ParticipantPart{Partition: p, Grant: grant, Part: parts[p]})
+	}
+	return with
+}
+
+// A transaction that has only used one partition cannot commit after the other side of a split has lost its locks.
+func TestCommitVerifiesBothSidesOfSplit(t *testing.T) {
+	t.Parallel()
+	c := newSplitCluster(t, 1, 1)
+	client := c.nodes[0].client
+	losers := map[object.RaftGroupID]*command.Transaction{
+		childGroup:             dependentWrite(t, client, client.NewTransaction(), 1),
+		object.OracleRaftGroup: dependentWrite(t, client, client.NewTransaction(), 2),
+	}
+	c.split()
+	for group, x := range losers {
+		complete := verified(t, client, x)
+		c.nodes[0].service.locksOf(group).Release(x.Owner)
+		must(client.Transact(testContext(t), x))
+		must(client.Transact(testContext(t), complete))
+	}
+	c.expect(0, 0)
+}
+
+// A commit that depends on locks and is prepared already would not verify their copy.
+func TestSplitWaitsForLockDependentCommit(t *testing.T) {
+	t.Parallel()
+	c := newSplitCluster(t, 1, 1)
+	client := c.nodes[0].client
+	x, prepare := halfCommitted(t, client)
+	must(client.send(testContext(t), 1, prepare))
+	if err := c.attempt(); !errors.Is(err, errSplitPostponed) {
+		t.Fatalf("the split returned %v", err)
+	}
+	client.undecided.Delete(x.id.Sequence)
+	c.split()
+}
+
+// queueBehindPrepared sends a command that waits in the lock queue of partition 1 for object 1000, until release is called.
+func queueBehindPrepared(ctx context.Context, t *testing.T, n *node, body command.Body) (release func()) {
+	id := n.client.nextTransaction()
+	n.client.undecided.Store(id.Sequence, true)
+	must(n.client.send(ctx, 1, &command.Prepare{Transaction: id, Participants: []object.PartitionID{1, 2}, Part: transactionOf(addTo(1000, 1)).Parts[0].Part}))
+	var sender sync.WaitGroup
+	sender.Go(func() { _, _ = n.client.send(ctx, 1, body) })
+	poll.Until(t, "the queued command", func() bool { return len(must(n.service.replica(1)).machine.Waiting()) > 0 })
+	return func() {
+		n.client.undecided.Delete(id.Sequence)
+		sender.Wait()
+	}
+}
+
+// A move that ignores row locks must not end up crossing Raft groups.
+func TestSplitWaitsForMoveWithinRaftGroup(t *testing.T) {
+	t.Parallel()
+	c := newSplitCluster(t, 1, 1)
+	release := queueBehindPrepared(testContext(t), t, c.nodes[0], &command.Depart{Move: 20, To: 2, Objects: []object.ID{idOf(1000)}})
+	if err := c.attempt(); !errors.Is(err, errSplitPostponed) {
+		t.Errorf("the split returned %v", err)
+	}
+	release()
+	c.split()
+}
+
+// A new leader grants no lock on the objects of a command that its predecessor has left in the lock queue.
+func TestQueuedCommandKeepsRowLocks(t *testing.T) {
+	t.Parallel()
+	c := newSplitCluster(t, 3, 2)
+	client := c.nodes[0].client
+	release := queueBehindPrepared(testContext(t), t, c.nodes[0], &command.Depart{Move: 20, To: 2, Objects: []object.ID{idOf(1000), idOf(1001)}})
+	transferLeadership(t, c.nodes, 1)
+	if !isLocked(t, client, 1001, command.ForShare) {
+		t.Error("a transaction has locked an object of the queued command")
+	}
+	release()
+	poll.Until(t, "the release of the lock", func() bool { return !isLocked(t, client, 1001, command.ForShare) })
+}
+
 // Transactions that outlast the drain keep their locks in both Raft groups. A request that was waiting gets its lock from
 // the child, and the copies that no transaction releases are recovered.
 func TestSplitKeepsRowLocks(t *testing.T) {
@@ -170,10 +264,10 @@ func TestSplitKeepsRowLocks(t *testing.T) {
 	parent, child := c.nodes[0].service.locksOf(object.OracleRaftGroup), c.nodes[0].service.locksOf(childGroup)
 	waiter := make(chan *command.Transaction, 1)
 	go func() { waiter <- dependentWrite(t, client, client.NewTransaction(), 2) }()
-	eventually(t, "the waiter", func() bool { return len(parent.Waits()) > 0 })
+	poll.Until(t, "the waiter", func() bool { return len(parent.Waits()) > 0 })
 	c.split()
 	c.listed.Store(true)
-	eventually(t, "the waiter in the child", func() bool { return len(child.Waits()) > 0 })
+	poll.Until(t, "the waiter in the child", func() bool { return len(child.Waits()) > 0 })
 	if !isLocked(t, client, 1000, command.ForShare) {
 		t.Error("the lock in the parent is gone")
 	}
@@ -183,14 +277,14 @@ func TestSplitKeepsRowLocks(t *testing.T) {
 		}
 	}
 	commit := func(x *command.Transaction) {
-		mustTransact(t, client, x)
+		mustTransact(t, client, verified(t, client, x))
 		client.Unlock(x.Owner)
 	}
 	commit(staying)
 	commit(leaving)
 	commit(<-waiter)
 	c.expect(1, 2)
-	eventually(t, "the release of all copies", func() bool { return len(parent.Holders())+len(child.Holders()) == 0 })
+	poll.Until(t, "the release of all copies", func() bool { return len(parent.Holders())+len(child.Holders()) == 0 })
 }
 
 // A transaction with locks on both sides of a split commits in two phases, although its catalog lacks the split.
@@ -201,7 +295,7 @@ func TestSplitBetweenLocksOfTransaction(t *testing.T) {
 	x := dependentWrite(t, client, client.NewTransaction(), 1)
 	x.Parts = append(x.Parts, dependentWrite(t, client, x.Owner, 2).Parts...)
 	c.split()
-	mustTransact(t, client, x)
+	mustTransact(t, client, verified(t, client, x))
 	client.Unlock(x.Owner)
 	c.expect(1, 1)
 	checkNoLeftovers(t, c.nodes, 2)
@@ -220,7 +314,7 @@ func TestPreparedTransactionMovesWithPartition(t *testing.T) {
 	}
 	written := make(chan *command.Result)
 	go func() { written <- must(client.Write(testContext(t), 2, addTo(2000, 10))) }()
-	eventually(t, "the queued write", func() bool { return len(must(c.nodes[0].service.replica(2)).machine.Waiting()) > 0 })
+	poll.Until(t, "the queued write", func() bool { return len(must(c.nodes[0].service.replica(2)).machine.Waiting()) > 0 })
 	c.split()
 	client.undecided.Delete(id.Sequence)
 	if got := number(t, (<-written).Rows); got != 11 {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/testhooks/inject"
 )
 
 // maxChangedIDs limits the changed IDs that a read set tracks individually.
@@ -87,7 +88,7 @@ func (s *readSet) recordWrite(number uint64, p object.PartitionID, w *writeSet) 
 		return
 	}
 	s.inFlight[number] = struct{}{}
-	if w.all || len(w.spans) > 0 || len(s.changed)+len(w.objects) > maxChangedIDs {
+	if w.all || len(w.spans) > 0 || len(s.changed)+len(w.objects) > inject.Shrink(inject.LeaderEvaluation, maxChangedIDs, 4) {
 		s.allChanged, s.changed = true, nil
 	}
 	if s.allChanged {

@@ -9,7 +9,8 @@ import (
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
 )
 
 // pausedClock is a real-time clock that can be paused.
@@ -131,7 +132,7 @@ func TestRecoverySkipsLiveCoordinator(t *testing.T) {
 		}
 		return command.TransactionUnknown
 	}
-	eventually(t, "the leader to have it for ten times RecoverAfter", func() bool { return state() == command.TransactionPrepared })
+	poll.Until(t, "the leader to have it for ten times RecoverAfter", func() bool { return state() == command.TransactionPrepared })
 	x.unregister()
 	checkNoLeftovers(t, nodes, 2)
 	if got := valueOf(t, c, 1, 1000); got != 0 {
@@ -174,7 +175,7 @@ func TestLocksAreReleasedWithSession(t *testing.T) {
 	fails.Wait = command.LockFails
 	skips := lockOf(other, 1001)
 	skips.Wait, skips.IDs = command.LockSkips, append(skips.IDs, idOf(1002))
-	eventually(t, "the leader to have queried the coordinator several times", func() bool {
+	poll.Until(t, "the leader to have queried the coordinator several times", func() bool {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
 		list := c.Transactions(ctx, []object.PartitionID{1})
@@ -244,11 +245,11 @@ func TestCoordinatorNodeFailure(t *testing.T) {
 			}
 		})
 	}
-	eventually(t, "some transactions", func() bool { return dying.client.counters.severalPartitions.Load() > 200 })
+	poll.Until(t, "some transactions", func() bool { return dying.client.counters.severalPartitions.Load() > 200 })
 	dying.transport.SetFilter(func(object.NodeID) bool { return false })
 	close(stop)
 	clients.Wait()
-	eventually(t, "all to be decided", func() bool {
+	poll.Until(t, "all to be decided", func() bool {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
 		for _, one := range nodes[0].client.Transactions(ctx, []object.PartitionID{1, 2}) {

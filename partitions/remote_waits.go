@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/waits"
+	"github.com/ssmr/ssmr/internal/observe/waits"
 )
 
 // reportWaitsFlag is set in the method number of a call whose statement records its waits. Only the leader knows

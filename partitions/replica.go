@@ -9,13 +9,14 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/broadcast"
-	"github.com/ssmr/ssmr/internal/cluster"
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/coordination/rowlocks"
+	"github.com/ssmr/ssmr/internal/lib/broadcast"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/observe/waits"
 	"github.com/ssmr/ssmr/internal/replication"
-	"github.com/ssmr/ssmr/internal/waits"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/transport"
 	"github.com/ssmr/ssmr/partitions/locality"
 	"github.com/ssmr/ssmr/partitions/state"
 	"github.com/ssmr/ssmr/partitions/state/reads"
@@ -99,7 +100,15 @@ func (r *replica) execute(ctx context.Context, from object.NodeID, encoded []byt
 		r.rejected.Add(1)
 		return rejectedOutcome(body, &command.Rejection{Reason: command.NotArrived}), nil
 	}
-	pass, err := r.acquireCommandLocks(ctx, conclusive, body)
+	var pass *rowlocks.Request
+	var err error
+	leaving, endMove := r.beginMove(body)
+	defer endMove()
+	if leaving != nil {
+		pass, err = r.acquireMoveLocks(ctx, leaving, conclusive)
+	} else {
+		pass, err = r.acquireCommandLocks(ctx, conclusive, body)
+	}
 	var why rejectionError
 	switch {
 	case errors.As(err, &why) && !conclusive:
@@ -110,8 +119,8 @@ func (r *replica) execute(ctx context.Context, from object.NodeID, encoded []byt
 	}
 	committed := false
 	defer func() { r.releaseCommandLocks(pass, committed) }()
-	if b, ok := body.(*command.Depart); ok && r.leavesRaftGroup(b) && len(pass.IDs)+len(pass.Spans) < len(b.Objects)+len(b.Spans) {
-		body = excludeLockedObjects(*b, pass)
+	if leaving != nil && len(pass.IDs)+len(pass.Spans) < len(leaving.Objects)+len(leaving.Spans) {
+		body = excludeLockedObjects(*leaving, pass)
 		encoded = command.WithBody(encoded, body)
 	}
 	if with := withCurrentGrant(body, pass); with != nil {
@@ -153,7 +162,9 @@ func (r *replica) execute(ctx context.Context, from object.NodeID, encoded []byt
 	outcome, err := e.result(ctx)
 	if pending, ok := outcome.(*state.PendingCommand); ok && err == nil {
 		defer e.finishAfter(pending)
-		outcome, err = r.awaitQueued(ctx, pending)
+		if outcome, err = r.awaitQueued(ctx, pending); err != nil {
+			r.locks.Inherit(r.queuedLocks(pending))
+		}
 	}
 	if err != nil {
 		return nil, err
@@ -203,12 +214,12 @@ func (r *replica) awaitQueued(ctx context.Context, pending *state.PendingCommand
 			if outcome := pending.Outcome(); outcome != nil {
 				return outcome, nil
 			}
-			return nil, fmt.Errorf("replica was replaced while a command was waiting: %w", cluster.ErrInterrupted)
+			return nil, fmt.Errorf("replica was replaced while a command was waiting: %w", transport.ErrInterrupted)
 		case <-ctx.Done():
-			return nil, fmt.Errorf("command is still waiting for a lock: %w: %w", cluster.ErrInterrupted, ctx.Err())
+			return nil, fmt.Errorf("command is still waiting for a lock: %w: %w", transport.ErrInterrupted, ctx.Err())
 		case role := <-roles:
 			if !role.Leading {
-				return nil, fmt.Errorf("leadership was lost while a command was waiting: %w", cluster.ErrInterrupted)
+				return nil, fmt.Errorf("leadership was lost while a command was waiting: %w", transport.ErrInterrupted)
 			}
 		}
 	}
@@ -232,7 +243,7 @@ func errorOutcome(body command.Body, failure *pgerror.Error) any {
 	return &command.Result{Err: failure}
 }
 
-func (r *replica) notLeader() error { return &cluster.NotLeader{Leader: r.group.Leader()} }
+func (r *replica) notLeader() error { return &transport.NotLeader{Leader: r.group.Leader()} }
 
 // mayAwait reports whether a command may refer to objects that are still moving to this partition.
 func mayAwait(body command.Body) bool {

@@ -8,12 +8,13 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/backoff"
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/coordination/rowlocks"
+	"github.com/ssmr/ssmr/internal/lib/backoff"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/rowlocks"
-	"github.com/ssmr/ssmr/internal/waits"
+	"github.com/ssmr/ssmr/internal/observe/waits"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/inject"
 	"github.com/ssmr/ssmr/partitions/state"
 )
 
@@ -38,6 +39,9 @@ func (r *replica) rowLocks() (*rowlocks.Table, error) {
 // awaitLock waits until q is granted. It fails if ctx ends, if it detects a deadlock (40P01), if this node loses
 // leadership, or if the partition leaves the Raft group. After an error, q holds no locks.
 func (r *replica) awaitLock(ctx context.Context, table *rowlocks.Table, q *rowlocks.Request) error {
+	if !q.Owner.IsZero() && len(q.IDs)+len(q.Spans) > 0 && inject.Now(inject.Deadlock) {
+		return errDeadlock(nil)
+	}
 	if table.Acquire(q) {
 		return nil
 	}
@@ -121,8 +125,7 @@ func (r *replica) lock(ctx context.Context, l *command.LockRequest) (*command.Lo
 	// A request without objects or spans only asks for the transaction's current lock grant. Confirm leadership
 	// first, because a newer leader could have granted the same locks to another transaction.
 	err = r.group.Read(ctx, func() error { return nil })
-	answer.Grant = table.GrantOf(l.Owner)
-	return answer, err
+	return table.Copies(l.Owner), err
 }
 
 // lockTargets locks the targets of a read or write as part of the same RPC.
@@ -162,7 +165,7 @@ func (b rejectionError) Error() string {
 // transactions that hold conflicting row locks. Later lock requests wait for the commands until releaseCommandLocks
 // is called. After an error the commands must not be proposed. The error is a rejectionError in these cases:
 //
-//   - command.LocksLost: the transaction has lost locks that it depends on.
+//   - command.LocksLost: the transaction has lost locks that it depends on, or must verify them after a split.
 //   - command.RowLocked: a transaction that spans Raft groups hit a row lock, which it must not wait for.
 //   - command.Cancelled: the commands do not fit in one log entry.
 //
@@ -171,6 +174,9 @@ func (b rejectionError) Error() string {
 // locks on the table, because they no longer protect the rows that their holders read.
 func (r *replica) acquireCommandLocks(ctx context.Context, conclusive bool, commands ...command.Body) (*rowlocks.Request, error) {
 	table, err := r.rowLocks()
+	if inject.Enabled && err == nil && !conclusive {
+		err = injectedRejection(commands)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -179,11 +185,6 @@ func (r *replica) acquireCommandLocks(ctx context.Context, conclusive bool, comm
 	spansRaftGroups, sameGrant := false, true
 	for _, body := range commands {
 		switch b := body.(type) {
-		case *command.Depart:
-			if r.leavesRaftGroup(b) {
-				q.IDs, q.Spans, q.Mode = append(q.IDs, b.Objects...), append(q.Spans, b.Spans...), command.ForUpdate
-				return q, r.acquireMoveLocks(ctx, table, q, conclusive)
-			}
 		case *command.InstallTable:
 			if r.machine.Fences(b) {
 				q.Spans, q.Mode, q.Exempt = append(q.Spans, command.TableSpans(b.Table)...), command.ForUpdate, b.Table.Holder
@@ -227,26 +228,41 @@ func (r *replica) acquireCommandLocks(ctx context.Context, conclusive bool, comm
 // behind the move for the same time.
 const moveLockTimeout = 250 * time.Millisecond
 
-// leavesRaftGroup reports whether b moves objects to another Raft group, whose leader would not know about their
-// locks.
-func (r *replica) leavesRaftGroup(b *command.Depart) bool {
-	return b.To != 0 && !b.CopyOnly && !r.inSameRaftGroup(b.To)
+// beginMove returns body if it moves objects to another Raft group, whose leader would not know about their locks. During
+// a split, that may become true of any move. A move within the Raft group delays splits until end is called.
+func (r *replica) beginMove(body command.Body) (leaving *command.Depart, end func()) {
+	b, ok := body.(*command.Depart)
+	if !ok || b.To == 0 || b.CopyOnly {
+		return nil, func() {}
+	}
+	r.locks.localMoves.Add(1) // before the check, so that either the move or the split sees the other
+	if !r.locks.IsSplitting() && r.inSameRaftGroup(b.To) {
+		return nil, func() { r.locks.localMoves.Add(-1) }
+	}
+	r.locks.localMoves.Add(-1)
+	return b, func() {}
 }
 
 // acquireMoveLocks acquires the locks for a move to another Raft group, waiting up to moveLockTimeout. If other
-// transactions still have some of the objects locked then, it removes those objects from q and grants the rest. It
+// transactions still have some of the objects locked then, the returned request has only the other objects. It
 // does not wait if conclusive is set, which means that an earlier attempt may be in the log.
-func (r *replica) acquireMoveLocks(ctx context.Context, table *rowlocks.Table, q *rowlocks.Request, conclusive bool) error {
+func (r *replica) acquireMoveLocks(ctx context.Context, b *command.Depart, conclusive bool) (*rowlocks.Request, error) {
+	table, err := r.rowLocks()
+	if err != nil {
+		return nil, err
+	}
+	q := &rowlocks.Request{Partition: r.id}
+	addMoveLocks(q, b)
 	if !conclusive {
 		table.SkipSlow(q)
 		waiting, cancel := context.WithTimeout(ctx, moveLockTimeout)
 		defer cancel()
 		if err := r.awaitLock(waiting, table, q); err == nil || ctx.Err() != nil || waiting.Err() == nil {
-			return err
+			return q, err
 		}
 	}
 	table.SkipHeld(q)
-	return nil
+	return q, nil
 }
 
 // excludeLockedObjects returns a copy of b whose Locked field lists the objects whose locks were not granted, so
@@ -268,6 +284,10 @@ func excludeLockedObjects(b command.Depart, granted *rowlocks.Request) *command.
 	}
 	b.Locked = slices.DeleteFunc(slices.Clone(b.Objects), func(id object.ID) bool { return free[id] && !held[id.Key()] })
 	return &b
+}
+
+func addMoveLocks(q *rowlocks.Request, b *command.Depart) {
+	q.IDs, q.Spans, q.Mode = append(q.IDs, b.Objects...), append(q.Spans, b.Spans...), command.ForUpdate
 }
 
 func addWriteLocks(q *rowlocks.Request, w *command.Write) {

@@ -13,11 +13,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/cluster"
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/coordination/rowlocks"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
-	"github.com/ssmr/ssmr/internal/rowlocks"
+	"github.com/ssmr/ssmr/internal/transport"
 	"github.com/ssmr/ssmr/partitions/locality"
 	"github.com/ssmr/ssmr/partitions/state"
 	"github.com/ssmr/ssmr/partitions/state/reads"
@@ -57,7 +57,7 @@ func NewService(cfg Config, network Network) (*Service, error) {
 	s := &Service{
 		cfg: cfg, node: network.Node(), network: network,
 		cursors:    cursorRegistry{node: network.Node(), limit: cfg.MaxCursors, budget: cfg.Memory, open: make(map[uint64]*readCursor)},
-		pins:       pinRegistry{node: network.Node(), limit: cfg.MaxPins, open: make(map[uint64]*pinEntry)},
+		pins:       newPinRegistry(network.Node(), &cfg),
 		replicas:   make(map[object.PartitionID]*replica),
 		admissions: make(map[object.RaftGroupID]*logAdmission), rowLocks: make(map[object.RaftGroupID]*raftGroupLocks),
 		indexLoads: make(map[indexLoadID]*indexLoader), indexLoadSlots: make(chan struct{}, min(runtime.GOMAXPROCS(0), runtime.NumCPU())),
@@ -96,7 +96,7 @@ func (s *Service) StateMachine(id object.StateMachineID) (replication.StateMachi
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed {
-		return nil, cluster.ErrClosed
+		return nil, transport.ErrClosed
 	}
 	return replicaMachine{r.machine, r}, nil
 }
@@ -195,7 +195,7 @@ func (s *Service) serve(r *replica, first bool) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed {
-		return cluster.ErrClosed
+		return transport.ErrClosed
 	}
 	s.replicas[r.id] = r
 	if first {
@@ -211,7 +211,7 @@ func (s *Service) replica(p object.PartitionID) (*replica, error) {
 	if r := s.replicas[p]; r != nil && !s.closed {
 		return r, nil
 	}
-	return nil, &cluster.NotLeader{}
+	return nil, &transport.NotLeader{}
 }
 
 // Leader returns the partition's leader according to the local replica. It returns "" if there is no local replica
@@ -264,6 +264,9 @@ func (s *Service) Close() error {
 	return nil
 }
 
+// HasReaders reports whether this node has open cursors or pinned states. No other node can take them over.
+func (s *Service) HasReaders() bool { return s.pins.count()+s.cursors.count() > 0 }
+
 // StopLeaderTransfers permanently stops automatic leadership transfers, and waits for a running transfer to
 // end. It is idempotent.
 func (s *Service) StopLeaderTransfers() { s.balancer.Close() }
@@ -281,7 +284,7 @@ func (s *Service) maintenanceLoop() {
 		}
 		now := s.cfg.Clock.Now()
 		s.cursors.endIdle(now.Add(-s.cfg.CursorIdle))
-		s.pins.endIdle(now.Add(-s.cfg.PinIdle))
+		s.pins.expire(now.Add(-s.cfg.PinIdle), now.Add(-pinClaimTimeout))
 		s.balancer.Tick(now)
 		s.mu.RLock()
 		for _, r := range s.replicas {
@@ -395,7 +398,7 @@ func (s *Service) handleRead(ctx context.Context, from object.NodeID, req []byte
 		chunk, err = s.read(ctx, from, p, q, false)
 	}
 	if errors.Is(err, replication.ErrStale) {
-		return nil, &cluster.NotLeader{Leader: s.Leader(p)}
+		return nil, &transport.NotLeader{Leader: s.Leader(p)}
 	}
 	if err != nil {
 		return nil, err

@@ -9,10 +9,11 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
 )
 
 func TestWriteAndReadFromAnyNode(t *testing.T) {
@@ -36,7 +37,7 @@ func TestWriteAndReadFromAnyNode(t *testing.T) {
 	stale := pointRead(1)
 	stale.MaxStaleness = 10_000
 	for _, n := range nodes {
-		eventually(t, "a stale read of the newest value", func() bool {
+		poll.Until(t, "a stale read of the newest value", func() bool {
 			chunk, err := n.client.Read(testContext(t), testPartition, stale)
 			return err == nil && len(chunk.Rows) == 1 && number(t, chunk.Rows) == 3
 		})
@@ -71,7 +72,7 @@ func TestCursors(t *testing.T) {
 			t.Fatal(err)
 		}
 		n.client.CloseCursor(testPartition, chunk.Cursor)
-		eventually(t, "the cursor to be closed", func() bool {
+		poll.Until(t, "the cursor to be closed", func() bool {
 			open := 0
 			for _, n := range nodes {
 				open += n.service.cursors.count()
@@ -114,7 +115,7 @@ func TestCursorsAreBoundedAndExpire(t *testing.T) {
 	if e := pgerror.As(err); e == nil || e.Code != "53400" {
 		t.Fatalf("one more: %v", err)
 	}
-	eventually(t, "idle cursors to be closed", func() bool { return nodes[0].service.cursors.count() == 0 })
+	poll.Until(t, "idle cursors to be closed", func() bool { return nodes[0].service.cursors.count() == 0 })
 }
 
 // Commands are retried with the same id across leader changes. Each increment takes effect once, and no
@@ -189,7 +190,7 @@ func TestErrorsDistinguishUnknownOutcome(t *testing.T) {
 	if e := pgerror.As(err); e == nil || e.Code != "40003" {
 		t.Errorf("at the leader: %v", err)
 	}
-	eventually(t, "the leader to step down", func() bool {
+	poll.Until(t, "the leader to step down", func() bool {
 		r, _ := leader.service.replica(testPartition)
 		return !r.group.IsLeader()
 	})
@@ -239,7 +240,7 @@ func TestCommandsWaitForObjectsInTransit(t *testing.T) {
 			t.Errorf("waiting read: %v %+v", err, chunk)
 		}
 	})
-	eventually(t, "both commands to wait", func() bool { return rep.parked.Load() == 2 })
+	poll.Until(t, "both commands to wait", func() bool { return rep.parked.Load() == 2 })
 	row := createOf(10, 1).Targets[0].Row
 	outcome, err := n.client.Execute(testContext(t), testPartition,
 		&command.Arrive{Move: 20, Objects: []command.ArrivingObject{{ID: idOf(1), Row: row}}})

@@ -8,12 +8,12 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/backoff"
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/coordination/rowlocks"
+	"github.com/ssmr/ssmr/internal/lib/backoff"
+	"github.com/ssmr/ssmr/internal/lib/wire"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/rowlocks"
-	"github.com/ssmr/ssmr/internal/wire"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 )
 
 // distributedDeadlockDelay is how long a lock request waits before its node checks for a deadlock across Raft
@@ -62,7 +62,10 @@ func (c *Client) Unlock(owner object.TransactionID) {
 	c.lockOwners.mu.Unlock()
 	for p := range locked {
 		if c.service == nil || c.service.unlock(p, owner, nil) != nil {
-			c.runAsync(func() { c.UnlockObjects(p, owner, nil) }) // if this fails, the leader's recovery releases them
+			c.queueCleanup(c.Leader(p), closeTimeout, 0, func(context.Context) (retry bool) {
+				c.UnlockObjects(p, owner, nil) // if this fails, the leader's recovery releases them
+				return false
+			})
 		}
 	}
 }
@@ -86,7 +89,10 @@ func (c *Client) unlock(owner object.TransactionID, in map[object.PartitionID]st
 			continue
 		}
 		if leader := c.Leader(p); leader != "" && leader != c.node { // otherwise the leader's recovery releases them
-			c.callAsync(leader, methodUnlock, appendTransaction(partitionRequest(p), owner))
+			c.queueCleanup(leader, closeTimeout, 0, func(ctx context.Context) (retry bool) {
+				_, _ = c.call(ctx, leader, methodUnlock, appendTransaction(partitionRequest(p), owner))
+				return false
+			})
 		}
 	}
 }

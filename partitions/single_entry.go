@@ -8,11 +8,12 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/lib/wire"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/observe/waits"
 	"github.com/ssmr/ssmr/internal/replication"
-	"github.com/ssmr/ssmr/internal/waits"
-	"github.com/ssmr/ssmr/internal/wire"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/crashpoint"
 	"github.com/ssmr/ssmr/partitions/state"
 )
 
@@ -146,20 +147,13 @@ func (j *singleEntryCall) end() {
 // outcome for up to ClientConfig.GracePeriod.
 func (j *singleEntryCall) send(ctx context.Context) ([]any, error) {
 	r := leaderRouter{c: j.c, p: j.calls[0].p, l: j.c.session(j.calls[0].p)}
+	crashpoint.Before(ctx, j.calls[0].body)
 	outcomes, err := j.sendToLeader(ctx, &r)
+	crashpoint.After(ctx, j.calls[0].body)
 	if err == nil || !r.outcomeUnknown || ctx.Err() == nil {
 		return outcomes, err
 	}
-	grace, cancel := context.WithTimeout(context.WithoutCancel(ctx), j.c.cfg.GracePeriod)
-	defer cancel()
-	defer context.AfterFunc(j.c.closingContext, cancel)()
-	if _, err := j.c.send(grace, j.calls[0].p, &command.CancelCommand{Command: j.calls[0].id}); err != nil {
-		return nil, err
-	}
-	if outcomes, late := j.sendToLeader(grace, &r); late == nil {
-		return outcomes, nil
-	}
-	return nil, err
+	return resolveAmbiguous(ctx, j.c, &j.calls[0], err, func(ctx context.Context) ([]any, error) { return j.sendToLeader(ctx, &r) })
 }
 
 func (j *singleEntryCall) sendToLeader(ctx context.Context, r *leaderRouter) ([]any, error) {

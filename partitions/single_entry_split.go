@@ -8,7 +8,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/planted"
+	"github.com/ssmr/ssmr/internal/testhooks/planted"
 )
 
 // errSeparated reports that a split has put the participants of a single-entry commit into different Raft groups. This

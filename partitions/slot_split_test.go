@@ -8,6 +8,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
 )
 
 // slotSplit is a cluster in which partition 1 gives the odd hash slots to partition 2.
@@ -125,14 +126,14 @@ func TestStateTransferDuringSlotSplit(t *testing.T) {
 			s.advance(state)
 			for _, n := range s.nodes {
 				if g := n.host.RaftGroup(1); n != behind {
-					eventually(t, "the last entry", func() bool { return g.AppliedIndex() >= leader.host.RaftGroup(1).AppliedIndex() })
+					poll.Until(t, "the last entry", func() bool { return g.AppliedIndex() >= leader.host.RaftGroup(1).AppliedIndex() })
 					if err := g.DiscardLog(testContext(t), g.AppliedIndex()); err != nil {
 						t.Fatal(err)
 					}
 				}
 			}
 			behind.transport.SetFilter(nil)
-			eventually(t, "the new leader", func() bool {
+			poll.Until(t, "the new leader", func() bool {
 				for _, n := range s.nodes {
 					if g := n.host.RaftGroup(1); n != behind && g.IsLeader() && behind.host.RaftGroup(1).AppliedIndex() >= g.AppliedIndex() {
 						_ = g.TransferLeadership(testContext(t), behind.id)
@@ -216,7 +217,7 @@ func TestOverlappingLargeTransactionsLetSwitchPass(t *testing.T) {
 		}
 		ended <- err
 	}()
-	eventually(t, "a rejected attempt", func() bool { return s.client.counters.locked.Load() > 0 || len(ended) > 0 })
+	poll.Until(t, "a rejected attempt", func() bool { return s.client.counters.locked.Load() > 0 || len(ended) > 0 })
 	if len(ended) > 0 {
 		t.Fatalf("the transaction has not waited: %v", <-ended)
 	}

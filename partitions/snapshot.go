@@ -7,10 +7,11 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/cluster"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/inject"
+	"github.com/ssmr/ssmr/internal/transport"
 )
 
 // snapshotTimeout is how long taking a snapshot is retried.
@@ -112,7 +113,7 @@ func (c *Client) pinAll(ctx context.Context, wanted []object.PartitionID, routes
 			routes[p].since = time.Time{}
 		}
 	}
-	if len(failed) > 0 || !valid {
+	if len(failed) > 0 || !valid || inject.Now(inject.SnapshotInconsistent) {
 		return s, nil, nil
 	}
 	if more = s.resolvePrepared(); len(more) > 0 {
@@ -221,6 +222,9 @@ func (s *Snapshot) Includes(p object.PartitionID) bool {
 }
 
 func (s *Snapshot) view(p object.PartitionID, v *command.StateView) error {
+	if p == 1 && inject.Now(inject.SnapshotLost) { // once per scan, however many partitions it reads
+		return errPinLost()
+	}
 	if s.keepAlive.tooOld() {
 		return errSnapshotTooOld()
 	}
@@ -283,7 +287,7 @@ func asPinLost(ctx context.Context, err error) error {
 	if ctx.Err() != nil || pgerror.As(err) != nil {
 		return err
 	}
-	if _, ok := errors.AsType[*cluster.RemoteError](err); ok {
+	if _, ok := errors.AsType[*transport.RemoteError](err); ok {
 		return err
 	}
 	return errors.Join(errPinLost(), err)

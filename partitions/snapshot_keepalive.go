@@ -5,7 +5,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 )
 
 // keepAliveInterval is how often a snapshot renews its pins on the nodes that hold them. It must be shorter than
@@ -55,15 +57,28 @@ func (s *Snapshot) renew() {
 	s.c.startBackground(func() {
 		ctx, cancel := context.WithTimeout(s.c.closingContext, closeTimeout)
 		defer cancel()
-		for p, part := range s.parts { // any request refreshes a pin; the next read reports a lost one
-			_, _ = s.c.movesArrived(ctx, p, part.pinned.Pin, nil)
-		}
+		s.refreshPins(ctx)
 		k.mu.Lock()
 		defer k.mu.Unlock()
 		if k.timer != nil {
 			k.timer.Reset(min(keepAliveInterval, left))
 		}
 	})
+}
+
+// refreshPins marks the snapshot's pins as used, with one RPC per node. Any request refreshes a pin, and a repeated
+// release has no other effect. Errors are ignored, because the next read reports a lost pin.
+func (s *Snapshot) refreshPins(ctx context.Context) {
+	parts, pins := make(map[object.NodeID][]object.PartitionID), make(map[object.NodeID][]command.SnapshotPin)
+	for p, part := range s.parts {
+		pin := part.pinned.Pin
+		parts[pin.Node], pins[pin.Node] = append(parts[pin.Node], p), append(pins[pin.Node], pin)
+	}
+	var all sync.WaitGroup
+	for node := range parts {
+		all.Go(func() { _, _ = s.c.releaseAt(ctx, node, parts[node], pins[node]) })
+	}
+	all.Wait()
 }
 
 // end stops the renewals.

@@ -5,7 +5,8 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
 )
 
 // KeepAlive renews a snapshot's pinned states on their nodes until the snapshot is too old or is closed.
@@ -40,15 +41,15 @@ func TestSnapshotKeepAlive(t *testing.T) {
 		}
 		return true
 	}
-	eventually(t, "all states to be renewed", renewed)
+	poll.Until(t, "all states to be renewed", renewed)
 	for _, node := range nodes {
-		node.service.pins.endIdle(idle)
+		node.service.pins.expire(idle, time.Time{})
 	}
 	if valuesIn(t, s, 2); pins() != 3 {
 		t.Fatalf("%d states are pinned", pins())
 	}
 	s.KeepAlive(time.Nanosecond)
-	eventually(t, "the snapshot to be too old", func() bool { return pins() == 0 })
+	poll.Until(t, "the snapshot to be too old", func() bool { return pins() == 0 })
 	_, err := s.Read(testContext(t), 1, scanRead())
 	if e := pgerror.As(err); e == nil || e.Code != pgerror.SnapshotTooOld {
 		t.Errorf("a read of an old snapshot: %v", err)

@@ -8,9 +8,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/cluster"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/transport"
 )
 
 // pinTimeout limits how long a round waits for all pins. Partitions that are already pinned delay their writers
@@ -65,23 +65,23 @@ func (g *pinRound) pin(ctx context.Context) map[object.PartitionID]error {
 		for i, p := range list {
 			switch {
 			case err != nil && ctx.Err() != nil:
-				g.failed[p] = cluster.ErrUnreachable // timed out; treat as retryable
+				g.failed[p] = transport.ErrUnreachable // timed out; treat as retryable
 			case err != nil:
 				g.failed[p] = err
 			case answers[i].leads:
 				g.pins[p] = answers[i].pin
 				g.c.session(p).setLeader(node)
 			default:
-				g.failed[p] = &cluster.NotLeader{Leader: answers[i].leader}
+				g.failed[p] = &transport.NotLeader{Leader: answers[i].leader}
 			}
 		}
 	})
 	return g.failed
 }
 
-// release lets all pinned partitions resume writes. The parameter whole tells whether every partition was pinned. If
-// it is false, the round has failed and release drops the pins. The result valid is true only if every partition was
-// pinned and withheld writes for the entire round.
+// release lets all pinned partitions resume writes. The parameter whole tells whether every partition was pinned. The
+// result valid is true only if every partition was pinned and withheld writes for the entire round. The caller must
+// unpin the returned states. All other pins of the round are dropped.
 func (g *pinRound) release(ctx context.Context, whole bool) (list []*pinnedState, valid bool) {
 	if !whole {
 		for node, parts := range g.partitionsByNode {
@@ -104,6 +104,9 @@ func (g *pinRound) release(ctx context.Context, whole bool) (list []*pinnedState
 			pins[i] = g.pins[p]
 		}
 		answers, err := g.c.releaseAt(ctx, node, parts, pins)
+		if err != nil {
+			g.c.unpin(node, pins)
+		}
 		g.mu.Lock()
 		defer g.mu.Unlock()
 		for i, p := range parts {
@@ -213,9 +216,9 @@ func partitionRequest(p object.PartitionID) []byte {
 	return binary.AppendUvarint(make([]byte, 0, 256), uint64(p))
 }
 
-// notLeader reports whether err is a cluster.NotLeader, and returns its leader hint.
+// notLeader reports whether err is a transport.NotLeader, and returns its leader hint.
 func notLeader(err error) (leader object.NodeID, not bool) {
-	if n, ok := errors.AsType[*cluster.NotLeader](err); ok {
+	if n, ok := errors.AsType[*transport.NotLeader](err); ok {
 		return n.Leader, true
 	}
 	return "", false

@@ -5,8 +5,8 @@ import (
 	"encoding/binary"
 
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/lib/wire"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/wire"
 )
 
 // pinAt asks a node to pin partitions. The responses are in the order of list.
@@ -103,7 +103,7 @@ func (s *Service) handleRelease(ctx context.Context, _ object.NodeID, req []byte
 	return out, nil
 }
 
-// unpin asks a node to drop pinned states. It does not block. If the request is not delivered, the pins expire
+// unpin asks a node to drop pinned states. It does not block. If the node stays unreachable, the pins expire
 // after Config.PinIdle.
 func (c *Client) unpin(node object.NodeID, pins []command.SnapshotPin) {
 	if node == c.node && c.service != nil {
@@ -116,7 +116,7 @@ func (c *Client) unpin(node object.NodeID, pins []command.SnapshotPin) {
 	for _, p := range pins {
 		req = appendPin(req, p)
 	}
-	c.callAsync(node, methodUnpin, req)
+	c.cleanUp(node, methodUnpin, req)
 }
 
 func (s *Service) handleUnpin(_ context.Context, _ object.NodeID, req []byte) ([]byte, error) {

@@ -4,26 +4,47 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"math"
 	"sync"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/cluster"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/replication"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/transport"
 	"github.com/ssmr/ssmr/partitions/state/reads"
+)
+
+const (
+	// budgetPerPin is the part of the memory budget that allows a node one pinned state. A state takes about 650
+	// bytes (TestManySnapshotsOfManyPartitions measures it) and is not charged to the budget, so that small statements
+	// still run if the budget is exhausted.
+	budgetPerPin = 4 << 10
+	// pinClaimTimeout is how long a pinned state waits for the second phase of its round. If the reply to the first
+	// phase is lost, the client does not know the pin's ID and cannot drop it.
+	pinClaimTimeout = 4 * pinTimeout
 )
 
 // pinRegistry holds the partition states that this node has pinned for snapshots.
 type pinRegistry struct {
-	node  object.NodeID
-	limit int
+	node      object.NodeID
+	limit     int // per partition
+	nodeLimit int // for all partitions together
 
 	mu     sync.Mutex // guards the fields below
 	open   map[uint64]*pinEntry
-	last   uint64 // most recently assigned ID
+	counts map[object.PartitionID]int // number of entries in open
+	last   uint64                     // most recently assigned ID
 	closed bool
+}
+
+func newPinRegistry(node object.NodeID, cfg *Config) pinRegistry {
+	nodeLimit := math.MaxInt
+	if cfg.Memory != nil {
+		nodeLimit = max(cfg.MaxPins, int(cfg.Memory.Bytes()/budgetPerPin))
+	}
+	return pinRegistry{node: node, limit: cfg.MaxPins, nodeLimit: nodeLimit, open: make(map[uint64]*pinEntry), counts: make(map[object.PartitionID]int)}
 }
 
 // pinEntry is the pinned state of one partition. It may start with a visibility hold, which keeps the Raft group's
@@ -32,6 +53,7 @@ type pinEntry struct {
 	partition object.PartitionID
 	pinned    *reads.PinnedState
 	used      time.Time                   // time of last use; guarded by pinRegistry.mu
+	claimed   bool                        // the client has shown that it knows the ID; guarded by pinRegistry.mu
 	hold      *replication.VisibilityHold // withholds the Raft group's new writes; may be nil; guarded by pinRegistry.mu
 }
 
@@ -47,15 +69,16 @@ func (s *pinRegistry) add(p *pinEntry, now time.Time) (command.SnapshotPin, erro
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed {
-		return command.SnapshotPin{}, cluster.ErrClosed
+		return command.SnapshotPin{}, transport.ErrClosed
 	}
-	if len(s.open) >= s.limit {
+	if s.counts[p.partition] >= s.limit || len(s.open) >= s.nodeLimit {
 		return command.SnapshotPin{}, pgerror.New(pgerror.ConfigurationLimitExceeded, "too many snapshots are open on node %s", s.node).
-			WithHint("At most %d partition states can be pinned. A state is released when its statement ends.", s.limit)
+			WithHint("A node can pin %d states of one partition, and %d in total. End some transactions or close some cursors.", s.limit, s.nodeLimit)
 	}
 	s.last = max(s.last+1, uint64(now.UnixNano()))
 	p.used = now
 	s.open[s.last] = p
+	s.counts[p.partition]++
 	return command.SnapshotPin{Node: s.node, ID: s.last}, nil
 }
 
@@ -67,7 +90,7 @@ func (s *pinRegistry) get(id command.SnapshotPin, p object.PartitionID, now time
 	if found == nil || id.Node != s.node || found.partition != p {
 		return nil, errPinLost()
 	}
-	found.used = now
+	found.used, found.claimed = now, true
 	return found, nil
 }
 
@@ -78,8 +101,10 @@ func (s *pinRegistry) end(id command.SnapshotPin) {
 	}
 }
 
-func (s *pinRegistry) endIdle(since time.Time) {
-	s.endWhere(func(_ uint64, p *pinEntry) bool { return p.used.Before(since) })
+// expire drops the states that were last used before idle, and those that were pinned before unclaimed and that no
+// request has named.
+func (s *pinRegistry) expire(idle, unclaimed time.Time) {
+	s.endWhere(func(_ uint64, p *pinEntry) bool { return p.used.Before(idle) || !p.claimed && p.used.Before(unclaimed) })
 }
 
 // endAll drops all pinned states and rejects new ones.
@@ -111,6 +136,7 @@ func (s *pinRegistry) endWhere(which func(uint64, *pinEntry) bool, named ...uint
 	holds := make([]*replication.VisibilityHold, len(ended))
 	for i, p := range ended {
 		holds[i], p.hold = p.hold, nil
+		s.counts[p.partition]--
 	}
 	s.mu.Unlock()
 	over, cancel := context.WithCancel(context.Background())
@@ -233,7 +259,7 @@ func translateUnpinned(err error) error {
 	return err
 }
 
-// readPinned starts a read of the pinned state that q.StateView.Pin identifies.
+// readPinned starts a read of the pinned state that q.View.Pin identifies.
 func (s *Service) readPinned(ctx context.Context, p object.PartitionID, q *command.Read) (*command.ReadChunk, error) {
 	one, err := s.pins.get(q.View.Pin, p, s.cfg.Clock.Now())
 	if err != nil {
@@ -256,7 +282,7 @@ func (s *Service) readState(ctx context.Context, p object.PartitionID, pinned *r
 	return s.attachCursor(ctx, p, chunk, query)
 }
 
-// evaluatePinned is like evaluate, but uses the pinned state that e.StateView.Pin identifies.
+// evaluatePinned is like evaluate, but uses the pinned state that e.View.Pin identifies.
 func (s *Service) evaluatePinned(ctx context.Context, p object.PartitionID, e *command.EvaluateRequest) (*command.EvaluateResult, error) {
 	one, err := s.pins.get(e.View.Pin, p, s.cfg.Clock.Now())
 	if err != nil {

@@ -7,10 +7,11 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
 )
 
 func mustSnapshot(t testing.TB, c *Client, parts ...object.PartitionID) *Snapshot {
@@ -64,7 +65,7 @@ func TestSnapshotsAreConsistent(t *testing.T) {
 			}
 			s.Close()
 			s.Close()
-			eventually(t, "the snapshot to be released", func() bool {
+			poll.Until(t, "the snapshot to be released", func() bool {
 				return nodes[0].service.pins.count()+nodes[1].service.pins.count()+nodes[2].service.pins.count() == 0
 			})
 			_, err := s.Read(testContext(t), 1, scanRead())
@@ -241,14 +242,14 @@ func TestSnapshotsKeepRealTimeOrder(t *testing.T) {
 
 func TestPinnedStatesAreBoundedAndExpire(t *testing.T) {
 	t.Parallel()
-	n := newClusterOf(t, 1, 2, func(c *Config) { c.MaxPins, c.PinIdle = 3, 10*time.Millisecond })[0]
+	n := newClusterOf(t, 1, 2, func(c *Config) { c.MaxPins, c.PinIdle = 1, 10*time.Millisecond })[0]
 	fill(t, n.client, 2, 1)
 	s := mustSnapshot(t, n.client, 1, 2)
 	_, err := n.client.Snapshot(testContext(t), []object.PartitionID{1, 2})
 	if e := pgerror.As(err); e == nil || e.Code != "53400" {
 		t.Fatalf("one more: %v", err)
 	}
-	eventually(t, "idle snapshots to be released", func() bool { return n.service.pins.count() == 0 })
+	poll.Until(t, "idle snapshots to be released", func() bool { return n.service.pins.count() == 0 })
 	_, err = s.Read(testContext(t), 1, scanRead())
 	if e := pgerror.As(err); e == nil || e.Code != "40001" {
 		t.Fatalf("read of an expired snapshot: %v", err)

@@ -9,12 +9,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/cluster"
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
+	"github.com/ssmr/ssmr/internal/transport"
 )
 
 // addTo returns an update that adds amount to one object and returns the new value.
@@ -139,7 +140,7 @@ func checkNoLeftovers(t testing.TB, nodes []*node, partitions int) {
 	for i := range list {
 		list[i] = object.PartitionID(i + 1)
 	}
-	eventually(t, "all transactions to be forgotten", func() bool {
+	poll.Until(t, "all transactions to be forgotten", func() bool {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
 		for _, one := range nodes[0].client.inspect(ctx, list, true) {
@@ -459,7 +460,7 @@ func (n delayedResponses) Call(ctx context.Context, to object.NodeID, method uin
 	case <-time.After(n.after):
 		return answer, err
 	case <-ctx.Done():
-		return nil, fmt.Errorf("%w: %w", cluster.ErrInterrupted, ctx.Err())
+		return nil, fmt.Errorf("%w: %w", transport.ErrInterrupted, ctx.Err())
 	}
 }
 

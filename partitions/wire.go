@@ -4,8 +4,8 @@ import (
 	"encoding/binary"
 
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/lib/wire"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/wire"
 )
 
 // wireDecoder adds the types of this package's RPC messages to a wire.Reader.

@@ -3,8 +3,8 @@ package pgwire
 import (
 	"context"
 
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/memory"
+	"github.com/ssmr/ssmr/internal/resource/memory"
+	"github.com/ssmr/ssmr/internal/sql/datum"
 )
 
 // bindMeter accounts for the memory and CPU time spent on decoding the parameters of a Bind. For some types, both

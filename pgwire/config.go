@@ -9,8 +9,8 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/memory"
-	"github.com/ssmr/ssmr/internal/timeslice"
+	"github.com/ssmr/ssmr/internal/resource/memory"
+	"github.com/ssmr/ssmr/internal/resource/timeslice"
 )
 
 const (

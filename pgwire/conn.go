@@ -13,12 +13,12 @@ import (
 
 	"github.com/jackc/pgproto3/v2"
 
-	"github.com/ssmr/ssmr/internal/memory"
-	"github.com/ssmr/ssmr/internal/notify"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/session"
-	"github.com/ssmr/ssmr/internal/socket"
-	"github.com/ssmr/ssmr/internal/timeslice"
+	"github.com/ssmr/ssmr/internal/coordination/notify"
+	"github.com/ssmr/ssmr/internal/lib/socket"
+	"github.com/ssmr/ssmr/internal/resource/memory"
+	"github.com/ssmr/ssmr/internal/resource/timeslice"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/session"
 )
 
 // conn is a client connection. One goroutine serves it. Other goroutines may call only cancelRunning,
@@ -183,6 +183,9 @@ func (c *conn) nextMessage() (pgproto3.FrontendMessage, error) {
 	if idle {
 		limit, over = c.session.IdleLimit()
 		c.idle = false
+		if c.drained() {
+			return nil, errShutdown
+		}
 	}
 	if c.r.r.Buffered() == 0 {
 		c.r.releaseLargeBuffer()
@@ -193,7 +196,11 @@ func (c *conn) nextMessage() (pgproto3.FrontendMessage, error) {
 	return c.r.next(c.srv.base)
 }
 
-// setReadTimeout sets the read deadline to limit from now; 0 clears it. If the server is shutting down, the
+// drained reports whether the connection must close because of Server.Drain. It is valid only between ReadyForQuery and the
+// next message, because the status does not show an implicit transaction.
+func (c *conn) drained() bool { return c.srv.isDraining() && c.session.Status() == session.Idle }
+
+// setReadTimeout sets the read deadline to limit from now; 0 clears it. If the connection is being terminated, the
 // deadline expires immediately.
 func (c *conn) setReadTimeout(limit time.Duration) {
 	var until time.Time
@@ -201,7 +208,7 @@ func (c *conn) setReadTimeout(limit time.Duration) {
 		until = time.Now().Add(limit)
 	}
 	_ = c.net.SetReadDeadline(until)
-	if c.srv.isDraining() {
+	if c.terminationReason() != nil {
 		c.wake()
 	}
 }
@@ -296,14 +303,14 @@ func (c *conn) handleSkipped(err *skippedMessageError) {
 }
 
 // reportFatalReadError sends the client a FATAL error if the read failed because of a protocol error, a timeout or
-// a shutdown.
+// a termination.
 func (c *conn) reportFatalReadError(err error) {
 	if e := pgerror.As(err); e != nil {
 		c.fatal(e)
 		return
 	}
-	if c.srv.isDraining() {
-		c.fatal(errShutdown)
+	if reason := c.terminationReason(); reason != nil {
+		c.fatal(reason)
 	}
 }
 

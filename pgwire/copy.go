@@ -9,8 +9,8 @@ import (
 
 	"github.com/jackc/pgproto3/v2"
 
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/waits"
+	"github.com/ssmr/ssmr/internal/observe/waits"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 )
 
 // errOutOfSync closes the connection if the client sends an unexpected message during COPY, as PostgreSQL does.
@@ -134,8 +134,6 @@ func (c *conn) nextCopyMessage(ctx context.Context) (pgproto3.FrontendMessage, e
 		if err = context.Cause(ctx); begun {
 			c.fatalErr = errOutOfSync
 		}
-	case c.srv.isDraining():
-		err, c.fatalErr = errShutdown, errShutdown
 	default:
 		err, c.fatalErr = over, over
 	}

@@ -7,7 +7,7 @@
 //	srv, err := pgwire.New(pgwire.Config{MaxConnections: 100}, backend)
 //	go srv.Serve(listener)
 //	...
-//	srv.Shutdown(ctx) // running statements may finish until ctx is done
+//	srv.Shutdown(ctx) // open transactions may finish until ctx is done
 //
 // # State machine
 //
@@ -27,5 +27,5 @@
 // that waits for a response therefore always gets it, and a pipelining client is served with few writes.
 //
 // A write blocks while the client is not reading, which stalls only that client's statement. A client that sends so
-// fast that the server never waits for it shares the CPU with similar clients in time slices (see internal/timeslice).
+// fast that the server never waits for it shares the CPU with similar clients in time slices (see internal/resource/timeslice).
 package pgwire

@@ -6,8 +6,8 @@ import (
 
 	"github.com/jackc/pgproto3/v2"
 
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/session"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/session"
 )
 
 // Reasons for cancelling a statement. The session obtains them from context.Cause.

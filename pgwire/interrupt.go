@@ -7,16 +7,16 @@ import (
 
 	"github.com/jackc/pgproto3/v2"
 
-	"github.com/ssmr/ssmr/internal/notify"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/session"
+	"github.com/ssmr/ssmr/internal/coordination/notify"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/session"
 )
 
 // interruptState holds the requests that other goroutines make of a connection. It is guarded by conn.mu.
 type interruptState struct {
 	terminated  *pgerror.Error // the reason for terminating the connection; nil if not terminated
 	waiting     bool           // the connection is blocked waiting for client input
-	interrupted bool           // a termination or notification is pending
+	interrupted bool           // a termination, drain or notification is pending
 }
 
 // terminate cancels the running statement and makes the connection close, sending reason to the client.
@@ -29,7 +29,8 @@ func (c *conn) terminate(reason *pgerror.Error) {
 	c.terminated = reason
 	c.cancel(reason)
 	_ = c.net.SetWriteDeadline(time.Now().Add(time.Second)) // the client may have stopped reading
-	c.interrupt()
+	c.interrupted = true
+	c.wake() // even in the middle of a message
 }
 
 // interrupt flags a pending request and wakes the connection if it is waiting for input. c.mu must be held.
@@ -48,17 +49,20 @@ func (c *conn) terminationReason() *pgerror.Error {
 }
 
 // reportError sends an error to the client. If the connection is being terminated, the client gets the termination
-// reason instead.
+// reason instead, unless that would hide that a statement may have taken effect.
 func (c *conn) reportError(err error) {
 	if reason := c.terminationReason(); reason != nil {
+		if e := pgerror.As(err); e != nil && (e.Code == pgerror.StatementCompletionUnknown || e.Code == reason.Code) {
+			reason = e // the session may have added a detail to the reason
+		}
 		c.fatalErr = reason
 		return
 	}
 	c.w.sendError("ERROR", c.clientError(err))
 }
 
-// wakeIdle prompts the connection to deliver pending notifications. A busy connection delivers them when it next
-// becomes idle.
+// wakeIdle prompts the connection to deliver pending notifications and to check for a drain. A busy connection does so
+// when it next becomes idle.
 func (c *conn) wakeIdle() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -93,6 +97,9 @@ func (c *conn) awaitInput(idle bool, limit time.Duration, over *pgerror.Error) e
 		}
 		if wanted && idle {
 			c.sendNotifications()
+			if c.drained() {
+				return errShutdown
+			}
 		}
 		_, err := c.r.r.Peek(1)
 		woken := c.endWait()
@@ -102,7 +109,7 @@ func (c *conn) awaitInput(idle bool, limit time.Duration, over *pgerror.Error) e
 		switch {
 		case err == nil:
 			return nil
-		case !errors.Is(err, os.ErrDeadlineExceeded) || c.srv.isDraining():
+		case !errors.Is(err, os.ErrDeadlineExceeded):
 			return err
 		case !woken:
 			return over

@@ -12,9 +12,9 @@ import (
 
 	"github.com/jackc/pgproto3/v2"
 
-	"github.com/ssmr/ssmr/internal/auth"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/session"
+	"github.com/ssmr/ssmr/internal/security/auth"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/session"
 )
 
 // AccessControl supplies the rules and secrets for authenticating clients.

@@ -2,13 +2,15 @@ package pgwire
 
 import (
 	"encoding/binary"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/jackc/pgproto3/v2"
 
-	"github.com/ssmr/ssmr/internal/memory"
+	"github.com/ssmr/ssmr/internal/resource/memory"
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
 )
 
 // Messages and rows that fit in the memory budget are served, and their memory is released as soon as the client is
@@ -21,11 +23,12 @@ func TestMessageAndRowMemoryAccounting(t *testing.T) {
 	// An idle client holds less than two chunks of the budget.
 	idle := func(clients int64) {
 		t.Helper()
-		for until := time.Now().Add(60 * time.Second); budget.Taken() > clients*128<<10; time.Sleep(time.Millisecond) {
-			if time.Now().After(until) {
-				t.Fatalf("%d clients hold %d bytes", clients, budget.Taken())
+		poll.NoError(t, "idle clients release their memory", func() error {
+			if taken := budget.Taken(); taken > clients*128<<10 {
+				return fmt.Errorf("%d clients hold %d bytes", clients, taken)
 			}
-		}
+			return nil
+		})
 	}
 	comment := func(bytes int) pgproto3.FrontendMessage {
 		return &pgproto3.Query{String: strings.Repeat(" ", bytes) + "insert"}

@@ -22,7 +22,7 @@ func (s *Server) admit(conn net.Conn) *pendingConn {
 	one.ctx, one.cancel = context.WithTimeout(s.base, s.cfg.StartupTimeout)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.draining {
+	if s.closed {
 		one.cancel()
 		return nil
 	}

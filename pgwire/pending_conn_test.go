@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/auth"
+	"github.com/ssmr/ssmr/internal/security/auth"
 )
 
 // A flood of silent connections does not lock out other clients. The oldest silent connections are closed first.

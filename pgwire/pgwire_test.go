@@ -16,7 +16,8 @@ import (
 
 	"github.com/jackc/pgproto3/v2"
 
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
 )
 
 func exchange(t *testing.T, ready int, msgs ...pgproto3.FrontendMessage) string {
@@ -243,11 +244,7 @@ func TestPanicClosesOnlyItsConnection(t *testing.T) {
 	if got := other.until(1); got != "C(INSERT 0 1) ZI" {
 		t.Errorf("the other connection: %s", got)
 	}
-	for deadline := time.Now().Add(60 * time.Second); backend.closed.Load() != 1; time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("the session was not closed")
-		}
-	}
+	poll.Until(t, "the session is closed", func() bool { return backend.closed.Load() == 1 })
 }
 
 // The server does not buffer results for a client that does not read them, and other clients are not blocked.
@@ -281,17 +278,9 @@ func TestDisconnectLogsNoError(t *testing.T) {
 	p := dial(t, addr)
 	p.login()
 	p.send(&pgproto3.Query{String: "rows 50000000"})
-	for deadline := time.Now().Add(60 * time.Second); backend.sent.Load() == 0; time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("no row was sent")
-		}
-	}
+	poll.Until(t, "a row is sent", func() bool { return backend.sent.Load() > 0 })
 	_ = p.conn.Close()
-	for deadline := time.Now().Add(60 * time.Second); backend.closed.Load() != 1; time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("the session was not closed")
-		}
-	}
+	poll.Until(t, "the session is closed", func() bool { return backend.closed.Load() == 1 })
 	if s := log.String(); strings.Contains(s, "level=ERROR") {
 		t.Errorf("logged: %s", s)
 	}
@@ -304,18 +293,15 @@ func TestDisconnectCancelsStatements(t *testing.T) {
 		t.Skip("only Linux reports that a client has disconnected")
 	}
 	_, backend, addr := start(t, Config{})
+	backend.waiting = make(chan struct{}, 40)
 	p := dial(t, addr)
 	p.login()
 	for range 40 {
 		p.send(&pgproto3.Query{String: "wait"})
 	}
-	time.Sleep(10 * time.Millisecond)
+	<-backend.waiting
 	_ = p.conn.Close()
-	for deadline := time.Now().Add(60 * time.Second); backend.closed.Load() != 1; time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("the session was not closed")
-		}
-	}
+	poll.Until(t, "the session is closed", func() bool { return backend.closed.Load() == 1 })
 }
 
 // lockedBuffer is a buffer that is safe for concurrent use.

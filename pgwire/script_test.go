@@ -16,9 +16,9 @@ import (
 
 	"github.com/jackc/pgproto3/v2"
 
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/session"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/session"
 )
 
 // scripted is a fake backend whose statements are keywords: "rows N", "insert", "fail", "internal", "wait", "echo"
@@ -126,6 +126,13 @@ func (s *scriptedSession) run(ctx context.Context, p *scriptedPortal, maxRows in
 	case "begin":
 		s.status = session.Active
 		return session.Completion{Tag: "BEGIN"}, nil
+	case "commit":
+		s.status = session.Idle
+		return session.Completion{Tag: "COMMIT"}, nil
+	case "unknown":
+		s.backend.waiting <- struct{}{}
+		<-ctx.Done()
+		return session.Completion{}, pgerror.New(pgerror.StatementCompletionUnknown, "unknown")
 	case "conflict":
 		s.commit = pgerror.New(pgerror.SerializationFailure, "conflict")
 		return session.Completion{Tag: "UPDATE 1"}, nil

@@ -9,11 +9,12 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/certs"
-	"github.com/ssmr/ssmr/internal/session"
-	"github.com/ssmr/ssmr/internal/socket"
+	"github.com/ssmr/ssmr/internal/lib/socket"
+	"github.com/ssmr/ssmr/internal/security/certs"
+	"github.com/ssmr/ssmr/internal/sql/session"
 )
 
 // ErrStatementStuck is returned by Shutdown if a statement keeps running after it was cancelled. The only remedy is
@@ -35,6 +36,7 @@ type Server struct {
 	statementStarted chan struct{} // wakes watchDisconnects when a statement starts
 	// cancelTimeout is how long Shutdown waits for statements to stop after cancelling them.
 	cancelTimeout time.Duration
+	drains        atomic.Int32 // number of calls of Drain that are in effect
 
 	mu         sync.Mutex // guards the fields below
 	listeners  map[net.Listener]struct{}
@@ -42,7 +44,7 @@ type Server struct {
 	pending    []*pendingConn   // connections not yet authenticated, oldest first
 	lastPID    uint32           // last assigned process ID, modulo pidsPerNode
 	nodeNumber uint32
-	draining   bool
+	closed     bool // Shutdown has been called
 	watching   bool
 }
 
@@ -65,7 +67,7 @@ func New(cfg Config, backend session.Backend) (*Server, error) {
 // be called for several listeners, which it closes.
 func (s *Server) Serve(l net.Listener) error {
 	s.mu.Lock()
-	if s.draining {
+	if s.closed {
 		s.mu.Unlock()
 		_ = l.Close()
 		return ErrServerClosed
@@ -79,7 +81,7 @@ func (s *Server) Serve(l net.Listener) error {
 	for {
 		c, err := l.Accept()
 		if err != nil {
-			if s.isDraining() {
+			if s.isClosed() {
 				return ErrServerClosed
 			}
 			if errors.Is(err, net.ErrClosed) {
@@ -121,7 +123,7 @@ func (s *Server) watchDisconnects() {
 		time.Sleep(max(disconnectPollInterval, time.Duration(len(conns))*pollDelayPerClient+time.Duration(running)*pollDelayPerStatement))
 		s.mu.Lock()
 		conns = slices.AppendSeq(conns[:0], maps.Values(s.conns))
-		ended := s.draining && len(conns) == 0
+		ended := s.closed && len(conns) == 0
 		s.mu.Unlock()
 		if ended {
 			return
@@ -142,20 +144,14 @@ func (s *Server) watchDisconnects() {
 	}
 }
 
-func (s *Server) isDraining() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.draining
-}
-
 // register assigns a connection its process ID and cancel key. It returns false if no connection slot is free or
-// the server is shutting down.
+// the server is draining.
 func (s *Server) register(c *conn) bool {
 	var secret [4]byte
 	_, _ = rand.Read(secret[:])
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.draining || len(s.conns) >= s.cfg.MaxConnections+s.cfg.ReservedConnections {
+	if s.isDraining() || len(s.conns) >= s.cfg.MaxConnections+s.cfg.ReservedConnections {
 		return false
 	}
 	c.reserved = len(s.conns) >= s.cfg.MaxConnections
@@ -222,44 +218,4 @@ func (s *Server) Connections() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return len(s.conns)
-}
-
-// Shutdown stops accepting clients and closes idle connections with SQLSTATE 57P01. Running statements may finish
-// until ctx is done and are then cancelled. Shutdown returns after the last connection has closed, with ctx's error
-// if it had to cancel statements. It returns ErrStatementStuck if a cancelled statement does not stop.
-func (s *Server) Shutdown(ctx context.Context) error {
-	s.mu.Lock()
-	s.draining = true
-	for l := range s.listeners {
-		_ = l.Close()
-	}
-	for _, c := range s.conns {
-		c.wake()
-	}
-	s.mu.Unlock()
-
-	done := make(chan struct{})
-	go func() {
-		s.serving.Wait()
-		close(done)
-	}()
-	select {
-	case <-done:
-		return nil
-	case <-ctx.Done():
-	}
-	s.cancelBase(errShutdown)
-	s.mu.Lock()
-	for _, c := range s.conns {
-		c.cancelRunning(errShutdown)
-		// A client that does not read its results must not block the shutdown.
-		_ = c.net.SetWriteDeadline(time.Now().Add(time.Second))
-	}
-	s.mu.Unlock()
-	select {
-	case <-done:
-		return ctx.Err()
-	case <-time.After(s.cancelTimeout):
-		return ErrStatementStuck
-	}
 }

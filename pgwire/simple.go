@@ -3,7 +3,7 @@ package pgwire
 import (
 	"context"
 
-	"github.com/ssmr/ssmr/internal/session"
+	"github.com/ssmr/ssmr/internal/sql/session"
 )
 
 // query handles a Query message. It runs the statements in order and stops at the first error.

@@ -17,9 +17,9 @@ import (
 
 	"github.com/jackc/pgproto3/v2"
 
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/session"
-	"github.com/ssmr/ssmr/internal/socket"
+	"github.com/ssmr/ssmr/internal/lib/socket"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/session"
 )
 
 const (

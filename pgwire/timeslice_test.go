@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/socket"
-	"github.com/ssmr/ssmr/internal/timeslice"
+	"github.com/ssmr/ssmr/internal/lib/socket"
+	"github.com/ssmr/ssmr/internal/resource/timeslice"
 )
 
 // A client that waits for each response never waits for a time slice. If a client sends so fast that there is

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/certs"
+	"github.com/ssmr/ssmr/internal/security/certs"
 )
 
 // certified returns a server certificate, and a pool that trusts its certificate authority.

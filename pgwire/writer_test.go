@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/memory"
-	"github.com/ssmr/ssmr/internal/session"
+	"github.com/ssmr/ssmr/internal/resource/memory"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/session"
 )
 
 // If a statement is canceled while a long row is encoded, no part of the incomplete row is queued.

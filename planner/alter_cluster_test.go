@@ -8,8 +8,8 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/planner/execute/executetest"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/tests/lib/memcluster"
 )
 
 // echoAdmin answers each request with a notice that describes it.
@@ -38,7 +38,7 @@ func (echoAdmin) FinalizeUpgrade(context.Context) ([]*pgerror.Error, error) { re
 
 func TestAlterClusterAndNode(t *testing.T) {
 	var log strings.Builder
-	b := newBackend(t, executetest.New(1), Config{Audit: slog.New(slog.NewTextHandler(&log, nil))})
+	b := newBackend(t, memcluster.New(t, 1), Config{Audit: slog.New(slog.NewTextHandler(&log, nil))})
 	b.deps.Admin = echoAdmin{}
 	connect(t, b, nil).do(t, "CREATE USER eve IN ROLE ssmr_admin")
 	for _, c := range []struct{ user, sql, want string }{

@@ -1,10 +1,11 @@
 package planner
 
 import (
+	"cmp"
 	"errors"
 	"log/slog"
 
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/dialect/lexer"
 	"github.com/ssmr/ssmr/planner/execute/routing"
@@ -24,36 +25,25 @@ func (r *statementRun) audit(p *plan.Plan, err error) {
 		return
 	}
 	message, secret := "schema change", "password"
-	moves := false
-	if p != nil { // a statement with a cached plan has no syntax tree
-		_, moves = p.Root.(*plan.Move)
-	}
-	if _, ok := st.tree.(*ast.Move); ok || moves {
-		message, secret = "move", "" // redact all strings, which are row values
-	}
-	switch st.tree.(type) {
-	case *ast.CreateRole, *ast.AlterRole, *ast.AlterSettings, *ast.DropRole, *ast.GrantRole:
-		message = "role change"
-	case *ast.Backup:
-		message = "backup"
-	case *ast.Restore:
-		message = "restore"
-	case *ast.AlterCluster, *ast.FinalizeUpgrade, *ast.AlterNode:
-		message = "cluster change"
-	case *ast.Grant, *ast.AlterDefaults:
-		message = "privilege change"
-	case *ast.CreatePlacementPolicy, *ast.AlterPlacementPolicy, *ast.DropPlacementPolicy:
+	switch st.subject() {
+	case ast.DataSubject, ast.SessionSubject, ast.TransactionSubject, ast.MaintenanceSubject:
+		return
+	case ast.PlacementPolicySubject:
 		secret = ""
-	case *ast.CreateRowSecurityPolicy, *ast.AlterRowSecurityPolicy, *ast.DropRowSecurityPolicy, *ast.CreateTable, *ast.CreateView, *ast.CreateTableAs, *ast.DropTable, *ast.AlterTable, *ast.AlterPlacementGroup, *ast.AlterPartition,
-		*ast.Comment, *ast.CreateExtension, *ast.DropExtension, *ast.CreateEnum, *ast.CreateComposite, *ast.CreateCollation, *ast.AlterCollation, *ast.DropCollation, *ast.CreateDomain, *ast.AlterType, *ast.AlterDomain, *ast.DropType, *ast.CreateSequence, *ast.AlterSequence, *ast.DropSequence,
-		*ast.CreateRoutine, *ast.AlterRoutine, *ast.DropRoutine, *ast.CreateAggregate, *ast.CreateOperator, *ast.AlterOperator, *ast.DropOperator,
-		*ast.Truncate, *ast.CreateDatabase, *ast.AlterDatabase, *ast.DropDatabase, *ast.CreateSchema, *ast.DropSchema, *ast.AlterSchema, *ast.ReassignOwned, *ast.DropOwned:
-	default:
-		if message != "move" {
-			return
-		}
+	case ast.RoleSubject:
+		message = "role change"
+	case ast.PrivilegeSubject:
+		message = "privilege change"
+	case ast.ClusterSubject:
+		message = "cluster change"
+	case ast.MoveSubject:
+		message, secret = "move", "" // redact all strings, which are row values
+	case ast.BackupSubject:
+		message = "backup"
+	case ast.RestoreSubject:
+		message = "restore"
 	}
-	text := lexer.Redact(st.text, secret)
+	text := lexer.Redact(cmp.Or(st.text, st.partOf), secret)
 	about := []any{"user", s.conn.User, "role", s.identity.acting.name, "database", s.conn.Database, "client", s.conn.Remote}
 	if p != nil {
 		about = append(about, "command", p.Tag)

@@ -7,19 +7,20 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/advisory"
-	"github.com/ssmr/ssmr/internal/auth"
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/notify"
+	"github.com/ssmr/ssmr/internal/coordination/advisory"
+	"github.com/ssmr/ssmr/internal/coordination/notify"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/session"
-	"github.com/ssmr/ssmr/internal/spill"
-	"github.com/ssmr/ssmr/internal/timeslice"
+	"github.com/ssmr/ssmr/internal/resource/spill"
+	"github.com/ssmr/ssmr/internal/resource/timeslice"
+	"github.com/ssmr/ssmr/internal/security/auth"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/session"
 	"github.com/ssmr/ssmr/planner/activity"
 	"github.com/ssmr/ssmr/planner/backups"
 	"github.com/ssmr/ssmr/planner/bind"
 	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/planner/execute/txn"
 	"github.com/ssmr/ssmr/planner/pgcatalog"
 	"github.com/ssmr/ssmr/planner/plancache"
 	"github.com/ssmr/ssmr/planner/settings"
@@ -87,7 +88,7 @@ func (c Config) capWorkMem(bytes int64) int64 {
 // Dependencies holds the components that sessions use.
 type Dependencies struct {
 	Executor *execute.Executor
-	Catalog  execute.Catalog
+	Catalog  txn.Catalog
 	// Policies validates the placement options of CREATE TABLE and ALTER TABLE.
 	Policies bind.PlacementPolicies
 	Clock    execute.Clock // nil means the system clock

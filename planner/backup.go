@@ -2,11 +2,11 @@ package planner
 
 import (
 	"context"
-	"strings"
 
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/session"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/session"
+	"github.com/ssmr/ssmr/internal/sql/sqlquote"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/backups"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -70,7 +70,7 @@ func (r *statementRun) runBackupEngine(ctx context.Context, tag string, run func
 // BackUpCluster runs BACKUP in an internal session. Like a client's statement, it is audited and appears in ssmr.jobs.
 func (b *Backend) BackUpCluster(ctx context.Context, url string) error {
 	return b.withInternalSession(0, func(s *Session) error {
-		text := session.StatementText{SQL: "BACKUP TO '" + strings.ReplaceAll(url, "'", "''") + "'"}
+		text := session.StatementText{SQL: "BACKUP TO " + sqlquote.Literal(url)}
 		_, err := s.Query(ctx, text, 0, 1, ignoredRows{})
 		return err
 	})

@@ -5,18 +5,19 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/session"
-	"github.com/ssmr/ssmr/internal/workload"
+	"github.com/ssmr/ssmr/internal/observe/workload"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/session"
 	"github.com/ssmr/ssmr/planner/execute"
-	"github.com/ssmr/ssmr/planner/execute/executetest"
+	"github.com/ssmr/ssmr/planner/execute/txn"
+	"github.com/ssmr/ssmr/tests/lib/memcluster"
 )
 
 // canned returns a fixed result for every read and write, so that benchmarks measure only the session and the
 // executor.
 type canned struct {
-	execute.Partitions
+	txn.Partitions
 	chunk  command.ReadChunk
 	result command.Result
 }
@@ -40,7 +41,7 @@ func prepared(b testing.TB, sql string) (session.Session, []datum.Datum) {
 }
 
 func preparedWithSampler(b testing.TB, sql string, sampler *workload.Sampler) (session.Session, []datum.Datum) {
-	w := executetest.New(4)
+	w := memcluster.New(b, 4)
 	c := connect(b, newBackend(b, w, Config{}), nil)
 	if err := c.query(context.Background(), "CREATE TABLE t (id int PRIMARY KEY, n int)"); err != nil {
 		b.Fatal(err)

@@ -8,13 +8,13 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/planner/execute/executetest"
+	"github.com/ssmr/ssmr/tests/lib/memcluster"
 )
 
 // If a node fails while it builds a unique index or a foreign key, another node resumes the build. It drops the
 // index or constraint if the rows violate it.
 func TestOrphanedBuildsAreResumed(t *testing.T) {
-	w, ctx := executetest.New(2), context.Background()
+	w, ctx := memcluster.New(t, 2), context.Background()
 	b := newBackend(t, w, Config{})
 	c := connect(t, b, nil)
 	exec := func(sql string) {
@@ -103,7 +103,7 @@ func TestPanicInResumedBuild(t *testing.T) {
 // The NOT NULL of a new primary key is not visible until the key is built. A node that resumed the build could not
 // roll it back, and another session could rely on it.
 func TestAddedKeyLeavesNothingToResume(t *testing.T) {
-	w, ctx := executetest.New(2), context.Background()
+	w, ctx := memcluster.New(t, 2), context.Background()
 	c := connect(t, newBackend(t, w, Config{}), nil)
 	if err := c.query(ctx, "CREATE TABLE t (a int); INSERT INTO t VALUES (1), (1)"); err != nil {
 		t.Fatal(err)
@@ -117,5 +117,28 @@ func TestAddedKeyLeavesNothingToResume(t *testing.T) {
 	})
 	if err := c.query(ctx, "ALTER TABLE t ADD PRIMARY KEY (a) DEFERRABLE"); sqlState(err) != "23505" || seen.Load() {
 		t.Errorf("the error is %v, NOT NULL was seen: %v", err, seen.Load())
+	}
+}
+
+// A resumed build calls the index's functions as the table's owner, although its session belongs to a superuser.
+func TestResumedBuildRunsAsOwner(t *testing.T) {
+	w, ctx := memcluster.New(t, 2).UseNewestFormat(), t.Context()
+	s := openRunAsSession(t, w)
+	s.must("GRANT CREATE ON SCHEMA public TO ada", "COMMIT", "SET ROLE ada",
+		`CREATE FUNCTION f(int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS $$BEGIN ASSERT current_user = 'ada'; RETURN (SELECT $1); END$$`,
+		"CREATE TABLE t (id int PRIMARY KEY, n int)", "CREATE UNIQUE INDEX ON t (f(n))", "INSERT INTO t VALUES (1, 1), (2, 2)")
+	next := *w.Catalog().Relation("public", "t")
+	x := next.Indexes[0]
+	next.Indexes = append(slices.Clip(next.Indexes),
+		catalog.Index{Name: "orphan", Method: "btree", Unique: true, Building: true, Reads: x.Reads, Keys: x.Keys})
+	if _, err := w.AlterTable(ctx, catalog.TableChange{Base: catalog.TableRef{ID: next.ID, Version: next.Version, Name: "t"}, Table: &next}); err != nil {
+		t.Fatal(err)
+	}
+	table := w.Catalog().Relation("public", "t")
+	if err := s.backend.finishBuild(ctx, table, table.BuildsInProgress()[0]); err != nil {
+		t.Fatal(err)
+	}
+	if x := w.Catalog().Relation("public", "t").Indexes; len(x) != 2 || x[1].Building {
+		t.Errorf("indexes are %+v", x)
 	}
 }

@@ -7,20 +7,21 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/session"
-	"github.com/ssmr/ssmr/internal/spill"
-	"github.com/ssmr/ssmr/internal/stopwatch"
-	"github.com/ssmr/ssmr/internal/timeslice"
+	"github.com/ssmr/ssmr/internal/resource/spill"
+	"github.com/ssmr/ssmr/internal/resource/timeslice"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/session"
+	"github.com/ssmr/ssmr/internal/testhooks/stopwatch"
 	"github.com/ssmr/ssmr/planner/execute"
-	"github.com/ssmr/ssmr/planner/execute/executetest"
 	"github.com/ssmr/ssmr/planner/execute/routing"
+	"github.com/ssmr/ssmr/planner/execute/txn"
+	"github.com/ssmr/ssmr/tests/lib/memcluster"
 )
 
-// untimed pauses the stopwatch during partition calls, because the fake partitions never check for cancellation.
+// untimed pauses the stopwatch during partition calls, which BenchmarkCancellationLatency in partitions/state measures.
 type untimed struct {
-	execute.Partitions
+	txn.Partitions
 	w *stopwatch.Watch
 }
 
@@ -113,7 +114,8 @@ func expand(text string) string {
 
 // run executes the statement in a new database.
 func (l largeStatement) run(b *testing.B, w *stopwatch.Watch) error {
-	world := executetest.New(4)
+	world := memcluster.New(b, 4)
+	defer world.Close()
 	deps := world.Dependencies()
 	deps.Partitions = untimed{world, w}
 	x, err := execute.New(execute.Config{}, deps)

@@ -5,9 +5,9 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -28,38 +28,16 @@ func isCompound(tree ast.Statement) bool {
 	return false
 }
 
-// runCompound executes a compound statement. If the statement is alone in its transaction, it is retried after a
-// conflict.
+// runCompound executes a compound statement. Completed substatements are not undone, so after a conflict the statement
+// is restarted only if it owns its transaction.
 func (r *statementRun) runCompound(ctx context.Context, substatements func(context.Context) error) error {
 	s := r.s
-	once := func() error {
-		alone := s.frame.alone
-		s.frame.alone = false
-		defer func() { s.frame.alone = alone }()
-		return substatements(ctx)
+	r.chooseTransaction(true)
+	s.tx.ensure()
+	if err := s.tx.replay.guardSideEffect(); err != nil {
+		return err
 	}
-	if !s.frame.alone || s.tx.txn != nil || s.tx.block == explicitBlock {
-		s.tx.ensure()
-		if err := s.tx.replay.guardSideEffect(); err != nil {
-			return err
-		}
-		return once()
-	}
-	for tries := 1; ; tries++ {
-		work := s.tx.ensure()
-		err := once()
-		if err == nil {
-			err = s.temporary.runOnCommitActions(ctx)
-		}
-		if err == nil {
-			err = work.Commit(ctx)
-		}
-		work.Rollback()
-		s.tx.txn = nil
-		if err == nil || !isConflict(err) || tries == maxRestarts {
-			return err
-		}
-	}
+	return asConflict(substatements(ctx))
 }
 
 // runSubstatements executes the substatements of a statement for which isCompound is true.
@@ -133,8 +111,9 @@ func (r *statementRun) insertRows(ctx context.Context, into *ast.Insert, owner o
 
 // runSubstatement executes one substatement of a compound statement.
 func (r *statementRun) runSubstatement(ctx context.Context, tree ast.Statement) (*substatementResult, error) {
-	in := statementRun{s: r.s, st: &statement{tree: tree, deferred: true, offset: r.st.offset, declared: r.types, scope: r.st.scope}, params: r.params, isSubstatement: true}
+	in := statementRun{s: r.s, st: &statement{tree: tree, partOf: r.st.text, deferred: true, offset: r.st.offset, declared: r.types, scope: r.st.scope}, params: r.params, isSubstatement: true}
 	defer in.close()
+	defer r.effects.merge(&in.effects)
 	if err := in.start(ctx); err != nil {
 		return nil, err
 	}

@@ -5,10 +5,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/session"
-	"github.com/ssmr/ssmr/internal/spill"
+	"github.com/ssmr/ssmr/internal/resource/spill"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/session"
 	"github.com/ssmr/ssmr/planner/activity"
 )
 

@@ -3,13 +3,13 @@ package planner
 import (
 	"testing"
 
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/planner/execute/executetest"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/tests/lib/memcluster"
 )
 
 // A constraint violation names the schema of the table that was written.
 func TestViolationNamesSchema(t *testing.T) {
-	c := connect(t, newBackend(t, executetest.New(1), Config{}), nil)
+	c := connect(t, newBackend(t, memcluster.New(t, 1), Config{}), nil)
 	c.do(t, `CREATE SCHEMA a; CREATE SCHEMA b;
 		CREATE TABLE t (id int PRIMARY KEY); CREATE TABLE a.t (id int PRIMARY KEY);
 		CREATE TABLE b.child (id int NOT NULL REFERENCES t ON DELETE SET NULL);
@@ -31,7 +31,7 @@ func TestViolationNamesSchema(t *testing.T) {
 
 // A violation of a domain constraint names the domain's schema.
 func TestViolationNamesSchemaOfDomain(t *testing.T) {
-	c := connect(t, newBackend(t, executetest.New(1), Config{}), nil)
+	c := connect(t, newBackend(t, memcluster.New(t, 1), Config{}), nil)
 	c.do(t, "CREATE SCHEMA a; CREATE DOMAIN a.small AS int NOT NULL CHECK (VALUE < 5); CREATE TABLE t (n a.small); INSERT INTO t VALUES (1)")
 	for _, sql := range []string{"SELECT 7::a.small", "INSERT INTO t VALUES (NULL)", "UPDATE t SET n = n + 7"} {
 		if err := pgerror.As(c.query(t.Context(), sql)); err == nil || err.Schema != "a" || err.DataType != "small" {

@@ -6,16 +6,17 @@ import (
 	"io"
 	"slices"
 
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
-	"github.com/ssmr/ssmr/internal/memory"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/session"
-	"github.com/ssmr/ssmr/internal/spill"
+	"github.com/ssmr/ssmr/internal/resource/memory"
+	"github.com/ssmr/ssmr/internal/resource/spill"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/session"
+	"github.com/ssmr/ssmr/internal/testhooks/inject"
 	"github.com/ssmr/ssmr/planner/copydata"
-	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/execute/operator"
 	"github.com/ssmr/ssmr/planner/execute/routing"
+	"github.com/ssmr/ssmr/planner/execute/stmt"
 	"github.com/ssmr/ssmr/planner/pgcatalog"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -44,7 +45,7 @@ const (
 )
 
 // attachCopyInput returns a copy of settings that reads the input rows of a COPY FROM from the client.
-func (r *statementRun) attachCopyInput(c *plan.Copy, settings *execute.Settings) (*execute.Settings, error) {
+func (r *statementRun) attachCopyInput(c *plan.Copy, settings *stmt.Settings) (*stmt.Settings, error) {
 	if r.input == nil {
 		client, err := r.s.conn.copier()
 		if err != nil {
@@ -163,7 +164,7 @@ func (in *copyInput) buffer(ctx context.Context, b []byte) error {
 	}
 	last := len(in.blocks) - 1
 	if last < 0 || len(in.blocks[last])+len(b) > cap(in.blocks[last]) {
-		if in.space != nil && (len(in.blocks) == maxCopyBlocks || len(b) > copyBlockBytes*maxCopyBlocks) {
+		if in.space != nil && (len(in.blocks) == inject.Shrink(inject.WorkMem, maxCopyBlocks, 0) || len(b) > copyBlockBytes*maxCopyBlocks) {
 			in.spilled = in.space.Run()
 			return in.spilled.Append(b)
 		}

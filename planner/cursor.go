@@ -8,11 +8,11 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
-	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/planner/execute/txn"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -25,7 +25,7 @@ func (r *statementRun) declare(ctx context.Context, d *ast.DeclareCursor) error 
 		return pgerror.New(pgerror.InvalidCursorDefinition, "cannot specify both SCROLL and NO SCROLL")
 	case len(d.Query.Locking) > 0 && (d.Hold || d.Scroll):
 		return errCursorLocks(d)
-	case s.tx.block == implicitBlock && !d.Hold:
+	case s.tx.outsideBlock() && !d.Hold:
 		return errOnlyInTransaction("DECLARE CURSOR")
 	case s.portals.get(d.Name) != nil:
 		return errPortalExists(d.Name)
@@ -359,8 +359,8 @@ func (set *portalSet) cursorKey(name, table string, oid uint32, column int) (dat
 
 // trackCursorKeys makes the transaction record what becomes of the rows that can be updated through a cursor with the
 // given plan. It returns the point in that record at which the cursor reads its rows.
-func (tx *transaction) trackCursorKeys(p *plan.Plan) (now execute.KeyHistoryMark) {
-	if q, ok := p.Root.(*plan.Query); ok && (tx.txn != nil || tx.block != implicitBlock) {
+func (tx *transaction) trackCursorKeys(p *plan.Plan) (now txn.KeyHistoryMark) {
+	if q, ok := p.Root.(*plan.Query); ok && (tx.txn != nil || !tx.outsideBlock()) {
 		for _, at := range q.Positions {
 			now = tx.ensure().KeyHistory().Track(at.Table)
 		}

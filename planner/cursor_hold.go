@@ -5,30 +5,41 @@ import (
 	"math"
 	"slices"
 
-	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/planner/execute/operator"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// holdCursors reads the remaining rows of all WITH HOLD cursors before a commit, so that the cursors can outlive
-// the transaction.
-func (set *portalSet) holdCursors(ctx context.Context) error {
+// prepareCommit reads the remaining rows of the transaction's WITH HOLD cursors, so that they can outlive it, and closes
+// its other portals.
+func (set *portalSet) prepareCommit(ctx context.Context) error {
 	for _, p := range set.byName {
-		if !p.hold || p.detached {
-			continue
-		}
 		var err error
-		if p.scroll != nil {
+		switch {
+		case p.detached:
+		case !p.hold:
+			if p != set.active {
+				set.drop(p)
+			}
+		case p.scroll != nil:
 			_, err = p.scroll.load(ctx, math.MaxInt64)
-		} else if !p.done {
+		case !p.done:
 			err = p.materialize(ctx)
 		}
 		if err != nil {
 			return err
 		}
-		p.detached, p.savepointDepth = true, -1
 	}
 	return nil
+}
+
+// detachHeld gives the WITH HOLD cursors to the session after their transaction has committed.
+func (set *portalSet) detachHeld() {
+	for _, p := range set.byName {
+		if p.hold {
+			p.detached, p.savepointDepth = true, -1
+		}
+	}
 }
 
 // materialize reads the remaining rows of a portal into memory, to be returned later.

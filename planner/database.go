@@ -3,14 +3,12 @@ package planner
 import (
 	"cmp"
 	"context"
-	"slices"
 	"sync"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/define"
 )
 
@@ -75,9 +73,21 @@ func (v *catalogView) current() *catalog.Snapshot {
 	return v.filtered
 }
 
-// refresh updates the node's catalog from the oracle, so that a statement can be replanned.
+// refresh updates the node's catalog from the oracle. It waits for the schema changes that are being committed.
 func (v *catalogView) refresh(ctx context.Context) error {
-	err := v.backend.deps.Catalog.Refresh(ctx)
+	return v.refreshError(ctx, v.backend.deps.Catalog.Refresh(ctx))
+}
+
+// refreshForStatement is refresh for a statement that needs the latest catalog. An open transaction does not wait for
+// other commits, because they may be waiting for its locks, and that deadlock would not be detected.
+func (v *catalogView) refreshForStatement(ctx context.Context) error {
+	if v.tx.txn == nil {
+		return v.refresh(ctx)
+	}
+	return v.refreshError(ctx, v.backend.deps.Catalog.RefreshPlaces(ctx))
+}
+
+func (v *catalogView) refreshError(ctx context.Context, err error) error {
 	switch {
 	case err == nil:
 		return nil
@@ -91,21 +101,17 @@ func (v *catalogView) refresh(ctx context.Context) error {
 		WithDetail("The statement did not take effect.").WithHint("Try again.")
 }
 
-// catchUp fetches the schema changes that other nodes have acknowledged, if the oracle is reachable. It reports whether
-// the session's catalog now differs from used.
-func (v *catalogView) catchUp(ctx context.Context, used *catalog.Snapshot) bool {
-	v.backend.deps.Catalog.TryRefresh(ctx)
-	return v.current() != used
-}
-
-// catchUpOnce is catchUp for functions, which a statement may call for each row. Only the statement's first call asks the
-// oracle.
+// catchUpOnce fetches the schema changes that other nodes have acknowledged, if the oracle is reachable, and reports
+// whether the session's catalog has changed. It is for functions, which a statement may call for each row, so only the
+// statement's first call asks the oracle.
 func (v *catalogView) catchUpOnce() bool {
 	if v.caughtUp || v.frame.ctx == nil {
 		return false
 	}
 	v.caughtUp = true
-	return v.catchUp(v.frame.ctx, v.current())
+	used := v.current()
+	v.backend.deps.Catalog.TryRefresh(v.frame.ctx)
+	return v.current() != used
 }
 
 // lookUpName runs a function's lookup of a name. If the name is unknown, another node may just have created the object, so
@@ -159,21 +165,4 @@ func (v *catalogView) makeDatabase(ctx context.Context, name string) error {
 		return nil
 	}
 	return cmp.Or[error](err, pgerror.New(pgerror.InvalidCatalogName, "database \"%s\" does not exist", name))
-}
-
-// refreshEnumLabels updates enum parameters to their current labels. A label may have been renamed since the
-// parameters were parsed.
-func (v *catalogView) refreshEnumLabels(params []datum.Datum, types []datum.Type) []datum.Datum {
-	for i, t := range types[:min(len(types), len(params))] {
-		if !t.IsUserDefined() {
-			continue
-		}
-		if d := v.current().Type(t); d != nil && d.Enum != nil {
-			if relabeled, other := d.Enum.Relabel(params[i]); other {
-				params = slices.Clone(params)
-				params[i] = relabeled
-			}
-		}
-	}
-	return params
 }

@@ -1,4 +1,4 @@
-// Package planner implements SQL sessions. It provides the interfaces of internal/session to the protocol layer,
+// Package planner implements SQL sessions. It provides the interfaces of internal/sql/session to the protocol layer,
 // and builds on its subpackages.
 //
 //	executor, err := execute.New(execute.Config{}, dependencies)

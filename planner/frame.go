@@ -5,11 +5,11 @@ import (
 	"maps"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/advisory"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/memory"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/waits"
+	"github.com/ssmr/ssmr/internal/coordination/advisory"
+	"github.com/ssmr/ssmr/internal/observe/waits"
+	"github.com/ssmr/ssmr/internal/resource/memory"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/settings"
 )
@@ -97,8 +97,6 @@ type statementEffects struct {
 	// does not send them again.
 	signalled map[sentSignal]bool
 	cursors   cursorEffects
-	// endedTransaction is true if a procedure or DO block has committed or rolled back, which rules out a restart.
-	endedTransaction bool
 }
 
 type sentSignal struct {
@@ -173,7 +171,6 @@ func (e *statementEffects) merge(inner *statementEffects) {
 			e.lock(lock)
 		}
 	}
-	e.endedTransaction = e.endedTransaction || inner.endedTransaction
 	e.noteCursors(inner.cursors)
 	if inner.notified {
 		e.notify(inner.events, inner.steps)
@@ -185,6 +182,15 @@ func (e *statementEffects) merge(inner *statementEffects) {
 	for sent := range inner.signalled {
 		e.signal(sent)
 	}
+}
+
+// trackEffects calls work, and records the side effects of the functions that it calls as those of the statement.
+func (r *statementRun) trackEffects(work func() error) error {
+	frame := &r.s.frame
+	outer := frame.effects
+	frame.effects = &r.effects
+	defer func() { frame.effects = outer }()
+	return work()
 }
 
 // undoEffects undoes the statement's side effects before a restart. It fails if the statement cannot be restarted

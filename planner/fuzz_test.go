@@ -5,10 +5,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/session"
-	"github.com/ssmr/ssmr/planner/execute/executetest"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/session"
+	"github.com/ssmr/ssmr/tests/lib/memcluster"
 )
 
 // fuzzTexts are the SQL texts that the fuzzed client prepares and executes.
@@ -38,8 +38,8 @@ func FuzzSession(f *testing.F) {
 	f.Add([]byte{7, 13, 0, 7, 39, 0, 7, 40, 0, 7, 3, 0, 7, 40, 0, 7, 42, 0, 7, 51, 0, 7, 32, 0})
 	f.Add([]byte{7, 56, 0, 7, 57, 0, 7, 59, 0, 7, 61, 0, 0, 55, 0, 1, 0, 0, 3, 0, 1, 3, 0, 1, 7, 13, 0, 7, 58, 0})
 	f.Fuzz(func(t *testing.T, ops []byte) {
-		w := executetest.New(2)
-		w.ChunkRows = 2
+		w := memcluster.New(t, 2)
+		w.ChunkBytes = 8
 		b := newBackend(t, w, Config{Statements: 4, Portals: 3})
 		c := connect(t, b, nil)
 		ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)

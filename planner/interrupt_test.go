@@ -9,11 +9,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/session"
-	"github.com/ssmr/ssmr/internal/spill"
-	"github.com/ssmr/ssmr/planner/execute/executetest"
+	"github.com/ssmr/ssmr/internal/resource/spill"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/session"
+	"github.com/ssmr/ssmr/tests/lib/memcluster"
 )
 
 // watched is a context that records the maximum work done between two calls of Err. Work is measured as the number
@@ -37,7 +37,7 @@ func (c *watched) Err() error {
 
 func sessionWithTable(t *testing.T) *client {
 	t.Helper()
-	c := connect(t, newBackend(t, executetest.New(1), Config{}), nil)
+	c := connect(t, newBackend(t, memcluster.New(t, 1), Config{}), nil)
 	t.Cleanup(c.s.Close)
 	if err := c.query(t.Context(), "CREATE TABLE t (id int PRIMARY KEY, n int, v text, j jsonb)"); err != nil {
 		t.Fatal(err)
@@ -195,7 +195,7 @@ func TestCancelAtEveryCheck(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := connect(t, newBackend(t, executetest.New(1), Config{Disk: disk}), nil)
+	c := connect(t, newBackend(t, memcluster.New(t, 1), Config{Disk: disk}), nil)
 	defer c.s.Close()
 	c.do(t, "CREATE TABLE w (id int PRIMARY KEY, a int[]); SET work_mem = 64")
 	for _, sql := range []string{

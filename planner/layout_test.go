@@ -9,21 +9,21 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/spill"
+	"github.com/ssmr/ssmr/internal/resource/spill"
 	"github.com/ssmr/ssmr/planner/execute"
-	"github.com/ssmr/ssmr/planner/execute/executetest"
 	"github.com/ssmr/ssmr/planner/execute/routing"
+	"github.com/ssmr/ssmr/tests/lib/memcluster"
 )
 
 // splitCluster has two partitions, of which the second was split from the first. While stale is set, the node's catalog
 // has only the first.
 type splitCluster struct {
-	*executetest.FakeCluster
+	*memcluster.Cluster
 	stale atomic.Bool
 }
 
 func (c *splitCluster) Catalog() *catalog.Snapshot {
-	snap := *c.FakeCluster.Catalog()
+	snap := *c.Cluster.Catalog()
 	if c.stale.Load() {
 		snap.Partitions, snap.Slots = snap.Partitions[:1], slices.Repeat(snap.Slots[:1], len(snap.Slots))
 	}
@@ -32,7 +32,7 @@ func (c *splitCluster) Catalog() *catalog.Snapshot {
 
 func (c *splitCluster) RefreshPlaces(ctx context.Context) error {
 	c.stale.Store(false)
-	return c.FakeCluster.RefreshPlaces(ctx)
+	return c.Cluster.RefreshPlaces(ctx)
 }
 
 var layoutOld = &command.Rejection{Reason: command.LayoutOld, Layout: 2}
@@ -41,18 +41,18 @@ func (c *splitCluster) Read(ctx context.Context, p object.PartitionID, r *comman
 	if r.Layout == 1 {
 		return &command.ReadChunk{Rejection: layoutOld}, nil
 	}
-	return c.FakeCluster.Read(ctx, p, r)
+	return c.Cluster.Read(ctx, p, r)
 }
 
 func (c *splitCluster) Transact(ctx context.Context, t *command.Transaction) ([]*command.Vote, error) {
 	if writes := t.Parts[0].Part.Writes; len(writes) > 0 && writes[0].Layout == 1 {
 		return []*command.Vote{{Rejection: layoutOld}}, nil
 	}
-	return c.FakeCluster.Transact(ctx, t)
+	return c.Cluster.Transact(ctx, t)
 }
 
 func (c *splitCluster) Snapshot(ctx context.Context, parts []object.PartitionID) (routing.Snapshot, error) {
-	s, err := c.FakeCluster.Snapshot(ctx, parts)
+	s, err := c.Cluster.Snapshot(ctx, parts)
 	return splitSnapshot{s}, err
 }
 
@@ -88,7 +88,7 @@ func TestStatementsWithOldLayout(t *testing.T) {
 		{sql: "INSERT INTO t SELECT generate_series(1, 100)", state: "23505"},
 		{sql: "INSERT INTO loaded SELECT i, repeat('x', 1000) FROM generate_series(1, 3000) i", check: has("3000", "SELECT count(*) FROM loaded")},
 	} {
-		w := &splitCluster{FakeCluster: executetest.New(2)}
+		w := &splitCluster{Cluster: memcluster.New(t, 2)}
 		w.Choose = func(routing.PlacementRequest) ([]object.PartitionID, error) { return []object.PartitionID{1}, nil }
 		deps := w.Dependencies()
 		deps.Catalog, deps.Partitions = w, w
@@ -96,7 +96,7 @@ func TestStatementsWithOldLayout(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		b, err := New(Config{Disk: disk}, Dependencies{Executor: x, Catalog: w.FakeCluster, Policies: w})
+		b, err := New(Config{Disk: disk}, Dependencies{Executor: x, Catalog: w.Cluster, Policies: w})
 		if err != nil {
 			t.Fatal(err)
 		}

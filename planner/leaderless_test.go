@@ -8,13 +8,13 @@ import (
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/execute"
-	"github.com/ssmr/ssmr/planner/execute/executetest"
+	"github.com/ssmr/ssmr/tests/lib/memcluster"
 )
 
 // leaderless simulates partitions that have lost their quorum. Lock waits for a leader and then fails.
-type leaderless struct{ *executetest.FakeCluster }
+type leaderless struct{ *memcluster.Cluster }
 
 func (leaderless) Lock(ctx context.Context, _ object.PartitionID, _ *command.LockRequest) (*command.LockResponse, error) {
 	select {
@@ -30,7 +30,7 @@ func (leaderless) Lock(ctx context.Context, _ object.PartitionID, _ *command.Loc
 func TestSchemaChangeWithoutMajority(t *testing.T) {
 	for _, sql := range []string{"ALTER TABLE t ADD n int", "BEGIN; TRUNCATE t"} {
 		synctest.Test(t, func(t *testing.T) {
-			w := executetest.New(2)
+			w := memcluster.New(t, 2)
 			deps := w.Dependencies()
 			deps.Partitions = leaderless{w}
 			x, err := execute.New(execute.Config{}, deps)

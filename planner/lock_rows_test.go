@@ -12,15 +12,15 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/rowlocks"
-	"github.com/ssmr/ssmr/planner/execute/executetest"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
+	"github.com/ssmr/ssmr/tests/lib/memcluster"
 )
 
 // jobs is a test database with six jobs in two queues. The even-numbered jobs are in the open queue.
 type jobs struct {
 	*testing.T
-	world   *executetest.FakeCluster
+	world   *memcluster.Cluster
 	backend *Backend
 	begin   string
 }
@@ -33,12 +33,14 @@ func withJobs(t *testing.T, test func(j *jobs)) {
 }
 
 func newJobs(t *testing.T, level string) *jobs {
-	j := &jobs{T: t, world: executetest.New(3), begin: "BEGIN ISOLATION LEVEL " + level}
+	j := &jobs{T: t, world: memcluster.New(t, 3), begin: "BEGIN ISOLATION LEVEL " + level}
 	j.backend = newBackend(t, j.world, atLevel(level))
 	j.connect().do(t, `CREATE TABLE queue (id int PRIMARY KEY, open bool); INSERT INTO queue VALUES (0, true), (1, false);
-		CREATE TABLE job (id int PRIMARY KEY, queue int, n int); INSERT INTO job SELECT g, g % 2, 0 FROM generate_series(1, 6) g`)
+		CREATE TABLE job (id int PRIMARY KEY, queue int, n int);`+insertJobs)
 	return j
 }
+
+const insertJobs = "INSERT INTO job SELECT g, g % 2, 0 FROM generate_series(1, 6) g"
 
 func (j *jobs) connect() *client { return connect(j, j.backend, nil) }
 
@@ -162,6 +164,7 @@ func TestLockingJoinWithConcurrentWrite(t *testing.T) {
 			"SELECT '<' || id || ':' || n || '>' FROM u"
 	)
 	for _, level := range []string{"SERIALIZABLE", "READ COMMITTED"} {
+		j := newJobs(t, level)
 		for _, c := range []struct{ statement, other, want string }{
 			{first, "UPDATE job SET n = 5 WHERE id = 2", "<2:5>"},
 			{first, "UPDATE job SET n = 9 WHERE id = 2", "<4:0>"},
@@ -175,8 +178,8 @@ func TestLockingJoinWithConcurrentWrite(t *testing.T) {
 			{add, "UPDATE job SET id = 8 WHERE id = 2", "<8:1>"},
 		} {
 			for before, met := int64(1), true; met; before++ {
-				j := newJobs(t, level)
 				x, y := j.started(), j.connect()
+				y.do(t, "DELETE FROM job;"+insertJobs)
 				x.do(t, "SELECT FROM job WHERE id = 5 FOR UPDATE")
 				var steps atomic.Int64
 				met = false
@@ -241,16 +244,26 @@ func TestJoinIsNotStarved(t *testing.T) {
 }
 
 // TestDisjointJoinUpdatesSucceed checks that concurrent transactions succeed if they update disjoint rows through
-// joins that read all rows.
+// joins that read all rows. At SERIALIZABLE these reads do conflict with the other writers. Replay must hide nearly all
+// of the conflicts, but an unlucky transaction can exceed maxReplays.
 func TestDisjointJoinUpdatesSucceed(t *testing.T) {
 	withJobs(t, func(j *jobs) {
 		var wait sync.WaitGroup
+		var allowedRetries atomic.Int64
+		if strings.HasSuffix(j.begin, "SERIALIZABLE") {
+			allowedRetries.Store(18) // a tenth of the transactions
+		}
 		for n := range 6 {
 			c := j.connect()
 			update := fmt.Sprintf("; UPDATE job SET n = n + 1 FROM queue q WHERE q.id + 0 = job.queue + 0 AND q.open = %t; COMMIT", n%2 == 0)
 			wait.Go(func() {
-				for range 30 {
-					if err := c.query(context.Background(), j.begin+update); err != nil {
+				for committed := 0; committed < 30; {
+					switch err := c.query(context.Background(), j.begin+update); {
+					case err == nil:
+						committed++
+					case isConflict(err) && allowedRetries.Add(-1) >= 0:
+						_ = c.query(context.Background(), "ROLLBACK")
+					default:
 						j.Errorf("writer %d: %v", n, err)
 						return
 					}
@@ -379,9 +392,7 @@ func TestRestartedJoinLocksInOrder(t *testing.T) {
 			j.want(x, strings.Replace(openJobs, "j.id", "j.id + n", 1)+"ORDER BY j.id FOR UPDATE OF j", "<2><3><4><6>")
 		})
 		<-met
-		for !slices.ContainsFunc(j.world.Held(), func(h rowlocks.LockInfo) bool { return h.Waiting }) && !j.Failed() {
-			time.Sleep(time.Millisecond)
-		}
+		poll.Until(j, "the statement waits for a lock", func() bool { return j.world.HasWaiter() || j.Failed() })
 		if got := j.locked("job"); got != "<1>" {
 			j.Errorf("%q are locked while the statement waits for the first row", got)
 		}

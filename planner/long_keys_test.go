@@ -7,10 +7,11 @@ import (
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/execute"
-	"github.com/ssmr/ssmr/planner/execute/executetest"
 	"github.com/ssmr/ssmr/planner/execute/routing"
+	"github.com/ssmr/ssmr/planner/execute/txn"
+	"github.com/ssmr/ssmr/tests/lib/memcluster"
 )
 
 // TestLongKeys checks that every kind of write rejects keys longer than 16 kB, and that looking up such a key is
@@ -59,7 +60,7 @@ func TestConstraintMemoryAccounting(t *testing.T) {
 
 // checking wraps the partitions and counts the objects that Snapshot.Evaluate requests ask them to validate.
 type checking struct {
-	execute.Partitions
+	txn.Partitions
 	objects *atomic.Int64
 }
 
@@ -83,7 +84,7 @@ func (s checkingSnapshot) Evaluate(ctx context.Context, p object.PartitionID, e 
 // A statement that sends several requests to one partition validates the transaction's read set only once.
 func TestReadSetIsValidatedOncePerStatement(t *testing.T) {
 	const rows = 5000
-	w, compared := executetest.New(1), new(atomic.Int64)
+	w, compared := memcluster.New(t, 1), new(atomic.Int64)
 	deps := w.Dependencies()
 	deps.Partitions = checking{w, compared}
 	x, err := execute.New(execute.Config{}, deps)

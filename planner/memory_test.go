@@ -8,16 +8,16 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/datum"
-	budget "github.com/ssmr/ssmr/internal/memory"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/session"
-	"github.com/ssmr/ssmr/planner/execute/executetest"
+	budget "github.com/ssmr/ssmr/internal/resource/memory"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/session"
+	"github.com/ssmr/ssmr/tests/lib/memcluster"
 )
 
 // TestSettingMemoryAccounting sets configuration parameters until the session's memory limit is reached.
 func TestSettingMemoryAccounting(t *testing.T) {
-	b := newBackend(t, executetest.New(1), Config{})
+	b := newBackend(t, memcluster.New(t, 1), Config{})
 	account := budget.New(budget.Config{Bytes: 16 << 20, Timeout: time.Millisecond}).Open()
 	r := &recorder{}
 	s, err := b.Open(context.Background(), session.Startup{User: "tester", Database: "test", Client: r, Memory: account})
@@ -55,7 +55,7 @@ func TestSettingMemoryAccounting(t *testing.T) {
 // TestMemoryIsReleased checks that a session holds no memory once it has nothing open, whether its statements
 // succeeded or failed.
 func TestMemoryIsReleased(t *testing.T) {
-	w := executetest.New(3)
+	w := memcluster.New(t, 3)
 	b := newBackend(t, w, Config{})
 	all := budget.New(budget.Config{Bytes: 64 << 20, Timeout: time.Millisecond})
 	account := all.Open()
@@ -222,7 +222,7 @@ func TestIntermediateValuesAreCharged(t *testing.T) {
 		t.Skip("a long computation in one session")
 	}
 	account, r := budget.New(budget.Config{Bytes: 16 << 20, Timeout: time.Millisecond}).Open(), &recorder{}
-	s, err := newBackend(t, executetest.New(1), Config{}).Open(t.Context(), session.Startup{User: "tester", Database: "test", Client: r, Memory: account})
+	s, err := newBackend(t, memcluster.New(t, 1), Config{}).Open(t.Context(), session.Startup{User: "tester", Database: "test", Client: r, Memory: account})
 	if err != nil {
 		t.Fatal(err)
 	}

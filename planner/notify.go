@@ -3,10 +3,10 @@ package planner
 import (
 	"context"
 
-	"github.com/ssmr/ssmr/internal/notify"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/coordination/notify"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
-	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/planner/execute/txn"
 )
 
 const (
@@ -42,7 +42,7 @@ func (c *channels) execute(ctx context.Context, st *ast.Channel) (string, error)
 	if err := checkNotification(event); err != nil && st.Verb == "NOTIFY" {
 		return "", err
 	}
-	return st.Verb, c.tx.performAndRecord(func(t *execute.Transaction) error { return t.Events().Add(ctx, event) })
+	return st.Verb, c.tx.performAndRecord(func(t *txn.Transaction) error { return t.Events().Add(ctx, event) })
 }
 
 func checkNotification(e notify.Event) error {
@@ -69,7 +69,7 @@ func (c *channels) notify(channel, payload string) error {
 		return err
 	}
 	c.frame.effects.notify(c.tx.ensure().Events().Len(), len(c.tx.replay.steps))
-	add := func(t *execute.Transaction) error { return t.Events().Add(c.frame.ctx, event) }
+	add := func(t *txn.Transaction) error { return t.Events().Add(c.frame.ctx, event) }
 	if c.frame.inStep {
 		return add(c.tx.ensure())
 	}

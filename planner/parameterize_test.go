@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ssmr/ssmr/internal/session"
+	"github.com/ssmr/ssmr/internal/sql/session"
 	"github.com/ssmr/ssmr/planner/dialect/lexer"
-	"github.com/ssmr/ssmr/planner/execute/executetest"
+	"github.com/ssmr/ssmr/tests/lib/memcluster"
 )
 
 // TestSharedPlansGiveSameResults runs random valid and invalid statements, as simple queries and as unnamed prepared
@@ -22,7 +22,7 @@ func TestSharedPlansGiveSameResults(t *testing.T) {
 	}
 	for seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			worlds := []*executetest.FakeCluster{executetest.New(4), executetest.New(4)}
+			worlds := []*memcluster.Cluster{memcluster.New(t, 4), memcluster.New(t, 4)}
 			shared := newBackend(t, worlds[0], Config{})
 			alone := newBackend(t, worlds[1], Config{PlanBytes: 64}) // too small to cache any statement
 			one, other := connect(t, shared, nil), connect(t, alone, nil)
@@ -253,7 +253,7 @@ func (g *queries) next() string {
 // stale during execution. The parameter numbering differs: in its own plan the literals are not parameters, so
 // now() is the first parameter.
 func TestStaleSharedPlan(t *testing.T) {
-	w := executetest.New(4)
+	w := memcluster.New(t, 4)
 	b := newBackend(t, w, Config{})
 	c := connect(t, b, nil)
 	run := func(text string) string {
@@ -280,7 +280,7 @@ func TestStaleSharedPlan(t *testing.T) {
 // TestLargeScansHaveTheirOwnPlans checks that statements that filter all rows of a large table are planned with
 // their literal values, while statements that look up a few rows share a plan.
 func TestLargeScansHaveTheirOwnPlans(t *testing.T) {
-	b := newBackend(t, executetest.New(4), Config{})
+	b := newBackend(t, memcluster.New(t, 4), Config{})
 	c := connect(t, b, nil)
 	run := func(format string) {
 		t.Helper()

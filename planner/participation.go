@@ -3,72 +3,46 @@ package planner
 import (
 	"context"
 
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/dialect"
 	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/planner/execute/stmt"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// txnParticipation describes how a statement relates to the session's transaction.
-type txnParticipation uint8
-
-const (
-	// joinsTransaction means that the statement reads and writes as part of the transaction.
-	joinsTransaction txnParticipation = iota
-	// needsNoTransaction means that the statement reads no objects from partitions.
-	needsNoTransaction
-	// standaloneTransaction means that the statement always runs as its own transaction.
-	standaloneTransaction
-)
-
-func participationOf(p *plan.Plan) txnParticipation {
-	if p.Routines.Any() {
-		return joinsTransaction
-	}
-	switch root := p.Root.(type) {
-	case *plan.Move, *plan.ChangePlacementPolicy, *plan.ChangePlacementGroup, *plan.ChangePartition:
-		return standaloneTransaction
-	case *plan.Explain:
-		if !root.Analyze {
-			return needsNoTransaction
-		}
-		return participationOf(root.Plan)
-	case *plan.Query:
-		if root.IsPlacementHistory() || len(p.Tables) == 0 {
-			return needsNoTransaction
-		}
-	}
-	return joinsTransaction
+// statementIsAlone reports whether the current statement is all that its transaction has to commit.
+func (s *Session) statementIsAlone() bool {
+	return s.frame.alone && s.tx.txn == nil && !s.tx.explicit()
 }
 
 // execute starts a plan. The joined result reports whether the plan runs as part of the session's transaction. A
 // statement that is alone in its implicit transaction does not: it runs as a single command that is retried after
 // conflicts, so it needs none of the state of a multi-statement transaction.
-func (s *Session) execute(ctx context.Context, p *plan.Plan, params []datum.Datum, settings *execute.Settings) (e *execute.Execution, joined bool, err error) {
+func (s *Session) execute(ctx context.Context, p *plan.Plan, params []datum.Datum, settings *stmt.Settings) (e *execute.Execution, joined bool, err error) {
 	x, lock := s.backend.deps.Executor, lockOf(p)
 	if s.tx.modes.readOnly && (!p.ReadOnly || lock != nil) && !s.temporary.writesOnlyTempTables(p) {
 		return nil, false, errReadOnly(p, lock)
 	}
 	// A session that holds advisory locks always uses a transaction. Other sessions may be waiting for those locks,
 	// so if this session waits in turn, deadlock detection needs a transaction ID to identify it.
-	alone := s.frame.alone && s.tx.txn == nil && s.tx.block != explicitBlock && !s.advisory.holdsAny()
+	alone := s.statementIsAlone() && !s.advisory.holdsAny() && !s.temporary.causesOnCommitAction(p)
 	s.frame.inStep = false
-	switch part := participationOf(p); {
-	case part == standaloneTransaction:
+	switch mode := p.TransactionMode(); {
+	case mode == plan.Standalone:
 		e, err = s.executeStandalone(ctx, p, params, settings)
 		return e, false, err
 	case alone:
 		e, err = x.Start(ctx, p, params, settings, nil)
 		return e, false, err
-	case part == needsNoTransaction && s.tx.txn != nil && s.tx.txn.ChangesSchema(): // it may read uncommitted catalog changes
+	case mode == plan.NoTransaction && s.tx.txn != nil && s.tx.txn.ChangesSchema(): // it may read uncommitted catalog changes
 		e, err = x.Start(ctx, p, params, settings, s.tx.txn)
 		return e, false, err
-	case part == needsNoTransaction && (readsCommitted(s.tx.modes.isolation) || !p.ReadsCatalog()):
+	case mode == plan.NoTransaction && (readsCommitted(s.tx.modes.isolation) || !p.ReadsCatalog()):
 		e, err = x.Start(ctx, p, params, settings, nil)
 		return e, false, err
 	}
-	if execute.ChangesSchema(p.Root) {
+	if p.Root.TransactionMode().ChangesSchema() {
 		if err := s.tx.replay.guardSideEffect(); err != nil { // the objects that it claims stay locked until the transaction ends
 			return nil, false, err
 		}
@@ -80,8 +54,8 @@ func (s *Session) execute(ctx context.Context, p *plan.Plan, params []datum.Datu
 
 // executeStandalone starts a plan that always runs as its own transaction. It fails in an explicit transaction. In
 // an implicit transaction, it first commits the preceding statements.
-func (s *Session) executeStandalone(ctx context.Context, p *plan.Plan, params []datum.Datum, settings *execute.Settings) (*execute.Execution, error) {
-	if s.tx.block == explicitBlock {
+func (s *Session) executeStandalone(ctx context.Context, p *plan.Plan, params []datum.Datum, settings *stmt.Settings) (*execute.Execution, error) {
+	if s.tx.explicit() {
 		return nil, errNotInTransaction(p.Tag).WithHint("It is always a transaction of its own.")
 	}
 	if err := s.commitEarly(ctx); err != nil {

@@ -1,16 +1,16 @@
 package planner
 
 import (
-	"cmp"
 	"context"
 	"math"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/memory"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/session"
+	"github.com/ssmr/ssmr/internal/resource/memory"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/session"
 	"github.com/ssmr/ssmr/planner/advisor"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/status"
@@ -65,17 +65,14 @@ func (s *Session) placementAdvice(ctx context.Context) (*advisor.Advice, error) 
 	if s.tx.txn != nil && s.tx.txn.ChangesSchema() {
 		return nil, pgerror.New(pgerror.ActiveSQLTransaction, "SHOW PLACEMENT ADVICE cannot run in a transaction that has changed the schema")
 	}
-	if err := s.catalog.refresh(ctx); err != nil { // the role may have just lost its privileges
-		return nil, err
-	}
-	if err := s.catalog.current().Cluster.Require(8, "SHOW PLACEMENT ADVICE"); err != nil { // older nodes have no samples
+	if err := s.catalog.current().Cluster.Require(format.Rebalancing, "SHOW PLACEMENT ADVICE"); err != nil { // older nodes have no samples
 		return nil, err
 	}
 	executor, settings := s.backend.deps.Executor, s.settings.derived.execution
 	held := memory.Reservation{Account: s.conn.Memory}
 	defer held.Release()
 	reserve := func(bytes int64) error { return held.Add(ctx, bytes) }
-	samples, err := executor.RecentSamples(ctx, cmp.Or(s.catalog.database, catalog.Database), reserve)
+	samples, err := executor.Scans().RecentSamples(ctx, catalog.DatabaseOrInitial(s.catalog.database), reserve)
 	if err != nil {
 		return nil, err
 	}
@@ -86,7 +83,7 @@ func (s *Session) placementAdvice(ctx context.Context) (*advisor.Advice, error) 
 	return advisor.Advise(ctx, advisor.Input{
 		Catalog: s.catalog.current(), Actor: s.identity.actor(), Sizes: sizes, ReferenceRows: executor.ReferenceRows(), Samples: samples, Reserve: reserve,
 		LookUp: func(ctx context.Context, t *catalog.Table, key []int, values [][]datum.Datum, columns []int) ([][]datum.Datum, error) {
-			return executor.LookUpRows(ctx, t, key, values, columns, settings)
+			return executor.Scans().LookUpRows(ctx, t, key, values, columns, settings)
 		},
 	})
 }

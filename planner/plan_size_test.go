@@ -8,10 +8,10 @@ import (
 	"testing"
 	"time"
 
-	budget "github.com/ssmr/ssmr/internal/memory"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/session"
-	"github.com/ssmr/ssmr/planner/execute/executetest"
+	budget "github.com/ssmr/ssmr/internal/resource/memory"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/session"
+	"github.com/ssmr/ssmr/tests/lib/memcluster"
 )
 
 // smallSession opens a session that can use about 8 MiB of memory. The returned run function executes a simple
@@ -20,7 +20,7 @@ func smallSession(t *testing.T) (run func(sql string) error, account *budget.Acc
 	t.Helper()
 	ctx, r := context.Background(), &recorder{}
 	account = budget.New(budget.Config{Bytes: 16 << 20, Timeout: time.Millisecond}).Open()
-	s, err := newBackend(t, executetest.New(1), Config{}).Open(ctx, session.Startup{User: "tester", Database: "test", Client: r, Memory: account})
+	s, err := newBackend(t, memcluster.New(t, 1), Config{}).Open(ctx, session.Startup{User: "tester", Database: "test", Client: r, Memory: account})
 	if err != nil {
 		t.Fatal(err)
 	}

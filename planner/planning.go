@@ -5,18 +5,17 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/backoff"
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr/sqlfn"
+	"github.com/ssmr/ssmr/internal/lib/backoff"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/waits"
+	"github.com/ssmr/ssmr/internal/observe/waits"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr/sqlfn"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/bind"
 	"github.com/ssmr/ssmr/planner/define"
 	"github.com/ssmr/ssmr/planner/dialect"
-	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/plancache"
@@ -90,8 +89,9 @@ func (pl *statementPlanner) analyzeTree(ctx context.Context, st *statement, tree
 		return nil
 	}
 	st.settings = pl.planSettings()
-	if st.deferred = bind.BindsAtExecution(tree); st.deferred {
-		if u, ok := tree.(*ast.Unsupported); ok && !(pl.tx.failed && allowedWhenAborted(tree)) {
+	class := ast.ClassOf(tree)
+	if st.deferred = !class.BindsEarly; st.deferred {
+		if u, ok := tree.(*ast.Unsupported); ok && !(pl.tx.aborted() && class.EndsAbort) {
 			return pgerror.NotSupported("%s", u.What).At(u.Position())
 		}
 		if _, query := tree.(*ast.DeclareCursor); query {
@@ -158,17 +158,11 @@ func (pl *statementPlanner) bind(ctx context.Context, st *statement) (*plan.Plan
 		}
 		st.tree = tree
 	}
-	if _, locks := st.tree.(*ast.LockTable); locks && pl.tx.block == implicitBlock {
+	if _, locks := st.tree.(*ast.LockTable); locks && pl.tx.state != noBlock && pl.tx.outsideBlock() {
 		return nil, errOnlyInTransaction("LOCK TABLE")
 	}
-	if err := pl.temporary.prepare(ctx, st.tree); err != nil {
+	if err := pl.temporary.prepare(ctx, ast.ClassOf(st.tree)); err != nil {
 		return nil, err
-	}
-	refreshed := needsLatestCatalog(st.tree)
-	if refreshed {
-		if err := pl.catalog.refresh(ctx); err != nil {
-			return nil, err
-		}
 	}
 	var firstWait time.Time
 	for attempt := 0; ; attempt++ {
@@ -176,10 +170,6 @@ func (pl *statementPlanner) bind(ctx context.Context, st *statement) (*plan.Plan
 		st.settings = pl.planSettings()
 		p, err := pl.bindTo(ctx, st, snap)
 		if err == nil {
-			// DDL with IF EXISTS or IF NOT EXISTS may do nothing, so its execution would not detect a stale catalog.
-			if attempt == 0 && !refreshed && execute.ChangesSchema(p.Root) && pl.catalog.catchUp(ctx, snap) {
-				continue
-			}
 			if usesFencedTable(p) {
 				if now := pl.backend.deps.Clock.Now(); firstWait.IsZero() {
 					firstWait = now
@@ -212,19 +202,6 @@ func (pl *statementPlanner) bind(ctx context.Context, st *statement) (*plan.Plan
 	}
 }
 
-// needsLatestCatalog reports whether a statement overwrites an entire catalog object in order to change part of it.
-// The statement must be bound against the latest catalog, or it could lose a recent change from another node.
-func needsLatestCatalog(tree ast.Statement) bool {
-	switch tree.(type) {
-	case *ast.CreatePlacementPolicy, *ast.AlterPlacementPolicy, *ast.DropPlacementPolicy, *ast.AlterPlacementGroup, *ast.AlterPartition,
-		*ast.CreateRoutine, *ast.AlterRoutine, *ast.DropRoutine, *ast.CreateAggregate, *ast.CreateOperator, *ast.AlterOperator, *ast.DropOperator,
-		*ast.CreateRole, *ast.AlterRole, *ast.AlterSettings, *ast.DropRole, *ast.GrantRole, *ast.Grant, *ast.AlterDefaults,
-		*ast.CreateDatabase, *ast.AlterDatabase, *ast.DropDatabase, *ast.CreateSchema, *ast.DropSchema, *ast.AlterSchema, *ast.Comment, *ast.AlterType, *ast.AlterCollation, *ast.AlterDomain, *ast.AlterSequence, *ast.ReassignOwned, *ast.DropOwned:
-		return true
-	}
-	return false
-}
-
 func (pl *statementPlanner) bindTo(ctx context.Context, st *statement, snap *catalog.Snapshot) (*plan.Plan, error) {
 	for _, t := range st.declared {
 		if t.IsUserDefined() && !t.IsCIText() && snap.Type(t) == nil {
@@ -232,12 +209,21 @@ func (pl *statementPlanner) bindTo(ctx context.Context, st *statement, snap *cat
 		}
 	}
 	pl.frame.planGrowthMemory.Release()
+	p, err := define.Statement(ctx, st.tree, pl.bindConfig(ctx, st, snap))
+	if err == nil {
+		p.Subject = ast.ClassOf(st.tree).Subject
+	}
+	return p, err
+}
+
+// bindConfig returns the configuration that binds a statement with the session's role, search path and settings.
+func (pl *statementPlanner) bindConfig(ctx context.Context, st *statement, snap *catalog.Snapshot) bind.Config {
 	b, derived := pl.backend, &pl.settings.derived
 	checkRoutine := pl.checkRoutine
 	if derived.noBodyChecks {
 		checkRoutine = nil
 	}
-	return define.Statement(ctx, st.tree, bind.Config{
+	return bind.Config{
 		Routine: st.scope, CheckRoutine: checkRoutine,
 		Catalog: snap, PlacementPolicies: b.deps.Policies, Params: st.declared, Peek: st.peek, Values: st.values, Cursor: st.cursor,
 		Database: pl.conn.Database, InitialDatabase: b.firstDatabase(),
@@ -250,7 +236,7 @@ func (pl *statementPlanner) bindTo(ctx context.Context, st *statement, snap *cat
 		Rows:              func(t *catalog.Table) (int64, bool) { return b.tableRows(ctx, t) },
 		Statistics:        func(t *catalog.Table) *statistics.Table { return b.statistics(ctx, t) },
 		StatisticsVersion: b.deps.Executor.Statistics().Version(),
-	})
+	}
 }
 
 // dependsOnCatalog reports whether the error is typical of a stale catalog.
@@ -363,11 +349,9 @@ func (pl *statementPlanner) rejectParams(ctx context.Context, st *statement) err
 	if err != nil {
 		return err
 	}
-	_, err = define.Statement(ctx, tree, bind.Config{
-		Catalog: pl.names.snapshot(), SearchPath: pl.names.path.schemas, PlacementPolicies: pl.backend.deps.Policies,
-		NoParams: true, Format: pl.settings.derived.format, Database: pl.conn.Database, Parse: dialect.Parse,
-	})
-	if err != nil {
+	config := pl.bindConfig(ctx, &statement{}, pl.names.snapshot())
+	config.NoParams, config.Notice = true, nil // the first binding has sent the notices
+	if _, err = define.Statement(ctx, tree, config); err != nil {
 		return err
 	}
 	return pgerror.New(pgerror.UndefinedParameter, "there is no parameter $%d", len(st.description.Params))

@@ -4,10 +4,11 @@ import (
 	"context"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/memory"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/session"
+	"github.com/ssmr/ssmr/internal/resource/memory"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/session"
+	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -58,7 +59,7 @@ func (s *Session) bindPortal(ctx context.Context, name, statement string, params
 	if st == nil {
 		return errNoStatement(statement)
 	}
-	if s.tx.failed && (!allowedWhenAborted(st.tree) || len(params) > 0) {
+	if s.tx.aborted() && (!ast.ClassOf(st.tree).EndsAbort || len(params) > 0) {
 		return errAborted
 	}
 	if len(params) != len(st.description.Params) {
@@ -138,7 +139,7 @@ func (s *Session) Portal(name string) (*session.Portal, error) {
 	if p == nil {
 		return nil, s.clientError(context.Background(), errNoPortal(name))
 	}
-	if s.tx.failed && p.description.Columns != nil {
+	if s.tx.aborted() && p.description.Columns != nil {
 		return nil, errAborted
 	}
 	return &p.description, nil
@@ -189,7 +190,7 @@ func (p *portal) execute(ctx context.Context, maxRows int64, sink session.RowSin
 	switch {
 	case p.run.st.text == "" && p.run.st.tree == nil:
 		return session.Completion{}, nil
-	case p.run.s.tx.failed && (p.done || !allowedWhenAborted(p.run.st.tree)):
+	case p.run.s.tx.aborted() && (p.done || !ast.ClassOf(p.run.st.tree).EndsAbort):
 		return session.Completion{}, errAborted
 	case p.done:
 		return p.executeCompleted()

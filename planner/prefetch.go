@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 

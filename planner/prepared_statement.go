@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/session"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/session"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/bind"
 	"github.com/ssmr/ssmr/planner/dialect/lexer"
@@ -19,9 +19,10 @@ import (
 
 // statement is a parsed statement. After it has been prepared, only its plan and its normalized form change.
 type statement struct {
-	name string
-	text string
-	tree ast.Statement // nil for an empty statement, or if a cached plan made parsing unnecessary
+	name   string
+	text   string
+	partOf string        // for a substatement, which has no text, the text of the compound statement
+	tree   ast.Statement // nil for an empty statement, or if a cached plan made parsing unnecessary
 	// offset is the position of text within the client's query string. It is added to error positions.
 	offset      int
 	declared    []datum.Type // parameter types; replaced by the inferred types after planning
@@ -119,6 +120,14 @@ func (s *Session) parse(ctx context.Context, name, query string, oids []uint32) 
 	return s.statements.store(ctx, st, st.text)
 }
 
+// subject returns the subject of an analyzed statement.
+func (st *statement) subject() ast.Subject {
+	if st.tree == nil && st.plan != nil {
+		return st.plan.Subject
+	}
+	return ast.ClassOf(st.tree).Subject
+}
+
 // setDescription copies the parameter types and result columns from a plan to the statement.
 func (st *statement) setDescription(p *plan.Plan) {
 	st.description = session.Statement{Params: p.ParamInputTypes, Columns: p.Columns}
@@ -152,10 +161,10 @@ func (s *Session) Statement(name string) (*session.Statement, error) {
 	if st == nil {
 		return nil, s.clientError(context.Background(), errNoStatement(name))
 	}
-	if s.tx.failed && st.description.Columns != nil {
+	if s.tx.aborted() && st.description.Columns != nil {
 		return nil, errAborted
 	}
-	if s.tx.block == noBlock { // parameters such as 'now' are parsed before the transaction begins
+	if s.tx.state == noBlock { // parameters such as 'now' are parsed before the transaction begins
 		s.settings.derived.format.Now = datum.Micros(s.backend.deps.Clock.Now())
 	}
 	return &st.description, nil

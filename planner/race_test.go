@@ -9,16 +9,16 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/bind"
-	"github.com/ssmr/ssmr/planner/execute/executetest"
+	"github.com/ssmr/ssmr/tests/lib/memcluster"
 )
 
 // race is a fixture for running a single-row statement with an event injected between two of its steps.
 type race struct {
-	w         *executetest.FakeCluster
+	w         *memcluster.Cluster
 	b         *Backend
 	placement string
 	id        object.ID
@@ -29,11 +29,18 @@ type race struct {
 // newRace creates table t. If exists is true, it inserts the row (1, 0), whose location is then in the directory
 // cache.
 func newRace(t *testing.T, placement string, exists bool) *race {
-	w := executetest.New(3)
+	w := memcluster.New(t, 3)
 	r := &race{w: w, b: newBackend(t, w, Config{}), placement: placement}
 	r.other, r.main = connect(t, r.b, nil), connect(t, r.b, nil)
-	r.must(t, "CREATE TABLE t (id int PRIMARY KEY, n int) WITH (placement = '"+placement+"')")
-	table := w.Catalog().Relation("public", "t")
+	r.reset(t, exists)
+	return r
+}
+
+// reset replaces table t with a new one, which is several times faster than a new cluster.
+func (r *race) reset(t *testing.T, exists bool) {
+	r.must(t, "DROP TABLE IF EXISTS t")
+	r.must(t, "CREATE TABLE t (id int PRIMARY KEY, n int) WITH (placement = '"+r.placement+"')")
+	table := r.w.Catalog().Relation("public", "t")
 	key, err := datum.AppendKey(nil, datum.NewInt(1), table.Columns[0].Type)
 	if err != nil {
 		t.Fatal(err)
@@ -42,7 +49,6 @@ func newRace(t *testing.T, placement string, exists bool) *race {
 	if exists {
 		r.must(t, "INSERT INTO t VALUES (1, 0)")
 	}
-	return r
 }
 
 func (r *race) must(t *testing.T, sql string) {
@@ -152,6 +158,7 @@ func (r *race) run(t *testing.T, sql string, e event, k int) (out string, reache
 // TestRaces injects every event at every step of each single-row statement. The row must never be lost or
 // duplicated, and each write must be applied exactly once.
 func TestRaces(t *testing.T) {
+	t.Parallel()
 	statements := []struct {
 		name, sql string
 		check     func(t *testing.T, r *race, e event, out string)
@@ -194,6 +201,7 @@ func TestRaces(t *testing.T) {
 		}},
 	}
 	for _, placement := range []string{"hash", "chosen"} {
+		r := newRace(t, placement, true)
 		for _, st := range statements {
 			for _, e := range events {
 				// A partition accepts an insert for an id that it has no record of. That is safe, because a real
@@ -204,7 +212,7 @@ func TestRaces(t *testing.T) {
 				for _, warm := range []bool{true, false} {
 					t.Run(fmt.Sprintf("%s/%s/%s/warm=%v", placement, st.name, e.name, warm), func(t *testing.T) {
 						for k := 0; ; k++ {
-							r := newRace(t, placement, true)
+							r.reset(t, true)
 							if !warm {
 								r.w.SetCached(r.id, object.Location{})
 							}

@@ -11,8 +11,8 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/planner/execute/executetest"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/tests/lib/memcluster"
 )
 
 // TestReadCommittedWriteUsesConsistentReads runs READ COMMITTED statements that read several times and then write. Another
@@ -56,7 +56,7 @@ func TestReadCommittedWriteUsesConsistentReads(t *testing.T) {
 // runWithConcurrentTransaction executes a statement in READ COMMITTED, and runs another transaction before the given step. It returns the
 // rows of table parent. met is false if there is no such step, or if the other transaction would have to wait.
 func runWithConcurrentTransaction(t *testing.T, statement, other string, before int64) (rows string, met bool) {
-	w := executetest.New(1)
+	w := memcluster.New(t, 1)
 	b := newBackend(t, w, Config{})
 	x, y := connect(t, b, nil), connect(t, b, nil)
 	x.do(t, `CREATE TABLE parent (id int PRIMARY KEY, n int); CREATE TABLE child (id int PRIMARY KEY, parent int);
@@ -81,7 +81,7 @@ func runWithConcurrentTransaction(t *testing.T, statement, other string, before 
 // A condition with random() is evaluated once per row, even though the row is read before it is locked and again
 // afterwards.
 func TestVolatileConditionIsEvaluatedOncePerLockedRow(t *testing.T) {
-	x := connect(t, newBackend(t, executetest.New(3), Config{}), nil)
+	x := connect(t, newBackend(t, memcluster.New(t, 3), Config{}), nil)
 	x.do(t, "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t SELECT generate_series(1, 2000)")
 	rows := x.do(t, "SELECT 'drawn' FROM t WHERE random() < 0.5 FOR UPDATE SKIP LOCKED")
 	if got := strings.Count(rows, "drawn"); got < 800 || got > 1200 {

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	budget "github.com/ssmr/ssmr/internal/memory"
-	"github.com/ssmr/ssmr/internal/session"
-	"github.com/ssmr/ssmr/planner/execute/executetest"
+	budget "github.com/ssmr/ssmr/internal/resource/memory"
+	"github.com/ssmr/ssmr/internal/sql/session"
+	"github.com/ssmr/ssmr/tests/lib/memcluster"
 )
 
 func liveBytes() int64 {
@@ -75,7 +75,7 @@ func TestIdleSessionMemoryIsCharged(t *testing.T) {
 	}
 	for name, step := range cases {
 		account, r := budget.New(budget.Config{Bytes: 1 << 30}).Open(), &recorder{}
-		s, err := newBackend(t, executetest.New(1), Config{}).Open(t.Context(), session.Startup{User: "tester", Database: "test", Client: r, Memory: account})
+		s, err := newBackend(t, memcluster.New(t, 1), Config{}).Open(t.Context(), session.Startup{User: "tester", Database: "test", Client: r, Memory: account})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -100,7 +100,7 @@ func TestIdleSessionMemoryIsCharged(t *testing.T) {
 
 // A cursor stays usable after the context of its DECLARE statement is canceled.
 func TestCursorOutlivesItsContext(t *testing.T) {
-	c := connect(t, newBackend(t, executetest.New(1), Config{}), nil)
+	c := connect(t, newBackend(t, memcluster.New(t, 1), Config{}), nil)
 	defer c.s.Close()
 	ctx, cancel := context.WithCancel(t.Context())
 	if err := c.query(ctx, "BEGIN; DECLARE c CURSOR FOR SELECT generate_series('2000-01-01'::timestamp, '2030-01-01', '1 day')"); err != nil {

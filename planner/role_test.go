@@ -5,14 +5,14 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/session"
-	"github.com/ssmr/ssmr/planner/execute/executetest"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/session"
+	"github.com/ssmr/ssmr/tests/lib/memcluster"
 )
 
 // Per-role settings override per-database settings, and the client's startup options override both.
 func TestInitialSettingPrecedence(t *testing.T) {
-	b := newBackend(t, executetest.New(2), Config{})
+	b := newBackend(t, memcluster.New(t, 2), Config{})
 	admin, err := b.Open(t.Context(), session.Startup{User: "me", Database: "app"})
 	if err != nil {
 		t.Fatal(err)
@@ -80,7 +80,7 @@ func TestInitialSettingPrecedence(t *testing.T) {
 
 // If Config.Database is set, clients must connect with exactly that database name.
 func TestConfiguredDatabaseName(t *testing.T) {
-	b := newBackend(t, executetest.New(1), Config{Database: "app"})
+	b := newBackend(t, memcluster.New(t, 1), Config{Database: "app"})
 	for database, code := range map[string]string{"app": "", "App": pgerror.InvalidCatalogName, "": pgerror.InvalidCatalogName, "template0": pgerror.ObjectNotInPrerequisiteState} {
 		s, err := b.Open(t.Context(), session.Startup{User: "me", Database: database})
 		if err == nil {
@@ -94,7 +94,7 @@ func TestConfiguredDatabaseName(t *testing.T) {
 
 // A serialization failure names the conflicting key only if the role is allowed to read all keys of the table.
 func TestConflictErrorHidesKeyWithoutPrivilege(t *testing.T) {
-	b := newBackend(t, executetest.New(1), serializable)
+	b := newBackend(t, memcluster.New(t, 1), serializable)
 	owner := connect(t, b, nil)
 	owner.do(t, "CREATE USER eve; CREATE USER ada BYPASSRLS; CREATE TABLE t (a int PRIMARY KEY, n int); GRANT ALL ON t TO eve, ada")
 	owner.do(t, "INSERT INTO t VALUES (1, 0), (4711, 0); ALTER TABLE t ENABLE ROW LEVEL SECURITY; CREATE POLICY p ON t USING (true)")

@@ -6,11 +6,11 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
-	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/resource/memory"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/dialect/lexer"
 	"github.com/ssmr/ssmr/planner/plpgsql"
 	"github.com/ssmr/ssmr/planner/routine"
@@ -25,7 +25,7 @@ type routineCache struct {
 	held       memory.Reservation
 
 	// types holds the results of routineHost.ResolveType for the catalog typesIn and the search path typesPath.
-	types     map[string]routine.Type
+	types     map[typeKey]routine.Type
 	typesIn   *catalog.Snapshot
 	typesPath string
 }
@@ -36,6 +36,12 @@ const (
 	// in a polymorphic function or in a trigger function that several tables use.
 	maxVariants = 16
 )
+
+// typeKey is a type name, and the role that was allowed to look it up.
+type typeKey struct {
+	role object.RoleID
+	name string
+}
 
 type cachedProgram struct {
 	program

@@ -5,13 +5,14 @@ import (
 	"runtime"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
-	"github.com/ssmr/ssmr/internal/memory"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/resource/memory"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/dialect/lexer"
 	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/planner/execute/stmt"
 	"github.com/ssmr/ssmr/planner/plpgsql"
 	"github.com/ssmr/ssmr/planner/routine"
 )
@@ -53,7 +54,9 @@ func (cs *callStack) Call(ctx context.Context, c *routine.Call) (result datum.Da
 		return datum.Null, nil
 	}
 	err = cs.call(ctx, c, func(p program, h *routineHost) (err error) {
-		result, err = p.Call(ctx, h, c)
+		if result, err = p.Call(ctx, h, c); err == nil {
+			result, _, err = cs.s.catalog.refreshValue(ctx, result, c.Returns)
+		}
 		return err
 	})
 	if r := c.Routine.Routine; r.Returns.Type.Is(datum.Void) && r.Language != "sql" { // as in PostgreSQL, SQL returns NULL
@@ -70,7 +73,7 @@ const unreservedResultBytes = 64 << 10
 
 // CallSet implements routine.Caller.
 func (cs *callStack) CallSet(ctx context.Context, c *routine.Call) (routine.Rows, error) {
-	rows := execute.NewRowBuffer(ctx, cs.s.settings.derived.execution)
+	rows := stmt.NewRowBuffer(ctx, cs.s.settings.derived.execution)
 	if skipsCall(c) {
 		return rows, nil
 	}
@@ -81,7 +84,7 @@ func (cs *callStack) CallSet(ctx context.Context, c *routine.Call) (routine.Rows
 		rows.Close()
 		return nil, err
 	}
-	return rows, nil
+	return refreshedRows{rows, &cs.s.catalog, []datum.Type{c.Returns}}, nil
 }
 
 // skipsCall reports whether a STRICT function has a NULL argument.
@@ -97,11 +100,7 @@ func skipsCall(c *routine.Call) bool {
 // call passes a routine's program to body, with the routine's role and settings in effect.
 func (cs *callStack) call(ctx context.Context, c *routine.Call, body func(program, *routineHost) error) error {
 	s, r := cs.s, c.Routine.Routine
-	if owner := c.RunAs; owner != 0 {
-		c.RunAs = 0
-		return s.runAs(owner, securityRestricted, func() error { return cs.call(ctx, c, body) })
-	}
-	h := &routineHost{s: s, plans: &cs.cache, trigger: c.Trigger, collation: c.Collation, readOnly: r.Volatility != catalog.VolatileRoutine}
+	h := &routineHost{s: s, plans: &cs.cache, arguments: checkedArguments{call: c}, trigger: c.Trigger, collation: c.Collation, readOnly: r.Volatility != catalog.VolatileRoutine}
 	h.nonAtomic = c.NonAtomic && r.Language == "plpgsql" && !r.SecurityDefiner && len(r.Settings) == 0
 	if c.Trigger != nil {
 		c.Trigger.Schema = s.catalog.current().SchemaName(c.Trigger.Table.Schema)
@@ -124,7 +123,11 @@ func (cs *callStack) call(ctx context.Context, c *routine.Call, body func(progra
 		if !r.SecurityDefiner {
 			return run()
 		}
-		return s.runAs(s.catalog.current().Entry(c.Routine.OID, catalog.RoutineClass).Owner, securityDefiner, run)
+		owner, exists := s.catalog.current().OwnerOf(c.Routine.OID, catalog.RoutineClass)
+		if !exists {
+			return pgerror.New(pgerror.UndefinedFunction, "function with OID %d does not exist", c.Routine.OID)
+		}
+		return s.runAs(owner, securityDefiner, run)
 	})
 }
 
@@ -165,12 +168,12 @@ func (cs *callStack) enter(ctx context.Context, h *routineHost, body func() erro
 	if err := h.held.Add(ctx, callBytes); err != nil {
 		return err
 	}
-	block, inRoutine := s.tx.block, s.tx.inRoutine
-	cs.top, s.tx.block, s.tx.inRoutine = h, explicitBlock, true
+	inRoutine := s.tx.inRoutine
+	cs.top, s.tx.inRoutine = h, true
 	s.frame.push(ctx)
 	defer func() {
 		s.frame.pop()
-		cs.top, s.tx.block, s.tx.inRoutine = h.caller, block, inRoutine
+		cs.top, s.tx.inRoutine = h.caller, inRoutine
 		h.steps.Yield()
 		h.held.Release()
 		s.settings.reportPostponed()
@@ -206,25 +209,29 @@ func checkStackDepth(depth int) error {
 // readOnly reports whether the innermost routine is not volatile.
 func (cs *callStack) readOnly() bool { return cs.top != nil && cs.top.readOnly }
 
-// openTransition implements execute.Settings.OpenTransition.
+// openTransition implements stmt.Settings.OpenTransition.
 func (cs *callStack) openTransition(name string) (routine.Rows, error) {
 	if cs.top != nil && cs.top.trigger != nil {
 		for _, t := range cs.top.trigger.Transitions {
 			if t.Name == name {
-				return t.Open()
+				rows, err := t.Open()
+				return refreshedRows{rows, &cs.s.catalog, cs.top.trigger.RowType.Types}, err
 			}
 		}
 	}
 	return nil, pgerror.New(pgerror.UndefinedTable, "relation \"%s\" does not exist", name)
 }
 
-// evaluate computes an expression that has no subqueries, without an execution.
+// evaluate computes an expression that has no subqueries, without an execution. It runs as the current role.
 func (cs *callStack) evaluate(ctx context.Context, x expr.Expr, params []datum.Datum) (datum.Datum, error) {
 	env, s := &cs.env, cs.s
 	if env.Session == nil {
 		s.backend.deps.Executor.InitEnv(env, s.settings.derived.execution)
 		env.Routine = func(x *expr.RoutineCall, args []datum.Datum) (datum.Datum, error) { // for the constraints of domains
-			c, err := execute.NewCall(env, s.catalog.current(), x, args)
+			if err := stmt.CheckExecute(s.identity.actor(), x); err != nil {
+				return datum.Null, err
+			}
+			c, err := stmt.NewCall(env, s.catalog.current(), x, args)
 			if err != nil {
 				return datum.Null, err
 			}

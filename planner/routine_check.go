@@ -4,7 +4,8 @@ import (
 	"context"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/bind"
 	"github.com/ssmr/ssmr/planner/plpgsql"
 	"github.com/ssmr/ssmr/planner/routine"
@@ -33,7 +34,7 @@ func (s *Session) checkRoutine(ctx context.Context, snap *catalog.Snapshot, d *c
 		fields := func(t datum.Type) *datum.RowType { return fieldsIn(snap, t) }
 		return p.Check(fields, func(src *routine.Statement, vars routine.Variables) (*datum.RowType, error) {
 			st, err := parseNested(ctx, src.SQL)
-			if err != nil || bind.BindsAtExecution(st.tree) {
+			if err != nil || !ast.ClassOf(st.tree).BindsEarly {
 				return nil, withoutPosition(inQuery(err, "", src.SQL))
 			}
 			st.scope = &bind.RoutineScope{Variables: vars, Conflict: src.Conflict, Stored: src.Stored}

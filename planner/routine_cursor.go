@@ -5,11 +5,12 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/session"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/session"
 	"github.com/ssmr/ssmr/planner/ast"
-	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/planner/execute/stmt"
+	"github.com/ssmr/ssmr/planner/execute/txn"
 	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/routine"
 )
@@ -19,11 +20,11 @@ import (
 
 // cursorRows is the result of a routine's query that is about to become a cursor.
 type cursorRows struct {
-	*execute.RowBuffer
+	*stmt.RowBuffer
 	text     string
 	plan     *plan.Plan // nil for a utility statement
 	columns  []session.Column
-	openedAt execute.KeyHistoryMark
+	openedAt txn.KeyHistoryMark
 }
 
 // OpenCursor implements routine.Cursors.

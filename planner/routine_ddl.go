@@ -5,7 +5,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -14,14 +14,28 @@ import (
 func ddlRunsRoutines(p *plan.Plan) bool {
 	switch r := p.Root.(type) {
 	case *plan.AlterTable:
-		t := r.Spec.Table
-		return t != nil && (t.RowRoutines() != nil || t.IndexRoutines() != nil || r.PlanRewrite != nil && requiresExecute(p))
+		return altersTableWithRoutines(r) || r.PlanRewrite != nil && (requiresExecute(p) || domainDefaultsMayCall(r))
+	case *plan.Drop:
+		return slices.ContainsFunc(r.Reduced, altersTableWithRoutines)
 	case *plan.ChangeDefinitions:
+		if r.TypeRewrite != nil {
+			return slices.ContainsFunc(r.TypeRewrite.Tables, altersTableWithRoutines)
+		}
 		return slices.ContainsFunc(r.Altered, func(t plan.AlteredTable) bool {
 			return slices.ContainsFunc(t.Violations, func(v command.ViolationQuery) bool { return expr.HasRoutine(v.Filter) })
 		})
 	}
 	return false
+}
+
+func altersTableWithRoutines(a *plan.AlterTable) bool {
+	t := a.Spec.Table
+	return t != nil && (t.RowRoutines() != nil || t.IndexRoutines() != nil) || slices.ContainsFunc(a.Following, altersTableWithRoutines)
+}
+
+// domainDefaultsMayCall reports whether a rewrite may evaluate the default of a domain, which may call a function.
+func domainDefaultsMayCall(a *plan.AlterTable) bool {
+	return slices.ContainsFunc(a.Spec.Table.Columns, func(c catalog.Column) bool { return c.Domain != nil })
 }
 
 // requiresExecute reports whether the statement names a function, for example in USING or in the default of a new column.

@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
-	"github.com/ssmr/ssmr/internal/expr/sqlfn"
-	"github.com/ssmr/ssmr/internal/memory"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/resource/memory"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/expr/sqlfn"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/routine"
 )
@@ -19,6 +19,7 @@ type routineHost struct {
 	s         *Session
 	caller    *routineHost
 	plans     *routineCache
+	arguments checkedArguments
 	trigger   *routine.TriggerEvent // nil unless a trigger made the call
 	collation expr.Collation        // of the arguments
 	readOnly  bool                  // the routine is not volatile

@@ -4,12 +4,12 @@ import (
 	"context"
 	"errors"
 
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
-	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/execute/operator"
 	"github.com/ssmr/ssmr/planner/execute/routing"
+	"github.com/ssmr/ssmr/planner/execute/stmt"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -31,7 +31,7 @@ func (r *statementRun) callProcedure(ctx context.Context) error {
 		if r.stop(); err != nil {
 			return err
 		}
-		c, err := execute.NewCall(&calls.env, r.s.catalog.current(), r.plan.Procedure, args)
+		c, err := stmt.NewCall(&calls.env, r.s.catalog.current(), r.plan.Procedure, args)
 		if err != nil {
 			return err
 		}
@@ -52,11 +52,7 @@ func (r *statementRun) callProcedure(ctx context.Context) error {
 
 // runBody runs the body of DO or CALL. A failed body is not undone, so it can run again only in a new transaction.
 func (r *statementRun) runBody(body func(nonAtomic bool) error) error {
-	frame := &r.s.frame
-	outer := frame.effects
-	frame.effects = &r.effects
-	defer func() { frame.effects = outer }()
-	return asConflict(body(r.ownsTxn || r.nonAtomic))
+	return asConflict(r.trackEffects(func() error { return body(r.ownsTxn || r.nonAtomic) }))
 }
 
 // asConflict turns a request to restart a statement into a conflict of its transaction.
@@ -77,6 +73,14 @@ func (h *routineHost) EndTransaction(ctx context.Context, commit, chain bool) (e
 		return err
 	}
 	h.steps.Yield()
+	if commit {
+		// No exception block is active, so an error reaches the client's statement. That statement still has its
+		// transaction block, and can be restarted.
+		if err := s.commitWrites(ctx); err != nil {
+			return h.note(err)
+		}
+		s.batch.committed = s.batch.executed
+	}
 	for _, p := range s.portals.byName {
 		if p.pinned {
 			p.detached, p.savepointDepth = true, -1
@@ -88,13 +92,8 @@ func (h *routineHost) EndTransaction(ctx context.Context, commit, chain bool) (e
 	} else {
 		s.rollback()
 	}
-	if err == nil {
-		if s.frame.effects.endedTransaction = true; commit {
-			s.batch.committed = s.batch.executed
-		}
-	}
-	s.enterBlock(explicitBlock)
-	if s.tx.inRoutine = true; chain || err != nil { // after an error, the statement may be restarted
+	s.enterBlock()
+	if chain {
 		s.tx.modes = modes
 	}
 	s.tx.replay.disable()
@@ -116,12 +115,14 @@ func (h *routineHost) checkTransactionEnd(commit bool) error {
 	return pgerror.New(invalidTransactionTermination, "cannot roll back while a subtransaction is active")
 }
 
-// errAfterTransactionEnd returns the error of a DO or CALL that fails after its body has ended a transaction. A conflict
-// must not claim that the statement had no effect.
-func errAfterTransactionEnd(err error) error {
+// errAfterTransactionEnd returns the error of a statement whose transaction has ended while it ran. If the body of a DO or
+// CALL has ended it, a conflict must not claim that the statement had no effect.
+func (r *statementRun) errAfterTransactionEnd(err error) error {
 	err = asConflict(err)
 	e := pgerror.As(err)
-	if e == nil || catchable(err) || e.Code == pgerror.StatementCompletionUnknown {
+	_, isDo := r.st.tree.(*ast.Do)
+	hasBody := isDo || r.plan != nil && r.plan.Procedure != nil
+	if !hasBody || e == nil || catchable(err) || e.Code == pgerror.StatementCompletionUnknown {
 		return err
 	}
 	copied := *e

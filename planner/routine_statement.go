@@ -6,15 +6,15 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/session"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/session"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/bind"
 	"github.com/ssmr/ssmr/planner/dialect"
 	"github.com/ssmr/ssmr/planner/dialect/lexer"
-	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/planner/execute/stmt"
 	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/routine"
 )
@@ -43,7 +43,11 @@ func (h *routineHost) evaluate(ctx context.Context, src *routine.Statement, vars
 	}
 	if x := simpleExpression(st.plan); x != nil {
 		h.params, _ = scope.Values(h.params[:0], st.plan)
-		d, err := h.s.routines.evaluate(ctx, x, h.s.catalog.refreshEnumLabels(h.params, st.plan.Params))
+		params, err := h.s.catalog.refreshValues(ctx, h.params, st.plan.Params)
+		if err != nil {
+			return v, err
+		}
+		d, err := h.s.routines.evaluate(ctx, x, params)
 		return routine.ValueOf(d, x.Type()), err
 	}
 	result, err := h.run(ctx, st, scope, 2)
@@ -136,13 +140,14 @@ func parseNested(ctx context.Context, text string) (*statement, error) {
 		return nil, err
 	}
 	st := &statement{text: text, tree: tree, deferred: true}
-	switch tree.(type) {
-	case nil:
-		return nil, pgerror.New(pgerror.SyntaxError, "syntax error at end of input")
-	case *ast.Begin, *ast.Commit, *ast.Rollback, *ast.Savepoint, *ast.Release, *ast.RollbackTo:
+	if ast.ClassOf(tree).Subject == ast.TransactionSubject {
 		return nil, pgerror.NotSupported("this transaction command in a function, procedure or DO block").
 			WithHint("A PL/pgSQL procedure or DO block can run COMMIT and ROLLBACK, but not through EXECUTE. " +
 				"Use a block with an EXCEPTION clause instead of a savepoint.")
+	}
+	switch tree.(type) {
+	case nil:
+		return nil, pgerror.New(pgerror.SyntaxError, "syntax error at end of input")
 	case *ast.Copy, *ast.DeclareCursor:
 		return nil, pgerror.NotSupported("%s in a function, procedure or DO block", commandName(st))
 	}
@@ -181,7 +186,7 @@ func commandName(st *statement) string {
 
 // scopeFor returns the scope in which a statement is bound. As in PostgreSQL, DDL cannot refer to variables.
 func scopeFor(tree ast.Statement, scope *bind.RoutineScope) *bind.RoutineScope {
-	if as, ok := tree.(*ast.CreateTableAs); ok && as.Kind == ast.PlainTable || !bind.BindsAtExecution(tree) {
+	if as, ok := tree.(*ast.CreateTableAs); ok && as.Kind == ast.PlainTable || ast.ClassOf(tree).BindsEarly {
 		return scope
 	}
 	return &bind.RoutineScope{}
@@ -208,7 +213,7 @@ func (h *routineHost) prepare(ctx context.Context, src *routine.Statement, prefi
 		st.cursor = src.Cursor
 		cached = newCachedStatement(st, h.trigger)
 	}
-	if !bind.BindsAtExecution(cached.tree) {
+	if ast.ClassOf(cached.tree).BindsEarly {
 		cached.scope = scope
 		_, err := h.s.planner.planFor(ctx, cached.statement)
 		if cached.scope = nil; err != nil {
@@ -240,9 +245,9 @@ func (h *routineHost) run(ctx context.Context, prepared *statement, scope *bind.
 		return nil, err
 	}
 	result := &routine.Result{Rows: &staticResult{}}
-	var rows *execute.RowBuffer
+	var rows *stmt.RowBuffer
 	if r.columns != nil {
-		rows = execute.NewRowBuffer(ctx, h.s.settings.derived.execution)
+		rows = stmt.NewRowBuffer(ctx, h.s.settings.derived.execution)
 		if result.Rows = rows; st.cursor {
 			result.Rows = &cursorRows{RowBuffer: rows, text: st.text, plan: r.plan, columns: r.columns, openedAt: r.openedAt}
 		}
@@ -316,7 +321,13 @@ func (cs *callStack) checkStatement(st *statement, p *plan.Plan) error {
 		}
 		return pgerror.New(pgerror.FeatureNotSupported, "%s is not allowed in a non-volatile function", what)
 	}
-	for _, ref := range redefinedTables(p, st.tree) {
+	redefined := redefinedTables(p, st.tree)
+	if c, ok := p.Root.(*plan.ChangeDefinitions); ok && c.TypeRewrite != nil { // a running statement would write values of the old type
+		for _, a := range c.TypeRewrite.Tables {
+			redefined = append(redefined, a.Spec.Base)
+		}
+	}
+	for _, ref := range redefined {
 		for f := cs.s.frame.outer; f != nil; f = f.outer {
 			if f.starting != nil && f.starting.plan != nil && f.starting.plan.Routines.Any() && slices.ContainsFunc(f.starting.plan.Tables, storesRowsOf(ref)) {
 				return errTableInUse(p, ref)

@@ -5,21 +5,21 @@ import (
 	"context"
 	"errors"
 
-	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/execute/routing"
+	"github.com/ssmr/ssmr/planner/execute/txn"
 )
 
 // A statement that runs routines needs a transaction that the session can see, because the statements of the routines
 // join it. If the statement is alone in its implicit transaction, it owns that transaction: it commits before it
-// returns a row, so after a conflict it can always be restarted.
+// returns a row, so after a conflict it can always be restarted. The same applies to a compound statement.
 
 // chooseTransaction is called before each attempt. It begins the statement's own transaction if it needs one.
-func (r *statementRun) chooseTransaction(runsRoutines bool) {
+func (r *statementRun) chooseTransaction(needsTxn bool) {
 	s := r.s
 	switch {
-	case r.ownsTxn && !runsRoutines:
+	case r.ownsTxn && !needsTxn:
 		r.endOwnTxn()
-	case runsRoutines && s.frame.alone && s.tx.txn == nil && s.tx.block != explicitBlock:
+	case needsTxn && s.statementIsAlone():
 		s.tx.txn, r.ownsTxn = s.tx.begin(s.tx.options(r.restarts > 0)), true
 	}
 }
@@ -32,23 +32,12 @@ func (r *statementRun) finishOwnTxn(ctx context.Context, err error) error {
 		return err // keep the transaction, which may have kept locks for the next attempt
 	}
 	if err == nil {
-		err = s.temporary.runOnCommitActions(ctx)
+		err = r.trackEffects(func() error { return s.commitWrites(ctx) }) // deferred triggers have effects
 	}
-	if err == nil && s.advisory.lost() {
-		err = txn.LocksLost()
-	}
-	if err == nil {
-		s.frame.effects = &r.effects // for deferred triggers
-		err = txn.Commit(ctx)
-		s.frame.effects = nil
-	}
-	if err == nil {
-		s.channels.apply(txn.Events().Take())
-		if r.execution != nil {
-			r.execution.MarkCommitted()
-		}
-	} else {
+	if err != nil {
 		r.stop()
+	} else if r.execution != nil {
+		r.execution.MarkCommitted()
 	}
 	r.endOwnTxn()
 	if isConflict(err) && !s.advisory.lost() {
@@ -58,7 +47,9 @@ func (r *statementRun) finishOwnTxn(ctx context.Context, err error) error {
 }
 
 func (r *statementRun) endOwnTxn() {
-	r.s.tx.txn.Rollback()
+	if r.s.tx.txn != nil {
+		r.s.tx.txn.Rollback()
+	}
 	r.s.tx.txn, r.ownsTxn, r.joined = nil, false, false
 	r.effects.notified = false // the notifications ended with the transaction
 }
@@ -81,7 +72,7 @@ func (s *Session) inSubtransaction(body func() error) error {
 	return cmp.Or(s.releaseSavepoint(subtransaction), failed)
 }
 
-// options returns the options for the transaction's execute.Transaction. retry is true if it follows a conflict.
-func (tx *transaction) options(retry bool) execute.TransactionOptions {
-	return execute.TransactionOptions{ReadOnly: tx.modes.readOnly, ReadCommitted: readsCommitted(tx.modes.isolation), Replay: retry}
+// options returns the options for the transaction's txn.Transaction. retry is true if it follows a conflict.
+func (tx *transaction) options(retry bool) txn.Options {
+	return txn.Options{ReadOnly: tx.modes.readOnly, ReadCommitted: readsCommitted(tx.modes.isolation), Replay: retry}
 }

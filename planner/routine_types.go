@@ -2,11 +2,12 @@ package planner
 
 import (
 	"context"
+	"slices"
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/bind"
 	"github.com/ssmr/ssmr/planner/dialect"
 	"github.com/ssmr/ssmr/planner/routine"
@@ -16,7 +17,7 @@ import (
 func (h *routineHost) ResolveType(ctx context.Context, name string) (routine.Type, error) {
 	s, cache := h.s, h.plans
 	snap := s.names.snapshot()
-	if t, ok := cache.types[name]; ok && cache.typesIn == snap && cache.typesPath == s.names.path.key {
+	if t, ok := cache.types[typeKey{s.identity.role(), name}]; ok && cache.typesIn == snap && cache.typesPath == s.names.path.key {
 		return t, nil
 	}
 	t, err := s.resolveType(ctx, snap, name)
@@ -27,9 +28,9 @@ func (h *routineHost) ResolveType(ctx context.Context, name string) (routine.Typ
 	const entryBytes = 128
 	if err == nil && cache.reserve(entryBytes+int64(len(name))) {
 		if cache.typesIn != snap || cache.typesPath != s.names.path.key {
-			cache.types, cache.typesIn, cache.typesPath = make(map[string]routine.Type), snap, s.names.path.key
+			cache.types, cache.typesIn, cache.typesPath = make(map[typeKey]routine.Type), snap, s.names.path.key
 		}
-		cache.types[strings.Clone(name)] = t
+		cache.types[typeKey{s.identity.role(), strings.Clone(name)}] = t
 	}
 	return t, h.note(err)
 }
@@ -40,13 +41,25 @@ func (s *Session) resolveType(ctx context.Context, snap *catalog.Snapshot, name 
 	if err != nil {
 		return routine.Type{}, withoutPosition(err)
 	}
-	b := bind.New(ctx, bind.Config{Catalog: snap, SearchPath: s.names.path.schemas, TempSchema: s.names.tempSchema, Database: s.conn.Database})
+	b := bind.New(ctx, bind.Config{Catalog: snap, SearchPath: s.names.path.schemas, TempSchema: s.names.tempSchema, Database: s.conn.Database, Role: s.identity.role()})
 	t, err := b.Names.VariableType(parsed)
-	return t, withoutPosition(err)
+	return t, withoutPosition(b.Privileges.ErrorOr(err))
 }
 
 // Fields implements routine.Host.
 func (h *routineHost) Fields(t datum.Type) *datum.RowType { return fieldsIn(h.s.catalog.current(), t) }
+
+// FieldDomain implements routine.Host.
+func (h *routineHost) FieldDomain(t datum.Type, name string) *catalog.ColumnDomain {
+	if d := h.s.catalog.current().Type(t); d != nil && d.Composite != nil {
+		for i := range d.Composite.Attributes {
+			if a := &d.Composite.Attributes[i]; a.HasName(name) {
+				return a.Domain
+			}
+		}
+	}
+	return nil
+}
 
 func fieldsIn(snap *catalog.Snapshot, t datum.Type) *datum.RowType {
 	if c := snap.Composite(t); c != nil {
@@ -72,10 +85,13 @@ func (h *routineHost) Assign(ctx context.Context, v routine.Value, to routine.Ty
 
 func (h *routineHost) assign(ctx context.Context, v routine.Value, to routine.Type) (datum.Datum, error) {
 	d, err := h.convert(ctx, v, to)
-	if err != nil || to.Domain == 0 {
+	if err != nil || to.Domain == 0 || v.Type.TypeRef == to.TypeRef && !d.IsNull() { // a variable starts as NULL without a check
 		return d, err
 	}
 	checks := catalog.ChainOf(to.Domain, h.s.catalog.current().Definitions).Checks()
+	if h.s.identity.security.active() && catalog.CheckRoutines(checks) != nil && h.arguments.contain(h.s.catalog.current(), to.Domain, d) {
+		checks = slices.DeleteFunc(slices.Clone(checks), func(c catalog.CheckConstraint) bool { return expr.StoredRoutines(c.Expr) != nil })
+	}
 	domain := catalog.ColumnDomain{OID: to.Domain, Checks: checks, Array: to.DomainArray}
 	x, err := domain.WithChecks(expr.NewParam(0, to.Type))
 	if err != nil {
@@ -94,6 +110,9 @@ func (h *routineHost) convert(ctx context.Context, v routine.Value, to routine.T
 	switch {
 	case v.Datum.IsNull():
 		return datum.Null, nil
+	case from.IsComposite() && from.Is(to.Type): // its fields were checked when it was built
+		d, _, err := h.s.catalog.refreshValue(ctx, v.Datum, from)
+		return d, err
 	case row != nil && to.Type.Kind() == datum.KindRecord:
 		return h.convertRow(ctx, v.Datum, to)
 	case from == to.Type:

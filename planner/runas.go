@@ -1,9 +1,13 @@
 package planner
 
 import (
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/execute/routing"
+	"github.com/ssmr/ssmr/planner/execute/stmt"
 	"github.com/ssmr/ssmr/planner/settings"
 )
 
@@ -26,6 +30,8 @@ type securityContext struct {
 	// changed holds the earlier values of the settings that the innermost restricted operation has changed. It is nil
 	// outside such an operation.
 	changed *settings.Undo
+	// untrustedPath is true within a cascaded delete that was caused by a role without the privileges of the table's owner.
+	untrustedPath bool
 }
 
 func (c securityContext) active() bool     { return c.role.id != 0 }
@@ -51,6 +57,35 @@ func (s *Session) runAs(role object.RoleID, mode securityMode, fn func() error) 
 	}
 	s.setSecurityContext(inner)
 	return fn()
+}
+
+// sessionRoles implements stmt.Roles.
+type sessionRoles struct{ s *Session }
+
+// Restricted implements stmt.Roles.
+func (r sessionRoles) Restricted() bool { return r.s.identity.security.restricted() }
+
+// AsOwner implements stmt.Roles. A restricted operation gets a fixed search path unless the current role has the
+// owner's privileges. That role could otherwise substitute its own objects in the owner's functions. Within a
+// cascaded delete, the role that caused it counts. A referential update keeps the session's path, as in PostgreSQL.
+func (r sessionRoles) AsOwner(table object.OID, work stmt.OwnerWork, fn func() error) error {
+	s, snap := r.s, r.s.catalog.current()
+	owner, exists := snap.OwnerOf(table, catalog.TableClass)
+	if !exists {
+		return routing.ErrReplan
+	}
+	untrusted := s.identity.security.untrustedPath || !s.identity.actor().Owns(snap.Entry(table, catalog.TableClass))
+	if work != stmt.TableExpression {
+		return s.runAs(owner, securityDefiner, func() error {
+			s.identity.security.untrustedPath = untrusted && work == stmt.ReferentialDelete
+			return fn()
+		})
+	}
+	if untrusted {
+		before := s.settings.override("search_path", expr.QuoteIdent(snap.SchemaName(snap.TableByOID(table).Schema))+", public, pg_temp")
+		defer s.settings.restore(&before)
+	}
+	return s.runAs(owner, securityRestricted, fn)
 }
 
 // setSecurityContext installs c and recomputes everything that depends on the current role.

@@ -8,21 +8,21 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/spill"
-	"github.com/ssmr/ssmr/internal/workload"
+	"github.com/ssmr/ssmr/internal/observe/workload"
+	"github.com/ssmr/ssmr/internal/resource/spill"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/execute"
-	"github.com/ssmr/ssmr/planner/execute/executetest"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/status"
+	"github.com/ssmr/ssmr/tests/lib/memcluster"
 )
 
 // sampledDatabase is a database whose transactions are all sampled and traced.
 type sampledDatabase struct {
 	t       *testing.T
-	cluster *executetest.FakeCluster
+	cluster *memcluster.Cluster
 	backend *Backend
 	client  *client
 	sampler *workload.Sampler
@@ -44,7 +44,7 @@ func (s *flakyStatus) TableSizes(ctx context.Context) (map[object.TableID]status
 }
 
 func newSampledDatabase(t *testing.T, cfg Config) *sampledDatabase {
-	d := &sampledDatabase{t: t, cluster: executetest.New(4), sampler: workload.NewSampler(workload.Config{})}
+	d := &sampledDatabase{t: t, cluster: memcluster.New(t, 4), sampler: workload.NewSampler(workload.Config{})}
 	deps := d.cluster.Dependencies()
 	deps.Sampler, deps.Samples, deps.Trace, deps.Clock = d.sampler, d.sampler, d, nil
 	d.status.Source, deps.Status = deps.Status, &d.status

@@ -4,18 +4,18 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/planner/execute/txn"
 	"github.com/ssmr/ssmr/planner/settings"
 )
 
 // savepoint executes SAVEPOINT. The new savepoint hides any earlier one with the same name.
 func (tx *transaction) savepoint(name string) error {
-	if tx.block != explicitBlock {
+	if !tx.explicit() {
 		return errOnlyInTransaction("SAVEPOINT")
 	}
 	name = strings.Clone(name) // the name outlives the protocol message
-	if err := tx.performAndRecord(func(t *execute.Transaction) error { return t.Savepoint(name) }); err != nil {
+	if err := tx.performAndRecord(func(t *txn.Transaction) error { return t.Savepoint(name) }); err != nil {
 		return err
 	}
 	tx.savepoints = append(tx.savepoints, savepoint{name: name, readOnly: tx.modes.readOnly})
@@ -43,14 +43,14 @@ func (tx *transaction) undoAt(j int) *settings.Undo {
 // releaseSavepoint executes RELEASE. Changes made since the savepoint become part of the enclosing savepoint or
 // transaction.
 func (s *Session) releaseSavepoint(name string) error {
-	if s.tx.block != explicitBlock {
+	if !s.tx.explicit() {
 		return errOnlyInTransaction("RELEASE SAVEPOINT")
 	}
 	i, err := s.tx.findSavepoint(name)
 	if err != nil {
 		return err
 	}
-	if err := s.tx.performAndRecord(func(t *execute.Transaction) error { return t.Release(name) }); err != nil {
+	if err := s.tx.performAndRecord(func(t *txn.Transaction) error { return t.ReleaseSavepoint(name) }); err != nil {
 		return err
 	}
 	for j := len(s.tx.savepoints) - 1; j >= i; j-- {
@@ -65,7 +65,7 @@ func (s *Session) releaseSavepoint(name string) error {
 // rollbackTo executes ROLLBACK TO. The transaction continues from its state at the savepoint, even if it had
 // failed.
 func (s *Session) rollbackTo(name string) error {
-	if s.tx.block != explicitBlock {
+	if !s.tx.explicit() {
 		return errOnlyInTransaction("ROLLBACK TO SAVEPOINT")
 	}
 	i, err := s.tx.findSavepoint(name)
@@ -73,7 +73,7 @@ func (s *Session) rollbackTo(name string) error {
 		return err
 	}
 	s.portals.rollBackTo(i)
-	if err := s.tx.performAndRecord(func(t *execute.Transaction) error { return t.RollbackTo(name) }); err != nil {
+	if err := s.tx.performAndRecord(func(t *txn.Transaction) error { return t.RollbackTo(name) }); err != nil {
 		return err
 	}
 	for j := len(s.tx.savepoints) - 1; j >= i; j-- {
@@ -82,6 +82,8 @@ func (s *Session) rollbackTo(name string) error {
 	s.tx.savepoints = slices.Delete(s.tx.savepoints, i+1, len(s.tx.savepoints))
 	s.advisory.unlockTransaction(i + 1)
 	s.tx.setReadOnly(s.tx.savepoints[i].readOnly)
-	s.tx.failed = false
+	if s.tx.aborted() {
+		s.tx.step(onRollbackTo)
+	}
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
 )
 
 // TestSchemaChangeWaitsForForeignKeys checks that a transaction that locked rows of a table through a foreign key
@@ -121,4 +122,31 @@ func TestCanceledIndexWaitsForTransactions(t *testing.T) {
 	returned.Store(true)
 	committing.Wait()
 	j.want(reader, "SELECT '<' || count(*) || '>' FROM pg_class WHERE relname = 'made'", "<0>")
+}
+
+// TestRefreshInTransactionDoesNotWaitForCommit runs statements that need the latest catalog but do not change it. Their
+// transaction holds a row lock that the commit of a schema change is waiting for, so waiting for that commit would be a
+// deadlock that nothing detects.
+func TestRefreshInTransactionDoesNotWaitForCommit(t *testing.T) {
+	j := newJobs(t, "READ COMMITTED")
+	x, changer := j.started(), j.started()
+	changer.do(t, "CREATE TABLE made (id int); UPDATE job SET n = 1 WHERE id = 1")
+	j.world.LoseLocks(j.world.Held()[0].Transaction)
+	x.do(t, "SELECT FROM job WHERE id = 1 FOR UPDATE")
+	committed := make(chan error, 1)
+	go func() { committed <- changer.query(t.Context(), "COMMIT") }()
+	poll.Until(t, "the commit waits for the row lock", j.world.HasWaiter)
+
+	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	defer cancel()
+	for _, statement := range []string{"ANALYZE queue", "REINDEX TABLE queue", "CREATE TABLE IF NOT EXISTS queue (id int)", "DROP TABLE IF EXISTS absent"} {
+		if err := x.query(ctx, statement); err != nil {
+			t.Errorf("%s returns %v, want no wait", statement, err)
+			break
+		}
+	}
+	x.do(t, "ROLLBACK")
+	if err := <-committed; err != nil {
+		t.Errorf("the schema change does not commit: %v", err)
+	}
 }

@@ -3,6 +3,7 @@ package planner
 import (
 	"context"
 	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,14 +13,14 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
-	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/session"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/session"
 	"github.com/ssmr/ssmr/planner/execute"
-	"github.com/ssmr/ssmr/planner/execute/executetest"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/plancache"
+	"github.com/ssmr/ssmr/tests/lib/memcluster"
 )
 
 // fixedClock makes times reproducible.
@@ -27,8 +28,8 @@ type fixedClock struct{}
 
 func (fixedClock) Now() time.Time { return time.Date(2026, 11, 24, 12, 0, 0, 0, time.UTC) }
 
-// newBackend returns a backend on an in-memory fake cluster, with a fixed clock and reproducible random values.
-func newBackend(t testing.TB, w *executetest.FakeCluster, cfg Config) *Backend {
+// newBackend returns a backend on an in-memory cluster, with a fixed clock and reproducible random values.
+func newBackend(t testing.TB, w *memcluster.Cluster, cfg Config) *Backend {
 	t.Helper()
 	deps := w.Dependencies()
 	deps.Clock = fixedClock{}
@@ -40,6 +41,7 @@ func newBackend(t testing.TB, w *executetest.FakeCluster, cfg Config) *Backend {
 	if err != nil {
 		t.Fatal(err)
 	}
+	t.Cleanup(x.Close)
 	b, err := New(cfg, Dependencies{Executor: x, Catalog: w, Policies: w, Clock: fixedClock{}})
 	if err != nil {
 		t.Fatal(err)
@@ -161,6 +163,7 @@ func connectAs(t testing.TB, b *Backend, user string, options map[string]string)
 	if err != nil {
 		t.Fatal(err)
 	}
+	t.Cleanup(s.Close)
 	r.format = s.Format
 	return &client{r: r, s: s}
 }
@@ -314,7 +317,7 @@ func (c *client) described(cols []session.Column) error {
 	return c.r.Columns(cols)
 }
 
-// TestScripts runs the SQL scripts in testdata/scripts against an in-memory fake cluster. Each script runs three
+// TestScripts runs the SQL scripts in testdata/scripts against an in-memory cluster. Each script runs three
 // times, on a fresh cluster but with the same plan cache. By the third run, simple queries use plans shared by
 // statement fingerprint, and must produce the same output.
 func TestScripts(t *testing.T) {
@@ -341,12 +344,18 @@ func sharedPlanCount(c *plancache.Cache) (n int) {
 	return n
 }
 
+// These parts of the output vary, because they come from the oracle's clock and from the indexes of log entries.
+var (
+	placementTime   = regexp.MustCompile(`(?m)^\d{4}-\S+ \S+\+00( \| (NULL|\d+) \| \d+ \| )`)
+	locationVersion = regexp.MustCompile(`location version \d+`)
+)
+
 func runScript(t *testing.T, path string, plans *plancache.Cache) {
-	w := executetest.New(4)
-	if strings.Contains(path, "routine") {
+	w := memcluster.New(t, 4)
+	if strings.Contains(path, "routine") || strings.Contains(path, "sequences") {
 		w.UseNewestFormat()
 	}
-	w.ChunkRows = 3
+	w.ChunkBytes = 8
 	w.Choose = func(r routing.PlacementRequest) ([]object.PartitionID, error) {
 		out := make([]object.PartitionID, len(r.Rows))
 		for i, row := range r.Rows {
@@ -383,7 +392,7 @@ func runScript(t *testing.T, path string, plans *plancache.Cache) {
 		default:
 			d.Fatalf(t, "unknown command %q", d.Cmd)
 		}
-		return c.take()
+		return locationVersion.ReplaceAllString(placementTime.ReplaceAllString(c.take(), "<time>$1"), "location version <n>")
 	})
 	for _, c := range clients {
 		c.s.Close()
@@ -393,10 +402,10 @@ func runScript(t *testing.T, path string, plans *plancache.Cache) {
 	}
 }
 
-// world runs commands that inspect or modify the fake cluster: "where table key", "move table key to", "depart
+// world runs commands that inspect or modify the cluster: "where table key", "move table key to", "depart
 // table key to", "arrive table key", "stale table key partition version", "forget partition table", "lag on|off"
 // and "sweep".
-func world(t *testing.T, w *executetest.FakeCluster, script string) string {
+func world(t *testing.T, w *memcluster.Cluster, script string) string {
 	var out strings.Builder
 	for _, line := range strings.Split(script, "\n") {
 		f := strings.Fields(line)

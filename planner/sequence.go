@@ -4,13 +4,13 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/privilege"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/privilege"
 	"github.com/ssmr/ssmr/planner/bind"
-	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/planner/execute/txn"
 )
 
 // sequences implements the sequence functions for a session.
@@ -22,8 +22,10 @@ type sequences struct {
 	identity *identity
 	names    *nameResolver
 	settings *sessionSettings
+	advisory *advisoryLocks
 
-	values sequenceValues
+	statementTxn *txn.Transaction // see SetStatementTxn
+	values       sequenceValues
 	// calls counts the calls of sequence functions for each sequence. Those of lastval have the key 0.
 	calls map[object.OID]int
 }
@@ -52,7 +54,7 @@ func (sq *sequences) recordNextval(seq object.OID, value int64) error {
 		sq.note(seq, value)
 		return nil
 	}
-	return sq.tx.performAndRecord(func(*execute.Transaction) error {
+	return sq.tx.performAndRecord(func(*txn.Transaction) error {
 		sq.note(seq, value)
 		return nil
 	})
@@ -66,8 +68,20 @@ func (sq *sequences) SetCurrval(seq object.OID, value int64) {
 	sq.values.current[seq] = value
 }
 
-// Uses implements execute.SessionSequences.
+// Uses implements stmt.SessionSequences.
 func (sq *sequences) Uses(seq object.OID) int { return sq.calls[seq] + sq.calls[0] }
+
+// SetStatementTxn implements stmt.SessionSequences.
+func (sq *sequences) SetStatementTxn(tx *txn.Transaction) { sq.statementTxn = tx }
+
+// lockingTxn returns the transaction that locks a sequence for nextval or setval. It is nil for a standalone statement
+// that holds no other locks.
+func (sq *sequences) lockingTxn() *txn.Transaction {
+	if sq.tx.txn != nil || sq.statementTxn == nil && (!sq.tx.outsideBlock() || sq.advisory.holdsAny()) {
+		return sq.tx.ensure()
+	}
+	return sq.statementTxn
+}
 
 func (sq *sequences) countCall(seq object.OID) {
 	if sq.calls == nil {
@@ -105,7 +119,7 @@ func (sq *sequences) call(function, name string) (int64, error) {
 		if err := sq.checkWritable(function, seq); err != nil {
 			return 0, err
 		}
-		v, err := sq.backend.deps.Executor.NextValue(sq.frame.ctx, sq.tx.txn, sq.settings.derived.execution, seq.OID)
+		v, err := sq.backend.deps.Executor.NextValue(sq.frame.ctx, sq.lockingTxn(), sq.settings.derived.execution, seq.OID)
 		if err != nil {
 			return 0, err
 		}
@@ -158,7 +172,7 @@ func (sq *sequences) setVal(name string, value int64, taken bool) (int64, error)
 		return 0, err
 	}
 	sq.countCall(seq.OID)
-	err = sq.backend.deps.Executor.RestartSequence(sq.frame.ctx, sq.tx.txn, seq.OID, catalog.SequencePosition{Last: value, Called: taken})
+	err = sq.backend.deps.Executor.Transactions().RestartSequence(sq.frame.ctx, sq.lockingTxn(), sq.settings.derived.execution.LockTimeout, seq.OID, catalog.SequencePosition{Last: value, Called: taken})
 	if err == nil && taken {
 		sq.SetCurrval(seq.OID, value)
 	}
@@ -222,7 +236,7 @@ func (sq *sequences) serialSequence(table, column string) (string, error) {
 
 // lastValue returns the last value that a sequence generated, or NULL if it has not generated any.
 func (sq *sequences) lastValue(sequence object.OID) (datum.Datum, error) {
-	p, err := sq.backend.deps.Executor.SequencePosition(sq.frame.ctx, sq.tx.txn, sequence)
+	p, err := sq.backend.deps.Executor.Transactions().SequencePosition(sq.frame.ctx, sq.tx.txn, sequence)
 	if err != nil || !p.Called {
 		return datum.Null, err
 	}

@@ -6,14 +6,13 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr/sqlfn"
-	"github.com/ssmr/ssmr/internal/memory"
-	"github.com/ssmr/ssmr/internal/notify"
-	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/session"
-	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/internal/coordination/notify"
+	"github.com/ssmr/ssmr/internal/resource/memory"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr/sqlfn"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/session"
+	"github.com/ssmr/ssmr/planner/execute/stmt"
 	"github.com/ssmr/ssmr/planner/pgcatalog"
 	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/settings"
@@ -82,7 +81,9 @@ func newSession(b *Backend, start session.Startup) (*Session, error) {
 		manager: b.deps.Locks, conn: &s.conn, frame: &s.frame, tx: &s.tx, catalog: &s.catalog, identity: &s.identity, settings: &s.settings,
 	}
 	s.channels = channels{broker: b.deps.Channels, conn: &s.conn, frame: &s.frame, tx: &s.tx, catalog: &s.catalog}
-	s.sequences = sequences{backend: b, frame: &s.frame, tx: &s.tx, catalog: &s.catalog, identity: &s.identity, names: &s.names, settings: &s.settings}
+	s.sequences = sequences{
+		backend: b, frame: &s.frame, tx: &s.tx, catalog: &s.catalog, identity: &s.identity, names: &s.names, settings: &s.settings, advisory: &s.advisory,
+	}
 	s.temporary = temporaryObjects{executor: s, tx: &s.tx, catalog: &s.catalog, identity: &s.identity, names: &s.names, values: &s.settings.values}
 	s.cluster = clusterAccess{backend: b, conn: &s.conn, frame: &s.frame, tx: &s.tx, catalog: &s.catalog, identity: &s.identity}
 	s.functions = s.newFunctions()
@@ -107,7 +108,7 @@ func (s *Session) Format() *datum.Format {
 
 // IdleLimit returns how long the client may stay idle, and the error to send if it exceeds that time.
 func (s *Session) IdleLimit() (time.Duration, *pgerror.Error) {
-	if s.tx.block == explicitBlock {
+	if s.tx.explicit() {
 		return s.settings.derived.idleInTransaction, errIdleInTransaction
 	}
 	return s.settings.derived.idle, errIdle
@@ -142,12 +143,11 @@ func (s *Session) Close() {
 
 // refreshSettings recomputes everything that depends on the session's parameters.
 func (s *Session) refreshSettings() {
-	s.settings.derive(catalogNames{&s.names}, &execute.Settings{
+	s.settings.derive(catalogNames{&s.names}, &stmt.Settings{
 		Session: &s.functions, Actor: s.identity.actor, Catalog: s.names.queriedSource, TableRows: s.backend.tableRows,
 		Memory: s.conn.Memory, Reserve: s.frame.reserve, Values: &s.frame.valueMemory, Disk: s.conn.disk, TimeSlices: s.backend.cfg.TimeSlices,
 		Generated: s.sequences.note, Sequences: &s.sequences, BuildProgress: s.conn.activity.SetBuildProgress, Statement: s.startingStatement, Untracked: s.conn.Untracked,
-		Routines: &s.routines, OpenTransition: s.routines.openTransition,
-		RunAs: func(role object.RoleID, fn func() error) error { return s.runAs(role, securityDefiner, fn) },
+		Routines: &s.routines, Roles: sessionRoles{s}, OpenTransition: s.routines.openTransition,
 		Notice: func(m plan.Notice) {
 			s.conn.sendNotice(severityOf(m.Code), pgerror.Error{Code: m.Code, Message: m.Message, Detail: m.Detail, Hint: m.Hint})
 		},
@@ -168,7 +168,7 @@ func (s *Session) refreshRoles() {
 func (s *Session) beginCall(ctx context.Context) (context.Context, func()) {
 	s.frame.began = s.backend.deps.Clock.Now()
 	s.functions.StatementTime = datum.Micros(s.frame.began)
-	s.enterBlock(implicitBlock)
+	s.enterBlock()
 	s.settings.derived.format.Now = s.functions.TransactionTime
 	if s.settings.derived.timeout <= 0 {
 		s.frame.ctx = ctx
@@ -183,7 +183,7 @@ func (s *Session) endCall() { s.frame.ctx = nil }
 
 // setActive records that the client's next statement is starting.
 func (s *Session) setActive(query string) {
-	s.conn.query, s.routines.contacted = query, contacts{}
+	s.conn.query, s.routines.contacted, s.batch.tookEffect = query, contacts{}, false
 	s.conn.activity.SetActive(query, s.functions.StatementTime, s.functions.TransactionTime)
 }
 
@@ -194,7 +194,7 @@ var errCanceled = pgerror.New(pgerror.QueryCanceled, "canceling statement due to
 
 // clientError converts an error to the form that is sent to the client. It replaces a context error with the cause
 // of the cancellation. If earlier statements of the same batch have already committed, it adds that fact to the
-// error's detail.
+// error's detail. If the statement itself has committed, the error becomes 40003, because any other code denies that.
 func (s *Session) clientError(ctx context.Context, err error) error {
 	if err == nil {
 		return nil
@@ -203,6 +203,10 @@ func (s *Session) clientError(ctx context.Context, err error) error {
 		if err = context.Cause(ctx); pgerror.As(err) == nil {
 			err = errCanceled
 		}
+	}
+	if e := pgerror.As(err); e != nil && s.batch.tookEffect && e.Code != pgerror.StatementCompletionUnknown {
+		err = pgerror.New(pgerror.StatementCompletionUnknown, "could not return the rows of the statement: %s", e.Message).
+			WithDetail("The statement's writes have taken effect.")
 	}
 	if s.batch.committed == 0 {
 		return err
@@ -241,6 +245,8 @@ type batch struct {
 	// executed counts the statements that have completed. committed counts those among them that have already taken
 	// effect, because a standalone statement such as MOVE forced an early commit.
 	executed, committed int
+	// tookEffect is true if the latest statement was its own transaction and has committed writes.
+	tookEffect bool
 }
 
 // committedDetail returns the error detail that lists which earlier statements have already taken effect.

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/bind"
 	"github.com/ssmr/ssmr/planner/pgcatalog"
@@ -382,7 +382,7 @@ func (ss *sessionSettings) resetRoleOnAuthChange(key string, local bool) {
 // setStatement executes SET.
 func (ss *sessionSettings) setStatement(st *ast.Set) error {
 	local := st.Scope == ast.LocalScope
-	if local && ss.tx.block == implicitBlock {
+	if local && ss.tx.outsideBlock() {
 		ss.conn.notice("WARNING", pgerror.NoActiveSQLTransaction, "SET LOCAL can only be used in transaction blocks")
 	}
 	if st.Values == nil {
@@ -417,7 +417,7 @@ func (ss *sessionSettings) setDefaults(m *ast.TransactionModes) error {
 // mode returns the value of a parameter that represents a transaction mode.
 func (ss *sessionSettings) mode(key string) string {
 	modes := ss.derived.modes
-	if ss.tx.block != noBlock {
+	if ss.tx.state != noBlock {
 		modes = ss.tx.modes
 	}
 	switch key {

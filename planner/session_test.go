@@ -11,10 +11,10 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/session"
-	"github.com/ssmr/ssmr/planner/execute/executetest"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/session"
 	"github.com/ssmr/ssmr/planner/settings"
+	"github.com/ssmr/ssmr/tests/lib/memcluster"
 )
 
 func sqlState(err error) string {
@@ -25,7 +25,7 @@ func sqlState(err error) string {
 }
 
 func TestBounds(t *testing.T) {
-	b := newBackend(t, executetest.New(1), Config{Statements: 3, Portals: 2})
+	b := newBackend(t, memcluster.New(t, 1), Config{Statements: 3, Portals: 2})
 	c := connect(t, b, nil)
 	ctx := context.Background()
 	for i := range 3 {
@@ -54,7 +54,7 @@ func TestBounds(t *testing.T) {
 
 // TestStartupOptions checks that startup options set parameters, and that RESET restores their values.
 func TestStartupOptions(t *testing.T) {
-	b := newBackend(t, executetest.New(1), Config{Settings: map[string]string{"work_mem": "1MB"}})
+	b := newBackend(t, memcluster.New(t, 1), Config{Settings: map[string]string{"work_mem": "1MB"}})
 	c := connect(t, b, map[string]string{"timezone": "Europe/Berlin", "my.own": "x", "datestyle": "ISO, DMY", "application_name": "a"})
 	if got := c.s.Parameters(); got["TimeZone"] != "Europe/Berlin" || got["DateStyle"] != "ISO, DMY" || got["session_authorization"] != "tester" ||
 		got["server_version"] != settings.ServerVersion || got["standard_conforming_strings"] != "on" {
@@ -81,7 +81,7 @@ func TestStartupOptions(t *testing.T) {
 // TestSharedPlans checks that sessions share plans, unless they differ in a setting that affects how literals are
 // parsed.
 func TestSharedPlans(t *testing.T) {
-	b := newBackend(t, executetest.New(1), Config{})
+	b := newBackend(t, memcluster.New(t, 1), Config{})
 	one, two := connect(t, b, nil), connect(t, b, map[string]string{"timezone": "Asia/Tokyo"})
 	for _, c := range []*client{one, two, one, two} {
 		if err := c.query(context.Background(), "SELECT '2026-01-01 00:00:00'::timestamptz = '2026-01-01 00:00:00+00'"); err != nil {
@@ -104,7 +104,7 @@ func TestSharedPlans(t *testing.T) {
 
 // TestStatementsWaitForFencedTable checks that statements on a table that is fenced for DDL wait until the new descriptor is published.
 func TestStatementsWaitForFencedTable(t *testing.T) {
-	w := executetest.New(2)
+	w := memcluster.New(t, 2)
 	b := newBackend(t, w, Config{})
 	c := connect(t, b, nil)
 	ctx := context.Background()
@@ -113,9 +113,8 @@ func TestStatementsWaitForFencedTable(t *testing.T) {
 	}
 	c.take()
 	table := *w.Catalog().Relation("public", "t")
-	table.Fenced = true
-	fenced, err := w.AlterTable(ctx, catalog.TableChange{Base: catalog.TableRef{ID: table.ID, Version: table.Version, Name: "t"}, Table: &table})
-	if err != nil {
+	ddl := w.BeginCatalogTxn(w.NewTransaction(), catalog.BootstrapRole)
+	if _, err := ddl.AlterTable(ctx, catalog.TableChange{Base: catalog.TableRef{ID: table.ID, Version: table.Version, Name: "t"}, Table: &table}); err != nil {
 		t.Fatal(err)
 	}
 	refreshes := 0
@@ -124,9 +123,7 @@ func TestStatementsWaitForFencedTable(t *testing.T) {
 			return nil
 		}
 		if refreshes++; refreshes == 3 {
-			public := *fenced
-			public.Fenced = false
-			_, err := w.AlterTable(ctx, catalog.TableChange{Base: catalog.TableRef{ID: fenced.ID, Version: fenced.Version, Name: "t"}, Table: &public})
+			_, err := ddl.Prepare(ctx, true)
 			return err
 		}
 		return nil
@@ -139,7 +136,7 @@ func TestStatementsWaitForFencedTable(t *testing.T) {
 // TestTraffic updates a few rows from several sessions while the rows are moved and the table is altered. Every
 // acknowledged update must be applied exactly once.
 func TestTraffic(t *testing.T) {
-	w := executetest.New(3)
+	w := memcluster.New(t, 3)
 	b := newBackend(t, w, Config{})
 	c := connect(t, b, nil)
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
@@ -192,7 +189,7 @@ func TestTraffic(t *testing.T) {
 
 // TestWorkMemIsCapped checks that Config.MaxWorkMem overrides a larger work_mem setting.
 func TestWorkMemIsCapped(t *testing.T) {
-	b := newBackend(t, executetest.New(1), Config{MaxWorkMem: 1 << 20})
+	b := newBackend(t, memcluster.New(t, 1), Config{MaxWorkMem: 1 << 20})
 	c := connect(t, b, nil)
 	ctx := context.Background()
 	err := c.query(ctx, "SET work_mem = '2000GB'; SELECT g FROM generate_series(1, 100000) AS g ORDER BY g DESC")
@@ -207,7 +204,7 @@ func TestWorkMemIsCapped(t *testing.T) {
 // TestConcurrentSchemaChanges alters one table from several sessions concurrently. DDL that was planned against an old
 // descriptor must be replanned, and no change may be lost.
 func TestConcurrentSchemaChanges(t *testing.T) {
-	w := executetest.New(2)
+	w := memcluster.New(t, 2)
 	b := newBackend(t, w, Config{})
 	c := connect(t, b, nil)
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
@@ -235,7 +232,7 @@ func TestConcurrentSchemaChanges(t *testing.T) {
 // TestParsingHonorsTimeout checks that statement_timeout also applies while a long statement is being
 // parsed.
 func TestParsingHonorsTimeout(t *testing.T) {
-	b := newBackend(t, executetest.New(1), Config{})
+	b := newBackend(t, memcluster.New(t, 1), Config{})
 	list := "SELECT 1 IN (1" + strings.Repeat(", 1", 400_000) + ")"
 	for _, sql := range []string{list, "SELECT 1; " + list} {
 		c := connect(t, b, map[string]string{"statement_timeout": "1"})

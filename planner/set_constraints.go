@@ -5,16 +5,17 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/pgcatalog"
 )
 
 // setConstraints executes SET CONSTRAINTS.
-func (s *Session) setConstraints(ctx context.Context, st *ast.SetConstraints) error {
-	alone := s.tx.block != explicitBlock && s.tx.block != multiStatementBlock
+func (r *statementRun) setConstraints(ctx context.Context, st *ast.SetConstraints) error {
+	s := r.s
+	alone := s.tx.outsideBlock()
 	if alone {
 		s.conn.notice("WARNING", pgerror.NoActiveSQLTransaction, "SET CONSTRAINTS can only be used in transaction blocks")
 	}
@@ -34,7 +35,7 @@ func (s *Session) setConstraints(ctx context.Context, st *ast.SetConstraints) er
 	if alone {
 		return nil
 	}
-	return s.tx.ensure().SetConstraints(ctx, keys, st.Deferred)
+	return r.trackEffects(func() error { return s.tx.ensure().SetConstraints(ctx, keys, st.Deferred) })
 }
 
 // namedConstraint is a constraint that matches a name in SET CONSTRAINTS.

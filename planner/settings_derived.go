@@ -6,9 +6,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/planner/execute/routing"
+	"github.com/ssmr/ssmr/planner/execute/stmt"
 	"github.com/ssmr/ssmr/planner/optimize"
 	"github.com/ssmr/ssmr/planner/plancache"
 	"github.com/ssmr/ssmr/planner/settings"
@@ -18,7 +18,7 @@ import (
 // values that it points to, so those must not be modified, except for the current time in format.
 type derivedSettings struct {
 	format            *datum.Format
-	execution         *execute.Settings
+	execution         *stmt.Settings
 	timeout           time.Duration      // statement_timeout
 	idle              time.Duration      // idle_session_timeout
 	idleInTransaction time.Duration      // idle_in_transaction_session_timeout
@@ -31,7 +31,7 @@ type derivedSettings struct {
 
 // derive recomputes the derived settings. The caller fills in the fields of x that do not depend on parameters.
 // derive fills in the rest and stores x in the derived settings.
-func (ss *sessionSettings) derive(names datum.CatalogNames, x *execute.Settings) {
+func (ss *sessionSettings) derive(names datum.CatalogNames, x *stmt.Settings) {
 	get := ss.values.Get
 	number := func(key string) int64 { n, _ := strconv.ParseInt(get(key), 10, 64); return n }
 	milliseconds := func(key string) time.Duration { return time.Duration(number(key)) * time.Millisecond }

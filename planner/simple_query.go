@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"context"
 
-	"github.com/ssmr/ssmr/internal/expr"
-	"github.com/ssmr/ssmr/internal/session"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/session"
 	"github.com/ssmr/ssmr/planner/dialect/lexer"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -60,8 +60,8 @@ func (s *Session) Query(ctx context.Context, text session.StatementText, index, 
 	ctx, timer, end := s.beginStatement(ctx)
 	defer end()
 	s.setActive(text.SQL)
-	if count > 1 && s.tx.block == implicitBlock {
-		s.tx.block = multiStatementBlock
+	if count > 1 && s.tx.state == implicitBlock {
+		s.tx.step(onMultiStatementQuery)
 	}
 	s.frame.alone = count == 1
 	var st *statement
@@ -79,7 +79,7 @@ func (s *Session) Query(ctx context.Context, text session.StatementText, index, 
 	if err == nil {
 		done, err = s.query(ctx, st, sink)
 	}
-	if err == nil && index == count-1 && s.tx.block != explicitBlock {
+	if err == nil && index == count-1 && s.tx.implicit() {
 		err = s.commit(ctx)
 	}
 	if err == nil {

@@ -5,15 +5,15 @@ import (
 	"crypto/rand"
 	"sync"
 
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/planner/execute/txn"
 )
 
 // exportedSnapshots holds the snapshots that this node's transactions have exported, keyed by the identifiers that
 // pg_export_snapshot returned. A snapshot can be imported until the exporting transaction ends.
 type exportedSnapshots struct {
 	mu   sync.Mutex // guards byID and keeps the exporting transactions from ending
-	byID map[string]*execute.SharedSnapshot
+	byID map[string]*txn.Snapshot
 }
 
 // exportSnapshot implements pg_export_snapshot.
@@ -24,7 +24,7 @@ func (tx *transaction) exportSnapshot(ctx context.Context) (string, error) {
 	if err := tx.replay.guardSideEffect(); err != nil {
 		return "", err
 	}
-	kept, err := tx.ensure().Export(ctx)
+	kept, err := tx.ensure().ExportSnapshot(ctx)
 	switch {
 	case err != nil:
 		return "", err
@@ -35,7 +35,7 @@ func (tx *transaction) exportSnapshot(ctx context.Context) (string, error) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	if all.byID == nil {
-		all.byID = make(map[string]*execute.SharedSnapshot)
+		all.byID = make(map[string]*txn.Snapshot)
 	}
 	all.byID[id] = kept
 	tx.exported = append(tx.exported, id)
@@ -61,7 +61,7 @@ func (tx *transaction) importSnapshot(id string) error {
 	}
 	tx.replay.disable()
 	tx.queried = true
-	tx.ensure().Import(kept)
+	tx.ensure().ImportSnapshot(kept)
 	return nil
 }
 

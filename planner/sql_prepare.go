@@ -5,8 +5,8 @@ import (
 	"context"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/bind"
 	"github.com/ssmr/ssmr/planner/dialect"
@@ -19,10 +19,10 @@ func (r *statementRun) prepare(ctx context.Context, p *ast.Prepare) error {
 		return errStatementExists(p.Name)
 	}
 	st := &statement{name: p.Name, text: p.Text, fromSQL: true}
-	types := bind.New(ctx, bind.Config{Catalog: s.names.snapshot(), SearchPath: s.names.path.schemas})
+	types := bind.New(ctx, s.planner.bindConfig(ctx, st, s.names.snapshot()))
 	for _, n := range p.Types {
 		t, domain, err := types.Names.TypeOrDomain(n)
-		if err = cmp.Or(err, types.Budget.Interrupted()); err != nil {
+		if err = cmp.Or(types.Privileges.ErrorOr(err), types.Budget.Interrupted()); err != nil {
 			return err
 		}
 		if domain == nil {
@@ -59,7 +59,7 @@ func (r *statementRun) resolvePrepared(ctx context.Context, x *ast.Execute) (*st
 			WithDetail("Expected %d parameters but got %d.", len(st.description.Params), len(x.Args))
 	}
 	params, err := r.s.evaluateArguments(ctx, x.Args, st.description.Params)
-	return st, params, shiftErrorPosition(err, r.st.offset)
+	return st, params, shiftErrorPosition(asConflict(err), r.st.offset) // a restart would repeat the writes of functions
 }
 
 // preparedQuery is like resolvePrepared, but requires the statement to be a SELECT and returns a freshly parsed
@@ -138,10 +138,7 @@ func (s *Session) evaluateArguments(ctx context.Context, args []ast.Expr, types 
 		}
 		query.Items = append(query.Items, ast.SelectItem{Expr: &ast.Cast{X: a, Type: astTypeName(s.names.snapshot(), types[i])}})
 	}
-	p, err := bind.Statement(ctx, query, bind.Config{
-		Catalog: s.names.snapshot(), SearchPath: s.names.path.schemas, PlacementPolicies: s.backend.deps.Policies,
-		Format: s.settings.derived.format, Database: s.conn.Database, Reserve: s.frame.reserve,
-	})
+	p, err := s.planner.bindTo(ctx, &statement{tree: query}, s.names.snapshot())
 	if err != nil {
 		return nil, err
 	}

@@ -1,6 +1,9 @@
 package planner
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 // TestStatementsSeeAcknowledgedSchemaChanges runs statements on a node that has not yet received a schema change from the
 // oracle's update stream. Their answers must reflect the change, although they contact no partition that would reject the
@@ -16,6 +19,7 @@ func TestStatementsSeeAcknowledgedSchemaChanges(t *testing.T) {
 		{drop, "BEGIN", "SELECT count(*) FROM information_schema.tables WHERE table_name = 'old'", "0"},
 		{drop, "BEGIN ISOLATION LEVEL REPEATABLE READ", "SELECT count(*) FROM pg_tables WHERE tablename = 'old'", "0"},
 		{drop, "BEGIN ISOLATION LEVEL SERIALIZABLE READ ONLY", "SELECT count(*) FROM pg_tables WHERE tablename = 'old'", "0"},
+		{create, "BEGIN ISOLATION LEVEL SERIALIZABLE READ ONLY; SELECT FROM old", "SELECT count(*) FROM pg_class WHERE relname = 'fresh'", "1"},
 		{"ALTER TABLE old ADD more int", "", "SELECT count(*) FROM information_schema.columns WHERE table_name = 'old'", "2"},
 		{create, "", "SELECT to_regclass('fresh')::text", "fresh"},
 		{drop, "", "SELECT (to_regclass('old') IS NULL)::int", "1"},
@@ -48,6 +52,49 @@ func TestStatementsSeeAcknowledgedSchemaChanges(t *testing.T) {
 			if got := reader.value(t, c.query); got != c.want {
 				t.Errorf("after %q and %q, %s returns %s, want %s", c.change, c.before, c.query, got, c.want)
 			}
+		})
+	}
+}
+
+// TestMoveToPartitionThatTheNodeHasNotSeen runs MOVE on a node whose catalog lacks the newest partition. The later
+// executions use cached plans, which have no syntax tree.
+func TestMoveToPartitionThatTheNodeHasNotSeen(t *testing.T) {
+	j := newJobs(t, "READ COMMITTED")
+	c := j.connect()
+	for _, id := range []string{"1", "1", "2", "3"} {
+		c.do(t, "MOVE job WHERE id = "+id+" TO PARTITION 1")
+		stale := *j.world.Catalog()
+		stale.Partitions = stale.Partitions[:2]
+		j.world.SetNodeCatalog(&stale)
+		if got := c.do(t, "MOVE job WHERE id = "+id+" TO PARTITION 3"); !strings.Contains(got, "MOVE 1") {
+			t.Errorf("moving row %s returns %q, want MOVE 1", id, got)
+		}
+	}
+}
+
+// TestStaleCatalogRejectsNothing runs statements that only the node's stale catalog would reject.
+func TestStaleCatalogRejectsNothing(t *testing.T) {
+	accepting := func(value string) (text string) {
+		for _, p := range []string{"1", "2", "3"} {
+			text += "ALTER PARTITION " + p + " SET (accepting = " + value + ");"
+		}
+		return text
+	}
+	for _, c := range []struct{ setup, change, statement string }{
+		{accepting("false"), accepting("true"), "MOVE job WHERE true TO PARTITION 3"},
+		{accepting("false"), accepting("true"), "INSERT INTO job VALUES (7, 0, 0)"},
+		{"CREATE TABLE placed (id int PRIMARY KEY) WITH (placement = 'chosen');" + accepting("false"), accepting("true"), "INSERT INTO placed VALUES (1)"},
+		{"", "CREATE TABLE fresh (id int)", "ANALYZE fresh"},
+		{"", "CREATE TABLE fresh (id int)", "REINDEX TABLE fresh"},
+	} {
+		t.Run(c.statement, func(t *testing.T) {
+			j := newJobs(t, "READ COMMITTED")
+			changer := j.connect()
+			changer.do(t, c.setup)
+			stale := j.world.Catalog()
+			changer.do(t, c.change)
+			j.world.SetNodeCatalog(stale)
+			j.connect().do(t, c.statement)
 		})
 	}
 }

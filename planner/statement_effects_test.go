@@ -9,12 +9,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/advisory"
-	"github.com/ssmr/ssmr/internal/notify"
+	"github.com/ssmr/ssmr/internal/coordination/advisory"
+	"github.com/ssmr/ssmr/internal/coordination/notify"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/planner/execute/executetest"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/pgcatalog"
+	"github.com/ssmr/ssmr/tests/lib/memcluster"
 )
 
 // loopback is a transport for a single-node cluster. It delivers every call to the local handler.
@@ -31,7 +31,7 @@ func (l loopback) Call(ctx context.Context, to object.NodeID, method uint16, req
 }
 
 // withAdvisoryLocks creates a backend that supports advisory locks, creates table t, and returns two sessions.
-func withAdvisoryLocks(t *testing.T, w *executetest.FakeCluster) (main, other *client) {
+func withAdvisoryLocks(t *testing.T, w *memcluster.Cluster) (main, other *client) {
 	node := loopback{}
 	locks, err := advisory.New(advisory.Config{
 		Transport: node, Incarnation: 1, Lease: time.Hour, Nodes: func() []object.NodeID { return []object.NodeID{"one"} },
@@ -85,7 +85,7 @@ func TestReplayAdvisoryLocks(t *testing.T) {
 		{"a session-level lock", "SELECT pg_advisory_lock(n) FROM t WHERE id = 1 AND _revision > 0", "UPDATE t SET n = n", "", true, "[1]"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			main, other := withAdvisoryLocks(t, executetest.New(1))
+			main, other := withAdvisoryLocks(t, memcluster.New(t, 1))
 			main.do(t, "BEGIN; "+c.before)
 			other.do(t, c.other)
 			err := main.query(t.Context(), "SELECT n FROM t WHERE id = 2; "+c.after)
@@ -97,7 +97,7 @@ func TestReplayAdvisoryLocks(t *testing.T) {
 }
 
 // changeOnce runs sql in another session just before the next commit.
-func changeOnce(t *testing.T, w *executetest.FakeCluster, other *client, sql string) {
+func changeOnce(t *testing.T, w *memcluster.Cluster, other *client, sql string) {
 	var done atomic.Bool
 	w.SetHook(func(step string, _ object.PartitionID) error {
 		if step == "transact" && !done.Swap(true) {
@@ -115,7 +115,7 @@ func TestRestartAdvisoryLocks(t *testing.T) {
 		{"pg_try_advisory_lock(n)", "[7]"},
 		{"CASE WHEN pg_try_advisory_lock(5) THEN pg_advisory_unlock(5) END", "[]"},
 	} {
-		w := executetest.New(1)
+		w := memcluster.New(t, 1)
 		main, other := withAdvisoryLocks(t, w)
 		changeOnce(t, w, other, "UPDATE t SET n = 7 WHERE id = 1")
 		err := main.query(t.Context(), "INSERT INTO t SELECT 4, n FROM t WHERE id = 1 AND "+c.call)
@@ -128,7 +128,7 @@ func TestRestartAdvisoryLocks(t *testing.T) {
 // TestRestartUnlocksOnce checks that a statement is not restarted after it has released an advisory lock. Another
 // session may have acquired the lock in the meantime.
 func TestRestartUnlocksOnce(t *testing.T) {
-	w := executetest.New(1)
+	w := memcluster.New(t, 1)
 	main, _ := withAdvisoryLocks(t, w)
 	other := connect(t, newBackend(t, w, serializable), nil) // on another node, so its DDL does not wait for the statement
 	main.do(t, "SELECT pg_advisory_lock(5), pg_advisory_lock(5)")
@@ -153,7 +153,7 @@ func TestRestartNotifies(t *testing.T) {
 	}
 	defer channels.Close()
 	for _, changes := range []int{1, 2} { // the second conflict makes the transaction replay
-		w := executetest.New(1)
+		w := memcluster.New(t, 1)
 		b := newBackend(t, w, serializable)
 		b.deps.Channels = channels
 		main, other := connect(t, b, nil), connect(t, b, nil)
@@ -196,7 +196,7 @@ func (n *signalCount) Signal(context.Context, uint32, bool) (bool, error) {
 func TestReplayCausesNoSideEffects(t *testing.T) {
 	for _, call := range []string{"pg_cancel_backend(9)", "pg_terminate_backend(9)", "pg_stat_statements_reset()"} {
 		for _, when := range []string{"n >= 0", "n > 0"} {
-			b, signals := newBackend(t, executetest.New(1), serializable), new(signalCount)
+			b, signals := newBackend(t, memcluster.New(t, 1), serializable), new(signalCount)
 			b.deps.Peers = signals
 			main, other := connect(t, b, nil), connect(t, b, nil)
 			other.do(t, "CREATE EXTENSION pg_stat_statements; CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 0), (2, 0)")
@@ -219,7 +219,7 @@ func TestRestartRestoresSessionState(t *testing.T) {
 		"currval('s') + 0 * nextval('s')",
 		"lastval() + 0 * nextval('another')",
 	} {
-		w := executetest.New(1)
+		w := memcluster.New(t, 1)
 		b := newBackend(t, w, serializable)
 		main, other := connect(t, b, nil), connect(t, b, nil)
 		other.do(t, "CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 1); CREATE SEQUENCE s; CREATE SEQUENCE another START 5")
@@ -235,7 +235,7 @@ func TestRestartRestoresSessionState(t *testing.T) {
 // TestRestartSignalsOnce checks that a restarted statement does not repeat pg_cancel_backend. A second signal would
 // cancel the target's next statement.
 func TestRestartSignalsOnce(t *testing.T) {
-	w := executetest.New(1)
+	w := memcluster.New(t, 1)
 	b, signals := newBackend(t, w, serializable), new(signalCount)
 	b.deps.Peers = signals
 	main, other := connect(t, b, nil), connect(t, b, nil)

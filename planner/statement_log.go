@@ -4,9 +4,9 @@ import (
 	"context"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/session"
-	"github.com/ssmr/ssmr/internal/waits"
+	"github.com/ssmr/ssmr/internal/observe/waits"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/session"
 	"github.com/ssmr/ssmr/planner/dialect/lexer"
 	"github.com/ssmr/ssmr/planner/usage"
 )

@@ -5,15 +5,15 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/session"
-	"github.com/ssmr/ssmr/planner/execute/executetest"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/session"
 	"github.com/ssmr/ssmr/planner/usage"
+	"github.com/ssmr/ssmr/tests/lib/memcluster"
 )
 
 func TestSlowStatementLog(t *testing.T) {
 	var log strings.Builder
-	b := newBackend(t, executetest.New(1), Config{SlowStatements: slog.New(slog.NewTextHandler(&log, nil))})
+	b := newBackend(t, memcluster.New(t, 1), Config{SlowStatements: slog.New(slog.NewTextHandler(&log, nil))})
 	c := connect(t, b, nil)
 	c.do(t, "SELECT 1; SET log_min_duration_statement = '1h'; SELECT 2; SET log_min_duration_statement = 0")
 	if log.Len() > 0 {
@@ -48,7 +48,7 @@ func TestSlowStatementLog(t *testing.T) {
 
 // A user must not be able to evade or flood the log with a startup option.
 func TestOnlySuperusersChooseSlowStatementThreshold(t *testing.T) {
-	b := newBackend(t, executetest.New(1), Config{})
+	b := newBackend(t, memcluster.New(t, 1), Config{})
 	connect(t, b, nil).do(t, "CREATE USER eve")
 	for user, want := range map[string]string{"eve": pgerror.InsufficientPrivilege, "tester": ""} {
 		s, err := b.Open(t.Context(), session.Startup{User: user, Database: "d", Options: map[string]string{"log_min_duration_statement": "-1"}})
@@ -65,7 +65,7 @@ func TestOnlySuperusersChooseSlowStatementThreshold(t *testing.T) {
 }
 
 func TestResetAllKeepsSuperuserSettings(t *testing.T) {
-	cluster := executetest.New(1)
+	cluster := memcluster.New(t, 1)
 	b := newBackend(t, cluster, Config{})
 	c := connect(t, b, nil)
 	c.do(t, "CREATE USER eve")
@@ -85,7 +85,7 @@ func TestResetAllKeepsSuperuserSettings(t *testing.T) {
 }
 
 func TestWorkloadCountsEachStatementOnce(t *testing.T) {
-	b := newBackend(t, executetest.New(2), Config{})
+	b := newBackend(t, memcluster.New(t, 2), Config{})
 	c := connect(t, b, nil)
 	c.do(t, "CREATE TABLE t (a int PRIMARY KEY, b int)")
 	c.do(t, "BEGIN; INSERT INTO t VALUES (1), (2); UPDATE t SET b = 1; DELETE FROM t WHERE a = 2; COMMIT")

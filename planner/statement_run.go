@@ -5,17 +5,19 @@ import (
 	"errors"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/backoff"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
-	"github.com/ssmr/ssmr/internal/expr/sqlfn"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/session"
-	"github.com/ssmr/ssmr/internal/waits"
+	"github.com/ssmr/ssmr/internal/lib/backoff"
+	"github.com/ssmr/ssmr/internal/observe/waits"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/expr/sqlfn"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/session"
+	"github.com/ssmr/ssmr/internal/testhooks/planted"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/execute/routing"
+	"github.com/ssmr/ssmr/planner/execute/txn"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -69,6 +71,7 @@ type statementRun struct {
 	// statistics.
 	execution   *execute.Execution
 	restarts    int
+	txnSerial   uint64              // identifies the transaction in which the statement started
 	delay       backoff.Exponential // pause before each restart except the first
 	startedAt   time.Time           // start time of the first attempt
 	effects     statementEffects    // side effects of the current attempt
@@ -81,7 +84,7 @@ type statementRun struct {
 	replayed    bool                // this run is part of a transaction replay
 	checksum    rowChecksum         // covers the returned rows if joined is true
 
-	openedAt execute.KeyHistoryMark // for the query of a cursor; see cursorKey
+	openedAt txn.KeyHistoryMark // for the query of a cursor; see cursorKey
 
 	peeked    bool // peek has fetched the first row (or the end), and next has not returned it yet
 	peekedRow []datum.Datum
@@ -119,6 +122,7 @@ func (r *statementRun) start(ctx context.Context) error {
 	if r.startedAt.IsZero() {
 		r.startedAt = r.s.backend.deps.Clock.Now()
 	}
+	r.txnSerial = r.s.tx.serial
 	notices := &r.s.conn.notices
 	before := *notices
 	defer notices.finish(before)
@@ -128,6 +132,9 @@ func (r *statementRun) start(ctx context.Context) error {
 			err = r.finishOwnTxn(ctx, err)
 		}
 		if err == nil {
+			if r.s.tx.outsideBlock() && r.s.frame.alone && r.execution != nil && r.execution.TookEffect() {
+				r.s.batch.tookEffect = true
+			}
 			return nil
 		}
 		if err = r.prepareRestart(ctx, err); err != nil {
@@ -148,6 +155,12 @@ func (r *statementRun) startOnce(ctx context.Context) error {
 	}
 	if isCompound(r.st.tree) && !r.isSubstatement {
 		return r.runCompound(ctx, r.runSubstatements)
+	}
+	if r.st.subject().NeedsLatestCatalog() {
+		if err := s.catalog.refreshForStatement(ctx); err != nil {
+			r.audit(nil, err)
+			return err
+		}
 	}
 	_, explains := r.st.tree.(*ast.Explain)
 	var began time.Time
@@ -178,7 +191,9 @@ func (r *statementRun) startOnce(ctx context.Context) error {
 			return err
 		}
 	}
-	params = s.catalog.refreshEnumLabels(params, p.Params)
+	if params, err = s.catalog.refreshValues(ctx, params, p.Params); err != nil {
+		return err
+	}
 	if len(p.Assumptions) > 0 && len(params) == len(p.Params) {
 		if p, err = s.planner.variantFor(ctx, r.st, params, prepared); err != nil {
 			return err
@@ -252,8 +267,10 @@ func (r *statementRun) startOnce(ctx context.Context) error {
 // prepareRestart decides whether the statement is restarted after err. If so, it prepares the next attempt and
 // returns nil. Otherwise it returns the error to report to the client.
 func (r *statementRun) prepareRestart(ctx context.Context, err error) error {
-	if r.effects.endedTransaction {
-		return errAfterTransactionEnd(err)
+	if planted.Is(planted.RestartedCommit) && r.s.tx.state == noBlock {
+		r.s.enterBlock()
+	} else if r.txnSerial != r.s.tx.serial || r.s.batch.tookEffect { // a restart would lose or repeat the transaction's writes
+		return r.errAfterTransactionEnd(err)
 	}
 	if r.s.routines.readOnly() { // another attempt would read the same snapshot, so the calling statement is restarted
 		return err
@@ -386,15 +403,6 @@ func (r *statementRun) stop() {
 
 // drain sends rows to sink until the result ends or, if limit is positive, until it has sent limit rows.
 func (r *statementRun) drain(ctx context.Context, limit int64, sink session.RowSink) (session.Completion, error) {
-	done, err := r.sendRows(ctx, limit, sink)
-	if e := pgerror.As(err); e != nil && r.execution != nil && r.execution.TookEffect() {
-		err = pgerror.New(pgerror.StatementCompletionUnknown, "could not return the rows of the statement: %s", e.Message).
-			WithDetail("The statement's writes have taken effect.")
-	}
-	return done, err
-}
-
-func (r *statementRun) sendRows(ctx context.Context, limit int64, sink session.RowSink) (session.Completion, error) {
 	if r.plan != nil && r.plan.Copy != nil && !r.plan.Copy.From {
 		return r.copyOut(ctx)
 	}
@@ -426,7 +434,7 @@ func (r *statementRun) outputContext(ctx context.Context) context.Context {
 	if inner, ok := r.result.(*nestedResult); ok {
 		r = &inner.statementRun
 	}
-	if r.s.tx.block == explicitBlock || r.plan == nil || r.plan.ReadOnly && !r.plan.Routines.MayWrite() {
+	if r.s.tx.explicit() || r.plan == nil || r.plan.ReadOnly && !r.plan.Routines.MayWrite() {
 		return ctx
 	}
 	return context.Background()

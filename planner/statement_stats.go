@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/workload"
+	"github.com/ssmr/ssmr/internal/observe/workload"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/dialect/lexer"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -55,13 +55,13 @@ func (r *statementRun) recordUsage(ctx context.Context, tag string, took time.Du
 	if normal.ID == 0 {
 		return
 	}
-	key := usage.Key{Role: s.identity.role(), Database: cmp.Or(s.catalog.database, catalog.Database), Query: normal.ID}
+	key := usage.Key{Role: s.identity.role(), Database: catalog.DatabaseOrInitial(s.catalog.database), Query: normal.ID}
 	s.backend.usage.Count(key, normal.Text, s.conn.PID, call)
 }
 
 // startingStatement identifies the statement that is being started, for the samples of the workload.
 func (s *Session) startingStatement() workload.Statement {
-	out := workload.Statement{Role: s.identity.role(), Database: cmp.Or(s.catalog.database, catalog.Database)}
+	out := workload.Statement{Role: s.identity.role(), Database: catalog.DatabaseOrInitial(s.catalog.database)}
 	if st := s.frame.starting; st != nil {
 		out.Text = st.normalized(cmp.Or(s.frame.ctx, context.Background())).Text
 	}

@@ -4,12 +4,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ssmr/ssmr/planner/execute/executetest"
+	"github.com/ssmr/ssmr/tests/lib/memcluster"
 )
 
 // TestSystemCatalogReadsAreConsistent checks that a statement reads all system catalog relations from the same catalog version.
 func TestSystemCatalogReadsAreConsistent(t *testing.T) {
-	b := newBackend(t, executetest.New(1), Config{})
+	b := newBackend(t, memcluster.New(t, 1), Config{})
 	main, other := connect(t, b, nil), connect(t, b, nil)
 	main.do(t, `BEGIN; DECLARE c CURSOR FOR
 		SELECT count(*) FROM pg_class WHERE relname = 'u' UNION ALL SELECT count(*) FROM pg_attribute WHERE attname = 'of_u'; FETCH c`)

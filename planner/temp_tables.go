@@ -2,6 +2,7 @@ package planner
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -10,9 +11,9 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/settings"
@@ -53,33 +54,9 @@ func (b *Backend) incarnation() string { return strconv.FormatInt(b.started.Unix
 
 // prepare creates the session's temporary schema if the statement creates an object in it. It must be
 // called before the statement is bound.
-func (tmp *temporaryObjects) prepare(ctx context.Context, tree ast.Statement) error {
-	var name ast.TableName
-	var kept ast.Persistence
-	switch create := tree.(type) {
-	case *ast.CreateTable:
-		name, kept = create.Name, create.Persistence
-	case *ast.CreateTableAs:
-		name, kept = create.Name, create.Persistence
-	case *ast.CreateView:
-		name, kept = create.Name, create.Persistence
-	case *ast.CreateSequence:
-		name, kept = create.Name, create.Persistence
-	case *ast.CreateRoutine:
-		name = create.Name
-	case *ast.CreateAggregate:
-		name = create.Name
-	case *ast.CreateOperator:
-		name.Schema = create.Name.Schema
-	case *ast.CreateEnum:
-		name = create.Name
-	case *ast.CreateComposite:
-		name = create.Name
-	case *ast.CreateCollation:
-		name = create.Name
-	case *ast.CreateDomain:
-		name = create.Name
-	default:
+func (tmp *temporaryObjects) prepare(ctx context.Context, class ast.Class) error {
+	name := class.Creates
+	if name.Name == "" {
 		return nil
 	}
 	if name.Schema == "" {
@@ -88,7 +65,7 @@ func (tmp *temporaryObjects) prepare(ctx context.Context, tree ast.Statement) er
 		}
 	}
 	switch {
-	case kept != ast.Temporary && name.Schema != "pg_temp" && name.Schema != tmp.names.tempSchema:
+	case !class.Temporary && name.Schema != "pg_temp" && name.Schema != tmp.names.tempSchema:
 		return nil
 	case tmp.identity.security.restricted(): // the object could hide one that the caller names later
 		return errRestricted("create temporary objects")
@@ -140,13 +117,22 @@ func (tmp *temporaryObjects) noteStatement(p *plan.Plan, tree ast.Statement) {
 	}
 }
 
+// causesOnCommitAction reports whether a plan may write to a table with an ON COMMIT action. Such a plan must commit
+// together with the action.
+func (tmp *temporaryObjects) causesOnCommitAction(p *plan.Plan) bool {
+	return !p.ReadOnly && tmp.tx.implicit() &&
+		slices.ContainsFunc(p.Tables, func(t *catalog.Table) bool { return tmp.onCommit[t.OID] != ast.PreserveRows })
+}
+
 // runOnCommitActions executes the ON COMMIT actions of temporary tables just before a commit.
 func (tmp *temporaryObjects) runOnCommitActions(ctx context.Context) error {
-	if len(tmp.dirty) > 0 && tmp.tx.txn != nil {
-		tmp.tx.replay.disable()
-		if err := tmp.tx.txn.SetConstraints(ctx, nil, false); err != nil { // check deferred constraints while the rows still exist
+	if len(tmp.onCommit) > 0 && tmp.tx.txn != nil {
+		if err := tmp.tx.txn.RunDeferred(ctx); err != nil { // checks need the rows, and triggers may add some
 			return err
 		}
+	}
+	if len(tmp.dirty) > 0 {
+		tmp.tx.replay.disable()
 	}
 	var deletes []string
 	for id := range tmp.dirty {
@@ -252,10 +238,11 @@ func (tmp *temporaryObjects) tablesIn(name string) (tables []string) {
 
 // DropTemporary drops orphaned temporary tables. A table is orphaned if its node crashed while the session was open,
 // or if the session could not drop it in time when closing. The callback reports whether a process ID belongs to
-// this node.
+// this node. A schema that cannot be dropped does not keep the others from being dropped.
 func (b *Backend) DropTemporary(ctx context.Context, own func(pid uint32) bool) error {
 	schemas := b.deps.Catalog.Catalog().Schemas
 	open := b.activities.PIDs() // read after schemas, so a schema's session is listed unless it has ended
+	var failures []error
 	for _, schema := range schemas {
 		number, found := strings.CutPrefix(schema.Name, catalog.TemporaryPrefix)
 		number, since, _ := strings.Cut(number, "_")
@@ -263,8 +250,8 @@ func (b *Backend) DropTemporary(ctx context.Context, own func(pid uint32) bool) 
 			continue
 		}
 		if err := b.withInternalSession(schema.Database, func(s *Session) error { return s.temporary.dropSchema(ctx, schema.Name) }); err != nil {
-			return err
+			failures = append(failures, fmt.Errorf("schema %s: %w", schema.Name, err))
 		}
 	}
-	return nil
+	return errors.Join(failures...)
 }

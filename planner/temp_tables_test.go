@@ -2,18 +2,19 @@ package planner
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/planner/execute/executetest"
+	"github.com/ssmr/ssmr/tests/lib/memcluster"
 )
 
 // TestTemporaryTablesOfFailedNode checks that a session cannot see the temporary tables of an earlier session with
 // the same process ID, and that those tables are dropped after the node restarts.
 func TestTemporaryTablesOfFailedNode(t *testing.T) {
-	w, ctx := executetest.New(1), context.Background()
+	w, ctx := memcluster.New(t, 1), context.Background()
 	lost := connect(t, newBackend(t, w, Config{}), nil)
 	if err := lost.query(ctx, "CREATE TEMP TABLE mine AS SELECT 1 AS n; SELECT n FROM mine"); err != nil {
 		t.Fatal(err)
@@ -56,7 +57,7 @@ func TestTemporaryTablesOfFailedNode(t *testing.T) {
 // TestReadOnlyWritesTemporaryTables checks that a READ ONLY transaction that writes temporary tables still reads
 // permanent tables from one snapshot, and does not fail because of concurrent writes.
 func TestReadOnlyWritesTemporaryTables(t *testing.T) {
-	w, ctx := executetest.New(2), context.Background()
+	w, ctx := memcluster.New(t, 2), context.Background()
 	b := newBackend(t, w, Config{})
 	reader, writer := connect(t, b, nil), connect(t, b, nil)
 	for _, step := range []struct {
@@ -82,7 +83,7 @@ func TestReadOnlyWritesTemporaryTables(t *testing.T) {
 // TestTemporaryTableCleanupNeedsNoLogin checks that the node can drop orphaned temporary tables even if the bootstrap
 // role is NOLOGIN.
 func TestTemporaryTableCleanupNeedsNoLogin(t *testing.T) {
-	w := executetest.New(1)
+	w := memcluster.New(t, 1)
 	b := newBackend(t, w, Config{})
 	lost := connect(t, b, nil)
 	if err := lost.query(t.Context(), "CREATE TEMP TABLE mine (); ALTER ROLE postgres NOLOGIN"); err != nil {
@@ -91,5 +92,27 @@ func TestTemporaryTableCleanupNeedsNoLogin(t *testing.T) {
 	b.activities.Unregister(lost.s.(*Session).conn.activity)
 	if err := b.DropTemporary(t.Context(), func(uint32) bool { return true }); err != nil || w.Catalog().Tables.Len() != 0 {
 		t.Errorf("%v, %d tables are left", err, w.Catalog().Tables.Len())
+	}
+}
+
+// TestTemporarySchemaWithFailingFunction checks that a sweep does not evaluate the constraints of the tables that it
+// rewrites, and that it continues after a schema whose drop fails.
+func TestTemporarySchemaWithFailingFunction(t *testing.T) {
+	w, ctx := memcluster.New(t, 1).UseNewestFormat(), t.Context()
+	for i, use := range []string{"CREATE UNIQUE INDEX ON t# (f#(n))", "ALTER TABLE t# ADD CHECK (f#(n) > 0)", "CREATE INDEX ON t# (f#(n))"} {
+		b := newBackend(t, w, Config{})
+		b.started = b.started.Add(time.Duration(i) * time.Hour)
+		script := `CREATE DOMAIN pg_temp.d AS int;
+			CREATE FUNCTION f#(int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS 'BEGIN RETURN 1; END';
+			CREATE TABLE t# (id pg_temp.d PRIMARY KEY, n int); ` + use + `; INSERT INTO t# VALUES (1, 1);
+			CREATE OR REPLACE FUNCTION f#(int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS 'BEGIN RAISE division_by_zero; END'`
+		if err := connect(t, b, nil).query(ctx, strings.ReplaceAll(script, "#", fmt.Sprint(i))); err != nil {
+			t.Fatal(err)
+		}
+	}
+	before := len(w.Catalog().Schemas)
+	err := newBackend(t, w, Config{}).DropTemporary(ctx, func(uint32) bool { return true })
+	if dropped := before - len(w.Catalog().Schemas); dropped != 2 || sqlState(err) != "22012" {
+		t.Errorf("dropped %d schemas with error %v, want 2 and the error of the unique index", dropped, err)
 	}
 }

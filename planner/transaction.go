@@ -3,61 +3,43 @@ package planner
 import (
 	"context"
 
-	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/session"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/session"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/dialect"
-	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/planner/execute/txn"
 	"github.com/ssmr/ssmr/planner/settings"
-)
-
-// blockKind describes how a transaction was started, which determines when it ends.
-type blockKind uint8
-
-const (
-	// noBlock means that nothing has been executed since the last transaction ended.
-	noBlock blockKind = iota
-	// implicitBlock covers a simple query with one statement, or the extended-protocol messages up to a Sync.
-	implicitBlock
-	// multiStatementBlock covers a simple query with several statements.
-	multiStatementBlock
-	// explicitBlock lasts from the client's BEGIN to its COMMIT or ROLLBACK.
-	explicitBlock
 )
 
 // transaction owns the state of a session's current transaction. Session.commit and Session.rollback end it, because
 // that also affects settings, portals and locks.
 type transaction struct {
-	begin     func(execute.TransactionOptions) *execute.Transaction // creates txn
+	begin     func(txn.Options) *txn.Transaction // creates txn
 	snapshots *exportedSnapshots
 
-	block   blockKind
-	failed  bool // an explicit transaction is aborted; implicit ones roll back immediately
+	txnMachine
 	modes   transactionModes
 	queried bool // a query has run, so the modes are fixed
-	// inRoutine is true while a routine or DO block runs. Only the statement that started it is recorded for replay, and
-	// only that statement may start a replay.
-	inRoutine bool
 
 	// txn tracks the reads and writes of the transaction's statements. It is nil until a statement needs it, and
 	// stays nil for a statement that runs as its own transaction.
-	txn        *execute.Transaction
+	txn        *txn.Transaction
 	savepoints []savepoint   // oldest first
 	undo       settings.Undo // old values of the parameters set outside any savepoint
 	replay     replayLog
 	exported   []string // IDs of the exported snapshots
 }
 
-// reset releases the transaction's memory and returns to the state between transactions.
+// reset releases the transaction's memory and clears everything but the state machine.
 func (tx *transaction) reset() {
 	tx.replay.reset()
-	*tx = transaction{begin: tx.begin, snapshots: tx.snapshots, replay: tx.replay}
+	*tx = transaction{begin: tx.begin, snapshots: tx.snapshots, txnMachine: tx.txnMachine, replay: tx.replay}
 }
 
-// ensure returns the execute.Transaction, and creates it on first use.
-func (tx *transaction) ensure() *execute.Transaction {
+// ensure returns the txn.Transaction, and creates it on first use.
+func (tx *transaction) ensure() *txn.Transaction {
 	if tx.txn == nil {
 		tx.txn = tx.begin(tx.options(tx.replay.running))
 	}
@@ -67,7 +49,7 @@ func (tx *transaction) ensure() *execute.Transaction {
 // rejectInBlock fails if the session is in an explicit transaction or a multi-statement simple query. It
 // is for statements that must run as their own transaction.
 func (tx *transaction) rejectInBlock(what string) error {
-	if tx.block == explicitBlock || tx.block == multiStatementBlock {
+	if !tx.outsideBlock() {
 		return errNotInTransaction(what)
 	}
 	return nil
@@ -75,7 +57,7 @@ func (tx *transaction) rejectInBlock(what string) error {
 
 // rejectIfAborted fails if the transaction is aborted, unless the statement is allowed in an aborted transaction.
 func (tx *transaction) rejectIfAborted(ctx context.Context, st *statement) (err error) {
-	if !tx.failed {
+	if !tx.aborted() {
 		return nil
 	}
 	if st.tree == nil {
@@ -83,33 +65,34 @@ func (tx *transaction) rejectIfAborted(ctx context.Context, st *statement) (err 
 			return err
 		}
 	}
-	if st.tree != nil && !allowedWhenAborted(st.tree) {
+	if st.tree != nil && !ast.ClassOf(st.tree).EndsAbort {
 		return errAborted
 	}
 	return nil
 }
 
-// savepoint is the session-level state of a savepoint. execute.Transaction holds the rest.
+// savepoint is the session-level state of a savepoint. txn.Transaction holds the rest.
 type savepoint struct {
 	name     string
 	readOnly bool
 	undo     settings.Undo // old values of the parameters set since the savepoint
 }
 
-// enterBlock starts a transaction unless one is in progress. The transaction's start time is the start time of the
+// enterBlock starts an implicit transaction unless one is in progress. The transaction's start time is the start time of the
 // current statement.
-func (s *Session) enterBlock(kind blockKind) {
-	if s.tx.block != noBlock {
+func (s *Session) enterBlock() {
+	if s.tx.state != noBlock {
 		return
 	}
 	s.tx.reset()
-	s.tx.block, s.tx.modes, s.frame.inStep = kind, s.settings.derived.modes, false
+	s.tx.step(onFirstStatement)
+	s.tx.modes, s.frame.inStep = s.settings.derived.modes, false
 	s.functions.TransactionTime = s.functions.StatementTime
 	s.temporary.forgetDropped()
 }
 
-// beginTxn creates an execute.Transaction for the session and publishes its ID.
-func (s *Session) beginTxn(options execute.TransactionOptions) *execute.Transaction {
+// beginTxn creates a txn.Transaction for the session and publishes its ID.
+func (s *Session) beginTxn(options txn.Options) *txn.Transaction {
 	options.Memory, options.Actor, options.Database = s.conn.Memory, s.identity.actor, s.catalog.database
 	txn := s.backend.deps.Executor.Begin(options)
 	s.advisory.setTransaction(txn.ID())
@@ -117,47 +100,10 @@ func (s *Session) beginTxn(options execute.TransactionOptions) *execute.Transact
 	return txn
 }
 
-// commit commits the transaction, replaying it after a conflict if possible. After an error the transaction is
-// over: either it did not take effect (40001) or its outcome is unknown (40003).
-func (s *Session) commit(ctx context.Context) error {
-	s.portals.closeUnnamed() // usually the only portal, so the calls below see an empty map
-	err := s.portals.holdCursors(ctx)
-	if err == nil {
-		err = s.temporary.runOnCommitActions(ctx)
-	}
-	if err == nil && s.tx.txn != nil && s.advisory.lost() {
-		err = s.tx.txn.LocksLost()
-	}
-	if err != nil {
-		s.rollback()
-		return err
-	}
-	s.portals.closeTransactional()
-	s.tx.forgetExported()
-	notices := s.conn.notices // a replay fires the deferred triggers again
-	defer s.conn.notices.finish(notices)
-	for s.tx.txn != nil { // replayable limits the number of attempts
-		err := s.tx.txn.Commit(ctx)
-		if err == nil {
-			s.channels.apply(s.tx.txn.Events().Take())
-			break
-		}
-		if s.replayable(err) {
-			err = s.replay(ctx, err)
-			s.conn.notices.rewind(notices)
-		}
-		if err != nil {
-			s.rollback()
-			return err
-		}
-	}
-	s.tx.reset()
-	s.leaveTransaction()
-	return nil
-}
-
 // leaveTransaction releases transaction-scoped state after a commit or a rollback.
-func (s *Session) leaveTransaction() {
+func (s *Session) leaveTransaction(outcome txnEvent) {
+	s.tx.step(outcome)
+	s.tx.reset()
 	s.settings.endTransaction()
 	s.advisory.unlockTransaction(0)
 	s.advisory.setTransaction(object.TransactionID{})
@@ -174,8 +120,7 @@ func (s *Session) rollback() {
 		s.settings.restore(&s.tx.savepoints[i].undo)
 	}
 	s.settings.restore(&s.tx.undo)
-	s.tx.reset()
-	s.leaveTransaction()
+	s.leaveTransaction(onRollback)
 }
 
 // abortOnError is called after any error. It rolls back an implicit transaction. An explicit transaction becomes
@@ -183,19 +128,19 @@ func (s *Session) rollback() {
 // discarded immediately. If there is no savepoint, locks are released too.
 func (s *Session) abortOnError() {
 	switch {
-	case s.tx.block == noBlock || s.tx.failed:
+	case s.tx.state == noBlock || s.tx.aborted():
 		return
-	case s.tx.block != explicitBlock:
+	case !s.tx.explicit():
 		s.rollback()
 		return
 	}
-	s.tx.failed = true
+	s.tx.step(onError)
 	s.portals.stop(len(s.tx.savepoints))
 	s.advisory.unlockTransaction(len(s.tx.savepoints))
 	if n := len(s.tx.savepoints); n > 0 {
 		last := &s.tx.savepoints[n-1]
 		if s.tx.txn != nil {
-			_ = s.tx.performAndRecord(func(t *execute.Transaction) error { return t.RollbackTo(last.name) })
+			_ = s.tx.performAndRecord(func(t *txn.Transaction) error { return t.RollbackTo(last.name) })
 		}
 		s.settings.restore(&last.undo)
 		return
@@ -213,13 +158,13 @@ func (s *Session) Sync(ctx context.Context, failed bool) (err error) {
 	switch {
 	case failed:
 		s.abortOnError()
-	case s.tx.block == implicitBlock || s.tx.block == multiStatementBlock:
+	case s.tx.implicit():
 		err = s.commitImplicit(ctx)
 	}
-	if s.tx.block != explicitBlock {
+	if !s.tx.explicit() {
 		s.portals.closeTransactional()
 	}
-	s.batch.executed, s.batch.committed = 0, 0
+	s.batch.executed, s.batch.committed, s.batch.tookEffect = 0, 0, false
 	s.frame.releaseMemory()
 	s.cluster.forgetLocks()
 	s.conn.query = ""
@@ -227,44 +172,12 @@ func (s *Session) Sync(ctx context.Context, failed bool) (err error) {
 	return err
 }
 
-// commitImplicit commits an implicit transaction. Usually there is nothing to commit, because its only statement
-// ran as a single command.
-func (s *Session) commitImplicit(ctx context.Context) error {
-	if s.tx.txn == nil {
-		return s.commit(ctx)
-	}
-	ctx, timer, end := s.beginStatement(ctx)
-	defer end()
-	err := s.clientError(ctx, s.commit(ctx))
-	if err != nil {
-		timer.failed("COMMIT", err)
-	} else {
-		timer.logStep("sync", "COMMIT")
-	}
-	return err
-}
-
-// commitEarly commits the current implicit transaction and starts a new one. It is called before a statement that
-// always runs as its own transaction.
-func (s *Session) commitEarly(ctx context.Context) error {
-	if s.tx.txn == nil && len(s.tx.undo) == 0 {
-		return nil
-	}
-	kind := s.tx.block
-	if err := s.commit(ctx); err != nil {
-		return err
-	}
-	s.batch.committed = s.batch.executed
-	s.enterBlock(kind)
-	return nil
-}
-
 // Status returns the session's transaction status.
 func (s *Session) Status() session.TransactionStatus {
 	switch {
-	case s.tx.block != explicitBlock:
+	case !s.tx.explicit():
 		return session.Idle
-	case s.tx.failed:
+	case s.tx.aborted():
 		return session.Failed
 	}
 	return session.Active
@@ -272,19 +185,6 @@ func (s *Session) Status() session.TransactionStatus {
 
 // errAborted is returned for statements that are not allowed in an aborted transaction.
 var errAborted = pgerror.New(pgerror.InFailedSQLTransaction, "current transaction is aborted, commands ignored until end of transaction block")
-
-// allowedWhenAborted reports whether a statement may run in an aborted transaction.
-func allowedWhenAborted(tree ast.Statement) bool {
-	switch st := tree.(type) {
-	case *ast.Commit, *ast.Rollback, *ast.RollbackTo:
-		return true
-	case *ast.Unsupported:
-		return st.What == prepareTransaction
-	}
-	return false
-}
-
-const prepareTransaction = "PREPARE TRANSACTION"
 
 // executeTransactionControl executes transaction control statements such as BEGIN, COMMIT and SAVEPOINT.
 func (s *Session) executeTransactionControl(ctx context.Context, tree ast.Statement) (tag string, err error) {
@@ -302,7 +202,7 @@ func (s *Session) executeTransactionControl(ctx context.Context, tree ast.Statem
 	case *ast.RollbackTo:
 		return "ROLLBACK", s.rollbackTo(st.Name.Name)
 	case *ast.Unsupported:
-		if s.tx.failed && st.What == prepareTransaction {
+		if s.tx.aborted() && st.What == ast.PrepareTransaction {
 			return s.endBlock(ctx, false, false)
 		}
 		return "", pgerror.NotSupported("%s", st.What).At(st.Position())
@@ -317,40 +217,44 @@ func (s *Session) beginBlock(st *ast.Begin) (string, error) {
 	if st.Start {
 		tag = "START TRANSACTION"
 	}
-	if s.tx.block == explicitBlock {
+	if s.tx.explicit() {
 		s.conn.notice("WARNING", pgerror.ActiveSQLTransaction, "there is already a transaction in progress")
 	}
 	if err := s.tx.setModes(&st.Modes); err != nil {
 		return "", err
 	}
-	s.tx.block = explicitBlock
+	s.tx.step(onBegin)
 	return tag, nil
 }
 
 // endBlock executes COMMIT or ROLLBACK. COMMIT of an aborted transaction rolls it back.
 func (s *Session) endBlock(ctx context.Context, commit, chain bool) (tag string, err error) {
-	tag = "ROLLBACK"
-	if commit && !s.tx.failed {
-		tag = "COMMIT"
-	}
-	modes := s.tx.modes
-	if s.tx.block != explicitBlock {
-		if chain {
-			return "", errOnlyInTransaction(tag + " AND CHAIN")
-		}
+	switch {
+	case s.tx.explicit():
+	case chain && commit:
+		return "", errOnlyInTransaction("COMMIT AND CHAIN")
+	case chain:
+		return "", errOnlyInTransaction("ROLLBACK AND CHAIN")
+	default:
 		s.conn.notice("WARNING", pgerror.NoActiveSQLTransaction, "there is no transaction in progress")
 	}
+	modes := s.tx.modes
 	s.portals.closeActiveLater()
-	if tag == "COMMIT" {
-		err = s.commit(ctx)
+	if commit && !s.tx.aborted() {
+		if err := s.commit(ctx); err != nil {
+			return "", err
+		}
+		tag = "COMMIT"
 	} else {
 		s.rollback()
+		tag = "ROLLBACK"
 	}
-	if err == nil && chain {
-		s.enterBlock(explicitBlock)
+	if chain {
+		s.enterBlock()
+		s.tx.step(onBegin)
 		s.tx.modes = modes
 	}
-	return tag, err
+	return tag, nil
 }
 
 func errOnlyInTransaction(what string) error {

@@ -1,7 +1,7 @@
 package planner
 
 import (
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
@@ -16,7 +16,7 @@ func (s *Session) setTransaction(st *ast.SetTransaction) error {
 	if st.Session {
 		return s.settings.setDefaults(&st.Modes)
 	}
-	if s.tx.block == implicitBlock {
+	if s.tx.outsideBlock() {
 		s.conn.notice("WARNING", pgerror.NoActiveSQLTransaction, "SET TRANSACTION can only be used in transaction blocks")
 	}
 	if st.Snapshot != "" {

@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/planner/execute/executetest"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/tests/lib/memcluster"
 )
 
 // value returns the only value of the last result of a query.
@@ -40,7 +40,7 @@ func TestIsolationLevels(t *testing.T) {
 			{name: "server", cfg: atLevel(level), begin: "BEGIN", changesDefault: true},
 		} {
 			t.Run(level+"/"+way.name, func(t *testing.T) {
-				b := newBackend(t, executetest.New(2), way.cfg)
+				b := newBackend(t, memcluster.New(t, 2), way.cfg)
 				other := connect(t, b, nil)
 				other.do(t, "CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 0); "+way.before)
 				c := connect(t, b, way.options)
@@ -82,7 +82,7 @@ func TestSingleStatementIsRestarted(t *testing.T) {
 			"MERGE INTO t USING u ON u.id = t.id WHEN MATCHED THEN UPDATE SET n = t.n + u.n",
 		} {
 			for _, failure := range []string{"deadlock", "lost locks"} {
-				w := executetest.New(2)
+				w := memcluster.New(t, 2)
 				b := newBackend(t, w, cfg)
 				c, other := connect(t, b, nil), connect(t, b, nil)
 				c.do(t, "CREATE TABLE t (id int PRIMARY KEY, n int); CREATE TABLE u (LIKE t INCLUDING ALL); INSERT INTO t VALUES (1, 0); INSERT INTO u VALUES (1, 1)")
@@ -93,7 +93,7 @@ func TestSingleStatementIsRestarted(t *testing.T) {
 						return pgerror.New(pgerror.DeadlockDetected, "injected")
 					case failure == "lost locks" && step == "transact" && !injected.Swap(true):
 						for _, held := range w.Held() {
-							w.Unlock(held.Owner)
+							w.LoseLocks(held.Transaction)
 						}
 						other.do(t, "UPDATE t SET n = n + 10 WHERE id = 1")
 					}

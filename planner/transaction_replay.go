@@ -10,13 +10,14 @@ import (
 	"time"
 	"unsafe"
 
-	"github.com/ssmr/ssmr/internal/backoff"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/memory"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/timeslice"
+	"github.com/ssmr/ssmr/internal/lib/backoff"
+	"github.com/ssmr/ssmr/internal/resource/memory"
+	"github.com/ssmr/ssmr/internal/resource/timeslice"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/inject"
 	"github.com/ssmr/ssmr/planner/dialect/lexer"
-	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/planner/execute/txn"
 )
 
 // A transaction that hits a conflict is replayed, because applications written for PostgreSQL do not expect error
@@ -47,7 +48,7 @@ type replayStep struct {
 	errorText   string // error of a failed statement that a savepoint rolled back
 	inSavepoint bool   // the statement ran inside a savepoint
 	// action, if not nil, is replayed instead of a statement. It performs a savepoint operation, for example.
-	action func(*execute.Transaction) error
+	action func(*txn.Transaction) error
 }
 
 // Limits on replay. A transaction is not replayed if it has too many steps, if they are too large, or if one
@@ -101,7 +102,7 @@ func (l *replayLog) sharesPlanWithRecentStep(st *statement) bool {
 
 // performAndRecord applies an action, such as a savepoint operation, to the transaction and records it as a replay
 // step.
-func (tx *transaction) performAndRecord(do func(*execute.Transaction) error) error {
+func (tx *transaction) performAndRecord(do func(*txn.Transaction) error) error {
 	if err := do(tx.ensure()); err != nil {
 		return err
 	}
@@ -115,7 +116,7 @@ func (tx *transaction) performAndRecord(do func(*execute.Transaction) error) err
 // bytes that the client sent for the step. The weight argument is the size of the memory that the step keeps alive.
 func (l *replayLog) add(one *replayStep, size int, weight int64) {
 	l.bytes += size
-	if len(l.steps) >= maxSteps || l.bytes > maxStepBytes || !l.reserve(weight+int64(unsafe.Sizeof(*one))+int64(len(one.errorText))) {
+	if len(l.steps) >= inject.Shrink(inject.ReplayLog, maxSteps, 3) || l.bytes > maxStepBytes || !l.reserve(weight+int64(unsafe.Sizeof(*one))+int64(len(one.errorText))) {
 		l.disable()
 		return
 	}

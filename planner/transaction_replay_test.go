@@ -9,10 +9,10 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/ssmr/ssmr/internal/notify"
+	"github.com/ssmr/ssmr/internal/coordination/notify"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/planner/execute/executetest"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/tests/lib/memcluster"
 )
 
 // TestReplay makes a conflicting write between a transaction's statements and its commit. The transaction is
@@ -58,7 +58,7 @@ func TestReplay(t *testing.T) {
 			"CREATE TABLE\nn:int4\n0\nSELECT 1\nINSERT 0 1\n", "0"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			w := executetest.New(3)
+			w := memcluster.New(t, 3)
 			// The other session is on a different node. It does not see the transaction's table locks, so its DDL
 			// does not wait.
 			main, other := connect(t, newBackend(t, w, serializable), nil), connect(t, newBackend(t, w, serializable), nil)
@@ -97,7 +97,7 @@ func TestReplay(t *testing.T) {
 // TestReplayLimitQuery changes rows while a query with LIMIT evaluates a subquery for each output row. The first rows
 // must not be sent early, so that the statement can still be replayed.
 func TestReplayLimitQuery(t *testing.T) {
-	w := executetest.New(3)
+	w := memcluster.New(t, 3)
 	b := newBackend(t, w, serializable)
 	main, other := connect(t, b, nil), connect(t, b, nil)
 	other.do(t, "CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t SELECT g, 0 FROM generate_series(1, 5) AS g")
@@ -123,7 +123,7 @@ func TestReplayLimitQuery(t *testing.T) {
 // TestReplayStatement checks the replay of an implicit transaction whose conflict is detected by a statement
 // instead of at commit.
 func TestReplayStatement(t *testing.T) {
-	w := executetest.New(3)
+	w := memcluster.New(t, 3)
 	b := newBackend(t, w, serializable)
 	main, other := connect(t, b, nil), connect(t, b, nil)
 	other.do(t, "CREATE TABLE t (id int PRIMARY KEY, n int)")
@@ -145,7 +145,7 @@ func TestReplayConcurrentIncrements(t *testing.T) { atEachLevel(t, testReplayCou
 
 func testReplayCounts(t *testing.T, cfg Config) {
 	const clients, rounds = 4, 50
-	w := executetest.New(3)
+	w := memcluster.New(t, 3)
 	b := newBackend(t, w, cfg)
 	setup := connect(t, b, nil)
 	setup.do(t, "CREATE TABLE t (id int PRIMARY KEY, n int)")
@@ -181,7 +181,7 @@ func testReplayCounts(t *testing.T, cfg Config) {
 // TestReplayComparesDetails checks that a replay fails if a statement's error names a different key than the error
 // that the client received.
 func TestReplayComparesDetails(t *testing.T) {
-	b := newBackend(t, executetest.New(1), serializable)
+	b := newBackend(t, memcluster.New(t, 1), serializable)
 	main, other := connect(t, b, nil), connect(t, b, nil)
 	other.do(t, "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)")
 	_ = main.query(t.Context(), "BEGIN; SAVEPOINT a; INSERT INTO t VALUES (1), (2)")
@@ -206,7 +206,7 @@ func TestReplayNotifies(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer channels.Close()
-	b := newBackend(t, executetest.New(3), serializable)
+	b := newBackend(t, memcluster.New(t, 3), serializable)
 	b.deps.Channels = channels
 	main, other := connect(t, b, nil), connect(t, b, nil)
 	listener := channels.Open(1, main.s.(*Session).catalog.database, nil, func() {})
@@ -229,7 +229,7 @@ func TestReplayNotifies(t *testing.T) {
 func TestReplayRejectsNontransactionalFunctions(t *testing.T) {
 	for _, call := range []string{"setval('s', 50 + n)", "set_config('my.n', n::text, false)", "currval('s')", "pg_advisory_unlock_all()"} {
 		t.Run(call, func(t *testing.T) {
-			b := newBackend(t, executetest.New(1), serializable)
+			b := newBackend(t, memcluster.New(t, 1), serializable)
 			main, other := connect(t, b, nil), connect(t, b, nil)
 			main.do(t, "CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 0), (2, 0); CREATE SEQUENCE s")
 			main.do(t, "SELECT nextval('s')")
@@ -248,7 +248,7 @@ func TestReplayRejectsNontransactionalFunctions(t *testing.T) {
 // TestReplayKeepsLastValue checks that lastval returns the last value that the client saw, even if a replayed
 // earlier statement drew a new sequence value.
 func TestReplayKeepsLastValue(t *testing.T) {
-	b := newBackend(t, executetest.New(1), serializable)
+	b := newBackend(t, memcluster.New(t, 1), serializable)
 	main, other := connect(t, b, nil), connect(t, b, nil)
 	other.do(t, "CREATE TABLE t (id serial PRIMARY KEY, n int); INSERT INTO t VALUES (0, 0)")
 	main.do(t, "BEGIN; SELECT n FROM t WHERE id = 0 AND _revision > 0; INSERT INTO t (n) VALUES (0)")
@@ -263,7 +263,7 @@ func TestReplayKeepsLastValue(t *testing.T) {
 // TestReplayComparesCTEOrder checks that a replay compares the order of result rows if that order comes from
 // ORDER BY in a CTE.
 func TestReplayComparesCTEOrder(t *testing.T) {
-	b := newBackend(t, executetest.New(1), serializable)
+	b := newBackend(t, memcluster.New(t, 1), serializable)
 	main, other := connect(t, b, nil), connect(t, b, nil)
 	other.do(t, "CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 1), (2, 2), (3, 0)")
 	main.do(t, "BEGIN; WITH s AS MATERIALIZED (SELECT id FROM t WHERE id < 3 ORDER BY n) SELECT id FROM s; UPDATE t SET n = 1 WHERE id = 3")

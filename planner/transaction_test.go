@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/session"
-	"github.com/ssmr/ssmr/planner/execute/executetest"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/session"
 	"github.com/ssmr/ssmr/planner/execute/routing"
+	"github.com/ssmr/ssmr/tests/lib/memcluster"
 )
 
 // do runs a query that must succeed and returns its recorded output.
@@ -32,7 +32,7 @@ func (c *client) do(t testing.TB, text string) string {
 // TestIdleTimeouts checks that idle_session_timeout and idle_in_transaction_session_timeout apply in the same states
 // as in PostgreSQL.
 func TestIdleTimeouts(t *testing.T) {
-	c := connect(t, newBackend(t, executetest.New(1), Config{}), map[string]string{
+	c := connect(t, newBackend(t, memcluster.New(t, 1), Config{}), map[string]string{
 		"idle_session_timeout": "7s", "idle_in_transaction_session_timeout": "3s"})
 	limit := func(want time.Duration, code string) {
 		t.Helper()
@@ -60,7 +60,7 @@ func (c tickingClock) Now() time.Time { return time.Unix(c.n.Add(1), 0) }
 // TestTransactionTime checks that now() returns the transaction's start time, in explicit and implicit
 // transactions.
 func TestTransactionTime(t *testing.T) {
-	b := newBackend(t, executetest.New(1), Config{})
+	b := newBackend(t, memcluster.New(t, 1), Config{})
 	b.deps.Clock = tickingClock{n: new(atomic.Int64)}
 	c := connect(t, b, nil)
 	now := func(query string) (times []string) {
@@ -93,7 +93,7 @@ func TestTransactionTime(t *testing.T) {
 
 // TestCloseRollsBack checks that closing a session rolls back its transaction and releases its locks.
 func TestCloseRollsBack(t *testing.T) {
-	w := executetest.New(3)
+	w := memcluster.New(t, 3)
 	b := newBackend(t, w, Config{})
 	a := connect(t, b, nil)
 	a.do(t, "CREATE TABLE t (id int PRIMARY KEY, n int)")
@@ -127,7 +127,7 @@ func TestCommitFails(t *testing.T) {
 		{"transacted", errors.New("the answer is lost"), "40003"},
 	} {
 		for _, end := range []string{"COMMIT", "COMMIT AND CHAIN", "END"} {
-			w := executetest.New(3)
+			w := memcluster.New(t, 3)
 			x := connect(t, newBackend(t, w, Config{}), nil)
 			x.do(t, "CREATE TABLE t (id int PRIMARY KEY, n int)")
 			x.do(t, "BEGIN; INSERT INTO t SELECT g, 0 FROM generate_series(1, 9) AS g; SET application_name = 'x'")
@@ -153,7 +153,7 @@ func TestCommitFails(t *testing.T) {
 // TestImplicitCommitFails checks that the failure of an implicit commit, at Sync or at the end of a simple query,
 // is reported to the client, and that the statements have no effect.
 func TestImplicitCommitFails(t *testing.T) {
-	w := executetest.New(3)
+	w := memcluster.New(t, 3)
 	c := connect(t, newBackend(t, w, Config{}), nil)
 	c.do(t, "CREATE TABLE t (id int PRIMARY KEY, n int)")
 	fail := func(step string, _ object.PartitionID) error {
@@ -187,7 +187,7 @@ sync`
 // the error reports an unknown outcome.
 func TestCommitHonorsTimeout(t *testing.T) {
 	for _, end := range []string{"COMMIT", "sync"} {
-		w := executetest.New(3)
+		w := memcluster.New(t, 3)
 		c := connect(t, newBackend(t, w, Config{}), nil)
 		c.do(t, "CREATE TABLE t (id int PRIMARY KEY, n int)")
 		c.do(t, "SET statement_timeout = 1000") // long enough for the statements before the commit
@@ -215,7 +215,7 @@ func TestCommitHonorsTimeout(t *testing.T) {
 
 // TestManySavepoints checks that savepoints are cheap and that their number is limited.
 func TestManySavepoints(t *testing.T) {
-	c := connect(t, newBackend(t, executetest.New(1), Config{}), nil)
+	c := connect(t, newBackend(t, memcluster.New(t, 1), Config{}), nil)
 	c.do(t, "BEGIN")
 	ctx := context.Background()
 	n := 0
@@ -236,7 +236,7 @@ func TestBank(t *testing.T) { atEachLevel(t, testBank) }
 
 func testBank(t *testing.T, cfg Config) {
 	const accounts, clients, rounds = 12, 4, 60
-	w := executetest.New(3)
+	w := memcluster.New(t, 3)
 	w.Choose = func(r routing.PlacementRequest) ([]object.PartitionID, error) {
 		return make([]object.PartitionID, len(r.Rows)), nil
 	}

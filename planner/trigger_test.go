@@ -6,12 +6,12 @@ import (
 	"testing"
 	"time"
 
-	budget "github.com/ssmr/ssmr/internal/memory"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/session"
-	"github.com/ssmr/ssmr/internal/spill"
+	budget "github.com/ssmr/ssmr/internal/resource/memory"
+	"github.com/ssmr/ssmr/internal/resource/spill"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/session"
 	"github.com/ssmr/ssmr/planner/execute"
-	"github.com/ssmr/ssmr/planner/execute/executetest"
+	"github.com/ssmr/ssmr/tests/lib/memcluster"
 )
 
 // TestTriggersTakeEffectOnce makes a commit fail with a conflict, so that the statement is restarted or the transaction is
@@ -25,7 +25,7 @@ func TestTriggersTakeEffectOnce(t *testing.T) {
 		"cascade":          {"DELETE FROM parent", "DELETE 1\n"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := executetest.New(3).UseNewestFormat()
+			w := memcluster.New(t, 3).UseNewestFormat()
 			main, other := connect(t, newBackend(t, w, serializable), nil), connect(t, newBackend(t, w, serializable), nil)
 			other.do(t, `CREATE TABLE parent (id int PRIMARY KEY); INSERT INTO parent VALUES (1);
 				CREATE TABLE t (id int PRIMARY KEY, n int, parent int REFERENCES parent ON DELETE SET NULL); INSERT INTO t VALUES (1, 0, 1);
@@ -66,7 +66,7 @@ func TestLargeInsertWithTriggers(t *testing.T) {
 		{trigger: "AFTER INSERT ON t FOR EACH ROW", body: "NULL", detail: "for AFTER ROW triggers"},
 		{trigger: "AFTER INSERT ON t REFERENCING NEW TABLE added", body: "NULL", detail: "and transition tables"},
 	} {
-		w := executetest.New(2).UseNewestFormat()
+		w := memcluster.New(t, 2).UseNewestFormat()
 		x, err := execute.New(execute.Config{TransactionBytes: 2 << 20}, w.Dependencies())
 		if err != nil {
 			t.Fatal(err)
@@ -94,7 +94,7 @@ func TestLargeInsertWithTriggers(t *testing.T) {
 // TestTriggerEventsAreCharged queues more events than the session has memory for, although the rows are small.
 func TestTriggerEventsAreCharged(t *testing.T) {
 	account, r := budget.New(budget.Config{Bytes: 8 << 20, Timeout: time.Millisecond}).Open(), &recorder{}
-	s, err := newBackend(t, executetest.New(1).UseNewestFormat(), Config{}).Open(t.Context(), session.Startup{User: "tester", Database: "test", Client: r, Memory: account})
+	s, err := newBackend(t, memcluster.New(t, 1).UseNewestFormat(), Config{}).Open(t.Context(), session.Startup{User: "tester", Database: "test", Client: r, Memory: account})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -4,13 +4,13 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ssmr/ssmr/planner/execute/executetest"
+	"github.com/ssmr/ssmr/tests/lib/memcluster"
 )
 
 // TestClientWithoutRole connects without authentication, under a user name that has no role. The client must be
 // able to use that name to refer to the role that it acts as, because application installers do so.
 func TestClientWithoutRole(t *testing.T) {
-	c := connectAs(t, newBackend(t, executetest.New(2), Config{}), "me", nil)
+	c := connectAs(t, newBackend(t, memcluster.New(t, 2), Config{}), "me", nil)
 	for _, step := range []struct{ sql, want string }{
 		{"CREATE ROLE reader", "CREATE ROLE"},
 		{"SET ROLE me", "SET"},

@@ -3,9 +3,9 @@ package planner
 import (
 	"context"
 
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/session"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/session"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/bind"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -42,10 +42,11 @@ func (r *statementRun) utility(ctx context.Context, u *plan.Utility) error {
 	if err != nil {
 		return err
 	}
-	if countsAsQuery(u.Statement) {
+	class := ast.ClassOf(u.Statement)
+	if class.CountsAsQuery {
 		s.tx.queried = true
 	}
-	if !allowsReplay(u.Statement, s.tx.txn != nil) {
+	if class.Replay == ast.ReplayNever || class.Replay == ast.ReplayIfFirst && s.tx.txn != nil {
 		if err := s.tx.replay.guardSideEffect(); err != nil {
 			return err
 		}
@@ -56,7 +57,7 @@ func (r *statementRun) utility(ctx context.Context, u *plan.Utility) error {
 	case *ast.SetTransaction:
 		tag, err = "SET", s.setTransaction(st)
 	case *ast.SetConstraints:
-		tag, err = "SET CONSTRAINTS", s.setConstraints(ctx, st)
+		tag, err = "SET CONSTRAINTS", r.setConstraints(ctx, st)
 	case *ast.Reset:
 		tag = "RESET"
 		if st.Name == "all" {
@@ -123,39 +124,10 @@ func (s *Session) beginSuperuserStatement(ctx context.Context, tag string) error
 	if err := s.tx.rejectInBlock(tag); err != nil {
 		return err
 	}
-	if err := s.catalog.refresh(ctx); err != nil { // the role may have just lost its privileges
-		return err
-	}
 	if !s.identity.actor().Superuser {
 		return pgerror.New(pgerror.InsufficientPrivilege, "must be superuser to run %s", tag)
 	}
 	return s.commitEarly(ctx)
-}
-
-// countsAsQuery reports whether a utility statement counts as a query for the rule that transaction modes must be
-// set before the first query. The statements that count are those that take a snapshot in PostgreSQL.
-func countsAsQuery(st ast.Statement) bool {
-	switch st.(type) {
-	case *ast.Prepare, *ast.Execute, *ast.Deallocate, *ast.Discard, *ast.Vacuum, *ast.Reindex, *ast.Cluster, *ast.DeclareCursor, *ast.CloseCursor, *ast.Do:
-		return true
-	}
-	return false
-}
-
-// allowsReplay reports whether a transaction remains replayable after a utility statement. The begun argument is
-// true if the transaction has already accessed tables.
-//
-// Transaction control statements and DO always allow replay, because they are recorded as steps. Most other
-// statements, such as SET, are not repeated by a replay, but their effect persists and would apply to all of its
-// steps. That matches the original execution only if the statement ran before the first table access.
-func allowsReplay(st ast.Statement, begun bool) bool {
-	switch st.(type) {
-	case *ast.Show, *ast.Begin, *ast.Commit, *ast.Rollback, *ast.Savepoint, *ast.Release, *ast.RollbackTo, *ast.Channel, *ast.Do:
-		return true
-	case *ast.Execute, *ast.DeclareCursor, *ast.Fetch, *ast.SetConstraints:
-		return false
-	}
-	return !begun
 }
 
 func showColumns(name string) []session.Column {

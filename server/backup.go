@@ -7,44 +7,55 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/backup"
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/oracle"
+	"github.com/ssmr/ssmr/partitions/state/schema"
+	"github.com/ssmr/ssmr/planner"
 	"github.com/ssmr/ssmr/planner/backups"
 	"github.com/ssmr/ssmr/server/autobackup"
+	"github.com/ssmr/ssmr/server/datadir"
 )
 
 // recordBackupTimeout limits the wait for the oracle at the end of a backup.
 const recordBackupTimeout = 5 * time.Second
 
-// startBackupScheduler runs this node's share of the scheduled backups, if it has a destination for them.
-func (n *Node) startBackupScheduler(context.Context) error {
-	if b := n.cfg.Backup; !b.URL.IsZero() {
-		scheduler := autobackup.New(autobackup.Config{
-			Node: n.cfg.Node, URL: b.URL, Next: b.Schedule.Next, Retention: b.Retention, Logger: n.log.With("part", "backup"),
-		}, backupSource{n}, n.oracleClient)
-		n.runUntilClosed("backup scheduler", scheduler.Run)
-	}
-	return nil
+// newBackupEngine connects the engine of BACKUP and RESTORE to the node's executor and oracle cache.
+func (n *Node) newBackupEngine() *backups.Engine {
+	return backups.New(backups.Config{Cluster: backupClusterID(n.dir.Identity()), Now: time.Now, Logger: n.log.With("part", "backup")}, backups.Dependencies{
+		Executor: n.sql.executor, Oracle: n.view.Cache, Policies: n.sql.policies,
+		// All nodes learn of the backup through the oracle, for their metrics.
+		ClusterBackedUp: func(ctx context.Context) {
+			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), recordBackupTimeout)
+			defer cancel()
+			if err := autobackup.RecordSuccess(ctx, n.view.Oracle, time.Now()); err != nil {
+				n.log.Warn("could not record the time of a successful backup", "error", err)
+			}
+		},
+		CheckTable: func(t *catalog.Table) error {
+			_, err := schema.NewTable(t)
+			return err
+		},
+		BeginRestore: func() backups.RestoreTxn { return n.view.Cache.BeginRestore(n.replicas.client.NewTransaction()) },
+	})
 }
 
-// recordBackup tells all nodes, for their metrics, that a backup of the whole cluster has succeeded.
-func (n *Node) recordBackup(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), recordBackupTimeout)
-	defer cancel()
-	if err := autobackup.RecordSuccess(ctx, n.oracleClient, time.Now()); err != nil {
-		n.log.Warn("could not record the time of a successful backup", "error", err)
-	}
+// backupClusterID returns the cluster's name with a suffix that distinguishes it from other clusters of that name.
+func backupClusterID(id datadir.Identity) string {
+	sum := sha256.Sum256(id.ClusterID())
+	return fmt.Sprintf("%s-%x", id.Cluster, sum[:4])
 }
 
 // backupSource implements autobackup.Cluster.
-type backupSource struct{ n *Node }
-
-// ID returns the cluster's name with a suffix that distinguishes it from other clusters of that name.
-func (s backupSource) ID() string {
-	sum := sha256.Sum256(authBackend(s).ClusterSecret())
-	return fmt.Sprintf("%s-%x", s.n.cfg.Cluster.Name, sum[:4])
+type backupSource struct {
+	id      string
+	cache   *oracle.Cache
+	planner *planner.Backend
 }
 
-func (s backupSource) IsEmpty() bool { return !backups.HasTables(s.n.cache.Catalog()) }
+func (s backupSource) ID() string { return s.id }
+
+func (s backupSource) IsEmpty() bool { return !backups.HasTables(s.cache.Catalog()) }
 
 func (s backupSource) Backup(ctx context.Context, to backup.URL) error {
-	return s.n.planner.BackUpCluster(ctx, to.WithCredentials())
+	return s.planner.BackUpCluster(ctx, to.WithCredentials())
 }

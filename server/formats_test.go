@@ -1,60 +1,65 @@
 package server
 
 import (
-	"errors"
 	"fmt"
-	"strings"
 	"testing"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/format/formattest"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/workload"
+	"github.com/ssmr/ssmr/internal/observe/workload"
 	"github.com/ssmr/ssmr/planner/execute/tablelocks"
 	"github.com/ssmr/ssmr/planner/execute/traffic"
 	"github.com/ssmr/ssmr/planner/pgcatalog"
 	"github.com/ssmr/ssmr/planner/status"
 	"github.com/ssmr/ssmr/server/allocator"
+	"github.com/ssmr/ssmr/server/checksums"
+	"github.com/ssmr/ssmr/server/clusterview"
+	"github.com/ssmr/ssmr/server/datadir"
+	"github.com/ssmr/ssmr/server/formation"
+	"github.com/ssmr/ssmr/server/history"
+	"github.com/ssmr/ssmr/server/monitor"
+	"github.com/ssmr/ssmr/server/rpc"
+	"github.com/ssmr/ssmr/server/sessions"
 )
 
 func TestFormats(t *testing.T) {
 	g := formattest.Open(t, "server")
 	g.Constants("server methods", formattest.Names{
-		"meet": methodIntroduce, "group traffic": methodGroupTraffic, "members": methodMembers, "replace": methodReplace,
-		"alive": methodAlive, "policies": methodPolicies, "counters": methodCounters, "checksums": methodChecksums,
-		"replica problems": methodProblems, "leadership": methodLeadership, "activity": methodActivity, "signal": methodSignal, "claim tables": methodClaimTables,
-		"table locks": methodTableLocks, "witness": methodWitness, "workload": methodWorkload, "join": methodJoin,
+		"meet": rpc.MethodIntroduce, "group traffic": rpc.MethodGroupTraffic, "members": rpc.MethodMembers, "replace": rpc.MethodReplace,
+		"alive": rpc.MethodAlive, "policies": rpc.MethodPolicies, "counters": rpc.MethodCounters, "checksums": rpc.MethodChecksums,
+		"replica problems": rpc.MethodProblems, "leadership": rpc.MethodLeadership, "activity": rpc.MethodActivity, "signal": rpc.MethodSignal, "claim tables": rpc.MethodClaimTables,
+		"table locks": rpc.MethodTableLocks, "witness": rpc.MethodHistory, "workload": rpc.MethodWorkload, "join": rpc.MethodJoin,
 	})
-	g.Constants("allocator methods", formattest.Names{"led groups": methodLedGroups, "steps": methodAllocatorSteps})
-	g.Constants("sampling methods", formattest.Names{"size": methodSampleSize, "page": methodSamplePage, "reset": methodResetSamples})
-	g.Constants("rebalancer methods", formattest.Names{"status": methodRebalancing})
+	g.Constants("allocator methods", formattest.Names{"led groups": rpc.MethodLedGroups, "steps": rpc.MethodAllocatorSteps})
+	g.Constants("sampling methods", formattest.Names{"size": rpc.MethodSampleSize, "page": rpc.MethodSamplePage, "reset": rpc.MethodResetSamples})
+	g.Constants("rebalancer methods", formattest.Names{"status": rpc.MethodRebalancing})
 	g.Constants("files of the data directory", formattest.Names{
-		"identity": identityFile, "copy of the identity": identityCopyFile, "lock": lockFile, "attempts": attemptsFile,
-		"state": stateDir, "log": logDir, "statistics": statisticsDir, "recovery": recoveryDir,
+		"identity": datadir.IdentityFile, "copy of the identity": datadir.IdentityCopyFile, "lock": datadir.LockFile, "attempts": datadir.AttemptsFile,
+		"state": datadir.StateDir, "log": datadir.LogDir, "statistics": datadir.StatisticsDir, "recovery": datadir.RecoveryDir,
 	})
-	g.Constants("records of the log store", formattest.Names{"starts": startsRecord, "positions": positionsRecord})
-	g.Constants("records of the state store", formattest.Names{"catalog": catalogRecord})
-	formattest.JSON[nodeIdentity](g, "ssmr.json")
-	sum, err := formattest.Fill[nodeIdentity](g).computeChecksum()
+	g.Constants("records of the log store", formattest.Names{"starts": history.StartsRecord, "positions": history.PositionsRecord})
+	g.Constants("records of the state store", formattest.Names{"catalog": clusterview.CatalogRecord})
+	formattest.JSON[datadir.Identity](g, "ssmr.json")
+	sum, err := formattest.Fill[datadir.Identity](g).ComputeChecksum()
 	g.Lines("checksum of ssmr.json", fmt.Sprint(sum, err))
-	formattest.JSON[[]historyPosition](g, "earlier starts")
-	formattest.JSON[map[object.NodeID]historyPosition](g, "positions of the nodes")
-	formattest.JSON[witnessMessage](g, "witness message")
-	formattest.JSON[nodeIntroduction](g, "introduction")
-	formattest.JSON[[]raftGroupMembers](g, "members of Raft groups")
-	formattest.JSON[joinRequest](g, "join request")
-	formattest.JSON[joinReply](g, "join reply")
-	formattest.JSON[replaceRequest](g, "replace request")
-	formattest.JSON[ReplacementStatus](g, "replace reply")
-	formattest.JSON[[]replicaChecksum](g, "replica checksums")
-	formattest.JSON[[]replicaProblem](g, "replica problems")
+	formattest.JSON[[]history.Position](g, "earlier starts")
+	formattest.JSON[map[object.NodeID]history.Position](g, "positions of the nodes")
+	formattest.JSON[history.Message](g, "witness message")
+	formattest.JSON[formation.Introduction](g, "introduction")
+	formattest.JSON[[]formation.RaftGroupMembers](g, "members of Raft groups")
+	formattest.JSON[formation.JoinRequest](g, "join request")
+	formattest.JSON[formation.JoinReply](g, "join reply")
+	formattest.JSON[formation.ReplaceRequest](g, "replace request")
+	formattest.JSON[formation.ReplacementStatus](g, "replace reply")
+	formattest.JSON[[]checksums.Replica](g, "replica checksums")
+	formattest.JSON[[]checksums.Problem](g, "replica problems")
 	formattest.JSON[allocator.Report](g, "report to the allocator")
 	formattest.JSON[[]allocator.Step](g, "steps of the allocator")
-	formattest.JSON[sessionSignal](g, "signal to a session")
+	formattest.JSON[sessions.Signal](g, "signal to a session")
 	formattest.JSON[[]pgcatalog.Activity](g, "session activity")
-	formattest.JSON[[]nodeWorkload](g, "workload of a node")
-	formattest.JSON[leadership](g, "leadership of a node")
+	formattest.JSON[[]monitor.Workload](g, "workload of a node")
+	formattest.JSON[monitor.Leadership](g, "leadership of a node")
 	formattest.JSON[[]status.Counter](g, "counters of a node")
 	formattest.JSON[[]status.PlacementPolicy](g, "placement policies of a node")
 	formattest.JSON[[]status.Rebalancing](g, "rounds of rebalancing")
@@ -72,18 +77,4 @@ func TestFormats(t *testing.T) {
 			Keys: []workload.ColumnValue{{Column: 10, Value: []byte("value")}}, Joined: []object.OID{11}, Partition: 4,
 		}},
 	}, []int{12})))
-}
-
-func TestIntroductionFromAnotherVersion(t *testing.T) {
-	for _, version := range []int{1, format.Version + 1} {
-		_, err := decodeIntroduction("n2", fmt.Appendf(nil, `{"unknown": true, "version": %d}`, version))
-		var mismatch *format.VersionError
-		if !errors.As(err, &mismatch) || mismatch.Version != version || mismatch.Subject != `node "n2"` {
-			t.Errorf("version %d: got %v", version, err)
-		}
-	}
-	_, err := decodeIntroduction("n2", fmt.Appendf(nil, `{"unknown": true, "version": %d}`, format.Version))
-	if err == nil || !strings.Contains(err.Error(), `unknown field "unknown"`) {
-		t.Errorf("an unknown field gave %v", err)
-	}
 }

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/configs"
-	"github.com/ssmr/ssmr/internal/loglimit"
+	"github.com/ssmr/ssmr/internal/observe/loglimit"
 )
 
 // linesPerMinute limits how often one message is logged, because unauthenticated clients can trigger some messages
@@ -45,7 +45,7 @@ func (n *Node) openAudit(context.Context) error {
 		if err != nil {
 			return fmt.Errorf("audit log (setting \"audit\"): %w", err)
 		}
-		n.onClose("audit log", f.Close)
+		n.life.onClose("audit log", f.Close)
 		to = newHandler(f, n.cfg.Log.Format, nil).WithAttrs([]slog.Attr{slog.String("node", string(n.cfg.Node))})
 	}
 	n.audit = slog.New(loglimit.New(to, slog.LevelWarn, linesPerMinute, time.Minute)).With("part", "audit")

@@ -131,6 +131,13 @@ groups:
           summary: "The disk of {{ $labels.instance }} will be full within a day"
           runbook: docs/guides/monitoring.md#ssmrdiskfillingup
 
+      - alert: SsmrDiskStalled
+        expr: max_over_time(ssmr_disk_stalled[5m]) == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} has stalled"
+          runbook: docs/guides/monitoring.md#ssmrdiskstalled
+
       - alert: SsmrWritesStalled
         expr: rate(ssmr_storage_write_stalls_total[5m]) > 0
         for: 10m

@@ -19,7 +19,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ssmr/ssmr/tests/harness"
+	"github.com/ssmr/ssmr/tests/lib/harness"
 )
 
 func TestS3(t *testing.T) {

@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"github.com/klauspost/compress/zstd"
+
+	"github.com/ssmr/ssmr/internal/testhooks/crashpoint"
 )
 
 // abortTimeout bounds the time that Abort spends on storage that does not answer.
@@ -46,7 +48,7 @@ func (d *Destination) Create(ctx context.Context, source Source, now func() time
 		manifest: Manifest{ID: newID(started), Source: source, Started: started}}
 	if err := w.put(ctx, markerName, nil); err != nil {
 		if d.url.IsLocal() {
-			d.store.RemoveDir(ctx, w.ID())
+			_ = d.store.RemoveDir(ctx, w.ID())
 		}
 		return nil, fmt.Errorf("could not start a backup in %s: %w", d.url, err)
 	}
@@ -67,6 +69,8 @@ func (w *Writer) put(ctx context.Context, name string, data []byte) error {
 	if _, err = f.Write(data); err != nil {
 		discard()
 	}
+	crashpoint.Backup.Before("PutFile")
+	defer crashpoint.Backup.After("PutFile")
 	return cmp.Or(err, f.Close())
 }
 
@@ -149,7 +153,7 @@ func (w *Writer) Abort(ctx context.Context) error {
 		return nil
 	}
 	for _, f := range w.files {
-		f.fail(context.Canceled)
+		_ = f.fail(context.Canceled)
 		f.Close()
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortTimeout)
@@ -195,7 +199,7 @@ func (f *FileWriter) Write(p []byte) (int, error) {
 // flush stores the pending input as one block.
 func (f *FileWriter) flush() {
 	if err := f.ctx.Err(); err != nil {
-		f.fail(err)
+		_ = f.fail(err)
 		return
 	}
 	f.block = f.encoder.EncodeAll(f.pending, append(f.block[:0], make([]byte, blockHeaderSize)...))
@@ -207,7 +211,7 @@ func (f *FileWriter) flush() {
 	f.file.StoredSize += int64(len(f.block))
 	f.pending = f.pending[:0]
 	if _, err := f.out.Write(f.block); err != nil {
-		f.fail(err)
+		_ = f.fail(err)
 	}
 }
 
@@ -219,8 +223,10 @@ func (f *FileWriter) Close() error {
 	if f.err == nil && len(f.pending) > 0 {
 		f.flush()
 	}
+	crashpoint.Backup.Before("CloseFile")
+	defer crashpoint.Backup.After("CloseFile")
 	if err := f.out.Close(); err != nil {
-		f.fail(err)
+		_ = f.fail(err)
 	}
 	f.discard()
 	f.file.SHA256 = hex.EncodeToString(f.digest.Sum(nil))

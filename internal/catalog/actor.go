@@ -2,8 +2,8 @@ package catalog
 
 import (
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/privilege"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/privilege"
 )
 
 // Actor is a role together with the privileges that it inherits from other roles, in one catalog snapshot. It makes
@@ -88,7 +88,7 @@ type RequiredPrivilege struct {
 // nil otherwise.
 func (a *Actor) CheckPrivilege(n *RequiredPrivilege) *pgerror.Error {
 	if n.View != 0 {
-		if owner := a.snapshot.Entry(n.View, TableClass).Owner; owner != a.ID {
+		if owner, ok := a.snapshot.OwnerOf(n.View, TableClass); ok && owner != a.ID {
 			a = a.snapshot.Actor(owner)
 		}
 	}

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/privilege"
+	"github.com/ssmr/ssmr/internal/sql/privilege"
 )
 
 // Roles used in the tests. ann owns table t. bob and cid are members of staff, but cid does not inherit its

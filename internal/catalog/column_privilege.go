@@ -3,7 +3,7 @@ package catalog
 import (
 	"slices"
 
-	"github.com/ssmr/ssmr/internal/privilege"
+	"github.com/ssmr/ssmr/internal/sql/privilege"
 )
 
 // Column privileges (RequiredPrivilege.Columns, Entry.Columns) identify a column by PostgreSQL's attribute number

@@ -1,8 +1,8 @@
 package catalog
 
 import (
-	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/datum"
 )
 
 // A transaction that changes both the catalog and rows must commit in the oracle and in the partitions. A single

@@ -34,8 +34,11 @@ func (s *Snapshot) Databases() (list []*Definition) {
 	return list
 }
 
+// DatabaseOrInitial returns the OID of a database, given a reference to it in which 0 means the initial database.
+func DatabaseOrInitial(database object.OID) object.OID { return cmp.Or(database, Database) }
+
 // DatabaseOID returns the OID of the database that the snapshot is restricted to.
-func (s *Snapshot) DatabaseOID() object.OID { return cmp.Or(s.Database, Database) }
+func (s *Snapshot) DatabaseOID() object.OID { return DatabaseOrInitial(s.Database) }
 
 // DatabaseOf returns the OID of the database that a schema belongs to, or 0 for the initial database. For a system
 // schema or a schema that does not exist, it returns s.Database.

@@ -2,7 +2,7 @@ package catalog
 
 import (
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/privilege"
+	"github.com/ssmr/ssmr/internal/sql/privilege"
 )
 
 // Entry holds the attributes that all catalog objects have in common: owner, privileges and comments. Everything
@@ -165,6 +165,15 @@ func (s *Snapshot) Entry(id object.OID, c ObjectClass) *Entry {
 		return e
 	}
 	return systemEntry(id, c)
+}
+
+// OwnerOf returns the owner of a table or a definition. ok is false if the object was dropped. Use it instead of Entry
+// to act as the owner, because the implicit entry of a dropped object belongs to a superuser.
+func (s *Snapshot) OwnerOf(id object.OID, c ObjectClass) (owner object.RoleID, ok bool) {
+	if s.Definitions.Get(id) == nil && s.TableByOID(id) == nil {
+		return 0, false
+	}
+	return s.Entry(id, c).Owner, true
 }
 
 // SchemaOf returns the schema that contains the entry's object, or 0 if the object is not in a schema. For a schema

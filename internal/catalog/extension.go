@@ -1,8 +1,8 @@
 package catalog
 
 import (
-	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/datum"
 )
 
 // Extension describes a PostgreSQL extension whose functions are built into ssmr.
@@ -12,16 +12,16 @@ type Extension struct{ Name, Version, About string }
 // EXTENSION only records that the extension is installed.
 func Extensions() []Extension {
 	return []Extension{
-		{"plpgsql", "1.0", "PL/pgSQL procedural language"},
-		{"btree_gin", "1.3", "support for indexing common datatypes in GIN"},
-		{"btree_gist", "1.7", "support for indexing common datatypes in GiST"},
-		{citext, "1.6", "data type for case-insensitive character strings"},
-		{string(ModDateTime), "1.0", "functions for tracking last modification time"},
-		{StatementsExtension, "1.10", "track planning and execution statistics of all SQL statements executed"},
-		{"pg_trgm", "1.6", "text similarity measurement and index searching based on trigrams"},
-		{"pgcrypto", "1.3", "cryptographic functions"},
-		{"unaccent", "1.1", "text search dictionary that removes accents"},
-		{"uuid-ossp", "1.1", "generate universally unique identifiers (UUIDs)"},
+		{"plpgsql", "1.0", "PL/pgSQL procedural language"}, // older dumps set exactly this comment
+		{"btree_gin", "1.3", "scalar columns in gin indexes"},
+		{"btree_gist", "1.7", "accepted so that existing schemas load"},
+		{citext, "1.6", "a text type whose comparisons ignore case"},
+		{string(ModDateTime), "1.0", "a trigger function that stores the time of each update"},
+		{StatementsExtension, "1.10", "call counts and timings for each kind of statement"},
+		{"pg_trgm", "1.6", "fuzzy matching of text by its sequences of three characters"},
+		{"pgcrypto", "1.3", "digests, password hashes and random bytes"},
+		{"unaccent", "1.1", "conversion of accented letters to plain ones"},
+		{"uuid-ossp", "1.1", "the uuid_generate functions"},
 	}
 }
 

@@ -3,7 +3,7 @@ package catalog
 // FollowOption is the table option that names the foreign key of Placement.Follow.
 const FollowOption = "placement.follow"
 
-// Follows reports whether the table is a follower, whose rows are stored in the placement groups of their parent rows.
+// Follows reports whether t is a following table, whose rows are stored in the placement groups of their parent rows.
 // Unlike Placement.Follow, it is also valid for a descriptor whose foreign key has no OID yet.
 func (t *Table) Follows() bool {
 	return len(t.PrimaryKey) > 0 && t.Columns[t.PrimaryKey[0]].GroupCopy
@@ -20,7 +20,7 @@ func (t *Table) FollowedKey() *ForeignKey {
 	return nil
 }
 
-// ResolveFollowedKey sets Placement.Follow after a follower's new foreign key has received its OID.
+// ResolveFollowedKey sets Placement.Follow after a following table's new foreign key has received its OID.
 func (t *Table) ResolveFollowedKey() {
 	if k := t.FollowedKey(); k != nil {
 		t.Placement.Follow, t.Placement.AwaitedKey = k.OID, ""
@@ -40,7 +40,7 @@ func (r ReferencingKey) Followed() bool {
 	return r.Key.OID == r.Table.Placement.Follow && r.Key.OID != 0
 }
 
-// OwnKey returns the storage key without a follower's group columns. These columns identify a row even if it changes
+// OwnKey returns the storage key without a following table's group columns. These columns identify a row even if it changes
 // its placement group.
 func (t *Table) OwnKey() []int {
 	if t.Follows() {

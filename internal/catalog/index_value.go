@@ -7,7 +7,7 @@ import (
 
 // Partitions compute index entries while they apply the log, where only cheap and frozen expressions may run. Any other
 // key or predicate of a local index is stored in a value column, which is a hidden generated column. Statements compute
-// it like other generated columns, and partitions only read it. See internal/index/DESIGN.md.
+// it like other generated columns, and partitions only read it. See internal/sql/index/DESIGN.md.
 
 // ValueColumns returns the value columns of the keys and the predicate of the index.
 func (x *Index) ValueColumns() (list []int) {

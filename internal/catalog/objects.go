@@ -5,8 +5,8 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/ssmr/ssmr/internal/lib/persistent"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/persistent"
 )
 
 // Objects holds the tables, definitions and entries of a catalog, with indexes over them. The zero value is empty.

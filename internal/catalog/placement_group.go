@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ssmr/ssmr/internal/lib/persistent"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/persistent"
 )
 
 // PlacementGroup specifies which rows of a table are stored together. Rows with equal values in the leading primary
@@ -57,7 +57,7 @@ func (t *Table) GroupPrefix(id object.ID) object.ID {
 }
 
 // PlacementOptions returns the table's placement options as the user specified them: the options of the placement
-// policy and those that define placement groups. A follower has only FollowOption.
+// policy and those that define placement groups. A following table has only FollowOption.
 func (t *Table) PlacementOptions() map[string]string {
 	if key := t.FollowOptionValue(); key != "" {
 		return map[string]string{FollowOption: key}
@@ -153,7 +153,7 @@ func (s *Snapshot) Allows(t *Table, id object.ID, p *Partition) (why string, ok 
 	return why, ok
 }
 
-// GroupTables returns the tables that have the given PlacementGroup.ID, sorted by ID. Followers come last, because
+// GroupTables returns the tables that have the given PlacementGroup.ID, sorted by ID. Following tables come last, because
 // the placement policy does not know their columns.
 func GroupTables(tables persistent.Map[object.TableID, *Table], group object.TableID) []*Table {
 	var members []*Table
@@ -171,7 +171,7 @@ func compareMembers(a, b *Table) int {
 }
 
 // TablesByGroupName returns the GroupTables of the placement groups that have the given name in a schema. The last
-// argument is the ID of a table to ignore. Followers alone do not keep a name in use.
+// argument is the ID of a table to ignore. Following tables alone do not keep a name in use.
 //
 // Concurrent transactions may have created tables with the same group name but different values of
 // PlacementGroup.ID. The result then includes only the tables that have the same PlacementGroup.ID as the oldest

@@ -4,9 +4,9 @@ import (
 	"maps"
 	"testing"
 
-	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/lib/persistent"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/persistent"
+	"github.com/ssmr/ssmr/internal/sql/datum"
 )
 
 func groupedTable(id, group object.TableID, columns int, types ...datum.Type) *Table {

@@ -3,8 +3,8 @@ package catalog
 import (
 	"testing"
 
-	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/datum"
 )
 
 func keyed(t *testing.T, table object.TableID, tenant string, id int64) object.ID {

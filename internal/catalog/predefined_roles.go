@@ -2,7 +2,7 @@ package catalog
 
 import (
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/privilege"
+	"github.com/ssmr/ssmr/internal/sql/privilege"
 )
 
 // The predefined roles, other than the bootstrap role. Those that also exist in PostgreSQL have the same OIDs as

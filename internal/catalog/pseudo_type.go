@@ -1,6 +1,6 @@
 package catalog
 
-import "github.com/ssmr/ssmr/internal/datum"
+import "github.com/ssmr/ssmr/internal/sql/datum"
 
 // The pseudo-types that only the signature of a routine can have. No value has one of these types, so package datum
 // does not know them.

@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"maps"
 
-	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 )
 
 // RegionLabel is the label that names the region of a node or a partition. Unlike other labels, it is enforced down to

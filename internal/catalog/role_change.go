@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 )
 
 // CheckRoleChange returns an error if the acting role, given as the first argument, is not allowed to make the

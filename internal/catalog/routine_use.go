@@ -3,8 +3,8 @@ package catalog
 import (
 	"slices"
 
-	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/expr"
 )
 
 // RowRoutines returns the calls of user-defined functions in the table's check constraints, domain constraints and

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/privilege"
+	"github.com/ssmr/ssmr/internal/sql/privilege"
 )
 
 // RowSecurity holds a table's row-level security settings and policies. They are unrelated to placement policies.

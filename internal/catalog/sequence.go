@@ -4,9 +4,9 @@ import (
 	"math"
 	"slices"
 
-	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 )
 
 // Sequence holds the parameters of a sequence. Serial and identity columns use ordinary sequences, which are

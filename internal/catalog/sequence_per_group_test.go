@@ -4,7 +4,7 @@ import (
 	"math"
 	"testing"
 
-	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/sql/datum"
 )
 
 func TestMaySkip(t *testing.T) {

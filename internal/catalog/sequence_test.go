@@ -4,7 +4,7 @@ import (
 	"math"
 	"testing"
 
-	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/sql/datum"
 )
 
 // TestSequenceTake checks the values that a sequence returns for various limits and positions.

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 )
 
 // Setting is the session default of a run-time parameter for a role, a database, or a role in a database.

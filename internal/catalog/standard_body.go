@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/expr"
 )
 
 // StandardBody is the body of a routine that is written as RETURN ... or BEGIN ATOMIC ... END. Each statement is stored
@@ -32,21 +33,21 @@ func AsQuery(statement string) string {
 	return statement
 }
 
-// Definition returns the body of the named routine for display. See View.Definition.
-func (b *StandardBody) Definition(s *Snapshot, routine string, names NameFormatter, quote func(string) string) string {
+// Definition returns the body of the named routine for display. show prints one statement.
+func (b *StandardBody) Definition(routine string, show func(*View) string) string {
 	var text strings.Builder
 	for _, stored := range b.Statements {
 		v := *stored
 		v.Uses = slices.Clone(v.Uses)
 		for i, u := range v.Uses {
 			if u.Argument != "" {
-				v.Uses[i].Text = quote(routine) + "." + u.Argument
+				v.Uses[i].Text = expr.QuoteIdent(routine) + "." + u.Argument
 			}
 		}
 		if !b.Atomic {
-			return v.Definition(s, names, quote)
+			return show(&v)
 		}
-		text.WriteString(" " + v.Definition(s, names, quote) + ";\n")
+		text.WriteString(" " + show(&v) + ";\n")
 	}
 	return "BEGIN ATOMIC\n" + text.String() + "END"
 }

@@ -2,8 +2,8 @@ package catalog
 
 import (
 	"cmp"
-	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/datum"
 )
 
 // Table is one version of a table's descriptor. A published descriptor is immutable, so a schema change creates a
@@ -84,7 +84,7 @@ type Column struct {
 	Identity    bool        `json:"identity,omitempty"` // declared as identity, not as serial
 	Hidden      bool        `json:"hidden,omitempty"`   // not in SELECT *
 	Dropped     bool        `json:"dropped,omitempty"`
-	// GroupCopy marks a follower's hidden copy of one of its parent's placement group columns. No statement can name
+	// GroupCopy marks a following table's hidden copy of one of its parent's placement group columns. No statement can name
 	// it. It is NULL only in a row whose parent the current statement has not inserted yet.
 	GroupCopy bool `json:"group_copy,omitempty"`
 	// IndexValue marks a hidden generated column that holds the value of an index expression. No statement can name it.

@@ -6,8 +6,9 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/sqlquote"
 )
 
 // View is the part of a table descriptor that makes it a view. A plain view stores no rows. A materialized view
@@ -105,15 +106,12 @@ func (u NameReference) inQuery(s *Snapshot, quote func(string) string) string {
 func (u NameReference) class(name, bare string) string {
 	switch {
 	case !u.InFrom:
-		return QuoteLiteral(name)
+		return sqlquote.Literal(name)
 	case u.Alias != "" && u.Alias != bare:
 		return name + " AS " + u.Alias
 	}
 	return name
 }
-
-// QuoteLiteral returns text as a single-quoted SQL string literal.
-func QuoteLiteral(text string) string { return "'" + strings.ReplaceAll(text, "'", "''") + "'" }
 
 // RelationName returns the name of the table, view or sequence with the given OID. ok is false if the database has
 // no such relation.

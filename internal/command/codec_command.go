@@ -4,9 +4,9 @@ import (
 	"encoding/json"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/lib/wire"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/timeslice"
-	"github.com/ssmr/ssmr/internal/wire"
+	"github.com/ssmr/ssmr/internal/resource/timeslice"
 )
 
 // Type tags of command bodies. They are stored in logs and sent between nodes, so only append new ones.

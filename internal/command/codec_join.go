@@ -3,8 +3,8 @@ package command
 import (
 	"context"
 
-	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/expr"
 )
 
 func appendJoin(ctx context.Context, dst []byte, j *Join) []byte {

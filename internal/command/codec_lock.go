@@ -1,6 +1,6 @@
 package command
 
-import "github.com/ssmr/ssmr/internal/wire"
+import "github.com/ssmr/ssmr/internal/lib/wire"
 
 // AppendLockRequest encodes a LockRequest.
 func AppendLockRequest(dst []byte, l *LockRequest) []byte {

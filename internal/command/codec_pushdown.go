@@ -3,8 +3,8 @@ package command
 import (
 	"context"
 
-	"github.com/ssmr/ssmr/internal/expr"
-	"github.com/ssmr/ssmr/internal/wire"
+	"github.com/ssmr/ssmr/internal/lib/wire"
+	"github.com/ssmr/ssmr/internal/sql/expr"
 )
 
 // Tags of the parts of an encoded PushdownExpr. Parts appear in this order, and the tag is repeated for each

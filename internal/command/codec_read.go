@@ -3,9 +3,9 @@ package command
 import (
 	"encoding/binary"
 
+	"github.com/ssmr/ssmr/internal/lib/wire"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/timeslice"
-	"github.com/ssmr/ssmr/internal/wire"
+	"github.com/ssmr/ssmr/internal/resource/timeslice"
 )
 
 // Flag bits of an encoded Read. Only append new ones.

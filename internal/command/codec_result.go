@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/format"
+	"github.com/ssmr/ssmr/internal/lib/wire"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/wire"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 )
 
 // Type tags of command outcomes. They are stored in partition state and sent between nodes, so only append new

@@ -6,9 +6,9 @@ import (
 	"unicode/utf8"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 )
 
 // RowConstraints holds the constraints of a table that can be checked on a single row: NOT NULL, CHECK and domain
@@ -59,7 +59,7 @@ func NewRowConstraints(t *catalog.Table) (RowConstraints, error) {
 // Test returns the error (23502 or 23514) for the first constraint that the row in env violates, or nil.
 func (c *RowConstraints) Test(env *expr.Env) error {
 	for _, value := range c.domains {
-		if _, err := value.Eval(env); err != nil {
+		if _, err := expr.EvalOfTable(uint32(c.table.OID), value, env); err != nil {
 			return err
 		}
 	}
@@ -72,7 +72,7 @@ func (c *RowConstraints) Test(env *expr.Env) error {
 		}
 	}
 	for _, k := range c.Checks {
-		ok, null, err := expr.EvalBool(k.Cond, env)
+		ok, null, err := expr.EvalBoolOfTable(uint32(c.table.OID), k.Cond, env)
 		if err != nil {
 			return err
 		}
@@ -169,7 +169,10 @@ func (c *RowConstraints) Conditions() []expr.Expr {
 
 // OmitRoutines removes the constraints that call user-defined functions, which partitions cannot evaluate. A node has
 // checked them for every row that it sends. See catalog.Table.RowRoutines.
-func (c *RowConstraints) OmitRoutines() {
-	c.domains = slices.DeleteFunc(c.domains, expr.HasRoutine)
-	c.Checks = slices.DeleteFunc(c.Checks, func(k DecodedCheck) bool { return expr.HasRoutine(k.Cond) })
+func (c *RowConstraints) OmitRoutines() { c.Omit(expr.HasRoutine) }
+
+// Omit removes the check constraints and domain constraints whose expressions match.
+func (c *RowConstraints) Omit(matches func(expr.Expr) bool) {
+	c.domains = slices.DeleteFunc(c.domains, matches)
+	c.Checks = slices.DeleteFunc(c.Checks, func(k DecodedCheck) bool { return matches(k.Cond) })
 }

@@ -1,6 +1,6 @@
 package command
 
-import "github.com/ssmr/ssmr/internal/wire"
+import "github.com/ssmr/ssmr/internal/lib/wire"
 
 // Decoder decodes a series of commands and reuses memory between them. The zero value is ready to use.
 type Decoder struct {

@@ -1,5 +1,15 @@
 // Package command defines the messages that planners, the oracle and partitions exchange, and their encodings.
 //
+// The design has five commands on objects:
+//
+//	create   Write with Kind Create          write.go
+//	read     Read                            read.go
+//	update   Write with Kind Update          write.go
+//	delete   Write with Kind Delete          write.go
+//	move     Depart, Arrive and CleanUpMove  move.go
+//
+// The other messages commit transactions (transaction.go) and change the schema (schema.go).
+//
 // A Command goes through a partition's Raft log, and every replica executes it at most once. A Read is answered by
 // the partition's leader without going through the log. Both list the objects that they access, each with the
 // location version that the sender knows. If the partition does not own one of these objects, it rejects the whole

@@ -1,8 +1,8 @@
 package command
 
 import (
-	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/expr"
 )
 
 // JoinKind is the type of a join. The values are sent between nodes, so only append new ones.

@@ -4,8 +4,8 @@ import (
 	"errors"
 	"iter"
 
+	"github.com/ssmr/ssmr/internal/lib/wire"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/wire"
 )
 
 // LoadIndex is one step of building a local index from sorted entries. Only a partition's leader issues it, from format

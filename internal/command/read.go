@@ -1,9 +1,9 @@
 package command
 
 import (
-	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 )
 
 // Read requests objects of one table from a partition, selected by Targets or by Spans. The leader answers it under

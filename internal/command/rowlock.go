@@ -2,7 +2,7 @@ package command
 
 import (
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 )
 
 // RowLockMode is the mode of a row lock that a transaction takes before it commits. The modes are the same as in
@@ -85,9 +85,27 @@ type LockResponse struct {
 	// if waiting would cause a deadlock.
 	Err *pgerror.Error
 	// Skipped lists the indexes of the IDs that other transactions have locked. It is only set if Wait is
-	// LockSkips.
+	// LockSkips. The response to a request without IDs and Spans stores the result of CopiedTo here.
 	Skipped []int
 	Grant   LockGrant
+}
+
+// NewGrantResponse returns the response to a request without IDs and Spans, which asks for the transaction's lock grant.
+func NewGrantResponse(grant LockGrant, copiedTo []object.PartitionID) *LockResponse {
+	a := &LockResponse{Grant: grant}
+	for _, p := range copiedTo {
+		a.Skipped = append(a.Skipped, int(p))
+	}
+	return a
+}
+
+// CopiedTo returns one partition on each side of every Raft group split that has copied the locks of a.Grant. It is only
+// valid for the response to a request without IDs and Spans.
+func (a *LockResponse) CopiedTo() (list []object.PartitionID) {
+	for _, p := range a.Skipped {
+		list = append(list, object.PartitionID(p))
+	}
+	return list
 }
 
 // LockGrant is a token that identifies the row locks that a transaction holds in one Raft group. If the transaction

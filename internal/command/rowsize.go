@@ -1,9 +1,9 @@
 package command
 
 import (
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/timeslice"
+	"github.com/ssmr/ssmr/internal/resource/timeslice"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 )
 
 // MaxRowBytes is the maximum size of a stored row. Larger rows are rejected with 54000. Changing it would change

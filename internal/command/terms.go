@@ -1,8 +1,8 @@
 package command
 
 import (
+	"github.com/ssmr/ssmr/internal/lib/wire"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/wire"
 )
 
 // TermLookup selects the objects of an inverted index that satisfy all clauses, and those whose terms are unknown.

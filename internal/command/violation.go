@@ -2,8 +2,8 @@ package command
 
 import (
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/expr"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 )
 
 // ViolationQuery finds existing rows that would violate a table's new descriptor. If any row matches Filter, the

@@ -4,6 +4,7 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"go/types"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -86,6 +87,21 @@ func TestProgramsDoNotConsultTheBinaryVersion(t *testing.T) {
 	})
 }
 
+// A gate that compares Cluster.Version with a number cannot be found by the name of its feature.
+func TestGatesNameTheirFeatures(t *testing.T) {
+	eachFile(t, isProgram, func(path string, file *ast.File) {
+		ast.Inspect(file, func(node ast.Node) bool {
+			if comparison, ok := node.(*ast.BinaryExpr); ok {
+				_, isNumber := comparison.Y.(*ast.BasicLit)
+				if isNumber && strings.HasSuffix(strings.ToLower(types.ExprString(comparison.X)), "cluster.version") {
+					t.Errorf("%s has the gate %s; use Cluster.Has with a format.Feature", path, types.ExprString(comparison))
+				}
+			}
+			return true
+		})
+	})
+}
+
 // formattest.JSON checks the types that have golden bytes. This test also covers those that lack them.
 func TestEveryJSONTagHasAKey(t *testing.T) {
 	eachFile(t, isProgram, func(path string, file *ast.File) {
@@ -126,8 +142,13 @@ func TestListsOfConstantsAreComplete(t *testing.T) {
 		ast.Inspect(file, func(node ast.Node) bool {
 			if names, ok := node.(*ast.CompositeLit); ok && isName(names.Type, "formattest", "Names") {
 				for _, element := range names.Elts {
-					if value, ok := element.(*ast.KeyValueExpr).Value.(*ast.Ident); ok {
+					switch value := element.(*ast.KeyValueExpr).Value.(type) {
+					case *ast.Ident:
 						listed[constant{filepath.Dir(path), value.Name}] = true
+					case *ast.SelectorExpr: // a constant of a subpackage
+						if pkg, ok := value.X.(*ast.Ident); ok {
+							listed[constant{filepath.Join(filepath.Dir(path), pkg.Name), value.Sel.Name}] = true
+						}
 					}
 				}
 			}
@@ -146,7 +167,7 @@ func TestListsOfConstantsAreComplete(t *testing.T) {
 			for _, spec := range block.Specs {
 				spec := spec.(*ast.ValueSpec)
 				name := spec.Names[0].Name
-				if typ, ok := spec.Type.(*ast.Ident); ok && typ.Name == "uint16" && strings.HasPrefix(name, "method") && !isListed(name) {
+				if typ, ok := spec.Type.(*ast.Ident); ok && typ.Name == "uint16" && strings.HasPrefix(strings.ToLower(name), "method") && !isListed(name) {
 					t.Errorf("%s: add %s and its messages to formats_test.go", path, name)
 				}
 				if name != "_" {

@@ -22,7 +22,7 @@ type TableID uint32
 type RoleID uint32
 
 // ID identifies an object (a row). It consists of a 4-byte big-endian table ID followed by the primary key in the
-// order-preserving encoding of internal/datum, so IDs sort in key order. An ID is immutable and can be used as a
+// order-preserving encoding of internal/sql/datum, so IDs sort in key order. An ID is immutable and can be used as a
 // map key. The copy of a reference table's row also has a partition in its ID; see CopyIn.
 type ID string
 

@@ -92,7 +92,7 @@ type Entry struct {
 	Commands [][]byte
 }
 
-// Network is the subset of cluster.Transport that this package uses.
+// Network is the subset of transport.Transport that this package uses.
 type Network interface {
 	Node() object.NodeID
 	// HandleCritical registers a handler whose requests are never rejected for lack of memory.
@@ -157,7 +157,7 @@ type Limits struct {
 	// own entry. Default: 10 ms.
 	BatchCost time.Duration
 	// QueueBytes and QueueCommands limit the commands that wait for a log entry. Propose returns
-	// cluster.ErrOverloaded if the queue is full. Defaults: 16 MiB and 65536.
+	// transport.ErrOverloaded if the queue is full. Defaults: 16 MiB and 65536.
 	QueueBytes    int
 	QueueCommands int
 	// SnapshotBytes and SnapshotEntries set how much the log may grow before the state is synced and the log is
@@ -240,10 +240,10 @@ var (
 	// executed.
 	ErrTooLarge = errors.New("command exceeds the maximum size of a log entry")
 	// ErrUndecided is returned by Proposal.Result if the context ends while the command may still be executed. The
-	// error also matches cluster.ErrInterrupted.
+	// error also matches transport.ErrInterrupted.
 	ErrUndecided = errors.New("outcome of the command is not yet known")
 	// ErrStopped is returned if the replica was closed or has failed. The call had no effect. The error also
-	// matches *cluster.NotLeader, because another replica may be able to serve the call.
+	// matches *transport.NotLeader, because another replica may be able to serve the call.
 	ErrStopped = errors.New("replica is stopped")
 	// ErrStale is returned by ReadStale if the replica exceeds the allowed staleness.
 	ErrStale = errors.New("replica is too stale")

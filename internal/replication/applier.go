@@ -14,8 +14,9 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/planted"
 	"github.com/ssmr/ssmr/internal/storage"
+	"github.com/ssmr/ssmr/internal/testhooks/crashpoint"
+	"github.com/ssmr/ssmr/internal/testhooks/planted"
 )
 
 // maxApplyBatchBytes is the size at which the storage batch that consecutive log entries share is committed.
@@ -444,6 +445,7 @@ func (a *applier) fetch(t snapshotToken) error {
 		a.g.stateSwap.Lock() // reads must not combine new content with old in-memory state
 		defer a.g.stateSwap.Unlock()
 		a.g.gate.breakHolds()
+		crashpoint.ReplicaChange.Before("ReplaceState")
 		if err := replacement.Finish(); err != nil {
 			return err
 		}

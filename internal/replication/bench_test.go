@@ -6,11 +6,11 @@ import (
 	"net"
 	"sync/atomic"
 	"testing"
-	"time"
 
-	"github.com/ssmr/ssmr/internal/cluster"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage"
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
+	"github.com/ssmr/ssmr/internal/transport"
 )
 
 // sink is a state machine that stores each command unchanged.
@@ -43,7 +43,7 @@ func realNodes(b *testing.B, nodes, groups int, config func(*Config)) []*Host {
 	var hosts []*Host
 	for _, id := range ids {
 		dir := b.TempDir()
-		t, err := cluster.Listen(listeners[id], cluster.Config{Node: id, Cluster: "bench", Peers: peers})
+		t, err := transport.Listen(listeners[id], transport.Config{Node: id, Cluster: "bench", Peers: peers})
 		if err != nil {
 			b.Fatal(err)
 		}
@@ -77,18 +77,15 @@ func realNodes(b *testing.B, nodes, groups int, config func(*Config)) []*Host {
 func leaders(b *testing.B, hosts []*Host, groups int) []*Machine {
 	var out []*Machine
 	for g := range groups {
-		for deadline := time.Now().Add(30 * time.Second); len(out) == g; {
-			if time.Now().After(deadline) {
-				b.Fatal("no leader")
-			}
+		poll.Until(b, "a leader", func() bool {
 			for _, h := range hosts {
 				if r := h.Machine(object.StateMachineID(g)); r.IsLeader() {
 					out = append(out, r)
-					break
+					return true
 				}
 			}
-			time.Sleep(time.Millisecond)
-		}
+			return false
+		})
 	}
 	return out
 }

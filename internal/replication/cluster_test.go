@@ -14,16 +14,17 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/cluster"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage"
 	"github.com/ssmr/ssmr/internal/storage/storagetest"
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
+	"github.com/ssmr/ssmr/internal/transport"
 )
 
 // TestMain raises the default of -parallel, because the parallel tests mostly wait for elections and timeouts. Tests
 // that keep a processor busy must not call t.Parallel.
 func TestMain(m *testing.M) {
-	_ = flag.Set("test.parallel", "4")
+	_ = flag.Set("test.parallel", "8")
 	m.Run()
 }
 
@@ -268,7 +269,7 @@ func (c *testCluster) crash(id object.NodeID) {
 func (c *testCluster) leader(not ...object.NodeID) *replica {
 	c.t.Helper()
 	var found *replica
-	c.wait("a leader", func() bool {
+	poll.Until(c.t, "a leader", func() bool {
 		for _, r := range c.replicas {
 			excluded := false
 			for _, id := range not {
@@ -284,16 +285,6 @@ func (c *testCluster) leader(not ...object.NodeID) *replica {
 	return found
 }
 
-func (c *testCluster) wait(what string, f func() bool) {
-	c.t.Helper()
-	for deadline := time.Now().Add(60 * time.Second); !f(); {
-		if time.Now().After(deadline) {
-			c.t.Fatalf("no %s after a minute", what)
-		}
-		time.Sleep(2 * time.Millisecond)
-	}
-}
-
 // add proposes a command on the leader, retrying if the leader changes, and returns the result.
 func (c *testCluster) add(command string) int64 {
 	c.t.Helper()
@@ -304,7 +295,7 @@ func (c *testCluster) add(command string) int64 {
 		if err == nil {
 			return result.(int64)
 		}
-		var notLeader *cluster.NotLeader
+		var notLeader *transport.NotLeader
 		if !errors.As(err, &notLeader) {
 			c.t.Fatalf("propose %q: %v", command, err)
 		}
@@ -323,7 +314,7 @@ func (c *testCluster) get(name string) int64 {
 		if err == nil {
 			return value
 		}
-		var notLeader *cluster.NotLeader
+		var notLeader *transport.NotLeader
 		if !errors.As(err, &notLeader) {
 			c.t.Fatalf("read %q: %v", name, err)
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage/storagetest"
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
 )
 
 // loseAcknowledgedWrite commits "lost 1" on nodes a and b. It then restarts b from an older copy of its disk,
@@ -37,7 +38,7 @@ func wantConflict(t *testing.T, c *testCluster) {
 	t.Helper()
 	a := c.start("a")
 	_, lastBefore, _ := a.group.logs.extent()
-	c.wait("conflict", func() bool { return a.group.Err() != nil })
+	poll.Until(t, "conflict", func() bool { return a.group.Err() != nil })
 	if !errors.As(a.group.Err(), new(*ConflictError)) {
 		t.Fatalf("the replica stopped with %v", a.group.Err())
 	}

@@ -22,9 +22,9 @@
 // Propose submits a command on the leader, waits until the leader has applied it, and returns the state machine's
 // result. The error determines whether the command may have taken effect:
 //
-//   - *cluster.NotLeader: no effect. The error names the leader if it is known. ErrStopped also matches this type.
-//   - cluster.ErrOverloaded or ErrTooLarge: no effect.
-//   - cluster.ErrInterrupted: the outcome is unknown, and the command may still be executed later. Retry with the
+//   - *transport.NotLeader: no effect. The error names the leader if it is known. ErrStopped also matches this type.
+//   - transport.ErrOverloaded or ErrTooLarge: no effect.
+//   - transport.ErrInterrupted: the outcome is unknown, and the command may still be executed later. Retry with the
 //     same command ID to get its result.
 //   - The context's error, without ErrInterrupted: no effect.
 //

@@ -10,8 +10,8 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/klauspost/compress/s2"
 
+	"github.com/ssmr/ssmr/internal/lib/wire"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/wire"
 )
 
 // The first byte of a log entry's data is its kind. These values are stored on disk, so never renumber them.

@@ -12,10 +12,11 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/ssmr/ssmr/internal/cluster"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage"
 	"github.com/ssmr/ssmr/internal/storage/storagetest"
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
+	"github.com/ssmr/ssmr/internal/transport"
 )
 
 var errDisk = errors.New("disk is broken")
@@ -70,9 +71,7 @@ func TestFollowerDiskFailure(t *testing.T) {
 		c.add("x 1")
 	}
 	<-follower.group.Done()
-	for storeError(follower.host) == nil {
-		time.Sleep(time.Millisecond)
-	}
+	poll.Until(t, "the store fails", func() bool { return storeError(follower.host) != nil })
 	c.crash(follower.id)
 	c.start(follower.id)
 	if got := c.get("x"); got != 21 {
@@ -150,7 +149,7 @@ func TestBrokenSnapshotStream(t *testing.T) {
 	c.net.breakStreams(40, 200, 5000)
 	behind = c.start(behind.id)
 	leader = c.leader()
-	c.wait("catching up", func() bool { return behind.group.AppliedIndex() >= leader.group.AppliedIndex() })
+	poll.Until(t, "catching up", func() bool { return behind.group.AppliedIndex() >= leader.group.AppliedIndex() })
 	if left := c.net.breaksLeft(); left != 0 {
 		t.Errorf("%d of 3 streams were not broken", left)
 	}
@@ -174,7 +173,7 @@ func TestUnreachableFollowerIsRetried(t *testing.T) {
 		})
 	}
 	last := leader.lastIndex()
-	c.wait("the follower to catch up", func() bool { return f.lastIndex() >= last })
+	poll.Until(t, "the follower to catch up", func() bool { return f.lastIndex() >= last })
 	var entry raft.Log
 	if err := leader.group.logs.GetLog(last, &entry); err != nil {
 		t.Fatal(err)
@@ -199,14 +198,14 @@ func TestUnreachableFollowerIsRetried(t *testing.T) {
 		tries.Store(0)
 		block(f.id)
 		done := send()
-		c.wait("several attempts", func() bool { return tries.Load() > 5 })
+		poll.Until(t, "several attempts", func() bool { return tries.Load() > 5 })
 		select {
 		case err := <-done:
 			t.Fatalf("the transport gave up: %v", err)
 		default:
 		}
 		if !lead {
-			c.wait("another leader", func() bool {
+			poll.Until(t, "another leader", func() bool {
 				_ = leader.group.TransferLeadership(t.Context(), "")
 				return !leader.group.IsLeader()
 			})
@@ -268,7 +267,7 @@ func TestHostRejectsInvalidConfig(t *testing.T) {
 	if err := found(RaftGroupConfig{ID: 2, Peers: []object.NodeID{"a"}}); !errors.Is(err, ErrStopped) {
 		t.Errorf("after Close: %v", err)
 	}
-	var notLeader *cluster.NotLeader
+	var notLeader *transport.NotLeader
 	if _, err := g.Propose(t.Context(), nil); !errors.As(err, &notLeader) {
 		t.Errorf("after Close: %v", err)
 	}
@@ -299,8 +298,8 @@ func TestCrashBetweenStateAndLog(t *testing.T) {
 		t.Fatal(err)
 	}
 	behind = c.start(behind.id)
-	c.wait("catching up", func() bool { return behind.group.AppliedIndex() >= leader.group.AppliedIndex() })
-	c.wait("the snapshot to be recorded", func() bool { return behind.group.Status().SnapshotIndex > 0 })
+	poll.Until(t, "catching up", func() bool { return behind.group.AppliedIndex() >= leader.group.AppliedIndex() })
+	poll.Until(t, "the snapshot to be recorded", func() bool { return behind.group.Status().SnapshotIndex > 0 })
 	c.stop(behind.id)
 	behind.logDisk = old
 	for i := range 300 {
@@ -308,7 +307,7 @@ func TestCrashBetweenStateAndLog(t *testing.T) {
 	}
 	behind = c.start(behind.id)
 	leader = c.leader()
-	c.wait("catching up", func() bool { return behind.group.AppliedIndex() >= leader.group.AppliedIndex() })
+	poll.Until(t, "catching up", func() bool { return behind.group.AppliedIndex() >= leader.group.AppliedIndex() })
 	c.equal()
 }
 
@@ -329,14 +328,14 @@ func TestCatchUpUnderLoad(t *testing.T) {
 			}
 		})
 	}
-	c.wait("the log to advance", func() bool { return leader.group.Status().FirstIndex > 200 })
+	poll.Until(t, "the log to advance", func() bool { return leader.group.Status().FirstIndex > 200 })
 	for range 3 {
 		behind = c.start(behind.id)
 		at := leader.group.AppliedIndex()
-		c.wait("catching up", func() bool { return behind.group.AppliedIndex() >= at })
+		poll.Until(t, "catching up", func() bool { return behind.group.AppliedIndex() >= at })
 		c.stop(behind.id)
 		first := leader.group.Status().LastIndex
-		c.wait("the log to advance", func() bool { return leader.group.Status().FirstIndex > first })
+		poll.Until(t, "the log to advance", func() bool { return leader.group.Status().FirstIndex > first })
 	}
 	c.start(behind.id)
 	cancel()

@@ -3,6 +3,8 @@ package replication
 import (
 	"testing"
 	"time"
+
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
 )
 
 func TestFollowerLeases(t *testing.T) {
@@ -12,16 +14,7 @@ func TestFollowerLeases(t *testing.T) {
 		t.Error("no follower lease was granted although nothing was written")
 	}
 	clock.advance(followerLeaseDuration)
-	shown := make(chan struct{})
-	go func() {
-		g.beginCommit()
-		close(shown)
-	}()
-	for begun := false; !begun; time.Sleep(time.Millisecond) {
-		g.mu.Lock()
-		begun = g.batchPending
-		g.mu.Unlock()
-	}
+	shown := arrive(t, g)
 	if g.grantFollowerLease() {
 		t.Error("a follower lease was granted while a batch was waiting to become visible")
 	}
@@ -54,7 +47,7 @@ func TestNewLeaderWaitsForOldFollowerLeases(t *testing.T) {
 	before := c.leader()
 	f := c.follower()
 	started := time.Now()
-	c.wait("another leader", func() bool {
+	poll.Until(t, "another leader", func() bool {
 		_ = before.group.TransferLeadership(t.Context(), f.id)
 		return f.group.IsLeader()
 	})
@@ -72,23 +65,24 @@ func TestFollowerReadUnderLease(t *testing.T) {
 	c.add("x 1")
 	f := c.follower()
 	c.follows(f, 1)
-	c.wait("a grant", func() bool {
-		if _, err := f.follow(t, "x"); err != nil {
+	awaitLease := func(want int64) {
+		poll.Until(t, "a follower lease", func() bool {
+			for range 10 { // a follower asks for a lease only if its reads follow each other closely
+				v, err := f.follow(t, "x")
+				if err == nil && v != want {
+					t.Errorf("reads %d, want %d", v, want)
+				}
+				if g := f.group.readLease.Load(); err == nil && g != nil && time.Now().Before(g.until) {
+					return true
+				}
+			}
 			return false
-		}
-		g := f.group.readLease.Load()
-		return g != nil && time.Now().Before(g.until)
-	})
+		})
+	}
+	awaitLease(1)
 	// Each write must be visible to all later reads.
 	for i := range int64(20) {
-		c.wait("a grant", func() bool {
-			v, err := f.follow(t, "x")
-			if err == nil && v != i+1 {
-				t.Errorf("reads %d, want %d", v, i+1)
-			}
-			g := f.group.readLease.Load()
-			return err == nil && g != nil && time.Now().Before(g.until)
-		})
+		awaitLease(i + 1)
 		c.add("x 1")
 		if v, err := f.follow(t, "x"); err == nil && v != i+2 {
 			t.Errorf("read %d after a write, want %d", v, i+2)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
 )
 
 // follower returns a replica that is not the leader.
@@ -41,7 +42,7 @@ func index(r *replica) uint64 {
 // follows waits until a follower serves reads, and checks that counter x has the wanted value.
 func (c *testCluster) follows(r *replica, want int64) {
 	c.t.Helper()
-	c.wait("a read on the follower", func() bool {
+	poll.Until(c.t, "a read on the follower", func() bool {
 		v, err := r.follow(c.t.(*testing.T), "x")
 		if err == nil && v != want {
 			c.t.Errorf("follower %s reads %d, want %d", r.id, v, want)
@@ -79,7 +80,7 @@ func TestFollowerReadSeesExactReadIndex(t *testing.T) {
 	err := f.group.ReadOnFollower(t.Context(), func() error {
 		before := f.group.AppliedIndex()
 		c.add("x 1")
-		c.wait("the write on the follower", func() bool { return f.group.AppliedIndex() > before })
+		poll.Until(t, "the write on the follower", func() bool { return f.group.AppliedIndex() > before })
 		return nil
 	})
 	if !errors.Is(err, ErrBehind) {
@@ -197,14 +198,14 @@ func TestFollowerReadsShareReadIndexRequests(t *testing.T) {
 		}
 	}
 	wg.Go(read)
-	c.wait("the first read index request", func() bool { return questions.Load() > 0 })
+	poll.Until(t, "the first read index request", func() bool { return questions.Load() > 0 })
 	a := f.host.readIndexClientFor(c.leader().id)
 	const n = 100
 	var joined atomic.Int64
 	for range n {
 		wg.Go(func() { joined.Add(1); read() })
 	}
-	c.wait("the reads to queue up", func() bool {
+	poll.Until(t, "the reads to queue up", func() bool {
 		a.mu.Lock()
 		defer a.mu.Unlock()
 		return joined.Load() == n && a.next != nil

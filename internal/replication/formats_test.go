@@ -97,7 +97,7 @@ func TestFormatOfRaftMessages(t *testing.T) {
 	g.Constants("Raft streams and flags", formattest.Names{"state stream": streamState, "follower lease bit": uint64(followerLeaseBit)})
 	const group = 0x01020304
 	formattest.Use(g, func(int) raft.RPCHeader { return rpcHeader("a") })
-	//lint:ignore SA1019 the deprecated field is not sent
+	//nolint:staticcheck // the deprecated field is not sent
 	formattest.Skip(g, func(r *raft.AppendEntriesRequest) []any { return []any{&r.Leader} })
 	formattest.Skip(g, func(r *raft.InstallSnapshotRequest) []any { return []any{&r.Leader, &r.Peers} })
 	formattest.Skip(g, func(l *raft.Log) []any { return []any{&l.AppendedAt} }) // covered by the "log entry" golden entry

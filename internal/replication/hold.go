@@ -37,7 +37,7 @@ type VisibilityHold struct {
 // holds, so Hold may block until other holds are released. A caller that already has holds should therefore wait
 // only briefly for more, and then release them all and retry.
 //
-// Hold returns *cluster.NotLeader, the context's error or fn's error. After an error there is no hold to release.
+// Hold returns *transport.NotLeader, the context's error or fn's error. After an error there is no hold to release.
 func (g *RaftGroup) Hold(ctx context.Context, limit time.Duration, fn func() error) (*VisibilityHold, error) {
 	for {
 		role := g.role.Load()

@@ -8,23 +8,24 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/cluster"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
+	"github.com/ssmr/ssmr/internal/transport"
 )
 
 // arrive starts to commit a batch in the background. The returned channel is closed when the gate lets the batch
 // become visible.
-func arrive(g *visibilityGate) <-chan struct{} {
+func arrive(t *testing.T, g *visibilityGate) <-chan struct{} {
 	passed := make(chan struct{})
 	go func() {
 		g.beginCommit()
 		close(passed)
 	}()
-	for arrived := false; !arrived; time.Sleep(time.Millisecond) {
+	poll.Until(t, "the batch waits at the gate", func() bool {
 		g.mu.Lock()
-		arrived = g.batchPending
-		g.mu.Unlock()
-	}
+		defer g.mu.Unlock()
+		return g.batchPending
+	})
 	return passed
 }
 
@@ -51,7 +52,7 @@ func TestGateWaitsForTheLastHold(t *testing.T) {
 	g := &visibilityGate{clock: newManualClock()}
 	first := mustHold(t, g, time.Second)
 	second := mustHold(t, g, time.Millisecond)
-	passed := arrive(g)
+	passed := arrive(t, g)
 	third := mustHold(t, g, time.Second)
 	for i, epoch := range []uint64{first, second, third} {
 		if open(passed) {
@@ -84,7 +85,7 @@ func TestGateHoldExpires(t *testing.T) {
 		t.Error("a hold was broken although no batch became visible")
 	}
 	clock.advance(20 * time.Millisecond) // expiry is shared, so the second hold extended it
-	<-arrive(g)
+	<-arrive(t, g)
 	if g.releaseHold(lost) {
 		t.Error("a hold is reported as valid although a batch became visible")
 	}
@@ -94,7 +95,7 @@ func TestGateHoldExpires(t *testing.T) {
 	if g.releaseHold(lost) {
 		t.Error("a broken hold became valid again")
 	}
-	passed := arrive(g)
+	passed := arrive(t, g)
 	if open(passed) {
 		t.Error("releasing one hold ended another")
 	}
@@ -110,7 +111,7 @@ func TestGateHoldsDoNotStarveWrites(t *testing.T) {
 	clock := newManualClock()
 	g := &visibilityGate{clock: clock}
 	last := mustHold(t, g, time.Second)
-	passed := arrive(g)
+	passed := arrive(t, g)
 	for waited := time.Duration(0); waited < holdStarvationLimit; waited += time.Millisecond {
 		next := mustHold(t, g, time.Second)
 		if !g.releaseHold(last) {
@@ -145,7 +146,7 @@ func TestGateWaitsForHoldsAndFollowerLeases(t *testing.T) {
 	if !g.grantFollowerLease() {
 		t.Error("a hold prevented a follower lease")
 	}
-	passed := arrive(g)
+	passed := arrive(t, g)
 	g.releaseHold(held)
 	if open(passed) {
 		t.Error("a batch became visible despite a follower lease")
@@ -249,9 +250,9 @@ func TestHold(t *testing.T) {
 		c.add("x 1")
 	}()
 	for _, r := range c.replicas {
-		c.wait("the entry on all replicas", func() bool { return r.lastIndex() > before })
+		poll.Until(t, "the entry on all replicas", func() bool { return r.lastIndex() > before })
 	}
-	c.wait("the commit", func() bool { return leader.group.raft.CommitIndex() > before })
+	poll.Until(t, "the commit", func() bool { return leader.group.raft.CommitIndex() > before })
 	for range 2 {
 		if open(done) {
 			t.Error("a write is acknowledged during a hold")
@@ -310,17 +311,17 @@ func TestHoldEndsWithLeadership(t *testing.T) {
 	old, f := c.leader(), c.follower()
 	clock[old.id].stop()
 	h, _ := c.hold(old, MaxHoldDuration)
-	c.wait("another leader", func() bool {
+	poll.Until(t, "another leader", func() bool {
 		_ = old.group.TransferLeadership(t.Context(), f.id)
 		return f.group.IsLeader()
 	})
 	c.add("x 1")
-	c.wait("the write on the old leader", func() bool { v, err := old.machine.read("x"); return err == nil && v == 2 })
+	poll.Until(t, "the write on the old leader", func() bool { v, err := old.machine.read("x"); return err == nil && v == 2 })
 	if h.Release(t.Context()) {
 		t.Error("a hold survived a leader change")
 	}
 	_, err := old.group.Hold(t.Context(), MaxHoldDuration, func() error { t.Error("the pin function was called"); return nil })
-	if notLeader := new(cluster.NotLeader); !errors.As(err, &notLeader) {
+	if notLeader := new(transport.NotLeader); !errors.As(err, &notLeader) {
 		t.Errorf("a hold on a follower: %v", err)
 	}
 }
@@ -330,7 +331,7 @@ func TestHoldEndsWithLeadership(t *testing.T) {
 func TestHoldWithoutLease(t *testing.T) {
 	c := newStableLeaderCluster(t, func(_ object.NodeID, cfg *Config) { cfg.Timing.NoLease = true })
 	c.add("x 1")
-	c.wait("a hold", func() bool {
+	poll.Until(t, "a hold", func() bool {
 		h, err := c.leader().group.Hold(t.Context(), MaxHoldDuration, func() error { return nil })
 		return err == nil && h.Release(t.Context())
 	})
@@ -417,7 +418,7 @@ func TestHoldsAcrossRaftGroupsAreConsistent(t *testing.T) {
 					cancel()
 				case err == nil:
 					return
-				case errors.Is(err, cluster.ErrInterrupted) && ctx.Err() == nil && c.get("x") == want:
+				case errors.Is(err, transport.ErrInterrupted) && ctx.Err() == nil && c.get("x") == want:
 					return // the new leader has the write; otherwise it was lost
 				}
 			}
@@ -448,12 +449,12 @@ func TestHoldsAcrossRaftGroupsAreConsistent(t *testing.T) {
 			}
 		})
 	}
-	c.wait("a consistent snapshot", func() bool { return sure.Load() > 200 && written.Load() > 50 || ctx.Err() != nil })
+	poll.Until(t, "a consistent snapshot", func() bool { return sure.Load() > 200 && written.Load() > 50 || ctx.Err() != nil })
 	for round := range 6 {
 		from := []*testCluster{c, second}[round%2].leader()
 		_ = from.group.TransferLeadership(ctx, "")
 		reached, goal := sure.Load()+50, written.Load()+10
-		c.wait("a consistent snapshot after a leader change", func() bool {
+		poll.Until(t, "a consistent snapshot after a leader change", func() bool {
 			return sure.Load() > reached && written.Load() > goal || ctx.Err() != nil
 		})
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/testhooks/inject"
 )
 
 // Host manages a node's replicas of all Raft groups. It is safe for concurrent use.
@@ -103,9 +104,9 @@ func (l Limits) withDefaults() Limits {
 	l.QueueBytes = cmp.Or(l.QueueBytes, 16<<20)
 	l.QueueCommands = cmp.Or(l.QueueCommands, 65536)
 	l.SnapshotBytes = cmp.Or(l.SnapshotBytes, 32<<20)
-	l.SnapshotEntries = cmp.Or(l.SnapshotEntries, 20_000)
+	l.SnapshotEntries = cmp.Or(l.SnapshotEntries, inject.Shrink(inject.RaftLog, 20_000, uint64(200)))
 	l.TrailingBytes = cmp.Or(l.TrailingBytes, 16<<20)
-	l.TrailingEntries = cmp.Or(l.TrailingEntries, 10_000)
+	l.TrailingEntries = cmp.Or(l.TrailingEntries, inject.Shrink(inject.RaftLog, 10_000, uint64(20)))
 	return l
 }
 
@@ -149,18 +150,18 @@ func (h *Host) registerHandlers() {
 			})
 		})
 	}
-	handle := func(method uint16, f func(t *transport, ctx context.Context, from MemberID, b []byte) ([]byte, error)) {
+	handle := func(method uint16, f func(t *raftTransport, ctx context.Context, from MemberID, b []byte) ([]byte, error)) {
 		handleInGroup(method, func(g *RaftGroup, ctx context.Context, from MemberID, b []byte) ([]byte, error) {
 			return f(g.transport, ctx, from, b)
 		})
 	}
 	handleInGroup(methodCommitted, (*RaftGroup).handleCommitted)
 	handleInGroup(methodConflict, (*RaftGroup).handleConflict)
-	handle(methodAppend, (*transport).handleAppend)
-	handle(methodVote, (*transport).handleVote)
-	handle(methodPreVote, (*transport).handlePreVote)
-	handle(methodInstall, (*transport).handleInstall)
-	handle(methodTimeoutNow, (*transport).handleTimeoutNow)
+	handle(methodAppend, (*raftTransport).handleAppend)
+	handle(methodVote, (*raftTransport).handleVote)
+	handle(methodPreVote, (*raftTransport).handlePreVote)
+	handle(methodInstall, (*raftTransport).handleInstall)
+	handle(methodTimeoutNow, (*raftTransport).handleTimeoutNow)
 	h.cfg.Network.HandleCritical(methodChecksum, func(ctx context.Context, _ object.NodeID, req []byte) ([]byte, error) {
 		id, b, err := groupOf(req)
 		if err != nil {

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/broadcast"
+	"github.com/ssmr/ssmr/internal/lib/broadcast"
 )
 
 // leaseFraction is the fraction of a follower's vote promise that the leader relies on. The rest is a margin for

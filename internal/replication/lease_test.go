@@ -12,8 +12,9 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/ssmr/ssmr/internal/cluster"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
+	"github.com/ssmr/ssmr/internal/transport"
 )
 
 // manualClock is a clock that moves only when the test advances it.
@@ -236,7 +237,7 @@ func TestSuspendedLeaderServesNoStaleRead(t *testing.T) {
 	}
 	// Node a's long timeout also makes its heartbeats rare, so the others soon elect a new leader. Retry until a is
 	// the leader and serves a read.
-	c.wait("a to lead", func() bool {
+	poll.Until(t, "a to lead", func() bool {
 		if !a.group.IsLeader() {
 			_ = c.leader().group.TransferLeadership(t.Context(), "a")
 			return false
@@ -290,7 +291,7 @@ func TestNetsplitLeader(t *testing.T) {
 		t.Errorf("the disconnected leader reads %d", v)
 	}
 	c.net.split(old.id, false)
-	c.wait("the old leader to follow", func() bool { return old.group.AppliedIndex() >= other.group.AppliedIndex() })
+	poll.Until(t, "the old leader to follow", func() bool { return old.group.AppliedIndex() >= other.group.AppliedIndex() })
 	c.equal()
 }
 
@@ -302,7 +303,7 @@ func TestNetsplitProposal(t *testing.T) {
 	c.add("x 1")
 	c.net.split(old.id, true)
 	_, err := old.group.Propose(t.Context(), []byte("x 10"))
-	if !errors.Is(err, cluster.ErrInterrupted) {
+	if !errors.Is(err, transport.ErrInterrupted) {
 		t.Errorf("got %v, want ErrInterrupted", err)
 	}
 	c.net.split(old.id, false)
@@ -333,7 +334,7 @@ func TestReadStale(t *testing.T) {
 	c := newTestCluster(t, 3, nil)
 	c.add("x 1")
 	for _, r := range c.replicas {
-		c.wait("a fresh replica", func() bool {
+		poll.Until(t, "a fresh replica", func() bool {
 			var v int64
 			err := r.group.ReadStale(time.Second, func() (err error) { v, err = r.machine.read("x"); return err })
 			return err == nil && v == 1
@@ -347,7 +348,7 @@ func TestReadStale(t *testing.T) {
 		}
 	}
 	c.net.split(follower.id, true)
-	c.wait("staleness", func() bool {
+	poll.Until(t, "staleness", func() bool {
 		return errors.Is(follower.group.ReadStale(50*time.Millisecond, func() error { return nil }), ErrStale)
 	})
 	if err := follower.group.ReadStale(time.Hour, func() error { return nil }); err != nil {
@@ -370,7 +371,7 @@ func TestLeaseSurvivesFailedLeadershipTransfer(t *testing.T) {
 	if err := g.TransferLeadership(t.Context(), absent.id); err == nil {
 		t.Fatal("leadership was transferred to a disconnected follower")
 	}
-	c.wait("the lease", func() bool { return g.lease.isValid(term) })
+	poll.Until(t, "the lease", func() bool { return g.lease.isValid(term) })
 }
 
 // Followers count as up to date under a new leader even before that leader has written any command.
@@ -378,16 +379,16 @@ func TestReadStaleAfterAnElection(t *testing.T) {
 	t.Parallel()
 	c := newStableLeaderCluster(t, nil)
 	c.add("x 1")
-	c.wait("another leader", func() bool {
+	poll.Until(t, "another leader", func() bool {
 		_ = c.replicas["a"].group.TransferLeadership(t.Context(), "b")
 		return c.replicas["b"].group.IsLeader()
 	})
 	c.get("x") // wait for the new leader's barrier entry
 	for _, id := range []object.NodeID{"a", "c"} {
 		g := c.replicas[id].group.RaftGroup
-		c.wait("its barrier", func() bool { return g.raft.CommitIndex() == c.replicas["b"].group.raft.CommitIndex() })
+		poll.Until(t, "its barrier", func() bool { return g.raft.CommitIndex() == c.replicas["b"].group.raft.CommitIndex() })
 		now := time.Now()
-		c.wait("a fresh replica", func() bool { return g.currentAsOf().After(now) })
+		poll.Until(t, "a fresh replica", func() bool { return g.currentAsOf().After(now) })
 	}
 }
 
@@ -399,9 +400,9 @@ func TestReadStaleNeedsTheCommitIndex(t *testing.T) {
 	c.add("x 1")
 	leader, follower := c.leader(), c.follower()
 	g := follower.group.RaftGroup
-	c.wait("a fresh replica", func() bool { return g.ReadStale(time.Second, func() error { return nil }) == nil })
+	poll.Until(t, "a fresh replica", func() bool { return g.ReadStale(time.Second, func() error { return nil }) == nil })
 	c.net.split(follower.id, true)
-	c.wait("staleness", func() bool {
+	poll.Until(t, "staleness", func() bool {
 		return errors.Is(g.ReadStale(50*time.Millisecond, func() error { return nil }), ErrStale)
 	})
 	last, err := g.logs.LastIndex()

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/storage/storagetest"
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
 )
 
 // The followers have stored an entry, but the leader has not synced it yet. The Raft library considers the entry
@@ -20,17 +21,17 @@ func TestNoAcknowledgementBeforeLeaderSync(t *testing.T) {
 		_, err := leader.group.Propose(t.Context(), []byte("x 1"))
 		done <- err
 	}()
-	c.wait("raft to commit", func() bool { return leader.group.raft.CommitIndex() > before })
+	poll.Until(t, "raft to commit", func() bool { return leader.group.raft.CommitIndex() > before })
 	_, last, _ := leader.group.logs.extent()
 	for _, r := range c.replicas {
 		if r != leader {
-			c.wait("the followers' copies", func() bool { _, have, _ := r.group.logs.extent(); return have == last })
+			poll.Until(t, "the followers' copies", func() bool { _, have, _ := r.group.logs.extent(); return have == last })
 		}
 	}
 	// Wait for a heartbeat. By then, the Raft library's idle messages would have leaked the commit index to the
 	// followers.
 	sent := leader.group.lease.state.Load().sent
-	c.wait("a heartbeat", func() bool { return leader.group.lease.state.Load().sent.After(sent) })
+	poll.Until(t, "a heartbeat", func() bool { return leader.group.lease.state.Load().sent.After(sent) })
 	for _, r := range c.replicas {
 		if r != leader && r.group.raft.CommitIndex() >= last {
 			t.Errorf("follower %s was told that %d is committed", r.id, last)

@@ -12,8 +12,9 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/ssmr/ssmr/internal/lib/wire"
 	"github.com/ssmr/ssmr/internal/storage"
-	"github.com/ssmr/ssmr/internal/wire"
+	"github.com/ssmr/ssmr/internal/testhooks/inject"
 )
 
 // Key prefixes in a Raft group's space of the log store.
@@ -61,7 +62,8 @@ type logStore struct {
 	recentBytes          int64
 	ahead                readAheadCache
 	retentions           map[*logRetention]struct{}
-	discardThrough       uint64 // no entry up to this index is kept as a trailing entry
+	discardThrough       uint64          // no entry up to this index is kept as a trailing entry
+	replaced             replacedEntries // see raftLog; empty once the log has entries again
 	closed               bool
 
 	// durable is the last index that is known to be on disk. It is less than last only while a leader's command
@@ -304,7 +306,7 @@ func (s *logStore) StoreLogs(logs []*raft.Log) error {
 func (s *logStore) recordStored(logs []*raft.Log, sizes []uint32, early *storage.Batch) {
 	s.mu.Lock()
 	if s.last == 0 {
-		s.first = logs[0].Index
+		s.first, s.replaced = logs[0].Index, replacedEntries{}
 		s.sizes, s.recent, s.bytes, s.recentBytes = nil, nil, 0, 0
 	}
 	s.last = logs[len(logs)-1].Index
@@ -324,7 +326,7 @@ func (s *logStore) recordStored(logs []*raft.Log, sizes []uint32, early *storage
 	s.sizes = append(s.sizes, sizes...)
 	s.entriesSinceSnapshot += uint64(len(logs))
 	drop := 0
-	for left := len(s.recent); left > minRecentEntries && (s.recentBytes > recentBytes || left > recentEntries); left-- {
+	for left := len(s.recent); left > minRecentEntries && (s.recentBytes > recentBytes || left > inject.Shrink(inject.RaftLog, recentEntries, 4)); left-- {
 		s.recentBytes -= int64(s.sizes[s.recent[drop].Index-s.first])
 		s.recent[drop] = nil
 		drop++

@@ -9,8 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/cluster"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
+	"github.com/ssmr/ssmr/internal/transport"
 )
 
 // machineOf returns the node's replica of an additional state machine in the Raft group.
@@ -42,7 +43,7 @@ func (c *testCluster) addTo(id object.StateMachineID, command string) int64 {
 		if err == nil {
 			return result.(int64)
 		}
-		var notLeader *cluster.NotLeader
+		var notLeader *transport.NotLeader
 		if !errors.As(err, &notLeader) {
 			c.t.Fatalf("propose %q: %v", command, err)
 		}
@@ -136,7 +137,7 @@ func TestSnapshotCoversAllStateMachines(t *testing.T) {
 	leader := c.leader()
 	behind := c.follower()
 	c.addTo(20, "x 1")
-	c.wait("the first write", func() bool { return behind.group.AppliedIndex() >= leader.group.AppliedIndex() })
+	poll.Until(t, "the first write", func() bool { return behind.group.AppliedIndex() >= leader.group.AppliedIndex() })
 	c.stop(behind.id)
 	pad := strings.Repeat("p", 1000)
 	for range 150 {
@@ -152,7 +153,7 @@ func TestSnapshotCoversAllStateMachines(t *testing.T) {
 	}
 	behind = c.start(behind.id)
 	behind.machineOf(t, 20) // 20 is open when the snapshot is restored, and 21 is not
-	c.wait("catching up", func() bool { return behind.group.AppliedIndex() >= leader.group.AppliedIndex() })
+	poll.Until(t, "catching up", func() bool { return behind.group.AppliedIndex() >= leader.group.AppliedIndex() })
 	c.equalMachines(map[object.StateMachineID]int64{20: 1 + 150*1000, 21: 150 * 1000})
 }
 
@@ -210,7 +211,7 @@ func TestUnknownStateMachineStopsTheReplica(t *testing.T) {
 	if _, err := g.Machine(40); err == nil {
 		t.Error("a state machine that cannot be created was opened")
 	}
-	if _, err := g.propose(t.Context(), AddressedCommand{40, []byte("x 1")}, 0); !errors.Is(err, cluster.ErrInterrupted) {
+	if _, err := g.propose(t.Context(), AddressedCommand{40, []byte("x 1")}, 0); !errors.Is(err, transport.ErrInterrupted) {
 		t.Errorf("the command gave %v", err)
 	}
 	<-g.Done()

@@ -6,8 +6,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/ssmr/ssmr/internal/cluster"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/transport"
 )
 
 // MemberID identifies a member of a Raft group, which is one replica in one data directory of a node. A node that loses
@@ -96,4 +96,4 @@ func parseMessageHeader(sender, self object.NodeID, b []byte) (h messageHeader, 
 
 // errNoMember is returned for a message to a member that does not run on the receiving node. It may not have been
 // started yet, or may have been replaced or deleted.
-var errNoMember = fmt.Errorf("the member is not on this node: %w", &cluster.NotLeader{})
+var errNoMember = fmt.Errorf("the member is not on this node: %w", &transport.NotLeader{})

@@ -10,7 +10,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/ssmr/ssmr/internal/backoff"
+	"github.com/ssmr/ssmr/internal/lib/backoff"
+	"github.com/ssmr/ssmr/internal/testhooks/crashpoint"
 )
 
 // catchUpTimeout is how long Converge waits for a new member to catch up.
@@ -93,8 +94,8 @@ func nextChange(c raft.Configuration, wanted []MemberID, leader MemberID) (membe
 //
 // A nil result means that the last result of Target.Voters is the committed configuration, and that no earlier
 // leader can still change it. The data of other members may then be deleted. The errors are *BlockedError,
-// *cluster.NotLeader, the error of Target.Voters, the context's error or a Raft error. A leader that is not wanted
-// transfers its leadership and returns *cluster.NotLeader.
+// *transport.NotLeader, the error of Target.Voters, the context's error or a Raft error. A leader that is not wanted
+// transfers its leadership and returns *transport.NotLeader.
 func (g *RaftGroup) Converge(ctx context.Context, target Target) error {
 	// The steps continue on their own goroutine after ctx ends, because a change that Raft has accepted cannot be
 	// cancelled. The next call must wait for it.
@@ -200,6 +201,8 @@ func (g *RaftGroup) handOver(ctx context.Context, target Target, to MemberID) er
 // leader, so the lease's quorum overlaps the quorum of any such election.
 func (g *RaftGroup) changeOnce(term uint64, step membershipStep, member MemberID) error {
 	g.lease.setVoters(term, g.voters())
+	crashpoint.ReplicaChange.Before("ChangeMembers")
+	defer crashpoint.ReplicaChange.After("ChangeMembers")
 	asked := make(chan error, 1)
 	go func() { // leaks if Raft drops the request during shutdown
 		switch id, address := raft.ServerID(member), raft.ServerAddress(member); {

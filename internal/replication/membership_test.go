@@ -13,10 +13,11 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/ssmr/ssmr/internal/backoff"
-	"github.com/ssmr/ssmr/internal/cluster"
+	"github.com/ssmr/ssmr/internal/lib/backoff"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage/storagetest"
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
+	"github.com/ssmr/ssmr/internal/transport"
 )
 
 func TestMemberIDs(t *testing.T) {
@@ -115,12 +116,12 @@ func (c *testCluster) converge(nodes ...object.NodeID) {
 	for _, id := range nodes {
 		wanted = append(wanted, c.replicas[id].group.Member())
 	}
-	c.wait(fmt.Sprint("members ", wanted), func() bool {
+	poll.Until(c.t, fmt.Sprint("members ", wanted), func() bool {
 		ctx, cancel := context.WithTimeout(c.t.Context(), 5*time.Second)
 		defer cancel()
 		leader := c.leader().group
 		err := leader.Converge(ctx, fixedTarget(wanted...))
-		if err != nil && !errors.As(err, new(*cluster.NotLeader)) && !errors.As(err, new(*BlockedError)) {
+		if err != nil && !errors.As(err, new(*transport.NotLeader)) && !errors.As(err, new(*BlockedError)) {
 			c.t.Logf("converge: %v", err)
 		}
 		if err == nil && (!leader.HasVoters(wanted) || len(leader.Members()) != len(wanted)) {
@@ -163,7 +164,7 @@ func TestMembersGrowAndShrink(t *testing.T) {
 			for _, r := range c.replicas {
 				if _, err := r.group.Propose(ctx, []byte("x 1")); err == nil {
 					acknowledged.Add(1)
-				} else if errors.Is(err, cluster.ErrInterrupted) {
+				} else if errors.Is(err, transport.ErrInterrupted) {
 					unknown.Add(1)
 				}
 			}
@@ -225,7 +226,7 @@ func TestDeposedLeaderDoesNotConverge(t *testing.T) {
 		c.net.split(old.id, true)
 		return memberIDs("a b c"), nil
 	}})
-	if !errors.As(err, new(*cluster.NotLeader)) {
+	if !errors.As(err, new(*transport.NotLeader)) {
 		t.Errorf("got %v", err)
 	}
 }
@@ -331,9 +332,9 @@ func TestReplaceKeepsAMajority(t *testing.T) {
 		}
 	}
 	c.add("x 1")
-	c.wait("a response", func() bool { return leader.group.isResponsive(MemberID(followers[0])) })
+	poll.Until(t, "a response", func() bool { return leader.group.isResponsive(MemberID(followers[0])) })
 	c.stop(followers[0])
-	c.wait("silence", func() bool { return !leader.group.isResponsive(MemberID(followers[0])) })
+	poll.Until(t, "silence", func() bool { return !leader.group.isResponsive(MemberID(followers[0])) })
 	target := fixedTarget(MemberID(leader.id), MemberID(followers[0]), NewMemberID(followers[1], 2, "F", 0))
 	if err := leader.group.Converge(t.Context(), target); !errors.As(err, new(*BlockedError)) || !strings.Contains(err.Error(), "no majority") {
 		t.Errorf("replace gave %v", err)

@@ -7,8 +7,8 @@ import (
 	"net"
 	"sync"
 
-	"github.com/ssmr/ssmr/internal/cluster"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/transport"
 )
 
 // testNetwork delivers calls in memory. It can simulate network partitions and suspended nodes.
@@ -88,7 +88,7 @@ func (n *testNetwork) reach(from, to object.NodeID, method uint16) (*testNode, e
 	defer n.mu.Unlock()
 	node := n.nodes[to]
 	if node == nil || n.cut[[2]object.NodeID{from, to}] || (n.blocks != nil && n.blocks(from, to, method)) {
-		return nil, fmt.Errorf("%s: %w", to, cluster.ErrUnreachable)
+		return nil, fmt.Errorf("%s: %w", to, transport.ErrUnreachable)
 	}
 	return node, nil
 }
@@ -137,7 +137,7 @@ func (n *testNode) Call(ctx context.Context, to object.NodeID, method uint16, re
 	h, up := node.handlers[method], node.up
 	node.mu.Unlock()
 	if !up || h == nil {
-		return nil, fmt.Errorf("%s: %w", to, cluster.ErrUnreachable)
+		return nil, fmt.Errorf("%s: %w", to, transport.ErrUnreachable)
 	}
 	type answer struct {
 		b   []byte
@@ -158,7 +158,7 @@ func (n *testNode) Call(ctx context.Context, to object.NodeID, method uint16, re
 	case a := <-done:
 		return a.b, a.err
 	case <-ctx.Done():
-		return nil, fmt.Errorf("%w: %w", cluster.ErrInterrupted, ctx.Err())
+		return nil, fmt.Errorf("%w: %w", transport.ErrInterrupted, ctx.Err())
 	}
 }
 

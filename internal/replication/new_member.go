@@ -14,7 +14,7 @@ import (
 var errPrecedesMember = errors.New("the log or the snapshot is older than the new member")
 
 // checkFirstEntries rejects a request that would send the start of the log to a non-voter.
-func (t *transport) checkFirstEntries(to raft.ServerID, req *raft.AppendEntriesRequest) error {
+func (t *raftTransport) checkFirstEntries(to raft.ServerID, req *raft.AppendEntriesRequest) error {
 	r := t.raft.Load()
 	if req.PrevLogEntry != 0 || len(req.Entries) == 0 || r == nil {
 		return nil
@@ -26,7 +26,7 @@ func (t *transport) checkFirstEntries(to raft.ServerID, req *raft.AppendEntriesR
 }
 
 // checkSnapshotAge rejects a snapshot that was taken before its recipient became a member.
-func (t *transport) checkSnapshotAge(to raft.ServerID, req *raft.InstallSnapshotRequest) error {
+func (t *raftTransport) checkSnapshotAge(to raft.ServerID, req *raft.InstallSnapshotRequest) error {
 	if slices.ContainsFunc(raft.DecodeConfiguration(req.Configuration).Servers, func(s raft.Server) bool { return s.ID == to }) {
 		return nil
 	}

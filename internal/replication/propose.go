@@ -11,7 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/ssmr/ssmr/internal/cluster"
+	"github.com/ssmr/ssmr/internal/transport"
 )
 
 // proposal is a command, or the commands of a single-entry commit, waiting to be replicated.
@@ -34,12 +34,19 @@ type proposalResult struct {
 	err    error
 }
 
-var proposalPool = sync.Pool{New: func() any { return &proposal{done: make(chan proposalResult, 1)} }}
+// newProposal returns an empty proposal. The pool is not global, because a channel must stay within one bubble of
+// testing/synctest.
+func (g *RaftGroup) newProposal() *proposal {
+	if p, ok := g.freeProposals.Get().(*proposal); ok {
+		return p
+	}
+	return &proposal{done: make(chan proposalResult, 1)}
+}
 
 // free returns p to the pool. No other goroutine may refer to p.
-func (p *proposal) free() {
+func (g *RaftGroup) free(p *proposal) {
 	*p = proposal{done: p.done}
-	proposalPool.Put(p)
+	g.freeProposals.Put(p)
 }
 
 // proposalQueue collects proposals while a log entry is in flight. If no entry is in flight, the goroutine that
@@ -73,7 +80,7 @@ func (q *proposalQueue) add(p *proposal) (next []*proposal, err error) {
 		return nil, ErrStopped
 	case len(q.list) >= q.limits.QueueCommands,
 		len(q.list) > 0 && q.bytes+p.bytes > q.limits.QueueBytes:
-		return nil, cluster.ErrOverloaded
+		return nil, transport.ErrOverloaded
 	}
 	q.list = append(q.list, p)
 	q.bytes += p.bytes
@@ -190,7 +197,7 @@ func (g *RaftGroup) EnqueueSingleEntry(commands []AddressedCommand, cost time.Du
 			}
 		}
 	}
-	p := proposalPool.Get().(*proposal)
+	p := g.newProposal()
 	p.commands, p.cost = commands, cost
 	return g.enqueue(p)
 }
@@ -205,7 +212,7 @@ func (g *RaftGroup) propose(ctx context.Context, c AddressedCommand, kind byte) 
 }
 
 func (g *RaftGroup) enqueueOne(c AddressedCommand, cost time.Duration, kind byte) (Proposal, error) {
-	p := proposalPool.Get().(*proposal)
+	p := g.newProposal()
 	p.single[0], p.cost, p.kind = c, cost, kind
 	p.commands = p.single[:]
 	return g.enqueue(p)
@@ -222,16 +229,16 @@ func (g *RaftGroup) enqueue(p *proposal) (Proposal, error) {
 	}
 	if p.bytes > g.limits.CommandBytes {
 		err := fmt.Errorf("%w: %d bytes, maximum is %d", ErrTooLarge, p.bytes, g.limits.CommandBytes)
-		p.free()
+		g.free(p)
 		return Proposal{}, err
 	}
 	if g.raft.State() != raft.Leader || g.ctx.Err() != nil {
-		p.free()
+		g.free(p)
 		return Proposal{}, g.notLeader()
 	}
 	next, err := g.queue.add(p)
 	if err != nil {
-		p.free()
+		g.free(p)
 		if errors.Is(err, ErrStopped) {
 			return Proposal{}, g.stoppedError()
 		}
@@ -250,8 +257,8 @@ func (r Proposal) Result(ctx context.Context) (any, error) {
 	p, g := r.p, r.g
 	select {
 	case o := <-p.done:
-		p.free()
-		if errors.Is(o.err, ErrStopped) {
+		g.free(p)
+		if errors.Is(o.err, ErrStopped) && !errors.Is(o.err, transport.ErrInterrupted) { // it never left the queue
 			return nil, g.stoppedError()
 		}
 		return o.result, o.err
@@ -259,12 +266,12 @@ func (r Proposal) Result(ctx context.Context) (any, error) {
 		if g.queue.abandon(p) {
 			return nil, ctx.Err()
 		}
-		return nil, fmt.Errorf("%w: %w: %w", ErrUndecided, cluster.ErrInterrupted, ctx.Err())
+		return nil, fmt.Errorf("%w: %w: %w", ErrUndecided, transport.ErrInterrupted, ctx.Err())
 	case <-g.dead:
 		if g.queue.abandon(p) {
 			return nil, g.stoppedError()
 		}
-		return nil, fmt.Errorf("%w: %w", cluster.ErrInterrupted, ErrStopped)
+		return nil, fmt.Errorf("%w: %w", transport.ErrInterrupted, ErrStopped)
 	}
 }
 
@@ -399,7 +406,7 @@ func (f *inFlightEntry) sendResults(result any) {
 		done.err = fmt.Errorf("log entry with %d proposals returned %d results", len(f.batch), len(done.results))
 	}
 	if done.err != nil {
-		f.fail(fmt.Errorf("%w: %w", cluster.ErrInterrupted, done.err))
+		f.fail(fmt.Errorf("%w: %w", transport.ErrInterrupted, done.err))
 		return
 	}
 	if f.delivered.Swap(true) {
@@ -431,7 +438,7 @@ func (g *RaftGroup) proposalError(err error) error {
 		errors.Is(err, raft.ErrEnqueueTimeout):
 		return g.notLeader() // Raft did not append the entry
 	}
-	return fmt.Errorf("%w: %w", cluster.ErrInterrupted, err)
+	return fmt.Errorf("%w: %w", transport.ErrInterrupted, err)
 }
 
 // notLeader returns a NotLeader error that names the known leader. It never names this node, which is either about
@@ -444,12 +451,12 @@ func (g *RaftGroup) notLeader() error {
 	if leader == g.host.self {
 		leader = ""
 	}
-	return &cluster.NotLeader{Leader: leader}
+	return &transport.NotLeader{Leader: leader}
 }
 
 func (g *RaftGroup) stoppedError() error {
 	if err := g.Err(); err != nil {
-		return fmt.Errorf("%w: %w: %w", ErrStopped, err, &cluster.NotLeader{})
+		return fmt.Errorf("%w: %w: %w", ErrStopped, err, &transport.NotLeader{})
 	}
-	return fmt.Errorf("%w: %w", ErrStopped, &cluster.NotLeader{})
+	return fmt.Errorf("%w: %w", ErrStopped, &transport.NotLeader{})
 }

@@ -43,17 +43,18 @@ type RaftGroup struct {
 	ctx    context.Context // canceled when the replica begins to stop
 	cancel context.CancelFunc
 
-	space      *storage.Space
-	logs       *logStore
-	snapshots  *snapshotStore
-	applier    *applier
-	lease      *leaderLease
-	transport  *transport
-	raft       *raft.Raft
-	queue      *proposalQueue
-	heartbeats heartbeatTrigger
-	checksums  checksumJobs
-	histories  historyChecks
+	space         *storage.Space
+	logs          *logStore
+	snapshots     *snapshotStore
+	applier       *applier
+	lease         *leaderLease
+	transport     *raftTransport
+	raft          *raft.Raft
+	queue         *proposalQueue
+	freeProposals sync.Pool
+	heartbeats    heartbeatTrigger
+	checksums     checksumJobs
+	histories     historyChecks
 	// committedAtStart is the newest entry that this replica had applied before the process restarted. It is known
 	// to be committed, although a crash may have lost its effects on the state.
 	committedAtStart entryID
@@ -206,10 +207,10 @@ func (g *RaftGroup) start(cfg RaftGroupConfig) (err error) {
 	}
 	parentLeader, newChild := h.newChildren.LoadAndDelete(g.id) // a new child has made no promises that it could have forgotten
 	g.lease = newLease(h.cfg.Clock, g.member, h.cfg.Timing.NoLease)
-	g.transport = &transport{
+	g.transport = &raftTransport{
 		group: g.id, self: g.member, network: h.cfg.Network, clock: h.cfg.Clock, timing: h.cfg.Timing,
 		lease: g.lease, gate: &g.gate, log: g.logs, logger: g.log, staleness: new(stalenessTracker), waitForBacklog: g.waitForApplyBacklog,
-		admit: h.cfg.Admit, checkHistory: g.checkHistory, discardLog: g.DiscardLog,
+		admit: h.cfg.Admit, checkHistory: g.checkHistory, discardLog: g.DiscardLog, snapshots: g.snapshots,
 		promises: newVotePromises(h.cfg.Clock, h.cfg.Timing.Heartbeat, !exists || newChild, g.lease),
 		pace:     newFollowerPacer(h.cfg.Clock, g.id),
 		notices:  newCommitNotices(h.cfg.Clock, h.cfg.Timing.Heartbeat/4),
@@ -228,7 +229,7 @@ func (g *RaftGroup) start(cfg RaftGroupConfig) (err error) {
 	if err := h.stored.put(storedReplica{Group: g.id, Member: g.member, HasData: true}); err != nil {
 		return err
 	}
-	if g.raft, err = raft.NewRaft(config, g.applier, g.logs, g.logs, g.snapshots, g.transport); err != nil {
+	if g.raft, err = raft.NewRaft(config, g.applier, raftLog{g.logs}, g.logs, g.snapshots, g.transport); err != nil {
 		return err
 	}
 	g.logs.canSyncAsync = func() bool { return g.raft.State() == raft.Leader && len(g.lease.currentVoters()) > 1 }

@@ -9,8 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/cluster"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
+	"github.com/ssmr/ssmr/internal/transport"
 )
 
 func TestWritesAndReads(t *testing.T) {
@@ -39,8 +40,8 @@ func TestFollowersRejectRequests(t *testing.T) {
 		if r == leader {
 			continue
 		}
-		var notLeader *cluster.NotLeader
-		c.wait("notice of the leader", func() bool { return r.group.Leader() == leader.id })
+		var notLeader *transport.NotLeader
+		poll.Until(t, "notice of the leader", func() bool { return r.group.Leader() == leader.id })
 		if _, err := r.group.Propose(t.Context(), []byte("x 1")); !errors.As(err, &notLeader) || notLeader.Leader != leader.id {
 			t.Errorf("%s: propose gave %v", r.id, err)
 		}
@@ -124,7 +125,7 @@ func TestLogIsCompacted(t *testing.T) {
 		c.add("x " + pad)
 	}
 	for _, r := range c.replicas {
-		c.wait("compaction", func() bool { s := r.group.Status(); return s.SnapshotIndex > 0 && s.FirstIndex > 1 })
+		poll.Until(t, "compaction", func() bool { s := r.group.Status(); return s.SnapshotIndex > 0 && s.FirstIndex > 1 })
 	}
 	for _, id := range c.peers {
 		c.crash(id)
@@ -158,7 +159,7 @@ func TestSnapshotAtABarrier(t *testing.T) {
 		t.Fatalf("the snapshot is at index %d, the state at %d; the test is vacuous", s.SnapshotIndex, s.AppliedIndex)
 	}
 	behind = c.start(behind.id)
-	c.wait("catching up", func() bool { return behind.group.AppliedIndex() >= leader.group.AppliedIndex() })
+	poll.Until(t, "catching up", func() bool { return behind.group.AppliedIndex() >= leader.group.AppliedIndex() })
 	for _, id := range c.peers {
 		c.crash(id)
 		c.start(id)
@@ -191,7 +192,7 @@ func TestLaggingFollowerCatchesUp(t *testing.T) {
 		t.Fatalf("log still begins at %d", s.FirstIndex)
 	}
 	behind = c.start(behind.id)
-	c.wait("catching up", func() bool { return behind.group.AppliedIndex() >= leader.group.AppliedIndex() })
+	poll.Until(t, "catching up", func() bool { return behind.group.AppliedIndex() >= leader.group.AppliedIndex() })
 	c.equal()
 	if behind.machine.opened != 2 {
 		t.Errorf("state machine was opened %d times, want 2", behind.machine.opened)
@@ -201,11 +202,11 @@ func TestLaggingFollowerCatchesUp(t *testing.T) {
 	}
 	// The follower is a full member again. It survives a crash and can become the leader.
 	c.add("x 1")
-	c.wait("the write", func() bool { return behind.group.AppliedIndex() >= leader.group.AppliedIndex() })
+	poll.Until(t, "the write", func() bool { return behind.group.AppliedIndex() >= leader.group.AppliedIndex() })
 	c.crash(behind.id)
 	behind = c.start(behind.id)
-	c.wait("catching up", func() bool { return behind.group.AppliedIndex() >= leader.group.AppliedIndex() })
-	c.wait("takeover", func() bool {
+	poll.Until(t, "catching up", func() bool { return behind.group.AppliedIndex() >= leader.group.AppliedIndex() })
+	poll.Until(t, "takeover", func() bool {
 		_ = c.leader().group.TransferLeadership(t.Context(), behind.id)
 		return behind.group.IsLeader()
 	})
@@ -217,7 +218,7 @@ func TestLaggingFollowerCatchesUp(t *testing.T) {
 
 func TestWritesAndReadsDuringLeadershipTransfer(t *testing.T) {
 	t.Parallel()
-	c := newTestCluster(t, 3, nil)
+	c := newStableLeaderCluster(t, nil) // a transfer that times out may still interrupt the next write
 	for i := range 5 {
 		old := c.leader()
 		if err := old.group.TransferLeadership(t.Context(), ""); err != nil {
@@ -239,14 +240,14 @@ func TestUnknownCommandStopsTheReplica(t *testing.T) {
 		c.add("x 1")
 		leader := c.leader()
 		_, err := leader.group.Propose(t.Context(), []byte(command))
-		if !errors.Is(err, cluster.ErrInterrupted) {
+		if !errors.Is(err, transport.ErrInterrupted) {
 			t.Errorf("%s: got %v, want ErrInterrupted", command, err)
 		}
 		<-leader.group.Done()
 		if leader.group.Err() == nil {
 			t.Errorf("%s: replica stopped without an error", command)
 		}
-		var notLeader *cluster.NotLeader
+		var notLeader *transport.NotLeader
 		if _, err := leader.group.Propose(t.Context(), []byte("x 1")); !errors.Is(err, ErrStopped) || !errors.As(err, &notLeader) {
 			t.Errorf("%s: a stopped replica gave %v", command, err)
 		}
@@ -283,11 +284,11 @@ func TestNextEntryIsProposedAfterCommit(t *testing.T) {
 	}
 	for n := range uint64(2) {
 		go propose()
-		c.wait("an entry is in the log", func() bool { return leader.lastIndex() == before+n+1 })
+		poll.Until(t, "an entry is in the log", func() bool { return leader.lastIndex() == before+n+1 })
 	}
 	for n := range 2 {
 		go propose()
-		c.wait("a command is queued", func() bool { return leader.group.queue.length() == n+1 })
+		poll.Until(t, "a command is queued", func() bool { return leader.group.queue.length() == n+1 })
 	}
 	if last := leader.lastIndex(); last != before+2 {
 		t.Errorf("%d entries are in the log, not 2", last-before)
@@ -356,7 +357,7 @@ func TestQueue(t *testing.T) {
 	add(20, false)
 	sum := add(0, true)
 	add(1, false)
-	if _, err := q.add(&proposal{}); !errors.Is(err, cluster.ErrOverloaded) {
+	if _, err := q.add(&proposal{}); !errors.Is(err, transport.ErrOverloaded) {
 		t.Errorf("a full queue gave %v", err)
 	}
 	if !q.abandon(gone) {

@@ -8,12 +8,12 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/ssmr/ssmr/internal/waits"
+	"github.com/ssmr/ssmr/internal/observe/waits"
 )
 
 // Read runs fn, which reads the state machine, and confirms that fn saw every write that was acknowledged before
 // the call. fn may run before this is confirmed. If the confirmation succeeds, Read returns fn's error. Otherwise
-// it returns *cluster.NotLeader or the context's error.
+// it returns *transport.NotLeader or the context's error.
 func (g *RaftGroup) Read(ctx context.Context, fn func() error) error {
 	role := g.role.Load()
 	if !role.Leading {

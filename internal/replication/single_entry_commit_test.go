@@ -9,6 +9,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage"
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
 )
 
 // ledger extends counters with support for single-entry commits. It votes against a command that would make a
@@ -100,7 +101,7 @@ func TestSingleEntryCommitIsAtomic(t *testing.T) {
 	}
 	elect(t, groups["a"])
 	var leader *RaftGroup
-	c.wait("a leader", func() bool {
+	poll.Until(t, "a leader", func() bool {
 		for _, g := range groups {
 			if g.IsLeader() {
 				leader = g

@@ -13,6 +13,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage"
+	"github.com/ssmr/ssmr/internal/testhooks/crashpoint"
 )
 
 // snapshotStore implements raft.SnapshotStore. A snapshot is only a record that the state store is durable up to an
@@ -177,7 +178,8 @@ func (s *snapshotSink) Close() error {
 }
 
 // commitReceived persists the record of the received snapshot that has the given token. It also deletes the whole
-// log, because all of its entries are older than the snapshot. The caller has already replaced the state durably.
+// log, because each entry is older than the snapshot or conflicts with it. The caller has already replaced the state
+// durably.
 func (s *snapshotStore) commitReceived(token []byte, state uint64) error {
 	s.mu.Lock()
 	var found *snapshotSink
@@ -191,6 +193,8 @@ func (s *snapshotStore) commitReceived(token []byte, state uint64) error {
 	if found == nil {
 		return errors.New("snapshot is no longer pending")
 	}
+	crashpoint.ReplicaChange.Before("RecordSnapshot")
+	defer crashpoint.ReplicaChange.After("RecordSnapshot")
 	return s.record(snapshotRecord{found.meta, state}, true)
 }
 
@@ -205,6 +209,7 @@ func (s *snapshotStore) record(r snapshotRecord, truncate bool) error {
 	if truncate {
 		b.DeleteRange([]byte{keyLog}, []byte{keyLog + 1})
 		s.log.mu.Lock()
+		s.log.replaced = replacedEntries{after: r.Index, last: max(s.log.last, s.log.replaced.last)}
 		s.log.resetEntries()
 		s.log.mu.Unlock()
 	}

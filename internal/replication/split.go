@@ -9,11 +9,12 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/ssmr/ssmr/internal/cluster"
 	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/planted"
 	"github.com/ssmr/ssmr/internal/storage"
+	"github.com/ssmr/ssmr/internal/testhooks/crashpoint"
+	"github.com/ssmr/ssmr/internal/testhooks/planted"
+	"github.com/ssmr/ssmr/internal/transport"
 )
 
 // Split assigns some state machines of a Raft group, the parent, to a new Raft group with the same members. See
@@ -24,8 +25,8 @@ type Split struct {
 }
 
 // ErrMoved is returned for a state machine that a split has taken from the Raft group, or is about to take. The call
-// had no effect. The error also matches *cluster.NotLeader.
-var ErrMoved = fmt.Errorf("state machine has moved to another Raft group: %w", &cluster.NotLeader{})
+// had no effect. The error also matches *transport.NotLeader.
+var ErrMoved = fmt.Errorf("state machine has moved to another Raft group: %w", &transport.NotLeader{})
 
 // keySplits is a key of Space.Meta. Its value is the JSON list of the splits that the state has applied. They are the
 // tombstones of their state machines, which would otherwise be created again on first use.
@@ -81,8 +82,10 @@ func (g *RaftGroup) Split(ctx context.Context, term uint64, s Split) error {
 	g.gate.waitForFollowerLeases()
 
 	// The wait ignores ctx, because reads must stay disabled until the outcome is known or the term has ended.
+	crashpoint.RaftGroupSplit.Before("ProposeSplit")
 	_, err = g.propose(g.ctx, AddressedCommand{Command: text}, entrySplit)
-	if errors.Is(err, cluster.ErrInterrupted) {
+	crashpoint.RaftGroupSplit.After("ProposeSplit")
+	if errors.Is(err, transport.ErrInterrupted) {
 		g.lease.end(term) // Raft has stepped down or stopped, but watchLeadership may not have noticed yet
 	}
 	if err == nil {
@@ -203,7 +206,7 @@ func (a *applier) applySplit(l *raft.Log) ([]any, error) {
 	case g.HasSplit(entry.Child):
 		return []any{nil}, nil
 	case entry.Term != l.Term:
-		return []any{notExecuted{&cluster.NotLeader{}}}, nil
+		return []any{notExecuted{&transport.NotLeader{}}}, nil
 	}
 	if err := entry.check(g.id, g.Splits()); err != nil {
 		return nil, err

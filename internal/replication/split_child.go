@@ -10,10 +10,11 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/ssmr/ssmr/internal/backoff"
 	"github.com/ssmr/ssmr/internal/format"
+	"github.com/ssmr/ssmr/internal/lib/backoff"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage"
+	"github.com/ssmr/ssmr/internal/testhooks/crashpoint"
 )
 
 // keyOrigin is a key of Space.Meta. Its value is a childOrigin. It exists only from the split until the child's log has
@@ -34,6 +35,7 @@ type childOrigin struct {
 // It deletes that data instead if the node has no use for it. That is the case for a member that the split does
 // not list, and for a node that has got a replica of the child in another way.
 func (h *Host) createChild(parent object.RaftGroupID, batch *storage.Batch, index uint64, entry *splitEntry) error {
+	crashpoint.RaftGroupSplit.Before("SplitState")
 	h.creatingChild.Lock()
 	defer h.creatingChild.Unlock()
 	own, _ := h.stored.get(parent)
@@ -109,15 +111,19 @@ func (l *replicaList) finishChild(id object.RaftGroupID) error {
 	log.Set([]byte{keySnapshot}, snapshot)
 	log.Set(logKey(origin.Index), appendLog(nil, &raft.Log{Index: origin.Index, Term: origin.Term, Type: raft.LogNoop}))
 	log.Set(stableKey(keyCurrentTerm), appendU64(nil, origin.Term))
+	crashpoint.RaftGroupSplit.Before("CreateLog")
 	if err := log.Commit(storage.Sync); err != nil {
 		return err
 	}
+	crashpoint.RaftGroupSplit.Before("ListChild")
 	if err := l.put(storedReplica{Group: id, Member: origin.Member, HasData: true}); err != nil {
 		return err
 	}
 	done := state.NewWriteBatch()
 	defer done.Close()
 	done.DeleteMeta(keyOrigin)
+	crashpoint.RaftGroupSplit.Before("DeleteOrigin")
+	defer crashpoint.RaftGroupSplit.After("DeleteOrigin")
 	return done.Commit(storage.Sync)
 }
 

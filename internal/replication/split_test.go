@@ -9,9 +9,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/cluster"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage"
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
+	"github.com/ssmr/ssmr/internal/transport"
 )
 
 // In these tests, state machine 20 leaves Raft group 7 for Raft group 8, and state machine 7 stays.
@@ -28,13 +29,13 @@ func (r *replica) split(t *testing.T) error {
 
 func (c *testCluster) mustSplit(t *testing.T) {
 	t.Helper()
-	c.wait("split", func() bool { return c.leader().split(t) == nil })
+	poll.Until(t, "split", func() bool { return c.leader().split(t) == nil })
 }
 
 // startChild waits until a node knows of the split, and starts its replica of the child.
 func (c *testCluster) startChild(r *replica) *Machine {
 	c.t.Helper()
-	c.wait("split on "+string(r.id), func() bool { return r.group.HasSplit(childGroup) })
+	poll.Until(c.t, "split on "+string(r.id), func() bool { return r.group.HasSplit(childGroup) })
 	return c.startChildNow(r)
 }
 
@@ -66,10 +67,10 @@ func (c *testCluster) startChildren() (children []*Machine) {
 // addToChild executes a command in the child, and checks the result and that all given replicas reach it.
 func (c *testCluster) addToChild(children []*Machine, command string, want int64) {
 	c.t.Helper()
-	c.wait("write in the child", func() bool {
+	poll.Until(c.t, "write in the child", func() bool {
 		for _, m := range children {
 			result, err := m.Propose(c.t.Context(), []byte(command))
-			if errors.As(err, new(*cluster.NotLeader)) {
+			if errors.As(err, new(*transport.NotLeader)) {
 				continue
 			}
 			if err == nil && result != want { // after any other error, the check below decides
@@ -80,7 +81,7 @@ func (c *testCluster) addToChild(children []*Machine, command string, want int64
 		return false
 	})
 	for _, m := range children {
-		c.wait(fmt.Sprintf("value %d in the child on %s", want, m.host.self), func() bool {
+		poll.Until(c.t, fmt.Sprintf("value %d in the child on %s", want, m.host.self), func() bool {
 			value, err := m.sm.(*counters).read("x")
 			return err == nil && value == want
 		})
@@ -153,7 +154,7 @@ func TestSplitOfEarlierTermIsIgnored(t *testing.T) {
 	c.addTo(leavingMachine, "x 5")
 	g := c.leader().group
 	text, _ := json.Marshal(splitEntry{Split: testSplit, Term: g.Role().Term - 1})
-	if _, err := g.propose(t.Context(), AddressedCommand{Command: text}, entrySplit); !errors.As(err, new(*cluster.NotLeader)) {
+	if _, err := g.propose(t.Context(), AddressedCommand{Command: text}, entrySplit); !errors.As(err, new(*transport.NotLeader)) {
 		t.Errorf("the entry returned %v", err)
 	}
 	if got := c.addTo(leavingMachine, "x 1"); got != 6 {
@@ -180,7 +181,7 @@ func TestParentLeaderServesNoStaleReadDuringSplit(t *testing.T) {
 		defer leader.group.applier.mu.Unlock()
 		last := leader.lastIndex()
 		go func() { done <- leader.split(t) }()
-		c.wait("the split entry", func() bool { return leader.lastIndex() > last })
+		poll.Until(t, "the split entry", func() bool { return leader.lastIndex() > last })
 		if err := leader.group.logs.waitDurable(leader.lastIndex()); err != nil { // normally the applier's job
 			t.Fatal(err)
 		}
@@ -272,7 +273,7 @@ func TestReplicaSkipsSplitBySnapshot(t *testing.T) {
 	c := newStableLeaderCluster(t, func(_ object.NodeID, cfg *Config) { cfg.Limits.TrailingBytes, cfg.Limits.TrailingEntries = 1<<10, 2 })
 	c.addTo(leavingMachine, "x 5")
 	behind := c.follower()
-	c.wait("the first write", func() bool { return behind.group.AppliedIndex() >= c.leader().group.AppliedIndex() })
+	poll.Until(t, "the first write", func() bool { return behind.group.AppliedIndex() >= c.leader().group.AppliedIndex() })
 	c.stop(behind.id)
 	for range 2 * entriesPerMessage { // the leader keeps resending one message, which must not reach the split
 		c.add("x 1")
@@ -292,7 +293,7 @@ func TestReplicaSkipsSplitBySnapshot(t *testing.T) {
 	c.start(behind.id)
 	old, _ := behind.machineOf(t, leavingMachine)
 	connected.Store(true)
-	c.wait("the state transfer", func() bool { return behind.group.HasSplit(childGroup) })
+	poll.Until(t, "the state transfer", func() bool { return behind.group.HasSplit(childGroup) })
 	if _, created := behind.host.StoredMembers()[childGroup]; created || behind.hasLeavingData(t) || old.CheckOwned() == nil {
 		t.Errorf("the outdated copy is still in use: child created %v, parent %+v", created, behind.group.Status())
 	}
@@ -320,7 +321,7 @@ func TestSplitKeepsExistingChild(t *testing.T) {
 		children = append(children, c.startChildNow(late))
 		c.addToChild(children, "x 1", 6)
 	}()
-	c.wait("the split", func() bool { return late.group.HasSplit(childGroup) })
+	poll.Until(t, "the split", func() bool { return late.group.HasSplit(childGroup) })
 	if late.hasLeavingData(t) {
 		t.Error("the parent has kept its copy")
 	}

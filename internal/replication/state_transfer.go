@@ -14,6 +14,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage"
+	"github.com/ssmr/ssmr/internal/testhooks/inject"
 )
 
 // The state transfer protocol copies the whole state of a replica over a stream. The request is the Raft group ID
@@ -242,7 +243,7 @@ func sendSnapshot(w *streamWriter, snap *storage.Snapshot) error {
 	body := make([]byte, 0, frameKeysBytes+4096)
 	err = snap.ForEach(func(key, value []byte) error {
 		keys++
-		if body = appendBytes32(appendBytes32(body, key), value); len(body) < frameKeysBytes {
+		if body = appendBytes32(appendBytes32(body, key), value); len(body) < inject.Shrink(inject.RaftLog, frameKeysBytes, 1024) {
 			return nil
 		}
 		full := body

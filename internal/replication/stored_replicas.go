@@ -12,6 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage"
+	"github.com/ssmr/ssmr/internal/testhooks/crashpoint"
 )
 
 // replicasRecord names the node record in the log store that holds a []storedReplica.
@@ -80,7 +81,9 @@ func (l *replicaList) put(r storedReplica) error {
 	next[r.Group] = r
 	text, err := json.Marshal(slices.SortedFunc(maps.Values(next), func(a, b storedReplica) int { return cmp.Compare(a.Group, b.Group) }))
 	if err == nil {
+		crashpoint.ReplicaChange.Before("ListReplica")
 		err = l.log.SetNodeRecord(replicasRecord, text)
+		crashpoint.ReplicaChange.After("ListReplica")
 	}
 	if err == nil {
 		l.records = next
@@ -106,7 +109,9 @@ func (l *replicaList) erase(tombstone storedReplica) error {
 	for _, store := range []*storage.Store{l.state, l.log} {
 		space, err := store.Space(tombstone.Group)
 		if err == nil {
+			crashpoint.ReplicaChange.Before("EraseReplica")
 			err = space.Clear()
+			crashpoint.ReplicaChange.After("EraseReplica")
 		}
 		if err != nil {
 			return fmt.Errorf("could not erase the replica of Raft group %d: %w", tombstone.Group, err)

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/backoff"
+	"github.com/ssmr/ssmr/internal/lib/backoff"
 )
 
 // transferPacer limits the combined rate of a node's state transfers. It is safe for concurrent use.

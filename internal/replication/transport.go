@@ -13,9 +13,9 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/ssmr/ssmr/internal/backoff"
-	"github.com/ssmr/ssmr/internal/cluster"
+	"github.com/ssmr/ssmr/internal/lib/backoff"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/transport"
 )
 
 const (
@@ -35,9 +35,9 @@ const (
 	retentionAfterInstall = 30 * time.Second
 )
 
-// transport implements raft.Transport for one Raft group. All Raft groups share the Network's connections. The
-// transport also maintains the leaderLease and enforces the votePromises.
-type transport struct {
+// raftTransport implements raft.Transport for one Raft group. All Raft groups share the Network's connections. The
+// raftTransport also maintains the leaderLease and enforces the votePromises.
+type raftTransport struct {
 	group          object.RaftGroupID
 	self           MemberID
 	network        Network
@@ -49,6 +49,7 @@ type transport struct {
 	pace           *followerPacer
 	notices        *commitNotices
 	log            *logStore
+	snapshots      *snapshotStore
 	logger         *slog.Logger
 	staleness      *stalenessTracker
 	waitForBacklog func(context.Context) error // blocks while too many entries are unapplied
@@ -66,34 +67,36 @@ type transport struct {
 }
 
 var (
-	_ raft.Transport   = (*transport)(nil)
-	_ raft.WithPreVote = (*transport)(nil)
+	_ raft.Transport   = (*raftTransport)(nil)
+	_ raft.WithPreVote = (*raftTransport)(nil)
 )
 
 // Consumer returns the channel from which Raft receives incoming messages.
-func (t *transport) Consumer() <-chan raft.RPC { return t.incoming }
+func (t *raftTransport) Consumer() <-chan raft.RPC { return t.incoming }
 
 // LocalAddr returns this member's ID. The Network resolves the actual addresses.
-func (t *transport) LocalAddr() raft.ServerAddress { return raft.ServerAddress(t.self) }
+func (t *raftTransport) LocalAddr() raft.ServerAddress { return raft.ServerAddress(t.self) }
 
 // EncodePeer encodes a member's address.
-func (t *transport) EncodePeer(_ raft.ServerID, addr raft.ServerAddress) []byte { return []byte(addr) }
+func (t *raftTransport) EncodePeer(_ raft.ServerID, addr raft.ServerAddress) []byte {
+	return []byte(addr)
+}
 
 // DecodePeer decodes a member's address.
-func (t *transport) DecodePeer(b []byte) raft.ServerAddress { return raft.ServerAddress(b) }
+func (t *raftTransport) DecodePeer(b []byte) raft.ServerAddress { return raft.ServerAddress(b) }
 
 // SetHeartbeatHandler registers Raft's fast path for heartbeats.
-func (t *transport) SetHeartbeatHandler(h func(raft.RPC)) { t.heartbeat.Store(&h) }
+func (t *raftTransport) SetHeartbeatHandler(h func(raft.RPC)) { t.heartbeat.Store(&h) }
 
 // AppendEntriesPipeline is not supported. Only one entry is in flight at a time, and it batches all queued
 // commands, so there is nothing to pipeline.
-func (t *transport) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress) (raft.AppendPipeline, error) {
+func (t *raftTransport) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress) (raft.AppendPipeline, error) {
 	return nil, raft.ErrPipelineReplicationNotSupported
 }
 
-func (t *transport) call(to raft.ServerID, method uint16, timeout time.Duration, req []byte) ([]byte, error) {
+func (t *raftTransport) call(to raft.ServerID, method uint16, timeout time.Duration, req []byte) ([]byte, error) {
 	if err := t.admit(MemberID(to).Node()); err != nil {
-		return nil, fmt.Errorf("%w: %w", cluster.ErrUnreachable, err)
+		return nil, fmt.Errorf("%w: %w", transport.ErrUnreachable, err)
 	}
 	ctx, cancel := context.WithTimeout(t.ctx, timeout)
 	defer cancel()
@@ -104,11 +107,11 @@ func (t *transport) call(to raft.ServerID, method uint16, timeout time.Duration,
 // started the replica, AppendEntries itself retries any message other than a heartbeat, for as long as this replica is
 // the leader and the recipient is a member. If it returned the error, Raft would back off for up to ten seconds, and a
 // recovered node would lag for that long.
-func (t *transport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+func (t *raftTransport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	var delay backoff.Exponential
 	for {
 		err := t.sendAppend(id, req, resp)
-		absent := errors.Is(err, cluster.ErrUnreachable) || errors.As(err, new(*cluster.NotLeader))
+		absent := errors.Is(err, transport.ErrUnreachable) || errors.As(err, new(*transport.NotLeader))
 		if !absent || isHeartbeat(req) || !t.stillReplicatesTo(id, req.Term) {
 			return err
 		}
@@ -119,13 +122,13 @@ func (t *transport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, req *r
 }
 
 // stillReplicatesTo reports whether this replica is still the leader of term and id is still a member.
-func (t *transport) stillReplicatesTo(id raft.ServerID, term uint64) bool {
+func (t *raftTransport) stillReplicatesTo(id raft.ServerID, term uint64) bool {
 	r := t.raft.Load()
 	return r != nil && r.State() == raft.Leader && r.CurrentTerm() == term &&
 		slices.ContainsFunc(r.GetConfiguration().Configuration().Servers, func(s raft.Server) bool { return s.ID == id })
 }
 
-func (t *transport) sendAppend(id raft.ServerID, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+func (t *raftTransport) sendAppend(id raft.ServerID, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	if err := t.checkHistory(MemberID(id), req.Term); err != nil {
 		return err
 	}
@@ -180,7 +183,7 @@ func (t *transport) sendAppend(id raft.ServerID, req *raft.AppendEntriesRequest,
 
 // paceEntries delays a request for a follower that is not needed for the quorum (see followerPacer). After the
 // delay, it adds the newer entries and the newer commit index to the request.
-func (t *transport) paceEntries(to MemberID, req *raft.AppendEntriesRequest) {
+func (t *raftTransport) paceEntries(to MemberID, req *raft.AppendEntriesRequest) {
 	r, n := t.raft.Load(), len(req.Entries)
 	if r == nil || n == 0 || n >= paceEntries {
 		return
@@ -203,7 +206,7 @@ func (t *transport) paceEntries(to MemberID, req *raft.AppendEntriesRequest) {
 }
 
 // RequestVote requests a vote, unless campaigning would break a vote promise.
-func (t *transport) RequestVote(id raft.ServerID, _ raft.ServerAddress, req *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
+func (t *raftTransport) RequestVote(id raft.ServerID, _ raft.ServerAddress, req *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
 	ok, transfer := t.promises.tryCampaign(t.self, req.Term)
 	if !ok {
 		return errors.New("this replica has promised its leader not to campaign")
@@ -222,7 +225,7 @@ func (t *transport) RequestVote(id raft.ServerID, _ raft.ServerAddress, req *raf
 }
 
 // RequestPreVote asks whether a member would grant its vote.
-func (t *transport) RequestPreVote(id raft.ServerID, _ raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
+func (t *raftTransport) RequestPreVote(id raft.ServerID, _ raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
 	b := encodeVote(t.group, req.Term, req.LastLogIndex, req.LastLogTerm, false)
 	answer, err := t.call(id, methodPreVote, 2*t.timing.Election, b)
 	if err != nil {
@@ -234,7 +237,7 @@ func (t *transport) RequestPreVote(id raft.ServerID, _ raft.ServerAddress, req *
 }
 
 // InstallSnapshot sends a snapshot token. The follower then fetches the state itself.
-func (t *transport) InstallSnapshot(id raft.ServerID, _ raft.ServerAddress, req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
+func (t *raftTransport) InstallSnapshot(id raft.ServerID, _ raft.ServerAddress, req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
 	if err := t.checkHistory(MemberID(id), req.Term); err != nil {
 		return err
 	}
@@ -257,7 +260,7 @@ func (t *transport) InstallSnapshot(id raft.ServerID, _ raft.ServerAddress, req 
 }
 
 // TimeoutNow asks a follower to take over leadership. It gives up the leader lease first.
-func (t *transport) TimeoutNow(id raft.ServerID, _ raft.ServerAddress, _ *raft.TimeoutNowRequest, resp *raft.TimeoutNowResponse) error {
+func (t *raftTransport) TimeoutNow(id raft.ServerID, _ raft.ServerAddress, _ *raft.TimeoutNowRequest, resp *raft.TimeoutNowResponse) error {
 	r := t.raft.Load()
 	if r == nil {
 		return ErrStopped
@@ -277,7 +280,7 @@ func isHeartbeat(req *raft.AppendEntriesRequest) bool {
 }
 
 // handle passes a message to Raft and waits for the response.
-func (t *transport) handle(ctx context.Context, command any, data io.Reader) (any, error) {
+func (t *raftTransport) handle(ctx context.Context, command any, data io.Reader) (any, error) {
 	answers := make(chan raft.RPCResponse, 1)
 	rpc := raft.RPC{Command: command, Reader: data, RespChan: answers}
 	select {
@@ -290,7 +293,7 @@ func (t *transport) handle(ctx context.Context, command any, data io.Reader) (an
 	return t.awaitResponse(ctx, answers)
 }
 
-func (t *transport) awaitResponse(ctx context.Context, answers <-chan raft.RPCResponse) (any, error) {
+func (t *raftTransport) awaitResponse(ctx context.Context, answers <-chan raft.RPCResponse) (any, error) {
 	select {
 	case a := <-answers:
 		return a.Response, a.Error
@@ -303,7 +306,7 @@ func (t *transport) awaitResponse(ctx context.Context, answers <-chan raft.RPCRe
 
 // handleHeartbeat answers a heartbeat without involving Raft's main goroutine, which may be blocked on the disk. A
 // heartbeat that would change the term, role or leader is passed to the main goroutine instead.
-func (t *transport) handleHeartbeat(ctx context.Context, from MemberID, req *raft.AppendEntriesRequest) (any, error) {
+func (t *raftTransport) handleHeartbeat(ctx context.Context, from MemberID, req *raft.AppendEntriesRequest) (any, error) {
 	r, h := t.raft.Load(), t.heartbeat.Load()
 	if r == nil || h == nil || r.State() != raft.Follower || r.CurrentTerm() != req.Term {
 		return t.handle(ctx, req, nil)
@@ -316,7 +319,7 @@ func (t *transport) handleHeartbeat(ctx context.Context, from MemberID, req *raf
 	return t.awaitResponse(ctx, answers)
 }
 
-func (t *transport) handleAppend(ctx context.Context, from MemberID, b []byte) ([]byte, error) {
+func (t *raftTransport) handleAppend(ctx context.Context, from MemberID, b []byte) ([]byte, error) {
 	req, err := decodeAppend(from, b)
 	if err != nil {
 		return nil, err
@@ -342,7 +345,7 @@ func (t *transport) handleAppend(ctx context.Context, from MemberID, b []byte) (
 	if isHeartbeat(req) {
 		answer, err = t.handleHeartbeat(ctx, from, req)
 	} else {
-		answer, err = t.handle(ctx, req, nil)
+		answer, err = t.appendEntries(ctx, req)
 	}
 	if err != nil {
 		return nil, err
@@ -375,7 +378,7 @@ func (t *transport) handleAppend(ctx context.Context, from MemberID, b []byte) (
 //
 // Substituting the ID is safe because Raft's term and log checks still decide the vote, and those checks reject
 // removed members.
-func (t *transport) candidateHeader(from MemberID) raft.RPCHeader {
+func (t *raftTransport) candidateHeader(from MemberID) raft.RPCHeader {
 	h := rpcHeader(from)
 	if r := t.raft.Load(); r != nil {
 		if voters := votersOf(r.GetConfiguration().Configuration()); len(voters) > 0 {
@@ -385,7 +388,7 @@ func (t *transport) candidateHeader(from MemberID) raft.RPCHeader {
 	return h
 }
 
-func (t *transport) handleVote(ctx context.Context, from MemberID, b []byte) ([]byte, error) {
+func (t *raftTransport) handleVote(ctx context.Context, from MemberID, b []byte) ([]byte, error) {
 	term, lastIndex, lastTerm, transfer, err := decodeVote(b)
 	if err == nil {
 		err = t.checkPlausible(from, max(term, lastTerm), lastIndex)
@@ -419,7 +422,7 @@ func (t *transport) handleVote(ctx context.Context, from MemberID, b []byte) ([]
 	return encodeVoteAnswer(resp.Term, resp.Granted), nil
 }
 
-func (t *transport) handlePreVote(ctx context.Context, from MemberID, b []byte) ([]byte, error) {
+func (t *raftTransport) handlePreVote(ctx context.Context, from MemberID, b []byte) ([]byte, error) {
 	term, lastIndex, lastTerm, _, err := decodeVote(b)
 	if err == nil {
 		err = t.checkPlausible(from, max(term, lastTerm), lastIndex)
@@ -446,13 +449,18 @@ func (t *transport) handlePreVote(ctx context.Context, from MemberID, b []byte) 
 	return encodeVoteAnswer(resp.Term, resp.Granted), nil
 }
 
-func (t *transport) handleInstall(ctx context.Context, from MemberID, b []byte) ([]byte, error) {
+func (t *raftTransport) handleInstall(ctx context.Context, from MemberID, b []byte) ([]byte, error) {
 	req, token, err := decodeInstall(from, b)
 	if err == nil {
 		err = t.checkPlausible(from, req.Term, req.LastLogIndex)
 	}
 	if err != nil {
 		return nil, err
+	}
+	if has, err := t.hasSnapshotEntry(ctx, req); err != nil {
+		return nil, err
+	} else if has {
+		return encodeVoteAnswer(req.Term, true), nil
 	}
 	answer, err := t.handle(ctx, req, bytes.NewReader(token))
 	if err != nil {
@@ -467,7 +475,7 @@ func (t *transport) handleInstall(ctx context.Context, from MemberID, b []byte) 
 
 // handleTimeoutNow accepts a leadership transfer only if its term is still current, because the message may have
 // been delayed.
-func (t *transport) handleTimeoutNow(ctx context.Context, from MemberID, b []byte) ([]byte, error) {
+func (t *raftTransport) handleTimeoutNow(ctx context.Context, from MemberID, b []byte) ([]byte, error) {
 	r := newMessageReader(b)
 	term := r.Fixed64()
 	if err := r.Done(); err != nil {
@@ -491,7 +499,7 @@ const (
 )
 
 // checkPlausible rejects a term or index that a correct peer could not have sent.
-func (t *transport) checkPlausible(from MemberID, term, index uint64) error {
+func (t *raftTransport) checkPlausible(from MemberID, term, index uint64) error {
 	own, err := t.log.LastIndex()
 	if err != nil {
 		return err
@@ -505,7 +513,7 @@ func (t *transport) checkPlausible(from MemberID, term, index uint64) error {
 
 var errImplausible = errors.New("too far ahead to be plausible")
 
-func (t *transport) currentTerm() uint64 {
+func (t *raftTransport) currentTerm() uint64 {
 	if r := t.raft.Load(); r != nil {
 		return r.CurrentTerm()
 	}

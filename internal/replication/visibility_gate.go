@@ -4,7 +4,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/broadcast"
+	"github.com/ssmr/ssmr/internal/lib/broadcast"
 )
 
 // visibilityGate delays the commit of an applied batch while the leader has guaranteed that its visible state will

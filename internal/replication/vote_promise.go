@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/backoff"
+	"github.com/ssmr/ssmr/internal/lib/backoff"
 )
 
 // votePromises enforces the follower's side of the leader lease. A replica that acknowledges a message from its

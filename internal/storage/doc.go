@@ -28,7 +28,7 @@
 // even though it is still readable. The Store is then marked as failed. The Failed channel is closed, and every
 // further operation returns Err. A goroutine that is inside an operation may be terminated by runtime.Goexit, which
 // runs its deferred functions, or may block forever. The process must be restarted. No write that Commit(Sync)
-// confirmed is lost.
+// confirmed is lost. A disk that hangs does not fail the store: operations wait, and DiskWait reports for how long.
 //
 // Damage: Open checks the manifest and the write-ahead logs, and every read checks the checksums of table blocks.
 // Damage is reported by an error that matches ErrCorrupt, and is a *DamageError if the file is known. Damage that

@@ -54,9 +54,6 @@ func (s *Store) eventListener() pebble.EventListener {
 			s.opts.Logger.Warn("writes are stalled waiting for the disk", "dir", s.dir, "reason", info.Reason)
 		},
 		WriteStallEnd: func() { s.stalledSince.Store(nil) },
-		DiskSlow: func(info pebble.DiskSlowInfo) {
-			s.opts.Logger.Warn("disk is slow", "dir", s.dir, "operation", info.String())
-		},
 	}
 }
 

@@ -23,6 +23,7 @@ const faultVariable = "FAULT_DISK"
 //	full             writes are partial and fail with "no space left on device"
 //	fsync            fsync fails, and the data written since the last fsync is lost
 //	slow <duration>  every fsync is delayed by the duration
+//	stall            every fsync blocks until the file selects another fault, or none
 //	power            all unsynced data is lost, and the process is killed
 //
 // Any other content, or a missing file, means that there is no fault.
@@ -83,6 +84,13 @@ func (f *faultFS) watchPower() {
 	}
 	_ = syscall.Kill(os.Getpid(), syscall.SIGKILL)
 	select {}
+}
+
+// waitWhileStalled blocks while the "stall" fault is active.
+func (f *faultFS) waitWhileStalled() {
+	for mode, _ := f.currentFault(); mode == "stall"; mode, _ = f.currentFault() {
+		time.Sleep(2 * faultRefresh)
+	}
 }
 
 // checkFull returns ENOSPC if the "full" fault is active.
@@ -170,6 +178,7 @@ func (f *faultFile) Preallocate(offset, length int64) error {
 
 // sync injects any active fsync fault, calls do, and records the synced length.
 func (f *faultFile) sync(do func() error) error {
+	f.fs.waitWhileStalled()
 	f.fs.writing.RLock()
 	defer f.fs.writing.RUnlock()
 	switch mode, argument := f.fs.currentFault(); mode {

@@ -44,7 +44,16 @@ func TestInjectedDiskFaults(t *testing.T) {
 		return info.Size()
 	}
 	must(file.Write([]byte("safe")))
-	must(nil, file.Sync())
+	set("stall")
+	synced := make(chan error)
+	go func() { synced <- file.Sync() }()
+	select {
+	case err := <-synced:
+		t.Fatalf("an fsync on a stalled disk returned %v, want it to block", err)
+	case <-time.After(10 * faultRefresh):
+	}
+	set("")
+	must(nil, <-synced)
 	set("full")
 	if n, err := file.Write([]byte("gone")); n != 2 || !errors.Is(err, syscall.ENOSPC) {
 		t.Errorf("a write to a full disk: %d, %v", n, err)

@@ -12,7 +12,7 @@ import (
 // error only when it rotates the log, and then crashes the process while holding its locks. guardFS prevents this
 // by blocking the rotating goroutine forever.
 //
-// It also records sync points, and checks the blocks that are read from table files.
+// It also records sync points, tracks the operations in flight, and checks the blocks that are read from table files.
 type guardFS struct {
 	vfs.FS
 	s *Store
@@ -54,12 +54,14 @@ func blockForever() { select {} }
 
 // Create creates a file.
 func (g *guardFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
+	defer g.s.waits.end(g.s.waits.begin())
 	f, err := g.FS.Create(name, category)
 	return g.wrap("create", name, f, err)
 }
 
 // ReuseForWrite renames an existing file and opens it for overwriting. During a purge it replaces the file instead.
 func (g *guardFS) ReuseForWrite(oldname, newname string, category vfs.DiskWriteCategory) (vfs.File, error) {
+	defer g.s.waits.end(g.s.waits.begin())
 	if g.s.purges.Load() > 0 {
 		if err := g.Remove(oldname); err != nil {
 			return g.wrap("create", newname, nil, err)
@@ -108,6 +110,7 @@ type guardDir struct {
 
 // Sync syncs the directory. An error during log rotation fails the store.
 func (d *guardDir) Sync() error {
+	defer d.g.s.waits.end(d.g.s.waits.begin())
 	err := d.File.Sync()
 	if err != nil && d.g.s.opened.Load() && calledFrom("rotateWAL") {
 		d.g.s.fail(fmt.Errorf("sync %s: %w", d.name, err))
@@ -132,6 +135,7 @@ type guardFile struct {
 
 // Write writes p and updates the pending sync point.
 func (f *guardFile) Write(p []byte) (int, error) {
+	defer f.g.s.waits.end(f.g.s.waits.begin())
 	syncPoint, moves := len(p), true
 	if f.walNumber != 0 {
 		syncPoint, moves = lastRecordStart(p, f.walNumber) // before the call, which may modify p
@@ -153,26 +157,35 @@ func (f *guardFile) synced(err error) error {
 }
 
 // Sync syncs the file and records its sync point.
-func (f *guardFile) Sync() error { return f.synced(f.File.Sync()) }
+func (f *guardFile) Sync() error {
+	defer f.g.s.waits.end(f.g.s.waits.begin())
+	return f.synced(f.File.Sync())
+}
 
 // SyncData yields to runnable goroutines and then syncs. It yields first because a thread that blocks on the disk
 // keeps its processor (a P in Go's scheduler) for milliseconds. The goroutines queued on that processor would have
 // to wait too, unless an idle processor took them over.
 func (f *guardFile) SyncData() error {
+	defer f.g.s.waits.end(f.g.s.waits.begin())
 	runtime.Gosched()
 	return f.synced(f.File.SyncData())
 }
 
 // SyncTo syncs a prefix of the file.
 func (f *guardFile) SyncTo(length int64) (bool, error) {
+	defer f.g.s.waits.end(f.g.s.waits.begin())
 	full, err := f.File.SyncTo(length)
 	return full, f.g.check("sync", f.name, err)
 }
 
 // Preallocate reserves disk space.
 func (f *guardFile) Preallocate(offset, length int64) error {
+	defer f.g.s.waits.end(f.g.s.waits.begin())
 	return f.g.check("allocate", f.name, f.File.Preallocate(offset, length))
 }
 
 // Close closes the file.
-func (f *guardFile) Close() error { return f.g.check("close", f.name, f.File.Close()) }
+func (f *guardFile) Close() error {
+	defer f.g.s.waits.end(f.g.s.waits.begin())
+	return f.g.check("close", f.name, f.File.Close())
+}

@@ -3,12 +3,13 @@ package storage_test
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
-	"time"
 
 	"github.com/ssmr/ssmr/internal/storage"
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
 )
 
 // filesWith returns the names of the files in dir that contain text.
@@ -56,11 +57,12 @@ func TestPurgeRemovesOldValuesFromFiles(t *testing.T) {
 				t.Fatal("the search does not find the old value before the purge")
 			}
 			must(t, s.Purge(ctx))
-			for deadline := time.Now().Add(time.Minute); filesWith(dir, old) != nil; time.Sleep(10 * time.Millisecond) { // Pebble deletes files in the background
-				if time.Now().After(deadline) {
-					t.Fatalf("the old value is still in %v", filesWith(dir, old))
+			poll.NoError(t, "Pebble deletes the old files", func() error {
+				if files := filesWith(dir, old); files != nil {
+					return fmt.Errorf("the old value is still in %v", files)
 				}
-			}
+				return nil
+			})
 			must(t, s.Close())
 			s, err = storage.Open(dir, storage.Options{})
 			must(t, err)

@@ -17,8 +17,8 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/bloom"
 
-	"github.com/ssmr/ssmr/internal/batch"
 	"github.com/ssmr/ssmr/internal/format"
+	"github.com/ssmr/ssmr/internal/lib/batch"
 	"github.com/ssmr/ssmr/internal/object"
 )
 
@@ -57,6 +57,7 @@ type Store struct {
 
 	writeStalls  atomic.Int64
 	stalledSince atomic.Pointer[time.Time] // nil unless writes are stalled
+	waits        diskWaits
 
 	failOnce sync.Once
 	failed   chan struct{}

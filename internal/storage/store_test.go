@@ -16,6 +16,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage"
 	"github.com/ssmr/ssmr/internal/storage/storagetest"
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
 )
 
 func open(t testing.TB, disk *storagetest.Disk) *storage.Store {
@@ -654,9 +655,7 @@ func TestDiskFailureUnderLoad(t *testing.T) {
 				}
 			}()
 		}
-		for committed.Load() < int64(100+100*(round%8)) {
-			time.Sleep(100 * time.Microsecond)
-		}
+		poll.Until(t, "the writers commit", func() bool { return committed.Load() >= int64(100+100*(round%8)) })
 		op := []storagetest.Op{storagetest.Sync, storagetest.Write}[round%2]
 		disk.Fail(op, errors.New("disk is broken"))
 		select {
@@ -718,9 +717,7 @@ func TestFailingFlushesStallWrites(t *testing.T) {
 		}
 		written <- err
 	}()
-	for deadline := time.Now().Add(time.Minute); s.Stalled() == 0 && len(written) == 0 && time.Now().Before(deadline); {
-		time.Sleep(time.Millisecond)
-	}
+	poll.Until(t, "writes stall or fail", func() bool { return s.Stalled() != 0 || len(written) > 0 })
 	stalled := s.Stalled()
 	stop.Store(true)
 	disk.Fail(storagetest.Write, nil)

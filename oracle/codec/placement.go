@@ -6,8 +6,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/lib/wire"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/wire"
 )
 
 // MaxOriginText limits the bytes in each string of a catalog.PlacementOrigin. Longer strings are truncated.

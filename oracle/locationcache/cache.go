@@ -6,6 +6,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/testhooks/inject"
 )
 
 const (
@@ -50,7 +51,7 @@ func New(bytes int64) *Cache {
 	l := &Cache{seed: maphash.MakeSeed()}
 	for i := range l.shards {
 		l.shards[i].index = make([]uint32, minIndexSize)
-		l.shards[i].maxBytes = max(bytes/cacheShards, 2*entryOverhead)
+		l.shards[i].maxBytes = max(inject.Shrink(inject.LocationCache, bytes, 0)/cacheShards, 2*entryOverhead)
 	}
 	return l
 }

@@ -4,8 +4,9 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 )
 
 // JobKind identifies the kind of change that a job makes. The values are stored on disk, so add new ones only at
@@ -118,7 +119,7 @@ const maxCheckedForPurge = 16
 // needsPurge reports whether the tables that a job has dropped may have directory entries. Skipping PhasePurge saves two
 // log entries, and requires format version 10.
 func (t *applyContext) needsPurge(j *SchemaJob) bool {
-	if t.cluster.Version < 10 || t.store.b == nil || len(j.Tables) > maxCheckedForPurge {
+	if !t.cluster.Has(format.QuickDDL) || t.store.b == nil || len(j.Tables) > maxCheckedForPurge {
 		return true
 	}
 	return slices.ContainsFunc(j.Tables, func(d *catalog.Table) bool {
@@ -144,7 +145,7 @@ func (t *applyContext) advanceAlter(j *SchemaJob, failure *pgerror.Error) {
 		delete(t.renames, next.FullName())
 		// All partitions reject the old descriptor, and a statement sends them the new one if they lack it. As after a
 		// catalog transaction, the client therefore need not wait for PhaseInstall.
-		if t.cluster.Version >= 10 && len(j.Tables) == 0 && !j.Backfill {
+		if t.cluster.Has(format.QuickDDL) && len(j.Tables) == 0 && !j.Backfill {
 			t.completeRequest(j)
 		}
 	}

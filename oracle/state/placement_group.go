@@ -7,7 +7,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 )
 
 // The directory has entries for placement groups just as it has for objects. The id of such an entry starts with a
@@ -69,7 +69,7 @@ func (t *applyContext) joinGroup(d *catalog.Table, owner object.RoleID) *pgerror
 	return nil
 }
 
-// joinParent gives the new follower d the placement group id of its parent table.
+// joinParent gives the new following table d the placement group id of its parent table.
 func (t *applyContext) joinParent(d *catalog.Table) *pgerror.Error {
 	k := d.FollowedKey()
 	if k != nil {
@@ -82,7 +82,7 @@ func (t *applyContext) joinParent(d *catalog.Table) *pgerror.Error {
 }
 
 // checkSharedPlacement rejects a change of placement policy for a table that shares its placement groups with other
-// tables. Followers are exempt, because they change in the same catalog transaction as their parents.
+// tables. Following tables are exempt, because they change in the same catalog transaction as their parents.
 func (t *applyContext) checkSharedPlacement(base, next *catalog.Table) *pgerror.Error {
 	p, q := &base.Placement, &next.Placement
 	if !base.Grouped() || base.Follows() || p.Policy == q.Policy && p.IsPlugin == q.IsPlugin && maps.Equal(p.Options, q.Options) {

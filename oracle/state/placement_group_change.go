@@ -6,7 +6,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 )
 
 // This file implements ALTER PLACEMENT GROUP. See "Changing the placement of placement groups" in oracle/DESIGN.md.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 )
 
 // This file keeps the partitions that store a region's rows in that region. See "Regions" in oracle/DESIGN.md.

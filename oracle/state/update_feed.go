@@ -3,7 +3,7 @@ package state
 import (
 	"sync"
 
-	"github.com/ssmr/ssmr/internal/broadcast"
+	"github.com/ssmr/ssmr/internal/lib/broadcast"
 	"github.com/ssmr/ssmr/internal/object"
 )
 

@@ -10,8 +10,8 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/coordination/rowlocks"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/rowlocks"
 )
 
 // clusterPreferring returns the record of the nodes a, b and c, with a preferred leader for the Raft group of newBench.

@@ -6,8 +6,9 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/index"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/index"
+	"github.com/ssmr/ssmr/internal/testhooks/inject"
 	"github.com/ssmr/ssmr/partitions/state/indexes"
 	"github.com/ssmr/ssmr/partitions/state/objects"
 	"github.com/ssmr/ssmr/partitions/state/schema"
@@ -141,7 +142,7 @@ func (x *applyContext) buildFrom(t *schema.Table, id object.OID, s command.Span)
 	var ids []object.ID
 	var entries []byte
 	err = x.scanInPieces(s, func(c *writes.BufferedObject, size int) (bool, error) {
-		if len(ids) == maxBuildObjects || bytes >= maxBuildBytes || one.Indexes[0].Inverted() && len(entries) >= maxBuildTermBytes {
+		if len(ids) == inject.Shrink(inject.BuildSteps, maxBuildObjects, 8) || bytes >= maxBuildBytes || one.Indexes[0].Inverted() && len(entries) >= maxBuildTermBytes {
 			next = c.ID
 			return false, nil
 		}

@@ -7,6 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage"
+	"github.com/ssmr/ssmr/internal/testhooks/inject"
 	"github.com/ssmr/ssmr/partitions/state/indexes"
 	"github.com/ssmr/ssmr/partitions/state/schema"
 	"github.com/ssmr/ssmr/partitions/state/stored"
@@ -27,7 +28,7 @@ func (m *Machine) ShouldLoadIndex(b command.BuildIndex) bool {
 	if t == nil || m.transactions.loadsInPlace(b.Table) {
 		return false
 	}
-	if m.ObjectCount(b.Table) > maxScannedBuildObjects {
+	if m.ObjectCount(b.Table) > inject.Shrink(inject.BuildSteps, maxScannedBuildObjects, int64(32)) {
 		return true
 	}
 	state, _, _ := m.ReadSpace.Load().Get(nil, stored.AppendIndexKey(nil, stored.PrefixIndexes, b.Table, b.Index))

@@ -3,8 +3,9 @@ package state
 import (
 	"cmp"
 
-	"github.com/ssmr/ssmr/internal/memory"
-	"github.com/ssmr/ssmr/internal/timeslice"
+	"github.com/ssmr/ssmr/internal/resource/memory"
+	"github.com/ssmr/ssmr/internal/resource/timeslice"
+	"github.com/ssmr/ssmr/internal/testhooks/inject"
 	"github.com/ssmr/ssmr/partitions/state/compute"
 )
 
@@ -84,14 +85,14 @@ const (
 
 func (l Limits) withDefaults() Limits {
 	l.ChunkBytes = cmp.Or(l.ChunkBytes, 256<<10)
-	l.WorkMemBytes = cmp.Or(l.WorkMemBytes, 8<<20)
+	l.WorkMemBytes = cmp.Or(l.WorkMemBytes, inject.Shrink(inject.WorkMem, 8<<20, 512))
 	if l.ExprCache == nil {
 		l.ExprCache = NewExprCache(l.Memory)
 	}
 	l.ObjectCacheBytes = cmp.Or(l.ObjectCacheBytes, 8<<20)
 	l.ColumnCacheBytes = cmp.Or(l.ColumnCacheBytes, 8<<20)
 	l.StagedBytes = cmp.Or(l.StagedBytes, 16<<20)
-	l.PlacementGroupObjects = cmp.Or(l.PlacementGroupObjects, maxPlacementGroupObjects)
+	l.PlacementGroupObjects = cmp.Or(l.PlacementGroupObjects, inject.Shrink(inject.MoveSteps, maxPlacementGroupObjects, 8))
 	return l
 }
 

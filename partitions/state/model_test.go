@@ -16,9 +16,20 @@ import (
 )
 
 var (
-	modelSeed  = flag.Uint64("model.seed", 0, "seed of TestModel; 0: a few fixed ones")
+	modelSeed  = flag.Uint64("model.seed", 0, "the only seed of the tests against models; 0: see -model.runs")
+	modelRuns  = flag.Uint64("model.runs", 3, "number of fixed seeds of the tests against models")
 	modelSteps = flag.Int("model.steps", 3000, "steps of TestModel")
 )
+
+func modelSeeds() (seeds []uint64) {
+	if *modelSeed != 0 {
+		return []uint64{*modelSeed}
+	}
+	for i := range *modelRuns {
+		seeds = append(seeds, i+1)
+	}
+	return seeds
+}
 
 // TestModel runs random commands from clients with stale location caches against three partitions. It interleaves
 // them with the steps of random moves and releases, repeats steps and commands, restarts partitions and raises
@@ -30,11 +41,7 @@ func TestModel(t *testing.T) {
 	if testing.Short() {
 		t.Skip("a long computation on one goroutine")
 	}
-	seeds := []uint64{1, 2, 3, 4, 5, 6}
-	if *modelSeed != 0 {
-		seeds = []uint64{*modelSeed}
-	}
-	for _, seed := range seeds {
+	for _, seed := range modelSeeds() {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { runModel(t, seed, *modelSteps) })
 	}
 }

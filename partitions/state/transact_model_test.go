@@ -8,10 +8,10 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/storage"
 	"github.com/ssmr/ssmr/partitions/state/compute"
 	"github.com/ssmr/ssmr/partitions/state/conflicts"
@@ -36,12 +36,8 @@ func TestTransactModel(t *testing.T) {
 	if testing.Short() {
 		t.Skip("a long computation on one goroutine")
 	}
-	seeds := []uint64{1, 2, 3, 4, 5, 6, 7, 8}
-	if *modelSeed != 0 {
-		seeds = []uint64{*modelSeed}
-	}
 	counts := make(map[string]int)
-	for _, seed := range seeds {
+	for _, seed := range modelSeeds() {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { runTransactModel(t, seed, *modelSteps, counts) })
 	}
 	for _, what := range []string{

@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage"
+	"github.com/ssmr/ssmr/internal/testhooks/inject"
 	"github.com/ssmr/ssmr/partitions/state/locks"
 	"github.com/ssmr/ssmr/partitions/state/stored"
 )
@@ -109,7 +110,7 @@ func (l *transactionTable) cacheEffect(t *transaction, id object.ID, e stored.Ef
 		return
 	}
 	i, found := slices.BinarySearchFunc(t.effects, id, byEffectID)
-	if !found && len(t.effects) >= maxCachedEffects || t.Bytes > maxCachedEffectBytes || l.effectBytes+len(e.Record.Row) > l.maxEffectBytes {
+	if !found && len(t.effects) >= inject.Shrink(inject.StagedCache, maxCachedEffects, 2) || t.Bytes > maxCachedEffectBytes || l.effectBytes+len(e.Record.Row) > l.maxEffectBytes {
 		l.evictEffects(t)
 		t.large = true
 		return
@@ -179,7 +180,7 @@ func (x *applyContext) acquire(t *transaction, f *locks.LockSet) {
 		return
 	}
 	x.value = stored.AppendLocks(x.value[:0], x.newLocks.Objects, x.newLocks.Ranges)
-	if first && len(x.value) <= maxInlineLockBytes {
+	if first && len(x.value) <= inject.Shrink(inject.StagedCache, maxInlineLockBytes, 32) {
 		t.Locks = slices.Clone(x.value)
 		return
 	}
@@ -305,7 +306,7 @@ func (m *Machine) loadTransaction(r storage.Reader, record *stored.Transaction) 
 		return nil
 	}
 	t.overwrites, t.restored = true, true
-	if t.Staged > maxCachedEffects || t.Bytes > maxCachedEffectBytes {
+	if t.Staged > inject.Shrink(inject.StagedCache, maxCachedEffects, 2) || t.Bytes > maxCachedEffectBytes {
 		t.large = true
 		return nil
 	}

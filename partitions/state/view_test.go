@@ -2,7 +2,6 @@ package state
 
 import (
 	"context"
-	"flag"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -10,16 +9,14 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/storage"
 	"github.com/ssmr/ssmr/partitions/state/conflicts"
 	"github.com/ssmr/ssmr/partitions/state/reads"
 	"github.com/ssmr/ssmr/partitions/state/stored"
 )
-
-var viewSeed = flag.Uint64("view.seed", 0, "seed of TestViews; 0: a few fixed ones")
 
 // TestViews compares reads and evaluations of pinned states with a model made of maps. It uses random states with
 // prepared transactions and outgoing moves, includes a random subset of them, and adds random overlays. See "Pinned
@@ -28,15 +25,11 @@ func TestViews(t *testing.T) {
 	if testing.Short() {
 		t.Skip("a long computation on one goroutine")
 	}
-	seeds := []uint64{1, 2, 3, 4, 5, 6, 7, 8}
-	if *viewSeed != 0 {
-		seeds = []uint64{*viewSeed}
-	}
-	for _, seed := range seeds {
+	for _, seed := range modelSeeds() {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			defer func() {
 				if t.Failed() {
-					t.Logf("to reproduce: go test -run TestViews ./partitions/state -view.seed=%d", seed)
+					t.Logf("to reproduce: go test -run TestViews ./partitions/state -model.seed=%d", seed)
 				}
 			}()
 			rnd := rand.New(rand.NewPCG(seed, 1))

@@ -5,7 +5,8 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/sqlquote"
 )
 
 // awaitsKey reports whether t has the option placement.follow but does not follow, usually because a migration has
@@ -37,7 +38,7 @@ func (t *table) howToFollowAgain() string {
 	}
 	alter := "ALTER TABLE " + t.qualify(t.Name)
 	undefer := fmt.Sprintf("ALTER CONSTRAINT %s NOT DEFERRABLE", expr.QuoteIdent(r.Name))
-	set := fmt.Sprintf("SET (%s = %s)", catalog.QuoteLiteral(catalog.FollowOption), catalog.QuoteLiteral(r.Name))
+	set := fmt.Sprintf("SET (%s = %s)", sqlquote.Literal(catalog.FollowOption), sqlquote.Literal(r.Name))
 	var first string
 	if r.parent.awaitsKey() {
 		first = fmt.Sprintf("Table %q must follow first. ", r.parent.Name)

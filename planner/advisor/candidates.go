@@ -163,7 +163,7 @@ func (s *search) addChildren(l layout, c *candidate, parent *table) {
 				continue
 			}
 			if grouped && slices.ContainsFunc(t.Indexes, func(x catalog.Index) bool { return storedInGroup(&x, columns) }) {
-				c.add(t, choice{method: group, columns: columns}) // the unique indexes of a follower would be global
+				c.add(t, choice{method: group, columns: columns}) // the unique indexes of a following table would be global
 			}
 			if !r.Deferrable || s.undefer && !r.needsDeferral {
 				c.add(t, choice{method: follow, via: r})

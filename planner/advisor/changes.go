@@ -6,11 +6,12 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/sqlquote"
 )
 
 // changesTo returns the statements that lead to a layout, and the tables that they concern. Reference tables come
-// first, and parents come before their followers.
+// first, and parents come before their following tables.
 func changesTo(s *schema, l layout) (changes []Change, altered []*table) {
 	altered = slices.DeleteFunc(slices.Clone(s.tables), func(t *table) bool { return !l.rewrites(t) && !l.addsLocalIDs(t) })
 	rank := func(t *table) int {
@@ -56,7 +57,7 @@ func alterSequence(s *schema, t *table) Change {
 
 func alterTable(s *schema, t *table, c *choice) Change {
 	option := func(name, value string) string {
-		return catalog.QuoteLiteral(name) + " = " + catalog.QuoteLiteral(value)
+		return sqlquote.Literal(name) + " = " + sqlquote.Literal(value)
 	}
 	change := Change{RewriteBytes: t.size.Bytes}
 	var options string

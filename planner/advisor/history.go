@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/workload"
+	"github.com/ssmr/ssmr/internal/observe/workload"
+	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/dialect"
 )
@@ -47,7 +47,7 @@ type access struct {
 
 func (a *access) writes() bool { return a.Kind != workload.Read }
 
-// namesParents reports whether a follower's access finds its placement group through the parent's key, and not through
+// namesParents reports whether a following table's access finds its placement group through the parent's key, and not through
 // its own.
 func (a *access) namesParents() bool { return a.Search || a.Kind == workload.Create }
 

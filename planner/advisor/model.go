@@ -5,7 +5,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/workload"
+	"github.com/ssmr/ssmr/internal/observe/workload"
 )
 
 // hintCapacity is the mean number of looked-up rows whose placement group a node remembers. It is less than the capacity

@@ -6,9 +6,9 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/status"
 )
 
@@ -111,7 +111,7 @@ func (t *table) findCurrentChoice(trees map[object.TableID]*tree) {
 			trees[g.ID] = &tree{name: g.Name, locations: make(map[string]object.PartitionID)}
 		}
 		t.current.method, t.current.tree, t.current.columns = group, trees[g.ID], t.PrimaryKey[:g.Columns]
-		if tree := trees[g.ID]; tree.root == nil || tree.root.Follows() { // a follower can be older than its parent
+		if tree := trees[g.ID]; tree.root == nil || tree.root.Follows() { // a following table can be older than its parent
 			tree.root, tree.columns = t, t.current.columns
 		}
 	}
@@ -175,11 +175,7 @@ func (s *schema) hasDeferrableKeys() bool {
 
 // keyStartsWith reports whether the primary key starts with the given columns, in any order.
 func (t *table) keyStartsWith(columns []int) bool {
-	return len(columns) <= len(t.key) && containsAll(columns, t.key[:len(columns)])
-}
-
-func containsAll(list, columns []int) bool {
-	return !slices.ContainsFunc(columns, func(c int) bool { return !slices.Contains(list, c) })
+	return len(columns) <= len(t.key) && !slices.ContainsFunc(t.key[:len(columns)], func(c int) bool { return !slices.Contains(columns, c) })
 }
 
 // index returns the index with the given OID, or nil if it was dropped.

@@ -137,7 +137,7 @@ func (s *search) optimize(ctx context.Context, base layout, c *candidate) (score
 	return best, nil
 }
 
-// valid reports whether every follower leads to a table with group columns, and every tree includes its root. Without
+// valid reports whether every following table leads to a table with group columns, and every tree includes its root. Without
 // the root, a new child's foreign key check would cross, and no later advice would add it.
 func (s *search) valid(l layout) bool {
 	return !slices.ContainsFunc(s.tables, func(t *table) bool {

@@ -16,5 +16,5 @@ type Restore struct {
 	ID       string // empty for the latest backup
 }
 
-func (*Backup) statement()  {}
-func (*Restore) statement() {}
+func (*Backup) class() Class  { return Class{Subject: BackupSubject} }
+func (*Restore) class() Class { return Class{Subject: RestoreSubject} }

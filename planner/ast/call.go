@@ -14,4 +14,4 @@ type VariableType struct {
 	Row bool
 }
 
-func (*CallStatement) statement() {}
+func (*CallStatement) class() Class { return dml() }

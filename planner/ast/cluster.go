@@ -17,6 +17,6 @@ type AlterNode struct {
 	Action string // "drain", "resume" or "decommission"
 }
 
-func (*AlterCluster) statement()    {}
-func (*FinalizeUpgrade) statement() {}
-func (*AlterNode) statement()       {}
+func (*AlterCluster) class() Class    { return Class{Subject: ClusterSubject} }
+func (*FinalizeUpgrade) class() Class { return Class{Subject: ClusterSubject} }
+func (*AlterNode) class() Class       { return Class{Subject: ClusterSubject} }

@@ -34,6 +34,6 @@ type DropCollation struct {
 	Cascade  bool
 }
 
-func (*CreateCollation) statement() {}
-func (*AlterCollation) statement()  {}
-func (*DropCollation) statement()   {}
+func (c *CreateCollation) class() Class { return creates(c.Name, Permanent) }
+func (*AlterCollation) class() Class    { return ddl() }
+func (*DropCollation) class() Class     { return ddl() }

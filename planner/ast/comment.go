@@ -14,4 +14,4 @@ type Comment struct {
 	Operator *OperatorName
 }
 
-func (*Comment) statement() {}
+func (*Comment) class() Class { return ddl() }

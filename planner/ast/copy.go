@@ -21,4 +21,4 @@ type CopyOption struct {
 	Columns []Ident
 }
 
-func (*Copy) statement() {}
+func (*Copy) class() Class { return Class{Subject: DataSubject} }

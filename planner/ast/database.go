@@ -29,6 +29,6 @@ type DropDatabase struct {
 	Force    bool
 }
 
-func (*CreateDatabase) statement() {}
-func (*DropDatabase) statement()   {}
-func (*AlterDatabase) statement()  {}
+func (*CreateDatabase) class() Class { return ddl() }
+func (*DropDatabase) class() Class   { return ddl() }
+func (*AlterDatabase) class() Class  { return ddl() }

@@ -105,7 +105,7 @@ type Move struct {
 	Pin       PinClause
 }
 
-func (*Insert) statement() {}
-func (*Update) statement() {}
-func (*Delete) statement() {}
-func (*Move) statement()   {}
+func (*Insert) class() Class { return dml() }
+func (*Update) class() Class { return dml() }
+func (*Delete) class() Class { return dml() }
+func (*Move) class() Class   { return Class{Subject: MoveSubject, BindsEarly: true} }

@@ -6,4 +6,6 @@ type Do struct {
 	Source string // the PL/pgSQL block, which package plpgsql parses
 }
 
-func (*Do) statement() {}
+func (*Do) class() Class {
+	return Class{Subject: DataSubject, CountsAsQuery: true, Replay: ReplayAlways}
+}

@@ -23,6 +23,6 @@ type DropExtension struct {
 	Cascade  bool
 }
 
-func (*CreateExtension) statement() {}
-func (*UpdateExtension) statement() {}
-func (*DropExtension) statement()   {}
+func (*CreateExtension) class() Class { return ddl() }
+func (*UpdateExtension) class() Class { return ddl() }
+func (*DropExtension) class() Class   { return ddl() }

@@ -51,5 +51,5 @@ type AlterDefaults struct {
 	Grant   Grant // On is OnTable, OnSequence, OnRoutinesOfSchema or OnSchema; it names no objects
 }
 
-func (*Grant) statement()         {}
-func (*AlterDefaults) statement() {}
+func (*Grant) class() Class         { return Class{Subject: PrivilegeSubject} }
+func (*AlterDefaults) class() Class { return Class{Subject: PrivilegeSubject} }

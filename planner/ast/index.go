@@ -48,6 +48,6 @@ type AlterIndex struct {
 	To       Ident
 }
 
-func (*CreateIndex) statement() {}
-func (*DropIndex) statement()   {}
-func (*AlterIndex) statement()  {}
+func (*CreateIndex) class() Class { return ddl() }
+func (*DropIndex) class() Class   { return ddl() }
+func (*AlterIndex) class() Class  { return ddl() }

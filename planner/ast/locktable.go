@@ -23,7 +23,7 @@ type LockTable struct {
 	NoWait bool
 }
 
-func (*LockTable) statement() {}
+func (*LockTable) class() Class { return Class{Subject: DataSubject} }
 
 // String returns the lock mode's SQL name in lower case.
 func (e TableLockMode) String() string {

@@ -21,4 +21,4 @@ type MergeClause struct {
 	Insert *Insert // its Source is a single VALUES row, or nil for DEFAULT VALUES
 }
 
-func (*Merge) statement() {}
+func (*Merge) class() Class { return dml() }

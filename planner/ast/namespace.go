@@ -51,11 +51,11 @@ type SetOwner struct {
 	Owner RoleName
 }
 
-func (*CreateSchema) statement()  {}
-func (*DropSchema) statement()    {}
-func (*AlterSchema) statement()   {}
-func (*ReassignOwned) statement() {}
-func (*DropOwned) statement()     {}
+func (*CreateSchema) class() Class  { return ddl() }
+func (*DropSchema) class() Class    { return ddl() }
+func (*AlterSchema) class() Class   { return ddl() }
+func (*ReassignOwned) class() Class { return ddl() }
+func (*DropOwned) class() Class     { return ddl() }
 
 func (*SetSchema) alterAction() {}
 func (*SetOwner) alterAction()  {}

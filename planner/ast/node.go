@@ -15,7 +15,7 @@ type Node interface {
 // Statement is a complete SQL statement.
 type Statement interface {
 	Node
-	statement()
+	class() Class
 }
 
 // Expr is a value expression.

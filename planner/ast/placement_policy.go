@@ -47,7 +47,7 @@ type ShowPlacementAdvice struct {
 	StatementsOnly bool
 }
 
-func (*ShowPlacementAdvice) statement() {}
+func (*ShowPlacementAdvice) class() Class { return Class{Subject: MaintenanceSubject} }
 
 // ShowPlacementHistory is SHOW PLACEMENT HISTORY FOR <table> WHERE ...
 type ShowPlacementHistory struct {
@@ -56,9 +56,9 @@ type ShowPlacementHistory struct {
 	Where Expr
 }
 
-func (*CreatePlacementPolicy) statement() {}
-func (*AlterPlacementPolicy) statement()  {}
-func (*DropPlacementPolicy) statement()   {}
-func (*AlterPlacementGroup) statement()   {}
-func (*AlterPartition) statement()        {}
-func (*ShowPlacementHistory) statement()  {}
+func (*CreatePlacementPolicy) class() Class { return Class{Subject: PlacementPolicySubject} }
+func (*AlterPlacementPolicy) class() Class  { return Class{Subject: PlacementPolicySubject} }
+func (*DropPlacementPolicy) class() Class   { return Class{Subject: PlacementPolicySubject} }
+func (*AlterPlacementGroup) class() Class   { return ddl() }
+func (*AlterPartition) class() Class        { return ddl() }
+func (*ShowPlacementHistory) class() Class  { return dml() }

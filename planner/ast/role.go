@@ -93,8 +93,8 @@ type RoleOption struct {
 	Roles []RoleName
 }
 
-func (*CreateRole) statement()    {}
-func (*AlterRole) statement()     {}
-func (*AlterSettings) statement() {}
-func (*DropRole) statement()      {}
-func (*GrantRole) statement()     {}
+func (*CreateRole) class() Class    { return Class{Subject: RoleSubject} }
+func (*AlterRole) class() Class     { return Class{Subject: RoleSubject} }
+func (*AlterSettings) class() Class { return Class{Subject: RoleSubject} }
+func (*DropRole) class() Class      { return Class{Subject: RoleSubject} }
+func (*GrantRole) class() Class     { return Class{Subject: RoleSubject} }

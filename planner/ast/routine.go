@@ -142,10 +142,12 @@ type DropOperator struct {
 	Cascade   bool
 }
 
-func (*CreateRoutine) statement()   {}
-func (*AlterRoutine) statement()    {}
-func (*DropRoutine) statement()     {}
-func (*CreateAggregate) statement() {}
-func (*CreateOperator) statement()  {}
-func (*AlterOperator) statement()   {}
-func (*DropOperator) statement()    {}
+func (c *CreateRoutine) class() Class   { return creates(c.Name, Permanent) }
+func (*AlterRoutine) class() Class      { return ddl() }
+func (*DropRoutine) class() Class       { return ddl() }
+func (c *CreateAggregate) class() Class { return creates(c.Name, Permanent) }
+func (c *CreateOperator) class() Class {
+	return creates(TableName{Schema: c.Name.Schema, Name: c.Name.Name}, Permanent)
+}
+func (*AlterOperator) class() Class { return ddl() }
+func (*DropOperator) class() Class  { return ddl() }

@@ -45,7 +45,7 @@ type SetRowSecurity struct {
 	On    bool
 }
 
-func (*CreateRowSecurityPolicy) statement() {}
-func (*AlterRowSecurityPolicy) statement()  {}
-func (*DropRowSecurityPolicy) statement()   {}
-func (*SetRowSecurity) alterAction()        {}
+func (*CreateRowSecurityPolicy) class() Class { return ddl() }
+func (*AlterRowSecurityPolicy) class() Class  { return ddl() }
+func (*DropRowSecurityPolicy) class() Class   { return ddl() }
+func (*SetRowSecurity) alterAction()          {}

@@ -255,7 +255,7 @@ type Window struct {
 	Exclude     FrameExclusion
 }
 
-func (*Select) statement() {}
+func (*Select) class() Class { return dml() }
 
 func (*Table) tableExpression()        {}
 func (*Join) tableExpression()         {}

@@ -43,6 +43,6 @@ type SequenceOptions struct {
 	Parameters []Option
 }
 
-func (*CreateSequence) statement() {}
-func (*AlterSequence) statement()  {}
-func (*DropSequence) statement()   {}
+func (c *CreateSequence) class() Class { return creates(c.Name, c.Persistence) }
+func (*AlterSequence) class() Class    { return ddl() }
+func (*DropSequence) class() Class     { return ddl() }

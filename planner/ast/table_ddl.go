@@ -245,10 +245,9 @@ type UnsupportedAction struct {
 	What string // for the error message, such as "ALTER TABLE ... ENABLE RULE"
 }
 
-func (*CreateTable) statement() {}
-func (*DropTable) statement()   {}
-func (*Truncate) statement()    {}
-func (*AlterTable) statement()  {}
+func (c *CreateTable) class() Class { return creates(c.Name, c.Persistence) }
+func (*DropTable) class() Class     { return ddl() }
+func (*AlterTable) class() Class    { return ddl() }
 
 func (*AddColumn) alterAction()          {}
 func (*DropColumn) alterAction()         {}
@@ -263,3 +262,10 @@ func (*AlterConstraint) alterAction()    {}
 func (*SetOptions) alterAction()         {}
 func (*SetStorage) alterAction()         {}
 func (*UnsupportedAction) alterAction()  {}
+
+func (t *Truncate) class() Class {
+	if t.Refresh { // only a step of a RefreshView
+		return Class{Subject: DataSubject}
+	}
+	return ddl()
+}

@@ -53,7 +53,7 @@ type SetTriggers struct {
 	User bool
 }
 
-func (*CreateTrigger) statement() {}
-func (*RenameTrigger) statement() {}
-func (*DropTrigger) statement()   {}
-func (*SetTriggers) alterAction() {}
+func (*CreateTrigger) class() Class { return ddl() }
+func (*RenameTrigger) class() Class { return ddl() }
+func (*DropTrigger) class() Class   { return ddl() }
+func (*SetTriggers) alterAction()   {}

@@ -58,9 +58,9 @@ type DropType struct {
 	Cascade  bool
 }
 
-func (*CreateEnum) statement()      {}
-func (*CreateDomain) statement()    {}
-func (*AlterType) statement()       {}
-func (*AlterDomain) statement()     {}
-func (*DropType) statement()        {}
-func (*CreateComposite) statement() {}
+func (c *CreateEnum) class() Class      { return creates(c.Name, Permanent) }
+func (c *CreateDomain) class() Class    { return creates(c.Name, Permanent) }
+func (*AlterType) class() Class         { return ddl() }
+func (*AlterDomain) class() Class       { return ddl() }
+func (*DropType) class() Class          { return ddl() }
+func (c *CreateComposite) class() Class { return creates(c.Name, Permanent) }

@@ -252,29 +252,49 @@ type Unsupported struct {
 	What string // the statement's name, for the error message
 }
 
-func (*DropAbsent) statement()     {}
-func (*Explain) statement()        {}
-func (*Set) statement()            {}
-func (*Show) statement()           {}
-func (*Reset) statement()          {}
-func (*SetTransaction) statement() {}
-func (*SetConstraints) statement() {}
-func (*Begin) statement()          {}
-func (*Commit) statement()         {}
-func (*Rollback) statement()       {}
-func (*Savepoint) statement()      {}
-func (*Release) statement()        {}
-func (*RollbackTo) statement()     {}
-func (*Prepare) statement()        {}
-func (*Execute) statement()        {}
-func (*Deallocate) statement()     {}
-func (*DeclareCursor) statement()  {}
-func (*Fetch) statement()          {}
-func (*CloseCursor) statement()    {}
-func (*Discard) statement()        {}
-func (*Vacuum) statement()         {}
-func (*Cluster) statement()        {}
-func (*RebuildIndexes) statement() {}
-func (*Reindex) statement()        {}
-func (*Channel) statement()        {}
-func (*Unsupported) statement()    {}
+func (*DropAbsent) class() Class     { return ddl() }
+func (*Set) class() Class            { return Class{Subject: SessionSubject} }
+func (*Show) class() Class           { return Class{Subject: SessionSubject, Replay: ReplayAlways} }
+func (*Reset) class() Class          { return Class{Subject: SessionSubject} }
+func (*SetTransaction) class() Class { return Class{Subject: SessionSubject} }
+func (*SetConstraints) class() Class { return Class{Subject: DataSubject, Replay: ReplayNever} }
+func (*Begin) class() Class          { return controlsTransaction(false) }
+func (*Commit) class() Class         { return controlsTransaction(true) }
+func (*Rollback) class() Class       { return controlsTransaction(true) }
+func (*Savepoint) class() Class      { return controlsTransaction(false) }
+func (*Release) class() Class        { return controlsTransaction(false) }
+func (*RollbackTo) class() Class     { return controlsTransaction(true) }
+func (*Prepare) class() Class        { return Class{Subject: SessionSubject, CountsAsQuery: true} }
+func (*Execute) class() Class {
+	return Class{Subject: DataSubject, CountsAsQuery: true, Replay: ReplayNever}
+}
+func (*Deallocate) class() Class { return Class{Subject: SessionSubject, CountsAsQuery: true} }
+func (*DeclareCursor) class() Class {
+	return Class{Subject: DataSubject, CountsAsQuery: true, Replay: ReplayNever}
+}
+func (*Fetch) class() Class          { return Class{Subject: DataSubject, Replay: ReplayNever} }
+func (*CloseCursor) class() Class    { return Class{Subject: SessionSubject, CountsAsQuery: true} }
+func (*Discard) class() Class        { return Class{Subject: SessionSubject, CountsAsQuery: true} }
+func (*Vacuum) class() Class         { return Class{Subject: MaintenanceSubject, CountsAsQuery: true} }
+func (*Cluster) class() Class        { return Class{Subject: MaintenanceSubject, CountsAsQuery: true} }
+func (*RebuildIndexes) class() Class { return Class{Subject: MaintenanceSubject} }
+func (*Reindex) class() Class        { return Class{Subject: MaintenanceSubject, CountsAsQuery: true} }
+func (*Channel) class() Class        { return Class{Subject: SessionSubject, Replay: ReplayAlways} }
+
+// PrepareTransaction is the Unsupported.What of PREPARE TRANSACTION, which rolls back an aborted transaction.
+const PrepareTransaction = "PREPARE TRANSACTION"
+
+func (u *Unsupported) class() Class {
+	return Class{Subject: SessionSubject, EndsAbort: u.What == PrepareTransaction}
+}
+
+func (e *Explain) class() Class {
+	inner := ClassOf(e.Statement)
+	c := Class{Subject: DataSubject, BindsEarly: inner.BindsEarly}
+	if inner.Subject.NeedsLatestCatalog() {
+		if c.Subject = MaintenanceSubject; e.Analyze {
+			c.Subject = inner.Subject
+		}
+	}
+	return c
+}

@@ -54,6 +54,6 @@ type RefreshView struct {
 	Empty        bool // WITH NO DATA
 }
 
-func (*CreateView) statement()    {}
-func (*CreateTableAs) statement() {}
-func (*RefreshView) statement()   {}
+func (c *CreateView) class() Class    { return creates(c.Name, c.Persistence) }
+func (c *CreateTableAs) class() Class { return creates(c.Name, c.Persistence) }
+func (*RefreshView) class() Class     { return ddl() }

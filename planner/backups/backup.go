@@ -8,14 +8,15 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/backoff"
 	"github.com/ssmr/ssmr/internal/backup"
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/memory"
+	"github.com/ssmr/ssmr/internal/lib/backoff"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/internal/resource/memory"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/planner/execute/dml"
 	"github.com/ssmr/ssmr/planner/execute/routing"
+	"github.com/ssmr/ssmr/planner/execute/scans"
 	"github.com/ssmr/ssmr/planner/pgcatalog"
 )
 
@@ -31,7 +32,7 @@ func (e *Engine) Backup(ctx context.Context, s Session, url, database string) (R
 	defer dest.Close()
 	held := memory.Reservation{Account: s.Settings.Memory}
 	defer held.Release()
-	if err := held.Add(ctx, backup.FileMemory+2*execute.ExportChunkBytes); err != nil {
+	if err := held.Add(ctx, backup.FileMemory+2*scans.ExportChunkBytes); err != nil {
 		return Result{}, err
 	}
 	b := &backupRun{Engine: e, session: s, database: database, progress: progress{s.Progress, pgcatalog.BackupProgress{Command: "BACKUP"}}}
@@ -116,7 +117,7 @@ func (b *backupRun) latestImage(ctx context.Context) (*image, error) {
 
 // pin takes a snapshot of the partitions and returns it with the catalog of the same instant. The oracle is not part of
 // a snapshot, so pin retries until the catalog is the same before and after, and no table is being changed.
-func (b *backupRun) pin(ctx context.Context) (*image, *execute.Export, error) {
+func (b *backupRun) pin(ctx context.Context) (*image, *scans.Export, error) {
 	b.progress.begin("waiting for schema changes", "", 0)
 	ctx, stop := routing.WithLockTimeout(ctx, b.session.Settings.LockTimeout)
 	defer stop()
@@ -132,12 +133,12 @@ func (b *backupRun) pin(ctx context.Context) (*image, *execute.Export, error) {
 }
 
 // tryPin is one attempt of pin. It returns only nils if a schema change has interfered.
-func (b *backupRun) tryPin(ctx context.Context) (*image, *execute.Export, error) {
+func (b *backupRun) tryPin(ctx context.Context) (*image, *scans.Export, error) {
 	before, err := b.latestImage(ctx)
 	if err != nil || slices.ContainsFunc(before.Tables, func(t *catalog.Table) bool { return t.Fenced }) {
 		return nil, nil, err
 	}
-	export, err := b.deps.Executor.BeginExport(ctx)
+	export, err := b.deps.Executor.Scans().BeginExport(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -211,7 +212,7 @@ func directoryTable(t *catalog.Table) object.TableID {
 	return t.ID
 }
 
-func (b *backupRun) writeRows(ctx context.Context, w *backup.Writer, img *image, export *execute.Export) error {
+func (b *backupRun) writeRows(ctx context.Context, w *backup.Writer, img *image, export *scans.Export) error {
 	sizes, _ := b.deps.Executor.TableSizes(ctx) // only for the estimate
 	var total int64
 	for _, t := range img.Tables {
@@ -224,7 +225,7 @@ func (b *backupRun) writeRows(ctx context.Context, w *backup.Writer, img *image,
 			continue
 		}
 		err := b.writeTable(ctx, w, img, export, t, t.OID, b.progress.add)
-		for _, x := range execute.CopiedIndexes(t) {
+		for _, x := range dml.CopiedIndexes(t) {
 			if err == nil {
 				err = b.writeTable(ctx, w, img, export, t.EntryTable(x), x.OID, func(int) {})
 			}
@@ -237,7 +238,7 @@ func (b *backupRun) writeRows(ctx context.Context, w *backup.Writer, img *image,
 }
 
 // writeTable copies the rows of t to the file of a table or an index. It passes the size of each batch to copied.
-func (b *backupRun) writeTable(ctx context.Context, w *backup.Writer, img *image, export *execute.Export, t *catalog.Table, of object.OID, copied func(int)) error {
+func (b *backupRun) writeTable(ctx context.Context, w *backup.Writer, img *image, export *scans.Export, t *catalog.Table, of object.OID, copied func(int)) error {
 	out := recordWriter{backup: w, name: rowsFile(of)}
 	for _, p := range img.Partitions {
 		err := export.Scan(ctx, t, p.ID, func(rows [][]byte) error {

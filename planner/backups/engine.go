@@ -10,9 +10,10 @@ import (
 	"github.com/ssmr/ssmr/internal/backup"
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/execute/routing"
+	"github.com/ssmr/ssmr/planner/execute/stmt"
 	"github.com/ssmr/ssmr/planner/pgcatalog"
 )
 
@@ -89,7 +90,7 @@ type Session struct {
 	// initial database without a configured name accepts any name.
 	Alias string
 	// Settings provides the memory account, the temporary files and the channel for notices.
-	Settings *execute.Settings
+	Settings *stmt.Settings
 	// Progress is called whenever the statement advances, and with the zero value at the end.
 	Progress func(pgcatalog.BackupProgress)
 }

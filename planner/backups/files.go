@@ -10,8 +10,8 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/backup"
-	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/resource/memory"
 )
 
 // A backup has one catalog file, which is an image in JSON. Its other files consist of records, and exist only if they
@@ -24,7 +24,7 @@ const (
 )
 
 // rowsFile names the file that has a record for each row of a table, or for each entry of one of its
-// execute.CopiedIndexes. The payload is a datum.AppendTuple encoding.
+// dml.CopiedIndexes. The payload is a datum.AppendTuple encoding.
 func rowsFile(table object.OID) string { return fmt.Sprintf("table-%d", table) }
 
 // contents is the value of backup.Manifest.Contents.

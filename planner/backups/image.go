@@ -1,7 +1,6 @@
 package backups
 
 import (
-	"cmp"
 	"context"
 	"io"
 	"slices"
@@ -10,9 +9,9 @@ import (
 	"github.com/ssmr/ssmr/internal/backup"
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/format"
-	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/resource/memory"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 )
 
 // image is the catalog of a backup, with the OIDs of the cluster that it was taken from. It omits temporary objects,
@@ -45,7 +44,7 @@ func newImage(snap *catalog.Snapshot, initialDatabase string) *image {
 		addEntry(d.OID, d.Class)
 	}
 	for _, s := range snap.Schemas {
-		s.Database = cmp.Or(s.Database, catalog.Database)
+		s.Database = catalog.DatabaseOrInitial(s.Database)
 		if isPermanent(&s) && img.Entries[s.Database] != nil {
 			img.Schemas = append(img.Schemas, s)
 			addEntry(s.ID, catalog.SchemaClass)
@@ -174,7 +173,7 @@ func (img *image) only(db *catalog.Definition) *image {
 	}
 	for _, r := range img.Roles {
 		defaults := slices.DeleteFunc(slices.Clone(r.DefaultPrivileges), func(d catalog.DefaultPrivileges) bool {
-			return cmp.Or(d.Database, catalog.Database) != db.OID
+			return catalog.DatabaseOrInitial(d.Database) != db.OID
 		})
 		part.Roles = append(part.Roles, catalog.Role{ID: r.ID, Name: r.Name, DefaultPrivileges: defaults})
 	}
@@ -207,7 +206,7 @@ func checkVersion(m *backup.Manifest, cluster *catalog.Cluster) error {
 		}
 		return pgerror.New(pgerror.FeatureNotSupported, "%v", err).WithHint("%s", hint)
 	}
-	if err := cluster.Require(version, "backup %s", m.ID); err != nil {
+	if err := cluster.Require(format.AllOf(version), "backup %s", m.ID); err != nil {
 		return err
 	}
 	return nil

@@ -5,10 +5,10 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/privilege"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/privilege"
 )
 
 // ownOIDs returns the OIDs and table IDs of the image's objects other than roles, in the order of their allocation.
@@ -151,7 +151,7 @@ func (n *renumbering) role(r *catalog.Role) {
 	})
 	for i := range r.DefaultPrivileges {
 		d := &r.DefaultPrivileges[i]
-		d.Database, d.Schema = n.oid(cmp.Or(d.Database, catalog.Database)), n.oid(d.Schema)
+		d.Database, d.Schema = n.oid(catalog.DatabaseOrInitial(d.Database)), n.oid(d.Schema)
 	}
 }
 

@@ -10,11 +10,12 @@ import (
 
 	"github.com/ssmr/ssmr/internal/backup"
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/expr"
-	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/internal/resource/memory"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/crashpoint"
+	"github.com/ssmr/ssmr/planner/execute/dml"
 	"github.com/ssmr/ssmr/planner/pgcatalog"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -29,6 +30,7 @@ type RestoreRequest struct {
 
 // Restore restores a backup, or one database of it. Other sessions see either all restored objects or none.
 func (e *Engine) Restore(ctx context.Context, s Session, req RestoreRequest) (Result, error) {
+	ctx = crashpoint.Within(ctx, crashpoint.Restore)
 	dest, u, err := openDestination(req.URL)
 	if err != nil {
 		return Result{}, err
@@ -83,7 +85,7 @@ type restoreRun struct {
 // restoredTable is a table that stores rows, with the names that it has in the backup's files.
 type restoredTable struct {
 	*catalog.Table
-	oids           []object.OID // of the table, followed by its execute.CopiedIndexes
+	oids           []object.OID // of the table, followed by its dml.CopiedIndexes
 	directoryTable object.TableID
 	partitions     map[string]partitionMap // by region; see target.partitionMaps
 }
@@ -257,7 +259,7 @@ func (r *restoreRun) planTables(snap *catalog.Snapshot) error {
 			return err
 		}
 		oids := []object.OID{t.OID}
-		for _, x := range execute.CopiedIndexes(t) {
+		for _, x := range dml.CopiedIndexes(t) {
 			oids = append(oids, x.OID)
 		}
 		r.tables = append(r.tables, restoredTable{t, oids, directoryTable(t), partitions})

@@ -4,13 +4,14 @@ import (
 	"context"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/backoff"
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/lib/backoff"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/crashpoint"
+	"github.com/ssmr/ssmr/planner/execute/dml"
 	"github.com/ssmr/ssmr/planner/execute/move"
 )
 
@@ -26,7 +27,7 @@ func (r *restoreRun) origin() catalog.PlacementOrigin {
 func (r *restoreRun) loadTable(ctx context.Context, t *restoredTable) error {
 	origin := r.origin()
 	origin.Policy = t.Placement.Policy
-	loader, err := r.deps.Executor.NewTableLoader(t.Table, r.session.Settings, origin)
+	loader, err := r.deps.Executor.DML().NewTableLoader(t.Table, r.session.Settings, origin)
 	if err != nil {
 		return err
 	}
@@ -38,7 +39,7 @@ func (r *restoreRun) loadTable(ctx context.Context, t *restoredTable) error {
 		}
 		return loader.Add(ctx, row, to)
 	})
-	for i, x := range execute.CopiedIndexes(t.Table) {
+	for i, x := range dml.CopiedIndexes(t.Table) {
 		if err == nil {
 			err = r.readRows(ctx, t, t.EntryTable(x), t.oids[1+i], func(entry []datum.Datum, to object.PartitionID) error {
 				return loader.AddEntry(ctx, x, entry, to)
@@ -181,7 +182,9 @@ func (r *restoreRun) move(ctx context.Context, target moveTarget, ids []object.I
 	request := catalog.MoveRequest{To: target.to, IDs: ids, Pin: target.pin, Origin: r.origin()}
 	var delay backoff.Exponential
 	for range maxMoveAttempts {
+		crashpoint.Restore.Before("PlaceRows")
 		results, err := r.deps.Oracle.Move(ctx, request)
+		crashpoint.Restore.After("PlaceRows")
 		if err != nil {
 			return err
 		}

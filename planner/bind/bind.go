@@ -5,12 +5,12 @@ import (
 	"errors"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
-	"github.com/ssmr/ssmr/internal/expr/sqlfn"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/timeslice"
+	"github.com/ssmr/ssmr/internal/resource/timeslice"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/expr/sqlfn"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/optimize"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -129,18 +129,6 @@ func (b *Binder) Finish(p *plan.Plan, err error) (*plan.Plan, error) {
 	return p, nil
 }
 
-// BindsAtExecution reports whether stmt is bound when it is executed rather than when it is prepared. Such a
-// statement has no parameters or result columns for binding to describe.
-func BindsAtExecution(stmt ast.Statement) bool {
-	switch s := stmt.(type) {
-	case *ast.Select, *ast.Insert, *ast.Update, *ast.Delete, *ast.Merge, *ast.Move, *ast.ShowPlacementHistory, *ast.CallStatement:
-		return false
-	case *ast.Explain:
-		return BindsAtExecution(s.Statement)
-	}
-	return true
-}
-
 // Binder binds one statement. Its fields are specialized binders and helpers, each with its own state. Binder wires
 // them together and dispatches the statement to them. Some of them are exported for use by package define.
 type Binder struct {
@@ -244,14 +232,12 @@ func (b *Binder) Statement(ctx context.Context, stmt ast.Statement) (*plan.Plan,
 		return b.lockTable(s)
 	case *ast.ShowPlacementHistory:
 		return b.placementHistory(s)
-	case *ast.Begin, *ast.Commit, *ast.Rollback, *ast.Savepoint, *ast.Release, *ast.RollbackTo:
-		return &plan.Plan{Cacheable: true, Root: &plan.Utility{Statement: stmt}}, nil
 	case *ast.Unsupported:
 		return nil, pgerror.NotSupported("%s", s.What)
 	case nil:
 		return nil, errors.New("bind: no statement")
 	}
-	return &plan.Plan{Root: &plan.Utility{Statement: stmt}}, nil
+	return &plan.Plan{Cacheable: ast.ClassOf(stmt).Subject == ast.TransactionSubject, Root: &plan.Utility{Statement: stmt}}, nil
 }
 
 // finish fixes the parameter types, builds the plan's stages and records its dependencies.

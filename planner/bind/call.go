@@ -1,18 +1,20 @@
 package bind
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
 // call binds a call of a function, aggregate or window function.
 func (b *ExprBinder) call(e *ast.Call, p *ClauseContext) (expr.Expr, error) {
+	e = b.config.withoutVoidParams(e)
 	if x, err := b.userCall(e, p); x != nil || err != nil {
 		return x, err
 	}
@@ -73,7 +75,7 @@ func (b *ExprBinder) call(e *ast.Call, p *ClauseContext) (expr.Expr, error) {
 				return expr.NewConst(datum.NewInt(int64(domain.Type().OID)), datum.RegType), nil
 			}
 		}
-		call, err := expr.NewFunction(e.Name, slices.DeleteFunc(x, isOutParameter)...)
+		call, err := expr.NewFunction(e.Name, x...)
 		b.callsVolatile = b.callsVolatile || err == nil && (expr.HasVolatileSessionCall(call) || expr.VolatilityOf(call) == expr.Volatile)
 		return call, err
 	})
@@ -100,11 +102,27 @@ func inputFunctionAsCast(e *ast.Call) *ast.Cast {
 	return &ast.Cast{Pos: e.Pos, X: &ast.Cast{Pos: arg.Pos, X: arg.X, Type: of("text")}, Type: of(name)}
 }
 
-// isOutParameter reports whether x is the void parameter that JDBC's {? = call f(?)} syntax passes for f's result.
-// PostgreSQL ignores such arguments too.
-func isOutParameter(x expr.Expr) bool {
-	_, param := x.(*expr.Param)
-	return param && x.Type().Is(datum.Void)
+// withoutVoidParams returns e without the arguments that are parameters of type void. JDBC's {? = call f(?)} syntax
+// passes one for each result of f. PostgreSQL ignores such arguments too.
+func (c *Config) withoutVoidParams(e *ast.Call) *ast.Call {
+	isVoid := func(arg ast.Expr) bool {
+		p, ok := arg.(*ast.Param)
+		return ok && p.Number >= 1 && p.Number <= len(c.Params) && c.Params[p.Number-1].Is(datum.Void)
+	}
+	if e.WithinGroup || e.Variadic && isVoid(e.Args[len(e.Args)-1]) || !slices.ContainsFunc(e.Args, isVoid) {
+		return e
+	}
+	call := *e
+	call.Args, call.ArgNames = nil, nil
+	for i, arg := range e.Args {
+		if isVoid(arg) && (e.ArgNames == nil || e.ArgNames[i] == "") {
+			continue
+		}
+		if call.Args = append(call.Args, arg); e.ArgNames != nil {
+			call.ArgNames = append(call.ArgNames, e.ArgNames[i])
+		}
+	}
+	return &call
 }
 
 // normalizeCall rejects VARIADIC and converts named arguments to positional ones.
@@ -122,7 +140,7 @@ const maxVariadicElements = 90
 // either passes the elements of ARRAY[...] as separate arguments or substitutes a function that takes an array.
 func rewriteVariadic(e *ast.Call) ast.Expr {
 	call := *e
-	call.Variadic = false
+	call.Schema, call.Variadic = cmp.Or(e.Schema, "pg_catalog"), false // e has not resolved to a user-defined function
 	last := len(e.Args) - 1
 	switch {
 	case e.Name == "concat" && last == 0:
@@ -138,7 +156,7 @@ func rewriteVariadic(e *ast.Call) ast.Expr {
 			op = "#>>"
 		}
 		value := &ast.Cast{Pos: e.Pos, X: e.Args[0], Type: ast.TypeName{Pos: e.Pos, Name: kind}}
-		return &ast.Binary{Pos: e.Pos, Op: ast.Operator{Name: op}, L: value, R: e.Args[1]}
+		return &ast.Binary{Pos: e.Pos, Op: builtinOperator(op), L: value, R: e.Args[1]}
 	}
 	switch e.Name {
 	case "format", "json_build_array", "json_build_object", "jsonb_build_array", "jsonb_build_object", "num_nulls", "num_nonnulls":

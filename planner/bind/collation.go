@@ -6,11 +6,12 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/session"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/session"
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
@@ -61,7 +62,7 @@ func (r *Resolver) Collation(n ast.TableName) (CollationRef, error) {
 			return CollationRef{Name: n.Name}, nil
 		}
 		if _, ok := catalog.PredefinedCollation(n.Name); ok {
-			if err := snap.Cluster.Require(9, "collation %q", n.Name); err != nil {
+			if err := snap.Cluster.Require(format.Collations, "collation %q", n.Name); err != nil {
 				return CollationRef{}, At(err, n)
 			}
 			return CollationRef{Name: n.Name}, nil
@@ -86,16 +87,9 @@ func (r *Resolver) Collation(n ast.TableName) (CollationRef, error) {
 	return CollationRef{}, pgerror.New(pgerror.UndefinedObject, "collation %q for encoding \"UTF8\" does not exist", QualifiedName(n)).At(n.Position())
 }
 
-func isCollatable(t datum.Type) bool {
-	if elem, ok := t.Elem(); ok {
-		t = elem
-	}
-	return t.IsString() || t == datum.Unknown || t.Is(datum.CIText) || t.Is(datum.NodeTree)
-}
-
 // CheckCollatable fails unless values of type t can have a collation.
 func CheckCollatable(t datum.Type) error {
-	if !isCollatable(t) {
+	if !t.IsCollatable() {
 		return pgerror.New(pgerror.DatatypeMismatch, "collations are not supported by type %s", t.WithMod(-1))
 	}
 	return nil
@@ -219,7 +213,7 @@ func (c *collationBinder) finish(e ast.Expr, x expr.Expr, outer *derivation) (_ 
 		if err != nil {
 			return nil, err
 		}
-		if own.fields == nil && !isCollatable(x.Type()) || own.fields != nil && !x.Type().Is(datum.Record) {
+		if own.fields == nil && !x.Type().IsCollatable() || own.fields != nil && !x.Type().Is(datum.Record) {
 			own = nil
 		}
 	}
@@ -231,7 +225,7 @@ func (c *collationBinder) finish(e ast.Expr, x expr.Expr, outer *derivation) (_ 
 // collation follows Unicode in every database.
 func (c *collationBinder) withCType(d *derivation, x expr.Expr) (expr.Expr, error) {
 	snap := c.config.Catalog
-	if d == nil || d.unicode || d.conflict != nil || d.collation == (CollationRef{}) || snap.Cluster.Version < 9 {
+	if d == nil || d.unicode || d.conflict != nil || d.collation == (CollationRef{}) || !snap.Cluster.Has(format.Collations) {
 		return x, nil
 	}
 	if locale := d.collation.In(snap).Locale; locale != "C" && locale != "POSIX" {
@@ -255,7 +249,7 @@ func (c *collationBinder) mismatch(d *derivation) error {
 func (c *collationBinder) locale(d *derivation, operands ...expr.Expr) (string, error) {
 	t := datum.Unknown
 	for _, x := range operands {
-		if own := x.Type(); own != datum.Unknown && (t == datum.Unknown || !isCollatable(own) || own.Is(datum.Name)) {
+		if own := x.Type(); own != datum.Unknown && (t == datum.Unknown || !own.IsCollatable() || own.Is(datum.Name)) {
 			t = own
 		}
 	}
@@ -270,7 +264,7 @@ func (c *collationBinder) localeOf(d *derivation, t datum.Type) (string, error) 
 	switch {
 	case t.Kind() == datum.KindRecord:
 		return c.rowLocales(d, t)
-	case !isCollatable(t) || t.Is(datum.NodeTree) || t.Is(datum.Name) && d == nil:
+	case !t.IsCollatable() || t.Is(datum.NodeTree) || t.Is(datum.Name) && d == nil:
 		return "", nil
 	case d == nil:
 		return c.config.Catalog.DefaultCollation().Tag, nil
@@ -367,7 +361,7 @@ func comparedType(operands []expr.Expr) datum.Type {
 
 // sortKey returns the expression that orders x under d, which may be x itself.
 func (c *collationBinder) sortKey(d *derivation, x expr.Expr) (expr.Expr, error) {
-	if d != nil && d.conflict != nil && isCollatable(x.Type()) {
+	if d != nil && d.conflict != nil && x.Type().IsCollatable() {
 		return nil, c.mismatch(d)
 	}
 	key := []expr.Expr{x}
@@ -394,7 +388,7 @@ func (b *ExprBinder) collate(e *ast.Collate, p *ClauseContext) (expr.Expr, error
 	}
 	snap := b.config.Catalog
 	b.collations.inputs = &derivation{collation: ref, explicit: true}
-	if p.NoSubqueries == nil && b.bindings == nil || snap.Cluster.Version < 9 { // only a printed definition needs the clause
+	if p.NoSubqueries == nil && b.bindings == nil || !snap.Cluster.Has(format.Collations) { // only a printed definition needs the clause
 		return x, nil
 	}
 	if x, err = expr.ResolveUnknown(x); err == nil {
@@ -452,7 +446,7 @@ func (b *ExprBinder) minMax(e *ast.MinMax, args []expr.Expr) (expr.Expr, error) 
 	if replaced, err := b.collations.sortKeys(b.collations.inputs, args); err != nil || !replaced {
 		return x, err
 	}
-	if !isCollatable(x.Type()) {
+	if !x.Type().IsCollatable() {
 		return nil, pgerror.NotSupported("GREATEST or LEAST of rows under a collation other than \"C\"")
 	}
 	key, err := expr.NewMinMax(b.ctx, !e.Least, args...)
@@ -465,7 +459,7 @@ func (b *ExprBinder) minMax(e *ast.MinMax, args []expr.Expr) (expr.Expr, error) 
 // collateAggregate makes min and max compare sort keys if necessary, by changing args. It returns the function that
 // converts the value of the aggregate back, which does nothing in all other cases.
 func (c *collationBinder) collateAggregate(e *ast.Call, args []expr.Expr) (func(expr.Expr) (expr.Expr, error), error) {
-	if e.Name != "min" && e.Name != "max" || len(args) != 1 || !isCollatable(args[0].Type()) {
+	if e.Name != "min" && e.Name != "max" || len(args) != 1 || !args[0].Type().IsCollatable() {
 		return sameExpr, nil
 	}
 	t := args[0].Type()
@@ -482,7 +476,7 @@ func sameExpr(x expr.Expr) (expr.Expr, error) { return x, nil }
 func keyToValue(t datum.Type) func(expr.Expr) (expr.Expr, error) {
 	return func(key expr.Expr) (expr.Expr, error) {
 		switch {
-		case !isCollatable(key.Type()):
+		case !key.Type().IsCollatable():
 			return nil, pgerror.NotSupported("an ordered-set aggregate of rows under a collation other than \"C\"")
 		case t.Is(datum.Char) && key.Type().IsString():
 			return expr.SortKeyValue(key, t)
@@ -537,7 +531,7 @@ func (q *QueryColumn) SetCollation(c *catalog.Column) error {
 	d := q.collation
 	c.Collation, c.UserCollation, c.UsesCType = "", 0, false
 	switch {
-	case d == nil || !isCollatable(q.Type) || q.Type.Is(datum.Name) && d.unicode:
+	case d == nil || !q.Type.IsCollatable() || q.Type.Is(datum.Name) && d.unicode:
 	case d.conflict != nil:
 		return pgerror.New(indeterminateCollation, "no collation was derived for column %q with collatable type %s", q.Name, q.Type.WithMod(-1)).
 			WithHint("Use the COLLATE clause to set the collation explicitly.")

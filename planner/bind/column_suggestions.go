@@ -1,8 +1,8 @@
 package bind
 
 import (
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/spelling"
+	"github.com/ssmr/ssmr/internal/lib/spelling"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 )
 

@@ -3,9 +3,10 @@ package bind
 import (
 	"slices"
 
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/format"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
@@ -71,7 +72,7 @@ func (b *ExprBinder) convertRow(untyped, typed []expr.Expr, to datum.Type, ctx e
 // relationRow builds the whole row of r from its columns. The row has the relation's named type, if any, unless
 // column aliases or the names in a stored query make its fields differ.
 func (b *ExprBinder) relationRow(r *scopeRelation, names []string, fields []expr.Expr, at ast.Node) (expr.Expr, error) {
-	if snap, t := b.config.Catalog, r.namedType(); snap.Cluster.Version >= 9 {
+	if snap, t := b.config.Catalog, r.namedType(); snap.Cluster.Has(format.CompositeTypes) {
 		if row := snap.Composite(t); row != nil && slices.Equal(row.Names, names) && slices.EqualFunc(row.Types, typesOf(fields), datum.Type.Is) {
 			x, err := expr.NewRow(names, fields, t)
 			return x, At(err, at)

@@ -4,10 +4,9 @@ import (
 	"context"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
-	"github.com/ssmr/ssmr/internal/privilege"
-	"github.com/ssmr/ssmr/internal/session"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/session"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/optimize"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -101,7 +100,7 @@ func (b *dmlBinder) defaultOf(c *catalog.Column) (expr.Expr, error) {
 
 // requireSequencePrivilege records the privilege needed to use a serial column's default, which calls nextval.
 func (b *dmlBinder) requireSequencePrivilege(c *catalog.Column) {
-	if c.Serial && !c.Identity && c.Sequence != 0 {
-		b.privileges.Require(catalog.RequiredPrivilege{OID: c.Sequence, Class: catalog.SequenceClass, Rights: privilege.Usage | privilege.Update, Any: true})
+	if need, ok := plan.SerialPrivilege(c); ok {
+		b.privileges.Require(need)
 	}
 }

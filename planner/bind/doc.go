@@ -51,8 +51,8 @@
 //
 // # Statements that are bound late
 //
-// BindsAtExecution identifies the statements that are bound when they are executed rather than when they are
-// prepared: DDL, and utility statements that the session handles itself.
+// DDL, and utility statements that the session handles itself, are bound when they are executed rather than when they
+// are prepared; see ast.Class.BindsEarly.
 //
 // Binding uses no state other than its arguments and may run on any goroutine.
 package bind

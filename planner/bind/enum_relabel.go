@@ -6,9 +6,10 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/sqlquote"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/routine"
 )
@@ -76,7 +77,7 @@ func (r *enumRelabeler) apply(snap *catalog.Snapshot, v catalog.View, kind, name
 		return nil, nil
 	}
 	for _, at := range slices.Backward(slices.Sorted(maps.Keys(r.found))) {
-		if !v.Replace(snap, expr.QuoteIdent, at, catalog.QuoteLiteral(r.found[at][0]), catalog.QuoteLiteral(r.found[at][1])) {
+		if !v.Replace(snap, expr.QuoteIdent, at, sqlquote.Literal(r.found[at][0]), sqlquote.Literal(r.found[at][1])) {
 			return nil, pgerror.NotSupported("ALTER TYPE ... RENAME VALUE of a label that %s %q does not write as a plain quoted string", kind, name)
 		}
 	}

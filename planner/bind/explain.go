@@ -4,9 +4,9 @@ import (
 	"context"
 	"strings"
 
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/session"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/session"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -63,7 +63,7 @@ func explainOptions(x *plan.Explain, list []ast.Option) error {
 }
 
 func (b *Binder) explain(ctx context.Context, s *ast.Explain) (*plan.Plan, error) {
-	if BindsAtExecution(s.Statement) {
+	if !ast.ClassOf(s.Statement).BindsEarly {
 		return nil, pgerror.New(pgerror.FeatureNotSupported, "EXPLAIN of this statement is not supported").At(s.Statement.Position())
 	}
 	return b.Explain(s, func() (*plan.Plan, error) { return b.Statement(ctx, s.Statement) })

@@ -3,9 +3,9 @@ package bind
 import (
 	"slices"
 
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -17,6 +17,11 @@ func (b *queryBinder) fromFunction(f *fromClause, e *ast.TableFunc) (logical.Rel
 	functions, err := functionsOf(e)
 	if err != nil {
 		return nil, err
+	}
+	for i := range functions {
+		if call, ok := functions[i].Call.(*ast.Call); ok {
+			functions[i].Call = b.exprs.config.withoutVoidParams(call)
+		}
 	}
 	name := ast.SelectItem{Expr: functions[0].Call}.Name()
 	if e.Alias != "" {
@@ -197,7 +202,7 @@ func functionsOf(e *ast.TableFunc) ([]ast.TableFunc, error) {
 		one.ColumnDefs = e.ColumnDefs
 		return []ast.TableFunc{one}, nil
 	}
-	return e.RowsFrom, nil
+	return slices.Clone(e.RowsFrom), nil
 }
 
 // rowsFromStage returns the simplest plan stage that produces the rows of the given functions.

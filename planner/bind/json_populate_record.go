@@ -4,9 +4,10 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/format"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
@@ -89,7 +90,7 @@ func (b *ExprBinder) populate(call *ast.Call, base, object expr.Expr, fields []j
 // populatedRow binds the base row argument and returns its fields. Before format version 9, NULL::table is bound as
 // a NULL of unknown type.
 func (b *ExprBinder) populatedRow(call *ast.Call, p *ClauseContext) (base expr.Expr, fields []jsonRecordField, err error) {
-	if nullTableCast(call) != nil && b.config.Catalog.Cluster.Version < 9 {
+	if nullTableCast(call) != nil && !b.config.Catalog.Cluster.Has(format.CompositeTypes) {
 		fields, err = b.recordFields(&ast.TableFunc{Call: call})
 		return expr.NewNull(), fields, err
 	}

@@ -4,9 +4,10 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/format"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -25,7 +26,7 @@ func (b *ExprBinder) jsonRecordSeries(fn *ast.TableFunc, call *ast.Call, p *Clau
 		!strings.HasPrefix(call.Name, "json") || len(call.Args) != args {
 		return nil, errDefinitionList(fn)
 	}
-	x, err := b.Expr(call.Args[args-1], p)
+	arg, err := b.Expr(call.Args[args-1], p)
 	if err != nil {
 		return nil, err
 	}
@@ -33,8 +34,9 @@ func (b *ExprBinder) jsonRecordSeries(fn *ast.TableFunc, call *ast.Call, p *Clau
 	if strings.HasPrefix(call.Name, "jsonb_") {
 		t, list = datum.JSONB, "jsonb_objects"
 	}
-	if x, err = expr.Coerce(x, t, expr.Implicit); err != nil {
-		return nil, undefinedFunctionError(call.Name, call, []expr.Expr{x})
+	x, err := expr.Coerce(arg, t, expr.Implicit)
+	if err != nil {
+		return nil, undefinedFunctionError(call.Name, call, []expr.Expr{arg})
 	}
 	kind := plan.Unnest
 	if !strings.HasSuffix(call.Name, "set") {
@@ -104,7 +106,7 @@ func (b *ExprBinder) recordFields(fn *ast.TableFunc) ([]jsonRecordField, error) 
 func (b *ExprBinder) castFields(row *ast.Cast, call *ast.Call) ([]catalog.Column, error) {
 	snap := b.config.Catalog
 	var t datum.Type
-	if d := b.names.NamedType(row.Type); d != nil && snap.Cluster.Version < 9 && b.names.stored == nil {
+	if d := b.names.NamedType(row.Type); d != nil && !snap.Cluster.Has(format.CompositeTypes) && b.names.stored == nil {
 		t = datum.Type{OID: uint32(d.OID), Mod: -1}
 		b.names.dependOnType(t)
 	} else {

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -281,6 +281,6 @@ func (m *mergeRewriter) clauseCondition(clause int) ast.Expr {
 
 func astColumnRef(parts ...string) ast.Expr { return &ast.ColumnRef{Parts: parts} }
 
-func equalsExpr(l, r ast.Expr) ast.Expr { return &ast.Binary{Op: ast.Operator{Name: "="}, L: l, R: r} }
+func equalsExpr(l, r ast.Expr) ast.Expr { return &ast.Binary{Op: builtinOperator("="), L: l, R: r} }
 
 func integerLiteral(n int) ast.Expr { return &ast.Literal{Kind: ast.Integer, Text: strconv.Itoa(n)} }

@@ -5,7 +5,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/privilege"
+	"github.com/ssmr/ssmr/internal/sql/privilege"
 )
 
 // Privileges collects the privileges that a statement requires. They are checked each time the plan is executed.

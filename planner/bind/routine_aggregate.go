@@ -4,9 +4,9 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
@@ -19,7 +19,7 @@ func (b *ExprBinder) aggregateOrWindow(e *ast.Call, p *ClauseContext) (expr.Expr
 
 // aggregateMatches returns the user-defined aggregates that e may call.
 func (r *Resolver) aggregateMatches(e *ast.Call) []routineMatch {
-	return slices.DeleteFunc(r.routineMatches(e, false), func(m routineMatch) bool { return !m.isAggregate() })
+	return slices.DeleteFunc(r.routineMatches(r.config.withoutVoidParams(e), false), func(m routineMatch) bool { return !m.isAggregate() })
 }
 
 // resolveAggregate resolves a call among the built-in and the user-defined aggregates.

@@ -6,11 +6,11 @@ import (
 	"strconv"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/privilege"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/privilege"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -298,6 +298,7 @@ type ProcedureCall struct {
 
 // ProcedureCall resolves the procedure of a CALL statement and binds its arguments.
 func (b *ExprBinder) ProcedureCall(e *ast.Call) (*ProcedureCall, error) {
+	e = b.config.withoutVoidParams(e)
 	if err := checkArgumentList(e); err != nil {
 		return nil, err
 	}

@@ -4,9 +4,9 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -26,7 +26,7 @@ func (b *ExprBinder) routineSeries(call *expr.RoutineCall) *plan.Series {
 
 // mayReturnSet reports whether e may call a user-defined set-returning function.
 func (r *Resolver) mayReturnSet(e *ast.Call) bool {
-	return slices.ContainsFunc(r.routineMatches(e, false), func(m routineMatch) bool { return m.def.Routine.ReturnsSet })
+	return slices.ContainsFunc(r.routineMatches(r.config.withoutVoidParams(e), false), func(m routineMatch) bool { return m.def.Routine.ReturnsSet })
 }
 
 // routineInFrom binds a function in FROM. It returns nil if the function is not user-defined.

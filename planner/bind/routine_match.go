@@ -5,10 +5,10 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
@@ -101,6 +101,9 @@ func (r *Resolver) visibleOverloads(schema, name string, space catalog.NameKind)
 		}
 		return list
 	}
+	if r.qualifiedOnly {
+		return nil
+	}
 	temp := r.config.Catalog.Schema(r.config.TempSchema)
 	for _, id := range r.SearchPath() {
 		if temp == nil || id != temp.ID { // as in PostgreSQL, so that a temporary function cannot capture a call
@@ -110,16 +113,24 @@ func (r *Resolver) visibleOverloads(schema, name string, space catalog.NameKind)
 	return list
 }
 
+// RequireQualifiedOverloads makes unqualified names refer only to built-in functions and operators, until the returned
+// function is called. It is for text that was printed from a bound expression.
+func (r *Resolver) RequireQualifiedOverloads() (restore func()) {
+	before := r.qualifiedOnly
+	r.qualifiedOnly = true
+	return func() { r.qualifiedOnly = before }
+}
+
 // storedOverloads is the variant of visibleOverloads for a view or a row security policy. Only the routines and operators
-// that its text referred to when it was stored are visible, so a new overload cannot change its meaning. The names of
-// routines are always qualified in such a text.
+// that its text referred to when it was stored are visible, so a new overload cannot change its meaning. Their names
+// are always qualified in such a text.
 func (r *Resolver) storedOverloads(schema, name string, space catalog.NameKind) (list []*catalog.Definition) {
 	for _, use := range r.stored.uses {
 		d := r.config.Catalog.Definitions.Get(use.Routine)
 		if d == nil || d.Class.Space() != space || d.SQLName() != name || slices.Contains(list, d) {
 			continue
 		}
-		if schema == r.SchemaName(d.Schema) || schema == "" && d.Operator != nil {
+		if schema == r.SchemaName(d.Schema) {
 			r.dependOnDefinition(d)
 			list = append(list, d)
 		}

@@ -4,11 +4,15 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 )
+
+// builtinOperator names an operator in a syntax tree that the binder builds. An unqualified name would let any role that
+// can create objects in the search path change the meaning of the tree.
+func builtinOperator(name string) ast.Operator { return ast.Operator{Schema: "pg_catalog", Name: name} }
 
 // userOperators returns the user-defined operators that op may refer to.
 func (r *Resolver) userOperators(op ast.Operator) []*catalog.Definition {

@@ -5,8 +5,8 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/optimize"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -57,7 +57,7 @@ func (b *dmlBinder) useRowRoutines(t *catalog.Table) (found bool, err error) {
 }
 
 // noteDependentRoutines records the calls that may follow from deleting or changing a row of t: those that compute its old
-// index entries, and those that referential actions make for the rows of other tables.
+// index entries, and those that referential actions and moves of following rows make for other tables.
 func (b *dmlBinder) noteDependentRoutines(t *catalog.Table) {
 	for tables, i := []*catalog.Table{t}, 0; i < len(tables); i++ {
 		calls := tables[i].IndexRoutines()
@@ -68,7 +68,8 @@ func (b *dmlBinder) noteDependentRoutines(t *catalog.Table) {
 			if r.Key.OnDelete == catalog.SetDefault || r.Key.OnUpdate == catalog.SetDefault {
 				calls = append(calls, defaultRoutines(b.config.Catalog, r)...)
 			}
-			if max(r.Key.OnDelete, r.Key.OnUpdate) > catalog.Restrict && !slices.Contains(tables[1:], r.Table) {
+			writes := max(r.Key.OnDelete, r.Key.OnUpdate) > catalog.Restrict || r.Followed()
+			if writes && !slices.Contains(tables[1:], r.Table) {
 				tables = append(tables, r.Table)
 			}
 		}
@@ -88,10 +89,10 @@ func defaultRoutines(snap *catalog.Snapshot, r catalog.ReferencingKey) (calls []
 	return calls
 }
 
-// callsRoutineByRow reports whether only the coordinator can evaluate x, because of a user-defined function.
-func callsRoutineByRow(x expr.Expr) bool { return expr.HasRoutine(x) && !optimize.CanPushDown(x) }
+// hasUnpushableRoutine reports whether x calls a user-defined function and cannot be pushed down, for any reason.
+func hasUnpushableRoutine(x expr.Expr) bool { return expr.HasRoutine(x) && !optimize.CanPushDown(x) }
 
-func checkCallsRoutineByRow(c command.RowCheck) bool { return callsRoutineByRow(c.Cond) }
+func checkHasUnpushableRoutine(c command.RowCheck) bool { return hasUnpushableRoutine(c.Cond) }
 
 // policiesCallRoutines reports whether a row security policy of t may call a user-defined function.
 func policiesCallRoutines(t *catalog.Table) bool {
@@ -104,7 +105,7 @@ func policiesCallRoutines(t *catalog.Table) bool {
 // checkUpsertOnCoordinator moves the row security checks of ON CONFLICT DO UPDATE from the partitions to the coordinator,
 // if the partitions cannot evaluate them.
 func checkUpsertOnCoordinator(n *plan.Insert) {
-	if n.Updates == nil || !slices.ContainsFunc(n.Program.Checks, checkCallsRoutineByRow) {
+	if n.Updates == nil || !slices.ContainsFunc(n.Program.Checks, checkHasUnpushableRoutine) {
 		return
 	}
 	n.Updates.Visible = slices.Concat(n.Program.Checks, n.Updates.Visible)

@@ -6,11 +6,12 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/privilege"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/privilege"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/optimize"
@@ -104,7 +105,7 @@ func (b *columnBinder) tableRelation(t *catalog.Table, ref *ast.Table, base logi
 		r.columns[i].relation = r
 	}
 	if stored := b.names.stored; stored != nil {
-		if !stored.recording && !t.IsView() && len(ref.Columns) == 0 && b.names.config.Catalog.Cluster.Version >= 9 {
+		if !stored.recording && !t.IsView() && len(ref.Columns) == 0 && b.names.config.Catalog.Cluster.Has(format.CompositeTypes) {
 			r.currentColumns = slices.Clone(r.columns)
 		}
 		stored.restoreNames(r, t, ref.Name)

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
@@ -161,20 +161,20 @@ func (m searchCycleRewriter) step(q *ast.Select, columns []string) (*ast.Select,
 	}
 	add := func(x ast.Expr) { out.Items = append(out.Items, ast.SelectItem{Expr: x}) }
 	longer := func(path ast.Ident, columns []ast.Ident) ast.Expr {
-		return &ast.Binary{Pos: m.Pos, Op: ast.Operator{Name: "||"}, L: astColumnRef(stepRows, path.Name), R: m.row(stepRows, columns)}
+		return &ast.Binary{Pos: m.Pos, Op: builtinOperator("||"), L: astColumnRef(stepRows, path.Name), R: m.row(stepRows, columns)}
 	}
 	switch s := m.Search; {
 	case s != nil && s.Breadth:
 		depth := &ast.Field{Pos: m.Pos, X: astColumnRef(stepRows, s.Set.Name), Name: "f1"}
-		add(m.row(stepRows, s.By, &ast.Binary{Pos: m.Pos, Op: ast.Operator{Name: "+"}, L: m.asBigint(depth), R: integerLiteral(1)}))
+		add(m.row(stepRows, s.By, &ast.Binary{Pos: m.Pos, Op: builtinOperator("+"), L: m.asBigint(depth), R: integerLiteral(1)}))
 	case s != nil:
 		add(longer(s.Set, s.By))
 	}
 	if c := m.Cycle; c != nil {
-		met := &ast.AnyAll{Pos: m.Pos, Op: ast.Operator{Name: "="}, X: m.row(stepRows, c.Columns), Array: astColumnRef(stepRows, c.Using.Name)}
+		met := &ast.AnyAll{Pos: m.Pos, Op: builtinOperator("="), X: m.row(stepRows, c.Columns), Array: astColumnRef(stepRows, c.Using.Name)}
 		add(&ast.Case{Pos: m.Pos, Whens: []ast.When{{Cond: met, Result: m.cycleMark(true)}}, Else: m.cycleMark(false)})
 		add(longer(c.Using, c.Columns))
-		out.Where = &ast.Binary{Pos: m.Pos, Op: ast.Operator{Name: "<>"}, L: astColumnRef(stepRows, c.Set.Name), R: m.cycleMark(true)}
+		out.Where = &ast.Binary{Pos: m.Pos, Op: builtinOperator("<>"), L: astColumnRef(stepRows, c.Set.Name), R: m.cycleMark(true)}
 	}
 	return out, nil
 }

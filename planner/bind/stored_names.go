@@ -6,10 +6,10 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/dialect/lexer"
 )
@@ -228,8 +228,8 @@ func (n *storedNames) noteStar(ref *ast.ColumnRef, items []outputColumn, in []*s
 // splitText splits the text of a view or a policy at the names that it uses, and expands its stars. The text begins offset
 // characters into the statement.
 //
-// pg_dump copies the result into a script that a superuser runs, so no part of a comment or a literal may become SQL.
-// Therefore only whole tokens are replaced, and a replacement never touches a neighbouring word or literal.
+// No part of a comment or a literal may become SQL. Therefore only whole tokens are replaced, and a replacement never
+// touches a neighbouring word or literal.
 func (n *storedNames) splitText(ctx context.Context, text string, offset int) (parts []string, uses []catalog.NameReference, err error) {
 	tokens, err := lexer.Tokens(ctx, text)
 	if err != nil {
@@ -286,9 +286,7 @@ func (n *storedNames) splitText(ctx context.Context, text string, offset int) (p
 			part.WriteString(strings.Join(columns, ", "))
 		}
 		part.WriteString(strings.Repeat(")", after[i]))
-		// Put a space after a colon, unless a number follows. Otherwise psql would treat :name in the slice
-		// a[1:name] as one of its variables and substitute it.
-		done, separate = tokens[i].End, edited || source.at(i) == ":" && !source.isNumber(i+1)
+		done, separate = tokens[i].End, edited
 	}
 	return append(parts, part.String()+text[done:]), uses, nil
 }
@@ -309,9 +307,4 @@ func (t tokenized) at(i int) string {
 		return ""
 	}
 	return t.text[t.tokens[i].Start:t.tokens[i].End]
-}
-
-func (t tokenized) isNumber(i int) bool {
-	s := t.at(i)
-	return s != "" && s[0] >= '0' && s[0] <= '9'
 }

@@ -5,8 +5,8 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/privilege"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/privilege"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/pgcatalog"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -23,7 +23,8 @@ type Resolver struct {
 	budget     *Budget
 	privileges *Privileges
 
-	stored *storedNames // set while a view query or a row security condition is being bound
+	stored        *storedNames // set while a view query or a row security condition is being bound
+	qualifiedOnly bool         // see RequireQualifiedOverloads
 	// fillTarget is the table that CREATE TABLE AS has just created. It is hidden from the statement's query, in
 	// which the same name may refer to another table.
 	fillTarget *catalog.Table

@@ -6,8 +6,8 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -45,6 +45,7 @@ func PlanTableRewrite(ctx context.Context, c Config, t *catalog.Table, set []Col
 	if err != nil {
 		return nil, err
 	}
+	plan.SkipUnaffectedRoutines(root, row.allAssignments())
 	p := &plan.Plan{Tag: "UPDATE", Root: root}
 	return p, b.finish(p)
 }
@@ -66,7 +67,9 @@ func PlanReinsert(ctx context.Context, c Config, t, old *catalog.Table, set []Co
 			row[i] = expr.NewColumn(i, c.Type, c.Name)
 		}
 	}
+	var changed []command.Assignment
 	for i := len(old.Columns); i < len(row); i++ {
+		changed = append(changed, command.Assignment{Column: i})
 		var err error
 		if row[i], err = b.dml.missingValue(&t.Columns[i]); err != nil {
 			return nil, err
@@ -74,6 +77,7 @@ func PlanReinsert(ctx context.Context, c Config, t, old *catalog.Table, set []Co
 	}
 	for _, s := range set {
 		row[s.Column] = s.Value
+		changed = append(changed, command.Assignment{Column: s.Column})
 	}
 	if numbersRows(row, set) {
 		for _, c := range old.OrderColumns() {
@@ -85,6 +89,7 @@ func PlanReinsert(ctx context.Context, c Config, t, old *catalog.Table, set []Co
 	if err := n.DecodeRules(); err != nil {
 		return nil, err
 	}
+	plan.SkipUnaffectedRoutines(n, changed)
 	if _, err := b.dml.useRowRoutines(t); err != nil {
 		return nil, err
 	}

@@ -1,9 +1,10 @@
 package bind
 
 import (
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/format"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -34,7 +35,7 @@ func isTextSearchSeries(call *ast.Call, args []expr.Expr) bool {
 
 // textSearchSeries binds a call for which isTextSearchSeries is true.
 func (b *ExprBinder) textSearchSeries(call *ast.Call, args []expr.Expr) (list []*plan.Series, err error) {
-	if err := b.config.Catalog.Cluster.Require(9, "function %s", call.Name); err != nil {
+	if err := b.config.Catalog.Cluster.Require(format.TextSearch, "function %s", call.Name); err != nil {
 		return nil, At(err, call)
 	}
 	all := args

@@ -6,9 +6,10 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/format"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -68,7 +69,7 @@ func (r *Resolver) TypeOrDomain(n ast.TypeName) (datum.Type, *catalog.ColumnDoma
 		return datum.Type{}, nil, pgerror.New(pgerror.SyntaxError, "type modifier is not allowed for type %q", d.Name).At(n.Position())
 	}
 	if d.Composite != nil {
-		if err := r.config.Catalog.Cluster.Require(9, "the row type of table %s", d.Name); err != nil {
+		if err := r.config.Catalog.Cluster.Require(format.CompositeTypes, "the row type of table %s", d.Name); err != nil {
 			return datum.Type{}, nil, At(err, n)
 		}
 	}

@@ -6,12 +6,12 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
-	"github.com/ssmr/ssmr/internal/index"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/privilege"
-	"github.com/ssmr/ssmr/internal/session"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/index"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/privilege"
+	"github.com/ssmr/ssmr/internal/sql/session"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/optimize"
@@ -144,7 +144,7 @@ func (m *modifyBinder) root(a *setClauseBinder, out *plan.Modify, secure expr.Ex
 	}
 	routines := m.binder.exprs.routines.Has(expr.Volatile) // such a call may change the rows that the statement has found
 	m.binder.noteDependentRoutines(a.table)
-	routines = routines || callsRoutineByRow(secure) || slices.ContainsFunc(out.Program.Checks, checkCallsRoutineByRow)
+	routines = routines || hasUnpushableRoutine(secure) || slices.ContainsFunc(out.Program.Checks, checkHasUnpushableRoutine)
 	if m.kind == command.Update {
 		found, err := m.binder.useRowRoutines(a.table)
 		if err != nil {

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -52,7 +52,7 @@ func (m *modifyBinder) planWithQuery(a *setClauseBinder, checks []command.RowChe
 	if out.Program.Checks = checks; m.target.correlatedChecks {
 		out.Checks = m.target.checks
 	}
-	if slices.ContainsFunc(checks, checkCallsRoutineByRow) {
+	if slices.ContainsFunc(checks, checkHasUnpushableRoutine) {
 		out.Checks, out.Program.Checks = slices.Concat(checks, out.Checks), nil
 	}
 	m.binder.builder.registerPushdown(&out.Program)

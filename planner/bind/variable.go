@@ -7,9 +7,9 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/routine"
@@ -127,7 +127,7 @@ func (b *ExprBinder) findVariable(name []string) *variableMatch {
 		}
 	}
 	m.Type, m.Fields = variableType(v.Type.Type), v.Row()
-	if isCollatable(m.Type) {
+	if m.Type.IsCollatable() {
 		m.Collation = new(s.collationOf(&m.Variable))
 		m.derivation = cmp.Or(implicitCollation(*m.Collation), m.derivation)
 	}

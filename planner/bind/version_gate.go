@@ -3,15 +3,15 @@ package bind
 import (
 	"cmp"
 
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
 // checkVersion rejects an expression that has a built-in function or type that is newer than the cluster's version. It
 // does no work unless an upgrade is waiting to be finalized.
 func (b *ExprBinder) checkVersion(x expr.Expr, at ast.Expr) (err error) {
-	if expr.NewestBuiltinVersion() == 0 || b.config.Catalog.Cluster.Version >= expr.NewestBuiltinVersion() {
+	if b.config.Catalog.Cluster.Has(expr.NewestBuiltins()) {
 		return nil
 	}
 	if b.versionChecked == nil {
@@ -37,20 +37,16 @@ func (b *ExprBinder) checkVersion(x expr.Expr, at ast.Expr) (err error) {
 
 // checkFunctionVersion rejects a built-in function or aggregate that is newer than the cluster's version.
 func (r *Resolver) checkFunctionVersion(oid uint32, name string) error {
-	if version := expr.FunctionVersion(oid); version > 0 {
-		if err := r.config.Catalog.Cluster.Require(version, "function %s", name); err != nil {
-			return err
-		}
+	if err := r.config.Catalog.Cluster.Require(expr.FunctionFeature(oid), "function %s", name); err != nil {
+		return err
 	}
 	return nil
 }
 
 // checkTypeVersion rejects a built-in type that is newer than the cluster's version.
 func (r *Resolver) checkTypeVersion(t datum.Type) error {
-	if version := expr.TypeVersion(t); version > 0 {
-		if err := r.config.Catalog.Cluster.Require(version, "type %s", t); err != nil {
-			return err
-		}
+	if err := r.config.Catalog.Cluster.Require(expr.TypeFeature(t), "type %s", t); err != nil {
+		return err
 	}
 	return nil
 }

@@ -5,10 +5,10 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/privilege"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/privilege"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/optimize"
@@ -196,7 +196,7 @@ func (w *writeTarget) addViewCondition(s *ast.Select) error {
 		if readsSystemColumn(c.Cond, w.table) { // a row has no system columns until it is written
 			return pgerror.NotSupported("CHECK OPTION with a system column in the condition of view \"%s\"", c.View)
 		}
-		if hasCorrelatedSubquery(c.Cond) || callsRoutineByRow(c.Cond) {
+		if hasCorrelatedSubquery(c.Cond) || hasUnpushableRoutine(c.Cond) {
 			w.correlatedChecks = true
 			b.subqueries.markRepeated(c.Cond) // the statement's WHERE contains the same subqueries
 		}

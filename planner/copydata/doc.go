@@ -10,7 +10,7 @@
 // is reading.
 package copydata
 
-import "github.com/ssmr/ssmr/internal/datum"
+import "github.com/ssmr/ssmr/internal/sql/datum"
 
 // Options holds the validated options of a COPY statement, with defaults filled in.
 type Options struct {

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"context"
 
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 )
 
 // nextLine reads the next line and reports false at the end of the data. The first line determines the line

@@ -8,10 +8,10 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/privilege"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/privilege"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/bind"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -325,7 +325,7 @@ func (a *tableAlterer) finish(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := a.finishPlacement(ctx); err != nil {
+	if err := cmp.Or(a.finishPlacement(ctx), a.checkKeepsRegion()); err != nil {
 		return err
 	}
 	newIndex := func(x catalog.Index) bool { return x.OID == 0 && !a.base.HasIndex(x.Name) }
@@ -355,10 +355,10 @@ func (a *tableAlterer) finish(ctx context.Context) error {
 			a.plan.Spec.Checks = append(a.plan.Spec.Checks, i)
 		}
 	}
-	return a.alterFollowers(ctx)
+	return a.alterFollowingTables(ctx)
 }
 
-// finishPlacement validates the altered table's placement and rules. A follower has those of its parent.
+// finishPlacement validates the altered table's placement and rules. A following table has those of its parent.
 func (a *tableAlterer) finishPlacement(ctx context.Context) error {
 	if a.table.Follows() {
 		return nil
@@ -497,6 +497,7 @@ func (a *tableAlterer) setOptions(x *ast.SetOptions) error {
 	if err != nil {
 		return err
 	}
+	a.follow.resetRegion = a.follow.resetRegion || o.regionColumnReset
 	a.changed, a.table.Rules, a.newRegionColumn = true, o.rules, &column
 	if o.policyChanged {
 		if err := a.regroup(&o); err != nil {

@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/bind"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -54,10 +54,17 @@ func (a *tableAlterer) addColumn(x *ast.AddColumn) error {
 // or schedules a table rewrite.
 func (a *tableAlterer) fillExistingRows(c *catalog.Column) error {
 	i, value := len(a.table.Columns)-1, a.binder.Config.Catalog.DefaultOf(c)
+	domainCalls := c.Domain != nil && catalog.CheckRoutines(c.Domain.Checks) != nil
 	switch {
 	case c.Serial:
+		if need, ok := plan.SerialPrivilege(c); ok {
+			a.binder.Privileges.Require(need)
+		}
 		a.rewriteColumn(i, nil)
 		a.reinsertIfLarge()
+		return nil
+	case c.Generated == nil && value == nil && domainCalls: // the rewrite checks whether the domain allows NULL
+		a.rewriteColumn(i, expr.NewConst(datum.Null, c.Type))
 		return nil
 	case c.Generated != nil, value == nil:
 		return nil
@@ -67,7 +74,7 @@ func (a *tableAlterer) fillExistingRows(c *catalog.Column) error {
 		return err
 	}
 	session := a.binder.Config.Session
-	calls := expr.HasRoutine(x) || c.Domain != nil && catalog.CheckRoutines(c.Domain.Checks) != nil // user code cannot run during planning
+	calls := expr.HasRoutine(x) || domainCalls // user code cannot run during planning
 	if calls || expr.VolatilityOf(x) == expr.Volatile || session == nil && expr.NeedsSession(x) {
 		if a.rewriteColumn(i, x); callsNextval(x) {
 			a.reinsertIfLarge()
@@ -230,7 +237,7 @@ func (a *tableAlterer) renameColumn(x *ast.RenameColumn) error {
 	if a.findColumn(x.To.Name) >= 0 {
 		return pgerror.New(pgerror.DuplicateColumn, "column %q of relation %q already exists", x.To.Name, a.table.Name)
 	}
-	if err := cmp.Or(checkNewColumnName(a.table, x.To.Name), a.binder.checkColumnRename(a.table, i)); err != nil {
+	if err := cmp.Or(checkNewColumnName(a.table, x.To.Name), checkGroupColumnName(a.table, i, x.To.Name), a.binder.checkColumnRename(a.table, i)); err != nil {
 		return err
 	}
 	a.table.Columns[i].Name = x.To.Name

@@ -6,8 +6,9 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/expr"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/format"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -15,7 +16,7 @@ import (
 // alterPlacementGroup binds ALTER PLACEMENT GROUP, which applies the same options to each table that shares the
 // placement groups. No row is rewritten or moved.
 func (b *binder) alterPlacementGroup(ctx context.Context, s *ast.AlterPlacementGroup) (*plan.Plan, error) {
-	if err := b.Config.Catalog.Cluster.Require(8, "ALTER PLACEMENT GROUP"); err != nil {
+	if err := b.Config.Catalog.Cluster.Require(format.AlterPlacementGroup, "ALTER PLACEMENT GROUP"); err != nil {
 		return nil, err
 	}
 	tables, err := b.Names.PlacementGroupTables(s.Name)
@@ -37,7 +38,7 @@ func (b *binder) alterPlacementGroup(ctx context.Context, s *ast.AlterPlacementG
 			Base: catalog.TableRef{ID: t.ID, Version: t.Version, Name: t.Name}, Placement: next.Placement, Rules: next.Rules,
 		})
 	}
-	// The policy is not asked about the rows of a follower, so it need not accept a follower's columns.
+	// The policy is not asked about the rows of a following table, so it need not accept that table's columns.
 	leader := slices.IndexFunc(tables, func(t *catalog.Table) bool { return !t.Follows() })
 	for i := range change.Tables {
 		if p, from := &change.Tables[i].Placement, &change.Tables[max(leader, 0)].Placement; p.Follow != 0 {
@@ -63,7 +64,7 @@ func checkSharedOptions(list []ast.Option) error {
 	})
 }
 
-// withSharedOptions returns a copy of t with the options of an ALTER PLACEMENT GROUP. A follower gets only the rules.
+// withSharedOptions returns a copy of t with the options of an ALTER PLACEMENT GROUP. A following table gets only the rules.
 func (b *binder) withSharedOptions(ctx context.Context, t *catalog.Table, s *ast.AlterPlacementGroup) (*catalog.Table, error) {
 	if t.Placement.Replicated {
 		return nil, pgerror.New(pgerror.WrongObjectType, "table %q is replicated", t.Name).WithHint("Use ALTER TABLE to change its placement.")
@@ -104,7 +105,7 @@ func (b *binder) withSharedOptions(ctx context.Context, t *catalog.Table, s *ast
 }
 
 // otherGroupMember returns another table that shares the placement groups of t, or nil if there is none. It ignores
-// followers, which change together with their parents.
+// following tables, which change together with their parents.
 func (b *binder) otherGroupMember(t *catalog.Table) *catalog.Table {
 	if !t.Grouped() {
 		return nil

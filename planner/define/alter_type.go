@@ -5,10 +5,10 @@ import (
 	"strconv"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/bind"
 )
@@ -407,33 +407,37 @@ func (a *tableAlterer) rebindExpressions(i int) error {
 	})
 }
 
-// spellOut converts a node of a decoded expression to one that prints as the text from which it can be bound again.
-func (b *binder) spellOut(x expr.Expr) (expr.Expr, error) {
-	if operand, oid, ok := expr.UserCollateClause(x); ok {
-		if d := b.Config.Catalog.Definitions.Get(object.OID(oid)); d != nil {
-			name := expr.QuoteIdent(b.Names.SchemaName(d.Schema)) + "." + expr.QuoteIdent(d.Name)
-			return expr.NewVerbatim(0, x.Type(), "("+expr.Format(operand)+" COLLATE "+name+")", expr.VerbatimCall), nil
-		}
-	}
-	if operand := expr.WithoutSortKey(x); operand != x { // the binder derives the key again
-		return operand, nil
-	}
-	return b.spellOutCall(x)
+// qualifiedNames prints the user-defined objects of an expression with their schemas, so that the text does not depend
+// on the search path.
+type qualifiedNames struct {
+	datum.CatalogNames // nil, because printing resolves no names
+	snap               *catalog.Snapshot
 }
 
-// spellOutCall replaces a decoded call of a user-defined function, which has no name, by its text with the qualified name.
-func (b *binder) spellOutCall(x expr.Expr) (expr.Expr, error) {
-	call, ok := x.(*expr.RoutineCall)
-	if !ok {
-		return x, nil
+// NameOf implements datum.CatalogNames for types and collations. Other objects are printed as OIDs.
+func (n qualifiedNames) NameOf(alias datum.Type, oid uint32) string {
+	switch t := (datum.Type{OID: oid, Mod: -1}); {
+	case alias.Is(datum.RegCollation):
+		return n.of(n.snap.Definitions.Get(object.OID(oid)))
+	case !alias.Is(datum.RegType) || n.snap.Type(t) == nil:
+		return ""
+	case t.IsArray():
+		return n.of(n.snap.Type(t)) + "[]"
+	default:
+		return n.of(n.snap.Type(t))
 	}
-	d := b.Config.Catalog.Definitions.Get(object.OID(call.OID))
-	if d == nil || d.Routine == nil {
-		return nil, pgerror.New(pgerror.UndefinedFunction, "function with OID %d does not exist", call.OID)
+}
+
+// RoutineName implements expr.RoutineNames.
+func (n qualifiedNames) RoutineName(oid uint32) string {
+	return n.of(n.snap.Definitions.Get(object.OID(oid)))
+}
+
+func (n qualifiedNames) of(d *catalog.Definition) string {
+	if d == nil {
+		return ""
 	}
-	named := *call
-	named.Name = d.Routine.Name
-	return expr.NewVerbatim(0, call.Typ, expr.QuoteIdent(b.Names.SchemaName(d.Schema))+"."+expr.Format(&named), expr.VerbatimCall), nil
+	return expr.QuoteIdent(n.snap.SchemaName(d.Schema)) + "." + expr.QuoteIdent(d.SQLName())
 }
 
 // rebindExpr binds an encoded expression again if it reads the column.
@@ -446,10 +450,12 @@ func (a *tableAlterer) rebindExpr(encoded *[]byte, column int, condition bool) e
 		return err
 	}
 	b := a.binder
-	if x, err = expr.Rewrite(x, b.spellOut); err != nil {
+	// The binder derives the sort keys again.
+	if x, err = expr.Rewrite(x, func(x expr.Expr) (expr.Expr, error) { return expr.WithoutSortKey(x), nil }); err != nil {
 		return err
 	}
-	stmt, err := b.Config.Parse(b.Context, "SELECT ("+expr.Format(x)+"\n)")
+	defer b.Names.RequireQualifiedOverloads()()
+	stmt, err := b.Config.Parse(b.Context, "SELECT ("+expr.FormatWithNames(x, qualifiedNames{snap: b.Config.Catalog})+"\n)")
 	if err != nil {
 		return bind.WithoutPosition(err)
 	}

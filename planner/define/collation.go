@@ -6,10 +6,11 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr/collatefn"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/privilege"
+	"github.com/ssmr/ssmr/internal/format"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr/collatefn"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/privilege"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/bind"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -25,7 +26,7 @@ func (b *binder) setCollation(c *catalog.Column, name *ast.TableName, t datum.Ty
 	}
 	ref, err := b.Names.Collation(*name)
 	c.Collation, c.UserCollation = ref.Name, ref.OID
-	c.UsesCType = ref != bind.CollationRef{} && b.Config.Catalog.Cluster.Version >= 9
+	c.UsesCType = ref != bind.CollationRef{} && b.Config.Catalog.Cluster.Has(format.Collations)
 	return err
 }
 
@@ -58,7 +59,7 @@ func (a *tableAlterer) setKeyCollation(k *catalog.IndexKey, name *ast.TableName)
 	}
 	snap := a.binder.Config.Catalog
 	var c catalog.Column
-	if err := a.binder.setCollation(&c, name, k.Type); err != nil || snap.Cluster.Version < 9 {
+	if err := a.binder.setCollation(&c, name, k.Type); err != nil || !snap.Cluster.Has(format.Collations) {
 		return bind.WithoutPosition(err)
 	}
 	k.Collation, k.UserCollation = c.Collation, c.UserCollation
@@ -87,7 +88,7 @@ func (b *binder) databaseCollation(l ast.Locale) (*catalog.Collation, error) {
 	if err != nil || c == nil || c.Tag == "" {
 		return nil, err
 	}
-	if err := b.Config.Catalog.Cluster.Require(9, "CREATE DATABASE with locale %q", c.Locale); err != nil {
+	if err := b.Config.Catalog.Cluster.Require(format.Collations, "CREATE DATABASE with locale %q", c.Locale); err != nil {
 		return nil, err
 	}
 	return c, nil
@@ -95,7 +96,7 @@ func (b *binder) databaseCollation(l ast.Locale) (*catalog.Collation, error) {
 
 // createCollation binds CREATE COLLATION.
 func (b *binder) createCollation(s *ast.CreateCollation) (*plan.Plan, error) {
-	if err := b.Config.Catalog.Cluster.Require(9, "CREATE COLLATION"); err != nil {
+	if err := b.Config.Catalog.Cluster.Require(format.Collations, "CREATE COLLATION"); err != nil {
 		return nil, err
 	}
 	schema, err := b.creationSchema(s.Name)

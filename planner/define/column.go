@@ -6,9 +6,9 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/bind"
 )
@@ -67,6 +67,9 @@ func (d *tableBuilder) defineColumn(def *ast.ColumnDef) error {
 func checkNewColumnName(t *catalog.Table, name string) error {
 	if bind.IsSystemColumn(name) {
 		return pgerror.New(pgerror.DuplicateColumn, "column name %q conflicts with a system column name", name)
+	}
+	if name == expr.DomainValue { // a dump would print it as VALUE
+		return pgerror.New(pgerror.ReservedName, "column name %q is reserved", name)
 	}
 	for _, c := range t.Columns {
 		if c.HasName(name) {

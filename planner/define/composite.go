@@ -5,10 +5,11 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/privilege"
+	"github.com/ssmr/ssmr/internal/format"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/privilege"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/bind"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -16,7 +17,7 @@ import (
 
 // createComposite binds CREATE TYPE ... AS (...).
 func (b *binder) createComposite(s *ast.CreateComposite) (*plan.Plan, error) {
-	if err := b.Config.Catalog.Cluster.Require(9, "CREATE TYPE AS a composite type"); err != nil {
+	if err := b.Config.Catalog.Cluster.Require(format.CompositeTypes, "CREATE TYPE AS a composite type"); err != nil {
 		return nil, err
 	}
 	schema, err := b.creationSchema(s.Name)

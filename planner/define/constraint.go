@@ -7,9 +7,9 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/bind"
 )
@@ -126,11 +126,11 @@ func checkStorageKeyType(t datum.Type) error {
 // checkIndexKeyType rejects types that a global index key cannot hold. These keys only need to support equality
 // lookups.
 func checkIndexKeyType(t datum.Type) error {
-	if t.Is(datum.JSON) {
-		return pgerror.New(pgerror.UndefinedObject, `data type json has no default operator class for access method "btree"`).
+	if !t.IsComparable() && !t.IsArray() {
+		return pgerror.New(pgerror.UndefinedObject, `data type %s has no default operator class for access method "btree"`, t).
 			WithHint("You must specify an operator class for the index or define a default operator class for the data type.")
 	}
-	if elem, _ := t.Elem(); elem.Is(datum.JSON) || t.IsComposite() || elem.IsComposite() {
+	if elem, _ := t.Elem(); !t.IsComparable() || t.IsComposite() || elem.IsComposite() {
 		return pgerror.NotSupported("a key of type %s", t)
 	}
 	return nil

@@ -4,9 +4,10 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/privilege"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/privilege"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/bind"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -25,7 +26,7 @@ func (b *binder) alterDefaultPrivileges(s *ast.AlterDefaults) (*plan.Plan, error
 	}
 	if s.Grant.On == ast.OnRoutinesOfSchema {
 		class, what = catalog.RoutineClass, "function"
-		if err := b.Config.Catalog.Cluster.Require(9, "ALTER DEFAULT PRIVILEGES ON FUNCTIONS"); err != nil {
+		if err := b.Config.Catalog.Cluster.Require(format.Routines, "ALTER DEFAULT PRIVILEGES ON FUNCTIONS"); err != nil {
 			return nil, err
 		}
 	}

@@ -10,15 +10,15 @@ import (
 	"github.com/cockroachdb/datadriven"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/privilege"
-	"github.com/ssmr/ssmr/internal/session"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/privilege"
+	"github.com/ssmr/ssmr/internal/sql/session"
 	"github.com/ssmr/ssmr/planner"
 	"github.com/ssmr/ssmr/planner/bind/bindtest"
 	"github.com/ssmr/ssmr/planner/execute"
-	"github.com/ssmr/ssmr/planner/execute/executetest"
+	"github.com/ssmr/ssmr/tests/lib/memcluster"
 )
 
 // TestGolden runs the scripts in testdata, whose only command is "ddl". For each statement it prints the notices,
@@ -26,12 +26,7 @@ import (
 // runs in a superuser's session so that the plans are applied as in a server.
 func TestGolden(t *testing.T) {
 	bindtest.RunScripts(t, "testdata", func(t *testing.T) bindtest.Runner {
-		cluster, out := executetest.New(2), &output{}
-		for cluster.Catalog().Version < 100 { // the fake numbers objects by catalog version; skip the OIDs of system objects
-			if err := cluster.ChangeEntries(t.Context(), catalog.EntryChange{}); err != nil {
-				t.Fatal(err)
-			}
-		}
+		cluster, out := memcluster.New(t, 2), &output{}
 		executor, err := execute.New(execute.Config{}, cluster.Dependencies())
 		if err != nil {
 			t.Fatal(err)

@@ -6,10 +6,10 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -348,7 +348,7 @@ func (d *dropBuilder) alterTables(list []dependentObject) (changes []*plan.Alter
 		if err := a.finish(d.Context); err != nil {
 			return nil, err
 		}
-		if len(a.plan.Altered) > 0 || slices.ContainsFunc(alterers, func(o *tableAlterer) bool { return altersFollower(a.plan, o.base.ID) }) { // could conflict with the changes to the other tables
+		if len(a.plan.Altered) > 0 || slices.ContainsFunc(alterers, func(o *tableAlterer) bool { return altersFollowingTable(a.plan, o.base.ID) }) { // could conflict with the changes to the other tables
 			return nil, pgerror.NotSupported("cascading a drop to a column that another table depends on")
 		}
 		views := slices.DeleteFunc(a.plan.Drop.Tables, func(v catalog.TableRef) bool { return early[v.ID] })

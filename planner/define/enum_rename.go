@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/bind"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -85,7 +85,7 @@ func (r *enumRenamer) table(t *catalog.Table, out *plan.TypeRewrite) error {
 	}
 	r.Names.DependOnTable(t)
 	a.changed, out.Tables = true, append(out.Tables, a.plan)
-	if err := a.finish(r.Context); err != nil || len(a.plan.Followers) == 0 {
+	if err := a.finish(r.Context); err != nil || len(a.plan.Following) == 0 {
 		return err
 	}
 	return pgerror.NotSupported("ALTER TYPE ... RENAME VALUE for an enum in the key of a table with followers").

@@ -5,9 +5,10 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/privilege"
+	"github.com/ssmr/ssmr/internal/format"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/privilege"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/bind"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -29,11 +30,12 @@ func (b *binder) createExtension(s *ast.CreateExtension) (*plan.Plan, error) {
 		return nil, pgerror.NotSupported("extension %q", s.Name.Name).At(s.Name.Position())
 	}
 	if s.Name.Name == "unaccent" || s.Name.Name == string(catalog.ModDateTime) {
-		if err := b.Config.Catalog.Cluster.Require(9, "extension %s", s.Name.Name); err != nil {
+		if err := b.Config.Catalog.Cluster.Require(format.ContribExtensions, "extension %s", s.Name.Name); err != nil {
 			return nil, err
 		}
 	}
-	if s.Name.Name == catalog.StatementsExtension && !b.actor().Superuser { // the others give no access to other roles' data
+	trusted := s.Name.Name != catalog.StatementsExtension && s.Name.Name != string(catalog.ModDateTime) // as in PostgreSQL
+	if !trusted && !b.actor().Superuser {
 		return nil, pgerror.New(pgerror.InsufficientPrivilege, "permission denied to create extension %q", s.Name.Name).
 			WithHint("Must be superuser to create this extension.")
 	}

@@ -8,10 +8,11 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/privilege"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/privilege"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -22,9 +23,10 @@ import (
 
 // followChange is the state of one ALTER TABLE with regard to placement.follow.
 type followChange struct {
-	declared bool // the statement sets the option
-	reset    bool // the statement resets the option
-	mayStart bool // a table that awaits its key may start to follow it
+	declared    bool // the statement sets the option
+	reset       bool // the statement resets the option
+	resetRegion bool // the statement resets require_column
+	mayStart    bool // a table that awaits its key may start to follow it
 	// parent is the new descriptor of the parent table if the statement alters that table first. Otherwise it is nil.
 	parent *catalog.Table
 }
@@ -40,9 +42,9 @@ func followOption(list []ast.Option) (key string, found bool, err error) {
 	return key, found, err
 }
 
-// checkFollowerOptions rejects the options that a follower takes from its parent. The exception is "require", which
+// checkFollowingOptions rejects the options that a following table takes from its parent. The exception is "require", which
 // also applies while a table awaits its key.
-func checkFollowerOptions(t *catalog.Table, list []ast.Option) error {
+func checkFollowingOptions(t *catalog.Table, list []ast.Option) error {
 	return eachOption(list, func(o *optionItem) error {
 		if o.Name == catalog.FollowOption || o.Name == "require" || o.Name == "oids" || isIgnoredStorageOption(o.Name) {
 			return nil
@@ -62,13 +64,13 @@ func (b *binder) declareFollow(key string) error {
 		return pgerror.New(pgerror.InvalidParameterValue, "invalid value for option %q: %s", catalog.FollowOption, key).
 			WithHint("Specify the name of a foreign key constraint of the table.")
 	}
-	if err := b.Config.Catalog.Cluster.Require(8, "option %q", catalog.FollowOption); err != nil {
+	if err := b.Config.Catalog.Cluster.Require(format.FollowingTables, "option %q", catalog.FollowOption); err != nil {
 		return err
 	}
 	return nil
 }
 
-// resetFollow is the action of ALTER TABLE that makes a follower an ordinary table.
+// resetFollow is the action of ALTER TABLE that makes a following table an ordinary table.
 const resetFollow = "RESET ('" + catalog.FollowOption + "')"
 
 // alterStatement returns an ALTER TABLE statement for a hint, which the session can run as it is.
@@ -171,7 +173,7 @@ func (b *binder) mayAwait(reason *pgerror.Error) bool {
 	return b.Config.ForwardReferences && reason.Code == pgerror.UndefinedObject
 }
 
-// requireFollowable requires the privilege to give parent a new follower. A follower adds to the size of the placement
+// requireFollowable requires the privilege to make a table follow parent. That table adds to the size of the placement
 // groups and shows in which of them each parent row is. It therefore needs the same privilege as a table that shares
 // them.
 func (b *binder) requireFollowable(parent *catalog.Table) {
@@ -180,7 +182,7 @@ func (b *binder) requireFollowable(parent *catalog.Table) {
 	}
 }
 
-// startFollowing turns a table without placement groups that awaits its key into a follower of parent.
+// startFollowing turns a table without placement groups that awaits its key into one that follows parent.
 func (d *tableBuilder) startFollowing(parent *catalog.Table) error {
 	t := d.table
 	columns := make([]int, parent.Placement.Group.Columns)
@@ -205,7 +207,7 @@ func (d *tableBuilder) startFollowing(parent *catalog.Table) error {
 	return nil
 }
 
-// inheritPlacement gives a follower the placement, the rules and the types of the group columns of its parent.
+// inheritPlacement gives a following table the placement, the rules and the types of the group columns of its parent.
 func inheritPlacement(t, parent *catalog.Table) {
 	p := parent.Placement
 	p.Follow, p.AwaitedKey = t.Placement.Follow, t.Placement.AwaitedKey
@@ -255,7 +257,7 @@ func (a *tableAlterer) setFollowOption(x *ast.SetOptions) error {
 			return err
 		}
 	}
-	if err := checkFollowerOptions(t, x.Options); err != nil || !found || t.Follows() && key == t.FollowOptionValue() {
+	if err := checkFollowingOptions(t, x.Options); err != nil || !found || t.Follows() && key == t.FollowOptionValue() {
 		return err
 	}
 	if c := a.regionColumn(); c >= 0 && !t.Follows() {
@@ -268,7 +270,7 @@ func (a *tableAlterer) setFollowOption(x *ast.SetOptions) error {
 	return nil
 }
 
-// stopFollowing makes a follower await its key. It does nothing to other tables.
+// stopFollowing makes a following table await its key. It does nothing to other tables.
 func (a *tableAlterer) stopFollowing() {
 	t := a.table
 	if !t.Follows() {
@@ -301,7 +303,7 @@ func (a *tableAlterer) keyWillBeValid(k *catalog.ForeignKey) bool {
 	return k.Valid() || k.OID == 0 && k.Building || slices.Contains(a.plan.Validate, k.OID)
 }
 
-// finishFollow decides whether the altered table is a follower, after all of the statement's actions.
+// finishFollow decides whether the altered table is a following table, after all of the statement's actions.
 func (a *tableAlterer) finishFollow() error {
 	t := a.table
 	if t.Follows() {
@@ -316,13 +318,13 @@ func (a *tableAlterer) finishFollow() error {
 	parent, reason := a.binder.followedParent(t, a.follow.parent, a.keyWillBeValid)
 	switch {
 	case reason == nil:
-		return a.rewriteAsFollower(parent)
+		return a.rewriteAsFollowing(parent)
 	case a.follow.declared && !a.binder.mayAwait(reason):
 		return reason
 	case a.base.Follows() && a.base.Rules.RegionKey != 0:
 		return pgerror.New(pgerror.DependentObjectsStillExist, "table %q would no longer follow foreign key %q", t.Name, t.Placement.AwaitedKey).
 			WithDetail("The table takes the region of each row from its parent.").
-			WithHint("Use %s first. Its rows are then stored in any region.", a.binder.alterStatement(t, resetFollow))
+			WithHint("Use %s first. Its rows are then stored in any region.", a.binder.alterStatement(t, resetFollowAndRegion))
 	case a.base.Follows():
 		a.plan.Notices = append(a.plan.Notices, plan.Notice{Code: pgerror.SuccessfulCompletion, Detail: reason.Detail,
 			Message: fmt.Sprintf("table %q no longer follows foreign key %q", t.Name, t.Placement.AwaitedKey),
@@ -333,7 +335,7 @@ func (a *tableAlterer) finishFollow() error {
 	return nil
 }
 
-// checkStillFollows rejects changes of a follower's key or requirements that would have prevented it from following.
+// checkStillFollows rejects changes of a following table's key or requirements that would have prevented it from following.
 func (a *tableAlterer) checkStillFollows() error {
 	t := a.table
 	parent, reason := a.binder.followedParent(t, a.follow.parent, a.keyWillBeValid)
@@ -346,11 +348,11 @@ func (a *tableAlterer) checkStillFollows() error {
 	return nil
 }
 
-// rewriteAsFollower makes a table that awaits its key follow it.
-func (a *tableAlterer) rewriteAsFollower(parent *catalog.Table) error {
+// rewriteAsFollowing makes a table that awaits its key follow it.
+func (a *tableAlterer) rewriteAsFollowing(parent *catalog.Table) error {
 	if a.follow.parent == nil {
 		a.binder.requireFollowable(parent)
-		a.mutableTable(parent) // a statement that does not know the follower must no longer change the parent's rows
+		a.mutableTable(parent) // a statement that does not know the following table must no longer change the parent's rows
 	}
 	if err := a.completeStorageKey(); err != nil {
 		return err

@@ -7,13 +7,14 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/sqlquote"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// alterFollowers adds the changes to the plan that the altered table causes in its followers, and in the tables that
+// alterFollowingTables adds the changes to the plan that the altered table causes in its following tables, and in the tables that
 // await a key to it.
-func (a *tableAlterer) alterFollowers(ctx context.Context) error {
+func (a *tableAlterer) alterFollowingTables(ctx context.Context) error {
 	b := a.binder
 	for _, r := range b.Config.Catalog.ReferencingKeys(a.base) {
 		if r.Table.OID == a.base.OID || b.dropping[r.Table.ID] || !r.Followed() && !a.enablesFollowing(r) {
@@ -39,7 +40,7 @@ func (a *tableAlterer) alterFollowers(ctx context.Context) error {
 		if err := f.finish(ctx); err != nil {
 			return err
 		}
-		a.plan.Followers = append(a.plan.Followers, f.plan)
+		a.plan.Following = append(a.plan.Following, f.plan)
 	}
 	return nil
 }
@@ -62,9 +63,9 @@ func sameInheritance(old, next *catalog.Table) bool {
 		old.Rules.Fallback == next.Rules.Fallback && old.Rules.Budget == next.Rules.Budget
 }
 
-// altersFollower reports whether a plan changes a table as a follower, at any level.
-func altersFollower(p *plan.AlterTable, id object.TableID) bool {
-	return slices.ContainsFunc(p.Followers, func(f *plan.AlterTable) bool { return f.Spec.Base.ID == id || altersFollower(f, id) })
+// altersFollowingTable reports whether a plan changes a table because its parent changes, at any level.
+func altersFollowingTable(p *plan.AlterTable, id object.TableID) bool {
+	return slices.ContainsFunc(p.Following, func(f *plan.AlterTable) bool { return f.Spec.Base.ID == id || altersFollowingTable(f, id) })
 }
 
 // tableColumn identifies a column.
@@ -136,5 +137,5 @@ func (b *binder) errGroupMeaning(g catalog.PlacementGroup, t *catalog.Table, col
 	}
 	return pgerror.New(pgerror.InvalidTableDefinition, "column %q of table %q does not identify placement groups %q", t.Columns[column].Name, t.Name, g.Name).
 		WithDetail("The column references table %q, and no foreign key connects it with column %q of table %q.", parent.Name, member.Columns[memberColumn].Name, member.Name).
-		WithHint("To keep each row with its parent, set '%s' = '%s' for table %q instead.", catalog.FollowOption, k.Name, t.Name)
+		WithHint("To keep each row with its parent, set '%s' = %s for table %q instead.", catalog.FollowOption, sqlquote.Literal(k.Name), t.Name)
 }

@@ -10,13 +10,15 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
-	"github.com/ssmr/ssmr/internal/index"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/privilege"
+	"github.com/ssmr/ssmr/internal/format"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/index"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/privilege"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/bind"
+	"github.com/ssmr/ssmr/planner/pgcatalog"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -92,6 +94,9 @@ func (a *tableAlterer) defineIndex(s *ast.CreateIndex) error {
 		if err != nil {
 			return err
 		}
+		if k.Operators != "" && !pgcatalog.IsOperatorClass(k.Operators) {
+			return pgerror.New(pgerror.UndefinedObject, "operator class %q does not exist for access method %q", k.Operators, x.Method)
+		}
 		if x.Global() {
 			if err := checkIndexKeyType(k.Type); err != nil {
 				return err
@@ -128,7 +133,7 @@ func (a *tableAlterer) defineIndex(s *ast.CreateIndex) error {
 	}
 	switch {
 	case x.Global() || localEntries(a.table, *added) != nil:
-	case a.binder.Config.Catalog.Cluster.Version < 9:
+	case !a.binder.Config.Catalog.Cluster.Has(format.InvertedIndexes):
 		a.noticeUnusedIndex(added, "Index entries are maintained only for btree and hash indexes on columns, lower(), upper(), jsonb text fields and simple operators.")
 	default:
 		a.noticeUnusedIndex(added, "Index entries are not maintained for this combination of access method, key types and expressions.")

@@ -6,10 +6,11 @@ import (
 	"strconv"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
-	"github.com/ssmr/ssmr/internal/index"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/format"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/index"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/bind"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -20,7 +21,7 @@ import (
 //
 // Both features need format version 9. Before that, such an index is only a definition.
 func (d *tableBuilder) chooseIndexStorage(x *catalog.Index) error {
-	if x.Global() || x.TooCostly || d.binder.Config.Catalog.Cluster.Version < 9 {
+	if x.Global() || x.TooCostly || !d.binder.Config.Catalog.Cluster.Has(format.InvertedIndexes) {
 		return nil
 	}
 	x.Inverted, x.Keys = index.ShouldInvert(x), slices.Clone(x.Keys)

@@ -6,9 +6,9 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -32,6 +32,12 @@ func (b *binder) createOperator(s *ast.CreateOperator) (*plan.Plan, error) {
 	d := &catalog.Definition{Class: catalog.OperatorClass, Schema: schema, Name: o.Signature(), Operator: o}
 	if b.Config.Catalog.Definition(d.FullName()) != nil {
 		return nil, b.Privileges.ErrorOr(pgerror.New(duplicateFunction, "operator %s already exists", o.Name))
+	}
+	for _, related := range []catalog.Operator{{Name: o.Commutator, Left: o.Right, Right: o.Left}, {Name: o.Negator, Left: o.Left, Right: o.Right}} {
+		name := catalog.QualifiedName{Schema: schema, Name: related.Signature(), Space: catalog.OperatorNames}
+		if other := b.Config.Catalog.Definition(name); other != nil { // the link applies in both directions
+			b.Privileges.RequireOwnership(other.OID, other.Class)
+		}
 	}
 	return b.storeDefinition(tag, d), nil
 }

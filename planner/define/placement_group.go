@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/privilege"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/privilege"
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
@@ -68,6 +68,17 @@ func parseGroupColumns(t *catalog.Table, list string) (columns []int, err error)
 		columns = append(columns, i)
 	}
 	return columns, nil
+}
+
+// checkGroupColumnName fails if the option placement.group lists a column, and could not list it under a new name.
+// A dump of the table could not be restored.
+func checkGroupColumnName(t *catalog.Table, column int, name string) error {
+	listed := t.FollowOptionValue() == "" && slices.Contains(t.PrimaryKey[:t.Placement.Group.Columns], column)
+	if !listed || !strings.Contains(name, ",") && strings.TrimSpace(name) == name {
+		return nil
+	}
+	return pgerror.New(pgerror.InvalidTableDefinition, "column name %q cannot be used in option %q", name, catalog.GroupOption).
+		WithHint("Choose a name without commas and without leading or trailing white space.")
 }
 
 // beginsWith reports whether key begins with the given columns, in any order.

@@ -8,18 +8,19 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
 // placementOptions holds the table options that control the placement of rows. Options with a dot in their names
 // belong to the placement policy.
 type placementOptions struct {
-	policy        string
-	options       map[string]string // cloned before each change
-	rules         catalog.PlacementRules
-	regionColumn  string // the value of require_column
-	policyChanged bool   // the placement policy or its options were changed
+	policy            string
+	options           map[string]string // cloned before each change
+	rules             catalog.PlacementRules
+	regionColumn      string // the value of require_column
+	regionColumnReset bool
+	policyChanged     bool // the placement policy or its options were changed
 }
 
 // ruleOptionNames lists the options that apply regardless of the placement policy, in display order.
@@ -135,7 +136,7 @@ func (p *placementOptions) reset(list []ast.Option) error {
 		case "require":
 			p.rules.Require = nil
 		case "require_column":
-			p.regionColumn = ""
+			p.regionColumn, p.regionColumnReset = "", true
 		case "fallback":
 			p.rules.Fallback = ""
 		case "move_limit":

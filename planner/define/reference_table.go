@@ -5,7 +5,8 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/format"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 )
 
 // isReplicatedPolicy reports whether the option placement makes a table a reference table. A plugin that had the name
@@ -24,7 +25,7 @@ func (b *binder) replicatedPlacement(t *catalog.Table, options map[string]string
 	case len(options) > 0:
 		return p, pgerror.New(pgerror.InvalidParameterValue, "placement %q has no option %q", p.Policy, slices.Min(slices.Collect(maps.Keys(options))))
 	}
-	if err := b.Config.Catalog.Cluster.Require(8, "placement %q", p.Policy); err != nil {
+	if err := b.Config.Catalog.Cluster.Require(format.ReferenceTables, "placement %q", p.Policy); err != nil {
 		return p, err
 	}
 	return p, nil

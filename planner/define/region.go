@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 )
 
 // The column that require_column names must be part of the key that the directory stores. The oracle can then enforce
@@ -96,4 +96,18 @@ func (a *tableAlterer) applyRequirements() error {
 	}
 	a.scheduleReinsert()
 	return nil
+}
+
+const resetFollowAndRegion = "RESET ('" + catalog.FollowOption + "', require_column)"
+
+// checkKeepsRegion rejects a statement that takes a following table's inherited require_column away as a side effect. The rewrite
+// would spread the rows over all regions, which cannot be undone. A change of the parent has been checked for the parent.
+func (a *tableAlterer) checkKeepsRegion() error {
+	t := a.table
+	if !a.base.Follows() || a.base.Rules.RegionKey == 0 || t.Rules.RequiresRegion() || a.follow.resetRegion || a.follow.parent != nil {
+		return nil
+	}
+	return pgerror.New(pgerror.DependentObjectsStillExist, "rows of table %q would leave their regions", t.Name).
+		WithDetail("The table takes the region of each row from its parent.").
+		WithHint("Set require or require_column in the same statement. To allow any region, use %s.", a.binder.alterStatement(t, resetFollowAndRegion))
 }

@@ -7,10 +7,11 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/privilege"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/privilege"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/bind"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -28,7 +29,7 @@ func errInvalidFunction(format string, args ...any) *pgerror.Error {
 
 // routineSchema returns the schema for a new routine or operator, after the checks that all of them need.
 func (b *binder) routineSchema(tag string, name ast.TableName) (object.OID, error) {
-	if err := b.Config.Catalog.Cluster.Require(9, "%s", tag); err != nil {
+	if err := b.Config.Catalog.Cluster.Require(format.Routines, "%s", tag); err != nil {
 		return 0, err
 	}
 	schema, err := b.creationSchema(name)

@@ -5,7 +5,8 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/format"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -37,9 +38,9 @@ func (b *binder) setSequenceParameters(d *catalog.Definition, x *ast.SetOptions)
 // applySequenceParameters sets or resets the listed parameters of s.
 func (b *binder) applySequenceParameters(s *catalog.Sequence, list []ast.Option, reset bool) error {
 	err := eachOption(list, func(o *optionItem) (err error) {
-		field, version := &s.Ordered, 10
+		field, feature := &s.Ordered, format.OrderedSequences
 		if o.Name == catalog.LocalToGroupOption {
-			field, version = &s.LocalToGroup, 8
+			field, feature = &s.LocalToGroup, format.GroupLocalSequences
 		} else if o.Name != catalog.OrderedOption {
 			return o.errUnknown().WithHint("The parameters of a sequence are %s and %s.", catalog.LocalToGroupOption, catalog.OrderedOption)
 		}
@@ -47,7 +48,7 @@ func (b *binder) applySequenceParameters(s *catalog.Sequence, list []ast.Option,
 			*field, err = o.bool()
 		}
 		if *field {
-			if err := b.Config.Catalog.Cluster.Require(version, "%s", o.Name); err != nil {
+			if err := b.Config.Catalog.Cluster.Require(feature, "%s", o.Name); err != nil {
 				return err
 			}
 		}

@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/expr"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/bind"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -53,7 +53,7 @@ func (a *tableAlterer) rewritePlanner() func(ctx context.Context, t, old *catalo
 }
 
 // changeStorageKey schedules the reinsert that a new storage key requires. It fails for a table with placement
-// groups, other than a follower. The argument what names the operation in the error message.
+// groups, other than a following table. The argument what names the operation in the error message.
 func (a *tableAlterer) changeStorageKey(what string) error {
 	t := a.table
 	a.stopFollowing() // until finishFollow

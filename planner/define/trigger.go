@@ -6,10 +6,11 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/privilege"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/privilege"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/bind"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -39,7 +40,7 @@ func (b *binder) triggerTable(name ast.TableName) (*catalog.Table, error) {
 
 // createTrigger binds CREATE TRIGGER.
 func (b *binder) createTrigger(ctx context.Context, s *ast.CreateTrigger) (*plan.Plan, error) {
-	if err := b.Config.Catalog.Cluster.Require(9, "CREATE TRIGGER"); err != nil {
+	if err := b.Config.Catalog.Cluster.Require(format.Triggers, "CREATE TRIGGER"); err != nil {
 		return nil, err
 	}
 	t, err := b.triggerTable(s.Table)

@@ -6,10 +6,11 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/privilege"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/privilege"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/bind"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -216,7 +217,7 @@ func (d *tableBuilder) inheritDomainAndCollation(i int, of bind.QueryColumn) err
 		c.Domain = nil
 	}
 	err := of.SetCollation(c)
-	c.UsesCType = c.UsesCType && snap.Cluster.Version >= 9
+	c.UsesCType = c.UsesCType && snap.Cluster.Has(format.Collations)
 	return err
 }
 

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"unicode/utf8"
 
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
@@ -80,6 +80,7 @@ func checkError(t testing.TB, text string, err error) {
 	e := pgerror.As(err)
 	if e == nil {
 		t.Fatalf("%q: not a client error: %v", text, err)
+		return
 	}
 	if e.Code == pgerror.InternalError {
 		t.Errorf("%q: %v: %s", text, err, e.Detail)

@@ -49,8 +49,10 @@ func (p *parser) grantRole() (ast.Statement, error) {
 			return nil, err
 		}
 	}
-	if p.atWord("granted") {
-		return nil, p.unsupported(p.pos(), "GRANTED BY")
+	if p.acceptWords("granted", "by") { // pg_dumpall writes it, but a membership does not record its grantor
+		if _, err := p.roleName(); err != nil {
+			return nil, err
+		}
 	}
 	if g.Revoke {
 		p.dropBehavior()

@@ -1,6 +1,6 @@
 package dialect
 
-import "github.com/ssmr/ssmr/internal/pgerror"
+import "github.com/ssmr/ssmr/internal/sql/pgerror"
 
 // MaxParams is the highest allowed n in $n. A higher parameter number is reported as undefined (42P02).
 const MaxParams = 65535

@@ -39,7 +39,7 @@ func (p *parser) prepared() (ast.Statement, error) {
 func (p *parser) prepare(t *lexer.Token) (ast.Statement, error) {
 	if p.atWord("transaction") && p.peek(1).Kind == lexer.KindString {
 		p.i = len(p.toks) - 1
-		return &ast.Unsupported{Pos: at(t), What: "PREPARE TRANSACTION"}, nil
+		return &ast.Unsupported{Pos: at(t), What: ast.PrepareTransaction}, nil
 	}
 	name, err := p.colID()
 	if err != nil {

@@ -4,7 +4,7 @@ import (
 	"context"
 	"testing"
 
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 )
 
 // TestSkeleton checks the text that the Vitess parser receives. It contains only generated keywords and numbered

@@ -3,7 +3,8 @@ package dialect
 import (
 	"strings"
 
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/sqlquote"
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
@@ -65,12 +66,11 @@ func (p *parser) createView() (ast.Statement, error) {
 // recursiveView rewrites the query of a recursive view as a WITH RECURSIVE query, so that it can refer to the
 // view's name.
 func (p *parser) recursiveView(v *ast.CreateView) error {
-	quoted := func(name string) string { return `"` + strings.ReplaceAll(name, `"`, `""`) + `"` }
 	names := make([]string, len(v.Columns))
 	for i, c := range v.Columns {
-		names[i] = quoted(c.Name)
+		names[i] = sqlquote.Ident(c.Name)
 	}
-	view, columns := quoted(v.Name.Name), strings.Join(names, ", ")
+	view, columns := sqlquote.Ident(v.Name.Name), strings.Join(names, ", ")
 	v.Text, v.Offset = "WITH RECURSIVE "+view+" ("+columns+") AS ("+v.Text+") SELECT "+columns+" FROM "+view, 0
 	stmt, err := Parse(p.canceler.ctx, v.Text)
 	if q, ok := stmt.(*ast.Select); ok {

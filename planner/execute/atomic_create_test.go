@@ -8,8 +8,8 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/planner/execute/dml"
 )
 
 // If the oracle and the partitions share a Raft group, new objects are assigned and created in one round of
@@ -72,7 +72,7 @@ func TestAssignAndCreateFailure(t *testing.T) {
 		err  error
 		want string
 	}{
-		{execute.ErrNoSharedLog, ""},
+		{dml.ErrNoSharedLog, ""},
 		{pgerror.New(pgerror.SerializationFailure, "no leader"), ""},
 		{pgerror.New(pgerror.StatementCompletionUnknown, "no answer"), pgerror.StatementCompletionUnknown},
 		{errors.New("broken"), pgerror.StatementCompletionUnknown},

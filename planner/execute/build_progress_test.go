@@ -5,9 +5,13 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/planner/pgcatalog"
 )
 
@@ -33,9 +37,8 @@ func TestBuildReportsProgress(t *testing.T) {
 	if want := []string{"1,4,0"}; !slices.Equal(listed, want) {
 		t.Errorf("jobs are %q, not %q", listed, want)
 	}
-	if left := f.run("SELECT count(*) FROM ssmr.jobs"); left[0] != "0" {
-		t.Errorf("%s are left", left)
-	}
+	// The partitions build the local entries of a unique index in the background.
+	poll.Equal(t, "the number of jobs", "0", func() (string, error) { return f.run("SELECT count(*) FROM ssmr.jobs")[0], nil })
 }
 
 // TestCancelBuildAfterConcurrentSchemaChange checks that canceling a build removes the new index or foreign key, even if the
@@ -69,6 +72,52 @@ func TestCancelBuildAfterConcurrentSchemaChange(t *testing.T) {
 		if f.additions("t") > 0 {
 			t.Errorf("%s: the index or constraint was not removed", sql)
 		}
+	}
+}
+
+// TestFailedBuildWithoutRollback checks that a build fails with 40003 if its index or foreign key could not be removed.
+// Another node completes a build that has no session, so any other error would be wrong.
+func TestFailedBuildWithoutRollback(t *testing.T) {
+	for _, c := range []struct {
+		sql       string
+		completed bool // another session completes the build; otherwise the oracle becomes unreachable
+	}{
+		{"CREATE INDEX made ON t (a)", false},
+		{"CREATE UNIQUE INDEX made ON t (a, id)", false},
+		{"CREATE UNIQUE INDEX made ON t (a, id)", true},
+		{"ALTER TABLE t ADD FOREIGN KEY (id) REFERENCES t", false},
+	} {
+		f := newFixture(t)
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		var failed atomic.Bool
+		f.w.SetHook(func(step string, _ object.PartitionID) error {
+			if f.additions("t") > 0 && !failed.Swap(true) {
+				if c.completed {
+					f.completeIndex("t")
+				}
+				cancel()
+			}
+			if step == "refresh" && failed.Load() && !c.completed {
+				return pgerror.Unavailable("the oracle")
+			}
+			return nil
+		})
+		_, _, err := f.rows(ctx, c.sql)
+		if e := pgerror.As(err); f.additions("t") != 1 || e == nil || e.Code != pgerror.StatementCompletionUnknown {
+			t.Errorf("%+v: left %d additions and returned %v; want 1 and SQLSTATE 40003", c, f.additions("t"), err)
+		}
+	}
+}
+
+// completeIndex marks the first index of a table as built.
+func (f *fixture) completeIndex(name string) {
+	next := *f.w.Catalog().Relation("public", name)
+	next.Indexes = slices.Clone(next.Indexes)
+	next.Indexes[0].Building = false
+	change := catalog.TableChange{Base: catalog.TableRef{ID: next.ID, Version: next.Version, Name: name}, Table: &next}
+	if _, err := f.w.AlterTable(f.t.Context(), change); err != nil {
+		f.t.Error(err)
 	}
 }
 

@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/planner/execute/txn"
 )
 
 // TestParentWithLostLock checks that a READ COMMITTED transaction cannot commit the deletion of a parent row if it
@@ -18,9 +18,9 @@ func TestParentWithLostLock(t *testing.T) {
 		for _, goesOn := range []bool{false, true} {
 			b := newBank(t, "chosen") // row n is in partition n % 3 + 1
 			b.run("CREATE TABLE child (id int PRIMARY KEY, parent int REFERENCES a " + key + ")")
-			tx := b.x.Begin(execute.TransactionOptions{ReadCommitted: true})
+			tx := b.x.Begin(txn.Options{ReadCommitted: true})
 			b.must(tx, "DELETE FROM a WHERE id = 1")
-			b.w.Unlock(tx.ID())
+			b.w.LoseLocks(tx.ID())
 			b.must(nil, "INSERT INTO child VALUES (1, 1)")
 			if goesOn { // take another lock in the same partition
 				b.must(tx, "UPDATE a SET n = 0 WHERE id = 4")
@@ -38,9 +38,9 @@ func TestSerializableParentWithLostLock(t *testing.T) {
 	for _, key := range []string{"", "ON DELETE CASCADE", "ON DELETE SET NULL"} {
 		b := newBank(t, "hash")
 		b.run("CREATE TABLE child (id int PRIMARY KEY, parent int REFERENCES a " + key + ")")
-		deletes, inserts := b.x.Begin(execute.TransactionOptions{}), b.x.Begin(execute.TransactionOptions{ReadCommitted: true})
+		deletes, inserts := b.x.Begin(txn.Options{}), b.x.Begin(txn.Options{ReadCommitted: true})
 		b.must(deletes, "DELETE FROM a WHERE id = 1")
-		b.w.Unlock(deletes.ID())
+		b.w.LoseLocks(deletes.ID())
 		b.must(inserts, "INSERT INTO child VALUES (1, 1)")
 		b.commitFails(deletes, pgerror.SerializationFailure)
 		b.commit(inserts)
@@ -53,9 +53,9 @@ func TestParentIsLockedBeyondLockLimit(t *testing.T) {
 	b := newBank(t, "hash")
 	b.run("CREATE TABLE child (id int PRIMARY KEY, parent int REFERENCES a)")
 	b.run("CREATE TABLE large (id int PRIMARY KEY)")
-	tx := b.x.Begin(execute.TransactionOptions{})
+	tx := b.x.Begin(txn.Options{})
 	defer tx.Rollback()
-	b.must(tx, fmt.Sprintf("INSERT INTO large SELECT generate_series(1, %d)", execute.MaxLocks))
+	b.must(tx, fmt.Sprintf("INSERT INTO large SELECT generate_series(1, %d)", txn.MaxLocks))
 	for id, where := range map[int]string{1: "id = 1", 2: "id > 1 AND id < 3"} {
 		b.must(tx, "DELETE FROM a WHERE "+where)
 		b.fails(nil, fmt.Sprintf("SELECT n FROM a WHERE id = %d FOR KEY SHARE NOWAIT", id), pgerror.LockNotAvailable)
@@ -67,7 +67,7 @@ func TestParentIsLockedBeyondLockLimit(t *testing.T) {
 func TestParentWithoutLocks(t *testing.T) {
 	b := newBank(t, "hash")
 	b.run("CREATE TABLE child (id int PRIMARY KEY, parent int REFERENCES a)")
-	tx := b.x.Begin(execute.TransactionOptions{ReadCommitted: true})
+	tx := b.x.Begin(txn.Options{ReadCommitted: true})
 	b.must(tx, "DELETE FROM a WHERE id = 1")
 	tx.Unlock()
 	b.must(nil, "INSERT INTO child VALUES (1, 1)")
@@ -79,12 +79,30 @@ func TestParentWithoutLocks(t *testing.T) {
 func TestChildWithLostLock(t *testing.T) {
 	b := newBank(t, "hash")
 	b.run("CREATE TABLE child (id int PRIMARY KEY, parent int REFERENCES a)")
-	inserts, deletes := b.x.Begin(execute.TransactionOptions{}), b.x.Begin(execute.TransactionOptions{ReadCommitted: true})
+	inserts, deletes := b.x.Begin(txn.Options{}), b.x.Begin(txn.Options{ReadCommitted: true})
 	b.must(inserts, "INSERT INTO child VALUES (1, 1)")
-	b.w.Unlock(inserts.ID())
+	b.w.LoseLocks(inserts.ID())
 	b.must(deletes, "DELETE FROM a WHERE id = 1")
 	b.commitFails(inserts, pgerror.SerializationFailure)
 	b.commit(deletes)
+}
+
+// TestLostLockIsTakenAgainAfterMove checks that a second lock in a row's new partition does not hide the loss of the first
+// one, even after the transaction has released its other locks in the old partition.
+func TestLostLockIsTakenAgainAfterMove(t *testing.T) {
+	b := newBank(t, "chosen") // rows 1 and 4 share a partition
+	tx := b.x.Begin(txn.Options{ReadCommitted: true})
+	b.must(tx, "SELECT n FROM a WHERE id = 1 FOR UPDATE")
+	tx.Savepoint("s")
+	b.must(tx, "SELECT n FROM a WHERE id = 4 FOR UPDATE")
+	b.w.LoseLocks(tx.ID())
+	b.move(1)
+	b.must(nil, "UPDATE a SET n = 7 WHERE id = 1")
+	b.must(tx, "SELECT n FROM a WHERE n = 7 FOR UPDATE")
+	if err := tx.RollbackTo("s"); err != nil {
+		t.Fatal(err)
+	}
+	b.commitFails(tx, pgerror.SerializationFailure)
 }
 
 // TestScannedRowsAreLockedInOwningPartition checks that a row found by a scan is locked in the partition that stores it,
@@ -95,7 +113,7 @@ func TestScannedRowsAreLockedInOwningPartition(t *testing.T) {
 	b.run("UPDATE a SET n = 7 WHERE id = 1")
 	b.move(1)
 	b.w.SetCached(b.id(1), object.Location{})
-	tx := b.x.Begin(execute.TransactionOptions{ReadCommitted: true})
+	tx := b.x.Begin(txn.Options{ReadCommitted: true})
 	defer tx.Rollback()
 	b.must(tx, "DELETE FROM a WHERE n = 7")
 	if held, lives := b.w.Held(), b.w.Where(b.id(1))[0]; len(held) != 1 || held[0].Partition != lives {
@@ -111,9 +129,9 @@ func TestReadColumnsAreValidatedAfterRangeUpdate(t *testing.T) {
 	b.run("CREATE TABLE busy (id int PRIMARY KEY) WITH (placement = 'chosen')")
 	b.run("CREATE TABLE large (id int PRIMARY KEY) WITH (placement = 'chosen')")
 	b.run("ALTER TABLE a ADD COLUMN x int")
-	tx := b.x.Begin(execute.TransactionOptions{})
+	tx := b.x.Begin(txn.Options{})
 	defer tx.Rollback()
-	b.must(tx, fmt.Sprintf("INSERT INTO large SELECT 3 * g FROM generate_series(1, %d) AS g", execute.MaxLocks))
+	b.must(tx, fmt.Sprintf("INSERT INTO large SELECT 3 * g FROM generate_series(1, %d) AS g", txn.MaxLocks))
 	b.want(tx, "SELECT n FROM a WHERE id = 1", "100")
 	b.must(tx, "SELECT n FROM a WHERE id > 50")
 	b.run("UPDATE a SET n = n + 10 WHERE id = 1")
@@ -125,7 +143,7 @@ func TestReadColumnsAreValidatedAfterRangeUpdate(t *testing.T) {
 // transaction's writes.
 func TestLockingQueryIsConsistent(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
-		other := b.x.Begin(execute.TransactionOptions{})
+		other := b.x.Begin(txn.Options{})
 		b.must(other, "UPDATE a SET n = 90 WHERE id = 1")
 		b.must(other, "INSERT INTO a VALUES (50, 10)")
 		var committed atomic.Bool
@@ -182,7 +200,7 @@ func TestCascadeFindsRekeyedChild(t *testing.T) {
 		}
 		return nil
 	})
-	tx := b.x.Begin(execute.TransactionOptions{ReadCommitted: true})
+	tx := b.x.Begin(txn.Options{ReadCommitted: true})
 	b.must(tx, "UPDATE a SET id = 70 WHERE id = 1")
 	b.commit(tx)
 	b.want(nil, "SELECT parent FROM child", "70")
@@ -195,11 +213,11 @@ func TestLockingQueryLocksInOwningPartition(t *testing.T) {
 		b.run("UPDATE a SET n = 7 WHERE id = 1")
 		b.move(1)
 		b.w.SetCached(b.id(1), object.Location{})
-		tx := b.x.Begin(execute.TransactionOptions{ReadCommitted: true})
+		tx := b.x.Begin(txn.Options{ReadCommitted: true})
 		b.must(tx, "SELECT id FROM a "+rest+" FOR UPDATE")
 		lives, locked := b.w.Where(b.id(1))[0], false
 		for _, held := range b.w.Held() {
-			locked = locked || held.ID == b.id(1) && held.Partition == lives
+			locked = locked || held.Object == b.id(1) && held.Partition == lives
 		}
 		if !locked {
 			t.Errorf("%s: the row lives in partition %d; locks: %q", rest, lives, fmt.Sprint(b.w.Held()))

@@ -4,8 +4,8 @@ import (
 	"context"
 	"testing"
 
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/planner/execute/txn"
 )
 
 // failing lists statements that fail, each with its SQLSTATE and a write that would remove or change the error.
@@ -46,7 +46,7 @@ func TestErrorRowsJoinReadSet(t *testing.T) {
 			both(t, func(t *testing.T, b *bank) {
 				prepareErrorCases(b)
 				for _, changed := range []bool{false, true} {
-					tx := b.x.Begin(execute.TransactionOptions{})
+					tx := b.x.Begin(txn.Options{})
 					if err := tx.Savepoint("s"); err != nil {
 						t.Fatal(err)
 					}
@@ -76,7 +76,7 @@ func TestErrorsAreConsistentWithEarlierReads(t *testing.T) {
 			both(t, func(t *testing.T, b *bank) {
 				prepareErrorCases(b)
 				for id := 4; id <= accounts; id++ { // covers the failing row's partition and others
-					tx := b.x.Begin(execute.TransactionOptions{})
+					tx := b.x.Begin(txn.Options{})
 					b.must(tx, "SELECT n FROM a WHERE id = "+string(rune('0'+id)))
 					b.must(nil, "UPDATE a SET n = n + 1 WHERE id = "+string(rune('0'+id)))
 					b.fails(tx, c.sql, pgerror.SerializationFailure)
@@ -92,7 +92,7 @@ func TestErrorsAreConsistentWithEarlierReads(t *testing.T) {
 func TestOverwrittenValueCausesNoError(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
 		prepareErrorCases(b)
-		tx := b.x.Begin(execute.TransactionOptions{})
+		tx := b.x.Begin(txn.Options{})
 		b.must(tx, "UPDATE a SET n = 100 WHERE id = 3")
 		b.want(tx, "SELECT count(*) FROM a WHERE 1 / n = 0", "6")
 		b.must(tx, "UPDATE a SET n = n + 1 WHERE 1 / n = 0")
@@ -106,8 +106,8 @@ func TestOverwrittenValueCausesNoError(t *testing.T) {
 func TestErrorAfterFirstRowsJoinsReadSet(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
 		prepareErrorCases(b)
-		b.w.ChunkRows = 1
-		tx := b.x.Begin(execute.TransactionOptions{})
+		b.w.ChunkBytes = 1
+		tx := b.x.Begin(txn.Options{})
 		e, err := b.startIn(context.Background(), "SELECT id, 1 / (n + id - 6) FROM a ORDER BY id", tx)
 		if err != nil {
 			t.Fatal(err)

@@ -12,29 +12,32 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr/sqlfn"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr/sqlfn"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/bind"
 	"github.com/ssmr/ssmr/planner/define"
 	"github.com/ssmr/ssmr/planner/dialect"
 	"github.com/ssmr/ssmr/planner/execute"
-	"github.com/ssmr/ssmr/planner/execute/executetest"
 	"github.com/ssmr/ssmr/planner/execute/move"
 	"github.com/ssmr/ssmr/planner/execute/routing"
+	"github.com/ssmr/ssmr/planner/execute/stmt"
+	"github.com/ssmr/ssmr/planner/execute/txn"
+	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/tests/lib/memcluster"
 )
 
-// fixture is an executor that runs on an in-memory fake cluster.
+// fixture is an executor that runs on an in-memory cluster.
 type fixture struct {
 	t *testing.T
-	w *executetest.FakeCluster
+	w *memcluster.Cluster
 	x *execute.Executor
-	s execute.Settings
+	s stmt.Settings
 }
 
 func newFixture(t *testing.T, edit ...func(*execute.Config, *execute.Dependencies)) *fixture {
-	w := executetest.New(4)
+	w := memcluster.New(t, 4)
 	cfg := execute.Config{RetryBudget: 100 * time.Millisecond, MaxRounds: 5}
 	deps := w.Dependencies()
 	for _, f := range edit {
@@ -44,7 +47,7 @@ func newFixture(t *testing.T, edit ...func(*execute.Config, *execute.Dependencie
 	if err != nil {
 		t.Fatal(err)
 	}
-	f := &fixture{t: t, w: w, x: x, s: execute.Settings{Session: &sqlfn.Session{}}}
+	f := &fixture{t: t, w: w, x: x, s: stmt.Settings{Session: &sqlfn.Session{}}}
 	f.run("CREATE TABLE t (id int PRIMARY KEY, a int)")
 	f.run("CREATE TABLE d (id int PRIMARY KEY, a int) WITH (placement = 'chosen')")
 	f.run("INSERT INTO t SELECT g, g % 10 FROM generate_series(1, 200) AS g")
@@ -58,17 +61,22 @@ func (f *fixture) start(ctx context.Context, sql string) (*execute.Execution, er
 }
 
 // startIn plans and starts a statement in tx, or in autocommit mode if tx is nil.
-func (f *fixture) startIn(ctx context.Context, sql string, tx *execute.Transaction) (*execute.Execution, error) {
+func (f *fixture) startIn(ctx context.Context, sql string, tx *txn.Transaction) (*execute.Execution, error) {
+	f.t.Helper()
+	return f.x.Start(ctx, f.bind(sql), nil, &f.s, tx)
+}
+
+func (f *fixture) bind(sql string) *plan.Plan {
 	f.t.Helper()
 	tree, err := dialect.Parse(context.Background(), sql)
 	if err != nil {
 		f.t.Fatal(err)
 	}
-	p, err := define.Statement(context.Background(), tree, bind.Config{Catalog: f.w.Catalog(), PlacementPolicies: f.w})
+	p, err := define.Statement(context.Background(), tree, bind.Config{Catalog: f.w.UnfencedCatalog(), PlacementPolicies: f.w})
 	if err != nil {
 		f.t.Fatal(err)
 	}
-	return f.x.Start(ctx, p, nil, &f.s, tx)
+	return p
 }
 
 // rows runs a statement to completion and returns its rows as text, and its command tag.
@@ -111,7 +119,7 @@ func code(err error) string {
 	return ""
 }
 
-// count installs a hook that counts the fake cluster's calls of the named steps.
+// count installs a hook that counts the cluster's calls of the named steps.
 func (f *fixture) count(steps ...string) *atomic.Int64 {
 	n := new(atomic.Int64)
 	f.w.SetHook(func(step string, _ object.PartitionID) error {
@@ -125,7 +133,7 @@ func (f *fixture) count(steps ...string) *atomic.Int64 {
 
 func TestMergeByKeyOrder(t *testing.T) {
 	f := newFixture(t)
-	f.w.ChunkRows = 3
+	f.w.ChunkBytes = 8
 	for _, order := range []string{"", " DESC"} {
 		out := f.run("SELECT id FROM t ORDER BY id" + order)
 		var want []string
@@ -150,7 +158,7 @@ func TestTopNIsSorted(t *testing.T) {
 
 func TestLimitStopsEarly(t *testing.T) {
 	f := newFixture(t)
-	f.w.ChunkRows = 1
+	f.w.ChunkBytes = 1
 	next := f.count("next")
 	if got := f.run("SELECT id FROM t LIMIT 2"); len(got) != 2 {
 		t.Errorf("got %v", got)
@@ -168,7 +176,7 @@ func TestLimitStopsEarly(t *testing.T) {
 // closed before its last row.
 func TestScanBackpressure(t *testing.T) {
 	f := newFixture(t)
-	f.w.ChunkRows = 1
+	f.w.ChunkBytes = 1
 	calls := f.count("read", "next")
 	e, err := f.start(context.Background(), "SELECT id, a FROM t")
 	if err != nil {
@@ -226,7 +234,7 @@ func TestStatementsUseTransactionMemoryLimit(t *testing.T) {
 		"INSERT INTO s SELECT g, repeat('x', 1000) FROM generate_series(201, 300) AS g",
 		"UPDATE s SET a = 'y' RETURNING repeat(a, 1000)",
 	} {
-		tx := f.x.Begin(execute.TransactionOptions{})
+		tx := f.x.Begin(txn.Options{})
 		_, err := f.startIn(context.Background(), sql, tx)
 		tx.Rollback()
 		if e := pgerror.As(err); e == nil || e.Code != pgerror.ProgramLimitExceeded || !strings.Contains(e.Hint, "limits.transaction") {
@@ -240,7 +248,7 @@ func TestStatementsUseTransactionMemoryLimit(t *testing.T) {
 
 func TestLostCursor(t *testing.T) {
 	f := newFixture(t)
-	f.w.ChunkRows = 1
+	f.w.ChunkBytes = 1
 	lost := pgerror.New(pgerror.SerializationFailure, "the read was interrupted")
 	f.w.SetHook(func(step string, _ object.PartitionID) error {
 		if step == "next" {
@@ -275,7 +283,7 @@ func TestScanReturnsNoRowsUntilAllPartitionsRespond(t *testing.T) {
 			}
 			return nil
 		})
-		f.w.ChunkRows = 1
+		f.w.ChunkBytes = 1
 		out, _, err := f.rows(context.Background(), sql)
 		if !errors.Is(err, routing.ErrRestart) || len(out) > 0 {
 			t.Errorf("%s: %d rows, and %v, want ErrRestart", sql, len(out), err)
@@ -325,7 +333,7 @@ func TestDescriptorMissing(t *testing.T) {
 
 func TestCancelDuringScan(t *testing.T) {
 	f := newFixture(t)
-	f.w.ChunkRows = 1
+	f.w.ChunkBytes = 1
 	e, err := f.start(context.Background(), "SELECT id FROM t")
 	if err != nil {
 		t.Fatal(err)
@@ -374,7 +382,7 @@ func TestPolicyResultIsValidated(t *testing.T) {
 
 // alwaysWrongPartition rejects every request with WrongPartition while its on field is set.
 type alwaysWrongPartition struct {
-	execute.Partitions
+	txn.Partitions
 	on bool
 }
 
@@ -429,7 +437,7 @@ func TestDuplicateKeysWithinInsert(t *testing.T) {
 
 // watched records the MaxStaleness of each read request.
 type watched struct {
-	execute.Partitions
+	txn.Partitions
 	staleness []int64
 }
 
@@ -545,7 +553,7 @@ func TestNextValues(t *testing.T) {
 	for range 10 {
 		go func() {
 			for range 100 {
-				v, err := f.x.NextValue(context.Background(), nil, &execute.Settings{}, sequence)
+				v, err := f.x.NextValue(context.Background(), nil, &stmt.Settings{}, sequence)
 				if err != nil {
 					v = -1
 				}

@@ -3,50 +3,30 @@ package execute
 import (
 	"context"
 	"errors"
-	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
-	"github.com/ssmr/ssmr/internal/expr/sqlfn"
-	"github.com/ssmr/ssmr/internal/memory"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/planner/execute/dml"
 	"github.com/ssmr/ssmr/planner/execute/operator"
-	"github.com/ssmr/ssmr/planner/execute/recording"
 	"github.com/ssmr/ssmr/planner/execute/routing"
-	"github.com/ssmr/ssmr/planner/execute/trigger"
+	"github.com/ssmr/ssmr/planner/execute/scans"
+	"github.com/ssmr/ssmr/planner/execute/stmt"
+	"github.com/ssmr/ssmr/planner/execute/txn"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
 // Execution is a running plan. It is not safe for concurrent use. The context passed to a method applies only to
 // that call.
-//
-// An Execution holds the state that all parts of a statement share, and delegates the work to four components. An
-// internal statement, such as a referential action, gets an Execution of its own (see subExecution).
 type Execution struct {
-	x         *Executor
-	plan      *plan.Plan
-	settings  *Settings
-	tx        *Transaction // nil outside a transaction
-	env       expr.Env
-	seed      uint64 // chosen when a pushed-down expression first needs random values
-	run       operator.Runtime
-	held      memory.Reservation // memory charged by all stages, released by Close
-	stats     *routing.Stats     // points to ownStats, or to the parent's stats in a sub-execution
-	ownStats  routing.Stats
-	recording *recording.Transaction // nil unless the statement is its own transaction and is sampled or traced
+	x      *Executor
+	writer dml.Writer // holds the statement and the other layers
+	st     *stmt.Statement
 
-	ownLocality locality // used only outside a transaction; see Execution.locality
-
-	rows         operator.Rows // nil if the statement returns no rows
-	rowsReturned int64         // number of rows returned so far
+	situation    situation         // see chooseMode
+	startCatalog *catalog.Snapshot // the node's catalog when the statement began
+	rowsReturned int64
 	ended        bool
-
-	scanner     scanner
-	writer      writer
-	constraints constraintEnforcer
-	ddl         ddlExecutor
-	triggers    *trigger.Statement // nil until a write has triggers
 }
 
 // Start begins executing a plan. A statement that modifies data is executed before Start returns. Result rows are
@@ -54,150 +34,90 @@ type Execution struct {
 //
 // params are the client's parameters, with the types in Plan.Params. settings must not change until Close. tx is
 // the enclosing transaction, or nil if the statement is its own transaction.
-func (x *Executor) Start(ctx context.Context, p *plan.Plan, params []datum.Datum, settings *Settings, tx *Transaction) (*Execution, error) {
-	e := x.execution(ctx, p, settings, tx)
-	e.env.Params, e.ddl.startCatalog = params, x.deps.Catalog.Catalog()
-	e.beginRecording()
+func (x *Executor) Start(ctx context.Context, p *plan.Plan, params []datum.Datum, settings *stmt.Settings, tx *txn.Transaction) (*Execution, error) {
+	e := &Execution{x: x, startCatalog: x.deps.Catalog.Catalog()}
+	if err := x.checkPrivileges(ctx, p, settings); err != nil {
+		return nil, err
+	}
+	e.writer.Init(ctx, x.dml, stmt.Spec{Plan: p, Settings: settings, Tx: tx, Role: codeRoleOf(p, settings)})
+	e.st = e.writer.Statement
+	e.st.Env.Params = params
+	e.st.BeginRecording()
 	if err := e.start(ctx); err != nil {
-		e.recording = nil
+		e.st.DiscardRecording()
 		e.Close()
-		return nil, e.toClient(err)
+		return nil, e.st.ToClient(err)
 	}
 	return e, nil
 }
 
-func (x *Executor) execution(ctx context.Context, p *plan.Plan, settings *Settings, tx *Transaction) *Execution {
-	e := &Execution{x: x, plan: p, settings: settings, tx: tx, held: memory.Reservation{Account: settings.Memory}}
-	e.stats = &e.ownStats
-	e.scanner.e, e.writer.e, e.constraints.e, e.ddl.e = e, e, e, e
-	e.env.Interrupt, e.env.Reserve, e.env.Cache, e.env.TimeSlices = ctx, settings.Reserve, &e.held, settings.TimeSlices
-	return e
-}
-
-// subExecution returns an execution for an internal step of e. The caller must close it.
-func (e *Execution) subExecution(ctx context.Context, tx *Transaction) *Execution {
-	sub := e.x.execution(ctx, &plan.Plan{}, e.settings, tx)
-	sub.stats = e.stats
-	sub.prepare()
-	return sub
-}
-
+// start enters the statement's transaction, if it has one, and executes or opens the statement.
 func (e *Execution) start(ctx context.Context) error {
-	if err := e.checkPrivileges(ctx); err != nil {
-		return err
-	}
-	if e.tx == nil && e.settings.ReadCommitted && e.plan.ReadsAndWrites() {
-		return e.runInOwnReadCommittedTxn(ctx)
-	}
-	return e.dispatch(ctx)
-}
-
-// dispatch enters the statement's transaction, if it has one, and executes or opens the statement.
-func (e *Execution) dispatch(ctx context.Context) error {
-	if e.tx != nil {
-		if err := e.tx.enter(ctx, e.plan, e.settings); err != nil {
+	st := e.st
+	if st.Tx != nil {
+		if err := st.Tx.BeginStatement(ctx, st.Plan, st.Settings.LockTimeout); err != nil {
 			return err
 		}
-		if len(e.plan.Tables) > 0 {
-			if err := e.tx.reads.takeSnapshot(ctx); err != nil {
-				return err
-			}
-			e.tx.reads.pinCatalog(e.plan.Tables)
-			if !ChangesSchema(e.plan.Root) {
-				if err := e.tx.schema.installDescriptors(ctx, e.plan.Tables); err != nil {
-					return err
-				}
-			}
+	}
+	e.situation = situationOf(&e.writer)
+	m := chooseMode(st.Plan, e.situation)
+	switch {
+	case m == ownReadCommittedTxn: // run calls start again, within that transaction
+	case st.Tx.InheritsView(): // a failed local attempt would run the routines twice
+	case st.RunsRoutines():
+		defer st.Tx.ShareView()()
+	default:
+		if done, err := e.writer.Scanner.TryLocally(ctx, attemptRunner{e}); done {
+			return err
 		}
 	}
-	e.prepare()
-	if e.runsRoutines() && !e.inheritsView() {
-		defer e.tx.shareView()()
-	}
-	if e.runsRoutines() || e.inheritsView() { // a failed local attempt would run the routines twice
-		return e.beginWithReadView(ctx)
-	}
-	if done, err := e.tryLocally(ctx); done {
-		return err
-	}
-	return e.beginWithReadView(ctx)
+	return e.run(ctx, m)
 }
 
-// beginWithReadView calls begin with the transaction or the snapshot that the statement needs for consistent reads.
-func (e *Execution) beginWithReadView(ctx context.Context) error {
-	byIndex := e.plan.ByGlobalIndex() && e.settings.MaxStaleness == 0 && !e.scanner.attempt.isOneCommand()
-	if e.tx == nil && (isMultiStepDDL(e.plan.Root) || e.plan.ReadsAndWrites() || e.constraints.anyAffected() || byIndex ||
-		writesReferenceTable(e.plan.ExecutedPlan().Root)) {
+// attemptRunner implements scans.Runner.
+type attemptRunner struct{ e *Execution }
+
+func (r attemptRunner) Begin(ctx context.Context, oneCommand bool) error {
+	s := r.e.situation
+	s.guessesOneKey = oneCommand
+	return r.e.run(ctx, chooseMode(r.e.st.Plan, s))
+}
+
+func (r attemptRunner) Reset() { r.e.writer.ResetConstraints() }
+
+// run executes or opens the statement in the given mode.
+func (e *Execution) run(ctx context.Context, m mode) error {
+	switch m {
+	case ownTxn:
 		return e.runInOwnTxn(ctx)
+	case ownReadCommittedTxn:
+		return e.runInOwnReadCommittedTxn(ctx)
 	}
-	if err := e.scanner.takeSnapshot(ctx); err != nil {
+	if err := e.writer.Scanner.TakeSnapshot(ctx); err != nil {
 		return err
 	}
-	if e.tx != nil && e.plan.LocksRows {
-		return e.scanner.beginLocking(ctx)
-	}
-	if e.tx != nil && e.writesInSteps() {
-		return e.tx.withSavepoint(func() error { return e.begin(ctx) })
+	switch m {
+	case inTxnLockingLater:
+		return e.writer.Scanner.BeginLocking(ctx, e.begin)
+	case inTxnWithSavepoint:
+		return e.st.Tx.WithSavepoint(func() error { return e.begin(ctx) })
 	}
 	return e.begin(ctx)
 }
 
-// writesInSteps reports whether one step of the statement may fail after another has already written.
-func (e *Execution) writesInSteps() bool {
-	root := e.plan.ExecutedPlan().Root
-	_, modifies := root.(*plan.ModifyRows)
-	if n, inserts := root.(*plan.Insert); inserts {
-		modifies = n.Updates != nil
-	}
-	return modifies || writesReferenceTable(root) || e.plan.HasModifyingCTE() || e.plan.Routines.Any() ||
-		e.constraints.anyAffected() || isMultiStepDDL(root)
-}
+// begin executes or opens the statement, once it has its transaction or its snapshot.
+func (e *Execution) begin(ctx context.Context) error { return e.writer.Execute(ctx, e.root) }
 
-// prepare initializes the expression environment and the operator runtime.
-func (e *Execution) prepare() {
-	e.env.Format, e.env.Session = e.settings.Format, e.settings.Session
-	e.env.Rand = sqlfn.RandFrom(e.x.cfg.Rand)
-	e.run = operator.Runtime{Env: &e.env, Sources: &e.scanner, Plan: e.plan, Held: &e.held, Values: e.settings.Values, WorkMem: e.settings.workMem(), Disk: e.settings.Disk}
-	if len(e.plan.Subqueries) > 0 {
-		e.env.Subquery = e.run.Subquery
-	}
-	if e.settings.Routines != nil {
-		e.env.Routine, e.run.CallSet = e.callRoutine, e.callRoutineSet
-	}
-}
-
-// begin computes the hidden parameters, and then executes or opens the statement.
-func (e *Execution) begin(ctx context.Context) error {
-	if e.runsRoutines() {
-		return e.beginWithRoutines(ctx)
-	}
-	if e.plan.HasModifyingCTE() {
-		return e.beginWithCTEs(ctx)
-	}
-	if err := e.executePlan(ctx); err != nil {
-		return err
-	}
-	return e.constraints.enforceForeignKeys(ctx)
-}
-
-func (e *Execution) executePlan(ctx context.Context) error {
-	if err := e.computeHiddenParams(); err != nil {
-		return err
-	}
-	return e.root(ctx, e.plan.Root)
-}
-
-// runInOwnTxn executes a statement in its own transaction. The statement is restarted on a read conflict or a
-// deadlock, so its rows are returned only after the commit.
+// runInOwnTxn implements mode ownTxn.
 func (e *Execution) runInOwnTxn(ctx context.Context) (err error) {
-	e.beginOwnTxn()
+	e.st.BeginOwnTxn(false)
 	defer func() {
-		e.endOwnTxn()
+		e.st.EndOwnTxn()
 		err = routing.RestartOnDeadlock(err)
 	}()
-	if err := e.begin(ctx); errors.Is(err, errManyEntries) {
-		e.endOwnTxn()
-		if err := e.scanner.takeStatementSnapshot(ctx); err != nil {
+	if err := e.begin(ctx); errors.Is(err, scans.ErrManyEntries) {
+		e.st.EndOwnTxn()
+		if err := e.writer.Scanner.TakeStatementSnapshot(ctx); err != nil {
 			return err
 		}
 		return e.begin(ctx)
@@ -207,18 +127,15 @@ func (e *Execution) runInOwnTxn(ctx context.Context) (err error) {
 	return e.commitOwnTxn(ctx)
 }
 
-// runInOwnReadCommittedTxn executes a statement in its own READ COMMITTED transaction. Unlike runInOwnTxn, it does
-// not validate the rows that the statement only read, so concurrent writers cannot starve it. If it loses its locks
-// or is chosen as the victim of a deadlock, it is restarted, because the client has seen nothing of it yet.
+// runInOwnReadCommittedTxn implements mode ownReadCommittedTxn.
 func (e *Execution) runInOwnReadCommittedTxn(ctx context.Context) error {
-	e.tx = e.x.Begin(TransactionOptions{ReadCommitted: true, Memory: e.settings.Memory, Actor: e.settings.Actor})
-	e.tx.autocommit, e.tx.recording.accesses = true, e.recording
-	defer e.endOwnTxn()
-	err := e.dispatch(ctx)
+	e.st.BeginOwnTxn(true)
+	defer e.st.EndOwnTxn()
+	err := e.start(ctx)
 	if err == nil {
 		err = e.commitOwnTxn(ctx)
 	}
-	if e.tx.failed != nil {
+	if e.st.Tx.Failed() {
 		err = routing.MarkRestartable(err)
 	}
 	return routing.RestartOnDeadlock(err)
@@ -227,134 +144,54 @@ func (e *Execution) runInOwnReadCommittedTxn(ctx context.Context) error {
 // commitOwnTxn computes the remaining rows of a statement that is its own transaction, and commits that
 // transaction.
 func (e *Execution) commitOwnTxn(ctx context.Context) error {
-	if _, query := e.plan.Root.(*plan.Query); query && !e.plan.HasModifyingCTE() {
-		kept, err := e.run.Materialize(ctx, e.rows)
-		if err != nil {
+	if _, query := e.st.Plan.Root.(*plan.Query); query && !e.st.Plan.HasModifyingCTE() {
+		if err := e.st.MaterializeRows(ctx); err != nil {
 			return err
 		}
-		e.rows = kept
 	}
-	return e.tx.Commit(ctx)
-}
-
-// beginOwnTxn starts a transaction for this statement alone. endOwnTxn rolls it back unless it was committed.
-func (e *Execution) beginOwnTxn() {
-	e.tx = e.x.Begin(TransactionOptions{Memory: e.settings.Memory, Actor: e.settings.Actor})
-	e.tx.singleStatement, e.tx.locks.timeout = true, e.settings.LockTimeout
-	e.tx.autocommit, e.tx.recording.accesses = true, e.recording
-}
-
-func (e *Execution) endOwnTxn() {
-	if e.tx != nil {
-		e.tx.Rollback()
-		e.tx = nil
-	}
-}
-
-// computeHiddenParams evaluates the hidden parameters in order, because a subquery may use the earlier ones.
-func (e *Execution) computeHiddenParams() error {
-	if len(e.plan.Hidden) == 0 {
-		return nil
-	}
-	before := len(e.env.Params)
-	all := make([]datum.Datum, before+len(e.plan.Hidden))
-	copy(all, e.env.Params)
-	for i, h := range e.plan.Hidden {
-		if h.Expr == nil {
-			continue
-		}
-		e.env.Params = all
-		v, err := h.Expr.Eval(&e.env)
-		if err != nil {
-			return err
-		}
-		if len(e.plan.Subqueries) > 0 {
-			all = slices.Clone(all) // partitions may still reference the previous slice
-		}
-		all[before+i] = v
-	}
-	e.env.Params = all
-	if made := e.settings.Values; made != nil {
-		e.held.TakeOver(made) // the values live as long as the execution
-	}
-	return nil
+	return e.st.Tx.Commit(ctx)
 }
 
 func (e *Execution) root(ctx context.Context, root plan.Root) error {
-	if e.tx != nil {
-		switch changes := ChangesSchema(root); {
-		case !changes && !allowedInTransaction(root), changes && e.x.deps.BeginCatalogTxn == nil:
-			return errInBlock(tagOf(e.plan))
-		case changes && e.tx.opts.ReadOnly:
-			return errReadOnly(tagOf(e.plan))
+	if e.st.Tx != nil {
+		switch mode := root.TransactionMode(); {
+		case mode == plan.Standalone, mode.ChangesSchema() && e.x.deps.BeginCatalogTxn == nil:
+			return errInBlock(e.st.CommandTag())
+		case mode.ChangesSchema() && e.st.Tx.ReadOnly():
+			return txn.ErrReadOnly(e.st.CommandTag())
 		}
 	}
 	switch r := root.(type) {
-	case *plan.Query:
-		if e.mergesWithTriggers() {
-			if err := e.writer.beginMerge(ctx); err != nil {
-				return err
-			}
-		}
-		var err error
-		e.rows, err = e.run.Open(r.Stage)
-		operator.AllowInPlaceDecoding(e.rows)
-		return err
-	case *plan.Insert:
-		return e.writer.noteError(r.Table, e.writer.insert(ctx, r))
-	case *plan.Modify:
-		return e.writer.noteError(r.Table, e.writer.modify(ctx, r))
-	case *plan.ModifyRows:
-		return e.writer.noteError(r.Table, e.writer.modifyRows(ctx, r))
+	case *plan.Query, *plan.Insert, *plan.Modify, *plan.ModifyRows:
+		return e.writer.RunRoot(ctx, r)
 	case *plan.Move:
-		return e.writer.move(ctx, r)
+		return e.move(ctx, r)
 	case *plan.Explain:
 		return e.explain(ctx, r)
 	case *plan.LockTable:
-		return e.lockTable(ctx, r)
+		return e.st.Tx.LockTables(ctx, e.st.Stats, r)
 	}
-	err := e.ddl.execute(ctx, root)
-	if err == nil && e.tx == nil {
-		e.x.announceRedefinitions(ctx, e.ddl.startCatalog)
-	}
-	return err
-}
-
-// tagOf returns the command tag of a plan, or of the explained plan for EXPLAIN.
-func tagOf(p *plan.Plan) string {
-	if x, ok := p.Root.(*plan.Explain); ok {
-		return tagOf(x.Plan)
-	}
-	return p.Tag
-}
-
-// allowedInTransaction reports whether a statement other than transactional DDL can run in a transaction. The
-// excluded statements go through the oracle's log and cannot be rolled back.
-func allowedInTransaction(root plan.Root) bool {
-	switch root.(type) {
-	case *plan.Query, *plan.Insert, *plan.Modify, *plan.ModifyRows, *plan.Explain, *plan.LockTable:
-		return true
-	}
-	return false
+	return e.x.ddl.Execute(ctx, &e.writer, e.startCatalog, root)
 }
 
 // Next returns the next row, or false at the end. The row is valid until the next call of Next or Close.
 // routing.ErrReplan and routing.ErrRestart are returned only before the first row.
 func (e *Execution) Next(ctx context.Context) ([]datum.Datum, bool, error) {
-	if e.rows == nil || e.ended {
+	if e.st.Rows == nil || e.ended {
 		return nil, false, nil
 	}
 	if e.TookEffect() {
 		ctx = context.Background() // a committed statement must not be reported as canceled
 	}
-	e.env.Interrupt = ctx
-	row, ok, err := e.run.Next(ctx, e.rows)
+	e.st.Env.Interrupt = ctx
+	row, ok, err := e.st.Run.Next(ctx, e.st.Rows)
 	if err == nil {
-		err = e.env.Spend(1) // an interrupted comparison or hash returns no error itself
+		err = e.st.Env.Spend(1) // an interrupted comparison or hash returns no error itself
 	}
 	if err != nil {
-		e.ended, e.recording = true, nil
-		return nil, false, e.toClient(e.streamError(err))
+		e.ended = true
+		e.st.DiscardRecording()
+		return nil, false, e.st.ToClient(e.st.StreamError(err, e.rowsReturned > 0))
 	}
 	if !ok {
 		e.ended = true
@@ -364,100 +201,61 @@ func (e *Execution) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	return row, true, nil
 }
 
-// streamError converts an error from the row stream, so that it requests a restart only if no row has been
-// returned.
-func (e *Execution) streamError(err error) error {
-	if e.tx != nil && e.tx.failed != nil {
-		return e.tx.failed
-	}
-	var r *routing.RestartError
-	switch {
-	case e.rowsReturned == 0 && e.tx != nil:
-		return err // restartable errors are already marked
-	case e.rowsReturned == 0:
-		return routing.MarkRestartable(err)
-	case errors.Is(err, routing.ErrReplan):
-		return routing.ErrSchemaChanged()
-	case errors.As(err, &r):
-		return r.Cause
-	}
-	return err
-}
-
 // Tag returns the command tag after all rows have been returned. rows is the number of rows returned since the
 // previous Tag, which is the count that SELECT reports.
 func (e *Execution) Tag(rows int64) string {
-	switch root := e.plan.Root.(type) {
+	switch root := e.st.Plan.Root.(type) {
 	case *plan.Query:
 		if root.IsPlacementHistory() {
-			return e.plan.Tag
+			return e.st.Plan.Tag
 		}
-		return e.plan.CountTag(rows)
+		return e.st.Plan.CountTag(rows)
 	case *plan.Insert, *plan.Modify, *plan.ModifyRows, *plan.Move:
-		return e.plan.CountTag(e.writer.affected)
+		return e.st.Plan.CountTag(e.st.Affected)
 	}
-	return e.plan.Tag
+	return e.st.Plan.Tag
 }
 
 // Gather materializes a row stream of this execution, spilling to disk beyond work_mem. The result must be closed
 // before the execution is closed.
 func (e *Execution) Gather(ctx context.Context, rows operator.Rows) (operator.Rows, error) {
-	return e.run.Materialize(ctx, rows)
+	return e.st.Run.Materialize(ctx, rows)
 }
 
 // TookEffect reports whether the statement has written and committed. If so, all of its rows have already been
 // computed.
 func (e *Execution) TookEffect() bool {
-	switch e.plan.ExecutedPlan().Root.(type) {
+	switch e.st.Plan.ExecutedPlan().Root.(type) {
 	case *plan.Insert, *plan.Modify, *plan.ModifyRows:
-		return e.tx == nil
+		return e.st.Tx == nil
 	}
-	return e.tx == nil && (e.plan.HasModifyingCTE() || e.plan.Routines.MayWrite())
+	return e.st.Tx == nil && (e.st.Plan.HasModifyingCTE() || e.st.Plan.Routines.MayWrite())
 }
 
 // PartitionsAndRounds returns the number of partitions that the execution has contacted so far and the number of
 // rounds, as EXPLAIN ANALYZE counts them. It may be called after Close.
 func (e *Execution) PartitionsAndRounds() (partitions, rounds int64) {
-	return e.stats.PartitionsAndRounds()
+	return e.st.Stats.PartitionsAndRounds()
 }
 
 // Close ends the execution. It is idempotent.
-func (e *Execution) Close() {
-	if e.rows != nil {
-		e.rows.Close()
-		e.rows = nil
-	}
-	e.run.Close()
-	e.scanner.releaseSnapshot()
-	e.env.LimitWork(0) // drops cached values
-	e.held.Release()
-	if e.recording != nil {
-		e.recording.Commit()
-		e.recording = nil
-	}
-}
+func (e *Execution) Close() { e.st.Close() }
 
-// context returns the parameters, format and random seed that a pushed-down expression needs.
-func (e *Execution) context(p *plan.PushdownExpr) command.EvalContext {
-	c := command.EvalContext{Format: e.settings.FormatText}
-	if p.UsesParams {
-		c.Params = e.env.Params
-	}
-	if p.Volatile {
-		if e.seed == 0 {
-			e.seed = e.x.cfg.Rand() | 1
+// codeRoleOf returns the role with which a statement starts. A schema change names a role for each step that needs one.
+func codeRoleOf(p *plan.Plan, settings *stmt.Settings) stmt.CodeRole {
+	switch p.Root.(type) {
+	case *plan.Query, *plan.Insert, *plan.Modify, *plan.ModifyRows, *plan.Move, *plan.Explain, *plan.Truncate:
+		if settings.Internal {
+			return stmt.AsTableOwner
 		}
-		c.Seed = e.seed
-		c.Reseed(0)
-		e.seed += 2
+		return stmt.AsCurrentRole
 	}
-	return c
+	return stmt.NoUserCode
 }
 
-// catalog returns the catalog that the statement sees.
-func (e *Execution) catalog() *catalog.Snapshot {
-	if e.tx == nil {
-		return e.x.deps.Catalog.Catalog()
-	}
-	return e.tx.Catalog()
+func errInBlock(what string) *pgerror.Error {
+	return pgerror.New(pgerror.ActiveSQLTransaction, "%s cannot run inside a transaction block", what)
 }
+
+// MarkCommitted tells a statement that runs routines that its transaction has committed. Its rows remain readable.
+func (e *Execution) MarkCommitted() { e.st.Tx = nil }

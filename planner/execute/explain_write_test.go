@@ -4,8 +4,8 @@ import (
 	"context"
 	"testing"
 
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/planner/execute/txn"
 )
 
 // TestExplainAnalyzeWriteIsAtomic checks that a write under EXPLAIN ANALYZE leaves no partial effects if it fails midway.
@@ -14,7 +14,7 @@ func TestExplainAnalyzeWriteIsAtomic(t *testing.T) {
 	for _, sql := range []string{"UPDATE a SET id = 2 WHERE id = 1", "INSERT INTO a VALUES (1, 0) ON CONFLICT (id) DO UPDATE SET id = 2"} {
 		for _, explain := range []string{"", "EXPLAIN ANALYZE "} {
 			both(t, func(t *testing.T, b *bank) {
-				tx := b.x.Begin(execute.TransactionOptions{})
+				tx := b.x.Begin(txn.Options{})
 				defer tx.Rollback()
 				b.fails(tx, explain+sql, pgerror.UniqueViolation)
 				if got := b.must(tx, "SELECT n FROM a WHERE id = 1"); got != "100" {

@@ -1,10 +1,24 @@
 package execute
 
-// MaxLocks exports maxLocks for tests.
-const MaxLocks = maxLocks
+import (
+	"context"
 
-// LimitHintLoads sets the size up to which a table's hints are loaded in the background. 0 disables that.
-func (x *Executor) LimitHintLoads(bytes int64) { x.hints.maxLoadBytes = bytes }
+	"github.com/ssmr/ssmr/planner/execute/stmt"
+	"github.com/ssmr/ssmr/planner/execute/txn"
+	"github.com/ssmr/ssmr/planner/plan"
+)
 
 // AwaitBackground waits for the background tasks that have been started.
 func (x *Executor) AwaitBackground() { x.background.running.Wait() }
+
+// ModeOf returns the name of the mode that chooseMode selects. guesses is situation.guessesOneKey.
+func (x *Executor) ModeOf(p *plan.Plan, settings *stmt.Settings, tx *txn.Transaction, guesses bool) string {
+	wr := x.dml.Open(context.Background(), stmt.Spec{Plan: p, Settings: settings, Tx: tx})
+	defer wr.Close()
+	s := situationOf(wr)
+	s.guessesOneKey = guesses
+	return map[mode]string{
+		asCommand: "command", ownTxn: "own", ownReadCommittedTxn: "own read committed",
+		inTxn: "joins", inTxnWithSavepoint: "savepoint", inTxnLockingLater: "locks later",
+	}[chooseMode(p, s)]
+}

@@ -9,8 +9,9 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/planner/execute/txn"
 )
 
 // asked runs a statement and returns the partitions that it read, and its result rows.
@@ -98,7 +99,7 @@ func TestGlobalIndexIsValidatedAtCommit(t *testing.T) {
 		{"SELECT count(*) FROM g WHERE a = 5", "DELETE FROM g WHERE id = 15", true},
 		{"SELECT count(*) FROM g WHERE a = 5", "INSERT INTO g VALUES (102, 4)", false},
 	} {
-		tx := f.x.Begin(execute.TransactionOptions{})
+		tx := f.x.Begin(txn.Options{})
 		f.must(tx, c.read)
 		f.must(tx, "UPDATE t SET a = a + 1 WHERE id = 1")
 		f.must(nil, c.others)
@@ -107,7 +108,7 @@ func TestGlobalIndexIsValidatedAtCommit(t *testing.T) {
 		}
 		tx.Rollback()
 	}
-	tx := f.x.Begin(execute.TransactionOptions{})
+	tx := f.x.Begin(txn.Options{})
 	f.must(tx, "INSERT INTO g VALUES (200, 200)")
 	if rows := f.must(tx, "SELECT id FROM g WHERE a = 200"); rows != "200" {
 		t.Errorf("a transaction finds %q of its own writes", rows)
@@ -126,9 +127,9 @@ func TestGlobalIndexWithCommonValue(t *testing.T) {
 	f.run("CREATE TABLE g (id int PRIMARY KEY, a int)")
 	f.run("INSERT INTO g SELECT g, 1 FROM generate_series(1, 200) AS g")
 	f.run("CREATE INDEX ga ON g (a) WITH (scope = 'global')")
-	tx := f.x.Begin(execute.TransactionOptions{})
+	tx := f.x.Begin(txn.Options{})
 	defer tx.Rollback()
-	for _, in := range []*execute.Transaction{nil, tx} {
+	for _, in := range []*txn.Transaction{nil, tx} {
 		if rows := f.must(in, "SELECT count(*) FROM g WHERE a = 1"); rows != "200" {
 			t.Errorf("got %s", rows)
 		}
@@ -158,9 +159,9 @@ func TestGlobalIndexAsQueue(t *testing.T) {
 	f.run("CREATE INDEX ga ON g (a) WITH (scope = 'global')")
 	f.run("INSERT INTO g SELECT g, g % 10 FROM generate_series(1, 80) AS g")
 	for _, order := range []string{"", "ORDER BY id "} {
-		taken := make(map[string]*execute.Transaction)
+		taken := make(map[string]*txn.Transaction)
 		for range 4 {
-			tx := f.x.Begin(execute.TransactionOptions{})
+			tx := f.x.Begin(txn.Options{})
 			taken[f.must(tx, "SELECT id FROM g WHERE a = 5 "+order+"LIMIT 1 FOR UPDATE SKIP LOCKED")] = tx
 		}
 		if len(taken) != 4 || taken[""] != nil {
@@ -182,13 +183,13 @@ func TestDescriptorNotYetInstalled(t *testing.T) {
 	entries := f.w.Catalog().Relation("public", "g").EntryTables(nil)[0]
 	const sql = "SELECT 1 FROM t WHERE NOT EXISTS (SELECT FROM g WHERE g.b = t.id LIMIT 1 OFFSET 1)"
 	for p := object.PartitionID(1); p <= 4; p++ {
-		f.w.DelayInstall(p, entries)
+		f.w.DelayInstall(p, entries.ID)
 		if rows, _, err := f.rows(t.Context(), sql); err != nil || len(rows) != 200 {
 			t.Errorf("partition %d is late: %d rows, and %v", p, len(rows), err)
 		}
 	}
-	f.w.DelayInstall(1, entries)
-	tx := f.x.Begin(execute.TransactionOptions{ReadOnly: true})
+	f.w.DelayInstall(1, entries.ID)
+	tx := f.x.Begin(txn.Options{ReadOnly: true})
 	defer tx.Rollback()
 	f.must(tx, "SELECT count(*) FROM t")
 	f.must(tx, sql)

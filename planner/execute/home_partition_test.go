@@ -7,18 +7,20 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/planner/execute/txn"
 )
 
 // newTenants returns a bank with an additional table c, whose rows are placed by their tenant column.
 func newTenants(t *testing.T) *bank {
 	b := newBank(t, "hash")
 	b.run("CREATE TABLE c (tenant int, id int, n int, PRIMARY KEY (tenant, id)) WITH (placement = 'column', column.columns = 'tenant')")
-	b.run("INSERT INTO c SELECT g % 5, g, 100 FROM generate_series(0, 29) AS g")
+	b.run(insertTenants)
 	return b
 }
+
+const insertTenants = "INSERT INTO c SELECT g % 5, g, 100 FROM generate_series(0, 29) AS g"
 
 func (b *bank) tenantID(tenant, id int64) object.ID {
 	var key []byte
@@ -93,7 +95,7 @@ func TestPrefixScanReadsHomePartition(t *testing.T) {
 	b.moveOn(1, 16) // back to its home partition
 	expect("SELECT sum(n) FROM c WHERE tenant = 1", "400: "+alone)
 
-	tx := b.x.Begin(execute.TransactionOptions{})
+	tx := b.x.Begin(txn.Options{})
 	reads.Store(0)
 	snapshots.Store(0)
 	if got := b.must(tx, "SELECT sum(n) FROM c WHERE tenant = 1"); got != "400" || reads.Load() != 1 || snapshots.Load() != 0 {
@@ -112,7 +114,7 @@ func TestRowLeavingHomePartitionConflicts(t *testing.T) {
 		if created { // the home partition is empty both at the read and at the commit
 			b.do("DELETE FROM c WHERE tenant = 1")
 		}
-		tx := b.x.Begin(execute.TransactionOptions{})
+		tx := b.x.Begin(txn.Options{})
 		b.must(tx, "SELECT sum(n) FROM c WHERE tenant = 1")
 		if created {
 			b.do("INSERT INTO c VALUES (1, 16, 5)")
@@ -131,6 +133,8 @@ func TestRowLeavingHomePartitionConflicts(t *testing.T) {
 // TestPrefixStatementRaces injects moves at every step of statements that address only the home partition of a key
 // prefix.
 func TestPrefixStatementRaces(t *testing.T) {
+	t.Parallel()
+	b := newTenants(t)
 	happenings := map[string][2]func(b *bank){
 		"move":           {func(b *bank) { b.moveOn(1, 16) }},
 		"slow move":      {func(b *bank) { b.w.Depart(b.tenantID(1, 16), b.next(1, 16)) }, func(b *bank) { b.w.Arrive(b.tenantID(1, 16)) }},
@@ -147,7 +151,8 @@ func TestPrefixStatementRaces(t *testing.T) {
 		for name, h := range happenings {
 			for away := range 3 { // number of moves before the statement
 				for k := 0; ; k++ {
-					b := newTenants(t)
+					b.truncate(b.w.Catalog().Relation("public", "c"))
+					b.run(insertTenants)
 					for range away {
 						b.moveOn(1, 16)
 					}
@@ -158,7 +163,7 @@ func TestPrefixStatementRaces(t *testing.T) {
 					s.start()
 					out, tag, err := b.in(nil, c.sql)
 					s.stop()
-					if !s.reached {
+					if k = s.k; !s.reached {
 						break
 					}
 					if got := strings.Join(out, " "); err != nil || got != c.out || tag != c.tag {

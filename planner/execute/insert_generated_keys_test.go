@@ -3,8 +3,8 @@ package execute_test
 import (
 	"testing"
 
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/planner/execute/txn"
 )
 
 // TestInsertNewKeys checks that an INSERT in a transaction sends no requests to partitions if the primary keys are
@@ -14,7 +14,7 @@ func TestInsertNewKeys(t *testing.T) {
 	b.run("CREATE TABLE log (n int)")
 	b.run("CREATE TABLE item (id uuid DEFAULT gen_random_uuid() PRIMARY KEY, n int CHECK (n > 0))")
 	asked := b.count("evaluate", "validate", "snapshot")
-	tx := b.x.Begin(execute.TransactionOptions{})
+	tx := b.x.Begin(txn.Options{})
 	b.must(tx, "INSERT INTO log VALUES (1)")
 	b.must(tx, "INSERT INTO log SELECT g FROM generate_series(2, 9) AS g")
 	if _, tag, err := b.in(tx, "INSERT INTO item (n) VALUES (1), (2)"); err != nil || tag != "INSERT 0 2" {
@@ -40,7 +40,7 @@ func TestInsertNewKeys(t *testing.T) {
 	b.commit(tx)
 	b.want(nil, "SELECT count(*), sum(n) FROM log", "8,52")
 	b.want(nil, "SELECT sum(n) FROM item", "3")
-	tx = b.x.Begin(execute.TransactionOptions{})
+	tx = b.x.Begin(txn.Options{})
 	b.fails(tx, "INSERT INTO item (n) VALUES (0)", pgerror.CheckViolation)
 	b.must(tx, "INSERT INTO item VALUES ('a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11', 5)")
 	b.fails(tx, "INSERT INTO item VALUES ('a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11', 5)", pgerror.UniqueViolation)

@@ -6,12 +6,12 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/bind"
 	"github.com/ssmr/ssmr/planner/define"
 	"github.com/ssmr/ssmr/planner/dialect"
-	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/planner/execute/txn"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -22,7 +22,7 @@ func (f *fixture) plan(sql string, params ...datum.Type) *plan.Plan {
 	if err != nil {
 		f.t.Fatal(err)
 	}
-	p, err := define.Statement(context.Background(), tree, bind.Config{Catalog: f.w.Catalog(), PlacementPolicies: f.w, Params: params})
+	p, err := define.Statement(context.Background(), tree, bind.Config{Catalog: f.w.UnfencedCatalog(), PlacementPolicies: f.w, Params: params})
 	if err != nil {
 		f.t.Fatal(err)
 	}
@@ -45,7 +45,7 @@ func (f *fixture) join(left, right string, arrays []int) *plan.Plan {
 			LeftKeys: key, RightKeys: key, LookupParams: arrays}}}
 }
 
-func (f *fixture) execute(p *plan.Plan, tx *execute.Transaction) (out []string) {
+func (f *fixture) execute(p *plan.Plan, tx *txn.Transaction) (out []string) {
 	f.t.Helper()
 	e, err := f.x.Start(context.Background(), p, nil, &f.s, tx)
 	if err != nil {
@@ -87,7 +87,7 @@ func TestJoinAccessMethods(t *testing.T) {
 			t.Errorf("%s: %d rows, want %d; %d snapshots", how, len(got), len(want), snapshots.Load())
 		}
 		f.w.SetHook(nil)
-		for _, opts := range []execute.TransactionOptions{{}, {ReadOnly: true}, {ReadCommitted: true}} {
+		for _, opts := range []txn.Options{{}, {ReadOnly: true}, {ReadCommitted: true}} {
 			tx := f.x.Begin(opts)
 			more := want
 			if !opts.ReadOnly {

@@ -10,15 +10,15 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/planner/execute/txn"
 )
 
 // TestForUpdate checks that row locks block other writers and lock requests until the transaction ends.
 func TestForUpdate(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
 		for _, where := range []string{"id = 1", "id IN (1, 2)", "id < 3", "n = 100 AND id < 3"} {
-			tx, other := b.x.Begin(execute.TransactionOptions{}), b.x.Begin(execute.TransactionOptions{})
+			tx, other := b.x.Begin(txn.Options{}), b.x.Begin(txn.Options{})
 			b.must(tx, "SELECT id, n FROM a WHERE "+where+" ORDER BY id FOR UPDATE")
 			b.fails(other, "SELECT n FROM a WHERE id = 1 FOR UPDATE NOWAIT", pgerror.LockNotAvailable)
 			b.fails(other, "SELECT n FROM a WHERE id <= 1 FOR SHARE NOWAIT", pgerror.LockNotAvailable)
@@ -46,7 +46,7 @@ func TestForUpdateWaits(t *testing.T) {
 		} {
 			for _, inside := range []bool{true, false} {
 				b.must(nil, "UPDATE a SET n = 100 WHERE id = 1")
-				tx := b.x.Begin(execute.TransactionOptions{})
+				tx := b.x.Begin(txn.Options{})
 				b.must(tx, "SELECT n FROM a WHERE id = 1 FOR UPDATE")
 				b.must(tx, "UPDATE a SET n = 7 WHERE id = 1")
 				asked, once := make(chan struct{}), sync.Once{}
@@ -58,9 +58,9 @@ func TestForUpdateWaits(t *testing.T) {
 				})
 				done := make(chan string)
 				go func() {
-					var other *execute.Transaction
+					var other *txn.Transaction
 					if inside {
-						other = b.x.Begin(execute.TransactionOptions{})
+						other = b.x.Begin(txn.Options{})
 						defer other.Rollback()
 					}
 					out, _, err := b.in(other, sql)
@@ -90,7 +90,7 @@ func TestSkipLocked(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
 		for _, order := range []string{"id", "n DESC, id"} {
 			const take = "SELECT id FROM a WHERE n >= 100 ORDER BY %s LIMIT %d FOR UPDATE SKIP LOCKED"
-			x, y, z := b.x.Begin(execute.TransactionOptions{}), b.x.Begin(execute.TransactionOptions{}), b.x.Begin(execute.TransactionOptions{})
+			x, y, z := b.x.Begin(txn.Options{}), b.x.Begin(txn.Options{}), b.x.Begin(txn.Options{})
 			b.want(x, fmt.Sprintf(take, order, 1), "1")
 			b.want(y, fmt.Sprintf(take, order, 2), "2 3")
 			b.want(z, fmt.Sprintf(take, order, 10), "4 5 6")
@@ -122,7 +122,7 @@ func TestClaimJobs(t *testing.T) {
 			"WITH job AS (" + next + ") DELETE FROM a USING job WHERE a.id = job.id RETURNING a.id",
 			"DELETE FROM a WHERE ctid IN (" + strings.Replace(next, "id", "ctid", 1) + ") RETURNING id",
 		} {
-			x, y := b.x.Begin(execute.TransactionOptions{}), b.x.Begin(execute.TransactionOptions{})
+			x, y := b.x.Begin(txn.Options{}), b.x.Begin(txn.Options{})
 			b.want(x, take, "1")
 			b.want(y, take, "2")
 			x.Rollback()
@@ -136,11 +136,11 @@ func TestClaimJobs(t *testing.T) {
 func TestDeadlock(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
 		for _, sql := range []string{"SELECT n FROM a WHERE id = %d FOR UPDATE", "UPDATE a SET n = n + 1 WHERE id = %d"} {
-			x, y := b.x.Begin(execute.TransactionOptions{}), b.x.Begin(execute.TransactionOptions{})
+			x, y := b.x.Begin(txn.Options{}), b.x.Begin(txn.Options{})
 			b.must(x, fmt.Sprintf(sql, 1))
 			b.must(y, fmt.Sprintf(sql, 2))
 			results := make(chan error)
-			for i, tx := range []*execute.Transaction{x, y} {
+			for i, tx := range []*txn.Transaction{x, y} {
 				go func() {
 					_, _, err := b.in(tx, fmt.Sprintf(sql, 2-i))
 					if err != nil {
@@ -171,7 +171,7 @@ func TestDeadlock(t *testing.T) {
 // unknown outcome.
 func TestDeadlockAtCommit(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
-		tx := b.x.Begin(execute.TransactionOptions{})
+		tx := b.x.Begin(txn.Options{})
 		b.must(tx, "UPDATE a SET n = n + 1")
 		b.w.SetHook(func(step string, _ object.PartitionID) error {
 			if step == "transact" {
@@ -194,7 +194,7 @@ func TestWritersWaitForEachOther(t *testing.T) {
 		for worker := range 6 {
 			all.Go(func() {
 				for n := range 5 {
-					tx := b.x.Begin(execute.TransactionOptions{})
+					tx := b.x.Begin(txn.Options{})
 					for _, sql := range []string{
 						fmt.Sprintf("UPDATE a SET n = n + 1 WHERE id = %d", 1+(worker+n)%2),
 						"UPDATE a SET n = n + 1 WHERE id IN (3, 4)",
@@ -223,7 +223,7 @@ func TestWritersWaitForEachOther(t *testing.T) {
 // TestRollbackToSavepointReleasesLocks checks that ROLLBACK TO releases the locks acquired after the savepoint.
 func TestRollbackToSavepointReleasesLocks(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
-		tx := b.x.Begin(execute.TransactionOptions{})
+		tx := b.x.Begin(txn.Options{})
 		b.must(tx, "UPDATE a SET n = 1 WHERE id = 1")
 		if err := tx.Savepoint("s"); err != nil {
 			t.Fatal(err)
@@ -247,11 +247,11 @@ func TestLostLocksFailTheTransaction(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
 		lose := func() {
 			for _, l := range b.w.Held() {
-				b.w.Unlock(l.Owner)
+				b.w.LoseLocks(l.Transaction)
 			}
 		}
 		for _, then := range []string{"UPDATE a SET n = 1 WHERE id = 2", ""} {
-			tx := b.x.Begin(execute.TransactionOptions{})
+			tx := b.x.Begin(txn.Options{})
 			b.must(tx, "SELECT n FROM a WHERE id = 1 FOR UPDATE")
 			b.must(tx, "UPDATE a SET n = 1 WHERE id = 3")
 			lose()
@@ -260,11 +260,11 @@ func TestLostLocksFailTheTransaction(t *testing.T) {
 			}
 			b.commitFails(tx, pgerror.SerializationFailure)
 		}
-		tx := b.x.Begin(execute.TransactionOptions{})
+		tx := b.x.Begin(txn.Options{})
 		b.must(tx, "SELECT n FROM a WHERE id = 1 FOR UPDATE") // the transaction's only statement
 		lose()
 		b.commitFails(tx, pgerror.SerializationFailure)
-		tx = b.x.Begin(execute.TransactionOptions{})
+		tx = b.x.Begin(txn.Options{})
 		b.must(tx, "UPDATE a SET n = 1 WHERE id = 3")
 		lose()
 		b.commit(tx)
@@ -276,7 +276,7 @@ func TestOwnRowsForUpdate(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
 		for _, access := range []string{"id IN (1, 2, 3, 9)", "id < 4 OR id = 9"} {
 			for _, skip := range []string{"", " SKIP LOCKED"} {
-				tx := b.x.Begin(execute.TransactionOptions{})
+				tx := b.x.Begin(txn.Options{})
 				b.must(tx, "UPDATE a SET n = 11 WHERE id = 1")
 				b.must(tx, "DELETE FROM a WHERE id = 2")
 				b.must(tx, "INSERT INTO a VALUES (9, 9)")
@@ -290,7 +290,8 @@ func TestOwnRowsForUpdate(t *testing.T) {
 // TestReadOnlyForUpdate checks that FOR UPDATE is rejected in a read-only transaction.
 func TestReadOnlyForUpdate(t *testing.T) {
 	b := newBank(t, "hash")
-	tx := b.x.Begin(execute.TransactionOptions{ReadOnly: true})
+	tx := b.x.Begin(txn.Options{ReadOnly: true})
+	defer tx.Rollback()
 	b.fails(tx, "SELECT n FROM a WHERE id = 1 FOR UPDATE", pgerror.ReadOnlySQLTransaction)
 }
 
@@ -305,7 +306,7 @@ func TestLostLockResponse(t *testing.T) {
 		}
 		return nil
 	})
-	tx := b.x.Begin(execute.TransactionOptions{})
+	tx := b.x.Begin(txn.Options{})
 	if _, _, err := b.in(tx, "SELECT n FROM a WHERE id = 1 FOR UPDATE"); !errors.Is(err, lost) {
 		t.Errorf("error is %v", err)
 	}
@@ -328,7 +329,7 @@ func TestFilteredRowsAreNotLocked(t *testing.T) {
 			"DELETE FROM a WHERE id IN (1, 2) AND n < 0",
 		} {
 			for _, committed := range []bool{false, true} {
-				tx := b.x.Begin(execute.TransactionOptions{ReadCommitted: committed})
+				tx := b.x.Begin(txn.Options{ReadCommitted: committed})
 				b.must(tx, "SELECT id FROM a WHERE id = 3 FOR UPDATE")
 				b.must(tx, sql)
 				b.want(nil, "SELECT id FROM a WHERE id IN (1, 2, 3) ORDER BY id FOR UPDATE SKIP LOCKED", "1 2")

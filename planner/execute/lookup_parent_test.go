@@ -30,7 +30,7 @@ func TestChildrenAreFoundInTheirParentsGroup(t *testing.T) {
 		const update = "UPDATE task SET n = n + 1 WHERE project = 21 RETURNING n"
 		if f.options != nil {
 			f.local(update, "1 1")
-		} else { // the fake does not report the partitions of a range write outside a transaction
+		} else { // the statement is sent with the step "transact", which names no partition
 			f.want(nil, update, "1 1")
 		}
 		f.local("SELECT tenant FROM project WHERE id = (SELECT project FROM task WHERE id = 211)", "2")

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/planner/execute/txn"
 )
 
 // lookupStatements use the tables @project and @task. Each $p is a random project, $t a task, and $n a small number.
@@ -72,7 +72,7 @@ func TestLookupsMatchUnplacedTables(t *testing.T) {
 			}
 		}
 		placeholder, limits := regexp.MustCompile(`\$.`), map[string]int{"$p": 7, "$t": 14, "$n": 4}
-		result := func(node *fixture, tx *execute.Transaction, sql, prefix string) string {
+		result := func(node *fixture, tx *txn.Transaction, sql, prefix string) string {
 			rows, _, err := node.in(tx, strings.ReplaceAll(sql, "@", prefix))
 			if err != nil {
 				return "error " + code(err)
@@ -82,7 +82,7 @@ func TestLookupsMatchUnplacedTables(t *testing.T) {
 		}
 		for range 300 {
 			node := []*fixture{f.fixture, f.other}[random.IntN(2)]
-			var tx *execute.Transaction
+			var tx *txn.Transaction
 			if f.options != nil {
 				tx = node.x.Begin(*f.options)
 			}

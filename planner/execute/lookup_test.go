@@ -11,6 +11,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/planner/execute/txn"
 )
 
 // tenants is a fixture with eight tenants. Tenant n has the projects 10n+1 to 10n+3, whose column n is 0.
@@ -18,22 +19,23 @@ type tenants struct {
 	*fixture
 	other *fixture // another node, whose writes make this node's hints stale
 	// options is nil for statements outside a transaction.
-	options *execute.TransactionOptions
+	options *txn.Options
 }
+
+// withoutHintLoads keeps background loads from disturbing the tests that count the requests of statements.
+func withoutHintLoads(cfg *execute.Config, _ *execute.Dependencies) { cfg.HintLoadBytes = -1 }
 
 // withTenants runs a test outside a transaction and at both isolation levels.
 func withTenants(t *testing.T, test func(t *testing.T, f *tenants)) {
-	for level, options := range map[string]*execute.TransactionOptions{"autocommit": nil, "read committed": {ReadCommitted: true}, "serializable": {}} {
+	for level, options := range map[string]*txn.Options{"autocommit": nil, "read committed": {ReadCommitted: true}, "serializable": {}} {
 		t.Run(level, func(t *testing.T) {
-			f := &tenants{fixture: newFixture(t), options: options}
+			f := &tenants{fixture: newFixture(t, withoutHintLoads), options: options}
 			f.w.UsePlacementFormat()
-			x, err := execute.New(execute.Config{}, f.w.Dependencies())
+			x, err := execute.New(execute.Config{HintLoadBytes: -1}, f.w.Dependencies())
 			if err != nil {
 				t.Fatal(err)
 			}
 			t.Cleanup(x.Close)
-			f.x.LimitHintLoads(0) // tests count the requests of statements
-			x.LimitHintLoads(0)
 			f.other = &fixture{t: t, w: f.w, x: x, s: f.s}
 			with := " WITH ('placement.group' = 'tenant', 'placement.group_name' = 'tenants')"
 			f.run("CREATE TABLE project (id int PRIMARY KEY, tenant int NOT NULL, n int NOT NULL DEFAULT 0)" + with)
@@ -45,7 +47,7 @@ func withTenants(t *testing.T, test func(t *testing.T, f *tenants)) {
 	}
 }
 
-func (f *tenants) begin() *execute.Transaction {
+func (f *tenants) begin() *txn.Transaction {
 	if f.options == nil {
 		return nil
 	}
@@ -157,8 +159,12 @@ func TestHintsAreLearned(t *testing.T) {
 func TestHintsOfSmallTableAreLoaded(t *testing.T) {
 	for limit, wantMisses := range map[int64]int64{1 << 20: 1, 1000: 8} {
 		withTenants(t, func(t *testing.T, f *tenants) {
-			f.fixture = f.other
-			f.x.LimitHintLoads(limit)
+			x, err := execute.New(execute.Config{HintLoadBytes: limit}, f.w.Dependencies())
+			if err != nil {
+				t.Fatal(err)
+			}
+			t.Cleanup(x.Close)
+			f.fixture = &fixture{t: t, w: f.w, x: x, s: f.s}
 			for tenant := 1; tenant <= 8; tenant++ {
 				tx := f.begin()
 				if f.want(tx, fmt.Sprintf("SELECT tenant FROM project WHERE id = %d1", tenant), fmt.Sprint(tenant)); tx != nil {
@@ -245,9 +251,9 @@ func TestParentRowLockBlocksWriters(t *testing.T) {
 // TestUnchangedGroupDoesNotBlockForeignKeyChecks runs the UPDATE with which an ORM saves all columns of a parent.
 func TestUnchangedGroupDoesNotBlockForeignKeyChecks(t *testing.T) {
 	withTenants(t, func(t *testing.T, f *tenants) {
-		tx := f.x.Begin(execute.TransactionOptions{ReadCommitted: true})
+		tx := f.x.Begin(txn.Options{ReadCommitted: true})
 		f.must(tx, "INSERT INTO note VALUES (2, 1, 21)")
-		f.s.LockTimeout = 20 * time.Millisecond
+		f.s.LockTimeout = 10 * time.Second // a wait would never end
 		f.do("UPDATE project SET tenant = 2, n = 1 WHERE id = 21")
 		f.commit(tx)
 	})
@@ -256,10 +262,10 @@ func TestUnchangedGroupDoesNotBlockForeignKeyChecks(t *testing.T) {
 // TestSkipLockedDoesNotWaitForIndexEntry skips a row that another transaction has deleted, with and without a hint.
 func TestSkipLockedDoesNotWaitForIndexEntry(t *testing.T) {
 	withTenants(t, func(t *testing.T, f *tenants) {
-		tx := f.x.Begin(execute.TransactionOptions{ReadCommitted: true})
+		tx := f.x.Begin(txn.Options{ReadCommitted: true})
 		f.must(tx, "DELETE FROM project WHERE id = 21")
 		for _, f.fixture = range []*fixture{f.fixture, f.other} {
-			f.s.LockTimeout = 20 * time.Millisecond
+			f.s.LockTimeout = 10 * time.Second // a wait would never end
 			if rows, _ := f.do("SELECT 1 FROM project WHERE id = 31", "SELECT id FROM project WHERE id IN (21, 22) FOR UPDATE SKIP LOCKED"); rows != "22" {
 				t.Errorf("got %q", rows)
 			}
@@ -332,7 +338,7 @@ func TestLookupSeesOwnWritesAndRollbacks(t *testing.T) {
 
 func TestLookupInSnapshotIgnoresNewerHint(t *testing.T) {
 	withTenants(t, func(t *testing.T, f *tenants) {
-		tx := f.x.Begin(execute.TransactionOptions{ReadOnly: true})
+		tx := f.x.Begin(txn.Options{ReadOnly: true})
 		f.want(tx, "SELECT count(*) FROM project", "24")
 		f.must(nil, "UPDATE project SET tenant = 7 WHERE id = 21")
 		f.must(nil, "INSERT INTO project VALUES (99, 1)")

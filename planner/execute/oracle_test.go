@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 )
 
 // TestOracleUnavailable makes calls to the oracle fail. The error must say that the statement had no effect, and must

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 )
 
 // TestPanicFailsOnlyItsStatement injects a panic into each kind of partition call. The statement must fail with an

@@ -10,12 +10,12 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/bind"
 	"github.com/ssmr/ssmr/planner/define"
 	"github.com/ssmr/ssmr/planner/dialect"
-	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/execute/routing"
+	"github.com/ssmr/ssmr/planner/execute/txn"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -88,7 +88,7 @@ func TestExistingRowsDoNotCallPolicy(t *testing.T) {
 			}
 			calls := b.count("place", "replace", "check")
 			if way == "in a transaction" && !strings.HasPrefix(sql, "MOVE") {
-				tx := b.x.Begin(execute.TransactionOptions{})
+				tx := b.x.Begin(txn.Options{})
 				b.must(tx, sql)
 				b.commit(tx)
 			} else if _, _, err := b.rows(context.Background(), sql); err != nil && !strings.HasPrefix(sql, "EXPLAIN") {
@@ -125,7 +125,7 @@ func TestOrigins(t *testing.T) { chosen(t, origins) }
 func origins(t *testing.T, b *bank) {
 	b.s.Session.User = "ann"
 	b.must(nil, "INSERT INTO a VALUES (11, 1)")
-	tx := b.x.Begin(execute.TransactionOptions{})
+	tx := b.x.Begin(txn.Options{})
 	b.must(tx, "INSERT INTO a VALUES (12, 1)")
 	b.must(tx, "INSERT INTO a VALUES (13, 1)")
 	b.w.Release([]object.ID{b.id(12)})
@@ -219,11 +219,11 @@ func TestInsertAvoidsClosedPartitionWithStaleCatalog(t *testing.T) {
 			b.must(nil, "INSERT INTO a VALUES (11, 1), (12, 1)")
 		case "transaction":
 			closing()
-			tx := b.x.Begin(execute.TransactionOptions{})
+			tx := b.x.Begin(txn.Options{})
 			b.must(tx, "INSERT INTO a VALUES (11, 1), (12, 1)")
 			b.commit(tx)
 		case "commit": // the row's location is released before the commit
-			tx := b.x.Begin(execute.TransactionOptions{})
+			tx := b.x.Begin(txn.Options{})
 			b.must(tx, "INSERT INTO a VALUES (11, 1), (12, 1)")
 			closing()
 			b.w.Release([]object.ID{b.id(11)})
@@ -263,7 +263,7 @@ func TestReadMissingKeyWithClosedHome(t *testing.T) {
 		table := b.w.Catalog().Relation("public", "a")
 		b.limit(b.w.Catalog().Home(table, b.id(70)).Partition, catalog.PartitionLimits{Closed: true})
 		b.want(nil, "UPDATE a SET n = 5 WHERE id IN (1, 70) RETURNING id", "1")
-		tx := b.x.Begin(execute.TransactionOptions{})
+		tx := b.x.Begin(txn.Options{})
 		b.want(tx, "SELECT count(*) FROM a WHERE id = 70", "0")
 		b.must(tx, "UPDATE a SET n = 6 WHERE id = 1")
 		b.commit(tx)
@@ -274,16 +274,21 @@ func TestReadMissingKeyWithClosedHome(t *testing.T) {
 func TestClosedHome(t *testing.T) {
 	b := newBank(t, "hash")
 	table := b.w.Catalog().Relation("public", "a")
-	home := b.w.Catalog().Home(table, b.id(70)).Partition
+	const exists = 1
+	home, absent := b.w.Where(b.id(exists))[0], int64(70)
+	for b.w.Catalog().Home(table, b.id(absent)).Partition != home {
+		absent++
+	}
+	insert := fmt.Sprintf("INSERT INTO a VALUES (%d, 1)", absent)
 	b.limit(home, catalog.PartitionLimits{Closed: true})
-	e := b.fails(nil, "INSERT INTO a VALUES (70, 1)", pgerror.ObjectNotInPrerequisiteState)
+	e := b.fails(nil, insert, pgerror.ObjectNotInPrerequisiteState)
 	if !strings.Contains(e.Message, fmt.Sprintf("partition %d", home)) || e.Hint == "" {
 		t.Errorf("%+v", e)
 	}
-	tx := b.x.Begin(execute.TransactionOptions{})
-	b.fails(tx, "INSERT INTO a SELECT g, 1 FROM generate_series(70, 80) AS g", pgerror.ObjectNotInPrerequisiteState)
+	tx := b.x.Begin(txn.Options{})
+	b.fails(tx, fmt.Sprintf("INSERT INTO a SELECT g, 1 FROM generate_series(%d, %d) AS g", absent, absent+10), pgerror.ObjectNotInPrerequisiteState)
 	tx.Rollback()
-	other := int64(71)
+	other := absent + 1
 	for b.w.Catalog().Home(table, b.id(other)).Partition == home {
 		other++
 	}
@@ -291,14 +296,10 @@ func TestClosedHome(t *testing.T) {
 	b.want(nil, "UPDATE a SET n = 1 RETURNING n", "1 1 1 1 1 1 1")
 
 	// ON CONFLICT may still target a row that already exists in the closed partition.
-	exists := int64(1)
-	for b.w.Where(b.id(exists))[0] != home {
-		exists++
-	}
-	for _, tx := range []*execute.Transaction{nil, b.x.Begin(execute.TransactionOptions{})} {
+	for _, tx := range []*txn.Transaction{nil, b.x.Begin(txn.Options{})} {
 		for _, action := range []string{"NOTHING", "UPDATE SET n = a.n + excluded.n"} {
 			b.must(tx, fmt.Sprintf("INSERT INTO a VALUES (%d, 1) ON CONFLICT (id) DO %s", exists, action))
-			b.fails(tx, fmt.Sprintf("INSERT INTO a VALUES (%d, 1), (70, 1) ON CONFLICT (id) DO %s", exists, action), pgerror.ObjectNotInPrerequisiteState)
+			b.fails(tx, fmt.Sprintf("INSERT INTO a VALUES (%d, 1), (%d, 1) ON CONFLICT (id) DO %s", exists, absent, action), pgerror.ObjectNotInPrerequisiteState)
 		}
 		if tx != nil {
 			b.commit(tx)
@@ -306,7 +307,7 @@ func TestClosedHome(t *testing.T) {
 	}
 	b.want(nil, fmt.Sprintf("SELECT n FROM a WHERE id = %d", exists), "3")
 	b.limit(home, catalog.PartitionLimits{})
-	b.must(nil, "INSERT INTO a VALUES (70, 1)")
+	b.must(nil, insert)
 }
 
 // TestFallbackWarnsOnce checks that a multi-row statement sends the client only one warning if the placement
@@ -374,7 +375,7 @@ func TestPlacementPolicyDDL(t *testing.T) {
 		t.Errorf("created twice: %v", err)
 	}
 
-	tx := b.x.Begin(execute.TransactionOptions{})
+	tx := b.x.Begin(txn.Options{})
 	b.fails(tx, "CREATE PLACEMENT POLICY x FROM 'geo-policy'", pgerror.ActiveSQLTransaction)
 	b.fails(tx, "ALTER PARTITION 1 SET (accepting = false)", pgerror.ActiveSQLTransaction)
 	tx.Rollback()
@@ -450,7 +451,7 @@ func TestStaleLocationsFromStaticPlacement(t *testing.T) {
 		b.must(nil, "ALTER TABLE a SET (placement = 'chosen')")
 		remember := func() { b.w.SetCached(b.id(70), l) }
 
-		tx := b.x.Begin(execute.TransactionOptions{})
+		tx := b.x.Begin(txn.Options{})
 		for _, sql := range statements {
 			remember()
 			b.must(tx, sql)

@@ -9,12 +9,13 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/planner/execute/txn"
 )
 
 // stepped injects an event into the code under test. It calls act before step k and later before step k+6, where a
-// step is a call of the fake cluster's hook. reached records whether step k occurred.
+// step is a call of the cluster's hook. If locks are held at step k, it increments k, because the event might block
+// forever. reached records whether act was called.
 type stepped struct {
 	b       *bank
 	mu      sync.Mutex // guards the fields below; hooks run on several goroutines
@@ -39,9 +40,10 @@ func (s *stepped) start() {
 		}
 		s.acting = true
 		s.mu.Unlock()
+		postponed := false
 		switch {
-		case n == s.k && s.b.w.Locks() > 0: // the event would block forever on a lock
-			s.reached, s.later = true, nil
+		case n == s.k && s.b.w.Locks() > 0:
+			postponed = true
 		case n == s.k:
 			s.reached = true
 			s.act()
@@ -49,7 +51,9 @@ func (s *stepped) start() {
 			s.finish()
 		}
 		s.mu.Lock()
-		s.acting = false
+		if s.acting = false; postponed {
+			s.k++
+		}
 		return nil
 	})
 }
@@ -136,10 +140,12 @@ func (b *bank) transfer(from, to int) {
 // sweep calls run and then check for every combination of placement, event and step at which the event is injected.
 func sweep(t *testing.T, run func(b *bank) error, check func(t *testing.T, b *bank, e event, k int, err error)) {
 	for _, placement := range placements {
+		b := newBank(t, placement)
 		for _, e := range events {
 			t.Run(placement+"/"+e.name, func(t *testing.T) {
+				b.t = t
 				for k := 0; ; k++ {
-					b := newBank(t, placement)
+					b.reset()
 					s := &stepped{b: b, k: k, act: func() { e.act(b) }}
 					if e.later != nil {
 						s.later = func() { e.later(b) }
@@ -147,7 +153,7 @@ func sweep(t *testing.T, run func(b *bank) error, check func(t *testing.T, b *ba
 					s.start()
 					err := run(b)
 					s.stop()
-					if !s.reached {
+					if k = s.k; !s.reached {
 						return
 					}
 					check(t, b, e, k, err)
@@ -163,6 +169,7 @@ func sweep(t *testing.T, run func(b *bank) error, check func(t *testing.T, b *ba
 				}
 			})
 		}
+		b.w.Close()
 	}
 }
 
@@ -175,6 +182,7 @@ func sum(t *testing.T, b *bank) {
 
 // TestReadRaces injects events into multi-partition reads. Each read must see one consistent state.
 func TestReadRaces(t *testing.T) {
+	t.Parallel()
 	for _, sql := range []string{
 		"SELECT sum(n) FROM a",
 		"SELECT sum(n) FROM a WHERE id IN (1, 2, 3, 4, 5, 6)",
@@ -192,6 +200,7 @@ func TestReadRaces(t *testing.T) {
 // TestWriteRaces injects events into multi-partition writes. Each write must be atomic, and must not return an
 // error that an internal retry could have avoided.
 func TestWriteRaces(t *testing.T) {
+	t.Parallel()
 	for _, sql := range []string{
 		"UPDATE a SET n = n + CASE WHEN id < 3 THEN 5 ELSE -5 END WHERE id IN (1, 2, 3, 4)",
 		"UPDATE a SET n = n + CASE WHEN id < 3 THEN 5 ELSE -5 END WHERE id < 5",
@@ -216,6 +225,7 @@ func TestWriteRaces(t *testing.T) {
 
 // TestDeleteRaces injects events into a DELETE, which must still remove all matching rows.
 func TestDeleteRaces(t *testing.T) {
+	t.Parallel()
 	for _, sql := range []string{"DELETE FROM a WHERE id IN (1, 4, 5, 6)", "DELETE FROM a WHERE id = 1 OR id > 3"} {
 		sweep(t, func(b *bank) error { _, _, err := b.in(nil, sql); return err }, func(t *testing.T, b *bank, e event, k int, err error) {
 			if got := b.must(nil, "SELECT count(*), sum(n) FROM a"); err != nil || got != "2,200" {
@@ -229,6 +239,7 @@ func TestDeleteRaces(t *testing.T) {
 // because of a real conflict and leave no effects. In the scripts, "->" introduces a statement's expected result,
 // which includes the transaction's own writes.
 func TestTransactionRaces(t *testing.T) {
+	t.Parallel()
 	for i, script := range []string{
 		"SELECT n FROM a WHERE id = 1; SELECT n FROM a WHERE id = 2; UPDATE a SET n = n - 7 WHERE id = 1; UPDATE a SET n = n + 7 WHERE id = 2",
 		"SELECT sum(n) FROM a -> 600; UPDATE a SET n = n + CASE WHEN id < 3 THEN 7 ELSE -7 END WHERE id IN (1, 2, 3, 4); SELECT sum(n) FROM a -> 600",
@@ -244,7 +255,7 @@ func TestTransactionRaces(t *testing.T) {
 			continue
 		}
 		sweep(t, func(b *bank) error {
-			tx := b.x.Begin(execute.TransactionOptions{})
+			tx := b.x.Begin(txn.Options{})
 			defer tx.Rollback()
 			for _, step := range strings.Split(script, "; ") {
 				sql, want, reported := strings.Cut(step, " -> ")
@@ -293,7 +304,7 @@ func TestUnknownOutcome(t *testing.T) {
 				}
 				return nil
 			}
-			tx := b.x.Begin(execute.TransactionOptions{})
+			tx := b.x.Begin(txn.Options{})
 			b.must(tx, "UPDATE a SET n = n + 1 WHERE id = 1")
 			b.must(tx, "UPDATE a SET n = n + 1 WHERE id = 2")
 			b.w.SetHook(hook)
@@ -314,9 +325,9 @@ func TestFailedStatementHasNoPartialEffect(t *testing.T) {
 			"INSERT INTO a VALUES (90, 1), (91, 1), (92, 1), (4, 1)":    pgerror.UniqueViolation,
 		} {
 			for _, own := range []bool{true, false} {
-				var tx *execute.Transaction
+				var tx *txn.Transaction
 				if !own {
-					tx = b.x.Begin(execute.TransactionOptions{})
+					tx = b.x.Begin(txn.Options{})
 				}
 				b.fails(tx, sql, want)
 				if tx != nil {
@@ -332,7 +343,7 @@ func TestFailedStatementHasNoPartialEffect(t *testing.T) {
 // TestLocationsAreReleasedAfterCommit checks that the locations of deleted rows are released after the commit, and not before.
 func TestLocationsAreReleasedAfterCommit(t *testing.T) {
 	b := newBank(t, "chosen")
-	tx := b.x.Begin(execute.TransactionOptions{})
+	tx := b.x.Begin(txn.Options{})
 	b.must(tx, "DELETE FROM a WHERE id IN (1, 2)")
 	b.must(tx, "INSERT INTO a VALUES (2, 2)")
 	b.must(tx, "SELECT n FROM a WHERE id = 70") // COMMIT assigns a temporary location to validate the absence
@@ -353,7 +364,7 @@ func TestSchemaChange(t *testing.T) {
 		b.run("CREATE TABLE b (id int PRIMARY KEY, n int)")
 		for _, change := range []string{"ALTER TABLE a ADD COLUMN x int", "TRUNCATE a"} {
 			for _, then := range []string{"SELECT n FROM a WHERE id = 2", "UPDATE a SET n = n + 1 WHERE id IN (1, 2)"} {
-				tx := b.x.Begin(execute.TransactionOptions{})
+				tx := b.x.Begin(txn.Options{})
 				b.must(tx, "SELECT n FROM a WHERE id IN (1, 2)")
 				b.must(tx, "INSERT INTO b VALUES (1, 1)")
 				changed := make(chan error, 1)
@@ -375,7 +386,7 @@ func TestSchemaChange(t *testing.T) {
 			}
 		}
 		// A transaction that has not used the table yet is unaffected.
-		tx := b.x.Begin(execute.TransactionOptions{})
+		tx := b.x.Begin(txn.Options{})
 		b.must(tx, "SELECT 1")
 		b.must(nil, "ALTER TABLE a ADD COLUMN x int")
 		b.must(tx, "UPDATE a SET x = 5 WHERE id = 1")
@@ -390,7 +401,7 @@ func TestSchemaChangeWaits(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
 		for _, change := range []string{"ALTER TABLE a ADD COLUMN x int", "CREATE INDEX i ON a (n)", "CREATE UNIQUE INDEX u ON a (id, n)", "TRUNCATE a", "DROP TABLE a"} {
 			b.must(nil, "INSERT INTO a VALUES (1, 1), (2, 1) ON CONFLICT DO NOTHING")
-			tx := b.x.Begin(execute.TransactionOptions{})
+			tx := b.x.Begin(txn.Options{})
 			b.must(tx, "UPDATE a SET n = n + 1 WHERE id = 1")
 			changed := make(chan error, 1)
 			go func() {

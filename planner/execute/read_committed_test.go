@@ -1,20 +1,18 @@
 package execute_test
 
 import (
-	"slices"
 	"strings"
 	"testing"
-	"time"
 
-	"github.com/ssmr/ssmr/internal/rowlocks"
-	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
+	"github.com/ssmr/ssmr/planner/execute/txn"
 )
 
 // TestReadCommitted checks that each statement sees the latest committed state plus the transaction's own writes,
 // and that concurrent changes to rows that were read cause no failure.
 func TestReadCommitted(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
-		tx := b.x.Begin(execute.TransactionOptions{ReadCommitted: true})
+		tx := b.x.Begin(txn.Options{ReadCommitted: true})
 		b.want(tx, "SELECT n FROM a WHERE id = 1", "100")
 		b.want(tx, "SELECT sum(n) FROM a", "600")
 		b.want(tx, "SELECT n FROM a WHERE id = 50", "")
@@ -36,7 +34,7 @@ func TestReadCommitted(t *testing.T) {
 // it.
 func TestReadCommittedAfterSavepoint(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
-		tx := b.x.Begin(execute.TransactionOptions{ReadCommitted: true})
+		tx := b.x.Begin(txn.Options{ReadCommitted: true})
 		if err := tx.Savepoint("s"); err != nil {
 			t.Fatal(err)
 		}
@@ -135,13 +133,13 @@ func TestReadCommittedAnomalies(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			both(t, func(t *testing.T, b *bank) {
-				open := make(map[string]*execute.Transaction)
+				open := make(map[string]*txn.Transaction)
 				waiting := make(map[string]chan error)
 				for line := range strings.Lines(strings.TrimSpace(script)) {
 					who, sql, _ := strings.Cut(strings.TrimSpace(line), " ")
 					tx := open[who]
 					if tx == nil && who != "0" {
-						tx = b.x.Begin(execute.TransactionOptions{ReadCommitted: true})
+						tx = b.x.Begin(txn.Options{ReadCommitted: true})
 						open[who] = tx
 					}
 					sql, want, _ := strings.Cut(sql, " -> ")
@@ -159,9 +157,7 @@ func TestReadCommittedAnomalies(t *testing.T) {
 						done := make(chan error, 1)
 						waiting[who] = done
 						go func() { _, _, err := b.in(tx, sql); done <- err }()
-						for !slices.ContainsFunc(b.w.Held(), func(h rowlocks.LockInfo) bool { return h.Waiting }) {
-							time.Sleep(time.Millisecond)
-						}
+						poll.Until(t, "the statement waits for a lock", b.w.HasWaiter)
 					case want != "":
 						b.want(tx, sql, want)
 					default:

@@ -12,11 +12,12 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/execute/routing"
+	"github.com/ssmr/ssmr/planner/execute/txn"
 )
 
 // changing is a bank whose accounts are randomly changed, changed back and moved while a transaction reads them.
@@ -30,8 +31,9 @@ type changing struct {
 
 const changingIDs = 40
 
-func newChanging(t *testing.T, placement string, seed uint64) *changing {
-	c := &changing{bank: newBank(t, placement), rnd: rand.New(rand.NewPCG(seed, 0))}
+func newChanging(b *bank, seed uint64) *changing {
+	b.reset()
+	c := &changing{bank: b, rnd: rand.New(rand.NewPCG(seed, 0))}
 	c.run(fmt.Sprintf("INSERT INTO a SELECT g, 100 FROM generate_series(%d, %d) AS g", accounts+1, changingIDs-5))
 	now := make(map[int]string)
 	for id := 1; id <= changingIDs-5; id++ {
@@ -77,7 +79,7 @@ func (c *changing) move() {
 	c.w.Depart(c.moving, object.PartitionID(c.rnd.IntN(3)+1))
 }
 
-// hook returns a fake cluster hook that changes or moves an account with probability 1/seldom at each step.
+// hook returns a hook that changes or moves an account with probability 1/seldom at each step.
 func (c *changing) hook(seldom int) func(string, object.PartitionID) error {
 	return func(string, object.PartitionID) error {
 		if !c.busy.TryLock() {
@@ -115,8 +117,9 @@ func TestReadsMatchOneCommittedState(t *testing.T) {
 		seeds = 30
 	}
 	for _, placement := range []string{"hash", "chosen"} {
+		b := newBank(t, placement)
 		for seed := range seeds {
-			c := newChanging(t, placement, seed)
+			c := newChanging(b, seed)
 			c.w.SetHook(c.hook(20 << (seed % 6)))
 			if c.transaction(fmt.Sprintf("%s, seed %d", placement, seed), true) {
 				whole++
@@ -124,6 +127,10 @@ func TestReadsMatchOneCommittedState(t *testing.T) {
 			c.w.SetHook(c.hook(1 + int(seed%4)))
 			for range 4 {
 				c.transaction(fmt.Sprintf("%s, seed %d, by keys", placement, seed), false)
+			}
+			c.w.SetHook(nil)
+			if c.moving != "" {
+				c.move()
 			}
 		}
 	}
@@ -135,7 +142,7 @@ func TestReadsMatchOneCommittedState(t *testing.T) {
 // transaction reads random accounts by key and, if ranges is true, also by key range. It reports whether all of its
 // statements succeeded.
 func (c *changing) transaction(name string, ranges bool) bool {
-	tx := c.x.Begin(execute.TransactionOptions{})
+	tx := c.x.Begin(txn.Options{})
 	defer tx.Rollback()
 	since, reads := len(c.states)-1, make(map[int]string)
 	for step := range 40 {
@@ -181,7 +188,7 @@ func TestAbsentRowInsertedAndDeletedElsewhere(t *testing.T) {
 		t.Fatal(err)
 	}
 	b.x = x
-	tx := b.x.Begin(execute.TransactionOptions{})
+	tx := b.x.Begin(txn.Options{})
 	defer tx.Rollback()
 	for _, id := range []int{3, 4, 7} {
 		b.must(tx, fmt.Sprintf("SELECT * FROM a WHERE id = %d", id))
@@ -210,7 +217,7 @@ func TestAbsentRowInsertedAndDeletedElsewhere(t *testing.T) {
 // changed, not the whole read set.
 func TestStatementsValidateOnlyChangedReads(t *testing.T) {
 	f := newFixture(t)
-	tx := f.x.Begin(execute.TransactionOptions{})
+	tx := f.x.Begin(txn.Options{})
 	defer tx.Rollback()
 	for id := range 150 {
 		f.must(tx, fmt.Sprintf("SELECT a FROM t WHERE id = %d", id+1))
@@ -230,7 +237,7 @@ func TestStatementsValidateOnlyChangedReads(t *testing.T) {
 func TestLockedRowsAreNotValidated(t *testing.T) {
 	f := newFixture(t)
 	asked := f.count("validate", "snapshot")
-	tx := f.x.Begin(execute.TransactionOptions{})
+	tx := f.x.Begin(txn.Options{})
 	defer tx.Rollback()
 	for id := range 10 {
 		f.must(tx, fmt.Sprintf("UPDATE t SET a = a + 1 WHERE id = %d", id+1))
@@ -238,7 +245,7 @@ func TestLockedRowsAreNotValidated(t *testing.T) {
 	if n := asked.Load(); n != 0 {
 		t.Errorf("%d questions", n)
 	}
-	f.w.Unlock(f.w.Held()[0].Owner)
+	f.w.LoseLocks(f.w.Held()[0].Transaction)
 	f.must(nil, "UPDATE t SET a = 7 WHERE id IN (1, 11)")
 	f.fails(tx, "UPDATE t SET a = a + 1 WHERE id = 11", pgerror.SerializationFailure)
 }
@@ -250,7 +257,7 @@ func TestUnchangedRowContactsOnlyItsPartition(t *testing.T) {
 	f := newFixture(t)
 	b := &bank{f}
 	f.run("ALTER TABLE t RENAME TO a")
-	tx := f.x.Begin(execute.TransactionOptions{})
+	tx := f.x.Begin(txn.Options{})
 	for id := range 20 {
 		f.must(tx, fmt.Sprintf("SELECT a FROM a WHERE id = %d", id+1))
 	}
@@ -282,7 +289,7 @@ func TestRowAbsentOnlyAfterReadView(t *testing.T) {
 			remote++
 		}
 		b.move(5)
-		tx := b.x.Begin(execute.TransactionOptions{})
+		tx := b.x.Begin(txn.Options{})
 		defer tx.Rollback()
 		b.must(tx, fmt.Sprintf("SELECT n FROM a WHERE id = %d", local))
 		b.must(tx, fmt.Sprintf("SELECT n FROM a WHERE id = %d", remote))
@@ -300,7 +307,7 @@ func TestRowAbsentOnlyAfterReadView(t *testing.T) {
 // cursor is an open query whose rows are fetched between other statements of its transaction. It uses small chunks.
 type cursor struct {
 	*fixture
-	tx *execute.Transaction
+	tx *txn.Transaction
 	e  *execute.Execution
 }
 
@@ -308,7 +315,7 @@ type cursor struct {
 // transaction has also read column a of rows 1 to 4 of table u, one row in each partition.
 func newCursor(t *testing.T) *cursor {
 	f := newFixture(t)
-	f.w.ChunkRows = 3
+	f.w.ChunkBytes = 8
 	f.w.Choose = func(r routing.PlacementRequest) (parts []object.PartitionID, _ error) {
 		for _, row := range r.Rows {
 			parts = append(parts, object.PartitionID((row[0].Int()-1)%4+1))
@@ -318,7 +325,7 @@ func newCursor(t *testing.T) *cursor {
 	f.run("CREATE TABLE u (id int PRIMARY KEY, a int, b int) WITH (placement = 'chosen')")
 	f.run("INSERT INTO u SELECT g, 0, 0 FROM generate_series(1, 12) AS g")
 	f.run("INSERT INTO d SELECT 4 * g, 0 FROM generate_series(1, 50) AS g")
-	c := &cursor{fixture: f, tx: f.x.Begin(execute.TransactionOptions{})}
+	c := &cursor{fixture: f, tx: f.x.Begin(txn.Options{})}
 	t.Cleanup(c.tx.Rollback)
 	f.must(c.tx, "SELECT a FROM u WHERE id IN (1, 2, 3, 4)")
 	var err error
@@ -363,8 +370,8 @@ func TestCursorFailsAfterNewerColumnIsRead(t *testing.T) {
 // after it has already read a newer version of another row.
 func TestLockingScanErrorIsConsistent(t *testing.T) {
 	b := newBank(t, "chosen") // row n is in partition n % 3 + 1
-	b.w.ChunkRows = 1
-	other, tx := b.x.Begin(execute.TransactionOptions{}), b.x.Begin(execute.TransactionOptions{})
+	b.w.ChunkBytes = 1
+	other, tx := b.x.Begin(txn.Options{}), b.x.Begin(txn.Options{})
 	defer other.Rollback()
 	defer tx.Rollback()
 	b.must(other, "SELECT n FROM a WHERE id IN (2, 3, 4, 5) FOR UPDATE")
@@ -384,12 +391,12 @@ func TestLockingScanErrorIsConsistent(t *testing.T) {
 // TestScanSnapshotMustMatchEarlierReads checks that a scan returns no rows from a snapshot in which an earlier read was out of
 // date, even if that row has changed back by the time it is validated.
 func TestScanSnapshotMustMatchEarlierReads(t *testing.T) {
-	for _, chunkRows := range []int{1, 100} {
+	for _, chunkBytes := range []int{1, 1000} {
 		b := newBank(t, "chosen") // row n is in partition n % 3 + 1
-		b.w.ChunkRows = chunkRows
+		b.w.ChunkBytes = chunkBytes
 		b.run("CREATE TABLE other (id int PRIMARY KEY, n int) WITH (placement = 'chosen')")
 		b.run("INSERT INTO other SELECT g, 0 FROM generate_series(1, 9) AS g")
-		tx := b.x.Begin(execute.TransactionOptions{})
+		tx := b.x.Begin(txn.Options{})
 		defer tx.Rollback()
 		b.must(tx, "SELECT n FROM a WHERE id = 1")
 		b.run("UPDATE a SET n = 0 WHERE id = 1")
@@ -411,10 +418,10 @@ func TestScanSnapshotMustMatchEarlierReads(t *testing.T) {
 // has since acquired other locks in the same partition.
 func TestRowIsRevalidatedAfterLostLock(t *testing.T) {
 	b := newBank(t, "chosen") // row n is in partition n % 3 + 1
-	tx := b.x.Begin(execute.TransactionOptions{})
+	tx := b.x.Begin(txn.Options{})
 	defer tx.Rollback()
 	b.must(tx, "UPDATE a SET n = n WHERE id = 3 RETURNING n")
-	b.w.Unlock(tx.ID())
+	b.w.LoseLocks(tx.ID())
 	b.must(tx, "UPDATE a SET n = n WHERE id = 6")
 	b.run("UPDATE a SET n = 1 WHERE id IN (3, 4)")
 	b.fails(tx, "UPDATE a SET n = n WHERE id = 4 RETURNING n", pgerror.SerializationFailure)
@@ -449,7 +456,7 @@ func TestLockedRowsAreRevalidatedAfterSchemaChange(t *testing.T) {
 		for id := range 8 { // some of these rows share a partition with the row of table d
 			f := newFixture(t)
 			f.must(nil, "INSERT INTO d VALUES (1, 1)")
-			tx := f.x.Begin(execute.TransactionOptions{})
+			tx := f.x.Begin(txn.Options{})
 			f.must(tx, fmt.Sprintf("UPDATE t SET a = a + 1 WHERE id = %d", id+1))
 			if err := change(f); err != nil {
 				t.Fatal(err)

@@ -6,12 +6,13 @@ import (
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/planner/execute/txn"
 )
 
 // rejectingPartitions rejects the next few transactions; the times field counts them down. The first participant votes no with
 // the given reason, and the others report Aborted.
 type rejectingPartitions struct {
-	execute.Partitions
+	txn.Partitions
 	reason command.RejectionReason
 	times  int
 }
@@ -46,7 +47,7 @@ func TestTransientRejectionsAreRetried(t *testing.T) {
 			t.Fatal(err)
 		}
 		b.x = x
-		tx := x.Begin(execute.TransactionOptions{})
+		tx := x.Begin(txn.Options{})
 		b.must(tx, "UPDATE a SET n = n - 1 WHERE id = 1")
 		b.must(tx, "UPDATE a SET n = n + 1 WHERE id = 2")
 		partitions.reason, partitions.times = reason, times

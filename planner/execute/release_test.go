@@ -8,20 +8,17 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/planner/bind"
-	"github.com/ssmr/ssmr/planner/define"
-	"github.com/ssmr/ssmr/planner/dialect"
+	"github.com/ssmr/ssmr/internal/resource/memory"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/execute/move"
-	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/execute/txn"
 )
 
 // slowUnlock blocks UnlockObjects until the test signals the let channel.
 type slowUnlock struct {
-	execute.Partitions
+	txn.Partitions
 	begun func()
 	let   chan struct{}
 }
@@ -38,7 +35,7 @@ func TestCancelReleasesLocksInBackground(t *testing.T) {
 	ctx, cancel := context.WithCancelCause(t.Context())
 	slow := &slowUnlock{begun: func() { cancel(pgerror.New(pgerror.QueryCanceled, "cancelled")) }, let: make(chan struct{})}
 	f := newFixture(t, func(_ *execute.Config, d *execute.Dependencies) { slow.Partitions, d.Partitions = d.Partitions, slow })
-	tx := f.x.Begin(execute.TransactionOptions{})
+	tx := f.x.Begin(txn.Options{})
 	defer tx.Rollback()
 	run := func(ctx context.Context, sql string) error {
 		e, err := f.startIn(ctx, sql, tx)
@@ -81,17 +78,11 @@ func (l *lockedAtFirst) Move(ctx context.Context, r catalog.MoveRequest) ([]cata
 func TestMoveOfLockedGroupsReleasesMemory(t *testing.T) {
 	locked := &lockedAtFirst{times: 3}
 	f := newFixture(t, func(_ *execute.Config, d *execute.Dependencies) { locked.Mover, d.Mover = d.Mover, locked })
-	tree, err := dialect.Parse(t.Context(), "MOVE t WHERE id IN (1, 2, 3) TO PARTITION 2")
-	if err != nil {
-		t.Fatal(err)
-	}
-	p, err := define.Statement(t.Context(), tree, bind.Config{Catalog: f.w.Catalog(), PlacementPolicies: f.w})
-	if err != nil {
-		t.Fatal(err)
-	}
-	p.Root.(*plan.Move).Groups = true // the fake cluster treats each row as its own placement group
+	f.w.UsePlacementFormat()
+	f.run("CREATE TABLE g (tenant int, id int, PRIMARY KEY (tenant, id)) WITH ('placement.group' = 'tenant', 'placement.group_name' = 'tenants')")
+	f.run("INSERT INTO g SELECT a, id FROM t")
 	f.s.Memory = memory.New(memory.Config{Bytes: 64 << 20}).Open()
-	e, err := f.x.Start(t.Context(), p, nil, &f.s, nil)
+	e, err := f.start(t.Context(), "MOVE GROUP tenants WHERE tenant < 8 TO PARTITION 2")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,13 +12,16 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr/sqlfn"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/workload"
+	"github.com/ssmr/ssmr/internal/observe/workload"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr/sqlfn"
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/planner/execute"
-	"github.com/ssmr/ssmr/planner/execute/executetest"
 	"github.com/ssmr/ssmr/planner/execute/routing"
+	"github.com/ssmr/ssmr/planner/execute/stmt"
+	"github.com/ssmr/ssmr/planner/execute/txn"
+	"github.com/ssmr/ssmr/tests/lib/memcluster"
 )
 
 // country is a bank whose placement policy puts each row in the partition given by its column n.
@@ -28,8 +31,8 @@ type country struct {
 	asked []int64 // keys passed to the placement policy for relocation
 }
 
-func newCountry(t *testing.T, cfg execute.Config, edit ...func(*executetest.FakeCluster, *execute.Dependencies)) *country {
-	w := executetest.New(4)
+func newCountry(t *testing.T, cfg execute.Config, edit ...func(*memcluster.Cluster, *execute.Dependencies)) *country {
+	w := memcluster.New(t, 4)
 	deps := w.Dependencies()
 	for _, f := range edit {
 		f(w, &deps)
@@ -40,7 +43,7 @@ func newCountry(t *testing.T, cfg execute.Config, edit ...func(*executetest.Fake
 		t.Fatal(err)
 	}
 	t.Cleanup(x.Close)
-	c := &country{bank: &bank{&fixture{t: t, w: w, x: x, s: execute.Settings{Session: &sqlfn.Session{User: "ann"}}}}}
+	c := &country{bank: &bank{&fixture{t: t, w: w, x: x, s: stmt.Settings{Session: &sqlfn.Session{User: "ann"}}}}}
 	choose := func(r routing.PlacementRequest) []object.PartitionID {
 		out := make([]object.PartitionID, len(r.Rows))
 		for i, row := range r.Rows {
@@ -76,21 +79,11 @@ func (c *country) counter(name string) int64 {
 	return 0
 }
 
-// until polls cond until it is true, and fails the test after a timeout.
-func until(t *testing.T, what string, cond func() bool) {
-	t.Helper()
-	for end := time.Now().Add(60 * time.Second); !cond(); time.Sleep(time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("timed out waiting for %s", what)
-		}
-	}
-}
-
 // lives waits until the given rows are in partition p.
 func (c *country) lives(p object.PartitionID, ids ...int64) {
 	c.t.Helper()
 	for _, n := range ids {
-		until(c.t, fmt.Sprintf("object %d to be in partition %d", n, p), func() bool {
+		poll.Until(c.t, fmt.Sprintf("object %d to be in partition %d", n, p), func() bool {
 			return slices.Equal(c.w.Where(c.id(n)), []object.PartitionID{p})
 		})
 	}
@@ -129,7 +122,7 @@ func TestRelocate(t *testing.T) {
 				var tag string
 				var err error
 				if in {
-					tx := c.x.Begin(execute.TransactionOptions{})
+					tx := c.x.Begin(txn.Options{})
 					out, tag, err = c.in(tx, test.sql)
 					if err == nil {
 						c.commit(tx)
@@ -142,7 +135,7 @@ func TestRelocate(t *testing.T) {
 					t.Fatalf("%s: %v, %q, %v", test.sql, out, tag, err)
 				}
 				c.lives(test.to, test.asked...)
-				until(t, "the counter", func() bool { return c.counter("replace_moved") == int64(len(test.asked)) })
+				poll.Until(t, "the counter", func() bool { return c.counter("replace_moved") == int64(len(test.asked)) })
 				c.x.Close()
 				slices.Sort(c.asked)
 				if !slices.Equal(c.asked, test.asked) || c.counter("replace_asked") != int64(len(test.asked)) {
@@ -159,7 +152,7 @@ func TestRelocate(t *testing.T) {
 // TestRelocateOnlyCommittedWrites checks that relocation considers only the writes that a transaction finally commits.
 func TestRelocateOnlyCommittedWrites(t *testing.T) {
 	c := newCountry(t, execute.Config{})
-	tx := c.x.Begin(execute.TransactionOptions{})
+	tx := c.x.Begin(txn.Options{})
 	c.must(tx, "UPDATE a SET n = 2 WHERE id = 1")
 	if err := tx.Savepoint("s"); err != nil {
 		t.Fatal(err)
@@ -178,7 +171,7 @@ func TestRelocateOnlyCommittedWrites(t *testing.T) {
 	c.commit(tx)
 	c.lives(2, 1)
 	c.lives(4, 80)
-	rolled := c.x.Begin(execute.TransactionOptions{})
+	rolled := c.x.Begin(txn.Options{})
 	c.must(rolled, "UPDATE a SET n = 2")
 	rolled.Rollback()
 	c.x.Close()
@@ -194,7 +187,7 @@ func TestRelocateTakesNoSnapshot(t *testing.T) {
 	c.must(nil, "MOVE a WHERE id > 3 TO PARTITION 2 NO PIN")
 	c.must(nil, "SELECT n FROM a WHERE id IN (1, 2, 3, 4, 5, 6)") // warm the directory cache
 	snapshots, asked := c.count("snapshot"), c.counter("replace_asked")
-	tx := c.x.Begin(execute.TransactionOptions{})
+	tx := c.x.Begin(txn.Options{})
 	c.must(tx, "UPDATE a SET n = 3")
 	c.commit(tx)
 	before := snapshots.Load()
@@ -204,12 +197,26 @@ func TestRelocateTakesNoSnapshot(t *testing.T) {
 	}
 }
 
+// deferringMover defers the first two move requests, as an exhausted move budget would.
+type deferringMover struct {
+	*memcluster.Cluster
+	requests atomic.Int64
+}
+
+func (m *deferringMover) Move(ctx context.Context, r catalog.MoveRequest) ([]catalog.MoveResult, error) {
+	if m.requests.Add(1) <= 2 {
+		return []catalog.MoveResult{catalog.Deferred}, nil
+	}
+	return m.Cluster.Move(ctx, r)
+}
+
 // TestRelocateRetries checks that deferred and failed relocations are retried, and that pinned rows are not
 // relocated.
 func TestRelocateRetries(t *testing.T) {
-	var deferred, failures atomic.Int64
-	c := newCountry(t, execute.Config{})
-	c.w.Defers = func(object.ID) bool { return deferred.Add(1) <= 2 }
+	var failures atomic.Int64
+	c := newCountry(t, execute.Config{}, func(w *memcluster.Cluster, deps *execute.Dependencies) {
+		deps.Mover = &deferringMover{Cluster: w}
+	})
 	c.must(nil, "UPDATE a SET n = 2 WHERE id = 1")
 	c.lives(2, 1)
 	if n := c.counter("replace_deferred"); n != 2 {
@@ -228,7 +235,7 @@ func TestRelocateRetries(t *testing.T) {
 	c.must(nil, "MOVE a WHERE id = 1 TO PARTITION 4")
 	before := c.counter("replace_asked")
 	c.must(nil, "UPDATE a SET n = 2 WHERE id = 1")
-	until(t, "the policy", func() bool { return c.counter("replace_asked") > before })
+	poll.Until(t, "the policy", func() bool { return c.counter("replace_asked") > before })
 	c.x.Close()
 	c.lives(4, 1)
 
@@ -242,7 +249,7 @@ func TestRelocateRetries(t *testing.T) {
 
 // slowMover never completes a move to partition 2. It records the destination of the latest move request.
 type slowMover struct {
-	*executetest.FakeCluster
+	*memcluster.Cluster
 	last atomic.Uint32
 }
 
@@ -250,20 +257,20 @@ func (m *slowMover) Move(ctx context.Context, r catalog.MoveRequest) ([]catalog.
 	if m.last.Store(uint32(r.To)); r.To == 2 {
 		return []catalog.MoveResult{catalog.MoveInProgress}, nil
 	}
-	return m.FakeCluster.Move(ctx, r)
+	return m.Cluster.Move(ctx, r)
 }
 
 // TestRelocateCancelsCopy reverts an update while the row's placement group is being copied to another partition. The
 // oracle must be told that the placement group stays where it is.
 func TestRelocateCancelsCopy(t *testing.T) {
 	var mover slowMover
-	c := newCountry(t, execute.Config{}, func(w *executetest.FakeCluster, deps *execute.Dependencies) {
-		mover.FakeCluster, deps.Mover = w, &mover
+	c := newCountry(t, execute.Config{}, func(w *memcluster.Cluster, deps *execute.Dependencies) {
+		mover.Cluster, deps.Mover = w, &mover
 	})
 	c.must(nil, "UPDATE a SET n = 2 WHERE id = 1")
-	until(t, "the policy to be called again", func() bool { return c.counter("replace_asked") > 1 })
+	poll.Until(t, "the policy to be called again", func() bool { return c.counter("replace_asked") > 1 })
 	c.must(nil, "UPDATE a SET n = 1 WHERE id = 1")
-	until(t, "the oracle to be notified", func() bool { return mover.last.Load() == 1 })
+	poll.Until(t, "the oracle to be notified", func() bool { return mover.last.Load() == 1 })
 	if n := c.counter("replace_moved"); n != 1 {
 		t.Errorf("%d moves are counted", n)
 	}
@@ -272,26 +279,14 @@ func TestRelocateCancelsCopy(t *testing.T) {
 // TestRelocateWithinMoveBudget makes the move budget defer many relocations at once. All of them must be retried as the
 // budget allows, and none may be dropped.
 func TestRelocateWithinMoveBudget(t *testing.T) {
-	var mu sync.Mutex
-	var buf float64
-	last := time.Now()
 	c := newCountry(t, execute.Config{})
-	c.w.Defers = func(object.ID) bool { // token bucket: 200 per second, burst of 20
-		mu.Lock()
-		defer mu.Unlock()
-		now := time.Now()
-		buf = min(buf+200*now.Sub(last).Seconds(), 20)
-		last = now
-		if buf < 1 {
-			return true
-		}
-		buf--
-		return false
-	}
 	c.run("ALTER TABLE a SET (move_limit = 200)")
 	c.run("INSERT INTO a SELECT g, 1, 0 FROM generate_series(101, 500) AS g")
 	c.must(nil, "UPDATE a SET n = 2 WHERE id > 100")
-	until(t, "400 moves", func() bool { return c.counter("replace_moved") == 400 })
+	poll.Until(t, "400 moves", func() bool { return c.counter("replace_moved") == 400 })
+	if c.counter("replace_deferred") == 0 {
+		t.Error("the move budget deferred no relocation")
+	}
 	if asked := c.counter("replace_asked"); asked > 4*400 {
 		t.Errorf("the policy was called for %d objects for 400 moves", asked)
 	}
@@ -311,14 +306,14 @@ func TestRelocationQueueIsBounded(t *testing.T) {
 		return nil
 	})
 	c.must(nil, "UPDATE a SET n = 2 WHERE id = 1")
-	until(t, "the policy", func() bool { return c.counter("replace_asked") == 1 })
+	poll.Until(t, "the policy", func() bool { return c.counter("replace_asked") == 1 })
 	c.must(nil, "UPDATE a SET n = 2")
 	c.must(nil, "UPDATE a SET n = 2")
 	if n := c.counter("replace_dropped"); n != 4+4 {
 		t.Errorf("%d were dropped, of 12 objects, 2 of them twice, for a queue of 2", n)
 	}
 	close(stuck)
-	until(t, "the rest", func() bool { return c.counter("replace_moved") >= 2 })
+	poll.Until(t, "the rest", func() bool { return c.counter("replace_moved") >= 2 })
 }
 
 // TestMoveLimitsPolicyBatchBytes checks that the batches of rows passed to the placement policy are limited by their
@@ -376,7 +371,7 @@ func (s *traces) texts() (out []string) {
 // TestTrace checks that each command that took effect is traced exactly once.
 func TestTrace(t *testing.T) {
 	s := &traces{}
-	c := newCountry(t, execute.Config{}, func(_ *executetest.FakeCluster, d *execute.Dependencies) { d.Trace = s })
+	c := newCountry(t, execute.Config{}, func(_ *memcluster.Cluster, d *execute.Dependencies) { d.Trace = s })
 	s.recorded = nil
 	c.w.RelocateOn = nil
 	for _, test := range [][2]string{
@@ -406,7 +401,7 @@ func TestTrace(t *testing.T) {
 		t.Errorf("for a failed statement: %q", got)
 	}
 
-	tx := c.x.Begin(execute.TransactionOptions{})
+	tx := c.x.Begin(txn.Options{})
 	c.must(tx, "SELECT n FROM a WHERE id = 1")
 	c.must(tx, "UPDATE a SET n = 1 WHERE id = 1")
 	if got := s.texts(); got != nil {
@@ -416,7 +411,7 @@ func TestTrace(t *testing.T) {
 	if got := strings.Join(s.texts(), "; "); got != "read 1, update 1 [1]=1" {
 		t.Errorf("of the transaction: %q", got)
 	}
-	tx = c.x.Begin(execute.TransactionOptions{})
+	tx = c.x.Begin(txn.Options{})
 	c.must(tx, "UPDATE a SET n = 1 WHERE id = 1")
 	tx.Rollback()
 	if got := s.texts(); got != nil {

@@ -19,7 +19,7 @@ func TestRepeatedScanAdaptsToResultSize(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p, err := define.Statement(t.Context(), tree, bind.Config{Catalog: f.w.Catalog(), PlacementPolicies: f.w})
+	p, err := define.Statement(t.Context(), tree, bind.Config{Catalog: f.w.UnfencedCatalog(), PlacementPolicies: f.w})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -5,15 +5,15 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/planner/execute/txn"
 )
 
 // TestReadOnlyReadsOneSnapshot changes and moves rows during a READ ONLY transaction. With every access method, the
 // transaction must succeed and see the state as of its first statement.
 func TestReadOnlyReadsOneSnapshot(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
-		tx := b.x.Begin(execute.TransactionOptions{ReadOnly: true})
+		tx := b.x.Begin(txn.Options{ReadOnly: true})
 		b.must(nil, "UPDATE a SET n = 50 WHERE id = 6") // visible, because the snapshot is not taken yet
 		b.want(tx, "SELECT n FROM a WHERE id = 1", "100")
 		b.must(nil, "UPDATE a SET n = 7")
@@ -46,7 +46,7 @@ func TestReadOnlyReadsOneSnapshot(t *testing.T) {
 // TO SAVEPOINT can undo a switch to READ ONLY.
 func TestReadOnlyUndoneBySavepoint(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
-		tx := b.x.Begin(execute.TransactionOptions{})
+		tx := b.x.Begin(txn.Options{})
 		if err := tx.Savepoint("s"); err != nil {
 			t.Fatal(err)
 		}
@@ -60,7 +60,7 @@ func TestReadOnlyUndoneBySavepoint(t *testing.T) {
 		b.fails(tx, "UPDATE a SET n = 1 WHERE id = 2", pgerror.SerializationFailure)
 		tx.Rollback()
 
-		tx = b.x.Begin(execute.TransactionOptions{ReadOnly: true})
+		tx = b.x.Begin(txn.Options{ReadOnly: true})
 		if err := tx.Savepoint("s"); err != nil { // some drivers set a savepoint before each statement
 			t.Fatal(err)
 		}
@@ -75,8 +75,8 @@ func TestReadOnlyUndoneBySavepoint(t *testing.T) {
 // is lost or a table has been altered.
 func TestLostSnapshot(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
-		begin := func() *execute.Transaction {
-			tx := b.x.Begin(execute.TransactionOptions{ReadOnly: true})
+		begin := func() *txn.Transaction {
+			tx := b.x.Begin(txn.Options{ReadOnly: true})
 			b.must(tx, "SELECT n FROM a WHERE id = 1")
 			return tx
 		}
@@ -105,7 +105,7 @@ func TestLostSnapshot(t *testing.T) {
 // TestReadOnlyCost checks that a point lookup in a READ ONLY transaction costs exactly one read request.
 func TestReadOnlyCost(t *testing.T) {
 	b := newBank(t, "hash")
-	tx := b.x.Begin(execute.TransactionOptions{ReadOnly: true})
+	tx := b.x.Begin(txn.Options{ReadOnly: true})
 	b.must(tx, "SELECT n FROM a WHERE id = 1")
 	for step, want := range map[string]int64{"read": accounts, "snapshot": 0, "validate": 0, "transact": 0} {
 		calls := b.count(step)

@@ -9,10 +9,11 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/spill"
+	"github.com/ssmr/ssmr/internal/resource/spill"
+	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/planner/execute/txn"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -84,7 +85,7 @@ func TestBulkLoadRefreshesReleasedLocations(t *testing.T) {
 		t.Fatal(err)
 	}
 	f.s.Disk = store.Account()
-	tx := f.x.Begin(execute.TransactionOptions{})
+	tx := f.x.Begin(txn.Options{})
 	e, err := f.startIn(t.Context(), "INSERT INTO d SELECT g, g FROM generate_series(1, 5000) g", tx)
 	if err != nil {
 		t.Fatal(err)
@@ -125,7 +126,7 @@ func TestSmallInsertsAfterBulkLoad(t *testing.T) {
 	}
 	f.s.Disk = store.Account()
 	f.run("CREATE TABLE wide (id int PRIMARY KEY, body text)")
-	tx := f.x.Begin(execute.TransactionOptions{})
+	tx := f.x.Begin(txn.Options{})
 	defer tx.Rollback()
 	for n := range 500 {
 		sql := fmt.Sprintf("INSERT INTO wide SELECT -g, '' FROM generate_series(%d, %[1]d) g", n)

@@ -10,13 +10,16 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr/sqlfn"
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr/sqlfn"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/execute"
-	"github.com/ssmr/ssmr/planner/execute/executetest"
 	"github.com/ssmr/ssmr/planner/execute/routing"
+	"github.com/ssmr/ssmr/planner/execute/stmt"
+	"github.com/ssmr/ssmr/planner/execute/txn"
+	"github.com/ssmr/ssmr/tests/lib/memcluster"
 )
 
 // bank is a fixture with a table of accounts spread over several partitions. Each account starts with a balance of
@@ -28,7 +31,7 @@ const accounts = 6
 // newBank creates a bank with the given placement policy. The special name "founded" means the policy "chosen" with
 // an AtomicCreator, as when the oracle and the partitions share a Raft log.
 func newBank(t *testing.T, placement string) *bank {
-	w := executetest.New(3)
+	w := memcluster.New(t, 3)
 	deps := w.Dependencies()
 	if placement == "founded" {
 		deps.AtomicCreator, placement = w, "chosen"
@@ -37,7 +40,7 @@ func newBank(t *testing.T, placement string) *bank {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b := &bank{&fixture{t: t, w: w, x: x, s: execute.Settings{Session: &sqlfn.Session{}}}}
+	b := &bank{&fixture{t: t, w: w, x: x, s: stmt.Settings{Session: &sqlfn.Session{}}}}
 	b.w.Choose = func(r routing.PlacementRequest) ([]object.PartitionID, error) {
 		out := make([]object.PartitionID, len(r.Rows))
 		for i, row := range r.Rows {
@@ -45,9 +48,35 @@ func newBank(t *testing.T, placement string) *bank {
 		}
 		return out, nil
 	}
-	b.run("CREATE TABLE a (id int PRIMARY KEY, n int) WITH (placement = '" + placement + "')")
-	b.run(fmt.Sprintf("INSERT INTO a SELECT g, 100 FROM generate_series(1, %d) AS g", accounts))
+	b.open(placement)
 	return b
+}
+
+// open creates the table of accounts.
+func (b *bank) open(placement string) {
+	b.run("CREATE TABLE a (id int PRIMARY KEY, n int) WITH (placement = '" + placement + "')")
+	b.run(insertAccounts)
+}
+
+var insertAccounts = fmt.Sprintf("INSERT INTO a SELECT g, 100 FROM generate_series(1, %d) AS g", accounts)
+
+// reset restores the initial accounts under a new table ID, of which neither the oracle nor the node knows anything.
+// That is several times faster than a new cluster.
+func (b *bank) reset() {
+	t := b.w.Catalog().Relation("public", "a")
+	if len(t.Columns) > 2 {
+		b.run("DROP TABLE a")
+		b.open(t.Placement.Policy)
+		return
+	}
+	b.truncate(t)
+	b.run(insertAccounts)
+}
+
+func (f *fixture) truncate(t *catalog.Table) {
+	if err := f.w.TruncateTables(f.t.Context(), catalog.TruncateRequest{Tables: []catalog.TableRef{refTo(t)}}); err != nil {
+		f.t.Fatal(err)
+	}
 }
 
 // id returns the object ID of account n.
@@ -62,7 +91,7 @@ func (b *bank) id(n int64) object.ID {
 
 // in runs a statement in tx, or in autocommit mode if tx is nil. Like a session, it retries after ErrReplan and
 // ErrRestart.
-func (f *fixture) in(tx *execute.Transaction, sql string) (out []string, tag string, err error) {
+func (f *fixture) in(tx *txn.Transaction, sql string) (out []string, tag string, err error) {
 	f.t.Helper()
 	for range 100 {
 		e, err := f.startIn(context.Background(), sql, tx)
@@ -104,7 +133,7 @@ func drain(e *execute.Execution) (out []string, tag string, err error) {
 }
 
 // must runs a statement that must succeed, and returns its rows separated by spaces.
-func (f *fixture) must(tx *execute.Transaction, sql string) string {
+func (f *fixture) must(tx *txn.Transaction, sql string) string {
 	f.t.Helper()
 	out, _, err := f.in(tx, sql)
 	if err != nil {
@@ -114,7 +143,7 @@ func (f *fixture) must(tx *execute.Transaction, sql string) string {
 }
 
 // fails runs a statement that must fail with the SQLSTATE want, and returns the error.
-func (f *fixture) fails(tx *execute.Transaction, sql, want string) *pgerror.Error {
+func (f *fixture) fails(tx *txn.Transaction, sql, want string) *pgerror.Error {
 	f.t.Helper()
 	_, _, err := f.in(tx, sql)
 	if code(err) != want {
@@ -123,14 +152,14 @@ func (f *fixture) fails(tx *execute.Transaction, sql, want string) *pgerror.Erro
 	return pgerror.As(err)
 }
 
-func (f *fixture) commit(tx *execute.Transaction) {
+func (f *fixture) commit(tx *txn.Transaction) {
 	f.t.Helper()
 	if err := tx.Commit(context.Background()); err != nil {
 		f.t.Fatalf("COMMIT: %v", err)
 	}
 }
 
-func (f *fixture) commitFails(tx *execute.Transaction, want string) *pgerror.Error {
+func (f *fixture) commitFails(tx *txn.Transaction, want string) *pgerror.Error {
 	f.t.Helper()
 	err := tx.Commit(context.Background())
 	if code(err) != want {
@@ -139,7 +168,7 @@ func (f *fixture) commitFails(tx *execute.Transaction, want string) *pgerror.Err
 	return pgerror.As(err)
 }
 
-func (f *fixture) want(tx *execute.Transaction, sql, want string) {
+func (f *fixture) want(tx *txn.Transaction, sql, want string) {
 	f.t.Helper()
 	if got := f.must(tx, sql); got != want {
 		f.t.Errorf("%s: %q, want %q", sql, got, want)
@@ -169,7 +198,7 @@ func both(t *testing.T, run func(t *testing.T, b *bank)) {
 
 func TestOwnWrites(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
-		tx := b.x.Begin(execute.TransactionOptions{})
+		tx := b.x.Begin(txn.Options{})
 		if !tx.Empty() {
 			t.Error("the transaction is not empty")
 		}
@@ -197,13 +226,13 @@ func TestOwnWrites(t *testing.T) {
 func TestRollback(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
 		transacts := b.count("transact", "write")
-		tx := b.x.Begin(execute.TransactionOptions{})
+		tx := b.x.Begin(txn.Options{})
 		b.must(tx, "UPDATE a SET n = 0")
 		b.must(tx, "INSERT INTO a VALUES (9, 9)")
 		tx.Rollback()
 		tx.Rollback()
 		b.want(nil, "SELECT count(*), sum(n) FROM a", "6,600")
-		tx = b.x.Begin(execute.TransactionOptions{})
+		tx = b.x.Begin(txn.Options{})
 		b.must(tx, "SELECT * FROM a")
 		b.commit(tx)
 		if transacts.Load() != 0 {
@@ -230,7 +259,7 @@ func TestConflicts(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			both(t, func(t *testing.T, b *bank) {
-				tx := b.x.Begin(execute.TransactionOptions{})
+				tx := b.x.Begin(txn.Options{})
 				for _, sql := range strings.Split(c.first, "; ") {
 					b.must(tx, sql)
 				}
@@ -263,7 +292,7 @@ func TestConflicts(t *testing.T) {
 // TestNoConflict checks that a transaction commits if concurrent writes affect only rows that it has not read.
 func TestNoConflict(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
-		tx := b.x.Begin(execute.TransactionOptions{})
+		tx := b.x.Begin(txn.Options{})
 		b.must(tx, "SELECT n FROM a WHERE id = 1")
 		b.must(tx, "SELECT count(*) FROM a WHERE n > 1000")
 		b.must(tx, "SELECT n FROM a WHERE id BETWEEN 2 AND 3")
@@ -281,7 +310,7 @@ func TestNoConflict(t *testing.T) {
 // not committed. The transaction must still see the row. tests/fault found this bug.
 func TestUncommittedRowLosesDirectoryEntry(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
-		tx := b.x.Begin(execute.TransactionOptions{})
+		tx := b.x.Begin(txn.Options{})
 		b.must(tx, "INSERT INTO a VALUES (20, 7)")
 		b.w.Release([]object.ID{b.id(20)})
 		b.w.Sweep()
@@ -300,7 +329,7 @@ func TestUncommittedRowLosesDirectoryEntry(t *testing.T) {
 // against the row's original state.
 func TestWritesToOneRowCollapse(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
-		tx := b.x.Begin(execute.TransactionOptions{})
+		tx := b.x.Begin(txn.Options{})
 		b.must(tx, "DELETE FROM a WHERE id = 1")
 		b.must(tx, "INSERT INTO a VALUES (1, 11)")
 		b.must(tx, "INSERT INTO a VALUES (20, 20)")
@@ -310,7 +339,7 @@ func TestWritesToOneRowCollapse(t *testing.T) {
 		b.must(tx, "INSERT INTO a VALUES (21, 22)")
 		b.commit(tx)
 		b.want(nil, "SELECT id, n FROM a WHERE id IN (1, 20, 21) ORDER BY id", "1,11 21,22")
-		tx = b.x.Begin(execute.TransactionOptions{})
+		tx = b.x.Begin(txn.Options{})
 		b.must(tx, "INSERT INTO a VALUES (30, 1)")
 		b.must(tx, "DELETE FROM a WHERE id = 30")
 		b.must(tx, "UPDATE a SET n = 1 WHERE id = 2")
@@ -323,7 +352,7 @@ func TestWritesToOneRowCollapse(t *testing.T) {
 
 func TestSavepoints(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
-		tx := b.x.Begin(execute.TransactionOptions{})
+		tx := b.x.Begin(txn.Options{})
 		check := func(err error) {
 			t.Helper()
 			if err != nil {
@@ -342,17 +371,17 @@ func TestSavepoints(t *testing.T) {
 		check(tx.RollbackTo("x")) // the savepoint survives ROLLBACK TO
 		check(tx.Savepoint("y"))
 		b.must(tx, "UPDATE a SET n = 3 WHERE id = 1")
-		check(tx.Release("y"))
+		check(tx.ReleaseSavepoint("y"))
 		b.want(tx, "SELECT n FROM a WHERE id = 1", "3")
-		check(tx.Release("x"))
+		check(tx.ReleaseSavepoint("x"))
 		check(tx.RollbackTo("x")) // the first savepoint x
 		b.want(tx, "SELECT id, n FROM a WHERE id IN (1, 2, 40) ORDER BY id", "1,1 2,100")
-		for _, err := range []error{tx.RollbackTo("y"), tx.Release("z")} {
+		for _, err := range []error{tx.RollbackTo("y"), tx.ReleaseSavepoint("z")} {
 			if code(err) != "3B001" {
 				t.Errorf("error is %v", err)
 			}
 		}
-		check(tx.Release("x"))
+		check(tx.ReleaseSavepoint("x"))
 		if code(tx.RollbackTo("x")) != "3B001" {
 			t.Error("the savepoint still exists after it was released")
 		}
@@ -360,7 +389,7 @@ func TestSavepoints(t *testing.T) {
 		b.want(nil, "SELECT id, n FROM a ORDER BY id", "1,1 2,100 3,100 4,100 5,100 6,100")
 
 		// Rolling back to a savepoint does not remove reads from the read set.
-		tx = b.x.Begin(execute.TransactionOptions{})
+		tx = b.x.Begin(txn.Options{})
 		check(tx.Savepoint("x"))
 		b.must(tx, "SELECT n FROM a WHERE id = 1")
 		check(tx.RollbackTo("x"))
@@ -372,7 +401,7 @@ func TestSavepoints(t *testing.T) {
 
 func TestNotAllowedInTransactionBlock(t *testing.T) {
 	b := newBank(t, "hash")
-	tx := b.x.Begin(execute.TransactionOptions{})
+	tx := b.x.Begin(txn.Options{})
 	for _, sql := range []string{"ALTER PARTITION 1 SET (accepting = true)",
 		"MOVE a WHERE id = 1 TO PARTITION 1", "EXPLAIN ANALYZE MOVE a WHERE id = 1 TO PARTITION 1"} {
 		if e := b.fails(tx, sql, pgerror.ActiveSQLTransaction); !strings.Contains(e.Message, "cannot run inside a transaction block") {
@@ -380,7 +409,7 @@ func TestNotAllowedInTransactionBlock(t *testing.T) {
 		}
 	}
 	tx.Rollback()
-	tx = b.x.Begin(execute.TransactionOptions{ReadOnly: true})
+	tx = b.x.Begin(txn.Options{ReadOnly: true})
 	b.fails(tx, "UPDATE a SET n = 1", pgerror.ReadOnlySQLTransaction)
 	b.fails(tx, "INSERT INTO a VALUES (9, 9)", pgerror.ReadOnlySQLTransaction)
 	b.want(tx, "SELECT sum(n) FROM a", "600")
@@ -390,10 +419,10 @@ func TestNotAllowedInTransactionBlock(t *testing.T) {
 // TestTransactionMemoryLimit checks that both writes and reads count toward a transaction's memory limit.
 func TestTransactionMemoryLimit(t *testing.T) {
 	b := newBank(t, "hash")
-	tx := b.x.Begin(execute.TransactionOptions{MaxBytes: 20000})
+	tx := b.x.Begin(txn.Options{MaxBytes: 20000})
 	b.fails(tx, "INSERT INTO a SELECT g, g FROM generate_series(100, 1000) AS g", pgerror.ProgramLimitExceeded)
 	tx.Rollback()
-	tx = b.x.Begin(execute.TransactionOptions{MaxBytes: 20000})
+	tx = b.x.Begin(txn.Options{MaxBytes: 20000})
 	var err error
 	for i := 0; err == nil && i < 1000; i++ {
 		_, _, err = b.in(tx, fmt.Sprintf("SELECT n FROM a WHERE id = %d", i))
@@ -409,8 +438,8 @@ func TestTransactionMemoryLimit(t *testing.T) {
 func TestOpenScan(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
 		for _, change := range []bool{false, true} {
-			b.w.ChunkRows = 1
-			tx := b.x.Begin(execute.TransactionOptions{})
+			b.w.ChunkBytes = 1
+			tx := b.x.Begin(txn.Options{})
 			e, err := b.startIn(context.Background(), "SELECT id FROM a ORDER BY id", tx)
 			if err != nil {
 				t.Fatal(err)
@@ -470,7 +499,7 @@ func TestExplainShowsPartitions(t *testing.T) {
 		"EXPLAIN ANALYZE UPDATE a SET n = 1 WHERE id = 1":       "Rows Scanned: 1",
 		"EXPLAIN ANALYZE DELETE FROM a WHERE id IN (5, 6, 777)": "Rows Scanned: 2",
 	} {
-		for _, tx := range []*execute.Transaction{nil, b.x.Begin(execute.TransactionOptions{})} {
+		for _, tx := range []*txn.Transaction{nil, b.x.Begin(txn.Options{})} {
 			e, err := b.startIn(context.Background(), sql, tx)
 			if err != nil {
 				t.Fatal(err)
@@ -523,7 +552,7 @@ func TestRestartUndoesEarlierAttempt(t *testing.T) {
 				}
 				return nil
 			})
-			tx := b.x.Begin(execute.TransactionOptions{})
+			tx := b.x.Begin(txn.Options{})
 			b.must(tx, sql)
 			reached = calls.Load() >= int32(step)
 			b.w.SetHook(nil)
@@ -547,7 +576,7 @@ func TestRangeAtHomeNeedsNoSnapshot(t *testing.T) {
 		}
 		return nil
 	})
-	tx := b.x.Begin(execute.TransactionOptions{})
+	tx := b.x.Begin(txn.Options{})
 	b.must(tx, "INSERT INTO line VALUES (1, 3, 5)")
 	b.must(tx, "UPDATE line SET v = v + 1 WHERE o = 1")
 	b.commit(tx)

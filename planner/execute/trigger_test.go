@@ -7,11 +7,13 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/planner/bind"
 	"github.com/ssmr/ssmr/planner/define"
 	"github.com/ssmr/ssmr/planner/dialect"
-	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/planner/execute/stmt"
+	"github.com/ssmr/ssmr/planner/execute/txn"
 	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/plancache"
 	"github.com/ssmr/ssmr/planner/routine"
@@ -21,7 +23,7 @@ import (
 // calls. All columns are integers.
 type triggerFixture struct {
 	*fixture
-	tx        *execute.Transaction
+	tx        *txn.Transaction
 	functions map[string]triggerFunction
 	log       []string
 }
@@ -35,7 +37,7 @@ func forEachIsolation(t *testing.T, test func(f *triggerFixture)) {
 		t.Run(name, func(t *testing.T) {
 			f := &triggerFixture{fixture: newFixture(t), functions: map[string]triggerFunction{}}
 			f.w.UseNewestFormat()
-			f.s.Routines, f.s.ReadCommitted = f, readCommitted
+			f.s.Routines, f.s.Roles, f.s.ReadCommitted = f, singleRole{}, readCommitted
 			f.define("note", "", func(*routine.TriggerEvent, []datum.Datum) (bool, error) { return true, nil })
 			f.run("CREATE TABLE r (id int PRIMARY KEY, a int, b int)")
 			test(f)
@@ -96,7 +98,7 @@ func (f *triggerFixture) plan(sql string) *plan.Plan {
 	if err != nil {
 		f.t.Fatal(err)
 	}
-	p, err := define.Statement(context.Background(), tree, bind.Config{Catalog: f.w.Catalog(), PlacementPolicies: f.w, Parse: dialect.Parse})
+	p, err := define.Statement(context.Background(), tree, bind.Config{Catalog: f.w.UnfencedCatalog(), PlacementPolicies: f.w, Parse: dialect.Parse})
 	if err != nil {
 		f.t.Fatalf("%s: %v", sql, err)
 	}
@@ -124,7 +126,7 @@ func (f *triggerFixture) query(sql string) (out []string, err error) {
 }
 
 func (f *triggerFixture) begin() {
-	f.tx = f.x.Begin(execute.TransactionOptions{ReadCommitted: f.s.ReadCommitted})
+	f.tx = f.x.Begin(txn.Options{ReadCommitted: f.s.ReadCommitted})
 }
 
 // check runs a statement in a transaction of its own. It compares the calls of trigger functions, followed by the rows and
@@ -384,3 +386,9 @@ func TestInsteadOfTriggers(t *testing.T) {
 		f.check("SELECT count(*) FROM t", "200", "SELECT 1")
 	})
 }
+
+// singleRole implements stmt.Roles for a role that owns all tables.
+type singleRole struct{}
+
+func (singleRole) AsOwner(_ object.OID, _ stmt.OwnerWork, fn func() error) error { return fn() }
+func (singleRole) Restricted() bool                                              { return false }

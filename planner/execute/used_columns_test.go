@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/planner/execute/txn"
 )
 
 // TestOnlyUsedColumnsConflict changes rows that a transaction has read by primary key. The transaction must fail only if a
@@ -35,7 +35,7 @@ func TestOnlyUsedColumnsConflict(t *testing.T) {
 	} {
 		both(t, func(t *testing.T, b *bank) {
 			b.must(nil, "ALTER TABLE a ADD COLUMN name text DEFAULT 'one'")
-			tx := b.x.Begin(execute.TransactionOptions{})
+			tx := b.x.Begin(txn.Options{})
 			defer tx.Rollback()
 			b.must(tx, test.read)
 			for sql := range strings.SplitSeq(test.change, "; ") {

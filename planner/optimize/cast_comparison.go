@@ -1,8 +1,8 @@
 package optimize
 
 import (
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
 )
 
 // To compare values of different types, the binder may cast the column instead of the value. If that cast does not keep

@@ -3,7 +3,7 @@ package optimize
 import (
 	"slices"
 
-	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/sql/expr"
 )
 
 // maxFactoredArgs is the maximum number of OR branches, and of terms per branch, that are compared with each other.

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -68,7 +68,7 @@ func (c *colocatedJoin) followsOrLeads(l *relationLeaf, on []condition) bool {
 }
 
 // prefersIndexJoin reports whether the join should not be pushed down, because it needs only the children of a few
-// rows. A partition would read all rows of the follower in the placement group, whereas an index on the followed key
+// rows. A partition would read all rows of the following table in the placement group, whereas an index on the followed key
 // finds the children directly, and in the same partition.
 func (c *colocatedJoin) prefersIndexJoin(first *plan.Scan) bool {
 	if !first.Access.ByHintedKey() && first.Access.ParentKeys == nil {

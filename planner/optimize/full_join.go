@@ -3,7 +3,7 @@ package optimize
 import (
 	"slices"
 
-	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/sql/expr"
 )
 
 // restrictFullJoin filters both sides of a full join on l = r, if c compares COALESCE(l, r) with constants. That is the

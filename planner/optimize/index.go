@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/expr"
-	"github.com/ssmr/ssmr/internal/index"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/index"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -211,6 +211,9 @@ func (p *Planner) predicateImplied(x *catalog.Index, terms []expr.Expr) (given [
 		implied := false
 		for _, term := range terms {
 			more, ok := implies(term, c)
+			if expr.HasRoutine(c) && slices.ContainsFunc(more, expr.HasRoutine) { // a reader must not run the index's functions
+				continue
+			}
 			if ok && len(more) == 1 && !expr.HasParams(more[0]) && isDecidable(more[0]) {
 				ok, more = plan.OutcomeOf(more[0], nil) == plan.IsTrue, nil
 			}

@@ -2,10 +2,10 @@ package optimize
 
 import (
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
-	"github.com/ssmr/ssmr/internal/index"
-	"github.com/ssmr/ssmr/internal/index/terms"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/index"
+	"github.com/ssmr/ssmr/internal/sql/index/terms"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 

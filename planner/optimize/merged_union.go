@@ -2,7 +2,7 @@ package optimize
 
 import (
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/plan"
 )

@@ -1,6 +1,6 @@
 package optimize
 
-import "github.com/ssmr/ssmr/internal/expr"
+import "github.com/ssmr/ssmr/internal/sql/expr"
 
 // rejectsNulls reports whether e is certain to be false or NULL when all the columns selected by the pick callback
 // are NULL. If so, an outer join below e that NULL-extends those columns is equivalent to an inner join.

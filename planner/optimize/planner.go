@@ -2,9 +2,9 @@ package optimize
 
 import (
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/statistics"
@@ -29,7 +29,7 @@ type Planner struct {
 	ClusterVersion int
 	// Disabled lists the join methods to use only if no other method applies.
 	Disabled DisabledJoins
-	// UsesFollowedKeys lets access paths assume that each row of a follower is in its parent's placement group. That is
+	// UsesFollowedKeys lets access paths assume that each row of a following table is in its parent's placement group. That is
 	// true between statements, but not while a statement enforces its constraints.
 	UsesFollowedKeys bool
 	// Estimates, if not nil, receives the estimated row count of each stage.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"sort"
 
-	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/logical"
 )
 

@@ -4,8 +4,9 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/format"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -61,7 +62,7 @@ func (p *Planner) expandRowKeyEquality(x *expr.Call) (expr.Expr, error) {
 	}
 	values := expr.RowKeyColumns(r)
 	if !slices.EqualFunc(columns, values, func(a, b expr.Expr) bool { return a.Type().Is(b.Type()) }) {
-		if len(columns) > 1 && p.ClusterVersion < expr.FunctionVersion(expr.RowKeyPartOID) { // partitions may have to evaluate it
+		if len(columns) > 1 && p.ClusterVersion < format.RowKeyParts.Version() { // partitions may have to evaluate it
 			return x, nil
 		}
 		var err error

@@ -7,13 +7,20 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/sql/datum"
 )
 
 // builtinFiles holds the rows that are the same in every database, with one file for each relation. A file has a
 // header line of column names and then one line for each row, in COPY text format. Omitted columns get their
-// default values (see defaultValue).
+// default values (see defaultValue). The facts are PostgreSQL's (see THIRD_PARTY_NOTICES), but descriptions must be
+// our own, unless a client compares them: pg_dump does that for the schema public.
 //
+// The files named pg_*, except for pg_description.tsv, hold facts from the system catalogs of PostgreSQL 15, which
+// clients rely on: OIDs, names and flags. Do not edit them. TestBuiltinRows selects their rows for the types that
+// package datum defines, and "go generate" runs it to rewrite them. The other files describe ssmr and are written by
+// hand.
+//
+//go:generate go test -tags integration -run TestBuiltinRows . -rewrite
 //go:embed builtin/*.tsv
 var builtinFiles embed.FS
 

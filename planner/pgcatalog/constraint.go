@@ -10,9 +10,11 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/sqlquote"
+	"github.com/ssmr/ssmr/planner/dialect/lexer"
 )
 
 func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
@@ -39,7 +41,7 @@ func (s *Source) defaultOf(t *catalog.Table, column int) string {
 	case c.Generated != nil:
 		return nodeTree(c.Generated.Expr, "")
 	case c.Serial:
-		return "nextval('" + strings.ReplaceAll(s.className(uint32(c.Sequence)), "'", "''") + "'::regclass)"
+		return "nextval(" + sqlquote.Literal(s.className(uint32(c.Sequence))) + "::regclass)"
 	}
 	return nodeTree(c.Default.Expr, c.Default.Text)
 }
@@ -61,11 +63,11 @@ func formatNumber(number string) string {
 	case number[0] != '-':
 		return number
 	case err != nil:
-		return "'" + number + "'::numeric"
+		return sqlquote.Literal(number) + "::numeric"
 	case n < math.MinInt32:
-		return "'" + number + "'::bigint"
+		return sqlquote.Literal(number) + "::bigint"
 	}
-	return "'" + number + "'::integer"
+	return sqlquote.Literal(number) + "::integer"
 }
 
 // exprText returns the SQL text of a pg_node_tree.
@@ -82,7 +84,7 @@ func (s *Source) exprText(tree string, pretty bool) string {
 	if err != nil {
 		return tree
 	}
-	return expr.Definition(x, pretty, s)
+	return lexer.Reprint(expr.Definition(x, pretty, s))
 }
 
 func (s *Source) encodedExprText(encoded []byte, pretty bool) string {
@@ -215,6 +217,15 @@ func operatorClass(method, name string, t datum.Type) uint32 {
 		return operatorClass("btree", "", t)
 	}
 	return found
+}
+
+// IsOperatorClass reports whether PostgreSQL or a supported extension has an operator class with the given name, for
+// any access method.
+func IsOperatorClass(name string) bool {
+	// pg_opclass omits BRIN's alternatives to the minmax classes.
+	listed := strings.NewReplacer("_minmax_multi_ops", "_minmax_ops", "_bloom_ops", "_minmax_ops").Replace(name)
+	return operatorClassExtensions[name] != "" ||
+		slices.ContainsFunc(builtins("pg_opclass").rows, func(row []datum.Datum) bool { return operatorClassName(oidOf(row[0])) == listed })
 }
 
 // operatorClassName returns the name of an operator class, or "" if it does not exist.

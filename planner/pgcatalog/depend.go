@@ -4,9 +4,9 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
 )
 
 // The OIDs of the system catalogs, as used in pg_depend.classid and pg_depend.refclassid.
@@ -125,7 +125,7 @@ func (s *Source) typeDependencies(d *catalog.Definition) []dependency {
 	for i, c := range d.Domain.Checks {
 		if c.Name != "" {
 			list = append(list, dependency{constraintRelation, enumValueOID(d, i), 0, typeRelation, oid, 0, "a"})
-			list = append(list, callDependencies(constraintRelation, enumValueOID(d, i), c.Expr)...)
+			list = append(list, s.exprDependencies(constraintRelation, enumValueOID(d, i), c.Expr)...)
 		}
 	}
 	return append(list, s.defaultDependencies(typeRelation, oid, d.Domain.Default)...)
@@ -133,21 +133,31 @@ func (s *Source) typeDependencies(d *catalog.Definition) []dependency {
 
 // defaultDependencies returns the dependencies of an object on the relations and functions that its default
 // expression d names. d may be nil.
-func (s *Source) defaultDependencies(class, object uint32, d *catalog.DefaultExpr) (list []dependency) {
+func (s *Source) defaultDependencies(class, object uint32, d *catalog.DefaultExpr) []dependency {
 	if d == nil {
 		return nil
 	}
-	x, err := expr.Decode(d.Expr)
+	return s.exprDependencies(class, object, d.Expr)
+}
+
+// exprDependencies returns the dependencies of an object on the functions that an encoded expression calls, and on the
+// relations and functions that its constants name.
+func (s *Source) exprDependencies(class, object uint32, encoded []byte) (list []dependency) {
+	x, err := expr.Decode(encoded)
 	if err != nil {
 		return nil
 	}
 	expr.Walk(x, func(e expr.Expr) bool {
-		if c, ok := e.(*expr.Const); ok && c.Typ.Is(datum.RegClass) && !c.Value.IsNull() && s.class(oidOf(c.Value)) != nil {
+		switch c, ok := e.(*expr.Const); {
+		case !ok || c.Value.IsNull():
+		case c.Typ.Is(datum.RegClass) && s.class(oidOf(c.Value)) != nil:
 			list = append(list, dependency{class, object, 0, classRelation, oidOf(c.Value), 0, "n"})
+		case (c.Typ.Is(datum.RegProc) || c.Typ.Is(datum.RegProcedure)) && s.overload(catalog.RoutineClass, oidOf(c.Value)) != nil:
+			list = append(list, dependency{class, object, 0, procRelation, oidOf(c.Value), 0, "n"})
 		}
 		return true
 	})
-	return append(list, callDependencies(class, object, d.Expr)...)
+	return append(list, callDependencies(class, object, encoded)...)
 }
 
 // serverDependencies returns the dependencies that involve extensions.
@@ -261,7 +271,7 @@ func (s *Source) dependencies(t *catalog.Table) []dependency {
 		list = append(list, s.defaultDependencies(attrdefRelation, def, c.Default)...)
 		if c.Generated != nil {
 			list = append(list, columnDependencies(attrdefRelation, def, table, expr.StoredColumns(c.Generated.Expr), "n")...)
-			list = append(list, callDependencies(attrdefRelation, def, c.Generated.Expr)...)
+			list = append(list, s.exprDependencies(attrdefRelation, def, c.Generated.Expr)...)
 		}
 	}
 	if !t.HiddenKey() {
@@ -277,7 +287,7 @@ func (s *Source) dependencies(t *catalog.Table) []dependency {
 		}
 		list = append(list, columnDependencies(class, object, table, x.Reads, "a")...)
 		for _, e := range x.Expressions() {
-			list = append(list, callDependencies(classRelation, uint32(x.OID), e.Expr)...)
+			list = append(list, s.exprDependencies(classRelation, uint32(x.OID), e.Expr)...)
 		}
 	}
 	for _, k := range t.ForeignKeys {
@@ -291,7 +301,7 @@ func (s *Source) dependencies(t *catalog.Table) []dependency {
 		for _, kind := range [...]string{"a", "n"} {
 			list = append(list, columnDependencies(constraintRelation, partOID(t, firstCheck+subobjectNumber(i)), table, expr.StoredColumns(t.Checks[i].Expr), kind)...)
 		}
-		list = append(list, callDependencies(constraintRelation, partOID(t, firstCheck+subobjectNumber(i)), t.Checks[i].Expr)...)
+		list = append(list, s.exprDependencies(constraintRelation, partOID(t, firstCheck+subobjectNumber(i)), t.Checks[i].Expr)...)
 	}
 	for i := range t.Security.Policies {
 		list = append(list, s.policyDependencies(t, i)...)

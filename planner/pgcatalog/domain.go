@@ -2,7 +2,7 @@ package pgcatalog
 
 import (
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/sql/datum"
 )
 
 // domainRow sets the pg_type columns of a domain. Most are copied from its base type.

@@ -5,7 +5,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/sql/datum"
 )
 
 // pgHBAFileRules computes pg_hba_file_rules, which lists the node's client authentication rules, numbered in order.

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ssmr/ssmr/internal/auth"
-	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/security/auth"
+	"github.com/ssmr/ssmr/internal/sql/datum"
 )
 
 // TestHBAFileRules checks that pg_hba_file_rules splits rules into columns as PostgreSQL does.

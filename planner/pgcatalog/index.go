@@ -5,8 +5,9 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/sqlquote"
 )
 
 // indexOf returns the index that c represents. For the table's primary key, it constructs a descriptor.
@@ -126,8 +127,9 @@ func (s *Source) keyText(t *catalog.Table, method string, k *catalog.IndexKey, b
 	if own := keyCollation(k); own != 0 && own != cmp.Or(columnCollation(t, k), defaultCollation) {
 		key += " COLLATE " + s.collationText(own)
 	}
-	if k.Operators != "" && k.Operators != operatorClassName(operatorClass(method, "", k.Type)) {
-		key += " " + s.extensionPrefix(operatorClassExtensions[k.Operators]) + k.Operators
+	// Older versions have stored any name as the operator class. An unknown class has no effect.
+	if k.Operators != "" && IsOperatorClass(k.Operators) && k.Operators != operatorClassName(operatorClass(method, "", k.Type)) {
+		key += " " + s.extensionPrefix(operatorClassExtensions[k.Operators]) + expr.QuoteIdent(k.Operators)
 	}
 	if k.Descending {
 		key += " DESC"
@@ -191,7 +193,7 @@ func (s *Source) indexDefinition(c *classRow, full bool) string {
 		b.WriteString(" NULLS NOT DISTINCT")
 	}
 	if x.Scope != "" {
-		b.WriteString(" WITH (scope='" + string(x.Scope) + "')")
+		b.WriteString(" WITH (scope=" + sqlquote.Literal(string(x.Scope)) + ")")
 	}
 	if x.Where != nil {
 		b.WriteString(" WHERE " + s.encodedExprText(x.Where.Expr, !full))

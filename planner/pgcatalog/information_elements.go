@@ -4,7 +4,7 @@ import (
 	"strconv"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/sql/datum"
 )
 
 // infoElementTypes computes information_schema.element_types, which lists the element types of array-typed columns,

@@ -1,13 +1,12 @@
 package pgcatalog
 
 import (
-	"cmp"
 	"slices"
 
-	"github.com/ssmr/ssmr/internal/advisory"
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/coordination/advisory"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/datum"
 )
 
 // TableLock is a lock that a transaction holds or waits for, on a table or on one of its rows.
@@ -53,7 +52,13 @@ func pgLocks(r *rowEmitter) {
 		}
 	}
 	for _, l := range c.Locks {
-		if t := r.Tables.Get(l.Table); t != nil && !r.tableLock(t, l, c.PIDs[l.Transaction]) {
+		relation := object.OID(l.Table)
+		if t := r.Tables.Get(l.Table); t != nil {
+			relation = t.OID
+		} else if r.Definitions.Get(relation) == nil { // a sequence is locked under its OID
+			continue
+		}
+		if !r.tableLock(relation, l, c.PIDs[l.Transaction]) {
 			return
 		}
 	}
@@ -61,7 +66,7 @@ func pgLocks(r *rowEmitter) {
 
 func (r *rowEmitter) advisoryLock(l advisory.LockInfo) bool {
 	r.set("locktype", text("advisory"))
-	r.set("database", integer(cmp.Or(l.Lock.Key.Database, catalog.Database)))
+	r.set("database", integer(catalog.DatabaseOrInitial(l.Lock.Key.Database)))
 	r.set("classid", integer(l.Lock.Key.Class))
 	r.set("objid", integer(l.Lock.Key.Object))
 	r.set("objsubid", integer(1))
@@ -79,9 +84,9 @@ func (r *rowEmitter) advisoryLock(l advisory.LockInfo) bool {
 	return r.emit()
 }
 
-// tableLock emits the row for a lock, unless the table belongs to another database.
-func (r *rowEmitter) tableLock(t *catalog.Table, l TableLock, pid int32) bool {
-	if r.class(uint32(t.OID)) == nil {
+// tableLock emits the row for a lock, unless the relation belongs to another database.
+func (r *rowEmitter) tableLock(relation object.OID, l TableLock, pid int32) bool {
+	if r.class(uint32(relation)) == nil {
 		return true
 	}
 	r.set("locktype", text("relation"))
@@ -89,7 +94,7 @@ func (r *rowEmitter) tableLock(t *catalog.Table, l TableLock, pid int32) bool {
 		r.set("locktype", text("tuple"))
 	}
 	r.set("database", integer(r.DatabaseOID()))
-	r.set("relation", integer(t.OID))
+	r.set("relation", integer(relation))
 	if !l.Transaction.IsZero() {
 		r.set("virtualtransaction", text(l.Transaction.String()))
 	}

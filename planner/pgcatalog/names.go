@@ -6,11 +6,11 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/privilege"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/privilege"
 )
 
 // NameOf implements datum.CatalogNames. It returns the text form of a regclass, regtype or similar value, or "" if the
@@ -141,7 +141,7 @@ func (s *Source) UncheckedOIDOf(t datum.Type, name string) (uint32, error) {
 	if t.Is(datum.RegType) {
 		return s.typeNamed(name)
 	}
-	bare, args, hasArgs := strings.Cut(name, "(")
+	bare, args, hasArgs := cutUnquoted(name, '(')
 	if t.Is(datum.RegOper) || t.Is(datum.RegOperator) {
 		return 0, pgerror.NotSupported("converting an operator name to %s", t)
 	}
@@ -211,10 +211,9 @@ func (s *Source) resolveOverload(named []*function, name, args string, hasArgs b
 		return 0, pgerror.New(pgerror.InvalidTextRepresentation, "expected a left parenthesis")
 	}
 	var types []uint32
-	for arg := range strings.SplitSeq(args, ",") {
-		if strings.TrimSpace(args) == "" {
-			break
-		}
+	for more := strings.TrimSpace(args) != ""; more; {
+		var arg string
+		arg, args, more = cutUnquoted(args, ',')
 		t, err := s.typeNamed(strings.TrimSpace(arg))
 		if err != nil {
 			return 0, err
@@ -227,6 +226,19 @@ func (s *Source) resolveOverload(named []*function, name, args string, hasArgs b
 		}
 	}
 	return 0, pgerror.New(pgerror.UndefinedFunction, "function \"%s\" does not exist", name)
+}
+
+// cutUnquoted is like strings.Cut, but skips quoted identifiers.
+func cutUnquoted(text string, separator byte) (before, after string, found bool) {
+	quoted := false
+	for i := range len(text) {
+		if text[i] == '"' {
+			quoted = !quoted
+		} else if text[i] == separator && !quoted {
+			return text[:i], text[i+1:], true
+		}
+	}
+	return text, "", false
 }
 
 // SplitName splits a possibly qualified name into its identifiers.
@@ -246,11 +258,8 @@ func SplitName(name string) (parts []string, err error) {
 // CheckUsage fails if a text like 'schema.name' is qualified with a schema on which the session's role lacks USAGE.
 // It leaves malformed names and missing schemas to the lookup that follows.
 func (s *Source) CheckUsage(name string) error {
-	bare, _, _ := strings.Cut(name, "(")
+	bare, _, _ := cutUnquoted(name, '(')
 	parts, err := SplitName(bare)
-	if err != nil { // the parenthesis may be part of a quoted identifier
-		parts, err = SplitName(name)
-	}
 	if err != nil || len(parts) < 2 || s.Actor == nil {
 		return nil
 	}

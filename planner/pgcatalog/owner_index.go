@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/lib/persistent"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/persistent"
 )
 
 // ownerIndex maps keys to the OIDs of the tables and definitions that have them. It only grows, so it serves many

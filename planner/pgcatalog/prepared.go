@@ -1,7 +1,7 @@
 package pgcatalog
 
 import (
-	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/sql/datum"
 )
 
 // Cursor describes a cursor of the session. Since is its creation time, in the representation that

@@ -6,9 +6,10 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/planner/dialect/lexer"
 )
 
 // languageOIDs maps catalog.Routine.Language to an OID in pg_language.
@@ -92,7 +93,7 @@ func sourceOf(f *catalog.Routine) string {
 
 // standardBody returns the standard body of a routine with the current names of its objects.
 func (s *Source) standardBody(f *catalog.Routine) string {
-	return f.Body.Definition(s.Snapshot, f.Name, s, expr.QuoteIdent)
+	return f.Body.Definition(f.Name, s.storedText)
 }
 
 func stringArray(elem datum.Type, list []string) datum.Datum {
@@ -137,7 +138,7 @@ func (r *rowEmitter) setArguments(f *catalog.Routine) {
 // argumentDefault returns the default of an argument as SQL, or "" if it has none.
 func (s *Source) argumentDefault(a *catalog.RoutineArg) string {
 	if a.DefaultExpr == nil {
-		return a.Default
+		return lexer.Reprint(a.Default)
 	}
 	return s.exprText(nodeTree(a.DefaultExpr, a.Default), false)
 }
@@ -268,7 +269,7 @@ func (s *Source) overloadDependencies(d *catalog.Definition) []dependency {
 		}
 		for _, a := range r.Args {
 			if types = append(types, a.Type); a.DefaultExpr != nil {
-				add(s.defaultDependencies(class, oid, &catalog.DefaultExpr{Expr: a.DefaultExpr})...)
+				add(s.exprDependencies(class, oid, a.DefaultExpr)...)
 			}
 		}
 		for _, v := range r.Body.Each() {

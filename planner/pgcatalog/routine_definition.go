@@ -5,9 +5,11 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/sqlquote"
+	"github.com/ssmr/ssmr/planner/dialect/lexer"
 )
 
 // routineFunction returns a catalog function whose first argument is an OID in pg_proc. It calls user for a
@@ -95,15 +97,16 @@ func (s *Source) resultClause(f *catalog.Routine) string {
 			columns = append(columns, s.nameAndType(&a))
 		}
 	}
+	result := lexer.Reprint(s.typeName(f.Returns.Declared().OID)) // the type may be named begin
 	switch {
 	case f.Kind == catalog.ProcedureRoutine:
 		return ""
 	case columns != nil:
 		return "TABLE(" + strings.Join(columns, ", ") + ")"
 	case f.ReturnsSet:
-		return "SETOF " + s.typeName(f.Returns.Declared().OID)
+		return "SETOF " + result
 	}
-	return s.typeName(f.Returns.Declared().OID)
+	return result
 }
 
 // routineDefinition implements pg_get_functiondef.
@@ -132,11 +135,7 @@ func routineDefinition(s *Source, d *catalog.Definition, _ []datum.Datum) (datum
 	if f.Body != nil {
 		return text(b.String() + s.standardBody(f) + "\n"), nil
 	}
-	quote := "$" + f.Kind.String()
-	for strings.Contains(f.Source, quote) {
-		quote += "x"
-	}
-	return text(b.String() + "AS " + quote + "$" + f.Source + quote + "$\n"), nil
+	return text(b.String() + "AS " + sqlquote.DollarQuoted(f.Source, f.Kind.String()) + "\n"), nil
 }
 
 // routineAttributes returns the attributes that differ from the defaults, each after a space.
@@ -159,14 +158,13 @@ func routineAttributes(f *catalog.Routine) (list string) {
 
 // settingLiterals returns the value of a setting as one string literal, or as a list of them if it is a list of names.
 func settingLiterals(name, value string) string {
-	literal := func(s string) string { return "'" + strings.ReplaceAll(s, "'", "''") + "'" }
 	if name != "search_path" && name != "temp_tablespaces" {
-		return literal(value)
+		return sqlquote.Literal(value)
 	}
 	var list []string
 	for rest := value; rest != ""; {
 		item, after, ok := expr.CutIdent(strings.TrimSpace(rest), ",")
-		list = append(list, literal(item))
+		list = append(list, sqlquote.Literal(item))
 		if rest = strings.TrimPrefix(after, ","); !ok {
 			break
 		}

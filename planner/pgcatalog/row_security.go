@@ -2,10 +2,10 @@ package pgcatalog
 
 import (
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/privilege"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/privilege"
 )
 
 // pgPolicy computes pg_policy, which lists the row security policies.
@@ -64,11 +64,11 @@ func pgPolicies(r *rowEmitter) {
 	}
 }
 
-// conditionOf returns the text of a row security condition. A condition with subqueries is shown as it was written,
-// but with the current names of the objects that it references. Any other condition is formatted by show.
+// conditionOf returns the text of a row security condition. A condition with subqueries is stored as text.
+// Any other condition is formatted by show.
 func (s *Source) conditionOf(c *catalog.StoredExpr, show func(encoded []byte) string) datum.Datum {
 	if c.Names != nil {
-		return text("(" + c.Source().Definition(s.Snapshot, s, expr.QuoteIdent) + ")")
+		return text("(" + s.storedText(c.Source()) + ")")
 	}
 	return text(show(c.Expr))
 }

@@ -1,14 +1,13 @@
 package pgcatalog
 
 import (
-	"cmp"
 	"net/netip"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/privilege"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/privilege"
 )
 
 // defaultTablespace is the OID of pg_default. The OID of pg_global is one higher.
@@ -295,7 +294,7 @@ type CopyProgress struct {
 // setSessionColumns sets the pid, datid and datname columns, which identify a session.
 func (r *rowEmitter) setSessionColumns(s *Activity) {
 	r.set("pid", integer(s.PID))
-	r.set("datid", integer(cmp.Or(s.DatabaseOID, catalog.Database)))
+	r.set("datid", integer(catalog.DatabaseOrInitial(s.DatabaseOID)))
 	r.set("datname", text(s.Database))
 }
 

@@ -6,7 +6,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/privilege"
+	"github.com/ssmr/ssmr/internal/sql/privilege"
 )
 
 // pgShdepend computes pg_shdepend. For all databases, it lists the objects that depend on a role through ownership,

@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/datum"
 )
 
 // SnapshotIndex looks up the objects of a catalog snapshot by OID and by name. It is safe for concurrent use.

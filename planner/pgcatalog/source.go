@@ -3,11 +3,11 @@ package pgcatalog
 import (
 	"time"
 
-	"github.com/ssmr/ssmr/internal/advisory"
-	"github.com/ssmr/ssmr/internal/auth"
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/coordination/advisory"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/security/auth"
+	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/planner/statistics"
 	"github.com/ssmr/ssmr/planner/usage"
 )

@@ -1,7 +1,7 @@
 package pgcatalog
 
 import (
-	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/planner/statistics"
 )
 

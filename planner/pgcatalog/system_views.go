@@ -3,9 +3,9 @@ package pgcatalog
 import (
 	"strings"
 
-	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/privilege"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/privilege"
 )
 
 // tables returns all tables, including system tables, in OID order.

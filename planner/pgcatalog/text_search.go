@@ -4,9 +4,9 @@ import (
 	"fmt"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/textsearch"
-	"github.com/ssmr/ssmr/internal/textsearch/analyzer"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/textsearch"
+	"github.com/ssmr/ssmr/internal/sql/textsearch/analyzer"
 )
 
 // The OIDs of the rows in pg_ts_template.

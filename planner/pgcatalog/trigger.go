@@ -4,10 +4,12 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/privilege"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/privilege"
+	"github.com/ssmr/ssmr/internal/sql/sqlquote"
+	"github.com/ssmr/ssmr/planner/dialect/lexer"
 )
 
 // TriggerOID returns the OID of a trigger of t. The constraint of a constraint trigger has the same OID.
@@ -160,7 +162,7 @@ func triggerDefinition(s *Source, a []datum.Datum) (datum.Datum, error) {
 func (s *Source) triggerAction(g *catalog.Trigger) string {
 	args := make([]string, len(g.Args))
 	for i, arg := range g.Args {
-		args[i] = catalog.QuoteLiteral(arg)
+		args[i] = sqlquote.Literal(arg)
 	}
 	name := s.FunctionName(string(g.Builtin))
 	if d := s.Definitions.Get(g.Function); d != nil {
@@ -196,9 +198,9 @@ func (s *Source) triggerCondition(t *catalog.Table, g *catalog.Trigger, pretty b
 		})
 	}
 	if err != nil {
-		return g.When.Text
+		return lexer.Reprint(g.When.Text)
 	}
-	return expr.Definition(x, pretty, s)
+	return lexer.Reprint(expr.Definition(x, pretty, s))
 }
 
 // identifyTrigger describes a trigger.

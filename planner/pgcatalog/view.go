@@ -5,9 +5,10 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/planner/dialect/lexer"
 )
 
 // views returns the user-defined views of the given pg_class.relkind.
@@ -20,11 +21,14 @@ func (r *rowEmitter) views(kind byte) (list []*classRow) {
 	return list
 }
 
-// viewDefinition returns the query of a view. A name is schema-qualified if the session's search path would not
-// find it otherwise.
-func (s *Source) viewDefinition(t *catalog.Table) string {
-	return " " + strings.TrimSpace(t.View.Definition(s.Snapshot, s, expr.QuoteIdent)) + ";"
+// storedText prints a view's query, a row security condition or a statement of a standard body from its tokens, with
+// the current names of its objects. A name is schema-qualified if the session's search path would not find it otherwise.
+func (s *Source) storedText(v *catalog.View) string {
+	return lexer.Reprint(v.Definition(s.Snapshot, s, expr.QuoteIdent))
 }
+
+// viewDefinition returns the query of a view.
+func (s *Source) viewDefinition(t *catalog.Table) string { return " " + s.storedText(t.View) + ";" }
 
 // TableName implements catalog.NameFormatter.
 func (s *Source) TableName(t *catalog.Table) string {
@@ -39,8 +43,7 @@ func (s *Source) TypeName(d *catalog.Definition) string {
 	return s.qualified(d.Schema, d.Name, s.typeVisible(d))
 }
 
-// getViewDefinition implements pg_get_viewdef. Without pretty-printing, as in a dump, it returns the query as it
-// was written.
+// getViewDefinition implements pg_get_viewdef.
 func getViewDefinition(s *Source, a []datum.Datum) (datum.Datum, error) {
 	c := s.class(oidOf(a[0]))
 	if a[0].Kind() == datum.KindText {
@@ -57,7 +60,7 @@ func getViewDefinition(s *Source, a []datum.Datum) (datum.Datum, error) {
 }
 
 // shownQuery returns the query of a view. It is deparsed if pretty is set and deparsing succeeds, and is otherwise
-// returned as it was written.
+// printed from its tokens.
 func (s *Source) shownQuery(t *catalog.Table, pretty bool) string {
 	if pretty && s.Deparse != nil {
 		if query, ok := s.Deparse(t); ok {

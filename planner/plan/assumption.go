@@ -1,8 +1,8 @@
 package plan
 
 import (
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
 )
 
 // Assumption is a condition on a statement's parameters that affects the choice of plan, such as $1 IS NULL in

@@ -2,7 +2,7 @@ package plan
 
 import (
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/sql/expr"
 )
 
 // EstimateRows estimates how many of a table's rows the access selects.

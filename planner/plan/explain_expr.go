@@ -6,9 +6,9 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
-	"github.com/ssmr/ssmr/internal/expr/textfn"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/sqlquote"
 )
 
 func plural(n int, what string) string {
@@ -37,7 +37,7 @@ func formatExpr(x expr.Expr) string {
 	case datum.KindBool:
 		return strconv.FormatBool(c.Value.Bool())
 	}
-	return textfn.QuoteLiteral(text)
+	return sqlquote.Literal(text)
 }
 
 // maxListed limits how many expressions of a list are shown.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/sql/expr"
 )
 
 // PolicyTrial compares the running version of a placement policy with a candidate. Both versions place the same

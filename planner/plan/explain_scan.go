@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/expr"
-	"github.com/ssmr/ssmr/internal/index"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/index"
 )
 
 // scan returns the nodes for a Scan: the work that the partitions do, and the Gather that combines their rows.

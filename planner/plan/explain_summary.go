@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/expr"
 )
 
 // summary returns the fields that EXPLAIN shows for the whole statement: object locations and execution statistics.

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/sql/expr"
 )
 
 // explainNode is a plan node as EXPLAIN shows it, in PostgreSQL's terms. Work that partitions do appears below a

@@ -1,8 +1,8 @@
 package plan
 
 import (
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
 )
 
 // operatorFamily returns the same representative type for all types in one of PostgreSQL's operator families. Such

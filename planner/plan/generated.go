@@ -5,8 +5,8 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
 )
 
 // generatedOf returns a table's generated columns with their decoded expressions.
@@ -24,10 +24,10 @@ func generatedOf(t *catalog.Table) (list []command.Assignment, err error) {
 }
 
 // generate computes the generated columns of a row.
-func generate(list []command.Assignment, env *expr.Env, values []datum.Datum) error {
+func generate(t *catalog.Table, list []command.Assignment, env *expr.Env, values []datum.Datum) error {
 	env.Row = values
 	for _, g := range list {
-		v, err := g.Value.Eval(env)
+		v, err := expr.EvalOfTable(uint32(t.OID), g.Value, env)
 		if err != nil {
 			return err
 		}
@@ -56,8 +56,8 @@ func UnbuiltIndexValues(t *catalog.Table, indexes []catalog.Index) (list IndexVa
 	return list, nil
 }
 
-// Compute sets the value columns in a row, and reports whether any of them had another value. It changes env.Row.
-func (list IndexValues) Compute(env *expr.Env, values []datum.Datum) (changed bool, err error) {
+// Compute sets the value columns in a row of t, and reports whether any of them had another value. It changes env.Row.
+func (list IndexValues) Compute(env *expr.Env, t *catalog.Table, values []datum.Datum) (changed bool, err error) {
 	encode := func() (b []byte) {
 		for _, s := range list {
 			b = datum.AppendDatum(b, values[s.Column])
@@ -65,7 +65,7 @@ func (list IndexValues) Compute(env *expr.Env, values []datum.Datum) (changed bo
 		return b
 	}
 	before := encode()
-	err = generate(list, env, values)
+	err = generate(t, list, env, values)
 	return !slices.Equal(before, encode()), err
 }
 

@@ -5,9 +5,10 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/privilege"
 )
 
 // rowRules holds a table's generated columns and row constraints, decoded once for each plan.
@@ -21,6 +22,32 @@ func rowRulesOf(t *catalog.Table) (r rowRules, err error) {
 		r.generated, err = generatedOf(t)
 	}
 	return r, err
+}
+
+// SkipUnaffectedRoutines makes a table rewrite call user-defined functions only for the generated columns and the
+// constraints that the changed columns affect. Rewriting a row as it is must not depend on user code.
+func SkipUnaffectedRoutines(rewrite Root, changed []command.Assignment) {
+	switch r := rewrite.(type) {
+	case *Insert:
+		r.rules.skipUnaffectedRoutines(changed)
+	case *ModifyRows:
+		r.rules.skipUnaffectedRoutines(changed)
+	}
+}
+
+func (r *rowRules) skipUnaffectedRoutines(changed []command.Assignment) {
+	var generated []command.Assignment
+	for _, g := range r.generated {
+		affected := readsAny(g.Value, changed) || slices.ContainsFunc(changed, func(s command.Assignment) bool { return s.Column == g.Column })
+		if affected {
+			changed = append(slices.Clip(changed), g)
+		}
+		if affected || !expr.HasRoutine(g.Value) {
+			generated = append(generated, g)
+		}
+	}
+	r.generated = generated
+	r.constraints.Omit(func(x expr.Expr) bool { return expr.HasRoutine(x) && !readsAny(x, changed) })
 }
 
 // DecodeRules decodes the table's generated columns and row constraints for Build. Call it once for each plan.
@@ -81,7 +108,7 @@ func (n *Insert) Values(env *expr.Env, i int, input, values []datum.Datum, seria
 func (n *Insert) Complete(env *expr.Env, values []datum.Datum) (InsertedRow, error) {
 	outer := env.Row
 	defer func() { env.Row = outer }()
-	if err := generate(n.rules.generated, env, values); err != nil {
+	if err := generate(n.Table, n.rules.generated, env, values); err != nil {
 		return InsertedRow{}, err
 	}
 	if err := command.CheckRowSecurity(n.Security, false, env, n.Table.Name); err != nil {
@@ -107,6 +134,12 @@ func (n *Insert) Complete(env *expr.Env, values []datum.Datum) (InsertedRow, err
 	}
 	row, err := command.AppendRow(env.Interrupt, nil, values)
 	return InsertedRow{ID: id, Row: row, Values: values}, err
+}
+
+// SerialPrivilege returns the privilege that a column's default needs because it calls nextval. ok is false if it needs none.
+func SerialPrivilege(c *catalog.Column) (need catalog.RequiredPrivilege, ok bool) {
+	need = catalog.RequiredPrivilege{OID: c.Sequence, Class: catalog.SequenceClass, Rights: privilege.Usage | privilege.Update, Any: true}
+	return need, c.Serial && !c.Identity && c.Sequence != 0
 }
 
 // serialValue returns the value of column c if the statement has no expression for it: the next sequence value for

@@ -3,7 +3,7 @@ package plan
 import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/sql/expr"
 )
 
 // JoinKind is the type of a join: inner, left, full, semi or anti.

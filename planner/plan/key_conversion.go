@@ -5,7 +5,7 @@ import (
 
 	"github.com/cockroachdb/apd/v3"
 
-	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/sql/datum"
 )
 
 // Comparable reports whether a comparison between a key column and a value of another type can be turned into a key

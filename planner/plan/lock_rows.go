@@ -3,7 +3,7 @@ package plan
 import (
 	"slices"
 
-	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/sql/datum"
 )
 
 // LockRows locks the objects that make up each row of a join and returns the rows whose locks it acquired. Input

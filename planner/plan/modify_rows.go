@@ -5,9 +5,9 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
 )
 
 // ModifyRows updates or deletes the objects that a query returns. It implements UPDATE ... FROM, DELETE ... USING,
@@ -119,7 +119,7 @@ func (m *ModifyRows) NewRow(env *expr.Env, row []datum.Datum) ([]byte, error) {
 	outer := env.Row
 	defer func() { env.Row = outer }()
 	values := row[:len(m.Table.Columns):len(m.Table.Columns)]
-	if err := generate(m.rules.generated, env, values); err != nil {
+	if err := generate(m.Table, m.rules.generated, env, values); err != nil {
 		return nil, err
 	}
 	if err := m.rules.constraints.Test(env); err != nil {

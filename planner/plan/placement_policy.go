@@ -2,7 +2,7 @@ package plan
 
 import (
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/sql/datum"
 )
 
 // ChangePlacementPolicy creates, alters or drops a placement policy that is implemented by a plugin. The plan's tag

@@ -5,10 +5,10 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/session"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/session"
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
@@ -16,6 +16,8 @@ import (
 type Plan struct {
 	// Tag is the command tag without its counts: "SELECT", "INSERT", "CREATE TABLE".
 	Tag string
+	// Subject is that of the statement's class. The session sets it, because a cached plan runs without a syntax tree.
+	Subject ast.Subject
 	// Columns describes the result. It is nil if the statement returns no rows.
 	Columns []session.Column
 	// Params are the types of the client's parameters $1, $2, ...
@@ -113,10 +115,10 @@ type HiddenParam struct {
 	Type datum.Type
 }
 
-// Root is the top-level operation of a plan: *Query, *Insert, *Modify, *ModifyRows, *Move, *Explain, *CreateTable,
-// *Drop, *Truncate, *LockTable, *AlterTable, *ChangeSchema, *ChangePrivileges, *ChangeDefinitions,
-// *ChangePlacementPolicy, *ChangePlacementGroup, *ChangePartition, *ChangeRoles, *Grant or *Utility.
-type Root interface{ root() }
+// Root is the top-level operation of a plan. transaction_mode.go lists the implementations.
+type Root interface {
+	TransactionMode() TransactionMode
+}
 
 // Query returns rows.
 type Query struct {
@@ -186,24 +188,3 @@ type PushdownExpr struct {
 	// Volatile means that the expressions use random values, so commands must carry a seed.
 	Volatile bool
 }
-
-func (*Query) root()                 {}
-func (*Insert) root()                {}
-func (*Modify) root()                {}
-func (*ModifyRows) root()            {}
-func (*Move) root()                  {}
-func (*Explain) root()               {}
-func (*CreateTable) root()           {}
-func (*Drop) root()                  {}
-func (*ChangeSchema) root()          {}
-func (*ChangePrivileges) root()      {}
-func (*Truncate) root()              {}
-func (*LockTable) root()             {}
-func (*ChangeDefinitions) root()     {}
-func (*AlterTable) root()            {}
-func (*ChangePlacementPolicy) root() {}
-func (*ChangePlacementGroup) root()  {}
-func (*ChangeRoles) root()           {}
-func (*Grant) root()                 {}
-func (*ChangePartition) root()       {}
-func (*Utility) root()               {}

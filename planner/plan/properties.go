@@ -170,7 +170,7 @@ func (p *Plan) HasModifyingCTE() bool {
 }
 
 // MayChange reports whether a writing statement may change rows of t. That is the case if the statement names t, or
-// if t is a follower or has a foreign key with an action such as CASCADE.
+// if t is a following table or has a foreign key with an action such as CASCADE.
 func (p *Plan) MayChange(t *catalog.Table) bool {
 	if t.Follows() || slices.ContainsFunc(p.Tables, func(named *catalog.Table) bool { return named.ID == t.ID }) {
 		return true

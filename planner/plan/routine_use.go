@@ -1,8 +1,8 @@
 package plan
 
 import (
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
 )
 
 // RoutineUse is the set of the volatility categories of the user-defined routines that a statement may run, through

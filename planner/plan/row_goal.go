@@ -3,7 +3,7 @@ package plan
 import (
 	"math"
 
-	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/sql/expr"
 )
 
 // RowGoal estimates how many rows of a stage its consumer will fetch. It affects only performance, never the result.

@@ -3,8 +3,8 @@ package plan
 import (
 	"strings"
 
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
 )
 
 // RowLookup selects rows of a relation that the coordinator computes. A row qualifies if it has all keys of one of the

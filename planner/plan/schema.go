@@ -5,8 +5,9 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/datum"
 )
 
 // CreateTable creates a table. If Spec.IfNotExists is set and the table exists, the client gets an ExistsNotice
@@ -91,8 +92,8 @@ type AlterTable struct {
 	// Recheck lists the foreign keys, from or to the table, that must be validated again because the rewrite changes
 	// the values in their columns. For a NOT VALID key, only the transaction's deferred checks are run.
 	Recheck []object.OID
-	// Followers lists the changes of the tables that follow this one. They are executed after this change.
-	Followers []*AlterTable
+	// Following lists the changes of the tables that follow this one. They are executed after this change.
+	Following []*AlterTable
 	// Definitions are changed after the table.
 	Definitions catalog.DefinitionChange
 	// NoOp means that the table does not change, because of IF EXISTS, IF NOT EXISTS or a rename to the same name.
@@ -150,8 +151,8 @@ type VirtualTable struct {
 	Kind   VirtualKind
 	Schema string
 	Name   string // without the schema
-	// Version is the format version that added the table, or 0 if the baseline has it.
-	Version int
+	// Feature is the feature that added the table. It is zero if the baseline has the table.
+	Feature format.Feature
 	// MonitorOnly restricts the table to members of pg_monitor, because it reveals row keys or is expensive for the
 	// cluster to compute.
 	MonitorOnly bool

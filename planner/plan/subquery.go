@@ -1,6 +1,6 @@
 package plan
 
-import "github.com/ssmr/ssmr/internal/expr"
+import "github.com/ssmr/ssmr/internal/sql/expr"
 
 // SubqueryKind determines how a subquery's rows become a value.
 type SubqueryKind uint8

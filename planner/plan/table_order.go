@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/sql/expr"
 )
 
 // TableOrderRows is the size of the largest result that a Scan returns entirely in its TableOrder.

@@ -5,7 +5,8 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/format"
+	"github.com/ssmr/ssmr/internal/sql/datum"
 )
 
 // VirtualKind identifies a VirtualTable.
@@ -71,6 +72,7 @@ var virtualTables = map[string]*VirtualTable{
 		{Name: "min_version", Type: datum.Int4}, // cluster versions that its binary supports
 		{Name: "max_version", Type: datum.Int4},
 		{Name: "joined", Type: datum.TimestampTZ},
+		{Name: "disk_stalled", Type: datum.Bool},
 	}},
 	"raft_groups": {Kind: RaftGroupsTable, Schema: VirtualSchema, Name: "raft_groups", Columns: []VirtualColumn{
 		{Name: "raft_group", Type: datum.Int4},    // 0 has the oracle
@@ -218,7 +220,7 @@ var virtualTables = map[string]*VirtualTable{
 		{Name: "granted", Type: datum.Bool},     // false while the lock is being waited for
 		{Name: "schema", Type: datum.Text},      // the table's schema
 	}},
-	"rebalancing": {Kind: RebalancingTable, Schema: VirtualSchema, Name: "rebalancing", Version: 8, MonitorOnly: true, Columns: []VirtualColumn{
+	"rebalancing": {Kind: RebalancingTable, Schema: VirtualSchema, Name: "rebalancing", Feature: format.Rebalancing, MonitorOnly: true, Columns: []VirtualColumn{
 		{Name: "schema", Type: datum.Text},
 		{Name: "name", Type: datum.Text}, // of the placement groups
 		{Name: "policy", Type: datum.Text},
@@ -265,7 +267,7 @@ var virtualTables = map[string]*VirtualTable{
 		{Name: "objects", Type: datum.Int8}, // misplaced rows; NULL unless the role may read the table
 		{Name: "detail", Type: datum.Text},
 	}},
-	"crossings": {Kind: CrossingsTable, Schema: VirtualSchema, Name: "crossings", Version: 8, Columns: []VirtualColumn{
+	"crossings": {Kind: CrossingsTable, Schema: VirtualSchema, Name: "crossings", Feature: format.Rebalancing, Columns: []VirtualColumn{
 		{Name: "query", Type: datum.Text}, // as in ssmr.statements
 		{Name: "table_name", Type: datum.Text},
 		{Name: "cause", Type: datum.Text},                // row, search, index, foreign key
@@ -276,7 +278,7 @@ var virtualTables = map[string]*VirtualTable{
 		{Name: "schema", Type: datum.Text},
 		{Name: "role", Type: datum.Text}, // NULL if the role has been dropped
 	}},
-	"locality": {Kind: LocalityTable, Schema: VirtualSchema, Name: "locality", Version: 8, Columns: []VirtualColumn{
+	"locality": {Kind: LocalityTable, Schema: VirtualSchema, Name: "locality", Feature: format.Rebalancing, Columns: []VirtualColumn{
 		{Name: "transactions", Type: datum.Int8},
 		{Name: "single_partition", Type: datum.Float8}, // share between 0 and 1; NULL without transactions
 		{Name: "single_raft_group", Type: datum.Float8},

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/sql/expr"
 )
 
 // Window computes the window functions that share one window definition. Its input must be sorted by the Partition

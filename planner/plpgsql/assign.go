@@ -4,9 +4,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/routine"
 )
 
@@ -205,6 +205,11 @@ func (f *frame) replacePart(name string, whole routine.Value, path []selector, v
 	fields := make([]datum.Datum, len(columns.Names))
 	copy(fields, old)
 	v, err := f.replacePart(field, routine.ValueOf(fields[i], columns.Types[i]), path[1:], v)
+	if domain := f.host.FieldDomain(whole.Type.Type, field); err == nil && domain != nil {
+		to := v.Type
+		to.Domain, to.DomainArray = domain.OID, domain.Array
+		v, err = f.convert(v, to)
+	}
 	if err != nil {
 		return v, err
 	}

@@ -3,7 +3,7 @@ package plpgsql
 import (
 	"strings"
 
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 )
 
 func isSQLState(s string) bool {

@@ -3,7 +3,7 @@ package plpgsql
 import (
 	"fmt"
 
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 )
 
 // conditional is IF or CASE.

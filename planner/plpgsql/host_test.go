@@ -8,8 +8,9 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/routine"
 )
@@ -140,6 +141,8 @@ func (h *fakeHost) ResolveType(_ context.Context, name string) (routine.Type, er
 }
 
 func (h *fakeHost) Fields(datum.Type) *datum.RowType { return nil }
+
+func (h *fakeHost) FieldDomain(datum.Type, string) *catalog.ColumnDomain { return nil }
 
 func (h *fakeHost) Assign(_ context.Context, v routine.Value, to routine.Type) (datum.Datum, error) {
 	if !v.Type.Type.IsInteger() || !to.Type.IsInteger() {

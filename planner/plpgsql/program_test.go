@@ -7,12 +7,12 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/routine"
 )
 
-// The comparison with PostgreSQL is in tests/pgcompare. These blocks cover the control flow and the limits.
+// The comparison with PostgreSQL is in tests/sql/pgcompare. These blocks cover the control flow and the limits.
 var blocks = []struct{ source, want string }{
 	{`<<a>> DECLARE x int := 1; BEGIN DECLARE y int := x; x int := y + 1; BEGIN RAISE NOTICE '% %%%', x, a.x; END; END a;`, "2 %1"},
 	{`DECLARE x int := 1; y ALIAS FOR x; z y%TYPE; BEGIN y = 5; RAISE NOTICE '% %', x, z; END`, "5 <NULL>"},

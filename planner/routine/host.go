@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
@@ -21,7 +21,10 @@ type Host interface {
 	ResolveType(ctx context.Context, name string) (Type, error)
 	// Fields returns the fields of a composite type or of a table's row type, and nil for any other type.
 	Fields(t datum.Type) *datum.RowType
+	// FieldDomain returns the domain of a field of such a type, or nil if there is none.
+	FieldDomain(t datum.Type, field string) *catalog.ColumnDomain
 	// Assign converts a value as an assignment to a PL/pgSQL variable does, and checks the constraints of a domain.
+	// A value that has the domain or the composite type already is not checked again.
 	Assign(ctx context.Context, v Value, to Type) (datum.Datum, error)
 	// Text returns the text form of a value that is not NULL.
 	Text(v Value) (string, error)

@@ -9,9 +9,8 @@ import (
 	"context"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
-	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
 )
 
 // Call is one invocation of a function, a procedure or a trigger function.
@@ -28,8 +27,6 @@ type Call struct {
 	Trigger *TriggerEvent // nil unless a trigger makes the call
 	// NonAtomic is true if the caller allows a procedure to end the transaction.
 	NonAtomic bool
-	// RunAs, if not 0, is the role that makes the call, in a security-restricted operation.
-	RunAs object.RoleID
 }
 
 // TriggerEvent is the reason for a call of a trigger function.
@@ -60,7 +57,7 @@ type Rows interface {
 	Close()
 }
 
-// Caller runs routines. It applies STRICT, SECURITY DEFINER, the SET clauses and the limit on recursion.
+// Caller runs routines as the current role. It applies STRICT, SECURITY DEFINER, the SET clauses and the limit on recursion.
 type Caller interface {
 	// Call runs a routine that returns one value. Several output arguments are returned as a row value. A trigger
 	// function returns a row value or NULL.

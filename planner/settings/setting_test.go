@@ -3,7 +3,7 @@ package settings
 import (
 	"testing"
 
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 )
 
 // TestReadSetting checks how parameter values are parsed, stored and displayed.

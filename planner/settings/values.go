@@ -5,8 +5,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/ssmr/ssmr/internal/memory"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/resource/memory"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 )
 
 // Values holds the parameter values of one session, by lower-case name. It has three layers: a SET LOCAL value hides

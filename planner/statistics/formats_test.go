@@ -5,8 +5,8 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/format/formattest"
+	"github.com/ssmr/ssmr/internal/sql/datum"
 )
 
 func TestFormats(t *testing.T) {

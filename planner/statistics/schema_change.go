@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/sql/datum"
 )
 
 // DefaultDistinct is the number of distinct values that is assumed for a column or expression without statistics.

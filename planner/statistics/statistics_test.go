@@ -5,7 +5,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/sql/datum"
 )
 
 // TestSamplingAdjacentRowsIsUnbiased checks that sampling runs of adjacent rows does not bias the estimates, even if adjacent rows

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/datum"
 )
 
 // AllocatorStep is a row of ssmr.allocator.

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/datum"
 )
 
 // Node is the status of a node that responds. The remaining columns of ssmr.nodes come from the cluster record.
@@ -16,6 +16,8 @@ type Node struct {
 	Started time.Time
 	// Leads maps the Raft groups that the node believes to lead to its terms in them.
 	Leads map[object.RaftGroupID]uint64
+	// DiskStalled means that the node's disk does not answer. Such a node tells other nodes nothing else.
+	DiskStalled bool
 }
 
 // raftLeaders returns the leader of each Raft group that has one. A deposed leader may not have noticed yet, so the
@@ -50,7 +52,7 @@ func nodeRows(ctx context.Context, in Source, snap *catalog.Snapshot) ([][]datum
 			ledGroups += oneIf(leaders[g.ID] == n.Name)
 		}
 		s, responds := live[n.Name]
-		alive := datum.NewBool(responds)
+		alive := datum.NewBool(responds && (!s.DiskStalled || n.Name == in.Self()))
 		if n.State == catalog.NodeRemoved { // a check for nodes that are down must not find it
 			alive = datum.Null
 		}
@@ -59,7 +61,7 @@ func nodeRows(ctx context.Context, in Source, snap *catalog.Snapshot) ([][]datum
 			integer(partitions), integer(ledPartitions), datum.NewBool(leaders[object.OracleRaftGroup] == n.Name),
 			textOrNull(s.Version), datum.TimestampTZOf(s.Started),
 			text(n.State), textOrNull(catalog.FormatLabels(n.Labels)), integer(groups), integer(ledGroups),
-			integer(n.MinVersion), integer(n.MaxVersion), timestampOrNull(n.Joined),
+			integer(n.MinVersion), integer(n.MaxVersion), timestampOrNull(n.Joined), datum.NewBool(s.DiskStalled),
 		}
 	}
 	return out, nil
@@ -108,7 +110,7 @@ func raftGroupRows(ctx context.Context, in Source, snap *catalog.Snapshot) ([][]
 }
 
 // clusterRow returns the only row of ssmr.cluster.
-func clusterRow(snap *catalog.Snapshot) []datum.Datum {
+func clusterRow(ctx context.Context, in Source, snap *catalog.Snapshot) []datum.Datum {
 	s, allocator := snap.Cluster.Settings, "on"
 	if s.AllocatorPaused {
 		allocator = "paused"
@@ -116,7 +118,7 @@ func clusterRow(snap *catalog.Snapshot) []datum.Datum {
 	return []datum.Datum{
 		integer(snap.Cluster.Version), integer(s.ReplicationFactor), integer(max(s.Partitions, len(snap.Partitions))), text(allocator),
 		integer(s.MaxReplicaMoves), interval(s.DeadNodeTimeout), datum.NewBool(s.AutoSplit), interval(s.AutoSplitDelay),
-		integer(len(snap.Partitions)), datum.NewBool(settled(snap)),
+		integer(len(snap.Partitions)), datum.NewBool(settled(snap) && !in.IsRebuilding(ctx, &snap.Cluster)),
 	}
 }
 

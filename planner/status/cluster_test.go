@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -15,6 +15,11 @@ import (
 type liveNodes struct{ Source }
 
 func (liveNodes) Self() object.NodeID { return "n1" }
+
+// IsRebuilding treats every replacement as unfinished.
+func (liveNodes) IsRebuilding(_ context.Context, c *catalog.Cluster) bool {
+	return c.Nodes[0].Generation > 1
+}
 
 func (liveNodes) Nodes(context.Context) (map[object.NodeID]Node, error) {
 	return map[object.NodeID]Node{
@@ -95,6 +100,7 @@ func TestSettled(t *testing.T) {
 		"partitions":         func(c *catalog.Cluster) { c.Settings.Partitions++ },
 		"replication factor": func(c *catalog.Cluster) { c.Settings.ReplicationFactor, c.Nodes[4].State = 5, catalog.NodeActive },
 		"decommission":       func(c *catalog.Cluster) { c.Nodes[3].State = catalog.NodeDecommissioning },
+		"repair":             func(c *catalog.Cluster) { c.Nodes[0].Generation = 2 },
 		"split":              func(c *catalog.Cluster) { c.RaftGroups[1].Split = &catalog.RaftGroupSplit{} },
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/datum"
 )
 
 // Rebalancing is a row of ssmr.rebalancing. It describes the latest round for the placement groups of one name.

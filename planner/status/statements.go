@@ -1,7 +1,7 @@
 package status
 
 import (
-	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/planner/pgcatalog"
 )
 

@@ -36,6 +36,9 @@ type Source interface {
 	Counters(ctx context.Context) ([]Counter, error)
 	// AllocatorSteps returns the steps that the allocator is executing or cannot start.
 	AllocatorSteps(ctx context.Context) ([]AllocatorStep, error)
+	// IsRebuilding reports whether a replica of a repaired or replaced node does not vote yet. It also returns true if
+	// that is unknown, because the replica's Raft group has no reachable leader.
+	IsRebuilding(ctx context.Context, c *catalog.Cluster) bool
 	// CacheStats returns the statistics of this node's location cache.
 	CacheStats() catalog.CacheStats
 	// Self returns the name of this node.

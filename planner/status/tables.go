@@ -11,8 +11,8 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/planner/pgcatalog"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -27,7 +27,7 @@ func Rows(ctx context.Context, t *plan.VirtualTable, in Source, snap *catalog.Sn
 	case plan.RaftGroupsTable:
 		return raftGroupRows(ctx, in, snap)
 	case plan.ClusterTable:
-		return [][]datum.Datum{clusterRow(snap)}, nil
+		return [][]datum.Datum{clusterRow(ctx, in, snap)}, nil
 	case plan.PartitionsTable:
 		return partitionRows(ctx, in, snap)
 	case plan.TablesTable:
@@ -317,6 +317,8 @@ func lockRows(ctx context.Context, in Source, snap *catalog.Snapshot, actor *cat
 			if actor.MayRead(t, t.PrimaryKey...) {
 				key = textOrNull(spanText(t, l.Span))
 			}
+		} else if d := snap.Definitions.Get(object.OID(l.Table)); d != nil && snap.SchemaByID(d.Schema) != nil { // a sequence
+			name, schema = text(d.Name), text(snap.SchemaName(d.Schema))
 		}
 		transaction := datum.Null
 		if !l.Transaction.IsZero() {

@@ -61,12 +61,14 @@ func messages(t *testing.T) placement.Table {
 }
 
 func TestTenant(t *testing.T) {
+	t.Parallel()
 	program := build(t, "tenant")
 	passes(t, verify.Config{Program: program, TableOptions: map[string]string{"tenant.big": "tenant-3=4"}})
 	passes(t, verify.Config{Program: program, Options: map[string]string{"new": "load"}, Table: messages(t)})
 }
 
 func TestRooms(t *testing.T) {
+	t.Parallel()
 	r := passes(t, verify.Config{Program: build(t, "rooms"), Table: messages(t)})
 	if got := detail(t, r, "rebalances placement groups"); !strings.Contains(got, "moves") {
 		t.Errorf("the plugin does not rebalance: %s", got)
@@ -74,6 +76,7 @@ func TestRooms(t *testing.T) {
 }
 
 func TestNearby(t *testing.T) {
+	t.Parallel()
 	r := passes(t, verify.Config{Program: build(t, "nearby")}) // the verifier must add placement groups by itself
 	if got := detail(t, r, "rebalances placement groups"); !strings.Contains(got, "after 6 moves") {
 		t.Errorf("the groups that are used from another region did not move: %s", got)

@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/plugins/host/hosttest"
 	"github.com/ssmr/ssmr/plugins/placement"
 )
@@ -91,16 +92,6 @@ func batch() *placement.Batch {
 	}
 }
 
-// until polls cond until it is true, and fails the test after a minute.
-func until(t *testing.T, what string, cond func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(60 * time.Second); !cond(); time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("timed out after a minute: %s", what)
-		}
-	}
-}
-
 func TestPlace(t *testing.T) {
 	h := newHost(t, Config{Dir: programs(t, "good"), CallTimeout: 30 * time.Second})
 	p := open(t, h, "good")
@@ -124,6 +115,7 @@ func TestPlace(t *testing.T) {
 
 // A call to a misbehaving plugin fails by its deadline. An unresponsive plugin is killed and restarted.
 func TestMisbehaviour(t *testing.T) {
+	t.Parallel()
 	cases := map[string]string{
 		"hangs": "did not respond within", "crashes": "", "panics": "", "short": "0 placements for 1 objects",
 		"huge": "", "garbage": "", "refuses": "not today",
@@ -135,6 +127,7 @@ func TestMisbehaviour(t *testing.T) {
 	dir := programs(t, names...)
 	for name, want := range cases {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			limit := 30 * time.Second
 			if name == "hangs" {
 				limit = 300 * time.Millisecond
@@ -163,7 +156,7 @@ func TestMisbehaviour(t *testing.T) {
 				}
 				return
 			}
-			until(t, "another process is ready", func() bool { s := p.Status(); return s.State == Ready && s.PID != 0 && s.PID != pid })
+			poll.Until(t, "another process is ready", func() bool { s := p.Status(); return s.State == Ready && s.PID != 0 && s.PID != pid })
 		})
 	}
 }
@@ -176,8 +169,8 @@ func TestSuspendedPlugin(t *testing.T) {
 	if err := syscall.Kill(pid, syscall.SIGSTOP); err != nil {
 		t.Fatal(err)
 	}
-	until(t, "another process is ready", func() bool { s := p.Status(); return s.State == Ready && s.PID != pid })
-	until(t, "the stopped process is dead", func() bool { return errors.Is(syscall.Kill(pid, 0), syscall.ESRCH) })
+	poll.Until(t, "another process is ready", func() bool { s := p.Status(); return s.State == Ready && s.PID != pid })
+	poll.Until(t, "the stopped process is dead", func() bool { return errors.Is(syscall.Kill(pid, 0), syscall.ESRCH) })
 	if _, err := p.Place(context.Background(), batch()); err != nil && !strings.Contains(err.Error(), "within") {
 		t.Fatal(err)
 	}
@@ -185,6 +178,7 @@ func TestSuspendedPlugin(t *testing.T) {
 
 // A plugin's output is logged with the policy name and is rate-limited. Printing never blocks the plugin.
 func TestOutputIsRateLimited(t *testing.T) {
+	t.Parallel()
 	log := &buffer{}
 	h := newHost(t, Config{Dir: programs(t, "prints", "floods", "raw"), CallTimeout: 20 * time.Second, MaxLogLinesPerSecond: 10,
 		HealthInterval: time.Hour, Logger: slog.New(slog.NewTextHandler(log, nil))})
@@ -197,7 +191,7 @@ func TestOutputIsRateLimited(t *testing.T) {
 		}
 	}
 	for _, want := range []string{"to stdout", "line 0\" policy=floods", "lines were dropped", "raw line\" policy=raw"} {
-		until(t, "the log contains "+want, func() bool { return strings.Contains(log.String(), want) })
+		poll.Until(t, "the log contains "+want, func() bool { return strings.Contains(log.String(), want) })
 	}
 	if n := strings.Count(log.String(), "\n"); n > 2000 {
 		t.Errorf("%d lines were logged", n)
@@ -247,6 +241,7 @@ func swap(ctx context.Context, p *Plugin, spec Spec) error {
 }
 
 func TestSwap(t *testing.T) {
+	t.Parallel()
 	h := newHost(t, Config{Dir: programs(t, "good", "second", "ends"), CallTimeout: 30 * time.Second, StartTimeout: 30 * time.Second})
 	p := open(t, h, "good")
 	ctx := context.Background()
@@ -300,7 +295,7 @@ func TestDiesWithHost(t *testing.T) {
 	}
 	_ = cmd.Process.Kill()
 	_ = cmd.Wait()
-	until(t, "the plugin is dead", func() bool { return errors.Is(syscall.Kill(pid, 0), syscall.ESRCH) || zombie(pid) })
+	poll.Until(t, "the plugin is dead", func() bool { return errors.Is(syscall.Kill(pid, 0), syscall.ESRCH) || zombie(pid) })
 }
 
 // zombie reports whether a process has exited but has not been reaped.
@@ -321,5 +316,5 @@ func TestClose(t *testing.T) {
 	if _, err := h.Open(context.Background(), Spec{Name: "good", Program: "policy-good"}); !errors.Is(err, ErrClosed) {
 		t.Errorf("Open after Close gives %v", err)
 	}
-	until(t, "the process is dead", func() bool { return errors.Is(syscall.Kill(pid, 0), syscall.ESRCH) })
+	poll.Until(t, "the process is dead", func() bool { return errors.Is(syscall.Kill(pid, 0), syscall.ESRCH) })
 }

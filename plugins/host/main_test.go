@@ -3,6 +3,7 @@ package host
 import (
 	"bytes"
 	"context"
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -33,7 +34,8 @@ func TestMain(m *testing.M) {
 		hostUntilKilled(dir)
 		return
 	}
-	os.Exit(m.Run())
+	_ = flag.Set("test.parallel", "8") // the tests mostly wait for other processes
+	m.Run()
 }
 
 // behave runs the test plugin with the named behavior.

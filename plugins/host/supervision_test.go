@@ -11,6 +11,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
 )
 
 // A plugin that exits and leaves child processes is reaped and restarted, even if one child keeps its output pipe
@@ -23,7 +25,7 @@ func TestPluginLeavesChildProcesses(t *testing.T) {
 	if _, err := p.Place(context.Background(), batch()); err == nil {
 		t.Fatal("the plugin responded")
 	}
-	until(t, "another process is ready", func() bool { s := p.Status(); return s.State == Ready && s.PID != 0 && s.PID != pid })
+	poll.Until(t, "another process is ready", func() bool { s := p.Status(); return s.State == Ready && s.PID != 0 && s.PID != pid })
 	if err := syscall.Kill(pid, 0); !errors.Is(err, syscall.ESRCH) {
 		t.Errorf("the process was not reaped: %v", err)
 	}
@@ -32,12 +34,13 @@ func TestPluginLeavesChildProcesses(t *testing.T) {
 		t.Fatal("the plugin left no child process")
 	}
 	child, _ := strconv.Atoi(strings.TrimPrefix(filepath.Base(marks[0]), "child-"))
-	until(t, "the child is dead", func() bool { return errors.Is(syscall.Kill(child, 0), syscall.ESRCH) || zombie(child) })
+	poll.Until(t, "the child is dead", func() bool { return errors.Is(syscall.Kill(child, 0), syscall.ESRCH) || zombie(child) })
 }
 
 // Concurrent calls that fail together count as one failure. On an overloaded machine they can all time out although
 // the plugin is healthy.
 func TestConcurrentFailuresCountOnce(t *testing.T) {
+	t.Parallel()
 	h := newHost(t, Config{Dir: programs(t, "hangs"), CallTimeout: time.Second, HealthInterval: time.Hour})
 	p := open(t, h, "hangs")
 	ask := func(times int) {
@@ -62,12 +65,13 @@ func TestConcurrentFailuresCountOnce(t *testing.T) {
 	}
 	pid := p.Status().PID
 	ask(1)
-	until(t, "the plugin is restarted", func() bool { s := p.Status(); return s.Restarts == 1 && s.PID != pid })
+	poll.Until(t, "the plugin is restarted", func() bool { s := p.Status(); return s.Restarts == 1 && s.PID != pid })
 }
 
 // The restart backoff doubles, up to a limit, as long as the plugin keeps exiting soon after it starts. Switching
 // to another executable resets the backoff.
 func TestBackoffGrows(t *testing.T) {
+	t.Parallel()
 	h := newHost(t, Config{Dir: programs(t, "crashes", "good"), CallTimeout: 30 * time.Second, Backoff: time.Millisecond, MaxBackoff: time.Minute})
 	p := open(t, h, "crashes")
 	pause := func() time.Duration {
@@ -76,12 +80,12 @@ func TestBackoffGrows(t *testing.T) {
 		return p.backoff.Last()
 	}
 	for i := range 6 {
-		until(t, "the plugin is ready", func() bool { return p.Status().State == Ready })
+		poll.Until(t, "the plugin is ready", func() bool { return p.Status().State == Ready })
 		if _, err := p.Place(context.Background(), batch()); err == nil {
 			t.Fatal("the plugin responded")
 		}
 		want := time.Millisecond << i
-		until(t, "the backoff is "+want.String(), func() bool { return pause() == want })
+		poll.Until(t, "the backoff is "+want.String(), func() bool { return pause() == want })
 	}
 	if err := swap(context.Background(), p, Spec{Name: "x", Program: "policy-good"}); err != nil {
 		t.Fatal(err)
@@ -108,6 +112,7 @@ func TestEnvironment(t *testing.T) {
 
 // A candidate can be switched to only once. An unused candidate is stopped when it or its host is closed.
 func TestCandidate(t *testing.T) {
+	t.Parallel()
 	h := newHost(t, Config{Dir: programs(t, "good", "second"), CallTimeout: 30 * time.Second})
 	p := open(t, h, "good")
 	try := func() (*Candidate, int) {
@@ -124,7 +129,7 @@ func TestCandidate(t *testing.T) {
 		t.Errorf("accepted %v, %v", accepted, err)
 	}
 	c.Close()
-	if until(t, "a closed candidate is dead", func() bool { return dead(pid) }); !errors.Is(p.SwitchTo(c), ErrClosed) {
+	if poll.Until(t, "a closed candidate is dead", func() bool { return dead(pid) }); !errors.Is(p.SwitchTo(c), ErrClosed) {
 		t.Error("a closed candidate was adopted")
 	}
 	c, pid = try()
@@ -140,7 +145,7 @@ func TestCandidate(t *testing.T) {
 	}
 	_, pid = try()
 	h.Close()
-	until(t, "a candidate exits with its host", func() bool { return dead(pid) })
+	poll.Until(t, "a candidate exits with its host", func() bool { return dead(pid) })
 }
 
 // Files that a killed server left in the socket directory are removed.

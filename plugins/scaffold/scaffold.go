@@ -28,6 +28,8 @@ type Config struct {
 	Module string
 	// Source selects how the module obtains the SDK. Default: the result of Detect.
 	Source Source
+
+	versions map[string]string // of the SDK's dependencies, by module path; the default is those of the running binary
 }
 
 // Result describes the generated module.
@@ -86,6 +88,9 @@ func (c Config) withDefaults() (Config, error) {
 	if c.Source == (Source{}) {
 		c.Source = Detect()
 	}
+	if c.versions == nil {
+		c.versions = linkedModules()
+	}
 	return c, nil
 }
 
@@ -106,11 +111,9 @@ func Write(ctx context.Context, cfg Config) (*Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	if sums := readCheckoutFile("go.sum"); sums != nil { // saves go from fetching the checksums
-		files["go.sum"] = sums
-	}
+	files["go.sum"] = checkoutSums() // the go command fetches the checksums that are missing
 	if cfg.Source.ReplaceDir() == "./"+sdkCopyDir {
-		sdk, err := copySDK(cfg.Source.Go)
+		sdk, err := copySDK(cfg.Source.Go, cfg.versions)
 		if err != nil {
 			return nil, err
 		}

@@ -85,10 +85,9 @@ var sdkDependencies = []string{
 	"golang.org/x/net", "golang.org/x/sys", "golang.org/x/text", "google.golang.org/genproto/googleapis/rpc", "google.golang.org/grpc", "google.golang.org/protobuf",
 }
 
-// copySDK returns the files of a module that contains only the SDK. Its dependencies are pinned to the versions
-// that the running binary was built with.
-func copySDK(goVersion string) (map[string][]byte, error) {
-	known := dependencyVersions()
+// copySDK returns the files of a module that contains only the SDK. Its dependencies are pinned to the known
+// versions.
+func copySDK(goVersion string, known map[string]string) (map[string][]byte, error) {
 	text := fmt.Appendf(nil, "module %s\n\ngo %s\n\nrequire (\n", module, goVersion)
 	for _, path := range sdkDependencies {
 		if known[path] == "" {
@@ -108,28 +107,20 @@ func copySDK(goVersion string) (map[string][]byte, error) {
 	return files, err
 }
 
-// dependencyVersions returns the module versions that the running binary was built with. Test binaries lack this
-// information, so for them it reads the checkout's go.mod.
-func dependencyVersions() map[string]string {
-	out := make(map[string]string)
-	if info, ok := debug.ReadBuildInfo(); ok && len(info.Deps) > 0 {
+// linkedModules returns the version of each module that the running binary was built with, by its path.
+func linkedModules() map[string]string {
+	versions := make(map[string]string)
+	if info, ok := debug.ReadBuildInfo(); ok {
 		for _, m := range info.Deps {
-			out[m.Path] = m.Version
+			versions[m.Path] = m.Version
 		}
-		return out
 	}
-	for _, m := range requirement.FindAllStringSubmatch(string(readCheckoutFile("go.mod")), -1) {
-		out[m[1]] = m[2]
-	}
-	return out
+	return versions
 }
 
-// requirement matches a line in the require block of a go.mod file.
-var requirement = regexp.MustCompile(`(?m)^\t(\S+) (v\S+)`)
-
-// readCheckoutFile reads a file from the checkout that the running binary was built in. It returns nil if the
-// checkout or the file no longer exists.
-func readCheckoutFile(name string) []byte {
+// checkoutSums returns the go.sum of the checkout that the running binary was built in. It returns nil if the checkout
+// no longer exists, or if the binary was built with -trimpath.
+func checkoutSums() []byte {
 	_, file, _, ok := runtime.Caller(0)
 	if !ok || !filepath.IsAbs(file) {
 		return nil
@@ -138,9 +129,6 @@ func readCheckoutFile(name string) []byte {
 	if _, err := Checkout(dir); err != nil {
 		return nil
 	}
-	text, err := os.ReadFile(filepath.Join(dir, name))
-	if err != nil {
-		return nil
-	}
+	text, _ := os.ReadFile(filepath.Join(dir, "go.sum"))
 	return text
 }

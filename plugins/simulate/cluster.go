@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/trace"
+	"github.com/ssmr/ssmr/internal/observe/trace"
+	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/plugins/placement"
 )
 
@@ -45,7 +45,7 @@ type simulatedTable struct {
 	recorded *trace.Table
 	placement.Table
 	tableChoice
-	parent *simulatedTable // set for a follower
+	parent *simulatedTable // set for a following table
 	// hashed holds the positions, within the key, of the columns that determine the home partition.
 	hashed []int
 }
@@ -131,7 +131,7 @@ func (w *simulatedCluster) setTable(ctx context.Context, recorded *trace.Table) 
 	return nil
 }
 
-// followParent gives a follower the placement groups and the policy of its parent, which may be nil.
+// followParent gives a following table the placement groups and the policy of its parent, which may be nil.
 func (t *simulatedTable) followParent(parent *simulatedTable) error {
 	if parent == nil || len(parent.Group) == 0 {
 		return fmt.Errorf("cannot follow %s, because the table that it references has no placement groups", t.follow.Name)

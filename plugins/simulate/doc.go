@@ -1,4 +1,4 @@
-// Package simulate implements `ssmr-server plugin simulate`. It replays a recorded workload (see internal/trace)
+// Package simulate implements `ssmr-server plugin simulate`. It replays a recorded workload (see internal/observe/trace)
 // under two placement policies and compares the results.
 //
 //	report, err := simulate.Run(ctx, simulate.Config{

@@ -8,13 +8,13 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/trace"
+	"github.com/ssmr/ssmr/internal/observe/trace"
 	"github.com/ssmr/ssmr/plugins/placement"
 )
 
 // layout describes how the rows of a table are stored, regardless of its placement policy.
 type layout struct {
-	group        []string // the placement group's columns; nil for a follower
+	group        []string // the placement group's columns; nil for a following table
 	groupName    string
 	follow       *trace.ForeignKey
 	replicated   bool

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/trace"
+	"github.com/ssmr/ssmr/internal/observe/trace"
 	"github.com/ssmr/ssmr/plugins/placement"
 )
 

@@ -5,7 +5,7 @@ import (
 	"io"
 	"os"
 
-	"github.com/ssmr/ssmr/internal/trace"
+	"github.com/ssmr/ssmr/internal/observe/trace"
 )
 
 // traceMerger reads several trace files as one, in timestamp order.

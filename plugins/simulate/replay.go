@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/trace"
+	"github.com/ssmr/ssmr/internal/observe/trace"
 	"github.com/ssmr/ssmr/plugins/placement"
 )
 

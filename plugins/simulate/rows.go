@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ssmr/ssmr/internal/trace"
+	"github.com/ssmr/ssmr/internal/observe/trace"
 )
 
 // knownRow holds the column values of a row that the trace has shown so far, or the values that a search requires.

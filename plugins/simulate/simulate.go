@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/trace"
+	"github.com/ssmr/ssmr/internal/observe/trace"
 	"github.com/ssmr/ssmr/plugins/placement"
 )
 

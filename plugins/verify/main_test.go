@@ -2,6 +2,7 @@ package verify
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -19,7 +20,8 @@ func TestMain(m *testing.M) {
 		placement.Serve(faulty(fault))
 		return
 	}
-	os.Exit(m.Run())
+	_ = flag.Set("test.parallel", "8") // the tests mostly wait for other processes
+	m.Run()
 }
 
 // faulty is a placement policy with the one fault that its value names.
@@ -118,6 +120,7 @@ func (f faulty) Rebalance(_ context.Context, b *placement.Balance) ([]placement.
 
 // TestFaultsAreDetected checks that each fault fails the check that is meant to detect it.
 func TestFaultsAreDetected(t *testing.T) {
+	t.Parallel()
 	for fault, check := range map[string]string{
 		"none":      "",
 		"nameless":  "starts and reports name and version",
@@ -163,6 +166,7 @@ func TestFaultsAreDetected(t *testing.T) {
 // TestPanicIsOneFault checks that a panic is reported as one failed check, with the first line of the panic
 // message, even if other checks trigger it too. The remaining checks must still run.
 func TestPanicIsOneFault(t *testing.T) {
+	t.Parallel()
 	for fault, want := range map[string]string{"panics": "panic: no map", "null_panics": "panic: no value"} {
 		t.Run(fault, func(t *testing.T) {
 			t.Parallel()
@@ -207,6 +211,7 @@ func TestTimeoutIsNoCrash(t *testing.T) {
 
 // TestMissingOption checks that the report names the flag that supplies a missing table option.
 func TestMissingOption(t *testing.T) {
+	t.Parallel()
 	report, err := Run(context.Background(), Config{Program: hosttest.InstallPlugin(t, t.TempDir(), "needy"), Deadline: 5 * time.Second})
 	if err != nil {
 		t.Fatal(err)

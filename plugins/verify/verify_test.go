@@ -25,6 +25,7 @@ func build(t *testing.T, pkg string) string {
 }
 
 func TestGeoPasses(t *testing.T) {
+	t.Parallel()
 	report, err := Run(context.Background(), Config{
 		Program: build(t, "github.com/ssmr/ssmr/plugins/examples/geo"), Deadline: 5 * time.Second,
 		TableOptions: map[string]string{"geo.map": "de=eu, fr=eu, us=us", "geo.default": "us"},
@@ -40,6 +41,7 @@ func TestGeoPasses(t *testing.T) {
 }
 
 func TestWrongOptionFails(t *testing.T) {
+	t.Parallel()
 	report, err := Run(context.Background(), Config{
 		Program: hosttest.InstallPlugin(t, t.TempDir(), "none"), Deadline: 5 * time.Second, TableOptions: map[string]string{"no.such": "nonsense"},
 	})
@@ -68,6 +70,7 @@ func TestNoPolicyFails(t *testing.T) {
 // TestRoomsPasses checks that a policy that requires placement groups passes with each way to get them, and fails
 // with a table that the user has described without them.
 func TestRoomsPasses(t *testing.T) {
+	t.Parallel()
 	parse := func(columns, key, group string) placement.Table {
 		table, err := ParseTable(columns, key, group)
 		if err != nil {
@@ -86,17 +89,20 @@ func TestRoomsPasses(t *testing.T) {
 		{Config{TableOptions: map[string]string{"placement.group": "room", "placement.group_name": "rooms"}}, true, "room text; its key is room, id"},
 		{Config{Table: parse("id bigint, room text", "", "")}, false, "name the columns with --group"},
 	} {
-		c.cfg.Program, c.cfg.Deadline = program, 5*time.Second
-		report, err := Run(context.Background(), c.cfg)
-		if err != nil {
-			t.Fatal(err)
-		}
-		var b strings.Builder
-		report.Print(&b)
-		balanced := slices.ContainsFunc(report.Checks, func(k Check) bool { return strings.Contains(k.Detail, "moves among") })
-		if report.OK() != c.ok || balanced != c.ok || !strings.Contains(b.String(), c.want) {
-			t.Errorf("want %q in:\n%s", c.want, b.String())
-		}
+		t.Run(c.want, func(t *testing.T) {
+			t.Parallel()
+			c.cfg.Program, c.cfg.Deadline = program, 5*time.Second
+			report, err := Run(context.Background(), c.cfg)
+			if err != nil {
+				t.Fatal(err)
+			}
+			var b strings.Builder
+			report.Print(&b)
+			balanced := slices.ContainsFunc(report.Checks, func(k Check) bool { return strings.Contains(k.Detail, "moves among") })
+			if report.OK() != c.ok || balanced != c.ok || !strings.Contains(b.String(), c.want) {
+				t.Errorf("want %q in:\n%s", c.want, b.String())
+			}
+		})
 	}
 }
 

@@ -14,5 +14,5 @@
 //	decommissioning   rejected   active   -
 //	removed           rejected   rejected -
 //
-// Only the allocator turns a decommissioning node into a removed one.
+// No statement turns a decommissioning node into a removed one; see allocator.Removable.
 package admin

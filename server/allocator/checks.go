@@ -3,7 +3,7 @@ package allocator
 import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 )
 
 // CheckDecommission returns an error if some Raft group would have fewer replicas without the given node. Other nodes

@@ -20,7 +20,9 @@ type State struct {
 	Leaders map[object.RaftGroupID]Leader
 	// Failed says since when each replica that has stopped with an error has been in that state.
 	Failed map[Replica]time.Time
-	Now    time.Time
+	// Departing lists the nodes that are draining their clients, and will then remove themselves. See Removable.
+	Departing map[object.NodeID]bool
+	Now       time.Time
 }
 
 // Replica identifies a node's replica of a Raft group.
@@ -129,7 +131,7 @@ func Decide(s State) Plan {
 	d.grow()
 	d.balanceReplicas()
 	d.balanceLeaders()
-	d.removeEmptyNodes()
+	d.removeEmptyNodes(s.Departing)
 	d.reportRunning()
 	return d.plan
 }
@@ -203,12 +205,16 @@ func (d *decision) operationObstacle(g *raftGroup) obstacle {
 }
 
 // removeEmptyNodes completes the decommissioning of the nodes that no longer have replicas.
-func (d *decision) removeEmptyNodes() {
+func (d *decision) removeEmptyNodes(departing map[object.NodeID]bool) {
 	for _, n := range d.nodes {
-		if n.stays() || slices.ContainsFunc(d.groups, func(g *raftGroup) bool { return g.Replica(n.Name) != nil }) {
+		if !emptied(d.plan.Next, n.Name) {
 			continue
 		}
-		if d.start(Step{Action: RemoveNode, Description: fmt.Sprintf("remove node %s", n.Name), Reason: "the node is being decommissioned and has no replicas"}) {
+		var clients obstacle
+		if departing[n.Name] {
+			clients = waiting("node %s is letting open transactions finish", n.Name)
+		}
+		if d.start(Step{Action: RemoveNode, Description: fmt.Sprintf("remove node %s", n.Name), Reason: "the node is being decommissioned and has no replicas"}, clients) {
 			n.State = catalog.NodeRemoved
 		}
 	}

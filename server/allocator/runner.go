@@ -38,8 +38,10 @@ type Config struct {
 	// FollowsOracle reports whether this node has a replica of the oracle that is in contact with a leader.
 	FollowsOracle func() bool
 	// Probe asks a node, which may be this one, for its report.
-	Probe  func(ctx context.Context, node object.NodeID) (Report, error)
-	Logger *slog.Logger
+	Probe func(ctx context.Context, node object.NodeID) (Report, error)
+	// DepartureTimeout is how long a node may take to remove itself. See Removable.
+	DepartureTimeout time.Duration
+	Logger           *slog.Logger
 }
 
 // Report is a node's answer to a probe.
@@ -54,9 +56,10 @@ type Runner struct {
 	cfg Config
 
 	// Only Run uses these fields.
-	liveness livenessTracker
-	failed   map[Replica]time.Time // as of the latest probes
-	pending  map[stepKey]pendingStep
+	liveness       livenessTracker
+	failed         map[Replica]time.Time // as of the latest probes
+	pending        map[stepKey]pendingStep
+	removableSince map[object.NodeID]time.Time
 
 	mu      sync.Mutex // guards the fields below
 	term    uint64     // the oracle's term in which steps was computed; 0 if there is none
@@ -105,7 +108,7 @@ func (r *Runner) Run(ctx context.Context) {
 			continue
 		}
 		if term != lastTerm {
-			lastTerm, r.pending = term, nil
+			lastTerm, r.pending, r.removableSince = term, nil, nil
 		}
 		r.round(ctx, term)
 	}
@@ -141,6 +144,7 @@ func (r *Runner) round(ctx context.Context, term uint64) {
 	s := r.observe(ctx)
 	decide := func(snap *catalog.Snapshot) Plan {
 		s.Cluster, s.Partitions, s.Slots = &snap.Cluster, snap.Partitions, snap.Slots
+		s.Departing = r.departing(s)
 		return Decide(s)
 	}
 	plan := decide(r.cfg.Catalog.Catalog())

@@ -13,13 +13,13 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/auth"
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/format"
-	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/session"
+	"github.com/ssmr/ssmr/internal/resource/memory"
+	"github.com/ssmr/ssmr/internal/security/auth"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/session"
 )
 
 // Config configures a Console. Zero values select the defaults.
@@ -53,8 +53,6 @@ type Dependencies struct {
 	Sessions session.Backend
 	// Catalog returns the node's catalog, or nil while the node is starting.
 	Catalog func() *catalog.Snapshot
-	// Sample measures the cluster's traffic. Only Record calls it.
-	Sample func(context.Context) Sample
 }
 
 const (

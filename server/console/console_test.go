@@ -14,24 +14,24 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/auth"
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/session"
-	"github.com/ssmr/ssmr/internal/workload"
+	"github.com/ssmr/ssmr/internal/observe/workload"
+	"github.com/ssmr/ssmr/internal/resource/memory"
+	"github.com/ssmr/ssmr/internal/security/auth"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/session"
 	"github.com/ssmr/ssmr/planner"
 	"github.com/ssmr/ssmr/planner/execute"
-	"github.com/ssmr/ssmr/planner/execute/executetest"
+	"github.com/ssmr/ssmr/tests/lib/memcluster"
 )
 
 // fixture is a console in front of the real planner and an in-memory cluster.
 type fixture struct {
 	*Console
 	t       *testing.T
-	cluster *executetest.FakeCluster
+	cluster *memcluster.Cluster
 	rules   auth.Rules
 	now     time.Time
 }
@@ -39,7 +39,7 @@ type fixture struct {
 // newFixture creates the user ada with the password "secret". The default rule trusts everyone.
 func newFixture(t *testing.T, cfg Config, rules ...string) *fixture {
 	t.Helper()
-	f := &fixture{t: t, cluster: executetest.New(4), now: time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)}
+	f := &fixture{t: t, cluster: memcluster.New(t, 4), now: time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)}
 	f.cluster.UsePlacementFormat() // the Locality view needs it
 	deps := f.cluster.Dependencies()
 	deps.Sampler = workload.NewSampler(workload.Config{})

@@ -2,7 +2,7 @@
 // make no requests to other hosts.
 //
 //	c := console.New(cfg, deps)
-//	go c.Record(ctx) // collects the history for the charts and the heat map
+//	go c.Record(ctx, sample) // collects the history for the charts and the heat map
 //	go c.RecordChanges(ctx, cache.Catalog, cache.Changed)
 //	mux.Handle("/", c)
 //	...

@@ -38,12 +38,12 @@ type Totals struct {
 }
 
 // Record samples the cluster's traffic for the charts and the heat map until ctx is done.
-func (c *Console) Record(ctx context.Context) {
+func (c *Console) Record(ctx context.Context, sample func(context.Context) Sample) {
 	ticker := time.NewTicker(sampleInterval)
 	defer ticker.Stop()
 	for ctx.Err() == nil {
 		sampleCtx, cancel := context.WithTimeout(ctx, queryTimeout)
-		c.history.add(c.cfg.Now(), c.deps.Sample(sampleCtx))
+		c.history.add(c.cfg.Now(), sample(sampleCtx))
 		cancel()
 		select {
 		case <-ticker.C:

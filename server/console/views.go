@@ -9,7 +9,8 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/sqlquote"
 )
 
 // response maps the names of a view's sections to their contents.
@@ -129,9 +130,9 @@ func locate(s *sqlSession) (response, error) {
 	}
 	var conditions []string
 	for _, k := range search.Key {
-		conditions = append(conditions, quoteName(k.Column)+" = "+quoteLiteral(k.Value))
+		conditions = append(conditions, sqlquote.Ident(k.Column)+" = "+sqlquote.Literal(k.Value))
 	}
-	target := quoteName(search.Schema) + "." + quoteName(search.Table) + " WHERE " + strings.Join(conditions, " AND ")
+	target := sqlquote.Ident(search.Schema) + "." + sqlquote.Ident(search.Table) + " WHERE " + strings.Join(conditions, " AND ")
 	if len(conditions) == 0 || strings.ContainsRune(target, 0) {
 		return nil, pgerror.New(pgerror.ProtocolViolation, "key must have at least one column, and no zero bytes")
 	}
@@ -141,11 +142,4 @@ func locate(s *sqlSession) (response, error) {
 	}
 	// Static placement gives a partition even for a key that has no rows.
 	return response{"history": history, "found": s.query("SELECT _partition AS partition FROM " + target + " LIMIT 1")}, nil
-}
-
-func quoteName(name string) string { return `"` + strings.ReplaceAll(name, `"`, `""`) + `"` }
-
-// quoteLiteral returns an untyped literal, which takes the type of the column that it is compared with.
-func quoteLiteral(value string) string {
-	return "E'" + strings.NewReplacer(`\`, `\\`, `'`, `''`).Replace(value) + "'"
 }

@@ -8,7 +8,7 @@ import (
 )
 
 // If one node cannot start, the others would wait for it forever. Run must report its error and clean up.
-// tests/deployment tests the demo with real nodes.
+// tests/cluster/deployment tests the demo with real nodes.
 func TestNodeFailsToStart(t *testing.T) {
 	tempDir := t.TempDir()
 	t.Setenv("TMPDIR", tempDir)

@@ -1,5 +1,5 @@
 // Package membership holds a node's copy of the member list, and the rules by which the list changes. DESIGN.md
-// describes the protocols, which package server runs.
+// describes the protocols, which package formation runs.
 //
 // The oracle's cluster record, catalog.Cluster, is the member list. A List holds the newest record that a node has
 // seen, whether it came from the oracle, from a peer or from the data directory. It is therefore available before the

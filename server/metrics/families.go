@@ -165,15 +165,15 @@ var sections = []struct {
 	}},
 	{"Allocator", []family{
 		{"ssmr_allocator_steps", gauge, "state", "Rows of ssmr.allocator that are running, waiting or blocked. It is 0 except on the oracle's leader.",
-			allocator(func(a *Allocator, out series) {
+			allocation(func(a *Allocator, out series) {
 				for state, n := range a.Steps {
 					out.add(float64(n), state)
 				}
 			})},
 		{"ssmr_allocator_longest_step_seconds", gauge, "", "Age of the oldest running step. It is 0 except on the oracle's leader.",
-			allocator(func(a *Allocator, out series) { out.add(a.LongestRunning.Seconds()) })},
+			allocation(func(a *Allocator, out series) { out.add(a.LongestRunning.Seconds()) })},
 		{"ssmr_allocator_steps_started_total", counter, "action", "Steps that this node has started as the oracle's leader.",
-			allocator(func(a *Allocator, out series) {
+			allocation(func(a *Allocator, out series) {
 				for action, n := range a.Started {
 					out.add(float64(n), action)
 				}
@@ -182,6 +182,8 @@ var sections = []struct {
 	{"Storage", []family{
 		{"ssmr_disk_size_bytes", gauge, "", "Size of the file system that holds the data directory.", disk(func(d *Disk) int64 { return d.Size })},
 		{"ssmr_disk_available_bytes", gauge, "", "Free space in that file system.", disk(func(d *Disk) int64 { return d.Available })},
+		{"ssmr_disk_stalled", gauge, "", "1 while the node is out of service because its disk does not answer. It then reports only the metrics of its process.",
+			process(func(p *Process) int64 { return oneIf(p.DiskStalled) })},
 		{"ssmr_storage_size_bytes", gauge, "store", "Disk space that a store uses. The store is state or log.", stores(func(s storage.Stats) int64 { return s.DiskBytes })},
 		{"ssmr_storage_cache_hits_total", counter, "store", "Blocks that were found in the block cache.", stores(func(s storage.Stats) int64 { return s.CacheHits })},
 		{"ssmr_storage_cache_misses_total", counter, "store", "Blocks that were read from a file.", stores(func(s storage.Stats) int64 { return s.CacheMisses })},
@@ -262,7 +264,7 @@ func stores(value func(storage.Stats) int64) func(*Snapshot, series) {
 	}
 }
 
-func allocator(collect func(*Allocator, series)) func(*Snapshot, series) {
+func allocation(collect func(*Allocator, series)) func(*Snapshot, series) {
 	return func(s *Snapshot, out series) {
 		if s.Allocator != nil {
 			collect(s.Allocator, out)

@@ -27,7 +27,7 @@ type Snapshot struct {
 type Process struct {
 	Version                      string
 	Node                         object.NodeID
-	Ready                        bool
+	Ready, DiskStalled           bool
 	Connections, MaxConnections  int
 	MemoryLimit                  int64 // all three in bytes
 	MemoryBudget, MemoryReserved int64

@@ -1,5 +1,11 @@
 // Package recovery builds the stores of a working cluster from the replicas that have survived the loss of a
-// majority. It works offline, on copies of the stores. Package server owns the data directories and the membership.
+// majority. It has the commands that repair the data directory of a stopped node:
+//
+//   - Recover rebuilds a cluster from copies of the survivors' stores, and installs the result on one node.
+//   - AcceptDataLoss lets a node start again with the data that can still be read.
+//   - Quarantine lists the log entries that have crashed a node, and lets it try them again.
+//
+// # Rebuilding
 //
 // Rebuild takes the most advanced replica of each Raft group, applies its whole log, and makes one node the only
 // voter. It then skips the versions, OIDs and sequence values that lost log entries may have issued.

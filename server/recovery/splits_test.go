@@ -5,13 +5,13 @@ import (
 	"net"
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/cluster"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
 	"github.com/ssmr/ssmr/internal/storage"
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
+	"github.com/ssmr/ssmr/internal/transport"
 	oraclestate "github.com/ssmr/ssmr/oracle/state"
 	"github.com/ssmr/ssmr/partitions/state"
 )
@@ -40,9 +40,9 @@ func survivorOfSplit(t *testing.T, records int, applied bool) Survivor {
 		Nodes:      []catalog.Node{{Name: "a", State: catalog.NodeActive, Generation: 1, DataDirID: "DIR"}},
 		RaftGroups: []catalog.RaftGroup{{Epoch: 1, Replicas: []catalog.Replica{{Node: "a", State: catalog.ReplicaActive}}}},
 	}}
-	transport := must(cluster.Listen(must(net.Listen("tcp", "127.0.0.1:0")), cluster.Config{Node: "a", Cluster: t.Name()}))
-	defer transport.Close()
-	host := must(replication.NewHost(replication.Config{Network: transport, State: s.State, Log: s.Log}))
+	network := must(transport.Listen(must(net.Listen("tcp", "127.0.0.1:0")), transport.Config{Node: "a", Cluster: t.Name()}))
+	defer network.Close()
+	host := must(replication.NewHost(replication.Config{Network: network, State: s.State, Log: s.Log}))
 	defer host.Close()
 	oracle := oraclestate.NewMachine()
 	g := must(host.Start(replication.RaftGroupConfig{Peers: []object.NodeID{"a"}, Machine: func(id object.StateMachineID) (replication.StateMachine, error) {
@@ -51,9 +51,7 @@ func survivorOfSplit(t *testing.T, records int, applied bool) Survivor {
 		}
 		return state.New(object.PartitionID(id), state.Limits{}, state.Events{}), nil
 	}}))
-	for !g.IsLeader() {
-		time.Sleep(time.Millisecond)
-	}
+	poll.Until(t, "the replica leads", g.IsLeader)
 	toOracle := func(c oraclestate.Command) any {
 		return must(must(g.Machine(object.OracleMachine)).Propose(t.Context(), oraclestate.EncodeCommand(c)))
 	}

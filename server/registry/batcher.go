@@ -5,7 +5,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/ssmr/ssmr/internal/batch"
+	"github.com/ssmr/ssmr/internal/lib/batch"
 	"github.com/ssmr/ssmr/plugins/host"
 	"github.com/ssmr/ssmr/plugins/placement"
 )

@@ -13,8 +13,9 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/plugins/placement"
 )
@@ -71,7 +72,7 @@ func benchmarkPlace(b *testing.B, name string) {
 		f.load[i] = placement.Partition{ID: uint32(i + 1), Objects: 123456, Bytes: 12345678, CommandsPerSecond: 1234.5}
 	}
 	f.catalog.policies(catalog.PlacementPolicy{Name: "remote", Plugin: f.program(name)})
-	until(b, "the plugin runs", func() bool { return f.status("remote").PID > 0 })
+	poll.Until(b, "the plugin runs", func() bool { return f.status("remote").PID > 0 })
 	t := table("remote", func(t *catalog.Table) {
 		t.Columns = []catalog.Column{
 			{Name: "id", Type: datum.Int8}, {Name: "country", Type: datum.Text}, {Name: "name", Type: datum.Text},
@@ -84,7 +85,7 @@ func benchmarkPlace(b *testing.B, name string) {
 		b.Fatal(err)
 	}
 	if name != "all" {
-		until(b, "the plugin has declared its columns", func() bool { return f.cachedCapabilities(t, plugin) != nil })
+		poll.Until(b, "the plugin has declared its columns", func() bool { return f.cachedCapabilities(t, plugin) != nil })
 	}
 	for _, rows := range []int{1, 100} {
 		r := routing.PlacementRequest{Table: t}

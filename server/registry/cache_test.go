@@ -9,8 +9,9 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/plugins/placement"
 )
@@ -49,10 +50,10 @@ func TestObjectwiseResultsAreCached(t *testing.T) {
 	of := table("remote", nil)
 	f.catalog.change(func(s *catalog.Snapshot) { s.SetTables(map[object.TableID]*catalog.Table{of.ID: of}) })
 	f.catalog.policies(catalog.PlacementPolicy{Name: "remote", Plugin: f.program("counting")})
-	until(t, "it is ready", func() bool { return f.status("remote").State == "ready" })
+	poll.Until(t, "it is ready", func() bool { return f.status("remote").State == "ready" })
 	known := func() {
 		t.Helper()
-		until(t, "the plugin has declared its columns", func() bool {
+		poll.Until(t, "the plugin has declared its columns", func() bool {
 			plugin, _ := f.Registry.lookupPlugin("remote").current(context.Background())
 			return plugin != nil && f.cachedCapabilities(of, plugin) != nil
 		})
@@ -118,7 +119,7 @@ func TestObjectwiseResultsAreCached(t *testing.T) {
 	expect("the same again", requestOf("de"), fmt.Sprintf("de in call %d", last+2))
 
 	f.catalog.policies(catalog.PlacementPolicy{Name: "remote", Plugin: f.program("counting2")})
-	until(t, "another plugin responds", func() bool { return f.status("remote").Version == "counting2" })
+	poll.Until(t, "another plugin responds", func() bool { return f.status("remote").Version == "counting2" })
 	known()
 	if places, err := f.Place(context.Background(), requestOf("de")); err != nil || places.Version != "counting2" || number(t, places.Reasons[0]) > 9 {
 		t.Errorf("another plugin: %+v, %v", places, err)

@@ -5,10 +5,11 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
-	budget "github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	budget "github.com/ssmr/ssmr/internal/resource/memory"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
 )
 
 // TestLongTextsRespectMemoryBudget uses two-byte values whose text form takes megabytes. Only a few of those
@@ -16,7 +17,7 @@ import (
 func TestLongTextsRespectMemoryBudget(t *testing.T) {
 	f := newFixture(t, nil)
 	f.catalog.policies(catalog.PlacementPolicy{Name: "remote", Plugin: f.program("reads-country")})
-	until(t, "it is ready", func() bool { return f.status("remote").Version == "reads-country" })
+	poll.Until(t, "it is ready", func() bool { return f.status("remote").Version == "reads-country" })
 	for i, c := range []struct {
 		rows, length, elements int
 		want                   string

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/status"
 	"github.com/ssmr/ssmr/plugins/builtin"
@@ -143,16 +143,6 @@ func request(t *catalog.Table, hint string, homes ...object.PartitionID) routing
 		r.Rows = append(r.Rows, []datum.Datum{datum.NewInt(int64(i)), datum.NewText("de")})
 	}
 	return r
-}
-
-// until polls cond until it is true, and fails the test after a minute.
-func until(t testing.TB, what string, cond func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(60 * time.Second); !cond(); time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("timed out after a minute: %s", what)
-		}
-	}
 }
 
 // status returns a placement policy's row of ssmr.policies, or the zero value if there is no such policy.

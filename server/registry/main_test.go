@@ -3,6 +3,7 @@ package registry
 import (
 	"context"
 	"errors"
+	"flag"
 	"os"
 	"strings"
 	"sync/atomic"
@@ -47,7 +48,8 @@ func TestMain(m *testing.M) {
 		serve(&policy{name: "remote", version: version})
 		return
 	}
-	os.Exit(m.Run())
+	_ = flag.Set("test.parallel", "8") // the tests mostly wait for other processes
+	m.Run()
 }
 
 // balancing is a policy that moves all busy placement groups to partition 2, and places each object with the
@@ -116,6 +118,9 @@ func (p *policy) Initialize(options placement.Options) error {
 func (p *policy) Configure(options placement.Options, _ placement.Table) (placement.Policy, error) {
 	if _, ok := options["remote.hang"]; ok {
 		time.Sleep(time.Minute)
+	}
+	if marker, ok := options["remote.crash"]; ok && os.Mkdir(marker, 0o700) == nil { // only the first call crashes
+		os.Exit(1)
 	}
 	if v, ok := options["remote.refuse"]; ok && v == p.version {
 		return nil, &placement.OptionError{Option: "remote.refuse", Value: v, Allowed: "another version"}

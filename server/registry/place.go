@@ -10,8 +10,8 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/waits"
+	"github.com/ssmr/ssmr/internal/observe/waits"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/plugins/host"
 	"github.com/ssmr/ssmr/plugins/placement"
@@ -155,7 +155,7 @@ func (c *placementRun) callPolicy(ctx context.Context, replace bool) ([]placemen
 	return c.callPlugin(ctx, p, &about, nil)
 }
 
-// placeWithoutPolicy places the rows of a follower, whose columns the policy does not know. Their placement groups
+// placeWithoutPolicy places the rows of a following table, whose columns the policy does not know. Their placement groups
 // normally have a location already, which the parent row determined.
 func (c *placementRun) placeWithoutPolicy() []placement.Placement {
 	answers := make([]placement.Placement, len(c.request.Rows))

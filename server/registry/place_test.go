@@ -9,7 +9,8 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/plugins/host"
 	"github.com/ssmr/ssmr/plugins/placement"
 )
@@ -174,14 +175,14 @@ func TestReasonsAreBounded(t *testing.T) {
 func TestDeadline(t *testing.T) {
 	f := newFixture(t, func(c *Config) { c.CallTimeout = 20 * time.Millisecond })
 	f.catalog.policies(catalog.PlacementPolicy{Name: "remote", Plugin: f.program("1")})
-	until(t, "the plugin is ready", func() bool { return f.status("remote").State == "ready" })
+	poll.Until(t, "the plugin is ready", func() bool { return f.status("remote").State == "ready" })
 	for range 3 {
 		places, err := f.Place(context.Background(), request(table("remote", nil), "hang", 3))
 		if err != nil || places.Partitions[0] != 3 || places.Notice == "" {
 			t.Errorf("%+v, %v", places, err)
 		}
 	}
-	until(t, "the plugin is restarted", func() bool { return f.status("remote").Restarts == 1 })
+	poll.Until(t, "the plugin is restarted", func() bool { return f.status("remote").Restarts == 1 })
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
 	if _, err := f.Place(ctx, request(table("remote", nil), "", 3)); err == nil {

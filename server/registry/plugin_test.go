@@ -12,7 +12,8 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 )
 
@@ -21,7 +22,8 @@ func gone(pid int) bool { return errors.Is(syscall.Kill(pid, 0), syscall.ESRCH) 
 // TestFollowsCatalog checks that plugins are started, replaced and stopped to match the catalog. If a new plugin
 // fails to start, the old one keeps running and the start is retried.
 func TestFollowsCatalog(t *testing.T) {
-	f := newFixture(t, func(c *Config) { c.CallTimeout = 5 * time.Second }) // a replaced plugin is stopped after twice this timeout
+	t.Parallel()
+	f := newFixture(t, func(c *Config) { c.CallTimeout = 2 * time.Second }) // a replaced plugin is stopped after twice this timeout
 	place := func() routing.PlacementResult {
 		t.Helper()
 		places, err := f.Place(context.Background(), request(table("remote", nil), "", 1))
@@ -34,14 +36,14 @@ func TestFollowsCatalog(t *testing.T) {
 		t.Errorf("before the plugin exists: %+v", p)
 	}
 	f.catalog.policies(catalog.PlacementPolicy{Name: "remote", Plugin: f.program("1")})
-	until(t, "version 1 is ready", func() bool { return f.status("remote").State == "ready" })
+	poll.Until(t, "version 1 is ready", func() bool { return f.status("remote").State == "ready" })
 	first := f.status("remote")
 	if p := place(); p.Version != "1" || p.Partitions[0] != 2 || p.Reasons[0] != "two" || p.Notice != "" {
 		t.Errorf("version 1: %+v", p)
 	}
 
 	f.catalog.policies(catalog.PlacementPolicy{Name: "remote", Plugin: f.program("ends")})
-	until(t, "the swap has failed", func() bool { return f.status("remote").Error != "" })
+	poll.Until(t, "the swap has failed", func() bool { return f.status("remote").Error != "" })
 	if s := f.status("remote"); s.State != "ready" || s.PID != first.PID || s.Program != "policy-1" || !strings.Contains(s.Error, `"policy-1" is still running`) {
 		t.Errorf("after a failed swap: %+v", s)
 	}
@@ -50,20 +52,20 @@ func TestFollowsCatalog(t *testing.T) {
 	}
 
 	f.catalog.policies(catalog.PlacementPolicy{Name: "remote", Plugin: "policy-2"})
-	until(t, "the plugin is reported missing", func() bool { return strings.Contains(f.status("remote").Error, "does not exist in") })
+	poll.Until(t, "the plugin is reported missing", func() bool { return strings.Contains(f.status("remote").Error, "does not exist in") })
 	f.program("2") // the executable is now installed on this node
-	until(t, "version 2 is ready", func() bool { return f.status("remote").Version == "2" })
+	poll.Until(t, "version 2 is ready", func() bool { return f.status("remote").Version == "2" })
 	if p := place(); p.Version != "2" || p.Notice != "" {
 		t.Errorf("version 2: %+v", p)
 	}
 	if s := f.status("remote"); s.Error != "" || s.Calls != 3 || s.Errors != 0 || s.Restarts != 0 {
 		t.Errorf("version 2: %+v", s)
 	}
-	until(t, "version 1 has exited", func() bool { return gone(first.PID) })
+	poll.Until(t, "version 1 has exited", func() bool { return gone(first.PID) })
 
 	second := f.status("remote").PID
 	f.catalog.policies()
-	until(t, "the policy is dropped", func() bool { return f.status("remote").Name == "" && gone(second) })
+	poll.Until(t, "the policy is dropped", func() bool { return f.status("remote").Name == "" && gone(second) })
 	if p := place(); p.Policy != "hash" {
 		t.Errorf("after the drop: %+v", p)
 	}
@@ -75,6 +77,7 @@ func TestFollowsCatalog(t *testing.T) {
 // TestCheck checks that the process started by Check is reused once the catalog contains the policy. Check must
 // fail if the plugin does not start or rejects a table that uses the policy.
 func TestCheck(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, func(c *Config) { c.SHA256 = map[string]string{"policy-pinned": strings.Repeat("0", 64)} })
 	ctx := context.Background()
 	f.catalog.change(func(next *catalog.Snapshot) {
@@ -96,7 +99,7 @@ func TestCheck(t *testing.T) {
 		t.Fatalf("version %s is kept", c.candidate.Version())
 	}
 	f.catalog.policies(two)
-	until(t, "version 2 is ready", func() bool { return f.status("remote").State == "ready" })
+	poll.Until(t, "version 2 is ready", func() bool { return f.status("remote").State == "ready" })
 	f.mu.RLock()
 	kept := len(f.prestarted)
 	f.mu.RUnlock()
@@ -177,14 +180,26 @@ func TestPlacement(t *testing.T) {
 	}
 }
 
+// A schema change waits for a plugin that has crashed, instead of failing.
+func TestPlacementWaitsForRestart(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, func(c *Config) { c.StartTimeout = time.Minute })
+	f.catalog.policies(catalog.PlacementPolicy{Name: "remote", Plugin: f.program("1")})
+	_, err := f.Placement(t.Context(), table("", nil), "remote", map[string]string{"remote.crash": filepath.Join(t.TempDir(), "crashed")})
+	if restarts := f.status("remote").Restarts; err != nil || restarts != 1 {
+		t.Errorf("Placement returned %v after %d restarts; want no error after 1", err, restarts)
+	}
+}
+
 // TestPlacementCanceled checks that a caller can cancel while a plugin hangs during startup or in a call, and that
 // this does not count as a plugin failure.
 func TestPlacementCanceled(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, func(c *Config) { c.StartTimeout = time.Minute })
 	f.catalog.policies(
 		catalog.PlacementPolicy{Name: "remote", Plugin: f.program("1")},
 		catalog.PlacementPolicy{Name: "starts", Plugin: "policy-1", Options: map[string]string{"hang": ""}})
-	until(t, "the policy runs", func() bool { return f.status("remote").State == "ready" })
+	poll.Until(t, "the policy runs", func() bool { return f.status("remote").State == "ready" })
 	cause := pgerror.New(pgerror.QueryCanceled, "canceling statement due to user request")
 	for policy, options := range map[string]map[string]string{"starts": nil, "remote": {"remote.hang": ""}} {
 		ctx, cancel := context.WithCancelCause(context.Background())
@@ -212,7 +227,7 @@ func TestRelocateColumns(t *testing.T) {
 	}
 	f.catalog.change(func(next *catalog.Snapshot) { next.SetTables(map[object.TableID]*catalog.Table{of.ID: of}) })
 	f.catalog.policies(catalog.PlacementPolicy{Name: "remote", Plugin: f.program("1")})
-	until(t, "the columns are known", func() bool { return len(f.RelocateColumns(of)) == 1 })
+	poll.Until(t, "the columns are known", func() bool { return len(f.RelocateColumns(of)) == 1 })
 	if got := f.RelocateColumns(of)[0]; got != 1 {
 		t.Errorf("column %d", got)
 	}
@@ -224,7 +239,7 @@ func TestRelocateColumns(t *testing.T) {
 		t.Errorf("%v while the new version is being queried", got)
 	}
 	f.catalog.change(func(s *catalog.Snapshot) { s.SetTables(map[object.TableID]*catalog.Table{of.ID: next}) })
-	until(t, "the new version is known", func() bool { got := f.RelocateColumns(next); return len(got) == 1 && got[0] == 2 })
+	poll.Until(t, "the new version is known", func() bool { got := f.RelocateColumns(next); return len(got) == 1 && got[0] == 2 })
 	if got := f.RelocateColumns(table("local", nil)); got != nil {
 		t.Errorf("%v for a table that no plugin places", got)
 	}
@@ -271,7 +286,7 @@ func TestRelocate(t *testing.T) {
 	f := newFixture(t, nil)
 	for version, want := range map[string]object.PartitionID{"1": 2, "plain": 3} {
 		f.catalog.policies(catalog.PlacementPolicy{Name: "remote", Plugin: f.program(version)})
-		until(t, "it is ready", func() bool { return f.status("remote").Version == version })
+		poll.Until(t, "it is ready", func() bool { return f.status("remote").Version == version })
 		r := request(table("remote", nil), "", 1)
 		r.Current, r.Bytes = []object.PartitionID{3}, []int64{10}
 		places, err := f.Relocate(context.Background(), r)

@@ -10,7 +10,8 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/plugins/placement"
 )
 
@@ -44,13 +45,14 @@ func (r *reader) Place(_ context.Context, b *placement.Batch) ([]placement.Place
 // TestReadColumns checks that a plugin receives the columns that it declares. This must also hold right after it
 // replaces a plugin that reads other columns, and after a restart.
 func TestReadColumns(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, nil)
 	of := table("remote", nil)
 	f.catalog.change(func(s *catalog.Snapshot) { s.SetTables(map[object.TableID]*catalog.Table{of.ID: of}) })
 	programs := map[string]string{"reads-country": f.program("reads-country"), "reads-id": f.program("reads-id")}
 	use := func(version string) {
 		f.catalog.policies(catalog.PlacementPolicy{Name: "remote", Plugin: programs[version]})
-		until(t, version+" is ready", func() bool { return f.status("remote").Version == version })
+		poll.Until(t, version+" is ready", func() bool { return f.status("remote").Version == version })
 	}
 	reasons := func() (version, got string) {
 		places, err := f.Place(context.Background(), request(of, "", 1))
@@ -62,7 +64,7 @@ func TestReadColumns(t *testing.T) {
 	}
 	only := func(column string) {
 		t.Helper()
-		until(t, "the plugin receives only "+column, func() bool { _, got := reasons(); return got == column })
+		poll.Until(t, "the plugin receives only "+column, func() bool { _, got := reasons(); return got == column })
 	}
 	use("reads-country")
 	only("country")
@@ -98,7 +100,7 @@ func TestReadColumns(t *testing.T) {
 	if err := syscall.Kill(pid, syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
-	until(t, "it is started again", func() bool { s := f.status("remote"); return s.PID != 0 && s.PID != pid })
+	poll.Until(t, "it is started again", func() bool { s := f.status("remote"); return s.PID != 0 && s.PID != pid })
 	if _, got := reasons(); got != "id country" {
 		t.Errorf("after a restart the plugin receives %q", got)
 	}

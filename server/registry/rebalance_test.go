@@ -7,8 +7,9 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/plugins/placement"
 )
@@ -44,7 +45,7 @@ func TestRebalance(t *testing.T) {
 		next.Partitions[1].Capacity, next.Partitions[1].RaftGroup = 1<<30, 3
 	})
 	f.catalog.policies(catalog.PlacementPolicy{Name: "remote", Plugin: f.program("balances")})
-	until(t, "the plugin declares that it rebalances", func() bool { return f.rebalances(of) })
+	poll.Until(t, "the plugin declares that it rebalances", func() bool { return f.rebalances(of) })
 	if defaults, _ := f.Rebalances(of); defaults.MovesPerSecond == 0 {
 		t.Error("the plugin may move any number of groups")
 	}
@@ -123,7 +124,7 @@ func TestRelatedGroupPartitions(t *testing.T) {
 	})
 	f.where = map[object.ID]object.PartitionID{groupOf(t, of, "de"): 3}
 	f.catalog.policies(catalog.PlacementPolicy{Name: "remote", Plugin: f.program("balances")})
-	until(t, "the plugin is called", func() bool {
+	poll.Until(t, "the plugin is called", func() bool {
 		places, err := f.Place(context.Background(), request(of, "near", 1))
 		return err == nil && places.Partitions[0] == 3
 	})

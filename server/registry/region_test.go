@@ -7,9 +7,10 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/plugins/placement"
 )
 
@@ -77,7 +78,7 @@ func TestRebalanceByRegion(t *testing.T) {
 		}
 	})
 	f.catalog.policies(catalog.PlacementPolicy{Name: "remote", Plugin: f.program("balances")})
-	until(t, "the plugin declares that it rebalances", func() bool { return f.rebalances(of) })
+	poll.Until(t, "the plugin declares that it rebalances", func() bool { return f.rebalances(of) })
 	for region, c := range map[string]struct {
 		from uint32
 		want []placement.Move

@@ -1,16 +1,19 @@
 package registry
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/backoff"
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/format"
+	"github.com/ssmr/ssmr/internal/lib/backoff"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/plugins/builtin/colocate"
 	"github.com/ssmr/ssmr/plugins/host"
@@ -42,14 +45,16 @@ const (
 	configurePause = 100 * time.Millisecond
 	// configureRetryInterval is the delay before a failed Configure call is retried.
 	configureRetryInterval = 5 * time.Second
+	// restartPollInterval is the time between two attempts of a schema change to reach a plugin that is restarting.
+	restartPollInterval = 20 * time.Millisecond
 )
 
 // Placement validates a policy name and its options for a table, and returns the placement to store in the catalog.
-// It waits up to Config.StartTimeout for a plugin to start.
+// It waits up to Config.StartTimeout for a plugin to start or restart.
 func (r *Registry) Placement(ctx context.Context, t *catalog.Table, policy string, options map[string]string) (catalog.Placement, error) {
 	if b := r.lookupBuiltin(policy); b != nil {
 		if policy == colocate.Name {
-			if err := r.deps.Catalog.Catalog().Cluster.Require(8, "placement policy colocate"); err != nil {
+			if err := r.deps.Catalog.Catalog().Cluster.Require(format.Rebalancing, "placement policy colocate"); err != nil {
 				return catalog.Placement{}, err
 			}
 		}
@@ -122,19 +127,28 @@ func (r *Registry) validateWithPlugin(ctx context.Context, t *catalog.Table, pol
 	if p == nil {
 		return r.unknownPolicyError(policy)
 	}
-	plugin, err := p.awaitReady(ctx)
-	if plugin == nil {
-		return pgerror.New(pgerror.ObjectNotInPrerequisiteState, "placement policy %q is not running on this node", policy).
-			WithDetail("%v", err).WithHint("Query ssmr.policies to see which nodes are running it.")
+	for {
+		plugin, err := p.awaitReady(ctx)
+		if plugin == nil {
+			return errNotRunning(policy, err)
+		}
+		_, err = r.fetchCapabilities(ctx, plugin, t, options)
+		switch wrong := optionError(err); {
+		case err == nil:
+			return nil
+		case wrong != nil:
+			return wrong
+		case !errors.Is(err, host.ErrUnavailable):
+			return pgerror.New(pgerror.ObjectNotInPrerequisiteState, "placement policy %q does not accept the table", policy).WithDetail("%v", err)
+		case !backoff.Sleep(ctx, restartPollInterval):
+			return errNotRunning(policy, cmp.Or(plugin.Status().Err, err))
+		}
 	}
-	_, err = r.fetchCapabilities(ctx, plugin, t, options)
-	if wrong := optionError(err); wrong != nil {
-		return wrong
-	}
-	if err != nil {
-		return pgerror.New(pgerror.ObjectNotInPrerequisiteState, "placement policy %q does not accept the table", policy).WithDetail("%v", err)
-	}
-	return nil
+}
+
+func errNotRunning(policy string, cause error) error {
+	return pgerror.New(pgerror.ObjectNotInPrerequisiteState, "placement policy %q is not running on this node", policy).
+		WithDetail("%v", cause).WithHint("Query ssmr.policies to see which nodes are running it.")
 }
 
 // columnsOf resolves column names to indexes. If there are no names, it returns an empty, non-nil slice, because a

@@ -6,8 +6,7 @@
 //
 //	m := replicas.NewManager(cfg)
 //	err := m.Boot(record) // does not need the oracle
-//	err = m.Sync()          // after the node has a catalog
-//	err = m.Run(ctx)        // until the node stops
+//	err = m.Run(ctx)      // until the node stops; the catalog may still be empty
 //
 // # Invariants
 //

@@ -54,10 +54,12 @@ type Config struct {
 	ReplayOracle bool
 }
 
-// Manager manages the replicas of one node. Boot, Sync and Run must not be called concurrently.
+// Manager manages the replicas of one node. Boot must return before Sync or Run is called.
 type Manager struct {
 	cfg  Config
 	wake chan struct{}
+
+	syncing sync.Mutex // held during Sync
 
 	mu      sync.Mutex // guards blocked
 	blocked map[object.RaftGroupID]string
@@ -114,6 +116,8 @@ func (m *Manager) start(id object.RaftGroupID, member replication.MemberID, foun
 
 // Sync deletes and starts replicas according to the node's current catalog. After an error the node must stop.
 func (m *Manager) Sync() error {
+	m.syncing.Lock()
+	defer m.syncing.Unlock()
 	snap := m.cfg.Catalog.Catalog()
 	c := &snap.Cluster
 	if !m.isMember(c) {

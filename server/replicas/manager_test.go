@@ -10,14 +10,14 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
-	"github.com/ssmr/ssmr/internal/broadcast"
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/cluster"
+	"github.com/ssmr/ssmr/internal/lib/broadcast"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
 	"github.com/ssmr/ssmr/internal/storage"
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
+	"github.com/ssmr/ssmr/internal/transport"
 	"github.com/ssmr/ssmr/server/membership"
 )
 
@@ -122,16 +122,16 @@ func newNodes(t *testing.T, names ...object.NodeID) (map[object.NodeID]*testNode
 	}
 	nodes := make(map[object.NodeID]*testNode)
 	for _, name := range names {
-		transport, err := cluster.Listen(listeners[name], cluster.Config{Node: name, Cluster: t.Name(), Peers: peers})
+		network, err := transport.Listen(listeners[name], transport.Config{Node: name, Cluster: t.Name(), Peers: peers})
 		state, stateErr := storage.Open("state", storage.Options{FS: storage.NewMemFS()})
 		log, logErr := storage.Open("log", storage.Options{FS: storage.NewMemFS(), ForLog: true})
 		if err := errors.Join(err, stateErr, logErr); err != nil {
 			t.Fatal(err)
 		}
-		n := &testNode{t: t, cfg: replication.Config{Network: transport, State: state, Log: log}, stop: func() {}}
+		n := &testNode{t: t, cfg: replication.Config{Network: network, State: state, Log: log}, stop: func() {}}
 		t.Cleanup(func() {
 			n.stop()
-			if err := errors.Join(transport.Close(), state.Close(), log.Close()); err != nil {
+			if err := errors.Join(network.Close(), state.Close(), log.Close()); err != nil {
 				t.Error(err)
 			}
 		})
@@ -170,18 +170,9 @@ func (n *testNode) lastCommand() string {
 	return string(value)
 }
 
-func eventually(t *testing.T, what string, f func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(time.Minute); !f(); time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("timed out waiting until %s", what)
-		}
-	}
-}
-
 func awaitReplicas(t *testing.T, o *fakeOracle, want ...object.NodeID) {
 	t.Helper()
-	eventually(t, "the operation is complete", func() bool { return !o.Catalog().Cluster.RaftGroup(group).Busy() })
+	poll.Until(t, "the operation is complete", func() bool { return !o.Catalog().Cluster.RaftGroup(group).Busy() })
 	if got := slices.Sorted(slices.Values(o.Catalog().Cluster.RaftGroup(group).Nodes())); !slices.Equal(got, want) {
 		t.Fatalf("replicas are on %v, want %v", got, want)
 	}
@@ -200,11 +191,11 @@ func TestReplicaMovesAndReturns(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "a write succeeds", func() bool { _, err := machine.Propose(t.Context(), []byte("x")); return err == nil })
+	poll.Until(t, "a write succeeds", func() bool { _, err := machine.Propose(t.Context(), []byte("x")); return err == nil })
 
 	o.change(states{"a": catalog.ReplicaRemoving, "b": catalog.ReplicaAdding})
 	awaitReplicas(t, o, "b")
-	eventually(t, "only b has the data", func() bool { return a.lastCommand() == "" && b.lastCommand() == "x" })
+	poll.Until(t, "only b has the data", func() bool { return a.lastCommand() == "" && b.lastCommand() == "x" })
 	onB := o.Catalog()
 	if a.restart(fixedCatalog(first)); a.host.RaftGroup(group) != nil {
 		t.Fatal("a stale catalog has started a deleted replica")
@@ -213,7 +204,7 @@ func TestReplicaMovesAndReturns(t *testing.T) {
 	a.restart(o)
 	o.change(states{"a": catalog.ReplicaAdding, "b": catalog.ReplicaRemoving})
 	awaitReplicas(t, o, "a")
-	eventually(t, "only a has the data", func() bool { return a.lastCommand() == "x" && b.lastCommand() == "" })
+	poll.Until(t, "only a has the data", func() bool { return a.lastCommand() == "x" && b.lastCommand() == "" })
 	for _, stale := range []*catalog.Snapshot{{}, first, onB} {
 		a.restart(fixedCatalog(stale))
 		if g := a.host.RaftGroup(group); g == nil || g.Member() != "a#2" || a.lastCommand() != "x" {
@@ -231,10 +222,10 @@ func TestBlockedOperationIsRevised(t *testing.T) {
 		n.restart(o)
 	}
 	o.change(states{"a": catalog.ReplicaRemoving, "b": catalog.ReplicaAdding})
-	eventually(t, "the leader reports the delay", func() bool { return nodes["a"].manager.Blocked()[group] == "waiting for b to respond" })
+	poll.Until(t, "the leader reports the delay", func() bool { return nodes["a"].manager.Blocked()[group] == "waiting for b to respond" })
 	o.change(states{"a": catalog.ReplicaActive, "b": catalog.ReplicaRemoving, "c": catalog.ReplicaAdding})
 	awaitReplicas(t, o, "a", "c")
-	eventually(t, "nothing is blocked", func() bool { return len(nodes["a"].manager.Blocked()) == 0 })
+	poll.Until(t, "nothing is blocked", func() bool { return len(nodes["a"].manager.Blocked()) == 0 })
 	if members := nodes["a"].host.RaftGroup(group).Members(); len(members) != 2 || nodes["b"].host.RaftGroup(group) != nil {
 		t.Errorf("members are %+v", members)
 	}
@@ -252,7 +243,7 @@ func TestOperationDoesNotWaitForLostNode(t *testing.T) {
 	})
 	o.change(states{"b": catalog.ReplicaRemoving, "c": catalog.ReplicaActive, "d": catalog.ReplicaAdding})
 	awaitReplicas(t, o, "a", "c", "d")
-	eventually(t, "the new replica votes", func() bool { return nodes["d"].host.RaftGroup(group).IsVoter() })
+	poll.Until(t, "the new replica votes", func() bool { return nodes["d"].host.RaftGroup(group).IsVoter() })
 }
 
 func TestCompleteIgnoresRevisedOperation(t *testing.T) {

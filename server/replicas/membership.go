@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/cluster"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/planted"
 	"github.com/ssmr/ssmr/internal/replication"
+	"github.com/ssmr/ssmr/internal/testhooks/planted"
+	"github.com/ssmr/ssmr/internal/transport"
 	"github.com/ssmr/ssmr/server/membership"
 )
 
@@ -63,7 +63,7 @@ func (m *Manager) watchMembers(ctx context.Context, g *replication.RaftGroup) {
 		if err != nil {
 			pause = retryInterval
 		}
-		if errors.As(err, new(*cluster.NotLeader)) || ctx.Err() != nil {
+		if errors.As(err, new(*transport.NotLeader)) || ctx.Err() != nil {
 			err = nil
 		}
 		m.setBlocked(g.ID(), err)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
 )
 
 // failingOracle rejects updates while it is down.
@@ -43,11 +44,11 @@ func TestSplitIsResumedByAnotherLeader(t *testing.T) {
 		return nil
 	})
 	hasLeader := func(n *testNode) bool { g := n.host.RaftGroup(child); return g != nil && g.Leader() != "" }
-	eventually(t, "the child has a leader", func() bool { return hasLeader(nodes["b"]) })
+	poll.Until(t, "the child has a leader", func() bool { return hasLeader(nodes["b"]) })
 	nodes["a"].stop()
 	o.down.Store(false)
 	nodes["a"].restart(fixedCatalog(&catalog.Snapshot{}))
-	eventually(t, "the child is listed", func() bool {
+	poll.Until(t, "the child is listed", func() bool {
 		_ = nodes["a"].host.RaftGroup(group).TransferLeadership(t.Context(), "b")
 		return record.Catalog().Cluster.RaftGroup(child) != nil
 	})
@@ -56,7 +57,7 @@ func TestSplitIsResumedByAnotherLeader(t *testing.T) {
 	}
 
 	nodes["c"].restart(o)
-	eventually(t, "c has the child", func() bool { return hasLeader(nodes["c"]) })
+	poll.Until(t, "c has the child", func() bool { return hasLeader(nodes["c"]) })
 	if s := nodes["c"].host.RaftGroup(child).Status(); s.FirstIndex != s.SnapshotIndex || s.FirstIndex == 0 {
 		t.Errorf("the replica does not begin with the split: %+v", s)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ssmr/ssmr/internal/backup"
+	"github.com/ssmr/ssmr/internal/sql/sqlquote"
 )
 
 const backupURLHelp = `URL is file:///PATH or s3://BUCKET/PREFIX. It defaults to the environment variable
@@ -36,7 +37,7 @@ ssmr-server backup s3://backups/ssmr --database shop --connect "host=db1 user=ad
 	database := cmd.Flags().String("database", "", "back up only the database with this `name`")
 	connect := addConnectFlag(cmd)
 	withBackupURL(cmd, environ, func(ctx context.Context, u backup.URL) error {
-		statement := "BACKUP" + nameClause(" DATABASE", *database) + " TO " + quoteLiteral(u.WithCredentials())
+		statement := "BACKUP" + nameClause(" DATABASE", *database) + " TO " + sqlquote.Literal(u.WithCredentials())
 		return runJob(ctx, cmd, environ, *connect, statement, "created")
 	})
 	cmd.AddCommand(newBackupListCommand(environ), newBackupVerifyCommand(environ))
@@ -65,9 +66,9 @@ ssmr-server restore s3://backups/ssmr --database shop --as shop_copy`,
 		if *newName != "" && *database == "" {
 			return usageErrorf(cmd, "--as requires --database")
 		}
-		statement := "RESTORE" + nameClause(" DATABASE", *database) + nameClause(" AS", *newName) + " FROM " + quoteLiteral(u.WithCredentials())
+		statement := "RESTORE" + nameClause(" DATABASE", *database) + nameClause(" AS", *newName) + " FROM " + sqlquote.Literal(u.WithCredentials())
 		if *id != "" {
-			statement += " BACKUP " + quoteLiteral(*id)
+			statement += " BACKUP " + sqlquote.Literal(*id)
 		}
 		return runJob(ctx, cmd, environ, *connect, statement, "restored")
 	})
@@ -202,7 +203,5 @@ func nameClause(keyword, name string) string {
 	if name == "" {
 		return ""
 	}
-	return keyword + ` "` + strings.ReplaceAll(name, `"`, `""`) + `"`
+	return keyword + " " + sqlquote.Ident(name)
 }
-
-func quoteLiteral(text string) string { return "'" + strings.ReplaceAll(text, "'", "''") + "'" }

@@ -15,7 +15,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/spf13/cobra"
 
-	"github.com/ssmr/ssmr/internal/backoff"
+	"github.com/ssmr/ssmr/internal/lib/backoff"
 )
 
 // jobPollInterval is the pause between the queries for a job's progress, and between requests to cancel it.
@@ -53,6 +53,8 @@ func connectionConfig(connect string, environ []string) (*pgconn.Config, error) 
 	cfg.RuntimeParams["application_name"] = cmp.Or(cfg.RuntimeParams["application_name"], "ssmr-server")
 	// A role's default timeout is meant for queries.
 	cfg.RuntimeParams["statement_timeout"] = cmp.Or(cfg.RuntimeParams["statement_timeout"], "0")
+	// The commands run as a superuser, so their queries must not find the functions and operators of other roles.
+	cfg.RuntimeParams["search_path"] = "pg_catalog"
 	return cfg, nil
 }
 

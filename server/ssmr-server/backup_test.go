@@ -88,6 +88,9 @@ func TestConnectionDefaults(t *testing.T) {
 		if got := fmt.Sprintf("%s@%s:%d/%s", cfg.User, cfg.Host, cfg.Port, cfg.Database); got != want {
 			t.Errorf("%q connects to %s, want %s", connect, got, want)
 		}
+		if got := cfg.RuntimeParams["search_path"]; got != "pg_catalog" {
+			t.Errorf("%q connects with search path %q, want pg_catalog", connect, got)
+		}
 	}
 }
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/ssmr/ssmr/internal/certs"
+	"github.com/ssmr/ssmr/internal/security/certs"
 )
 
 func newCertCommand() *cobra.Command {

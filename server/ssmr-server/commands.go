@@ -14,7 +14,9 @@ import (
 
 	"github.com/ssmr/ssmr/configs"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/server"
+	"github.com/ssmr/ssmr/server/formation"
+	"github.com/ssmr/ssmr/server/recovery"
+	"github.com/ssmr/ssmr/server/version"
 )
 
 // newRootCommand returns the command tree. environ is the environment that settings are read from.
@@ -82,7 +84,7 @@ The help of each subcommand explains how to install the script.`
 }
 
 func printVersion(cmd *cobra.Command, _ []string) error {
-	_, err := fmt.Fprintln(cmd.OutOrStdout(), "ssmr-server", server.Version())
+	_, err := fmt.Fprintln(cmd.OutOrStdout(), "ssmr-server", version.String())
 	return err
 }
 
@@ -118,7 +120,7 @@ A majority of the nodes must be running. If it is lost, see "ssmr-server help re
 	withSettings(cmd, environ, func(cfg *configs.Config, args []string) error {
 		ctx, stop := signal.NotifyContext(cmd.Context(), syscall.SIGTERM, syscall.SIGINT)
 		defer stop()
-		return server.Replace(ctx, cfg, object.NodeID(args[0]), cmd.OutOrStdout())
+		return formation.Replace(ctx, cfg, object.NodeID(args[0]), cmd.OutOrStdout())
 	})
 	showOnlySettings(cmd, "node", "join", "cluster-name", "cluster-nodes", "cluster-listen", "cluster-advertise", "tls-dir", "tls-ca", "tls-certificate", "tls-key")
 	return cmd
@@ -142,7 +144,7 @@ See "A disk is damaged" in docs/guides/operations.md.`,
 		Args:    noArguments,
 	}
 	withSettings(cmd, environ, func(cfg *configs.Config, _ []string) error {
-		return server.AcceptDataLoss(cfg, cmd.OutOrStdout())
+		return recovery.AcceptDataLoss(cfg, cmd.OutOrStdout())
 	})
 	showOnlySettings(cmd, "node", "data-dir", "cluster-name", "cluster-nodes")
 	return cmd
@@ -165,7 +167,7 @@ Use this command after upgrading to a version that fixes the crash.`,
 	}
 	for _, cmd := range []*cobra.Command{list, retry} {
 		withSettings(cmd, environ, func(cfg *configs.Config, _ []string) error {
-			return server.Quarantine(cfg, cmd == retry, cmd.OutOrStdout())
+			return recovery.Quarantine(cfg, cmd == retry, cmd.OutOrStdout())
 		})
 		showOnlySettings(cmd, "data-dir")
 	}

@@ -21,6 +21,8 @@ import (
 
 	"github.com/ssmr/ssmr/configs"
 	"github.com/ssmr/ssmr/server"
+	"github.com/ssmr/ssmr/server/datadir"
+	"github.com/ssmr/ssmr/server/limits"
 )
 
 // Exit codes other than 0.
@@ -55,7 +57,7 @@ func run(args, environ []string, stdout, stderr io.Writer) int {
 	switch {
 	case err == nil:
 		return 0
-	case errors.Is(err, server.ErrRestart):
+	case errors.Is(err, datadir.ErrRestart):
 		return exitRestart
 	case errors.Is(err, errAlreadyReported):
 		return exitFailure
@@ -110,11 +112,11 @@ func serve(cfg *configs.Config, stdout, stderr io.Writer) error {
 		log.Info("stopping", "grace", cfg.Timing.Drain.String())
 	case err := <-node.Failed():
 		shutdown(node, time.Second, log)
-		if errors.Is(err, server.ErrRemoved) {
+		if errors.Is(err, datadir.ErrRemoved) {
 			log.Info("decommission is complete; this node has been removed from the cluster, and its data directory can be deleted")
 			return nil
 		}
-		if len(signals) > 0 && errors.Is(err, server.ErrRestart) {
+		if len(signals) > 0 && errors.Is(err, datadir.ErrRestart) {
 			return nil // a stop signal arrived during the shutdown, so do not restart
 		}
 		return err
@@ -140,7 +142,7 @@ func limitHeap(cfg *configs.Config) {
 	if cfg.DebugListen == "" {
 		runtime.MemProfileRate = 0
 	}
-	if limit := server.HeapBytes(cfg); limit < debug.SetMemoryLimit(-1) {
+	if limit := limits.HeapBytes(cfg); limit < debug.SetMemoryLimit(-1) {
 		debug.SetMemoryLimit(limit)
 	}
 	if os.Getenv("GOGC") == "" {

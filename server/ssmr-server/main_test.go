@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ssmr/ssmr/server"
+	"github.com/ssmr/ssmr/server/version"
 )
 
 // outcome holds the exit code, the output and the created files of one invocation.
@@ -43,10 +43,10 @@ func TestCommandsThatPrint(t *testing.T) {
 		args []string
 		want []string
 	}{
-		{[]string{"version"}, []string{"ssmr-server " + server.Version() + "\n"}},
+		{[]string{"version"}, []string{"ssmr-server " + version.String() + "\n"}},
 		{[]string{"help"}, []string{"Print the effective configuration", "--data-dir", "--limits-connections", "127.0.0.1:5433"}},
 		{[]string{"--help"}, []string{"Print the effective configuration", "--data-dir"}},
-		{[]string{"--version"}, []string{"ssmr-server " + server.Version() + "\n"}},
+		{[]string{"--version"}, []string{"ssmr-server " + version.String() + "\n"}},
 		{[]string{"-h"}, []string{"\nLimits flags:\n", "--limits-connections int", "(default 1000)", "--timing-drain duration"}},
 		{[]string{"help", "cert", "node"}, []string{"--host"}},
 		{[]string{"cert", "help", "node"}, []string{"--host"}},

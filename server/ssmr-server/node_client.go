@@ -11,7 +11,8 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"github.com/ssmr/ssmr/internal/backoff"
+	"github.com/ssmr/ssmr/internal/lib/backoff"
+	"github.com/ssmr/ssmr/internal/sql/sqlquote"
 )
 
 const (
@@ -55,7 +56,7 @@ func (c *clusterClient) exec(ctx context.Context, sql string) ([]*pgconn.Result,
 }
 
 func (c *clusterClient) alterNode(ctx context.Context, name, action string) error {
-	_, err := c.exec(ctx, "ALTER NODE "+quoteLiteral(name)+" "+action)
+	_, err := c.exec(ctx, "ALTER NODE "+sqlquote.Literal(name)+" "+action)
 	return err
 }
 

@@ -15,6 +15,7 @@ import (
 func TestPluginInit(t *testing.T) {
 	hosttest.FetchModuleGraph(t)
 	t.Setenv("GOPROXY", "off")
+	t.Setenv("GOSUMDB", "off")
 	dir := filepath.Join(t.TempDir(), "shop")
 	o := call(t, nil, "plugin", "init", dir)
 	if o.code != 0 || o.stderr != "" || !strings.Contains(o.stdout, "policy shop") {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -9,6 +10,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
 )
 
 // GOMAXPROCS is raised while CPU-bound goroutines saturate the processors, and is reset afterwards.
@@ -28,11 +31,14 @@ func TestGOMAXPROCSRisesUnderCPULoad(t *testing.T) {
 		})
 	}
 	await := func(more bool) {
-		for deadline := time.Now().Add(time.Minute); (runtime.GOMAXPROCS(0) > usual+1) != more; time.Sleep(time.Millisecond) {
-			if time.Now().After(deadline) {
-				t.Errorf("GOMAXPROCS is %d, default %d; want raised = %v", runtime.GOMAXPROCS(0), usual, more)
-				return
+		err := poll.Retry(poll.Timeout, func() error {
+			if got := runtime.GOMAXPROCS(0); (got > usual+1) != more {
+				return fmt.Errorf("GOMAXPROCS is %d, default %d; want raised = %v", got, usual, more)
 			}
+			return nil
+		})
+		if err != nil {
+			t.Error(err)
 		}
 	}
 	await(true)

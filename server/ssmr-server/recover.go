@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ssmr/ssmr/configs"
-	"github.com/ssmr/ssmr/server"
+	"github.com/ssmr/ssmr/server/recovery"
 )
 
 func newRecoverCommand(environ []string) *cobra.Command {
@@ -33,7 +33,7 @@ See "A majority is lost" in docs/guides/operations.md.`,
 ssmr-server recover --config ssmr.yaml --from /mnt/n3 --yes`,
 		Args: noArguments,
 	}
-	var opts server.RecoverOptions
+	var opts recovery.Options
 	cmd.Flags().StringArrayVar(&opts.From, "from", nil, "data `directory` of another surviving node, or a copy of it; may be repeated")
 	cmd.Flags().Int64Var(&opts.SequenceGap, "sequence-gap", 1_000_000, "`number` of values that each sequence skips, because lost writes may have used them")
 	yes := cmd.Flags().Bool("yes", false, "do not ask for confirmation")
@@ -53,7 +53,7 @@ ssmr-server recover --config ssmr.yaml --from /mnt/n3 --yes`,
 		if opts.SequenceGap < 0 {
 			return usageErrorf(cmd, "--sequence-gap must not be negative")
 		}
-		return server.Recover(cmd.Context(), cfg, opts, cmd.OutOrStdout())
+		return recovery.Recover(cmd.Context(), cfg, opts, cmd.OutOrStdout())
 	})
 	showOnlySettings(cmd, "node", "data-dir", "cluster-name", "tls-dir", "tls-ca", "tls-certificate", "tls-key")
 	return cmd

@@ -9,9 +9,9 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/workload"
+	"github.com/ssmr/ssmr/internal/observe/workload"
+	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -60,7 +60,7 @@ type unit struct {
 // trial holds the state of one Run.
 type trial struct {
 	Input
-	// tables lists the tables whose rows the policy is asked about, oldest first. Followers are not among them.
+	// tables lists the tables whose rows the policy is asked about, oldest first. Following tables are not among them.
 	tables       []*catalog.Table
 	units        map[object.ID]*unit
 	transactions []*workload.Sample // the samples that are replayed

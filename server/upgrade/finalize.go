@@ -12,7 +12,8 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/crashpoint"
 )
 
 const (
@@ -66,6 +67,7 @@ func (s *Service) raise(ctx context.Context, cluster *catalog.Cluster, version i
 	for _, a := range answers {
 		confirmed[a.node] = a.reply
 	}
+	crashpoint.Upgrade.Before("RecordVersion")
 	err := s.cfg.Record.UpdateCluster(ctx, func(_ *catalog.Snapshot, next *catalog.Cluster) error {
 		if next.Version >= version {
 			return nil

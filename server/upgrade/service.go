@@ -10,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/testhooks/crashpoint"
 )
 
 // methodVersion sends a request and returns a reply. Method numbers are part of the wire format, so never change them.
@@ -91,7 +92,9 @@ func (s *Service) require(version int) error {
 	if int64(version) <= s.required.Load() {
 		return nil
 	}
+	crashpoint.Upgrade.Before("RequireVersion")
 	err := s.cfg.RequireVersion(version)
+	crashpoint.Upgrade.After("RequireVersion")
 	if err == nil {
 		s.required.Store(int64(version))
 	}

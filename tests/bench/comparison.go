@@ -7,7 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/ssmr/ssmr/tests/harness"
+	"github.com/ssmr/ssmr/tests/lib/harness"
 )
 
 // comparison runs scripts alternately against a baseline and against ssmr. The baseline is PostgreSQL or another

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -15,7 +16,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/ssmr/ssmr/tests/harness"
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
+	"github.com/ssmr/ssmr/tests/lib/harness"
 )
 
 // In this benchmark a large chat room moves while clients write to it and other clients use the remaining rooms.
@@ -193,11 +195,16 @@ func (m *groupMoveBench) round(ctx context.Context, conn *pgx.Conn) {
 // awaitDiscard waits until the source partition has removed its copy of the rows, which counts toward the cost of
 // the move.
 func (m *groupMoveBench) awaitDiscard(ctx context.Context, conn *pgx.Conn) {
-	for discarding := true; discarding; time.Sleep(100 * time.Millisecond) {
+	poll.Within(m.r, time.Hour, "the source discards its rows", func() error {
+		var discarding bool
 		if err := conn.QueryRow(ctx, "SELECT EXISTS (SELECT FROM ssmr.moves WHERE state = 'discarding')").Scan(&discarding); err != nil {
 			m.r.Fatal(err)
 		}
-	}
+		if discarding {
+			return errors.New("it is still discarding")
+		}
+		return nil
+	})
 }
 
 // resetStats discards the statistics collected so far and starts the measurement.

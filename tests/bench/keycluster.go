@@ -7,7 +7,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/ssmr/ssmr/tests/harness"
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
+	"github.com/ssmr/ssmr/tests/lib/harness"
 )
 
 // Statements on the table of a keyCluster.
@@ -52,15 +53,8 @@ func (c *keyCluster) scan(query string, into ...any) {
 func (c *keyCluster) await(query string) {
 	ctx, cancel := context.WithTimeout(context.Background(), awaitLimit)
 	defer cancel()
-	for {
-		var done bool
-		err := c.admin.QueryRow(ctx, query).Scan(&done)
-		if err == nil && done {
-			return
-		}
-		if ctx.Err() != nil {
-			c.r.Fatalf("the cluster of %d nodes did not reach this state within %s: %s", len(c.Nodes), awaitLimit, query)
-		}
-		time.Sleep(100 * time.Millisecond)
-	}
+	poll.Equal(c.r, fmt.Sprintf("%s, on %d nodes", query, len(c.Nodes)), true, func() (done bool, err error) {
+		err = c.admin.QueryRow(ctx, query).Scan(&done)
+		return done, err
+	})
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/ssmr/ssmr/plugins/placement"
-	"github.com/ssmr/ssmr/tests/harness"
+	"github.com/ssmr/ssmr/tests/lib/harness"
 )
 
 // script defines one workload.
@@ -71,9 +71,9 @@ type options struct {
 	isolation string
 	// against is the path of another ssmr-server binary to use as the baseline instead of PostgreSQL.
 	against string
-	scale   float64 // TPC-H scale factor
+	scale   float64 // scale factor of package tpch
 	graph   string  // path of the edge list for colocate; empty generates a graph
-	query   int     // the only TPC-H query to run; 0 runs all
+	query   int     // the only query of package tpch to run; 0 runs all
 	// variants lists the parts of a workload to run, separated by commas. If it is empty, all parts run.
 	variants string
 
@@ -102,10 +102,10 @@ func main() {
 	flag.StringVar(&o.protocol, "protocol", "prepared", "query protocol, as for pgbench -M: prepared, or simple (values are inlined in the statement text)")
 	flag.StringVar(&o.isolation, "isolation", "read committed", "isolation level of both systems: 'read committed' or 'serializable'")
 	flag.StringVar(&o.against, "against", "", "path of another ssmr-server binary to compare with instead of PostgreSQL")
-	flag.Float64Var(&o.scale, "scale", 0.1, "scale factor for -only tpch; scale 1 has 6,000,000 line items")
+	flag.Float64Var(&o.scale, "scale", 0.1, "scale factor for -only tpch; scale 1 has 6,000,000 items")
 	flag.IntVar(&o.pgbenchScale, "pgbench-scale", 50, "scale factor for -only singlenode; scale 1 has 100,000 accounts")
 	flag.StringVar(&o.graph, "graph", "", "path of an edge list for -only colocate, with two numbers per line; the default is a generated graph with communities")
-	flag.IntVar(&o.query, "query", 0, "run only this TPC-H query; 0 runs all")
+	flag.IntVar(&o.query, "query", 0, "with -only tpch, run only this query; 0 runs all")
 	flag.StringVar(&clusterSizes, "cluster-sizes", "3,6,12", "comma-separated numbers of nodes for -only scaleout; ratios refer to the first")
 	flag.StringVar(&o.variants, "variants", "", "comma-separated variants for -only scaleout (default all): read, update, multi1 or multi10, each optionally followed by -leader; for -only colocate: friends, shift, posts or random; for -only plans: parts of the statements' names")
 	flag.StringVar(&o.profileDir, "profile-dir", "", "existing directory in which -only scaleout saves a CPU profile of each node and variant")

@@ -8,8 +8,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/ssmr/ssmr/tests/harness"
-	"github.com/ssmr/ssmr/tests/placement"
+	"github.com/ssmr/ssmr/tests/cluster/placement"
+	"github.com/ssmr/ssmr/tests/lib/harness"
 )
 
 // roundTrips lists the round-trip times between nodes at which the latencies are measured.

@@ -12,7 +12,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/ssmr/ssmr/plugins/placement"
-	"github.com/ssmr/ssmr/tests/harness"
+	"github.com/ssmr/ssmr/tests/lib/harness"
 )
 
 // Names of the workloads that compare placements on a single ssmr cluster.

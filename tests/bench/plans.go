@@ -10,7 +10,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"github.com/ssmr/ssmr/tests/plans"
+	"github.com/ssmr/ssmr/tests/sql/plans"
 )
 
 // runPlans compares the latency of the statements of package plans on a single ssmr node and a single PostgreSQL server.

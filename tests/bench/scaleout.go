@@ -20,7 +20,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/ssmr/ssmr/tests/harness"
+	"github.com/ssmr/ssmr/tests/lib/harness"
 )
 
 // scaleOutWarmUp is how long the clients run before each measurement.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/ssmr/ssmr/tests/harness"
+	"github.com/ssmr/ssmr/tests/lib/harness"
 )
 
 // singleNodeStep is a statement or a program that the singlenode workload times.

@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/ssmr/ssmr/tests/harness"
+	"github.com/ssmr/ssmr/tests/lib/harness"
 )
 
 // system is a database under test.

@@ -3,7 +3,7 @@ package main
 import (
 	"fmt"
 
-	"github.com/ssmr/ssmr/tests/harness"
+	"github.com/ssmr/ssmr/tests/lib/harness"
 )
 
 // runTLS measures point reads with and without TLS on the client connection.

@@ -14,8 +14,8 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"github.com/ssmr/ssmr/tests/harness"
-	"github.com/ssmr/ssmr/tests/tpcc"
+	"github.com/ssmr/ssmr/tests/lib/harness"
+	"github.com/ssmr/ssmr/tests/lib/tpcc"
 )
 
 // tpccWarehouses is the number of warehouses. Running several clients per warehouse is also common with PostgreSQL.

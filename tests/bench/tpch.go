@@ -8,14 +8,14 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"github.com/ssmr/ssmr/tests/tpch"
+	"github.com/ssmr/ssmr/tests/lib/tpch"
 )
 
-// queryTimeout limits one execution of a query. TPC-H multiplies it by the scale factor, and leaves a query that exceeds it
+// queryTimeout limits one execution of a query. runTPCH multiplies it by the scale factor, and leaves a query that exceeds it
 // out of the mean.
 const queryTimeout = 100 * time.Second
 
-// runTPCH compares the TPC-H queries on a single ssmr node and a single PostgreSQL server. The tables are analyzed
+// runTPCH compares the queries of package tpch on a single ssmr node and a single PostgreSQL server. The tables are analyzed
 // on both. The first execution of each query is a warm-up, and the fastest of the remaining executions is reported.
 func runTPCH(r *reporter, o options) {
 	o.nodes = 1
@@ -39,7 +39,7 @@ func runTPCH(r *reporter, o options) {
 		defer conns[i].Close(context.Background())
 		r.Logf("%s loaded in %.1fs", s.name, time.Since(begun).Seconds())
 	}
-	fmt.Printf("# TPC-H's tables and queries at scale %g, one server each, best of %d\n", o.scale, o.rounds)
+	fmt.Printf("# Reporting queries modeled on TPC-H, at scale %g, one server each, best of %d\n", o.scale, o.rounds)
 	fmt.Printf("%-6s %12s %12s %8s\n", "query", "postgres ms", "ssmr ms", "ratio")
 	var ratios []float64
 	for i, sql := range data.Queries() {

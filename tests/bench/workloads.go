@@ -10,7 +10,7 @@ var standaloneWorkloads = []struct {
 	name, description string
 	run               func(*reporter, options)
 }{
-	{"tpch", "TPC-H queries", runTPCH},
+	{"tpch", "reporting queries modeled on TPC-H", runTPCH},
 	{"plans", "statements that ORMs and job queues send, on tables of 100,000 rows and more", runPlans},
 	{"queue", "taking 48,000 jobs from a queue, and importing 20,000 rows in one transaction", runQueue},
 	{"copy", "COPY of 1,000,000 rows, in and out", runCopy},

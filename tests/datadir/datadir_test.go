@@ -16,7 +16,6 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/cockroachdb/datadriven"
 	"github.com/jackc/pgx/v5"
@@ -25,9 +24,10 @@ import (
 	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage"
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/plugins/host/hosttest"
 	"github.com/ssmr/ssmr/plugins/placement"
-	"github.com/ssmr/ssmr/tests/harness"
+	"github.com/ssmr/ssmr/tests/lib/harness"
 )
 
 var regenerate = flag.Bool("regenerate", false, "write the fixtures of the current format version, from the SQL scripts")
@@ -54,7 +54,6 @@ func TestMain(m *testing.M) {
 		placement.Serve(lastPartition{})
 		return
 	}
-	defer harness.Cleanup()
 	m.Run()
 }
 
@@ -74,14 +73,12 @@ func start(t *testing.T, cluster *harness.Cluster) {
 func awaitPlugin(t *testing.T, node *harness.Node) {
 	conn := harness.Connect(t, node)
 	defer conn.Close(t.Context())
-	for ctx := harness.StepContext(t); ; time.Sleep(20 * time.Millisecond) {
-		var ready bool
-		if err := conn.QueryRow(ctx, "SELECT count(*) = 0 FROM ssmr.policies WHERE kind = 'plugin' AND state <> 'ready'").Scan(&ready); err != nil {
+	poll.Until(t, "the plugin is ready", func() (ready bool) {
+		if err := conn.QueryRow(harness.StepContext(t), "SELECT count(*) = 0 FROM ssmr.policies WHERE kind = 'plugin' AND state <> 'ready'").Scan(&ready); err != nil {
 			t.Fatal(err)
-		} else if ready {
-			return
 		}
-	}
+		return ready
+	})
 }
 
 func TestFixtures(t *testing.T) {

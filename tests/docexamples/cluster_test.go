@@ -13,8 +13,26 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ssmr/ssmr/tests/harness"
+	"github.com/ssmr/ssmr/tests/lib/harness"
 )
+
+// TestTour starts a node with the README's first command, in a directory without data, and pastes the tour into the
+// README's psql command.
+func TestTour(t *testing.T) {
+	commands := strings.Split(blocks(t, "shell")[0], "\n")
+	start, _, _ := strings.Cut(commands[0], "#")
+	start = strings.Replace(start, "go run ./server/ssmr-server", fmt.Sprintf("%q", harness.Binary(t)), 1)
+	out := shell(t, fmt.Sprintf(`%s &
+until %[2]s -Xqc SELECT; do kill -0 $!; sleep 0.2; done
+%[2]s -XAt -v ON_ERROR_STOP=1 <<'TOUR'
+%[3]sTOUR
+kill $!`, start, commands[1], strings.Join(blocks(t, "sql")[:2], "")))
+	for _, want := range []string{"1|ada|3\n", "acme|1|3\nacme|2|3\n"} {
+		if !strings.Contains(out, want) {
+			t.Errorf("the output of the tour lacks the moved rows %q", want)
+		}
+	}
+}
 
 // TestThreeNodes runs the README's shell commands, which start a three-node cluster and kill one node. It runs them
 // a second time with TLS certificates.

@@ -9,7 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ssmr/ssmr/tests/harness"
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
+	"github.com/ssmr/ssmr/tests/lib/harness"
 )
 
 // example builds an example plugin, starts a server that can load it, and runs the SQL in the example's README.
@@ -36,16 +37,12 @@ func becomes(t *testing.T, cluster *harness.Cluster, want, query string) {
 		t.Fatal(err)
 	}
 	defer conn.Close(ctx)
-	for {
-		var got string
+	poll.Equal(t, query, want, func() (got string, _ error) {
 		if err := conn.QueryRow(ctx, query).Scan(&got); err != nil {
-			t.Fatalf("%s: %v (last answer %s, want %s)", query, err, got, want)
+			t.Fatalf("%s: %v (want %s)", query, err, want)
 		}
-		if got == want {
-			return
-		}
-		time.Sleep(10 * time.Millisecond)
-	}
+		return got, nil
+	})
 }
 
 // TestNearby follows the README of plugins/examples/nearby. Reading a profile through a node in a region moves it to

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/plugins/host/hosttest"
-	"github.com/ssmr/ssmr/tests/harness"
+	"github.com/ssmr/ssmr/tests/lib/harness"
 )
 
 // block matches a fenced code block in Markdown, and captures its info string and its contents.
@@ -63,7 +63,7 @@ func TestPolicies(t *testing.T) {
 		strings.NewReplacer("-p 5433", "-p "+port, "ssmr-server plugin verify", "ssmr-server plugin verify --deadline 10s",
 			"ssmr-server plugin simulate", "ssmr-server plugin simulate --deadline 10s").Replace(inClone(t, dir, script.String())))
 	cmd.Dir = dir
-	cmd.Env = append(harness.Environ(), "SSMR_LISTEN="+address, "SSMR_PLUGINS_CALL_TIMEOUT=10s", "GOPROXY=off", "PGCONNECT_TIMEOUT=10")
+	cmd.Env = append(harness.Environ(), "SSMR_LISTEN="+address, "SSMR_PLUGINS_CALL_TIMEOUT=10s", "GOPROXY=off", "GOSUMDB=off", "PGCONNECT_TIMEOUT=10")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	cmd.WaitDelay = 5 * time.Second
 	out, err := cmd.CombinedOutput()

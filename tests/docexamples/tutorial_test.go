@@ -4,6 +4,7 @@ package docexamples
 
 import (
 	"bufio"
+	"fmt"
 	"net"
 	"os/exec"
 	"path/filepath"
@@ -13,7 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ssmr/ssmr/tests/harness"
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
+	"github.com/ssmr/ssmr/tests/lib/harness"
 )
 
 // startDemo runs "ssmr-server demo" until the test ends, and returns the connection string that it prints.
@@ -60,10 +62,14 @@ func TestPlacementTutorial(t *testing.T) {
 	dsn := startDemo(t)
 	await := func(condition string) {
 		t.Helper()
-		for deadline := time.Now().Add(3 * time.Minute); psql(t, dsn, "SELECT "+condition, "-At") != "t\n"; time.Sleep(time.Second) {
-			if time.Now().After(deadline) {
-				t.Fatalf("not true: %s\n%s", condition, psql(t, dsn, "TABLE ssmr.locality; TABLE ssmr.crossings"))
+		err := poll.Retry(3*time.Minute, func() error {
+			if psql(t, dsn, "SELECT "+condition, "-At") != "t\n" {
+				return fmt.Errorf("not true: %s", condition)
 			}
+			return nil
+		})
+		if err != nil {
+			t.Fatalf("%v\n%s", err, psql(t, dsn, "TABLE ssmr.locality; TABLE ssmr.crossings"))
 		}
 	}
 	steps := blocksOf(t, filepath.Join(root, "docs/placement-tutorial.md"), "sql")

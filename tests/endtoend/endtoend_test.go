@@ -3,22 +3,15 @@ package endtoend
 
 import (
 	"fmt"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"testing"
-	"time"
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/ssmr/ssmr/tests/harness"
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
+	"github.com/ssmr/ssmr/tests/lib/harness"
 )
-
-func TestMain(m *testing.M) {
-	code := m.Run()
-	harness.Cleanup()
-	os.Exit(code)
-}
 
 // TestThreeNodesWithPlugin checks that a plugin places and relocates rows, that a transaction spans partitions, and
 // that the rows survive the loss of the node that wrote them.
@@ -50,9 +43,7 @@ func TestThreeNodesWithPlugin(t *testing.T) {
 	// The row is relocated in the background. This needs a node on which the plugin is known to have started.
 	harness.MustExec(t, first, "UPDATE account SET country = 'us' WHERE id = 1")
 	const relocated = "80 in 2, 120 in 2, 100 in 1"
-	for deadline := time.Now().Add(time.Minute); accounts(t, second) != relocated && time.Now().Before(deadline); {
-		time.Sleep(20 * time.Millisecond)
-	}
+	poll.Equal(t, "the row is relocated", relocated, func() (string, error) { return accounts(t, second), nil })
 	expectAccounts(t, third, relocated)
 
 	cluster.Nodes[0].Kill()

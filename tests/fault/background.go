@@ -4,11 +4,12 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"github.com/ssmr/ssmr/internal/backoff"
+	"github.com/ssmr/ssmr/internal/lib/backoff"
 )
 
 // backgroundTask is a stream of moves or DDL statements that runs concurrently with the workloads.
@@ -35,11 +36,18 @@ var backgroundTasks = []backgroundTask{
 type backgroundState struct {
 	rnd    *rand.Rand
 	tables []table
-	number int
+	// alterable omits the tables whose rows stay locked for a long time.
+	alterable []table
+	number    int
 	// columns lists, for each table, the columns that may have been added.
 	columns     map[string][]string
 	lastAltered string   // the table whose placement policy was changed last
 	indexes     []string // indexes that may have been created
+}
+
+func newBackgroundState(rnd *rand.Rand, tables []table) *backgroundState {
+	alterable := slices.DeleteFunc(slices.Clone(tables), func(t table) bool { return t.longLocks })
+	return &backgroundState{rnd: rnd, tables: tables, alterable: alterable, columns: make(map[string][]string)}
 }
 
 func moveSome(s *backgroundState) string {
@@ -52,7 +60,7 @@ func changePolicy(s *backgroundState) string {
 		s.lastAltered = ""
 		return fmt.Sprintf("MOVE %s TO POLICY UNPIN", name)
 	}
-	t := randomMovableTable(s.rnd, s.tables)
+	t := randomMovableTable(s.rnd, s.alterable)
 	if t.grouped && !t.rebalanced && s.rnd.IntN(2) == 0 {
 		return fmt.Sprintf("ALTER PLACEMENT %s SET (placement = %s)", t.moveTarget(), []string{"'hash'", "'least_loaded'"}[s.rnd.IntN(2)])
 	}
@@ -61,6 +69,9 @@ func changePolicy(s *backgroundState) string {
 	}
 	s.lastAltered = t.name
 	policies := []string{"'hash'", "'least_loaded'", "'range', 'range.column' = 'id', 'range.bounds' = '5, 10, 20'"}
+	if t.partitions.Load() < partitions {
+		policies = policies[:2] // each range needs a partition
+	}
 	return fmt.Sprintf("ALTER TABLE %s SET (placement = %s)", s.lastAltered, policies[s.rnd.IntN(len(policies))])
 }
 
@@ -73,7 +84,7 @@ func changeIndexes(s *backgroundState) string {
 		s.indexes = s.indexes[1:]
 		return "DROP INDEX IF EXISTS " + name
 	}
-	t := s.tables[s.rnd.IntN(len(s.tables))]
+	t := pick(s.rnd, s.alterable...)
 	s.number++
 	name := fmt.Sprintf("made%d", s.number)
 	s.indexes = append(s.indexes, name)
@@ -91,7 +102,7 @@ func changeIndexes(s *backgroundState) string {
 }
 
 func changeSchema(s *backgroundState) string {
-	name := s.tables[s.rnd.IntN(len(s.tables))].name
+	name := pick(s.rnd, s.alterable...).name
 	if added := s.columns[name]; len(added) > 2 || len(added) > 0 && s.rnd.IntN(2) == 0 {
 		s.columns[name] = added[1:]
 		return fmt.Sprintf("ALTER TABLE %s DROP COLUMN IF EXISTS %s", name, added[0])
@@ -105,23 +116,27 @@ func changeSchema(s *backgroundState) string {
 // run executes statements one after another until stop is cancelled.
 func (b backgroundTask) run(stop context.Context, c *client, tables []table) {
 	defer c.close()
-	state := &backgroundState{rnd: c.rnd, tables: tables, columns: make(map[string][]string)}
+	state := newBackgroundState(c.rnd, tables)
 	for stop.Err() == nil {
 		if c.ensureConnected(stop) {
-			sql := b.statement(state)
-			c.run(sql, func(ctx context.Context, o *operation) error {
-				if b.maxCancelDelay > 0 && c.rnd.IntN(4) == 0 {
-					var cancel context.CancelFunc
-					ctx, cancel = context.WithTimeout(ctx, time.Duration(c.rnd.Int64N(int64(b.maxCancelDelay))))
-					defer cancel()
-				}
-				tag, err := o.conn.Exec(ctx, sql)
-				o.note("%s", tag)
-				return tolerateDDLError(err)
-			})
+			b.runOne(c, state)
 		}
 		backoff.Sleep(stop, b.minPause+time.Duration(c.rnd.Int64N(int64(b.maxPause-b.minPause))))
 	}
+}
+
+func (b backgroundTask) runOne(c *client, state *backgroundState) {
+	sql := b.statement(state)
+	c.run(sql, func(ctx context.Context, o *operation) error {
+		if b.maxCancelDelay > 0 && c.rnd.IntN(4) == 0 {
+			var cancel context.CancelFunc
+			ctx, cancel = context.WithTimeout(ctx, time.Duration(c.rnd.Int64N(int64(b.maxCancelDelay))))
+			defer cancel()
+		}
+		tag, err := o.conn.Exec(ctx, sql)
+		o.note("%s", tag)
+		return tolerateDDLError(err)
+	})
 }
 
 // tolerateDDLError converts errors that a schema change can legitimately hit, such as a duplicate or missing column,

@@ -11,33 +11,26 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ssmr/ssmr/tests/harness"
+	"github.com/ssmr/ssmr/tests/lib/harness"
 )
-
-// takenBackup is a backup and the time span of its statement.
-type takenBackup struct {
-	result
-	id string
-}
 
 // TestBackupUnderTraffic takes backups while the workloads, moves and schema changes run, and restores each into a
 // cluster of another size. The checkers treat the restored rows as the result of a read that ran during the backup. It
 // must therefore contain every write that was acknowledged before the backup began, and satisfy all invariants.
 func TestBackupUnderTraffic(t *testing.T) {
-	program := build(t)
-	t.Run("directory", func(t *testing.T) { backUpAndRestore(t, program, "file://"+t.TempDir()) })
+	t.Run("directory", func(t *testing.T) { backUpAndRestore(t, "file://"+t.TempDir()) })
 	t.Run("S3", func(t *testing.T) {
 		if !harness.HasS3() {
 			t.Skip("SeaweedFS (weed) is not installed")
 		}
-		backUpAndRestore(t, program, fmt.Sprintf("s3://backups/traffic?AWS_ENDPOINT_URL=%s&AWS_ACCESS_KEY_ID=%s&AWS_SECRET_ACCESS_KEY=%s",
+		backUpAndRestore(t, fmt.Sprintf("s3://backups/traffic?AWS_ENDPOINT_URL=%s&AWS_ACCESS_KEY_ID=%s&AWS_SECRET_ACCESS_KEY=%s",
 			harness.StartS3(t), harness.S3KeyID, harness.S3Secret))
 	})
 }
 
-func backUpAndRestore(t *testing.T, program, url string) {
+func backUpAndRestore(t *testing.T, url string) {
 	cfg, err := parse([]string{"-traffic", "set,bank,orders,constraints", "-clients", "2", "-raft-groups", "4", "-failure", "none",
-		"-moves", "-policies", "-schema", "-indexes", "-duration", (*duration / 2).String(), "-server", program,
+		"-moves", "-policies", "-schema", "-indexes", "-duration", (*duration / 2).String(),
 		"-history", filepath.Join(t.TempDir(), "history.jsonl"), "-seed", fmt.Sprint(*seed)}, io.Discard)
 	if err != nil {
 		t.Fatal(err)
@@ -64,7 +57,7 @@ func backUpAndRestore(t *testing.T, program, url string) {
 
 	for i, b := range backups {
 		target := harness.Prepare(t, 1, "--partitions", fmt.Sprint(partitions+i))
-		target.Nodes[0].UseBinary(program)
+		target.Nodes[0].UseBinary(harness.FaultBinary(t))
 		target.Start()
 		r.cluster.nodes = []*node{{Node: target.Nodes[0], cluster: r.cluster}}
 		r.cluster.all = r.cluster.nodes

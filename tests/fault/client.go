@@ -54,6 +54,7 @@ type client struct {
 	verdict *verdict
 	// transactions is true if the server supports BEGIN and COMMIT.
 	transactions bool
+	timeout      time.Duration // of an operation
 
 	conn *pgx.Conn
 	node *node
@@ -113,10 +114,10 @@ func (o *operation) note(format string, args ...any) {
 // run runs f as one operation and writes it to the history, together with the notes that f adds. The error that f
 // returns determines the outcome.
 func (c *client) run(what string, f func(ctx context.Context, o *operation) error) result {
-	ctx, cancel := context.WithTimeout(context.Background(), operationTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), c.timeout)
 	defer cancel()
 	o := &operation{conn: c.conn}
-	late := time.AfterFunc(operationTimeout/2, func() { c.node.cluster.dumpLocks(fmt.Sprintf("%s operation of client %d is slow", c.traffic, c.id)) })
+	late := time.AfterFunc(c.timeout/2, func() { c.node.cluster.dumpLocks(fmt.Sprintf("%s operation of client %d is slow", c.traffic, c.id)) })
 	defer late.Stop()
 	r := result{client: c.id, call: c.log.now()}
 	r.err = f(ctx, o)
@@ -162,9 +163,10 @@ func (o *operation) withSavepointRollback(ctx context.Context, f func() error) e
 // Statements that begin a transaction. Each names its isolation level, so that no workload depends on the server's
 // default.
 const (
-	beginReadCommitted = "BEGIN ISOLATION LEVEL READ COMMITTED"
-	beginSerializable  = "BEGIN ISOLATION LEVEL SERIALIZABLE"
-	beginSnapshot      = beginSerializable + " READ ONLY"
+	beginReadCommitted  = "BEGIN ISOLATION LEVEL READ COMMITTED"
+	beginRepeatableRead = "BEGIN ISOLATION LEVEL REPEATABLE READ"
+	beginSerializable   = "BEGIN ISOLATION LEVEL SERIALIZABLE"
+	beginSnapshot       = beginSerializable + " READ ONLY"
 )
 
 // beginEither returns a BEGIN statement with a random isolation level, for workloads whose invariants must hold at
@@ -175,6 +177,11 @@ func (c *client) beginEither() string {
 
 // transaction runs f between BEGIN and COMMIT. If f fails, the transaction is rolled back.
 func (o *operation) transaction(ctx context.Context, begin string, f func() error) error {
+	return o.transactionEndedBy(ctx, begin, f, func() (pgconn.CommandTag, error) { return o.conn.Exec(ctx, "COMMIT") })
+}
+
+// transactionEndedBy is like transaction, but calls commit to end the transaction.
+func (o *operation) transactionEndedBy(ctx context.Context, begin string, f func() error, commit func() (pgconn.CommandTag, error)) error {
 	o.usedTransaction, o.readCommitted = true, begin == beginReadCommitted
 	if _, err := o.conn.Exec(ctx, begin); err != nil {
 		return rolledBackError{err}
@@ -187,7 +194,7 @@ func (o *operation) transaction(ctx context.Context, begin string, f func() erro
 		}
 		return rolledBackError{err}
 	}
-	tag, err := o.conn.Exec(ctx, "COMMIT")
+	tag, err := commit()
 	if err == nil && tag.String() != "COMMIT" {
 		return rolledBackError{fmt.Errorf("COMMIT returned the command tag %s", tag)}
 	}

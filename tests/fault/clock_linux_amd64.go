@@ -17,8 +17,8 @@ import (
 // kernel's vDSO with code that makes the system call and adds an offset to CLOCK_REALTIME. The monotonic clock is
 // unaffected, just as when an operator or NTP sets the time.
 type clock struct {
-	memory string
-	at     int64 // address of the offset, which is in seconds
+	pid int
+	at  int64 // address of the offset, which is in seconds
 }
 
 // fakeClock is the machine code that replaces clock_gettime. It makes system call 228 and adds the offset if the
@@ -51,7 +51,7 @@ func newClock(pid int) (*clock, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &clock{memory: fmt.Sprintf("/proc/%d/mem", pid)}
+	c := &clock{pid: pid}
 	image := make([]byte, to-from)
 	if err := c.access(func(f *os.File) error { _, err := f.ReadAt(image, from); return err }); err != nil {
 		return nil, err
@@ -79,9 +79,31 @@ func newClock(pid int) (*clock, error) {
 	return nil, fmt.Errorf("the vDSO has no clock_gettime")
 }
 
-// set skews the clock by offset.
+// set skews the clock by offset. It patches the process again if the process has executed a new program image, as a
+// node does when it finds damage.
 func (c *clock) set(offset time.Duration) error {
-	return c.write(c.at, binary.LittleEndian.AppendUint64(nil, uint64(int64(offset/time.Second))))
+	if c.writeOffset(offset) == nil {
+		return nil
+	}
+	patched, err := newClock(c.pid)
+	if err != nil {
+		return err
+	}
+	*c = *patched
+	return c.writeOffset(offset)
+}
+
+// writeOffset fails unless the process still has the patch. The open file refers to one address space, so the check
+// also holds for the write.
+func (c *clock) writeOffset(offset time.Duration) error {
+	return c.access(func(f *os.File) error {
+		code := make([]byte, offsetOfClock)
+		if _, err := f.ReadAt(code, c.at-offsetOfClock); err != nil || !bytes.HasPrefix(fakeClock, code) {
+			return fmt.Errorf("process %d has lost the patch of its clock", c.pid)
+		}
+		_, err := f.WriteAt(binary.LittleEndian.AppendUint64(nil, uint64(int64(offset/time.Second))), c.at)
+		return err
+	})
 }
 
 func (c *clock) write(at int64, b []byte) error {
@@ -89,7 +111,7 @@ func (c *clock) write(at int64, b []byte) error {
 }
 
 func (c *clock) access(f func(*os.File) error) error {
-	file, err := os.OpenFile(c.memory, os.O_RDWR, 0)
+	file, err := os.OpenFile(fmt.Sprintf("/proc/%d/mem", c.pid), os.O_RDWR, 0)
 	if err != nil {
 		return err
 	}

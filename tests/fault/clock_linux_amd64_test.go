@@ -3,29 +3,37 @@
 package main
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 )
 
 // TestMain acts as the child process of TestClocksJump if FAULT_TEST_CLOCK is set. The child prints its wall clock
-// time for each byte of input.
+// time for each byte of input. After the byte x, it executes itself again, and that image prints the time.
 func TestMain(m *testing.M) {
-	if os.Getenv("FAULT_TEST_CLOCK") != "" {
+	if mode := os.Getenv("FAULT_TEST_CLOCK"); mode != "" {
+		if mode == "again" {
+			fmt.Println(time.Now().Unix())
+		}
 		for line := make([]byte, 1); ; {
 			if _, err := os.Stdin.Read(line); err != nil {
 				os.Exit(0)
 			}
-			_, _ = os.Stdout.WriteString(strconv.FormatInt(time.Now().Unix(), 10) + "\n")
+			if line[0] == 'x' {
+				panic(syscall.Exec(os.Args[0], os.Args, []string{"FAULT_TEST_CLOCK=again"}))
+			}
+			fmt.Println(time.Now().Unix())
 		}
 	}
 	os.Exit(m.Run())
 }
 
-// TestClocksJump checks that the wall clock of another process can be shifted and restored.
+// TestClocksJump checks that the wall clock of another process can be shifted and restored, also after an exec.
 func TestClocksJump(t *testing.T) {
 	cmd := exec.Command(os.Args[0])
 	cmd.Env = append(os.Environ(), "FAULT_TEST_CLOCK=1")
@@ -42,10 +50,10 @@ func TestClocksJump(t *testing.T) {
 	}
 	defer cmd.Wait()
 	defer in.Close()
-	offset := func() time.Duration {
+	offset := func(input string) time.Duration {
 		t.Helper()
 		buf := make([]byte, 64)
-		if _, err := in.Write([]byte("\n")); err != nil {
+		if _, err := in.Write([]byte(input)); err != nil {
 			t.Fatal(err)
 		}
 		n, err := out.Read(buf)
@@ -62,11 +70,14 @@ func TestClocksJump(t *testing.T) {
 	if err != nil {
 		t.Skip(err)
 	}
-	for _, want := range []time.Duration{0, time.Hour, -24 * time.Hour, 0} {
+	for i, want := range []time.Duration{0, time.Hour, -24 * time.Hour, 0} {
+		if i == 2 {
+			offset("x")
+		}
 		if err := c.set(want); err != nil {
 			t.Fatal(err)
 		}
-		if got := offset(); got < want-2*time.Second || got > want+2*time.Second {
+		if got := offset("\n"); got < want-2*time.Second || got > want+2*time.Second {
 			t.Errorf("the clock is wrong by %s, want %s", got, want)
 		}
 	}

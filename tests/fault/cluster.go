@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/ssmr/ssmr/tests/harness"
+	"github.com/ssmr/ssmr/tests/lib/harness"
 )
 
 const (
@@ -28,15 +28,20 @@ type testCluster struct {
 	all, nodes, spare []*node
 	partitions        atomic.Int64 // number of partitions that are known to exist
 
-	network *harness.Network
-	log     *history
-	verdict *verdict
-	losses  lockLossChecker
-	logf    func(format string, args ...any)
+	network   *harness.Network
+	roundTrip time.Duration // between nodes, if no failure is injected
+	log       *history
+	verdict   *verdict
+	losses    lockLossChecker
+	logf      func(format string, args ...any)
 	// hooks is true if the binary has fault injection hooks. clocks is true if the nodes' clocks are patched so
 	// that they can jump.
 	hooks, clocks bool
+	// unavailable is true once a node has failed to return. Further waits and checks would only time out.
+	unavailable   bool
 	lastLockDump  atomic.Int64 // time of the last call to dumpLocks that took effect
+	finishedSteps atomic.Int64 // of a combination's sequence
+	crashing      atomic.Bool  // a crash point is set, so any process may exit
 }
 
 // node is one server with its fault injection controls.
@@ -59,19 +64,25 @@ type node struct {
 type clusterConfig struct {
 	nodes      int
 	spare      int // number of nodes that join later
-	groups     int
-	program    string   // path of the ssmr-server binary
-	oldProgram string   // if set, every second node runs it instead
-	env        []string // extra environment for all nodes
-	hooks      bool     // program was built with the tag fault
+	partitions int
+	groups     int           // number of Raft groups
+	roundTrip  time.Duration // between nodes
+	settings   []string      // extra arguments for all nodes
+	program    string        // path of the ssmr-server binary; if it is empty, the run builds one
+	oldProgram string        // if set, every second node runs it instead
+	env        []string      // extra environment for all nodes
+	hooks      bool          // program was built with the tag fault
 	clocks     bool
 }
 
 // newTestCluster starts a cluster and waits until it is ready.
 func newTestCluster(r harness.Reporter, cfg clusterConfig, log *history, v *verdict, logf func(string, ...any)) *testCluster {
-	s := &testCluster{log: log, verdict: v, logf: logf, hooks: cfg.hooks, clocks: cfg.clocks}
-	cluster := harness.Prepare(r, cfg.nodes, "--raft-groups", strconv.Itoa(cfg.groups))
-	s.partitions.Store(partitions)
+	s := &testCluster{log: log, verdict: v, logf: logf, hooks: cfg.hooks, clocks: cfg.clocks, roundTrip: cfg.roundTrip}
+	cluster := harness.Prepare(r, cfg.nodes, cfg.settings...)
+	for _, n := range cluster.Nodes {
+		n.Configure("--partitions", strconv.Itoa(cfg.partitions), "--raft-groups", strconv.Itoa(cfg.groups))
+	}
+	s.partitions.Store(int64(cfg.partitions))
 	for range cfg.spare {
 		cluster.PrepareJoin()
 	}
@@ -101,6 +112,9 @@ func newTestCluster(r harness.Reporter, cfg clusterConfig, log *history, v *verd
 	}
 	for _, n := range s.nodes {
 		n.WaitReady(readyLimit)
+		// A cluster that has grown rejects its initial size.
+		n.Unconfigure("--partitions")
+		n.Unconfigure("--raft-groups")
 	}
 	return s
 }
@@ -116,7 +130,7 @@ func (n *node) start() {
 		<-exited
 		n.mu.Lock()
 		defer n.mu.Unlock()
-		if !n.mayExit && !n.leaving.Load() {
+		if !n.mayExit && !n.leaving.Load() && !n.cluster.crashing.Load() && n.Exited() == exited {
 			n.cluster.verdict.add(violation{where: n.Name, what: "the process exited unexpectedly", text: n.Log(15)})
 		}
 	}()
@@ -189,12 +203,16 @@ func (n *node) ensureServing() {
 		n.allowExit(true)
 		for _, other := range n.cluster.nodes {
 			other.Continue()
+			if n.cluster.crashing.Load() && !other.alive() {
+				other.start()
+			}
 		}
-		if n.serves() {
+		if n.serves() || n.cluster.unavailable {
 			break
 		}
 		if time.Now().After(deadline) {
 			n.cluster.verdict.add(violation{where: n.Name, what: fmt.Sprintf("the node did not serve queries again within %s", readyLimit), text: n.Log(25)})
+			n.cluster.unavailable = true
 			break
 		}
 		time.Sleep(50 * time.Millisecond)
@@ -216,11 +234,29 @@ func (n *node) serves() bool {
 	return err == nil && count > 0
 }
 
+// healNetwork restores all links. If reset is true, it closes the connections on links that were cut.
+func (s *testCluster) healNetwork(reset bool) {
+	if s.network != nil {
+		s.network.Heal(reset)
+		s.network.SetRoundTrip(s.roundTrip)
+	}
+}
+
+// dumpGoroutines makes all nodes write their stacks to their logs and exit.
+func (s *testCluster) dumpGoroutines() {
+	for _, n := range s.nodes {
+		n.allowExit(true)
+		n.Signal(syscall.SIGQUIT)
+		n.Continue()
+	}
+	for _, n := range s.nodes {
+		<-n.Exited()
+	}
+}
+
 // heal undoes all failures and waits until all nodes serve.
 func (s *testCluster) heal() {
-	if s.network != nil {
-		s.network.Heal(false)
-	}
+	s.healNetwork(false)
 	for _, n := range s.nodes {
 		n.setDisk("")
 		n.Continue()

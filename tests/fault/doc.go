@@ -3,6 +3,7 @@
 //
 //	go run ./tests/fault -traffic bank -failure kill,pause,netsplit -duration 10m -seed 7
 //	go run ./tests/fault -traffic all -failure all -moves -policies -schema
+//	go run ./tests/fault -combination -seed 7
 //	go run ./tests/fault -plant double-move -traffic register -moves -failure none -duration 10s
 //
 // It prints its actions, the seed, and a verdict with a minimal explanation of each violation. The exit code is 0
@@ -12,8 +13,8 @@
 // The same seed repeats the same random choices, but the timing of processes and the network varies. Reproducing a
 // violation may therefore take several runs, or may not succeed at all.
 //
-// README.md lists the workloads and failures. To add one, add a file and an entry to the table in traffic.go or
-// failure.go.
+// README.md describes the combination test, and lists the workloads and failures. To add one, add a file and an
+// entry to the table in traffic.go or failure.go.
 //
 // # Fault injection
 //

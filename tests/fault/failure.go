@@ -3,20 +3,27 @@ package main
 import (
 	"context"
 	"math/rand/v2"
+	"slices"
+	"sync"
+	"sync/atomic"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/backoff"
+	"github.com/ssmr/ssmr/internal/lib/backoff"
 )
 
-// failure is one kind of failure that can be injected. To add one, add a file and an entry to failures.
+// failure is one kind of failure or operation that disturbs the workloads. To add one, add an entry to failures,
+// crashes or operations.
 type failure struct {
 	name string
 	help string
 	// inject injects the failure once and undoes it before returning.
 	inject func(*injector)
-	// needsHooks is true if the failure needs a binary with fault injection hooks. needsSeveralNodes is true if it
-	// needs more than one node.
-	needsHooks, needsSeveralNodes bool
+	// needsHooks is true if the failure needs a binary with fault injection hooks.
+	needsHooks bool
+	// minNodes is the size of the smallest cluster in which it is possible.
+	minNodes int
+	// addedNodes and removedNodes are the changes that an operation makes to the cluster's size.
+	addedNodes, removedNodes int
 	// losesData is true if the failure destroys data, and relies on all other nodes having a copy.
 	losesData bool
 }
@@ -27,25 +34,26 @@ var failures = []failure{
 	{name: "restart", help: "kill -9 all nodes at once and restart them", inject: restart},
 	{name: "terminate", help: "SIGTERM one node, which must exit cleanly, and restart it", inject: terminate},
 	{name: "pause", help: "SIGSTOP one node, sometimes two, for up to six seconds", inject: pause},
-	{name: "netsplit", help: "cut nodes off from each other, in both directions or in one", inject: netsplit, needsSeveralNodes: true},
-	{name: "slow-net", help: "delay messages between nodes", inject: slowNet, needsSeveralNodes: true},
+	{name: "netsplit", help: "cut nodes off from each other, in both directions or in one", inject: netsplit, minNodes: 2},
+	{name: "slow-net", help: "delay messages between nodes", inject: slowNet, minNodes: 2},
 	{name: "clock", help: "make wall clocks jump by up to a day", inject: jumpClocks},
 	{name: "oracle", help: "kill or pause the leader of the oracle while objects move", inject: oracleLost},
 	{name: "step", help: "kill or pause the leader of the oracle at a step of a move or of a schema change", inject: failAtCrashPoint, needsHooks: true},
 	{name: "disk-full", help: "no space left on a node's disk", inject: diskFull, needsHooks: true},
 	{name: "fsync", help: "fsync fails and drops the unsynced data", inject: fsyncFails, needsHooks: true},
 	{name: "slow-disk", help: "fsync takes up to 200 ms", inject: slowDisk, needsHooks: true},
+	{name: "stall", help: "fsync hangs on one node, and the others must accept writes", inject: stalledDisk, needsHooks: true},
 	{name: "power", help: "power failure on some or all nodes: unsynced data is lost", inject: powerLost, needsHooks: true},
-	{name: "torn", help: "a stopped node's newest write-ahead log is cut short or ends in garbage", inject: tornLog, needsSeveralNodes: true, losesData: true},
-	{name: "flip", help: "a byte is flipped in any file of a stopped node", inject: flipByte, needsSeveralNodes: true, losesData: true},
-	{name: "truncate", help: "any file of a stopped node is truncated", inject: truncateFile, needsSeveralNodes: true, losesData: true},
-	{name: "missing", help: "any file of a stopped node, or a whole store, is removed", inject: removeFile, needsSeveralNodes: true, losesData: true},
-	{name: "rollback", help: "a node's data directory, or a part of it, is replaced with an older copy", inject: rollBack, needsSeveralNodes: true, losesData: true},
+	{name: "torn", help: "a stopped node's newest write-ahead log is cut short or ends in garbage", inject: tornLog, minNodes: replicationFactor, losesData: true},
+	{name: "flip", help: "a byte is flipped in any file of a stopped node", inject: flipByte, minNodes: replicationFactor, losesData: true},
+	{name: "truncate", help: "any file of a stopped node is truncated", inject: truncateFile, minNodes: replicationFactor, losesData: true},
+	{name: "missing", help: "any file of a stopped node, or a whole store, is removed", inject: removeFile, minNodes: replicationFactor, losesData: true},
+	{name: "rollback", help: "a node's data directory, or a part of it, is replaced with an older copy", inject: rollBack, minNodes: replicationFactor, losesData: true},
 }
 
-// failureNamed looks up a failure by name.
-func failureNamed(name string) (failure, bool) {
-	for _, f := range failures {
+// failureNamed looks up a name in the lists.
+func failureNamed(name string, lists ...[]failure) (failure, bool) {
+	for _, f := range slices.Concat(lists...) {
 		if f.name == name {
 			return f, true
 		}
@@ -63,12 +71,26 @@ type injector struct {
 	tables []table         // the workloads' tables
 	maxGap time.Duration   // maximum time between two failures
 	victim *node           // the only node whose files are damaged
+	// autoSplit is true once the cluster adds partitions and Raft groups as soon as it has more nodes.
+	autoSplit bool
+
+	// newOperator returns a client for an operation, with the given stream of random numbers.
+	newOperator func(stream uint64) *client
+	operators   sync.WaitGroup
+	requests    atomic.Int32 // number of operators that are running
+	ledger      *ledger      // nil unless the run is a combination
+	backups     backupLog
 }
 
 // maxFailureGap is the maximum time between two failures in a long run.
 const maxFailureGap = 4 * time.Second
 
 func (s *injector) randomNode() *node { return s.nodes[s.rnd.IntN(len(s.nodes))] }
+
+// otherNode returns a random node other than n. The cluster must have one.
+func (s *injector) otherNode(n *node) *node {
+	return pick(s.rnd, slices.DeleteFunc(slices.Clone(s.nodes), func(other *node) bool { return other == n })...)
+}
 
 // randomNodes returns one random node, or sometimes two.
 func (s *injector) randomNodes() []*node {
@@ -108,7 +130,6 @@ func namesOf(nodes []*node) string {
 // run takes the cluster through the steps and then calls scaled. It injects random failures one at a time until the
 // run ends.
 func (s *injector) run(steps []scaleStep, scaled func()) {
-	s.victim = s.randomNode()
 	s.wait(s.maxGap/8, s.maxGap/2)
 	s.scale(steps)
 	scaled()
@@ -118,9 +139,11 @@ func (s *injector) run(steps []scaleStep, scaled func()) {
 }
 
 // injectOne injects a random failure.
-func (s *injector) injectOne() {
-	f := s.chosen[s.rnd.IntN(len(s.chosen))]
-	if f.needsSeveralNodes && len(s.nodes) < 2 {
+func (s *injector) injectOne() { s.perform(pick(s.rnd, s.chosen...)) }
+
+// perform injects a failure, unless the cluster is too small for it.
+func (s *injector) perform(f failure) {
+	if len(s.nodes) < f.minNodes {
 		return
 	}
 	s.counts[f.name]++

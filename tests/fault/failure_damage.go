@@ -11,6 +11,8 @@ import (
 	"path/filepath"
 	"slices"
 	"time"
+
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
 )
 
 // The failures in this file damage the data directory of a stopped node. All of them hit the same node during a run,
@@ -202,19 +204,20 @@ func (s *injector) damageVictim(unsafeVote bool, damage func() error) {
 // awaitRepaired waits until all nodes serve queries, and all replicas vote and hold the same data. It records a
 // violation and returns false if that takes longer than repairLimit.
 func (s *injector) awaitRepaired() bool {
-	var found []replicaStatus
-	var err error
 	for _, n := range s.nodes {
 		n.ensureServing()
 	}
-	for deadline := time.Now().Add(repairLimit); time.Now().Before(deadline); time.Sleep(100 * time.Millisecond) {
+	err := poll.Retry(repairLimit, func() error {
 		ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
-		found, err = replicas(ctx, s.victim)
-		cancel()
-		if err == nil && allResponded(found) && !slices.ContainsFunc(found, func(r replicaStatus) bool { return r.Error != "" }) {
-			return true
+		defer cancel()
+		found, err := replicas(ctx, s.victim)
+		if err != nil || !allResponded(found) || slices.ContainsFunc(found, func(r replicaStatus) bool { return r.Error != "" }) {
+			return fmt.Errorf("%v %+v", err, found)
 		}
+		return nil
+	})
+	if err != nil {
+		s.verdict.add(violation{where: s.victim.Name, what: fmt.Sprintf("the replicas are not repaired within %s: %v", repairLimit, err), text: s.victim.Log(25)})
 	}
-	s.verdict.add(violation{where: s.victim.Name, what: fmt.Sprintf("the replicas are not repaired within %s: %v %+v", repairLimit, err, found), text: s.victim.Log(25)})
-	return false
+	return err == nil
 }

@@ -34,17 +34,14 @@ func netsplit(s *injector) {
 			}
 		}
 	case 4: // cut only the link between two nodes
-		other := s.randomNode()
-		for other == isolated {
-			other = s.randomNode()
-		}
+		other := s.otherNode(isolated)
 		what = fmt.Sprintf("%s and %s cannot reach each other", isolated.Name, other.Name)
 		cut(isolated, other)
 		cut(other, isolated)
 	}
 	s.announce("netsplit: %s", what)
 	s.wait(300*time.Millisecond, 8*time.Second)
-	s.network.Heal(s.rnd.IntN(2) == 0)
+	s.healNetwork(s.rnd.IntN(2) == 0)
 }
 
 // slowNet delays the messages between some pairs of nodes.
@@ -59,5 +56,5 @@ func slowNet(s *injector) {
 		}
 	}
 	s.wait(time.Second, 6*time.Second)
-	s.network.Heal(false)
+	s.healNetwork(false)
 }

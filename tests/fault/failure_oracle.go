@@ -9,9 +9,9 @@ import (
 // every step of a move.
 func oracleLost(s *injector) {
 	leader := s.oracleLeader(s.randomNode())
-	other := s.randomNode()
-	for len(s.nodes) > 1 && other == leader {
-		other = s.randomNode()
+	other := leader
+	if len(s.nodes) > 1 {
+		other = s.otherNode(leader)
 	}
 	t := randomMovableTable(s.rnd, s.tables)
 	move := t.move(s.rnd)

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// The steps of moves and schema changes that the oracle's leader drives, under the names that internal/crashpoint
+// The steps of moves and schema changes that the oracle's leader drives, under the names that internal/testhooks/crashpoint
 // uses for them.
 var (
 	moveSteps         = []string{"Depart", "Arrive", "FinishBatch", "CleanUpMove", "RemoveCleanedUpMoves", "Discard"}
@@ -18,7 +18,7 @@ var (
 func failAtCrashPoint(s *injector) {
 	t := randomMovableTable(s.rnd, s.tables)
 	steps, sql := moveSteps, t.move(s.rnd)
-	if s.rnd.IntN(3) == 0 {
+	if s.rnd.IntN(3) == 0 && !t.longLocks {
 		steps, sql = schemaChangeSteps, fmt.Sprintf("ALTER TABLE %s ADD COLUMN IF NOT EXISTS step text", t.name)
 		if s.rnd.IntN(2) == 0 {
 			sql = fmt.Sprintf("ALTER TABLE %s DROP COLUMN IF EXISTS step", t.name)
@@ -26,23 +26,34 @@ func failAtCrashPoint(s *injector) {
 	}
 	how := []string{"kill", "stop"}[s.rnd.IntN(2)]
 	step := []string{"before", "after"}[s.rnd.IntN(2)] + " " + steps[s.rnd.IntN(len(steps))]
-	for _, n := range s.nodes {
-		n.allowExit(true)
-		n.setCrashPoint(how + " " + step)
-	}
+	s.armCrashPoint(how + " " + step)
 	asked := s.randomNode().execAsync(sql)
 	met := s.awaitCrashPoint(3 * time.Second)
 	if met != nil {
 		s.announce("%s %s, which leads the oracle, %s, during %s", how, met.Name, step, sql)
 		s.wait(50*time.Millisecond, 3*time.Second)
 	}
-	for _, n := range s.nodes {
-		n.setCrashPoint("")
-	}
+	s.armCrashPoint("")
 	<-asked
+	s.recoverFromCrashPoint()
+}
+
+// armCrashPoint sets the crash point of all nodes, including those that have yet to join. Any process may exit until
+// recoverFromCrashPoint has returned.
+func (s *injector) armCrashPoint(text string) {
+	s.crashing.Store(true)
+	for _, n := range s.all {
+		n.setCrashPoint(text)
+	}
+}
+
+// recoverFromCrashPoint restarts or resumes the nodes that have reached a crash point.
+func (s *injector) recoverFromCrashPoint() {
+	time.Sleep(300 * time.Millisecond) // a node may have just passed its crash point
 	for _, n := range s.nodes {
 		n.ensureServing()
 	}
+	s.crashing.Store(false)
 }
 
 // awaitCrashPoint waits for a node to reach the crash point and returns that node. It returns nil if no node does

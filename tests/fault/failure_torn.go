@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
 )
 
 // tornLog simulates a write that is torn by a power failure. It picks one of the victim's stores and damages the end
@@ -61,18 +63,18 @@ func (s *injector) awaitCaughtUp(down *node) bool {
 	if ask == down {
 		ask = s.nodes[1]
 	}
-	for deadline := time.Now().Add(30 * time.Second); time.Now().Before(deadline); time.Sleep(100 * time.Millisecond) {
+	return poll.Retry(30*time.Second, func() error {
 		ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+		defer cancel()
 		found, err := replicas(ctx, ask)
-		cancel()
 		if down != nil {
 			found = slices.DeleteFunc(found, func(r replicaStatus) bool { return r.Node == down.Name })
 		}
-		if err == nil && allResponded(found) {
-			return true
+		if err == nil && !allResponded(found) {
+			return errSilentReplicas
 		}
-	}
-	return false
+		return err
+	}) == nil
 }
 
 // replicaStatus is a row of ssmr.replicas.

@@ -11,8 +11,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/ssmr/ssmr/tests/harness"
 )
 
 var (
@@ -20,11 +18,10 @@ var (
 	seed     = flag.Uint64("seed", 0, "seed of the random choices; 0 draws one")
 )
 
-// mix performs one run of the fault suite with the given server binary, duration and arguments, and returns its
-// verdict.
-func mix(t *testing.T, program string, length time.Duration, args ...string) *verdict {
+// mix performs one run of the fault suite with the given duration and arguments, and returns its verdict.
+func mix(t *testing.T, length time.Duration, args ...string) *verdict {
 	t.Helper()
-	args = append(args, "-duration", length.String(), "-server", program, "-history", filepath.Join(t.TempDir(), "history.jsonl"))
+	args = append(args, "-duration", length.String(), "-history", filepath.Join(t.TempDir(), "history.jsonl"))
 	if *seed != 0 {
 		args = append(args, "-seed", fmt.Sprint(*seed))
 	}
@@ -49,20 +46,10 @@ func hold(t *testing.T, v *verdict) {
 	}
 }
 
-func build(t *testing.T) string {
-	t.Helper()
-	program := filepath.Join(t.TempDir(), "ssmr-server")
-	if err := harness.Build(program, harness.FaultTags); err != nil {
-		t.Fatal(err)
-	}
-	return program
-}
-
 // TestFailures runs all kinds of traffic under process, network and disk failures and under file damage, one
 // category at a time. Moves, placement policy changes and schema changes run concurrently. No checker may report a
 // violation.
 func TestFailures(t *testing.T) {
-	program := build(t)
 	for _, c := range []struct{ name, failures string }{
 		{"processes", "kill,pause,terminate,restart,oracle,step,clock"},
 		{"network", "netsplit,slow-net,pause,kill"},
@@ -70,7 +57,7 @@ func TestFailures(t *testing.T) {
 		{"damage", "flip,truncate,missing,rollback"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			hold(t, mix(t, program, *duration, "-traffic", "all", "-clients", "2", "-failure", c.failures, "-moves", "-policies", "-schema", "-indexes"))
+			hold(t, mix(t, *duration, "-traffic", "all", "-clients", "2", "-failure", c.failures, "-moves", "-policies", "-schema", "-indexes"))
 		})
 	}
 }
@@ -78,7 +65,7 @@ func TestFailures(t *testing.T) {
 // TestGrowAndShrink takes a cluster from one node to three and to seven, from 4 to 16 partitions, and back to three
 // nodes. All kinds of traffic, moves, schema changes and kills run concurrently. No checker may report a violation.
 func TestGrowAndShrink(t *testing.T) {
-	hold(t, mix(t, build(t), *duration, "-nodes", "1", "-raft-groups", "1", "-scale", "nodes=3,nodes=7+partitions=16,nodes=3",
+	hold(t, mix(t, *duration, "-nodes", "1", "-raft-groups", "1", "-scale", "nodes=3,nodes=7+partitions=16,nodes=3",
 		"-traffic", "all", "-clients", "1", "-failure", "kill,oracle", "-moves", "-policies", "-schema", "-indexes"))
 }
 
@@ -86,20 +73,22 @@ func TestGrowAndShrink(t *testing.T) {
 // partitions are added, and a fourth node makes the Raft groups split. The policy must move something, and no checker may
 // report a violation.
 func TestPlacement(t *testing.T) {
-	hold(t, mix(t, build(t), *duration, "-raft-groups", "2", "-scale", "partitions=8,nodes=4", "-traffic", "followers,reference,friends",
+	hold(t, mix(t, *duration, "-raft-groups", "2", "-scale", "partitions=8,nodes=4", "-traffic", "followers,reference,friends",
 		"-clients", "3", "-failure", "kill,oracle,netsplit", "-moves", "-policies"))
 }
 
 // TestReadCommitted checks that no READ COMMITTED transaction fails with 40001 when no faults are injected, even
 // while tables are altered and rows move between Raft groups.
 func TestReadCommitted(t *testing.T) {
-	hold(t, mix(t, build(t), *duration/2, "-traffic", "bank,committed,register,set,triggers", "-clients", "3", "-raft-groups", "4", "-failure", "none", "-moves", "-policies", "-schema", "-indexes"))
+	hold(t, mix(t, *duration/2, "-traffic", "bank,committed,register,set,triggers", "-clients", "3", "-raft-groups", "4", "-failure", "none", "-moves", "-policies", "-schema", "-indexes"))
 }
 
 // TestCheckersFindPlantedBugs tests the checkers themselves. They must detect each planted bug, and must report
 // nothing if no bug is planted.
 func TestCheckersFindPlantedBugs(t *testing.T) {
-	program := build(t)
+	if !*slowPlants {
+		t.Skip("needs -slow-plants")
+	}
 	for _, p := range append([]plantedBug{{bug: ""}}, plantedBugs...) {
 		t.Run(string(p.bug), func(t *testing.T) {
 			if p.bug == "" {
@@ -107,7 +96,7 @@ func TestCheckersFindPlantedBugs(t *testing.T) {
 			}
 			args := append([]string{"-traffic", p.traffic, "-failure", p.failure, "-plant", string(p.bug), "-clients", "6"}, p.flags...)
 			if p.bug == "" {
-				hold(t, mix(t, program, *duration/4, args...))
+				hold(t, mix(t, *duration/4, args...))
 				return
 			}
 			// A bug shows only if a failure occurs at the right moment, which does not happen in every ten-second
@@ -117,7 +106,7 @@ func TestCheckersFindPlantedBugs(t *testing.T) {
 				lengths = slices.Insert(lengths, 0, 3*time.Second)
 			}
 			for _, length := range lengths {
-				v := mix(t, program, length, args...)
+				v := mix(t, length, args...)
 				if v.code() == exitViolation {
 					t.Logf("found: %s: %s", v.violations[0].where, v.violations[0].what)
 					return

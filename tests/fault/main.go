@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ssmr/ssmr/tests/harness"
+	"github.com/ssmr/ssmr/tests/lib/harness"
 )
 
 func main() {
@@ -21,28 +21,45 @@ func main() {
 		}
 		os.Exit(exitInconclusive)
 	}
-	program := harness.NewStandaloneReporter("fault")
-	verdict, err := start(cfg, program, func(format string, args ...any) { fmt.Printf(format+"\n", args...) })
-	if err != nil {
-		program.Fatal(err)
+	if cfg.soak > 0 {
+		os.Exit(soak(cfg, os.Args[1:]))
 	}
-	verdict.print(os.Stdout)
-	if verdict.code() != exitOK {
+	os.Exit(runAndPrint(cfg))
+}
+
+// runAndPrint performs one run, prints its verdict and returns the exit code.
+func runAndPrint(cfg config) int {
+	program := harness.NewStandaloneReporter("fault")
+	defer program.Finish()
+	v, err := start(cfg, program, func(format string, args ...any) { fmt.Printf(format+"\n", args...) })
+	if err != nil {
+		v = &verdict{}
+		v.markInconclusive("%v", err)
+	}
+	v.print(os.Stdout)
+	if v.code() != exitOK {
 		fmt.Printf("seed %d; history: %s\n", cfg.seed, cfg.history)
+		if cfg.combination != nil {
+			fmt.Println("to repeat: go run ./tests/fault", cfg.combination)
+		}
 		if cfg.keep {
 			program.Keep()
 		}
 	}
-	program.Finish()
-	os.Exit(verdict.code())
+	return v.code()
 }
 
 // parse builds a config from the command-line arguments.
 func parse(args []string, w io.Writer) (config, error) {
 	var cfg config
-	var traffic, chosen, scale string
+	var traffic, chosen, scale, fixed, sequence string
+	var combine bool
 	flags := flag.NewFlagSet("fault", flag.ContinueOnError)
 	flags.SetOutput(w)
+	flags.BoolVar(&combine, "combination", false, "derive the cluster, the workloads and a sequence of operations and failures from the seed")
+	flags.StringVar(&fixed, "choose", "", "with -combination, options that the seed does not choose, such as nodes=4,triggers,plugin=0,others=0")
+	flags.StringVar(&sequence, "sequence", "", "with -combination, comma-separated operations and failures in place of the seed's")
+	flags.DurationVar(&cfg.soak, "soak", 0, "run combinations with consecutive seeds for this long")
 	flags.StringVar(&traffic, "traffic", "all", "comma-separated workloads, or all")
 	flags.StringVar(&chosen, "failure", "kill,pause,netsplit", "comma-separated kinds of failure, or all, or none")
 	flags.DurationVar(&cfg.duration, "duration", time.Minute, "length of the run, excluding startup and the final checks")
@@ -51,10 +68,9 @@ func parse(args []string, w io.Writer) (config, error) {
 	flags.StringVar(&scale, "scale", "", "comma-separated sizes that the cluster reaches in turn, such as nodes=7+partitions=16,nodes=3; the run lasts until it has")
 	flags.IntVar(&cfg.groups, "raft-groups", 0, "number of Raft groups that the four partitions share, 1 to 4; 0 uses 1 for odd seeds and 4 for even seeds")
 	flags.IntVar(&cfg.clients, "clients", 4, "number of clients per workload")
-	flags.StringVar(&cfg.program, "server", "", "path of an ssmr-server built with -tags fault; if empty, one is built")
+	flags.StringVar(&cfg.program, "server", "", "path of an ssmr-server built with -tags fault,planted; if empty, one is built")
 	flags.StringVar(&cfg.oldProgram, "old-server", "", "path of an ssmr-server of the previous format version, which every second node then runs")
-	flags.StringVar(&cfg.tags, "tags", "", "build tags in addition to fault")
-	flags.StringVar(&cfg.plant, "plant", "", "bug to plant in the server: "+plantNames())
+	flags.StringVar(&cfg.plant, "plant", "", "bug of internal/testhooks/planted to plant in the server, such as "+plantNames())
 	flags.StringVar(&cfg.history, "history", "", "path of the history file; if empty, one is created in the temporary directory")
 	flags.BoolVar(&cfg.keep, "keep", false, "keep the nodes' data directories and logs after a violation")
 	with := make(map[string]*bool)
@@ -92,12 +108,14 @@ func parse(args []string, w io.Writer) (config, error) {
 	default:
 		cfg.groups = 1
 	}
-	if cfg.plant != "" && cfg.program == "" {
-		cfg.tags = strings.Trim(cfg.tags+",planted", ",")
-	}
 	if cfg.history == "" {
 		cfg.history = filepath.Join(os.TempDir(), fmt.Sprintf("ssmr-fault-%d-%d.jsonl", cfg.seed, os.Getpid()))
 	}
+	if combine || cfg.soak > 0 {
+		err = cfg.drawCombination(fixed, sequence)
+		return cfg, err
+	}
+	cfg.partitions, cfg.spare = partitions, joiningNodes(cfg.scale, cfg.nodes)
 	return cfg, cfg.choose(traffic, chosen)
 }
 
@@ -122,7 +140,7 @@ func (cfg *config) choose(traffic, chosen string) error {
 		return nil
 	}
 	for name := range strings.SplitSeq(chosen, ",") {
-		f, ok := failureNamed(name)
+		f, ok := failureNamed(name, failures)
 		if !ok {
 			return fmt.Errorf("unknown failure %q", name)
 		}
@@ -137,10 +155,10 @@ func (cfg *config) choose(traffic, chosen string) error {
 // checkFailure returns an error if a failure cannot be injected into the configured cluster.
 func (cfg *config) checkFailure(f failure) error {
 	switch {
-	case f.losesData && len(cfg.scale) > 0:
+	case (f.losesData || f.name == "stall") && len(cfg.scale) > 0:
 		return fmt.Errorf("failure %s cannot be combined with -scale", f.name)
-	case f.needsSeveralNodes && cfg.nodes+joiningNodes(cfg.scale, cfg.nodes) < 2:
-		return fmt.Errorf("failure %s needs several nodes", f.name)
+	case cfg.nodes+cfg.spare < f.minNodes:
+		return fmt.Errorf("failure %s needs %d nodes", f.name, f.minNodes)
 	}
 	return nil
 }
@@ -164,5 +182,9 @@ func usage(flags *flag.FlagSet) {
 	fmt.Fprintln(w, "\nfailures:")
 	for _, f := range failures {
 		fmt.Fprintf(w, "  %-11s %s\n", f.name, f.help)
+	}
+	fmt.Fprintln(w, "\nfurther steps for -sequence:")
+	for _, f := range slices.Concat(operations, crashes) {
+		fmt.Fprintf(w, "  %-26s %s\n", f.name, f.help)
 	}
 }

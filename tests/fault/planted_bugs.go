@@ -1,6 +1,6 @@
 package main
 
-import "github.com/ssmr/ssmr/internal/planted"
+import "github.com/ssmr/ssmr/internal/testhooks/planted"
 
 // plantedBug is a deliberate bug that can be enabled in a binary built with the tag planted, together with the
 // workloads and failures that expose it.

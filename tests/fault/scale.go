@@ -59,41 +59,54 @@ func (s *injector) scale(steps []scaleStep) {
 		if s.verdict.code() == exitViolation {
 			return
 		}
-		began := time.Now()
-		members := s.nodes
+		began, members := time.Now(), s.nodes
 		requests := s.beginStep(step)
-		seen, progressed := make(map[string]bool), began
-		for obstacle := "it has not begun"; obstacle != ""; {
-			if !seen[obstacle] {
-				seen[obstacle], progressed = true, time.Now()
-			}
-			switch {
-			case s.verdict.code() == exitViolation:
-				return
-			case time.Since(progressed) > scaleStallLimit, time.Since(began) > scaleStepLimit:
-				s.verdict.addf("scale", "the step to %+v has not finished after %s: %s", step, time.Since(began).Round(time.Second), obstacle)
-				return
-			}
+		if !s.awaitState(func() string {
 			requests = slices.DeleteFunc(requests, func(sql string) bool { return s.request(members, sql) })
 			if len(s.chosen) > 0 && time.Since(began) < scaleFailurePeriod {
 				s.wait(time.Millisecond, s.maxGap/2)
 				s.injectOne()
 			}
-			s.wait(200*time.Millisecond, 500*time.Millisecond)
 			if len(requests) > 0 {
-				obstacle = "the cluster has not accepted " + requests[0]
-			} else {
-				obstacle = s.stepObstacle(members, step)
+				return "the cluster has not accepted " + requests[0]
 			}
+			return s.stepObstacle(members, step)
+		}) {
+			return
 		}
-		for _, n := range s.nodes {
-			if n.leaving.Load() {
-				n.kill() // it may have been down when it was removed
-			}
-		}
-		s.nodes = staying(s.nodes)
+		s.forgetRemovedNodes()
 		s.announce("the cluster has %d nodes and %d partitions after %s", len(s.nodes), s.partitions.Load(), time.Since(began).Round(time.Second))
 	}
+}
+
+// awaitState polls until obstacle returns "". It records a violation if the obstacle stops changing, and returns false
+// after any violation.
+func (s *injector) awaitState(obstacle func() string) bool {
+	began := time.Now()
+	seen, progressed := make(map[string]bool), began
+	for ; s.verdict.code() != exitViolation; time.Sleep(300 * time.Millisecond) {
+		current := obstacle()
+		if current == "" {
+			return true
+		}
+		if !seen[current] {
+			seen[current], progressed = true, time.Now()
+		}
+		if time.Since(progressed) > scaleStallLimit || time.Since(began) > scaleStepLimit {
+			s.verdict.addf("scale", "the cluster has not finished its work after %s: %s", time.Since(began).Round(time.Second), current)
+		}
+	}
+	return false
+}
+
+// forgetRemovedNodes drops the decommissioned nodes, after the cluster has removed them.
+func (s *injector) forgetRemovedNodes() {
+	for _, n := range s.nodes {
+		if n.leaving.Load() {
+			n.kill() // it may have been down when it was removed
+		}
+	}
+	s.nodes = staying(s.nodes)
 }
 
 // beginStep starts the nodes that a step adds, and returns the statements that request the rest of it.
@@ -170,9 +183,15 @@ func (s *injector) stepObstacle(members []*node, step scaleStep) string {
 		return describeError(err)
 	}
 	s.partitions.Store(max(s.partitions.Load(), int64(partitions)))
-	// Every node must have a replica. A cluster that has outgrown its replication factor must also have split its Raft
-	// groups until each node can lead one.
-	if nodes := len(staying(s.nodes)); !settled || listed != nodes || used != nodes || partitions < step.partitions || nodes > 3 && groups < nodes {
+	// With automatic splits, every node must have a replica. A cluster that has outgrown its replication factor must also
+	// have split its Raft groups until each node can lead one.
+	nodes := len(staying(s.nodes))
+	spread := used == nodes && (nodes <= replicationFactor || groups >= nodes)
+	minUsed := min(nodes, replicationFactor)
+	if nodes < replicationFactor { // a Raft group does not grow to two replicas
+		minUsed, spread = 1, true
+	}
+	if !settled || listed != nodes || used < minUsed || partitions < step.partitions || s.autoSplit && !spread {
 		return fmt.Sprintf("%d nodes, of which %d have replicas; %d partitions in %d Raft groups; operations: %s", listed, used, partitions, groups, operations)
 	}
 	return ""

@@ -11,7 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// partitions is the number of partitions that the test cluster starts with.
+// partitions is the number of partitions that the test cluster starts with, except in a combination.
 const partitions = 4
 
 // traffic is a workload together with its invariants. Clients call step concurrently. All other methods are called
@@ -56,6 +56,8 @@ type table struct {
 	replicated bool
 	// rebalanced is true if the policy moves the placement groups. Background tasks neither pin them nor change the policy.
 	rebalanced bool
+	// longLocks is true if transactions lock rows for a long time. A schema change would block all other clients.
+	longLocks bool
 	// compositeKey is true if the primary key has more columns than id.
 	compositeKey bool
 	partitions   *atomic.Int64 // see testCluster.partitions
@@ -71,8 +73,14 @@ func randomMovableTable(rnd *rand.Rand, tables []table) table {
 }
 
 // move returns a statement that moves a few random rows to a random partition.
-func (t table) move(rnd *rand.Rand) string {
-	sql := fmt.Sprintf("MOVE %s WHERE %s TO PARTITION %d", t.moveTarget(), t.randomPredicate(rnd), 1+rnd.Int64N(t.partitions.Load()))
+func (t table) move(rnd *rand.Rand) string { return t.moveWhere(rnd, t.randomPredicate(rnd)) }
+
+// moveColumn returns the column by which a MOVE statement selects rows or placement groups.
+func (t table) moveColumn() string { return cmp.Or(t.group, "id") }
+
+// moveWhere returns a statement that moves the matching rows to a random partition.
+func (t table) moveWhere(rnd *rand.Rand, condition string) string {
+	sql := fmt.Sprintf("MOVE %s WHERE %s TO PARTITION %d", t.moveTarget(), condition, 1+rnd.Int64N(t.partitions.Load()))
 	if t.rebalanced {
 		sql += " NO PIN"
 	}
@@ -89,7 +97,7 @@ func (t table) moveTarget() string {
 
 // randomPredicate returns a WHERE condition that matches a few random rows.
 func (t table) randomPredicate(rnd *rand.Rand) string {
-	key, column := t.key(rnd), cmp.Or(t.group, "id")
+	key, column := t.key(rnd), t.moveColumn()
 	if rnd.IntN(4) > 0 {
 		return fmt.Sprintf("%s = %d", column, key)
 	}
@@ -134,7 +142,7 @@ var trafficKinds = []trafficKind{
 	{"constraints", "unique constraints and foreign keys on rows in placement groups; every read satisfies them", func() traffic { return newConstraints() }, true},
 	{"rooms", "UPDATE and upsert move rows between placement groups; each row is in one, and each change is applied once", func() traffic { return newRooms() }, true},
 	{"friends", "transfers within teams, which the policy colocate moves together; each team's sum is constant", func() traffic { return newFriends() }, true},
-	{"followers", "inserts, re-parenting and cascading deletes of rows that follow their parents; no orphan, no duplicate, each row with its parent", func() traffic { return newFollowers() }, true},
+	{"followers", "inserts, re-parenting and cascading deletes of rows that follow their parents; no orphan, no duplicate, each row with its parent", func() traffic { return newFollowingTraffic() }, true},
 	{"orders", "customers with unique e-mail addresses, orders, order lines and indexes; every read is consistent", func() traffic { return newOrders() }, true},
 	{"reference", "writes of replicated tables, reads of their copies and foreign keys to them; no copy is stale", func() traffic { return newReference() }, true},
 	{"triggers", "writes whose triggers keep a counter and an audit table; both agree with the rows in every read", func() traffic { return newTriggers() }, true},

@@ -11,7 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"github.com/ssmr/ssmr/tests/checker"
+	"github.com/ssmr/ssmr/tests/lib/checker"
 )
 
 const listKeys = 10

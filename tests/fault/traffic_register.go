@@ -10,7 +10,7 @@ import (
 	"github.com/anishathalye/porcupine"
 	"github.com/jackc/pgx/v5"
 
-	"github.com/ssmr/ssmr/tests/linearizability"
+	"github.com/ssmr/ssmr/tests/lib/linearizability"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"sync/atomic"
 
-	"github.com/ssmr/ssmr/tests/checker"
+	"github.com/ssmr/ssmr/tests/lib/checker"
 )
 
 const valueKeys = 8

@@ -5,8 +5,8 @@ import (
 	"fmt"
 
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/tests/checker"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/tests/lib/checker"
 )
 
 // errGivenUp ends a statement that has taken too long. The statement had no effect.

@@ -34,7 +34,7 @@
 //   - Each object is in at most one partition, and local indexes match their objects.
 //   - The constraints in constraint.go hold: orders and unique index entries correspond one to one, and each line
 //     has its order.
-//   - Followers (follower.go) are in one placement group, that of their parent, however often they are re-parented.
+//   - Following rows (following.go) are in one placement group, that of their parent, however often they are re-parented.
 //   - All copies of the reference table are equal, and no read of a copy is stale (reference_table.go).
 //   - Everything finishes after the faults end: no statement hangs, no transaction stays prepared, no lock is held,
 //     and no outgoing move remains.

@@ -123,8 +123,8 @@ func (p *plan) validate() error {
 	if p.Related < 0 || p.Related > 0 && p.Related+numRelatedKeys > len(p.Keys) {
 		return fmt.Errorf("related keys starting at %d do not fit into %d keys", p.Related, len(p.Keys))
 	}
-	if p.Followers < 0 || p.Followers > 0 && p.Followers+numFollowerKeys > len(p.Keys) {
-		return fmt.Errorf("followers starting at %d do not fit into %d keys", p.Followers, len(p.Keys))
+	if p.Following < 0 || p.Following > 0 && p.Following+numFollowingKeys > len(p.Keys) {
+		return fmt.Errorf("following rows starting at %d do not fit into %d keys", p.Following, len(p.Keys))
 	}
 	for i := range p.Clients {
 		if n := p.Clients[i].Node; n < 0 || n >= p.Nodes {
@@ -139,7 +139,7 @@ func (p *plan) validate() error {
 					return fmt.Errorf("client %d: invalid operation %+v on the reference table", i, o)
 				}
 				if o.Key < 0 || o.Key >= len(p.Keys) || o.To < 0 || o.To > p.Partitions+p.SlotSplits || o.Label < 0 || o.Label >= labels || t.Way == wayRelated && p.Related == 0 ||
-					t.Way == wayFollower && (p.Followers == 0 || o.Key < p.Followers) {
+					t.Way == wayFollowing && (p.Following == 0 || o.Key < p.Following) {
 					return fmt.Errorf("client %d: invalid operation %+v", i, o)
 				}
 			}

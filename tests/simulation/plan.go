@@ -33,8 +33,8 @@ type plan struct {
 	Group int `json:"group,omitempty"`
 	// Related is the first key of the objects that are related by constraints, or 0 if the plan has no such objects.
 	Related int `json:"related,omitempty"`
-	// Followers is the first key of the rows that follow their parents, or 0 if the plan has no such rows.
-	Followers int `json:"followers,omitempty"`
+	// Following is the first key of the rows that follow their parents, or 0 if the plan has no such rows.
+	Following int `json:"followers,omitempty"`
 	// SlotSplits is the number of partitions that the cluster adds, starting at SlotSplitAt microseconds.
 	SlotSplits  int   `json:"slotSplits,omitempty"`
 	SlotSplitAt int64 `json:"slotSplitAt,omitempty"`
@@ -79,7 +79,7 @@ const (
 	wayRollback  transactionKind = "rollback"  // BEGIN, statements, ROLLBACK
 	wayScanWrite transactionKind = "scanwrite" // BEGIN, a scan, writes, COMMIT
 	wayRelated   transactionKind = "related"   // changes an order or a line and enforces the constraints
-	wayFollower  transactionKind = "follower"  // inserts, deletes, re-parents or reads followers
+	wayFollowing transactionKind = "follower"  // inserts, deletes, re-parents or reads following rows
 	wayMove      transactionKind = "move"      // moves objects; not a transaction
 
 	wayWriteCopies transactionKind = "writecopies" // writes rows of the reference table and all their copies
@@ -181,7 +181,7 @@ func newPlan(seed uint64) *plan {
 	}
 	p.addRaftGroupSplits()
 	p.addBatchedGroupMoves()
-	p.addFollowerOps()
+	p.addFollowingOps()
 	p.addReferenceTable()
 	return p
 }

@@ -5,8 +5,8 @@ import (
 	"math/rand/v2"
 
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/planted"
 	"github.com/ssmr/ssmr/internal/storage"
+	"github.com/ssmr/ssmr/internal/testhooks/planted"
 )
 
 // A split gives a partition to a new Raft group on the same nodes. The parent keeps running, with an empty log, because

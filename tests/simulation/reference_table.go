@@ -6,10 +6,10 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/partitions/state"
-	"github.com/ssmr/ssmr/tests/checker"
+	"github.com/ssmr/ssmr/tests/lib/checker"
 )
 
 // referenceKeys is the number of rows that the reference table can have. They are separate from plan.Keys.

@@ -12,7 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/storage"
 	oraclestate "github.com/ssmr/ssmr/oracle/state"
 	"github.com/ssmr/ssmr/partitions/state"
-	"github.com/ssmr/ssmr/tests/checker"
+	"github.com/ssmr/ssmr/tests/lib/checker"
 )
 
 // runResult is the result of one simulation run.
@@ -191,7 +191,7 @@ func (w *world) check() {
 	w.checkLocks()
 	final := w.checkSingleCopy()
 	w.checkConstraints(final)
-	w.checkFollowers(final)
+	w.checkFollowingRows(final)
 	w.checkReferenceTable()
 	if w.failure != nil {
 		return

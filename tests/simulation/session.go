@@ -72,8 +72,8 @@ func (s *session) statements(t *task, plan *transactionPlan) error {
 	if plan.Way == wayRelated {
 		return s.runConstrained(t, plan)
 	}
-	if plan.Way == wayFollower {
-		return s.runFollower(t, plan)
+	if plan.Way == wayFollowing {
+		return s.runOnFollowingRows(t, plan)
 	}
 	if plan.Way == wayScanWrite {
 		if err := s.scan(t, plan.Ops[0].Key); err != nil {

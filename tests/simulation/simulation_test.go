@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ssmr/ssmr/tests/checker"
+	"github.com/ssmr/ssmr/tests/lib/checker"
 )
 
 // TestRegressions replays the plans in testdata, each of which once exposed a bug.

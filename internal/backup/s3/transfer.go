@@ -13,7 +13,7 @@ import (
 
 	"github.com/minio/minio-go/v7"
 
-	"github.com/ssmr/ssmr/internal/backoff"
+	"github.com/ssmr/ssmr/internal/lib/backoff"
 )
 
 const (

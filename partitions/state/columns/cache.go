@@ -5,8 +5,8 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/datum"
 )
 
 const (

@@ -3,8 +3,8 @@ package columns
 import (
 	"testing"
 
-	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/datum"
 )
 
 func id(table object.TableID, key string) object.ID { return object.NewID(table, []byte(key)) }

@@ -3,9 +3,9 @@ package compute
 import (
 	"slices"
 
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
-	"github.com/ssmr/ssmr/internal/expr/aggfn"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/expr/aggfn"
 )
 
 // hashAggregator holds the GROUP BY groups of a read, indexed by their encoded keys and listed in order of first

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/sql/datum"
 )
 
 // ResultBuilder turns the objects that a read has selected into result rows: one per object, the first N in a sort

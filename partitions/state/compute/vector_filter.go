@@ -4,8 +4,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
 )
 
 // FilterConjunct is one AND term of a filter. It is evaluated for a whole batch of rows before the next term is.

@@ -1,7 +1,7 @@
 // Package locks implements a partition's replicated lock table and the queue of commands that wait for locks.
 //
 // These locks are derived from the log, so every replica has the same ones. They belong to transactions that are
-// prepared or are being prepared. (Package internal/rowlocks is different: it holds row locks that exist only in the
+// prepared or are being prepared. (Package internal/coordination/rowlocks is different: it holds row locks that exist only in the
 // leader's memory.)
 //
 // The apply goroutine owns the Table. It computes the locks that a command needs, and queues the command if they

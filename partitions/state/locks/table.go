@@ -6,7 +6,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/planted"
+	"github.com/ssmr/ssmr/internal/testhooks/planted"
 )
 
 // Table tracks the held locks and their waiters. The apply goroutine owns it and reads it without locking, but

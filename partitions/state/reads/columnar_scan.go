@@ -4,8 +4,9 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/testhooks/inject"
 	"github.com/ssmr/ssmr/partitions/state/columns"
 	"github.com/ssmr/ssmr/partitions/state/compute"
 	"github.com/ssmr/ssmr/partitions/state/stored"
@@ -48,7 +49,7 @@ func (q *Query) startColumns(presorted int) error {
 		return 2*needed <= q.t.Columns || p.Filter != nil && needed < q.t.Columns
 	}
 	switch {
-	case p.NeededEnd > q.t.Columns || q.joins != nil || !q.isPlainFullScan() || q.m.ObjectCount(q.read.Table) < minColumnarObjects,
+	case p.NeededEnd > q.t.Columns || q.joins != nil || !q.isPlainFullScan() || q.m.ObjectCount(q.read.Table) < inject.Shrink(inject.ColumnCache, minColumnarObjects, int64(8)),
 		first && presorted > 0,
 		!first && !aggregates && (q.read.Limit >= 0 && !p.Distinct || !few()):
 		return nil

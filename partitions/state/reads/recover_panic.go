@@ -3,7 +3,7 @@ package reads
 import (
 	"runtime/debug"
 
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 )
 
 // recoverPanic, when deferred, turns a panic during expression evaluation into a statement error instead of a

@@ -3,8 +3,8 @@ package reads
 import (
 	"slices"
 
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
 )
 
 // presortedTerms returns the number of leading ORDER BY terms that scanning in key order already satisfies. Primary

@@ -4,8 +4,8 @@ import (
 	"maps"
 
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/lib/persistent"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/persistent"
 )
 
 // Schema holds a partition's metadata: tables, hash slots and the version floor. It is immutable once published, so

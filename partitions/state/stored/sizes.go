@@ -3,9 +3,9 @@ package stored
 import (
 	"encoding/binary"
 
+	"github.com/ssmr/ssmr/internal/lib/wire"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage"
-	"github.com/ssmr/ssmr/internal/wire"
 )
 
 // Size is the amount of a table's data in one partition.

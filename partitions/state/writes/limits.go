@@ -1,6 +1,9 @@
 package writes
 
-import "github.com/ssmr/ssmr/internal/object"
+import (
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/testhooks/inject"
+)
 
 // Limits on a single Write. They affect the result of replaying the log, so changing one requires a new kind of
 // command.
@@ -38,7 +41,7 @@ type ResourceUsage struct {
 
 // limitReached reports whether a Write over spans must stop.
 func (s *ResourceUsage) limitReached() bool {
-	if s.OnLeader && (s.changed >= maxLeaderStepChanges || s.bytes+s.KeyBytes >= maxLeaderStepBytes) {
+	if s.OnLeader && (s.changed >= inject.Shrink(inject.LeaderEvaluation, maxLeaderStepChanges, 16) || s.bytes+s.KeyBytes >= maxLeaderStepBytes) {
 		return true
 	}
 	return s.scanned >= maxSpanScanned || s.scannedBytes >= maxSpanScannedBytes || s.changed >= MaxSpanChanges ||

@@ -7,6 +7,7 @@
 //   - Split divides a query string into statements.
 //   - TakeFingerprint extracts the literals, so that similar statements can share a plan.
 //   - Normalize and Redact prepare a statement for statistics and logs.
+//   - Reprint prints a stored definition for a dump.
 //   - EstimateMemory predicts the memory needed to parse and plan a statement.
 //
 // All functions are pure and safe for concurrent use. Those that take a context return soon after it is canceled,

@@ -1,6 +1,6 @@
 package lexer
 
-import "github.com/ssmr/ssmr/internal/pgerror"
+import "github.com/ssmr/ssmr/internal/sql/pgerror"
 
 // Limits on a statement. Exceeding MaxDepth fails with SQLSTATE 54001, and exceeding MaxText or MaxTokens fails
 // with 54000.

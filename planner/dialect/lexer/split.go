@@ -5,7 +5,7 @@ import (
 	"context"
 	"strings"
 
-	"github.com/ssmr/ssmr/internal/session"
+	"github.com/ssmr/ssmr/internal/sql/session"
 )
 
 // Split divides a query string into statements at the semicolons outside BEGIN ATOMIC, and drops empty statements. It

@@ -4,8 +4,8 @@ import (
 	"context"
 	"strings"
 
-	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/timeslice"
+	"github.com/ssmr/ssmr/internal/resource/timeslice"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 )
 
 // Tokens returns the tokens of text, without a final token of kind KindEnd. Comments and white space are not tokens.

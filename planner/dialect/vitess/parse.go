@@ -4,7 +4,7 @@ import (
 	"errors"
 	"sync"
 
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"vitess.io/vitess/go/vt/sqlparser"
 )
 

@@ -73,3 +73,7 @@ func WithGracePeriod(ctx context.Context, by time.Duration) (context.Context, co
 	})
 	return longer, func() { stop(); cancel() }
 }
+
+// MaxPresized limits the initial capacity of maps. A map grows in small steps, but its initial allocation is one
+// uninterruptible step.
+const MaxPresized = 1 << 14

@@ -9,10 +9,10 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/expr"
-	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/resource/memory"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/execute/operator"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -88,11 +88,11 @@ type Statement struct {
 
 // Source reads the rows that a MOVE selects.
 type Source interface {
-	// Read returns the rows of m's pushed-down expression. Each row has an extra last column with its current
-	// partition. Key ranges are searched only in the partitions listed in parts, and Read may modify that slice.
+	// ReadForMove returns the rows of m's pushed-down expression. Each row has an extra last column with its current
+	// partition. Key ranges are searched only in the partitions listed in parts, and the call may modify that slice.
 	// Rows that are read by key are charged to the reservation held.
 	// layout is the catalog.Snapshot.Layout from which the partitions were listed.
-	Read(m *plan.Move, objects plan.ResolvedKeys, parts []object.PartitionID, layout object.PartitionID, held *memory.Reservation) (operator.Rows, error)
+	ReadForMove(m *plan.Move, objects plan.ResolvedKeys, parts []object.PartitionID, layout object.PartitionID, held *memory.Reservation) (operator.Rows, error)
 	// ReleaseSnapshot makes later reads see the latest state, instead of the snapshot of the statement's subqueries.
 	ReleaseSnapshot()
 }

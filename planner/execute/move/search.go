@@ -6,10 +6,10 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/resource/memory"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/execute/operator"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -126,7 +126,7 @@ func (s *searcher) gather(ctx context.Context, objects plan.ResolvedKeys) error 
 			parts = append(parts, id)
 		}
 	}
-	input, err := s.st.Source.Read(s.m, objects, parts, s.snap.Layout(), &s.memory)
+	input, err := s.st.Source.ReadForMove(s.m, objects, parts, s.snap.Layout(), &s.memory)
 	if err != nil {
 		return err
 	}

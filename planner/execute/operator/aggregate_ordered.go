@@ -4,10 +4,10 @@ import (
 	"context"
 
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
-	"github.com/ssmr/ssmr/internal/expr/aggfn"
-	"github.com/ssmr/ssmr/internal/spill"
+	"github.com/ssmr/ssmr/internal/resource/spill"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/expr/aggfn"
 )
 
 // orderedInput is the spilled input of one ordered aggregate. Its runs are sorted by group index and then by the
@@ -38,7 +38,7 @@ func (r *aggregateRows) spillInputs(ctx context.Context) error {
 		g.size = max(g.accumulatorSize(), accumulatorBytes*int64(len(g.accs)))
 		r.unspillable += g.size - accumulatorBytes*int64(len(g.accs))
 	}
-	return r.states.ReserveWithinLimit(ctx, min(r.unspillable-r.states.used, 0))
+	return r.states.Reserve(ctx, min(r.unspillable-r.states.used, 0))
 }
 
 func (r *aggregateRows) spillInput(in *orderedInput, aggregate int) error {

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"math"
 
-	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/sql/datum"
 )
 
 const (

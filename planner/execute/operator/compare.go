@@ -2,7 +2,7 @@ package operator
 
 import (
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/sql/datum"
 )
 
 // Compare compares two rows by the sort keys in order.

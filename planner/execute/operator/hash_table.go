@@ -3,8 +3,8 @@ package operator
 import (
 	"context"
 
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/timeslice"
+	"github.com/ssmr/ssmr/internal/resource/timeslice"
+	"github.com/ssmr/ssmr/internal/sql/datum"
 )
 
 // hashTable is a hash table of rows, keyed by their leading columns. NULLs compare equal, as they do for DISTINCT.

@@ -3,10 +3,10 @@ package operator
 import (
 	"context"
 
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
-	"github.com/ssmr/ssmr/internal/memory"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/resource/memory"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 )
 
 // Memory is one operator's memory account. It enforces work_mem and charges the execution's memory.
@@ -151,7 +151,7 @@ type outputRow struct {
 }
 
 func (r *Runtime) newOutputRow(width int) (outputRow, error) {
-	out := outputRow{memory: r.Memory("A row")}
+	out := outputRow{memory: Memory{what: "A row", limit: r.WorkMem, held: r.Held}}
 	if ctx := r.Context(); ctx.Err() != nil {
 		return out, context.Cause(ctx)
 	}

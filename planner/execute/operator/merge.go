@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/sql/datum"
 )
 
 // mergeRows merges sorted streams. Equal rows are returned in the order of their streams.

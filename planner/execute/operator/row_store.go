@@ -4,8 +4,8 @@ import (
 	"context"
 	"sort"
 
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/spill"
+	"github.com/ssmr/ssmr/internal/resource/spill"
+	"github.com/ssmr/ssmr/internal/sql/datum"
 )
 
 // rowStore stores rows in insertion order and allows random access, like PostgreSQL's tuplestore. Rows stay in

@@ -3,7 +3,7 @@ package operator
 import (
 	"context"
 
-	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/sql/datum"
 )
 
 // Rows is a pull-based stream of rows. It is not safe for concurrent use.

@@ -6,10 +6,11 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
-	"github.com/ssmr/ssmr/internal/memory"
-	"github.com/ssmr/ssmr/internal/spill"
+	"github.com/ssmr/ssmr/internal/resource/memory"
+	"github.com/ssmr/ssmr/internal/resource/spill"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/testhooks/inject"
 	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/routine"
 )
@@ -190,14 +191,14 @@ func (r *Runtime) Sort(input Rows, order []command.SortKey, first int64) Rows {
 
 // Memory returns a new memory account for one operator. The argument what names the operator in errors.
 func (r *Runtime) Memory(what string) Memory {
-	return Memory{what: what, limit: r.WorkMem, held: r.Held, canSpill: r.Disk != nil}
+	return Memory{what: what, limit: inject.Shrink(inject.WorkMem, r.WorkMem, 512), held: r.Held, canSpill: r.Disk != nil}
 }
 
 // stateMemory returns a memory account for operator state that cannot spill, such as accumulators.
 func (r *Runtime) stateMemory(what string) Memory {
 	m := r.Memory(what)
 	if m.canSpill {
-		m.limit = max(m.limit, minSpillBytes)
+		m.limit = max(m.limit, inject.Shrink(inject.WorkMem, int64(minSpillBytes), 0))
 	}
 	return m
 }

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/sql/datum"
 )
 
 // SortFirst returns the first count rows of input in sorted order, followed by the others as they come. If the sort

@@ -5,8 +5,8 @@ import (
 	"fmt"
 
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/spill"
+	"github.com/ssmr/ssmr/internal/resource/spill"
+	"github.com/ssmr/ssmr/internal/sql/datum"
 )
 
 // newRun starts a new run, which is a sequence of rows in a temporary file.

@@ -7,7 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/execute/rwset"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -18,8 +18,8 @@ import (
 const maxPlacementAttempts = 4
 
 // Assign asks the oracle to assign locations to items that have none. The callback choose returns the proposed
-// assignments and the indexes of their items. If a proposed partition may no longer receive its items, choose is
-// called again with the next attempt number.
+// assignments and the indexes of their items. If a proposed partition may no longer receive its items, or if choose
+// found no partition in a stale catalog, choose is called again with the next attempt number.
 //
 // The boolean result is true if the oracle returned the same location for an item at which a partition has just
 // rejected that item. The release of that location is then still in flight, and the caller should pause before it
@@ -30,6 +30,15 @@ const maxPlacementAttempts = 4
 func (tr *Tracker) Assign(ctx context.Context, own *catalog.Table, choose func(tries int) ([]catalog.LocationAssignment, []int, error)) (at []int, rejected bool, err error) {
 	for tries := 1; ; tries++ {
 		assignments, at, err := choose(tries)
+		if e := pgerror.As(err); e != nil && e.Code == pgerror.ObjectNotInPrerequisiteState && tries == 1 {
+			used := tr.Catalog // no partition accepts the items, but the catalog may be stale
+			if err := tr.refreshPlacement(ctx, own, tries); err != nil {
+				return nil, false, err
+			}
+			if tr.Catalog != used {
+				continue
+			}
+		}
 		if err != nil || len(at) == 0 {
 			return nil, false, err
 		}
@@ -93,6 +102,19 @@ func (tr *Tracker) refreshPlacement(ctx context.Context, own *catalog.Table, tri
 	tr.Catalog = snap
 	tr.Backoff.ShouldWait = tries > 1
 	return tr.Backoff.Pause(ctx, "the partitions that accept the objects keep changing")
+}
+
+// IsClosed reports whether a partition accepts no objects. It asks the oracle before it answers yes, because the
+// partition may have just been opened.
+func (tr *Tracker) IsClosed(ctx context.Context, id object.PartitionID) (bool, error) {
+	known := tr.router.catalog
+	if !known.Catalog().Partition(id).Closed {
+		return false, nil
+	}
+	if err := known.RefreshPlaces(ctx); err != nil {
+		return false, tr.router.OracleError(ctx, err)
+	}
+	return known.Catalog().Partition(id).Closed, nil
 }
 
 // LocateExisting is called before creating objects whose partition a placement policy chooses. It gives the items

@@ -5,8 +5,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/backoff"
-	"github.com/ssmr/ssmr/internal/waits"
+	"github.com/ssmr/ssmr/internal/lib/backoff"
+	"github.com/ssmr/ssmr/internal/observe/waits"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
 )
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/testhooks/inject"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -20,11 +21,11 @@ type Batch struct {
 }
 
 // MaxReadTargets limits the objects in one read request, so that it fits in a message.
-const MaxReadTargets = 8192
+var MaxReadTargets = inject.Shrink(inject.RequestTargets, 8192, 16)
 
 // MaxLockTargets limits the objects that one call locks, because the call blocks all other lock requests in the
 // partition's Raft group.
-const MaxLockTargets = 1024
+var MaxLockTargets = inject.Shrink(inject.RequestTargets, 1024, 4)
 
 // Batches splits the unfinished items into batches of limited size, in ascending partition order. Items of
 // the same partition keep their order.
@@ -100,3 +101,8 @@ func (tr *Tracker) Targets(dst []command.Target, batch Batch) []command.Target {
 	}
 	return dst
 }
+
+// FirstItemBatch returns a batch of item 0 alone, without allocating. Its Items must not be modified.
+func FirstItemBatch(p object.PartitionID) Batch { return Batch{Partition: p, Items: firstItem[:]} }
+
+var firstItem = [1]int{0}

@@ -9,7 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 )
 
 // Config holds the limits of a Router. All fields are required.
@@ -219,4 +219,18 @@ func (rt *Router) RefreshGroupLocation(ctx context.Context, t *catalog.Table, id
 	if t.Grouped() {
 		_, _ = rt.directory.Confirm(ctx, []object.ID{id}) // on failure the next statement also asks all partitions
 	}
+}
+
+// AllPartitions returns the ids of all partitions, and counts one round of requests to them in stats.
+func (rt *Router) AllPartitions(stats *Stats) ([]object.PartitionID, error) {
+	snap := rt.catalog.Catalog()
+	if len(snap.Partitions) == 0 {
+		return nil, ErrNotFormed()
+	}
+	parts := make([]object.PartitionID, len(snap.Partitions))
+	for i := range parts {
+		parts[i] = snap.Partitions[i].ID
+	}
+	stats.RecordPartitions(parts)
+	return parts, nil
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/testhooks/inject"
 )
 
 // RangeOverlay selects the buffered writes that one range read must see instead of the stored state. They serve two
@@ -73,7 +74,7 @@ func (v *RangeOverlay) hasFewWrites() bool {
 	count := 0
 	for _, s := range v.spans {
 		for range v.table.byID.in(keysOfSpan(s), false) {
-			if count++; count > fewWrites {
+			if count++; count > inject.Shrink(inject.RequestTargets, fewWrites, 2) {
 				return false
 			}
 		}

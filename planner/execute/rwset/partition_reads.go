@@ -6,7 +6,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/timeslice"
+	"github.com/ssmr/ssmr/internal/resource/timeslice"
 )
 
 // partitionReads is the part of the read set that lives in one partition. Partition 0 holds the objects that are in

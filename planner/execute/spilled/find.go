@@ -5,7 +5,7 @@ import (
 	"sort"
 
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/spill"
+	"github.com/ssmr/ssmr/internal/resource/spill"
 )
 
 // sparseIndex holds the positions of some rows of a run, in id order. It starts with the first row.

@@ -1,13 +1,15 @@
 package spilled
 
 import (
-	"container/heap"
 	"context"
 	"encoding/binary"
 	"errors"
+	"slices"
 
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/spill"
+	"github.com/ssmr/ssmr/internal/resource/extsort"
+	"github.com/ssmr/ssmr/internal/resource/spill"
+	"github.com/ssmr/ssmr/internal/testhooks/inject"
 )
 
 // A batch ends as soon as it reaches either of these limits.
@@ -27,47 +29,58 @@ func Each(ctx context.Context, sets []*Rows, use func([]Row) error) error {
 }
 
 func merge(ctx context.Context, runs []*sortedRun, use func([]Row) error) error {
-	var inputs mergeHeap
-	for _, r := range runs {
-		in := &mergeInput{reader: r.Reader()}
-		defer in.reader.Close()
-		if ok, err := in.advance(); err != nil {
-			return err
-		} else if ok {
-			inputs = append(inputs, in)
-		}
+	inputs := make([]*mergeInput, len(runs))
+	for i, r := range runs {
+		inputs[i] = &mergeInput{reader: r.Reader()}
+		defer inputs[i].reader.Close()
 	}
-	heap.Init(&inputs)
 	var batch []Row
-	for len(inputs) > 0 {
+	var buf []byte // holds the data of the latest rows
+	bytes := 0
+	flush := func() error {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
-		var err error
-		if batch, err = inputs.take(batch[:0]); err != nil {
-			return err
-		}
-		if err := use(batch); err != nil {
-			return err
-		}
+		err := use(batch)
+		batch, buf, bytes = batch[:0], nil, 0
+		return err
 	}
-	return nil
+	err := extsort.Merge(ctx, inputs, func(in *mergeInput) error {
+		id := object.ID(in.id)
+		row, err := readData(in.reader)
+		if err != nil {
+			return err
+		}
+		if len(row) > cap(buf)-len(buf) {
+			buf = make([]byte, 0, max(len(row), spill.BufferBytes))
+		}
+		buf = append(buf, row...)
+		batch = append(batch, Row{ID: id, At: in.at, Row: slices.Clip(buf[len(buf)-len(row):])})
+		if bytes += len(id) + len(row); len(batch) < inject.Shrink(inject.BulkLoad, batchRows, 32) && bytes < batchBytes {
+			return nil
+		}
+		return flush()
+	})
+	if err != nil || len(batch) == 0 {
+		return err
+	}
+	return flush()
 }
 
-// mergeInput is a run that is being read.
+// mergeInput is a run that is being read. The data of its current row is the reader's next record.
 type mergeInput struct {
 	reader *spill.Reader
-	next   Row // id and location only; the row is the reader's next record
+	id     []byte // valid until the next read
+	at     object.Location
+}
+
+// Next implements extsort.Input.
+func (in *mergeInput) Next() (id []byte, ok bool, err error) {
+	in.at, in.id, ok, err = readHead(in.reader)
+	return in.id, ok, err
 }
 
 var errDamaged = errors.New("spilled: temporary file is corrupt")
-
-// advance reads the next id and location. It returns false at the end of the run.
-func (in *mergeInput) advance() (bool, error) {
-	at, id, ok, err := readHead(in.reader)
-	in.next = Row{ID: object.ID(id), At: at}
-	return ok, err
-}
 
 // readHead reads the first record of a row. The id is valid until the next read. ok is false at the end of the run.
 func readHead(reader *spill.Reader) (at object.Location, id []byte, ok bool, err error) {
@@ -90,49 +103,4 @@ func readData(reader *spill.Reader) ([]byte, error) {
 		err = errDamaged
 	}
 	return row, err
-}
-
-// mergeHeap is a min-heap of inputs, ordered by their next id.
-type mergeHeap []*mergeInput
-
-// take removes the next batch of rows from the inputs and appends it to batch.
-func (h *mergeHeap) take(batch []Row) ([]Row, error) {
-	var buf []byte
-	for bytes := 0; len(*h) > 0 && len(batch) < batchRows && bytes < batchBytes; {
-		in := (*h)[0]
-		row, err := readData(in.reader)
-		if err != nil {
-			return nil, err
-		}
-		if len(row) > cap(buf)-len(buf) {
-			buf = make([]byte, 0, max(len(row), spill.BufferBytes))
-		}
-		buf = append(buf, row...)
-		in.next.Row = buf[len(buf)-len(row) : len(buf) : len(buf)]
-		batch, bytes = append(batch, in.next), bytes+len(in.next.ID)+len(row)
-		in.next.Row = nil
-		switch ok, err := in.advance(); {
-		case err != nil:
-			return nil, err
-		case ok:
-			heap.Fix(h, 0)
-		default:
-			heap.Pop(h)
-		}
-	}
-	return batch, nil
-}
-
-func (h mergeHeap) Len() int           { return len(h) }
-func (h mergeHeap) Less(i, j int) bool { return h[i].next.ID < h[j].next.ID }
-func (h mergeHeap) Swap(i, j int)      { h[i], h[j] = h[j], h[i] }
-
-// Push and Pop implement heap.Interface.
-func (h *mergeHeap) Push(x any) { *h = append(*h, x.(*mergeInput)) }
-
-// Pop is part of heap.Interface.
-func (h *mergeHeap) Pop() any {
-	last := (*h)[len(*h)-1]
-	*h = (*h)[:len(*h)-1]
-	return last
 }

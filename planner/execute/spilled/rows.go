@@ -5,11 +5,11 @@ import (
 	"context"
 	"encoding/binary"
 	"slices"
-	"strings"
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/spill"
+	"github.com/ssmr/ssmr/internal/resource/extsort"
+	"github.com/ssmr/ssmr/internal/resource/spill"
 	"github.com/ssmr/ssmr/planner/execute/rwset"
 )
 
@@ -114,41 +114,9 @@ func (s *Rows) distribute(rows []Row) error {
 	return nil
 }
 
-// sortRows sorts rows by id. It uses abbreviated keys, as PostgreSQL does: the eight bytes after the prefix that
-// all ids share.
 func sortRows(rows []Row) {
-	if slices.IsSortedFunc(rows, func(a, b Row) int { return cmp.Compare(a.ID, b.ID) }) {
-		return
-	}
-	common := rows[0].ID
-	for i := range rows {
-		for !strings.HasPrefix(string(rows[i].ID), string(common)) {
-			common = common[:len(common)-1]
-		}
-	}
-	type key struct {
-		abbreviated uint64
-		row         int
-	}
-	keys := make([]key, len(rows))
-	for i := range rows {
-		var b [8]byte
-		copy(b[:], rows[i].ID[len(common):])
-		keys[i] = key{binary.BigEndian.Uint64(b[:]), i}
-	}
-	slices.SortFunc(keys, func(a, b key) int {
-		if a.abbreviated != b.abbreviated {
-			return cmp.Compare(a.abbreviated, b.abbreviated)
-		}
-		return cmp.Compare(rows[a.row].ID, rows[b.row].ID)
-	})
-	for i := range keys { // apply the permutation, one cycle at a time
-		at, first := i, rows[i]
-		for keys[at].row != i {
-			from := keys[at].row
-			rows[at], keys[at].row, at = rows[from], at, from
-		}
-		rows[at], keys[at].row = first, at
+	if !slices.IsSortedFunc(rows, func(a, b Row) int { return cmp.Compare(a.ID, b.ID) }) {
+		extsort.Sort(rows, func(r *Row) object.ID { return r.ID })
 	}
 }
 

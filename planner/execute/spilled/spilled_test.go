@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/spill"
+	"github.com/ssmr/ssmr/internal/resource/spill"
 )
 
 // TestOrder checks that spilled rows are read back intact and in order, and that the number of sorted runs stays

@@ -5,4 +5,6 @@
 // which tables its own transactions use, so using a table costs no message. The DDL transaction instead sends a
 // Claim to all nodes. If a node does not respond or has lost its records, the affected transactions fail later with
 // SQLSTATE 40001.
+//
+// Sequences are locked like tables (see SequenceID and Retained).
 package tablelocks

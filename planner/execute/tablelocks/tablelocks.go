@@ -6,12 +6,13 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/coordination/rowlocks"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/rowlocks"
-	"github.com/ssmr/ssmr/internal/waits"
+	"github.com/ssmr/ssmr/internal/observe/waits"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/status"
 )
@@ -37,6 +38,8 @@ const (
 // Locks records the tables that this node's transactions use and the claims received from all nodes. The zero value
 // is ready to use.
 type Locks struct {
+	claimed atomic.Bool // claims is not empty
+
 	mu     sync.Mutex // guards the fields below
 	users  map[object.TransactionID]map[object.TableID]struct{}
 	claims map[object.TransactionID]*receivedClaim
@@ -53,7 +56,7 @@ type receivedClaim struct {
 type AwaitFunc func(context.Context, object.TransactionID) error
 
 // Use records that a transaction uses tables. If another transaction has claimed one of the tables, Use waits,
-// unless the claimant is itself waiting for this transaction.
+// unless the claimant is itself waiting for this transaction. If by is zero, Use only waits.
 func (u *Locks) Use(ctx context.Context, by object.TransactionID, tables []*catalog.Table, await AwaitFunc) error {
 	claim := u.tryUse(by, tables)
 	if claim == nil {
@@ -62,7 +65,7 @@ func (u *Locks) Use(ctx context.Context, by object.TransactionID, tables []*cata
 	defer waits.Begin(ctx, waits.TableLock).End()
 	for ; claim != nil; claim = u.tryUse(by, tables) {
 		if claim.Held {
-			if err := await(ctx, claim.By); err != nil {
+			if err := await(ctx, claim.owner()); err != nil {
 				return cmp.Or(context.Cause(ctx), err)
 			}
 		}
@@ -79,6 +82,9 @@ func (u *Locks) Use(ctx context.Context, by object.TransactionID, tables []*cata
 	return nil
 }
 
+// HasClaims reports whether Use might wait. It takes no lock.
+func (u *Locks) HasClaims() bool { return u.claimed.Load() }
+
 // tryUse records the use of tables and returns nil, or returns the claim that blocks it.
 func (u *Locks) tryUse(by object.TransactionID, tables []*catalog.Table) *receivedClaim {
 	u.mu.Lock()
@@ -86,16 +92,18 @@ func (u *Locks) tryUse(by object.TransactionID, tables []*catalog.Table) *receiv
 	used := u.users[by]
 	uses := func(t object.TableID) bool { _, ok := used[t]; return ok }
 	for _, c := range u.claims {
-		if c.By == by || !c.Shuts || !time.Now().Before(c.until) || !c.Held && slices.ContainsFunc(c.Tables, uses) {
+		if c.owner() == by || !c.Shuts || !time.Now().Before(c.until) || !c.Held && slices.ContainsFunc(c.Tables, uses) {
 			continue
 		}
 		for _, t := range tables {
-			if !uses(t.ID) && slices.Contains(c.Tables, t.ID) {
+			if (c.isRetained() || !uses(t.ID)) && slices.Contains(c.Tables, t.ID) {
 				return c
 			}
 		}
 	}
-	u.note(by, tables)
+	if !by.IsZero() {
+		u.note(by, tables)
+	}
 	return nil
 }
 
@@ -133,6 +141,7 @@ func (u *Locks) Release(by object.TransactionID) {
 func (u *Locks) Claim(c Claim) (users []object.TransactionID) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
+	defer func() { u.claimed.Store(len(u.claims) > 0) }()
 	now := time.Now()
 	for by, old := range u.claims {
 		if by == c.By || now.After(old.until) {
@@ -165,7 +174,7 @@ func (u *Locks) List(node object.NodeID) (list []status.Lock) {
 		for _, t := range c.Tables {
 			claimed[t] = true
 			if by.Node == node {
-				list = append(list, status.Lock{Table: t, Mode: status.AccessExclusive, Transaction: by})
+				list = append(list, status.Lock{Table: t, Mode: status.AccessExclusive, Transaction: c.owner()})
 			}
 		}
 	}

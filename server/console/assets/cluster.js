@@ -13,6 +13,12 @@ function health(nodes, groups) {
   const lost = groups.filter(g => g.spare < 0 && !g.leader);
   const electing = groups.filter(g => !g.leader);
   const spare = Math.min(...groups.map(g => g.spare));
+  const stalled = nodes.filter(n => n.disk_stalled);
+  if (stalled.length > 0) {
+    const available = lost.length === 0 && !stalled.some(n => n.self);
+    return [available ? 'warn' : 'bad', `The disk has stalled on ${format.list(stalled.map(n => n.node))}`,
+      `${available ? 'The other nodes serve all data.' : 'Statements on this node may wait or fail.'} A node returns to service when its disk answers again. Check the device and the kernel's log.`];
+  }
   if (lost.length > 0) {
     return ['bad', `${unreachable}, and the majority is lost`,
       `This node cannot read or write the data in ${names(lost)}. Restart the missing nodes, or repair the network. If their disks are lost, see "ssmr-server help recover".`];

@@ -57,6 +57,7 @@ function roleOf(group, node) {
 }
 
 function nodeBadge(node, now) {
+  if (node.disk_stalled) return badge('bad', 'disk stalled');
   if (!node.alive) return badge('bad', node.state === 'active' ? 'unreachable' : `${node.state}, unreachable`);
   return node.state === 'active' ? badge('good', `up ${format.duration(node.started && now - node.started)}`) : badge('warn', node.state);
 }
@@ -102,7 +103,7 @@ function cards(nodes, groups, data) {
 }
 
 function nodeHeading(node, {traffic, now}) {
-  const state = !node.alive ? badge('bad', 'down') : node.state === 'active' ? h('small', `${format.count(traffic.at(-1)?.statements[node.node])}/s`)
+  const state = node.disk_stalled ? badge('bad', 'stalled') : !node.alive ? badge('bad', 'down') : node.state === 'active' ? h('small', `${format.count(traffic.at(-1)?.statements[node.node])}/s`)
     : badge('warn', node.state === 'draining' ? 'draining' : 'leaving');
   return withTooltip(h('.node-heading', {'data-node': node.node, '--color': node.color}, h('strong', node.node), node.zone && h('small', node.zone), state),
     () => [h('strong', node.node), ' ', nodeBadge(node, now), [node.address, node.labels, node.version && `ssmr ${node.version}`].map(text => text && h('small.block', text))]);

@@ -1,0 +1,31 @@
+// Package rowlocks implements the row lock table of a Raft group's leader. It records which transactions hold or wait
+// for locks on objects and key ranges. The table exists only in memory and is guarded by one mutex.
+//
+//	r := &locks.Request{Owner: transaction, Mode: command.ForUpdate, IDs: ids}
+//	if !table.Acquire(r) {
+//		<-r.Ready() // or table.Cancel(r)
+//	}
+//	table.Release(transaction)
+//
+// Transactions hold their locks until Release. A request without an Owner is for a single command, which holds its
+// locks from just before it is proposed until it is applied (Done). Commands conflict with transactions, but never
+// with other commands.
+//
+// A request is either granted completely or waits without holding anything. Waiters for an object are served in
+// order of arrival, except that a transaction does not queue behind a request that is waiting for that transaction.
+//
+// Once a commit depends on a transaction's locks (BeginCommit), only three things release them: Release, Abandon
+// after the outcome is decided, and a change of the Raft term. HeldBy lists the locks so that the next leader can
+// inherit them. After a leadership transfer or a split, the successor inherits all locks instead (Export).
+//
+// # Lost locks
+//
+// A transaction that depends on a lock commits only if it has held the lock without interruption, wherever the row has
+// gone. The transaction does not know where its rows are, so these rules track lock tables instead:
+//
+//  1. A locked row changes its partition only within a Raft group, and thus within one table.
+//  2. A table that loses a lock of a transaction never honors that transaction's lock grant again.
+//  3. A split copies the table, and both copies record how to reach the other (BeginSplit).
+//  4. A commit presents its grant to every copy (Verify). A table rejects a grant that predates a copy (BeginCommit), and
+//     is not copied while a commit that it has accepted with such a grant is undecided.
+package rowlocks

@@ -1,0 +1,42 @@
+package format
+
+// Feature names something that a format version added. It is a struct so that a gate cannot be given a bare number. The
+// zero Feature belongs to the baseline. See catalog.Cluster.Has and catalog.Cluster.Require.
+type Feature struct{ version int }
+
+// The features of version 8.
+var (
+	Rebalancing         = Feature{8} // the policy colocate, samples of the workload, and their views and statements
+	AlterPlacementGroup = Feature{8}
+	FollowingTables     = Feature{8}
+	ReferenceTables     = Feature{8}
+	GroupLocalSequences = Feature{8}
+)
+
+// The features of version 9.
+var (
+	Routines          = Feature{9} // functions, procedures, aggregates and operators, and the built-ins that they need
+	Triggers          = Feature{9}
+	CompositeTypes    = Feature{9} // including the row types of tables
+	Collations        = Feature{9}
+	TextSearch        = Feature{9} // including pg_trgm's word similarity
+	ContribExtensions = Feature{9} // unaccent and moddatetime
+	InvertedIndexes   = Feature{9} // gin indexes, and hidden columns for indexed expressions
+)
+
+// The features of version 10.
+var (
+	OrderedSequences = Feature{10}
+	SequenceReturns  = Feature{10} // returning unused values, and reservations without a holder
+	IndexLoads       = Feature{10} // command.LoadIndex, and bulk loads that defer their indexes
+	QuickDDL         = Feature{10} // schema changes that skip the steps that have nothing to do
+	TrimmedReads     = Feature{10} // command.ReadTrim
+	PartialOverlays  = Feature{10} // reads that carry only some of their transaction's writes
+	RowKeyParts      = Feature{10} // the functions row_key_part and row_key_parts
+)
+
+// AllOf returns the Feature that stands for everything in a version that is known only at run time, such as a backup's.
+func AllOf(version int) Feature { return Feature{version} }
+
+// Version returns the format version that added f, or 0 if the baseline has it.
+func (f Feature) Version() int { return f.version }

@@ -1,0 +1,192 @@
+package spill
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"sync/atomic"
+	"syscall"
+
+	"github.com/ssmr/ssmr/internal/resource/memory"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+)
+
+// Config configures a Store. Both fields are required.
+type Config struct {
+	// Dir is a directory for the exclusive use of the store. Open deletes its contents.
+	Dir string
+	// Bytes limits the total size of all sessions' temporary files.
+	Bytes int64
+}
+
+// Store manages the temporary files of a node. It is safe for concurrent use.
+type Store struct {
+	cfg     Config
+	used    atomic.Int64
+	written atomic.Int64
+	cipher  *blockCipher
+}
+
+// Open returns a Store. It first deletes any files that an earlier process left in cfg.Dir.
+func Open(cfg Config) (*Store, error) {
+	if err := os.RemoveAll(cfg.Dir); err != nil {
+		return nil, fmt.Errorf("could not remove old temporary files: %w", err)
+	}
+	if err := os.MkdirAll(cfg.Dir, 0o700); err != nil {
+		return nil, fmt.Errorf("could not create directory for temporary files: %w", err)
+	}
+	cipher, err := newBlockCipher()
+	if err != nil {
+		return nil, fmt.Errorf("could not create the key for temporary files: %w", err)
+	}
+	return &Store{cfg: cfg, cipher: cipher}, nil
+}
+
+// Used returns the total size of all temporary files in bytes.
+func (s *Store) Used() int64 { return s.used.Load() }
+
+// Written returns the number of bytes that have been written to temporary files since Open.
+func (s *Store) Written() int64 { return s.written.Load() }
+
+// Account tracks the disk usage of one session. It is safe for concurrent use.
+type Account struct {
+	store *Store
+	used  atomic.Int64
+}
+
+// Account returns a new, empty account. It returns nil if s is nil, which means that spilling is disabled.
+func (s *Store) Account() *Account {
+	if s == nil {
+		return nil
+	}
+	return &Account{store: s}
+}
+
+// take charges bytes to the account before they are written, or releases them if bytes is negative.
+func (a *Account) take(bytes int64) error {
+	own, all := a.used.Add(bytes), a.store.used.Add(bytes)
+	if bytes <= 0 || own <= a.store.cfg.Bytes/2 && all <= a.store.cfg.Bytes {
+		return nil
+	}
+	a.used.Add(-bytes)
+	a.store.used.Add(-bytes)
+	detail := "Sessions have %d MB on disk together, which is the maximum that limits.temporary-files allows."
+	if own > a.store.cfg.Bytes/2 {
+		detail = "The session has %d MB on disk; one session can have at most half of limits.temporary-files."
+		all = own
+	}
+	return pgerror.New(pgerror.ConfigurationLimitExceeded, "temporary files would be too large").
+		WithDetail(detail, (all-bytes)>>20).
+		WithHint("Reduce the amount of data that the statement processes, or raise limits.temporary-files in the server's configuration.")
+}
+
+// TempFile is the temporary file of one statement. It is not safe for concurrent use.
+type TempFile struct {
+	// Interrupt, if not nil, is called before each block is read or written, and its error aborts the operation. It
+	// is checked per block because one record can span thousands of blocks.
+	Interrupt func() error
+
+	account *Account
+	held    *memory.Reservation // the reservation that buffers are charged to
+	file    *os.File            // nil until the first write
+	blocks  int64               // size of the file in blocks
+	free    []int64             // blocks that belong to no run
+	nonces  []uint64            // for each block of the file
+}
+
+// NewTempFile returns an empty TempFile, or nil if the Account is nil. The memory of the file's buffers is charged
+// to the given reservation, which may be nil.
+func (a *Account) NewTempFile(held *memory.Reservation) *TempFile {
+	if a == nil {
+		return nil
+	}
+	return &TempFile{account: a, held: held}
+}
+
+// asyncCloseBlocks is the minimum size, in blocks, of a file that Close closes in the background. The kernel needs
+// one or two milliseconds to free that many blocks.
+const asyncCloseBlocks = 256
+
+// Close deletes the file with all its runs. It is idempotent, and s may be nil.
+func (s *TempFile) Close() {
+	if s == nil || s.file == nil {
+		return
+	}
+	if s.blocks < asyncCloseBlocks {
+		_ = s.file.Close() // the contents are no longer needed
+	} else {
+		go s.file.Close()
+	}
+	_ = s.account.take(-s.blocks * BufferBytes)
+	s.file, s.blocks, s.free, s.nonces = nil, 0, nil, nil
+}
+
+// Err returns the result of Interrupt, or nil if Interrupt is not set.
+func (s *TempFile) Err() error {
+	if s.Interrupt == nil {
+		return nil
+	}
+	return s.Interrupt()
+}
+
+// write writes a block to a free position in the file and returns its block number.
+func (s *TempFile) write(block []byte) (int64, error) {
+	if err := s.Err(); err != nil {
+		return 0, err
+	}
+	if s.file == nil {
+		if err := s.open(); err != nil {
+			return 0, err
+		}
+	}
+	if len(s.free) == 0 {
+		if err := s.account.take(BufferBytes); err != nil {
+			return 0, err
+		}
+		s.free, s.nonces = append(s.free, s.blocks), append(s.nonces, 0)
+		s.blocks++
+	}
+	at := s.free[len(s.free)-1]
+	buf := cipherBuffers.Get().(*[BufferBytes]byte)
+	defer cipherBuffers.Put(buf)
+	s.nonces[at] = s.account.store.cipher.encrypt(buf[:], block)
+	if _, err := s.file.WriteAt(buf[:len(block)], at*BufferBytes); err != nil {
+		return 0, fileError("write", err)
+	}
+	s.free = s.free[:len(s.free)-1]
+	s.account.store.written.Add(int64(len(block)))
+	return at, nil
+}
+
+// read fills block from the start of the block with the given number.
+func (s *TempFile) read(block []byte, at int64) error {
+	if _, err := s.file.ReadAt(block, at*BufferBytes); err != nil {
+		return fileError("read", err)
+	}
+	s.account.store.cipher.decrypt(block, s.nonces[at])
+	return nil
+}
+
+func (s *TempFile) open() error {
+	file, err := os.CreateTemp(s.account.store.cfg.Dir, "run-")
+	if err != nil {
+		return fileError("create", err)
+	}
+	if err := os.Remove(file.Name()); err != nil {
+		_ = file.Close()
+		return fileError("unlink", err)
+	}
+	s.file = file
+	return nil
+}
+
+func fileError(what string, err error) error {
+	code, reason := pgerror.IOError, err
+	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
+		code, reason = pgerror.DiskFull, syscall.ENOSPC
+	}
+	if path := (*os.PathError)(nil); errors.As(reason, &path) {
+		reason = path.Err // do not expose server paths to the client
+	}
+	return pgerror.New(code, "could not %s temporary file: %v", what, reason)
+}

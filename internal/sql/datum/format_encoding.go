@@ -1,0 +1,51 @@
+package datum
+
+import (
+	"strconv"
+	"strings"
+
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+)
+
+// Encode serializes the input and output settings of f for ParseFormat. The result starts with the zone name. If any
+// other setting differs from its default, a number that packs all other settings follows. The result is stored in
+// Raft logs.
+func (f *Format) Encode(zone string) string {
+	n := int(f.DateStyle) | int(f.DateOrder)<<2 | int(f.IntervalStyle)<<4
+	if f.ByteaEscape {
+		n |= 1 << 6
+	}
+	if f.RoundFloats {
+		n |= 1<<7 | -f.ExtraFloatDigits<<8
+	}
+	if n == 0 {
+		return zone
+	}
+	return zone + formatMark + strconv.Itoa(n)
+}
+
+const formatMark = "\x00"
+
+// ParseFormat is the inverse of Format.Encode. It returns nil for the default format.
+func ParseFormat(text string) (*Format, error) {
+	zone, rest, marked := strings.Cut(text, formatMark)
+	f := &Format{}
+	if zone != "" && zone != "UTC" {
+		var err error
+		if f.Location, err = ParseTimeZone(zone); err != nil {
+			return nil, err
+		}
+	} else if !marked {
+		return nil, nil
+	}
+	if !marked {
+		return f, nil
+	}
+	n, err := strconv.ParseUint(rest, 10, 16)
+	if err != nil {
+		return nil, pgerror.New(pgerror.InvalidParameterValue, "invalid encoded format settings: \"%s\"", rest)
+	}
+	f.DateStyle, f.DateOrder, f.IntervalStyle = DateStyle(n&3), DateOrder(n>>2&3), IntervalStyle(n>>4&3)
+	f.ByteaEscape, f.RoundFloats, f.ExtraFloatDigits = n>>6&1 == 1, n>>7&1 == 1, -int(n>>8)
+	return f, nil
+}

@@ -1,0 +1,181 @@
+package collatefn
+
+import (
+	"encoding/hex"
+	"strings"
+	"sync"
+	"unicode/utf8"
+
+	"golang.org/x/text/collate"
+	"golang.org/x/text/language"
+
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr/sqlfn"
+)
+
+// The OIDs of the internal functions.
+const (
+	KeyOID    = 90900 // collation_key(text, locale) returns the sort key of a string
+	ValueOID  = 90901 // collation_value(key) returns the string of a sort key
+	ClauseOID = 90902 // collation_clause(value, name) returns the value; it keeps a COLLATE clause in a stored expression
+	// UserClauseOID is collation_clause for a collation that CREATE COLLATION has made, which it takes by OID.
+	UserClauseOID = 90903
+	// KeysOID is collation_keys(value, locales), which replaces the strings in an array, a row or a citext with their
+	// sort keys. locales is one locale, or a comma-separated list that has one for each field of a row.
+	KeysOID   = 90904
+	ValuesOID = 90905 // collation_values(keys) is the inverse of collation_keys for a value that contains no row
+)
+
+// Functions returns the internal functions of collations.
+func Functions() []sqlfn.Def {
+	known := &collators{pools: make(map[string]*sync.Pool)}
+	return []sqlfn.Def{
+		sqlfn.Define(KeyOID, "collation_key", "text,text", "text", "", known.key),
+		sqlfn.Define(ValueOID, "collation_value", "text", "text", "", valueOfKey),
+		sqlfn.Define(ClauseOID, "collation_clause", "anyelement,text", "anyelement", "", firstArgument),
+		sqlfn.Define(UserClauseOID, "collation_clause", "anyelement,regcollation", "anyelement", "", firstArgument),
+		sqlfn.Define(KeysOID, "collation_keys", "anyelement,text", "anyelement", "", known.keys),
+		sqlfn.Define(ValuesOID, "collation_values", "anyelement", "anyelement", "", valuesOfKeys),
+	}
+}
+
+const (
+	// maxCollatedBytes is the length of the prefix of a string that is collated. The rest is compared by its bytes.
+	// The limit bounds the work of one call of the library, which cannot be cancelled.
+	maxCollatedBytes = 8 << 10
+	// maxLocales limits the number of locales whose collators are kept.
+	maxLocales = 256
+	// keyEnd separates the hexadecimal key from the string. It sorts before every digit.
+	keyEnd = " "
+)
+
+// collator holds the state for computing one sort key at a time.
+type collator struct {
+	*collate.Collator
+	buffer collate.Buffer
+}
+
+// collators keeps the idle collators of each locale.
+type collators struct {
+	mu    sync.Mutex
+	pools map[string]*sync.Pool
+}
+
+func (c *collators) pool(locale string) *sync.Pool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	p := c.pools[locale]
+	if p == nil {
+		if len(c.pools) == maxLocales {
+			clear(c.pools)
+		}
+		tag := language.Make(locale)
+		p = &sync.Pool{New: func() any { return &collator{Collator: collate.New(tag)} }}
+		c.pools[strings.Clone(locale)] = p
+	}
+	return p
+}
+
+// key implements collation_key.
+func (c *collators) key(env *sqlfn.Env, v, locale datum.Datum) (datum.Datum, error) {
+	s := v.Text()
+	n := min(len(s), maxCollatedBytes)
+	for n < len(s) && n > 0 && !utf8.RuneStart(s[n]) {
+		n--
+	}
+	collated := s[:n]
+	if v.Kind() == datum.KindCIText {
+		collated = strings.ToLower(collated)
+	}
+	if err := env.Spend(sqlfn.CallWork + 64*int64(n)); err != nil {
+		return datum.Datum{}, err
+	}
+	pool := c.pool(locale.Text())
+	one := pool.Get().(*collator)
+	weights := hex.EncodeToString(one.KeyFromString(&one.buffer, collated))
+	one.buffer.Reset()
+	pool.Put(one)
+	key, err := env.Concat(weights, keyEnd, s)
+	return withText(v, key), err
+}
+
+// withText returns s as a value of the same kind as the string v.
+func withText(v datum.Datum, s string) datum.Datum {
+	if v.Kind() == datum.KindCIText {
+		return datum.NewCIText(s)
+	}
+	return datum.NewText(s)
+}
+
+// keys implements collation_keys. An empty locale leaves the value unchanged.
+func (c *collators) keys(env *sqlfn.Env, v, locales datum.Datum) (datum.Datum, error) {
+	switch {
+	case locales.Text() == "":
+	case v.Kind() == datum.KindText || v.Kind() == datum.KindCIText:
+		return c.key(env, v, locales)
+	case v.Kind() == datum.KindArray:
+		return mapElements(env, v, func(x datum.Datum) (datum.Datum, error) { return c.keys(env, x, locales) })
+	case v.Kind() == datum.KindRecord:
+		row, values := v.Record()
+		fields, err := env.AllocElements(len(values))
+		if err != nil {
+			return datum.Datum{}, err
+		}
+		list := locales.Text()
+		for i, x := range values {
+			locale, rest, more := strings.Cut(list, ",")
+			if more {
+				list = rest
+			}
+			if t := row.Types[i]; isString(t) || t.Kind() == datum.KindRecord || t.IsArray() {
+				if x, err = c.keys(env, x, datum.NewText(locale)); err != nil {
+					return datum.Datum{}, err
+				}
+			}
+			fields = append(fields, x)
+		}
+		return datum.NewRecord(row, fields)
+	}
+	return v, nil
+}
+
+func valuesOfKeys(env *sqlfn.Env, v datum.Datum) (datum.Datum, error) {
+	switch v.Kind() {
+	case datum.KindText, datum.KindCIText:
+		return valueOfKey(v)
+	case datum.KindArray:
+		return mapElements(env, v, valueOfKey)
+	}
+	return v, nil
+}
+
+// mapElements applies f to the strings and rows in an array.
+func mapElements(env *sqlfn.Env, v datum.Datum, f func(datum.Datum) (datum.Datum, error)) (datum.Datum, error) {
+	a := v.Array()
+	if !isString(a.Elem) && a.Elem.Kind() != datum.KindRecord {
+		return v, nil
+	}
+	elems, err := env.AllocElements(len(a.Elems))
+	for i := 0; i < len(a.Elems) && err == nil; i++ {
+		x := a.Elems[i]
+		if !x.IsNull() {
+			x, err = f(x)
+		}
+		if elems = append(elems, x); err == nil {
+			err = env.Spend(sqlfn.CallWork)
+		}
+	}
+	if err != nil {
+		return datum.Datum{}, err
+	}
+	return datum.NewArrayDims(a.Elem, a.Dims, elems), nil
+}
+
+func isString(t datum.Type) bool { return t.IsString() || t.Is(datum.CIText) }
+
+func valueOfKey(key datum.Datum) (datum.Datum, error) {
+	_, s, _ := strings.Cut(key.Text(), keyEnd)
+	return withText(key, s), nil
+}
+
+func firstArgument(v, _ datum.Datum) (datum.Datum, error) { return v, nil }

@@ -1,0 +1,52 @@
+package expr
+
+import (
+	"context"
+
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr/sqlfn"
+)
+
+// Env is the environment in which expressions are evaluated. It is not safe for concurrent use.
+type Env struct {
+	// Env is the part of the environment that functions can see: the session, its settings, and the limits on work
+	// and memory.
+	sqlfn.Env
+
+	Row    []datum.Datum
+	Params []datum.Datum
+	// Cache is charged for the memory that the Env retains across rows, such as the lookup sets built from arrays.
+	// That memory is held until LimitWork is called or the Env is discarded. If Cache is nil, the memory is not
+	// accounted for.
+	Cache MemoryHold
+	// Subquery evaluates a Subquery node. args holds the values of its arguments and is valid only during the call.
+	// The function may use the Env, because Row and Params are restored afterwards. If Subquery is nil, evaluating
+	// a subquery fails.
+	Subquery func(e *Subquery, args []datum.Datum) (datum.Datum, error)
+	// Routine evaluates a RoutineCall node, under the same rules as Subquery. Only a session provides it.
+	Routine func(e *RoutineCall, args []datum.Datum) (datum.Datum, error)
+	// TableExpr evaluates an expression for EvalOfTable, as the role that the table's functions must run as.
+	TableExpr func(table uint32, e Expr) (datum.Datum, error)
+
+	caseValue        datum.Datum   // operand value of the innermost CASE that has one
+	stack            []datum.Datum // arguments of the calls being evaluated
+	pending          pendingMemory
+	sets             []arraySet // cached sets of arrays; see setOf
+	substringPattern string     // cached LIKE pattern; see isSubstringPattern
+}
+
+// LimitWork calls sqlfn.Env.LimitWork. It first drops the cached sets, so that the work charged does not depend on
+// earlier evaluations.
+func (e *Env) LimitWork(units int64) {
+	for i := range e.sets {
+		e.dropSet(&e.sets[i])
+	}
+	e.sets = nil
+	e.Env.LimitWork(units)
+}
+
+// MemoryHold accounts for memory, as a *memory.Reservation does. Add reserves bytes, or releases them if bytes is
+// negative.
+type MemoryHold interface {
+	Add(ctx context.Context, bytes int64) error
+}

@@ -1,0 +1,583 @@
+package expr
+
+import (
+	"cmp"
+	"strconv"
+	"strings"
+
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr/sqlfn"
+	"github.com/ssmr/ssmr/internal/sql/sqlquote"
+)
+
+// Format returns the SQL text of an expression in the style of PostgreSQL's pg_get_expr. It is used for DEFAULT and
+// CHECK expressions, and the result can be parsed again.
+func Format(e Expr) string { return FormatWithNames(e, nil) }
+
+// FormatWithNames is like Format, but takes the names of user-defined objects from names.
+func FormatWithNames(e Expr, names datum.CatalogNames) string {
+	p := &printer{names: names}
+	p.expr(e)
+	return p.b.String()
+}
+
+// excerptBytes is the approximate maximum length of an Excerpt.
+const excerptBytes = 64 << 10
+
+// Excerpt is like Format, but for display only. It truncates a very long text and ends it with "...".
+func Excerpt(e Expr) string {
+	p := &printer{excerpt: true}
+	p.expr(e)
+	return p.b.String()
+}
+
+// Definition returns the text of an expression in a table definition, as PostgreSQL 15's pg_get_expr does. If
+// pretty is true, it omits unnecessary parentheses, as psql's \d requests. names supplies the names of user-defined
+// types.
+func Definition(e Expr, pretty bool, names datum.CatalogNames) string {
+	p := &printer{definition: true, pretty: pretty, names: names}
+	p.expr(stripImplicitCasts(e))
+	return p.b.String()
+}
+
+// DefinitionWithCasts is like Definition with pretty set, but it also prints the implicit casts around the
+// expression.
+func DefinitionWithCasts(e Expr, names datum.CatalogNames) string {
+	p := &printer{definition: true, pretty: true, names: names}
+	p.expr(e)
+	return p.b.String()
+}
+
+// VerbatimKind classifies preformatted SQL text (see NewVerbatim). The kind determines when the text needs
+// parentheses. It is stored in Column.Relation, as a string that cannot be the name of a real relation.
+type VerbatimKind string
+
+// The kinds of preformatted text.
+const (
+	VerbatimColumn VerbatimKind = verbatim + "column" // never needs parentheses
+	VerbatimCall   VerbatimKind = verbatim + "call"   // needs parentheses before a subscript
+	VerbatimQuery  VerbatimKind = verbatim + "query"  // needs parentheses before a subscript and as an operand
+
+	verbatim = "\x00"
+)
+
+// NewVerbatim returns a column reference that is printed as text, without quoting.
+func NewVerbatim(index int, t datum.Type, text string, kind VerbatimKind) Expr {
+	e := NewColumn(index, t, text)
+	e.Relation = string(kind)
+	return e
+}
+
+// stripImplicitCasts removes the outermost casts that the user did not write, such as the cast to a target column's
+// type.
+func stripImplicitCasts(e Expr) Expr {
+	for {
+		c, ok := e.(*Cast)
+		if !ok || c.Context >= Explicit {
+			return e
+		}
+		e = c.Arg
+	}
+}
+
+type printer struct {
+	b                  strings.Builder
+	definition, pretty bool
+	excerpt, cut       bool               // whether the text may be truncated, and whether it has been
+	names              datum.CatalogNames // if nil, user-defined types are printed as numbers
+}
+
+// open and close write the parentheses around an operation. They write nothing in pretty mode, in which the parent
+// adds parentheses if they are needed (see operand).
+func (p *printer) open() {
+	if !p.pretty {
+		p.put("(")
+	}
+}
+
+func (p *printer) close() {
+	if !p.pretty {
+		p.put(")")
+	}
+}
+
+// operand writes e as an operand of the parent expression in.
+func (p *printer) operand(e, in Expr) {
+	if !p.pretty || standsAlone(e, in) {
+		p.expr(e)
+		return
+	}
+	p.put("(")
+	p.expr(e)
+	p.put(")")
+}
+
+func (p *printer) operands(list []Expr, between string, in Expr) {
+	for i, e := range list {
+		if p.cut {
+			return
+		}
+		if i > 0 {
+			p.put(between)
+		}
+		p.operand(e, in)
+	}
+}
+
+// standsAlone reports whether PostgreSQL prints e without parentheses when e is an operand of the given parent
+// expression.
+func standsAlone(e, in Expr) bool {
+	logic := func(e Expr) bool {
+		switch e.(type) {
+		case *And, *Or, *Not:
+			return true
+		}
+		return false
+	}
+	switch e := e.(type) {
+	case *Cast:
+		return e.Context == Implicit && e.relabel && standsAlone(e.Arg, in) || standsAlone(e.Arg, e)
+	case *And, *Not:
+		return logic(in) && !isNot(in)
+	case *Or:
+		_, or := in.(*Or)
+		return or
+	case *IsNull, *BoolTest, *IsDistinct, *Between, *RowCompare:
+		return logic(in)
+	case *Column:
+		return VerbatimKind(e.Relation) != VerbatimQuery || logic(in)
+	case *In, *AnyAll:
+		return false
+	case *Call:
+		if e.Op == "" {
+			return true
+		}
+		parent, ok := in.(*Call)
+		if !ok || parent.Op == "" {
+			return logic(in)
+		}
+		inner, outer := operatorPrecedence(e), operatorPrecedence(parent)
+		return inner > 0 && outer > 0 && (inner > outer || inner == outer && parent.Args[0] == Expr(e))
+	}
+	return true
+}
+
+func isNot(e Expr) bool { _, not := e.(*Not); return not }
+
+// operatorPrecedence returns 1 for + and -, 2 for *, / and %, and 0 for other operators.
+func operatorPrecedence(c *Call) int {
+	if len(c.Args) != 2 || len(c.Op) != 1 {
+		return 0
+	}
+	switch c.Op[0] {
+	case '+', '-':
+		return 1
+	case '*', '/', '%':
+		return 2
+	}
+	return 0
+}
+
+func (p *printer) put(parts ...string) {
+	if p.cut {
+		return
+	}
+	for _, s := range parts {
+		p.b.WriteString(s)
+	}
+}
+
+func (p *printer) expr(e Expr) {
+	if e == nil {
+		p.put("NULL")
+		return
+	}
+	if p.excerpt && !p.cut && (p.b.Len() > excerptBytes || isConst(e) && Size(e) > excerptBytes/constantBytes) {
+		p.put("...")
+		p.cut = true
+	}
+	if !p.cut {
+		e.format(p)
+	}
+}
+
+func (p *printer) list(list []Expr, between string) {
+	for i, e := range list {
+		if p.cut {
+			return
+		}
+		if i > 0 {
+			p.put(between)
+		}
+		p.expr(e)
+	}
+}
+
+func (e *Const) format(p *printer) {
+	if e.Value.IsNull() {
+		p.put("NULL")
+		if e.Typ != datum.Unknown {
+			p.put("::", p.sqlType(e.Typ))
+		}
+		return
+	}
+	typ := e.Typ
+	if p.definition {
+		typ = base(typ)
+	}
+	switch base(e.Typ) {
+	case datum.Bool:
+		p.put(strconv.FormatBool(e.Value.Bool()))
+		return
+	case datum.Int4, datum.Numeric:
+		text := sqlfn.ShortText(nil, e.Value, e.Typ)
+		dotted := strings.ContainsRune(text, '.')
+		if text[0] != '-' && text[0] != 'N' && text[0] != 'I' && (e.Typ == datum.Int4 || dotted) {
+			p.put(text)
+			return
+		}
+		if p.definition && text[0] >= '0' && text[0] <= '9' { // the user wrote it as an integer
+			p.open()
+			p.put(text)
+			p.close()
+			p.put("::numeric")
+			return
+		}
+	case datum.Unknown:
+		p.put(sqlquote.Literal(e.Value.Text()))
+		return
+	}
+	text := sqlfn.ShortText(nil, e.Value, typ)
+	if typ.IsOIDAlias() && p.names != nil {
+		text = cmp.Or(p.names.NameOf(typ, uint32(e.Value.Int())), text)
+	}
+	p.put(sqlquote.Literal(text), "::", p.sqlType(typ))
+}
+
+// sqlType returns the name of a type in a form that parses back to the same type.
+func (p *printer) sqlType(t datum.Type) string {
+	if p.names != nil && t.IsUserDefined() {
+		return p.names.NameOf(datum.RegType, t.OID)
+	}
+	switch t {
+	case datum.Char:
+		return "bpchar"
+	case datum.CharArray:
+		return "bpchar[]"
+	case datum.Bit:
+		return `"bit"` // unquoted bit means bit(1)
+	case datum.BitArray:
+		return `"bit"[]`
+	}
+	return t.String()
+}
+
+func (e *Column) format(p *printer) {
+	if strings.HasPrefix(e.Relation, verbatim) {
+		p.put(e.Name)
+		return
+	}
+	if e.Name == "" {
+		p.put("#", strconv.Itoa(e.Index))
+		return
+	}
+	if name, ok := strings.CutPrefix(e.Name, "excluded."); ok && p.names == nil { // in EXPLAIN, the row that ON CONFLICT did not insert
+		p.put("excluded.", QuoteIdent(name))
+		return
+	}
+	if e.Name == DomainValue {
+		p.put("VALUE")
+		return
+	}
+	if e.Relation != "" {
+		p.put(QuoteIdent(e.Relation), ".")
+	}
+	p.put(QuoteIdent(e.Name))
+}
+
+func (e *Param) format(p *printer) { p.put("$", strconv.Itoa(e.Index+1)) }
+
+func (e *CaseTest) format(p *printer) { p.put("CASE_TEST_EXPR") }
+
+func (c *Call) format(p *printer) {
+	switch {
+	case c.Op != "" && len(c.Args) == 2:
+		p.open()
+		p.operand(c.Args[0], c)
+		p.put(" ", p.operator(c.Op, c.Fn), " ")
+		p.operand(c.Args[1], c)
+		p.close()
+	case c.Op != "" && len(c.Args) == 1:
+		p.open()
+		p.put(c.Op, " ")
+		p.operand(c.Args[0], c)
+		p.close()
+	case isCollationCall(c):
+		p.collation(c)
+	case isKeywordFunction(c.Fn.Name) && len(c.Args) == 0:
+		p.put(strings.ToUpper(c.Fn.Name))
+	case c.Fn.Name == "extract" && len(c.Args) == 2 && isConst(c.Args[0]):
+		p.put("EXTRACT(", QuoteIdent(c.Args[0].(*Const).Value.Text()), " FROM ")
+		p.expr(c.Args[1])
+		p.put(")")
+	case p.definition && c.Fn.Session && len(c.Args) == 1 && c.Fn.Name == "nextval" && isConst(c.Args[0]) && c.Args[0].Type().IsString():
+		// The name is resolved by each call. A regclass literal would be resolved when a dump is restored, and fail.
+		p.put("nextval((", sqlquote.Literal(sqlfn.ShortText(nil, c.Args[0].(*Const).Value, datum.Text)), "::text)::regclass)")
+	default:
+		p.put(p.functionName(c.Fn.Name), "(")
+		p.list(c.Args, ", ")
+		p.put(")")
+	}
+}
+
+// ExtensionNames is an optional interface of datum.CatalogNames. It qualifies the functions and operators of extensions
+// with their schemas.
+type ExtensionNames interface {
+	// FunctionName returns the name to print for a function. It is schema-qualified if the function would not be
+	// found otherwise.
+	FunctionName(name string) string
+	// OperatorName is like FunctionName for an operator of an extension.
+	OperatorName(extension, name string) string
+}
+
+func (p *printer) functionName(name string) string {
+	if names, ok := p.names.(ExtensionNames); ok {
+		return names.FunctionName(name)
+	}
+	return QuoteIdent(name)
+}
+
+// operator returns the name to print for the operator that fn implements.
+func (p *printer) operator(name string, fn *Overload) string {
+	names, ok := p.names.(ExtensionNames)
+	switch {
+	case !ok || fn == nil:
+		return name
+	case fn.Args[0].IsCIText():
+		return names.OperatorName("citext", name)
+	}
+	return names.OperatorName(ExtensionOf(fn.Name), name)
+}
+
+func isConst(e Expr) bool {
+	c, ok := e.(*Const)
+	return ok && !c.Value.IsNull()
+}
+
+// isKeywordFunction reports whether a function is written as a keyword, without parentheses.
+func isKeywordFunction(name string) bool {
+	switch name {
+	case "current_date", "current_timestamp", "current_time", "localtime", "localtimestamp",
+		"current_user", "session_user", "user", "current_role", "current_catalog", "current_schema":
+		return true
+	}
+	return false
+}
+
+func (e *And) format(p *printer) {
+	p.open()
+	p.operands(e.Args, " AND ", e)
+	p.close()
+}
+
+func (e *Or) format(p *printer) {
+	p.open()
+	p.operands(e.Args, " OR ", e)
+	p.close()
+}
+
+func (e *Not) format(p *printer) {
+	p.open()
+	p.put("NOT ")
+	p.operand(e.Arg, e)
+	p.close()
+}
+
+func (e *IsNull) format(p *printer) { p.is(e, e.Arg, e.Not, "NULL") }
+
+func (e *BoolTest) format(p *printer) { p.is(e, e.Arg, e.Not, e.Truth.String()) }
+
+func (p *printer) is(e, arg Expr, not bool, what string) {
+	p.open()
+	p.operand(arg, e)
+	p.put(" IS ", stringIf(not, "NOT "), what)
+	p.close()
+}
+
+func stringIf(b bool, s string) string {
+	if b {
+		return s
+	}
+	return ""
+}
+
+func (e *IsDistinct) format(p *printer) {
+	p.open()
+	p.operand(e.Left, e)
+	p.put(" IS ", stringIf(e.Not, "NOT "), "DISTINCT FROM ")
+	p.operand(e.Right, e)
+	p.close()
+}
+
+func (e *Case) format(p *printer) {
+	p.put("CASE")
+	if e.Operand != nil {
+		p.put(" ")
+		p.expr(e.Operand)
+	}
+	for _, w := range e.Whens {
+		p.put(" WHEN ")
+		p.expr(whenValue(e, w))
+		p.put(" THEN ")
+		p.expr(w.Then)
+	}
+	p.put(" ELSE ")
+	p.expr(e.Else)
+	p.put(" END")
+}
+
+// whenValue returns the expression to print after WHEN: the value that the CASE operand is compared with, or the
+// condition if there is no operand.
+func whenValue(e *Case, w When) Expr {
+	if c, ok := w.Cond.(*Call); ok && e.Operand != nil && len(c.Args) == 2 {
+		return c.Args[1]
+	}
+	return w.Cond
+}
+
+func (e *Coalesce) format(p *printer) {
+	p.put("COALESCE(")
+	p.list(e.Args, ", ")
+	p.put(")")
+}
+
+func (e *NullIf) format(p *printer) {
+	p.put("NULLIF(")
+	p.list([]Expr{e.Left, e.Right}, ", ")
+	p.put(")")
+}
+
+func (e *MinMax) format(p *printer) {
+	if e.Greatest {
+		p.put("GREATEST(")
+	} else {
+		p.put("LEAST(")
+	}
+	p.list(e.Args, ", ")
+	p.put(")")
+}
+
+func (e *In) format(p *printer) {
+	if p.definition { // PostgreSQL stores IN as a comparison with an array
+		p.open()
+		p.operand(e.Left, e)
+		if e.Not {
+			p.put(" ", p.operator("<>", e.Eq), " ALL (")
+		} else {
+			p.put(" ", p.operator("=", e.Eq), " ANY (")
+		}
+		if list := e.varchars(); list != nil {
+			p.open()
+			p.expr(&ArrayExpr{Elems: list})
+			p.close()
+			p.put("::text[]")
+		} else {
+			p.expr(&ArrayExpr{Elems: e.List})
+		}
+		p.put(")")
+		p.close()
+		return
+	}
+	p.put("(")
+	p.expr(e.Left)
+	p.put(" ", stringIf(e.Not, "NOT "), "IN (")
+	p.list(e.List, ", ")
+	p.put("))")
+}
+
+// varchars returns e.List with its text literals retyped as varchar, which is the type that PostgreSQL gives them if
+// the left operand is a varchar. It returns nil unless the left operand is a varchar and every element is a text
+// literal.
+func (e *In) varchars() (list []Expr) {
+	if base(stripImplicitCasts(e.Left).Type()) != datum.Varchar {
+		return nil
+	}
+	for _, x := range e.List {
+		c, ok := x.(*Const)
+		if !ok || c.Typ != datum.Text {
+			return nil
+		}
+		list = append(list, NewConst(c.Value, datum.Varchar))
+	}
+	return list
+}
+
+func (e *AnyAll) format(p *printer) {
+	p.open()
+	p.operand(e.Left, e)
+	word := " ANY ("
+	if e.All {
+		word = " ALL ("
+	}
+	p.put(" ", p.operator(e.Op, e.Fn), word)
+	p.expr(e.Array)
+	p.put(")")
+	p.close()
+}
+
+func (e *ArrayExpr) format(p *printer) {
+	p.put("ARRAY[")
+	p.list(e.Elems, ", ")
+	p.put("]")
+	if len(e.Elems) == 0 {
+		p.put("::", p.sqlType(e.Typ))
+	}
+}
+
+// subscripted writes the array expression that precedes a subscript.
+func (p *printer) subscripted(e Expr) {
+	c, bare := e.(*Column)
+	bare = bare && p.definition && VerbatimKind(c.Relation) != VerbatimCall && VerbatimKind(c.Relation) != VerbatimQuery
+	p.put(stringIf(!bare, "("))
+	p.expr(e)
+	p.put(stringIf(!bare, ")"))
+}
+
+func (e *Subscript) format(p *printer) {
+	p.subscripted(e.Array)
+	for _, i := range e.Indexes {
+		p.put("[")
+		p.expr(i)
+		p.put("]")
+	}
+}
+
+func (e *Slice) format(p *printer) {
+	p.subscripted(e.Array)
+	for i, x := range e.Bounds {
+		p.put([...]string{"[", ":"}[i%2])
+		if x != nil {
+			p.expr(x)
+		}
+		p.put([...]string{"", "]"}[i%2])
+	}
+}
+
+func (e *Cast) format(p *printer) {
+	if e.Context == Implicit && e.relabel && !p.definition {
+		p.expr(e.Arg)
+		return
+	}
+	p.open()
+	p.operand(e.Arg, e)
+	p.close()
+	p.put("::", p.sqlType(e.Typ))
+}
+
+func (e *RowCompare) format(p *printer) {
+	p.put("(ROW(")
+	p.list(e.Left, ", ")
+	p.put(") ", e.Op, " ROW(")
+	p.list(e.Right, ", ")
+	p.put("))")
+}

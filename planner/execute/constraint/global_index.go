@@ -1,0 +1,158 @@
+package constraint
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/planner/execute/globalindex"
+	"github.com/ssmr/ssmr/planner/execute/interrupt"
+)
+
+// MaintainIndexEntries deletes and creates entries of a global index to match the changed rows.
+func (ce *Enforcer) MaintainIndexEntries(ctx context.Context, t *catalog.Table, x *catalog.Index, changes []RowChange) error {
+	n, err := globalindex.New(t, x)
+	if err != nil {
+		return err
+	}
+	var gone []removedIndexEntry
+	made := make(map[object.ID][]datum.Datum)
+	for i, c := range changes {
+		if err := interrupt.Poll(ctx, i); err != nil {
+			return err
+		}
+		old, before, err := ce.IndexEntry(ctx, n, c.Old)
+		if err != nil {
+			return err
+		}
+		id, values, err := ce.IndexEntry(ctx, n, c.New)
+		if err != nil {
+			return err
+		}
+		if old == id && slices.EqualFunc(before, values, datum.Equal) {
+			continue
+		}
+		if old != "" {
+			gone = append(gone, removedIndexEntry{old, before})
+		}
+		if id == "" {
+			continue
+		}
+		if made[id] != nil {
+			return n.Duplicate(values)
+		}
+		made[id] = values
+		ce.scanner.RememberGroup(n, id, values)
+	}
+	if err := ce.deleteEntries(ctx, n, gone); err != nil {
+		return err
+	}
+	return ce.writeEntries(ctx, command.Create, n, slices.Collect(maps.Keys(made)), made)
+}
+
+// removedIndexEntry is the entry for the old version of a row. It may not exist if the index is still being built.
+type removedIndexEntry struct {
+	id     object.ID
+	values []datum.Datum
+}
+
+// deleteEntries deletes index entries that their rows no longer need. While a unique index is being built, an entry
+// may belong to another row with the same key. Such an entry is kept.
+func (ce *Enforcer) deleteEntries(ctx context.Context, n *globalindex.Index, gone []removedIndexEntry) error {
+	ids := make([]object.ID, len(gone))
+	for i := range gone {
+		ids[i] = gone[i].id
+	}
+	if n.Def.Building && n.Def.Unique {
+		existing, err := ce.readEntryOwners(ctx, n, ids)
+		if err != nil {
+			return err
+		}
+		ids = ids[:0]
+		for _, g := range gone {
+			if have := existing[g.id]; have == nil || n.SameRow(have, g.values) {
+				ids = append(ids, g.id)
+			}
+		}
+	}
+	return ce.writeEntries(ctx, command.Delete, n, ids, nil)
+}
+
+// readEntryOwners reads unique index entries that may have to be deleted. While the index is being built, it also
+// locks them, even absent ones, so that the build cannot create an entry for an outdated row.
+func (ce *Enforcer) readEntryOwners(ctx context.Context, n *globalindex.Index, ids []object.ID) (map[object.ID][]datum.Datum, error) {
+	var mode command.RowLockMode
+	if n.Def.Building {
+		mode = command.ForUpdate
+	}
+	return ce.scanner.ReadByIDs(ctx, n.EntryTable, n.RowColumns(), ids, mode)
+}
+
+// writeEntries creates or deletes index entries. If an entry to be created exists, it waits for the transaction
+// that created it, and then fails.
+func (ce *Enforcer) writeEntries(ctx context.Context, kind command.WriteKind, n *globalindex.Index, ids []object.ID, values map[object.ID][]datum.Datum) error {
+	if len(ids) == 0 {
+		return nil
+	}
+	slices.Sort(ids)
+	ids = slices.Compact(ids) // rows that a unique index build has not reached may share keys
+	err := ce.writer.WriteEntries(ctx, kind, n, ids, values)
+	if !IsUniqueViolation(err) {
+		return err
+	}
+	existing, failure := ce.scanner.ReadByIDs(ctx, n.EntryTable, nil, ids, 0)
+	if failure != nil {
+		return failure
+	}
+	for _, id := range ids {
+		if existing[id] != nil {
+			return n.Duplicate(values[id])
+		}
+	}
+	return err
+}
+
+// IsUniqueViolation reports whether err is a duplicate key error.
+func IsUniqueViolation(err error) bool {
+	failed := pgerror.As(err)
+	return failed != nil && failed.Code == pgerror.UniqueViolation
+}
+
+// RowsWithoutEntries returns the rows that have no entry in an index yet. If the entry that a row needs belongs to
+// another row, it returns no rows, and its second result is the unique violation.
+func (ce *Enforcer) RowsWithoutEntries(ctx context.Context, t *catalog.Table, x *catalog.Index, rows []RowChange) (missing []RowChange, taken *pgerror.Error, err error) {
+	n, err := globalindex.New(t, x)
+	if err != nil {
+		return nil, nil, err
+	}
+	ids, values := make([]object.ID, len(rows)), make([][]datum.Datum, len(rows))
+	var wanted []object.ID
+	for i, c := range rows {
+		if ids[i], values[i], err = ce.IndexEntry(ctx, n, c.New); err != nil {
+			return nil, nil, err
+		}
+		if ids[i] != "" {
+			wanted = append(wanted, ids[i])
+		}
+	}
+	existing, err := ce.scanner.ReadByIDs(ctx, n.EntryTable, n.RowColumns(), wanted, 0)
+	if err != nil {
+		return nil, nil, err
+	}
+	for i, c := range rows {
+		switch have := existing[ids[i]]; {
+		case ids[i] == "":
+		case have == nil:
+			existing[ids[i]] = values[i]
+			missing = append(missing, c)
+		case !n.SameRow(have, values[i]):
+			return nil, n.Duplicate(values[i]), nil
+		}
+	}
+	return missing, nil, nil
+}

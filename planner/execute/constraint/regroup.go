@@ -1,0 +1,288 @@
+package constraint
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/testhooks/inject"
+	"github.com/ssmr/ssmr/internal/testhooks/planted"
+	"github.com/ssmr/ssmr/planner/execute/interrupt"
+	"github.com/ssmr/ssmr/planner/execute/operator"
+	"github.com/ssmr/ssmr/planner/execute/routing"
+	"github.com/ssmr/ssmr/planner/execute/scans"
+	"github.com/ssmr/ssmr/planner/execute/stmt"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// regroupKeys is the number of foreign key values that one search for a following table's rows looks for.
+const regroupKeys = 512
+
+// regrouper moves the rows of following tables into the placement groups of their parents, after a statement's writes and
+// referential actions have separated them. See "Following tables" in ../DESIGN.md.
+type regrouper struct {
+	ce      *Enforcer
+	pending []strayRows
+}
+
+// strayRows describes rows of one following table that may be in another placement group than their parents.
+type strayRows struct {
+	table *catalog.Table
+	keys  []scans.ForeignKeyValue // values of the followed key, all with the same FromParent
+	// groups[i] is the placement group that has the rows with keys[i]. If a value is NULL, the rows had no parent.
+	groups [][]datum.Datum
+}
+
+// note records the rows of following tables that the given changes may have separated from their parents.
+func (g *regrouper) note(ctx context.Context, writes []Pending) error {
+	for _, w := range writes {
+		t := w.of.Table
+		if k := t.FollowedKey(); k != nil && slices.Contains(w.of.Keys, k) {
+			err := g.add(ctx, t, w, func(c RowChange) (scans.ForeignKeyValue, []datum.Datum) {
+				if c.Old == nil && c.New != nil && !c.New[t.PrimaryKey[0]].IsNull() { // inserted into its parent's group
+					return scans.ForeignKeyValue{}, nil
+				}
+				return ReferenceOf(c, k), c.New
+			})
+			if err != nil {
+				return err
+			}
+		}
+		for _, r := range w.of.Referrers {
+			if !r.Followed() || planted.Is(planted.LeftChild) {
+				continue
+			}
+			err := g.add(ctx, r.Table, w, func(c RowChange) (scans.ForeignKeyValue, []datum.Datum) {
+				return keyLeftBehind(t, r.Key, c), c.Old
+			})
+			if err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// keyLeftBehind returns the key of the children that a change of a parent row may have left in its old placement group.
+// If the parent has lost its key, another row may have taken that key over, and with it the children.
+func keyLeftBehind(parent *catalog.Table, k *catalog.ForeignKey, c RowChange) scans.ForeignKeyValue {
+	old, existed := valuesOf(c.Old, k.ParentColumns)
+	unchanged := func(i int) bool { return c.Old[i].IsNull() == c.New[i].IsNull() && datum.Equal(c.Old[i], c.New[i]) }
+	changed := func(columns []int) bool {
+		return slices.ContainsFunc(columns, func(i int) bool { return !unchanged(i) })
+	}
+	switch {
+	case !existed:
+	case c.New == nil && k.OnDelete != catalog.NoAction && k.OnDelete != catalog.SetDefault:
+	case c.New == nil, changed(k.ParentColumns), changed(parent.PrimaryKey[:parent.Placement.Group.Columns]):
+		return scans.ForeignKeyValue{Values: old, FromParent: true}
+	}
+	return scans.ForeignKeyValue{}
+}
+
+// add queues rows of a following table. For each change, stray returns their key, if any, and a row of the changed table that
+// has their placement group.
+func (g *regrouper) add(ctx context.Context, following *catalog.Table, w Pending, stray func(RowChange) (scans.ForeignKeyValue, []datum.Datum)) error {
+	s := strayRows{table: following}
+	for i, c := range w.changes {
+		if err := interrupt.Poll(ctx, i); err != nil {
+			return err
+		}
+		key, row := stray(c)
+		if key.Values == nil {
+			continue
+		}
+		group := GroupValues(w.of.Table, row)
+		if err := g.ce.Held.Add(ctx, operator.RowBytes(key.Values)+operator.RowBytes(group)); err != nil {
+			return err
+		}
+		s.keys, s.groups = append(s.keys, key), append(s.groups, group)
+	}
+	if len(s.keys) > 0 {
+		g.pending = append(g.pending, s)
+	}
+	return nil
+}
+
+// GroupValues returns the values of a row's placement group columns.
+func GroupValues(t *catalog.Table, row []datum.Datum) []datum.Datum {
+	values := make([]datum.Datum, t.Placement.Group.Columns)
+	for i := range values {
+		values[i] = row[t.PrimaryKey[i]]
+	}
+	return values
+}
+
+// run moves the queued rows, and then their descendants. It ends because followed keys form no cycle.
+func (g *regrouper) run(ctx context.Context) error {
+	for len(g.pending) > 0 {
+		s := g.pending[0]
+		g.pending = g.pending[1:]
+		if err := g.regroup(ctx, s); err != nil {
+			return g.ce.NoteError(s.table, err)
+		}
+	}
+	return nil
+}
+
+// regroup searches for the rows of s whose parents are in another placement group, and moves them there.
+func (g *regrouper) regroup(ctx context.Context, s strayRows) error {
+	defer g.ce.Stats.Recording().ForForeignKey(s.table.FollowedKey())()
+	if err := g.ce.Tx.UseRelatedTable(ctx, s.table); err != nil {
+		return err
+	}
+	wanted, err := g.ce.ParentGroups(ctx, s.table, len(s.keys), func(i int) scans.ForeignKeyValue { return s.keys[i] })
+	if err != nil {
+		return err
+	}
+	bySource := make(map[object.ID][]int)
+	for i, group := range s.groups {
+		if err := interrupt.Poll(ctx, i); err != nil {
+			return err
+		}
+		if wanted[i] == nil || SameGroup(group, wanted[i]) {
+			continue
+		}
+		id, err := plan.PlacementGroupID(s.table, group)
+		if err != nil {
+			return err
+		}
+		bySource[id] = append(bySource[id], i)
+	}
+	for _, id := range slices.Sorted(maps.Keys(bySource)) {
+		for some := range slices.Chunk(bySource[id], inject.Shrink(inject.RequestTargets, regroupKeys, 4)) {
+			where, err := s.condition(ctx, g.ce.Catalog().TableByOID(s.table.FollowedKey().Parent), some)
+			if err != nil {
+				return err
+			}
+			moved, err := g.ce.writer.Regroup(ctx, s.table, where)
+			if err == nil {
+				err = g.note(ctx, moved)
+			}
+			if err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// SameGroup reports whether two results of GroupValues name the same placement group.
+func SameGroup(a, b []datum.Datum) bool {
+	return a[0].IsNull() == b[0].IsNull() && (a[0].IsNull() || slices.EqualFunc(a, b, datum.Equal))
+}
+
+// condition returns a condition that matches the rows with the keys at the given indexes, which must all be in one
+// placement group. If the key has several columns, it may match other rows too.
+func (s *strayRows) condition(ctx context.Context, parent *catalog.Table, at []int) (expr.Expr, error) {
+	t, k := s.table, s.table.FollowedKey()
+	if parent == nil {
+		return nil, routing.ErrReplan
+	}
+	var terms []expr.Expr
+	for n, c := range k.Columns {
+		column, valueType := expr.NewColumn(c, t.Columns[c].Type, t.Columns[c].Name), t.Columns[c].Type
+		if s.keys[0].FromParent {
+			valueType = parent.Columns[k.ParentColumns[n]].Type
+		}
+		values := make([]expr.Expr, len(at))
+		for i := range at {
+			values[i] = expr.NewConst(s.keys[at[i]].Values[n], valueType.WithMod(-1))
+		}
+		term, err := refersToAny(ctx, column, values)
+		if err != nil {
+			return nil, err
+		}
+		terms = append(terms, term)
+	}
+	where, err := expr.NewAnd(terms...)
+	if group := s.groups[at[0]]; err == nil && !group[0].IsNull() {
+		return inGroupOf(where, t, group)
+	}
+	return where, err
+}
+
+// refersToAny returns the condition that a foreign key column references one of the keys, which must have one type.
+func refersToAny(ctx context.Context, column expr.Expr, keys []expr.Expr) (_ expr.Expr, err error) {
+	if from, to := column.Type(), keys[0].Type(); from.Is(to) || from.IsInteger() && to.IsInteger() {
+		return expr.NewIn(ctx, column, keys, false)
+	}
+	terms := make([]expr.Expr, len(keys))
+	for i, key := range keys {
+		if terms[i], err = plan.RefersTo(column, key); err != nil {
+			return nil, err
+		}
+	}
+	return expr.NewOr(terms...)
+}
+
+// ParentGroups returns the values of the placement group columns for n values of a following table's followed key. The
+// result for a value without a parent row is nil. The parents cannot leave their placement groups until the
+// transaction ends.
+func (ce *Enforcer) ParentGroups(ctx context.Context, t *catalog.Table, n int, key func(int) scans.ForeignKeyValue) ([][]datum.Datum, error) {
+	defer ce.Stats.Recording().ForForeignKey(t.FollowedKey())()
+	tx := ce.Tx
+	sub := ce.scanner.Step(ctx, stmt.Ordinary)
+	defer sub.Close()
+	p, err := sub.NewParentKeyResolver(t, t.FollowedKey())
+	if err != nil {
+		return nil, err
+	}
+	if p == nil || p.Table.Placement.Group.ID != t.Placement.Group.ID { // the catalog is newer than t
+		return nil, routing.ErrReplan
+	}
+	if err := tx.UseRelatedTable(ctx, p.Table); err != nil {
+		return nil, err
+	}
+	ids, wanted := make([]object.ID, n), make([]object.ID, 0, n)
+	for i := range n {
+		if err := interrupt.Poll(ctx, i); err != nil {
+			return nil, err
+		}
+		if value := key(i); value.Values != nil {
+			if ids[i], err = p.ID(value); err != nil {
+				return nil, err
+			}
+		}
+		if ids[i] != "" {
+			wanted = append(wanted, ids[i])
+		}
+	}
+	var parents map[object.ID][]datum.Datum
+	if ce.Purpose == stmt.TableRewrite && tx.OwnedTable(p.Table.ID) != nil {
+		parents, err = sub.ReadHeldParents(ctx, p, wanted)
+	} else {
+		if len(wanted) > 0 {
+			tx.Locks.RelyForForeignKey()
+		}
+		parents, err = sub.LockParentObjects(ctx, p, wanted)
+	}
+	if err != nil {
+		return nil, err
+	}
+	groups := make([][]datum.Datum, n)
+	for i, id := range ids {
+		if values := parents[id]; values != nil {
+			groups[i] = p.GroupOf(values)
+		}
+	}
+	return groups, nil
+}
+
+// inGroupOf restricts a condition on the rows of t to the placement group with the given values.
+func inGroupOf(where expr.Expr, t *catalog.Table, group []datum.Datum) (expr.Expr, error) {
+	terms := []expr.Expr{where}
+	for i, v := range group {
+		c := &t.Columns[t.PrimaryKey[i]]
+		same, err := expr.NewOperator("=", expr.NewColumn(t.PrimaryKey[i], c.Type, c.Name), expr.NewConst(v, c.Type))
+		if err != nil {
+			return nil, err
+		}
+		terms = append(terms, same)
+	}
+	return expr.NewAnd(terms...)
+}

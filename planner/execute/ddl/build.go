@@ -1,0 +1,239 @@
+package ddl
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/observe/waits"
+	"github.com/ssmr/ssmr/internal/sql/index"
+	"github.com/ssmr/ssmr/planner/execute/constraint"
+	"github.com/ssmr/ssmr/planner/execute/interrupt"
+	"github.com/ssmr/ssmr/planner/execute/routing"
+	"github.com/ssmr/ssmr/planner/execute/txn"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// A constraint is added to an existing table in two steps. First it is enforced for all new writes. Then the
+// existing rows are validated, by sorting if possible (see buildSorted), and otherwise a few hundred per transaction.
+// If a row violates the constraint, the constraint is removed again. An explicit transaction that alters a table holds
+// it exclusively, and does all of this work inside that transaction.
+
+// buildConstraints builds the indexes and foreign keys that a schema change added, and validates those listed in
+// a.Validate. t is the table's descriptor after the change. On failure the additions are rolled back.
+func (dx *executor) buildConstraints(ctx context.Context, a *plan.AlterTable, t *catalog.Table) error {
+	adds := &addedConstraints{table: t.OID, checked: a.Validate}
+	if !a.NoOp {
+		adds.made = newConstraintOIDs(a.Spec.Table, t)
+	}
+	own := make(map[object.OID]bool)
+	maps.Copy(own, adds.made)
+	for _, id := range a.Validate {
+		own[id] = true
+	}
+	if len(own) == 0 {
+		return nil
+	}
+	progress := dx.startProgress(ctx, t, slices.Min(slices.Collect(maps.Keys(own))))
+	defer progress.end()
+	if dx.Tx != nil {
+		return dx.buildIndexesThenKeys(ctx, t, own, progress)
+	}
+	if err := dx.buildWithRetry(ctx, t, own, progress); err != nil {
+		return dx.rollBackBuild(ctx, adds, err)
+	}
+	return nil
+}
+
+// buildIndexesThenKeys builds the indexes before the foreign keys, which may reference them.
+func (dx *executor) buildIndexesThenKeys(ctx context.Context, t *catalog.Table, own map[object.OID]bool, progress *buildProgress) error {
+	keys := make(map[object.OID]bool)
+	for i := range t.ForeignKeys {
+		if id := t.ForeignKeys[i].OID; own[id] {
+			keys[id] = true
+			delete(own, id)
+		}
+	}
+	for _, some := range []map[object.OID]bool{own, keys} {
+		if len(some) == 0 {
+			continue
+		}
+		if err := dx.buildWithRetry(ctx, t, some, progress); err != nil {
+			return err
+		}
+		t = dx.Catalog().TableByOID(t.OID)
+	}
+	return nil
+}
+
+// buildWithRetry builds the given indexes and foreign keys and marks them valid. It restarts if the table is
+// altered concurrently.
+func (dx *executor) buildWithRetry(ctx context.Context, t *catalog.Table, own map[object.OID]bool, progress *buildProgress) error {
+	for tries := 1; ; tries++ {
+		err := dx.buildOnce(ctx, t, own, progress)
+		if !errors.Is(err, routing.ErrReplan) {
+			return err
+		}
+		if dx.Tx != nil || tries >= dx.svc.cfg.MaxRounds {
+			return routing.ErrSchemaChanged()
+		}
+		if t, err = dx.awaitUnfenced(ctx, t.OID); err != nil {
+			return err
+		}
+		left, gone := unfinishedConstraints(t, own)
+		if gone {
+			return routing.ErrSchemaChanged()
+		}
+		if len(left) == 0 { // another session has finished the build
+			return nil
+		}
+	}
+}
+
+// awaitUnfenced waits, subject to lock_timeout, until no schema change is in progress on a table, and returns its
+// descriptor.
+func (dx *executor) awaitUnfenced(ctx context.Context, id object.OID) (*catalog.Table, error) {
+	defer waits.Begin(ctx, waits.TableLock).End()
+	for since := time.Now(); ; {
+		if err := interrupt.Sleep(ctx, txn.SchemaPollInterval); err != nil {
+			return nil, err
+		}
+		if err := dx.svc.deps.Txns.RefreshCatalog(ctx); err != nil {
+			return nil, err
+		}
+		switch t, timeout := dx.Catalog().TableByOID(id), dx.Settings.LockTimeout; {
+		case t == nil:
+			return nil, routing.ErrSchemaChanged()
+		case !t.Fenced:
+			return t, nil
+		case timeout > 0 && time.Since(since) > timeout:
+			return nil, routing.ErrLockTimeout
+		}
+	}
+}
+
+// unfinishedConstraints takes a set of indexes and foreign keys, own, and returns those that still have to be built.
+// gone is true if any member of the set has been dropped from the table.
+func unfinishedConstraints(t *catalog.Table, own map[object.OID]bool) (left []object.OID, gone bool) {
+	found := 0
+	for i := range t.Indexes {
+		if x := &t.Indexes[i]; own[x.OID] {
+			if found++; x.Building {
+				left = append(left, x.OID)
+			}
+		}
+	}
+	for i := range t.ForeignKeys {
+		if k := &t.ForeignKeys[i]; own[k.OID] {
+			if found++; !k.Valid() {
+				left = append(left, k.OID)
+			}
+		}
+	}
+	return left, found < len(own)
+}
+
+// newConstraintOIDs returns the OIDs of the unbuilt indexes and foreign keys that a schema change added. wanted is
+// the requested descriptor, in which they have no OIDs yet, and t is the descriptor after the change.
+func newConstraintOIDs(wanted, t *catalog.Table) map[object.OID]bool {
+	own := make(map[object.OID]bool)
+	for _, x := range t.Indexes {
+		if x.Building && slices.ContainsFunc(wanted.Indexes, func(w catalog.Index) bool { return w.Entries == 0 && w.Name == x.Name }) {
+			own[x.OID] = true
+		}
+	}
+	for _, k := range t.ForeignKeys {
+		if k.Building && slices.ContainsFunc(wanted.ForeignKeys, func(w catalog.ForeignKey) bool { return w.OID == 0 && w.Name == k.Name }) {
+			own[k.OID] = true
+		}
+	}
+	return own
+}
+
+func (dx *executor) buildOnce(ctx context.Context, t *catalog.Table, own map[object.OID]bool, progress *buildProgress) error {
+	c := &constraint.Set{Table: t}
+	var local []catalog.Index
+	for i := range t.Indexes {
+		switch x := &t.Indexes[i]; {
+		case !own[x.OID]:
+		case !x.Global():
+			local = append(local, *x)
+		case !dx.Tx.HasBulkLoad(x.Entries): // skip indexes whose entries rewriteTable has bulk loaded
+			c.Indexes = append(c.Indexes, x)
+		}
+	}
+	for i := range t.ForeignKeys {
+		if own[t.ForeignKeys[i].OID] {
+			c.Keys = append(c.Keys, &t.ForeignKeys[i])
+		}
+	}
+	if dx.Tx != nil {
+		if err := dx.Tx.Schema.InstallDescriptors(ctx, []*catalog.Table{t}); err != nil {
+			return err
+		}
+	}
+	values, err := plan.UnbuiltIndexValues(t, local)
+	if err != nil {
+		return err
+	}
+	if err := dx.buildRows(ctx, c, values, progress); err != nil {
+		return err
+	}
+	release, err := dx.lockExclusive(ctx, []*catalog.Table{t})
+	if err != nil {
+		return err
+	}
+	defer release()
+	_, err = dx.schema().AlterTable(context.WithoutCancel(ctx), descriptorChange(t, markValid(t, own)))
+	return dx.finish(ctx, err)
+}
+
+// markValid returns a copy of t in which the given indexes and foreign keys are marked as valid.
+func markValid(t *catalog.Table, own map[object.OID]bool) *catalog.Table {
+	next := *t
+	next.Indexes, next.ForeignKeys = slices.Clone(t.Indexes), slices.Clone(t.ForeignKeys)
+	for i := range next.Indexes {
+		next.Indexes[i].Building = next.Indexes[i].Building && !own[next.Indexes[i].OID]
+	}
+	for i := range next.ForeignKeys {
+		if k := &next.ForeignKeys[i]; own[k.OID] {
+			k.Building, k.NotValid = false, false
+		}
+	}
+	return &next
+}
+
+// buildLocalIndexes makes all partitions build the local indexes that a schema change added, and waits for them. t
+// is the descriptor after the change. A partition maintains an index from the first build step and uses it once it
+// is complete. Indexes created in a transaction, and the local entries of unique indexes, are built in the
+// background instead.
+func (dx *executor) buildLocalIndexes(ctx context.Context, wanted, t *catalog.Table) error {
+	own := make(map[object.OID]bool)
+	for i := range t.Indexes {
+		x := &t.Indexes[i]
+		isNew := slices.ContainsFunc(wanted.Indexes, func(w catalog.Index) bool { return w.OID == 0 && w.Name == x.Name })
+		if isNew && !x.Global() && index.New(t, x) != nil {
+			own[x.OID] = true
+		}
+	}
+	if len(own) == 0 || dx.Tx != nil {
+		return nil
+	}
+	parts, err := dx.svc.router.AllPartitions(dx.Stats)
+	if err != nil {
+		return err
+	}
+	for _, id := range slices.Sorted(maps.Keys(own)) {
+		progress := dx.startProgress(ctx, t, id)
+		dx.svc.deps.Txns.BuildLocalIndex(ctx, parts, t, id, progress.addRows)
+		progress.end()
+	}
+	if ctx.Err() == nil {
+		return nil
+	}
+	return dx.rollBackBuild(ctx, &addedConstraints{table: t.OID, made: own}, context.Cause(ctx))
+}

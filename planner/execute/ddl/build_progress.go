@@ -1,0 +1,63 @@
+package ddl
+
+import (
+	"context"
+	"sync"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/planner/pgcatalog"
+)
+
+// buildProgress reports the progress of an index build or constraint validation.
+type buildProgress struct {
+	report func(*pgcatalog.BuildProgress) // nil if progress is not reported
+	mu     sync.Mutex                     // guards the fields below
+	now    pgcatalog.BuildProgress
+	// countRows returns the size of the table, and is nil once it was called. The call is postponed until there is a
+	// row, because it asks for the sizes of all tables.
+	countRows func() int64
+}
+
+// startProgress begins progress reporting for an index or constraint. The caller must call end.
+func (dx *executor) startProgress(ctx context.Context, t *catalog.Table, id object.OID) *buildProgress {
+	p := &buildProgress{report: dx.Settings.BuildProgress}
+	if p.report == nil {
+		return p
+	}
+	p.now = pgcatalog.BuildProgress{Table: uint32(t.OID), Index: uint32(id), Command: dx.Plan.Tag}
+	p.countRows = func() int64 {
+		sizes, _ := dx.svc.deps.TableSizes(ctx) // only an estimate
+		return sizes[t.ID].Objects
+	}
+	p.addRows(0)
+	return p
+}
+
+// addRows adds to the number of processed rows and reports the new total.
+func (p *buildProgress) addRows(rows int64) {
+	if p.report == nil {
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if rows > 0 && p.countRows != nil {
+		p.now.Rows, p.countRows = p.countRows(), nil
+	}
+	p.now.RowsDone += rows
+	now := p.now
+	p.report(&now)
+}
+
+// restart is called before the table is scanned again.
+func (p *buildProgress) restart() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.now.RowsDone = 0
+}
+
+func (p *buildProgress) end() {
+	if p.report != nil {
+		p.report(nil)
+	}
+}

@@ -1,0 +1,369 @@
+package ddl
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/planner/execute/constraint"
+	"github.com/ssmr/ssmr/planner/execute/dml"
+	"github.com/ssmr/ssmr/planner/execute/interrupt"
+	"github.com/ssmr/ssmr/planner/execute/routing"
+	"github.com/ssmr/ssmr/planner/execute/scans"
+	"github.com/ssmr/ssmr/planner/execute/stmt"
+	"github.com/ssmr/ssmr/planner/execute/txn"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// executor executes one schema change, or one of its steps.
+type executor struct {
+	*stmt.Statement
+	svc         *Service
+	scanner     *scans.Scanner
+	constraints *constraint.Enforcer
+	writer      *dml.Writer
+
+	startCatalog *catalog.Snapshot // the node's catalog when the statement began; nil in a step
+}
+
+func (svc *Service) executorOf(wr *dml.Writer) *executor {
+	return &executor{Statement: wr.Statement, svc: svc, scanner: &wr.Scanner, constraints: &wr.Constraints, writer: wr}
+}
+
+// step starts an internal step of the schema change. The caller must close it.
+func (dx *executor) step(ctx context.Context, spec stmt.Spec) *executor {
+	return dx.svc.executorOf(dx.svc.deps.DML.Open(ctx, spec))
+}
+
+// lockExclusive calls txn.Manager.LockTablesExclusive for the statement.
+func (dx *executor) lockExclusive(ctx context.Context, tables []*catalog.Table, definitions ...object.OID) (release func(), err error) {
+	return dx.svc.deps.Txns.LockTablesExclusive(ctx, dx.Tx, dx.Stats, dx.Settings.LockTimeout, tables, definitions...)
+}
+
+func (dx *executor) execute(ctx context.Context, root plan.Root) error {
+	switch r := root.(type) {
+	case *plan.CreateTable:
+		return dx.createTable(ctx, r)
+	case *plan.Drop:
+		if err := dx.writer.RejectPendingEvents("DROP TABLE", dx.tablesOf(r.Spec.Tables)); err != nil {
+			return err
+		}
+		return dx.drop(ctx, r)
+	case *plan.ChangeSchema:
+		return dx.changeSchema(ctx, r)
+	case *plan.ChangePrivileges:
+		return dx.changeEntries(ctx, r)
+	case *plan.Truncate:
+		return dx.truncate(ctx, r)
+	case *plan.AlterTable:
+		if dx.Plan.Tag == "ALTER TABLE" {
+			if err := dx.writer.RejectPendingEvents("ALTER TABLE", dx.tablesOf([]catalog.TableRef{r.Spec.Base})); err != nil {
+				return err
+			}
+		}
+		return dx.alterTable(ctx, r)
+	case *plan.ChangeDefinitions:
+		if r.CreatesDatabase() {
+			return dx.createDatabase(ctx, r)
+		}
+		return dx.changeDefinitions(ctx, r)
+	case *plan.ChangePlacementPolicy:
+		return dx.changePolicy(ctx, r)
+	case *plan.ChangePlacementGroup:
+		return dx.changePlacementGroup(ctx, r)
+	case *plan.ChangePartition:
+		return dx.changePartition(ctx, r)
+	case *plan.ChangeRoles:
+		return dx.changeRoles(ctx, r)
+	case *plan.Grant:
+		return dx.grant(ctx, r)
+	}
+	return fmt.Errorf("ddl: cannot execute %T", root)
+}
+
+// schema returns the object that executes the statement's DDL. Inside a transaction this is the transaction's
+// txn.CatalogTxn, and otherwise it is execute.Dependencies.Schema.
+func (dx *executor) schema() txn.TransactionalDDL {
+	if dx.Tx == nil {
+		return dx.svc.deps.Schema
+	}
+	return dx.Tx.Schema.Begin()
+}
+
+// finish must be called with the result of each schema change. It updates the transaction's state and
+// returns the statement's error.
+func (dx *executor) finish(ctx context.Context, err error) error {
+	if dx.Tx == nil {
+		return txn.SchemaError(ctx, err)
+	}
+	return dx.Tx.Schema.Finish(ctx, err)
+}
+
+func (dx *executor) createTable(ctx context.Context, c *plan.CreateTable) error {
+	if c.Exists {
+		dx.Settings.Notify(plan.ExistsNotice(c.Spec.Table.Name))
+		return nil
+	}
+	release, err := dx.lockWithParents(ctx, c.Spec.Table, nil)
+	if err != nil {
+		return err
+	}
+	_, created, err := dx.schema().CreateTable(ctx, c.Spec)
+	release()
+	if err = dx.finish(ctx, err); err != nil {
+		return err
+	}
+	if !created {
+		dx.Settings.Notify(plan.ExistsNotice(c.Spec.Table.Name))
+	}
+	return dx.sendNotices(c.Notices)
+}
+
+// lockWithParents calls lockExclusive for t, which is nil for a new table. It also locks the parent tables of
+// the new foreign keys in the requested descriptor, wanted, because their descriptors change too. It returns
+// ErrReplan if a parent table has changed since planning. It also does so if an enum label was renamed, because the
+// descriptor may contain the old label.
+func (dx *executor) lockWithParents(ctx context.Context, wanted, t *catalog.Table) (release func(), err error) {
+	var parents []*catalog.Table
+	for _, p := range dx.Plan.Tables {
+		if slices.ContainsFunc(wanted.ForeignKeys, func(k catalog.ForeignKey) bool { return k.OID == 0 && k.Parent == p.OID }) && p.OID != wanted.OID {
+			parents = append(parents, p)
+		}
+	}
+	if release, err = dx.lockExclusive(ctx, append(slices.Clone(parents), t)); err != nil || len(parents) == 0 && t == nil {
+		return release, err
+	}
+	if err := dx.svc.deps.Txns.RefreshCatalog(ctx); err != nil {
+		release()
+		return nil, err
+	}
+	changed := func(p *catalog.Table) bool {
+		now := dx.Catalog().Tables.Get(p.ID)
+		return (now == nil || now.Version != p.Version) && dx.Tx.OwnedTable(p.ID) == nil
+	}
+	if slices.ContainsFunc(parents, changed) || dx.svc.deps.Catalog.Catalog().Relabelled(dx.startCatalog) {
+		release()
+		return nil, routing.ErrReplan
+	}
+	return release, nil
+}
+
+func (dx *executor) tablesOf(refs []catalog.TableRef) []*catalog.Table {
+	list := make([]*catalog.Table, len(refs))
+	for i := range refs {
+		list[i] = dx.Catalog().Tables.Get(refs[i].ID)
+	}
+	return list
+}
+
+// alter replaces a table's descriptor.
+func (dx *executor) alter(ctx context.Context, change catalog.TableChange) (*catalog.Table, error) {
+	release, err := dx.lockWithParents(ctx, change.Table, dx.Catalog().Tables.Get(change.Base.ID))
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	callCtx := ctx
+	if dx.Tx == nil && (plan.NeedsBuild(change.Table) || slices.ContainsFunc(change.Table.Indexes, func(x catalog.Index) bool { return x.OID == 0 })) {
+		var stop context.CancelFunc // wait for the answer even if canceled, so that the change can be rolled back
+		callCtx, stop = interrupt.WithGracePeriod(ctx, answerGrace)
+		defer stop()
+	}
+	t, err := dx.schema().AlterTable(callCtx, change)
+	return t, dx.finish(ctx, err)
+}
+
+func (dx *executor) alterAll(ctx context.Context, changes []catalog.TableChange) error {
+	for _, change := range changes {
+		if _, err := dx.alter(ctx, change); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// remove drops the objects in spec. referencing lists the tables that lose foreign keys as a result.
+func (dx *executor) remove(ctx context.Context, spec catalog.DropRequest, referencing ...catalog.TableRef) error {
+	if spec.IsEmpty() {
+		return nil
+	}
+	release, err := dx.lockExclusive(ctx, dx.tablesOf(slices.Concat(spec.Tables, referencing)))
+	if err != nil {
+		return err
+	}
+	defer release()
+	return dx.finish(ctx, dx.schema().Drop(ctx, spec))
+}
+
+func (dx *executor) drop(ctx context.Context, d *plan.Drop) error {
+	if err := dx.alterAll(ctx, d.Altered); err != nil {
+		return err
+	}
+	for _, a := range d.Reduced {
+		if err := dx.alterTable(ctx, a); err != nil {
+			return err
+		}
+	}
+	if err := dx.changeSettings(ctx, d.Settings); err != nil {
+		return err
+	}
+	if err := dx.remove(ctx, d.Spec, d.Referencing...); err != nil {
+		return err
+	}
+	return dx.sendNotices(d.Notices)
+}
+
+// sendNotices sends the notices of a completed schema change to the client. It always returns nil.
+func (dx *executor) sendNotices(notices []plan.Notice) error {
+	for _, n := range notices {
+		dx.Settings.Notify(n)
+	}
+	return nil
+}
+
+func (dx *executor) changeSchema(ctx context.Context, c *plan.ChangeSchema) error {
+	if len(c.Notices) == 0 {
+		return dx.finish(ctx, dx.schema().ChangeSchema(ctx, c.Change))
+	}
+	return dx.sendNotices(c.Notices)
+}
+
+func (dx *executor) changeEntries(ctx context.Context, c *plan.ChangePrivileges) error {
+	if len(c.Change.Set) > 0 {
+		if err := dx.finish(ctx, dx.schema().ChangeEntries(ctx, c.Change)); err != nil {
+			return err
+		}
+	}
+	return dx.sendNotices(c.Notices)
+}
+
+func (dx *executor) truncate(ctx context.Context, t *plan.Truncate) error {
+	tables := dx.tablesOf(t.Spec.Tables)
+	var restarted []object.OID
+	for _, table := range tables {
+		if table != nil && t.Spec.RestartIdentity {
+			for _, d := range dx.Catalog().Sequences(table) {
+				restarted = append(restarted, d.OID)
+			}
+		}
+	}
+	release, err := dx.lockExclusive(ctx, tables, restarted...)
+	if err != nil {
+		return err
+	}
+	defer release()
+	truncate := func() error { return dx.finish(ctx, dx.schema().TruncateTables(ctx, t.Spec)) }
+	if err := dx.writer.WithTruncateTriggers(ctx, dx.tablesOf(t.Spec.Tables), truncate); err != nil {
+		return err
+	}
+	return dx.sendNotices(t.Notices)
+}
+
+func (dx *executor) changeDefinitions(ctx context.Context, c *plan.ChangeDefinitions) error {
+	if c.TypeRewrite != nil {
+		if err := dx.rewriteType(ctx, c.Change, c.TypeRewrite); err != nil {
+			return err
+		}
+		return dx.sendNotices(c.Notices)
+	}
+	for _, change := range c.Altered {
+		t, err := dx.alter(ctx, change.TableChange)
+		if err != nil {
+			return err
+		}
+		if err := dx.validateDomain(ctx, t, change.Violations); err != nil {
+			return err
+		}
+	}
+	if err := dx.changeSettings(ctx, c.Settings); err != nil {
+		return err
+	}
+	if len(c.Change.Set) > 0 {
+		changed := make([]object.OID, len(c.Change.Set))
+		for i := range changed {
+			changed[i] = c.Change.Set[i].OID
+		}
+		release, err := dx.lockExclusive(ctx, nil, changed...)
+		if err != nil {
+			return err
+		}
+		defer release()
+		if err := dx.sequencesFit(ctx, c.Change.Set); err != nil {
+			return err
+		}
+		if err := dx.finish(ctx, dx.schema().ChangeDefinitions(ctx, c.Change)); err != nil {
+			return err
+		}
+	}
+	return dx.sendNotices(c.Notices)
+}
+
+// rewriteType renames an enum value or changes the attributes of a composite type. It changes the type before the tables
+// and domains that use it. Once an enum is changed, the catalog transaction fails if another session creates a
+// definition that may contain the old label.
+func (dx *executor) rewriteType(ctx context.Context, change catalog.DefinitionChange, r *plan.TypeRewrite) error {
+	schema := dx.schema()
+	if dx.Catalog().Version != r.Catalog {
+		return routing.ErrReplan
+	}
+	if err := dx.Tx.Deferred.CheckBeforeRewrite(ctx, r.Keys); err != nil {
+		return err
+	}
+	if err := dx.finish(ctx, schema.ChangeDefinitions(ctx, change)); err != nil {
+		return err
+	}
+	for _, a := range r.Tables {
+		if err := dx.alterTable(ctx, a); err != nil {
+			return err
+		}
+	}
+	return dx.changeDefinitions(ctx, &plan.ChangeDefinitions{Change: r.Domains})
+}
+
+// sequencesFit rejects new sequence limits that exclude the sequence's current position.
+func (dx *executor) sequencesFit(ctx context.Context, set []catalog.Definition) error {
+	for i := range set {
+		s, old := set[i].Sequence, dx.Catalog().Definitions.Get(set[i].OID)
+		if s == nil || old == nil || s.State != old.Sequence.State || s.Min <= old.Sequence.Min && s.Max >= old.Sequence.Max {
+			continue
+		}
+		p, err := dx.svc.deps.Txns.SequencePosition(ctx, dx.Tx, old.OID)
+		if err != nil {
+			return err
+		}
+		if err := s.CheckBounds("RESTART", p.Last); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// changePolicy creates, alters or drops a placement policy. Before the change is sent to the oracle, the policy's
+// plugin must start on this node and accept the tables that use it.
+func (dx *executor) changePolicy(ctx context.Context, c *plan.ChangePlacementPolicy) error {
+	if c.Missing {
+		dx.Settings.Notify(plan.MissingPolicyNotice(c.Change.Policy.Name))
+		return nil
+	}
+	if !c.Change.Drop {
+		if err := dx.svc.deps.CheckPolicy(ctx, c.Change.Policy); err != nil {
+			return interrupt.Cause(ctx, err)
+		}
+	}
+	return txn.SchemaError(ctx, dx.svc.deps.Schema.ChangePolicy(ctx, c.Change))
+}
+
+func (dx *executor) changePlacementGroup(ctx context.Context, c *plan.ChangePlacementGroup) error {
+	release, err := dx.lockExclusive(ctx, dx.Plan.Tables)
+	if err != nil {
+		return err
+	}
+	defer release()
+	return txn.SchemaError(ctx, dx.svc.deps.Schema.ChangePlacementGroup(ctx, c.Change))
+}
+
+func (dx *executor) changePartition(ctx context.Context, c *plan.ChangePartition) error {
+	return txn.SchemaError(ctx, dx.svc.deps.Schema.ChangePartition(ctx, c.Change))
+}

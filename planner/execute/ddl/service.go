@@ -1,0 +1,73 @@
+package ddl
+
+import (
+	"context"
+	"log/slog"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/resource/throttle"
+	"github.com/ssmr/ssmr/planner/execute/dml"
+	"github.com/ssmr/ssmr/planner/execute/routing"
+	"github.com/ssmr/ssmr/planner/execute/scans"
+	"github.com/ssmr/ssmr/planner/execute/txn"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// Config holds the limits of schema changes. All fields are required. execute.Config describes them.
+type Config struct {
+	MaxRounds int
+	Logger    *slog.Logger
+}
+
+// Dependencies are the services that schema changes call. execute.Dependencies describes them.
+type Dependencies struct {
+	Txns        *txn.Manager
+	Scans       *scans.Service
+	DML         *dml.Service
+	Catalog     txn.Catalog
+	Schema      Schema
+	CheckPolicy func(context.Context, catalog.PlacementPolicy) error
+	Throttle    *throttle.Throttle
+	TableSizes  txn.TableSizes
+	// Background runs a task that outlives its statement.
+	Background func(task func(context.Context))
+}
+
+// Schema executes DDL outside transactions. Each method returns once the oracle has logged the change, all
+// partitions have it, and this node's Catalog shows it.
+//
+// SQLSTATE 40001 means that nothing changed because the table's version is outdated, and the statement is
+// replanned. Other SQLSTATEs (42P07, 23502, 23514, ...) are for the client, and also mean that nothing changed. If
+// ctx ends or the oracle becomes unreachable, the error is 40003 and the change may still complete.
+type Schema interface {
+	txn.TransactionalDDL
+	// ChangePolicy creates, replaces or drops a placement policy plugin. It fails with 2BP01 if a table uses the
+	// policy. ChangePartition replaces the limits of a partition. Neither change has to reach the partitions.
+	ChangePolicy(ctx context.Context, change catalog.PlacementPolicyChange) error
+	ChangePartition(ctx context.Context, change catalog.PartitionChange) error
+	// ChangePlacementGroup atomically replaces the placement of the tables that share placement groups.
+	ChangePlacementGroup(ctx context.Context, change catalog.PlacementGroupChange) error
+}
+
+// Service executes the schema changes of a node's sessions. It is safe for concurrent use.
+type Service struct {
+	cfg    Config
+	deps   Dependencies
+	router *routing.Router
+}
+
+// NewService returns a service that sends its requests through router.
+func NewService(cfg Config, router *routing.Router, deps Dependencies) *Service {
+	return &Service{cfg: cfg, deps: deps, router: router}
+}
+
+// Execute executes a schema change as the statement of wr. start is the node's catalog when the statement began.
+func (svc *Service) Execute(ctx context.Context, wr *dml.Writer, start *catalog.Snapshot, root plan.Root) error {
+	dx := svc.executorOf(wr)
+	dx.startCatalog = start
+	err := dx.execute(ctx, root)
+	if err == nil && wr.Tx == nil {
+		svc.deps.Txns.AnnounceRedefinitions(ctx, start)
+	}
+	return err
+}

@@ -1,0 +1,146 @@
+package dml
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/planner/execute/constraint"
+	"github.com/ssmr/ssmr/planner/execute/globalindex"
+	"github.com/ssmr/ssmr/planner/execute/interrupt"
+	"github.com/ssmr/ssmr/planner/execute/routing"
+	"github.com/ssmr/ssmr/planner/execute/rwset"
+	"github.com/ssmr/ssmr/planner/execute/scans"
+	"github.com/ssmr/ssmr/planner/execute/stmt"
+	"github.com/ssmr/ssmr/planner/execute/txn"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// constraintWrites implements constraint.Writer.
+type constraintWrites struct{ wr *Writer }
+
+func (cw constraintWrites) WriteEntries(ctx context.Context, kind command.WriteKind, n *globalindex.Index, ids []object.ID, values map[object.ID][]datum.Datum) error {
+	w := &writeOperation{}
+	if err := w.prepare(ctx, cw.wr, n.EntryTable, kind, &plan.PushdownExpr{}, ids); err != nil {
+		return err
+	}
+	w.evaluation.blocksCreates = kind == command.Delete // the index build may be about to create the old row's entry
+	if kind == command.Create {
+		for i, id := range ids {
+			w.Items[i].Row = datum.AppendRow(nil, values[id])
+		}
+		if !n.EntryTable.Placement.Static {
+			w.placer = &indexEntryPlacer{w, n, values}
+		}
+	}
+	return w.run(ctx)
+}
+
+// indexEntryPlacer assigns locations to new index entries that belong to placement groups. Usually the group got its
+// location when the indexed row was placed. If the group has no committed rows, it may have lost that location
+// since, and it is then assigned the row's location again.
+type indexEntryPlacer struct {
+	w      *writeOperation
+	n      *globalindex.Index
+	values map[object.ID][]datum.Datum
+}
+
+func (*indexEntryPlacer) tryAtomicCreate(context.Context) (bool, error) { return false, nil }
+
+func (p *indexEntryPlacer) assignPlaces(ctx context.Context, count int, which func(*routing.Item) bool) error {
+	w := p.w
+	ids, at := w.Pick(count, which)
+	_, rejected, err := w.Assign(ctx, w.tx.OwnedTable(w.Table.ID), func(int) ([]catalog.LocationAssignment, []int, error) {
+		assignments := make([]catalog.LocationAssignment, len(ids))
+		for i, id := range ids {
+			row, err := p.n.RowOf(p.values[id])
+			if err == nil {
+				assignments[i], err = routing.Reassignment(w.Catalog, w.Table, id, cmp.Or(w.tx.ReadWriteSet().Object(row), &rwset.TrackedObject{}))
+			}
+			if err != nil {
+				return nil, nil, err
+			}
+		}
+		return assignments, at, nil
+	})
+	w.Backoff.ShouldWait = w.Backoff.ShouldWait || rejected
+	return err
+}
+
+func (cw constraintWrites) ApplyAction(ctx context.Context, a *constraint.Action) (_ []constraint.Pending, err error) {
+	m, child, event := a.Modify, a.Modify.Table, plan.TriggerEventOf(a.Modify.Kind)
+	sub := cw.wr.step(ctx, stmt.AsTableOwner, stmt.ReferentialAction) // the role computes the index entries of deleted rows
+	defer sub.Close()
+	sub.Env.Params = a.Params
+	usesSession := len(a.Serial) > 0 || slices.ContainsFunc(m.Program.Set, func(s command.Assignment) bool { return needsNode(s.Value) })
+	write := func() error {
+		if usesSession || child.HasRowTriggers(catalog.BeforeTrigger, event) || m.Kind == command.Update && child.RowRoutines() != nil ||
+			slices.ContainsFunc(m.Program.Set, func(s command.Assignment) bool { return slices.Contains(child.PrimaryKey, s.Column) }) {
+			return sub.updateOnNode(ctx, m, a.Serial)
+		}
+		m.Program.Encoded = command.EncodePushdownExpr(&m.Program.PushdownExpr)
+		return sub.modify(ctx, m)
+	}
+	switch {
+	case child.HasTriggers(event): // as in PostgreSQL, BEFORE triggers run as the owner, and AFTER triggers join the statement's queue
+		for _, s := range m.Program.Set {
+			m.Assigned = append(m.Assigned, s.Column)
+		}
+		if sub.triggers, err = cw.wr.statementTriggers(); err == nil {
+			err = sub.Tx.Triggers.Nest(func() error { return sub.ActAsOwner(m, write) })
+		}
+	case usesSession || m.Kind == command.Update && (child.RowRoutines() != nil || child.IndexRoutines() != nil):
+		err = sub.ActAsOwner(m, write)
+	default:
+		err = write()
+	}
+	return sub.Constraints.Unchecked(), err
+}
+
+func (cw constraintWrites) DeferredChecker() txn.Checker {
+	return &checker{svc: cw.wr.svc, tx: cw.wr.Tx, settings: *cw.wr.Settings}
+}
+
+// checker implements txn.Checker.
+type checker struct {
+	svc      *Service
+	tx       *txn.Transaction
+	settings stmt.Settings // a copy, because a statement's settings are valid only until it is closed
+}
+
+func (c *checker) CheckUnique(ctx context.Context, t *catalog.Table, x *catalog.Index, keys txn.DeferredKeys) error {
+	return c.run(ctx, []*catalog.Table{t}, func(ce *constraint.Enforcer) error { return ce.CheckDeferredRows(ctx, t, x, keys) })
+}
+
+func (c *checker) CheckForeignKey(ctx context.Context, t *catalog.Table, k *catalog.ForeignKey, keys txn.DeferredKeys) error {
+	sorted, err := interrupt.Sorted(ctx, maps.Keys(keys), func(a, b txn.DeferredKey) int { return cmp.Compare(a.Values, b.Values) })
+	if err != nil {
+		return err
+	}
+	for some := range slices.Chunk(sorted, scans.BatchRows) {
+		tables := []*catalog.Table{t, c.tx.Catalog().TableByOID(k.Parent)}
+		if err := c.run(ctx, tables, func(ce *constraint.Enforcer) error { return ce.CheckDeferredKeys(ctx, t, k, some) }); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// run calls check in a statement of its own, which uses the given tables.
+func (c *checker) run(ctx context.Context, tables []*catalog.Table, check func(*constraint.Enforcer) error) error {
+	wr := c.svc.Open(ctx, stmt.Spec{Plan: &plan.Plan{Tables: tables}, Settings: &c.settings, Tx: c.tx})
+	defer wr.Close()
+	wr.RecordDeferredCheck()
+	if err := c.tx.Schema.InstallDescriptors(ctx, tables); err != nil {
+		return err
+	}
+	if err := check(&wr.Constraints); err != nil {
+		return wr.ToClient(err)
+	}
+	return nil
+}

@@ -1,0 +1,382 @@
+package dml
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/planner/execute/constraint"
+	"github.com/ssmr/ssmr/planner/execute/interrupt"
+	"github.com/ssmr/ssmr/planner/execute/operator"
+	"github.com/ssmr/ssmr/planner/execute/projection"
+	"github.com/ssmr/ssmr/planner/execute/routing"
+	"github.com/ssmr/ssmr/planner/execute/stmt"
+	"github.com/ssmr/ssmr/planner/execute/txn"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// insertExecution holds the state of a running INSERT.
+type insertExecution struct {
+	writeOperation
+	wr       *Writer
+	n        *plan.Insert
+	serial   plan.NextSerialFunc
+	reserved []reservedSequenceValues // sequence values that are reserved but not used yet
+	keys     *localKeyChooser         // nil unless the primary key's sequence has the option local_to_group
+	row      int                      // index in n.Rows of the row being computed
+	newRows  []plan.InsertedRow       // the computed rows, indexed by rank (position in the statement)
+	// ascending is the length of the prefix of newRows that is sorted by id. seen holds the ids of the remaining
+	// rows.
+	ascending   int
+	seen        map[object.ID]struct{}
+	size        int64
+	keepsValues bool              // keep decoded values in newRows, for policies or constraints
+	values      []datum.Datum     // reusable buffer for the latest row, unless keepsValues is set
+	chosen      []placementChoice // indexed by rank; nil until the placement policy is called
+	notice      string            // why the fallback policy was used; empty if it was not
+	// arbitrated is true if ON CONFLICT uses unique indexes as arbiters. Rows may then share a primary key until it
+	// is known which ones are new.
+	arbitrated bool
+	// former holds the previous id and partition of each row, indexed by rank, if the rows are being created again
+	// under a new primary key. It is nil if the rows are new.
+	former []previousRowLocation
+	// groupFirstRow maps each placement group to the rank of the row that represents it in the policy request.
+	groupFirstRow map[object.ID]int
+	// loader holds the rows that were spilled to disk before those in newRows. It is nil if the rows cannot spill,
+	// and noSpillReason may then explain why.
+	loader        *bulkLoader
+	noSpillReason string
+
+	triggers insertTriggers
+	only     *inputRow // the row to insert, if the statement inserts its rows one by one
+}
+
+// insert executes INSERT. All rows are computed and checked before the first is sent.
+func (wr *Writer) insert(ctx context.Context, n *plan.Insert) error {
+	if len(n.Table.Triggers) > 0 || wr.Plan.Routines.MayWrite() {
+		return wr.insertWithTriggers(ctx, n)
+	}
+	return (&insertExecution{wr: wr, n: n}).execute(ctx)
+}
+
+func (in *insertExecution) execute(ctx context.Context) error {
+	err := in.insertRows(ctx)
+	if err == nil && in.notice != "" {
+		in.wr.WarnOfFallback(in.n.Table, in.notice)
+	}
+	return err
+}
+
+func (in *insertExecution) insertRows(ctx context.Context) error {
+	wr, n := in.wr, in.n
+	in.serial = func(column int) (int64, error) {
+		v, err := in.nextSerial(ctx, column)
+		if err == nil {
+			wr.Settings.NoteGenerated(n.Table.Columns[column].Sequence, v)
+		}
+		return v, err
+	}
+	c := in.observedBy(afterRowSink(in.triggers.insert), wr, n.Table, command.Create, n.Program.Set)
+	in.arbitrated = c != nil && slices.ContainsFunc(c.Indexes, n.IsArbiter)
+	in.keepsValues = !n.Table.Placement.Static || c != nil || n.Updates != nil || n.Table.Follows() || in.triggers.insert != nil
+	if in.enableBulkLoad(c); in.loader != nil {
+		defer in.loader.close()
+	}
+	in.keys = newLocalKeyChooser(in)
+	if err := in.build(ctx); err != nil {
+		return err
+	}
+	if in.loader.used() || in.loader.fillsEmptyTable(ctx) {
+		return in.loader.finish(ctx)
+	}
+	defer wr.ReadLatest()()
+	if err := in.joinParents(ctx, c); err != nil {
+		return err
+	}
+	if !n.NewKeys() || c != nil {
+		if err := wr.Tx.ReadBackBulkLoads(ctx, n.Table); err != nil {
+			return err
+		}
+	}
+	if err := in.keys.replaceKeys(ctx); err != nil {
+		return err
+	}
+	if in.resolvesConflicts() {
+		return in.writeInPasses(ctx, c)
+	}
+	return in.writePass(ctx, c)
+}
+
+// resolvesConflicts reports whether this node decides which rows ON CONFLICT applies to. If not, the partitions
+// decide.
+func (in *insertExecution) resolvesConflicts() bool { return in.arbitrated || in.n.Updates != nil }
+
+// writePass writes the rows in newRows.
+func (in *insertExecution) writePass(ctx context.Context, c *constraint.Set) error {
+	wr, n := in.wr, in.n
+	if n.Conflict == command.ConflictUpdates && wr.Tx != nil && slices.ContainsFunc(in.newRows, wr.rewritten) {
+		return command.UpdatedTwice()
+	}
+	if n.Updates != nil {
+		return in.upsert(ctx)
+	}
+	return in.write(ctx, c)
+}
+
+// write creates the rows in newRows, enforces constraints and prepares the RETURNING rows.
+func (in *insertExecution) write(ctx context.Context, c *constraint.Set) error {
+	if err := in.rejectOrphansWithoutRegion(); err != nil {
+		return err
+	}
+	if err := in.create(ctx, c); err != nil {
+		return err
+	}
+	if err := in.finish(ctx, in.wr, c, nil); err != nil {
+		return err
+	}
+	if in.n.Returning {
+		in.wr.Rows = in.output.returning(len(in.n.Program.Project))
+	}
+	return nil
+}
+
+// create places and writes the rows in newRows. If c is not nil, partitions also return the columns that the
+// constraints need.
+func (in *insertExecution) create(ctx context.Context, c *constraint.Set) error {
+	n := in.n
+	if err := in.prepareCreate(ctx); err != nil {
+		return err
+	}
+	in.output.wanted = n.Returning || c != nil
+	program := n.Program.PushdownExpr
+	if (n.Returning || in.sink != nil) && len(in.Items) > 1 && (n.Conflict == command.ConflictSkips || program.ConflictFilter != nil) {
+		// ON CONFLICT may skip some rows, so an output row's position does not identify its input row. Return the
+		// primary keys too, so that the RETURNING rows can be put in statement order.
+		program.Project, in.output.keyColumns = projection.WithKey(program.Project, n.Table), len(n.Table.PrimaryKey)
+		in.cmd.PushdownExpr = command.EncodePushdownExpr(&program)
+	}
+	if c != nil {
+		in.requestColumns(c, program)
+	}
+	if n.Conflict == command.ConflictUpdates {
+		in.trackUpdates()
+	}
+	if len(in.Items) > 0 {
+		run := in.run
+		if in.canSkipEvaluation() {
+			run = in.createNew
+		}
+		if err := run(ctx); err != nil {
+			return err
+		}
+	}
+	in.rememberOrigins()
+	return nil
+}
+
+// prepareCreate builds a routing item for each row in newRows.
+func (in *insertExecution) prepareCreate(ctx context.Context) error {
+	wr, n := in.wr, in.n
+	ids := make([]object.ID, len(in.newRows))
+	for i := range in.newRows {
+		ids[i] = in.newRows[i].ID
+	}
+	if err := in.prepare(ctx, wr, n.Table, command.Create, &n.Program, ids); err != nil {
+		return err
+	}
+	in.cmd.Conflict = n.Conflict
+	for i := range in.Items {
+		if err := interrupt.Poll(ctx, i); err != nil {
+			return err
+		}
+		in.Items[i].Row = in.newRows[i].Row
+	}
+	if !n.Table.Placement.Static {
+		in.placer = in
+	}
+	wr.Scanner.NoteAccess(n.Table, &plan.ResolvedKeys{IDs: ids})
+	return in.findGroups(ctx, ids)
+}
+
+// canSkipEvaluation reports whether the rows can be buffered without being evaluated by partitions. This requires
+// that their keys are known to be new and that no output is needed.
+func (in *insertExecution) canSkipEvaluation() bool {
+	return in.tx != nil && !in.tx.ReadOnly() && in.n.NewKeys() && in.Table.Placement.Static && !in.Table.Grouped() &&
+		!in.output.wanted && in.cmd.Conflict == command.ConflictFails && in.size < maxComputeBytes && !in.tx.Locks.ExceedsLimit(len(in.Items))
+}
+
+// createNew buffers the rows in the transaction without evaluating them (see canSkipEvaluation). It still locks
+// them, because another transaction may have locked the table.
+func (in *insertExecution) createNew(ctx context.Context) error {
+	if err := in.place(ctx); err != nil {
+		return err
+	}
+	batches, err := in.Batches(ctx, nil, routing.MaxLockTargets)
+	if err != nil {
+		return err
+	}
+	in.Stats.RecordRound(in.Table, in.Items, batches)
+	in.record()
+	if _, err := in.tx.Locks.LockBatches(ctx, in.Items, batches, in.cmd.Kind.WriteLock(), command.LockWaits); err != nil {
+		return err
+	}
+	if err := in.tx.TrackTable(in.Table); err != nil {
+		return err
+	}
+	for i := range in.Items {
+		if err := interrupt.Poll(ctx, i); err != nil {
+			return err
+		}
+		in.tx.ReadWriteSet().Create(in.Items[i].ID, in.Items[i].Place(), in.Items[i].Row)
+	}
+	in.affected = int64(len(in.Items))
+	return in.tx.ChargeMemory(ctx)
+}
+
+// findGroups loads the locations of the rows' placement groups into the cache, so that the policy is asked only
+// about new groups.
+func (in *insertExecution) findGroups(ctx context.Context, ids []object.ID) error {
+	if !in.Table.Grouped() || in.Table.Placement.Static || len(ids) == 0 {
+		return nil
+	}
+	_, err := in.svc.deps.Directory.Locate(ctx, ids)
+	if err != nil {
+		return in.svc.router.OracleError(ctx, err)
+	}
+	return nil
+}
+
+// trackUpdates makes partitions return the rows that ON CONFLICT DO UPDATE wrote, if the update may require
+// relocation. Partitions do not distinguish inserted rows from updated ones. A row needs no relocation if it is in
+// the partition that the policy has just chosen and has the values that the policy saw, which is true of every
+// inserted row.
+func (in *insertExecution) trackUpdates() {
+	n := in.n
+	in.updates.enabled = in.svc.deps.Moves.TriggersRelocation(n.Table, n.Program.Set)
+	if !in.updates.enabled || in.tx != nil {
+		return
+	}
+	columns := in.svc.deps.Policies.RelocateColumns(n.Table)
+	p := n.Program.PushdownExpr
+	p.Project = slices.Clone(p.Project)
+	for _, c := range columns {
+		p.Project = append(p.Project, expr.NewColumn(c, n.Table.Columns[c].Type, n.Table.Columns[c].Name))
+	}
+	in.cmd.PushdownExpr = returnKeys(p, n.Table)
+	in.output.placementColumns, in.output.keyColumns = len(columns), len(n.Table.PrimaryKey)
+	items := make(map[object.ID]*routing.Item, len(in.Items))
+	for i := range in.Items {
+		items[in.Items[i].ID] = &in.Items[i]
+	}
+	in.updates.asPlaced = func(id object.ID, values []datum.Datum) bool {
+		it := items[id]
+		if it == nil || in.chosen == nil || in.chosen[it.Rank].part != it.Partition {
+			return false
+		}
+		for i, c := range columns {
+			if !datum.Equal(values[i], in.newRows[it.Rank].Values[c]) {
+				return false
+			}
+		}
+		return true
+	}
+}
+
+// build computes the rows to insert.
+func (in *insertExecution) build(ctx context.Context) error {
+	if in.only != nil {
+		return in.add(ctx, in.only.index, in.only.values)
+	}
+	if in.n.Source == nil {
+		in.newRows = make([]plan.InsertedRow, 0, len(in.n.Rows))
+		for i := range in.n.Rows {
+			if i%256 == 255 && ctx.Err() != nil {
+				return context.Cause(ctx)
+			}
+			if err := in.add(ctx, i, nil); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	source, err := in.wr.Run.Open(in.n.Source)
+	if err != nil {
+		return err
+	}
+	defer source.Close()
+	if !in.keepsValues { // each row is encoded immediately
+		operator.AllowInPlaceDecoding(source)
+	}
+	for {
+		row, ok, err := source.Next(ctx)
+		if !ok {
+			return err
+		}
+		if err := in.add(ctx, 0, row); err != nil {
+			return err
+		}
+	}
+}
+
+// add computes one row and checks that no earlier row has the same key.
+func (in *insertExecution) add(ctx context.Context, i int, input []datum.Datum) error {
+	in.row, in.wr.Env.Row = i, nil
+	if in.n.Source == nil {
+		in.wr.Settings.Values.Release()
+	}
+	c, keep, err := in.buildRow(ctx, i, input)
+	if !keep {
+		return err
+	}
+	if !in.resolvesConflicts() && !in.loader.defersDuplicateCheck() && in.repeated(c.ID) {
+		switch in.n.Conflict {
+		case command.ConflictSkips:
+			return nil
+		case command.ConflictUpdates:
+			return command.UpdatedTwice()
+		}
+		return command.DuplicateKey(in.n.Table, c.Values, in.wr.Env.Format)
+	}
+	size := stmt.RowOverhead + int64(len(c.ID)+len(c.Row))
+	if in.keepsValues {
+		size += operator.RowBytes(c.Values)
+	} else {
+		in.values, c.Values = c.Values, nil
+	}
+	in.size, in.newRows = in.size+size, append(in.newRows, c)
+	if in.loader != nil {
+		return in.loader.chargeRow(ctx, size)
+	}
+	if t, limit := in.n.Table, in.wr.svc.cfg.ReferenceRows; t.Placement.Replicated && len(in.newRows) > limit {
+		return txn.ErrTooManyReferenceRows(t, limit)
+	}
+	if in.size > in.wr.svc.cfg.TransactionBytes {
+		return txn.AddMemoryDetail(txn.ErrTooLarge("the statement", in.wr.svc.cfg.TransactionBytes), in.noSpillReason)
+	}
+	return txn.AddMemoryDetail(in.wr.Held.Add(ctx, size), in.noSpillReason)
+}
+
+// repeated reports whether an earlier row has the given id. If not, the caller must append the row next. Rows
+// usually arrive in key order, so the sorted prefix is binary searched and only the other ids are kept in a map.
+func (in *insertExecution) repeated(id object.ID) bool {
+	if n := len(in.newRows); in.ascending == n && (n == 0 || in.newRows[n-1].ID < id) {
+		in.ascending++
+		return false
+	}
+	_, found := slices.BinarySearchFunc(in.newRows[:in.ascending], id, func(c plan.InsertedRow, id object.ID) int {
+		return strings.Compare(string(c.ID), string(id))
+	})
+	if found {
+		return true
+	}
+	if in.seen == nil {
+		in.seen = make(map[object.ID]struct{})
+	}
+	before := len(in.seen)
+	in.seen[id] = struct{}{}
+	return len(in.seen) == before
+}

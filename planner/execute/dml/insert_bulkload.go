@@ -1,0 +1,352 @@
+package dml
+
+import (
+	"context"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/observe/workload"
+	"github.com/ssmr/ssmr/internal/resource/memory"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/testhooks/inject"
+	"github.com/ssmr/ssmr/planner/execute/constraint"
+	"github.com/ssmr/ssmr/planner/execute/globalindex"
+	"github.com/ssmr/ssmr/planner/execute/interrupt"
+	"github.com/ssmr/ssmr/planner/execute/recording"
+	"github.com/ssmr/ssmr/planner/execute/routing"
+	"github.com/ssmr/ssmr/planner/execute/spilled"
+	"github.com/ssmr/ssmr/planner/execute/stmt"
+	"github.com/ssmr/ssmr/planner/execute/txn"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// An INSERT spills its rows to disk once they exceed bulkLoadBytes or a quarter of the transaction size limit. If
+// the session is short of memory, the INSERT spills as soon as its rows reach MinBulkLoadBytes.
+const (
+	bulkLoadBytes    = 16 << 20
+	MinBulkLoadBytes = 1 << 20
+)
+
+// entryRunBytes limits the total key size of the index entries in one sorted run. Index keys can be much longer
+// than their rows.
+const entryRunBytes = 2 << 20
+
+// bulkLoader spills the rows of a large INSERT to disk and turns them into bulk loads of the transaction.
+type bulkLoader struct {
+	in *insertExecution
+	c  *constraint.Set // nil if there are no multi-row constraints
+	// loads has one bulk load for the rows, followed by one for each global index. It is nil until the first spill.
+	loads  []*txn.BulkLoad
+	rows   []spilled.Row      // reusable buffer for the rows to spill next
+	held   memory.Reservation // memory of in.newRows
+	disk   memory.Reservation // buffer memory of loads
+	ownTxn bool               // true if the loader started the statement's transaction
+}
+
+// enableBulkLoad allows the rows to spill to disk, unless the statement needs all of them in memory.
+func (in *insertExecution) enableBulkLoad(c *constraint.Set) {
+	wr, n := in.wr, in.n
+	switch {
+	case n.Source == nil || n.Table.Placement.Replicated || wr.Settings.Disk == nil || wr.Tx.ReadOnly() || wr.Tx.NeverWrites():
+	case n.Returning || n.Conflict != command.ConflictFails || n.Updates != nil || wr.Plan.HasModifyingCTE():
+		in.noSpillReason = "With ON CONFLICT, RETURNING or a data-modifying WITH clause, all rows are kept in memory."
+	case in.only != nil || in.triggers.insert.HasAfterRow(): // insertTriggered gives the reason
+	case wr.Plan.Routines.Has(expr.Volatile):
+		in.noSpillReason = "All rows are kept in memory if the statement calls volatile user-defined functions."
+	case c != nil && slices.ContainsFunc(c.Keys, func(k *catalog.ForeignKey) bool { return k.Parent == n.Table.OID }):
+		in.noSpillReason = "All rows are kept in memory if the table has a foreign key to itself. Add the foreign key after loading."
+	case c != nil && slices.ContainsFunc(c.Indexes, func(x *catalog.Index) bool { return wr.Tx.Deferred.Defers(x.OID, x.Deferrable, x.Deferred) }):
+		in.noSpillReason = "All rows are kept in memory while a unique constraint of the table is deferred."
+	default:
+		in.keepsValues = in.keepsValues || globalindex.Any(n.Table)
+		in.loader = &bulkLoader{in: in, c: c, held: memory.Reservation{Account: wr.Settings.Memory}, disk: memory.Reservation{Account: wr.Settings.Memory}}
+	}
+}
+
+// used reports whether the rows must become a bulk load: either they have spilled, or the transaction has earlier
+// bulk loads of the table that should stay on disk.
+func (l *bulkLoader) used() bool {
+	return l != nil && (l.loads != nil || l.in.wr.Tx.PrefersBulkLoad(l.in.n.Table))
+}
+
+// minFillRows is the number of rows from which a bulk load into an empty table is worth its fixed cost.
+const minFillRows = 8192
+
+// fillsEmptyTable reports whether rows that fit into memory should become a bulk load anyway. Partitions write a bulk
+// load into an empty table in place, which is several times cheaper, and such a table rarely has other writers that the
+// range lock would block. A transaction block is left alone, because its next statement may read the rows back.
+func (l *bulkLoader) fillsEmptyTable(ctx context.Context) bool {
+	if l == nil || len(l.in.newRows) < inject.Shrink(inject.BulkLoad, minFillRows, 16) {
+		return false
+	}
+	wr, t := l.in.wr, l.in.n.Table
+	if wr.Tx.OfClient() || t.Grouped() || !t.Placement.Static {
+		return false
+	}
+	sizes, _ := wr.svc.deps.TableSizes(ctx) // nil if a partition does not answer
+	return sizes != nil && sizes[t.ID].Objects == 0
+}
+
+// defersDuplicateCheck reports whether the INSERT may leave the detection of duplicate keys to l.check. That is
+// allowed once rows have spilled to disk, provided that no placement policy or constraint needs the rows' decoded
+// values.
+func (l *bulkLoader) defersDuplicateCheck() bool {
+	return l != nil && l.loads != nil && !l.in.keepsValues
+}
+
+// chargeRow charges the memory of the latest row, or spills the buffered rows.
+func (l *bulkLoader) chargeRow(ctx context.Context, bytes int64) error {
+	switch size := l.in.size; {
+	case size >= min(inject.Shrink(inject.BulkLoad, bulkLoadBytes, int64(8<<10)), l.in.wr.svc.cfg.TransactionBytes/4):
+	case l.held.TrySpillable(bytes):
+		return nil
+	case size < MinBulkLoadBytes:
+		return l.held.Add(ctx, bytes)
+	}
+	return l.spill(ctx)
+}
+
+// begin creates the bulk loads, and starts a transaction if there is none.
+func (l *bulkLoader) begin() error {
+	wr, t := l.in.wr, l.in.n.Table
+	if l.ownTxn = wr.Tx == nil; l.ownTxn {
+		wr.BeginOwnTxn(false)
+	}
+	l.loads = []*txn.BulkLoad{wr.Tx.BulkLoads.Begin(wr.Settings.Disk, t, nil)}
+	for i := range t.Indexes {
+		if x := &t.Indexes[i]; x.Entries != 0 {
+			n, err := globalindex.New(t, x)
+			if err != nil {
+				return err
+			}
+			l.loads = append(l.loads, wr.Tx.BulkLoads.Begin(wr.Settings.Disk, t, n))
+		}
+	}
+	return nil
+}
+
+// spill writes the buffered rows and their index entries to disk. It also checks their foreign keys.
+func (l *bulkLoader) spill(ctx context.Context) error {
+	in := l.in
+	defer in.wr.ReadLatest()()
+	if l.loads == nil {
+		if err := l.begin(); err != nil {
+			return err
+		}
+	}
+	if err := in.joinParents(ctx, l.c); err != nil {
+		return err
+	}
+	if err := l.spillRows(ctx); err != nil {
+		return err
+	}
+	for _, one := range l.loads[1:] {
+		if err := l.spillEntries(ctx, one.Index, one); err != nil {
+			return err
+		}
+	}
+	in.Items = nil
+	if err := l.findParents(ctx); err != nil {
+		return err
+	}
+	in.affected += int64(len(in.newRows))
+	clear(in.newRows)
+	clear(l.rows[:cap(l.rows)])
+	in.newRows, in.ascending, in.seen, in.size, in.chosen, in.groupFirstRow = in.newRows[:0], 0, nil, 0, nil, nil
+	l.held.Release()
+	bytes := int64(0)
+	for _, one := range l.loads {
+		bytes += one.Rows.Memory()
+	}
+	return l.disk.Set(ctx, bytes)
+}
+
+func (l *bulkLoader) spillRows(ctx context.Context) error {
+	in := l.in
+	if err := in.keys.replaceKeys(ctx); err != nil {
+		return err
+	}
+	if err := in.prepareCreate(ctx); err != nil {
+		return err
+	}
+	if err := in.place(ctx); err != nil {
+		return err
+	}
+	in.record()
+	l.rows = l.rows[:0]
+	for i := range in.Items {
+		it := &in.Items[i]
+		l.rows = append(l.rows, spilled.Row{ID: it.ID, At: it.Place().Location, Row: it.Row})
+	}
+	return l.loads[0].Rows.Add(ctx, l.rows)
+}
+
+func (l *bulkLoader) spillEntries(ctx context.Context, n *globalindex.Index, to *txn.BulkLoad) error {
+	wr := l.in.wr
+	snap := wr.svc.deps.Catalog.Catalog()
+	l.rows = l.rows[:0]
+	bytes := 0
+	recorded := wr.Stats.Recording().Begin(recording.Command{Table: n.EntryTable, Kind: workload.Create})
+	for i := range l.in.newRows {
+		if err := interrupt.Poll(ctx, i); err != nil {
+			return err
+		}
+		id, values, err := n.Entry(&wr.Env, l.in.newRows[i].Values)
+		if err != nil {
+			return err
+		}
+		if id != "" {
+			at := l.in.Items[i].Place().Location
+			if !n.Def.InGroup {
+				at = object.Location{Partition: snap.Home(n.EntryTable, id).Partition}
+			}
+			l.rows = append(l.rows, spilled.Row{ID: id, At: at, Row: datum.AppendRow(nil, values)})
+			wr.Scanner.RememberGroup(n, id, values)
+			recorded.Object(id, l.rows[len(l.rows)-1].Row, at.Partition)
+		}
+		if bytes += len(id); bytes >= entryRunBytes {
+			if err := to.Rows.Add(ctx, l.rows); err != nil {
+				return err
+			}
+			l.rows, bytes = l.rows[:0], 0
+		}
+	}
+	return to.Rows.Add(ctx, l.rows)
+}
+
+func (l *bulkLoader) findParents(ctx context.Context) error {
+	if l.c == nil || len(l.c.Keys) == 0 {
+		return nil
+	}
+	sub := l.in.wr.step(ctx, stmt.NoUserCode, stmt.Ordinary)
+	defer sub.Close()
+	changes := make([]constraint.RowChange, len(l.in.newRows))
+	for i := range changes {
+		changes[i].New = l.in.newRows[i].Values
+	}
+	err := sub.Constraints.CheckInserted(ctx, l.c, changes)
+	if err == nil {
+		err = sub.Tx.ChargeMemory(ctx)
+	}
+	return txn.AddMemoryDetail(err, "The key of each row that a foreign key references is kept in memory. Add the foreign key after loading.")
+}
+
+// finish checks for duplicate keys and hands the bulk loads to the transaction. It commits the transaction if the
+// loader started it.
+func (l *bulkLoader) finish(ctx context.Context) error {
+	if err := l.spill(ctx); err != nil {
+		return err
+	}
+	l.in.newRows, l.rows = nil, nil
+	if err := l.disk.Add(ctx, txn.StreamBytes); err != nil {
+		return err
+	}
+	wr := l.in.wr
+	defer wr.ReadLatest()()
+	err := wr.Tx.WithSavepoint(func() error {
+		for i := range l.loads {
+			if err := l.check(ctx, i); err != nil {
+				return err
+			}
+		}
+		l.disk.Release()
+		loads := l.loads
+		l.loads = nil
+		return wr.Tx.BulkLoads.Adopt(ctx, loads)
+	})
+	if err == nil && l.ownTxn {
+		err = routing.RestartOnDeadlock(wr.Tx.Commit(ctx))
+	}
+	wr.Affected = l.in.affected
+	return err
+}
+
+// close releases everything that was not handed to the transaction.
+func (l *bulkLoader) close() {
+	for _, one := range l.loads {
+		one.Rows.Release()
+	}
+	l.disk.Release()
+	l.held.Release()
+	if l.ownTxn {
+		l.in.wr.EndOwnTxn()
+	}
+}
+
+// check fails if an id in bulk load i occurs twice, occurs in an earlier bulk load, or belongs to an existing
+// object. It adds nothing to the read set, because partitions check again when they stage the bulk load.
+func (l *bulkLoader) check(ctx context.Context, i int) error {
+	one, tx := l.loads[i], l.in.wr.Tx
+	if one.Rows.Count() == 0 {
+		return nil
+	}
+	earlier := tx.BulkLoads.Overlapping(one)
+	atCommit := tx.SingleStatement() && len(l.loads) == 1 // the commit is part of the statement and scans the rows anyway
+	if len(earlier) > 0 || !atCommit {
+		if err := one.RejectDuplicates(ctx, l.in.wr.Env.Format, earlier...); err != nil {
+			return err
+		}
+	}
+	if i == 0 && l.in.n.NewKeys() {
+		return nil
+	}
+	occupied, err := tx.BulkLoads.MayOverlapStored(ctx, one, l.in.wr.Stats)
+	if err != nil || !occupied && !tx.ReadWriteSet().Wrote(one.ObjectTable.ID) {
+		return err
+	}
+	return spilled.Each(ctx, []*spilled.Rows{one.Rows}, func(rows []spilled.Row) error { return l.createConflicting(ctx, i, rows, occupied) })
+}
+
+// duplicate returns the unique violation error for a row of bulk load i.
+func (l *bulkLoader) duplicate(i int, row *spilled.Row) error {
+	return l.loads[i].Duplicate(row.Row, l.in.wr.Env.Format)
+}
+
+// createConflicting handles the rows of bulk load i whose id already exists or was written by the transaction. It
+// sends them through the ordinary INSERT path, which fails unless the existing row was deleted. If the argument
+// occupied is false, the key range is known to have no stored objects, so the partitions are not asked which ids
+// exist.
+func (l *bulkLoader) createConflicting(ctx context.Context, i int, rows []spilled.Row, occupied bool) error {
+	wr, t := l.in.wr.step(ctx, stmt.NoUserCode, stmt.Ordinary), l.loads[i].ObjectTable
+	defer wr.Close()
+	var exist map[object.ID]bool
+	if occupied {
+		ids := make([]object.ID, len(rows))
+		for n := range rows {
+			ids[n] = rows[n].ID
+		}
+		var err error
+		if exist, err = wr.svc.deps.Scans.Existing(ctx, wr.Stats, nil, t, ids); err != nil {
+			return err
+		}
+	}
+	var ids []object.ID
+	var taken []spilled.Row
+	for n, row := range rows {
+		o, own := wr.Tx.ReadWriteSet().OwnWrite(row.ID)
+		if own && o.Kind == command.EffectPut {
+			return l.duplicate(i, &rows[n])
+		}
+		if own || exist[row.ID] {
+			ids, taken = append(ids, row.ID), append(taken, row)
+		}
+	}
+	if len(taken) == 0 {
+		return nil
+	}
+	w := &writeOperation{}
+	if err := w.prepare(ctx, wr, t, command.Create, &plan.PushdownExpr{}, ids); err != nil {
+		return err
+	}
+	for n, row := range taken {
+		w.Items[n].Row = row.Row
+	}
+	err := w.run(ctx)
+	if first := slices.IndexFunc(taken, func(r spilled.Row) bool { _, own := wr.Tx.ReadWriteSet().OwnWrite(r.ID); return !own }); constraint.IsUniqueViolation(err) && first >= 0 {
+		return l.duplicate(i, &taken[first])
+	}
+	return err
+}

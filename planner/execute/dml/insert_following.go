@@ -1,0 +1,97 @@
+package dml
+
+import (
+	"context"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/planner/execute/constraint"
+	"github.com/ssmr/ssmr/planner/execute/interrupt"
+	"github.com/ssmr/ssmr/planner/execute/scans"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// joinParents puts the rows in newRows into the placement groups of their parents, if the table is a following table. c may
+// be nil.
+//
+// A row without a parent keeps NULL in its group columns. It is not an error yet, because ON CONFLICT may skip the row,
+// or another part of the statement may insert the parent. The foreign key check at the end of the statement decides.
+func (in *insertExecution) joinParents(ctx context.Context, c *constraint.Set) error {
+	wr, t := in.wr, in.n.Table
+	if !t.Follows() {
+		return nil
+	}
+	k := t.FollowedKey()
+	key := func(i int) scans.ForeignKeyValue {
+		return constraint.ReferenceOf(constraint.RowChange{New: in.newRows[i].Values}, k)
+	}
+	groups, err := wr.Constraints.ParentGroups(ctx, t, len(in.newRows), key)
+	if err != nil {
+		return err
+	}
+	orphans, grown := false, 0
+	for i, group := range groups {
+		if err := interrupt.Poll(ctx, i); err != nil {
+			return err
+		}
+		if group == nil {
+			if orphans = true; !in.toleratesOrphans(c) {
+				return wr.Constraints.ErrNoParent(t, k, key(i).Values)
+			}
+			continue
+		}
+		row := &in.newRows[i]
+		grown -= len(row.ID) + len(row.Row)
+		if *row, err = rowInGroup(ctx, t, row.Values, group); err != nil {
+			return err
+		}
+		grown += len(row.ID) + len(row.Row)
+	}
+	in.ascending, in.seen = 0, nil
+	if c != nil && !orphans && len(in.n.Program.Set) == 0 { // all parents are locked, so the key needs no second check
+		c.Keys = slices.DeleteFunc(c.Keys, func(other *catalog.ForeignKey) bool { return other.OID == k.OID })
+	}
+	if in.size += int64(grown); in.loader != nil {
+		return in.loader.held.Add(ctx, int64(grown))
+	}
+	return wr.Held.Add(ctx, int64(grown))
+}
+
+// toleratesOrphans reports whether the INSERT can continue with a row that has no placement group yet. If the group
+// columns name the row's region, no partition would accept it, so only ON CONFLICT can still avoid an error.
+func (in *insertExecution) toleratesOrphans(c *constraint.Set) bool {
+	return c != nil && !in.loader.used() && (in.n.Table.Rules.RegionKey == 0 || in.resolvesConflicts())
+}
+
+// rejectOrphansWithoutRegion fails if a row that is about to be created lacks the parent that would name its region.
+func (in *insertExecution) rejectOrphansWithoutRegion() error {
+	t := in.n.Table
+	if t.Rules.RegionKey == 0 || !t.Follows() {
+		return nil
+	}
+	for i := range in.newRows {
+		if row := &in.newRows[i]; t.RegionOf(row.ID) == "" && row.Values[t.RegionColumn()].IsNull() {
+			k := t.FollowedKey()
+			return in.wr.Constraints.ErrNoParent(t, k, constraint.ReferenceOf(constraint.RowChange{New: row.Values}, k).Values)
+		}
+	}
+	return nil
+}
+
+// rowInGroup overwrites the group columns in the values of a following table's row, and returns the encoded row.
+func rowInGroup(ctx context.Context, t *catalog.Table, values, group []datum.Datum) (row plan.InsertedRow, err error) {
+	for i, v := range group {
+		values[t.PrimaryKey[i]] = v
+	}
+	row.Values = values
+	if row.ID, err = plan.IDOf(t, values); err != nil {
+		return row, err
+	}
+	if err := plan.CheckKeyLength(row.ID, t.Name); err != nil {
+		return row, err
+	}
+	row.Row, err = command.AppendRow(ctx, nil, values)
+	return row, err
+}

@@ -1,0 +1,45 @@
+package dml
+
+import (
+	"context"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+)
+
+// reservedSequenceValues holds the values of a column's sequence that a statement has allocated but not used yet.
+type reservedSequenceValues struct {
+	column int
+	catalog.SequenceBlock
+}
+
+// maxReservedValues limits the number of sequence values that a statement allocates at once.
+const maxReservedValues = 1 << 14
+
+// nextSerial returns the next value of a column's sequence. It allocates all the values that the statement needs at
+// once, so that its rows get consecutive values despite concurrent inserts.
+func (in *insertExecution) nextSerial(ctx context.Context, column int) (int64, error) {
+	at := slices.IndexFunc(in.reserved, func(d reservedSequenceValues) bool { return d.column == column })
+	if at < 0 {
+		at = len(in.reserved)
+		in.reserved = append(in.reserved, reservedSequenceValues{column: column})
+	}
+	d := &in.reserved[at]
+	if d.N == 0 {
+		var err error
+		if d.SequenceBlock, err = in.wr.NextValues(ctx, in.n.Table.Columns[column].Sequence, min(in.remainingSerials(column), maxReservedValues)); err != nil {
+			return 0, err
+		}
+	}
+	return d.Next(), nil
+}
+
+// remainingSerials counts the rows, from the current one on, that need a value from a column's sequence.
+func (in *insertExecution) remainingSerials(column int) (n int) {
+	for _, row := range in.n.Rows[in.row:] {
+		if row[column] == nil {
+			n++
+		}
+	}
+	return n
+}

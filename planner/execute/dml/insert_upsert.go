@@ -1,0 +1,172 @@
+package dml
+
+import (
+	"context"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/planner/execute/constraint"
+	"github.com/ssmr/ssmr/planner/execute/operator"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// writeInPasses writes the rows of INSERT ... ON CONFLICT, usually in a single pass. The result must be the same as
+// in PostgreSQL, which processes the rows one by one. If two input rows conflict with the same row, the second one
+// therefore waits for the next pass, because writing the first may free the key.
+func (in *insertExecution) writeInPasses(ctx context.Context, c *constraint.Set) error {
+	wr, rest := in.wr, in.newRows
+	done, err := in.nextPass(ctx, c)
+	if err != nil {
+		return err
+	}
+	if done == len(rest) {
+		return in.writePass(ctx, c)
+	}
+	if !wr.Plan.HasModifyingCTE() {
+		defer wr.Tx.ReadWriteSet().BeginStatementSnapshot()()
+		wr.Tx.ReadWriteSet().ReadLatest()
+	}
+	var returned []operator.Rows
+	for n, affected := in.n, int64(0); ; {
+		if err := in.writePass(ctx, c); err != nil {
+			return err
+		}
+		if affected += wr.Affected; n.Returning {
+			returned = append(returned, wr.Rows)
+			wr.Rows = operator.Concat(returned...)
+		}
+		if wr.Affected, rest = affected, rest[done:]; len(rest) == 0 {
+			return nil
+		}
+		// A pass may stop early, and the work on its remaining rows is wasted. Give it at most twice as many rows as
+		// the previous pass consumed, so that the waste stays proportional to the progress.
+		*in = insertExecution{writeOperation: writeOperation{sink: in.sink}, wr: wr, n: n, newRows: rest[:min(2*done, len(rest))], arbitrated: in.arbitrated, notice: in.notice, triggers: in.triggers}
+		if done, err = in.nextPass(ctx, c); err != nil {
+			return err
+		}
+	}
+}
+
+// nextPass reduces newRows to the rows that can be written together, and returns the number of input rows that this
+// pass consumes.
+func (in *insertExecution) nextPass(ctx context.Context, c *constraint.Set) (int, error) {
+	if in.arbitrated {
+		return in.arbitrate(ctx, c)
+	}
+	all := in.newRows
+	for in.newRows = all[:0]; len(in.newRows) < len(all) && !in.repeated(all[len(in.newRows)].ID); {
+		in.newRows = all[:len(in.newRows)+1]
+	}
+	return len(in.newRows), nil
+}
+
+// rewritten reports whether the current statement has already created or updated a row with the same id, either in
+// another pass or in another part of the statement.
+func (wr *Writer) rewritten(row plan.InsertedRow) bool {
+	o := wr.Tx.ReadWriteSet().Object(row.ID)
+	return wr.Tx.ReadWriteSet().WrittenByStatement(o) && o.Kind == command.EffectPut
+}
+
+// upsert executes an INSERT ... ON CONFLICT DO UPDATE that may change primary keys, and so move rows to other
+// placement groups. It looks up the existing rows, updates them as UPDATE does, and creates the others.
+func (in *insertExecution) upsert(ctx context.Context) error {
+	wr, n, t := in.wr, in.n, in.n.Table
+	ids := make([]object.ID, len(in.newRows))
+	for i := range in.newRows {
+		ids[i] = in.newRows[i].ID
+	}
+	var columns []int
+	for i := range len(t.Columns) + len(catalog.SystemColumns) {
+		if i >= len(t.Columns) || !t.Columns[i].Dropped {
+			columns = append(columns, i)
+		}
+	}
+	existing, err := wr.Scanner.ReadByIDs(ctx, t, columns, ids, command.ForUpdate)
+	if err != nil {
+		return err
+	}
+	m := n.Updates.ModifyRows
+	if n.Returning {
+		m.Returning = n.Program.Project
+	}
+	events := upsertEvents{triggers: in.triggers}
+	found := &rowsToModify{wr: wr, m: &m, seen: map[object.ID]struct{}{}, triggers: in.triggers.update, sink: collectInto(&events.updated, in.triggers.update)}
+	var missing []plan.InsertedRow
+	var order []bool // for each written row, whether it was inserted
+	for _, row := range in.newRows {
+		have := existing[row.ID]
+		if have == nil {
+			if err := found.checkViewOptions(row.Values); err != nil {
+				return err
+			}
+			missing, order = append(missing, row), append(order, true)
+			continue
+		}
+		was := make([]datum.Datum, m.OldRow)
+		for n, i := range columns {
+			was[i] = have[len(t.PrimaryKey)+n]
+		}
+		end := wr.Tx.ReadWriteSet().ReadStatementSnapshot() // subqueries in SET do not see the statement's own writes
+		updated, err := n.UpsertRow(&wr.Env, was, row.Values)
+		end()
+		if err != nil {
+			return err
+		}
+		if updated == nil {
+			continue
+		}
+		before := found.pending()
+		if err := found.addAndFire(ctx, updated); err != nil {
+			return err
+		}
+		if found.pending() > before {
+			order = append(order, false)
+		}
+	}
+	if err := found.write(ctx); err != nil {
+		return err
+	}
+	updated := wr.Affected
+	create := &plan.Insert{Table: t, Returning: n.Returning}
+	create.Program.Project, create.Program.UsesParams, create.Program.Volatile = n.Program.Project, n.Program.UsesParams, n.Program.Volatile
+	create.Program.Checks = n.Program.Checks
+	create.Program.Encoded = command.EncodePushdownExpr(&create.Program.PushdownExpr)
+	in.n, in.newRows, wr.Rows = create, missing, nil
+	if err := in.write(ctx, in.observedBy(collectInto(&events.inserted, in.triggers.insert), wr, t, command.Create, nil)); err != nil {
+		return err
+	}
+	if err := events.queue(ctx, order); err != nil {
+		return err
+	}
+	wr.Affected += updated
+	if !n.Returning {
+		return nil
+	}
+	wr.Rows = &upsertReturningRows{order: order, updated: found.returned, created: wr.Rows}
+	return nil
+}
+
+// upsertReturningRows interleaves the RETURNING rows of inserted and updated rows in statement order.
+type upsertReturningRows struct {
+	order   []bool // for each remaining row, whether it was inserted
+	updated [][]datum.Datum
+	created operator.Rows
+}
+
+func (r *upsertReturningRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
+	if len(r.order) == 0 {
+		return nil, false, nil
+	}
+	created := r.order[0]
+	r.order = r.order[1:]
+	if created {
+		return r.created.Next(ctx)
+	}
+	row := r.updated[0]
+	r.updated = r.updated[1:]
+	return row, true, nil
+}
+
+func (r *upsertReturningRows) Close() { r.created.Close() }

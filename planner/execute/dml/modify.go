@@ -1,0 +1,100 @@
+package dml
+
+import (
+	"context"
+	"errors"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/planner/execute/projection"
+	"github.com/ssmr/ssmr/planner/execute/stmt"
+	"github.com/ssmr/ssmr/planner/execute/trigger"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// modify executes UPDATE and DELETE.
+func (wr *Writer) modify(ctx context.Context, m *plan.Modify) error {
+	if m.TriggersInlined {
+		return wr.modifyPushedDown(ctx, m, nil)
+	}
+	return wr.withTriggers(ctx, m.Table, plan.TriggerEventOf(m.Kind), m.Assigned, func(triggers *trigger.Write) error {
+		return wr.modifyPushedDown(ctx, m, afterRowSink(triggers))
+	})
+}
+
+// modifyPushedDown lets the partitions find and change the rows. sink may be nil.
+func (wr *Writer) modifyPushedDown(ctx context.Context, m *plan.Modify, sink rowSink) error {
+	objects, err := wr.Scanner.Resolve(m.Access, true)
+	matched := wr.Scanner.SnapshotOf(m.Table) != nil
+	if err == nil && matched {
+		objects, err = wr.Scanner.MatchInSnapshot(ctx, m, objects)
+	}
+	if err != nil {
+		return err
+	}
+	if err = wr.modifyObjects(ctx, m, objects, matched, sink); !errors.Is(err, errMoreRows) {
+		return err
+	}
+	if objects, err = wr.Scanner.MatchInSnapshot(ctx, m, objects); err != nil {
+		return err
+	}
+	return wr.modifyObjects(ctx, m, objects, true, sink)
+}
+
+// modifyObjects updates or deletes objects. matched is true if they are the result of MatchInSnapshot.
+func (wr *Writer) modifyObjects(ctx context.Context, m *plan.Modify, objects plan.ResolvedKeys, matched bool, sink rowSink) error {
+	w := &writeOperation{ranges: keyRanges{spans: objects.Spans}}
+	w.evaluation.failsOnMoreRows = wr.Tx.ReadCommitted() && wr.Purpose != stmt.ReferentialAction // a referential action must reach all rows
+	w.evaluation.restartsIfAbsent = matched && wr.WatchesRegrouping(m.Table)
+	if err := w.prepare(ctx, wr, m.Table, m.Kind, &m.Program, objects.IDs); err != nil {
+		return err
+	}
+	w.updates.enabled = m.Kind == command.Update && wr.svc.deps.Moves.TriggersRelocation(m.Table, m.Program.Set)
+	if wr.Tx == nil && returnsKeys(m, &objects, w.updates.enabled) {
+		w.cmd.PushdownExpr, w.output.keyColumns = returnKeys(m.Program.PushdownExpr, m.Table), len(m.Table.PrimaryKey)
+	}
+	c := w.observedBy(sink, wr, m.Table, m.Kind, m.Program.Set)
+	if c != nil {
+		w.requestColumns(c, m.Program.PushdownExpr)
+	}
+	w.output.wanted = m.Returning || c != nil
+	wr.Scanner.NoteAccess(m.Table, &objects)
+	if len(objects.IDs) == 0 && len(objects.Spans) == 0 {
+		return wr.Scanner.ConfirmGuess(m.Access, 0)
+	}
+	if len(objects.Spans) > 0 {
+		w.cmd.Lookup = wr.Scanner.ResolveLookup(m.Access)
+	}
+	if w.ranges.home = wr.Scanner.HomePartition(ctx, m.Table, &objects); w.ranges.home != 0 {
+		w.cmd.Home = true
+		wr.Stats.RecordHomeOnly(w.ranges.home)
+	}
+	if err := w.run(ctx); err != nil {
+		return err
+	}
+	if err := wr.Scanner.ConfirmGuess(m.Access, max(w.affected, w.existing)); err != nil {
+		return err
+	}
+	if err := w.finish(ctx, wr, c, nil); err != nil {
+		return err
+	}
+	if m.Returning {
+		wr.Rows = w.output.returning(len(m.Program.Project))
+	}
+	return nil
+}
+
+// returnsKeys reports whether partitions must return the keys of the objects that they delete or update, so that
+// the ids can be released or relocated.
+func returnsKeys(m *plan.Modify, objects *plan.ResolvedKeys, replaces bool) bool {
+	if m.Table.Placement.Static {
+		return false
+	}
+	return m.Kind == command.Delete && objects.Spans != nil && !m.Table.Grouped() || replaces && (objects.Spans != nil || m.Program.Filter != nil)
+}
+
+// returnKeys encodes a write's pushed-down expression with the primary key appended to its projection.
+func returnKeys(p command.PushdownExpr, t *catalog.Table) []byte {
+	p.Project = projection.WithKey(p.Project, t)
+	return command.EncodePushdownExpr(&p)
+}

@@ -1,0 +1,125 @@
+package dml
+
+import (
+	"context"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/planner/execute/constraint"
+	"github.com/ssmr/ssmr/planner/execute/projection"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// A row's primary key determines its id and its location. A row whose primary key changes is therefore deleted and
+// created again in the same transaction. If the row has its own directory entry, the placement policy receives its
+// current partition, and the oracle transfers the old id's history and pin to the new id.
+
+// previousRowLocation is a row's id and partition before its primary key changed.
+type previousRowLocation struct {
+	id   object.ID
+	part object.PartitionID
+}
+
+// rekeyedRows collects the rows whose primary key an UPDATE changes.
+type rekeyedRows struct {
+	gone    []object.ID
+	made    []plan.InsertedRow
+	changes []constraint.RowChange
+}
+
+// add checks and adds a row from the statement's query, with its old and new ids.
+func (r *rekeyedRows) add(f *rowsToModify, from, to object.ID, row []datum.Datum, encoded []byte) error {
+	t, env := f.m.Table, &f.wr.Env
+	row = slices.Clone(row)
+	values, old := row[:len(t.Columns):len(t.Columns)], row[f.m.OldRow:]
+	outer := env.Row
+	env.Row = values
+	err := command.CheckRowSecurity(f.m.Program.Checks, false, env, t.Name)
+	if err == nil {
+		err = command.CheckViewOptions(f.m.Program.Checks, env, t)
+	}
+	env.Row = outer
+	if err != nil {
+		return err
+	}
+	r.gone = append(r.gone, from)
+	r.made = append(r.made, plan.InsertedRow{ID: to, Row: encoded, Values: values})
+	r.changes = append(r.changes, constraint.RowChange{Old: old, New: values})
+	return nil
+}
+
+// rekey deletes all rows under their old keys before it creates them under the new ones, so that one row can take
+// over another's key.
+func (wr *Writer) rekey(ctx context.Context, t *catalog.Table, r *rekeyedRows) error {
+	if len(r.made) == 0 {
+		return nil
+	}
+	made := make(map[object.ID]bool, len(r.made))
+	var twice *plan.InsertedRow // the smallest duplicate, so that the error does not depend on response order
+	for i := range r.made {
+		row := &r.made[i]
+		if made[row.ID] && (twice == nil || row.ID < twice.ID) {
+			twice = row
+		}
+		made[row.ID] = true
+	}
+	if twice != nil {
+		return command.DuplicateKey(t, twice.Values, wr.Env.Format)
+	}
+	defer wr.Tx.KeyHistory().NoteRekeyed(t, r.gone, r.made)()
+	w := &writeOperation{}
+	if err := w.prepare(ctx, wr, t, command.Delete, &plan.PushdownExpr{}, r.gone); err != nil {
+		return err
+	}
+	if err := w.run(ctx); err != nil {
+		return err
+	}
+	in := &insertExecution{wr: wr, n: &plan.Insert{Table: t}, newRows: r.made}
+	if !t.Placement.Static && !t.Grouped() {
+		in.former = make([]previousRowLocation, len(r.made))
+		for i := range w.Items {
+			it := &w.Items[i]
+
+			in.former[it.Rank] = previousRowLocation{it.ID, it.Partition}
+			wr.Tx.NoteRekeyed(r.made[it.Rank].ID)
+		}
+	}
+	return in.create(ctx, nil)
+}
+
+// updateOnNode executes an update or delete that cannot be pushed down, because it sets primary key columns, takes new
+// values from the session or has BEFORE ROW triggers. A scan returns the new and the old version of each row.
+func (wr *Writer) updateOnNode(ctx context.Context, m *plan.Modify, serial []int) error {
+	t := m.Table
+	old := projection.AllColumns(t)
+	scan := &plan.Scan{Table: t, Access: m.Access, Program: m.Program, Columns: 2 * len(old), Lock: &plan.Lock{Mode: command.ForUpdate, Implied: true}}
+	scan.Program.Set, scan.Program.Project = nil, slices.Concat(old, old)
+	rows := &plan.ModifyRows{Kind: m.Kind, Table: t, Source: scan, OldRow: len(old), Serial: serial, Assigned: m.Assigned}
+	onNode := &plan.Project{Input: scan}
+	for i, x := range scan.Program.Project {
+		onNode.Exprs = append(onNode.Exprs, expr.NewColumn(i, x.Type(), ""))
+	}
+	for _, s := range m.Program.Set {
+		c := &t.Columns[s.Column]
+		switch {
+		case !needsNode(s.Value):
+			scan.Program.Project[s.Column] = s.Value
+		case c.Generated == nil: // otherwise ModifyRows.NewRow computes it
+			onNode.Exprs[s.Column], rows.Source = s.Value, onNode
+		}
+		s.Value = expr.NewColumn(len(old)+len(catalog.SystemColumns)+s.Column, c.Type, c.Name)
+		rows.Program.Set = append(rows.Program.Set, s)
+	}
+	scan.Program.Encoded, rows.Program.Encoded = command.EncodePushdownExpr(&scan.Program.PushdownExpr), command.EncodePushdownExpr(&rows.Program.PushdownExpr)
+	if err := rows.DecodeRules(); err != nil {
+		return err
+	}
+	return wr.modifyRows(ctx, rows)
+}
+
+// needsNode reports whether partitions cannot evaluate a stored expression.
+func needsNode(x expr.Expr) bool { return expr.NeedsSession(x) || expr.HasRoutine(x) }

@@ -1,0 +1,235 @@
+package dml
+
+import (
+	"context"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/planner/execute/operator"
+	"github.com/ssmr/ssmr/planner/execute/routing"
+	"github.com/ssmr/ssmr/planner/execute/stmt"
+	"github.com/ssmr/ssmr/planner/execute/trigger"
+	"github.com/ssmr/ssmr/planner/execute/txn"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// modifyRows executes an UPDATE or DELETE of the rows that a query returns. It runs in a transaction, which detects
+// whether the query's result has changed by the time the rows are written.
+func (wr *Writer) modifyRows(ctx context.Context, m *plan.ModifyRows) error {
+	return wr.withTriggers(ctx, m.Table, plan.TriggerEventOf(m.Kind), m.Assigned, func(triggers *trigger.Write) error {
+		if m.Table.IsView() {
+			return wr.modifyView(ctx, m, triggers)
+		}
+		found := &rowsToModify{wr: wr, m: m, seen: map[object.ID]struct{}{}, triggers: triggers, sink: afterRowSink(triggers)}
+		return found.execute(ctx)
+	})
+}
+
+func (found *rowsToModify) execute(ctx context.Context) error {
+	wr, m := found.wr, found.m
+	add := found.add
+	if found.rowByRow = wr.writesRowByRow(ctx); found.rowByRow {
+		add = found.addAndWrite
+	}
+	if err := wr.eachRow(ctx, m.Source, func(row []datum.Datum) error { return add(ctx, row) }); err != nil {
+		return err
+	}
+	if wr.Scanner.Outdated() {
+		wr.Tx.Locks.KeepPastSavepoint() // so that the rows cannot change again before the next attempt
+		return routing.MarkRestartable(txn.ErrConflict(m.Table, &command.Conflict{}))
+	}
+	if found.triggers.HasBeforeRow() {
+		return found.fireAndWrite(ctx)
+	}
+	return found.flush(ctx)
+}
+
+// addAndWrite writes a row at once, so that the functions in its RETURNING list and in later rows see it.
+func (f *rowsToModify) addAndWrite(ctx context.Context, row []datum.Datum) error {
+	if f.wr.Scanner.Outdated() { // the statement will be restarted
+		return nil
+	}
+	if err := f.addAndFire(ctx, row); err != nil || f.pending() == 0 {
+		return err
+	}
+	if err := f.flush(ctx); err != nil {
+		return err
+	}
+	return f.addReturned(ctx, f.latest)
+}
+
+// flush writes the pending rows. It can be called repeatedly.
+func (f *rowsToModify) flush(ctx context.Context) error {
+	wr := f.wr
+	if wr.Plan.Routines.MayWrite() && slices.ContainsFunc(f.ids, wr.Tx.ReadWriteSet().WrittenByRoutine) { // its change would be lost
+		return errModifiedByTrigger(f.m.Kind)
+	}
+	defer wr.ReadLatest()()
+	err := f.write(ctx)
+	f.affected, f.ids, f.rows, f.rekeyed = f.affected+wr.Affected, nil, nil, rekeyedRows{}
+	wr.Affected = f.affected
+	return err
+}
+
+// write updates or deletes the collected rows.
+func (found *rowsToModify) write(ctx context.Context) error {
+	wr, m, w, program := found.wr, found.m, &writeOperation{}, found.program()
+	if err := w.prepare(ctx, wr, m.Table, m.Kind, program, found.ids); err != nil {
+		return err
+	}
+	if m.Kind == command.Update { // sent as an upsert: the row exists, so it is updated from the new values
+		w.cmd.Kind, w.cmd.Conflict, w.isUpdate = command.Create, command.ConflictUpdates, true
+		w.updates.enabled = wr.svc.deps.Moves.TriggersRelocation(m.Table, program.Set)
+		for i := range w.Items {
+			w.Items[i].Row = found.rows[i]
+		}
+	}
+	c := w.observedBy(found.sink, wr, m.Table, m.Kind, program.Set)
+	if w.output.wanted = c != nil; c != nil {
+		w.requestColumns(c, program.PushdownExpr)
+	}
+	wr.Stats.Resolved(len(found.ids)+len(found.rekeyed.made), 0)
+	if len(found.ids) > 0 {
+		if err := w.run(ctx); err != nil {
+			return err
+		}
+	}
+	if err := wr.rekey(ctx, m.Table, &found.rekeyed); err != nil {
+		return err
+	}
+	if err := w.finish(ctx, wr, c, found.rekeyed.changes); err != nil {
+		return err
+	}
+	if m.Returning != nil {
+		wr.Rows = &operator.BufferedRows{Rows: found.returned}
+	}
+	return nil
+}
+
+// rowsToModify collects the rows that a query has selected for an UPDATE or DELETE.
+type rowsToModify struct {
+	wr       *Writer
+	m        *plan.ModifyRows
+	seen     map[object.ID]struct{}
+	ids      []object.ID
+	rows     [][]byte
+	rekeyed  rekeyedRows // rows whose primary key changes; they are not in ids
+	returned [][]datum.Datum
+	size     int64
+	affected int64 // the rows that flush has written
+
+	rowByRow bool          // see Writer.writesRowByRow
+	latest   []datum.Datum // the row that was computed last, if rowByRow is true
+
+	triggers *trigger.Write
+	sink     rowSink
+	locked   []lockedRow          // rows that await their BEFORE ROW triggers
+	changed  []command.Assignment // see assignChanged
+}
+
+func (f *rowsToModify) add(ctx context.Context, row []datum.Datum) error {
+	id, err := f.m.ID(row)
+	if err != nil {
+		return err
+	}
+	_, twice := f.seen[id]
+	if set := f.wr.Tx.ReadWriteSet(); twice || f.wr.Purpose != stmt.ReferentialAction && set.WrittenByStatement(set.Object(id)) { // a referential action must reach all rows
+		if !twice && set.WrittenByRoutine(id) {
+			return errModifiedByTrigger(f.m.Kind)
+		}
+		if f.m.Once {
+			return pgerror.New(pgerror.CardinalityViolation, "MERGE command cannot affect row a second time").
+				WithHint("Ensure that not more than one source row matches any one target row.")
+		}
+		return nil
+	}
+	f.seen[id] = struct{}{}
+	for _, c := range f.m.Serial {
+		if err := f.wr.AuthorizeSerial(&f.m.Table.Columns[c]); err != nil {
+			return err
+		}
+		v, err := f.wr.NextValues(ctx, f.m.Table.Columns[c].Sequence, 1)
+		if err != nil {
+			return err
+		}
+		f.wr.Settings.NoteGenerated(f.m.Table.Columns[c].Sequence, v.First)
+		row[c] = datum.NewInt(v.First)
+	}
+	if f.triggers.HasBeforeRow() {
+		return f.postpone(ctx, id, row)
+	}
+	return f.compute(ctx, id, row)
+}
+
+// compute checks and encodes the new version of a row, and computes its RETURNING values.
+func (f *rowsToModify) compute(ctx context.Context, id object.ID, row []datum.Datum) error {
+	encoded, err := f.m.NewRow(&f.wr.Env, row)
+	if err != nil {
+		return err
+	}
+	if err := f.checkViewOptions(row); err != nil {
+		return err
+	}
+	size := stmt.RowOverhead + int64(len(id)+len(encoded))
+	if other, err := f.m.NewID(row); err != nil {
+		return err
+	} else if other == id {
+		f.ids, f.rows = append(f.ids, id), append(f.rows, encoded)
+	} else {
+		if err := f.rekeyed.add(f, id, other, row, encoded); err != nil {
+			return err
+		}
+		size += operator.RowBytes(row)
+	}
+	if err := f.charge(ctx, size); err != nil {
+		return err
+	}
+	if f.rowByRow {
+		f.latest = row
+		return nil
+	}
+	return f.addReturned(ctx, row)
+}
+
+// addReturned computes the RETURNING values of a row.
+func (f *rowsToModify) addReturned(ctx context.Context, row []datum.Datum) (err error) {
+	if f.m.Returning == nil {
+		return nil
+	}
+	values := make([]datum.Datum, len(f.m.Returning))
+	f.wr.Env.Row = row
+	for i, x := range f.m.Returning {
+		if values[i], err = x.Eval(&f.wr.Env); err != nil {
+			return err
+		}
+	}
+	f.returned = append(f.returned, values)
+	return f.charge(ctx, operator.RowBytes(values))
+}
+
+func (f *rowsToModify) charge(ctx context.Context, size int64) error {
+	if f.size += size; f.size > f.wr.svc.cfg.TransactionBytes {
+		return txn.ErrTooLarge("the statement", f.wr.svc.cfg.TransactionBytes)
+	}
+	return f.wr.Held.Add(ctx, size)
+}
+
+// checkViewOptions checks a new row against the conditions that partitions cannot evaluate (see plan.ModifyRows.Checks).
+// Their queries do not see the statement's own writes.
+func (f *rowsToModify) checkViewOptions(row []datum.Datum) error {
+	if f.m.Checks == nil {
+		return nil
+	}
+	defer f.wr.Tx.ReadWriteSet().ReadStatementSnapshot()()
+	env := &f.wr.Env
+	outer := env.Row
+	defer func() { env.Row = outer }()
+	env.Row = row[:len(f.m.Table.Columns)]
+	if err := command.CheckRowSecurity(f.m.Checks, false, env, f.m.Table.Name); err != nil {
+		return err
+	}
+	return command.CheckViewOptions(f.m.Checks, env, f.m.Table)
+}

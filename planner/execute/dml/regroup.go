@@ -1,0 +1,134 @@
+package dml
+
+import (
+	"context"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/planner/execute/constraint"
+	"github.com/ssmr/ssmr/planner/execute/operator"
+	"github.com/ssmr/ssmr/planner/execute/projection"
+	"github.com/ssmr/ssmr/planner/execute/scans"
+	"github.com/ssmr/ssmr/planner/execute/stmt"
+	"github.com/ssmr/ssmr/planner/optimize"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// Regroup implements constraint.Writer. The rows keep their values, so no constraint is checked again.
+func (cw constraintWrites) Regroup(ctx context.Context, t *catalog.Table, where expr.Expr) ([]constraint.Pending, error) {
+	sub := cw.wr.step(ctx, stmt.AsTableOwner, stmt.ReferentialAction)
+	defer sub.Close()
+
+	rows, err := lockAllRows(ctx, sub, t, where)
+	if err != nil {
+		return nil, err
+	}
+	k := t.FollowedKey()
+	groups, err := sub.Constraints.ParentGroups(ctx, t, len(rows), func(i int) scans.ForeignKeyValue {
+		return constraint.ReferenceOf(constraint.RowChange{New: rows[i]}, k)
+	})
+	if err != nil {
+		return nil, err
+	}
+	unbuilt, err := plan.UnbuiltIndexValues(t, t.Indexes)
+	if err != nil {
+		return nil, err
+	}
+	var moved rekeyedRows
+	for i, old := range rows {
+		if groups[i] == nil || constraint.SameGroup(constraint.GroupValues(t, old), groups[i]) {
+			continue
+		}
+		from, err := plan.IDOf(t, old)
+		if err != nil {
+			return nil, err
+		}
+		values := slices.Clone(old)
+		if _, err := unbuilt.Compute(&sub.Env, t, values); err != nil { // the index build will not find the row under its new id
+			return nil, err
+		}
+		row, err := rowInGroup(ctx, t, values, groups[i])
+		if err != nil {
+			return nil, err
+		}
+		if err := sub.Held.Add(ctx, stmt.RowOverhead+int64(len(from)+len(row.ID)+len(row.Row))+operator.RowBytes(old)); err != nil {
+			return nil, err
+		}
+		moved.gone, moved.made = append(moved.gone, from), append(moved.made, row)
+		moved.changes = append(moved.changes, constraint.RowChange{Old: old, New: row.Values})
+	}
+	if err := sub.rekeyUnchanged(ctx, t, &moved); err != nil {
+		return nil, err
+	}
+	sub.svc.regroupedRows.Add(int64(len(moved.made)))
+	c := sub.Constraints.AffectedBy(t, command.Update, []command.Assignment{{Column: t.PrimaryKey[0]}})
+	if c == nil {
+		return nil, nil
+	}
+	err = sub.Constraints.AfterWrite(ctx, c, moved.changes)
+	return sub.Constraints.Unchecked(), err
+}
+
+// rekeyUnchanged is like rekey, for rows whose values do not change. Such a row may violate a NOT VALID constraint, and
+// a partition would reject its creation. The new ids are then only claimed, and the rows are buffered directly.
+func (wr *Writer) rekeyUnchanged(ctx context.Context, t *catalog.Table, r *rekeyedRows) error {
+	constraints, err := command.NewRowConstraints(t)
+	if err != nil {
+		return err
+	}
+	constraints.OmitRoutines() // as a partition does
+	violates := func(row plan.InsertedRow) bool { wr.Env.Row = row.Values; return constraints.Test(&wr.Env) != nil }
+	if !slices.ContainsFunc(r.made, violates) {
+		return wr.rekey(ctx, t, r)
+	}
+	defer wr.Tx.KeyHistory().NoteRekeyed(t, r.gone, r.made)()
+	ids := slices.Clone(r.gone)
+	for i := range r.made {
+		ids = append(ids, r.made[i].ID)
+	}
+	w := &writeOperation{}
+	if err := w.prepare(ctx, wr, t, command.Delete, &plan.PushdownExpr{}, ids); err != nil {
+		return err
+	}
+	w.evaluation.blocksCreates = true
+	if err := w.run(ctx); err != nil {
+		return err
+	}
+	for i := range r.made {
+		row := &r.made[i]
+		if _, claimed := wr.Tx.ReadWriteSet().OwnWrite(row.ID); !claimed { // the placement group has lost its location
+			return scans.ErrRegrouped(t)
+		}
+		wr.Tx.ReadWriteSet().Write(row.ID, command.EffectPut, row.Row)
+	}
+	return wr.Tx.ChargeMemory(ctx)
+}
+
+// lockAllRows locks and returns the rows that match a condition. Their memory is charged to the statement.
+func lockAllRows(ctx context.Context, wr *Writer, t *catalog.Table, where expr.Expr) (rows [][]datum.Datum, err error) {
+	scan := &plan.Scan{Table: t, Columns: len(t.Columns), Lock: &plan.Lock{Mode: command.ForUpdate, Implied: true}}
+	planner := optimize.Planner{Folder: &expr.ConstantFolder{Interrupt: ctx}}
+	if scan.Access, err = planner.ChooseAccess(&scan.Program, t, nil, where); err != nil {
+		return nil, err
+	}
+	scan.Program.Project = projection.AllColumns(t)
+	scan.Program.Encoded = command.EncodePushdownExpr(&scan.Program.PushdownExpr)
+	source, err := wr.Scanner.OpenScan(scan)
+	if err != nil {
+		return nil, err
+	}
+	defer source.Close()
+	for {
+		row, ok, err := source.Next(ctx)
+		if !ok {
+			return rows, err
+		}
+		if err := wr.Held.Add(ctx, operator.RowBytes(row)); err != nil {
+			return nil, err
+		}
+		rows = append(rows, operator.Clone(row))
+	}
+}

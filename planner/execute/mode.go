@@ -1,0 +1,87 @@
+package execute
+
+import (
+	"github.com/ssmr/ssmr/planner/execute/dml"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// mode says how a statement becomes atomic and gets consistent reads.
+type mode uint8
+
+const (
+	// asCommand runs the statement without a transaction on this node. A write is one command, or one distributed
+	// transaction of a command for each partition. A query reads one instant. An INSERT that turns into a bulk load, and a
+	// scan that locks rows, begin a transaction for themselves later.
+	asCommand mode = iota
+	// ownTxn runs the statement in a transaction that validates its reads. The statement is restarted after a conflict or a
+	// deadlock, so its rows are returned only after the commit.
+	ownTxn
+	// ownReadCommittedTxn does not validate the rows that the statement only read, so concurrent writers cannot starve it.
+	// The statement is restarted if it loses its locks or is the victim of a deadlock. Within the transaction, it runs in one
+	// of the following modes.
+	ownReadCommittedTxn
+	// inTxn runs the statement in the enclosing transaction. It buffers all of its writes or none.
+	inTxn
+	// inTxnWithSavepoint is inTxn for a statement in which one step may fail after another has written.
+	inTxnWithSavepoint
+	// inTxnLockingLater is inTxnWithSavepoint for a statement that reads rows before it locks them. The statement is
+	// restarted if they change in between.
+	inTxnLockingLater
+)
+
+// situation holds the facts, other than the plan, on which the mode of a statement depends.
+type situation struct {
+	inTxn         bool // the statement has an enclosing transaction
+	readCommitted bool // stmt.Settings.ReadCommitted
+	stale         bool // stmt.Settings.MaxStaleness allows stale reads
+	constrained   bool // the statement's write affects a global index or a foreign key
+	// guessesOneKey is true during an attempt that guesses the placement group of a single key, instead of reading the
+	// global index.
+	guessesOneKey bool
+}
+
+func situationOf(wr *dml.Writer) situation {
+	return situation{
+		inTxn: wr.Tx != nil, readCommitted: wr.Settings.ReadCommitted, stale: wr.Settings.MaxStaleness != 0,
+		constrained: wr.Constraints.AffectedByRoot(wr.Plan.ExecutedPlan().Root) != nil,
+	}
+}
+
+// chooseMode decides how a statement runs.
+func chooseMode(p *plan.Plan, s situation) mode {
+	root := p.ExecutedPlan().Root
+	severalWrites := s.constrained || writesReferenceTable(root) || root.TransactionMode() == plan.MultiStepDDL
+	switch {
+	case s.inTxn && p.LocksRows:
+		return inTxnLockingLater
+	case s.inTxn && (severalWrites || writesOnNode(root) || p.HasModifyingCTE() || p.Routines.Any()):
+		return inTxnWithSavepoint
+	case s.inTxn:
+		return inTxn
+	case p.ReadsAndWrites() && s.readCommitted:
+		return ownReadCommittedTxn
+	case p.ReadsAndWrites() || severalWrites || p.ByGlobalIndex() && !s.stale && !s.guessesOneKey:
+		return ownTxn
+	}
+	return asCommand
+}
+
+// writesOnNode reports whether this node computes the new rows of an update, and may write them in several steps.
+func writesOnNode(root plan.Root) bool {
+	n, inserts := root.(*plan.Insert)
+	_, modifies := root.(*plan.ModifyRows)
+	return modifies || inserts && n.Updates != nil
+}
+
+// writesReferenceTable reports whether a statement writes a reference table, and therefore needs a transaction.
+func writesReferenceTable(root plan.Root) bool {
+	switch r := root.(type) {
+	case *plan.Insert:
+		return r.Table.Placement.Replicated
+	case *plan.Modify:
+		return r.Table.Placement.Replicated
+	case *plan.ModifyRows:
+		return r.Table.Placement.Replicated
+	}
+	return false
+}

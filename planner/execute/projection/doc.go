@@ -1,0 +1,3 @@
+// Package projection builds the projections that the executor pushes down for its own reads, and decodes the rows that
+// partitions return.
+package projection

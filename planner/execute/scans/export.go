@@ -1,0 +1,60 @@
+package scans
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/planner/execute/txn"
+)
+
+// ExportChunkBytes is the approximate size of the rows that Export.Scan passes to one call of its callback.
+const ExportChunkBytes = 512 << 10
+
+// Export reads whole tables from one snapshot of all partitions, without checking privileges or row security. It is
+// safe for concurrent use.
+type Export struct {
+	svc      *Service
+	snapshot *txn.Snapshot
+}
+
+// BeginExport takes a snapshot, which lasts until Close but no longer than txn.Config.SnapshotAge.
+func (svc *Service) BeginExport(ctx context.Context) (*Export, error) {
+	s, err := svc.deps.Txns.StatementSnapshot(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return &Export{svc, s}, nil
+}
+
+// Close releases the snapshot.
+func (e *Export) Close() { e.snapshot.Release() }
+
+// Scan passes the rows of t that are in partition p to use, in key order. Each row is a datum.AppendTuple encoding with
+// one value for each of t.Columns. Dropped columns are NULL.
+//
+// The error is routing.ErrReplan or routing.ErrSnapshotTooOld if the snapshot has another version of the descriptor. It
+// is routing.ErrRestart if the snapshot was lost.
+func (e *Export) Scan(ctx context.Context, t *catalog.Table, p object.PartitionID, use func(rows [][]byte) error) error {
+	var program command.PushdownExpr
+	for i := range t.Columns {
+		if c := &t.Columns[i]; c.Dropped {
+			program.Project = append(program.Project, expr.NewConst(datum.Null, datum.Bool))
+		} else {
+			program.Project = append(program.Project, expr.NewColumn(i, c.Type, c.Name))
+		}
+	}
+	return e.svc.readChunks(ctx, e.snapshot, p, t, &command.Read{
+		Table: t.ID, Schema: t.Version, Spans: []command.Span{{Start: object.NewID(t.ID, nil), End: object.NewID(t.ID+1, nil)}},
+		PushdownExpr: command.EncodePushdownExpr(&program), Limit: -1, ChunkBytes: ExportChunkBytes,
+	}, func(chunk *command.ReadChunk) (bool, error) {
+		if chunk.Rejection != nil {
+			return false, fmt.Errorf("scans: partition %d rejected a scan of a snapshot with reason %d", p, chunk.Rejection.Reason)
+		}
+		return true, use(chunk.Rows)
+	})
+}

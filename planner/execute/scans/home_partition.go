@@ -1,0 +1,117 @@
+package scans
+
+import (
+	"context"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// HomePartition returns the partition that normally stores all objects in the given key ranges: the location of their
+// placement group, or their static home. That partition knows whether it really has them all. HomePartition returns 0 if all
+// partitions should be asked, because the objects have several homes or the cluster has only one partition.
+//
+// If a transaction reads only from the home partition, COMMIT validates the read there, and also checks that the
+// partition is still the home.
+func (sc *Scanner) HomePartition(ctx context.Context, t *catalog.Table, o *plan.ResolvedKeys) object.PartitionID {
+	if !sc.hasHome(o) {
+		return 0
+	}
+	from := sc.SnapshotOf(t)
+	if from != nil && from.HomeOnly && !sc.attempt.homeSnapshot {
+		return from.Partitions[0] // the cache may have a newer location
+	}
+	var home object.PartitionID
+	if t.Grouped() {
+		home, _ = sc.svc.router.LocatePlacementGroup(ctx, t, o.Spans[0].Start)
+	} else {
+		home = sc.svc.deps.Catalog.Catalog().Home(t, o.Spans[0].Start).Partition
+	}
+	if from != nil && !slices.Contains(from.Partitions, home) {
+		return 0 // the snapshot has only another partition, or is older than this one
+	}
+	return home
+}
+
+// hasHome reports whether the objects share a home partition and the cluster has more than one partition.
+func (sc *Scanner) hasHome(o *plan.ResolvedKeys) bool {
+	return o.Home && len(sc.svc.deps.Catalog.Catalog().Partitions) > 1
+}
+
+// scanHome returns a scan of the objects' home partition, if they share one. The scan falls back to all partitions
+// if the home does not store all the objects.
+func (sc *Scanner) scanHome(t *catalog.Table, read command.Read, width int, order []command.SortKey, o *plan.ResolvedKeys) (*scanRows, error) {
+	if !sc.hasHome(o) {
+		parts, err := sc.readable(t)
+		if err != nil {
+			return nil, err
+		}
+		read.Layout = slices.Max(parts)
+		return sc.scan(t, read, width, order, parts), nil
+	}
+	r := sc.scan(t, read, width, order, []object.PartitionID{0}) // atHome fills in the partition
+	r.streams[0].read.Home = true
+	r.home = func(ctx context.Context) (object.PartitionID, bool) {
+		if t.Grouped() && sc.Tx == nil && sc.Snapshot == nil {
+			return sc.svc.router.LocatePlacementGroup(ctx, t, o.Spans[0].Start)
+		}
+		return sc.HomePartition(ctx, t, o), false
+	}
+	r.useAllPartitions = func() error {
+		parts, err := sc.readable(t)
+		if err == nil {
+			all := read
+			all.Layout = slices.Max(parts)
+			r.streams = sc.scan(t, all, width, order, parts).streams
+		}
+		return err
+	}
+	return r, nil
+}
+
+// atHome reads the first chunk from the home partition, or prepares the fallback to all partitions.
+func (r *scanRows) atHome(ctx context.Context) error {
+	s := r.streams[0]
+	part, nowhere := r.home(ctx)
+	switch s.part = part; {
+	case nowhere:
+		r.streams = nil
+		return nil
+	case part == 0:
+		return r.useAllPartitions()
+	}
+	r.stats.RecordHomeOnly(s.part)
+	if r.tx != nil {
+		if err := r.setView(ctx, s); err != nil {
+			return err
+		}
+		r.reads = r.tx.ReadWriteSet().Reads()
+	}
+	chunk, err := r.checkedChunk(ctx, s)
+	if err == nil && chunk.Rejection != nil && r.table.ID.HoldsCopies() && r.pinned == nil { // a write is committing
+		if r.pinned, err = r.svc.router.Snapshot(ctx, []object.PartitionID{s.part}); err == nil {
+			r.unread.Store(1)
+			chunk, err = r.chunk(ctx, s)
+			r.pinned.Close()
+			r.pinned = nil // a fallback to all partitions takes its own snapshot
+		}
+	}
+	switch {
+	case err != nil:
+		return err
+	case chunk.Rejection != nil && chunk.Rejection.Reason == command.WrongPartition:
+		r.svc.router.RefreshGroupLocation(ctx, r.table, s.read.Spans[0].Start)
+		return r.useAllPartitions()
+	}
+	if err := r.setChunk(ctx, s, chunk); err != nil {
+		return err
+	}
+	if err := r.note(ctx, s, chunk); err != nil || r.tx == nil || r.provisional {
+		return err
+	}
+	r.reads = r.tx.ReadWriteSet().Reads()
+	return r.finishBegin(ctx, []object.PartitionID{s.part})
+}

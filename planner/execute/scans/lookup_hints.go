@@ -1,0 +1,128 @@
+package scans
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/planner/execute/globalindex"
+	"github.com/ssmr/ssmr/planner/execute/grouphints"
+	"github.com/ssmr/ssmr/planner/execute/projection"
+	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/status"
+)
+
+const (
+	// groupHintBytes is the capacity of a node's hints. It suffices for about 200,000 integer keys.
+	groupHintBytes = 16 << 20
+
+	// hintLoadTimeout ends a load that waits for an unavailable partition.
+	hintLoadTimeout = 30 * time.Second
+)
+
+// groupHints holds a node's hints and counts their use.
+type groupHints struct {
+	*grouphints.Cache
+	schedule grouphints.Schedule
+
+	mu      sync.Mutex           // guards pending
+	pending []*globalindex.Index // the indexes whose hints are to be loaded; the first is being loaded
+
+	hits   atomic.Int64 // keys whose rows were found without the global index
+	misses atomic.Int64 // keys that were looked up in the global index
+	loads  atomic.Int64 // times that all hints of a table were loaded
+}
+
+func (h *groupHints) counters() []status.Counter {
+	return []status.Counter{
+		{Name: "group_hint_hits", Value: h.hits.Load()},
+		{Name: "group_hint_misses", Value: h.misses.Load()},
+		{Name: "group_hint_loads", Value: h.loads.Load()},
+		{Name: "group_hint_bytes", Value: h.Bytes()},
+	}
+}
+
+// RememberGroup records the placement group of an index entry that is being created, if its index enforces the primary
+// key. The index may still be being built, as after a table rewrite.
+func (sc *Scanner) RememberGroup(n *globalindex.Index, entry object.ID, values []datum.Datum) {
+	if !n.Def.Primary || n.Def.InGroup || !n.Table.Grouped() {
+		return
+	}
+	if row, err := n.RowOf(values); err == nil {
+		sc.svc.hints.PutInserted(entry, n.Table.DirectoryID(row))
+	}
+}
+
+// loadHintsIfDue counts keys that were found in a primary key's index, and may start to load the table's hints in the
+// background. One table is loaded at a time.
+func (svc *Service) loadHintsIfDue(n *globalindex.Index, found int) {
+	h := &svc.hints
+	if svc.cfg.HintLoadBytes < 0 || !h.schedule.Miss(n.Table.ID, found) {
+		return
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.pending = append(h.pending, n); len(h.pending) > 1 {
+		return
+	}
+	svc.deps.Background(func(ctx context.Context) {
+		for ; n != nil; n = h.nextPending() {
+			if err := svc.loadHints(ctx, n); err != nil {
+				svc.cfg.Logger.Debug("could not load placement group hints", "table", n.Table.Name, "error", err)
+			}
+			h.schedule.Loaded(n.Table.ID)
+		}
+	})
+}
+
+// nextPending removes the first pending index and returns the next one, or nil.
+func (h *groupHints) nextPending() *globalindex.Index {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.pending = h.pending[1:]; len(h.pending) == 0 {
+		h.pending = nil
+		return nil
+	}
+	return h.pending[0]
+}
+
+// loadHints reads a primary key's index and stores its entries as hints, unless they exceed execute.Config.HintLoadBytes.
+// It takes no snapshot, because a hint may be wrong or missing.
+func (svc *Service) loadHints(ctx context.Context, n *globalindex.Index) (err error) {
+	defer svc.router.RecoverPanic(&err)
+	ctx, cancel := context.WithTimeout(ctx, hintLoadTimeout)
+	defer cancel()
+	t, program := n.EntryTable, projection.KeyAndColumns(n.EntryTable, n.RowColumns())
+	read := &command.Read{
+		Table: t.ID, Schema: t.Version, Spans: []command.Span{command.TableSpan(t.ID)},
+		PushdownExpr: command.EncodePushdownExpr(&program), Limit: -1, ChunkBytes: svc.cfg.ChunkBytes,
+	}
+	groups, bytes := make(map[object.ID]object.ID), int64(0)
+	for _, p := range svc.deps.Catalog.Catalog().Partitions {
+		err := svc.readPartition(ctx, p.ID, t, read, len(program.Project), func(values []datum.Datum) (bool, error) {
+			key, err := plan.KeyOf(t, values)
+			if err != nil {
+				return false, err
+			}
+			row, err := n.RowOf(values)
+			if err != nil {
+				return false, err
+			}
+			groups[key] = n.Table.DirectoryID(row)
+			bytes += grouphints.Size(key, groups[key])
+			return bytes <= svc.cfg.HintLoadBytes, nil
+		})
+		if err != nil || bytes > svc.cfg.HintLoadBytes {
+			return err
+		}
+	}
+	for key, group := range groups {
+		svc.hints.Put(key, group)
+	}
+	svc.hints.loads.Add(1)
+	return nil
+}

@@ -1,0 +1,106 @@
+package scans
+
+import (
+	"context"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// maxParentKeys limits the parents whose placement groups a scan looks up. With more, it asks all partitions.
+const maxParentKeys = 1024
+
+// childrenOf resolves an access that fixes the followed foreign key (plan.Access.ParentKeys). If the parents are in one
+// placement group, it returns the following table's key range in that group. Otherwise it returns the whole table.
+func (sc *Scanner) childrenOf(ctx context.Context, a *plan.Access) (plan.ResolvedKeys, error) {
+	group, err := sc.groupOfParents(ctx, a)
+	if err != nil {
+		return plan.ResolvedKeys{}, err
+	}
+	if group == "" {
+		return a.Resolve(&sc.Env)
+	}
+	return plan.ResolvedKeys{Spans: []command.Span{command.GroupSpan(a.Table.ID, group)}, Home: true}, nil
+}
+
+// groupOfParents returns the directory ID of the placement group that holds all parents of an access, or "" if there
+// is none or it cannot be determined cheaply.
+func (sc *Scanner) groupOfParents(ctx context.Context, a *plan.Access) (object.ID, error) {
+	p, keys := sc.parentKeys(a)
+	if len(keys) == 0 {
+		return "", nil
+	}
+	if p.keyContainsGroup() {
+		return commonGroup(p.LookupTable, keys), nil
+	}
+	l := idLookup{sc, p.Table, p.Index}
+	if !plan.UsesGroupHints(l.table, l.index) {
+		return "", nil
+	}
+	var rows rowsByKey
+	var err error
+	switch read := sc.consistentReader(l.table); {
+	case sc.Snapshot != nil && !sc.Snapshot.PerStatement: // the parent table may have been altered since the snapshot
+	case read != nil:
+		if rows, err = l.guess(ctx, keys); err != nil || len(keys) > 1 && commonGroup(l.table, rows.ids()) == "" {
+			return "", err
+		}
+		rows, err = l.find(ctx, keys, read)
+	case sc.attempt.access == a && len(keys) == 1:
+		rows, err = sc.attempt.guess(ctx, l, keys)
+		sc.attempt.expected = len(rows) // one child proves that its parent is in the group
+	}
+	if err != nil || len(rows) < len(keys) {
+		return "", err
+	}
+	return commonGroup(l.table, rows.ids()), nil
+}
+
+// parentKeys returns the IDs of the objects through which the followed foreign key finds the parents of an access. It
+// returns none if the lookup should not be tried. It ignores errors, because the filter has the same expressions.
+func (sc *Scanner) parentKeys(a *plan.Access) (*ParentKeyResolver, []object.ID) {
+	if sc.Tx.ChangesSchema() || sc.Tx.HasBulkLoads() {
+		return nil, nil
+	}
+	named, err := a.ParentKeys.Resolve(&sc.Env)
+	if err != nil || len(named.IDs) > maxParentKeys {
+		return nil, nil
+	}
+	p, err := sc.NewParentKeyResolver(a.Table, a.Table.FollowedKey())
+	if p == nil || err != nil || p.Table.Placement.Group != a.Table.Placement.Group || p.Table.Fenced {
+		return nil, nil
+	}
+	keys, types := make([]object.ID, len(named.IDs)), a.ParentKeys.Table.KeyTypes()
+	for i, from := range types { // with different types, equal values may reference different parents
+		if to := p.Table.Columns[p.Key.ParentColumns[i]].Type; from.OID != to.OID && !(from.IsInteger() && to.IsInteger()) {
+			return nil, nil
+		}
+	}
+	for i, id := range named.IDs {
+		values, err := datum.DecodeKey([]byte(id.Key()), types)
+		if err == nil {
+			keys[i], err = p.ID(ForeignKeyValue{Values: values})
+		}
+		if err != nil || keys[i] == "" {
+			return nil, nil
+		}
+	}
+	slices.Sort(keys)
+	return p, slices.Compact(keys)
+}
+
+// commonGroup returns the directory ID of the placement group that all objects belong to, or "" if there is none.
+func commonGroup(t *catalog.Table, ids []object.ID) object.ID {
+	if len(ids) == 0 {
+		return ""
+	}
+	group := t.DirectoryID(ids[0])
+	if slices.ContainsFunc(ids[1:], func(id object.ID) bool { return t.DirectoryID(id) != group }) {
+		return ""
+	}
+	return group
+}

@@ -1,0 +1,148 @@
+package scans
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/planner/execute/globalindex"
+	"github.com/ssmr/ssmr/planner/execute/interrupt"
+	"github.com/ssmr/ssmr/planner/execute/projection"
+	"github.com/ssmr/ssmr/planner/execute/routing"
+	"github.com/ssmr/ssmr/planner/execute/stmt"
+	"github.com/ssmr/ssmr/planner/execute/txn"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// LookUpRows reads the rows of t that have one of the given values in the columns of a unique key, and returns the
+// listed columns in any order of rows. It takes no lock and no snapshot, so it may miss a row whose key is being
+// changed. The caller must check privileges and row security.
+//
+// The error may be routing.ErrReplan or routing.ErrRestart.
+func (svc *Service) LookUpRows(ctx context.Context, t *catalog.Table, key []int, values [][]datum.Datum, columns []int, settings *stmt.Settings) ([][]datum.Datum, error) {
+	sc := svc.Open(ctx, stmt.Spec{Plan: &plan.Plan{Tables: []*catalog.Table{t}, ReadOnly: true}, Settings: settings})
+	defer sc.Close()
+
+	ids, err := sc.rowIDs(ctx, t, key, values)
+	if err != nil {
+		return nil, interrupt.Cause(ctx, err)
+	}
+	found, err := sc.ReadByIDs(ctx, t, columns, ids, 0)
+	if err != nil {
+		return nil, interrupt.Cause(ctx, err)
+	}
+	rows := make([][]datum.Datum, 0, len(found))
+	for _, row := range found {
+		rows = append(rows, row[len(t.PrimaryKey):])
+	}
+	return rows, nil
+}
+
+// rowIDs returns the IDs of the rows that may have the given values in the columns of a unique key. It resolves them
+// like the values of a foreign key that references those columns.
+func (sc *Scanner) rowIDs(ctx context.Context, t *catalog.Table, key []int, values [][]datum.Datum) ([]object.ID, error) {
+	resolver, err := sc.NewParentKeyResolver(t, &catalog.ForeignKey{Columns: key, Parent: t.OID, ParentColumns: key})
+	if err != nil {
+		return nil, err
+	}
+	ids := make([]object.ID, 0, len(values))
+	for _, v := range values {
+		if id, err := resolver.ID(ForeignKeyValue{Values: v}); err != nil {
+			return nil, err
+		} else if id != "" {
+			ids = append(ids, id)
+		}
+	}
+	index, _ := t.UniqueKey(key)
+	if index == nil {
+		return ids, nil
+	}
+	global, err := globalindex.New(t, index)
+	if err != nil {
+		return nil, err
+	}
+	entries, err := sc.ReadByIDs(ctx, global.EntryTable, global.RowColumns(), ids, 0)
+	if err != nil {
+		return nil, err
+	}
+	ids = ids[:0]
+	for _, entry := range entries {
+		id, err := global.RowOf(entry)
+		if err != nil {
+			return nil, err
+		}
+		ids = append(ids, id)
+	}
+	return ids, nil
+}
+
+// Existing returns the subset of ids whose objects exist. tx may be nil.
+func (svc *Service) Existing(ctx context.Context, stats *routing.Stats, tx *txn.Transaction, t *catalog.Table, ids []object.ID) (map[object.ID]bool, error) {
+	p := command.PushdownExpr{Project: projection.WithKey(nil, t)}
+	slices.Sort(ids)
+	r := &pointReadRows{width: len(p.Project), read: command.Read{
+		Table: t.ID, Schema: t.Version, PushdownExpr: command.EncodePushdownExpr(&p), Limit: -1, ChunkBytes: svc.cfg.ChunkBytes,
+	}}
+	if err := r.begin(ctx, svc, stats, tx, t, ids); err != nil {
+		return nil, err
+	}
+	defer r.Close()
+	exist := make(map[object.ID]bool, len(ids))
+	for {
+		key, ok, err := r.Next(ctx)
+		if !ok {
+			return exist, err
+		}
+		id, err := plan.KeyOf(t, key)
+		if err != nil {
+			return nil, err
+		}
+		exist[id] = true
+	}
+}
+
+// MatchInSnapshot returns the ids of the objects in o that match a READ COMMITTED statement's filter. It reads the
+// snapshot that the statement's subqueries use, or the latest state if the statement has no snapshot. The filter is
+// evaluated again once the objects are locked.
+func (sc *Scanner) MatchInSnapshot(ctx context.Context, m *plan.Modify, o plan.ResolvedKeys) (found plan.ResolvedKeys, err error) {
+
+	if o = sc.idsAsRanges(m.Table, o); len(o.Spans) == 0 {
+		return found, nil
+	}
+	program := projection.KeyAndColumns(m.Table, nil)
+	if program.Filter, err = projection.WithoutVolatile(m.Program.Filter); err != nil {
+		return found, err
+	}
+	read := command.Read{
+		Table: m.Table.ID, Schema: m.Table.Version, Spans: o.Spans, Lookup: sc.ResolveLookup(m.Access),
+		PushdownExpr: command.EncodePushdownExpr(&program), Context: sc.EvalContext(&m.Program), Limit: -1, ChunkBytes: sc.svc.cfg.ChunkBytes,
+	}
+	scan, err := sc.scanHome(m.Table, read, len(program.Project), nil, &o)
+	if err != nil {
+		return found, err
+	}
+	defer scan.Close()
+	scan.useSnapshot(sc.Snapshot)
+	for {
+		row, ok, err := scan.Next(ctx)
+		if err != nil {
+			return found, err
+		}
+		if !ok {
+			found.IDs, err = interrupt.Sorted(ctx, slices.Values(found.IDs), cmp.Compare[object.ID])
+			return found, err
+		}
+		id, err := plan.KeyOf(m.Table, row)
+		if err != nil {
+			return found, err
+		}
+		if err := sc.Held.Add(ctx, stmt.RowOverhead+int64(len(id))); err != nil {
+			return found, err
+		}
+		found.IDs = append(found.IDs, id)
+	}
+}

@@ -1,0 +1,150 @@
+package scans
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// ForeignKeyValue is one value of a foreign key, in the order of the key's columns.
+type ForeignKeyValue struct {
+	Values     []datum.Datum // nil if there is nothing to check; a NULL element matches no parent
+	FromParent bool          // the values come from a parent row and have the parent's column types
+}
+
+// ParentKeyResolver maps the values of a foreign key to the id of the parent row or of its unique index entry.
+type ParentKeyResolver struct {
+	Key         *catalog.ForeignKey
+	Table       *catalog.Table
+	Index       *catalog.Index // the parent's unique index; nil if the key is its storage key
+	LookupTable *catalog.Table // the parent table, or the entry table of its unique index
+	columns     []int          // parent columns that form the key of LookupTable
+	casts       []expr.Expr    // one per foreign key column; nil if plan.ConvertExact is sufficient
+	env         *expr.Env
+}
+
+// NewParentKeyResolver returns the resolver for foreign key k of table t, or nil if the parent table was dropped
+// after the statement obtained t.
+func (sc *Scanner) NewParentKeyResolver(t *catalog.Table, k *catalog.ForeignKey) (*ParentKeyResolver, error) {
+	parent := t
+	if k.Parent != t.OID {
+		if parent = sc.Catalog().TableByOID(k.Parent); parent == nil {
+			return nil, nil
+		}
+	}
+	x, ok := parent.UniqueKey(k.ParentColumns)
+	if !ok {
+		return nil, fmt.Errorf("scans: foreign key %q references columns that are not unique", k.Name)
+	}
+	p := &ParentKeyResolver{Key: k, Table: parent, Index: x, LookupTable: parent, columns: parent.PrimaryKey, casts: make([]expr.Expr, len(k.Columns)), env: &sc.Env}
+	if x != nil {
+		p.LookupTable, p.columns = parent.EntryTable(x), parent.EntryKeys(x)
+		for i, at := range p.columns {
+			p.columns[i] = x.Keys[at].Column
+		}
+	}
+	for i, c := range k.Columns {
+		if from, to := &t.Columns[c], parent.Columns[k.ParentColumns[i]].Type; !plan.Comparable(to, from.Type) {
+			var err error
+			if p.casts[i], err = plan.ReferredKey(expr.NewColumn(i, from.Type, from.Name), to); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return p, nil
+}
+
+// ID returns the id of the object whose existence proves that key has a parent row. It is empty if no parent row
+// can have this key.
+func (p *ParentKeyResolver) ID(key ForeignKeyValue) (object.ID, error) {
+	defer func(outer []datum.Datum) { p.env.Row = outer }(p.env.Row)
+	p.env.Row = key.Values
+	ordered := make([]datum.Datum, len(p.columns))
+	for n, column := range p.columns {
+		at := slices.Index(p.Key.ParentColumns, column)
+		v := key.Values[at]
+		if p.casts[at] != nil && !key.FromParent {
+			var err error
+			if v, err = p.casts[at].Eval(p.env); outOfRange(err) {
+				return "", nil
+			} else if err != nil {
+				return "", err
+			}
+		}
+		var exact bool
+		if ordered[n], exact = plan.ConvertExact(v, p.Table.Columns[column].Type); !exact {
+			return "", nil
+		}
+	}
+	return plan.KeyOf(p.LookupTable, ordered)
+}
+
+func outOfRange(err error) bool {
+	failed := pgerror.As(err)
+	return failed != nil && (failed.Code == pgerror.NumericValueOutOfRange || failed.Code == pgerror.DatetimeFieldOverflow)
+}
+
+// StorageKeyColumns returns the columns of p.LookupTable that hold the parent's storage key. It returns nil if they
+// are that table's own key.
+func (p *ParentKeyResolver) StorageKeyColumns() (columns []int) {
+	if p.LookupTable != p.Table {
+		for i := range p.Table.PrimaryKey {
+			columns = append(columns, len(p.columns)+i)
+		}
+	}
+	return columns
+}
+
+// GroupOf returns the placement group columns of a parent, given values that end with its storage key.
+func (p *ParentKeyResolver) GroupOf(values []datum.Datum) []datum.Datum {
+	return values[len(values)-len(p.Table.PrimaryKey):][:p.Table.Placement.Group.Columns]
+}
+
+// keyContainsGroup reports whether the referenced key includes the parent's placement group columns.
+func (p *ParentKeyResolver) keyContainsGroup() bool { return p.Index == nil || p.Index.InGroup }
+
+// LockParentObjects locks the objects of p.LookupTable with the given ids, and returns those that exist. If the parent
+// table has placement groups, the values of each object end with the storage key of the parent row.
+func (sc *Scanner) LockParentObjects(ctx context.Context, p *ParentKeyResolver, ids []object.ID) (map[object.ID][]datum.Datum, error) {
+	if plan.UsesGroupHints(p.Table, p.Index) {
+		return idLookup{sc, p.Table, p.Index}.lockParents(ctx, ids)
+	}
+	if len(ids) > 0 && sc.hasCurrentCopies(p.LookupTable) {
+		return sc.lockParentCopies(ctx, p.LookupTable, ids)
+	}
+	var rowColumns []int
+	if p.Table.Grouped() {
+		rowColumns = p.StorageKeyColumns()
+	}
+	return sc.ReadByIDs(ctx, p.LookupTable, rowColumns, ids, command.ForKeyShare)
+}
+
+// ReadHeldParents is like LockParentObjects, for a parent table that the transaction holds exclusively. It keeps
+// neither locks nor reads, and leaves a parent table that was just rewritten on disk. The transaction's memory
+// therefore does not limit the number of parents.
+func (sc *Scanner) ReadHeldParents(ctx context.Context, p *ParentKeyResolver, ids []object.ID) (map[object.ID][]datum.Datum, error) {
+	tx := sc.Tx
+	if err := tx.Schema.InstallDescriptors(ctx, []*catalog.Table{p.Table}); err != nil {
+		return nil, err
+	}
+	slices.Sort(ids)
+	ids = slices.Compact(ids)
+	parents, err := tx.BulkLoads.Find(ctx, p.LookupTable, p.StorageKeyColumns(), ids)
+	if err != nil {
+		return nil, err
+	}
+	ids = slices.DeleteFunc(ids, func(id object.ID) bool { return parents[id] != nil })
+	defer tx.ReadWriteSet().ForgetObjects(tx.ReadWriteSet().Mark(), func(object.ID) bool { return false })
+	stored, err := sc.readIgnoringBulkLoads(ctx, p.LookupTable, p.StorageKeyColumns(), ids, 0)
+	maps.Copy(parents, stored)
+	return parents, err
+}

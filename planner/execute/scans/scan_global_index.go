@@ -1,0 +1,176 @@
+package scans
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/planner/execute/globalindex"
+	"github.com/ssmr/ssmr/planner/execute/projection"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// ErrManyEntries means that a global index lookup found more than execute.Config.LookUpRows entries in a standalone query
+// that neither writes nor locks. The query is restarted on a snapshot.
+var ErrManyEntries = errors.New("scans: too many index entries for a lookup")
+
+// Resolve resolves an access path to object ids or key ranges. If the access path has a global index, the index is
+// used unless the read is stale or the index's maintenance is deferred. Set locks if the caller will lock the
+// objects.
+func (sc *Scanner) Resolve(a *plan.Access, locks bool) (plan.ResolvedKeys, error) {
+	if sc.Tx.HasBulkLoads() {
+		if err := sc.Tx.ReadBackBulkLoads(sc.Run.Context(), a.Table); err != nil {
+			return plan.ResolvedKeys{}, err
+		}
+	}
+	if sc.attempt.homeSnapshot && sc.Snapshot == nil {
+		if err := sc.takeGuessedSnapshot(sc.Run.Context()); err != nil {
+			return plan.ResolvedKeys{}, err
+		}
+	}
+	if a.ParentKeys != nil {
+		return sc.childrenOf(sc.Run.Context(), a)
+	}
+	o, err := sc.objectsBy(a, locks)
+	for _, other := range a.Or {
+		if err != nil || len(o.Spans) > 0 {
+			break
+		}
+		var more plan.ResolvedKeys
+		if more, err = sc.objectsBy(other, locks); len(more.Spans) > 0 {
+			return a.Resolve(&sc.Env)
+		}
+		o.IDs = append(o.IDs, more.IDs...)
+	}
+	if len(a.Or) > 0 {
+		slices.Sort(o.IDs)
+		o.IDs = slices.Compact(o.IDs)
+	}
+	return o, err
+}
+
+// objectsBy resolves a single access path, ignoring a.Or.
+func (sc *Scanner) objectsBy(a *plan.Access, locks bool) (plan.ResolvedKeys, error) {
+	if a.Entries == nil || sc.Tx == nil && sc.Snapshot == nil && sc.attempt.access != a || sc.Tx != nil && sc.Tx.Deferred.Pending(a.Index.OID) {
+		return a.Resolve(&sc.Env)
+	}
+	ctx, ok := sc.Env.Interrupt.(context.Context)
+	if !ok {
+		return a.Resolve(&sc.Env)
+	}
+	named, err := a.Entries.Resolve(&sc.Env)
+	if err != nil || len(named.IDs)+len(named.Spans) == 0 {
+		return plan.ResolvedKeys{}, err
+	}
+	if plan.UsesGroupHints(a.Table, a.Index) {
+		return idLookup{sc, a.Table, a.Index}.resolve(ctx, a, named.IDs)
+	}
+	n, err := globalindex.New(a.Table, a.Index)
+	if err != nil {
+		return plan.ResolvedKeys{}, err
+	}
+	entries := n.EntryTable
+	if !locks && sc.hasCurrentCopies(entries) {
+		entries, named = sc.inLocalCopy(entries, named)
+	}
+	var existing map[object.ID][]datum.Datum
+	switch {
+	case !a.Index.Unique && locks && a.Table.Follows() && sc.WatchesRegrouping(a.Table): // the entries may be outdated when the rows are locked
+		return a.Resolve(&sc.Env)
+	case !a.Index.Unique:
+		if existing, err = sc.findRange(ctx, entries, &named, locks); err == nil && len(existing) > sc.svc.cfg.LookUpRows {
+			if _, query := sc.Plan.Root.(*plan.Query); query && sc.Tx.SingleStatement() && !locks && !sc.Plan.ReadsAndWrites() {
+				return plan.ResolvedKeys{}, ErrManyEntries
+			}
+			return a.Resolve(&sc.Env)
+		}
+	case sc.Snapshot == nil && sc.defersSnapshot():
+		existing, err = sc.findInPlacementGroup(ctx, n, named.IDs)
+	case sc.SnapshotOf(entries) != nil && (!locks || sc.WatchesRegrouping(a.Table)): // the snapshot may not have a row's latest id
+		existing, err = sc.ReadInSnapshot(ctx, entries, n.RowColumns(), named.IDs)
+	default:
+		// READ COMMITTED would not notice if an entry changed before its row was read, so lock the entry.
+		mode := command.RowLockMode(0)
+		if sc.Tx.ReadCommitted() {
+			mode = command.ForKeyShare
+		}
+		existing, err = sc.ReadByIDs(ctx, entries, n.RowColumns(), named.IDs, mode)
+	}
+	if err != nil {
+		return plan.ResolvedKeys{}, err
+	}
+	sc.Stats.EndIndexLookup()
+	ids := make([]object.ID, 0, len(existing))
+	for _, values := range existing {
+		id, err := n.RowOf(values)
+		if err != nil {
+			return plan.ResolvedKeys{}, err
+		}
+		ids = append(ids, id)
+	}
+	slices.Sort(ids)
+	return plan.ResolvedKeys{IDs: ids}, nil
+}
+
+// findRange reads key ranges of a non-unique index from the state that the statement sees. If it finds more than
+// execute.Config.LookUpRows entries, it stops at the first extra entry and adds nothing to the transaction's read set.
+func (sc *Scanner) findRange(ctx context.Context, t *catalog.Table, o *plan.ResolvedKeys, locks bool) (map[object.ID][]datum.Datum, error) {
+	program := projection.KeyAndColumns(t, nil)
+	read := command.Read{Table: t.ID, Schema: t.Version, PushdownExpr: command.EncodePushdownExpr(&program), Limit: int64(sc.svc.cfg.LookUpRows) + 1, ChunkBytes: sc.svc.cfg.ChunkBytes, Spans: o.Spans}
+	scan, err := sc.scanHome(t, read, len(program.Project), nil, o)
+	if err != nil {
+		return nil, err
+	}
+	defer scan.Close()
+	if !locks {
+		scan.useSnapshot(sc.SnapshotOf(t))
+	}
+	scan.provisional = true
+	existing, err := collectByID(ctx, t, scan)
+	if err != nil || len(existing) > sc.svc.cfg.LookUpRows || scan.tx == nil {
+		return existing, err
+	}
+	return existing, scan.addToReadSet(ctx, true)
+}
+
+// findInPlacementGroup takes the statement's snapshot and reads index entries from it. If the entries are in one placement
+// group, so are their rows, and the snapshot needs only that group's partition. The statement then does not wait for
+// partitions in other regions.
+func (sc *Scanner) findInPlacementGroup(ctx context.Context, n *globalindex.Index, ids []object.ID) (map[object.ID][]datum.Datum, error) {
+	ranges := sc.idsAsRanges(n.EntryTable, plan.ResolvedKeys{IDs: ids})
+	if home := sc.HomePartition(ctx, n.EntryTable, &ranges); home != 0 {
+		if err := sc.takeHomeSnapshot(ctx, home); err != nil {
+			return nil, err
+		}
+		if found, err := sc.ReadInSnapshot(ctx, n.EntryTable, n.RowColumns(), ids); !errors.Is(err, errNotAtHome) {
+			return found, err
+		}
+		sc.ReleaseSnapshot()
+	}
+	if err := sc.TakeStatementSnapshot(ctx); err != nil {
+		return nil, err
+	}
+	return sc.ReadInSnapshot(ctx, n.EntryTable, n.RowColumns(), ids)
+}
+
+// ReadInSnapshot is like ReadByIDs, but reads the statement's snapshot. Empty ids are ignored.
+func (sc *Scanner) ReadInSnapshot(ctx context.Context, t *catalog.Table, columns []int, ids []object.ID) (map[object.ID][]datum.Datum, error) {
+	ids = slices.Compact(slices.Sorted(slices.Values(ids)))
+	if ids = slices.DeleteFunc(ids, func(id object.ID) bool { return id == "" }); len(ids) == 0 {
+		return map[object.ID][]datum.Datum{}, nil
+	}
+	program := projection.KeyAndColumns(t, columns)
+	objects := sc.idsAsRanges(t, plan.ResolvedKeys{IDs: ids})
+	read := command.Read{Table: t.ID, Schema: t.Version, PushdownExpr: command.EncodePushdownExpr(&program), Limit: -1, ChunkBytes: sc.svc.cfg.ChunkBytes, Spans: objects.Spans}
+	scan, err := sc.scanHome(t, read, len(program.Project), nil, &objects)
+	if err != nil {
+		return nil, err
+	}
+	defer scan.Close()
+	scan.useSnapshot(sc.Snapshot)
+	return collectByID(ctx, t, scan)
+}

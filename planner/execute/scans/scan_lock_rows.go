@@ -1,0 +1,277 @@
+package scans
+
+import (
+	"bytes"
+	"context"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/planner/execute/interrupt"
+	"github.com/ssmr/ssmr/planner/execute/operator"
+	"github.com/ssmr/ssmr/planner/execute/routing"
+	"github.com/ssmr/ssmr/planner/execute/txn"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// A join with a locking clause is computed without locks, and plan.LockRows then locks the objects that make up the
+// result rows. If an object changed before it was locked, the statement is restarted. The statement usually keeps
+// its locks across the restart, so that these objects cannot change again. The reads of the failed attempt are
+// removed from the read set, because the client has not seen them.
+
+// maxOptimisticAttempts is the number of attempts after which a statement's scans lock every row that they read, so
+// that concurrent writers cannot starve it.
+const maxOptimisticAttempts = 4
+
+// locksLater reports whether LockRows takes the locks, instead of the scans below it.
+func (sc *Scanner) locksLater(skips bool) bool {
+	return sc.Tx != nil && !sc.Tx.ReadOnly() && (skips || sc.Settings.Restarts < maxOptimisticAttempts)
+}
+
+// BeginLocking calls begin, which executes or opens a statement that has a LockRows stage, inside a transaction. All of the
+// statement's locks are held when it returns.
+func (sc *Scanner) BeginLocking(ctx context.Context, begin func(context.Context) error) error {
+	return sc.Tx.AttemptLocking(ctx, sc.Stats, func() (txn.Retry, error) {
+		err := begin(ctx)
+		if q, ok := sc.Plan.Root.(*plan.Query); ok && err == nil && !plan.LocksFirst(q.Stage) {
+			err = sc.MaterializeRows(ctx)
+		}
+		switch restarts := sc.Settings.Restarts; {
+		case !routing.IsSerializationFailure(err) || !sc.outdated && (!sc.Tx.Conflicted() || restarts >= maxOptimisticAttempts):
+			return txn.NoRetry, err
+		case sc.restartLocksOtherRows || restarts+1 >= maxOptimisticAttempts:
+			return txn.RetryWithoutLocks, err
+		}
+		return txn.RetryWithLocks, err
+	})
+}
+
+// openLockRows locks and materializes all rows of a LockRows stage.
+func (sc *Scanner) openLockRows(s *plan.LockRows) (operator.Rows, error) {
+	if !sc.locksLater(s.SkipsLocked()) {
+		return sc.Run.Open(s.Input)
+	}
+	ctx := sc.Run.Context()
+	needed, err := s.Limit.RowsNeeded(&sc.Env)
+	if err != nil {
+		return nil, err
+	}
+	sc.restartLocksOtherRows = sc.restartLocksOtherRows || s.Limit != nil && !sc.Tx.ReadCommitted() && !s.Tables[0].Scan.Access.IsSingleKey()
+	input, err := sc.Run.Open(s.Input)
+	if err != nil {
+		return nil, err
+	}
+	kept, err := sc.Run.Materialize(ctx, &rowLocker{sc: sc, plan: s, input: input, needed: needed, memory: sc.Run.Memory("FOR UPDATE")})
+	if err != nil {
+		return nil, sc.recordProvisionalReads(ctx, err)
+	}
+	if sc.checksWrittenRows(s.Tables[0].Scan.Lock) {
+		return kept, nil
+	}
+	return &lockedRows{Rows: kept, tx: sc.Tx, tables: s.Tables[:s.NumLocked()], writeSeq: sc.Tx.ReadWriteSet().WriteSeq()}, nil
+}
+
+// lockedRows returns rows whose objects are already locked. The rows were all read in advance, so it skips any row
+// that the transaction has modified between that read and the fetch of the row.
+type lockedRows struct {
+	operator.Rows
+	tx       *txn.Transaction
+	tables   []plan.LockedTable
+	writeSeq uint64 // the transaction's write counter when the rows were read
+}
+
+// Next implements operator.Rows.
+func (r *lockedRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
+	for {
+		row, ok, err := r.Rows.Next(ctx)
+		if !ok || r.tx.ReadWriteSet().WriteSeq() == r.writeSeq {
+			return row, ok, err
+		}
+		ids, err := idsOf(r.tables, row)
+		if err != nil || !slices.ContainsFunc(ids, func(id object.ID) bool { return r.tx.ReadWriteSet().WrittenSince(r.writeSeq, id) }) {
+			return row, err == nil, err
+		}
+	}
+}
+
+// idsOf returns the ids of the objects that make up a joined row.
+func idsOf(tables []plan.LockedTable, row []datum.Datum) (ids []object.ID, err error) {
+	ids = make([]object.ID, len(tables))
+	for i := 0; i < len(tables) && err == nil; i++ {
+		ids[i], err = plan.KeyOf(tables[i].Scan.Table, tables[i].Row(row))
+	}
+	return ids, err
+}
+
+// maxLockBatch limits the number of joined rows that are locked together.
+const maxLockBatch = 8192
+
+// rowLocker locks the objects behind its input rows and returns the rows that it could lock. It locks no more rows
+// than are needed.
+type rowLocker struct {
+	sc      *Scanner
+	plan    *plan.LockRows
+	input   operator.Rows
+	ended   bool
+	needed  int64 // number of rows still needed; negative means all
+	batch   []joinedRow
+	memory  operator.Memory // memory of batch
+	changed *catalog.Table  // table of a changed row; the statement restarts after locking the rest
+}
+
+// joinedRow is a row of a join, with one object id per table.
+type joinedRow struct {
+	values []datum.Datum
+	ids    []object.ID
+}
+
+// Next implements operator.Rows.
+func (r *rowLocker) Next(ctx context.Context) ([]datum.Datum, bool, error) {
+	for len(r.batch) == 0 {
+		if done := r.ended || r.needed == 0; done && r.changed != nil {
+			r.sc.outdated = true
+			return nil, false, routing.MarkRestartable(txn.ErrConflict(r.changed, &command.Conflict{}))
+		} else if done {
+			return nil, false, nil
+		}
+		if err := r.read(ctx); err != nil {
+			return nil, false, err
+		}
+		if err := r.lockBatch(ctx); err != nil {
+			return nil, false, err
+		}
+		r.needed -= int64(len(r.batch))
+	}
+	row := r.batch[0].values
+	r.batch = r.batch[1:]
+	return row, true, nil
+}
+
+// Close implements operator.Rows.
+func (r *rowLocker) Close() {
+	r.input.Close()
+	r.memory.Release()
+}
+
+// read reads the next batch of input rows.
+func (r *rowLocker) read(ctx context.Context) error {
+	r.memory.Release()
+	for len(r.batch) < maxLockBatch && int64(len(r.batch)) != r.needed {
+		values, ok, err := r.input.Next(ctx)
+		if r.ended = !ok; r.ended {
+			return err
+		}
+		ids, err := idsOf(r.plan.Tables, values)
+		if err != nil {
+			return err
+		}
+		if err := r.memory.Reserve(ctx, operator.RowBytes(values)); err != nil {
+			return err
+		}
+		r.batch = append(r.batch, joinedRow{operator.Clone(values), ids})
+	}
+	return nil
+}
+
+// lockBatch locks the objects of the batch, table by table, and keeps only the rows whose objects were all locked.
+func (r *rowLocker) lockBatch(ctx context.Context) error {
+	tx := r.sc.Tx
+	locked, read, all := tx.Locks.Count(), tx.ReadWriteSet().Mark(), len(r.batch)
+	for i := range r.plan.Tables {
+		lock := r.plan.Tables[i].Scan.Lock
+		if len(r.batch) == 0 || lock == nil && tx.ReadCommitted() {
+			break
+		}
+		if lock != nil {
+			tx.Locks.RelyOn(lock)
+		}
+		if err := r.lockTableRows(ctx, i); err != nil {
+			return err
+		}
+	}
+	if len(r.batch) == all {
+		return nil
+	}
+	returned := make(map[object.ID]bool)
+	for i, row := range r.batch {
+		if err := interrupt.Poll(ctx, i); err != nil {
+			return err
+		}
+		for _, id := range row.ids {
+			returned[id] = true
+		}
+	}
+	keep := func(id object.ID) bool { return returned[id] }
+	tx.ReadWriteSet().ForgetObjects(read, keep)
+	return tx.Locks.UnlockExcept(ctx, locked, keep)
+}
+
+// lockTableRows locks the batch's objects of one table and reads them again. It drops rows that SKIP LOCKED skips.
+// Under READ COMMITTED with a LIMIT, it also drops rows that no longer match, because later rows can replace them.
+func (r *rowLocker) lockTableRows(ctx context.Context, table int) error {
+	sc, t, rows := r.sc, &r.plan.Tables[table], r.batch
+	s := t.Scan
+	var ids []object.ID
+	seen := make(map[object.ID]bool, len(rows))
+	for i := range rows {
+		if id := rows[i].ids[table]; !seen[id] {
+			ids, seen[id] = append(ids, id), true
+		}
+	}
+	read := command.Read{Table: s.Table.ID, Schema: s.Table.Version, PushdownExpr: s.Program.Encoded, Context: sc.EvalContext(&s.Program),
+		Limit: -1, ChunkBytes: sc.svc.cfg.ChunkBytes}
+	found, err := sc.readLocked(ctx, sc.Tx, s, ids, read, s.Columns, 0)
+	if err != nil {
+		return err
+	}
+	r.batch = rows[:0]
+	var was, is []byte
+	for _, row := range rows {
+		if err := sc.Env.Spend(lockWork); err != nil {
+			return err
+		}
+		now, exists := found[row.ids[table]]
+		if !exists && (s.Lock.SkipsLocked() || r.plan.Limit != nil && sc.Tx.ReadCommitted() && !sc.WatchesRegrouping(s.Table)) {
+			continue
+		}
+		if was, err = datum.AppendTupleCancelable(ctx, was[:0], t.Row(row.values)); err == nil {
+			is, err = datum.AppendTupleCancelable(ctx, is[:0], now)
+		}
+		if err != nil {
+			return interrupt.Cause(ctx, err)
+		}
+		if _, own := sc.Tx.ReadWriteSet().OwnWrite(row.ids[table]); !own && !bytes.Equal(was, is) {
+			r.changed = s.Table
+		}
+		r.batch = append(r.batch, row)
+	}
+	return nil
+}
+
+// provisionalRead is a range read that has not been added to the transaction's read set.
+type provisionalRead struct {
+	table  *catalog.Table
+	stream *partitionStream
+}
+
+// recordProvisionalReads handles an error from a LockRows stage. The error may reveal data from provisional reads,
+// so they are added to the read set and validated before the error is returned.
+func (sc *Scanner) recordProvisionalReads(ctx context.Context, err error) error {
+	reads := sc.provisionalReads
+	if p := pgerror.As(err); len(reads) == 0 || p == nil || routing.IsSerializationFailure(err) || ctx.Err() != nil {
+		return err
+	}
+	sc.provisionalReads = nil
+	for _, d := range reads {
+		if !sc.Tx.Reads.NoteRange(d.table, d.stream.readRange, true) {
+			return sc.Tx.FailWithConflict(&command.Conflict{Table: d.table.ID})
+		}
+	}
+	if conflict := sc.Tx.Reads.FinishRead(ctx, sc.Stats, nil); conflict != nil {
+		return conflict
+	}
+	return err
+}

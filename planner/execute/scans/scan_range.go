@@ -1,0 +1,539 @@
+package scans
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/resource/memory"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/planner/execute/operator"
+	"github.com/ssmr/ssmr/planner/execute/projection"
+	"github.com/ssmr/ssmr/planner/execute/routing"
+	"github.com/ssmr/ssmr/planner/execute/rwset"
+	"github.com/ssmr/ssmr/planner/execute/txn"
+)
+
+// fetchResult is the result of fetching one chunk of a partitionStream.
+type fetchResult struct {
+	s     *partitionStream
+	chunk *command.ReadChunk
+	err   error
+}
+
+// partitionStream is the part of a scan that reads one partition. At most one chunk is prefetched while another is
+// being returned.
+type partitionStream struct {
+	part            object.PartitionID
+	read            command.Read
+	cursor          command.Cursor // cursor for the next chunk; owned by the fetching goroutine
+	arrived         chan fetchResult
+	inFlight        bool // a chunk is being fetched or is waiting in arrived
+	chunk           *command.ReadChunk
+	at              int
+	peeked          bool                // the merge holds the row before at
+	size            int64               // memory size of chunk
+	large           memory.Reservation  // memory of an oversized prefetched chunk; owned by the fetching goroutine
+	changesReported bool                // the first chunk's change report was passed to the transaction
+	readRange       *rwset.TrackedRange // the range read so far, for the transaction's read set
+}
+
+// scanRows reads key ranges from several partitions in parallel, all from one snapshot. The snapshot is released
+// once the last partition has started. Rows are returned as chunks arrive, or merged in the given order.
+type scanRows struct {
+	svc     *Service
+	run     *operator.Runtime
+	stats   *routing.Stats
+	tx      *txn.Transaction    // nil outside a transaction
+	overlay *rwset.RangeOverlay // the writes of tx; set when the scan begins
+	table   *catalog.Table
+	width   int
+	streams []*partitionStream
+	order   []command.SortKey // merge order; nil to return rows as they arrive
+	// mergeLimit, if positive, is the number of rows to merge. The others are returned as they arrive.
+	mergeLimit int
+	// provisional keeps the scan's reads out of the transaction's read set until addToReadSet is called.
+	provisional      bool
+	provisionalReads *[]provisionalRead // collects the provisional reads; may be nil
+	inPlace          bool               // see DecodeInPlace
+	// addsPartition appends a column with the source partition to each row.
+	addsPartition bool
+	// The home and useAllPartitions callbacks are set if the objects may share a home partition. The scan then
+	// starts with a single stream, and calls home to find its partition. If that does not work, useAllPartitions
+	// replaces the stream with one stream per partition.
+	home             func(context.Context) (at object.PartitionID, nowhere bool)
+	useAllPartitions func() error
+	// short points to plan.Scan.RecentlyShort, a hint that the previous execution of this scan examined few objects.
+	// It may be nil.
+	short   *atomic.Bool
+	scanned atomic.Int64 // number of objects that partitions have examined
+
+	begun           bool
+	fetchCtx        context.Context // context of background fetches, from the first row until Close
+	cancel          context.CancelFunc
+	wait            sync.WaitGroup
+	slots           chan struct{}
+	shared          chan fetchResult // receives the chunks of all streams if order is nil
+	inFlight        int
+	pinned          routing.Snapshot // nil for the latest state of a single partition, and for stale reads
+	txnSnapshot     bool             // true if pinned is the transaction's snapshot
+	unread          atomic.Int32     // number of streams that have not yet read from pinned
+	reads           uint64           // the transaction's read counter after this scan's latest read
+	needsValidation bool             // the transaction's other reads may not be valid at the scan's instant
+	current         *partitionStream // the stream whose chunk is being returned
+	row             []datum.Datum
+	merged          operator.Rows       // merges the streams in order; nil until first used
+	mergedRows      int                 // number of rows that merged has returned
+	unfinished      []*partitionStream  // streams whose current chunks may have rows left after endMerge
+	held            *memory.Reservation // the statement's memory
+	size            int64               // bytes that this scan has charged to held
+
+	fetchers *memory.Account // always empty; fetching goroutines open their own accounts from it
+}
+
+// scan returns a scan of key ranges in the given partitions.
+func (sc *Scanner) scan(t *catalog.Table, read command.Read, width int, order []command.SortKey, parts []object.PartitionID) *scanRows {
+	r := &scanRows{svc: sc.svc, run: &sc.Run, stats: sc.Stats, tx: sc.Tx, table: t, width: width, order: order, held: &sc.Held}
+	for _, p := range parts {
+		s := &partitionStream{part: p, read: read}
+		s.read.Context.Reseed(uint64(p))
+		r.streams = append(r.streams, s)
+	}
+	return r
+}
+
+// useSnapshot makes the scan read a snapshot of its statement or transaction. If s is nil, the scan takes its own.
+func (r *scanRows) useSnapshot(s *txn.Snapshot) {
+	if s != nil {
+		r.pinned, r.txnSnapshot = s, !s.PerStatement
+		if r.txnSnapshot {
+			r.tx = nil // a snapshot transaction records no reads and has no writes
+		}
+	}
+}
+
+// begin pins the state to read and starts fetching from all partitions.
+func (r *scanRows) begin(ctx context.Context) error {
+	r.begun = true
+	if len(r.streams) == 0 {
+		return nil
+	}
+	defer r.record()
+	if r.useAllPartitions != nil {
+		if err := r.atHome(ctx); err != nil || len(r.streams) <= 1 {
+			return err
+		}
+	}
+	parts := make([]object.PartitionID, len(r.streams))
+	for i, s := range r.streams {
+		parts[i] = s.part
+	}
+	if len(parts) > 1 && r.streams[0].read.MaxStaleness == 0 && r.pinned == nil {
+		var err error
+		if r.pinned, err = r.svc.router.Snapshot(ctx, parts); err != nil {
+			return err
+		}
+		r.unread.Store(int32(len(parts)))
+	}
+	if len(parts) > 1 { // reserve memory for prefetched chunks
+		if err := r.hold(ctx, int64(len(parts)*r.svc.cfg.ChunkBytes)); err != nil {
+			return err
+		}
+		r.fetchers = r.held.Account.OpenSibling()
+	}
+	r.fetchCtx, r.cancel = context.WithCancel(context.WithoutCancel(ctx))
+	r.slots = make(chan struct{}, r.svc.cfg.Parallelism)
+	r.shared = make(chan fetchResult, len(r.streams))
+	for _, s := range r.streams {
+		s.arrived = r.shared
+		if r.order != nil {
+			s.arrived = make(chan fetchResult, 1)
+		}
+		if r.tx != nil {
+			if err := r.setView(ctx, s); err != nil {
+				return err
+			}
+		}
+	}
+	if len(r.streams) == 1 { // a single stream is fetched on demand
+		if r.tx == nil {
+			return nil
+		}
+		if _, err := r.advance(ctx, r.streams[0]); err != nil {
+			return err
+		}
+	} else {
+		r.fetchAll(ctx)
+		if err := r.gather(ctx); err != nil {
+			return err
+		}
+	}
+	if r.tx == nil {
+		return nil
+	}
+	r.reads = r.tx.ReadWriteSet().Reads()
+	if r.provisional {
+		return nil
+	}
+	return r.finishBegin(ctx, parts)
+}
+
+// shortScan is the number of objects that can be scanned in less time than it takes to start other goroutines.
+const shortScan = 512
+
+// fetchAll fetches the first chunk of every stream. It fetches in parallel, except for short scans of local
+// partitions.
+func (r *scanRows) fetchAll(ctx context.Context) {
+	last := len(r.streams) - 1
+	for _, s := range r.streams[:last] {
+		if r.short != nil && r.short.Load() && r.scanned.Load() <= shortScan && r.svc.deps.Partitions.LeadsLocally(s.part) {
+			r.fetchInline(ctx, s)
+		} else {
+			r.fetch(s)
+		}
+	}
+	r.fetchInline(ctx, r.streams[last]) // the caller would only wait otherwise
+}
+
+// gather waits for the first chunk of every partition. No row is returned before that, so the statement can be
+// restarted if a partition's pinned state is gone or is older than the table's descriptor.
+func (r *scanRows) gather(ctx context.Context) error {
+	all := make([]fetchResult, 0, len(r.streams))
+	for _, s := range r.streams {
+		select {
+		case got := <-s.arrived:
+			all = append(all, got)
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+	for i := range all {
+		got := &all[i]
+		if got.err == nil && got.s.read.View.MaxMatches > 0 {
+			got.s.release()
+			if got.chunk, got.err = r.checkOverlay(ctx, got.s, got.chunk); got.err == nil {
+				got.err = r.holdLarge(ctx, got.s, got.chunk)
+			}
+		}
+		switch {
+		case got.err != nil:
+			return got.err
+		case got.chunk.Rejection != nil || got.chunk.Conflict != nil:
+			return r.note(ctx, got.s, got.chunk)
+		}
+	}
+	for _, got := range all {
+		r.reportChanges(got.s, got.chunk)
+	}
+	for _, got := range all { // an error counts only if earlier reads are still valid
+		if got.chunk.Err != nil {
+			return r.note(ctx, got.s, got.chunk)
+		}
+	}
+	for _, got := range all {
+		got.s.arrived <- got // cannot block: each stream has only one chunk in flight
+	}
+	if short := r.scanned.Load() <= shortScan; r.short != nil && r.short.Load() != short {
+		r.short.Store(short)
+	}
+	return nil
+}
+
+// fetch fetches a stream's next chunk in the background. The stream's channel must have space for the result.
+func (r *scanRows) fetch(s *partitionStream) {
+	r.wait.Add(1)
+	s.inFlight = true
+	r.inFlight++
+	go func() {
+		defer r.wait.Done()
+		r.get(r.fetchCtx, s)
+	}()
+}
+
+// fetchInline is like fetch, but runs on the caller's goroutine.
+func (r *scanRows) fetchInline(ctx context.Context, s *partitionStream) {
+	s.inFlight = true
+	r.inFlight++
+	r.get(ctx, s)
+}
+
+func (r *scanRows) get(ctx context.Context, s *partitionStream) {
+	select {
+	case r.slots <- struct{}{}:
+		defer func() { <-r.slots }()
+	case <-ctx.Done():
+		s.arrived <- fetchResult{s: s, err: context.Cause(ctx)}
+		return
+	}
+	chunk, err := r.chunk(ctx, s)
+	if err == nil {
+		err = r.holdLarge(ctx, s, chunk)
+	}
+	s.arrived <- fetchResult{s, chunk, err}
+}
+
+// holdLarge charges the memory of a prefetched chunk if large rows make it exceed the scan's reservation.
+func (r *scanRows) holdLarge(ctx context.Context, s *partitionStream, chunk *command.ReadChunk) error {
+	size := chunkBytes(chunk)
+	if size <= max(2*int64(r.svc.cfg.ChunkBytes), memory.SmallBytes) {
+		return nil
+	}
+	s.large.Account = r.fetchers.OpenSibling()
+	return s.large.Add(ctx, size)
+}
+
+// release releases the memory that holdLarge charged.
+func (s *partitionStream) release() {
+	s.large.Release()
+	s.large.Account.Close()
+}
+
+// chunk asks a partition for a stream's next chunk.
+func (r *scanRows) chunk(ctx context.Context, s *partitionStream) (chunk *command.ReadChunk, err error) {
+	defer r.svc.router.RecoverPanic(&err)
+	if s.cursor.IsZero() {
+		chunk, err = r.svc.router.Read(ctx, r.pinned, s.part, r.table, &s.read, r.stats)
+		if s.read.View.MaxMatches == 0 { // otherwise checkOverlay may read again
+			r.releaseSnapshot()
+		}
+	} else {
+		if chunk, err = r.svc.deps.Partitions.Next(ctx, s.part, s.cursor); err == nil {
+			r.stats.RecordChunk(chunk)
+		}
+	}
+	switch {
+	case err != nil && r.txnSnapshot:
+		return nil, r.lostSnapshot(ctx, s.part, err)
+	case errors.Is(err, routing.ErrSnapshotTooOld):
+		return nil, routing.MarkRestartable(routing.ErrRetryBudgetExhausted("it has not received the table's descriptor"))
+	case err != nil:
+		return nil, routing.ReadError(ctx, err)
+	}
+	s.cursor = chunk.Cursor
+	r.scanned.Add(chunk.Scanned)
+	return chunk, nil
+}
+
+// releaseSnapshot is called once for each stream, when it no longer needs r.pinned.
+func (r *scanRows) releaseSnapshot() {
+	if r.pinned != nil && r.unread.Add(-1) == 0 {
+		r.pinned.Close() // open cursors remain valid
+	}
+}
+
+// receive waits for a chunk of s, or of any stream if s is nil.
+func (r *scanRows) receive(ctx context.Context, s *partitionStream) (*partitionStream, error) {
+	from := r.shared
+	if s != nil {
+		from = s.arrived
+	}
+	select {
+	case got := <-from:
+		got.s.inFlight = false
+		r.inFlight--
+		got.s.release()
+		if got.err != nil {
+			return nil, got.err
+		}
+		if err := r.note(ctx, got.s, got.chunk); err != nil {
+			return nil, err
+		}
+		suffices := r.mergeLimit > 0 && got.s.chunk == nil // a limited merge rarely needs more than the first chunks
+		if err := r.setChunk(ctx, got.s, got.chunk); err != nil {
+			return nil, err
+		}
+		if !got.s.cursor.IsZero() && !suffices {
+			r.fetch(got.s) // prefetch the next chunk while this one is returned
+		}
+		return got.s, nil
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
+	}
+}
+
+// setChunk replaces a stream's current chunk and adjusts the charged memory.
+func (r *scanRows) setChunk(ctx context.Context, s *partitionStream, chunk *command.ReadChunk) error {
+	size := chunkBytes(chunk)
+	err := r.hold(ctx, size-s.size)
+	if err == nil {
+		s.chunk, s.at, s.size = chunk, 0, size
+	}
+	return err
+}
+
+func (r *scanRows) hold(ctx context.Context, bytes int64) error {
+	err := r.held.Add(ctx, bytes)
+	if err == nil {
+		r.size += bytes
+	}
+	return err
+}
+
+// chunkBytes returns the memory size of a chunk's rows.
+func chunkBytes(c *command.ReadChunk) int64 { return projection.Bytes(c.Rows) }
+
+// advance ensures that a stream has an unread row, fetching chunks as needed. It returns false at the end of the
+// stream.
+func (r *scanRows) advance(ctx context.Context, s *partitionStream) (bool, error) {
+	for {
+		if s.chunk != nil && s.at < len(s.chunk.Rows) {
+			return true, nil
+		}
+		switch {
+		case s.inFlight:
+			if _, err := r.receive(ctx, s); err != nil {
+				return false, err
+			}
+		case s.chunk != nil && s.cursor.IsZero():
+			return false, nil
+		case len(r.streams) > 1:
+			r.fetch(s)
+		default: // this is the scan's only stream
+			chunk, err := r.checkedChunk(ctx, s)
+			if err == nil {
+				err = r.note(ctx, s, chunk)
+			}
+			if err == nil {
+				err = r.setChunk(ctx, s, chunk)
+			}
+			if err != nil {
+				return false, err
+			}
+		}
+	}
+}
+
+func (r *scanRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
+	if !r.begun {
+		if err := r.begin(ctx); err != nil {
+			return nil, false, err
+		}
+	}
+	switch {
+	case len(r.streams) == 0:
+		return nil, false, nil
+	case len(r.streams) == 1:
+		r.current = r.streams[0]
+		if ok, err := r.advance(ctx, r.current); !ok {
+			return nil, false, err
+		}
+		return r.take(ctx)
+	case r.order != nil:
+		if r.merged == nil {
+			inputs := make([]operator.Rows, len(r.streams))
+			for i, s := range r.streams {
+				inputs[i] = &streamRows{scan: r, stream: s}
+			}
+			r.merged = r.run.Merge(inputs, r.order)
+		}
+		row, ok, err := r.merged.Next(ctx)
+		if r.mergedRows++; !ok || r.mergeLimit == 0 || r.mergedRows <= r.mergeLimit {
+			return row, ok, err
+		}
+		if err := r.endMerge(ctx); err != nil {
+			return nil, false, err
+		}
+	}
+	for r.current == nil || r.current.at >= len(r.current.chunk.Rows) {
+		if len(r.unfinished) > 0 {
+			r.current, r.unfinished = r.unfinished[0], r.unfinished[1:]
+			continue
+		}
+		if r.inFlight == 0 {
+			return nil, false, nil
+		}
+		var err error
+		if r.current, err = r.receive(ctx, nil); err != nil {
+			return nil, false, err
+		}
+	}
+	return r.take(ctx)
+}
+
+// endMerge switches to returning rows as they arrive. It puts back the rows that the merge holds, including the one that
+// it has just returned.
+func (r *scanRows) endMerge(ctx context.Context) error {
+	for _, s := range r.streams {
+		if s.peeked {
+			s.at--
+		}
+		if s.inFlight {
+			select {
+			case got := <-s.arrived:
+				r.shared <- got // cannot block: each stream has only one chunk in flight
+			case <-ctx.Done():
+				return context.Cause(ctx)
+			}
+		}
+		if s.arrived = r.shared; !s.inFlight && !s.cursor.IsZero() {
+			r.fetch(s)
+		}
+	}
+	r.order, r.merged, r.unfinished = nil, nil, r.streams
+	return nil
+}
+
+// DecodeInPlace implements operator.InPlaceDecoder.
+func (r *scanRows) DecodeInPlace() { r.inPlace = true }
+
+// take decodes the next row of the current stream.
+func (r *scanRows) take(ctx context.Context) ([]datum.Datum, bool, error) {
+	var err error
+	r.row, err = r.decode(ctx, r.current, r.row)
+	return r.row, err == nil, err
+}
+
+// decode decodes the next row of a stream, reusing buf.
+func (r *scanRows) decode(ctx context.Context, s *partitionStream, buf []datum.Datum) ([]datum.Datum, error) {
+	row, err := projection.DecodeTrimmed(ctx, s.chunk.Rows[s.at], buf, r.width, s.read.Trim.Columns, r.inPlace)
+	s.at++
+	if r.addsPartition {
+		row = append(row, datum.NewInt(int64(s.part)))
+	}
+	return row, err
+}
+
+// streamRows adapts one partitionStream as an input of an ordered merge.
+type streamRows struct {
+	scan   *scanRows
+	stream *partitionStream
+	row    []datum.Datum
+}
+
+// Next implements operator.Rows.
+func (r *streamRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
+	s := r.stream
+	var err error
+	if s.peeked, err = r.scan.advance(ctx, s); !s.peeked {
+		return nil, false, err
+	}
+	r.row, err = r.scan.decode(ctx, s, r.row)
+	return r.row, err == nil, err
+}
+
+// Close implements operator.Rows.
+func (r *streamRows) Close() {}
+
+// Close cancels the fetches, waits for them, and closes the open cursors.
+func (r *scanRows) Close() {
+	if r.cancel != nil {
+		r.cancel()
+		r.wait.Wait()
+		r.cancel = nil
+	}
+	if r.pinned != nil {
+		r.pinned.Close()
+	}
+	for _, s := range r.streams {
+		s.release()
+		if !s.cursor.IsZero() {
+			r.svc.deps.Partitions.CloseCursor(s.part, s.cursor)
+		}
+	}
+	r.streams, r.inFlight, r.current, r.begun = nil, 0, nil, true
+	_ = r.hold(context.Background(), -r.size) // releasing memory cannot fail
+}

@@ -1,0 +1,281 @@
+package scans
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/planner/execute/interrupt"
+	"github.com/ssmr/ssmr/planner/execute/operator"
+	"github.com/ssmr/ssmr/planner/execute/projection"
+	"github.com/ssmr/ssmr/planner/execute/stmt"
+	"github.com/ssmr/ssmr/planner/pgcatalog"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// Scanner opens the reads of a statement, and decides which state they see. It implements operator.Sources.
+type Scanner struct {
+	stmt.Statement
+	svc *Service
+	scanState
+}
+
+// scanState is the state that a scanner discards after a failed attempt.
+type scanState struct {
+	source *pgcatalog.Source // source of pg_catalog relations; nil until one is read
+	// readsOriginals keeps the statement from reading the copies of reference tables. needsCopies means that its snapshot
+	// has only one partition, so it must read them even if it is a cursor and the transaction has written since.
+	readsOriginals, needsCopies bool
+
+	attempt localAttempt
+
+	outdated bool // a row read without a lock has since changed (plan.Lock, plan.LockRows)
+	// restartLocksOtherRows is true if a restart would probably lock different rows, because a LIMIT would select
+	// the first rows that remain.
+	restartLocksOtherRows bool
+	provisionalReads      []provisionalRead
+}
+
+// Init starts a zero scanner and its statement. sources is the scanner itself, or an upper layer that delegates to it.
+func (sc *Scanner) Init(ctx context.Context, svc *Service, sources operator.Sources, spec stmt.Spec) {
+	sc.Statement.Init(ctx, svc.deps.Txns, svc.cfg.Rand, sources, spec)
+	sc.svc, sc.readsOriginals = svc, spec.Purpose == stmt.TableRewrite
+}
+
+// Step starts an internal step of the statement that only reads, in the same transaction. The caller must close it.
+func (sc *Scanner) Step(ctx context.Context, purpose stmt.Purpose) *Scanner {
+	spec := sc.StepSpec(sc.Tx, stmt.NoUserCode)
+	spec.Purpose = purpose
+	return sc.svc.Open(ctx, spec)
+}
+
+// ReadOriginals keeps the statement from reading the copies of reference tables.
+func (sc *Scanner) ReadOriginals() { sc.readsOriginals = true }
+
+// Outdated reports whether a row that was read without a lock has since changed, so that the statement must restart.
+func (sc *Scanner) Outdated() bool { return sc.outdated }
+
+// NoteAccess counts an access to objects in the statistics and the node's traffic, and makes their placement group the
+// current one.
+func (sc *Scanner) NoteAccess(t *catalog.Table, objects *plan.ResolvedKeys) {
+	sc.Locality().NoteKeys(t, objects)
+	sc.Stats.Resolved(len(objects.IDs), len(objects.Spans))
+	sc.svc.traffic.Record(t, objects)
+}
+
+// OpenSource implements operator.Sources. It opens a plan stage that reads from a data source.
+func (sc *Scanner) OpenSource(s plan.Stage) (operator.Rows, error) {
+	switch s := s.(type) {
+	case *plan.Scan:
+		return sc.OpenScan(s)
+	case *plan.Colocated:
+		return sc.openColocated(s)
+	case *plan.LockRows:
+		return sc.openLockRows(s)
+	case *plan.VirtualScan:
+		if s.Table.Kind == plan.CatalogRelation {
+			return &catalogRows{sc: sc, plan: s}, nil
+		}
+		if s.Table.Kind == plan.TransitionRelation {
+			return sc.Settings.OpenTransition(s.Table.Name)
+		}
+		return &virtualRows{sc: sc, table: s.Table}, nil
+
+	case *plan.PlacementHistory:
+		return sc.openHistory(s)
+	case *plan.CopyInput:
+		if sc.Settings.Input != nil {
+			return sc.Settings.Input(), nil
+		}
+	}
+	return nil, fmt.Errorf("scans: cannot read %T", s)
+}
+
+// TableRows implements operator.Sources.
+func (sc *Scanner) TableRows(ctx context.Context, t *catalog.Table) (int64, bool) {
+	if sc.Settings.TableRows == nil {
+		return 0, false
+	}
+	return sc.Settings.TableRows(ctx, t)
+}
+
+// OpenScan opens a read of a table from its partitions, by key or by key range.
+func (sc *Scanner) OpenScan(s *plan.Scan) (operator.Rows, error) {
+	if s.Goal != nil {
+		return sc.openBatched(s)
+	}
+	first, err := s.Limit.RowsNeeded(&sc.Env)
+	if err != nil {
+		return nil, err
+	}
+	return sc.openFirstRows(s, first)
+}
+
+// openFirstRows is OpenScan for a caller that needs the given number of rows, or all if first is -1. If the scan has a
+// goal and takes no locks, it returns that many rows of each partition, with the partition in an additional column.
+func (sc *Scanner) openFirstRows(s *plan.Scan, first int64) (operator.Rows, error) {
+	later := s.LockedBy != nil && sc.locksLater(s.LockedBy.SkipsLocked())
+	locks, provisional := s.Lock != nil && !later, later && s.Provisional && !sc.Tx.ReadCommitted()
+	objects, err := sc.Resolve(s.Access, locks)
+	if err != nil {
+		return nil, err
+	}
+	sc.NoteAccess(s.Table, &objects)
+	table, from := s.Table, sc.SnapshotOf(s.Table)
+	if sc.readsCopy(s) {
+		table, objects = sc.inLocalCopy(table, objects)
+	}
+	if from != nil || s.Joined != nil || provisional || locks && s.Order != nil {
+		objects = sc.idsAsRanges(table, objects)
+	}
+	read := command.Read{
+		Table: table.ID, Schema: table.Version, Reverse: s.Reverse,
+		PushdownExpr: s.Program.Encoded, Context: sc.EvalContext(&s.Program), Limit: first,
+		ChunkBytes: sc.svc.cfg.ChunkBytes,
+	}
+	if s.Filters != nil && (sc.Tx == nil || from != nil) { // a transaction would have to store the filters and send them at COMMIT
+		read.Context.Params = sc.Run.ParamsWithFilters(s)
+	}
+	if sc.Tx == nil {
+		read.MaxStaleness = sc.Settings.MaxStaleness.Milliseconds()
+	}
+	if locks && len(objects.IDs)+len(objects.Spans) > 0 {
+		return sc.openLocking(s, objects, read, first)
+	}
+	width := s.Columns + len(s.Program.OrderKey)
+	read.Limit = sc.limitForTableOrder(s, first)
+	switch {
+	case len(objects.IDs) > 0:
+		r := new(pointReadRows)
+		if err := r.begin(sc.Env.Interrupt, sc.svc, sc.Stats, sc.Tx, table, objects.IDs); err != nil {
+			return nil, err
+		}
+		r.read, r.width, r.held, r.guessed = read, width, &sc.Held, sc.attempt.expects(s.Access)
+		return sc.inTableOrder(s, r, len(objects.IDs) == 1), nil
+	case len(objects.Spans) == 0:
+		return operator.EmptyRows{}, nil
+	}
+	read.Spans, read.Lookup = objects.Spans, sc.ResolveLookup(s.Access)
+	order := s.Order
+	if !s.Program.KeyOrder {
+		order = nil
+	}
+	read.Trim = sc.trimOf(s)
+	ranges := objects // a copy, so that objects does not escape to the heap for lookups by key
+	scan, err := sc.scanHome(table, read, width, order, &ranges)
+	if err != nil {
+		return nil, err
+	}
+	scan.useSnapshot(from)
+	if provisional {
+		scan.provisional, scan.provisionalReads = true, &sc.provisionalReads
+	}
+	if s.Joined == nil {
+		scan.short = &s.RecentlyShort
+	}
+	if scan.addsPartition = s.Goal != nil; scan.addsPartition {
+		first = -1 // see batchedScan
+	}
+	if s.Order != nil && order == nil { // each partition returns its top rows, unsorted
+		return sc.Run.Sort(scan, s.Order, first), nil
+	}
+	merges := s.TableOrder != nil && s.TableOrder.Stored
+	if merges {
+		scan.order, scan.mergeLimit = s.TableOrder.Keys, plan.TableOrderRows
+	}
+	return sc.inTableOrder(s, scan, merges), nil
+}
+
+// readable returns the partitions that a scan reads: those of the snapshot if there is one, and otherwise all.
+func (sc *Scanner) readable(t *catalog.Table) ([]object.PartitionID, error) {
+	from := sc.SnapshotOf(t)
+	if from == nil {
+		return sc.svc.router.AllPartitions(sc.Stats)
+	}
+	if from.HomeOnly {
+		return nil, errNotAtHome
+	}
+	sc.Stats.RecordPartitions(from.Partitions)
+	return from.Partitions, nil
+}
+
+// ReadByIDs reads the existing rows with the given ids. Each result holds the primary key followed by the given
+// columns. The rows are locked in the given mode, unless mode is 0.
+func (sc *Scanner) ReadByIDs(ctx context.Context, t *catalog.Table, columns []int, ids []object.ID, mode command.RowLockMode) (map[object.ID][]datum.Datum, error) {
+	if len(ids) > 0 {
+		if err := sc.Tx.ReadBackBulkLoads(ctx, t); err != nil {
+			return nil, err
+		}
+	}
+	return sc.readIgnoringBulkLoads(ctx, t, columns, ids, mode)
+}
+
+// readIgnoringBulkLoads is like ReadByIDs, but does not find the rows that are in the transaction's bulk loads.
+func (sc *Scanner) readIgnoringBulkLoads(ctx context.Context, t *catalog.Table, columns []int, ids []object.ID, mode command.RowLockMode) (map[object.ID][]datum.Datum, error) {
+	if len(ids) == 0 {
+		return map[object.ID][]datum.Datum{}, nil
+	}
+	ids, err := interrupt.Sorted(ctx, slices.Values(ids), cmp.Compare[object.ID])
+	if err != nil {
+		return nil, err
+	}
+	ids = slices.Compact(ids)
+	program := projection.KeyAndColumns(t, columns)
+	r := &pointReadRows{}
+	defer r.Close()
+	if err := r.begin(ctx, sc.svc, sc.Stats, sc.Tx, t, ids); err != nil {
+		return nil, err
+	}
+	r.read = command.Read{Table: t.ID, Schema: t.Version, PushdownExpr: command.EncodePushdownExpr(&program), Limit: -1, ChunkBytes: sc.svc.cfg.ChunkBytes}
+	r.width, r.held = len(program.Project), &sc.Held
+	if mode != 0 {
+		r.lock = &plan.Lock{Mode: mode}
+		sc.Tx.Locks.RelyOn(&plan.Lock{Implied: true}) // READ COMMITTED does not validate reads, so it relies on the locks
+	}
+	return collectByID(ctx, t, r)
+}
+
+// collectByID reads all rows of r into a map by object id. Each row must begin with its primary key. A copy of a
+// reference table's row is listed under the id of its original.
+func collectByID(ctx context.Context, t *catalog.Table, r operator.Rows) (map[object.ID][]datum.Datum, error) {
+	found := make(map[object.ID][]datum.Datum)
+	if t.ID.HoldsCopies() {
+		original := *t
+		original.ID, t = t.ID.Original(), &original
+	}
+	for {
+		if err := interrupt.Poll(ctx, len(found)); err != nil {
+			return nil, err
+		}
+		row, ok, err := r.Next(ctx)
+		if err != nil || !ok {
+			return found, err
+		}
+		id, err := plan.KeyOf(t, row)
+		if err != nil {
+			return nil, err
+		}
+		found[id] = slices.Clone(row)
+	}
+}
+
+// ResolveLookup returns the index lookup of an access, or nil if the partitions must scan.
+//
+// If a transaction fills value columns, the stored rows lack the values until it commits. An index on those rows misses
+// some that pass the filter, so the fingerprint of a read would change when the partition finishes building the index.
+func (sc *Scanner) ResolveLookup(a *plan.Access) *command.IndexLookup {
+	if tx := sc.Tx; a.Lookup != nil && tx.OwnedTable(a.Table.ID.Original()) != nil && tx.ValidatesReads() &&
+		tx.ReadWriteSet().Wrote(a.Table.ID.Original()) && readsValueColumns(a.Lookup) {
+		return nil
+	}
+	return a.Lookup.Resolve(&sc.Env)
+}
+
+func readsValueColumns(l *plan.IndexLookup) bool {
+	return l.Index != nil && l.Index.ValueColumns() != nil || slices.ContainsFunc(l.Or, readsValueColumns)
+}

@@ -1,0 +1,113 @@
+package execute
+
+import (
+	"context"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/planner/execute/checktable"
+	"github.com/ssmr/ssmr/planner/execute/dml"
+	"github.com/ssmr/ssmr/planner/execute/interrupt"
+	"github.com/ssmr/ssmr/planner/execute/scans"
+	"github.com/ssmr/ssmr/planner/execute/stmt"
+	"github.com/ssmr/ssmr/planner/execute/txn"
+	"github.com/ssmr/ssmr/planner/pgcatalog"
+	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/statistics"
+	"github.com/ssmr/ssmr/planner/status"
+)
+
+// This file has the entry points for work that is not the execution of a plan.
+
+// Transactions returns the manager that begins transactions, and locks tables and sequences.
+func (x *Executor) Transactions() *txn.Manager { return x.txns }
+
+// Scans returns the service for reads outside statements, such as exports.
+func (x *Executor) Scans() *scans.Service { return x.scans }
+
+// DML returns the service for writes outside statements, such as table loads.
+func (x *Executor) DML() *dml.Service { return x.dml }
+
+// Begin starts a transaction. It sends no requests.
+func (x *Executor) Begin(opts txn.Options) *txn.Transaction { return x.txns.Begin(opts) }
+
+// NextValue returns the next value of a sequence. tx is the session's transaction, or nil.
+func (x *Executor) NextValue(ctx context.Context, tx *txn.Transaction, s *stmt.Settings, sequence object.OID) (int64, error) {
+	values, err := x.txns.AllocateSequence(ctx, tx, s.LockTimeout, sequence, 1, s.OrderedSequences)
+	return values.First, err
+}
+
+// InitEnv prepares an environment in which a session evaluates expressions without an execution.
+func (x *Executor) InitEnv(env *expr.Env, settings *stmt.Settings) { settings.InitEnv(env, x.cfg.Rand) }
+
+// TableSizes returns the number of objects and bytes of each table, as reported by the partitions.
+func (x *Executor) TableSizes(ctx context.Context) (map[object.TableID]status.Size, error) {
+	if x.deps.Status == nil {
+		return nil, nil
+	}
+	return x.deps.Status.TableSizes(ctx)
+}
+
+// Contention returns the table and row locks that transactions hold, and the transactions that they are waiting
+// for.
+func (x *Executor) Contention(ctx context.Context) (pgcatalog.LockState, error) {
+	if x.deps.Status == nil {
+		return pgcatalog.LockState{}, nil
+	}
+	return status.Contention(ctx, x.deps.Status)
+}
+
+// ResetSamples discards the samples of all reachable nodes.
+func (x *Executor) ResetSamples(ctx context.Context) error {
+	if x.deps.ResetSamples == nil {
+		return nil
+	}
+	return x.deps.ResetSamples(ctx)
+}
+
+// Analyze samples the current state of a table and returns its row count. It counts the rows itself, because
+// reported partition sizes may omit a large write that was just acknowledged.
+func (x *Executor) Analyze(ctx context.Context, t *catalog.Table) (rows int64, err error) {
+	if rows, err = x.scans.CountRows(ctx, t); err != nil {
+		return 0, interrupt.Cause(ctx, err)
+	}
+	return rows, x.statistics.Refresh(ctx, t, float64(rows), false)
+}
+
+// Statistics returns this node's cache of table statistics.
+func (x *Executor) Statistics() *statistics.Cache { return x.statistics }
+
+// CheckTable verifies that a table is consistent with its indexes and with the tables that its foreign keys
+// reference, a reference table with its copies, and a following table's placement groups with those of its parents. It reads
+// them from one snapshot and compares in both directions. It returns one line per inconsistency, up to a limit. For
+// an index that is still being built, only the existing entries are checked.
+//
+// Only the table's owner may call CheckTable. The error may be routing.ErrReplan or routing.ErrRestart.
+func (x *Executor) CheckTable(ctx context.Context, table object.OID, settings *stmt.Settings) ([]string, error) {
+	t := x.deps.Catalog.Catalog().TableByOID(table)
+	if t == nil {
+		return nil, pgerror.New(pgerror.UndefinedTable, "relation with OID %d does not exist", table)
+	}
+	if t.IsView() {
+		return nil, pgerror.New(pgerror.WrongObjectType, "\"%s\" is not a table", t.Name)
+	}
+	p := &plan.Plan{Tables: []*catalog.Table{t}, RequiredPrivileges: []catalog.RequiredPrivilege{{OID: t.OID, Class: catalog.TableClass, Owner: true}}}
+	if err := x.checkPrivileges(ctx, p, settings); err != nil {
+		return nil, err
+	}
+	sc := x.scans.Open(ctx, stmt.Spec{Plan: p, Settings: settings, Role: stmt.AsTableOwner})
+	defer sc.Close()
+	var err error
+	if sc.Snapshot, err = x.txns.StatementSnapshot(ctx); err != nil {
+		return nil, err
+	}
+	return checktable.Run(ctx, sc, t)
+}
+
+// PurgeStatistics removes the saved statistics of tables that were dropped or have come to require a region.
+func (x *Executor) PurgeStatistics() { x.statistics.Purge() }
+
+// ReferenceRows returns the number of rows that a reference table may have.
+func (x *Executor) ReferenceRows() int { return x.cfg.ReferenceRows }

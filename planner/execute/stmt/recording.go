@@ -1,0 +1,46 @@
+package stmt
+
+import (
+	"github.com/ssmr/ssmr/planner/execute/recording"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// BeginRecording starts recording the statement if it reads or writes rows and its transaction is sampled or traced.
+func (st *Statement) BeginRecording() {
+	p := st.Plan.ExecutedPlan()
+	switch p.Root.(type) {
+	case *plan.Query, *plan.Insert, *plan.Modify, *plan.ModifyRows:
+	default:
+		return
+	}
+	if len(p.Tables) == 0 || st.Settings.Untracked {
+		return
+	}
+	var record *recording.Transaction
+	if st.Tx == nil {
+		st.recording = st.txns.BeginRecording()
+		record = st.recording
+	} else {
+		record = st.Tx.BeginRecording()
+	}
+	if record != nil {
+		st.Stats.SetRecording(record.Statement(st.Settings.describe(), p, st.Catalog()))
+	}
+}
+
+// RecordDeferredCheck starts recording the check of a deferred constraint. In a session's transaction, the accesses are
+// attributed to COMMIT.
+func (st *Statement) RecordDeferredCheck() {
+	switch r := st.Tx.Recording(); {
+	case r == nil:
+	case st.Tx.OfClient():
+		commit := st.Settings.describe()
+		commit.Text = "COMMIT"
+		st.Stats.SetRecording(r.Statement(commit, st.Plan, st.Catalog()))
+	default:
+		st.Stats.SetRecording(r.Continue(st.Plan, st.Catalog()))
+	}
+}
+
+// DiscardRecording keeps a statement that has failed out of the samples and the trace.
+func (st *Statement) DiscardRecording() { st.recording = nil }

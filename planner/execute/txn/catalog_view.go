@@ -1,0 +1,58 @@
+package txn
+
+import (
+	"context"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/planner/execute/routing"
+)
+
+// Except under READ COMMITTED, the system relations show one state of the catalog throughout a transaction. As in
+// PostgreSQL, statements are still planned with the latest catalog.
+
+// QueriedCatalog returns the catalog that the system relations show to the transaction. It returns nil if they show
+// the result of Catalog: under READ COMMITTED, before the first read, and once the transaction has changed the schema.
+func (t *Transaction) QueriedCatalog() *catalog.Snapshot {
+	if t.Schema.catalogTxn != nil {
+		return nil
+	}
+	return t.Reads.catalog
+}
+
+// readTables is called when a statement is about to read tables. It takes the transaction's snapshot if that is due, and
+// pins a catalog.
+func (rv *ReadView) readTables(ctx context.Context, tables []*catalog.Table) error {
+	if err := rv.takeSnapshot(ctx, false); err != nil || rv.tx.opts.ReadCommitted || rv.catalogQueried || rv.snapshot != nil {
+		return err
+	}
+	for _, t := range tables { // the node may have learned of a table only after the transaction began
+		if rv.catalog == nil || rv.catalog.TableByOID(t.OID) == nil {
+			rv.catalog = rv.tx.mgr.deps.Catalog.Catalog()
+		}
+	}
+	return nil
+}
+
+// QueryCatalog is called when a statement is about to read a system relation. Unless the transaction has pinned a
+// catalog, the statement must see the schema changes that other nodes have acknowledged.
+func (rv *ReadView) QueryCatalog(ctx context.Context) error {
+	t := rv.tx
+	if rv.catalog == nil && rv.neverWrites && rv.snapshot == nil { // this refreshes the catalog if it pins one
+		if err := rv.takeSnapshot(ctx, true); err != nil {
+			return err
+		}
+	}
+	if rv.catalog == nil {
+		t.mgr.deps.Catalog.TryRefresh(ctx)
+	}
+	if t.opts.ReadCommitted {
+		return nil
+	}
+	if rv.catalog == nil && rv.snapshot != nil {
+		return routing.ErrSchemaChanged()
+	}
+	if rv.catalogQueried = true; rv.catalog == nil {
+		rv.catalog = t.mgr.deps.Catalog.Catalog()
+	}
+	return nil
+}

@@ -1,0 +1,159 @@
+package txn
+
+import (
+	"context"
+	"errors"
+
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/planner/execute/routing"
+)
+
+// Commit applies the transaction's writes atomically, provided that the data it read is unchanged at that instant.
+// It always ends the transaction. A transaction without writes sends nothing, except to verify locks that the
+// client relies on. Possible errors include:
+//
+//   - 40001: the transaction did not take effect and never will.
+//   - 40003: the outcome is unknown.
+//   - 23503: a deferred foreign key is violated.
+//   - The cause of ctx, if ctx ended before anything was sent.
+func (t *Transaction) Commit(ctx context.Context) error {
+	if t.ended {
+		return errors.New("txn: cannot commit a transaction that has ended")
+	}
+	defer t.end()
+	if err := t.RunDeferred(ctx); err != nil {
+		return err
+	}
+	var err error
+	switch {
+	case t.ChangesSchema():
+		before := t.mgr.deps.Catalog.Catalog()
+		if err = t.commitWithLockTimeout(ctx, t.Schema.commit); err == nil {
+			t.mgr.AnnounceRedefinitions(ctx, before)
+		}
+	case t.readWriteSet.Writes() > 0 || !t.BulkLoads.none():
+		err = t.commitWithLockTimeout(ctx, t.commit)
+	default: // its reads are already known to be consistent
+		err = t.Locks.confirm(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	if t.sampled && t.recording != nil { // a statement's own transaction leaves this to the statement
+		t.recording.Commit()
+	}
+	if !t.BulkLoads.none() {
+		t.BulkLoads.buildIndexes(ctx)
+	}
+	return nil
+}
+
+// RunDeferred fires the deferred triggers and checks the deferred constraints. It is the first step of Commit. After an
+// error the transaction must be rolled back.
+func (t *Transaction) RunDeferred(ctx context.Context) error {
+	if t.failed != nil {
+		return t.failed
+	}
+	if err := t.Triggers.fireDeferred(ctx, true); err != nil {
+		return err
+	}
+	return t.Deferred.Check(ctx, true)
+}
+
+// commitWithLockTimeout calls commit under lock_timeout. A bulk load can take long without waiting for any lock, so
+// with bulk loads the timeout applies only to acquiring their locks.
+func (t *Transaction) commitWithLockTimeout(ctx context.Context, commit func(context.Context) error) error {
+	if t.BulkLoads.none() {
+		ctx, stop := routing.WithLockTimeout(ctx, t.Locks.timeout)
+		defer stop()
+		return commit(ctx)
+	}
+	if err := t.BulkLoads.lock(ctx); err != nil {
+		return err
+	}
+	return commit(ctx)
+}
+
+func (t *Transaction) commit(ctx context.Context) error {
+	if t.Locks.foreignKeyRelies && t.Locks.lost {
+		return t.FailWithLostLocks()
+	}
+	t.Locks.awaitUnlocked()
+	objects := t.readWriteSet.Objects()
+	if t.opts.ReadCommitted {
+		objects = t.readWriteSet.Written()
+	}
+	if err := t.Copies.prepare(ctx, objects); err != nil {
+		return err
+	}
+	p, err := t.newRouter(ctx, nil, objects, t.readWriteSet.Ranges(), true)
+	if err != nil {
+		return err
+	}
+	defer func() {
+		if len(p.assigned) > 0 { // release the temporary locations
+			t.mgr.deps.Directory.Release(p.assigned)
+		}
+	}()
+	for {
+		if err := p.place(ctx); err != nil {
+			return err
+		}
+		parts, err := p.buildParts(ctx)
+		if err != nil {
+			return err
+		}
+		if parts, err = t.Locks.attachGrants(ctx, parts); err != nil {
+			return err
+		}
+		if parts, err = t.Copies.attach(ctx, parts); err != nil {
+			return err
+		}
+		whole := &command.Transaction{Parts: parts, Owner: t.Locks.owner}
+		var failed error
+		if !t.BulkLoads.none() {
+			t.BulkLoads.attach(ctx, whole, &failed)
+		}
+		votes, err := t.mgr.deps.Partitions.Transact(ctx, whole)
+		if errors.Is(failed, errParticipantsChanged) {
+			continue
+		}
+		if failed != nil {
+			return failed
+		}
+		if err != nil {
+			return routing.WriteError(ctx, err)
+		}
+		done, err := p.processVotes(ctx, whole.Parts, votes)
+		if err != nil {
+			return err
+		}
+		if done {
+			p.release()
+			if len(t.Copies.changed) > 0 {
+				t.mgr.referenceCommits.Add(1)
+			}
+			t.mgr.deps.Relocate(t.readWriteSet.RelocationCandidates())
+			return nil
+		}
+	}
+}
+
+// release notifies the oracle of deleted ids, so that it can drop their directory entries.
+func (p *rwsetRouter) release() {
+	var ids []object.ID
+	for _, b := range p.tables {
+		if b.Table.Grouped() {
+			continue
+		}
+		for i, o := range b.objects {
+			if o.Kind == command.EffectDelete && o.Revision != 0 && (b.Items[i].Version != 0 || !b.Table.Placement.Static) {
+				ids = append(ids, o.ID)
+			}
+		}
+	}
+	if len(ids) > 0 {
+		p.mgr.deps.Directory.Release(ids)
+	}
+}

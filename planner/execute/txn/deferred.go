@@ -1,0 +1,289 @@
+package txn
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/lib/backoff"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/testhooks/planted"
+	"github.com/ssmr/ssmr/planner/execute/interrupt"
+	"github.com/ssmr/ssmr/planner/execute/routing"
+)
+
+// A deferred constraint is checked at commit. Until then the transaction keeps records for it: the keys that were
+// referenced or removed (for a foreign key), or the rows that were written (for a unique constraint).
+//
+// The check looks only at the final state. A key is valid if it has a parent row or if no row references it. A row
+// is valid if it owns its index entry. It is therefore harmless to keep the record of a write that was rolled back
+// to a savepoint. A record that passes its check while a savepoint exists must be kept, because a rollback may undo
+// the write that made it valid.
+
+// DeferredChecks holds the constraint checks that a transaction has deferred.
+type DeferredChecks struct {
+	tx         *Transaction
+	pending    map[object.OID]*deferredConstraint // checks pending until COMMIT
+	checked    []checkedConstraint                // checks that passed after a savepoint, oldest first
+	bytes      int64                              // memory size of pending and checked
+	checker    Checker                            // from the first statement that deferred a check
+	modes      constraintModes
+	savedModes []constraintModes // value of modes at each savepoint
+}
+
+// deferredConstraint holds the pending checks of one deferred constraint.
+type deferredConstraint struct {
+	table object.OID
+	keys  DeferredKeys
+}
+
+// checkedConstraint is a deferred constraint that has passed its check. The field savepoints is the number of
+// savepoints that existed at that time.
+type checkedConstraint struct {
+	*deferredConstraint
+	id         object.OID
+	savepoints int
+}
+
+// DeferredKey identifies one pending check: a foreign key value, or a row of a unique constraint.
+type DeferredKey struct {
+	Values string    // an encoded tuple, in the order of the foreign key's columns
+	Lost   bool      // the parent row was deleted or its key changed
+	Row    object.ID // set only for a unique constraint
+	Entry  object.ID // the row's previous index entry; empty if it had none
+}
+
+func (k *DeferredKey) size() int64 { return int64(len(k.Values)+len(k.Row)+len(k.Entry)) + 96 }
+
+// constraintModes holds the effect of SET CONSTRAINTS. A value is immutable once in use, because savepoints keep
+// copies of it.
+type constraintModes struct {
+	all   *bool               // set by SET CONSTRAINTS ALL; nil means each constraint's default
+	named map[object.OID]bool // per-constraint settings, which override all
+}
+
+// Defers reports whether a constraint is currently deferred beyond the end of the statement.
+func (dc *DeferredChecks) Defers(constraint object.OID, deferrable, deferred bool) bool {
+	if dc.tx.SingleStatement() || !deferrable {
+		return false
+	}
+	if now, ok := dc.modes.named[constraint]; ok {
+		return now
+	}
+	if dc.modes.all != nil {
+		return *dc.modes.all
+	}
+	return deferred
+}
+
+// DeferredKeys is the set of one constraint's pending checks.
+type DeferredKeys map[DeferredKey]struct{}
+
+// Checker runs the pending checks of a constraint in the transaction that has deferred them.
+type Checker interface {
+	// CheckUnique checks a unique constraint, and updates its index.
+	CheckUnique(ctx context.Context, t *catalog.Table, x *catalog.Index, keys DeferredKeys) error
+	// CheckForeignKey checks foreign key k of table t.
+	CheckForeignKey(ctx context.Context, t *catalog.Table, k *catalog.ForeignKey, keys DeferredKeys) error
+}
+
+// Add records a pending check of a deferred constraint. It calls newChecker if no other check is pending. It charges the
+// memory immediately, because each of many constraints keeps its own copy of the key.
+func (dc *DeferredChecks) Add(ctx context.Context, table *catalog.Table, constraint object.OID, key DeferredKey, newChecker func() Checker) error {
+	if len(dc.pending) == 0 {
+		dc.pending, dc.checker = make(map[object.OID]*deferredConstraint), newChecker()
+	}
+	d := dc.pending[constraint]
+	if d == nil {
+		d = &deferredConstraint{table: table.OID, keys: make(DeferredKeys)}
+		dc.pending[constraint] = d
+	}
+	if _, ok := d.keys[key]; !ok {
+		d.keys[key] = struct{}{}
+		dc.bytes += key.size()
+	}
+	return dc.tx.ChargeMemory(ctx)
+}
+
+// Pending reports whether a constraint has pending checks.
+func (dc *DeferredChecks) Pending(constraint object.OID) bool { return dc.pending[constraint] != nil }
+
+// SetConstraints implements SET CONSTRAINTS for the given constraints, or for all if keys is nil. Constraints that
+// become immediate are checked now. After an error their checks and trigger events are pending again.
+func (t *Transaction) SetConstraints(ctx context.Context, keys []object.OID, deferred bool) error {
+	if t.failed != nil {
+		return t.failed
+	}
+	return t.WithSavepoint(func() error { return t.setConstraints(ctx, keys, deferred) })
+}
+
+func (t *Transaction) setConstraints(ctx context.Context, keys []object.OID, deferred bool) error {
+	if keys == nil {
+		t.Deferred.modes = constraintModes{all: &deferred}
+	} else {
+		named := maps.Clone(t.Deferred.modes.named)
+		if named == nil {
+			named = make(map[object.OID]bool)
+		}
+		for _, k := range keys {
+			named[k] = deferred
+		}
+		t.Deferred.modes.named = named
+	}
+	if err := t.Triggers.fireDeferred(ctx, false); err != nil {
+		return err
+	}
+	return t.Deferred.Check(ctx, false)
+}
+
+// Limits on repeating a deferred check whose read was interrupted.
+const (
+	maxCheckRestarts     = 16
+	maxCheckRestartDelay = 100 * time.Millisecond
+)
+
+// Check runs the pending checks of deferred constraints. If all is false, it runs only the checks of constraints
+// that are no longer deferred. It retries if a read was interrupted, or if the table at the other end of a foreign key
+// has been altered, because COMMIT cannot be restarted.
+func (dc *DeferredChecks) Check(ctx context.Context, all bool) error {
+	t := dc.tx
+	var delay backoff.Exponential
+	for round := 1; ; round++ {
+		table, err := dc.checkOnce(ctx, all)
+		if errors.Is(err, routing.ErrRestart) && t.failed == nil && round <= maxCheckRestarts && !planted.Is(planted.RestartedCommit) {
+			if err := interrupt.Sleep(ctx, delay.Next(time.Millisecond, maxCheckRestartDelay)); err != nil {
+				return err
+			}
+			continue
+		}
+		if !errors.Is(err, routing.ErrReplan) {
+			return err
+		}
+		if round >= t.mgr.cfg.MaxRounds {
+			return t.fail(ErrTableChanged(table.Name))
+		}
+		if err := t.mgr.RefreshCatalog(ctx); err != nil {
+			return err
+		}
+	}
+}
+
+// checkOnce makes one attempt for dc.check. On error it also returns the table of the failing constraint.
+func (dc *DeferredChecks) checkOnce(ctx context.Context, all bool) (*catalog.Table, error) {
+	for _, id := range slices.Sorted(maps.Keys(dc.pending)) {
+		d := dc.pending[id]
+		table, x, k := dc.constraint(id, d.table)
+		var err error
+		switch {
+		case x != nil && (all || !dc.Defers(id, x.Deferrable, x.Deferred)):
+			err = dc.checker.CheckUnique(ctx, table, x, d.keys)
+		case k != nil && (all || !dc.Defers(id, k.Deferrable, k.Deferred)):
+			err = dc.checker.CheckForeignKey(ctx, table, k, d.keys)
+		case x != nil || k != nil:
+			continue
+		}
+		if err != nil {
+			return table, err
+		}
+		dc.noteChecked(id, d)
+	}
+	return nil, nil
+}
+
+// CheckBeforeRewrite runs the pending checks of foreign keys whose columns are about to get new values or types,
+// because the recorded key values would be meaningless afterwards. It marks each foreign key as checked even if
+// nothing was pending for it. That mark makes a ROLLBACK TO an earlier savepoint discard the key values that are
+// recorded after the rewrite, which have the new types.
+func (dc *DeferredChecks) CheckBeforeRewrite(ctx context.Context, keys []object.OID) error {
+	for _, id := range keys {
+		d := cmp.Or(dc.pending[id], &deferredConstraint{})
+		if table, _, k := dc.constraint(id, d.table); k != nil {
+			if err := dc.checker.CheckForeignKey(ctx, table, k, d.keys); err != nil {
+				return err
+			}
+		}
+		dc.noteChecked(id, d)
+	}
+	return nil
+}
+
+// noteChecked records that the pending checks of a constraint have passed.
+func (dc *DeferredChecks) noteChecked(id object.OID, d *deferredConstraint) {
+	delete(dc.pending, id)
+	dc.checked = append(dc.checked, checkedConstraint{d, id, dc.tx.readWriteSet.Savepoints()})
+	dc.releaseChecked(dc.tx.readWriteSet.Savepoints())
+}
+
+// forget stops counting the memory of checks that are no longer needed.
+func (dc *DeferredChecks) forget(d *deferredConstraint) {
+	for key := range d.keys {
+		dc.bytes -= key.size()
+	}
+}
+
+// releaseChecked updates dc.checked after savepoints were released, so that no entry counts more savepoints than
+// remain. If no savepoint remains, it discards all entries.
+func (dc *DeferredChecks) releaseChecked(savepoints int) {
+	if savepoints > 0 {
+		for i := len(dc.checked) - 1; i >= 0 && dc.checked[i].savepoints > savepoints; i-- {
+			dc.checked[i].savepoints = savepoints
+		}
+		return
+	}
+	for _, c := range dc.checked {
+		dc.forget(c.deferredConstraint)
+	}
+	dc.checked = nil
+}
+
+// savepoint records the constraint modes for a new savepoint.
+func (dc *DeferredChecks) savepoint() { dc.savedModes = append(dc.savedModes, dc.modes) }
+
+// release is called after RELEASE SAVEPOINT, with the number of savepoints that remain. It discards the state that
+// was kept for the released savepoints.
+func (dc *DeferredChecks) release(savepoints int) {
+	dc.releaseChecked(savepoints)
+	dc.savedModes = dc.savedModes[:savepoints]
+}
+
+// rollbackTo handles a rollback to the savepoint with the given number, counting from 1. Checks that passed after
+// the savepoint become pending again. If the same constraint has collected new pending checks since it passed, the
+// new ones are discarded, because the writes that caused them were rolled back.
+func (dc *DeferredChecks) rollbackTo(savepoints int) {
+	dc.savedModes = dc.savedModes[:savepoints]
+	dc.modes = dc.savedModes[savepoints-1]
+	for n := len(dc.checked); n > 0 && dc.checked[n-1].savepoints >= savepoints; n-- {
+		c := dc.checked[n-1]
+		dc.checked = dc.checked[:n-1]
+		if later := dc.pending[c.id]; later != nil {
+			dc.forget(later)
+			delete(dc.pending, c.id)
+		}
+		if len(c.keys) > 0 {
+			dc.pending[c.id] = c.deferredConstraint
+		}
+	}
+}
+
+// constraint looks up a deferred constraint by OID. Both x and k are nil if it has been dropped.
+func (dc *DeferredChecks) constraint(id, table object.OID) (_ *catalog.Table, x *catalog.Index, k *catalog.ForeignKey) {
+	in := dc.tx.Catalog().TableByOID(table)
+	if in == nil {
+		return nil, nil, nil
+	}
+	for i := range in.Indexes {
+		if in.Indexes[i].OID == id {
+			return in, &in.Indexes[i], nil
+		}
+	}
+	for i := range in.ForeignKeys {
+		if k := &in.ForeignKeys[i]; k.OID == id {
+			return in, nil, k
+		}
+	}
+	return in, nil, nil
+}

@@ -1,0 +1,55 @@
+// Package txn implements a transaction on the client's node. A Manager begins transactions, and holds the node's table
+// locks.
+//
+//	t := manager.Begin(txn.Options{})
+//	err := t.BeginStatement(ctx, plan, lockTimeout) // for each statement
+//	err = t.Commit(ctx)                             // or t.Rollback()
+//
+// The upper layers send the reads and writes themselves, and report them to the parts of the Transaction. For example, they
+// lock rows through RowLocks, and record what they have read through ReadView.
+//
+// # Reads, writes and locks
+//
+// A Transaction is optimistic. Its statements read the latest state, overlaid with the transaction's own writes,
+// and record their reads in the read/write set (package rwset). For an object, the set holds the revision and a
+// checksum of the columns used; only the checksum matters if the object is not written. For a key range, it holds a
+// fingerprint. Partitions compute the effects of writes (Partitions.Evaluate), and this node buffers them until
+// commit.
+//
+// After each read, the transaction validates its earlier reads. Partitions report their changes since the previous
+// request, and the affected reads are compared with the current state. This is part of the read itself for the same
+// partition, and uses Partitions.Validate for others. A transaction therefore always sees one consistent state, and
+// has nothing to send at commit if it wrote nothing. The reads that cause a statement to fail are validated in the
+// same way before the error is returned.
+//
+// Commit sends the read/write set in one Partitions.Transact call, and follows objects that have moved. A conflict
+// gives SQLSTATE 40001 and names the object. A key range that was read also conflicts with a move of an object into
+// or out of it.
+//
+// The absence of an object can be locked only in a partition. If a writing transaction has read an id that has no
+// location, Commit therefore assigns a temporary one and releases it afterwards. It uses the id's home partition,
+// or another that accepts the table's objects. If no partition accepts them, the error is 55000.
+//
+// A write locks its objects in the call that evaluates it (StateView.Lock): it waits for the current holder and then
+// sees the latest row. The locks last until the transaction ends or rolls back to an earlier savepoint. Rows found
+// by a range search are locked and then read again. FOR UPDATE and the other locking clauses lock the rows that
+// they return (see package scans). If these locks are lost, because the leader changed or this
+// node was unreachable, the transaction fails with 40001.
+//
+// DDL in a transaction is buffered in a CatalogTxn, which commits atomically with the writes. The transaction
+// itself checks existing rows against new constraints. Changes to placement policies and partitions, and MOVE, are
+// rejected with 25001, because they go through the oracle's log and cannot be rolled back. A transaction fails if
+// another one alters a table that it uses.
+//
+// A transaction's memory (Options.MaxBytes) and its number of savepoints are limited.
+//
+// # Reference tables
+//
+// A write to a table with catalog.Placement.Replicated always runs in a transaction, whose commit writes all copies
+// (ReferenceWrites). ../DESIGN.md has the invariants.
+//
+// # Bulk loads
+//
+// A BulkLoad holds new rows or index entries in temporary files. Commit streams them to the partitions. If a later statement
+// of the transaction uses the table, the rows are read back into the read/write set.
+package txn

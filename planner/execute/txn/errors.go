@@ -1,0 +1,78 @@
+package txn
+
+import (
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// RetryHint is the hint of a serialization failure.
+const RetryHint = "The transaction might succeed if retried."
+
+// ErrConflict returns the serialization failure for a transaction whose reads were changed concurrently.
+func ErrConflict(t *catalog.Table, c *command.Conflict) *pgerror.Error {
+	if t == nil {
+		return pgerror.New(pgerror.SerializationFailure, "could not serialize access due to a concurrent change").
+			WithDetail("The transaction did not take effect.").WithHint(RetryHint)
+	}
+	if c.ID == "" {
+		return pgerror.New(pgerror.SerializationFailure, "could not serialize access due to a concurrent change of rows of table %q", t.Name).
+			WithDetail("Rows that the transaction read or searched for have changed. The transaction did not take effect.").WithHint(RetryHint)
+	}
+	return pgerror.New(pgerror.SerializationFailure, "could not serialize access due to a concurrent change of key (%s) of table %q", plan.KeyOrHex(t, c.ID), t.Name).
+		WithDetail("The transaction did not take effect.").WithHint(RetryHint)
+}
+
+// ErrTableChanged returns the serialization failure for a transaction whose table was altered concurrently.
+func ErrTableChanged(name string) *pgerror.Error {
+	return pgerror.New(pgerror.SerializationFailure, "could not serialize access due to a concurrent change of the definition of table %q", name).
+		WithDetail("The transaction did not take effect.").WithHint(RetryHint)
+}
+
+// ErrReadOnly returns the error for a statement that would write in a read-only transaction.
+func ErrReadOnly(what string) *pgerror.Error {
+	return pgerror.New(pgerror.ReadOnlySQLTransaction, "cannot execute %s in a read-only transaction", what)
+}
+
+// ErrTooLarge returns the 54000 error for data that exceeds a limit, which is given in bytes.
+func ErrTooLarge(what string, limit int64) *pgerror.Error {
+	return pgerror.New(pgerror.ProgramLimitExceeded, "%s is too large", what).
+		WithDetail("The data that a transaction reads and writes is limited to %d kB.", limit/1024).
+		WithHint("Split the work into smaller transactions, or raise limits.transaction in the server's configuration.")
+}
+
+// AddMemoryDetail appends an explanation to the detail of an out-of-memory or size limit error. It returns other
+// errors unchanged.
+func AddMemoryDetail(err error, why string) error {
+	e := pgerror.As(err)
+	if e == nil || why == "" || e.Code != pgerror.OutOfMemory && e.Code != pgerror.ProgramLimitExceeded {
+		return err
+	}
+	copied := *e
+	return copied.WithDetail("%s %s", e.Detail, why)
+}
+
+// MayRead reports whether an actor may read columns of every row of a table.
+func MayRead(who func() *catalog.Actor, t *catalog.Table, columns []int) bool {
+	return who == nil || who().MayRead(t, columns...)
+}
+
+// ShownColumns returns the columns whose values an error about a row may reveal: the key columns for a unique
+// violation, and otherwise all visible columns.
+func ShownColumns(t *catalog.Table, failed *pgerror.Error) (columns []int) {
+	if failed.Code == pgerror.UniqueViolation {
+		for i := range t.Indexes {
+			if t.Indexes[i].Name == failed.Constraint {
+				return t.Indexes[i].Reads
+			}
+		}
+		return t.PrimaryKey
+	}
+	for i := range t.Columns {
+		if c := &t.Columns[i]; !c.Dropped && !c.Hidden {
+			columns = append(columns, i)
+		}
+	}
+	return columns
+}

@@ -1,0 +1,538 @@
+package txn
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/coordination/rowlocks"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/inject"
+	"github.com/ssmr/ssmr/planner/execute/interrupt"
+	"github.com/ssmr/ssmr/planner/execute/routing"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// MaxLocks limits the number of objects that a transaction locks for writing. Further objects are written without
+// locks and only validated at COMMIT. READ COMMITTED and replayed transactions must not fail that validation, so
+// they are exempt from the limit (see ExceedsLimit). Each lock beyond MaxLocks charges lockBytes to the session's
+// memory.
+const (
+	MaxLocks  = 1 << 16
+	lockBytes = 256
+)
+
+// RowLocks tracks the locks that a transaction holds. The locks themselves are in the memory of the partition
+// leaders.
+type RowLocks struct {
+	tx      *Transaction
+	timeout time.Duration        // lock_timeout of the latest statement
+	owner   object.TransactionID // zero until the transaction first needs an id
+	objects map[object.ID]heldLock
+	countIn map[object.PartitionID]int // number of objects that are locked in each partition
+	order   []object.ID                // locked objects, in order of first acquisition
+	// alsoIn holds the other partitions in which an object was locked before. They stay in countIn, because only their
+	// grants can show that the lock was never interrupted.
+	alsoIn map[object.ID][]object.PartitionID
+	// savepoints holds the length of l.order at each savepoint.
+	savepoints []int
+	// keptForRestart is the number of locks, at the end of l.order, that a statement keeps when it is restarted.
+	// When the next attempt begins, the number moves to keptFromLastAttempt.
+	keptForRestart, keptFromLastAttempt int
+	// kept holds the locks from the previous attempt that the current attempt has not requested yet.
+	kept map[object.ID]bool
+	// ranges holds the partitions in which key ranges are locked. Range locks are held until the transaction ends.
+	ranges map[object.PartitionID]bool
+	// grants identifies the transaction's locks in each partition. clientRelies is true if the client requested
+	// locks (FOR UPDATE), and must therefore get an error if they are lost.
+	grants       map[object.PartitionID]command.LockGrant
+	clientRelies bool
+	// foreignKeyRelies is true if a foreign key depends on the locks, so that COMMIT must fail if they were lost.
+	// For example, the lock on a deleted parent row is all that keeps a READ COMMITTED transaction from finding the row
+	// and committing a child later. That holds at any isolation level of the delete, whose validation misses such a child.
+	foreignKeyRelies bool
+	// lost is true if some of the locks in objects may have been lost.
+	lost bool
+	// unlocking is closed when a background unlock, left behind by a canceled statement, has finished. It is nil if
+	// there is none.
+	unlocking chan struct{}
+
+	sequences sequenceLocks
+}
+
+type heldLock struct {
+	mode command.RowLockMode
+	in   object.PartitionID
+}
+
+// unlockAll releases all locks. It waits for other nodes only if the transaction has changed a sequence.
+func (l *RowLocks) unlockAll() {
+	if !l.owner.IsZero() {
+		l.tx.mgr.deps.Partitions.Unlock(l.owner)
+		l.unlockSequences(0)
+		l.tx.mgr.tableLocks.Release(l.owner)
+		*l = RowLocks{tx: l.tx, timeout: l.timeout, savepoints: make([]int, len(l.savepoints)),
+			clientRelies: l.clientRelies, foreignKeyRelies: l.foreignKeyRelies, lost: true,
+			sequences: sequenceLocks{marks: make([]int, len(l.savepoints))}}
+	}
+}
+
+// savepoint records the number of locks for a new savepoint.
+func (l *RowLocks) savepoint() {
+	l.savepoints = append(l.savepoints, len(l.order))
+	l.sequences.marks = append(l.sequences.marks, len(l.sequences.exclusive.IDs()))
+}
+
+// release is called after RELEASE SAVEPOINT, with the number of savepoints that remain. It forgets the later
+// savepoints and releases no locks.
+func (l *RowLocks) release(savepoints int) {
+	l.savepoints, l.sequences.marks = l.savepoints[:savepoints], l.sequences.marks[:savepoints]
+}
+
+// rollbackTo releases the locks that were acquired after the given savepoint.
+func (l *RowLocks) rollbackTo(savepoints int) {
+	l.release(savepoints)
+	l.keptForRestart = 0
+	l.unlockSequences(l.sequences.marks[savepoints-1])
+	_ = l.UnlockExcept(context.Background(), l.savepoints[savepoints-1], func(object.ID) bool { return false })
+}
+
+// KeepPastSavepoint makes the current locks survive a rollback to the latest savepoint.
+func (l *RowLocks) KeepPastSavepoint() { l.savepoints[len(l.savepoints)-1] = len(l.order) }
+
+// UnlockExcept releases the locks taken after Count returned since, except those for which keep returns true. The lock
+// of a copy is kept with that of its original. If ctx ends, it fails and the unprocessed locks stay held.
+func (l *RowLocks) UnlockExcept(ctx context.Context, since int, keep func(object.ID) bool) (err error) {
+	var byPartition map[object.PartitionID][]object.ID
+	kept, rest := l.order[:since], l.order[since:]
+	for i := 0; len(rest) > 0 && err == nil; i, rest = i+1, rest[1:] {
+		if id := rest[0]; keep(id.Original()) {
+			kept = append(kept, id)
+		} else {
+			if byPartition == nil {
+				byPartition = make(map[object.PartitionID][]object.ID)
+			}
+			l.forget(id, byPartition)
+		}
+		err = interrupt.Poll(ctx, i)
+	}
+	l.order = append(kept, rest...)
+	return cmp.Or(l.unlockIn(ctx, byPartition), err)
+}
+
+// unlockKept releases locks that a statement kept from its previous attempt. Their ids stay in l.order, because
+// other code holds indexes into that slice.
+func (l *RowLocks) unlockKept(ctx context.Context, ids map[object.ID]bool) error {
+	byPartition := make(map[object.PartitionID][]object.ID)
+	for id := range ids {
+		l.forget(id, byPartition)
+	}
+	l.kept = nil
+	return l.unlockIn(ctx, byPartition)
+}
+
+// forget removes the record of an object's lock, and adds the object to byPartition for each partition that must release it.
+func (l *RowLocks) forget(id object.ID, byPartition map[object.PartitionID][]object.ID) {
+	held, ok := l.objects[id]
+	if !ok {
+		return
+	}
+	for _, p := range append(l.alsoIn[id], held.in) {
+		byPartition[p] = append(byPartition[p], id)
+		l.countIn[p]--
+	}
+	delete(l.objects, id)
+	delete(l.alsoIn, id)
+}
+
+// unlockIn releases locks in the given partitions. For a large number of locks it waits only until ctx ends, and
+// the release then continues in the background.
+func (l *RowLocks) unlockIn(ctx context.Context, byPartition map[object.PartitionID][]object.ID) error {
+	if len(byPartition) == 0 {
+		return nil
+	}
+	owner, count := l.ownerID(), 0
+	for p, ids := range byPartition {
+		count += len(ids)
+		l.dropGrant(l.grants[p])
+	}
+	unlock := func() {
+		for p, ids := range byPartition {
+			l.tx.mgr.deps.Partitions.UnlockObjects(p, owner, ids)
+		}
+	}
+	if count <= routing.MaxLockTargets {
+		unlock()
+		return nil
+	}
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		defer l.tx.mgr.router.RecoverPanic(new(error))
+		unlock()
+	}()
+	select {
+	case <-done:
+		return nil
+	case <-ctx.Done():
+		l.unlocking = done
+		return context.Cause(ctx)
+	}
+}
+
+// dropGrant removes the given grant from l.grants for each partition in which the transaction no longer holds locks.
+// The next lock in such a partition may come with a different grant, which would otherwise look like a loss of
+// locks. Several partitions can have the same grant, because an object that has moved may have been locked in each
+// of them.
+func (l *RowLocks) dropGrant(grant command.LockGrant) {
+	maps.DeleteFunc(l.grants, func(p object.PartitionID, g command.LockGrant) bool {
+		return rowlocks.SameGrant(g, grant) && !l.hasIn(p)
+	})
+}
+
+func (l *RowLocks) hasIn(p object.PartitionID) bool { return l.ranges[p] || l.countIn[p] > 0 }
+
+// note records an acquired lock.
+func (l *RowLocks) note(id object.ID, mode command.RowLockMode, in object.PartitionID) {
+	held, known := l.objects[id]
+	switch i := slices.Index(l.alsoIn[id], in); {
+	case !known:
+		l.order = append(l.order, id)
+		l.countIn[in]++
+	case i >= 0:
+		l.alsoIn[id][i] = held.in
+	case held.in != in:
+		if l.alsoIn == nil {
+			l.alsoIn = make(map[object.ID][]object.PartitionID)
+		}
+		l.alsoIn[id] = append(l.alsoIn[id], held.in)
+		l.countIn[in]++
+	}
+	l.objects[id] = heldLock{mode.Stronger(held.mode), in}
+	delete(l.kept, id)
+}
+
+// Request returns a request to lock the objects that a call addresses.
+func (l *RowLocks) Request(mode command.RowLockMode, wait command.LockWaitPolicy) *command.LockRequest {
+	return &command.LockRequest{Owner: l.ownerID(), Mode: mode, Wait: wait}
+}
+
+// awaitUnlocked waits for any background unlock to finish, so that the same locks can be requested again.
+func (l *RowLocks) awaitUnlocked() {
+	if l.unlocking != nil {
+		<-l.unlocking
+		l.unlocking = nil
+	}
+}
+
+// ownerID returns the id under which the transaction holds locks, allocating it on first use.
+func (l *RowLocks) ownerID() object.TransactionID {
+	l.awaitUnlocked()
+	if l.owner.IsZero() {
+		l.owner = l.tx.mgr.deps.Partitions.NewTransaction()
+		l.objects, l.countIn = make(map[object.ID]heldLock), make(map[object.PartitionID]int)
+		l.grants = make(map[object.PartitionID]command.LockGrant)
+	}
+	return l.owner
+}
+
+// Record records that a partition has locked the items of a batch.
+func (l *RowLocks) Record(batch routing.Batch, items []routing.Item, mode command.RowLockMode, grant command.LockGrant) error {
+	for _, i := range batch.Items {
+		if id := items[i].ID; !l.tx.opts.ReadCommitted && !l.has(id, command.ForShare) {
+			l.tx.readWriteSet.MarkLocked(id)
+		}
+		l.note(items[i].ID, mode, batch.Partition)
+	}
+	return l.recordGrant(batch.Partition, grant)
+}
+
+// fullyLockedPartitions returns the partitions in which every object that the transaction read is locked under the
+// given grant. Those reads cannot have changed while the grant was valid.
+func (l *RowLocks) fullyLockedPartitions(validGrant command.LockGrant) (parts []object.PartitionID) {
+	if validGrant == (command.LockGrant{}) || l.lost || rowlocks.IsCopied(validGrant) {
+		return nil
+	}
+	for p, grant := range l.grants {
+		if grant == validGrant && l.tx.readWriteSet.AllReadsLocked(p, func(id object.ID) bool { return l.has(id, command.ForShare) }) {
+			parts = append(parts, p)
+		}
+	}
+	return parts
+}
+
+// recordGrant records a partition's lock grant. A grant that differs from the previous one means that the earlier
+// locks were lost.
+func (l *RowLocks) recordGrant(p object.PartitionID, grant command.LockGrant) error {
+	before := l.grants[p]
+	l.grants[p] = grant
+	if before == (command.LockGrant{}) || rowlocks.SameGrant(before, grant) {
+		return nil
+	}
+	if l.lost = true; l.clientRelies {
+		return l.tx.FailWithLostLocks()
+	}
+	return nil
+}
+
+// RelyOn records that the transaction must fail if the given lock is lost. It normally ignores a lock that the
+// client did not request (plan.Lock.Implied), because COMMIT validates the written row anyway. Under READ COMMITTED,
+// losing such a lock fails the transaction too.
+func (l *RowLocks) RelyOn(lock *plan.Lock) {
+	l.clientRelies = l.clientRelies || !lock.Implied || l.tx.opts.ReadCommitted
+}
+
+// ReliesOnLocks reports whether the client has requested locks (FOR UPDATE). They may protect something outside the
+// database, so the client must get an error if they are lost, even briefly.
+func (t *Transaction) ReliesOnLocks() bool { return t.Locks.clientRelies }
+
+// attachGrants adds the lock grants that the client or a foreign key relies on to the parts of a commit. It
+// adds parts for partitions that would otherwise not participate.
+func (l *RowLocks) attachGrants(ctx context.Context, parts []command.ParticipantPart) ([]command.ParticipantPart, error) {
+	if !l.clientRelies && !l.foreignKeyRelies {
+		return parts, nil
+	}
+	if l.hasCopiedGrant() {
+		if err := l.verify(ctx); err != nil {
+			return nil, err
+		}
+	}
+	for p, grant := range l.grants {
+		if grant == (command.LockGrant{}) {
+			continue
+		}
+		i := slices.IndexFunc(parts, func(s command.ParticipantPart) bool { return s.Partition == p })
+		if i < 0 {
+			i, parts = len(parts), append(parts, command.ParticipantPart{Partition: p})
+		}
+		parts[i].Grant = grant
+	}
+	return parts, nil
+}
+
+func (l *RowLocks) hasCopiedGrant() bool {
+	for _, grant := range l.grants {
+		if rowlocks.IsCopied(grant) {
+			return true
+		}
+	}
+	return false
+}
+
+// confirm verifies that the locks that the client relies on are still held.
+func (l *RowLocks) confirm(ctx context.Context) error {
+	if !l.clientRelies {
+		return nil
+	}
+	return l.verify(ctx)
+}
+
+// verify fails the transaction if it has lost locks. Otherwise it completes l.grants (see rowlocks.Verify).
+func (l *RowLocks) verify(ctx context.Context) error {
+	held, err := rowlocks.Verify(l.grants, func(p object.PartitionID) (*command.LockResponse, error) {
+		if err := l.tx.mgr.router.AwaitLayout(ctx, p); err != nil {
+			return nil, err
+		}
+		return l.lockIn(ctx, p, l.Request(command.ForKeyShare, command.LockWaits))
+	})
+	if err != nil || held {
+		return err
+	}
+	l.lost = true
+	return l.tx.FailWithLostLocks()
+}
+
+// has reports whether an object is locked in the given mode or a stronger one.
+func (l *RowLocks) has(id object.ID, mode command.RowLockMode) bool {
+	held := l.objects[id].mode
+	return held != 0 && held.Stronger(mode) == held
+}
+
+// ExceedsLimit reports whether locking count additional objects would exceed MaxLocks. If so, the objects must be
+// written without locks. READ COMMITTED and replayed transactions have no limit.
+func (l *RowLocks) ExceedsLimit(count int) bool {
+	return len(l.objects)+count > inject.Shrink(inject.LockCounts, MaxLocks, 8) && !l.tx.opts.ReadCommitted && !l.tx.opts.Replay
+}
+
+// bytes returns the approximate memory of the locks beyond MaxLocks, on this node and on the leaders.
+func (l *RowLocks) bytes() int64 { return lockBytes * int64(max(0, len(l.objects)-MaxLocks)) }
+
+// LockBatches locks items at their presumed locations, in ascending partition order. Call it before reading the
+// items from a snapshot. With the wait policy LockSkips, it does not wait for objects that other transactions have
+// locked, and returns them instead.
+func (l *RowLocks) LockBatches(ctx context.Context, items []routing.Item, batches []routing.Batch, mode command.RowLockMode, wait command.LockWaitPolicy) (skipped []object.ID, err error) {
+	batches = slices.Clone(batches)
+	slices.SortStableFunc(batches, func(a, b routing.Batch) int { return int(a.Partition) - int(b.Partition) })
+	for _, batch := range batches {
+		request := l.Request(mode, wait)
+		for _, i := range batch.Items {
+			request.IDs = append(request.IDs, items[i].ID)
+		}
+		answer, err := l.lockIn(ctx, batch.Partition, request)
+		if err != nil {
+			return nil, err
+		}
+		got := routing.Batch{Partition: batch.Partition}
+		for n, i := range batch.Items {
+			if _, others := slices.BinarySearch(answer.Skipped, n); others {
+				skipped = append(skipped, request.IDs[n])
+			} else {
+				got.Items = append(got.Items, i)
+			}
+		}
+		if len(got.Items) == 0 { // the grant covers only locks in other partitions, and may end with them
+			continue
+		}
+		if err := l.Record(got, items, mode, answer.Grant); err != nil {
+			return nil, err
+		}
+	}
+	return skipped, nil
+}
+
+func (l *RowLocks) lockIn(ctx context.Context, p object.PartitionID, request *command.LockRequest) (*command.LockResponse, error) {
+	if ctx.Err() != nil { // a free lock never blocks, so check for cancellation here
+		return nil, interrupt.Cause(ctx, ctx.Err())
+	}
+	ctx, stop := routing.WithLockTimeout(ctx, l.timeout)
+	defer stop()
+	answer, err := l.tx.mgr.deps.Partitions.Lock(ctx, p, request)
+	if err != nil {
+		return nil, interrupt.Cause(ctx, err)
+	}
+	if answer.Err != nil {
+		return nil, answer.Err
+	}
+	return answer, nil
+}
+
+// LockInOrder is like LockIDs, but behaves as if it locked the objects one by one: while it waits for an object, it
+// holds none of the later ones. Applications rely on this to avoid deadlocks. Uncontended objects are still locked
+// in batches.
+func (l *RowLocks) LockInOrder(ctx context.Context, stats *routing.Stats, table *catalog.Table, ids []object.ID, found ObjectPartitions, mode command.RowLockMode) error {
+	const afterWaiting = 64 // batch size after a wait; small, to avoid releasing many locks repeatedly
+	all, kept := ids, maps.Clone(l.kept)
+	for limit := len(ids); len(ids) > 0; {
+		since, tried := len(l.order), ids[:min(limit, len(ids))]
+		skipped, err := l.LockIDs(ctx, stats, table, tried, found, mode, command.LockSkips)
+		if err != nil {
+			return err
+		}
+		if len(skipped) == 0 {
+			ids, limit = ids[len(tried):], 2*limit
+			continue
+		}
+		others, err := IDSet(ctx, skipped)
+		if err != nil {
+			return err
+		}
+		first := slices.IndexFunc(tried, func(id object.ID) bool { return others[id] })
+		if err := l.UnlockOthers(ctx, since, tried[:first]); err != nil {
+			return err
+		}
+		if kept != nil { // this attempt may need different rows than the previous one
+			for _, id := range all[:len(all)-len(ids)+first] {
+				delete(kept, id)
+			}
+			maps.DeleteFunc(kept, func(id object.ID, _ bool) bool { return !kept[id.Original()] }) // copies stay locked with their originals
+			if err := l.unlockKept(ctx, kept); err != nil {
+				return err
+			}
+			kept = nil
+		}
+		if _, err := l.LockIDs(ctx, stats, table, tried[first:first+1], found, mode, command.LockWaits); err != nil {
+			return err
+		}
+		ids, limit = ids[first+1:], afterWaiting
+	}
+	return nil
+}
+
+// UnlockOthers is like UnlockExcept, with a list of the objects to keep.
+func (l *RowLocks) UnlockOthers(ctx context.Context, since int, ids []object.ID) error {
+	if slices.Equal(l.order[since:], ids) {
+		return nil
+	}
+	keep, err := IDSet(ctx, ids)
+	if err != nil {
+		return err
+	}
+	return l.UnlockExcept(ctx, since, func(id object.ID) bool { return keep[id] })
+}
+
+// IDSet returns the ids as a set. It fails if ctx ends.
+func IDSet(ctx context.Context, ids []object.ID) (map[object.ID]bool, error) {
+	set := make(map[object.ID]bool, min(len(ids), interrupt.MaxPresized))
+	for i, id := range ids {
+		if err := interrupt.Poll(ctx, i); err != nil {
+			return nil, err
+		}
+		set[id] = true
+	}
+	return set, nil
+}
+
+// ObjectPartitions maps objects to the partitions in which a search found them. The directory cache may not know
+// these locations.
+type ObjectPartitions map[object.ID]object.PartitionID
+
+// LockIDs locks objects in the partitions given by found, or otherwise at their presumed locations. FOR UPDATE also locks
+// the copies of a reference table's objects.
+func (l *RowLocks) LockIDs(ctx context.Context, stats *routing.Stats, table *catalog.Table, ids []object.ID, found ObjectPartitions, mode command.RowLockMode, wait command.LockWaitPolicy) (skipped []object.ID, err error) {
+	if len(ids) == 0 {
+		return nil, nil
+	}
+	var tr routing.Tracker
+	if err := tr.Begin(ctx, l.tx.mgr.router, stats, l.tx.readWriteSet, table, ids); err != nil {
+		return nil, err
+	}
+	for i, id := range ids {
+		if part, ok := found[id]; ok {
+			tr.Items[i].Partition = part
+		}
+	}
+	if err := tr.Locate(ctx); err != nil {
+		return nil, err
+	}
+	batches, err := tr.Batches(ctx, nil, routing.MaxLockTargets)
+	if err != nil {
+		return nil, err
+	}
+	skipped, err = l.LockBatches(ctx, tr.Items, batches, mode, wait)
+	if err != nil || !table.Placement.Replicated || mode != command.ForUpdate {
+		return skipped, err
+	}
+	others, err := IDSet(ctx, skipped)
+	if err != nil {
+		return nil, err
+	}
+	inUse, err := l.tx.Copies.LockCopies(ctx, table, slices.DeleteFunc(slices.Clone(ids), func(id object.ID) bool { return others[id] }), wait)
+	return append(skipped, inUse...), err
+}
+
+func errLocksLost() *pgerror.Error {
+	return pgerror.New(pgerror.SerializationFailure, "the locks of this transaction were lost").
+		WithDetail("The node that held the locks, or this node, was unreachable for too long. The transaction did not take effect.").
+		WithHint(RetryHint)
+}
+
+// Count returns the number of locked objects. It marks the point from which UnlockExcept and UnlockOthers release locks.
+func (l *RowLocks) Count() int { return len(l.order) }
+
+// HoldsIn reports whether an object is locked in partition p, in the given mode or a stronger one.
+func (l *RowLocks) HoldsIn(p object.PartitionID, id object.ID, mode command.RowLockMode) bool {
+	return l.has(id, mode) && l.objects[id].in == p
+}
+
+// WithTimeout applies the lock_timeout of the latest statement to ctx.
+func (l *RowLocks) WithTimeout(ctx context.Context) (_ context.Context, stop func()) {
+	return routing.WithLockTimeout(ctx, l.timeout)
+}
+
+// RelyForForeignKey records that a foreign key depends on the locks, so that COMMIT fails if they were lost.
+func (l *RowLocks) RelyForForeignKey() { l.foreignKeyRelies = true }

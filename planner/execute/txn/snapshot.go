@@ -1,0 +1,167 @@
+package txn
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/lib/persistent"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/planner/execute/routing"
+)
+
+// A READ ONLY transaction, except under READ COMMITTED, reads one snapshot of all partitions. The first statement
+// takes the snapshot, and it is kept until the transaction ends. Such a transaction records and validates no reads,
+// so other transactions cannot make it fail.
+
+// Snapshot is a reference-counted snapshot that is shared by the scans of a statement, or by a transaction
+// and those that import its snapshot. Closing a scan does not release it.
+type Snapshot struct {
+	routing.Snapshot
+	Partitions   []object.PartitionID
+	users        atomic.Int32      // reference count
+	PerStatement bool              // true if it belongs to one statement, which can be restarted
+	catalog      *catalog.Snapshot // the catalog of the same instant, or nil if it is unknown
+	HomeOnly     bool              // true if it has only the presumed partition of one placement group
+}
+
+// Close does nothing.
+func (*Snapshot) Close() {}
+
+// Release drops one reference. The last one releases the snapshot.
+func (s *Snapshot) Release() {
+	if s.users.Add(-1) == 0 {
+		s.Snapshot.Close()
+	}
+}
+
+// ExportSnapshot returns the transaction's snapshot, taking it first if necessary. It returns nil if the transaction
+// does not read from a snapshot. Other transactions may import the snapshot until this one ends.
+func (t *Transaction) ExportSnapshot(ctx context.Context) (*Snapshot, error) {
+	rv := &t.Reads
+	if err := rv.QueryCatalog(ctx); err != nil {
+		return nil, err
+	}
+	return rv.snapshot, nil
+}
+
+// ImportSnapshot makes a READ ONLY transaction that has not read anything yet use another transaction's snapshot.
+func (t *Transaction) ImportSnapshot(s *Snapshot) {
+	s.users.Add(1)
+	if t.Reads.snapshot = s; s.catalog != nil {
+		t.Reads.catalog, t.Reads.catalogQueried = s.catalog, true
+	}
+}
+
+const (
+	// maxCatalogSnapshotAttempts limits the snapshots that takeSnapshot takes.
+	maxCatalogSnapshotAttempts = 32
+	// optionalCatalogTimeout limits how long a schema change can delay a transaction that may never query the catalog.
+	optionalCatalogTimeout = time.Second
+)
+
+// takeSnapshot takes the transaction's snapshot if the transaction can never write and has not read anything yet.
+//
+// It also pins the catalog of the same instant, which is known if the database's tables are the same before and after the
+// snapshot. Refresh waits for a schema change whose rows have committed. If no such catalog is found, the snapshot has none,
+// and queries of the system relations fail.
+func (rv *ReadView) takeSnapshot(ctx context.Context, needsCatalog bool) error {
+	t, mgr := rv.tx, rv.tx.mgr
+	rv.readsNewest = rv.readsNewest || !rv.neverWrites
+	if rv.readsNewest || t.opts.ReadCommitted || !t.Empty() {
+		return nil
+	}
+	refreshing := ctx
+	for attempt := 1; ; attempt++ {
+		before := mgr.deps.Catalog.Catalog()
+		s, err := mgr.newSharedSnapshot(ctx)
+		if err != nil {
+			return err
+		}
+		if attempt == 1 && !needsCatalog {
+			var cancel context.CancelFunc
+			refreshing, cancel = context.WithTimeout(ctx, optionalCatalogTimeout)
+			defer cancel()
+		}
+		err = mgr.deps.Catalog.Refresh(refreshing)
+		switch after := mgr.deps.Catalog.Catalog(); {
+		case err != nil && needsCatalog:
+			s.Snapshot.Close()
+			return mgr.router.OracleError(ctx, err)
+		case err == nil && !changesTables(before, after, t.opts.Database):
+			s.catalog = after
+		case err == nil && attempt < maxCatalogSnapshotAttempts:
+			s.Snapshot.Close()
+			continue
+		}
+		t.ImportSnapshot(s)
+		return nil
+	}
+}
+
+// changesTables reports whether a permanent table of a database was created, changed or dropped.
+func changesTables(before, after *catalog.Snapshot, database object.OID) bool {
+	counts := func(in *catalog.Snapshot, t *catalog.Table) bool {
+		if t == nil {
+			return false
+		}
+		schema := in.SchemaByID(t.Schema)
+		return schema == nil || schema.Database == database && !in.Temporary(t)
+	}
+	for old, now := range persistent.Diff(before.Tables, after.Tables) {
+		if (old == nil || now == nil || now.Version != old.Version) && (counts(before, old) || counts(after, now)) {
+			return true
+		}
+	}
+	return false
+}
+
+// newSharedSnapshot takes a snapshot of all partitions, which nothing refers to yet.
+func (mgr *Manager) newSharedSnapshot(ctx context.Context) (*Snapshot, error) {
+	for {
+		snap := mgr.deps.Catalog.Catalog()
+		if len(snap.Partitions) == 0 {
+			return nil, routing.ErrNotFormed()
+		}
+		kept := &Snapshot{}
+		for i := range snap.Partitions {
+			kept.Partitions = append(kept.Partitions, snap.Partitions[i].ID)
+		}
+		s, err := mgr.router.Snapshot(ctx, kept.Partitions)
+		if err != nil {
+			return nil, err
+		}
+		layout := s.Layout()
+		if layout <= snap.Layout() {
+			s.KeepAlive(mgr.cfg.SnapshotAge)
+			kept.Snapshot = s
+			return kept, nil
+		}
+		s.Close() // it lacks a new partition
+		if err := mgr.router.AwaitLayout(ctx, layout); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// StatementSnapshot takes a snapshot of all partitions for one statement, which must release it.
+func (mgr *Manager) StatementSnapshot(ctx context.Context) (*Snapshot, error) {
+	s, err := mgr.newSharedSnapshot(ctx)
+	if err == nil {
+		s.PerStatement = true
+		s.users.Add(1)
+	}
+	return s, err
+}
+
+// HomeSnapshot is like StatementSnapshot, for the presumed partition of one placement group.
+func (mgr *Manager) HomeSnapshot(ctx context.Context, home object.PartitionID) (_ *Snapshot, err error) {
+	s := &Snapshot{Partitions: []object.PartitionID{home}, PerStatement: true, HomeOnly: true}
+	if s.Snapshot, err = mgr.router.Snapshot(ctx, s.Partitions); err != nil {
+		return nil, err
+	}
+	s.KeepAlive(mgr.cfg.SnapshotAge)
+	s.users.Add(1)
+	return s, nil
+}

@@ -1,0 +1,213 @@
+package monitor
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/replication"
+	"github.com/ssmr/ssmr/partitions"
+	"github.com/ssmr/ssmr/planner/status"
+	"github.com/ssmr/ssmr/plugins/placement"
+	"github.com/ssmr/ssmr/server/formation"
+	"github.com/ssmr/ssmr/server/rpc"
+)
+
+const (
+	// maxLoadAge is the age at which the load statistics for placement policies are refreshed.
+	maxLoadAge = 2 * time.Second
+	// loadRefreshWait limits how long a statement waits for fresh load statistics.
+	loadRefreshWait = 100 * time.Millisecond
+)
+
+// Dependencies are the parts of a node that a Monitor uses.
+type Dependencies struct {
+	Peers        *rpc.Peers
+	Host         *replication.Host
+	View         View
+	Catalog      Catalog
+	Oracle       Oracle
+	Partitions   Partitions
+	Introducer   Introducer
+	Replacements Replacements
+	Started      time.Time // of this node
+}
+
+// View looks up partitions in the node's catalog. See clusterview.View.
+type View interface {
+	Cluster() *catalog.Cluster
+	PartitionIDs() []object.PartitionID
+	RaftGroupOf(object.PartitionID) (object.RaftGroupID, bool)
+}
+
+// Catalog provides the catalog and the directory. See oracle.Cache.
+type Catalog interface {
+	Catalog() *catalog.Snapshot
+	CacheStats() catalog.CacheStats
+	Moves(context.Context) ([]catalog.Move, error)
+	Locate(context.Context, []object.ID) ([]catalog.LocationInfo, error)
+	Places(context.Context, []object.ID) ([]catalog.PlacementEvent, error)
+}
+
+// Oracle calls a method on the oracle's leader. See oracle.Client.
+type Oracle interface {
+	Call(ctx context.Context, method uint16, req []byte) ([]byte, error)
+}
+
+// Partitions asks the leaders of partitions. See partitions.Client.
+type Partitions interface {
+	Status(context.Context, object.PartitionID) (partitions.Status, error)
+	Transactions(context.Context, []object.PartitionID) []partitions.Transaction
+	Locks(context.Context, []object.PartitionID) []partitions.Lock
+	PlacementGroupSizes(context.Context, object.PartitionID, []object.ID) ([]*partitions.Size, error)
+}
+
+// Introducer asks a peer to describe itself. See formation.Formation.
+type Introducer interface {
+	IntroduceTo(context.Context, object.NodeID) (formation.Introduction, error)
+}
+
+// Replacements knows the progress of replaced nodes. See formation.Replacer.
+type Replacements interface {
+	IsRebuilding(context.Context, *catalog.Cluster) bool
+}
+
+// Monitor implements status.Source. It is safe for concurrent use.
+type Monitor struct {
+	Replacements
+	deps Dependencies
+
+	ctx     context.Context
+	stop    context.CancelFunc
+	running sync.WaitGroup
+
+	mu         sync.Mutex // guards the fields below
+	load       []placement.Partition
+	loadTaken  time.Time
+	refreshing chan struct{} // closed when the running refresh ends; nil if there is none
+}
+
+// New returns the monitor of a node.
+func New(deps Dependencies) *Monitor {
+	m := &Monitor{Replacements: deps.Replacements, deps: deps}
+	m.ctx, m.stop = context.WithCancel(context.Background())
+	return m
+}
+
+// Close waits for the monitor's background work.
+func (m *Monitor) Close() error {
+	m.stop()
+	m.running.Wait()
+	return nil
+}
+
+// Self returns the name of this node.
+func (m *Monitor) Self() object.NodeID { return m.deps.Peers.Self() }
+
+// CacheStats returns the statistics of this node's location cache.
+func (m *Monitor) CacheStats() catalog.CacheStats { return m.deps.Catalog.CacheStats() }
+
+// Moves returns the moves that the oracle has on record.
+func (m *Monitor) Moves(ctx context.Context) ([]catalog.Move, error) {
+	return m.deps.Catalog.Moves(ctx)
+}
+
+// partitionStatuses requests the status of each partition in all from its leader. An element is nil if the leader does
+// not respond.
+func (m *Monitor) partitionStatuses(ctx context.Context, all []catalog.Partition) []*partitions.Status {
+	out := make([]*partitions.Status, len(all))
+	ctx, cancel := context.WithTimeout(ctx, rpc.QueryTimeout)
+	defer cancel()
+	var calls sync.WaitGroup
+	for i, p := range all {
+		calls.Go(func() {
+			if s, err := m.deps.Partitions.Status(ctx, p.ID); err == nil {
+				out[i] = &s
+			}
+		})
+	}
+	calls.Wait()
+	return out
+}
+
+// Partitions returns the status of every partition.
+func (m *Monitor) Partitions(ctx context.Context) ([]status.Partition, error) {
+	all := m.deps.Catalog.Catalog().Partitions
+	statuses := m.partitionStatuses(ctx, all)
+	out := make([]status.Partition, len(all))
+	for i, p := range all {
+		out[i] = status.Partition{Partition: p.ID}
+		if s := statuses[i]; s != nil {
+			out[i].Known, out[i].Leader, out[i].Applied = true, s.Leader, s.Applied
+			out[i].Size, out[i].CommandsPerSecond, out[i].Unbuilt = status.Size(s.Size), s.CommandsPerSecond, s.UnbuiltIndexes
+			out[i].TableObjects = make(map[object.TableID]int64, len(s.Tables))
+			for id, size := range s.Tables {
+				out[i].TableObjects[id] = size.Objects
+			}
+		}
+	}
+	return out, nil
+}
+
+// TableSizes returns the size of each table, summed over all partitions. It returns nil if a partition does not
+// respond.
+func (m *Monitor) TableSizes(ctx context.Context) (map[object.TableID]status.Size, error) {
+	out := make(map[object.TableID]status.Size)
+	for id := range m.deps.Catalog.Catalog().Tables.Keys() {
+		out[id] = status.Size{}
+	}
+	for _, s := range m.partitionStatuses(ctx, m.deps.Catalog.Catalog().Partitions) {
+		if s == nil {
+			return nil, nil // a partial sum would be misleading
+		}
+		for id, size := range s.Tables {
+			if sum, ok := out[id]; ok {
+				out[id] = status.Size{Objects: sum.Objects + size.Objects, Bytes: sum.Bytes + size.Bytes}
+			}
+		}
+	}
+	return out, nil
+}
+
+// PartitionLoad returns the size and load of each partition, ordered by ID, for placement policies. Stale
+// statistics are refreshed in the background. If they are very stale, as after an idle period, the caller waits
+// briefly for the refresh.
+func (m *Monitor) PartitionLoad() []placement.Partition {
+	m.mu.Lock()
+	age := time.Since(m.loadTaken)
+	if m.refreshing == nil && age > maxLoadAge && m.ctx.Err() == nil {
+		m.refreshing = make(chan struct{})
+		m.running.Go(m.refreshLoad)
+	}
+	refreshing := m.refreshing
+	m.mu.Unlock()
+	if refreshing != nil && age > 2*maxLoadAge {
+		select {
+		case <-refreshing:
+		case <-time.After(loadRefreshWait):
+		}
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.load
+}
+
+func (m *Monitor) refreshLoad() {
+	all := m.deps.Catalog.Catalog().Partitions
+	statuses := m.partitionStatuses(m.ctx, all)
+	load := make([]placement.Partition, len(all))
+	for i, p := range all {
+		load[i] = placement.Partition{ID: uint32(p.ID)}
+		if s := statuses[i]; s != nil {
+			load[i].Objects, load[i].Bytes, load[i].CommandsPerSecond = s.Size.Objects, s.Size.Bytes, s.CommandsPerSecond
+			load[i].Leader = string(s.Leader)
+		}
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.load, m.loadTaken = load, time.Now()
+	close(m.refreshing)
+	m.refreshing = nil
+}

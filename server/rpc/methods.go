@@ -1,0 +1,32 @@
+package rpc
+
+// Method numbers are part of the wire format, so never change them.
+const (
+	MethodIntroduce      uint16 = 0x0301 // exchanges introductions
+	MethodChecksums      uint16 = 0x0302 // asks the leader of a state machine to compare its replicas
+	MethodPolicies       uint16 = 0x0303 // requests the status of a node's placement policies
+	MethodCounters       uint16 = 0x0304 // requests a node's counters
+	MethodAlive          uint16 = 0x0305 // a ping, which a node answers with its epoch once it serves clients
+	MethodProblems       uint16 = 0x0306 // requests the replica problems that a node knows of
+	MethodMembers        uint16 = 0x0307 // requests the members of the Raft groups that a node leads
+	MethodReplace        uint16 = 0x0308 // starts replacing a lost node, or reports the progress
+	MethodActivity       uint16 = 0x0309 // requests the activity of a node's sessions
+	MethodSignal         uint16 = 0x030a // cancels a session's statement or terminates the session
+	MethodGroupTraffic   uint16 = 0x030b // requests the placement groups that a node's clients use most
+	MethodClaimTables    uint16 = 0x030c // announces that a transaction is about to run DDL on some tables
+	MethodTableLocks     uint16 = 0x030d // requests a node's table locks
+	MethodHistory        uint16 = 0x030e // exchanges positions in the histories of two data directories
+	MethodWorkload       uint16 = 0x0320 // requests the totals of a node's statements
+	MethodJoin           uint16 = 0x0330 // asks a member to add the caller to the cluster
+	MethodLedGroups      uint16 = 0x0340 // the allocator's probe, which a node answers with an allocator.Report
+	MethodAllocatorSteps uint16 = 0x0341 // asks the oracle's leader for the rows of ssmr.allocator
+	MethodLeadership     uint16 = 0x034c // requests the Raft groups that a node leads
+)
+
+// These methods need format version 8.
+const (
+	MethodSampleSize   uint16 = 0x0360 // requests the size of a node's samples of the workload
+	MethodSamplePage   uint16 = 0x0361 // requests a page of those samples
+	MethodResetSamples uint16 = 0x0362 // discards them
+	MethodRebalancing  uint16 = 0x0364 // requests the rows of ssmr.rebalancing
+)

@@ -1,0 +1,103 @@
+package sessions
+
+import (
+	"context"
+	"time"
+
+	"github.com/ssmr/ssmr/internal/lib/backoff"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/pgwire"
+	"github.com/ssmr/ssmr/planner/pgcatalog"
+	"github.com/ssmr/ssmr/server/membership"
+	"github.com/ssmr/ssmr/server/rpc"
+)
+
+// Signal is the request of rpc.MethodSignal. End terminates the session instead of canceling its statement.
+type Signal struct {
+	PID uint32 `json:"pid"`
+	End bool   `json:"end"`
+	// Key is the secret key of a client's cancel request. It is nil if the sender has checked the privileges.
+	Key *uint32 `json:"key,omitempty"`
+}
+
+// Cluster implements planner.ClusterSessions, which provides access to the sessions of all nodes.
+type Cluster struct {
+	Port  *Port
+	Peers *rpc.Peers
+}
+
+// Serve starts answering other nodes. activity lists this node's sessions.
+func (c Cluster) Serve(activity func() []pgcatalog.Activity) {
+	rpc.Provide(c.Peers, rpc.MethodActivity, activity)
+	rpc.Serve(c.Peers, rpc.MethodSignal, func(_ context.Context, s Signal) (bool, error) { return c.Port.signal(s), nil })
+}
+
+// Activity returns the activity of the sessions on all nodes.
+func (c Cluster) Activity(ctx context.Context) ([]pgcatalog.Activity, error) {
+	return rpc.Gather[pgcatalog.Activity](ctx, c.Peers, rpc.MethodActivity, nil)
+}
+
+// Signal cancels the statement of a session on any node, or terminates the session if end is true. It reports
+// whether the session exists.
+func (c Cluster) Signal(ctx context.Context, pid uint32, end bool) (exists bool, err error) {
+	return c.send(ctx, Signal{PID: pid, End: end})
+}
+
+func (c Cluster) send(ctx context.Context, s Signal) (exists bool, err error) {
+	node := membership.MemberWithNumber(c.Peers.Members.Record(), pgwire.NodeOfPID(s.PID))
+	if node == nil {
+		return false, nil
+	} else if node.Name == c.Peers.Self() {
+		return c.Port.signal(s), nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, rpc.QueryTimeout)
+	defer cancel()
+	return rpc.Call[bool](ctx, c.Peers, node.Name, rpc.MethodSignal, s)
+}
+
+// forwardCancel passes a client's cancel request to the session's node.
+func (p *Port) forwardCancel(ctx context.Context, pid, key uint32) {
+	if b := p.backend.Load(); b != nil {
+		_, _ = Cluster{p, b.Peers}.send(ctx, Signal{PID: pid, Key: &key})
+	}
+}
+
+func (p *Port) signal(s Signal) (exists bool) {
+	if s.Key != nil {
+		p.CancelWithKey(s.PID, *s.Key)
+		return false // the client gets no answer
+	}
+	if s.End {
+		return p.Terminate(s.PID, nil)
+	}
+	return p.Cancel(s.PID)
+}
+
+const (
+	// sweepInterval is the interval between searches for orphaned temporary tables.
+	sweepInterval      = time.Minute
+	sweepRetryInterval = time.Second
+)
+
+// Planner drops the temporary tables of ended sessions. See planner.Backend.
+type Planner interface {
+	DropTemporary(ctx context.Context, own func(pid uint32) bool) error
+}
+
+// SweepTemporaryTables periodically drops the temporary tables that the sessions of node self have left behind,
+// including those from before the last restart, and those of removed nodes. Dropping them requires other nodes, so a
+// failed sweep is retried soon. It returns when ctx ends.
+func SweepTemporaryTables(ctx context.Context, self object.NodeID, cache Catalog, planner Planner) {
+	own := func(pid uint32) bool {
+		// A catalog that has a session's temporary tables also has the session's node.
+		node := membership.MemberWithNumber(&cache.Catalog().Cluster, pgwire.NodeOfPID(pid))
+		return node == nil || node.Name == self
+	}
+	for ctx.Err() == nil {
+		pause := sweepInterval
+		if planner.DropTemporary(ctx, own) != nil {
+			pause = sweepRetryInterval
+		}
+		backoff.Sleep(ctx, pause)
+	}
+}

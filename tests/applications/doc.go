@@ -1,6 +1,0 @@
-// Package applications tests that third-party applications written for PostgreSQL run unmodified on ssmr. Each
-// application creates its tables and is then exercised for a while, on a single node and on a three-node cluster
-// that loses a node during the test. Applications that are not installed are skipped; .ci/run installs them.
-//
-// Of Kea, Icinga and Zabbix, only the schemas are tested: they are loaded, dumped, restored and compared with PostgreSQL.
-package applications

@@ -1,0 +1,3 @@
+// Package consistency tests clusters of server processes under load and failures, and checks the results that clients
+// observed.
+package consistency

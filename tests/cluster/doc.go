@@ -1,3 +1,0 @@
-// Package cluster tests clusters of server processes under load and failures, and checks the results that clients
-// observed.
-package cluster

@@ -1,0 +1,160 @@
+//go:build cluster
+
+package placement
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/ssmr/ssmr/tests/lib/harness"
+)
+
+// TestAlterPlacementGroup changes static placement groups to a policy that needs directory entries, and back, while
+// clients write. No row may be rewritten, moved, lost or reported as missing.
+func TestAlterPlacementGroup(t *testing.T) {
+	node := harness.Start(t, 1, "--raft-groups", "4").Nodes[0]
+	conn := harness.Connect(t, node)
+	run := func(script string) {
+		t.Helper()
+		if err := Apply(t.Context(), conn, script); err != nil {
+			t.Fatal(err)
+		}
+	}
+	want := func(sql, want string) {
+		t.Helper()
+		var got string
+		if err := conn.QueryRow(t.Context(), "SELECT ("+sql+")::text").Scan(&got); err != nil || got != want {
+			t.Errorf("%s: got %q, %v; want %q", sql, got, err, want)
+		}
+	}
+	wantError := func(sql, code string) {
+		t.Helper()
+		if _, err := conn.Exec(t.Context(), sql); harness.SQLState(err) != code {
+			t.Errorf("%s: %v, want %s", sql, err, code)
+		}
+	}
+	const shared = "'placement.group_name' = 'rooms'"
+	run(`CREATE TABLE room (id int PRIMARY KEY) WITH ('placement.group' = 'id', ` + shared + `);
+		CREATE TABLE post (room int, id int, slug text, PRIMARY KEY (room, id), UNIQUE (room, slug)) WITH ('placement.group' = 'room', ` + shared + `);
+		CREATE TABLE link (id serial PRIMARY KEY, room int REFERENCES room, slug text, FOREIGN KEY (room, slug) REFERENCES post (room, slug));
+		CREATE TABLE topic (id int PRIMARY KEY, room int NOT NULL REFERENCES room) WITH ('placement.follow' = 'topic_room_fkey');
+		INSERT INTO room SELECT generate_series(1, 5000);
+		INSERT INTO topic VALUES (1, 1), (2, 4000);
+		INSERT INTO post SELECT g, 0, 'first' FROM generate_series(1, 5100) g;
+		MOVE GROUP rooms WHERE id <= 20 TO PARTITION 2;
+		CREATE TABLE before AS SELECT room, _partition AS p FROM post`)
+
+	var clients sync.WaitGroup
+	var stop atomic.Bool
+	var posts atomic.Int64
+	for n, level := range []string{"read committed", "serializable"} {
+		client := harness.Connect(t, node)
+		harness.MustExec(t, client, "SET default_transaction_isolation = '"+level+"'")
+		clients.Go(func() {
+			for i := 1; !stop.Load(); i++ {
+				for _, sql := range []string{
+					fmt.Sprintf("INSERT INTO link (room, slug) VALUES (%d, 'first')", 1+i*37%5000),
+					fmt.Sprintf("INSERT INTO post VALUES (%d, %d, 'new %[2]d')", 1+i*401%6000, 2*i+n), // some rooms are new
+				} {
+					if _, err := client.Exec(t.Context(), sql); err != nil {
+						t.Errorf("%s: %v", sql, err)
+						return
+					}
+				}
+				posts.Add(1)
+			}
+		})
+	}
+	linker := harness.Connect(t, node) // it does not wait, so it also checks foreign keys while the entries are being created
+	harness.MustExec(t, linker, "SET lock_timeout = '2ms'")
+	clients.Go(func() {
+		for i := 1; !stop.Load(); i++ {
+			if _, err := linker.Exec(t.Context(), "INSERT INTO link (room, slug) VALUES ($1, 'first')", 1+i*41%5000); err != nil && harness.SQLState(err) != "55P03" {
+				t.Errorf("foreign key check: %v", err)
+				return
+			}
+		}
+	})
+	defer clients.Wait()
+	defer stop.Store(true)
+	if _, err := conn.Exec(t.Context(), "ALTER TABLE post SET (placement = 'least_loaded')"); !strings.Contains(hintOf(err), "ALTER PLACEMENT GROUP rooms") {
+		t.Errorf("changing one of the tables: %v", err)
+	}
+	run("ALTER PLACEMENT GROUP rooms SET (placement = 'least_loaded', move_limit = 7)")
+	stop.Store(true)
+	clients.Wait()
+
+	check := func(policy string) {
+		t.Helper()
+		want("SELECT string_agg(DISTINCT placement, ',') FROM ssmr.tables WHERE name IN ('room', 'post', 'topic')", policy)
+		want("SELECT count(*) FROM topic t JOIN room r ON r.id = t.room AND r._partition = t._partition WHERE t.id IN (1, 2)", "2")
+		want("SELECT count(*) FROM post", fmt.Sprint(5100+posts.Load()))
+		want("SELECT count(*) FROM post WHERE id = 0 AND room IN (SELECT generate_series(1, 5100))", "5100")
+		want("SELECT count(*) FROM (SELECT room FROM post GROUP BY room HAVING min(_partition) <> max(_partition)) split", "0")
+		for _, room := range []int{1, 4000, 5050} {
+			want(fmt.Sprintf("SELECT slug FROM post WHERE room = %d AND id = 0", room), "first")
+			wantError(fmt.Sprintf("INSERT INTO post VALUES (%d, -1, 'first')", room), "23505")
+			share, err := SinglePartitionShare(t.Context(), conn, func() error {
+				return Run(t.Context(), conn, []string{fmt.Sprintf("SELECT * FROM post WHERE room = %d", room)})
+			})
+			if err != nil || share != 100 {
+				t.Errorf("the search of room %d asks several partitions: %v", room, err)
+			}
+		}
+	}
+	check("least_loaded")
+	want("SELECT count(*) FROM post JOIN before USING (room) WHERE post._partition <> p", "0")
+	if history := rowsOf(t, conn, "SHOW PLACEMENT HISTORY FOR room WHERE id = 1"); !strings.Contains(history, "true") {
+		t.Errorf("the pin was lost: %s", history)
+	}
+
+	run("MOVE GROUP rooms WHERE id BETWEEN 3990 AND 4010 TO PARTITION 3 NO PIN; ALTER PLACEMENT GROUP rooms RESET (placement, move_limit)")
+	check("hash")
+	node.Kill()
+	node.Start()
+	node.WaitReady(time.Minute)
+	conn = harness.Connect(t, node)
+	run(`MOVE GROUP rooms WHERE id BETWEEN 3990 AND 4010 TO POLICY;
+		CREATE TABLE member (room int PRIMARY KEY) WITH ('placement.group' = 'room', ` + shared + `);
+		INSERT INTO member VALUES (1), (4000)`)
+	check("hash")
+	want("SELECT count(*) FROM post JOIN before USING (room) WHERE post._partition <> p", "0")
+	want("SELECT count(*) FROM member JOIN before USING (room) WHERE member._partition = p", "2")
+
+	run("ALTER TABLE post RENAME slug TO name; ALTER TABLE room RENAME id TO number")
+	for options, code := range map[string]string{
+		"placement = 'nope'": "42704", "placement = 'replicated'": "22023", "'placement.group' = 'id'": "22023", "fillfactor = 10": "22023",
+		"placement = 'list', 'list.column' = 'name', 'list.map' = 'a:1'": "22023", "require_column = 'name'": "0A000",
+	} {
+		wantError("ALTER PLACEMENT GROUP rooms SET ("+options+")", code)
+	}
+	wantError("ALTER PLACEMENT GROUP post SET (move_limit = 1)", "42704")
+	wantError("BEGIN; ALTER PLACEMENT GROUP rooms SET (move_limit = 1)", "25001")
+	run("ROLLBACK; CREATE ROLE other; ALTER TABLE room OWNER TO other; SET ROLE other")
+	wantError("ALTER PLACEMENT GROUP rooms SET (move_limit = 1)", "42501")
+}
+
+func rowsOf(t *testing.T, conn *pgx.Conn, sql string) string {
+	t.Helper()
+	rows, _ := conn.Query(t.Context(), sql)
+	values, err := pgx.CollectRows(rows, func(r pgx.CollectableRow) ([]any, error) { return r.Values() })
+	if err != nil {
+		t.Fatalf("%s: %v", sql, err)
+	}
+	return fmt.Sprint(values)
+}
+
+func hintOf(err error) string {
+	if e, ok := errors.AsType[*pgconn.PgError](err); ok {
+		return e.Hint
+	}
+	return ""
+}

@@ -1,0 +1,22 @@
+package main
+
+// allowedSkips maps the tests that may be skipped in CI, as "directory test", to the reason.
+var allowedSkips = map[string]string{
+	"server/ssmr-server TestGOMAXPROCSRisesDuringDiskWrites":          "the temporary directory may be in memory",
+	"tests/cluster/operations TestWellBehavedClientProcess":           "it is the child process of other tests",
+	"tests/fault TestCheckersFindPlantedBugs":                         "make nightly runs it",
+	"tests/fault TestCombinationsFindPlantedBugs/blocked-start":       "make nightly runs it",
+	"tests/fault TestCombinationsFindPlantedBugs/unnoticed-lock-loss": "make nightly runs it",
+	"tests/fault TestCombinationsFindPlantedBugs/ignored-stall":       "make nightly runs it",
+}
+
+// slowest lists the packages that start first, so that none of them is left to run alone at the end.
+var slowest = []string{
+	"tests/fault", "tests/cluster/scaleout", "tests/cluster/operations", "tests/cluster/consistency",
+	"tests/sql/pgcompare", "tests/sql/drivers", "tests/docexamples", "tests/sql/applications",
+	"tests/sql/execution", "partitions",
+}
+
+// mostlySequential lists the packages whose tests mostly compute in one goroutine or session, which the race detector
+// makes about ten times slower. Of these, -concurrent selects only the test files that start goroutines.
+var mostlySequential = []string{"internal/storage", "partitions/state", "planner", "planner/execute", "tests/sql/execution"}

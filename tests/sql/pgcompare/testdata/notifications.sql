@@ -1,0 +1,24 @@
+-- What LISTEN and NOTIFY accept. What comes of it, tests/sql/protocol tells.
+LISTEN a;
+LISTEN "B b";
+LISTEN a;
+SELECT * FROM pg_listening_channels() ORDER BY 1;
+UNLISTEN a;
+SELECT pg_listening_channels();
+BEGIN;
+LISTEN c;
+SELECT count(*) FROM pg_listening_channels();
+ROLLBACK;
+UNLISTEN *;
+SELECT count(*) FROM pg_listening_channels();
+NOTIFY nobody;
+NOTIFY nobody, 'payload';
+SELECT pg_notify('nobody', 'x'), pg_notify('nobody', NULL);
+SELECT pg_notify('', 'x');
+SELECT pg_notify(NULL, 'x');
+SELECT pg_notify(repeat('c', 64), 'x');
+SELECT pg_notify('nobody', repeat('x', 7999)) IS NULL;
+SELECT pg_notify('nobody', repeat('x', 8000));
+SELECT pg_notification_queue_usage();
+NOTIFY 1;
+LISTEN;
