@@ -8,6 +8,7 @@ import (
 	"crypto/rand"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -18,6 +19,7 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/record"
 	"github.com/jackc/pgx/v5"
 
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
@@ -77,7 +79,7 @@ func (c *regionCluster) fails(code, sql string) {
 	}
 }
 
-// regionMarkers maps the description of a value to the value. Each is random, so compression leaves its first
+// regionMarkers maps the description of a value to the value. Each is random, so compression leaves most of its first
 // occurrence in a block intact.
 type regionMarkers map[string]string
 
@@ -86,11 +88,45 @@ func (m regionMarkers) add(what string) string {
 	return m[what]
 }
 
+// search adds the markers in data to found. Half of a marker suffices, because the header of a block in a write-ahead
+// log can divide it. The characters at its ends are ignored, because compression can merge them into an adjacent copy.
 func (m regionMarkers) search(data []byte, found map[string]bool) {
 	for what, marker := range m {
-		if bytes.Contains(data, []byte(marker)) {
+		inner := []byte(marker[2 : len(marker)-2])
+		if half := len(inner) / 2; bytes.Contains(data, inner[:half]) || bytes.Contains(data, inner[half:]) {
 			found[what] = true
 		}
+	}
+}
+
+// awaitInFiles waits until a node's files have all markers.
+func (m regionMarkers) awaitInFiles(t *testing.T, n *harness.Node) {
+	t.Helper()
+	poll.NoError(t, n.Name+" has all rows", func() error {
+		found := m.inFiles(n)
+		if missing := slices.DeleteFunc(slices.Sorted(maps.Keys(m)), func(what string) bool { return found[what] }); len(missing) > 0 {
+			return fmt.Errorf("its files lack %q", missing)
+		}
+		return nil
+	})
+}
+
+// TestMarkersAreFoundAcrossLogBlocks checks the search itself, on a write-ahead log with many blocks.
+func TestMarkersAreFoundAcrossLogBlocks(t *testing.T) {
+	markers, found := regionMarkers{}, make(map[string]bool)
+	var entry, log bytes.Buffer
+	for i := range 5000 {
+		entry.WriteString(markers.add(fmt.Sprint(i)))
+	}
+	w := record.NewWriter(&log)
+	if _, err := w.WriteRecord(entry.Bytes()); err != nil {
+		t.Fatal(err)
+	}
+	if err := w.Close(); err != nil {
+		t.Fatal(err)
+	}
+	if markers.search(log.Bytes(), found); len(found) != len(markers) {
+		t.Errorf("found %d of %d markers", len(found), len(markers))
 	}
 }
 
@@ -250,7 +286,7 @@ func TestRowsStayInTheirRegion(t *testing.T) {
 	}
 
 	for _, n := range c.nodes["eu"] { // a follower may lag
-		poll.Until(t, n.Name+" has all rows", func() bool { return len(eu.inFiles(n)) == len(eu) })
+		eu.awaitInFiles(t, n)
 	}
 	for _, n := range c.Nodes {
 		n.Terminate()
@@ -318,9 +354,7 @@ func TestReplicasTakeNoRowsAlong(t *testing.T) {
 	poll.Until(t, "the repair is blocked", func() bool {
 		return c.value("SELECT count(*) FROM ssmr.allocator WHERE detail LIKE '%add a node with region=eu%'") != "0"
 	})
-	if found := eu.inFiles(c.Nodes[0]); len(found) != len(eu) {
-		t.Errorf("%s has only %v", c.Nodes[0].Name, found)
-	}
+	eu.awaitInFiles(t, c.Nodes[0])
 	for _, n := range c.nodes["us"] {
 		n.Terminate()
 		if files, stores := eu.inFiles(n), eu.inStores(t, n); len(files)+len(stores) > 0 {
@@ -340,7 +374,7 @@ func TestRowsLeaveTheirOldDisks(t *testing.T) {
 	c.assignPartitions()
 	c.exec("CREATE TABLE account (region text, tenant int, note text, PRIMARY KEY (region, tenant)) WITH (require_column = 'region')")
 	c.exec("INSERT INTO account VALUES ('us', 1, '%s'), ('us', 2, '')", eu.add("a row that changes its region"))
-	poll.Until(t, "region us has the rows", func() bool { return len(eu.inFiles(c.nodes["us"][0])) == len(eu) })
+	eu.awaitInFiles(t, c.nodes["us"][0])
 	c.exec("ALTER TABLE patient SET (require = 'region=eu')")
 	c.exec("UPDATE account SET region = 'eu' WHERE region = 'us' AND tenant = 1")
 	for _, n := range c.nodes["us"] {
@@ -357,7 +391,7 @@ func TestRowsLeaveTheirOldDisks(t *testing.T) {
 		t.Errorf("the restored tables have a product of %s rows", got)
 	}
 	for i, n := range c.nodes["us"] {
-		poll.Until(t, c.nodes["eu"][i].Name+" has the restored rows", func() bool { return len(eu.inFiles(c.nodes["eu"][i])) == len(eu) })
+		eu.awaitInFiles(t, c.nodes["eu"][i])
 		if found := eu.inFiles(n); len(found) > 0 {
 			t.Errorf("after the restore, %s has %v", n.Name, found)
 		}
