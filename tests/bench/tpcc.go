@@ -35,7 +35,7 @@ type tpccRun struct {
 // tpcc compares TPC-C transactions on the baseline and on ssmr with two placements: one placement group per
 // warehouse, and hash. With several Raft groups, it also compares the two placements with each warehouse's
 // terminals connected to the node that leads the warehouse. If asFunction is true, the terminals execute only
-// New-Order, as one call of a function.
+// New-Order, as one call of a function. Two versions of ssmr are compared only with placement groups.
 func (c *comparison) tpcc(asFunction bool) {
 	next, workload, database := (*tpcc.Terminal).Next, "TPC-C's five transactions", "hashed"
 	if asFunction {
@@ -46,12 +46,16 @@ func (c *comparison) tpcc(asFunction bool) {
 	grouped := tpccRun{system: c.systems[1], data: tpcc.Data{Warehouses: tpccWarehouses, Grouped: true}, next: next}
 	hashed := tpccRun{system: c.systems[1], data: hash, next: next}
 	grouped.name, hashed.name, hashed.database = "ssmr grouped", "ssmr hash", database
-	other.data.Grouped = c.o.against != ""
-	c.once(grouped, func(ctx context.Context, conn *pgx.Conn) error {
-		_, err := conn.Exec(ctx, "CREATE DATABASE "+hashed.database)
-		return err
-	})
 	runs := []tpccRun{grouped, hashed, other}
+	if c.o.against != "" { // a second database would give only one of the two versions more data to cache and compact
+		other.data.Grouped = true
+		runs = []tpccRun{grouped, other}
+	} else {
+		c.once(grouped, func(ctx context.Context, conn *pgx.Conn) error {
+			_, err := conn.Exec(ctx, "CREATE DATABASE "+hashed.database)
+			return err
+		})
+	}
 	for _, r := range runs {
 		c.once(r, r.data.Load)
 		if asFunction {
@@ -63,12 +67,12 @@ func (c *comparison) tpcc(asFunction bool) {
 	fmt.Printf("%-14s %8s %10s %12s %10s %10s %10s  %s\n", "system", "clients", "tps", "grouped/this", "ms", "CPU ms", "retries", "ms by transaction")
 	for _, n := range c.o.clients {
 		if n >= manyClients && c.pooled.host != "" {
-			c.measureAlternately(n, grouped, hashed, other, tpccRun{system: c.pooled, data: hash, next: next})
+			c.measureAlternately(n, append(runs, tpccRun{system: c.pooled, data: hash, next: next})...)
 		} else {
 			c.measureAlternately(n, runs...)
 		}
 	}
-	if c.o.groups > 1 {
+	if c.o.groups > 1 && c.o.against == "" {
 		fmt.Println("# each warehouse's terminals connect to the node that leads its placement group")
 		c.once(grouped, grouped.assignNodes)
 		hashed.warehouseHosts = grouped.warehouseHosts
