@@ -52,6 +52,7 @@ func TestFormats(t *testing.T) {
 	})
 	g.Constants("flags of an execute request", formattest.Names{"conclusive": resentFlag, "assign": assignFlag})
 	g.Constants("flags of a partition method", formattest.Names{"report waits": reportWaitsFlag})
+	g.Constants("flags of a partition method of version 11", formattest.Names{"session": sessionFlag})
 	formattest.JSON[Status](g, "partition status")
 	formattest.JSON[inspectResponse](g, "transactions and locks of a partition")
 

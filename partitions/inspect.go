@@ -41,6 +41,10 @@ type Lock struct {
 	Mode        string               `json:"mode"`
 	Transaction object.TransactionID `json:"transaction"` // zero for a command outside a transaction
 	Waiting     bool                 `json:"waiting,omitempty"`
+	// Session is the process ID of a session that waits for the lock, and WaitsFor lists the transactions that block it.
+	// Both need format.WaitingSessions.
+	Session  uint32                 `json:"session,omitempty"`
+	WaitsFor []object.TransactionID `json:"waits_for,omitempty"`
 }
 
 // inspectResponse is a leader's report on its transactions and locks. Locks are sent as wireLock because object IDs
@@ -77,7 +81,7 @@ func (r *replica) inspect(now time.Time, locks bool) inspectResponse {
 	for _, l := range r.locks.List(maxListedLocks) {
 		if l.Partition == r.id {
 			out.Locks = append(out.Locks, wireLock{
-				Lock:  Lock{Partition: r.id, Mode: l.Mode.String(), Transaction: l.Owner, Waiting: l.Waiting},
+				Lock:  Lock{Partition: r.id, Mode: l.Mode.String(), Transaction: l.Owner, Waiting: l.Waiting, Session: l.Session, WaitsFor: l.WaitsFor},
 				Start: []byte(l.Span.Start), End: []byte(l.Span.End), Object: []byte(l.ID),
 			})
 		}

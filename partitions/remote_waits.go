@@ -3,6 +3,7 @@ package partitions
 import (
 	"context"
 	"encoding/binary"
+	"slices"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/object"
@@ -14,9 +15,13 @@ import (
 // duration in nanoseconds as eight big-endian bytes. The flag and the report are part of the wire format.
 const reportWaitsFlag uint16 = 0x0080
 
+// sessionFlag is set in the method number of a call whose request ends with the process ID of its session, as four
+// big-endian bytes. The leader shows the ID while the request waits for a lock. The flag needs format.WaitingSessions.
+const sessionFlag uint16 = 0x0040
+
 var reportedWaits = [...]waits.Event{waits.RowLock, waits.Move}
 
-// reportsWaits reports whether a method accepts reportWaitsFlag.
+// reportsWaits reports whether a method accepts reportWaitsFlag and sessionFlag.
 func reportsWaits(method uint16) bool {
 	switch method {
 	case methodExecute, methodSingleEntry, methodRead, methodEvaluate, methodLock:
@@ -28,13 +33,14 @@ func reportsWaits(method uint16) bool {
 // waitReportingNetwork adds reports of waits to the calls and handlers of a Network.
 type waitReportingNetwork struct{ Network }
 
-// Handle registers h, and also a variant with reportWaitsFlag if the method accepts it.
+// Handle registers h, and also the variants with flags if the method accepts them.
 func (n waitReportingNetwork) Handle(method uint16, h func(context.Context, object.NodeID, []byte) ([]byte, error)) {
-	n.Network.Handle(method, h)
 	if !reportsWaits(method) {
+		n.Network.Handle(method, h)
 		return
 	}
-	n.Network.Handle(method|reportWaitsFlag, func(ctx context.Context, from object.NodeID, req []byte) ([]byte, error) {
+	n.handleWithSession(method, h)
+	n.handleWithSession(method|reportWaitsFlag, func(ctx context.Context, from object.NodeID, req []byte) ([]byte, error) {
 		ctx, recorder := waits.Record(ctx)
 		answer, err := h(ctx, from, req)
 		if err != nil {
@@ -47,14 +53,29 @@ func (n waitReportingNetwork) Handle(method uint16, h func(context.Context, obje
 	})
 }
 
+// handleWithSession registers h with and without sessionFlag.
+func (n waitReportingNetwork) handleWithSession(method uint16, h func(context.Context, object.NodeID, []byte) ([]byte, error)) {
+	n.Network.Handle(method, h)
+	n.Network.Handle(method|sessionFlag, func(ctx context.Context, from object.NodeID, req []byte) ([]byte, error) {
+		end := len(req) - 4
+		if end < 0 {
+			return nil, errMalformed
+		}
+		return h(waits.WithSession(ctx, binary.BigEndian.Uint32(req[end:])), from, req[:end:end])
+	})
+}
+
 // Call records the call as a wait if ctx has a recorder, together with the waits that the other node reports.
 func (n waitReportingNetwork) Call(ctx context.Context, to object.NodeID, method uint16, req []byte) ([]byte, error) {
-	recorder := waits.From(ctx)
+	recorder, acceptsFlags := waits.From(ctx), reportsWaits(method)
+	if pid := waits.Session(ctx); pid != 0 && acceptsFlags {
+		method, req = method|sessionFlag, binary.BigEndian.AppendUint32(slices.Clip(req), pid)
+	}
 	if recorder == nil || to == n.Node() {
 		return n.Network.Call(ctx, to, method, req)
 	}
 	defer waits.Begin(ctx, waits.OtherNode).End()
-	if !reportsWaits(method) {
+	if !acceptsFlags {
 		return n.Network.Call(ctx, to, method, req)
 	}
 	answer, err := n.Network.Call(ctx, to, method|reportWaitsFlag, req)

@@ -42,7 +42,7 @@ func (r *replica) awaitLock(ctx context.Context, table *rowlocks.Table, q *rowlo
 	if !q.Owner.IsZero() && len(q.IDs)+len(q.Spans) > 0 && inject.Now(inject.Deadlock) {
 		return errDeadlock(nil)
 	}
-	if table.Acquire(q) {
+	if q.Session = waits.Session(ctx); table.Acquire(q) {
 		return nil
 	}
 	r.lockWaits.Add(1)

@@ -87,6 +87,11 @@ func (cl *clusterAccess) listContention() (pgcatalog.LockState, error) {
 			c.PIDs[a.Transaction] = a.PID
 		}
 	}
+	for _, l := range c.Locks {
+		if l.PID != 0 && !l.Transaction.IsZero() {
+			c.PIDs[l.Transaction] = l.PID
+		}
+	}
 	cl.contention = cachedLockState{cl.frame.statementTime(), c}
 	return c, nil
 }

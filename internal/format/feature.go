@@ -35,6 +35,14 @@ var (
 	RowKeyParts      = Feature{10} // the functions row_key_part and row_key_parts
 )
 
+// The features of version 11.
+var (
+	WaitingSessions   = Feature{11} // lock requests that name their session, and pg_isolation_test_session_is_blocked
+	PreciseRowLocks   = Feature{11} // writes that lock only what PostgreSQL locks
+	TableLockModes    = Feature{11} // PostgreSQL's eight modes
+	SnapshotIsolation = Feature{11} // REPEATABLE READ
+)
+
 // AllOf returns the Feature that stands for everything in a version that is known only at run time, such as a backup's.
 func AllOf(version int) Feature { return Feature{version} }
 

@@ -1,6 +1,7 @@
 package pgcatalog
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -16,6 +17,7 @@ type TableLock struct {
 	Row         bool
 	Mode        string // PostgreSQL's name for the lock mode
 	Transaction object.TransactionID
+	PID         int32 // the waiting session, or 0 if only LockState.PIDs can tell
 	Granted     bool
 }
 
@@ -23,8 +25,10 @@ type TableLock struct {
 type LockState struct {
 	Locks    []TableLock
 	WaitsFor map[object.TransactionID][]object.TransactionID
+	// SessionWaitsFor is like WaitsFor, by process ID. It includes statements that run without a transaction.
+	SessionWaitsFor map[int32][]object.TransactionID
 	// PIDs maps transactions to the process IDs of their sessions. It omits single-statement (autocommit)
-	// transactions.
+	// transactions, unless they are waiting.
 	PIDs map[object.TransactionID]int32
 }
 
@@ -58,7 +62,7 @@ func pgLocks(r *rowEmitter) {
 		} else if r.Definitions.Get(relation) == nil { // a sequence is locked under its OID
 			continue
 		}
-		if !r.tableLock(relation, l, c.PIDs[l.Transaction]) {
+		if !r.tableLock(relation, l, cmp.Or(l.PID, c.PIDs[l.Transaction])) {
 			return
 		}
 	}
@@ -107,27 +111,42 @@ func (r *rowEmitter) tableLock(relation object.OID, l TableLock, pid int32) bool
 	return r.emit()
 }
 
-// blockingPIDs implements pg_blocking_pids, which returns the sessions that block a given session.
+// blockingPIDs implements pg_blocking_pids.
 func blockingPIDs(s *Source, a []datum.Datum) (datum.Datum, error) {
-	entries, c, err := s.locks()
-	pid := int32(a[0].Int())
-	pids := advisoryBlockers(entries, pid)
-	for waiter, others := range c.WaitsFor {
-		if of, known := c.PIDs[waiter]; !known || of != pid {
-			continue
-		}
-		for _, other := range others {
-			if of, known := c.PIDs[other]; known {
-				pids = append(pids, of)
-			}
-		}
-	}
-	slices.Sort(pids)
+	pids, err := s.blockers(int32(a[0].Int()))
 	var list []datum.Datum
-	for _, pid := range slices.Compact(pids) {
+	for _, pid := range pids {
 		list = append(list, integer(pid))
 	}
 	return datum.NewArray(datum.Int4, list), err
+}
+
+// isBlockedBy implements pg_isolation_test_session_is_blocked, which reports whether one of the listed sessions blocks a
+// given session.
+func isBlockedBy(s *Source, a []datum.Datum) (datum.Datum, error) {
+	pids, err := s.blockers(int32(a[0].Int()))
+	return datum.NewBool(slices.ContainsFunc(a[1].Array().Elems, func(pid datum.Datum) bool {
+		return !pid.IsNull() && slices.Contains(pids, int32(pid.Int()))
+	})), err
+}
+
+// blockers returns the sessions that block the session pid, in ascending order.
+func (s *Source) blockers(pid int32) ([]int32, error) {
+	entries, c, err := s.locks()
+	others := slices.Clone(c.SessionWaitsFor[pid])
+	for waiter, holders := range c.WaitsFor {
+		if of, known := c.PIDs[waiter]; known && of == pid {
+			others = append(others, holders...)
+		}
+	}
+	pids := advisoryBlockers(entries, pid)
+	for _, other := range others {
+		if of, known := c.PIDs[other]; known && of != pid {
+			pids = append(pids, of)
+		}
+	}
+	slices.Sort(pids)
+	return slices.Compact(pids), err
 }
 
 // advisoryBlockers returns the sessions that hold an advisory lock that the session pid is waiting for.

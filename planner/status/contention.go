@@ -28,7 +28,7 @@ var lockNames = map[string]struct{ table, intention, row string }{
 
 // Contention returns the table and row locks for pg_locks. The caller must fill in the PIDs field.
 func Contention(ctx context.Context, in Source) (pgcatalog.LockState, error) {
-	c := pgcatalog.LockState{WaitsFor: make(map[object.TransactionID][]object.TransactionID)}
+	c := pgcatalog.LockState{WaitsFor: make(map[object.TransactionID][]object.TransactionID), SessionWaitsFor: make(map[int32][]object.TransactionID)}
 	locks, err := in.Locks(ctx)
 	if err != nil {
 		return c, err
@@ -48,6 +48,9 @@ func Contention(ctx context.Context, in Source) (pgcatalog.LockState, error) {
 					l.Granted, c.WaitsFor[l.Transaction] = false, append(c.WaitsFor[l.Transaction], user)
 				}
 			}
+		}
+		if pid := int32(l.Session); pid != 0 {
+			c.SessionWaitsFor[pid] = append(c.SessionWaitsFor[pid], l.WaitsFor...)
 		}
 		if lock, ok := tableLock(l); ok {
 			so, seen := granted[lock]
@@ -72,7 +75,7 @@ func Contention(ctx context.Context, in Source) (pgcatalog.LockState, error) {
 // lock.
 func tableLock(l Lock) (pgcatalog.TableLock, bool) {
 	names, ok := lockNames[l.Mode]
-	lock := pgcatalog.TableLock{Table: l.Table.Original(), Transaction: l.Transaction}
+	lock := pgcatalog.TableLock{Table: l.Table.Original(), Transaction: l.Transaction, PID: int32(l.Session)}
 	switch {
 	case l.Partition == 0 || l.Span == command.TableSpan(l.Table):
 		lock.Mode = names.table

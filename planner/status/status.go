@@ -126,6 +126,10 @@ type Lock struct {
 	// Transaction holds or awaits the lock. It is zero if the waiter is a command outside any transaction.
 	Transaction object.TransactionID `json:"transaction"`
 	Granted     bool                 `json:"granted"`
+	// Session is the process ID of a session that waits for the lock, and WaitsFor lists the transactions that block it.
+	// Both need format.WaitingSessions.
+	Session  uint32                 `json:"session,omitempty"`
+	WaitsFor []object.TransactionID `json:"waits_for,omitempty"`
 }
 
 // PlacementGroup is a row of ssmr.groups.

@@ -36,7 +36,7 @@ func (m *Monitor) Locks(ctx context.Context) ([]status.Lock, error) {
 	list := m.deps.Partitions.Locks(callCtx, m.deps.View.PartitionIDs())
 	out := make([]status.Lock, len(list))
 	for i, l := range list {
-		s := status.Lock{Partition: l.Partition, Span: l.Span, Mode: l.Mode, Transaction: l.Transaction, Granted: !l.Waiting}
+		s := status.Lock{Partition: l.Partition, Span: l.Span, Mode: l.Mode, Transaction: l.Transaction, Granted: !l.Waiting, Session: l.Session, WaitsFor: l.WaitsFor}
 		if l.Object != "" {
 			s.Span = command.Span{Start: l.Object}
 		}

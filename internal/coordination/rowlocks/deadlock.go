@@ -159,6 +159,9 @@ type LockInfo struct {
 	Span      command.Span // only set if ID is empty
 	Mode      command.RowLockMode
 	Waiting   bool
+	// Session and WaitsFor are set if the request waits and has named its session.
+	Session  uint32
+	WaitsFor []object.TransactionID
 }
 
 // List returns the waiting requests and the locks that transactions hold, up to limit elements in total.
@@ -172,13 +175,18 @@ func (t *Table) List(limit int) []LockInfo {
 		}
 	}
 	request := func(r *Request, waiting bool) {
+		l := LockInfo{Owner: r.Owner, Partition: r.Partition, Mode: r.Mode, Waiting: waiting}
+		if waiting && r.Session != 0 {
+			l.Session, l.WaitsFor = r.Session, t.waitsOf(r)
+		}
 		if waiting {
-			for _, id := range r.IDs {
-				add(LockInfo{Owner: r.Owner, Partition: r.Partition, ID: id, Mode: r.Mode, Waiting: true})
+			for _, l.ID = range r.IDs {
+				add(l)
 			}
 		}
-		for _, s := range r.Spans {
-			add(LockInfo{Owner: r.Owner, Partition: r.Partition, Span: s, Mode: r.Mode, Waiting: waiting})
+		l.ID = ""
+		for _, l.Span = range r.Spans {
+			add(l)
 		}
 	}
 	for _, r := range t.waiting {

@@ -86,6 +86,8 @@ type Request struct {
 	Spans []command.Span // each span must lie within the table of its Start
 	// Partition is the partition in which the locks are requested. It is used to list locks by partition.
 	Partition object.PartitionID
+	// Session is the process ID of the session that makes the request, or 0. It is used to list waiters.
+	Session uint32
 	// Grant, if not zero, identifies locks that Owner must still hold. See BeginCommit and Inherit.
 	Grant command.LockGrant
 	// Exempt is a transaction that keeps its locks when the request is passed to Seize.

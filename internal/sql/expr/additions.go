@@ -38,6 +38,7 @@ func additions() []addition {
 			90703, 90704, 90705, 90706, 90707, 90708, 90709, 90710, 90711, 90712, 90713, 90714, 90715, 90716,
 		}},
 		{feature: format.RowKeyParts, functions: []uint32{RowKeyPartOID, RowKeyPartOID + 1}},
+		{feature: format.WaitingSessions, functions: []uint32{3378}},
 	}
 	for _, f := range textfn.ASCIIFunctions() {
 		list = append(list, addition{feature: format.Collations, functions: []uint32{f.ID}})

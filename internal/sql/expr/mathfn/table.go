@@ -260,7 +260,6 @@ func Functions() []sqlfn.Def {
 		sqlfn.Define(716, "oidlt", "oid,oid", "bool", "", sqlfn.OpIntLt),
 		sqlfn.Define(185, "oidne", "oid,oid", "bool", "", sqlfn.OpIntNe),
 		sqlfn.Unsupported(2319, "pg_encoding_max_length", "int4", "int4", ""),
-		sqlfn.Unsupported(3378, "pg_isolation_test_session_is_blocked", "int4,_int4", "bool", "v"),
 		sqlfn.Unsupported(3436, "pg_promote", "bool,int4", "bool", "v"),
 		sqlfn.Unsupported(2621, "pg_reload_conf", "", "bool", "v"),
 		sqlfn.Unsupported(6008, "pg_replication_origin_session_is_setup", "", "bool", "v"),

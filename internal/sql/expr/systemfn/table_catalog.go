@@ -113,6 +113,7 @@ func catalogFunctions() []sqlfn.Def {
 		sqlfn.Define(619, "oidvectorne", "oidvector,oidvector", "bool", "", sqlfn.OpNe),
 		sqlfn.Define(1349, "oidvectortypes", "oidvector", "text", "sh", CatalogFunction("oidvectortypes")),
 		sqlfn.Define(2561, "pg_blocking_pids", "int4", "_int4", "vh", CatalogFunction("pg_blocking_pids")),
+		sqlfn.Define(3378, "pg_isolation_test_session_is_blocked", "int4,_int4", "bool", "vh", CatalogFunction("pg_isolation_test_session_is_blocked")),
 		sqlfn.Define(1264, "pg_char_to_encoding", "name", "int4", "sh", CatalogFunction("pg_char_to_encoding")),
 		sqlfn.Define(810, "pg_client_encoding", "", "name", "s", encodingName),
 		sqlfn.Define(3815, "pg_collation_is_visible", "oid", "bool", "sh", CatalogFunction("pg_collation_is_visible")),
