@@ -171,21 +171,23 @@ func (m regionMarkers) inStores(t *testing.T, n *harness.Node) map[string]bool {
 	return found
 }
 
-// writeBothRegions runs statements whose commands go to the partitions of both regions.
+// writeBothRegions runs statements whose commands go to the partitions of both regions. Each marker stays in a
+// row, because a replica that catches up by a state transfer never sees an overwritten value.
 func (c *regionCluster) writeBothRegions(eu regionMarkers) {
 	c.t.Helper()
 	c.exec("CREATE TABLE visit (region text, id int, note text, n int, PRIMARY KEY (region, id)) WITH (require_column = 'region')")
 	harness.MustExec(c.t, c.conn, "INSERT INTO visit VALUES ('eu', 1, $1, 0), ('us', 1, '', 0), ('eu', 2, '', 0) ON CONFLICT (region, id) DO UPDATE SET n = $2",
 		eu.add("a parameter of an upsert"), 1)
 	c.exec("UPDATE visit SET note = CASE region WHEN 'eu' THEN '%s' END WHERE region IN ('eu', 'us') AND id = 2 OR region = 'us' AND id = 1", eu.add("an expression over a range"))
-	c.exec("INSERT INTO visit VALUES ('eu', 3, '', 0), ('us', 3, '', 0)")
+	c.exec("INSERT INTO visit VALUES ('eu', 3, '', 0), ('us', 3, '', 0), ('eu', 4, '', 0)")
 	c.exec("UPDATE visit SET note = CASE region WHEN 'eu' THEN '%s' END WHERE region IN ('eu', 'us') AND id = 3", eu.add("an expression by key"))
-	c.exec("UPDATE visit SET note = '%s' WHERE region IN ('eu', 'us') AND id = 2", eu.add("a key that is absent in the other region"))
+	c.exec("UPDATE visit SET note = '%s' WHERE region IN ('eu', 'us') AND id = 4", eu.add("a key that is absent in the other region"))
 	c.exec(`CREATE TABLE ward (region text, id int, n int, PRIMARY KEY (region, id)) WITH ('placement.group' = 'region, id', require_column = 'region');
 		CREATE TABLE bed (id int PRIMARY KEY, region text NOT NULL, ward int NOT NULL, note text, CONSTRAINT in_ward FOREIGN KEY (region, ward) REFERENCES ward)
 		WITH ('placement.follow' = 'in_ward')`)
 	harness.MustExec(c.t, harness.Connect(c.t, c.Nodes[0]), "INSERT INTO ward VALUES ('eu', 1), ('us', 2); INSERT INTO bed VALUES (1, 'eu', 1)")
 	c.exec("BEGIN; UPDATE ward SET n = 1 WHERE region = 'us' AND id = 2; UPDATE bed SET note = '%s' WHERE id = 1; COMMIT", eu.add("a guessed placement group"))
+	c.exec("INSERT INTO visit SELECT region, 5, note, 0 FROM bed")
 	c.exec("DROP TABLE bed") // its primary key is a global index, which ssmr.residency would list
 }
 
