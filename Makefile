@@ -61,7 +61,7 @@ integration:
 	$(RUN) -tags integration
 
 postgres:
-	$(RUN) -tags integration ./internal/sql/textsearch/analyzer ./planner/bind ./planner/pgcatalog ./tests/sql/pgcompare ./tests/sql/protocol ./tests/docexamples ./tests/lib/tpch ./tests/sql/plans
+	$(RUN) -tags integration ./internal/sql/textsearch/analyzer ./planner/bind ./planner/pgcatalog ./tests/sql/pgcompare ./tests/sql/isolation ./tests/sql/protocol ./tests/docexamples ./tests/lib/tpch ./tests/sql/plans
 
 drivers applications:
 	$(RUN) -tags integration ./tests/sql/$@
@@ -107,6 +107,7 @@ nightly: soak
 	$(GO) test -count=1 -timeout 90m -tags integration ./tests/sql/pgcompare -run '^TestRandom|^TestGenerated' -v \
 		-seed 0 -queries 40000 -agreeing 2000 -writes 10000 -generated 15000
 	$(GO) test -count=1 -timeout 90m -tags integration ./tests/sql/pgcompare -all
+	$(GO) test -count=1 -timeout 60m -tags integration ./tests/sql/isolation -seed 0 -scenarios 2000
 	$(GO) test -count=1 -timeout 30m -tags integration ./tests/sql/protocol -run '^TestRandomMessages$$' -seed 0 -scripts 600
 	$(RUN) -tags integration ./tests/sql/applications -- -run '^TestApplications$$' -nodes 1
 	$(GO) test -count=1 -timeout 30m ./partitions/state -run '^Test(Model|TransactModel|Views)$$' -model.runs 50

@@ -1,0 +1,76 @@
+//go:build integration
+
+package isolation
+
+import (
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/ssmr/ssmr/tests/lib/harness"
+)
+
+var (
+	seed        = flag.Uint64("seed", 1, "seed of the scenarios; 0 picks a new one")
+	scenarios   = flag.Int("scenarios", 150, "number of scenarios for each deployment and placement")
+	maxReports  = flag.Int("reports", 5, "number of differences that end the test of a deployment and placement")
+	releaseTime = flag.Duration("release-time", 5*time.Second, "time after which ssmr must have released the locks of a transaction that has ended")
+)
+
+// deployments lists the ways to start ssmr. On a cluster, each session connects to another node.
+var deployments = []struct {
+	name  string
+	nodes int
+	flags []string
+}{
+	{"single", 1, nil},
+	{"cluster", 6, []string{"--partitions", "16", "--raft-groups", "6"}},
+}
+
+func TestInterleavingsMatchPostgres(t *testing.T) {
+	if *seed == 0 {
+		*seed = rand.Uint64()
+	}
+	t.Logf("-seed %d", *seed)
+	postgres := "postgres://postgres@" + harness.StartPostgres(t, 1) + "/postgres?sslmode=disable&deadlock_timeout=100ms&synchronous_commit=off"
+	for i, d := range deployments {
+		t.Run(d.name, func(t *testing.T) {
+			var dsns []string
+			for _, n := range harness.Start(t, d.nodes, d.flags...).Nodes {
+				dsns = append(dsns, n.DSN())
+			}
+			for j, p := range placements {
+				t.Run(p.name, func(t *testing.T) {
+					ours, theirs := newPlayer(t, dsns...), newPlayer(t, postgres)
+					ours.observe(fmt.Sprintf(schema, p.tenant, p.parent, p.children))
+					theirs.observe(fmt.Sprintf(schema, "", "", ""))
+					compare(t, &generator{Rand: rand.New(rand.NewPCG(*seed, uint64(i*len(placements)+j)))}, ours, theirs)
+				})
+			}
+		})
+	}
+}
+
+func compare(t *testing.T, g *generator, ours, theirs *player) {
+	var played, withWaits, reports int
+	for played < *scenarios && reports < *maxReports {
+		want := theirs.record(g.scenario())
+		if want == nil {
+			continue
+		}
+		if played++; slices.ContainsFunc(want, func(e event) bool { return e.resumed }) {
+			withWaits++
+		}
+		if upTo, got := ours.replay(want); upTo != nil {
+			t.Errorf("PostgreSQL:\n%sssmr's last outcome: %s", upTo, got)
+			reports++
+		}
+	}
+	t.Logf("%d scenarios, %d with waits", played, withWaits)
+	if reports == 0 && withWaits < played/10 {
+		t.Error("too few scenarios have a wait")
+	}
+}
