@@ -109,9 +109,15 @@ func (e *accessEstimator) keys(a *plan.Access, x *catalog.Index) (total float64)
 	e, distinct := e.forAlternatives(len(a.Alternatives)), e.expressionKeyValues(x)
 	for i := range a.Alternatives {
 		alt := &a.Alternatives[i]
-		found := e.rows * keyCount(alt)
+		count := keyCount(alt)
+		if e.planner.BatchedLookups {
+			if count = 1; i > 0 {
+				break
+			}
+		}
+		found := e.rows * count
 		if len(alt.Prefix) >= unique && !slices.ContainsFunc(alt.Prefix, func(v plan.KeyValues) bool { return v.Null }) {
-			total += keyCount(alt)
+			total += count
 			continue
 		}
 		for n := range alt.Prefix {

@@ -1,11 +1,8 @@
 package main
 
 import (
-	"context"
 	"fmt"
 	"time"
-
-	"github.com/jackc/pgx/v5/pgconn"
 )
 
 // ginRows is the number of rows among which a lookup finds one.
@@ -37,32 +34,13 @@ var ginLookups = []struct{ name, condition string }{
 // is a warm-up.
 func runGIN(r *reporter, o options) {
 	const lookups = 500
-	o.nodes = 1
-	systems := []system{startPostgres(r, o), startCluster(r, o, o.against)}
-	conns := make([]*pgconn.PgConn, len(systems))
-	run := func(i int, sql string) time.Duration {
-		took, err := timeQuery(conns[i], sql, queryTimeout)
-		if err != nil {
-			r.Fatalf("%s: %s: %v", systems[i].name, sql, err)
-		}
-		return took
-	}
-	for i, s := range systems {
-		var err error
-		if conns[i], err = pgconn.Connect(context.Background(), s.dsn()); err != nil {
-			r.Fatalf("%s: %v", s.name, err)
-		}
-		defer conns[i].Close(context.Background())
-		for _, sql := range ginTable {
-			run(i, sql)
-		}
-	}
+	run := startSinglePair(r, o, ginTable)
 	fmt.Printf("# lookups of one row in %d, one server each, median latency; the target for the ratio is at most 3\n", ginRows)
 	fmt.Printf("%-9s %12s %12s %8s\n", "", "postgres ms", "ssmr ms", "ratio")
 	for _, lookup := range ginLookups {
 		var took [2][]time.Duration
 		for round := range o.rounds + 1 {
-			for i := range systems {
+			for i := range took {
 				for n := range lookups {
 					t := run(i, "SELECT id FROM bench_gin WHERE "+fmt.Sprintf(lookup.condition, 1+(round*lookups+n)*7919%ginRows))
 					if round > 0 {

@@ -13,6 +13,7 @@ var standaloneWorkloads = []struct {
 	{"tpch", "reporting queries modeled on TPC-H", runTPCH},
 	{"plans", "statements that ORMs and job queues send, on tables of 100,000 rows and more", runPlans},
 	{"queue", "taking 48,000 jobs from a queue, and importing 20,000 rows in one transaction", runQueue},
+	{"cascade", "deleting 10,000 parent rows, with and without children", runCascade},
 	{"copy", "COPY of 1,000,000 rows, in and out", runCopy},
 	{"backup", "BACKUP and RESTORE against pg_dump and pg_restore", runBackup},
 	{"singlenode", "pgbench -i, TPC-B and index builds on one server each, with default settings", runSingleNode},

@@ -189,24 +189,19 @@ func (ce *Enforcer) CheckDeferredKeys(ctx context.Context, child *catalog.Table,
 	if err := ce.Held.Add(ctx, int64(len(keys)*len(k.Columns))*datum.SlotBytes); err != nil {
 		return err
 	}
-	list := make([]scans.ForeignKeyValue, len(keys))
-	for i, key := range keys {
+	var lost, assigned []removedParentKey // kept apart, because a search takes keys of one kind
+	for _, key := range keys {
 		values, err := datum.DecodeTupleCancelable(ctx, []byte(key.Values), nil)
 		if err != nil || len(values) != len(k.Columns) {
 			return interrupt.Cause(ctx, fmt.Errorf("constraint: invalid deferred key: %v", err))
 		}
-		list[i] = scans.ForeignKeyValue{Values: values, FromParent: key.Lost}
-	}
-	orphan, err := ce.lockParents(ctx, child, k, len(list), func(i int) scans.ForeignKeyValue { return list[i] })
-	if orphan < 0 || err != nil {
-		return err
-	}
-	for _, key := range list {
-		if err := ce.RejectOrphans(ctx, child, k, key); err != nil {
-			return err
+		if key.Lost {
+			lost = append(lost, removedParentKey{old: values})
+		} else {
+			assigned = append(assigned, removedParentKey{old: values, neverExisted: true})
 		}
 	}
-	return nil
+	return ce.rejectOrphans(ctx, catalog.ReferencingKey{Table: child, Key: k}, append(assigned, lost...))
 }
 
 func (ce *Enforcer) deferCheck(ctx context.Context, t *catalog.Table, constraint object.OID, key txn.DeferredKey) error {

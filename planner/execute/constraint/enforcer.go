@@ -140,26 +140,22 @@ func (ce *Enforcer) defersKey(k *catalog.ForeignKey) bool {
 // enforceForeignKey checks that the rows have parent rows, or queues the check if the key is deferred. changed is
 // true if referential actions may have modified the rows since they were written.
 func (ce *Enforcer) enforceForeignKey(ctx context.Context, rows Pending, k *catalog.ForeignKey, changed bool) error {
-	t, defers := rows.of.Table, ce.defersKey(k)
-	if !defers {
-		if err := ce.FindParents(ctx, t, k, rows.changes); !changed || !IsForeignKeyViolation(err) {
-			return err
-		}
+	t := rows.of.Table
+	switch {
+	case ce.defersKey(k):
+	case changed:
+		return ce.RejectOrphans(ctx, t, k, rows.changes)
+	default:
+		return ce.FindParents(ctx, t, k, rows.changes)
 	}
 	for i, change := range rows.changes {
 		if err := interrupt.Poll(ctx, i); err != nil {
 			return err
 		}
-		var err error
-		switch key := ReferenceOf(change, k); {
-		case key.Values == nil:
-		case defers:
-			err = ce.deferKey(ctx, t, k, key)
-		default:
-			err = ce.RejectOrphans(ctx, t, k, key)
-		}
-		if err != nil {
-			return err
+		if key := ReferenceOf(change, k); key.Values != nil {
+			if err := ce.deferKey(ctx, t, k, key); err != nil {
+				return err
+			}
 		}
 	}
 	return nil

@@ -36,53 +36,59 @@ func hasNull(values []datum.Datum) bool {
 
 // FindParents checks that the changed rows have parent rows, and locks the parents.
 func (ce *Enforcer) FindParents(ctx context.Context, t *catalog.Table, k *catalog.ForeignKey, changes []RowChange) error {
-	orphan, err := ce.lockParents(ctx, t, k, len(changes), func(i int) scans.ForeignKeyValue { return ReferenceOf(changes[i], k) })
-	if orphan < 0 || err != nil {
+	orphans, err := ce.lockParents(ctx, t, k, len(changes), func(i int) scans.ForeignKeyValue { return ReferenceOf(changes[i], k) })
+	if len(orphans) == 0 || err != nil {
 		return err
 	}
-	return ce.ErrNoParent(t, k, ReferenceOf(changes[orphan], k).Values)
+	return ce.ErrNoParent(t, k, ReferenceOf(changes[orphans[0]], k).Values)
 }
 
-// hasParent calls lockParents for a single key.
-func (ce *Enforcer) hasParent(ctx context.Context, t *catalog.Table, k *catalog.ForeignKey, key scans.ForeignKeyValue) (bool, error) {
-	orphan, err := ce.lockParents(ctx, t, k, 1, func(int) scans.ForeignKeyValue { return key })
-	return orphan < 0, err
+// withoutParents returns the keys that no parent row has, and locks the parents of the others.
+func (ce *Enforcer) withoutParents(ctx context.Context, r catalog.ReferencingKey, keys []removedParentKey) ([]removedParentKey, error) {
+	orphans, err := ce.lockParents(ctx, r.Table, r.Key, len(keys), func(i int) scans.ForeignKeyValue { return keys[i].value() })
+	missing := make([]removedParentKey, len(orphans))
+	for n, i := range orphans {
+		missing[n] = keys[i]
+	}
+	return missing, err
 }
 
-// lockParents locks the parent rows of n keys, and returns the index of the first key without a parent, or -1. Until
+// lockParents locks the parent rows of n keys, and returns the indexes of the keys without a parent. Until
 // this transaction ends, others can update the parents but cannot delete them, change their keys or give them another
 // placement group.
-func (ce *Enforcer) lockParents(ctx context.Context, t *catalog.Table, k *catalog.ForeignKey, n int, key func(int) scans.ForeignKeyValue) (orphan int, err error) {
+func (ce *Enforcer) lockParents(ctx context.Context, t *catalog.Table, k *catalog.ForeignKey, n int, key func(int) scans.ForeignKeyValue) (orphans []int, err error) {
 	defer ce.Stats.Recording().ForForeignKey(k)()
 	p, err := ce.scanner.NewParentKeyResolver(t, k)
 	if p == nil || err != nil {
-		return -1, err
+		return nil, err
 	}
 	if err := ce.Tx.UseRelatedTable(ctx, p.Table); err != nil {
-		return -1, err
+		return nil, err
 	}
 	ids, wanted := make([]object.ID, n), make([]object.ID, 0, n)
 	for i := range n {
 		if err := interrupt.Poll(ctx, i); err != nil {
-			return -1, err
+			return nil, err
 		}
 		r := key(i)
 		if r.Values == nil {
 			continue
 		}
-		if ids[i], err = p.ID(r); ids[i] == "" || err != nil {
-			return i, err
+		if ids[i], err = p.ID(r); err != nil {
+			return nil, err
 		}
-		wanted = append(wanted, ids[i])
+		if orphans = append(orphans, i); ids[i] != "" {
+			wanted = append(wanted, ids[i])
+		}
 	}
 	if len(wanted) > 0 {
 		ce.Tx.Locks.RelyForForeignKey()
 	}
 	existing, err := ce.scanner.LockParentObjects(ctx, p, wanted)
 	if err != nil {
-		return -1, err
+		return nil, err
 	}
-	return slices.IndexFunc(ids, func(id object.ID) bool { return id != "" && existing[id] == nil }), nil
+	return slices.DeleteFunc(orphans, func(i int) bool { return existing[ids[i]] != nil }), nil
 }
 
 // valuesOf returns the values of the given columns. It returns false if row is nil or one of the values is NULL.
@@ -132,20 +138,34 @@ func (ce *Enforcer) keyDetail(t *catalog.Table, columns []int, values []datum.Da
 	return command.KeyText(names, texts)
 }
 
-// RejectOrphans fails if key has no parent row and some row references it. It looks up the parent before it searches
-// for referencing rows, for two reasons. The lookup is cheaper than the search. And if the lookup finds that the
-// parent was deleted, a search that runs afterwards cannot find child rows that were deleted together with the
-// parent.
-func (ce *Enforcer) RejectOrphans(ctx context.Context, child *catalog.Table, k *catalog.ForeignKey, key scans.ForeignKeyValue) error {
-	if has, err := ce.hasParent(ctx, child, k, key); has || err != nil {
-		return err
+// RejectOrphans fails if a changed row had a key that has no parent row and that some row still references. Unlike
+// FindParents, it allows for rows that have been updated or deleted since.
+func (ce *Enforcer) RejectOrphans(ctx context.Context, child *catalog.Table, k *catalog.ForeignKey, changes []RowChange) error {
+	for some := range slices.Chunk(changes, scans.BatchRows) {
+		keys := make([]removedParentKey, len(some))
+		for i, c := range some {
+			keys[i] = removedParentKey{old: ReferenceOf(c, k).Values, neverExisted: true}
+		}
+		if err := ce.rejectOrphans(ctx, catalog.ReferencingKey{Table: child, Key: k}, keys); err != nil {
+			return err
+		}
 	}
-	parent := ce.Catalog().TableByOID(k.Parent)
-	return ce.applyReferentialAction(ctx, parent, catalog.ReferencingKey{Table: child, Key: k}, catalog.NoAction, removedParentKey{old: key.Values, neverExisted: !key.FromParent})
+	return nil
 }
 
-// IsForeignKeyViolation reports whether err has SQLSTATE 23503.
-func IsForeignKeyViolation(err error) bool {
-	failed := pgerror.As(err)
-	return failed != nil && failed.Code == pgerror.ForeignKeyViolation
+// rejectOrphans fails if one of keys has no parent row and some row references it. It looks up the parents before it
+// searches for referencing rows, for two reasons. The lookup is cheaper than the search. And if the lookup finds that a
+// parent was deleted, a search that runs afterwards cannot find child rows that were deleted together with the
+// parent.
+func (ce *Enforcer) rejectOrphans(ctx context.Context, r catalog.ReferencingKey, keys []removedParentKey) error {
+	missing, err := ce.withoutParents(ctx, r, keys)
+	if err != nil {
+		return err
+	}
+	for b := range ce.keyBatches(ce.Catalog().TableByOID(r.Key.Parent), r, missing) {
+		if err := ce.rejectReferencingRows(ctx, b, catalog.NoAction); err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -20,13 +20,6 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// removedParentKey is a referenced key that a parent row lost through a delete or an update.
-type removedParentKey struct {
-	old, new     []datum.Datum // new is nil if the row was deleted
-	deleted      []datum.Datum // the deleted row, with at least its storage key; nil for an update
-	neverExisted bool          // no parent is known to have had the key; old has the child's column types
-}
-
 // applyReferentialActions handles the child rows of parents that were deleted or got a new key. If restricting is
 // true, it runs the NO ACTION and RESTRICT checks. Otherwise it runs the actions that modify rows, and adds their
 // changes to ce.unchecked.
@@ -39,21 +32,22 @@ func (ce *Enforcer) applyReferentialActions(ctx context.Context, rows Pending, r
 				return err
 			}
 		}
-		for i, lost := range list {
-			if err := interrupt.Poll(ctx, i); err != nil {
-				return err
-			}
+		for b := range ce.keyBatches(rows.of.Table, r, list) {
 			action := r.Key.OnDelete
-			if lost.new != nil {
+			if b.keys[0].new != nil {
 				action = r.Key.OnUpdate
 			}
-			var err error
+			err := context.Cause(ctx)
 			switch {
-			case restricting != (action <= catalog.Restrict):
+			case err != nil, restricting != (action <= catalog.Restrict):
 			case action == catalog.NoAction && ce.defersKey(r.Key):
-				err = ce.deferKey(ctx, r.Table, r.Key, scans.ForeignKeyValue{Values: lost.old, FromParent: true})
+				for i := 0; i < len(b.keys) && err == nil; i++ {
+					err = ce.deferKey(ctx, r.Table, r.Key, b.keys[i].value())
+				}
+			case restricting:
+				err = ce.rejectReferencingRows(ctx, b, action)
 			default:
-				err = ce.applyReferentialAction(ctx, rows.of.Table, r, action, lost)
+				err = ce.applyReferentialAction(ctx, b, action)
 			}
 			if err != nil {
 				return err
@@ -80,7 +74,7 @@ func (ce *Enforcer) orderCascades(ctx context.Context, r catalog.ReferencingKey,
 		if err := interrupt.Poll(ctx, i); err != nil {
 			return nil, err
 		}
-		old, err := p.ID(scans.ForeignKeyValue{Values: lost.old, FromParent: true})
+		old, err := p.ID(lost.value())
 		if err == nil && lost.new != nil {
 			to[i], err = p.ID(scans.ForeignKeyValue{Values: lost.new, FromParent: true})
 		}
@@ -149,74 +143,52 @@ func removedParentKeys(changes []RowChange, k *catalog.ForeignKey) (list []remov
 	return list
 }
 
-// referredBy returns the condition that a child row references the key. The key's values are the first parameters.
-func (k *removedParentKey) referredBy(parent *catalog.Table, r catalog.ReferencingKey) (expr.Expr, error) {
-	terms := make([]expr.Expr, len(r.Key.Columns))
-	for i, c := range r.Key.Columns {
-		var err error
-		switch column := expr.NewColumn(c, r.Table.Columns[c].Type, r.Table.Columns[c].Name); {
-		case k.old[i].IsNull():
-			terms[i], err = expr.NewIsNull(column, false)
-		case k.neverExisted:
-			terms[i], err = expr.NewOperator("=", column, expr.NewParam(i, column.Type()))
-		default:
-			terms[i], err = plan.RefersTo(column, expr.NewParam(i, parent.Columns[r.Key.ParentColumns[i]].Type))
-		}
-		if err != nil {
-			return nil, err
-		}
-	}
-	return expr.NewAnd(terms...)
-}
-
-// Action is the write by which a foreign key changes the child rows that reference one removed key.
+// Action is the write by which a foreign key changes the child rows of a batch of removed keys.
 type Action struct {
 	Modify *plan.Modify
-	Params []datum.Datum // the removed key, followed by the new one
+	Params []datum.Datum // the parameters of Modify's expressions
 	Serial []int         // the columns that take their values from sequences
 }
 
-// applyReferentialAction applies a foreign key's action to the child rows that reference one removed key.
-func (ce *Enforcer) applyReferentialAction(ctx context.Context, parent *catalog.Table, r catalog.ReferencingKey, action catalog.ReferentialAction, lost removedParentKey) error {
-	defer ce.Stats.Recording().ForForeignKey(r.Key)()
+// planSearch returns the scan that finds the child rows of a batch of keys.
+func (ce *Enforcer) planSearch(ctx context.Context, b keyBatch) (*plan.Scan, error) {
 	ce.Tx.Locks.RelyForForeignKey()
-	child, params := r.Table, slices.Concat(lost.old, lost.new)
-	if err := ce.Tx.UseRelatedTable(ctx, child); err != nil {
-		return err
+	if err := ce.Tx.UseRelatedTable(ctx, b.Table); err != nil {
+		return nil, err
 	}
-	where, err := lost.referredBy(parent, r)
-	if err == nil && r.Followed() && lost.deleted != nil && ce.onlyDeletes() {
-		where, err = inGroupOf(where, child, GroupValues(parent, lost.deleted))
+	where, err := b.condition(ctx, b.Followed() && b.keys[0].deleted != nil && ce.onlyDeletes())
+	if err != nil {
+		return nil, err
 	}
+	planner := optimize.Planner{Folder: &expr.ConstantFolder{Interrupt: ctx}, BatchedLookups: true}
+	s := &plan.Scan{Table: b.Table, Program: plan.PushdownExpr{UsesParams: true}}
+	s.Access, err = planner.ChooseAccess(&s.Program, b.Table, nil, where)
+	return s, err
+}
+
+// applyReferentialAction applies CASCADE, SET NULL or SET DEFAULT to the child rows of a batch of keys.
+func (ce *Enforcer) applyReferentialAction(ctx context.Context, b keyBatch, action catalog.ReferentialAction) error {
+	defer ce.Stats.Recording().ForForeignKey(b.Key)()
+	search, err := ce.planSearch(ctx, b)
 	if err != nil {
 		return err
 	}
-	planner := optimize.Planner{Folder: &expr.ConstantFolder{Interrupt: ctx}}
-	program := plan.PushdownExpr{UsesParams: true, Volatile: action == catalog.SetDefault}
-	access, err := planner.ChooseAccess(&program, child, nil, where)
-	if err != nil {
-		return err
-	}
-	if action <= catalog.Restrict {
-		step := New(ce.scanner.Step(ctx, stmt.ReferentialAction), nil)
-		defer step.Close()
-		step.Env.Params = params
-		return step.rejectReferencingRows(ctx, parent, r, action, lost, &plan.Scan{Table: child, Access: access, Program: program})
-	}
-	m := &plan.Modify{Kind: command.Update, Table: child, Access: access, Program: program}
+	child, deleted := b.Table, b.keys[0].new == nil
+	m := &plan.Modify{Kind: command.Update, Table: child, Access: search.Access, Program: search.Program}
+	m.Program.Volatile = action == catalog.SetDefault
 	var serial []int
-	if action == catalog.Cascade && lost.new == nil {
+	if action == catalog.Cascade && deleted {
 		m.Kind = command.Delete
 	} else {
 		ce.reassigned = ce.reassigned || action != catalog.SetNull
-		columns := r.Key.Columns
-		if lost.new == nil && r.Key.SetColumns != nil {
-			columns = r.Key.SetColumns
+		columns := b.Key.Columns
+		if deleted && b.Key.SetColumns != nil {
+			columns = b.Key.SetColumns
 		}
 		if action == catalog.SetDefault {
 			serial = slices.DeleteFunc(slices.Clone(columns), func(c int) bool { return !child.Columns[c].Serial })
 		}
-		set, err := ce.actionAssignments(r, action, parent, columns)
+		set, err := ce.actionAssignments(ctx, b, action, columns)
 		if err == nil {
 			m.Program.Set, err = plan.WithGenerated(child, set)
 		}
@@ -226,7 +198,7 @@ func (ce *Enforcer) applyReferentialAction(ctx context.Context, parent *catalog.
 	}
 	event := plan.TriggerEventOf(m.Kind)
 	ce.reassigned = ce.reassigned || child.HasTriggers(event) && child.HasRowTriggers(catalog.BeforeTrigger, catalog.UpdateEvent)
-	written, err := ce.writer.ApplyAction(ctx, &Action{Modify: m, Params: params, Serial: serial})
+	written, err := ce.writer.ApplyAction(ctx, &Action{Modify: m, Params: b.params(), Serial: serial})
 	if err != nil {
 		return ce.NoteError(child, err)
 	}
@@ -234,8 +206,8 @@ func (ce *Enforcer) applyReferentialAction(ctx context.Context, parent *catalog.
 	stays := action == catalog.SetDefault || child.HasRowTriggers(catalog.BeforeTrigger, event)
 	for _, rows := range written {
 		for _, c := range rows.changes {
-			values, whole := valuesOf(c.New, r.Key.Columns)
-			stays = stays || whole && c.hadValues(r.Key.Columns, values)
+			values, whole := valuesOf(c.New, b.Key.Columns)
+			stays = stays || whole && c.hadValues(b.Key.Columns, values)
 			if err := ce.Held.Add(ctx, operator.RowBytes(c.Old)+operator.RowBytes(c.New)); err != nil {
 				return err
 			}
@@ -244,7 +216,7 @@ func (ce *Enforcer) applyReferentialAction(ctx context.Context, parent *catalog.
 	if ce.unchecked = append(ce.unchecked, written...); !stays {
 		return nil
 	}
-	return ce.applyReferentialAction(ctx, parent, r, catalog.NoAction, lost)
+	return ce.rejectReferencingRows(ctx, b, catalog.NoAction)
 }
 
 // onlyDeletes reports whether the statement has so far only deleted rows and set foreign keys to NULL. The children of a
@@ -256,16 +228,17 @@ func (ce *Enforcer) onlyDeletes() bool {
 
 // actionAssignments returns the assignments that CASCADE, SET NULL or SET DEFAULT makes to the given columns of
 // child rows.
-func (ce *Enforcer) actionAssignments(r catalog.ReferencingKey, action catalog.ReferentialAction, parent *catalog.Table, columns []int) ([]command.Assignment, error) {
+func (ce *Enforcer) actionAssignments(ctx context.Context, b keyBatch, action catalog.ReferentialAction, columns []int) ([]command.Assignment, error) {
 	set := make([]command.Assignment, len(columns))
 	for i, c := range columns {
-		column := &r.Table.Columns[c]
+		column := &b.Table.Columns[c]
 		set[i].Column = c
 		var err error
 		switch {
 		case action == catalog.Cascade:
-			value := expr.NewParam(len(r.Key.ParentColumns)+i, parent.Columns[r.Key.ParentColumns[i]].Type)
-			set[i].Value, err = expr.Coerce(value, column.Type, expr.Assignment)
+			if set[i].Value, err = b.newValue(ctx, i); err == nil {
+				set[i].Value, err = expr.Coerce(set[i].Value, column.Type, expr.Assignment)
+			}
 		case action == catalog.SetDefault && ce.Catalog().DefaultOf(column) != nil && !column.Serial:
 			set[i].Value, err = expr.Decode(ce.Catalog().DefaultOf(column).Expr)
 		default:
@@ -278,30 +251,63 @@ func (ce *Enforcer) actionAssignments(r catalog.ReferencingKey, action catalog.R
 	return set, nil
 }
 
-// rejectReferencingRows fails if any row references a removed key. With NO ACTION it does not fail if another parent
-// row has that key now.
-func (ce *Enforcer) rejectReferencingRows(ctx context.Context, parent *catalog.Table, r catalog.ReferencingKey, action catalog.ReferentialAction, lost removedParentKey, s *plan.Scan) error {
-	s.Program.Project, s.Columns = projection.WithKey(nil, r.Table), len(r.Table.PrimaryKey)
-	s.Program.Encoded = command.EncodePushdownExpr(&s.Program.PushdownExpr)
-	rows, err := ce.scanner.OpenScan(s)
-	if err != nil {
-		return err
+// rejectReferencingRows fails if any row references a key of the batch. With NO ACTION it ignores the keys that another
+// parent row has now. The error names the first such key, which is found by bisection.
+func (ce *Enforcer) rejectReferencingRows(ctx context.Context, b keyBatch, action catalog.ReferentialAction) error {
+	if len(b.keys) == 0 {
+		return nil
 	}
-	defer rows.Close()
-	_, found, err := rows.Next(ctx)
+	found, err := ce.isReferenced(ctx, b)
 	if err != nil || !found {
 		return err
 	}
+	missing := b.keys
 	if action == catalog.NoAction {
-		if has, err := ce.hasParent(ctx, r.Table, r.Key, scans.ForeignKeyValue{Values: lost.old, FromParent: !lost.neverExisted}); has || err != nil {
+		step := New(ce.scanner.Step(ctx, stmt.ReferentialAction), nil)
+		defer step.Close()
+		if missing, err = step.withoutParents(ctx, b.ReferencingKey, b.keys); err != nil || len(missing) == 0 {
 			return err
 		}
 	}
-	if lost.neverExisted {
-		return ce.ErrNoParent(r.Table, r.Key, lost.old)
+	if len(b.keys) == 1 {
+		return ce.errStillReferenced(b)
 	}
-	failed := ce.errForeignKey(r.Table, r.Key,
-		"update or delete on table %q violates foreign key constraint %q on table %q", parent.Name, r.Key.Name, r.Table.Name)
-	failed.Detail = ce.keyDetail(parent, r.Key.ParentColumns, lost.old) + " is still referenced from table \"" + r.Table.Name + "\"."
+	half := len(missing) / 2
+	if err := ce.rejectReferencingRows(ctx, b.with(missing[:half]), action); err != nil {
+		return err
+	}
+	return ce.rejectReferencingRows(ctx, b.with(missing[half:]), action)
+}
+
+// isReferenced reports whether any row references a key of the batch.
+func (ce *Enforcer) isReferenced(ctx context.Context, b keyBatch) (bool, error) {
+	defer ce.Stats.Recording().ForForeignKey(b.Key)()
+	s, err := ce.planSearch(ctx, b)
+	if err != nil {
+		return false, err
+	}
+	s.Program.Project, s.Columns = projection.WithKey(nil, b.Table), len(b.Table.PrimaryKey)
+	s.Program.Encoded = command.EncodePushdownExpr(&s.Program.PushdownExpr)
+	step := ce.scanner.Step(ctx, stmt.ReferentialAction)
+	defer step.Close()
+	step.Env.Params = b.params()
+	rows, err := step.OpenScan(s)
+	if err != nil {
+		return false, err
+	}
+	defer rows.Close()
+	_, found, err := rows.Next(ctx)
+	return found, err
+}
+
+// errStillReferenced returns the error for a batch of one key that has a child row but no parent.
+func (ce *Enforcer) errStillReferenced(b keyBatch) error {
+	lost := &b.keys[0]
+	if lost.neverExisted {
+		return ce.ErrNoParent(b.Table, b.Key, lost.old)
+	}
+	failed := ce.errForeignKey(b.Table, b.Key,
+		"update or delete on table %q violates foreign key constraint %q on table %q", b.parent.Name, b.Key.Name, b.Table.Name)
+	failed.Detail = ce.keyDetail(b.parent, b.Key.ParentColumns, lost.old) + " is still referenced from table \"" + b.Table.Name + "\"."
 	return failed
 }

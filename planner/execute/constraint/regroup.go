@@ -206,20 +206,6 @@ func (s *strayRows) condition(ctx context.Context, parent *catalog.Table, at []i
 	return where, err
 }
 
-// refersToAny returns the condition that a foreign key column references one of the keys, which must have one type.
-func refersToAny(ctx context.Context, column expr.Expr, keys []expr.Expr) (_ expr.Expr, err error) {
-	if from, to := column.Type(), keys[0].Type(); from.Is(to) || from.IsInteger() && to.IsInteger() {
-		return expr.NewIn(ctx, column, keys, false)
-	}
-	terms := make([]expr.Expr, len(keys))
-	for i, key := range keys {
-		if terms[i], err = plan.RefersTo(column, key); err != nil {
-			return nil, err
-		}
-	}
-	return expr.NewOr(terms...)
-}
-
 // ParentGroups returns the values of the placement group columns for n values of a following table's followed key. The
 // result for a value without a parent row is nil. The parents cannot leave their placement groups until the
 // transaction ends.

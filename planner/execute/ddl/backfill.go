@@ -353,21 +353,7 @@ func (b *constraintBuilder) validateForeignKey(ctx context.Context, dx *executor
 	for i := range rows {
 		changes[i].New = rows[i].values
 	}
-	err := dx.constraints.FindParents(ctx, b.Table, k, changes)
-	if !constraint.IsForeignKeyViolation(err) {
-		return err
-	}
-	searched := make(map[string]bool)
-	for _, c := range changes {
-		key := constraint.ReferenceOf(c, k)
-		if text := string(datum.AppendTuple(nil, key.Values)); key.Values != nil && !searched[text] {
-			searched[text] = true
-			if err := dx.constraints.RejectOrphans(ctx, b.Table, k, key); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
+	return dx.constraints.RejectOrphans(ctx, b.Table, k, changes)
 }
 
 // errDuplicated rewords a duplicate key error as the failure of an index build.

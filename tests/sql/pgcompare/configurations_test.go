@@ -36,8 +36,6 @@ type knownFailure struct{ configuration, script, prefix string }
 
 // knownFailures lists the statements that neither system executes. Remove an entry together with its limit.
 var knownFailures = []knownFailure{
-	// A referential action sends one search for each deleted row, which takes too long.
-	{"cluster", "cursors_and_writes", "delete from seen;"},
 	// The transaction exceeds limits.transaction.
 	{"tiny", "cursors_and_writes", "delete from seen;"},
 	{"tiny", "random_values", "UPDATE drawn SET u = gen_random_uuid();"},

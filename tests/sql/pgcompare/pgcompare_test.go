@@ -111,7 +111,8 @@ func typeNumber(oid uint32) uint32 {
 
 // fixedScripts are the scripts that TestMatchesPostgres always runs on every configuration.
 var fixedScripts = []string{
-	"aggregates", "constraints", "deferrable", "definitions", "foreign_keys", "joins", "modify", "transactions", "trigger_firing", "windows",
+	"aggregates", "constraints", "deferrable", "definitions", "foreign_keys", "joins", "modify", "referential_sets",
+	"transactions", "trigger_firing", "windows",
 }
 
 // TestMatchesPostgres checks that statements return the same rows, types, command tags and SQLSTATEs as in

@@ -1,0 +1,29 @@
+package main
+
+import (
+	"fmt"
+	"time"
+)
+
+// runCascade compares the time to delete many parent rows and commit, on a single ssmr node and a single PostgreSQL server.
+func runCascade(r *reporter, o options) {
+	const parents = 10_000
+	run := startSinglePair(r, o, nil)
+	fmt.Printf("# DELETE of %d parents with ON DELETE CASCADE, one server each, median time; the target for the ratio is at most 3\n", parents)
+	fmt.Printf("%-14s %12s %12s %8s\n", "children each", "postgres ms", "ssmr ms", "ratio")
+	for _, children := range []int{0, 1, 5} {
+		var took [2][]time.Duration
+		for range o.rounds {
+			for i := range took {
+				run(i, `DROP TABLE IF EXISTS parent, child; CREATE TABLE parent (id int PRIMARY KEY);
+					CREATE TABLE child (id int PRIMARY KEY, parent int REFERENCES parent ON DELETE CASCADE); CREATE INDEX ON child (parent)`)
+				run(i, fmt.Sprintf("INSERT INTO parent SELECT generate_series(1, %d)", parents))
+				run(i, fmt.Sprintf("INSERT INTO child SELECT g, 1 + g %% %d FROM generate_series(1, %d) g", parents, children*parents))
+				run(i, "ANALYZE parent, child")
+				took[i] = append(took[i], run(i, "DELETE FROM parent"))
+			}
+		}
+		theirs, ours := ms(medianDuration(took[0])), ms(medianDuration(took[1]))
+		fmt.Printf("%-14d %12.1f %12.1f %8.2f\n", children, theirs, ours, ours/theirs)
+	}
+}

@@ -1,0 +1,37 @@
+package execution
+
+import (
+	"fmt"
+	"regexp"
+	"strconv"
+	"testing"
+)
+
+var roundTrips = regexp.MustCompile(`Round Trips: (\d+)`)
+
+// TestReferentialActionsWorkOnSets changes 300 of 3,000 parents. The children must be found in a few round trips, and
+// through their index.
+func TestReferentialActionsWorkOnSets(t *testing.T) {
+	t.Parallel()
+	s := startNode(t)
+	const remove, rekey = "DELETE FROM parent WHERE id <= 300", "UPDATE parent SET id = -id WHERE id <= 300"
+	for _, c := range []struct{ columns, action, parentOptions, childOptions, statement, want string }{
+		{"id", "ON DELETE CASCADE", "", "", remove, "2700 301"},
+		{"id", "ON UPDATE CASCADE", "", "", rekey, "3000 -300"},
+		{"id", "", "", "", "WITH c AS (DELETE FROM child WHERE id <= 300) " + remove, "2700 301"},
+		{"id, kind", "ON DELETE CASCADE", "", "", remove, "2700 301"},
+		{"id", "ON DELETE CASCADE", "WITH ('placement.group' = 'id')", "WITH ('placement.follow' = 'up')", remove, "2700 301"},
+	} {
+		s.exec(fmt.Sprintf(`DROP TABLE IF EXISTS parent, child;
+			CREATE TABLE parent (id int, kind int, PRIMARY KEY (%[1]s)) %[3]s;
+			CREATE TABLE child (n int PRIMARY KEY, id int NOT NULL, kind int, CONSTRAINT up FOREIGN KEY (%[1]s) REFERENCES parent %[2]s) %[4]s;
+			CREATE INDEX ON child (id)`, c.columns, c.action, c.parentOptions, c.childOptions))
+		s.exec("INSERT INTO parent SELECT g, g % 7 FROM generate_series(1, 3000) g; INSERT INTO child SELECT id, id, kind FROM parent")
+		s.wantScanned("BEGIN", c.statement, 2900)
+		plan := s.exec("EXPLAIN ANALYZE " + c.statement)
+		if trips, _ := strconv.Atoi(roundTrips.FindStringSubmatch(plan)[1]); trips > 30 {
+			t.Errorf("%+v took %d round trips, want at most 30: %s", c, trips, plan)
+		}
+		s.want("SELECT count(*), min(id) FROM child", c.want)
+	}
+}
