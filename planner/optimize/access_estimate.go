@@ -38,6 +38,8 @@ type accessEstimator struct {
 	candidates      int // number of lookups estimated so far
 	// optimistic assumes, if there are no statistics, that equalities and closed ranges on keys are selective.
 	optimistic bool
+	// firstKeyOnly estimates a list of keys as if it had only one.
+	firstKeyOnly bool
 }
 
 // estimator returns an estimator that uses the statistics of t, if there are any.
@@ -110,7 +112,7 @@ func (e *accessEstimator) keys(a *plan.Access, x *catalog.Index) (total float64)
 	for i := range a.Alternatives {
 		alt := &a.Alternatives[i]
 		count := keyCount(alt)
-		if e.planner.BatchedLookups {
+		if e.firstKeyOnly {
 			if count = 1; i > 0 {
 				break
 			}
@@ -137,7 +139,7 @@ func (e *accessEstimator) forAlternatives(count int) *accessEstimator {
 	if count <= maxEstimatedValues {
 		return e
 	}
-	return &accessEstimator{planner: e.planner, table: e.table, rows: e.rows, optimistic: e.optimistic}
+	return &accessEstimator{planner: e.planner, table: e.table, rows: e.rows, optimistic: e.optimistic, firstKeyOnly: e.firstKeyOnly}
 }
 
 // keyCount returns the number of keys or key prefixes that a condition lists.

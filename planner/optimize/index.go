@@ -20,6 +20,10 @@ func (p *Planner) findLookup(a *plan.Access, terms []expr.Expr) (best *plan.Inde
 	}
 	guess := &accessEstimator{planner: p, table: a.Table, rows: p.tableRows(a.Table)}
 	first := p.bestLookup(guess, a, terms)
+	if first == nil && guess.candidates > 0 { // by the default selectivity, a long list of keys seems to match every row
+		guess.firstKeyOnly = true
+		first, _ = p.indexLookup(guess, terms, guess.keys(a, nil))
+	}
 	if guess.candidates == 0 || guess.candidates == 1 && a.All || first != nil && first.Index != nil && first.Index.Unique && guess.lookup(first) <= 1 {
 		return first
 	}

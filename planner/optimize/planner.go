@@ -32,9 +32,6 @@ type Planner struct {
 	// UsesFollowedKeys lets access paths assume that each row of a following table is in its parent's placement group. That is
 	// true between statements, but not while a statement enforces its constraints.
 	UsesFollowedKeys bool
-	// BatchedLookups says that a list of keys stands for separate lookups. It gets the index that one of them would get,
-	// however long it is.
-	BatchedLookups bool
 	// Estimates, if not nil, receives the estimated row count of each stage.
 	Estimates map[plan.Stage]float64
 	// Grow, if not nil, is called with the number of expression nodes that are about to be copied. An error aborts

@@ -160,7 +160,7 @@ func (ce *Enforcer) planSearch(ctx context.Context, b keyBatch) (*plan.Scan, err
 	if err != nil {
 		return nil, err
 	}
-	planner := optimize.Planner{Folder: &expr.ConstantFolder{Interrupt: ctx}, BatchedLookups: true}
+	planner := optimize.Planner{Folder: &expr.ConstantFolder{Interrupt: ctx}}
 	s := &plan.Scan{Table: b.Table, Program: plan.PushdownExpr{UsesParams: true}}
 	s.Access, err = planner.ChooseAccess(&s.Program, b.Table, nil, where)
 	return s, err

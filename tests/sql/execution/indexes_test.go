@@ -361,3 +361,14 @@ func TestIndexesAgreeWithScans(t *testing.T) {
 	s.want("SELECT count(*) FROM generate_series(0, 1000) g, LATERAL (SELECT FROM t WHERE (doc ->> 'n')::int = g OFFSET 0) found", s.exec("SELECT count(*) FROM t"))
 	s.want("SELECT * FROM ssmr.check_table('t')", "")
 }
+
+// TestLongListUsesIndex checks the query with which ORMs load the children of a page of rows.
+func TestLongListUsesIndex(t *testing.T) {
+	s := startOwnWritesTest(t, 3000)
+	list := s.exec("SELECT generate_series(101, 140)")
+	for _, prepare := range []string{"SELECT", "ANALYZE w"} {
+		s.exec(prepare)
+		s.wantScanned("BEGIN", "SELECT * FROM w WHERE k IN ("+list+")", 40)
+		s.wantScanned("BEGIN", "DELETE FROM w WHERE k = ANY (ARRAY["+list+"])", 40)
+	}
+}
