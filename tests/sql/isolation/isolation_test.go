@@ -20,14 +20,28 @@ var (
 	releaseTime = flag.Duration("release-time", 5*time.Second, "time after which ssmr must have released the locks of a transaction that has ended")
 )
 
-// deployments lists the ways to start ssmr. On a cluster, each session connects to another node.
-var deployments = []struct {
+// deployment is a way to start ssmr. On a cluster, each session connects to another node.
+type deployment struct {
 	name  string
 	nodes int
 	flags []string
-}{
+}
+
+var deployments = []deployment{
 	{"single", 1, nil},
 	{"cluster", 6, []string{"--partitions", "16", "--raft-groups", "6"}},
+}
+
+// start returns the connection strings of the nodes.
+func (d deployment) start(t *testing.T) (dsns []string) {
+	for _, n := range harness.Start(t, d.nodes, d.flags...).Nodes {
+		dsns = append(dsns, n.DSN())
+	}
+	return dsns
+}
+
+func startPostgres(t *testing.T) (dsn string) {
+	return "postgres://postgres@" + harness.StartPostgres(t, 1) + "/postgres?sslmode=disable"
 }
 
 func TestInterleavingsMatchPostgres(t *testing.T) {
@@ -35,13 +49,10 @@ func TestInterleavingsMatchPostgres(t *testing.T) {
 		*seed = rand.Uint64()
 	}
 	t.Logf("-seed %d", *seed)
-	postgres := "postgres://postgres@" + harness.StartPostgres(t, 1) + "/postgres?sslmode=disable&deadlock_timeout=100ms&synchronous_commit=off"
+	postgres := startPostgres(t) + "&deadlock_timeout=100ms&synchronous_commit=off"
 	for i, d := range deployments {
 		t.Run(d.name, func(t *testing.T) {
-			var dsns []string
-			for _, n := range harness.Start(t, d.nodes, d.flags...).Nodes {
-				dsns = append(dsns, n.DSN())
-			}
+			dsns := d.start(t)
 			for j, p := range placements {
 				t.Run(p.name, func(t *testing.T) {
 					ours, theirs := newPlayer(t, dsns...), newPlayer(t, postgres)
