@@ -79,6 +79,11 @@ func (r *replica) evaluate(ctx context.Context, e *command.EvaluateRequest, foll
 	if e.View.Lock == nil {
 		return r.evaluateOnce(ctx, e, following)
 	}
+	if r.mayBeUncommitted(e.View.Lock, e.Write.Targets) {
+		if answer, err := r.evaluateOnce(ctx, e, false); err != nil || answer.Result != nil && len(answer.Result.Absent) > 0 {
+			return answer, err
+		}
+	}
 	locked, err := r.lockTargets(ctx, e.View.Lock, e.Write.Targets)
 	if err != nil {
 		return nil, err

@@ -340,6 +340,15 @@ func (r *replica) park(ctx context.Context, awaiting func() (bool, error)) (read
 
 // readLocked takes row locks on the read's targets for a session's transaction, and then reads them.
 func (r *replica) readLocked(ctx context.Context, q *command.Read) (*command.ReadChunk, *reads.Query, error) {
+	if r.mayBeUncommitted(q.View.Lock, q.Targets) {
+		chunk, query, err := r.read(ctx, q, false)
+		if err != nil || len(chunk.Absent) > 0 {
+			return chunk, query, err
+		}
+		if query != nil {
+			query.Close()
+		}
+	}
 	locked, err := r.lockTargets(ctx, q.View.Lock, q.Targets)
 	if err != nil {
 		return nil, nil, err

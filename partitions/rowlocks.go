@@ -102,7 +102,7 @@ func (r *replica) lock(ctx context.Context, l *command.LockRequest) (*command.Lo
 	}
 	q := &rowlocks.Request{Owner: l.Owner, Mode: l.Mode, IDs: l.IDs, Spans: l.Spans, Partition: r.id}
 	answer := new(command.LockResponse)
-	if l.Wait == command.LockWaits {
+	if l.Wait == command.LockWaits || l.Wait == command.LockWaitsIfExists {
 		err = r.awaitLock(ctx, table, q)
 		if e := pgerror.As(err); e != nil {
 			return &command.LockResponse{Err: e}, nil
@@ -135,6 +135,11 @@ func (r *replica) lockTargets(ctx context.Context, l *command.LockRequest, targe
 		ids[i] = targets[i].ID
 	}
 	return r.lock(ctx, &command.LockRequest{Owner: l.Owner, Mode: l.Mode, Wait: l.Wait, IDs: ids})
+}
+
+// mayBeUncommitted reports whether the target of a request with LockWaitsIfExists may be another transaction's new row.
+func (r *replica) mayBeUncommitted(l *command.LockRequest, targets []command.Target) bool {
+	return l.Wait == command.LockWaitsIfExists && len(targets) == 1 && r.locks.HeldByOther(l.Owner, targets[0].ID)
 }
 
 // currentGrant returns the transaction's current lock grant. Call it after a read, and pass the grant from before
@@ -201,6 +206,9 @@ func (r *replica) acquireCommandLocks(ctx context.Context, conclusive bool, comm
 				q.Grant = b.Grant
 			}
 		}
+	}
+	if q.Owner.IsZero() && !slices.ContainsFunc(commands, changesExistingRows) {
+		q.Mode = command.ForUniqueCheck
 	}
 	if !spansRaftGroups && r.machine.ExceedsEntryBudget(commands...) {
 		q.Grant = command.LockGrant{}
@@ -284,6 +292,18 @@ func excludeLockedObjects(b command.Depart, granted *rowlocks.Request) *command.
 	}
 	b.Locked = slices.DeleteFunc(slices.Clone(b.Objects), func(id object.ID) bool { return free[id] && !held[id.Key()] })
 	return &b
+}
+
+// changesExistingRows is false if a command can only create rows.
+func changesExistingRows(body command.Body) bool {
+	changes := func(w *command.Write) bool { return w.Kind != command.Create || w.Conflict == command.ConflictUpdates }
+	switch b := body.(type) {
+	case *command.Write:
+		return changes(b)
+	case *command.Prepare:
+		return len(b.Part.Effects)+len(b.BulkLoadSpans) > 0 || slices.ContainsFunc(b.Part.Writes, changes)
+	}
+	return true
 }
 
 func addMoveLocks(q *rowlocks.Request, b *command.Depart) {

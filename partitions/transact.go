@@ -167,16 +167,16 @@ func (h *commitLocks) acquireAll(ctx context.Context, t *command.Transaction, yi
 	order := slices.Clone(t.Parts)
 	slices.SortFunc(order, func(a, b command.ParticipantPart) int { return int(a.Partition) - int(b.Partition) })
 	for i := range order {
-		var needed rowlocks.Request
+		needed := rowlocks.Request{Mode: command.ForNoKeyUpdate}
 		addPrepareLocks(&needed, &command.Prepare{Part: order[i].Part})
 		if t.BulkLoad != nil {
-			needed.Spans = append(needed.Spans, t.BulkLoad.Spans...)
+			needed.Spans, needed.Mode = append(needed.Spans, t.BulkLoad.Spans...), command.ForUpdate
 		}
 		if len(needed.IDs)+len(needed.Spans) == 0 {
 			continue
 		}
 		answer, err := h.c.lock(ctx, order[i].Partition, &command.LockRequest{
-			Owner: h.owner, Mode: command.ForUpdate, IDs: needed.IDs, Spans: needed.Spans,
+			Owner: h.owner, Mode: needed.Mode, IDs: needed.IDs, Spans: needed.Spans,
 		}, yields)
 		if err != nil {
 			if ctx.Err() != nil {

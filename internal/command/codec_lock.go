@@ -21,7 +21,7 @@ func DecodeLockRequest(b []byte) (*LockRequest, error) {
 
 func (r *reader) lockRequest() *LockRequest {
 	l := &LockRequest{Mode: RowLockMode(r.Byte()), Wait: LockWaitPolicy(r.Byte()), Owner: r.transaction()}
-	if l.Mode < ForKeyShare || l.Mode > ForUpdate || l.Wait > LockSkips {
+	if !l.Mode.valid() || l.Wait > LockWaitsIfExists {
 		r.Reject("unknown kind of lock")
 	}
 	if l.Owner.IsZero() {
@@ -54,7 +54,7 @@ func (r *reader) rowLocks() []RowLocks {
 	list := make([]RowLocks, r.Count(3))
 	for i := range list {
 		list[i] = RowLocks{Mode: RowLockMode(r.Byte()), IDs: r.ids(), Spans: r.spans()}
-		if list[i].Mode < ForKeyShare || list[i].Mode > ForUpdate {
+		if !list[i].Mode.valid() {
 			r.Reject("unknown kind of lock")
 		}
 	}

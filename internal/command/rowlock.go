@@ -13,9 +13,23 @@ type RowLockMode uint8
 const (
 	ForKeyShare    RowLockMode = iota + 1 // blocks deletes by other transactions
 	ForShare                              // blocks updates and deletes by other transactions
-	ForNoKeyUpdate                        // taken by UPDATE
-	ForUpdate                             // taken by DELETE and INSERT
+	ForNoKeyUpdate                        // taken by UPDATE and INSERT
+	ForUpdate                             // taken by DELETE, and by an UPDATE of a unique key
+	// ForUniqueCheck conflicts like ForNoKeyUpdate, except with locks that are marked LockOnly. An INSERT uses it to wait
+	// for the writers of a key. A transaction does not keep it. Sending it needs format.PreciseRowLocks.
+	ForUniqueCheck
 )
+
+// LockOnly is a flag for ForShare, ForNoKeyUpdate and ForUpdate. It means that the holder has not written the row. It
+// needs format.PreciseRowLocks.
+const LockOnly RowLockMode = 0x80
+
+// Strength returns m without the flag LockOnly.
+func (m RowLockMode) Strength() RowLockMode { return m &^ LockOnly }
+
+func (m RowLockMode) valid() bool {
+	return m == ForKeyShare || m == ForUniqueCheck || m.Strength() >= ForShare && m.Strength() <= ForUpdate
+}
 
 // rowLockConflicts maps each mode to the bit set of the modes that conflict with it.
 var rowLockConflicts = [...]uint8{
@@ -27,22 +41,29 @@ var rowLockConflicts = [...]uint8{
 
 // Conflicts reports whether a row lock that one transaction holds in mode m prevents another transaction from
 // locking the row in the other mode.
-func (m RowLockMode) Conflicts(other RowLockMode) bool { return rowLockConflicts[m]&(1<<other) != 0 }
-
-// Stronger returns whichever of m and other conflicts with more modes.
-func (m RowLockMode) Stronger(other RowLockMode) RowLockMode {
-	if rowLockConflicts[m]&rowLockConflicts[other] == rowLockConflicts[other] {
-		return m
+func (m RowLockMode) Conflicts(other RowLockMode) bool {
+	if m == ForUniqueCheck || other == ForUniqueCheck {
+		return m.blocksUniqueCheck() || other.blocksUniqueCheck()
 	}
-	return other
+	return rowLockConflicts[m.Strength()]&(1<<other.Strength()) != 0
+}
+
+func (m RowLockMode) blocksUniqueCheck() bool { return m >= ForShare && m <= ForUpdate }
+
+// Stronger returns the mode of a transaction that holds both m and other. Neither may be ForUniqueCheck.
+func (m RowLockMode) Stronger(other RowLockMode) RowLockMode {
+	if m.blocksUniqueCheck() || other.blocksUniqueCheck() {
+		return max(m.Strength(), other.Strength())
+	}
+	return max(m, other)
 }
 
 // String returns the SQL locking clause for the mode.
 func (m RowLockMode) String() string {
-	switch m {
+	switch m.Strength() {
 	case ForKeyShare:
 		return "FOR KEY SHARE"
-	case ForShare:
+	case ForShare, ForUniqueCheck:
 		return "FOR SHARE"
 	case ForNoKeyUpdate:
 		return "FOR NO KEY UPDATE"
@@ -54,10 +75,10 @@ func (m RowLockMode) String() string {
 
 // WriteLock returns the row lock mode that a write of this kind takes.
 func (k WriteKind) WriteLock() RowLockMode {
-	if k == Update {
-		return ForNoKeyUpdate
+	if k == Delete {
+		return ForUpdate
 	}
-	return ForUpdate
+	return ForNoKeyUpdate
 }
 
 // LockRequest asks a partition's leader for row locks. The leader keeps them in memory until the transaction Owner

@@ -277,6 +277,9 @@ const (
 	LockWaits LockWaitPolicy = iota // wait in the queue
 	LockFails                       // NOWAIT: fail with 55P03
 	LockSkips                       // SKIP LOCKED: skip the object
+	// LockWaitsIfExists is like LockWaits. But if the only target of a read or an evaluation is locked and does not exist,
+	// the partition answers at once, without a lock grant. It needs format.PreciseRowLocks.
+	LockWaitsIfExists
 )
 
 // CancelCommand cancels an earlier command from the same sender. It removes that command from the lock queue, or

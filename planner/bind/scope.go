@@ -35,6 +35,7 @@ type scopeRelation struct {
 	originalName string // the table's own name, if an alias hides it
 	columns      []scopeColumn
 	read         bool             // the statement reads at least one of its columns
+	readsCTID    bool             // the statement reads its ctid
 	scalar       bool             // a single-column function result; the relation name denotes that column
 	rows         logical.Relation // the row source; nil for a join
 	table        *catalog.Table   // set for a table or view
@@ -276,6 +277,7 @@ func (b *columnBinder) reference(c scopeColumn, at ast.Node) expr.Expr {
 	}
 	if c.relation != nil {
 		c.relation.read = true
+		c.relation.readsCTID = c.relation.readsCTID || c.computedFrom != nil && c.name == "ctid"
 	}
 	if c.computedFrom != nil && c.x == nil {
 		return c.computedFrom.column(&c)

@@ -65,6 +65,8 @@ type modifyBinder struct {
 	isRewrite bool
 	// beforeTriggers means that the statement fires triggers before it writes. See hasBeforeTriggers.
 	beforeTriggers bool
+	// byCTID means that WHERE compares the ctid of the target with the result of a query. See plan.Lock.SkipsChanged.
+	byCTID bool
 }
 
 func (b *dmlBinder) newModifyBinder(kind command.WriteKind, with *ast.With, ref *ast.Table, from []ast.TableExpr) (*modifyBinder, error) {
@@ -103,6 +105,7 @@ func (m *modifyBinder) bind(where ast.Expr, returning []ast.SelectItem) (err err
 			return err
 		}
 	}
+	m.byCTID = m.target.relation.readsCTID && m.where != nil && (m.from != nil || expr.HasSubquery(m.where))
 	if m.where, err = m.target.restrictToView(m.where); err != nil {
 		return err
 	}
@@ -152,7 +155,7 @@ func (m *modifyBinder) root(a *setClauseBinder, out *plan.Modify, secure expr.Ex
 		}
 		routines = routines || found
 	}
-	needsQuery := m.from != nil || volatile || routines || rekeys || m.target.correlatedChecks || m.binder.ctes.hasModifying ||
+	needsQuery := m.from != nil || m.byCTID || volatile || routines || rekeys || m.target.correlatedChecks || m.binder.ctes.hasModifying ||
 		a.needsCoordinator(slices.Concat(m.project, []expr.Expr{m.where})...)
 	switch event := plan.TriggerEventOf(m.kind); {
 	case m.isRewrite: // it fires no triggers

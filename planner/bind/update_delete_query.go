@@ -19,6 +19,9 @@ func (m *modifyBinder) planWithQuery(a *setClauseBinder, checks []command.RowChe
 		set = a.allAssignments()
 	}
 	m.table.Lock = &plan.Lock{Mode: command.ForUpdate, RequiresUnchanged: m.binder.ctes.isMerge, Implied: true}
+	if m.byCTID && !m.binder.ctes.isMerge {
+		m.table.Lock.RequiresUnchanged, m.table.Lock.SkipsChanged = true, true
+	}
 	// An ORM assigns the placement group columns even if they are unchanged, and that must not block foreign key checks.
 	// A row that does change its group is locked FOR UPDATE when it is deleted from the old one.
 	assignsKey := func(s command.Assignment) bool { return slices.Contains(t.DeclaredKey(), s.Column) }

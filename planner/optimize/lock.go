@@ -11,8 +11,8 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// A scan locks the rows that it returns. If a join, filter or LIMIT above the scan may discard some of them, the
-// scan reads without locks, and a plan.LockRows stage locks the remaining rows.
+// A scan locks the rows that it returns. If a join, filter or LIMIT above the scan may discard some of them, or a sort
+// reorders them, the scan reads without locks, and a plan.LockRows stage locks the remaining rows.
 
 // lockOf returns the locking clause of a relation, or nil if it has none.
 func (l *relationLeaf) lockOf() *plan.Lock {
@@ -29,7 +29,7 @@ func (l *relationLeaf) lockOf() *plan.Lock {
 // these tables, only the rows that LockRows returns enter the read set (see plan.Scan.Provisional).
 func (j *joinPlanner) tablesLockedAboveJoin(tree joinNode, q *logical.Select) (tables []*relationLeaf, provisional relationSet) {
 	var skipping relationSet
-	drops := q.Limit != nil
+	drops := q.Limit != nil || len(q.Order) > 0
 	for number := range nonNullableRelations(tree).each {
 		l := j.leaves[number]
 		if l.lockOf() == nil {
@@ -198,6 +198,7 @@ func (p *pipelineBuilder) lockAll() {
 
 // lockFirst sorts the rows and locks as many as the query's LIMIT needs.
 func (p *pipelineBuilder) lockFirst(order []command.SortKey) {
+	p.locks.stage.Ordered = len(order) > 0
 	p.stage = sorted(p.stage, order, nil)        // without a limit, because locking may skip the first rows
 	if l := p.q.Limit; l == nil || !l.WithTies { // only the Limit stage knows the ties, so they are locked above it
 		p.lock(p.countLimit())

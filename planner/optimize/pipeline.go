@@ -226,10 +226,12 @@ func (p *pipelineBuilder) sort(order []command.SortKey) {
 	}
 	waits := s.Lock != nil && s.Lock.Wait == command.LockWaits && s.LockedBy == nil
 	if s.Access.IsPointLookup() || s.Access.Entries != nil { // rows arrive in the order in which partitions answer
-		if reverse, ok := matchesKeyOrder(s, order); waits && (reverse || !ok) {
+		if s.Lock == nil || s.LockedBy != nil {
+			s.Limit = nil
+		}
+		if reverse, ok := matchesKeyOrder(s, order); s.Limit != nil || waits && (reverse || !ok) {
 			s.Order = order // lock in this order instead of key order
 		}
-		s.Limit = nil
 		p.stage = &plan.Sort{Input: p.stage, Order: order, Limit: p.countLimit()}
 		return
 	}

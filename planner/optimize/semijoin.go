@@ -25,7 +25,7 @@ func (j *joinPlanner) semiJoin(c condition) (*outerJoin, error) {
 		return nil, nil
 	}
 	q := *e.Query
-	if q.Limit == nil && len(q.On) == 0 && !q.Grouped { // DISTINCT and ORDER BY do not affect which rows exist
+	if q.Limit == nil && len(q.On) == 0 && !q.Grouped && !locksRows(q.From) { // DISTINCT and ORDER BY do not affect which rows exist
 		q.Distinct, q.Order = false, nil
 	}
 	if e.Kind == plan.ExistsSubquery && !q.Distinct && !q.Grouped {

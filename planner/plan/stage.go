@@ -73,6 +73,9 @@ type Lock struct {
 	// RequiresUnchanged means that another part of the statement made a decision from an unlocked read of the same
 	// rows, as MERGE does to choose a WHEN clause. The statement restarts if one of the rows has changed since.
 	RequiresUnchanged bool
+	// SkipsChanged makes READ COMMITTED skip such a row instead. It is set if the rows are selected by ctid, because in
+	// PostgreSQL an update gives a row a new ctid.
+	SkipsChanged bool
 	// Implied means that the client did not request the lock. The rows are locked because the statement changes
 	// them.
 	Implied bool

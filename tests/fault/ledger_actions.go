@@ -27,6 +27,7 @@ var ledgerActions = []ledgerAction{
 	{name: "row-lock", weight: 20, interact: (*ledgerSession).lockAndOverwrite},
 	{name: "cursor", weight: 6, interact: (*ledgerSession).updateThroughCursor},
 	{name: "upsert", weight: 20, statements: (*ledgerSession).upsert},
+	{name: "upsert-list", weight: 6, statements: (*ledgerSession).upsertList},
 	{name: "table-lock", weight: 1, interact: (*ledgerSession).lockTableAndOverwrite},
 	{name: "rate", weight: 4, statements: (*ledgerSession).changeRate},
 	{name: "insert-select", weight: 6, statements: (*ledgerSession).insertEntries},
@@ -115,6 +116,16 @@ func (s *ledgerSession) upsert() []ledgerStatement {
 	counter, amount := s.rnd.Int64N(ledgerCounters), s.amount()
 	return []ledgerStatement{statement("INSERT INTO ledger_counter AS c (id, n) VALUES ($1, $2) ON CONFLICT (id) DO UPDATE SET n = c.n + excluded.n",
 		counter, amount).adding("counter", counter, amount)}
+}
+
+// upsertList writes two counters in one statement, which takes several passes if one of them is locked.
+func (s *ledgerSession) upsertList() []ledgerStatement {
+	first, amount := s.rnd.Int64N(ledgerCounters-1), s.amount()
+	const insert = "INSERT INTO ledger_counter AS c (id, n) VALUES ($1, $3), ($2, $3) ON CONFLICT "
+	return []ledgerStatement{
+		statement(insert+"(id) DO UPDATE SET n = c.n + excluded.n", first, first+1, amount).adding("counter", first, amount).adding("counter", first+1, amount),
+		statement(insert+"DO NOTHING", first, first+1, amount),
+	}
 }
 
 // lockTableAndOverwrite relies on a table lock alone.

@@ -110,7 +110,8 @@ func (t *Table) earlierWaiters(r *Request, each func(blocker) bool) {
 		return
 	}
 	for _, id := range r.IDs {
-		if l := t.object(id); l != nil {
+		// A unique check that queued behind the object's waiters would wait for holders that do not conflict with it.
+		if l := t.object(id); l != nil && (r.Mode != command.ForUniqueCheck || len(l.holds) == 0) {
 			for _, w := range l.waiting {
 				if w.ticket >= r.ticket {
 					break

@@ -47,8 +47,8 @@ type tableLocks struct {
 // and its waiters.
 type objectLock struct {
 	holds    []lockHolder
-	commands [command.ForUpdate + 1]int // number of commands in flight, by mode
-	waiting  []*Request                 // sorted by ticket
+	commands [command.ForUniqueCheck + 1]int // number of commands in flight, by mode
+	waiting  []*Request                      // sorted by ticket
 }
 
 type lockHolder struct {
@@ -198,6 +198,14 @@ func (t *Table) Try(r *Request, skip bool) (taken []int) {
 	return taken
 }
 
+// HeldByOther reports whether a transaction other than owner has locked the object itself.
+func (t *Table) HeldByOther(owner object.TransactionID, id object.ID) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	l := t.object(id)
+	return l != nil && slices.ContainsFunc(l.holds, func(h lockHolder) bool { return h.by.id != owner })
+}
+
 // enter initializes a new request. It assigns the next ticket, which determines the queue order, and registers the
 // owner.
 func (t *Table) enter(r *Request) {
@@ -297,6 +305,10 @@ func (t *Table) dropIfUnused(id object.ID, l *objectLock) {
 
 func (t *Table) grant(r *Request) {
 	r.state = isGranted
+	if r.Mode == command.ForUniqueCheck && r.by != nil {
+		t.forget(r.by)
+		return
+	}
 	for _, id := range r.IDs {
 		l := t.lock(id)
 		if r.by == nil {

@@ -37,6 +37,7 @@ type Enforcer struct {
 	unchecked       []Pending // foreign key checks queued by writes and referential actions
 	reassigned      bool      // true once a referential action has assigned values other than NULL
 	postponedUnique bool      // true if a deferrable unique constraint must be checked after the last write
+	severalWrites   bool      // see ExpectSeveralWrites
 }
 
 // New returns the enforcer for the statement of sc.
@@ -46,6 +47,9 @@ func New(sc *scans.Scanner, w Writer) Enforcer {
 
 // Unchecked returns the row changes that AfterWrite has queued for EnforceForeignKeys.
 func (ce *Enforcer) Unchecked() []Pending { return ce.unchecked }
+
+// ExpectSeveralWrites postpones the checks of deferrable unique constraints until Finish.
+func (ce *Enforcer) ExpectSeveralWrites() { ce.severalWrites = true }
 
 // CheckInserted enforces the foreign keys of new rows at once.
 func (ce *Enforcer) CheckInserted(ctx context.Context, c *Set, rows []RowChange) error {
@@ -73,7 +77,7 @@ func (ce *Enforcer) AfterWrite(ctx context.Context, c *Set, changes []RowChange)
 		keep := ce.MaintainIndexEntries
 		if ce.Tx.Deferred.Defers(x.OID, x.Deferrable, x.Deferred) {
 			keep = ce.deferEntries
-		} else if x.Deferrable && (ce.Plan.HasModifyingCTE() || ce.Plan.Routines.MayWrite()) { // more writes may follow
+		} else if x.Deferrable && (ce.severalWrites || ce.Plan.HasModifyingCTE() || ce.Plan.Routines.MayWrite()) { // more writes may follow
 			keep, ce.postponedUnique = ce.deferEntries, true
 		}
 		if err := keep(ctx, c.Table, x, changes); err != nil {

@@ -94,8 +94,10 @@ func (in *insertExecution) insertRows(ctx context.Context) error {
 		return in.loader.finish(ctx)
 	}
 	defer wr.ReadLatest()()
-	if err := in.joinParents(ctx, c); err != nil {
-		return err
+	if !in.joinsParentsLater() {
+		if err := in.joinParents(ctx, c, in.newRows); err != nil {
+			return err
+		}
 	}
 	if !n.NewKeys() || c != nil {
 		if err := wr.Tx.ReadBackBulkLoads(ctx, n.Table); err != nil {
@@ -105,7 +107,7 @@ func (in *insertExecution) insertRows(ctx context.Context) error {
 	if err := in.keys.replaceKeys(ctx); err != nil {
 		return err
 	}
-	if in.resolvesConflicts() {
+	if wr.Tx != nil {
 		return in.writeInPasses(ctx, c)
 	}
 	return in.writePass(ctx, c)
@@ -134,6 +136,9 @@ func (in *insertExecution) write(ctx context.Context, c *constraint.Set) error {
 	}
 	if err := in.create(ctx, c); err != nil {
 		return err
+	}
+	if len(in.newRows) == 1 { // no later row is locked
+		in.wr.lockWait = command.LockWaits
 	}
 	if err := in.finish(ctx, in.wr, c, nil); err != nil {
 		return err
@@ -178,17 +183,21 @@ func (in *insertExecution) create(ctx context.Context, c *constraint.Set) error 
 	return nil
 }
 
+func idsOf(rows []plan.InsertedRow) []object.ID {
+	ids := make([]object.ID, len(rows))
+	for i := range rows {
+		ids[i] = rows[i].ID
+	}
+	return ids
+}
+
 // prepareCreate builds a routing item for each row in newRows.
 func (in *insertExecution) prepareCreate(ctx context.Context) error {
-	wr, n := in.wr, in.n
-	ids := make([]object.ID, len(in.newRows))
-	for i := range in.newRows {
-		ids[i] = in.newRows[i].ID
-	}
+	wr, n, ids := in.wr, in.n, idsOf(in.newRows)
 	if err := in.prepare(ctx, wr, n.Table, command.Create, &n.Program, ids); err != nil {
 		return err
 	}
-	in.cmd.Conflict = n.Conflict
+	in.cmd.Conflict, in.evaluation.lockedEarlier = n.Conflict, in.arbitrated
 	for i := range in.Items {
 		if err := interrupt.Poll(ctx, i); err != nil {
 			return err

@@ -3,6 +3,7 @@ package dml
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/command"
@@ -29,21 +30,18 @@ type conflictArbiter struct {
 // arbitrate resolves ON CONFLICT for each row against the arbiter indexes. A row is either skipped, used as the
 // EXCLUDED row of an existing row, or inserted. If a row to be inserted has a primary key that is already taken,
 // arbitrate fails, unless the primary key is also an arbiter. It returns the number of rows resolved (see
-// writeInPasses).
+// selectRows).
 func (in *insertExecution) arbitrate(ctx context.Context, c *constraint.Set) (int, error) {
 	arbiters, err := in.arbiters(ctx, c)
 	if err != nil || len(in.newRows) == 0 {
 		return 0, err
 	}
-	ids := make([]object.ID, len(in.newRows))
-	for i := range in.newRows {
-		ids[i] = in.newRows[i].ID
-	}
-	keys, err := in.wr.Scanner.ReadByIDs(ctx, in.n.Table, nil, ids, 0)
+	keys, err := in.lockArbitrated(ctx, c, arbiters)
 	if err != nil {
 		return 0, err
 	}
-	kept, changed := in.newRows[:0], make(map[object.ID]bool)
+	all := len(in.newRows)
+	kept, changed := make([]plan.InsertedRow, 0, all), make(map[object.ID]bool)
 	for i, row := range in.newRows {
 		if err := interrupt.Poll(ctx, i); err != nil {
 			return 0, err
@@ -79,10 +77,100 @@ func (in *insertExecution) arbitrate(ctx context.Context, c *constraint.Set) (in
 		kept, changed[row.ID] = append(kept, row), true
 	}
 	in.newRows = kept
-	return len(ids), nil
+	return all, nil
 }
 
-// arbiters looks up and locks the entries that the new rows would have in the arbiter indexes of ON CONFLICT.
+// lockArbitrated locks the rows that DO UPDATE applies to, and the keys of the rows that have no conflict in an arbiter
+// index. It returns those of the latter whose primary key exists. Like every writer, it locks rows before index entries.
+func (in *insertExecution) lockArbitrated(ctx context.Context, c *constraint.Set, arbiters []*conflictArbiter) (taken map[object.ID][]datum.Datum, err error) {
+	wr, t := in.wr, in.n.Table
+	var conflicts []object.ID
+	var ranks []int // of the rows without a conflict
+	for i := range in.newRows {
+		if err := interrupt.Poll(ctx, i); err != nil {
+			return nil, err
+		}
+		if id, _ := conflictingRow(arbiters, i); id != "" { // arbitrate reports an error if the row gets that far
+			conflicts = append(conflicts, id)
+		} else {
+			ranks = append(ranks, i)
+		}
+	}
+	if taken, err = in.lockNewKeys(ctx, c, ranks); err != nil {
+		return nil, err
+	}
+	updates := in.n.Conflict == command.ConflictUpdates
+	if updates {
+		_, err = wr.Scanner.LockAndRead(ctx, t, nil, conflicts, command.ForNoKeyUpdate, wr.lockWait)
+	} else {
+		_, err = wr.Scanner.CheckKeys(ctx, t, nil, conflicts, wr.lockWait)
+	}
+	if in.n.AnyKey {
+		ranks = slices.DeleteFunc(ranks, func(i int) bool { return taken[in.newRows[i].ID] != nil })
+	}
+	for _, a := range arbiters {
+		if err == nil && (updates || wr.lockWait == command.LockWaits) && !wr.Tx.ValidatesReads() {
+			err = a.confirmEntries(ctx, wr)
+		}
+		if err == nil {
+			err = a.lockAbsentEntries(ctx, in, ranks)
+		}
+	}
+	return taken, err
+}
+
+// lockNewKeys locks the primary keys of the given rows, and returns those that exist. It waits for an existing row only
+// if that row is being written.
+func (in *insertExecution) lockNewKeys(ctx context.Context, c *constraint.Set, ranks []int) (map[object.ID][]datum.Datum, error) {
+	wr, rows := in.wr, make([]plan.InsertedRow, len(ranks))
+	for n, i := range ranks {
+		rows[n] = in.newRows[i]
+	}
+	if in.joinsParentsLater() && len(rows) > 0 {
+		if err := in.joinParents(ctx, c, rows); err != nil {
+			return nil, err
+		}
+		for n, i := range ranks {
+			in.newRows[i] = rows[n]
+		}
+	}
+	if wr.lockWait == command.LockWaits && in.n.Conflict == command.ConflictSkips { // a waiting pass has one row
+		if existing, err := wr.Scanner.CheckKeys(ctx, in.n.Table, nil, idsOf(rows), wr.lockWait); len(existing) > 0 || err != nil {
+			return existing, err
+		}
+	}
+	return wr.Scanner.LockAndRead(ctx, in.n.Table, nil, idsOf(rows), command.Create.WriteLock(), wr.lockWait)
+}
+
+// confirmEntries returns errRetryPass if one of the existing entries no longer belongs to the same row.
+func (a *conflictArbiter) confirmEntries(ctx context.Context, wr *Writer) error {
+	now, err := wr.Scanner.ReadByIDs(ctx, a.EntryTable, a.RowColumns(), slices.Collect(maps.Keys(a.existing)), 0)
+	if err == nil && !maps.EqualFunc(a.existing, now, a.SameRow) {
+		return errRetryPass
+	}
+	return err
+}
+
+// lockAbsentEntries locks the entries of the given rows. It returns errRetryPass if one has been created since the lookup.
+func (a *conflictArbiter) lockAbsentEntries(ctx context.Context, in *insertExecution, ranks []int) error {
+	var ids []object.ID
+	for _, i := range ranks {
+		if a.ids[i] != "" {
+			ids = append(ids, a.ids[i])
+		}
+	}
+	switch created, err := in.wr.Scanner.LockAndRead(ctx, a.EntryTable, nil, ids, command.Create.WriteLock(), in.wr.lockWait); {
+	case err != nil:
+		return err
+	case len(created) > 0:
+		return errRetryPass
+	case a.Def.Building && len(ids) > 0:
+		return a.searchRows(ctx, in.wr, in.newRows)
+	}
+	return nil
+}
+
+// arbiters looks up the entries that the new rows would have in the arbiter indexes of ON CONFLICT.
 func (in *insertExecution) arbiters(ctx context.Context, c *constraint.Set) (list []*conflictArbiter, err error) {
 	for _, x := range c.Indexes {
 		if !in.n.IsArbiter(x) {
@@ -96,7 +184,7 @@ func (in *insertExecution) arbiters(ctx context.Context, c *constraint.Set) (lis
 			return append(list, a), nil
 		}
 		if x.InGroup {
-			if err := in.placeGroups(ctx); err != nil {
+			if err := in.placeEarly(ctx); err != nil {
 				return nil, err
 			}
 		}
@@ -112,22 +200,16 @@ func (in *insertExecution) arbiters(ctx context.Context, c *constraint.Set) (lis
 				ids = append(ids, a.ids[i])
 			}
 		}
-		if a.existing, err = in.wr.Scanner.ReadByIDs(ctx, a.EntryTable, a.RowColumns(), ids, command.ForUpdate); err != nil {
+		if a.existing, err = in.wr.Scanner.CheckKeys(ctx, a.EntryTable, a.RowColumns(), ids, in.wr.lockWait); err != nil {
 			return nil, err
-		}
-		if x.Building {
-			if err := a.searchRows(ctx, in.wr, in.newRows); err != nil {
-				return nil, err
-			}
 		}
 		list = append(list, a)
 	}
 	return list, nil
 }
 
-// placeGroups assigns locations to the new placement groups of the rows, because an index entry without a location
-// cannot be locked.
-func (in *insertExecution) placeGroups(ctx context.Context) error {
+// placeEarly assigns locations to the rows or their placement groups, because an object without a location cannot be locked.
+func (in *insertExecution) placeEarly(ctx context.Context) error {
 	known := func(row plan.InsertedRow) bool {
 		l, ok := in.wr.svc.deps.Directory.Lookup(row.ID)
 		return ok && l.Partition != 0

@@ -137,7 +137,7 @@ func (l *bulkLoader) spill(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := in.joinParents(ctx, l.c); err != nil {
+	if err := in.joinParents(ctx, l.c, in.newRows); err != nil {
 		return err
 	}
 	if err := l.spillRows(ctx); err != nil {

@@ -13,21 +13,25 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// joinParents puts the rows in newRows into the placement groups of their parents, if the table is a following table. c may
-// be nil.
+// joinsParentsLater reports whether ON CONFLICT is resolved first, so that only the parents of inserted rows are locked.
+func (in *insertExecution) joinsParentsLater() bool {
+	return in.arbitrated && in.keys == nil && in.n.Table.Follows()
+}
+
+// joinParents puts rows into the placement groups of their parents, if the table is a following table. c may be nil.
 //
 // A row without a parent keeps NULL in its group columns. It is not an error yet, because ON CONFLICT may skip the row,
 // or another part of the statement may insert the parent. The foreign key check at the end of the statement decides.
-func (in *insertExecution) joinParents(ctx context.Context, c *constraint.Set) error {
+func (in *insertExecution) joinParents(ctx context.Context, c *constraint.Set, rows []plan.InsertedRow) error {
 	wr, t := in.wr, in.n.Table
 	if !t.Follows() {
 		return nil
 	}
 	k := t.FollowedKey()
 	key := func(i int) scans.ForeignKeyValue {
-		return constraint.ReferenceOf(constraint.RowChange{New: in.newRows[i].Values}, k)
+		return constraint.ReferenceOf(constraint.RowChange{New: rows[i].Values}, k)
 	}
-	groups, err := wr.Constraints.ParentGroups(ctx, t, len(in.newRows), key)
+	groups, err := wr.Constraints.ParentGroups(ctx, t, len(rows), key)
 	if err != nil {
 		return err
 	}
@@ -42,7 +46,7 @@ func (in *insertExecution) joinParents(ctx context.Context, c *constraint.Set) e
 			}
 			continue
 		}
-		row := &in.newRows[i]
+		row := &rows[i]
 		grown -= len(row.ID) + len(row.Row)
 		if *row, err = rowInGroup(ctx, t, row.Values, group); err != nil {
 			return err
@@ -50,7 +54,7 @@ func (in *insertExecution) joinParents(ctx context.Context, c *constraint.Set) e
 		grown += len(row.ID) + len(row.Row)
 	}
 	in.ascending, in.seen = 0, nil
-	if c != nil && !orphans && len(in.n.Program.Set) == 0 { // all parents are locked, so the key needs no second check
+	if c != nil && !orphans && !in.joinsParentsLater() && len(in.n.Program.Set) == 0 { // all parents are locked, so the key needs no second check
 		c.Keys = slices.DeleteFunc(c.Keys, func(other *catalog.ForeignKey) bool { return other.OID == k.OID })
 	}
 	if in.size += int64(grown); in.loader != nil {

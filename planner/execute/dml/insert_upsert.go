@@ -7,60 +7,9 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
-	"github.com/ssmr/ssmr/planner/execute/constraint"
 	"github.com/ssmr/ssmr/planner/execute/operator"
 	"github.com/ssmr/ssmr/planner/plan"
 )
-
-// writeInPasses writes the rows of INSERT ... ON CONFLICT, usually in a single pass. The result must be the same as
-// in PostgreSQL, which processes the rows one by one. If two input rows conflict with the same row, the second one
-// therefore waits for the next pass, because writing the first may free the key.
-func (in *insertExecution) writeInPasses(ctx context.Context, c *constraint.Set) error {
-	wr, rest := in.wr, in.newRows
-	done, err := in.nextPass(ctx, c)
-	if err != nil {
-		return err
-	}
-	if done == len(rest) {
-		return in.writePass(ctx, c)
-	}
-	if !wr.Plan.HasModifyingCTE() {
-		defer wr.Tx.ReadWriteSet().BeginStatementSnapshot()()
-		wr.Tx.ReadWriteSet().ReadLatest()
-	}
-	var returned []operator.Rows
-	for n, affected := in.n, int64(0); ; {
-		if err := in.writePass(ctx, c); err != nil {
-			return err
-		}
-		if affected += wr.Affected; n.Returning {
-			returned = append(returned, wr.Rows)
-			wr.Rows = operator.Concat(returned...)
-		}
-		if wr.Affected, rest = affected, rest[done:]; len(rest) == 0 {
-			return nil
-		}
-		// A pass may stop early, and the work on its remaining rows is wasted. Give it at most twice as many rows as
-		// the previous pass consumed, so that the waste stays proportional to the progress.
-		*in = insertExecution{writeOperation: writeOperation{sink: in.sink}, wr: wr, n: n, newRows: rest[:min(2*done, len(rest))], arbitrated: in.arbitrated, notice: in.notice, triggers: in.triggers}
-		if done, err = in.nextPass(ctx, c); err != nil {
-			return err
-		}
-	}
-}
-
-// nextPass reduces newRows to the rows that can be written together, and returns the number of input rows that this
-// pass consumes.
-func (in *insertExecution) nextPass(ctx context.Context, c *constraint.Set) (int, error) {
-	if in.arbitrated {
-		return in.arbitrate(ctx, c)
-	}
-	all := in.newRows
-	for in.newRows = all[:0]; len(in.newRows) < len(all) && !in.repeated(all[len(in.newRows)].ID); {
-		in.newRows = all[:len(in.newRows)+1]
-	}
-	return len(in.newRows), nil
-}
 
 // rewritten reports whether the current statement has already created or updated a row with the same id, either in
 // another pass or in another part of the statement.
@@ -73,9 +22,10 @@ func (wr *Writer) rewritten(row plan.InsertedRow) bool {
 // placement groups. It looks up the existing rows, updates them as UPDATE does, and creates the others.
 func (in *insertExecution) upsert(ctx context.Context) error {
 	wr, n, t := in.wr, in.n, in.n.Table
-	ids := make([]object.ID, len(in.newRows))
-	for i := range in.newRows {
-		ids[i] = in.newRows[i].ID
+	if !in.arbitrated {
+		if err := in.placeEarly(ctx); err != nil {
+			return err
+		}
 	}
 	var columns []int
 	for i := range len(t.Columns) + len(catalog.SystemColumns) {
@@ -83,10 +33,11 @@ func (in *insertExecution) upsert(ctx context.Context) error {
 			columns = append(columns, i)
 		}
 	}
-	existing, err := wr.Scanner.ReadByIDs(ctx, t, columns, ids, command.ForUpdate)
+	existing, err := wr.Scanner.LockAndRead(ctx, t, columns, idsOf(in.newRows), command.ForNoKeyUpdate, wr.lockWait)
 	if err != nil {
 		return err
 	}
+	wr.lockWait = command.LockWaits // triggers and volatile functions must not run twice
 	m := n.Updates.ModifyRows
 	if n.Returning {
 		m.Returning = n.Program.Project

@@ -6,7 +6,9 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/planner/execute/projection"
+	"github.com/ssmr/ssmr/planner/execute/scans"
 	"github.com/ssmr/ssmr/planner/execute/stmt"
 	"github.com/ssmr/ssmr/planner/execute/trigger"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -25,6 +27,7 @@ func (wr *Writer) modify(ctx context.Context, m *plan.Modify) error {
 // modifyPushedDown lets the partitions find and change the rows. sink may be nil.
 func (wr *Writer) modifyPushedDown(ctx context.Context, m *plan.Modify, sink rowSink) error {
 	objects, err := wr.Scanner.Resolve(m.Access, true)
+	named := objects.IDs
 	matched := wr.Scanner.SnapshotOf(m.Table) != nil
 	if err == nil && matched {
 		objects, err = wr.Scanner.MatchInSnapshot(ctx, m, objects)
@@ -32,22 +35,30 @@ func (wr *Writer) modifyPushedDown(ctx context.Context, m *plan.Modify, sink row
 	if err != nil {
 		return err
 	}
-	if err = wr.modifyObjects(ctx, m, objects, matched, sink); !errors.Is(err, errMoreRows) {
+	if err = wr.modifyObjects(ctx, m, objects, named, matched, sink); !errors.Is(err, errMoreRows) {
 		return err
 	}
 	if objects, err = wr.Scanner.MatchInSnapshot(ctx, m, objects); err != nil {
 		return err
 	}
-	return wr.modifyObjects(ctx, m, objects, true, sink)
+	return wr.modifyObjects(ctx, m, objects, named, true, sink)
 }
 
-// modifyObjects updates or deletes objects. matched is true if they are the result of MatchInSnapshot.
-func (wr *Writer) modifyObjects(ctx context.Context, m *plan.Modify, objects plan.ResolvedKeys, matched bool, sink rowSink) error {
+// modifyObjects updates or deletes objects. matched is true if they are the result of MatchInSnapshot. named has the
+// ids that the access path resolved to.
+func (wr *Writer) modifyObjects(ctx context.Context, m *plan.Modify, objects plan.ResolvedKeys, named []object.ID, matched bool, sink rowSink) error {
 	w := &writeOperation{ranges: keyRanges{spans: objects.Spans}}
 	w.evaluation.failsOnMoreRows = wr.Tx.ReadCommitted() && wr.Purpose != stmt.ReferentialAction // a referential action must reach all rows
-	w.evaluation.restartsIfAbsent = matched && wr.WatchesRegrouping(m.Table)
+	if matched && wr.WatchesRegrouping(m.Table) {
+		w.evaluation.ifAbsent = func() error { return scans.ErrRegrouped(m.Table) }
+	} else if m.Access.Entries != nil || len(m.Access.Or) > 0 {
+		w.evaluation.ifAbsent = func() error { return wr.Scanner.RestartIfRekeyed(ctx, m.Access, named) }
+	}
 	if err := w.prepare(ctx, wr, m.Table, m.Kind, &m.Program, objects.IDs); err != nil {
 		return err
+	}
+	if wr.Tx != nil {
+		w.evaluation.wait = wr.Tx.Locks.IfExists(command.LockWaits)
 	}
 	w.updates.enabled = m.Kind == command.Update && wr.svc.deps.Moves.TriggersRelocation(m.Table, m.Program.Set)
 	if wr.Tx == nil && returnsKeys(m, &objects, w.updates.enabled) {

@@ -82,6 +82,7 @@ func (found *rowsToModify) write(ctx context.Context) error {
 	}
 	if m.Kind == command.Update { // sent as an upsert: the row exists, so it is updated from the new values
 		w.cmd.Kind, w.cmd.Conflict, w.isUpdate = command.Create, command.ConflictUpdates, true
+		w.evaluation.lockedEarlier = true
 		w.updates.enabled = wr.svc.deps.Moves.TriggersRelocation(m.Table, program.Set)
 		for i := range w.Items {
 			w.Items[i].Row = found.rows[i]

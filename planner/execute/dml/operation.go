@@ -64,7 +64,7 @@ type objectPlacer interface {
 func (w *writeOperation) prepare(ctx context.Context, wr *Writer, t *catalog.Table, kind command.WriteKind, p *plan.PushdownExpr, ids []object.ID) error {
 	w.lockTimeout, w.output.held = wr.Settings.LockTimeout, &wr.Held
 	w.cmd = command.Write{Kind: kind, Table: t.ID, Schema: t.Version, PushdownExpr: p.Encoded, Context: wr.EvalContext(p)}
-	w.svc, w.tx = wr.svc, wr.Tx
+	w.svc, w.tx, w.evaluation.wait = wr.svc, wr.Tx, wr.lockWait
 	return w.Begin(ctx, wr.svc.router, wr.Stats, wr.Tx.ReadWriteSet(), t, ids)
 }
 
@@ -76,7 +76,7 @@ func (w *writeOperation) finish(ctx context.Context, wr *Writer, c *constraint.S
 		if err != nil {
 			return err
 		}
-		if w.sink != nil {
+		if w.sink != nil || w.cmd.Kind == command.Create && len(c.Keys) > 0 && len(changes) > 1 { // parents are locked in this order
 			if changes, err = inStatementOrder(ctx, c.Table, changes, w.output.rows); err != nil {
 				return err
 			}
@@ -85,6 +85,7 @@ func (w *writeOperation) finish(ctx context.Context, wr *Writer, c *constraint.S
 		if err := wr.Constraints.AfterWrite(ctx, c, changes); err != nil {
 			return err
 		}
+		wr.lockWait = command.LockWaits // the write can no longer be repeated
 		if w.sink != nil {
 			if err := w.sink(ctx, changes); err != nil {
 				return err

@@ -28,13 +28,16 @@ type partitionEvaluation struct {
 
 // evaluationState is the state of a write while partitions evaluate it for a transaction.
 type evaluationState struct {
+	wait command.LockWaitPolicy // for the locks of a write by id
 	// blocksCreates makes the write buffer a delete even for a target that does not exist. No other transaction can
 	// then create that object before this transaction ends.
 	blocksCreates bool
 	// failsOnMoreRows makes the write fail with errMoreRows if it cannot lock all matching rows in its ranges.
 	failsOnMoreRows bool
-	// restartsIfAbsent makes the write fail with scans.ErrRegrouped if a target does not exist.
-	restartsIfAbsent bool
+	// ifAbsent, if not nil, is called if a target does not exist. After an error, nothing is written or locked.
+	ifAbsent func() error
+	// lockedEarlier means that the statement relies on locks that it has taken on the targets before this write.
+	lockedEarlier bool
 	// needsSnapshot is set after evaluation against the latest state of the home partition has proved insufficient.
 	needsSnapshot bool
 	// overlay holds the transaction's writes for key ranges. partialOverlay is set if the latest requests lacked some.
@@ -83,8 +86,13 @@ func (w *writeOperation) evaluateInTxn(ctx context.Context) error {
 			}
 		}
 		if err == nil && !again {
-			if w.evaluation.restartsIfAbsent && slices.ContainsFunc(answers, func(a partitionEvaluation) bool { return len(a.got.Result.Absent) > 0 }) {
-				return scans.ErrRegrouped(w.Table)
+			if again, err = w.lockChangedKeys(ctx, answers, locked); err != nil {
+				return err
+			}
+		}
+		if err == nil && !again {
+			if err := w.checkAbsent(ctx, answers, locked); err != nil {
+				return err
 			}
 			if err := w.bufferEffects(ctx, batches, answers); err != nil {
 				return err
@@ -100,6 +108,25 @@ func (w *writeOperation) evaluateInTxn(ctx context.Context) error {
 			return err
 		}
 	}
+}
+
+// checkAbsent implements evaluationState.ifAbsent. since is the number of locks held before the write.
+func (w *writeOperation) checkAbsent(ctx context.Context, answers []partitionEvaluation, since int) error {
+	if w.evaluation.ifAbsent == nil {
+		return nil
+	}
+	existing := 0
+	for _, a := range answers {
+		existing += len(a.batch.Items) - len(a.got.Result.Absent)
+	}
+	if existing == len(w.Items) {
+		return nil
+	}
+	err := w.evaluation.ifAbsent()
+	if err != nil {
+		_ = w.tx.Locks.UnlockOthers(ctx, since, nil)
+	}
+	return err
 }
 
 // endSearches stops concurrent writers from starving a statement whose searches keep finding new rows. If
@@ -213,13 +240,10 @@ func (w *writeOperation) evaluateBatches(ctx context.Context, batches []routing.
 	}
 	if w.ranges.spans == nil && !w.skipsLocks(len(w.Items)) {
 		mode := w.cmd.Kind.WriteLock()
-		if w.isUpdate {
-			mode = command.Update.WriteLock()
-		}
 		if len(batches) == 1 {
 			return w.evaluateLocking(ctx, batches[0], requests[0], mode)
 		}
-		if _, err := w.tx.Locks.LockBatches(ctx, w.Items, batches, mode, command.LockWaits); err != nil {
+		if _, err := w.tx.Locks.LockBatches(ctx, w.Items, batches, mode, w.evaluation.wait); err != nil {
 			return nil, err
 		}
 	}
@@ -283,7 +307,7 @@ func (w *writeOperation) evaluateAtHome(ctx context.Context, batch routing.Batch
 
 // evaluateLocking locks the target objects and evaluates the write in one call.
 func (w *writeOperation) evaluateLocking(ctx context.Context, batch routing.Batch, e *command.EvaluateRequest, mode command.RowLockMode) ([]partitionEvaluation, error) {
-	e.View.Lock = w.tx.Locks.Request(mode, command.LockWaits)
+	e.View.Lock = w.tx.Locks.Request(mode, w.evaluation.wait)
 	ctx, stop := routing.WithLockTimeout(ctx, w.lockTimeout)
 	defer stop()
 	answers := w.evaluate(ctx, nil, batch, e)

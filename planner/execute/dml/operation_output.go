@@ -25,9 +25,10 @@ import (
 // by the placement policy columns, the primary key columns and the columns needed for constraints.
 type writeOutput struct {
 	wanted            bool
-	placementColumns  int // number of placement policy columns (see relocationCandidates.asPlaced)
-	keyColumns        int // number of primary key columns, which identify the changed objects
-	constraintColumns int // number of columns requested for constraints
+	placementColumns  int             // number of placement policy columns (see relocationCandidates.asPlaced)
+	keyColumns        int             // number of primary key columns, which identify the changed objects
+	constraintColumns int             // number of columns requested for constraints
+	constraints       *constraint.Set // the argument of requestColumns, or nil
 
 	rows        []returnedRow
 	held        *memory.Reservation // the statement's memory, which is charged for rows
@@ -189,7 +190,7 @@ func (r *encodedRows) Close() { r.rows = nil }
 // requestColumns extends the write's projection, so that partitions also return the columns that the constraints
 // need.
 func (w *writeOperation) requestColumns(c *constraint.Set, p command.PushdownExpr) {
-	p.Project = slices.Clone(p.Project)
+	p.Project, w.output.constraints = slices.Clone(p.Project), c
 	behind := len(c.Table.Columns) + len(catalog.SystemColumns)
 	for _, first := range []int{0, behind} {
 		for _, i := range c.Columns {
@@ -205,6 +206,22 @@ func (w *writeOperation) requestColumns(c *constraint.Set, p command.PushdownExp
 // changes decodes the old and new rows that partitions returned because of requestColumns.
 func (w *writeOperation) changes(ctx context.Context, c *constraint.Set) ([]constraint.RowChange, error) {
 	list := make([]constraint.RowChange, len(w.output.rows))
+	for i := range w.output.rows {
+		if err := interrupt.Poll(ctx, i); err != nil {
+			return nil, err
+		}
+		var err error
+		if list[i], err = w.decodeChange(ctx, c, w.output.rows[i].row); err != nil {
+			return nil, err
+		}
+		if err := w.output.held.Add(ctx, int64(len(list[i].Old)+len(list[i].New))*datum.SlotBytes); err != nil {
+			return nil, err
+		}
+	}
+	return list, nil
+}
+
+func (w *writeOperation) decodeChange(ctx context.Context, c *constraint.Set, encoded []byte) (constraint.RowChange, error) {
 	row := func(returned []datum.Datum) []datum.Datum {
 		out := make([]datum.Datum, c.Columns[len(c.Columns)-1]+1)
 		for n, i := range c.Columns {
@@ -215,23 +232,13 @@ func (w *writeOperation) changes(ctx context.Context, c *constraint.Set) ([]cons
 		}
 		return out
 	}
-	for i := range w.output.rows {
-		if err := interrupt.Poll(ctx, i); err != nil {
-			return nil, err
-		}
-		values, err := datum.DecodeTupleCancelable(ctx, w.output.rows[i].row, nil)
-		if err != nil || len(values) < w.output.constraintColumns {
-			return nil, interrupt.Cause(ctx, fmt.Errorf("dml: invalid row from partition: %v", err))
-		}
-		values = values[len(values)-w.output.constraintColumns:]
-		if w.cmd.Kind == command.Delete {
-			list[i].Old = row(values)
-		} else {
-			list[i] = constraint.RowChange{New: row(values), Old: row(values[len(c.Columns):])}
-		}
-		if err := w.output.held.Add(ctx, int64(len(list[i].Old)+len(list[i].New))*datum.SlotBytes); err != nil {
-			return nil, err
-		}
+	values, err := datum.DecodeTupleCancelable(ctx, encoded, nil)
+	if err != nil || len(values) < w.output.constraintColumns {
+		return constraint.RowChange{}, interrupt.Cause(ctx, fmt.Errorf("dml: invalid row from partition: %v", err))
 	}
-	return list, nil
+	values = values[len(values)-w.output.constraintColumns:]
+	if w.cmd.Kind == command.Delete {
+		return constraint.RowChange{Old: row(values)}, nil
+	}
+	return constraint.RowChange{New: row(values), Old: row(values[len(c.Columns):])}, nil
 }

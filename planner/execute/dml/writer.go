@@ -26,6 +26,8 @@ type Writer struct {
 
 	svc      *Service
 	triggers *trigger.Statement // nil until a write has triggers
+	// lockWait is the wait policy for new rows and index entries. It is LockFails only within insertExecution.tryPass.
+	lockWait command.LockWaitPolicy
 }
 
 // Init starts a zero writer and its statement.
@@ -68,7 +70,7 @@ func (wr *Writer) Execute(ctx context.Context, root func(context.Context, plan.R
 		return err
 	}
 	if !routines && !ctes {
-		return wr.Constraints.EnforceForeignKeys(ctx)
+		return wr.Constraints.Finish(ctx)
 	}
 	// All rows are computed here, so that no routine runs and no CTE writes after the statement has started.
 	if _, query := wr.Plan.Root.(*plan.Query); wr.Rows != nil && (routines || query) {

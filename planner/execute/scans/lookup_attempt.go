@@ -54,14 +54,7 @@ func (sc *Scanner) TryLocally(ctx context.Context, r Runner) (done bool, err err
 		if err := sc.makeAttempt(ctx, r, &attempt); !errors.Is(err, errNotAtHome) {
 			return true, err
 		}
-		failed := attempt
-		if attempt, ok = sc.attemptAfter(&failed); !ok && failed.locks && failed.access.ByHintedKey() && sc.Tx != nil {
-			// Without a snapshot, READ COMMITTED would lock the index entries before the rows. That could deadlock with a
-			// DELETE, and would make SKIP LOCKED wait.
-			if err := sc.TakeStatementSnapshot(ctx); err != nil {
-				return true, err
-			}
-		}
+		attempt, ok = sc.attemptAfter(&attempt)
 	}
 	return false, nil
 }

@@ -174,7 +174,7 @@ func (l idLookup) find(ctx context.Context, keys []object.ID, read objectReader)
 }
 
 // resolve returns the IDs of the rows that an access selects by the given keys.
-func (l idLookup) resolve(ctx context.Context, a *plan.Access, keys []object.ID) (o plan.ResolvedKeys, err error) {
+func (l idLookup) resolve(ctx context.Context, a *plan.Access, keys []object.ID, locks bool) (o plan.ResolvedKeys, err error) {
 	sc := l.sc
 	var rows rowsByKey
 	switch read := sc.consistentReader(l.table); {
@@ -183,8 +183,8 @@ func (l idLookup) resolve(ctx context.Context, a *plan.Access, keys []object.ID)
 		sc.attempt.expected = len(rows)
 	case read != nil:
 		rows, err = l.find(ctx, keys, read)
-	default: // READ COMMITTED would not notice if an entry changed before its row was locked
-		rows, err = l.readIndex(ctx, keys, sc.reader(command.ForKeyShare))
+	default:
+		rows, err = l.readIndex(ctx, keys, sc.reader(sc.entryLock(locks)))
 		l.sc.Stats.EndIndexLookup()
 	}
 	return plan.ResolvedKeys{IDs: rows.ids()}, err
@@ -193,6 +193,14 @@ func (l idLookup) resolve(ctx context.Context, a *plan.Access, keys []object.ID)
 // lockParents locks the rows with the given keys FOR KEY SHARE, and returns the storage keys of those that exist.
 func (l idLookup) lockParents(ctx context.Context, keys []object.ID) (map[object.ID][]datum.Datum, error) {
 	sc, locks := l.sc, &l.sc.Tx.Locks
+	ranks := make(map[string]int, min(len(keys), interrupt.MaxPresized))
+	for i, key := range slices.Backward(keys) {
+		if err := interrupt.Poll(ctx, i); err != nil {
+			return nil, err
+		}
+		ranks[key.Key()] = i
+	}
+	rank := func(row object.ID) int { return ranks[string(row[len(l.table.GroupPrefix(row)):])] }
 	keys, err := interrupt.Sorted(ctx, slices.Values(keys), cmp.Compare[object.ID])
 	if err != nil {
 		return nil, err
@@ -200,8 +208,12 @@ func (l idLookup) lockParents(ctx context.Context, keys []object.ID) (map[object
 	keys = slices.Compact(keys)
 	locked := make(map[object.ID][]datum.Datum, len(keys))
 	lockRows := func(ctx context.Context, t *catalog.Table, _ []int, ids []object.ID) (map[object.ID][]datum.Datum, error) {
+		ids, err := interrupt.Sorted(ctx, slices.Values(ids), func(a, b object.ID) int { return rank(a) - rank(b) })
+		if err != nil {
+			return nil, err
+		}
 		since := locks.Count()
-		existing, err := sc.ReadByIDs(ctx, t, nil, ids, command.ForKeyShare)
+		existing, err := sc.shareKeys(ctx, t, nil, ids)
 		if err == nil && len(existing) < len(ids) {
 			err = locks.UnlockExcept(ctx, since, func(id object.ID) bool { return existing[id] != nil })
 		}

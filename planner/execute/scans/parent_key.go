@@ -12,6 +12,8 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/planner/execute/interrupt"
+	"github.com/ssmr/ssmr/planner/execute/txn"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -118,6 +120,11 @@ func (sc *Scanner) LockParentObjects(ctx context.Context, p *ParentKeyResolver, 
 	if plan.UsesGroupHints(p.Table, p.Index) {
 		return idLookup{sc, p.Table, p.Index}.lockParents(ctx, ids)
 	}
+	if len(ids) > 0 && p.Index != nil {
+		if err := sc.lockIndexedParents(ctx, p, ids); err != nil {
+			return nil, err
+		}
+	}
 	if len(ids) > 0 && sc.hasCurrentCopies(p.LookupTable) {
 		return sc.lockParentCopies(ctx, p.LookupTable, ids)
 	}
@@ -125,7 +132,59 @@ func (sc *Scanner) LockParentObjects(ctx context.Context, p *ParentKeyResolver, 
 	if p.Table.Grouped() {
 		rowColumns = p.StorageKeyColumns()
 	}
-	return sc.ReadByIDs(ctx, p.LookupTable, rowColumns, ids, command.ForKeyShare)
+	return sc.shareKeys(ctx, p.LookupTable, rowColumns, ids)
+}
+
+// lockIndexedParents locks the rows of unique index entries FOR KEY SHARE. The locks on the entries protect the foreign key.
+// Those on the rows make the check conflict with FOR UPDATE, and keep a DELETE from holding a row while it waits for the entry.
+func (sc *Scanner) lockIndexedParents(ctx context.Context, p *ParentKeyResolver, ids []object.ID) error {
+	local := func(t *catalog.Table, ids []object.ID) (*catalog.Table, []object.ID) {
+		if sc.hasCurrentCopies(t) {
+			return t.CopyTable(), txn.CopiesIn(sc.Tx.Copies.CheckedIn(sc.localPartition), ids)
+		}
+		return t, ids
+	}
+	read := sc.Tx.ReadWriteSet().Mark()
+	t, wanted := local(p.LookupTable, ids)
+	entries, err := sc.ReadByIDs(ctx, t, p.StorageKeyColumns(), wanted, 0)
+	if err != nil {
+		return err
+	}
+	sc.Tx.ReadWriteSet().ForgetObjects(read, func(object.ID) bool { return false }) // they are read again under their locks
+	var rows []object.ID
+	for i, id := range ids {
+		if err := interrupt.Poll(ctx, i); err != nil {
+			return err
+		}
+		if _, own := sc.Tx.ReadWriteSet().OwnWrite(id); !own && entries[id] != nil {
+			row, err := plan.KeyOf(p.Table, entries[id][len(p.columns):])
+			if err != nil {
+				return err
+			}
+			rows, entries[id] = append(rows, row), nil
+		}
+	}
+	t, rows = local(p.Table, rows)
+	return sc.Tx.Locks.LockInOrder(ctx, sc.Stats, t, rows, nil, command.ForKeyShare)
+}
+
+// shareKeys is ReadByIDs with FOR KEY SHARE. If it must wait, it locks the objects in the given order.
+func (sc *Scanner) shareKeys(ctx context.Context, t *catalog.Table, columns []int, ids []object.ID) (map[object.ID][]datum.Datum, error) {
+	if slices.ContainsFunc(ids, func(id object.ID) bool { return id != ids[0] }) {
+		locks := &sc.Tx.Locks
+		locked, read := locks.Count(), sc.Tx.ReadWriteSet().Mark()
+		if existing, err := sc.LockAndRead(ctx, t, columns, ids, command.ForKeyShare, command.LockFails); !txn.WouldWait(err) {
+			return existing, err
+		}
+		sc.Tx.ReadWriteSet().Forget(read)
+		if err := locks.UnlockOthers(ctx, locked, nil); err != nil {
+			return nil, err
+		}
+		if err := locks.LockInOrder(ctx, sc.Stats, t, ids, nil, command.ForKeyShare); err != nil {
+			return nil, err
+		}
+	}
+	return sc.ReadByIDs(ctx, t, columns, ids, command.ForKeyShare)
 }
 
 // ReadHeldParents is like LockParentObjects, for a parent table that the transaction holds exclusively. It keeps
@@ -144,7 +203,7 @@ func (sc *Scanner) ReadHeldParents(ctx context.Context, p *ParentKeyResolver, id
 	}
 	ids = slices.DeleteFunc(ids, func(id object.ID) bool { return parents[id] != nil })
 	defer tx.ReadWriteSet().ForgetObjects(tx.ReadWriteSet().Mark(), func(object.ID) bool { return false })
-	stored, err := sc.readIgnoringBulkLoads(ctx, p.LookupTable, p.StorageKeyColumns(), ids, 0)
+	stored, err := sc.readIgnoringBulkLoads(ctx, p.LookupTable, p.StorageKeyColumns(), ids, 0, command.LockWaits)
 	maps.Copy(parents, stored)
 	return parents, err
 }

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/planner/execute/txn"
@@ -87,5 +86,5 @@ func (sc *Scanner) inLocalCopy(t *catalog.Table, o plan.ResolvedKeys) (*catalog.
 func (sc *Scanner) lockParentCopies(ctx context.Context, t *catalog.Table, ids []object.ID) (map[object.ID][]datum.Datum, error) {
 	p := sc.Tx.Copies.CheckedIn(sc.localPartition)
 	sc.svc.referenceReads.Add(1)
-	return sc.ReadByIDs(ctx, t.CopyTable(), nil, txn.CopiesIn(p, ids), command.ForKeyShare)
+	return sc.shareKeys(ctx, t.CopyTable(), nil, txn.CopiesIn(p, ids))
 }

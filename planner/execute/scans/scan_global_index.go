@@ -67,7 +67,7 @@ func (sc *Scanner) objectsBy(a *plan.Access, locks bool) (plan.ResolvedKeys, err
 		return plan.ResolvedKeys{}, err
 	}
 	if plan.UsesGroupHints(a.Table, a.Index) {
-		return idLookup{sc, a.Table, a.Index}.resolve(ctx, a, named.IDs)
+		return idLookup{sc, a.Table, a.Index}.resolve(ctx, a, named.IDs, locks)
 	}
 	n, err := globalindex.New(a.Table, a.Index)
 	if err != nil {
@@ -90,15 +90,10 @@ func (sc *Scanner) objectsBy(a *plan.Access, locks bool) (plan.ResolvedKeys, err
 		}
 	case sc.Snapshot == nil && sc.defersSnapshot():
 		existing, err = sc.findInPlacementGroup(ctx, n, named.IDs)
-	case sc.SnapshotOf(entries) != nil && (!locks || sc.WatchesRegrouping(a.Table)): // the snapshot may not have a row's latest id
+	case sc.SnapshotOf(entries) != nil:
 		existing, err = sc.ReadInSnapshot(ctx, entries, n.RowColumns(), named.IDs)
 	default:
-		// READ COMMITTED would not notice if an entry changed before its row was read, so lock the entry.
-		mode := command.RowLockMode(0)
-		if sc.Tx.ReadCommitted() {
-			mode = command.ForKeyShare
-		}
-		existing, err = sc.ReadByIDs(ctx, entries, n.RowColumns(), named.IDs, mode)
+		existing, err = sc.ReadByIDs(ctx, entries, n.RowColumns(), named.IDs, sc.entryLock(locks))
 	}
 	if err != nil {
 		return plan.ResolvedKeys{}, err
@@ -114,6 +109,52 @@ func (sc *Scanner) objectsBy(a *plan.Access, locks bool) (plan.ResolvedKeys, err
 	}
 	slices.Sort(ids)
 	return plan.ResolvedKeys{IDs: ids}, nil
+}
+
+// entryLock returns the mode in which a lookup without a snapshot locks the entries of a unique index. READ COMMITTED would
+// not notice if an entry changed before its row was read. A statement that locks the rows calls RestartIfRekeyed instead,
+// because a DELETE locks the row first and would deadlock with it.
+func (sc *Scanner) entryLock(locksRows bool) command.RowLockMode {
+	if sc.Tx.ReadCommitted() && !locksRows {
+		return command.ForKeyShare
+	}
+	return 0
+}
+
+// RestartIfRekeyed must be called if a statement could not lock all of the rows that Resolve returned, whose sorted ids are
+// given. It returns ErrRegrouped if a unique index now leads to another row, which may be the same row with a new id.
+func (sc *Scanner) RestartIfRekeyed(ctx context.Context, access *plan.Access, ids []object.ID) error {
+	if !sc.Tx.ReadCommitted() || sc.Tx.Snapshot() != nil || sc.attempt.access == access || len(ids) == 0 {
+		return nil
+	}
+	for _, a := range append([]*plan.Access{access}, access.Or...) {
+		if a.Entries == nil || !a.Index.Unique {
+			continue
+		}
+		named, err := a.Entries.Resolve(&sc.Env)
+		if err != nil {
+			return err
+		}
+		n, err := globalindex.New(a.Table, a.Index)
+		if err != nil {
+			return err
+		}
+		entries, err := sc.ReadByIDs(ctx, n.EntryTable, n.RowColumns(), named.IDs, 0)
+		if err != nil {
+			return err
+		}
+		for _, values := range entries {
+			id, err := n.RowOf(values)
+			if err != nil {
+				return err
+			}
+			_, own := sc.Tx.ReadWriteSet().OwnWrite(id)
+			if _, known := slices.BinarySearch(ids, id); !known && !own {
+				return sc.restartIfGone(ctx, a.Table, slices.Clone(ids))
+			}
+		}
+	}
+	return nil
 }
 
 // findRange reads key ranges of a non-unique index from the state that the statement sees. If it finds more than

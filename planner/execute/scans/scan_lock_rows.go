@@ -26,9 +26,18 @@ import (
 // that concurrent writers cannot starve it.
 const maxOptimisticAttempts = 4
 
+// maxOrderedAttempts replaces maxOptimisticAttempts for a READ COMMITTED query with ORDER BY. Locks in another order could
+// deadlock, and the client does not expect to retry.
+const maxOrderedAttempts = 32
+
+func (sc *Scanner) keepsLockOrder(s *plan.LockRows) bool {
+	return s.Ordered && sc.Tx.ReadCommitted() && sc.Settings.Restarts < maxOrderedAttempts
+}
+
 // locksLater reports whether LockRows takes the locks, instead of the scans below it.
-func (sc *Scanner) locksLater(skips bool) bool {
-	return sc.Tx != nil && !sc.Tx.ReadOnly() && (skips || sc.Settings.Restarts < maxOptimisticAttempts)
+func (sc *Scanner) locksLater(s *plan.LockRows) bool {
+	always := s.SkipsLocked() || sc.keepsLockOrder(s)
+	return sc.Tx != nil && !sc.Tx.ReadOnly() && (always || sc.Settings.Restarts < maxOptimisticAttempts)
 }
 
 // BeginLocking calls begin, which executes or opens a statement that has a LockRows stage, inside a transaction. All of the
@@ -42,7 +51,7 @@ func (sc *Scanner) BeginLocking(ctx context.Context, begin func(context.Context)
 		switch restarts := sc.Settings.Restarts; {
 		case !routing.IsSerializationFailure(err) || !sc.outdated && (!sc.Tx.Conflicted() || restarts >= maxOptimisticAttempts):
 			return txn.NoRetry, err
-		case sc.restartLocksOtherRows || restarts+1 >= maxOptimisticAttempts:
+		case sc.restartLocksOtherRows || restarts+1 >= maxOptimisticAttempts && !sc.locksInOrder:
 			return txn.RetryWithoutLocks, err
 		}
 		return txn.RetryWithLocks, err
@@ -51,7 +60,7 @@ func (sc *Scanner) BeginLocking(ctx context.Context, begin func(context.Context)
 
 // openLockRows locks and materializes all rows of a LockRows stage.
 func (sc *Scanner) openLockRows(s *plan.LockRows) (operator.Rows, error) {
-	if !sc.locksLater(s.SkipsLocked()) {
+	if !sc.locksLater(s) {
 		return sc.Run.Open(s.Input)
 	}
 	ctx := sc.Run.Context()
@@ -60,6 +69,7 @@ func (sc *Scanner) openLockRows(s *plan.LockRows) (operator.Rows, error) {
 		return nil, err
 	}
 	sc.restartLocksOtherRows = sc.restartLocksOtherRows || s.Limit != nil && !sc.Tx.ReadCommitted() && !s.Tables[0].Scan.Access.IsSingleKey()
+	sc.locksInOrder = sc.locksInOrder || sc.keepsLockOrder(s)
 	input, err := sc.Run.Open(s.Input)
 	if err != nil {
 		return nil, err
@@ -180,6 +190,9 @@ func (r *rowLocker) read(ctx context.Context) error {
 func (r *rowLocker) lockBatch(ctx context.Context) error {
 	tx := r.sc.Tx
 	locked, read, all := tx.Locks.Count(), tx.ReadWriteSet().Mark(), len(r.batch)
+	if err := r.lockRowByRow(ctx); err != nil {
+		return err
+	}
 	for i := range r.plan.Tables {
 		lock := r.plan.Tables[i].Scan.Lock
 		if len(r.batch) == 0 || lock == nil && tx.ReadCommitted() {
@@ -207,6 +220,34 @@ func (r *rowLocker) lockBatch(ctx context.Context) error {
 	keep := func(id object.ID) bool { return returned[id] }
 	tx.ReadWriteSet().ForgetObjects(read, keep)
 	return tx.Locks.UnlockExcept(ctx, locked, keep)
+}
+
+// lockRowByRow locks all objects of each joined row before those of the next, if the query sorts and waits for several tables.
+func (r *rowLocker) lockRowByRow(ctx context.Context) error {
+	tables, locks := r.plan.Tables[:r.plan.NumLocked()], &r.sc.Tx.Locks
+	if !r.plan.Ordered || len(tables) < 2 || slices.ContainsFunc(tables, func(t plan.LockedTable) bool { return t.Scan.Lock.Wait != command.LockWaits }) {
+		return nil
+	}
+	var ids []object.ID
+	scanOf := make(map[object.ID]*plan.Scan)
+	for _, row := range r.batch {
+		for i, id := range row.ids[:len(tables)] {
+			if scanOf[id] == nil {
+				ids, scanOf[id] = append(ids, id), tables[i].Scan
+			}
+		}
+	}
+	return locks.InOrder(ctx, ids, func(ids []object.ID, wait command.LockWaitPolicy) (skipped []object.ID, _ error) {
+		for _, t := range tables {
+			own := slices.DeleteFunc(slices.Clone(ids), func(id object.ID) bool { return scanOf[id] != t.Scan })
+			others, err := locks.LockIDs(ctx, r.sc.Stats, t.Scan.Table, own, nil, locks.ModeOf(t.Scan.Lock), wait)
+			if err != nil {
+				return nil, err
+			}
+			skipped = append(skipped, others...)
+		}
+		return skipped, nil
+	})
 }
 
 // lockTableRows locks the batch's objects of one table and reads them again. It drops rows that SKIP LOCKED skips.
@@ -244,6 +285,9 @@ func (r *rowLocker) lockTableRows(ctx context.Context, table int) error {
 			return interrupt.Cause(ctx, err)
 		}
 		if _, own := sc.Tx.ReadWriteSet().OwnWrite(row.ids[table]); !own && !bytes.Equal(was, is) {
+			if sc.Tx.ReadCommitted() && s.Lock.SkipsChanged {
+				continue
+			}
 			r.changed = s.Table
 		}
 		r.batch = append(r.batch, row)

@@ -2,6 +2,7 @@ package scans
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -38,6 +39,7 @@ type lockingScan struct {
 	tx      *txn.Transaction
 	s       *plan.Scan
 	objects plan.ResolvedKeys
+	named   []object.ID   // the objects that the statement addresses by key, even if objects has them as ranges
 	read    command.Read  // also projects the primary key, and the revision if requiresUnchanged
 	find    []byte        // pushed-down expression for search, without volatile conditions
 	from    *txn.Snapshot // the snapshot to search; nil for the latest state
@@ -52,8 +54,8 @@ type lockingScan struct {
 	lockCalls uint64      // number of lockCandidates calls so far
 }
 
-func (sc *Scanner) openLocking(s *plan.Scan, objects plan.ResolvedKeys, read command.Read, first int64) (operator.Rows, error) {
-	r := &lockingScan{sc: sc, tx: sc.Tx, s: s, objects: objects, read: read, first: first, memory: sc.Run.Memory("FOR UPDATE")}
+func (sc *Scanner) openLocking(s *plan.Scan, objects plan.ResolvedKeys, named []object.ID, read command.Read, first int64) (operator.Rows, error) {
+	r := &lockingScan{sc: sc, tx: sc.Tx, s: s, objects: objects, named: named, read: read, first: first, memory: sc.Run.Memory("FOR UPDATE")}
 	p := s.Program.Sent()
 	r.key = len(p.Project)
 	p.Project, r.from = projection.WithKey(p.Project, s.Table), sc.SnapshotOf(s.Table)
@@ -86,6 +88,9 @@ func (r *lockingScan) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 			locked = r.tx.Locks.Count()
 		}
 		if err := r.fill(ctx); err != nil {
+			if r.sc.Tx != nil && errors.Is(err, routing.ErrRestart) { // the next attempt may not need these rows
+				_ = r.tx.Locks.UnlockOthers(ctx, locked, nil)
+			}
 			return nil, false, err
 		}
 		if err := r.unlockUnreturned(ctx, locked); err != nil {
@@ -216,9 +221,17 @@ func (r *lockingScan) lockCandidates(ctx context.Context, list []lockCandidate) 
 			return err
 		}
 	}
+	if len(found) < len(list) && !r.s.Lock.SkipsLocked() {
+		if err := r.sc.RestartIfRekeyed(ctx, r.s.Access, r.named); err != nil {
+			return err
+		}
+	}
 	for _, c := range list {
 		row := found[c.id]
 		if r.requiresUnchanged() && !r.unchanged(c, row) {
+			if r.s.Lock.SkipsChanged {
+				continue
+			}
 			r.sc.outdated, row = true, c.row // lock the remaining rows before the statement is restarted
 		}
 		if err := r.keep(ctx, c.id, row); err != nil {
@@ -232,6 +245,9 @@ func (r *lockingScan) lockCandidates(ctx context.Context, list []lockCandidate) 
 // width argument is the number of columns in each row, and key is the position of the first primary key column.
 func (sc *Scanner) readLocked(ctx context.Context, tx *txn.Transaction, s *plan.Scan, ids []object.ID, read command.Read, width, key int) (map[object.ID][]datum.Datum, error) {
 	lock := s.Lock
+	if lock != nil {
+		lock = &plan.Lock{Mode: tx.Locks.ModeOf(lock), Wait: lock.Wait, Implied: lock.Implied}
+	}
 	if lock.SkipsLocked() {
 		skipped, err := tx.Locks.LockIDs(ctx, sc.Stats, s.Table, ids, nil, lock.Mode, lock.Wait)
 		if err != nil {
@@ -242,15 +258,22 @@ func (sc *Scanner) readLocked(ctx context.Context, tx *txn.Transaction, s *plan.
 			return nil, err
 		}
 		ids = slices.DeleteFunc(ids, func(id object.ID) bool { return others[id] })
-		lock = &plan.Lock{Mode: lock.Mode, Wait: command.LockWaits}
+		lock.Wait = command.LockWaits
 	} else if len(ids)+tx.Locks.Retained() > 1 && lock != nil && lock.Wait == command.LockWaits && !lock.Implied {
 		if err := tx.Locks.LockInOrder(ctx, sc.Stats, s.Table, ids, nil, lock.Mode); err != nil {
 			return nil, err
 		}
 	} else if lock != nil && s.Table.Placement.Replicated { // the read below would not lock the copies
+		if len(ids) == 1 && tx.ReadCommitted() && tx.Snapshot() == nil { // do not wait for an uncommitted INSERT
+			if existing, err := sc.svc.Existing(ctx, sc.Stats, tx, s.Table, ids); len(existing) == 0 || err != nil {
+				return nil, err
+			}
+		}
 		if _, err := tx.Locks.LockIDs(ctx, sc.Stats, s.Table, ids, nil, lock.Mode, lock.Wait); err != nil {
 			return nil, lockError(s, err)
 		}
+	} else if lock != nil {
+		lock.Wait = tx.Locks.IfExists(lock.Wait)
 	}
 	if len(ids) == 0 {
 		return nil, nil
@@ -396,6 +419,9 @@ func (r *lockingScan) searchOnce(ctx context.Context, limit searchLimit, tried m
 func (r *lockingScan) open(program []byte, limit searchLimit) (operator.Rows, *scanRows, error) {
 	read := r.read
 	read.PushdownExpr, read.Spans, read.Limit = program, r.objects.Spans, limit.rows
+	if r.s.Order != nil && len(r.s.Program.OrderBy) == 0 { // only this node sorts
+		read.Limit = -1
+	}
 	order := r.s.Order
 	if !r.s.Program.KeyOrder {
 		order = nil
@@ -406,6 +432,13 @@ func (r *lockingScan) open(program []byte, limit searchLimit) (operator.Rows, *s
 	}
 	scan.useSnapshot(r.from)
 	scan.provisional, scan.addsPartition = true, true
+	if r.s.Order == nil && r.first < 0 && len(r.named) != 1 && !r.s.Lock.Implied && r.s.Lock.Wait == command.LockWaits {
+		byKey := make([]command.SortKey, len(r.s.Table.PrimaryKey)) // the partitions answer in any order
+		for i := range byKey {
+			byKey[i].Column = r.key + i
+		}
+		return r.sc.Run.Sort(noCloseRows{scan}, byKey, -1), scan, nil
+	}
 	if r.s.Order == nil || order != nil {
 		return scan, scan, nil
 	}
@@ -449,27 +482,39 @@ func (r *lockingScan) candidate(row []datum.Datum) (lockCandidate, error) {
 // searchUntilLocked searches the key ranges and locks the matching rows, until a search finds only rows that are
 // already locked. Under READ COMMITTED, and outside a transaction, it repeats at most MaxSearches times.
 func (r *lockingScan) searchUntilLocked(ctx context.Context) error {
-	wait := r.sc.svc.router.NewBackoff()
+	wait, since := r.sc.svc.router.NewBackoff(), r.tx.Locks.Count()
 	for round := 0; ; round++ {
 		if round > r.sc.svc.cfg.MaxRounds {
 			return routing.ErrRetryBudgetExhausted("the rows to lock keep changing concurrently")
 		}
 		found := txn.ObjectPartitions{}
 		missing, err := r.searchForUnlocked(ctx, found)
+		if err == nil && missing == nil && len(r.ids) < len(r.named) {
+			err = r.sc.RestartIfRekeyed(ctx, r.s.Access, r.named)
+		}
 		if err != nil || missing == nil {
 			return err
 		}
 		if r.sc.Tx == nil && round >= MaxSearches { // the rows are consistent, and their locks would be released immediately
 			return nil
 		}
+		if r.tx.ReadCommitted() && round > 0 && !r.s.Lock.Implied { // a new row may precede some that are locked
+			first := slices.Index(r.ids, missing[0])
+			if missing = r.ids[first:]; round >= MaxSearches {
+				first = 0
+			}
+			if err := r.tx.Locks.UnlockOthers(ctx, since, r.ids[:first]); err != nil {
+				return err
+			}
+		}
 		if r.tx.ReadCommitted() && round >= MaxSearches && r.sc.Purpose != stmt.ReferentialAction { // a referential action must reach all rows
 			r.forget()
 			return r.search(ctx)
 		}
-		if lock := r.s.Lock; lock.Wait == command.LockWaits && len(missing) > 1 {
-			err = r.tx.Locks.LockInOrder(ctx, r.sc.Stats, r.s.Table, missing, found, lock.Mode)
+		if lock, mode := r.s.Lock, r.tx.Locks.ModeOf(r.s.Lock); lock.Wait == command.LockWaits && len(missing) > 1 {
+			err = r.tx.Locks.LockInOrder(ctx, r.sc.Stats, r.s.Table, missing, found, mode)
 		} else {
-			_, err = r.tx.Locks.LockIDs(ctx, r.sc.Stats, r.s.Table, missing, found, lock.Mode, lock.Wait)
+			_, err = r.tx.Locks.LockIDs(ctx, r.sc.Stats, r.s.Table, missing, found, mode, lock.Wait)
 		}
 		if err != nil {
 			return lockError(r.s, err)
@@ -497,6 +542,7 @@ func (r *lockingScan) searchForUnlocked(ctx context.Context, found txn.ObjectPar
 	defer scan.Close()
 	defer input.Close()
 	r.forget()
+	mode := r.tx.Locks.ModeOf(r.s.Lock)
 	for r.needed() != 0 {
 		row, ok, err := input.Next(ctx)
 		if err != nil {
@@ -510,8 +556,11 @@ func (r *lockingScan) searchForUnlocked(ctx context.Context, found txn.ObjectPar
 			return nil, err
 		}
 		part := object.PartitionID(row[r.width].Int())
-		if !r.tx.Locks.HoldsIn(part, c.id, r.s.Lock.Mode) {
-			missing, found[c.id] = append(missing, c.id), part
+		if !r.tx.Locks.HoldsIn(part, c.id, mode) {
+			missing = append(missing, c.id)
+		}
+		if missing != nil {
+			found[c.id] = part
 		}
 		if err := r.keep(ctx, c.id, c.row); err != nil {
 			return nil, err

@@ -38,6 +38,7 @@ type scanState struct {
 	// restartLocksOtherRows is true if a restart would probably lock different rows, because a LIMIT would select
 	// the first rows that remain.
 	restartLocksOtherRows bool
+	locksInOrder          bool // see maxOrderedAttempts
 	provisionalReads      []provisionalRead
 }
 
@@ -119,7 +120,7 @@ func (sc *Scanner) OpenScan(s *plan.Scan) (operator.Rows, error) {
 // openFirstRows is OpenScan for a caller that needs the given number of rows, or all if first is -1. If the scan has a
 // goal and takes no locks, it returns that many rows of each partition, with the partition in an additional column.
 func (sc *Scanner) openFirstRows(s *plan.Scan, first int64) (operator.Rows, error) {
-	later := s.LockedBy != nil && sc.locksLater(s.LockedBy.SkipsLocked())
+	later := s.LockedBy != nil && sc.locksLater(s.LockedBy)
 	locks, provisional := s.Lock != nil && !later, later && s.Provisional && !sc.Tx.ReadCommitted()
 	objects, err := sc.Resolve(s.Access, locks)
 	if err != nil {
@@ -130,6 +131,7 @@ func (sc *Scanner) openFirstRows(s *plan.Scan, first int64) (operator.Rows, erro
 	if sc.readsCopy(s) {
 		table, objects = sc.inLocalCopy(table, objects)
 	}
+	named := objects.IDs
 	if from != nil || s.Joined != nil || provisional || locks && s.Order != nil {
 		objects = sc.idsAsRanges(table, objects)
 	}
@@ -145,7 +147,7 @@ func (sc *Scanner) openFirstRows(s *plan.Scan, first int64) (operator.Rows, erro
 		read.MaxStaleness = sc.Settings.MaxStaleness.Milliseconds()
 	}
 	if locks && len(objects.IDs)+len(objects.Spans) > 0 {
-		return sc.openLocking(s, objects, read, first)
+		return sc.openLocking(s, objects, named, read, first)
 	}
 	width := s.Columns + len(s.Program.OrderKey)
 	read.Limit = sc.limitForTableOrder(s, first)
@@ -207,16 +209,34 @@ func (sc *Scanner) readable(t *catalog.Table) ([]object.PartitionID, error) {
 // ReadByIDs reads the existing rows with the given ids. Each result holds the primary key followed by the given
 // columns. The rows are locked in the given mode, unless mode is 0.
 func (sc *Scanner) ReadByIDs(ctx context.Context, t *catalog.Table, columns []int, ids []object.ID, mode command.RowLockMode) (map[object.ID][]datum.Datum, error) {
+	return sc.LockAndRead(ctx, t, columns, ids, mode, command.LockWaits)
+}
+
+// CheckKeys is like ReadByIDs without locks, but first waits for the transactions that are writing the objects. The caller
+// must read absent objects again if it relies on their absence, because they are not added to the read set.
+func (sc *Scanner) CheckKeys(ctx context.Context, t *catalog.Table, columns []int, ids []object.ID, wait command.LockWaitPolicy) (map[object.ID][]datum.Datum, error) {
+	locks, reads := &sc.Tx.Locks, sc.Tx.ReadWriteSet()
+	locked, read := locks.Count(), reads.Mark()
+	existing, err := sc.LockAndRead(ctx, t, columns, ids, locks.UniqueCheckMode(), wait)
+	if err != nil {
+		return nil, err
+	}
+	reads.ForgetObjects(read, func(id object.ID) bool { return existing[id] != nil })
+	return existing, locks.UnlockOthers(ctx, locked, nil)
+}
+
+// LockAndRead is ReadByIDs with the wait policy LockWaits or LockFails.
+func (sc *Scanner) LockAndRead(ctx context.Context, t *catalog.Table, columns []int, ids []object.ID, mode command.RowLockMode, wait command.LockWaitPolicy) (map[object.ID][]datum.Datum, error) {
 	if len(ids) > 0 {
 		if err := sc.Tx.ReadBackBulkLoads(ctx, t); err != nil {
 			return nil, err
 		}
 	}
-	return sc.readIgnoringBulkLoads(ctx, t, columns, ids, mode)
+	return sc.readIgnoringBulkLoads(ctx, t, columns, ids, mode, wait)
 }
 
-// readIgnoringBulkLoads is like ReadByIDs, but does not find the rows that are in the transaction's bulk loads.
-func (sc *Scanner) readIgnoringBulkLoads(ctx context.Context, t *catalog.Table, columns []int, ids []object.ID, mode command.RowLockMode) (map[object.ID][]datum.Datum, error) {
+// readIgnoringBulkLoads is like LockAndRead, but does not find the rows that are in the transaction's bulk loads.
+func (sc *Scanner) readIgnoringBulkLoads(ctx context.Context, t *catalog.Table, columns []int, ids []object.ID, mode command.RowLockMode, wait command.LockWaitPolicy) (map[object.ID][]datum.Datum, error) {
 	if len(ids) == 0 {
 		return map[object.ID][]datum.Datum{}, nil
 	}
@@ -234,7 +254,9 @@ func (sc *Scanner) readIgnoringBulkLoads(ctx context.Context, t *catalog.Table, 
 	r.read = command.Read{Table: t.ID, Schema: t.Version, PushdownExpr: command.EncodePushdownExpr(&program), Limit: -1, ChunkBytes: sc.svc.cfg.ChunkBytes}
 	r.width, r.held = len(program.Project), &sc.Held
 	if mode != 0 {
-		r.lock = &plan.Lock{Mode: mode}
+		r.lock = &plan.Lock{Mode: mode, Wait: wait}
+	}
+	if mode != 0 && mode != command.ForUniqueCheck {
 		sc.Tx.Locks.RelyOn(&plan.Lock{Implied: true}) // READ COMMITTED does not validate reads, so it relies on the locks
 	}
 	return collectByID(ctx, t, r)

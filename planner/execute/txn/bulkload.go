@@ -285,7 +285,7 @@ func (l *BulkLoads) lock(ctx context.Context) error {
 		parts = append(parts, p.ID)
 	}
 	slices.Sort(parts)
-	if err := t.Locks.LockRanges(ctx, parts, l.spans(), command.Create.WriteLock()); err != nil {
+	if err := t.Locks.LockRanges(ctx, parts, l.spans(), command.ForUpdate); err != nil {
 		return err
 	}
 	return t.held.Set(ctx, t.bytes()+t.Locks.bytes()+StreamBytes)

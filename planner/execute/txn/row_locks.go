@@ -241,8 +241,11 @@ func (l *RowLocks) ownerID() object.TransactionID {
 	return l.owner
 }
 
-// Record records that a partition has locked the items of a batch.
+// Record records that a partition has locked the items of a batch. A zero grant means that it has locked nothing.
 func (l *RowLocks) Record(batch routing.Batch, items []routing.Item, mode command.RowLockMode, grant command.LockGrant) error {
+	if grant == (command.LockGrant{}) {
+		return nil
+	}
 	for _, i := range batch.Items {
 		if id := items[i].ID; !l.tx.opts.ReadCommitted && !l.has(id, command.ForShare) {
 			l.tx.readWriteSet.MarkLocked(id)
@@ -415,11 +418,18 @@ func (l *RowLocks) lockIn(ctx context.Context, p object.PartitionID, request *co
 // holds none of the later ones. Applications rely on this to avoid deadlocks. Uncontended objects are still locked
 // in batches.
 func (l *RowLocks) LockInOrder(ctx context.Context, stats *routing.Stats, table *catalog.Table, ids []object.ID, found ObjectPartitions, mode command.RowLockMode) error {
+	return l.InOrder(ctx, ids, func(ids []object.ID, wait command.LockWaitPolicy) ([]object.ID, error) {
+		return l.LockIDs(ctx, stats, table, ids, found, mode, wait)
+	})
+}
+
+// InOrder is LockInOrder for objects of several tables. The function lock must behave like LockIDs.
+func (l *RowLocks) InOrder(ctx context.Context, ids []object.ID, lock func([]object.ID, command.LockWaitPolicy) (skipped []object.ID, _ error)) error {
 	const afterWaiting = 64 // batch size after a wait; small, to avoid releasing many locks repeatedly
 	all, kept := ids, maps.Clone(l.kept)
 	for limit := len(ids); len(ids) > 0; {
 		since, tried := len(l.order), ids[:min(limit, len(ids))]
-		skipped, err := l.LockIDs(ctx, stats, table, tried, found, mode, command.LockSkips)
+		skipped, err := lock(tried, command.LockSkips)
 		if err != nil {
 			return err
 		}
@@ -445,7 +455,7 @@ func (l *RowLocks) LockInOrder(ctx context.Context, stats *routing.Stats, table 
 			}
 			kept = nil
 		}
-		if _, err := l.LockIDs(ctx, stats, table, tried[first:first+1], found, mode, command.LockWaits); err != nil {
+		if _, err := lock(tried[first:first+1], command.LockWaits); err != nil {
 			return err
 		}
 		ids, limit = ids[first+1:], afterWaiting
@@ -504,7 +514,7 @@ func (l *RowLocks) LockIDs(ctx context.Context, stats *routing.Stats, table *cat
 		return nil, err
 	}
 	skipped, err = l.LockBatches(ctx, tr.Items, batches, mode, wait)
-	if err != nil || !table.Placement.Replicated || mode != command.ForUpdate {
+	if err != nil || !table.Placement.Replicated || mode.Strength() != command.ForUpdate {
 		return skipped, err
 	}
 	others, err := IDSet(ctx, skipped)

@@ -1,0 +1,87 @@
+package dml
+
+import (
+	"context"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/planner/execute/interrupt"
+	"github.com/ssmr/ssmr/planner/execute/txn"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// lockChangedKeys locks the rows FOR UPDATE in which the write changes a unique key, as PostgreSQL does. If again is true, it
+// has waited, and the write must be evaluated again. since is the number of locks held before the write.
+//
+// It releases a row before it waits, because the holder of FOR KEY SHARE may update that row next. If the statement cannot
+// release the row, it keeps the weaker lock. Foreign keys are safe either way, because they also lock the index entry.
+func (w *writeOperation) lockChangedKeys(ctx context.Context, answers []partitionEvaluation, since int) (again bool, err error) {
+	ids, found, err := w.rowsWithChangedKeys(ctx, answers)
+	if err != nil || len(ids) == 0 || w.skipsLocks(len(ids)) {
+		return false, err
+	}
+	locks := &w.tx.Locks
+	shared, err := locks.LockIDs(ctx, w.Stats, w.Table, ids, found, command.ForUpdate, command.LockSkips)
+	if err != nil || len(shared) == 0 || w.evaluation.lockedEarlier {
+		return false, err
+	}
+	released, err := txn.IDSet(ctx, shared)
+	if err == nil {
+		err = locks.UnlockExcept(ctx, since, func(id object.ID) bool { return !released[id] })
+	}
+	if err == nil {
+		_, err = locks.LockIDs(ctx, w.Stats, w.Table, shared, found, command.ForUpdate, w.evaluation.wait)
+	}
+	return true, err
+}
+
+// rowsWithChangedKeys returns the rows that lockChangedKeys has yet to lock.
+func (w *writeOperation) rowsWithChangedKeys(ctx context.Context, answers []partitionEvaluation) (ids []object.ID, found txn.ObjectPartitions, _ error) {
+	c := w.output.constraints
+	if c == nil || w.cmd.Kind != command.Update && w.cmd.Conflict != command.ConflictUpdates {
+		return nil, nil, nil
+	}
+	columns := keyColumns(w.Table, c.Indexes)
+	if len(columns) == 0 {
+		return nil, nil, nil
+	}
+	found = txn.ObjectPartitions{}
+	for _, a := range answers {
+		for i, row := range a.got.Result.Rows {
+			if err := interrupt.Poll(ctx, i); err != nil {
+				return nil, nil, err
+			}
+			change, err := w.decodeChange(ctx, c, row)
+			if err != nil {
+				return nil, nil, err
+			}
+			if change.Old == nil || !slices.ContainsFunc(columns, func(k int) bool { return !datum.Equal(change.Old[k], change.New[k]) }) {
+				continue
+			}
+			id, err := plan.IDOf(w.Table, change.Old)
+			if err != nil {
+				return nil, nil, err
+			}
+			if !w.tx.Locks.HoldsIn(a.batch.Partition, id, command.ForUpdate) {
+				ids, found[id] = append(ids, id), a.batch.Partition
+			}
+		}
+	}
+	return ids, found, nil
+}
+
+// keyColumns returns the columns of those unique indexes that have neither a predicate nor an expression.
+func keyColumns(t *catalog.Table, indexes []*catalog.Index) (columns []int) {
+	computed := func(k catalog.IndexKey) bool { return k.Column < 0 || t.Columns[k.Column].IndexValue }
+	for _, x := range indexes {
+		if x.Unique && x.Where == nil && !slices.ContainsFunc(x.Keys, computed) {
+			for _, k := range x.Keys {
+				columns = append(columns, k.Column)
+			}
+		}
+	}
+	return columns
+}

@@ -1,0 +1,218 @@
+package planner
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
+	"github.com/ssmr/ssmr/tests/lib/memcluster"
+)
+
+const (
+	lockWaitSchema = `CREATE TABLE tenant (id int PRIMARY KEY) WITH ('placement.group' = 'id');
+		CREATE TABLE t (id int PRIMARY KEY, code int UNIQUE, n int DEFAULT 0, tenant int NOT NULL DEFAULT 1 REFERENCES tenant) WITH (%s);
+		CREATE TABLE child (id int REFERENCES t, code int REFERENCES t (code));
+		CREATE TABLE plain (id int PRIMARY KEY, n int DEFAULT 0);
+		CREATE TABLE ranked (id int PRIMARY KEY, rank int UNIQUE DEFERRABLE);
+		INSERT INTO tenant VALUES (1), (2); INSERT INTO ranked VALUES (1, 1), (2, 2)`
+	lockWaitRows = `DELETE FROM child; DELETE FROM t; DELETE FROM plain;
+		INSERT INTO t SELECT g, 10 * g, 0, 1 + g % 2 FROM generate_series(1, 6) g; INSERT INTO plain SELECT id FROM t`
+)
+
+// lockWaitScripts have the waits and results of PostgreSQL. A and B are READ COMMITTED transactions, and C runs single
+// statements. A line ends with "waits", or with "->" and the ids or the SQLSTATE that it returns. A line without a statement
+// collects the result of a waiting one. "@id" marks the ids. A script is run for each of its variants, which replace "$".
+var lockWaitScripts = []struct{ name, variants, steps string }{
+	{"an upsert does not conflict with foreign key checks", `
+		(id) DO UPDATE SET n = 1
+		(code) DO UPDATE SET n = 1
+		(id) DO UPDATE SET n = (SELECT max(id) FROM plain WHERE id > t.n)`, `
+		A INSERT INTO child VALUES (1, 10)
+		B INSERT INTO t VALUES (1, 10) ON CONFLICT $
+		C INSERT INTO child VALUES (1, 10)
+		A INSERT INTO t VALUES (1, 10) ON CONFLICT $ waits
+		B COMMIT
+		A`},
+	{"an upsert as a single command does not conflict with KEY SHARE", ``, `
+		A SELECT FROM plain FOR KEY SHARE
+		C INSERT INTO plain VALUES (1), (2), (3) ON CONFLICT (id) DO UPDATE SET n = 1`},
+	{"an insert neither locks an existing row nor waits for its lockers", `
+		t VALUES (1, 10)
+		t VALUES (1, 70, 0, 2)
+		t VALUES (7, 10)
+		t VALUES (2, 20), (1, 10)
+		plain VALUES (1)
+		plain VALUES (2), (1)`, `
+		A INSERT INTO $ ON CONFLICT DO NOTHING
+		B SELECT FROM t, plain FOR UPDATE NOWAIT
+		A INSERT INTO $ ON CONFLICT DO NOTHING
+		C INSERT INTO $ ON CONFLICT DO NOTHING
+		C INSERT INTO $ -> 23505
+		A INSERT INTO $ -> 23505`},
+	{"a skipped or updated row does not lock its parent", `
+		DO NOTHING
+		(code) DO UPDATE SET n = 1`, `
+		A SELECT FROM tenant FOR UPDATE
+		B INSERT INTO t VALUES (1, 10) ON CONFLICT $`},
+	{"ON CONFLICT waits for a writer without blocking it", `
+		DO NOTHING
+		(id) DO NOTHING
+		(code) DO NOTHING
+		(id) DO UPDATE SET n = 1
+		(code) DO UPDATE SET n = 1`, `
+		A SELECT FROM t WHERE id = 1 FOR UPDATE
+		A UPDATE t SET n = 2 WHERE code = 10
+		B INSERT INTO t VALUES (1, 10, 7) ON CONFLICT $ waits
+		A DELETE FROM t WHERE code = 10
+		A COMMIT
+		B
+		B SELECT @id FROM t WHERE n = 7 -> 1`},
+	{"a lookup does not lock the index entry", `
+		SELECT @id FROM t WHERE code = 10 FOR UPDATE
+		UPDATE t SET n = 1 WHERE code = 10 RETURNING @id
+		DELETE FROM t WHERE code = 10 AND random() < 2 RETURNING @id`, `
+		A SELECT FROM t WHERE code = 10 FOR UPDATE
+		B $ waits
+		A UPDATE t SET id = 8 WHERE id = 1
+		A COMMIT
+		B -> 8`},
+	{"an absent or uncommitted row is not locked", `
+		SELECT @id FROM t WHERE code = 70 FOR UPDATE
+		SELECT @id FROM t WHERE id = 7 FOR UPDATE
+		UPDATE t SET n = 1 WHERE code = 70 RETURNING @id
+		DELETE FROM t WHERE id = 7 AND random() < 2 RETURNING @id`, `
+		A $
+		B INSERT INTO t VALUES (7, 70)
+		A $
+		A INSERT INTO t VALUES (7, 70) waits
+		B COMMIT
+		A -> 23505`},
+	{"a change of a key waits for a foreign key check without holding the row", `
+		(1, NULL)
+		(NULL, 10)`, `
+		A INSERT INTO child VALUES $
+		B UPDATE t SET code = 11 WHERE id = 1 RETURNING @id waits
+		A UPDATE t SET n = 1 WHERE id = 1
+		A ROLLBACK
+		B -> 1`},
+	{"rows are locked in order", `
+		UPDATE t SET n = 1 WHERE id IN (SELECT id FROM t WHERE id IN (1, 2, 3, 4, 5) ORDER BY id FOR UPDATE)
+		WITH l AS (SELECT id FROM t WHERE id IN (1, 2, 3, 4, 5) ORDER BY id FOR UPDATE) UPDATE t SET n = 1 FROM l WHERE l.id = t.id
+		SELECT FROM t WHERE id IN (SELECT unnest(ARRAY[5, 3, 1, 4, 2])) ORDER BY id FOR UPDATE
+		SELECT FROM t WHERE code IN (50, 30, 10, 40, 20) ORDER BY id FOR UPDATE
+		SELECT FROM t LEFT JOIN plain p ON p.n = t.n ORDER BY t.code FOR UPDATE OF t
+		SELECT count(*) FROM (SELECT FROM t ORDER BY code FOR UPDATE) s
+		INSERT INTO t VALUES (2, 20), (1, 10), (3, 30), (5, 50), (4, 40) ON CONFLICT (id) DO UPDATE SET n = 1
+		INSERT INTO t SELECT 10 + g, 10 * g FROM generate_series(1, 6) g ON CONFLICT (code) DO UPDATE SET n = 1
+		INSERT INTO child (id) VALUES (2), (1), (3), (5), (4)
+		INSERT INTO child (code) VALUES (20), (10), (30), (50), (40)`, `
+		A SELECT FROM t WHERE id = 3 FOR UPDATE
+		B $ waits
+		A SELECT @id FROM t ORDER BY id FOR UPDATE SKIP LOCKED -> 3 4 5 6
+		A UPDATE t SET n = 2 WHERE id >= 3
+		A COMMIT
+		B`},
+	{"a join locks one result row after another", ``, `
+		A SELECT FROM plain WHERE id = 3 FOR UPDATE
+		B SELECT FROM t JOIN plain USING (id) ORDER BY id DESC FOR UPDATE waits
+		A SELECT @id FROM t ORDER BY id FOR UPDATE SKIP LOCKED -> 1 2
+		A COMMIT
+		B`},
+	{"a list of keys is locked only up to the limit", `
+		id IN (1, 2, 3, 4)
+		code IN (10, 20, 30, 40)`, `
+		A SELECT @id FROM t WHERE $ ORDER BY id DESC LIMIT 1 FOR UPDATE -> 4
+		B SELECT @id FROM t WHERE $ ORDER BY code DESC LIMIT 2 FOR UPDATE SKIP LOCKED -> 3 2
+		C SELECT @id FROM t WHERE $ FOR UPDATE SKIP LOCKED -> 1`},
+	{"new keys are locked in the order of VALUES", `
+		RETURNING @id
+		ON CONFLICT DO NOTHING RETURNING @id
+		ON CONFLICT (id) DO UPDATE SET n = 1 RETURNING @id
+		ON CONFLICT (code) DO UPDATE SET n = 1 RETURNING @id`, `
+		A INSERT INTO t VALUES (20, 90)
+		B INSERT INTO t VALUES (10, 100), (9, 90), (8, 80), (7, 70) $ waits
+		A INSERT INTO t VALUES (8, 80), (7, 70)
+		A ROLLBACK
+		B -> 10 9 8 7`},
+	{"a wait does not make a deferrable constraint fail", ``, `
+		A SELECT FROM ranked WHERE id = 2 FOR UPDATE
+		C INSERT INTO ranked VALUES (1, 2), (2, 1) ON CONFLICT (id) DO UPDATE SET rank = excluded.rank waits
+		A COMMIT
+		C
+		A BEGIN; SELECT FROM ranked WHERE id = 2 FOR UPDATE
+		B INSERT INTO ranked VALUES (1, 5), (2, 5) ON CONFLICT (id) DO UPDATE SET rank = excluded.rank waits
+		A COMMIT
+		B -> 23505`},
+	{"a changed row has another ctid", `
+		DELETE FROM t WHERE ctid IN (SELECT ctid FROM t WHERE n = 0 ORDER BY id LIMIT 2)
+		DELETE FROM t WHERE ctid = ANY (ARRAY(SELECT ctid FROM t WHERE n = 0 ORDER BY id LIMIT 2))
+		UPDATE t SET n = 2 FROM (SELECT ctid FROM t WHERE n = 0 ORDER BY id LIMIT 2) s WHERE t.ctid = s.ctid`, `
+		A UPDATE t SET n = 1 WHERE id = 1
+		A SELECT FROM t WHERE id = 2 FOR UPDATE
+		B $ RETURNING @id waits
+		A COMMIT
+		B -> 2`},
+}
+
+// TestRowLockWaits checks that the placement of a table does not change which statements wait for each other.
+func TestRowLockWaits(t *testing.T) {
+	for _, placement := range []string{
+		"placement = 'hash'", "placement = 'chosen'", "placement = 'replicated'",
+		"'placement.group' = 'tenant'", "'placement.follow' = 't_tenant_fkey'",
+	} {
+		t.Run(placement, func(t *testing.T) {
+			world := memcluster.New(t, 3).UseNewestFormat()
+			backend := newBackend(t, world, atLevel("READ COMMITTED"))
+			connect(t, backend, nil).do(t, fmt.Sprintf(lockWaitSchema, placement))
+			for _, s := range lockWaitScripts {
+				for variant := range strings.SplitSeq(strings.TrimSpace(s.variants), "\n") {
+					steps := strings.ReplaceAll(s.steps, "$", strings.TrimSpace(variant))
+					t.Run(s.name, func(t *testing.T) { playLockWaits(t, world, backend, steps) })
+				}
+			}
+		})
+	}
+}
+
+func playLockWaits(t *testing.T, world *memcluster.Cluster, backend *Backend, steps string) {
+	clients := map[string]*client{"A": connect(t, backend, nil), "B": connect(t, backend, nil), "C": connect(t, backend, nil)}
+	clients["C"].do(t, lockWaitRows)
+	for name, c := range clients {
+		if c.do(t, "SET lock_timeout = '20s'"); name != "C" { // the timeout ends an unexpected wait
+			c.do(t, "BEGIN")
+			defer c.do(t, "ROLLBACK")
+		}
+	}
+	waiting := make(chan string, 1)
+	for line := range strings.SplitSeq(strings.TrimSpace(steps), "\n") {
+		step, want, _ := strings.Cut(strings.TrimSpace(line), " -> ")
+		step, waits := strings.CutSuffix(step, " waits")
+		name, sql, _ := strings.Cut(step, " ")
+		run := func() string {
+			err := clients[name].query(t.Context(), strings.ReplaceAll(sql, "@id", "'<' || id || '>'"))
+			ids := strings.Join(marked.FindAllString(clients[name].take(), -1), " ")
+			if err != nil {
+				return string(pgerror.From(err).Code)
+			}
+			return strings.NewReplacer("<", "", ">", "").Replace(ids)
+		}
+		var got string
+		switch {
+		case waits:
+			go func() { waiting <- run() }()
+			if poll.Until(t, "the statement waits or ends", func() bool { return world.HasWaiter() || len(waiting) > 0 }); len(waiting) > 0 {
+				got = "no wait"
+			}
+		case sql == "":
+			got = <-waiting
+		default:
+			got = run()
+		}
+		if got != want {
+			t.Errorf("%s: got %q in%s", strings.TrimSpace(line), cmp.Or(got, "no rows"), steps)
+		}
+	}
+}
