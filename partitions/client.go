@@ -32,6 +32,7 @@ type Client struct {
 	lockOwners      lockOwnerRegistry
 	snapshotBatcher snapshotBatcher
 	cleanups        cleanupQueues
+	cursors         heldCursors
 
 	mu             sync.RWMutex // guards the fields below
 	clientSessions map[object.PartitionID]*clientSession
@@ -54,6 +55,7 @@ const closeTimeout = 2 * time.Second
 func (c ClientConfig) withDefaults() ClientConfig {
 	c.LeaderTimeout = cmp.Or(c.LeaderTimeout, 10*time.Second)
 	c.GracePeriod = cmp.Or(c.GracePeriod, 2*time.Second)
+	c.CursorAge = cmp.Or(c.CursorAge, 4*time.Hour)
 	c.Outstanding = cmp.Or(c.Outstanding, 1<<16)
 	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	if c.Clock == nil {
@@ -82,6 +84,7 @@ func NewClient(cfg ClientConfig, network Network, service *Service) (*Client, er
 		cfg: cfg.withDefaults(), network: waitReportingNetwork{network}, service: service, node: network.Node(),
 		clientSessions: make(map[object.PartitionID]*clientSession), peerMonitors: make(map[object.NodeID]*peerMonitor),
 		finalizers: make(map[object.PartitionID]*txnFinalizer), bulkLoadSlot: make(chan struct{}, 1),
+		cursors:    heldCursors{lastRead: make(map[command.Cursor]time.Time)},
 		lockOwners: lockOwnerRegistry{locked: make(map[uint64]map[object.PartitionID]struct{})},
 	}
 	c.closingContext, c.stop = context.WithCancel(context.Background())
@@ -90,6 +93,7 @@ func NewClient(cfg ClientConfig, network Network, service *Service) (*Client, er
 	if service != nil {
 		c.startBackground(c.recoverLoop)
 		c.startBackground(c.indexLoop)
+		c.startBackground(c.renewCursorsLoop)
 	}
 	return c, nil
 }

@@ -16,20 +16,20 @@ import (
 func (c *Client) Read(ctx context.Context, p object.PartitionID, q *command.Read) (*command.ReadChunk, error) {
 	l := c.session(p)
 	if q.View.Lock != nil {
-		return c.readLocked(ctx, p, q, l)
+		return c.holdCursor(c.readLocked(ctx, p, q, l))
 	}
 	if c.service != nil {
 		// Fast path: read from the local replica, without encoding or another goroutine.
 		leads := l.cachedLeader() == c.node
 		chunk, err := c.service.read(ctx, c.node, p, q, !leads)
 		if err == nil {
-			return chunk, nil
+			return c.holdCursor(chunk, nil)
 		}
 		if leads && q.MaxStaleness == 0 && ctx.Err() == nil {
 			l.setLeader("")
 		}
 	}
-	return c.readWithRouting(ctx, p, q, l)
+	return c.holdCursor(c.readWithRouting(ctx, p, q, l))
 }
 
 // readLocked implements Read for a read that takes row locks and may wait for them.
@@ -87,14 +87,15 @@ func (c *Client) Next(ctx context.Context, p object.PartitionID, cursor command.
 		c.CloseCursor(p, cursor)
 		return nil, errCursorLost()
 	}
+	c.cursors.forget(cursor)
 	if cursor.Node == c.node && c.service != nil {
-		return c.service.next(ctx, p, cursor)
+		return c.holdCursor(c.service.next(ctx, p, cursor))
 	}
 	answer, err := c.call(ctx, cursor.Node, methodNext, cursorRequest(p, cursor))
 	if err != nil {
 		return nil, asCursorLost(ctx, err)
 	}
-	return command.DecodeChunk(answer)
+	return c.holdCursor(command.DecodeChunk(answer))
 }
 
 // asCursorLost reports a failed RPC to a cursor's node as the loss of the cursor. The RPC cannot be retried,
@@ -112,10 +113,11 @@ func cursorRequest(p object.PartitionID, cursor command.Cursor) []byte {
 
 // CloseCursor ends a read early. It does not block.
 func (c *Client) CloseCursor(p object.PartitionID, cursor command.Cursor) {
-	switch {
-	case cursor.IsZero():
+	if cursor.IsZero() {
 		return
-	case cursor.Node == c.node && c.service != nil:
+	}
+	c.cursors.forget(cursor)
+	if cursor.Node == c.node && c.service != nil {
 		c.service.cursors.end(cursor)
 		return
 	}

@@ -38,6 +38,7 @@ const (
 	methodUnlock              uint16 = 0x0112
 	methodPlacementGroupSizes uint16 = 0x0113
 	methodHandOverLocks       uint16 = 0x0114
+	methodRenewCursors        uint16 = 0x0115
 )
 
 // Network is the subset of transport.Transport that this package uses.
@@ -67,7 +68,7 @@ type Config struct {
 	Disk *spill.Store
 	// Throttle tells index builds whether to pause.
 	Throttle *throttle.Throttle
-	// CursorIdle is how long an unused cursor stays open. Default: 5 minutes.
+	// CursorIdle is how long a cursor stays open if its reader's node neither uses nor renews it. Default: 5 minutes.
 	CursorIdle time.Duration
 	// MaxPins limits the states of one partition that are pinned on the node. Beyond the limit, a snapshot
 	// fails with 53400. Default: 4096. The size of Memory limits the states of all partitions together.
@@ -119,6 +120,8 @@ type ClientConfig struct {
 	// GracePeriod limits how long a call continues after its context has ended, to find out whether its command
 	// took effect. Default: 2 s.
 	GracePeriod time.Duration
+	// CursorAge is how long a cursor is renewed after it has returned a chunk. Default: 4 h.
+	CursorAge time.Duration
 	// Outstanding limits this node's in-flight commands per partition. Further commands wait. Default: 65536.
 	Outstanding int
 	Logger      *slog.Logger // nil discards the log

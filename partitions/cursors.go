@@ -133,6 +133,17 @@ func (c *cursorRegistry) end(id command.Cursor) {
 	cur.close()
 }
 
+// renew marks cursors as used. It ignores those that are closed.
+func (c *cursorRegistry) renew(ids []uint64, now time.Time) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, id := range ids {
+		if cur := c.open[id]; cur != nil {
+			cur.used = now
+		}
+	}
+}
+
 // endIdle closes the cursors that were last used before since.
 func (c *cursorRegistry) endIdle(since time.Time) {
 	c.endWhere(func(cur *readCursor) bool { return cur.used.Before(since) })

@@ -45,7 +45,7 @@ func TestFormats(t *testing.T) {
 		"ping": methodPing, "evaluate": methodEvaluate, "validate": methodValidate, "pin": methodPin,
 		"release": methodRelease, "unpin": methodUnpin, "arrived": methodArrived, "knows": methodCoordinatorStatus,
 		"transactions": methodTransactions, "joint": methodSingleEntry, "lock": methodLock, "unlock": methodUnlock,
-		"group sizes": methodPlacementGroupSizes, "hand over locks": methodHandOverLocks,
+		"group sizes": methodPlacementGroupSizes, "hand over locks": methodHandOverLocks, "renew cursors": methodRenewCursors,
 	})
 	g.Constants("what a coordinator knows of a transaction", formattest.Names{
 		"nothing": coordinatorUnaware, "undecided": coordinatorDeciding, "session": coordinatorSessionOpen,
@@ -92,6 +92,7 @@ func TestFormats(t *testing.T) {
 	check("hand over locks", appendLocks(nil, carried), carried, func() (any, error) { return fetchLocks(ctx, network, "b", 9, 5) })
 	check("next", command.AppendChunk(nil, chunk), chunk, func() (any, error) { return c.Next(ctx, p, cursor) })
 	check("close", nil, nil, func() (any, error) { c.CloseCursor(p, cursor); return nil, nil })
+	check("renew cursors", nil, nil, func() (any, error) { return nil, c.renewCursorsAt(ctx, "b", []uint64{6, 7}) })
 	check("status", []byte("{}"), Status{}, func() (any, error) { return c.Status(ctx, p) })
 	validation := &command.ValidateResult{Changes: command.ChangeList{Index: 1}}
 	check("validate", command.AppendValidateResult(nil, validation), validation, func() (any, error) { return c.Validate(ctx, p, &command.ValidateRequest{}) })

@@ -28,6 +28,7 @@ func FuzzCalls(f *testing.F) {
 	f.Add(methodLock, command.AppendLockRequest(p, &command.LockRequest{Owner: tx, IDs: []object.ID{idOf(1)}}))
 	f.Add(methodUnlock, appendTransaction(p, tx))
 	f.Add(methodHandOverLocks, []byte{0, 1})
+	f.Add(methodRenewCursors, make([]byte, 8))
 	f.Add(methodPin, []byte{0, 2, 1, 2})
 	f.Add(methodRelease, appendPin([]byte{1, 1}, command.SnapshotPin{Node: "a", ID: 1}))
 	f.Add(methodArrived, binary.AppendUvarint(appendPin(p, command.SnapshotPin{Node: "a", ID: 1}), 0))

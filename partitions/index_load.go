@@ -54,10 +54,7 @@ type indexLoader struct {
 // startIndexLoad returns the loader of an index, and starts it if necessary. It returns nil if the index needs none, and
 // BuildIndex must be proposed instead.
 func (s *Service) startIndexLoad(r *replica, b command.BuildIndex) *indexLoader {
-	if s.cfg.Cluster == nil || !r.group.IsLeader() || !r.machine.ShouldLoadIndex(b) {
-		return nil
-	}
-	if c := s.cfg.Cluster(); c == nil || !c.Has(format.IndexLoads) {
+	if !s.clusterHas(format.IndexLoads) || !r.group.IsLeader() || !r.machine.ShouldLoadIndex(b) {
 		return nil
 	}
 	id := indexLoadID{r, b}

@@ -70,6 +70,7 @@ func NewService(cfg Config, network Network) (*Service, error) {
 	network.Handle(methodRead, s.handleRead)
 	network.Handle(methodNext, s.handleNext)
 	network.Handle(methodClose, s.handleClose)
+	network.Handle(methodRenewCursors, s.handleRenewCursors)
 	network.Handle(methodStatus, s.handleStatus)
 	network.Handle(methodEvaluate, s.handleEvaluate)
 	network.Handle(methodValidate, s.handleValidate)

@@ -247,16 +247,16 @@ func (s *Snapshot) Read(ctx context.Context, p object.PartitionID, r *command.Re
 		return nil, err
 	}
 	if here := s.local.stateOf(p); here != nil {
-		return s.c.service.readState(ctx, p, here, &q)
+		return s.c.holdCursor(s.c.service.readState(ctx, p, here, &q))
 	}
 	if q.View.Pin.Node == s.c.node && s.c.service != nil {
-		return s.c.service.readPinned(ctx, p, &q)
+		return s.c.holdCursor(s.c.service.readPinned(ctx, p, &q))
 	}
 	answer, err := s.c.call(ctx, q.View.Pin.Node, methodRead, command.AppendRead(ctx, partitionRequest(p), &q))
 	if err != nil {
 		return nil, asPinLost(ctx, err)
 	}
-	return command.DecodeChunk(answer)
+	return s.c.holdCursor(command.DecodeChunk(answer))
 }
 
 // Evaluate is like Client.Evaluate, but uses the snapshot.

@@ -10,8 +10,8 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 )
 
-// keepAliveInterval is how often a snapshot renews its pins on the nodes that hold them. It must be shorter than
-// Config.PinIdle.
+// keepAliveInterval is how often pins and cursors are renewed on the nodes that hold them. It must be shorter than
+// Config.PinIdle and Config.CursorIdle.
 const keepAliveInterval = 15 * time.Second
 
 // snapshotKeepAlive holds the timer and deadline that keep an idle snapshot from expiring.

@@ -69,7 +69,8 @@ func (n *Node) openPartitions(context.Context) (err error) {
 	n.life.onClose("partitions", n.replicas.service.Close)
 	n.replicas.client, err = partitions.NewClient(partitions.ClientConfig{
 		Incarnation: n.dir.Identity().Incarnation, Replicas: n.view.Replicas, RaftGroup: n.view.RaftGroupOf, Partitions: n.view.PartitionIDs,
-		LeaderTimeout: leaderWait(n.cfg.Timing), CurrentLeaderTimeout: n.view.PartitionLeaderWait, Logger: n.log.With("part", "partitions"),
+		LeaderTimeout: leaderWait(n.cfg.Timing), CurrentLeaderTimeout: n.view.PartitionLeaderWait, CursorAge: n.cfg.Limits.SnapshotAge,
+		Logger: n.log.With("part", "partitions"),
 	}, n.peers.Transport, n.replicas.service)
 	if err != nil {
 		return err
