@@ -7,12 +7,13 @@ import (
 
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/planner/execute/operator"
+	"github.com/ssmr/ssmr/planner/execute/stmt"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
 // prepareCommit reads the remaining rows of the transaction's WITH HOLD cursors, so that they can outlive it, and closes
 // its other portals.
-func (set *portalSet) prepareCommit(ctx context.Context) error {
+func (set *portalSet) prepareCommit(ctx context.Context, settings *stmt.Settings) error {
 	for _, p := range set.byName {
 		var err error
 		switch {
@@ -24,7 +25,7 @@ func (set *portalSet) prepareCommit(ctx context.Context) error {
 		case p.scroll != nil:
 			_, err = p.scroll.load(ctx, math.MaxInt64)
 		case !p.done:
-			err = p.materialize(ctx)
+			err = p.materialize(ctx, settings)
 		}
 		if err != nil {
 			return err
@@ -42,30 +43,24 @@ func (set *portalSet) detachHeld() {
 	}
 }
 
-// materialize reads the remaining rows of a portal into memory, to be returned later.
-func (p *portal) materialize(ctx context.Context) error {
-	r := &p.run
-	rest := &staticResult{tag: "SELECT"}
-	take := func(row []datum.Datum) error {
-		rest.rows = append(rest.rows, operator.Clone(row))
-		return p.held.Add(ctx, operator.RowBytes(row))
-	}
+// materialize stores the remaining rows of a portal, to be returned later. Rows beyond work_mem go to a temporary file.
+func (p *portal) materialize(ctx context.Context, settings *stmt.Settings) (err error) {
+	r, rest := &p.run, stmt.NewRowBuffer(ctx, settings)
 	if r.peeked && r.peekedOK {
-		if err := take(r.peekedRow); err != nil {
-			return err
+		err = rest.Add(ctx, r.peekedRow)
+	}
+	for more := !r.peeked || r.peekedOK; more && err == nil; {
+		var row []datum.Datum
+		if row, more, err = r.pull(ctx); more {
+			err = rest.Add(ctx, row)
 		}
 	}
-	for more := !r.peeked || r.peekedOK; more; {
-		row, ok, err := r.pull(ctx)
-		if more = ok; err == nil && ok {
-			err = take(row)
-		}
-		if err != nil {
-			return err
-		}
+	if err != nil {
+		rest.Close()
+		return err
 	}
 	r.stop()
-	r.result, r.peeked, r.joined = rest, false, false
+	r.result, r.peeked, r.joined = &bufferedResult{statementResult: &staticResult{tag: "SELECT"}, rows: rest}, false, false
 	return nil
 }
 

@@ -13,7 +13,7 @@ import (
 func (s *Session) commit(ctx context.Context) error {
 	s.tx.step(onCommitRequest)
 	s.portals.closeUnnamed() // usually the only portal, so the calls below see an empty map
-	err := s.portals.prepareCommit(ctx)
+	err := s.portals.prepareCommit(ctx, s.settings.derived.execution)
 	if err == nil {
 		s.tx.forgetExported()
 		err = s.commitOrReplay(ctx)
