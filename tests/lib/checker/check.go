@@ -28,7 +28,7 @@ func Check(h *History, options Options) *Report {
 	if options.Level != ReadCommitted {
 		c.lostUpdates()
 	}
-	if options.Level == StrictSerializable {
+	if options.Level == StrictSerializable || options.Level == SnapshotIsolation {
 		c.addRealTimeEdges()
 	}
 	for _, v := range c.visible {

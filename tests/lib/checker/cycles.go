@@ -10,12 +10,15 @@ const (
 // cycles reports one cycle for each strongly connected component, choosing the most severe kind of anomaly in the
 // component.
 func (c *analysis) cycles() {
+	if c.options.Level == SnapshotIsolation {
+		c.graph.splitTransactions()
+	}
 	c.graph.index()
 	const all = ww | wr | rw | byTime | wwTime | rwTime | auxiliaryEdge
 	if components, _ := c.graph.cyclicComponents(all); len(components) == 0 {
 		return
 	}
-	reported := make([]bool, len(c.history.Transactions))
+	reported := make([]bool, c.graph.transactions)
 	forbidden := []edgeKinds{
 		ww | auxiliaryEdge, ww | wr | auxiliaryEdge, ww | wr | rw | auxiliaryEdge,
 		ww | wwTime | byTime | auxiliaryEdge, ww | wr | wwTime | byTime | auxiliaryEdge, all,
@@ -46,12 +49,15 @@ func (c *analysis) reportComponent(component []int32, of []int32, mask edgeKinds
 		cycle = s.shortest(component, mask)
 	}
 	if cycle == nil { // the search budget is exhausted
-		c.reportAnomaly("G2", []int{int(component[0]), int(component[1])}, "  these transactions are in a cycle that is too long to report\n")
+		c.reportAnomaly("G2", []int{c.graph.transactionOf(component[0]), c.graph.transactionOf(component[len(component)-1])}, "  these transactions are in a cycle that is too long to report\n")
 		return
 	}
+	for _, st := range cycle {
+		reported[st.from] = true
+	}
+	cycle = c.graph.betweenTransactions(cycle)
 	transactions := make([]int, len(cycle))
 	for i, st := range cycle {
-		reported[st.from] = true
 		transactions[i] = int(st.from)
 	}
 	name, byTime := classify(cycle)

@@ -1,4 +1,5 @@
-// Package checker checks whether a history of database transactions is strictly serializable.
+// Package checker checks whether a history of database transactions is strictly serializable, or satisfies a weaker
+// Level.
 //
 // The caller records a History. For each transaction it holds the client, the invocation and completion times on a
 // common clock, the outcome, and the operations in order. Keys that hold a list use Append and List. Keys that hold

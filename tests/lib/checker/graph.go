@@ -37,6 +37,7 @@ type graph struct {
 	transactions, nodes int32
 	edges               []edge
 	first               []int32 // position of each node's first edge, set by index
+	split               bool    // see splitTransactions
 }
 
 func (g *graph) auxiliary() int32 {

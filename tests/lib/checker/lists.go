@@ -94,8 +94,9 @@ func (c *analysis) addListEdges(k int32) {
 			c.graph.add(edge{from: end, to: w, kind: auxiliaryEdge, key: k, b: v})
 		}
 		if last := previous[n]; last >= 0 {
-			w, _, _ := c.writerOf(k, key.longest[last])
-			c.graph.add(edge{from: w, to: end, kind: ww, key: k, a: key.longest[last]})
+			for _, v := range unseen {
+				c.listEdge(k, ww, key.longest[last], v)
+			}
 		}
 	}
 	for i := range key.accesses {

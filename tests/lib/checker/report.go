@@ -17,6 +17,9 @@ const (
 	// updates, and cycles with anti-dependencies (G-single, G2). Use it only with lists, because the version order
 	// of single values cannot be inferred at this level.
 	ReadCommitted
+	// SnapshotIsolation allows only the cycles that have two consecutive anti-dependencies, such as write skew. A snapshot
+	// must include the transactions that completed before its own was invoked. Use it only with lists.
+	SnapshotIsolation
 )
 
 // Options configures Check. The zero value checks strict serializability.
