@@ -140,7 +140,7 @@ type Limits struct {
 	ReferenceBytes int64
 	// LocationCacheBytes is the size of the node's cache of object locations.
 	LocationCacheBytes int64
-	// SnapshotAge is how long a READ ONLY transaction may use its snapshot.
+	// SnapshotAge is how long a transaction or cursor may use its snapshot.
 	SnapshotAge time.Duration
 }
 

@@ -113,7 +113,7 @@ var sections = []section{
 			sizeValue(func(c *Config) *int64 { return &c.Limits.TransferBytes }, 1<<20, 64<<30)},
 		{"limits.location-cache", "64MiB", "size of this node's cache of object locations",
 			sizeValue(func(c *Config) *int64 { return &c.Limits.LocationCacheBytes }, 1<<20, 64<<30)},
-		{"limits.snapshot-age", "4h", "how long a READ ONLY transaction may use its snapshot; an open snapshot keeps old data on disk",
+		{"limits.snapshot-age", "4h", "how long a transaction or cursor may use its snapshot; an open snapshot keeps old data on disk",
 			durationValue(func(c *Config) *time.Duration { return &c.Limits.SnapshotAge }, time.Second, 720*time.Hour)},
 	}},
 	{"Storage", []setting{

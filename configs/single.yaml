@@ -31,7 +31,7 @@ limits:
   transaction: 512MiB         # for the read set and the writes of one transaction
   transfer-rate: 64MiB        # bytes per second that this node sends to new replicas
   location-cache: 64MiB       # cache of object locations
-  snapshot-age: 4h            # how long a READ ONLY transaction may use its snapshot
+  snapshot-age: 4h            # how long a transaction or cursor may use its snapshot
 
 storage:
   cache: auto                 # block cache; a sixteenth of limits.memory

@@ -66,9 +66,9 @@
 // discarded immediately. If there is no savepoint, locks are released immediately too.
 //
 // The default isolation level is READ COMMITTED: each statement sees a consistent snapshot of the latest state, and
-// the rows that it read are not validated later. READ UNCOMMITTED behaves the same. SERIALIZABLE and REPEATABLE
-// READ transactions are strictly serializable. SHOW transaction_isolation returns the level that the client
-// requested.
+// the rows that it read are not validated later. READ UNCOMMITTED behaves the same. REPEATABLE READ is snapshot
+// isolation, and SERIALIZABLE transactions are strictly serializable. SHOW transaction_isolation returns the level that the
+// client requested.
 //
 // BEGIN sends nothing to the cluster. The session records serializable reads and buffers writes, and COMMIT is a
 // single command that validates and writes (see package execute). A serializable READ ONLY transaction reads from

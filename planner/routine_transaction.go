@@ -74,5 +74,6 @@ func (s *Session) inSubtransaction(body func() error) error {
 
 // options returns the options for the transaction's txn.Transaction. retry is true if it follows a conflict.
 func (tx *transaction) options(retry bool) txn.Options {
-	return txn.Options{ReadOnly: tx.modes.readOnly, ReadCommitted: readsCommitted(tx.modes.isolation), Replay: retry}
+	level := tx.modes.isolation
+	return txn.Options{ReadOnly: tx.modes.readOnly, ReadCommitted: level != serializable, RepeatableRead: level == repeatableRead, Replay: retry}
 }

@@ -71,8 +71,13 @@ func (tx *transaction) setMode(key, value string) error {
 	return nil
 }
 
-// readsCommitted reports whether an isolation level runs as READ COMMITTED. The higher levels run as SERIALIZABLE,
-// which also satisfies REPEATABLE READ.
+// The isolation levels at which a transaction sees one consistent state.
+const (
+	repeatableRead = "repeatable read"
+	serializable   = "serializable"
+)
+
+// readsCommitted reports whether an isolation level runs as READ COMMITTED.
 func readsCommitted(level string) bool {
 	return level == "read committed" || level == "read uncommitted"
 }
@@ -111,9 +116,9 @@ func isolationName(i ast.Isolation) string {
 	case ast.ReadCommitted:
 		return "read committed"
 	case ast.RepeatableRead:
-		return "repeatable read"
+		return repeatableRead
 	case ast.Serializable:
-		return "serializable"
+		return serializable
 	}
 	return ""
 }

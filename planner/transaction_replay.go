@@ -193,12 +193,14 @@ func isConflict(err error) bool {
 }
 
 // replayable reports whether err is a conflict and the transaction can be replayed. A replay releases the
-// transaction's locks, so it is ruled out if the client has requested locks, as with FOR UPDATE.
+// transaction's locks, so it is ruled out if the client has requested locks, as with FOR UPDATE. A REPEATABLE READ
+// transaction that has met a concurrent update fails, as in PostgreSQL.
 func (s *Session) replayable(err error) bool {
 	if s.identity.security.active() { // earlier statements would run as the wrong role; the top-level statement replays them
 		return false
 	}
-	return s.tx.txn != nil && !s.tx.inRoutine && !s.tx.replay.disabled && !s.tx.txn.ReliesOnLocks() && s.tx.replay.attempts < maxReplays && isConflict(err)
+	return s.tx.txn != nil && !s.tx.inRoutine && !s.tx.replay.disabled && !s.tx.txn.ReliesOnLocks() && !s.tx.txn.MetConcurrentUpdate() &&
+		s.tx.replay.attempts < maxReplays && isConflict(err)
 }
 
 // replay re-executes the recorded steps in a new transaction. conflict is the error that caused the replay. If the

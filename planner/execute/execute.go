@@ -49,7 +49,7 @@ type Config struct {
 	// HintLoadBytes limits the placement group hints of a table that are loaded all at once. A negative value disables
 	// these loads. Default 4 MiB.
 	HintLoadBytes int64
-	// SnapshotAge is how long a READ ONLY transaction may read its snapshot. Default 4 h.
+	// SnapshotAge is how long a transaction or cursor may read its snapshot. Default 4 h.
 	SnapshotAge time.Duration
 	// StatisticsDir is the directory in which table statistics are saved across restarts. If it is empty, they are
 	// not saved.

@@ -54,6 +54,9 @@ func (x *Executor) Start(ctx context.Context, p *plan.Plan, params []datum.Datum
 // start enters the statement's transaction, if it has one, and executes or opens the statement.
 func (e *Execution) start(ctx context.Context) error {
 	st := e.st
+	if st.Tx.RepeatableRead() && ignoresSnapshot(st.Plan.Root) {
+		defer st.Tx.SuspendSnapshot()()
+	}
 	if st.Tx != nil {
 		if err := st.Tx.BeginStatement(ctx, st.Plan, st.Settings.LockTimeout); err != nil {
 			return err
@@ -135,7 +138,7 @@ func (e *Execution) runInOwnReadCommittedTxn(ctx context.Context) error {
 	if err == nil {
 		err = e.commitOwnTxn(ctx)
 	}
-	if e.st.Tx.Failed() {
+	if e.st.Tx.Failed() || e.st.Tx.RepeatableRead() && routing.IsSerializationFailure(err) {
 		err = routing.MarkRestartable(err)
 	}
 	return routing.RestartOnDeadlock(err)

@@ -18,7 +18,7 @@ const (
 	ownTxn
 	// ownReadCommittedTxn does not validate the rows that the statement only read, so concurrent writers cannot starve it.
 	// The statement is restarted if it loses its locks or is the victim of a deadlock. Within the transaction, it runs in one
-	// of the following modes.
+	// of the following modes. Under REPEATABLE READ, it is also restarted if it meets a concurrent update.
 	ownReadCommittedTxn
 	// inTxn runs the statement in the enclosing transaction. It buffers all of its writes or none.
 	inTxn
@@ -64,6 +64,13 @@ func chooseMode(p *plan.Plan, s situation) mode {
 		return ownTxn
 	}
 	return asCommand
+}
+
+// ignoresSnapshot reports whether a statement neither takes nor reads the snapshot of a REPEATABLE READ transaction. A schema
+// change must process the latest rows, and clients use LOCK TABLE to wait for writers before the snapshot is taken.
+func ignoresSnapshot(root plan.Root) bool {
+	_, locksTable := root.(*plan.LockTable)
+	return locksTable || root.TransactionMode().ChangesSchema()
 }
 
 // writesOnNode reports whether this node computes the new rows of an update, and may write them in several steps.

@@ -127,7 +127,6 @@ func main() {
 	o.time = cmp.Or(o.time, defaultTime)
 	o.clients = parseCounts(cmp.Or(clients, defaultClients), "clients")
 	o.clusterSizes = parseCounts(clusterSizes, "nodes")
-	// REPEATABLE READ is left out because the two systems give it different guarantees.
 	if o.isolation != "read committed" && o.isolation != "serializable" {
 		fmt.Fprintf(os.Stderr, "bench: -isolation must be 'read committed' or 'serializable', not %q\n", o.isolation)
 		os.Exit(2)

@@ -89,11 +89,16 @@ func (s *ledgerSession) read() error {
 	return err
 }
 
-// lockAndOverwrite computes a balance in the client, so it loses an update if it commits without its lock.
+// lockAndOverwrite computes a balance in the client, so it loses an update if it commits without its lock. Above READ
+// COMMITTED, it sometimes relies on the isolation level instead.
 func (s *ledgerSession) lockAndOverwrite() error {
 	account, amount := s.rnd.Int64N(ledgerAccounts), s.amount()
+	clauses := []string{"FOR UPDATE", "FOR NO KEY UPDATE", "FOR UPDATE NOWAIT", "FOR SHARE"}
+	if s.usedTransaction && !s.readCommitted {
+		clauses = append(clauses, "", "FOR KEY SHARE")
+	}
 	balance, err := s.queryOne(statement("SELECT balance FROM ledger_account WHERE "+pick(s.rnd, "id", "code")+" = $1 "+
-		pick(s.rnd, "FOR UPDATE", "FOR NO KEY UPDATE", "FOR UPDATE NOWAIT", "FOR SHARE"), account))
+		pick(s.rnd, clauses...), account))
 	if err != nil {
 		return err
 	}

@@ -137,6 +137,7 @@ var trafficKinds = []trafficKind{
 	{"bank", "transfers between accounts, in one statement or several; the sum is constant", func() traffic { return newBank() }, true},
 	{"append", "transactions that read and append to lists; the dependency graph has no cycle", func() traffic { return newLists() }, true},
 	{"committed", "like append, under READ COMMITTED; G0, G1a, G1b and G1c do not occur", func() traffic { return newCommitted() }, true},
+	{"repeatable", "like append, under REPEATABLE READ; the history satisfies snapshot isolation", func() traffic { return newRepeatable() }, true},
 	{"rwregister", "transactions that read and write single values; the dependency graph has no cycle", func() traffic { return newValues() }, true},
 	{"monotonic", "INSERT of the maximum value plus one; values are unique and increase in real time", func() traffic { return newMonotonic() }, true},
 	{"constraints", "unique constraints and foreign keys on rows in placement groups; every read satisfies them", func() traffic { return newConstraints() }, true},

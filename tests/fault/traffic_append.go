@@ -30,6 +30,12 @@ func newCommitted() *graphTraffic {
 	return t
 }
 
+func newRepeatable() *graphTraffic {
+	t := listsIn("repeatable", "repeatable_list")
+	t.level = checker.SnapshotIsolation
+	return t
+}
+
 func listsIn(name, table string) *graphTraffic {
 	return &graphTraffic{
 		name: name, table: table, columns: "id bigint PRIMARY KEY, v text NOT NULL",

@@ -54,8 +54,11 @@ func (t *graphTraffic) step(c *client) {
 		size = 1
 	}
 	begin := beginSerializable
-	if t.level == checker.ReadCommitted {
+	switch t.level {
+	case checker.ReadCommitted:
 		begin = beginReadCommitted
+	case checker.SnapshotIsolation:
+		begin = beginRepeatableRead
 	}
 	body := func(ctx context.Context, o *operation) error {
 		for range size {

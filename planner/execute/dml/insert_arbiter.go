@@ -40,6 +40,7 @@ func (in *insertExecution) arbitrate(ctx context.Context, c *constraint.Set) (in
 	if err != nil {
 		return 0, err
 	}
+	var skippedFor []object.ID // the rows because of which DO NOTHING has skipped a new row
 	all := len(in.newRows)
 	kept, changed := make([]plan.InsertedRow, 0, all), make(map[object.ID]bool)
 	for i, row := range in.newRows {
@@ -48,6 +49,7 @@ func (in *insertExecution) arbitrate(ctx context.Context, c *constraint.Set) (in
 		}
 		taken := keys[row.ID] != nil || changed[row.ID]
 		if taken && in.n.AnyKey {
+			skippedFor = append(skippedFor, row.ID)
 			continue
 		}
 		conflict, err := conflictingRow(arbiters, i)
@@ -56,6 +58,7 @@ func (in *insertExecution) arbitrate(ctx context.Context, c *constraint.Set) (in
 		}
 		switch {
 		case conflict != "" && in.n.Conflict == command.ConflictSkips:
+			skippedFor = append(skippedFor, conflict)
 			continue
 		case in.n.Conflict == command.ConflictUpdates && changed[cmp.Or(conflict, row.ID)]:
 			in.newRows = kept
@@ -77,7 +80,7 @@ func (in *insertExecution) arbitrate(ctx context.Context, c *constraint.Set) (in
 		kept, changed[row.ID] = append(kept, row), true
 	}
 	in.newRows = kept
-	return all, nil
+	return all, in.wr.Scanner.RequireVisible(ctx, in.n.Table, skippedFor)
 }
 
 // lockArbitrated locks the rows that DO UPDATE applies to, and the keys of the rows that have no conflict in an arbiter

@@ -3,6 +3,7 @@ package dml
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -129,7 +130,7 @@ func (in *insertExecution) selectRows(ctx context.Context, c *constraint.Set) (i
 		return 0, command.DuplicateKey(n.Table, projection.Expand(n.Table, nil, existing[all[0].ID]), wr.Env.Format)
 	}
 	in.newRows = slices.DeleteFunc(slices.Clone(all), func(row plan.InsertedRow) bool { return existing[row.ID] != nil })
-	return len(all), nil
+	return len(all), wr.Scanner.RequireVisible(ctx, n.Table, slices.Collect(maps.Keys(existing)))
 }
 
 // unlockSkipped releases the keys that DO NOTHING has locked but not inserted. since is the number of locks before the pass.

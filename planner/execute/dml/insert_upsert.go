@@ -37,6 +37,9 @@ func (in *insertExecution) upsert(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if err := wr.Scanner.RequireVisible(ctx, t, idsOf(in.newRows)); err != nil {
+		return err
+	}
 	wr.lockWait = command.LockWaits // triggers and volatile functions must not run twice
 	m := n.Updates.ModifyRows
 	if n.Returning {

@@ -47,7 +47,7 @@ func (wr *Writer) modifyPushedDown(ctx context.Context, m *plan.Modify, sink row
 // modifyObjects updates or deletes objects. matched is true if they are the result of MatchInSnapshot. named has the
 // ids that the access path resolved to.
 func (wr *Writer) modifyObjects(ctx context.Context, m *plan.Modify, objects plan.ResolvedKeys, named []object.ID, matched bool, sink rowSink) error {
-	w := &writeOperation{ranges: keyRanges{spans: objects.Spans}}
+	w := &writeOperation{ranges: keyRanges{spans: objects.Spans}, snapshot: snapshotCheck{matched: matched}}
 	w.evaluation.failsOnMoreRows = wr.Tx.ReadCommitted() && wr.Purpose != stmt.ReferentialAction // a referential action must reach all rows
 	if matched && wr.WatchesRegrouping(m.Table) {
 		w.evaluation.ifAbsent = func() error { return scans.ErrRegrouped(m.Table) }

@@ -36,6 +36,7 @@ type writeOperation struct {
 	sink       rowSink // receives the changed rows for AFTER triggers; may be nil
 	updates    relocationCandidates
 	evaluation evaluationState
+	snapshot   snapshotCheck
 	single     singleWriteBuffers
 }
 
@@ -65,6 +66,9 @@ func (w *writeOperation) prepare(ctx context.Context, wr *Writer, t *catalog.Tab
 	w.lockTimeout, w.output.held = wr.Settings.LockTimeout, &wr.Held
 	w.cmd = command.Write{Kind: kind, Table: t.ID, Schema: t.Version, PushdownExpr: p.Encoded, Context: wr.EvalContext(p)}
 	w.svc, w.tx, w.evaluation.wait = wr.svc, wr.Tx, wr.lockWait
+	if wr.Scanner.ChecksConcurrentUpdates(t) && wr.Catalog().Tables.Get(t.ID) != nil { // an index entry changes only with its row
+		w.snapshot.scanner = &wr.Scanner
+	}
 	return w.Begin(ctx, wr.svc.router, wr.Stats, wr.Tx.ReadWriteSet(), t, ids)
 }
 

@@ -86,6 +86,9 @@ func (w *writeOperation) evaluateInTxn(ctx context.Context) error {
 			}
 		}
 		if err == nil && !again {
+			if err := w.rejectConcurrentUpdates(ctx, answers); err != nil {
+				return err
+			}
 			if again, err = w.lockChangedKeys(ctx, answers, locked); err != nil {
 				return err
 			}

@@ -31,7 +31,8 @@ type RangeOverlay struct {
 	// is nil, that is true of every row.
 	selected map[*TrackedObject]bool
 	partial  bool
-	repeated *repeatedRead // nil unless the read has a limit
+	repeated *repeatedRead      // nil unless the read has a limit
+	layout   object.PartitionID // see SetLayout
 }
 
 const (
@@ -93,6 +94,21 @@ func keysOfSpan(s command.Span) keyRange {
 	return keyRange{s.Start.Key(), s.End.Key()}
 }
 
+// SetLayout names the newest partition that the read asks, or 0 if that is unknown. It also returns the new rows of all later
+// partitions, which a snapshot from before a slot split lacks.
+func (v *RangeOverlay) SetLayout(newest object.PartitionID) {
+	if v != nil {
+		v.layout = newest
+	}
+}
+
+func (v *RangeOverlay) partitionOf(o *TrackedObject) object.PartitionID {
+	if v.layout == 0 {
+		return o.Partition
+	}
+	return min(o.Partition, v.layout)
+}
+
 // Fill sets the overlay of a request to partition p. The first attempt is number 1. If view.MaxMatches is not 0
 // afterwards, the response must be checked with Accepts.
 //
@@ -104,7 +120,7 @@ func (v *RangeOverlay) Fill(ctx context.Context, view *command.StateView, p obje
 	}
 	add := func(o *TrackedObject) {
 		if kind, row := v.f.visibleWrite(o); kind != command.EffectNone {
-			shown := (home || o.Partition == p) && (v.selected == nil || v.selected[o])
+			shown := (home || v.partitionOf(o) == p) && (v.selected == nil || v.selected[o])
 			view.Overlay = append(view.Overlay, o.overlaid(kind, row, shown))
 		}
 	}
@@ -131,7 +147,7 @@ func (v *RangeOverlay) Fill(ctx context.Context, view *command.StateView, p obje
 			if steps++; pollCancel(ctx, steps) {
 				return context.Cause(ctx)
 			}
-			if !partial || home || e.Partition == p {
+			if !partial || home || v.partitionOf(e.TrackedObject) == p {
 				add(e.TrackedObject)
 			}
 		}

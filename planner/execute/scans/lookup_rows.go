@@ -107,13 +107,16 @@ func (svc *Service) Existing(ctx context.Context, stats *routing.Stats, tx *txn.
 
 // MatchInSnapshot returns the ids of the objects in o that match a READ COMMITTED statement's filter. It reads the
 // snapshot that the statement's subqueries use, or the latest state if the statement has no snapshot. The filter is
-// evaluated again once the objects are locked.
+// evaluated again once the objects are locked. Under REPEATABLE READ, it fails if one of them has already changed.
 func (sc *Scanner) MatchInSnapshot(ctx context.Context, m *plan.Modify, o plan.ResolvedKeys) (found plan.ResolvedKeys, err error) {
 
 	if o = sc.idsAsRanges(m.Table, o); len(o.Spans) == 0 {
 		return found, nil
 	}
-	program := projection.KeyAndColumns(m.Table, nil)
+	program, remembers := projection.KeyAndColumns(m.Table, nil), sc.searchesTxnSnapshot(m.Table)
+	if remembers {
+		program = projection.KeyAndColumns(m.Table, revisionColumn(m.Table))
+	}
 	if program.Filter, err = projection.WithoutVolatile(m.Program.Filter); err != nil {
 		return found, err
 	}
@@ -126,15 +129,17 @@ func (sc *Scanner) MatchInSnapshot(ctx context.Context, m *plan.Modify, o plan.R
 		return found, err
 	}
 	defer scan.Close()
-	scan.useSnapshot(sc.Snapshot)
+	scan.useSnapshot(sc.SnapshotOf(m.Table))
 	for {
 		row, ok, err := scan.Next(ctx)
 		if err != nil {
 			return found, err
 		}
 		if !ok {
-			found.IDs, err = interrupt.Sorted(ctx, slices.Values(found.IDs), cmp.Compare[object.ID])
-			return found, err
+			if found.IDs, err = interrupt.Sorted(ctx, slices.Values(found.IDs), cmp.Compare[object.ID]); err != nil {
+				return found, err
+			}
+			return found, sc.failBeforeWaiting(ctx, m.Table, found.IDs, m.Kind.WriteLock())
 		}
 		id, err := plan.KeyOf(m.Table, row)
 		if err != nil {
@@ -144,5 +149,8 @@ func (sc *Scanner) MatchInSnapshot(ctx context.Context, m *plan.Modify, o plan.R
 			return found, err
 		}
 		found.IDs = append(found.IDs, id)
+		if remembers {
+			sc.rememberRevision(id, row)
+		}
 	}
 }

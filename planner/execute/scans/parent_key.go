@@ -117,6 +117,13 @@ func (p *ParentKeyResolver) keyContainsGroup() bool { return p.Index == nil || p
 // LockParentObjects locks the objects of p.LookupTable with the given ids, and returns those that exist. If the parent
 // table has placement groups, the values of each object end with the storage key of the parent row.
 func (sc *Scanner) LockParentObjects(ctx context.Context, p *ParentKeyResolver, ids []object.ID) (map[object.ID][]datum.Datum, error) {
+	if sc.ChecksConcurrentUpdates(p.Table) {
+		return sc.lockVisibleParents(ctx, p, ids)
+	}
+	return sc.lockLatestParents(ctx, p, ids)
+}
+
+func (sc *Scanner) lockLatestParents(ctx context.Context, p *ParentKeyResolver, ids []object.ID) (map[object.ID][]datum.Datum, error) {
 	if plan.UsesGroupHints(p.Table, p.Index) {
 		return idLookup{sc, p.Table, p.Index}.lockParents(ctx, ids)
 	}

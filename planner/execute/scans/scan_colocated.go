@@ -49,7 +49,8 @@ func (sc *Scanner) readsSeparately(s *plan.Colocated) bool {
 	}
 	scan, _ := plan.FirstScan(s.Joined)
 	if sc.Tx.Snapshot() != nil {
-		return sc.SnapshotOf(scan.Table) == nil || slices.ContainsFunc(scan.Joined, func(t *catalog.Table) bool { return sc.SnapshotOf(t) == nil })
+		differs := func(t *catalog.Table) bool { return sc.SnapshotOf(t) == nil || sc.Tx.Wrote(t) }
+		return differs(scan.Table) || slices.ContainsFunc(scan.Joined, differs)
 	}
 	return !sc.Tx.ReadCommitted() || sc.Tx.Wrote(scan.Table) || slices.ContainsFunc(scan.Joined, sc.Tx.Wrote)
 }

@@ -35,6 +35,7 @@ func (sc *Scanner) Resolve(a *plan.Access, locks bool) (plan.ResolvedKeys, error
 	if a.ParentKeys != nil {
 		return sc.childrenOf(sc.Run.Context(), a)
 	}
+	locks = locks && !sc.searchesTxnSnapshot(a.Table) // the index is then read as for a query
 	o, err := sc.objectsBy(a, locks)
 	for _, other := range a.Or {
 		if err != nil || len(o.Spans) > 0 {
@@ -212,6 +213,6 @@ func (sc *Scanner) ReadInSnapshot(ctx context.Context, t *catalog.Table, columns
 		return nil, err
 	}
 	defer scan.Close()
-	scan.useSnapshot(sc.Snapshot)
+	scan.useSnapshot(sc.SnapshotOf(t))
 	return collectByID(ctx, t, scan)
 }

@@ -36,7 +36,7 @@ func (sc *Scanner) keepsLockOrder(s *plan.LockRows) bool {
 
 // locksLater reports whether LockRows takes the locks, instead of the scans below it.
 func (sc *Scanner) locksLater(s *plan.LockRows) bool {
-	always := s.SkipsLocked() || sc.keepsLockOrder(s)
+	always := s.SkipsLocked() || sc.keepsLockOrder(s) || sc.Tx.RepeatableRead()
 	return sc.Tx != nil && !sc.Tx.ReadOnly() && (always || sc.Settings.Restarts < maxOptimisticAttempts)
 }
 

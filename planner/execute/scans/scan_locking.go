@@ -247,6 +247,9 @@ func (sc *Scanner) readLocked(ctx context.Context, tx *txn.Transaction, s *plan.
 	lock := s.Lock
 	if lock != nil {
 		lock = &plan.Lock{Mode: tx.Locks.ModeOf(lock), Wait: lock.Wait, Implied: lock.Implied}
+		if err := sc.failBeforeWaiting(ctx, s.Table, ids, lock.Mode); err != nil {
+			return nil, err
+		}
 	}
 	if lock.SkipsLocked() {
 		skipped, err := tx.Locks.LockIDs(ctx, sc.Stats, s.Table, ids, nil, lock.Mode, lock.Wait)
@@ -277,6 +280,14 @@ func (sc *Scanner) readLocked(ctx context.Context, tx *txn.Transaction, s *plan.
 	}
 	if len(ids) == 0 {
 		return nil, nil
+	}
+	if lock != nil && sc.searchesTxnSnapshot(s.Table) {
+		if err := sc.lockUnchanged(ctx, s.Table, ids, lock); err != nil {
+			return nil, lockError(s, err)
+		}
+		if lock.Mode == command.ForKeyShare { // the other columns may have changed
+			return sc.rereadInSnapshot(ctx, s.Table, ids, read, width, key)
+		}
 	}
 	held := memory.Reservation{Account: sc.Settings.Memory}
 	defer held.Release()

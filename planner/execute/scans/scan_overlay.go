@@ -20,6 +20,7 @@ func (r *scanRows) setView(ctx context.Context, s *partitionStream) (err error) 
 			return err
 		}
 	}
+	r.overlay.SetLayout(s.read.Layout)
 	if s.read.View, err = r.tx.Reads.RangeView(ctx, s.part, s.read.Home); err == nil {
 		err = r.overlay.Fill(ctx, &s.read.View, s.part, s.read.Home, 1)
 	}

@@ -110,8 +110,8 @@ func (sc *Scanner) scan(t *catalog.Table, read command.Read, width int, order []
 func (r *scanRows) useSnapshot(s *txn.Snapshot) {
 	if s != nil {
 		r.pinned, r.txnSnapshot = s, !s.PerStatement
-		if r.txnSnapshot {
-			r.tx = nil // a snapshot transaction records no reads and has no writes
+		if r.txnSnapshot && !r.tx.RepeatableRead() {
+			r.tx = nil // a READ ONLY transaction records no reads and has no writes
 		}
 	}
 }

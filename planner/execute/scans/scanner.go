@@ -33,6 +33,8 @@ type scanState struct {
 	readsOriginals, needsCopies bool
 
 	attempt localAttempt
+	// snapshotRevisions caches the revisions that rows have in the snapshot of a REPEATABLE READ transaction.
+	snapshotRevisions map[object.ID]object.Revision
 
 	outdated bool // a row read without a lock has since changed (plan.Lock, plan.LockRows)
 	// restartLocksOtherRows is true if a restart would probably lock different rows, because a LIMIT would select

@@ -23,7 +23,7 @@ var errNotAtHome = errors.New("scans: the rows are not in the presumed placement
 func (sc *Scanner) TakeSnapshot(ctx context.Context) (err error) {
 	if s := sc.Tx.Snapshot(); s != nil {
 		sc.Snapshot = s
-		return nil
+		return sc.Tx.CheckAlteredTables(ctx, sc.Plan.Tables)
 	}
 	if sc.sharesSnapshot() {
 		sc.Snapshot, err = sc.Tx.CallerSnapshot(ctx)
@@ -72,11 +72,9 @@ func (sc *Scanner) TakeStatementSnapshot(ctx context.Context) (err error) {
 	return err
 }
 
-// SnapshotOf returns the snapshot that scans of a table read, or nil for the latest state. Temporary tables are
-// exempt from a transaction's snapshot. No other session writes them, so a READ ONLY transaction may write them and
-// must see its own writes.
+// SnapshotOf returns the snapshot that scans of a table read, or nil for the latest state.
 func (sc *Scanner) SnapshotOf(t *catalog.Table) *txn.Snapshot {
-	if sc.Snapshot == nil || !sc.Snapshot.PerStatement && sc.Tx != nil && sc.Tx.Catalog().Temporary(t) {
+	if sc.Snapshot == nil || !sc.Snapshot.PerStatement && sc.Tx != nil && sc.Tx.BypassesSnapshot(t) {
 		return nil
 	}
 	return sc.Snapshot

@@ -64,6 +64,8 @@ type Settings struct {
 	// rows that the statement writes or locks depend on other rows that it reads (plan.Plan.ReadsAndWrites). All
 	// other statements are linearizable at every isolation level.
 	ReadCommitted bool
+	// RepeatableRead adds snapshot isolation to ReadCommitted, as in txn.Options.
+	RepeatableRead bool
 	// SnapshotAtStart makes a READ COMMITTED query take its snapshot when it starts, even if it has only one scan.
 	// Cursors need this, because their scan may begin long after they were declared.
 	SnapshotAtStart bool

@@ -159,7 +159,7 @@ func (st *Statement) CommandTag() string {
 // BeginOwnTxn starts a transaction for this statement alone. The caller must call EndOwnTxn.
 func (st *Statement) BeginOwnTxn(readCommitted bool) {
 	st.Tx = st.txns.Begin(txn.Options{
-		Autocommit: true, ReadCommitted: readCommitted, Recording: st.recording,
+		Autocommit: true, ReadCommitted: readCommitted, RepeatableRead: readCommitted && st.Settings.RepeatableRead, Recording: st.recording,
 		Memory: st.Settings.Memory, Actor: st.Settings.Actor, LockTimeout: st.Settings.LockTimeout,
 	})
 	st.Settings.setStatementTxn(st.Tx)

@@ -22,7 +22,7 @@ func (t *Transaction) QueriedCatalog() *catalog.Snapshot {
 // readTables is called when a statement is about to read tables. It takes the transaction's snapshot if that is due, and
 // pins a catalog.
 func (rv *ReadView) readTables(ctx context.Context, tables []*catalog.Table) error {
-	if err := rv.takeSnapshot(ctx, false); err != nil || rv.tx.opts.ReadCommitted || rv.catalogQueried || rv.snapshot != nil {
+	if err := rv.takeSnapshot(ctx, false); err != nil || !rv.pinsCatalog() || rv.catalogQueried || rv.hasReadOnlySnapshot() {
 		return err
 	}
 	for _, t := range tables { // the node may have learned of a table only after the transaction began
@@ -45,10 +45,10 @@ func (rv *ReadView) QueryCatalog(ctx context.Context) error {
 	if rv.catalog == nil {
 		t.mgr.deps.Catalog.TryRefresh(ctx)
 	}
-	if t.opts.ReadCommitted {
+	if !rv.pinsCatalog() {
 		return nil
 	}
-	if rv.catalog == nil && rv.snapshot != nil {
+	if rv.catalog == nil && rv.hasReadOnlySnapshot() {
 		return routing.ErrSchemaChanged()
 	}
 	if rv.catalogQueried = true; rv.catalog == nil {
@@ -56,3 +56,8 @@ func (rv *ReadView) QueryCatalog(ctx context.Context) error {
 	}
 	return nil
 }
+
+func (rv *ReadView) pinsCatalog() bool { return rv.tx.ValidatesReads() || rv.tx.RepeatableRead() }
+
+// hasReadOnlySnapshot reports whether the system relations must show the catalog of the snapshot's instant.
+func (rv *ReadView) hasReadOnlySnapshot() bool { return rv.snapshot != nil && !rv.beganWritable }

@@ -7,8 +7,14 @@ import (
 
 // The methods in this file accept a nil receiver, which stands for a statement outside a transaction.
 
-// ReadCommitted reports whether t is a READ COMMITTED transaction.
+// ReadCommitted reports whether t relies on its locks instead of validating its reads. That is the protocol of READ
+// COMMITTED, on which REPEATABLE READ builds.
 func (t *Transaction) ReadCommitted() bool { return t != nil && t.opts.ReadCommitted }
+
+// RepeatableRead reports whether the current statement of t runs under snapshot isolation.
+func (t *Transaction) RepeatableRead() bool {
+	return t != nil && t.opts.RepeatableRead && !t.Reads.suspended
+}
 
 // ValidatesReads reports whether t is a transaction that keeps all its reads consistent, so that the partitions that it
 // reads take part in its commit.
@@ -28,7 +34,7 @@ func (t *Transaction) SingleStatement() bool { return t.ValidatesReads() && t.op
 
 // Snapshot returns the snapshot that all statements of t read, or nil if they read the latest state.
 func (t *Transaction) Snapshot() *Snapshot {
-	if t == nil {
+	if t == nil || t.Reads.suspended {
 		return nil
 	}
 	return t.Reads.snapshot

@@ -24,10 +24,11 @@ type ReadView struct {
 	// first statement, all statements read the snapshot below.
 	neverWrites bool
 	snapshot    *Snapshot
-	// readsNewest is true once a statement has started without a snapshot, after which the transaction must not take
-	// one. An empty read set does not prove that no statement has started, because a cursor may not have read
-	// anything yet.
-	readsNewest bool
+	// beganWritable is true once a statement has started while neverWrites was false, after which a serializable
+	// transaction must not take a snapshot. An empty read set does not prove that no statement has started, because a cursor
+	// may not have read anything yet.
+	beganWritable bool
+	snapshotIsolation
 	// catalog is the state that the system relations show, or nil before the first read. It no longer changes once
 	// catalogQueried is true.
 	catalog        *catalog.Snapshot

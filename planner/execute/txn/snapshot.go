@@ -13,7 +13,7 @@ import (
 
 // A READ ONLY transaction, except under READ COMMITTED, reads one snapshot of all partitions. The first statement
 // takes the snapshot, and it is kept until the transaction ends. Such a transaction records and validates no reads,
-// so other transactions cannot make it fail.
+// so other transactions cannot make it fail. For a REPEATABLE READ transaction that may write, see repeatable_read.go.
 
 // Snapshot is a reference-counted snapshot that is shared by the scans of a statement, or by a transaction
 // and those that import its snapshot. Closing a scan does not release it.
@@ -37,16 +37,16 @@ func (s *Snapshot) Release() {
 }
 
 // ExportSnapshot returns the transaction's snapshot, taking it first if necessary. It returns nil if the transaction
-// does not read from a snapshot. Other transactions may import the snapshot until this one ends.
+// is writable or has no snapshot. Other transactions may import the snapshot until this one ends.
 func (t *Transaction) ExportSnapshot(ctx context.Context) (*Snapshot, error) {
 	rv := &t.Reads
-	if err := rv.QueryCatalog(ctx); err != nil {
+	if err := rv.QueryCatalog(ctx); err != nil || rv.beganWritable {
 		return nil, err
 	}
 	return rv.snapshot, nil
 }
 
-// ImportSnapshot makes a READ ONLY transaction that has not read anything yet use another transaction's snapshot.
+// ImportSnapshot makes a transaction that has not read anything yet use the given snapshot.
 func (t *Transaction) ImportSnapshot(s *Snapshot) {
 	s.users.Add(1)
 	if t.Reads.snapshot = s; s.catalog != nil {
@@ -55,23 +55,33 @@ func (t *Transaction) ImportSnapshot(s *Snapshot) {
 }
 
 const (
-	// maxCatalogSnapshotAttempts limits the snapshots that takeSnapshot takes.
+	// maxCatalogSnapshotAttempts limits the snapshots that takeReadOnlySnapshot takes.
 	maxCatalogSnapshotAttempts = 32
 	// optionalCatalogTimeout limits how long a schema change can delay a transaction that may never query the catalog.
 	optionalCatalogTimeout = time.Second
 )
 
-// takeSnapshot takes the transaction's snapshot if the transaction can never write and has not read anything yet.
+// takeSnapshot takes the transaction's snapshot if that is due.
+func (rv *ReadView) takeSnapshot(ctx context.Context, needsCatalog bool) error {
+	t := rv.tx
+	rv.beganWritable = rv.beganWritable || !rv.neverWrites
+	switch {
+	case rv.snapshot != nil:
+	case t.RepeatableRead() && rv.beganWritable:
+		return rv.takeWritableSnapshot(ctx)
+	case t.RepeatableRead(), t.ValidatesReads() && !rv.beganWritable && t.Empty():
+		return rv.takeReadOnlySnapshot(ctx, needsCatalog)
+	}
+	return nil
+}
+
+// takeReadOnlySnapshot takes the snapshot of a transaction that can never write.
 //
 // It also pins the catalog of the same instant, which is known if the database's tables are the same before and after the
 // snapshot. Refresh waits for a schema change whose rows have committed. If no such catalog is found, the snapshot has none,
 // and queries of the system relations fail.
-func (rv *ReadView) takeSnapshot(ctx context.Context, needsCatalog bool) error {
+func (rv *ReadView) takeReadOnlySnapshot(ctx context.Context, needsCatalog bool) error {
 	t, mgr := rv.tx, rv.tx.mgr
-	rv.readsNewest = rv.readsNewest || !rv.neverWrites
-	if rv.readsNewest || t.opts.ReadCommitted || !t.Empty() {
-		return nil
-	}
 	refreshing := ctx
 	for attempt := 1; ; attempt++ {
 		before := mgr.deps.Catalog.Catalog()

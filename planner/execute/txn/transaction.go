@@ -25,6 +25,9 @@ type Options struct {
 	ReadOnly bool
 	// ReadCommitted makes each statement read a fresh, consistent state. Reads are not validated later.
 	ReadCommitted bool
+	// RepeatableRead adds snapshot isolation to ReadCommitted, which must be set too. All statements read one snapshot,
+	// and fail if they write or lock a row that has changed since.
+	RepeatableRead bool
 	// Replay is true if the transaction is being executed again after a conflict. It then locks all rows that it
 	// writes.
 	Replay bool
@@ -54,8 +57,8 @@ type Options struct {
 // It and its statements must be used by one goroutine, and no statement may be read after the transaction has
 // ended.
 //
-// Except under READ COMMITTED, all reads see one consistent state. In a read-write transaction, a statement fails
-// with 40001 if data that was read earlier has changed. Every later call except Rollback then fails with the same
+// Except under READ COMMITTED, all reads see one consistent state. In a serializable read-write transaction, a statement
+// fails with 40001 if data that was read earlier has changed. Every later call except Rollback then fails with the same
 // error, even after a rollback to a savepoint. Other statement errors leave the transaction as it was before the
 // statement. It is up to the session to require a ROLLBACK or ROLLBACK TO after them.
 //
@@ -182,7 +185,7 @@ func (t *Transaction) BeginStatement(ctx context.Context, p *plan.Plan, lockTime
 		}
 	}
 	if len(p.Tables) == 0 {
-		return nil
+		return t.BeginQuery(ctx)
 	}
 	if p.Root.TransactionMode().ChangesSchema() { // it locks its tables itself
 		return t.Reads.readTables(ctx, p.Tables)

@@ -1,0 +1,135 @@
+package txn
+
+import (
+	"context"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/planner/execute/interrupt"
+	"github.com/ssmr/ssmr/planner/execute/routing"
+)
+
+// A REPEATABLE READ transaction locks and commits like a READ COMMITTED one, but keeps one snapshot. Package scans compares
+// the rows that it locks with that snapshot. See ../DESIGN.md, "Snapshot isolation".
+
+// snapshotIsolation is the part of a ReadView that only REPEATABLE READ uses.
+type snapshotIsolation struct {
+	suspended           bool // see SuspendSnapshot
+	metConcurrentUpdate bool
+	// unchanged holds the altered tables whose latest rows are known to be those of the snapshot.
+	unchanged map[object.TableID]bool
+}
+
+// BeginQuery is called for a statement that reads no table. As in PostgreSQL, even such a statement takes the snapshot of a
+// REPEATABLE READ transaction.
+func (t *Transaction) BeginQuery(ctx context.Context) error {
+	if !t.RepeatableRead() {
+		return nil
+	}
+	return t.Reads.takeSnapshot(ctx, true)
+}
+
+// takeWritableSnapshot takes a snapshot without its catalog, which would cost a call to the oracle.
+func (rv *ReadView) takeWritableSnapshot(ctx context.Context) error {
+	t := rv.tx
+	s, err := t.mgr.newSharedSnapshot(ctx)
+	if err != nil {
+		return err
+	}
+	t.ImportSnapshot(s)
+	rv.unchanged = make(map[object.TableID]bool)
+	for table := range t.mgr.deps.Catalog.Catalog().FencedTables.Values() {
+		rv.unchanged[table.ID] = t.OwnedTable(table.ID) != nil
+	}
+	return nil
+}
+
+// SuspendSnapshot makes a REPEATABLE READ transaction run as READ COMMITTED until resume is called.
+func (t *Transaction) SuspendSnapshot() (resume func()) {
+	t.Reads.suspended = true
+	return func() { t.Reads.suspended = false }
+}
+
+// RejectConcurrentUpdate returns the error for a row that has changed since the snapshot. As in PostgreSQL, the transaction
+// can continue after a rollback to a savepoint.
+func (t *Transaction) RejectConcurrentUpdate(table *catalog.Table) error {
+	t.Reads.metConcurrentUpdate = true
+	return pgerror.New(pgerror.SerializationFailure, "could not serialize access due to concurrent update").
+		WithDetail("A row of table %q has changed since the transaction took its snapshot.", table.Name).WithHint(RetryHint)
+}
+
+// MetConcurrentUpdate reports whether RejectConcurrentUpdate was called.
+func (t *Transaction) MetConcurrentUpdate() bool { return t.Reads.metConcurrentUpdate }
+
+// BypassesSnapshot reports whether a table, or the entry table of an index, is read in its latest state although the
+// transaction has a snapshot. That applies to temporary tables and to the tables that the transaction has created or
+// altered. The snapshot may lack their descriptors, and no other session can write them.
+func (t *Transaction) BypassesSnapshot(table *catalog.Table) bool {
+	snap := t.Catalog()
+	if rows := snap.RowTable(table.ID); rows != nil {
+		table = rows
+	}
+	return snap.Temporary(table) || t.OwnedTable(table.ID) != nil
+}
+
+// CheckAlteredTables fails if the transaction has altered one of the tables, and another transaction wrote that table between
+// the snapshot and the schema change. Its latest state cannot stand in for the snapshot then.
+func (t *Transaction) CheckAlteredTables(ctx context.Context, tables []*catalog.Table) error {
+	for _, table := range tables {
+		if t.OwnedTable(table.ID) == nil || !t.Reads.beganWritable || t.Reads.unchanged[table.ID] || t.mgr.deps.Catalog.Catalog().Tables.Get(table.ID) == nil {
+			continue
+		}
+		before, err := t.mgr.fingerprint(ctx, t.Reads.snapshot, table.ID)
+		if err != nil {
+			return err
+		}
+		latest, err := t.mgr.StatementSnapshot(ctx)
+		if err != nil {
+			return err
+		}
+		after, err := t.mgr.fingerprint(ctx, latest, table.ID)
+		latest.Release()
+		if err != nil {
+			return err
+		}
+		if before != after {
+			return t.RejectConcurrentUpdate(table)
+		}
+		t.Reads.unchanged[table.ID] = true
+	}
+	return nil
+}
+
+// fingerprint summarizes the ids and revisions of a table's rows in a snapshot. It reads no column, so it can use whichever
+// descriptor version each partition has. Its errors do not restart the statement, which would read the same snapshot again.
+func (mgr *Manager) fingerprint(ctx context.Context, s *Snapshot, table object.TableID) (total command.Fingerprint, _ error) {
+	for _, p := range s.Partitions {
+		read := command.Read{Table: table, Spans: []command.Span{command.TableSpan(table)}, Limit: -1, View: command.StateView{Track: true}}
+		chunk, err := s.Read(ctx, p, &read)
+		if err == nil && chunk.Rejection != nil {
+			if read.Schema = chunk.Rejection.Schema; read.Schema == 0 { // the partition does not know the table
+				continue
+			}
+			chunk, err = s.Read(ctx, p, &read)
+		}
+		for err == nil && !chunk.Cursor.IsZero() {
+			cursor := chunk.Cursor
+			if chunk, err = mgr.deps.Partitions.Next(ctx, p, cursor); err != nil {
+				mgr.deps.Partitions.CloseCursor(p, cursor)
+			}
+		}
+		switch {
+		case err != nil:
+			return total, interrupt.Cause(ctx, err)
+		case chunk.Err != nil:
+			return total, chunk.Err
+		case chunk.Rejection != nil:
+			return total, routing.ErrSchemaChanged()
+		}
+		total.Count += chunk.Fingerprint.Count
+		total.Sum += chunk.Fingerprint.Sum
+	}
+	return total, nil
+}
