@@ -171,7 +171,8 @@ func (b rejectionError) Error() string {
 // is called. After an error the commands must not be proposed. The error is a rejectionError in these cases:
 //
 //   - command.LocksLost: the transaction has lost locks that it depends on, or must verify them after a split.
-//   - command.RowLocked: a transaction that spans Raft groups hit a row lock, which it must not wait for.
+//   - command.RowLocked: a transaction that spans Raft groups hit a row lock, which it must not wait for. Or
+//     a write by key range did, which may not need that row.
 //   - command.Cancelled: the commands do not fit in one log entry.
 //
 // A command does not wait if an earlier attempt may be in the log (conclusive). A schema change does not wait
@@ -187,7 +188,7 @@ func (r *replica) acquireCommandLocks(ctx context.Context, conclusive bool, comm
 	}
 	q := lockRequestPool.Get().(*rowlocks.Request)
 	*q = rowlocks.Request{IDs: q.IDs[:0], Spans: q.Spans[:0], Partition: r.id, Mode: command.ForNoKeyUpdate}
-	spansRaftGroups, sameGrant := false, true
+	spansRaftGroups, searches, sameGrant := false, false, true
 	for _, body := range commands {
 		switch b := body.(type) {
 		case *command.InstallTable:
@@ -200,6 +201,7 @@ func (r *replica) acquireCommandLocks(ctx context.Context, conclusive bool, comm
 			addWriteLocks(q, b)
 		case *command.Prepare:
 			addPrepareLocks(q, b)
+			searches = b.Owner.IsZero() && len(b.Part.Writes) > 0 && len(q.Spans) > 0
 			spansRaftGroups = spansRaftGroups || len(b.Participants) > len(commands)
 			if b.Grant != (command.LockGrant{}) {
 				sameGrant = sameGrant && (q.Grant == command.LockGrant{} || rowlocks.SameGrant(q.Grant, b.Grant))
@@ -220,7 +222,7 @@ func (r *replica) acquireCommandLocks(ctx context.Context, conclusive bool, comm
 	}
 	switch {
 	case len(q.IDs)+len(q.Spans) == 0:
-	case !conclusive && !spansRaftGroups:
+	case !conclusive && !spansRaftGroups && !searches:
 		err = r.awaitLock(ctx, table, q)
 	case !table.Acquire(q) && table.Cancel(q) && !conclusive:
 		err = rejectionError(command.RowLocked)

@@ -103,6 +103,9 @@ func (c *Client) Transact(ctx context.Context, t *command.Transaction) ([]*comma
 			c.unlock(t.Owner, c.lockOwners.take(t.Owner))
 		}
 		if slices.ContainsFunc(votes, rowLockedVote) {
+			if t.ReportsRowLocks {
+				return votes, nil
+			}
 			if err := held.acquire(ctx, t); err != nil {
 				return nil, err
 			}

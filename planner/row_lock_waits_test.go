@@ -82,6 +82,7 @@ var lockWaitScripts = []struct{ name, variants, steps string }{
 	{"an absent or uncommitted row is not locked", `
 		SELECT @id FROM t WHERE code = 70 FOR UPDATE
 		SELECT @id FROM t WHERE id = 7 FOR UPDATE
+		SELECT @id FROM t WHERE id = 7 FOR SHARE NOWAIT
 		UPDATE t SET n = 1 WHERE code = 70 RETURNING @id
 		DELETE FROM t WHERE id = 7 AND random() < 2 RETURNING @id`, `
 		A $
@@ -91,13 +92,26 @@ var lockWaitScripts = []struct{ name, variants, steps string }{
 		B COMMIT
 		A -> 23505`},
 	{"a change of a key waits for a foreign key check without holding the row", `
-		(1, NULL)
-		(NULL, 10)`, `
-		A INSERT INTO child VALUES $
-		B UPDATE t SET code = 11 WHERE id = 1 RETURNING @id waits
+		UPDATE t SET code = 11 WHERE id = 1
+		UPDATE t SET code = 11 FROM (VALUES (1)) v (k) WHERE id = k
+		INSERT INTO t VALUES (1, 10) ON CONFLICT (code) DO UPDATE SET code = 11`, `
+		A INSERT INTO child VALUES (1, 10)
+		B $ RETURNING @id waits
 		A UPDATE t SET n = 1 WHERE id = 1
 		A ROLLBACK
 		B -> 1`},
+	{"a duplicate waits for the writer of the existing row", ``, `
+		A UPDATE t SET n = 1 WHERE id = 1
+		B INSERT INTO t VALUES (7, 10) waits
+		A DELETE FROM t WHERE id = 1
+		A COMMIT
+		B`},
+	{"a single statement waits only for the rows that match", ``, `
+		A UPDATE plain SET n = 1 WHERE id = 1
+		C UPDATE plain SET n = n + 1 WHERE id + 0 = 2 RETURNING @id -> 2
+		C DELETE FROM plain WHERE id + 0 < 4 AND n = 0 RETURNING @id waits
+		A COMMIT
+		C -> 3`},
 	{"rows are locked in order", `
 		UPDATE t SET n = 1 WHERE id IN (SELECT id FROM t WHERE id IN (1, 2, 3, 4, 5) ORDER BY id FOR UPDATE)
 		WITH l AS (SELECT id FROM t WHERE id IN (1, 2, 3, 4, 5) ORDER BY id FOR UPDATE) UPDATE t SET n = 1 FROM l WHERE l.id = t.id

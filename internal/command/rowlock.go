@@ -33,6 +33,7 @@ func (m RowLockMode) valid() bool {
 
 // rowLockConflicts maps each mode to the bit set of the modes that conflict with it.
 var rowLockConflicts = [...]uint8{
+	ForUniqueCheck: 0, // see Conflicts
 	ForKeyShare:    1 << ForUpdate,
 	ForShare:       1<<ForUpdate | 1<<ForNoKeyUpdate,
 	ForNoKeyUpdate: 1<<ForUpdate | 1<<ForNoKeyUpdate | 1<<ForShare,
@@ -48,14 +49,19 @@ func (m RowLockMode) Conflicts(other RowLockMode) bool {
 	return rowLockConflicts[m.Strength()]&(1<<other.Strength()) != 0
 }
 
-func (m RowLockMode) blocksUniqueCheck() bool { return m >= ForShare && m <= ForUpdate }
+func (m RowLockMode) blocksUniqueCheck() bool {
+	return m > ForKeyShare && m != ForUniqueCheck && m&LockOnly == 0
+}
 
 // Stronger returns the mode of a transaction that holds both m and other. Neither may be ForUniqueCheck.
 func (m RowLockMode) Stronger(other RowLockMode) RowLockMode {
 	if m.blocksUniqueCheck() || other.blocksUniqueCheck() {
-		return max(m.Strength(), other.Strength())
+		m, other = m.Strength(), other.Strength()
 	}
-	return max(m, other)
+	if both := rowLockConflicts[m.Strength()] | rowLockConflicts[other.Strength()]; both == rowLockConflicts[m.Strength()] {
+		return m
+	}
+	return other
 }
 
 // String returns the SQL locking clause for the mode.

@@ -434,6 +434,8 @@ type Transaction struct {
 	// BulkLoad holds additional objects to create, or is nil. Every partition that may receive some of them must be
 	// listed in Parts.
 	BulkLoad *BulkLoad
+	// ReportsRowLocks makes the coordinator return a RowLocked vote, instead of waiting for the locks. It is not sent.
+	ReportsRowLocks bool
 }
 
 // BulkLoad is a stream of new objects that may be too large for memory. Partitions stage the objects in batches

@@ -27,7 +27,6 @@ var ledgerActions = []ledgerAction{
 	{name: "row-lock", weight: 20, interact: (*ledgerSession).lockAndOverwrite},
 	{name: "cursor", weight: 6, interact: (*ledgerSession).updateThroughCursor},
 	{name: "upsert", weight: 20, statements: (*ledgerSession).upsert},
-	{name: "upsert-list", weight: 6, statements: (*ledgerSession).upsertList},
 	{name: "table-lock", weight: 1, interact: (*ledgerSession).lockTableAndOverwrite},
 	{name: "rate", weight: 4, statements: (*ledgerSession).changeRate},
 	{name: "insert-select", weight: 6, statements: (*ledgerSession).insertEntries},
@@ -118,6 +117,9 @@ func (s *ledgerSession) updateThroughCursor() error {
 }
 
 func (s *ledgerSession) upsert() []ledgerStatement {
+	if s.rnd.IntN(4) == 0 {
+		return s.upsertList()
+	}
 	counter, amount := s.rnd.Int64N(ledgerCounters), s.amount()
 	return []ledgerStatement{statement("INSERT INTO ledger_counter AS c (id, n) VALUES ($1, $2) ON CONFLICT (id) DO UPDATE SET n = c.n + excluded.n",
 		counter, amount).adding("counter", counter, amount)}

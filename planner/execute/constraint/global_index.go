@@ -1,6 +1,7 @@
 package constraint
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -94,27 +95,50 @@ func (ce *Enforcer) readEntryOwners(ctx context.Context, n *globalindex.Index, i
 }
 
 // writeEntries creates or deletes index entries. If an entry to be created exists, it waits for the transaction
-// that created it, and then fails.
+// that is writing its row, and fails if the entry remains.
 func (ce *Enforcer) writeEntries(ctx context.Context, kind command.WriteKind, n *globalindex.Index, ids []object.ID, values map[object.ID][]datum.Datum) error {
 	if len(ids) == 0 {
 		return nil
 	}
 	slices.Sort(ids)
 	ids = slices.Compact(ids) // rows that a unique index build has not reached may share keys
-	err := ce.writer.WriteEntries(ctx, kind, n, ids, values)
-	if !IsUniqueViolation(err) {
-		return err
-	}
-	existing, failure := ce.scanner.ReadByIDs(ctx, n.EntryTable, nil, ids, 0)
-	if failure != nil {
-		return failure
-	}
-	for _, id := range ids {
-		if existing[id] != nil {
-			return n.Duplicate(values[id])
+	for {
+		locked := ce.Tx.Locks.Count()
+		err := ce.writer.WriteEntries(ctx, kind, n, ids, values)
+		if !IsUniqueViolation(err) {
+			return err
+		}
+		existing, failure := ce.scanner.ReadByIDs(ctx, n.EntryTable, n.RowColumns(), ids, 0)
+		i := slices.IndexFunc(ids, func(id object.ID) bool { return existing[id] != nil })
+		if failure != nil || i < 0 {
+			return cmp.Or(failure, err)
+		}
+		if freed, err := ce.awaitOwner(ctx, n, ids[i], existing[ids[i]], locked); err != nil {
+			return err
+		} else if !freed {
+			return n.Duplicate(values[ids[i]])
 		}
 	}
-	return err
+}
+
+// awaitOwner waits for a transaction that is writing the row of an index entry, and reports whether the entry is then gone.
+// It first releases the locks taken after Count returned since, because that transaction may need them.
+func (ce *Enforcer) awaitOwner(ctx context.Context, n *globalindex.Index, id object.ID, values []datum.Datum, since int) (freed bool, _ error) {
+	if n.Def.Building || ce.Tx.HasBulkLoads() || ce.Tx.ChangesSchema() {
+		return false, nil
+	}
+	row, err := n.RowOf(values)
+	if err != nil {
+		return false, err
+	}
+	if err := ce.Tx.Locks.UnlockOthers(ctx, since, nil); err != nil {
+		return false, err
+	}
+	if _, err := ce.scanner.CheckKeys(ctx, n.Table, nil, []object.ID{row}, command.LockWaits); err != nil {
+		return false, err
+	}
+	existing, err := ce.scanner.ReadByIDs(ctx, n.EntryTable, nil, []object.ID{id}, 0)
+	return len(existing) == 0, err
 }
 
 // IsUniqueViolation reports whether err is a duplicate key error.

@@ -7,7 +7,9 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/execute/projection"
+	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/scans"
 	"github.com/ssmr/ssmr/planner/execute/stmt"
 	"github.com/ssmr/ssmr/planner/execute/trigger"
@@ -80,7 +82,10 @@ func (wr *Writer) modifyObjects(ctx context.Context, m *plan.Modify, objects pla
 		w.cmd.Home = true
 		wr.Stats.RecordHomeOnly(w.ranges.home)
 	}
-	if err := w.run(ctx); err != nil {
+	w.ranges.waits = wr.waitsForRanges
+	if err := w.run(ctx); errors.Is(err, errRangeLocked) {
+		return wr.modifyAroundLocks(ctx, m, objects)
+	} else if err != nil {
 		return err
 	}
 	if err := wr.Scanner.ConfirmGuess(m.Access, max(w.affected, w.existing)); err != nil {
@@ -93,6 +98,24 @@ func (wr *Writer) modifyObjects(ctx context.Context, m *plan.Modify, objects pla
 		wr.Rows = w.output.returning(len(m.Program.Project))
 	}
 	return nil
+}
+
+// modifyAroundLocks executes a write by key range that has no transaction and has met a row lock. A command would wait for every
+// locked row in its ranges, whereas a transaction waits only for the matching ones. The command remains the last resort,
+// because it needs no memory and cannot conflict.
+func (wr *Writer) modifyAroundLocks(ctx context.Context, m *plan.Modify, objects plan.ResolvedKeys) error {
+	wr.BeginOwnTxn(false)
+	defer wr.EndOwnTxn()
+	err := wr.modifyObjects(ctx, m, objects, nil, false, nil)
+	if err == nil {
+		err = wr.Tx.Commit(ctx)
+	}
+	if e := pgerror.As(err); e == nil || e.Code != pgerror.SerializationFailure && e.Code != pgerror.ProgramLimitExceeded && e.Code != pgerror.OutOfMemory {
+		return routing.RestartOnDeadlock(err)
+	}
+	wr.EndOwnTxn()
+	wr.waitsForRanges = true
+	return wr.modifyObjects(ctx, m, objects, nil, false, nil)
 }
 
 // returnsKeys reports whether partitions must return the keys of the objects that they delete or update, so that

@@ -44,6 +44,7 @@ type writeOperation struct {
 type keyRanges struct {
 	spans []command.Span     // nil if the objects are addressed by id
 	home  object.PartitionID // home partition of all objects in spans; valid if cmd.Home is set
+	waits bool               // outside a transaction, wait for all row locks in spans instead of returning errRangeLocked
 }
 
 // singleWriteBuffers provides backing arrays, so that a write of one object needs no allocation.

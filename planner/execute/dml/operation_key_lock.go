@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
+	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/txn"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -16,8 +17,8 @@ import (
 // lockChangedKeys locks the rows FOR UPDATE in which the write changes a unique key, as PostgreSQL does. If again is true, it
 // has waited, and the write must be evaluated again. since is the number of locks held before the write.
 //
-// It releases a row before it waits, because the holder of FOR KEY SHARE may update that row next. If the statement cannot
-// release the row, it keeps the weaker lock. Foreign keys are safe either way, because they also lock the index entry.
+// It releases a row before it waits, because the holder of FOR KEY SHARE may update that row next. A statement that has
+// already relied on the lock must then restart. If it is its own transaction, it would lose the new lock, so it keeps the row.
 func (w *writeOperation) lockChangedKeys(ctx context.Context, answers []partitionEvaluation, since int) (again bool, err error) {
 	ids, found, err := w.rowsWithChangedKeys(ctx, answers)
 	if err != nil || len(ids) == 0 || w.skipsLocks(len(ids)) {
@@ -25,8 +26,12 @@ func (w *writeOperation) lockChangedKeys(ctx context.Context, answers []partitio
 	}
 	locks := &w.tx.Locks
 	shared, err := locks.LockIDs(ctx, w.Stats, w.Table, ids, found, command.ForUpdate, command.LockSkips)
-	if err != nil || len(shared) == 0 || w.evaluation.lockedEarlier {
+	if err != nil || len(shared) == 0 {
 		return false, err
+	}
+	restarts := w.evaluation.lockedEarlier && w.evaluation.wait != command.LockFails && w.tx.OfClient()
+	if restarts {
+		since = locks.CountAtSavepoint() // a statement that writes index entries has a savepoint
 	}
 	released, err := txn.IDSet(ctx, shared)
 	if err == nil {
@@ -34,6 +39,10 @@ func (w *writeOperation) lockChangedKeys(ctx context.Context, answers []partitio
 	}
 	if err == nil {
 		_, err = locks.LockIDs(ctx, w.Stats, w.Table, shared, found, command.ForUpdate, w.evaluation.wait)
+	}
+	if err == nil && restarts {
+		locks.KeepPastSavepoint()
+		err = routing.MarkRestartable(txn.ErrConflict(w.Table, &command.Conflict{}))
 	}
 	return true, err
 }

@@ -2,11 +2,15 @@ package dml
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 )
+
+// errRangeLocked means that a transaction has locked a row in the key ranges of a write. Nothing was written.
+var errRangeLocked = errors.New("dml: a row in the key ranges is locked")
 
 // transact executes the write atomically on several partitions. If some objects have moved, it returns nil without
 // having written anything, and the caller must run another round.
@@ -15,7 +19,7 @@ func (w *writeOperation) transact(ctx context.Context, batches []routing.Batch) 
 	if err != nil {
 		return err
 	}
-	t := &command.Transaction{Parts: parts}
+	t := &command.Transaction{Parts: parts, ReportsRowLocks: w.ranges.spans != nil && !w.ranges.waits}
 	wait := w.svc.router.NewBackoff()
 	for tries := 1; ; tries++ {
 		wait.PauseLimit = 0
@@ -81,6 +85,8 @@ func (w *writeOperation) countVotes(ctx context.Context, batches []routing.Batch
 			continue
 		case v.Rejection == nil:
 			return outcomeCommitted, fmt.Errorf("dml: partition %d reported a read conflict for a write without reads", batches[i].Partition)
+		case w.ranges.spans != nil && !w.ranges.waits && v.Rejection.Reason == command.RowLocked:
+			return outcomeCommitted, errRangeLocked
 		case w.ranges.spans == nil && routing.Answered(v.Rejection, false, tries):
 			w.HandleRejection(batches[i], v.Rejection)
 			sum = outcomeRedirected

@@ -27,7 +27,8 @@ type Writer struct {
 	svc      *Service
 	triggers *trigger.Statement // nil until a write has triggers
 	// lockWait is the wait policy for new rows and index entries. It is LockFails only within insertExecution.tryPass.
-	lockWait command.LockWaitPolicy
+	lockWait       command.LockWaitPolicy
+	waitsForRanges bool // see modifyAroundLocks
 }
 
 // Init starts a zero writer and its statement.

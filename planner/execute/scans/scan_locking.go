@@ -251,6 +251,13 @@ func (sc *Scanner) readLocked(ctx context.Context, tx *txn.Transaction, s *plan.
 			return nil, err
 		}
 	}
+	// LockWaitsIfExists does not apply to these locks, which must not conflict with an uncommitted INSERT either.
+	if lock != nil && len(ids) == 1 && (lock.Wait == command.LockFails || s.Table.Placement.Replicated) &&
+		(sc.Tx == nil || tx.ReadCommitted() && sc.Snapshot == nil) {
+		if existing, err := sc.svc.Existing(ctx, sc.Stats, sc.Tx, s.Table, ids); len(existing) == 0 || err != nil {
+			return nil, err
+		}
+	}
 	if lock.SkipsLocked() {
 		skipped, err := tx.Locks.LockIDs(ctx, sc.Stats, s.Table, ids, nil, lock.Mode, lock.Wait)
 		if err != nil {
@@ -267,11 +274,6 @@ func (sc *Scanner) readLocked(ctx context.Context, tx *txn.Transaction, s *plan.
 			return nil, err
 		}
 	} else if lock != nil && s.Table.Placement.Replicated { // the read below would not lock the copies
-		if len(ids) == 1 && tx.ReadCommitted() && tx.Snapshot() == nil { // do not wait for an uncommitted INSERT
-			if existing, err := sc.svc.Existing(ctx, sc.Stats, tx, s.Table, ids); len(existing) == 0 || err != nil {
-				return nil, err
-			}
-		}
 		if _, err := tx.Locks.LockIDs(ctx, sc.Stats, s.Table, ids, nil, lock.Mode, lock.Wait); err != nil {
 			return nil, lockError(s, err)
 		}

@@ -534,6 +534,9 @@ func errLocksLost() *pgerror.Error {
 // Count returns the number of locked objects. It marks the point from which UnlockExcept and UnlockOthers release locks.
 func (l *RowLocks) Count() int { return len(l.order) }
 
+// CountAtSavepoint returns the result that Count had at the latest savepoint.
+func (l *RowLocks) CountAtSavepoint() int { return l.savepoints[len(l.savepoints)-1] }
+
 // HoldsIn reports whether an object is locked in partition p, in the given mode or a stronger one.
 func (l *RowLocks) HoldsIn(p object.PartitionID, id object.ID, mode command.RowLockMode) bool {
 	return l.has(id, mode) && l.objects[id].in == p
