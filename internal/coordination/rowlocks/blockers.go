@@ -116,7 +116,7 @@ func (t *Table) earlierWaiters(r *Request, each func(blocker) bool) {
 				if w.ticket >= r.ticket {
 					break
 				}
-				if !ask(w) {
+				if !l.letsPass(w) && !ask(w) {
 					return
 				}
 			}
@@ -128,6 +128,26 @@ func (t *Table) earlierWaiters(r *Request, each func(blocker) bool) {
 			if w.covers(id) && !ask(w) {
 				return
 			}
+		}
+	}
+}
+
+// maxPasses is the number of requests that may pass a waiter. PostgreSQL has no limit, so shared locks can starve a writer there.
+const maxPasses = 16
+
+// letsPass reports whether a request that conflicts with no holder of the object may pass the waiter w, as in PostgreSQL.
+func (l *objectLock) letsPass(w *Request) bool {
+	return len(l.holds) > 0 && w.by != nil && len(w.IDs) == 1 && w.passes < maxPasses
+}
+
+// countPass records that r is granted before the earlier waiters that conflict with it.
+func (l *objectLock) countPass(r *Request) {
+	for _, w := range l.waiting {
+		if w.ticket >= r.ticket {
+			return
+		}
+		if r.Mode.Conflicts(w.Mode) {
+			w.passes++
 		}
 	}
 }

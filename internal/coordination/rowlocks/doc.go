@@ -13,6 +13,7 @@
 //
 // A request is either granted completely or waits without holding anything. Waiters for an object are served in
 // order of arrival, except that a transaction does not queue behind a request that is waiting for that transaction.
+// A few requests may also pass a transaction that waits for one object, if they conflict with none of its holders.
 //
 // Once a commit depends on a transaction's locks (BeginCommit), only three things release them: Release, Abandon
 // after the outcome is decided, and a change of the Raft term. HeldBy lists the locks so that the next leader can

@@ -104,6 +104,7 @@ type Request struct {
 	term       uint64
 	// skipsQueue lets this request pass queued waiters, to break a wait cycle.
 	skipsQueue bool
+	passes     int // see maxPasses
 	// yielding lets later requests pass this one while it waits. See SetYielding.
 	yielding    bool
 	issuedGrant command.LockGrant
@@ -311,7 +312,7 @@ func (t *Table) grant(r *Request) {
 	}
 	for _, id := range r.IDs {
 		l := t.lock(id)
-		if r.by == nil {
+		if l.countPass(r); r.by == nil {
 			l.commands[r.Mode]++
 			continue
 		}

@@ -89,6 +89,27 @@ func TestQueueIsFIFO(t *testing.T) {
 	expect(t, &table, "111", list[2:]...)
 }
 
+func TestWaiterIsPassedButNotStarved(t *testing.T) {
+	var table Table
+	expect(t, &table, "10", ask(&table, want(1, command.ForKeyShare, 1), want(2, command.ForUpdate, 1))...)
+	for n := range maxPasses {
+		expect(t, &table, "1", ask(&table, want(10+n, command.ForKeyShare, 1))...)
+	}
+	expect(t, &table, "0", ask(&table, want(3, command.ForKeyShare, 1))...)
+}
+
+func TestUniqueCheckWaitsOnlyForWriters(t *testing.T) {
+	var table Table
+	list := ask(&table, want(1, command.ForUpdate|command.LockOnly, 1), want(2, command.ForUniqueCheck, 1),
+		want(1, command.ForNoKeyUpdate, 1), want(2, command.ForUniqueCheck, 1))
+	expect(t, &table, "1110", list...)
+	table.Release(tx(1))
+	expect(t, &table, "1", list[3])
+	if owners := table.Owners(0); len(owners) > 0 {
+		t.Errorf("%v remain after the check, want no transaction", owners)
+	}
+}
+
 func TestCommandsConflictOnlyWithTransactions(t *testing.T) {
 	var table Table
 	a, b, all := want(0, command.ForNoKeyUpdate, 1), want(0, command.ForUpdate, 1), spans(0, command.ForUpdate, 0, 9)
