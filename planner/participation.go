@@ -39,7 +39,7 @@ func (s *Session) execute(ctx context.Context, p *plan.Plan, params []datum.Datu
 		e, err = x.Start(ctx, p, params, settings, s.tx.txn)
 		return e, false, err
 	case mode == plan.NoTransaction && (readsCommitted(s.tx.modes.isolation) || !p.ReadsCatalog()):
-		if s.tx.modes.isolation == repeatableRead && s.tx.explicit() {
+		if s.tx.modes.isolation == levelRepeatableRead && s.tx.explicit() {
 			if err := s.tx.ensure().BeginQuery(ctx); err != nil {
 				return nil, false, err
 			}

@@ -75,5 +75,5 @@ func (s *Session) inSubtransaction(body func() error) error {
 // options returns the options for the transaction's txn.Transaction. retry is true if it follows a conflict.
 func (tx *transaction) options(retry bool) txn.Options {
 	level := tx.modes.isolation
-	return txn.Options{ReadOnly: tx.modes.readOnly, ReadCommitted: level != serializable, RepeatableRead: level == repeatableRead, Replay: retry}
+	return txn.Options{ReadOnly: tx.modes.readOnly, ReadCommitted: level != levelSerializable, RepeatableRead: level == levelRepeatableRead, Replay: retry}
 }

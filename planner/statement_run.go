@@ -226,9 +226,9 @@ func (r *statementRun) startOnce(ctx context.Context) error {
 			return s.clientError(ctx, err) // a cursor's error must not restart this statement
 		}
 	}
-	if s.tx.modes.isolation != serializable && p.ReadsAndWrites() {
+	if s.tx.modes.isolation != levelSerializable && p.ReadsAndWrites() {
 		copied := *settings
-		copied.ReadCommitted, copied.RepeatableRead = true, s.tx.modes.isolation == repeatableRead
+		copied.ReadCommitted, copied.RepeatableRead = true, s.tx.modes.isolation == levelRepeatableRead
 		settings = &copied
 	}
 	if r.st.isDeclared() {

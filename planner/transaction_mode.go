@@ -73,8 +73,8 @@ func (tx *transaction) setMode(key, value string) error {
 
 // The isolation levels at which a transaction sees one consistent state.
 const (
-	repeatableRead = "repeatable read"
-	serializable   = "serializable"
+	levelRepeatableRead = "repeatable read"
+	levelSerializable   = "serializable"
 )
 
 // readsCommitted reports whether an isolation level runs as READ COMMITTED.
@@ -116,9 +116,9 @@ func isolationName(i ast.Isolation) string {
 	case ast.ReadCommitted:
 		return "read committed"
 	case ast.RepeatableRead:
-		return repeatableRead
+		return levelRepeatableRead
 	case ast.Serializable:
-		return serializable
+		return levelSerializable
 	}
 	return ""
 }

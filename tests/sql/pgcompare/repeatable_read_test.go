@@ -138,6 +138,7 @@ func TestRepeatableReadTransactions(t *testing.T) {
 		p.compare(c.before+" and "+c.change, c.after, "ROLLBACK")
 	}
 
+	p.commit(snapshotRows) // this waits until the last schema change is rolled back
 	p.compare("BEGIN", beginRepeatableRead+"SET LOCAL lock_timeout = '5s'; SELECT 1; SAVEPOINT s")
 	p.commit(update)
 	p.commit("BEGIN; " + update)
