@@ -73,7 +73,7 @@ func (c *Client) renewCursors(now time.Time) {
 	for node, ids := range c.cursors.readSince(now.Add(-c.cfg.CursorAge)) {
 		if node == c.node {
 			c.service.cursors.renew(ids, now)
-		} else if c.service.clusterHas(format.SnapshotIsolation) {
+		} else if c.service.clusterHas(format.CursorRenewals) {
 			all.Go(func() { _ = c.renewCursorsAt(ctx, node, ids) })
 		}
 	}

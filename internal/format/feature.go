@@ -37,10 +37,10 @@ var (
 
 // The features of version 11.
 var (
-	WaitingSessions   = Feature{11} // lock requests that name their session, and pg_isolation_test_session_is_blocked
-	PreciseRowLocks   = Feature{11} // writes that lock only what PostgreSQL locks
-	TableLockModes    = Feature{11} // PostgreSQL's eight modes
-	SnapshotIsolation = Feature{11} // REPEATABLE READ
+	WaitingSessions = Feature{11} // lock requests that name their session, and pg_isolation_test_session_is_blocked
+	PreciseRowLocks = Feature{11} // writes that lock only what PostgreSQL locks
+	TableLockModes  = Feature{11} // PostgreSQL's eight modes
+	CursorRenewals  = Feature{11} // the call that keeps the cursors of a slow reader open
 )
 
 // AllOf returns the Feature that stands for everything in a version that is known only at run time, such as a backup's.
