@@ -49,6 +49,7 @@ type CatalogTxn struct {
 
 	sequences map[object.OID]catalog.SequencePosition // see ownSequence
 	decision  object.TableID
+	fences    []*catalog.Table // see TakeFences
 }
 
 // BeginCatalogTxn starts a catalog transaction for the given transaction and role. It does not contact the oracle.
@@ -115,10 +116,10 @@ func (d *CatalogTxn) adoptHeldTables(public *catalog.Snapshot) bool {
 	next.Version = public.Version
 	for _, t := range held {
 		old := d.published.Tables.Get(t.ID)
-		if old == nil || t.Holder != d.id || t.Grouped() || old != next.Tables.Get(t.ID) || !reflect.DeepEqual(unfenced(old, t.Version), unfenced(t, t.Version)) {
+		if old == nil || t.Holder != d.id || t.Grouped() || old != next.Tables.Get(t.ID) || !reflect.DeepEqual(unfenced(old, t), unfenced(t, t)) {
 			return false
 		}
-		next.PutTableVersion(unfenced(t, t.Version))
+		next.PutTableVersion(unfenced(t, t))
 	}
 	for _, t := range held {
 		d.ownTables[t.ID] = next.Tables.Get(t.ID)
@@ -127,10 +128,10 @@ func (d *CatalogTxn) adoptHeldTables(public *catalog.Snapshot) bool {
 	return true
 }
 
-// unfenced returns a copy of t that has the given version and is not fenced.
-func unfenced(t *catalog.Table, version object.SchemaVersion) *catalog.Table {
+// unfenced returns a copy of t that has the version of held and is not fenced.
+func unfenced(t, held *catalog.Table) *catalog.Table {
 	open := *t
-	open.Version, open.Fenced, open.Holder = version, false, object.TransactionID{}
+	open.Version, open.Compatible, open.Fenced, open.Holder = held.Version, held.Compatible, false, object.TransactionID{}
 	return &open
 }
 
@@ -206,7 +207,7 @@ func (d *CatalogTxn) unfenceHeldTables(public *catalog.Snapshot) *catalog.Snapsh
 	next := *public
 	for t := range public.FencedTables.Values() {
 		if t.Holder == d.id {
-			d.ownTables[t.ID] = unfenced(t, t.Version)
+			d.ownTables[t.ID] = unfenced(t, t)
 			next.PutTableVersion(d.ownTables[t.ID])
 		}
 	}
@@ -282,15 +283,15 @@ func (d *CatalogTxn) change(ctx context.Context, m *state.SchemaRequest) (*state
 			if err := d.claim(ctx, want); err != nil {
 				return nil, err
 			}
-			retarget(m, want.Tables, d.Catalog())
-			if c, err = m.Command(); err != nil {
-				return nil, err
-			}
-			continue
+		} else if want.Tables = d.tightenFences(now, next); len(want.Tables) == 0 {
+			s.versions = changed
+			d.addStep(s, next, to)
+			return &answer.Request, nil
 		}
-		s.versions = changed
-		d.addStep(s, next, to)
-		return &answer.Request, nil
+		retarget(m, want.Tables, d.Catalog())
+		if c, err = m.Command(); err != nil {
+			return nil, err
+		}
 	}
 }
 
@@ -324,9 +325,14 @@ func (d *CatalogTxn) addStep(s catalogTxnStep, next *catalog.Snapshot, to state.
 func (d *CatalogTxn) requiredClaims(now, next *catalog.Snapshot) (want state.ClaimRequest, changed map[object.TableID]object.SchemaVersion) {
 	want.First = !d.claimed.Load()
 	changed = make(map[object.TableID]object.SchemaVersion)
+	want.Keeps = make(map[object.TableID]catalog.Access)
 	hold := func(t *catalog.Table) {
-		if d.ownTables[t.ID] == nil {
-			want.Tables = append(want.Tables, catalog.TableRef{ID: t.ID, Version: t.Version, Name: t.Name})
+		if d.ownTables[t.ID] != nil {
+			return
+		}
+		want.Tables = append(want.Tables, catalog.TableRef{ID: t.ID, Version: t.Version, Name: t.Name})
+		if keeps := accessIn(next, t); keeps != catalog.NoAccess {
+			want.Keeps[t.ID] = keeps
 		}
 	}
 	name := func(n catalog.QualifiedName) {
@@ -438,7 +444,7 @@ func (d *CatalogTxn) Undo(mark int) int {
 	versions := make(map[object.TableID]object.SchemaVersion) // 0 means that the table needs a new version
 	for _, s := range undone {
 		for id, version := range s.versions {
-			if now, known := versions[id]; s.command != nil {
+			if now, known := versions[id]; s.command != nil || s.keeps != nil {
 				versions[id] = 0
 			} else if !known || now != 0 {
 				versions[id] = version

@@ -2,6 +2,7 @@ package oracle
 
 import (
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/lib/persistent"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/oracle/state"
 )
@@ -12,6 +13,8 @@ type catalogTxnStep struct {
 	from    state.IDCounters // the first OID and version that the step may use
 	// versions maps each changed table to its version after the step.
 	versions map[object.TableID]object.SchemaVersion
+	// keeps limits the access of earlier versions, in a step without a command. See tightenFences.
+	keeps map[object.TableID]catalog.Access
 }
 
 // apply returns the catalog that results from applying the step to snap. answer.busy is set if another schema
@@ -29,8 +32,56 @@ func (s *catalogTxnStep) applyVersions(snap *catalog.Snapshot) *catalog.Snapshot
 		if old := snap.Tables.Get(id); old != nil {
 			t := *old
 			t.Version = version
+			if keeps, limited := s.keeps[id]; limited {
+				t.Compatible = old.Successor(keeps)
+			}
 			next.PutTableVersion(&t)
 		}
 	}
 	return &next
+}
+
+// accessIn returns the access that a catalog allows to statements that were planned with t.
+func accessIn(snap *catalog.Snapshot, t *catalog.Table) catalog.Access {
+	if now := snap.Tables.Get(t.ID); now != nil {
+		return now.Allows(t.Version)
+	}
+	return catalog.NoAccess
+}
+
+// tightenFences prepares for a step from the catalog now to next. If the step takes away access that other transactions
+// still have to held tables, it gives those tables new versions without that access, and returns their old versions. The
+// oracle cannot fence the tables again, because the earlier steps are based on the published versions.
+func (d *CatalogTxn) tightenFences(now, next *catalog.Snapshot) (tightened []catalog.TableRef) {
+	s := catalogTxnStep{versions: make(map[object.TableID]object.SchemaVersion), keeps: make(map[object.TableID]catalog.Access)}
+	for old := range persistent.Diff(now.Tables, next.Tables) {
+		if old == nil {
+			continue
+		}
+		held, keeps := d.published.Tables.Get(old.ID), accessIn(next, old)
+		if held != nil && keeps < min(held.Keeps(), old.Allows(held.Version)) {
+			d.next.Clock++ // the step has reserved at least one version for the table
+			s.versions[old.ID], s.keeps[old.ID] = object.SchemaVersion(d.next.Clock), keeps
+			tightened = append(tightened, catalog.TableRef{ID: old.ID, Version: old.Version, Name: old.Name})
+		}
+	}
+	if len(tightened) == 0 {
+		return nil
+	}
+	d.steps = append(d.steps, s)
+	d.changes += len(tightened)
+	d.setSnapshot(s.applyVersions(now))
+	for _, ref := range tightened {
+		fence := *d.ownTables[ref.ID]
+		fence.Fenced, fence.Holder = true, d.id
+		d.fences = append(d.fences, &fence)
+	}
+	return tightened
+}
+
+// TakeFences returns the descriptors that the caller must install in all partitions after a change, and forgets them.
+func (d *CatalogTxn) TakeFences() []*catalog.Table {
+	fences := d.fences
+	d.fences = nil
+	return fences
 }

@@ -321,7 +321,7 @@ func addWriteLocks(q *rowlocks.Request, w *command.Write) {
 }
 
 func addPrepareLocks(q *rowlocks.Request, b *command.Prepare) {
-	q.Owner = b.Owner
+	q.Owner, q.Writes = b.Owner, true
 	if len(b.BulkLoadSpans) > 0 {
 		if len(b.Part.Effects) == 0 { // only the first and last command; the state machine's locks cover the rest
 			q.Spans = append(q.Spans, b.BulkLoadSpans...)

@@ -254,7 +254,7 @@ func (pl *statementPlanner) planTemplate(ctx context.Context, st *statement) *pl
 		return v, err == nil
 	}
 	p, err := pl.bindTo(ctx, t, st.snap)
-	if err != nil || usesFencedTable(p) || len(p.Params) != len(t.declared) {
+	if err != nil || p.FencedTable() != nil || len(p.Params) != len(t.declared) {
 		return nil
 	}
 	p.Normalized = st.normalized(ctx)

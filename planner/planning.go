@@ -7,7 +7,6 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/lib/backoff"
-	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/observe/waits"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr/sqlfn"
@@ -170,7 +169,7 @@ func (pl *statementPlanner) bind(ctx context.Context, st *statement) (*plan.Plan
 		st.settings = pl.planSettings()
 		p, err := pl.bindTo(ctx, st, snap)
 		if err == nil {
-			if usesFencedTable(p) {
+			if p.FencedTable() != nil {
 				if now := pl.backend.deps.Clock.Now(); firstWait.IsZero() {
 					firstWait = now
 				} else if attempt > maxRestarts && now.Sub(firstWait) > restartTime {
@@ -253,27 +252,6 @@ func dependsOnCatalog(err error) bool {
 	return false
 }
 
-// usesFencedTable reports whether a schema change is in progress on any table of the plan.
-func usesFencedTable(p *plan.Plan) bool {
-	for _, t := range p.Tables {
-		if t.Fenced {
-			return true
-		}
-	}
-	return false
-}
-
-// exclusiveHolder returns the transaction that holds a table of the plan exclusively, or the zero ID if there is
-// none.
-func exclusiveHolder(p *plan.Plan) (id object.TransactionID) {
-	for _, t := range p.Tables {
-		if id = t.Holder; !id.IsZero() {
-			break
-		}
-	}
-	return id
-}
-
 // waitForSchemaChange waits while a table of the plan is fenced by a schema change, because no statement may start
 // with a fenced descriptor. This is a wait for a lock: it ends with the schema change, a deadlock, lock_timeout or
 // the end of ctx.
@@ -281,13 +259,16 @@ func (pl *statementPlanner) waitForSchemaChange(ctx context.Context, p *plan.Pla
 	defer waits.Begin(ctx, waits.TableLock).End()
 	ctx, stop := pl.settings.withLockTimeout(ctx)
 	defer stop()
+	if err := pl.backend.deps.Executor.Transactions().AwaitFenceHolder(ctx, pl.tx.txn, p); err != nil {
+		return err
+	}
 	var delay backoff.Exponential
 	for n := 1; ; n++ {
 		if err := pl.catalog.refresh(ctx); err != nil {
 			return err
 		}
 		if n%8 == 0 { // check for deadlock after 0.1 s, then about once per second
-			if err := pl.tx.txn.Await(ctx, exclusiveHolder(p)); err != nil {
+			if err := pl.tx.txn.Await(ctx, p.FencedTable().Holder); err != nil {
 				return err
 			}
 		}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 )
 
@@ -107,7 +108,7 @@ func TestCanceledIndexWaitsForTransactions(t *testing.T) {
 			x.do(t, "SELECT FROM queue FOR UPDATE; INSERT INTO job VALUES (7, 0, 7)")
 			cancel()
 			committing.Go(func() {
-				for !returned.Load() && reader.query(context.Background(), "SET lock_timeout = '10ms'; SELECT FROM job") == nil {
+				for !returned.Load() && reader.query(context.Background(), "SET lock_timeout = '10ms'; DELETE FROM job WHERE id = 0") == nil {
 				}
 				if err := x.query(context.Background(), "COMMIT"); err != nil {
 					t.Error(err)
@@ -131,8 +132,16 @@ func TestRefreshInTransactionDoesNotWaitForCommit(t *testing.T) {
 	j := newJobs(t, "READ COMMITTED")
 	x, changer := j.started(), j.started()
 	changer.do(t, "CREATE TABLE made (id int); UPDATE job SET n = 1 WHERE id = 1")
-	j.world.LoseLocks(j.world.Held()[0].Transaction)
-	x.do(t, "SELECT FROM job WHERE id = 1 FOR UPDATE")
+	var once sync.Once
+	j.world.SetHook(func(step string, _ object.PartitionID) error {
+		if step == "transact" { // the catalog changes are prepared
+			once.Do(func() {
+				j.world.LoseLocks(j.world.Held()[0].Transaction)
+				x.do(t, "SELECT FROM job WHERE id = 1 FOR UPDATE")
+			})
+		}
+		return nil
+	})
 	committed := make(chan error, 1)
 	go func() { committed <- changer.query(t.Context(), "COMMIT") }()
 	poll.Until(t, "the commit waits for the row lock", j.world.HasWaiter)
@@ -148,5 +157,57 @@ func TestRefreshInTransactionDoesNotWaitForCommit(t *testing.T) {
 	x.do(t, "ROLLBACK")
 	if err := <-committed; err != nil {
 		t.Errorf("the schema change does not commit: %v", err)
+	}
+}
+
+// TestCommitThatLostLocksDoesNotBlockSchemaChanges changes the schema in a transaction whose row lock the commit of another
+// schema change is waiting for.
+func TestCommitThatLostLocksDoesNotBlockSchemaChanges(t *testing.T) {
+	j := newJobs(t, "READ COMMITTED")
+	x, changer := j.started(), j.started()
+	changer.do(t, "CREATE TABLE made (id int); UPDATE job SET n = 1 WHERE id = 1")
+	j.world.LoseLocks(j.world.Held()[0].Transaction)
+	x.do(t, "SELECT FROM job WHERE id = 1 FOR UPDATE")
+	committed := make(chan error, 1)
+	go func() { committed <- changer.query(t.Context(), "COMMIT") }()
+	poll.Until(t, "the commit waits for the row lock", j.world.HasWaiter)
+	x.do(t, "SET statement_timeout = '30s'")
+	x.do(t, "ALTER TABLE queue ADD more int; COMMIT")
+	if err := <-committed; err != nil {
+		t.Errorf("the first schema change does not commit: %v", err)
+	}
+}
+
+// TestPartitionsEnforceTableLocks commits a transaction on a node that receives no claims, as during a network partition.
+func TestPartitionsEnforceTableLocks(t *testing.T) {
+	const (
+		read     = "SELECT n FROM job WHERE id = 1; UPDATE queue SET open = NOT open"
+		write    = "UPDATE job SET n = 9 WHERE id = 1"
+		index    = "CREATE UNIQUE INDEX ON job (n, id)"
+		validate = "ALTER TABLE job VALIDATE CONSTRAINT small"
+	)
+	for _, c := range []struct{ statement, change, want string }{
+		{read, index, ""},
+		{read, "BEGIN; " + index, ""},
+		{read, "BEGIN; " + index + "; TRUNCATE job", pgerror.SerializationFailure},
+		{write, index, pgerror.SerializationFailure},
+		{write, "BEGIN; " + validate, ""},
+		{write, "BEGIN; " + validate + "; " + index + "; COMMIT", pgerror.SerializationFailure},
+		{write + "; SET lock_timeout = 50; SELECT FROM queue", "BEGIN; LOCK job IN SHARE MODE", pgerror.LockNotAvailable},
+	} {
+		j := newJobs(t, "SERIALIZABLE")
+		j.world.UseNewestFormat()
+		changer, x := j.connect(), connect(t, newBackend(t, j.world, atLevel("SERIALIZABLE")), nil)
+		changer.do(t, "ALTER TABLE job ADD CONSTRAINT small CHECK (n < 10) NOT VALID")
+		x.do(t, "BEGIN; SELECT FROM queue FOR UPDATE; "+c.statement) // FOR UPDATE prevents a replay of the transaction
+		changer.do(t, c.change)
+		got := ""
+		if err := x.query(t.Context(), "COMMIT"); err != nil {
+			got = pgerror.From(err).Code
+		}
+		if got != c.want {
+			t.Errorf("COMMIT of %q after %q returns SQLSTATE %q, want %q", c.statement, c.change, got, c.want)
+		}
+		changer.do(t, "ROLLBACK")
 	}
 }

@@ -52,8 +52,8 @@ func (o *Objects) PutTable(t *Table) {
 	o.PutTableVersion(t)
 }
 
-// PutTableVersion is a cheaper PutTable for a descriptor that differs from the current one only in Version, Fenced and
-// Holder.
+// PutTableVersion is a cheaper PutTable for a descriptor that differs from the current one only in Version, Fenced,
+// Holder and Compatible.
 func (o *Objects) PutTableVersion(t *Table) {
 	o.Tables.Set(t.ID, t)
 	o.TablesByName.Set(t.FullName(), t)

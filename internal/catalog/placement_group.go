@@ -102,8 +102,8 @@ func GroupsOf(tables persistent.Map[object.TableID, *Table]) map[object.TableID]
 			groups[described.ID] = &described
 			continue
 		}
-		if !g.Fenced || t.Fenced && !g.Holder.IsZero() {
-			g.Fenced, g.Holder = t.Fenced, t.Holder
+		if !g.Fenced || t.Fenced && !g.BlocksAssignments() {
+			g.Fenced, g.Holder, g.Compatible = t.Fenced, t.Holder, t.Compatible
 		}
 		g.Rules.merge(&t.Rules)
 	}

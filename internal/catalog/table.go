@@ -48,12 +48,14 @@ type Table struct {
 	Security  RowSecurity    `json:"security,omitzero"`
 	Placement Placement      `json:"placement"`
 	Rules     PlacementRules `json:"rules,omitzero"`
-	// Fenced means that a schema change is in progress. No statement may start with this descriptor. Statements
-	// must wait until the next version is published.
+	// Fenced means that a schema change is in progress. Statements must wait until the next version is published,
+	// unless Blocks says otherwise.
 	Fenced bool `json:"fenced,omitempty"`
-	// Holder is the transaction that is changing a fenced table. That transaction has exclusive access to the table
-	// until it commits or aborts. Holder is zero if the schema change is not part of a larger transaction.
+	// Holder is the transaction that is changing a fenced table. No other transaction can change the descriptor
+	// until the holder ends. Holder is zero if the schema change is not part of a larger transaction.
 	Holder object.TransactionID `json:"holder,omitzero"`
+	// Compatible says which earlier versions statements may still use. The oracle sets it together with Version.
+	Compatible Compatibility `json:"compatible,omitzero"`
 }
 
 // Column describes one column.

@@ -70,7 +70,7 @@ func TestFormatOfCommands(t *testing.T) {
 	})
 	g.Constants("lock modes", formattest.Names{"shared": LockShared, "exclusive": LockExclusive, "loading": LockBulkLoad})
 	g.Constants("lock wait policies", formattest.Names{"waits": LockWaits, "fails": LockFails, "skips": LockSkips})
-	g.Constants("row locks of version 11", formattest.Names{"for unique check": ForUniqueCheck, "lock only": LockOnly, "waits if exists": LockWaitsIfExists})
+	g.Constants("row locks of version 11", formattest.Names{"for unique check": ForUniqueCheck, "block writes": BlockWrites, "lock only": LockOnly, "waits if exists": LockWaitsIfExists})
 
 	g.Constants("command kinds of version 10", formattest.Names{"install and build": kindInstallAndBuild, "load index": kindLoadIndex, "prepare that defers indexes": kindPrepareDefersIndexes})
 	logged(g, "load index", func(b *LoadIndex) { b.Entries = AppendIndexEntry(nil, []byte("key"), []byte{1}) })

@@ -18,6 +18,9 @@ const (
 	// ForUniqueCheck conflicts like ForNoKeyUpdate, except with locks that are marked LockOnly. An INSERT uses it to wait
 	// for the writers of a key. A transaction does not keep it. Sending it needs format.PreciseRowLocks.
 	ForUniqueCheck
+	// BlockWrites is for key ranges. It is like ForShare, but conflicts with another transaction's locks only once that
+	// transaction commits. It requires format.TableLockModes.
+	BlockWrites
 )
 
 // LockOnly is a flag for ForShare, ForNoKeyUpdate and ForUpdate. It means that the holder has not written the row. It
@@ -28,7 +31,7 @@ const LockOnly RowLockMode = 0x80
 func (m RowLockMode) Strength() RowLockMode { return m &^ LockOnly }
 
 func (m RowLockMode) valid() bool {
-	return m == ForKeyShare || m == ForUniqueCheck || m.Strength() >= ForShare && m.Strength() <= ForUpdate
+	return m >= ForKeyShare && m <= BlockWrites || m.Strength() >= ForShare && m.Strength() <= ForUpdate
 }
 
 // rowLockConflicts maps each mode to the bit set of the modes that conflict with it.
@@ -36,8 +39,9 @@ var rowLockConflicts = [...]uint8{
 	ForUniqueCheck: 0, // see Conflicts
 	ForKeyShare:    1 << ForUpdate,
 	ForShare:       1<<ForUpdate | 1<<ForNoKeyUpdate,
-	ForNoKeyUpdate: 1<<ForUpdate | 1<<ForNoKeyUpdate | 1<<ForShare,
-	ForUpdate:      1<<ForUpdate | 1<<ForNoKeyUpdate | 1<<ForShare | 1<<ForKeyShare,
+	ForNoKeyUpdate: 1<<ForUpdate | 1<<ForNoKeyUpdate | 1<<ForShare | 1<<BlockWrites,
+	ForUpdate:      1<<ForUpdate | 1<<ForNoKeyUpdate | 1<<ForShare | 1<<ForKeyShare | 1<<BlockWrites,
+	BlockWrites:    1<<ForUpdate | 1<<ForNoKeyUpdate,
 }
 
 // Conflicts reports whether a row lock that one transaction holds in mode m prevents another transaction from
@@ -75,6 +79,8 @@ func (m RowLockMode) String() string {
 		return "FOR NO KEY UPDATE"
 	case ForUpdate:
 		return "FOR UPDATE"
+	case BlockWrites:
+		return "BLOCK WRITES"
 	}
 	return "unknown"
 }
@@ -85,6 +91,12 @@ func (k WriteKind) WriteLock() RowLockMode {
 		return ForUpdate
 	}
 	return ForNoKeyUpdate
+}
+
+// TableRangeID returns the ID by which a transaction releases its lock on the whole key range of a table. No object has
+// that ID. It requires format.TableLockModes.
+func TableRangeID(table object.TableID, mode RowLockMode) object.ID {
+	return object.NewID(0, []byte(object.NewID(table, []byte{byte(mode)})))
 }
 
 // LockRequest asks a partition's leader for row locks. The leader keeps them in memory until the transaction Owner

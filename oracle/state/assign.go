@@ -46,7 +46,7 @@ func (t *applyContext) assignabilityOf(item *catalog.LocationAssignment) assigna
 	switch {
 	case table == nil || t.inGroup(item.ID):
 		return assignNoTable
-	case table.Fenced && table.Holder.IsZero():
+	case table.BlocksAssignments():
 		return assignFenced
 	case item.Partition == 0 || t.partition(item.Partition) == nil:
 		return assignNoPartition

@@ -63,6 +63,8 @@ type ClaimRequest struct {
 	Names    []catalog.QualifiedName `json:"names,omitempty"`
 	OIDs     uint32                  `json:"oids"`     // number of OIDs to reserve
 	Versions uint64                  `json:"versions"` // number of versions to reserve
+	// Keeps has the access that other transactions keep to each of Tables. The default is none.
+	Keeps map[object.TableID]catalog.Access `json:"keeps,omitempty"`
 }
 
 // IDCounters holds a catalog transaction's position in its reserved ranges of OIDs and versions. OID is the counter
@@ -251,7 +253,7 @@ func (t *applyContext) claimFor(c *claimForCatalogTxn) SchemaChangeResult {
 		} else {
 			part.Number = t.tick()
 		}
-		t.holdTables(by, tables, r)
+		t.holdTables(&c.Claim, tables, r)
 		r.Reserved = &IDCounters{OID: t.NextOID, Clock: t.tick()}
 		t.Clock += c.Claim.Versions
 		if t.NextOID += object.OID(c.Claim.OIDs); c.Claim.OIDs > 0 {
@@ -266,13 +268,13 @@ func (t *applyContext) claimFor(c *claimForCatalogTxn) SchemaChangeResult {
 
 // holdTables fences tables for a catalog transaction. The request completes only after all partitions have received
 // the fence.
-func (t *applyContext) holdTables(by object.TransactionID, tables []*catalog.Table, r *RequestRecord) {
+func (t *applyContext) holdTables(claim *ClaimRequest, tables []*catalog.Table, r *RequestRecord) {
 	if len(tables) == 0 {
 		return
 	}
 	j := t.newJob(JobHold, PhaseInstall, r.ID)
 	for _, table := range tables {
-		j.New = append(j.New, t.setFenceState(table, true, by))
+		j.New = append(j.New, t.setFenceState(table, true, claim.Txn, claim.Keeps[table.ID]))
 	}
 	t.saveJob(j)
 	r.Job = j.ID
@@ -352,7 +354,7 @@ func (t *applyContext) finalize(c *FinalizeCatalogTxn) {
 	}
 	for _, held := range known.Held {
 		if now := t.Tables.Get(held.ID); now != nil && now.Holder == c.Txn {
-			changed = append(changed, t.setFenceState(now, false, object.TransactionID{}))
+			changed = append(changed, t.setFenceState(now, false, object.TransactionID{}, now.Keeps()))
 		}
 	}
 	for _, id := range discarded {

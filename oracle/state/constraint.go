@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 )
@@ -35,7 +36,11 @@ func (t *applyContext) registerConstraints(j *SchemaJob, d *catalog.Table) {
 		if parent := t.TableByOID(k.Parent); !parent.Fenced {
 			next := *parent
 			next.Referrers = withOID(parent.Referrers, d.OID)
-			j.Parents = append(j.Parents, t.fence(&next))
+			keeps := catalog.NoAccess
+			if t.cluster.Has(format.TableLockModes) {
+				keeps = catalog.ReadAccess
+			}
+			j.Parents = append(j.Parents, t.fence(&next, keeps))
 		}
 	}
 	d.ResolveFollowedKey()

@@ -154,6 +154,9 @@ func (t *applyContext) advanceAlter(j *SchemaJob, failure *pgerror.Error) {
 // publish unfences d, makes it the table's current descriptor and moves the job to PhaseInstall.
 func (t *applyContext) publish(j *SchemaJob, d *catalog.Table) {
 	public := *d
+	if fenced := t.Tables.Get(d.ID); fenced != nil {
+		public.Compatible = fenced.Compatible
+	}
 	public.Version, public.Fenced = object.SchemaVersion(t.tick()), false
 	t.setTable(&public)
 	j.Table, j.Phase = &public, PhaseInstall

@@ -43,7 +43,7 @@ func (t *applyContext) changePlacementGroup(c *changePlacementGroup) SchemaChang
 					}
 				}
 			}
-			j.New = append(j.New, t.fence(d))
+			j.New = append(j.New, t.fence(d, catalog.NoAccess))
 		}
 		t.saveJob(j)
 		r.Job = j.ID
@@ -88,7 +88,7 @@ func (t *applyContext) advancePlacementGroup(j *SchemaJob) {
 	}
 	published := make([]*catalog.Table, len(j.New))
 	for i, ref := range j.New { // a fenced table cannot be dropped
-		published[i] = t.setFenceState(t.Tables.Get(ref.ID), false, object.TransactionID{})
+		published[i] = t.setFenceState(t.Tables.Get(ref.ID), false, object.TransactionID{}, catalog.NoAccess)
 	}
 	j.New, j.Phase = published, PhaseInstall
 }

@@ -90,13 +90,14 @@ func tableKey(id object.TableID) []byte {
 // tableFenceState is a table's version, fence flag and fence holder. It is stored separately from the descriptor,
 // which may be large, because one log entry can fence thousands of tables.
 type tableFenceState struct {
-	Version object.SchemaVersion `json:"version"`
-	Fenced  bool                 `json:"fenced"`
-	Holder  object.TransactionID `json:"holder"`
+	Version    object.SchemaVersion  `json:"version"`
+	Fenced     bool                  `json:"fenced"`
+	Holder     object.TransactionID  `json:"holder"`
+	Compatible catalog.Compatibility `json:"compatible,omitzero"`
 }
 
 func (s *tableFenceState) applyTo(d *catalog.Table) {
-	d.Version, d.Fenced, d.Holder = s.Version, s.Fenced, s.Holder
+	d.Version, d.Fenced, d.Holder, d.Compatible = s.Version, s.Fenced, s.Holder, s.Compatible
 }
 
 func fenceStateKey(id object.TableID) []byte {
@@ -105,8 +106,8 @@ func fenceStateKey(id object.TableID) []byte {
 
 // setFenceState fences or unfences a table and gives it a new version, without rewriting its stored descriptor. It
 // returns the new descriptor.
-func (t *applyContext) setFenceState(old *catalog.Table, fenced bool, holder object.TransactionID) *catalog.Table {
-	now, d := tableFenceState{object.SchemaVersion(t.tick()), fenced, holder}, *old
+func (t *applyContext) setFenceState(old *catalog.Table, fenced bool, holder object.TransactionID, keeps catalog.Access) *catalog.Table {
+	now, d := tableFenceState{object.SchemaVersion(t.tick()), fenced, holder, old.Successor(keeps)}, *old
 	now.applyTo(&d)
 	t.PutTableVersion(&d)
 	t.store.setJSON(fenceStateKey(d.ID), &now)
@@ -257,8 +258,9 @@ func (t *applyContext) currentTable(ref catalog.TableRef) (*catalog.Table, *pger
 }
 
 // fence stores a fenced copy of d with a new version, so that no new statement can use the table.
-func (t *applyContext) fence(d *catalog.Table) *catalog.Table {
+func (t *applyContext) fence(d *catalog.Table, keeps catalog.Access) *catalog.Table {
 	f := *d
+	f.Compatible = t.Tables.Get(d.ID).Successor(keeps)
 	f.Version, f.Fenced = object.SchemaVersion(t.tick()), true
 	t.setTable(&f)
 	return &f
@@ -334,7 +336,7 @@ func (t *applyContext) alterTable(c *alterTable) SchemaChangeResult {
 		fenced.Name, fenced.Schema = base.Name, base.Schema
 		j.Table, j.Base = &next, base
 		j.Change = &catalog.TableChange{Base: c.Change.Base, NotNull: c.Change.NotNull, Checks: c.Change.Checks, Empty: c.Change.Empty}
-		t.fence(&fenced)
+		t.fence(&fenced, c.Change.Keeps)
 		t.saveJob(j)
 		r.Job, r.Table = j.ID, base.ID
 		return false
@@ -367,7 +369,7 @@ func (t *applyContext) rekey(c *alterTable) SchemaChangeResult {
 		var j SchemaJob
 		t.registerConstraints(&j, &next)
 		next.ID, next.OID = object.TableID(t.newOID()), base.OID
-		next.Version, next.Fenced = object.SchemaVersion(t.tick()), false
+		next.Version, next.Fenced, next.Compatible = object.SchemaVersion(t.tick()), false, catalog.Compatibility{}
 		t.syncOwnedSequences(base, &next, t.ownerOf(base.OID))
 		t.removeTable(base)
 		if r.Err = t.joinGroup(&next, t.ownerOf(base.OID)); r.Err != nil {
@@ -446,7 +448,7 @@ func (t *applyContext) dropTables(c *dropTables) SchemaChangeResult {
 			return false
 		}
 		for _, d := range children { // the dropped tables are fenced, so they cannot gain new foreign keys
-			d.Version = object.SchemaVersion(t.tick())
+			d.Version, d.Compatible = object.SchemaVersion(t.tick()), catalog.Compatibility{}
 			t.setTable(d)
 			j.New = append(j.New, d)
 		}
@@ -495,7 +497,7 @@ func (t *applyContext) fenceAll(kind JobKind, id RequestID, refs []catalog.Table
 	}
 	j := t.newJob(kind, PhaseFence, id)
 	for _, d := range tables {
-		j.Tables = append(j.Tables, t.setFenceState(d, true, object.TransactionID{}))
+		j.Tables = append(j.Tables, t.setFenceState(d, true, object.TransactionID{}, catalog.NoAccess))
 	}
 	r.Job = j.ID
 	return j

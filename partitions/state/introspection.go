@@ -142,15 +142,15 @@ func (m *Machine) Locks(limit int) []locks.Info {
 }
 
 // Fences reports whether b installs a newer descriptor with Fenced set, which means that a schema change is in
-// progress, for a table that the partition already has. The partition then starts to reject statements on that
-// table.
+// progress, for a table that the partition already has. The partition then starts to reject all statements on that
+// table. A schema change that keeps the table readable does not count.
 func (m *Machine) Fences(b *command.InstallTable) bool {
 	v := m.PublishedSchema.Load()
 	if v == nil || !b.Table.Fenced {
 		return false
 	}
 	t := v.Tables.Get(b.Table.ID)
-	return t != nil && t.Desc.Version < b.Table.Version
+	return t != nil && t.Desc.Version < b.Table.Version && b.Table.Keeps() == catalog.NoAccess
 }
 
 // HasDescriptor reports whether the partition has applied t or a newer version of it.

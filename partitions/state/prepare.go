@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -137,12 +138,16 @@ const fewTables = 64
 func (p *prepareExecution) checkSchema() (*command.Vote, error) {
 	v, part := p.x.m.live, &p.b.Part
 	for _, t := range part.Tables {
-		if _, rejection := v.TableAtVersion(t.Table, t.Schema); rejection != nil {
+		_, rejection := v.TableAtVersion(t.Table, t.Schema, catalog.WriteAccess)
+		if rejection != nil && !p.writesTo(t.Table) {
+			_, rejection = v.TableAtVersion(t.Table, t.Schema, catalog.ReadAccess)
+		}
+		if rejection != nil {
 			return &command.Vote{Rejection: rejection}, nil
 		}
 	}
 	for _, w := range part.Writes {
-		t, rejection := v.TableAtVersion(w.Table, w.Schema)
+		t, rejection := v.TableAtVersion(w.Table, w.Schema, catalog.WriteAccess)
 		if rejection != nil {
 			return &command.Vote{Rejection: rejection}, nil
 		}
@@ -175,6 +180,12 @@ func (p *prepareExecution) checkSchema() (*command.Vote, error) {
 		}
 	}
 	return nil, nil
+}
+
+// writesTo reports whether the command has effects on a table, or belongs to a bulk load of it.
+func (p *prepareExecution) writesTo(table object.TableID) bool {
+	return slices.ContainsFunc(p.b.Part.Effects, func(e command.Effect) bool { return e.Kind != command.EffectNone && e.ID.Table() == table }) ||
+		slices.ContainsFunc(p.b.BulkLoadSpans, func(s command.Span) bool { return s.Start.Table() == table })
 }
 
 // checkCopies rejects a write to a reference table whose sender does not know the partition that has most recently been

@@ -73,6 +73,8 @@ type Delete struct {
 	Using     []TableExpr
 	Where     Expr
 	Returning []SelectItem
+	// Refresh means that the statement is a step of REFRESH MATERIALIZED VIEW CONCURRENTLY.
+	Refresh bool
 }
 
 // CurrentOf is the WHERE CURRENT OF condition of an UPDATE or DELETE. It selects the current row of a cursor.

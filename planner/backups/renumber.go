@@ -203,7 +203,7 @@ func (n *renumbering) types(list ...*catalog.TypeRef) {
 
 func (n *renumbering) table(t *catalog.Table) {
 	t.OID, t.Schema, t.Referrers = n.oid(t.OID), n.oid(t.Schema), n.list(t.Referrers)
-	t.ID, t.Version = object.TableID(t.OID), object.SchemaVersion(n.version)
+	t.ID, t.Version, t.Compatible = object.TableID(t.OID), object.SchemaVersion(n.version), catalog.Compatibility{}
 	t.Placement.Follow = n.oid(t.Placement.Follow)
 	t.Placement.Group.ID = object.TableID(n.oid(object.OID(t.Placement.Group.ID)))
 	for i := range t.Columns {

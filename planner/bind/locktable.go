@@ -4,32 +4,27 @@ import (
 	"cmp"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/lockmode"
 	"github.com/ssmr/ssmr/internal/sql/privilege"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// lockTable binds LOCK TABLE. It takes no lock for the three weakest modes, which ordinary statements acquire
-// implicitly. Those modes only conflict with DDL, and such conflicts are detected without a lock.
+// lockTable binds LOCK TABLE.
 func (b *Binder) lockTable(s *ast.LockTable) (*plan.Plan, error) {
-	out := &plan.LockTable{NoWait: s.NoWait}
-	switch s.Mode {
-	case ast.AccessShare, ast.RowShare, ast.RowExclusive:
-	case ast.ShareUpdateExclusive:
-		return nil, pgerror.NotSupported("LOCK TABLE IN SHARE UPDATE EXCLUSIVE MODE").At(s.Position())
-	case ast.ShareLock:
-		out.Mode = command.ForShare
-	default:
-		out.Mode = command.ForUpdate
+	if s.Mode == lockmode.ShareUpdateExclusive {
+		if err := b.Config.Catalog.Cluster.Require(format.TableLockModes, "LOCK TABLE IN SHARE UPDATE EXCLUSIVE MODE"); err != nil {
+			return nil, err
+		}
 	}
+	out := &plan.LockTable{Mode: s.Mode, NoWait: s.NoWait}
 	rights := privilege.Update | privilege.Delete | privilege.Truncate
 	switch s.Mode {
-	case ast.AccessShare:
+	case lockmode.AccessShare:
 		rights = privilege.Select
-	case ast.RowExclusive:
+	case lockmode.RowExclusive:
 		rights |= privilege.Insert
 	}
 	// The function lock adds t to the plan and, if t is a view, also the tables and views that it reads. Its owner
@@ -66,7 +61,7 @@ func (b *Binder) lockTable(s *ast.LockTable) (*plan.Plan, error) {
 			return nil, WithoutPosition(err)
 		case t.Table != nil:
 			lock(t.Table, 0)
-		case t.Sequence == nil && (s.Mode != ast.AccessShare || t.Virtual.SuperuserOnlyKind != ""):
+		case t.Sequence == nil && (s.Mode != lockmode.AccessShare || t.Virtual.SuperuserOnlyKind != ""):
 			// A system relation is never locked, but the privilege is required as in PostgreSQL.
 			b.Privileges.Require(catalog.RequiredPrivilege{Class: catalog.TableClass, System: cmp.Or(t.Virtual.SuperuserOnlyKind, "table") + " " + t.Virtual.Name})
 		}

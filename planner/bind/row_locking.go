@@ -5,6 +5,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/sql/lockmode"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/privilege"
 	"github.com/ssmr/ssmr/planner/ast"
@@ -79,6 +80,7 @@ func (b *queryBinder) requireLockPrivilege(t *logical.Table) (err error) {
 		return pgerror.New(pgerror.WrongObjectType, "cannot lock rows in materialized view \"%s\"", t.Table.Name)
 	}
 	defer b.privileges.actAsOwner(b.tableOwnerViews[t])()
+	b.names.requireLock(t.Table, lockmode.RowShare)
 	b.privileges.RequireTable(t.Table.OID, privilege.Update)
 	t.RowSecurityFilter, err = b.security.visibilityCondition(t.Table, catalog.UpdateRows, catalog.SelectRows)
 	return err

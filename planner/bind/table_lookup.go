@@ -5,6 +5,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/lockmode"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/privilege"
 	"github.com/ssmr/ssmr/planner/ast"
@@ -30,6 +31,7 @@ type Resolver struct {
 	fillTarget *catalog.Table
 
 	tables           []*catalog.Table
+	lockModes        map[object.TableID]lockmode.Mode
 	definitions      []catalog.DefinitionRef
 	schemas          []catalog.SchemaRef                             // schemas named in qualified names
 	searchPathMisses []catalog.QualifiedName                         // names not found earlier in the search path
@@ -39,6 +41,7 @@ type Resolver struct {
 // addDependencies stores in p the catalog objects that it depends on.
 func (r *Resolver) addDependencies(p *plan.Plan) {
 	p.Tables, p.Definitions, p.Schemas, p.ShadowingNames = r.tables, r.definitions, r.schemas, r.searchPathMisses
+	p.LockModes = r.lockModes
 	for name, members := range r.overloads {
 		p.Overloads = append(p.Overloads, catalog.OverloadSet{Name: name, Members: members})
 	}
@@ -215,6 +218,14 @@ func (r *Resolver) checkModifiable(n ast.TableName, t ResolvedRelation, err erro
 	}
 	r.DependOnTable(t.Table)
 	return t.Table, nil
+}
+
+// requireLock records that the statement locks t in at least the given mode.
+func (r *Resolver) requireLock(t *catalog.Table, mode lockmode.Mode) {
+	if r.lockModes == nil {
+		r.lockModes = make(map[object.TableID]lockmode.Mode)
+	}
+	r.lockModes[t.ID] = max(r.lockModes[t.ID], mode)
 }
 
 // DependOnTable records that the plan depends on t's descriptor.

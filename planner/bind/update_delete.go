@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/index"
+	"github.com/ssmr/ssmr/internal/sql/lockmode"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/privilege"
 	"github.com/ssmr/ssmr/internal/sql/session"
@@ -21,7 +22,7 @@ import (
 // update binds UPDATE.
 func (b *dmlBinder) update(s *ast.Update) (*plan.Plan, error) {
 	defer b.ctes.restoreScope(b.ctes.scope)
-	m, err := b.newModifyBinder(command.Update, s.With, &s.Table, s.From)
+	m, err := b.newModifyBinder(command.Update, "update", s.With, &s.Table, s.From)
 	if err != nil {
 		return nil, err
 	}
@@ -38,11 +39,19 @@ func (b *dmlBinder) update(s *ast.Update) (*plan.Plan, error) {
 // delete binds DELETE.
 func (b *dmlBinder) delete(s *ast.Delete) (*plan.Plan, error) {
 	defer b.ctes.restoreScope(b.ctes.scope)
-	m, err := b.newModifyBinder(command.Delete, s.With, &s.Table, s.Using)
+	verb := "delete from"
+	if s.Refresh {
+		verb = fillVerb
+	}
+	m, err := b.newModifyBinder(command.Delete, verb, s.With, &s.Table, s.Using)
 	if err != nil {
 		return nil, err
 	}
-	m.target.requirePrivilege(privilege.Delete)
+	if s.Refresh {
+		b.names.requireLock(m.target.table, lockmode.Exclusive)
+	} else {
+		m.target.requirePrivilege(privilege.Delete)
+	}
 	if err := m.bind(s.Where, s.Returning); err != nil {
 		return nil, err
 	}
@@ -69,13 +78,12 @@ type modifyBinder struct {
 	byCTID bool
 }
 
-func (b *dmlBinder) newModifyBinder(kind command.WriteKind, with *ast.With, ref *ast.Table, from []ast.TableExpr) (*modifyBinder, error) {
+func (b *dmlBinder) newModifyBinder(kind command.WriteKind, verb string, with *ast.With, ref *ast.Table, from []ast.TableExpr) (*modifyBinder, error) {
 	if with != nil {
 		if err := b.ctes.withClause(with, nil); err != nil {
 			return nil, err
 		}
 	}
-	verb := map[command.WriteKind]string{command.Update: "update", command.Delete: "delete from"}[kind]
 	target, err := b.resolveWriteTarget(ref, verb, func(t *catalog.Table) logical.ColumnID {
 		return b.optimizer.NewColumnIDs(len(t.Columns) + len(catalog.SystemColumns))
 	})

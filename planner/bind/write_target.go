@@ -7,6 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/lockmode"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/privilege"
 	"github.com/ssmr/ssmr/planner/ast"
@@ -42,7 +43,7 @@ type updatableView struct {
 }
 
 // fillVerb is the writeTarget.verb of the INSERT that populates a materialized view or the table of CREATE TABLE
-// AS.
+// AS, and of the DELETE that empties a materialized view.
 const fillVerb = "fill"
 
 // resolveWriteTarget resolves the table or view that a statement writes to. It passes the base table to the begin
@@ -54,6 +55,9 @@ func (b *dmlBinder) resolveWriteTarget(ref *ast.Table, verb string, begin func(*
 	}
 	t, err := lookup(ref.Name)
 	ref = b.names.stored.noteTarget(ref, t.Table)
+	if err == nil && t.Table != nil {
+		b.names.requireLock(t.Table, lockmode.RowExclusive)
+	}
 	if err == nil && t.Table != nil && t.Table.IsView() {
 		b.names.DependOnTable(t.Table)
 		if hasInsteadOfTrigger(t.Table, verb) {

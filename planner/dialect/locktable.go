@@ -3,12 +3,13 @@ package dialect
 import (
 	"strings"
 
+	"github.com/ssmr/ssmr/internal/sql/lockmode"
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
 // lockTable parses LOCK TABLE.
 func (p *parser) lockTable() (ast.Statement, error) {
-	l := &ast.LockTable{Pos: at(p.advance()), Mode: ast.AccessExclusive}
+	l := &ast.LockTable{Pos: at(p.advance()), Mode: lockmode.AccessExclusive}
 	p.acceptWord("table")
 	for {
 		table, err := p.relation()
@@ -30,13 +31,13 @@ func (p *parser) lockTable() (ast.Statement, error) {
 
 // lockMode parses a lock mode. If the name of one mode is a prefix of another, the longer name wins.
 func (p *parser) lockMode(l *ast.LockTable) bool {
-	for mode := ast.AccessExclusive; ; mode-- {
+	for mode := lockmode.AccessExclusive; ; mode-- {
 		if words := strings.Fields(mode.String()); p.acceptWords(append(words, "mode")...) {
 			p.i--
 			l.Mode = mode
 			return true
 		}
-		if mode == ast.AccessShare {
+		if mode == lockmode.AccessShare {
 			return false
 		}
 	}

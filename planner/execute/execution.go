@@ -61,6 +61,8 @@ func (e *Execution) start(ctx context.Context) error {
 		if err := st.Tx.BeginStatement(ctx, st.Plan, st.Settings.LockTimeout); err != nil {
 			return err
 		}
+	} else if err := e.x.txns.AwaitTables(ctx, st.Plan, st.Settings.LockTimeout); err != nil {
+		return err
 	}
 	e.situation = situationOf(&e.writer)
 	m := chooseMode(st.Plan, e.situation)
@@ -118,6 +120,11 @@ func (e *Execution) runInOwnTxn(ctx context.Context) (err error) {
 		e.st.EndOwnTxn()
 		err = routing.RestartOnDeadlock(err)
 	}()
+	if p := e.st.Plan; !p.ReadOnly && !p.Root.TransactionMode().ChangesSchema() { // it will hold row locks
+		if err := e.st.Tx.Tables.Use(ctx, p); err != nil {
+			return err
+		}
+	}
 	if err := e.begin(ctx); errors.Is(err, scans.ErrManyEntries) {
 		e.st.EndOwnTxn()
 		if err := e.writer.Scanner.TakeStatementSnapshot(ctx); err != nil {
@@ -172,7 +179,7 @@ func (e *Execution) root(ctx context.Context, root plan.Root) error {
 	case *plan.Explain:
 		return e.explain(ctx, r)
 	case *plan.LockTable:
-		return e.st.Tx.LockTables(ctx, e.st.Stats, r)
+		return e.st.Tx.LockTables(ctx, r)
 	}
 	return e.x.ddl.Execute(ctx, &e.writer, e.startCatalog, root)
 }

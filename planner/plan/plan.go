@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/lockmode"
 	"github.com/ssmr/ssmr/internal/sql/session"
 	"github.com/ssmr/ssmr/planner/ast"
 )
@@ -41,6 +42,8 @@ type Plan struct {
 	SharedNames []string
 	// Tables are the descriptors that the statement was planned against.
 	Tables []*catalog.Table
+	// LockModes has the table lock that a query or DML statement takes on each of Tables. The default is ACCESS SHARE.
+	LockModes map[object.TableID]lockmode.Mode
 	// Schemas are the schemas that the statement names, as of planning. ShadowingNames are the qualified names that
 	// the search path tried without success before it found each table. Creating a table with one of those names
 	// changes the statement's meaning.

@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/lockmode"
 )
 
 // CreateTable creates a table. If Spec.IfNotExists is set and the table exists, the client gets an ExistsNotice
@@ -57,7 +58,7 @@ type ChangePrivileges struct {
 // LockTable locks tables until the end of the transaction.
 type LockTable struct {
 	Tables []*catalog.Table
-	Mode   command.RowLockMode // lock mode for all their rows; 0 means no row locks
+	Mode   lockmode.Mode
 	NoWait bool
 }
 

@@ -2,65 +2,54 @@ package status
 
 import (
 	"context"
+	"slices"
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/lockmode"
 	"github.com/ssmr/ssmr/planner/pgcatalog"
 )
 
-// Modes of the table-level locks that nodes hold.
-const (
-	AccessShare     = "ACCESS SHARE"
-	AccessExclusive = "ACCESS EXCLUSIVE"
-)
-
-// lockNames maps ssmr's lock modes to the mode names in pg_locks. Each mode has up to three names: the table field
-// names a lock on a whole table, the intention field names the table lock that a granted row lock implies, and the
-// row field names a row lock that is being waited for. Locks that are held only during a commit are omitted.
-var lockNames = map[string]struct{ table, intention, row string }{
-	AccessShare:                     {table: "AccessShareLock"},
-	AccessExclusive:                 {table: "AccessExclusiveLock"},
-	command.ForKeyShare.String():    {"RowShareLock", "RowShareLock", "AccessShareLock"},
-	command.ForShare.String():       {"ShareLock", "RowShareLock", "RowShareLock"},
-	command.ForNoKeyUpdate.String(): {"ExclusiveLock", "RowExclusiveLock", "ExclusiveLock"},
-	command.ForUpdate.String():      {"ExclusiveLock", "RowExclusiveLock", "AccessExclusiveLock"},
+// tupleModes maps the mode of a row lock that is being waited for to its mode in pg_locks.
+var tupleModes = map[string]lockmode.Mode{
+	command.ForKeyShare.String():    lockmode.AccessShare,
+	command.ForShare.String():       lockmode.RowShare,
+	command.ForNoKeyUpdate.String(): lockmode.Exclusive,
+	command.ForUpdate.String():      lockmode.AccessExclusive,
 }
 
-// Contention returns the table and row locks for pg_locks. The caller must fill in the PIDs field.
+// tableMode returns the mode of a table lock. It reports false for a lock in a partition.
+func (l *Lock) tableMode() (lockmode.Mode, bool) {
+	if l.Partition != 0 {
+		return 0, false
+	}
+	return lockmode.Parse(l.Mode)
+}
+
+// Contention returns the table locks and the awaited row locks for pg_locks. The caller must fill in the PIDs field.
 func Contention(ctx context.Context, in Source) (pgcatalog.LockState, error) {
-	c := pgcatalog.LockState{WaitsFor: make(map[object.TransactionID][]object.TransactionID), SessionWaitsFor: make(map[int32][]object.TransactionID)}
 	locks, err := in.Locks(ctx)
 	if err != nil {
-		return c, err
+		return pgcatalog.LockState{}, err
 	}
-	users := make(map[object.TableID][]object.TransactionID)
+	findTableBlockers(locks)
+	c := pgcatalog.LockState{WaitsFor: make(map[object.TransactionID][]object.TransactionID), SessionWaitsFor: make(map[int32][]object.TransactionID)}
+	seen := make(map[pgcatalog.TableLock]bool)
 	for _, l := range locks {
-		if l.Mode == AccessShare {
-			users[l.Table] = append(users[l.Table], l.Transaction)
-		}
-	}
-	granted := make(map[pgcatalog.TableLock]bool) // true if granted in all partitions; keys have Granted unset
-	for _, l := range locks {
-		if l.Mode == AccessExclusive { // granted only if no other transaction uses the table
-			l.Granted = true
-			for _, user := range users[l.Table] {
-				if user != l.Transaction {
-					l.Granted, c.WaitsFor[l.Transaction] = false, append(c.WaitsFor[l.Transaction], user)
-				}
-			}
-		}
 		if pid := int32(l.Session); pid != 0 {
 			c.SessionWaitsFor[pid] = append(c.SessionWaitsFor[pid], l.WaitsFor...)
+		} else if len(l.WaitsFor) > 0 {
+			c.WaitsFor[l.Transaction] = append(c.WaitsFor[l.Transaction], l.WaitsFor...)
 		}
-		if lock, ok := tableLock(l); ok {
-			so, seen := granted[lock]
-			if granted[lock] = l.Granted && (so || !seen); !seen {
-				c.Locks = append(c.Locks, lock)
-			}
+		mode, shown := l.tableMode()
+		if !shown && !l.Granted {
+			mode, shown = tupleModes[l.Mode]
 		}
-	}
-	for i, lock := range c.Locks {
-		c.Locks[i].Granted = granted[lock]
+		lock := pgcatalog.TableLock{Table: l.Table.Original(), Row: l.Partition != 0, Mode: mode.ViewName(),
+			Transaction: l.Transaction, PID: int32(l.Session), Granted: l.Granted}
+		if shown && !seen[lock] {
+			c.Locks, seen[lock] = append(c.Locks, lock), true
+		}
 	}
 	transactions, err := in.Transactions(ctx)
 	for _, t := range transactions {
@@ -71,18 +60,50 @@ func Contention(ctx context.Context, in Source) (pgcatalog.LockState, error) {
 	return c, err
 }
 
-// tableLock converts a lock to its pg_locks form, leaving Granted unset. It reports false if pg_locks omits the
-// lock.
-func tableLock(l Lock) (pgcatalog.TableLock, bool) {
-	names, ok := lockNames[l.Mode]
-	lock := pgcatalog.TableLock{Table: l.Table.Original(), Transaction: l.Transaction, PID: int32(l.Session)}
-	switch {
-	case l.Partition == 0 || l.Span == command.TableSpan(l.Table):
-		lock.Mode = names.table
-	case l.Granted:
-		lock.Mode = names.intention
-	default:
-		lock.Mode, lock.Row = names.row, true
+// findTableBlockers sets WaitsFor in the table locks that are not granted. The blockers are the conflicting holders or, if
+// there are none, the conflicting waiters that holders block.
+func findTableBlockers(locks []Lock) {
+	byTable := make(map[object.TableID][]*Lock)
+	var waiting []*Lock
+	for i := range locks {
+		l := &locks[i]
+		if _, ok := l.tableMode(); ok {
+			if byTable[l.Table] = append(byTable[l.Table], l); !l.Granted {
+				waiting = append(waiting, l)
+			}
+		}
 	}
-	return lock, ok
+	find := func(w *Lock, counts func(*Lock) bool) {
+		wanted, _ := w.tableMode()
+		for _, l := range byTable[w.Table] {
+			if mode, _ := l.tableMode(); l.Transaction != w.Transaction && mode.Conflicts(wanted) && counts(l) {
+				w.WaitsFor = append(w.WaitsFor, l.Transaction)
+			}
+		}
+	}
+	ahead := make(map[*Lock]bool)
+	for _, w := range waiting {
+		find(w, func(l *Lock) bool { return l.Granted })
+		mode, _ := w.tableMode()
+		ahead[w] = len(w.WaitsFor) > 0 && !mode.IsWeak()
+	}
+	for _, w := range waiting {
+		if len(w.WaitsFor) == 0 {
+			find(w, func(l *Lock) bool { return ahead[l] && !slices.Contains(l.WaitsFor, w.Transaction) })
+		}
+	}
+}
+
+// withoutUncontended returns the locks without the weak ones on tables for which no transaction holds or wants another mode.
+func withoutUncontended(locks []Lock) []Lock {
+	claimed := make(map[object.TableID]bool)
+	for _, l := range locks {
+		if mode, ok := l.tableMode(); ok && !mode.IsWeak() {
+			claimed[l.Table] = true
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(locks), func(l Lock) bool {
+		_, ok := l.tableMode()
+		return ok && !claimed[l.Table]
+	})
 }

@@ -309,6 +309,7 @@ func lockRows(ctx context.Context, in Source, snap *catalog.Snapshot, actor *cat
 	if err != nil {
 		return nil, err
 	}
+	list = withoutUncontended(list)
 	out := make([][]datum.Datum, len(list))
 	for i, l := range list {
 		name, key, schema := datum.Null, datum.Null, datum.Null

@@ -17,7 +17,7 @@ import (
 
 // Oracle records which transactions wait for schema changes. See oracle.Cache.
 type Oracle interface {
-	Refresh(context.Context) error
+	RefreshPlaces(context.Context) error
 	ReportFenceWait(ctx context.Context, waiter, holder object.TransactionID) ([]oracle.FenceWait, error)
 }
 

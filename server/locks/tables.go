@@ -14,7 +14,7 @@ import (
 // Tables holds the table locks of this node's transactions. See execute.Executor.
 type Tables interface {
 	ClaimTables(tablelocks.Claim) []object.TransactionID
-	TableLocks(object.NodeID) []status.Lock
+	TableLocks() []status.Lock
 }
 
 // ServeTables starts answering other nodes about this node's table locks. It must be called before ClaimTables.
@@ -22,14 +22,16 @@ func (s *Service) ServeTables(tables Tables) {
 	s.tables = tables
 	rpc.Serve(s.cfg.Peers, rpc.MethodClaimTables, func(ctx context.Context, claim tablelocks.Claim) ([]object.TransactionID, error) {
 		if len(claim.Tables) == 0 {
-			_ = s.cfg.Oracle.Refresh(ctx) // waiters must see the new schema, or their COMMIT would fail
+			ctx, cancel := context.WithTimeout(ctx, rpc.QueryTimeout)
+			defer cancel()
+			_ = s.cfg.Oracle.RefreshPlaces(ctx) // waiters must see the new schema, or their COMMIT would fail
 		}
 		return tables.ClaimTables(claim), nil
 	})
-	rpc.Provide(s.cfg.Peers, rpc.MethodTableLocks, func() []status.Lock { return tables.TableLocks(s.cfg.Peers.Self()) })
+	rpc.Provide(s.cfg.Peers, rpc.MethodTableLocks, tables.TableLocks)
 }
 
-// ClaimTables announces a table lock request to all nodes, and returns the transactions that are using the tables.
+// ClaimTables announces a table lock request to all nodes, and returns the transactions that hold conflicting locks.
 // A node that does not respond in time is ignored, because it may be down.
 func (s *Service) ClaimTables(ctx context.Context, claim tablelocks.Claim) []object.TransactionID {
 	return rpc.CallAll(ctx, s.cfg.Peers, rpc.MethodClaimTables, claim, func() []object.TransactionID { return s.tables.ClaimTables(claim) }, nil)

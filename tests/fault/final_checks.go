@@ -161,7 +161,7 @@ func listTransactionsAndLocks(ctx context.Context, n *node) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	rows, err = conn.Query(ctx, `SELECT 'lock of ' || coalesce(table_name, '') || ' ' || coalesce(key, '') || ' in partition ' || partition || ' by ' || coalesce(transaction, 'a statement') || ', ' || mode || CASE WHEN granted THEN '' ELSE ', waited for' END
+	rows, err = conn.Query(ctx, `SELECT 'lock of ' || coalesce(table_name, '') || ' ' || coalesce(key, '') || ' in partition ' || coalesce(partition, 0) || ' by ' || coalesce(transaction, 'a statement') || ', ' || mode || CASE WHEN granted THEN '' ELSE ', waited for' END
 		FROM ssmr.locks`)
 	if err != nil {
 		return nil, err

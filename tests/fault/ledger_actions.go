@@ -138,7 +138,7 @@ func (s *ledgerSession) upsertList() []ledgerStatement {
 // lockTableAndOverwrite relies on a table lock alone.
 func (s *ledgerSession) lockTableAndOverwrite() error {
 	counter, amount := s.rnd.Int64N(ledgerCounters), s.amount()
-	if err := s.exec(statement("LOCK TABLE ledger_counter IN " + pick(s.rnd, "EXCLUSIVE", "ACCESS EXCLUSIVE") + " MODE")); err != nil {
+	if err := s.exec(statement("LOCK TABLE ledger_counter IN " + pick(s.rnd, "SHARE ROW EXCLUSIVE", "EXCLUSIVE", "ACCESS EXCLUSIVE") + " MODE")); err != nil {
 		return err
 	}
 	n, err := s.queryOne(statement("SELECT coalesce(max(n), 0) FROM ledger_counter WHERE id = $1", counter))
@@ -256,6 +256,7 @@ func (s *ledgerSession) alterTable() []ledgerStatement {
 	return append(s.ledger.takeReversal(), pick(s.rnd,
 		s.migration("CREATE INDEX %s ON ledger_account (balance, branch)", "DROP INDEX %s"),
 		s.migration("CREATE UNIQUE INDEX %s ON ledger_account (balance, code)", "DROP INDEX %s"),
+		s.migration("CREATE TABLE %s (account bigint REFERENCES ledger_account)", "DROP TABLE %s"),
 		s.migration("ALTER TABLE ledger_account ADD %s int DEFAULT 1", "ALTER TABLE ledger_account DROP %s"),
 		s.migration("ALTER TABLE ledger_counter ADD %s float DEFAULT random()", "ALTER TABLE ledger_counter DROP %s"),
 	))

@@ -16,6 +16,9 @@ type blocker struct {
 // conflict reports whether a's request in mode am conflicts with b's lock in mode bm. An owner does not conflict
 // with itself or with an owner that has been released.
 func conflict(a *lockOwner, am command.RowLockMode, b *lockOwner, bm command.RowLockMode) bool {
+	if am == command.BlockWrites && b != nil && !b.writes || bm == command.BlockWrites && a != nil && !a.writes {
+		return false
+	}
 	return a != b && am.Conflicts(bm) && (b == nil || !b.released) // all commands have the same nil owner
 }
 

@@ -3,6 +3,7 @@ package rowlocks
 import (
 	"slices"
 
+	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 )
 
@@ -41,4 +42,27 @@ func (t *Table) dropRanges(r *Request) {
 			t.dropTableIfUnused(table, l)
 		}
 	}
+}
+
+// dropTableRanges removes those locks of o whose command.TableRangeID is among ids, and reports whether there were any.
+func (t *Table) dropTableRanges(o *lockOwner, ids []object.ID) (dropped bool) {
+	if len(o.ranges) == 0 || !slices.ContainsFunc(ids, func(id object.ID) bool { return id.Table() == 0 }) {
+		return false
+	}
+	held := o.ranges
+	o.ranges = nil
+	for _, r := range held {
+		left := slices.DeleteFunc(slices.Clone(r.Spans), func(s command.Span) bool {
+			return s == command.TableSpan(s.Start.Table()) && slices.Contains(ids, command.TableRangeID(s.Start.Table(), r.Mode))
+		})
+		if len(left) == len(r.Spans) {
+			o.ranges = append(o.ranges, r)
+			continue
+		}
+		dropped = true
+		if t.dropRanges(r); len(left) > 0 {
+			t.grantRanges(&Request{Owner: o.id, Mode: r.Mode, Spans: left, Partition: r.Partition, by: o, ranges: command.NewSpanSet(left)})
+		}
+	}
+	return dropped
 }

@@ -47,8 +47,8 @@ type tableLocks struct {
 // and its waiters.
 type objectLock struct {
 	holds    []lockHolder
-	commands [command.ForUniqueCheck + 1]int // number of commands in flight, by mode
-	waiting  []*Request                      // sorted by ticket
+	commands [command.BlockWrites + 1]int // number of commands in flight, by mode
+	waiting  []*Request                   // sorted by ticket
 }
 
 type lockHolder struct {
@@ -72,6 +72,7 @@ type lockOwner struct {
 	first         [1]object.PartitionID // backing array of asked, which usually has one element
 	released      bool                  // all its locks are released, although objects may still list it
 	slow          bool                  // a command gave up waiting for it; see SkipHeld
+	writes        bool                  // it has made a request with Writes set
 }
 
 // holds reports whether the transaction holds any lock. A transaction whose locks were copied counts as a holder until
@@ -90,6 +91,8 @@ type Request struct {
 	Session uint32
 	// Grant, if not zero, identifies locks that Owner must still hold. See BeginCommit and Inherit.
 	Grant command.LockGrant
+	// Writes means that Owner needs the locks for its commit. See command.BlockWrites.
+	Writes bool
 	// Exempt is a transaction that keeps its locks when the request is passed to Seize.
 	Exempt object.TransactionID
 	// Until must be set for a command that is passed to Inherit. Its locks are released when the channel is closed.
@@ -224,6 +227,7 @@ func (t *Table) enter(r *Request) {
 		t.owners[r.Owner] = r.by
 		r.by.asked = r.by.first[:0]
 	}
+	r.by.writes = r.by.writes || r.Writes
 	if !slices.Contains(r.by.asked, r.Partition) {
 		r.by.asked = append(r.by.asked, r.Partition)
 	}

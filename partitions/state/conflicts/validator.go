@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
@@ -48,7 +49,7 @@ func (c *Validator) env() *expr.Env {
 // Validate checks a transaction's whole read set against one state.
 func (c *Validator) Validate(p *command.TransactionPart) (*command.Vote, error) {
 	for i := range p.Tables {
-		if _, rejection := c.Schema.TableAtVersion(p.Tables[i].Table, p.Tables[i].Schema); rejection != nil {
+		if _, rejection := c.Schema.TableAtVersion(p.Tables[i].Table, p.Tables[i].Schema, catalog.ReadAccess); rejection != nil {
 			return &command.Vote{Rejection: rejection}, nil
 		}
 	}
@@ -65,7 +66,7 @@ func (c *Validator) Validate(p *command.TransactionPart) (*command.Vote, error) 
 // only replan the current statement, which cannot fix the earlier reads.
 func (c *Validator) ValidateEarlierReads(p *command.TransactionPart) (*command.Vote, error) {
 	for _, t := range p.Tables {
-		if _, rejection := c.Schema.TableAtVersion(t.Table, t.Schema); rejection != nil && rejection.Reason == command.SchemaOld {
+		if _, rejection := c.Schema.TableAtVersion(t.Table, t.Schema, catalog.ReadAccess); rejection != nil && rejection.Reason == command.SchemaOld {
 			return &command.Vote{Conflict: &command.Conflict{Table: t.Table}}, nil
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/resource/memory"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -108,7 +109,7 @@ func (q *WriteEvaluation) runOnce(ctx context.Context) (*command.EvaluateResult,
 func (q *WriteEvaluation) run(ctx context.Context, w *compute.Evaluator, answer *command.EvaluateResult) (err error) {
 	defer q.m.recoverPanic(&err)
 	write, view := q.e.Write, &q.e.View
-	t, rejection := q.schema.TableAtVersion(write.Table, write.Schema)
+	t, rejection := q.schema.TableAtVersion(write.Table, write.Schema, catalog.WriteAccess)
 	if rejection != nil {
 		answer.Rejection = rejection
 		return nil

@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/resource/memory"
@@ -66,7 +67,7 @@ func (q *Query) startJoins() error {
 	width := q.t.Width
 	for i := range q.prog.Joins {
 		join := &q.prog.Joins[i]
-		t, rejection := q.schema.TableAtVersion(join.Table, join.Schema)
+		t, rejection := q.schema.TableAtVersion(join.Table, join.Schema, catalog.ReadAccess)
 		if rejection != nil {
 			q.rejection = &command.Rejection{Reason: command.GroupsMoving} // a separate read of that table will handle the mismatch
 			return nil

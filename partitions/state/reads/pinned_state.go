@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage"
@@ -127,7 +128,7 @@ func (p *PinnedState) Begin(r *command.Read) (*Query, error) {
 	}
 	q := queryPool.Get().(*Query)
 	q.readView, q.read = p.newReadView(), r
-	q.t, q.rejection = p.schema.TableAtVersion(r.Table, r.Schema)
+	q.t, q.rejection = p.schema.TableAtVersion(r.Table, r.Schema, catalog.ReadAccess)
 	return q, nil
 }
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"sync"
 
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
@@ -123,7 +124,7 @@ func (q *Query) pinLatest(points int) error {
 		return storage.ErrClosed
 	}
 	q.schema = q.m.PublishedSchema.Load()
-	if q.t, q.rejection = q.schema.TableAtVersion(q.read.Table, q.read.Schema); q.rejection != nil {
+	if q.t, q.rejection = q.schema.TableAtVersion(q.read.Table, q.read.Schema, catalog.ReadAccess); q.rejection != nil {
 		return nil
 	}
 	v := &q.read.View
@@ -142,7 +143,7 @@ func (q *Query) pinLatest(points int) error {
 		return err
 	}
 	q.home = before != 0 && before == q.placementGroupVersion(space) // a placement group that left and returned would have a new version
-	q.t, q.rejection = q.schema.TableAtVersion(q.read.Table, q.read.Schema)
+	q.t, q.rejection = q.schema.TableAtVersion(q.read.Table, q.read.Schema, catalog.ReadAccess)
 	return nil
 }
 

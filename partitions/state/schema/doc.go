@@ -4,6 +4,6 @@
 //
 // The apply goroutine modifies a copy of the Schema and then publishes it. A published Schema is immutable.
 //
-//	t, rejection := s.TableAtVersion(table, version) // the descriptor that a command was planned against
+//	t, rejection := s.TableAtVersion(table, version, access) // the descriptor that a command was planned against
 //	ownership, location, version, err := s.ResolveOwnership(t, stored.NewLookup(reader), &target, creating)
 package schema

@@ -3,6 +3,7 @@ package schema
 import (
 	"maps"
 
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/lib/persistent"
 	"github.com/ssmr/ssmr/internal/object"
@@ -55,8 +56,8 @@ func (v *Schema) count(t *Table, n int) {
 }
 
 // TableAtVersion returns the table that a command was planned against. It returns a rejection if the table is
-// unknown, dropped or at a different version.
-func (v *Schema) TableAtVersion(id object.TableID, version object.SchemaVersion) (*Table, *command.Rejection) {
+// unknown, dropped or at a version that does not allow the command's access.
+func (v *Schema) TableAtVersion(id object.TableID, version object.SchemaVersion, access catalog.Access) (*Table, *command.Rejection) {
 	t := v.Tables.Get(id)
 	switch {
 	case v.Slots.Pending != 0 && v.Slots.Pending == v.Partition: // a stale read on a replica whose copy is incomplete
@@ -65,7 +66,7 @@ func (v *Schema) TableAtVersion(id object.TableID, version object.SchemaVersion)
 		return nil, &command.Rejection{Reason: command.SchemaOld}
 	case t == nil:
 		return nil, &command.Rejection{Reason: command.SchemaNew}
-	case version < t.Desc.Version:
+	case version < t.Desc.Version && t.Desc.Allows(version) < access:
 		return nil, &command.Rejection{Reason: command.SchemaOld, Schema: t.Desc.Version}
 	case version > t.Desc.Version:
 		return nil, &command.Rejection{Reason: command.SchemaNew, Schema: t.Desc.Version}

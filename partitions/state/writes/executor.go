@@ -3,6 +3,7 @@ package writes
 import (
 	"slices"
 
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
@@ -37,7 +38,7 @@ type Executor struct {
 // be executed. Otherwise the executor keeps using the evaluator wk, which the caller must release after the Write.
 // An Executor may be reused.
 func (o *Executor) Begin(w *command.Write, on Store, v *schema.Schema, c *compute.ExprCache, wk *compute.Evaluator) (*command.Rejection, *pgerror.Error) {
-	t, rejection := v.TableAtVersion(w.Table, w.Schema)
+	t, rejection := v.TableAtVersion(w.Table, w.Schema, catalog.WriteAccess)
 	if rejection == nil {
 		rejection = v.Slots.CheckLayout(w.Layout)
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/lockmode"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/execute/scans"
@@ -62,7 +63,7 @@ func (ce *Enforcer) lockParents(ctx context.Context, t *catalog.Table, k *catalo
 	if p == nil || err != nil {
 		return nil, err
 	}
-	if err := ce.Tx.UseRelatedTable(ctx, p.Table); err != nil {
+	if err := ce.Tx.UseRelatedTable(ctx, p.Table, lockmode.RowShare); err != nil {
 		return nil, err
 	}
 	ids, wanted := make([]object.ID, n), make([]object.ID, 0, n)

@@ -10,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/lockmode"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/execute/operator"
@@ -150,10 +151,10 @@ type Action struct {
 	Serial []int         // the columns that take their values from sequences
 }
 
-// planSearch returns the scan that finds the child rows of a batch of keys.
-func (ce *Enforcer) planSearch(ctx context.Context, b keyBatch) (*plan.Scan, error) {
+// planSearch returns the scan that finds the child rows of a batch of keys. It locks their table in the given mode.
+func (ce *Enforcer) planSearch(ctx context.Context, b keyBatch, mode lockmode.Mode) (*plan.Scan, error) {
 	ce.Tx.Locks.RelyForForeignKey()
-	if err := ce.Tx.UseRelatedTable(ctx, b.Table); err != nil {
+	if err := ce.Tx.UseRelatedTable(ctx, b.Table, mode); err != nil {
 		return nil, err
 	}
 	where, err := b.condition(ctx, b.Followed() && b.keys[0].deleted != nil && ce.onlyDeletes())
@@ -169,7 +170,7 @@ func (ce *Enforcer) planSearch(ctx context.Context, b keyBatch) (*plan.Scan, err
 // applyReferentialAction applies CASCADE, SET NULL or SET DEFAULT to the child rows of a batch of keys.
 func (ce *Enforcer) applyReferentialAction(ctx context.Context, b keyBatch, action catalog.ReferentialAction) error {
 	defer ce.Stats.Recording().ForForeignKey(b.Key)()
-	search, err := ce.planSearch(ctx, b)
+	search, err := ce.planSearch(ctx, b, lockmode.RowExclusive)
 	if err != nil {
 		return err
 	}
@@ -282,7 +283,7 @@ func (ce *Enforcer) rejectReferencingRows(ctx context.Context, b keyBatch, actio
 // isReferenced reports whether any row references a key of the batch.
 func (ce *Enforcer) isReferenced(ctx context.Context, b keyBatch) (bool, error) {
 	defer ce.Stats.Recording().ForForeignKey(b.Key)()
-	s, err := ce.planSearch(ctx, b)
+	s, err := ce.planSearch(ctx, b, lockmode.RowShare)
 	if err != nil {
 		return false, err
 	}

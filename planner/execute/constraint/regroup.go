@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/lockmode"
 	"github.com/ssmr/ssmr/internal/testhooks/inject"
 	"github.com/ssmr/ssmr/internal/testhooks/planted"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
@@ -132,7 +133,7 @@ func (g *regrouper) run(ctx context.Context) error {
 // regroup searches for the rows of s whose parents are in another placement group, and moves them there.
 func (g *regrouper) regroup(ctx context.Context, s strayRows) error {
 	defer g.ce.Stats.Recording().ForForeignKey(s.table.FollowedKey())()
-	if err := g.ce.Tx.UseRelatedTable(ctx, s.table); err != nil {
+	if err := g.ce.Tx.UseRelatedTable(ctx, s.table, lockmode.RowExclusive); err != nil {
 		return err
 	}
 	wanted, err := g.ce.ParentGroups(ctx, s.table, len(s.keys), func(i int) scans.ForeignKeyValue { return s.keys[i] })
@@ -221,7 +222,7 @@ func (ce *Enforcer) ParentGroups(ctx context.Context, t *catalog.Table, n int, k
 	if p == nil || p.Table.Placement.Group.ID != t.Placement.Group.ID { // the catalog is newer than t
 		return nil, routing.ErrReplan
 	}
-	if err := tx.UseRelatedTable(ctx, p.Table); err != nil {
+	if err := tx.UseRelatedTable(ctx, p.Table, lockmode.RowShare); err != nil {
 		return nil, err
 	}
 	ids, wanted := make([]object.ID, n), make([]object.ID, 0, n)

@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/lockmode"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/execute/constraint"
 	"github.com/ssmr/ssmr/planner/execute/routing"
@@ -58,7 +59,7 @@ func (dx *executor) alterTable(ctx context.Context, a *plan.AlterTable) error {
 
 // alterAndComplete replaces a table's descriptor, and then brings the existing rows and the indexes up to date.
 func (dx *executor) alterAndComplete(ctx context.Context, a *plan.AlterTable) error {
-	t, err := dx.alter(ctx, changeDuringRewrite(a))
+	t, err := dx.alter(ctx, changeDuringRewrite(a), dx.lockModeOf(a))
 	if err != nil {
 		return err
 	}
@@ -140,7 +141,7 @@ func (dx *executor) completeTable(ctx context.Context, a *plan.AlterTable, t *ca
 		now := dx.Catalog().TableByOID(t.OID)
 		next := *now
 		next.Checks = a.Spec.Table.Checks
-		if _, err := dx.alter(ctx, descriptorChange(now, &next)); err != nil {
+		if _, err := dx.alter(ctx, descriptorChange(now, &next), lockmode.AccessExclusive); err != nil {
 			return err
 		}
 	}
@@ -191,7 +192,7 @@ func (dx *executor) recheck(ctx context.Context, t *catalog.Table, keys []object
 		if r.Key.NotValid || !slices.Contains(keys, r.Key.OID) {
 			continue
 		}
-		if err := dx.Tx.UseRelatedTable(ctx, r.Table); err != nil {
+		if err := dx.Tx.UseRelatedTable(ctx, r.Table, lockmode.RowShare); err != nil {
 			return err
 		}
 		if err := dx.Tx.Schema.InstallDescriptors(ctx, []*catalog.Table{t, r.Table}); err != nil {

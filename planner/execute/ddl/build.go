@@ -20,8 +20,8 @@ import (
 
 // A constraint is added to an existing table in two steps. First it is enforced for all new writes. Then the
 // existing rows are validated, by sorting if possible (see buildSorted), and otherwise a few hundred per transaction.
-// If a row violates the constraint, the constraint is removed again. An explicit transaction that alters a table holds
-// it exclusively, and does all of this work inside that transaction.
+// If a row violates the constraint, the constraint is removed again. An explicit transaction that adds a constraint
+// blocks the table's writers, and does all of this work inside that transaction.
 
 // buildConstraints builds the indexes and foreign keys that a schema change added, and validates those listed in
 // a.Validate. t is the table's descriptor after the change. On failure the additions are rolled back.
@@ -183,12 +183,14 @@ func (dx *executor) buildOnce(ctx context.Context, t *catalog.Table, own map[obj
 	if err := dx.buildRows(ctx, c, values, progress); err != nil {
 		return err
 	}
-	release, err := dx.lockExclusive(ctx, []*catalog.Table{t})
+	valid := markValid(t, own)
+	mode := catalog.LockModeOfChange(t, valid)
+	release, err := dx.lock(ctx, inMode(mode, t))
 	if err != nil {
 		return err
 	}
 	defer release()
-	_, err = dx.schema().AlterTable(context.WithoutCancel(ctx), descriptorChange(t, markValid(t, own)))
+	_, err = dx.schema().AlterTable(context.WithoutCancel(ctx), dx.svc.underLock(descriptorChange(t, valid), mode))
 	return dx.finish(ctx, err)
 }
 

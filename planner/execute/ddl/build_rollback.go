@@ -51,7 +51,7 @@ const maxRollbackTime = 24 * time.Hour
 const rollbackGrace = 2 * time.Second
 
 // rollBackBuild removes the indexes and foreign keys that a failed statement added to a table, even if the table has
-// been altered since. It waits for the transactions that are using the table, because the removal makes them fail.
+// been altered since. It waits for the transactions that hold conflicting locks, because the removal makes them fail.
 // After the statement is canceled or times out, it waits only for rollbackGrace. If a transaction holds the table or the
 // oracle is unreachable, the rollback continues in the background.
 //
@@ -62,7 +62,7 @@ func (dx *executor) rollBackBuild(ctx context.Context, a *addedConstraints, fail
 	if t := dx.Catalog().TableByOID(a.table); t != nil && a.removeFrom(t) != nil && !errors.Is(failure, routing.ErrLockTimeout) {
 		waiting, stop := interrupt.WithGracePeriod(ctx, rollbackGrace)
 		defer stop()
-		if release, err := dx.lockExclusive(waiting, []*catalog.Table{t}); err == nil {
+		if release, err := dx.lock(waiting, inMode(catalog.LockModeOfChange(t, a.removeFrom(t)), t)); err == nil {
 			defer release()
 		}
 	}
@@ -128,7 +128,7 @@ func (svc *Service) tryRollBackBuild(ctx context.Context, a *addedConstraints) e
 	case !t.Holder.IsZero():
 		return routing.ErrSchemaChanged()
 	}
-	_, err := svc.deps.Schema.AlterTable(ctx, descriptorChange(t, next))
+	_, err := svc.deps.Schema.AlterTable(ctx, svc.underLock(descriptorChange(t, next), catalog.LockModeOfChange(t, next)))
 	return err
 }
 

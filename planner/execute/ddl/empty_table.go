@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/sql/lockmode"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/stmt"
@@ -25,7 +26,7 @@ func (dx *executor) alterEmptyTable(ctx context.Context, a *plan.AlterTable) (do
 		if !dx.Tx.IsUnusedNewTable(old.ID) {
 			return false, nil
 		}
-		t, err := dx.alter(ctx, withoutBuilds(a.Spec))
+		t, err := dx.alter(ctx, withoutBuilds(a.Spec), lockmode.AccessExclusive)
 		if err == nil && a.PlanRewrite != nil {
 			_, err = a.PlanRewrite(ctx, t, dx.Tx.OwnedTable(old.ID)) // reports an invalid conversion
 		}
@@ -38,7 +39,7 @@ func (dx *executor) alterEmptyTable(ctx context.Context, a *plan.AlterTable) (do
 	}
 	change := withoutBuilds(a.Spec)
 	change.Empty = []int{0} // the oracle checks again after it has fenced the table
-	_, err = dx.alter(ctx, change)
+	_, err = dx.alter(ctx, change, dx.lockModeOf(a))
 	if e := pgerror.As(err); e != nil && e.Code == pgerror.NotNullViolation {
 		return true, routing.ErrReplan
 	}
@@ -62,7 +63,7 @@ func (dx *executor) completeEmptyReplacement(ctx context.Context, a *plan.AlterT
 		return false, err
 	}
 	if _, err = a.PlanRewrite(ctx, t, old); err == nil && t.BuildsInProgress() != nil {
-		_, err = dx.alter(ctx, withoutBuilds(descriptorChange(t, t)))
+		_, err = dx.alter(ctx, withoutBuilds(descriptorChange(t, t)), lockmode.AccessExclusive)
 	}
 	return true, err
 }

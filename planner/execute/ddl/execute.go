@@ -7,6 +7,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/lockmode"
 	"github.com/ssmr/ssmr/planner/execute/constraint"
 	"github.com/ssmr/ssmr/planner/execute/dml"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
@@ -35,11 +36,6 @@ func (svc *Service) executorOf(wr *dml.Writer) *executor {
 // step starts an internal step of the schema change. The caller must close it.
 func (dx *executor) step(ctx context.Context, spec stmt.Spec) *executor {
 	return dx.svc.executorOf(dx.svc.deps.DML.Open(ctx, spec))
-}
-
-// lockExclusive calls txn.Manager.LockTablesExclusive for the statement.
-func (dx *executor) lockExclusive(ctx context.Context, tables []*catalog.Table, definitions ...object.OID) (release func(), err error) {
-	return dx.svc.deps.Txns.LockTablesExclusive(ctx, dx.Tx, dx.Stats, dx.Settings.LockTimeout, tables, definitions...)
 }
 
 func (dx *executor) execute(ctx context.Context, root plan.Root) error {
@@ -106,7 +102,7 @@ func (dx *executor) createTable(ctx context.Context, c *plan.CreateTable) error 
 		dx.Settings.Notify(plan.ExistsNotice(c.Spec.Table.Name))
 		return nil
 	}
-	release, err := dx.lockWithParents(ctx, c.Spec.Table, nil)
+	release, err := dx.lockWithParents(ctx, c.Spec.Table, txn.TableLock{})
 	if err != nil {
 		return err
 	}
@@ -121,18 +117,18 @@ func (dx *executor) createTable(ctx context.Context, c *plan.CreateTable) error 
 	return dx.sendNotices(c.Notices)
 }
 
-// lockWithParents calls lockExclusive for t, which is nil for a new table. It also locks the parent tables of
+// lockWithParents takes the lock own, which is zero for a new table. It also locks the parent tables of
 // the new foreign keys in the requested descriptor, wanted, because their descriptors change too. It returns
 // ErrReplan if a parent table has changed since planning. It also does so if an enum label was renamed, because the
 // descriptor may contain the old label.
-func (dx *executor) lockWithParents(ctx context.Context, wanted, t *catalog.Table) (release func(), err error) {
+func (dx *executor) lockWithParents(ctx context.Context, wanted *catalog.Table, own txn.TableLock) (release func(), err error) {
 	var parents []*catalog.Table
 	for _, p := range dx.Plan.Tables {
 		if slices.ContainsFunc(wanted.ForeignKeys, func(k catalog.ForeignKey) bool { return k.OID == 0 && k.Parent == p.OID }) && p.OID != wanted.OID {
 			parents = append(parents, p)
 		}
 	}
-	if release, err = dx.lockExclusive(ctx, append(slices.Clone(parents), t)); err != nil || len(parents) == 0 && t == nil {
+	if release, err = dx.lock(ctx, append(inMode(lockmode.ShareRowExclusive, parents...), own)); err != nil || len(parents) == 0 && own.Table == nil {
 		return release, err
 	}
 	if err := dx.svc.deps.Txns.RefreshCatalog(ctx); err != nil {
@@ -158,9 +154,9 @@ func (dx *executor) tablesOf(refs []catalog.TableRef) []*catalog.Table {
 	return list
 }
 
-// alter replaces a table's descriptor.
-func (dx *executor) alter(ctx context.Context, change catalog.TableChange) (*catalog.Table, error) {
-	release, err := dx.lockWithParents(ctx, change.Table, dx.Catalog().Tables.Get(change.Base.ID))
+// alter replaces a table's descriptor, under a lock in the given mode.
+func (dx *executor) alter(ctx context.Context, change catalog.TableChange, mode lockmode.Mode) (*catalog.Table, error) {
+	release, err := dx.lockWithParents(ctx, change.Table, txn.TableLock{Table: dx.Catalog().Tables.Get(change.Base.ID), Mode: mode})
 	if err != nil {
 		return nil, err
 	}
@@ -171,13 +167,13 @@ func (dx *executor) alter(ctx context.Context, change catalog.TableChange) (*cat
 		callCtx, stop = interrupt.WithGracePeriod(ctx, answerGrace)
 		defer stop()
 	}
-	t, err := dx.schema().AlterTable(callCtx, change)
+	t, err := dx.schema().AlterTable(callCtx, dx.svc.underLock(change, mode))
 	return t, dx.finish(ctx, err)
 }
 
 func (dx *executor) alterAll(ctx context.Context, changes []catalog.TableChange) error {
 	for _, change := range changes {
-		if _, err := dx.alter(ctx, change); err != nil {
+		if _, err := dx.alter(ctx, change, lockmode.AccessExclusive); err != nil {
 			return err
 		}
 	}
@@ -269,7 +265,7 @@ func (dx *executor) changeDefinitions(ctx context.Context, c *plan.ChangeDefinit
 		return dx.sendNotices(c.Notices)
 	}
 	for _, change := range c.Altered {
-		t, err := dx.alter(ctx, change.TableChange)
+		t, err := dx.alter(ctx, change.TableChange, lockmode.AccessExclusive)
 		if err != nil {
 			return err
 		}

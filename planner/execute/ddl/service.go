@@ -67,7 +67,7 @@ func (svc *Service) Execute(ctx context.Context, wr *dml.Writer, start *catalog.
 	dx.startCatalog = start
 	err := dx.execute(ctx, root)
 	if err == nil && wr.Tx == nil {
-		svc.deps.Txns.AnnounceRedefinitions(ctx, start)
+		svc.deps.Txns.AnnounceSchemaChange(ctx, start)
 	}
 	return err
 }

@@ -96,7 +96,7 @@ func (tr *Tracker) refreshPlacement(ctx context.Context, own *catalog.Table, tri
 	} else if tr.Table.IndexEntries { // the descriptor of an index entry table never changes
 		t = tr.Table
 	}
-	if t == nil || t.Version != tr.Table.Version || t.Fenced || tries >= maxPlacementAttempts {
+	if t == nil || t.Allows(tr.Table.Version) == catalog.NoAccess || t.Blocks(catalog.ReadAccess) || tries >= maxPlacementAttempts {
 		return ErrReplan
 	}
 	tr.Catalog = snap

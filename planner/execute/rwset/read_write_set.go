@@ -102,14 +102,14 @@ func set[K comparable, V any](m *map[K]V, k K, v V) {
 }
 
 // UseTable records that the transaction reads or writes a table. It returns false if the transaction has already
-// used another version of the descriptor.
+// used a version of the descriptor that is not equivalent for writes.
 func (f *ReadWriteSet) UseTable(t *catalog.Table) bool {
 	old := f.tables[t.ID]
 	if old == nil {
 		set(&f.tables, t.ID, t)
 		return true
 	}
-	return old.Version == t.Version
+	return old == t || f.CanUseTable(t, catalog.WriteAccess)
 }
 
 // Table returns the descriptor that the transaction has used, or nil if it has not used the table.
@@ -118,11 +118,23 @@ func (f *ReadWriteSet) Table(id object.TableID) *catalog.Table { return f.tables
 // Tables returns the descriptors that the transaction has used, in no particular order.
 func (f *ReadWriteSet) Tables() iter.Seq[*catalog.Table] { return maps.Values(f.tables) }
 
-// CanUseTable reports whether t is consistent with the descriptor version that the transaction has used so far, if
-// any.
-func (f *ReadWriteSet) CanUseTable(t *catalog.Table) bool {
+// CanUseTable reports whether t is equivalent, for the given access, to the descriptor that the transaction has used so far,
+// if any.
+func (f *ReadWriteSet) CanUseTable(t *catalog.Table, access catalog.Access) bool {
 	old := f.tables[t.ID]
-	return old == nil || old.Version == t.Version
+	return old == nil || t.Allows(old.Version) >= access || old.Allows(t.Version) >= access
+}
+
+// UpgradeTable switches to a newer descriptor if the transaction has only read the table, and the reads remain valid.
+func (f *ReadWriteSet) UpgradeTable(t *catalog.Table) {
+	old := f.tables[t.ID]
+	if old != nil && t.Allows(old.Version) == catalog.ReadAccess &&
+		!slices.ContainsFunc(f.Written(), func(o *TrackedObject) bool { return o.ID.Table() == t.ID }) {
+		f.tables[t.ID] = t
+	}
+	if t.Placement.Replicated && f.tables[t.ID.Copies()] != nil {
+		f.UpgradeTable(t.CopyTable())
+	}
 }
 
 // AdoptDescriptors switches to newer descriptors for the tables that the transaction itself has altered. newest

@@ -41,7 +41,7 @@ func TestReadTwice(t *testing.T) {
 	if o := f.Object(id(1)); o.Partition != 2 {
 		t.Errorf("the recorded location is %v", o.Location)
 	}
-	if f.CanUseTable(&catalog.Table{ID: 7, Version: 4}) || f.UseTable(&catalog.Table{ID: 7, Version: 4}) || !f.UseTable(&catalog.Table{ID: 8, Version: 1}) {
+	if f.CanUseTable(&catalog.Table{ID: 7, Version: 4}, catalog.ReadAccess) || f.UseTable(&catalog.Table{ID: 7, Version: 4}) || !f.UseTable(&catalog.Table{ID: 8, Version: 1}) {
 		t.Error("wrong result for changed tables")
 	}
 }

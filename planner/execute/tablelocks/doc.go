@@ -1,10 +1,14 @@
-// Package tablelocks makes schema changes wait for the transactions that have used the affected tables.
+// Package tablelocks implements table locks with PostgreSQL's eight modes, across nodes.
 //
-// A transaction that has used a table keeps seeing the same definition. DDL on the table waits until that
-// transaction ends, just as ACCESS EXCLUSIVE waits for ACCESS SHARE in PostgreSQL. Each node records in memory
-// which tables its own transactions use, so using a table costs no message. The DDL transaction instead sends a
-// Claim to all nodes. If a node does not respond or has lost its records, the affected transactions fail later with
+// Each node records in memory the locks that its own transactions hold. The weak modes, which queries and DML take, do
+// not conflict with each other, so Locks.Use grants them without a message. Locks.Acquire grants any other mode. It
+// records the lock, and then sends a Claim to all nodes. Each node answers with its conflicting holders, and blocks new
+// ones. Of two conflicting requests, at least one therefore finds the other. A Retained keeps the nodes informed until
+// the transaction ends.
+//
+// A node that does not respond is ignored, and a claim expires unless it is renewed. Correctness therefore rests on the
+// partitions, which check range locks and descriptor versions. The affected transactions wait there, or fail with
 // SQLSTATE 40001.
 //
-// Sequences are locked like tables (see SequenceID and Retained).
+// Sequences are locked like tables (see SequenceID).
 package tablelocks

@@ -5,264 +5,319 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/coordination/rowlocks"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/observe/waits"
-	"github.com/ssmr/ssmr/planner/execute/interrupt"
+	"github.com/ssmr/ssmr/internal/sql/lockmode"
 	"github.com/ssmr/ssmr/planner/status"
 )
 
-// Claim notifies a node that a transaction wants an exclusive lock on tables in order to change them.
-type Claim struct {
-	By     object.TransactionID `json:"by"`
-	Tables []object.TableID     `json:"tables"`
-	// Shuts, if true, keeps transactions from starting to use the tables. Until Held is set, a transaction that
-	// already uses one of the tables may still start using the others. The blocked transactions wait until the claim
-	// is resent with Shuts unset, or expires because it was not renewed within claimLease.
-	Shuts bool `json:"shuts"`
-	// Held means that the transaction holds the exclusive lock and no longer yields to other transactions.
-	Held bool `json:"held,omitempty"`
-}
-
-// A claim expires claimLease after it was last received. Its owner resends it every claimRenewInterval.
-const (
-	claimLease         = 4 * time.Second
-	claimRenewInterval = time.Second
-)
-
-// Locks records the tables that this node's transactions use and the claims received from all nodes. The zero value
-// is ready to use.
+// Locks records the locks of this node's transactions and the claims received from all nodes. The zero value is ready to
+// use.
 type Locks struct {
 	claimed atomic.Bool // claims is not empty
 
-	mu     sync.Mutex // guards the fields below
-	users  map[object.TransactionID]map[object.TableID]struct{}
-	claims map[object.TransactionID]*receivedClaim
+	mu      sync.Mutex // guards the fields below
+	holders map[object.TransactionID]lockSet
+	claims  map[object.TransactionID]*receivedClaim
+	waiting map[*Request]uint32 // with the process ID of each session
+}
+
+// lockSet maps locks to the Request.Epoch in which they were taken.
+type lockSet map[Lock]int
+
+func (s lockSet) has(l Lock) bool { _, ok := s[l]; return ok }
+
+func (s lockSet) conflicts(l Lock) bool {
+	for mode := range lockmode.Count {
+		if mode.Conflicts(l.Mode) && s.has(Lock{l.Table, mode}) {
+			return true
+		}
+	}
+	return false
+}
+
+func (s lockSet) conflictsWithAny(other lockSet) bool {
+	for l := range other {
+		if s.conflicts(l) {
+			return true
+		}
+	}
+	return false
 }
 
 type receivedClaim struct {
 	Claim
+	set        lockSet
 	until      time.Time
 	superseded chan struct{} // closed when the claim is replaced or removed
 }
 
-// AwaitFunc is called periodically with the transaction that the caller is waiting for. If it returns an error, the
-// wait ends with that error.
-type AwaitFunc func(context.Context, object.TransactionID) error
-
-// Use records that a transaction uses tables. If another transaction has claimed one of the tables, Use waits,
-// unless the claimant is itself waiting for this transaction. If by is zero, Use only waits.
-func (u *Locks) Use(ctx context.Context, by object.TransactionID, tables []*catalog.Table, await AwaitFunc) error {
-	claim := u.tryUse(by, tables)
-	if claim == nil {
-		return nil
-	}
-	defer waits.Begin(ctx, waits.TableLock).End()
-	for ; claim != nil; claim = u.tryUse(by, tables) {
-		if claim.Held {
-			if err := await(ctx, claim.owner()); err != nil {
-				return cmp.Or(context.Cause(ctx), err)
-			}
-		}
-		expired := time.NewTimer(time.Until(claim.until))
-		select {
-		case <-claim.superseded:
-		case <-expired.C:
-		case <-ctx.Done():
-			expired.Stop()
-			return context.Cause(ctx)
-		}
-		expired.Stop()
-	}
-	return nil
+// Waiter is the transaction that makes a request.
+type Waiter interface {
+	// Await is called periodically with the transaction that blocks the request. An error ends the wait.
+	Await(ctx context.Context, holder object.TransactionID) error
+	// HoldsAdvisoryLocks reports whether the transaction's session may hold an advisory lock.
+	HoldsAdvisoryLocks() bool
 }
 
-// HasClaims reports whether Use might wait. It takes no lock.
+// Request asks for locks, which are granted together.
+type Request struct {
+	// By is zero for a statement outside a transaction. Such a statement waits, but its locks are not recorded.
+	By     object.TransactionID
+	Waiter Waiter
+	Locks  []Lock
+	// Epoch orders the transaction's locks for RollBack.
+	Epoch int
+	// NoWait makes the request fail with ErrNotAvailable instead of waiting.
+	NoWait bool
+	// Queues lets Acquire use Claim.Since, so that requests are granted in order of arrival. It also makes a statement
+	// outside a transaction queue behind a schema change.
+	Queues bool
+	// Explicit is the same as in Claim.
+	Explicit bool
+
+	since int64 // as in Claim; 0 until the request waits
+}
+
+// ErrNotAvailable is the result of a request with NoWait that conflicts with another transaction.
+var ErrNotAvailable = errors.New("table lock is not available")
+
+// HasClaims reports whether a request might wait. It takes no lock.
 func (u *Locks) HasClaims() bool { return u.claimed.Load() }
 
-// tryUse records the use of tables and returns nil, or returns the claim that blocks it.
-func (u *Locks) tryUse(by object.TransactionID, tables []*catalog.Table) *receivedClaim {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	used := u.users[by]
-	uses := func(t object.TableID) bool { _, ok := used[t]; return ok }
-	for _, c := range u.claims {
-		if c.owner() == by || !c.Shuts || !time.Now().Before(c.until) || !c.Held && slices.ContainsFunc(c.Tables, uses) {
-			continue
+// Use takes locks in weak modes. It waits while a claim blocks them.
+func (u *Locks) Use(ctx context.Context, r Request) error {
+	if u.tryUse(&r) == nil {
+		return nil
+	}
+	return u.wait(ctx, r, u.tryUse)
+}
+
+// AwaitHolders waits while another transaction holds a claim that conflicts with the request. It takes no locks.
+func (u *Locks) AwaitHolders(ctx context.Context, r Request) error {
+	return u.wait(ctx, r, func(r *Request) *receivedClaim {
+		if c := u.findBlocker(r); c != nil && c.Held {
+			return c
 		}
-		for _, t := range tables {
-			if (c.isRetained() || !uses(t.ID)) && slices.Contains(c.Tables, t.ID) {
-				return c
+		return nil
+	})
+}
+
+// deadlockCheckDelay is how long a request waits before its first call of Waiter.Await.
+const deadlockCheckDelay = 100 * time.Millisecond
+
+// wait calls try until it returns no claim.
+func (u *Locks) wait(ctx context.Context, r Request, try func(*Request) *receivedClaim) error {
+	defer u.enqueue(ctx, &r)()
+	defer waits.Begin(ctx, waits.TableLock).End()
+	check := time.Now().Add(deadlockCheckDelay)
+	for claim := try(&r); claim != nil; claim = try(&r) {
+		if r.NoWait {
+			return ErrNotAvailable
+		}
+		if !time.Now().Before(check) {
+			if check = time.Now().Add(claimRenewInterval); claim.Held {
+				if err := r.Waiter.Await(ctx, claim.owner()); err != nil {
+					return cmp.Or(context.Cause(ctx), err)
+				}
 			}
 		}
-	}
-	if !by.IsZero() {
-		u.note(by, tables)
+		if err := claim.awaitChange(ctx, time.Until(check)); err != nil {
+			return err
+		}
 	}
 	return nil
 }
 
-// UseNoWait is like Use but never waits. It is for a transaction that has locked all rows of the tables. Any
-// transaction that has claimed the tables must wait for those row locks, so waiting for its claim would deadlock.
-func (u *Locks) UseNoWait(by object.TransactionID, tables []*catalog.Table) {
+// awaitChange waits until the claim is superseded or expires, but no longer than limit.
+func (c *receivedClaim) awaitChange(ctx context.Context, limit time.Duration) error {
+	timer := time.NewTimer(min(limit, time.Until(c.until)))
+	defer timer.Stop()
+	select {
+	case <-c.superseded:
+	case <-timer.C:
+	case <-ctx.Done():
+	}
+	return context.Cause(ctx)
+}
+
+// enqueue lists a request as waiting.
+func (u *Locks) enqueue(ctx context.Context, r *Request) (dequeue func()) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	u.note(by, tables)
+	if u.waiting == nil {
+		u.waiting = make(map[*Request]uint32)
+	}
+	r.since, u.waiting[r] = time.Now().UnixNano(), waits.Session(ctx)
+	return func() {
+		u.mu.Lock()
+		defer u.mu.Unlock()
+		delete(u.waiting, r)
+	}
 }
 
-func (u *Locks) note(by object.TransactionID, tables []*catalog.Table) {
-	used := u.users[by]
-	if used == nil {
-		used = make(map[object.TableID]struct{}, len(tables))
-		if u.users == nil {
-			u.users = make(map[object.TransactionID]map[object.TableID]struct{})
+// tryUse records the locks and returns nil, or returns the claim that blocks them.
+func (u *Locks) tryUse(r *Request) *receivedClaim {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	claim := u.blocker(r)
+	if claim == nil && !r.By.IsZero() {
+		u.record(r)
+	}
+	return claim
+}
+
+func (u *Locks) findBlocker(r *Request) *receivedClaim {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return u.blocker(r)
+}
+
+// blocker returns a claim that r must wait for, or nil. It prefers a claim that is held.
+func (u *Locks) blocker(r *Request) (queued *receivedClaim) {
+	for _, c := range u.claims {
+		held := u.holders[r.By]
+		switch {
+		case !time.Now().Before(c.until):
+			u.dropClaim(c)
+		case c.owner() == r.By:
+		case !slices.ContainsFunc(r.Locks, func(l Lock) bool { return (c.isRetained() || !held.has(l)) && c.set.conflicts(l) }):
+		case c.Held:
+			return c
+		case r.queuesBehind(c, held):
+			queued = c
 		}
-		u.users[by] = used
 	}
-	for _, t := range tables {
-		used[t.ID] = struct{}{}
+	return queued
+}
+
+// queuesBehind reports whether r waits for a conflicting claim that is itself waiting. held has the locks of r's transaction.
+func (r *Request) queuesBehind(c *receivedClaim, held lockSet) bool {
+	switch {
+	case r.since != 0 && r.since <= c.Since, c.set.conflictsWithAny(held):
+		return false
+	case c.Explicit && len(held) == 0 && !r.Waiter.HoldsAdvisoryLocks(): // r cannot be part of a deadlock
+		return true
+	}
+	return c.Shuts && (r.Queues || !r.By.IsZero())
+}
+
+func (u *Locks) record(r *Request) {
+	held := u.holders[r.By]
+	if held == nil {
+		held = make(lockSet, len(r.Locks))
+		if u.holders == nil {
+			u.holders = make(map[object.TransactionID]lockSet)
+		}
+		u.holders[r.By] = held
+	}
+	for _, l := range r.Locks {
+		if !held.has(l) {
+			held[l] = r.Epoch
+		}
 	}
 }
 
-// Release forgets the tables that a transaction has used. Call it when the transaction ends.
+// Holds reports whether a transaction holds a lock in exactly that mode.
+func (u *Locks) Holds(by object.TransactionID, l Lock) bool {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return u.holders[by].has(l)
+}
+
+// Release forgets the locks of a transaction. Call it when the transaction ends.
 func (u *Locks) Release(by object.TransactionID) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	delete(u.users, by)
+	delete(u.holders, by)
 }
 
-// Claim records or renews a claim and returns the other transactions on this node that use its tables. A claim
-// without tables cancels the transaction's previous claim.
-func (u *Locks) Claim(c Claim) (users []object.TransactionID) {
+// RollBack releases the locks that a transaction has taken in the given epoch or later. If keep returns true for such a
+// lock, the transaction holds the table in the returned mode instead.
+func (u *Locks) RollBack(by object.TransactionID, epoch int, keep func(Lock) (lockmode.Mode, bool)) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	defer func() { u.claimed.Store(len(u.claims) > 0) }()
-	now := time.Now()
-	for by, old := range u.claims {
-		if by == c.By || now.After(old.until) {
-			close(old.superseded)
-			delete(u.claims, by)
+	kept := Request{By: by, Epoch: epoch}
+	for l, taken := range u.holders[by] {
+		if taken < epoch {
+			continue
+		}
+		delete(u.holders[by], l)
+		if mode, ok := keep(l); ok {
+			kept.Locks = append(kept.Locks, Lock{l.Table, mode})
 		}
 	}
-	if len(c.Tables) == 0 {
+	if len(kept.Locks) > 0 {
+		u.record(&kept)
+	}
+}
+
+// Claim records or renews a claim and returns the other transactions on this node that hold conflicting locks. A claim
+// without tables cancels the transaction's previous claim.
+func (u *Locks) Claim(c Claim) (holders []object.TransactionID) {
+	set := c.locks()
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	now := time.Now()
+	if len(set) > 0 {
+		if old := u.claims[c.By]; old != nil {
+			close(old.superseded)
+		} else if u.claims == nil {
+			u.claims = make(map[object.TransactionID]*receivedClaim)
+		}
+		u.claims[c.By] = &receivedClaim{Claim: c, set: set, until: now.Add(claimLease), superseded: make(chan struct{})}
+		u.claimed.Store(true)
+	}
+	for by, old := range u.claims {
+		if by == c.By && len(set) == 0 || now.After(old.until) {
+			u.dropClaim(old)
+		}
+	}
+	if c.Held || len(set) == 0 {
 		return nil
 	}
-	if u.claims == nil {
-		u.claims = make(map[object.TransactionID]*receivedClaim)
-	}
-	u.claims[c.By] = &receivedClaim{Claim: c, until: now.Add(claimLease), superseded: make(chan struct{})}
-	for by, used := range u.users {
-		if by != c.By && slices.ContainsFunc(c.Tables, func(t object.TableID) bool { _, uses := used[t]; return uses }) {
-			users = append(users, by)
+	for by, held := range u.holders {
+		if by != c.By && held.conflictsWithAny(set) {
+			holders = append(holders, by)
 		}
 	}
-	return users
+	return holders
 }
 
-// List returns the claims made by transactions of the given node, and the shared locks that this node's
-// transactions hold on claimed tables.
-func (u *Locks) List(node object.NodeID) (list []status.Lock) {
+func (u *Locks) dropClaim(c *receivedClaim) {
+	close(c.superseded)
+	delete(u.claims, c.By)
+	u.claimed.Store(len(u.claims) > 0)
+}
+
+// List returns the locks that this node's transactions hold or wait for.
+func (u *Locks) List() (list []status.Lock) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	claimed := make(map[object.TableID]bool)
-	for by, c := range u.claims {
-		for _, t := range c.Tables {
-			claimed[t] = true
-			if by.Node == node {
-				list = append(list, status.Lock{Table: t, Mode: status.AccessExclusive, Transaction: c.owner()})
+	add := func(l Lock, entry status.Lock) {
+		entry.Table, entry.Mode = l.Table, strings.ToUpper(l.Mode.String())
+		list = append(list, entry)
+	}
+	awaited := make(map[object.TransactionID][]Lock)
+	for r, session := range u.waiting {
+		for _, l := range r.Locks {
+			if !l.Mode.IsWeak() || !u.holders[r.By].has(l) { // Acquire records its locks before they are granted
+				add(l, status.Lock{Transaction: r.By, Session: session})
+				awaited[r.By] = append(awaited[r.By], l)
 			}
 		}
 	}
-	for by, used := range u.users {
-		for t := range used {
-			if claimed[t] {
-				list = append(list, status.Lock{Table: t, Mode: status.AccessShare, Transaction: by, Granted: true})
+	for by, held := range u.holders {
+		for l := range held {
+			if !slices.Contains(awaited[by], l) {
+				add(l, status.Lock{Transaction: by, Granted: true})
 			}
 		}
 	}
 	return list
-}
-
-// maxRetryPause is the longest time that Exclusive waits between two attempts.
-const maxRetryPause = 100 * time.Millisecond
-
-// errYield interrupts the lock callback of Exclusive so that other transactions can proceed.
-var errYield = errors.New("yielding to other transactions")
-
-// Exclusive acquires an exclusive lock on tables. It waits until no other transaction uses them, and then calls the
-// lock callback to lock their rows. Transactions that arrive later are blocked until release is called. While
-// Exclusive is still waiting, it periodically lets those transactions pass, because an earlier user of the tables
-// may be waiting for one of them.
-//
-// The announce callback must send a claim to all nodes and return the transactions that use its tables. The lock
-// callback must return the context's cause if its context is done.
-func Exclusive(ctx context.Context, by object.TransactionID, tables []object.TableID, announce func(context.Context, Claim) []object.TransactionID, await AwaitFunc, lock func(context.Context) error) (release func(), err error) {
-	defer waits.Begin(ctx, waits.TableLock).End()
-	claim, period := Claim{By: by, Tables: tables}, rowlocks.InitialYieldPeriod
-	over := func() { announce(context.WithoutCancel(ctx), Claim{By: by}) }
-	var schedule rowlocks.YieldSchedule
-	for n, pause := 1, time.Millisecond; ; n, pause = n+1, min(2*pause, maxRetryPause) {
-		claim.Shuts = !schedule.ShouldYield()
-		users := announce(ctx, claim)
-		if len(users) == 0 && !claim.Shuts {
-			claim.Shuts = true
-			users = announce(ctx, claim)
-		}
-		if len(users) == 0 && ctx.Err() == nil {
-			stop := keepRenewing(ctx, claim, announce)
-			locking, end := context.WithTimeoutCause(ctx, period, errYield)
-			err = lock(locking)
-			end()
-			stop()
-			if err == nil {
-				break
-			}
-			if errors.Is(err, errYield) {
-				over()
-				err, period, pause = nil, min(2*period, rowlocks.MaxYieldPeriod), maxRetryPause
-			}
-		} else if n%8 == 0 && len(users) > 0 { // after 0.1 s, then about once a second
-			err = await(ctx, users[n/8%len(users)])
-		}
-		if err == nil {
-			if err = interrupt.Sleep(ctx, pause); err == nil {
-				continue
-			}
-		}
-		over()
-		return nil, err
-	}
-	claim.Held = true
-	stop := keepRenewing(ctx, claim, announce)
-	return func() {
-		stop()
-		over()
-	}, nil
-}
-
-// keepRenewing resends a claim periodically until stop is called.
-func keepRenewing(ctx context.Context, claim Claim, announce func(context.Context, Claim) []object.TransactionID) (stop func()) {
-	again, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	var renewing sync.WaitGroup
-	renewing.Go(func() {
-		ticker := time.NewTicker(claimRenewInterval)
-		defer ticker.Stop()
-		for {
-			select {
-			case <-ticker.C:
-				announce(again, claim)
-			case <-again.Done():
-				return
-			}
-		}
-	})
-	return func() {
-		cancel()
-		renewing.Wait()
-	}
 }

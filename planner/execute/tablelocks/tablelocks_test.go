@@ -3,11 +3,24 @@ package tablelocks
 import (
 	"context"
 	"errors"
+	"sync"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
-	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/lockmode"
 )
+
+type patientWaiter struct{}
+
+func (patientWaiter) Await(context.Context, object.TransactionID) error { return nil }
+func (patientWaiter) HoldsAdvisoryLocks() bool                          { return false }
+
+func request(sequence uint64, table object.TableID, mode lockmode.Mode) *Request {
+	return &Request{By: object.TransactionID{Node: "n", Sequence: sequence}, Waiter: patientWaiter{}, Locks: []Lock{{table, mode}}, Queues: true}
+}
 
 // TestWaitForTableUsersIsCancelable checks that DDL stops waiting if it is canceled while polling for a table's users, in
 // any polling round.
@@ -25,8 +38,7 @@ func TestWaitForTableUsersIsCancelable(t *testing.T) {
 			}
 			return []object.TransactionID{{Node: "other", Sequence: 1}}
 		}
-		await := func(context.Context, object.TransactionID) error { return nil }
-		if _, err := Exclusive(ctx, object.TransactionID{Node: "this", Sequence: 2}, []object.TableID{7}, announce, await, nil); !errors.Is(err, context.Canceled) {
+		if _, err := new(Locks).Acquire(ctx, *request(2, 7, lockmode.AccessExclusive), announce, nil); !errors.Is(err, context.Canceled) {
 			t.Errorf("polled %d times: %v", last, err)
 		}
 	}
@@ -37,14 +49,67 @@ func TestWaitForTableUsersIsCancelable(t *testing.T) {
 // forever, while all of them wait for it.
 func TestExistingUserBypassesClaim(t *testing.T) {
 	var u Locks
-	user, later := object.TransactionID{Node: "n", Sequence: 1}, object.TransactionID{Node: "n", Sequence: 2}
-	first, second := []*catalog.Table{{ID: 7}}, []*catalog.Table{{ID: 8}}
-	u.UseNoWait(user, first)
+	u.tryUse(request(1, 7, lockmode.AccessShare))
 	u.Claim(Claim{By: object.TransactionID{Node: "n", Sequence: 3}, Tables: []object.TableID{7, 8}, Shuts: true})
-	if u.tryUse(user, second) != nil {
+	if u.tryUse(request(1, 8, lockmode.AccessShare)) != nil {
 		t.Error("a transaction waits for the claim that waits for it")
 	}
-	if u.tryUse(later, second) == nil {
+	if u.tryUse(request(2, 8, lockmode.AccessShare)) == nil {
 		t.Error("a later transaction bypassed the claim")
 	}
+}
+
+func TestExplicitClaimYieldsOnlyToLockHolders(t *testing.T) {
+	var u Locks
+	u.tryUse(request(1, 8, lockmode.AccessShare))
+	u.Claim(Claim{By: object.TransactionID{Node: "n", Sequence: 3}, Tables: []object.TableID{7}, Explicit: true})
+	if u.tryUse(request(1, 7, lockmode.AccessShare)) != nil {
+		t.Error("a transaction that may be part of a deadlock stays in the queue")
+	}
+	if u.tryUse(request(2, 7, lockmode.AccessShare)) == nil {
+		t.Error("a transaction without locks passed the queue")
+	}
+}
+
+// TestConflictingLocksAreNeverHeldTogether races requests in all modes on three nodes whose messages are delayed.
+func TestConflictingLocksAreNeverHeldTogether(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var nodes [3]Locks
+		announce := func(_ context.Context, c Claim) (holders []object.TransactionID) {
+			for i := range uint64(len(nodes)) {
+				time.Sleep(time.Duration(c.By.Sequence%5) * 100 * time.Microsecond)
+				holders = append(holders, nodes[(i+c.By.Sequence/7)%3].Claim(c)...)
+			}
+			return holders
+		}
+		var held [lockmode.Count]atomic.Int32
+		var running sync.WaitGroup
+		for n := range uint64(96) {
+			running.Go(func() {
+				time.Sleep(time.Duration(n/12) * 20 * time.Millisecond)
+				u, mode := &nodes[n%3], lockmode.Mode(n)%lockmode.Count
+				r, withdraw, err := request(n+1, 7, mode), func() {}, error(nil)
+				if mode.IsWeak() {
+					err = u.Use(t.Context(), *r)
+				} else {
+					withdraw, err = u.Acquire(t.Context(), *r, announce, func(context.Context) error { return nil })
+				}
+				if err != nil {
+					t.Error(err)
+					return
+				}
+				for other := range lockmode.Count {
+					if mode.Conflicts(other) && held[other].Load() > 0 {
+						t.Errorf("%s was granted while %s was held", mode, other)
+					}
+				}
+				held[mode].Add(1)
+				time.Sleep(3 * time.Millisecond)
+				held[mode].Add(-1)
+				u.Release(r.By)
+				withdraw()
+			})
+		}
+		running.Wait()
+	})
 }

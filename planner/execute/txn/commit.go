@@ -30,7 +30,8 @@ func (t *Transaction) Commit(ctx context.Context) error {
 	case t.ChangesSchema():
 		before := t.mgr.deps.Catalog.Catalog()
 		if err = t.commitWithLockTimeout(ctx, t.Schema.commit); err == nil {
-			t.mgr.AnnounceRedefinitions(ctx, before)
+			t.Unlock() // withdrawing a claim also announces the change
+			t.mgr.AnnounceSchemaChange(ctx, before)
 		}
 	case t.readWriteSet.Writes() > 0 || !t.BulkLoads.none():
 		err = t.commitWithLockTimeout(ctx, t.commit)

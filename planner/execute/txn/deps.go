@@ -99,6 +99,9 @@ type CatalogTxn interface {
 	// Own returns the latest descriptor of a table that the transaction holds exclusively, or nil for any other
 	// table. The table may no longer be in Catalog.
 	Own(id object.TableID) *catalog.Table
+	// TakeFences returns the descriptors that all partitions must receive after a change. They revoke access that the
+	// transaction's earlier changes have left to other transactions.
+	TakeFences() []*catalog.Table
 	// Changed reports whether there are uncommitted changes.
 	Changed() bool
 	// Bytes returns the approximate memory size of the changes.

@@ -27,6 +27,7 @@ type Manager struct {
 	deps       Dependencies
 	router     *routing.Router
 	tableLocks tablelocks.Locks
+	announced  atomic.Uint64 // a catalog version that all reachable nodes have
 
 	locksLost        atomic.Int64 // transactions that failed because they lost their locks
 	triggerCalls     atomic.Int64 // calls of trigger functions

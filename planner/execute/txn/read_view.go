@@ -75,7 +75,7 @@ func (rv *ReadView) NoteRead(table *catalog.Table, it *routing.Item, revision ob
 	if it.OwnWrite {
 		return nil
 	}
-	if !t.readWriteSet.UseTable(table) {
+	if !t.trackRead(table) {
 		return t.fail(ErrTableChanged(table.Name))
 	}
 	if t.opts.ReadCommitted {
@@ -88,7 +88,7 @@ func (rv *ReadView) NoteRead(table *catalog.Table, it *routing.Item, revision ob
 
 // NoteRange adds key ranges to the read set. It returns false if they were read before and have changed.
 func (rv *ReadView) NoteRange(table *catalog.Table, r *rwset.TrackedRange, whole bool) bool {
-	return rv.tx.opts.ReadCommitted || rv.tx.readWriteSet.UseTable(table) && rv.tx.readWriteSet.AddRange(r, whole)
+	return rv.tx.opts.ReadCommitted || rv.tx.trackRead(table) && rv.tx.readWriteSet.AddRange(r, whole)
 }
 
 // FinishRead validates, after a read, that all reads of the transaction are from one consistent state. parts lists

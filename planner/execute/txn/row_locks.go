@@ -34,7 +34,7 @@ type RowLocks struct {
 	timeout time.Duration        // lock_timeout of the latest statement
 	owner   object.TransactionID // zero until the transaction first needs an id
 	objects map[object.ID]heldLock
-	countIn map[object.PartitionID]int // number of objects that are locked in each partition
+	countIn map[object.PartitionID]int // number of objects and tables that are locked in each partition
 	order   []object.ID                // locked objects, in order of first acquisition
 	// alsoIn holds the other partitions in which an object was locked before. They stay in countIn, because only their
 	// grants can show that the lock was never interrupted.
@@ -61,8 +61,6 @@ type RowLocks struct {
 	// unlocking is closed when a background unlock, left behind by a canceled statement, has finished. It is nil if
 	// there is none.
 	unlocking chan struct{}
-
-	sequences sequenceLocks
 }
 
 type heldLock struct {
@@ -70,35 +68,31 @@ type heldLock struct {
 	in   object.PartitionID
 }
 
-// unlockAll releases all locks. It waits for other nodes only if the transaction has changed a sequence.
+// unlockAll releases all locks. It waits for other nodes only if the transaction has sent them a claim.
 func (l *RowLocks) unlockAll() {
 	if !l.owner.IsZero() {
 		l.tx.mgr.deps.Partitions.Unlock(l.owner)
-		l.unlockSequences(0)
-		l.tx.mgr.tableLocks.Release(l.owner)
+		l.tx.Tables.unlockAll()
 		*l = RowLocks{tx: l.tx, timeout: l.timeout, savepoints: make([]int, len(l.savepoints)),
-			clientRelies: l.clientRelies, foreignKeyRelies: l.foreignKeyRelies, lost: true,
-			sequences: sequenceLocks{marks: make([]int, len(l.savepoints))}}
+			clientRelies: l.clientRelies, foreignKeyRelies: l.foreignKeyRelies, lost: true}
 	}
 }
 
 // savepoint records the number of locks for a new savepoint.
 func (l *RowLocks) savepoint() {
 	l.savepoints = append(l.savepoints, len(l.order))
-	l.sequences.marks = append(l.sequences.marks, len(l.sequences.exclusive.IDs()))
 }
 
 // release is called after RELEASE SAVEPOINT, with the number of savepoints that remain. It forgets the later
 // savepoints and releases no locks.
 func (l *RowLocks) release(savepoints int) {
-	l.savepoints, l.sequences.marks = l.savepoints[:savepoints], l.sequences.marks[:savepoints]
+	l.savepoints = l.savepoints[:savepoints]
 }
 
 // rollbackTo releases the locks that were acquired after the given savepoint.
 func (l *RowLocks) rollbackTo(savepoints int) {
 	l.release(savepoints)
 	l.keptForRestart = 0
-	l.unlockSequences(l.sequences.marks[savepoints-1])
 	_ = l.UnlockExcept(context.Background(), l.savepoints[savepoints-1], func(object.ID) bool { return false })
 }
 
@@ -335,19 +329,23 @@ func (l *RowLocks) confirm(ctx context.Context) error {
 	return l.verify(ctx)
 }
 
-// verify fails the transaction if it has lost locks. Otherwise it completes l.grants (see rowlocks.Verify).
+// verify fails the transaction if it has lost locks.
 func (l *RowLocks) verify(ctx context.Context) error {
-	held, err := rowlocks.Verify(l.grants, func(p object.PartitionID) (*command.LockResponse, error) {
+	if held, err := l.stillHeld(ctx); err != nil || held {
+		return err
+	}
+	l.lost = true
+	return l.tx.FailWithLostLocks()
+}
+
+// stillHeld asks the leaders whether the transaction has all its locks. If so, it completes l.grants (see rowlocks.Verify).
+func (l *RowLocks) stillHeld(ctx context.Context) (bool, error) {
+	return rowlocks.Verify(l.grants, func(p object.PartitionID) (*command.LockResponse, error) {
 		if err := l.tx.mgr.router.AwaitLayout(ctx, p); err != nil {
 			return nil, err
 		}
 		return l.lockIn(ctx, p, l.Request(command.ForKeyShare, command.LockWaits))
 	})
-	if err != nil || held {
-		return err
-	}
-	l.lost = true
-	return l.tx.FailWithLostLocks()
 }
 
 // has reports whether an object is locked in the given mode or a stronger one.

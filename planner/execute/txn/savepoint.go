@@ -18,6 +18,7 @@ func (t *Transaction) Savepoint(name string) error {
 func (t *Transaction) mark(name string) {
 	t.readWriteSet.Savepoint(name)
 	t.Locks.savepoint()
+	t.Tables.savepoint()
 	t.Deferred.savepoint()
 	t.Triggers.deferred.Savepoint()
 	t.Schema.savepoint()
@@ -51,6 +52,7 @@ func (t *Transaction) RollbackTo(name string) error {
 	t.Deferred.rollbackTo(savepoints)
 	t.Triggers.deferred.RollbackTo(savepoints)
 	t.Schema.rollbackTo(savepoints)
+	t.Tables.rollbackTo(savepoints)
 	t.events.RollbackTo(savepoints)
 	t.keys.rollbackTo(savepoints)
 	return nil
@@ -64,6 +66,7 @@ func (t *Transaction) ReleaseSavepoint(name string) error {
 	}
 	savepoints := t.readWriteSet.Savepoints()
 	t.Locks.release(savepoints)
+	t.Tables.release(savepoints)
 	t.BulkLoads.release(savepoints)
 	t.Deferred.release(savepoints)
 	t.Triggers.deferred.Release(savepoints)

@@ -25,17 +25,19 @@ type SchemaChanges struct {
 	// installed holds, for each table that catalogTxn has changed, the descriptor version that all partitions have
 	// received.
 	installed map[object.TableID]object.SchemaVersion
+	pinned    pinnedDescriptors
 }
 
-// Catalog returns the node's latest catalog, overlaid with the transaction's uncommitted changes.
+// Catalog returns the node's latest catalog, overlaid with the transaction's uncommitted changes or with its
+// pinnedDescriptors.
 func (t *Transaction) Catalog() *catalog.Snapshot {
 	if t.Schema.catalogTxn == nil {
-		return t.mgr.deps.Catalog.Catalog()
+		return t.Schema.pinned.catalog(t.Reads.snapshot, t.mgr.deps.Catalog.Catalog())
 	}
 	return t.Schema.catalogTxn.Catalog()
 }
 
-// Await must be called repeatedly while a statement waits for a table that holder has locked exclusively. It
+// Await must be called repeatedly while a statement waits for a table that holder has locked. It
 // returns 40P01 if holder is in turn waiting for t.
 func (t *Transaction) Await(ctx context.Context, holder object.TransactionID) error {
 	if t == nil || t.Locks.owner.IsZero() || holder.IsZero() || t.mgr.deps.Await == nil {
@@ -44,7 +46,7 @@ func (t *Transaction) Await(ctx context.Context, holder object.TransactionID) er
 	return t.mgr.deps.Await(ctx, t.Locks.owner, holder)
 }
 
-// OwnedTable returns the latest descriptor of a table that the transaction holds exclusively, or nil for any other
+// OwnedTable returns the latest descriptor of a table that the transaction has created or changed, or nil for any other
 // table. t may be nil.
 func (t *Transaction) OwnedTable(id object.TableID) *catalog.Table {
 	if t == nil || t.Schema.catalogTxn == nil {
@@ -66,24 +68,7 @@ func (ts *SchemaChanges) InstallDescriptors(ctx context.Context, tables []*catal
 		if t.OwnedTable(table.ID) == nil || ts.installed[table.ID] == table.Version {
 			continue
 		}
-		snap := t.mgr.deps.Catalog.Catalog()
-		errs := make([]error, len(snap.Partitions))
-		var wait sync.WaitGroup
-		slots := make(chan struct{}, t.mgr.cfg.Parallelism)
-		for i := range snap.Partitions {
-			slots <- struct{}{}
-			wait.Go(func() {
-				defer func() { <-slots }()
-				defer t.mgr.router.RecoverPanic(&errs[i])
-				for _, one := range append(table.EntryTables(snap.Tables.Get(table.ID)), table) {
-					if errs[i] = t.mgr.router.InstallDescriptor(ctx, snap.Partitions[i].ID, one); errs[i] != nil {
-						return
-					}
-				}
-			})
-		}
-		wait.Wait()
-		if err := cmp.Or(errs...); err != nil {
+		if err := ts.install(ctx, table); err != nil {
 			return err
 		}
 		if ts.installed == nil {
@@ -92,6 +77,29 @@ func (ts *SchemaChanges) InstallDescriptors(ctx context.Context, tables []*catal
 		ts.installed[table.ID] = table.Version
 	}
 	return nil
+}
+
+// install sends a descriptor to all partitions, with the entry tables of its new indexes.
+func (ts *SchemaChanges) install(ctx context.Context, table *catalog.Table) error {
+	t := ts.tx
+	snap := t.mgr.deps.Catalog.Catalog()
+	errs := make([]error, len(snap.Partitions))
+	var wait sync.WaitGroup
+	slots := make(chan struct{}, t.mgr.cfg.Parallelism)
+	for i := range snap.Partitions {
+		slots <- struct{}{}
+		wait.Go(func() {
+			defer func() { <-slots }()
+			defer t.mgr.router.RecoverPanic(&errs[i])
+			for _, one := range append(table.EntryTables(snap.Tables.Get(table.ID)), table) {
+				if errs[i] = t.mgr.router.InstallDescriptor(ctx, snap.Partitions[i].ID, one); errs[i] != nil {
+					return
+				}
+			}
+		})
+	}
+	wait.Wait()
+	return cmp.Or(errs...)
 }
 
 // savepoint records the position of the catalog transaction for a new savepoint.
@@ -137,6 +145,8 @@ func (ts *SchemaChanges) commit(ctx context.Context) error {
 		if err := t.Locks.confirm(ctx); err != nil {
 			return err
 		}
+	} else if err := t.Locks.relockWrites(ctx); err != nil {
+		return err
 	}
 	decision, err := ts.catalogTxn.Prepare(ctx, alone)
 	switch {
@@ -236,6 +246,11 @@ func (ts *SchemaChanges) Begin() TransactionalDDL {
 func (ts *SchemaChanges) Finish(ctx context.Context, err error) error {
 	t := ts.tx
 	t.readWriteSet.AdoptDescriptors(ts.catalogTxn.Own)
+	for _, fence := range ts.catalogTxn.TakeFences() {
+		if ts.install(ctx, fence) != nil { // a restarted statement would not send it again
+			return cmp.Or(context.Cause(ctx), t.fail(ErrTableChanged(fence.Name)))
+		}
+	}
 	switch failed := ts.catalogTxn.Failed(); {
 	case err == nil:
 		return t.ChargeMemory(ctx)

@@ -2,67 +2,45 @@ package txn
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/lockmode"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/tablelocks"
 )
 
-// sequenceLocks holds a transaction's locks on sequences. As in PostgreSQL, a change of a sequence waits for the
-// transactions that have used it, and then blocks nextval and setval until its own transaction ends. Each node checks the
-// lock in its memory before it takes a value from its cached block, and refreshes its catalog before it drops the lock.
-type sequenceLocks struct {
-	exclusive tablelocks.Retained
-	marks     []int      // number of exclusive locks at each savepoint
-	lastUsed  object.OID // saves registering the same use for each row
-}
+// As in PostgreSQL, a change of a sequence waits for the transactions that have used it, and then blocks nextval and setval
+// until its own transaction ends. Each node checks the lock in its memory before it takes a value from its cached block, and
+// refreshes its catalog before it drops the lock.
 
 // useSequence waits while another transaction is changing a sequence. If tx is not nil, later changes wait for it.
 func (mgr *Manager) useSequence(ctx context.Context, tx *Transaction, timeout time.Duration, sequence object.OID) error {
-	if !mgr.tableLocks.HasClaims() && (tx == nil || tx.SingleStatement() || tx.Locks.sequences.lastUsed == sequence) {
+	if !mgr.tableLocks.HasClaims() && (tx == nil || tx.SingleStatement() || tx.Tables.lastSequence == sequence) {
 		return nil
-	}
-	var by object.TransactionID
-	if tx != nil && !tx.ended {
-		by = tx.Locks.ownerID()
 	}
 	ctx, stop := routing.WithLockTimeout(ctx, timeout)
 	defer stop()
-	err := mgr.tableLocks.Use(ctx, by, []*catalog.Table{{ID: tablelocks.SequenceID(sequence)}}, tx.Await)
+	r := tx.lockRequest(tablelocks.Lock{Table: tablelocks.SequenceID(sequence), Mode: lockmode.RowExclusive})
+	r.Queues = true
+	err := mgr.tableLocks.Use(ctx, r)
 	if err == nil && tx != nil {
-		tx.Locks.sequences.lastUsed = sequence
+		tx.Tables.lastSequence = sequence
 	}
 	return err
 }
 
-// sequencesToLock returns the lock IDs of the definitions that are sequences which other sessions can use at present.
-func (mgr *Manager) sequencesToLock(tx *Transaction, definitions ...object.OID) (ids []object.TableID) {
+// sequencesToLock returns the locks for those definitions that are sequences which other sessions can use at present.
+func (mgr *Manager) sequencesToLock(tx *Transaction, definitions ...object.OID) (locks []tablelocks.Lock) {
 	snap := mgr.deps.Catalog.Catalog()
 	for _, oid := range definitions {
-		d, id := snap.Definitions.Get(oid), tablelocks.SequenceID(oid)
-		if d != nil && d.Sequence != nil && !snap.TemporarySchema(d.Schema) && (tx == nil || !slices.Contains(tx.Locks.sequences.exclusive.IDs(), id)) {
-			ids = append(ids, id)
+		d, l := snap.Definitions.Get(oid), tablelocks.Lock{Table: tablelocks.SequenceID(oid), Mode: lockmode.AccessExclusive}
+		if d != nil && d.Sequence != nil && !snap.TemporarySchema(d.Schema) && (tx == nil || !tx.Tables.holds(l)) {
+			locks = append(locks, l)
 		}
 	}
-	return ids
-}
-
-// retainSequences blocks other transactions' use of sequences, until this one ends or rolls back to an earlier savepoint.
-func (l *RowLocks) retainSequences(ids []object.TableID) {
-	for _, id := range ids { // makes other changes wait
-		l.tx.mgr.tableLocks.UseNoWait(l.ownerID(), []*catalog.Table{{ID: id}})
-	}
-	l.sequences.exclusive.Set(l.owner, append(l.sequences.exclusive.IDs(), ids...), l.tx.mgr.announceClaim)
-}
-
-// unlockSequences releases the exclusive locks on all sequences except the given number of earliest ones.
-func (l *RowLocks) unlockSequences(keep int) {
-	if ids := l.sequences.exclusive.IDs(); len(ids) > keep {
-		l.sequences.exclusive.Set(l.owner, ids[:keep], l.tx.mgr.announceClaim)
-	}
+	return locks
 }
 
 // RestartSequence sets the position of a sequence. It blocks concurrent calls of nextval. Otherwise a node could return a
@@ -73,7 +51,7 @@ func (mgr *Manager) RestartSequence(ctx context.Context, tx *Transaction, lockTi
 	}
 	pause := mgr.Begin(Options{})
 	defer pause.Rollback()
-	pause.Locks.retainSequences(mgr.sequencesToLock(tx, sequence))
+	pause.Tables.retain(mgr.sequencesToLock(tx, sequence))
 	return SchemaError(ctx, mgr.sequences(tx).RestartSequence(ctx, sequence, to))
 }
 

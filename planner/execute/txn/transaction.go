@@ -41,6 +41,8 @@ type Options struct {
 	// Database is the session's database, as in catalog.Schema. Schema changes in other databases do not delay the
 	// snapshot of a transaction that reads the system relations.
 	Database object.OID
+	// HoldsAdvisoryLocks reports whether the session holds an advisory lock. It is nil unless a session begins the transaction.
+	HoldsAdvisoryLocks func() bool
 
 	// Autocommit is true if a statement starts the transaction for itself. Unless ReadCommitted is set, a conflict then
 	// restarts the statement, because the client has not seen any of its reads.
@@ -76,6 +78,7 @@ type Transaction struct {
 	// The parts of the transaction. They are valid only through the Transaction that Begin returned.
 	Reads     ReadView
 	Locks     RowLocks
+	Tables    TableLocks
 	Schema    SchemaChanges
 	Deferred  DeferredChecks
 	Triggers  Triggers
@@ -107,12 +110,12 @@ func (mgr *Manager) Begin(opts Options) *Transaction {
 	t := &Transaction{mgr: mgr, opts: opts, readWriteSet: rwset.New(opts.MaxBytes), recording: opts.Recording,
 		held: memory.Reservation{Account: opts.Memory}, events: notify.EventBuffer{Memory: memory.Reservation{Account: opts.Memory}}}
 	t.Reads = ReadView{tx: t, neverWrites: opts.ReadOnly, catalogVersion: mgr.deps.Catalog.Catalog().Version}
-	t.Locks.timeout = opts.LockTimeout
+	t.Locks.timeout, t.Tables.tx = opts.LockTimeout, t
 	t.Locks.tx, t.Schema.tx, t.Deferred.tx, t.BulkLoads.tx, t.Copies.tx, t.Triggers.tx = t, t, t, t, t, t
 	return t
 }
 
-// Rollback ends the transaction without effect. It waits only to release the sequences that it has changed.
+// Rollback ends the transaction without effect. It waits only to release the table locks that other nodes know of.
 // Calling it again, or after Commit, is harmless.
 func (t *Transaction) Rollback() {
 	if !t.ended {
@@ -165,7 +168,7 @@ func (t *Transaction) SetReadOnly(on bool) {
 	}
 }
 
-// BeginStatement prepares the transaction for a statement. It registers the use of the statement's tables, takes the
+// BeginStatement prepares the transaction for a statement. It locks the statement's tables, takes the
 // transaction's snapshot if that is due, and sends partitions the descriptors that the transaction has changed.
 func (t *Transaction) BeginStatement(ctx context.Context, p *plan.Plan, lockTimeout time.Duration) error {
 	switch {
@@ -180,9 +183,15 @@ func (t *Transaction) BeginStatement(ctx context.Context, p *plan.Plan, lockTime
 	t.Reads.catalogVersion = t.mgr.deps.Catalog.Catalog().Version
 	t.Locks.timeout, t.Locks.keptFromLastAttempt, t.Locks.keptForRestart = lockTimeout, t.Locks.keptForRestart, 0
 	for _, table := range p.Tables {
-		if !t.readWriteSet.CanUseTable(table) {
+		if !t.readWriteSet.CanUseTable(table, catalog.ReadAccess) {
 			return t.fail(ErrTableChanged(table.Name))
 		}
+	}
+	if p.Root.TransactionMode().ChangesSchema() && t.Schema.pinned.unpin() {
+		return routing.ErrReplan
+	}
+	if _, locks := p.Root.(*plan.LockTable); locks { // LOCK TABLE takes no snapshot
+		return nil
 	}
 	if len(p.Tables) == 0 {
 		return t.BeginQuery(ctx)
@@ -190,14 +199,13 @@ func (t *Transaction) BeginStatement(ctx context.Context, p *plan.Plan, lockTime
 	if p.Root.TransactionMode().ChangesSchema() { // it locks its tables itself
 		return t.Reads.readTables(ctx, p.Tables)
 	}
-	waiting, stop := t.Locks.WithTimeout(ctx)
-	defer stop()
-	if err := t.useTables(waiting, p.Tables...); err != nil {
+	if err := t.Tables.Use(ctx, p); err != nil {
 		return err
 	}
 	if err := t.Reads.readTables(ctx, p.Tables); err != nil {
 		return err
 	}
+	t.pinDescriptors(p.Tables)
 	return t.Schema.InstallDescriptors(ctx, p.Tables)
 }
 
@@ -273,6 +281,11 @@ func (t *Transaction) TrackTable(table *catalog.Table) error {
 		return t.fail(ErrTableChanged(table.Name))
 	}
 	return nil
+}
+
+// trackRead adds a table that is being read to the read/write set. It returns false if the set has an incompatible version.
+func (t *Transaction) trackRead(table *catalog.Table) bool {
+	return t.readWriteSet.UseTable(table) || !t.SingleStatement() && t.readWriteSet.CanUseTable(table, catalog.ReadAccess)
 }
 
 // rekeyedIDOverhead is the memory that a transaction needs to remember a row's new id, excluding the id itself.

@@ -14,7 +14,7 @@ import (
 
 // claims is a query fragment that selects the schema changes waiting for a table lock. The caller appends the table
 // name.
-const claims = "FROM ssmr.locks WHERE mode = 'ACCESS EXCLUSIVE' AND NOT granted AND table_name = "
+const claims = "FROM ssmr.locks WHERE partition IS NULL AND NOT granted AND table_name = "
 
 // waiting starts sql in the background. It returns once query yields a positive count or the statement has
 // finished. The channel receives the statement's error.
@@ -72,7 +72,7 @@ func TestValidateDuringParentTypeChange(t *testing.T) {
 	reader, validator, changer := harness.Connect(t, node), harness.Connect(t, node), harness.Connect(t, node)
 	harness.MustExec(t, reader, `CREATE TABLE parent (id int PRIMARY KEY); CREATE TABLE child (id int); INSERT INTO parent VALUES (1); INSERT INTO child VALUES (1);
 		ALTER TABLE child ADD CONSTRAINT k FOREIGN KEY (id) REFERENCES parent NOT VALID`)
-	harness.MustExec(t, reader, "BEGIN; SELECT FROM child")
+	harness.MustExec(t, reader, "BEGIN; LOCK child IN SHARE UPDATE EXCLUSIVE MODE")
 	validated := waiting(t, node, validator, "ALTER TABLE child VALIDATE CONSTRAINT k", "SELECT count(*) "+claims+"'child'")
 	changed := waiting(t, node, changer, "ALTER TABLE parent ALTER id TYPE int USING id + 1", "SELECT count(*) - 1 "+claims+"'child'")
 	harness.MustExec(t, reader, "COMMIT")
@@ -93,7 +93,7 @@ func TestForeignKeyAfterParentTypeChange(t *testing.T) {
 		"BEGIN; ALTER TABLE child ADD FOREIGN KEY (id) REFERENCES parent NOT VALID",
 	} {
 		harness.MustExec(t, changer, "DROP TABLE IF EXISTS other, child, parent; CREATE TABLE parent (id int PRIMARY KEY); CREATE TABLE child (id int)")
-		harness.MustExec(t, changer, "BEGIN; SELECT FROM parent")
+		harness.MustExec(t, changer, "BEGIN; DELETE FROM parent")
 		added := waiting(t, node, adder, sql, "SELECT count(*) "+claims+"'parent'")
 		harness.MustExec(t, changer, "ALTER TABLE parent ALTER id TYPE text; COMMIT")
 		if err := <-added; harness.SQLState(err) != "42804" {

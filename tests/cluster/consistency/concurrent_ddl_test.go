@@ -47,7 +47,7 @@ func TestOvertakenSchemaChange(t *testing.T) {
 		for _, begin := range []string{"", "BEGIN"} {
 			harness.MustExec(t, holder, `DROP SCHEMA public CASCADE; CREATE SCHEMA public; CREATE DOMAIN d int; CREATE DOMAIN other int; CREATE SEQUENCE s;
 				CREATE TYPE e AS ENUM ('a'); CREATE TABLE t (id int PRIMARY KEY, a int, b d); CREATE TABLE u (id int); INSERT INTO t VALUES (1, 1, 1)`)
-			harness.MustExec(t, holder, "BEGIN; SELECT FROM t")
+			harness.MustExec(t, holder, "BEGIN; LOCK t IN ROW EXCLUSIVE MODE")
 			harness.MustExec(t, changer, begin)
 			done := waiting(t, node, changer, test.change, "SELECT count(*) "+claims+"'t'")
 			harness.MustExec(t, holder, test.meanwhile+"; COMMIT")
@@ -164,10 +164,10 @@ func TestSchemaChangeWaitCycle(t *testing.T) {
 			harness.MustExec(t, holder, "CREATE SCHEMA "+schema+`; CREATE TABLE t (id int PRIMARY KEY); CREATE TABLE u (id int PRIMARY KEY);
 				CREATE TABLE child (t int REFERENCES t, u int REFERENCES u); INSERT INTO t VALUES (1); INSERT INTO u VALUES (1)`)
 			harness.MustExec(t, holder, "BEGIN; "+test.first)
-			waits := "SELECT count(*) FROM ssmr.locks WHERE NOT granted AND schema = '" + schema + "' AND table_name = "
+			waits := "SELECT count(*) FROM ssmr.locks WHERE (NOT granted OR mode IN ('ACCESS EXCLUSIVE', 'SHARE ROW EXCLUSIVE')) AND schema = '" + schema + "' AND table_name = "
 			written := waiting(t, node, writer, test.between, waits+"'u'")
 			changed := waiting(t, node, changer, test.change, waits+"'t'")
-			_, err := holder.Exec(t.Context(), "SELECT FROM t")
+			_, err := holder.Exec(t.Context(), "DELETE FROM t WHERE id = 0")
 			harness.MustExec(t, holder, "ROLLBACK")
 			if a, b, c := harness.SQLState(err), harness.SQLState(<-written), harness.SQLState(<-changed); b != "" || a+c != "" && a+c != test.code {
 				t.Errorf("the errors are %q, %q and %q", a, b, c)

@@ -196,7 +196,8 @@ func TestSchemaChangeWaitsForReaders(t *testing.T) {
 	one, two, three := harness.Connect(t, cluster.Nodes[0]), harness.Connect(t, cluster.Nodes[1]), harness.Connect(t, cluster.Nodes[2])
 	harness.MustExec(t, one, "CREATE TABLE a (id int PRIMARY KEY, n int); CREATE TABLE b (n int)")
 	for _, level := range []string{"SERIALIZABLE", "READ COMMITTED"} {
-		for _, sql := range []string{"ALTER TABLE a ADD COLUMN x int", "BEGIN; ALTER TABLE a DROP COLUMN x; COMMIT", "CREATE INDEX i ON a (n)", "DROP INDEX i", "TRUNCATE a"} {
+		for _, sql := range []string{"ALTER TABLE a ADD COLUMN x int", "BEGIN; ALTER TABLE a DROP COLUMN x; COMMIT",
+			"BEGIN; CREATE INDEX i ON a (n); ALTER TABLE a ALTER n SET DEFAULT 0; COMMIT", "DROP INDEX i", "TRUNCATE a"} {
 			harness.MustExec(t, one, "INSERT INTO a SELECT g, 0 FROM generate_series(1, 3) g ON CONFLICT DO NOTHING")
 			harness.MustExec(t, one, "BEGIN ISOLATION LEVEL "+level)
 			harness.MustExec(t, one, "SELECT * FROM a WHERE id = 1")

@@ -37,6 +37,9 @@ var gatedStatements = map[int][]string{
 		"SELECT * FROM ssmr.rebalancing",
 		"SHOW PLACEMENT ADVICE",
 	},
+	11: {
+		"DO $$BEGIN LOCK ledger IN SHARE UPDATE EXCLUSIVE MODE; END$$",
+	},
 	10: {
 		"CREATE SEQUENCE gated_ordered WITH (ordered)",
 	},

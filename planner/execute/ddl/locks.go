@@ -1,0 +1,47 @@
+package ddl
+
+import (
+	"context"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/format"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/lockmode"
+	"github.com/ssmr/ssmr/planner/execute/txn"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// lock calls txn.Manager.LockForSchemaChange for the statement.
+func (dx *executor) lock(ctx context.Context, tables []txn.TableLock, definitions ...object.OID) (release func(), err error) {
+	return dx.svc.deps.Txns.LockForSchemaChange(ctx, dx.Tx, dx.Settings.LockTimeout, tables, definitions...)
+}
+
+func (dx *executor) lockExclusive(ctx context.Context, tables []*catalog.Table, definitions ...object.OID) (release func(), err error) {
+	return dx.lock(ctx, inMode(lockmode.AccessExclusive, tables...), definitions...)
+}
+
+func inMode(mode lockmode.Mode, tables ...*catalog.Table) []txn.TableLock {
+	locks := make([]txn.TableLock, len(tables))
+	for i, t := range tables {
+		locks[i] = txn.TableLock{Table: t, Mode: mode}
+	}
+	return locks
+}
+
+// lockModeOf returns the lock that a takes on its table. It suffices for all steps, so the statement never upgrades it.
+func (dx *executor) lockModeOf(a *plan.AlterTable) lockmode.Mode {
+	i := slices.IndexFunc(dx.Plan.Tables, func(t *catalog.Table) bool { return t.ID == a.Spec.Base.ID && t.Version == a.Spec.Base.Version })
+	if i < 0 || dx.Plan.Root != a || a.PlanRewrite != nil || a.Spec.Rekeyed || len(a.Recheck)+len(a.Following)+len(a.Altered) > 0 {
+		return lockmode.AccessExclusive
+	}
+	return catalog.LockModeOfChange(dx.Plan.Tables[i], a.Spec.Table)
+}
+
+// underLock returns a change that leaves other transactions the access that a lock mode permits.
+func (svc *Service) underLock(change catalog.TableChange, mode lockmode.Mode) catalog.TableChange {
+	if svc.deps.Catalog.Catalog().Cluster.Has(format.TableLockModes) {
+		change.Keeps = catalog.AccessDuring(mode)
+	}
+	return change
+}

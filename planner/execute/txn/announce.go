@@ -1,0 +1,66 @@
+package txn
+
+import (
+	"cmp"
+	"context"
+	"reflect"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/lib/persistent"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/planner/execute/tablelocks"
+)
+
+// ClaimTables passes the claim of a transaction on any node to tablelocks.Locks.Claim.
+func (mgr *Manager) ClaimTables(c tablelocks.Claim) []object.TransactionID {
+	return mgr.tableLocks.Claim(c)
+}
+
+// announceClaim calls ClaimTables on all nodes. A node refreshes its catalog before it withdraws a claim.
+func (mgr *Manager) announceClaim(ctx context.Context, c tablelocks.Claim) []object.TransactionID {
+	if mgr.deps.ClaimTables == nil {
+		return mgr.ClaimTables(c)
+	}
+	version := mgr.deps.Catalog.Catalog().Version
+	holders := mgr.deps.ClaimTables(ctx, c)
+	if len(c.Tables) == 0 {
+		mgr.announced.Store(version) // overwriting a newer version only costs an extra call
+	}
+	return holders
+}
+
+// AnnounceSchemaChange makes the reachable nodes refresh their catalogs, after a schema change has committed and before its
+// client is answered. Partitions reject a plan that has an outdated table, but a node checks constraints, types, routines
+// and privileges without asking them. before is the catalog before the change.
+func (mgr *Manager) AnnounceSchemaChange(ctx context.Context, before *catalog.Snapshot) {
+	after := mgr.deps.Catalog.Catalog()
+	if after.Version > max(before.Version, mgr.announced.Load()) && !changesOnlyTemporary(before, after) {
+		mgr.announceClaim(context.WithoutCancel(ctx), tablelocks.Claim{})
+	}
+}
+
+// changesOnlyTemporary reports whether two catalogs differ in temporary objects, and in nothing that other sessions use.
+func changesOnlyTemporary(before, after *catalog.Snapshot) bool {
+	temporary := make(map[object.OID]bool)
+	note := func(id, schema object.OID) bool {
+		temporary[id] = true
+		return before.TemporarySchema(schema) || after.TemporarySchema(schema)
+	}
+	for old, now := range persistent.Diff(before.Tables, after.Tables) {
+		if t := cmp.Or(old, now); !note(t.OID, t.Schema) {
+			return false
+		}
+	}
+	for old, now := range persistent.Diff(before.Definitions, after.Definitions) {
+		if d := cmp.Or(old, now); !note(d.OID, d.Schema) {
+			return false
+		}
+	}
+	for old, now := range persistent.Diff(before.Entries, after.Entries) {
+		if !temporary[cmp.Or(old, now).OID] {
+			return false
+		}
+	}
+	return len(temporary) > 0 && slices.Equal(before.Schemas, after.Schemas) && reflect.DeepEqual(before.Roles, after.Roles)
+}

@@ -1,0 +1,136 @@
+package txn
+
+import (
+	"context"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/lockmode"
+)
+
+// LockRanges locks key ranges in each of the given partitions, until the transaction ends.
+func (l *RowLocks) LockRanges(ctx context.Context, parts []object.PartitionID, spans []command.Span, mode command.RowLockMode) error {
+	if l.ranges == nil {
+		l.ranges, l.tx.Tables.writtenByRange = make(map[object.PartitionID]bool), make(map[object.TableID]bool)
+	}
+	for _, s := range spans {
+		l.tx.Tables.writtenByRange[s.Start.Table().Original()] = true
+	}
+	for _, p := range parts {
+		if err := l.lockRangesIn(ctx, p, spans, mode); err != nil {
+			return err
+		}
+		l.ranges[p] = true
+	}
+	return nil
+}
+
+func (l *RowLocks) lockRangesIn(ctx context.Context, p object.PartitionID, spans []command.Span, mode command.RowLockMode) error {
+	request := l.Request(mode, command.LockWaits)
+	request.Spans = spans
+	answer, err := l.lockIn(ctx, p, request)
+	if err != nil {
+		return err
+	}
+	return l.recordGrant(p, answer.Grant)
+}
+
+// checkLeaders fails if a partition has no leader that can grant locks. It does not wait for any lock.
+func (l *RowLocks) checkLeaders(ctx context.Context) error {
+	for _, p := range l.tx.mgr.deps.Catalog.Catalog().Partitions {
+		if _, err := l.lockIn(ctx, p.ID, l.Request(command.ForUpdate, command.LockSkips)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (mgr *Manager) sortedPartitions() ([]object.PartitionID, error) {
+	parts, err := mgr.router.AllPartitions(nil)
+	return slices.Sorted(slices.Values(parts)), err
+}
+
+// tableRange is a lock on the whole key range of a table in one partition.
+type tableRange struct {
+	table object.TableID
+	in    object.PartitionID
+	mode  command.RowLockMode
+}
+
+// rangeMode returns the range lock that enforces a table lock in the partitions, or 0 if it needs none.
+func (mgr *Manager) rangeMode(mode lockmode.Mode) command.RowLockMode {
+	switch {
+	case mode < lockmode.Share:
+		return 0
+	case mode < lockmode.Exclusive && mgr.hasLockModes():
+		return command.BlockWrites
+	case mode == lockmode.Share:
+		return command.ForShare
+	}
+	return command.ForUpdate
+}
+
+// lockRows takes the range locks for table locks in all partitions.
+func (tl *TableLocks) lockRows(ctx context.Context, tables []TableLock) error {
+	parts, err := tl.tx.mgr.sortedPartitions()
+	if err == nil {
+		err = tl.lockRanges(ctx, parts, tables)
+	}
+	if err != nil {
+		return err
+	}
+	return tl.lockRanges(ctx, parts, copiesOf(tables))
+}
+
+// copiesOf returns the locks on the copies of the reference tables among the given tables. They must be taken after the
+// originals are locked in all partitions. A transaction that has written an original needs every copy for its commit, so the
+// opposite order would deadlock.
+func copiesOf(tables []TableLock) (copies []TableLock) {
+	for _, l := range tables {
+		if l.Table.Placement.Replicated {
+			copies = append(copies, TableLock{l.Table.CopyTable(), l.Mode})
+		}
+	}
+	return copies
+}
+
+func (tl *TableLocks) lockRanges(ctx context.Context, parts []object.PartitionID, tables []TableLock) error {
+	spans := make(map[command.RowLockMode][]command.Span)
+	for _, l := range tables {
+		if mode := tl.tx.mgr.rangeMode(l.Mode); mode != 0 {
+			spans[mode] = append(spans[mode], command.TableSpan(l.Table.ID))
+		}
+	}
+	if tl.ranges == nil {
+		tl.ranges = make(map[tableRange]int)
+	}
+	for _, p := range parts {
+		for mode, list := range spans {
+			if err := tl.tx.Locks.lockRangesIn(ctx, p, list, mode); err != nil {
+				return err
+			}
+			for _, s := range list {
+				r := tableRange{s.Start.Table(), p, mode}
+				if _, held := tl.ranges[r]; !held {
+					tl.ranges[r] = tl.epoch
+					tl.tx.Locks.countIn[p]++
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// unlockRows releases the range locks that were taken in the given epoch or later, except on the tables that stay locked.
+func (tl *TableLocks) unlockRows(epoch int, stays func(object.TableID) bool) {
+	byPartition := make(map[object.PartitionID][]object.ID)
+	for r, taken := range tl.ranges {
+		if taken >= epoch && !stays(r.table.Original()) {
+			byPartition[r.in] = append(byPartition[r.in], command.TableRangeID(r.table, r.mode))
+			tl.tx.Locks.countIn[r.in]--
+			delete(tl.ranges, r)
+		}
+	}
+	_ = tl.tx.Locks.unlockIn(context.Background(), byPartition) // fails only if the context ends
+}

@@ -1,0 +1,155 @@
+package txn
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/lockmode"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/planner/execute/interrupt"
+	"github.com/ssmr/ssmr/planner/execute/routing"
+	"github.com/ssmr/ssmr/planner/execute/tablelocks"
+)
+
+// TableLock is a lock that a statement needs.
+type TableLock struct {
+	Table *catalog.Table
+	Mode  lockmode.Mode
+}
+
+// LockForSchemaChange locks tables, and the sequences among the given definitions. It waits for the transactions that hold
+// conflicting locks, and lets them continue and commit. The caller must call release after the change. If tx is not nil, the
+// locks last until it ends. Nil tables are ignored.
+func (mgr *Manager) LockForSchemaChange(ctx context.Context, tx *Transaction, timeout time.Duration, tables []TableLock, definitions ...object.OID) (release func(), err error) {
+	locks, hasModes := mgr.sequencesToLock(tx, definitions...), mgr.hasLockModes()
+	var wanted []TableLock
+	for _, l := range tables {
+		if !hasModes {
+			l.Mode = lockmode.AccessExclusive
+		}
+		if l.Table != nil && (tx == nil || tx.Tables.lacks(l)) {
+			wanted, locks = append(wanted, l), append(locks, tablelocks.Lock{Table: l.Table.ID, Mode: l.Mode})
+		}
+	}
+	if len(locks) == 0 {
+		return func() {}, nil
+	}
+	ctx, stop := routing.WithLockTimeout(ctx, timeout)
+	defer stop()
+	if tx != nil {
+		release, err = tx.Tables.acquire(ctx, tx.lockRequest(locks...), func(ctx context.Context) error { return tx.Tables.lockRows(ctx, wanted) })
+		if err == nil {
+			tx.Tables.retain(locks)
+		}
+		return release, err
+	}
+	for tries := 1; ; tries++ { // on a deadlock, release and retry; no work is lost
+		release, err = mgr.lockWithoutTxn(ctx, locks, wanted)
+		if failed := pgerror.As(err); failed == nil || failed.Code != pgerror.DeadlockDetected || tries >= mgr.cfg.MaxRounds {
+			return release, err
+		}
+	}
+}
+
+// lacks reports whether a schema change must acquire l. A table that the transaction has created needs no lock.
+func (tl *TableLocks) lacks(l TableLock) bool {
+	id := l.Table.ID
+	if tl.tx.OwnedTable(id) != nil && tl.tx.mgr.deps.Catalog.Catalog().Tables.Get(id) == nil {
+		return false
+	}
+	for mode := max(l.Mode, lockmode.ShareRowExclusive); mode < lockmode.Count; mode++ { // these include all weaker modes
+		if tl.holds(tablelocks.Lock{Table: id, Mode: mode}) {
+			return false
+		}
+	}
+	return !tl.holds(tablelocks.Lock{Table: id, Mode: l.Mode})
+}
+
+// lockWithoutTxn is one attempt of LockForSchemaChange outside a transaction.
+func (mgr *Manager) lockWithoutTxn(ctx context.Context, locks []tablelocks.Lock, tables []TableLock) (release func(), err error) {
+	parts, err := mgr.sortedPartitions()
+	if err != nil {
+		return nil, err
+	}
+	claims := mgr.Begin(Options{})
+	var tx *Transaction
+	withdraw, err := claims.Tables.acquire(ctx, claims.lockRequest(locks...), func(ctx context.Context) error {
+		for {
+			tx = mgr.Begin(Options{})
+			n, err := tx.Tables.lockOriginalsOrYield(ctx, parts, tables)
+			if err == nil {
+				err = tx.Tables.lockRanges(ctx, parts, copiesOf(tables))
+			}
+			if err == nil {
+				return nil
+			}
+			tx.Rollback()
+			parts = append([]object.PartitionID{parts[n]}, slices.Delete(slices.Clone(parts), n, n+1)...)
+			if n == 0 || ctx.Err() != nil {
+				return interrupt.Cause(ctx, err)
+			}
+		}
+	})
+	if err != nil {
+		claims.Rollback()
+		return nil, err
+	}
+	return func() {
+		tx.Rollback()
+		withdraw()
+		claims.Rollback()
+	}, nil
+}
+
+// partialLockTimeout is how long a schema change that has locked a table in one Raft group waits for it in another.
+const partialLockTimeout = time.Second
+
+// lockOriginalsOrYield is like lockRanges, for a transaction that holds no other locks. It waits indefinitely for the
+// first partition, but at most partialLockTimeout for the others, because waiting while it holds locks could
+// deadlock. After such a timeout, n is the index of the partition that it was waiting for, and the caller should
+// retry with that partition first.
+func (tl *TableLocks) lockOriginalsOrYield(ctx context.Context, parts []object.PartitionID, tables []TableLock) (n int, err error) {
+	if err := tl.lockRanges(ctx, parts[:1], tables); err != nil {
+		return 0, err
+	}
+	ctx, stop := context.WithTimeoutCause(ctx, partialLockTimeout, routing.ErrLockTimeout)
+	defer stop()
+	for n := 1; n < len(parts); n++ {
+		if err := tl.lockRanges(ctx, parts[n:n+1], tables); err != nil {
+			return n, err
+		}
+	}
+	return 0, nil
+}
+
+// relockWrites locks the written rows again if locks were lost. The commit of a schema change must not wait for them after
+// it has prepared the catalog: their holder may then be waiting for the catalog, and nothing detects that deadlock.
+func (l *RowLocks) relockWrites(ctx context.Context) error {
+	if len(l.objects) == 0 || l.clientRelies || l.foreignKeyRelies { // a lock-dependent commit fails instead of waiting
+		return nil
+	}
+	if held, err := l.stillHeld(ctx); err != nil || held && !l.lost {
+		return err
+	}
+	byPartition := make(map[object.PartitionID][]object.ID)
+	for _, o := range l.tx.readWriteSet.Written() {
+		if held, ok := l.objects[o.ID]; ok {
+			byPartition[held.in] = append(byPartition[held.in], o.ID)
+		}
+	}
+	for _, p := range slices.Sorted(maps.Keys(byPartition)) {
+		for ids := range slices.Chunk(byPartition[p], routing.MaxLockTargets) {
+			request := l.Request(command.ForNoKeyUpdate, command.LockWaits)
+			request.IDs = ids
+			if _, err := l.lockIn(ctx, p, request); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
