@@ -6,6 +6,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/lockmode"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/execute/routing"
@@ -41,7 +42,7 @@ func (rv *ReadView) takeWritableSnapshot(ctx context.Context) error {
 	t.ImportSnapshot(s)
 	rv.unchanged = make(map[object.TableID]bool)
 	for table := range t.mgr.deps.Catalog.Catalog().FencedTables.Values() {
-		rv.unchanged[table.ID] = t.OwnedTable(table.ID) != nil
+		rv.unchanged[table.ID] = t.OwnedTable(table.ID) != nil && table.Blocks(catalog.WriteAccess)
 	}
 	return nil
 }
@@ -75,11 +76,20 @@ func (t *Transaction) BypassesSnapshot(table *catalog.Table) bool {
 }
 
 // CheckAlteredTables fails if the transaction has altered one of the tables, and another transaction wrote that table between
-// the snapshot and the schema change. Its latest state cannot stand in for the snapshot then.
+// the snapshot and the schema change. Its latest state cannot stand in for the snapshot then. If the schema change admits
+// writers, as VALIDATE CONSTRAINT does, they are blocked from now on.
 func (t *Transaction) CheckAlteredTables(ctx context.Context, tables []*catalog.Table) error {
 	for _, table := range tables {
-		if t.OwnedTable(table.ID) == nil || !t.Reads.beganWritable || t.Reads.unchanged[table.ID] || t.mgr.deps.Catalog.Catalog().Tables.Get(table.ID) == nil {
+		if t.OwnedTable(table.ID) == nil || !t.Reads.beganWritable || t.Reads.unchanged[table.ID] {
 			continue
+		}
+		switch published := t.mgr.deps.Catalog.Catalog().Tables.Get(table.ID); {
+		case published == nil:
+			continue
+		case !published.Blocks(catalog.WriteAccess):
+			if err := t.Tables.lockExplicitly(ctx, table, lockmode.Share, false); err != nil {
+				return err
+			}
 		}
 		before, err := t.mgr.fingerprint(ctx, t.Reads.snapshot, table.ID)
 		if err != nil {
