@@ -182,6 +182,9 @@ func TestRowLockWaits(t *testing.T) {
 			backend := newBackend(t, world, atLevel("READ COMMITTED"))
 			connect(t, backend, nil).do(t, fmt.Sprintf(lockWaitSchema, placement))
 			for _, s := range lockWaitScripts {
+				if strings.Contains(placement, "replicated") && strings.HasPrefix(s.name, "a change of a key") {
+					continue // see "Additional conflicts" in docs/guides/reference-tables.md
+				}
 				for variant := range strings.SplitSeq(strings.TrimSpace(s.variants), "\n") {
 					steps := strings.ReplaceAll(s.steps, "$", strings.TrimSpace(variant))
 					t.Run(s.name, func(t *testing.T) { playLockWaits(t, world, backend, steps) })

@@ -470,6 +470,11 @@ func (l *RowLocks) UnlockOthers(ctx context.Context, since int, ids []object.ID)
 	if err != nil {
 		return err
 	}
+	for _, id := range ids {
+		if id.Table().HoldsCopies() { // UnlockExcept asks about the original
+			keep[id.Original()] = true
+		}
+	}
 	return l.UnlockExcept(ctx, since, func(id object.ID) bool { return keep[id] })
 }
 
