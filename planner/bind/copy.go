@@ -6,6 +6,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/lockmode"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/privilege"
 	"github.com/ssmr/ssmr/planner/ast"
@@ -116,6 +117,7 @@ func (b *dmlBinder) copyFrom(s *ast.Copy, c *plan.Copy) (*plan.Plan, error) {
 		return nil, WithoutPosition(err)
 	}
 	c.OID = t.OID
+	b.names.requireLock(t, lockmode.RowExclusive)
 	b.noteWrite(t, catalog.InsertEvent, nil)
 	n := &plan.Insert{Table: t, Source: &plan.CopyInput{Columns: len(ins.targets)}}
 	row, given := make([]expr.Expr, len(t.Columns)), make([]bool, len(t.Columns))

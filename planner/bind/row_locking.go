@@ -132,6 +132,7 @@ func (b *queryBinder) lockableTables(r logical.Relation, words string, named boo
 		}
 		if need, isView := b.viewLocks[r]; isView {
 			b.privileges.record(need)
+			b.names.requireLock(b.config.Catalog.TableByOID(need.OID), lockmode.RowShare)
 		}
 		return b.lockableTables(r.Query.From, words, false)
 	case *logical.SetOperation:
