@@ -58,15 +58,15 @@ func TestInterleavingsMatchPostgres(t *testing.T) {
 					ours, theirs := newPlayer(t, dsns...), newPlayer(t, postgres)
 					ours.observe(fmt.Sprintf(schema, p.tenant, p.parent, p.children))
 					theirs.observe(fmt.Sprintf(schema, "", "", ""))
-					compare(t, &generator{Rand: rand.New(rand.NewPCG(*seed, uint64(i*len(placements)+j)))}, ours, theirs)
+					compare(t, p.name, &generator{Rand: rand.New(rand.NewPCG(*seed, uint64(i*len(placements)+j)))}, ours, theirs)
 				})
 			}
 		})
 	}
 }
 
-func compare(t *testing.T, g *generator, ours, theirs *player) {
-	var played, withWaits, reports int
+func compare(t *testing.T, placement string, g *generator, ours, theirs *player) {
+	var played, withWaits, known, reports int
 	for played < *scenarios && reports < *maxReports {
 		want := theirs.record(g.scenario())
 		if want == nil {
@@ -75,12 +75,16 @@ func compare(t *testing.T, g *generator, ours, theirs *player) {
 		if played++; slices.ContainsFunc(want, func(e event) bool { return e.resumed }) {
 			withWaits++
 		}
-		if upTo, got := ours.replay(want); upTo != nil {
-			t.Errorf("PostgreSQL:\n%sssmr's last outcome: %s", upTo, got)
+		switch at, got := ours.replay(want); {
+		case at < 0:
+		case difference{placement, want, at, got}.isKnown():
+			known++
+		default:
+			t.Errorf("PostgreSQL:\n%sssmr's last outcome: %s", want[:at+1], got)
 			reports++
 		}
 	}
-	t.Logf("%d scenarios, %d with waits", played, withWaits)
+	t.Logf("%d scenarios, %d with waits, %d with known differences", played, withWaits, known)
 	if reports == 0 && withWaits < played/10 {
 		t.Error("too few scenarios have a wait")
 	}

@@ -151,9 +151,9 @@ func (p *player) record(steps []step) (tr transcript) {
 	return append(tr, event{step{0, contents}, false, p.observe(contents)})
 }
 
-// replay repeats a transcript until an outcome differs. It returns the transcript up to that event, and the other outcome.
-// The first result is nil if all outcomes agree.
-func (p *player) replay(want transcript) (upTo transcript, got string) {
+// replay repeats a transcript until an outcome differs. It returns the index of that event, and the other outcome.
+// The index is -1 if all outcomes agree.
+func (p *player) replay(want transcript) (at int, got string) {
 	p.observe(reset)
 	defer p.rollBack()
 	for i, e := range want {
@@ -165,10 +165,10 @@ func (p *player) replay(want transcript) (upTo transcript, got string) {
 			atLeast = 0
 		}
 		if got := p.outcome(e.session, atLeast); got != e.outcome {
-			return want[:i+1], got
+			return i, got
 		}
 	}
-	return nil, ""
+	return -1, ""
 }
 
 // rollBack ends the steps and transactions of all sessions. It relies on the server to break a deadlock.
