@@ -216,7 +216,8 @@ func TestLockCodec(t *testing.T) {
 			t.Errorf("%+v, want %+v (%v)", got, want, err)
 		}
 	}
-	for _, bad := range []*LockRequest{{Mode: ForUpdate}, {Owner: exampleOwner}, {Owner: exampleOwner, Mode: ForUpdate + 1}, {Owner: exampleOwner, Mode: ForUpdate, Wait: 9}} {
+	for _, bad := range []*LockRequest{{Mode: ForUpdate}, {Owner: exampleOwner}, {Owner: exampleOwner, Mode: BlockWrites + 1},
+		{Owner: exampleOwner, Mode: BlockWrites | LockOnly}, {Owner: exampleOwner, Mode: ForUpdate, Wait: 9}} {
 		if _, err := DecodeLockRequest(AppendLockRequest(nil, bad)); err == nil {
 			t.Errorf("%+v was accepted", bad)
 		}
