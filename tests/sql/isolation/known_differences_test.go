@@ -5,6 +5,8 @@ package isolation
 import (
 	"regexp"
 	"slices"
+
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
 )
 
 // difference is the first event of a scenario in which ssmr's outcome is not PostgreSQL's.
@@ -26,6 +28,7 @@ func (d difference) failsWithoutWaiting() bool {
 }
 
 var (
+	noWait           = regexp.MustCompile(`NOWAIT|SKIP LOCKED`)
 	checksForeignKey = regexp.MustCompile(`^INSERT INTO (child|part)`)
 	locksForUpdate   = regexp.MustCompile(`^DELETE|FOR UPDATE|SET code`)
 )
@@ -43,4 +46,12 @@ func (d difference) holdsOriginal() bool {
 		}
 	}
 	return false
+}
+
+// awaitRelease waits until only open transactions hold row locks. Unlike PostgreSQL, a cluster can release them just after
+// it has answered COMMIT or ROLLBACK.
+func (p *player) awaitRelease() {
+	const late = `SELECT FROM ssmr.locks WHERE granted AND partition IS NOT NULL AND transaction IS NOT NULL
+		AND transaction NOT IN (SELECT virtualtransaction FROM pg_locks WHERE virtualtransaction IS NOT NULL)`
+	poll.Until(p.t, "the locks of ended transactions are released", func() bool { return p.observe(late) == "SELECT 0" })
 }

@@ -156,7 +156,12 @@ func (p *player) record(steps []step) (tr transcript) {
 func (p *player) replay(want transcript) (at int, got string) {
 	p.observe(reset)
 	defer p.rollBack()
+	ended := true // a transaction has ended since the last awaitRelease
 	for i, e := range want {
+		if ended && (e.outcome == waiting || noWait.MatchString(e.sql)) {
+			p.awaitRelease()
+			ended = false
+		}
 		if !e.resumed {
 			p.send(e.step)
 		}
@@ -167,6 +172,7 @@ func (p *player) replay(want transcript) (at int, got string) {
 		if got := p.outcome(e.session, atLeast); got != e.outcome {
 			return i, got
 		}
+		ended = ended || e.outcome != waiting && p.sessions[e.session].TxStatus() != 'T'
 	}
 	return -1, ""
 }
