@@ -5,6 +5,7 @@ package isolation
 import (
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 )
@@ -18,7 +19,29 @@ type difference struct {
 }
 
 // isKnown reports whether docs/reference/compatibility.md lists the difference. Remove a rule together with its cause.
-func (d difference) isKnown() bool { return d.failsWithoutWaiting() || d.holdsOriginal() }
+func (d difference) isKnown() bool {
+	return d.failsWithoutWaiting() || d.holdsOriginal() || d.acceptsUnchangedKey() || d.waitsForInsert()
+}
+
+// follows reports whether another session has sent a matching statement before the difference.
+func (d difference) follows(pattern string) bool {
+	matches := regexp.MustCompile(pattern).MatchString
+	return slices.ContainsFunc(d.want[:d.at], func(e event) bool { return e.session != d.want[d.at].session && matches(e.sql) })
+}
+
+// acceptsUnchangedKey reports whether only PostgreSQL rejects FOR KEY SHARE on a row that was updated under FOR UPDATE.
+func (d difference) acceptsUnchangedKey() bool {
+	e := d.want[d.at]
+	sharesKey := checksForeignKey.MatchString(e.sql) && d.got == "INSERT 0 1" || strings.Contains(e.sql, "KEY SHARE") && strings.HasPrefix(d.got, "SELECT")
+	return e.outcome == "ERROR 40001" && sharesKey && d.follows("FOR UPDATE") && !d.follows("^DELETE|SET code")
+}
+
+// waitsForInsert reports whether an UPDATE by primary key outside a transaction block waits for an uncommitted INSERT.
+func (d difference) waitsForInsert() bool {
+	e := d.want[d.at]
+	inBlock := slices.ContainsFunc(d.want, func(b event) bool { return b.session == e.session && strings.HasPrefix(b.sql, "BEGIN") })
+	return d.got == waiting && e.outcome == "UPDATE 0" && strings.Contains(e.sql, "WHERE id =") && !inBlock && d.follows("^INSERT INTO parent")
+}
 
 // failsWithoutWaiting reports whether ssmr returns 40001 at once, and PostgreSQL after a wait.
 func (d difference) failsWithoutWaiting() bool {
