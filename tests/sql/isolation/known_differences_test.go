@@ -23,10 +23,12 @@ func (d difference) isKnown() bool {
 	return d.failsWithoutWaiting() || d.holdsOriginal() || d.acceptsUnchangedKey() || d.waitsForInsert()
 }
 
-// follows reports whether another session has sent a matching statement before the difference.
+// follows reports whether another session has sent a matching statement before the difference, without an error.
 func (d difference) follows(pattern string) bool {
 	matches := regexp.MustCompile(pattern).MatchString
-	return slices.ContainsFunc(d.want[:d.at], func(e event) bool { return e.session != d.want[d.at].session && matches(e.sql) })
+	return slices.ContainsFunc(d.want[:d.at], func(e event) bool {
+		return e.session != d.want[d.at].session && matches(e.sql) && !strings.HasPrefix(e.outcome, "ERROR")
+	})
 }
 
 // acceptsUnchangedKey reports whether only PostgreSQL rejects FOR KEY SHARE on a row that was updated under FOR UPDATE.
