@@ -61,7 +61,7 @@ integration:
 	$(RUN) -tags integration
 
 postgres:
-	$(RUN) -tags integration ./internal/sql/textsearch/analyzer ./planner/bind ./planner/pgcatalog ./tests/sql/pgcompare ./tests/sql/isolation ./tests/sql/protocol ./tests/docexamples ./tests/lib/tpch ./tests/sql/plans
+	$(RUN) -tags integration ./internal/sql/textsearch/analyzer ./planner/bind ./planner/pgcatalog ./tests/sql/pgcompare ./tests/sql/isolation ./tests/sql/protocol ./tests/docexamples ./tests/lib/tpch ./tests/sql/plans ./tests/cluster/publications
 
 drivers applications:
 	$(RUN) -tags integration ./tests/sql/$@
@@ -98,7 +98,7 @@ soak:
 UNFIT_FOR_RACE = TestEveryFunctionRespectsResourceLimits|TestImmutableFunctionsIgnoreSettings|TestFunctionsNeverPanic|TestDamageIsNeverSilent|TestTooLong|TestParsingMemoryPerByte
 
 # Not part of CI. Longer runs of the randomized tests, mostly with new seeds, the planted bugs in real processes, the
-# SQL comparisons on every configuration, and the race detector on every test.
+# SQL comparisons on every configuration, the variants that need the flag -all, and the race detector on every test.
 nightly: soak
 	$(GO) test -count=1 -timeout 60m -tags cluster ./tests/fault -run 'FindPlantedBugs$$' -slow-plants
 	$(GO) test -count=1 -timeout 30m -tags cluster ./tests/cluster/consistency -run '^TestLinearizableUnderFailures$$' -duration 5m
@@ -109,7 +109,10 @@ nightly: soak
 	$(GO) test -count=1 -timeout 90m -tags integration ./tests/sql/pgcompare -all
 	$(GO) test -count=1 -timeout 60m -tags integration ./tests/sql/isolation -seed 0 -scenarios 2000
 	$(GO) test -count=1 -timeout 30m -tags integration ./tests/sql/protocol -run '^TestRandomMessages$$' -seed 0 -scripts 600
-	$(RUN) -tags integration ./tests/sql/applications -- -run '^TestApplications$$' -nodes 1
+	$(RUN) -tags integration ./tests/sql/applications -- -run '^TestApplications$$' -all
+	$(RUN) -tags integration ./tests/sql/applications -- -run '^TestApplications$$' -all -nodes 1
+	$(RUN) -tags integration ./tests/sql/drivers -- -run '^TestTokioPostgres$$' -all
+	$(RUN) -tags cluster ./tests/cluster/scaleout -- -run '^Test(RollingUpgrade|AddPartitions|SplitRaftGroups)$$' -all
 	$(GO) test -count=1 -timeout 30m ./partitions/state -run '^Test(Model|TransactModel|Views)$$' -model.runs 50
 	$(GO) test -count=1 ./tests/lib/checker -run '^TestAgainstBruteForce$$' -histories 100000
 	$(GO) run ./tests/simulation -seed $$(date +%s) -schedules 0 -duration 10m
@@ -117,7 +120,7 @@ nightly: soak
 
 # Not part of CI. Each fuzz target of FUZZPACKAGES whose name matches FUZZ runs for FUZZTIME, in processes that cannot get
 # more than FUZZMEMORY bytes: an input that takes more is a finding. The default is what strangers can reach, and the log.
-FUZZPACKAGES ?= ./pgwire ./tests/sql/protocol ./internal/transport ./internal/replication ./internal/lib/wire ./internal/command ./partitions ./partitions/state ./oracle ./oracle/state ./internal/backup
+FUZZPACKAGES ?= ./pgwire ./planner/publication ./tests/sql/protocol ./internal/transport ./internal/replication ./internal/lib/wire ./internal/command ./partitions ./partitions/state ./oracle ./oracle/state ./internal/backup ./planner/execute/delegation
 FUZZ ?= Fuzz
 FUZZTIME ?= 1m
 FUZZMEMORY ?= 1073741824

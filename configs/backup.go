@@ -18,6 +18,8 @@ type Backup struct {
 	Schedule Schedule
 	// Retention is how long backups are kept. If it is 0, they are kept forever.
 	Retention time.Duration
+	// Archive makes the node archive changes to URL, for point-in-time restores.
+	Archive bool
 }
 
 // Schedule is a cron expression.

@@ -24,7 +24,7 @@ func TestBackupSettings(t *testing.T) {
 		t.Errorf("printed configuration: %v\n%s", err, text)
 	}
 	for _, yaml := range []string{
-		"url: 's3://HIDDEN:HIDDEN@bucket'", "url: ['" + url + "']", "retention: 0d", "retention: 14",
+		"url: 's3://HIDDEN:HIDDEN@bucket'", "url: ['" + url + "']", "retention: 0d", "retention: 14", "archive: true",
 		"schedule: daily", "schedule: TZ=UTC", "schedule: '0 0 30 2 *'", "schedule: '@every -1h'", "schedule: ''",
 	} {
 		if _, err := load(t, "backup:\n  "+yaml, nil); err == nil || strings.Contains(err.Error(), "HIDDEN") {

@@ -36,6 +36,8 @@ type Config struct {
 	Database string
 	// Isolation is the default transaction isolation level, in lower case.
 	Isolation string
+	// DefaultPlacement is the placement policy of a new table that names none: "auto" or "hash".
+	DefaultPlacement string
 
 	Cluster Cluster
 	TLS     TLS
@@ -142,6 +144,9 @@ type Limits struct {
 	LocationCacheBytes int64
 	// SnapshotAge is how long a transaction or cursor may use its snapshot.
 	SnapshotAge time.Duration
+	// ChangeLogBytes and ChangeLogAge limit the changes that the cluster retains while this node leads the oracle.
+	ChangeLogBytes int64
+	ChangeLogAge   time.Duration
 }
 
 // Memory is an amount of memory, given in bytes or as a percentage of the available memory.

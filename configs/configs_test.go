@@ -110,7 +110,7 @@ func TestErrorsNameSettingAndValidValues(t *testing.T) {
 // Kubernetes and Docker inject SSMR_ variables if a service is named ssmr.
 func TestServiceLinkVariablesAreIgnored(t *testing.T) {
 	c, err := load(t, "", []string{
-		"SSMR_SERVICE_HOST=10.0.0.7", "SSMR_SERVICE_PORT=5433", "SSMR_SERVICE_PORT_SQL=5433",
+		"SSMR_MIGRATE_SOURCE=host=old", "SSMR_SERVICE_HOST=10.0.0.7", "SSMR_SERVICE_PORT=5433", "SSMR_SERVICE_PORT_SQL=5433",
 		"SSMR_PORT=tcp://10.0.0.7:5433", "SSMR_PORT_5433_TCP=tcp://10.0.0.7:5433", "SSMR_PORT_5433_TCP_PROTO=tcp",
 		"SSMR_PORT_5433_TCP_PORT=5433", "SSMR_PORT_5433_TCP_ADDR=10.0.0.7", "SSMR_PORT_53_UDP_ADDR=10.0.0.7",
 		"SSMR_PORT_7000_TCP_START=tcp://10.0.0.7:7000", "SSMR_PORT_7000_TCP_END=tcp://10.0.0.7:7002", "SSMR_PORT_7000_TCP_PORT_END=7002",

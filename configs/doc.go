@@ -9,7 +9,8 @@
 // A program that parses its own command line calls [AddFlags] and [FromFlags] instead.
 //
 // Unknown settings and invalid values are errors. The only unknown SSMR_ variables that are
-// ignored are those that Kubernetes and Docker inject for a service named ssmr.
+// ignored are those of "ssmr-server migrate", and those that Kubernetes and Docker inject for a
+// service named ssmr.
 //
 // All settings are defined in settings.go. After changing one, regenerate
 // docs/reference/settings.md:

@@ -22,6 +22,9 @@ var serviceLinkVariable = regexp.MustCompile(`^SSMR_(\w+_)?(` +
 	`PORT=\w+://|PORT_\d+_(TCP|UDP|SCTP)(_(PROTO|PORT|(PORT_)?(START|END)|ADDR))?=|` +
 	`NAME=/|ENV_\w+=)`)
 
+// migrateVariables belong to "ssmr-server migrate". A node may be started from the same shell.
+var migrateVariables = []string{"SSMR_MIGRATE_SOURCE", "SSMR_MIGRATE_TARGET", "SSMR_MIGRATE_PUBLISHER"}
+
 // readEnvironment copies the SSMR_ variables into v and records them in sources. It fails if
 // a variable with that prefix is not a setting.
 func readEnvironment(v *viper.Viper, environ []string, sources map[string]string) error {
@@ -35,7 +38,7 @@ func readEnvironment(v *viper.Viper, environ []string, sources map[string]string
 		case i >= 0:
 			v.Set(settings[i].name, value)
 			sources[settings[i].name] = "environment variable " + name
-		case name != envName("config") && !serviceLinkVariable.MatchString(entry):
+		case name != envName("config") && !slices.Contains(migrateVariables, name) && !serviceLinkVariable.MatchString(entry):
 			return fmt.Errorf("unknown environment variable %s; %s", name, suggest(name, known, envName))
 		}
 	}

@@ -143,6 +143,9 @@ func (c *Config) validate() error {
 	if c.RaftGroups > c.Partitions {
 		return fmt.Errorf(`setting "raft-groups" (%d) must not exceed the number of partitions (%d)`, c.RaftGroups, c.Partitions)
 	}
+	if c.Backup.Archive && c.Backup.URL.IsZero() {
+		return errors.New(`setting "backup.archive" requires "backup.url"`)
+	}
 	switch ca, certificate, key, _ := c.TLSFiles(); {
 	case (certificate == "") != (key == ""):
 		return errors.New(`settings "tls.certificate" and "tls.key" must be set together`)

@@ -44,6 +44,8 @@ type CacheConfig struct {
 	Logger  *slog.Logger // nil discards log output
 	// Now is the monotonic clock by which blocks of sequence values expire. Default: time.Now.
 	Now func() time.Time
+	// HasLeader reports whether the leader of a partition responds. New databases avoid the other partitions. It may be nil.
+	HasLeader func(context.Context, object.PartitionID) bool
 }
 
 func (c CacheConfig) withDefaults() CacheConfig {
@@ -123,10 +125,12 @@ func NewCache(cfg CacheConfig, client *Client) (*Cache, error) {
 	c.refreshBatcher = newRequestBatcher(c.ctx, limits, c.refreshCatalog)
 	c.catalogTxns = newCatalogTxnRegistry()
 	c.releases.init(c)
+	c.sequences.standing = make(chan struct{}, 1)
 	c.running.Go(c.subscribe)
 	c.running.Go(c.releases.run)
 	c.running.Go(c.maintainCatalogTxns)
 	c.running.Go(c.returnIdleBlocks)
+	c.running.Go(c.maintainStandingBlocks)
 	return c, nil
 }
 
@@ -385,7 +389,7 @@ func (c *Cache) subscribe() {
 	var delay backoff.Exponential
 	for c.ctx.Err() == nil {
 		began := time.Now()
-		dial, cancel := context.WithTimeout(c.ctx, attemptTimeout)
+		dial, cancel := context.WithTimeout(c.ctx, attemptTimeout+c.client.networkAllowance())
 		conn, err := c.client.subscribe(dial)
 		if err == nil {
 			err = c.receive(c.ctx, conn, c.cfg.Silence)

@@ -78,7 +78,7 @@ func (c *Cache) TryRefresh(ctx context.Context) {
 		return
 	}
 	defer waits.Begin(ctx, waits.Oracle).End()
-	bounded, cancel := context.WithTimeout(ctx, tryRefreshTimeout)
+	bounded, cancel := context.WithTimeout(ctx, tryRefreshTimeout+c.client.networkAllowance())
 	defer cancel()
 	if c.fetchCatalog(bounded, true) == nil {
 		return
@@ -99,7 +99,7 @@ func (c *Cache) AwaitInstalled(ctx context.Context) {
 	if c.installed.Load() >= version {
 		return
 	}
-	bounded, cancel := context.WithTimeout(ctx, longPollTimeout)
+	bounded, cancel := context.WithTimeout(ctx, longPollTimeout+c.client.networkAllowance())
 	defer cancel()
 	_, _ = c.client.call(bounded, methodInstalled, nil)
 	if ctx.Err() == nil {
@@ -316,7 +316,7 @@ func (c *Cache) cancelMoves(ctx context.Context, request *catalog.MoveRequest) {
 	if len(groups) == 0 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cancelMoveTimeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cancelMoveTimeout+c.client.networkAllowance())
 	defer cancel()
 	if _, err := c.client.call(ctx, methodCancelMoves, appendMoveRequest(nil, &catalog.MoveRequest{To: request.To, IDs: groups})); err != nil {
 		c.cfg.Logger.Warn("could not cancel placement group moves; they will complete", "groups", len(groups), "error", err)

@@ -53,7 +53,8 @@ func (c *Cache) withSequence(ctx context.Context, id object.OID, fn func(*catalo
 
 // AllocateSequence reserves up to count values of a sequence exclusively for the caller. Those that the caller does not
 // use become gaps. The values follow all those that any node had returned a second before the call, or at any time before
-// the call if the sequence is ordered. The error is 2200H if the sequence is exhausted.
+// the call if the sequence is ordered. With local_to_group, they follow only those of this node.
+// The error is 2200H if the sequence is exhausted.
 func (c *Cache) AllocateSequence(ctx context.Context, id object.OID, count int) (catalog.SequenceBlock, error) {
 	return c.allocate(ctx, id, int64(count), false)
 }
@@ -74,12 +75,16 @@ func (c *Cache) allocate(ctx context.Context, id object.OID, count int64, ordere
 	err = c.withBlock(ctx, b, func(d *catalog.Definition) (stale bool, err error) {
 		strict, expiry := ordered || d.Sequence.Ordered, b.asked
 		if !strict {
-			expiry = expiry.Add(b.lease)
+			expiry = b.expiry(d.Sequence)
 		}
 		if b.N < count || !began.Before(expiry) {
 			if stale, err = c.fillBlock(ctx, d, b, count, strict); err != nil || stale {
 				return stale, err
 			}
+		}
+		if b.isStanding() {
+			b.standingUse.Store(began.UnixNano())
+			wakeUp(c.sequences.standing)
 		}
 		values = b.Cut(count)
 		b.usage.values, b.usage.last = b.usage.values+values.N, began
@@ -92,13 +97,22 @@ func (c *Cache) allocate(ctx context.Context, id object.OID, count int64, ordere
 	return values, err
 }
 
-// fillBlock makes b the sequence's latest block, with at least n values or as many as the sequence has left.
+// fillBlock gives b at least n values, or as many as the sequence has left. Unless b is a standing block, it becomes the
+// sequence's latest block.
 func (c *Cache) fillBlock(ctx context.Context, d *catalog.Definition, b *sequenceBlock, n int64, ordered bool) (stale bool, err error) {
+	standing := !ordered && b.usage.values > 0 && c.mayStand(b) // the position is unknown before the first use
+	if !standing {
+		c.endStanding(b)
+	}
 	if b.N >= n { // a read is enough if no other node has used the sequence since
 		asked := c.cfg.Now()
 		answer, err := c.fetchSequenceBlock(ctx, d, 0, 0)
 		if err != nil || answer.Stale {
 			return true, err
+		}
+		if b.isStanding() && answer.Epoch == b.state.Epoch {
+			b.standing.confirmed = asked
+			return false, nil
 		}
 		if b.isLatest(answer.SequenceState) {
 			b.asked = asked
@@ -108,7 +122,9 @@ func (c *Cache) fillBlock(ctx context.Context, d *catalog.Definition, b *sequenc
 	}
 	demand, prefetch := b.demand.Load(), int64(0)
 	asked := c.cfg.Now()
-	if !ordered {
+	if standing {
+		prefetch = b.standing.nextSize(asked, len(c.Catalog().Partitions))
+	} else if !ordered {
 		prefetch = b.prefetch(asked)
 	}
 	holder, lease := c.sequences.holder, sequenceLease
@@ -119,19 +135,14 @@ func (c *Cache) fillBlock(ctx context.Context, d *catalog.Definition, b *sequenc
 	if err != nil || answer.Stale || answer.N > 0 && answer.Step != d.Sequence.Increment {
 		return true, err
 	}
-	more := catalog.SequenceBlock{First: answer.First, N: answer.N, Step: d.Sequence.Increment}
-	if !b.Extend(more) || !b.isLatest(answer.SequenceState) {
-		b.SequenceBlock = more // the rest of the old block becomes a gap
-	}
-	if b.N == 0 {
+	if b.add(answer); b.N == 0 {
 		return false, d.Exhausted()
 	}
-	b.state, b.asked, b.lease, b.usage = answer.SequenceState, asked, lease, blockUsage{since: c.cfg.Now()}
-	if b.N > n {
-		select {
-		case c.sequences.unused <- struct{}{}:
-		default:
-		}
+	b.asked, b.lease, b.usage = asked, lease, blockUsage{since: c.cfg.Now()}
+	if standing {
+		b.standing = standingState{size: prefetch, filled: asked, confirmed: asked}
+	} else if b.N > n {
+		wakeUp(c.sequences.unused)
 	}
 	return false, nil
 }
@@ -152,7 +163,7 @@ func (c *Cache) returnIdleBlocks() {
 }
 
 // returnBlocks returns the values of the blocks that have been unused for the given time. It reports whether other
-// blocks have values.
+// blocks have values. It ignores standing blocks unless that time is 0.
 func (c *Cache) returnBlocks(ctx context.Context, idle time.Duration) (busy bool) {
 	if !c.Catalog().Cluster.Has(format.SequenceReturns) {
 		return false
@@ -161,10 +172,11 @@ func (c *Cache) returnBlocks(ctx context.Context, idle time.Duration) (busy bool
 		if b.lock(ctx) != nil {
 			break
 		}
-		if b.N > 0 && c.cfg.Now().Sub(b.usage.last) >= idle {
+		kept := b.isStanding() && idle > 0
+		if !kept && b.N > 0 && c.cfg.Now().Sub(b.usage.last) >= idle {
 			c.returnValues(ctx, b)
 		}
-		busy = busy || b.N > 0
+		busy = busy || !kept && b.N > 0
 		b.unlock()
 	}
 	return busy
@@ -173,6 +185,7 @@ func (c *Cache) returnBlocks(ctx context.Context, idle time.Duration) (busy bool
 // returnValues empties a locked block, and offers its values to the oracle. They become a gap if that fails or if later
 // values have been reserved.
 func (c *Cache) returnValues(ctx context.Context, b *sequenceBlock) {
+	c.endStanding(b)
 	unused, snap := b.Cut(b.N), c.Catalog()
 	d := snap.Definitions.Get(b.id)
 	if unused.N == 0 || !snap.Cluster.Has(format.SequenceReturns) || d == nil || d.Sequence.State != b.definition.State {
@@ -214,6 +227,7 @@ func (c *Cache) SequencePosition(ctx context.Context, id object.OID) (p catalog.
 func (c *Cache) RestartSequence(ctx context.Context, id object.OID, to catalog.SequencePosition) error {
 	b := c.sequences.block(id)
 	return c.withBlock(ctx, b, func(d *catalog.Definition) (bool, error) {
+		c.endStanding(b)
 		b.SequenceBlock, b.usage = catalog.SequenceBlock{}, blockUsage{}
 		restart := catalog.SequenceRestart{Sequence: id, State: d.Sequence.State, To: to}
 		reply, err := c.client.schema(ctx, &state.SchemaRequest{Sequence: &restart})

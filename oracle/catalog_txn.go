@@ -32,7 +32,8 @@ type CatalogTxn struct {
 	// applied.
 	published, snapshot *catalog.Snapshot
 	// failed is set if the transaction can no longer commit, for example after a conflicting catalog change.
-	failed error
+	failed   error
+	database object.OID // see SetDatabase
 
 	claimed       atomic.Bool // the oracle has recorded a claim for this transaction
 	expired       atomic.Bool // the oracle has aborted the transaction after a timeout

@@ -12,6 +12,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/format"
+	"github.com/ssmr/ssmr/internal/hlc"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/oracle/codec"
@@ -51,8 +52,9 @@ func (d *CatalogTxn) Prepare(ctx context.Context, alone bool) (decision *catalog
 		if err != nil {
 			return nil, err
 		}
-		p := &state.PreparedChanges{Txn: d.id, Delta: state.DiffCatalogs(d.published, now)}
+		p := &state.PreparedChanges{Txn: d.id, Delta: state.DiffCatalogs(d.published, now), Slot: d.commonSlot()}
 		d.prepareSequences(p)
+		d.c.assignDatabaseSlots(ctx, d.published, p.Delta)
 		for _, id := range d.createdTables {
 			if now.PlacementDescriptor(id) == nil {
 				p.Discarded = append(p.Discarded, id)
@@ -76,21 +78,43 @@ func (d *CatalogTxn) Prepare(ctx context.Context, alone bool) (decision *catalog
 			_ = d.c.awaitLeases(ctx, reply.Voided)
 			return nil, nil
 		default:
-			return catalog.DecisionTable(d.decision), nil
+			return state.InSlot(catalog.DecisionTable(d.decision), p.Slot), nil
 		}
 	}
 	return nil, pgerror.New(pgerror.SerializationFailure, "could not serialize access due to repeated concurrent schema changes").
 		WithDetail("The transaction did not take effect.")
 }
 
+// SetDatabase names the transaction's database, so that its commit can stay in that database's partition.
+func (d *CatalogTxn) SetDatabase(database object.OID) { d.database = database }
+
+// commonSlot returns the slot of the transaction's database, or nil if the transaction has changed a table that is not kept there.
+func (d *CatalogTxn) commonSlot() *object.HashSlot {
+	snap := d.c.Catalog()
+	if !snap.Cluster.Has(format.AutoPlacement) {
+		return nil
+	}
+	slot := snap.DatabaseSlot(d.database)
+	for _, t := range d.ownTables {
+		if !t.Placement.IsAuto() || t.Placement.Slot != slot {
+			return nil
+		}
+	}
+	return &slot
+}
+
+func (d *CatalogTxn) abortCommand() *state.FinalizeCatalogTxn {
+	return &state.FinalizeCatalogTxn{Txn: d.id, CreatedTables: d.createdTables, Slot: d.commonSlot()}
+}
+
 // Commit publishes the prepared changes. If the oracle is unreachable now, it finds out later from the decision
-// table that the transaction committed.
-func (d *CatalogTxn) Commit(ctx context.Context) {
+// table that the transaction committed. at is the commit timestamp of the decision object.
+func (d *CatalogTxn) Commit(ctx context.Context, at hlc.Timestamp) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), finalizeTimeout)
 	defer cancel()
 	defer d.c.catalogTxns.removeGroupedTables(d)
 	d.c.catalogTxns.unregister(d)
-	if invalidated, err := d.c.finalize(ctx, &state.FinalizeCatalogTxn{Txn: d.id, Commit: true}); err == nil {
+	if invalidated, err := d.c.finalize(ctx, &state.FinalizeCatalogTxn{Txn: d.id, Commit: true, Timestamp: at}); err == nil {
 		_ = d.c.Refresh(ctx)
 		_ = d.c.awaitLeases(ctx, invalidated)
 	}
@@ -109,7 +133,7 @@ func (d *CatalogTxn) Discard(ctx context.Context) {
 	defer cancel()
 	d.c.catalogTxns.removeGroupedTables(d)
 	if d.c.catalogTxns.unregister(d) {
-		_, _ = d.c.finalize(ctx, &state.FinalizeCatalogTxn{Txn: d.id, CreatedTables: d.createdTables}) // on failure, the oracle times the transaction out
+		_, _ = d.c.finalize(ctx, d.abortCommand()) // on failure, the oracle times the transaction out
 	}
 }
 
@@ -117,7 +141,7 @@ func (d *CatalogTxn) Discard(ctx context.Context) {
 func (d *CatalogTxn) Rollback() {
 	d.c.catalogTxns.removeGroupedTables(d)
 	if d.c.catalogTxns.unregister(d) {
-		d.c.catalogTxns.finalizeAsync(&state.FinalizeCatalogTxn{Txn: d.id, CreatedTables: d.createdTables})
+		d.c.catalogTxns.finalizeAsync(d.abortCommand())
 	}
 }
 
@@ -260,7 +284,7 @@ func (c *Cache) renewCatalogTxns(live []*CatalogTxn) {
 	if err != nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(c.ctx, attemptTimeout)
+	ctx, cancel := context.WithTimeout(c.ctx, attemptTimeout+c.client.networkAllowance())
 	defer cancel()
 	answer, err := c.client.call(ctx, methodRenew, req)
 	if err != nil || len(answer) != len(live) {

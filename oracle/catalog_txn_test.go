@@ -370,7 +370,7 @@ func TestCatalogTransactionWithPlacementGroups(t *testing.T) {
 	if err != nil || places[0].Partition != 2 || places[1] != places[0] || places[2].Partition != 4 {
 		t.Fatalf("rows of two placement groups are at %v: %v", places, err)
 	}
-	first.Commit(ctx)
+	first.Commit(ctx, 0)
 	for i, l := range places {
 		if found, err := o.cache.Confirm(ctx, ids[i:i+1]); err != nil || found[0].Location != l {
 			t.Errorf("afterwards %v is at %v, want %v: %v", ids[i], found, l, err)
@@ -443,6 +443,40 @@ func TestCatalogTransactionKeepsConcurrentChanges(t *testing.T) {
 		if o.group.machine.Snapshot().Schema(name) == nil {
 			t.Errorf("schema %s is gone", name)
 		}
+	}
+}
+
+// A partition delays the drop of a table while it installs a large transaction, and snapshots must not wait for that.
+func TestAwaitInstalledIgnoresDrops(t *testing.T) {
+	t.Parallel()
+	o := startOracle(t)
+	old, _, err := o.cache.CreateTable(o.ctx(), tableSpec("old", true))
+	if err != nil {
+		t.Fatal(err)
+	}
+	d := o.newCatalogTxn(1)
+	if err := d.Drop(o.ctx(), catalog.DropRequest{Tables: []catalog.TableRef{refOf(old)}}); err != nil {
+		t.Fatal(err)
+	}
+	if _, _, err := d.CreateTable(o.ctx(), tableSpec("new", true)); err != nil {
+		t.Fatal(err)
+	}
+	o.partitions.mu.Lock()
+	o.partitions.before = func(_ object.PartitionID, body command.Body) error {
+		if _, drops := body.(*command.DropTable); drops {
+			return errors.New("the table is locked")
+		}
+		return nil
+	}
+	o.partitions.mu.Unlock()
+	if _, err := d.Prepare(o.ctx(), true); err != nil {
+		t.Fatal(err)
+	}
+	if err := o.service.awaitDescriptors(o.ctx(), nil); err != nil {
+		t.Errorf("waiting for the descriptors: %v", err)
+	}
+	if len(o.group.machine.InstallingJobs()) == 0 {
+		t.Error("the job has ended, although no partition has dropped the table")
 	}
 }
 

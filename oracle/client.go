@@ -93,7 +93,7 @@ func (c *Client) call(ctx context.Context, method uint16, req []byte) ([]byte, e
 	redirected, maybe := false, false
 	for began := time.Now(); ; {
 		node := c.target()
-		attempt, cancel := context.WithTimeout(ctx, attemptTimeoutFor(method))
+		attempt, cancel := context.WithTimeout(ctx, attemptTimeoutFor(method)+c.networkAllowance())
 		answer, err := c.callNode(attempt, node, method, req)
 		cancel()
 		if err == nil {
@@ -136,11 +136,19 @@ func (c *Client) call(ctx context.Context, method uint16, req []byte) ([]byte, e
 	}
 }
 
+// networkAllowance returns the time that a slow network can add to a call. The call may have to connect, and then wait for the
+// log entry in flight, for its own, and for the holds of snapshots.
+func (c *Client) networkAllowance() time.Duration {
+	return 8 * transport.RoundTripsOf(c.cfg.Transport).LongestRoundTrip()
+}
+
 // attemptTimeoutFor returns the timeout for one attempt of a method. Methods that long-poll get more time.
 func attemptTimeoutFor(method uint16) time.Duration {
 	switch method {
-	case methodAssign, methodMove, methodSchema, methodInitialise, methodCatalog:
+	case methodAssign, methodMove, methodSchema, methodInitialise, methodCatalog, methodCatalogHistory:
 		return longPollTimeout + attemptTimeout
+	case methodCatalogAt: // the leader may have to undo many changes
+		return 10 * attemptTimeout
 	}
 	return attemptTimeout
 }

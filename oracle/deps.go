@@ -5,6 +5,7 @@ import (
 	"net"
 
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/hlc"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
 )
@@ -26,6 +27,7 @@ type Partitions interface {
 	Next(ctx context.Context, p object.PartitionID, cursor command.Cursor) (*command.ReadChunk, error)
 	// CloseCursor ends a read early. It does not wait.
 	CloseCursor(p object.PartitionID, cursor command.Cursor)
+	ReadChanges(ctx context.Context, p object.PartitionID, q *command.ChangeRequest) (*command.ChangePage, error)
 }
 
 // RaftGroup is the oracle's interface to its Raft group.
@@ -39,6 +41,9 @@ type RaftGroup interface {
 	// the latest.
 	Roles() (roles <-chan replication.Role, stop func())
 	Role() replication.Role
+	// Timestamp and AdvanceClock are those of replication.RaftGroup.
+	Timestamp() hlc.Timestamp
+	AdvanceClock(ctx context.Context, t hlc.Timestamp) error
 }
 
 // Transport is the oracle's interface to the cluster transport.

@@ -10,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/lib/backoff"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/transport"
 	"github.com/ssmr/ssmr/oracle/state"
 )
 
@@ -54,10 +55,15 @@ func (s *Service) watchLeadership() {
 	}
 }
 
+// roundTrip returns the network's round trip to the most distant node.
+func (s *Service) roundTrip() time.Duration {
+	return transport.RoundTripsOf(s.cfg.Transport).LongestRoundTrip()
+}
+
 // startDriver starts a driver and returns a function that stops it.
 func (s *Service) startDriver() (resign func()) {
 	ctx, cancel := context.WithCancel(s.ctx)
-	d := &driver{Service: s, ctx: ctx, began: time.Now(), gate: newDepartureGate(), ended: make(chan struct{}, 1), activeTasks: make(map[string]bool), activeByKind: make(map[byte]int)}
+	d := &driver{Service: s, ctx: ctx, began: time.Now(), gate: newDepartureGate(s.roundTrip), ended: make(chan struct{}, 1), activeTasks: make(map[string]bool), activeByKind: make(map[string]int)}
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -76,9 +82,11 @@ type driver struct {
 	ended chan struct{} // signalled when a task ends
 	tasks sync.WaitGroup
 
+	strays strayDescriptors
+
 	mu           sync.Mutex
 	activeTasks  map[string]bool // guarded by mu; names of the running tasks
-	activeByKind map[byte]int    // guarded by mu; number of running tasks per kind
+	activeByKind map[string]int  // guarded by mu; number of running tasks per kind
 
 	announcedFloor atomic.Uint64 // the version floor that all partitions have received
 }
@@ -103,7 +111,8 @@ func (d *driver) run() {
 		case <-d.ended:
 		case <-tick.C:
 		case <-sweep:
-			d.start('s', "sweep", 1, sweeper.sweep)
+			d.start("sweep", "sweep", 1, sweeper.sweep)
+			d.start("consumers", "consumers", 1, d.dropOrphanedConsumers) // invalidated ones outlive the change log
 		case <-d.ctx.Done():
 			return
 		}
@@ -112,7 +121,7 @@ func (d *driver) run() {
 
 // start runs a task in the background. It does nothing if a task with the same name is already running, or if the
 // number of running tasks of this kind has reached limit.
-func (d *driver) start(kind byte, name string, limit int, task func()) {
+func (d *driver) start(kind, name string, limit int, task func()) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.activeTasks[name] || d.activeByKind[kind] >= limit || d.ctx.Err() != nil {
@@ -124,7 +133,9 @@ func (d *driver) start(kind byte, name string, limit int, task func()) {
 		defer func() {
 			d.mu.Lock()
 			delete(d.activeTasks, name)
-			d.activeByKind[kind]--
+			if d.activeByKind[kind]--; d.activeByKind[kind] == 0 {
+				delete(d.activeByKind, kind)
+			}
 			d.mu.Unlock()
 			select {
 			case d.ended <- struct{}{}:
@@ -140,26 +151,32 @@ func (d *driver) startTasks() {
 	for _, b := range w.Batches {
 		switch {
 		case b.Release:
-			d.start('r', fmt.Sprintf("m%d", b.Move), d.cfg.ParallelMoves, func() { d.release(b) })
+			d.start("release", fmt.Sprintf("m%d", b.Move), d.cfg.ParallelMoves, func() { d.release(b) })
 		case b.Step == state.DiscardStep:
-			d.start('d', fmt.Sprintf("m%d", b.Move), d.cfg.ParallelMoves, func() { d.discard(b) })
+			d.start("discard", fmt.Sprintf("m%d", b.Move), d.cfg.ParallelMoves, func() { d.discard(b) })
 		default:
-			d.start('m', fmt.Sprintf("m%d", b.Move), d.cfg.ParallelMoves, func() { d.move(b) })
+			d.start("move", fmt.Sprintf("m%d", b.Move), d.cfg.ParallelMoves, func() { d.move(b) })
 		}
 	}
 	for from, moves := range w.Cleanups {
-		d.start('e', fmt.Sprintf("settle %d", from), parallelCleanups, func() { d.cleanUpSource(from, moves) })
+		d.start("clean up", fmt.Sprintf("settle %d", from), parallelCleanups, func() { d.cleanUpSource(from, moves) })
 	}
-	for _, j := range w.Jobs {
-		d.start('j', fmt.Sprintf("job %d", j.ID), parallelJobs, func() { d.runJobPhase(&j) })
+	for _, j := range w.Jobs { // jobs that wait for a partition must not delay those of other partitions
+		d.start(fmt.Sprint("job in ", j.Partitions(d.machine.Snapshot())), fmt.Sprintf("job %d", j.ID), parallelJobs, func() { d.runJobPhase(&j) })
+	}
+	if d.strays.pending() {
+		d.start("strays", "strays", 1, d.dropStrayDescriptors)
+	}
+	if d.machine.Capture().Phase != state.CaptureOff {
+		d.start("change log", "change log", 1, d.maintainChangeLog)
 	}
 	d.resolveOrphanedTxns()
 	d.startSlotSplit()
 	switch {
 	case uint64(w.Floor) > d.announcedFloor.Load():
-		d.start('f', "floor", 1, func() { d.announceFloor(w.Floor) })
+		d.start("floor", "floor", 1, func() { d.announceFloor(w.Floor) })
 	case w.Forgettable >= d.cfg.FloorAfter:
-		d.start('f', "floor", 1, func() { d.retry("floor", nil, d.proposeRaiseFloor) })
+		d.start("floor", "floor", 1, func() { d.retry("floor", nil, d.proposeRaiseFloor) })
 	}
 }
 
@@ -231,10 +248,15 @@ func (d *driver) execute(p object.PartitionID, table object.TableID, body comman
 // forAllPartitions calls fn concurrently for every partition, retrying each call until it succeeds. It returns
 // false under the same conditions as retry.
 func (d *driver) forAllPartitions(what string, live func() bool, fn func(p object.PartitionID) error) bool {
+	return d.forPartitions(d.machine.PartitionIDs(), what, live, fn)
+}
+
+// forPartitions is forAllPartitions for the given partitions.
+func (d *driver) forPartitions(parts []object.PartitionID, what string, live func() bool, fn func(p object.PartitionID) error) bool {
 	var wg sync.WaitGroup
 	var failed atomic.Bool
 	slots := make(chan struct{}, parallelPartitions)
-	for _, p := range d.machine.PartitionIDs() {
+	for _, p := range parts {
 		slots <- struct{}{}
 		wg.Go(func() {
 			defer func() { <-slots }()

@@ -17,32 +17,33 @@ import (
 func (d *driver) resolveOrphanedTxns() {
 	for id, decision := range d.machine.CatalogTxns() {
 		if d.txnLiveness.sinceLastContact(id, d.began) > catalogTxnTimeout {
-			d.start('x', "draft "+id.String(), parallelJobs, func() { d.resolveOrphanedTxn(id, decision) })
+			d.start("orphan", "draft "+id.String(), parallelJobs, func() { d.resolveOrphanedTxn(id, decision) })
 		}
 	}
 }
 
 // resolveOrphanedTxn commits or aborts a catalog transaction whose node is gone.
-func (d *driver) resolveOrphanedTxn(id object.TransactionID, decision object.TableID) {
+func (d *driver) resolveOrphanedTxn(id object.TransactionID, decision *catalog.Table) {
 	live := func() bool { _, known := d.machine.CatalogTxns()[id]; return known }
-	committed := false
-	if decision != 0 && !d.retry("decide "+id.String(), live, func() (err error) {
-		committed, err = d.forceDecision(decision)
+	c := &state.FinalizeCatalogTxn{Txn: id, Orphaned: true}
+	if decision != nil && !d.retry("decide "+id.String(), live, func() (err error) {
+		if c.Commit, err = d.forceDecision(decision); c.Commit && err == nil {
+			c.Timestamp, err = d.decisionTimestamp(id, decision)
+		}
 		return err
 	}) {
 		return
 	}
 	d.retry("finalize "+id.String(), live, func() error {
-		_, err := d.propose(d.ctx, &state.FinalizeCatalogTxn{Txn: id, Commit: committed, Orphaned: true})
+		_, err := d.propose(d.ctx, c)
 		return err
 	})
 }
 
 // forceDecision reports whether a prepared transaction committed. It first tries to write an abort decision, so a
 // transaction that has not committed yet never will.
-func (d *driver) forceDecision(table object.TableID) (committed bool, err error) {
-	t := catalog.DecisionTable(table)
-	id, row := catalog.Decision(table, false)
+func (d *driver) forceDecision(t *catalog.Table) (committed bool, err error) {
+	id, row := catalog.Decision(t.ID, false)
 	home := d.machine.Snapshot().Home(t, id).Partition
 	if _, err := d.execute(home, 0, d.installCommand(t)); err != nil {
 		return false, err

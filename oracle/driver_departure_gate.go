@@ -25,8 +25,9 @@ const (
 // departureGate counts the move batches in transit and periodically blocks departures, so that there are periods
 // with no batch in transit.
 type departureGate struct {
-	now   func() time.Time
-	after func(d time.Duration, f func())
+	now       func() time.Time
+	after     func(d time.Duration, f func())
+	roundTrip func() time.Duration // of the network, which lengthens the pauses
 
 	mu        sync.Mutex
 	inTransit int           // guarded by mu; number of batches that may be in transit
@@ -36,9 +37,11 @@ type departureGate struct {
 	drained   bool          // guarded by mu; all batches have arrived during this pause
 }
 
-func newDepartureGate() *departureGate {
-	return &departureGate{now: time.Now, after: func(d time.Duration, f func()) { time.AfterFunc(d, f) }}
+func newDepartureGate(roundTrip func() time.Duration) *departureGate {
+	return &departureGate{roundTrip: roundTrip, now: time.Now, after: func(d time.Duration, f func()) { time.AfterFunc(d, f) }}
 }
+
+func (g *departureGate) pauseLength() time.Duration { return transitPause + 2*g.roundTrip() }
 
 // enter waits until a batch may depart. It returns false if ctx ends first.
 func (g *departureGate) enter(ctx context.Context) bool {
@@ -63,7 +66,7 @@ func (g *departureGate) tryEnter() <-chan struct{} {
 		return g.pause
 	}
 	now := g.now()
-	if g.inTransit == 0 && now.Sub(g.idleSince) >= transitPause {
+	if g.inTransit == 0 && now.Sub(g.idleSince) >= g.pauseLength() {
 		g.busySince = now
 	}
 	if now.Sub(g.busySince) < maxTransitPeriod {
@@ -73,9 +76,9 @@ func (g *departureGate) tryEnter() <-chan struct{} {
 	pause := make(chan struct{})
 	g.pause, g.drained = pause, g.inTransit == 0
 	if g.drained {
-		g.after(transitPause, func() { g.endPause(pause) })
+		g.after(g.pauseLength(), func() { g.endPause(pause) })
 	} else {
-		g.after(drainTimeout, func() { g.endPause(pause) })
+		g.after(drainTimeout+12*g.roundTrip(), func() { g.endPause(pause) })
 	}
 	return pause
 }
@@ -90,7 +93,7 @@ func (g *departureGate) leave() {
 	g.idleSince = g.now()
 	if pause := g.pause; pause != nil && !g.drained {
 		g.drained = true
-		g.after(transitPause, func() { g.endPause(pause) })
+		g.after(g.pauseLength(), func() { g.endPause(pause) })
 	}
 }
 

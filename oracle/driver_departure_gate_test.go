@@ -37,8 +37,9 @@ func (c *timers) advance(d time.Duration) {
 func newTestGate() (*departureGate, *timers) {
 	c := &timers{now: time.Unix(1000, 0)}
 	return &departureGate{
-		now:   func() time.Time { return c.now },
-		after: func(d time.Duration, f func()) { c.due = append(c.due, timer{c.now.Add(d), f}) },
+		roundTrip: func() time.Duration { return 0 },
+		now:       func() time.Time { return c.now },
+		after:     func(d time.Duration, f func()) { c.due = append(c.due, timer{c.now.Add(d), f}) },
 	}, c
 }
 

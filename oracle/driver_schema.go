@@ -66,7 +66,7 @@ func (d *driver) liveJob(j *state.SchemaJob) func() bool {
 	return func() bool { return d.machine.JobInPhase(j.ID, j.Phase) }
 }
 
-// fence makes all partitions reject statements planned against older descriptors. If the job will backfill the
+// fence makes the partitions reject statements planned against older descriptors. If the job will backfill the
 // directory, fence also waits until no object of the table is in transit.
 func (d *driver) fence(j *state.SchemaJob) bool {
 	if j.Kind == state.JobPlacementGroup { // the job starts only if no move is in flight
@@ -93,24 +93,31 @@ func (d *driver) fence(j *state.SchemaJob) bool {
 	return true
 }
 
-// sendDescriptors installs the descriptors of tables on all partitions, and tells the partitions to drop the tables
+// sendDescriptors installs the descriptors of tables on their partitions, and tells the partitions to drop the tables
 // listed in dropped.
 //
 // It also installs the descriptors of the hidden tables that store index entries. If those were installed only on
 // demand, a query might find one missing after it had already returned rows, when it can no longer restart.
 func (d *driver) sendDescriptors(what string, j *state.SchemaJob, tables, dropped []*catalog.Table) bool {
-	return d.forAllPartitions(what, d.liveJob(j), func(p object.PartitionID) error {
-		if err := forTablesConcurrently(tables, func(t *catalog.Table) error {
-			if t == nil || d.isSuperseded(t) {
+	snap := d.machine.Snapshot()
+	d.strays.add(dropped)
+	parts := j.Partitions(snap)
+	installed := d.forPartitions(parts, what, d.liveJob(j), func(p object.PartitionID) error {
+		return forTablesConcurrently(tables, func(t *catalog.Table) error {
+			if t == nil || d.isSuperseded(t) || t.Placement.IsAuto() && !slices.Contains(snap.PartitionsOf(t), p) {
 				return nil
 			}
 			return forTablesConcurrently(append(t.EntryTables(nil), t), func(one *catalog.Table) error {
 				_, err := d.execute(p, t.ID, d.installCommand(one))
 				return err
 			})
-		}); err != nil {
-			return err
-		}
+		})
+	})
+	if !installed || len(dropped) == 0 {
+		return installed
+	}
+	defer d.dropping.add(j.ID)()
+	return d.forPartitions(parts, what, d.liveJob(j), func(p object.PartitionID) error {
 		return forTablesConcurrently(dropped, func(t *catalog.Table) error {
 			_, err := d.execute(p, 0, &command.DropTable{Table: t.ID})
 			return err
@@ -146,7 +153,7 @@ func (d *driver) isSuperseded(t *catalog.Table) bool {
 	return now == nil || now.Version > t.Version
 }
 
-// install sends the changes that a job has made to all partitions: the hash slots, or the new descriptors and the
+// install sends the changes that a job has made to the partitions: the hash slots, or the new descriptors and the
 // dropped tables.
 func (d *driver) install(j *state.SchemaJob) bool {
 	switch j.Kind {
@@ -310,7 +317,7 @@ func (d *driver) verify(j *state.SchemaJob, layout object.PartitionID) (failure 
 	live := func() bool { return inPhase() && d.machine.Snapshot().Layout() == layout } // otherwise the phase is repeated
 	for _, v := range list {
 		program := &command.PushdownExpr{Filter: v.Filter}
-		for _, p := range d.machine.PartitionIDs() {
+		for _, p := range d.machine.Snapshot().PartitionsOf(t) {
 			if !d.retry("verify", live, func() error {
 				failure = nil
 				err := d.scan(ctx, p, layout, t, program, 1, func(rows [][]byte) (bool, error) {

@@ -31,9 +31,9 @@ func (d *driver) startSlotSplit() {
 	snap := d.machine.Snapshot()
 	switch s := snap.Cluster.SlotSplit; {
 	case s != nil && (s.Phase != catalog.SplitDraining || d.machine.SplitDrained()):
-		d.start('p', "slot split", 1, func() { d.runSplitPhase(s) })
+		d.start("split", "slot split", 1, func() { d.runSplitPhase(s) })
 	case s == nil && len(snap.Partitions) < min(snap.Cluster.Settings.Partitions, catalog.MaxPartitions):
-		d.start('p', "slot split", 1, d.beginSlotSplit)
+		d.start("split", "slot split", 1, d.beginSlotSplit)
 	}
 }
 
@@ -133,7 +133,7 @@ func (t *splitTask) pauseAfterStep(began time.Time) {
 
 // trySwitch asks the source to give up the slots. The next copy step reports whether it has.
 func (t *splitTask) trySwitch() (timedOut bool) {
-	ctx, cancel := context.WithTimeout(t.ctx, switchTimeout)
+	ctx, cancel := context.WithTimeout(t.ctx, switchTimeout+6*t.roundTrip())
 	defer cancel()
 	b := t.command(command.SplitSwitch)
 	_, _ = t.partitions.Execute(ctx, t.split.Source, b)

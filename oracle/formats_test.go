@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/changelog"
 	"github.com/ssmr/ssmr/internal/format/formattest"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -44,6 +45,18 @@ func TestFormatOfMessages(t *testing.T) {
 		"hello": frameHello, "updates": frameUpdates, "catalog": frameCatalog, "heartbeat": frameHeartbeat,
 		"not leader": frameNotLeader,
 	})
+	g.Constants("change log of version 12", formattest.Names{
+		"change consumer": methodChangeConsumer, "status": methodChangeLogStatus, "catalog history": methodCatalogHistory, "catalog at": methodCatalogAt,
+		"timestamp frame": frameTimestamp,
+	})
+	formattest.Use(g, func(int) json.RawMessage { return json.RawMessage("1") })
+	formattest.JSON[historyRequest](g, "catalog history request")
+	formattest.JSON[historyReply](g, "catalog history reply")
+	formattest.JSON[state.ConsumerResult](g, "consumer reply")
+	formattest.JSON[changelog.Status](g, "change log status")
+	g.Constants("sequence history of version 12", formattest.Names{"method": methodSequenceHistory})
+	formattest.JSON[changelog.SequenceRequest](g, "sequence history request")
+	formattest.JSON[sequenceHistoryReply](g, "sequence history reply")
 	g.Constants("oracle streams", formattest.Names{"updates": streamUpdates})
 	formattest.JSON[state.CatalogDelta](g, "catalog delta")
 	emptied, _ := json.Marshal(state.CatalogDelta{Policies: []catalog.PlacementPolicy{}, Roles: []catalog.Role{}, Settings: []catalog.Setting{}, Schemas: []catalog.Schema{}})

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/hlc"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
 	"github.com/ssmr/ssmr/internal/sql/datum"
@@ -131,6 +132,10 @@ func (g *memoryGroup) Read(_ context.Context, fn func() error) error {
 	}
 	return fn()
 }
+
+func (g *memoryGroup) Timestamp() hlc.Timestamp { return 0 }
+
+func (g *memoryGroup) AdvanceClock(context.Context, hlc.Timestamp) error { return nil }
 
 func (g *memoryGroup) Role() replication.Role {
 	g.mu.Lock()

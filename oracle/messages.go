@@ -34,6 +34,11 @@ const (
 	methodBackupStatus
 	methodSwapCluster
 	methodReturnSequenceValues
+	methodChangeConsumer
+	methodChangeLogStatus
+	methodCatalogHistory
+	methodCatalogAt
+	methodSequenceHistory
 )
 
 // streamUpdates names the stream on which nodes receive location and catalog updates.

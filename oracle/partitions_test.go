@@ -2,6 +2,7 @@ package oracle
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -368,6 +369,10 @@ func (m *memoryPartitions) Read(_ context.Context, p object.PartitionID, r *comm
 
 func (m *memoryPartitions) Next(context.Context, object.PartitionID, command.Cursor) (*command.ReadChunk, error) {
 	return nil, pgerror.New(pgerror.SerializationFailure, "the model has no cursors")
+}
+
+func (m *memoryPartitions) ReadChanges(context.Context, object.PartitionID, *command.ChangeRequest) (*command.ChangePage, error) {
+	return nil, errors.New("partitions in memory have no change log")
 }
 
 func (m *memoryPartitions) CloseCursor(object.PartitionID, command.Cursor) {}

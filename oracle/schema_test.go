@@ -204,7 +204,15 @@ func TestDropOvertakesCreate(t *testing.T) {
 		_, _, err := o.cache.CreateTable(o.ctx(), tableSpec("t", true))
 		ended <- err
 	}()
-	<-version
+	job := uint64(<-version)
+	o.group.mu.Lock()
+	o.group.before = func(c state.Command) error { // the creation could otherwise end between the fence and the removal
+		if advance, ok := c.(*state.AdvanceJob); ok && advance.Job == job {
+			return errInjected
+		}
+		return nil
+	}
+	o.group.mu.Unlock()
 	d := o.group.machine.Snapshot().Relation("public", "t")
 	if err := o.cache.Drop(o.ctx(), catalog.DropRequest{Tables: []catalog.TableRef{refOf(d)}}); err != nil {
 		t.Fatal(err)

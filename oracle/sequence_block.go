@@ -29,8 +29,9 @@ const (
 
 // sequenceCache holds the blocks of sequence values that this node has reserved.
 type sequenceCache struct {
-	holder uint64        // identifies this cache to the oracle
-	unused chan struct{} // holds a token if a block has gained values that no caller may need
+	holder   uint64        // identifies this cache to the oracle
+	unused   chan struct{} // holds a token if a block has gained values that no caller may need
+	standing chan struct{} // holds a token if a standing block was used
 
 	mu     sync.Mutex
 	blocks map[object.OID]*sequenceBlock // guarded by mu
@@ -51,6 +52,14 @@ func (s *sequenceCache) block(id object.OID) *sequenceBlock {
 	return b
 }
 
+// wakeUp leaves a token in a channel that has capacity for one.
+func wakeUp(worker chan<- struct{}) {
+	select {
+	case worker <- struct{}{}:
+	default:
+	}
+}
+
 // all returns a copy of the map of blocks.
 func (s *sequenceCache) all() map[object.OID]*sequenceBlock {
 	s.mu.Lock()
@@ -62,8 +71,10 @@ func (s *sequenceCache) all() map[object.OID]*sequenceBlock {
 // so that concurrent callers share one call.
 type sequenceBlock struct {
 	id     object.OID
-	demand atomic.Int64  // number of values that the current callers want
-	token  chan struct{} // holds one token while the fields below are unlocked
+	demand atomic.Int64 // number of values that the current callers want
+	// standingUse is the time of the latest use as a standing block in Unix nanoseconds, or 0.
+	standingUse atomic.Int64
+	token       chan struct{} // holds one token while the fields below are unlocked
 
 	catalog.SequenceBlock
 	definition catalog.Sequence    // the sequence definition that produced the values
@@ -71,8 +82,9 @@ type sequenceBlock struct {
 	asked      time.Time           // when the node requested that answer
 	// lease is how long after asked the values may be served. It is 0 if the oracle does not know that this node holds
 	// them, because a reset of the sequence would then not wait.
-	lease time.Duration
-	usage blockUsage
+	lease    time.Duration
+	usage    blockUsage
+	standing standingState // zero unless this is a standing block
 }
 
 func (b *sequenceBlock) lock(ctx context.Context) error {
@@ -89,6 +101,23 @@ func (b *sequenceBlock) unlock() { b.token <- struct{}{} }
 // isLatest reports whether the block has values, and no node has reserved any after them in the given state.
 func (b *sequenceBlock) isLatest(s state.SequenceState) bool {
 	return b.N > 0 && s.Epoch == b.state.Epoch && s.Called && s.Last == b.First+(b.N-1)*b.Step
+}
+
+// expiry returns the time from which a call that accepts unordered values must ask the oracle.
+func (b *sequenceBlock) expiry(s *catalog.Sequence) time.Time {
+	if s.LocalToGroup && b.isStanding() {
+		return b.standing.confirmed.Add(sequenceLease)
+	}
+	return b.asked.Add(b.lease)
+}
+
+// add adds newly reserved values. Unless they continue the block, its remaining values become a gap.
+func (b *sequenceBlock) add(answer state.SequenceAllocation) {
+	more := catalog.SequenceBlock{First: answer.First, N: answer.N, Step: b.definition.Increment}
+	if !b.Extend(more) || !b.isLatest(answer.SequenceState) {
+		b.SequenceBlock = more
+	}
+	b.state = answer.SequenceState
 }
 
 // prefetch returns how many values to reserve in addition to those that callers are waiting for. Near the end of the

@@ -197,7 +197,7 @@ func TestSequenceRestartAppliesToAllNodes(t *testing.T) {
 				_, err = d.Prepare(o.ctx(), alone)
 			}
 			if err == nil && !alone {
-				d.Commit(o.ctx())
+				d.Commit(o.ctx(), 0)
 			}
 			return err
 		}
@@ -217,7 +217,7 @@ func TestSequenceRestartAppliesToAllNodes(t *testing.T) {
 			}
 			if err == nil {
 				_, err = o.cache.finalize(o.ctx(), &state.FinalizeCatalogTxn{Txn: d.id, Commit: true})
-				d.Commit(o.ctx())
+				d.Commit(o.ctx(), 0)
 			}
 			return err
 		},

@@ -7,12 +7,11 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"slices"
 	"sync"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/changelog"
 	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/resource/throttle"
@@ -48,6 +47,10 @@ type ServiceConfig struct {
 	Heartbeat time.Duration
 	// Throttle tells moves of placement groups and slot splits whether to pause.
 	Throttle *throttle.Throttle
+	// ChangeLogLimits returns the current limits of the change log. It must not block. Default: 8 GiB and 72 hours.
+	ChangeLogLimits func() changelog.Limits
+	// FreeSpace returns the free bytes on the disk of each node that answers in time. It is called only while the change log is on.
+	FreeSpace func(context.Context) map[object.NodeID]int64
 }
 
 func (c ServiceConfig) withDefaults() (ServiceConfig, error) {
@@ -69,6 +72,12 @@ func (c ServiceConfig) withDefaults() (ServiceConfig, error) {
 	if c.Heartbeat <= 0 {
 		c.Heartbeat = time.Second
 	}
+	if c.ChangeLogLimits == nil {
+		c.ChangeLogLimits = func() changelog.Limits { return changelog.Limits{Bytes: 8 << 30, Age: 72 * time.Hour} }
+	}
+	if c.FreeSpace == nil {
+		c.FreeSpace = func(context.Context) map[object.NodeID]int64 { return nil }
+	}
 	return c, nil
 }
 
@@ -84,9 +93,11 @@ type Service struct {
 	budgets         moveBudgets
 	copyThrottle    copyThrottle
 	unavailable     unavailablePartitions
+	dropping        droppingJobs
 	requestLiveness livenessTracker[state.RequestID]
 	txnLiveness     livenessTracker[object.TransactionID] // heartbeats of catalog transactions
 	fences          fenceWaitGraph
+	retention       retentionState
 
 	ctx     context.Context
 	stop    context.CancelFunc
@@ -130,6 +141,8 @@ func (s *Service) handlers() map[uint16]func(context.Context, []byte) ([]byte, e
 		methodCancelMoves: s.handleCancelMoves, methodInstalled: s.handleInstalled, methodExplicitPlacements: s.handleExplicitPlacements,
 		methodBackupStatus: s.handleBackupStatus, methodSwapCluster: s.handleSwapCluster,
 		methodReturnSequenceValues: s.handleReturnSequenceValues,
+		methodChangeConsumer:       s.handleChangeConsumer, methodChangeLogStatus: s.handleChangeLogStatus, methodCatalogHistory: s.handleCatalogHistory,
+		methodCatalogAt: s.handleCatalogAt, methodSequenceHistory: s.handleSequenceHistory,
 	}
 }
 
@@ -253,8 +266,14 @@ func (s *Service) handleAssign(ctx context.Context, req []byte) ([]byte, error) 
 // await waits for a state change or the deadline; done reports that the deadline has passed. It returns a NotLeader
 // error if the replica has lost leadership, because the replica might never see the awaited change.
 func (s *Service) await(ctx context.Context, changed <-chan struct{}, deadline <-chan time.Time) (done bool, err error) {
+	return s.awaitEither(ctx, changed, nil, deadline)
+}
+
+// awaitEither is like await, for two kinds of changes.
+func (s *Service) awaitEither(ctx context.Context, changed, other <-chan struct{}, deadline <-chan time.Time) (done bool, err error) {
 	select {
 	case <-changed:
+	case <-other:
 	case <-deadline:
 		done = true
 	case <-s.ctx.Done():
@@ -348,26 +367,6 @@ func (s *Service) handleCatalog(ctx context.Context, req []byte) ([]byte, error)
 			return askAgain, err
 		}
 	}
-}
-
-// handleInstalled waits up to longPollTimeout until all partitions have the descriptors that were published at the
-// time of the call.
-func (s *Service) handleInstalled(ctx context.Context, _ []byte) ([]byte, error) {
-	deadline := time.NewTimer(longPollTimeout)
-	defer deadline.Stop()
-	changed := s.machine.Changed()
-	var jobs []uint64
-	err := s.group.Read(ctx, func() error {
-		jobs = s.machine.InstallingJobs()
-		return nil
-	})
-	for done := false; err == nil && !done && len(jobs) > 0; {
-		done, err = s.await(ctx, changed, deadline.C)
-		changed = s.machine.Changed()
-		now := s.machine.InstallingJobs()
-		jobs = slices.DeleteFunc(jobs, func(id uint64) bool { return !slices.Contains(now, id) })
-	}
-	return nil, err
 }
 
 func (s *Service) handleInitialise(ctx context.Context, req []byte) ([]byte, error) {
@@ -473,21 +472,20 @@ func (s *Service) handleSchema(ctx context.Context, req []byte) ([]byte, error) 
 			if err := s.machine.CheckCatalogLimits(m); err != nil {
 				return json.Marshal(schemaReply{Err: err})
 			}
-			if err := s.machine.CheckVacant(ctx, c); pgerror.As(err) != nil {
-				return json.Marshal(schemaReply{Err: pgerror.As(err)})
+			ready, rejection, err := s.prepareToLeaveRegion(ctx, c)
+			if rejection != nil {
+				return json.Marshal(schemaReply{Err: rejection})
 			} else if err != nil {
 				return nil, err
 			}
-			if p, leaves := s.machine.LeavesRegion(c); leaves { // a state transfer would take the saved results along
-				if _, err := s.partitions.Execute(ctx, p, &command.ForgetResults{}); err != nil {
+			answer := state.SchemaChangeResult{Busy: true}
+			if ready {
+				result, err := s.propose(ctx, c)
+				if err != nil {
 					return nil, err
 				}
+				answer = result.(state.SchemaChangeResult)
 			}
-			result, err := s.propose(ctx, c)
-			if err != nil {
-				return nil, err
-			}
-			answer := result.(state.SchemaChangeResult)
 			r, known = answer.Request, !answer.Busy
 			logged = logged || known
 			if !answer.Holder.IsZero() {
@@ -502,7 +500,7 @@ func (s *Service) handleSchema(ctx context.Context, req []byte) ([]byte, error) 
 		if done, err := s.await(ctx, changed, deadline.C); err != nil {
 			return nil, afterLogging(err, logged)
 		} else if done {
-			if err := s.unavailable.blockedError("schema change", known, s.machine.PartitionIDs()); err != nil {
+			if err := s.unavailable.blockedError("schema change", known, s.machine.AwaitedPartitions(r.Job, m)); err != nil {
 				return nil, err
 			}
 			return json.Marshal(schemaReply{Pending: true})

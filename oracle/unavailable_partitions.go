@@ -23,11 +23,16 @@ func (a *unavailablePartitions) recordResult(p object.PartitionID, err error) {
 	}
 }
 
+func (a *unavailablePartitions) has(p object.PartitionID) bool {
+	_, found := a.partitions.Load(p)
+	return found
+}
+
 // blockedError returns an error if a partition in list is unavailable, and nil otherwise. logged means that the
 // blocked operation is already in the log and will resume by itself.
 func (a *unavailablePartitions) blockedError(what string, logged bool, list []object.PartitionID) error {
 	for _, p := range list {
-		if _, found := a.partitions.Load(p); !found {
+		if !a.has(p) {
 			continue
 		}
 		if !logged {

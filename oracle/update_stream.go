@@ -13,8 +13,10 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/hlc"
 	"github.com/ssmr/ssmr/internal/lib/wire"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/transport"
 	"github.com/ssmr/ssmr/oracle/codec"
 	"github.com/ssmr/ssmr/oracle/state"
 )
@@ -27,6 +29,7 @@ const (
 	frameCatalog                   // carries a state.CatalogDelta
 	frameHeartbeat                 // carries the oracle's logical clock
 	frameNotLeader                 // ends the stream; carries the leader's name
+	frameTimestamp                 // precedes frameCatalog; carries the leader's hlc.Timestamp, unless that is 0
 )
 
 // Flags in the encoding of a LocationUpdate. They are part of the wire format, so add new ones only at the end.
@@ -160,6 +163,11 @@ func (s *Service) sendUpdates(conn net.Conn, sub *subscription) error {
 			if err != nil {
 				return err
 			}
+			if now := transport.ClockOf(s.cfg.Transport).Latest(); now != 0 { // writes with the new catalog must follow it
+				if err := writeStreamFrame(conn, frameTimestamp, binary.AppendUvarint(nil, uint64(now))); err != nil {
+					return err
+				}
+			}
 			if err := writeStreamFrame(conn, frameCatalog, text); err != nil {
 				return err
 			}
@@ -211,6 +219,9 @@ func (c *Cache) receive(ctx context.Context, conn net.Conn, silence time.Duratio
 				return err
 			}
 			c.applyUpdates(updates)
+		case frameTimestamp:
+			now, _ := binary.Uvarint(payload)
+			transport.ClockOf(c.client.cfg.Transport).Observe(hlc.Timestamp(now))
 		case frameCatalog:
 			d, err := state.DecodeDelta(payload)
 			if err == nil {

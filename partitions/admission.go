@@ -253,6 +253,9 @@ func writeSetOf(body command.Body) (w writeSet) {
 	case *command.Write:
 		w.add(b)
 	case *command.Prepare:
+		if b.Sparse && b.More { // evaluations do not see its effects before the last command
+			break
+		}
 		for i := range b.Part.Effects {
 			if b.Part.Effects[i].Kind != command.EffectNone {
 				w.objects = append(w.objects, b.Part.Effects[i].ID)

@@ -3,9 +3,13 @@ package partitions
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/testhooks/crashpoint"
 	"github.com/ssmr/ssmr/partitions/twophase"
 )
@@ -14,19 +18,24 @@ import (
 // participantState.
 var errNotStaged = errors.New("a participant could not stage part of the bulk load")
 
+// bulkLoadLockTimeout replaces lockHolderTimeout once a sparse bulk load has staged rows. It is longer, so that a small
+// transaction restarts first if the two wait for each other.
+const bulkLoadLockTimeout = 3 * lockHolderTimeout
+
 // runBulkLoad makes one commit attempt for a transaction with a bulk load. It has three phases. First, one
 // participant after another stages its part of the transaction and locks the bulk load's key ranges. Then all
 // participants stage the loaded rows concurrently. Finally, each participant receives a last command that prepares
 // it. Until those last commands are sent, the transaction cannot commit, whatever the outcome of the earlier ones.
 func (x *txnCoordinator) runBulkLoad(ctx context.Context, l *command.BulkLoad) ([]*command.Vote, error) {
 	x.register()
-	x.bulkLoadSpans = l.Spans
+	x.bulkLoad = *l
 	x.ctx = crashpoint.Within(x.ctx, crashpoint.BulkLoad)
 	err := x.lockBulkLoad()
 	if err == nil {
-		err = l.Stream(func(parts []command.ParticipantPart) ([]*command.Vote, error) {
-			return x.stageBulkLoad(parts, l.DefersIndexes)
-		})
+		err = l.Stream(x.stageBulkLoad)
+	}
+	if err == nil && l.Sparse {
+		err = x.awaitSharedRanges()
 	}
 	x.abandoned = err != nil
 	for i := range x.states {
@@ -50,8 +59,8 @@ func (x *txnCoordinator) lockBulkLoad() error {
 		for _, c := range splitIntoChunks(s.part) {
 			commands = append(commands, &command.Prepare{Part: c.part})
 		}
-		for _, b := range append(commands, &command.Prepare{BulkLoadSpans: x.bulkLoadSpans}) {
-			vote := x.sendNonFinal(s, b)
+		for _, b := range append(commands, &command.Prepare{BulkLoadSpans: x.bulkLoad.Spans}) {
+			vote := x.sendNonFinal(s, b, lockHolderTimeout)
 			if vote == nil || !vote.Yes() {
 				s.vote = vote
 				return errNotStaged
@@ -61,9 +70,29 @@ func (x *txnCoordinator) lockBulkLoad() error {
 	return nil
 }
 
+// awaitSharedRanges waits for the transactions that have locked ranges of a sparse bulk load while it was staged. The last
+// commands would wait for them too, but would meanwhile block the readers of the participants that are already prepared.
+func (x *txnCoordinator) awaitSharedRanges() error {
+	var sending sync.WaitGroup
+	var failed atomic.Bool
+	for i := range x.states {
+		sending.Go(func() {
+			s := &x.states[i]
+			if vote := x.sendNonFinal(s, &command.Prepare{BulkLoadSpans: x.bulkLoad.Spans}, bulkLoadLockTimeout); vote == nil || !vote.Yes() {
+				s.vote = vote
+				failed.Store(true)
+			}
+		})
+	}
+	if sending.Wait(); failed.Load() {
+		return errNotStaged
+	}
+	return nil
+}
+
 // stageBulkLoad implements command.StageFunc. A node stages only one batch of loaded rows at a time, across all of
 // its bulk loads. Otherwise, concurrent bulk loads would each queue a batch ahead of other commands.
-func (x *txnCoordinator) stageBulkLoad(parts []command.ParticipantPart, defersIndexes bool) ([]*command.Vote, error) {
+func (x *txnCoordinator) stageBulkLoad(parts []command.ParticipantPart) ([]*command.Vote, error) {
 	select {
 	case x.c.bulkLoadSlot <- struct{}{}:
 		defer func() { <-x.c.bulkLoadSlot }()
@@ -79,31 +108,35 @@ func (x *txnCoordinator) stageBulkLoad(parts []command.ParticipantPart, defersIn
 			continue
 		}
 		sending.Go(func() {
-			votes[i] = x.sendNonFinal(s, &command.Prepare{Part: parts[i].Part, BulkLoadSpans: x.bulkLoadSpans, DefersIndexes: defersIndexes})
+			b := &command.Prepare{Part: parts[i].Part, BulkLoadSpans: x.bulkLoad.Spans, DefersIndexes: x.bulkLoad.DefersIndexes}
+			votes[i] = x.sendNonFinal(s, b, bulkLoadLockTimeout)
 		})
 	}
-	sending.Wait()
-	for _, v := range votes {
-		if v == nil {
-			return nil, errNotStaged
+	if sending.Wait(); slices.Contains(votes, nil) {
+		return nil, errNotStaged
+	}
+	if !x.bulkLoad.Sparse || !slices.ContainsFunc(votes, rowLockedVote) && !slices.ContainsFunc(votes, canceledVote) {
+		return votes, nil
+	}
+	x.blocked = make(map[object.PartitionID][]object.ID)
+	for i := range parts {
+		if s := x.stateOf(parts[i].Partition); s != nil {
+			s.vote, x.blocked[s.partition] = rejectionVote(command.RowLocked), effectIDs(parts[i].Part.Effects)
 		}
 	}
-	return votes, nil
+	return nil, errNotStaged
 }
 
 // sendNonFinal sends a participant a Prepare that is not the last one of the transaction, and returns the vote. It
-// returns nil if the attempt cannot continue.
-func (x *txnCoordinator) sendNonFinal(s *participantState, b *command.Prepare) *command.Vote {
+// returns nil if the attempt cannot continue. It waits for locks only up to lockTimeout, because others may be waiting
+// for the transaction.
+func (x *txnCoordinator) sendNonFinal(s *participantState, b *command.Prepare, lockTimeout time.Duration) *command.Vote {
 	if x.ctx.Err() != nil {
 		s.err = x.c.notExecuted(x.ctx, s.partition)
 		return nil
 	}
-	b.Transaction, b.Participants, b.Owner, b.Grant = x.id, x.participants, x.owner, s.grant
-	b.Wait, b.More, b.Continues = true, true, s.sent > 0
-	lockTimeout := lockHolderTimeout // the transaction may hold locks that others are waiting for
-	if len(b.BulkLoadSpans) > 0 && len(b.Part.Effects) > 0 {
-		lockTimeout = 0 // the key ranges are already locked, so this cannot hit a lock
-	}
+	b.Wait, b.More = true, true
+	x.completePrepare(s, b)
 	outcome, err := x.c.sendWithLockTimeout(x.ctx, s.partition, lockTimeout, b)
 	var vote *command.Vote
 	if err == nil {

@@ -24,7 +24,7 @@ const (
 // unanswered is the error of the interrupted call. It is the only error that resolveAmbiguous returns, if the outcome is
 // still unknown after ClientConfig.GracePeriod. The errors of later calls say nothing about the first one.
 func resolveAmbiguous[T any](ctx context.Context, c *Client, k *commandCall, unanswered error, resend func(context.Context) (T, error)) (unknown T, _ error) {
-	grace, cancel := context.WithTimeout(context.WithoutCancel(ctx), c.cfg.GracePeriod)
+	grace, cancel := context.WithTimeout(context.WithoutCancel(ctx), c.cfg.GracePeriod+6*c.RoundTrip())
 	defer cancel()
 	defer context.AfterFunc(c.closingContext, cancel)()
 	var interval backoff.Exponential

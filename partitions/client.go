@@ -13,16 +13,20 @@ import (
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/format"
+	"github.com/ssmr/ssmr/internal/hlc"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/observe/waits"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/testhooks/crashpoint"
+	"github.com/ssmr/ssmr/internal/transport"
 )
 
 // Client sends commands and reads to partition leaders. It is safe for concurrent use. Each node has one Client.
 type Client struct {
 	cfg     ClientConfig
 	network Network
+	clock   *hlc.Clock // may be nil
+	delays  transport.RoundTrips
 	service *Service // nil if the node holds no replicas
 	node    object.NodeID
 
@@ -31,8 +35,10 @@ type Client struct {
 	undecided       sync.Map      // sequence numbers of the undecided transactions that this node coordinates
 	lockOwners      lockOwnerRegistry
 	snapshotBatcher snapshotBatcher
+	unpins          pendingUnpins
 	cleanups        cleanupQueues
 	cursors         heldCursors
+	delegations     Delegations
 
 	mu             sync.RWMutex // guards the fields below
 	clientSessions map[object.PartitionID]*clientSession
@@ -82,6 +88,8 @@ func NewClient(cfg ClientConfig, network Network, service *Service) (*Client, er
 	}
 	c := &Client{
 		cfg: cfg.withDefaults(), network: waitReportingNetwork{network}, service: service, node: network.Node(),
+		delays:         transport.RoundTripsOf(network),
+		clock:          transport.ClockOf(network),
 		clientSessions: make(map[object.PartitionID]*clientSession), peerMonitors: make(map[object.NodeID]*peerMonitor),
 		finalizers: make(map[object.PartitionID]*txnFinalizer), bulkLoadSlot: make(chan struct{}, 1),
 		cursors:    heldCursors{lastRead: make(map[command.Cursor]time.Time)},
@@ -90,7 +98,9 @@ func NewClient(cfg ClientConfig, network Network, service *Service) (*Client, er
 	c.closingContext, c.stop = context.WithCancel(context.Background())
 	c.closing = c.closingContext.Done()
 	network.Handle(methodCoordinatorStatus, c.handleCoordinatorStatus)
+	c.delegations.init(c)
 	if service != nil {
+		service.client.Store(c)
 		c.startBackground(c.recoverLoop)
 		c.startBackground(c.indexLoop)
 		c.startBackground(c.renewCursorsLoop)
@@ -125,6 +135,18 @@ func (c *Client) session(p object.PartitionID) *clientSession {
 	return l
 }
 
+// RoundTrip returns the network's round trip to the most distant node.
+func (c *Client) RoundTrip() time.Duration { return c.delays.LongestRoundTrip() }
+
+// has reports whether the cluster's format version has a feature. Without Config.Cluster, it has all features.
+func (c *Client) has(f format.Feature) bool {
+	if c.service == nil || c.service.cfg.Cluster == nil {
+		return true
+	}
+	cluster := c.service.cfg.Cluster()
+	return cluster != nil && cluster.Has(f)
+}
+
 func (c *Client) jitter(maxDelay time.Duration) time.Duration {
 	c.randMu.Lock()
 	defer c.randMu.Unlock()
@@ -140,13 +162,21 @@ type commandCall struct {
 	commandOffset int    // offset of the encoded command in request
 }
 
+func newCommandCall(p object.PartitionID, id object.CommandID, acknowledged uint64, body command.Body) commandCall {
+	k := commandCall{p: p, body: body, id: id}
+	k.request = binary.AppendUvarint(append(make([]byte, 0, 256), 0), uint64(p))
+	k.commandOffset = len(k.request)
+	k.request = command.AppendBody(command.AppendHeader(k.request, id, acknowledged), body)
+	return k
+}
+
 // send executes one command on partition p, at most once.
 func (c *Client) send(ctx context.Context, p object.PartitionID, body command.Body) (any, error) {
 	return c.sendWithLockTimeout(ctx, p, 0, body)
 }
 
-// sendWithLockTimeout is like send, but cancels the command if it is still waiting for locks after lockTimeout. If
-// lockTimeout is 0, the command waits until ctx ends.
+// sendWithLockTimeout is like send, but cancels the command if it is still waiting for locks after lockTimeout, plus
+// the round trips in which a holder can commit. If lockTimeout is 0, the command waits until ctx ends.
 func (c *Client) sendWithLockTimeout(ctx context.Context, p object.PartitionID, lockTimeout time.Duration, body command.Body) (any, error) {
 	l := c.session(p)
 	sequence, acknowledged, err := l.begin(ctx)
@@ -155,43 +185,53 @@ func (c *Client) sendWithLockTimeout(ctx context.Context, p object.PartitionID, 
 	}
 	defer l.end(sequence)
 
-	k := commandCall{p: p, body: body, id: object.CommandID{Node: c.node, Incarnation: c.cfg.Incarnation, Sequence: sequence}}
-	k.request = binary.AppendUvarint(append(make([]byte, 0, 256), 0), uint64(p))
-	k.commandOffset = len(k.request)
-	k.request = command.AppendBody(command.AppendHeader(k.request, k.id, acknowledged), body)
+	k := newCommandCall(p, object.CommandID{Node: c.node, Incarnation: c.cfg.Incarnation, Sequence: sequence}, acknowledged, body)
 	if err := checkBody(body, k.request[k.commandOffset:]); err != nil {
 		return nil, err
 	}
 	if lockTimeout > 0 {
 		waiting, answered := context.WithCancel(ctx)
 		defer answered()
-		defer time.AfterFunc(lockTimeout, func() { c.cancelIfQueued(waiting, p, k.id) }).Stop()
+		defer time.AfterFunc(lockTimeout+4*c.RoundTrip(), func() { c.cancelIfQueued(waiting, p, k.id) }).Stop()
 	}
-	r := leaderRouter{c: c, p: p, l: l}
-	crashpoint.Before(ctx, body)
-	outcome, err := c.sendToLeader(ctx, &r, &k)
-	crashpoint.After(ctx, body)
+	return c.deliver(ctx, &leaderRouter{c: c, p: p, l: l}, &k)
+}
+
+// deliver sends a command that has its ID. If ctx ends, it still tries to learn the outcome of a write.
+func (c *Client) deliver(ctx context.Context, r *leaderRouter, k *commandCall) (any, error) {
+	crashpoint.Before(ctx, k.body)
+	outcome, err := c.sendToLeader(ctx, r, k)
+	crashpoint.After(ctx, k.body)
 	if err == nil || !r.outcomeUnknown || ctx.Err() == nil {
 		return outcome, err
 	}
-	switch body.(type) {
+	switch k.body.(type) {
 	case *command.Write, *command.Prepare:
-		outcome, err = resolveAmbiguous(ctx, c, &k, err, func(ctx context.Context) (any, error) { return c.sendToLeader(ctx, &r, &k) })
+		outcome, err = resolveAmbiguous(ctx, c, k, err, func(ctx context.Context) (any, error) { return c.sendToLeader(ctx, r, k) })
 		if err == nil && wasCanceled(outcome) {
-			return nil, c.notExecuted(ctx, p)
+			return nil, c.notExecuted(ctx, k.p)
 		}
 		return outcome, err
-	case *command.Finalize, *command.Resolve, *command.CancelCommand, *command.CleanUpMove, *command.RaiseVersionFloor, *command.BuildIndex, *command.Discard, *command.ForgetResults:
+	case *command.Finalize, *command.Resolve, *command.CancelCommand, *command.CleanUpMove, *command.RaiseVersionFloor, *command.BuildIndex, *command.Discard, *command.ForgetResults,
+		*command.RetainChanges:
 		// These commands never wait for locks.
 	default:
-		c.cancelAsync(&k)
+		c.cancelAsync(k)
 	}
 	return nil, err
 }
 
+// sendToLeader sends a command until a leader answers. If a partition has forgotten its vote in an earlier attempt, the
+// transaction may have committed, so sendToLeader reports an unknown outcome instead of the rejection.
 func (c *Client) sendToLeader(ctx context.Context, r *leaderRouter, k *commandCall) (any, error) {
 	defer waits.Begin(ctx, waits.Replication).End()
-	return callLeader(ctx, r, func(node object.NodeID) (any, error) { return c.sendToNode(ctx, node, k, r.outcomeUnknown) })
+	outcome, err := callLeader(ctx, r, func(node object.NodeID) (any, error) { return c.sendToNode(ctx, node, k, r.outcomeUnknown) })
+	if prepare, ok := k.body.(*command.Prepare); ok && !prepare.More && r.outcomeUnknown {
+		if rejection := rejectionOf(outcome); rejection != nil && rejection.Reason == command.Expired {
+			return nil, &NoResponseError{Partition: k.p, Unknown: true, Cause: errOutcomeExpired}
+		}
+	}
+	return outcome, err
 }
 
 // checkBody rejects a command that the replicas could not decode, because it must never reach a log.
@@ -306,6 +346,17 @@ func (c *Client) Status(ctx context.Context, p object.PartitionID) (Status, erro
 	})
 }
 
+// hasLeaderTimeout is long enough for an election.
+const hasLeaderTimeout = 3 * time.Second
+
+// HasLeader reports whether the partition's leader responds within a few seconds.
+func (c *Client) HasLeader(ctx context.Context, p object.PartitionID) bool {
+	ctx, cancel := context.WithTimeout(ctx, hasLeaderTimeout+4*c.RoundTrip())
+	defer cancel()
+	_, err := c.Status(ctx, p)
+	return err == nil
+}
+
 // Leader returns the last known leader of the partition, or "" if none is known.
 func (c *Client) Leader(p object.PartitionID) object.NodeID {
 	if c.service != nil {
@@ -329,6 +380,7 @@ func (c *Client) Close() error {
 	c.background.Wait()
 	if first {
 		c.flushFinalizers()
+		c.flushUnpins()
 	}
 	return nil
 }

@@ -18,9 +18,14 @@ func (c *Client) Read(ctx context.Context, p object.PartitionID, q *command.Read
 	if q.View.Lock != nil {
 		return c.holdCursor(c.readLocked(ctx, p, q, l))
 	}
-	if c.service != nil {
+	leader, node := l.cachedLeader(), c.node
+	leads := leader == c.node
+	if !leads && q.MaxStaleness == 0 {
+		node = c.preferredReplica(p, l)
+	}
+	switch {
+	case node == c.node && c.service != nil:
 		// Fast path: read from the local replica, without encoding or another goroutine.
-		leads := l.cachedLeader() == c.node
 		chunk, err := c.service.read(ctx, c.node, p, q, !leads)
 		if err == nil {
 			return c.holdCursor(chunk, nil)
@@ -28,6 +33,11 @@ func (c *Client) Read(ctx context.Context, p object.PartitionID, q *command.Read
 		if leads && q.MaxStaleness == 0 && ctx.Err() == nil {
 			l.setLeader("")
 		}
+	case node != c.node && node != leader && node != "":
+		if chunk, err := c.readAtFollower(ctx, node, p, q); err == nil {
+			return c.holdCursor(chunk, nil)
+		}
+		l.reads.use(nil)
 	}
 	return c.holdCursor(c.readWithRouting(ctx, p, q, l))
 }

@@ -11,6 +11,8 @@ import (
 // clientSession assigns sequence numbers to this node's commands for one partition, which uses them to detect
 // duplicates. It also caches the partition's leader.
 type clientSession struct {
+	reads readSpreader
+
 	leader atomic.Pointer[object.NodeID] // nil if the leader is unknown
 
 	mu          sync.Mutex // guards the fields below

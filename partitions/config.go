@@ -39,6 +39,13 @@ const (
 	methodPlacementGroupSizes uint16 = 0x0113
 	methodHandOverLocks       uint16 = 0x0114
 	methodRenewCursors        uint16 = 0x0115
+
+	methodPinTogether     uint16 = 0x0120
+	methodUndecidedTables uint16 = 0x0121
+	methodFollowerRead    uint16 = 0x0122
+	methodReportReads     uint16 = 0x0123
+	methodInstallation    uint16 = 0x0124
+	methodReadChanges     uint16 = 0x0125
 )
 
 // Network is the subset of transport.Transport that this package uses.
@@ -52,6 +59,9 @@ type Network interface {
 type Config struct {
 	// State limits the work of a single command or read.
 	State state.Limits
+	// ObjectCacheBytes and ColumnCacheBytes are divided among the node's replicas by their sizes. If both are 0, each
+	// replica keeps the limits in State.
+	ObjectCacheBytes, ColumnCacheBytes int
 	// MaxParked limits the commands and reads per partition that wait for moving objects to arrive. Further ones
 	// are rejected with command.NotArrived. Default: 4096.
 	MaxParked int
@@ -75,8 +85,8 @@ type Config struct {
 	MaxPins int
 	// PinIdle is how long an unused pinned state is kept. Default: 1 minute.
 	PinIdle time.Duration
-	// HoldTime is the longest time that a leader withholds new writes while the other partitions of a snapshot are
-	// being pinned. Default: 50 ms.
+	// HoldTime is how long a leader may withhold new writes while the other partitions of a snapshot are
+	// being pinned, unless the client asks for more. Default: 50 ms.
 	HoldTime time.Duration
 	// RecoverAfter is how long a leader waits before it recovers a pending transaction or releases a session's
 	// locks. The leader does neither as long as the node that runs the transaction or session confirms that it is
@@ -150,7 +160,7 @@ func (c Config) withDefaults() Config {
 	c.CursorIdle = cmp.Or(c.CursorIdle, 5*time.Minute)
 	c.MaxPins = cmp.Or(c.MaxPins, 4096)
 	c.PinIdle = cmp.Or(c.PinIdle, time.Minute)
-	c.HoldTime = cmp.Or(c.HoldTime, 50*time.Millisecond)
+	c.HoldTime = cmp.Or(c.HoldTime, defaultHoldTime)
 	if c.State.ExprCache == nil {
 		c.State.ExprCache = state.NewExprCache(c.State.Memory)
 	}

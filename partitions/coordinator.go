@@ -4,10 +4,14 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/format"
+	"github.com/ssmr/ssmr/internal/hlc"
 	"github.com/ssmr/ssmr/internal/lib/backoff"
+	"github.com/ssmr/ssmr/internal/lib/fanout"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/testhooks/crashpoint"
@@ -40,16 +44,18 @@ type txnCoordinator struct {
 	// committedInOneEntry means that the transaction committed in a single log entry. The leader has then already
 	// released the session's row locks.
 	committedInOneEntry bool
-	// bulkLoadSpans holds the key ranges of the bulk load, if there is one. abandoned means that staging the bulk
-	// load failed, so no participant may be prepared.
-	bulkLoadSpans []command.Span
-	abandoned     bool
+	// abandoned means that staging failed, so no participant may be prepared. bulkLoad is zero if the transaction has
+	// none. If another transaction's locks have stopped it, blocked holds the ids of its last batch.
+	bulkLoad  command.BulkLoad
+	abandoned bool
+	blocked   map[object.PartitionID][]object.ID
 
 	mu           sync.Mutex        // guards the fields below, and vote and err in states
 	attempt      *twophase.Attempt // nil until begin is called
 	decided      chan struct{}     // closed once the transaction has committed, or has aborted and released its locks
 	stuck        chan struct{}     // closed if a participant's state stays unknown for too long
 	releaseTimer *time.Timer       // limits the wait for an abort to release its locks; nil until needed
+	timestamp    hlc.Timestamp     // the latest among the participants' answers; final once the transaction is committed
 	isDecided    bool
 	isStuck      bool
 	registered   bool
@@ -107,24 +113,33 @@ func (x *txnCoordinator) report(f func(*twophase.Attempt)) {
 			x.isDecided = true
 			close(x.decided)
 		case x.releaseTimer == nil:
-			x.releaseTimer = time.AfterFunc(x.c.cfg.GracePeriod, x.giveUp)
+			x.releaseTimer = time.AfterFunc(x.c.cfg.GracePeriod+6*x.c.RoundTrip(), x.giveUp)
 		}
 		if x.isDecided && x.releaseTimer != nil {
 			x.releaseTimer.Stop()
 		}
 	}
 	x.mu.Unlock()
+	var round *fanout.Round
+	if len(steps) > 1 && steps[0].Kind == twophase.Prepare {
+		round = new(fanout.Round)
+		defer round.Seal()
+	}
 	for _, s := range steps {
-		x.perform(s)
+		var member *fanout.Member
+		if round != nil {
+			member = round.Join()
+		}
+		x.perform(s, member)
 	}
 }
 
-// perform starts a step without blocking.
-func (x *txnCoordinator) perform(s twophase.Step) {
+// perform starts a step without blocking. member is nil unless the step is one of several concurrent prepares.
+func (x *txnCoordinator) perform(s twophase.Step, member *fanout.Member) {
 	p := s.Partition
 	switch s.Kind {
 	case twophase.Prepare:
-		if !x.c.startBackground(func() { x.prepare(p, s.Wait) }) {
+		if !x.c.startBackground(func() { x.prepare(member.Attach(x.ctx), p, s.Wait) }) {
 			x.voted(p, twophase.No, nil, &NoResponseError{Partition: p, Cause: transport.ErrClosed})
 		}
 	case twophase.Resolve:
@@ -132,7 +147,10 @@ func (x *txnCoordinator) perform(s twophase.Step) {
 			x.giveUp()
 		}
 	case twophase.Commit:
-		x.c.finalizer(p).add(finalizeRequest{id: x.id, commit: true, coordinator: x})
+		x.mu.Lock()
+		at := x.timestamp
+		x.mu.Unlock()
+		x.c.finalizer(p).add(finalizeRequest{id: x.id, commit: true, timestamp: at, coordinator: x})
 	case twophase.Abort:
 		x.c.finalizer(p).add(finalizeRequest{id: x.id, coordinator: x})
 	case twophase.Forget:
@@ -145,7 +163,7 @@ func (x *txnCoordinator) perform(s twophase.Step) {
 
 // finalized is called by a txnFinalizer after partition p has executed the commit or abort.
 func (x *txnCoordinator) finalized(p object.PartitionID) {
-	if len(x.bulkLoadSpans) > 0 {
+	if len(x.bulkLoad.Spans) > 0 {
 		crashpoint.BulkLoad.After("Finalize")
 	}
 	x.report(func(a *twophase.Attempt) { a.Finalized(p) })
@@ -160,63 +178,113 @@ func (x *txnCoordinator) stateOf(p object.PartitionID) *participantState {
 	return nil
 }
 
-// prepare sends a participant its part, chunk by chunk.
-func (x *txnCoordinator) prepare(p object.PartitionID, wait bool) {
+// prepare sends a participant the rest of its part, and reports the vote.
+func (x *txnCoordinator) prepare(ctx context.Context, p object.PartitionID, wait bool) {
 	s := x.stateOf(p)
-	if x.abandoned {
-		x.voted(p, twophase.NoWithLocks, s.vote, s.err)
-		return
+	var r chunksResult
+	switch {
+	case s.stagingFailure != nil:
+		r = *s.stagingFailure
+	case x.abandoned:
+		r = chunksResult{verdict: twophase.NoWithLocks, vote: s.vote, err: s.err}
+	default:
+		if s.chunks == nil && s.sent == 0 {
+			s.chunks = splitIntoChunks(s.part)
+		}
+		r = x.sendChunks(ctx, s, wait, 0)
 	}
-	if s.chunks == nil && s.sent == 0 {
-		s.chunks = splitIntoChunks(s.part)
+	if r.lost {
+		x.lost(p, r.err)
+	} else {
+		x.voted(p, r.verdict, r.vote, r.err)
 	}
-	for {
+}
+
+// stageParts stages the parts of a large transaction without preparing any participant. Otherwise the readers of the
+// participant that finishes first would wait until all others have staged their parts. If wait is set, the participants
+// take their locks in ascending order.
+func (x *txnCoordinator) stageParts(wait bool) {
+	var sending sync.WaitGroup
+	var failed atomic.Bool
+	for i := range x.states {
+		s := &x.states[i]
+		s.chunks = append(splitIntoChunks(s.part), prepareChunk{})
+		stage := func() {
+			if r := x.sendChunks(x.ctx, s, wait, 1); r.lost || r.verdict != twophase.Yes {
+				s.stagingFailure = &r
+				failed.Store(true)
+			}
+		}
+		if !wait {
+			sending.Go(stage)
+		} else if !failed.Load() {
+			stage()
+		}
+	}
+	sending.Wait()
+	x.abandoned = failed.Load()
+}
+
+// chunksResult is the result of sending chunks to a participant.
+type chunksResult struct {
+	verdict twophase.Vote
+	vote    *command.Vote
+	err     error
+	lost    bool // the outcome of a command is unknown, and only err is set
+}
+
+// sendChunks sends a participant its chunks until only keep of them are left, or one is not accepted.
+func (x *txnCoordinator) sendChunks(ctx context.Context, s *participantState, wait bool, keep int) chunksResult {
+	p := s.partition
+	for len(s.chunks) > keep {
 		no := twophase.No
 		if s.sent > 0 {
 			no = twophase.NoWithLocks
 		}
 		if x.ctx.Err() != nil {
-			x.voted(p, no, nil, x.c.notExecuted(x.ctx, p))
-			return
+			return chunksResult{verdict: no, err: x.c.notExecuted(x.ctx, p)}
 		}
+		b := &command.Prepare{Wait: wait, More: len(s.chunks) > 1, Part: s.chunks[0].part, BulkLoadSpans: x.bulkLoad.Spans}
+		x.completePrepare(s, b)
 		lockTimeout := time.Duration(0)
-		if wait && p != x.participants[0] {
+		if b.Sparse {
+			b.Wait, lockTimeout = true, bulkLoadLockTimeout
+		} else if wait && (p != x.participants[0] || b.LocksTables && b.Continues) {
 			lockTimeout = lockHolderTimeout // avoid a deadlock with a session that waits for this attempt's locks
 		}
-		outcome, err := x.c.sendWithLockTimeout(x.ctx, p, lockTimeout, &command.Prepare{
-			Transaction: x.id, Participants: x.participants, Wait: wait, Owner: x.owner, Grant: s.grant,
-			More: len(s.chunks) > 1, Continues: s.sent > 0, Part: s.chunks[0].part, BulkLoadSpans: x.bulkLoadSpans,
-		})
+		outcome, err := x.c.sendWithLockTimeout(ctx, p, lockTimeout, b)
 		var vote *command.Vote
 		if err == nil {
 			vote, err = asVote(p, outcome)
 		}
 		switch {
 		case err != nil && !knownNotExecuted(err):
-			x.lost(p, err)
-			return
+			return chunksResult{lost: true, err: err}
 		case err != nil:
-			x.voted(p, no, nil, err)
-			return
+			return chunksResult{verdict: no, err: err}
 		case vote.Rejection != nil && vote.Rejection.Reason == command.Expired:
-			x.lost(p, &NoResponseError{Partition: p, Unknown: true, Cause: errOutcomeExpired})
-			return
+			return chunksResult{lost: true, err: &NoResponseError{Partition: p, Unknown: true, Cause: errOutcomeExpired}}
 		case !vote.Yes() && planted.Is(planted.MissingPrepare) && p != x.participants[0]:
-			x.voted(p, twophase.Yes, &command.Vote{Results: fakeResults(s.part)}, nil)
-			return
+			return chunksResult{verdict: twophase.Yes, vote: &command.Vote{Results: fakeResults(s.part)}}
 		case !vote.Yes():
 			if vote.Rejection != nil && vote.Rejection.Reason == command.EvaluationStale {
 				no = twophase.NoWithLocks // the leader may have staged part of it
 			}
-			x.voted(p, no, vote, nil)
-			return
-		case !s.recordYes(vote):
-			x.voted(p, twophase.Yes, s.mergedVote, nil)
-			return
-		case s.returningBytes > maxReturningBytes:
-			x.voted(p, twophase.NoWithLocks, returningTooLargeVote(), nil)
-			return
+			return chunksResult{verdict: no, vote: vote}
+		case s.recordYes(vote) && s.returningBytes > maxReturningBytes:
+			return chunksResult{verdict: twophase.NoWithLocks, vote: returningTooLargeVote()}
 		}
+	}
+	return chunksResult{verdict: twophase.Yes, vote: s.mergedVote}
+}
+
+// completePrepare sets the fields of a participant's next command that follow from the attempt.
+func (x *txnCoordinator) completePrepare(s *participantState, b *command.Prepare) {
+	b.Transaction, b.Participants, b.Owner, b.Grant, b.Continues = x.id, x.participants, x.owner, s.grant, s.sent > 0
+	if len(b.BulkLoadSpans) > 0 {
+		b.Sparse = x.bulkLoad.Sparse
+	} else if x.c.service != nil && x.c.service.clusterHas(format.BulkWrites) {
+		b.Unlimited, b.LocksTables = true, needsTableLocks(s.part)
 	}
 }
 
@@ -241,7 +309,9 @@ func knownNotExecuted(err error) bool {
 func (x *txnCoordinator) voted(p object.PartitionID, v twophase.Vote, vote *command.Vote, err error) {
 	x.report(func(a *twophase.Attempt) {
 		s := x.stateOf(p)
-		s.vote, s.err = vote, err
+		if s.vote, s.err = vote, err; vote != nil {
+			x.timestamp = max(x.timestamp, vote.Timestamp)
+		}
 		a.Voted(p, v)
 	})
 }
@@ -265,7 +335,10 @@ func (x *txnCoordinator) resolve(p object.PartitionID) {
 			if resolution.State == command.TransactionAborted { // it may hold more locks than one log entry can release
 				x.c.finalizer(p).add(finalizeRequest{id: x.id})
 			}
-			x.report(func(a *twophase.Attempt) { a.Resolved(p, resolution.State) })
+			x.report(func(a *twophase.Attempt) {
+				x.timestamp = max(x.timestamp, resolution.Timestamp)
+				a.Resolved(p, resolution.State)
+			})
 			return
 		}
 		if ctx.Err() != nil {

@@ -18,6 +18,7 @@ type counters struct {
 	recovered         atomic.Int64
 	sessionsEnded     atomic.Int64
 	snapshots         atomic.Int64
+	snapshotsHeld     atomic.Int64
 	snapshotsAgain    atomic.Int64
 }
 
@@ -54,6 +55,8 @@ func (c *Client) Counters() []Counter {
 		// Snapshots of several partitions, and retries of those snapshots.
 		{"snapshots", n.snapshots.Load()},
 		{"snapshots_again", n.snapshotsAgain.Load()},
+		// Snapshots that withheld writes, because they spanned Raft groups.
+		{"snapshots_held", n.snapshotsHeld.Load()},
 	}
 	if c.service != nil {
 		// Commands that waited for locks at a leader on this node.

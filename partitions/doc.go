@@ -18,6 +18,9 @@
 // Open the transport and the replication host before the service, and close them after it. A node must have only
 // one Client, because the Client assigns the sequence numbers of the node's commands.
 //
+// Concurrent calls whose contexts belong to one fanout.Round share one message per node. A call that a local replica serves
+// leaves the round first, so that it does not delay the others.
+//
 // # Writes
 //
 // Each call executes its command at most once, however often the command is resent. The partition's response is
@@ -46,8 +49,8 @@
 //
 // A transaction uses two-phase commit if it spans Raft groups, is too large for one log entry, or has hit a lock
 // three times. Package twophase implements the protocol, and this package sends its messages. The caller gets its
-// result once all participants have voted yes. The second phase runs asynchronously, batched per partition. Until
-// it completes, the changed objects stay locked, and other commands and reads of the latest state wait.
+// result once all participants have voted yes. The second phase runs asynchronously, batched per partition. Reads
+// of the changed objects wait until it begins, and other commands until it completes.
 //
 // The first attempt prepares all participants concurrently and does not wait for locks. If any participant hits a
 // lock, the attempt is aborted. The next attempt prepares the participants one at a time in ascending order, and
@@ -56,14 +59,17 @@
 // It therefore never blocks others for long, including a session that reads the locked objects. A transaction with
 // a single participant takes one log entry and waits in the lock queue from the start.
 //
-// A large part is sent as several commands. If a participant does not respond, the client asks for the
+// A large part is sent as several commands, and no participant is prepared until all parts are staged.
+//
+// If a participant does not respond, the client asks for the
 // transaction's state through the participant's log. If the participant is not prepared at that point, it never
 // will be. An attempt that had no effect is retried for up to a minute. If the outcome cannot be determined, the
 // error is 40003.
 //
 // A transaction with a bulk load prepares its participants last. First the participants stage their parts and lock
 // the key ranges of the bulk load, one at a time. Then they stage the rows from the bulk load's Stream function.
-// Every attempt streams all rows again.
+// Every attempt streams all rows again. If a batch of a sparse bulk load meets another transaction's row lock, the
+// attempt is aborted, and the next one first locks the rows of that batch (see staged_locks.go).
 //
 // # Evaluation on the leader
 //
@@ -147,24 +153,30 @@
 //
 // # Snapshots
 //
-// Client.Snapshot pins the state of several partitions at one instant. Each leader withholds newer writes until all
-// leaders have pinned their state (one RPC per node). If a leader cannot confirm that it withheld writes for the
-// whole time, the snapshot is retried, for up to 10 s.
+// Client.Snapshot pins the state of several partitions at one instant. If they share a Raft group, one replica pins them
+// between two batches, and no writer waits. That is the local replica if it leads or is up to date, and otherwise the
+// leader, in one RPC.
+//
+// Across Raft groups, each leader withholds newer writes until all leaders have pinned their state (two RPCs per node).
+// The limit of these holds follows the measured round trip. If a leader cannot confirm that it withheld writes for the
+// whole time, the snapshot is retried with a longer limit, for up to 10 s.
 //
 // A prepared transaction is visible in the snapshot if all its participants have prepared or committed it at that
-// instant. To find out, participants that the caller did not request are pinned as well. A moving object is visible
-// in its source partition until it appears in the pinned state of its destination.
+// instant. A moving object is visible in its source partition until it appears in the pinned state of its destination.
+// To find out, partitions that the caller did not request are pinned as well, but only if the transaction or move changes
+// a table that the caller will read.
 //
 // A pinned state is kept for Config.PinIdle after its last use, or longer after Snapshot.KeepAlive. It lives in the
 // store of the node that pinned it. It survives a loss of leadership, but it is lost if that node stops, because no
 // other node keeps old states. A client retries a lost request to drop a pinned state. If the client never learned
-// of the state because a reply was lost, the node drops the state after about two seconds.
+// of the state because a reply was lost, the node drops the state after about five seconds.
 //
 // # Reads
 //
 // A read of specific objects or of key ranges is served from one snapshot of the partition. The local replica
 // serves it if it is the leader or is known to be up to date with the leader. Otherwise the leader serves it. With
-// MaxStaleness, any replica may.
+// MaxStaleness, any replica may. Nodes without a replica spread frequent reads of an idle Raft group over its replicas
+// (see read_routing.go).
 //
 // Large results come in chunks. The node that holds the snapshot keeps a cursor, which expires if it stays idle. A
 // read with PushdownExpr.OrderBy and a Limit returns a superset of the first rows. Only KeyOrder guarantees an order, so
@@ -172,6 +184,6 @@
 // and the caller must merge those rows. Objects can be joined with objects of other tables in the same placement
 // group (PushdownExpr.Joins). If a placement group is moving, the read is rejected with command.GroupsMoving.
 //
-// A Read, Evaluate or Validate that encounters the changes of an undecided transaction waits for up to
+// A Read, Evaluate or Validate that encounters the changes of a prepared transaction waits for up to
 // Config.ParkedTime. After that it is rejected with command.NotArrived.
 package partitions

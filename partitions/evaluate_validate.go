@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/lib/fanout"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
 	"github.com/ssmr/ssmr/internal/resource/memory"
@@ -17,6 +18,7 @@ import (
 // a follower read: the replica may then be a follower that is confirmed to be up to date. Otherwise the replica must
 // be the leader, and the read relies on the leader lease.
 func (r *replica) linearizableRead(ctx context.Context, following bool, pin func() error) error {
+	fanout.From(ctx).Leave()
 	if inject.Now(inject.NotLeader) {
 		return &transport.NotLeader{}
 	}
@@ -76,6 +78,7 @@ func computeOnLatestState[T any](ctx context.Context, r *replica, following, noW
 
 // evaluate computes the effects of a Write without applying them. It first takes row locks if e requests them.
 func (r *replica) evaluate(ctx context.Context, e *command.EvaluateRequest, following bool) (*command.EvaluateResult, error) {
+	r.tableLoad.recordWrite(e.Write)
 	if e.View.Lock == nil {
 		return r.evaluateOnce(ctx, e, following)
 	}
@@ -119,8 +122,14 @@ func (r *replica) evaluateForProposal(ctx context.Context, e *command.EvaluateRe
 }
 
 // validate checks whether a transaction's read set is unchanged in the latest state.
-func (r *replica) validate(ctx context.Context, v *command.ValidateRequest, following, noWait bool) (*command.ValidateResult, error) {
-	return computeOnLatestState(ctx, r, following, noWait, func() pinnedComputation[command.ValidateResult] { return r.machine.Validate(v) },
+func (r *replica) validate(ctx context.Context, v *command.ValidateRequest, following bool) (*command.ValidateResult, error) {
+	return computeOnLatestState(ctx, r, following, false, func() pinnedComputation[command.ValidateResult] { return r.machine.Validate(v) },
+		func(out *command.ValidateResult) *command.Rejection { return out.Rejection })
+}
+
+// validateForProposal is like validate, for a commit that the leader is about to propose.
+func (r *replica) validateForProposal(ctx context.Context, v *command.ValidateRequest, noWait bool) (*command.ValidateResult, error) {
+	return computeOnLatestState(ctx, r, false, noWait, func() pinnedComputation[command.ValidateResult] { return r.machine.ValidateForProposal(v) },
 		func(out *command.ValidateResult) *command.Rejection { return out.Rejection })
 }
 
@@ -137,7 +146,7 @@ func (s *Service) validate(ctx context.Context, p object.PartitionID, v *command
 	if err != nil {
 		return nil, err
 	}
-	return r.validate(ctx, v, following, false)
+	return r.validate(ctx, v, following)
 }
 
 func (s *Service) handleEvaluate(ctx context.Context, _ object.NodeID, req []byte) ([]byte, error) {
@@ -190,7 +199,7 @@ type readOnlyRequest[T any] struct {
 // sendReadOnly runs q on the local replica if that is up to date, and otherwise sends it to the leader.
 func sendReadOnly[T any](ctx context.Context, c *Client, p object.PartitionID, q readOnlyRequest[T]) (*T, error) {
 	l := c.session(p)
-	if leads := l.cachedLeader() == c.node; c.service != nil && (leads || !q.leaderOnly) {
+	if leads := l.cachedLeader() == c.node; c.service != nil && (leads || !q.leaderOnly && c.FollowsLocally(p)) {
 		out, err := q.local(!leads)
 		if err == nil {
 			return out, nil

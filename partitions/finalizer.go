@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/hlc"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/testhooks/inject"
 )
@@ -40,6 +41,7 @@ const (
 type finalizeRequest struct {
 	id          object.TransactionID
 	commit      bool
+	timestamp   hlc.Timestamp   // of a commit
 	coordinator *txnCoordinator // notified on completion; may be nil
 }
 
@@ -163,7 +165,7 @@ func (d *txnFinalizer) pause(maxDelay time.Duration, wake <-chan struct{}) bool 
 // flushFinalizers sends all queued requests to their partitions. Close calls it after the background goroutines
 // have stopped.
 func (c *Client) flushFinalizers() {
-	ctx, cancel := context.WithTimeout(context.WithValue(context.Background(), shutdownFlushKey{}, true), shutdownFlushTimeout)
+	ctx, cancel := context.WithTimeout(context.WithValue(context.Background(), shutdownFlushKey{}, true), shutdownFlushTimeout+4*c.RoundTrip())
 	defer cancel()
 	c.mu.RLock()
 	list := slices.Collect(maps.Values(c.finalizers))
@@ -216,10 +218,13 @@ func (d *txnFinalizer) nextBatch(closing bool) (body *command.Finalize, list []f
 		switch t := &list[i]; {
 		case t.id.IsZero():
 		case t.commit:
-			body.Commit = append(body.Commit, t.id)
+			body.Commit, body.Timestamps = append(body.Commit, t.id), append(body.Timestamps, t.timestamp)
 		default:
 			body.Abort = append(body.Abort, t.id)
 		}
+	}
+	if !slices.ContainsFunc(body.Timestamps, func(t hlc.Timestamp) bool { return t != 0 }) {
+		body.Timestamps = nil
 	}
 	n = min(len(d.forgets), maxFinalizeBatch)
 	body.Forget = d.forgets[:n:n]

@@ -6,6 +6,7 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/coordination/rowlocks"
@@ -47,6 +48,10 @@ func TestFormats(t *testing.T) {
 		"transactions": methodTransactions, "joint": methodSingleEntry, "lock": methodLock, "unlock": methodUnlock,
 		"group sizes": methodPlacementGroupSizes, "hand over locks": methodHandOverLocks, "renew cursors": methodRenewCursors,
 	})
+	g.Constants("partition methods of version 12", formattest.Names{
+		"pin together": methodPinTogether, "undecided tables": methodUndecidedTables,
+		"follower read": methodFollowerRead, "report reads": methodReportReads, "installation": methodInstallation, "read changes": methodReadChanges,
+	})
 	g.Constants("what a coordinator knows of a transaction", formattest.Names{
 		"nothing": coordinatorUnaware, "undecided": coordinatorDeciding, "session": coordinatorSessionOpen,
 	})
@@ -54,6 +59,9 @@ func TestFormats(t *testing.T) {
 	g.Constants("flags of a partition method", formattest.Names{"report waits": reportWaitsFlag})
 	g.Constants("flags of a partition method of version 11", formattest.Names{"session": sessionFlag})
 	formattest.JSON[Status](g, "partition status")
+	g.Constants("methods of delegation", formattest.Names{"delegate": methodDelegate, "revoke": methodRevoke})
+	formattest.Binary(g, "delegation", formattest.Fill[delegationRequest](g), formattest.Appender(appendDelegation), decodeDelegation)
+	g.Bytes("revocation", appendDelegationID(nil, delegationID{2, 3}))
 	formattest.JSON[inspectResponse](g, "transactions and locks of a partition")
 
 	network := scriptedNetwork{reply: make(chan []byte, 1), calls: make(chan string, 1)}
@@ -85,6 +93,11 @@ func TestFormats(t *testing.T) {
 	check("read", command.AppendChunk(nil, chunk), chunk, func() (any, error) {
 		return c.Read(ctx, p, &command.Read{Table: 1, Spans: []command.Span{command.TableSpan(1)}})
 	})
+	check("follower read", command.AppendChunk(nil, chunk), chunk, func() (any, error) { return c.readAtFollower(ctx, "b", p, &command.Read{Table: 1}) })
+	check("report reads", []byte("\x02\x01b\x01c"), []object.NodeID{"b", "c"}, func() (any, error) { return c.reportReads(ctx, p, 500) })
+	check("installation", append(appendTransaction(nil, owner), 1), installation{owner, true}, func() (any, error) {
+		return c.installationIn(ctx, p, []object.TableID{3, 4})
+	})
 	carried := []*rowlocks.Request{{
 		Owner: owner, Partition: p, Grant: command.LockGrant{Term: 3, Number: 1<<63 | 4}, Mode: command.ForShare,
 		IDs: []object.ID{object.NewID(1, []byte("k"))}, Spans: []command.Span{command.TableSpan(2)},
@@ -101,15 +114,30 @@ func TestFormats(t *testing.T) {
 		return c.evaluate(ctx, p, &command.EvaluateRequest{Write: &command.Write{Kind: command.Delete}})
 	})
 	check("pin", []byte("\x01\x01b\x05\x00\x01c"), []pinResponse{{leads: true, pin: pin}, {leader: "c"}}, func() (any, error) {
-		return c.pinAt(ctx, "b", []object.PartitionID{p, 2}, true)
+		return c.pinAt(ctx, "b", []object.PartitionID{p, 2}, pinTime{hold: time.Millisecond})
 	})
+	check("pin with a long hold", []byte("\x01\x01b\x05"), []pinResponse{{leads: true, pin: pin}}, func() (any, error) {
+		return c.pinAt(ctx, "b", []object.PartitionID{p}, pinTime{hold: time.Second})
+	})
+	check("pin at a timestamp", []byte("\x01\x01b\x05"), []pinResponse{{leads: true, pin: pin}}, func() (any, error) {
+		return c.pinAt(ctx, "b", []object.PartitionID{p}, pinTime{at: 800, wait: time.Second})
+	})
+	page := &command.ChangePage{Resolved: 800}
+	check("read changes", command.AppendChangePage(nil, page), page, func() (any, error) { return c.ReadChanges(ctx, p, &command.ChangeRequest{After: 8}) })
 	pinned := &command.PinnedSnapshot{Pin: pin, Index: 9}
 	check("release", append(wire.AppendBytes([]byte{1}, command.AppendPinnedSnapshot(nil, pinned)), 0), []*command.PinnedSnapshot{pinned, nil}, func() (any, error) {
 		return c.releaseAt(ctx, "b", []object.PartitionID{p, 2}, []command.SnapshotPin{pin, pin})
 	})
+	check("pin together", wire.AppendBytes(nil, command.AppendPinnedSnapshot(nil, pinned)), []*command.PinnedSnapshot{pinned}, func() (any, error) {
+		return c.pinTogetherAt(ctx, "b", []object.PartitionID{p})
+	})
+	check("undecided tables", []byte{2, 3, 4}, []object.TableID{3, 4}, func() (any, error) {
+		changes := undecidedChanges{transactions: []object.TransactionID{owner}, moves: []object.LocationVersion{7}}
+		return c.undecidedTables(ctx, p, &snapshotPartition{pinned: pinned, undecided: changes})
+	})
 	check("unpin", nil, nil, func() (any, error) { c.unpin("b", []command.SnapshotPin{pin}); return nil, nil })
 	check("arrived", []byte{1, 0}, []bool{true, false}, func() (any, error) { return c.movesArrived(ctx, p, pin, []object.LocationVersion{7, 8}) })
-	check("knows", []byte{1}, []byte{1}, func() (any, error) { return c.queryCoordinator("b", []object.TransactionID{owner}) })
+	check("knows", []byte{1}, []byte{1}, func() (any, error) { return c.queryCoordinator(ctx, "b", []object.TransactionID{owner}) })
 	check("transactions", []byte("{}"), []inspectResponse{{}}, func() (any, error) { return c.inspect(ctx, []object.PartitionID{p}, true), nil })
 	check("group sizes", []byte("\x02\x01\x03\x04\x00"), []*Size{{Objects: 3, Bytes: 4}, nil}, func() (any, error) {
 		return c.PlacementGroupSizes(ctx, p, []object.ID{"one", "two"})
@@ -117,6 +145,9 @@ func TestFormats(t *testing.T) {
 	granted := &command.LockResponse{Grant: command.LockGrant{Term: 1, Number: 2}}
 	check("lock", command.AppendLockResponse(nil, granted), granted, func() (any, error) {
 		return c.Lock(ctx, p, &command.LockRequest{Owner: owner, Mode: command.ForUpdate, IDs: []object.ID{"id"}})
+	})
+	check("escalate locks", command.AppendLockResponse(nil, granted), granted, func() (any, error) {
+		return c.Lock(ctx, p, &command.LockRequest{Owner: owner, Mode: command.ForUpdate, Wait: command.LockSkips, IDs: []object.ID{rowlocks.RangeName(1, 2), "id"}})
 	})
 	check("unlock", nil, nil, func() (any, error) { c.UnlockObjects(p, owner, []object.ID{"id"}); return nil, nil })
 }

@@ -218,7 +218,8 @@ func (v *leaderEvaluation) run(ctx context.Context, all bool) (*command.Vote, er
 	}
 	v.changes, v.bytes, v.remaining, v.result = nil, 0, v.write.Spans, command.Result{}
 	v.held.Release()
-	return v.evaluate(ctx, false)
+	b, ok := v.body.(*command.Prepare)
+	return v.evaluate(ctx, ok && b.LocksTables && b.Continues) // it must not wait for its own table lock
 }
 
 // validate checks that the key ranges and objects that the transaction read are unchanged. If the sorted list of
@@ -245,7 +246,7 @@ func (v *leaderEvaluation) validate(ctx context.Context, changed []object.ID) (*
 	if len(part.Ranges)+len(part.Effects) == 0 {
 		return &command.Vote{}, nil
 	}
-	out, err := v.r.validate(ctx, &command.ValidateRequest{Part: part}, false, v.noWait())
+	out, err := v.r.validateForProposal(ctx, &command.ValidateRequest{Part: part}, v.noWait())
 	if err != nil {
 		return nil, err
 	}
@@ -317,10 +318,20 @@ func (v *leaderEvaluation) evaluate(ctx context.Context, locked bool) (*command.
 			return rejectionVote(command.Cancelled), nil // too large for one log entry
 		case len(v.write.Spans) == 0 && v.maxChanges > 0 && len(v.changes) > 1 && v.bytes > maxEntryBytes:
 			return rejectionVote(command.Cancelled), nil
+		case v.rejectsLarge():
+			return rejectionVote(command.Cancelled), nil
 		case len(v.remaining) == 0 || v.bytes+len(v.changes)*reads.ChangeBytes > maxEvaluatedBytes:
 			return &command.Vote{}, nil
 		}
 	}
+}
+
+// rejectsLarge reports whether a Write over spans has turned out to be so large that the other participants should not be
+// prepared while it is staged. A coordinator that sets Unlimited then retries with txnCoordinator.stageParts.
+func (v *leaderEvaluation) rejectsLarge() bool {
+	b, ok := v.body.(*command.Prepare)
+	return ok && b.Unlimited && len(b.Participants) > 1 && !b.More && len(v.write.Spans) > 0 &&
+		(len(v.changes) > inject.Shrink(inject.LeaderEvaluation, maxEntryChanges, 16) || v.bytes > oneEntryBytes)
 }
 
 func (v *leaderEvaluation) add(got *command.EvaluateResult) {

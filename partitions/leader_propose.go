@@ -97,6 +97,11 @@ evaluating:
 				return failureOutcome(commands, i, vote), nil
 			}
 			body, last := v.next(role.Term)
+			if vote, err := v.awaitBulkLoads(ctx, body); err != nil {
+				return nil, err
+			} else if vote != nil {
+				return failureOutcome(commands, i, vote), nil
+			}
 			all = all && last
 			ready[i].body, ready[i].encoded = body, encodeNext(commands[i].encoded, body, last)
 		}
@@ -183,7 +188,7 @@ func (v *leaderEvaluation) stageRest(ctx context.Context, term uint64, first *co
 		case last:
 			whole := *vote.Results[0]
 			whole.Rows = append(v.rows, whole.Rows...)
-			return &command.Vote{Results: []*command.Result{&whole}}, nil
+			return &command.Vote{Results: []*command.Result{&whole}, Timestamp: vote.Timestamp}, nil
 		}
 	}
 }

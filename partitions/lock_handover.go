@@ -64,7 +64,7 @@ func (g *raftGroupLocks) predecessorLocks(term uint64) []*rowlocks.Request {
 	if from == "" {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), handoverTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), handoverTimeout+2*g.service.roundTrip())
 	defer cancel()
 	list, err := fetchLocks(ctx, g.service.network, from, group.ID(), term-1)
 	if err != nil {
@@ -209,7 +209,7 @@ func (s *Service) DrainLocks(ctx context.Context) (awaitHandover func(context.Co
 		}
 	}
 	return func(ctx context.Context) {
-		ctx, cancel := context.WithTimeout(ctx, handoverTimeout)
+		ctx, cancel := context.WithTimeout(ctx, handoverTimeout+4*s.roundTrip())
 		defer cancel()
 		for locks, term := range led {
 			for !locks.group.Load().IsLeader() && locks.handedOver.Load() < term && len(locks.Holders()) > 0 && backoff.Sleep(ctx, handoverPollInterval) {

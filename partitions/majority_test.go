@@ -38,7 +38,9 @@ func TestMajorityLost(t *testing.T) {
 			return err
 		},
 		"descriptor": func() error {
-			_, err := left.client.Execute(ctx, testPartition, &command.InstallTable{Table: table()})
+			next := table()
+			next.Version++
+			_, err := left.client.Execute(ctx, testPartition, &command.InstallTable{Table: next})
 			return err
 		},
 	} {

@@ -10,10 +10,11 @@ import (
 
 // The copy of a large, moving placement group never catches up if writers change more rows than each copy step
 // transfers. The leader then blocks those writers until the final switch is in the log, for at most maxWriterBlock.
-// If the move still has not finished, the writers run unblocked for writerBlockGap. The same applies to a slot split.
+// If the move still has not finished, the writers run unblocked writerBlockGap times as long.
+// The same applies to a slot split.
 const (
 	maxWriterBlock = time.Second
-	writerBlockGap = 4 * maxWriterBlock
+	writerBlockGap = 4
 )
 
 // onCopyLagging blocks writes to a placement group whose copy is lagging. It does nothing if this node does not
@@ -26,8 +27,9 @@ func (s *Service) onCopyLagging(p object.PartitionID, spans []command.Span) {
 	if r.machine.AwaitsSwitch() {
 		r.switchGate.close(time.Now())
 	}
-	time.AfterFunc(maxWriterBlock, r.admission.blockWriters(p, spans).close)
-	time.AfterFunc(maxWriterBlock+writerBlockGap, func() { r.blockedWriters.Store(false) })
+	block := maxWriterBlock + 16*s.roundTrip() // the last copy steps and the switch each pass through several logs
+	time.AfterFunc(block, r.admission.blockWriters(p, spans).close)
+	time.AfterFunc((1+writerBlockGap)*block, func() { r.blockedWriters.Store(false) })
 }
 
 // blockWriters blocks writes to the spans of a placement group by latching them. The latch is released when the

@@ -34,6 +34,7 @@ type participantState struct {
 	returningBytes int // total size of the RETURNING rows so far
 	vote           *command.Vote
 	err            error
+	stagingFailure *chunksResult // set by stageParts
 }
 
 // prepareChunk is the piece of a participant's part that one Prepare carries. For each Write in the chunk, writes
@@ -53,9 +54,10 @@ func splitIntoChunks(part *command.TransactionPart) []prepareChunk {
 		return []prepareChunk{{part: *part}}
 	}
 	s := chunkSplitter{}
-	s.current.part.Tables, s.current.part.Ranges = part.Tables, part.Ranges
+	s.current.part.Tables = part.Tables
 	for i := range part.Ranges {
-		s.bytes += len(part.Ranges[i].PushdownExpr) + spanBytes(part.Ranges[i].Spans)
+		s.reserve(len(part.Ranges[i].PushdownExpr) + spanBytes(part.Ranges[i].Spans))
+		s.current.part.Ranges = append(s.current.part.Ranges, part.Ranges[i])
 	}
 	for i := range part.Effects {
 		e := &part.Effects[i]
@@ -70,6 +72,18 @@ func splitIntoChunks(part *command.TransactionPart) []prepareChunk {
 	}
 	s.end()
 	return s.chunks
+}
+
+// maxObjectLocks is the number of objects above which a part locks whole tables while it commits, to bound the memory of
+// the replicas.
+const maxObjectLocks = 1 << 17
+
+func needsTableLocks(part *command.TransactionPart) bool {
+	objects := len(part.Effects)
+	for _, w := range part.Writes {
+		objects += len(w.Targets)
+	}
+	return objects > inject.Shrink(inject.CommitChunks, maxObjectLocks, 64)
 }
 
 func maxChunkTargets() int { return inject.Shrink(inject.CommitChunks, chunkTargets, 12) }
@@ -195,6 +209,7 @@ func (s *participantState) recordYes(v *command.Vote) (more bool) {
 			s.mergedVote.Results[i] = new(command.Result)
 		}
 	}
+	s.mergedVote.Timestamp = v.Timestamp
 	for i, result := range v.Results {
 		s.merge(&now, i, result)
 	}

@@ -60,6 +60,9 @@ func (c *Client) call(ctx context.Context, node object.NodeID, method uint16, re
 	if node == "" {
 		return nil, &transport.NotLeader{}
 	}
+	if err := c.delegations.revokeBefore(ctx, node, method); err != nil {
+		return nil, err
+	}
 	if node == c.node || c.closingContext.Err() != nil && ctx.Value(shutdownFlushKey{}) != nil {
 		return c.network.Call(ctx, node, method, request)
 	}

@@ -15,10 +15,12 @@ import (
 // transferLeadership transfers the leadership of a partition to another node.
 func transferLeadership(t *testing.T, nodes []*node, p object.PartitionID) {
 	t.Helper()
+	var r *replica
+	var term uint64
 	poll.Until(t, "a leadership transfer", func() bool {
 		for _, n := range nodes {
-			r := must(n.service.replica(p))
-			if r.group.IsLeader() {
+			if r = must(n.service.replica(p)); r.group.IsLeader() {
+				term = r.group.Role().Term
 				return r.group.(interface {
 					TransferLeadership(context.Context, object.NodeID) error
 				}).TransferLeadership(testContext(t), "") == nil
@@ -26,6 +28,7 @@ func transferLeadership(t *testing.T, nodes []*node, p object.PartitionID) {
 		}
 		return false
 	})
+	poll.Until(t, "the old leader stops granting locks", func() bool { return !r.locks.leads(term) })
 }
 
 // changeLeaderLosingLocks gives a partition a new leader that does not get the row locks, as after an election.

@@ -162,7 +162,7 @@ func (c *Client) queryCoordinators(suspects []overdueTxn) (known map[object.Tran
 	var asking sync.WaitGroup
 	for node, list := range lists {
 		asking.Go(func() {
-			answers, err := c.queryCoordinator(node, list)
+			answers, err := c.queryCoordinator(c.closingContext, node, list)
 			mu.Lock()
 			defer mu.Unlock()
 			if silent[node] = err != nil; err != nil {
@@ -177,7 +177,7 @@ func (c *Client) queryCoordinators(suspects []overdueTxn) (known map[object.Tran
 	return known, silent
 }
 
-func (c *Client) queryCoordinator(node object.NodeID, list []object.TransactionID) ([]byte, error) {
+func (c *Client) queryCoordinator(ctx context.Context, node object.NodeID, list []object.TransactionID) ([]byte, error) {
 	if node == c.node {
 		answers := make([]byte, len(list))
 		for i, id := range list {
@@ -185,7 +185,7 @@ func (c *Client) queryCoordinator(node object.NodeID, list []object.TransactionI
 		}
 		return answers, nil
 	}
-	ctx, cancel := context.WithTimeout(c.closingContext, coordinatorStatusTimeout)
+	ctx, cancel := context.WithTimeout(ctx, coordinatorStatusTimeout+2*c.RoundTrip())
 	defer cancel()
 	req := binary.AppendUvarint(nil, uint64(len(list)))
 	for _, id := range list {
@@ -248,7 +248,7 @@ func (c *Client) recover(t *overdueTxn, a *twophase.Attempt, forget bool, slots 
 		return // retry at the next check
 	}
 	x := &txnCoordinator{
-		c: c, id: t.info.ID, participants: t.info.Participants, ctx: c.closingContext,
+		c: c, id: t.info.ID, participants: t.info.Participants, ctx: c.closingContext, timestamp: t.info.Timestamp,
 		forget: func() bool { return forget },
 	}
 	finishing := t.info.State == command.TransactionCommitted

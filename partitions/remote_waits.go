@@ -3,7 +3,6 @@ package partitions
 import (
 	"context"
 	"encoding/binary"
-	"slices"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/object"
@@ -24,7 +23,7 @@ var reportedWaits = [...]waits.Event{waits.RowLock, waits.Move}
 // reportsWaits reports whether a method accepts reportWaitsFlag and sessionFlag.
 func reportsWaits(method uint16) bool {
 	switch method {
-	case methodExecute, methodSingleEntry, methodRead, methodEvaluate, methodLock:
+	case methodExecute, methodSingleEntry, methodRead, methodEvaluate, methodLock, methodDelegate:
 		return true
 	}
 	return false
@@ -65,11 +64,12 @@ func (n waitReportingNetwork) handleWithSession(method uint16, h func(context.Co
 	})
 }
 
-// Call records the call as a wait if ctx has a recorder, together with the waits that the other node reports.
+// Call records the call as a wait if ctx has a recorder, together with the waits that the other node reports. It may write
+// to the spare capacity of req, so concurrent calls must not share a request.
 func (n waitReportingNetwork) Call(ctx context.Context, to object.NodeID, method uint16, req []byte) ([]byte, error) {
 	recorder, acceptsFlags := waits.From(ctx), reportsWaits(method)
 	if pid := waits.Session(ctx); pid != 0 && acceptsFlags {
-		method, req = method|sessionFlag, binary.BigEndian.AppendUint32(slices.Clip(req), pid)
+		method, req = method|sessionFlag, binary.BigEndian.AppendUint32(req, pid)
 	}
 	if recorder == nil || to == n.Node() {
 		return n.Network.Call(ctx, to, method, req)

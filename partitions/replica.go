@@ -11,6 +11,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/coordination/rowlocks"
+	"github.com/ssmr/ssmr/internal/hlc"
 	"github.com/ssmr/ssmr/internal/lib/broadcast"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/observe/waits"
@@ -28,9 +29,15 @@ type raftGroupHandle interface {
 	Enqueue(command []byte, cost time.Duration) (replication.Proposal, error)
 	EnqueueSingleEntry(commands []replication.AddressedCommand, cost time.Duration) (replication.Proposal, error)
 	Read(ctx context.Context, fn func() error) error
+	ReadBetweenBatches(ctx context.Context, fn func() error) error
+	AdmitFollowerRead() bool
+	LeaseCandidates() []object.NodeID
 	ReadOnFollower(ctx context.Context, fn func() error) error
 	ReadStale(maxStaleness time.Duration, fn func() error) error
 	Hold(ctx context.Context, limit time.Duration, fn func() error) (*replication.VisibilityHold, error)
+	ReadAt(ctx context.Context, at hlc.Timestamp, wait time.Duration, fn func() error) error
+	Timestamp() hlc.Timestamp
+	AdvanceClock(ctx context.Context, t hlc.Timestamp) error
 	Roles() (roles <-chan replication.Role, stop func())
 	CheckOwned() error
 	IsLeader() bool
@@ -68,6 +75,8 @@ type replica struct {
 	answered       atomic.Uint64
 	rejected       atomic.Uint64
 	rate           rateMeter
+	tableLoad      tableLoadMeter
+	readReports    readReports
 }
 
 // propose proposes a command to the log. See logAdmission.propose.
@@ -86,19 +95,27 @@ func (r *replica) execute(ctx context.Context, from object.NodeID, encoded []byt
 	if b, ok := body.(*command.SplitSlots); ok && b.Step == command.SplitCopy {
 		return r.copySlots(ctx, encoded, b)
 	}
-	if b, ok := body.(*command.InstallTable); ok && b.Table.IndexEntries && r.machine.HasDescriptor(b.Table) {
-		return &command.Result{}, nil // entry tables are sent with every version of their table, but rarely change
+	if b, ok := body.(*command.InstallTable); ok && r.machine.HasDescriptor(b.Table) {
+		return &command.Result{}, nil // in the log, it would wait for the transactions that already use the descriptor
 	}
 	if !conclusive && r.postponesForSplit(body) {
 		r.rejected.Add(1)
 		return rejectedOutcome(body, &command.Rejection{Reason: command.Locked}), nil
 	}
-	r.origins.Record(from)
+	r.origins.Record(originOf(ctx, from))
 	if ready, err := r.awaitMovingObjects(ctx, body); err != nil {
 		return nil, err
 	} else if !ready && !conclusive {
 		r.rejected.Add(1)
 		return rejectedOutcome(body, &command.Rejection{Reason: command.NotArrived}), nil
+	}
+	if absent := r.resultIfAbsent(ctx, body); absent != nil && !conclusive {
+		return absent, nil
+	}
+	if !conclusive {
+		if err := r.awaitLargeWrites(ctx, body); err != nil {
+			return nil, err
+		}
 	}
 	var pass *rowlocks.Request
 	var err error
@@ -135,7 +152,7 @@ func (r *replica) execute(ctx context.Context, from object.NodeID, encoded []byt
 			outcome, err := executeEvaluated(ctx, []*replica{r}, sent)
 			if err == nil {
 				committed = commits(body, outcome)
-				r.recordExecuted(outcome)
+				r.recordExecuted(body, outcome)
 			}
 			return outcome, err
 		}
@@ -170,8 +187,8 @@ func (r *replica) execute(ctx context.Context, from object.NodeID, encoded []byt
 		return nil, err
 	}
 	committed = commits(body, outcome)
-	r.recordExecuted(outcome)
-	return outcome, nil
+	r.recordExecuted(body, outcome)
+	return r.checkStagedBatch(body, outcome), nil
 }
 
 // commits reports whether body was a complete transaction and outcome shows that it committed.
@@ -194,7 +211,8 @@ func (r *replica) awaitMovingObjects(ctx context.Context, body command.Body) (bo
 }
 
 // recordExecuted updates the statistics for a command that has an outcome.
-func (r *replica) recordExecuted(outcome any) {
+func (r *replica) recordExecuted(body command.Body, outcome any) {
+	r.tableLoad.recordCommand(body)
 	r.answered.Add(1)
 	if rejectionOf(outcome) != nil {
 		r.rejected.Add(1)
@@ -385,6 +403,7 @@ func (r *replica) read(ctx context.Context, q *command.Read, following bool) (*c
 		return nil, nil, err
 	}
 	r.answered.Add(1)
+	r.tableLoad.recordRead(q)
 	if chunk.Rejection != nil {
 		r.rejected.Add(1)
 	}

@@ -60,6 +60,9 @@ func (r *replica) awaitLock(ctx context.Context, table *rowlocks.Table, q *rowlo
 			if table.Granted(q) {
 				return nil
 			}
+			if cycle := q.Deadlock(); cycle != nil {
+				return errDeadlock(cycle)
+			}
 			return r.notLeader()
 		case <-timer.C:
 			if err := r.group.CheckOwned(); err != nil && table.Cancel(q) {
@@ -94,15 +97,17 @@ func errDeadlock(cycle []rowlocks.Wait) *pgerror.Error {
 	return pgerror.New(pgerror.DeadlockDetected, "deadlock detected").WithDetail("%s", strings.Join(lines, "\n"))
 }
 
-// lock takes row locks for a session's transaction.
-func (r *replica) lock(ctx context.Context, l *command.LockRequest) (*command.LockResponse, error) {
+// acquireSessionLocks takes row locks for a session's transaction.
+func (r *replica) acquireSessionLocks(ctx context.Context, l *command.LockRequest) (*command.LockResponse, error) {
 	table, err := r.rowLocks()
 	if err != nil {
 		return nil, err
 	}
 	q := &rowlocks.Request{Owner: l.Owner, Mode: l.Mode, IDs: l.IDs, Spans: l.Spans, Partition: r.id}
 	answer := new(command.LockResponse)
-	if l.Wait == command.LockWaits || l.Wait == command.LockWaitsIfExists {
+	if q.Escalates() {
+		answer.Skipped = table.Escalate(q)
+	} else if l.Wait == command.LockWaits || l.Wait == command.LockWaitsIfExists {
 		err = r.awaitLock(ctx, table, q)
 		if e := pgerror.As(err); e != nil {
 			return &command.LockResponse{Err: e}, nil
@@ -110,9 +115,9 @@ func (r *replica) lock(ctx context.Context, l *command.LockRequest) (*command.Lo
 		if err != nil {
 			return nil, err
 		}
-	} else if err = r.awaitLock(ctx, table, &rowlocks.Request{Owner: l.Owner, Partition: r.id}); err != nil {
-		return nil, err // the empty request only waits out a drain
-	} else if answer.Skipped = table.Try(q, l.Wait == command.LockSkips); len(answer.Skipped) > 0 && l.Wait == command.LockFails {
+	} else if answer.Skipped, err = r.tryLock(ctx, table, q, l.Wait == command.LockSkips); err != nil {
+		return nil, err
+	} else if len(answer.Skipped) > 0 && l.Wait == command.LockFails {
 		return &command.LockResponse{Err: pgerror.New(pgerror.LockNotAvailable, "could not obtain lock on row")}, nil
 	}
 	if err := r.checkLocksUsable(q); err != nil {
@@ -128,6 +133,15 @@ func (r *replica) lock(ctx context.Context, l *command.LockRequest) (*command.Lo
 	return table.Copies(l.Owner), err
 }
 
+// tryLock is like rowlocks.Table.Try, but waits for the end of a drain, and ignores the locks of ended transactions.
+func (r *replica) tryLock(ctx context.Context, table *rowlocks.Table, q *rowlocks.Request, skip bool) (taken []int, _ error) {
+	r.releaseEndedHolders(ctx, q)
+	if err := r.awaitLock(ctx, table, &rowlocks.Request{Owner: q.Owner, Partition: r.id}); err != nil {
+		return nil, err
+	}
+	return table.Try(q, skip), nil
+}
+
 // lockTargets locks the targets of a read or write as part of the same RPC.
 func (r *replica) lockTargets(ctx context.Context, l *command.LockRequest, targets []command.Target) (*command.LockResponse, error) {
 	ids := make([]object.ID, len(targets))
@@ -139,7 +153,22 @@ func (r *replica) lockTargets(ctx context.Context, l *command.LockRequest, targe
 
 // mayBeUncommitted reports whether the target of a request with LockWaitsIfExists may be another transaction's new row.
 func (r *replica) mayBeUncommitted(l *command.LockRequest, targets []command.Target) bool {
-	return l.Wait == command.LockWaitsIfExists && len(targets) == 1 && r.locks.HeldByOther(l.Owner, targets[0].ID)
+	return l.Wait == command.LockWaitsIfExists && len(targets) == 1 &&
+		(r.locks.HeldByOther(l.Owner, targets[0].ID) || r.isBeingLoaded(targets[0].ID))
+}
+
+// resultIfAbsent returns the result of an UPDATE or DELETE whose only target is locked but does not exist. Such a command has
+// no effect, and must not wait for an uncommitted INSERT. The result is nil for any other command.
+func (r *replica) resultIfAbsent(ctx context.Context, body command.Body) *command.Result {
+	w, ok := body.(*command.Write)
+	if !ok || w.Kind == command.Create || len(w.Targets) != 1 || !r.locks.HeldByOther(object.TransactionID{}, w.Targets[0].ID) {
+		return nil
+	}
+	answer, err := r.evaluateOnce(ctx, &command.EvaluateRequest{Write: w}, false)
+	if err != nil || answer.Result == nil || len(answer.Result.Absent) == 0 {
+		return nil
+	}
+	return answer.Result
 }
 
 // currentGrant returns the transaction's current lock grant. Call it after a read, and pass the grant from before
@@ -171,8 +200,8 @@ func (b rejectionError) Error() string {
 // is called. After an error the commands must not be proposed. The error is a rejectionError in these cases:
 //
 //   - command.LocksLost: the transaction has lost locks that it depends on, or must verify them after a split.
-//   - command.RowLocked: a transaction that spans Raft groups hit a row lock, which it must not wait for. Or
-//     a write by key range did, which may not need that row.
+//   - command.RowLocked: a transaction that spans Raft groups or has staged effects hit a row lock, which it must not
+//     wait for. Or a write by key range did, which may not need that row.
 //   - command.Cancelled: the commands do not fit in one log entry.
 //
 // A command does not wait if an earlier attempt may be in the log (conclusive). A schema change does not wait
@@ -188,7 +217,7 @@ func (r *replica) acquireCommandLocks(ctx context.Context, conclusive bool, comm
 	}
 	q := lockRequestPool.Get().(*rowlocks.Request)
 	*q = rowlocks.Request{IDs: q.IDs[:0], Spans: q.Spans[:0], Partition: r.id, Mode: command.ForNoKeyUpdate}
-	spansRaftGroups, searches, sameGrant := false, false, true
+	spansRaftGroups, noWait, sameGrant := false, false, true
 	for _, body := range commands {
 		switch b := body.(type) {
 		case *command.InstallTable:
@@ -201,7 +230,7 @@ func (r *replica) acquireCommandLocks(ctx context.Context, conclusive bool, comm
 			addWriteLocks(q, b)
 		case *command.Prepare:
 			addPrepareLocks(q, b)
-			searches = b.Owner.IsZero() && len(b.Part.Writes) > 0 && len(q.Spans) > 0
+			noWait = b.Continues || b.Owner.IsZero() && len(b.Part.Writes) > 0 && len(q.Spans) > 0
 			spansRaftGroups = spansRaftGroups || len(b.Participants) > len(commands)
 			if b.Grant != (command.LockGrant{}) {
 				sameGrant = sameGrant && (q.Grant == command.LockGrant{} || rowlocks.SameGrant(q.Grant, b.Grant))
@@ -222,7 +251,7 @@ func (r *replica) acquireCommandLocks(ctx context.Context, conclusive bool, comm
 	}
 	switch {
 	case len(q.IDs)+len(q.Spans) == 0:
-	case !conclusive && !spansRaftGroups && !searches:
+	case !conclusive && !spansRaftGroups && !noWait:
 		err = r.awaitLock(ctx, table, q)
 	case !table.Acquire(q) && table.Cancel(q) && !conclusive:
 		err = rejectionError(command.RowLocked)
@@ -323,7 +352,7 @@ func addWriteLocks(q *rowlocks.Request, w *command.Write) {
 func addPrepareLocks(q *rowlocks.Request, b *command.Prepare) {
 	q.Owner, q.Writes = b.Owner, true
 	if len(b.BulkLoadSpans) > 0 {
-		if len(b.Part.Effects) == 0 { // only the first and last command; the state machine's locks cover the rest
+		if len(b.Part.Effects) == 0 && !b.Sparse { // only the first and last command; the state machine's locks cover the rest
 			q.Spans = append(q.Spans, b.BulkLoadSpans...)
 		}
 		return

@@ -15,6 +15,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/coordination/rowlocks"
+	"github.com/ssmr/ssmr/internal/lib/fanout"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
 	"github.com/ssmr/ssmr/internal/transport"
@@ -28,6 +29,7 @@ type Service struct {
 	cfg      Config
 	node     object.NodeID
 	network  Network
+	client   atomic.Pointer[Client] // the node's client; nil until it is created
 	cursors  cursorRegistry
 	pins     pinRegistry
 	balancer *locality.Balancer
@@ -68,6 +70,8 @@ func NewService(cfg Config, network Network) (*Service, error) {
 	network.Handle(methodExecute, s.handleExecute)
 	network.Handle(methodSingleEntry, s.handleSingleEntry)
 	network.Handle(methodRead, s.handleRead)
+	network.Handle(methodFollowerRead, s.handleFollowerRead)
+	network.Handle(methodReportReads, s.handleReportReads)
 	network.Handle(methodNext, s.handleNext)
 	network.Handle(methodClose, s.handleClose)
 	network.Handle(methodRenewCursors, s.handleRenewCursors)
@@ -75,14 +79,18 @@ func NewService(cfg Config, network Network) (*Service, error) {
 	network.Handle(methodEvaluate, s.handleEvaluate)
 	network.Handle(methodValidate, s.handleValidate)
 	network.Handle(methodPin, s.handlePin)
+	network.Handle(methodPinTogether, s.handlePinTogether)
+	network.Handle(methodUndecidedTables, s.handleUndecidedTables)
 	network.Handle(methodRelease, s.handleRelease)
 	network.Handle(methodUnpin, s.handleUnpin)
 	network.Handle(methodArrived, s.handleArrived)
 	network.Handle(methodTransactions, s.handleTransactions)
+	network.Handle(methodInstallation, s.handleInstallation)
 	network.Handle(methodLock, s.handleLock)
 	network.Handle(methodUnlock, s.handleUnlock)
 	network.Handle(methodHandOverLocks, s.handleHandOverLocks)
 	network.Handle(methodPlacementGroupSizes, s.handlePlacementGroupSizes)
+	network.Handle(methodReadChanges, s.handleReadChanges)
 	network.Handle(methodPing, func(context.Context, object.NodeID, []byte) ([]byte, error) { return nil, nil })
 	s.running.Go(s.maintenanceLoop)
 	return s, nil
@@ -160,13 +168,9 @@ func (s *Service) IsOpen(p object.PartitionID, g object.RaftGroupID) bool {
 	return err == nil && r.group.ID() == g
 }
 
-// ResizeCaches sets the limits of each open replica's object cache and column cache, in bytes.
-func (s *Service) ResizeCaches(objectBytes, columnBytes int) {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	for _, r := range s.replicas {
-		r.machine.ResizeCaches(objectBytes, columnBytes)
-	}
+// roundTrip returns the network's round trip to the most distant node.
+func (s *Service) roundTrip() time.Duration {
+	return transport.RoundTripsOf(s.network).LongestRoundTrip()
 }
 
 // admissionOf returns the admission point of a Raft group's log, creating it if necessary.
@@ -272,11 +276,12 @@ func (s *Service) HasReaders() bool { return s.pins.count()+s.cursors.count() > 
 // end. It is idempotent.
 func (s *Service) StopLeaderTransfers() { s.balancer.Close() }
 
-// maintenanceLoop runs once a second. It closes idle cursors and pins, samples request rates, and checks whether to
-// transfer leadership.
+// maintenanceLoop runs once a second. It closes idle cursors and pins, samples request rates, divides the caches, and
+// checks whether to transfer leadership.
 func (s *Service) maintenanceLoop() {
 	ticker := time.NewTicker(time.Second)
 	defer ticker.Stop()
+	var demands map[*replica]int
 	for {
 		select {
 		case <-s.closing.Done():
@@ -287,9 +292,11 @@ func (s *Service) maintenanceLoop() {
 		s.cursors.endIdle(now.Add(-s.cfg.CursorIdle))
 		s.pins.expire(now.Add(-s.cfg.PinIdle), now.Add(-pinClaimTimeout))
 		s.balancer.Tick(now)
+		demands = s.divideCaches(demands)
 		s.mu.RLock()
 		for _, r := range s.replicas {
 			r.rate.sample(now, r.answered.Load())
+			r.tableLoad.tick(now)
 		}
 		s.mu.RUnlock()
 	}
@@ -301,6 +308,7 @@ func (s *Service) execute(ctx context.Context, from object.NodeID, p object.Part
 	if err != nil {
 		return nil, err
 	}
+	fanout.From(ctx).Leave()
 	if b, ok := body.(*command.BuildIndex); ok {
 		if l := s.startIndexLoad(r, *b); l != nil {
 			return l.awaitProgress(ctx)
@@ -316,7 +324,7 @@ func (s *Service) read(ctx context.Context, from object.NodeID, p object.Partiti
 		return nil, err
 	}
 	if !following && q.MaxStaleness == 0 {
-		r.origins.Record(from)
+		r.origins.Record(originOf(ctx, from))
 	}
 	read := r.read
 	if q.View.Lock != nil {
@@ -380,6 +388,14 @@ func (s *Service) handleExecute(ctx context.Context, from object.NodeID, req []b
 }
 
 func (s *Service) handleRead(ctx context.Context, from object.NodeID, req []byte) ([]byte, error) {
+	return s.serveRead(ctx, from, req, false)
+}
+
+func (s *Service) handleFollowerRead(ctx context.Context, from object.NodeID, req []byte) ([]byte, error) {
+	return s.serveRead(ctx, from, req, true)
+}
+
+func (s *Service) serveRead(ctx context.Context, from object.NodeID, req []byte, following bool) ([]byte, error) {
 	p, encoded, err := decodePartition(req)
 	if err != nil {
 		return nil, err
@@ -396,7 +412,7 @@ func (s *Service) handleRead(ctx context.Context, from object.NodeID, req []byte
 	if q.View.Pin != (command.SnapshotPin{}) {
 		chunk, err = s.readPinned(ctx, p, q)
 	} else {
-		chunk, err = s.read(ctx, from, p, q, false)
+		chunk, err = s.read(ctx, from, p, q, following)
 	}
 	if errors.Is(err, replication.ErrStale) {
 		return nil, &transport.NotLeader{Leader: s.Leader(p)}

@@ -37,17 +37,21 @@ func (c *Client) nextTransaction() object.TransactionID {
 
 // NewTransaction returns a new ID for a session's transaction, to be used as the owner of row locks. The caller
 // must call Unlock to release them.
-func (c *Client) NewTransaction() object.TransactionID { return c.newOwner(false) }
+func (c *Client) NewTransaction() object.TransactionID { return c.newOwner(0) }
+
+// NewRestartableTransaction is like NewTransaction, for a transaction that loses deadlocks against the others. It counts as
+// younger than all of them.
+func (c *Client) NewRestartableTransaction() object.TransactionID {
+	return c.newOwner(rowlocks.RestartableBit)
+}
 
 // seniorBit, if set in a transaction's sequence number, makes it count as older than all transactions without the
 // bit. It therefore wins deadlocks against them.
 const seniorBit = 1 << 63
 
-func (c *Client) newOwner(senior bool) object.TransactionID {
+func (c *Client) newOwner(bits uint64) object.TransactionID {
 	id := c.nextTransaction()
-	if senior {
-		id.Sequence |= seniorBit
-	}
+	id.Sequence |= bits
 	c.lockOwners.mu.Lock()
 	defer c.lockOwners.mu.Unlock()
 	c.lockOwners.locked[id.Sequence] = nil
@@ -100,6 +104,10 @@ func (c *Client) unlock(owner object.TransactionID, in map[object.PartitionID]st
 // UnlockObjects releases the locks on the given objects while the transaction continues, or all locks if ids is
 // nil. It waits up to closeTimeout for the leader's response.
 func (c *Client) UnlockObjects(p object.PartitionID, owner object.TransactionID, ids []object.ID) {
+	if c.delegations.isBorrowed(owner) {
+		_ = c.service.unlock(p, owner, ids) // a new leader keeps the locks until the transaction ends; see checkBorrowedLock
+		return
+	}
 	ctx, cancel := context.WithTimeout(c.closingContext, closeTimeout)
 	defer cancel()
 	request := appendTransaction(partitionRequest(p), owner)
@@ -118,6 +126,9 @@ func (c *Client) UnlockObjects(p object.PartitionID, owner object.TransactionID,
 
 // trackLocks records that owner may hold locks in partition p.
 func (c *Client) trackLocks(owner object.TransactionID, p object.PartitionID) error {
+	if c.delegations.isBorrowed(owner) {
+		return c.delegations.checkBorrowedLock(p)
+	}
 	s := &c.lockOwners
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -156,6 +167,8 @@ func (c *Client) untrackLocks(owner object.TransactionID, participants []object.
 // Lock locks objects or key ranges for a session's transaction. The locks live in the memory of the partition's
 // leader. If the request allows waiting, Lock waits until ctx ends. A deadlock is reported in the result as 40P01.
 // Whatever the result, the transaction may hold locks until Unlock is called.
+//
+// A request whose first ID is a rowlocks.RangeName is for rowlocks.Table.Escalate, whose result becomes LockResponse.Skipped.
 func (c *Client) Lock(ctx context.Context, p object.PartitionID, l *command.LockRequest) (*command.LockResponse, error) {
 	return c.lock(ctx, p, l, false)
 }

@@ -360,7 +360,7 @@ func (s *Service) executeSingleEntry(ctx context.Context, from object.NodeID, as
 		return !ok || !vote.Yes()
 	})
 	for i, r := range replicas {
-		r.recordExecuted(outcomes[first+i])
+		r.recordExecuted(commands[i].body, outcomes[first+i])
 	}
 	return outcomes, nil
 }

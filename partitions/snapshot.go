@@ -12,6 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/testhooks/inject"
 	"github.com/ssmr/ssmr/internal/transport"
+	"github.com/ssmr/ssmr/partitions/state/reads"
 )
 
 // snapshotTimeout is how long taking a snapshot is retried.
@@ -19,50 +20,81 @@ const snapshotTimeout = 10 * time.Second
 
 // Snapshot is a consistent view of several partitions at one instant. It is safe for concurrent use.
 type Snapshot struct {
-	c               *Client
-	*sharedSnapshot // has no parts if local is set
-	local           *localSnapshot
-	once            sync.Once
-	keepAlive       snapshotKeepAlive
+	c *Client
+	*sharedSnapshot
+	unreadable map[object.PartitionID][]object.TableID // the tables of undecided changes
+	once       sync.Once
+	keepAlive  snapshotKeepAlive
 }
 
 // snapshotPartition is one partition of a snapshot. It holds the pinned state, plus the prepared transactions and
 // outgoing moves whose objects are visible there.
 type snapshotPartition struct {
-	pinned   *command.PinnedSnapshot
-	include  []object.TransactionID
-	outgoing []object.LocationVersion
-	states   map[object.TransactionID]command.TransactionState // state of each transaction in pinned
+	pinned    *command.PinnedSnapshot
+	local     *reads.PinnedState // set instead of pinned.Pin if the snapshot owns a state on this node
+	undecided undecidedChanges
+	include   []object.TransactionID
+	outgoing  []object.LocationVersion
+	states    map[object.TransactionID]command.TransactionState // see stateOf
 }
 
 // Snapshot pins the state of the partitions at one instant during the call. The snapshot includes every write that
 // was acknowledged before the call. The caller must close it. If no consistent instant is found within 10 s, the
-// error is 40001. If a partition has no leader, it is 57P03. Calls for the same partitions that arrive while a
-// snapshot is being taken share the next one.
-func (c *Client) Snapshot(ctx context.Context, parts []object.PartitionID) (*Snapshot, error) {
+// error is 40001. If a partition has no leader, it is 57P03.
+//
+// If tables are given, only those may be read. Transactions and moves on other tables then add no partitions to the snapshot.
+func (c *Client) Snapshot(ctx context.Context, parts []object.PartitionID, tables ...object.TableID) (*Snapshot, error) {
+	return c.snapshot(ctx, parts, tables, true)
+}
+
+// LeaderSnapshot is like Snapshot, but never pins a follower. Statements that are delegated to the leader can then read it.
+func (c *Client) LeaderSnapshot(ctx context.Context, parts []object.PartitionID) (*Snapshot, error) {
+	return c.snapshot(ctx, parts, nil, false)
+}
+
+func (c *Client) snapshot(ctx context.Context, parts []object.PartitionID, tables []object.TableID, mayFollow bool) (*Snapshot, error) {
 	if len(parts) == 0 {
 		return &Snapshot{c: c, sharedSnapshot: &sharedSnapshot{}}, nil
 	}
 	c.counters.snapshots.Add(1)
-	wanted := slices.Compact(slices.Sorted(slices.Values(parts)))
-	if here := c.tryLocalSnapshot(ctx, wanted); here != nil {
-		return &Snapshot{c: c, sharedSnapshot: &sharedSnapshot{}, local: here}, nil
-	}
-	return c.snapshotBatcher.share(ctx, c, wanted, func() (*sharedSnapshot, error) { return c.pinWithRetry(ctx, wanted) })
-}
-
-// pinWithRetry retries until all partitions are pinned at the same instant.
-func (c *Client) pinWithRetry(ctx context.Context, wanted []object.PartitionID) (*sharedSnapshot, error) {
-	since := c.cfg.Clock.Now()
-	r := retryState{c: c}
-	routes := make(map[object.PartitionID]*leaderRouter)
 	for {
-		s, more, err := c.pinAll(ctx, wanted, routes)
+		wanted := slices.Compact(slices.Sorted(slices.Values(parts)))
+		s, err := c.snapshotOfRaftGroup(ctx, wanted, mayFollow)
+		if s == nil && err == nil {
+			s, err = c.snapshotBatcher.share(ctx, c, wanted, func() (*sharedSnapshot, error) { return c.pinWithHolds(ctx, wanted) })
+		}
 		if err != nil {
 			return nil, err
 		}
-		if s != nil {
+		more := s.missingPartitions(ctx, tables)
+		if len(more) == 0 {
 			return s, nil
+		}
+		s.Close()
+		c.counters.snapshotsAgain.Add(1)
+		parts = append(more, wanted...)
+	}
+}
+
+// pinWithHolds runs rounds until all partitions are pinned at the same instant.
+func (c *Client) pinWithHolds(ctx context.Context, wanted []object.PartitionID) (*sharedSnapshot, error) {
+	c.counters.snapshotsHeld.Add(1)
+	return c.runPinRounds(ctx, wanted, func(*pinRound, int) {})
+}
+
+// runPinRounds runs rounds until one succeeds. adjust may change each round before it runs, and gets the number of earlier ones.
+func (c *Client) runPinRounds(ctx context.Context, wanted []object.PartitionID, adjust func(g *pinRound, attempt int)) (*sharedSnapshot, error) {
+	since := c.cfg.Clock.Now()
+	r := retryState{c: c}
+	routes := make(map[object.PartitionID]*leaderRouter)
+	for attempt, expired := 0, 0; ; attempt++ {
+		round := c.newPinRound(wanted, routes, expired)
+		adjust(round, attempt)
+		if s, err := round.run(ctx, routes); s != nil || err != nil {
+			return s, err
+		}
+		if len(round.failed) == 0 {
+			expired++
 		}
 		c.counters.snapshotsAgain.Add(1)
 		if now := c.cfg.Clock.Now(); now.Sub(since) > max(snapshotTimeout, c.cfg.LeaderTimeout) {
@@ -74,132 +106,10 @@ func (c *Client) pinWithRetry(ctx context.Context, wanted []object.PartitionID) 
 			return nil, pgerror.New(pgerror.SerializationFailure, "could not obtain a consistent snapshot of all partitions").
 				WithHint("The statement changed nothing and can be retried.")
 		}
-		if len(more) > 0 {
-			wanted = slices.Compact(slices.Sorted(slices.Values(append(wanted, more...))))
-			continue
-		}
 		if !r.pause(ctx) {
 			return nil, c.notExecuted(ctx, wanted[0])
 		}
 	}
-}
-
-// pinAll makes one attempt to pin the partitions. If it returns neither a snapshot nor an error, the caller must
-// retry. The result more then lists any further partitions that the next attempt must pin as well.
-func (c *Client) pinAll(ctx context.Context, wanted []object.PartitionID, routes map[object.PartitionID]*leaderRouter) (s *sharedSnapshot, more []object.PartitionID, err error) {
-	round := c.newPinRound(wanted, routes)
-	failed := round.pin(ctx)
-	pinned, valid := round.release(ctx, len(failed) == 0)
-	s = &sharedSnapshot{parts: make(map[object.PartitionID]*snapshotPartition, len(wanted))}
-	for _, p := range pinned {
-		if p != nil {
-			s.parts[p.partition] = newSnapshotPartition(p.PinnedSnapshot)
-		}
-	}
-	keep := false
-	defer func() {
-		if !keep {
-			s.unpin(c)
-			s = nil
-		}
-	}()
-	for p, cause := range failed {
-		if err := routes[p].handleError(ctx, round.node[p], cause); err != nil {
-			return s, nil, err
-		}
-	}
-	for _, p := range wanted {
-		if failed[p] == nil {
-			routes[p].since = time.Time{}
-		}
-	}
-	if len(failed) > 0 || !valid || inject.Now(inject.SnapshotInconsistent) {
-		return s, nil, nil
-	}
-	if more = s.resolvePrepared(); len(more) > 0 {
-		return s, more, nil
-	}
-	if more, err = s.resolveMoves(ctx, c); err != nil || len(more) > 0 {
-		if err != nil && ctx.Err() == nil {
-			err = nil // the pin was lost, so retry
-		}
-		return s, more, err
-	}
-	keep = true
-	return s, nil, nil
-}
-
-func newSnapshotPartition(p *command.PinnedSnapshot) *snapshotPartition {
-	part := &snapshotPartition{pinned: p, states: make(map[object.TransactionID]command.TransactionState, len(p.Transactions))}
-	for i := range p.Transactions {
-		part.states[p.Transactions[i].ID] = p.Transactions[i].State
-	}
-	return part
-}
-
-// resolvePrepared decides which prepared transactions are visible in the snapshot. A transaction is visible if all
-// its participants have prepared or committed it in their pinned states. If some participants are not pinned,
-// resolvePrepared cannot decide and returns them, so that the next attempt pins them too.
-func (s *sharedSnapshot) resolvePrepared() (more []object.PartitionID) {
-	for _, part := range s.parts {
-		for i := range part.pinned.Transactions {
-			t := &part.pinned.Transactions[i]
-			if t.State != command.TransactionPrepared {
-				continue
-			}
-			committed := true
-			for _, p := range t.Participants {
-				other := s.parts[p]
-				if other == nil {
-					more = append(more, p)
-					continue
-				}
-				if state := other.states[t.ID]; state != command.TransactionPrepared && state != command.TransactionCommitted {
-					committed = false
-				}
-			}
-			if committed {
-				part.include = append(part.include, t.ID)
-			}
-		}
-	}
-	return more
-}
-
-// resolveMoves decides in which partition the objects of each unfinished move are visible. They are visible in the
-// destination if its pinned state has them, and otherwise in the source. If some destinations are not pinned,
-// resolveMoves cannot decide and returns them, so that the next attempt pins them too.
-func (s *sharedSnapshot) resolveMoves(ctx context.Context, c *Client) (more []object.PartitionID, err error) {
-	type question struct{ from, to object.PartitionID }
-	moves := make(map[question][]object.LocationVersion)
-	for p, part := range s.parts {
-		for _, m := range part.pinned.Outgoing {
-			if s.parts[m.To] == nil {
-				more = append(more, m.To)
-				continue
-			}
-			moves[question{p, m.To}] = append(moves[question{p, m.To}], m.Move)
-		}
-	}
-	if len(more) > 0 {
-		return more, nil
-	}
-	for q, list := range moves {
-		arrived, err := c.movesArrived(ctx, q.to, s.parts[q.to].pinned.Pin, list)
-		if err != nil {
-			return nil, err
-		}
-		from := s.parts[q.from]
-		for i, move := range list {
-			if !arrived[i] {
-				from.outgoing = append(from.outgoing, move)
-			}
-		}
-	}
-	for _, part := range s.parts {
-		slices.Sort(part.outgoing)
-	}
-	return nil, nil
 }
 
 // Layout returns the newest partition to which one of the snapshot's partitions had given hash slots, or 0. A snapshot
@@ -208,28 +118,23 @@ func (s *Snapshot) Layout() (newest object.PartitionID) {
 	for _, part := range s.parts {
 		newest = max(newest, part.pinned.Layout)
 	}
-	if s.local != nil {
-		for _, state := range s.local.states {
-			newest = max(newest, state.Layout())
-		}
-	}
 	return newest
 }
 
 // Includes reports whether the snapshot covers partition p.
 func (s *Snapshot) Includes(p object.PartitionID) bool {
-	return s.parts[p] != nil || s.local.stateOf(p) != nil
+	return s.parts[p] != nil
 }
 
-func (s *Snapshot) view(p object.PartitionID, v *command.StateView) error {
+func (s *Snapshot) view(p object.PartitionID, table object.TableID, v *command.StateView) error {
 	if p == 1 && inject.Now(inject.SnapshotLost) { // once per scan, however many partitions it reads
 		return errPinLost()
 	}
 	if s.keepAlive.tooOld() {
 		return errSnapshotTooOld()
 	}
-	if s.local.stateOf(p) != nil {
-		return nil
+	if tables := s.unreadable[p]; slices.Contains(tables, table) || len(tables) > 0 && v.Checks != nil {
+		return errPinLost()
 	}
 	part := s.parts[p]
 	if part == nil {
@@ -239,24 +144,39 @@ func (s *Snapshot) view(p object.PartitionID, v *command.StateView) error {
 	return nil
 }
 
+// ViewOf returns the view with which any node can read partition p of the snapshot, until Close. It returns false if there is
+// none, for example because the pinned state is private to this node.
+func (s *Snapshot) ViewOf(p object.PartitionID) (v command.StateView, ok bool) {
+	if part := s.parts[p]; part == nil || part.local != nil || len(s.unreadable[p]) > 0 {
+		return v, false
+	}
+	err := s.view(p, 0, &v)
+	return v, err == nil
+}
+
 // Read is like Client.Read, but reads from the snapshot. If the pinned state was lost, the error is 40001.
 func (s *Snapshot) Read(ctx context.Context, p object.PartitionID, r *command.Read) (*command.ReadChunk, error) {
 	q := *r
 	q.MaxStaleness = 0
-	if err := s.view(p, &q.View); err != nil {
+	if err := s.view(p, q.Table, &q.View); err != nil {
 		return nil, err
 	}
-	if here := s.local.stateOf(p); here != nil {
+	if here := s.parts[p].local; here != nil {
 		return s.c.holdCursor(s.c.service.readState(ctx, p, here, &q))
 	}
-	if q.View.Pin.Node == s.c.node && s.c.service != nil {
-		return s.c.holdCursor(s.c.service.readPinned(ctx, p, &q))
+	return s.c.ReadPinned(ctx, p, &q)
+}
+
+// ReadPinned is like Snapshot.Read, for a request that has the view from Snapshot.ViewOf.
+func (c *Client) ReadPinned(ctx context.Context, p object.PartitionID, q *command.Read) (*command.ReadChunk, error) {
+	if q.View.Pin.Node == c.node && c.service != nil {
+		return c.holdCursor(c.service.readPinned(ctx, p, q))
 	}
-	answer, err := s.c.call(ctx, q.View.Pin.Node, methodRead, command.AppendRead(ctx, partitionRequest(p), &q))
+	answer, err := c.call(ctx, q.View.Pin.Node, methodRead, command.AppendRead(ctx, partitionRequest(p), q))
 	if err != nil {
 		return nil, asPinLost(ctx, err)
 	}
-	return s.c.holdCursor(command.DecodeChunk(answer))
+	return c.holdCursor(command.DecodeChunk(answer))
 }
 
 // Evaluate is like Client.Evaluate, but uses the snapshot.
@@ -265,16 +185,21 @@ func (s *Snapshot) Evaluate(ctx context.Context, p object.PartitionID, e *comman
 	if !validWrite(q.Write) {
 		return nil, errMalformed
 	}
-	if err := s.view(p, &q.View); err != nil {
+	if err := s.view(p, q.Write.Table, &q.View); err != nil {
 		return nil, err
 	}
-	if here := s.local.stateOf(p); here != nil {
+	if here := s.parts[p].local; here != nil {
 		return s.c.service.evaluateState(ctx, p, here, &q)
 	}
-	if q.View.Pin.Node == s.c.node && s.c.service != nil {
-		return s.c.service.evaluatePinned(ctx, p, &q)
+	return s.c.EvaluatePinned(ctx, p, &q)
+}
+
+// EvaluatePinned is like Snapshot.Evaluate, for a request that has the view from Snapshot.ViewOf.
+func (c *Client) EvaluatePinned(ctx context.Context, p object.PartitionID, q *command.EvaluateRequest) (*command.EvaluateResult, error) {
+	if q.View.Pin.Node == c.node && c.service != nil {
+		return c.service.evaluatePinned(ctx, p, q)
 	}
-	answer, err := s.c.call(ctx, q.View.Pin.Node, methodEvaluate, command.AppendEvaluateRequest(ctx, partitionRequest(p), &q))
+	answer, err := c.call(ctx, q.View.Pin.Node, methodEvaluate, command.AppendEvaluateRequest(ctx, partitionRequest(p), q))
 	if err != nil {
 		return nil, asPinLost(ctx, err)
 	}
@@ -297,9 +222,7 @@ func asPinLost(ctx context.Context, err error) error {
 func (s *Snapshot) Close() {
 	s.once.Do(func() {
 		s.keepAlive.end()
-		if s.local != nil {
-			s.local.close()
-		} else if s.users.Add(-1) == 0 {
+		if s.users.Add(-1) == 0 {
 			s.unpin(s.c)
 		}
 	})
@@ -307,12 +230,14 @@ func (s *Snapshot) Close() {
 
 // unpin releases the pinned states on all nodes.
 func (s *sharedSnapshot) unpin(c *Client) {
-	nodes := make(map[object.NodeID][]command.SnapshotPin)
-	for _, part := range s.parts {
-		pin := part.pinned.Pin
-		nodes[pin.Node] = append(nodes[pin.Node], pin)
+	if s.claim != nil {
+		s.claim.Stop()
 	}
-	for node, list := range nodes {
-		c.unpin(node, list)
+	for _, part := range s.parts {
+		if part.local != nil {
+			part.local.Close()
+		} else {
+			c.unpinLater(part.pinned.Pin)
+		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/ssmr/ssmr/internal/object"
 )
@@ -36,6 +37,7 @@ type snapshotBatch struct {
 type sharedSnapshot struct {
 	parts map[object.PartitionID]*snapshotPartition
 	users atomic.Int32
+	claim *time.Timer // see pinAtLeader; may be nil
 }
 
 // errAbandoned means that the request responsible for taking a batch's snapshot was canceled. The other requests in

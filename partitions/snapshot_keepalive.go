@@ -51,9 +51,6 @@ func (s *Snapshot) renew() {
 		s.Close()
 		return
 	}
-	if s.local != nil {
-		s.local.releaseCaches()
-	}
 	s.c.startBackground(func() {
 		ctx, cancel := context.WithTimeout(s.c.closingContext, closeTimeout)
 		defer cancel()
@@ -71,6 +68,10 @@ func (s *Snapshot) renew() {
 func (s *Snapshot) refreshPins(ctx context.Context) {
 	parts, pins := make(map[object.NodeID][]object.PartitionID), make(map[object.NodeID][]command.SnapshotPin)
 	for p, part := range s.parts {
+		if part.local != nil {
+			part.local.ReleaseCaches()
+			continue
+		}
 		pin := part.pinned.Pin
 		parts[pin.Node], pins[pin.Node] = append(parts[pin.Node], p), append(pins[pin.Node], pin)
 	}

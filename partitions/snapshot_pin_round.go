@@ -9,20 +9,43 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/hlc"
+	"github.com/ssmr/ssmr/internal/lib/backoff"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/replication"
 	"github.com/ssmr/ssmr/internal/transport"
 )
 
-// pinTimeout limits how long a round waits for all pins. Partitions that are already pinned delay their writers
-// during that time.
-const pinTimeout = 500 * time.Millisecond
+const (
+	// pinTimeout limits how long a round waits for all pins, in addition to the length of its holds.
+	pinTimeout = 500 * time.Millisecond
+	// A hold may last for defaultHoldTime plus two round trips. This doubles after each round whose holds have expired, up to
+	// maxHoldDoublings times.
+	defaultHoldTime  = 50 * time.Millisecond
+	maxHoldDoublings = 3
+	// minPinDelay is the shortest delay that is worth a timer; see pinRound.pin.
+	minPinDelay = 2 * time.Millisecond
+	// timestampMargin is how far in the future the timestamp of a TimestampSnapshot is, in addition to a round trip. This doubles
+	// after each round.
+	timestampMargin = 20 * time.Millisecond
+)
+
+// pinTime selects the instant at which a leader pins its partitions. The zero value means now.
+type pinTime struct {
+	// hold is how long the partitions may withhold writes afterwards.
+	hold time.Duration
+	// at and wait, if they are set, are the arguments of replication.RaftGroup.ReadAt. hold is then 0.
+	at   hlc.Timestamp
+	wait time.Duration
+}
 
 // pinRound is one attempt to take a snapshot. First every partition withholds new writes and pins its state. Then
 // all partitions resume. Between the two phases there is an instant at which every partition's visible state equals
 // its pinned state.
 type pinRound struct {
 	c                *Client
-	held             bool
+	when             pinTime
+	roundTrip        time.Duration                        // to the most distant leader
 	node             map[object.PartitionID]object.NodeID // node that is asked to pin each partition
 	partitionsByNode map[object.NodeID][]object.PartitionID
 
@@ -37,9 +60,10 @@ type pinnedState struct {
 	*command.PinnedSnapshot
 }
 
-func (c *Client) newPinRound(wanted []object.PartitionID, routes map[object.PartitionID]*leaderRouter) *pinRound {
+// newPinRound prepares a round. expired is the number of earlier rounds whose holds were too short.
+func (c *Client) newPinRound(wanted []object.PartitionID, routes map[object.PartitionID]*leaderRouter, expired int) *pinRound {
 	g := &pinRound{
-		c: c, held: len(wanted) > 1,
+		c:    c,
 		node: make(map[object.PartitionID]object.NodeID), partitionsByNode: make(map[object.NodeID][]object.PartitionID),
 		pins: make(map[object.PartitionID]command.SnapshotPin), failed: make(map[object.PartitionID]error),
 	}
@@ -50,16 +74,48 @@ func (c *Client) newPinRound(wanted []object.PartitionID, routes map[object.Part
 		node := routes[p].node()
 		g.node[p] = node
 		g.partitionsByNode[node] = append(g.partitionsByNode[node], p)
+		g.roundTrip = max(g.roundTrip, c.delays.RoundTrip(node))
+	}
+	if len(wanted) > 1 {
+		g.when.hold = min((defaultHoldTime+2*g.roundTrip)<<min(expired, maxHoldDoublings), replication.MaxHoldDuration)
 	}
 	return g
 }
 
+// run pins and releases the partitions. If it returns neither a snapshot nor an error, the caller must retry.
+func (g *pinRound) run(ctx context.Context, routes map[object.PartitionID]*leaderRouter) (*sharedSnapshot, error) {
+	failed := g.pin(ctx)
+	pinned, valid := g.release(ctx, len(failed) == 0)
+	s := &sharedSnapshot{parts: make(map[object.PartitionID]*snapshotPartition, len(pinned))}
+	for _, p := range pinned {
+		s.parts[p.partition] = &snapshotPartition{pinned: p.PinnedSnapshot}
+	}
+	if valid && s.resolve(ctx, g.c) {
+		return s, nil
+	}
+	s.unpin(g.c)
+	for p, node := range g.node {
+		if failed[p] == nil {
+			routes[p].since = time.Time{}
+		} else if err := routes[p].handleError(ctx, node, failed[p]); err != nil {
+			return nil, err
+		}
+	}
+	return nil, nil
+}
+
 // pin pins all partitions. It returns the errors of those that could not be pinned.
+//
+// The requests to near leaders are delayed, so that all arrive at about the same time. Concurrent rounds then reach all
+// leaders in the same order, and do not wait for each other in a cycle.
 func (g *pinRound) pin(ctx context.Context) map[object.PartitionID]error {
-	ctx, cancel := context.WithTimeout(ctx, pinTimeout)
+	ctx, cancel := context.WithTimeout(ctx, pinTimeout+g.when.hold+g.when.wait+2*g.roundTrip)
 	defer cancel()
 	g.forEachNode(func(node object.NodeID, list []object.PartitionID) {
-		answers, err := g.c.pinAt(ctx, node, list, g.held)
+		if delay := (g.roundTrip - g.c.delays.RoundTrip(node)) / 2; delay >= minPinDelay {
+			backoff.Sleep(ctx, delay)
+		}
+		answers, err := g.c.pinAt(ctx, node, list, g.when)
 		g.mu.Lock()
 		defer g.mu.Unlock()
 		for i, p := range list {
@@ -141,7 +197,7 @@ type pinResponse struct {
 }
 
 // pinLocally pins partitions on this node. Different Raft groups are pinned concurrently.
-func (s *Service) pinLocally(ctx context.Context, list []object.PartitionID, held bool) ([]pinResponse, error) {
+func (s *Service) pinLocally(ctx context.Context, list []object.PartitionID, when pinTime) ([]pinResponse, error) {
 	answers := make([]pinResponse, len(list))
 	errs := make([]error, len(list))
 	var groups [][]*replica
@@ -161,7 +217,7 @@ func (s *Service) pinLocally(ctx context.Context, list []object.PartitionID, hel
 	var all sync.WaitGroup
 	for n, group := range groups {
 		one := func() {
-			pins, err := s.pinRaftGroup(ctx, group, held)
+			pins, err := s.pinRaftGroup(ctx, group, when)
 			for i, r := range group {
 				if errs[at[r]] = err; err == nil {
 					answers[at[r]] = pinResponse{leads: true, pin: pins[i]}
@@ -206,7 +262,7 @@ func (s *Service) releaseLocally(ctx context.Context, parts []object.PartitionID
 	}
 	for i := range pins {
 		if valid[i] {
-			out[i], _ = s.describe(parts[i], pins[i])
+			out[i], _ = s.describe(pins[i])
 		}
 	}
 	return out

@@ -3,18 +3,28 @@ package partitions
 import (
 	"context"
 	"encoding/binary"
+	"time"
 
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/format"
+	"github.com/ssmr/ssmr/internal/hlc"
 	"github.com/ssmr/ssmr/internal/lib/wire"
 	"github.com/ssmr/ssmr/internal/object"
 )
 
 // pinAt asks a node to pin partitions. The responses are in the order of list.
-func (c *Client) pinAt(ctx context.Context, node object.NodeID, list []object.PartitionID, held bool) ([]pinResponse, error) {
+func (c *Client) pinAt(ctx context.Context, node object.NodeID, list []object.PartitionID, when pinTime) ([]pinResponse, error) {
 	if node == c.node && c.service != nil {
-		return c.service.pinLocally(ctx, list, held)
+		return c.service.pinLocally(ctx, list, when)
 	}
-	req := wire.AppendUvarints(wire.AppendBool(nil, held), list)
+	millis := uint64(when.hold.Milliseconds())
+	if !c.has(format.OneCallSnapshots) {
+		millis = min(millis, 1) // earlier versions have a flag
+	}
+	req := wire.AppendUvarints(binary.AppendUvarint(nil, millis), list)
+	if when.at != 0 {
+		req = binary.AppendUvarint(binary.AppendUvarint(req, uint64(when.at)), uint64(when.wait.Milliseconds()))
+	}
 	b, err := c.call(ctx, node, methodPin, req)
 	if err != nil {
 		return nil, err
@@ -34,15 +44,15 @@ func (c *Client) pinAt(ctx context.Context, node object.NodeID, list []object.Pa
 
 func (s *Service) handlePin(ctx context.Context, _ object.NodeID, req []byte) ([]byte, error) {
 	in := newWireDecoder(req)
-	held := in.flag()
-	list := make([]object.PartitionID, in.Count(1))
-	for i := range list {
-		list[i] = in.partition()
+	when := pinTime{hold: time.Duration(in.Uvarint32()) * time.Millisecond}
+	list := in.partitions()
+	if in.Len() > 0 {
+		when = pinTime{at: hlc.Timestamp(in.Uvarint()), wait: time.Duration(in.Uvarint32()) * time.Millisecond}
 	}
-	if err := in.Done(); err != nil || len(list) == 0 {
-		return nil, errMalformed
+	if err := in.Done(); err != nil {
+		return nil, err
 	}
-	answers, err := s.pinLocally(ctx, list, held)
+	answers, err := s.pinLocally(ctx, list, when)
 	if err != nil {
 		return nil, err
 	}
@@ -63,11 +73,7 @@ func (c *Client) releaseAt(ctx context.Context, node object.NodeID, parts []obje
 	if node == c.node && c.service != nil {
 		return c.service.releaseLocally(ctx, parts, pins), nil
 	}
-	req := binary.AppendUvarint(nil, uint64(len(parts)))
-	for i, p := range parts {
-		req = appendPin(binary.AppendUvarint(req, uint64(p)), pins[i])
-	}
-	b, err := c.call(ctx, node, methodRelease, req)
+	b, err := c.call(ctx, node, methodRelease, releaseRequest(parts, pins))
 	if err != nil {
 		return nil, err
 	}
@@ -82,6 +88,14 @@ func (c *Client) releaseAt(ctx context.Context, node object.NodeID, parts []obje
 		}
 	}
 	return out, in.Done()
+}
+
+func releaseRequest(parts []object.PartitionID, pins []command.SnapshotPin) []byte {
+	req := binary.AppendUvarint(nil, uint64(len(parts)))
+	for i, p := range parts {
+		req = appendPin(binary.AppendUvarint(req, uint64(p)), pins[i])
+	}
+	return req
 }
 
 func (s *Service) handleRelease(ctx context.Context, _ object.NodeID, req []byte) ([]byte, error) {
@@ -101,30 +115,6 @@ func (s *Service) handleRelease(ctx context.Context, _ object.NodeID, req []byte
 		}
 	}
 	return out, nil
-}
-
-// unpin asks a node to drop pinned states. It does not block. If the node stays unreachable, the pins expire
-// after Config.PinIdle.
-func (c *Client) unpin(node object.NodeID, pins []command.SnapshotPin) {
-	if node == c.node && c.service != nil {
-		for _, p := range pins {
-			c.service.pins.end(p)
-		}
-		return
-	}
-	req := binary.AppendUvarint(nil, uint64(len(pins)))
-	for _, p := range pins {
-		req = appendPin(req, p)
-	}
-	c.cleanUp(node, methodUnpin, req)
-}
-
-func (s *Service) handleUnpin(_ context.Context, _ object.NodeID, req []byte) ([]byte, error) {
-	in := newWireDecoder(req)
-	for range in.Count(1) {
-		s.pins.end(in.pin())
-	}
-	return nil, in.Done()
 }
 
 // movesArrived reports, for each move, whether its objects are present in a pinned state of the destination.
@@ -148,11 +138,7 @@ func (c *Client) movesArrived(ctx context.Context, p object.PartitionID, pin com
 
 func (s *Service) handleArrived(_ context.Context, _ object.NodeID, req []byte) ([]byte, error) {
 	in := newWireDecoder(req)
-	p, pin := in.partition(), in.pin()
-	moves := make([]object.LocationVersion, in.Count(1))
-	for i := range moves {
-		moves[i] = object.LocationVersion(in.Uvarint())
-	}
+	p, pin, moves := in.partition(), in.pin(), in.moves()
 	if err := in.Done(); err != nil {
 		return nil, err
 	}

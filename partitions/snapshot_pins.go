@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/lib/fanout"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -21,9 +22,9 @@ const (
 	// bytes (TestManySnapshotsOfManyPartitions measures it) and is not charged to the budget, so that small statements
 	// still run if the budget is exhausted.
 	budgetPerPin = 4 << 10
-	// pinClaimTimeout is how long a pinned state waits for the second phase of its round. If the reply to the first
-	// phase is lost, the client does not know the pin's ID and cannot drop it.
-	pinClaimTimeout = 4 * pinTimeout
+	// pinClaimTimeout is how long a pinned state waits for the first request that names it. If the reply that
+	// announced it is lost, the client does not know the pin's ID and cannot drop it.
+	pinClaimTimeout = replication.MaxHoldDuration + 4*pinTimeout
 )
 
 // pinRegistry holds the partition states that this node has pinned for snapshots.
@@ -155,40 +156,33 @@ func (s *pinRegistry) count() int {
 	return len(s.open)
 }
 
-// pinRaftGroup pins partitions of one Raft group that this node leads. If held is true, it also takes a hold on the
+// pinRaftGroup pins partitions of one Raft group that this node leads. Unless when.hold is 0, it also takes a hold on the
 // Raft group, and later writes stay invisible until the hold is released. The pins share one hold, so releasing any
-// of them ends it. If held is false, the pinned states are only guaranteed to be no older than the call.
-func (s *Service) pinRaftGroup(ctx context.Context, replicas []*replica, held bool) ([]command.SnapshotPin, error) {
-	group, pinned := replicas[0].group, make([]*reads.PinnedState, 0, len(replicas))
+// of them ends it. Without a hold, the pinned states are only guaranteed to be no older than the call.
+func (s *Service) pinRaftGroup(ctx context.Context, replicas []*replica, when pinTime) ([]command.SnapshotPin, error) {
+	group := replicas[0].group
 	if !group.IsLeader() {
 		return nil, replicas[0].notLeader()
 	}
-	release := func() {
-		for _, p := range pinned {
-			p.Close()
-		}
-		pinned = pinned[:0]
-	}
-	take := func() error {
-		release()
-		for _, r := range replicas {
-			p, err := r.machine.Pin()
-			if err != nil {
-				return cmp.Or(checkOwned(replicas), err)
-			}
-			pinned = append(pinned, p)
-		}
-		return checkOwned(replicas)
-	}
 	var hold *replication.VisibilityHold
-	var err error
-	if held {
-		hold, err = group.Hold(ctx, s.cfg.HoldTime, take)
-	} else {
-		err = group.Read(ctx, take)
+	read := group.ReadBetweenBatches
+	switch {
+	case when.at != 0:
+		read = func(ctx context.Context, pin func() error) error {
+			err := group.ReadAt(ctx, when.at, when.wait, pin)
+			if errors.Is(err, replication.ErrTimestampPassed) {
+				return transport.ErrOverloaded // the client tries again with a later timestamp
+			}
+			return err
+		}
+	case when.hold > 0:
+		read = func(ctx context.Context, pin func() error) (err error) {
+			hold, err = group.Hold(ctx, max(when.hold, s.cfg.HoldTime), pin)
+			return err
+		}
 	}
+	pinned, err := pinReplicas(ctx, replicas, read)
 	if err != nil {
-		release()
 		return nil, err
 	}
 	pins := make([]command.SnapshotPin, len(replicas))
@@ -197,14 +191,32 @@ func (s *Service) pinRaftGroup(ctx context.Context, replicas []*replica, held bo
 			for _, before := range pins[:i] {
 				s.pins.end(before)
 			}
-			if pinned = pinned[i:]; hold != nil {
+			if hold != nil {
 				hold.Release(ctx)
 			}
-			release()
+			reads.CloseAll(pinned[i:])
 			return nil, err
 		}
 	}
 	return pins, nil
+}
+
+// pinReplicas pins replicas of one Raft group at the instant that read chooses. read may call its argument repeatedly.
+func pinReplicas(ctx context.Context, replicas []*replica, read func(context.Context, func() error) error) (pinned []*reads.PinnedState, err error) {
+	parts := make([]*reads.Partition, len(replicas))
+	for i, r := range replicas {
+		parts[i] = &r.machine.Partition
+	}
+	err = read(ctx, func() (err error) {
+		reads.CloseAll(pinned)
+		pinned, err = reads.PinTogether(parts)
+		return cmp.Or(checkOwned(replicas), err)
+	})
+	if err != nil {
+		reads.CloseAll(pinned)
+		return nil, err
+	}
+	return pinned, nil
 }
 
 // release ends a pin's hold on writes. It reports whether the hold lasted until now and this node remained the
@@ -225,21 +237,30 @@ func (s *Service) release(ctx context.Context, p object.PartitionID, id command.
 	return true
 }
 
-// describe returns the pending transactions and outgoing moves in a pinned state.
-func (s *Service) describe(p object.PartitionID, id command.SnapshotPin) (*command.PinnedSnapshot, error) {
-	one, err := s.pins.get(id, p, s.cfg.Clock.Now())
-	if err != nil {
-		return nil, err
+// describe is describeState for a registered state. It does not count as a use of the state.
+func (s *Service) describe(id command.SnapshotPin) (*command.PinnedSnapshot, error) {
+	s.pins.mu.Lock()
+	one := s.pins.open[id.ID]
+	s.pins.mu.Unlock()
+	if one == nil {
+		return nil, errPinLost()
 	}
-	pinned := &command.PinnedSnapshot{Pin: id, Index: one.pinned.Index(), Layout: one.pinned.Layout()}
-	if pinned.Transactions, err = one.pinned.Transactions(); err == nil {
-		pinned.Outgoing, err = one.pinned.Outgoing()
-	}
+	pinned, err := describeState(one.pinned)
 	if err != nil {
 		s.pins.end(id)
-		return nil, translateUnpinned(err)
+		return nil, err
 	}
+	pinned.Pin = id
 	return pinned, nil
+}
+
+// describeState returns the pending transactions and outgoing moves in a pinned state.
+func describeState(state *reads.PinnedState) (pinned *command.PinnedSnapshot, err error) {
+	pinned = &command.PinnedSnapshot{Index: state.Index(), Layout: state.Layout()}
+	if pinned.Transactions, err = state.Transactions(); err == nil {
+		pinned.Outgoing, err = state.Outgoing()
+	}
+	return pinned, translateUnpinned(err)
 }
 
 // movesArrived reports, for each move, whether its objects are present in a pinned state.
@@ -270,6 +291,7 @@ func (s *Service) readPinned(ctx context.Context, p object.PartitionID, q *comma
 
 // readState starts a read of a pinned state. The state's owner may close it concurrently.
 func (s *Service) readState(ctx context.Context, p object.PartitionID, pinned *reads.PinnedState, q *command.Read) (*command.ReadChunk, error) {
+	fanout.From(ctx).Leave()
 	query, err := pinned.Begin(q)
 	if err != nil {
 		return nil, s.wrapStorageError(ctx, p, translateUnpinned(err), errPinLost)
@@ -292,6 +314,7 @@ func (s *Service) evaluatePinned(ctx context.Context, p object.PartitionID, e *c
 }
 
 func (s *Service) evaluateState(ctx context.Context, p object.PartitionID, pinned *reads.PinnedState, e *command.EvaluateRequest) (*command.EvaluateResult, error) {
+	fanout.From(ctx).Leave()
 	held := s.cfg.openMemoryHold()
 	defer closeMemoryHold(&held)
 	evaluating, err := pinned.Evaluate(e, &held)

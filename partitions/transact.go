@@ -68,6 +68,7 @@ func (c *Client) Transact(ctx context.Context, t *command.Transaction) ([]*comma
 			}
 		}
 	}
+	large := !together && len(participants) > 1 && slices.ContainsFunc(t.Parts, isLarge)
 	held := commitLocks{c: c, owner: t.Owner}
 	defer held.end()
 	for {
@@ -83,7 +84,11 @@ func (c *Client) Transact(ctx context.Context, t *command.Transaction) ([]*comma
 				together, r.noWaitLimit = false, noWaitAttempts
 			}
 		default:
-			votes, err = x.run(ctx, wait)
+			votes, err = x.run(ctx, wait, large)
+			if !large && len(participants) > 1 && slices.ContainsFunc(votes, canceledVote) && slices.ContainsFunc(t.Parts, writesByRange) {
+				large = true // see leaderEvaluation.rejectsLarge
+				r.noWaitLimit++
+			}
 		}
 		if err != nil {
 			if mayStillCommit(err) && slices.ContainsFunc(t.Parts, isLockDependent) {
@@ -106,6 +111,7 @@ func (c *Client) Transact(ctx context.Context, t *command.Transaction) ([]*comma
 			if t.ReportsRowLocks {
 				return votes, nil
 			}
+			held.noteBlocked(x.blocked)
 			if err := held.acquire(ctx, t); err != nil {
 				return nil, err
 			}
@@ -121,6 +127,12 @@ func (c *Client) Transact(ctx context.Context, t *command.Transaction) ([]*comma
 			return nil, c.notExecuted(ctx, rejectingPartition(t, votes))
 		}
 	}
+}
+
+func isLarge(p command.ParticipantPart) bool { return !fitsOneEntry([]command.ParticipantPart{p}) }
+
+func writesByRange(p command.ParticipantPart) bool {
+	return slices.ContainsFunc(p.Part.Writes, func(w *command.Write) bool { return len(w.Spans) > 0 })
 }
 
 func notYes(v *command.Vote) bool { return !v.Yes() }
@@ -144,15 +156,38 @@ type commitLocks struct {
 	c       *Client
 	owner   object.TransactionID // transaction that owns the locks; zero if there is none yet
 	ownsTxn bool                 // owner was created here, not by a session
+	// batch holds the ids of the last batch of a sparse bulk load that was blocked, and batches counts those batches.
+	batch   map[object.PartitionID][]object.ID
+	batches int
+}
+
+// maxBlockedBatches is the number of times that a sparse bulk load locks only the batch that was blocked. It then locks
+// its spans, because each conflict makes it stage all rows again.
+const maxBlockedBatches = 2
+
+func (h *commitLocks) noteBlocked(batch map[object.PartitionID][]object.ID) {
+	if batch != nil {
+		h.batch = batch
+		h.batches++
+	}
 }
 
 // acquire takes the locks in ascending partition order. After a deadlock it releases them and retries. If the locks
 // belong to a session's transaction, acquire returns the deadlock error instead of retrying, because that
 // transaction may hold other locks too.
 func (h *commitLocks) acquire(ctx context.Context, t *command.Transaction) error {
+	if t.BulkLoad != nil && t.BulkLoad.LockTimeout > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeoutCause(ctx, t.BulkLoad.LockTimeout, pgerror.New(pgerror.LockNotAvailable, "canceling statement due to lock timeout"))
+		defer cancel()
+	}
 	for tries := 0; ; tries++ {
 		if h.owner.IsZero() {
-			h.owner, h.ownsTxn = h.c.newOwner(tries >= maxYields), true
+			bits := uint64(rowlocks.RestartableBit)
+			if tries >= maxYields {
+				bits = seniorBit
+			}
+			h.owner, h.ownsTxn = h.c.newOwner(bits), true
 		}
 		failure, err := h.acquireAll(ctx, t, h.ownsTxn && tries < maxYields)
 		if err != nil || failure == nil {
@@ -172,8 +207,14 @@ func (h *commitLocks) acquireAll(ctx context.Context, t *command.Transaction, yi
 	for i := range order {
 		needed := rowlocks.Request{Mode: command.ForNoKeyUpdate}
 		addPrepareLocks(&needed, &command.Prepare{Part: order[i].Part})
-		if t.BulkLoad != nil {
-			needed.Spans, needed.Mode = append(needed.Spans, t.BulkLoad.Spans...), command.ForUpdate
+		switch l := t.BulkLoad; {
+		case l == nil:
+		case !l.Sparse:
+			needed.Spans, needed.Mode = append(needed.Spans, l.Spans...), command.ForUpdate
+		case h.batches > maxBlockedBatches:
+			needed.Spans = append(needed.Spans, l.Spans...)
+		default:
+			needed.IDs = append(needed.IDs, h.batch[order[i].Partition]...)
 		}
 		if len(needed.IDs)+len(needed.Spans) == 0 {
 			continue
@@ -295,15 +336,18 @@ func rejectingPartition(t *command.Transaction, votes []*command.Vote) object.Pa
 }
 
 // run makes one commit attempt and returns the votes in the order of the parts. An error means that a participant
-// did not respond.
-func (x *txnCoordinator) run(ctx context.Context, wait bool) ([]*command.Vote, error) {
+// did not respond. If large is set, all parts are staged before any participant is prepared.
+func (x *txnCoordinator) run(ctx context.Context, wait, large bool) ([]*command.Vote, error) {
 	if len(x.states) == 1 {
 		if vote, err := x.commitSinglePartition(ctx, wait); vote != nil || err != nil {
 			return []*command.Vote{vote}, err
 		}
 	}
 	x.register()
-	x.begin(twophase.New(x.participants, wait))
+	if large {
+		x.stageParts(wait)
+	}
+	x.begin(twophase.New(x.participants, wait && !large))
 	if wait {
 		x.c.counters.ordered.Add(1)
 	}

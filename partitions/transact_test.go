@@ -429,7 +429,7 @@ func TestDeadlockVictimSelection(t *testing.T) {
 	c := nodes[0].client
 	fill(t, c, 2, 1)
 	for _, yields := range []bool{false, true} {
-		loser, winner := c.newOwner(yields), c.newOwner(true)
+		loser, winner := c.newOwner(map[bool]uint64{true: seniorBit}[yields]), c.newOwner(seniorBit)
 		mustLock(t, c, loser, 1, 1000)
 		mustLock(t, c, winner, 2, 2000)
 		var wg sync.WaitGroup
@@ -511,7 +511,7 @@ func TestCanceledStatementsReturnImmediately(t *testing.T) {
 	parts[1].Partition = 99 // does not exist, so the abort never completes
 	x := c.newCoordinator(ctx, []object.PartitionID{1, 99}, parts)
 	x.states[1].sent = 1
-	if votes, err := x.run(ctx, false); err == nil {
+	if votes, err := x.run(ctx, false, false); err == nil {
 		t.Errorf("the votes are %v", votes)
 	}
 	x.mu.Lock()

@@ -23,6 +23,34 @@ func (p *wireDecoder) partition() object.PartitionID {
 	return id
 }
 
+// partitions decodes a list that is not empty.
+func (p *wireDecoder) partitions() []object.PartitionID {
+	list := make([]object.PartitionID, p.Count(1))
+	for i := range list {
+		list[i] = p.partition()
+	}
+	if len(list) == 0 {
+		p.Reject("no partitions")
+	}
+	return list
+}
+
+func (p *wireDecoder) tables() []object.TableID {
+	list := make([]object.TableID, p.Count(1))
+	for i := range list {
+		list[i] = object.TableID(p.Uvarint32())
+	}
+	return list
+}
+
+func (p *wireDecoder) moves() []object.LocationVersion {
+	list := make([]object.LocationVersion, p.Count(1))
+	for i := range list {
+		list[i] = object.LocationVersion(p.Uvarint())
+	}
+	return list
+}
+
 func (p *wireDecoder) pin() command.SnapshotPin {
 	return command.SnapshotPin{Node: object.NodeID(p.Bytes()), ID: p.Uvarint()}
 }

@@ -22,7 +22,7 @@ import (
 )
 
 // conn is a client connection. One goroutine serves it. Other goroutines may call only cancelRunning,
-// needsDisconnectCheck, cancelIfDisconnected, terminate, wake and wakeIdle.
+// needsDisconnectCheck, cancelIfDisconnected, terminate, endStream, wake and wakeIdle.
 type conn struct {
 	srv              *Server
 	net              net.Conn
@@ -56,6 +56,7 @@ type conn struct {
 	mu         sync.Mutex      // guards the fields below
 	cancel     context.CancelCauseFunc
 	running    bool
+	streaming  bool // in copy-both mode; the connection's own goroutines read it without mu
 	clientLost bool // the client has disconnected; its buffered statements are not started
 	interruptState
 }
@@ -75,8 +76,10 @@ func newConn(s *Server, nc net.Conn) *conn {
 type flushingReader struct{ c *conn }
 
 func (f flushingReader) Read(p []byte) (int, error) {
-	if err := f.c.w.flush(); err != nil {
-		return 0, err
+	if !f.c.streaming { // otherwise another goroutine owns the writer
+		if err := f.c.w.flush(); err != nil {
+			return 0, err
+		}
 	}
 	n, err := f.c.net.Read(p)
 	waited := socket.WaitedForInput(f.c.socket)

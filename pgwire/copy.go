@@ -78,7 +78,8 @@ func (c *conn) CopyDone() error {
 func (c *conn) ReadCopy(ctx context.Context) ([]byte, error) {
 	defer waits.Begin(ctx, waits.Client).End()
 	for {
-		msg, err := c.nextCopyMessage(ctx)
+		limit, over := c.session.IdleLimit()
+		msg, err := c.nextCopyMessage(ctx, limit, over)
 		if err != nil {
 			return nil, err
 		}
@@ -102,17 +103,16 @@ func (c *conn) ReadCopy(ctx context.Context) ([]byte, error) {
 // cancelled.
 const partialMessageTimeout = 10 * time.Second
 
-// nextCopyMessage waits for a message during COPY, until ctx is done or the session's idle timeout expires. A
+// nextCopyMessage waits for a message during COPY, until ctx is done. It fails with over after limit, unless that is 0. A
 // partly received message is read to its end even after cancellation, because the connection cannot resume in the
 // middle of a message.
-func (c *conn) nextCopyMessage(ctx context.Context) (pgproto3.FrontendMessage, error) {
+func (c *conn) nextCopyMessage(ctx context.Context, limit time.Duration, over *pgerror.Error) (pgproto3.FrontendMessage, error) {
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
 	if c.r.hasFullMessage() {
 		return c.checkCopyRead(c.r.next(ctx))
 	}
-	limit, over := c.session.IdleLimit()
 	c.setReadTimeout(limit)
 	stop := afterDone(ctx, c.wake)
 	_, err := c.r.r.Peek(messageHeadBytes)
@@ -124,6 +124,8 @@ func (c *conn) nextCopyMessage(ctx context.Context) (pgproto3.FrontendMessage, e
 		stop = afterDone(ctx, func() { c.setReadTimeout(partialMessageTimeout) })
 		msg, err = c.checkCopyRead(c.r.next(ctx))
 		stop()
+	} else if !errors.Is(err, os.ErrDeadlineExceeded) { // io.EOF must not pass for CopyDone
+		msg, err = c.checkCopyRead(nil, err)
 	}
 	c.setReadTimeout(0)
 	if !errors.Is(err, os.ErrDeadlineExceeded) {

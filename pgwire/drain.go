@@ -6,13 +6,14 @@ import (
 )
 
 // Drain rejects new clients with SQLSTATE 57P03, and closes each connection with 57P01 as soon as it is between
-// transactions. It does not wait. The drain lasts until resume is called.
+// transactions. It closes replication streams at once. It does not wait. The drain lasts until resume is called.
 func (s *Server) Drain() (resume func()) {
 	s.drains.Add(1)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, c := range s.conns {
 		c.wakeIdle()
+		c.endStream()
 	}
 	return func() { s.drains.Add(-1) }
 }

@@ -140,7 +140,7 @@ func TestStartup(t *testing.T) {
 		{"no user", [][]byte{packet(3<<16, "database\x00x\x00\x00")}, "E"},
 		{"no end", [][]byte{packet(3<<16, "user\x00me")}, "E"},
 		{"rejected by the backend", [][]byte{packet(3<<16, "user\x00nobody\x00\x00")}, "E"},
-		{"replication", [][]byte{packet(3<<16, "user\x00me\x00replication\x00database\x00\x00")}, "E"},
+		{"replication", [][]byte{packet(3<<16, "user\x00me\x00replication\x00true\x00\x00")}, "E"},
 		{"too long", [][]byte{{0, 1, 0, 0, 0, 3, 0, 0}}, "E"},
 		{"TLS without a request", [][]byte{{0x16, 3, 1, 0, 5}}, ""},
 		{"nothing", nil, ""},

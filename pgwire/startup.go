@@ -199,8 +199,8 @@ func (c *conn) handleStartupMessage(code uint32, body []byte) (session.Startup, 
 		start.Database = start.User
 	}
 	if r, ok := params["replication"]; ok {
-		if !slices.Contains([]string{"false", "off", "no", "0"}, strings.ToLower(r)) {
-			return start, pgerror.NotSupported("the replication protocol")
+		if start.Replication = r == "database"; !start.Replication && !slices.Contains([]string{"false", "off", "no", "0"}, strings.ToLower(r)) {
+			return start, pgerror.NotSupported("physical replication").WithHint("Connect with replication=database for logical replication.")
 		}
 		delete(params, "replication")
 	}

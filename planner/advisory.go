@@ -15,6 +15,7 @@ import (
 // lock manager only once.
 type advisoryLocks struct {
 	manager  *advisory.Manager // nil if advisory locks are not available
+	backend  *Backend
 	conn     *connection
 	frame    *statementFrame
 	tx       *transaction
@@ -121,6 +122,7 @@ func (l *advisoryLocks) acquire(lock advisory.Lock, try bool) (granted bool, err
 	ctx, stop := l.settings.withLockTimeout(l.frame.ctx)
 	defer stop()
 	defer waits.Begin(ctx, waits.AdvisoryLock).End()
+	l.backend.deps.Executor.Transactions().EndQuery(l.conn.PID)
 	err = l.holder.Lock(ctx, lock)
 	return err == nil, err
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// ClusterAdmin executes ALTER CLUSTER and ALTER NODE. Each method returns the notices for the client.
+// ClusterAdmin executes ALTER CLUSTER, ALTER NODE and MOVE DATABASE. The lists of errors are notices for the client.
 type ClusterAdmin interface {
 	// ChangeSettings stores the settings that derive returns for the latest catalog. It may call derive repeatedly.
 	ChangeSettings(ctx context.Context, derive func(*catalog.Snapshot) (catalog.ClusterSettings, error)) ([]*pgerror.Error, error)
@@ -19,6 +19,10 @@ type ClusterAdmin interface {
 	SetNodeState(ctx context.Context, name object.NodeID, state catalog.NodeState) ([]*pgerror.Error, error)
 	// FinalizeUpgrade raises the cluster's version to the highest one that all nodes support.
 	FinalizeUpgrade(ctx context.Context) ([]*pgerror.Error, error)
+	// MoveDatabase pins a database to a node, and waits until the node leads it. Database 0 is the initial database.
+	MoveDatabase(ctx context.Context, database object.OID, node object.NodeID) error
+	// UnpinDatabase returns a database to the allocator.
+	UnpinDatabase(ctx context.Context, database object.OID) error
 }
 
 // alterCluster executes ALTER CLUSTER SET and RESET.
@@ -47,8 +51,16 @@ func (r *statementRun) alterNode(ctx context.Context, st *ast.AlterNode) error {
 	})
 }
 
-// runClusterAdmin checks that the session may change the cluster, calls run, and sends its notices.
-func (r *statementRun) runClusterAdmin(ctx context.Context, tag string, run func(ClusterAdmin) ([]*pgerror.Error, error)) (err error) {
+// clusterChange changes the cluster, and returns the notices for the client.
+type clusterChange func(ClusterAdmin) ([]*pgerror.Error, error)
+
+// runClusterAdmin runs a change that needs a superuser.
+func (r *statementRun) runClusterAdmin(ctx context.Context, tag string, run clusterChange) error {
+	return r.runClusterChange(ctx, tag, r.s.beginSuperuserStatement, run)
+}
+
+// runClusterChange checks with begin that the session may change the cluster, calls run, and sends its notices.
+func (r *statementRun) runClusterChange(ctx context.Context, tag string, begin func(context.Context, string) error, run clusterChange) (err error) {
 	s, p := r.s, &plan.Plan{Tag: tag}
 	defer func() { r.audit(p, err) }()
 	if s.backend.deps.Admin == nil {
@@ -57,7 +69,7 @@ func (r *statementRun) runClusterAdmin(ctx context.Context, tag string, run func
 	if s.tx.modes.readOnly {
 		return errReadOnly(p, nil)
 	}
-	if err := s.beginSuperuserStatement(ctx, tag); err != nil {
+	if err := begin(ctx, tag); err != nil {
 		return err
 	}
 	notices, err := run(s.backend.deps.Admin)

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/tests/lib/memcluster"
@@ -22,7 +23,10 @@ func echo(format string, args ...any) ([]*pgerror.Error, error) {
 func (echoAdmin) ChangeSettings(_ context.Context, derive func(*catalog.Snapshot) (catalog.ClusterSettings, error)) ([]*pgerror.Error, error) {
 	s, err := derive(&catalog.Snapshot{
 		Partitions: make([]catalog.Partition, 4),
-		Cluster:    catalog.Cluster{Settings: catalog.ClusterSettings{ReplicationFactor: 5, Partitions: 8, AllocatorPaused: true, MaxReplicaMoves: 9}},
+		Cluster: catalog.Cluster{
+			Version: format.Version, RaftGroups: make([]catalog.RaftGroup, 2),
+			Settings: catalog.ClusterSettings{ReplicationFactor: 5, Partitions: 8, AllocatorPaused: true, MaxReplicaMoves: 9},
+		},
 	})
 	if err != nil {
 		return nil, err
@@ -36,22 +40,36 @@ func (echoAdmin) SetNodeState(_ context.Context, name object.NodeID, state catal
 
 func (echoAdmin) FinalizeUpgrade(context.Context) ([]*pgerror.Error, error) { return echo("finalized") }
 
+func (echoAdmin) MoveDatabase(context.Context, object.OID, object.NodeID) error { return nil }
+
+func (echoAdmin) UnpinDatabase(context.Context, object.OID) error { return nil }
+
 func TestAlterClusterAndNode(t *testing.T) {
 	var log strings.Builder
-	b := newBackend(t, memcluster.New(t, 1), Config{Audit: slog.New(slog.NewTextHandler(&log, nil))})
+	b := newBackend(t, memcluster.New(t, 1).UseNewestFormat(), Config{Audit: slog.New(slog.NewTextHandler(&log, nil))})
 	b.deps.Admin = echoAdmin{}
-	connect(t, b, nil).do(t, "CREATE USER eve IN ROLE ssmr_admin")
+	connect(t, b, nil).do(t, "CREATE USER eve IN ROLE ssmr_admin; CREATE USER bob")
 	for _, c := range []struct{ user, sql, want string }{
 		{"tester", "ALTER NODE n1 DRAIN", "n1 draining\nALTER NODE\n"},
 		{"tester", "ALTER NODE 'Db-1' RESUME", "Db-1 active\n"},
 		{"tester", `ALTER NODE "db-1" DECOMMISSION`, "db-1 decommissioning\n"},
 		{"tester", "ALTER CLUSTER FINALIZE UPGRADE", "finalized\nALTER CLUSTER\n"},
-		{"tester", "ALTER CLUSTER SET (replication_factor = 3, partitions = 16, allocator = on)", "{3 16 false 9 0s false 0s}\nALTER CLUSTER\n"},
-		{"tester", "ALTER CLUSTER SET (max_replica_moves = 1, dead_node_timeout = '1min', auto_split, auto_split_delay = 2)", "{5 8 true 1 1m0s true 2s}"},
+		{"tester", "ALTER CLUSTER SET (replication_factor = 3, partitions = 16, allocator = on)", "{3 16 false 9 0s false 0s 0 0 0}\nALTER CLUSTER\n"},
+		{"tester", "ALTER CLUSTER SET (max_replica_moves = 1, dead_node_timeout = '1min', auto_split, auto_split_delay = 2)", "{5 8 true 1 1m0s true 2s 0 0 0}"},
 		{"tester", "ALTER CLUSTER SET (partitions = 4)", "{5 4 true"}, // withdraws the request for partitions that do not exist yet
-		{"tester", "ALTER CLUSTER RESET (replication_factor, partitions, allocator)", "{3 4 false 9 0s false 0s}"},
-		{"tester", "ALTER CLUSTER RESET (max_replica_moves, dead_node_timeout, auto_split, auto_split_delay)", "{5 8 true 2 5m0s true 10m0s}"},
+		{"tester", "ALTER CLUSTER RESET (replication_factor, partitions, allocator)", "{3 4 false 9 0s false 0s 0 0 0}"},
+		{"tester", "ALTER CLUSTER RESET (max_replica_moves, dead_node_timeout, auto_split, auto_split_delay)", "{5 8 true 2 5m0s true 10m0s 0 0 0}"},
+		{"tester", "ALTER CLUSTER SET (raft_groups = 6, split_size = '1MB', split_load = 50)", " 6 1048576 50}"},
+		{"tester", "ALTER CLUSTER RESET (raft_groups, split_size, split_load)", " 0 0 0}"},
+		{"tester", "MOVE DATABASE postgres TO NODE 'db-1'", "MOVE 1\n"},
+		{"eve", "MOVE DATABASE postgres TO POLICY UNPIN", "MOVE 1\n"},
 
+		{"bob", "MOVE DATABASE postgres TO NODE n1", "ERROR 42501"},
+		{"tester", "MOVE DATABASE missing TO NODE n1", "ERROR 3D000"},
+		{"tester", "BEGIN; MOVE DATABASE postgres TO NODE n1", "ERROR 25001"},
+		{"tester", "ALTER CLUSTER SET (raft_groups = 1)", "ERROR 0A000: merging Raft groups is not supported"},
+		{"tester", "ALTER CLUSTER SET (split_size = 1)", "The minimum is 64kB."},
+		{"tester", "ALTER CLUSTER SET (split_load = 0)", "ERROR 22023"},
 		{"tester", "ALTER CLUSTER SET (partitions = 3)", "ERROR 0A000: merging partitions is not supported at 20\nDETAIL: The cluster already has 4 partitions."},
 		{"tester", "ALTER CLUSTER SET (partitions = 1025)", `between "1" and "1024"`},
 		{"tester", "ALTER CLUSTER SET (replication_factor = 4)", "Valid values are 3 and 5."},

@@ -11,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/coordination/advisory"
 	"github.com/ssmr/ssmr/internal/coordination/notify"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/resource/memory"
 	"github.com/ssmr/ssmr/internal/resource/spill"
 	"github.com/ssmr/ssmr/internal/resource/timeslice"
 	"github.com/ssmr/ssmr/internal/security/auth"
@@ -34,6 +35,8 @@ type Config struct {
 	// Database is the name that clients must use for the cluster's first database. If it is empty, any name is
 	// accepted.
 	Database string
+	// DefaultPlacement is bind.Config.DefaultPlacement.
+	DefaultPlacement string
 	// Access holds the node's client authentication rules. This package only displays them and does not enforce
 	// them.
 	Access auth.Rules
@@ -51,6 +54,8 @@ type Config struct {
 	// Disk stores temporary files for data that does not fit in work_mem. If it is nil, statements that exceed
 	// work_mem fail with 53200.
 	Disk *spill.Store
+	// Memory is charged for the statements that other nodes delegate to this one. If it is nil, they have no limit.
+	Memory *memory.Budget
 	// Settings overrides the built-in defaults of run-time parameters.
 	Settings map[string]string
 	Logger   *slog.Logger // nil discards log output
@@ -103,6 +108,8 @@ type Dependencies struct {
 	Backups *backups.Engine
 	// Admin executes ALTER CLUSTER and ALTER NODE. If it is nil, those statements are rejected.
 	Admin ClusterAdmin
+	// Replication provides replication slots. If it is nil, they are rejected.
+	Replication *Replication
 }
 
 // Backend opens sessions. It implements session.Backend.
@@ -119,6 +126,7 @@ type Backend struct {
 	indexes    pgcatalog.SnapshotIndexCache
 	databases  databaseCatalogCache
 	sizes      tableSizeCache
+	proxies    proxyPool
 	started    time.Time
 }
 
@@ -180,6 +188,12 @@ func (b *Backend) Open(ctx context.Context, start session.Startup) (session.Sess
 	}
 	if err := s.identity.logIn(ctx); err != nil {
 		return nil, err
+	}
+	if start.Replication {
+		if err := s.checkReplicationLogin(ctx); err != nil {
+			s.identity.logOut()
+			return nil, err
+		}
 	}
 	s.register()
 	for name, value := range b.deps.Catalog.Catalog().SettingsOf(s.identity.login, start.Database) {

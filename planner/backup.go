@@ -2,7 +2,10 @@ package planner
 
 import (
 	"context"
+	"strings"
+	"time"
 
+	"github.com/ssmr/ssmr/internal/hlc"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/session"
@@ -35,8 +38,32 @@ func (r *statementRun) restore(ctx context.Context, st *ast.Restore) error {
 		if r.s.tx.modes.readOnly {
 			return backups.Result{}, errReadOnly(&plan.Plan{Tag: "RESTORE"}, nil)
 		}
-		return e.Restore(ctx, s, backups.RestoreRequest{URL: st.URL, ID: st.ID, Database: st.Database, NewName: st.NewName})
+		req := backups.RestoreRequest{URL: st.URL, ID: st.ID, Database: st.Database, NewName: st.NewName}
+		if st.AsOf != nil {
+			at, err := parseInstant(*st.AsOf, s.Settings.Format)
+			if err != nil {
+				return backups.Result{}, err
+			}
+			req.AsOf = &at
+		}
+		return e.Restore(ctx, s, req)
 	})
+}
+
+// parseInstant parses the argument of AS OF, which is a timestamptz or "latest".
+func parseInstant(text string, f *datum.Format) (hlc.Timestamp, error) {
+	if strings.EqualFold(text, "latest") {
+		return backups.Latest, nil
+	}
+	value, err := datum.ParseText(text, datum.TimestampTZ, f)
+	if err != nil {
+		if e := pgerror.As(err); e != nil {
+			e.WithHint("Specify a time such as '2026-03-14 09:26:53+00', or 'latest'.")
+		}
+		return 0, err
+	}
+	first, last := datum.Micros(hlc.Timestamp(0).Time()), datum.Micros(backups.Latest.Time())-1
+	return hlc.At(time.UnixMicro(min(max(value.Int(), first), last) - first)), nil
 }
 
 // runBackupEngine checks that the session may run BACKUP or RESTORE, calls run and sets the statement's result.

@@ -3,6 +3,7 @@ package planner
 import (
 	"context"
 	"testing"
+	"time"
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
@@ -29,6 +30,8 @@ func (c *canned) Read(context.Context, object.PartitionID, *command.Read) (*comm
 func (c *canned) Write(context.Context, object.PartitionID, *command.Write) (*command.Result, error) {
 	return &c.result, nil
 }
+
+func (c *canned) RoundTrip() time.Duration { return 0 }
 
 type discard struct{}
 

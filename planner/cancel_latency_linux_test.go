@@ -45,8 +45,8 @@ func (p untimed) Transact(ctx context.Context, t *command.Transaction) ([]*comma
 	return p.Partitions.Transact(ctx, t)
 }
 
-func (p untimed) Snapshot(ctx context.Context, parts []object.PartitionID) (routing.Snapshot, error) {
-	s, err := p.Partitions.Snapshot(ctx, parts)
+func (p untimed) Snapshot(ctx context.Context, parts []object.PartitionID, tables ...object.TableID) (routing.Snapshot, error) {
+	s, err := p.Partitions.Snapshot(ctx, parts, tables...)
 	return untimedSnapshot{s, p.w}, err
 }
 

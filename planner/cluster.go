@@ -96,6 +96,20 @@ func (cl *clusterAccess) listContention() (pgcatalog.LockState, error) {
 	return c, nil
 }
 
+// availableLocksTimeout keeps pg_stat_activity usable while the oracle or a partition has no leader.
+const availableLocksTimeout = time.Second
+
+// listAvailableLocks implements pgcatalog.Session.AvailableLocks.
+func (cl *clusterAccess) listAvailableLocks() (entries []advisory.LockInfo, _ []pgcatalog.TableLock) {
+	ctx, cancel := context.WithTimeout(cl.frame.ctx, availableLocksTimeout+4*cl.backend.deps.Executor.RoundTrip())
+	defer cancel()
+	c, _ := cl.backend.deps.Executor.Contention(ctx)
+	if cl.backend.deps.Locks != nil {
+		entries, _ = cl.backend.deps.Locks.List(ctx)
+	}
+	return entries, c.Locks
+}
+
 // forgetLocks discards the result that listContention has cached.
 func (cl *clusterAccess) forgetLocks() { cl.contention = cachedLockState{} }
 
@@ -212,6 +226,11 @@ func (cl *clusterAccess) checkDatabaseUnused(p *plan.Plan, tree ast.Statement) e
 	of, denied := cl.catalog.current().DatabaseNamed(name), func(n catalog.RequiredPrivilege) bool { return cl.identity.actor().CheckPrivilege(&n) != nil }
 	if of == nil || cl.tx.modes.readOnly || slices.ContainsFunc(p.RequiredPrivileges, denied) { // do not terminate sessions for a statement that will be rejected
 		return nil
+	}
+	if _, drops := tree.(*ast.DropDatabase); drops {
+		if err := checkNoActiveSlot(cl.frame.ctx, cl.backend.deps.Replication, of); err != nil {
+			return err
+		}
 	}
 	others, err := cl.sessionsIn(of.OID)
 	if force {

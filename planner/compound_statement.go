@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -75,11 +76,9 @@ func (r *statementRun) runSubstatements(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if st.Concurrently {
-			if done, err := r.refreshInPlace(ctx, made.plan.Tables[0]); done || err != nil {
-				r.result, r.columns = &staticResult{tag: made.plan.Tag}, nil
-				return err
-			}
+		if st.Concurrently && r.s.catalog.current().Cluster.Has(format.BulkWrites) {
+			r.result, r.columns = &staticResult{tag: made.plan.Tag}, nil
+			return r.refreshInPlace(ctx, made.plan.Tables[0])
 		}
 		emptied, err := r.runSubstatement(ctx, &ast.Truncate{Tables: []ast.Table{{Name: st.Name}}, Refresh: true})
 		if err != nil {
@@ -102,28 +101,17 @@ func (r *statementRun) runSubstatements(ctx context.Context) error {
 	return nil
 }
 
-// maxInPlaceRefreshRows limits the rows that refreshInPlace deletes, because a transaction keeps them in memory.
-const maxInPlaceRefreshRows = 200_000
-
-// refreshInPlace replaces the rows of a materialized view by DELETE and INSERT, which do not block readers. If the view is too
-// large for that, it changes nothing and returns false.
-func (r *statementRun) refreshInPlace(ctx context.Context, view *catalog.Table) (done bool, err error) {
+// refreshInPlace replaces the rows of a materialized view by DELETE and INSERT, which do not block readers.
+func (r *statementRun) refreshInPlace(ctx context.Context, view *catalog.Table) error {
 	snap := r.s.catalog.current()
-	if rows, _ := r.s.backend.tableRows(ctx, view); rows > maxInPlaceRefreshRows || r.s.tx.txn.HasBulkLoad(view.ID) {
-		return false, nil
-	}
 	target := ast.Table{Name: ast.TableName{Schema: snap.SchemaName(view.Schema), Name: view.Name}}
-	err = r.s.tx.txn.WithSavepoint(func() error {
+	return r.s.tx.txn.WithSavepoint(func() error {
 		_, err := r.runSubstatement(ctx, &ast.Delete{Table: target, Refresh: true})
 		if err == nil {
 			_, err = r.insertRows(ctx, &ast.Insert{Table: target, Fills: true}, snap.Entry(view.OID, catalog.TableClass).Owner)
 		}
 		return err
 	})
-	if e := pgerror.As(err); e != nil && (e.Code == pgerror.ProgramLimitExceeded || e.Code == pgerror.OutOfMemory) {
-		return false, nil
-	}
-	return true, err
 }
 
 // insertRows executes the INSERT that populates a relation. The query of a materialized view is its owner's code,

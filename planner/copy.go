@@ -44,12 +44,12 @@ const (
 	maxCopyBlocks  = 16
 )
 
-// attachCopyInput returns a copy of settings that reads the input rows of a COPY FROM from the client.
-func (r *statementRun) attachCopyInput(c *plan.Copy, settings *stmt.Settings) (*stmt.Settings, error) {
+// attachCopyInput makes settings read the input rows of a COPY FROM from the client.
+func (r *statementRun) attachCopyInput(c *plan.Copy, settings *stmt.Settings) error {
 	if r.input == nil {
 		client, err := r.s.conn.copier()
 		if err != nil {
-			return nil, err
+			return err
 		}
 		empty := memory.Reservation{Account: r.s.conn.Memory}
 		r.input = &copyInput{client: client, reportProgress: r.s.conn.activity.SetCopyProgress, held: empty, row: empty}
@@ -57,13 +57,12 @@ func (r *statementRun) attachCopyInput(c *plan.Copy, settings *stmt.Settings) (*
 	}
 	if r.input.requested && !slices.Equal(r.input.copy.Columns, c.Columns) {
 		r.s.tx.replay.disable() // a replay would fail in the same way
-		return nil, pgerror.New(pgerror.SerializationFailure, "a table was altered while its rows were being sent").
+		return pgerror.New(pgerror.SerializationFailure, "a table was altered while its rows were being sent").
 			WithDetail("The statement changed nothing.").WithHint("Try again.")
 	}
 	r.input.copy = c
-	copied := *settings
-	copied.Input = func() operator.Rows { return r.input.open(settings.Format) }
-	return &copied, nil
+	settings.Input = func() operator.Rows { return r.input.open(settings.Format) }
+	return nil
 }
 
 // open returns an iterator over the rows that starts at the first row.

@@ -131,7 +131,7 @@ func (v *catalogView) findDatabase(ctx context.Context, name string) error {
 	known := v.backend.deps.Catalog
 	first := v.backend.cfg.Database
 	if known.Catalog().DatabaseNamed(name) == nil && name != first {
-		ctx, cancel := context.WithTimeout(ctx, databaseLookupTimeout) // the database may have just been created
+		ctx, cancel := context.WithTimeout(ctx, databaseLookupTimeout+4*v.backend.deps.Executor.RoundTrip()) // the database may have just been created
 		defer cancel()
 		_ = known.Refresh(ctx)
 	}

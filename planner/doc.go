@@ -123,6 +123,7 @@
 //	ssmr.max_staleness     maximum age of a stale read (default 10 s)
 //	ssmr.move_rate         maximum objects per second for MOVE; 0 means no limit
 //	ssmr.ordered_sequences on treats every sequence as ordered
+//	ssmr.delegation        auto, off or always: whether statements run on the node that has their rows
 //	ssmr.hint              text that is passed to placement policies
 //	work_mem               memory for one sort, join, DISTINCT or GROUP BY (default 64 MB).
 //	                       Config.MaxWorkMem caps it, and SET warns if the cap applies.

@@ -51,8 +51,8 @@ func (c *splitCluster) Transact(ctx context.Context, t *command.Transaction) ([]
 	return c.Cluster.Transact(ctx, t)
 }
 
-func (c *splitCluster) Snapshot(ctx context.Context, parts []object.PartitionID) (routing.Snapshot, error) {
-	s, err := c.Cluster.Snapshot(ctx, parts)
+func (c *splitCluster) Snapshot(ctx context.Context, parts []object.PartitionID, tables ...object.TableID) (routing.Snapshot, error) {
+	s, err := c.Cluster.Snapshot(ctx, parts, tables...)
 	return splitSnapshot{s}, err
 }
 

@@ -244,26 +244,16 @@ func TestJoinIsNotStarved(t *testing.T) {
 }
 
 // TestDisjointJoinUpdatesSucceed checks that concurrent transactions succeed if they update disjoint rows through
-// joins that read all rows. At SERIALIZABLE these reads do conflict with the other writers. Replay must hide nearly all
-// of the conflicts, but an unlucky transaction can exceed maxReplays.
+// joins that read all rows. At SERIALIZABLE these reads do conflict with the other writers. Replay must hide that.
 func TestDisjointJoinUpdatesSucceed(t *testing.T) {
 	withJobs(t, func(j *jobs) {
 		var wait sync.WaitGroup
-		var allowedRetries atomic.Int64
-		if strings.HasSuffix(j.begin, "SERIALIZABLE") {
-			allowedRetries.Store(18) // a tenth of the transactions
-		}
 		for n := range 6 {
 			c := j.connect()
 			update := fmt.Sprintf("; UPDATE job SET n = n + 1 FROM queue q WHERE q.id + 0 = job.queue + 0 AND q.open = %t; COMMIT", n%2 == 0)
 			wait.Go(func() {
-				for committed := 0; committed < 30; {
-					switch err := c.query(context.Background(), j.begin+update); {
-					case err == nil:
-						committed++
-					case isConflict(err) && allowedRetries.Add(-1) >= 0:
-						_ = c.query(context.Background(), "ROLLBACK")
-					default:
+				for range 30 {
+					if err := c.query(context.Background(), j.begin+update); err != nil {
 						j.Errorf("writer %d: %v", n, err)
 						return
 					}

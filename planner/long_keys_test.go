@@ -64,8 +64,8 @@ type checking struct {
 	objects *atomic.Int64
 }
 
-func (p checking) Snapshot(ctx context.Context, parts []object.PartitionID) (routing.Snapshot, error) {
-	s, err := p.Partitions.Snapshot(ctx, parts)
+func (p checking) Snapshot(ctx context.Context, parts []object.PartitionID, tables ...object.TableID) (routing.Snapshot, error) {
+	s, err := p.Partitions.Snapshot(ctx, parts, tables...)
 	return checkingSnapshot{s, p.objects}, err
 }
 

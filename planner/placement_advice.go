@@ -3,6 +3,7 @@ package planner
 import (
 	"context"
 	"math"
+	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/format"
@@ -96,7 +97,13 @@ const sizeAttempts = 5
 // replicate.
 func (b *Backend) requireTableSizes(ctx context.Context) (map[object.TableID]status.Size, error) {
 	for range sizeAttempts {
-		if sizes, err := b.deps.Executor.TableSizes(ctx); sizes != nil || err != nil {
+		before := b.deps.Catalog.Catalog()
+		sizes, err := b.deps.Executor.TableSizes(ctx)
+		omitted := func(id object.TableID) bool {
+			_, known := sizes[id]
+			return !known && b.deps.Catalog.Catalog().Tables.Get(id) != nil
+		}
+		if err != nil || !slices.ContainsFunc(slices.Collect(before.Tables.Keys()), omitted) {
 			return sizes, err
 		}
 		if err := pauseBeforeRetry(ctx, maxRetryDelay); err != nil {

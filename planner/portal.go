@@ -195,6 +195,7 @@ func (p *portal) execute(ctx context.Context, maxRows int64, sink session.RowSin
 	case p.done:
 		return p.executeCompleted()
 	case !p.begun:
+		p.run.hasRowLimit = maxRows > 0
 		if err := p.start(ctx); err != nil {
 			p.run.s.tx.recordStatement(&p.run, "", err)
 			return session.Completion{}, err

@@ -20,7 +20,9 @@ func (r *statementRun) chooseTransaction(needsTxn bool) {
 	case r.ownsTxn && !needsTxn:
 		r.endOwnTxn()
 	case needsTxn && s.statementIsAlone():
-		s.tx.txn, r.ownsTxn = s.tx.begin(s.tx.options(r.restarts > 0)), true
+		opts := s.tx.options(r.restarts > 0)
+		opts.LosesDeadlocks = txn.ShouldLoseDeadlocks(r.restarts)
+		s.tx.txn, r.ownsTxn = s.tx.begin(opts), true
 	}
 }
 
@@ -74,6 +76,15 @@ func (s *Session) inSubtransaction(body func() error) error {
 
 // options returns the options for the transaction's txn.Transaction. retry is true if it follows a conflict.
 func (tx *transaction) options(retry bool) txn.Options {
-	level := tx.modes.isolation
-	return txn.Options{ReadOnly: tx.modes.readOnly, ReadCommitted: level != levelSerializable, RepeatableRead: level == levelRepeatableRead, Replay: retry}
+	return txn.Options{ReadOnly: tx.modes.readOnly, Isolation: tx.isolation(), Replay: retry}
+}
+
+func (tx *transaction) isolation() txn.Isolation {
+	switch tx.modes.isolation {
+	case levelSerializable:
+		return txn.Serializable
+	case levelRepeatableRead:
+		return txn.RepeatableRead
+	}
+	return txn.ReadCommitted
 }

@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 
+	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/tests/lib/memcluster"
@@ -100,6 +102,30 @@ var lockWaitScripts = []struct{ name, variants, steps string }{
 		A UPDATE t SET n = 1 WHERE id = 1
 		A ROLLBACK
 		B -> 1`},
+	{"FOR UPDATE and DELETE wait for a foreign key check without holding the row", `
+		SELECT @id FROM t WHERE id = 1 FOR UPDATE
+		SELECT @id FROM t WHERE id + 0 = 1 FOR UPDATE
+		DELETE FROM t WHERE id = 1 RETURNING @id
+		DELETE FROM t WHERE id + 0 = 1 RETURNING @id`, `
+		A INSERT INTO child VALUES (1, 10)
+		B $ waits
+		A UPDATE t SET n = 1 WHERE id = 1
+		A DELETE FROM child; COMMIT
+		B -> 1`},
+	{"a single statement does not wait for an uncommitted row", `
+		UPDATE t SET n = 1
+		DELETE FROM t
+		DELETE FROM plain`, `
+		A INSERT INTO t VALUES (7, 70); INSERT INTO plain VALUES (7)
+		C $ WHERE id = 7 RETURNING @id
+		A COMMIT
+		C $ WHERE id = 7 RETURNING @id -> 7`},
+	{"a deleted key can be inserted again while a single statement waits for it", ``, `
+		A DELETE FROM t WHERE id = 2
+		C INSERT INTO t VALUES (2, 70, 0, 2) waits
+		A INSERT INTO t VALUES (2, 80, 0, 2)
+		A COMMIT
+		C -> 23505`},
 	{"a duplicate waits for the writer of the existing row", ``, `
 		A UPDATE t SET n = 1 WHERE id = 1
 		B INSERT INTO t VALUES (7, 10) waits
@@ -182,9 +208,6 @@ func TestRowLockWaits(t *testing.T) {
 			backend := newBackend(t, world, atLevel("READ COMMITTED"))
 			connect(t, backend, nil).do(t, fmt.Sprintf(lockWaitSchema, placement))
 			for _, s := range lockWaitScripts {
-				if strings.Contains(placement, "replicated") && strings.HasPrefix(s.name, "a change of a key") {
-					continue // see "Additional conflicts" in docs/guides/reference-tables.md
-				}
 				for variant := range strings.SplitSeq(strings.TrimSpace(s.variants), "\n") {
 					steps := strings.ReplaceAll(s.steps, "$", strings.TrimSpace(variant))
 					t.Run(s.name, func(t *testing.T) { playLockWaits(t, world, backend, steps) })
@@ -232,4 +255,27 @@ func playLockWaits(t *testing.T, world *memcluster.Cluster, backend *Backend, st
 			t.Errorf("%s: got %q in%s", strings.TrimSpace(line), cmp.Or(got, "no rows"), steps)
 		}
 	}
+}
+
+// TestSearchingWriteIgnoresOtherLocksAfterConflict checks that a new match does not make a write outside a transaction wait for
+// the rows that it does not need.
+func TestSearchingWriteIgnoresOtherLocksAfterConflict(t *testing.T) {
+	j := newJobs(t, "READ COMMITTED")
+	holder, writer, inserter := j.started(), j.connect(), j.connect()
+	holder.do(t, "UPDATE job SET n = 1 WHERE id = 1")
+	var inserting atomic.Bool
+	commits := 0
+	j.world.SetHook(func(step string, _ object.PartitionID) error {
+		if step == "transact" && inserting.CompareAndSwap(false, true) {
+			if commits++; commits <= 3 {
+				inserter.do(t, fmt.Sprintf("INSERT INTO job VALUES (%d, 0, 0)", 10+commits))
+			}
+			inserting.Store(false)
+		}
+		return nil
+	})
+	writer.do(t, "SET lock_timeout = '5s'")
+	writer.do(t, "UPDATE job SET n = n + 1 WHERE queue = 0")
+	j.world.SetHook(nil)
+	j.want(writer, "SELECT '<' || sum(n) || '>' FROM job", "<6>")
 }

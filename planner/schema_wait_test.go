@@ -125,39 +125,32 @@ func TestCanceledIndexWaitsForTransactions(t *testing.T) {
 	j.want(reader, "SELECT '<' || count(*) || '>' FROM pg_class WHERE relname = 'made'", "<0>")
 }
 
-// TestRefreshInTransactionDoesNotWaitForCommit runs statements that need the latest catalog but do not change it. Their
-// transaction holds a row lock that the commit of a schema change is waiting for, so waiting for that commit would be a
-// deadlock that nothing detects.
+// TestRefreshInTransactionDoesNotWaitForCommit runs statements that need the latest catalog but do not change it. The commit of a
+// schema change does not continue until they end, so waiting for it would be a deadlock that nothing detects.
 func TestRefreshInTransactionDoesNotWaitForCommit(t *testing.T) {
 	j := newJobs(t, "READ COMMITTED")
 	x, changer := j.started(), j.started()
 	changer.do(t, "CREATE TABLE made (id int); UPDATE job SET n = 1 WHERE id = 1")
-	var once sync.Once
+	x.do(t, "SELECT FROM job WHERE id = 2 FOR UPDATE")
+	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	defer cancel()
+	var prepared atomic.Bool
 	j.world.SetHook(func(step string, _ object.PartitionID) error {
-		if step == "transact" { // the catalog changes are prepared
-			once.Do(func() {
-				j.world.LoseLocks(j.world.Held()[0].Transaction)
-				x.do(t, "SELECT FROM job WHERE id = 1 FOR UPDATE")
-			})
+		if step != "transact" || prepared.Swap(true) {
+			return nil
+		}
+		for _, statement := range []string{"ANALYZE queue", "REINDEX TABLE queue", "CREATE TABLE IF NOT EXISTS queue (id int)", "DROP TABLE IF EXISTS absent"} {
+			if err := x.query(ctx, statement); err != nil {
+				t.Errorf("%s returns %v, want no wait", statement, err)
+				break
+			}
 		}
 		return nil
 	})
-	committed := make(chan error, 1)
-	go func() { committed <- changer.query(t.Context(), "COMMIT") }()
-	poll.Until(t, "the commit waits for the row lock", j.world.HasWaiter)
-
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
-	defer cancel()
-	for _, statement := range []string{"ANALYZE queue", "REINDEX TABLE queue", "CREATE TABLE IF NOT EXISTS queue (id int)", "DROP TABLE IF EXISTS absent"} {
-		if err := x.query(ctx, statement); err != nil {
-			t.Errorf("%s returns %v, want no wait", statement, err)
-			break
-		}
+	if changer.do(t, "COMMIT"); !prepared.Load() {
+		t.Error("the commit was not interrupted")
 	}
 	x.do(t, "ROLLBACK")
-	if err := <-committed; err != nil {
-		t.Errorf("the schema change does not commit: %v", err)
-	}
 }
 
 // TestCommitThatLostLocksDoesNotBlockSchemaChanges changes the schema in a transaction whose row lock the commit of another
@@ -176,6 +169,26 @@ func TestCommitThatLostLocksDoesNotBlockSchemaChanges(t *testing.T) {
 	if err := <-committed; err != nil {
 		t.Errorf("the first schema change does not commit: %v", err)
 	}
+}
+
+// TestPreparedSchemaChangeDoesNotWaitForLostLocks loses the row lock after the catalog was prepared. The row's new holder may
+// need the catalog, so the commit must not wait for it.
+func TestPreparedSchemaChangeDoesNotWaitForLostLocks(t *testing.T) {
+	j := newJobs(t, "READ COMMITTED")
+	x, changer := j.started(), j.started()
+	changer.do(t, "SET lock_timeout = '30s'; CREATE TABLE made (id int); UPDATE job SET n = 1 WHERE id = 1")
+	j.world.SetHook(func(step string, _ object.PartitionID) error {
+		if step == "transact" {
+			j.world.SetHook(nil)
+			j.world.LoseLocks(j.world.Held()[0].Transaction)
+			x.do(t, "SELECT FROM job WHERE id = 1 FOR UPDATE")
+		}
+		return nil
+	})
+	if err := changer.query(t.Context(), "COMMIT"); err == nil || pgerror.From(err).Code != pgerror.SerializationFailure {
+		t.Errorf("COMMIT returns %v, want 40001", err)
+	}
+	x.do(t, "CREATE TABLE made (id int); COMMIT")
 }
 
 // TestPartitionsEnforceTableLocks commits a transaction on a node that receives no claims, as during a network partition.

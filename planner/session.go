@@ -43,12 +43,13 @@ type Session struct {
 	portals    portalSet
 	routines   callStack
 
-	advisory  advisoryLocks
-	channels  channels
-	sequences sequences
-	temporary temporaryObjects
-	cluster   clusterAccess
-	functions sqlfn.Session // values and callbacks for session-dependent SQL functions
+	advisory    advisoryLocks
+	channels    channels
+	sequences   sequences
+	temporary   temporaryObjects
+	cluster     clusterAccess
+	replication replicationState
+	functions   sqlfn.Session // values and callbacks for session-dependent SQL functions
 }
 
 // newSession creates a session that is not logged in yet, and connects its parts.
@@ -80,7 +81,7 @@ func newSession(b *Backend, start session.Startup) (*Session, error) {
 		limit: b.cfg.Portals, account: start.Memory, byName: make(map[string]*portal),
 	}
 	s.advisory = advisoryLocks{
-		manager: b.deps.Locks, conn: &s.conn, frame: &s.frame, tx: &s.tx, catalog: &s.catalog, identity: &s.identity, settings: &s.settings,
+		backend: b, manager: b.deps.Locks, conn: &s.conn, frame: &s.frame, tx: &s.tx, catalog: &s.catalog, identity: &s.identity, settings: &s.settings,
 	}
 	s.channels = channels{broker: b.deps.Channels, conn: &s.conn, frame: &s.frame, tx: &s.tx, catalog: &s.catalog}
 	s.sequences = sequences{
@@ -98,7 +99,7 @@ func (s *Session) register() {
 	c := &s.conn
 	c.activity = s.backend.activities.Register(pgcatalog.Activity{
 		PID: int32(c.PID), User: c.User, Database: c.Database, DatabaseOID: s.catalog.database,
-		Client: c.Remote, TLS: c.TLS, Cipher: c.Cipher, Began: datum.Micros(s.backend.deps.Clock.Now()),
+		Client: c.Remote, TLS: c.TLS, Cipher: c.Cipher, Began: datum.Micros(s.backend.deps.Clock.Now()), Replication: c.Replication,
 	})
 	s.refreshSettings()
 }
@@ -135,6 +136,7 @@ func (s *Session) Close() {
 	}
 	s.advisory.close()
 	s.channels.close()
+	s.replication.close()
 	s.identity.logOut()
 	s.backend.activities.Unregister(s.conn.activity)
 	s.statements.close()
@@ -148,8 +150,9 @@ func (s *Session) refreshSettings() {
 	s.settings.derive(catalogNames{&s.names}, &stmt.Settings{
 		Session: &s.functions, Actor: s.identity.actor, Catalog: s.names.queriedSource, TableRows: s.backend.tableRows,
 		Memory: s.conn.Memory, Reserve: s.frame.reserve, Values: &s.frame.valueMemory, Disk: s.conn.disk, TimeSlices: s.backend.cfg.TimeSlices,
-		Generated: s.sequences.note, Sequences: &s.sequences, BuildProgress: s.conn.activity.SetBuildProgress, Statement: s.startingStatement, Untracked: s.conn.Untracked,
-		Routines: &s.routines, Roles: sessionRoles{s}, OpenTransition: s.routines.openTransition,
+		Generated: s.sequences.note, Sequences: &s.sequences, BuildProgress: s.conn.activity.SetBuildProgress, Statement: s.startingStatement,
+		Describe: s.describeForDelegate, Untracked: s.conn.Untracked,
+		Database: s.catalog.database, Routines: &s.routines, Roles: sessionRoles{s}, OpenTransition: s.routines.openTransition,
 		Notice: func(m plan.Notice) {
 			s.conn.sendNotice(severityOf(m.Code), pgerror.Error{Code: m.Code, Message: m.Message, Detail: m.Detail, Hint: m.Hint})
 		},

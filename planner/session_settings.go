@@ -329,7 +329,8 @@ func (ss *sessionSettings) change(known *settings.Setting, key string, apply fun
 	super := ss.identity.actor().Superuser
 	apply()
 	if known == nil {
-		return // nothing depends on a custom parameter
+		ss.derived.encoded = encodedSession{}
+		return // nothing else depends on a custom parameter
 	}
 	after, _ := ss.displayed(key)
 	ss.changed()

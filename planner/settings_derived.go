@@ -27,6 +27,7 @@ type derivedSettings struct {
 	noRowSecurity     bool               // row_security is off, so queries that it would filter are rejected
 	noBodyChecks      bool               // check_function_bodies is off
 	modes             transactionModes   // defaults for new transactions
+	encoded           encodedSession     // zero until it is needed
 }
 
 // derive recomputes the derived settings. The caller fills in the fields of x that do not depend on parameters.
@@ -76,6 +77,7 @@ func (ss *sessionSettings) derive(names datum.CatalogNames, x *stmt.Settings) {
 	// from the startup packet or from ALTER ROLE may not have passed a privilege check.
 	x.NoTriggers = get(settings.ReplicationRole) == "replica" && ss.identity.loginIsSuperuser()
 	n.plan.Replica = x.NoTriggers
+	x.Delegation = delegationModes[get("ssmr.delegation")]
 	x.OrderedSequences = get("ssmr.ordered_sequences") == "on"
 	if get("ssmr.read_consistency") == "stale" {
 		x.MaxStaleness = milliseconds("ssmr.max_staleness")

@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/session"
 	"github.com/ssmr/ssmr/planner/dialect/lexer"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/publication"
 )
 
 // Split splits a simple query into statements. If there are several, it parses all of them first, so that a syntax
@@ -24,6 +25,9 @@ func (s *Session) split(ctx context.Context, query string) ([]session.StatementT
 	s.statements.drop("")
 	s.ClosePortal("")
 	s.batch.preparsed = s.batch.preparsed[:0]
+	if s.replication.forgetExport(); s.conn.Replication && publication.IsCommand(query) {
+		return []session.StatementText{{SQL: query}}, nil
+	}
 	ctx, cancel := s.settings.withStatementTimeout(ctx)
 	defer cancel()
 	if err := s.frame.planningMemory.Set(ctx, lexer.EstimateMemory(ctx, query)); err != nil {
@@ -57,6 +61,9 @@ const maxPreparsedStatements = 64
 
 // Query executes one statement of a simple query.
 func (s *Session) Query(ctx context.Context, text session.StatementText, index, count int, sink session.RowSink) (session.Completion, error) {
+	if s.conn.Replication && count == 1 && publication.IsCommand(text.SQL) {
+		return s.runReplicationCommand(ctx, text.SQL, sink)
+	}
 	ctx, timer, end := s.beginStatement(ctx)
 	defer end()
 	s.setActive(text.SQL)

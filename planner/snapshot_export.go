@@ -12,8 +12,9 @@ import (
 // exportedSnapshots holds the snapshots that this node's transactions have exported, keyed by the identifiers that
 // pg_export_snapshot returned. A snapshot can be imported until the exporting transaction ends.
 type exportedSnapshots struct {
-	mu   sync.Mutex // guards byID and keeps the exporting transactions from ending
-	byID map[string]*txn.Snapshot
+	mu    sync.Mutex // guards the maps and keeps the exporting transactions from ending
+	byID  map[string]*txn.Snapshot
+	loans map[string]*snapshotLoan // the snapshots of new replication slots
 }
 
 // exportSnapshot implements pg_export_snapshot.
@@ -43,7 +44,8 @@ func (tx *transaction) exportSnapshot(ctx context.Context) (string, error) {
 }
 
 // importSnapshot executes SET TRANSACTION SNAPSHOT.
-func (tx *transaction) importSnapshot(id string) error {
+func (s *Session) importSnapshot(ctx context.Context, id string) error {
+	tx := &s.tx
 	switch {
 	case tx.queried || len(tx.savepoints) > 0:
 		return pgerror.New(pgerror.ActiveSQLTransaction, "SET TRANSACTION SNAPSHOT must be called before any query")
@@ -52,17 +54,34 @@ func (tx *transaction) importSnapshot(id string) error {
 	case !tx.modes.readOnly:
 		return pgerror.NotSupported("SET TRANSACTION SNAPSHOT in a transaction that is not READ ONLY")
 	}
+	if tx.importLocalSnapshot(id) {
+		return nil
+	}
+	tx.replay.disable()
+	tx.queried = true
+	return s.borrowSnapshot(ctx, id)
+}
+
+// importLocalSnapshot reports whether this node has exported the snapshot, and if so makes the transaction read it.
+func (tx *transaction) importLocalSnapshot(id string) bool {
 	all := tx.snapshots
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	kept := all.byID[id]
-	if kept == nil {
-		return pgerror.New(pgerror.InvalidParameterValue, "invalid snapshot identifier: \"%s\"", id)
+	if loan := all.loans[id]; loan != nil {
+		kept = loan.snapshot
 	}
+	if kept != nil {
+		tx.useSnapshot(kept)
+	}
+	return kept != nil
+}
+
+// useSnapshot makes a transaction that has not read anything yet read the given snapshot.
+func (tx *transaction) useSnapshot(s *txn.Snapshot) {
 	tx.replay.disable()
 	tx.queried = true
-	tx.ensure().ImportSnapshot(kept)
-	return nil
+	tx.ensure().ImportSnapshot(s)
 }
 
 // forgetExported unregisters the transaction's exported snapshots, so that they can no longer be imported.

@@ -17,6 +17,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/execute/routing"
+	"github.com/ssmr/ssmr/planner/execute/stmt"
 	"github.com/ssmr/ssmr/planner/execute/txn"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -71,6 +72,7 @@ type statementRun struct {
 	// statistics.
 	execution   *execute.Execution
 	restarts    int
+	timer       restartTimer
 	txnSerial   uint64              // identifies the transaction in which the statement started
 	delay       backoff.Exponential // pause before each restart except the first
 	startedAt   time.Time           // start time of the first attempt
@@ -81,6 +83,7 @@ type statementRun struct {
 	joined      bool                // the statement is part of a multi-statement transaction
 	ownsTxn     bool                // the session's transaction belongs to this statement alone; see chooseTransaction
 	nonAtomic   bool                // a routine that may end the transaction runs the statement directly
+	hasRowLimit bool                // see stmt.Settings.HasRowLimit
 	replayed    bool                // this run is part of a transaction replay
 	checksum    rowChecksum         // covers the returned rows if joined is true
 
@@ -97,8 +100,8 @@ type statementRun struct {
 	types          []datum.Type
 }
 
-// Limits on statement restarts. A statement is restarted as often as necessary until restartTime has passed. After
-// that, only a schema change restarts it, and only until it has been restarted maxRestarts times in total.
+// Limits on statement restarts. A statement is restarted as often as necessary until its restartTimer shows restartTime.
+// After that, only a schema change restarts it, and only until it has been restarted maxRestarts times in total.
 //
 // A deadlock is reported to the client sooner, after maxDeadlockRestarts restarts. Restarting may never resolve it,
 // because other sessions may be waiting for something that a restart does not release, such as an advisory lock.
@@ -127,6 +130,7 @@ func (r *statementRun) start(ctx context.Context) error {
 	before := *notices
 	defer notices.finish(before)
 	for {
+		ctx = r.timer.watch(ctx)
 		err := r.startOnce(ctx)
 		if r.ownsTxn {
 			err = r.finishOwnTxn(ctx, err)
@@ -142,6 +146,21 @@ func (r *statementRun) start(ctx context.Context) error {
 		}
 		notices.rewind(before)
 	}
+}
+
+// statementSettings shares the session's settings until a statement changes one, which most statements do not.
+type statementSettings struct {
+	current *stmt.Settings
+	copied  bool
+}
+
+// edit returns the statement's own copy of the settings.
+func (s *statementSettings) edit() *stmt.Settings {
+	if !s.copied {
+		own := *s.current
+		s.current, s.copied = &own, true
+	}
+	return s.current
 }
 
 func (r *statementRun) startOnce(ctx context.Context) error {
@@ -199,19 +218,15 @@ func (r *statementRun) startOnce(ctx context.Context) error {
 			return err
 		}
 	}
-	settings := s.settings.derived.execution
+	settings := statementSettings{current: s.settings.derived.execution}
 	if explains {
-		copied := *settings
-		copied.Planning = r.st.planningTime + s.backend.deps.Clock.Now().Sub(began)
-		settings = &copied
+		settings.edit().Planning = r.st.planningTime + s.backend.deps.Clock.Now().Sub(began)
 	}
-	if p.LocksRows {
-		copied := *settings
-		copied.Restarts = r.restarts + s.tx.replay.attempts
-		settings = &copied
+	if r.restarts+s.tx.replay.attempts > 0 {
+		settings.edit().Restarts = r.restarts + s.tx.replay.attempts
 	}
 	if p.Copy != nil && p.Copy.From {
-		if settings, err = r.attachCopyInput(p.Copy, settings); err != nil {
+		if err := r.attachCopyInput(p.Copy, settings.edit()); err != nil {
 			return err
 		}
 	}
@@ -226,22 +241,22 @@ func (r *statementRun) startOnce(ctx context.Context) error {
 			return s.clientError(ctx, err) // a cursor's error must not restart this statement
 		}
 	}
-	if s.tx.modes.isolation != levelSerializable && p.ReadsAndWrites() {
-		copied := *settings
-		copied.ReadCommitted, copied.RepeatableRead = true, s.tx.modes.isolation == levelRepeatableRead
-		settings = &copied
+	if s.tx.modes.isolation != levelSerializable && execute.DependsOnIsolation(p) {
+		settings.edit().Isolation = s.tx.isolation()
 	}
 	if r.st.isDeclared() {
-		copied := *settings
-		copied.Cursor, copied.SnapshotAtStart = true, len(p.Tables) > 0 && p.ReadsAfterFirstRow() && lockOf(p) == nil
-		settings = &copied
+		settings.edit().Cursor = true
+		settings.edit().SnapshotAtStart = len(p.Tables) > 0 && p.ReadsAfterFirstRow() && lockOf(p) == nil
+	}
+	if r.hasRowLimit && p.ReadOnly {
+		settings.edit().HasRowLimit = true
 	}
 	if r.st.cursor {
 		r.openedAt = s.tx.trackCursorKeys(p)
 	}
 	outer := s.frame.effects
 	s.frame.effects, s.frame.starting = &r.effects, r.st
-	x, joined, err := s.execute(ctx, p, params, settings)
+	x, joined, err := s.execute(ctx, p, params, settings.current)
 	s.frame.effects, s.frame.starting = outer, nil
 	r.audit(p, err)
 	if r.joined = joined; r.joined {
@@ -275,14 +290,11 @@ func (r *statementRun) prepareRestart(ctx context.Context, err error) error {
 	if r.s.routines.readOnly() { // another attempt would read the same snapshot, so the calling statement is restarted
 		return err
 	}
-	if r.input != nil && r.restarts == 0 {
-		r.startedAt = r.s.backend.deps.Clock.Now() // do not count the time that the client took to send rows
-	}
 	replan := errors.Is(err, routing.ErrReplan)
 	if !replan && !errors.Is(err, routing.ErrRestart) {
 		return r.replayAfterConflict(ctx, err)
 	}
-	old := r.s.backend.deps.Clock.Now().Sub(r.startedAt) > restartTime
+	old := r.timer.elapsed(ctx, r.s.backend.deps.Clock.Now()) > restartTime
 	if !replan && (old || r.restarts >= maxDeadlockRestarts && deadlocked(err)) {
 		return err
 	}
@@ -361,6 +373,9 @@ func (r *statementRun) next(ctx context.Context) (row []datum.Datum, ok bool, er
 // pull computes the next row. If no row has been returned yet, it restarts the statement when necessary.
 func (r *statementRun) pull(ctx context.Context) ([]datum.Datum, bool, error) {
 	for {
+		if !r.returnedRow {
+			ctx = r.timer.watch(ctx)
+		}
 		outer := r.s.frame.effects
 		r.s.frame.effects = &r.effects
 		row, ok, err := r.result.Next(ctx)

@@ -27,7 +27,8 @@ func (s *Session) newCatalogSource(snap *catalog.Snapshot) *pgcatalog.Source {
 			Settings: s.settings.list, Cursors: s.portals.listCursors, Prepared: s.statements.list, LastValue: s.sequences.lastValue,
 			Size: s.cluster.tableSize, Sessions: s.cluster.listActivity, AdvisoryLocks: s.cluster.listLocks, LockState: s.cluster.listContention,
 			Statistics: s.backend.deps.Executor.Statistics().Peek, Deparse: s.deparse, Placements: s.settings.shownPlacements,
-			Now: s.backend.deps.Clock.Now, Usage: &s.backend.usage, Access: s.backend.cfg.Access,
+			Now: s.backend.deps.Clock.Now, Usage: &s.backend.usage, Access: s.backend.cfg.Access, AvailableLocks: s.cluster.listAvailableLocks,
+			ReplicationSlots: s.listSlots,
 		},
 	}
 	if s.identity.login == 0 {
@@ -100,6 +101,11 @@ func (s *Session) callCatalog(function string, args []datum.Datum) (datum.Datum,
 		return addr, nil
 	case "pg_stat_statements_reset":
 		return s.resetUsage(args)
+	case "pg_current_wal_lsn", "pg_current_wal_flush_lsn", "pg_current_wal_insert_lsn":
+		lsn, err := s.currentLSN(s.frame.ctx)
+		return lsn.Datum(), err
+	case "pg_create_logical_replication_slot.lsn", "pg_replication_slot_advance.end_lsn", "pg_drop_replication_slot":
+		return s.callSlotFunction(s.frame.ctx, function, args)
 	case "current_query":
 		return datum.NewText(s.conn.query), nil
 	case "pg_trigger_depth":
@@ -144,6 +150,7 @@ func (s *Session) newFunctions() sqlfn.Session {
 		Notify:           s.channels.notify,
 		Channels:         s.channels.list,
 		Signal:           s.cluster.signal,
+		Leader:           s.leader,
 		ExportSnapshot:   func() (string, error) { return s.tx.exportSnapshot(s.frame.ctx) },
 		CheckTable: func(table uint32) ([]string, error) {
 			return b.deps.Executor.CheckTable(s.frame.ctx, object.OID(table), s.settings.derived.execution)

@@ -45,8 +45,19 @@ func (b *Backend) refreshSizes(ctx context.Context) error {
 	k := &b.sizes
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.fetchedAt, k.size = b.deps.Clock.Now(), all
+	k.fetchedAt = b.deps.Clock.Now()
+	k.replace(all, b.deps.Catalog.Catalog())
 	return nil
+}
+
+// replace stores new sizes. A table whose partition has not responded keeps its old size. The caller must hold mu.
+func (k *tableSizeCache) replace(sizes map[object.TableID]status.Size, snap *catalog.Snapshot) {
+	for id, old := range k.size {
+		if _, reported := sizes[id]; !reported && snap.Tables.Get(id) != nil {
+			sizes[id] = old
+		}
+	}
+	k.size = sizes
 }
 
 // setRowCount updates the cached row count of a table.
@@ -74,7 +85,7 @@ func (b *Backend) tableRows(ctx context.Context, t *catalog.Table) (int64, bool)
 	if !ask {
 		return size.Objects, known
 	}
-	ctx, stop := context.WithTimeout(ctx, sizeFetchTimeout)
+	ctx, stop := context.WithTimeout(ctx, sizeFetchTimeout+3*b.deps.Executor.RoundTrip())
 	defer stop()
 	all, err := b.deps.Executor.TableSizes(ctx)
 	if err != nil || all == nil {
@@ -82,7 +93,7 @@ func (b *Backend) tableRows(ctx context.Context, t *catalog.Table) (int64, bool)
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.size = all
+	k.replace(all, b.deps.Catalog.Catalog())
 	size, known = all[t.ID]
 	return size.Objects, known
 }

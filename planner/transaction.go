@@ -94,7 +94,7 @@ func (s *Session) enterBlock() {
 // beginTxn creates a txn.Transaction for the session and publishes its ID.
 func (s *Session) beginTxn(options txn.Options) *txn.Transaction {
 	options.Memory, options.Actor, options.Database = s.conn.Memory, s.identity.actor, s.catalog.database
-	options.HoldsAdvisoryLocks = s.advisory.holdsAny
+	options.Disk, options.HoldsAdvisoryLocks = s.conn.disk, s.advisory.holdsAny
 	txn := s.backend.deps.Executor.Begin(options)
 	s.advisory.setTransaction(txn.ID())
 	s.conn.activity.SetTransaction(txn.ID())

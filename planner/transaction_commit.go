@@ -45,7 +45,7 @@ func (s *Session) commitOrReplay(ctx context.Context) error {
 	}
 }
 
-// commitWrites makes one attempt to commit the session's txn.Transaction, and is the only caller of its Commit method.
+// commitWrites makes one attempt to commit the session's txn.Transaction, and is the only function that commits it.
 // After an error the caller must roll it back.
 func (s *Session) commitWrites(ctx context.Context) error {
 	if err := s.temporary.runOnCommitActions(ctx); err != nil || s.tx.txn == nil {
@@ -54,7 +54,8 @@ func (s *Session) commitWrites(ctx context.Context) error {
 	if s.advisory.lost() {
 		return s.tx.txn.FailWithLostLocks()
 	}
-	if err := s.tx.txn.Commit(ctx); err != nil {
+	s.tx.txn.Locks.SetTimeout(s.settings.derived.execution.LockTimeout)
+	if err := s.backend.deps.Executor.Commit(ctx, s.tx.txn, s.settings.derived.execution); err != nil {
 		return err
 	}
 	s.channels.apply(s.tx.txn.Events().Take())

@@ -1,6 +1,8 @@
 package planner
 
 import (
+	"context"
+
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 )
@@ -12,7 +14,7 @@ type transactionModes struct {
 }
 
 // setTransaction executes SET TRANSACTION or SET SESSION CHARACTERISTICS.
-func (s *Session) setTransaction(st *ast.SetTransaction) error {
+func (s *Session) setTransaction(ctx context.Context, st *ast.SetTransaction) error {
 	if st.Session {
 		return s.settings.setDefaults(&st.Modes)
 	}
@@ -20,7 +22,7 @@ func (s *Session) setTransaction(st *ast.SetTransaction) error {
 		s.conn.notice("WARNING", pgerror.NoActiveSQLTransaction, "SET TRANSACTION can only be used in transaction blocks")
 	}
 	if st.Snapshot != "" {
-		return s.tx.importSnapshot(st.Snapshot)
+		return s.importSnapshot(ctx, st.Snapshot)
 	}
 	return s.tx.setModes(&st.Modes)
 }

@@ -51,20 +51,19 @@ func TestTriggersTakeEffectOnce(t *testing.T) {
 	}
 }
 
-// TestLargeInsertWithTriggers inserts more than a transaction can hold in memory. That must succeed unless a trigger needs
-// the rows, and must otherwise fail with an explanation.
+// TestLargeInsertWithTriggers inserts more rows than fit into a transaction's memory, with each kind of trigger.
 func TestLargeInsertWithTriggers(t *testing.T) {
 	disk, err := spill.Open(spill.Config{Dir: t.TempDir(), Bytes: 1 << 30})
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, c := range []struct{ trigger, body, check, detail string }{
+	for _, c := range []struct{ trigger, body, check string }{
 		{trigger: "BEFORE INSERT ON t FOR EACH ROW", body: "NEW.id := -NEW.id", check: "SELECT min(id) = -3000 AND count(*) = 3001 FROM t"},
 		{trigger: "BEFORE INSERT ON t", body: "DELETE FROM t", check: "SELECT count(*) = 3000 FROM t"},
 		{trigger: "AFTER INSERT ON t", body: "INSERT INTO parent VALUES (2)", check: "SELECT count(*) = 2 FROM parent"},
-		{trigger: "BEFORE INSERT ON t FOR EACH ROW", body: "PERFORM FROM parent WHERE false", detail: "if a BEFORE ROW trigger uses tables"},
-		{trigger: "AFTER INSERT ON t FOR EACH ROW", body: "NULL", detail: "for AFTER ROW triggers"},
-		{trigger: "AFTER INSERT ON t REFERENCING NEW TABLE added", body: "NULL", detail: "and transition tables"},
+		{trigger: "BEFORE INSERT ON t FOR EACH ROW", body: "PERFORM FROM parent WHERE false", check: "SELECT count(*) = 3001 FROM t"},
+		{trigger: "AFTER INSERT ON t FOR EACH ROW", body: "INSERT INTO parent VALUES (-NEW.id)", check: "SELECT count(*) = 3001 FROM parent"},
+		{trigger: "AFTER INSERT ON t REFERENCING NEW TABLE added", body: "INSERT INTO parent SELECT count(*) FROM added", check: "SELECT max(id) = 3000 FROM parent"},
 	} {
 		w := memcluster.New(t, 2).UseNewestFormat()
 		x, err := execute.New(execute.Config{TransactionBytes: 2 << 20}, w.Dependencies())
@@ -80,11 +79,7 @@ func TestLargeInsertWithTriggers(t *testing.T) {
 		s.do(t, "INSERT INTO parent VALUES (1); INSERT INTO t VALUES (5000)")
 		s.do(t, fmt.Sprintf("CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN %s; RETURN NEW; END'; CREATE TRIGGER g %s EXECUTE FUNCTION f()", c.body, c.trigger))
 		err = s.query(t.Context(), "INSERT INTO t SELECT g, repeat('x', 1000) FROM generate_series(1, 3000) g")
-		if c.detail != "" {
-			if e := pgerror.As(err); e == nil || e.Code != pgerror.ProgramLimitExceeded || !strings.Contains(e.Detail, c.detail) {
-				t.Errorf("%s: got %+v", c.trigger, err)
-			}
-		} else if s.take(); err != nil || s.query(t.Context(), c.check) != nil || !strings.Contains(s.take(), "\nt\n") {
+		if s.take(); err != nil || s.query(t.Context(), c.check) != nil || !strings.Contains(s.take(), "\nt\n") {
 			t.Errorf("%s: got %v, or not %s", c.trigger, err, c.check)
 		}
 		s.s.Close()

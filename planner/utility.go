@@ -55,7 +55,7 @@ func (r *statementRun) utility(ctx context.Context, u *plan.Utility) error {
 	case *ast.Set:
 		tag, err = "SET", s.settings.setStatement(st)
 	case *ast.SetTransaction:
-		tag, err = "SET", s.setTransaction(st)
+		tag, err = "SET", s.setTransaction(ctx, st)
 	case *ast.SetConstraints:
 		tag, err = "SET CONSTRAINTS", r.setConstraints(ctx, st)
 	case *ast.Reset:
@@ -98,6 +98,8 @@ func (r *statementRun) utility(ctx context.Context, u *plan.Utility) error {
 		tag, err = "ALTER CLUSTER", r.finalizeUpgrade(ctx)
 	case *ast.AlterNode:
 		tag, err = "ALTER NODE", r.alterNode(ctx, st)
+	case *ast.MoveDatabase:
+		tag, err = "MOVE 1", r.moveDatabase(ctx, st) // libpq expects a count after MOVE
 	case *ast.Do:
 		tag, err = "DO", r.do(ctx, st)
 	case *ast.DeclareCursor:

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"fmt"
@@ -21,8 +22,11 @@ const recordBackupTimeout = 5 * time.Second
 
 // newBackupEngine connects the engine of BACKUP and RESTORE to the node's executor and oracle cache.
 func (n *Node) newBackupEngine() *backups.Engine {
-	return backups.New(backups.Config{Cluster: backupClusterID(n.dir.Identity()), Now: time.Now, Logger: n.log.With("part", "backup")}, backups.Dependencies{
-		Executor: n.sql.executor, Oracle: n.view.Cache, Policies: n.sql.policies,
+	return backups.New(backups.Config{
+		Cluster: backupClusterID(n.dir.Identity()), Epoch: n.dir.Identity().Epoch(), InitialDatabase: cmp.Or(n.cfg.Database, catalog.MaintenanceDatabase),
+		Now: time.Now, Logger: n.log.With("part", "backup"),
+	}, backups.Dependencies{
+		Executor: n.sql.executor, Oracle: n.view.Cache, Policies: n.sql.policies, Changes: n.replicas.changes,
 		// All nodes learn of the backup through the oracle, for their metrics.
 		ClusterBackedUp: func(ctx context.Context) {
 			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), recordBackupTimeout)
@@ -37,6 +41,23 @@ func (n *Node) newBackupEngine() *backups.Engine {
 		},
 		BeginRestore: func() backups.RestoreTxn { return n.view.Cache.BeginRestore(n.replicas.client.NewTransaction()) },
 	})
+}
+
+// startBackups starts the schedule, if this node has one, and the archiver.
+func (n *Node) startBackups() {
+	b, logger := n.cfg.Backup, n.log.With("part", "backup")
+	source := backupSource{backupClusterID(n.dir.Identity()), n.view.Cache, n.sql.planner}
+	if !b.URL.IsZero() {
+		scheduler := autobackup.New(autobackup.Config{Node: n.cfg.Node, URL: b.URL, Next: b.Schedule.Next, Retention: b.Retention, Logger: logger}, source, n.view.Oracle)
+		n.life.run("backup scheduler", scheduler.Run)
+	}
+	cfg := autobackup.ArchiverConfig{Node: n.cfg.Node, Memory: n.resources.Budget, Logger: logger}
+	if b.Archive {
+		cfg.URL = b.URL
+	}
+	n.life.run("archiver", autobackup.NewArchiver(cfg, autobackup.ArchiverDependencies{
+		Cluster: source, Oracle: n.view.Oracle, Record: n.view.Cluster, Changes: n.replicas.changes, Engine: n.newBackupEngine(),
+	}).Run)
 }
 
 // backupClusterID returns the cluster's name with a suffix that distinguishes it from other clusters of that name.

@@ -5,11 +5,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/format/formattest"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/observe/workload"
 	"github.com/ssmr/ssmr/planner/execute/tablelocks"
 	"github.com/ssmr/ssmr/planner/execute/traffic"
+	"github.com/ssmr/ssmr/planner/execute/txn"
 	"github.com/ssmr/ssmr/planner/pgcatalog"
 	"github.com/ssmr/ssmr/planner/status"
 	"github.com/ssmr/ssmr/server/allocator"
@@ -32,7 +34,12 @@ func TestFormats(t *testing.T) {
 		"table locks": rpc.MethodTableLocks, "witness": rpc.MethodHistory, "workload": rpc.MethodWorkload, "join": rpc.MethodJoin,
 	})
 	g.Constants("allocator methods", formattest.Names{"led groups": rpc.MethodLedGroups, "steps": rpc.MethodAllocatorSteps})
+	g.Constants("clock methods", formattest.Names{"wall clock": rpc.MethodWallClock})
+	g.Constants("usage methods", formattest.Names{"usage": rpc.MethodUsage})
+	g.Constants("disk methods", formattest.Names{"free space": rpc.MethodFreeSpace})
+	formattest.JSON[[]int64](g, "free space of a node")
 	g.Constants("sampling methods", formattest.Names{"size": rpc.MethodSampleSize, "page": rpc.MethodSamplePage, "reset": rpc.MethodResetSamples})
+	g.Constants("snapshot methods", formattest.Names{"lend": rpc.MethodLendSnapshot})
 	g.Constants("rebalancer methods", formattest.Names{"status": rpc.MethodRebalancing})
 	g.Constants("files of the data directory", formattest.Names{
 		"identity": datadir.IdentityFile, "copy of the identity": datadir.IdentityCopyFile, "lock": datadir.LockFile, "attempts": datadir.AttemptsFile,
@@ -41,7 +48,12 @@ func TestFormats(t *testing.T) {
 	g.Constants("records of the log store", formattest.Names{"starts": history.StartsRecord, "positions": history.PositionsRecord})
 	g.Constants("records of the state store", formattest.Names{"catalog": clusterview.CatalogRecord})
 	formattest.JSON[datadir.Identity](g, "ssmr.json")
-	sum, err := formattest.Fill[datadir.Identity](g).ComputeChecksum()
+	sum, err := formattest.Fill(g, func(id *datadir.Identity) { // a file without the fields of version 12 keeps its checksum
+		c := &id.Record
+		id.ResetChangeLog = false
+		c.SlotRequest, c.Weights, c.DatabasePins, c.RaftGroups[0].LeaderPinned = nil, catalog.Weights{}, nil, false
+		c.Settings.RaftGroups, c.Settings.SplitSize, c.Settings.SplitLoad = 0, 0, 0
+	}).ComputeChecksum()
 	g.Lines("checksum of ssmr.json", fmt.Sprint(sum, err))
 	formattest.JSON[[]history.Position](g, "earlier starts")
 	formattest.JSON[map[object.NodeID]history.Position](g, "positions of the nodes")
@@ -55,6 +67,7 @@ func TestFormats(t *testing.T) {
 	formattest.JSON[[]checksums.Replica](g, "replica checksums")
 	formattest.JSON[[]checksums.Problem](g, "replica problems")
 	formattest.JSON[allocator.Report](g, "report to the allocator")
+	formattest.JSON[[]monitor.ReplicaUsage](g, "usage of replicas")
 	formattest.JSON[[]allocator.Step](g, "steps of the allocator")
 	formattest.JSON[sessions.Signal](g, "signal to a session")
 	formattest.JSON[[]pgcatalog.Activity](g, "session activity")
@@ -70,6 +83,7 @@ func TestFormats(t *testing.T) {
 	formattest.JSON[workload.Size](g, "size of the samples")
 	formattest.JSON[workload.PageRequest](g, "request for a page of samples")
 	formattest.JSON[workload.Page](g, "page of samples")
+	formattest.JSON[txn.SharedSnapshot](g, "shared snapshot")
 	g.Lines("encoded sample", fmt.Sprintf("%x", workload.AppendSample(nil, &workload.Sample{
 		At: time.UnixMicro(1), Weight: 2, Truncated: true, Partitions: []object.PartitionID{3, 4},
 		Accesses: []workload.Access{{

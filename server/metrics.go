@@ -72,6 +72,9 @@ func (n *Node) servingMetrics() func(*metrics.Snapshot) {
 			s.Serving.Moves = local.MoveStats()
 		}
 		s.Backups = &metrics.Backups{LastSuccess: time.UnixMicro(n.view.Oracle.BackupStatus().LastSuccess), Interval: backupInterval}
+		if a := n.monitor.Archive(); a != nil {
+			s.Backups.Archive = metrics.Archive{On: true, From: a.From.Time(), Until: a.Until.Time(), Lag: a.Lag, Failures: a.Failures}
+		}
 		for _, c := range n.counters() {
 			s.Serving.Counters[c.Name] = c.Value
 		}
@@ -89,6 +92,7 @@ func (n *Node) counters() []status.Counter {
 	for _, c := range n.replicas.client.Counters() {
 		out = append(out, status.Counter{Name: c.Name, Value: c.Value})
 	}
-	out = append(out, status.Counter{Name: "memory_taken", Value: n.resources.Budget.Taken()}, status.Counter{Name: "temporary_bytes_written", Value: n.stores.temporary.Written()})
+	out = append(out, status.Counter{Name: "memory_taken", Value: n.resources.Budget.Taken()}, status.Counter{Name: "temporary_bytes_written", Value: n.stores.temporary.Written()},
+		status.Counter{Name: "temporary_bytes", Value: n.stores.temporary.Used()})
 	return slices.Concat(out, n.sql.policies.Counters(), n.sql.rebalancer.Counters(), n.sql.executor.Counters(), n.sql.samples.Counters())
 }

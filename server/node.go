@@ -12,6 +12,7 @@ import (
 
 	"github.com/ssmr/ssmr/configs"
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/changelog"
 	"github.com/ssmr/ssmr/internal/coordination/notify"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
@@ -22,6 +23,7 @@ import (
 	"github.com/ssmr/ssmr/planner"
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/server/checksums"
+	"github.com/ssmr/ssmr/server/clocksync"
 	"github.com/ssmr/ssmr/server/clusterview"
 	"github.com/ssmr/ssmr/server/datadir"
 	"github.com/ssmr/ssmr/server/drain"
@@ -102,6 +104,8 @@ type replicaParts struct {
 	comparer *checksums.Comparer
 	service  *partitions.Service
 	client   *partitions.Client
+	clock    *clocksync.Synchronizer
+	changes  *changelog.Log
 }
 
 // sqlParts execute statements.
@@ -135,7 +139,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 		n.openAudit, n.openClientPort, n.openDataDir, n.openHTTPPorts, n.openClusterPort, n.openFormation,
 		n.openState, n.openLog, n.watchDiskStalls, n.formCluster, n.checkHistory,
 		// start_replicas.go
-		n.openHost, n.openPartitions, n.startReplicas, n.openMonitor, n.followMembers,
+		n.openHost, n.openPartitions, n.startReplicas, n.openMonitor, n.openChangeLog, n.followMembers,
 		// start_sql.go
 		n.openUpgrades, n.openPlacementPolicies, n.openLocks, n.openNotifications, n.startExecutor, n.startPlanner,
 		n.startAllocator, n.serveClients, n.startBackgroundWork,

@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -69,8 +70,9 @@ func TestNodeServesEveryMetricOverTLS(t *testing.T) {
 	if err = cmp.Or(err, readErr); err != nil {
 		t.Fatal(err)
 	}
+	absent := []string{"ssmr_raft_follower_lag_entries", "ssmr_change_log_consumer_lag_seconds"} // the node has no followers or consumers
 	for _, m := range regexp.MustCompile("(?m)^\\| `(\\w+)`").FindAllStringSubmatch(string(reference), -1) {
-		if name := m[1]; !strings.Contains(got, "# TYPE "+name+" ") && name != "ssmr_raft_follower_lag_entries" { // a single node has no followers
+		if name := m[1]; !strings.Contains(got, "# TYPE "+name+" ") && !slices.Contains(absent, name) {
 			t.Errorf("the node does not export %s", name)
 		}
 	}

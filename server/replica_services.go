@@ -3,13 +3,11 @@ package server
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"sync/atomic"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
-	"github.com/ssmr/ssmr/internal/resource/throttle"
 	"github.com/ssmr/ssmr/oracle"
 	oraclestate "github.com/ssmr/ssmr/oracle/state"
 	"github.com/ssmr/ssmr/partitions"
@@ -24,13 +22,9 @@ type replicaServices struct {
 	partitions      *partitions.Service
 	partitionClient *partitions.Client
 	oracleClient    *oracle.Client
-	oracleLog       *slog.Logger
-	throttle        *throttle.Throttle
-	// objectCacheBytes and columnCacheBytes are divided among the open partitions.
-	objectCacheBytes, columnCacheBytes int
+	oracleConfig    oracle.ServiceConfig
 
 	oracleMachine atomic.Pointer[oraclestate.Machine] // of the newest replica of the oracle
-	open          int                                 // partitions among which the caches were last divided
 }
 
 // StateMachine creates the state machine of the oracle or of a partition.
@@ -60,24 +54,18 @@ func (s *replicaServices) Serve(snap *catalog.Snapshot) error {
 			return err
 		}
 	}
-	open, opened := 0, false
 	for _, p := range snap.Partitions {
 		g := s.host.RaftGroupOf(p.ID.Machine(), p.RaftGroup)
 		if g == nil {
 			s.partitions.ClosePartition(p.ID)
 			continue
 		}
-		if open++; !s.partitions.IsOpen(p.ID, g.ID()) {
+		if !s.partitions.IsOpen(p.ID, g.ID()) {
 			if err := s.partitions.Open(p.ID, g); err != nil && !errors.Is(err, replication.ErrMoved) { // a split wakes the manager again
 				return err
 			}
-			opened = true
 		}
 	}
-	if open > 0 && (opened || open != s.open) {
-		s.partitions.ResizeCaches(s.objectCacheBytes/open, s.columnCacheBytes/open)
-	}
-	s.open = open
 	return nil
 }
 
@@ -86,7 +74,7 @@ func (s *replicaServices) serveOracle(g *replication.RaftGroup) error {
 	if err != nil {
 		return err
 	}
-	service, err := oracle.NewService(oracle.ServiceConfig{Transport: s.transport, Logger: s.oracleLog, Throttle: s.throttle}, s.oracleMachine.Load(), replica, s.partitionClient)
+	service, err := oracle.NewService(s.oracleConfig, s.oracleMachine.Load(), replica, s.partitionClient)
 	if err == nil {
 		s.oracleClient.SetLocal(service)
 	}

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/configs"
+	"github.com/ssmr/ssmr/internal/changelog"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/replication"
 	"github.com/ssmr/ssmr/internal/resource/spill"
 	"github.com/ssmr/ssmr/internal/testhooks/planted"
@@ -14,6 +16,7 @@ import (
 	"github.com/ssmr/ssmr/partitions"
 	"github.com/ssmr/ssmr/partitions/state"
 	"github.com/ssmr/ssmr/server/checksums"
+	"github.com/ssmr/ssmr/server/clocksync"
 	"github.com/ssmr/ssmr/server/clusterview"
 	"github.com/ssmr/ssmr/server/datadir"
 	"github.com/ssmr/ssmr/server/formation"
@@ -61,6 +64,7 @@ func (n *Node) openPartitions(context.Context) (err error) {
 	})
 	n.replicas.service, err = partitions.NewService(partitions.Config{
 		State: state.Limits{Memory: n.resources.Budget, TimeSlices: n.resources.TimeSlices}, DisableLeaderLocality: n.cfg.Cluster.Leadership == "stay", CheckAssign: oraclestate.CheckSingleEntryAssignment, Memory: n.resources.Budget,
+		ObjectCacheBytes: int(n.cfg.Storage.CacheBytes) / 2, ColumnCacheBytes: int(limits.ColumnBytes(&n.cfg.Config)),
 		Disk: n.stores.temporary, Throttle: n.resources.Throttle, Cluster: n.view.Cluster, Logger: n.log.With("part", "partitions"),
 	}, n.peers.Transport)
 	if err != nil {
@@ -85,7 +89,8 @@ func (n *Node) startReplicas(ctx context.Context) error {
 	if err != nil {
 		return datadir.AsDamage(err)
 	}
-	if err := n.view.Connect(oracle.CacheConfig{Bytes: n.cfg.Limits.LocationCacheBytes, Logger: n.log.With("part", "oracle")}); err != nil {
+	cache := oracle.CacheConfig{Bytes: n.cfg.Limits.LocationCacheBytes, HasLeader: n.replicas.client.HasLeader, Logger: n.log.With("part", "oracle")}
+	if err := n.view.Connect(cache); err != nil {
 		return err
 	}
 	n.life.onClose("oracle cache", func() error { n.view.Cache.Close(); return nil })
@@ -118,8 +123,7 @@ func (n *Node) startReplicas(ctx context.Context) error {
 func (n *Node) bootReplicas() error {
 	services := &replicaServices{
 		host: n.replicas.host, transport: n.peers.Transport, partitions: n.replicas.service, partitionClient: n.replicas.client,
-		oracleClient: n.view.Oracle, throttle: n.resources.Throttle, oracleLog: n.log.With("part", "oracle"),
-		objectCacheBytes: int(n.cfg.Storage.CacheBytes) / 2, columnCacheBytes: int(limits.ColumnBytes(&n.cfg.Config)),
+		oracleClient: n.view.Oracle, oracleConfig: n.oracleConfig(),
 	}
 	n.life.onClose("oracle", func() error { services.closeOracle(); return nil })
 	n.replicas.manager = replicas.NewManager(replicas.Config{
@@ -143,6 +147,17 @@ func (n *Node) openMonitor(context.Context) error {
 	})
 	n.life.onClose("monitor", n.monitor.Close)
 	return nil
+}
+
+// openChangeLog starts the node's hybrid logical clock, and connects the change log to the oracle and the partitions.
+func (n *Node) openChangeLog(ctx context.Context) error {
+	n.replicas.clock = clocksync.New(clocksync.Config{
+		Peers: n.peers, Enabled: func() bool { return n.view.Cluster().Has(format.ChangeLog) }, Now: time.Now, Logger: n.log.With("part", "clock"),
+	})
+	n.life.run("clock synchronizer", n.replicas.clock.Run)
+	n.replicas.changes = changelog.New(n.cfg.Node, n.peers.Transport.Clock(), n.view.Cache, n.replicas.client)
+	n.addMetrics(n.readChangeLogMetrics)
+	return n.resetChangeLog(ctx)
 }
 
 // followMembers keeps the member list equal to the catalog's, and records this node's address and labels there.

@@ -29,7 +29,6 @@ import (
 	"github.com/ssmr/ssmr/server/adapters"
 	"github.com/ssmr/ssmr/server/admin"
 	"github.com/ssmr/ssmr/server/allocator"
-	"github.com/ssmr/ssmr/server/autobackup"
 	"github.com/ssmr/ssmr/server/datadir"
 	"github.com/ssmr/ssmr/server/drain"
 	"github.com/ssmr/ssmr/server/health"
@@ -167,12 +166,13 @@ func (n *Node) startExecutor(context.Context) error {
 	}, execute.Dependencies{
 		Catalog: n.view.Cache, Directory: n.view.Cache, Schema: n.view.Cache, Mover: n.view.Cache, Sequences: n.view.Cache,
 		Partitions: adapters.Partitions{Client: n.replicas.client}, AtomicCreator: adapters.AtomicCreator{Cache: n.view.Cache, Client: n.replicas.client},
-		Policies: n.sql.policies, Status: n.monitor,
+		Policies: n.sql.policies, Status: n.monitor, Leader: n.monitor.Leader,
 		Trace: tracer, BeginCatalogTxn: func(id object.TransactionID, role object.RoleID) txn.CatalogTxn {
 			return n.view.Cache.BeginCatalogTxn(id, role)
 		},
 		Await: n.sql.locks.RecordSchemaWait, ClaimTables: n.sql.locks.ClaimTables, TryPolicy: trials.run,
-		Throttle: n.resources.Throttle, Sampler: n.sql.samples.Own, Samples: n.sql.samples, ResetSamples: n.sql.samples.Reset,
+		Delegations: n.replicas.client.Delegations(),
+		Throttle:    n.resources.Throttle, Sampler: n.sql.samples.Own, Samples: n.sql.samples, ResetSamples: n.sql.samples.Reset,
 	})
 	if err != nil {
 		return err
@@ -191,12 +191,17 @@ func (n *Node) startPlanner(context.Context) (err error) {
 	n.sql.planner, err = planner.New(planner.Config{
 		Version: version.String(), Database: n.cfg.Database, TimeSlices: n.resources.TimeSlices, Logger: n.log.With("part", "planner"), Audit: n.audit, MaxWorkMem: n.cfg.Limits.SortBytes, Disk: n.stores.temporary,
 		SlowStatements: slog.New(loglimit.Unlimited(n.log.Handler())), Settings: n.settings(), Access: n.cfg.Access,
+		Memory:           n.resources.Budget,
+		DefaultPlacement: n.cfg.DefaultPlacement,
 	}, planner.Dependencies{
 		Executor: n.sql.executor, Backups: n.newBackupEngine(), Catalog: n.view.Cache, Policies: n.sql.policies, Locks: n.sql.locks.Advisory, Channels: n.sql.channels, Peers: cluster,
-		Admin: &admin.Admin{Finalize: n.sql.upgrades.Finalize, Record: n.view.Cache},
+		Admin: &admin.Admin{Finalize: n.sql.upgrades.Finalize, Record: n.view.Cache, Ping: n.ping}, Replication: n.newReplication(),
 	})
 	if err == nil {
 		cluster.Serve(n.sql.planner.Activity)
+		n.serveSnapshots()
+		stop := n.replicas.client.Delegations().Serve(n.sql.planner.RunDelegated)
+		n.life.onClose("delegated statements", func() error { stop(); return nil })
 	}
 	return err
 }
@@ -218,11 +223,17 @@ func (n *Node) settings() map[string]string {
 	}
 }
 
+// ping fails unless a node answers the allocator's probe.
+func (n *Node) ping(ctx context.Context, node object.NodeID) error {
+	_, err := n.peers.Transport.Call(ctx, node, rpc.MethodLedGroups, nil)
+	return err
+}
+
 // startAllocator runs the allocator whenever this node leads the oracle, and answers the probes of other leaders.
 func (n *Node) startAllocator(context.Context) error {
 	runner := allocator.NewRunner(allocator.Config{
 		Catalog: n.view.Cache, Logger: n.log.With("part", "allocator"),
-		DepartureTimeout: n.cfg.Timing.Drain + drain.RemovalTimeout, FollowsOracle: n.view.FollowsOracle,
+		DepartureTimeout: n.cfg.Timing.Drain + drain.RemovalTimeout, FollowsOracle: n.view.FollowsOracle, Usage: n.monitor.Usage,
 		Probe: func(ctx context.Context, node object.NodeID) (allocator.Report, error) {
 			return rpc.Call[allocator.Report](ctx, n.peers, node, rpc.MethodLedGroups, nil)
 		},
@@ -235,6 +246,9 @@ func (n *Node) startAllocator(context.Context) error {
 		},
 	})
 	rpc.Provide(n.peers, rpc.MethodLedGroups, n.replicas.manager.Report)
+	rpc.Provide(n.peers, rpc.MethodUsage, func() []monitor.ReplicaUsage {
+		return monitor.LocalUsage(n.view.Cache.Catalog(), n.replicas.service.TableUsage())
+	})
 	n.peers.Transport.Handle(rpc.MethodAllocatorSteps, func(context.Context, object.NodeID, []byte) ([]byte, error) {
 		if steps, ok := runner.Steps(); ok {
 			return json.Marshal(steps)
@@ -266,6 +280,9 @@ func (n *Node) serveClients(context.Context) error {
 
 	n.clients.Admit(sessions.Backend{Planner: n.sql.planner, Catalog: n.view.Cache, Peers: n.peers, Secret: n.dir.Identity().ClusterID()})
 	n.reports.probes.SetServing(health.Readiness{Node: n.cfg.Node, Catalog: n.view.Cache, Partitions: n.replicas.client, State: n.stores.state, Log: n.stores.log}.Check)
+	n.reports.probes.Leaders.Store(&health.LeaderCheck{
+		Node: n.cfg.Node, Directory: n.view.Cache, LeaderOf: n.replicas.service.Leader, FirstDatabase: n.cfg.Database, Secret: n.dir.Identity().ClusterID(),
+	})
 	n.life.run("readiness check", n.reports.probes.CheckPeriodically)
 	return nil
 }
@@ -295,12 +312,7 @@ func (n *Node) startBackgroundWork(ctx context.Context) error {
 		},
 	}
 	n.life.run("purger", func(ctx context.Context) { purge.Run(ctx, purges) })
-	if b := n.cfg.Backup; !b.URL.IsZero() {
-		scheduler := autobackup.New(autobackup.Config{
-			Node: n.cfg.Node, URL: b.URL, Next: b.Schedule.Next, Retention: b.Retention, Logger: n.log.With("part", "backup"),
-		}, backupSource{backupClusterID(n.dir.Identity()), n.view.Cache, n.sql.planner}, n.view.Oracle)
-		n.life.run("backup scheduler", scheduler.Run)
-	}
+	n.startBackups()
 	n.drainer = &drain.Drainer{
 		Node: n.cfg.Node, Grace: n.cfg.Timing.Drain, Members: n.peers.Members, Host: n.replicas.host, Clients: n.clients, Partitions: n.replicas.service,
 		Locks: n.sql.locks.Advisory, Catalog: n.view.Cache, Failed: n.reports.probes.Failed.Load, Logger: n.log,

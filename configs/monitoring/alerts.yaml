@@ -162,6 +162,38 @@ groups:
           summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its connections"
           runbook: docs/guides/monitoring.md#ssmrconnectionsexhausted
 
+      - alert: SsmrChangeLogConsumerLagging
+        expr: max by (job, kind, name) (ssmr_change_log_consumer_lag_seconds) > 300
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The {{ $labels.kind }} {{ $labels.name }} is {{ $value | humanizeDuration }} behind"
+          runbook: docs/guides/monitoring.md#ssmrchangelogconsumerlagging
+
+      - alert: SsmrChangeLogAlmostFull
+        expr: max by (job) (ssmr_change_log_bytes / ssmr_change_log_limit_bytes) > 0.7
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "The change log has reached {{ $value | humanizePercentage }} of its limit"
+          runbook: docs/guides/monitoring.md#ssmrchangelogalmostfull
+
+      - alert: SsmrChangeLogConsumerLost
+        expr: max by (job) (ssmr_change_log_consumers{state="lost"}) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "A consumer of the change log has lost changes"
+          runbook: docs/guides/monitoring.md#ssmrchangelogconsumerlost
+
+      - alert: SsmrClockSkewed
+        expr: abs(ssmr_clock_offset_seconds) > 1 or ssmr_clock_lead_seconds > 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The clock of {{ $labels.instance }} is off by {{ $value | humanizeDuration }}"
+          runbook: docs/guides/monitoring.md#ssmrclockskewed
+
       - alert: SsmrBackupTooOld
         expr: time() - max by (job) (ssmr_backup_last_success_timestamp_seconds) > 2 * max by (job) (ssmr_backup_interval_seconds > 0)
         for: 1h
@@ -169,6 +201,30 @@ groups:
         annotations:
           summary: "Scheduled backups are not succeeding"
           runbook: docs/guides/monitoring.md#ssmrbackuptooold
+
+      - alert: SsmrArchiveFailing
+        expr: min by (job) (ssmr_archive_consecutive_failures) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "Changes cannot be written to the archive"
+          runbook: docs/guides/monitoring.md#ssmrarchivefailing
+
+      - alert: SsmrArchiveBehind
+        expr: min by (job) (ssmr_archive_lag_seconds) > 60 unless min by (job) (ssmr_archive_consecutive_failures) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "The archive is {{ $value | humanizeDuration }} behind"
+          runbook: docs/guides/monitoring.md#ssmrarchivebehind
+
+      - alert: SsmrArchiveNotRestorable
+        expr: max by (job) (ssmr_archive_enabled) == 1 and max by (job) (ssmr_archive_window_start_timestamp_seconds) == 0
+        for: 1h
+        labels: {severity: critical}
+        annotations:
+          summary: "The archive has no base backup"
+          runbook: docs/guides/monitoring.md#ssmrarchivenotrestorable
 
       - alert: SsmrCertificateExpiring
         expr: ssmr_certificate_expiry_timestamp_seconds - time() < 14 * 86400

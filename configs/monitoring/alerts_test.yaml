@@ -35,6 +35,56 @@ tests:
         eval_time: 4h
         exp_samples: [{labels: '{alertname="SsmrBackupTooOld", job="ssmr-failing"}', value: 1}]
 
+  - name: the change log's alerts follow the oracle's leader
+    interval: 1m
+    input_series:
+      - {series: 'ssmr_change_log_consumer_lag_seconds{job="ssmr-stalled", instance="a", kind="archive", name="x"}', values: "0+60x14 stale"}
+      - {series: 'ssmr_change_log_consumer_lag_seconds{job="ssmr-stalled", instance="b", kind="archive", name="x"}', values: "_x15 900+60x10"}
+      - {series: 'ssmr_change_log_consumer_lag_seconds{job="ssmr-working", instance="a", kind="archive", name="x"}', values: "5x15 400x5"}
+      - {series: 'ssmr_change_log_bytes{job="ssmr-full", instance="a"}', values: "80x20"}
+      - {series: 'ssmr_change_log_limit_bytes{job="ssmr-full", instance="a"}', values: "1000x10 100x10"}
+      - {series: 'ssmr_change_log_bytes{job="ssmr-working", instance="a"}', values: "25x20"}
+      - {series: 'ssmr_change_log_limit_bytes{job="ssmr-working", instance="a"}', values: "100x20"}
+      - {series: 'ssmr_change_log_consumers{job="ssmr-lost", instance="a", state="lost"}', values: "0x15 1x5"}
+      - {series: 'ssmr_change_log_consumers{job="ssmr-working", instance="a", state="active"}', values: "2x20"}
+      - {series: 'ssmr_clock_offset_seconds{job="ssmr-behind", instance="a"}', values: "-3x20"}
+      - {series: 'ssmr_clock_lead_seconds{job="ssmr-set-back", instance="a"}', values: "3600-60x20"}
+      - {series: 'ssmr_clock_offset_seconds{job="ssmr-working", instance="a"}', values: "0.15x20"}
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="SsmrChangeLogConsumerLagging", job="ssmr-stalled"}', value: 1}
+          - {labels: '{alertname="SsmrChangeLogAlmostFull", job="ssmr-full"}', value: 1}
+          - {labels: '{alertname="SsmrChangeLogConsumerLost", job="ssmr-lost"}', value: 1}
+          - {labels: '{alertname="SsmrClockSkewed", job="ssmr-behind"}', value: 1}
+          - {labels: '{alertname="SsmrClockSkewed", job="ssmr-set-back"}', value: 1}
+
+  - name: an archive raises one alert for its problem, and none for a node with an old report
+    interval: 1m
+    input_series:
+      - {series: 'ssmr_archive_lag_seconds{job="ssmr-unreachable", instance="a"}', values: "0+60x90"}
+      - {series: 'ssmr_archive_consecutive_failures{job="ssmr-unreachable", instance="a"}', values: "0+15x90"}
+      - {series: 'ssmr_archive_lag_seconds{job="ssmr-slow", instance="a"}', values: "0+30x90"}
+      - {series: 'ssmr_archive_consecutive_failures{job="ssmr-slow", instance="a"}', values: "0x90"}
+      - {series: 'ssmr_archive_enabled{job="ssmr-baseless", instance="a"}', values: "1x90"}
+      - {series: 'ssmr_archive_window_start_timestamp_seconds{job="ssmr-baseless", instance="a"}', values: "0x90"}
+      - {series: 'ssmr_archive_enabled{job="ssmr-working", instance="a"}', values: "1x90"}
+      - {series: 'ssmr_archive_window_start_timestamp_seconds{job="ssmr-working", instance="a"}', values: "60x90"}
+      - {series: 'ssmr_archive_lag_seconds{job="ssmr-working", instance="a"}', values: "5x90"}
+      - {series: 'ssmr_archive_consecutive_failures{job="ssmr-working", instance="a"}', values: "0x90"}
+      - {series: 'ssmr_archive_lag_seconds{job="ssmr-working", instance="b"}', values: "0+60x90"}
+      - {series: 'ssmr_archive_consecutive_failures{job="ssmr-working", instance="b"}', values: "1x90"}
+      - {series: 'ssmr_archive_enabled{job="ssmr-off", instance="a"}', values: "0x90"}
+      - {series: 'ssmr_archive_window_start_timestamp_seconds{job="ssmr-off", instance="a"}', values: "0x90"}
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 80m
+        exp_samples:
+          - {labels: '{alertname="SsmrArchiveFailing", job="ssmr-unreachable"}', value: 1}
+          - {labels: '{alertname="SsmrArchiveBehind", job="ssmr-slow"}', value: 1}
+          - {labels: '{alertname="SsmrArchiveNotRestorable", job="ssmr-baseless"}', value: 1}
+
   - name: a drained node is not an outage, but it must not be forgotten
     interval: 1m
     input_series:

@@ -58,6 +58,7 @@ type Summary struct {
 	Source
 	Finished         time.Time
 	Size, StoredSize int64
+	Base             Base
 }
 
 // List returns all backups, oldest first. It reads their manifests, but not their files.
@@ -70,7 +71,7 @@ func (d *Destination) List(ctx context.Context) ([]Summary, error) {
 	for i, id := range ids {
 		switch m, err := d.manifest(ctx, id); {
 		case err == nil:
-			list[i] = Summary{ID: id, Started: m.Started, Source: m.Source, Finished: m.Finished, Size: m.Files.Size(), StoredSize: m.Files.StoredSize()}
+			list[i] = Summary{ID: id, Started: m.Started, Source: m.Source, Finished: m.Finished, Size: m.Files.Size(), StoredSize: m.Files.StoredSize(), Base: m.Base()}
 		case errors.Is(err, ErrIncomplete), errors.Is(err, ErrDamaged), errors.Is(err, ErrVersion):
 			started, _ := parseID(id)
 			list[i] = Summary{ID: id, Started: started, Err: err}

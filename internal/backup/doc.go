@@ -38,6 +38,17 @@
 // An open file uses at most [FileMemory] bytes, whatever its size. The caller charges that amount
 // to its memory budget.
 //
+// # Archives
+//
+// An [Archive] holds the changes of a cluster as a series of segments, in one directory for each day:
+//
+//	changes-ARCHIVE-20260314/FROM_UNTIL.schema.zst  changes of the catalog, if any; written first
+//	changes-ARCHIVE-20260314/FROM_UNTIL.zst         changes of rows
+//
+// The names say which times are covered, so a listing suffices to find the windows and the gaps.
+// A segment's files end with a checksum instead of having a manifest. A backup that names the
+// archive in its [Base] is a starting point for a restore.
+//
 // # Errors and credentials
 //
 // Errors name the backup and the file. Use errors.Is with [ErrNotFound], [ErrIncomplete],

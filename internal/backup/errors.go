@@ -18,10 +18,18 @@ var (
 
 // damagedError returns an ErrDamaged for the stored file with the given name.
 func damagedError(id, name, reason string, args ...any) error {
-	return fmt.Errorf("file %q of backup %s is %w: %s", name, id, ErrDamaged, fmt.Sprintf(reason, args...))
+	return fmt.Errorf("file %q of %s is %w: %s", name, describeDir(id), ErrDamaged, fmt.Sprintf(reason, args...))
 }
 
 // storageError wraps an error that the storage returned for an action on a stored file.
 func storageError(action, id, name string, err error) error {
-	return fmt.Errorf("could not %s file %q of backup %s: %w", action, name, id, err)
+	return fmt.Errorf("could not %s file %q of %s: %w", action, name, describeDir(id), err)
+}
+
+// describeDir names the directory of a backup or of an archive's segments.
+func describeDir(dir string) string {
+	if archiveDirPattern.MatchString(dir) {
+		return fmt.Sprintf("directory %q", dir)
+	}
+	return "backup " + dir
 }

@@ -7,6 +7,8 @@ import (
 	"io/fs"
 	"slices"
 	"time"
+
+	"github.com/ssmr/ssmr/internal/hlc"
 )
 
 // abandonedAfter is how long an incomplete backup must be unchanged before Prune removes it.
@@ -19,9 +21,22 @@ const abandonedAfter = 24 * time.Hour
 // and of each database, ignoring backups whose files are missing or truncated. It never removes a backup
 // whose manifest it cannot read.
 //
+// It also keeps the backups and segments that restore any time within the retention period, and removes the cluster's earlier
+// segments.
+//
 // An incomplete backup is abandoned if none of its files has changed for a day.
 func (d *Destination) Prune(ctx context.Context, cluster string, retention time.Duration, now time.Time) (removed []string, err error) {
 	list, err := d.List(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var archives []*Archive
+	if retention > 0 {
+		if archives, err = d.Archives(ctx, list); err != nil {
+			return nil, err
+		}
+	}
+	needed, err := d.neededBases(ctx, archives, hlc.At(now.Add(-retention)))
 	if err != nil {
 		return nil, err
 	}
@@ -33,7 +48,7 @@ func (d *Destination) Prune(ctx context.Context, cluster string, retention time.
 			remove, err = d.isAbandoned(ctx, b, now)
 		case b.Err != nil || b.Cluster != cluster || retention <= 0:
 		case superseded[b.Source]:
-			remove = now.Sub(b.Finished) > retention
+			remove = now.Sub(b.Finished) > retention && !needed[b.ID]
 		default:
 			superseded[b.Source], err = d.hasAllFiles(ctx, b.ID)
 		}
@@ -46,7 +61,7 @@ func (d *Destination) Prune(ctx context.Context, cluster string, retention time.
 			return removed, err
 		}
 	}
-	return removed, nil
+	return removed, d.pruneSegments(ctx, cluster, archives, removed, hlc.At(now.Add(-max(retention, abandonedAfter))))
 }
 
 func (d *Destination) isAbandoned(ctx context.Context, b Summary, now time.Time) (bool, error) {

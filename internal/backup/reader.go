@@ -91,6 +91,7 @@ type fileReader struct {
 	decoder  *zstd.Decoder
 	digest   hash.Hash
 	checksum blockChecksum
+	segment  *Segment // nil for the file of a backup
 
 	offset, size int64 // the bytes read so far, before and after decompression
 	frame, block []byte
@@ -150,6 +151,9 @@ func (f *fileReader) nextBlock() error {
 }
 
 func (f *fileReader) checkEnd() error {
+	if f.segment != nil {
+		return f.checkEndMarker()
+	}
 	switch _, err := io.ReadFull(f.in, make([]byte, 1)); {
 	case err == nil:
 		return f.damaged("it has more than %d bytes", f.want.StoredSize)

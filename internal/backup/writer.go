@@ -79,16 +79,13 @@ func (w *Writer) put(ctx context.Context, name string, data []byte) error {
 //
 // In S3, a file can have at most 78 GiB after compression.
 func (w *Writer) Create(ctx context.Context, name string) (*FileWriter, error) {
-	f := &FileWriter{id: w.ID(), file: File{Name: name}, encoder: w.encoder, digest: sha256.New(), checksum: newBlockChecksum(w.ID(), name)}
+	f := newFileWriter(w.ID(), name, w.encoder)
 	if err := w.register(f); err != nil {
 		return nil, storageError("create", w.ID(), name+fileSuffix, err)
 	}
-	f.ctx, f.discard = context.WithCancel(ctx)
-	out, err := w.dest.store.Create(f.ctx, w.ID(), name+fileSuffix)
-	if err != nil {
-		return nil, f.fail(err)
+	if err := f.create(ctx, w.dest.store); err != nil {
+		return nil, err
 	}
-	f.out = out
 	return f, nil
 }
 
@@ -177,6 +174,20 @@ type FileWriter struct {
 	pending  []byte // input that has not been compressed yet
 	block    []byte
 	err      error
+}
+
+func newFileWriter(dir, name string, encoder *zstd.Encoder) *FileWriter {
+	return &FileWriter{id: dir, file: File{Name: name}, encoder: encoder, digest: sha256.New(), checksum: newBlockChecksum(dir, name)}
+}
+
+func (f *FileWriter) create(ctx context.Context, s store) error {
+	f.ctx, f.discard = context.WithCancel(ctx)
+	out, err := s.Create(f.ctx, f.id, f.file.Name+fileSuffix)
+	if err != nil {
+		return f.fail(err)
+	}
+	f.out = out
+	return nil
 }
 
 // Write implements io.Writer.

@@ -25,6 +25,13 @@ type Cluster struct {
 	LastReplicaID ReplicaID `json:"last_replica_id"`
 	// SlotSplit is the addition of a partition that is in progress, or nil. Only the oracle changes it.
 	SlotSplit *SlotSplit `json:"slot_split,omitempty"`
+
+	// The remaining fields require format.DatabaseAllocation.
+
+	// SlotRequest is set by the allocator, together with a higher Settings.Partitions, until that slot split has ended.
+	SlotRequest  *SlotRequest  `json:"slot_request,omitempty"`
+	Weights      Weights       `json:"weights,omitzero"`
+	DatabasePins []DatabasePin `json:"database_pins,omitempty"`
 }
 
 // ClusterSettings holds the parameters of ALTER CLUSTER.
@@ -39,10 +46,18 @@ type ClusterSettings struct {
 	MaxReplicaMoves int `json:"max_replica_moves"`
 	// DeadNodeTimeout is how long a node must be silent before its replicas are replaced.
 	DeadNodeTimeout time.Duration `json:"dead_node_timeout"`
-	// AutoSplit means that the cluster adds partitions and Raft groups after the nodes have outnumbered the
-	// replication factor for AutoSplitDelay.
+	// AutoSplit means that the cluster adds partitions and Raft groups after a Raft group has exceeded
+	// SplitThreshold for AutoSplitDelay.
 	AutoSplit      bool          `json:"auto_split"`
 	AutoSplitDelay time.Duration `json:"auto_split_delay"`
+
+	// The remaining fields require format.DatabaseAllocation.
+
+	// RaftGroups is the requested number of Raft groups. They are split until there are at least this many.
+	RaftGroups int `json:"raft_groups,omitempty"`
+	// SplitSize and SplitLoad are 0 for their defaults. See SplitThreshold.
+	SplitSize int64 `json:"split_size,omitempty"`
+	SplitLoad int64 `json:"split_load,omitempty"`
 }
 
 // DefaultClusterSettings returns the settings of a new cluster that has the given number of partitions.
@@ -134,6 +149,8 @@ type RaftGroup struct {
 	// PreferredLeader is the node that leads the Raft group unless most of its commands come from another node. It
 	// may be empty.
 	PreferredLeader object.NodeID `json:"preferred_leader,omitempty"`
+	// LeaderPinned means that PreferredLeader follows from a DatabasePin, and leads wherever the commands come from.
+	LeaderPinned bool `json:"leader_pinned,omitempty"`
 	// Parent is the Raft group from which this one was split, or nil if the cluster was created with it.
 	Parent *object.RaftGroupID `json:"parent,omitempty"`
 	Split  *RaftGroupSplit     `json:"split,omitempty"`
@@ -202,6 +219,10 @@ func (c *Cluster) RaftGroup(id object.RaftGroupID) *RaftGroup {
 func (c *Cluster) Clone() *Cluster {
 	next := *c
 	next.Nodes, next.RaftGroups = slices.Clone(c.Nodes), slices.Clone(c.RaftGroups)
+	next.Weights.Databases, next.DatabasePins = maps.Clone(c.Weights.Databases), slices.Clone(c.DatabasePins)
+	if r := c.SlotRequest; r != nil {
+		next.SlotRequest = &SlotRequest{New: r.New, Slots: slices.Clone(r.Slots)}
+	}
 	if c.SlotSplit != nil {
 		split := *c.SlotSplit
 		split.Slots, next.SlotSplit = slices.Clone(split.Slots), &split

@@ -24,7 +24,7 @@ func AccessDuring(mode lockmode.Mode) Access {
 	switch {
 	case !mode.Conflicts(lockmode.RowExclusive):
 		return WriteAccess
-	case !mode.Conflicts(lockmode.RowShare):
+	case !mode.Conflicts(lockmode.AccessShare):
 		return ReadAccess
 	}
 	return NoAccess
@@ -35,6 +35,27 @@ func AccessDuring(mode lockmode.Mode) Access {
 type Compatibility struct {
 	Reads  object.SchemaVersion `json:"reads,omitempty"`
 	Writes object.SchemaVersion `json:"writes,omitempty"`
+	// Widenings lists the versions after Reads that have appended value columns, in ascending order.
+	Widenings []Widening `json:"widenings,omitempty"`
+	// Ranges is the last version after Reads that has changed Placement.MovedTo, or 0. Older plans can still use rows by key,
+	// but would search the wrong partitions for key ranges.
+	Ranges object.SchemaVersion `json:"ranges,omitempty"`
+}
+
+// Widening records that a table had fewer columns before a version. Older plans expect the system columns at lower indexes.
+type Widening struct {
+	Version       object.SchemaVersion `json:"version"`
+	ColumnsBefore int                  `json:"columns_before"`
+}
+
+// ColumnsAt returns the number of columns in the plans of a version that t allows to read.
+func (t *Table) ColumnsAt(version object.SchemaVersion) int {
+	for _, w := range t.Compatible.Widenings {
+		if version < w.Version {
+			return w.ColumnsBefore
+		}
+	}
+	return len(t.Columns)
 }
 
 // Allows returns the access of a statement that was planned with the given version, while t is the current descriptor.
@@ -56,7 +77,8 @@ func (t *Table) Keeps() Access { return t.Allows(t.Version - 1) }
 // Successor returns the Compatibility of the next version, if that version keeps the given access.
 func (t *Table) Successor(keeps Access) (c Compatibility) {
 	if keeps >= ReadAccess {
-		c.Reads = cmp.Or(t.Compatible.Reads, t.Version)
+		c.Reads, c.Widenings = cmp.Or(t.Compatible.Reads, t.Version), slices.Clip(t.Compatible.Widenings)
+		c.Ranges = t.Compatible.Ranges
 	}
 	if keeps >= WriteAccess {
 		c.Writes = cmp.Or(t.Compatible.Writes, t.Version)
@@ -83,6 +105,7 @@ func LockModeOfChange(old, next *Table) lockmode.Mode {
 		return lockmode.AccessExclusive
 	}
 	a.markValidated()
+	a.Placement.MovedTo = b.Placement.MovedTo
 	if b.markValidated(); sameDescriptor(a, b) {
 		return lockmode.ShareUpdateExclusive
 	}
@@ -101,7 +124,21 @@ func LockModeOfChange(old, next *Table) lockmode.Mode {
 	if a.Triggers, a.TriggersDisabled = b.Triggers, b.TriggersDisabled; sameDescriptor(a, b) {
 		return lockmode.ShareRowExclusive
 	}
+	if a.Columns = b.Columns; sameDescriptor(a, b) && addsOnlyValueColumns(old, next) { // filling them locks every row
+		return lockmode.Exclusive
+	}
 	return lockmode.AccessExclusive
+}
+
+// addsOnlyValueColumns reports whether next has the columns of old, except for value columns that it appends or reuses.
+func addsOnlyValueColumns(old, next *Table) bool {
+	for i, c := range next.Columns {
+		free := i >= len(old.Columns) || old.Columns[i].IndexValue && old.Columns[i].Dropped
+		if free && !c.IndexValue || !free && !reflect.DeepEqual(c, old.Columns[i]) {
+			return false
+		}
+	}
+	return len(next.Columns) >= len(old.Columns)
 }
 
 // markValidated replaces the check constraints and foreign keys of t with valid copies.

@@ -49,6 +49,17 @@ func (s *Snapshot) DatabaseOf(schema object.OID) object.OID {
 	return s.Database
 }
 
+// DatabaseOfEntry is like DatabaseOf, for any object.
+func (s *Snapshot) DatabaseOfEntry(e *Entry) object.OID {
+	switch d := s.Definitions.Get(e.OID); {
+	case d == nil || d.Publication == nil:
+		return s.DatabaseOf(s.SchemaOf(e))
+	case d.Publication.Database != Database:
+		return d.Publication.Database
+	}
+	return 0
+}
+
 // ForDatabase returns the catalog as one database sees it: with only that database's schemas and the system
 // schemas. Database 0 is the initial database.
 func (s *Snapshot) ForDatabase(database object.OID) *Snapshot {

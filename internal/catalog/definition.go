@@ -3,8 +3,8 @@ package catalog
 import "github.com/ssmr/ssmr/internal/object"
 
 // Definition describes a catalog object that holds no rows and that partitions do not need to know about: a
-// sequence, type, routine, operator, extension or database. Its owner and privileges are in its Entry. A published Definition is
-// immutable, so a change creates a new one.
+// sequence, type, routine, operator, extension, publication or database. Its owner and privileges are in its Entry. A published
+// Definition is immutable, so a change creates a new one.
 type Definition struct {
 	OID    object.OID  `json:"oid"`
 	Class  ObjectClass `json:"class"`
@@ -21,6 +21,10 @@ type Definition struct {
 	Composite *Composite `json:"composite,omitempty"`
 	// Collation is set for a collation, and for a database that was created with a locale.
 	Collation *Collation `json:"collation,omitempty"`
+	// Slot is the hash slot of a database, or 0 if none was chosen. See Snapshot.DatabaseSlot.
+	Slot object.HashSlot `json:"slot,omitempty"`
+	// Publication is set for a publication, whose Schema is 0.
+	Publication *Publication `json:"publication,omitempty"`
 }
 
 // Dependencies returns the OIDs of the tables and definitions that a routine or an operator depends on, or of the
@@ -66,6 +70,9 @@ func (d *Definition) Ref() DefinitionRef { return DefinitionRef{d.OID, d.Version
 // FullName returns the definition's qualified name, which is unique among definitions. Sequences also share their
 // namespace with tables.
 func (d *Definition) FullName() QualifiedName {
+	if d.Publication != nil {
+		return QualifiedName{Schema: d.Publication.Database, Name: d.Name, Space: PublicationNames}
+	}
 	return QualifiedName{Schema: d.Schema, Name: d.Name, Space: d.Class.Space()}
 }
 
@@ -82,6 +89,7 @@ const (
 	RoutineNames  // see Routine.Signature
 	OperatorNames // see Operator.Signature
 	CollationNames
+	PublicationNames // unique in a database, whose OID takes the place of the schema
 )
 
 // Space returns the kind of name that definitions of this class have.

@@ -43,6 +43,7 @@ const (
 	RoutineClass
 	OperatorClass
 	CollationClass
+	PublicationClass
 )
 
 // Database is the OID of the initial database, regardless of the name under which clients connect to it.
@@ -73,6 +74,8 @@ func (c ObjectClass) String() string {
 		return "operator"
 	case CollationClass:
 		return "collation"
+	case PublicationClass:
+		return "publication"
 	}
 	return "unknown object"
 }

@@ -27,6 +27,8 @@ func TestFormats(t *testing.T) {
 		"database class": DatabaseClass, "role class": RoleClass, "sequence class": SequenceClass,
 		"type class": TypeClass, "extension class": ExtensionClass,
 	})
+	g.Constants("publications", formattest.Names{"class": PublicationClass, "name space": PublicationNames})
+	g.Constants("replica identities", formattest.Names{"full": FullIdentity, "nothing": NoIdentity, "index": IndexIdentity, "key index": KeyIndexIdentity})
 	g.Constants("parts with comments", formattest.Names{
 		"whole part": ObjectComment, "column part": ColumnComment, "constraint part": ConstraintComment, "index part": IndexComment,
 		"policy part": RowSecurityPolicyComment, "trigger part": TriggerComment,

@@ -62,6 +62,10 @@ type Index struct {
 	Inverted bool `json:"inverted,omitempty"`
 	// WhereColumn is the value column that holds the result of Where, or 0. See Index.ValueColumns.
 	WhereColumn int `json:"where_column,omitempty"`
+	// EntrySlot is the hash slot of all entries if the table had AutoPolicy earlier. See Table.KeepEntrySlots.
+	EntrySlot *object.HashSlot `json:"entry_slot,omitempty"`
+	// ReplicaIdentity marks the index of IndexIdentity. It has no meaning while the table has another replica identity.
+	ReplicaIdentity bool `json:"replica_identity,omitempty"`
 }
 
 // IndexScope specifies where the entries of an index are stored.
@@ -120,7 +124,7 @@ func (x *Index) Expressions() (list []*StoredExpr) {
 func (t *Table) ColocateIndexEntries() {
 	for i := range t.Indexes {
 		if x := &t.Indexes[i]; x.Entries == 0 {
-			x.InGroup = x.Unique && t.HasGroupColumns(x)
+			x.InGroup, x.EntrySlot = x.Unique && t.HasGroupColumns(x), nil
 		}
 	}
 }
@@ -167,11 +171,10 @@ func (t *Table) EntryKeys(x *Index) []int {
 func (t *Table) EntryTable(x *Index) *Table {
 	e := &Table{
 		ID: x.Entries, OID: object.OID(x.Entries), Schema: t.Schema, Version: 1 + x.EntriesRevision, IndexEntries: true,
-		Name: "index entries " + strconv.Itoa(int(x.Entries)), Placement: Placement{Policy: "hash", Static: true},
+		Name: "index entries " + strconv.Itoa(int(x.Entries)), Placement: t.entryPlacement(x),
 	}
-	e.KeyName, e.Placement.Replicated = e.Name, t.Placement.Replicated
-	if x.InGroup {
-		e.Placement, e.Rules = t.Placement, t.Rules
+	if e.KeyName = e.Name; x.InGroup {
+		e.Rules = t.Rules
 	}
 	for i, k := range t.EntryKeys(x) {
 		e.PrimaryKey = append(e.PrimaryKey, i)
@@ -183,7 +186,7 @@ func (t *Table) EntryTable(x *Index) *Table {
 		}
 		e.Columns = append(e.Columns, Column{Name: "row" + strconv.Itoa(i+1), Type: t.Columns[k].Type, NotNull: !t.Columns[k].GroupCopy})
 	}
-	if !x.Unique {
+	if !x.Unique && !e.Placement.IsAuto() {
 		e.Placement.Columns = slices.Clone(e.PrimaryKey[:len(x.Keys)])
 	}
 	return e

@@ -14,6 +14,9 @@ import (
 //
 // Stored data depends on this function, so its results must never change.
 func (t *Table) Slot(id object.ID) object.HashSlot {
+	if t.Placement.IsAuto() {
+		return t.Placement.Slot
+	}
 	if len(t.Placement.Columns) == 0 {
 		return HashSlot(string(id))
 	}

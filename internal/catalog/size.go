@@ -12,6 +12,9 @@ func (s *Snapshot) Size() int {
 
 func (d *Definition) size() int {
 	size := len(d.Name)
+	if p := d.Publication; p != nil {
+		size += 16*len(p.Tables) + 8*len(p.Schemas)
+	}
 	if d.Routine != nil {
 		size += d.Routine.Size()
 	}

@@ -56,6 +56,11 @@ type Table struct {
 	Holder object.TransactionID `json:"holder,omitzero"`
 	// Compatible says which earlier versions statements may still use. The oracle sets it together with Version.
 	Compatible Compatibility `json:"compatible,omitzero"`
+	// ReplicaIdentity is set by ALTER TABLE ... REPLICA IDENTITY.
+	ReplicaIdentity ReplicaIdentity `json:"replica_identity,omitempty"`
+	// Rewrites changes in a transaction that rewrites the table and does nothing else to its rows. The change log has records of
+	// such a transaction, but a replication stream omits them. Any other transaction that changes ID has emptied the table.
+	Rewrites uint32 `json:"rewrites,omitempty"`
 }
 
 // Column describes one column.
@@ -181,6 +186,13 @@ type Placement struct {
 	AwaitedKey string `json:"awaited_key,omitempty"`
 	// Replicated means that every partition has a copy of the table's rows. See Table.CopyTable.
 	Replicated bool `json:"replicated,omitempty"`
+	// Slot is the hash slot of all rows of a table with AutoPolicy. MovedTo lists the partitions to which single rows of
+	// such a table may have been moved, in ascending order.
+	Slot    object.HashSlot      `json:"slot,omitempty"`
+	MovedTo []object.PartitionID `json:"moved_to,omitempty"`
+	// OverridesDefault means that the user has chosen AutoPolicy or HashPolicy while the other one was the default. A dump
+	// names these policies only in that case, so that PostgreSQL can restore the dumps of ordinary tables.
+	OverridesDefault bool `json:"overrides_default,omitempty"`
 }
 
 // The system columns, which are hidden but can be selected by name. In a row they follow the table's own columns,

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"encoding/binary"
 	"encoding/json"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -39,6 +40,8 @@ const (
 	kindLoadIndex
 	kindPrepareDefersIndexes // Prepare with DefersIndexes set
 	kindInstallAndBuild      // InstallTable with BuildsIfEmpty set
+	kindPrepareOptions       // Prepare with a second byte of flags, which is encoded first
+	kindRetainChanges
 )
 
 // AppendCommand encodes a command.
@@ -154,6 +157,8 @@ func AppendBody(dst []byte, body Body) []byte {
 		return appendUint(append(dst, kindRaiseVersionFloor), uint64(b.Floor))
 	case *ForgetResults:
 		return append(dst, kindForgetResults)
+	case *RetainChanges:
+		return appendUint(binary.AppendVarint(appendUint(append(dst, kindRetainChanges), b.Generation), b.MaxBytes), uint64(b.After))
 	case *Discard:
 		return wire.AppendStrings(appendUint(append(dst, kindDiscard), uint64(b.Move)), b.Groups)
 	case *BuildIndex:
@@ -161,10 +166,7 @@ func AppendBody(dst []byte, body Body) []byte {
 	case *LoadIndex:
 		return appendLoadIndex(append(dst, kindLoadIndex), b)
 	case *Prepare:
-		if b.DefersIndexes {
-			return appendPrepare(append(dst, kindPrepareDefersIndexes), b)
-		}
-		return appendPrepare(append(dst, kindPrepare), b)
+		return appendPrepare(appendPrepareKind(dst, b), b)
 	case *Finalize:
 		if b.Objects > 0 {
 			return appendFinalize(appendUint(append(dst, kindFinalizeLimited), uint64(b.Objects)), b)
@@ -238,6 +240,8 @@ func (r *reader) body() Body {
 		return &RaiseVersionFloor{Floor: r.version()}
 	case kindForgetResults:
 		return &ForgetResults{}
+	case kindRetainChanges:
+		return &RetainChanges{Generation: r.Uvarint(), MaxBytes: r.Varint(), After: r.timestamp()}
 	case kindBuildIndex:
 		return &BuildIndex{Table: object.TableID(r.Uvarint32()), Index: object.OID(r.Uvarint32())}
 	case kindLoadIndex:
@@ -246,6 +250,8 @@ func (r *reader) body() Body {
 		b := r.prepare()
 		b.DefersIndexes = kind == kindPrepareDefersIndexes
 		return b
+	case kindPrepareOptions:
+		return r.prepareWithOptions()
 	case kindFinalize:
 		return r.finalize()
 	case kindFinalizeLimited:

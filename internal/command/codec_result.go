@@ -53,7 +53,7 @@ func AppendOutcome(dst []byte, outcome any) []byte {
 	case *FinalizeResult:
 		return appendTransactions(append(dst, outcomeFinalizeResult), o.Rest)
 	case *ResolveResult:
-		return append(dst, outcomeResolution, byte(o.State))
+		return appendOptionalTimestamp(append(dst, outcomeResolution, byte(o.State)), o.Timestamp)
 	case *AssignResult:
 		return appendUint(append(dst, outcomeAssigned), uint64(o.Version))
 	case *SplitResult:

@@ -72,6 +72,48 @@ const (
 	evaluatedCompared
 )
 
+// Flag bits that follow kindPrepareOptions. Only append new ones.
+const (
+	optionDefersIndexes byte = 1 << iota
+	optionSparse
+	optionLocksTables
+	optionUnlimited
+	optionReceipt
+)
+
+func appendPrepareKind(dst []byte, p *Prepare) []byte {
+	options := flag(p.DefersIndexes, optionDefersIndexes) | flag(p.Sparse, optionSparse) |
+		flag(p.LocksTables, optionLocksTables) | flag(p.Unlimited, optionUnlimited) | flag(len(p.Receipt) > 0, optionReceipt)
+	switch options {
+	case 0:
+		return append(dst, kindPrepare)
+	case optionDefersIndexes:
+		return append(dst, kindPrepareDefersIndexes)
+	}
+	if dst = append(dst, kindPrepareOptions, options); len(p.Receipt) > 0 {
+		dst = wire.AppendBytes(dst, p.Receipt)
+	}
+	return dst
+}
+
+func (r *reader) prepareWithOptions() *Prepare {
+	options := r.Byte()
+	if options <= optionDefersIndexes || options > optionDefersIndexes|optionSparse|optionLocksTables|optionUnlimited|optionReceipt {
+		r.Reject("invalid prepare options")
+	}
+	var receipt []byte
+	if options&optionReceipt != 0 {
+		if receipt = r.Bytes(); len(receipt) == 0 {
+			r.Reject("empty receipt")
+		}
+	}
+	p := r.prepare()
+	p.Receipt = receipt
+	p.DefersIndexes, p.Sparse = options&optionDefersIndexes != 0, options&optionSparse != 0
+	p.LocksTables, p.Unlimited = options&optionLocksTables != 0, options&optionUnlimited != 0
+	return p
+}
+
 func appendPrepare(dst []byte, p *Prepare) []byte {
 	flags := flag(p.Wait, prepareWaits) | flag(p.More, prepareMore) | flag(p.Continues, prepareContinues) |
 		flag(p.Placed, preparePlaced) | flag(p.Evaluated != nil, prepareEvaluated) |
@@ -326,9 +368,22 @@ func (r *reader) conflict() *Conflict {
 func appendFinalize(dst []byte, c *Finalize) []byte {
 	dst = appendTransactions(dst, c.Commit)
 	dst = appendTransactions(dst, c.Abort)
-	return appendTransactions(dst, c.Forget)
+	if dst = appendTransactions(dst, c.Forget); len(c.Timestamps) > 0 {
+		dst = wire.AppendUvarints(dst, c.Timestamps)
+	}
+	return dst
 }
 
 func (r *reader) finalize() *Finalize {
-	return &Finalize{Commit: r.transactions(), Abort: r.transactions(), Forget: r.transactions()}
+	c := &Finalize{Commit: r.transactions(), Abort: r.transactions(), Forget: r.transactions()}
+	if r.Len() == 0 {
+		return c
+	}
+	if n := r.Count(1); n == 0 || n != len(c.Commit) {
+		r.Reject("the number of timestamps differs from the number of commits")
+	}
+	for range c.Commit {
+		c.Timestamps = append(c.Timestamps, r.timestamp())
+	}
+	return c
 }

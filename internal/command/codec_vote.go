@@ -1,5 +1,9 @@
 package command
 
+import (
+	"github.com/ssmr/ssmr/internal/lib/wire"
+)
+
 // AppendVote encodes a vote.
 func AppendVote(dst []byte, v *Vote) []byte {
 	dst = append(dst, responseFlags(v.Rejection, v.Err))
@@ -7,10 +11,10 @@ func AppendVote(dst []byte, v *Vote) []byte {
 	dst = appendError(dst, v.Err)
 	dst = appendConflict(dst, v.Conflict)
 	dst = appendResults(dst, v.Results)
-	if v.InPlace {
-		dst = append(dst, 1)
+	if v.InPlace || v.Timestamp != 0 {
+		dst = wire.AppendBool(dst, v.InPlace)
 	}
-	return dst
+	return appendOptionalTimestamp(dst, v.Timestamp)
 }
 
 func appendResults(dst []byte, list []*Result) []byte {
@@ -41,8 +45,10 @@ func DecodeVote(b []byte) (*Vote, error) {
 	v.Rejection, v.Err = r.responseStatus()
 	v.Conflict = r.conflict()
 	v.Results = r.results()
-	if v.InPlace = r.Len() > 0; v.InPlace && r.Byte() != 1 {
-		r.Reject("unexpected trailing byte in vote")
+	if r.Len() > 0 {
+		if v.InPlace, v.Timestamp = r.Bool(), r.optionalTimestamp(); !v.InPlace && v.Timestamp == 0 {
+			r.Reject("unexpected trailing byte in vote")
+		}
 	}
 	if err := r.Done(); err != nil {
 		return nil, err
@@ -72,7 +78,7 @@ func decodeFinalizeResult(b []byte) (*FinalizeResult, error) {
 
 func decodeResolution(b []byte) (*ResolveResult, error) {
 	r := newReader(b)
-	res := &ResolveResult{State: TransactionState(r.Byte())}
+	res := &ResolveResult{State: TransactionState(r.Byte()), Timestamp: r.optionalTimestamp()}
 	if res.State > TransactionAborted {
 		r.Reject("unknown transaction state")
 	}

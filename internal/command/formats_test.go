@@ -5,6 +5,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/format/formattest"
+	"github.com/ssmr/ssmr/internal/hlc"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/resource/timeslice"
 	"github.com/ssmr/ssmr/internal/sql/datum"
@@ -72,6 +73,27 @@ func TestFormatOfCommands(t *testing.T) {
 	g.Constants("lock wait policies", formattest.Names{"waits": LockWaits, "fails": LockFails, "skips": LockSkips})
 	g.Constants("row locks of version 11", formattest.Names{"for unique check": ForUniqueCheck, "block writes": BlockWrites, "lock only": LockOnly, "waits if exists": LockWaitsIfExists})
 
+	g.Constants("command kinds of version 12", formattest.Names{"retain changes": kindRetainChanges})
+	logged[RetainChanges](g, "retain changes")
+	formattest.Binary[Body](g, "command: finalize with timestamps", &Finalize{Commit: []object.TransactionID{{Node: "a"}}, Timestamps: []hlc.Timestamp{800}},
+		formattest.Appender(AppendBody), DecodeBody)
+	formattest.Skip(g, func(c *Finalize) []any { return []any{&c.Timestamps} })
+
+	g.Constants("prepare options of version 12", formattest.Names{"receipt": optionReceipt})
+	logged(g, "prepare with a receipt", func(p *Prepare) {
+		*p = Prepare{Transaction: p.Transaction, Participants: []object.PartitionID{1}, Receipt: []byte("receipt")}
+	})
+	formattest.Skip(g, func(p *Prepare) []any { return []any{&p.Receipt} })
+
+	g.Constants("bulk writes of version 11", formattest.Names{
+		"prepare with options": kindPrepareOptions, "defers indexes": optionDefersIndexes, "sparse": optionSparse,
+		"locks tables": optionLocksTables, "unlimited": optionUnlimited, "sparse lock": LockSparse,
+	})
+	logged(g, "prepare with options", func(p *Prepare) {
+		*p = Prepare{Transaction: p.Transaction, Participants: []object.PartitionID{1}, Sparse: true, LocksTables: true, Unlimited: true}
+	})
+	formattest.Skip(g, func(p *Prepare) []any { return []any{&p.Sparse, &p.LocksTables, &p.Unlimited} })
+
 	g.Constants("command kinds of version 10", formattest.Names{"install and build": kindInstallAndBuild, "load index": kindLoadIndex, "prepare that defers indexes": kindPrepareDefersIndexes})
 	logged(g, "load index", func(b *LoadIndex) { b.Entries = AppendIndexEntry(nil, []byte("key"), []byte{1}) })
 	logged(g, "prepare that defers indexes", func(p *Prepare) {
@@ -133,6 +155,10 @@ func TestFormatOfOutcomes(t *testing.T) {
 		"unknown": TransactionUnknown, "preparing": TransactionPreparing, "prepared": TransactionPrepared,
 		"committed": TransactionCommitted, "aborted": TransactionAborted, "locking": TransactionLocking,
 	})
+	formattest.Binary[any](g, "outcome: vote with a timestamp", &Vote{Timestamp: 800}, formattest.Appender(AppendOutcome), DecodeOutcome)
+	formattest.Binary[any](g, "outcome: resolution with a timestamp", &ResolveResult{State: TransactionPrepared, Timestamp: 800}, formattest.Appender(AppendOutcome), DecodeOutcome)
+	formattest.Skip(g, func(v *Vote) []any { return []any{&v.Timestamp} })
+	formattest.Skip(g, func(r *ResolveResult) []any { return []any{&r.Timestamp} })
 	answered[Result](g, "result")
 	answered(g, "plain result", func(r *Result) { *r = Result{Affected: 1} })
 	answered(g, "failed result", func(r *Result) { *r = Result{Err: r.Err} })
@@ -155,6 +181,9 @@ func TestFormatOfReads(t *testing.T) {
 	formattest.Skip(g, func(e *EvaluateResult) []any { return []any{&e.KeyBytes, &e.Matches} })
 	formattest.Skip(g, func(c *ReadChunk) []any { return []any{&c.Matches} })
 	formattest.Skip(g, func(v *StateView) []any { return []any{&v.MaxMatches, &v.Resume} })
+	formattest.Skip(g, func(v *Vote) []any { return []any{&v.Timestamp} })
+	message(g, "change request", AppendChangeRequest, DecodeChangeRequest)
+	message(g, "change page", AppendChangePage, DecodeChangePage)
 	message(g, "read", uninterrupted(AppendRead), DecodeRead)
 	message(g, "plain read", uninterrupted(AppendRead), DecodeRead, func(r *Read) { *r = Read{Table: 1, Limit: -1} })
 	// The flags of a StateView show which of its optional parts follow.

@@ -2,9 +2,11 @@ package command
 
 import (
 	"slices"
+	"time"
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/ssmr/ssmr/internal/hlc"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/resource/timeslice"
 	"github.com/ssmr/ssmr/internal/sql/datum"
@@ -45,13 +47,24 @@ type Prepare struct {
 	Placed bool
 	Part   TransactionPart
 	// BulkLoadSpans marks the command as part of a BulkLoad. The partition locks these key ranges instead of
-	// individual objects. Only Part.Tables and Part.Effects may then be set, and each effect must create an object
-	// in these ranges. The sender must not send an object twice in one transaction. The transaction's last command
-	// must also set BulkLoadSpans.
+	// individual objects. Only Part.Tables and Part.Effects may then be set, and each effect must be in these ranges.
+	// Unless Sparse is set, it must create an object. The sender must not write an object twice in one transaction.
+	// The transaction's last command must also set BulkLoadSpans.
 	BulkLoadSpans []Span
 	// DefersIndexes lets a bulk load fill an empty table without maintaining its local indexes. They are then unbuilt,
 	// and are built again after the transaction. It requires format version 10.
 	DefersIndexes bool
+	// Sparse makes a bulk load lock its spans in the mode LockSparse. Its effects may then also update an object, delete
+	// it, or check that it is absent. Its first and last commands must have no effects. Sparse and the next two fields
+	// require format.BulkWrites.
+	Sparse bool
+	// LocksTables replaces the locks of Part with locks on their whole tables.
+	LocksTables bool
+	// Unlimited lifts the limits on the locks and the staged bytes of one transaction.
+	Unlimited bool
+	// Receipt is returned as the only row of the vote's only result, if this command commits the transaction by itself. It
+	// thereby becomes part of the saved outcome. Part must have no Writes. It requires format.Delegation.
+	Receipt []byte
 	// Evaluated is set by the partition's leader if it evaluated TransactionPart.Ranges and TransactionPart.Writes before proposing the
 	// command.
 	Evaluated *LeaderEvaluation
@@ -198,6 +211,8 @@ type Vote struct {
 	// InPlace means that the objects of a bulk load were written directly to their final keys, and that further
 	// objects of this table will be as well. This is much cheaper than staging them.
 	InPlace bool
+	// Timestamp is that of the command, in a yes vote. The commit timestamp of a transaction is the latest among its votes.
+	Timestamp hlc.Timestamp
 }
 
 // Yes reports whether the part can be committed.
@@ -215,7 +230,9 @@ type Conflict struct {
 // prepared it. The partition remembers a committed transaction until it is listed in Forget.
 type Finalize struct {
 	Commit []object.TransactionID
-	Abort  []object.TransactionID
+	// Timestamps holds the commit timestamp of each element of Commit. It is empty if all are 0.
+	Timestamps []hlc.Timestamp
+	Abort      []object.TransactionID
 	// Forget lists transactions that every participant has finalized.
 	Forget []object.TransactionID
 	// Objects limits the number of staged effects that the command applies. If it is 0, the limit is a few
@@ -239,6 +256,8 @@ type Resolve struct {
 // ResolveResult is the response to a Resolve.
 type ResolveResult struct {
 	State TransactionState
+	// Timestamp is that of the vote if the transaction is prepared, and that of the commit if it is committed.
+	Timestamp hlc.Timestamp
 }
 
 // TransactionState is the state of a transaction in one partition.
@@ -267,6 +286,9 @@ const (
 	LockExclusive
 	// LockBulkLoad is held by a BulkLoad that is not prepared yet. It blocks all other locks, but not reads.
 	LockBulkLoad
+	// LockSparse is held by a BulkLoad on a key range. It locks only those objects of the range that the bulk load has
+	// staged, but keeps the range from being moved or locked exclusively.
+	LockSparse
 )
 
 // LockWaitPolicy specifies what a LockRequest does if there is a conflicting lock.
@@ -431,20 +453,23 @@ type Transaction struct {
 	Parts []ParticipantPart
 	// Owner is the session's transaction. Its own row locks do not block the commit.
 	Owner object.TransactionID
-	// BulkLoad holds additional objects to create, or is nil. Every partition that may receive some of them must be
+	// BulkLoad holds additional writes, or is nil. Every partition that may receive some of them must be
 	// listed in Parts.
 	BulkLoad *BulkLoad
 	// ReportsRowLocks makes the coordinator return a RowLocked vote, instead of waiting for the locks. It is not sent.
 	ReportsRowLocks bool
 }
 
-// BulkLoad is a stream of new objects that may be too large for memory. Partitions stage the objects in batches
+// BulkLoad is a stream of writes that may be too large for memory. Partitions stage the objects in batches
 // under key range locks, so they need no memory per object.
 type BulkLoad struct {
 	// Spans covers all objects of the bulk load.
 	Spans []Span
-	// DefersIndexes is the same as in Prepare.
+	// DefersIndexes and Sparse are the same as in Prepare.
 	DefersIndexes bool
+	Sparse        bool
+	// LockTimeout, if positive, limits each wait for the row locks of other transactions.
+	LockTimeout time.Duration
 	// Stream produces all objects of the bulk load. It passes them to the StageFunc as Effects, a few thousand at a
 	// time, and gets back one vote per part, in order. A part without a yes vote was not staged, and may be resent
 	// to the same or another partition. Stream is called once per commit attempt. Any error, including one from the
@@ -504,7 +529,7 @@ func (s TransactionState) String() string {
 
 // String returns the name of the mode.
 func (m LockMode) String() string {
-	names := [...]string{"none", "shared", "unknown", "exclusive", "loading"}
+	names := [...]string{"none", "shared", "unknown", "exclusive", "loading", "sparse"}
 	if int(m) < len(names) {
 		return names[m]
 	}

@@ -41,6 +41,21 @@ var (
 	PreciseRowLocks = Feature{11} // writes that lock only what PostgreSQL locks
 	TableLockModes  = Feature{11} // PostgreSQL's eight modes
 	CursorRenewals  = Feature{11} // the call that keeps the cursors of a slow reader open
+	BulkWrites      = Feature{11} // bulk loads that update and delete, and that block only the writers of their own objects
+	LockEscalation  = Feature{11} // range locks that replace many row locks
+)
+
+// The features of version 12.
+var (
+	AutoPlacement      = Feature{12} // the policy auto
+	CombinedCalls      = Feature{12} // one message for the requests of a round to a node
+	OneCallSnapshots   = Feature{12} // pins without a release, holds of a chosen length, and the tables of in-flight changes
+	ReplicaReads       = Feature{12} // reads that a follower serves for a node without a replica
+	InstallationStatus = Feature{12} // the call that asks whether a large commit is being installed
+	DatabaseAllocation = Feature{12} // MOVE DATABASE, raft_groups, and splits and balance by size and load
+	LeaderFunction     = Feature{12} // ssmr.leader
+	Delegation         = Feature{12} // statements that run on the node that has their rows, and command.Prepare.Receipt
+	ChangeLog          = Feature{12} // timestamps, the change log and its consumers
 )
 
 // AllOf returns the Feature that stands for everything in a version that is known only at run time, such as a backup's.

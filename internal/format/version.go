@@ -6,7 +6,7 @@ import "fmt"
 // cannot read. The cluster handshake sends it as one byte.
 //
 // Neither constant says what a node may write. That depends on the cluster's version; see catalog.Cluster.Require.
-const Version = 11
+const Version = 12
 
 // MinVersion is the baseline. Every later version reads everything that it writes.
 const MinVersion = 7

@@ -7,6 +7,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/hlc"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage"
 )
@@ -87,8 +88,11 @@ type AddressedCommand struct {
 
 // Entry contains the commands of one log entry that are addressed to one state machine.
 type Entry struct {
-	Index    uint64
-	Term     uint64
+	Index uint64
+	Term  uint64
+	// Clock issues the timestamps of the commands. All parts of a single-entry commit must take Clock.Last in Consider, and must
+	// not call Clock.Next there.
+	Clock    *hlc.Counter
 	Commands [][]byte
 }
 

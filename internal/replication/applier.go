@@ -13,6 +13,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/ssmr/ssmr/internal/hlc"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage"
 	"github.com/ssmr/ssmr/internal/testhooks/crashpoint"
@@ -46,6 +47,8 @@ type applier struct {
 	index             uint64 // last entry applied to the batch or committed
 	term              uint64
 	terms             []byte // the value of keyTerms
+	clock             hlc.Counter
+	timedReads        []*timedRead
 	commands          []AddressedCommand
 	sizes             []int      // number of commands in each proposal
 	touched           []*Machine // state machines that the current entry addresses
@@ -60,9 +63,7 @@ type applier struct {
 
 var _ raft.BatchingFSM = (*applier)(nil)
 
-func readApplied(r interface {
-	Meta([]byte) ([]byte, bool, error)
-}) (index, term uint64, err error) {
+func readApplied(r metaReader) (index, term uint64, err error) {
 	value, found, err := r.Meta(keyApplied)
 	if err != nil || !found {
 		return 0, 0, err
@@ -81,6 +82,12 @@ func (a *applier) open() (err error) {
 	if a.terms, _, err = a.space.Meta(keyTerms); err != nil {
 		return err
 	}
+	stored, err := readClock(a.space)
+	if err != nil {
+		return err
+	}
+	a.clock.Raise(stored)
+	a.g.host.clock.Observe(stored)
 	if err := a.openSplits(); err != nil {
 		return err
 	}
@@ -90,6 +97,7 @@ func (a *applier) open() (err error) {
 		}
 		m.notifyCommitted(a.index)
 	}
+	a.g.timestamp.Store(uint64(stored))
 	a.g.publishedIndex.Store(a.index)
 	a.g.setApplied(a.index)
 	return nil
@@ -183,7 +191,11 @@ func (a *applier) applyAll(logs []*raft.Log, results []any) error {
 func (a *applier) applyEntry(l *raft.Log) (out []any, err error) {
 	kind := entryKind(l)
 	sum := kind == entryChecksum || kind == entryBackgroundChecksum
+	var stamp hlc.Timestamp
 	switch {
+	case kind == entryStamped:
+		stamp, _ = cutStamp(l.Data)
+		err = a.runTimedReads(stamp)
 	case sum: // before the index advances, so that its waiters find the checksum job
 		out, err = a.startChecksum(l)
 	case kind == entrySplit:
@@ -200,7 +212,10 @@ func (a *applier) applyEntry(l *raft.Log) (out []any, err error) {
 	}
 	a.index, a.term = l.Index, l.Term
 	a.entries++
+	a.clock.Raise(stamp)
 	switch {
+	case stamp != 0 && len(l.Data) == stampBytes:
+		return []any{nil}, nil
 	case sum || l.Type != raft.LogCommand:
 		return out, nil
 	case kind == entrySplit:
@@ -270,6 +285,7 @@ func (a *applier) executeOne(l *raft.Log, c AddressedCommand, at int, out []any)
 func (a *applier) executeSingleEntry(l *raft.Log, commands []AddressedCommand) (any, error) {
 	results, all := make([]any, len(commands)), true
 	machines := make([]*Machine, len(commands))
+	a.clock.Next() // all parts share this timestamp
 	for i, c := range commands {
 		m, err := a.machineForEntry(l, c.To)
 		if err != nil {
@@ -298,7 +314,7 @@ func (a *applier) executeSingleEntry(l *raft.Log, commands []AddressedCommand) (
 func (a *applier) machineForEntry(l *raft.Log, id object.StateMachineID) (*Machine, error) {
 	m, err := a.machine(id)
 	if err == nil && !m.touched {
-		m.begin(l, a.batch)
+		m.begin(Entry{Index: l.Index, Term: l.Term, Clock: &a.clock}, a.batch)
 		a.touched = append(a.touched, m)
 	}
 	return m, err
@@ -356,6 +372,8 @@ func (a *applier) commit() error {
 // commitWith is like commit, but calls write to store the batch.
 func (a *applier) commitWith(write func() error) error {
 	a.batch.SetMeta(keyApplied, appendU64(make([]byte, 0, 16), a.index, a.term))
+	storeClock(a.batch, a.clock.Last())
+	a.g.host.clock.Observe(a.clock.Last()) // before any reader or client learns of the writes
 	a.g.gate.beginCommit()
 	a.g.publishedIndex.Store(a.index) // before the writes become readable
 	if err := write(); err != nil {
@@ -366,6 +384,7 @@ func (a *applier) commitWith(write func() error) error {
 	for _, m := range a.machines {
 		m.notifyCommitted(a.index)
 	}
+	a.g.timestamp.Store(uint64(a.clock.Last()))
 	a.g.entriesApplied.Add(a.entries)
 	a.g.commandsApplied.Add(a.count)
 	a.entries, a.count = 0, 0

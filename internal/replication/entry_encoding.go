@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/klauspost/compress/s2"
 
+	"github.com/ssmr/ssmr/internal/hlc"
 	"github.com/ssmr/ssmr/internal/lib/wire"
 	"github.com/ssmr/ssmr/internal/object"
 )
@@ -25,7 +26,28 @@ const (
 	// entryBackgroundChecksum is like entryChecksum, but the checksum is computed at a limited rate.
 	entryBackgroundChecksum byte = 4
 	entrySplit              byte = 5 // followed by a splitEntry, as JSON
+	// entryStamped is followed by the leader's timestamp (8 bytes), and then by an entryCommands or entryCompressed entry. If
+	// nothing follows, the entry only advances the clock.
+	entryStamped byte = 6
 )
+
+const stampBytes = 1 + 8
+
+// cutStamp returns the timestamp of a log entry's data, or 0 if it has none, and the rest of the data.
+func cutStamp(data []byte) (hlc.Timestamp, []byte) {
+	if len(data) < stampBytes || data[0] != entryStamped {
+		return 0, data
+	}
+	return min(hlc.Timestamp(binary.BigEndian.Uint64(data[1:])), hlc.Max), data[stampBytes:]
+}
+
+// appendStamp appends the header of an entryStamped entry, unless t is 0.
+func appendStamp(dst []byte, t hlc.Timestamp) []byte {
+	if t == 0 {
+		return dst
+	}
+	return binary.BigEndian.AppendUint64(append(dst, entryStamped), uint64(t))
+}
 
 // entryKind returns the kind of a log entry, or 0 for the entries that Raft itself appends.
 func entryKind(l *raft.Log) byte {
@@ -82,11 +104,12 @@ var compressionBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
 // compressionSavings returns the number of bytes that compression removed from a log entry.
 func compressionSavings(l *raft.Log) int {
-	if l.Type != raft.LogCommand || len(l.Data) == 0 || l.Data[0] != entryCompressed {
+	_, data := cutStamp(l.Data)
+	if l.Type != raft.LogCommand || len(data) == 0 || data[0] != entryCompressed {
 		return 0
 	}
-	n, _ := s2.DecodedLen(l.Data[1:]) // an error is reported when the entry is applied
-	return max(min(n, maxCompressBytes)-len(l.Data), 0)
+	n, _ := s2.DecodedLen(data[1:]) // an error is reported when the entry is applied
+	return max(min(n, maxCompressBytes)-len(data), 0)
 }
 
 // decompressEntry is the inverse of compressEntry.
@@ -112,6 +135,7 @@ func appendChecksumEntry(dst []byte, kind byte, of object.StateMachineID) []byte
 // decodeCommands appends the commands of a log entry to dst, and the command count of each proposal to sizes. The
 // commands may share memory with data.
 func decodeCommands(dst []AddressedCommand, sizes []int, data []byte) ([]AddressedCommand, []int, error) {
+	_, data = cutStamp(data)
 	data, err := decompressEntry(data)
 	if err != nil {
 		return dst, sizes, err

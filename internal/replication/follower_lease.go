@@ -1,6 +1,10 @@
 package replication
 
-import "time"
+import (
+	"time"
+
+	"github.com/ssmr/ssmr/internal/object"
+)
 
 const (
 	// followerLeaseDuration is the length of a follower lease, measured from when the follower sent its request.
@@ -14,6 +18,19 @@ const (
 
 // A follower lease is the leader's guarantee that its visible state will briefly stay at the index that it has
 // reported. During the lease, the follower serves reads without contacting the leader.
+
+// LeaseCandidates returns the nodes of this leader's responsive voters that are near enough to use follower leases.
+func (g *RaftGroup) LeaseCandidates() (nodes []object.NodeID) {
+	if g.host.cfg.Timing.NoLease {
+		return nil
+	}
+	for _, voter := range g.lease.currentVoters() {
+		if voter != g.member && g.isResponsive(voter) && g.host.roundTrips().RoundTrip(voter.Node()) < followerLeaseDuration/2 {
+			nodes = append(nodes, voter.Node())
+		}
+	}
+	return nodes
+}
 
 // grantFollowerLease grants a lease that starts now. It returns false if a write is pending or was committed
 // recently.

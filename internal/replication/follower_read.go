@@ -20,6 +20,13 @@ const (
 	// minFollowerBackoff up to maxFollowerBackoff.
 	minFollowerBackoff = 2 * time.Millisecond
 	maxFollowerBackoff = 64 * time.Millisecond
+	// A failed read wastes a round trip. The period is therefore multiplied by the round trip in units of lanRoundTrip, but
+	// at most by maxBackoffFactor.
+	lanRoundTrip     = 250 * time.Microsecond
+	maxBackoffFactor = 128
+	// If reads are infrequent, the period ends before the next one. AdmitFollowerRead therefore also rejects this many
+	// reads after a failure.
+	minSkippedReads = 64
 	// maxReadIndexGroups limits the number of Raft groups in one read index request.
 	maxReadIndexGroups = 1 << 12
 	// A follower asks for follower leases if its read index requests are less than followerLeaseThreshold apart.
@@ -42,7 +49,7 @@ var ErrBehind = errors.New("replica is not known to be up to date with its leade
 func (g *RaftGroup) ReadOnFollower(ctx context.Context, fn func() error) error {
 	clock := g.host.cfg.Clock
 	leader := g.role.Load().Leader
-	if leader == "" || leader == g.host.self || g.host.cfg.Timing.NoLease || !g.readBackoff.shouldTry(clock) {
+	if !g.mayAsk(leader) {
 		return ErrBehind
 	}
 	if planted.Is(planted.StaleRead) {
@@ -54,14 +61,16 @@ func (g *RaftGroup) ReadOnFollower(ctx context.Context, fn func() error) error {
 			return err
 		}
 	}
-	call := waits.Begin(ctx, waits.OtherNode)
+	call, trips := waits.Begin(ctx, waits.OtherNode), waits.BeginCall(ctx)
 	grant, err := g.host.readIndexClientFor(leader).readIndex(ctx, g.id)
+	trips.EndCall()
 	call.End()
 	if err != nil {
 		return err
 	}
 	if err = g.readAt(grant.index, fn); errors.Is(err, ErrBehind) {
-		g.readBackoff.recordFailure(clock)
+		g.readBackoff.recordFailure(clock, g.host.roundTrips().RoundTrip(leader))
+		g.readBackoff.skips.Store(minSkippedReads)
 		return err
 	}
 	g.readBackoff.recordSuccess()
@@ -69,6 +78,22 @@ func (g *RaftGroup) ReadOnFollower(ctx context.Context, fn func() error) error {
 		g.readLease.Store(&grant)
 	}
 	return err
+}
+
+func (g *RaftGroup) mayAsk(leader object.NodeID) bool {
+	return leader != "" && leader != g.host.self && !g.host.cfg.Timing.NoLease && g.readBackoff.shouldTry(g.host.cfg.Clock)
+}
+
+// AdmitFollowerRead decides whether the next read should try ReadOnFollower. Each call counts as one of the
+// minSkippedReads that are rejected after a failure.
+//
+// It admits a read if this replica is a follower that seems up to date. If its log has entries that it has not applied,
+// the leader has probably applied them, and asking would waste a round trip. A paced follower does not know of the latest
+// entries, so it can only go by its recent failures.
+func (g *RaftGroup) AdmitFollowerRead() bool {
+	leader := g.role.Load().Leader
+	return !g.readBackoff.skipsRead() && g.mayAsk(leader) && g.host.readIndexClientFor(leader).backoff.shouldTry(g.host.cfg.Clock) &&
+		(g.raft.AppliedIndex() >= g.raft.LastIndex() || planted.Is(planted.StaleRead))
 }
 
 // readAt runs fn, and returns ErrBehind unless the visible state was at exactly index for the whole call.
@@ -138,6 +163,7 @@ func (g *RaftGroup) OnReadIndexRequest(f func(from object.NodeID)) { g.onReadInd
 type followerReadBackoff struct {
 	failing atomic.Bool  // the last read failed
 	until   atomic.Int64 // end of the backoff, in nanoseconds since epoch
+	skips   atomic.Int32 // the reads that are still to be skipped, also after that time
 	epoch   time.Time    // monotonic time base, because the wall clock may jump
 
 	mu    sync.Mutex // guards delay, and serializes writes to failing and until
@@ -150,14 +176,18 @@ func (f *followerReadBackoff) shouldTry(clock Clock) bool {
 	return !f.failing.Load() || f.now(clock) >= f.until.Load()
 }
 
-func (f *followerReadBackoff) recordFailure(clock Clock) {
+// skipsRead counts a read, and reports whether it is one of those to be skipped.
+func (f *followerReadBackoff) skipsRead() bool { return f.skips.Load() > 0 && f.skips.Add(-1) >= 0 }
+
+func (f *followerReadBackoff) recordFailure(clock Clock, roundTrip time.Duration) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	now := f.now(clock)
 	if now < f.until.Load() {
 		return // a concurrent read has already recorded this failure
 	}
-	f.until.Store(now + int64(f.delay.Next(minFollowerBackoff, maxFollowerBackoff)))
+	factor := min(max(roundTrip/lanRoundTrip, 1), maxBackoffFactor)
+	f.until.Store(now + int64(factor*f.delay.Next(minFollowerBackoff, maxFollowerBackoff)))
 	f.failing.Store(true)
 }
 
@@ -274,19 +304,29 @@ func (a *readIndexClient) run() {
 		if q == nil {
 			return
 		}
-		q.answer = a.send(q.groups, q.sent.Sub(last) < followerLeaseThreshold)
-		close(q.done)
+		roundTrip := a.h.roundTrips().RoundTrip(a.node)
+		distant := roundTrip >= followerLeaseDuration // a lease would expire on its way
+		ask := func() {
+			q.answer = a.send(q.groups, !distant && q.sent.Sub(last) < followerLeaseThreshold, roundTrip)
+			close(q.done)
+		}
+		if distant { // requests overlap, so that a read does not wait for two round trips
+			a.h.running.Go(ask)
+			backoff.Sleep(a.h.ctx, roundTrip/8)
+		} else {
+			ask()
+		}
 	}
 }
 
 // send sends one request and returns the response, or nil after a failure. A slow node delays the waiting reads by
 // at most half a heartbeat timeout, and the client then backs off.
-func (a *readIndexClient) send(groups []object.RaftGroupID, granting bool) []byte {
-	ctx, cancel := context.WithTimeout(a.h.ctx, a.h.cfg.Timing.Heartbeat/2)
+func (a *readIndexClient) send(groups []object.RaftGroupID, granting bool, roundTrip time.Duration) []byte {
+	ctx, cancel := context.WithTimeout(a.h.ctx, a.h.cfg.Timing.Heartbeat/2+roundTrip)
 	defer cancel()
 	answer, err := a.h.cfg.Network.Call(ctx, a.node, methodReadIndex, encodeReadIndexRequest(groups, granting))
 	if err != nil || len(answer) != 8*len(groups) {
-		a.backoff.recordFailure(a.h.cfg.Clock)
+		a.backoff.recordFailure(a.h.cfg.Clock, roundTrip)
 		return nil
 	}
 	a.backoff.recordSuccess()

@@ -104,6 +104,31 @@ func TestFollowerReadSeesExactReadIndex(t *testing.T) {
 	}
 }
 
+// A failed read diverts the next reads to the leader, even if they come after the backoff period.
+func TestInfrequentReadsAvoidLaggingFollower(t *testing.T) {
+	t.Parallel()
+	c := newStableLeaderCluster(t, nil)
+	c.add("x 1")
+	f := c.follower()
+	poll.Until(t, "a read during which the state changes", func() (overtaken bool) {
+		_ = f.group.ReadOnFollower(t.Context(), func() error {
+			before := f.group.AppliedIndex()
+			c.add("y 1")
+			poll.Until(t, "the write on the follower", func() bool { return f.group.AppliedIndex() > before })
+			overtaken = true
+			return nil
+		})
+		return overtaken
+	})
+	c.follows(f, 1)
+	for i := range minSkippedReads {
+		if f.group.AdmitFollowerRead() {
+			t.Fatalf("read %d after a failure is sent to the follower; want at least %d at the leader", i+1, minSkippedReads)
+		}
+	}
+	poll.Until(t, "the follower to be used again", f.group.AdmitFollowerRead)
+}
+
 // A leader whose lease has expired does not report a read index, even if it does not know yet that another leader
 // was elected.
 func TestFollowerReadWithExpiredLeaderLease(t *testing.T) {
@@ -233,7 +258,7 @@ func TestReadIndexClientBacksOff(t *testing.T) {
 	h.cfg.Clock = clock
 	b := &h.readIndexClientFor("n2").backoff
 	for _, period := range []time.Duration{minFollowerBackoff, 2 * minFollowerBackoff} {
-		b.recordFailure(clock)
+		b.recordFailure(clock, 0)
 		if clock.now = clock.now.Add(period - 1); b.shouldTry(clock) {
 			t.Errorf("a request is sent before %s have passed", period)
 		}

@@ -28,6 +28,9 @@ func TestFormatOfTheLog(t *testing.T) {
 	g.Constants("Raft group and machine of the oracle", formattest.Names{"group": object.OracleRaftGroup, "machine": object.OracleMachine})
 	g.Bytes("key of a log entry", logKey(0x0102))
 	g.Bytes("key of the applied index", keyApplied)
+	g.Bytes("key of the clock", keyClock)
+	g.Bytes("stamped entry", encodeEntry([]*proposal{{commands: []AddressedCommand{{To: 7, Command: []byte("command")}}}}, 0x0108))
+	g.Bytes("entry that advances the clock", encodeEntry([]*proposal{{kind: entryStamped}}, 0x0108))
 	g.Bytes("key of the term history", keyTerms)
 	g.Bytes("key of the received index", keyReceived)
 	g.Bytes("key of the splits", keySplits)
@@ -97,7 +100,7 @@ func TestFormatOfRaftMessages(t *testing.T) {
 	g.Constants("Raft streams and flags", formattest.Names{"state stream": streamState, "follower lease bit": uint64(followerLeaseBit)})
 	const group = 0x01020304
 	formattest.Use(g, func(int) raft.RPCHeader { return rpcHeader("a") })
-	//nolint:staticcheck // the deprecated field is not sent
+	// The deprecated field is not sent.
 	formattest.Skip(g, func(r *raft.AppendEntriesRequest) []any { return []any{&r.Leader} })
 	formattest.Skip(g, func(r *raft.InstallSnapshotRequest) []any { return []any{&r.Leader, &r.Peers} })
 	formattest.Skip(g, func(l *raft.Log) []any { return []any{&l.AppendedAt} }) // covered by the "log entry" golden entry

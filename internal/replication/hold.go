@@ -6,13 +6,8 @@ import (
 	"time"
 )
 
-const (
-	// MaxHoldDuration is the longest time for which RaftGroup.Hold may delay writes.
-	MaxHoldDuration = 100 * time.Millisecond
-	// holdStarvationLimit is how long overlapping holds may delay a batch. After that, new holds wait until the
-	// batch is visible.
-	holdStarvationLimit = 25 * time.Millisecond
-)
+// MaxHoldDuration is the longest time for which one call of RaftGroup.Hold may delay writes.
+const MaxHoldDuration = 3 * time.Second
 
 // VisibilityHold keeps new writes on a leader invisible until it is released. See RaftGroup.Hold.
 type VisibilityHold struct {
@@ -33,8 +28,8 @@ type VisibilityHold struct {
 // before fn until Release. Snapshots from several leaders are therefore consistent if all holds lasted until the
 // last snapshot was taken.
 //
-// Holds may overlap, and writes wait for the last one. A batch that has waited for 25 ms takes priority over new
-// holds, so Hold may block until other holds are released. A caller that already has holds should therefore wait
+// Holds may overlap, and writes wait for the last one. A batch that has waited for half of limit takes priority over the
+// new hold, so Hold may block until other holds are released. A caller that already has holds should therefore wait
 // only briefly for more, and then release them all and retry.
 //
 // Hold returns *transport.NotLeader, the context's error or fn's error. After an error there is no hold to release.
@@ -95,7 +90,7 @@ func (g *visibilityGate) acquireHold(limit time.Duration) (epoch uint64, wait <-
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	now := g.clock.Now()
-	if g.committing || g.batchPending && now.Sub(g.batchArrived) >= holdStarvationLimit {
+	if g.committing || g.batchPending && now.Sub(g.batchArrived) >= limit/2 {
 		return 0, g.changed.Wait()
 	}
 	if expires := now.Add(limit); g.holds == 0 || expires.After(g.holdsExpire) {

@@ -106,13 +106,16 @@ func TestGateHoldExpires(t *testing.T) {
 	}
 }
 
+// testHoldLimit is short, because some tests wait until a hold expires.
+const testHoldLimit = 100 * time.Millisecond
+
 // A continuous series of holds does not block a batch forever.
 func TestGateHoldsDoNotStarveWrites(t *testing.T) {
 	clock := newManualClock()
 	g := &visibilityGate{clock: clock}
 	last := mustHold(t, g, time.Second)
 	passed := arrive(t, g)
-	for waited := time.Duration(0); waited < holdStarvationLimit; waited += time.Millisecond {
+	for waited := time.Duration(0); waited < time.Second/2; waited += time.Millisecond {
 		next := mustHold(t, g, time.Second)
 		if !g.releaseHold(last) {
 			t.Fatal("a hold was broken")
@@ -205,6 +208,20 @@ func (c *switchClock) start(ahead time.Duration) {
 	c.still, c.ahead = time.Time{}, ahead
 }
 
+// expireFollowerLeases advances a stopped clock to the end of the gate's follower leases, which is too little for a hold
+// to expire. A test must call it while it waits for a write under a stopped clock. A lease can begin after the clock has
+// stopped, because of a follower read or a vote that arrives after the election was won.
+func (c *switchClock) expireFollowerLeases(g *visibilityGate) {
+	g.mu.Lock()
+	until := g.leaseUntil
+	g.mu.Unlock()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if until.After(c.still) {
+		c.still = until
+	}
+}
+
 // clocks returns a configuration function that gives each node a switchClock, and the map in which it records them.
 func clocks() (of map[object.NodeID]*switchClock, config func(object.NodeID, *Config)) {
 	of = make(map[object.NodeID]*switchClock)
@@ -239,8 +256,8 @@ func TestHold(t *testing.T) {
 	c.add("x 1")
 	before := leader.lastIndex()
 	clock[leader.id].stop() // keep the holds from expiring on a slow machine
-	h, value := c.hold(leader, MaxHoldDuration)
-	other, again := c.hold(leader, MaxHoldDuration)
+	h, value := c.hold(leader, testHoldLimit)
+	other, again := c.hold(leader, testHoldLimit)
 	if value != 1 || again != 1 {
 		t.Errorf("holds see %d and %d, want 1", value, again)
 	}
@@ -272,9 +289,12 @@ func TestHold(t *testing.T) {
 			t.Error("the hold was broken")
 		}
 	}
-	<-done
+	poll.Until(t, "the write after the last release", func() bool {
+		clock[leader.id].expireFollowerLeases(&leader.group.gate)
+		return open(done)
+	})
 	clock[leader.id].start(0)
-	if h, value := c.hold(leader, MaxHoldDuration); value != 2 || !h.Release(t.Context()) {
+	if h, value := c.hold(leader, testHoldLimit); value != 2 || !h.Release(t.Context()) {
 		t.Errorf("after a write a hold sees %d", value)
 	}
 }
@@ -288,7 +308,7 @@ func TestHoldOfSuspendedLeaderIsInvalid(t *testing.T) {
 	c.add("x 1")
 	old := c.leader()
 	clock[old.id].stop()
-	h, _ := c.hold(old, MaxHoldDuration)
+	h, _ := c.hold(old, testHoldLimit)
 	c.net.block(func(from, to object.NodeID, _ uint16) bool { return from == old.id || to == old.id })
 	other := c.leader(old.id)
 	if _, err := other.group.Propose(t.Context(), []byte("x 1")); err != nil {
@@ -310,17 +330,21 @@ func TestHoldEndsWithLeadership(t *testing.T) {
 	c.add("x 1")
 	old, f := c.leader(), c.follower()
 	clock[old.id].stop()
-	h, _ := c.hold(old, MaxHoldDuration)
+	h, _ := c.hold(old, testHoldLimit)
 	poll.Until(t, "another leader", func() bool {
 		_ = old.group.TransferLeadership(t.Context(), f.id)
 		return f.group.IsLeader()
 	})
 	c.add("x 1")
-	poll.Until(t, "the write on the old leader", func() bool { v, err := old.machine.read("x"); return err == nil && v == 2 })
+	poll.Until(t, "the write on the old leader", func() bool {
+		clock[old.id].expireFollowerLeases(&old.group.gate)
+		v, err := old.machine.read("x")
+		return err == nil && v == 2
+	})
 	if h.Release(t.Context()) {
 		t.Error("a hold survived a leader change")
 	}
-	_, err := old.group.Hold(t.Context(), MaxHoldDuration, func() error { t.Error("the pin function was called"); return nil })
+	_, err := old.group.Hold(t.Context(), testHoldLimit, func() error { t.Error("the pin function was called"); return nil })
 	if notLeader := new(transport.NotLeader); !errors.As(err, &notLeader) {
 		t.Errorf("a hold on a follower: %v", err)
 	}
@@ -332,11 +356,11 @@ func TestHoldWithoutLease(t *testing.T) {
 	c := newStableLeaderCluster(t, func(_ object.NodeID, cfg *Config) { cfg.Timing.NoLease = true })
 	c.add("x 1")
 	poll.Until(t, "a hold", func() bool {
-		h, err := c.leader().group.Hold(t.Context(), MaxHoldDuration, func() error { return nil })
+		h, err := c.leader().group.Hold(t.Context(), testHoldLimit, func() error { return nil })
 		return err == nil && h.Release(t.Context())
 	})
 	leader := c.leader()
-	h, _ := c.hold(leader, MaxHoldDuration)
+	h, _ := c.hold(leader, testHoldLimit)
 	c.net.split(leader.id, true)
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 	defer cancel()
@@ -351,7 +375,7 @@ func TestFailedHoldIsReleased(t *testing.T) {
 	c := newTestCluster(t, 1, nil)
 	c.add("x 1")
 	failure := errors.New("failure")
-	if _, err := c.leader().group.Hold(t.Context(), MaxHoldDuration, func() error { return failure }); !errors.Is(err, failure) {
+	if _, err := c.leader().group.Hold(t.Context(), testHoldLimit, func() error { return failure }); !errors.Is(err, failure) {
 		t.Errorf("Hold returns %v", err)
 	}
 	g := &c.leader().group.gate
@@ -370,7 +394,7 @@ func (c *testCluster) pair(ctx context.Context, groups [2]map[object.NodeID]*rep
 	for i, replicas := range groups {
 		wg.Go(func() {
 			for _, r := range replicas {
-				h, err := r.group.Hold(ctx, MaxHoldDuration/4, func() (err error) {
+				h, err := r.group.Hold(ctx, testHoldLimit/4, func() (err error) {
 					values[i], err = r.machine.read("x")
 					return err
 				})

@@ -11,12 +11,15 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/hlc"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/testhooks/inject"
+	"github.com/ssmr/ssmr/internal/transport"
 )
 
 // Host manages a node's replicas of all Raft groups. It is safe for concurrent use.
 type Host struct {
+	clock            *hlc.Clock // the network's; may be nil
 	cfg              Config
 	self             object.NodeID
 	stored           *replicaList
@@ -78,7 +81,8 @@ func NewHost(cfg Config) (*Host, error) {
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	h := &Host{
-		cfg: cfg, self: cfg.Network.Node(), stored: stored, log: cfg.Logger, ctx: ctx, stop: stop,
+		clock: transport.ClockOf(cfg.Network),
+		cfg:   cfg, self: cfg.Network.Node(), stored: stored, log: cfg.Logger, ctx: ctx, stop: stop,
 		transferSlots: make(chan struct{}, maxStateTransfers),
 		transferPacer: transferPacer{bytesPerSecond: cfg.Limits.TransferBytesPerSecond},
 		groups:        make(map[object.RaftGroupID]*RaftGroup), starting: make(map[object.RaftGroupID]bool),
@@ -88,6 +92,12 @@ func NewHost(cfg Config) (*Host, error) {
 	h.running.Go(h.watchStores)
 	return h, nil
 }
+
+// LongestRoundTrip returns the network's round trip to the most distant node.
+func (h *Host) LongestRoundTrip() time.Duration { return h.roundTrips().LongestRoundTrip() }
+
+// roundTrips returns the measured delays of the network.
+func (h *Host) roundTrips() transport.RoundTrips { return transport.RoundTripsOf(h.cfg.Network) }
 
 func (t Timing) withDefaults() Timing {
 	t.Heartbeat = cmp.Or(t.Heartbeat, 700*time.Millisecond)

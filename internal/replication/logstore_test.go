@@ -280,7 +280,7 @@ func TestEntriesAreCompressed(t *testing.T) {
 		compressed bool
 	}{{make([]byte, 100), false}, {make([]byte, minCompressBytes), true}, {noise, false}, {make([]byte, maxCompressBytes), false}} {
 		commands := []AddressedCommand{{7, c.command}}
-		data := encodeEntry([]*proposal{{commands: commands}})
+		data := encodeEntry([]*proposal{{commands: commands}}, 0)
 		got, _, err := decodeCommands(nil, nil, data)
 		if err != nil || !reflect.DeepEqual(got, commands) || (len(data) < len(c.command)) != c.compressed {
 			t.Errorf("command %d: %d bytes for %d, %v", i, len(data), len(c.command), err)
@@ -304,7 +304,7 @@ func FuzzDecoders(f *testing.F) {
 	f.Add(b[4:])
 	f.Add(appendProposal(appendCommandsHeader(nil, 1), []AddressedCommand{{3, []byte("c")}, {4, nil}}))
 	f.Add(appendChecksumEntry(nil, entryChecksum, 300))
-	f.Add(encodeEntry([]*proposal{{commands: []AddressedCommand{{3, make([]byte, minCompressBytes)}}}}))
+	f.Add(encodeEntry([]*proposal{{commands: []AddressedCommand{{3, make([]byte, minCompressBytes)}}}}, 8))
 	f.Add(encodeVote(1, 2, 3, 4, true)[4:])
 	f.Add(encodeInstall(1, &raft.InstallSnapshotRequest{}, snapshotToken{}.encode())[4:])
 	f.Add(snapshotToken{node: "a"}.encode())

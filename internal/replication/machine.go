@@ -99,13 +99,13 @@ func (m *Machine) notifyCommitted(index uint64) {
 }
 
 // begin prepares the state machine for the commands of a log entry.
-func (m *Machine) begin(l *raft.Log, batch *storage.Batch) {
+func (m *Machine) begin(e Entry, batch *storage.Batch) {
 	if m.batch == nil {
 		m.batch = batch.Part(m.space)
 	}
 	m.touched = true
 	if m.participant != nil {
-		m.participant.BeginEntry(Entry{Index: l.Index, Term: l.Term}, m.batch)
+		m.participant.BeginEntry(e, m.batch)
 	}
 }
 
@@ -127,7 +127,7 @@ func (m *Machine) finish(l *raft.Log, out []any) error {
 		m.participant.FinishEntry()
 		return nil
 	}
-	results, err := m.sm.Apply(Entry{Index: l.Index, Term: l.Term, Commands: m.commands}, m.batch)
+	results, err := m.sm.Apply(Entry{Index: l.Index, Term: l.Term, Clock: &m.applier.clock, Commands: m.commands}, m.batch)
 	if err != nil {
 		return err
 	}
@@ -145,6 +145,11 @@ func (m *Machine) finish(l *raft.Log, out []any) error {
 // Read is like RaftGroup.Read, but may also return ErrMoved.
 func (m *Machine) Read(ctx context.Context, fn func() error) error {
 	return m.RaftGroup.Read(ctx, func() error { return m.readOwned(fn) })
+}
+
+// ReadBetweenBatches is like RaftGroup.ReadBetweenBatches, but may also return ErrMoved.
+func (m *Machine) ReadBetweenBatches(ctx context.Context, fn func() error) error {
+	return m.RaftGroup.ReadBetweenBatches(ctx, func() error { return m.readOwned(fn) })
 }
 
 // ReadOnFollower is like RaftGroup.ReadOnFollower, but may also return ErrMoved.

@@ -178,11 +178,11 @@ func TestHoldsOnSharedLogAreConsistent(t *testing.T) {
 	valid := 0
 	for range 200 {
 		var x, y int64
-		hold, err := second.Hold(ctx, MaxHoldDuration, func() (err error) { y, err = b.read("x"); return err })
+		hold, err := second.Hold(ctx, testHoldLimit, func() (err error) { y, err = b.read("x"); return err })
 		if err != nil {
 			t.Fatal(err)
 		}
-		other, err := first.Hold(ctx, MaxHoldDuration, func() (err error) { x, err = a.read("x"); return err })
+		other, err := first.Hold(ctx, testHoldLimit, func() (err error) { x, err = a.read("x"); return err })
 		if err != nil {
 			t.Fatal(err)
 		}

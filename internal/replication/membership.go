@@ -247,7 +247,7 @@ func (g *RaftGroup) isResponsive(member MemberID) bool {
 // to catchUpTimeout.
 func (g *RaftGroup) awaitCaughtUp(ctx context.Context, candidates []MemberID) (MemberID, error) {
 	last := g.raft.LastIndex()
-	for deadline := time.Now().Add(catchUpTimeout); time.Now().Before(deadline); {
+	for deadline := time.Now().Add(catchUpTimeout + 4*g.host.LongestRoundTrip()); time.Now().Before(deadline); {
 		if !backoff.Sleep(ctx, 10*time.Millisecond) {
 			return "", ctx.Err()
 		}

@@ -7,6 +7,7 @@ import (
 	"net"
 	"sync"
 
+	"github.com/ssmr/ssmr/internal/hlc"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/transport"
 )
@@ -24,6 +25,7 @@ type testNetwork struct {
 type testNode struct {
 	net      *testNetwork
 	id       object.NodeID
+	clock    hlc.Clock
 	mu       sync.Mutex // guards the fields below
 	up       bool
 	handlers map[uint16]func(context.Context, object.NodeID, []byte) ([]byte, error)

@@ -110,6 +110,11 @@ func (r OfflineReplica) CopyStateFrom(other OfflineReplica) error {
 	if err := errors.Join(err, snap.ForEach(replacement.Add)); err != nil {
 		return err
 	}
+	clock, err := readClock(snap)
+	if err != nil {
+		return err
+	}
+	storeClock(replacement, clock)
 	replacement.SetMeta(keySplits, splits)
 	return replacement.Finish()
 }

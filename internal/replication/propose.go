@@ -5,12 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
 
+	"github.com/ssmr/ssmr/internal/hlc"
 	"github.com/ssmr/ssmr/internal/transport"
 )
 
@@ -20,7 +22,7 @@ type proposal struct {
 	single   [1]AddressedCommand // backing array that avoids an allocation for one command
 	bytes    int
 	cost     time.Duration
-	kind     byte // if not zero, the proposal is a checksum or a split, and gets its own log entry of this kind
+	kind     byte // if not zero, the proposal is not a command, and gets its own log entry of this kind
 	done     chan proposalResult
 
 	// These fields are guarded by the queue's mutex. Once a proposal has been taken from the queue for a log entry,
@@ -295,7 +297,7 @@ func (f *inFlightEntry) resolve() {
 // proposeBatch submits proposals to Raft as one log entry. The next entry is submitted as soon as this one is
 // committed, so its replication overlaps with applying this one.
 func (g *RaftGroup) proposeBatch(batch []*proposal) {
-	f := &inFlightEntry{g: g, data: encodeEntry(batch), batch: batch}
+	f := &inFlightEntry{g: g, data: encodeEntry(batch, g.host.clock.Now()), batch: batch}
 	g.lastProposed.Store(f)
 	future := g.raft.ApplyLog(raft.Log{Data: f.data}, 0)
 	f.future.Store(&future)
@@ -366,22 +368,28 @@ func (g *RaftGroup) resolveOwnEntry(logs []*raft.Log) (*inFlightEntry, int) {
 	return nil, 0
 }
 
-func encodeEntry(batch []*proposal) []byte {
+func encodeEntry(batch []*proposal, now hlc.Timestamp) []byte {
 	switch kind := batch[0].kind; kind {
 	case entryChecksum, entryBackgroundChecksum:
 		return appendChecksumEntry(nil, kind, batch[0].commands[0].To)
 	case entrySplit:
 		return append([]byte{kind}, batch[0].commands[0].Command...)
+	case entryStamped:
+		return appendStamp(nil, now)
 	}
-	size := 1 + commandOverhead
+	size := stampBytes + 1 + commandOverhead
 	for _, p := range batch {
 		size += p.bytes + len(p.commands)*commandOverhead
 	}
-	data := appendCommandsHeader(make([]byte, 0, size), len(batch))
+	stamp := appendStamp(make([]byte, 0, size), now)
+	data := appendCommandsHeader(stamp, len(batch))
 	for _, p := range batch {
 		data = appendProposal(data, p.commands)
 	}
-	return compressEntry(data)
+	if compressed := compressEntry(data[len(stamp):]); len(stamp)+len(compressed) < len(data) {
+		return slices.Concat(stamp, compressed)
+	}
+	return data
 }
 
 // maxInlineDeliveries is the largest number of results that the apply goroutine delivers itself. For so few, waking

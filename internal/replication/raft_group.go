@@ -74,6 +74,8 @@ type RaftGroup struct {
 	events         chan raft.Observation
 
 	membershipSlot chan struct{} // semaphore held during a membership change
+	advanceSlot    chan struct{} // semaphore held during AdvanceClock
+	timestamp      atomic.Uint64 // see Timestamp
 
 	splits  atomic.Pointer[[]Split]                 // written by the applier; never nil
 	leaving atomic.Pointer[[]object.StateMachineID] // state machines of the split that this leader is proposing
@@ -108,6 +110,7 @@ func (h *Host) newGroup(cfg RaftGroupConfig) (*RaftGroup, error) {
 		dead:          make(chan struct{}),
 
 		membershipSlot: make(chan struct{}, 1),
+		advanceSlot:    make(chan struct{}, 1),
 	}
 	g.ctx, g.cancel = context.WithCancel(h.ctx)
 	g.heartbeats.g, g.checksums.g, g.roles.g = g, g, g

@@ -276,7 +276,7 @@ func TestNextEntryIsProposedAfterCommit(t *testing.T) {
 	c.add("x 1")
 	before := leader.lastIndex()
 	clock[leader.id].stop()
-	h, _ := c.hold(leader, MaxHoldDuration) // blocks the apply goroutine
+	h, _ := c.hold(leader, testHoldLimit) // blocks the apply goroutine
 	errs := make(chan error, 4)
 	propose := func() {
 		_, err := leader.group.Propose(context.Background(), []byte("x 1"))

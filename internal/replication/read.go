@@ -33,6 +33,30 @@ func (g *RaftGroup) Read(ctx context.Context, fn func() error) error {
 	return fnErr
 }
 
+// ReadBetweenBatches is like Read, but repeats fn until no batch has become visible while it ran. All state machines
+// are then at the same index. Unlike Hold, it never delays a write.
+func (g *RaftGroup) ReadBetweenBatches(ctx context.Context, fn func() error) error {
+	return g.Read(ctx, func() error {
+		for ctx.Err() == nil {
+			before, committed := g.gate.currentEpoch()
+			if committed == nil {
+				err := fn()
+				if after, _ := g.gate.currentEpoch(); after == before {
+					return err
+				}
+				continue
+			}
+			select {
+			case <-committed:
+			case <-ctx.Done():
+			case <-time.After(g.host.cfg.Timing.Heartbeat): // the disk may have stalled, so the caller should look for another leader
+				return g.notLeader()
+			}
+		}
+		return ctx.Err()
+	})
+}
+
 // ConfirmMajority returns nil if this replica is the leader and a majority has answered it after the call began.
 // Unlike Read, it does not rely on the leader lease, because the lease stays valid for a while after the followers
 // have become unreachable. Its errors are those of Read.

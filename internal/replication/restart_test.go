@@ -30,7 +30,7 @@ func (c *testCluster) lengthen(id object.NodeID, entries int) {
 	if err := log.GetLog(log.last, &last); err != nil {
 		c.t.Fatal(err)
 	}
-	data := encodeEntry([]*proposal{{commands: []AddressedCommand{{To: 7, Command: []byte("x 1")}}}})
+	data := encodeEntry([]*proposal{{commands: []AddressedCommand{{To: 7, Command: []byte("x 1")}}}}, 0)
 	for left := entries; left > 0; {
 		logs := make([]*raft.Log, min(left, 1000))
 		for i := range logs {

@@ -221,7 +221,7 @@ func (a *applier) applySplit(l *raft.Log) ([]any, error) {
 		g.stateSwap.Lock() // a state transfer must not combine the old parts with the new list of splits
 		defer g.stateSwap.Unlock()
 		a.retire(entry.Machines)
-		if err := g.host.createChild(g.id, a.batch, l.Index, &entry); err != nil {
+		if err := g.host.createChild(g.id, a.batch, l.Index, a.clock.Last(), &entry); err != nil {
 			return err
 		}
 		g.splits.Store(&splits)

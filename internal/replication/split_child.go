@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/ssmr/ssmr/internal/format"
+	"github.com/ssmr/ssmr/internal/hlc"
 	"github.com/ssmr/ssmr/internal/lib/backoff"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage"
@@ -34,7 +35,7 @@ type childOrigin struct {
 //
 // It deletes that data instead if the node has no use for it. That is the case for a member that the split does
 // not list, and for a node that has got a replica of the child in another way.
-func (h *Host) createChild(parent object.RaftGroupID, batch *storage.Batch, index uint64, entry *splitEntry) error {
+func (h *Host) createChild(parent object.RaftGroupID, batch *storage.Batch, index uint64, clock hlc.Timestamp, entry *splitEntry) error {
 	crashpoint.RaftGroupSplit.Before("SplitState")
 	h.creatingChild.Lock()
 	defer h.creatingChild.Unlock()
@@ -59,6 +60,7 @@ func (h *Host) createChild(parent object.RaftGroupID, batch *storage.Batch, inde
 	defer child.Close()
 	child.SetMeta(keyApplied, appendU64(nil, index, entry.Term))
 	child.SetMeta(keyOrigin, origin)
+	storeClock(child, clock)
 	if err := batch.CommitSplit(entry.parts(), child); err != nil {
 		return err
 	}
@@ -134,7 +136,7 @@ const memberPollInterval = 2 * time.Millisecond
 // not wait for a heartbeat timeout. An earlier election would fail, and Raft would then wait before it tried again.
 func (g *RaftGroup) campaignInChild() {
 	term, voters := g.raft.CurrentTerm(), g.voters()
-	ctx, cancel := context.WithTimeout(g.ctx, g.host.cfg.Timing.Heartbeat)
+	ctx, cancel := context.WithTimeout(g.ctx, g.host.cfg.Timing.Heartbeat+2*g.host.LongestRoundTrip())
 	defer cancel()
 	running := make(chan struct{}, len(voters))
 	for _, member := range voters {

@@ -171,7 +171,7 @@ func TestParentLeaderServesNoStaleReadDuringSplit(t *testing.T) {
 	leader := c.leader()
 	old, _ := leader.machineOf(t, leavingMachine)
 	nothing := func() error { return nil }
-	earlier, err := old.Hold(t.Context(), MaxHoldDuration, nothing)
+	earlier, err := old.Hold(t.Context(), testHoldLimit, nothing)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -194,7 +194,7 @@ func TestParentLeaderServesNoStaleReadDuringSplit(t *testing.T) {
 		elect(t, children[0].RaftGroup)
 		c.addToChild(children, "x 1", 6)
 
-		_, holdErr := old.Hold(t.Context(), MaxHoldDuration, nothing)
+		_, holdErr := old.Hold(t.Context(), testHoldLimit, nothing)
 		for i, err := range []error{old.Read(t.Context(), nothing), old.ReadStale(time.Millisecond, nothing), holdErr} {
 			if err == nil {
 				t.Errorf("read %d succeeded", i)

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/hlc"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage"
 	"github.com/ssmr/ssmr/internal/testhooks/inject"
@@ -24,7 +25,7 @@ import (
 // kind (1 byte) and the body. The kinds are:
 //
 //   - frameState, which comes first: the applied index, the applied term, and the term history and the list of splits,
-//     each with a length prefix.
+//     each with a length prefix. The last timestamp follows, unless it is 0.
 //   - frameKeys: pairs of a key and a value, each with a 4-byte length prefix.
 //   - frameEnd, which ends a successful transfer: the number of keys.
 //   - frameRejected, which ends a failed transfer: an error message.
@@ -84,6 +85,9 @@ func receiveState(conn net.Conn, atLeast uint64, into *storage.Replacement) (ind
 			m := newMessageReader(body)
 			index = m.Fixed64()
 			term, terms, splits := m.Fixed64(), m.bytes32(), m.bytes32()
+			if m.Len() > 0 {
+				storeClock(into, hlc.Timestamp(m.Fixed64()))
+			}
 			if err := m.Done(); err != nil {
 				return 0, 0, err
 			}
@@ -236,7 +240,15 @@ func sendSnapshot(w *streamWriter, snap *storage.Snapshot) error {
 	if err != nil {
 		return err
 	}
-	if err := w.write(frameState, appendBytes32(appendBytes32(appendU64(nil, index, term), terms), splits)); err != nil {
+	clock, err := readClock(snap)
+	if err != nil {
+		return err
+	}
+	head := appendBytes32(appendBytes32(appendU64(nil, index, term), terms), splits)
+	if clock != 0 {
+		head = appendU64(head, uint64(clock))
+	}
+	if err := w.write(frameState, head); err != nil {
 		return err
 	}
 	keys := uint64(0)

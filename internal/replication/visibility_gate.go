@@ -71,3 +71,13 @@ func (g *visibilityGate) endCommit() {
 	g.batchPending, g.committing, g.lastCommit = false, false, g.clock.Now()
 	g.changed.Wake()
 }
+
+// currentEpoch returns the epoch. If a batch is being committed, it also returns a channel to wait on.
+func (g *visibilityGate) currentEpoch() (epoch uint64, committed <-chan struct{}) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.committing {
+		committed = g.changed.Wait()
+	}
+	return g.epoch, committed
+}

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/hlc"
 	"github.com/ssmr/ssmr/internal/object"
 )
 
@@ -30,6 +31,7 @@ type peerClient struct {
 
 	rejection atomic.Pointer[RejectedError] // from the last handshake; nil if it succeeded
 	stalled   atomic.Bool                   // see Transport.IsStalled
+	roundTrip roundTripMeter
 }
 
 // connSlot holds one pooled connection. The connection is dialed on first use, and again after it is lost.
@@ -63,7 +65,11 @@ func (p *peerClient) call(ctx context.Context, method uint16, req []byte) ([]byt
 	if len(req) > maxFrameBytes/2 {
 		return nil, fmt.Errorf("request of %d bytes exceeds the maximum size", len(req))
 	}
-	c, err := p.connection(ctx)
+	member, slot := p.t.roundOf(ctx), &p.conn[0] // the requests of a round must share a connection
+	if member == nil {
+		slot = &p.conn[p.next.Add(1)%connectionsPerPeer]
+	}
+	c, err := p.connection(ctx, slot)
 	if err != nil {
 		return nil, err
 	}
@@ -78,7 +84,8 @@ func (p *peerClient) call(ctx context.Context, method uint16, req []byte) ([]byt
 	if deadline, ok := ctx.Deadline(); ok {
 		binary.BigEndian.PutUint64(head[2:], uint64(max(time.Until(deadline).Microseconds(), 1)))
 	}
-	if !c.out.send(ctx, frameRequest, id, head[:], req) {
+	sent := time.Now()
+	if !c.out.sendInRound(ctx, member, frameRequest, id, head[:], req) {
 		if c.unregister(id) {
 			resultChannelPool.Put(ch)
 		}
@@ -89,11 +96,15 @@ func (p *peerClient) call(ctx context.Context, method uint16, req []byte) ([]byt
 	}
 	select {
 	case a := <-ch:
+		if a.err == nil {
+			p.roundTrip.record(sent, time.Since(sent))
+		}
 		resultChannelPool.Put(ch)
 		return a.body, a.err
 	case <-ctx.Done():
 		if c.unregister(id) {
 			resultChannelPool.Put(ch)
+			member.Flush() // the cancellation must follow the request
 			c.out.sendControl(frameCancel, id)
 			return nil, fmt.Errorf("%w: %w", ErrInterrupted, ctx.Err())
 		}
@@ -104,8 +115,7 @@ func (p *peerClient) call(ctx context.Context, method uint16, req []byte) ([]byt
 }
 
 // connection returns a live connection, and dials one if necessary. Concurrent callers share one dial.
-func (p *peerClient) connection(ctx context.Context) (*callConn, error) {
-	slot := &p.conn[p.next.Add(1)%connectionsPerPeer]
+func (p *peerClient) connection(ctx context.Context, slot *connSlot) (*callConn, error) {
 	for {
 		slot.mu.Lock()
 		if c := slot.current; c != nil && !c.isDead() {
@@ -142,7 +152,7 @@ func (p *peerClient) dialSlot(slot *connSlot, done chan struct{}) {
 	conn, err := p.t.dial(ctx, p.node, purposeCalls)
 	var c *callConn
 	if err == nil {
-		c = &callConn{out: newFrameWriter(conn), node: p.node, waiting: make(map[uint64]chan callResult)}
+		c = &callConn{out: newFrameWriter(conn, &p.t.clock), node: p.node, waiting: make(map[uint64]chan callResult)}
 		if !p.t.spawn(c.out.run) || !p.t.spawn(func() {
 			defer p.t.untrack(conn)
 			c.receive(conn)
@@ -219,6 +229,10 @@ func (c *callConn) receive(conn net.Conn) {
 		if err != nil {
 			c.fail(err)
 			return
+		}
+		if kind == frameClock {
+			c.out.clock.Observe(hlc.Timestamp(id))
+			continue
 		}
 		a := callResult{body: body}
 		if kind == frameError {

@@ -10,7 +10,8 @@
 //
 // Register handlers before peers need them. A call to a method that has no handler fails with ErrUnreachable. A
 // call to the local node bypasses the network. Calls to one peer are multiplexed over a few connections, and frames
-// that are queued during a write are sent together in the next write.
+// that are queued during a write are sent together in the next write. Calls whose contexts belong to one fanout.Round
+// share a message in each direction.
 //
 // Transport.SetPeers changes the member list at run time. A node that is not in the list of the node that it calls
 // can only use Transport.Visit.

@@ -17,6 +17,7 @@ import (
 func TestFormats(t *testing.T) {
 	g := formattest.Open(t, "cluster")
 	g.Constants("frame kinds", formattest.Names{"request": frameRequest, "response": frameResponse, "error": frameError, "cancel": frameCancel})
+	g.Constants("frame kinds of version 12", formattest.Names{"request with more": frameRequestMore, "clock": frameClock})
 	g.Constants("error kinds", formattest.Names{
 		"remote": wireRemote, "not leader": wireNotLeader, "postgres": wirePostgres, "overloaded": wireOverloaded,
 		"interrupted": wireInterrupted, "not served": wireNotServed,

@@ -5,6 +5,8 @@ import (
 	"net"
 	"sync"
 	"syscall"
+
+	"github.com/ssmr/ssmr/internal/hlc"
 )
 
 const (
@@ -19,8 +21,9 @@ const (
 // socket accepts the data without blocking. Frames that other senders queue in that time are batched into the next
 // write. Any write that would block is handed over to the run goroutine.
 type frameWriter struct {
-	conn net.Conn
-	raw  syscall.RawConn // if nil, the run goroutine does all writes
+	conn  net.Conn
+	raw   syscall.RawConn // if nil, the run goroutine does all writes
+	clock *hlc.Clock
 
 	mu         sync.Mutex // guards the fields below
 	pending    []byte
@@ -28,6 +31,7 @@ type frameWriter struct {
 	spaceFreed chan struct{} // closed when pending is emptied; nil if no sender waits
 	writing    bool          // a goroutine is writing, and will also write pending
 	closed     bool
+	sentClock  hlc.Timestamp // of the last frameClock
 
 	// The fields below belong to the goroutine that set the writing flag. That goroutine hands them over to
 	// frameWriter.run by sending on the wake channel.
@@ -41,8 +45,8 @@ type frameWriter struct {
 }
 
 // newFrameWriter returns a frameWriter. The caller must start its run method in a goroutine.
-func newFrameWriter(conn net.Conn) *frameWriter {
-	o := &frameWriter{conn: conn, wake: make(chan struct{}, 1)}
+func newFrameWriter(conn net.Conn, clock *hlc.Clock) *frameWriter {
+	o := &frameWriter{conn: conn, clock: clock, wake: make(chan struct{}, 1)}
 	if c, ok := conn.(syscall.Conn); ok {
 		o.raw, _ = c.SyscallConn()
 	}
@@ -75,6 +79,7 @@ func (o *frameWriter) send(ctx context.Context, kind byte, id uint64, parts ...[
 			return false
 		}
 		if len(o.pending) < maxPendingBytes {
+			o.queueClock()
 			o.pending = appendFrame(o.pending, kind, id, parts...)
 			o.flushAndUnlock()
 			return true

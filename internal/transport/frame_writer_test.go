@@ -25,7 +25,7 @@ func TestOutboxWithSlowPeer(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer peer.Close()
-	o := newFrameWriter(conn)
+	o := newFrameWriter(conn, nil)
 	if o.raw == nil {
 		t.Fatal("a TCP connection does not support nonblocking writes")
 	}
@@ -78,7 +78,7 @@ func TestOutboxWithSlowPeer(t *testing.T) {
 
 func TestOutboxWithLostPeer(t *testing.T) {
 	here, exists := net.Pipe()
-	o := newFrameWriter(here)
+	o := newFrameWriter(here, nil)
 	var running sync.WaitGroup
 	running.Go(o.run)
 	_ = exists.Close()

@@ -128,6 +128,9 @@ const (
 	frameResponse byte = 2 // body: the response
 	frameError    byte = 3 // body: see appendError
 	frameCancel   byte = 4 // no body
+
+	frameRequestMore byte = 5 // like frameRequest, and another request of the same round follows
+	frameClock       byte = 6 // no body; the call ID is the sender's hlc.Timestamp
 )
 
 func appendFrame(dst []byte, kind byte, id uint64, parts ...[]byte) []byte {

@@ -10,6 +10,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/hlc"
+	"github.com/ssmr/ssmr/internal/lib/fanout"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/resource/memory"
 )
@@ -37,7 +39,7 @@ type registeredMethod struct {
 func (t *Transport) serveCalls(conn net.Conn, from object.NodeID, epoch string) {
 	ctx, stop := context.WithCancel(t.ctx)
 	defer stop()
-	out := newFrameWriter(conn)
+	out := newFrameWriter(conn, &t.clock)
 	defer out.close()
 	if !t.spawn(out.run) {
 		return
@@ -50,18 +52,23 @@ func (t *Transport) serveCalls(conn net.Conn, from object.NodeID, epoch string) 
 	defer handlers.close()
 	defer stop()
 
+	var rounds responseRounds
 	r := bufio.NewReaderSize(conn, 64<<10)
 	for {
 		kind, id, size, err := readFrameHeader(r)
 		if err != nil {
 			return
 		}
+		var member *fanout.Member
+		if kind == frameRequest || kind == frameRequestMore {
+			member, kind = rounds.join(kind), frameRequest
+		}
 		held := memory.Reservation{}
 		if kind == frameRequest && size > maxUncountedBytes && !t.reserveRequestMemory(r, &held, size) {
 			if _, err := r.Discard(size); err != nil {
 				return
 			}
-			out.reply(ctx, id, nil, ErrOverloaded)
+			out.reply(ctx, member, id, nil, ErrOverloaded)
 			continue
 		}
 		body, err := readBody(r, size)
@@ -69,6 +76,8 @@ func (t *Transport) serveCalls(conn net.Conn, from object.NodeID, epoch string) 
 			return
 		}
 		switch kind {
+		case frameClock:
+			t.clock.Observe(hlc.Timestamp(id))
 		case frameCancel:
 			mu.Lock()
 			cancel := cancels[id]
@@ -84,7 +93,7 @@ func (t *Transport) serveCalls(conn net.Conn, from object.NodeID, epoch string) 
 			m := t.methodFor(number, epoch)
 			if m.inline {
 				answer, err := t.dispatch(ctx, from, number, m.handle, body[10:])
-				out.reply(ctx, id, answer, err)
+				out.reply(ctx, member, id, answer, err)
 				held.Release()
 				held.Account.Close()
 				continue
@@ -118,7 +127,7 @@ func (t *Transport) serveCalls(conn net.Conn, from object.NodeID, epoch string) 
 				if errors.Is(err, context.DeadlineExceeded) && callCtx.Err() != nil {
 					return
 				}
-				out.reply(ctx, id, answer, err)
+				out.reply(ctx, member, id, answer, err)
 			})
 		default:
 			return
@@ -152,12 +161,12 @@ func (t *Transport) method(number uint16) registeredMethod {
 }
 
 // reply sends the response to a call.
-func (o *frameWriter) reply(ctx context.Context, id uint64, answer []byte, err error) {
+func (o *frameWriter) reply(ctx context.Context, member *fanout.Member, id uint64, answer []byte, err error) {
 	if err != nil {
-		o.send(ctx, frameError, id, appendError(nil, err))
+		o.sendInRound(ctx, member, frameError, id, nil, appendError(nil, err))
 		return
 	}
-	o.send(ctx, frameResponse, id, answer)
+	o.sendInRound(ctx, member, frameResponse, id, nil, answer)
 }
 
 // dispatch runs the handler of a method. A handler that panics fails its call,

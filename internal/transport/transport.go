@@ -11,7 +11,9 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/format"
+	"github.com/ssmr/ssmr/internal/hlc"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/observe/waits"
 	"github.com/ssmr/ssmr/internal/resource/memory"
 	"github.com/ssmr/ssmr/internal/security/certs"
 	"github.com/ssmr/ssmr/internal/testhooks/inject"
@@ -49,6 +51,7 @@ type Transport struct {
 	stop     context.CancelFunc
 	running  sync.WaitGroup
 	gate     *certs.HandshakeLimiter // throttles incoming TLS handshakes
+	clock    hlc.Clock
 
 	mu      sync.RWMutex // guards the fields below
 	methods map[uint16]registeredMethod
@@ -179,6 +182,7 @@ func (t *Transport) Call(ctx context.Context, to object.NodeID, method uint16, r
 	if inject.Now(inject.ConnectionLost) {
 		return nil, ErrInterrupted
 	}
+	defer waits.BeginCall(ctx).EndCall()
 	reply, err := p.call(ctx, method, req)
 	if inject.Now(inject.ConnectionLost) {
 		return nil, ErrInterrupted

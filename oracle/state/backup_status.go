@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 
 	"github.com/ssmr/ssmr/internal/format"
+	"github.com/ssmr/ssmr/internal/hlc"
 	"github.com/ssmr/ssmr/internal/object"
 )
 
@@ -22,7 +23,29 @@ type BackupStatus struct {
 	Failures uint32 `json:"failures"`
 	// LastSuccess is the end of the last successful backup of the whole cluster, scheduled or not.
 	LastSuccess int64 `json:"last_success"`
+	// Archive requires format.ChangeLog.
+	Archive ArchiveStatus `json:"archive,omitzero"`
 }
+
+// ArchiveStatus describes the archiving of changes. It is zero if no node archives.
+type ArchiveStatus struct {
+	// Nodes lists the nodes that have the setting, separated by spaces. Runner is the one that last archived, or tried to.
+	Nodes  string        `json:"nodes"`
+	Runner object.NodeID `json:"runner"`
+	// ID identifies the archive. From is the start of its restorable window, or 0 if it has no base. Until is the end of its last
+	// segment.
+	ID    string        `json:"id"`
+	From  hlc.Timestamp `json:"from"`
+	Until hlc.Timestamp `json:"until"`
+	// CaughtUp is the time up to which no change is waiting. It passes Until while nothing changes.
+	CaughtUp hlc.Timestamp `json:"caught_up"`
+	// Failures counts the attempts that have failed in a row, and Error describes the last.
+	Failures uint32 `json:"failures"`
+	Error    string `json:"error"`
+}
+
+// IsOn reports whether the cluster is meant to archive its changes.
+func (s *ArchiveStatus) IsOn() bool { return s.CaughtUp != 0 }
 
 // SwapBackupStatus is the log command that stores Next if its version follows the current version.
 type SwapBackupStatus struct {

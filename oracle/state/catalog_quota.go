@@ -101,7 +101,7 @@ func (h *catalogUsage) add(e *catalog.Entry, described, sign int) {
 	switch e.Class {
 	case catalog.TableClass:
 		h[usageTables] += sign
-	case catalog.SequenceClass, catalog.TypeClass, catalog.RoutineClass, catalog.OperatorClass, catalog.CollationClass:
+	case catalog.SequenceClass, catalog.TypeClass, catalog.RoutineClass, catalog.OperatorClass, catalog.CollationClass, catalog.PublicationClass:
 		h[usageDefinitions] += sign
 	case catalog.DatabaseClass:
 		h[usageDefinitions] += sign

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/format"
+	"github.com/ssmr/ssmr/internal/hlc"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 )
@@ -33,7 +34,8 @@ type catalogTxnRecord struct {
 	OIDs []oidRange `json:"oids,omitempty"`
 	// Prepared holds the changes to publish if the transaction commits. It is nil until the transaction is
 	// prepared.
-	Prepared *PreparedChanges `json:"prepared,omitempty"`
+	Prepared   *PreparedChanges `json:"prepared,omitempty"`
+	PreparedAt hlc.Timestamp    `json:"prepared_at,omitempty"`
 	// Staged means that the transaction is a restore that has published staged schemas.
 	Staged bool `json:"staged,omitempty"`
 
@@ -88,6 +90,9 @@ type PreparedChanges struct {
 	Decision object.TableID `json:"decision,omitempty"`
 	// Restore is set if the changes are a step of a restore. Decision is then 0.
 	Restore RestorePhase `json:"restore,omitempty"`
+	// Slot is set if the decision table and all tables that the transaction has created or changed have catalog.AutoPolicy
+	// with this slot.
+	Slot *object.HashSlot `json:"slot,omitempty"`
 }
 
 // SequenceStart is the position at which a private sequence continues after the commit.
@@ -140,7 +145,7 @@ func (s *state) addClaims(part *catalogTxnRecord) {
 		s.claimedOIDs = slices.Insert(s.claimedOIDs, at, claimedOIDRange{r, c.Txn})
 	}
 	if part.Prepared != nil {
-		c.Prepared, s.prepared = part.Prepared, c
+		c.Prepared, c.PreparedAt, s.prepared = part.Prepared, part.PreparedAt, c
 	}
 }
 
@@ -307,7 +312,7 @@ func (t *applyContext) prepare(c *prepareCatalogTxn) SchemaChangeResult {
 			t.finalize(&FinalizeCatalogTxn{Txn: p.Txn, Commit: true})
 			return false
 		}
-		t.saveClaims(&catalogTxnRecord{Txn: known.Txn, Number: known.Number, Prepared: p})
+		t.saveClaims(&catalogTxnRecord{Txn: known.Txn, Number: known.Number, Prepared: p, PreparedAt: t.timestamps.Next()})
 		return false
 	})
 }
@@ -323,14 +328,14 @@ func (t *applyContext) finalize(c *FinalizeCatalogTxn) {
 		return
 	}
 	t.releaseClaims(known)
-	discarded := c.CreatedTables
+	discarded, slot := c.CreatedTables, c.Slot
 	var changed, gone []*catalog.Table
 	switch p := known.Prepared; {
 	case c.Commit && p != nil:
-		discarded = p.Discarded
+		discarded, slot = p.Discarded, p.Slot
 		changed, gone = t.publishAll(p)
 	case p != nil:
-		discarded = slices.Clone(p.Discarded)
+		discarded, slot = slices.Clone(p.Discarded), p.Slot
 		for _, table := range p.Delta.Tables {
 			if t.Tables.Get(table.ID) == nil {
 				discarded = append(discarded, table.ID)
@@ -343,7 +348,7 @@ func (t *applyContext) finalize(c *FinalizeCatalogTxn) {
 			}
 		}
 	case c.Orphaned || known.Staged:
-		if known.Staged {
+		if slot = nil; known.Staged {
 			t.dropStaged(known)
 		}
 		for _, r := range known.OIDs {
@@ -358,7 +363,7 @@ func (t *applyContext) finalize(c *FinalizeCatalogTxn) {
 		}
 	}
 	for _, id := range discarded {
-		gone = append(gone, &catalog.Table{ID: id})
+		gone = append(gone, InSlot(&catalog.Table{ID: id}, slot))
 	}
 	t.announce(changed, gone)
 }

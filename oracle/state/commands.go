@@ -10,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/format"
+	"github.com/ssmr/ssmr/internal/hlc"
 	"github.com/ssmr/ssmr/internal/lib/wire"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -51,6 +52,8 @@ const (
 	kindMovePinned
 	kindChangePlacementGroup
 	kindReturnSequenceValues
+	kindChangeConsumer
+	kindAdvanceCapture
 )
 
 // RequestID is a random id that makes a schema change safe to retry. The oracle remembers the outcomes of recent
@@ -260,6 +263,10 @@ type FinalizeCatalogTxn struct {
 	Commit        bool                 `json:"commit,omitempty"`
 	Orphaned      bool                 `json:"lost,omitempty"`
 	CreatedTables []object.TableID     `json:"made,omitempty"`
+	// Slot is set if all CreatedTables have catalog.AutoPolicy with this slot.
+	Slot *object.HashSlot `json:"slot,omitempty"`
+	// Timestamp is the commit timestamp of the decision object. The history of the catalog has the changes at that time.
+	Timestamp hlc.Timestamp `json:"timestamp,omitempty"`
 }
 
 // AdvanceJob is the log command that moves a schema change job to its next phase. Fault tests refer to this type by
@@ -439,6 +446,10 @@ func DecodeCommand(b []byte) (Command, error) {
 		return decodeJSON(b[1:], new(AdvanceSlotSplit))
 	case kindSwapBackupStatus:
 		return decodeJSON(b[1:], new(SwapBackupStatus))
+	case kindChangeConsumer:
+		return decodeJSON(b[1:], new(ChangeConsumer))
+	case kindAdvanceCapture:
+		return decodeJSON(b[1:], new(AdvanceCapture))
 	case kindFinalizeCatalogTxn:
 		return decodeJSON(b[1:], new(FinalizeCatalogTxn))
 	}

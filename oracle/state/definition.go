@@ -27,7 +27,8 @@ func checkDefinitions(c *catalog.DefinitionChange) error {
 		text, err := json.Marshal(d)
 		switch {
 		case err != nil || d.Name == "" || len(d.SQLName()) > maxRoleName || d.Class == 0,
-			(d.Class == catalog.RoutineClass) != (d.Routine != nil), (d.Class == catalog.OperatorClass) != (d.Operator != nil):
+			(d.Class == catalog.RoutineClass) != (d.Routine != nil), (d.Class == catalog.OperatorClass) != (d.Operator != nil),
+			(d.Class == catalog.PublicationClass) != (d.Publication != nil):
 			return pgerror.New(pgerror.InternalError, "the definition of a %s is malformed", d.Class)
 		case len(text) > maxDefinitionBytes:
 			return pgerror.New(pgerror.ProgramLimitExceeded, "definition of %s \"%s\" is too large: %d bytes, maximum is %d", d.Class, d.SQLName(), len(text), maxDefinitionBytes)
@@ -112,6 +113,9 @@ func (t *applyContext) validateDefinition(d *catalog.Definition) (err *pgerror.E
 		return ErrDefinitionChanged(), false
 	}
 	if d.Composite != nil && d.Composite.Uses(func(id object.OID) bool { return !t.typeExists(id) }) {
+		return ErrDefinitionChanged(), false
+	}
+	if p := d.Publication; p != nil && p.Database != catalog.Database && t.Definitions.Get(p.Database) == nil {
 		return ErrDefinitionChanged(), false
 	}
 	if old != nil && old.FullName() == d.FullName() {

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/changelog"
 	"github.com/ssmr/ssmr/internal/format/formattest"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -38,7 +39,7 @@ func TestFormatOfCommands(t *testing.T) {
 		"cancel moves": kindCancelMoves, "swap backup status": kindSwapBackupStatus,
 		"begin slot split": kindBeginSlotSplit, "advance slot split": kindAdvanceSlotSplit, "swap cluster": kindSwapCluster,
 		"move pinned": kindMovePinned, "change placement group": kindChangePlacementGroup,
-		"return sequence values": kindReturnSequenceValues,
+		"return sequence values": kindReturnSequenceValues, "change consumer": kindChangeConsumer, "advance capture": kindAdvanceCapture,
 	})
 	g.Constants("results of moving an object", formattest.Names{
 		"stays": OutcomeStayed, "gone": OutcomeDeparted, "deferred": OutcomeDeferred, "follows": OutcomeNextBatch, "copying": OutcomeCopying, "switched": OutcomeSwitched,
@@ -65,6 +66,15 @@ func TestFormatOfCommands(t *testing.T) {
 	jsonCommand[SwapCluster](g, "swap cluster")
 	jsonCommand[SwapBackupStatus](g, "swap backup status")
 	jsonCommand[changePlacementGroup](g, "change placement group")
+	jsonCommand[ChangeConsumer](g, "change consumer")
+	jsonCommand[AdvanceCapture](g, "advance capture")
+	g.Constants("kinds of consumers and actions on them", formattest.Names{
+		"slot": changelog.Slot, "archive": changelog.Archive, "create": changelog.ActionCreate, "acquire": changelog.ActionAcquire, "renew": changelog.ActionRenew,
+		"release": changelog.ActionRelease, "drop": changelog.ActionDrop, "invalidate": changelog.ActionInvalidate, "reset": changelog.ActionReset,
+	})
+	g.Constants("key prefix of the sequence history", formattest.Names{"sequence history": keySequenceHistory})
+	formattest.JSON[changelog.SequenceVersion](g, "sequence version")
+	g.Constants("phases of the change log", formattest.Names{"off": CaptureOff, "starting": CaptureStarting, "on": CaptureOn, "stopping": CaptureStopping})
 
 	binaryCommand[AssignLocations](g, "assign")
 	binaryCommand(g, "begin moves", func(c *BeginMoves) { c.Reasons[1] = c.Origin.User }) // a repeated string is encoded as an index
@@ -175,10 +185,14 @@ func TestFormatOfTheState(t *testing.T) {
 		Txn: object.TransactionID{Node: "a", Incarnation: 1, Sequence: 2}, First: true, Tables: []catalog.TableRef{{ID: d.ID, Version: d.Version, Name: d.Name}}, OIDs: 1, Versions: 1,
 	}})
 	step("swap the backup status", &SwapBackupStatus{Next: BackupStatus{Version: 1, Runner: "a"}})
+	group.clock.Raise(800)
+	step("create a consumer", &ChangeConsumer{changelog.Request{Action: changelog.ActionCreate, Consumer: changelog.Consumer{Kind: changelog.Slot, Name: "s", Holder: changelog.Holder{Token: 1}}}})
+	step("record a catalog change", &changePolicy{Request: RequestID{6}, Change: catalog.PlacementPolicyChange{Policy: catalog.PlacementPolicy{Name: "q", Plugin: "q"}}})
 
 	for _, prefix := range []byte{
 		keyCounters, keyCluster, keyTable, keySequence, keyDirectory, keyBusy, keyBatch, keyMoveHistory, keyJob, keyRequest,
 		keyPolicy, keyRole, keySettings, keyPlacementHistory, keyEntry, keySchema, keyCatalogTxn, keyDefinition, keyFenceState, keyBackupStatus, keyClusterRecord,
+		keyCapture, keyConsumer, keyForwardDelta, keyBackwardDelta,
 	} {
 		if !prefixes[prefix] {
 			t.Errorf("no step writes a key with prefix %q", prefix)

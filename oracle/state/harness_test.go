@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/hlc"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
 	"github.com/ssmr/ssmr/internal/sql/datum"
@@ -19,6 +20,7 @@ type memoryGroup struct {
 	space   *storage.Space
 	machine *Machine
 	index   uint64
+	clock   hlc.Counter // issues 0 until a test raises it
 }
 
 // newGroup returns a memoryGroup with a new state machine on an in-memory store.
@@ -50,7 +52,7 @@ func (g *memoryGroup) restart() {
 // apply applies commands as one log entry and returns their results.
 func (g *memoryGroup) apply(commands ...Command) []any {
 	g.index++
-	e := replication.Entry{Index: g.index, Term: 1}
+	e := replication.Entry{Index: g.index, Term: 1, Clock: &g.clock}
 	for _, c := range commands {
 		e.Commands = append(e.Commands, EncodeCommand(c))
 	}

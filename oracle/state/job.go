@@ -169,8 +169,7 @@ func (t *applyContext) rollBackAlter(j *SchemaJob) {
 	delete(t.renames, j.Table.FullName())
 	base := *j.Base
 	if j.Backfill {
-		base.Placement.Static = false
-		base.Placement.Columns = nil
+		makeDynamic(&base, j.Base)
 	}
 	j.Tables = j.Table.EntryTables(j.Base)
 	t.publish(j, &base)
@@ -192,6 +191,7 @@ func (t *applyContext) dropOrTruncate(j *SchemaJob) {
 		}
 		d := *old
 		d.ID, d.Version, d.Fenced = object.TableID(t.newOID()), object.SchemaVersion(t.tick()), false
+		d.Placement.MovedTo = nil
 		t.emptyIndexes(&d)
 		if j.Restart {
 			t.restartSequences(old)

@@ -34,17 +34,18 @@ type Machine struct {
 	feed    *UpdateFeed
 	changed broadcast.Signal // signalled when jobs, batches or the version floor change
 
-	mu                sync.RWMutex // guards the fields below; Apply takes the write lock
-	st                state
-	updates           []LocationUpdate // produced by Apply, published by Committed
-	finished          []*FinishedMove  // recently finished batches, oldest first
-	next              *catalog.Snapshot
-	oldSnapshots      []*catalog.Snapshot // the most recent earlier catalogs, oldest first
-	nextInDoubt       bool                // the value of inDoubt after the next Committed
-	wakePending       bool
-	applying          *applyContext    // context of the log entry being applied; nil between entries
-	countersBefore    counters         // the counters before the current log entry
-	pendingAssignment *AssignLocations // assignment that awaits a single-entry commit decision, or nil
+	mu                   sync.RWMutex // guards the fields below; Apply takes the write lock
+	st                   state
+	updates              []LocationUpdate // produced by Apply, published by Committed
+	finished             []*FinishedMove  // recently finished batches, oldest first
+	next                 *catalog.Snapshot
+	oldSnapshots         []*catalog.Snapshot // the most recent earlier catalogs, oldest first
+	nextInDoubt          bool                // the value of inDoubt after the next Committed
+	history, nextHistory historyView         // for readers, and after the next Committed
+	wakePending          bool
+	applying             *applyContext    // context of the log entry being applied; nil between entries
+	countersBefore       counters         // the counters before the current log entry
+	pendingAssignment    *AssignLocations // assignment that awaits a single-entry commit decision, or nil
 }
 
 // FinishedMove holds the per-object outcomes of a finished move batch.
@@ -74,6 +75,7 @@ func (m *Machine) Open(space *storage.Space) error {
 	m.updates, m.finished, m.next, m.oldSnapshots = nil, nil, nil, nil
 	m.snapshot.Store(st.snapshot())
 	m.clock.Store(st.Clock)
+	m.history, m.nextHistory = st.historyView(), st.historyView()
 	m.nextInDoubt = st.inDoubt()
 	m.inDoubt.Store(m.nextInDoubt)
 	m.mu.Unlock()
@@ -101,6 +103,7 @@ func (m *Machine) BeginEntry(entry replication.Entry, b *storage.Batch) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.applying, m.countersBefore = newApplyContext(&m.st, b, entry.Index), m.st.counters
+	m.applying.timestamps = entry.Clock
 }
 
 // Execute executes the next command of the current log entry.
@@ -114,6 +117,7 @@ func (m *Machine) Execute(encoded []byte) (any, error) {
 	}
 	result := t.execute(c)
 	t.deriveGroups()
+	t.recordHistory(c)
 	t.directory.save()
 	m.keepOutcomes()
 	return result, t.store.err
@@ -148,7 +152,7 @@ func (m *Machine) FinishEntry() {
 	}
 	m.updates = append(m.updates, t.updates...)
 	m.wakePending = m.wakePending || t.changed
-	m.nextInDoubt = t.inDoubt()
+	m.nextInDoubt, m.nextHistory = t.inDoubt(), t.historyView()
 }
 
 func (t *applyContext) execute(c Command) any {
@@ -227,6 +231,10 @@ func (t *applyContext) execute(c Command) any {
 		return t.raiseFloor()
 	case *SwapCluster:
 		return t.swapCluster(c)
+	case *ChangeConsumer:
+		return t.changeConsumer(&c.Request)
+	case *AdvanceCapture:
+		t.advanceCapture(c)
 	case *SwapBackupStatus:
 		return t.swapBackupStatus(c)
 	}
@@ -245,6 +253,7 @@ func (m *Machine) Committed(uint64) {
 		}
 	}
 	m.inDoubt.Store(m.nextInDoubt)
+	m.history = m.nextHistory
 	m.mu.Unlock()
 	if len(updates) > 0 || next != nil {
 		m.feed.publish(updates)

@@ -133,6 +133,8 @@ func (t *applyContext) moveSource(c *BeginMoves, n int) (object.PartitionID, Beg
 		return 0, BeginMoveResult{Result: catalog.NotFound}
 	case t.heldBySplit(table, from, c.To) && (from != c.To || c.Pin != catalog.KeepPins):
 		return 0, BeginMoveResult{Busy: true}
+	case !t.listsDestination(table, c, n):
+		return 0, BeginMoveResult{Result: catalog.Barred}
 	case from == c.To:
 		return 0, BeginMoveResult{Result: catalog.AlreadyThere}
 	case c.Pin == catalog.KeepPins && r.pinned():

@@ -151,11 +151,16 @@ func (t *applyContext) schemasToDrop(d *catalog.DropRequest) (schemas []object.O
 	return schemas, err, false
 }
 
-// orphansSchema reports whether a drop removes a database but leaves one of its schemas.
+// orphansSchema reports whether a drop removes a database but leaves one of its schemas or publications.
 func (t *applyContext) orphansSchema(d *catalog.DropRequest) bool {
 	for _, ref := range d.Definitions {
 		if x := t.Definitions.Get(ref.OID); x == nil || x.Class != catalog.DatabaseClass {
 			continue
+		}
+		for _, x := range t.DefinitionsIn(0) {
+			if x.Publication != nil && x.Publication.Database == ref.OID && !slices.Contains(d.Definitions, x.Ref()) {
+				return true
+			}
 		}
 		left := t.liveSchemas()
 		for _, droppedID := range d.Schemas {

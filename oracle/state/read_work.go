@@ -195,17 +195,17 @@ func (m *Machine) Request(id RequestID) (r RequestRecord, known bool) {
 }
 
 // CatalogTxns maps each open catalog transaction to the decision table that records whether it committed. The table
-// id is 0 if the transaction is not prepared.
-func (m *Machine) CatalogTxns() map[object.TransactionID]object.TableID {
+// is nil if the transaction is not prepared.
+func (m *Machine) CatalogTxns() map[object.TransactionID]*catalog.Table {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	if len(m.st.catalogTxns) == 0 {
 		return nil
 	}
-	all := make(map[object.TransactionID]object.TableID, len(m.st.catalogTxns))
+	all := make(map[object.TransactionID]*catalog.Table, len(m.st.catalogTxns))
 	for id, c := range m.st.catalogTxns {
-		if all[id] = 0; c.Prepared != nil {
-			all[id] = c.Prepared.Decision
+		if all[id] = nil; c.Prepared != nil {
+			all[id] = InSlot(catalog.DecisionTable(c.Prepared.Decision), c.Prepared.Slot)
 		}
 	}
 	return all

@@ -75,13 +75,24 @@ func (t *applyContext) mayLeaveRegion(p *catalog.Partition, c *changePartition) 
 	if p.Region() == "" || p.Region() == c.Change.Limits.Region() {
 		return true
 	}
-	for _, j := range t.jobs {
+	vacant := c.VacantAt == t.Catalog && !t.catalogChanged
+	return !t.dropsTables() && len(t.catalogTxns) == 0 && (vacant || len(t.regionDependents(p, &c.Change.Limits)) == 0)
+}
+
+func (s *state) dropsTables() bool {
+	for _, j := range s.jobs {
 		if len(j.Tables) > 0 {
-			return false
+			return true
 		}
 	}
-	vacant := c.VacantAt == t.Catalog && !t.catalogChanged
-	return len(t.catalogTxns) == 0 && (vacant || len(t.regionDependents(p, &c.Change.Limits)) == 0)
+	return false
+}
+
+// DropsTables reports whether partitions may still store tables that the catalog has lost.
+func (m *Machine) DropsTables() bool {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return m.st.dropsTables()
 }
 
 // LeavesRegion reports whether a command would end the confinement of a partition to its region, and returns that
@@ -122,7 +133,7 @@ func (m *Machine) CheckVacant(ctx context.Context, command Command) error {
 		}
 	}
 	if !p.Closed {
-		return errCannotLeaveRegion(&p).WithDetail("The partition may receive rows of table \"%s\" that require region %s.", dependents[0].Name, p.Region()).
+		return ErrCannotLeaveRegion(&p).WithDetail("The partition may receive rows of table \"%s\" that require region %s.", dependents[0].Name, p.Region()).
 			WithHint("Close it first with ALTER PARTITION %d SET (accepting = false).", p.ID)
 	}
 	c.VacantAt = version
@@ -164,7 +175,8 @@ func (m *Machine) hasEntryIn(ctx context.Context, table object.TableID, p object
 	return false, nil
 }
 
-func errCannotLeaveRegion(p *catalog.Partition) *pgerror.Error {
+// ErrCannotLeaveRegion returns the error for a partition that must stay in its region. The caller adds the reason.
+func ErrCannotLeaveRegion(p *catalog.Partition) *pgerror.Error {
 	return pgerror.New(pgerror.ObjectNotInPrerequisiteState, "cannot take partition %d out of region %s", p.ID, p.Region())
 }
 
@@ -173,6 +185,6 @@ func errRegionNeeded(p *catalog.Partition, t *catalog.Table) *pgerror.Error {
 	if t.Grouped() {
 		what = "placement groups \"" + t.Placement.Group.Name + "\""
 	}
-	return errCannotLeaveRegion(p).WithDetail("The partition has %s, which require the region.", what).
+	return ErrCannotLeaveRegion(p).WithDetail("The partition has %s, which require the region.", what).
 		WithHint("Close the partition with ALTER PARTITION %d SET (accepting = false), and move the rows to another partition of the region. Deleted rows may count for a few more minutes.", p.ID)
 }

@@ -42,7 +42,7 @@ func (t *applyContext) schemaChange(id RequestID, fn func(r *RequestRecord) (bus
 		return SchemaChangeResult{Request: *r}
 	}
 	r := &RequestRecord{ID: id}
-	if len(t.jobs) >= maxJobs || t.inDoubt() || t.spreadingSlots() || fn(r) {
+	if !t.hasJobCapacity() || t.inDoubt() || t.spreadingSlots() || fn(r) {
 		return SchemaChangeResult{Busy: true}
 	}
 	r.Done, r.Voided = r.Job == 0, t.invalidated
@@ -65,10 +65,14 @@ func (t *applyContext) saveRequest(r *RequestRecord) {
 	t.store.setJSON(numberKey(keyRequest, r.Sequence), r)
 }
 
+// tableReferences returns descriptors that only identify the given ones and their partitions.
 func tableReferences(tables []*catalog.Table) []*catalog.Table {
 	refs := make([]*catalog.Table, len(tables))
 	for i, d := range tables {
 		refs[i] = &catalog.Table{ID: d.ID, Version: d.Version}
+		if d.Placement.IsAuto() {
+			refs[i].Placement = d.Placement
+		}
 	}
 	return refs
 }
@@ -259,9 +263,14 @@ func (t *applyContext) currentTable(ref catalog.TableRef) (*catalog.Table, *pger
 
 // fence stores a fenced copy of d with a new version, so that no new statement can use the table.
 func (t *applyContext) fence(d *catalog.Table, keeps catalog.Access) *catalog.Table {
-	f := *d
-	f.Compatible = t.Tables.Get(d.ID).Successor(keeps)
-	f.Version, f.Fenced = object.SchemaVersion(t.tick()), true
+	f, old := *d, t.Tables.Get(d.ID)
+	f.Version, f.Fenced, f.Compatible = object.SchemaVersion(t.tick()), true, old.Successor(keeps)
+	if keeps != catalog.NoAccess && len(f.Columns) > len(old.Columns) {
+		f.Compatible.Widenings = append(f.Compatible.Widenings, catalog.Widening{Version: f.Version, ColumnsBefore: len(old.Columns)})
+	}
+	if keeps != catalog.NoAccess && !slices.Equal(f.Placement.MovedTo, old.Placement.MovedTo) {
+		f.Compatible.Ranges = f.Version
+	}
 	t.setTable(&f)
 	return &f
 }
@@ -276,7 +285,7 @@ func (t *applyContext) alterTable(c *alterTable) SchemaChangeResult {
 			err = checkChange(base, &c.Change)
 		}
 		if err == nil {
-			err = t.checkRegionChange(base, c.Change.Table)
+			err = cmp.Or(t.checkRegionChange(base, c.Change.Table), t.checkAutoChange(base, c.Change.Table))
 		}
 		if err == nil {
 			err = t.checkColumnTypes(c.Change.Table, base)
@@ -328,8 +337,7 @@ func (t *applyContext) alterTable(c *alterTable) SchemaChangeResult {
 		// A change of placement makes the table non-static. A table that was already non-static keeps its directory
 		// entries. A static table has none for most objects, so they must be backfilled.
 		if stays := sameStaticPlacement(&base.Placement, &next.Placement); !stays {
-			next.Placement.Static = false
-			next.Placement.Columns = nil
+			makeDynamic(&next, base)
 			j.Backfill = base.Placement.Static
 		}
 		fenced := next
@@ -394,7 +402,7 @@ func (t *applyContext) rowSecurityRolesExist(s *catalog.RowSecurity) bool {
 
 // sameStaticPlacement reports whether two placements put objects without a directory entry in the same partitions.
 func sameStaticPlacement(a, b *catalog.Placement) bool {
-	return a.Static == b.Static && slices.Equal(a.Columns, b.Columns)
+	return a.Static == b.Static && a.IsAuto() == b.IsAuto() && a.Slot == b.Slot && slices.Equal(a.Columns, b.Columns)
 }
 
 func checkChange(base *catalog.Table, c *catalog.TableChange) *pgerror.Error {

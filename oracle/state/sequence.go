@@ -56,14 +56,20 @@ func (s *state) loadSequence(key, v []byte) error {
 	if len(key) != 8 {
 		return codec.ErrMalformed
 	}
+	x, err := decodeSequenceState(v)
+	s.sequences[object.OID(binary.BigEndian.Uint64(key))] = x
+	return err
+}
+
+func decodeSequenceState(v []byte) (SequenceState, error) {
 	d := codec.NewDecoder(v)
 	x := SequenceState{SequencePosition: catalog.SequencePosition{Last: d.Varint(), Called: d.Flag()}, Epoch: d.Uvarint(), Holder: d.Uvarint()}
-	s.sequences[object.OID(binary.BigEndian.Uint64(key))] = x
-	return d.Done()
+	return x, d.Done()
 }
 
 func (t *applyContext) removeSequence(state object.OID) {
 	if _, ok := t.sequences[state]; ok {
+		t.recordSequence(state)
 		delete(t.sequences, state)
 		t.store.delete(sequenceStateKey(state))
 	}
@@ -116,6 +122,7 @@ func (t *applyContext) restartSequence(c *restartSequence) SchemaChangeResult {
 			r.Err = ErrDefinitionChanged()
 			return false
 		}
+		t.recordSequence(c.Restart.State)
 		t.invalidated = s.Holder
 		s.SequencePosition, s.Epoch = c.Restart.To, s.Epoch+1
 		t.setSequence(c.Restart.State, s)

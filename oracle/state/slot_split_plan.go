@@ -33,8 +33,19 @@ func apportion(snap *catalog.Snapshot) []*splitShare {
 	return shares
 }
 
+// requestedSlots returns the slots that the allocator has chosen for the next new partition, or nil.
+func requestedSlots(snap *catalog.Snapshot) []object.HashSlot {
+	if r := snap.Cluster.SlotRequest; r != nil && r.New == snap.Layout()+1 {
+		return r.Slots
+	}
+	return nil
+}
+
 // SplitSources returns the partitions that have to be split to reach the requested number, the largest first.
 func SplitSources(snap *catalog.Snapshot) (sources []object.PartitionID) {
+	if slots := requestedSlots(snap); len(slots) > 0 {
+		return []object.PartitionID{snap.SlotPartition(slots[0])}
+	}
 	shares := apportion(snap)
 	slices.SortStableFunc(shares, func(a, b *splitShare) int { return len(b.slots) - len(a.slots) })
 	for _, s := range shares {
@@ -46,12 +57,19 @@ func SplitSources(snap *catalog.Snapshot) (sources []object.PartitionID) {
 }
 
 // ChooseSlots returns the slots that source gives to the next new partition. It avoids the pinned slots if it can, because
-// their pinned objects would have to move back.
+// their pinned objects would have to move back. It also avoids the slots of databases, which would be copied whole.
 func ChooseSlots(snap *catalog.Snapshot, pinned *catalog.SlotSet, source object.PartitionID) []object.HashSlot {
+	if slots := requestedSlots(snap); len(slots) > 0 && snap.SlotPartition(slots[0]) == source {
+		return slots
+	}
+	avoided := *pinned
+	for _, slot := range snap.DatabaseSlots() {
+		avoided.Add(slot)
+	}
 	shares := apportion(snap)
 	s := shares[slices.IndexFunc(shares, func(s *splitShare) bool { return s.partition == source })]
 	preferredLast := slices.Concat(
-		slices.DeleteFunc(slices.Clone(s.slots), func(slot object.HashSlot) bool { return !pinned.Has(slot) }),
-		slices.DeleteFunc(slices.Clone(s.slots), pinned.Has))
+		slices.DeleteFunc(slices.Clone(s.slots), func(slot object.HashSlot) bool { return !avoided.Has(slot) }),
+		slices.DeleteFunc(slices.Clone(s.slots), avoided.Has))
 	return slices.Sorted(slices.Values(preferredLast[len(s.slots)-len(s.slots)/max(s.pieces, 2):]))
 }

@@ -416,3 +416,20 @@ func TestInvalidRaftGroupSplits(t *testing.T) {
 		t.Errorf("the partitions are %+v", snap.Partitions)
 	}
 }
+
+func TestSlotSplitsAndDatabases(t *testing.T) {
+	w := newSplitWorld(t, 4, true)
+	w.swap(func(c *catalog.Cluster) {
+		c.Settings.Partitions, c.SlotRequest = 5, &catalog.SlotRequest{New: 5, Slots: []object.HashSlot{2}}
+	})
+	slots := w.splitAll()
+	snap := *w.group.machine.Snapshot()
+	if slots[5] != 1 || snap.SlotPartition(2) != 5 {
+		t.Errorf("the requested slot is in partition %d, and the partitions have %v slots", snap.SlotPartition(2), slots)
+	}
+	const last = object.NumHashSlots - 1
+	snap.PutDefinition(&catalog.Definition{OID: catalog.FirstOID, Class: catalog.DatabaseClass, Name: "shop", Slot: last})
+	if leaving := catalog.NewSlotSet(ChooseSlots(&snap, new(catalog.SlotSet), snap.SlotPartition(last))); leaving.Has(last) {
+		t.Error("an ordinary split takes the slot of a database")
+	}
+}

@@ -5,6 +5,8 @@ import (
 	"fmt"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/changelog"
+	"github.com/ssmr/ssmr/internal/hlc"
 	"github.com/ssmr/ssmr/internal/lib/wire"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage"
@@ -35,6 +37,11 @@ const (
 	keyFenceState       = 'w' // table id -> version and fence, overriding the stored descriptor
 	keyBackupStatus     = 'b' // BackupStatus
 	keyClusterRecord    = 'l' // catalog.Cluster
+	keyCapture          = 'C' // Capture
+	keyConsumer         = 'N' // kind, 0, name -> changelog.Consumer
+	keyForwardDelta     = 'F' // timestamp, offset -> CatalogDelta
+	keyBackwardDelta    = 'B' // timestamp, offset -> the CatalogDelta that undoes it
+	keySequenceHistory  = 'Q' // timestamp, sequence state OID -> changelog.SequenceVersion
 )
 
 // Limits on the oracle's state, other than the directory.
@@ -47,6 +54,7 @@ const (
 	maxPendingCleanups = 1024 // finished batches of moves whose source is not cleaned up; at this limit no move starts
 	MaxBatchObjects    = 4096 // ids in one batch
 	maxJobs            = 64
+	maxJobsWithAuto    = 900     // including the jobs on auto tables; less than maxRequests
 	maxHistory         = 1000    // finished moves that ssmr.moves shows
 	maxRequests        = 1000    // remembered outcomes of schema change requests
 	MaxPastPlacements  = 16      // placements of an object that are kept in addition to the current one
@@ -169,6 +177,9 @@ type state struct {
 	claimedOIDs  []claimedOIDRange                              // OID ranges of all catalog transactions, ascending
 	prepared     *catalogTxnRecord                              // the catalog transaction that is committing, or nil
 	backupStatus BackupStatus
+	capture      Capture
+	consumers    map[string]changelog.Consumer // by storage key
+	recorded     *catalog.Snapshot             // the catalog at the end of the history; nil unless capture is recording
 }
 
 func newState() state {
@@ -185,6 +196,7 @@ func newState() state {
 		requests:     make(map[RequestID]*RequestRecord),
 		catalogTxns:  make(map[object.TransactionID]*catalogTxnRecord),
 		reservations: make(map[catalog.QualifiedName]object.TransactionID),
+		consumers:    make(map[string]changelog.Consumer),
 	}
 }
 
@@ -197,6 +209,7 @@ type applyContext struct {
 	store          *batchWriter
 	directory      directory
 	index          uint64
+	timestamps     *hlc.Counter
 	updates        []LocationUpdate
 	finished       []*FinishedMove
 	changed        bool // the driver and waiting requests must be woken

@@ -165,7 +165,7 @@ func (l *Balancer) startTransfer(s *leadershipTracker, p transferCandidate, now 
 		select {
 		case <-s.locks.Drain():
 		case <-time.After(LockDrainTimeout):
-			if p.cause != evacuation { // the new leader copies the remaining locks
+			if p.cause != evacuation && p.cause != databaseMove { // the new leader copies the remaining locks
 				log.Info("leadership transfer skipped because transactions hold locks")
 				return
 			}
@@ -176,7 +176,7 @@ func (l *Balancer) startTransfer(s *leadershipTracker, p transferCandidate, now 
 		case traffic:
 			log.Info("transferring leadership to the node that sends most commands",
 				"share", math.Round(p.share*100)/100, "per_second", math.Round(p.perSecond))
-		case preference:
+		case preference, databaseMove:
 			log.Info("transferring leadership to the preferred leader")
 		case evacuation:
 			log.Info("transferring leadership because this node is draining or being decommissioned")
@@ -249,7 +249,7 @@ func (s *leadershipTracker) transferInputs(cfg *Config, cluster *catalog.Cluster
 	}
 	o.newEntries, s.last = o.status.LastIndex-s.last, o.status.LastIndex
 	if g := cluster.RaftGroup(s.id); g != nil {
-		o.preferred = g.PreferredLeader
+		o.preferred, o.pinned = g.PreferredLeader, g.LeaderPinned
 	}
 	if s.preferredReady++; !o.ready(o.preferred) {
 		s.preferredReady = 0
@@ -274,6 +274,7 @@ type transferInputs struct {
 	ignoreTraffic  bool
 	cluster        catalog.Cluster
 	preferred      object.NodeID // may be empty
+	pinned         bool          // see catalog.RaftGroup.LeaderPinned
 	preferredReady int           // see leadershipTracker
 	dominated      time.Time     // see leadershipTracker
 }
@@ -282,9 +283,10 @@ type transferInputs struct {
 type transferCause uint8
 
 const (
-	traffic    transferCause = iota // the other node sends most commands
-	preference                      // the other node is the preferred leader
-	evacuation                      // this node should not lead
+	traffic      transferCause = iota // the other node sends most commands
+	preference                        // the other node is the preferred leader
+	evacuation                        // this node should not lead
+	databaseMove                      // MOVE DATABASE is waiting for the other node to lead
 )
 
 // transferCandidate is a possible new leader, with its share and rate of the commands in a window.
@@ -303,8 +305,14 @@ func chooseTransfer(o transferInputs) (transferCandidate, bool) {
 		to := o.successor()
 		return transferCandidate{node: to, cause: evacuation}, to != "" && o.now.Sub(o.cooldown.last) >= evacuationInterval
 	}
+	if o.pinned && slices.ContainsFunc(o.cluster.DatabasePins, func(p catalog.DatabasePin) bool { return p.Moving && p.Node == o.preferred }) {
+		return transferCandidate{node: o.preferred, cause: databaseMove}, o.ready(o.preferred) && o.now.Sub(o.cooldown.last) >= evacuationInterval
+	}
 	if o.now.Sub(o.since) < minTenure || !o.cooldown.over(o.now) || o.window.took() < windowLength {
 		return transferCandidate{}, false
+	}
+	if o.pinned {
+		return transferCandidate{node: o.preferred, cause: preference}, o.preferredReady >= minReadyTicks
 	}
 	if p := o.window.busiestNode(); !o.ignoreTraffic && p.dominates() && o.window.steady(p.node) && o.ready(p.node) {
 		return p, true

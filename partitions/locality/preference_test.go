@@ -27,6 +27,13 @@ func clusterPreferring(preferred object.NodeID, draining ...object.NodeID) func(
 	return func() *catalog.Cluster { return c }
 }
 
+// clusterPinning is like clusterPreferring, but a database is pinned to the node.
+func clusterPinning(node object.NodeID, moving bool) func() *catalog.Cluster {
+	c := clusterPreferring(node)
+	c().RaftGroups[0].LeaderPinned, c().DatabasePins = true, []catalog.DatabasePin{{Node: node, Moving: moving}}
+	return c
+}
+
 func TestPreferredLeaderAndDraining(t *testing.T) {
 	for name, test := range map[string]struct {
 		cluster       func() *catalog.Cluster
@@ -40,6 +47,8 @@ func TestPreferredLeaderAndDraining(t *testing.T) {
 		"a trickle from the leader":      {clusterPreferring("c"), false, [3]int{5, 0, 0}, 2, 1},
 		"the leader dominates":           {clusterPreferring("c"), false, [3]int{100, 0, 0}, 0, 0},
 		"a third node dominates":         {clusterPreferring("c"), false, [3]int{0, 100, 0}, 1, 1},
+		"a pin overrides traffic":        {clusterPinning("c", false), false, [3]int{100, 0, 0}, 2, 1},
+		"a database is moving":           {clusterPinning("c", true), false, [3]int{0, 100, 0}, 2, 1},
 		"no preference":                  {clusterPreferring(""), false, [3]int{}, 0, 0},
 		"the leader is preferred":        {clusterPreferring("a"), false, [3]int{}, 0, 0},
 		"traffic is ignored":             {clusterPreferring("c"), true, [3]int{0, 100, 0}, 2, 1},

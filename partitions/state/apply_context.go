@@ -3,6 +3,7 @@ package state
 import (
 	"slices"
 
+	"github.com/ssmr/ssmr/internal/hlc"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
 	"github.com/ssmr/ssmr/internal/storage"
@@ -21,6 +22,10 @@ type applyContext struct {
 	batch *storage.Batch
 	index uint64
 	term  uint64
+	clock *hlc.Counter
+	// commitTime is the timestamp of the transaction whose changes are being applied.
+	commitTime  hlc.Timestamp
+	changeBytes int64 // size of the entry's records in the change log
 
 	objects map[object.ID]*writes.BufferedObject
 	markers map[object.ID]*bufferedMarker
@@ -36,18 +41,21 @@ type applyContext struct {
 	command     uint64                         // number of the current command within the entry
 	key         []byte
 	value       []byte
+	peeked      []byte // backs the result of peek
 
 	granted     bool          // the command comes from the lock queue and may run now
 	blocked     bool          // the command conflicts with a lock and must wait
 	queuedCount uint32        // commands of this entry that were queued
 	lockSet     locks.LockSet // locks that the current command needs
 	newLocks    locks.LockSet // locks that the current command newly acquired
+	lockErr     error         // a storage failure in hasStaged, which fails the entry
 	staging     stagingBuffer
 	executor    writes.Executor // executes the current Write
 	indexWriter indexes.Writer
 	// indexesUnaffected is true if the current command changes no column that a local index reads.
 	indexesUnaffected bool
 	splitChanged      bool // Machine.split must be stored
+	changeLogChanged  bool // Machine.changeLog must be stored
 }
 
 type bufferedMarker struct {
@@ -76,9 +84,10 @@ func (x *applyContext) reset(m *Machine, batch *storage.Batch, e replication.Ent
 		x.rows = nil
 	}
 	x.m, x.batch, x.index, x.term = m, batch, e.Index, e.Term
+	x.clock, x.changeBytes = e.Clock, 0
 	x.written, x.marked = x.written[:0], x.marked[:0]
 	x.command = 0
-	x.granted, x.blocked, x.queuedCount = false, false, 0
+	x.granted, x.blocked, x.queuedCount, x.lockErr = false, false, 0, nil
 }
 
 // Object implements writes.Store.
@@ -131,6 +140,30 @@ func (x *applyContext) read(id object.ID) (r objects.Record, found bool, err err
 		r, err = objects.Decode(b)
 	}
 	return r, found, err
+}
+
+// peek is like Object, but usually leaves the write buffer and the cache alone. The row is valid until the next call.
+func (x *applyContext) peek(id object.ID) (r objects.Record, found bool, err error) {
+	if x.m.hidden.Has(id) || x.m.sizes.byTable[id.Table()].Objects == 0 {
+		return r, false, nil
+	}
+	if !x.mayBypassBuffer(id) {
+		c, err := x.Object(id)
+		if err != nil {
+			return r, false, err
+		}
+		return c.Record, c.Present, nil
+	}
+	x.key = objects.AppendKey(x.key[:0], id)
+	if x.peeked, found, err = x.batch.Probe(x.peeked[:0], x.key); err == nil && found {
+		r, err = objects.Decode(x.peeked)
+	}
+	return r, found, err
+}
+
+// mayBypassBuffer reports whether an object is not in the write buffer, and cannot have a large row.
+func (x *applyContext) mayBypassBuffer(id object.ID) bool {
+	return x.objects[id] == nil && !x.m.hasRowSummaries[id.Table()]
 }
 
 // Load implements writes.Store.
@@ -374,7 +407,7 @@ func (x *applyContext) flush() {
 	x.clearBuffer()
 }
 
-// noteChanges records in the change log the objects that are about to be flushed.
+// noteChanges records in Machine.Changes the objects that are about to be flushed.
 func (x *applyContext) noteChanges() {
 	ids := x.changed[:0]
 	for _, c := range x.written {
@@ -443,6 +476,7 @@ const maxRetainedRowBytes = 1 << 20
 func (x *applyContext) finish() {
 	x.flush()
 	x.saveSplit()
+	x.saveChangeLog()
 	for _, t := range x.m.sizes.changed {
 		x.key = stored.AppendTableKey(x.key[:0], stored.PrefixSizes, t)
 		s := x.m.sizes.byTable[t]

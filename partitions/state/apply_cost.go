@@ -93,14 +93,21 @@ func costMultiplier(t *schema.Table, id object.ID) int {
 	return 1 + extraIndexCost(t, len(id))/objectWriteCost(t, 0)
 }
 
+// decisionObjects limits the effects that are applied together with the decision to commit a large transaction. Readers
+// wait for that command, so it must be too cheap for the leader to pace it.
+const decisionObjects = 32
+
 // LimitCost returns a copy of body that does less work per log entry, if body could exceed an entry's time budget.
 // Otherwise it returns nil. The sender resends the remaining work as usual.
 func (m *Machine) LimitCost(body command.Body) command.Body {
 	switch b := body.(type) {
 	case *command.Finalize:
-		if weight := m.transactions.estimateFinalize(b).weight; weight > 1 && b.Objects > 1 {
+		if s := m.transactions.estimateFinalize(b); (s.weight > 1 || s.decidesLarge) && b.Objects > 1 {
 			less := *b
-			less.Objects = max(b.Objects/weight, 1)
+			if s.decidesLarge {
+				less.Objects = min(b.Objects, decisionObjects)
+			}
+			less.Objects = max(less.Objects/s.weight, 1)
 			return &less
 		}
 	case *command.Depart:
@@ -134,7 +141,7 @@ func readCost(bytes int) int { return min(bytes, indexes.MinSummarizedRowBytes) 
 // largerRowSize) and of their keys.
 func (m *Machine) writeCost(v *schema.Schema, id object.TableID, n, bytes, keys int) int {
 	t := v.Tables.Get(id)
-	cost := objectWriteCost(t, bytes/max(n, 1)) + extraIndexCost(t, keys/max(n, 1))
+	cost := objectWriteCost(t, bytes/max(n, 1)) + extraIndexCost(t, keys/max(n, 1)) + m.captureCost(id)
 	if n > fewRows {
 		cost += readCost(m.AverageRowBytes(id))
 	}
@@ -254,11 +261,15 @@ func (m *Machine) Cost(body command.Body) time.Duration {
 	case *command.Write:
 		cost = m.targetsCost(v, b) + m.updateCost(b)
 	case *command.Prepare:
-		if m.transactions.writesInPlace(b) {
+		if inPlace := m.transactions.writesInPlace(b); inPlace || b.Sparse { // it writes no index entries
+			each := objectCost
+			if inPlace {
+				each = inPlaceCost
+			}
 			for i := range b.Part.Effects {
 				cost += len(b.Part.Effects[i].ID) + len(b.Part.Effects[i].Row)
 			}
-			cost = len(b.Part.Effects)*inPlaceCost + cost/readBytesPerCost
+			cost = len(b.Part.Effects)*each + cost/readBytesPerCost
 			break
 		}
 		written, writes := m.partCost(v, &b.Part)
@@ -318,6 +329,8 @@ type finalizeWork struct {
 	bytes   int // approximate: the last row may exceed the limit
 	weight  int // the largest costMultiplier of the objects
 	locks   int
+	// decidesLarge means that the command commits a prepared transaction that it cannot apply completely.
+	decidesLarge bool
 }
 
 func (l *transactionTable) estimateFinalize(b *command.Finalize) (s finalizeWork) {
@@ -331,6 +344,8 @@ func (l *transactionTable) estimateFinalize(b *command.Finalize) (s finalizeWork
 		}
 		if b.Objects == 0 || t.Staged <= b.Objects {
 			s.locks += t.held.Count()
+		} else if t.State == command.TransactionPrepared {
+			s.decidesLarge = true
 		}
 		if t.Staged > 0 {
 			s.objects, s.bytes, s.weight, row = s.objects+t.Staged, s.bytes+t.Bytes, max(s.weight, t.weight, 1), max(row, t.Bytes/t.Staged)
@@ -359,7 +374,7 @@ func (m *Machine) MaxObjectsPerEntry(t object.TableID) int {
 	}
 	row := m.AverageRowBytes(t)
 	table := v.Tables.Get(t)
-	each := objectWriteCost(table, row) + extraIndexCost(table, 0) + readCost(row)
+	each := objectWriteCost(table, row) + extraIndexCost(table, 0) + readCost(row) + m.captureCost(t)
 	return max(maxCost/each, 1)
 }
 

@@ -44,7 +44,7 @@ func TestBulkLoad(t *testing.T) {
 	f.expect("before it is prepared", f.newest(100), "")
 	writer := f.wantQueued("a writer", create(staticTable, 100, 0, 0))
 	f.yes(piece(1, false, true))
-	if !f.m.locks.Intents.Overlaps([]command.Target{rows[0].Target}, nil) {
+	if !f.overlapsIntents([]command.Target{rows[0].Target}, nil) {
 		t.Error("readers do not wait")
 	}
 	f.says("conclude", commits(tx(1)), "rest 0")

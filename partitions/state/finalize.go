@@ -6,6 +6,8 @@ import (
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/testhooks/inject"
+	"github.com/ssmr/ssmr/partitions/state/objects"
 	"github.com/ssmr/ssmr/partitions/state/stored"
 	"github.com/ssmr/ssmr/partitions/state/writes"
 )
@@ -18,14 +20,24 @@ func (x *applyContext) finalize(b *command.Finalize, by object.CommandID) (*comm
 	if b.Objects > 0 {
 		left.writeBudget = writeBudget{b.Objects * objectCost, b.Objects * finalizeBytesPerObject}
 	}
-	for _, id := range b.Commit {
+	for i, id := range b.Commit {
 		t := l.byID[id]
-		if t == nil || t.State != command.TransactionPrepared && (t.uncommitted() || t.Staged == 0 && t.Released == 0) {
+		if t == nil || t.State != command.TransactionPrepared && (t.uncommitted() || t.finished()) {
 			continue
+		}
+		undecided := t.uncommitted()
+		if undecided && len(b.Timestamps) > 0 && left.hasCapacity() {
+			x.setTimestamp(t, b.Timestamps[i])
 		}
 		done, err := x.commit(t, &left)
 		if err != nil {
 			return nil, err
+		}
+		if !done && undecided && !t.uncommitted() {
+			x.m.publishPhase(t)
+		}
+		if undecided && t.isSparse() {
+			x.m.locks.RecheckAll()
 		}
 		if !done {
 			answer.Rest = append(answer.Rest, id)
@@ -49,6 +61,9 @@ func (x *applyContext) finalize(b *command.Finalize, by object.CommandID) (*comm
 	return answer, nil
 }
 
+// finished reports whether t has neither staged effects nor locks left.
+func (t *transaction) finished() bool { return t.Staged+t.Released == 0 && !t.isSparse() }
+
 // finalizeBudget is the amount that one command.Finalize may still write, and the number of object locks that it
 // may still release.
 type finalizeBudget struct {
@@ -64,6 +79,7 @@ func (x *applyContext) commit(t *transaction, budget *finalizeBudget) (done bool
 		x.m.counters.committed.Add(1)
 		x.publishBulkLoads(t)
 	}
+	x.commitTime = t.Timestamp
 	if t.large {
 		err = x.applyStoredEffects(t, &budget.writeBudget)
 	} else {
@@ -120,6 +136,8 @@ func (x *applyContext) applyStoredEffects(t *transaction, budget *writeBudget) (
 		case err != nil:
 		case !t.overwrites && x.objects[id] == nil && e.Creates():
 			err = x.applyCreateEffect(id, e, budget, t.Staged > maxCachedRows)
+		case t.Staged > inject.Shrink(inject.StagedCache, maxCachedRows, 4) && x.mayBypassBuffer(id) && (e.Creates() || !e.Present && !e.Vacant && !e.Unmark):
+			err = x.applyUnbufferedEffect(id, e, budget)
 		default:
 			e.Record.Row = slices.Clone(e.Record.Row)
 			err = x.applyEffect(id, e, budget)
@@ -162,6 +180,9 @@ func (x *applyContext) applyEffect(id object.ID, e stored.Effect, budget *writeB
 	replaced := c.Record.RowBytes()
 	budget.charge(x.m.live.Tables.Get(id.Table()), len(e.Record.Row), replaced)
 	budget.cost -= readCost(replaced)
+	if err := x.captureEffect(id, c.Record, e, budget); err != nil {
+		return err
+	}
 	if e.Present {
 		if !c.Present {
 			if err := x.claimPlacementGroup(id, e.Record.Version); err != nil {
@@ -200,6 +221,36 @@ func (x *applyContext) applyCreateEffect(id object.ID, e stored.Effect, budget *
 		x.m.Cache.Write(id, e.Record, true, false)
 	}
 	x.writeObject(&writes.BufferedObject{ID: id, Present: true, Record: e.Record})
+	return x.captureEffect(id, objects.Record{}, e, budget)
+}
+
+// applyUnbufferedEffect is a faster applyEffect for a large transaction. It does not evict other objects from the cache.
+// The effect must not change a marker or have a large row, and mayBypassBuffer must be true.
+func (x *applyContext) applyUnbufferedEffect(id object.ID, e stored.Effect, budget *writeBudget) error {
+	old, found, err := x.peek(id)
+	if err != nil {
+		return err
+	}
+	if !found && e.Present {
+		return x.applyCreateEffect(id, e, budget, false)
+	}
+	budget.charge(x.m.live.Tables.Get(id.Table()), len(e.Record.Row), len(old.Row))
+	if budget.cost -= readCost(len(old.Row)); !found {
+		return nil
+	}
+	if err := x.captureEffect(id, old, e, budget); err != nil {
+		return err
+	}
+	c := writes.BufferedObject{ID: id, Present: true, Record: old}
+	c.OldIndexEntries = x.Clone(x.indexEntriesOf(&c))
+	growth := stored.Size{Objects: -1, Bytes: -old.Size(id)}
+	if c.Present, c.Record = e.Present, e.Record; e.Present {
+		growth = stored.Size{Bytes: e.Record.Size(id) - old.Size(id)}
+	}
+	x.adjustSize(id.Table(), growth)
+	x.m.Changes.Changed(x.index, id)
+	x.m.Cache.Write(id, c.Record, c.Present, false)
+	x.writeObject(&c)
 	return nil
 }
 
@@ -226,7 +277,7 @@ func (x *applyContext) abort(t *transaction, locks *int) (done bool) {
 func (x *applyContext) forgetTransaction(id object.TransactionID, by object.CommandID) {
 	l := &x.m.transactions
 	t := l.byID[id]
-	if t == nil || t.uncommitted() || t.Staged+t.Released > 0 {
+	if t == nil || t.uncommitted() || !t.finished() {
 		return
 	}
 	own := by.Node == id.Node && by.Incarnation >= id.Incarnation
@@ -272,7 +323,7 @@ func (x *applyContext) removeFromForgotten(t *transaction) {
 func (x *applyContext) resolve(b *command.Resolve) *command.ResolveResult {
 	t := x.m.transactions.byID[b.Transaction]
 	if t != nil && (t.State == command.TransactionPrepared || t.State == command.TransactionCommitted) {
-		return &command.ResolveResult{State: t.State}
+		return &command.ResolveResult{State: t.State, Timestamp: t.Timestamp}
 	}
 	if !x.recordAbort(b.Transaction) {
 		return &command.ResolveResult{State: command.TransactionUnknown}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/hlc"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
 	"github.com/ssmr/ssmr/internal/sql/datum"
@@ -52,7 +53,8 @@ type fixture struct {
 	index       uint64
 	next        uint64 // sequence number of the next command
 	log         []replication.Entry
-	term        uint64 // Raft term of the next log entries
+	term        uint64      // Raft term of the next log entries
+	clock       hlc.Counter // issues 0 until a test raises it
 	keepLog     bool
 	singleEntry map[uint64]decisions // single-entry commit decisions, by log index
 	// unacknowledged keeps the sender from acknowledging the outcomes that it has received.
@@ -132,6 +134,7 @@ func (f *fixture) raw(encoded [][]byte) []any {
 	}
 	batch := f.space.NewBatch()
 	defer batch.Close()
+	e.Clock = &f.clock
 	results, err := f.m.Apply(e, batch)
 	if err != nil {
 		f.t.Fatalf("apply: %v", err)

@@ -102,8 +102,15 @@ func TestFormatOfTheState(t *testing.T) {
 	load := f.snapshotEntries(indexN, 1)[0]
 	step("write a row during the load", create(staticTable, 2, 20, 0))
 	step("load the index", load)
+	f.beginSparse(1, f.updates(1, 11), f.updates(2, 20))
+	record("stage index entries")
 
-	for prefix := stored.PrefixSlots; prefix <= stored.PrefixWrittenEntries; prefix++ {
+	f = newFixture(t, 1).allSlots(1)
+	before = content(t, f.space)
+	f.startCapture(1 << 20)
+	step("capture changes", create(staticTable, 1, 10, 0), increment(staticTable, 1, 0), remove(staticTable, 1, 0))
+
+	for prefix := stored.PrefixSlots; prefix <= stored.PrefixChanges; prefix++ {
 		if !prefixes[prefix] {
 			t.Errorf("no step writes a key with prefix %d", prefix)
 		}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/hlc"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/partitions/state/locks"
 	"github.com/ssmr/ssmr/partitions/state/stored"
@@ -24,7 +25,8 @@ type TransactionInfo struct {
 	Ranges       int // locked ranges
 	Staged       int // staged effects that are not applied yet
 	// Since is the index of the log entry at which the transaction reached its state or was queued.
-	Since uint64
+	Since     uint64
+	Timestamp hlc.Timestamp // see command.ResolveResult
 	// Waiting is true if one of the transaction's commands is in the lock queue. WaitsFor then lists, up to a
 	// limit, the transactions that hold the locks or are ahead in the queue. A zero id stands for a command outside
 	// any transaction.
@@ -92,7 +94,7 @@ func (m *Machine) Transactions(states ...command.TransactionState) []Transaction
 		if wanted(t.State) && !t.Forgotten {
 			found[id] = &TransactionInfo{
 				ID: id, State: t.State, Owner: t.Owner, Participants: t.Participants,
-				Objects: len(t.held.Objects), Ranges: len(t.held.Ranges), Staged: t.Staged, Since: t.Since,
+				Objects: len(t.held.Objects), Ranges: len(t.held.Ranges), Staged: t.Staged, Since: t.Since, Timestamp: t.Timestamp,
 			}
 		}
 	}

@@ -50,7 +50,7 @@ const (
 	// maxLocks limits the locked objects and ranges in a partition; beyond it, Prepares are rejected with
 	// command.Busy. maxTransactionLocks is the limit for one transaction; beyond it, the Prepare fails with
 	// SQLSTATE 54000. A Write over spans locks its ranges, so the objects that it changes do not count
-	// individually.
+	// individually. Prepare.Unlimited lifts maxTransactionLocks and maxStagedBytes.
 	maxLocks            = 1 << 20
 	maxTransactionLocks = 1 << 18
 	// maxStagedBytes limits the bytes that one transaction stages in a partition. It does not apply to bulk loads.

@@ -61,7 +61,7 @@ func (x *applyContext) runUnblockedCommands() error {
 		}
 		x.dequeue(w, outcome)
 	}
-	return nil
+	return x.lockErr
 }
 
 // rejectWaiting removes the commands of aborted transactions from the lock queue and rejects them.

@@ -68,9 +68,12 @@ type Machine struct {
 	copies         stored.PlacementGroupCopies // large placement groups that are being moved
 	hidden         objects.HiddenSpans         // spans hidden by copies, bulk loads and the slot split
 	split          *stored.SlotSplit           // the slot split whose source is this partition, or nil
+	changeLog      stored.ChangeLog
 
-	outgoing atomic.Int64
-	applied  atomic.Uint64 // commands executed since start
+	capturing  atomic.Bool                      // a copy of changeLog.Capturing
+	unfinished atomic.Pointer[oldestUnfinished] // nil if there is none, or if the partition is not capturing
+	outgoing   atomic.Int64
+	applied    atomic.Uint64 // commands executed since start
 
 	pendingCommands pendingCommandSet
 	counters        atomicCounters
@@ -93,6 +96,7 @@ func New(partition object.PartitionID, limits Limits, events Events) *Machine {
 		ExprCache: limits.ExprCache, Memory: limits.Memory, TimeSlices: limits.TimeSlices, Panicked: events.Panicked,
 	}, &m.locks.Intents)
 	m.transactions.maxEffectBytes = limits.StagedBytes
+	m.locks.HasStaged = m.applyCtx.hasStaged
 	m.applyCtx = applyContext{
 		objects: make(map[object.ID]*writes.BufferedObject), markers: make(map[object.ID]*bufferedMarker),
 		sizeDelta: make(map[object.TableID]stored.Size),
@@ -301,6 +305,9 @@ func (x *applyContext) mustWait(body command.Body) bool {
 
 // execute dispatches a command to its handler.
 func (x *applyContext) execute(body command.Body, by object.CommandID) (any, error) {
+	if err := x.installNeeded(body); err != nil {
+		return nil, err
+	}
 	switch b := body.(type) {
 	case *command.Write:
 		return x.write(b)
@@ -338,6 +345,8 @@ func (x *applyContext) execute(body command.Body, by object.CommandID) (any, err
 		return x.buildIndex(b)
 	case *command.LoadIndex:
 		return x.loadIndex(b)
+	case *command.RetainChanges:
+		return x.retainChanges(b)
 	case *command.ForgetResults:
 		x.m.outcomes.ForgetOutcomes()
 		return &command.Result{}, nil
@@ -394,6 +403,7 @@ const maxPublishedTransactions = 256
 // collectInFlight returns the summary of open transactions and moves to publish to readers.
 func (m *Machine) collectInFlight() *reads.InFlightSet {
 	m.inFlightChanged = false
+	m.publishUnfinished()
 	u := &reads.InFlightSet{Moves: m.outgoing.Load() > 0, Unlisted: len(m.transactions.byID) > maxPublishedTransactions}
 	if !u.Unlisted {
 		u.Transactions = make([]reads.InFlightTransaction, 0, len(m.transactions.byID))

@@ -6,6 +6,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/hlc"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/testhooks/planted"
@@ -44,7 +45,7 @@ func (x *applyContext) prepare(b *command.Prepare) (*command.Vote, error) {
 		return vote, err
 	}
 	if len(b.Participants) == 1 && !b.More && !b.Continues && !p.incomplete && (p.t == nil || p.t.Staged == 0) {
-		return p.commitOnePhase()
+		return p.commitOnePhase(x.clock.Next())
 	}
 	return p.stage()
 }
@@ -101,6 +102,8 @@ func (p *prepareExecution) admit() (*command.Vote, error) {
 		return malformedPrepare("participants are out of order"), nil
 	case b.Placed && !p.singleEntry:
 		return malformedPrepare("location assignment outside a single-entry commit"), nil
+	case b.Sparse && (len(b.BulkLoadSpans) == 0 || len(b.Part.Effects) > 0 && !(b.More && b.Continues)):
+		return malformedPrepare("sparse bulk load without locked spans"), nil
 	case len(b.Part.Writes) > maxPartWrites:
 		return malformedPrepare("too many writes"), nil
 	case slices.Contains(b.Part.Writes, nil):
@@ -298,7 +301,8 @@ func (p *prepareExecution) checkLocks() (*command.Vote, error) {
 		has = p.t.held.Count()
 	}
 	switch {
-	case has+more > maxTransactionLocks:
+	case p.b.Sparse: // it adds only a few ranges
+	case has+more > maxTransactionLocks && !p.b.Unlimited:
 		return &command.Vote{Err: pgerror.New(pgerror.ProgramLimitExceeded,
 			"transaction locks more than %d objects or ranges in one partition", maxTransactionLocks)}, nil
 	case l.Held()+more > maxLocks:
@@ -336,7 +340,7 @@ func (p *prepareExecution) conflictTable(id object.ID) object.TableID {
 func (p *prepareExecution) validateReads() (*command.Vote, error) {
 	part := &p.b.Part
 	if p.b.Evaluated == nil {
-		conflict, failure, err := p.x.validateRanges(part.Ranges)
+		conflict, failure, err := p.x.validateRanges(part.Ranges, part.Tables)
 		if err != nil {
 			return nil, err
 		}
@@ -374,7 +378,7 @@ func (p *prepareExecution) validateReads() (*command.Vote, error) {
 
 // validateRanges validates key ranges against the stored state while a log entry is applied. It returns a conflict
 // for the first range that has changed. failure is an error for the client, and err is a storage error.
-func (x *applyContext) validateRanges(ranges []command.ReadRange) (conflict *command.Conflict, failure *pgerror.Error, err error) {
+func (x *applyContext) validateRanges(ranges []command.ReadRange, tables []command.TableVersion) (conflict *command.Conflict, failure *pgerror.Error, err error) {
 	if len(ranges) == 0 {
 		return nil, nil, nil
 	}
@@ -384,7 +388,7 @@ func (x *applyContext) validateRanges(ranges []command.ReadRange) (conflict *com
 		Objects: maxRangesScanned, Bytes: maxRangesScannedBytes,
 		Touched: func(t object.TableID) (uint64, error) { return x.m.sizes.lastTouched(t), nil },
 	}
-	return c.ValidateRanges(ranges)
+	return c.ValidateRanges(ranges, tables)
 }
 
 // bufferEffects applies the transaction's precomputed effects to the staging buffer.
@@ -485,8 +489,9 @@ func (p *prepareExecution) revision() object.Revision {
 
 // commitOnePhase applies the part directly to the partition's state. It is used if this is the only participant, or
 // if all participants commit in the same log entry.
-func (p *prepareExecution) commitOnePhase() (*command.Vote, error) {
+func (p *prepareExecution) commitOnePhase(at hlc.Timestamp) (*command.Vote, error) {
 	x := p.x
+	x.commitTime = at
 	budget := writeBudget{}
 	for _, c := range p.buffer.changed {
 		if err := p.applyObject(c, &budget); err != nil {
@@ -497,7 +502,10 @@ func (p *prepareExecution) commitOnePhase() (*command.Vote, error) {
 		x.dropTransaction(p.t)
 	}
 	x.m.counters.direct.Add(1)
-	return &command.Vote{Results: p.results}, nil
+	if len(p.b.Receipt) > 0 {
+		p.results = []*command.Result{{Rows: [][]byte{slices.Clone(p.b.Receipt)}}}
+	}
+	return &command.Vote{Results: p.results, Timestamp: at}, nil
 }
 
 // applyObject applies one buffered object directly, without staging it. If the part is large, its new objects bypass
@@ -523,7 +531,7 @@ func (p *prepareExecution) stage() (*command.Vote, error) {
 	if p.t != nil {
 		staged += p.t.Bytes
 	}
-	if staged > maxStagedBytes && len(b.BulkLoadSpans) == 0 {
+	if staged > maxStagedBytes && !b.Unlimited && len(b.BulkLoadSpans) == 0 {
 		return &command.Vote{Err: pgerror.New(pgerror.ProgramLimitExceeded,
 			"transaction changes more than %d bytes in one partition", maxStagedBytes)}, nil
 	}
@@ -532,8 +540,12 @@ func (p *prepareExecution) stage() (*command.Vote, error) {
 	if !b.More && !p.incomplete {
 		state = command.TransactionPrepared
 		x.m.counters.prepared.Add(1)
+		x.setTimestamp(t, x.clock.Next())
 	}
 	x.setTransactionState(t, state)
+	if state == command.TransactionPreparing || b.Continues {
+		x.m.publishPhase(t)
+	}
 	x.m.transactions.mu.Lock()
 	t.Participants = slices.Clone(b.Participants)
 	if !b.Owner.IsZero() {
@@ -546,9 +558,13 @@ func (p *prepareExecution) stage() (*command.Vote, error) {
 	x.m.transactions.mu.Unlock()
 	x.acquire(t, &x.lockSet) // the lock set was computed by checkLocks
 	revision := object.NewRevision(x.m.partition, x.index, true)
+	stager := p.newStager(t)
 	for _, c := range p.buffer.changed {
-		x.stage(t, c.ID, c.effect(revision), c.stagedBefore)
+		if err := stager.stage(c.ID, c.effect(revision), c.stagedBefore, c.base != 0); err != nil {
+			return nil, err
+		}
 	}
+	stager.finish()
 	x.saveTransaction(t)
-	return &command.Vote{Results: p.results}, nil
+	return &command.Vote{Results: p.results, Timestamp: t.Timestamp}, nil
 }

@@ -168,7 +168,7 @@ func TestLargeTransactionIsVisibleAtomically(t *testing.T) {
 	f.expect("in part", read(partly, command.StateView{}), fmt.Sprint(n+10))
 	f.expect("partly prepared and included", read(partly, include), fmt.Sprint(n+10))
 	f.expect("stale", chunkOutcome(t, f.read(&command.Read{Table: staticTable, MaxStaleness: 5, PushdownExpr: count, Spans: wholeTable(staticTable)})), fmt.Sprint(n+10))
-	f.expect("newest", chunkOutcome(t, f.read(&command.Read{Table: staticTable, PushdownExpr: count, Spans: wholeTable(staticTable)})), "awaited")
+	f.expect("newest", chunkOutcome(t, f.read(&command.Read{Table: staticTable, PushdownExpr: count, Spans: wholeTable(staticTable)})), fmt.Sprint(n+10))
 	f.do(commits(tx(1)))
 	f.expect("newest", chunkOutcome(t, f.read(&command.Read{Table: staticTable, PushdownExpr: count, Spans: wholeTable(staticTable)})), fmt.Sprint(n+10))
 	f.expect("still prepared", read(prepared, command.StateView{}), "10")

@@ -31,6 +31,10 @@ func (m *Machine) load(r storage.Reader) error {
 	if m.split, err = stored.ReadSlotSplit(r); err != nil {
 		return err
 	}
+	if m.changeLog, err = stored.ReadChangeLog(r); err != nil {
+		return err
+	}
+	m.capturing.Store(m.changeLog.Capturing())
 	if m.hidden, err = stored.ReadHidden(r); err != nil {
 		return err
 	}

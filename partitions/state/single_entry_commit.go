@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"errors"
 
 	"github.com/ssmr/ssmr/internal/command"
@@ -78,14 +79,17 @@ func (m *Machine) Consider(encoded []byte, earlier []any) (vote any, agreed bool
 			return m.singleEntry.answer, false, nil
 		}
 	}
+	if err := x.installNeeded(b); err != nil {
+		return nil, false, x.wrapError(err)
+	}
 	v, err := p.evaluate()
-	switch {
+	switch err = cmp.Or(err, x.lockErr); {
 	case err != nil:
 		return nil, false, x.wrapError(err)
 	case v == nil && p.incomplete:
 		v = rejectionVote(command.Cancelled) // the part needs more than one log entry
 	case v == nil:
-		v, m.singleEntry.p = &command.Vote{Results: p.results}, p
+		v, m.singleEntry.p = &command.Vote{Results: p.results, Timestamp: x.clock.Last()}, p
 	}
 	m.singleEntry.answer = v
 	return v, m.singleEntry.p != nil, nil
@@ -133,7 +137,7 @@ func (m *Machine) Decide(commit bool, earlier []any) (vote any, err error) {
 	case !commit:
 		j.answer = rejectionVote(command.Aborted)
 	default:
-		if _, err := j.p.commitOnePhase(); err != nil {
+		if _, err := j.p.commitOnePhase(j.answer.(*command.Vote).Timestamp); err != nil {
 			return nil, x.wrapError(err)
 		}
 	}

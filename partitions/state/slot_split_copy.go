@@ -23,8 +23,10 @@ const (
 // slotHandover carries one copy step from the source to the new partition on the same replica. It is the vote of both,
 // and exists only while they execute the step, so its rows are neither logged nor sent.
 type slotHandover struct {
-	split  *stored.SlotSplit
-	schema *schema.Schema // the source's
+	split *stored.SlotSplit
+	// schema and changeLog are the source's.
+	schema    *schema.Schema
+	changeLog stored.ChangeLog
 
 	// The new partition sets these fields when it votes. If schemaLags is true, it still lacks some of the source's
 	// schema after this step, so the step carries no rows.
@@ -67,7 +69,7 @@ func (x *applyContext) considerCopy(c *command.Command, b *command.SplitSlots, e
 	case s.State >= command.SplitHandedOver:
 		m.singleEntry.answer = &command.SplitResult{State: s.State}
 	default:
-		m.singleEntry = singleEntryPart{c: c, answer: &slotHandover{split: s, schema: m.live}}
+		m.singleEntry = singleEntryPart{c: c, answer: &slotHandover{split: s, schema: m.live, changeLog: m.changeLog}}
 	}
 	return m.singleEntry.answer, m.singleEntry.c != nil, nil
 }
@@ -194,6 +196,7 @@ func (x *applyContext) receiveSlots(h *slotHandover) error {
 	if x.m.live.Slots.Pending == 0 {
 		x.setPending(x.m.partition)
 	}
+	x.inheritChangeLog(h.changeLog)
 	if err := x.receiveSchema(h); err != nil {
 		return err
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/partitions/state/conflicts"
+	"github.com/ssmr/ssmr/partitions/state/locks"
 	"github.com/ssmr/ssmr/partitions/state/objects"
 	"github.com/ssmr/ssmr/partitions/state/stored"
 	"github.com/ssmr/ssmr/partitions/state/writes"
@@ -143,8 +144,12 @@ func (f *fixture) revisionOf(table object.TableID, id int) object.Revision {
 	return must(objects.Decode(b)).Revision
 }
 
+func (f *fixture) overlapsIntents(targets []command.Target, spans []command.Span) bool {
+	return f.m.locks.Intents.Overlaps(targets, spans, func(locks.Intent) bool { return true })
+}
+
 func (f *fixture) hasIntents(id object.ID) bool {
-	return f.m.locks.Intents.Overlaps([]command.Target{{ID: id}}, nil)
+	return f.overlapsIntents([]command.Target{{ID: id}}, nil)
 }
 
 // A Prepare validates, locks and stages its part atomically. The objects change at the commit, and other commands
@@ -580,7 +585,7 @@ func TestPrepareOverSpans(t *testing.T) {
 	gone := remove(directoryTable, 3, 10)
 	f.says("prepare", prep(tx(1), two, gone, w), "yes")
 	if !f.hasIntents(idOf(directoryTable, 50)) || f.hasIntents(idOf(directoryTable, 1)) ||
-		!f.m.locks.Intents.Overlaps(nil, []command.Span{spanOf(directoryTable, 0, 3)}) || f.m.locks.Intents.Overlaps(nil, []command.Span{spanOf(directoryTable, 0, 2)}) {
+		!f.overlapsIntents(nil, []command.Span{spanOf(directoryTable, 0, 3)}) || f.overlapsIntents(nil, []command.Span{spanOf(directoryTable, 0, 2)}) {
 		t.Fatal("the wrong objects have intents")
 	}
 	p := f.wantQueued("a create inside", create(directoryTable, 50, 1, 10))
@@ -662,7 +667,7 @@ func TestListingDuringApply(t *testing.T) {
 			f.m.Transactions()
 			f.m.Locks(10)
 			f.m.Counters()
-			f.m.locks.Intents.Overlaps([]command.Target{{ID: idOf(directoryTable, 1)}}, []command.Span{spanOf(directoryTable, 0, 9)})
+			f.overlapsIntents([]command.Target{{ID: idOf(directoryTable, 1)}}, []command.Span{spanOf(directoryTable, 0, 9)})
 		}
 	})
 	for n := 1; n < 200; n++ {

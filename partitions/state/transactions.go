@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/hlc"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage"
 	"github.com/ssmr/ssmr/internal/testhooks/inject"
@@ -20,8 +21,9 @@ type transactionTable struct {
 	mu             sync.Mutex
 	byID           map[object.TransactionID]*transaction
 	forgotten      []*transaction
-	effectBytes    int // total size of the effects cached in memory
-	maxEffectBytes int // limit for effectBytes
+	installing     []*transaction // partly applied transactions with sparse locks; only for the apply goroutine
+	effectBytes    int            // total size of the effects cached in memory
+	maxEffectBytes int            // limit for effectBytes
 }
 
 // transaction is the in-memory state of a transaction that has locks here or is committed but not yet forgotten.
@@ -33,6 +35,8 @@ type transaction struct {
 	large   bool
 	// overwrites is true if some staged effects may apply to existing objects.
 	overwrites bool
+	// mayHaveEntries is false if the transaction has no staged index entries.
+	mayHaveEntries bool
 	// next is the store key at which the unapplied effects start, or nil if it is unknown. Seeking to it avoids
 	// skipping the tombstones of applied effects each time.
 	next []byte
@@ -67,7 +71,7 @@ func (t *transaction) uncommitted() bool { return t.State != command.Transaction
 func byEffectID(e stagedEffect, id object.ID) int { return strings.Compare(string(e.id), string(id)) }
 
 // effect returns the effect that the transaction has staged for an object. The caller must not modify the row.
-func (t *transaction) effect(r storage.Reader, id object.ID) (e stored.Effect, found bool, err error) {
+func (t *transaction) effect(r *storage.Batch, id object.ID) (e stored.Effect, found bool, err error) {
 	if t == nil || t.Staged == 0 || id > t.maxStagedID && !t.restored {
 		return e, false, nil
 	}
@@ -78,7 +82,7 @@ func (t *transaction) effect(r storage.Reader, id object.ID) (e stored.Effect, f
 		}
 		return e, found, nil
 	}
-	b, found, err := r.Get(nil, append(stored.AppendStagedPrefix(nil, t.ID), id...))
+	b, found, err := r.Probe(nil, append(stored.AppendStagedPrefix(nil, t.ID), id...))
 	if err != nil || !found {
 		return e, false, err
 	}
@@ -148,6 +152,29 @@ func (x *applyContext) setTransactionState(t *transaction, s command.Transaction
 	x.m.transactions.mu.Lock()
 	defer x.m.transactions.mu.Unlock()
 	t.State, t.Since, t.LockDependencies = s, x.index, nil
+}
+
+// setTimestamp raises the timestamp of t. All later commands get later timestamps.
+func (x *applyContext) setTimestamp(t *transaction, at hlc.Timestamp) {
+	x.m.transactions.mu.Lock()
+	defer x.m.transactions.mu.Unlock()
+	t.Timestamp = max(t.Timestamp, min(at, hlc.Max))
+	x.clock.Raise(t.Timestamp)
+}
+
+// publishPhase tells readers and writers the state of a transaction that is staged or applied over several log entries.
+func (m *Machine) publishPhase(t *transaction) {
+	switch t.State {
+	case command.TransactionPreparing:
+		m.locks.Intents.SetPhase(&t.held, locks.Staging)
+	case command.TransactionPrepared:
+		m.locks.Intents.SetPhase(&t.held, locks.Deciding)
+	case command.TransactionCommitted:
+		m.locks.Intents.SetPhase(&t.held, locks.Installing)
+		if t.Staged > 0 && t.isSparse() {
+			m.transactions.installing = append(m.transactions.installing, t)
+		}
+	}
 }
 
 // openTransaction returns the transaction with the given id, creating it in state s if necessary.
@@ -232,6 +259,7 @@ func (x *applyContext) deleteLockChunks(t *transaction) {
 // dropStaged deletes a transaction's staged effects and in-place bulk loads.
 func (x *applyContext) dropStaged(t *transaction) {
 	x.dropBulkLoads(t)
+	x.dropStagedEntries(t)
 	if t.large {
 		lower := stored.AppendStagedPrefix(nil, t.ID)
 		x.batch.DeleteRange(lower, stored.KeyEnd(lower))
@@ -243,6 +271,7 @@ func (x *applyContext) dropStaged(t *transaction) {
 	l := &x.m.transactions
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.installing = slices.DeleteFunc(l.installing, func(o *transaction) bool { return o == t })
 	l.evictEffects(t)
 	t.Staged, t.Bytes, t.large = 0, 0, false
 }
@@ -266,7 +295,7 @@ func (m *Machine) loadLocks(r storage.Reader) error {
 	l := &m.transactions
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.byID, l.effectBytes, l.forgotten = make(map[object.TransactionID]*transaction), 0, nil
+	l.byID, l.effectBytes, l.forgotten, l.installing = make(map[object.TransactionID]*transaction), 0, nil, nil
 	m.locks.Reset()
 	m.aborted = newAbortedTransactions()
 	if err := stored.ReadTransactions(r, func(record *stored.Transaction) error { return m.loadTransaction(r, record) }); err != nil {
@@ -302,7 +331,8 @@ func (m *Machine) loadTransaction(r storage.Reader, record *stored.Transaction) 
 		return stored.Corrupt("transaction")
 	}
 	m.locks.ReleaseObjects(&t.held, t.Released)
-	if t.Staged == 0 {
+	m.publishPhase(t)
+	if t.mayHaveEntries = !t.finished(); t.Staged == 0 {
 		return nil
 	}
 	t.overwrites, t.restored = true, true

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"errors"
 
 	"github.com/ssmr/ssmr/internal/command"
@@ -32,7 +33,7 @@ func (x *applyContext) write(w *command.Write) (*command.Result, error) {
 		if w.Kind == command.Create && o.Table.Desc.Grouped() && o.Result.Rejection == nil {
 			err = x.claimPlacementGroups(o)
 		}
-		return o.Result, err
+		return o.Result, cmp.Or(err, x.captureWrite())
 	}
 	if broken, ok := errors.AsType[writes.StorageFailure](err); ok {
 		return nil, broken.Err

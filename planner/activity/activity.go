@@ -133,6 +133,13 @@ func (e *Entry) SetCopyProgress(c pgcatalog.CopyProgress) {
 	e.info.Copying = c
 }
 
+// SetStreamProgress records the state of the session's replication stream. The zero value means that the stream has ended.
+func (e *Entry) SetStreamProgress(p pgcatalog.StreamProgress) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.info.Stream = p
+}
+
 // SetApplication records the session's application_name.
 func (e *Entry) SetApplication(name string) {
 	e.mu.Lock()

@@ -2,6 +2,7 @@ package advisor
 
 import (
 	"context"
+	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
@@ -88,6 +89,7 @@ func Advise(ctx context.Context, in Input) (*Advice, error) {
 		return nil, err
 	}
 	s.reportAwaitedKeys(advice)
+	s.reportNeedToSpread(advice)
 	return advice, nil
 }
 
@@ -106,18 +108,24 @@ func (s *schema) advise(ctx context.Context, in Input) (*Advice, error) {
 	if err != nil {
 		return nil, err
 	}
-	var advice *Advice
-	if best == nil {
-		advice = r.nothingToGain()
+	advice, reached := r.nothingToGain(), baseline(s, history.transactions).share
+	if best != nil {
+		reached = predict(s, best, history.transactions).share
 	} else {
+		best = s.currentLayout()
+	}
+	if best, err = newSearch(s, history.transactions, false).placeAutoTables(ctx, best); err != nil {
+		return nil, err
+	}
+	if slices.ContainsFunc(s.tables, best.alters) {
 		advice = r.recommend(best)
 	}
-	if !s.hasDeferrableKeys() || advice.Prediction.PredictedShare > 1-minGain {
+	if !s.hasDeferrableKeys() || reached > 1-minGain {
 		return advice, nil
 	}
 	better, err := s.findLayout(ctx, history, true)
 	if better != nil {
-		r.addPrerequisites(advice, better)
+		r.addPrerequisites(advice, better, reached)
 	}
 	return advice, err
 }
@@ -136,7 +144,7 @@ func (s *schema) findLayout(ctx context.Context, h *history, undefer bool) (layo
 // gains reports whether a layout is clearly better for the transactions than the current one.
 func (s *schema) gains(l layout, transactions []*transaction) bool {
 	before, after := predict(s, s.currentLayout(), transactions), predict(s, l, transactions)
-	return after.share-max(before.share, observe(s, transactions).share) >= minGain && after.cohesion-before.cohesion >= minCohesionGain
+	return after.share-max(before.share, baseline(s, transactions).share) >= minGain && after.cohesion-before.cohesion >= minCohesionGain
 }
 
 // concentrated reports whether a change of the layout puts most of the load on one partition.

@@ -14,6 +14,9 @@ const (
 	maxRoots = 8
 	// maxReplicatedBytes limits the size of a reference table.
 	maxReplicatedBytes = 16 << 20
+	// fullSizeCopies is the number of partitions above which a reference table must be smaller in proportion. One
+	// transaction writes all of its copies.
+	fullSizeCopies = 16
 	// maxReplicatedWrites is the greatest share of a reference table's transactions that may write it.
 	maxReplicatedWrites = 0.03
 	// maxReassignments is the greatest share of a table's transactions that may give a row a new parent. Such a row
@@ -189,7 +192,7 @@ func (r *reference) childColumns(parentColumns []int) (columns []int) {
 // placement policy and the same types of group columns.
 func (tr *tree) accepts(t *table, columns []int) bool {
 	root := tr.root
-	if t.Schema != root.Schema || root.Placement.Policy != "hash" || !root.Placement.Static || root.Rules.Restricts() || !t.canGroupBy(columns) {
+	if t.Schema != root.Schema || !root.hasDefaultPolicy() || root.Rules.Restricts() || !t.canGroupBy(columns) {
 		return false
 	}
 	if t.keyStartsWith(columns) && !slices.Equal(t.key[:len(columns)], columns) {
@@ -255,6 +258,7 @@ func (t *table) hasOwnMeaning(column int) bool {
 // does not qualify, because its inserts would fail at the limit.
 func (s *search) replicable(t *table) bool {
 	u := s.usage[t.position]
+	cost := max(1, int64(len(s.schema.catalog.Partitions)/fullSizeCopies))
 	return t.changeable() && u.accessed > 0 && u.written <= maxReplicatedWrites*u.accessed && !t.growing &&
-		t.size.Objects <= int64(s.schema.referenceRows/2) && t.size.Bytes <= maxReplicatedBytes
+		cost*t.size.Objects <= int64(s.schema.referenceRows/2) && cost*t.size.Bytes <= maxReplicatedBytes
 }

@@ -10,13 +10,13 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/sqlquote"
 )
 
-// changesTo returns the statements that lead to a layout, and the tables that they concern. Reference tables come
-// first, and parents come before their following tables.
+// changesTo returns the statements that lead to a layout, and the tables that they concern. Tables without
+// placement groups come first, and parents come before their following tables.
 func changesTo(s *schema, l layout) (changes []Change, altered []*table) {
-	altered = slices.DeleteFunc(slices.Clone(s.tables), func(t *table) bool { return !l.rewrites(t) && !l.addsLocalIDs(t) })
+	altered = slices.DeleteFunc(slices.Clone(s.tables), func(t *table) bool { return !l.alters(t) })
 	rank := func(t *table) int {
 		switch c := &l[t.position]; {
-		case c.method == replicate:
+		case c.tree == nil:
 			return -2
 		case c.tree.root == t:
 			return -1
@@ -25,7 +25,7 @@ func changesTo(s *schema, l layout) (changes []Change, altered []*table) {
 	}
 	slices.SortStableFunc(altered, func(a, b *table) int { return rank(a) - rank(b) })
 	for _, t := range altered {
-		if l.rewrites(t) {
+		if l.relocates(t) {
 			changes = append(changes, alterTable(s, t, &l[t.position]))
 		}
 	}
@@ -49,10 +49,11 @@ func prerequisitesOf(s *schema, l layout) (statements []string) {
 
 func alterSequence(s *schema, t *table) Change {
 	reason := fmt.Sprintf("Inserts into table %q stay in one partition. Each row then uses about %d values of the sequence.", t.Name, len(s.catalog.Partitions))
+	const order = " IDs then ascend only among the inserts of one node."
 	if min(t.sequence.Sequence.Max, catalog.MaxOf(t.Columns[t.DeclaredKey()[0]].Type)) <= math.MaxInt32 {
 		reason += " That can waste almost half of the key's range, so consider the type bigint."
 	}
-	return Change{Statement: fmt.Sprintf("ALTER SEQUENCE %s SET (local_to_group = true);", t.qualify(t.sequence.Name)), Reason: reason}
+	return Change{Statement: fmt.Sprintf("ALTER SEQUENCE %s SET (local_to_group = true);", t.qualify(t.sequence.Name)), Reason: reason + order}
 }
 
 func alterTable(s *schema, t *table, c *choice) Change {
@@ -62,6 +63,9 @@ func alterTable(s *schema, t *table, c *choice) Change {
 	change := Change{RewriteBytes: t.size.Bytes}
 	var options string
 	switch c.method {
+	case individual:
+		options = "placement = 'hash'"
+		change.Reason = fmt.Sprintf("Table %q is accessed by key, so its rows are spread over all partitions.", t.Name)
 	case replicate:
 		options = "placement = 'replicated'"
 		change.Reason = fmt.Sprintf("Table %q is small and rarely written, so every partition gets a copy. It can then have at most %d rows.", t.Name, s.referenceRows)

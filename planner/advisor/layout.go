@@ -22,6 +22,8 @@ type choice struct {
 	columns  []int      // for group
 	via      *reference // for follow
 	localIDs bool       // the primary key's sequence has local_to_group
+	// stays means that an auto table with the method individual remains in its partition. Otherwise it is spread by hash.
+	stays bool
 }
 
 // tree is a set of placement groups that several tables can share.
@@ -52,6 +54,7 @@ func hashPartition(snap *catalog.Snapshot, key string) object.PartitionID {
 // layout holds a choice for each table of a schema, by table.position.
 type layout []choice
 
+// currentLayout returns the layout from which the search starts. It spreads the auto tables by hash.
 func (s *schema) currentLayout() layout {
 	l := make(layout, len(s.tables))
 	for i, t := range s.tables {
@@ -60,13 +63,22 @@ func (s *schema) currentLayout() layout {
 	return l
 }
 
-// rewrites reports whether the layout changes the placement of t.
+// rewrites reports whether the layout changes the method of t.
 func (l layout) rewrites(t *table) bool { return l[t.position].method != t.current.method }
+
+// hashes reports whether the layout spreads an auto table by hash.
+func (l layout) hashes(t *table) bool { return t.auto && !l.rewrites(t) && !l[t.position].stays }
+
+// relocates reports whether the rows of t get other partitions than the samples show.
+func (l layout) relocates(t *table) bool { return l.rewrites(t) || l.hashes(t) }
 
 // addsLocalIDs reports whether the layout turns on local_to_group for t.
 func (l layout) addsLocalIDs(t *table) bool {
 	return l[t.position].localIDs && !t.current.localIDs && l.hasKeyIndex(t)
 }
+
+// alters reports whether the layout needs a statement for t.
+func (l layout) alters(t *table) bool { return l.relocates(t) || l.addsLocalIDs(t) }
 
 // hasKeyIndex reports whether the primary key of t needs a global index, because the rows are stored under the key of
 // their placement group.

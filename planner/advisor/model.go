@@ -18,6 +18,7 @@ type cause uint8
 
 const (
 	groupedRow      cause = iota // a row in a placement group
+	autoRow                      // a row or index entry in the partition of its database
 	individualRow                // a row that is placed on its own
 	unknownKey                   // the primary key's index entry, for a row whose placement group the node does not know
 	keyEntry                     // the primary key's index entry, for a row that is inserted or deleted
@@ -92,6 +93,8 @@ func (m *model) trace(tx *transaction) []visit {
 			if a.writes() {
 				m.visits = append(m.visits, visit{access: a, cause: replicatedRow})
 			}
+		case m.layout.hashes(t):
+			m.hashed(a)
 		case !m.layout.rewrites(t):
 			m.unchanged(a)
 		case a.index != nil:
@@ -114,6 +117,8 @@ func (m *model) unchanged(a *access) {
 	switch {
 	case a.Partition == 0:
 		v.site, v.cause = site{}, unboundedSearch
+	case t.Placement.IsAuto():
+		v.site, v.cause = site{chosen: a.Partition}, autoRow
 	case a.index != nil && a.index.Primary && a.generated && m.layout.addsLocalIDs(t):
 		return
 	case a.index != nil && a.index.Primary && !a.writes() && key != "" && !m.cold && m.unhinted[t.position] == 0:
@@ -130,6 +135,18 @@ func (m *model) unchanged(a *access) {
 		v.site = site{chosen: a.Partition}
 	}
 	m.visits = append(m.visits, v)
+}
+
+// hashed adds the visit for an auto table that is spread by hash.
+func (m *model) hashed(a *access) {
+	switch {
+	case a.index != nil:
+		m.visitEntry(a, indexEntry)
+	case a.Search:
+		m.visits = append(m.visits, visit{access: a, cause: unboundedSearch})
+	default:
+		m.visitEntry(a, individualRow)
+	}
 }
 
 // entry adds the visit for an index entry of a table that gets placement groups.
@@ -226,7 +243,7 @@ func (m *model) visitGroup(a *access) bool {
 	return key != ""
 }
 
-// visitEntry adds a visit to an index entry that is placed by its hash. The entry's real ID is not known before the
+// visitEntry adds a visit to an index entry or row that is placed by its hash. Its real ID is not known before the
 // table is rewritten, so the sampled ID stands in for it.
 func (m *model) visitEntry(a *access, why cause) {
 	m.visits = append(m.visits, visit{site: site{key: string(a.ID)}, access: a, cause: why})

@@ -67,7 +67,7 @@ func observe(s *schema, transactions []*transaction) outcome {
 	for _, tx := range transactions {
 		t.add(tx.Weight, tx.Partitions)
 	}
-	m, o := newModel(s, s.currentLayout()), t.outcome()
+	m, o := newModel(s, s.keepAutoTables(s.currentLayout())), t.outcome()
 	m.cold = true
 	o.crossings = m.outcome(s, transactions).crossings
 	return o
@@ -90,7 +90,7 @@ func (m *model) outcome(s *schema, transactions []*transaction) outcome {
 		if len(used) > 1 {
 			crossings[blame(s.catalog, visits)] += tx.Weight
 		}
-		if tx.Truncated && !slices.ContainsFunc(tx.accesses, func(a access) bool { return l.rewrites(a.row.table) }) {
+		if tx.Truncated && !slices.ContainsFunc(tx.accesses, func(a access) bool { return l.relocates(a.row.table) }) {
 			used = tx.Partitions // includes the accesses that the sample lacks
 		}
 		together.add(tx, spreadOf(visits))

@@ -38,7 +38,7 @@ func (r *report) tooFewSamples() *Advice {
 
 // nothingToGain returns advice without changes.
 func (r *report) nothingToGain() *Advice {
-	l := r.schema.currentLayout()
+	l := r.schema.keepAutoTables(r.schema.currentLayout())
 	a := &Advice{
 		Summary:    fmt.Sprintf("Nothing to gain: %s of the transactions are single-partition.", percent(r.observed.share)),
 		Prediction: &Prediction{CurrentShare: r.observed.share, PredictedShare: r.observed.share, Skew: r.observed.skew},
@@ -64,7 +64,10 @@ func (r *report) recommend(l layout) *Advice {
 		Crossings:  r.crossings(l, best),
 		Notes:      slices.Concat(r.sampleNotes(), r.placedTablesNote(), r.largeTablesNote(l)),
 	}
-	if slices.ContainsFunc(altered, l.rewrites) {
+	if slices.ContainsFunc(altered, isAuto) {
+		r.explainSpreading(a, l)
+	}
+	if slices.ContainsFunc(altered, l.relocates) {
 		a.Notes = append(a.Notes, "A table cannot be used while a statement rewrites it.")
 	}
 	if slices.ContainsFunc(altered, l.hasKeyIndex) {
@@ -88,10 +91,11 @@ func (r *report) recommend(l layout) *Advice {
 	return a
 }
 
-// addPrerequisites tells how to allow a layout that follows deferrable keys, if it is clearly better than the advice.
-func (r *report) addPrerequisites(a *Advice, l layout) {
+// addPrerequisites tells how to allow a layout that follows deferrable keys, if it is clearly better than the share
+// that the search has reached without them.
+func (r *report) addPrerequisites(a *Advice, l layout, reached float64) {
 	share, statements := predict(r.schema, l, r.history.transactions).share, prerequisitesOf(r.schema, l)
-	if share-a.Prediction.PredictedShare < minGain || len(statements) == 0 {
+	if share-reached < minGain || len(statements) == 0 {
 		return
 	}
 	if len(a.Changes) == 0 {
@@ -150,7 +154,7 @@ func (r *report) sampleNotes() (notes []string) {
 // placedTablesNote names the accessed tables that have a placement policy or a requirement of their own.
 func (r *report) placedTablesNote() []string {
 	placed := slices.DeleteFunc(r.accessedTables(), func(t *table) bool {
-		return t.Placement.Replicated || t.Placement.Policy == "hash" && !t.Rules.Restricts()
+		return t.Placement.Replicated || t.hasDefaultPolicy() && !t.Rules.Restricts()
 	})
 	if len(placed) == 0 {
 		return nil
@@ -182,6 +186,8 @@ func (c crossing) explain(l layout) string {
 	switch c.cause {
 	case groupedRow:
 		return fmt.Sprintf("Transactions use rows of table %q in another placement group than their other rows.", t.Name)
+	case autoRow:
+		return fmt.Sprintf("Table %q stays in the partition of its database.%s", t.Name, t.obstacle())
 	case individualRow:
 		return fmt.Sprintf("The rows of table %q are placed individually.%s", t.Name, t.obstacle())
 	case unknownKey:

@@ -35,6 +35,7 @@ type table struct {
 	current    choice
 	key        []int // the declared primary key; nil if there is none
 	growing    bool  // recent transactions have inserted rows
+	auto       bool  // the table has the policy auto, and is changeable
 	// uniqueKeys lists the columns of each unique key, starting with the storage key.
 	uniqueKeys [][]int
 	// references lists the foreign keys to other tables whose columns are NOT NULL.
@@ -71,6 +72,7 @@ func newSchema(in *Input) *schema {
 			s.unreadable[t.OID] = true
 		default:
 			added := &table{Table: t, position: len(s.tables), schemaName: names[t.Schema], size: in.Sizes[t.ID], key: t.DeclaredKey()}
+			added.auto = t.Placement.IsAuto() && added.changeable()
 			added.findKeys(snap)
 			added.findCurrentChoice(trees)
 			s.tables, s.byOID[t.OID] = append(s.tables, added), added
@@ -162,8 +164,13 @@ func (t *table) mayHoldForeignID(column int) bool {
 // includes a table whose primary key needs an index anyway, such as a deferrable one, because nodes have no hints for it.
 func (t *table) changeable() bool {
 	p := &t.Placement
-	return p.Policy == "hash" && p.Static && !t.Grouped() && !p.Replicated && p.AwaitedKey == "" && !t.Rules.Restricts() &&
+	return t.hasDefaultPolicy() && !t.Grouped() && !p.Replicated && p.AwaitedKey == "" && !t.Rules.Restricts() &&
 		t.View == nil && t.PrimaryKeyIndex() == nil
+}
+
+// hasDefaultPolicy reports whether the policy is hash or auto. With either, new placement groups are placed by hash.
+func (t *table) hasDefaultPolicy() bool {
+	return t.Placement.IsAuto() || t.Placement.Policy == catalog.HashPolicy && t.Placement.Static
 }
 
 // hasDeferrableKeys reports whether a table that could be changed has a deferrable foreign key.

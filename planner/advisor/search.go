@@ -86,7 +86,7 @@ type scored struct {
 // run returns the best layout that it finds, which may be the current one. Each round adds the best remaining tree.
 func (s *search) run(ctx context.Context) (layout, error) {
 	best := s.evaluate(s.schema.currentLayout())
-	observed := observe(s.schema, s.transactions)
+	before := baseline(s.schema, s.transactions)
 	for range maxTrees {
 		base := best
 		for _, c := range append(s.candidates(ctx, base.layout), &candidate{}) { // the last one has only reference tables
@@ -94,7 +94,7 @@ func (s *search) run(ctx context.Context) (layout, error) {
 			if err != nil {
 				return nil, err
 			}
-			if tried.score > best.score && !s.schema.concentrated(predict(s.schema, tried.layout, s.transactions), observed) {
+			if tried.score > best.score && !s.schema.concentrated(predict(s.schema, tried.layout, s.transactions), before) {
 				best = tried
 			}
 		}

@@ -7,13 +7,14 @@ type Backup struct {
 	URL      string // may contain credentials
 }
 
-// Restore is RESTORE [DATABASE <name> [AS <new name>]] FROM '<url>' [BACKUP '<id>'].
+// Restore is RESTORE [DATABASE <name> [AS <new name>]] FROM '<url>' [BACKUP '<id>'] [AS OF '<time>'].
 type Restore struct {
 	Pos
 	Database string // empty for everything in the backup
 	NewName  string
-	URL      string // may contain credentials
-	ID       string // empty for the latest backup
+	URL      string  // may contain credentials
+	ID       string  // empty for the latest backup
+	AsOf     *string // nil for the instant of the backup
 }
 
 func (*Backup) class() Class  { return Class{Subject: BackupSubject} }

@@ -17,6 +17,14 @@ type AlterNode struct {
 	Action string // "drain", "resume" or "decommission"
 }
 
+// MoveDatabase is MOVE DATABASE <name> TO NODE <node> | TO POLICY.
+type MoveDatabase struct {
+	Pos
+	Name Ident
+	Node *Ident // nil for TO POLICY
+}
+
+func (*MoveDatabase) class() Class    { return Class{Subject: ClusterSubject} }
 func (*AlterCluster) class() Class    { return Class{Subject: ClusterSubject} }
 func (*FinalizeUpgrade) class() Class { return Class{Subject: ClusterSubject} }
 func (*AlterNode) class() Class       { return Class{Subject: ClusterSubject} }

@@ -232,8 +232,8 @@ type SetOptions struct {
 	Options []Option
 }
 
-// SetStorage is an ALTER TABLE action that configures PostgreSQL's storage or replication, such as CLUSTER ON, SET
-// WITHOUT CLUSTER, SET LOGGED, SET TABLESPACE or REPLICA IDENTITY.
+// SetStorage is an ALTER TABLE action that configures PostgreSQL's storage, such as CLUSTER ON, SET WITHOUT CLUSTER,
+// SET LOGGED or SET TABLESPACE.
 type SetStorage struct {
 	Pos
 	Index Ident // the index that the action names, if any

@@ -59,6 +59,12 @@ type backupRun struct {
 	session  Session
 	database string
 	progress progress
+
+	// base is nil unless the backup is the base of an archive.
+	base *backup.Base
+	// catalog is the source of the latest image. tables lists the tables whose rows are copied.
+	catalog *catalog.Snapshot
+	tables  []*catalog.Table
 }
 
 func (b *backupRun) attempt(ctx context.Context, dest *backup.Destination) (Result, error) {
@@ -75,11 +81,22 @@ func (b *backupRun) attempt(ctx context.Context, dest *backup.Destination) (Resu
 		}
 	}()
 	b.progress.now.ID = w.ID()
+	if b.base, err = b.beginBase(ctx, dest); err != nil {
+		return Result{}, err
+	}
 	img, export, err := b.pin(ctx)
 	if err != nil {
 		return Result{}, err
 	}
 	defer export.Close()
+	if b.base != nil {
+		if b.base.Consistent, err = b.deps.Changes.Now(ctx); err != nil {
+			return Result{}, pgerror.New(pgerror.SerializationFailure, "could not read the clocks of all partitions: %v", err)
+		}
+		if err := writeJSONFile(ctx, w, baseFile, diffCatalogs(new(catalog.Snapshot), b.catalog)); err != nil {
+			return Result{}, err
+		}
+	}
 	if !img.valid() { // a restore would reject the backup
 		return Result{}, pgerror.New(pgerror.InternalError, "cannot back up the catalog because its descriptors are inconsistent")
 	}
@@ -92,19 +109,23 @@ func (b *backupRun) attempt(ctx context.Context, dest *backup.Destination) (Resu
 	if err := b.writeRows(ctx, w, img, export); err != nil {
 		return Result{}, err
 	}
-	manifest, err := commit(ctx, w, img, b.deps.Oracle.Catalog().Cluster.Version)
+	manifest, err := commit(ctx, w, img, contents{Format: b.deps.Oracle.Catalog().Cluster.Version, Base: b.base})
 	if err != nil {
 		return Result{}, err
 	}
 	return img.result(manifest), nil
 }
 
-// latestImage returns the part of the oracle's current catalog that is being backed up.
+// latestImage returns the part of the oracle's current catalog that is being backed up. It sets b.catalog and b.tables.
 func (b *backupRun) latestImage(ctx context.Context) (*image, error) {
 	if err := b.deps.Oracle.Refresh(ctx); err != nil {
 		return nil, err
 	}
-	img := newImage(b.deps.Oracle.Catalog(), b.session.InitialDatabase)
+	b.catalog = b.deps.Oracle.Catalog()
+	img := newImage(b.catalog, b.session.InitialDatabase)
+	if b.tables = img.Tables; b.base != nil {
+		b.tables = lastingTables(b.catalog)
+	}
 	if b.database == "" {
 		return img, nil
 	}
@@ -112,7 +133,9 @@ func (b *backupRun) latestImage(ctx context.Context) (*image, error) {
 	if db == nil {
 		return nil, errNoDatabase(b.database).WithDetail("%s", img.describeDatabases())
 	}
-	return img.only(db), nil
+	img = img.only(db)
+	b.tables = img.Tables
+	return img, nil
 }
 
 // pin takes a snapshot of the partitions and returns it with the catalog of the same instant. The oracle is not part of
@@ -135,15 +158,16 @@ func (b *backupRun) pin(ctx context.Context) (*image, *scans.Export, error) {
 // tryPin is one attempt of pin. It returns only nils if a schema change has interfered.
 func (b *backupRun) tryPin(ctx context.Context) (*image, *scans.Export, error) {
 	before, err := b.latestImage(ctx)
-	if err != nil || slices.ContainsFunc(before.Tables, func(t *catalog.Table) bool { return t.Fenced }) {
+	if err != nil || slices.ContainsFunc(b.tables, func(t *catalog.Table) bool { return t.Fenced }) {
 		return nil, nil, err
 	}
-	export, err := b.deps.Executor.Scans().BeginExport(ctx)
+	tables := b.tables
+	export, err := b.deps.Executor.Scans().BeginExport(ctx, tables...)
 	if err != nil {
 		return nil, nil, err
 	}
 	after, err := b.latestImage(ctx)
-	if err != nil || !reflect.DeepEqual(before, after) {
+	if err != nil || !reflect.DeepEqual(before, after) || !reflect.DeepEqual(tables, b.tables) {
 		export.Close()
 		return nil, nil, err
 	}
@@ -215,12 +239,12 @@ func directoryTable(t *catalog.Table) object.TableID {
 func (b *backupRun) writeRows(ctx context.Context, w *backup.Writer, img *image, export *scans.Export) error {
 	sizes, _ := b.deps.Executor.TableSizes(ctx) // only for the estimate
 	var total int64
-	for _, t := range img.Tables {
+	for _, t := range b.tables {
 		total += sizes[t.ID].Objects
 	}
 	b.progress.begin("copying rows", "rows", total)
 	img.Rows = make(map[object.OID]int64)
-	for _, t := range img.Tables {
+	for _, t := range b.tables {
 		if t.IsView() {
 			continue
 		}
@@ -258,20 +282,23 @@ func (b *backupRun) writeTable(ctx context.Context, w *backup.Writer, img *image
 	return out.close()
 }
 
-// commit writes the catalog file and then the manifest. version is the cluster's format version, read after the
-// data.
-func commit(ctx context.Context, w *backup.Writer, img *image, version int) (*backup.Manifest, error) {
-	file, err := w.Create(ctx, catalogFile)
+func writeJSONFile(ctx context.Context, w *backup.Writer, name string, value any) error {
+	file, err := w.Create(ctx, name)
 	if err != nil {
+		return err
+	}
+	if err := json.NewEncoder(file).Encode(value); err != nil {
+		return err
+	}
+	return file.Close()
+}
+
+// commit writes the catalog file and then the manifest. The format version in c must be read after the data.
+func commit(ctx context.Context, w *backup.Writer, img *image, c contents) (*backup.Manifest, error) {
+	if err := writeJSONFile(ctx, w, catalogFile, img); err != nil {
 		return nil, err
 	}
-	if err := json.NewEncoder(file).Encode(img); err != nil {
-		return nil, err
-	}
-	if err := file.Close(); err != nil {
-		return nil, err
-	}
-	text, err := json.Marshal(contents{Format: version})
+	text, err := json.Marshal(c)
 	if err != nil {
 		return nil, err
 	}

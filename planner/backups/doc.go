@@ -5,6 +5,8 @@
 //	result, err := engine.Backup(ctx, session, url, "")
 //	result, err = engine.Restore(ctx, session, backups.RestoreRequest{URL: url, Database: "shop", NewName: "copy"})
 //
+// An [ArchiveWriter] stores the change log in the same destination, so that RestoreRequest.AsOf can choose any later instant.
+//
 // The caller checks that the user is a superuser. Errors are meant for the client and contain no credentials. A failed
 // call leaves nothing behind, except that SQLSTATE 40003 from Restore means that the restore may have committed.
 package backups

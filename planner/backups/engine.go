@@ -9,6 +9,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/backup"
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/changelog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/execute"
@@ -20,8 +21,12 @@ import (
 // Config configures an Engine. All fields are required.
 type Config struct {
 	Cluster string // the cluster's ID, which is recorded in each backup
-	Now     func() time.Time
-	Logger  *slog.Logger
+	// Epoch differs after each recovery of the cluster, so that the changes of two histories never share an archive.
+	Epoch string
+	// InitialDatabase is the name of the initial database in the summaries of schema changes.
+	InitialDatabase string
+	Now             func() time.Time
+	Logger          *slog.Logger
 }
 
 // Dependencies are the services that an Engine calls. All are required.
@@ -29,6 +34,7 @@ type Dependencies struct {
 	Executor *execute.Executor
 	Oracle   Oracle
 	Policies Policies
+	Changes  *changelog.Log
 	// CheckTable fails if a partition would reject a descriptor. The oracle would try forever to install it.
 	CheckTable func(*catalog.Table) error
 	// BeginRestore starts the catalog transaction of a restore.
@@ -44,9 +50,14 @@ type Oracle interface {
 	// committing a change to the catalog.
 	Refresh(ctx context.Context) error
 	SequencePosition(ctx context.Context, sequence object.OID) (catalog.SequencePosition, error)
+	// SequenceHistory returns the input of changelog.PositionsAt for an interval that the change log retains.
+	SequenceHistory(ctx context.Context, q changelog.SequenceRequest) ([]changelog.SequenceVersion, error)
 	// ExplicitPlacements scans the directory entries of the table or placement groups that from belongs to. next is the
 	// argument for the following call, or "" at the end.
 	ExplicitPlacements(ctx context.Context, from object.ID) (list []catalog.ExplicitPlacement, next object.ID, err error)
+	// ChooseAvailableSlot returns the hash slot for a new database, in a Raft group that responds if possible. taken lists
+	// the slots of other databases that are not in snap yet.
+	ChooseAvailableSlot(ctx context.Context, snap *catalog.Snapshot, taken []object.HashSlot) object.HashSlot
 	// AddPartitions grows the cluster to at least total partitions. It cannot be undone.
 	AddPartitions(ctx context.Context, total int) error
 	ChangePartition(ctx context.Context, change catalog.PartitionChange) error

@@ -21,6 +21,8 @@ const (
 	// placementsFile has a record for each catalog.ExplicitPlacement. The payload is a byte that is 1 for a pin and 0
 	// otherwise, followed by the ID.
 	placementsFile = "placements"
+	// baseFile exists if the backup is the base of an archive. It is the catalogChange, in JSON, that creates the whole catalog.
+	baseFile = "base"
 )
 
 // rowsFile names the file that has a record for each row of a table, or for each entry of one of its
@@ -31,6 +33,8 @@ func rowsFile(table object.OID) string { return fmt.Sprintf("table-%d", table) }
 type contents struct {
 	// Format is the format version of the cluster that was backed up. Its key never changes.
 	Format int `json:"format"`
+	// Base is set if the backup is the base of an archive. See backup.Manifest.Base.
+	Base *backup.Base `json:"base,omitempty"`
 }
 
 // maxPayloadBytes limits the allocation that a damaged length can cause. It is larger than any row or catalog.

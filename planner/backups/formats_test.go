@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"testing"
 
+	"github.com/ssmr/ssmr/internal/changelog"
 	"github.com/ssmr/ssmr/internal/format/formattest"
 )
 
@@ -22,4 +23,13 @@ func TestFormats(t *testing.T) {
 		t.Fatal(err)
 	}
 	g.Bytes("records", records.Bytes())
+
+	g.Lines("file names of a base", baseFile)
+	formattest.JSON[catalogChange](g, "catalog change")
+	formattest.JSON[changelog.SequenceVersion](g, "sequence version")
+	g.Constants("records of a segment", formattest.Names{
+		"version": versionRecord, "row": rowRecord, "delete": deleteRecord, "sequences": sequencesRecord, "catalog": catalogRecord,
+	})
+	g.Bytes("header of a segment's record", appendRecordHeader(nil, rowRecord, 8, 3))
+	g.Bytes("start of a row record", appendChangeHead(nil, 2, "id"))
 }

@@ -64,7 +64,7 @@ func newImage(snap *catalog.Snapshot, initialDatabase string) *image {
 		}
 	}
 	for _, id := range slices.Sorted(snap.Definitions.Keys()) {
-		if d := snap.Definitions.Get(id); img.Entries[d.Schema] != nil || isSystemSchema(d.Schema) {
+		if d := snap.Definitions.Get(id); img.Entries[container(d)] != nil || isSystemSchema(d.Schema) {
 			img.Definitions = append(img.Definitions, d)
 			addEntry(id, d.Class)
 		}
@@ -72,11 +72,12 @@ func newImage(snap *catalog.Snapshot, initialDatabase string) *image {
 	for _, p := range snap.Policies {
 		addEntry(p.OID, catalog.PlacementPolicyClass)
 	}
-	for _, p := range snap.Partitions {
-		img.Partitions = append(img.Partitions, catalog.Partition{ID: p.ID, PartitionLimits: p.PartitionLimits})
-	}
+	img.Partitions = partitionLimits(snap)
 	return img
 }
+
+// container returns the schema of a definition, or the database of a publication.
+func container(d *catalog.Definition) object.OID { return d.FullName().Schema }
 
 // HasTables reports whether a backup of the whole cluster would contain any table or view. Temporary tables and the
 // tables of an unfinished restore do not count.
@@ -160,7 +161,7 @@ func (img *image) only(db *catalog.Definition) *image {
 		}
 	}
 	for _, d := range img.Definitions {
-		if part.Entries[d.Schema] != nil || isSystemSchema(d.Schema) {
+		if part.Entries[container(d)] != nil || isSystemSchema(d.Schema) {
 			part.Definitions = append(part.Definitions, d)
 			keep(d.OID)
 		}
@@ -198,39 +199,52 @@ const imageExpansion = 5
 // checkVersion rejects a backup that this binary cannot read, or that may contain something that the cluster's version
 // does not allow yet.
 func checkVersion(m *backup.Manifest, cluster *catalog.Cluster) error {
-	version := format.PeekVersion(m.Contents, "format")
-	if err := format.Check("backup "+m.ID, version); err != nil {
+	return checkFormat("backup "+m.ID, m.Contents, cluster)
+}
+
+// checkFormat is checkVersion for the named backup or archive, whose contents are given in JSON. cluster may be nil.
+func checkFormat(name string, contents []byte, cluster *catalog.Cluster) error {
+	version := format.PeekVersion(contents, "format")
+	if err := format.Check(name, version); err != nil {
 		hint := "Restore it with the ssmr-server that wrote it, and copy the data with pg_dump."
 		if version > format.Supported().Max {
 			hint = "Restore it with a newer ssmr-server."
 		}
 		return pgerror.New(pgerror.FeatureNotSupported, "%v", err).WithHint("%s", hint)
 	}
-	if err := cluster.Require(format.AllOf(version), "backup %s", m.ID); err != nil {
+	if cluster == nil {
+		return nil
+	}
+	if err := cluster.Require(format.AllOf(version), "%s", name); err != nil {
 		return err
 	}
 	return nil
 }
 
-// readImage reads and validates the catalog of a backup, and charges its memory to held.
-func readImage(ctx context.Context, r *backup.Reader, held *memory.Reservation) (*image, error) {
+// readJSONFile returns the text of a file, and charges the memory of its decoded form to held.
+func readJSONFile(ctx context.Context, r *backup.Reader, name string, held *memory.Reservation) ([]byte, error) {
 	for _, f := range r.Manifest.Files {
-		if f.Name != catalogFile {
+		if f.Name != name {
 			continue
 		}
 		if f.Size > maxPayloadBytes {
-			return nil, errDamaged(r, catalogFile, "it is too large")
+			return nil, errDamaged(r, name, "it is too large")
 		}
 		if err := held.Add(ctx, imageExpansion*f.Size); err != nil {
 			return nil, err
 		}
 	}
-	file, err := r.Open(ctx, catalogFile)
+	file, err := r.Open(ctx, name)
 	if err != nil {
 		return nil, err
 	}
 	defer file.Close()
-	text, err := io.ReadAll(file)
+	return io.ReadAll(file)
+}
+
+// readImage reads and validates the catalog of a backup, and charges its memory to held.
+func readImage(ctx context.Context, r *backup.Reader, held *memory.Reservation) (*image, error) {
+	text, err := readJSONFile(ctx, r, catalogFile, held)
 	if err != nil {
 		return nil, err
 	}

@@ -157,6 +157,12 @@ func (n *renumbering) role(r *catalog.Role) {
 
 func (n *renumbering) definition(d *catalog.Definition) {
 	d.OID, d.Schema = n.oid(d.OID), n.oid(d.Schema)
+	if p := d.Publication; p != nil {
+		p.Database, p.Schemas = n.oid(p.Database), n.list(p.Schemas)
+		for i := range p.Tables {
+			p.Tables[i].Table = n.oid(p.Tables[i].Table)
+		}
+	}
 	if s := d.Sequence; s != nil {
 		s.State, s.Owner.Table = n.oid(s.State), n.oid(s.Owner.Table)
 	}

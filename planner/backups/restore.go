@@ -10,6 +10,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/backup"
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/hlc"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/resource/memory"
 	"github.com/ssmr/ssmr/internal/sql/expr"
@@ -26,6 +27,8 @@ type RestoreRequest struct {
 	ID       string // empty for the latest backup that contains the data
 	Database string // empty for everything in the backup
 	NewName  string // empty if the database keeps its name
+	// AsOf is the instant to restore from an archive, or Latest. It is nil for the instant of the backup.
+	AsOf *hlc.Timestamp
 }
 
 // Restore restores a backup, or one database of it. Other sessions see either all restored objects or none.
@@ -40,7 +43,7 @@ func (e *Engine) Restore(ctx context.Context, s Session, req RestoreRequest) (Re
 		Engine: e, session: s, held: memory.Reservation{Account: s.Settings.Memory},
 		progress: progress{s.Progress, pgcatalog.BackupProgress{Command: "RESTORE"}},
 	}
-	defer r.held.Release()
+	defer r.close()
 	defer r.progress.end()
 	if err := r.check(ctx, dest, req); err != nil {
 		return Result{}, clientError(ctx, "RESTORE", err)
@@ -56,6 +59,9 @@ func (e *Engine) Restore(ctx context.Context, s Session, req RestoreRequest) (Re
 	defer txn.Close(ctx)
 	if err := r.fill(ctx, txn, result.Rows); err != nil {
 		return Result{}, clientError(ctx, "RESTORE", err)
+	}
+	if result.Rows = r.loadedRows; r.point != nil {
+		result.Bytes += r.point.storedSize(backup.Rows) + r.point.storedSize(backup.Schema)
 	}
 	r.progress.begin("committing", "", 0)
 	err = txn.Commit(ctx, func(snap *catalog.Snapshot) (*catalog.RestoreStep, error) { return r.commitStep(snap, r.newRoles) })
@@ -76,10 +82,22 @@ type restoreRun struct {
 	progress progress
 	held     memory.Reservation
 	reader   *backup.Reader
+	// point and versions are nil without AS OF.
+	point    *restorePoint
+	versions *rowVersions
 
-	numbers  renumbering
-	newRoles map[object.RoleID]bool
-	tables   []restoredTable
+	numbers    renumbering
+	newRoles   map[object.RoleID]bool
+	tables     []restoredTable
+	loadedRows int64
+}
+
+func (r *restoreRun) close() {
+	if r.versions != nil {
+		r.versions.sorter.Close()
+		r.versions.account.Close()
+	}
+	r.held.Release()
 }
 
 // restoredTable is a table that stores rows, with the names that it has in the backup's files.
@@ -88,6 +106,7 @@ type restoredTable struct {
 	oids           []object.OID // of the table, followed by its dml.CopiedIndexes
 	directoryTable object.TableID
 	partitions     map[string]partitionMap // by region; see target.partitionMaps
+	versioned      []*versionedTable       // for each of oids; nil without AS OF
 }
 
 // check selects the backup and makes every check that is possible without changing the cluster.
@@ -97,12 +116,22 @@ func (r *restoreRun) check(ctx context.Context, dest *backup.Destination, req Re
 		return err
 	}
 	var err error
-	if r.reader, err = selectBackup(ctx, dest, req); err != nil {
+	if req.AsOf != nil {
+		err = r.selectPoint(ctx, dest, req)
+	} else {
+		r.reader, err = selectBackup(ctx, dest, req)
+	}
+	if err != nil {
 		return err
 	}
 	r.progress.now.ID = r.reader.Manifest.ID
 	if req.ID == "" {
 		if err := r.warnAboutOtherClusters(ctx, dest); err != nil {
+			return err
+		}
+	}
+	if req.ID == "" && req.AsOf == nil {
+		if err := r.mentionArchive(ctx, dest); err != nil {
 			return err
 		}
 	}
@@ -115,6 +144,11 @@ func (r *restoreRun) check(ctx context.Context, dest *backup.Destination, req Re
 	}
 	if r.img, err = readImage(ctx, r.reader, &r.held); err != nil {
 		return err
+	}
+	if r.point != nil {
+		if r.img, err = r.readCatalog(ctx, r.img, &snap.Cluster); err != nil {
+			return err
+		}
 	}
 	if err := r.selectDatabases(snap, req); err != nil {
 		return err
@@ -136,7 +170,10 @@ func (r *restoreRun) check(ctx context.Context, dest *backup.Destination, req Re
 		return err
 	}
 	r.progress.begin("verifying files", "bytes", r.reader.Manifest.Files.Size())
-	return r.reader.Verify(ctx, r.progress.set)
+	if err := r.reader.Verify(ctx, r.progress.set); err != nil || r.point == nil {
+		return err
+	}
+	return r.readChanges(ctx)
 }
 
 // addPartitions creates the backup's partitions that the cluster lacks, or warns that it cannot. Partitions cannot be
@@ -220,7 +257,10 @@ func (r *restoreRun) selectDatabases(snap *catalog.Snapshot, req RestoreRequest)
 		return nil
 	}
 	db := r.img.database(name)
-	if db == nil {
+	if db == nil && r.point != nil {
+		return pgerror.New(pgerror.InvalidCatalogName, "database \"%s\" did not exist at %s", name, backup.FormatTime(r.point.changes.Until)).
+			WithDetail("%s", r.img.describeDatabases()).WithHint("\"ssmr-server backup list\" shows when databases were created and dropped.")
+	} else if db == nil {
 		return pgerror.New(pgerror.InvalidCatalogName, "backup %s does not contain database \"%s\"", r.reader.Manifest.ID, name).
 			WithDetail("%s", r.img.describeDatabases()).
 			WithHint("If the database was dropped or renamed, choose an earlier backup. \"ssmr-server backup list\" shows their IDs.")
@@ -262,7 +302,7 @@ func (r *restoreRun) planTables(snap *catalog.Snapshot) error {
 		for _, x := range dml.CopiedIndexes(t) {
 			oids = append(oids, x.OID)
 		}
-		r.tables = append(r.tables, restoredTable{t, oids, directoryTable(t), partitions})
+		r.tables = append(r.tables, restoredTable{Table: t, oids: oids, directoryTable: directoryTable(t), partitions: partitions})
 	}
 	return nil
 }
@@ -273,12 +313,22 @@ func (r *restoreRun) fill(ctx context.Context, txn RestoreTxn, rows int64) error
 	if err := r.renumber(ctx, txn); err != nil {
 		return err
 	}
+	r.assignSlots(ctx, r.deps.Oracle.Catalog())
 	if err := r.stage(ctx, txn); err != nil {
 		return err
 	}
 	r.progress.begin("loading rows", "rows", rows)
 	for i := range r.tables {
 		if err := r.loadTable(ctx, &r.tables[i]); err != nil {
+			return err
+		}
+	}
+	if r.point != nil {
+		// No file is open meanwhile, and the sorter's merge needs the memory.
+		if err := cmp.Or(r.held.Add(ctx, -backup.FileMemory), r.loadChangedRows(ctx)); err != nil {
+			return err
+		}
+		if err := r.held.Add(ctx, backup.FileMemory); err != nil {
 			return err
 		}
 	}
@@ -354,7 +404,7 @@ func (r *restoreRun) stage(ctx context.Context, txn RestoreTxn) error {
 		}
 	}
 	for _, d := range r.img.Definitions {
-		if !isSystemSchema(d.Schema) {
+		if !isSystemSchema(d.Schema) && d.Publication == nil { // the others are in no staged schema
 			step.Definitions = append(step.Definitions, d)
 			added(d.OID, d)
 		}

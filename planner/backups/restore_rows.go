@@ -2,6 +2,8 @@ package backups
 
 import (
 	"context"
+	"errors"
+	"slices"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -23,95 +25,123 @@ func (r *restoreRun) origin() catalog.PlacementOrigin {
 	return catalog.PlacementOrigin{User: r.session.User, Reason: "restored from backup " + r.reader.Manifest.ID}
 }
 
-// loadTable loads the rows of a staged table.
-func (r *restoreRun) loadTable(ctx context.Context, t *restoredTable) error {
+func (r *restoreRun) newLoader(t *restoredTable) (*dml.TableLoader, error) {
 	origin := r.origin()
 	origin.Policy = t.Placement.Policy
-	loader, err := r.deps.Executor.DML().NewTableLoader(t.Table, r.session.Settings, origin)
+	return r.deps.Executor.DML().NewTableLoader(t.Table, r.session.Settings, origin)
+}
+
+// loadTable loads the backup's rows of a staged table. With AS OF, it leaves those that may have changed to loadChangedRows.
+func (r *restoreRun) loadTable(ctx context.Context, t *restoredTable) error {
+	loader, err := r.newLoader(t)
 	if err != nil {
 		return err
 	}
 	defer loader.Close()
-	count := 0
-	err = r.readRows(ctx, t, t.Table, t.oids[0], func(row []datum.Datum, to object.PartitionID) error {
-		if count++; count%progressRows == 0 {
-			r.progress.add(progressRows)
+	for part := range t.oids {
+		if add := r.rowAdder(ctx, t, part, loader); r.point != nil {
+			err = r.readBaseRows(ctx, t.versioned[part], add)
+		} else {
+			err = r.readRows(ctx, t, part, add)
 		}
-		return loader.Add(ctx, row, to)
-	})
-	for i, x := range dml.CopiedIndexes(t.Table) {
-		if err == nil {
-			err = r.readRows(ctx, t, t.EntryTable(x), t.oids[1+i], func(entry []datum.Datum, to object.PartitionID) error {
-				return loader.AddEntry(ctx, x, entry, to)
-			})
+		if err != nil {
+			return err
 		}
 	}
-	if err != nil {
-		return err
-	}
-	r.progress.add(count % progressRows)
+	r.progress.set(r.loadedRows)
 	return loader.Commit(ctx)
 }
 
-// readRows reads the file of the object with the given OID in the backup, and passes each row to add with its
-// destination. stored is t or one of its entry tables.
-func (r *restoreRun) readRows(ctx context.Context, t *restoredTable, stored *catalog.Table, of object.OID, add func([]datum.Datum, object.PartitionID) error) error {
-	decoder, file, count := newRowDecoder(stored, r.numbers.oids), rowsFile(of), 0
-	return readRecords(ctx, r.reader, file, r.img.Rows[of], r.session.Settings.Memory, func(p object.PartitionID, payload []byte) (err error) {
-		row, ok := decoder.decode(payload)
-		to := p
-		if count++; ok && (!stored.IndexEntries || !stored.Placement.Static) { // the loader hashes other entries
+// addRow loads a row that has the OIDs of the backup and was in partition p. It may change the values. It returns errInvalidRow
+// if they do not fit the table.
+type addRow func(row []datum.Datum, p object.PartitionID) error
+
+var errInvalidRow = errors.New("invalid row")
+
+// rowAdder returns the function that loads the rows of t, or the entries of one of its indexes. part is an index into t.oids.
+func (r *restoreRun) rowAdder(ctx context.Context, t *restoredTable, part int, loader *dml.TableLoader) addRow {
+	var index *catalog.Index
+	stored := t.Table
+	if part > 0 {
+		index = dml.CopiedIndexes(t.Table)[part-1]
+		stored = t.EntryTable(index)
+	}
+	adapter := newRowAdapter(stored, r.numbers.oids)
+	return func(row []datum.Datum, p object.PartitionID) (err error) {
+		if !adapter.adapt(row) {
+			return errInvalidRow
+		}
+		if !stored.IndexEntries || !stored.Placement.Static { // the loader hashes other entries
 			region := t.RegionOf("")
 			if c := stored.RegionColumn(); c >= 0 && row[c].Kind() == datum.KindText {
 				region = row[c].Text()
 			}
-			if to, err = t.destination(region, p); err != nil {
+			if p, err = t.destination(region, p); err != nil {
 				return err
 			}
 		}
-		if !ok || to == 0 {
-			return errDamaged(r.reader, file, "record %d is not a row of table \"%s\"", count, t.Name)
+		if p == 0 {
+			return errInvalidRow
+		} else if index != nil {
+			return loader.AddEntry(ctx, index, row, p)
 		}
-		return add(row, to)
+		if r.loadedRows++; r.loadedRows%progressRows == 0 {
+			r.progress.set(r.loadedRows)
+		}
+		return loader.Add(ctx, row, p)
+	}
+}
+
+// readRows passes the rows in the file of t.oids[part] to add.
+func (r *restoreRun) readRows(ctx context.Context, t *restoredTable, part int, add addRow) error {
+	var row []datum.Datum
+	file, count := rowsFile(t.oids[part]), 0
+	return readRecords(ctx, r.reader, file, r.img.Rows[t.oids[part]], r.session.Settings.Memory, func(p object.PartitionID, payload []byte) (err error) {
+		count++
+		if row, err = datum.DecodeTupleInPlace(nil, payload, row[:0]); err == nil {
+			if err = add(row, p); !errors.Is(err, errInvalidRow) {
+				return err
+			}
+		}
+		return errDamaged(r.reader, file, "record %d is not a row of table \"%s\"", count, t.Name)
 	})
 }
 
-// rowDecoder decodes the rows of one table and renumbers the OIDs in their values.
-type rowDecoder struct {
+// rowAdapter checks the rows of one table and renumbers the OIDs in their values.
+type rowAdapter struct {
 	table    *catalog.Table
 	oids     expr.OIDMap
 	kinds    []datum.Kind
 	withOIDs []int // the columns whose values hold OIDs
-	row      []datum.Datum
 }
 
-func newRowDecoder(t *catalog.Table, oids expr.OIDMap) *rowDecoder {
-	d := &rowDecoder{table: t, oids: oids}
+func newRowAdapter(t *catalog.Table, oids expr.OIDMap) *rowAdapter {
+	a := &rowAdapter{table: t, oids: oids}
 	for i := range t.Columns {
-		d.kinds = append(d.kinds, t.Columns[i].Type.Kind())
+		a.kinds = append(a.kinds, t.Columns[i].Type.Kind())
 		if expr.ValuesHoldOIDs(t.Columns[i].Type) {
-			d.withOIDs = append(d.withOIDs, i)
+			a.withOIDs = append(a.withOIDs, i)
 		}
 	}
-	return d
+	return a
 }
 
-// decode returns a row that is valid as long as payload, and until the next call. ok is false if payload is not a row
-// of the table.
-func (d *rowDecoder) decode(payload []byte) (_ []datum.Datum, ok bool) {
-	var err error
-	if d.row, err = datum.DecodeTupleInPlace(nil, payload, d.row[:0]); err != nil || len(d.row) != len(d.kinds) {
-		return nil, false
+// adapt changes a row in place, and reports whether it is a row of the table.
+func (a *rowAdapter) adapt(row []datum.Datum) bool {
+	if len(row) != len(a.kinds) {
+		return false
 	}
-	for i := range d.row {
-		if kind := d.row[i].Kind(); kind != d.kinds[i] && kind != datum.KindNull {
-			return nil, false
+	for i := range row {
+		if kind := row[i].Kind(); a.table.Columns[i].Dropped { // a base has the values of unfinished indexes and of columns that were dropped later
+			row[i] = datum.Null
+		} else if kind != a.kinds[i] && kind != datum.KindNull {
+			return false
 		}
 	}
-	for _, i := range d.withOIDs {
-		d.row[i] = d.oids.Value(d.row[i], d.table.Columns[i].Type)
+	for _, i := range a.withOIDs {
+		row[i] = a.oids.Value(row[i], a.table.Columns[i].Type)
 	}
-	return d.row, true
+	return true
 }
 
 // moveTarget is the destination and the pin mode that the objects of one move request share.
@@ -158,6 +188,10 @@ func (r *restoreRun) restorePlacements(ctx context.Context) error {
 		}
 		if err != nil || target.to == 0 {
 			return errDamaged(r.reader, placementsFile, "a record for table \"%s\" is invalid", t.Name)
+		}
+		if t.Placement.IsAuto() && !slices.Contains(t.Placement.MovedTo, target.to) { // the row moved after the snapshot
+			r.progress.add(1)
+			return nil
 		}
 		if payload[0] == 1 {
 			target.pin = catalog.Pin

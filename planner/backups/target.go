@@ -218,7 +218,12 @@ func (t *target) commitStep(snap *catalog.Snapshot, newRoles map[object.RoleID]b
 		}
 	}
 	for _, d := range t.img.Definitions {
-		if isSystemSchema(d.Schema) && snap.Definition(d.FullName()) == nil {
+		if d.Publication != nil {
+			final, p := *d, *d.Publication
+			p.Database, final.Publication = catalog.DatabaseOrInitial(databases[p.Database]), &p
+			d = &final
+		}
+		if d.Publication != nil || isSystemSchema(d.Schema) && snap.Definition(d.FullName()) == nil {
 			step.Definitions, step.Entries = append(step.Definitions, d), append(step.Entries, t.img.Entries[d.OID])
 		}
 	}

@@ -31,6 +31,9 @@ func (img *image) valid() bool {
 	}
 	for _, d := range img.Definitions {
 		contained := seen[d.Schema] == catalog.SchemaClass || isSystemSchema(d.Schema) && d.Class == catalog.ExtensionClass
+		if d.Publication != nil {
+			contained = d.Schema == 0 && seen[container(d)] == catalog.DatabaseClass
+		}
 		define(d.OID, d.Class, contained && validDefinition(d))
 	}
 	for _, p := range img.Policies {
@@ -45,6 +48,9 @@ func (img *image) valid() bool {
 }
 
 func validDefinition(d *catalog.Definition) bool {
+	if d.Publication != nil {
+		return d.Class == catalog.PublicationClass
+	}
 	if s := d.Sequence; s != nil {
 		return d.Class == catalog.SequenceClass && s.Increment != 0 && s.State != 0 && (s.Owner.Table == 0 || s.Owner.Column > 0)
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/plan"
 )
 
 // call binds a call of a function, aggregate or window function.
@@ -75,10 +76,18 @@ func (b *ExprBinder) call(e *ast.Call, p *ClauseContext) (expr.Expr, error) {
 				return expr.NewConst(datum.NewInt(int64(domain.Type().OID)), datum.RegType), nil
 			}
 		}
-		call, err := expr.NewFunction(e.Name, x...)
+		call, err := expr.NewFunction(builtinName(e), x...)
 		b.callsVolatile = b.callsVolatile || err == nil && (expr.HasVolatileSessionCall(call) || expr.VolatilityOf(call) == expr.Volatile)
 		return call, err
 	})
+}
+
+// builtinName returns the name under which package expr knows a scalar function. That of ssmr's own includes the schema.
+func builtinName(e *ast.Call) string {
+	if e.Schema == plan.VirtualSchema && e.Name == "leader" {
+		return e.Schema + "." + e.Name
+	}
+	return e.Name
 }
 
 // inputFunctionAsCast converts a call of a type's input function, such as uuid_in(x::cstring) or

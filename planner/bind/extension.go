@@ -40,7 +40,7 @@ func (r *Resolver) hasFunction(e *ast.Call) bool {
 	if strings.HasPrefix(e.Name, "_pg_") {
 		return e.Schema == "information_schema"
 	}
-	if e.Schema == "" || e.Schema == "pg_catalog" {
+	if e.Schema == "" || e.Schema == "pg_catalog" || builtinName(e) != e.Name {
 		return true
 	}
 	extension, schema := expr.ExtensionOf(e.Name), r.LookupSchema(e.Schema)

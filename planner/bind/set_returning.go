@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -26,7 +27,8 @@ func setReturning(e *ast.Call) bool {
 		"jsonb_array_elements", "jsonb_array_elements_text", "jsonb_each", "jsonb_each_text", "jsonb_object_keys", "jsonb_path_query",
 		"json_populate_recordset", "jsonb_populate_recordset", "json_to_recordset", "jsonb_to_recordset", "json_to_record", "jsonb_to_record",
 		"ts_debug", "ts_token_type",
-		"_pg_expandarray", "pg_partition_ancestors", "pg_partition_tree", "pg_options_to_table", "aclexplode", "pg_listening_channels", "pg_identify_object":
+		"_pg_expandarray", "pg_partition_ancestors", "pg_partition_tree", "pg_options_to_table", "aclexplode", "pg_listening_channels", "pg_identify_object",
+		"pg_get_publication_tables", "pg_create_logical_replication_slot", "pg_replication_slot_advance":
 		return true
 	}
 	return false
@@ -52,6 +54,12 @@ func outputColumnNames(e ast.Node) []string {
 		return []string{"grantor", "grantee", "privilege_type", "is_grantable"}
 	case "pg_identify_object":
 		return []string{"type", "schema", "name", "identity"}
+	case "pg_get_publication_tables":
+		return []string{"relid", "attrs", "qual"}
+	case "pg_create_logical_replication_slot":
+		return []string{"slot_name", "lsn"}
+	case "pg_replication_slot_advance":
+		return []string{"slot_name", "end_lsn"}
 	case "pg_partition_tree":
 		return []string{"relid", "parentrelid", "isleaf", "level"}
 	}
@@ -150,6 +158,8 @@ func (b *ExprBinder) series(call *ast.Call, p *ClauseContext) ([]*plan.Series, e
 		}
 		places, err := generateSeries(call, []expr.Expr{expr.NewConst(datum.NewInt(1), datum.Int4), count})
 		return []*plan.Series{values, places}, err
+	case "pg_get_publication_tables", "pg_create_logical_replication_slot", "pg_replication_slot_advance":
+		return b.replicationSeries(call, args)
 	case "pg_listening_channels":
 		if len(args) > 0 {
 			return nil, undefinedFunctionError(call.Name, call, args)
@@ -191,6 +201,44 @@ func (b *ExprBinder) series(call *ast.Call, p *ClauseContext) ([]*plan.Series, e
 		return nil, pgerror.New(pgerror.SyntaxError, "a column definition list is required for functions returning \"record\"").At(call.Position())
 	}
 	return nil, pgerror.NotSupported("function %s", call.Name).At(call.Position())
+}
+
+// replicationSeries binds the functions of publications and replication slots that return rows.
+func (b *ExprBinder) replicationSeries(call *ast.Call, args []expr.Expr) (list []*plan.Series, err error) {
+	if err := b.config.Catalog.Cluster.Require(format.ChangeLog, "function %s", call.Name); err != nil {
+		return nil, At(err, call)
+	}
+	if len(args) == 0 {
+		return nil, undefinedFunctionError(call.Name, call, args)
+	}
+	for _, field := range outputColumnNames(call) {
+		var part expr.Expr
+		switch field {
+		case "qual": // there are no row filters, and a short series is padded with NULL
+			return append(list, emptySeries(datum.NodeTree)...), nil
+		case "slot_name":
+			part, err = expr.NewCast(args[0], datum.Name)
+		default:
+			part, err = expr.NewFunction(call.Name+"."+field, args...)
+			if e := pgerror.As(err); e != nil && e.Code == pgerror.UndefinedFunction {
+				return nil, undefinedFunctionError(call.Name, call, args)
+			}
+		}
+		if err == nil && !part.Type().IsArray() {
+			part, err = expr.NewArray(b.ctx, part)
+		}
+		if err != nil {
+			return nil, withErrorPosition(err, call, call.Args)
+		}
+		s, err := unnestSeries(call, part)
+		if err != nil {
+			return nil, err
+		}
+		if list = append(list, s); field == "attrs" {
+			s.Type = datum.Int2Vector
+		}
+	}
+	return list, nil
 }
 
 // unnestSeries returns the series for unnest(array).

@@ -44,6 +44,9 @@ func (a *tableAlterer) replaceHiddenKey() error {
 func (a *tableAlterer) promoteIndexToKey(i int) {
 	t := a.table
 	t.PrimaryKey, t.KeyName = t.Indexes[i].Columns(), t.Indexes[i].Name
+	if t.ReplicaIdentity == catalog.IndexIdentity && t.Indexes[i].ReplicaIdentity {
+		t.ReplicaIdentity = catalog.KeyIndexIdentity
+	}
 	t.Indexes = slices.Delete(t.Indexes, i, i+1)
 }
 

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -298,6 +299,8 @@ func (a *tableAlterer) applyAction(action ast.AlterAction) error {
 			return pgerror.New(pgerror.UndefinedObject, "index %q for table %q does not exist", x.Index.Name, a.table.Name)
 		}
 		return nil
+	case *ast.SetReplicaIdentity:
+		return a.setReplicaIdentity(x)
 	case *ast.SetTriggers:
 		return a.setTriggers(x)
 	case *ast.UnsupportedAction:
@@ -338,7 +341,9 @@ func (a *tableAlterer) finish(ctx context.Context) error {
 		return err
 	}
 	a.plan.Spec.Table = a.table
-	a.plan.PlanRewrite = a.rewritePlanner()
+	if a.plan.PlanRewrite = a.rewritePlanner(); a.plan.PlanRewrite != nil && a.binder.Config.Catalog.Cluster.Has(format.ChangeLog) {
+		a.table.Rewrites++
+	}
 	filled := func(column int) bool {
 		return slices.ContainsFunc(a.rewriteValues, func(v bind.ColumnRewrite) bool { return v.Column == column })
 	}
@@ -386,6 +391,7 @@ func (a *tableAlterer) finishPlacement(ctx context.Context) error {
 		if a.base.Placement.Replicated != a.table.Placement.Replicated {
 			a.scheduleReinsert()
 		}
+		a.finishAutoPlacement()
 	} else if err := a.binder.checkPlacementRules(a.table); err != nil {
 		return err
 	}
@@ -482,7 +488,7 @@ func (a *tableAlterer) setOptions(x *ast.SetOptions) error {
 		return err
 	}
 	old := a.table.Placement
-	o := placementOptions{policy: old.Policy, options: a.table.PlacementOptions(), rules: a.table.Rules}
+	o := placementOptions{policy: old.Policy, options: a.table.PlacementOptions(), rules: a.table.Rules, defaultPolicy: a.binder.defaultPolicy()}
 	if c := a.regionColumn(); c >= 0 && !a.table.Follows() {
 		o.regionColumn = a.table.Columns[c].Name
 	}
@@ -500,10 +506,10 @@ func (a *tableAlterer) setOptions(x *ast.SetOptions) error {
 	a.follow.resetRegion = a.follow.resetRegion || o.regionColumnReset
 	a.changed, a.table.Rules, a.newRegionColumn = true, o.rules, &column
 	if o.policyChanged {
-		if err := a.regroup(&o); err != nil {
+		if err := cmp.Or(a.binder.checkAutoOptions(a.table, &o), a.regroup(&o)); err != nil {
 			return err
 		}
-		a.table.Placement = catalog.Placement{Policy: o.policy, Options: o.options, Group: a.table.Placement.Group}
+		a.table.Placement = catalog.Placement{Policy: o.policy, Options: o.options, Group: a.table.Placement.Group, OverridesDefault: a.binder.overridesDefault(o.policy)}
 		a.recheckPlacement, a.placementChanged = true, true
 	}
 	return nil

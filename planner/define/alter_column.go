@@ -61,7 +61,6 @@ func (a *tableAlterer) fillExistingRows(c *catalog.Column) error {
 			a.binder.Privileges.Require(need)
 		}
 		a.rewriteColumn(i, nil)
-		a.reinsertIfLarge()
 		return nil
 	case c.Generated == nil && value == nil && domainCalls: // the rewrite checks whether the domain allows NULL
 		a.rewriteColumn(i, expr.NewConst(datum.Null, c.Type))
@@ -76,9 +75,7 @@ func (a *tableAlterer) fillExistingRows(c *catalog.Column) error {
 	session := a.binder.Config.Session
 	calls := expr.HasRoutine(x) || domainCalls // user code cannot run during planning
 	if calls || expr.VolatilityOf(x) == expr.Volatile || session == nil && expr.NeedsSession(x) {
-		if a.rewriteColumn(i, x); callsNextval(x) {
-			a.reinsertIfLarge()
-		}
+		a.rewriteColumn(i, x)
 		return nil
 	}
 	v, err := x.Eval(a.binder.Env())
@@ -136,7 +133,7 @@ func (a *tableAlterer) removeColumnAndDependents(i int, cascade bool) (list []de
 	if err := cmp.Or(err1, err2, err3); err != nil {
 		return nil, err
 	}
-	list = slices.Concat(defaults, generated, readers)
+	list = slices.Concat(defaults, generated, readers, a.binder.columnListsWith(t, i))
 	for n := range list {
 		list[n].dependsOn = cmp.Or(list[n].dependsOn, name)
 	}
@@ -334,13 +331,15 @@ func (a *tableAlterer) alterColumn(x *ast.AlterColumn) error {
 		}
 		c.NotNull = true
 	case ast.DropNotNull:
-		switch {
+		switch identity, _ := a.table.IdentityKey(); {
 		case c.Identity:
 			return pgerror.New(pgerror.SyntaxError, "column %q of relation %q is an identity column", c.Name, a.table.Name)
 		case slices.Contains(a.base.PrimaryKey[:a.base.Placement.Group.Columns], i):
 			return pgerror.New(pgerror.InvalidTableDefinition, "column %q is in option %q", c.Name, catalog.GroupOption)
 		case slices.Contains(a.table.PrimaryKey, i), a.inPrimaryKeyIndex(i):
 			return pgerror.New(pgerror.InvalidTableDefinition, "column %q is in a primary key", c.Name)
+		case slices.Contains(identity, i):
+			return pgerror.New(pgerror.InvalidTableDefinition, "column %q is in index used as replica identity", c.Name)
 		case !c.NotNull:
 			return nil
 		}

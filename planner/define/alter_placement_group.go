@@ -1,6 +1,7 @@
 package define
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -69,7 +70,7 @@ func (b *binder) withSharedOptions(ctx context.Context, t *catalog.Table, s *ast
 	if t.Placement.Replicated {
 		return nil, pgerror.New(pgerror.WrongObjectType, "table %q is replicated", t.Name).WithHint("Use ALTER TABLE to change its placement.")
 	}
-	o := placementOptions{policy: t.Placement.Policy, options: t.Placement.Options, rules: t.Rules}
+	o := placementOptions{policy: t.Placement.Policy, options: t.Placement.Options, rules: t.Rules, defaultPolicy: catalog.HashPolicy}
 	if c := t.RegionColumn(); c >= 0 {
 		o.regionColumn = t.Columns[c].Name
 	}
@@ -77,7 +78,7 @@ func (b *binder) withSharedOptions(ctx context.Context, t *catalog.Table, s *ast
 	if s.Reset {
 		change = o.reset
 	}
-	if err := change(s.Options); err != nil {
+	if err := cmp.Or(change(s.Options), b.checkAutoOptions(t, &o)); err != nil {
 		return nil, err
 	}
 	next := cloneTable(t)

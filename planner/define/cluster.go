@@ -1,9 +1,11 @@
 package define
 
 import (
+	"math"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 )
@@ -13,6 +15,7 @@ const (
 	maxRequestedPartitions = 1024
 	maxReplicaMoves        = 100
 	minDeadNodeTimeout     = time.Second
+	minSplitSize           = 64 << 10
 )
 
 // ClusterSettings returns the settings that result from applying ALTER CLUSTER to those in snap.
@@ -21,6 +24,9 @@ func ClusterSettings(snap *catalog.Snapshot, st *ast.AlterCluster) (catalog.Clus
 	err := eachOption(st.Options, func(o *optionItem) error {
 		if st.Reset {
 			return resetClusterSetting(&s, o, catalog.DefaultClusterSettings(partitions))
+		}
+		if o.Name == "raft_groups" || o.Name == "split_size" || o.Name == "split_load" {
+			return setSplitSetting(&s, o, &snap.Cluster)
 		}
 		return setClusterSetting(&s, o, partitions)
 	})
@@ -56,6 +62,29 @@ func setClusterSetting(s *catalog.ClusterSettings, o *optionItem, partitions int
 	return err
 }
 
+// setSplitSetting sets one of the options that need format.DatabaseAllocation.
+func setSplitSetting(s *catalog.ClusterSettings, o *optionItem, c *catalog.Cluster) (err error) {
+	if err := c.Require(format.DatabaseAllocation, "option \"%s\"", o.Name); err != nil {
+		return err
+	}
+	switch o.Name {
+	case "raft_groups":
+		if s.RaftGroups, err = o.intBetween(1, maxRequestedPartitions); err == nil && s.RaftGroups < len(c.RaftGroups) {
+			return pgerror.New(pgerror.FeatureNotSupported, "merging Raft groups is not supported").
+				WithDetail("The cluster already has %d Raft groups.", len(c.RaftGroups)).At(o.Position())
+		}
+	case "split_size":
+		if s.SplitSize, err = o.bytes(); err == nil && s.SplitSize < minSplitSize {
+			return o.errOutOfBounds().WithDetail("The minimum is %dkB.", minSplitSize>>10)
+		}
+	case "split_load":
+		var load int
+		load, err = o.intBetween(1, math.MaxInt32)
+		s.SplitLoad = int64(load)
+	}
+	return err
+}
+
 func resetClusterSetting(s *catalog.ClusterSettings, o *optionItem, defaults catalog.ClusterSettings) error {
 	switch o.Name {
 	case "replication_factor":
@@ -72,6 +101,12 @@ func resetClusterSetting(s *catalog.ClusterSettings, o *optionItem, defaults cat
 		s.AutoSplit = defaults.AutoSplit
 	case "auto_split_delay":
 		s.AutoSplitDelay = defaults.AutoSplitDelay
+	case "raft_groups":
+		s.RaftGroups = defaults.RaftGroups
+	case "split_size":
+		s.SplitSize = defaults.SplitSize
+	case "split_load":
+		s.SplitLoad = defaults.SplitLoad
 	default:
 		return unknownClusterOption(o)
 	}
@@ -79,6 +114,6 @@ func resetClusterSetting(s *catalog.ClusterSettings, o *optionItem, defaults cat
 }
 
 func unknownClusterOption(o *optionItem) error {
-	return o.errUnknown().WithHint("Valid cluster options are replication_factor, partitions, allocator, max_replica_moves, " +
-		"dead_node_timeout, auto_split and auto_split_delay.")
+	return o.errUnknown().WithHint("Valid cluster options are replication_factor, partitions, raft_groups, allocator, max_replica_moves, " +
+		"dead_node_timeout, auto_split, auto_split_delay, split_size and split_load.")
 }

@@ -90,6 +90,12 @@ func (b *binder) resolveCommentTarget(s *ast.Comment, c *catalog.Comment) (objec
 			return 0, 0, pgerror.New(pgerror.UndefinedObject, "type %q does not exist", bind.QualifiedName(name))
 		}
 		return d.OID, d.Class, cmp.Or(rejectExtensionType(d, "COMMENT ON TYPE"), rejectTableRow(d))
+	case "publication":
+		d, err := b.existingPublication(name.Name)
+		if err != nil {
+			return 0, 0, err
+		}
+		return d.OID, d.Class, nil
 	case "collation":
 		d, err := b.existingCollation(name)
 		if err != nil {

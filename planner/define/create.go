@@ -74,7 +74,7 @@ func (b *binder) createTable(ctx context.Context, s *ast.CreateTable) (*plan.Pla
 			return nil, err
 		}
 	}
-	o := placementOptions{policy: "hash"}
+	o := placementOptions{policy: b.defaultPolicy()}
 	if err := o.set(s.Options); err != nil {
 		return nil, err
 	}

@@ -160,6 +160,9 @@ func (b *binder) dropDatabase(s *ast.DropDatabase) (*plan.Plan, error) {
 			d.addSchema(schema)
 		}
 	}
+	for _, p := range b.Config.Catalog.Publications() {
+		d.addDefinition(p)
+	}
 	p, err := d.plan("DROP DATABASE", true)
 	if err == nil {
 		root := p.Root.(*plan.Drop)

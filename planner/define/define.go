@@ -92,6 +92,12 @@ func (b *binder) statement(ctx context.Context, stmt ast.Statement) (*plan.Plan,
 		return b.alterCollation(s)
 	case *ast.DropCollation:
 		return b.dropCollation(s)
+	case *ast.CreatePublication:
+		return b.createPublication(s)
+	case *ast.AlterPublication:
+		return b.alterPublication(s)
+	case *ast.DropPublication:
+		return b.dropPublication(s)
 	case *ast.CreateDomain:
 		return b.createDomain(s)
 	case *ast.AlterDomain:

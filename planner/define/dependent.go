@@ -103,7 +103,7 @@ func (b *binder) describeDefinition(d *catalog.Definition) string {
 		return d.Class.String() + " " + b.catalogNames().SignatureOf(d)
 	}
 	name := d.FullName()
-	if name.Space == catalog.ExtensionNames {
+	if name.Space == catalog.ExtensionNames || name.Space == catalog.PublicationNames {
 		return d.Class.String() + " " + expr.QuoteIdent(d.Name)
 	}
 	for _, schema := range b.Names.SearchPath() {
@@ -183,7 +183,7 @@ func (w *dependencyWalk) directDependents(x dependentObject) (list []dependentOb
 		for _, d := range snap.Sequences(x.table) {
 			list = append(list, w.definitionDependent(d))
 		}
-	case x.definition != nil:
+	case x.definition != nil && x.definition.Publication == nil:
 		list, err = w.usersOf(x.oid)
 	case x.kind == columnPart && !x.isAttribute:
 		list = append(w.referencingObjects(x.parentTable, -x.position), w.partsReading(x.parentTable, -x.position)...)

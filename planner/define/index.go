@@ -410,7 +410,7 @@ func (b *binder) dropIndex(ctx context.Context, s *ast.DropIndex) (*plan.Plan, e
 			out.Altered, notices = append(out.Altered, a.plan.Spec), append(notices, a.plan.Notices...)
 		}
 	}
-	out.Notices = append(out.Notices, notices...)
+	out.Notices, out.Concurrently = append(out.Notices, notices...), s.Concurrently
 	return &plan.Plan{Tag: "DROP INDEX", Root: out}, nil
 }
 

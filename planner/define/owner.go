@@ -77,7 +77,8 @@ func (b *binder) databaseEntries() []*catalog.Entry {
 		own[snap.Schemas[i].ID] = true
 	}
 	return slices.DeleteFunc(b.allEntries(), func(e *catalog.Entry) bool {
-		return e.Class != catalog.DatabaseClass && e.Class != catalog.PlacementPolicyClass && !own[snap.SchemaOf(e)]
+		return e.Class != catalog.DatabaseClass && e.Class != catalog.PlacementPolicyClass && !own[snap.SchemaOf(e)] &&
+			!snap.HasPublication(snap.Definitions.Get(e.OID))
 	})
 }
 
@@ -126,7 +127,7 @@ func (b *binder) checkRoleUnused(r *catalog.Role) error {
 	for _, e := range b.allEntries() {
 		switch {
 		case e.Owner == r.ID:
-			add(snap.DatabaseOf(snap.SchemaOf(e)), "owner of "+b.describeEntry(e))
+			add(snap.DatabaseOfEntry(e), "owner of "+b.describeEntry(e))
 		case e.MentionsRole(r.ID):
 			add(snap.DatabaseOf(snap.SchemaOf(e)), "privileges for "+b.describeEntry(e))
 		}
@@ -239,7 +240,8 @@ func (b *binder) dropOwned(s *ast.DropOwned) (*plan.Plan, error) {
 				b.Names.DependOnTable(t)
 				d.addTable(t)
 			}
-		case catalog.SequenceClass, catalog.TypeClass, catalog.CollationClass, catalog.ExtensionClass, catalog.RoutineClass, catalog.OperatorClass:
+		case catalog.SequenceClass, catalog.TypeClass, catalog.CollationClass, catalog.ExtensionClass, catalog.RoutineClass, catalog.OperatorClass,
+			catalog.PublicationClass:
 			if x := b.Config.Catalog.Definitions.Get(e.OID); x != nil && (x.Sequence == nil || x.Sequence.Owner.Table == 0) {
 				d.addDefinition(x)
 			}

@@ -20,7 +20,9 @@ type placementOptions struct {
 	rules             catalog.PlacementRules
 	regionColumn      string // the value of require_column
 	regionColumnReset bool
-	policyChanged     bool // the placement policy or its options were changed
+	policyChanged     bool   // the placement policy or its options were changed
+	policyNamed       bool   // SET or WITH has named the placement policy
+	defaultPolicy     string // the result of RESET (placement)
 }
 
 // ruleOptionNames lists the options that apply regardless of the placement policy, in display order.
@@ -59,7 +61,7 @@ func (p *placementOptions) set(list []ast.Option) error {
 	return eachOption(list, func(o *optionItem) error {
 		switch {
 		case o.Name == "placement":
-			p.policy, p.policyChanged = o.text, true
+			p.policy, p.policyChanged, p.policyNamed = o.text, true, true
 		case isIgnoredStorageOption(o.Name), o.Name == catalog.FollowOption: // see setFollowOption
 		case o.Name == "oids": // obsolete PostgreSQL option
 			if on, err := o.bool(); err != nil || on {
@@ -131,7 +133,7 @@ func (p *placementOptions) reset(list []ast.Option) error {
 	return eachOption(list, func(o *optionItem) error {
 		switch o.Name {
 		case "placement":
-			p.policy, p.policyChanged = "hash", true
+			p.policy, p.policyChanged = p.defaultPolicy, true
 			p.clearPolicyOptions()
 		case "require":
 			p.rules.Require = nil
@@ -163,8 +165,8 @@ func (p *placementOptions) reset(list []ast.Option) error {
 
 // place validates the options of a new table, and sets t.Rules and t.Placement.
 func (b *binder) place(ctx context.Context, t *catalog.Table, o *placementOptions) error {
-	t.Rules = o.rules
-	if err := setRegionColumn(t, o.regionColumn); err != nil {
+	t.Rules, t.Placement.OverridesDefault = o.rules, b.overridesDefault(o.policy)
+	if err := cmp.Or(b.checkAutoOptions(t, o), setRegionColumn(t, o.regionColumn)); err != nil {
 		return err
 	}
 	return b.setPlacement(ctx, t, o.policy, o.options)
@@ -189,12 +191,15 @@ func (b *binder) setPlacement(ctx context.Context, t *catalog.Table, policy stri
 			return err
 		}
 	}
-	awaitedKey := t.Placement.AwaitedKey
+	if b.isAutoPolicy(policy) && (group.Columns > 0 || t.Rules.Restricts()) {
+		policy = catalog.HashPolicy
+	}
+	old := t.Placement
 	t.Placement.Group = group // the placement policy reads it
 	if t.Placement, err = b.resolvePlacement(ctx, t, policy, options); err != nil {
 		return err
 	}
-	t.Placement.AwaitedKey = awaitedKey
+	t.Placement.AwaitedKey, t.Placement.OverridesDefault = old.AwaitedKey, old.OverridesDefault
 	if t.Rules.Restricts() { // the key's home may be a partition that the rules exclude
 		t.Placement.Static, t.Placement.Columns = false, nil
 	}
@@ -210,6 +215,9 @@ func (b *binder) setPlacement(ctx context.Context, t *catalog.Table, policy stri
 func (b *binder) resolvePlacement(ctx context.Context, t *catalog.Table, policy string, options map[string]string) (catalog.Placement, error) {
 	if b.isReplicatedPolicy(policy) {
 		return b.replicatedPlacement(t, options)
+	}
+	if b.isAutoPolicy(policy) {
+		return b.autoPlacement(t, options)
 	}
 	if b.Config.PlacementPolicies != nil {
 		return b.Config.PlacementPolicies.Placement(ctx, t, policy, options)

@@ -102,7 +102,7 @@ func (b *binder) dropPolicy(s *ast.DropPlacementPolicy) (*plan.Plan, error) {
 }
 
 func (b *binder) isBuiltinPolicy(policy string) bool {
-	return b.isReplicatedPolicy(policy) || b.Config.PlacementPolicies != nil && b.Config.PlacementPolicies.Builtin(policy)
+	return b.isReplicatedPolicy(policy) || b.isAutoPolicy(policy) || b.Config.PlacementPolicies != nil && b.Config.PlacementPolicies.Builtin(policy)
 }
 
 // findPluginPolicy returns the named placement policy that a plugin implements, or nil if there is none.

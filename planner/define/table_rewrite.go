@@ -78,31 +78,6 @@ func (a *tableAlterer) scheduleReinsert() {
 	a.changed, a.recheckPlacement = true, true
 }
 
-// maxRowsNumberedInPlace is the number of rows up to which a new column gets its sequence values by an update.
-const maxRowsNumberedInPlace = 50_000
-
-// reinsertIfLarge makes the rewrite of a large table a reinsert, which keeps the rows in temporary files, whereas an
-// update must fit into the transaction's memory. It leaves alone a table whose rows a placement policy would place
-// again, or that may have rows that violate a constraint.
-func (a *tableAlterer) reinsertIfLarge() {
-	t, count := a.base, a.binder.Config.Rows
-	if count == nil || !t.Placement.Static || t.Grouped() || t.Placement.Replicated || hasNotValidChecks(a.table) {
-		return
-	}
-	if rows, _ := count(t); rows > maxRowsNumberedInPlace {
-		a.scheduleReinsert()
-	}
-}
-
-func callsNextval(x expr.Expr) (found bool) {
-	expr.Walk(x, func(e expr.Expr) bool {
-		call, ok := e.(*expr.Call)
-		found = found || ok && call.Fn.Name == "nextval"
-		return !found
-	})
-	return found
-}
-
 // dropPrimaryKey drops a primary key that is the storage key, with the same cascade rules as removeIndex. A later
 // action may add a new primary key.
 func (a *tableAlterer) dropPrimaryKey(cascade bool) error {

@@ -176,7 +176,7 @@ func (b *binder) relationFromQuery(ctx context.Context, t *catalog.Table, column
 	if err := d.completeStorageKey(); err != nil {
 		return nil, err
 	}
-	o := placementOptions{policy: "hash"}
+	o := placementOptions{policy: b.defaultPolicy()}
 	if err := o.set(options); err != nil {
 		return nil, err
 	}
@@ -290,6 +290,9 @@ func (b *binder) alterTarget(s *ast.AlterTable) (*catalog.Table, error) {
 		if x, ok := action.(*ast.AlterColumn); ok && t.IsView() && (x.Change == ast.SetDefault || x.Change == ast.DropDefault) {
 			continue
 		}
+		if !t.IsView() && tunesStorage(action) {
+			continue
+		}
 		switch action.(type) {
 		case *ast.RenameTable, *ast.RenameColumn, *ast.SetSchema, *ast.SetOwner, *ast.SetOptions:
 		default:
@@ -298,6 +301,18 @@ func (b *binder) alterTarget(s *ast.AlterTable) (*catalog.Table, error) {
 		}
 	}
 	return t, nil
+}
+
+// tunesStorage reports whether an action is CLUSTER ON, or sets a column's storage or statistics. A materialized view
+// accepts these actions, and ignores them as a table does.
+func tunesStorage(action ast.AlterAction) bool {
+	switch x := action.(type) {
+	case *ast.AlterColumn:
+		return x.Change == ast.SetColumnStorage
+	case *ast.SetStorage:
+		return x.Index.Name != ""
+	}
+	return false
 }
 
 // viewOptions parses the WITH (...) list and the CHECK OPTION of CREATE VIEW into v.

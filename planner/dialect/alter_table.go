@@ -36,6 +36,8 @@ func (p *parser) drop() (ast.Statement, error) {
 		return p.dropType()
 	case next.IsWord("collation"):
 		return p.dropCollation()
+	case next.IsWord("publication"):
+		return p.dropPublication()
 	case next.IsWord("extension"):
 		return p.dropExtension()
 	}
@@ -101,6 +103,8 @@ func (p *parser) alter() (ast.Statement, error) {
 		return p.alterType()
 	case next.IsWord("collation"):
 		return p.alterCollation()
+	case next.IsWord("publication"):
+		return p.alterPublication()
 	case next.IsWord("domain"):
 		return p.alterDomain()
 	case p.routineKindAt(1) != "":
@@ -202,12 +206,13 @@ func (p *parser) alterAction() (ast.AlterAction, error) {
 	case p.acceptWords("set", "schema"):
 		name, err := p.colID()
 		return &ast.SetSchema{Pos: at(t), Schema: name}, err
-	case p.acceptWords("cluster", "on"), p.acceptWords("replica", "identity", "using", "index"):
+	case p.atWords("replica", "identity"):
+		return p.replicaIdentity()
+	case p.acceptWords("cluster", "on"):
 		name, err := p.colID()
 		return &ast.SetStorage{Pos: at(t), Index: name}, err
 	case p.acceptWords("set", "without", "cluster"), p.acceptWords("set", "logged"), p.acceptWords("set", "unlogged"),
-		p.acceptWords("set", "without", "oids"),
-		p.acceptWords("replica", "identity", "default"), p.acceptWords("replica", "identity", "full"), p.acceptWords("replica", "identity", "nothing"):
+		p.acceptWords("set", "without", "oids"):
 		return &ast.SetStorage{Pos: at(t)}, nil
 	case t.IsWord("set") && next.IsWord("tablespace") && p.peek(2).Text == defaultTablespace:
 		p.i += 3

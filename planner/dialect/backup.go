@@ -48,6 +48,13 @@ func (p *parser) restore() (_ *ast.Restore, err error) {
 	if r.URL, err = p.stringLiteral(); err == nil && p.acceptSoftKeyword("backup") {
 		r.ID, err = p.stringLiteral()
 	}
+	if err == nil && p.acceptWord("as") {
+		if !p.acceptWord("of") && !p.acceptSoftKeyword("of") {
+			return nil, p.syntaxError()
+		}
+		r.AsOf = new(string)
+		*r.AsOf, err = p.stringLiteral()
+	}
 	return r, err
 }
 

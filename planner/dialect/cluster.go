@@ -19,13 +19,19 @@ func (p *parser) alterCluster() (_ ast.Statement, err error) {
 	return a, err
 }
 
-// alterNode parses ALTER NODE. The name may be a string, because host names are rarely valid identifiers.
+// nodeName also accepts a string, because host names are rarely valid identifiers.
+func (p *parser) nodeName() (ast.Ident, error) {
+	if t := p.tok(); t.Kind == lexer.KindString {
+		return ast.Ident{Pos: at(p.advance()), Name: t.Text}, nil
+	}
+	return p.colID()
+}
+
+// alterNode parses ALTER NODE.
 func (p *parser) alterNode() (_ ast.Statement, err error) {
 	a := &ast.AlterNode{Pos: p.pos()}
 	p.i += 2
-	if t := p.tok(); t.Kind == lexer.KindString {
-		a.Name = ast.Ident{Pos: at(p.advance()), Name: t.Text}
-	} else if a.Name, err = p.colID(); err != nil {
+	if a.Name, err = p.nodeName(); err != nil {
 		return nil, err
 	}
 	for _, a.Action = range []string{"drain", "resume", "decommission"} {

@@ -11,7 +11,7 @@ import (
 // The kinds that belong to a schema come first.
 var commentObjectKinds = [][]string{
 	{"table"}, {"view"}, {"materialized", "view"}, {"sequence"}, {"index"}, {"type"}, {"domain"}, {"collation"},
-	{"schema"}, {"database"}, {"role"}, {"extension"},
+	{"schema"}, {"database"}, {"role"}, {"extension"}, {"publication"},
 }
 
 // comment parses COMMENT ON.

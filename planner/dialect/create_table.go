@@ -29,6 +29,9 @@ func (p *parser) create() (ast.Statement, error) {
 	if p.peek(1).IsWord("collation") {
 		return p.createCollation()
 	}
+	if p.peek(1).IsWord("publication") {
+		return p.createPublication()
+	}
 	if p.peek(1).IsWord("type") {
 		return p.createType()
 	}

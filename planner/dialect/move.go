@@ -5,11 +5,50 @@ import (
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
+// anyMove parses a statement that begins with MOVE.
+func (p *parser) anyMove() (ast.Statement, error) {
+	if p.atMoveDatabase() {
+		return p.moveDatabase()
+	}
+	return p.move()
+}
+
+// atMoveDatabase reports whether the statement begins with MOVE DATABASE <name> TO. To move a table that is named
+// "database" under an alias and without WHERE, a statement needs quotes or AS.
+func (p *parser) atMoveDatabase() bool {
+	return p.i+3 < len(p.toks) && p.toks[p.i+1].IsWord("database") && !p.toks[p.i+2].IsSymbol("*") && p.toks[p.i+3].IsWord("to")
+}
+
+func (p *parser) moveDatabase() (_ ast.Statement, err error) {
+	m := &ast.MoveDatabase{Pos: p.pos()}
+	p.i += 2
+	if m.Name, err = p.colID(); err != nil {
+		return nil, err
+	}
+	switch p.i++; {
+	case p.acceptWord("policy"):
+		p.acceptSoftKeyword("unpin")
+		return m, nil
+	case p.atWord("partition"):
+		return nil, pgerror.NotSupported("moving a database to an existing partition").
+			WithHint("Use MOVE DATABASE ... TO NODE, which gives the database a partition of its own, or move the rows of its tables.")
+	case !p.acceptSoftKeyword("node"):
+		return nil, p.syntaxError()
+	}
+	node, err := p.nodeName()
+	m.Node = &node
+	p.acceptSoftKeyword("pin")
+	return m, err
+}
+
 // move parses either ssmr's MOVE of rows or PostgreSQL's MOVE of a cursor. The statement moves rows if it has WHERE
 // or TO outside of parentheses.
 func (p *parser) move() (ast.Statement, error) {
 	if !p.movesObjects() {
 		return p.fetch()
+	}
+	if p.atMoveDatabase() {
+		return nil, pgerror.NotSupported("MOVE DATABASE in EXPLAIN or PREPARE")
 	}
 	m := &ast.Move{Pos: at(p.advance())}
 	m.Group = p.acceptWord("group")

@@ -64,7 +64,7 @@ func (p *parser) statement() (ast.Statement, error) {
 	case "truncate":
 		return p.truncate()
 	case "move":
-		return p.move()
+		return p.anyMove()
 	case "explain":
 		return p.explain()
 	case "set", "show", "reset":

@@ -151,7 +151,7 @@ var unsupportedObjectKinds = [][]string{
 	{"event", "trigger"}, {"extension"}, {"foreign", "data", "wrapper"},
 	{"foreign", "table"}, {"index"}, {"language"}, {"large", "object"},
 	{"operator", "class"}, {"operator", "family"},
-	{"partition"}, {"policy"}, {"publication"}, {"rule"},
+	{"partition"}, {"policy"}, {"rule"},
 	{"sequence"}, {"server"}, {"statistics"}, {"subscription"}, {"system"}, {"tablespace"},
 	{"text", "search", "configuration"}, {"text", "search", "dictionary"}, {"text", "search", "parser"}, {"text", "search", "template"},
 	{"transform"}, {"type"}, {"user", "mapping"},

@@ -18,7 +18,7 @@ func TestParentWithLostLock(t *testing.T) {
 		for _, goesOn := range []bool{false, true} {
 			b := newBank(t, "chosen") // row n is in partition n % 3 + 1
 			b.run("CREATE TABLE child (id int PRIMARY KEY, parent int REFERENCES a " + key + ")")
-			tx := b.x.Begin(txn.Options{ReadCommitted: true})
+			tx := b.x.Begin(txn.Options{Isolation: txn.ReadCommitted})
 			b.must(tx, "DELETE FROM a WHERE id = 1")
 			b.w.LoseLocks(tx.ID())
 			b.must(nil, "INSERT INTO child VALUES (1, 1)")
@@ -38,7 +38,7 @@ func TestSerializableParentWithLostLock(t *testing.T) {
 	for _, key := range []string{"", "ON DELETE CASCADE", "ON DELETE SET NULL"} {
 		b := newBank(t, "hash")
 		b.run("CREATE TABLE child (id int PRIMARY KEY, parent int REFERENCES a " + key + ")")
-		deletes, inserts := b.x.Begin(txn.Options{}), b.x.Begin(txn.Options{ReadCommitted: true})
+		deletes, inserts := b.x.Begin(txn.Options{}), b.x.Begin(txn.Options{Isolation: txn.ReadCommitted})
 		b.must(deletes, "DELETE FROM a WHERE id = 1")
 		b.w.LoseLocks(deletes.ID())
 		b.must(inserts, "INSERT INTO child VALUES (1, 1)")
@@ -67,7 +67,7 @@ func TestParentIsLockedBeyondLockLimit(t *testing.T) {
 func TestParentWithoutLocks(t *testing.T) {
 	b := newBank(t, "hash")
 	b.run("CREATE TABLE child (id int PRIMARY KEY, parent int REFERENCES a)")
-	tx := b.x.Begin(txn.Options{ReadCommitted: true})
+	tx := b.x.Begin(txn.Options{Isolation: txn.ReadCommitted})
 	b.must(tx, "DELETE FROM a WHERE id = 1")
 	tx.Unlock()
 	b.must(nil, "INSERT INTO child VALUES (1, 1)")
@@ -79,7 +79,7 @@ func TestParentWithoutLocks(t *testing.T) {
 func TestChildWithLostLock(t *testing.T) {
 	b := newBank(t, "hash")
 	b.run("CREATE TABLE child (id int PRIMARY KEY, parent int REFERENCES a)")
-	inserts, deletes := b.x.Begin(txn.Options{}), b.x.Begin(txn.Options{ReadCommitted: true})
+	inserts, deletes := b.x.Begin(txn.Options{}), b.x.Begin(txn.Options{Isolation: txn.ReadCommitted})
 	b.must(inserts, "INSERT INTO child VALUES (1, 1)")
 	b.w.LoseLocks(inserts.ID())
 	b.must(deletes, "DELETE FROM a WHERE id = 1")
@@ -91,7 +91,7 @@ func TestChildWithLostLock(t *testing.T) {
 // one, even after the transaction has released its other locks in the old partition.
 func TestLostLockIsTakenAgainAfterMove(t *testing.T) {
 	b := newBank(t, "chosen") // rows 1 and 4 share a partition
-	tx := b.x.Begin(txn.Options{ReadCommitted: true})
+	tx := b.x.Begin(txn.Options{Isolation: txn.ReadCommitted})
 	b.must(tx, "SELECT n FROM a WHERE id = 1 FOR UPDATE")
 	tx.Savepoint("s")
 	b.must(tx, "SELECT n FROM a WHERE id = 4 FOR UPDATE")
@@ -113,7 +113,7 @@ func TestScannedRowsAreLockedInOwningPartition(t *testing.T) {
 	b.run("UPDATE a SET n = 7 WHERE id = 1")
 	b.move(1)
 	b.w.SetCached(b.id(1), object.Location{})
-	tx := b.x.Begin(txn.Options{ReadCommitted: true})
+	tx := b.x.Begin(txn.Options{Isolation: txn.ReadCommitted})
 	defer tx.Rollback()
 	b.must(tx, "DELETE FROM a WHERE n = 7")
 	if held, lives := b.w.Held(), b.w.Where(b.id(1))[0]; len(held) != 1 || held[0].Partition != lives {
@@ -200,7 +200,7 @@ func TestCascadeFindsRekeyedChild(t *testing.T) {
 		}
 		return nil
 	})
-	tx := b.x.Begin(txn.Options{ReadCommitted: true})
+	tx := b.x.Begin(txn.Options{Isolation: txn.ReadCommitted})
 	b.must(tx, "UPDATE a SET id = 70 WHERE id = 1")
 	b.commit(tx)
 	b.want(nil, "SELECT parent FROM child", "70")
@@ -213,7 +213,7 @@ func TestLockingQueryLocksInOwningPartition(t *testing.T) {
 		b.run("UPDATE a SET n = 7 WHERE id = 1")
 		b.move(1)
 		b.w.SetCached(b.id(1), object.Location{})
-		tx := b.x.Begin(txn.Options{ReadCommitted: true})
+		tx := b.x.Begin(txn.Options{Isolation: txn.ReadCommitted})
 		b.must(tx, "SELECT id FROM a "+rest+" FOR UPDATE")
 		lives, locked := b.w.Where(b.id(1))[0], false
 		for _, held := range b.w.Held() {

@@ -130,7 +130,7 @@ func TestBuildWithConcurrentDeferredCheck(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
 		b.must(nil, "DELETE FROM a")
 		b.must(nil, "INSERT INTO a VALUES (1, 1), (2, 2), (3, 3)")
-		tx := b.x.Begin(txn.Options{ReadCommitted: true})
+		tx := b.x.Begin(txn.Options{Isolation: txn.ReadCommitted})
 		var commits atomic.Int32
 		checked, ended := make(chan struct{}), make(chan error, 1)
 		b.w.SetHook(func(step string, _ object.PartitionID) error {
@@ -191,7 +191,7 @@ func TestDeferredCheckSkipsRolledBackWrites(t *testing.T) {
 		b.must(nil, "INSERT INTO a VALUES (1, 1), (2, 2), (3, 3)")
 		b.must(nil, uniqueKinds[1])
 		for reads := range int32(6) {
-			tx := b.x.Begin(txn.Options{ReadCommitted: true})
+			tx := b.x.Begin(txn.Options{Isolation: txn.ReadCommitted})
 			b.must(tx, "UPDATE a SET n = n + 10 WHERE id = 3")
 			_ = tx.Savepoint("s")
 			b.must(tx, "UPDATE a SET n = 0 WHERE id = 1")
@@ -219,7 +219,7 @@ func TestBuildWithOpenTransaction(t *testing.T) {
 			for _, committed := range []bool{false, true} {
 				b.must(nil, "DELETE FROM a")
 				b.must(nil, "INSERT INTO a VALUES (1, 1), (2, 2), (3, 3)")
-				tx := b.x.Begin(txn.Options{ReadCommitted: committed})
+				tx := b.x.Begin(txn.Options{Isolation: isolationOf(committed)})
 				var once sync.Once
 				ended := make(chan error, 1)
 				b.w.SetHook(func(step string, _ object.PartitionID) error {
@@ -302,7 +302,7 @@ func TestOnConflictDuringBuild(t *testing.T) {
 				var changed atomic.Bool
 				b.w.SetHook(func(step string, _ object.PartitionID) error {
 					if step == "transact" && changed.CompareAndSwap(false, true) {
-						tx := b.x.Begin(txn.Options{ReadCommitted: committed})
+						tx := b.x.Begin(txn.Options{Isolation: isolationOf(committed)})
 						_, tag, err := b.in(tx, "INSERT INTO c VALUES (7, 3, NULL), (8, 6, 1), (9, NULL, NULL) ON CONFLICT "+c.conflict)
 						if err != nil || tag != c.tag {
 							t.Errorf("%v: %s, %v", c, tag, err)

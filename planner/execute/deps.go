@@ -39,6 +39,8 @@ type Dependencies struct {
 	ClaimTables func(context.Context, tablelocks.Claim) []object.TransactionID
 	Partitions  txn.Partitions
 	Policies    PlacementPolicies
+	// Delegations lets statements run on the node that has their rows. If it is nil, they all run on this node.
+	Delegations Delegations
 	// TryPolicy compares a changed placement policy with the running one, for EXPLAIN. It may be nil.
 	TryPolicy func(context.Context, catalog.PlacementPolicy, *scans.RowSampler) (*plan.PolicyTrial, error)
 	// AtomicCreator assigns locations and creates objects in one round trip. If it is nil, that takes two.
@@ -52,6 +54,8 @@ type Dependencies struct {
 	ResetSamples func(context.Context) error
 	// Status provides the tables of schema ssmr. Nil fields in its results become NULL.
 	Status status.Source
+	// Leader waits for the leader of a partition, and returns it. If it is nil, ssmr.leader returns NULL.
+	Leader func(context.Context, object.PartitionID) (object.NodeID, error)
 	// Throttle tells backfills and index builds whether to pause.
 	Throttle *throttle.Throttle
 	// Clock provides the time for now() and for timeouts. If it is nil, the system clock is used.

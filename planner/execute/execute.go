@@ -42,6 +42,8 @@ type Config struct {
 	// LookUpRows limits the rows that one global index lookup may find. If there are more, the table is read
 	// without the index, which is cheaper than validating that many individual objects. Default 10,000.
 	LookUpRows int
+	// RowLocks is the number of row locks above which a transaction replaces them by range locks. Default 65,536.
+	RowLocks int
 	// ReferenceRows limits the rows of a reference table. Exceeding it gives SQLSTATE 54000. Default 200,000.
 	ReferenceRows int
 	// ReferenceBytes limits the size of a reference table's rows in the same way. Default 128 MiB.
@@ -61,7 +63,7 @@ type Config struct {
 }
 
 func (c Config) withDefaults() (Config, error) {
-	if c.MaxRounds < 0 || c.RetryBudget < 0 || c.Parallelism < 0 || c.ChunkBytes < 0 ||
+	if c.MaxRounds < 0 || c.RetryBudget < 0 || c.Parallelism < 0 || c.ChunkBytes < 0 || c.RowLocks < 0 ||
 		c.RelocateQueue < 0 || c.LookUpRows < 0 || c.SnapshotAge < 0 || c.TransactionBytes < 0 || c.ReferenceRows < 0 || c.ReferenceBytes < 0 {
 		return c, errors.New("execute: a limit is negative")
 	}
@@ -71,6 +73,7 @@ func (c Config) withDefaults() (Config, error) {
 	c.ChunkBytes = cmp.Or(c.ChunkBytes, inject.Shrink(inject.ReadChunks, 128<<10, 256))
 	c.RelocateQueue = cmp.Or(c.RelocateQueue, 16384)
 	c.LookUpRows = cmp.Or(c.LookUpRows, 10_000)
+	c.RowLocks = cmp.Or(c.RowLocks, inject.Shrink(inject.LockCounts, txn.MaxLocks, 64))
 	c.ReferenceRows = cmp.Or(c.ReferenceRows, 200_000)
 	c.ReferenceBytes = cmp.Or(c.ReferenceBytes, 128<<20)
 	c.HintLoadBytes = cmp.Or(c.HintLoadBytes, 4<<20)
@@ -96,6 +99,7 @@ type Executor struct {
 
 	statistics *statistics.Cache // the planner's column statistics
 	background backgroundTasks
+	delegated  delegationStats
 }
 
 // New returns an executor, which the caller must close. The dependencies Catalog, Directory, Schema, Mover,
@@ -117,7 +121,7 @@ func New(cfg Config, deps Dependencies) (*Executor, error) {
 		deps.Catalog, deps.Directory, deps.Partitions)
 	x.txns = txn.NewManager(txn.Config{
 		MaxRounds: cfg.MaxRounds, Parallelism: cfg.Parallelism, TransactionBytes: cfg.TransactionBytes,
-		ReferenceRows: cfg.ReferenceRows, ReferenceBytes: cfg.ReferenceBytes, SnapshotAge: cfg.SnapshotAge,
+		ReferenceRows: cfg.ReferenceRows, ReferenceBytes: cfg.ReferenceBytes, SnapshotAge: cfg.SnapshotAge, RowLocks: cfg.RowLocks,
 	}, x.router, txn.Dependencies{
 		Catalog: deps.Catalog, Directory: deps.Directory, Partitions: deps.Partitions, Sequences: deps.Sequences,
 		BeginCatalogTxn: deps.BeginCatalogTxn, Await: deps.Await, ClaimTables: deps.ClaimTables, Sampler: deps.Sampler, Trace: deps.Trace,
@@ -185,7 +189,7 @@ func (b *backgroundTasks) close() {
 
 // Counters returns the counters of all layers since the executor was created. The caller fills in Node.
 func (x *Executor) Counters() []status.Counter {
-	return slices.Concat(x.txns.Counters(), x.scans.Counters(), x.dml.Counters(), x.moves.Counters())
+	return slices.Concat(x.txns.Counters(), x.scans.Counters(), x.dml.Counters(), x.moves.Counters(), x.delegated.counters())
 }
 
 // Close stops the executor's background work and waits for it. Objects that are queued for relocation stay in

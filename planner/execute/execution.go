@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/observe/waits"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/execute/dml"
@@ -27,6 +28,10 @@ type Execution struct {
 	startCatalog *catalog.Snapshot // the node's catalog when the statement began
 	rowsReturned int64
 	ended        bool
+	querySession uint32 // the result of txn.Manager.AwaitTables; 0 after unlockTables
+
+	incoming       *incoming // nil unless the statement belongs to a session of another node
+	failedRemotely bool      // the error comes from a delegate, which has completed it for the client
 }
 
 // Start begins executing a plan. A statement that modifies data is executed before Start returns. Result rows are
@@ -39,32 +44,46 @@ func (x *Executor) Start(ctx context.Context, p *plan.Plan, params []datum.Datum
 	if err := x.checkPrivileges(ctx, p, settings); err != nil {
 		return nil, err
 	}
-	e.writer.Init(ctx, x.dml, stmt.Spec{Plan: p, Settings: settings, Tx: tx, Role: codeRoleOf(p, settings)})
-	e.st = e.writer.Statement
-	e.st.Env.Params = params
+	if p.ExecutedPlan() != p {
+		ctx = waits.CountRoundTrips(ctx, 0)
+	}
+	e.init(ctx, p, params, settings, tx)
 	e.st.BeginRecording()
 	if err := e.start(ctx); err != nil {
 		e.st.DiscardRecording()
 		e.Close()
+		if e.failedRemotely {
+			return nil, err
+		}
 		return nil, e.st.ToClient(err)
 	}
 	return e, nil
 }
 
+func (e *Execution) init(ctx context.Context, p *plan.Plan, params []datum.Datum, settings *stmt.Settings, tx *txn.Transaction) {
+	e.writer.Init(ctx, e.x.dml, stmt.Spec{Plan: p, Settings: settings, Tx: tx, Role: codeRoleOf(p, settings)})
+	e.st = e.writer.Statement
+	e.st.Env.Params = params
+}
+
 // start enters the statement's transaction, if it has one, and executes or opens the statement.
-func (e *Execution) start(ctx context.Context) error {
+func (e *Execution) start(ctx context.Context) (err error) {
 	st := e.st
 	if st.Tx.RepeatableRead() && ignoresSnapshot(st.Plan.Root) {
 		defer st.Tx.SuspendSnapshot()()
 	}
 	if st.Tx != nil {
-		if err := st.Tx.BeginStatement(ctx, st.Plan, st.Settings.LockTimeout); err != nil {
-			return err
-		}
-	} else if err := e.x.txns.AwaitTables(ctx, st.Plan, st.Settings.LockTimeout); err != nil {
+		err = st.Tx.BeginStatement(ctx, st.Plan, st.Settings.LockTimeout)
+	} else if e.incoming == nil {
+		e.querySession, err = e.x.txns.AwaitTables(ctx, st.Plan, st.Settings.LockTimeout)
+	}
+	if err != nil {
 		return err
 	}
 	e.situation = situationOf(&e.writer)
+	if done, err := e.delegate(ctx); done {
+		return err
+	}
 	m := chooseMode(st.Plan, e.situation)
 	switch {
 	case m == ownReadCommittedTxn: // run calls start again, within that transaction
@@ -115,7 +134,10 @@ func (e *Execution) begin(ctx context.Context) error { return e.writer.Execute(c
 
 // runInOwnTxn implements mode ownTxn.
 func (e *Execution) runInOwnTxn(ctx context.Context) (err error) {
-	e.st.BeginOwnTxn(false)
+	if e.writer.Scanner.PrefersFollowerSnapshot() {
+		return e.beginOnSnapshot(ctx)
+	}
+	e.st.BeginOwnTxn(txn.Serializable)
 	defer func() {
 		e.st.EndOwnTxn()
 		err = routing.RestartOnDeadlock(err)
@@ -127,19 +149,24 @@ func (e *Execution) runInOwnTxn(ctx context.Context) (err error) {
 	}
 	if err := e.begin(ctx); errors.Is(err, scans.ErrManyEntries) {
 		e.st.EndOwnTxn()
-		if err := e.writer.Scanner.TakeStatementSnapshot(ctx); err != nil {
-			return err
-		}
-		return e.begin(ctx)
+		return e.beginOnSnapshot(ctx)
 	} else if err != nil {
 		return err
 	}
 	return e.commitOwnTxn(ctx)
 }
 
+// beginOnSnapshot opens a query that reads a snapshot instead of validating its reads.
+func (e *Execution) beginOnSnapshot(ctx context.Context) error {
+	if err := e.writer.Scanner.TakeStatementSnapshot(ctx); err != nil {
+		return err
+	}
+	return e.begin(ctx)
+}
+
 // runInOwnReadCommittedTxn implements mode ownReadCommittedTxn.
 func (e *Execution) runInOwnReadCommittedTxn(ctx context.Context) error {
-	e.st.BeginOwnTxn(true)
+	e.st.BeginOwnTxn(e.st.Settings.Isolation)
 	defer e.st.EndOwnTxn()
 	err := e.start(ctx)
 	if err == nil {
@@ -156,6 +183,11 @@ func (e *Execution) runInOwnReadCommittedTxn(ctx context.Context) error {
 func (e *Execution) commitOwnTxn(ctx context.Context) error {
 	if _, query := e.st.Plan.Root.(*plan.Query); query && !e.st.Plan.HasModifyingCTE() {
 		if err := e.st.MaterializeRows(ctx); err != nil {
+			return err
+		}
+	}
+	if e.incoming != nil && writesRows(e.st.Plan) { // the commit carries the result
+		if err := e.incoming.collect(ctx, e.st); err != nil {
 			return err
 		}
 	}
@@ -200,11 +232,13 @@ func (e *Execution) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	}
 	if err != nil {
 		e.ended = true
+		e.unlockTables()
 		e.st.DiscardRecording()
 		return nil, false, e.st.ToClient(e.st.StreamError(err, e.rowsReturned > 0))
 	}
 	if !ok {
 		e.ended = true
+		e.unlockTables()
 		return nil, false, nil
 	}
 	e.rowsReturned++
@@ -249,7 +283,18 @@ func (e *Execution) PartitionsAndRounds() (partitions, rounds int64) {
 }
 
 // Close ends the execution. It is idempotent.
-func (e *Execution) Close() { e.st.Close() }
+func (e *Execution) Close() {
+	e.unlockTables()
+	e.st.Close()
+}
+
+// unlockTables releases the table locks of a query outside a transaction.
+func (e *Execution) unlockTables() {
+	if e.querySession != 0 {
+		e.x.txns.EndQuery(e.querySession)
+		e.querySession = 0
+	}
+}
 
 // codeRoleOf returns the role with which a statement starts. A schema change names a role for each step that needs one.
 func codeRoleOf(p *plan.Plan, settings *stmt.Settings) stmt.CodeRole {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/observe/waits"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/execute/dml"
@@ -38,6 +39,7 @@ func (e *Execution) explain(ctx context.Context, x *plan.Explain) error {
 	stats := e.st.Stats.Explained()
 	if !e.mayExplainLocations(stats.Objects) {
 		stats.OmitLocations()
+		stats.Node = ""
 	}
 	e.explainConstraints(stats, x.Plan.Root)
 	if sizes, err := e.x.TableSizes(ctx); err == nil { // without sizes the plan shows estimates
@@ -87,8 +89,11 @@ func (e *Execution) explainConstraints(f *plan.ExecStats, root plan.Root) {
 	if c == nil {
 		return
 	}
+	together := func(a, b *catalog.Table) bool {
+		return a.Placement.IsAuto() && len(e.st.Catalog().PartitionsOf(a, b)) == 1
+	}
 	for _, x := range c.Indexes {
-		if x.InGroup || dml.ChoosesLocalKeys(e.st.Catalog(), root, x) {
+		if x.InGroup || together(c.Table, c.Table) || dml.ChoosesLocalKeys(e.st.Catalog(), root, x) {
 			f.LocalConstraints = append(f.LocalConstraints, x.Name)
 		} else {
 			f.CrossPartitionConstraints = append(f.CrossPartitionConstraints, x.Name)
@@ -96,7 +101,8 @@ func (e *Execution) explainConstraints(f *plan.ExecStats, root plan.Root) {
 	}
 	add := func(child *catalog.Table, k *catalog.ForeignKey) {
 		list := &f.CrossPartitionConstraints
-		if parent := e.st.Catalog().TableByOID(k.Parent); parent != nil && (inOneGroup(child, parent, k) || parent.Placement.Replicated && !c.Table.Placement.Replicated) {
+		if parent := e.st.Catalog().TableByOID(k.Parent); parent != nil &&
+			(together(child, parent) || inOneGroup(child, parent, k) || parent.Placement.Replicated && !c.Table.Placement.Replicated) {
 			list = &f.LocalConstraints
 		}
 		if !slices.Contains(*list, k.Name) {
@@ -154,6 +160,10 @@ func (e *Execution) analyze(ctx context.Context, p *plan.Plan) error {
 		rows = e.st.Affected
 	}
 	e.st.Stats.Explained().Rows = rows
+	if ds := e.x.deps.Delegations; ds != nil && len(e.startCatalog.Cluster.Nodes) > 1 {
+		stats := e.st.Stats.Explained()
+		stats.Node, stats.NetworkRounds = ds.Self(), waits.RoundTripsOf(ctx).Count()
+	}
 	e.st.Stats.Explained().Executing = e.x.deps.Clock.Now().Sub(start)
 	return nil
 }

@@ -22,3 +22,16 @@ func (x *Executor) ModeOf(p *plan.Plan, settings *stmt.Settings, tx *txn.Transac
 		inTxn: "joins", inTxnWithSavepoint: "savepoint", inTxnLockingLater: "locks later",
 	}[chooseMode(p, s)]
 }
+
+// WriteAsBatches executes the writes of several plans as if they were the batches of one statement.
+func (x *Executor) WriteAsBatches(ctx context.Context, settings *stmt.Settings, tx *txn.Transaction, plans []*plan.Plan) error {
+	wr := x.dml.Open(ctx, stmt.Spec{Plan: plans[0], Settings: settings, Tx: tx, Role: stmt.AsCurrentRole})
+	defer wr.Close()
+	wr.Constraints.ExpectSeveralWrites()
+	for _, p := range plans {
+		if err := wr.RunRoot(ctx, p.Root); err != nil {
+			return err
+		}
+	}
+	return wr.Finish(ctx)
+}

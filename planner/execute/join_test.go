@@ -87,7 +87,7 @@ func TestJoinAccessMethods(t *testing.T) {
 			t.Errorf("%s: %d rows, want %d; %d snapshots", how, len(got), len(want), snapshots.Load())
 		}
 		f.w.SetHook(nil)
-		for _, opts := range []txn.Options{{}, {ReadOnly: true}, {ReadCommitted: true}} {
+		for _, opts := range []txn.Options{{}, {ReadOnly: true}, {Isolation: txn.ReadCommitted}} {
 			tx := f.x.Begin(opts)
 			more := want
 			if !opts.ReadOnly {

@@ -329,7 +329,7 @@ func TestFilteredRowsAreNotLocked(t *testing.T) {
 			"DELETE FROM a WHERE id IN (1, 2) AND n < 0",
 		} {
 			for _, committed := range []bool{false, true} {
-				tx := b.x.Begin(txn.Options{ReadCommitted: committed})
+				tx := b.x.Begin(txn.Options{Isolation: isolationOf(committed)})
 				b.must(tx, "SELECT id FROM a WHERE id = 3 FOR UPDATE")
 				b.must(tx, sql)
 				b.want(nil, "SELECT id FROM a WHERE id IN (1, 2, 3) ORDER BY id FOR UPDATE SKIP LOCKED", "1 2")

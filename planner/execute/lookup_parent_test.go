@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ssmr/ssmr/planner/execute/txn"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -54,7 +55,7 @@ func TestChildrenAreFoundInTheirParentsGroup(t *testing.T) {
 
 func TestWritesWithSnapshotStayInTheGroup(t *testing.T) {
 	withFollowers(t, func(t *testing.T, f *tenants) {
-		if f.options == nil || !f.options.ReadCommitted {
+		if f.options == nil || f.options.Isolation == txn.Serializable {
 			return
 		}
 		f.local("DELETE FROM task WHERE project = 21 AND n = 5 RETURNING id", "")
@@ -62,6 +63,26 @@ func TestWritesWithSnapshotStayInTheGroup(t *testing.T) {
 		f.local("UPDATE project SET n = (SELECT count(*) FROM task WHERE project = 21) WHERE id = 21 RETURNING n", "2")
 		f.local("UPDATE project p SET n = (SELECT sum(n) FROM task WHERE project = p.id) WHERE id = 21 RETURNING n", "1")
 		f.local("UPDATE task t SET n = p.tenant FROM project p WHERE p.id = t.project AND t.id = 211 RETURNING t.n", "2")
+	})
+}
+
+func TestLockingJoinsStayInTheGroup(t *testing.T) {
+	withFollowers(t, func(t *testing.T, f *tenants) {
+		if f.options == nil || f.options.Isolation == txn.Serializable {
+			return
+		}
+		const join = " FROM task t JOIN project p ON p.id = t.project WHERE "
+		f.local("SELECT p.tenant"+join+"t.id = 211 FOR UPDATE", "2")
+		f.local("SELECT t.id"+join+"p.id = 21 ORDER BY t.id FOR UPDATE OF t", "211 212")
+		f.local("SELECT t.id"+join+"p.id = 21 ORDER BY t.id LIMIT 1 FOR UPDATE SKIP LOCKED", "211")
+		for sql, want := range map[string]string{ // the guess fails before and after the rows are locked
+			"SELECT t.id FROM task t JOIN project p ON p.id = t.project + 10 WHERE t.id = 211 FOR UPDATE":            "211",
+			"SELECT (SELECT count(*) FROM task WHERE n >= j.n) FROM (SELECT t.n" + join + "t.id = 211 FOR UPDATE) j": "48",
+		} {
+			if rows, _ := f.do(sql); rows != want {
+				t.Errorf("%s: %q, want %q", sql, rows, want)
+			}
+		}
 	})
 }
 
@@ -148,7 +169,7 @@ func TestChildrenDuringReparenting(t *testing.T) {
 			if f.w.SetHook(nil); tx != nil {
 				tx.Rollback()
 			}
-			if mayConflict := tx != nil && !f.options.ReadCommitted; strings.Join(rows, " ") != "2" && (!mayConflict || code(err) != "40001") {
+			if mayConflict := tx != nil && f.options.Isolation == txn.Serializable; strings.Join(rows, " ") != "2" && (!mayConflict || code(err) != "40001") {
 				t.Errorf("with a change before read %d: %q, %v", nth, rows, err)
 			}
 		}

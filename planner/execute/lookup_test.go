@@ -27,7 +27,7 @@ func withoutHintLoads(cfg *execute.Config, _ *execute.Dependencies) { cfg.HintLo
 
 // withTenants runs a test outside a transaction and at both isolation levels.
 func withTenants(t *testing.T, test func(t *testing.T, f *tenants)) {
-	for level, options := range map[string]*txn.Options{"autocommit": nil, "read committed": {ReadCommitted: true}, "serializable": {}} {
+	for level, options := range map[string]*txn.Options{"autocommit": nil, "read committed": {Isolation: txn.ReadCommitted}, "serializable": {}} {
 		t.Run(level, func(t *testing.T) {
 			f := &tenants{fixture: newFixture(t, withoutHintLoads), options: options}
 			f.w.UsePlacementFormat()
@@ -251,7 +251,7 @@ func TestParentRowLockBlocksWriters(t *testing.T) {
 // TestUnchangedGroupDoesNotBlockForeignKeyChecks runs the UPDATE with which an ORM saves all columns of a parent.
 func TestUnchangedGroupDoesNotBlockForeignKeyChecks(t *testing.T) {
 	withTenants(t, func(t *testing.T, f *tenants) {
-		tx := f.x.Begin(txn.Options{ReadCommitted: true})
+		tx := f.x.Begin(txn.Options{Isolation: txn.ReadCommitted})
 		f.must(tx, "INSERT INTO note VALUES (2, 1, 21)")
 		f.s.LockTimeout = 10 * time.Second // a wait would never end
 		f.do("UPDATE project SET tenant = 2, n = 1 WHERE id = 21")
@@ -262,7 +262,7 @@ func TestUnchangedGroupDoesNotBlockForeignKeyChecks(t *testing.T) {
 // TestSkipLockedDoesNotWaitForIndexEntry skips a row that another transaction has deleted, with and without a hint.
 func TestSkipLockedDoesNotWaitForIndexEntry(t *testing.T) {
 	withTenants(t, func(t *testing.T, f *tenants) {
-		tx := f.x.Begin(txn.Options{ReadCommitted: true})
+		tx := f.x.Begin(txn.Options{Isolation: txn.ReadCommitted})
 		f.must(tx, "DELETE FROM project WHERE id = 21")
 		for _, f.fixture = range []*fixture{f.fixture, f.other} {
 			f.s.LockTimeout = 10 * time.Second // a wait would never end
@@ -277,7 +277,7 @@ func TestSkipLockedDoesNotWaitForIndexEntry(t *testing.T) {
 // TestWriteDuringChangeOfGroup moves a row to another placement group just before a READ COMMITTED statement locks it.
 func TestWriteDuringChangeOfGroup(t *testing.T) {
 	withTenants(t, func(t *testing.T, f *tenants) {
-		if f.options == nil || !f.options.ReadCommitted {
+		if f.options == nil || f.options.Isolation == txn.Serializable {
 			return
 		}
 		for _, sql := range []string{
@@ -361,7 +361,7 @@ func TestLookupDuringChangeOfGroup(t *testing.T) {
 				if f.w.SetHook(nil); tx != nil {
 					tx.Rollback()
 				}
-				if mayConflict := tx != nil && !f.options.ReadCommitted; strings.Join(rows, " ") != "1" && (!mayConflict || code(err) != "40001") {
+				if mayConflict := tx != nil && f.options.Isolation == txn.Serializable; strings.Join(rows, " ") != "1" && (!mayConflict || code(err) != "40001") {
 					t.Errorf("%s, with a change before read %d: %q, %v", sql, nth, rows, err)
 				}
 			}

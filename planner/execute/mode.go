@@ -1,7 +1,9 @@
 package execute
 
 import (
+	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/planner/execute/dml"
+	"github.com/ssmr/ssmr/planner/execute/txn"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -32,9 +34,10 @@ const (
 // situation holds the facts, other than the plan, on which the mode of a statement depends.
 type situation struct {
 	inTxn         bool // the statement has an enclosing transaction
-	readCommitted bool // stmt.Settings.ReadCommitted
+	readCommitted bool // stmt.Settings.Isolation is not txn.Serializable
 	stale         bool // stmt.Settings.MaxStaleness allows stale reads
 	constrained   bool // the statement's write affects a global index or a foreign key
+	delegated     bool // the statement can commit only through stmt.Settings.DelegatedCommit
 	// guessesOneKey is true during an attempt that guesses the placement group of a single key, instead of reading the
 	// global index.
 	guessesOneKey bool
@@ -42,7 +45,8 @@ type situation struct {
 
 func situationOf(wr *dml.Writer) situation {
 	return situation{
-		inTxn: wr.Tx != nil, readCommitted: wr.Settings.ReadCommitted, stale: wr.Settings.MaxStaleness != 0,
+		inTxn:     wr.Tx != nil,
+		delegated: wr.Settings.IsDelegated(), readCommitted: wr.Settings.Isolation != txn.Serializable, stale: wr.Settings.MaxStaleness != 0,
 		constrained: wr.Constraints.AffectedByRoot(wr.Plan.ExecutedPlan().Root) != nil,
 	}
 }
@@ -58,12 +62,24 @@ func chooseMode(p *plan.Plan, s situation) mode {
 		return inTxnWithSavepoint
 	case s.inTxn:
 		return inTxn
-	case p.ReadsAndWrites() && s.readCommitted:
+	case s.readCommitted && (p.ReadsAndWrites() || severalWrites && upsertsQuery(root)):
 		return ownReadCommittedTxn
-	case p.ReadsAndWrites() || severalWrites || p.ByGlobalIndex() && !s.stale && !s.guessesOneKey:
+	case p.ReadsAndWrites() || severalWrites || p.ByGlobalIndex() && !s.stale && !s.guessesOneKey, s.delegated && writesRows(p):
 		return ownTxn
 	}
 	return asCommand
+}
+
+// DependsOnIsolation reports whether stmt.Settings.Isolation affects a statement.
+func DependsOnIsolation(p *plan.Plan) bool {
+	return p.ReadsAndWrites() || upsertsQuery(p.ExecutedPlan().Root)
+}
+
+// upsertsQuery reports whether a statement is an INSERT ... SELECT ... ON CONFLICT. It may meet more existing rows than a
+// serializable transaction can remember.
+func upsertsQuery(root plan.Root) bool {
+	n, inserts := root.(*plan.Insert)
+	return inserts && n.Source != nil && n.Conflict != command.ConflictFails
 }
 
 // ignoresSnapshot reports whether a statement neither takes nor reads the snapshot of a REPEATABLE READ transaction. A schema

@@ -49,7 +49,7 @@ func TestChooseMode(t *testing.T) {
 			settings.MaxStaleness = time.Second
 		}
 		got := [3]string{0: f.x.ModeOf(p, &settings, nil, c.guesses), 2: f.x.ModeOf(p, &settings, tx, c.guesses)}
-		settings.ReadCommitted = true
+		settings.Isolation = txn.ReadCommitted
 		got[1] = f.x.ModeOf(p, &settings, nil, c.guesses)
 		if want := [3]string{c.serializable, c.readCommitted, c.inTxn}; got != want {
 			t.Errorf("%s (stale: %v, guesses: %v): got modes %q, want %q", c.sql, c.stale, c.guesses, got, want)

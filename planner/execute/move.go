@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/planner/execute/move"
 	"github.com/ssmr/ssmr/planner/execute/scans"
 	"github.com/ssmr/ssmr/planner/execute/stmt"
@@ -12,8 +14,11 @@ import (
 
 // move executes MOVE.
 func (e *Execution) move(ctx context.Context, m *plan.Move) error {
-
-	result, err := e.x.moves.Move(ctx, moveStatement(&e.writer.Scanner), m)
+	st := moveStatement(&e.writer.Scanner)
+	st.SetMovedTo = func(ctx context.Context, t *catalog.Table, parts []object.PartitionID) error {
+		return e.x.ddl.SetMovedTo(ctx, &e.writer, t, parts)
+	}
+	result, err := e.x.moves.Move(ctx, st, m)
 	if e.st.Affected = result.Moved; err != nil {
 		return err
 	}

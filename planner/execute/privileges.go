@@ -35,7 +35,6 @@ func (x *Executor) checkPrivileges(ctx context.Context, p *plan.Plan, settings *
 // missingPrivilege returns the error for the first required privilege that the role lacks according to the node's
 // catalog, or nil.
 func missingPrivilege(p *plan.Plan, actor *catalog.Actor) *pgerror.Error {
-
 	for i := range p.RequiredPrivileges {
 		if err := actor.CheckPrivilege(&p.RequiredPrivileges[i]); err != nil {
 			return err

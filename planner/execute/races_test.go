@@ -138,10 +138,14 @@ func (b *bank) transfer(from, to int) {
 }
 
 // sweep calls run and then check for every combination of placement, event and step at which the event is injected.
+// With -short, each event runs with only one placement.
 func sweep(t *testing.T, run func(b *bank) error, check func(t *testing.T, b *bank, e event, k int, err error)) {
-	for _, placement := range placements {
+	for i, placement := range placements {
 		b := newBank(t, placement)
-		for _, e := range events {
+		for j, e := range events {
+			if testing.Short() && j%len(placements) != i {
+				continue
+			}
 			t.Run(placement+"/"+e.name, func(t *testing.T) {
 				b.t = t
 				for k := 0; ; k++ {

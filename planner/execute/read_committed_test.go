@@ -12,7 +12,7 @@ import (
 // and that concurrent changes to rows that were read cause no failure.
 func TestReadCommitted(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
-		tx := b.x.Begin(txn.Options{ReadCommitted: true})
+		tx := b.x.Begin(txn.Options{Isolation: txn.ReadCommitted})
 		b.want(tx, "SELECT n FROM a WHERE id = 1", "100")
 		b.want(tx, "SELECT sum(n) FROM a", "600")
 		b.want(tx, "SELECT n FROM a WHERE id = 50", "")
@@ -34,7 +34,7 @@ func TestReadCommitted(t *testing.T) {
 // it.
 func TestReadCommittedAfterSavepoint(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
-		tx := b.x.Begin(txn.Options{ReadCommitted: true})
+		tx := b.x.Begin(txn.Options{Isolation: txn.ReadCommitted})
 		if err := tx.Savepoint("s"); err != nil {
 			t.Fatal(err)
 		}
@@ -139,7 +139,7 @@ func TestReadCommittedAnomalies(t *testing.T) {
 					who, sql, _ := strings.Cut(strings.TrimSpace(line), " ")
 					tx := open[who]
 					if tx == nil && who != "0" {
-						tx = b.x.Begin(txn.Options{ReadCommitted: true})
+						tx = b.x.Begin(txn.Options{Isolation: txn.ReadCommitted})
 						open[who] = tx
 					}
 					sql, want, _ := strings.Cut(sql, " -> ")
@@ -167,4 +167,11 @@ func TestReadCommittedAnomalies(t *testing.T) {
 			})
 		})
 	}
+}
+
+func isolationOf(readCommitted bool) txn.Isolation {
+	if readCommitted {
+		return txn.ReadCommitted
+	}
+	return txn.Serializable
 }

@@ -59,3 +59,38 @@ func TestTransientRejectionsAreRetried(t *testing.T) {
 		}
 	}
 }
+
+// orderedRejections makes each participant of a commit reject one attempt, in which the others are not asked.
+type orderedRejections struct {
+	txn.Partitions
+	rejected int
+}
+
+func (r *orderedRejections) Transact(ctx context.Context, t *command.Transaction) ([]*command.Vote, error) {
+	if r.rejected == len(t.Parts) {
+		return r.Partitions.Transact(ctx, t)
+	}
+	votes := make([]*command.Vote, len(t.Parts))
+	for i := range votes {
+		votes[i] = &command.Vote{Rejection: &command.Rejection{Reason: command.Aborted}}
+	}
+	votes[r.rejected].Rejection.Reason = command.Busy
+	r.rejected++
+	return votes, nil
+}
+
+func TestEachParticipantMayRejectARound(t *testing.T) {
+	b := newBank(t, "chosen")
+	deps := b.w.Dependencies()
+	partitions := &orderedRejections{Partitions: deps.Partitions}
+	deps.Partitions = partitions
+	var err error
+	if b.x, err = execute.New(execute.Config{MaxRounds: 1}, deps); err != nil {
+		t.Fatal(err)
+	}
+	tx := b.x.Begin(txn.Options{})
+	b.must(tx, "UPDATE a SET n = n + 1")
+	if err := tx.Commit(t.Context()); err != nil || partitions.rejected < 2 {
+		t.Errorf("the commit returned %v after %d rejections, want success after at least 2", err, partitions.rejected)
+	}
+}

@@ -2,6 +2,7 @@ package execute
 
 import (
 	"context"
+	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
@@ -49,6 +50,9 @@ func (x *Executor) TableSizes(ctx context.Context) (map[object.TableID]status.Si
 	}
 	return x.deps.Status.TableSizes(ctx)
 }
+
+// RoundTrip returns the network's round trip to the most distant node.
+func (x *Executor) RoundTrip() time.Duration { return x.txns.RoundTrip() }
 
 // Contention returns the table and row locks that transactions hold, and the transactions that they are waiting
 // for.
@@ -99,8 +103,14 @@ func (x *Executor) CheckTable(ctx context.Context, table object.OID, settings *s
 	}
 	sc := x.scans.Open(ctx, stmt.Spec{Plan: p, Settings: settings, Role: stmt.AsTableOwner})
 	defer sc.Close()
+	tables := []*catalog.Table{t}
+	for i := range t.ForeignKeys {
+		if parent := sc.Catalog().TableByOID(t.ForeignKeys[i].Parent); parent != nil {
+			tables = append(tables, parent)
+		}
+	}
 	var err error
-	if sc.Snapshot, err = x.txns.StatementSnapshot(ctx); err != nil {
+	if sc.Snapshot, err = x.txns.StatementSnapshot(ctx, tables...); err != nil {
 		return nil, err
 	}
 	return checktable.Run(ctx, sc, t)

@@ -85,7 +85,7 @@ func TestBulkLoadRefreshesReleasedLocations(t *testing.T) {
 		t.Fatal(err)
 	}
 	f.s.Disk = store.Account()
-	tx := f.x.Begin(txn.Options{})
+	tx := f.x.Begin(txn.Options{Disk: f.s.Disk})
 	e, err := f.startIn(t.Context(), "INSERT INTO d SELECT g, g FROM generate_series(1, 5000) g", tx)
 	if err != nil {
 		t.Fatal(err)
@@ -126,7 +126,7 @@ func TestSmallInsertsAfterBulkLoad(t *testing.T) {
 	}
 	f.s.Disk = store.Account()
 	f.run("CREATE TABLE wide (id int PRIMARY KEY, body text)")
-	tx := f.x.Begin(txn.Options{})
+	tx := f.x.Begin(txn.Options{Disk: f.s.Disk})
 	defer tx.Rollback()
 	for n := range 500 {
 		sql := fmt.Sprintf("INSERT INTO wide SELECT -g, '' FROM generate_series(%d, %[1]d) g", n)

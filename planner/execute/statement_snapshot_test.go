@@ -38,7 +38,7 @@ func TestGlobalIndexAndRowsShareSnapshot(t *testing.T) {
 			f.run("CREATE INDEX ga ON g (a) WITH (scope = 'global')")
 			f.run("INSERT INTO g VALUES (1, 1), (2, 2)")
 			f.beforeRead(nth, "UPDATE g SET a = 3 - a")
-			tx := f.x.Begin(txn.Options{ReadCommitted: true})
+			tx := f.x.Begin(txn.Options{Isolation: txn.ReadCommitted})
 			if got := f.must(tx, sql); got != "1" {
 				t.Errorf("%s, changed before read %d: %s rows", sql, nth, got)
 			}

@@ -37,7 +37,7 @@ func forEachIsolation(t *testing.T, test func(f *triggerFixture)) {
 		t.Run(name, func(t *testing.T) {
 			f := &triggerFixture{fixture: newFixture(t), functions: map[string]triggerFunction{}}
 			f.w.UseNewestFormat()
-			f.s.Routines, f.s.Roles, f.s.ReadCommitted = f, singleRole{}, readCommitted
+			f.s.Routines, f.s.Roles, f.s.Isolation = f, singleRole{}, isolationOf(readCommitted)
 			f.define("note", "", func(*routine.TriggerEvent, []datum.Datum) (bool, error) { return true, nil })
 			f.run("CREATE TABLE r (id int PRIMARY KEY, a int, b int)")
 			test(f)
@@ -126,7 +126,7 @@ func (f *triggerFixture) query(sql string) (out []string, err error) {
 }
 
 func (f *triggerFixture) begin() {
-	f.tx = f.x.Begin(txn.Options{ReadCommitted: f.s.ReadCommitted})
+	f.tx = f.x.Begin(txn.Options{Isolation: f.s.Isolation})
 }
 
 // check runs a statement in a transaction of its own. It compares the calls of trigger functions, followed by the rows and

@@ -75,7 +75,7 @@ func pgClass(r *rowEmitter) {
 }
 
 func (r *rowEmitter) tableClass(c *classRow) {
-	r.set("relreplident", text("d"))
+	r.set("relreplident", text(string(c.table.ReplicaIdentity.Code())))
 	if c.table.View != nil {
 		r.set("relhasrules", yes)
 		r.set("relispopulated", datum.NewBool(c.table.View.Populated))
@@ -103,7 +103,7 @@ func placementOptions(t *catalog.Table) datum.Datum {
 	if c := t.RegionColumn(); c >= 0 && !t.Follows() {
 		options["require_column"] = t.Columns[c].Name
 	}
-	if t.Placement.Policy == "hash" && len(options) == 0 {
+	if p := &t.Placement; (p.Policy == catalog.HashPolicy || p.IsAuto()) && !p.OverridesDefault && len(options) == 0 {
 		return datum.Null
 	}
 	var list []datum.Datum

@@ -80,6 +80,8 @@ func catalogOIDOf(c catalog.ObjectClass) uint32 {
 		return typeRelation
 	case catalog.CollationClass:
 		return collationRelation
+	case catalog.PublicationClass:
+		return publicationRelation
 	case catalog.ExtensionClass:
 		return extensionRelation
 	case catalog.RoutineClass:
@@ -135,6 +137,8 @@ func (s *Source) existsInDatabase(e *catalog.Entry) bool {
 	switch e.Class {
 	case catalog.DatabaseClass:
 		return true
+	case catalog.PublicationClass:
+		return s.HasPublication(s.Definitions.Get(e.OID))
 	case catalog.SchemaClass:
 		return s.SchemaByID(e.OID) != nil
 	case catalog.TypeClass, catalog.ExtensionClass, catalog.RoutineClass, catalog.OperatorClass, catalog.CollationClass:

@@ -67,7 +67,9 @@ var catalogFunctions = map[string]catalogFunction{
 	"pg_get_indexdef":                      indexDefinition,
 	"pg_get_partition_constraintdef":       constantFunction(datum.Null),
 	"pg_get_partkeydef":                    constantFunction(datum.Null),
-	"pg_get_replica_identity_index":        constantFunction(datum.Null),
+	"pg_get_publication_tables.attrs":      publicationTablesColumn(datum.Text, func(m catalog.PublishedTable) datum.Datum { return attributeNumbers(m.Columns) }),
+	"pg_get_publication_tables.relid":      publicationTablesColumn(datum.OID, func(m catalog.PublishedTable) datum.Datum { return integer(m.Table) }),
+	"pg_get_replica_identity_index":        replicaIdentityIndex,
 	"pg_get_ruledef":                       ruleDefinition,
 	"pg_get_statisticsobjdef":              constantFunction(datum.Null),
 	"pg_get_statisticsobjdef_columns":      constantFunction(datum.Null),
@@ -164,7 +166,7 @@ func sequenceLastValue(s *Source, a []datum.Datum) (datum.Datum, error) {
 
 func isTable(s *Source, a []datum.Datum) (datum.Datum, error) {
 	c := s.class(oidOf(a[0]))
-	return datum.NewBool(c != nil && c.table != nil && c.kind == tableKind), nil
+	return datum.NewBool(c != nil && c.table != nil && c.kind == tableKind && s.Publishable(c.table)), nil
 }
 
 func tableIsVisible(s *Source, a []datum.Datum) (datum.Datum, error) {

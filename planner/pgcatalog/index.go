@@ -65,6 +65,7 @@ func pgIndex(r *rowEmitter) {
 		r.set("indnkeyatts", integer(len(x.Keys)))
 		r.set("indisunique", datum.NewBool(x.Unique))
 		r.set("indisprimary", datum.NewBool(x.Primary))
+		r.set("indisreplident", datum.NewBool(c.table.ReplicaIdentity != catalog.DefaultIdentity && uint32(identityIndex(c.table)) == c.oid))
 		r.set("indisvalid", datum.NewBool(!x.Building))
 		r.set("indimmediate", datum.NewBool(!x.Deferrable))
 		r.set("indnullsnotdistinct", datum.NewBool(x.NullsNotDistinct))

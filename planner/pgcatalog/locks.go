@@ -17,8 +17,15 @@ type TableLock struct {
 	Row         bool
 	Mode        string // PostgreSQL's name for the lock mode
 	Transaction object.TransactionID
-	PID         int32 // the waiting session, or 0 if only LockState.PIDs can tell
+	PID         int32 // the session, or 0 if only LockState.PIDs can tell
 	Granted     bool
+}
+
+func (l TableLock) lockType() string {
+	if l.Row {
+		return "tuple"
+	}
+	return "relation"
 }
 
 // LockState lists the table and row locks of transactions, and the transactions that each one waits for.
@@ -27,8 +34,7 @@ type LockState struct {
 	WaitsFor map[object.TransactionID][]object.TransactionID
 	// SessionWaitsFor is like WaitsFor, by process ID. It includes statements that run without a transaction.
 	SessionWaitsFor map[int32][]object.TransactionID
-	// PIDs maps transactions to the process IDs of their sessions. It omits single-statement (autocommit)
-	// transactions, unless they are waiting.
+	// PIDs maps transactions to the process IDs of their sessions.
 	PIDs map[object.TransactionID]int32
 }
 
@@ -42,6 +48,35 @@ func (s *Source) locks() (entries []advisory.LockInfo, c LockState, err error) {
 		c, err = s.LockState()
 	}
 	return entries, c, err
+}
+
+// activeState is the Activity.State of a session that is running a statement.
+const activeState = "active"
+
+// awaitedLocks returns the locktype for which each blocked session waits, by process ID.
+func (s *Source) awaitedLocks(sessions []Activity) map[int32]string {
+	active := 0
+	for i := range sessions {
+		if sessions[i].State == activeState {
+			active++
+		}
+	}
+	if active < 2 || s.AvailableLocks == nil { // the caller is one of them
+		return nil
+	}
+	awaited := make(map[int32]string)
+	entries, locks := s.AvailableLocks()
+	for _, l := range entries {
+		if !l.Granted {
+			awaited[int32(l.Session.PID)] = "advisory"
+		}
+	}
+	for _, l := range locks {
+		if !l.Granted {
+			awaited[l.PID] = l.lockType()
+		}
+	}
+	return awaited
 }
 
 // pgLocks computes pg_locks. It does not show which rows are locked; ssmr.locks does.
@@ -93,10 +128,7 @@ func (r *rowEmitter) tableLock(relation object.OID, l TableLock, pid int32) bool
 	if r.class(uint32(relation)) == nil {
 		return true
 	}
-	r.set("locktype", text("relation"))
-	if l.Row {
-		r.set("locktype", text("tuple"))
-	}
+	r.set("locktype", text(l.lockType()))
 	r.set("database", integer(r.DatabaseOID()))
 	r.set("relation", integer(relation))
 	if !l.Transaction.IsZero() {

@@ -44,6 +44,9 @@ func testSource(t *testing.T) *Source {
 		snap.PutTable(table)
 	}
 	addTestDefinitions(snap)
+	snap.PutDefinition(&catalog.Definition{OID: 16430, Class: catalog.PublicationClass, Name: "changes", Publication: &catalog.Publication{
+		Database: catalog.Database, Tables: []catalog.PublishedTable{{Table: account.OID, Columns: []int{0}}}, Schemas: []object.OID{catalog.PublicSchema},
+	}})
 	var indexes SnapshotIndexCache
 	return &Source{SnapshotIndex: indexes.Of(snap), Session: Session{Path: []object.OID{catalog.CatalogSchema, catalog.PublicSchema}, Database: "app", Statistics: testStatistics}}
 }
@@ -102,7 +105,7 @@ var empty = []string{
 	"pg_settings", "pg_stat_activity", "pg_stat_progress_copy", "pg_stat_progress_create_index", "pg_locks", "pg_auth_members", "pg_default_acl", "pg_db_role_setting",
 	"pg_stat_statements", "pg_stat_statements_info", "pg_cursors", "pg_prepared_statements", "pg_sequence", "pg_sequences", "pg_seclabel", "pg_seclabels", "sequences", "pg_enum", "pg_shdescription", "applicable_roles", "domains", "domain_constraints",
 	"pg_stat_ssl", "pg_stat_gssapi", "pg_timezone_names", "pg_timezone_abbrevs", "pg_statio_all_sequences", "pg_statio_user_sequences", "administrable_role_authorizations",
-	"column_column_usage", "column_domain_usage", "domain_udt_usage", "pg_hba_file_rules", "pg_shdepend",
+	"column_column_usage", "column_domain_usage", "domain_udt_usage", "pg_hba_file_rules", "pg_shdepend", "pg_stat_replication", "pg_replication_slots",
 	"check_constraint_routine_usage", "routine_routine_usage", "routine_sequence_usage", "view_routine_usage",
 }
 

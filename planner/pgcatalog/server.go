@@ -118,8 +118,11 @@ func (r *rowEmitter) database(oid object.OID, name string) bool {
 	return r.emit()
 }
 
-// hashTablespace is the OID of the pseudo-tablespace shared by all tables that have the default placement.
-const hashTablespace = defaultTablespace + 2
+// The OIDs of the pseudo-tablespaces that the tables with a default placement share.
+const (
+	hashTablespace = defaultTablespace + 2
+	autoTablespace = defaultTablespace + 3
+)
 
 // pgTablespace computes pg_tablespace. It lists PostgreSQL's two standard tablespaces, and pseudo-tablespaces whose
 // names describe the placement of tables.
@@ -153,10 +156,13 @@ func (s *Source) tablespaceOf(t *catalog.Table) object.OID {
 	if options := placementOptions(t); !options.IsNull() {
 		return t.OID
 	}
-	if shown == AllPlacements {
-		return hashTablespace
+	switch {
+	case shown != AllPlacements:
+		return 0
+	case t.Placement.IsAuto():
+		return autoTablespace
 	}
-	return 0
+	return hashTablespace
 }
 
 // PlacementVisibility selects the tables whose placement the catalog shows to a session.
@@ -260,6 +266,9 @@ type Activity struct {
 	Copying CopyProgress `json:"copying,omitzero"`
 	// Backup is the progress of the session's BACKUP or RESTORE, or the zero value if none is running.
 	Backup BackupProgress `json:"backup,omitzero"`
+	// Replication is true for a replication connection. Stream is its state during START_REPLICATION, and otherwise the zero value.
+	Replication bool           `json:"replication,omitempty"`
+	Stream      StreamProgress `json:"stream,omitzero"`
 }
 
 // BackupProgress is the progress of a BACKUP or RESTORE.
@@ -429,7 +438,9 @@ func pgStatProgressCopy(r *rowEmitter) {
 // pgStatActivity computes pg_stat_activity. It shows the details of a session only if the current role may monitor
 // that session's role.
 func pgStatActivity(r *rowEmitter) {
-	for _, s := range r.sessions() {
+	sessions := r.sessions()
+	awaited := r.awaitedLocks(sessions)
+	for _, s := range sessions {
 		role := r.Role(s.User)
 		r.setSessionColumns(&s)
 		r.set("usename", text(s.User))
@@ -446,8 +457,14 @@ func pgStatActivity(r *rowEmitter) {
 			r.set("query_start", timestampOrNull(s.QueryBegan))
 			r.set("state_change", timestampOrNull(s.Changed))
 			r.set("state", text(s.State))
+			if kind := awaited[s.PID]; kind != "" && s.State == activeState {
+				r.set("wait_event_type", text("Lock"))
+				r.set("wait_event", text(kind))
+			}
 			r.set("query", text(s.Query))
-			r.set("backend_type", text("client backend"))
+			if r.set("backend_type", text("client backend")); s.Replication {
+				r.set("backend_type", text("walsender"))
+			}
 		} else {
 			r.set("query", text(hiddenQuery))
 		}

@@ -22,6 +22,9 @@ func pgShdepend(r *rowEmitter) {
 	for _, oid := range slices.Sorted(r.Entries.Keys()) {
 		e, t := r.Entries.Get(oid), r.TableByOID(oid)
 		database, found := databaseOf[r.SchemaOf(e)]
+		if e.Class == catalog.PublicationClass {
+			database, found = catalog.DatabaseOrInitial(r.DatabaseOfEntry(e)), true
+		}
 		if !found && e.Class != catalog.DatabaseClass { // a placement policy
 			continue
 		}

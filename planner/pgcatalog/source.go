@@ -55,8 +55,12 @@ type Session struct {
 	// for pg_locks.
 	Sessions      func() ([]Activity, error)
 	AdvisoryLocks func() ([]advisory.LockInfo, error)
+	// ReplicationSlots returns the slots of all databases. It is nil if they are not available.
+	ReplicationSlots func() ([]ReplicationSlot, error)
 	// LockState returns the table and row locks. It is nil if they are not available.
 	LockState func() (LockState, error)
+	// AvailableLocks returns those of all locks that can be listed without a long wait. It may be nil.
+	AvailableLocks func() ([]advisory.LockInfo, []TableLock)
 	// Deparse pretty-prints the query of a view as PostgreSQL does, and returns false if it cannot. It is nil if
 	// pretty-printing is not available.
 	Deparse func(view *catalog.Table) (query string, ok bool)

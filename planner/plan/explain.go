@@ -34,7 +34,7 @@ type ExecStats struct {
 	// Prefix means that a key prefix determines the home partition of all objects, so only that partition is
 	// contacted.
 	Prefix bool
-	// Rounds is the number of sequential round trips.
+	// Rounds is the number of sequential rounds of requests to partitions, on any node.
 	Rounds int
 
 	// Sizes is the number of objects in each table.
@@ -50,6 +50,11 @@ type ExecStats struct {
 	Locating     time.Duration
 	Executing    time.Duration
 	Stages       map[Stage]StageStats
+	// Node is the node that executed the statement, or "" if the cluster has no other. NetworkRounds is the number of
+	// sequential round trips between nodes.
+	Node          object.NodeID
+	NetworkRounds int
+
 	// Moves is the result of a dry run of MOVE, by source and destination.
 	Moves []PlannedMove
 	// Trial is the result of a dry run of ALTER PLACEMENT POLICY.

@@ -51,9 +51,12 @@ func (x *explainer) insert(r *Insert) *explainNode {
 		input.kind, input.on = "Values Scan", "\"*VALUES*\""
 	}
 	n := x.modifyTableNode(command.Create, r.Table, input)
-	if r.Table.Placement.Static {
+	switch {
+	case r.Table.Placement.IsAuto():
+		n.addField("Placement", "auto (static: the partition is that of the database)")
+	case r.Table.Placement.Static:
 		n.addField("Placement", r.Table.Placement.Policy+" (static: the partition is computed from the key)")
-	} else {
+	default:
 		n.addField("Placement", r.Table.Placement.Policy+" (dynamic: the oracle records the partition, in an extra round trip unless they share a Raft group)")
 	}
 	for i, row := range r.Rows[:min(len(r.Rows), 3)] {

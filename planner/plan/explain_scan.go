@@ -47,7 +47,7 @@ func (x *explainer) scan(s *Scan) *explainNode {
 		n.addStructuredField("Table Order", s.tableOrderLabels())
 	}
 	n.stage = s // the measurements are of the rows that partitions return
-	if s.Access.IsPointLookup() || s.Access.SinglePartition() {
+	if p := &s.Table.Placement; s.Access.IsPointLookup() || s.Access.SinglePartition() || p.IsAuto() && len(p.MovedTo) == 0 {
 		return n
 	}
 	if s.Order != nil {

@@ -54,6 +54,10 @@ func (p *Plan) summary(f *ExecStats, verbose, times bool) explainFields {
 	if !f.Analyzed {
 		return list
 	}
+	if f.Node != "" {
+		add("Network Round Trips", int64(f.NetworkRounds))
+		add("Executed On", string(f.Node))
+	}
 	add("Redirects", int64(f.Redirects))
 	add("Retries", int64(f.Retries))
 	add("Rows Scanned", f.Scanned)

@@ -11,7 +11,7 @@ import (
 const TableOrderRows = 1000
 
 // TableOrder orders the rows of a Scan by catalog.Table.OrderColumns. Applications rely on PostgreSQL returning a small
-// table in a stable order, whereas partitions answer in any order. A scan that locks its rows has them all in memory, so
+// table in a stable order, whereas partitions answer in any order. A scan that locks its rows collects them all first, so
 // it orders any number of them.
 type TableOrder struct {
 	// Keys refer to the projection of PushdownExpr.Sent.

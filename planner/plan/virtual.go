@@ -34,6 +34,10 @@ const (
 	CrossingsTable
 	LocalityTable
 	RebalancingTable
+	DatabasesTable
+	ChangeLogTable
+	ChangeLogConsumersTable
+	ArchiveTable
 	// CatalogRelation is any relation in pg_catalog or information_schema (see package pgcatalog).
 	CatalogRelation
 	// SequenceRelation is a sequence (see SequenceTable).
@@ -98,7 +102,22 @@ var virtualTables = map[string]*VirtualTable{
 		{Name: "auto_split", Type: datum.Bool},
 		{Name: "auto_split_delay", Type: datum.Interval},
 		{Name: "current_partitions", Type: datum.Int4},
-		{Name: "settled", Type: datum.Bool}, // whether all requested changes are complete
+		{Name: "settled", Type: datum.Bool},     // whether all requested changes are complete
+		{Name: "raft_groups", Type: datum.Int4}, // as requested
+		{Name: "split_size", Type: datum.Int8},  // in bytes
+		{Name: "split_load", Type: datum.Int8},  // in commands per second
+	}},
+	"databases": {Kind: DatabasesTable, Schema: VirtualSchema, Name: "databases", Feature: format.DatabaseAllocation, Columns: []VirtualColumn{
+		{Name: "database", Type: datum.Text},
+		{Name: "partition", Type: datum.Int4}, // the home of its auto tables
+		{Name: "raft_group", Type: datum.Int4},
+		{Name: "leader", Type: datum.Text}, // NULL during an election
+		{Name: "replicas", Type: datum.TextArray},
+		{Name: "bytes", Type: datum.Int8}, // of its auto tables; NULL if unknown
+		{Name: "commands_per_second", Type: datum.Float8},
+		{Name: "auto_tables", Type: datum.Int4},
+		{Name: "spread_tables", Type: datum.Int4},
+		{Name: "pinned_node", Type: datum.Text}, // set by MOVE DATABASE
 	}},
 	"partitions": {Kind: PartitionsTable, Schema: VirtualSchema, Name: "partitions", Columns: []VirtualColumn{
 		{Name: "partition", Type: datum.Int4},
@@ -173,6 +192,14 @@ var virtualTables = map[string]*VirtualTable{
 		{Name: "total", Type: datum.Int8},           // estimate of all work of the phase
 		{Name: "unit", Type: datum.Text},            // rows or bytes
 	}},
+	"archive": {Kind: ArchiveTable, Schema: VirtualSchema, Name: "archive", Feature: format.ChangeLog, MonitorOnly: true, Columns: []VirtualColumn{
+		{Name: "node", Type: datum.Text},
+		{Name: "restorable_from", Type: datum.TimestampTZ}, // NULL if there is no base backup yet
+		{Name: "restorable_until", Type: datum.TimestampTZ},
+		{Name: "lag", Type: datum.Interval},
+		{Name: "failures", Type: datum.Int4}, // in a row
+		{Name: "error", Type: datum.Text},
+	}},
 	"allocator": {Kind: AllocatorTable, Schema: VirtualSchema, Name: "allocator", Columns: []VirtualColumn{
 		{Name: "raft_group", Type: datum.Int4}, // NULL if the step does not concern one Raft group
 		{Name: "action", Type: datum.Text},     // such as move replica
@@ -181,6 +208,24 @@ var virtualTables = map[string]*VirtualTable{
 		{Name: "reason", Type: datum.Text},     // why it is needed
 		{Name: "detail", Type: datum.Text},     // what it is waiting for; may be NULL if it is running
 		{Name: "since", Type: datum.TimestampTZ},
+	}},
+	"change_log": {Kind: ChangeLogTable, Schema: VirtualSchema, Name: "change_log", Feature: format.ChangeLog, Columns: []VirtualColumn{
+		{Name: "bytes", Type: datum.Int8}, // of one copy
+		{Name: "max_bytes", Type: datum.Int8},
+		{Name: "limiting_node", Type: datum.Text}, // the node whose free space determines max_bytes; NULL if the setting does
+		{Name: "max_age", Type: datum.Interval},
+	}},
+	"change_log_consumers": {Kind: ChangeLogConsumersTable, Schema: VirtualSchema, Name: "change_log_consumers", Feature: format.ChangeLog, Columns: []VirtualColumn{
+		{Name: "kind", Type: datum.Text}, // replication slot, archive
+		{Name: "name", Type: datum.Text},
+		{Name: "database", Type: datum.Text}, // NULL except for a replication slot
+		{Name: "active", Type: datum.Bool},
+		{Name: "node", Type: datum.Text}, // NULL unless it is active
+		{Name: "pid", Type: datum.Int4},
+		{Name: "confirmed", Type: datum.TimestampTZ}, // NULL while it is starting
+		{Name: "lag", Type: datum.Interval},          // NULL if it is starting or lost
+		{Name: "held_back_by", Type: datum.Text},
+		{Name: "lost_because", Type: datum.Text},
 	}},
 	"cache": {Kind: CacheTable, Schema: VirtualSchema, Name: "cache", Columns: []VirtualColumn{
 		{Name: "node", Type: datum.Text},

@@ -130,6 +130,7 @@ var byKey = index([]Setting{
 	{Name: "shared_preload_libraries", context: internalContext, Boot: catalog.StatementsExtension, Description: "Shows the extensions that are loaded at server start."},
 	{Name: "ssl", kind: boolSetting, context: serverContext, Boot: "off", Description: "Whether the node offers TLS to clients."},
 	{Name: catalog.QuotaSetting, kind: intSetting, context: roleContext, Boot: "50", max: 100, Description: "Sets the percentage of the catalog's capacity that the role may use."},
+	{Name: "ssmr.delegation", kind: enumSetting, Boot: "auto", options: []string{"auto", "off", "always"}, Description: "Whether a statement runs on the node that has its rows."},
 	{Name: "ssmr.hint", Description: "Sets a text that is passed to placement policies."},
 	{Name: "ssmr.max_staleness", kind: intSetting, Boot: "10000", unit: "ms", min: 1, max: maxInt, Description: "Sets the maximum age of the data that a stale read may return."},
 	{Name: "ssmr.move_rate", kind: intSetting, Boot: "0", max: maxInt, Description: "Sets the maximum number of objects that MOVE moves per second; 0 means no limit."},
@@ -147,7 +148,8 @@ var byKey = index([]Setting{
 	{Name: "transaction_timeout", kind: intSetting, Boot: "0", unit: "ms", onlyValue: "0", Description: "Only 0, which means no limit, is supported."},
 	{Name: "transform_null_equals", kind: boolSetting, Boot: "off", onlyValue: "off", Description: "A comparison with NULL by = is never true; always off."},
 	{Name: "vacuum_freeze_min_age", kind: intSetting, Boot: "50000000", max: 1000000000, Description: noEffect},
-	{Name: "wal_level", kind: enumSetting, context: serverContext, Boot: "minimal", options: []string{"minimal", "replica", "logical"}, Description: "Shows that no log can be streamed to clients."},
+	{Name: "wal_level", kind: enumSetting, context: serverContext, Boot: "logical", options: []string{"minimal", "replica", "logical"}, Description: "Shows that changes can be streamed through logical replication."},
+	{Name: "wal_sender_timeout", kind: intSetting, Boot: "60000", unit: "ms", max: maxInt, Description: "Ends a replication stream whose client is silent for this long; 0 means no limit."},
 	{Name: "work_mem", kind: intSetting, Boot: "65536", unit: "kB", min: 64, max: maxInt, Description: "How much memory a sort or a grouping uses before it spills to disk."},
 	{Name: "xmloption", kind: enumSetting, Boot: "content", options: []string{"content", "document"}, Description: noEffect},
 })

@@ -89,6 +89,13 @@ func (v *Values) Keys() []string {
 	return slices.Compact(keys)
 }
 
+// ExplicitKeys returns the sorted names of the parameters for which Explicit has a value.
+func (v *Values) ExplicitKeys() []string {
+	keys := slices.AppendSeq(v.Keys(), maps.Keys(v.initial))
+	slices.Sort(keys)
+	return slices.Compact(keys)
+}
+
 // LocalKeys returns the sorted names of the parameters that have a SET LOCAL value.
 func (v *Values) LocalKeys() []string {
 	if len(v.local) == 0 { // avoids an allocation at the end of most transactions

@@ -119,6 +119,7 @@ func clusterRow(ctx context.Context, in Source, snap *catalog.Snapshot) []datum.
 		integer(snap.Cluster.Version), integer(s.ReplicationFactor), integer(max(s.Partitions, len(snap.Partitions))), text(allocator),
 		integer(s.MaxReplicaMoves), interval(s.DeadNodeTimeout), datum.NewBool(s.AutoSplit), interval(s.AutoSplitDelay),
 		integer(len(snap.Partitions)), datum.NewBool(settled(snap) && !in.IsRebuilding(ctx, &snap.Cluster)),
+		integer(max(s.RaftGroups, len(snap.Cluster.RaftGroups))), datum.NewInt(s.SplitThreshold().Bytes), datum.NewInt(s.SplitThreshold().Load),
 	}
 }
 
@@ -126,7 +127,8 @@ func clusterRow(ctx context.Context, in Source, snap *catalog.Snapshot) []datum.
 // It depends only on the catalog, so it is false as soon as a statement that starts work has returned.
 func settled(snap *catalog.Snapshot) bool {
 	c := &snap.Cluster
-	if len(snap.Partitions) < c.Settings.Partitions ||
+	if len(snap.Partitions) < c.Settings.Partitions || len(c.RaftGroups) < c.Settings.RaftGroups ||
+		slices.ContainsFunc(c.DatabasePins, func(p catalog.DatabasePin) bool { return p.Moving }) ||
 		slices.ContainsFunc(c.Nodes, func(n catalog.Node) bool { return n.State == catalog.NodeDecommissioning }) {
 		return false
 	}

@@ -52,7 +52,7 @@ func settledCluster() *catalog.Snapshot {
 func expectView(t *testing.T, snap *catalog.Snapshot, view, columns string, want ...string) {
 	t.Helper()
 	table := plan.LookupVirtual(view)
-	rows, err := Rows(t.Context(), table, liveNodes{}, snap, nil, nil)
+	rows, err := Rows(t.Context(), table, liveNodes{}, snap, Viewer{InitialDatabase: "postgres"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -98,6 +98,8 @@ func TestSettled(t *testing.T) {
 	expectView(t, settledCluster(), "cluster", "settled", "t")
 	for name, change := range map[string]func(*catalog.Cluster){
 		"partitions":         func(c *catalog.Cluster) { c.Settings.Partitions++ },
+		"Raft groups":        func(c *catalog.Cluster) { c.Settings.RaftGroups = 9 },
+		"database":           func(c *catalog.Cluster) { c.DatabasePins = []catalog.DatabasePin{{Moving: true}} },
 		"replication factor": func(c *catalog.Cluster) { c.Settings.ReplicationFactor, c.Nodes[4].State = 5, catalog.NodeActive },
 		"decommission":       func(c *catalog.Cluster) { c.Nodes[3].State = catalog.NodeDecommissioning },
 		"repair":             func(c *catalog.Cluster) { c.Nodes[0].Generation = 2 },

@@ -15,8 +15,8 @@ import (
 )
 
 // jobRows returns the rows of ssmr.jobs, which lists the indexes and constraints that are still being built, the
-// running backups and restores, and the addition of partitions.
-func jobRows(ctx context.Context, in Source, snap *catalog.Snapshot, sessions func() ([]pgcatalog.Activity, error)) ([][]datum.Datum, error) {
+// running backups and restores, the moves of databases, and the addition of partitions.
+func jobRows(ctx context.Context, in Source, snap *catalog.Snapshot, viewer Viewer) ([][]datum.Datum, error) {
 	partitions, err := in.Partitions(ctx)
 	if err != nil {
 		return nil, err
@@ -32,11 +32,11 @@ func jobRows(ctx context.Context, in Source, snap *catalog.Snapshot, sessions fu
 		}
 	}
 	building := make(map[uint32]int32) // for each index, the PID of the session that is building it
-	list, err := sessions()
+	list, err := viewer.Sessions()
 	if err != nil {
 		return nil, err
 	}
-	var out [][]datum.Datum
+	out := databaseJobRows(snap, viewer.InitialDatabase)
 	for i := range list {
 		s := &list[i]
 		if s.Building != nil {

@@ -28,3 +28,17 @@ func TestLocksHideGroupOfFollowingTable(t *testing.T) {
 		}
 	}
 }
+
+func TestLocksShowBoundsOfRanges(t *testing.T) {
+	table := &catalog.Table{ID: 100, PrimaryKey: []int{0}, Columns: []catalog.Column{{Name: "id", Type: datum.Int4}}}
+	low, _ := plan.IDOf(table, []datum.Datum{datum.NewInt(7)})
+	high, _ := plan.IDOf(table, []datum.Datum{datum.NewInt(256)})
+	for want, span := range map[string]command.Span{
+		"from (7) to (256)":              {Start: low, End: high + "\x00"},
+		"from after (7) to before (256)": {Start: low + "\x00", End: high},
+	} {
+		if got := spanText(table, span); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/changelog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 )
@@ -36,6 +37,12 @@ type Source interface {
 	Counters(ctx context.Context) ([]Counter, error)
 	// AllocatorSteps returns the steps that the allocator is executing or cannot start.
 	AllocatorSteps(ctx context.Context) ([]AllocatorStep, error)
+	// ChangeLog returns the consumers, the size and the limits of the change log.
+	ChangeLog(ctx context.Context) (changelog.Status, error)
+	// Archive returns this node's knowledge of the archive, or nil if changes are not being archived.
+	Archive() *Archive
+	// Usage returns the current size and load of the databases.
+	Usage(ctx context.Context) (catalog.Weights, error)
 	// IsRebuilding reports whether a replica of a repaired or replaced node does not vote yet. It also returns true if
 	// that is unknown, because the replica's Raft group has no reachable leader.
 	IsRebuilding(ctx context.Context, c *catalog.Cluster) bool
@@ -126,7 +133,7 @@ type Lock struct {
 	// Transaction holds or awaits the lock. It is zero if the waiter is a command outside any transaction.
 	Transaction object.TransactionID `json:"transaction"`
 	Granted     bool                 `json:"granted"`
-	// Session is the process ID of a session that waits for the lock, and WaitsFor lists the transactions that block it.
+	// Session is the process ID of the waiter or the holder, if known. WaitsFor lists the transactions that block a waiter.
 	// Both need format.WaitingSessions.
 	Session  uint32                 `json:"session,omitempty"`
 	WaitsFor []object.TransactionID `json:"waits_for,omitempty"`

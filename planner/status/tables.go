@@ -17,11 +17,22 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
+// Viewer describes the session that reads a table in schema ssmr.
+type Viewer struct {
+	// Actor sees NULL for the keys and other user data that it may not read.
+	Actor *catalog.Actor
+	// InitialDatabase is the session's name for the initial database.
+	InitialDatabase string
+	// Sessions returns the sessions of all nodes.
+	Sessions func() ([]pgcatalog.Activity, error)
+}
+
 // Rows returns the rows of a table in schema ssmr. snap is the catalog of the session's database; tables in other
-// databases are not shown. sessions returns the sessions of all nodes. Keys and other user data are NULL unless
-// actor may read them.
-func Rows(ctx context.Context, t *plan.VirtualTable, in Source, snap *catalog.Snapshot, actor *catalog.Actor, sessions func() ([]pgcatalog.Activity, error)) ([][]datum.Datum, error) {
-	switch t.Kind {
+// databases are not shown.
+func Rows(ctx context.Context, t *plan.VirtualTable, in Source, snap *catalog.Snapshot, viewer Viewer) ([][]datum.Datum, error) {
+	switch actor := viewer.Actor; t.Kind {
+	case plan.DatabasesTable:
+		return databaseRows(ctx, in, snap, viewer)
 	case plan.NodesTable:
 		return nodeRows(ctx, in, snap)
 	case plan.RaftGroupsTable:
@@ -47,9 +58,15 @@ func Rows(ctx context.Context, t *plan.VirtualTable, in Source, snap *catalog.Sn
 	case plan.RebalancingTable:
 		return rebalancingRows(ctx, in, snap, actor)
 	case plan.JobsTable:
-		return jobRows(ctx, in, snap, sessions)
+		return jobRows(ctx, in, snap, viewer)
+	case plan.ArchiveTable:
+		return archiveRows(in.Archive()), nil
 	case plan.AllocatorTable:
 		return allocatorRows(ctx, in)
+	case plan.ChangeLogTable:
+		return changeLogRows(ctx, in)
+	case plan.ChangeLogConsumersTable:
+		return consumerRows(ctx, in, snap, viewer)
 	case plan.ResidencyTable:
 		return residencyRows(ctx, in, snap, actor)
 	case plan.CountersTable:
@@ -138,14 +155,14 @@ func tableRows(ctx context.Context, in Source, snap *catalog.Snapshot, actor *ca
 		return nil, err
 	}
 	var partitions []Partition
-	if sizes != nil { // do not wait for an unreachable leader twice
+	if len(sizes) > 0 { // do not wait for an unreachable leader twice
 		if partitions, err = in.Partitions(ctx); err != nil {
 			return nil, err
 		}
 	}
 	out := make([][]datum.Datum, 0, snap.Tables.Len())
 	for t := range snap.Tables.Values() {
-		if !isVisible(snap, t) {
+		if t.IsView() || !isVisible(snap, t) {
 			continue
 		}
 		columns := 0
@@ -352,7 +369,13 @@ func spanText(t *catalog.Table, s command.Span) string {
 	case t.Follows(): // the bounds begin with values of the parent table
 		return "a range of rows"
 	}
-	return "from " + edge(s.Start) + " to before " + edge(s.End)
+	bound := func(id object.ID, at, after string) string {
+		if key, ok := strings.CutSuffix(string(id), "\x00"); ok && plan.KeyText(t, object.ID(key)) != "" {
+			return after + edge(object.ID(key))
+		}
+		return at + edge(id)
+	}
+	return bound(s.Start, "from ", "from after ") + bound(s.End, " to before ", " to ")
 }
 
 func counterRows(ctx context.Context, in Source) ([][]datum.Datum, error) {

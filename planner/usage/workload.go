@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 )
 
 // Kind classifies a finished statement.
@@ -83,10 +85,12 @@ func (h Histogram) Add(other Histogram) Histogram {
 type WorkloadTotals struct {
 	ByKind [kindCount]Histogram // indexed by Kind
 	// Errors counts the failed statements by SQLSTATE class. Uncommon classes share the key "other".
-	Errors   map[string]uint64
-	Restarts uint64 // times that a statement was started again after a conflict or a schema change
-	Replays  uint64 // times that a transaction was replayed after a conflict
-	Calls    uint64 // calls of user-defined routines, except by triggers
+	Errors map[string]uint64
+	// ConcurrencyErrors counts the failed statements by the names in concurrencyConditions.
+	ConcurrencyErrors map[string]uint64
+	Restarts          uint64 // times that a statement was started again after a conflict or a schema change
+	Replays           uint64 // times that a transaction was replayed after a conflict
+	Calls             uint64 // calls of user-defined routines, except by triggers
 }
 
 // All returns the distribution of the statements of all kinds.
@@ -103,6 +107,13 @@ var errorClasses = []string{"0A", "22", "23", "25", "40", "42", "53", "54", "55"
 
 const otherClass = "other"
 
+// concurrencyConditions has PostgreSQL's names for the errors that concurrent transactions cause.
+var concurrencyConditions = map[string]string{
+	pgerror.SerializationFailure: "serialization_failure",
+	pgerror.DeadlockDetected:     "deadlock_detected",
+	pgerror.LockNotAvailable:     "lock_not_available",
+}
+
 // Workload counts the statements of a node. The zero value is ready to use, and it is safe for concurrent use.
 type Workload struct {
 	// Each session writes to one stripe, so that processors rarely share a cache line.
@@ -112,8 +123,8 @@ type Workload struct {
 	}
 	restarts, replays, calls atomic.Uint64
 
-	mu     sync.Mutex // guards errors
-	errors map[string]uint64
+	mu                        sync.Mutex // guards the fields below
+	errors, concurrencyErrors map[string]uint64
 }
 
 // Count records a finished statement. session is any number that identifies the session.
@@ -136,9 +147,12 @@ func (w *Workload) CountError(sqlstate string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.errors == nil {
-		w.errors = make(map[string]uint64)
+		w.errors, w.concurrencyErrors = make(map[string]uint64), make(map[string]uint64)
 	}
 	w.errors[class]++
+	if name, ok := concurrencyConditions[sqlstate]; ok {
+		w.concurrencyErrors[name]++
+	}
 }
 
 // CountCall records a call of a user-defined routine.
@@ -168,5 +182,9 @@ func (w *Workload) Totals() WorkloadTotals {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	maps.Copy(t.Errors, w.errors)
+	t.ConcurrencyErrors = make(map[string]uint64)
+	for _, name := range concurrencyConditions {
+		t.ConcurrencyErrors[name] = w.concurrencyErrors[name]
+	}
 	return t
 }

@@ -24,4 +24,7 @@ func TestWorkload(t *testing.T) {
 	if len(got.Errors) != len(errorClasses) || got.Errors["40"] != 2 || got.Errors[otherClass] != 3 {
 		t.Errorf("errors: %v", got.Errors)
 	}
+	if e := got.ConcurrencyErrors; len(e) != 3 || e["serialization_failure"] != 1 || e["deadlock_detected"] != 1 {
+		t.Errorf("concurrency errors: %v, want one serialization failure and one deadlock", e)
+	}
 }

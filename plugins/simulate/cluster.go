@@ -176,6 +176,9 @@ func (t *simulatedTable) index(name string) trace.Index {
 // hashed columns.
 func (w *simulatedCluster) home(t *simulatedTable, key []string) uint32 {
 	t = t.root()
+	if t.autoSlot != nil {
+		return w.slotHome(object.HashSlot(*t.autoSlot))
+	}
 	if slot, ok := t.slot(key); ok {
 		return w.slotHome(slot)
 	}

@@ -67,6 +67,8 @@ func (x *translator) addAsRecorded(t *simulatedTable, a trace.AccessRecord) {
 	switch {
 	case a.All:
 		x.everywhere = true
+	case a.Index != "" && t.autoSlot != nil:
+		x.slots = append(x.slots, object.HashSlot(*t.autoSlot))
 	case a.Index != "" && a.Range != nil:
 		x.add(t, trace.AccessRecord{Table: a.Table, Range: a.Range, Partition: a.Partition})
 	case a.Index != "":

@@ -33,6 +33,7 @@
 // database. Its moves happen immediately, up to the move budget of one interval.
 //
 // Without a baseline policy, each object is in the partition that the trace has for it, unless Config.Partitions is set.
+// A table that keeps the policy auto has its rows and index entries in one partition, which also serves its scans.
 //
 // # Layouts
 //

@@ -166,3 +166,22 @@ func TestAllTablesRejected(t *testing.T) {
 		t.Errorf("got %s", text)
 	}
 }
+
+// TestAutoTables checks that rows, index entries and scans share a partition until a policy spreads the table.
+func TestAutoTables(t *testing.T) {
+	account := hashed(1, "account")
+	account.Placement = trace.Placement{Policy: "auto", Static: true, Slot: new(uint16(2))}
+	account.Indexes = []trace.Index{{Name: "email", Unique: true}}
+	w := newWorkload(4, account)
+	for i := range 100 {
+		w.command(trace.AccessRecord{Table: account.ID, Index: "email", Slot: uint16(i), Partition: 3},
+			trace.AccessRecord{Table: account.ID, Key: []string{fmt.Sprint(i)}, Partition: 3})
+		w.command(trace.AccessRecord{Table: account.ID, Partition: 3})
+	}
+	for _, partitions := range []int{0, 16} {
+		r := simulate(t, Config{Traces: []string{w.write(t)}, Candidate: PolicyChoice{Policy: "hash"}, Partitions: partitions})
+		if hash, auto := r.Outcomes[0].SinglePartitionShare, r.Outcomes[1].SinglePartitionShare; hash > 0.25 || auto != 1 {
+			t.Errorf("Partitions = %d: the share is %.2f with hash and %.2f as recorded, want at most 0.25 and 1", partitions, hash, auto)
+		}
+	}
+}

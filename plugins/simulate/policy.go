@@ -59,7 +59,9 @@ type tableChoice struct {
 	policy simulatedPolicy // nil for a reference table
 	// asRecorded means that each object is in the partition that the trace has for it.
 	asRecorded bool
-	note       string // for the report; may be empty
+	// autoSlot is the hash slot of all rows and index entries if the table keeps the policy auto.
+	autoSlot *uint16
+	note     string // for the report; may be empty
 }
 
 // openPolicy returns the chosen built-in policy or starts the chosen plugin.

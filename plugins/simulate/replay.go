@@ -115,7 +115,7 @@ func placementUnitKey(t *simulatedTable, touch *trace.AccessRecord) ([]string, b
 
 // hasSingleHome reports whether static placement puts all objects of the accessed range in the same partition.
 func (w *simulatedCluster) hasSingleHome(t *simulatedTable, touch *trace.AccessRecord) bool {
-	return t.static && len(t.columns) > 0 && slices.Max(t.hashed) < len(touch.Range)
+	return t.autoSlot != nil || t.static && len(t.columns) > 0 && slices.Max(t.hashed) < len(touch.Range)
 }
 
 // placementRequest collects the placement units of one table that are sent to the policy together. Each unit is

@@ -175,7 +175,8 @@ func (r *replayer) selectRecorded(ctx context.Context, t *trace.Table) (out tabl
 	switch {
 	case out.replicated || out.follow != nil:
 		return out, nil
-	case out.asRecorded:
+	case out.asRecorded || t.Placement.Slot != nil:
+		out.autoSlot = t.Placement.Slot
 		out.policy = recordedPolicy{newBuiltinPolicy("hash"), name}
 		out.static, out.columns = true, t.Placement.Columns
 		return out, nil

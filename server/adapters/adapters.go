@@ -20,8 +20,17 @@ import (
 type Partitions struct{ *partitions.Client }
 
 // Snapshot calls partitions.Client.Snapshot and converts the result to the executor's interface.
-func (c Partitions) Snapshot(ctx context.Context, parts []object.PartitionID) (routing.Snapshot, error) {
-	s, err := c.Client.Snapshot(ctx, parts)
+func (c Partitions) Snapshot(ctx context.Context, parts []object.PartitionID, tables ...object.TableID) (routing.Snapshot, error) {
+	s, err := c.Client.Snapshot(ctx, parts, tables...)
+	if err != nil {
+		return nil, err
+	}
+	return s, nil
+}
+
+// LeaderSnapshot is like Snapshot, for partitions.Client.LeaderSnapshot.
+func (c Partitions) LeaderSnapshot(ctx context.Context, parts []object.PartitionID) (routing.Snapshot, error) {
+	s, err := c.Client.LeaderSnapshot(ctx, parts)
 	if err != nil {
 		return nil, err
 	}

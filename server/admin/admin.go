@@ -13,6 +13,7 @@ import (
 
 // Record stores the cluster record. See oracle.Cache.UpdateCluster.
 type Record interface {
+	Catalog() *catalog.Snapshot
 	UpdateCluster(ctx context.Context, edit func(snap *catalog.Snapshot, next *catalog.Cluster) error) error
 }
 
@@ -21,6 +22,8 @@ type Admin struct {
 	Record Record
 	// Finalize raises the cluster's version as far as all nodes support, and returns the old and the new version.
 	Finalize func(context.Context) (from, to int, err error)
+	// Ping fails if a node does not respond.
+	Ping func(context.Context, object.NodeID) error
 }
 
 // ChangeSettings stores the settings that derive returns for the latest catalog.
@@ -50,7 +53,12 @@ func settingsNotices(snap *catalog.Snapshot, s catalog.ClusterSettings) (notices
 				WithHint("Each new partition takes its rows from one existing partition, so a multiple of %d gives an even spread.", has))
 		}
 	}
-	if s.AllocatorPaused && (!old.AllocatorPaused || s.ReplicationFactor != old.ReplicationFactor) {
+	splits := s.RaftGroups != old.RaftGroups && s.RaftGroups > len(snap.Cluster.RaftGroups)
+	if splits {
+		notices = append(notices, notice("splitting the Raft groups into %d in the background", s.RaftGroups).
+			WithHint("Watch ssmr.raft_groups and ssmr.allocator. The change is complete when ssmr.cluster.settled is true."))
+	}
+	if s.AllocatorPaused && (!old.AllocatorPaused || splits || s.ReplicationFactor != old.ReplicationFactor) {
 		notices = append(notices, pausedNotice())
 	}
 	return notices
@@ -62,7 +70,7 @@ func (a *Admin) SetNodeState(ctx context.Context, name object.NodeID, state cata
 		node := next.Node(name)
 		switch {
 		case node == nil:
-			return pgerror.New(pgerror.UndefinedObject, "node %q does not exist", name).WithHint("Use SELECT node FROM ssmr.nodes to list the nodes.")
+			return errUnknownNode(name)
 		case node.State == catalog.NodeRemoved && state == catalog.NodeDecommissioning:
 			notices = []*pgerror.Error{notice("node %q has already been removed", name)}
 			return nil
@@ -156,6 +164,10 @@ func (a *Admin) update(ctx context.Context, edit func(*catalog.Snapshot, *catalo
 			WithDetail("The request to the oracle failed: %s.", pgerror.From(err).Message).WithHint("It is safe to repeat the statement.")
 	}
 	return err
+}
+
+func errUnknownNode(name object.NodeID) error {
+	return pgerror.New(pgerror.UndefinedObject, "node %q does not exist", name).WithHint("Use SELECT node FROM ssmr.nodes to list the nodes.")
 }
 
 func pausedNotice() *pgerror.Error {

@@ -19,6 +19,8 @@ type fakeRecord struct {
 	beforeSwap func() error
 }
 
+func (r *fakeRecord) Catalog() *catalog.Snapshot { return &r.snap }
+
 func (r *fakeRecord) UpdateCluster(ctx context.Context, edit func(*catalog.Snapshot, *catalog.Cluster) error) error {
 	if err := ctx.Err(); err != nil {
 		return err

@@ -1,4 +1,4 @@
-// Package admin executes ALTER CLUSTER and ALTER NODE.
+// Package admin executes ALTER CLUSTER, ALTER NODE and MOVE DATABASE.
 //
 // A statement only records the operator's intent in the cluster record. The allocator and the leaders of the Raft
 // groups then do the work, so it continues if the session or its node fails.

@@ -19,7 +19,7 @@ type testCluster struct{ State }
 // of nodes and Raft groups.
 func newTestCluster(nodes string, raftGroups ...string) *testCluster {
 	c := &testCluster{State{
-		Cluster:  &catalog.Cluster{Settings: catalog.DefaultClusterSettings(0)},
+		Cluster: &catalog.Cluster{Settings: catalog.DefaultClusterSettings(0)}, Databases: make(map[object.OID]Database),
 		Liveness: make(map[object.NodeID]Liveness), Leaders: make(map[object.RaftGroupID]Leader), Now: time.Unix(1e9, 0),
 	}}
 	c.join(nodes)
@@ -154,18 +154,22 @@ func (c *testCluster) execute(i int) {
 	}
 }
 
-// splitPartitions halves the largest partition until there are enough.
+// splitPartitions fulfills the slot request, and halves the largest partition until there are enough.
 func (c *testCluster) splitPartitions() {
 	for len(c.Partitions) < c.Cluster.Settings.Partitions {
-		slots := make([][]int, len(c.Partitions))
+		slots := make([][]object.HashSlot, len(c.Partitions))
 		for i, s := range c.Slots {
-			slots[s.Partition-1] = append(slots[s.Partition-1], i)
+			slots[s.Partition-1] = append(slots[s.Partition-1], object.HashSlot(i))
 		}
-		largest := slices.MaxFunc(slots, func(a, b []int) int { return cmp.Compare(len(a), len(b)) })
-		p := c.Partitions[c.Slots[largest[0]].Partition-1]
+		largest := slices.MaxFunc(slots, func(a, b []object.HashSlot) int { return cmp.Compare(len(a), len(b)) })
+		leaving := largest[len(largest)/2:]
+		if r := c.Cluster.SlotRequest; r != nil && int(r.New) == len(c.Partitions)+1 {
+			leaving = r.Slots
+		}
+		p := c.Partitions[c.Slots[leaving[0]].Partition-1]
 		p.ID = object.PartitionID(len(c.Partitions) + 1)
 		c.Partitions = append(c.Partitions, p)
-		for _, slot := range largest[len(largest)/2:] {
+		for _, slot := range leaving {
 			c.Slots[slot].Partition = p.ID
 		}
 	}

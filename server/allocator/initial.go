@@ -14,8 +14,8 @@ const minDefaultPartitions = 4
 // depends only on the arguments.
 //
 // c must have its nodes and settings. oracle lists the nodes of the oracle's Raft group, which runs before the layout
-// exists, and which gets partitions like the others. If partitions or raftGroups is 0, the cluster gets the number that
-// automatic splits would give it.
+// exists, and which gets partitions like the others. If partitions or raftGroups is 0, the cluster gets enough of them
+// for each node to lead an equal share, unless every node holds all data.
 func InitialLayout(c *catalog.Cluster, oracle []object.NodeID, partitions, raftGroups int) []catalog.Partition {
 	factor := c.Settings.ReplicationFactor
 	leaders := 1

@@ -16,6 +16,8 @@ type layout struct {
 	nodes  []*node // the nodes that are not removed, by name
 	byName map[object.NodeID]*node
 	groups []*raftGroup // by ID
+	// lastPartition is the ID of the newest partition.
+	lastPartition object.PartitionID
 }
 
 type node struct {
@@ -42,7 +44,13 @@ func (n *node) available() bool { return n.Live && n.State == catalog.NodeActive
 type raftGroup struct {
 	*catalog.RaftGroup
 	partitions []partition // by ID
-	weight     int
+	slots      int         // the sum over the partitions
+	// pressure is the usage of the Raft group's databases, as a multiple of the split threshold.
+	pressure float64
+	// weight is the Raft group's cost to a node, used to balance replicas and leaders. See weigh.
+	weight int
+	// pinned is the node that must lead the Raft group, or nil.
+	pinned *node
 	// requirements lists the distinct label requirements of the partitions. It has at least one element, which may be
 	// empty.
 	requirements []map[string]string
@@ -55,8 +63,11 @@ type raftGroup struct {
 
 type partition struct {
 	*catalog.Partition
-	// weight estimates the partition's share of the data. It is the number of its hash slots, but at least 1.
-	weight int
+	// slots estimates the partition's share of the spread tables. It is the number of its hash slots, but at least 1.
+	slots int
+	// databases lists the slots that databases use, in ascending order, and usage is the sum of their weights.
+	databases []object.HashSlot
+	usage     catalog.Usage
 }
 
 func newLayout(s State) *layout {
@@ -74,26 +85,18 @@ func newLayout(s State) *layout {
 		n.dead = known && !n.Live && n.State != catalog.NodeDraining && s.Now.Sub(n.Since) >= max(s.Cluster.Settings.DeadNodeTimeout, silenceThreshold)
 		l.nodes, l.byName[n.Name] = append(l.nodes, n), n
 	}
-	slots := make(map[object.PartitionID]int)
-	for _, slot := range s.Slots {
-		slots[slot.Partition]++
-	}
-	partitions := make(map[object.RaftGroupID][]partition)
-	for i := range s.Partitions {
-		p := &s.Partitions[i]
-		partitions[p.RaftGroup] = append(partitions[p.RaftGroup], partition{p, max(slots[p.ID], 1)})
-	}
+	partitions := partitionsByRaftGroup(s)
 	for i := range s.Cluster.RaftGroups {
 		record := &s.Cluster.RaftGroups[i]
 		g := &raftGroup{RaftGroup: record, partitions: partitions[record.ID], leader: s.Leaders[record.ID]}
 		for _, p := range g.partitions {
-			g.weight += p.weight
+			g.slots, l.lastPartition = g.slots+p.slots, max(l.lastPartition, p.ID)
 			if !slices.ContainsFunc(g.requirements, func(r map[string]string) bool { return maps.Equal(r, p.Require) }) {
 				g.requirements = append(g.requirements, p.Require)
 			}
 		}
 		if len(g.partitions) == 0 {
-			g.weight, g.requirements = 1, []map[string]string{nil}
+			g.slots, g.requirements = 1, []map[string]string{nil}
 		}
 		for _, r := range g.Replicas {
 			if since, failed := s.Failed[Replica{g.ID, r.Node}]; failed {
@@ -104,9 +107,75 @@ func newLayout(s State) *layout {
 			}
 		}
 		l.groups = append(l.groups, g)
+	}
+	l.weigh(s.Cluster)
+	return l
+}
+
+func partitionsByRaftGroup(s State) map[object.RaftGroupID][]partition {
+	var used catalog.SlotSet
+	for _, db := range s.Databases {
+		used.Add(db.Slot)
+	}
+	slots, databases := make(map[object.PartitionID]int), make(map[object.PartitionID][]object.HashSlot)
+	for slot, l := range s.Slots {
+		if slots[l.Partition]++; used.Has(object.HashSlot(slot)) {
+			databases[l.Partition] = append(databases[l.Partition], object.HashSlot(slot))
+		}
+	}
+	partitions := make(map[object.RaftGroupID][]partition)
+	for i := range s.Partitions {
+		p := partition{Partition: &s.Partitions[i]}
+		p.slots, p.databases = max(slots[p.ID], 1), databases[p.ID]
+		for _, slot := range p.databases {
+			p.usage = p.usage.Plus(s.Cluster.Weights.Databases[slot])
+		}
+		partitions[p.RaftGroup] = append(partitions[p.RaftGroup], p)
+	}
+	return partitions
+}
+
+const (
+	// minBalancedPressure is the pressure below which the databases of a Raft group are not worth moving anything.
+	minBalancedPressure = 0.25
+	// maxTotalPressure is the pressure above which all weights are scaled down, so that their squares do not overflow.
+	maxTotalPressure = 1 << 12
+)
+
+func (g *raftGroup) hasHeavyDatabases() bool { return g.pressure >= minBalancedPressure }
+
+// weigh sets the pressures and weights. A pressure of 1 weighs as much as all hash slots of an idle cluster.
+func (l *layout) weigh(c *catalog.Cluster) {
+	perSlot := 1 + c.Settings.Pressure(c.Weights.Spread)
+	total := perSlot
+	for _, g := range l.groups {
+		var usage catalog.Usage
+		for _, p := range g.partitions {
+			usage = usage.Plus(p.usage)
+		}
+		g.pressure = c.Settings.Pressure(usage)
+		total += g.pressure
+	}
+	for _, g := range l.groups {
+		weight := perSlot * float64(g.slots)
+		if g.hasHeavyDatabases() {
+			weight += g.pressure * object.NumHashSlots
+		}
+		g.weight = max(int(weight*min(maxTotalPressure/total, 1)), 1)
 		l.addStored(g, g.weight)
 	}
-	return l
+}
+
+// homeOf returns the Raft group and the partition of a database's slot, or nil if no database uses the slot.
+func (l *layout) homeOf(slot object.HashSlot) (*raftGroup, partition) {
+	for _, g := range l.groups {
+		for _, p := range g.partitions {
+			if slices.Contains(p.databases, slot) {
+				return g, p
+			}
+		}
+	}
+	return nil, partition{}
 }
 
 // addStored adds weight to the members of g.

@@ -28,15 +28,21 @@ func (a *leaderAssignment) assign(g *raftGroup, to *node) {
 	a.preferred[g], a.groupsOf[to] = to, append(a.groupsOf[to], g)
 }
 
-// balanceLeaders sets the preferred leaders. A cluster with one Raft group has nothing to balance, and gets none.
+// balanceLeaders sets the preferred leaders. A cluster with one Raft group has nothing to balance, and gets one
+// only from a pin.
 func (d *decision) balanceLeaders() {
 	d.reportDrainingLeaders()
-	if len(d.groups) == 1 {
+	if len(d.groups) == 1 && d.groups[0].pinned == nil {
+		if g := d.groups[0]; g.LeaderPinned {
+			d.prefer(g, nil)
+		}
 		return
 	}
 	a := &leaderAssignment{d.layout, make(map[*raftGroup]*node), make(map[*node][]*raftGroup)}
 	for _, g := range d.groups {
-		if n := d.byName[g.PreferredLeader]; n != nil && n.mayLead() && slices.Contains(d.members(g), n) {
+		if slices.Contains(d.members(g), g.pinned) {
+			a.assign(g, g.pinned)
+		} else if n := d.byName[g.PreferredLeader]; n != nil && n.mayLead() && slices.Contains(d.members(g), n) {
 			a.assign(g, n)
 		}
 	}
@@ -55,13 +61,45 @@ func (d *decision) balanceLeaders() {
 		}
 	}
 	for _, g := range d.groups {
-		name, description := object.NodeID(""), "prefer no node as the leader"
-		if n := a.preferred[g]; n != nil {
-			name, description = n.Name, fmt.Sprintf("prefer node %s as the leader", n.Name)
+		d.prefer(g, a.preferred[g])
+	}
+}
+
+// prefer makes n, which may be nil, the preferred leader of g.
+func (d *decision) prefer(g *raftGroup, n *node) {
+	name, description, reason := object.NodeID(""), "prefer no node as the leader", "leaders are spread over the active nodes"
+	if n != nil {
+		name, description = n.Name, fmt.Sprintf("prefer node %s as the leader", n.Name)
+	}
+	pinned := n != nil && n == g.pinned
+	if pinned {
+		reason = "a database is pinned to the node"
+	}
+	if (name != g.PreferredLeader || pinned != g.LeaderPinned) && d.start(g.step(MoveLeader, description, reason)) {
+		g.PreferredLeader, g.LeaderPinned = name, pinned
+	}
+}
+
+// employIdleNode moves a Raft group with heavy databases to a node that leads little. It is the last resort if the
+// replicas are balanced, but lie so that no handover reaches that node. It must follow balanceLeaders.
+func (d *decision) employIdleNode() {
+	if len(d.plan.Started) > 0 || slices.ContainsFunc(d.groups, (*raftGroup).Busy) {
+		return
+	}
+	var best move
+	for _, g := range d.groups {
+		leader := d.byName[g.PreferredLeader]
+		if leader == nil || !g.hasHeavyDatabases() || g.ID == object.OracleRaftGroup || g.pinned != nil || !d.healthy(g) {
+			continue
 		}
-		if name != g.PreferredLeader && d.start(g.step(MoveLeader, description, "leaders are spread over the active nodes")) {
-			g.PreferredLeader = name
-		}
+		d.eachMove(g, func(m move) {
+			if m.diversity >= 0 && 2*m.to.led < g.weight && 4*(m.to.led+g.weight) < 3*leader.led && (best.group == nil || m.score() > best.score()) {
+				best = m
+			}
+		})
+	}
+	if best.group != nil && d.changeReplicas(best.group, replicaChange{[]*node{best.to}, []*node{best.from}, fmt.Sprintf("node %s leads little", best.to.Name)}) {
+		d.prefer(best.group, best.to)
 	}
 }
 
@@ -85,7 +123,7 @@ func (a *leaderAssignment) relieve(source *node) bool {
 		last := queue[0]
 		for _, g := range a.groupsOf[last.to] {
 			remaining := last.led - g.weight
-			if g.ID == object.OracleRaftGroup || remaining > max(source.led, last.to.led) {
+			if g.ID == object.OracleRaftGroup || g.pinned != nil || remaining > max(source.led, last.to.led) {
 				continue
 			}
 			gain := last.gain + last.to.led*last.to.led - remaining*remaining

@@ -14,6 +14,10 @@ type State struct {
 	Cluster    *catalog.Cluster
 	Partitions []catalog.Partition
 	Slots      []object.Location
+	// Databases has the key 0 for the initial database.
+	Databases map[object.OID]Database
+	// Samples holds the recent measurements of the usage, oldest first.
+	Samples []catalog.Weights
 	// Liveness describes the nodes. A node that is missing is neither live nor dead.
 	Liveness map[object.NodeID]Liveness
 	// Leaders omits the Raft groups that have no leader.
@@ -23,6 +27,12 @@ type State struct {
 	// Departing lists the nodes that are draining their clients, and will then remove themselves. See Removable.
 	Departing map[object.NodeID]bool
 	Now       time.Time
+}
+
+// Database describes a database.
+type Database struct {
+	Description string // such as "database shop"
+	Slot        object.HashSlot
 }
 
 // Replica identifies a node's replica of a Raft group.
@@ -51,6 +61,8 @@ type Plan struct {
 	// Next is the cluster record after the steps in Started. Its revision is unchanged.
 	Next    *catalog.Cluster
 	Started []Step
+	// CleanedUp means that Next has also lost a pin or a request that no longer applies.
+	CleanedUp bool
 	// Pending lists the steps that are running in Next, and the steps that are needed but cannot start.
 	Pending []Step
 }
@@ -80,6 +92,8 @@ const (
 	AddPartitions  = "add partitions"
 	MoveLeader     = "move leader"
 	RemoveNode     = "remove node"
+	MoveDatabase   = "move database"
+	RecordWeights  = "record weights"
 )
 
 // The values of Step.State.
@@ -107,13 +121,19 @@ type decision struct {
 	plan       Plan
 	settings   *catalog.ClusterSettings
 	partitions int
+	databases  map[object.OID]Database
 	now        time.Time
 }
 
 // Decide returns the next steps for a cluster. It is a pure function, and does not modify s.
 func Decide(s State) Plan {
 	s.Cluster = s.Cluster.Clone()
-	d := &decision{layout: newLayout(s), plan: Plan{Next: s.Cluster}, settings: &s.Cluster.Settings, partitions: len(s.Partitions), now: s.Now}
+	d := &decision{
+		layout: newLayout(s), plan: Plan{Next: s.Cluster}, settings: &s.Cluster.Settings,
+		partitions: len(s.Partitions), databases: s.Databases, now: s.Now,
+	}
+	d.endSlotRequest()
+	pins := d.resolvePins()
 	for _, g := range d.groups {
 		d.reviseOperation(g)
 		d.replaceDead(g)
@@ -128,10 +148,13 @@ func Decide(s State) Plan {
 			}
 		}
 	}
+	d.followPins(pins)
 	d.grow()
 	d.balanceReplicas()
 	d.balanceLeaders()
+	d.employIdleNode()
 	d.removeEmptyNodes(s.Departing)
+	d.reweigh(s.Samples)
 	d.reportRunning()
 	return d.plan
 }

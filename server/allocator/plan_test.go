@@ -15,7 +15,7 @@ func TestDecide(t *testing.T) {
 	const draining, decommissioning = catalog.NodeDraining, catalog.NodeDecommissioning
 	factor5 := func(c *testCluster) { c.Cluster.Settings.ReplicationFactor = 5 }
 	fourPartitions := func(c *testCluster) {
-		c.Cluster.Settings.AutoSplit = true
+		c.overload().Cluster.Settings.AutoSplit = true
 		for range 3 {
 			c.addPartition(0, "")
 		}
@@ -146,12 +146,15 @@ func TestDecide(t *testing.T) {
 			blocked 0: transfer leadership away from node a | node a is draining | no other replica is on an active node that responds`},
 
 		{"a split waits for the delay", "a b c d", "a b c", fourPartitions, `
-			waiting 0: give partitions 3, 4 a new Raft group | each of the 4 nodes should lead a share of the data | splits cannot be undone, so they start after the nodes have been live for 10m0s`},
+			waiting 0: give partitions 3, 4 a new Raft group | the size or load of the spread tables needs 4 leaders | splits cannot be undone, so they start after the nodes have been live for 10m0s`},
 		{"a Raft group splits", "a b c d", "a b c", later, `
-			start 0: give partitions 3, 4 a new Raft group | each of the 4 nodes should lead a share of the data`},
+			start 0: give partitions 3, 4 a new Raft group | the size or load of the spread tables needs 4 leaders`},
 		{"partitions split first", "a b c d e f g", "a b c", later, `
-			start: split partitions until there are 16 | each of the 7 nodes should lead a share of the data
+			start: split partitions until there are 16 | the size or load of the spread tables needs 7 leaders
 			running: split partitions until there are 16 | the cluster has fewer partitions than its setting | 4 of 16 partitions exist`},
+		{"idle nodes cause no split", "a b c d", "a b c", func(c *testCluster) { later(c); c.Cluster.Weights = catalog.Weights{} }, ""},
+		{"a requested split does not wait", "a", "a", func(c *testCluster) { c.addPartition(0, ""); c.Cluster.Settings.RaftGroups = 2 }, `
+			start 0: give partition 2 a new Raft group | raft_groups is 2`},
 		{"automatic splits are off", "a b c d", "a b c", func(c *testCluster) { later(c); c.Cluster.Settings.AutoSplit = false }, ""},
 		{"a silent node causes no split", "a b c d", "a b c", func(c *testCluster) { later(c); c.kill("d") }, ""},
 	} {

@@ -217,7 +217,7 @@ func (d *decision) removeSurplus(g *raftGroup) {
 	worst := slices.MaxFunc(members, func(a, b *node) int {
 		return cmp.Or(
 			compareBool(!g.runsOn(a), !g.runsOn(b)), compareBool(!g.allows(a), !g.allows(b)), compareBool(!a.stays(), !b.stays()),
-			cmp.Compare(overlap(a, members, nil), overlap(b, members, nil)),
+			compareBool(a != g.pinned, b != g.pinned), cmp.Compare(overlap(a, members, nil), overlap(b, members, nil)),
 			compareBool(a.Name != g.leader.Node, b.Name != g.leader.Node), cmp.Compare(a.stored, b.stored))
 	})
 	reason := fmt.Sprintf("the Raft group has %d replicas, and the replication factor is %d", len(members), d.settings.ReplicationFactor)
@@ -255,7 +255,7 @@ func (m move) gap() int { return m.from.stored - m.to.stored }
 // eachMove calls visit with each possible move of a replica of g.
 func (l *layout) eachMove(g *raftGroup, visit func(move)) {
 	members, candidates := l.members(g), l.candidates(g)
-	for _, from := range members {
+	for _, from := range without(members, g.pinned) {
 		before := overlap(from, members, nil)
 		for _, to := range candidates {
 			visit(move{g, from, to, before - overlap(to, members, from)})
@@ -286,11 +286,15 @@ func (d *decision) diversify(g *raftGroup) {
 // balancingMove returns the move that evens out the stored weights most without reducing diversity. It never moves the
 // oracle, because a change of its leader affects all nodes.
 func (l *layout) balancingMove() (best move, found bool) {
+	keepsLeaders := slices.ContainsFunc(l.groups, (*raftGroup).hasHeavyDatabases) // so as not to undo employIdleNode
 	for _, g := range l.groups {
 		if g.ID == object.OracleRaftGroup || !l.healthy(g) {
 			continue
 		}
 		l.eachMove(g, func(m move) {
+			if keepsLeaders && m.from.Name == g.PreferredLeader {
+				return
+			}
 			if m.diversity >= 0 && clearlyLess(m.to.stored+g.weight, m.from.stored) && (!found || m.score() > best.score()) {
 				best, found = m, true
 			}

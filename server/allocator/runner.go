@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 )
 
@@ -39,6 +40,8 @@ type Config struct {
 	FollowsOracle func() bool
 	// Probe asks a node, which may be this one, for its report.
 	Probe func(ctx context.Context, node object.NodeID) (Report, error)
+	// Usage measures the size and load of the whole cluster.
+	Usage func(context.Context) (catalog.Weights, error)
 	// DepartureTimeout is how long a node may take to remove itself. See Removable.
 	DepartureTimeout time.Duration
 	Logger           *slog.Logger
@@ -57,6 +60,7 @@ type Runner struct {
 
 	// Only Run uses these fields.
 	liveness       livenessTracker
+	usage          usageWindow
 	failed         map[Replica]time.Time // as of the latest probes
 	pending        map[stepKey]pendingStep
 	removableSince map[object.NodeID]time.Time
@@ -83,7 +87,9 @@ type pendingStep struct {
 // NewRunner returns a Runner that does nothing until Run is called.
 func NewRunner(cfg Config) *Runner {
 	r := &Runner{cfg: cfg, started: make(map[string]int64)}
-	for _, action := range []string{AddReplica, RemoveReplica, MoveReplica, CancelMove, SplitRaftGroup, AddPartitions, MoveLeader, RemoveNode} {
+	for _, action := range []string{
+		AddReplica, RemoveReplica, MoveReplica, CancelMove, SplitRaftGroup, AddPartitions, MoveLeader, RemoveNode, MoveDatabase, RecordWeights,
+	} {
 		r.started[action] = 0
 	}
 	return r
@@ -144,11 +150,11 @@ func (r *Runner) round(ctx context.Context, term uint64) {
 	s := r.observe(ctx)
 	decide := func(snap *catalog.Snapshot) Plan {
 		s.Cluster, s.Partitions, s.Slots = &snap.Cluster, snap.Partitions, snap.Slots
-		s.Departing = r.departing(s)
+		s.Databases, s.Departing = databasesOf(snap), r.departing(s)
 		return Decide(s)
 	}
 	plan := decide(r.cfg.Catalog.Catalog())
-	if len(plan.Started) > 0 {
+	if len(plan.Started) > 0 || plan.CleanedUp {
 		updateCtx, cancel := context.WithTimeout(ctx, updateTimeout)
 		defer cancel()
 		err := r.cfg.Catalog.UpdateCluster(updateCtx, func(snap *catalog.Snapshot, next *catalog.Cluster) error {
@@ -169,6 +175,24 @@ func (r *Runner) round(ctx context.Context, term uint64) {
 	r.publish(term, plan, s.Now)
 }
 
+func databasesOf(snap *catalog.Snapshot) map[object.OID]Database {
+	databases := map[object.OID]Database{0: {"the initial database", snap.DatabaseSlot(0)}}
+	for _, d := range snap.Databases() {
+		databases[d.OID] = Database{"database " + d.Name, snap.DatabaseSlot(d.OID)}
+	}
+	return databases
+}
+
+// sampleUsage adds a sample to the window if one is due.
+func (r *Runner) sampleUsage(ctx context.Context) {
+	c, now := &r.cfg.Catalog.Catalog().Cluster, time.Now()
+	if c.Has(format.DatabaseAllocation) && r.usage.due(now, c.Settings.AutoSplitDelay) {
+		if sample, err := r.cfg.Usage(ctx); err == nil {
+			r.usage.add(now, sample)
+		}
+	}
+}
+
 // observe probes all nodes concurrently, and returns the fields of a State that are not in the catalog. If two nodes claim
 // to lead a Raft group, the higher term wins.
 func (r *Runner) observe(ctx context.Context) State {
@@ -180,8 +204,9 @@ func (r *Runner) observe(ctx context.Context) State {
 	for i, node := range nodes {
 		calls.Go(func() { reports[i], errs[i] = r.cfg.Probe(ctx, node) })
 	}
+	r.sampleUsage(ctx)
 	calls.Wait()
-	s := State{Leaders: make(map[object.RaftGroupID]Leader), Failed: make(map[Replica]time.Time), Now: time.Now()}
+	s := State{Leaders: make(map[object.RaftGroupID]Leader), Failed: make(map[Replica]time.Time), Samples: r.usage.samples, Now: time.Now()}
 	responded := make(map[object.NodeID]bool)
 	for i, node := range nodes {
 		responded[node] = errs[i] == nil

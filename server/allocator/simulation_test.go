@@ -22,17 +22,27 @@ type simulation struct {
 	t       *testing.T
 	started map[string]int
 	rounds  int
-	slowest time.Duration // the longest call to Decide
+	slowest time.Duration   // the longest call to Decide
+	usage   catalog.Weights // the actual size and load
+	window  usageWindow
 }
 
 func newSimulation(t *testing.T, c *testCluster) *simulation {
-	return &simulation{testCluster: c, t: t, started: make(map[string]int)}
+	usage := catalog.Weights{Spread: c.Cluster.Weights.Spread, Databases: make(map[object.HashSlot]catalog.Usage)}
+	return &simulation{testCluster: c, t: t, started: make(map[string]int), usage: usage}
+}
+
+// overload gives the spread tables enough load for any number of nodes.
+func (c *testCluster) overload() *testCluster {
+	c.Cluster.Weights.Spread.Load = 1e6
+	return c
 }
 
 // round lets a minute pass. Each operation completes if completes returns true.
 func (s *simulation) round(completes func() bool) Plan {
 	s.Now, s.rounds = s.Now.Add(time.Minute), s.rounds+1
 	s.elect()
+	s.measure()
 	began := time.Now()
 	plan := Decide(s.State)
 	s.slowest = max(s.slowest, time.Since(began))
@@ -159,7 +169,7 @@ func (s *simulation) checkBalance(maxLed float64, maxGroupsPerNode int) {
 
 func TestInitialLayoutIsStable(t *testing.T) {
 	for nodes, want := range map[int][2]int{1: {4, 1}, 2: {4, 1}, 3: {4, 1}, 4: {4, 4}, 5: {8, 5}, 6: {16, 6}, 7: {16, 7}, 12: {32, 12}, 30: {128, 30}} {
-		s := newSimulation(t, newTestCluster(nodesInZones(1, nodes)).found(0, 0))
+		s := newSimulation(t, newTestCluster(nodesInZones(1, nodes)).found(0, 0).overload())
 		if got := [2]int{len(s.Partitions), len(s.Cluster.RaftGroups)}; got != want {
 			t.Errorf("%d nodes get %v partitions and Raft groups, want %v", nodes, got, want)
 		}
@@ -174,7 +184,7 @@ func TestInitialLayoutIsStable(t *testing.T) {
 }
 
 func TestGrowOneNodeAtATimeAndShrink(t *testing.T) {
-	s := newSimulation(t, newTestCluster(nodesInZones(1, 1)).found(0, 0))
+	s := newSimulation(t, newTestCluster(nodesInZones(1, 1)).found(0, 0).overload())
 	const largest = 16
 	for n := 2; n <= largest; n++ {
 		s.join(nodesInZones(n, n))
@@ -199,7 +209,7 @@ func TestGrowOneNodeAtATimeAndShrink(t *testing.T) {
 func TestGrowFromUnequalPartitions(t *testing.T) {
 	for _, partitions := range []int{5, 6, 7, 12} {
 		for nodes := 4; nodes <= 12; nodes++ {
-			s := newSimulation(t, newTestCluster(nodesInZones(1, 3)).found(0, 0))
+			s := newSimulation(t, newTestCluster(nodesInZones(1, 3)).found(0, 0).overload())
 			s.Cluster.Settings.Partitions = partitions
 			s.splitPartitions()
 			s.join(nodesInZones(4, nodes))
@@ -211,7 +221,7 @@ func TestGrowFromUnequalPartitions(t *testing.T) {
 }
 
 func TestRestartsChangeNothing(t *testing.T) {
-	s := newSimulation(t, newTestCluster(nodesInZones(1, 8)).found(0, 0))
+	s := newSimulation(t, newTestCluster(nodesInZones(1, 8)).found(0, 0).overload())
 	s.converge()
 	clear(s.started)
 	for _, name := range s.Cluster.Members() {
@@ -229,7 +239,7 @@ func TestHundredNodes(t *testing.T) {
 	if testing.Short() {
 		t.Skip("computes on one goroutine")
 	}
-	s := newSimulation(t, newTestCluster(nodesInZones(1, 3)).found(0, 0))
+	s := newSimulation(t, newTestCluster(nodesInZones(1, 3)).found(0, 0).overload())
 	s.join(nodesInZones(4, 100))
 	s.converge()
 	s.checkBalance(1.6, 1)
@@ -254,7 +264,10 @@ func TestRandomHistoriesConverge(t *testing.T) {
 				join(regions[random.IntN(2)])
 			}
 			s.found(1+random.IntN(6), 0)
+			s.usage.Spread.Load = []int64{0, 2500, 1e6}[seed%3]
+			s.addDatabases(make([]catalog.Usage, 1+random.IntN(8))...)
 			for range 100 {
+				database := object.OID(random.IntN(len(s.Databases)))
 				members := s.Cluster.Members()
 				switch name := members[random.IntN(len(members))]; random.IntN(20) {
 				case 0:
@@ -273,6 +286,14 @@ func TestRandomHistoriesConverge(t *testing.T) {
 					s.require(s.Partitions[random.IntN(len(s.Partitions))].ID, regions[random.IntN(3)])
 				case 8:
 					s.Cluster.Settings.ReplicationFactor = 3 + 2*random.IntN(2)
+				case 9, 10:
+					s.usage.Databases[s.Databases[database].Slot] = catalog.Usage{Bytes: random.Int64N(20 << 30), Load: random.Int64N(5000)}
+				case 11:
+					s.move(database, name)
+				case 12:
+					s.Cluster.UnpinDatabase(database)
+				case 13:
+					s.Cluster.Settings.RaftGroups = random.IntN(6)
 				}
 				s.round(func() bool { return random.IntN(3) == 0 })
 			}
@@ -291,6 +312,7 @@ func TestRandomHistoriesConverge(t *testing.T) {
 			if plan := s.converge(); len(plan.Pending) > 0 {
 				t.Errorf("steps remain:\n%s", summary(plan))
 			}
+			s.checkPins()
 			for _, p := range s.Partitions {
 				g := s.Cluster.RaftGroup(p.RaftGroup)
 				if len(g.Replicas) != s.Cluster.Settings.ReplicationFactor || len(s.Cluster.RaftGroups) > 1 && g.Replica(g.PreferredLeader) == nil {

@@ -154,16 +154,11 @@ func (s *Scheduler) backUp(ctx context.Context, due time.Time) (covered time.Tim
 		return covered, err
 	}
 	defer dest.Close()
-	if s.cluster.IsEmpty() {
-		// The operator may be about to restore the latest backup, which must not become an empty one.
-		switch latest, err := dest.Latest(ctx, nil); {
-		case errors.Is(err, backup.ErrNotFound):
-		case err != nil:
-			return covered, err
-		case latest.Manifest.Cluster != s.cluster.ID():
-			s.cfg.Logger.Warn("skipping scheduled backup: this cluster has no tables, and the destination has backups of another cluster", "url", s.cfg.URL)
-			return time.Now(), nil
-		}
+	if hides, err := wouldHideBackups(ctx, dest, s.cluster); err != nil {
+		return covered, err
+	} else if hides {
+		s.cfg.Logger.Warn("skipping scheduled backup: this cluster has no tables, and the destination has backups of another cluster", "url", s.cfg.URL)
+		return time.Now(), nil
 	}
 	// If the latest backup cannot be read, a new one is needed all the more.
 	latest, err := dest.Latest(ctx, func(m *backup.Manifest) bool { return m.Database == "" })
@@ -188,4 +183,17 @@ func (s *Scheduler) backUp(ctx context.Context, due time.Time) (covered time.Tim
 		s.cfg.Logger.Warn("could not remove expired backups", "url", s.cfg.URL, "error", err)
 	}
 	return covered, nil
+}
+
+// wouldHideBackups reports whether the cluster is empty and the latest backup is of another cluster. The operator may be about to
+// restore the latest backup, which must not become an empty one.
+func wouldHideBackups(ctx context.Context, dest *backup.Destination, cluster Cluster) (bool, error) {
+	if !cluster.IsEmpty() {
+		return false, nil
+	}
+	latest, err := dest.Latest(ctx, nil)
+	if errors.Is(err, backup.ErrNotFound) {
+		return false, nil
+	}
+	return err == nil && latest.Manifest.Cluster != cluster.ID(), err
 }

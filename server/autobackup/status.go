@@ -23,11 +23,15 @@ func RecordSuccess(ctx context.Context, oracle Oracle, finished time.Time) error
 	})
 }
 
+// readStatus returns the current record. No version is followed by 0, so its swap changes nothing.
+func readStatus(ctx context.Context, oracle Oracle) (state.BackupStatus, error) {
+	return oracle.SwapBackupStatus(ctx, state.BackupStatus{})
+}
+
 // update applies change to the record, and starts again if another node has changed the record first.
 // It returns an error from change only if change was given the current record.
 func update(ctx context.Context, oracle Oracle, change func(*state.BackupStatus) error) error {
-	// No version is followed by 0, so this swap only reads.
-	current, err := oracle.SwapBackupStatus(ctx, state.BackupStatus{})
+	current, err := readStatus(ctx, oracle)
 	for err == nil {
 		next := current
 		next.Version++

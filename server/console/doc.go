@@ -34,6 +34,6 @@
 //	GET    /api/placement  tables, the heat map, moves and plugins
 //	GET    /api/locality   the share of single-partition transactions, and the crossings
 //	POST   /api/advice     placement advice, which is too expensive for a periodic refresh
-//	GET    /api/activity   statements, sessions, lock waits and jobs
+//	GET    /api/activity   statements, sessions, lock waits, jobs and the archive
 //	POST   /api/locate     the placement history of one key
 package console

@@ -40,17 +40,25 @@ func (c *Console) view(f func(*sqlSession) (response, error)) http.Handler {
 	})
 }
 
-// cluster must not wait for a majority, so it reads ssmr.allocator only if the oracle has a leader.
+// cluster must not wait for a majority, so it reads ssmr.allocator and the change log only if the oracle has a leader.
 func (c *Console) cluster(s *sqlSession) (response, error) {
 	groups, steps := s.query(`SELECT * FROM ssmr.raft_groups ORDER BY raft_group`), section{Rows: []json.RawMessage{}}
+	changeLog, consumers := steps, steps
 	var oracle map[string]any
 	if len(groups.Rows) > 0 && format.Unmarshal(groups.Rows[0], &oracle) == nil && oracle["leader"] != nil {
 		steps = s.query(`SELECT * FROM ssmr.allocator`)
+		consumers = s.query(`SELECT kind, name, database, active, node, (extract(epoch FROM lag) * 1000)::float8 AS lag, held_back_by, lost_because
+			FROM ssmr.change_log_consumers ORDER BY lost_because IS NULL, kind, name`)
+	}
+	if len(consumers.Rows) > 0 {
+		changeLog = s.query(`SELECT bytes, max_bytes, limiting_node FROM ssmr.change_log`)
 	}
 	return response{
 		"nodes":       s.query(`SELECT * FROM ssmr.nodes WHERE state <> 'removed' ORDER BY node`),
 		"raft_groups": groups,
 		"steps":       steps,
+		"change_log":  changeLog,
+		"consumers":   consumers,
 		"partitions":  s.query(`SELECT * FROM ssmr.partitions ORDER BY partition`),
 		"cluster":     s.query(`SELECT replication_factor, partitions, current_partitions, allocator FROM ssmr.cluster`),
 		"traffic":     c.history.traffic(),
@@ -62,9 +70,10 @@ func (c *Console) placement(s *sqlSession) (response, error) {
 	return response{
 		"tables": s.query(`SELECT schema, name, key, placement, options, objects, bytes, objects_by_partition
 			FROM ssmr.tables ORDER BY bytes DESC NULLS LAST, schema, name`),
-		"moves":   s.query(`SELECT * FROM ssmr.moves WHERE table_name IS NOT NULL ORDER BY finished IS NULL DESC, move DESC LIMIT 12`),
-		"plugins": s.query(`SELECT * FROM ssmr.policies WHERE kind = 'plugin' ORDER BY name, node`),
-		"heat":    c.heatMap(s),
+		"databases": s.query(`SELECT * FROM ssmr.databases ORDER BY bytes DESC NULLS LAST, database LIMIT 100`),
+		"moves":     s.query(`SELECT * FROM ssmr.moves WHERE table_name IS NOT NULL ORDER BY finished IS NULL DESC, move DESC LIMIT 12`),
+		"plugins":   s.query(`SELECT * FROM ssmr.policies WHERE kind = 'plugin' ORDER BY name, node`),
+		"heat":      c.heatMap(s),
 	}, nil
 }
 
@@ -109,7 +118,8 @@ func activity(s *sqlSession) (response, error) {
 			FROM (SELECT * FROM ssmr.locks WHERE NOT granted AND key IS NOT NULL LIMIT 200) w
 			LEFT JOIN ssmr.locks h ON h.granted AND h.schema = w.schema AND h.table_name = w.table_name AND h.key = w.key
 			LEFT JOIN pg_locks p ON p.virtualtransaction = h.transaction`),
-		"jobs": s.query(`SELECT * FROM ssmr.jobs LIMIT 100`),
+		"jobs":    s.query(`SELECT * FROM ssmr.jobs LIMIT 100`),
+		"archive": s.query(`SELECT node, restorable_from, restorable_until, (extract(epoch FROM lag) * 1000)::float8 AS lag, failures, error FROM ssmr.archive`),
 	}, nil
 }
 

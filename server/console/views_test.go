@@ -22,9 +22,9 @@ func TestEveryQueryWorks(t *testing.T) {
 	admin := f.as("postgres", "")
 	for view, sections := range map[string][]string{
 		"cluster":   {"nodes", "partitions"},
-		"placement": {"tables", "moves", "plugins", "heat"},
+		"placement": {"tables", "databases", "moves", "plugins", "heat"},
 		"locality":  {"locality", "crossings"},
-		"activity":  {"statements", "sessions", "waits", "awaited_keys", "jobs"},
+		"activity":  {"statements", "sessions", "waits", "awaited_keys", "jobs", "archive"},
 	} {
 		r := f.send("GET", "/api/"+view, nil, admin)
 		for _, name := range sections {

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"syscall"
 
 	"github.com/ssmr/ssmr/configs"
@@ -60,6 +61,7 @@ type Dir struct {
 	// IdentityDamage is the error that forced the identity to be read from IdentityCopyFile. It is nil if
 	// IdentityFile was intact.
 	IdentityDamage error
+	space          atomic.Pointer[Space]
 
 	mu sync.Mutex // guards id, and serializes writes of the identity file
 	id Identity

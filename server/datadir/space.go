@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	diskCheckInterval = 10 * time.Second
+	diskCheckInterval = 2 * time.Second
 	// The disk is almost full below lowDiskPercent of free space, and stays so until it has recoveredDiskPercent. The gap
 	// keeps compactions, which use space temporarily, from causing a stream of messages.
 	lowDiskPercent       = 10
@@ -31,11 +31,20 @@ func (d *Dir) Space() (Space, error) {
 	return Space{Size: int64(fs.Blocks) * int64(fs.Bsize), Available: int64(fs.Bavail) * int64(fs.Bsize)}, nil
 }
 
+// LastSpace returns the latest measurement of WatchSpace, without waiting for the disk. Its Size is 0 if it is unknown.
+func (d *Dir) LastSpace() Space {
+	if s := d.space.Load(); s != nil {
+		return *s
+	}
+	return Space{}
+}
+
 // WatchSpace logs a warning before the file system of the data directory is full, until ctx ends.
 func (d *Dir) WatchSpace(ctx context.Context, log *slog.Logger) {
 	warnings := diskSpaceLog{log: log.With("dir", d.Path)}
 	for pause := time.Duration(0); backoff.Sleep(ctx, pause); pause = diskCheckInterval {
 		if disk, err := d.Space(); err == nil {
+			d.space.Store(&disk)
 			warnings.observe(time.Now(), disk)
 		}
 	}

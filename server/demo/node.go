@@ -58,6 +58,7 @@ http-listen: %s
 database: %s
 partitions: %d
 raft-groups: %d
+default-placement: hash
 cluster: {name: %s, nodes: %q}
 limits: {memory: 512MiB}
 storage: {cache: 32MiB, memtable: 8MiB}

@@ -97,7 +97,7 @@ func (d *Drainer) hasRemoteReaders() bool {
 // transferLeadership gives the Raft groups that this node leads, and their row locks, to other nodes.
 func (d *Drainer) transferLeadership(ctx context.Context) error {
 	awaitLockHandover := d.Partitions.DrainLocks(ctx)
-	ctx, cancel := context.WithTimeout(ctx, handoverTimeout)
+	ctx, cancel := context.WithTimeout(ctx, handoverTimeout+10*d.Host.LongestRoundTrip())
 	defer cancel()
 	defer awaitLockHandover(ctx)
 	return d.Host.Drain(ctx)

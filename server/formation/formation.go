@@ -25,8 +25,9 @@ import (
 
 const (
 	introduceInterval = 200 * time.Millisecond
-	// greetTimeout limits how long a restarting node waits for its peers' introductions.
-	greetTimeout         = 500 * time.Millisecond
+	// greetTimeout limits how long a restarting node waits for its peers' introductions. With TLS, they take four
+	// round trips.
+	greetTimeout         = 1500 * time.Millisecond
 	formationLogInterval = 10 * time.Second
 )
 

@@ -70,6 +70,7 @@ func (f *Formation) assumeNextIdentity() error {
 	f.dir.Assume(datadir.Identity{
 		Format: old.Format, Cluster: old.Cluster, Node: old.Node, Incarnation: 1, DataDirID: old.Fault.NextDataDirID,
 		Founders: old.Founders, Accepted: old.Accepted, Record: old.Record, Recoveries: old.Recoveries,
+		ResetChangeLog: old.ResetChangeLog,
 	})
 	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -42,6 +43,8 @@ var (
 type Probes struct {
 	// The node sets these. Each of them makes it not ready, and Failed also fails the liveness probe.
 	Failed, Draining, DiskStalled atomic.Bool
+	// The node sets Leaders when it starts to serve clients.
+	Leaders atomic.Pointer[LeaderCheck]
 
 	passed atomic.Bool // the last check has succeeded
 
@@ -58,8 +61,8 @@ func (h *Probes) SetServing(check func(context.Context) error) {
 	h.check = check
 }
 
-// ready returns nil if the node can serve reads and writes, and otherwise the reason why it cannot.
-func (h *Probes) ready(ctx context.Context) error {
+// ownProblem returns the reason why the node should get no clients whatever the other nodes do, or nil.
+func (h *Probes) ownProblem() error {
 	switch {
 	case h.Failed.Load():
 		return errFailed
@@ -67,6 +70,14 @@ func (h *Probes) ready(ctx context.Context) error {
 		return errDraining
 	case h.DiskStalled.Load():
 		return errDiskStalled
+	}
+	return nil
+}
+
+// ready returns nil if the node can serve reads and writes, and otherwise the reason why it cannot.
+func (h *Probes) ready(ctx context.Context) error {
+	if err := h.ownProblem(); err != nil {
+		return err
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -151,15 +162,13 @@ func (r Readiness) Check(ctx context.Context) error {
 	return r.checkLeaders(ctx)
 }
 
-// checkLeaders fails unless this node reaches the leader of the oracle and of every other Raft group. A leader that
-// has lost its majority steps down within a heartbeat timeout.
+// checkLeaders fails unless this node reaches the leader of the oracle and those of all Raft groups or of a whole database. A
+// leader that has lost its majority steps down within a heartbeat timeout.
 func (r Readiness) checkLeaders(ctx context.Context) error {
-	if r.Catalog.RefreshPlaces(ctx) != nil {
-		return errors.New("the oracle has no reachable leader")
-	}
 	checked := map[object.RaftGroupID]bool{object.OracleRaftGroup: true}
 	var all sync.WaitGroup
-	partitions := r.Catalog.Catalog().Partitions
+	snap := r.Catalog.Catalog()
+	partitions := snap.Partitions
 	problems := make([]error, len(partitions))
 	for i, p := range partitions {
 		if checked[p.RaftGroup] {
@@ -172,6 +181,33 @@ func (r Readiness) checkLeaders(ctx context.Context) error {
 			}
 		})
 	}
-	all.Wait()
+	oracleErr := r.Catalog.RefreshPlaces(ctx) // concurrently, because leaderCheckTimeout may allow only two round trips
+	if all.Wait(); oracleErr != nil {
+		return errors.New("the oracle has no reachable leader")
+	}
+	unreachable := make(map[object.RaftGroupID]bool)
+	for i, err := range problems {
+		if err != nil {
+			unreachable[partitions[i].RaftGroup] = true
+		}
+	}
+	if len(unreachable) > 0 && hasAvailableDatabase(snap, unreachable) {
+		return nil
+	}
 	return errors.Join(problems...)
+}
+
+// hasAvailableDatabase reports whether some database has tables, and none of them in the given Raft groups. If all nodes were
+// unready, a load balancer would cut off its clients too.
+func hasAvailableDatabase(snap *catalog.Snapshot, unreachable map[object.RaftGroupID]bool) bool {
+	tables := make(map[object.OID][]*catalog.Table)
+	for _, s := range snap.Schemas {
+		tables[s.Database] = append(tables[s.Database], snap.TablesIn(s.ID)...)
+	}
+	for _, list := range tables {
+		if len(list) > 0 && !slices.ContainsFunc(snap.PartitionsOf(list...), func(p object.PartitionID) bool { return unreachable[snap.Partition(p).RaftGroup] }) {
+			return true
+		}
+	}
+	return false
 }

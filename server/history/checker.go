@@ -15,6 +15,8 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/format"
+	"github.com/ssmr/ssmr/internal/lib/backoff"
+	"github.com/ssmr/ssmr/internal/lib/broadcast"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
 	"github.com/ssmr/ssmr/internal/storage"
@@ -23,8 +25,14 @@ import (
 )
 
 const (
-	exchangeInterval = 250 * time.Millisecond
-	exchangeTimeout  = 2 * time.Second
+	// A node advances its position once per exchangeInterval, and sends it to the peers with which it shares a Raft group.
+	// The other peers get it only once per slowExchangeInterval.
+	exchangeInterval     = 250 * time.Millisecond
+	slowExchangeInterval = 2 * time.Second
+	// maxPromptWrites is the number of peers' positions per exchangeInterval that are synced at once. Further ones share the
+	// next write, unless they announce a new start.
+	maxPromptWrites = 3
+	exchangeTimeout = 2 * time.Second
 	// finalExchangeTimeout bounds how long a node that shuts down waits for its peers.
 	finalExchangeTimeout = 300 * time.Millisecond
 	maxRecordedStarts    = 256
@@ -41,8 +49,8 @@ type Position struct {
 	// Token is generated randomly at each start. If two copies of a data directory are both started, they count
 	// through the same incarnation numbers, and only the tokens tell them apart.
 	Token string `json:"token"`
-	// Progress counts changes to the Raft logs within one incarnation. It is incremented when the position is about
-	// to be sent to a peer and the logs have changed since the last increment.
+	// Progress counts changes to the Raft logs within one incarnation. It is incremented periodically, if
+	// the logs have changed since the last increment.
 	Progress uint64 `json:"progress"`
 }
 
@@ -52,7 +60,8 @@ type Message struct {
 	Seen Position `json:"seen"`
 	// Own is the sender's current position. Storing it overwrites the receiver's previous record of the sender,
 	// which is the evidence that could show the sender to be outdated. The sender therefore omits Own until it has
-	// received that record in the Seen field of a message and checked it against its own history.
+	// received that record in the Seen field of a message and checked it against its own history. A request without
+	// Own also makes the receiver advance and sync its positions.
 	Own *Position `json:"own,omitempty"`
 }
 
@@ -83,8 +92,12 @@ type Checker struct {
 	mu        sync.Mutex // guards the fields below, and orders the writes of PositionsRecord
 	starts    []Position
 	positions map[object.NodeID]Position
-	logsAt    uint64                     // logsVersion at the last change of Progress
+	logsAt    uint64                     // the result of inspectLogs at the last change of Progress
 	peerSeen  map[object.NodeID]Position // for each peer that was checked, its last Seen
+	neighbors map[object.NodeID]bool     // the nodes that share a Raft group with this one
+	changes   int                        // of peers' positions in this exchangeInterval
+	unsynced  bool                       // positions is newer than PositionsRecord
+	advanced  broadcast.Signal           // woken once per exchangeInterval
 }
 
 // New records this start, and checks the data directory against all peers that can be reached.
@@ -101,12 +114,20 @@ func New(ctx context.Context, cfg Config) (*Checker, error) {
 		return nil, err
 	}
 	cfg.Peers.Transport.HandleCritical(rpc.MethodHistory, c.handle)
-	c.exchangeWithAll(ctx, exchangeTimeout)
+	c.exchangeWithAll(ctx)
 	return c, ctx.Err()
 }
 
 // Run keeps exchanging positions with all peers until ctx ends.
-func (c *Checker) Run(ctx context.Context) { c.cfg.Peers.Members.ForEachPeer(ctx, c.exchangeLoop) }
+func (c *Checker) Run(ctx context.Context) {
+	var exchanges sync.WaitGroup
+	defer exchanges.Wait()
+	exchanges.Go(func() { c.cfg.Peers.Members.ForEachPeer(ctx, c.exchangeLoop) })
+	for backoff.Sleep(ctx, exchangeInterval) {
+		_ = c.advance() // a failed store stops the node
+		c.advanced.Wake()
+	}
+}
 
 // SetHost makes this node's position follow the logs of the host's replicas.
 func (c *Checker) SetHost(host *replication.Host) { c.host.Store(host) }
@@ -190,7 +211,7 @@ func (c *Checker) recordStart(own Position) error {
 
 // storePosition durably stores the position of this node or of a peer. The caller holds mu.
 func (c *Checker) storePosition(node object.NodeID, p Position) error {
-	if c.positions[node] == p {
+	if c.positions[node] == p && !c.unsynced {
 		return nil
 	}
 	next := map[object.NodeID]Position{}
@@ -199,7 +220,7 @@ func (c *Checker) storePosition(node object.NodeID, p Position) error {
 	if err := writeRecord(c.cfg.Store, PositionsRecord, next); err != nil {
 		return err
 	}
-	c.positions = next
+	c.positions, c.unsynced = next, false
 	return nil
 }
 
@@ -213,37 +234,49 @@ func hasForgotten(history []Position, seen Position) bool {
 	return !slices.ContainsFunc(history, func(p Position) bool { return p.Token == seen.Token && p.Progress >= seen.Progress })
 }
 
-// logsVersion returns a number that changes whenever the log or the term of any of this node's Raft groups changes.
-func (c *Checker) logsVersion() (version uint64) {
+// inspectLogs returns a number that changes whenever the log or the term of any of this node's Raft groups changes, and the
+// nodes of their members.
+func (c *Checker) inspectLogs() (version uint64, members map[object.NodeID]bool) {
+	members = make(map[object.NodeID]bool)
 	if host := c.host.Load(); host != nil {
 		for _, g := range host.RaftGroups() {
 			status := g.Status()
 			version += status.LastIndex + status.Role.Term<<32
+			for _, r := range status.Replicas {
+				members[r.Node] = true
+			}
 		}
 	}
-	return version
+	return version, members
 }
 
-// message advances this node's position if its logs have changed, and returns the message for a peer. upToDate is true if
-// the peer already has that position.
-func (c *Checker) message(peer object.NodeID) (m Message, upToDate bool, err error) {
-	version := c.logsVersion()
+// advance moves this node's position if its logs have changed, and stores all changed positions in one write.
+func (c *Checker) advance() error {
+	version, neighbors := c.inspectLogs()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	own := c.positions[c.self]
 	if version != c.logsAt {
 		own.Progress++
-		if err := c.storePosition(c.self, own); err != nil {
-			return m, false, err
-		}
-		c.logsAt = version
 	}
+	if err := c.storePosition(c.self, own); err != nil {
+		return err
+	}
+	c.logsAt, c.neighbors, c.changes = version, neighbors, 0
+	return nil
+}
+
+// message returns the message for a peer. upToDate is true if the peer already has this node's position.
+func (c *Checker) message(peer object.NodeID) (m Message, upToDate bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	own := c.positions[c.self]
 	m.Seen = c.positions[peer]
 	seen, checked := c.peerSeen[peer]
 	if checked {
 		m.Own = &own
 	}
-	return m, seen == own, nil
+	return m, seen == own
 }
 
 // receive checks this node's history against a peer's message, and stores the peer's position.
@@ -260,7 +293,11 @@ func (c *Checker) receive(peer object.NodeID, m Message) error {
 	if m.Seen.Token == own.Token {
 		c.admitted.Store(peer, true)
 	}
-	if m.Own == nil {
+	if m.Own == nil || *m.Own == c.positions[peer] {
+		return nil
+	}
+	if c.changes++; c.changes > maxPromptWrites && m.Own.Token == c.positions[peer].Token {
+		c.positions[peer], c.unsynced = *m.Own, true
 		return nil
 	}
 	return c.storePosition(peer, *m.Own)
@@ -274,22 +311,24 @@ func (c *Checker) handle(_ context.Context, peer object.NodeID, b []byte) ([]byt
 	if err := c.receive(peer, m); err != nil {
 		return nil, err
 	}
-	reply, _, err := c.message(peer)
-	if err != nil {
-		return nil, err
+	if m.Own == nil { // the peer is starting or stopping, so it cannot wait for the next interval
+		if err := c.advance(); err != nil {
+			return nil, err
+		}
 	}
+	reply, _ := c.message(peer)
 	return json.Marshal(reply)
 }
 
 // exchange sends this node's current position to a peer, unless the peer already has it. The first contact takes two
 // calls, because this node must fetch and check the peer's Seen before it may send its own position.
 func (c *Checker) exchange(ctx context.Context, peer object.NodeID, timeout time.Duration) error {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+	ctx, cancel := context.WithTimeout(ctx, timeout+2*c.cfg.Peers.Transport.RoundTrip(peer))
 	defer cancel()
 	for {
-		m, upToDate, err := c.message(peer)
-		if err != nil || upToDate {
-			return err
+		m, upToDate := c.message(peer)
+		if upToDate {
+			return nil
 		}
 		reply, err := rpc.Call[Message](ctx, c.cfg.Peers, peer, rpc.MethodHistory, m)
 		if err != nil {
@@ -304,29 +343,58 @@ func (c *Checker) exchange(ctx context.Context, peer object.NodeID, timeout time
 // exchangeWithAll runs an exchange with every peer concurrently. It is safe to ignore the errors. A peer that has
 // not passed the check gets no Raft messages until a later exchange succeeds. If an exchange showed that this node
 // is outdated, handleOutdatedData has already failed the node.
-func (c *Checker) exchangeWithAll(ctx context.Context, timeout time.Duration) {
+func (c *Checker) exchangeWithAll(ctx context.Context) {
 	var calls sync.WaitGroup
 	for _, peer := range c.cfg.Peers.Members.Peers() {
-		calls.Go(func() { _ = c.exchange(ctx, peer, timeout) })
+		calls.Go(func() { _ = c.exchange(ctx, peer, exchangeTimeout) })
 	}
 	calls.Wait()
 }
 
 func (c *Checker) exchangeLoop(ctx context.Context, peer object.NodeID) {
-	ticker := time.NewTicker(exchangeInterval)
-	defer ticker.Stop()
+	var last time.Time
 	for {
 		select {
-		case <-ticker.C:
-			_ = c.exchange(ctx, peer, exchangeTimeout) // the next tick tries again
+		case <-c.advanced.Wait():
 		case <-ctx.Done():
 			return
+		}
+		c.mu.Lock()
+		neighbor := c.neighbors[peer]
+		c.mu.Unlock()
+		due := neighbor || c.Admit(peer) != nil || time.Since(last) >= slowExchangeInterval
+		if due && c.exchange(ctx, peer, exchangeTimeout) == nil {
+			last = time.Now()
 		}
 	}
 }
 
-// PublishFinal exchanges the positions once more before the node stops.
-func (c *Checker) PublishFinal() { c.exchangeWithAll(context.Background(), finalExchangeTimeout) }
+// PublishFinal exchanges the positions once more before the node stops, and has both sides sync them.
+func (c *Checker) PublishFinal() {
+	if c.advance() != nil {
+		return
+	}
+	var calls sync.WaitGroup
+	for _, peer := range c.cfg.Peers.Members.Peers() {
+		calls.Go(func() {
+			if c.exchange(context.Background(), peer, finalExchangeTimeout) == nil {
+				c.fetchLatest(peer)
+			}
+		})
+	}
+	calls.Wait()
+	_ = c.advance() // the node stops anyway
+}
+
+// fetchLatest tries to get a position of the peer that covers all changes to its logs.
+func (c *Checker) fetchLatest(peer object.NodeID) {
+	ctx, cancel := context.WithTimeout(context.Background(), finalExchangeTimeout+c.cfg.Peers.Transport.RoundTrip(peer))
+	defer cancel()
+	m, _ := c.message(peer)
+	if reply, err := rpc.Call[Message](ctx, c.cfg.Peers, peer, rpc.MethodHistory, Message{Seen: m.Seen}); err == nil {
+		_ = c.receive(peer, reply)
+	}
+}
 
 var errNotAdmitted = errors.New("the nodes have not yet compared their histories")
 

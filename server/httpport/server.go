@@ -37,10 +37,11 @@ type Config struct {
 	Logger   *slog.Logger
 }
 
-// Probes answers the liveness and readiness probes. See health.Probes.
+// Probes answers the liveness and readiness probes, and the checks of load balancers. See health.Probes.
 type Probes interface {
 	ServeLiveness(http.ResponseWriter, *http.Request)
 	ServeReadiness(http.ResponseWriter, *http.Request)
+	ServeLeader(http.ResponseWriter, *http.Request)
 }
 
 // Server is the HTTP port. It opens before the stores and closes after them, so that it answers during startup and
@@ -59,6 +60,7 @@ func Open(cfg Config, probes Probes, metrics http.Handler) (*Server, error) {
 	s := &Server{cfg: cfg, mux: http.NewServeMux(), stop: func() error { return nil }}
 	s.mux.HandleFunc("GET /healthz", probes.ServeLiveness)
 	s.mux.HandleFunc("GET /readyz", probes.ServeReadiness)
+	s.mux.HandleFunc("GET /leader", probes.ServeLeader)
 	s.mux.Handle("GET /metrics", metrics)
 	if cfg.Port.Address == nil {
 		return s, nil
@@ -154,5 +156,5 @@ func (s *Server) MountConsole(cfg console.Config, deps console.Dependencies) {
 func rejectConsole(w http.ResponseWriter, _ *http.Request) {
 	http.Error(w, "The console is off, because other machines can reach this port and it does not use TLS.\n"+
 		"Give the node a certificate with --tls-dir, bind --http-listen to a loopback address, or accept the risk with --insecure.\n"+
-		"/metrics, /healthz and /readyz are available.", http.StatusForbidden)
+		"/metrics, /healthz, /readyz and /leader are available.", http.StatusForbidden)
 }

@@ -79,7 +79,7 @@ func recoverReplicas(c *catalog.Cluster, g *catalog.RaftGroup, s Survivors) {
 	for i := range g.Replicas {
 		g.Replicas[i].State = catalog.ReplicaActive
 	}
-	g.Epoch, g.PreferredLeader = g.Epoch+1, ""
+	g.Epoch, g.PreferredLeader, g.LeaderPinned = g.Epoch+1, "", false
 	if g.Split == nil {
 		g.Reason, g.Started = "", 0
 	}

@@ -8,12 +8,13 @@ import (
 
 // Cluster summarizes a node's copy of the cluster record.
 type Cluster struct {
-	Active                          bool // whether this node's state is active
-	Nodes                           map[catalog.NodeState]int
-	TargetReplicas                  int
-	Partitions, RequestedPartitions int
-	RaftGroups                      int
-	AllocatorPaused                 bool
+	Active                           bool // whether this node's state is active
+	Nodes                            map[catalog.NodeState]int
+	TargetReplicas                   int
+	Partitions, RequestedPartitions  int
+	RaftGroups                       int
+	PinnedDatabases, MovingDatabases int
+	AllocatorPaused                  bool
 }
 
 // NewCluster summarizes the cluster record in snap, as node self sees it.
@@ -23,7 +24,10 @@ func NewCluster(snap *catalog.Snapshot, self object.NodeID) *Cluster {
 		Nodes:          map[catalog.NodeState]int{catalog.NodeActive: 0, catalog.NodeDraining: 0, catalog.NodeDecommissioning: 0},
 		TargetReplicas: status.TargetReplicas(c), RaftGroups: len(c.RaftGroups),
 		Partitions: len(snap.Partitions), RequestedPartitions: max(c.Settings.Partitions, len(snap.Partitions)),
-		AllocatorPaused: c.Settings.AllocatorPaused,
+		AllocatorPaused: c.Settings.AllocatorPaused, PinnedDatabases: len(c.DatabasePins),
+	}
+	for _, pin := range c.DatabasePins {
+		m.MovingDatabases += int(oneIf(pin.Moving))
 	}
 	for _, n := range c.Nodes {
 		if n.State != catalog.NodeRemoved {

@@ -7,7 +7,8 @@
 //	mux.Handle("GET /metrics", metrics.Handler(takeSnapshot, log))
 //
 // To add a metric, add its value to Snapshot and a row to families.go. A label must have a small, fixed set of values
-// that contains no user data, not even the name of a table. Then regenerate docs/reference/metrics.md:
+// that contains no user data, not even the name of a table. The only exception is the name of a consumer of the change
+// log. Then regenerate docs/reference/metrics.md:
 //
 //	go test ./server/metrics -run Reference -rewrite
 package metrics

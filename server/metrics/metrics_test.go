@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/changelog"
+	"github.com/ssmr/ssmr/internal/hlc"
 	"github.com/ssmr/ssmr/planner/usage"
 )
 
@@ -75,6 +77,29 @@ func TestClusterMetrics(t *testing.T) {
 		if !strings.Contains(got, "\nssmr_"+want+"\n") {
 			t.Errorf("no line is ssmr_%s", want)
 		}
+	}
+}
+
+func TestConsumerMetrics(t *testing.T) {
+	now := hlc.At(time.Unix(1000, 0))
+	behind := func(seconds time.Duration) hlc.Timestamp { return now.Add(-seconds * time.Second) }
+	got := scrape(t, &Snapshot{ChangeLog: &changelog.Status{Now: now, Consumers: []changelog.Consumer{
+		{Kind: changelog.Slot, Name: "search", Start: 8, Position: behind(2), Holder: changelog.Holder{Token: 1}, Renewed: now},
+		{Kind: changelog.Slot, Name: "tmp1", Start: 8, Position: behind(9), Temporary: true},
+		{Kind: changelog.Slot, Name: "tmp2", Start: 8, Position: behind(3), Temporary: true},
+		{Kind: changelog.Slot, Name: "starting"},
+		{Kind: changelog.Slot, Name: "gone", Start: 8, Position: behind(500), Lost: "reason"},
+	}}})
+	for _, want := range []string{
+		`consumer_lag_seconds{kind="replication slot",name="search"} 2`, `consumer_lag_seconds{kind="replication slot",name="(temporary)"} 9`,
+		`consumers{state="active"} 1`, `consumers{state="inactive"} 3`, `consumers{state="lost"} 1`,
+	} {
+		if !strings.Contains(got, "\nssmr_change_log_"+want+"\n") {
+			t.Errorf("no line is ssmr_change_log_%s", want)
+		}
+	}
+	if n := strings.Count(got, "consumer_lag_seconds{"); n != 2 {
+		t.Errorf("got %d series of lag, want 2", n)
 	}
 }
 

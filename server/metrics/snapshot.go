@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/changelog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage"
 	"github.com/ssmr/ssmr/oracle"
@@ -19,6 +20,8 @@ type Snapshot struct {
 	RaftGroups []RaftGroup
 	Serving    *Serving
 	Cluster    *Cluster
+	Clock      *Clock
+	ChangeLog  *changelog.Status // only on the oracle's leader
 	Backups    *Backups
 	Allocator  *Allocator
 }
@@ -37,6 +40,9 @@ type Process struct {
 
 // Disk describes the file system of the data directory, in bytes.
 type Disk struct{ Size, Available int64 }
+
+// Clock holds the results of clocksync.Synchronizer's methods.
+type Clock struct{ Offset, Lead time.Duration }
 
 // RaftGroup describes this node's replica of a Raft group.
 type RaftGroup struct {
@@ -72,4 +78,13 @@ type Allocator struct {
 type Backups struct {
 	LastSuccess time.Time     // zero if there is none
 	Interval    time.Duration // of the schedule; 0 if there is none
+	Archive     Archive
+}
+
+// Archive describes the archiving of changes. It is zero if no node archives.
+type Archive struct {
+	On          bool
+	From, Until time.Time // the restorable window; not after the Unix epoch if there is none
+	Lag         time.Duration
+	Failures    uint32
 }

@@ -2,12 +2,16 @@ package monitor
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/changelog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
+	"github.com/ssmr/ssmr/oracle/state"
 	"github.com/ssmr/ssmr/partitions"
 	"github.com/ssmr/ssmr/planner/status"
 	"github.com/ssmr/ssmr/plugins/placement"
@@ -47,6 +51,7 @@ type Catalog interface {
 	Catalog() *catalog.Snapshot
 	CacheStats() catalog.CacheStats
 	Moves(context.Context) ([]catalog.Move, error)
+	ChangeLogStatus(context.Context) (changelog.Status, error)
 	Locate(context.Context, []object.ID) ([]catalog.LocationInfo, error)
 	Places(context.Context, []object.ID) ([]catalog.PlacementEvent, error)
 }
@@ -54,6 +59,7 @@ type Catalog interface {
 // Oracle calls a method on the oracle's leader. See oracle.Client.
 type Oracle interface {
 	Call(ctx context.Context, method uint16, req []byte) ([]byte, error)
+	BackupStatus() state.BackupStatus
 }
 
 // Partitions asks the leaders of partitions. See partitions.Client.
@@ -114,6 +120,11 @@ func (m *Monitor) Moves(ctx context.Context) ([]catalog.Move, error) {
 	return m.deps.Catalog.Moves(ctx)
 }
 
+// ChangeLog returns the status of the change log.
+func (m *Monitor) ChangeLog(ctx context.Context) (changelog.Status, error) {
+	return m.deps.Catalog.ChangeLogStatus(ctx)
+}
+
 // partitionStatuses requests the status of each partition in all from its leader. An element is nil if the leader does
 // not respond.
 func (m *Monitor) partitionStatuses(ctx context.Context, all []catalog.Partition) []*partitions.Status {
@@ -130,6 +141,12 @@ func (m *Monitor) partitionStatuses(ctx context.Context, all []catalog.Partition
 	}
 	calls.Wait()
 	return out
+}
+
+// Leader returns the node that answers as the leader of a partition.
+func (m *Monitor) Leader(ctx context.Context, p object.PartitionID) (object.NodeID, error) {
+	s, err := m.deps.Partitions.Status(ctx, p)
+	return s.Node, err
 }
 
 // Partitions returns the status of every partition.
@@ -151,16 +168,23 @@ func (m *Monitor) Partitions(ctx context.Context) ([]status.Partition, error) {
 	return out, nil
 }
 
-// TableSizes returns the size of each table, summed over all partitions. It returns nil if a partition does not
-// respond.
+// TableSizes returns the size of each table, summed over its partitions. It omits a table if one of them does not respond,
+// because a partial sum would be misleading.
 func (m *Monitor) TableSizes(ctx context.Context) (map[object.TableID]status.Size, error) {
-	out := make(map[object.TableID]status.Size)
-	for id := range m.deps.Catalog.Catalog().Tables.Keys() {
-		out[id] = status.Size{}
+	snap := m.deps.Catalog.Catalog()
+	tables := slices.Collect(snap.Tables.Values())
+	used := snap.PartitionsOf(tables...)
+	asked := slices.DeleteFunc(slices.Clone(snap.Partitions), func(p catalog.Partition) bool { return !slices.Contains(used, p.ID) })
+	out := make(map[object.TableID]status.Size, len(tables))
+	for _, t := range tables {
+		out[t.ID] = status.Size{}
 	}
-	for _, s := range m.partitionStatuses(ctx, m.deps.Catalog.Catalog().Partitions) {
+	for i, s := range m.partitionStatuses(ctx, asked) {
 		if s == nil {
-			return nil, nil // a partial sum would be misleading
+			maps.DeleteFunc(out, func(id object.TableID, _ status.Size) bool {
+				return slices.Contains(snap.PartitionsOf(snap.Tables.Get(id)), asked[i].ID)
+			})
+			continue
 		}
 		for id, size := range s.Tables {
 			if sum, ok := out[id]; ok {

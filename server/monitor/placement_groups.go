@@ -83,7 +83,7 @@ func (m *Monitor) LocateGroups(ctx context.Context, groups []status.PlacementGro
 			continue
 		}
 		if g.Placed = places[i]; g.Placed.To == 0 && t.Placement.Static {
-			g.Placed = catalog.PlacementEvent{To: snap.Home(t, g.ID).Partition, PlacementOrigin: catalog.PlacementOrigin{Reason: move.HomeReason}}
+			g.Placed = catalog.PlacementEvent{To: snap.Home(t, g.ID).Partition, PlacementOrigin: catalog.PlacementOrigin{Reason: move.HomeReason(t)}}
 		}
 		if g.Placed.To != 0 {
 			existing = append(existing, g)

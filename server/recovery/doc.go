@@ -8,7 +8,8 @@
 // # Rebuilding
 //
 // Rebuild takes the most advanced replica of each Raft group, applies its whole log, and makes one node the only
-// voter. It then skips the versions, OIDs and sequence values that lost log entries may have issued.
+// voter. It then skips the versions, OIDs and sequence values that lost log entries may have issued, and invalidates
+// the consumers of the change log.
 //
 // With one Raft group, the result is a state that the cluster really had. Several Raft groups have lost different
 // suffixes of their logs, so their states may contradict each other. Rebuild resolves that in five steps:

@@ -188,6 +188,9 @@ func printLosses(out io.Writer, r *Report, id datadir.Identity, sequenceGap int6
 	for _, name := range r.RepairedCopies {
 		fmt.Fprintf(out, "  The copies of replicated table %q differ, and are rebuilt from the original rows.\n", name)
 	}
+	for _, c := range r.Invalidated {
+		fmt.Fprintf(out, "  The %s %q is invalidated, because it may have received changes that are lost.\n", c.Kind, c.Name)
+	}
 	if sequenceGap > 0 {
 		fmt.Fprintf(out, "  Each sequence skips up to %d values, which may have been used already.\n", sequenceGap)
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/changelog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
 	"github.com/ssmr/ssmr/internal/storage"
@@ -65,6 +66,8 @@ type Report struct {
 	// LostInMoves counts, for each table, the objects or placement groups that had left one partition and whose
 	// arrival in another was lost.
 	LostInMoves map[string]int
+	// Invalidated lists the consumers of the change log that were valid before.
+	Invalidated []changelog.Consumer
 }
 
 // rebuilder holds the state of one call of Rebuild.
@@ -105,6 +108,10 @@ func Rebuild(cfg Config) (*Report, error) {
 		if err := r.resetCopies(); err != nil {
 			return nil, fmt.Errorf("could not repair the copies of reference tables: %w", err)
 		}
+	}
+	r.report.Invalidated = slices.DeleteFunc(r.oracle.Consumers(), func(c changelog.Consumer) bool { return c.Lost != "" || c.Start == 0 })
+	if err := r.oracle.ResetChangeLog("the cluster was recovered after the loss of a majority"); err != nil {
+		return nil, fmt.Errorf("could not reset the change log: %w", err)
 	}
 	return &r.report, r.restartGroups()
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/configs"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
 	"github.com/ssmr/ssmr/internal/storage"
@@ -43,7 +44,10 @@ func AcceptDataLoss(cfg *configs.Config, out io.Writer) error {
 		accepted := *fault
 		accepted.Accepted = true
 		fmt.Fprintf(out, "At its next start, the node will move its data to %s* and copy the cluster's data.\n", filepath.Join(d.Path, datadir.SavedPrefix))
-		return d.Update(func(id *datadir.Identity) { id.Fault = &accepted })
+		return d.Update(func(id *datadir.Identity) {
+			id.Fault = &accepted
+			requestChangeLogReset(id, out)
+		})
 	}
 
 	work := filepath.Join(d.Path, salvageDir)
@@ -52,6 +56,9 @@ func AcceptDataLoss(cfg *configs.Config, out io.Writer) error {
 	}
 	if err := salvageStores(d, work, sole, out); err != nil {
 		return errors.Join(fmt.Errorf("could not salvage the data, and changed nothing: %w", err), os.RemoveAll(work))
+	}
+	if err := d.Update(func(id *datadir.Identity) { requestChangeLogReset(id, out) }); err != nil { // before a crash could install the stores
+		return err
 	}
 	saved, err := d.SetAside(datadir.AsideDirName(datadir.SavedPrefix, time.Now().UTC(), rand.Text()), datadir.StateDir, datadir.LogDir, datadir.AttemptsFile)
 	for _, name := range []string{datadir.StateDir, datadir.LogDir} {
@@ -68,6 +75,13 @@ func AcceptDataLoss(cfg *configs.Config, out io.Writer) error {
 	}
 	fmt.Fprintf(out, "The old files are in %s.\nStart the node, and run SELECT * FROM ssmr.check_table('name') for each table. It returns no rows if the table is consistent.\n", saved)
 	return nil
+}
+
+// requestChangeLogReset leaves the invalidation of consumers to the node's next start, because the oracle may have other replicas.
+func requestChangeLogReset(id *datadir.Identity, out io.Writer) {
+	if id.ResetChangeLog = id.Record.Has(format.ChangeLog); id.ResetChangeLog {
+		fmt.Fprintln(out, "When the node starts, it will invalidate all replication slots and the archive, which may have received changes that are lost.")
+	}
 }
 
 // storeCopies holds open copies of the readable data of a node's stores.

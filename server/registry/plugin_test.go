@@ -153,6 +153,16 @@ func TestConfiguredOptions(t *testing.T) {
 	}
 }
 
+// TestUnknownPolicyHint checks that the hint lists auto, which the registry does not implement.
+func TestUnknownPolicyHint(t *testing.T) {
+	f := newFixture(t, nil)
+	f.catalog.change(func(next *catalog.Snapshot) { next.Cluster.Revision, next.Cluster.Version = 1, 12 })
+	_, err := f.Placement(context.Background(), table("", nil), "automatic", nil)
+	if e := pgerror.As(err); e == nil || !strings.Contains(e.Hint, "are: auto, colocate,") {
+		t.Errorf("placement automatic: got %#v, want a hint that lists auto", e)
+	}
+}
+
 // TestPlacement checks that a plugin validates a table's placement options.
 func TestPlacement(t *testing.T) {
 	f, ctx := newFixture(t, nil), context.Background()

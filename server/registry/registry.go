@@ -240,8 +240,12 @@ func (r *Registry) lookupPluginWithRefresh(ctx context.Context, name string) *ma
 
 // unknownPolicyError returns the error for a policy that does not exist.
 func (r *Registry) unknownPolicyError(name string) error {
+	var names []string
+	for _, s := range r.Statuses() {
+		names = append(names, s.Name)
+	}
 	return pgerror.New(pgerror.UndefinedObject, "placement policy %q does not exist", name).
-		WithHint("The placement policies are: %s. For a reference table, use placement = 'replicated'.", strings.Join(r.names(), ", "))
+		WithHint("The placement policies are: %s. For a reference table, use placement = 'replicated'.", strings.Join(names, ", "))
 }
 
 // optionError converts a *placement.OptionError to an error for the client. It returns nil for any other error.

@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -8,6 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/planner/status"
 	"github.com/ssmr/ssmr/plugins/placement"
 )
@@ -88,6 +91,11 @@ func (r *Registry) Statuses() []status.PlacementPolicy {
 		} else if p := r.lookupPlugin(name); p != nil {
 			out = append(out, p.status())
 		}
+	}
+	// The planner implements auto. A plugin that had the name earlier keeps it.
+	at, taken := slices.BinarySearchFunc(out, catalog.AutoPolicy, func(s status.PlacementPolicy, name string) int { return cmp.Compare(s.Name, name) })
+	if !taken && r.deps.Catalog.Catalog().Cluster.Has(format.AutoPlacement) {
+		out = slices.Insert(out, at, status.PlacementPolicy{Name: catalog.AutoPolicy, Kind: "builtin", Static: true, State: "ready"})
 	}
 	return out
 }

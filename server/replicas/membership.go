@@ -154,7 +154,7 @@ func complete(g *catalog.RaftGroup, epoch uint64) {
 		g.Replicas[i].State = catalog.ReplicaActive
 	}
 	if g.Replica(g.PreferredLeader) == nil {
-		g.PreferredLeader = ""
+		g.PreferredLeader, g.LeaderPinned = "", false
 	}
 	g.Epoch, g.Reason, g.Started = epoch+1, "", 0
 }

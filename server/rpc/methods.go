@@ -23,6 +23,18 @@ const (
 	MethodLeadership     uint16 = 0x034c // requests the Raft groups that a node leads
 )
 
+// MethodUsage requests the size and load of a node's replicas. It needs format.DatabaseAllocation.
+const MethodUsage uint16 = 0x0342
+
+// MethodWallClock requests the time of a node's wall clock. It needs format.ChangeLog.
+const MethodWallClock uint16 = 0x0343
+
+// MethodFreeSpace requests the free bytes on a node's disk, as a list that is empty if they are unknown. It needs format.ChangeLog.
+const MethodFreeSpace uint16 = 0x0348
+
+// MethodLendSnapshot begins or renews the use of a snapshot that a node has exported. It needs format.ChangeLog.
+const MethodLendSnapshot uint16 = 0x0370
+
 // These methods need format version 8.
 const (
 	MethodSampleSize   uint16 = 0x0360 // requests the size of a node's samples of the workload

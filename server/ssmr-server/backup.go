@@ -54,13 +54,18 @@ The command runs RESTORE on a node, as a superuser. That node reads the files, s
 the AWS environment variables are those of the node. Ctrl-C cancels the restore. A restore
 that fails or is canceled leaves nothing behind.
 
+With --as-of, it restores an instant from the archive of changes. "ssmr-server backup list"
+shows the restorable window.
+
 ` + backupURLHelp,
 		Example: `ssmr-server restore file:///var/backups/ssmr
-ssmr-server restore s3://backups/ssmr --database shop --as shop_copy`,
+ssmr-server restore s3://backups/ssmr --database shop --as shop_copy
+ssmr-server restore s3://backups/ssmr --database shop --as shop_copy --as-of "2026-03-14 09:26:53+00"`,
 	}
 	id := cmd.Flags().String("backup", "", "`ID` of the backup to restore, instead of the latest")
 	database := cmd.Flags().String("database", "", "restore only the database with this `name`")
 	newName := cmd.Flags().String("as", "", "new `name` for the database; requires --database")
+	asOf := cmd.Flags().String("as-of", "", "restore the state at this `time` from the archive, or its last state if the value is latest")
 	connect := addConnectFlag(cmd)
 	withBackupURL(cmd, environ, func(ctx context.Context, u backup.URL) error {
 		if *newName != "" && *database == "" {
@@ -70,7 +75,11 @@ ssmr-server restore s3://backups/ssmr --database shop --as shop_copy`,
 		if *id != "" {
 			statement += " BACKUP " + sqlquote.Literal(*id)
 		}
-		return runJob(ctx, cmd, environ, *connect, statement, "restored")
+		verb := "restored"
+		if cmd.Flags().Changed("as-of") {
+			statement, verb = statement+" AS OF "+sqlquote.Literal(*asOf), "restored the state as of "+*asOf+" from"
+		}
+		return runJob(ctx, cmd, environ, *connect, statement, verb)
 	})
 	return cmd
 }
@@ -80,11 +89,13 @@ func newBackupListCommand(environ []string) *cobra.Command {
 		Use:   "list [URL]",
 		Short: "List the backups in a destination",
 		Long: `List the backups in a destination, oldest first. The command needs no running node.
-It reads only the manifests. Use "ssmr-server backup verify" to check the files.
+For each archive of changes, it shows the restorable window and the last schema changes.
+It reads no rows. Use "ssmr-server backup verify" to check the files.
 
 ` + backupURLHelp,
 		Example: "ssmr-server backup list file:///var/backups/ssmr",
 	}
+	limit := cmd.Flags().Uint16("schema-changes", 20, "`number` of schema changes to show for each archive")
 	withDestination(cmd, environ, func(ctx context.Context, u backup.URL, dest *backup.Destination) error {
 		list, err := dest.List(ctx)
 		if err != nil {
@@ -92,9 +103,10 @@ It reads only the manifests. Use "ssmr-server backup verify" to check the files.
 		}
 		if len(list) == 0 {
 			fmt.Fprintf(cmd.ErrOrStderr(), "there are no backups in %s\n", u)
-			return nil
+		} else if err := printBackups(cmd.OutOrStdout(), list); err != nil {
+			return err
 		}
-		return printBackups(cmd.OutOrStdout(), list)
+		return printArchives(ctx, cmd.OutOrStdout(), dest, list, int(*limit))
 	})
 	return cmd
 }
@@ -128,6 +140,7 @@ func newBackupVerifyCommand(environ []string) *cobra.Command {
 		Use:   "verify [URL]",
 		Short: "Check that a backup is complete and undamaged",
 		Long: `Read and decompress every file of a backup, and compare it with its checksums.
+Then do the same for the archives of changes, and check that they have no gaps.
 The command needs no running node. It fails with the name of the first damaged file.
 
 ` + backupURLHelp,
@@ -143,10 +156,11 @@ The command needs no running node. It fails with the name of the first damaged f
 		bar, total := newProgressBar(cmd.ErrOrStderr()), files.Size()
 		err = r.Verify(ctx, func(done int64) { bar.show(progress{"verifying", done, total, "bytes"}) })
 		bar.clear()
-		if err == nil {
-			fmt.Fprintf(cmd.OutOrStdout(), "backup %s is intact: %s, %s\n", r.Manifest.ID, count(int64(len(files)), "file"), formatBytes(files.StoredSize()))
+		if err != nil {
+			return err
 		}
-		return err
+		fmt.Fprintf(cmd.OutOrStdout(), "backup %s is intact: %s, %s\n", r.Manifest.ID, count(int64(len(files)), "file"), formatBytes(files.StoredSize()))
+		return verifyArchives(ctx, cmd, dest, *id)
 	})
 	return cmd
 }

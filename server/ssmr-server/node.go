@@ -148,7 +148,7 @@ func newWaitCommand(environ []string) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "wait",
 		Short: "Wait until the cluster has completed the requested changes",
-		Long: `Wait until ssmr.cluster.settled is true: the requested partitions and replicas exist, no node
+		Long: `Wait until ssmr.cluster.settled is true: the requested splits and moves are complete, no node
 is being decommissioned or rebuilt, and no Raft group has an operation in progress. The command
 also waits until the allocator has been idle for three seconds, but not for auto_split_delay.
 Balancing may therefore continue later, such as when a silent node returns.

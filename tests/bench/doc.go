@@ -15,6 +15,8 @@
 //	go run ./tests/bench -only schema           # creating and dumping 500 tables, and temporary tables, on one server each
 //	go run ./tests/bench -only queue            # a job queue and an import, at their start and at their end
 //	go run ./tests/bench -only backup           # BACKUP and RESTORE of 1 GB, against pg_dump and pg_restore
+//	go run ./tests/bench -only changelog        # TPC-B with and without a replication slot or the archive, and their lag
+//	go run ./tests/bench -only migrate -pgbench-scale 10  # lag, memory and pause of a migration under TPC-B
 //	go run ./tests/bench -only copy             # COPY of 1,000,000 rows of 100 bytes, in and out
 //	go run ./tests/bench -only singlenode -pgbench-scale 50  # pgbench -i, TPC-B and index builds, with default settings
 //	go run ./tests/bench -only scans -rounds 5  # statements that read 500,000 rows, on one server each
@@ -69,4 +71,10 @@
 //
 //	go run ./tests/bench -only scaleout -cluster-sizes 12 -variants update -time 20s -rounds 1 -profile-dir /tmp
 //	go tool pprof -top -cum /tmp/update.12.*.pprof
+//
+// The variant application of scaleout runs a page of three queries and a write transaction on an ORM's schema, with
+// -total-clients at all nodes. It measures one database before and after the placement advice, and twelve databases. It ignores
+// -clients and -against.
+//
+//	go run ./tests/bench -only scaleout -variants application -cluster-sizes 3,12
 package main

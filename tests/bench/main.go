@@ -57,6 +57,7 @@ func triggerTable(statement string) []string {
 }
 
 type options struct {
+	updatedRows     int
 	backupMegabytes int
 	clients         []int
 	time            time.Duration
@@ -77,10 +78,11 @@ type options struct {
 	// variants lists the parts of a workload to run, separated by commas. If it is empty, all parts run.
 	variants string
 
-	pgbenchScale int // scale factor of singlenode
+	pgbenchScale int // scale factor of singlenode and migrate
 
 	// These options apply only to the scale-out benchmark.
 	clusterSizes []int
+	totalClients int    // of the application, in a cluster of any size
 	profileDir   string // if not empty, the directory that receives CPU profiles
 }
 
@@ -92,9 +94,10 @@ func main() {
 	var clients, only, clusterSizes string
 	var o options
 	flag.StringVar(&clients, "clients", "", "comma-separated client counts (default 1,16,64,256; for tpcb 1,8,64); for scaleout, the clients per node (default 64)")
-	flag.DurationVar(&o.time, "time", 0, "duration of one measurement (default 5s; for scaleout and placement 3s)")
+	flag.DurationVar(&o.time, "time", 0, "duration of one measurement (default 5s; for scaleout and placement 3s; for changelog 20s; for migrate 30s)")
 	flag.IntVar(&o.rounds, "rounds", 2, "number of measurements per system; the systems alternate")
 	flag.IntVar(&o.backupMegabytes, "backup-megabytes", 1000, "size of the table in the backup benchmark")
+	flag.IntVar(&o.updatedRows, "updated-rows", 10_000_000, "number of rows for -only largeupdate")
 	flag.StringVar(&only, "only", "read,update,hot,insert", workloadsHelp())
 	flag.IntVar(&o.size, "size", 64, "size in megabytes of the placement group that groupmove moves")
 	flag.IntVar(&o.nodes, "nodes", 3, "number of ssmr nodes and of PostgreSQL servers")
@@ -103,11 +106,12 @@ func main() {
 	flag.StringVar(&o.isolation, "isolation", "read committed", "isolation level of both systems: 'read committed' or 'serializable'")
 	flag.StringVar(&o.against, "against", "", "path of another ssmr-server binary to compare with instead of PostgreSQL")
 	flag.Float64Var(&o.scale, "scale", 0.1, "scale factor for -only tpch; scale 1 has 6,000,000 items")
-	flag.IntVar(&o.pgbenchScale, "pgbench-scale", 50, "scale factor for -only singlenode; scale 1 has 100,000 accounts")
+	flag.IntVar(&o.pgbenchScale, "pgbench-scale", 50, "scale factor for -only singlenode and migrate; scale 1 has 100,000 accounts")
 	flag.StringVar(&o.graph, "graph", "", "path of an edge list for -only colocate, with two numbers per line; the default is a generated graph with communities")
 	flag.IntVar(&o.query, "query", 0, "with -only tpch, run only this query; 0 runs all")
 	flag.StringVar(&clusterSizes, "cluster-sizes", "3,6,12", "comma-separated numbers of nodes for -only scaleout; ratios refer to the first")
-	flag.StringVar(&o.variants, "variants", "", "comma-separated variants for -only scaleout (default all): read, update, multi1 or multi10, each optionally followed by -leader; for -only colocate: friends, shift, posts or random; for -only plans: parts of the statements' names")
+	flag.StringVar(&o.variants, "variants", "", "comma-separated variants for -only scaleout (default all): application, or read, update, multi1 or multi10, each optionally followed by -leader; for -only colocate: friends, shift, posts or random; for -only changelog: postgres, stream or archive; for -only plans: parts of the statements' names")
+	flag.IntVar(&o.totalClients, "total-clients", 24, "clients of the variant application of -only scaleout, rounded up to a multiple of the nodes")
 	flag.StringVar(&o.profileDir, "profile-dir", "", "existing directory in which -only scaleout saves a CPU profile of each node and variant")
 	flag.Parse()
 	o.only = strings.Split(only, ",")
@@ -117,10 +121,14 @@ func main() {
 		defaultClients = "1,8,64"
 	case "singlenode":
 		defaultClients = "8"
+	case "migrate":
+		defaultClients, defaultTime = "8", 30*time.Second
 	case "colocate":
 		defaultClients = "16"
 	case "scaleout":
 		defaultClients, defaultTime = "64", 3*time.Second
+	case "changelog":
+		defaultClients, defaultTime = "8", 20*time.Second // several segments of the archive
 	case "placement":
 		defaultTime = 3 * time.Second
 	}
@@ -225,8 +233,8 @@ func needsTables(name string) bool {
 }
 
 // startPostgres starts PostgreSQL with the isolation level of the run.
-func startPostgres(r *reporter, o options) system {
-	host := harness.StartPostgres(r, o.nodes)
+func startPostgres(r *reporter, o options, settings ...string) system {
+	host := harness.StartPostgres(r, o.nodes, settings...)
 	s := system{name: "postgres", host: host, user: "postgres", database: "postgres", protocol: o.protocol}
 	if err := withConnection(s, func(ctx context.Context, conn *pgx.Conn) error {
 		_, err := conn.Exec(ctx, "ALTER ROLE ALL SET default_transaction_isolation = '"+o.isolation+"'")

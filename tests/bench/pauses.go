@@ -24,7 +24,6 @@ const (
 func runPauses(r *reporter, o options) {
 	o.groups = 0
 	c := loadKeys(r, harness.Start(r, 3, o.serverFlags()...))
-	c.exec("ALTER CLUSTER SET (auto_split = false, auto_split_delay = 0)")
 	fmt.Printf("# longest time between two successful updates of one client; %d rows of 100 bytes, %d clients per node\n", rows, pauseClientsPerNode)
 	fmt.Printf("%-46s %9s %9s %7s %9s\n", "event", "seconds", "updates", "errors", "pause ms")
 
@@ -35,7 +34,7 @@ func runPauses(r *reporter, o options) {
 		c.await("SELECT count(*) = 8 AND min(slots) > 0 FROM ssmr.partitions")
 	})
 	c.printPause("a Raft group splits", c.Nodes, func() {
-		c.exec("ALTER CLUSTER SET (auto_split = true)")
+		c.exec("ALTER CLUSTER SET (raft_groups = 4)")
 		c.await("SELECT count(*) > 1 OR count(child) > 0 FROM ssmr.raft_groups")
 		c.exec("ALTER CLUSTER SET (allocator = 'paused')")
 		c.await("SELECT count(*) > 1 AND count(leader) = count(*) AND count(operation) = 0 FROM ssmr.raft_groups")

@@ -44,15 +44,24 @@ var scaleOutVariants = []scaleOutVariant{
 	{"multi10", updateKey, 10, false}, {"multi10-leader", updateKey, 10, true},
 }
 
-// runScaleOut prints the CPU time per transaction on clusters of several sizes. All clusters run at the same time and
-// are measured in turn, so that a change in the machine's speed affects them alike.
+// runScaleOut prints the CPU time per transaction on clusters of several sizes.
 func runScaleOut(r *reporter, o options) {
 	variants := slices.DeleteFunc(slices.Clone(scaleOutVariants), func(v scaleOutVariant) bool {
 		return o.variants != "" && !slices.Contains(strings.Split(o.variants, ","), v.name)
 	})
-	if len(variants) == 0 {
+	if o.variants == "" || slices.Contains(strings.Split(o.variants, ","), applicationVariant) {
+		runApplicationScaleOut(r, o)
+	} else if len(variants) == 0 {
 		r.Fatalf("the scale-out benchmark has no variant %q", o.variants)
 	}
+	if len(variants) > 0 {
+		runKeyScaleOut(r, o, variants)
+	}
+}
+
+// runKeyScaleOut measures accesses by key. All clusters run at the same time and are measured in turn, so that a change
+// in the machine's speed affects them alike.
+func runKeyScaleOut(r *reporter, o options, variants []scaleOutVariant) {
 	clusters := startScaleOutClusters(r, o, "")
 	if o.against != "" {
 		clusters = append(clusters, startScaleOutClusters(r, o, o.against)...)
@@ -179,10 +188,8 @@ func startScaleOutCluster(r *reporter, o options, program string, nodes int, spr
 	cluster := harness.Prepare(r, nodes, flags...)
 	for _, n := range cluster.Nodes {
 		n.UseBinary(program)
-		if o.profileDir != "" {
-			n.Configure("--debug-listen", harness.FreePorts(r, 1)[0])
-		}
 	}
+	enableProfiles(r, o, cluster.Nodes)
 	cluster.Start()
 	c := &scaleOutCluster{
 		keyCluster: loadKeys(r, cluster), options: o, program: program, spread: spread,
@@ -351,11 +358,8 @@ func (c *scaleOutCluster) run(v scaleOutVariant, clients []keyClient) (cpuCost, 
 		})
 	}
 	time.Sleep(scaleOutWarmUp)
-	profileErrs := make([]error, len(c.Nodes))
+	awaitProfiles := startProfiles(c.options, c.Nodes, v.name+"."+c.name())
 	for i, n := range c.Nodes {
-		if c.options.profileDir != "" {
-			running.Go(func() { profileErrs[i] = c.saveProfile(n, v) })
-		}
 		cost.nodes[i] = -n.ProcessorTime()
 	}
 	before := done.Load()
@@ -371,12 +375,35 @@ func (c *scaleOutCluster) run(v scaleOutVariant, clients []keyClient) (cpuCost, 
 	if err == nil && cost.transactions == 0 {
 		err = errors.New("no transaction completed")
 	}
-	return cost, errors.Join(append(profileErrs, err)...)
+	return cost, errors.Join(awaitProfiles(), err)
 }
 
-// saveProfile takes a CPU profile of a node for the duration of one measurement.
-func (c *scaleOutCluster) saveProfile(n *harness.Node, v scaleOutVariant) error {
-	response, err := http.Get(fmt.Sprintf("http://%s/debug/pprof/profile?seconds=%d", n.Argument("--debug-listen"), max(1, int(c.options.time.Seconds()))))
+// enableProfiles prepares nodes that have not started yet for startProfiles.
+func enableProfiles(r *reporter, o options, nodes []*harness.Node) {
+	for _, n := range nodes {
+		if o.profileDir != "" {
+			n.Configure("--debug-listen", harness.FreePorts(r, 1)[0])
+		}
+	}
+}
+
+// startProfiles takes a CPU profile of each node for the duration of one measurement, if the options ask for profiles.
+func startProfiles(o options, nodes []*harness.Node, prefix string) (await func() error) {
+	var running sync.WaitGroup
+	errs := make([]error, len(nodes))
+	for i, n := range nodes {
+		if o.profileDir != "" {
+			running.Go(func() { errs[i] = saveProfile(o, n, prefix) })
+		}
+	}
+	return func() error {
+		running.Wait()
+		return errors.Join(errs...)
+	}
+}
+
+func saveProfile(o options, n *harness.Node, prefix string) error {
+	response, err := http.Get(fmt.Sprintf("http://%s/debug/pprof/profile?seconds=%d", n.Argument("--debug-listen"), max(1, int(o.time.Seconds()))))
 	if err != nil {
 		return err
 	}
@@ -388,5 +415,5 @@ func (c *scaleOutCluster) saveProfile(n *harness.Node, v scaleOutVariant) error 
 	if response.StatusCode != http.StatusOK {
 		return fmt.Errorf("could not profile %s: %s", n.Name, profile)
 	}
-	return os.WriteFile(filepath.Join(c.options.profileDir, fmt.Sprintf("%s.%s.%s.pprof", v.name, c.name(), n.Name)), profile, 0o644)
+	return os.WriteFile(filepath.Join(o.profileDir, prefix+"."+n.Name+".pprof"), profile, 0o644)
 }

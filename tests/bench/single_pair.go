@@ -11,24 +11,29 @@ import (
 // returns a function that times a query on one of them.
 func startSinglePair(r *reporter, o options, setup []string) func(system int, sql string) time.Duration {
 	o.nodes = 1
-	systems := []system{startPostgres(r, o), startCluster(r, o, o.against)}
-	conns := make([]*pgconn.PgConn, len(systems))
-	run := func(i int, sql string) time.Duration {
-		took, err := timeQuery(conns[i], sql, queryTimeout)
+	var runs []func(string) time.Duration
+	for _, s := range []system{startPostgres(r, o), startCluster(r, o, o.against)} {
+		run := connectTimed(r, s, queryTimeout)
+		for _, sql := range setup {
+			run(sql)
+		}
+		runs = append(runs, run)
+	}
+	return func(i int, sql string) time.Duration { return runs[i](sql) }
+}
+
+// connectTimed opens a connection, and returns a function that times a query on it.
+func connectTimed(r *reporter, s system, timeout time.Duration) func(sql string) time.Duration {
+	conn, err := pgconn.Connect(context.Background(), s.dsn())
+	if err != nil {
+		r.Fatalf("%s: %v", s.name, err)
+	}
+	r.Cleanup(func() { _ = conn.Close(context.Background()) })
+	return func(sql string) time.Duration {
+		took, err := timeQuery(conn, sql, timeout)
 		if err != nil {
-			r.Fatalf("%s: %s: %v", systems[i].name, sql, err)
+			r.Fatalf("%s: %s: %v", s.name, sql, err)
 		}
 		return took
 	}
-	for i, s := range systems {
-		var err error
-		if conns[i], err = pgconn.Connect(context.Background(), s.dsn()); err != nil {
-			r.Fatalf("%s: %v", s.name, err)
-		}
-		r.Cleanup(func() { _ = conns[i].Close(context.Background()) })
-		for _, sql := range setup {
-			run(i, sql)
-		}
-	}
-	return run
 }

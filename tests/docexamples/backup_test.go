@@ -42,3 +42,28 @@ func TestBackupGuide(t *testing.T) {
 		run(t, harness.S3URL(harness.StartS3(t), "guide"))
 	})
 }
+
+// TestUndoMistake runs the commands with which the backup guide gets deleted rows back.
+func TestUndoMistake(t *testing.T) {
+	url := "file://" + t.TempDir()
+	conn := harness.Connect(t, harness.Start(t, 1, "--backup-url", url, "--backup-archive").Nodes[0])
+	script := strings.NewReplacer("s3://backups/ssmr", url, "2026-03-14 09:26:52+00", "$BEFORE").
+		Replace(strings.Join(blocksOf(t, filepath.Join(root, "docs/guides/backup.md"), "bash"), "\n"))
+	cmd := exec.CommandContext(harness.StepContext(t), "bash", "-e", "-c", `ssmr-server() { "$SERVER" "$@"; }
+		await() { until [ "$(psql -XAtc "SELECT $1 FROM ssmr.archive")" = t ]; do sleep 0.2; done; }
+		psql -Xqc "CREATE DATABASE shop"
+		await "restorable_from IS NOT NULL"
+		psql -Xq shop -c "CREATE TABLE item (id serial PRIMARY KEY); INSERT INTO item SELECT FROM generate_series(1, 1000);
+			CREATE TABLE audit (id int);
+			CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN INSERT INTO audit VALUES (NEW.id); RETURN NEW; END';
+			CREATE TRIGGER note AFTER INSERT ON item FOR EACH ROW EXECUTE FUNCTION note()"
+		BEFORE=$(psql -XAtc "SELECT clock_timestamp()")
+		psql -Xq shop -c "DELETE FROM item WHERE id > 10; ALTER SEQUENCE item_id_seq RESTART 2000; INSERT INTO item DEFAULT VALUES"
+		await "restorable_until > '$BEFORE'"
+		`+script+`
+		psql -XAt shop -c "SELECT concat_ws(' ', 'sum', sum(id), (SELECT count(*) FROM audit), nextval('item_id_seq') > 2000) FROM item"`)
+	cmd.Env = append(harness.Environ(), "SERVER="+harness.Binary(t), "PGHOST="+conn.Config().Host, fmt.Sprint("PGPORT=", conn.Config().Port), "PGUSER=postgres")
+	if out, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(out), "sum 502500 1 t") {
+		t.Fatalf("want the deleted rows, one run of the trigger and an unchanged sequence: %v\n%s", err, out)
+	}
+}

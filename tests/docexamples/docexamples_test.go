@@ -60,6 +60,9 @@ func TestSQL(t *testing.T) {
 func TestDocuments(t *testing.T) {
 	for _, page := range []string{
 		"getting-started.md",
+		"concepts/auto-placement.md",
+		"concepts/change-log.md",
+		"concepts/round-trips.md",
 		"concepts/transactions.md",
 		"guides/monitoring.md",
 		"guides/operations.md",
@@ -69,6 +72,7 @@ func TestDocuments(t *testing.T) {
 		"guides/functions.md",
 		"guides/placement.md",
 		"guides/indexes.md",
+		"guides/load-balancing.md",
 		"guides/reference-tables.md",
 		"guides/triggers.md",
 		"guides/placement-advice.md",

@@ -91,6 +91,8 @@ func TestPlacementTutorial(t *testing.T) {
 	step("placement.group", "placement.follow", "replicated")
 	step("ALTER TABLE")
 	await("transactions > 500 AND single_partition > 0.9 FROM ssmr.locality")
+	// Only one request in 200 is the revenue report, and the advice has restarted the figures.
+	await("count(*) > 0 FROM (SELECT query FROM ssmr.crossings LIMIT 6) shown WHERE query LIKE '%sum(total)%'")
 	step("sum(total)")
 	if len(steps) > 0 {
 		t.Errorf("%d blocks of the tutorial were not run", len(steps))

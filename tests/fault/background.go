@@ -38,6 +38,7 @@ type backgroundState struct {
 	tables []table
 	// alterable omits the tables whose rows stay locked for a long time.
 	alterable []table
+	auto      bool // the run has tables with the policy auto
 	number    int
 	// columns lists, for each table, the columns that may have been added.
 	columns     map[string][]string
@@ -51,7 +52,11 @@ func newBackgroundState(rnd *rand.Rand, tables []table) *backgroundState {
 }
 
 func moveSome(s *backgroundState) string {
-	return randomMovableTable(s.rnd, s.tables).move(s.rnd)
+	t := randomMovableTable(s.rnd, s.tables)
+	if s.auto && !t.grouped && !t.longLocks && s.rnd.IntN(4) == 0 { // an auto table then has one partition again
+		return fmt.Sprintf("MOVE %s TO POLICY UNPIN", t.name)
+	}
+	return t.move(s.rnd)
 }
 
 func changePolicy(s *backgroundState) string {
@@ -71,6 +76,9 @@ func changePolicy(s *backgroundState) string {
 	policies := []string{"'hash'", "'least_loaded'", "'range', 'range.column' = 'id', 'range.bounds' = '5, 10, 20'"}
 	if t.partitions.Load() < partitions {
 		policies = policies[:2] // each range needs a partition
+	}
+	if s.auto {
+		policies = append(policies, "'auto'", "'auto'")
 	}
 	return fmt.Sprintf("ALTER TABLE %s SET (placement = %s)", s.lastAltered, policies[s.rnd.IntN(len(policies))])
 }
@@ -114,9 +122,10 @@ func changeSchema(s *backgroundState) string {
 }
 
 // run executes statements one after another until stop is cancelled.
-func (b backgroundTask) run(stop context.Context, c *client, tables []table) {
+func (b backgroundTask) run(stop context.Context, c *client, tables []table, auto bool) {
 	defer c.close()
 	state := newBackgroundState(c.rnd, tables)
+	state.auto = auto
 	for stop.Err() == nil {
 		if c.ensureConnected(stop) {
 			b.runOne(c, state)

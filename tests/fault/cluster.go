@@ -50,6 +50,7 @@ type node struct {
 	cluster *testCluster
 	disk    string // path of the file that sets the disk's failure mode
 	step    string // path of the file that sets the crash point
+	skew    string // path of the file that skews the hybrid logical clock
 	// leaving is true once the node is to be decommissioned. Its process may then exit at any time.
 	leaving atomic.Bool
 
@@ -90,14 +91,14 @@ func newTestCluster(r harness.Reporter, cfg clusterConfig, log *history, v *verd
 		s.network = harness.Interpose(r, cluster.Nodes, cfg.nodes)
 	}
 	for i, n := range cluster.Nodes {
-		member := &node{Node: n, cluster: s, disk: n.Dir + ".disk", step: n.Dir + ".step"}
+		member := &node{Node: n, cluster: s, disk: n.Dir + ".disk", step: n.Dir + ".step", skew: n.Dir + ".skew"}
 		n.UseBinary(cfg.program)
 		if cfg.oldProgram != "" && i%2 == 1 {
 			n.UseBinary(cfg.oldProgram)
 		}
 		n.Setenv(cfg.env...)
 		if cfg.hooks {
-			n.Setenv("FAULT_DISK="+member.disk, "FAULT_STEP="+member.step)
+			n.Setenv("FAULT_DISK="+member.disk, "FAULT_STEP="+member.step, "FAULT_CLOCK="+member.skew)
 		}
 		s.all = append(s.all, member)
 	}
@@ -179,14 +180,17 @@ func (n *node) terminate() {
 
 // setDisk sets the failure mode of the node's disk. An empty mode makes the disk healthy.
 func (n *node) setDisk(mode string) {
-	next := n.disk + ".new"
-	err := os.WriteFile(next, []byte(mode), 0o600)
-	if err == nil {
-		err = os.Rename(next, n.disk)
-	}
-	if err != nil {
+	if err := replaceFile(n.disk, mode); err != nil {
 		n.cluster.verdict.markInconclusive("could not set the disk mode of %s: %v", n.Name, err)
 	}
+}
+
+// replaceFile writes a control file atomically.
+func replaceFile(path, text string) error {
+	if err := os.WriteFile(path+".new", []byte(text), 0o600); err != nil {
+		return err
+	}
+	return os.Rename(path+".new", path)
 }
 
 // ensureServing waits until the node serves queries. It restarts the process if it has exited or exits during the
@@ -261,6 +265,7 @@ func (s *testCluster) heal() {
 		n.setDisk("")
 		n.Continue()
 		n.setClockOffset(0)
+		n.setSkew(0, 0)
 	}
 	for _, n := range s.nodes {
 		n.ensureServing()

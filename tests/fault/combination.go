@@ -29,6 +29,12 @@ type combination struct {
 	sequence []failure
 	// injected is the content of the control file of internal/testhooks/inject.
 	injected string
+	// autoPercent is the share of the tables that get the policy auto, unless they need placement groups.
+	autoPercent int
+	// archive makes the cluster archive its changes, from which random instants are restored at the end.
+	archive bool
+	// subscribes is true if a subscriber follows the tables.
+	subscribes bool
 }
 
 // smallSettings are the lowest limits that a node accepts.
@@ -70,12 +76,20 @@ func (cfg *config) drawCluster(c *choices) {
 	cfg.partitions = c.number("partitions", 1, 2, 4, 4, 7, 16, 16, maxPartitions)
 	cfg.groups = min(c.number("raft-groups", 0, 0, 1, 1, 2, 4), cfg.partitions) // 0 is the server's default
 	cfg.roundTrip = time.Duration(c.number("round-trip-ms", 0, 0, 0, 0, 2, 5, 20)) * time.Millisecond
+	if cfg.combination.autoPercent = c.number("auto-percent", 0, 0, 50, 100, 100); cfg.hasAutoTables() {
+		cfg.settings = append(cfg.settings, "--default-placement", "auto")
+	}
 	if c.enabled("leaders-stay", 0.3) {
 		cfg.settings = append(cfg.settings, "--cluster-leadership", "stay")
 	}
+	cfg.combination.archive = c.enabled("archive", 0.4)
 	if c.enabled("small-settings", 0.3) {
 		cfg.settings = append(cfg.settings, smallSettings...)
 	}
+}
+
+func (cfg *config) hasAutoTables() bool {
+	return cfg.combination != nil && cfg.combination.autoPercent > 0
 }
 
 // drawTraffic chooses the ledger's features, the background tasks, and on average one other workload.
@@ -83,6 +97,7 @@ func (cfg *config) drawTraffic(c *choices) {
 	cfg.clients = c.number("clients", 3, 6, 10)
 	features := drawLedgerFeatures(c)
 	cfg.combination.ledger = features
+	cfg.combination.subscribes = c.enabled("subscriber", 0.5)
 	cfg.traffic = []trafficKind{{name: "ledger", make: func() traffic { return newLedger(features) }}}
 	for _, k := range trafficKinds {
 		if c.enabled("traffic:"+k.name, when(cfg.partitions >= partitions, 1/float64(len(trafficKinds)))) {

@@ -42,7 +42,7 @@ func TestCombinationsFindPlantedBugs(t *testing.T) {
 				found := false
 				t.Run("", func(t *testing.T) { // stops the attempt's cluster when it ends
 					v := mix(t, *duration, "-combination", "-plant", string(c.bug), "-sequence", c.sequence,
-						"-choose", "partitions=4,raft-groups=1,round-trip-ms=0,clients=6,others=0,"+c.choices)
+						"-choose", "partitions=4,raft-groups=1,round-trip-ms=0,clients=6,auto-percent=0,others=0,"+c.choices)
 					if found = v.code() == exitViolation; found {
 						t.Logf("found: %s: %s", v.violations[0].where, v.violations[0].what)
 					}

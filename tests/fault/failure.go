@@ -16,7 +16,7 @@ import (
 type failure struct {
 	name string
 	help string
-	// inject injects the failure once and undoes it before returning.
+	// inject injects the failure once and undoes it before returning. Only skewClocks leaves its effect in place.
 	inject func(*injector)
 	// needsHooks is true if the failure needs a binary with fault injection hooks.
 	needsHooks bool
@@ -37,6 +37,7 @@ var failures = []failure{
 	{name: "netsplit", help: "cut nodes off from each other, in both directions or in one", inject: netsplit, minNodes: 2},
 	{name: "slow-net", help: "delay messages between nodes", inject: slowNet, minNodes: 2},
 	{name: "clock", help: "make wall clocks jump by up to a day", inject: jumpClocks},
+	{name: "skew", help: "the nodes' commit timestamps differ by seconds, and one wall clock by years", inject: skewClocks, needsHooks: true},
 	{name: "oracle", help: "kill or pause the leader of the oracle while objects move", inject: oracleLost},
 	{name: "step", help: "kill or pause the leader of the oracle at a step of a move or of a schema change", inject: failAtCrashPoint, needsHooks: true},
 	{name: "disk-full", help: "no space left on a node's disk", inject: diskFull, needsHooks: true},
@@ -71,8 +72,8 @@ type injector struct {
 	tables []table         // the workloads' tables
 	maxGap time.Duration   // maximum time between two failures
 	victim *node           // the only node whose files are damaged
-	// autoSplit is true once the cluster adds partitions and Raft groups as soon as it has more nodes.
-	autoSplit bool
+	// splitsByNodes is true once the injector requests a Raft group for each node, including the nodes that join later.
+	splitsByNodes bool
 
 	// newOperator returns a client for an operation, with the given stream of random numbers.
 	newOperator func(stream uint64) *client

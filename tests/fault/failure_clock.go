@@ -1,6 +1,9 @@
 package main
 
-import "time"
+import (
+	"fmt"
+	"time"
+)
 
 // jumps lists the amounts by which clocks jump forward or backward.
 var jumps = []time.Duration{
@@ -37,5 +40,31 @@ func jumpClocks(s *injector) {
 	s.wait(500*time.Millisecond, 5*time.Second)
 	for _, n := range s.nodes {
 		n.setClockOffset(0)
+	}
+}
+
+// maxPhysicalSkew limits the error of a node's physical time, in either direction.
+const maxPhysicalSkew = 4 * time.Second
+
+// skewClocks gives the nodes' hybrid logical clocks different physical times, so that the order of their timestamps depends on
+// their messages. One node's wall clock is also off by up to ten years. The skew lasts until the next call, so that it overlaps with
+// other failures.
+func skewClocks(s *injector) {
+	wrong := s.randomNode()
+	for _, n := range s.nodes {
+		wall, physical := time.Duration(0), s.between(-maxPhysicalSkew, maxPhysicalSkew).Round(time.Millisecond)
+		if n == wrong && len(s.nodes) >= replicationFactor {
+			wall = pick(s.rnd, -time.Hour, time.Minute, 10*365*24*time.Hour)
+		}
+		s.announce("physical time of %s is off by %s, and its wall clock by %s", n.Name, physical, wall)
+		n.setSkew(wall, physical)
+	}
+	s.wait(500*time.Millisecond, 3*time.Second)
+}
+
+// setSkew writes the control file of package server/clocksync.
+func (n *node) setSkew(wall, physical time.Duration) {
+	if err := replaceFile(n.skew, fmt.Sprintf("%d %d", wall, physical)); err != nil {
+		n.cluster.verdict.markInconclusive("could not skew the clock of %s: %v", n.Name, err)
 	}
 }

@@ -22,6 +22,7 @@ var crashes = []failure{
 	crashIn(crashpoint.Membership, 10, failure{name: "decommission", inject: (*injector).requestDecommission, minNodes: replicationFactor + 1, removedNodes: 1}),
 	crashIn(crashpoint.Backup, 24, failure{inject: backUp}),
 	crashIn(crashpoint.Restore, 300, failure{inject: restore}),
+	crashIn(crashpoint.ChangeLog, 40, failure{inject: backgroundStatements(createTemporarySlot)}),
 }
 
 // crashIn returns a failure that performs the operation start. The first node to reach a random one of the protocol's
@@ -53,6 +54,12 @@ func crashIn(protocol crashpoint.Protocol, points int, start failure) failure {
 		s.recoverFromCrashPoint()
 	}
 	return f
+}
+
+// createTemporarySlot starts the change log, unless it has a consumer already. The end of the session stops it again.
+func createTemporarySlot(s *backgroundState) string {
+	s.number++
+	return fmt.Sprintf("SELECT pg_create_logical_replication_slot('slot%d', 'pgoutput', true)", s.number)
 }
 
 // ledgerStatements returns an operation that runs a few transactions of the ledger, each with one action.

@@ -51,7 +51,7 @@ func hold(t *testing.T, v *verdict) {
 // violation.
 func TestFailures(t *testing.T) {
 	for _, c := range []struct{ name, failures string }{
-		{"processes", "kill,pause,terminate,restart,oracle,step,clock"},
+		{"processes", "kill,pause,terminate,restart,oracle,step,clock,skew"},
 		{"network", "netsplit,slow-net,pause,kill"},
 		{"disks", "disk-full,fsync,slow-disk,power,torn"},
 		{"damage", "flip,truncate,missing,rollback"},

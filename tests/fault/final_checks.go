@@ -20,6 +20,7 @@ const finishLimit = 30 * time.Second
 func (r *testRun) finish() {
 	r.logf("undoing all failures and reading the final state through every node")
 	defer r.checkLogs()
+	defer r.subscriber.stop()
 	r.cluster.roundTrip = 0
 	r.cluster.heal()
 	if r.cfg.combination != nil {
@@ -50,6 +51,7 @@ func (r *testRun) finish() {
 		}
 	}
 	r.checkTransactions()
+	r.subscriber.check()
 	r.checkDuplicateRows()
 	r.checkTables()
 	r.checkReplicas()
@@ -75,6 +77,9 @@ func (r *testRun) checkRecovery() {
 		c.close()
 		c.nodes = []*node{n}
 		c.execUntilDone("CREATE TABLE IF NOT EXISTS probe_" + n.Name + " AS SELECT 1; " + probeWrite)
+	}
+	if r.cfg.combination.archive {
+		r.auditArchive(c)
 	}
 	r.injector.backups.audit(c, r.injector.ledger)
 }

@@ -31,6 +31,7 @@ var ledgerActions = []ledgerAction{
 	{name: "rate", weight: 4, statements: (*ledgerSession).changeRate},
 	{name: "insert-select", weight: 6, statements: (*ledgerSession).insertEntries},
 	{name: "copy", weight: 6, interact: (*ledgerSession).copyEntries},
+	{name: "large-write", weight: 4, statements: (*ledgerSession).writeMany},
 	{name: "delete", weight: 10, interact: (*ledgerSession).deleteEntries},
 	{name: "children", weight: 30, statements: (*ledgerSession).changeDocument},
 	{name: "parents", weight: 15, statements: (*ledgerSession).changeFolder},
@@ -84,6 +85,7 @@ func (s *ledgerSession) read() error {
 		"SELECT balance FROM ledger_account WHERE code = $1 FOR SHARE",
 		"SELECT rate FROM ledger_account a JOIN ledger_currency c ON c.id = a.id % 2 WHERE a.id = $1",
 		"SELECT count(*) FROM ledger_document WHERE folder = $1",
+		"SELECT count(ssmr.leader()) FROM ledger_account WHERE id = $1",
 	), s.rnd.Int64N(ledgerAccounts)))
 	return err
 }
@@ -180,6 +182,27 @@ func (s *ledgerSession) copyEntries() error {
 	s.record(load)
 	_, err := s.conn.PgConn().CopyFrom(s.ctx, strings.NewReader(data.String()), load.sql)
 	return err
+}
+
+// writeMany writes enough to spill, if the threshold is lowered. It changes rows that other transactions use, and rewrites some
+// of its own.
+func (s *ledgerSession) writeMany() []ledgerStatement {
+	amount := s.amount()
+	if s.rnd.IntN(2) == 0 {
+		update := statement("UPDATE ledger_account SET balance = balance + $1, filler = repeat('x', 1000)", amount)
+		for id := range int64(ledgerAccounts) {
+			update = update.adding("account", id, amount)
+		}
+		return []ledgerStatement{update, statement("UPDATE ledger_account SET filler = NULL WHERE code % 4 > 0")}
+	}
+	const count = 160
+	first := s.entries
+	s.entries += count
+	return []ledgerStatement{
+		statement("INSERT INTO ledger_entry (id, line, currency, amount) SELECT $1::bigint, g, 0, $2::bigint FROM generate_series($3::int, $4::int) g ON CONFLICT DO NOTHING",
+			s.receipt, amount, first, first+count-1).adding("entries", s.receipt, count*amount),
+		statement("UPDATE ledger_entry SET currency = 1 WHERE id = $1 AND line >= $2", s.receipt, first),
+	}
 }
 
 // deleteEntries deletes the entries of a few recent transactions, and takes its effects from RETURNING.

@@ -25,6 +25,7 @@ var ledgerForms = []ledgerForm{
 	{"pipeline", (*ledgerSession).asPipeline},
 	{"procedure", (*ledgerSession).asProcedure},
 	{"statement", (*ledgerSession).asStatement},
+	{"delegation", (*ledgerSession).withDelegation},
 }
 
 // drawActions returns one to four actions. They are usually in a fixed order, because each deadlock stalls its clients.
@@ -133,6 +134,15 @@ func (s *ledgerSession) withTimeout() error {
 	}
 	defer s.cleanUp("ROLLBACK; RESET statement_timeout")
 	return pick(s.rnd, s.asBlock, s.asQueryString, s.asStatement)()
+}
+
+// withDelegation delegates statements even if their rows are in several partitions, or on the session's node.
+func (s *ledgerSession) withDelegation() error {
+	if err := s.exec(statement("SET ssmr.delegation = always")); err != nil {
+		return rolledBackError{err}
+	}
+	defer s.cleanUp("ROLLBACK; RESET ssmr.delegation")
+	return pick(s.rnd, s.asBlock, s.asStatement, s.withTimeout)()
 }
 
 // cleanUp restores the state of the session, or else closes it.

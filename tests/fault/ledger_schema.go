@@ -89,8 +89,8 @@ func (l *ledger) setup(ctx context.Context, conn *pgx.Conn, w *workloadEnv) erro
 	create := func(name, columns, group, placement string) {
 		w.grouped[name] = l.placementGroups && group != ""
 		if placement == "" {
-			policy := w.policy()
-			if l.plugin && policy != "'hash'" {
+			policy := w.policy(w.grouped[name])
+			if l.plugin && policy == "'least_loaded'" {
 				policy = "'scatter'"
 			}
 			placement = "placement = " + policy + when(w.grouped[name], ", 'placement.group' = '"+group+"'")
@@ -104,7 +104,7 @@ func (l *ledger) setup(ctx context.Context, conn *pgx.Conn, w *workloadEnv) erro
 	unique := when(l.uniqueIndexes, " UNIQUE")
 	create("ledger_receipt", when(l.sequences, "number bigserial, ")+"PRIMARY KEY (id)", "", "")
 	create("ledger_currency", "rate bigint DEFAULT 0"+key, "", when(l.reference, "placement = 'replicated'"))
-	create("ledger_account", "code bigint"+unique+", branch bigint NOT NULL, balance bigint DEFAULT 0"+key, "branch", "")
+	create("ledger_account", "code bigint"+unique+", branch bigint NOT NULL, balance bigint DEFAULT 0, filler text"+key, "branch", "")
 	create("ledger_counter", "n bigint"+key, "", "")
 	create("ledger_entry", "line bigint, currency bigint"+references("ledger_currency")+", amount bigint, PRIMARY KEY (id, line)", "id", "")
 	create("ledger_folder", "PRIMARY KEY (id)", "id", "")

@@ -2,11 +2,14 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/ssmr/ssmr/internal/lib/backoff"
 )
@@ -16,8 +19,9 @@ import (
 var operations = []failure{
 	{name: "scatter", help: "move many rows of every table", inject: scatter},
 	{name: "add-partitions", help: "split partitions", inject: addPartitions},
-	{name: "split-raft-groups", help: "let Raft groups split until each node can lead one", inject: splitRaftGroups, minNodes: replicationFactor + 1},
+	{name: "split-raft-groups", help: "set raft_groups so that each node can lead one", inject: splitRaftGroups, minNodes: replicationFactor + 1},
 	{name: "spread", help: "scatter, and then split-raft-groups", inject: spread, minNodes: replicationFactor + 1},
+	{name: "move-database", help: "move the database to a random node, and sometimes unpin it", inject: moveDatabase},
 	{name: "join", help: "add a node", inject: join, addedNodes: 1},
 	{name: "decommission", help: "remove a node", inject: decommission, minNodes: replicationFactor + 1, removedNodes: 1},
 	{name: "drain", help: "drain a node and resume it", inject: drain, minNodes: replicationFactor},
@@ -64,6 +68,9 @@ func (s *injector) settle() bool {
 		if n := s.requests.Load(); n > 0 {
 			return fmt.Sprint(n, " statements of operators are running")
 		}
+		if s.splitsByNodes && len(staying(s.nodes)) > replicationFactor { // a delayed request may have lowered the setting
+			s.request(s.nodes, s.raftGroupsRequest())
+		}
 		return s.stepObstacle(s.nodes, scaleStep{})
 	})
 	if settled {
@@ -105,8 +112,16 @@ func (c *client) exec(sql string, into ...any) result {
 			return o.conn.QueryRow(ctx, sql, pgx.QueryExecModeSimpleProtocol).Scan(into...)
 		}
 		_, err := o.conn.Exec(ctx, sql)
-		return err
+		return ignoreExceeded(err)
 	})
+}
+
+// ignoreExceeded returns nil if err says that the cluster already has more partitions or Raft groups than requested.
+func ignoreExceeded(err error) error {
+	if pg, ok := errors.AsType[*pgconn.PgError](err); ok && pg.Code == "0A000" && strings.HasPrefix(pg.Message, "merging ") {
+		return nil
+	}
+	return err
 }
 
 // execUntilDone repeats an idempotent statement. It records a violation and returns false if the statement keeps failing.
@@ -145,14 +160,37 @@ func addPartitions(s *injector) {
 }
 
 func (s *injector) requestPartitions() {
-	if current := s.partitions.Load(); current < maxPartitions && !s.autoSplit {
+	if current := s.partitions.Load(); current < maxPartitions && !s.splitsByNodes {
 		s.requestInBackground(fmt.Sprintf("ALTER CLUSTER SET (partitions = %d)", min(current+1+s.rnd.Int64N(4), maxPartitions)))
 	}
 }
 
 func splitRaftGroups(s *injector) {
-	s.autoSplit = true
-	s.requestInBackground("ALTER CLUSTER SET (auto_split_delay = 0)")
+	s.splitsByNodes = true
+	s.requestInBackground(s.raftGroupsRequest())
+}
+
+func (s *injector) raftGroupsRequest() string {
+	return fmt.Sprintf("ALTER CLUSTER SET (raft_groups = %d)", len(staying(s.nodes)))
+}
+
+// moveDatabase does not repeat its statement, because a later step may take the node away. If the cluster has recorded
+// the move, settle waits for it.
+func moveDatabase(s *injector) {
+	if !s.settle() {
+		return
+	}
+	n := s.randomNode()
+	s.announce("move the database to %s", n.Name)
+	s.inBackground(func(c *client) {
+		var name string
+		if !c.execUntilDone("SELECT quote_ident(current_database())", &name) {
+			return
+		}
+		if c.exec("MOVE DATABASE "+name+" TO NODE "+n.Name).err == nil && c.rnd.IntN(2) == 0 {
+			c.execUntilDone("MOVE DATABASE " + name + " TO POLICY")
+		}
+	})
 }
 
 func spread(s *injector) {
@@ -163,7 +201,11 @@ func spread(s *injector) {
 	}
 }
 
-func join(s *injector) { s.beginStep(scaleStep{nodes: len(s.nodes) + 1}) }
+func join(s *injector) {
+	for _, sql := range s.beginStep(scaleStep{nodes: len(s.nodes) + 1}) {
+		s.requestInBackground(sql)
+	}
+}
 
 func decommission(s *injector) {
 	if s.settle() {

@@ -60,7 +60,8 @@ type testRun struct {
 	verdict          *verdict
 	cluster          *testCluster
 	injector         *injector
-	dir              string // for plugins, backups and control files
+	subscriber       *subscriber // nil unless the combination has one
+	dir              string      // for plugins, backups and control files
 	workloads        []activeWorkload
 	backgroundCounts map[string]*outcomeCounts
 	grouped          map[string]bool // see workloadEnv.grouped
@@ -130,6 +131,9 @@ func (r *testRun) prepare() error {
 	if c := r.cfg.combination; c != nil {
 		possible = c.sequence
 		sc.env, sc.settings = append(sc.env, "FAULT_INJECT="+r.injectionFile()), append(sc.settings, "--plugins-dir", r.dir)
+		if c.archive {
+			sc.settings = append(sc.settings, "--backup-archive", "--backup-url", r.archiveURL())
+		}
 		if c.ledger.plugin {
 			if out, err := exec.Command("go", "build", "-o", r.dir, "github.com/ssmr/ssmr/tests/fault/testdata/scatter").CombinedOutput(); err != nil {
 				return fmt.Errorf("could not build the plugin: %w\n%s", err, out)
@@ -148,11 +152,6 @@ func (r *testRun) prepare() error {
 		return err
 	}
 	defer conn.Close(ctx)
-	if len(r.cfg.scale) > 0 {
-		if _, err := conn.Exec(ctx, "ALTER CLUSTER SET (auto_split_delay = '1s')"); err != nil {
-			return err
-		}
-	}
 	if _, err := conn.Exec(ctx, "CREATE TABLE probe (id uuid PRIMARY KEY) WITH (placement = 'hash')"); err != nil {
 		return err
 	}
@@ -170,6 +169,9 @@ func (r *testRun) makeTables(ctx context.Context, conn *pgx.Conn) error {
 	}
 	rnd := r.rand(streamPlacement)
 	w := &workloadEnv{history: r.log, logf: r.logf, grouped: r.grouped, placement: func() string {
+		if r.cfg.hasAutoTables() && rnd.IntN(100) < r.cfg.combination.autoPercent {
+			return "'auto'"
+		}
 		return [...]string{"'hash'", "'hash'", "'least_loaded'", "'hash', 'placement.group' = 'id'", "'least_loaded', 'placement.group' = 'id'"}[rnd.IntN(5)]
 	}}
 	w.expectsRebalancing = r.cfg.combination == nil && r.cfg.groups > 1 && len(r.cfg.traffic) < len(trafficKinds)
@@ -240,11 +242,11 @@ func (r *testRun) drive() {
 		t := &outcomeCounts{}
 		r.backgroundCounts[b.name] = t
 		c := r.client(b.name, 0, streamBackground+uint64(i), t)
-		running.Go(func() { b.run(stop, c, r.tables()) })
+		running.Go(func() { b.run(stop, c, r.tables(), r.cfg.hasAutoTables()) })
 	}
 	operators := &outcomeCounts{}
 	r.injector = &injector{
-		testCluster: r.cluster, chosen: r.cfg.failures, counts: make(map[string]int), autoSplit: len(r.cfg.scale) > 0,
+		testCluster: r.cluster, chosen: r.cfg.failures, counts: make(map[string]int), splitsByNodes: len(r.cfg.scale) > 0,
 		rnd: r.rand(streamFailures), stop: stop, tables: r.tables(), maxGap: min(r.cfg.duration/8, maxFailureGap),
 		newOperator: func(stream uint64) *client { return r.client("operator", 0, stream, operators) },
 	}
@@ -264,6 +266,9 @@ func (r *testRun) drive() {
 func (r *testRun) driveCombination(stop context.Context, running *sync.WaitGroup) {
 	l := r.workloads[0].traffic.(*ledger)
 	r.injector.ledger, r.injector.backups.url = l, "file://"+filepath.Join(r.dir, "backups")
+	if r.cfg.combination.subscribes {
+		r.subscriber = r.startSubscriber(l)
+	}
 	if l.longTransactions {
 		counts := &outcomeCounts{}
 		r.backgroundCounts["long transactions"] = counts

@@ -122,6 +122,9 @@ func (s *injector) beginStep(step scaleStep) (requests []string) {
 		for _, n := range joining {
 			n.start()
 		}
+		if s.splitsByNodes && len(staying(s.nodes)) > replicationFactor {
+			requests = append(requests, s.raftGroupsRequest())
+		}
 	} else if step.nodes > 0 {
 		for _, i := range s.rnd.Perm(len(s.nodes))[:-added] {
 			s.announce("decommission %s", s.nodes[i].Name)
@@ -154,7 +157,7 @@ func (s *injector) onAnyNode(members []*node, f func(context.Context, *pgx.Conn)
 func (s *injector) request(members []*node, sql string) bool {
 	err := s.onAnyNode(members, func(ctx context.Context, conn *pgx.Conn) error {
 		_, err := conn.Exec(ctx, sql)
-		if err != nil {
+		if err = ignoreExceeded(err); err != nil {
 			s.announce("%s: %s", sql, describeError(err))
 		}
 		return err
@@ -183,7 +186,7 @@ func (s *injector) stepObstacle(members []*node, step scaleStep) string {
 		return describeError(err)
 	}
 	s.partitions.Store(max(s.partitions.Load(), int64(partitions)))
-	// With automatic splits, every node must have a replica. A cluster that has outgrown its replication factor must also
+	// With splitsByNodes, every node must have a replica. A cluster that has outgrown its replication factor must also
 	// have split its Raft groups until each node can lead one.
 	nodes := len(staying(s.nodes))
 	spread := used == nodes && (nodes <= replicationFactor || groups >= nodes)
@@ -191,7 +194,7 @@ func (s *injector) stepObstacle(members []*node, step scaleStep) string {
 	if nodes < replicationFactor { // a Raft group does not grow to two replicas
 		minUsed, spread = 1, true
 	}
-	if !settled || listed != nodes || used < minUsed || partitions < step.partitions || s.autoSplit && !spread {
+	if !settled || listed != nodes || used < minUsed || partitions < step.partitions || s.splitsByNodes && !spread {
 		return fmt.Sprintf("%d nodes, of which %d have replicas; %d partitions in %d Raft groups; operations: %s", listed, used, partitions, groups, operations)
 	}
 	return ""

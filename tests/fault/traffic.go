@@ -104,9 +104,12 @@ func (t table) randomPredicate(rnd *rand.Rand) string {
 	return fmt.Sprintf("%[1]s >= %[2]d AND %[1]s < %[3]d", column, key, key+1+rnd.Int64N(8))
 }
 
-// policy returns a random placement policy without options, as a literal.
-func (w *workloadEnv) policy() string {
+// policy returns a random placement policy without options, as a literal. grouped says whether the table has placement groups.
+func (w *workloadEnv) policy(grouped bool) string {
 	policy, _, _ := strings.Cut(w.placement(), ",")
+	if grouped && policy == "'auto'" {
+		return "'hash'"
+	}
 	return policy
 }
 

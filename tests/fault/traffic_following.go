@@ -29,7 +29,7 @@ type followingTraffic struct {
 func newFollowingTraffic() *followingTraffic { return &followingTraffic{newCardLedger()} }
 
 func (*followingTraffic) setup(ctx context.Context, conn *pgx.Conn, w *workloadEnv) error {
-	placement := w.policy()
+	placement := w.policy(true)
 	w.logf("table team: placement = %s, followed by board, card and remark", placement)
 	w.grouped["team"] = true
 	script := []string{"CREATE TABLE team (id bigint PRIMARY KEY) WITH (placement = " + placement + ", 'placement.group' = 'id')"}

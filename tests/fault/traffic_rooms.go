@@ -27,7 +27,7 @@ type roomTraffic struct {
 func newRooms() *roomTraffic { return &roomTraffic{} }
 
 func (*roomTraffic) setup(ctx context.Context, conn *pgx.Conn, w *workloadEnv) error {
-	placement := w.policy()
+	placement := w.policy(true)
 	with := " WITH (placement = " + placement + ", 'placement.group' = 'room', 'placement.group_name' = 'post')"
 	w.logf("table post: placement = %s, in groups by room", placement)
 	w.grouped["post"] = true

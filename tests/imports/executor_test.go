@@ -11,10 +11,10 @@ const executor = "planner/execute"
 // executorLayers lists the packages under planner/execute from the bottom up. A package may import only the packages of
 // lower layers.
 var executorLayers = [][]string{
-	{"interrupt", "grouphints", "traffic"},
+	{"interrupt", "grouphints", "traffic", "queue", "spilled", "delegation"},
 	{"globalindex", "projection", "tablelocks", "operator", "recording", "trigger"},
 	{"rwset"},
-	{"routing", "spilled"},
+	{"routing"},
 	{"txn", "move"},
 	{"stmt"},
 	{"scans"},

@@ -4,6 +4,7 @@ package main
 var allowedSkips = map[string]string{
 	"server/ssmr-server TestGOMAXPROCSRisesDuringDiskWrites":          "the temporary directory may be in memory",
 	"tests/cluster/operations TestWellBehavedClientProcess":           "it is the child process of other tests",
+	"tests/sql/drivers TestTokioPostgres":                             "make nightly runs it",
 	"tests/fault TestCheckersFindPlantedBugs":                         "make nightly runs it",
 	"tests/fault TestCombinationsFindPlantedBugs/blocked-start":       "make nightly runs it",
 	"tests/fault TestCombinationsFindPlantedBugs/unnoticed-lock-loss": "make nightly runs it",

@@ -19,6 +19,8 @@ import (
 const (
 	partSize = 8 << 20
 	maxParts = 10_000 // the limit of S3
+	// smallFileSize is the size up to which an upload does not allocate a whole part.
+	smallFileSize = 512 << 10
 )
 
 // Create starts a file, which appears atomically when Close succeeds. If ctx is done by then, the
@@ -45,7 +47,7 @@ func (u *upload) Write(p []byte) (written int, err error) {
 			}
 		}
 		n := min(len(p)-written, partSize-len(u.pending))
-		if len(u.pending) > 0 && cap(u.pending) < partSize { // grow once, instead of in steps
+		if len(u.pending) > 0 && len(u.pending)+n > smallFileSize && cap(u.pending) < partSize { // grow once, instead of in steps
 			u.pending = append(make([]byte, 0, partSize), u.pending...)
 		}
 		u.pending = append(u.pending, p[written:written+n]...)

@@ -22,7 +22,7 @@ const (
 	maxRequestWait = time.Second
 	waitLease      = 4 * time.Second
 	// collectTimeout is how long a new leader waits for a node's report.
-	collectTimeout = 500 * time.Millisecond
+	collectTimeout = time.Second
 	// sweepInterval is the minimum time between two scans for expired sessions and waits.
 	sweepInterval = 100 * time.Millisecond
 	// manyWaits limits how many sessions run deadlock detection, which queries all nodes. If there are at most this
@@ -140,7 +140,7 @@ func (s *leader) collectReports(ctx context.Context, term uint64) bool {
 				_, err = s.applyReport(node, report, term)
 			}
 			if err != nil { // back off; the node may be starting, or its lease may expire soon
-				backoff.Sleep(ctx, collectTimeout/10)
+				backoff.Sleep(ctx, collectTimeout/20)
 			}
 		})
 	}

@@ -48,11 +48,12 @@ func (t *Table) holders(r *Request, each func(blocker) bool) bool {
 		if table == nil {
 			continue
 		}
-		if l := table.objects[id]; l != nil && !l.holders(r, each) {
+		l := table.objects[id]
+		if l != nil && !l.holders(r, each) {
 			return false
 		}
 		for _, s := range table.ranges {
-			if conflict(r.by, r.Mode, s.by, s.Mode) && s.covers(id) && !each(blocker{by: s.by}) {
+			if conflict(r.by, r.Mode, s.by, s.Mode) && s.covers(id) && !l.heldBefore(r, s) && !each(blocker{by: s.by}) {
 				return false
 			}
 		}

@@ -112,6 +112,9 @@ func (t *Table) HeldBy(id object.TransactionID) []command.RowLocks {
 	}
 	var list []command.RowLocks
 	for _, r := range t.requestsOf(o) {
+		if r.Escalates() {
+			r.IDs = nil // a committing transaction has no use for the name
+		}
 		i := slices.IndexFunc(list, func(l command.RowLocks) bool { return l.Mode == r.Mode })
 		if i < 0 {
 			i, list = len(list), append(list, command.RowLocks{Mode: r.Mode})
@@ -159,4 +162,17 @@ func (o *lockOwner) tableSpans() (spans []command.Span) {
 		}
 	}
 	return spans
+}
+
+// BlocksWrites reports whether a transaction other than owner holds a lock that conflicts with writing one of the objects.
+// It is for a commit that does not lock its objects here. Commands and waiting requests do not count.
+func (t *Table) BlocksWrites(owner object.TransactionID, ids []object.ID) bool {
+	defer t.throttleBulk(len(ids))()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	r := &Request{Owner: owner, Mode: command.ForNoKeyUpdate, IDs: ids, by: t.owners[owner]}
+	if r.by != nil {
+		r.by.writes = true
+	}
+	return !t.holders(r, func(b blocker) bool { return b.by == nil })
 }

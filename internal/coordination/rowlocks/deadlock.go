@@ -23,9 +23,16 @@ type waitEdge struct {
 	to   *Request
 }
 
+// RestartableBit, if set in a transaction's sequence number, means that the transaction can be restarted without its client
+// noticing. It is then the preferred victim of a deadlock.
+const RestartableBit = 1 << 61
+
+// Deadlock returns the wait cycle for which r was canceled, or nil. Call it after r.Ready is closed.
+func (r *Request) Deadlock() []Wait { return r.deadlock }
+
 // DetectDeadlock checks whether the waiting request r is part of a wait cycle. It first tries to break the cycle by
-// letting a request skip ahead of earlier waiters. If that is impossible, it cancels r and returns the cycle. It
-// returns nil if there was no cycle or the cycle was broken.
+// letting a request skip ahead of earlier waiters. If that is impossible, it cancels a request with RestartableBit,
+// or else r. It returns the cycle if r was canceled, and otherwise nil.
 func (t *Table) DetectDeadlock(r *Request) []Wait {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -41,10 +48,11 @@ func (t *Table) DetectDeadlock(r *Request) []Wait {
 		for i, e := range cycle {
 			out[i] = Wait{Waiter: e.from.Owner, Mode: e.from.Mode, Holder: e.by.id}
 		}
-		t.cancel(r)
-		return out
+		victim := cycle[max(0, slices.IndexFunc(out, func(w Wait) bool { return w.Waiter.Sequence&RestartableBit != 0 }))].from
+		victim.deadlock = out
+		t.cancel(victim)
 	}
-	return nil
+	return r.deadlock
 }
 
 // breakCycleByReordering finds the first request in the cycle that only waits behind another waiter, and lets it

@@ -19,6 +19,14 @@
 // after the outcome is decided, and a change of the Raft term. HeldBy lists the locks so that the next leader can
 // inherit them. After a leadership transfer or a split, the successor inherits all locks instead (Export).
 //
+// # Escalation
+//
+// Escalate replaces many locks of a transaction by a range that covers them, without waiting. Two rules keep the locks exclusive:
+//
+//  1. A range only keeps others out. A transaction that already holds an object in it keeps that lock, and may request it
+//     again. The range's owner still requests each object that it needs, and waits for such a holder.
+//  2. The range omits the conflicting ranges of other transactions. In an overlap, neither could tell its own objects.
+//
 // # Lost locks
 //
 // A transaction that depends on a lock commits only if it has held the lock without interruption, wherever the row has

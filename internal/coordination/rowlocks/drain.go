@@ -79,7 +79,7 @@ func (t *Table) Seize(r *Request) {
 	default:
 		t.enter(r)
 	}
-	lost := make(map[*lockOwner][]object.ID)
+	lost := t.escalatedIn(r)
 	for _, id := range slices.Concat(r.IDs, t.lockedIn(r.Spans)) {
 		l := t.object(id)
 		if l == nil {
@@ -98,6 +98,7 @@ func (t *Table) Seize(r *Request) {
 		o.number, o.carried = t.tickets, command.LockGrant{}
 		if !o.lockDependent {
 			o.removeObjects(ids, len(o.objects))
+			t.dropNamedRanges(o, ids)
 		}
 	}
 	t.noteDrained()

@@ -59,7 +59,7 @@ func (o *lockOwner) exportBytes() (bytes int) {
 	return bytes
 }
 
-// requestsOf returns the locks of o, with one request for each mode and partition.
+// requestsOf returns the locks of o, with one request for each mode and partition, and one for each escalated range.
 func (t *Table) requestsOf(o *lockOwner) (list []*Request) {
 	of := func(mode command.RowLockMode, in object.PartitionID) *Request {
 		i := slices.IndexFunc(list, func(r *Request) bool { return r.Mode == mode && r.Partition == in })
@@ -74,9 +74,14 @@ func (t *Table) requestsOf(o *lockOwner) (list []*Request) {
 		r := of(h.mode, h.in)
 		r.IDs = append(r.IDs, id)
 	}
+	var escalated []*Request
 	for _, held := range o.ranges {
+		if held.Escalates() {
+			escalated = append(escalated, &Request{Mode: held.Mode, Partition: held.Partition, IDs: held.IDs, Spans: held.Spans})
+			continue
+		}
 		r := of(held.Mode, held.Partition)
 		r.Spans = append(r.Spans, held.Spans...)
 	}
-	return list
+	return append(list, escalated...)
 }

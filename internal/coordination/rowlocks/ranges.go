@@ -20,8 +20,8 @@ func (r *Request) tables() (list []object.TableID) {
 // grantRanges records the range locks of r. It skips a request that repeats range locks that the transaction
 // already holds, so repeated requests use no extra memory.
 func (t *Table) grantRanges(r *Request) {
-	if r.by != nil && slices.ContainsFunc(t.table(r.Spans[0].Start.Table()).ranges, func(o *Request) bool {
-		return o.by == r.by && o.Partition == r.Partition && o.Mode.Stronger(r.Mode) == o.Mode && slices.Equal(o.Spans, r.Spans)
+	if r.by != nil && !r.Escalates() && slices.ContainsFunc(t.table(r.Spans[0].Start.Table()).ranges, func(o *Request) bool {
+		return o.by == r.by && !o.Escalates() && o.Partition == r.Partition && o.Mode.Stronger(r.Mode) == o.Mode && slices.Equal(o.Spans, r.Spans)
 	}) {
 		return
 	}

@@ -91,7 +91,7 @@ func (o *lockOwner) removeObjects(ids []object.ID, end int) (first int) {
 	return first
 }
 
-// ReleaseObjects releases a transaction's locks on the given objects. An ID may also be a command.TableRangeID.
+// ReleaseObjects releases a transaction's locks on the given objects. An ID may also be a command.TableRangeID or a RangeName.
 func (t *Table) ReleaseObjects(id object.TransactionID, ids []object.ID) {
 	end := math.MaxInt // each batch resumes where the previous one stopped, so the list is scanned once
 	for len(ids) > releaseBatchSize {
@@ -112,9 +112,9 @@ func (t *Table) releaseObjects(id object.TransactionID, ids []object.ID, end int
 	}
 	first = o.removeObjects(ids, end)
 	t.drop(o, ids)
-	ranges := t.dropTableRanges(o, ids)
+	tables, escalated := t.dropTableRanges(o, ids), t.dropNamedRanges(o, ids)
 	t.forget(o)
 	t.noteDrained()
-	t.wake(ids, ranges)
+	t.wake(ids, tables || len(escalated) > 0)
 	return first
 }

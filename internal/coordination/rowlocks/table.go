@@ -110,6 +110,7 @@ type Request struct {
 	passes     int // see maxPasses
 	// yielding lets later requests pass this one while it waits. See SetYielding.
 	yielding    bool
+	deadlock    []Wait // see Deadlock
 	issuedGrant command.LockGrant
 	ready       chan struct{} // closed when the request stops waiting
 }
@@ -202,12 +203,31 @@ func (t *Table) Try(r *Request, skip bool) (taken []int) {
 	return taken
 }
 
-// HeldByOther reports whether a transaction other than owner has locked the object itself.
+// ConflictingHolders returns the transactions whose locks would block the objects of a new request.
+func (t *Table) ConflictingHolders(r *Request) (holders []object.TransactionID) {
+	defer t.throttleBulk(len(r.IDs))()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.holders(&Request{Mode: r.Mode, IDs: r.IDs, by: t.owners[r.Owner]}, func(b blocker) bool {
+		if b.by != nil && !slices.Contains(holders, b.by.id) {
+			holders = append(holders, b.by.id)
+		}
+		return true
+	})
+	return holders
+}
+
+// HeldByOther reports whether a transaction other than owner has locked the object itself, or an escalated range around it.
 func (t *Table) HeldByOther(owner object.TransactionID, id object.ID) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	l := t.object(id)
-	return l != nil && slices.ContainsFunc(l.holds, func(h lockHolder) bool { return h.by.id != owner })
+	table := t.tables[id.Table()]
+	if table == nil {
+		return false
+	}
+	l := table.objects[id]
+	return l != nil && slices.ContainsFunc(l.holds, func(h lockHolder) bool { return h.by.id != owner }) ||
+		slices.ContainsFunc(table.ranges, func(s *Request) bool { return s.Escalates() && s.Owner != owner && s.covers(id) })
 }
 
 // enter initializes a new request. It assigns the next ticket, which determines the queue order, and registers the
@@ -314,7 +334,11 @@ func (t *Table) grant(r *Request) {
 		t.forget(r.by)
 		return
 	}
-	for _, id := range r.IDs {
+	objects := r.IDs
+	if r.Escalates() {
+		objects = nil
+	}
+	for _, id := range objects {
 		l := t.lock(id)
 		if l.countPass(r); r.by == nil {
 			l.commands[r.Mode]++
@@ -327,7 +351,7 @@ func (t *Table) grant(r *Request) {
 		l.holds = append(l.holds, lockHolder{r.by, r.Mode, r.Partition})
 		r.by.objects = append(r.by.objects, id)
 	}
-	if len(r.Spans) > 0 {
+	if len(r.Spans) > 0 || r.Escalates() {
 		t.grantRanges(r)
 	}
 	if r.by != nil && r.by.holds() {

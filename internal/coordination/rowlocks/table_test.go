@@ -391,3 +391,15 @@ func TestHeldRangesAreSkipped(t *testing.T) {
 		t.Errorf("%q are granted", r.Spans)
 	}
 }
+
+func TestRestartableTransactionLosesDeadlock(t *testing.T) {
+	const restartable = RestartableBit | 2
+	var table Table
+	list := ask(&table, want(1, command.ForUpdate, 1), want(restartable, command.ForUpdate, 2),
+		want(restartable, command.ForUpdate, 1), want(1, command.ForUpdate, 2))
+	if cycle := table.DetectDeadlock(list[3]); cycle != nil || len(list[2].Deadlock()) != 2 {
+		t.Fatalf("got the cycles %v and %v, want only the second", cycle, list[2].Deadlock())
+	}
+	table.Release(tx(restartable))
+	expect(t, &table, "01", list[2:]...)
+}

@@ -30,7 +30,7 @@ func (l *lenient) UnmarshalJSON(b []byte) error {
 
 type pair struct {
 	a byte
-	//nolint:unused // the tests check that a field which the codec forgets is reported
+	// The tests check that a field which the codec forgets is reported.
 	b byte
 }
 

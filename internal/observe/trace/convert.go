@@ -100,7 +100,11 @@ func (r *AccessRecord) describeEntry(t *Access) {
 	id, x := cmp.Or(t.ID, t.Start), t.Index
 	r.Index = x.Name
 	if !x.InGroup {
-		r.Slot = uint16(t.Table.EntryTable(x).Slot(id))
+		table := *t.Table
+		if table.Placement.IsAuto() {
+			table.Placement = catalog.Placement{Policy: catalog.HashPolicy, Static: true}
+		}
+		r.Slot = uint16(table.EntryTable(x).Slot(id))
 	}
 	rest := []byte(id.Key())
 	for n, k := range t.Table.EntryKeys(x) {
@@ -175,6 +179,9 @@ func describeTable(snap *catalog.Snapshot, t *catalog.Table) *Table {
 			name = ""
 		}
 		out.Columns = append(out.Columns, Column{Name: name, Type: c.Type.String(), TypeOID: c.Type.OID})
+	}
+	if t.Placement.IsAuto() {
+		out.Placement.Slot = new(uint16(t.Placement.Slot))
 	}
 	out.Key = columnNames(t, t.PrimaryKey)
 	for _, k := range t.Placement.Columns {

@@ -94,6 +94,8 @@ type Placement struct {
 	// Columns is empty.
 	Static  bool     `json:"static,omitempty"`
 	Columns []string `json:"columns,omitempty"`
+	// Slot is the hash slot of all rows and index entries if the table has the policy auto.
+	Slot *uint16 `json:"slot,omitempty"`
 	// Group holds the leading key columns that identify a placement group, if the table uses them. Tables with the
 	// same GroupName share their placement groups.
 	Group     []string `json:"group,omitempty"`
@@ -117,7 +119,8 @@ type AccessRecord struct {
 	Set    map[string]*string `json:"set,omitempty"`    // new values of an update, by column name
 	Bytes  int64              `json:"bytes,omitempty"`  // approximate row size of a create
 	// Index is set for an access to entries of a global index. Key is then nil. If the entries are stored in a placement
-	// group, Range holds the group's key. Otherwise Slot is their hash slot.
+	// group, Range holds the group's key. Otherwise Slot is their hash slot, or for a table with the policy auto the
+	// slot that they would have after spreading it.
 	Index string `json:"index,omitempty"`
 	Slot  uint16 `json:"slot,omitempty"`
 	// Known holds, by column name, further values that the row has or that a search requires.

@@ -52,7 +52,12 @@ type contextKey struct{}
 // Record returns a Recorder that starts now, and a context that carries it.
 func Record(ctx context.Context) (context.Context, *Recorder) {
 	r := &Recorder{updated: time.Now()}
-	return context.WithValue(ctx, contextKey{}, r), r
+	return r.Attach(ctx), r
+}
+
+// Attach returns a context that carries r.
+func (r *Recorder) Attach(ctx context.Context) context.Context {
+	return context.WithValue(ctx, contextKey{}, r)
 }
 
 // From returns the context's Recorder, or nil if it has none.

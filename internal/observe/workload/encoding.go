@@ -90,6 +90,24 @@ func (p *Page) decode(dst []Sample) ([]Sample, error) {
 	return dst, err
 }
 
+// AppendAccesses encodes the fields Accesses, Partitions and Truncated of a sample that has one statement.
+func AppendAccesses(dst []byte, s *Sample) []byte {
+	dst = wire.AppendUvarints(wire.AppendBool(dst, s.Truncated), s.Partitions)
+	dst = binary.AppendUvarint(dst, uint64(len(s.Accesses)))
+	for i := range s.Accesses {
+		dst = appendAccess(dst, &s.Accesses[i])
+	}
+	return dst
+}
+
+// ReadAccesses is the inverse of AppendAccesses. The result shares memory with the input.
+func ReadAccesses(r *wire.Reader) (s Sample) {
+	s.Truncated = r.Bool()
+	s.Partitions = readList(r, 1, func() object.PartitionID { return object.PartitionID(r.Uvarint32()) })
+	s.Accesses = readList(r, minAccessBytes, func() Access { return readAccess(r, 1) })
+	return s
+}
+
 // minAccessBytes is the length of the shortest encoding of an access.
 const minAccessBytes = 12
 

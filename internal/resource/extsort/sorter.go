@@ -25,6 +25,8 @@ import (
 const (
 	// chunkBytes is the unit in which the buffer grows. A sorter always gets one chunk, even if memory is short.
 	chunkBytes = 256 << 10
+	// firstChunkBytes keeps a sorter cheap that is drained often. The chunks double in size until they reach chunkBytes.
+	firstChunkBytes = 1 << 10
 	// itemBytes is the memory of an item, including the spare capacity of its slice.
 	itemBytes = 24
 	// maxRuns limits the runs, because a merge needs a buffer for each.
@@ -73,7 +75,7 @@ func cutRecord(b []byte) (key, value, record []byte) {
 func (s *Sorter) Add(key, value []byte) (hasCapacity bool) {
 	size, last := len(key)+len(value)+2*binary.MaxVarintLen32, len(s.chunks)-1
 	if last < 0 || size > cap(s.chunks[last])-len(s.chunks[last]) {
-		s.chunks, last = append(s.chunks, make([]byte, 0, max(size, chunkBytes))), last+1
+		s.chunks, last = append(s.chunks, make([]byte, 0, max(size, min(chunkBytes, firstChunkBytes+int(s.used))))), last+1
 	}
 	offset := len(s.chunks[last])
 	s.chunks[last] = appendRecord(s.chunks[last], key, value)

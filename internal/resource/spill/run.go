@@ -62,6 +62,21 @@ func (r *Run) flush() error {
 	return err
 }
 
+// Truncate shortens an unfinished run to a size that Size has returned. It also repairs a run after a failed Append. The
+// run's readers must not be used afterwards.
+func (r *Run) Truncate(size int64) error {
+	if kept := int(size / BufferBytes); kept < len(r.blocks) {
+		tail := make([]byte, BufferBytes)
+		if err := r.space.read(tail, r.blocks[kept]); err != nil {
+			return err
+		}
+		r.space.free = append(r.space.free, r.blocks[kept:]...)
+		r.blocks, r.tail = r.blocks[:kept], tail
+	}
+	r.tail, r.size = r.tail[:size-int64(len(r.blocks))*BufferBytes], size
+	return nil
+}
+
 // Finish flushes and releases the write buffer. No more records may be appended afterwards.
 func (r *Run) Finish() error {
 	if len(r.tail) > 0 {

@@ -26,7 +26,7 @@ var formatSamples = map[string][]string{
 	"timestamp": {"1969-07-20 20:17:40.5", "infinity"}, "timestamptz": {"2024-03-31 02:30:00+02"},
 	"interval": {"1 year 2 mons -3 days 04:05:06.7"}, "uuid": {"00010203-0405-0607-0809-0a0b0c0d0e0f"},
 	"json": {`{"b": 1,  "a": 2}`}, "jsonb": {`{"b": 1.0, "a": [null, true, "x"]}`}, "jsonpath": {"$.a[*]"},
-	"inet": {"10.0.0.1/8", "::1"}, "cidr": {"10.0.0.0/8"}, "macaddr": {"00:01:02:03:04:ff"},
+	"inet": {"10.0.0.1/8", "::1"}, "cidr": {"10.0.0.0/8"}, "macaddr": {"00:01:02:03:04:ff"}, "pg_lsn": {"16/B374D848"},
 	"bit": {"101"}, "varbit": {"", "0100000001"}, "tid": {"(1,2)"}, "xid": {"7"}, "cid": {"8"},
 	"int2vector": {"1 2"}, "oidvector": {"1 2"}, "regclass": {"16384"}, "regtype": {"23"},
 	"tsvector": {"", "a b:1,2A"}, "tsquery": {"", "a:*B & !b | c <2> d"}, "regconfig": {"simple", "english"}, "refcursor": {"a"},

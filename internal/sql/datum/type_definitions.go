@@ -37,6 +37,7 @@ var (
 	RefCursor   = Type{1790, -1} // the name of a cursor
 	TSVector    = Type{3614, -1} // holds a textsearch.Vector
 	TSQuery     = Type{3615, -1} // holds a textsearch.Query
+	LSN         = Type{3220, -1} // pg_lsn
 
 	// The types used by the system catalogs. QuotedChar is the one-byte type "char".
 	QuotedChar    = Type{18, -1}
@@ -140,6 +141,8 @@ var definitions = [...]typeInfo{
 		parse: parseNetwork, appendText: appendNetwork, parseBinary: parseNetworkBinary, appendBinary: appendNetworkBinary},
 	{oid: MACAddr.OID, array: 1040, name: "macaddr",
 		kind: KindBytes, len: 6, category: 'U', parse: parseMAC, appendText: appendMAC},
+	{oid: LSN.OID, array: 3221, name: "pg_lsn",
+		kind: KindBytes, len: 8, category: 'U', parse: parseLSN, appendText: appendLSN},
 
 	{oid: JSON.OID, array: 199, name: "json",
 		kind: KindJSON, len: -1, category: 'U', flags: incomparable, parse: parseJSON},

@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr/collatefn"
 	"github.com/ssmr/ssmr/internal/sql/expr/sqlfn"
+	"github.com/ssmr/ssmr/internal/sql/expr/systemfn"
 	"github.com/ssmr/ssmr/internal/sql/expr/textfn"
 )
 
@@ -39,9 +40,14 @@ func additions() []addition {
 		}},
 		{feature: format.RowKeyParts, functions: []uint32{RowKeyPartOID, RowKeyPartOID + 1}},
 		{feature: format.WaitingSessions, functions: []uint32{3378}},
+		{feature: format.LeaderFunction, functions: []uint32{90042, 90043}},
+		{feature: format.ChangeLog, types: []uint32{3220, 3221}, functions: []uint32{4189, 4190}}, // pg_lsn and its aggregates
 	}
 	for _, f := range textfn.ASCIIFunctions() {
 		list = append(list, addition{feature: format.Collations, functions: []uint32{f.ID}})
+	}
+	for _, f := range systemfn.ReplicationFunctions() {
+		list = append(list, addition{feature: format.ChangeLog, functions: []uint32{f.ID}})
 	}
 	for _, f := range pretendFunctions() {
 		list = append(list, addition{feature: format.AllOf(format.Supported().Max), functions: []uint32{f.ID}})

@@ -89,6 +89,8 @@ const operatorTable = `
 + interval time 1848
 + interval timetz 2547
 + numeric numeric 1724
++ numeric pg_lsn 5023
++ pg_lsn numeric 5022
 + timestamptz interval 1189
 + timestamp interval 2032
 + time date 1296
@@ -133,6 +135,8 @@ const operatorTable = `
 - jsonb int4 3303
 - jsonb text 3302
 - numeric numeric 1725
+- pg_lsn numeric 5024
+- pg_lsn pg_lsn 3237
 - timestamptz interval 1190
 - timestamptz timestamptz 1188
 - timestamp interval 2033
@@ -194,6 +198,7 @@ const operatorTable = `
 <= interval interval 1165
 <= jsonb jsonb 4041
 <= macaddr macaddr 832
+<= pg_lsn pg_lsn 3232
 <= name name 656
 <= name text 242
 <= numeric numeric 1723
@@ -239,6 +244,7 @@ const operatorTable = `
 <> interval interval 1163
 <> jsonb jsonb 4038
 <> macaddr macaddr 835
+<> pg_lsn pg_lsn 3236
 <> name name 659
 <> name text 245
 <> numeric numeric 1719
@@ -288,6 +294,7 @@ const operatorTable = `
 < interval interval 1164
 < jsonb jsonb 4039
 < macaddr macaddr 831
+< pg_lsn pg_lsn 3231
 < name name 655
 < name text 241
 < numeric numeric 1722
@@ -335,6 +342,7 @@ const operatorTable = `
 = interval interval 1162
 = jsonb jsonb 4043
 = macaddr macaddr 830
+= pg_lsn pg_lsn 3233
 = name name 62
 = name text 240
 = numeric numeric 1718
@@ -382,6 +390,7 @@ const operatorTable = `
 >= interval interval 1166
 >= jsonb jsonb 4042
 >= macaddr macaddr 834
+>= pg_lsn pg_lsn 3234
 >= name name 658
 >= name text 243
 >= numeric numeric 1721
@@ -432,6 +441,7 @@ const operatorTable = `
 > interval interval 1167
 > jsonb jsonb 4040
 > macaddr macaddr 833
+> pg_lsn pg_lsn 3235
 > name name 657
 > name text 244
 > numeric numeric 1720

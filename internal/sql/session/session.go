@@ -37,6 +37,8 @@ type Startup struct {
 	// Reserved is true if the connection uses a slot that is reserved for superusers, because all regular slots are
 	// taken.
 	Reserved bool
+	// Replication is true for a logical replication connection, which accepts replication commands in addition to SQL.
+	Replication bool
 	// Untracked leaves the session's statements out of statement statistics and metrics. It is set for the sessions
 	// that display them.
 	Untracked bool
@@ -79,6 +81,19 @@ type Copier interface {
 	CopyOut(columns int, binary bool) error
 	WriteCopy(ctx context.Context, minBytes int64, append func([]byte) []byte) error
 	CopyDone() error
+}
+
+// Streamer is a Copier that also supports the copy-both mode of the replication protocol.
+type Streamer interface {
+	Copier
+	// CopyBoth enters the mode and calls send, which may call WriteCopy and Flush from one goroutine at a time. Meanwhile, another
+	// goroutine passes each of the client's messages to receive, which must not retain it.
+	//
+	// The context of send ends if ctx ends, if the client ends the mode or disconnects, if receive fails, or if the server is
+	// drained. Blocked writes then fail. CopyBoth returns nil if the client has ended the mode.
+	CopyBoth(ctx context.Context, receive func(message []byte) error, send func(ctx context.Context) error) error
+	// Flush sends the buffered chunks.
+	Flush() error
 }
 
 // Listener is a Session that supports LISTEN and NOTIFY.

@@ -19,13 +19,14 @@ const (
 	Backup         Protocol = "backup"           // 20; 2 per file
 	Restore        Protocol = "restore"          // 30 to 60 per table
 	Upgrade        Protocol = "upgrade"          // 5; the finalization
+	ChangeLog      Protocol = "change-log"       // 16 to start or stop it, and 2 per second and consumer
 )
 
 // Protocols returns all protocols.
 func Protocols() []Protocol {
 	return []Protocol{
 		Commit, SchemaCommit, BulkLoad, Move, SchemaChange, IndexBuild, SlotSplit, RaftGroupSplit, ReplicaChange,
-		Membership, Backup, Restore, Upgrade,
+		Membership, Backup, Restore, Upgrade, ChangeLog,
 	}
 }
 
@@ -54,6 +55,8 @@ func commandProtocol(typeName string) Protocol {
 		return Membership
 	case "SwapBackupStatus":
 		return Backup
+	case "ChangeConsumer", "AdvanceCapture", "RetainChanges":
+		return ChangeLog
 	}
 	return ""
 }

@@ -5,8 +5,8 @@
 // (ChecksumUsedColumns). A range read reports a Fingerprint of the objects that it found. A Validator checks
 // whether a given state produces the same values:
 //
-//	conflict, failure, err := v.ValidateRanges(ranges)
+//	conflict, failure, err := v.ValidateRanges(ranges, tables)
 //
-// A ChangeLog can often prove that a range is unchanged without scanning it. The apply goroutine keeps the
-// ChangeLog and the DepartureTracker up to date.
+// RecentChanges can often prove that a range is unchanged without scanning it. The apply goroutine keeps
+// RecentChanges and the DepartureTracker up to date.
 package conflicts

@@ -32,7 +32,7 @@ type Validator struct {
 	Objects, Bytes int
 	// The fields below are used only if Ctx is set. Changes and Departures describe the partition's recent log
 	// entries. LookupBytes limits the memory of an index lookup.
-	Changes     *ChangeLog
+	Changes     *RecentChanges
 	Departures  *DepartureTracker
 	LookupBytes int
 }
@@ -57,7 +57,7 @@ func (c *Validator) Validate(p *command.TransactionPart) (*command.Vote, error) 
 	if err != nil || rejection != nil || conflict != nil {
 		return &command.Vote{Rejection: rejection, Conflict: conflict}, err
 	}
-	conflict, failure, err := c.ValidateRanges(p.Ranges)
+	conflict, failure, err := c.ValidateRanges(p.Ranges, p.Tables)
 	return &command.Vote{Err: failure, Conflict: conflict}, err
 }
 
@@ -74,11 +74,11 @@ func (c *Validator) ValidateEarlierReads(p *command.TransactionPart) (*command.V
 }
 
 // ValidateRanges returns a conflict for the first range that has changed. The *pgerror.Error is meant for the
-// client, and the last result is a storage error.
-func (c *Validator) ValidateRanges(ranges []command.ReadRange) (*command.Conflict, *pgerror.Error, error) {
+// client, and the last result is a storage error. tables has the versions with which the ranges were read.
+func (c *Validator) ValidateRanges(ranges []command.ReadRange, tables []command.TableVersion) (*command.Conflict, *pgerror.Error, error) {
 	for i := range ranges {
 		r := &ranges[i]
-		same, failure, err := c.validateRange(r)
+		same, failure, err := c.validateRange(r, tables)
 		if failure != nil || err != nil {
 			return nil, failure, err
 		}
@@ -90,9 +90,13 @@ func (c *Validator) ValidateRanges(ranges []command.ReadRange) (*command.Conflic
 }
 
 // validateRange reports whether a range still contains exactly the objects that the transaction read.
-func (c *Validator) validateRange(r *command.ReadRange) (same bool, failure *pgerror.Error, err error) {
+func (c *Validator) validateRange(r *command.ReadRange, tables []command.TableVersion) (same bool, failure *pgerror.Error, err error) {
 	t := c.Schema.Tables.Get(r.Table)
 	if t == nil {
+		return false, nil, nil
+	}
+	if since := t.Desc.Compatible.Ranges; since != 0 && // the transaction has not read the range in all partitions of the table
+		slices.ContainsFunc(tables, func(v command.TableVersion) bool { return v.Table == r.Table && v.Schema < since }) {
 		return false, nil, nil
 	}
 	if r.Home {
@@ -125,6 +129,9 @@ func (c *Validator) validateRange(r *command.ReadRange) (same bool, failure *pge
 			return false, nil, err
 		}
 		defer loan.Return()
+	}
+	if i := slices.IndexFunc(tables, func(v command.TableVersion) bool { return v.Table == r.Table }); i >= 0 {
+		t = t.AsOf(tables[i].Schema)
 	}
 	prog, failure := c.ExprCache.Get(r.PushdownExpr)
 	if failure == nil {

@@ -9,6 +9,7 @@ type Map[K ~string, V any] struct {
 
 	young, old map[K]V
 	bytes      int // total size of the young generation
+	oldBytes   int // upper bound for the size of the old generation
 }
 
 // New returns a Map in which each generation holds at most maxEntries entries with a total size of maxBytes. The
@@ -40,6 +41,7 @@ func (m *Map[K, V]) GetBytes(key []byte) (value V, found, old bool) {
 func (m *Map[K, V]) Put(key K, value V) {
 	size := m.size(key, value)
 	if m.full(size) {
+		m.oldBytes = m.bytes
 		m.old, m.young, m.bytes = m.young, make(map[K]V, len(m.young)), 0
 	}
 	if was, found := m.young[key]; found {
@@ -65,6 +67,16 @@ func (m *Map[K, V]) Delete(key K) {
 		delete(m.young, key)
 	}
 	delete(m.old, key)
+}
+
+// Resize changes the size limit of a generation, and drops the generations that exceed it.
+func (m *Map[K, V]) Resize(maxBytes int) {
+	switch m.maxBytes = maxBytes; {
+	case m.bytes > maxBytes: // the old generation may have outdated values for the young one's keys
+		m.young, m.old, m.bytes = make(map[K]V), nil, 0
+	case m.oldBytes > maxBytes:
+		m.old = nil
+	}
 }
 
 // Clear removes all entries.

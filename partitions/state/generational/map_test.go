@@ -44,3 +44,19 @@ func TestGetBytesDoesNotAllocate(t *testing.T) {
 		t.Errorf("%v allocations", allocations)
 	}
 }
+
+func TestResize(t *testing.T) {
+	for limit, want := range map[int]int{9: 2, 3: 2, 2: 1, 1: 0} {
+		m := New(3, 9, valueAsSize)
+		m.Put("old", 3)
+		m.Put("young", 2)
+		m.Resize(limit)
+		kept := 0
+		for range m.All() {
+			kept++
+		}
+		if kept != want {
+			t.Errorf("a limit of %d keeps %d entries, want %d", limit, kept, want)
+		}
+	}
+}

@@ -44,25 +44,37 @@ func (d *Writer) EntriesOf(t *schema.Table, row []byte) []byte {
 // the row is not in that index and the key length plus one otherwise. The key follows, and then the length-prefixed
 // INCLUDE columns. The key of an inverted index is the list of the row's terms.
 func (d *Writer) AppendEntries(dst []byte, t *schema.Table, row []byte) []byte {
-	d.row = compute.Resize(d.row, t.Width)
-	d.env.Row = d.row
-	broken := datum.DecodeRowWith(boundedArrayDecoder{}, row, d.row[:t.Columns], t.Indexed, t.Missing) != nil
+	readable := d.decode(t, row)
 	for _, n := range t.Indexes {
-		key, ok := n.AppendUnknown(d.key[:0]), true
-		if !broken {
-			key, ok = n.Append(d.key[:0], &d.env)
-		}
-		if d.key = key; !ok {
+		if !d.computeKey(n, readable) {
 			dst = append(dst, 0)
 			continue
 		}
-		dst = append(binary.AppendUvarint(dst, uint64(len(key))+1), key...)
-		if d.key = d.key[:0]; !broken {
+		dst = append(binary.AppendUvarint(dst, uint64(len(d.key))+1), d.key...)
+		if d.key = d.key[:0]; readable {
 			d.key = n.AppendIncluded(d.key, &d.env)
 		}
 		dst = append(binary.AppendUvarint(dst, uint64(len(d.key))), d.key...)
 	}
 	return dst
+}
+
+// decode decodes the indexed columns of a row into d.row, and reports whether that was possible.
+func (d *Writer) decode(t *schema.Table, row []byte) (readable bool) {
+	columns := len(t.Desc.Columns) // indexes also read the columns that schema.Table.AsOf omits
+	d.row = compute.Resize(d.row, max(columns, t.Width))
+	d.env.Row = d.row
+	return datum.DecodeRowWith(boundedArrayDecoder{}, row, d.row[:columns], t.Indexed, t.Missing) == nil
+}
+
+// computeKey sets d.key to the key of the decoded row, and reports whether the row is in the index.
+func (d *Writer) computeKey(n *index.Index, readable bool) (indexed bool) {
+	if !readable {
+		d.key = n.AppendUnknown(d.key[:0])
+		return true
+	}
+	d.key, indexed = n.Append(d.key[:0], &d.env)
+	return indexed
 }
 
 // maxElements limits the array elements that are decoded for indexing a row. Changing it would change the result of

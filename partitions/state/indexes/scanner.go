@@ -2,6 +2,7 @@ package indexes
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -11,6 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/index"
 	"github.com/ssmr/ssmr/internal/storage"
+	"github.com/ssmr/ssmr/internal/testhooks/inject"
 	"github.com/ssmr/ssmr/partitions/state/compute"
 	"github.com/ssmr/ssmr/partitions/state/objects"
 	"github.com/ssmr/ssmr/partitions/state/schema"
@@ -19,8 +21,8 @@ import (
 
 // A range read may carry an index lookup that finds its objects. The matching ids are collected first, from the
 // same state. The scan then visits only those objects, in id order as usual. An index therefore affects only
-// performance: staged and outgoing objects are visited as they are without an index, and every object is still
-// filtered.
+// performance: all outgoing objects are visited, and so are the staged ones that have no staged entries. Every object is
+// still filtered.
 
 // One point lookup costs as much as reading lookupCost objects sequentially. A read therefore abandons the index for
 // a full scan if the number of matches exceeds (objects in the table)/lookupCost + minMatchBudget, or exceeds
@@ -48,6 +50,8 @@ type Scanner struct {
 	objectsLeft  int                  // number of objects that may still be collected
 	bytesLeft    int                  // bytes of ids and rows that may still be collected
 	Matches      []objects.IndexMatch // the objects collected so far
+	searched     []int                // positions of the Over layers whose matches are in Matches
+	verifier     *entryVerifier       // set by CollectVisibleTopN
 }
 
 // NewScanner returns a Scanner, or nil if the index is not fully built in this state. needed holds the columns that
@@ -122,11 +126,18 @@ func RestrictScan(env *expr.Env, s *objects.LayeredView, t *schema.Table, l *com
 		whole, err = f.collectTerms(l.Terms[i].Clauses)
 		all, bytes = f.Matches, f.bytesLeft
 	}
-	if whole && err == nil {
-		err = s.RestrictTo(env, all)
+	if !whole || err != nil {
+		return err
 	}
-	return err
+	f := Scanner{env: env, state: s, table: t, lookup: l, objectsLeft: maxMatches, bytesLeft: bytes, Matches: all}
+	if err := f.collectStaged(); err != nil {
+		return err
+	}
+	return f.Restrict()
 }
+
+// Restrict makes the iterators of the scanner's view skip the objects that it has searched but not collected.
+func (f *Scanner) Restrict() error { return f.state.RestrictTo(f.env, f.Matches, f.searched) }
 
 // collectMatches collects the objects that the lookup matches, and reports whether all of them fit within the
 // limits.
@@ -140,17 +151,68 @@ func (f *Scanner) collectMatches() (whole bool, err error) {
 		}
 	}
 	whole = true
-	for i := 0; i <= len(f.lookup.Spans) && whole && err == nil; i++ {
+	collect := func(e indexEntry, id object.ID) (bool, error) {
+		whole = f.add(e, id)
+		return whole, nil
+	}
+	spans := f.lookup.Spans
+	if len(spans) >= inject.Shrink(inject.RequestTargets, minMergedSpans, 3) {
+		spans, err = nil, f.scanMerged(spans, collect)
+	}
+	for i := 0; i <= len(spans) && whole && err == nil; i++ {
 		s := f.unknownKeySpan()
-		if i < len(f.lookup.Spans) {
-			s = f.lookup.Spans[i]
+		if i < len(spans) {
+			s = spans[i]
 		}
-		err = f.scanEntries(s, false, func(e indexEntry, id object.ID) (bool, error) {
-			whole = f.add(e, id)
-			return whole, nil
-		})
+		err = f.scanEntries(s, false, collect)
 	}
 	return whole, err
+}
+
+// minMergedSpans is the number of spans from which a lookup uses scanMerged. Fewer spans get an iterator each, which cannot
+// be delayed by the tombstones between them.
+const minMergedSpans = 128
+
+// scanMerged is like scanEntries for each of many spans, but uses one iterator. If the spans ascend, it seeks only to skip
+// entries, so a span without entries usually costs a comparison.
+func (f *Scanner) scanMerged(spans []command.Span, each func(indexEntry, object.ID) (bool, error)) (err error) {
+	first, last := f.keyBounds(spans[0])
+	for _, s := range spans[1:] {
+		if err := f.env.Spend(compute.RowWork); err != nil {
+			return err
+		}
+		lower, upper := f.keyBounds(s)
+		if bytes.Compare(lower, first) < 0 {
+			first = lower
+		}
+		if bytes.Compare(upper, last) > 0 {
+			last = upper
+		}
+	}
+	it, err := f.state.Reader.NewIterator(first, last)
+	if err != nil {
+		return err
+	}
+	defer func() { err = closeAfter(it, err) }()
+	ok, passed := it.First(), first // the iterator is at the first entry that is not less than passed
+	for _, s := range spans {
+		if err := cmp.Or(it.Err(), f.env.Spend(command.SeekWork)); err != nil {
+			return err
+		}
+		lower, upper := f.keyBounds(s)
+		if bytes.Compare(lower, upper) >= 0 {
+			continue
+		}
+		if bytes.Compare(lower, passed) < 0 || ok && bytes.Compare(it.Key(), lower) < 0 {
+			ok = it.SeekGE(lower)
+		}
+		for passed = upper; ok && bytes.Compare(it.Key(), upper) < 0; ok = it.Next() {
+			if more, err := f.visit(it, each); err != nil || !more {
+				return err
+			}
+		}
+	}
+	return it.Err()
 }
 
 // unknownKeySpan returns the span of the index entries whose keys could not be computed.
@@ -195,21 +257,23 @@ func (f *Scanner) scanEntries(s command.Span, reverse bool, each func(e indexEnt
 		first, next = it.Last, it.Prev
 	}
 	for ok := first(); ok; ok = next() {
-		if err := f.env.Spend(entryWork + int64(len(it.Key()))); err != nil {
-			return err
-		}
-		e, id, err := readEntry(it.Key()[len(f.keyPrefix):], it.Value(), f.table)
-		if err != nil {
-			return err
-		}
-		if f.state.Hidden.Has(id) {
-			continue
-		}
-		if more, err := each(e, id); err != nil || !more {
+		if more, err := f.visit(it, each); err != nil || !more {
 			return err
 		}
 	}
 	return it.Err()
+}
+
+// visit passes the iterator's entry to the callback, unless its object is hidden.
+func (f *Scanner) visit(it *storage.Iterator, each func(indexEntry, object.ID) (bool, error)) (more bool, _ error) {
+	if err := f.env.Spend(entryWork + int64(len(it.Key()))); err != nil {
+		return false, err
+	}
+	e, id, err := readEntry(it.Key()[len(f.keyPrefix):], it.Value(), f.table)
+	if err != nil || f.state.Hidden.Has(id) {
+		return true, err
+	}
+	return each(e, id)
 }
 
 func closeAfter(it *storage.Iterator, err error) error {

@@ -301,7 +301,10 @@ func (c *topNCollector) visit(e indexEntry, id object.ID) error {
 	}
 	at, verdict := len(c.Matches)-1, Replaced
 	r, found, err := objects.Record{}, true, error(nil)
-	if c.filters {
+	if c.verifier != nil {
+		verdict = Rejected
+		r, found, err = c.visibleObject(e, id)
+	} else if c.filters {
 		r, found, err = c.object(&c.Matches[at])
 	}
 	if found && err == nil {

@@ -20,15 +20,26 @@ type requester struct {
 	holdsLocks bool
 	// fromOracle is true if the command moves objects or changes a table. Such commands skip the queue.
 	fromOracle bool
+	// assumesStaged makes a sparse lock block all objects of its range.
+	assumesStaged bool
+	// arrives is true for an Arrive. Sparse locks do not block it: they cannot have staged its objects, but may need them.
+	arrives bool
+	// validatedRanges is true if the leader has validated the command's shared ranges. It has then waited for prepared bulk
+	// loads and seen committed ones, so sparse locks do not block those ranges.
+	validatedRanges bool
+	// sparse is true for a command of a sparse bulk load. Shared ranges block its last command instead of its objects.
+	sparse bool
 }
 
 func (l *Table) requester(body command.Body) requester {
 	var r requester
 	switch b := body.(type) {
 	case *command.Prepare:
-		r.id = b.Transaction
-	case *command.Depart, *command.Arrive, *command.InstallTable, *command.DropTable:
-		return requester{fromOracle: true}
+		r.id, r.sparse, r.validatedRanges = b.Transaction, b.Sparse, b.Evaluated != nil && !b.LocksTables
+	case *command.Arrive:
+		return requester{fromOracle: true, arrives: true}
+	case *command.Depart, *command.InstallTable, *command.DropTable:
+		return requester{fromOracle: true, assumesStaged: true}
 	}
 	r.holdsLocks = l.holders[r.id] != nil
 	return r
@@ -74,7 +85,7 @@ func (l *Table) visitObject(o Object, r *requester, each func(Blocker) bool) boo
 		return false
 	}
 	for _, h := range l.ranges[o.ID.Table()] {
-		if h.Has(o.ID) && !compatible(h.Mode, o.Mode) && !r.isHolder(h.by) {
+		if h.Has(o.ID) && !r.isHolder(h.by) && l.blocksObject(h, o, r) {
 			if !each(Blocker{o.ID, h.by.Transaction}) {
 				return false
 			}
@@ -92,6 +103,25 @@ func (l *Table) visitObject(o Object, r *requester, each func(Blocker) bool) boo
 		}
 	}
 	return true
+}
+
+// blocksObject reports whether another transaction's range lock blocks a request for an object in the range.
+func (l *Table) blocksObject(h rangeHold, o Object, r *requester) bool {
+	switch h.Mode {
+	case command.LockSparse:
+		return !r.arrives && (r.assumesStaged || l.HasStaged(h.by.Transaction, o.ID))
+	case command.LockShared:
+		return o.Mode != command.LockShared && !r.sparse
+	}
+	return true
+}
+
+// blocksRange reports whether another transaction's range lock blocks a request for an overlapping range.
+func (h rangeHold) blocksRange(s Range, r *requester) bool {
+	if h.Mode == command.LockSparse && (r.arrives || r.validatedRanges && s.Mode == command.LockShared) {
+		return false
+	}
+	return !compatible(h.Mode, s.Mode)
 }
 
 // visit reports to the callback every holder and every earlier waiter of this object that blocks the request. It
@@ -119,7 +149,7 @@ func (lock *objectLock) visit(id object.ID, mode command.LockMode, r *requester,
 func (l *Table) visitSpan(s Range, r *requester, each func(Blocker) bool) bool {
 	going := true
 	l.objects.ascend(s.Start, func(id object.ID, lock *objectLock) bool {
-		if id >= s.End {
+		if id >= s.End || s.Mode == command.LockSparse {
 			return false
 		}
 		going = lock.visit(id, s.Mode, r, each)
@@ -129,7 +159,7 @@ func (l *Table) visitSpan(s Range, r *requester, each func(Blocker) bool) bool {
 		return false
 	}
 	for _, h := range l.ranges[s.Start.Table()] {
-		if h.Overlaps(s.Span) && !compatible(h.Mode, s.Mode) && !r.isHolder(h.by) && !each(Blocker{By: h.by.Transaction}) {
+		if h.Overlaps(s.Span) && h.blocksRange(s, r) && !r.isHolder(h.by) && !each(Blocker{By: h.by.Transaction}) {
 			return false
 		}
 	}

@@ -18,7 +18,7 @@ func TestOverlapsWithManySpans(t *testing.T) {
 	}
 	for n, want := range map[int]bool{1: false, 2: true, 500: true, 2 * len(spans): true, 2*len(spans) + 1: false} {
 		var intents WriteIntents
-		if intents.add(id(n)); intents.Overlaps(nil, spans) != want {
+		if intents.add(new(Holder), id(n)); intents.Overlaps(nil, spans, func(Intent) bool { return true }) != want {
 			t.Errorf("an intent of %d is found: %v", n, !want)
 		}
 	}

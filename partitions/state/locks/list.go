@@ -71,7 +71,7 @@ func (w *Waiter) info(i Info) Info {
 func (l *Table) WaitsFor(w *Waiter, list []object.TransactionID, limit int) []object.TransactionID {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	r := l.requesterOf(w)
+	r := l.observerOf(w)
 	l.visitBlockers(&w.lockSet, &r, func(o Blocker) bool {
 		if !slices.Contains(list, o.By) {
 			list = append(list, o.By)
@@ -81,11 +81,18 @@ func (l *Table) WaitsFor(w *Waiter, list []object.TransactionID, limit int) []ob
 	return list
 }
 
+// observerOf is like requesterOf for callers outside a log entry, which cannot use HasStaged.
+func (l *Table) observerOf(w *Waiter) requester {
+	r := l.requesterOf(w)
+	r.assumesStaged = true
+	return r
+}
+
 // Check verifies that every queued command is blocked. This must hold after all commands returned by Next have been
 // executed.
 func (l *Table) Check() error {
 	for _, w := range l.waiters {
-		if !l.blocked(w) {
+		if r := l.observerOf(w); !l.blocked(w, &r) {
 			return fmt.Errorf("%T %v is queued but not blocked", w.Body, w.ID)
 		}
 	}

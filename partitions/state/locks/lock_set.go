@@ -1,6 +1,8 @@
 package locks
 
 import (
+	"slices"
+
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 )
@@ -15,6 +17,10 @@ type Object struct {
 type Range struct {
 	command.Span
 	Mode command.LockMode
+}
+
+func (s Range) hasIntent() bool {
+	return s.Mode == command.LockExclusive || s.Mode == command.LockSparse
 }
 
 // LockSet is the set of shared and exclusive locks that a command needs.
@@ -51,7 +57,7 @@ func (f *LockSet) conflictsWithObject(o Object) bool {
 		return true
 	}
 	for _, s := range f.Ranges {
-		if s.Has(o.ID) && !compatible(s.Mode, o.Mode) {
+		if s.Has(o.ID) && s.Mode != command.LockSparse && !compatible(s.Mode, o.Mode) {
 			return true
 		}
 	}
@@ -104,6 +110,9 @@ func (f *LockSet) SetFrom(body command.Body) {
 		for _, w := range b.Part.Writes {
 			f.addWrite(w)
 		}
+		if b.LocksTables {
+			f.widenToTables()
+		}
 	case *command.Depart:
 		if b.CopyOnly {
 			return
@@ -134,11 +143,37 @@ func (f *LockSet) SetFrom(body command.Body) {
 	}
 }
 
-// addBulkLoad adds the range locks of a bulk load. Only the bulk load's last command takes them in exclusive mode,
-// which blocks readers. Earlier commands use command.LockBulkLoad, which does not.
+// widenToTables replaces the locks with locks of the same modes on their whole tables.
+func (f *LockSet) widenToTables() {
+	var tables []Range
+	add := func(t object.TableID, mode command.LockMode) {
+		if !slices.ContainsFunc(tables, func(s Range) bool { return s.Mode == mode && s.Start.Table() == t }) {
+			tables = append(tables, Range{command.TableSpan(t), mode})
+		}
+	}
+	for _, o := range f.Objects {
+		add(o.ID.Table(), o.Mode)
+	}
+	for _, s := range f.Ranges {
+		add(s.Start.Table(), s.Mode)
+	}
+	f.Objects, f.Ranges = f.Objects[:0], tables
+}
+
+// addBulkLoad adds the locks of a bulk load. A batch of a sparse one waits for the locks on its objects, but must not
+// acquire them, because its staged effects serve as locks. Any other bulk load makes its ranges exclusive with its last
+// command.
 func (f *LockSet) addBulkLoad(b *command.Prepare) {
 	mode := command.LockExclusive
-	if b.More {
+	switch {
+	case b.Sparse && len(b.Part.Effects) > 0:
+		for i := range b.Part.Effects {
+			f.add(b.Part.Effects[i].ID, mode)
+		}
+		return
+	case b.Sparse:
+		mode = command.LockSparse
+	case b.More:
 		mode = command.LockBulkLoad
 	}
 	for _, s := range b.BulkLoadSpans {

@@ -147,9 +147,7 @@ func (l *Table) Dequeue(w *Waiter) {
 		}
 	}
 	if w.lockSet.hasRanges() {
-		for _, v := range l.waiters {
-			l.addCandidate(v)
-		}
+		l.RecheckAll()
 	} else {
 		l.addRangeCandidates()
 	}
@@ -198,6 +196,13 @@ func (lock *objectLock) nextWaiterAfter(t QueuePosition) *Waiter {
 	return nil
 }
 
+// RecheckAll makes Next check every waiter. Call it after the results of HasStaged have changed.
+func (l *Table) RecheckAll() {
+	for _, w := range l.waiters {
+		l.addCandidate(w)
+	}
+}
+
 func (l *Table) addRangeCandidates() {
 	for _, v := range l.rangeWaiters {
 		l.addCandidate(v)
@@ -236,7 +241,7 @@ func (l *Table) Next() *Waiter {
 		if l.byID[w.ID] != w {
 			continue // already executed or cancelled
 		}
-		if !l.blocked(w) {
+		if r := l.requesterOf(w); !l.blocked(w, &r) {
 			return w
 		}
 		l.addCandidatesBehind(w)
@@ -245,9 +250,8 @@ func (l *Table) Next() *Waiter {
 }
 
 // blocked reports whether a queued command must keep waiting.
-func (l *Table) blocked(w *Waiter) bool {
-	r := l.requesterOf(w)
-	_, blocked := l.firstBlocker(&w.lockSet, &r)
+func (l *Table) blocked(w *Waiter, r *requester) bool {
+	_, blocked := l.firstBlocker(&w.lockSet, r)
 	return blocked
 }
 

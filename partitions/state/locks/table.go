@@ -14,6 +14,9 @@ import (
 type Table struct {
 	// Intents exposes the exclusive locks to readers.
 	Intents WriteIntents
+	// HasStaged reports whether an uncommitted transaction has staged an effect on an object. The table calls it on the
+	// apply goroutine, for objects in sparse locks.
+	HasStaged func(object.TransactionID, object.ID) bool
 
 	mu      sync.Mutex
 	holders map[object.TransactionID]*Holder
@@ -29,6 +32,7 @@ type Holder struct {
 	Transaction object.TransactionID
 	Objects     []object.ID // in acquisition order
 	Ranges      []Range
+	phase       Phase // guarded by WriteIntents.mu
 }
 
 // Count returns the number of object and range locks that h holds.
@@ -77,7 +81,7 @@ func (l *Table) Held() int { return l.held }
 
 // compatible reports whether two transactions may hold a lock in these modes at the same time.
 func compatible(a, b command.LockMode) bool {
-	return a == command.LockShared && b == command.LockShared
+	return a == b && (a == command.LockShared || a == command.LockSparse)
 }
 
 // MayHold reports whether a transaction may hold a lock on an object. It is true if the transaction has locked that
@@ -106,7 +110,7 @@ func (l *Table) Acquire(by *Holder, f, fresh *LockSet) {
 		}
 		fresh.Objects = append(fresh.Objects, o)
 		if o.Mode == command.LockExclusive && was != command.LockExclusive {
-			l.Intents.add(o.ID)
+			l.Intents.add(by, o.ID)
 		}
 	}
 	for _, s := range f.Ranges {
@@ -118,8 +122,8 @@ func (l *Table) Acquire(by *Holder, f, fresh *LockSet) {
 		by.Ranges = append(by.Ranges, s)
 		l.held++
 		fresh.Ranges = append(fresh.Ranges, s)
-		if s.Mode == command.LockExclusive {
-			l.Intents.addSpan(s.Span)
+		if s.hasIntent() {
+			l.Intents.addSpan(rangeHold{by, s})
 		}
 	}
 	if before == 0 && by.Count() > 0 {
@@ -167,8 +171,8 @@ func (l *Table) Release(by *Holder) {
 	}
 	l.releaseObjects(by, objects)
 	for _, s := range by.Ranges {
-		if s.Mode == command.LockExclusive {
-			l.Intents.removeSpan(s.Span)
+		if s.hasIntent() {
+			l.Intents.removeSpan(rangeHold{by, s})
 		}
 		l.objects.ascend(s.Start, func(id object.ID, lock *objectLock) bool {
 			if id < s.End && len(lock.waiting) > 0 {

@@ -63,13 +63,13 @@ func (c *Cache) Reset(limit int) {
 	c.written, c.paused, c.untrackedWrites = c.written[:0], false, false
 }
 
-// Resize changes the size limit in bytes and evicts all objects. Unlike Reset, it may run concurrently with the apply
-// goroutine.
+// Resize changes the size limit in bytes, and keeps the objects if they fit. Unlike Reset, it may run concurrently with
+// the apply goroutine.
 func (c *Cache) Resize(limit int) {
 	for i := range c.shards {
 		s := &c.shards[i]
 		s.mu.Lock()
-		s.objects = newGenerationalCache(limit / cacheShards)
+		s.objects.resize(limit / cacheShards)
 		s.mu.Unlock()
 	}
 }

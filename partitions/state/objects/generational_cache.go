@@ -26,6 +26,11 @@ func newGenerationalCache(limit int) generationalCache {
 	return generationalCache{limit: limit / 2, entries: generational.New(limit/2, math.MaxInt, cachedObjectBytes)}
 }
 
+func (c *generationalCache) resize(limit int) {
+	c.limit = limit / 2
+	c.entries.Resize(c.limit)
+}
+
 // get returns an object and promotes it to the young generation. The caller must not modify its row.
 func (c *generationalCache) get(id object.ID) (Record, bool) {
 	r, found, old := c.entries.Get(id)

@@ -17,8 +17,9 @@ type IndexMatch struct {
 }
 
 // RestrictTo makes iterators skip all stored objects except those in list. The meter m is charged for sorting the
-// list, and later for each seek to an object that does not exist.
-func (s *LayeredView) RestrictTo(m datum.WorkMeter, list []IndexMatch) error {
+// list, and later for each seek to an object that does not exist. The restriction also applies to the Over layers
+// at the positions in searched, which must ascend.
+func (s *LayeredView) RestrictTo(m datum.WorkMeter, list []IndexMatch, searched []int) error {
 	compare := func(a, b IndexMatch) int { return strings.Compare(string(a.ID), string(b.ID)) }
 	if len(list) <= 1<<12 {
 		slices.SortFunc(list, compare)
@@ -26,6 +27,7 @@ func (s *LayeredView) RestrictTo(m datum.WorkMeter, list []IndexMatch) error {
 		return err
 	}
 	s.restrictMeter, s.matches = m, slices.CompactFunc(list, func(a, b IndexMatch) bool { return a.ID == b.ID })
+	s.searched = searched
 	return nil
 }
 
@@ -33,7 +35,7 @@ func (s *LayeredView) RestrictTo(m datum.WorkMeter, list []IndexMatch) error {
 func (s *LayeredView) IsRestricted() bool { return s.restrictMeter != nil }
 
 // ClearRestriction undoes RestrictTo.
-func (s *LayeredView) ClearRestriction() { s.restrictMeter, s.matches = nil, nil }
+func (s *LayeredView) ClearRestriction() { s.restrictMeter, s.matches, s.searched = nil, nil, nil }
 
 // matchesIn returns the index matches that lie in span.
 func (s *LayeredView) matchesIn(span command.Span) []IndexMatch {
@@ -44,7 +46,7 @@ func (s *LayeredView) matchesIn(span command.Span) []IndexMatch {
 }
 
 // moveToNextMatch advances to the next index match. It positions the storage iterator there, unless the index entry
-// already supplies the row.
+// already supplies the row or w.view is set.
 func (w *Iterator) moveToNextMatch() bool {
 	for len(w.matches) > 0 {
 		var n IndexMatch
@@ -61,7 +63,10 @@ func (w *Iterator) moveToNextMatch() bool {
 			w.ID, w.Record = w.buf, Record{Row: n.Row}
 			return true
 		}
-		w.seek = AppendKey(w.seek[:0], n.ID)
+		if w.seek = AppendKey(w.seek[:0], n.ID); w.view != nil {
+			w.meterErr = w.restrictMeter.Spend(command.SeekWork)
+			return w.meterErr == nil
+		}
 		if w.it.SeekGE(w.seek) && bytes.Equal(w.it.Key(), w.seek) {
 			return true
 		}

@@ -3,8 +3,10 @@ package objects
 import (
 	"bytes"
 	"cmp"
+	"slices"
 
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/storage"
 )
@@ -23,6 +25,7 @@ type Iterator struct {
 	restrictMeter datum.WorkMeter // if set, only the stored objects in matches are visited
 	meterErr      error           // error returned by restrictMeter
 	matches       []IndexMatch
+	view          *LayeredView // set if over omits a layer; each object is then looked up by id
 	hidden        HiddenSpans
 	fromIndex     bool // the current row was built from an index entry
 	seek          []byte
@@ -47,7 +50,14 @@ func (s *LayeredView) Walk(span command.Span, reverse bool) (*Iterator, error) {
 		return w, nil
 	}
 	w.merging = true
-	err = w.over.start(s.Reader, s.Over, span, reverse)
+	over := s.Over
+	if len(s.searched) > 0 {
+		w.view, over = new(*s), slices.Clone(over)
+		for _, i := range slices.Backward(s.searched) {
+			over = slices.Delete(over, i, i+1)
+		}
+	}
+	err = w.over.start(s.Reader, over, span, reverse)
 	if err == nil {
 		err = w.under.start(s.Reader, s.Under, span, reverse)
 	}
@@ -132,10 +142,18 @@ func (w *Iterator) nextMerged() (bool, error) {
 	}
 }
 
+// storedID returns the id to which w.move has advanced.
+func (w *Iterator) storedID() []byte {
+	if w.view != nil {
+		return w.seek[1:]
+	}
+	return w.it.Key()[1:]
+}
+
 // first returns the next id in scan direction among the three sources.
 func (w *Iterator) first() (id []byte, found bool) {
 	if w.storedValid {
-		id, found = w.it.Key()[1:], true
+		id, found = w.storedID(), true
 	}
 	for _, s := range [...]*mergeIterator{&w.over, &w.under} {
 		if len(s.heads) == 0 {
@@ -151,6 +169,10 @@ func (w *Iterator) first() (id []byte, found bool) {
 
 // take reads the object w.ID from the source with the highest precedence, and reports whether it exists.
 func (w *Iterator) take() (present bool, err error) {
+	if w.view != nil {
+		w.Record, present, err = w.view.Object(object.ID(w.ID))
+		return present, err
+	}
 	if w.over.at(w.ID) {
 		w.Record, present, err = w.over.record()
 		return present, err
@@ -178,7 +200,7 @@ func (w *Iterator) skip() error {
 			}
 		}
 	}
-	if w.storedValid && bytes.Equal(w.it.Key()[1:], w.ID) {
+	if w.storedValid && bytes.Equal(w.storedID(), w.ID) {
 		w.storedValid = false
 	}
 	return nil

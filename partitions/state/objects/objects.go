@@ -84,6 +84,7 @@ type LayeredView struct {
 	// If restrictMeter is set, iterators visit only the stored objects in matches, which is sorted by id.
 	restrictMeter datum.WorkMeter
 	matches       []IndexMatch
+	searched      []int // positions of the Over layers to which that restriction also applies
 }
 
 // Layer is a key range that holds objects separately from the main object keys. Each key is Prefix followed by an

@@ -8,8 +8,10 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/resource/memory"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/inject"
 	"github.com/ssmr/ssmr/partitions/state/compute"
 	"github.com/ssmr/ssmr/partitions/state/indexes"
+	"github.com/ssmr/ssmr/partitions/state/objects"
 	"github.com/ssmr/ssmr/partitions/state/writes"
 )
 
@@ -28,7 +30,7 @@ type WriteEvaluation struct {
 // Evaluate creates an evaluation against the latest state; call Pin next. The result rows are charged to held,
 // which the caller must release. If held is nil, memory is unlimited.
 func (m *Partition) Evaluate(e *command.EvaluateRequest, held *memory.Reservation) *WriteEvaluation {
-	return newWriteEvaluation(readView{m: m}, e, held)
+	return newWriteEvaluation(readView{m: m, latest: latestState{forWrite: true}}, e, held)
 }
 
 // EvaluateLocked is like Evaluate, but ignores write intents in the Write's spans. The Write's own transaction must
@@ -162,7 +164,7 @@ func (q *WriteEvaluation) run(ctx context.Context, w *compute.Evaluator, answer 
 		return writes.StorageError(err)
 	}
 	on.o, o.Command, o.Usage.OnLeader = o, scratchCommand, true
-	if err := o.Run(); pgerror.As(err) != nil {
+	if err := runWrite(o, &on.visibleState.Store); pgerror.As(err) != nil {
 		answer.Err, answer.Result = pgerror.As(err), &command.Result{Rest: o.Result.Rest}
 		answer.Effects, answer.Fingerprint, answer.Changes = on.readOnlyEffects(), on.fingerprint.Summary(q.index()), q.changes(view)
 		answer.Matches = on.matches.list()
@@ -184,4 +186,24 @@ func (q *WriteEvaluation) run(ctx context.Context, w *compute.Evaluator, answer 
 	answer.Result, answer.Effects, answer.Fingerprint = o.Result, on.effects(), on.fingerprint.Summary(q.index())
 	answer.Changes, answer.KeyBytes = q.changes(view), o.Usage.KeyBytes
 	return nil
+}
+
+// minSeekingTargets is the number of rows from which an UPDATE or a DELETE uses an objects.SeekingReader.
+const minSeekingTargets = 64
+
+// runWrite runs a write that reads its objects from store.
+func runWrite(o *writes.Executor, store *objects.Store) error {
+	list := o.Write.Targets
+	last := len(list) - 1
+	if len(list) < inject.Shrink(inject.RequestTargets, minSeekingTargets, 2) || o.Write.Kind == command.Create || store.Cache != nil || list[0].ID > list[last].ID {
+		return o.Run()
+	}
+	r, err := objects.NewSeekingReader(store.Reader, command.Span{Start: list[0].ID, End: list[last].ID + "\x00"})
+	if err != nil {
+		return writes.StorageError(err)
+	}
+	defer r.Close()
+	store.Reader = r
+	defer func() { store.Reader = r.Reader }()
+	return o.Run()
 }

@@ -28,12 +28,23 @@ func (q *Query) applyIndexLookup() error {
 	if f == nil || err != nil {
 		return err
 	}
-	looked, whole, err := f.CollectTopN(first, q.prog.Filter != nil, q.judge)
+	looked, whole, err := q.collectTopN(f, first)
 	if err != nil || !whole {
 		return err
 	}
 	q.looked = looked
-	return q.visibleState.RestrictTo(env, f.Matches)
+	return f.Restrict()
+}
+
+// collectTopN calls indexes.Scanner.CollectTopN. It also searches the staged entries, unless the read must report what it has
+// scanned.
+func (q *Query) collectTopN(f *indexes.Scanner, n *indexes.TopN) (looked []command.Span, whole bool, _ error) {
+	if !q.visibleState.HasNoLayers() && !q.read.View.Track && q.read.View.MaxMatches == 0 {
+		if used, whole, err := f.CollectVisibleTopN(n, q.judge); used || err != nil {
+			return nil, whole, err
+		}
+	}
+	return f.CollectTopN(n, q.prog.Filter != nil, q.judgeStored)
 }
 
 // topN returns how the lookup provides the first objects of a read with a limit, or nil if it does not.
@@ -59,13 +70,18 @@ func (q *Query) topN() *indexes.TopN {
 	return indexes.NewTopN(q.t, q.read.Lookup, order, q.read.Limit)
 }
 
+// judgeStored is like judge, for a stored version that may not be the visible one.
+func (q *Query) judgeStored(id object.ID, r objects.Record) (indexes.Verdict, error) {
+	if overridden, err := q.visibleState.IsOverridden(id); overridden || err != nil {
+		return indexes.Replaced, err // the index entry is outdated, and the scan visits the layer's object anyway
+	}
+	return q.judge(id, r)
+}
+
 // judge decides what an object that the index has found contributes to the read. It uses r only if there is a filter.
 func (q *Query) judge(id object.ID, r objects.Record) (indexes.Verdict, error) {
 	if !slices.ContainsFunc(q.spans, func(s command.Span) bool { return s.Start <= id && id < s.End }) {
 		return indexes.Rejected, nil
-	}
-	if overridden, err := q.visibleState.IsOverridden(id); overridden || err != nil {
-		return indexes.Replaced, err // the index entry is outdated, and the scan visits the layer's object anyway
 	}
 	if q.prog.Filter != nil {
 		if accepted, err := q.accepts(r); !conflicts.InReadSet(accepted, err) {

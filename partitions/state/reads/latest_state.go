@@ -4,6 +4,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage"
+	"github.com/ssmr/ssmr/partitions/state/locks"
 	"github.com/ssmr/ssmr/partitions/state/objects"
 	"github.com/ssmr/ssmr/partitions/state/stored"
 )
@@ -16,18 +17,25 @@ type latestState struct {
 	added uint64 // WriteIntents.Added before the intents were checked
 	stale bool   // this is a stale read, which does not check intents
 	torn  bool   // the snapshot may contain a partly applied transaction
+	// forWrite makes the read wait for all exclusive locks, because its result is meant for the log.
+	forWrite bool
+	// installing means that the read covers objects of a partly applied transaction.
+	installing bool
 
 	hidden *objects.HiddenSpans // the partition's hidden spans when the read began
 }
 
 func (n *latestState) begin(m *Partition) {
-	*n = latestState{m: m, added: m.intents.Added(), hidden: m.hidden.Load()}
+	*n = latestState{m: m, forWrite: n.forWrite, added: m.intents.Added(), hidden: m.hidden.Load()}
 }
 
 // hasIntents reports whether the read must wait, because its objects have staged changes of a transaction that may
 // already have been acknowledged as committed. Events.Arrived signals when to retry.
 func (n *latestState) hasIntents(targets []command.Target, spans []command.Span) bool {
-	return n.m.intents.Overlaps(targets, spans)
+	return n.m.intents.Overlaps(targets, spans, func(i locks.Intent) bool {
+		n.installing = n.installing || i.Phase == locks.Installing
+		return i.Phase == locks.Prepared || i.Phase == locks.Deciding || n.forWrite && !i.Sparse
+	})
 }
 
 // partHasIntents is like hasIntents for a transaction's read set. p may be nil.
@@ -51,10 +59,11 @@ func (n *latestState) partHasIntents(p *command.TransactionPart) bool {
 }
 
 // mayBePartial reports whether the store may contain a partly applied transaction, which can happen because a large
-// transaction is applied over several log entries. It returns true if any intent was added after the read began. For
-// a stale read, which does not wait for intents, it also returns true if any intent exists at all.
+// transaction is applied over several log entries. It returns true if the read has met such a transaction, or if any
+// transaction was prepared after the read began. For a stale read, which does not check intents, it also returns true if
+// any intent exists at all.
 func (n *latestState) mayBePartial() bool {
-	return n.stale && n.m.intents.Count() > 0 || n.m.intents.Added() != n.added
+	return n.installing || n.stale && n.m.intents.Count() > 0 || n.m.intents.Added() != n.added
 }
 
 // snapshot takes a snapshot and records whether it may contain a partly applied transaction.
@@ -75,4 +84,15 @@ func (n *latestState) visibleState(snap *storage.Snapshot) (stored.VisibleState,
 		partial, err = stored.ReadPartlyApplied(snap)
 	}
 	return stored.NewVisibleState(snap, hidden, partial, nil), err
+}
+
+// LargeCommitIn returns a large transaction that is prepared or partly applied and that writes in the spans, or the zero ID.
+func (m *Partition) LargeCommitIn(spans []command.Span) (id object.TransactionID, committed bool) {
+	m.intents.Overlaps(nil, spans, func(i locks.Intent) bool {
+		if committed = i.Phase == locks.Installing; committed || i.Phase == locks.Deciding {
+			id = i.Transaction
+		}
+		return !id.IsZero()
+	})
+	return id, committed
 }

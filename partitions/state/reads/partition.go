@@ -35,7 +35,7 @@ type Partition struct {
 	ExprCache  *compute.ExprCache
 	Cache      objects.Cache
 	columns    *columns.Cache
-	Changes    conflicts.ChangeLog
+	Changes    conflicts.RecentChanges
 	Departures conflicts.DepartureTracker
 	intents    *locks.WriteIntents
 
@@ -68,6 +68,18 @@ func (m *Partition) Reset() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.Cache.Reset(m.objectCacheBytes)
+}
+
+// CacheDemand estimates the limit at which either cache could hold the whole partition. The object cache needs more than
+// the objects' size, because it has two generations and its shards fill unevenly.
+func (m *Partition) CacheDemand() (bytes int) {
+	const objectOverhead, headroom = 96, 3
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, s := range m.sizes {
+		bytes += int(s.Bytes + s.Objects*objectOverhead)
+	}
+	return headroom * bytes
 }
 
 // ResizeCaches replaces the configured limits of the object cache and the column cache. It is safe to call at any time.

@@ -4,41 +4,45 @@ import (
 	"github.com/ssmr/ssmr/internal/storage"
 )
 
-// PinTogether pins several partitions of one Raft group at the same instant. It must be called under the leader's
-// lease. One snapshot of the store suffices, because a log entry changes all of these partitions atomically.
-//
-// It returns nil if a log entry is being published. It also returns nil if a transaction or move is in flight,
-// because the caller must then check its status at every partition that takes part in it.
+// PinTogether is like Partition.Pin, for several partitions of one Raft group. They share one snapshot of the store.
 func PinTogether(partitions []*Partition) ([]*PinnedState, error) {
 	pinned, spaces := make([]*PinnedState, len(partitions)), make([]*storage.Space, len(partitions))
-	seqs := make([]uint64, len(partitions))
+	before := make([]struct{ seq, added uint64 }, len(partitions))
 	for i, m := range partitions {
-		seqs[i] = m.publishSeq.Load()
-		p := &PinnedState{m: m, users: 1, index: m.publishedIndex.Load(), schema: m.PublishedSchema.Load(), idle: true, hidden: m.hidden.Load()}
 		if spaces[i] = m.ReadSpace.Load(); spaces[i] == nil {
 			return nil, storage.ErrClosed
 		}
-		if seqs[i]%2 != 0 || !m.inFlight.none.Load() {
-			return nil, nil
+		before[i].seq, before[i].added = m.publishSeq.Load(), m.inFlight.added.Load()
+		pinned[i] = &PinnedState{
+			m: m, users: 1, index: m.publishedIndex.Load(), hidden: m.hidden.Load(),
+			inFlight: m.inFlight.published.Load(), idle: m.inFlight.none.Load(),
 		}
-		pinned[i] = p
 	}
 	snaps, err := storage.Snapshots(spaces)
 	if err != nil {
 		return nil, err
 	}
-	steady := true
 	for i, p := range pinned {
-		p.snap = snaps[i]
-		steady = steady && p.m.publishSeq.Load() == seqs[i]
-	}
-	if !steady {
-		for _, p := range pinned {
-			p.Close()
+		p.snap, p.idle = snaps[i], p.idle && p.m.inFlight.added.Load() == before[i].added
+		if seq := before[i].seq; seq%2 != 0 || p.m.publishSeq.Load() != seq {
+			p.inFlight = nil
 		}
-		return nil, nil
+		if err == nil {
+			p.schema, err = p.m.schemaOf(p.snap, p.hidden)
+		}
+	}
+	if err != nil {
+		CloseAll(pinned)
+		return nil, err
 	}
 	return pinned, nil
+}
+
+// CloseAll closes pinned states.
+func CloseAll(pinned []*PinnedState) {
+	for _, p := range pinned {
+		p.Close()
+	}
 }
 
 // ReleaseCaches frees resources that only speed up the next read. Call it when the pinned state has been idle for a

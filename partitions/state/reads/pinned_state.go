@@ -44,26 +44,11 @@ type PinnedState struct {
 // Pin pins the current state. The caller must hold the leader's lease. It must also keep replication from publishing
 // newer log entries during the call, so that it knows which instant the snapshot represents.
 func (m *Partition) Pin() (*PinnedState, error) {
-	space := m.ReadSpace.Load()
-	if space == nil {
-		return nil, storage.ErrClosed
-	}
-	seq := m.publishSeq.Load()
-	p := &PinnedState{m: m, users: 1, index: m.publishedIndex.Load(), hidden: m.hidden.Load(), inFlight: m.inFlight.published.Load()}
-	added, idle := m.inFlight.added.Load(), m.inFlight.none.Load()
-	var err error
-	if p.snap, err = space.Snapshot(); err != nil {
+	pinned, err := PinTogether([]*Partition{m})
+	if err != nil {
 		return nil, err
 	}
-	p.idle = idle && m.inFlight.added.Load() == added
-	if seq%2 != 0 || m.publishSeq.Load() != seq {
-		p.inFlight = nil
-	}
-	if p.schema, err = m.schemaOf(p.snap, p.hidden); err != nil {
-		p.Close()
-		return nil, err
-	}
-	return p, nil
+	return pinned[0], nil
 }
 
 // Layout returns the newest partition to which this one has given hash slots in the pinned state, or 0.
@@ -115,6 +100,32 @@ func (p *PinnedState) Arrived(moves []object.LocationVersion) ([]bool, error) {
 		}
 	}
 	return arrived, nil
+}
+
+// TablesOf returns the tables whose reads depend on the visibility of the given transactions and outgoing moves. The
+// result also has the IDs of the sets of placement groups that they change.
+func (p *PinnedState) TablesOf(transactions []object.TransactionID, moves []object.LocationVersion) (tables []object.TableID, err error) {
+	if err := p.retain(); err != nil {
+		return nil, err
+	}
+	defer p.release()
+	hidden, err := p.m.hiddenIn(p.snap, p.hidden)
+	if err != nil {
+		return nil, err
+	}
+	for _, h := range hidden {
+		if slices.Contains(transactions, h.BulkLoadTxn) || slices.Contains(moves, h.DepartedBy) {
+			tables = append(tables, h.Start.Table())
+		}
+	}
+	state := stored.NewVisibleState(p.snap, nil, transactions, moves)
+	for _, layer := range slices.Concat(state.Over, state.Under) {
+		if tables, err = stored.AppendTablesUnder(tables, p.snap, layer.Prefix); err != nil {
+			return nil, err
+		}
+	}
+	slices.Sort(tables)
+	return slices.Compact(tables), nil
 }
 
 // Begin creates a query on the pinned state; the query's Pin method does nothing. StateView.Include and StateView.Outgoing

@@ -83,7 +83,7 @@ func (c *readView) pinState(space *storage.Space, points int) (err error) {
 		runtime.Gosched()
 		seq = c.m.publishSeq.Load()
 	}
-	if (points == 1 || points > 1 && seq%2 == 0) && c.latest.hidden != nil {
+	if (points == 1 || points > 1 && seq%2 == 0) && c.latest.hidden != nil && !c.latest.installing {
 		c.space, c.publishSeq, c.pointCount, c.lookups, c.latest.index = space, seq, points, 0, c.m.publishedIndex.Load()
 		if !c.optimistic {
 			c.optimistic, c.firstPublishSeq = true, seq

@@ -20,6 +20,12 @@ func (m *Partition) Validate(v *command.ValidateRequest) *ReadSetValidation {
 	return &ReadSetValidation{readView{m: m}, v}
 }
 
+// ValidateForProposal is like Validate, for a commit that the leader validates on behalf of the replicas. It also waits for
+// unprepared transactions with exclusive locks, because the leader does not notice when they become prepared.
+func (m *Partition) ValidateForProposal(v *command.ValidateRequest) *ReadSetValidation {
+	return &ReadSetValidation{readView{m: m, latest: latestState{forWrite: true}}, v}
+}
+
 // Pin fixes the current state for the validation. It may be called again before Run.
 func (q *ReadSetValidation) Pin() error {
 	n := 1 // a request for recent changes alone needs no snapshot

@@ -71,7 +71,7 @@ func (v *Schema) TableAtVersion(id object.TableID, version object.SchemaVersion,
 	case version > t.Desc.Version:
 		return nil, &command.Rejection{Reason: command.SchemaNew, Schema: t.Desc.Version}
 	}
-	return t, nil
+	return t.AsOf(version), nil
 }
 
 // IsHome reports whether static placement assigns the object to this partition.
@@ -80,4 +80,13 @@ func (v *Schema) IsHome(t *Table, id object.ID) bool {
 		return id.CopyPartition() == v.Partition
 	}
 	return t.Desc.Placement.Static && v.Slots.owns(t.Desc.Slot(id))
+}
+
+// CheckCoverage rejects a request for key ranges whose sender may have left out a partition that has rows of t. version and
+// layout are those of the request.
+func (v *Schema) CheckCoverage(t *Table, version object.SchemaVersion, layout object.PartitionID) *command.Rejection {
+	if layout != 0 && version < t.Desc.Compatible.Ranges {
+		return &command.Rejection{Reason: command.SchemaOld, Schema: t.Desc.Version}
+	}
+	return v.Slots.CheckLayout(layout)
 }

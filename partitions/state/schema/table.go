@@ -21,7 +21,7 @@ func (t *Table) MaxIndexKeyBytes(row int) int {
 // Table is a table descriptor prepared for execution. It is immutable.
 type Table struct {
 	Desc     *catalog.Table
-	Columns  int // number of columns in Desc
+	Columns  int // number of columns in Desc; fewer in a result of AsOf
 	Width    int // number of columns, including system columns
 	Missing  []datum.Datum
 	Rules    command.RowConstraints
@@ -88,6 +88,17 @@ func NewTable(desc *catalog.Table) (*Table, error) {
 	}
 	t.Checked, t.Unbuilt = datum.ColumnSetOf(used), localIndexes(desc)
 	return t, nil
+}
+
+// AsOf returns t as a reader with an earlier version sees it: without the value columns that were appended since.
+func (t *Table) AsOf(version object.SchemaVersion) *Table {
+	columns := t.Desc.ColumnsAt(version)
+	if columns >= t.Columns {
+		return t
+	}
+	narrow := *t
+	narrow.Columns, narrow.Width = columns, columns+len(catalog.SystemColumns)
+	return &narrow
 }
 
 // Decode decodes the needed columns of a stored row into row, whose length is at

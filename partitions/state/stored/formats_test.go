@@ -19,7 +19,7 @@ func TestFormats(t *testing.T) {
 		"sizes": PrefixSizes, "results": PrefixResults, "markers": PrefixMarkers, "expiries": PrefixExpiries,
 		"moves": PrefixMoves, "outgoing": PrefixOutgoing, "arrivals": PrefixArrivals, "transactions": PrefixTransactions,
 		"locks": PrefixLocks, "staged": PrefixStaged, "queue": PrefixQueue, "aborted": PrefixAborted,
-		"split": PrefixSplit, "split changes": PrefixSplitChanges, "written entries": PrefixWrittenEntries,
+		"split": PrefixSplit, "split changes": PrefixSplitChanges, "written entries": PrefixWrittenEntries, "staged entries": PrefixStagedEntries,
 		"aborts": PrefixAbortFloors, "indexes": PrefixIndexes, "entries": PrefixIndexEntries, "heads": PrefixRowSummaries,
 		"copies": PrefixCopies, "rewritten": PrefixRewritten,
 	})
@@ -82,6 +82,10 @@ func TestFormats(t *testing.T) {
 		})
 
 	decodeTransaction := func(b []byte) (*Transaction, error) { return DecodeTransaction(AppendTransactionID(nil, id), b) }
+	g.Constants("change log of version 12", formattest.Names{"state": PrefixChangeLog, "records": PrefixChanges, "transaction has a timestamp": recordTimestamp})
+	formattest.Binary(g, "transaction with a timestamp", &Transaction{ID: id, Timestamp: 800, Participants: []object.PartitionID{1}, Locks: []byte("locks")},
+		formattest.Appender(AppendTransaction), decodeTransaction)
+	formattest.Skip(g, func(t *Transaction) []any { return []any{&t.Timestamp} })
 	transaction := formattest.Fill(g, func(t *Transaction) {
 		t.ID = id
 		t.BulkLoads[0].Size.Markers, t.BulkLoads[1].Size.Markers = 0, 0 // a bulk load makes no markers

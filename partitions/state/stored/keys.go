@@ -36,6 +36,10 @@ import (
 //	split                                    -> SlotSplit
 //	split changes + round + object id        -> empty; the round of the slot split must copy the row
 //	written entries + the key of an entry    -> empty; a write has set or deleted the entry during the index's load
+//	staged entries + transaction, table      -> indexes.Coverage
+//	the same + index, keys, object key       -> length of the object key
+//	change log                               -> ChangeLog
+//	changes + timestamp + object id          -> ChangeLog.End before the record, old row, new row
 //
 // A transaction id in a key is encoded as len(node), node, incarnation, sequence.
 const (
@@ -65,6 +69,9 @@ const (
 	PrefixSplit
 	PrefixSplitChanges
 	PrefixWrittenEntries
+	PrefixStagedEntries
+	PrefixChangeLog
+	PrefixChanges
 )
 
 // AppendObjectKey appends the key made of prefix and an object id.
@@ -119,6 +126,12 @@ func AppendTransactionKey(dst []byte, prefix byte, t object.TransactionID) []byt
 // AppendStagedPrefix appends the key prefix of a transaction's staged effects. The object id follows it.
 func AppendStagedPrefix(dst []byte, t object.TransactionID) []byte {
 	return AppendTransactionKey(dst, PrefixStaged, t)
+}
+
+// StagedEntriesPrefix returns the key prefix of a transaction's staged index entries for a table. staged is the result of
+// AppendStagedPrefix.
+func StagedEntriesPrefix(staged []byte, table object.TableID) []byte {
+	return binary.BigEndian.AppendUint32(append([]byte{PrefixStagedEntries}, staged[1:]...), uint32(table))
 }
 
 // KeyEnd returns the smallest key that sorts after all keys with the given prefix, or nil if there is none.

@@ -48,7 +48,7 @@ func DecodeLocks(b []byte) (l locks.LockSet, err error) {
 
 func readLockMode(r *wire.Reader) command.LockMode {
 	m := command.LockMode(r.Byte())
-	if m != command.LockShared && m != command.LockExclusive && m != command.LockBulkLoad {
+	if m != command.LockShared && m != command.LockExclusive && m != command.LockBulkLoad && m != command.LockSparse {
 		r.Reject("unknown lock mode")
 	}
 	return m

@@ -1,6 +1,9 @@
 package stored
 
 import (
+	"errors"
+
+	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage"
 )
 
@@ -27,4 +30,20 @@ func ScanRange(r storage.Reader, lower, upper []byte, each func(key, value []byt
 		}
 	}
 	return it.Err()
+}
+
+// AppendTablesUnder appends the tables of the keys that consist of prefix and an object id. It seeks once per table.
+func AppendTablesUnder(tables []object.TableID, r storage.Reader, prefix []byte) ([]object.TableID, error) {
+	it, err := r.NewIterator(prefix, KeyEnd(prefix))
+	if err != nil {
+		return nil, err
+	}
+	end := len(prefix) + 4
+	for ok := it.First(); ok; ok = it.SeekGE(KeyEnd(it.Key()[:end])) {
+		if len(it.Key()) < end {
+			return nil, errors.Join(Corrupt("object key"), it.Close())
+		}
+		tables = append(tables, object.ID(it.Key()[len(prefix):end]).Table())
+	}
+	return tables, errors.Join(it.Err(), it.Close())
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/hlc"
 	"github.com/ssmr/ssmr/internal/lib/wire"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage"
@@ -13,9 +14,11 @@ import (
 // Transaction is the stored record of a transaction. It holds the information that readers of a pinned state and
 // Machine.Open need.
 type Transaction struct {
-	ID           object.TransactionID
-	State        command.TransactionState
-	Since        uint64 // index of the log entry at which it reached State
+	ID    object.TransactionID
+	State command.TransactionState
+	Since uint64 // index of the log entry at which it reached State
+	// Timestamp is that of the vote while the transaction is prepared, and that of the commit afterwards.
+	Timestamp    hlc.Timestamp
 	Participants []object.PartitionID
 	Owner        object.TransactionID
 	LockChunks   uint32 // number of lock records stored separately from Locks
@@ -64,6 +67,7 @@ const (
 	recordReleased
 	recordBulkLoads
 	recordLockDependencies
+	recordTimestamp
 )
 
 // AppendTransaction encodes a transaction record without its id, which is in the key.
@@ -80,6 +84,9 @@ func AppendTransaction(dst []byte, t *Transaction) []byte {
 	}
 	if len(t.LockDependencies) > 0 {
 		flags |= recordLockDependencies
+	}
+	if t.Timestamp != 0 {
+		flags |= recordTimestamp
 	}
 	dst = append(dst, byte(t.State), flags)
 	dst = binary.AppendUvarint(dst, t.Since)
@@ -101,6 +108,9 @@ func AppendTransaction(dst []byte, t *Transaction) []byte {
 	if len(t.LockDependencies) > 0 {
 		dst = wire.AppendBytes(dst, string(command.AppendRowLocks(nil, t.LockDependencies)))
 	}
+	if t.Timestamp != 0 {
+		dst = binary.AppendUvarint(dst, uint64(t.Timestamp))
+	}
 	return append(dst, t.Locks...)
 }
 
@@ -111,7 +121,7 @@ func DecodeTransaction(key, b []byte) (*Transaction, error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(rest) > 0 || len(b) < 2 || b[0] > byte(command.TransactionAborted) || b[1] > recordForgotten|recordReleased|recordBulkLoads|recordLockDependencies {
+	if len(rest) > 0 || len(b) < 2 || b[0] > byte(command.TransactionAborted) || b[1] >= recordTimestamp<<1 {
 		return nil, Corrupt("transaction")
 	}
 	t := &Transaction{ID: id, State: command.TransactionState(b[0]), Forgotten: b[1]&recordForgotten != 0}
@@ -133,6 +143,9 @@ func DecodeTransaction(key, b []byte) (*Transaction, error) {
 	}
 	if b[1]&recordLockDependencies != 0 {
 		t.LockDependencies, err = command.DecodeRowLocks([]byte(c.Text()))
+	}
+	if b[1]&recordTimestamp != 0 {
+		t.Timestamp = hlc.Timestamp(c.Uvarint())
 	}
 	if c.Err() != nil || err != nil {
 		return nil, Corrupt("transaction")

@@ -192,7 +192,7 @@ func (c *tableCheck) compareRows(ctx context.Context, rows [][]datum.Datum) erro
 				return err
 			}
 		}
-		existing, err := c.sc.ReadInSnapshot(ctx, n.EntryTable, n.RowColumns(), ids)
+		existing, err := c.sc.ReadExpected(ctx, n.EntryTable, n.RowColumns(), ids)
 		if err != nil {
 			return err
 		}
@@ -223,7 +223,7 @@ func (c *tableCheck) compareRows(ctx context.Context, rows [][]datum.Datum) erro
 			}
 			orphan[i] = ids[i] == ""
 		}
-		existing, err := c.sc.ReadInSnapshot(ctx, p.LookupTable, p.StorageKeyColumns(), ids)
+		existing, err := c.sc.ReadExpected(ctx, p.LookupTable, p.StorageKeyColumns(), ids)
 		if err != nil {
 			return err
 		}
@@ -252,7 +252,7 @@ func (c *tableCheck) compareEntries(ctx context.Context, n *globalindex.Index, l
 			return err
 		}
 	}
-	existing, err := c.sc.ReadInSnapshot(ctx, c.table, n.Def.Reads, ids)
+	existing, err := c.sc.ReadExpected(ctx, c.table, n.Def.Reads, ids)
 	if err != nil {
 		return err
 	}
@@ -280,7 +280,11 @@ func (c *tableCheck) compareEntries(ctx context.Context, n *globalindex.Index, l
 // compareLocal asks each partition to compare its local indexes of t with its rows. t is the checked table or its copy
 // table.
 func (c *tableCheck) compareLocal(ctx context.Context, t *catalog.Table) error {
-	for _, p := range c.sc.Snapshot.Partitions {
+	parts, _, err := c.sc.Snapshot.PartitionsOf(t)
+	if err != nil {
+		return err
+	}
+	for _, p := range parts {
 		err := c.sc.CheckLocalIndexes(ctx, t, p, maxProblems, func(m command.IndexMismatch) error {
 			name := ""
 			if i := slices.IndexFunc(c.table.Indexes, func(x catalog.Index) bool { return x.OID == m.Index }); i >= 0 {

@@ -1,7 +1,6 @@
 package constraint
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -79,62 +78,67 @@ func rowID(t *catalog.Table, row []datum.Datum) (object.ID, error) {
 
 // CheckDeferredRows checks a deferred unique constraint by updating the index entries of the changed rows. It deletes all
 // stale entries before it creates new ones.
-func (ce *Enforcer) CheckDeferredRows(ctx context.Context, table *catalog.Table, x *catalog.Index, keys txn.DeferredKeys) error {
-
+func (ce *Enforcer) CheckDeferredRows(ctx context.Context, table *catalog.Table, x *catalog.Index, keys *txn.DeferredKeys) error {
 	n, err := globalindex.New(table, x)
 	if err != nil {
 		return err
 	}
-	old, rows := make(map[object.ID]bool), make(map[object.ID]bool)
-	for k := range keys {
-		if err := interrupt.Poll(ctx, len(rows)); err != nil {
-			return err
-		}
-		// Skip two kinds of rows. A row whose write was rolled back to a savepoint is no longer locked. A row of a
-		// table that has since been rewritten already has all its index entries.
-		if _, own := ce.Tx.ReadWriteSet().OwnWrite(k.Row); !own || k.Row.Table() != table.ID {
-			continue
-		}
-		if rows[k.Row] = true; k.Entry != "" && k.Entry.Table() == n.EntryTable.ID {
-			old[k.Entry] = true
-		}
-	}
-	stale, err := interrupt.Sorted(ctx, maps.Keys(old), cmp.Compare[object.ID])
-	if err != nil {
-		return err
-	}
-	for some := range slices.Chunk(stale, scans.BatchRows) {
-		if err := ce.dropStale(ctx, n, some); err != nil {
-			return err
-		}
-	}
-	written, err := interrupt.Sorted(ctx, maps.Keys(rows), cmp.Compare[object.ID])
-	if err != nil {
-		return err
-	}
-	for some := range slices.Chunk(written, scans.RowsPerBatch(table)) {
-		existing, err := ce.scanner.ReadByIDs(ctx, table, x.Reads, some, 0)
-		if err != nil {
-			return err
-		}
-		var changes []RowChange
-		for _, id := range some {
-			if existing[id] != nil {
-				changes = append(changes, RowChange{New: projection.Expand(table, x.Reads, existing[id])})
-			}
-		}
-		missing, taken, err := ce.RowsWithoutEntries(ctx, table, x, changes)
-		if taken != nil {
-			return taken
-		}
-		if err == nil {
-			err = ce.MaintainIndexEntries(ctx, table, x, missing)
-		}
+	for _, phase := range []func(context.Context, *globalindex.Index, []txn.DeferredKey) error{ce.dropOldEntries, ce.createMissingEntries} {
+		err := keys.EachBatch(ctx, scans.RowsPerBatch(table), func(some []txn.DeferredKey) error {
+			return ce.InBatch(ctx, func() error { return phase(ctx, n, some) })
+		})
 		if err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// wroteRow reports whether the transaction has written a row of t. Deferred checks must skip the other rows. A row whose write was
+// rolled back to a savepoint is no longer locked. A row of a table that has since been rewritten already has all its index entries.
+func (ce *Enforcer) wroteRow(t *catalog.Table, id object.ID) bool {
+	_, own := ce.Tx.ReadWriteSet().OwnWrite(id)
+	return own && id.Table() == t.ID
+}
+
+// dropOldEntries deletes the previous index entries of changed rows, unless they are still needed.
+func (ce *Enforcer) dropOldEntries(ctx context.Context, n *globalindex.Index, keys []txn.DeferredKey) error {
+	var old []object.ID
+	for _, k := range keys {
+		if k.Entry != "" && k.Entry.Table() == n.EntryTable.ID && ce.wroteRow(n.Table, k.Row) {
+			old = append(old, k.Entry)
+		}
+	}
+	return ce.dropStale(ctx, n, old)
+}
+
+// createMissingEntries creates the index entries that changed rows lack, and fails if another row has one of them.
+func (ce *Enforcer) createMissingEntries(ctx context.Context, n *globalindex.Index, keys []txn.DeferredKey) error {
+	var ids []object.ID
+	for _, k := range keys {
+		if ce.wroteRow(n.Table, k.Row) {
+			ids = append(ids, k.Row)
+		}
+	}
+	slices.Sort(ids)
+	ids = slices.Compact(ids)
+	existing, err := ce.scanner.ReadByIDs(ctx, n.Table, n.Def.Reads, ids, 0)
+	if err != nil {
+		return err
+	}
+	var changes []RowChange
+	for _, id := range ids {
+		if existing[id] != nil {
+			changes = append(changes, RowChange{New: projection.Expand(n.Table, n.Def.Reads, existing[id])})
+		}
+	}
+	missing, taken, err := ce.RowsWithoutEntries(ctx, n.Table, n.Def, changes)
+	if taken != nil {
+		return taken
+	} else if err != nil {
+		return err
+	}
+	return ce.MaintainIndexEntries(ctx, n.Table, n.Def, missing)
 }
 
 // dropStale deletes those of the given index entries that no longer match their row. It considers only rows written
@@ -146,14 +150,11 @@ func (ce *Enforcer) dropStale(ctx context.Context, n *globalindex.Index, ids []o
 	}
 	of := make(map[object.ID]object.ID, len(existing)) // maps entry id to row id
 	for id, read := range existing {
-		row, err := n.RowOf(read)
-		if err != nil {
+		if of[id], err = n.RowOf(read); err != nil {
 			return err
 		}
-		if _, own := ce.Tx.ReadWriteSet().OwnWrite(row); own {
-			of[id] = row
-		}
 	}
+	maps.DeleteFunc(of, func(_, row object.ID) bool { return !ce.wroteRow(n.Table, row) })
 	rows, err := ce.scanner.ReadByIDs(ctx, n.Table, n.Def.Reads, slices.Collect(maps.Values(of)), 0)
 	if err != nil {
 		return err

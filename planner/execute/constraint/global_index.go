@@ -13,15 +13,58 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/execute/globalindex"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
+	"github.com/ssmr/ssmr/planner/plan"
 )
 
 // MaintainIndexEntries deletes and creates entries of a global index to match the changed rows.
 func (ce *Enforcer) MaintainIndexEntries(ctx context.Context, t *catalog.Table, x *catalog.Index, changes []RowChange) error {
+	return ce.maintainEntries(ctx, t, x, changes, false)
+}
+
+// maintainAcrossBatches is MaintainIndexEntries for one batch of an UPDATE. If a new key is taken, it leaves the batch's new
+// entries to createBlockedEntries, because a later batch may free the key.
+func (ce *Enforcer) maintainAcrossBatches(ctx context.Context, t *catalog.Table, x *catalog.Index, changes []RowChange) error {
+	return ce.maintainEntries(ctx, t, x, changes, true)
+}
+
+// entriesCanWait reports whether rows may lack their entries in x until the last batch has been written. Nothing else may use
+// the index in the meantime. ON UPDATE CASCADE relies on each key being free when a batch takes it (see orderCascades).
+func (ce *Enforcer) entriesCanWait(c *Set, x *catalog.Index) bool {
+	cascades := func(r catalog.ReferencingKey) bool {
+		return r.Key.OnUpdate == catalog.Cascade && slices.ContainsFunc(r.Key.ParentColumns, func(i int) bool { return slices.Contains(x.Reads, i) })
+	}
+	t := c.Table
+	if ce.Plan.HasModifyingCTE() || t.RowRoutines() != nil || t.IndexRoutines() != nil || slices.ContainsFunc(c.Referrers, cascades) {
+		return false
+	}
+	switch ce.Plan.ExecutedPlan().Root.(type) {
+	case *plan.Modify:
+		return true
+	case *plan.ModifyRows:
+		return !ce.Plan.Routines.MayWrite()
+	}
+	return ce.step != nil && ce.step.cascades && !t.HasRowTriggers(catalog.BeforeTrigger, catalog.UpdateEvent)
+}
+
+// createBlockedEntries creates the index entries that maintainAcrossBatches has left out.
+func (ce *Enforcer) createBlockedEntries(ctx context.Context) error {
+	if ce.blocked.Len() == 0 {
+		return nil
+	}
+	defer ce.blocked.Clear()
+	return ce.eachPending(ctx, ce.blocked, func(p pending) error {
+		t, x := p.of.Table, p.of.Indexes[0]
+		return ce.NoteError(t, ce.MaintainIndexEntries(ctx, t, x, p.changes))
+	})
+}
+
+func (ce *Enforcer) maintainEntries(ctx context.Context, t *catalog.Table, x *catalog.Index, changes []RowChange, canWait bool) error {
 	n, err := globalindex.New(t, x)
 	if err != nil {
 		return err
 	}
 	var gone []removedIndexEntry
+	var entering []RowChange // the rows of made, if canWait is true
 	made := make(map[object.ID][]datum.Datum)
 	for i, c := range changes {
 		if err := interrupt.Poll(ctx, i); err != nil {
@@ -47,13 +90,19 @@ func (ce *Enforcer) MaintainIndexEntries(ctx context.Context, t *catalog.Table, 
 		if made[id] != nil {
 			return n.Duplicate(values)
 		}
-		made[id] = values
+		if made[id] = values; canWait {
+			entering = append(entering, RowChange{New: c.New})
+		}
 		ce.scanner.RememberGroup(n, id, values)
 	}
 	if err := ce.deleteEntries(ctx, n, gone); err != nil {
 		return err
 	}
-	return ce.writeEntries(ctx, command.Create, n, slices.Collect(maps.Keys(made)), made)
+	err = ce.writeEntries(ctx, command.Create, n, slices.Collect(maps.Keys(made)), made)
+	if canWait && IsUniqueViolation(err) {
+		return ce.enqueue(ctx, &ce.blocked, pending{&Set{Table: t, Indexes: []*catalog.Index{x}}, entering})
+	}
+	return err
 }
 
 // removedIndexEntry is the entry for the old version of a row. It may not exist if the index is still being built.
@@ -124,7 +173,7 @@ func (ce *Enforcer) writeEntries(ctx context.Context, kind command.WriteKind, n 
 // awaitOwner waits for a transaction that is writing the row of an index entry, and reports whether the entry is then gone.
 // It first releases the locks taken after Count returned since, because that transaction may need them.
 func (ce *Enforcer) awaitOwner(ctx context.Context, n *globalindex.Index, id object.ID, values []datum.Datum, since int) (freed bool, _ error) {
-	if n.Def.Building || ce.Tx.HasBulkLoads() || ce.Tx.ChangesSchema() {
+	if n.Def.Building || ce.Tx.ChangesSchema() {
 		return false, nil
 	}
 	row, err := n.RowOf(values)

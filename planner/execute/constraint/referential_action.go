@@ -13,7 +13,6 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/lockmode"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
-	"github.com/ssmr/ssmr/planner/execute/operator"
 	"github.com/ssmr/ssmr/planner/execute/projection"
 	"github.com/ssmr/ssmr/planner/execute/scans"
 	"github.com/ssmr/ssmr/planner/execute/stmt"
@@ -24,7 +23,7 @@ import (
 // applyReferentialActions handles the child rows of parents that were deleted or got a new key. If restricting is
 // true, it runs the NO ACTION and RESTRICT checks. Otherwise it runs the actions that modify rows, and adds their
 // changes to ce.unchecked.
-func (ce *Enforcer) applyReferentialActions(ctx context.Context, rows Pending, restricting bool) error {
+func (ce *Enforcer) applyReferentialActions(ctx context.Context, rows pending, restricting bool) error {
 	for _, r := range rows.of.Referrers {
 		list := removedParentKeys(rows.changes, r.Key)
 		if !restricting && r.Key.OnUpdate == catalog.Cascade && len(list) > 1 {
@@ -199,23 +198,20 @@ func (ce *Enforcer) applyReferentialAction(ctx context.Context, b keyBatch, acti
 	}
 	event := plan.TriggerEventOf(m.Kind)
 	ce.reassigned = ce.reassigned || child.HasTriggers(event) && child.HasRowTriggers(catalog.BeforeTrigger, catalog.UpdateEvent)
-	written, err := ce.writer.ApplyAction(ctx, &Action{Modify: m, Params: b.params(), Serial: serial})
-	if err != nil {
-		return ce.NoteError(child, err)
-	}
 	// The default, or the new key after rounding, may equal the removed key. A trigger may have skipped a row.
 	stays := action == catalog.SetDefault || child.HasRowTriggers(catalog.BeforeTrigger, event)
-	for _, rows := range written {
-		for _, c := range rows.changes {
+	step := &Step{parent: ce, cascades: action == catalog.Cascade, written: func(ctx context.Context, rows pending) error {
+		stays = stays || slices.ContainsFunc(rows.changes, func(c RowChange) bool {
 			values, whole := valuesOf(c.New, b.Key.Columns)
-			stays = stays || whole && c.hadValues(b.Key.Columns, values)
-			if err := ce.Held.Add(ctx, operator.RowBytes(c.Old)+operator.RowBytes(c.New)); err != nil {
-				return err
-			}
-		}
+			return whole && c.hadValues(b.Key.Columns, values)
+		})
+		return ce.queueKeyChecks(ctx, rows)
+	}}
+	if err := ce.writer.ApplyAction(ctx, step, &Action{Modify: m, Params: b.params(), Serial: serial}); err != nil {
+		return ce.NoteError(child, err)
 	}
-	if ce.unchecked = append(ce.unchecked, written...); !stays {
-		return nil
+	if err := ce.Tx.SpillIfLarge(ctx); err != nil || !stays {
+		return err
 	}
 	return ce.rejectReferencingRows(ctx, b, catalog.NoAction)
 }

@@ -13,7 +13,6 @@ import (
 	"github.com/ssmr/ssmr/internal/testhooks/inject"
 	"github.com/ssmr/ssmr/internal/testhooks/planted"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
-	"github.com/ssmr/ssmr/planner/execute/operator"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/scans"
 	"github.com/ssmr/ssmr/planner/execute/stmt"
@@ -26,8 +25,8 @@ const regroupKeys = 512
 // regrouper moves the rows of following tables into the placement groups of their parents, after a statement's writes and
 // referential actions have separated them. See "Following tables" in ../DESIGN.md.
 type regrouper struct {
-	ce      *Enforcer
-	pending []strayRows
+	ce     *Enforcer
+	writes pendingQueue // the writes that have stray rows
 }
 
 // strayRows describes rows of one following table that may be in another placement group than their parents.
@@ -38,34 +37,33 @@ type strayRows struct {
 	groups [][]datum.Datum
 }
 
-// note records the rows of following tables that the given changes may have separated from their parents.
-func (g *regrouper) note(ctx context.Context, writes []Pending) error {
-	for _, w := range writes {
-		t := w.of.Table
-		if k := t.FollowedKey(); k != nil && slices.Contains(w.of.Keys, k) {
-			err := g.add(ctx, t, w, func(c RowChange) (scans.ForeignKeyValue, []datum.Datum) {
-				if c.Old == nil && c.New != nil && !c.New[t.PrimaryKey[0]].IsNull() { // inserted into its parent's group
-					return scans.ForeignKeyValue{}, nil
-				}
-				return ReferenceOf(c, k), c.New
-			})
-			if err != nil {
-				return err
+// note queues a write if it may have separated rows of following tables from their parents.
+func (g *regrouper) note(ctx context.Context, w pending) error {
+	if strays, err := straysOf(ctx, w); len(strays) == 0 || err != nil {
+		return err
+	}
+	return g.ce.enqueue(ctx, &g.writes, w)
+}
+
+// straysOf returns the rows of following tables that a write may have separated from their parents.
+func straysOf(ctx context.Context, w pending) (strays []strayRows, err error) {
+	t := w.of.Table
+	if k := t.FollowedKey(); k != nil && slices.Contains(w.of.Keys, k) {
+		strays, err = appendStrays(ctx, strays, t, w, func(c RowChange) (scans.ForeignKeyValue, []datum.Datum) {
+			if c.Old == nil && c.New != nil && !c.New[t.PrimaryKey[0]].IsNull() { // inserted into its parent's group
+				return scans.ForeignKeyValue{}, nil
 			}
-		}
-		for _, r := range w.of.Referrers {
-			if !r.Followed() || planted.Is(planted.LeftChild) {
-				continue
-			}
-			err := g.add(ctx, r.Table, w, func(c RowChange) (scans.ForeignKeyValue, []datum.Datum) {
+			return ReferenceOf(c, k), c.New
+		})
+	}
+	for _, r := range w.of.Referrers {
+		if err == nil && r.Followed() && !planted.Is(planted.LeftChild) {
+			strays, err = appendStrays(ctx, strays, r.Table, w, func(c RowChange) (scans.ForeignKeyValue, []datum.Datum) {
 				return keyLeftBehind(t, r.Key, c), c.Old
 			})
-			if err != nil {
-				return err
-			}
 		}
 	}
-	return nil
+	return strays, err
 }
 
 // keyLeftBehind returns the key of the children that a change of a parent row may have left in its old placement group.
@@ -85,28 +83,22 @@ func keyLeftBehind(parent *catalog.Table, k *catalog.ForeignKey, c RowChange) sc
 	return scans.ForeignKeyValue{}
 }
 
-// add queues rows of a following table. For each change, stray returns their key, if any, and a row of the changed table that
-// has their placement group.
-func (g *regrouper) add(ctx context.Context, following *catalog.Table, w Pending, stray func(RowChange) (scans.ForeignKeyValue, []datum.Datum)) error {
+// appendStrays appends rows of a following table. For each change, stray returns their key, if any, and a row of the changed
+// table that has their placement group.
+func appendStrays(ctx context.Context, strays []strayRows, following *catalog.Table, w pending, stray func(RowChange) (scans.ForeignKeyValue, []datum.Datum)) ([]strayRows, error) {
 	s := strayRows{table: following}
 	for i, c := range w.changes {
 		if err := interrupt.Poll(ctx, i); err != nil {
-			return err
+			return nil, err
 		}
-		key, row := stray(c)
-		if key.Values == nil {
-			continue
+		if key, row := stray(c); key.Values != nil {
+			s.keys, s.groups = append(s.keys, key), append(s.groups, GroupValues(w.of.Table, row))
 		}
-		group := GroupValues(w.of.Table, row)
-		if err := g.ce.Held.Add(ctx, operator.RowBytes(key.Values)+operator.RowBytes(group)); err != nil {
-			return err
-		}
-		s.keys, s.groups = append(s.keys, key), append(s.groups, group)
 	}
 	if len(s.keys) > 0 {
-		g.pending = append(g.pending, s)
+		strays = append(strays, s)
 	}
-	return nil
+	return strays, nil
 }
 
 // GroupValues returns the values of a row's placement group columns.
@@ -120,14 +112,16 @@ func GroupValues(t *catalog.Table, row []datum.Datum) []datum.Datum {
 
 // run moves the queued rows, and then their descendants. It ends because followed keys form no cycle.
 func (g *regrouper) run(ctx context.Context) error {
-	for len(g.pending) > 0 {
-		s := g.pending[0]
-		g.pending = g.pending[1:]
-		if err := g.regroup(ctx, s); err != nil {
-			return g.ce.NoteError(s.table, err)
+	defer g.writes.Clear()
+	return g.ce.eachPending(ctx, g.writes, func(w pending) error { // it also reaches the writes that regroup adds
+		strays, err := straysOf(ctx, w)
+		for _, s := range strays {
+			if err := g.regroup(ctx, s); err != nil {
+				return g.ce.NoteError(s.table, err)
+			}
 		}
-	}
-	return nil
+		return err
+	})
 }
 
 // regroup searches for the rows of s whose parents are in another placement group, and moves them there.
@@ -160,11 +154,7 @@ func (g *regrouper) regroup(ctx context.Context, s strayRows) error {
 			if err != nil {
 				return err
 			}
-			moved, err := g.ce.writer.Regroup(ctx, s.table, where)
-			if err == nil {
-				err = g.note(ctx, moved)
-			}
-			if err != nil {
+			if err := g.ce.writer.Regroup(ctx, &Step{parent: g.ce, written: g.note}, s.table, where); err != nil {
 				return err
 			}
 		}

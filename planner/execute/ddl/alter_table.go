@@ -38,11 +38,7 @@ func (dx *executor) alterTable(ctx context.Context, a *plan.AlterTable) error {
 			return err
 		}
 	} else if !a.NoOp {
-		done, err := dx.alterEmptyTable(ctx, a)
-		if err == nil && !done {
-			err = dx.alterAndComplete(ctx, a)
-		}
-		if err != nil {
+		if err := dx.replaceDescriptor(ctx, a, t); err != nil {
 			return err
 		}
 	}
@@ -55,6 +51,17 @@ func (dx *executor) alterTable(ctx context.Context, a *plan.AlterTable) error {
 		}
 	}
 	return nil
+}
+
+// replaceDescriptor executes the part of a change that concerns the table itself. old is nil if the plan is out of date.
+func (dx *executor) replaceDescriptor(ctx context.Context, a *plan.AlterTable, old *catalog.Table) error {
+	if dx.Tx != nil && old != nil {
+		defer dx.Tx.Schema.Altering(old)()
+	}
+	if done, err := dx.alterEmptyTable(ctx, a); done || err != nil {
+		return err
+	}
+	return dx.alterAndComplete(ctx, a)
 }
 
 // alterAndComplete replaces a table's descriptor, and then brings the existing rows and the indexes up to date.

@@ -197,7 +197,7 @@ func (b *constraintBuilder) estimateEntries(row []datum.Datum) (entries int) {
 func (b *constraintBuilder) begin(ctx context.Context, dx *executor, lockTimeout time.Duration) *executor {
 	tx := dx.Tx
 	if tx == nil {
-		tx = dx.svc.deps.Txns.Begin(txn.Options{Memory: dx.Settings.Memory, LockTimeout: lockTimeout})
+		tx = dx.svc.deps.Txns.Begin(txn.Options{Memory: dx.Settings.Memory, Disk: dx.Settings.Disk, LockTimeout: lockTimeout})
 	}
 	return dx.step(ctx, dx.StepSpec(tx, stmt.AsTableOwner))
 }
@@ -280,11 +280,19 @@ func (b *constraintBuilder) buildByRereading(ctx context.Context, dx *executor, 
 			rows, some, tries = rows[some:], 2*some, 0
 		case !routing.Restartable(err) || tries >= dx.svc.cfg.MaxRounds:
 			return err
+		case dx.Tx == nil && isReplaced(dx.Catalog(), b.Table): // the descriptor may still allow reads, but no commit
+			return routing.ErrReplan
 		default: // a smaller batch is less likely to conflict
 			some = max(1, some/2)
 		}
 	}
 	return nil
+}
+
+// isReplaced reports whether the catalog has a newer descriptor that rejects writes with t.
+func isReplaced(snap *catalog.Snapshot, t *catalog.Table) bool {
+	now := snap.Tables.Get(t.ID)
+	return now != nil && now.Version > t.Version && now.Allows(t.Version) < catalog.WriteAccess
 }
 
 // buildBatch processes one batch of rows in a transaction.
@@ -306,7 +314,7 @@ func (b *constraintBuilder) buildBatch(ctx context.Context, dx *executor, rows [
 		}
 	}
 	if dx.Tx != nil {
-		return nil
+		return dx.Tx.SpillIfLarge(ctx)
 	}
 	return b.commit(ctx, sub)
 }

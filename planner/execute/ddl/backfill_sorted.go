@@ -14,7 +14,6 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/execute/constraint"
-	"github.com/ssmr/ssmr/planner/execute/dml"
 	"github.com/ssmr/ssmr/planner/execute/globalindex"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/execute/routing"
@@ -45,7 +44,7 @@ func (b *constraintBuilder) buildSorted(ctx context.Context, dx *executor) error
 	root, _ := dx.Plan.Root.(*plan.AlterTable)
 	mayBlockWriters := dx.Tx != nil || root != nil && !root.Concurrently && !root.NoOp
 	for len(b.Indexes) > 0 {
-		if !mayBlockWriters || b.Table.Placement.Replicated || dx.Settings.Disk == nil {
+		if !mayBlockWriters || b.Table.Placement.Replicated {
 			return nil
 		}
 		if done, err := b.bulkLoadIndex(ctx, dx, b.Indexes[0]); err != nil || !done {
@@ -98,7 +97,7 @@ func (b *constraintBuilder) scanAll(ctx context.Context, dx *executor, pauses bo
 // Outside a transaction, the bulk load is a serializable transaction that has read the whole table. It therefore fails if
 // a row is written during the scan, and it blocks writers while it commits.
 func (b *constraintBuilder) bulkLoadIndex(ctx context.Context, dx *executor, x *catalog.Index) (done bool, err error) {
-	sub := b.begin(ctx, dx, entryLockTimeout)
+	sub := b.begin(ctx, dx, entryLockTimeout+4*dx.svc.deps.Txns.RoundTrip())
 	defer sub.Close()
 	if dx.Tx != nil {
 		return b.sortEntries(ctx, sub, x, false)
@@ -120,7 +119,7 @@ func (b *constraintBuilder) bulkLoadIndex(ctx context.Context, dx *executor, x *
 // index has entries already.
 func (b *constraintBuilder) sortEntries(ctx context.Context, dx *executor, x *catalog.Index, pauses bool) (done bool, err error) {
 	n, err := globalindex.New(b.Table, x)
-	if err != nil || dx.Tx.Wrote(n.EntryTable) {
+	if err != nil || !dx.Tx.CanSpill() || dx.Tx.Wrote(n.EntryTable) {
 		return false, err
 	}
 	if empty, err := dx.scanner.IsEmpty(ctx, n.EntryTable); err != nil || !empty {
@@ -128,22 +127,17 @@ func (b *constraintBuilder) sortEntries(ctx context.Context, dx *executor, x *ca
 	}
 	held := memory.Reservation{Account: dx.Settings.Memory}
 	defer held.Release()
-	load := dx.Tx.BulkLoads.Begin(dx.Settings.Disk, b.Table, n)
-	adopted := false
-	defer func() {
-		if !adopted {
-			load.Rows.Release()
-		}
-	}()
+	load := dx.Tx.BeginBulkLoad(b.Table, n)
+	defer load.Rows.Release()
 	var buffer []spilled.Row
 	buffered := int64(0)
 	spill := func() error {
-		if err := load.Rows.Add(ctx, buffer); err != nil {
+		if err := load.Add(ctx, buffer); err != nil {
 			return err
 		}
 		clear(buffer)
 		buffer, buffered = buffer[:0], 0
-		return held.Set(ctx, load.Rows.Memory()+dml.MinBulkLoadBytes)
+		return held.Set(ctx, load.Rows.Memory()+txn.MinSpillBytes)
 	}
 	snap := dx.svc.deps.Catalog.Catalog()
 	err = b.scanAll(ctx, dx, pauses, func(row []datum.Datum, at object.Location) error {
@@ -157,7 +151,7 @@ func (b *constraintBuilder) sortEntries(ctx context.Context, dx *executor, x *ca
 		entry := spilled.Row{ID: id, At: at, Row: datum.AppendRow(nil, values)}
 		size := int64(len(id)+len(entry.Row)) + sortedEntryOverhead
 		buffer, buffered = append(buffer, entry), buffered+size
-		if buffered < dml.MinBulkLoadBytes || buffered < sortedBuildBytes && held.TrySpillable(size) {
+		if buffered < txn.MinSpillBytes || buffered < sortedBuildBytes && held.TrySpillable(size) {
 			return nil
 		}
 		return spill()
@@ -166,7 +160,7 @@ func (b *constraintBuilder) sortEntries(ctx context.Context, dx *executor, x *ca
 		err = spill()
 	}
 	if err == nil {
-		err = load.RejectDuplicates(ctx, dx.Env.Format)
+		err = load.Finish(ctx, dx.Env.Format)
 		if constraint.IsUniqueViolation(err) {
 			err = errDuplicated(pgerror.As(err))
 		}
@@ -177,8 +171,7 @@ func (b *constraintBuilder) sortEntries(ctx context.Context, dx *executor, x *ca
 	if err := dx.Tx.TrackTable(b.Table); err != nil {
 		return false, err
 	}
-	adopted = true
-	return true, dx.Tx.BulkLoads.Adopt(ctx, []*txn.BulkLoad{load})
+	return true, dx.Tx.Adopt(load)
 }
 
 // joinParents validates a foreign key by an anti-join. It sorts the distinct values of the key by their parents' ids, and

@@ -225,7 +225,7 @@ func (dx *executor) buildLocalIndexes(ctx context.Context, wanted, t *catalog.Ta
 	if len(own) == 0 || dx.Tx != nil {
 		return nil
 	}
-	parts, err := dx.svc.router.AllPartitions(dx.Stats)
+	parts, _, err := dx.svc.router.TablePartitions(t, dx.Stats)
 	if err != nil {
 		return err
 	}

@@ -239,6 +239,9 @@ func (dx *executor) truncate(ctx context.Context, t *plan.Truncate) error {
 	tables := dx.tablesOf(t.Spec.Tables)
 	var restarted []object.OID
 	for _, table := range tables {
+		if table != nil && dx.Tx != nil {
+			dx.Tx.Schema.NoteTruncated(table.OID)
+		}
 		if table != nil && t.Spec.RestartIdentity {
 			for _, d := range dx.Catalog().Sequences(table) {
 				restarted = append(restarted, d.OID)

@@ -51,7 +51,7 @@ func (b *constraintBuilder) fillValueColumns(ctx context.Context, dx *executor, 
 		}
 		changed, encoded = append(changed, id), append(encoded, row)
 	}
-	if dx.Tx.ReadCommitted() && len(changed) > 0 { // the reads were not tracked, so claim the rows by deleting them
+	if dx.Tx.BelowSerializable() && len(changed) > 0 { // the reads were not tracked, so claim the rows by deleting them
 		if err := dx.writer.DeleteByIDs(ctx, t, changed); err != nil {
 			return err
 		}

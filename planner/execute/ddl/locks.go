@@ -14,7 +14,9 @@ import (
 
 // lock calls txn.Manager.LockForSchemaChange for the statement.
 func (dx *executor) lock(ctx context.Context, tables []txn.TableLock, definitions ...object.OID) (release func(), err error) {
-	return dx.svc.deps.Txns.LockForSchemaChange(ctx, dx.Tx, dx.Settings.LockTimeout, tables, definitions...)
+	a, _ := dx.Plan.Root.(*plan.AlterTable)
+	wait := txn.LockWait{Timeout: dx.Settings.LockTimeout, Concurrently: a != nil && a.Concurrently}
+	return dx.svc.deps.Txns.LockForSchemaChange(ctx, dx.Tx, wait, tables, definitions...)
 }
 
 func (dx *executor) lockExclusive(ctx context.Context, tables []*catalog.Table, definitions ...object.OID) (release func(), err error) {

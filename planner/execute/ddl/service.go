@@ -5,7 +5,9 @@ import (
 	"log/slog"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/resource/throttle"
+	"github.com/ssmr/ssmr/internal/sql/lockmode"
 	"github.com/ssmr/ssmr/planner/execute/dml"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/scans"
@@ -69,5 +71,16 @@ func (svc *Service) Execute(ctx context.Context, wr *dml.Writer, start *catalog.
 	if err == nil && wr.Tx == nil {
 		svc.deps.Txns.AnnounceSchemaChange(ctx, start)
 	}
+	return err
+}
+
+// SetMovedTo changes the partitions that may have moved rows of t, for the MOVE statement of wr. It neither waits for transactions
+// that read or write the table, nor makes them fail. The error is routing.ErrReplan if t is outdated.
+func (svc *Service) SetMovedTo(ctx context.Context, wr *dml.Writer, t *catalog.Table, parts []object.PartitionID) error {
+	next := *t
+	next.Placement.MovedTo = parts
+	dx := svc.executorOf(wr)
+	dx.startCatalog = svc.deps.Catalog.Catalog()
+	_, err := dx.alter(ctx, descriptorChange(t, &next), lockmode.ShareUpdateExclusive)
 	return err
 }

@@ -3,7 +3,6 @@ package dml
 import (
 	"cmp"
 	"context"
-	"maps"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -12,7 +11,6 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/planner/execute/constraint"
 	"github.com/ssmr/ssmr/planner/execute/globalindex"
-	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/rwset"
 	"github.com/ssmr/ssmr/planner/execute/scans"
@@ -72,10 +70,14 @@ func (p *indexEntryPlacer) assignPlaces(ctx context.Context, count int, which fu
 	return err
 }
 
-func (cw constraintWrites) ApplyAction(ctx context.Context, a *constraint.Action) (_ []constraint.Pending, err error) {
-	m, child, event := a.Modify, a.Modify.Table, plan.TriggerEventOf(a.Modify.Kind)
+func (cw constraintWrites) ApplyAction(ctx context.Context, s *constraint.Step, a *constraint.Action) error {
 	sub := cw.wr.step(ctx, stmt.AsTableOwner, stmt.ReferentialAction) // the role computes the index entries of deleted rows
 	defer sub.Close()
+	return sub.Constraints.RunStep(ctx, s, func() error { return cw.applyAction(ctx, sub, a) })
+}
+
+func (cw constraintWrites) applyAction(ctx context.Context, sub *Writer, a *constraint.Action) (err error) {
+	m, child, event := a.Modify, a.Modify.Table, plan.TriggerEventOf(a.Modify.Kind)
 	sub.Env.Params = a.Params
 	usesSession := len(a.Serial) > 0 || slices.ContainsFunc(m.Program.Set, func(s command.Assignment) bool { return needsNode(s.Value) })
 	write := func() error {
@@ -99,11 +101,16 @@ func (cw constraintWrites) ApplyAction(ctx context.Context, a *constraint.Action
 	default:
 		err = write()
 	}
-	return sub.Constraints.Unchecked(), err
+	return err
 }
 
 func (cw constraintWrites) DeferredChecker() txn.Checker {
-	return &checker{svc: cw.wr.svc, tx: cw.wr.Tx, settings: *cw.wr.Settings}
+	return cw.wr.svc.Checkers(cw.wr.Settings)(cw.wr.Tx)
+}
+
+// Checkers returns a function that creates the checker of a transaction's deferred constraints.
+func (svc *Service) Checkers(settings *stmt.Settings) func(*txn.Transaction) txn.Checker {
+	return func(tx *txn.Transaction) txn.Checker { return &checker{svc: svc, tx: tx, settings: *settings} }
 }
 
 // checker implements txn.Checker.
@@ -113,22 +120,18 @@ type checker struct {
 	settings stmt.Settings // a copy, because a statement's settings are valid only until it is closed
 }
 
-func (c *checker) CheckUnique(ctx context.Context, t *catalog.Table, x *catalog.Index, keys txn.DeferredKeys) error {
+func (c *checker) CheckUnique(ctx context.Context, t *catalog.Table, x *catalog.Index, keys *txn.DeferredKeys) error {
 	return c.run(ctx, []*catalog.Table{t}, func(ce *constraint.Enforcer) error { return ce.CheckDeferredRows(ctx, t, x, keys) })
 }
 
-func (c *checker) CheckForeignKey(ctx context.Context, t *catalog.Table, k *catalog.ForeignKey, keys txn.DeferredKeys) error {
-	sorted, err := interrupt.Sorted(ctx, maps.Keys(keys), func(a, b txn.DeferredKey) int { return cmp.Compare(a.Values, b.Values) })
-	if err != nil {
-		return err
-	}
-	for some := range slices.Chunk(sorted, scans.BatchRows) {
+func (c *checker) CheckForeignKey(ctx context.Context, t *catalog.Table, k *catalog.ForeignKey, keys *txn.DeferredKeys) error {
+	return keys.EachBatch(ctx, scans.BatchRows, func(some []txn.DeferredKey) error {
 		tables := []*catalog.Table{t, c.tx.Catalog().TableByOID(k.Parent)}
 		if err := c.run(ctx, tables, func(ce *constraint.Enforcer) error { return ce.CheckDeferredKeys(ctx, t, k, some) }); err != nil {
 			return err
 		}
-	}
-	return nil
+		return c.tx.SpillIfLarge(ctx)
+	})
 }
 
 // run calls check in a statement of its own, which uses the given tables.

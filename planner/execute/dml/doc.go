@@ -12,13 +12,13 @@
 //
 // # Atomicity and placement
 //
-// All rows of an INSERT are computed and checked before any is sent. A statement is atomic: it is a single command
+// A statement is atomic: it is a single command
 // if its objects are in one partition, and otherwise a distributed transaction (Partitions.Transact). A target with
 // a cached location is marked MaybeStale, so that the other targets are not written if it has moved. Retryable failures
 // are retried here until routing.Config.RetryBudget is exhausted or the context ends.
 //
 // A write that also reads other rows (INSERT ... SELECT from a table, subqueries) runs in its own transaction, and
-// is restarted if those rows change. With stmt.Settings.ReadCommitted it is restarted only if it loses its locks or
+// is restarted if those rows change. Under READ COMMITTED it is restarted only if it loses its locks or
 // deadlocks. Serial values come from blocks that the oracle reserves for the node, so they are unique but have
 // gaps. localKeyChooser skips values to keep a primary key's index entry in the partition of its row.
 //
@@ -36,5 +36,5 @@
 //
 // If an INSERT from a query or COPY produces many rows, they spill to disk together with their global index entries
 // (insert_bulkload.go). From then on the statement runs in a transaction. At the end of the statement the rows are
-// checked for duplicate keys, and become a txn.BulkLoad.
+// checked for duplicate keys, and become a txn.BulkLoad. All other large writes are divided into batches (batches.go).
 package dml

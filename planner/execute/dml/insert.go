@@ -46,16 +46,18 @@ type insertExecution struct {
 	former []previousRowLocation
 	// groupFirstRow maps each placement group to the rank of the row that represents it in the policy request.
 	groupFirstRow map[object.ID]int
-	// loader holds the rows that were spilled to disk before those in newRows. It is nil if the rows cannot spill,
-	// and noSpillReason may then explain why.
-	loader        *bulkLoader
-	noSpillReason string
+	// loader holds the rows that were spilled to disk before those in newRows. It is nil if the rows cannot be a bulk load.
+	// Many rows are then written in batches.
+	loader     *bulkLoader
+	batches    writeBatches
+	endBatches func(error) error // nil until the first batch
 
-	triggers insertTriggers
-	only     *inputRow // the row to insert, if the statement inserts its rows one by one
+	constraints *constraint.Set // nil if neither constraints nor triggers need the rows
+	triggers    insertTriggers
+	only        *inputRow // the row to insert, if the statement inserts its rows one by one
 }
 
-// insert executes INSERT. All rows are computed and checked before the first is sent.
+// insert executes INSERT.
 func (wr *Writer) insert(ctx context.Context, n *plan.Insert) error {
 	if len(n.Table.Triggers) > 0 || wr.Plan.Routines.MayWrite() {
 		return wr.insertWithTriggers(ctx, n)
@@ -81,26 +83,57 @@ func (in *insertExecution) insertRows(ctx context.Context) error {
 		return v, err
 	}
 	c := in.observedBy(afterRowSink(in.triggers.insert), wr, n.Table, command.Create, n.Program.Set)
-	in.arbitrated = c != nil && slices.ContainsFunc(c.Indexes, n.IsArbiter)
+	in.constraints, in.arbitrated = c, c != nil && slices.ContainsFunc(c.Indexes, n.IsArbiter)
 	in.keepsValues = !n.Table.Placement.Static || c != nil || n.Updates != nil || n.Table.Follows() || in.triggers.insert != nil
 	if in.enableBulkLoad(c); in.loader != nil {
 		defer in.loader.close()
 	}
 	in.keys = newLocalKeyChooser(in)
-	if err := in.build(ctx); err != nil {
+	switch err := in.build(ctx); {
+	case in.endBatches != nil:
+		if err == nil && len(in.newRows) > 0 {
+			err = in.writeBatch(ctx)
+		}
+		in.batches.finish(wr)
+		return in.endBatches(err)
+	case err != nil:
 		return err
-	}
-	if in.loader.used() || in.loader.fillsEmptyTable(ctx) {
+	case in.loader.used() || in.loader.fillsEmptyTable(ctx):
 		return in.loader.finish(ctx)
 	}
+	return in.writeRows(ctx)
+}
+
+// writeBatch writes the rows in newRows while the statement's query has more.
+func (in *insertExecution) writeBatch(ctx context.Context) error {
+	wr, n, sink := in.wr, in.n, in.sink
+	if in.endBatches == nil {
+		end, err := wr.beginAtomic(ctx)
+		if err != nil {
+			return err
+		}
+		show := wr.hideOwnWrites()
+		in.endBatches = func(err error) error { show(); return end(err) }
+	}
+	err := in.batches.write(ctx, wr, func() error { return in.writeRows(ctx) })
+	wr.release(in.size)
+	in.writeOperation, in.n = writeOperation{sink: sink}, n
+	in.forgetRows()
+	return err
+}
+
+// forgetRows empties newRows.
+func (in *insertExecution) forgetRows() {
+	clear(in.newRows)
+	in.newRows, in.ascending, in.seen, in.size, in.chosen, in.groupFirstRow = in.newRows[:0], 0, nil, 0, nil, nil
+}
+
+// writeRows writes the rows in newRows.
+func (in *insertExecution) writeRows(ctx context.Context) error {
+	wr, c := in.wr, in.constraints
 	defer wr.ReadLatest()()
 	if !in.joinsParentsLater() {
 		if err := in.joinParents(ctx, c, in.newRows); err != nil {
-			return err
-		}
-	}
-	if !n.NewKeys() || c != nil {
-		if err := wr.Tx.ReadBackBulkLoads(ctx, n.Table); err != nil {
 			return err
 		}
 	}
@@ -364,9 +397,12 @@ func (in *insertExecution) add(ctx context.Context, i int, input []datum.Datum) 
 		return txn.ErrTooManyReferenceRows(t, limit)
 	}
 	if in.size > in.wr.svc.cfg.TransactionBytes {
-		return txn.AddMemoryDetail(txn.ErrTooLarge("the statement", in.wr.svc.cfg.TransactionBytes), in.noSpillReason)
+		return txn.ErrTooLarge("the statement", in.wr.svc.cfg.TransactionBytes)
 	}
-	return txn.AddMemoryDetail(in.wr.Held.Add(ctx, size), in.noSpillReason)
+	if err := in.wr.Held.Add(ctx, size); err != nil || in.only != nil || in.n.Source == nil || !in.wr.fillsBatch(in.n.Table, in.size) {
+		return err
+	}
+	return in.writeBatch(ctx)
 }
 
 // repeated reports whether an earlier row has the given id. If not, the caller must append the row next. Rows

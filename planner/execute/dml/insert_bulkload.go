@@ -17,6 +17,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/execute/recording"
 	"github.com/ssmr/ssmr/planner/execute/routing"
+	"github.com/ssmr/ssmr/planner/execute/rwset"
 	"github.com/ssmr/ssmr/planner/execute/spilled"
 	"github.com/ssmr/ssmr/planner/execute/stmt"
 	"github.com/ssmr/ssmr/planner/execute/txn"
@@ -24,11 +25,8 @@ import (
 )
 
 // An INSERT spills its rows to disk once they exceed bulkLoadBytes or a quarter of the transaction size limit. If
-// the session is short of memory, the INSERT spills as soon as its rows reach MinBulkLoadBytes.
-const (
-	bulkLoadBytes    = 16 << 20
-	MinBulkLoadBytes = 1 << 20
-)
+// the session is short of memory, the INSERT spills as soon as its rows reach txn.MinSpillBytes.
+const bulkLoadBytes = 16 << 20
 
 // entryRunBytes limits the total key size of the index entries in one sorted run. Index keys can be much longer
 // than their rows.
@@ -37,7 +35,6 @@ const entryRunBytes = 2 << 20
 // bulkLoader spills the rows of a large INSERT to disk and turns them into bulk loads of the transaction.
 type bulkLoader struct {
 	in *insertExecution
-	c  *constraint.Set // nil if there are no multi-row constraints
 	// loads has one bulk load for the rows, followed by one for each global index. It is nil until the first spill.
 	loads  []*txn.BulkLoad
 	rows   []spilled.Row      // reusable buffer for the rows to spill next
@@ -46,38 +43,31 @@ type bulkLoader struct {
 	ownTxn bool               // true if the loader started the statement's transaction
 }
 
-// enableBulkLoad allows the rows to spill to disk, unless the statement needs all of them in memory.
+// enableBulkLoad allows the rows to become a bulk load, unless the statement must see or return each row that it writes.
 func (in *insertExecution) enableBulkLoad(c *constraint.Set) {
 	wr, n := in.wr, in.n
 	switch {
-	case n.Source == nil || n.Table.Placement.Replicated || wr.Settings.Disk == nil || wr.Tx.ReadOnly() || wr.Tx.NeverWrites():
+	case n.Source == nil || !wr.canSpill(n.Table) || wr.Tx.ReadOnly() || wr.Tx.NeverWrites():
 	case n.Returning || n.Conflict != command.ConflictFails || n.Updates != nil || wr.Plan.HasModifyingCTE():
-		in.noSpillReason = "With ON CONFLICT, RETURNING or a data-modifying WITH clause, all rows are kept in memory."
-	case in.only != nil || in.triggers.insert.HasAfterRow(): // insertTriggered gives the reason
+	case in.only != nil || in.triggers.insert.HasAfterRow():
 	case wr.Plan.Routines.Has(expr.Volatile):
-		in.noSpillReason = "All rows are kept in memory if the statement calls volatile user-defined functions."
 	case c != nil && slices.ContainsFunc(c.Keys, func(k *catalog.ForeignKey) bool { return k.Parent == n.Table.OID }):
-		in.noSpillReason = "All rows are kept in memory if the table has a foreign key to itself. Add the foreign key after loading."
 	case c != nil && slices.ContainsFunc(c.Indexes, func(x *catalog.Index) bool { return wr.Tx.Deferred.Defers(x.OID, x.Deferrable, x.Deferred) }):
-		in.noSpillReason = "All rows are kept in memory while a unique constraint of the table is deferred."
 	default:
 		in.keepsValues = in.keepsValues || globalindex.Any(n.Table)
-		in.loader = &bulkLoader{in: in, c: c, held: memory.Reservation{Account: wr.Settings.Memory}, disk: memory.Reservation{Account: wr.Settings.Memory}}
+		in.loader = &bulkLoader{in: in, held: memory.Reservation{Account: wr.Settings.Memory}, disk: memory.Reservation{Account: wr.Settings.Memory}}
 	}
 }
 
-// used reports whether the rows must become a bulk load: either they have spilled, or the transaction has earlier
-// bulk loads of the table that should stay on disk.
-func (l *bulkLoader) used() bool {
-	return l != nil && (l.loads != nil || l.in.wr.Tx.PrefersBulkLoad(l.in.n.Table))
-}
+// used reports whether rows have spilled.
+func (l *bulkLoader) used() bool { return l != nil && l.loads != nil }
 
 // minFillRows is the number of rows from which a bulk load into an empty table is worth its fixed cost.
 const minFillRows = 8192
 
 // fillsEmptyTable reports whether rows that fit into memory should become a bulk load anyway. Partitions write a bulk
 // load into an empty table in place, which is several times cheaper, and such a table rarely has other writers that the
-// range lock would block. A transaction block is left alone, because its next statement may read the rows back.
+// range lock would block. A transaction block is left alone, because its next statement may read the rows.
 func (l *bulkLoader) fillsEmptyTable(ctx context.Context) bool {
 	if l == nil || len(l.in.newRows) < inject.Shrink(inject.BulkLoad, minFillRows, 16) {
 		return false
@@ -86,8 +76,9 @@ func (l *bulkLoader) fillsEmptyTable(ctx context.Context) bool {
 	if wr.Tx.OfClient() || t.Grouped() || !t.Placement.Static {
 		return false
 	}
-	sizes, _ := wr.svc.deps.TableSizes(ctx) // nil if a partition does not answer
-	return sizes != nil && sizes[t.ID].Objects == 0
+	sizes, _ := wr.svc.deps.TableSizes(ctx)
+	size, known := sizes[t.ID] // a table that the transaction has created has no stored rows
+	return size.Objects == 0 && (known || sizes != nil && wr.Tx.OwnedTable(t.ID) != nil)
 }
 
 // defersDuplicateCheck reports whether the INSERT may leave the detection of duplicate keys to l.check. That is
@@ -103,7 +94,7 @@ func (l *bulkLoader) chargeRow(ctx context.Context, bytes int64) error {
 	case size >= min(inject.Shrink(inject.BulkLoad, bulkLoadBytes, int64(8<<10)), l.in.wr.svc.cfg.TransactionBytes/4):
 	case l.held.TrySpillable(bytes):
 		return nil
-	case size < MinBulkLoadBytes:
+	case size < txn.MinSpillBytes:
 		return l.held.Add(ctx, bytes)
 	}
 	return l.spill(ctx)
@@ -113,16 +104,16 @@ func (l *bulkLoader) chargeRow(ctx context.Context, bytes int64) error {
 func (l *bulkLoader) begin() error {
 	wr, t := l.in.wr, l.in.n.Table
 	if l.ownTxn = wr.Tx == nil; l.ownTxn {
-		wr.BeginOwnTxn(false)
+		wr.BeginOwnTxn(txn.Serializable)
 	}
-	l.loads = []*txn.BulkLoad{wr.Tx.BulkLoads.Begin(wr.Settings.Disk, t, nil)}
+	l.loads = []*txn.BulkLoad{wr.Tx.BeginBulkLoad(t, nil)}
 	for i := range t.Indexes {
 		if x := &t.Indexes[i]; x.Entries != 0 {
 			n, err := globalindex.New(t, x)
 			if err != nil {
 				return err
 			}
-			l.loads = append(l.loads, wr.Tx.BulkLoads.Begin(wr.Settings.Disk, t, n))
+			l.loads = append(l.loads, wr.Tx.BeginBulkLoad(t, n))
 		}
 	}
 	return nil
@@ -137,7 +128,7 @@ func (l *bulkLoader) spill(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := in.joinParents(ctx, l.c, in.newRows); err != nil {
+	if err := in.joinParents(ctx, l.in.constraints, in.newRows); err != nil {
 		return err
 	}
 	if err := l.spillRows(ctx); err != nil {
@@ -153,9 +144,8 @@ func (l *bulkLoader) spill(ctx context.Context) error {
 		return err
 	}
 	in.affected += int64(len(in.newRows))
-	clear(in.newRows)
 	clear(l.rows[:cap(l.rows)])
-	in.newRows, in.ascending, in.seen, in.size, in.chosen, in.groupFirstRow = in.newRows[:0], 0, nil, 0, nil, nil
+	in.forgetRows()
 	l.held.Release()
 	bytes := int64(0)
 	for _, one := range l.loads {
@@ -181,7 +171,7 @@ func (l *bulkLoader) spillRows(ctx context.Context) error {
 		it := &in.Items[i]
 		l.rows = append(l.rows, spilled.Row{ID: it.ID, At: it.Place().Location, Row: it.Row})
 	}
-	return l.loads[0].Rows.Add(ctx, l.rows)
+	return l.loads[0].Add(ctx, l.rows)
 }
 
 func (l *bulkLoader) spillEntries(ctx context.Context, n *globalindex.Index, to *txn.BulkLoad) error {
@@ -208,17 +198,17 @@ func (l *bulkLoader) spillEntries(ctx context.Context, n *globalindex.Index, to 
 			recorded.Object(id, l.rows[len(l.rows)-1].Row, at.Partition)
 		}
 		if bytes += len(id); bytes >= entryRunBytes {
-			if err := to.Rows.Add(ctx, l.rows); err != nil {
+			if err := to.Add(ctx, l.rows); err != nil {
 				return err
 			}
 			l.rows, bytes = l.rows[:0], 0
 		}
 	}
-	return to.Rows.Add(ctx, l.rows)
+	return to.Add(ctx, l.rows)
 }
 
 func (l *bulkLoader) findParents(ctx context.Context) error {
-	if l.c == nil || len(l.c.Keys) == 0 {
+	if l.in.constraints == nil || len(l.in.constraints.Keys) == 0 {
 		return nil
 	}
 	sub := l.in.wr.step(ctx, stmt.NoUserCode, stmt.Ordinary)
@@ -227,11 +217,10 @@ func (l *bulkLoader) findParents(ctx context.Context) error {
 	for i := range changes {
 		changes[i].New = l.in.newRows[i].Values
 	}
-	err := sub.Constraints.CheckInserted(ctx, l.c, changes)
-	if err == nil {
-		err = sub.Tx.ChargeMemory(ctx)
+	if err := sub.Constraints.CheckInserted(ctx, l.in.constraints, changes); err != nil {
+		return err
 	}
-	return txn.AddMemoryDetail(err, "The key of each row that a foreign key references is kept in memory. Add the foreign key after loading.")
+	return sub.Tx.SpillIfLarge(ctx)
 }
 
 // finish checks for duplicate keys and hands the bulk loads to the transaction. It commits the transaction if the
@@ -253,9 +242,7 @@ func (l *bulkLoader) finish(ctx context.Context) error {
 			}
 		}
 		l.disk.Release()
-		loads := l.loads
-		l.loads = nil
-		return wr.Tx.BulkLoads.Adopt(ctx, loads)
+		return wr.Tx.Adopt(l.loads...)
 	})
 	if err == nil && l.ownTxn {
 		err = routing.RestartOnDeadlock(wr.Tx.Commit(ctx))
@@ -276,28 +263,31 @@ func (l *bulkLoader) close() {
 	}
 }
 
-// check fails if an id in bulk load i occurs twice, occurs in an earlier bulk load, or belongs to an existing
+// check fails if an id in bulk load i occurs twice or belongs to an existing
 // object. It adds nothing to the read set, because partitions check again when they stage the bulk load.
 func (l *bulkLoader) check(ctx context.Context, i int) error {
 	one, tx := l.loads[i], l.in.wr.Tx
 	if one.Rows.Count() == 0 {
 		return nil
 	}
-	earlier := tx.BulkLoads.Overlapping(one)
-	atCommit := tx.SingleStatement() && len(l.loads) == 1 // the commit is part of the statement and scans the rows anyway
-	if len(earlier) > 0 || !atCommit {
-		if err := one.RejectDuplicates(ctx, l.in.wr.Env.Format, earlier...); err != nil {
-			return err
-		}
+	if err := one.Finish(ctx, l.in.wr.Env.Format); err != nil {
+		return err
 	}
 	if i == 0 && l.in.n.NewKeys() {
 		return nil
 	}
-	occupied, err := tx.BulkLoads.MayOverlapStored(ctx, one, l.in.wr.Stats)
-	if err != nil || !occupied && !tx.ReadWriteSet().Wrote(one.ObjectTable.ID) {
+	occupied, err := one.MayOverlapStored(ctx, l.in.wr.Stats)
+	hasRead := tx.ValidatesReads() &&
+		slices.ContainsFunc(tx.ReadWriteSet().Objects(), func(o *rwset.TrackedObject) bool { return o.ID.Table() == one.ObjectTable.ID })
+	if err != nil || !occupied && !hasRead && !tx.ReadWriteSet().Wrote(one.ObjectTable.ID) {
 		return err
 	}
-	return spilled.Each(ctx, []*spilled.Rows{one.Rows}, func(rows []spilled.Row) error { return l.createConflicting(ctx, i, rows, occupied) })
+	return one.Rows.Each(ctx, func(rows []spilled.Row) error {
+		if err := l.createConflicting(ctx, i, rows, occupied); err != nil {
+			return err
+		}
+		return tx.SpillIfLarge(ctx)
+	})
 }
 
 // duplicate returns the unique violation error for a row of bulk load i.
@@ -305,7 +295,7 @@ func (l *bulkLoader) duplicate(i int, row *spilled.Row) error {
 	return l.loads[i].Duplicate(row.Row, l.in.wr.Env.Format)
 }
 
-// createConflicting handles the rows of bulk load i whose id already exists or was written by the transaction. It
+// createConflicting handles the rows of bulk load i whose id exists, or which the transaction has read or written. It
 // sends them through the ordinary INSERT path, which fails unless the existing row was deleted. If the argument
 // occupied is false, the key range is known to have no stored objects, so the partitions are not asked which ids
 // exist.
@@ -330,7 +320,7 @@ func (l *bulkLoader) createConflicting(ctx context.Context, i int, rows []spille
 		if own && o.Kind == command.EffectPut {
 			return l.duplicate(i, &rows[n])
 		}
-		if own || exist[row.ID] {
+		if own || exist[row.ID] || wr.Tx.ValidatesReads() && wr.Tx.ReadWriteSet().Existed(row.ID) {
 			ids, taken = append(ids, row.ID), append(taken, row)
 		}
 	}

@@ -34,6 +34,9 @@ func (in *insertExecution) writeInPasses(ctx context.Context, c *constraint.Set)
 	if err := in.wr.Tx.CheckWritable(in.n.Table, command.Create.String()); err != nil && len(in.newRows) > 0 {
 		return err
 	}
+	if in.n.Conflict != command.ConflictFails || in.n.Updates != nil {
+		in.wr.Tx.NoteUpsert(in.n.Table, in.wr.Settings.Restarts > 0)
+	}
 	rows := in.newRows
 	waits := len(rows) == 1 && in.n.Conflict == command.ConflictUpdates // any other pass needs more reads if it may wait
 	if _, err := in.tryPass(ctx, c, insertPass{rows: rows, waits: waits, whole: true}); !errors.Is(err, errRetryPass) {
@@ -48,7 +51,7 @@ func (in *insertExecution) writeInSmallerPasses(ctx context.Context, c *constrai
 	wr, n, sink := in.wr, in.n, in.sink
 	if len(rest) > 1 && n.Conflict == command.ConflictUpdates {
 		wr.Constraints.ExpectSeveralWrites()
-		if !wr.Plan.HasModifyingCTE() { // see rewritten
+		if !wr.Plan.HasModifyingCTE() && !in.batches.begun { // see rewritten
 			defer wr.Tx.ReadWriteSet().BeginStatementSnapshot()()
 			wr.Tx.ReadWriteSet().ReadLatest()
 		}

@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/planner/execute/delegation"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -87,6 +88,9 @@ func (in *insertExecution) choose(ctx context.Context, at []int) error {
 	if len(ranks) == 0 {
 		return nil
 	}
+	if in.wr.Settings.IsDelegated() { // a policy may depend on the client's node
+		return delegation.ErrUnsuitable
+	}
 	places, err := routing.ChoosePlaces(ctx, in.svc.deps.Catalog.Catalog, in.svc.deps.Policies.Place, request)
 	if err != nil {
 		return err
@@ -150,9 +154,13 @@ func (w *writeOperation) rejectClosedHome(ctx context.Context) error {
 		if closed, err := w.IsClosed(ctx, it.Partition); err != nil {
 			return err
 		} else if closed {
+			basis := "the key"
+			if w.Table.Placement.IsAuto() {
+				basis = "its database"
+			}
 			return command.ConstraintError(pgerror.ObjectNotInPrerequisiteState, w.Table, "", "partition %d accepts no objects, but is the home partition of a row of table %q",
 				it.Partition, w.Table.Name).WithDetail("The row has the key (%s).", plan.KeyOrHex(w.Table, it.ID)).
-				WithHint("The table's placement depends only on the key. Use ALTER PARTITION %d SET (accepting = true), or use ALTER TABLE to choose a placement that is not static.", it.Partition)
+				WithHint("The table's placement depends only on %s. Use ALTER PARTITION %d SET (accepting = true), or use ALTER TABLE to choose a placement that is not static.", basis, it.Partition)
 		}
 	}
 	return nil

@@ -13,6 +13,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/scans"
 	"github.com/ssmr/ssmr/planner/execute/stmt"
 	"github.com/ssmr/ssmr/planner/execute/trigger"
+	"github.com/ssmr/ssmr/planner/execute/txn"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -26,36 +27,76 @@ func (wr *Writer) modify(ctx context.Context, m *plan.Modify) error {
 	})
 }
 
-// modifyPushedDown lets the partitions find and change the rows. sink may be nil.
+// pushedDownWrite is an UPDATE or DELETE whose rows the partitions find and change.
+type pushedDownWrite struct {
+	wr    *Writer
+	m     *plan.Modify
+	named []object.ID // the ids that the access path resolved to
+	sink  rowSink     // may be nil
+
+	waitsForRanges bool // see modifyAroundLocks
+	matched        bool // the objects are results of Scanner.EachMatch
+	inBatches      bool
+	// searchesAgain makes a match that no longer exists set missedRows.
+	searchesAgain, missedRows bool
+	found                     int64 // number of existing objects so far
+}
+
+// modifyPushedDown executes a pushedDownWrite. It tries to find and write the rows in one step.
 func (wr *Writer) modifyPushedDown(ctx context.Context, m *plan.Modify, sink rowSink) error {
 	objects, err := wr.Scanner.Resolve(m.Access, true)
-	named := objects.IDs
-	matched := wr.Scanner.SnapshotOf(m.Table) != nil
-	if err == nil && matched {
-		objects, err = wr.Scanner.MatchInSnapshot(ctx, m, objects)
-	}
 	if err != nil {
 		return err
 	}
-	if err = wr.modifyObjects(ctx, m, objects, named, matched, sink); !errors.Is(err, errMoreRows) {
+	p := pushedDownWrite{wr: wr, m: m, named: objects.IDs, sink: sink}
+	if wr.Scanner.SnapshotOf(m.Table) != nil {
+		return p.modifyMatches(ctx, objects)
+	}
+	switch err := p.modifyObjects(ctx, objects); {
+	case errors.Is(err, errLargeWrite):
+		return p.modifyMany(ctx, objects)
+	case errors.Is(err, errNeedsMatches):
+		return p.modifyMatches(ctx, objects)
+	default:
 		return err
 	}
-	if objects, err = wr.Scanner.MatchInSnapshot(ctx, m, objects); err != nil {
-		return err
-	}
-	return wr.modifyObjects(ctx, m, objects, named, true, sink)
 }
 
-// modifyObjects updates or deletes objects. matched is true if they are the result of MatchInSnapshot. named has the
-// ids that the access path resolved to.
-func (wr *Writer) modifyObjects(ctx context.Context, m *plan.Modify, objects plan.ResolvedKeys, named []object.ID, matched bool, sink rowSink) error {
-	w := &writeOperation{ranges: keyRanges{spans: objects.Spans}, snapshot: snapshotCheck{matched: matched}}
-	w.evaluation.failsOnMoreRows = wr.Tx.ReadCommitted() && wr.Purpose != stmt.ReferentialAction // a referential action must reach all rows
-	if matched && wr.WatchesRegrouping(m.Table) {
+// modifyMany is modifyMatches after errLargeWrite.
+func (p pushedDownWrite) modifyMany(ctx context.Context, objects plan.ResolvedKeys) error {
+	end, err := p.wr.beginAtomic(ctx)
+	if err != nil {
+		return err
+	}
+	if tx := p.wr.Tx; tx.ValidatesReads() && objects.Spans != nil { // any write to a match that is not locked yet would be a conflict
+		err = tx.Locks.LockEverywhere(ctx, objects.Spans, p.m.Kind.WriteLock(), p.m.Table)
+	}
+	if err == nil {
+		err = p.modifyMatches(ctx, objects)
+	}
+	return end(err)
+}
+
+// newOperation returns a write of the objects that is not prepared yet.
+func (p *pushedDownWrite) newOperation(ctx context.Context, objects plan.ResolvedKeys) *writeOperation {
+	wr, m, named := p.wr, p.m, p.named
+	w := &writeOperation{ranges: keyRanges{spans: objects.Spans, waits: p.waitsForRanges}}
+	w.snapshot.matched = p.matched && wr.Scanner.SnapshotOf(m.Table) != nil
+	w.evaluation.failsOnMoreRows = wr.Tx.BelowSerializable() && wr.Purpose != stmt.ReferentialAction // a referential action must reach all rows
+	w.evaluation.divisible = len(objects.IDs) != 1 && wr.canSpill(m.Table)
+	switch {
+	case p.searchesAgain:
+	case p.matched && wr.WatchesRegrouping(m.Table):
 		w.evaluation.ifAbsent = func() error { return scans.ErrRegrouped(m.Table) }
-	} else if m.Access.Entries != nil || len(m.Access.Or) > 0 {
+	case m.Access.Entries != nil || len(m.Access.Or) > 0:
 		w.evaluation.ifAbsent = func() error { return wr.Scanner.RestartIfRekeyed(ctx, m.Access, named) }
 	}
+	return w
+}
+
+// modifyObjects updates or deletes objects in one step. The error may be errLargeWrite or errNeedsMatches.
+func (p *pushedDownWrite) modifyObjects(ctx context.Context, objects plan.ResolvedKeys) error {
+	wr, m, w := p.wr, p.m, p.newOperation(ctx, objects)
 	if err := w.prepare(ctx, wr, m.Table, m.Kind, &m.Program, objects.IDs); err != nil {
 		return err
 	}
@@ -66,7 +107,7 @@ func (wr *Writer) modifyObjects(ctx context.Context, m *plan.Modify, objects pla
 	if wr.Tx == nil && returnsKeys(m, &objects, w.updates.enabled) {
 		w.cmd.PushdownExpr, w.output.keyColumns = returnKeys(m.Program.PushdownExpr, m.Table), len(m.Table.PrimaryKey)
 	}
-	c := w.observedBy(sink, wr, m.Table, m.Kind, m.Program.Set)
+	c := w.observedBy(p.sink, wr, m.Table, m.Kind, m.Program.Set)
 	if c != nil {
 		w.requestColumns(c, m.Program.PushdownExpr)
 	}
@@ -82,14 +123,19 @@ func (wr *Writer) modifyObjects(ctx context.Context, m *plan.Modify, objects pla
 		w.cmd.Home = true
 		wr.Stats.RecordHomeOnly(w.ranges.home)
 	}
-	w.ranges.waits = wr.waitsForRanges
-	if err := w.run(ctx); errors.Is(err, errRangeLocked) {
-		return wr.modifyAroundLocks(ctx, m, objects)
-	} else if err != nil {
+	switch err := w.run(ctx); {
+	case errors.Is(err, errRangeLocked):
+		return p.modifyAroundLocks(ctx, objects)
+	case wr.Tx == nil && objects.Spans != nil && w.evaluation.divisible && exceedsLimit(pgerror.As(err)): // a command returns few rows
+		return errLargeWrite
+	case err != nil:
 		return err
 	}
-	if err := wr.Scanner.ConfirmGuess(m.Access, max(w.affected, w.existing)); err != nil {
-		return err
+	p.missedRows = p.missedRows || p.searchesAgain && w.existing < int64(len(objects.IDs))
+	if p.found += max(w.affected, w.existing); !p.inBatches {
+		if err := wr.Scanner.ConfirmGuess(m.Access, p.found); err != nil {
+			return err
+		}
 	}
 	if err := w.finish(ctx, wr, c, nil); err != nil {
 		return err
@@ -103,19 +149,36 @@ func (wr *Writer) modifyObjects(ctx context.Context, m *plan.Modify, objects pla
 // modifyAroundLocks executes a write by key range that has no transaction and has met a row lock. A command would wait for every
 // locked row in its ranges, whereas a transaction waits only for the matching ones. The command remains the last resort,
 // because it needs no memory and cannot conflict.
-func (wr *Writer) modifyAroundLocks(ctx context.Context, m *plan.Modify, objects plan.ResolvedKeys) error {
-	wr.BeginOwnTxn(false)
-	defer wr.EndOwnTxn()
-	err := wr.modifyObjects(ctx, m, objects, nil, false, nil)
-	if err == nil {
-		err = wr.Tx.Commit(ctx)
+func (p *pushedDownWrite) modifyAroundLocks(ctx context.Context, objects plan.ResolvedKeys) error {
+	conflicted, err := p.modifyInOwnTxn(ctx, objects)
+	for attempts := 1; conflicted && attempts < maxAttemptsAroundLocks; attempts++ {
+		conflicted, err = p.modifyInOwnTxn(ctx, objects)
 	}
-	if e := pgerror.As(err); e == nil || e.Code != pgerror.SerializationFailure && e.Code != pgerror.ProgramLimitExceeded && e.Code != pgerror.OutOfMemory {
+	if e := pgerror.As(err); !errors.Is(err, errLargeWrite) && !exceedsLimit(e) && (e == nil || e.Code != pgerror.SerializationFailure) {
 		return routing.RestartOnDeadlock(err)
 	}
-	wr.EndOwnTxn()
-	wr.waitsForRanges = true
-	return wr.modifyObjects(ctx, m, objects, nil, false, nil)
+	p.waitsForRanges, p.found = true, 0
+	return p.modifyObjects(ctx, objects)
+}
+
+// maxAttemptsAroundLocks is generous, because the last resort can make all writers of the table wait for one long transaction.
+const maxAttemptsAroundLocks = 16
+
+// modifyInOwnTxn makes one attempt for modifyAroundLocks. conflicted is true if it has failed because the matches have changed.
+func (p *pushedDownWrite) modifyInOwnTxn(ctx context.Context, objects plan.ResolvedKeys) (conflicted bool, err error) {
+	wr := p.wr
+	wr.BeginOwnTxn(txn.Serializable)
+	defer wr.EndOwnTxn()
+	p.found = 0
+	if err = p.modifyObjects(ctx, objects); err == nil {
+		err = wr.Tx.Commit(ctx)
+	}
+	return routing.IsSerializationFailure(err) && wr.Tx.Conflicted(), err
+}
+
+// exceedsLimit reports whether an error, which may be nil, says that a write needs too much memory.
+func exceedsLimit(e *pgerror.Error) bool {
+	return e != nil && (e.Code == pgerror.ProgramLimitExceeded || e.Code == pgerror.OutOfMemory)
 }
 
 // returnsKeys reports whether partitions must return the keys of the objects that they delete or update, so that

@@ -10,7 +10,9 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/execute/constraint"
+	"github.com/ssmr/ssmr/planner/execute/operator"
 	"github.com/ssmr/ssmr/planner/execute/projection"
+	"github.com/ssmr/ssmr/planner/execute/stmt"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -29,6 +31,7 @@ type rekeyedRows struct {
 	gone    []object.ID
 	made    []plan.InsertedRow
 	changes []constraint.RowChange
+	removed bool // the rows have been deleted under their old keys
 }
 
 // add checks and adds a row from the statement's query, with its old and new ids.
@@ -70,25 +73,81 @@ func (wr *Writer) rekey(ctx context.Context, t *catalog.Table, r *rekeyedRows) e
 	if twice != nil {
 		return command.DuplicateKey(t, twice.Values, wr.Env.Format)
 	}
-	defer wr.Tx.KeyHistory().NoteRekeyed(t, r.gone, r.made)()
-	w := &writeOperation{}
-	if err := w.prepare(ctx, wr, t, command.Delete, &plan.PushdownExpr{}, r.gone); err != nil {
-		return err
-	}
-	if err := w.run(ctx); err != nil {
+	if err := wr.removeOldKeys(ctx, t, r); err != nil {
 		return err
 	}
 	in := &insertExecution{wr: wr, n: &plan.Insert{Table: t}, newRows: r.made}
 	if !t.Placement.Static && !t.Grouped() {
 		in.former = make([]previousRowLocation, len(r.made))
-		for i := range w.Items {
-			it := &w.Items[i]
-
-			in.former[it.Rank] = previousRowLocation{it.ID, it.Partition}
-			wr.Tx.NoteRekeyed(r.made[it.Rank].ID)
+		for i, id := range r.gone {
+			in.former[i].id = id
+			if o := wr.Tx.ReadWriteSet().Object(id); o != nil {
+				in.former[i].part = o.Partition
+			}
+			wr.Tx.NoteRekeyed(r.made[i].ID)
 		}
 	}
 	return in.create(ctx, nil)
+}
+
+func (wr *Writer) removeOldKeys(ctx context.Context, t *catalog.Table, r *rekeyedRows) error {
+	if r.removed {
+		return nil
+	}
+	defer wr.Tx.KeyHistory().NoteRekeyed(t, r.gone, r.made)()
+	return wr.DeleteByIDs(ctx, t, r.gone)
+}
+
+// removeKeys deletes the pending rows whose primary key changes, and moves them to f.unkeyed. Each is stored as its new values
+// followed by its old ones.
+func (f *rowsToModify) removeKeys(ctx context.Context) error {
+	wr, r := f.wr, f.rekeyed
+	cascades := func(k catalog.ReferencingKey) bool { return k.Key.OnUpdate == catalog.Cascade }
+	if len(r.made) == 0 || slices.ContainsFunc(wr.Catalog().ReferencingKeys(f.m.Table), cascades) { // see ExpectSeveralWrites
+		return nil
+	}
+	if f.rekeyed = (rekeyedRows{}); f.unkeyed == nil {
+		f.unkeyed = wr.Run.NewBuffer()
+	}
+	for _, c := range r.changes {
+		if err := f.unkeyed.Add(ctx, slices.Concat(c.New, c.Old)); err != nil {
+			return err
+		}
+	}
+	defer wr.ReadLatest()()
+	return wr.removeOldKeys(ctx, f.m.Table, &r)
+}
+
+// createUnkeyed creates the rows of f.unkeyed under their new keys, in batches.
+func (f *rowsToModify) createUnkeyed(ctx context.Context) error {
+	defer f.unkeyed.Close()
+	for {
+		row, ok, err := f.unkeyed.Next(ctx)
+		if ok {
+			err = f.addUnkeyed(ctx, row)
+		}
+		if err == nil && (!ok || f.wr.fillsBatch(f.m.Table, f.size)) {
+			err = f.flush(ctx)
+		}
+		if err != nil || !ok {
+			return err
+		}
+	}
+}
+
+func (f *rowsToModify) addUnkeyed(ctx context.Context, row []datum.Datum) error {
+	t, r := f.m.Table, &f.rekeyed
+	c := constraint.RowChange{New: slices.Clip(row[:len(t.Columns)]), Old: row[len(t.Columns):]}
+	from, err := plan.IDOf(t, c.Old)
+	if err != nil {
+		return err
+	}
+	made := plan.InsertedRow{Values: c.New, Row: datum.AppendRow(nil, c.New)}
+	if made.ID, err = plan.IDOf(t, c.New); err != nil {
+		return err
+	}
+	r.gone, r.made, r.changes, r.removed = append(r.gone, from), append(r.made, made), append(r.changes, c), true
+	return f.charge(ctx, stmt.RowOverhead+operator.RowBytes(row)+int64(len(made.Row)))
 }
 
 // updateOnNode executes an update or delete that cannot be pushed down, because it sets primary key columns, takes new

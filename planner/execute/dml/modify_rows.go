@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/inject"
 	"github.com/ssmr/ssmr/planner/execute/operator"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/stmt"
@@ -30,7 +31,12 @@ func (wr *Writer) modifyRows(ctx context.Context, m *plan.ModifyRows) error {
 
 func (found *rowsToModify) execute(ctx context.Context) error {
 	wr, m := found.wr, found.m
-	add := found.add
+	add := found.addToBatch
+	defer func() {
+		if found.show != nil {
+			found.show()
+		}
+	}()
 	if found.rowByRow = wr.writesRowByRow(ctx); found.rowByRow {
 		add = found.addAndWrite
 	}
@@ -41,10 +47,46 @@ func (found *rowsToModify) execute(ctx context.Context) error {
 		wr.Tx.Locks.KeepPastSavepoint() // so that the rows cannot change again before the next attempt
 		return routing.MarkRestartable(txn.ErrConflict(m.Table, &command.Conflict{}))
 	}
-	if found.triggers.HasBeforeRow() {
-		return found.fireAndWrite(ctx)
+	if err := found.fireLocked(ctx); err != nil {
+		return err
 	}
-	return found.flush(ctx)
+	if !found.batches.begun {
+		return found.writeLatest(ctx)
+	}
+	defer found.batches.finish(wr)
+	if found.unkeyed == nil {
+		return found.flush(ctx)
+	}
+	if err := found.writeBatch(ctx); err != nil {
+		return err
+	}
+	return found.createUnkeyed(ctx)
+}
+
+// addToBatch adds a row, and writes the pending rows if they fill a batch.
+func (f *rowsToModify) addToBatch(ctx context.Context, row []datum.Datum) error {
+	if f.wr.Scanner.Outdated() { // the statement will be restarted
+		return nil
+	}
+	if err := f.add(ctx, row); err != nil || !f.wr.fillsBatch(f.m.Table, f.size+f.lockedBytes) {
+		return err
+	}
+	if f.show == nil {
+		f.show = f.wr.hideOwnWrites()
+	}
+	if err := f.fireLocked(ctx); err != nil {
+		return err
+	}
+	return f.writeBatch(ctx)
+}
+
+// writeBatch is like flush, but leaves the creation of the rows whose primary key changes to createUnkeyed. A row of a later
+// batch may still have such a key.
+func (f *rowsToModify) writeBatch(ctx context.Context) error {
+	if err := f.removeKeys(ctx); err != nil {
+		return err
+	}
+	return f.flush(ctx)
 }
 
 // addAndWrite writes a row at once, so that the functions in its RETURNING list and in later rows see it.
@@ -61,17 +103,28 @@ func (f *rowsToModify) addAndWrite(ctx context.Context, row []datum.Datum) error
 	return f.addReturned(ctx, f.latest)
 }
 
-// flush writes the pending rows. It can be called repeatedly.
+// maxSeen limits rowsToModify.seen. The statement snapshot also knows the rows that were written.
+const maxSeen = 1 << 14
+
+// flush writes the pending rows as one of several batches.
 func (f *rowsToModify) flush(ctx context.Context) error {
+	err := f.batches.write(ctx, f.wr, func() error { return f.writeLatest(ctx) })
+	f.wr.release(f.size)
+	f.ids, f.rows, f.rekeyed, f.returned, f.size = nil, nil, rekeyedRows{}, nil, 0
+	if len(f.seen) > inject.Shrink(inject.BulkLoad, maxSeen, 16) {
+		clear(f.seen)
+	}
+	return err
+}
+
+// writeLatest applies the pending rows to the latest state of the transaction.
+func (f *rowsToModify) writeLatest(ctx context.Context) error {
 	wr := f.wr
 	if wr.Plan.Routines.MayWrite() && slices.ContainsFunc(f.ids, wr.Tx.ReadWriteSet().WrittenByRoutine) { // its change would be lost
 		return errModifiedByTrigger(f.m.Kind)
 	}
 	defer wr.ReadLatest()()
-	err := f.write(ctx)
-	f.affected, f.ids, f.rows, f.rekeyed = f.affected+wr.Affected, nil, nil, rekeyedRows{}
-	wr.Affected = f.affected
-	return err
+	return f.write(ctx)
 }
 
 // write updates or deletes the collected rows.
@@ -119,16 +172,21 @@ type rowsToModify struct {
 	rows     [][]byte
 	rekeyed  rekeyedRows // rows whose primary key changes; they are not in ids
 	returned [][]datum.Datum
-	size     int64
-	affected int64 // the rows that flush has written
+	size     int64 // memory of the above, except seen
+
+	batches writeBatches
+	show    func() // ends hideOwnWrites; nil until a batch is full
+	// unkeyed holds the rows that earlier batches have removed from their old keys. It is nil if there are none.
+	unkeyed *operator.Buffer
 
 	rowByRow bool          // see Writer.writesRowByRow
 	latest   []datum.Datum // the row that was computed last, if rowByRow is true
 
-	triggers *trigger.Write
-	sink     rowSink
-	locked   []lockedRow          // rows that await their BEFORE ROW triggers
-	changed  []command.Assignment // see assignChanged
+	triggers    *trigger.Write
+	sink        rowSink
+	locked      []lockedRow // rows that await their BEFORE ROW triggers
+	lockedBytes int64
+	changed     []command.Assignment // see assignChanged
 }
 
 func (f *rowsToModify) add(ctx context.Context, row []datum.Datum) error {

@@ -181,11 +181,12 @@ func (w *writeOperation) singleCommandSuffices() bool {
 	return true
 }
 
-// allPartitionBatches returns one batch without items for each partition, for a write by key range.
+// allPartitionBatches returns one batch without items for each partition of the table, for a write by key range.
 func (w *writeOperation) allPartitionBatches() []routing.Batch {
-	batches := make([]routing.Batch, 0, len(w.Catalog.Partitions))
-	for i := range w.Catalog.Partitions {
-		batches = append(batches, routing.Batch{Partition: w.Catalog.Partitions[i].ID})
+	parts := w.Catalog.PartitionsOf(w.Table)
+	batches := make([]routing.Batch, len(parts))
+	for i, p := range parts {
+		batches[i].Partition = p
 	}
 	w.cmd.Layout = w.Catalog.Layout()
 	w.Stats.RecordRound(w.Table, nil, batches)
@@ -322,11 +323,7 @@ func (w *writeOperation) record() {
 	case w.cmd.Home:
 		op.Search(w.ranges.spans, w.cmd.Lookup, []object.PartitionID{w.ranges.home})
 	default:
-		parts := make([]object.PartitionID, len(w.Catalog.Partitions))
-		for i := range parts {
-			parts[i] = w.Catalog.Partitions[i].ID
-		}
-		op.Search(w.ranges.spans, w.cmd.Lookup, parts)
+		op.Search(w.ranges.spans, w.cmd.Lookup, w.Catalog.PartitionsOf(w.Table))
 	}
 }
 

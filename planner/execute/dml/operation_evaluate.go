@@ -9,7 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/resource/memory"
-	"github.com/ssmr/ssmr/planner/execute/interrupt"
+	"github.com/ssmr/ssmr/internal/testhooks/inject"
 	"github.com/ssmr/ssmr/planner/execute/projection"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/rwset"
@@ -32,8 +32,10 @@ type evaluationState struct {
 	// blocksCreates makes the write buffer a delete even for a target that does not exist. No other transaction can
 	// then create that object before this transaction ends.
 	blocksCreates bool
-	// failsOnMoreRows makes the write fail with errMoreRows if it cannot lock all matching rows in its ranges.
+	// failsOnMoreRows makes the write fail with errNeedsMatches if it cannot lock all matching rows in its ranges.
 	failsOnMoreRows bool
+	// divisible makes the write fail with errLargeWrite if its effects exceed one batch.
+	divisible bool
 	// ifAbsent, if not nil, is called if a target does not exist. After an error, nothing is written or locked.
 	ifAbsent func() error
 	// lockedEarlier means that the statement relies on locks that it has taken on the targets before this write.
@@ -48,13 +50,19 @@ type evaluationState struct {
 	// locks is the lock grant that was valid at the time of the read. It is set only if one call both locked and
 	// read the objects.
 	locks command.LockGrant
-	mu    sync.Mutex         // guards held
+	mu    sync.Mutex         // guards held and bytes
+	bytes int64              // size of the answers to the latest requests
 	held  memory.Reservation // memory for the answers; the transaction takes it over later
 }
 
-// errMoreRows means that every search for the rows to write found more rows that were not locked yet. Nothing was
-// written.
-var errMoreRows = errors.New("dml: new rows keep appearing while others are being locked")
+// After these errors, nothing was written.
+var (
+	// errNeedsMatches means that a write by key range must find its rows first, and then write them by id. Either every search
+	// has found more rows that were not locked yet, or the table has spilled writes.
+	errNeedsMatches = errors.New("dml: the rows must be written by id")
+	// errLargeWrite means that a write must be divided into batches.
+	errLargeWrite = errors.New("dml: the write is too large for one step")
+)
 
 // evaluateInTxn asks partitions to compute the effects of the write and buffers them in the transaction. Nothing
 // takes effect before commit.
@@ -89,7 +97,12 @@ func (w *writeOperation) evaluateInTxn(ctx context.Context) error {
 			if err := w.rejectConcurrentUpdates(ctx, answers); err != nil {
 				return err
 			}
-			if again, err = w.lockChangedKeys(ctx, answers, locked); err != nil {
+			if w.cmd.Kind == command.Delete {
+				again, err = w.lockDeletedCopies(ctx, answers, locked)
+			} else {
+				again, err = w.lockChangedKeys(ctx, answers, locked)
+			}
+			if err != nil {
 				return err
 			}
 		}
@@ -100,10 +113,7 @@ func (w *writeOperation) evaluateInTxn(ctx context.Context) error {
 			if err := w.bufferEffects(ctx, batches, answers); err != nil {
 				return err
 			}
-			if err := w.unlockUnmodified(ctx, locked); err != nil {
-				return err
-			}
-			return w.lockDeletedCopies(ctx, answers)
+			return w.unlockUnmodified(ctx, locked)
 		}
 		w.Restart()
 		w.evaluation.held.Release()
@@ -133,12 +143,12 @@ func (w *writeOperation) checkAbsent(ctx context.Context, answers []partitionEva
 }
 
 // endSearches stops concurrent writers from starving a statement whose searches keep finding new rows. If
-// failsOnMoreRows is set, it returns errMoreRows. Otherwise, if the statement is the only one in its transaction, it
+// failsOnMoreRows is set, it returns errNeedsMatches. Otherwise, if the statement is the only one in its transaction, it
 // locks the statement's entire key ranges, as a single command would.
 func (w *writeOperation) endSearches(ctx context.Context, batches []routing.Batch) error {
 	switch {
 	case w.evaluation.failsOnMoreRows:
-		return errMoreRows
+		return errNeedsMatches
 	case w.tx.SingleStatement():
 		return w.tx.Locks.LockRanges(ctx, routing.PartitionsOf(batches), w.ranges.spans, w.cmd.Kind.WriteLock())
 	}
@@ -230,7 +240,7 @@ func (w *writeOperation) evaluateBatches(ctx context.Context, batches []routing.
 	if len(batches) == 0 {
 		return nil, nil
 	}
-	w.evaluation.locks = command.LockGrant{}
+	w.evaluation.locks, w.evaluation.bytes = command.LockGrant{}, 0
 	requests := make([]*command.EvaluateRequest, len(batches))
 	for i, batch := range batches {
 		if ctx.Err() != nil {
@@ -259,23 +269,26 @@ func (w *writeOperation) evaluateBatches(ctx context.Context, batches []routing.
 		}
 		w.evaluation.needsSnapshot = true
 	}
-	from, err := w.svc.router.Snapshot(ctx, routing.PartitionsOf(batches))
+	from, err := w.svc.router.Snapshot(ctx, routing.PartitionsOf(batches), w.tx.TablesToPin(w.Table)...)
 	if err != nil {
 		return nil, err
 	}
 	defer from.Close()
 	answers := make([][]partitionEvaluation, len(batches))
-	var wait sync.WaitGroup
-	slots := make(chan struct{}, w.svc.cfg.Parallelism)
+	evaluations := routing.NewParallel(w.svc.cfg.Parallelism)
+	ctx, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
 	for i, batch := range batches {
-		slots <- struct{}{}
-		wait.Add(1)
-		go func() {
-			defer func() { <-slots; wait.Done() }()
+		evaluations.Go(ctx, func(ctx context.Context) {
 			answers[i] = w.evaluate(ctx, from, batch, requests[i])
-		}()
+			if errors.Is(answers[i][len(answers[i])-1].err, errLargeWrite) {
+				stop(errLargeWrite) // the other partitions may be waiting for each other's memory
+			}
+		})
 	}
-	wait.Wait()
+	if evaluations.Wait(); errors.Is(context.Cause(ctx), errLargeWrite) {
+		return nil, errLargeWrite
+	}
 	return slices.Concat(answers...), nil
 }
 
@@ -315,7 +328,7 @@ func (w *writeOperation) evaluateLocking(ctx context.Context, batch routing.Batc
 	defer stop()
 	answers := w.evaluate(ctx, nil, batch, e)
 	got := answers[0].got
-	if answers[0].err != nil {
+	if got == nil {
 		return answers, nil
 	}
 	if got.Err != nil && got.Grant == (command.LockGrant{}) {
@@ -327,7 +340,7 @@ func (w *writeOperation) evaluateLocking(ctx context.Context, batch routing.Batc
 
 // lockFound locks the objects that a range search found. It locks each object in the partition that returned it,
 // since the directory cache may not know its location. The boolean result is true if some objects were not yet
-// locked during the search. Those objects may have changed since, so the search must be repeated.
+// locked during the search and may have changed since, so that the search must be repeated.
 func (w *writeOperation) lockFound(ctx context.Context, answers []partitionEvaluation) (again bool, err error) {
 	mode, locks := w.cmd.Kind.WriteLock(), &w.tx.Locks
 	var missing routing.Tracker
@@ -346,7 +359,22 @@ func (w *writeOperation) lockFound(ctx context.Context, answers []partitionEvalu
 	if err == nil {
 		_, err = w.tx.Locks.LockBatches(ctx, missing.Items, batches, mode, command.LockWaits)
 	}
-	return true, err
+	few := len(missing.Items) < inject.Shrink(inject.RequestTargets, minConfirmedRows, 4)
+	return err != nil || few || !w.stillCurrent(ctx, answers), err
+}
+
+// minConfirmedRows is the number of rows from which a search costs much more than the round trip of stillCurrent.
+const minConfirmedRows = 256
+
+// stillCurrent reports whether the partitions in which a search has found rows would give the same answers now.
+func (w *writeOperation) stillCurrent(ctx context.Context, answers []partitionEvaluation) bool {
+	since := make(map[object.PartitionID]uint64)
+	for _, a := range answers { // the answers of one partition are from one snapshot
+		if len(a.got.Effects) > 0 {
+			since[a.batch.Partition] = a.got.Changes.Index
+		}
+	}
+	return w.tx.Reads.TableUnchanged(ctx, w.Table, since)
 }
 
 // request builds the Evaluate request for one batch.
@@ -380,7 +408,10 @@ func (w *writeOperation) evaluate(ctx context.Context, from routing.Snapshot, ba
 			a.err = w.hold(ctx, a.got)
 		}
 		if a.err != nil {
-			return append(out, partitionEvaluation{batch: batch, err: a.err}) // drop the answer; there may be no memory for it
+			if a.got != nil { // there may be no memory for the rest of the answer
+				a.got = &command.EvaluateResult{Grant: a.got.Grant}
+			}
+			return append(out, a)
 		}
 		if a.got.Result == nil || len(a.got.Result.Rest) == 0 {
 			return append(out, a)
@@ -409,123 +440,26 @@ func (w *writeOperation) hold(ctx context.Context, got *command.EvaluateResult) 
 	}
 	w.evaluation.mu.Lock()
 	defer w.evaluation.mu.Unlock()
+	if w.evaluation.bytes += size; w.evaluation.divisible && (w.evaluation.bytes > w.svc.deps.Txns.BatchBytes() || exceedsLimit(got.Err)) {
+		return errLargeWrite
+	}
 	return w.evaluation.held.Add(ctx, size)
-}
-
-// bufferEffects validates the transaction's earlier reads and then adds the write's effects to the read/write set.
-// The reads of a failed write are also recorded, because its error reveals data to the client.
-func (w *writeOperation) bufferEffects(ctx context.Context, batches []routing.Batch, answers []partitionEvaluation) error {
-	items := make(map[object.ID]*routing.Item, min(len(w.Items), interrupt.MaxPresized))
-	for i := range w.Items {
-		if err := interrupt.Poll(ctx, i); err != nil {
-			return err
-		}
-		items[w.Items[i].ID] = &w.Items[i]
-	}
-	for i := range answers {
-		if err := w.noteAnswer(ctx, &answers[i], items); err != nil {
-			return err
-		}
-	}
-	if err := w.tx.Reads.FinishPointRead(ctx, &w.Tracker, batches, w.evaluation.locks); err != nil {
-		return err
-	}
-	for i := range answers {
-		if failure := answers[i].got.Err; failure != nil {
-			return failure
-		}
-	}
-	for i := range answers {
-		a := &answers[i]
-		for n := range a.got.Effects {
-			if err := interrupt.Poll(ctx, n); err != nil {
-				return err
-			}
-			e := &a.got.Effects[n]
-			if e.Kind == command.EffectNone {
-				continue
-			}
-			if w.updates.enabled && e.Kind == command.EffectPut {
-				if old := w.tx.ReadWriteSet().Object(e.ID); old.Revision != 0 || old.Kind == command.EffectPut { // an update, not an insert
-					w.tx.ReadWriteSet().MarkForRelocation(e.ID)
-				}
-			}
-			if e.Kind == command.EffectDelete {
-				w.tx.KeyHistory().NoteDeleted(w.Table, e.ID)
-			}
-			w.tx.ReadWriteSet().Write(e.ID, e.Kind, e.Row)
-		}
-		if w.evaluation.blocksCreates {
-			for _, n := range a.got.Result.Absent {
-				w.tx.ReadWriteSet().Write(w.Items[a.batch.Items[n]].ID, command.EffectDelete, nil)
-			}
-		}
-		w.Stats.RecordWrite(a.batch, a.got.Result)
-		_ = w.evaluation.held.Add(ctx, -projection.Bytes(a.got.Result.Rows)) // w.output accounts for these rows from now on
-		if err := w.collectOutput(ctx, a.batch, a.got.Result); err != nil {
-			return err
-		}
-	}
-	for i := range w.Items {
-		w.Items[i].Done = true
-	}
-	return w.tx.TakeOver(ctx, &w.evaluation.held)
-}
-
-// noteAnswer adds the objects and ranges that a partition read to the transaction's read set.
-func (w *writeOperation) noteAnswer(ctx context.Context, a *partitionEvaluation, items map[object.ID]*routing.Item) error {
-	if !a.batch.More {
-		w.tx.Reads.RecordChanges(a.batch.Partition, &a.got.Changes)
-	}
-	for n := range a.got.Effects {
-		if err := interrupt.Poll(ctx, n); err != nil {
-			return err
-		}
-		e := &a.got.Effects[n]
-		it := items[e.ID]
-		if it == nil { // found by a range search
-			it = &routing.Item{Target: command.Target{ID: e.ID}}
-			if _, own := w.tx.ReadWriteSet().OwnWrite(e.ID); own {
-				continue
-			}
-			it.SetLocation(object.Location{Partition: a.batch.Partition, Version: e.Version}, 0, false)
-		}
-		if err := w.tx.Reads.NoteRead(w.Table, it, e.Revision, command.UsedColumns{}); err != nil {
-			return err
-		}
-	}
-	if w.ranges.spans == nil {
-		for k, n := range a.got.Result.Absent {
-			if err := interrupt.Poll(ctx, k); err != nil {
-				return err
-			}
-			if it := &w.Items[a.batch.Items[n]]; !it.NoLocation {
-				if err := w.tx.Reads.NoteRead(w.Table, it, 0, command.UsedColumns{}); err != nil {
-					return err
-				}
-			}
-		}
-		return nil
-	}
-	r := &rwset.TrackedRange{Partition: a.batch.Partition, ReadRange: command.ReadRange{
-		Table: w.Table.ID, Spans: a.spans, PushdownExpr: w.cmd.PushdownExpr, Context: w.cmd.Context, Fingerprint: a.got.Fingerprint,
-		Home: w.cmd.Home, Lookup: w.cmd.Lookup,
-	}}
-	r.Context.Reseed(uint64(a.batch.Partition))
-	if !w.tx.Reads.NoteRange(w.Table, r, true) {
-		return w.tx.FailWithConflict(&command.Conflict{Table: w.Table.ID})
-	}
-	return nil
 }
 
 // evaluateWithOverlay calls evaluateBatches until the overlay was sufficient for all answers.
 func (w *writeOperation) evaluateWithOverlay(ctx context.Context, batches []routing.Batch) (answers []partitionEvaluation, err error) {
 	state := &w.evaluation
+	if w.ranges.spans != nil && w.tx.Spilled(w.Table) {
+		return nil, errNeedsMatches
+	}
 	if state.overlay == nil && w.ranges.spans != nil {
 		read := command.Read{Spans: w.ranges.spans, Lookup: w.cmd.Lookup, PushdownExpr: w.cmd.PushdownExpr, Limit: -1}
 		if state.overlay, err = w.tx.OverlayFor(ctx, w.Table, &read); err != nil {
 			return nil, err
 		}
+	}
+	if state.overlay != nil {
+		state.overlay.SetPartitions(routing.PartitionsOf(batches))
 	}
 	for state.overlayAttempt = 1; ; state.overlayAttempt++ {
 		state.partialOverlay = false
@@ -545,11 +479,12 @@ func (w *writeOperation) evaluateWithOverlay(ctx context.Context, batches []rout
 	}
 }
 
-// lockDeletedCopies locks the copies of the objects that a write to a reference table has deleted. No transaction can
-// then refer to them, so the referential actions that follow find all referencing rows.
-func (w *writeOperation) lockDeletedCopies(ctx context.Context, answers []partitionEvaluation) error {
-	if !w.Table.Placement.Replicated || w.cmd.Kind != command.Delete {
-		return nil
+// lockDeletedCopies locks the copies of the objects that a write to a reference table deletes. No transaction can
+// then refer to them, so the referential actions that follow find all referencing rows. For since and again, see
+// lockChangedKeys.
+func (w *writeOperation) lockDeletedCopies(ctx context.Context, answers []partitionEvaluation, since int) (again bool, _ error) {
+	if !w.Table.Placement.Replicated {
+		return false, nil
 	}
 	var ids []object.ID
 	for i := range answers {
@@ -560,6 +495,5 @@ func (w *writeOperation) lockDeletedCopies(ctx context.Context, answers []partit
 		}
 	}
 	slices.Sort(ids)
-	_, err := w.tx.Copies.LockCopies(ctx, w.Table, ids, command.LockWaits)
-	return err
+	return w.tx.Copies.LockCopies(ctx, w.Table, ids, since, w.Round)
 }

@@ -4,12 +4,12 @@ import (
 	"context"
 	"slices"
 
-	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/execute/routing"
+	"github.com/ssmr/ssmr/planner/execute/scans"
 	"github.com/ssmr/ssmr/planner/execute/txn"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -53,7 +53,10 @@ func (w *writeOperation) rowsWithChangedKeys(ctx context.Context, answers []part
 	if c == nil || w.cmd.Kind != command.Update && w.cmd.Conflict != command.ConflictUpdates {
 		return nil, nil, nil
 	}
-	columns := keyColumns(w.Table, c.Indexes)
+	var columns []int
+	for _, x := range c.Indexes {
+		columns = append(columns, scans.KeyColumns(w.Table, x)...)
+	}
 	if len(columns) == 0 {
 		return nil, nil, nil
 	}
@@ -80,17 +83,4 @@ func (w *writeOperation) rowsWithChangedKeys(ctx context.Context, answers []part
 		}
 	}
 	return ids, found, nil
-}
-
-// keyColumns returns the columns of those unique indexes that have neither a predicate nor an expression.
-func keyColumns(t *catalog.Table, indexes []*catalog.Index) (columns []int) {
-	computed := func(k catalog.IndexKey) bool { return k.Column < 0 || t.Columns[k.Column].IndexValue }
-	for _, x := range indexes {
-		if x.Unique && x.Where == nil && !slices.ContainsFunc(x.Keys, computed) {
-			for _, k := range x.Keys {
-				columns = append(columns, k.Column)
-			}
-		}
-	}
-	return columns
 }

@@ -18,24 +18,50 @@ import (
 )
 
 // Regroup implements constraint.Writer. The rows keep their values, so no constraint is checked again.
-func (cw constraintWrites) Regroup(ctx context.Context, t *catalog.Table, where expr.Expr) ([]constraint.Pending, error) {
+func (cw constraintWrites) Regroup(ctx context.Context, s *constraint.Step, t *catalog.Table, where expr.Expr) error {
 	sub := cw.wr.step(ctx, stmt.AsTableOwner, stmt.ReferentialAction)
 	defer sub.Close()
-
-	rows, err := lockAllRows(ctx, sub, t, where)
+	source, err := lockAllRows(ctx, sub, t, where)
 	if err != nil {
-		return nil, err
+		return err
 	}
+	defer source.Close()
+	return sub.Constraints.RunStep(ctx, s, func() error {
+		for {
+			rows, err := nextRegroupBatch(ctx, source, scans.RowsPerBatch(t))
+			if len(rows) == 0 || err != nil {
+				return err
+			}
+			if err := sub.Constraints.InBatch(ctx, func() error { return sub.regroupRows(ctx, t, rows) }); err != nil {
+				return err
+			}
+		}
+	})
+}
+
+func nextRegroupBatch(ctx context.Context, source operator.Rows, maxRows int) (rows [][]datum.Datum, _ error) {
+	for bytes := int64(0); len(rows) < maxRows && bytes < scans.BatchBytes; {
+		row, ok, err := source.Next(ctx)
+		if !ok {
+			return rows, err
+		}
+		rows, bytes = append(rows, operator.Clone(row)), bytes+operator.RowBytes(row)
+	}
+	return rows, nil
+}
+
+// regroupRows moves locked rows into the placement groups of their parents.
+func (wr *Writer) regroupRows(ctx context.Context, t *catalog.Table, rows [][]datum.Datum) error {
 	k := t.FollowedKey()
-	groups, err := sub.Constraints.ParentGroups(ctx, t, len(rows), func(i int) scans.ForeignKeyValue {
+	groups, err := wr.Constraints.ParentGroups(ctx, t, len(rows), func(i int) scans.ForeignKeyValue {
 		return constraint.ReferenceOf(constraint.RowChange{New: rows[i]}, k)
 	})
 	if err != nil {
-		return nil, err
+		return err
 	}
 	unbuilt, err := plan.UnbuiltIndexValues(t, t.Indexes)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	var moved rekeyedRows
 	for i, old := range rows {
@@ -44,32 +70,31 @@ func (cw constraintWrites) Regroup(ctx context.Context, t *catalog.Table, where 
 		}
 		from, err := plan.IDOf(t, old)
 		if err != nil {
-			return nil, err
+			return err
 		}
 		values := slices.Clone(old)
-		if _, err := unbuilt.Compute(&sub.Env, t, values); err != nil { // the index build will not find the row under its new id
-			return nil, err
+		if _, err := unbuilt.Compute(&wr.Env, t, values); err != nil { // the index build will not find the row under its new id
+			return err
 		}
 		row, err := rowInGroup(ctx, t, values, groups[i])
 		if err != nil {
-			return nil, err
+			return err
 		}
-		if err := sub.Held.Add(ctx, stmt.RowOverhead+int64(len(from)+len(row.ID)+len(row.Row))+operator.RowBytes(old)); err != nil {
-			return nil, err
+		if err := wr.Held.Add(ctx, stmt.RowOverhead+int64(len(from)+len(row.ID)+len(row.Row))+operator.RowBytes(old)); err != nil {
+			return err
 		}
 		moved.gone, moved.made = append(moved.gone, from), append(moved.made, row)
 		moved.changes = append(moved.changes, constraint.RowChange{Old: old, New: row.Values})
 	}
-	if err := sub.rekeyUnchanged(ctx, t, &moved); err != nil {
-		return nil, err
+	if err := wr.rekeyUnchanged(ctx, t, &moved); err != nil {
+		return err
 	}
-	sub.svc.regroupedRows.Add(int64(len(moved.made)))
-	c := sub.Constraints.AffectedBy(t, command.Update, []command.Assignment{{Column: t.PrimaryKey[0]}})
+	wr.svc.regroupedRows.Add(int64(len(moved.made)))
+	c := wr.Constraints.AffectedBy(t, command.Update, []command.Assignment{{Column: t.PrimaryKey[0]}})
 	if c == nil {
-		return nil, nil
+		return nil
 	}
-	err = sub.Constraints.AfterWrite(ctx, c, moved.changes)
-	return sub.Constraints.Unchecked(), err
+	return wr.Constraints.AfterWrite(ctx, c, moved.changes)
 }
 
 // rekeyUnchanged is like rekey, for rows whose values do not change. Such a row may violate a NOT VALID constraint, and
@@ -107,8 +132,8 @@ func (wr *Writer) rekeyUnchanged(ctx context.Context, t *catalog.Table, r *rekey
 	return wr.Tx.ChargeMemory(ctx)
 }
 
-// lockAllRows locks and returns the rows that match a condition. Their memory is charged to the statement.
-func lockAllRows(ctx context.Context, wr *Writer, t *catalog.Table, where expr.Expr) (rows [][]datum.Datum, err error) {
+// lockAllRows locks and returns the rows that match a condition. The scan has ended when it returns.
+func lockAllRows(ctx context.Context, wr *Writer, t *catalog.Table, where expr.Expr) (_ operator.Rows, err error) {
 	scan := &plan.Scan{Table: t, Columns: len(t.Columns), Lock: &plan.Lock{Mode: command.ForUpdate, Implied: true}}
 	planner := optimize.Planner{Folder: &expr.ConstantFolder{Interrupt: ctx}}
 	if scan.Access, err = planner.ChooseAccess(&scan.Program, t, nil, where); err != nil {
@@ -120,15 +145,5 @@ func lockAllRows(ctx context.Context, wr *Writer, t *catalog.Table, where expr.E
 	if err != nil {
 		return nil, err
 	}
-	defer source.Close()
-	for {
-		row, ok, err := source.Next(ctx)
-		if !ok {
-			return rows, err
-		}
-		if err := wr.Held.Add(ctx, operator.RowBytes(row)); err != nil {
-			return nil, err
-		}
-		rows = append(rows, operator.Clone(row))
-	}
+	return wr.Run.Materialize(ctx, source)
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/execute/globalindex"
+	"github.com/ssmr/ssmr/planner/execute/rwset"
 	"github.com/ssmr/ssmr/planner/execute/spilled"
 	"github.com/ssmr/ssmr/planner/execute/stmt"
 	"github.com/ssmr/ssmr/planner/execute/txn"
@@ -164,10 +165,10 @@ func (l *TableLoader) buffer(i int, id object.ID, row []byte, p object.Partition
 // spill gives the buffered objects their locations and writes them to temporary files.
 func (l *TableLoader) spill(ctx context.Context) error {
 	if l.tx == nil {
-		l.tx = l.svc.deps.Txns.Begin(txn.Options{Memory: l.settings.Memory, UnlimitedReference: true})
-		l.loads = []*txn.BulkLoad{l.tx.BulkLoads.Begin(l.settings.Disk, l.table, nil)}
+		l.tx = l.svc.deps.Txns.Begin(txn.Options{Memory: l.settings.Memory, Disk: l.settings.Disk, UnlimitedReference: true})
+		l.loads = []*txn.BulkLoad{l.tx.BeginBulkLoad(l.table, nil)}
 		for _, n := range l.indexes {
-			l.loads = append(l.loads, l.tx.BulkLoads.Begin(l.settings.Disk, l.table, n))
+			l.loads = append(l.loads, l.tx.BeginBulkLoad(l.table, n))
 		}
 	}
 	used := int64(loaderBufferBytes)
@@ -175,7 +176,7 @@ func (l *TableLoader) spill(ctx context.Context) error {
 		if err := l.locate(ctx, one.ObjectTable, l.buffers[i]); err != nil {
 			return err
 		}
-		if err := one.Rows.Add(ctx, l.buffers[i]); err != nil {
+		if err := one.Add(ctx, l.buffers[i]); err != nil {
 			return err
 		}
 		clear(l.buffers[i])
@@ -217,17 +218,32 @@ func (l *TableLoader) Commit(ctx context.Context) error {
 		return err
 	}
 	defer l.Close()
-	l.held.Release() // the transaction takes over the charge for the bulk loads
-	if err := l.tx.BulkLoads.Adopt(ctx, l.loads); err != nil {
-		return err
-	}
-	if l.table.Placement.Replicated { // only the read/write set is written to the copies
-
-		if err := l.tx.ReadBackBulkLoads(ctx, l.table); err != nil {
+	for _, one := range l.loads {
+		if err := one.Finish(ctx, l.env.Format); err != nil {
+			return err
+		}
+		if err := l.adopt(ctx, one); err != nil {
 			return err
 		}
 	}
+	l.held.Release() // the transaction takes over the charge for the bulk loads
+	if err := l.tx.ChargeMemory(ctx); err != nil {
+		return err
+	}
 	return l.tx.Commit(ctx)
+}
+
+// adopt adds a bulk load to the transaction. The writes of a reference table must be in memory.
+func (l *TableLoader) adopt(ctx context.Context, one *txn.BulkLoad) error {
+	if !l.table.Placement.Replicated {
+		return l.tx.Adopt(one)
+	}
+	return one.Rows.Each(ctx, func(rows []spilled.Row) error {
+		for _, r := range rows {
+			l.tx.ReadWriteSet().Create(r.ID, rwset.Place{Location: r.At}, r.Row)
+		}
+		return l.tx.TrackTable(one.ObjectTable)
+	})
 }
 
 // Close discards the rows that were spilled but not committed.

@@ -52,7 +52,7 @@ func (wr *Writer) statementTriggers() (*trigger.Statement, error) {
 	case wr.Tx == nil || wr.Settings.Routines == nil:
 		return nil, errors.New("dml: cannot fire triggers outside the transaction of a session")
 	default:
-		wr.triggers = trigger.NewStatement(triggerHost{wr}, wr.Settings.NoTriggers)
+		wr.triggers = trigger.NewStatement(triggerHost{wr}, wr.Queues(), wr.Settings.NoTriggers)
 	}
 	return wr.triggers, nil
 }
@@ -96,8 +96,4 @@ func (h triggerHost) Test(cond expr.Expr, row []datum.Datum) (bool, error) {
 	env.Row = row
 	ok, _, err := expr.EvalBool(cond, env)
 	return ok, err
-}
-
-func (h triggerHost) Reserve(ctx context.Context, bytes int64) error {
-	return h.wr.Held.Add(ctx, bytes)
 }

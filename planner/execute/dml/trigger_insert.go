@@ -6,9 +6,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/planner/execute/constraint"
-	"github.com/ssmr/ssmr/planner/execute/operator"
 	"github.com/ssmr/ssmr/planner/execute/trigger"
-	"github.com/ssmr/ssmr/planner/execute/txn"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -41,12 +39,8 @@ func (wr *Writer) insertTriggered(ctx context.Context, n *plan.Insert, triggers 
 	in, snap := &insertExecution{wr: wr, n: n, triggers: triggers}, wr.Catalog()
 	switch {
 	case n.Source == nil && len(n.Rows) == 1:
-	case triggers.insert.SeesEarlierRows(ctx, snap) || triggers.update.SeesEarlierRows(ctx, snap):
-		return txn.AddMemoryDetail(in.executeOneByOne(ctx), "All rows are kept in memory if a BEFORE ROW trigger uses tables. Disable the trigger while loading.")
-	case wr.writesRowByRow(ctx):
-		return txn.AddMemoryDetail(in.executeOneByOne(ctx), "All rows are kept in memory if a volatile function uses tables.")
-	case triggers.insert.HasAfterRow():
-		return txn.AddMemoryDetail(in.execute(ctx), "All rows are kept in memory for AFTER ROW triggers and transition tables. Disable those triggers while loading.")
+	case triggers.insert.SeesEarlierRows(ctx, snap), triggers.update.SeesEarlierRows(ctx, snap), wr.writesRowByRow(ctx):
+		return in.executeOneByOne(ctx)
 	}
 	return in.execute(ctx)
 }
@@ -54,20 +48,12 @@ func (wr *Writer) insertTriggered(ctx context.Context, n *plan.Insert, triggers 
 // executeOneByOne writes each row before it computes the next one.
 func (in *insertExecution) executeOneByOne(ctx context.Context) error {
 	wr, n, triggers := in.wr, in.n, in.triggers
-	var returned []operator.Rows
-	affected := int64(0)
+	var batches writeBatches
 	err := wr.eachInputRow(ctx, n, func(row inputRow) error {
 		*in = insertExecution{wr: wr, n: n, triggers: triggers, only: &row, reserved: in.reserved, notice: in.notice}
-		wr.Rows, wr.Affected = nil, 0
-		err := in.insertRows(ctx)
-		if affected += wr.Affected; wr.Rows != nil {
-			returned = append(returned, wr.Rows)
-		}
-		return err
+		return batches.write(ctx, wr, func() error { return in.insertRows(ctx) })
 	})
-	if wr.Affected = affected; n.Returning {
-		wr.Rows = operator.Concat(returned...)
-	}
+	batches.finish(wr)
 	if err == nil && in.notice != "" {
 		wr.WarnOfFallback(n.Table, in.notice)
 	}

@@ -123,15 +123,23 @@ type lockedRow struct {
 	lastWrite uint64
 }
 
-// postpone keeps a row for fireAndWrite. No trigger fires until all rows are locked, because the statement is restarted if
+// postpone keeps a row for fireLocked. No trigger fires until all rows of the batch are locked, because the statement is restarted if
 // one of them has changed.
 func (f *rowsToModify) postpone(ctx context.Context, id object.ID, row []datum.Datum) error {
 	f.locked = append(f.locked, lockedRow{id, operator.Clone(row), f.wr.Tx.ReadWriteSet().LastWrite(id)})
-	return f.wr.Held.Add(ctx, stmt.RowOverhead+operator.RowBytes(row))
+	size := stmt.RowOverhead + operator.RowBytes(row)
+	f.lockedBytes += size
+	return f.wr.Held.Add(ctx, size)
 }
 
-// fireAndWrite fires the BEFORE ROW triggers of the postponed rows, and writes the rows that they keep.
-func (f *rowsToModify) fireAndWrite(ctx context.Context) error {
+// forgetLocked empties f.locked.
+func (f *rowsToModify) forgetLocked() {
+	f.wr.release(f.lockedBytes)
+	f.locked, f.lockedBytes = f.locked[:0], 0
+}
+
+// fireLocked fires the BEFORE ROW triggers of the postponed rows. It writes each row at once if a later trigger may see it.
+func (f *rowsToModify) fireLocked(ctx context.Context) error {
 	wr := f.wr
 	oneByOne := len(f.locked) > 1 && f.triggers.SeesEarlierRows(ctx, wr.Catalog())
 	for _, row := range f.locked {
@@ -145,7 +153,8 @@ func (f *rowsToModify) fireAndWrite(ctx context.Context) error {
 			return err
 		}
 	}
-	return f.flush(ctx)
+	f.forgetLocked()
+	return nil
 }
 
 // addAndFire is like add, but fires the BEFORE ROW triggers at once. An upsert has locked all of its rows already.
@@ -154,7 +163,7 @@ func (f *rowsToModify) addAndFire(ctx context.Context, row []datum.Datum) error 
 		return err
 	}
 	locked := f.locked[0]
-	f.locked = f.locked[:0]
+	f.forgetLocked()
 	return f.fire(ctx, locked)
 }
 

@@ -28,7 +28,7 @@ type Writer struct {
 	triggers *trigger.Statement // nil until a write has triggers
 	// lockWait is the wait policy for new rows and index entries. It is LockFails only within insertExecution.tryPass.
 	lockWait       command.LockWaitPolicy
-	waitsForRanges bool // see modifyAroundLocks
+	hidesOwnWrites bool // see hideOwnWrites
 }
 
 // Init starts a zero writer and its statement.
@@ -55,7 +55,7 @@ func (wr *Writer) step(ctx context.Context, role stmt.CodeRole, purpose stmt.Pur
 func (wr *Writer) Execute(ctx context.Context, root func(context.Context, plan.Root) error) error {
 	routines, ctes := wr.RunsRoutines(), wr.Plan.HasModifyingCTE()
 	if routines && !wr.Tx.InheritsView() || !routines && ctes { // its reads must not see the writes of its other parts
-		defer wr.Tx.ReadWriteSet().BeginStatementSnapshot()()
+		defer wr.hideOwnWrites()()
 		switch wr.Plan.ExecutedPlan().Root.(type) {
 		case *plan.Query, *plan.Insert, *plan.ModifyRows: // these switch to the latest state when they write
 		default:

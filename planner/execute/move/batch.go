@@ -136,6 +136,9 @@ func (mv *batchMover) flush(ctx context.Context, to object.PartitionID) error {
 	if err := mv.allowed(to, request.Bytes); err != nil {
 		return err
 	}
+	if err := mv.listDestination(ctx); err != nil {
+		return err
+	}
 	start := mv.svc.cfg.Now()
 	results, err := mv.svc.deps.Mover.Move(ctx, request)
 	barred := mv.results.record(&request, results)
@@ -218,6 +221,9 @@ func (mv *batchMover) errDestinationRejected(ctx context.Context, to object.Part
 	}
 	if err := mv.svc.deps.Policies.Allowed(mv.m.Table, to, 0); err != nil {
 		return err
+	}
+	if mv.partitionsChanged() {
+		return routing.ErrReplan
 	}
 	rejected := pgerror.New(pgerror.ObjectNotInPrerequisiteState, "partition %d cannot accept objects of table %q", to, mv.m.Table.Name)
 	snap := mv.svc.deps.Catalog.Catalog()

@@ -84,15 +84,16 @@ type Statement struct {
 	Hint        string          // passed to placement policies
 	Rate        int64           // objects per second; 0 means no limit
 	LockTimeout time.Duration   // 0 means no limit
+	// SetMovedTo changes catalog.Placement.MovedTo. It is called only for tables with catalog.AutoPolicy.
+	SetMovedTo func(ctx context.Context, t *catalog.Table, parts []object.PartitionID) error
 }
 
 // Source reads the rows that a MOVE selects.
 type Source interface {
 	// ReadForMove returns the rows of m's pushed-down expression. Each row has an extra last column with its current
-	// partition. Key ranges are searched only in the partitions listed in parts, and the call may modify that slice.
-	// Rows that are read by key are charged to the reservation held.
-	// layout is the catalog.Snapshot.Layout from which the partitions were listed.
-	ReadForMove(m *plan.Move, objects plan.ResolvedKeys, parts []object.PartitionID, layout object.PartitionID, held *memory.Reservation) (operator.Rows, error)
+	// partition. Key ranges need not be searched in the partition except, which may be 0. Rows that are read by key are
+	// charged to the reservation held.
+	ReadForMove(m *plan.Move, objects plan.ResolvedKeys, except object.PartitionID, held *memory.Reservation) (operator.Rows, error)
 	// ReleaseSnapshot makes later reads see the latest state, instead of the snapshot of the statement's subqueries.
 	ReleaseSnapshot()
 }
@@ -136,6 +137,9 @@ func (svc *Service) Move(ctx context.Context, st *Statement, m *plan.Move) (Resu
 		if s.m = other; err == nil {
 			err = mv.run(ctx, sum)
 		}
+	}
+	if err == nil {
+		s.unlistPartitions(ctx)
 	}
 	return Result{Moved: sum.moved, Pinned: sum.pinned, Fallback: s.notice}, sum.finalError(err)
 }

@@ -43,8 +43,13 @@ const (
 	groupBytes = 48
 )
 
-// HomeReason is the placement reason that is reported for an object of a static table that was never moved.
-const HomeReason = "the home of its key"
+// HomeReason returns the placement reason that is reported for an object of a static table that was never moved.
+func HomeReason(t *catalog.Table) string {
+	if t.Placement.IsAuto() {
+		return "the partition of its database"
+	}
+	return "the home of its key"
+}
 
 // moveCandidate is an object that a MOVE statement has selected.
 type moveCandidate struct {
@@ -120,13 +125,11 @@ func (s *searcher) search(ctx context.Context, objects plan.ResolvedKeys) error 
 // gather is like s.search, but does not call the policy for the last, incomplete batch of objects. They stay in
 // s.pending.
 func (s *searcher) gather(ctx context.Context, objects plan.ResolvedKeys) error {
-	var parts []object.PartitionID
-	for i := range s.snap.Partitions {
-		if id := s.snap.Partitions[i].ID; id != s.to || s.changesPins() { // objects at the destination need no move
-			parts = append(parts, id)
-		}
+	var except object.PartitionID
+	if !s.changesPins() { // objects at the destination need no move
+		except = s.to
 	}
-	input, err := s.st.Source.ReadForMove(s.m, objects, parts, s.snap.Layout(), &s.memory)
+	input, err := s.st.Source.ReadForMove(s.m, objects, except, &s.memory)
 	if err != nil {
 		return err
 	}
@@ -215,7 +218,7 @@ func (s *searcher) consider(ctx context.Context, c moveCandidate) error {
 	case s.to != 0:
 		return s.decided(ctx, c, s.to, s.manualOrigin())
 	case s.m.Table.Placement.Static:
-		by := catalog.PlacementOrigin{User: s.st.User, Policy: s.m.Table.Placement.Policy, Reason: HomeReason}
+		by := catalog.PlacementOrigin{User: s.st.User, Policy: s.m.Table.Placement.Policy, Reason: HomeReason(s.m.Table)}
 		return s.decided(ctx, c, s.snap.Home(s.m.Table, c.id).Partition, by)
 	}
 	s.pending, s.pendingBytes = append(s.pending, c), s.pendingBytes+c.bytes

@@ -41,9 +41,6 @@ func (r *BufferedRows) Next(context.Context) ([]datum.Datum, bool, error) {
 	return row, true, nil
 }
 
-// Returned reports how many rows Next has returned.
-func (r *BufferedRows) Returned() int { return r.at }
-
 // Close implements Rows.
 func (r *BufferedRows) Close() { r.Rows, r.at = nil, 0 }
 

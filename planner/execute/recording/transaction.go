@@ -68,7 +68,7 @@ func (t *Transaction) Continue(p *plan.Plan, snap *catalog.Snapshot) *Statement 
 
 // Commit passes the accesses to the sampler and the tracer. Do not use t afterwards.
 func (t *Transaction) Commit() {
-	if len(t.sample.Accesses) == 0 {
+	if len(t.sample.Accesses) == 0 || t.sampler == nil && t.tracer == nil {
 		return
 	}
 	t.placeReadsOfCopies()

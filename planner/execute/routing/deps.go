@@ -71,8 +71,10 @@ type Partitions interface {
 	Execute(ctx context.Context, p object.PartitionID, body command.Body) (any, error)
 	// Snapshot pins the state of the given partitions at one instant during the call. The state includes all writes
 	// acknowledged before the call. The snapshot must be closed. It is lost if a node that holds part of it fails,
-	// or after an idle timeout, and its methods then fail with 40001.
-	Snapshot(ctx context.Context, parts []object.PartitionID) (Snapshot, error)
+	// or after an idle timeout, and its methods then fail with 40001. If tables are given, only those may be read.
+	Snapshot(ctx context.Context, parts []object.PartitionID, tables ...object.TableID) (Snapshot, error)
+	// LeaderSnapshot is like Snapshot, but pins the states on the leaders even if this node has a follower.
+	LeaderSnapshot(ctx context.Context, parts []object.PartitionID) (Snapshot, error)
 }
 
 // Snapshot is the state of several partitions at one instant. It is safe for concurrent use.

@@ -167,9 +167,39 @@ func (rt *Router) Evaluate(ctx context.Context, from Snapshot, p object.Partitio
 
 // Snapshot pins the given partitions. It first waits until they have the current table descriptors, because a
 // descriptor cannot be installed in a pinned state, and a query that has returned rows cannot be restarted.
-func (rt *Router) Snapshot(ctx context.Context, parts []object.PartitionID) (Snapshot, error) {
+//
+// If tables are given, the caller may read only those and their global indexes. The snapshot then does not
+// depend on the partitions that take part in changes to other tables.
+func (rt *Router) Snapshot(ctx context.Context, parts []object.PartitionID, tables ...*catalog.Table) (Snapshot, error) {
+	ids := make([]object.TableID, 0, 2*len(tables))
+	for _, t := range tables {
+		if t.Grouped() || t.Placement.Replicated { // reads may also visit parents, joined tables or copies
+			ids = nil
+			break
+		}
+		ids = append(ids, t.ID)
+		for i := range t.Indexes {
+			if entries := t.Indexes[i].Entries; entries != 0 {
+				ids = append(ids, entries)
+			}
+		}
+	}
 	rt.catalog.AwaitInstalled(ctx)
-	s, err := rt.partitions.Snapshot(ctx, parts)
+	s, err := rt.partitions.Snapshot(ctx, parts, ids...)
+	if err != nil {
+		return nil, ReadError(ctx, err)
+	}
+	return s, nil
+}
+
+// WritableSnapshot is Snapshot for a transaction that may write. If it has one partition, the leader pins it, so that statements
+// that are delegated there find both the snapshot and the locks.
+func (rt *Router) WritableSnapshot(ctx context.Context, parts []object.PartitionID) (Snapshot, error) {
+	if len(parts) > 1 {
+		return rt.Snapshot(ctx, parts)
+	}
+	rt.catalog.AwaitInstalled(ctx)
+	s, err := rt.partitions.LeaderSnapshot(ctx, parts)
 	if err != nil {
 		return nil, ReadError(ctx, err)
 	}
@@ -221,16 +251,13 @@ func (rt *Router) RefreshGroupLocation(ctx context.Context, t *catalog.Table, id
 	}
 }
 
-// AllPartitions returns the ids of all partitions, and counts one round of requests to them in stats.
-func (rt *Router) AllPartitions(stats *Stats) ([]object.PartitionID, error) {
+// TablePartitions returns the partitions that can have rows of t, and the command.Read.Layout for a scan of them. It counts one
+// round of requests to them in stats.
+func (rt *Router) TablePartitions(t *catalog.Table, stats *Stats) (parts []object.PartitionID, layout object.PartitionID, err error) {
 	snap := rt.catalog.Catalog()
-	if len(snap.Partitions) == 0 {
-		return nil, ErrNotFormed()
-	}
-	parts := make([]object.PartitionID, len(snap.Partitions))
-	for i := range parts {
-		parts[i] = snap.Partitions[i].ID
+	if parts = snap.PartitionsOf(t); len(parts) == 0 {
+		return nil, 0, ErrNotFormed()
 	}
 	stats.RecordPartitions(parts)
-	return parts, nil
+	return parts, snap.Layout(), nil
 }

@@ -277,9 +277,11 @@ func (s *Stats) RecordHomeOnly(home object.PartitionID) {
 // roundCounter counts an execution's rounds of requests and the partitions that they address. It is cheap enough to
 // be always on.
 type roundCounter struct {
-	rounds atomic.Int32
-	widest atomic.Int32  // largest number of partitions in one round
-	seen   atomic.Uint64 // bitmap of the addressed partitions, by id modulo 64
+	rounds  atomic.Int32
+	widest  atomic.Int32  // largest number of partitions in one round
+	seen    atomic.Uint64 // bitmap of the addressed partitions, by id modulo 64
+	first   atomic.Uint32 // the first addressed partition
+	several atomic.Bool   // another one was addressed too
 }
 
 // round records a round that addresses the given number of partitions.
@@ -290,11 +292,27 @@ func (c *roundCounter) round(partitions int) {
 	}
 }
 
-func (c *roundCounter) partition(p object.PartitionID) { c.seen.Or(1 << (p % 64)) }
+func (c *roundCounter) partition(p object.PartitionID) {
+	c.seen.Or(1 << (p % 64))
+	if !c.first.CompareAndSwap(0, uint32(p)) && c.first.Load() != uint32(p) {
+		c.several.Store(true)
+	}
+}
 
 // PartitionsAndRounds returns the number of partitions that the statement has contacted so far and the number of
 // rounds. With more than 64 partitions, the partition count may be too low.
 func (s *Stats) PartitionsAndRounds() (partitions, rounds int64) {
 	c := &s.counter
 	return max(int64(bits.OnesCount64(c.seen.Load())), int64(c.widest.Load())), int64(c.rounds.Load())
+}
+
+// RecordDelegated records the result that PartitionsAndRounds had on the statement's delegate.
+func (s *Stats) RecordDelegated(partitions, rounds int) {
+	s.counter.widest.Store(int32(partitions))
+	s.counter.rounds.Add(int32(rounds))
+}
+
+// UsedOtherThan reports whether the statement has contacted a partition other than p.
+func (s *Stats) UsedOtherThan(p object.PartitionID) bool {
+	return s.counter.several.Load() || s.counter.first.Load() != 0 && s.counter.first.Load() != uint32(p)
 }

@@ -94,6 +94,9 @@ func (tr *Tracker) Begin(stop expr.Interrupter, rt *Router, stats *Stats, writes
 			}
 		}
 	}
+	if writes != nil {
+		return writes.Err()
+	}
 	return nil
 }
 

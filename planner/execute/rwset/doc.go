@@ -22,6 +22,9 @@
 // The buffered rows of a table get an index when a read first uses the table's index of the same OID, so that the cost
 // of the read depends on its matches and not on the size of the transaction.
 //
+// Spill moves buffered writes to temporary files. The methods that take an id load them again by themselves. Before a range read
+// of a spilled table, the caller must call LoadWindow.
+//
 // Rolling back to a savepoint undoes writes only. Reads stay in the read set, because the client has seen their
 // results.
 package rwset

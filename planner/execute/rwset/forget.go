@@ -2,6 +2,7 @@ package rwset
 
 import (
 	"slices"
+	"sort"
 
 	"github.com/ssmr/ssmr/internal/object"
 )
@@ -10,7 +11,7 @@ import (
 type ReadMark struct{ objects, ranges int }
 
 // Mark returns the current position, for use with Forget and ForgetObjects.
-func (f *ReadWriteSet) Mark() ReadMark { return ReadMark{len(f.order), len(f.ranges)} }
+func (f *ReadWriteSet) Mark() ReadMark { return ReadMark{f.added, len(f.ranges)} }
 
 // Forget removes the objects and ranges that were first read after a mark. The caller must ensure that the client
 // has seen no result of those reads, and that no open scan will extend the removed ranges. Forget also marks all
@@ -34,14 +35,15 @@ func (f *ReadWriteSet) Forget(since ReadMark) {
 	}
 }
 
-func withoutLast(list []*TrackedRange) []*TrackedRange {
+func withoutLast[T any](list []T) []T {
 	return slices.Delete(list, len(list)-1, len(list))
 }
 
 // ForgetObjects removes the objects that were first read after a mark. An object stays if keep(id) is true or if the
 // transaction has ever written it.
 func (f *ReadWriteSet) ForgetObjects(since ReadMark, keep func(object.ID) bool) {
-	kept := slices.DeleteFunc(f.order[since.objects:], func(o *TrackedObject) bool {
+	first := sort.Search(len(f.order), func(i int) bool { return f.order[i].ordinal >= since.objects })
+	kept := slices.DeleteFunc(f.order[first:], func(o *TrackedObject) bool {
 		if o.listed || keep(o.ID) {
 			return false
 		}
@@ -50,5 +52,5 @@ func (f *ReadWriteSet) ForgetObjects(since ReadMark, keep func(object.ID) bool) 
 		f.bytes -= objectBytes + int64(len(o.ID))
 		return true
 	})
-	f.order = f.order[:since.objects+len(kept)]
+	f.order = f.order[:first+len(kept)]
 }

@@ -31,8 +31,8 @@ type RangeOverlay struct {
 	// is nil, that is true of every row.
 	selected map[*TrackedObject]bool
 	partial  bool
-	repeated *repeatedRead      // nil unless the read has a limit
-	layout   object.PartitionID // see SetLayout
+	repeated *repeatedRead        // nil unless the read has a limit
+	parts    []object.PartitionID // see SetPartitions
 }
 
 const (
@@ -48,7 +48,7 @@ const (
 )
 
 // OverlayFor returns the overlay for a read of key ranges, or for a Write that is described as one. If partial is
-// false, the overlay is never partial.
+// false, the overlay is never partial. The caller must have loaded the spilled writes that can affect the read.
 func (f *ReadWriteSet) OverlayFor(ctx context.Context, t *catalog.Table, read *command.Read, partial bool) (*RangeOverlay, error) {
 	w := f.written[t.ID]
 	if w == nil {
@@ -94,19 +94,19 @@ func keysOfSpan(s command.Span) keyRange {
 	return keyRange{s.Start.Key(), s.End.Key()}
 }
 
-// SetLayout names the newest partition that the read asks, or 0 if that is unknown. It also returns the new rows of all later
-// partitions, which a snapshot from before a slot split lacks.
-func (v *RangeOverlay) SetLayout(newest object.PartitionID) {
+// SetPartitions names the partitions that the read asks, in ascending order. The last one also returns the new rows that are
+// believed to live in none of them, because of a slot split or a move.
+func (v *RangeOverlay) SetPartitions(parts []object.PartitionID) {
 	if v != nil {
-		v.layout = newest
+		v.parts = parts
 	}
 }
 
 func (v *RangeOverlay) partitionOf(o *TrackedObject) object.PartitionID {
-	if v.layout == 0 {
+	if _, asked := slices.BinarySearch(v.parts, o.Partition); asked || len(v.parts) == 0 {
 		return o.Partition
 	}
-	return min(o.Partition, v.layout)
+	return v.parts[len(v.parts)-1]
 }
 
 // Fill sets the overlay of a request to partition p. The first attempt is number 1. If view.MaxMatches is not 0
@@ -189,7 +189,7 @@ func (v *RangeOverlay) Accepts(p object.PartitionID, matches *command.MatchList)
 func (f *ReadWriteSet) OverlayOf(targets []command.Target) []command.OverlayObject {
 	var out []command.OverlayObject
 	for i := range targets {
-		o := f.objects[targets[i].ID]
+		o := f.Object(targets[i].ID)
 		if o == nil {
 			continue
 		}

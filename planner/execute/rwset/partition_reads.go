@@ -89,7 +89,7 @@ func (o *TrackedObject) removeFromPartition() {
 	}
 	last := was.objects[len(was.objects)-1]
 	was.objects[o.objectIndex], last.objectIndex = last, o.objectIndex
-	was.objects = was.objects[:len(was.objects)-1]
+	was.objects = withoutLast(was.objects)
 	if o.pending {
 		last := was.pending[len(was.pending)-1]
 		was.pending[o.pendingIndex], last.pendingIndex = last, o.pendingIndex

@@ -10,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/planner/execute/spilled"
 )
 
 // TrackedObject records the transaction's read of one object and its buffered write, if any.
@@ -21,8 +22,7 @@ type TrackedObject struct {
 	// those columns.
 	Revision object.Revision
 	Used     command.UsedColumns
-	Kind     command.EffectKind
-	Row      []byte // for EffectPut
+	version
 	// Origin records which policy or user chose the location of an object that the transaction creates. It is nil
 	// if no choice was made.
 	Origin *catalog.PlacementOrigin
@@ -35,8 +35,25 @@ type TrackedObject struct {
 	pendingIndex int             // index in partitionSet.pending
 	requestedBy  *partitionReads // set whose in-flight request validates this object
 
-	listed   bool   // is in its writtenTable
-	writeSeq uint64 // ReadWriteSet.writeSeq at its last write
+	listed  bool // is in its writtenTable
+	evicted bool // valid only during ReadWriteSet.Spill
+	ordinal int  // number of entries that were added before this one
+}
+
+// version is a buffered write. The zero value stands for none.
+type version struct {
+	Row      []byte // for EffectPut
+	writeSeq uint64 // ReadWriteSet.writeSeq after the write
+	Kind     command.EffectKind
+	onDisk   bool // it was loaded from the spilled writes, which still have it
+}
+
+// savedBytes returns the approximate memory of an undoRecord or a beforeImage.
+func (v *version) savedBytes() int64 { return undoBytes + int64(len(v.Row)) }
+
+// ObjectOf returns an entry for a spilled write. The entry belongs to no set.
+func ObjectOf(r *spilled.Row) TrackedObject {
+	return TrackedObject{ID: r.ID, Place: Place{Location: r.At}, Revision: r.Revision, version: versionOf(r)}
 }
 
 // Place is the location at which the transaction believes an object to live.
@@ -64,9 +81,12 @@ type ReadWriteSet struct {
 	tables      map[object.TableID]*catalog.Table
 	objects     map[object.ID]*TrackedObject
 	order       []*TrackedObject // in the order of their first read
+	added       int              // number of entries that were ever added
+	disk        spillState
 	byPartition map[object.PartitionID]*partitionReads
 	parts       []object.PartitionID             // the keys of byPartition
 	written     map[object.TableID]*writtenTable // includes writes that were rolled back
+	unwritten   map[object.TableID]bool          // the tables without a write since TakeWrote
 	ranges      []*TrackedRange
 	params      map[datum.MemoryID]int // number of ranges that reference each long parameter
 	writes      int                    // number of objects with a buffered write
@@ -128,7 +148,7 @@ func (f *ReadWriteSet) CanUseTable(t *catalog.Table, access catalog.Access) bool
 // UpgradeTable switches to a newer descriptor if the transaction has only read the table, and the reads remain valid.
 func (f *ReadWriteSet) UpgradeTable(t *catalog.Table) {
 	old := f.tables[t.ID]
-	if old != nil && t.Allows(old.Version) == catalog.ReadAccess &&
+	if old != nil && t.Allows(old.Version) == catalog.ReadAccess && !f.Spilled(t.ID) &&
 		!slices.ContainsFunc(f.Written(), func(o *TrackedObject) bool { return o.ID.Table() == t.ID }) {
 		f.tables[t.ID] = t
 	}
@@ -150,9 +170,11 @@ func (f *ReadWriteSet) AdoptDescriptors(newest func(object.TableID) *catalog.Tab
 }
 
 // Empty reports whether nothing was read or written.
-func (f *ReadWriteSet) Empty() bool { return len(f.objects) == 0 && len(f.ranges) == 0 }
+func (f *ReadWriteSet) Empty() bool {
+	return len(f.objects) == 0 && len(f.ranges) == 0 && !f.AnySpilled()
+}
 
-// Writes returns the number of objects that currently have a buffered write.
+// Writes returns the number of objects in memory that currently have a buffered write.
 func (f *ReadWriteSet) Writes() int { return f.writes }
 
 // Reads returns the number of reads that added new information to the read set. It never decreases.
@@ -172,7 +194,7 @@ const objectBytes = 200
 // RecordChanges. If the transaction has written the object, only the location is updated.
 func (f *ReadWriteSet) Read(id object.ID, at Place, revision object.Revision, used command.UsedColumns) bool {
 	f.checkAgainstReadView(id, at, revision)
-	if o := f.objects[id]; o != nil {
+	if o := f.Object(id); o != nil {
 		checked := o.Partition == at.Partition && !o.InDoubt && !o.pending
 		if at.Version >= o.Version {
 			f.locate(o, at, false)
@@ -182,11 +204,9 @@ func (f *ReadWriteSet) Read(id object.ID, at Place, revision object.Revision, us
 		}
 		return o.Kind != command.EffectNone || o.reread(revision, used, checked)
 	}
-	o := &TrackedObject{ID: id, Revision: revision, Used: used}
+	o := f.add(id, at)
+	o.Revision, o.Used = revision, used
 	f.locate(o, at, false)
-	set(&f.objects, id, o)
-	f.order = append(f.order, o)
-	f.bytes += objectBytes + int64(len(id))
 	f.reads++
 	return true
 }
@@ -214,7 +234,7 @@ func (f *ReadWriteSet) Reread(id object.ID, at Place, revision object.Revision) 
 	}
 }
 
-// Written returns the objects that currently have a buffered write.
+// Written returns the objects in memory that currently have a buffered write.
 func (f *ReadWriteSet) Written() []*TrackedObject {
 	written := make([]*TrackedObject, 0, f.writes)
 	for _, o := range f.order {
@@ -225,24 +245,33 @@ func (f *ReadWriteSet) Written() []*TrackedObject {
 	return written
 }
 
-// Object returns the entry for id, or nil if the object has not been read.
-func (f *ReadWriteSet) Object(id object.ID) *TrackedObject { return f.objects[id] }
-
-// Objects returns all entries in the order of their first read.
+// Objects returns the entries in memory, in the order of their first read.
 func (f *ReadWriteSet) Objects() []*TrackedObject { return f.order }
 
 // OwnWrite returns the entry for id if the transaction has a buffered write for it.
 func (f *ReadWriteSet) OwnWrite(id object.ID) (*TrackedObject, bool) {
-	o := f.objects[id]
+	o := f.Object(id)
 	if o == nil || o.Kind == command.EffectNone {
 		return nil, false
 	}
 	return o, true
 }
 
+// Existed reports whether an object has an entry in memory, and existed when it was read.
+func (f *ReadWriteSet) Existed(id object.ID) bool {
+	o := f.objects[id]
+	return o != nil && o.Revision != 0
+}
+
+// Creates reports whether an object has a write in memory, and did not exist before the transaction.
+func (f *ReadWriteSet) Creates(id object.ID) bool {
+	o := f.objects[id]
+	return o != nil && o.Kind != command.EffectNone && o.Revision == 0
+}
+
 // LastWrite returns a number that identifies the latest buffered write of an object, or 0 if there is none.
 func (f *ReadWriteSet) LastWrite(id object.ID) uint64 {
-	if o := f.objects[id]; o != nil {
+	if o := f.Object(id); o != nil {
 		return o.writeSeq
 	}
 	return 0
@@ -257,7 +286,8 @@ func (f *ReadWriteSet) Create(id object.ID, at Place, row []byte) {
 
 // add creates an entry for an object that has not been read.
 func (f *ReadWriteSet) add(id object.ID, at Place) *TrackedObject {
-	o := &TrackedObject{ID: id, Place: at}
+	o := &TrackedObject{ID: id, Place: at, ordinal: f.added}
+	f.added++
 	set(&f.objects, id, o)
 	f.order = append(f.order, o)
 	f.bytes += objectBytes + int64(len(id))
@@ -267,18 +297,17 @@ func (f *ReadWriteSet) add(id object.ID, at Place) *TrackedObject {
 // Write buffers a write to an object that the transaction has read. If an object is created and then deleted,
 // COMMIT only checks that it does not exist.
 func (f *ReadWriteSet) Write(id object.ID, kind command.EffectKind, row []byte) {
-	o := f.objects[id]
+	o := f.Object(id)
 	if o == nil {
 		return
 	}
 	f.saveToSnapshot(o)
 	if len(f.savepoints) > 0 {
-		f.journal = append(f.journal, undoRecord{o, o.Kind, o.Row, o.writeSeq})
-		f.bytes += undoBytes + int64(len(o.Row))
+		f.journal = append(f.journal, undoRecord{o, o.version})
+		f.bytes += o.savedBytes()
 	}
-	f.set(o, kind, row)
-	f.writeSeq++
-	o.writeSeq = f.writeSeq
+	f.noteWrite(id.Table())
+	f.set(o, version{Kind: kind, Row: row, writeSeq: f.NextWriteSeq()})
 }
 
 // WriteSeq returns a counter that each Write increments, for use with WrittenSince.
@@ -293,10 +322,10 @@ func (f *ReadWriteSet) WrittenSince(seq uint64, id object.ID) bool {
 	return own && o.writeSeq > seq
 }
 
-func (f *ReadWriteSet) set(o *TrackedObject, kind command.EffectKind, row []byte) {
-	f.writes += count(kind) - count(o.Kind)
-	f.bytes += int64(len(row)) - int64(len(o.Row))
-	o.Kind, o.Row = kind, row
+func (f *ReadWriteSet) set(o *TrackedObject, v version) {
+	f.writes += count(v.Kind) - count(o.Kind)
+	f.bytes += int64(len(v.Row)) - int64(len(o.Row))
+	o.version = v
 	f.addToWritten(o)
 }
 

@@ -30,7 +30,7 @@ func (b *beforeImages) find(o *TrackedObject) (image beforeImage, found bool) {
 
 // beforeImage is the state of an object before the first write within a statement.
 type beforeImage struct {
-	undoRecord
+	version
 	byRoutine bool // a nested statement made that write
 }
 
@@ -54,11 +54,19 @@ func (f *ReadWriteSet) pushSnapshot(s statementSnapshot) (pop func()) {
 	return func() {
 		if s.images != nil {
 			for _, u := range s.images.of {
-				f.bytes -= undoBytes + int64(len(u.row))
+				f.bytes -= u.savedBytes()
 			}
 		}
 		f.stmtSnapshot, f.outerSnapshots = around, slices.Delete(f.outerSnapshots, depth, len(f.outerSnapshots))
 	}
+}
+
+// openSnapshots returns the objects of all open snapshots, outermost first. The result is valid until a snapshot begins or ends.
+func (f *ReadWriteSet) openSnapshots() []*beforeImages {
+	if f.stmtSnapshot.images == nil {
+		return f.outerSnapshots
+	}
+	return append(f.outerSnapshots, f.stmtSnapshot.images)
 }
 
 // ReadLatest makes reads see the latest buffered writes until end is called.
@@ -78,26 +86,26 @@ func (f *ReadWriteSet) ReadStatementSnapshot() (end func()) {
 // saveToSnapshot saves o's state in the open snapshots that do not have it yet. If a snapshot has it, so do all
 // snapshots around that one.
 func (f *ReadWriteSet) saveToSnapshot(o *TrackedObject) {
-	if f.stmtSnapshot.images != nil && !f.saveIn(f.stmtSnapshot.images, o, false) {
+	if f.stmtSnapshot.images != nil && !f.saveIn(f.stmtSnapshot.images, o, beforeImage{o.version, false}) {
 		return
 	}
 	for _, images := range slices.Backward(f.outerSnapshots) {
-		if !f.saveIn(images, o, true) {
+		if !f.saveIn(images, o, beforeImage{o.version, true}) {
 			return
 		}
 	}
 }
 
 // saveIn reports false if the snapshot already has o.
-func (f *ReadWriteSet) saveIn(images *beforeImages, o *TrackedObject, byRoutine bool) bool {
+func (f *ReadWriteSet) saveIn(images *beforeImages, o *TrackedObject, image beforeImage) bool {
 	if _, known := images.of[o]; known {
 		return false
 	}
-	set(&images.of, o, beforeImage{undoRecord{o, o.Kind, o.Row, o.writeSeq}, byRoutine})
-	if o.Kind == command.EffectPut {
+	set(&images.of, o, image)
+	if image.Kind == command.EffectPut {
 		images.puts = append(images.puts, o)
 	}
-	f.bytes += undoBytes + int64(len(o.Row))
+	f.bytes += image.savedBytes()
 	return true
 }
 
@@ -117,7 +125,7 @@ func (f *ReadWriteSet) WrittenByRoutine(id object.ID) bool {
 // visibleWrite returns the buffered write of o that reads currently see.
 func (f *ReadWriteSet) visibleWrite(o *TrackedObject) (command.EffectKind, []byte) {
 	if u, changed := f.visibleBeforeImage(o); changed {
-		return u.kind, u.row
+		return u.Kind, u.Row
 	}
 	return o.Kind, o.Row
 }

@@ -64,7 +64,16 @@ func (f *ReadWriteSet) addToWritten(o *TrackedObject) {
 }
 
 // Wrote reports whether the transaction may have written objects of a table.
-func (f *ReadWriteSet) Wrote(t object.TableID) bool { return f.written[t] != nil }
+func (f *ReadWriteSet) Wrote(t object.TableID) bool { return f.written[t] != nil || f.Spilled(t) }
+
+// TakeWrote is like Wrote, but ignores the writes that preceded the previous call for the same table.
+func (f *ReadWriteSet) TakeWrote(t object.TableID) bool {
+	wrote := !f.unwritten[t] && f.Wrote(t)
+	set(&f.unwritten, t, true)
+	return wrote
+}
+
+func (f *ReadWriteSet) noteWrite(t object.TableID) { delete(f.unwritten, t) }
 
 // sort brings w.byID up to date.
 func (w *writtenTable) sort(ctx context.Context) error {
@@ -186,7 +195,7 @@ func (x *writeIndex) update(o *TrackedObject, env *expr.Env, missing []datum.Dat
 	if o.Kind != command.EffectPut {
 		return
 	}
-	for _, key := range x.entryKeys(o, env, missing) {
+	for _, key := range entryKeys(x.def, o.ID, o.Row, env, missing) {
 		x.entries.insert(key, o)
 		x.keysOf[o] = append(x.keysOf[o], key)
 		x.bytes += indexEntryBytes + int64(len(key))
@@ -194,22 +203,22 @@ func (x *writeIndex) update(o *TrackedObject, env *expr.Env, missing []datum.Dat
 }
 
 // entryKeys returns the keys of a row's entries: the index keys or a term, followed by the primary key.
-func (x *writeIndex) entryKeys(o *TrackedObject, env *expr.Env, missing []datum.Datum) (list []string) {
-	if x.def == nil {
-		return []string{o.ID.Key()}
+func entryKeys(def *index.Index, id object.ID, row []byte, env *expr.Env, missing []datum.Datum) (list []string) {
+	if def == nil {
+		return []string{id.Key()}
 	}
-	keys, indexed := x.def.AppendUnknown(nil), true
-	if datum.DecodeRow(o.Row, env.Row, x.def.Columns, missing) == nil {
-		keys, indexed = x.def.Append(keys[:0], env)
+	keys, indexed := def.AppendUnknown(nil), true
+	if datum.DecodeRow(row, env.Row, def.Columns, missing) == nil {
+		keys, indexed = def.Append(keys[:0], env)
 	}
 	switch {
 	case !indexed:
 		return nil
-	case !x.def.Inverted():
-		return []string{string(keys) + o.ID.Key()}
+	case !def.Inverted():
+		return []string{string(keys) + id.Key()}
 	}
 	for term, rest := index.CutTerm(keys); term != nil; term, rest = index.CutTerm(rest) {
-		list = append(list, string(term)+o.ID.Key())
+		list = append(list, string(term)+id.Key())
 	}
 	return list
 }

@@ -52,7 +52,7 @@ func (sc *Scanner) ExplainAccess(ctx context.Context, a *plan.Access, alone, cop
 			sc.Stats.RecordHomeOnly(home)
 			return nil
 		}
-		_, err := sc.readable(t)
+		_, _, err := sc.readable(t)
 		return err
 	}
 	if len(objects.IDs) == 0 {

@@ -3,6 +3,7 @@ package scans
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
@@ -15,16 +16,16 @@ import (
 // ExportChunkBytes is the approximate size of the rows that Export.Scan passes to one call of its callback.
 const ExportChunkBytes = 512 << 10
 
-// Export reads whole tables from one snapshot of all partitions, without checking privileges or row security. It is
+// Export reads whole tables from one snapshot, without checking privileges or row security. It is
 // safe for concurrent use.
 type Export struct {
 	svc      *Service
 	snapshot *txn.Snapshot
 }
 
-// BeginExport takes a snapshot, which lasts until Close but no longer than txn.Config.SnapshotAge.
-func (svc *Service) BeginExport(ctx context.Context) (*Export, error) {
-	s, err := svc.deps.Txns.StatementSnapshot(ctx)
+// BeginExport takes a snapshot of the tables, which lasts until Close but no longer than txn.Config.SnapshotAge.
+func (svc *Service) BeginExport(ctx context.Context, tables ...*catalog.Table) (*Export, error) {
+	s, err := svc.deps.Txns.StatementSnapshot(ctx, tables...)
 	if err != nil {
 		return nil, err
 	}
@@ -40,6 +41,10 @@ func (e *Export) Close() { e.snapshot.Release() }
 // The error is routing.ErrReplan or routing.ErrSnapshotTooOld if the snapshot has another version of the descriptor. It
 // is routing.ErrRestart if the snapshot was lost.
 func (e *Export) Scan(ctx context.Context, t *catalog.Table, p object.PartitionID, use func(rows [][]byte) error) error {
+	parts, _, err := e.snapshot.PartitionsOf(t)
+	if err != nil || !slices.Contains(parts, p) {
+		return err
+	}
 	var program command.PushdownExpr
 	for i := range t.Columns {
 		if c := &t.Columns[i]; c.Dropped {

@@ -17,7 +17,7 @@ import (
 // If a transaction reads only from the home partition, COMMIT validates the read there, and also checks that the
 // partition is still the home.
 func (sc *Scanner) HomePartition(ctx context.Context, t *catalog.Table, o *plan.ResolvedKeys) object.PartitionID {
-	if !sc.hasHome(o) {
+	if !sc.hasHome(t, o) {
 		return 0
 	}
 	from := sc.SnapshotOf(t)
@@ -36,20 +36,20 @@ func (sc *Scanner) HomePartition(ctx context.Context, t *catalog.Table, o *plan.
 	return home
 }
 
-// hasHome reports whether the objects share a home partition and the cluster has more than one partition.
-func (sc *Scanner) hasHome(o *plan.ResolvedKeys) bool {
-	return o.Home && len(sc.svc.deps.Catalog.Catalog().Partitions) > 1
+// hasHome reports whether the objects share a home partition and the table is spread over several partitions.
+func (sc *Scanner) hasHome(t *catalog.Table, o *plan.ResolvedKeys) bool {
+	return o.Home && !t.Placement.IsAuto() && len(sc.svc.deps.Catalog.Catalog().Partitions) > 1
 }
 
 // scanHome returns a scan of the objects' home partition, if they share one. The scan falls back to all partitions
 // if the home does not store all the objects.
 func (sc *Scanner) scanHome(t *catalog.Table, read command.Read, width int, order []command.SortKey, o *plan.ResolvedKeys) (*scanRows, error) {
-	if !sc.hasHome(o) {
-		parts, err := sc.readable(t)
+	if !sc.hasHome(t, o) {
+		parts, layout, err := sc.readable(t)
 		if err != nil {
 			return nil, err
 		}
-		read.Layout = slices.Max(parts)
+		read.Layout = layout
 		return sc.scan(t, read, width, order, parts), nil
 	}
 	r := sc.scan(t, read, width, order, []object.PartitionID{0}) // atHome fills in the partition
@@ -61,10 +61,10 @@ func (sc *Scanner) scanHome(t *catalog.Table, read command.Read, width int, orde
 		return sc.HomePartition(ctx, t, o), false
 	}
 	r.useAllPartitions = func() error {
-		parts, err := sc.readable(t)
+		parts, layout, err := sc.readable(t)
 		if err == nil {
 			all := read
-			all.Layout = slices.Max(parts)
+			all.Layout = layout
 			r.streams = sc.scan(t, all, width, order, parts).streams
 		}
 		return err
@@ -85,7 +85,7 @@ func (r *scanRows) atHome(ctx context.Context) error {
 	}
 	r.stats.RecordHomeOnly(s.part)
 	if r.tx != nil {
-		if err := r.setView(ctx, s); err != nil {
+		if err := r.setView(ctx, s, nil); err != nil {
 			return err
 		}
 		r.reads = r.tx.ReadWriteSet().Reads()

@@ -1,6 +1,7 @@
 package scans
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -36,6 +37,8 @@ type localAttempt struct {
 
 	// homeSnapshot is true if the statement reads a snapshot of the guessed partition instead of one of all partitions.
 	homeSnapshot bool
+	// unpinned is true if the statement guesses instead that its rows do not change; see unpinnedReads.
+	unpinned bool
 }
 
 // Runner is the upper layer that runs a statement for TryLocally.
@@ -61,9 +64,11 @@ func (sc *Scanner) TryLocally(ctx context.Context, r Runner) (done bool, err err
 
 // firstAttempt returns the attempt to start with. ok is false if none suits the statement.
 func (sc *Scanner) firstAttempt() (attempt localAttempt, ok bool) {
-	if !slices.ContainsFunc(sc.Plan.Tables, stmt.HasGuessableGroups) || sc.Settings.Cursor ||
-		sc.Tx == nil && sc.Settings.MaxStaleness > 0 || sc.Tx.Snapshot() != nil || sc.Tx.ChangesSchema() {
+	if sc.Settings.Cursor || sc.Tx == nil && sc.Settings.MaxStaleness > 0 || sc.Tx.Snapshot() != nil || sc.Tx.ChangesSchema() {
 		return attempt, false
+	}
+	if !slices.ContainsFunc(sc.Plan.Tables, stmt.HasGuessableGroups) {
+		return localAttempt{unpinned: true}, sc.suitsUnpinnedReads()
 	}
 	_, isQuery := sc.Plan.ExecutedPlan().Root.(*plan.Query)
 	switch a, locks, filter := sc.Plan.OnlyAccess(); {
@@ -92,14 +97,14 @@ func (sc *Scanner) attemptAfter(failed *localAttempt) (attempt localAttempt, ok 
 // can be repeated if it does not.
 func (sc *Scanner) suitsHomeSnapshot() bool {
 	p := sc.Plan.ExecutedPlan()
-	if sc.Tx.ValidatesReads() || sc.Plan.CallsVolatile || p.LocksRows || p.HasModifyingCTE() || len(sc.svc.deps.Catalog.Catalog().Partitions) == 1 ||
+	if sc.Tx.ValidatesReads() || sc.Plan.CallsVolatile || p.LocksRows && sc.Tx == nil || p.HasModifyingCTE() || len(sc.svc.deps.Catalog.Catalog().Partitions) == 1 ||
 		slices.ContainsFunc(sc.Plan.Tables, func(t *catalog.Table) bool { return !t.Grouped() && !t.Placement.Replicated && !t.IsView() }) {
 		return false
 	}
 	suits := false
 	switch root := p.Root.(type) {
-	case *plan.Query:
-		suits = p.LockOf(root.Stage) == nil && (sc.Tx != nil || !p.ByGlobalIndex())
+	case *plan.Query: // makeAttempt can release the locks of a join
+		suits = (p.LocksRows || p.LockOf(root.Stage) == nil) && (sc.Tx != nil || !p.ByGlobalIndex())
 	case *plan.Modify: // it locks nothing before it has read the snapshot, unless a subquery does
 		suits = sc.Tx != nil && p.LockOf(nil) == nil
 	case *plan.ModifyRows: // it has a savepoint
@@ -113,9 +118,17 @@ func (sc *Scanner) suitsHomeSnapshot() bool {
 func (sc *Scanner) makeAttempt(ctx context.Context, r Runner, attempt *localAttempt) (err error) {
 	params := sc.Env.Params
 	sc.attempt = *attempt
-	if sc.Tx != nil && attempt.hasSeveralKeys() { // some rows may be locked or written before one is missed
+	switch {
+	case attempt.unpinned:
+		err = sc.beginUnpinned(ctx, r)
+	case sc.Tx != nil && attempt.hasSeveralKeys(): // some rows may be locked or written before one is missed
 		err = sc.Tx.WithSavepoint(func() error { return sc.beginLocally(ctx, r) })
-	} else {
+	case attempt.homeSnapshot && sc.Plan.LocksRows: // a savepoint would also release the locks that a restart should keep
+		since := sc.Tx.Locks.Count()
+		if err = sc.beginLocally(ctx, r); errors.Is(err, errNotAtHome) {
+			err = cmp.Or(sc.Tx.Locks.UnlockOthers(ctx, since, nil), err)
+		}
+	default:
 		err = sc.beginLocally(ctx, r)
 	}
 	if *attempt = sc.attempt; err == nil && len(attempt.guessed) > 0 {
@@ -137,7 +150,7 @@ func (sc *Scanner) beginLocally(ctx context.Context, r Runner) error {
 	if _, query := sc.Plan.Root.(*plan.Query); !query {
 		return nil
 	}
-	if sc.attempt.homeSnapshot && sc.Plan.ReadsAfterFirstRow() {
+	if sc.attempt.unpinned || sc.attempt.homeSnapshot && sc.Plan.ReadsAfterFirstRow() {
 		input := &attemptResult{Rows: sc.Rows, bytesLeft: min(maxAttemptResultBytes, sc.Settings.WorkMemBytes()/2)}
 		sc.Rows = nil // Materialize closes it
 		rows, err := sc.Run.Materialize(ctx, input)

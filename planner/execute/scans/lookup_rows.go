@@ -1,7 +1,6 @@
 package scans
 
 import (
-	"cmp"
 	"context"
 	"slices"
 
@@ -105,20 +104,19 @@ func (svc *Service) Existing(ctx context.Context, stats *routing.Stats, tx *txn.
 	}
 }
 
-// MatchInSnapshot returns the ids of the objects in o that match a READ COMMITTED statement's filter. It reads the
-// snapshot that the statement's subqueries use, or the latest state if the statement has no snapshot. The filter is
-// evaluated again once the objects are locked. Under REPEATABLE READ, it fails if one of them has already changed.
-func (sc *Scanner) MatchInSnapshot(ctx context.Context, m *plan.Modify, o plan.ResolvedKeys) (found plan.ResolvedKeys, err error) {
-
+// EachMatch calls use for the objects in o that match a statement's filter, in any order. It reads the snapshot that the
+// statement's subqueries use, or the latest state if the statement has no snapshot. The caller must evaluate the filter again
+// once the objects are locked. The revisions are for ExpectRevisions.
+func (sc *Scanner) EachMatch(ctx context.Context, m *plan.Modify, o plan.ResolvedKeys, use func(object.ID, object.Revision) error) (err error) {
 	if o = sc.idsAsRanges(m.Table, o); len(o.Spans) == 0 {
-		return found, nil
+		return nil
 	}
 	program, remembers := projection.KeyAndColumns(m.Table, nil), sc.searchesTxnSnapshot(m.Table)
 	if remembers {
 		program = projection.KeyAndColumns(m.Table, revisionColumn(m.Table))
 	}
 	if program.Filter, err = projection.WithoutVolatile(m.Program.Filter); err != nil {
-		return found, err
+		return err
 	}
 	read := command.Read{
 		Table: m.Table.ID, Schema: m.Table.Version, Spans: o.Spans, Lookup: sc.ResolveLookup(m.Access),
@@ -126,31 +124,38 @@ func (sc *Scanner) MatchInSnapshot(ctx context.Context, m *plan.Modify, o plan.R
 	}
 	scan, err := sc.scanHome(m.Table, read, len(program.Project), nil, &o)
 	if err != nil {
-		return found, err
+		return err
 	}
 	defer scan.Close()
 	scan.useSnapshot(sc.SnapshotOf(m.Table))
 	for {
 		row, ok, err := scan.Next(ctx)
-		if err != nil {
-			return found, err
-		}
 		if !ok {
-			if found.IDs, err = interrupt.Sorted(ctx, slices.Values(found.IDs), cmp.Compare[object.ID]); err != nil {
-				return found, err
-			}
-			return found, sc.failBeforeWaiting(ctx, m.Table, found.IDs, m.Kind.WriteLock())
+			return err
 		}
 		id, err := plan.KeyOf(m.Table, row)
 		if err != nil {
-			return found, err
+			return err
 		}
-		if err := sc.Held.Add(ctx, stmt.RowOverhead+int64(len(id))); err != nil {
-			return found, err
-		}
-		found.IDs = append(found.IDs, id)
+		var revision object.Revision
 		if remembers {
-			sc.rememberRevision(id, row)
+			revision = revisionOf(row)
+		}
+		if err := use(id, revision); err != nil {
+			return err
 		}
 	}
+}
+
+// ExpectRevisions must be called before a batch of the results of EachMatch is written. Under REPEATABLE READ, it fails if one of
+// the rows has already changed.
+func (sc *Scanner) ExpectRevisions(ctx context.Context, m *plan.Modify, ids []object.ID, revision func(i int) object.Revision) error {
+	if !sc.searchesTxnSnapshot(m.Table) {
+		return nil
+	}
+	sc.snapshotRevisions = make(map[object.ID]object.Revision, len(ids))
+	for i, id := range ids {
+		sc.snapshotRevisions[id] = revision(i)
+	}
+	return sc.failBeforeWaiting(ctx, m.Table, ids, m.Kind.WriteLock())
 }

@@ -3,7 +3,6 @@ package scans
 import (
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -117,10 +116,21 @@ func (p *ParentKeyResolver) keyContainsGroup() bool { return p.Index == nil || p
 // LockParentObjects locks the objects of p.LookupTable with the given ids, and returns those that exist. If the parent
 // table has placement groups, the values of each object end with the storage key of the parent row.
 func (sc *Scanner) LockParentObjects(ctx context.Context, p *ParentKeyResolver, ids []object.ID) (map[object.ID][]datum.Datum, error) {
+	if err := sc.Tx.Locks.Escalate(ctx); err != nil {
+		return nil, err
+	}
+	defer sc.releaseReads(sc.Held.Bytes())
 	if sc.ChecksConcurrentUpdates(p.Table) {
 		return sc.lockVisibleParents(ctx, p, ids)
 	}
-	return sc.lockLatestParents(ctx, p, ids)
+	reads := sc.Tx.ReadWriteSet()
+	mark := reads.Mark()
+	parents, err := sc.lockLatestParents(ctx, p, ids)
+	if err == nil && sc.Tx.ValidatesReads() && reads.Bytes() > sc.svc.deps.Txns.BatchBytes() { // reads cannot spill, and the locks protect the keys
+		sc.Tx.Locks.RelyForForeignKey()
+		reads.ForgetObjects(mark, func(id object.ID) bool { return !reads.Existed(id) })
+	}
+	return parents, err
 }
 
 func (sc *Scanner) lockLatestParents(ctx context.Context, p *ParentKeyResolver, ids []object.ID) (map[object.ID][]datum.Datum, error) {
@@ -195,22 +205,12 @@ func (sc *Scanner) shareKeys(ctx context.Context, t *catalog.Table, columns []in
 }
 
 // ReadHeldParents is like LockParentObjects, for a parent table that the transaction holds exclusively. It keeps
-// neither locks nor reads, and leaves a parent table that was just rewritten on disk. The transaction's memory
-// therefore does not limit the number of parents.
+// neither locks nor reads.
 func (sc *Scanner) ReadHeldParents(ctx context.Context, p *ParentKeyResolver, ids []object.ID) (map[object.ID][]datum.Datum, error) {
 	tx := sc.Tx
 	if err := tx.Schema.InstallDescriptors(ctx, []*catalog.Table{p.Table}); err != nil {
 		return nil, err
 	}
-	slices.Sort(ids)
-	ids = slices.Compact(ids)
-	parents, err := tx.BulkLoads.Find(ctx, p.LookupTable, p.StorageKeyColumns(), ids)
-	if err != nil {
-		return nil, err
-	}
-	ids = slices.DeleteFunc(ids, func(id object.ID) bool { return parents[id] != nil })
 	defer tx.ReadWriteSet().ForgetObjects(tx.ReadWriteSet().Mark(), func(object.ID) bool { return false })
-	stored, err := sc.readIgnoringBulkLoads(ctx, p.LookupTable, p.StorageKeyColumns(), ids, 0, command.LockWaits)
-	maps.Copy(parents, stored)
-	return parents, err
+	return sc.ReadByIDs(ctx, p.LookupTable, p.StorageKeyColumns(), ids, 0)
 }

@@ -9,9 +9,11 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/testhooks/inject"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/execute/operator"
 	"github.com/ssmr/ssmr/planner/execute/routing"
+	"github.com/ssmr/ssmr/planner/execute/txn"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -39,9 +41,12 @@ func revisionOf(row []datum.Datum) object.Revision {
 	return object.Revision(row[len(row)-1].Int())
 }
 
+// maxRememberedRevisions limits scanState.snapshotRevisions. Other revisions are read again if they are needed.
+const maxRememberedRevisions = 1 << 16
+
 // rememberRevision records the revision of a row that was read from the transaction's snapshot.
 func (sc *Scanner) rememberRevision(id object.ID, row []datum.Datum) {
-	if sc.snapshotRevisions == nil {
+	if sc.snapshotRevisions == nil || len(sc.snapshotRevisions) >= inject.Shrink(inject.LockCounts, maxRememberedRevisions, 16) {
 		sc.snapshotRevisions = make(map[object.ID]object.Revision)
 	}
 	sc.snapshotRevisions[id] = revisionOf(row)
@@ -153,9 +158,7 @@ func (sc *Scanner) requireSameRevisions(ctx context.Context, t *catalog.Table, i
 func (sc *Scanner) requireSameKeys(ctx context.Context, t *catalog.Table, ids []object.ID, lock plan.Lock) error {
 	var keys []int
 	for i := range t.Indexes {
-		if _, referable := t.UniqueKey(t.Indexes[i].Reads); referable {
-			keys = append(keys, t.Indexes[i].Reads...)
-		}
+		keys = append(keys, KeyColumns(t, &t.Indexes[i])...)
 	}
 	latest, err := sc.LockAndRead(ctx, t, keys, ids, lock.Mode, lock.Wait)
 	if err != nil {
@@ -199,16 +202,15 @@ func (sc *Scanner) rereadInSnapshot(ctx context.Context, t *catalog.Table, ids [
 // lockVisibleParents is LockParentObjects for REPEATABLE READ. A parent counts only if it is in the snapshot, and it must
 // still exist. As for FOR KEY SHARE, its unique keys and its placement group must be unchanged.
 func (sc *Scanner) lockVisibleParents(ctx context.Context, p *ParentKeyResolver, ids []object.ID) (map[object.ID][]datum.Datum, error) {
-	if len(ids) > 0 {
-		if err := sc.Tx.ReadBackBulkLoads(ctx, p.Table); err != nil {
-			return nil, err
-		}
-	}
 	visible, err := sc.readInTxnSnapshot(ctx, p.LookupTable, p.StorageKeyColumns(), ids)
 	if err != nil {
 		return nil, err
 	}
-	ids = slices.DeleteFunc(slices.Clone(ids), func(id object.ID) bool { return visible[id] == nil })
+	absent := func(id object.ID) bool { return visible[id] == nil }
+	if p.Index != nil && slices.ContainsFunc(ids, absent) && sc.Tx.Snapshot().MayLackIndex(p.Table, p.Index) {
+		return nil, txn.ErrTableChanged(p.Table.Name)
+	}
+	ids = slices.DeleteFunc(slices.Clone(ids), absent)
 	locked, err := sc.lockLatestParents(ctx, p, ids)
 	if err != nil {
 		return nil, err

@@ -63,10 +63,10 @@ func (svc *Service) newTableSampler(t *catalog.Table, staleness int64) *tableSam
 // not grow with the table.
 func (svc *Service) sample(ctx context.Context, t *catalog.Table, staleness int64) (statistics.Sample, error) {
 	s := svc.newTableSampler(t, staleness)
-	parts := svc.deps.Catalog.Catalog().Partitions
+	parts := svc.deps.Catalog.Catalog().PartitionsOf(t)
 	out := statistics.Sample{Whole: true}
 	for i := range parts {
-		runs, whole, err := s.partition(ctx, parts[i].ID, sampleRows/len(parts))
+		runs, whole, err := s.partition(ctx, parts[i], sampleRows/len(parts))
 		if err != nil {
 			return out, err
 		}
@@ -89,8 +89,8 @@ func (svc *Service) CountRows(ctx context.Context, t *catalog.Table) (rows int64
 	}
 	read := &command.Read{Table: t.ID, Schema: t.Version, Spans: []command.Span{command.TableSpan(t.ID)},
 		PushdownExpr: command.EncodePushdownExpr(&command.PushdownExpr{Aggregates: []*expr.Aggregate{count}})}
-	for _, p := range svc.deps.Catalog.Catalog().Partitions {
-		err := svc.readPartition(ctx, p.ID, t, read, 1, func(row []datum.Datum) (bool, error) {
+	for _, p := range svc.deps.Catalog.Catalog().PartitionsOf(t) {
+		err := svc.readPartition(ctx, p, t, read, 1, func(row []datum.Datum) (bool, error) {
 			rows += row[0].Int()
 			return true, nil
 		})
@@ -259,9 +259,9 @@ func (s *RowSampler) First(ctx context.Context, t *catalog.Table, p object.Parti
 
 // Sample returns about n rows of t, which are spread over its partitions and keys.
 func (s *RowSampler) Sample(ctx context.Context, t *catalog.Table, n int) (rows [][]datum.Datum, _ error) {
-	sampler, parts := s.sc.svc.newTableSampler(t, 0), s.sc.svc.deps.Catalog.Catalog().Partitions
+	sampler, parts := s.sc.svc.newTableSampler(t, 0), s.sc.svc.deps.Catalog.Catalog().PartitionsOf(t)
 	for i := range parts {
-		runs, _, err := sampler.partition(ctx, parts[i].ID, max(n/len(parts), sampleRun))
+		runs, _, err := sampler.partition(ctx, parts[i], max(n/len(parts), sampleRun))
 		if err != nil {
 			return nil, err
 		}

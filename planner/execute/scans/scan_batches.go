@@ -51,7 +51,7 @@ func (sc *Scanner) partitionsSharing(s *plan.Scan) int64 {
 	if s.Access.SinglePartition() || s.Table.Placement.Replicated || sc.hasOwnWrites(s) {
 		return 1
 	}
-	return int64(max(len(sc.svc.deps.Catalog.Catalog().Partitions), 1))
+	return int64(max(len(sc.svc.deps.Catalog.Catalog().PartitionsOf(s.Table)), 1))
 }
 
 // shareOf returns how many of some rows one partition may have. It allows for three standard deviations, if rows are placed

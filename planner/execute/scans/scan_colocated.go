@@ -52,7 +52,7 @@ func (sc *Scanner) readsSeparately(s *plan.Colocated) bool {
 		differs := func(t *catalog.Table) bool { return sc.SnapshotOf(t) == nil || sc.Tx.Wrote(t) }
 		return differs(scan.Table) || slices.ContainsFunc(scan.Joined, differs)
 	}
-	return !sc.Tx.ReadCommitted() || sc.Tx.Wrote(scan.Table) || slices.ContainsFunc(scan.Joined, sc.Tx.Wrote)
+	return !sc.Tx.BelowSerializable() || sc.Tx.Wrote(scan.Table) || slices.ContainsFunc(scan.Joined, sc.Tx.Wrote)
 }
 
 // Next implements operator.Rows.

@@ -19,14 +19,9 @@ import (
 var ErrManyEntries = errors.New("scans: too many index entries for a lookup")
 
 // Resolve resolves an access path to object ids or key ranges. If the access path has a global index, the index is
-// used unless the read is stale or the index's maintenance is deferred. Set locks if the caller will lock the
-// objects.
+// used unless the read is stale, the index is newer than the snapshot, or its maintenance is deferred. Set locks if the
+// caller will lock the objects.
 func (sc *Scanner) Resolve(a *plan.Access, locks bool) (plan.ResolvedKeys, error) {
-	if sc.Tx.HasBulkLoads() {
-		if err := sc.Tx.ReadBackBulkLoads(sc.Run.Context(), a.Table); err != nil {
-			return plan.ResolvedKeys{}, err
-		}
-	}
 	if sc.attempt.homeSnapshot && sc.Snapshot == nil {
 		if err := sc.takeGuessedSnapshot(sc.Run.Context()); err != nil {
 			return plan.ResolvedKeys{}, err
@@ -54,13 +49,24 @@ func (sc *Scanner) Resolve(a *plan.Access, locks bool) (plan.ResolvedKeys, error
 	return o, err
 }
 
+// PrefersFollowerSnapshot reports whether the statement is a query that a follower on this node can serve alone. A snapshot
+// then asks the leader once, while validated reads would ask it for the index entries and again for the rows.
+func (sc *Scanner) PrefersFollowerSnapshot() bool {
+	p := sc.Plan.ExecutedPlan()
+	if query, ok := p.Root.(*plan.Query); !ok || sc.attempt.access != nil || p.ReadsAndWrites() || p.LockOf(query.Stage) != nil {
+		return false
+	}
+	parts := sc.svc.deps.Catalog.Catalog().PartitionsOf(sc.Plan.Tables...)
+	return len(parts) == 1 && sc.svc.deps.Partitions.FollowsLocally(parts[0])
+}
+
 // objectsBy resolves a single access path, ignoring a.Or.
 func (sc *Scanner) objectsBy(a *plan.Access, locks bool) (plan.ResolvedKeys, error) {
 	if a.Entries == nil || sc.Tx == nil && sc.Snapshot == nil && sc.attempt.access != a || sc.Tx != nil && sc.Tx.Deferred.Pending(a.Index.OID) {
 		return a.Resolve(&sc.Env)
 	}
 	ctx, ok := sc.Env.Interrupt.(context.Context)
-	if !ok {
+	if !ok || sc.SnapshotOf(a.Table).MayLackIndex(a.Table, a.Index) {
 		return a.Resolve(&sc.Env)
 	}
 	named, err := a.Entries.Resolve(&sc.Env)
@@ -116,7 +122,7 @@ func (sc *Scanner) objectsBy(a *plan.Access, locks bool) (plan.ResolvedKeys, err
 // not notice if an entry changed before its row was read. A statement that locks the rows calls RestartIfRekeyed instead,
 // because a DELETE locks the row first and would deadlock with it.
 func (sc *Scanner) entryLock(locksRows bool) command.RowLockMode {
-	if sc.Tx.ReadCommitted() && !locksRows {
+	if sc.Tx.BelowSerializable() && !locksRows {
 		return command.ForKeyShare
 	}
 	return 0
@@ -125,7 +131,7 @@ func (sc *Scanner) entryLock(locksRows bool) command.RowLockMode {
 // RestartIfRekeyed must be called if a statement could not lock all of the rows that Resolve returned, whose sorted ids are
 // given. It returns ErrRegrouped if a unique index now leads to another row, which may be the same row with a new id.
 func (sc *Scanner) RestartIfRekeyed(ctx context.Context, access *plan.Access, ids []object.ID) error {
-	if !sc.Tx.ReadCommitted() || sc.Tx.Snapshot() != nil || sc.attempt.access == access || len(ids) == 0 {
+	if !sc.Tx.BelowSerializable() || sc.Tx.Snapshot() != nil || sc.attempt.access == access || len(ids) == 0 {
 		return nil
 	}
 	for _, a := range append([]*plan.Access{access}, access.Or...) {

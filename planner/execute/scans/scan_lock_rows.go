@@ -31,7 +31,7 @@ const maxOptimisticAttempts = 4
 const maxOrderedAttempts = 32
 
 func (sc *Scanner) keepsLockOrder(s *plan.LockRows) bool {
-	return s.Ordered && sc.Tx.ReadCommitted() && sc.Settings.Restarts < maxOrderedAttempts
+	return s.Ordered && sc.Tx.BelowSerializable() && sc.Settings.Restarts < maxOrderedAttempts
 }
 
 // locksLater reports whether LockRows takes the locks, instead of the scans below it.
@@ -68,7 +68,7 @@ func (sc *Scanner) openLockRows(s *plan.LockRows) (operator.Rows, error) {
 	if err != nil {
 		return nil, err
 	}
-	sc.restartLocksOtherRows = sc.restartLocksOtherRows || s.Limit != nil && !sc.Tx.ReadCommitted() && !s.Tables[0].Scan.Access.IsSingleKey()
+	sc.restartLocksOtherRows = sc.restartLocksOtherRows || s.Limit != nil && !sc.Tx.BelowSerializable() && !s.Tables[0].Scan.Access.IsSingleKey()
 	sc.locksInOrder = sc.locksInOrder || sc.keepsLockOrder(s)
 	input, err := sc.Run.Open(s.Input)
 	if err != nil {
@@ -116,9 +116,6 @@ func idsOf(tables []plan.LockedTable, row []datum.Datum) (ids []object.ID, err e
 	return ids, err
 }
 
-// maxLockBatch limits the number of joined rows that are locked together.
-const maxLockBatch = 8192
-
 // rowLocker locks the objects behind its input rows and returns the rows that it could lock. It locks no more rows
 // than are needed.
 type rowLocker struct {
@@ -153,6 +150,9 @@ func (r *rowLocker) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 		if err := r.lockBatch(ctx); err != nil {
 			return nil, false, err
 		}
+		if err := r.sc.Tx.Locks.Escalate(ctx); err != nil {
+			return nil, false, err
+		}
 		r.needed -= int64(len(r.batch))
 	}
 	row := r.batch[0].values
@@ -169,7 +169,7 @@ func (r *rowLocker) Close() {
 // read reads the next batch of input rows.
 func (r *rowLocker) read(ctx context.Context) error {
 	r.memory.Release()
-	for len(r.batch) < maxLockBatch && int64(len(r.batch)) != r.needed {
+	for total := int64(0); !fillsLockBatch(r.sc.Tx, len(r.batch), total) && int64(len(r.batch)) != r.needed; {
 		values, ok, err := r.input.Next(ctx)
 		if r.ended = !ok; r.ended {
 			return err
@@ -178,7 +178,9 @@ func (r *rowLocker) read(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if err := r.memory.Reserve(ctx, operator.RowBytes(values)); err != nil {
+		size := operator.RowBytes(values)
+		total += size
+		if err := r.memory.Reserve(ctx, size); err != nil {
 			return err
 		}
 		r.batch = append(r.batch, joinedRow{operator.Clone(values), ids})
@@ -195,7 +197,7 @@ func (r *rowLocker) lockBatch(ctx context.Context) error {
 	}
 	for i := range r.plan.Tables {
 		lock := r.plan.Tables[i].Scan.Lock
-		if len(r.batch) == 0 || lock == nil && tx.ReadCommitted() {
+		if len(r.batch) == 0 || lock == nil && tx.BelowSerializable() {
 			break
 		}
 		if lock != nil {
@@ -275,7 +277,7 @@ func (r *rowLocker) lockTableRows(ctx context.Context, table int) error {
 			return err
 		}
 		now, exists := found[row.ids[table]]
-		if !exists && (s.Lock.SkipsLocked() || r.plan.Limit != nil && sc.Tx.ReadCommitted() && !sc.WatchesRegrouping(s.Table)) {
+		if !exists && (s.Lock.SkipsLocked() || r.plan.Limit != nil && sc.Tx.BelowSerializable() && !sc.WatchesRegrouping(s.Table)) {
 			continue
 		}
 		if was, err = datum.AppendTupleCancelable(ctx, was[:0], t.Row(row.values)); err == nil {
@@ -285,7 +287,7 @@ func (r *rowLocker) lockTableRows(ctx context.Context, table int) error {
 			return interrupt.Cause(ctx, err)
 		}
 		if _, own := sc.Tx.ReadWriteSet().OwnWrite(row.ids[table]); !own && !bytes.Equal(was, is) {
-			if sc.Tx.ReadCommitted() && s.Lock.SkipsChanged {
+			if sc.Tx.BelowSerializable() && s.Lock.SkipsChanged {
 				continue
 			}
 			r.changed = s.Table

@@ -3,20 +3,17 @@ package scans
 import (
 	"context"
 	"errors"
-	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/resource/memory"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
-	"github.com/ssmr/ssmr/planner/execute/interrupt"
+	"github.com/ssmr/ssmr/internal/testhooks/inject"
 	"github.com/ssmr/ssmr/planner/execute/operator"
 	"github.com/ssmr/ssmr/planner/execute/projection"
 	"github.com/ssmr/ssmr/planner/execute/routing"
-	"github.com/ssmr/ssmr/planner/execute/stmt"
 	"github.com/ssmr/ssmr/planner/execute/txn"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -34,32 +31,34 @@ import (
 //
 // Locks on rows that are not returned are released immediately. Outside a transaction, all locks are. Rows that the
 // transaction modifies before the cursor reaches them are skipped.
+//
+// Many rows are locked in batches. After each batch, its rows can spill and its locks can be escalated.
 type lockingScan struct {
 	sc      *Scanner
 	tx      *txn.Transaction
 	s       *plan.Scan
 	objects plan.ResolvedKeys
 	named   []object.ID   // the objects that the statement addresses by key, even if objects has them as ranges
-	read    command.Read  // also projects the primary key, and the revision if requiresUnchanged
+	read    command.Read  // also projects the primary key, and the revision if it must be unchanged
 	find    []byte        // pushed-down expression for search, without volatile conditions
 	from    *txn.Snapshot // the snapshot to search; nil for the latest state
 	width   int
 	key     int   // position of the primary key in the rows of read
 	first   int64 // number of rows needed; -1 means all
-	memory  operator.Memory
 
-	kept      *operator.BufferedRows
-	ids       []object.ID // object ids of the rows in kept
-	writeSeq  uint64      // the transaction's write counter when the rows were read
-	lockCalls uint64      // number of lockCandidates calls so far
+	result    lockedResult
+	rows      operator.Rows // returns the result; nil until the first call of Next
+	since     int           // the result of RowLocks.Count before the latest batch
+	writeSeq  uint64        // the transaction's write counter when the rows were read
+	lockCalls uint64        // number of lockCandidates calls so far
 }
 
 func (sc *Scanner) openLocking(s *plan.Scan, objects plan.ResolvedKeys, named []object.ID, read command.Read, first int64) (operator.Rows, error) {
-	r := &lockingScan{sc: sc, tx: sc.Tx, s: s, objects: objects, named: named, read: read, first: first, memory: sc.Run.Memory("FOR UPDATE")}
+	r := &lockingScan{sc: sc, tx: sc.Tx, s: s, objects: objects, named: named, read: read, first: first, result: lockedResult{memory: sc.Run.Memory("FOR UPDATE")}}
 	p := s.Program.Sent()
 	r.key = len(p.Project)
 	p.Project, r.from = projection.WithKey(p.Project, s.Table), sc.SnapshotOf(s.Table)
-	if r.requiresUnchanged() {
+	if r.requiresUnchanged() || sc.searchesTxnSnapshot(s.Table) {
 		c := &catalog.SystemColumns[catalog.RevisionColumn]
 		p.Project = append(p.Project, expr.NewColumn(len(s.Table.Columns)+catalog.RevisionColumn, c.Type, c.Name))
 	}
@@ -81,38 +80,49 @@ func (sc *Scanner) openLocking(s *plan.Scan, objects plan.ResolvedKeys, named []
 func (r *lockingScan) requiresUnchanged() bool { return r.from != nil && r.s.Lock.RequiresUnchanged }
 
 func (r *lockingScan) Next(ctx context.Context) ([]datum.Datum, bool, error) {
-	if r.kept == nil {
-		r.kept = &operator.BufferedRows{}
-		locked := 0
-		if r.tx != nil {
-			locked = r.tx.Locks.Count()
-		}
-		if err := r.fill(ctx); err != nil {
-			if r.sc.Tx != nil && errors.Is(err, routing.ErrRestart) { // the next attempt may not need these rows
-				_ = r.tx.Locks.UnlockOthers(ctx, locked, nil)
-			}
+	if r.rows == nil {
+		if err := r.begin(ctx); err != nil {
 			return nil, false, err
 		}
-		if err := r.unlockUnreturned(ctx, locked); err != nil {
-			return nil, false, err
-		}
-		if err := r.sc.attempt.check(r.s.Access, int64(len(r.kept.Rows))); err != nil {
-			return nil, false, err
-		}
-		if err := r.sortInTableOrder(); err != nil {
-			return nil, false, err
-		}
-		r.writeSeq = r.tx.ReadWriteSet().WriteSeq()
 	}
 	for {
-		row, ok, err := r.kept.Next(ctx)
+		row, ok, err := r.rows.Next(ctx)
 		if err != nil || !ok {
 			return nil, false, err
 		}
-		if r.sc.checksWrittenRows(r.s.Lock) || !r.tx.ReadWriteSet().WrittenSince(r.writeSeq, r.ids[r.kept.Returned()-1]) {
+		writes := r.tx.ReadWriteSet()
+		if writes.WriteSeq() == r.writeSeq || r.sc.checksWrittenRows(r.s.Lock) {
 			return row[:r.s.Columns], true, nil
 		}
+		if id, err := plan.KeyOf(r.s.Table, row[r.key:]); err != nil || !writes.WrittenSince(r.writeSeq, id) {
+			return row[:r.s.Columns], err == nil, err
+		}
 	}
+}
+
+// begin locks all rows and sets r.rows.
+func (r *lockingScan) begin(ctx context.Context) (err error) {
+	if r.rows = (operator.EmptyRows{}); r.tx != nil {
+		r.since = r.tx.Locks.Count()
+	}
+	locked := r.since
+	if err := r.fill(ctx); err != nil {
+		if r.sc.Tx != nil && errors.Is(err, routing.ErrRestart) { // the next attempt may not need these rows
+			_ = r.tx.Locks.UnlockOthers(ctx, locked, nil)
+		}
+		return err
+	}
+	if r.sc.Tx != nil {
+		if err := r.trimLocks(ctx); err != nil {
+			return err
+		}
+	}
+	if err := r.sc.attempt.check(r.s.Access, r.result.count); err != nil {
+		return err
+	}
+	r.writeSeq = r.tx.ReadWriteSet().WriteSeq()
+	r.rows, err = r.rowsInTableOrder(ctx)
+	return err
 }
 
 // checksWrittenRows reports whether a scan with this lock must also return the rows that were written after it read them.
@@ -121,25 +131,37 @@ func (sc *Scanner) checksWrittenRows(lock *plan.Lock) bool {
 	return sc.Plan.Routines.MayWrite() && lock != nil && lock.Implied
 }
 
-// unlockUnreturned releases the locks on rows that are not returned. since is the number of locks held before the
-// scan.
-func (r *lockingScan) unlockUnreturned(ctx context.Context, since int) error {
-	if r.sc.Tx == nil {
-		return nil
+// trimLocks releases the latest batch's locks on rows that are not returned, and escalates the others if there are too many.
+func (r *lockingScan) trimLocks(ctx context.Context) error {
+	locks := &r.tx.Locks
+	if err := locks.UnlockOthers(ctx, r.since, r.result.ids); err != nil {
+		return err
 	}
-	return r.tx.Locks.UnlockOthers(ctx, since, r.ids)
+	r.since = locks.Count()
+	return locks.Escalate(ctx)
+}
+
+// nextBatch frees the memory of the rows that were locked so far.
+func (r *lockingScan) nextBatch(ctx context.Context) error {
+	if err := r.trimLocks(ctx); err != nil {
+		return err
+	}
+	return r.result.store(ctx, &r.sc.Run)
 }
 
 func (r *lockingScan) Close() {
-	if r.kept == nil {
-		r.kept = &operator.BufferedRows{}
+	if r.rows != nil {
+		r.rows.Close()
 	}
-	r.kept.Close()
+	r.rows = operator.EmptyRows{}
+	r.result.discard()
 }
 
 func (r *lockingScan) fill(ctx context.Context) (err error) {
 	if r.tx == nil {
-		r.tx = r.sc.svc.deps.Txns.Begin(txn.Options{Autocommit: true, LockTimeout: r.sc.Settings.LockTimeout})
+		r.tx = r.sc.svc.deps.Txns.Begin(txn.Options{
+			Autocommit: true, LockTimeout: r.sc.Settings.LockTimeout, LosesDeadlocks: txn.ShouldLoseDeadlocks(r.sc.Settings.Restarts),
+		})
 		defer func() {
 			r.tx.Rollback()
 			err = routing.RestartOnDeadlock(err)
@@ -170,14 +192,14 @@ func (r *lockingScan) needed() int64 {
 	if r.first < 0 {
 		return -1
 	}
-	return max(0, r.first-int64(len(r.kept.Rows)))
+	return max(0, r.first-r.result.count)
 }
 
 // lockByIDs locks the objects that the statement addresses by key.
 func (r *lockingScan) lockByIDs(ctx context.Context) error {
 	ids := r.objects.IDs
 	for len(ids) > 0 && r.needed() != 0 {
-		n := int64(len(ids))
+		n := int64(min(len(ids), r.tx.Locks.BatchSize()))
 		if r.needed() > 0 {
 			n = min(n, r.needed())
 		}
@@ -188,7 +210,11 @@ func (r *lockingScan) lockByIDs(ctx context.Context) error {
 		if err := r.lockCandidates(ctx, list); err != nil {
 			return err
 		}
-		ids = ids[n:]
+		if ids = ids[n:]; len(ids) > 0 && fillsLockBatch(r.tx, len(list), r.result.bytes) {
+			if err := r.nextBatch(ctx); err != nil {
+				return err
+			}
+		}
 	}
 	return nil
 }
@@ -197,8 +223,11 @@ func (r *lockingScan) lockByIDs(ctx context.Context) error {
 // result.
 func (r *lockingScan) lockCandidates(ctx context.Context, list []lockCandidate) error {
 	ids := make([]object.ID, len(list))
-	for i := range list {
-		ids[i] = list[i].id
+	remembers := r.sc.searchesTxnSnapshot(r.s.Table) // saves reading the snapshot again
+	for i, c := range list {
+		if ids[i] = c.id; remembers && c.row != nil && !r.sc.isOwnWrite(c.id) {
+			r.sc.rememberRevision(c.id, c.row[:r.width])
+		}
 	}
 	read, batch := r.tx.ReadWriteSet().Mark(), r.read
 	batch.Context.Reseed(r.lockCalls)
@@ -234,86 +263,14 @@ func (r *lockingScan) lockCandidates(ctx context.Context, list []lockCandidate) 
 			}
 			r.sc.outdated, row = true, c.row // lock the remaining rows before the statement is restarted
 		}
-		if err := r.keep(ctx, c.id, row); err != nil {
+		if row == nil {
+			continue
+		}
+		if err := r.result.add(ctx, c.id, row); err != nil {
 			return err
 		}
 	}
 	return nil
-}
-
-// readLocked locks objects in order, using the scan's lock mode, and returns their rows as read under the lock. The
-// width argument is the number of columns in each row, and key is the position of the first primary key column.
-func (sc *Scanner) readLocked(ctx context.Context, tx *txn.Transaction, s *plan.Scan, ids []object.ID, read command.Read, width, key int) (map[object.ID][]datum.Datum, error) {
-	lock := s.Lock
-	if lock != nil {
-		lock = &plan.Lock{Mode: tx.Locks.ModeOf(lock), Wait: lock.Wait, Implied: lock.Implied}
-		if err := sc.failBeforeWaiting(ctx, s.Table, ids, lock.Mode); err != nil {
-			return nil, err
-		}
-	}
-	// LockWaitsIfExists does not apply to these locks, which must not conflict with an uncommitted INSERT either.
-	if lock != nil && len(ids) == 1 && (lock.Wait == command.LockFails || s.Table.Placement.Replicated) &&
-		(sc.Tx == nil || tx.ReadCommitted() && sc.Snapshot == nil) {
-		if existing, err := sc.svc.Existing(ctx, sc.Stats, sc.Tx, s.Table, ids); len(existing) == 0 || err != nil {
-			return nil, err
-		}
-	}
-	if lock.SkipsLocked() {
-		skipped, err := tx.Locks.LockIDs(ctx, sc.Stats, s.Table, ids, nil, lock.Mode, lock.Wait)
-		if err != nil {
-			return nil, err
-		}
-		others, err := txn.IDSet(ctx, skipped)
-		if err != nil {
-			return nil, err
-		}
-		ids = slices.DeleteFunc(ids, func(id object.ID) bool { return others[id] })
-		lock.Wait = command.LockWaits
-	} else if len(ids)+tx.Locks.Retained() > 1 && lock != nil && lock.Wait == command.LockWaits && !lock.Implied {
-		if err := tx.Locks.LockInOrder(ctx, sc.Stats, s.Table, ids, nil, lock.Mode); err != nil {
-			return nil, err
-		}
-	} else if lock != nil && s.Table.Placement.Replicated { // the read below would not lock the copies
-		if _, err := tx.Locks.LockIDs(ctx, sc.Stats, s.Table, ids, nil, lock.Mode, lock.Wait); err != nil {
-			return nil, lockError(s, err)
-		}
-	} else if lock != nil {
-		lock.Wait = tx.Locks.IfExists(lock.Wait)
-	}
-	if len(ids) == 0 {
-		return nil, nil
-	}
-	if lock != nil && sc.searchesTxnSnapshot(s.Table) {
-		if err := sc.lockUnchanged(ctx, s.Table, ids, lock); err != nil {
-			return nil, lockError(s, err)
-		}
-		if lock.Mode == command.ForKeyShare { // the other columns may have changed
-			return sc.rereadInSnapshot(ctx, s.Table, ids, read, width, key)
-		}
-	}
-	held := memory.Reservation{Account: sc.Settings.Memory}
-	defer held.Release()
-	k := &pointReadRows{read: read, width: width, lock: lock, held: &held}
-	if err := k.begin(ctx, sc.svc, sc.Stats, tx, s.Table, ids); err != nil {
-		return nil, err
-	}
-	defer k.Close()
-	found := make(map[object.ID][]datum.Datum, min(len(ids), interrupt.MaxPresized))
-	for {
-		row, ok, err := k.Next(ctx)
-		if !ok {
-			sc.attempt.existing += k.existing
-			return found, lockError(s, err)
-		}
-		if err := sc.Env.Spend(lockWork); err != nil {
-			return nil, err
-		}
-		id, err := plan.KeyOf(s.Table, row[key:])
-		if err != nil {
-			return nil, err
-		}
-		found[id] = operator.Clone(row)
-	}
 }
 
 // unchanged reports whether a candidate's row has the same revision under the lock as in the snapshot.
@@ -322,26 +279,6 @@ func (r *lockingScan) unchanged(c lockCandidate, locked []datum.Datum) bool {
 		return true // the transaction wrote the row itself
 	}
 	return locked != nil && locked[r.width-1].Int() == c.row[r.width-1].Int()
-}
-
-// lockError adds the table name to a NOWAIT error.
-func lockError(s *plan.Scan, err error) error {
-	if e := pgerror.As(err); e != nil && e.Code == pgerror.LockNotAvailable && s.Lock != nil && s.Lock.Wait == command.LockFails {
-		return errNoWait(s.Table.Name)
-	}
-	return err
-}
-
-// keep adds a row to the result. A nil row is ignored.
-func (r *lockingScan) keep(ctx context.Context, id object.ID, row []datum.Datum) error {
-	if row == nil {
-		return nil
-	}
-	if err := r.memory.Reserve(ctx, operator.RowBytes(row)); err != nil {
-		return err
-	}
-	r.kept.Rows, r.ids = append(r.kept.Rows, row[:r.key]), append(r.ids, id)
-	return nil
 }
 
 // search scans the key ranges and locks the matching rows until it has enough. It does not look for rows that
@@ -367,12 +304,16 @@ type searchLimit struct {
 // spareRows is the number of extra rows in the first search. They replace those that other workers of a queue have locked.
 const spareRows = 16
 
+// maxLimitedRows is the largest limit that a search passes to the partitions. Such a search must remember the rows that it has
+// tried, because it may be repeated.
+const maxLimitedRows = 1 << 18
+
 // firstLimit returns the limit of the first search, and the factor by which it grows. If another search is cheap because it
 // needs no full scan, the rows are divided among the partitions.
 func (r *lockingScan) firstLimit() (limit searchLimit, growth int64) {
 	partitions := r.sc.partitionsSharing(r.s)
 	switch {
-	case r.first < 0:
+	case r.first < 0 || r.first > inject.Shrink(inject.LockCounts, maxLimitedRows, int64(64)):
 		return searchLimit{rows: -1}, 1
 	case partitions == 1 || r.s.Order != nil && !r.s.Presorted():
 		return searchLimit{rows: r.first + spareRows}, 8
@@ -389,6 +330,7 @@ func (r *lockingScan) searchOnce(ctx context.Context, limit searchLimit, tried m
 	defer scan.Close()
 	defer input.Close()
 	var list []lockCandidate
+	var bytes int64               // of list
 	used := make(map[int64]int64) // by partition; under 0 if the limit is not divided
 	var last []datum.Datum        // the first row that was the last one within its limit
 	for {
@@ -412,14 +354,20 @@ func (r *lockingScan) searchOnce(ctx context.Context, limit searchLimit, tried m
 			if tried[c.id] {
 				continue
 			}
-			tried[c.id] = true
-			list = append(list, c)
+			if limit.rows >= 0 {
+				tried[c.id] = true
+			}
+			list, bytes = append(list, c), bytes+operator.RowBytes(row)
 		}
-		if need := r.needed(); !ok || need > 0 && int64(len(list)) >= need || len(list) >= routing.MaxReadTargets {
-			if err := r.lockCandidates(ctx, list); err != nil {
+		full := fillsLockBatch(r.tx, len(list), bytes)
+		if need := r.needed(); !ok || need > 0 && int64(len(list)) >= need || full {
+			if err = r.lockCandidates(ctx, list); err == nil && full {
+				err = r.nextBatch(ctx)
+			}
+			if err != nil {
 				return false, err
 			}
-			list = nil
+			list, bytes = nil, 0
 		}
 		if !ok || r.needed() == 0 {
 			return last != nil, nil
@@ -490,121 +438,4 @@ func (r *lockingScan) candidate(row []datum.Datum) (lockCandidate, error) {
 	row = operator.Clone(row)
 	id, err := plan.KeyOf(r.s.Table, row[r.key:])
 	return lockCandidate{id: id, row: row}, err
-}
-
-// searchUntilLocked searches the key ranges and locks the matching rows, until a search finds only rows that are
-// already locked. Under READ COMMITTED, and outside a transaction, it repeats at most MaxSearches times.
-func (r *lockingScan) searchUntilLocked(ctx context.Context) error {
-	wait, since := r.sc.svc.router.NewBackoff(), r.tx.Locks.Count()
-	for round := 0; ; round++ {
-		if round > r.sc.svc.cfg.MaxRounds {
-			return routing.ErrRetryBudgetExhausted("the rows to lock keep changing concurrently")
-		}
-		found := txn.ObjectPartitions{}
-		missing, err := r.searchForUnlocked(ctx, found)
-		if err == nil && missing == nil && len(r.ids) < len(r.named) {
-			err = r.sc.RestartIfRekeyed(ctx, r.s.Access, r.named)
-		}
-		if err != nil || missing == nil {
-			return err
-		}
-		if r.sc.Tx == nil && round >= MaxSearches { // the rows are consistent, and their locks would be released immediately
-			return nil
-		}
-		if r.tx.ReadCommitted() && round > 0 && !r.s.Lock.Implied { // a new row may precede some that are locked
-			first := slices.Index(r.ids, missing[0])
-			if missing = r.ids[first:]; round >= MaxSearches {
-				first = 0
-			}
-			if err := r.tx.Locks.UnlockOthers(ctx, since, r.ids[:first]); err != nil {
-				return err
-			}
-		}
-		if r.tx.ReadCommitted() && round >= MaxSearches && r.sc.Purpose != stmt.ReferentialAction { // a referential action must reach all rows
-			r.forget()
-			return r.search(ctx)
-		}
-		if lock, mode := r.s.Lock, r.tx.Locks.ModeOf(r.s.Lock); lock.Wait == command.LockWaits && len(missing) > 1 {
-			err = r.tx.Locks.LockInOrder(ctx, r.sc.Stats, r.s.Table, missing, found, mode)
-		} else {
-			_, err = r.tx.Locks.LockIDs(ctx, r.sc.Stats, r.s.Table, missing, found, mode, lock.Wait)
-		}
-		if err != nil {
-			return lockError(r.s, err)
-		}
-		wait.ShouldWait = round > 3
-		if err := wait.Pause(ctx, "the rows to lock keep changing concurrently"); err != nil {
-			return err
-		}
-	}
-}
-
-// forget discards the result rows collected so far.
-func (r *lockingScan) forget() {
-	r.kept.Rows, r.ids = nil, nil
-	r.memory.Release()
-}
-
-// searchForUnlocked runs one search, returns the matching objects that are not locked yet, and records their
-// partitions in found. If there are none, the rows of this search are the result.
-func (r *lockingScan) searchForUnlocked(ctx context.Context, found txn.ObjectPartitions) (missing []object.ID, err error) {
-	input, scan, err := r.open(r.read.PushdownExpr, searchLimit{rows: r.first})
-	if err != nil {
-		return nil, err
-	}
-	defer scan.Close()
-	defer input.Close()
-	r.forget()
-	mode := r.tx.Locks.ModeOf(r.s.Lock)
-	for r.needed() != 0 {
-		row, ok, err := input.Next(ctx)
-		if err != nil {
-			return nil, r.searchError(ctx, scan, err)
-		}
-		if !ok {
-			break
-		}
-		c, err := r.candidate(row)
-		if err != nil {
-			return nil, err
-		}
-		part := object.PartitionID(row[r.width].Int())
-		if !r.tx.Locks.HoldsIn(part, c.id, mode) {
-			missing = append(missing, c.id)
-		}
-		if missing != nil {
-			found[c.id] = part
-		}
-		if err := r.keep(ctx, c.id, c.row); err != nil {
-			return nil, err
-		}
-	}
-	if missing != nil || r.sc.Tx == nil {
-		return missing, nil
-	}
-	return nil, scan.addToReadSet(ctx, true)
-}
-
-func errNoWait(table string) *pgerror.Error {
-	return pgerror.New(pgerror.LockNotAvailable, "could not obtain lock on row in relation %q", table)
-}
-
-// MaxSearches limits how often a statement repeats its search for rows that appeared while it was locking the
-// others. After that, READ COMMITTED ignores newer rows. PostgreSQL never repeats the search, so it always ignores
-// them.
-const MaxSearches = 2
-
-// ErrRegrouped restarts a statement that has found a row, but could not lock it under the same id.
-func ErrRegrouped(t *catalog.Table) error {
-	return routing.MarkRestartable(txn.ErrConflict(t, &command.Conflict{}))
-}
-
-// restartIfGone returns ErrRegrouped if another transaction has removed one of the ids, which the caller has locked.
-func (sc *Scanner) restartIfGone(ctx context.Context, t *catalog.Table, ids []object.ID) error {
-	ids = slices.DeleteFunc(ids, func(id object.ID) bool { _, own := sc.Tx.ReadWriteSet().OwnWrite(id); return own })
-	existing, err := sc.ReadByIDs(ctx, t, nil, ids, 0)
-	if err == nil && slices.ContainsFunc(ids, func(id object.ID) bool { return existing[id] == nil }) {
-		return ErrRegrouped(t)
-	}
-	return err
 }

@@ -13,7 +13,7 @@ import (
 )
 
 // ReadForMove opens the objects that MOVE selects. With Statement.ReleaseSnapshot, it implements move.Source.
-func (sc *Scanner) ReadForMove(m *plan.Move, objects plan.ResolvedKeys, parts []object.PartitionID, layout object.PartitionID, held *memory.Reservation) (operator.Rows, error) {
+func (sc *Scanner) ReadForMove(m *plan.Move, objects plan.ResolvedKeys, except object.PartitionID, held *memory.Reservation) (operator.Rows, error) {
 	t, p := m.Table, m.Program.PushdownExpr
 	c := &catalog.SystemColumns[catalog.PartitionColumn]
 	p.Project = append(slices.Clip(p.Project), expr.NewColumn(len(t.Columns)+catalog.PartitionColumn, c.Type, c.Name))
@@ -21,11 +21,8 @@ func (sc *Scanner) ReadForMove(m *plan.Move, objects plan.ResolvedKeys, parts []
 		Table: t.ID, Schema: t.Version, PushdownExpr: command.EncodePushdownExpr(&p),
 		Context: sc.EvalContext(&m.Program), Limit: -1, ChunkBytes: sc.svc.cfg.ChunkBytes,
 	}
-	from := sc.Snapshot
-	if from != nil { // read the same snapshot as the subqueries
+	if sc.Snapshot != nil { // read the same snapshot as the subqueries
 		objects = sc.idsAsRanges(t, objects)
-		parts = slices.DeleteFunc(parts, func(id object.PartitionID) bool { return !slices.Contains(from.Partitions, id) })
-		layout = min(layout, slices.Max(from.Partitions))
 	}
 	if objects.Spans == nil {
 		if len(objects.IDs) == 0 {
@@ -36,6 +33,13 @@ func (sc *Scanner) ReadForMove(m *plan.Move, objects plan.ResolvedKeys, parts []
 			return nil, err
 		}
 		return r, nil
+	}
+	parts, layout, err := sc.partitionsOf(t)
+	if err != nil {
+		return nil, err
+	}
+	if len(parts) > 1 { // a table's only partition is always asked, because it rejects an outdated list
+		parts = slices.DeleteFunc(slices.Clone(parts), func(p object.PartitionID) bool { return p == except })
 	}
 	read.Spans, read.Layout = objects.Spans, layout
 	sc.Stats.RecordPartitions(parts)

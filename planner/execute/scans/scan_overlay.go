@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/object"
 )
 
 // This file sends a transaction's own writes along with its range reads, and repeats a read if the overlay has left
@@ -13,14 +14,14 @@ import (
 // finish in its first chunk.
 const matchChunkBytes = 64
 
-// setView prepares a stream for a read in a transaction.
-func (r *scanRows) setView(ctx context.Context, s *partitionStream) (err error) {
+// setView prepares a stream for a read in a transaction. parts lists the partitions of the scan, unless it reads only the home.
+func (r *scanRows) setView(ctx context.Context, s *partitionStream, parts []object.PartitionID) (err error) {
 	if r.overlay == nil {
 		if r.overlay, err = r.tx.OverlayFor(ctx, r.table, &s.read); err != nil {
 			return err
 		}
 	}
-	r.overlay.SetLayout(s.read.Layout)
+	r.overlay.SetPartitions(parts)
 	if s.read.View, err = r.tx.Reads.RangeView(ctx, s.part, s.read.Home); err == nil {
 		err = r.overlay.Fill(ctx, &s.read.View, s.part, s.read.Home, 1)
 	}

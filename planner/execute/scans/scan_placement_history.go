@@ -70,7 +70,7 @@ func (r *placementHistoryRows) ask(ctx context.Context, id object.ID) error {
 		if home == 0 {
 			return routing.ErrNotFormed()
 		}
-		places = []catalog.PlacementEvent{{To: home, PlacementOrigin: catalog.PlacementOrigin{Policy: r.table.Placement.Policy, Reason: move.HomeReason}}}
+		places = []catalog.PlacementEvent{{To: home, PlacementOrigin: catalog.PlacementOrigin{Policy: r.table.Placement.Policy, Reason: move.HomeReason(r.table)}}}
 	}
 	if !r.sc.Actor().MayReadPlacement(r.table) { // the reason may quote a row of another table in the placement group
 		places = slices.Clone(places)

@@ -39,9 +39,10 @@ type pointReadRows struct {
 
 	existing int // number of objects that exist, whether or not they pass the filter; set by the first call of Next
 
-	begun   bool
-	batches []routing.Batch
-	answers []readResponse // responses whose rows have not all been returned yet
+	triedUnpinned bool // see sendAll
+	begun         bool
+	batches       []routing.Batch
+	answers       []readResponse // responses whose rows have not all been returned yet
 
 	row         []datum.Datum
 	oneTarget   [1]command.Target
@@ -105,6 +106,11 @@ func (r *pointReadRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 
 // fetch repeats the read until all responses are final and from the same instant.
 func (r *pointReadRows) fetch(ctx context.Context) error {
+	if r.tx.Spilled(r.Table) {
+		if err := r.tx.EvictIfLarge(ctx); err != nil {
+			return err
+		}
+	}
 	for {
 		again, err := r.readRound(ctx)
 		if err != nil && !errors.Is(err, routing.ErrSnapshotTooOld) {
@@ -233,8 +239,19 @@ func (r *pointReadRows) sendLocking(ctx context.Context, a readResponse) error {
 	return r.tx.Locks.Record(a.batch, r.Items, r.lock.Mode, a.chunk.Grant)
 }
 
-// sendAll reads several batches from one snapshot, or, with MaxStaleness, from the current state of each replica.
+// sendAll reads several batches from one snapshot, or, with MaxStaleness, from the current state of each replica. For a few
+// keys, it first tries unpinnedReads.
 func (r *pointReadRows) sendAll(ctx context.Context) error {
+	if !r.triedUnpinned && len(r.Items) <= maxUnpinnedKeys && r.lock == nil && r.read.MaxStaleness == 0 && !r.tx.ValidatesReads() &&
+		hasKeyedHomes(r.Table) && spansRaftGroups(r.Catalog, routing.PartitionsOf(r.batches)) {
+		r.triedUnpinned = true
+		reads := &unpinnedReads{partitions: r.svc.deps.Partitions}
+		if err := r.readBatches(ctx, reads); err != nil || reads.unchanged(ctx) {
+			return err
+		}
+		r.drop()
+		r.answers = make([]readResponse, len(r.batches))
+	}
 	var from routing.Snapshot
 	if r.lock != nil {
 		if _, err := r.tx.Locks.LockBatches(ctx, r.Items, r.batches, r.lock.Mode, r.lock.Wait); err != nil {
@@ -243,13 +260,17 @@ func (r *pointReadRows) sendAll(ctx context.Context) error {
 	}
 	if r.read.MaxStaleness == 0 {
 		var err error
-		if from, err = r.svc.router.Snapshot(ctx, routing.PartitionsOf(r.batches)); err != nil {
+		if from, err = r.svc.router.Snapshot(ctx, routing.PartitionsOf(r.batches), r.tx.TablesToPin(r.Table)...); err != nil {
 			return err
 		}
 		defer from.Close()
 	}
-	var wait sync.WaitGroup
-	slots := make(chan struct{}, r.svc.cfg.Parallelism)
+	return r.readBatches(ctx, from)
+}
+
+// readBatches reads all batches in parallel, and stores the responses.
+func (r *pointReadRows) readBatches(ctx context.Context, from routing.Snapshot) error {
+	reads := routing.NewParallel(r.svc.cfg.Parallelism)
 	come := responseMemory{held: r.held}
 	defer come.release() // hold charges it again once the responses are final
 	for i, batch := range r.batches {
@@ -265,10 +286,7 @@ func (r *pointReadRows) sendAll(ctx context.Context) error {
 				break
 			}
 		}
-		slots <- struct{}{}
-		wait.Add(1)
-		go func() {
-			defer func() { <-slots; wait.Done() }()
+		reads.Go(ctx, func(ctx context.Context) {
 			a := readResponse{batch: batch}
 			a.chunk, a.err = r.svc.router.Read(ctx, from, batch.Partition, r.Table, &read, r.Stats)
 			if a.err == nil {
@@ -277,9 +295,9 @@ func (r *pointReadRows) sendAll(ctx context.Context) error {
 				}
 			}
 			r.answers[i] = a
-		}()
+		})
 	}
-	wait.Wait()
+	reads.Wait()
 	if ctx.Err() != nil {
 		return interrupt.Cause(ctx, ctx.Err())
 	}

@@ -1,6 +1,7 @@
 package scans
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/lib/fanout"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/resource/memory"
 	"github.com/ssmr/ssmr/internal/sql/datum"
@@ -92,24 +94,30 @@ type scanRows struct {
 	held            *memory.Reservation // the statement's memory
 	size            int64               // bytes that this scan has charged to held
 
-	fetchers *memory.Account // always empty; fetching goroutines open their own accounts from it
+	windowState
+
+	reservedChunk int             // bytes that are reserved for each stream; see limitChunks
+	fetchers      *memory.Account // always empty; fetching goroutines open their own accounts from it
 }
 
 // scan returns a scan of key ranges in the given partitions.
 func (sc *Scanner) scan(t *catalog.Table, read command.Read, width int, order []command.SortKey, parts []object.PartitionID) *scanRows {
 	r := &scanRows{svc: sc.svc, run: &sc.Run, stats: sc.Stats, tx: sc.Tx, table: t, width: width, order: order, held: &sc.Held}
 	for _, p := range parts {
-		s := &partitionStream{part: p, read: read}
-		s.read.Context.Reseed(uint64(p))
-		r.streams = append(r.streams, s)
+		r.addStream(p, read)
 	}
 	return r
+}
+
+func (r *scanRows) addStream(p object.PartitionID, read command.Read) {
+	read.Context.Reseed(uint64(p))
+	r.streams = append(r.streams, &partitionStream{part: p, read: read})
 }
 
 // useSnapshot makes the scan read a snapshot of its statement or transaction. If s is nil, the scan takes its own.
 func (r *scanRows) useSnapshot(s *txn.Snapshot) {
 	if s != nil {
-		r.pinned, r.txnSnapshot = s, !s.PerStatement
+		r.pinned, r.txnSnapshot = s.ForTable(r.table), !s.PerStatement
 		if r.txnSnapshot && !r.tx.RepeatableRead() {
 			r.tx = nil // a READ ONLY transaction records no reads and has no writes
 		}
@@ -121,6 +129,11 @@ func (r *scanRows) begin(ctx context.Context) error {
 	r.begun = true
 	if len(r.streams) == 0 {
 		return nil
+	}
+	if r.tx.Spilled(r.table) && !r.isWindow {
+		if err := r.readSpilled(ctx); err != nil || r.windowRows != nil {
+			return err
+		}
 	}
 	defer r.record()
 	if r.useAllPartitions != nil {
@@ -134,13 +147,13 @@ func (r *scanRows) begin(ctx context.Context) error {
 	}
 	if len(parts) > 1 && r.streams[0].read.MaxStaleness == 0 && r.pinned == nil {
 		var err error
-		if r.pinned, err = r.svc.router.Snapshot(ctx, parts); err != nil {
+		if r.pinned, err = r.svc.router.Snapshot(ctx, parts, r.tx.TablesToPin(r.table)...); err != nil {
 			return err
 		}
 		r.unread.Store(int32(len(parts)))
 	}
 	if len(parts) > 1 { // reserve memory for prefetched chunks
-		if err := r.hold(ctx, int64(len(parts)*r.svc.cfg.ChunkBytes)); err != nil {
+		if err := r.hold(ctx, r.limitChunks()); err != nil {
 			return err
 		}
 		r.fetchers = r.held.Account.OpenSibling()
@@ -154,7 +167,7 @@ func (r *scanRows) begin(ctx context.Context) error {
 			s.arrived = make(chan fetchResult, 1)
 		}
 		if r.tx != nil {
-			if err := r.setView(ctx, s); err != nil {
+			if err := r.setView(ctx, s, parts); err != nil {
 				return err
 			}
 		}
@@ -185,17 +198,20 @@ func (r *scanRows) begin(ctx context.Context) error {
 // shortScan is the number of objects that can be scanned in less time than it takes to start other goroutines.
 const shortScan = 512
 
-// fetchAll fetches the first chunk of every stream. It fetches in parallel, except for short scans of local
-// partitions.
+// fetchAll fetches the first chunk of every stream. It fetches in parallel and with one message per node, except for
+// short scans of local partitions.
 func (r *scanRows) fetchAll(ctx context.Context) {
+	var round fanout.Round
 	last := len(r.streams) - 1
 	for _, s := range r.streams[:last] {
 		if r.short != nil && r.short.Load() && r.scanned.Load() <= shortScan && r.svc.deps.Partitions.LeadsLocally(s.part) {
 			r.fetchInline(ctx, s)
 		} else {
-			r.fetch(s)
+			r.fetchWith(round.Join().Attach(r.fetchCtx), s)
 		}
 	}
+	ctx = round.Join().Attach(ctx)
+	round.Seal()
 	r.fetchInline(ctx, r.streams[last]) // the caller would only wait otherwise
 }
 
@@ -244,13 +260,15 @@ func (r *scanRows) gather(ctx context.Context) error {
 }
 
 // fetch fetches a stream's next chunk in the background. The stream's channel must have space for the result.
-func (r *scanRows) fetch(s *partitionStream) {
+func (r *scanRows) fetch(s *partitionStream) { r.fetchWith(r.fetchCtx, s) }
+
+func (r *scanRows) fetchWith(ctx context.Context, s *partitionStream) {
 	r.wait.Add(1)
 	s.inFlight = true
 	r.inFlight++
 	go func() {
 		defer r.wait.Done()
-		r.get(r.fetchCtx, s)
+		r.get(ctx, s)
 	}()
 }
 
@@ -262,6 +280,9 @@ func (r *scanRows) fetchInline(ctx context.Context, s *partitionStream) {
 }
 
 func (r *scanRows) get(ctx context.Context, s *partitionStream) {
+	if len(r.slots) == cap(r.slots) { // the streams that have the slots must not wait for this one
+		fanout.From(ctx).Leave()
+	}
 	select {
 	case r.slots <- struct{}{}:
 		defer func() { <-r.slots }()
@@ -276,10 +297,25 @@ func (r *scanRows) get(ctx context.Context, s *partitionStream) {
 	s.arrived <- fetchResult{s, chunk, err}
 }
 
+// fullChunkStreams is the number of streams from which a scan asks for smaller chunks instead of using more memory.
+const fullChunkStreams = 32
+
+// limitChunks chooses the size of the streams' chunks, and returns the memory for one chunk of each.
+func (r *scanRows) limitChunks() int64 {
+	r.reservedChunk = r.svc.cfg.ChunkBytes
+	if len(r.streams) > fullChunkStreams {
+		r.reservedChunk = max(1, r.reservedChunk*fullChunkStreams/len(r.streams))
+		for _, s := range r.streams {
+			s.read.ChunkBytes = r.reservedChunk
+		}
+	}
+	return int64(len(r.streams) * r.reservedChunk)
+}
+
 // holdLarge charges the memory of a prefetched chunk if large rows make it exceed the scan's reservation.
 func (r *scanRows) holdLarge(ctx context.Context, s *partitionStream, chunk *command.ReadChunk) error {
 	size := chunkBytes(chunk)
-	if size <= max(2*int64(r.svc.cfg.ChunkBytes), memory.SmallBytes) {
+	if size <= max(2*int64(cmp.Or(r.reservedChunk, r.svc.cfg.ChunkBytes)), memory.SmallBytes) {
 		return nil
 	}
 	s.large.Account = r.fetchers.OpenSibling()
@@ -416,6 +452,8 @@ func (r *scanRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	switch {
 	case len(r.streams) == 0:
 		return nil, false, nil
+	case r.windowRows != nil:
+		return r.windowRows.Next(ctx)
 	case len(r.streams) == 1:
 		r.current = r.streams[0]
 		if ok, err := r.advance(ctx, r.current); !ok {
@@ -533,6 +571,9 @@ func (r *scanRows) Close() {
 		if !s.cursor.IsZero() {
 			r.svc.deps.Partitions.CloseCursor(s.part, s.cursor)
 		}
+	}
+	if r.windowRows != nil {
+		r.windowRows.Close()
 	}
 	r.streams, r.inFlight, r.current, r.begun = nil, 0, nil, true
 	_ = r.hold(context.Background(), -r.size) // releasing memory cannot fail

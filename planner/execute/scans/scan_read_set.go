@@ -2,6 +2,7 @@ package scans
 
 import (
 	"context"
+	"slices"
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
@@ -101,11 +102,15 @@ func (r *scanRows) rangeOf(s *partitionStream, chunk *command.ReadChunk) *rwset.
 // not asked for their changes again.
 func (r *scanRows) addToReadSet(ctx context.Context, last bool) error {
 	var parts []object.PartitionID
+	ranges := slices.Clip(r.windowRanges)
 	for _, s := range r.streams {
-		if last {
+		if last && r.windowRows == nil {
 			parts = append(parts, s.part)
 		}
-		if s.readRange != nil && !r.tx.Reads.NoteRange(r.table, s.readRange, true) {
+		ranges = append(ranges, s.readRange)
+	}
+	for _, read := range ranges {
+		if read != nil && !r.tx.Reads.NoteRange(r.table, read, true) {
 			return r.tx.FailWithConflict(&command.Conflict{Table: r.table.ID})
 		}
 	}

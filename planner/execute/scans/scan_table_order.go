@@ -1,9 +1,10 @@
 package scans
 
 import (
+	"context"
+
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/format"
-	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/planner/execute/operator"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -43,24 +44,17 @@ func (sc *Scanner) inTableOrder(s *plan.Scan, rows operator.Rows, ordered bool) 
 	return rows
 }
 
-// sortInTableOrder sorts all the locked rows, if the scan has a table order.
-func (r *lockingScan) sortInTableOrder() error {
-	if r.s.TableOrder == nil || len(r.ids) < 2 {
-		return nil
+// rowsInTableOrder returns the locked rows. It sorts all of them if the scan has a table order.
+func (r *lockingScan) rowsInTableOrder(ctx context.Context) (rows operator.Rows, err error) {
+	order, run := r.s.TableOrder, &r.sc.Run
+	if r.result.earlier == nil {
+		if order != nil && r.result.count > 1 {
+			err = datum.Sort(&r.sc.Env, r.result.batch.Rows, func(a, b []datum.Datum) int { return run.Compare(a, b, order.Keys) })
+		}
+		return &r.result.batch, err
 	}
-	type keptRow struct {
-		id     object.ID
-		values []datum.Datum
+	if rows = r.result.earlier; order != nil {
+		rows = run.Sort(rows, order.Keys, -1)
 	}
-	rows := make([]keptRow, len(r.ids))
-	for i := range rows {
-		rows[i] = keptRow{r.ids[i], r.kept.Rows[i]}
-	}
-	err := datum.Sort(&r.sc.Env, rows, func(a, b keptRow) int {
-		return r.sc.Run.Compare(a.values, b.values, r.s.TableOrder.Keys)
-	})
-	for i, row := range rows {
-		r.ids[i], r.kept.Rows[i] = row.id, row.values
-	}
-	return err
+	return rows, r.result.store(ctx, run)
 }

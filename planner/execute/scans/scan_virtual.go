@@ -56,14 +56,15 @@ func (sc *Scanner) virtual(ctx context.Context, t *plan.VirtualTable) ([][]datum
 	if sc.svc.deps.Status == nil {
 		return nil, nil
 	}
-	snap := sc.Catalog()
+	snap, viewer := sc.Catalog(), status.Viewer{Actor: sc.Actor(), Sessions: sc.sessions}
 	if sc.Settings.Catalog != nil {
+		viewer.InitialDatabase = status.InitialDatabase(sc.Settings.Catalog())
 		snap = snap.ForDatabase(sc.Settings.Catalog().Snapshot.Database)
 	}
 	if t.Kind == plan.CrossingsTable || t.Kind == plan.LocalityTable {
 		return sc.sampledRows(ctx, t, snap)
 	}
-	return status.Rows(ctx, t, sc.svc.deps.Status, snap, sc.Actor(), sc.sessions)
+	return status.Rows(ctx, t, sc.svc.deps.Status, snap, viewer)
 }
 
 // sessions returns the sessions of all nodes that respond.

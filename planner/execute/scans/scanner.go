@@ -10,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/planner/execute/delegation"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/execute/operator"
 	"github.com/ssmr/ssmr/planner/execute/projection"
@@ -81,6 +82,9 @@ func (sc *Scanner) OpenSource(s plan.Stage) (operator.Rows, error) {
 	case *plan.LockRows:
 		return sc.openLockRows(s)
 	case *plan.VirtualScan:
+		if sc.Settings.IsDelegated() {
+			return nil, delegation.ErrUnsuitable
+		}
 		if s.Table.Kind == plan.CatalogRelation {
 			return &catalogRows{sc: sc, plan: s}, nil
 		}
@@ -123,7 +127,7 @@ func (sc *Scanner) OpenScan(s *plan.Scan) (operator.Rows, error) {
 // goal and takes no locks, it returns that many rows of each partition, with the partition in an additional column.
 func (sc *Scanner) openFirstRows(s *plan.Scan, first int64) (operator.Rows, error) {
 	later := s.LockedBy != nil && sc.locksLater(s.LockedBy)
-	locks, provisional := s.Lock != nil && !later, later && s.Provisional && !sc.Tx.ReadCommitted()
+	locks, provisional := s.Lock != nil && !later, later && s.Provisional && !sc.Tx.BelowSerializable()
 	objects, err := sc.Resolve(s.Access, locks)
 	if err != nil {
 		return nil, err
@@ -195,17 +199,24 @@ func (sc *Scanner) openFirstRows(s *plan.Scan, first int64) (operator.Rows, erro
 	return sc.inTableOrder(s, scan, merges), nil
 }
 
-// readable returns the partitions that a scan reads: those of the snapshot if there is one, and otherwise all.
-func (sc *Scanner) readable(t *catalog.Table) ([]object.PartitionID, error) {
-	from := sc.SnapshotOf(t)
-	if from == nil {
-		return sc.svc.router.AllPartitions(sc.Stats)
+// partitionsOf returns the partitions that a scan of t reads, and its command.Read.Layout.
+func (sc *Scanner) partitionsOf(t *catalog.Table) (parts []object.PartitionID, layout object.PartitionID, err error) {
+	switch from := sc.SnapshotOf(t); {
+	case from == nil:
+		return sc.svc.router.TablePartitions(t, nil)
+	case from.HomeOnly:
+		return nil, 0, errNotAtHome
+	default:
+		return from.PartitionsOf(t)
 	}
-	if from.HomeOnly {
-		return nil, errNotAtHome
+}
+
+// readable is like partitionsOf, and counts one round of requests to the partitions.
+func (sc *Scanner) readable(t *catalog.Table) (parts []object.PartitionID, layout object.PartitionID, err error) {
+	if parts, layout, err = sc.partitionsOf(t); err == nil {
+		sc.Stats.RecordPartitions(parts)
 	}
-	sc.Stats.RecordPartitions(from.Partitions)
-	return from.Partitions, nil
+	return parts, layout, err
 }
 
 // ReadByIDs reads the existing rows with the given ids. Each result holds the primary key followed by the given
@@ -229,16 +240,6 @@ func (sc *Scanner) CheckKeys(ctx context.Context, t *catalog.Table, columns []in
 
 // LockAndRead is ReadByIDs with the wait policy LockWaits or LockFails.
 func (sc *Scanner) LockAndRead(ctx context.Context, t *catalog.Table, columns []int, ids []object.ID, mode command.RowLockMode, wait command.LockWaitPolicy) (map[object.ID][]datum.Datum, error) {
-	if len(ids) > 0 {
-		if err := sc.Tx.ReadBackBulkLoads(ctx, t); err != nil {
-			return nil, err
-		}
-	}
-	return sc.readIgnoringBulkLoads(ctx, t, columns, ids, mode, wait)
-}
-
-// readIgnoringBulkLoads is like LockAndRead, but does not find the rows that are in the transaction's bulk loads.
-func (sc *Scanner) readIgnoringBulkLoads(ctx context.Context, t *catalog.Table, columns []int, ids []object.ID, mode command.RowLockMode, wait command.LockWaitPolicy) (map[object.ID][]datum.Datum, error) {
 	if len(ids) == 0 {
 		return map[object.ID][]datum.Datum{}, nil
 	}

@@ -39,7 +39,7 @@ func (sc *Scanner) TakeSnapshot(ctx context.Context) (err error) {
 // that is stored in placement groups. findInPlacementGroup then takes the snapshot.
 func (sc *Scanner) defersSnapshot() bool {
 	query, ok := sc.Plan.Root.(*plan.Query)
-	if !ok || !sc.Tx.ReadCommitted() || sc.Settings.SnapshotAtStart || !sc.Plan.ByGlobalIndex() || sc.Plan.ReadsAndWrites() || sc.Plan.HasMultipleReads() {
+	if !ok || !sc.Tx.BelowSerializable() || sc.Settings.SnapshotAtStart || !sc.Plan.ByGlobalIndex() || sc.Plan.ReadsAndWrites() || sc.Plan.HasMultipleReads() {
 		return false
 	}
 	scan, _ := plan.FirstScan(query.Stage)
@@ -68,7 +68,7 @@ func (sc *Scanner) TakeStatementSnapshot(ctx context.Context) (err error) {
 	if sc.needsCopies = sc.readsOnlyCopies(); sc.needsCopies {
 		return sc.takeHomeSnapshot(ctx, sc.localPartition())
 	}
-	sc.Snapshot, err = sc.svc.deps.Txns.StatementSnapshot(ctx)
+	sc.Snapshot, err = sc.svc.deps.Txns.StatementSnapshot(ctx, sc.Plan.Tables...)
 	return err
 }
 
@@ -132,5 +132,5 @@ func (r *scanRows) lostSnapshot(ctx context.Context, p object.PartitionID, err e
 // sharesSnapshot reports whether the statement must read the same snapshot as its caller or its non-volatile routines.
 func (sc *Scanner) sharesSnapshot() bool {
 	shares := sc.Tx.InheritsView() || sc.RunsRoutines() && sc.Plan.Routines.Has(expr.Stable)
-	return shares && sc.Tx.ReadCommitted() && len(sc.Plan.Tables) > 0
+	return shares && sc.Tx.BelowSerializable() && len(sc.Plan.Tables) > 0
 }

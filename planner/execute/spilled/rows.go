@@ -3,37 +3,22 @@ package spilled
 import (
 	"cmp"
 	"context"
-	"encoding/binary"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/resource/extsort"
 	"github.com/ssmr/ssmr/internal/resource/spill"
-	"github.com/ssmr/ssmr/planner/execute/rwset"
 )
-
-// Row is an object that is to be created.
-type Row = rwset.CreatedObject
 
 // Rows is a set of rows in temporary files. Like its spill.TempFile, it is not safe for concurrent use.
 type Rows struct {
 	space     *spill.TempFile
-	runs      []*sortedRun // by descending level
+	runs      []*sortedRun // by descending level, until Finish is called
 	open      int          // number of runs, at the end of runs, that can be extended
 	span      command.Span
-	count     int64
-	unordered bool        // see Ascending
-	index     sparseIndex // empty until Find is called
-	head      []byte      // buffer for encoding a row's location and id
-}
-
-// sortedRun is a sequence of rows in id order. Each row takes two records, first its location and id and then its
-// data, so that a merge has to hold only ids in memory.
-type sortedRun struct {
-	*spill.Run
-	last  object.ID
-	level int // number of merges that its rows went through
+	unordered bool   // see Ascending
+	head      []byte // buffer for encoding the head of a row
 }
 
 // fanIn is how many runs of one level are merged into one of the next.
@@ -50,7 +35,6 @@ func (s *Rows) Add(ctx context.Context, rows []Row) error {
 	if len(rows) == 0 {
 		return nil
 	}
-	s.count += int64(len(rows))
 	if s.unordered && s.canDistribute(rows) { // until then, Ascending depends on the sort to find duplicates
 		return s.distribute(rows)
 	}
@@ -60,7 +44,7 @@ func (s *Rows) Add(ctx context.Context, rows []Row) error {
 	for i := range rows[1:] {
 		s.unordered = s.unordered || rows[i].ID == rows[i+1].ID
 	}
-	s.span = CoveringSpan(s.span, command.Span{Start: first, End: last + "\x00"})
+	s.span = coveringSpan(s.span, command.Span{Start: first, End: last + "\x00"})
 	if n := len(s.runs); n == 0 || first < s.runs[n-1].last {
 		if err := s.nextRun(ctx); err != nil {
 			return err
@@ -109,7 +93,7 @@ func (s *Rows) distribute(rows []Row) error {
 		}
 	}
 	for _, r := range s.runs[len(s.runs)-s.open:] {
-		s.span = CoveringSpan(s.span, command.Span{Start: first, End: r.last + "\x00"})
+		s.span = coveringSpan(s.span, command.Span{Start: first, End: r.last + "\x00"})
 	}
 	return nil
 }
@@ -123,10 +107,8 @@ func sortRows(rows []Row) {
 // nextRun finishes the open runs and starts a new one. It first merges the preceding runs if fanIn of them have the
 // same level.
 func (s *Rows) nextRun(ctx context.Context) error {
-	for ; s.open > 0; s.open-- {
-		if err := s.runs[len(s.runs)-s.open].Finish(); err != nil {
-			return err
-		}
+	if err := s.Finish(); err != nil {
+		return err
 	}
 	for n := len(s.runs); n >= fanIn && s.runs[n-fanIn].level == s.runs[n-1].level; n = len(s.runs) {
 		if err := s.mergeLast(ctx, fanIn); err != nil {
@@ -145,38 +127,68 @@ func (s *Rows) openRun() {
 func (s *Rows) mergeLast(ctx context.Context, n int) error {
 	keep, from := s.runs[:len(s.runs)-n], s.runs[len(s.runs)-n:]
 	to := &sortedRun{Run: s.space.Run(), level: from[0].level + 1}
-	if err := merge(ctx, from, func(rows []Row) error { return s.write(to, rows) }); err != nil {
+	err := merge(ctx, from, false, func(rows []Row) error { return s.write(to, rows) })
+	if err == nil {
+		err = to.Finish()
+	}
+	if err != nil {
 		to.Release()
 		return err
 	}
 	for _, r := range from {
-		r.Release()
+		r.release()
 	}
 	s.runs, s.open = append(keep, to), 0
-	return to.Finish()
-}
-
-func (s *Rows) write(to *sortedRun, rows []Row) error {
-	for i := range rows {
-		r := &rows[i]
-		s.head = binary.AppendUvarint(binary.AppendUvarint(s.head[:0], uint64(r.At.Partition)), uint64(r.At.Version))
-		s.head = append(s.head, r.ID...)
-		if err := to.Append(s.head); err != nil {
-			return err
-		}
-		if err := to.Append(r.Row); err != nil {
-			return err
-		}
-	}
-	to.last = rows[len(rows)-1].ID
 	return nil
 }
 
-// Span returns the smallest span that contains all rows. It is zero if there are no rows.
+func (s *Rows) write(to *sortedRun, rows []Row) (err error) {
+	for i := 0; i < len(rows) && err == nil; i++ {
+		s.head, err = to.append(s.head, &rows[i])
+	}
+	return err
+}
+
+// Finish flushes and releases the write buffers. Add must not be called afterwards.
+func (s *Rows) Finish() error {
+	for ; s.open > 0; s.open-- {
+		if err := s.runs[len(s.runs)-s.open].Finish(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Absorb moves the rows of another set to s. Both must be finished, and use the same file.
+func (s *Rows) Absorb(other *Rows) {
+	s.runs, s.span, s.unordered = append(s.runs, other.runs...), coveringSpan(s.span, other.span), true
+	*other = Rows{space: other.space}
+}
+
+// MaxSeq returns an upper bound of Row.Seq.
+func (s *Rows) MaxSeq() (seq uint64) {
+	for _, r := range s.runs {
+		seq = max(seq, r.maxSeq)
+	}
+	return seq
+}
+
+// RollBack removes the rows of a finished set whose Row.Seq is above seq. It reads and writes no file.
+func (s *Rows) RollBack(seq uint64) {
+	s.runs = slices.DeleteFunc(s.runs, func(r *sortedRun) bool {
+		if r.maxSeq = min(r.maxSeq, seq); r.minSeq <= seq {
+			return false
+		}
+		r.release()
+		return true
+	})
+}
+
+// Span returns a span that contains all rows. It is zero if there are no rows.
 func (s *Rows) Span() command.Span { return s.span }
 
-// CoveringSpan returns the smallest span that contains a and b. Either may be zero.
-func CoveringSpan(a, b command.Span) command.Span {
+// coveringSpan returns the smallest span that contains a and b. Either may be zero.
+func coveringSpan(a, b command.Span) command.Span {
 	if a.End == "" || b.End == "" {
 		return command.Span{Start: a.Start + b.Start, End: a.End + b.End}
 	}
@@ -187,26 +199,27 @@ func CoveringSpan(a, b command.Span) command.Span {
 // earlier calls.
 func (s *Rows) Ascending() bool { return !s.unordered }
 
-// Count returns the number of rows.
-func (s *Rows) Count() int64 { return s.count }
-
-// Size returns the size of the rows on disk, in bytes.
-func (s *Rows) Size() (bytes int64) {
+// Count returns the number of rows. It may include some that were rolled back.
+func (s *Rows) Count() (rows int64) {
 	for _, r := range s.runs {
-		bytes += r.Size()
+		rows += r.count
 	}
-	return bytes
+	return rows
 }
 
 // Memory returns the approximate memory needed to hold and read the set, excluding the current batch.
 func (s *Rows) Memory() int64 {
-	return int64(len(s.runs)+max(s.open, 1))*spill.BufferBytes + s.index.bytes
+	bytes := int64(len(s.runs)+max(s.open, 1)) * spill.BufferBytes
+	for _, r := range s.runs {
+		bytes += r.index.bytes + 8*int64(len(r.filter))
+	}
+	return bytes
 }
 
 // Release discards the rows and frees their disk space.
 func (s *Rows) Release() {
 	for _, r := range s.runs {
-		r.Release()
+		r.release()
 	}
 	*s = Rows{space: s.space}
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/resource/spill"
 )
@@ -45,10 +46,16 @@ func TestOrder(t *testing.T) {
 	if len(sets[0].runs) > 2*fanIn || sets[0].Ascending() || len(sets[1].runs) != 1 || !sets[1].Ascending() {
 		t.Errorf("%d and %d runs", len(sets[0].runs), len(sets[1].runs))
 	}
-	next := 0
-	err = Each(t.Context(), sets, func(rows []Row) error {
+	all, next := New(space), 0
+	for _, s := range sets {
+		if err := s.Finish(); err != nil {
+			t.Fatal(err)
+		}
+		all.Absorb(s)
+	}
+	err = all.Each(t.Context(), func(rows []Row) error {
 		for _, got := range rows {
-			if want := row(next); got.ID != want.ID || got.At != want.At || string(got.Row) != string(want.Row) || !sets[next%2].Span().Has(got.ID) {
+			if want := row(next); got.ID != want.ID || got.At != want.At || string(got.Row) != string(want.Row) || !all.Span().Has(got.ID) {
 				return fmt.Errorf("row %d is %s at %v, with %d bytes", next, got.ID, got.At, len(got.Row))
 			}
 			next++
@@ -58,18 +65,22 @@ func TestOrder(t *testing.T) {
 	if err != nil || next != 2*adds*each {
 		t.Errorf("%d rows, %v", next, err)
 	}
-	var ids []object.ID
-	for n := 0; n < next+9; n += 3 {
-		ids = append(ids, row(n).ID)
-	}
-	for i, s := range sets {
-		var got, want []string
-		for n := 3 * i; n < next; n += 6 {
-			want = append(want, string(row(n).ID)+string(row(n).Row))
+	for n := 0; n < next; n += 25 {
+		if got, err := all.Find(nil, row(n).ID); err != nil || !reflect.DeepEqual(got, []Row{row(n)}) {
+			t.Fatalf("found %d rows with id %d: %v", len(got), n, err)
 		}
-		err := s.Find(t.Context(), ids, func(id object.ID, row []byte) error { got = append(got, string(id)+string(row)); return nil })
-		if slices.Sort(got); err != nil || !slices.Equal(got, want) {
-			t.Errorf("found %d of %d rows in set %d: %v", len(got), len(want), i, err)
+	}
+	for _, reverse := range []bool{false, true} {
+		count := 0
+		for rest := (command.SpanSet{all.Span()}); len(rest) > 0; {
+			var rows []Row
+			if rows, rest, err = all.ReadWindow(t.Context(), rest, 20<<10, reverse); err != nil || len(rows) > 1000 {
+				t.Fatalf("a window has %d rows: %v", len(rows), err)
+			}
+			count += len(rows)
+		}
+		if count != next {
+			t.Errorf("the windows have %d of %d rows", count, next)
 		}
 	}
 }
@@ -93,25 +104,28 @@ func TestFindReadsFewRows(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	for n := 0; n < 2*size; n += 2 {
-		found := 0
-		err := s.Find(t.Context(), []object.ID{id(n - 1), id(n), id(n + 1)}, func(_ object.ID, row []byte) error {
-			if found++; object.ID(row) != id(n) {
-				return fmt.Errorf("got row %s", row)
-			}
-			return nil
-		})
-		if err != nil || found != copies {
-			t.Fatalf("found %d rows with id %d: %v", found, n, err)
+	if err := s.Finish(); err != nil {
+		t.Fatal(err)
+	}
+	for n := range 2 * size {
+		if found, err := s.Find(nil, id(n)); err != nil || len(found) != copies*(1-n%2) {
+			t.Fatalf("found %d rows with id %d: %v", len(found), n, err)
+		}
+		if err := s.Maintain(t.Context(), 1<<20); err != nil {
+			t.Fatal(err)
 		}
 	}
-	for i, e := range s.index.entries[1:] {
-		if gap := e.offset - s.index.entries[i].offset; gap > 2<<10 {
+	r := s.runs[0]
+	if r.misses > size/25 {
+		t.Errorf("%d of %d searches for absent ids have read the run", r.misses, size)
+	}
+	for i, e := range r.index.entries[1:] {
+		if gap := e.offset - r.index.entries[i].offset; gap > 2<<10 {
 			t.Fatalf("a search may read %d bytes", gap)
 		}
 	}
-	if len(s.index.entries) < 100 || s.index.bytes > s.Size()/16 {
-		t.Errorf("the index has %d entries and %d bytes", len(s.index.entries), s.index.bytes)
+	if len(r.index.entries) < 100/copies || r.index.bytes > r.Size()/16 {
+		t.Errorf("the index has %d entries and %d bytes", len(r.index.entries), r.index.bytes)
 	}
 }
 
@@ -153,7 +167,7 @@ func TestInterleavedInput(t *testing.T) {
 		if len(s.runs) > c.maxRuns || c.maxRuns < fanIn && s.runs[0].level > 0 {
 			t.Errorf("%+v: %d runs, the first of level %d", c, len(s.runs), s.runs[0].level)
 		}
-		err := Each(t.Context(), []*Rows{s}, func(rows []Row) error {
+		err := s.Each(t.Context(), func(rows []Row) error {
 			for _, r := range rows {
 				got = append(got, object.ID(r.Row))
 			}
@@ -165,10 +179,14 @@ func TestInterleavedInput(t *testing.T) {
 		if span := s.Span(); span.Start != want[0] || span.End != want[len(want)-1]+"\x00" {
 			t.Errorf("%+v: span %q", c, span)
 		}
-		found := 0
-		err = s.Find(t.Context(), slices.Compact(want), func(object.ID, []byte) error { found++; return nil })
-		if err != nil || found != len(got) {
-			t.Errorf("%+v: found %d of %d rows: %v", c, found, len(got), err)
+		var found []Row
+		for _, id := range slices.Compact(want) {
+			if found, err = s.Find(found, id); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if len(found) != len(got) {
+			t.Errorf("%+v: found %d of %d rows", c, len(found), len(got))
 		}
 		s.Release()
 	}

@@ -28,15 +28,20 @@ func (st *Statement) BeginRecording() {
 	}
 }
 
+// RecordInto is BeginRecording for a delegated statement. r may be nil.
+func (st *Statement) RecordInto(r *recording.Transaction) {
+	if st.recording = r; r != nil {
+		st.Stats.SetRecording(r.Continue(st.Plan.ExecutedPlan(), st.Catalog()))
+	}
+}
+
 // RecordDeferredCheck starts recording the check of a deferred constraint. In a session's transaction, the accesses are
 // attributed to COMMIT.
 func (st *Statement) RecordDeferredCheck() {
 	switch r := st.Tx.Recording(); {
 	case r == nil:
-	case st.Tx.OfClient():
-		commit := st.Settings.describe()
-		commit.Text = "COMMIT"
-		st.Stats.SetRecording(r.Statement(commit, st.Plan, st.Catalog()))
+	case st.Tx.OfClient() && !st.Settings.IsDelegated():
+		st.Stats.SetRecording(r.Statement(st.Settings.DescribeCommit(), st.Plan, st.Catalog()))
 	default:
 		st.Stats.SetRecording(r.Continue(st.Plan, st.Catalog()))
 	}

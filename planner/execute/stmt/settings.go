@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/observe/workload"
 	"github.com/ssmr/ssmr/internal/resource/memory"
@@ -12,6 +13,7 @@ import (
 	"github.com/ssmr/ssmr/internal/resource/timeslice"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr/sqlfn"
+	"github.com/ssmr/ssmr/planner/execute/delegation"
 	"github.com/ssmr/ssmr/planner/execute/operator"
 	"github.com/ssmr/ssmr/planner/execute/txn"
 	"github.com/ssmr/ssmr/planner/pgcatalog"
@@ -21,6 +23,8 @@ import (
 
 // Settings are the session settings that a statement depends on. They must not change while it runs.
 type Settings struct {
+	// Database is the session's database, as in catalog.Schema.
+	Database   object.OID
 	Format     *datum.Format
 	FormatText string // Format in the form that is sent to partitions
 	// Actor returns the current role according to the latest catalog. If it is nil, privileges are not checked.
@@ -60,17 +64,16 @@ type Settings struct {
 	LockTimeout time.Duration
 	// Restarts is the number of times that the statement or its transaction has been restarted.
 	Restarts int
-	// ReadCommitted selects READ COMMITTED for a statement that runs outside a transaction. It matters only if the
-	// rows that the statement writes or locks depend on other rows that it reads (plan.Plan.ReadsAndWrites). All
-	// other statements are linearizable at every isolation level.
-	ReadCommitted bool
-	// RepeatableRead adds snapshot isolation to ReadCommitted, as in txn.Options.
-	RepeatableRead bool
+	// Isolation is the isolation level of a statement that runs outside a transaction. It matters only if
+	// execute.DependsOnIsolation is true. All other statements are linearizable at every isolation level.
+	Isolation txn.Isolation
 	// SnapshotAtStart makes a READ COMMITTED query take its snapshot when it starts, even if it has only one scan.
 	// Cursors need this, because their scan may begin long after they were declared.
 	SnapshotAtStart bool
 	// Cursor is true if the statement belongs to a cursor. No row is then computed or locked before it is fetched.
 	Cursor bool
+	// HasRowLimit is true if the client has asked for only the first rows of a query. It may never fetch the others.
+	HasRowLimit bool
 	// MoveRate limits MOVE to this many objects per second. 0 means no limit.
 	MoveRate int64
 	// Statement identifies the statement that is starting. It is called only for sampled and traced statements, and may
@@ -99,6 +102,13 @@ type Settings struct {
 	// BuildProgress is called with the progress of an index build or constraint validation, and with nil at the
 	// end. Its argument is immutable. It may be called concurrently, and may be nil.
 	BuildProgress func(*pgcatalog.BuildProgress)
+	// Delegation says whether the statement may run on another node. Unless it is Off, Describe and Session are required.
+	Delegation delegation.Mode
+	// Describe completes the description of the starting statement, or of COMMIT if there is none. The caller sets Params.
+	// key is the same for statements with the same fingerprint. ok is false if another node could not plan the statement.
+	Describe func(*delegation.Statement) (key uint64, ok bool)
+	// DelegatedCommit is set if the statement belongs to a session of another node. See txn.Options.
+	DelegatedCommit func(context.Context, *command.Transaction) error
 }
 
 // SessionSequences is a session's record of the sequence values that it has generated.
@@ -158,3 +168,13 @@ func (s *Settings) describe() workload.Statement {
 	}
 	return s.Statement()
 }
+
+// DescribeCommit identifies COMMIT in the samples of the workload.
+func (s *Settings) DescribeCommit() workload.Statement {
+	commit := s.describe()
+	commit.Text = "COMMIT"
+	return commit
+}
+
+// IsDelegated reports whether the statement belongs to a session of another node.
+func (s *Settings) IsDelegated() bool { return s.DelegatedCommit != nil }

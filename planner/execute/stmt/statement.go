@@ -9,7 +9,9 @@ import (
 	"github.com/ssmr/ssmr/internal/resource/memory"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/expr/sqlfn"
+	"github.com/ssmr/ssmr/planner/execute/delegation"
 	"github.com/ssmr/ssmr/planner/execute/operator"
+	"github.com/ssmr/ssmr/planner/execute/queue"
 	"github.com/ssmr/ssmr/planner/execute/recording"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/txn"
@@ -56,6 +58,8 @@ type Statement struct {
 
 	Rows     operator.Rows // the result; nil if the statement returns no rows
 	Affected int64         // the row count for the command tag
+	// Serials holds sequence values that were allocated before the statement started. A delegate has no others.
+	Serials []delegation.Serials
 
 	txns        *txn.Manager
 	rand        func() uint64
@@ -63,6 +67,7 @@ type Statement struct {
 	role        CodeRole
 	failedIn    *catalog.Table         // table of the first write that failed
 	recording   *recording.Transaction // nil unless the statement is its own transaction and is sampled or traced
+	queues      *queue.Store           // nil until Queues is called
 	ownStats    routing.Stats
 	ownLocality txn.Locality // used only outside a transaction
 }
@@ -116,6 +121,7 @@ func (st *Statement) Close() {
 	st.closeReads()
 	st.Env.LimitWork(0) // drops cached values
 	st.Held.Release()
+	st.queues.Close()
 	if st.recording != nil {
 		st.recording.Commit()
 		st.recording = nil
@@ -145,6 +151,14 @@ func (st *Statement) MaterializeRows(ctx context.Context) (err error) {
 	return err
 }
 
+// Queues returns the store for the work that the statement postpones until its end. Its memory is not part of Held.
+func (st *Statement) Queues() *queue.Store {
+	if st.queues == nil {
+		st.queues = queue.NewStore(st.Settings.Memory, st.Settings.Disk, st.Settings.WorkMemBytes())
+	}
+	return st.queues
+}
+
 // Catalog returns the catalog that the statement sees.
 func (st *Statement) Catalog() *catalog.Snapshot { return st.txns.Catalog(st.Tx) }
 
@@ -157,11 +171,15 @@ func (st *Statement) CommandTag() string {
 }
 
 // BeginOwnTxn starts a transaction for this statement alone. The caller must call EndOwnTxn.
-func (st *Statement) BeginOwnTxn(readCommitted bool) {
+func (st *Statement) BeginOwnTxn(level txn.Isolation) {
 	st.Tx = st.txns.Begin(txn.Options{
-		Autocommit: true, ReadCommitted: readCommitted, RepeatableRead: readCommitted && st.Settings.RepeatableRead, Recording: st.recording,
-		Memory: st.Settings.Memory, Actor: st.Settings.Actor, LockTimeout: st.Settings.LockTimeout,
+		Autocommit: true, Isolation: level, Recording: st.recording, LosesDeadlocks: txn.ShouldLoseDeadlocks(st.Settings.Restarts),
+		Database: st.Settings.Database, Memory: st.Settings.Memory, Disk: st.Settings.Disk, Actor: st.Settings.Actor, LockTimeout: st.Settings.LockTimeout,
+		DelegatedCommit: st.Settings.DelegatedCommit,
 	})
+	if st.Settings.IsDelegated() {
+		st.Tx.Locality = st.ownLocality
+	}
 	st.Settings.setStatementTxn(st.Tx)
 }
 
@@ -176,6 +194,14 @@ func (st *Statement) EndOwnTxn() {
 
 // NextValues allocates up to n consecutive values of a sequence.
 func (st *Statement) NextValues(ctx context.Context, sequence object.OID, n int) (catalog.SequenceBlock, error) {
+	for i := range st.Serials {
+		if s := &st.Serials[i]; s.Sequence == sequence && s.Values.N > 0 {
+			return s.Values.Cut(int64(n)), nil
+		}
+	}
+	if st.Settings.IsDelegated() {
+		return catalog.SequenceBlock{}, delegation.ErrUnsuitable
+	}
 	return st.txns.AllocateSequence(ctx, st.Tx, st.Settings.LockTimeout, sequence, n, st.Settings.OrderedSequences)
 }
 
@@ -198,7 +224,7 @@ func (st *Statement) ReadLatest() (end func()) {
 // WatchesRegrouping reports whether the statement must notice rows of t that change their placement group after it has
 // found them. Such a row gets another id, and READ COMMITTED would take it for deleted.
 func (st *Statement) WatchesRegrouping(t *catalog.Table) bool {
-	return st.Tx.ReadCommitted() && (t.Follows() || HasGuessableGroups(t))
+	return st.Tx.BelowSerializable() && (t.Follows() || HasGuessableGroups(t))
 }
 
 // HasGuessableGroups reports whether a statement may select rows of t without naming their placement group.

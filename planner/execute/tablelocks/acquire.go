@@ -29,6 +29,7 @@ var errYield = errors.New("yielding to other transactions")
 // Transactions that arrive later are blocked until withdraw is called. While Acquire is still waiting, it periodically lets
 // them pass, because a holder may be waiting for one of them.
 func (u *Locks) Acquire(ctx context.Context, r Request, announce AnnounceFunc, lockRows func(context.Context) error) (withdraw func(), err error) {
+	r.unannounced = true
 	defer u.enqueue(ctx, &r)()
 	defer waits.Begin(ctx, waits.TableLock).End()
 	a := acquisition{u: u, r: &r, claim: newClaim(r.By, r.Locks), announce: announce, lockRows: lockRows, period: rowlocks.InitialYieldPeriod}
@@ -47,13 +48,14 @@ func (u *Locks) Acquire(ctx context.Context, r Request, announce AnnounceFunc, l
 
 // acquisition is the state of one call of Acquire.
 type acquisition struct {
-	u        *Locks
-	r        *Request
-	claim    Claim
-	announce AnnounceFunc
-	lockRows func(context.Context) error
-	period   time.Duration // limits the next call of lockRows
-	schedule rowlocks.YieldSchedule
+	u          *Locks
+	r          *Request
+	claim      Claim
+	announce   AnnounceFunc
+	lockRows   func(context.Context) error
+	period     time.Duration // limits the next call of lockRows
+	schedule   rowlocks.YieldSchedule
+	concurrent concurrentSchedule // replaces schedule if Request.Concurrently is set
 }
 
 func (a *acquisition) withdraw() { a.announce(context.Background(), Claim{By: a.r.By}) }
@@ -66,7 +68,7 @@ func (a *acquisition) run(ctx context.Context) (err error) {
 		if a.r.Queues {
 			blocker = a.u.findBlocker(a.r)
 		}
-		if n > 1 || blocker != nil {
+		if n > 1 || blocker != nil || a.r.Concurrently {
 			holders = a.queue(ctx)
 		}
 		if len(holders) == 0 && blocker == nil {
@@ -78,6 +80,7 @@ func (a *acquisition) run(ctx context.Context) (err error) {
 				return err
 			}
 		}
+		a.u.countWait(a.r)
 		switch {
 		case a.r.NoWait && n >= noWaitAttempts:
 			return ErrNotAvailable
@@ -100,7 +103,22 @@ func (a *acquisition) queue(ctx context.Context) []object.TransactionID {
 	if claim.Shuts = !a.schedule.ShouldYield(); a.r.Queues {
 		claim.Since = a.r.since
 	}
-	return a.announce(ctx, claim)
+	if !a.r.Concurrently {
+		return a.send(ctx, claim)
+	}
+	claim.Shuts = a.concurrent.blocks()
+	holders := a.send(ctx, claim)
+	a.concurrent.observe(holders)
+	return holders
+}
+
+// send announces a claim for the request, and returns the holders of conflicting locks.
+func (a *acquisition) send(ctx context.Context, claim Claim) []object.TransactionID {
+	holders := a.announce(ctx, claim)
+	a.u.mu.Lock()
+	defer a.u.mu.Unlock()
+	a.r.unannounced = false
+	return holders
 }
 
 // attempt takes the locks unless another transaction holds conflicting ones or is attempting to take them.
@@ -113,7 +131,7 @@ func (a *acquisition) attempt(ctx context.Context) (granted bool, err error) {
 			a.u.forget(a.r)
 		}
 	}()
-	if len(a.announce(ctx, a.claim)) > 0 || ctx.Err() != nil {
+	if len(a.send(ctx, a.claim)) > 0 || ctx.Err() != nil {
 		return false, context.Cause(ctx)
 	}
 	defer keepRenewing(a.claim, a.announce)()

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/observe/waits"
 	"github.com/ssmr/ssmr/internal/sql/lockmode"
@@ -19,12 +20,15 @@ import (
 // Locks records the locks of this node's transactions and the claims received from all nodes. The zero value is ready to
 // use.
 type Locks struct {
-	claimed atomic.Bool // claims is not empty
+	claimed atomic.Bool  // claims is not empty
+	waited  atomic.Int64 // number of requests that had to wait
+	queries runningQueries
 
-	mu      sync.Mutex // guards the fields below
-	holders map[object.TransactionID]lockSet
-	claims  map[object.TransactionID]*receivedClaim
-	waiting map[*Request]uint32 // with the process ID of each session
+	mu       sync.Mutex // guards the fields below
+	holders  map[object.TransactionID]lockSet
+	claims   map[object.TransactionID]*receivedClaim
+	waiting  map[*Request]uint32             // with the process ID of each session
+	sessions map[object.TransactionID]uint32 // Request.Session of the holders that have one
 }
 
 // lockSet maps locks to the Request.Epoch in which they were taken.
@@ -68,9 +72,11 @@ type Waiter interface {
 // Request asks for locks, which are granted together.
 type Request struct {
 	// By is zero for a statement outside a transaction. Such a statement waits, but its locks are not recorded.
-	By     object.TransactionID
-	Waiter Waiter
-	Locks  []Lock
+	By object.TransactionID
+	// Session, if not 0, is the process ID that List shows for the granted locks.
+	Session uint32
+	Waiter  Waiter
+	Locks   []Lock
 	// Epoch orders the transaction's locks for RollBack.
 	Epoch int
 	// NoWait makes the request fail with ErrNotAvailable instead of waiting.
@@ -80,8 +86,13 @@ type Request struct {
 	Queues bool
 	// Explicit is the same as in Claim.
 	Explicit bool
+	// Concurrently makes Acquire block later requests as briefly as possible while it waits. See concurrentSchedule.
+	Concurrently bool
 
-	since int64 // as in Claim; 0 until the request waits
+	since   int64 // as in Claim; 0 until the request waits
+	counted bool  // see countWait
+	// unannounced hides the request from List, because later requests could still pass it. Locks.mu guards it.
+	unannounced bool
 }
 
 // ErrNotAvailable is the result of a request with NoWait that conflicts with another transaction.
@@ -90,12 +101,39 @@ var ErrNotAvailable = errors.New("table lock is not available")
 // HasClaims reports whether a request might wait. It takes no lock.
 func (u *Locks) HasClaims() bool { return u.claimed.Load() }
 
+// Waits returns the number of requests that have had to wait.
+func (u *Locks) Waits() int64 { return u.waited.Load() }
+
+// countWait is called whenever a request is about to wait.
+func (u *Locks) countWait(r *Request) {
+	if !r.counted && !r.NoWait {
+		r.counted = true
+		u.waited.Add(1)
+	}
+}
+
 // Use takes locks in weak modes. It waits while a claim blocks them.
 func (u *Locks) Use(ctx context.Context, r Request) error {
 	if u.tryUse(&r) == nil {
 		return nil
 	}
 	return u.wait(ctx, r, u.tryUse)
+}
+
+// UseForQuery is Use for a query that has called BeginQuery with the given tables. The query holds no locks while it waits.
+func (u *Locks) UseForQuery(ctx context.Context, r Request, tables []*catalog.Table) error {
+	if u.findBlocker(&r) == nil {
+		return nil
+	}
+	return u.wait(ctx, r, func(r *Request) *receivedClaim {
+		u.mu.Lock()
+		defer u.mu.Unlock()
+		claim := u.blocker(r)
+		if claim == nil {
+			u.BeginQuery(waits.Session(ctx), tables)
+		}
+		return claim
+	})
 }
 
 // AwaitHolders waits while another transaction holds a claim that conflicts with the request. It takes no locks.
@@ -120,6 +158,7 @@ func (u *Locks) wait(ctx context.Context, r Request, try func(*Request) *receive
 		if r.NoWait {
 			return ErrNotAvailable
 		}
+		u.countWait(&r)
 		if !time.Now().Before(check) {
 			if check = time.Now().Add(claimRenewInterval); claim.Held {
 				if err := r.Waiter.Await(ctx, claim.owner()); err != nil {
@@ -148,6 +187,7 @@ func (c *receivedClaim) awaitChange(ctx context.Context, limit time.Duration) er
 
 // enqueue lists a request as waiting.
 func (u *Locks) enqueue(ctx context.Context, r *Request) (dequeue func()) {
+	u.EndQuery(waits.Session(ctx))
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if u.waiting == nil {
@@ -212,9 +252,11 @@ func (u *Locks) record(r *Request) {
 	if held == nil {
 		held = make(lockSet, len(r.Locks))
 		if u.holders == nil {
-			u.holders = make(map[object.TransactionID]lockSet)
+			u.holders, u.sessions = make(map[object.TransactionID]lockSet), make(map[object.TransactionID]uint32)
 		}
-		u.holders[r.By] = held
+		if u.holders[r.By] = held; r.Session != 0 {
+			u.sessions[r.By] = r.Session
+		}
 	}
 	for _, l := range r.Locks {
 		if !held.has(l) {
@@ -235,6 +277,7 @@ func (u *Locks) Release(by object.TransactionID) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	delete(u.holders, by)
+	delete(u.sessions, by)
 }
 
 // RollBack releases the locks that a transaction has taken in the given epoch or later. If keep returns true for such a
@@ -286,6 +329,11 @@ func (u *Locks) Claim(c Claim) (holders []object.TransactionID) {
 			holders = append(holders, by)
 		}
 	}
+	u.queries.each(func(session uint32, l Lock) {
+		if c.Explicit && set.conflicts(l) {
+			holders = append(holders, queryID(session))
+		}
+	})
 	return holders
 }
 
@@ -307,7 +355,9 @@ func (u *Locks) List() (list []status.Lock) {
 	for r, session := range u.waiting {
 		for _, l := range r.Locks {
 			if !l.Mode.IsWeak() || !u.holders[r.By].has(l) { // Acquire records its locks before they are granted
-				add(l, status.Lock{Transaction: r.By, Session: session})
+				if !r.unannounced {
+					add(l, status.Lock{Transaction: r.By, Session: session})
+				}
 				awaited[r.By] = append(awaited[r.By], l)
 			}
 		}
@@ -315,9 +365,12 @@ func (u *Locks) List() (list []status.Lock) {
 	for by, held := range u.holders {
 		for l := range held {
 			if !slices.Contains(awaited[by], l) {
-				add(l, status.Lock{Transaction: by, Granted: true})
+				add(l, status.Lock{Transaction: by, Session: u.sessions[by], Granted: true})
 			}
 		}
 	}
+	u.queries.each(func(session uint32, l Lock) {
+		add(l, status.Lock{Transaction: queryID(session), Session: session, Granted: true})
+	})
 	return list
 }

@@ -9,7 +9,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/observe/waits"
 	"github.com/ssmr/ssmr/internal/sql/lockmode"
 )
 
@@ -112,4 +114,56 @@ func TestConflictingLocksAreNeverHeldTogether(t *testing.T) {
 		}
 		running.Wait()
 	})
+}
+
+// TestConcurrentRequestBlocksOnlyBriefly waits for one long transaction, among short ones that always overlap.
+func TestConcurrentRequestBlocksOnlyBriefly(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const long, short = 5 * time.Second, 300 * time.Millisecond
+		var u Locks
+		var running sync.WaitGroup
+		defer running.Wait()
+		start := time.Now()
+		u.tryUse(request(1, 7, lockmode.RowExclusive))
+		time.AfterFunc(long, func() {
+			if n := u.Waits(); n != 1 {
+				t.Errorf("%d requests have waited during the long transaction, want only the concurrent one", n)
+			}
+			u.Release(request(1, 7, lockmode.RowExclusive).By)
+		})
+		for n := range uint64(200) {
+			running.Go(func() {
+				time.Sleep(time.Duration(n) * short / 3)
+				r := request(n+3, 7, lockmode.RowExclusive)
+				u.Use(t.Context(), *r)
+				time.Sleep(short)
+				u.Release(r.By)
+			})
+		}
+		r := request(2, 7, lockmode.Share)
+		r.Concurrently = true
+		withdraw, err := u.Acquire(t.Context(), *r, func(_ context.Context, c Claim) []object.TransactionID { return u.Claim(c) },
+			func(context.Context) error { return nil })
+		if took := time.Since(start); err != nil || took < long || took > 2*long {
+			t.Fatalf("the request ends after %v with %v, want it granted soon after %v", took, err, long)
+		}
+		withdraw()
+	})
+}
+
+// TestQueryBlocksOnlyExplicitClaims also checks that a query keeps no lock while its session waits.
+func TestQueryBlocksOnlyExplicitClaims(t *testing.T) {
+	var u Locks
+	u.BeginQuery(5, []*catalog.Table{{ID: 7}})
+	claim := Claim{By: object.TransactionID{Node: "n", Sequence: 3}, Tables: []object.TableID{7}}
+	if got := u.Claim(claim); len(got) != 0 {
+		t.Errorf("a schema change waits for %v", got)
+	}
+	if claim.Explicit = true; len(u.Claim(claim)) != 1 {
+		t.Error("LOCK TABLE does not wait for the query")
+	}
+	u.enqueue(waits.WithSession(t.Context(), 5), request(1, 8, lockmode.RowExclusive))
+	if got := u.Claim(claim); len(got) != 0 {
+		t.Errorf("LOCK TABLE waits for %v, whose session is waiting", got)
+	}
 }

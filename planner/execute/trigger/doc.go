@@ -3,7 +3,7 @@
 //
 // A Statement serves one SQL statement, including its data-modifying WITH queries and referential actions:
 //
-//	s := trigger.NewStatement(host, replica)
+//	s := trigger.NewStatement(host, store, replica)
 //	w, err := s.Begin(ctx, table, catalog.UpdateEvent, assigned) // fires the BEFORE STATEMENT triggers
 //	keep, err := w.BeforeRow(ctx, old, new)                      // for each row; may change new
 //	err = w.AfterRow(ctx, old, new)                              // for each row that was written; only queues
@@ -12,7 +12,8 @@
 //
 // Rows have one value for each of catalog.Table.Columns. Trigger functions see only the visible columns.
 //
-// A Deferred holds the events of deferred constraint triggers until the end of a transaction.
+// A Deferred holds the events of deferred constraint triggers until the end of a transaction. Events and transition tables
+// spill to disk through package queue.
 //
 // See "Triggers" in ../DESIGN.md for the invariants.
 package trigger

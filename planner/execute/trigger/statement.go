@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/planner/execute/queue"
 	"github.com/ssmr/ssmr/planner/routine"
 )
 
@@ -19,8 +20,6 @@ type Host interface {
 	Defer(ctx context.Context, ev *Event) (bool, error)
 	// Test evaluates a WHEN condition.
 	Test(cond expr.Expr, row []datum.Datum) (bool, error)
-	// Reserve charges memory until the statement ends.
-	Reserve(ctx context.Context, bytes int64) error
 }
 
 // Event is one firing of a trigger.
@@ -28,19 +27,19 @@ type Event struct {
 	Trigger *catalog.Trigger
 	routine.TriggerEvent
 
-	write      *Write
-	superseded bool // a later write of the statement has queued the same statement trigger again
+	write *Write // nil in a Deferred
+	// number is target.ends for a statement trigger. In a Deferred, it is the number of earlier events of the same kind.
+	number int
 }
-
-// eventBytes is the approximate memory of a queued event, excluding its rows.
-const eventBytes = 320
 
 // Statement holds the trigger events of one SQL statement.
 type Statement struct {
-	host    Host
-	replica bool
-	targets map[targetKey]*target
-	queue   []*Event
+	host      Host
+	replica   bool
+	targets   map[targetKey]*target
+	store     *queue.Store
+	events    *queue.Queue[*Event]
+	reordered int // the number of events to which StatementTriggersLast applies
 }
 
 type targetKey struct {
@@ -52,13 +51,13 @@ type targetKey struct {
 // once for all of those writes, and the transition tables hold all of their rows.
 type target struct {
 	latest           *Write
-	queued           []*Event // the events of the AFTER STATEMENT triggers
-	oldRows, newRows []datum.Datum
+	ends             int // the number of times that the AFTER STATEMENT triggers were queued; only the last time counts
+	oldRows, newRows *queue.Queue[datum.Datum]
 }
 
 // NewStatement returns an empty Statement. replica is true under session_replication_role = replica.
-func NewStatement(host Host, replica bool) *Statement {
-	return &Statement{host: host, replica: replica, targets: make(map[targetKey]*target)}
+func NewStatement(host Host, store *queue.Store, replica bool) *Statement {
+	return &Statement{host: host, replica: replica, targets: make(map[targetKey]*target), store: store, events: queue.New(store, &eventCodec{})}
 }
 
 // Begin starts a write to a table, and fires the BEFORE STATEMENT triggers unless an earlier write of the same kind has
@@ -85,17 +84,9 @@ func (s *Statement) Begin(ctx context.Context, t *catalog.Table, operation catal
 // StatementTriggersLast moves the queued statement triggers after all row triggers. MERGE needs it, because it is
 // executed as several writes. s may be nil.
 func (s *Statement) StatementTriggersLast() {
-	if s == nil {
-		return
+	if s != nil {
+		s.reordered = s.events.Len()
 	}
-	var last []*Event
-	s.queue = slices.DeleteFunc(s.queue, func(ev *Event) bool {
-		if !ev.Trigger.Row {
-			last = append(last, ev)
-		}
-		return !ev.Trigger.Row
-	})
-	s.queue = append(s.queue, last...)
 }
 
 // Fire fires the queued AFTER triggers in order, and passes deferred ones to the host. s may be nil.
@@ -103,34 +94,41 @@ func (s *Statement) Fire(ctx context.Context) error {
 	if s == nil {
 		return nil
 	}
-	queue := s.queue
-	s.queue = nil
-	for _, ev := range queue {
-		if ev.superseded {
-			continue
+	defer s.events.Clear()
+	var ready []*Event // statement triggers that wait for the end of the reordered events
+	return s.events.Each(ctx, func(ev *Event) error {
+		if ev.Trigger.Row {
+			if err := s.fire(ctx, ev); err != nil {
+				return err
+			}
+		} else if ev.number == ev.write.target.ends {
+			ready = append(ready, ev)
 		}
-		deferred, err := s.host.Defer(ctx, ev)
-		if err == nil && !deferred {
-			_, err = s.host.Call(ctx, ev)
+		for s.reordered--; s.reordered <= 0 && len(ready) > 0; ready = ready[1:] {
+			if err := s.fire(ctx, ready[0]); err != nil {
+				return err
+			}
 		}
-		if err != nil {
-			return err
-		}
+		return nil
+	})
+}
+
+func (s *Statement) fire(ctx context.Context, ev *Event) error {
+	deferred, err := s.host.Defer(ctx, ev)
+	if err == nil && !deferred {
+		_, err = s.host.Call(ctx, ev)
 	}
-	return nil
+	return err
 }
 
 // transitionRows scans a transition table.
-type transitionRows struct{ rows []datum.Datum }
+type transitionRows struct{ records queue.Reader[datum.Datum] }
 
 // Next implements routine.Rows.
-func (r *transitionRows) Next(context.Context) ([]datum.Datum, bool, error) {
-	if len(r.rows) == 0 {
-		return nil, false, nil
-	}
-	_, fields := r.rows[0].Record()
-	r.rows = r.rows[1:]
-	return slices.Clone(fields), true, nil
+func (r *transitionRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
+	record, ok, err := r.records.Next(ctx)
+	_, fields := record.Record()
+	return slices.Clone(fields), ok, err
 }
 
 // Close implements routine.Rows.

@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/planner/execute/queue"
 	"github.com/ssmr/ssmr/planner/routine"
 )
 
@@ -153,31 +154,26 @@ func (w *Write) store(result datum.Datum, row []datum.Datum) error {
 // AfterRow queues the AFTER ROW triggers for a row that has been written, and adds it to the transition tables. The
 // rows may end after their last visible column.
 func (w *Write) AfterRow(ctx context.Context, oldRow, newRow []datum.Datum) error {
-	rows, bytes := &rowImages{old: oldRow, new: newRow}, int64(0)
-	for _, g := range w.afterRows {
-		ev, err := w.event(g, rows)
-		if err != nil {
-			return err
-		}
-		if ev != nil {
-			w.statement.queue, bytes = append(w.statement.queue, ev), bytes+eventBytes
-		}
+	rows := &rowImages{old: oldRow, new: newRow}
+	err := w.enqueue(ctx, w.afterRows, rows)
+	if err == nil && (w.keepsOld || w.keepsNew) {
+		err = w.makeRecords(rows)
 	}
-	if w.keepsOld || w.keepsNew {
-		if err := w.makeRecords(rows); err != nil {
-			return err
-		}
+	if err == nil && w.keepsOld {
+		err = w.keep(ctx, &w.target.oldRows, rows.oldRecord)
 	}
-	if w.keepsOld {
-		w.target.oldRows, bytes = append(w.target.oldRows, rows.oldRecord), bytes+datum.SlotBytes
+	if err == nil && w.keepsNew {
+		err = w.keep(ctx, &w.target.newRows, rows.newRecord)
 	}
-	if w.keepsNew {
-		w.target.newRows, bytes = append(w.target.newRows, rows.newRecord), bytes+datum.SlotBytes
+	return err
+}
+
+// keep adds a row value to a transition table.
+func (w *Write) keep(ctx context.Context, table **queue.Queue[datum.Datum], record datum.Datum) error {
+	if *table == nil {
+		*table = queue.New(w.statement.store, recordCodec{w.rowType})
 	}
-	if bytes == 0 {
-		return nil
-	}
-	return w.statement.host.Reserve(ctx, bytes+rows.oldRecord.MemoryBytes()+rows.newRecord.MemoryBytes())
+	return (*table).Add(ctx, record)
 }
 
 // End queues the AFTER STATEMENT triggers. They replace those that an earlier write of the same kind has queued.
@@ -185,20 +181,23 @@ func (w *Write) End(ctx context.Context) error {
 	if w == nil || len(w.afterStatements) == 0 {
 		return nil
 	}
-	for _, ev := range w.target.queued {
-		ev.superseded = true
-	}
-	w.target.queued = nil
-	for _, g := range w.afterStatements {
-		ev, err := w.event(g, &rowImages{})
+	w.target.ends++
+	return w.enqueue(ctx, w.afterStatements, &rowImages{})
+}
+
+// enqueue queues the events of those triggers whose conditions are true.
+func (w *Write) enqueue(ctx context.Context, triggers []boundTrigger, rows *rowImages) error {
+	for _, g := range triggers {
+		ev, err := w.event(g, rows)
+		if ev != nil {
+			ev.number = w.target.ends
+			err = w.statement.events.Add(ctx, ev)
+		}
 		if err != nil {
 			return err
 		}
-		if ev != nil {
-			w.target.queued, w.statement.queue = append(w.target.queued, ev), append(w.statement.queue, ev)
-		}
 	}
-	return w.statement.host.Reserve(ctx, eventBytes*int64(len(w.target.queued)))
+	return nil
 }
 
 // rowImages holds the rows of an event. The row values are made on demand, and are NULL until then.
@@ -239,9 +238,9 @@ func (w *Write) event(g boundTrigger, rows *rowImages) (*Event, error) {
 		Name: g.Name, Table: w.table, When: string(g.Timing), Level: g.Level(), Operation: w.operation.String(), Args: g.Args,
 		RowType: w.rowType, Old: rows.oldRecord, New: rows.newRecord,
 	}}
-	add := func(name string, table *[]datum.Datum) {
+	add := func(name string, table **queue.Queue[datum.Datum]) {
 		if name != "" {
-			open := func() (routine.Rows, error) { return &transitionRows{*table}, nil }
+			open := func() (routine.Rows, error) { return &transitionRows{(*table).Reader(queue.Position{})}, nil }
 			ev.Transitions = append(ev.Transitions, routine.TransitionTable{Name: name, Open: open})
 		}
 	}

@@ -25,15 +25,16 @@ func (t *Transaction) Commit(ctx context.Context) error {
 	if err := t.RunDeferred(ctx); err != nil {
 		return err
 	}
-	var err error
-	switch {
+	err := t.checkIntact()
+	switch t.bulk = t.newBulkCommit(); {
+	case err != nil:
 	case t.ChangesSchema():
 		before := t.mgr.deps.Catalog.Catalog()
 		if err = t.commitWithLockTimeout(ctx, t.Schema.commit); err == nil {
 			t.Unlock() // withdrawing a claim also announces the change
 			t.mgr.AnnounceSchemaChange(ctx, before)
 		}
-	case t.readWriteSet.Writes() > 0 || !t.BulkLoads.none():
+	case t.hasWrites():
 		err = t.commitWithLockTimeout(ctx, t.commit)
 	default: // its reads are already known to be consistent
 		err = t.Locks.confirm(ctx)
@@ -44,8 +45,8 @@ func (t *Transaction) Commit(ctx context.Context) error {
 	if t.sampled && t.recording != nil { // a statement's own transaction leaves this to the statement
 		t.recording.Commit()
 	}
-	if !t.BulkLoads.none() {
-		t.BulkLoads.buildIndexes(ctx)
+	if t.bulk != nil {
+		t.bulk.finish(ctx)
 	}
 	return nil
 }
@@ -62,15 +63,18 @@ func (t *Transaction) RunDeferred(ctx context.Context) error {
 	return t.Deferred.Check(ctx, true)
 }
 
+// hasWrites reports whether the commit has rows to write, in memory or on disk.
+func (t *Transaction) hasWrites() bool { return t.readWriteSet.Writes() > 0 || t.bulk != nil }
+
 // commitWithLockTimeout calls commit under lock_timeout. A bulk load can take long without waiting for any lock, so
 // with bulk loads the timeout applies only to acquiring their locks.
 func (t *Transaction) commitWithLockTimeout(ctx context.Context, commit func(context.Context) error) error {
-	if t.BulkLoads.none() {
+	if t.bulk == nil {
 		ctx, stop := routing.WithLockTimeout(ctx, t.Locks.timeout)
 		defer stop()
 		return commit(ctx)
 	}
-	if err := t.BulkLoads.lock(ctx); err != nil {
+	if err := t.bulk.lock(ctx); err != nil {
 		return err
 	}
 	return commit(ctx)
@@ -82,13 +86,13 @@ func (t *Transaction) commit(ctx context.Context) error {
 	}
 	t.Locks.awaitUnlocked()
 	objects := t.readWriteSet.Objects()
-	if t.opts.ReadCommitted {
+	if t.BelowSerializable() {
 		objects = t.readWriteSet.Written()
 	}
 	if err := t.Copies.prepare(ctx, objects); err != nil {
 		return err
 	}
-	p, err := t.newRouter(ctx, nil, objects, t.readWriteSet.Ranges(), true)
+	p, err := t.newRouter(ctx, nil, t.readWriteSet.InMemory(objects), t.readWriteSet.Ranges(), true)
 	if err != nil {
 		return err
 	}
@@ -113,10 +117,10 @@ func (t *Transaction) commit(ctx context.Context) error {
 		}
 		whole := &command.Transaction{Parts: parts, Owner: t.Locks.owner}
 		var failed error
-		if !t.BulkLoads.none() {
-			t.BulkLoads.attach(ctx, whole, &failed)
+		if t.bulk != nil {
+			t.bulk.attach(ctx, whole, &failed)
 		}
-		votes, err := t.mgr.deps.Partitions.Transact(ctx, whole)
+		votes, err := t.transact(ctx, whole)
 		if errors.Is(failed, errParticipantsChanged) {
 			continue
 		}
@@ -124,13 +128,16 @@ func (t *Transaction) commit(ctx context.Context) error {
 			return failed
 		}
 		if err != nil {
-			return routing.WriteError(ctx, err)
+			return err
 		}
 		done, err := p.processVotes(ctx, whole.Parts, votes)
 		if err != nil {
 			return err
 		}
 		if done {
+			for _, v := range votes {
+				t.committedAt = max(t.committedAt, v.Timestamp)
+			}
 			p.release()
 			if len(t.Copies.changed) > 0 {
 				t.mgr.referenceCommits.Add(1)
@@ -139,6 +146,18 @@ func (t *Transaction) commit(ctx context.Context) error {
 			return nil
 		}
 	}
+}
+
+// transact makes one attempt to commit, and returns the votes.
+func (t *Transaction) transact(ctx context.Context, whole *command.Transaction) ([]*command.Vote, error) {
+	if commit := t.opts.DelegatedCommit; commit != nil {
+		return []*command.Vote{{}}, commit(ctx, whole)
+	}
+	votes, err := t.mgr.deps.Partitions.Transact(ctx, whole)
+	if err != nil {
+		return nil, routing.WriteError(ctx, err)
+	}
+	return votes, nil
 }
 
 // release notifies the oracle of deleted ids, so that it can drop their directory entries.

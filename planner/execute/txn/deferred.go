@@ -29,7 +29,7 @@ type DeferredChecks struct {
 	tx         *Transaction
 	pending    map[object.OID]*deferredConstraint // checks pending until COMMIT
 	checked    []checkedConstraint                // checks that passed after a savepoint, oldest first
-	bytes      int64                              // memory size of pending and checked
+	bytes      int64                              // memory size of their recent keys
 	checker    Checker                            // from the first statement that deferred a check
 	modes      constraintModes
 	savedModes []constraintModes // value of modes at each savepoint
@@ -48,16 +48,6 @@ type checkedConstraint struct {
 	id         object.OID
 	savepoints int
 }
-
-// DeferredKey identifies one pending check: a foreign key value, or a row of a unique constraint.
-type DeferredKey struct {
-	Values string    // an encoded tuple, in the order of the foreign key's columns
-	Lost   bool      // the parent row was deleted or its key changed
-	Row    object.ID // set only for a unique constraint
-	Entry  object.ID // the row's previous index entry; empty if it had none
-}
-
-func (k *DeferredKey) size() int64 { return int64(len(k.Values)+len(k.Row)+len(k.Entry)) + 96 }
 
 // constraintModes holds the effect of SET CONSTRAINTS. A value is immutable once in use, because savepoints keep
 // copies of it.
@@ -80,15 +70,12 @@ func (dc *DeferredChecks) Defers(constraint object.OID, deferrable, deferred boo
 	return deferred
 }
 
-// DeferredKeys is the set of one constraint's pending checks.
-type DeferredKeys map[DeferredKey]struct{}
-
 // Checker runs the pending checks of a constraint in the transaction that has deferred them.
 type Checker interface {
 	// CheckUnique checks a unique constraint, and updates its index.
-	CheckUnique(ctx context.Context, t *catalog.Table, x *catalog.Index, keys DeferredKeys) error
+	CheckUnique(ctx context.Context, t *catalog.Table, x *catalog.Index, keys *DeferredKeys) error
 	// CheckForeignKey checks foreign key k of table t.
-	CheckForeignKey(ctx context.Context, t *catalog.Table, k *catalog.ForeignKey, keys DeferredKeys) error
+	CheckForeignKey(ctx context.Context, t *catalog.Table, k *catalog.ForeignKey, keys *DeferredKeys) error
 }
 
 // Add records a pending check of a deferred constraint. It calls newChecker if no other check is pending. It charges the
@@ -99,12 +86,22 @@ func (dc *DeferredChecks) Add(ctx context.Context, table *catalog.Table, constra
 	}
 	d := dc.pending[constraint]
 	if d == nil {
-		d = &deferredConstraint{table: table.OID, keys: make(DeferredKeys)}
+		d = &deferredConstraint{table: table.OID}
 		dc.pending[constraint] = d
 	}
-	if _, ok := d.keys[key]; !ok {
-		d.keys[key] = struct{}{}
-		dc.bytes += key.size()
+	ks := &d.keys
+	if _, ok := ks.recent[key]; ok {
+		return nil
+	}
+	if ks.recent == nil {
+		ks.recent = make(map[DeferredKey]struct{})
+	}
+	ks.recent[key] = struct{}{}
+	ks.bytes += key.size()
+	if dc.bytes += key.size(); dc.bytes > dc.tx.maxDeferredBytes() {
+		if err := dc.flush(ctx); err != nil {
+			return err
+		}
 	}
 	return dc.tx.ChargeMemory(ctx)
 }
@@ -148,12 +145,12 @@ const (
 
 // Check runs the pending checks of deferred constraints. If all is false, it runs only the checks of constraints
 // that are no longer deferred. It retries if a read was interrupted, or if the table at the other end of a foreign key
-// has been altered, because COMMIT cannot be restarted.
-func (dc *DeferredChecks) Check(ctx context.Context, all bool) error {
+// has been altered, because COMMIT cannot be restarted. If only is not empty, all other constraints are skipped.
+func (dc *DeferredChecks) Check(ctx context.Context, all bool, only ...object.OID) error {
 	t := dc.tx
 	var delay backoff.Exponential
 	for round := 1; ; round++ {
-		table, err := dc.checkOnce(ctx, all)
+		table, err := dc.checkOnce(ctx, all, only)
 		if errors.Is(err, routing.ErrRestart) && t.failed == nil && round <= maxCheckRestarts && !planted.Is(planted.RestartedCommit) {
 			if err := interrupt.Sleep(ctx, delay.Next(time.Millisecond, maxCheckRestartDelay)); err != nil {
 				return err
@@ -173,16 +170,18 @@ func (dc *DeferredChecks) Check(ctx context.Context, all bool) error {
 }
 
 // checkOnce makes one attempt for dc.check. On error it also returns the table of the failing constraint.
-func (dc *DeferredChecks) checkOnce(ctx context.Context, all bool) (*catalog.Table, error) {
+func (dc *DeferredChecks) checkOnce(ctx context.Context, all bool, only []object.OID) (*catalog.Table, error) {
 	for _, id := range slices.Sorted(maps.Keys(dc.pending)) {
 		d := dc.pending[id]
 		table, x, k := dc.constraint(id, d.table)
 		var err error
 		switch {
+		case len(only) > 0 && !slices.Contains(only, id):
+			continue
 		case x != nil && (all || !dc.Defers(id, x.Deferrable, x.Deferred)):
-			err = dc.checker.CheckUnique(ctx, table, x, d.keys)
+			err = dc.checker.CheckUnique(ctx, table, x, &d.keys)
 		case k != nil && (all || !dc.Defers(id, k.Deferrable, k.Deferred)):
-			err = dc.checker.CheckForeignKey(ctx, table, k, d.keys)
+			err = dc.checker.CheckForeignKey(ctx, table, k, &d.keys)
 		case x != nil || k != nil:
 			continue
 		}
@@ -202,7 +201,7 @@ func (dc *DeferredChecks) CheckBeforeRewrite(ctx context.Context, keys []object.
 	for _, id := range keys {
 		d := cmp.Or(dc.pending[id], &deferredConstraint{})
 		if table, _, k := dc.constraint(id, d.table); k != nil {
-			if err := dc.checker.CheckForeignKey(ctx, table, k, d.keys); err != nil {
+			if err := dc.checker.CheckForeignKey(ctx, table, k, &d.keys); err != nil {
 				return err
 			}
 		}
@@ -218,26 +217,32 @@ func (dc *DeferredChecks) noteChecked(id object.OID, d *deferredConstraint) {
 	dc.releaseChecked(dc.tx.readWriteSet.Savepoints())
 }
 
-// forget stops counting the memory of checks that are no longer needed.
+// forget releases the memory and disk space of checks that are no longer needed.
 func (dc *DeferredChecks) forget(d *deferredConstraint) {
-	for key := range d.keys {
-		dc.bytes -= key.size()
-	}
+	dc.bytes -= d.keys.bytes
+	d.keys.older.Clear()
 }
 
 // releaseChecked updates dc.checked after savepoints were released, so that no entry counts more savepoints than
-// remain. If no savepoint remains, it discards all entries.
+// remain. It discards the entries that no rollback can restore: all of them if no savepoint remains, and otherwise all but
+// the first of each constraint since the latest savepoint.
 func (dc *DeferredChecks) releaseChecked(savepoints int) {
-	if savepoints > 0 {
-		for i := len(dc.checked) - 1; i >= 0 && dc.checked[i].savepoints > savepoints; i-- {
-			dc.checked[i].savepoints = savepoints
+	first := len(dc.checked)
+	for first > 0 && dc.checked[first-1].savepoints >= savepoints {
+		first--
+	}
+	kept := dc.checked[:first]
+	for _, c := range dc.checked[first:] {
+		sameConstraint := func(k checkedConstraint) bool { return k.id == c.id }
+		if savepoints == 0 || slices.ContainsFunc(kept[first:], sameConstraint) {
+			dc.forget(c.deferredConstraint)
+		} else {
+			c.savepoints = savepoints
+			kept = append(kept, c)
 		}
-		return
 	}
-	for _, c := range dc.checked {
-		dc.forget(c.deferredConstraint)
-	}
-	dc.checked = nil
+	clear(dc.checked[len(kept):])
+	dc.checked = kept
 }
 
 // savepoint records the constraint modes for a new savepoint.
@@ -263,7 +268,7 @@ func (dc *DeferredChecks) rollbackTo(savepoints int) {
 			dc.forget(later)
 			delete(dc.pending, c.id)
 		}
-		if len(c.keys) > 0 {
+		if !c.keys.empty() {
 			dc.pending[c.id] = c.deferredConstraint
 		}
 	}

@@ -2,9 +2,11 @@ package txn
 
 import (
 	"context"
+	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/hlc"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/observe/workload"
 	"github.com/ssmr/ssmr/internal/resource/throttle"
@@ -67,14 +69,25 @@ type Partitions interface {
 	// Errors are the same as for Write. If ctx ends with a cause of SQLSTATE 55P03, such as ErrLockTimeout, the
 	// error is 55P03 and the transaction was not executed.
 	Transact(ctx context.Context, t *command.Transaction) ([]*command.Vote, error)
+	// AwaitInstallations waits while one of the partitions is applying a large commit to one of the tables, or until ctx ends.
+	AwaitInstallations(ctx context.Context, parts []object.PartitionID, tables []object.TableID)
+	// RoundTrip returns the network's round trip to the most distant node.
+	RoundTrip() time.Duration
 	// LeadsLocally reports whether this node is believed to serve the partition itself. If so, a short request is
 	// faster inline than on another goroutine.
 	LeadsLocally(p object.PartitionID) bool
+	// FollowsLocally reports whether a follower on this node will probably serve the next read of the partition.
+	FollowsLocally(p object.PartitionID) bool
+	// ReadPinned and EvaluatePinned serve requests whose View names a pinned state of another node's snapshot.
+	ReadPinned(ctx context.Context, p object.PartitionID, r *command.Read) (*command.ReadChunk, error)
+	EvaluatePinned(ctx context.Context, p object.PartitionID, e *command.EvaluateRequest) (*command.EvaluateResult, error)
 	// Validate compares a transaction's read set with the latest state. It neither changes nor locks anything.
 	Validate(ctx context.Context, p object.PartitionID, v *command.ValidateRequest) (*command.ValidateResult, error)
 	// NewTransaction returns a new id under which a session's transaction takes locks, through Lock or through Read
 	// and Evaluate with StateView.Lock. The locks are kept in the memory of the partition leaders.
 	NewTransaction() object.TransactionID
+	// NewRestartableTransaction is like NewTransaction, for the preferred victim of a deadlock.
+	NewRestartableTransaction() object.TransactionID
 	// Lock locks objects or key ranges for a transaction. It waits for them until ctx ends.
 	Lock(ctx context.Context, p object.PartitionID, l *command.LockRequest) (*command.LockResponse, error)
 	// UnlockObjects releases some locks of a running transaction. It waits until they are released, or at least
@@ -117,8 +130,10 @@ type CatalogTxn interface {
 	// an object in that table, atomically with its other writes. catalog.Decision names that object. Any error other
 	// than 40003 means that the transaction is not committed.
 	Prepare(ctx context.Context, alone bool) (decision *catalog.Table, err error)
-	// Commit publishes the changes after the transaction has committed.
-	Commit(ctx context.Context)
+	// SetDatabase names the database of the transaction. The default is the initial database.
+	SetDatabase(database object.OID)
+	// Commit publishes the changes after the transaction has committed with the given timestamp.
+	Commit(ctx context.Context, at hlc.Timestamp)
 	// CancelsOut reports whether the changes together leave the catalog as it is. The transaction then commits its
 	// rows without Prepare, and calls Discard, which is like Rollback but waits.
 	CancelsOut() bool

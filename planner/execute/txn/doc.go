@@ -48,8 +48,8 @@
 // A write to a table with catalog.Placement.Replicated always runs in a transaction, whose commit writes all copies
 // (ReferenceWrites). ../DESIGN.md has the invariants.
 //
-// # Bulk loads
+// # Large transactions
 //
-// A BulkLoad holds new rows or index entries in temporary files. Commit streams them to the partitions. If a later statement
-// of the transaction uses the table, the rows are read back into the read/write set.
+// SpillIfLarge moves buffered writes to temporary files, and a BulkLoad writes new rows there directly. Commit streams the
+// spilled writes to the partitions. ../DESIGN.md has the invariants.
 package txn

@@ -38,19 +38,8 @@ func ErrReadOnly(what string) *pgerror.Error {
 // ErrTooLarge returns the 54000 error for data that exceeds a limit, which is given in bytes.
 func ErrTooLarge(what string, limit int64) *pgerror.Error {
 	return pgerror.New(pgerror.ProgramLimitExceeded, "%s is too large", what).
-		WithDetail("The data that a transaction reads and writes is limited to %d kB.", limit/1024).
+		WithDetail("The data that a transaction must keep in memory is limited to %d kB.", limit/1024).
 		WithHint("Split the work into smaller transactions, or raise limits.transaction in the server's configuration.")
-}
-
-// AddMemoryDetail appends an explanation to the detail of an out-of-memory or size limit error. It returns other
-// errors unchanged.
-func AddMemoryDetail(err error, why string) error {
-	e := pgerror.As(err)
-	if e == nil || why == "" || e.Code != pgerror.OutOfMemory && e.Code != pgerror.ProgramLimitExceeded {
-		return err
-	}
-	copied := *e
-	return copied.WithDetail("%s %s", e.Detail, why)
 }
 
 // MayRead reports whether an actor may read columns of every row of a table.

@@ -24,6 +24,19 @@ func (l *Locality) Note(t *catalog.Table, id object.ID) {
 	}
 }
 
+// ID returns the argument of NoteID that reproduces l on another node.
+func (l *Locality) ID() object.ID { return l.id }
+
+// NoteID is Note for a row of a table in snap. It ignores an empty ID.
+func (l *Locality) NoteID(snap *catalog.Snapshot, id object.ID) {
+	if id == "" {
+		return
+	}
+	if t := snap.Tables.Get(id.Table()); t != nil {
+		l.Note(t, id)
+	}
+}
+
 // NoteKeys records an access to rows or key ranges. Ranges count only if they lie in one partition.
 func (l *Locality) NoteKeys(t *catalog.Table, o *plan.ResolvedKeys) {
 	if len(o.IDs) > 0 {

@@ -1,8 +1,11 @@
 package txn
 
 import (
+	"cmp"
 	"context"
 
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 )
 
@@ -22,13 +25,16 @@ const (
 // asks for a retry, its reads are removed from the read set, because the client has not seen them, and the error
 // matches routing.ErrRestart.
 func (t *Transaction) AttemptLocking(ctx context.Context, stats *routing.Stats, attempt func() (Retry, error)) error {
-	mark, since, retry := t.readWriteSet.Mark(), len(t.Locks.order)-t.Locks.keptFromLastAttempt, NoRetry
-	if t.Locks.keptFromLastAttempt > 0 {
-		var err error
-		if t.Locks.kept, err = IDSet(ctx, t.Locks.order[since:]); err != nil {
-			return err
-		}
+	mark, since, retry := t.readWriteSet.Mark(), cmp.Or(t.Locks.keptFromLastAttempt, t.Locks.Count()), NoRetry
+	if kept := t.Locks.takenSince(since); len(kept) > 0 {
+		t.Locks.kept = make(map[object.ID]bool)
 		defer func() { t.Locks.kept = nil }()
+		for i, lock := range kept {
+			if err := interrupt.Poll(ctx, i); err != nil {
+				return err
+			}
+			t.Locks.kept[lock.id] = true
+		}
 	}
 	err := t.WithSavepoint(func() (err error) {
 		if retry, err = attempt(); retry != NoRetry {
@@ -44,7 +50,7 @@ func (t *Transaction) AttemptLocking(ctx context.Context, stats *routing.Stats, 
 			return err
 		}
 	}
-	t.Locks.keptForRestart = len(t.Locks.order) - since
+	t.Locks.keptForRestart = since
 	t.failed, t.conflicted = nil, false
 	t.readWriteSet.Forget(mark)
 	if conflict := t.Reads.FinishRead(ctx, stats, nil); conflict != nil { // a conflict in the reads of earlier statements
@@ -55,3 +61,10 @@ func (t *Transaction) AttemptLocking(ctx context.Context, stats *routing.Stats, 
 
 // Retained returns the number of locks from the statement's previous attempt that this attempt has not requested yet.
 func (l *RowLocks) Retained() int { return len(l.kept) }
+
+// maxLostDeadlocks is the number of restarts after which a statement competes like a transaction block, so that it cannot starve.
+const maxLostDeadlocks = 4
+
+// ShouldLoseDeadlocks returns Options.LosesDeadlocks for a statement that is its own transaction, and whose restart the client
+// therefore does not notice.
+func ShouldLoseDeadlocks(restarts int) bool { return restarts < maxLostDeadlocks }

@@ -16,6 +16,7 @@ type Config struct {
 	MaxRounds        int
 	Parallelism      int
 	TransactionBytes int64
+	RowLocks         int
 	ReferenceRows    int
 	ReferenceBytes   int64
 	SnapshotAge      time.Duration
@@ -23,6 +24,7 @@ type Config struct {
 
 // Manager begins the transactions of a node, and holds the state that they share. It is safe for concurrent use.
 type Manager struct {
+	databases  databasePartitions
 	cfg        Config
 	deps       Dependencies
 	router     *routing.Router
@@ -30,6 +32,9 @@ type Manager struct {
 	announced  atomic.Uint64 // a catalog version that all reachable nodes have
 
 	locksLost        atomic.Int64 // transactions that failed because they lost their locks
+	spills           atomic.Int64 // evictions from read/write sets
+	bulkCommits      atomic.Int64 // transactions that have committed spilled writes
+	lockEscalations  atomic.Int64 // calls of RowLocks.Escalate that found too many locks
 	triggerCalls     atomic.Int64 // calls of trigger functions
 	referenceCommits atomic.Int64 // transactions that have written the copies of reference tables
 }
@@ -43,6 +48,10 @@ func NewManager(cfg Config, router *routing.Router, deps Dependencies) *Manager 
 func (mgr *Manager) Counters() []status.Counter {
 	return []status.Counter{
 		{Name: "transactions_locks_lost", Value: mgr.locksLost.Load()},
+		{Name: "transaction_spills", Value: mgr.spills.Load()},
+		{Name: "bulk_commits", Value: mgr.bulkCommits.Load()},
+		{Name: "lock_escalations", Value: mgr.lockEscalations.Load()},
+		{Name: "table_lock_waits", Value: mgr.tableLocks.Waits()},
 		{Name: "trigger_calls", Value: mgr.triggerCalls.Load()},
 		{Name: "reference_commits", Value: mgr.referenceCommits.Load()},
 	}
@@ -63,3 +72,6 @@ func (mgr *Manager) RefreshCatalog(ctx context.Context) error {
 	}
 	return nil
 }
+
+// RoundTrip returns the network's round trip to the most distant node. Timeouts that cover calls include a multiple of it.
+func (mgr *Manager) RoundTrip() time.Duration { return mgr.deps.Partitions.RoundTrip() }

@@ -7,18 +7,18 @@ import (
 
 // The methods in this file accept a nil receiver, which stands for a statement outside a transaction.
 
-// ReadCommitted reports whether t relies on its locks instead of validating its reads. That is the protocol of READ
+// BelowSerializable reports whether t relies on its locks instead of validating its reads. That is the protocol of READ
 // COMMITTED, on which REPEATABLE READ builds.
-func (t *Transaction) ReadCommitted() bool { return t != nil && t.opts.ReadCommitted }
+func (t *Transaction) BelowSerializable() bool { return t != nil && t.opts.Isolation != Serializable }
 
 // RepeatableRead reports whether the current statement of t runs under snapshot isolation.
 func (t *Transaction) RepeatableRead() bool {
-	return t != nil && t.opts.RepeatableRead && !t.Reads.suspended
+	return t != nil && t.opts.Isolation == RepeatableRead && !t.Reads.suspended
 }
 
 // ValidatesReads reports whether t is a transaction that keeps all its reads consistent, so that the partitions that it
 // reads take part in its commit.
-func (t *Transaction) ValidatesReads() bool { return t != nil && !t.opts.ReadCommitted }
+func (t *Transaction) ValidatesReads() bool { return t != nil && t.opts.Isolation == Serializable }
 
 // ReadOnly reports whether t rejects writes at present.
 func (t *Transaction) ReadOnly() bool { return t != nil && t.opts.ReadOnly }
@@ -39,9 +39,6 @@ func (t *Transaction) Snapshot() *Snapshot {
 	}
 	return t.Reads.snapshot
 }
-
-// HasBulkLoads reports whether t keeps objects on disk.
-func (t *Transaction) HasBulkLoads() bool { return t != nil && !t.BulkLoads.none() }
 
 // Err returns the error that prevents t from continuing, or nil.
 func (t *Transaction) Err() error {
@@ -66,7 +63,7 @@ func (t *Transaction) ChangesSchema() bool {
 
 // Wrote reports whether the transaction may have written objects of a table.
 func (t *Transaction) Wrote(table *catalog.Table) bool {
-	return t != nil && t.readWriteSet.Wrote(table.ID) || t.HasBulkLoad(table.ID)
+	return t != nil && t.readWriteSet.Wrote(table.ID)
 }
 
 // UsedPartition returns a partition that the transaction's commit would involve, or 0.
@@ -81,7 +78,7 @@ func (t *Transaction) UsedPartition() object.PartitionID {
 		return ranges[len(ranges)-1].Partition
 	}
 	if l := &t.Locks; len(l.order) > 0 {
-		return l.objects[l.order[len(l.order)-1]].in
+		return l.objects[l.order[len(l.order)-1].id].in
 	}
 	return 0
 }

@@ -2,15 +2,19 @@ package txn
 
 import (
 	"context"
-	"slices"
 
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/lockmode"
+	"github.com/ssmr/ssmr/planner/execute/delegation"
 )
 
 // LockRanges locks key ranges in each of the given partitions, until the transaction ends.
 func (l *RowLocks) LockRanges(ctx context.Context, parts []object.PartitionID, spans []command.Span, mode command.RowLockMode) error {
+	if l.tx.loan != nil {
+		return delegation.ErrUnsuitable
+	}
 	if l.ranges == nil {
 		l.ranges, l.tx.Tables.writtenByRange = make(map[object.PartitionID]bool), make(map[object.TableID]bool)
 	}
@@ -26,6 +30,11 @@ func (l *RowLocks) LockRanges(ctx context.Context, parts []object.PartitionID, s
 	return nil
 }
 
+// LockEverywhere is LockRanges for all partitions of the given tables.
+func (l *RowLocks) LockEverywhere(ctx context.Context, spans []command.Span, mode command.RowLockMode, tables ...*catalog.Table) error {
+	return l.LockRanges(ctx, l.tx.mgr.latestPartitions(tables...), spans, mode)
+}
+
 func (l *RowLocks) lockRangesIn(ctx context.Context, p object.PartitionID, spans []command.Span, mode command.RowLockMode) error {
 	request := l.Request(mode, command.LockWaits)
 	request.Spans = spans
@@ -36,19 +45,14 @@ func (l *RowLocks) lockRangesIn(ctx context.Context, p object.PartitionID, spans
 	return l.recordGrant(p, answer.Grant)
 }
 
-// checkLeaders fails if a partition has no leader that can grant locks. It does not wait for any lock.
-func (l *RowLocks) checkLeaders(ctx context.Context) error {
-	for _, p := range l.tx.mgr.deps.Catalog.Catalog().Partitions {
-		if _, err := l.lockIn(ctx, p.ID, l.Request(command.ForUpdate, command.LockSkips)); err != nil {
+// checkLeaders fails if a partition of the tables has no leader that can grant locks. It does not wait for any lock.
+func (l *RowLocks) checkLeaders(ctx context.Context, tables []TableLock) error {
+	for _, p := range l.tx.mgr.lockedPartitions(tables) {
+		if _, err := l.lockIn(ctx, p, l.Request(command.ForUpdate, command.LockSkips)); err != nil {
 			return err
 		}
 	}
 	return nil
-}
-
-func (mgr *Manager) sortedPartitions() ([]object.PartitionID, error) {
-	parts, err := mgr.router.AllPartitions(nil)
-	return slices.Sorted(slices.Values(parts)), err
 }
 
 // tableRange is a lock on the whole key range of a table in one partition.
@@ -71,13 +75,10 @@ func (mgr *Manager) rangeMode(mode lockmode.Mode) command.RowLockMode {
 	return command.ForUpdate
 }
 
-// lockRows takes the range locks for table locks in all partitions.
+// lockRows takes the range locks for table locks in all partitions of the tables.
 func (tl *TableLocks) lockRows(ctx context.Context, tables []TableLock) error {
-	parts, err := tl.tx.mgr.sortedPartitions()
-	if err == nil {
-		err = tl.lockRanges(ctx, parts, tables)
-	}
-	if err != nil {
+	parts := tl.tx.mgr.lockedPartitions(tables)
+	if err := tl.lockRanges(ctx, parts, tables); err != nil {
 		return err
 	}
 	return tl.lockRanges(ctx, parts, copiesOf(tables))

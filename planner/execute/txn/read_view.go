@@ -3,7 +3,6 @@ package txn
 import (
 	"context"
 	"slices"
-	"sync"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
@@ -39,9 +38,9 @@ type ReadView struct {
 // batches of a partition are read from one snapshot, so only the last one carries the validation.
 func (rv *ReadView) ViewOf(ctx context.Context, batch routing.Batch, targets []command.Target) (v command.StateView, err error) {
 	t := rv.tx
-	v = command.StateView{Overlay: t.readWriteSet.OverlayOf(targets), Track: !t.opts.ReadCommitted}
-	switch {
-	case !v.Track:
+	v = command.StateView{Overlay: t.readWriteSet.OverlayOf(targets), Track: t.ValidatesReads()}
+	switch err = t.checkIntact(); {
+	case err != nil, !v.Track:
 	case batch.More:
 		t.readWriteSet.MarkPending(batch.Partition, targets)
 	default:
@@ -54,7 +53,7 @@ func (rv *ReadView) ViewOf(ctx context.Context, batch routing.Batch, targets []c
 // without the overlay. The argument objects must be true if the caller will call NoteRead for each object found in the
 // ranges.
 func (rv *ReadView) RangeView(ctx context.Context, p object.PartitionID, objects bool) (v command.StateView, err error) {
-	if !rv.tx.opts.ReadCommitted {
+	if rv.tx.ValidatesReads() {
 		v.Track = true
 		v.Checks, v.Since, err = rv.tx.readWriteSet.ChecksForRanges(ctx, p, objects)
 	}
@@ -64,7 +63,7 @@ func (rv *ReadView) RangeView(ctx context.Context, p object.PartitionID, objects
 // RecordChanges processes a partition's report of the changes that may affect the transaction's earlier reads
 // there.
 func (rv *ReadView) RecordChanges(p object.PartitionID, changes *command.ChangeList) {
-	if !rv.tx.opts.ReadCommitted {
+	if rv.tx.ValidatesReads() {
 		rv.tx.readWriteSet.RecordChanges(p, changes)
 	}
 }
@@ -78,7 +77,7 @@ func (rv *ReadView) NoteRead(table *catalog.Table, it *routing.Item, revision ob
 	if !t.trackRead(table) {
 		return t.fail(ErrTableChanged(table.Name))
 	}
-	if t.opts.ReadCommitted {
+	if t.BelowSerializable() {
 		t.readWriteSet.Reread(it.ID, it.Place(), revision)
 	} else if !t.readWriteSet.Read(it.ID, it.Place(), revision, used) {
 		return t.FailWithConflict(&command.Conflict{ID: it.ID, Table: table.ID})
@@ -88,7 +87,7 @@ func (rv *ReadView) NoteRead(table *catalog.Table, it *routing.Item, revision ob
 
 // NoteRange adds key ranges to the read set. It returns false if they were read before and have changed.
 func (rv *ReadView) NoteRange(table *catalog.Table, r *rwset.TrackedRange, whole bool) bool {
-	return rv.tx.opts.ReadCommitted || rv.tx.trackRead(table) && rv.tx.readWriteSet.AddRange(r, whole)
+	return rv.tx.BelowSerializable() || rv.tx.trackRead(table) && rv.tx.readWriteSet.AddRange(r, whole)
 }
 
 // FinishRead validates, after a read, that all reads of the transaction are from one consistent state. parts lists
@@ -104,7 +103,7 @@ func (rv *ReadView) FinishRead(ctx context.Context, stats *routing.Stats, parts 
 // proven to have been valid at the caller's instant.
 func (rv *ReadView) Advance(ctx context.Context, stats *routing.Stats, parts []object.PartitionID) (later bool, err error) {
 	t := rv.tx
-	if err := t.ChargeMemory(ctx); err != nil || t.opts.ReadCommitted {
+	if err := t.ChargeMemory(ctx); err != nil || t.BelowSerializable() {
 		return false, err
 	}
 	t.readWriteSet.AdvanceReadView()
@@ -296,39 +295,38 @@ const maxInlineObjects = 16
 // validateParts calls compare for each part. The calls run in parallel, except for small parts of local partitions.
 func (rv *ReadView) validateParts(ctx context.Context, parts []command.ParticipantPart, compare func(context.Context, int) (*command.ValidateResult, error)) ([]*command.ValidateResult, error) {
 	answers, errs := make([]*command.ValidateResult, len(parts)), make([]error, len(parts))
-	one := func(i int) {
+	one := func(ctx context.Context, i int) {
 		defer rv.tx.mgr.router.RecoverPanic(&errs[i])
 		answers[i], errs[i] = compare(ctx, i)
 	}
-	var wait sync.WaitGroup
-	var slots chan struct{}
-	var here []int
+	var others *routing.Parallel
 	for i := range parts {
-		s := &parts[i]
-		short := len(s.Part.Effects) <= maxInlineObjects && len(s.Part.Ranges) == 0
-		if short && rv.tx.mgr.deps.Partitions.LeadsLocally(s.Partition) || i == len(parts)-1 { // run the last part inline, since the caller would only wait
-			here = append(here, i)
-			continue
+		switch s := &parts[i]; {
+		case i == len(parts)-1:
+			others.Last(ctx, func(ctx context.Context) { one(ctx, i) })
+		case len(s.Part.Effects) <= maxInlineObjects && len(s.Part.Ranges) == 0 && rv.tx.mgr.deps.Partitions.LeadsLocally(s.Partition):
+			one(ctx, i)
+		default:
+			if others == nil {
+				others = routing.NewParallel(rv.tx.mgr.cfg.Parallelism)
+			}
+			others.Go(ctx, func(ctx context.Context) { one(ctx, i) })
 		}
-		if slots == nil {
-			slots = make(chan struct{}, rv.tx.mgr.cfg.Parallelism)
-		}
-		slots <- struct{}{}
-		wait.Go(func() {
-			defer func() { <-slots }()
-			one(i)
-		})
 	}
-	for _, i := range here {
-		one(i)
-	}
-	wait.Wait()
 	for _, err := range errs {
 		if err != nil {
 			return nil, routing.ReadError(ctx, err)
 		}
 	}
 	return answers, nil
+}
+
+// TablesToPin returns the tables argument of routing.Router.Snapshot for a read of one table. t may be nil.
+func (t *Transaction) TablesToPin(table *catalog.Table) []*catalog.Table {
+	if t.ValidatesReads() { // the read also validates earlier reads of any table
+		return nil
+	}
+	return []*catalog.Table{table}
 }
 
 // OverlayFor returns the buffered writes that a read of key ranges must see.

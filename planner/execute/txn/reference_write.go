@@ -30,9 +30,48 @@ type ReferenceWrites struct {
 	changed []*rwset.TrackedObject
 }
 
-// LockCopies locks all copies of the given objects FOR UPDATE, which conflicts with the locks of foreign key checks. With
-// the wait policy LockSkips, it returns the objects that have a copy that another transaction has locked.
-func (r *ReferenceWrites) LockCopies(ctx context.Context, t *catalog.Table, ids []object.ID, wait command.LockWaitPolicy) (skipped []object.ID, err error) {
+// maxYieldingRounds is the number of rounds after which LockCopies keeps its locks while it waits, so that foreign key checks
+// in different partitions cannot starve it.
+const maxYieldingRounds = 4
+
+// LockCopies locks all copies of the given objects FOR UPDATE, which conflicts with the locks of foreign key checks. The caller
+// has locked the originals after RowLocks.Count returned since.
+//
+// The holder of a copy may need the original next, so LockCopies releases those locks before it waits. If again is true, the
+// caller must therefore lock the originals again, and repeat the call with a higher round.
+func (r *ReferenceWrites) LockCopies(ctx context.Context, t *catalog.Table, ids []object.ID, since, round int) (again bool, err error) {
+	l, wait := &r.tx.Locks, command.LockSkips
+	if round >= maxYieldingRounds || locksWholeCopies(ids) {
+		wait = command.LockWaits
+	}
+	inUse, err := r.lockEachCopy(ctx, t, ids, wait)
+	if err != nil || len(inUse) == 0 {
+		return false, err
+	}
+	if err := l.UnlockOthers(ctx, since, nil); err != nil {
+		return false, err
+	}
+	if _, err := l.LockIDs(ctx, nil, t.CopyTable(), inUse[:1], nil, command.ForUpdate, command.LockWaits); err != nil {
+		return false, err
+	}
+	return true, l.UnlockOthers(ctx, since, nil)
+}
+
+// tryCopies is like LockCopies, but does not wait. It ignores the skipped objects, and adds those whose copies are in use.
+func (r *ReferenceWrites) tryCopies(ctx context.Context, t *catalog.Table, ids, skipped []object.ID, wait command.LockWaitPolicy) ([]object.ID, error) {
+	others, err := IDSet(ctx, skipped)
+	if err != nil {
+		return nil, err
+	}
+	inUse, err := r.lockEachCopy(ctx, t, slices.DeleteFunc(slices.Clone(ids), func(id object.ID) bool { return others[id] }), wait)
+	for _, id := range inUse {
+		skipped = append(skipped, id.Original())
+	}
+	return skipped, err
+}
+
+// lockEachCopy locks the copies in one partition after another. With LockSkips, it returns the copies that are in use.
+func (r *ReferenceWrites) lockEachCopy(ctx context.Context, t *catalog.Table, ids []object.ID, wait command.LockWaitPolicy) (skipped []object.ID, err error) {
 	if len(ids) == 0 || planted.Is(planted.UnlockedCopy) {
 		return nil, nil
 	}
@@ -40,7 +79,7 @@ func (r *ReferenceWrites) LockCopies(ctx context.Context, t *catalog.Table, ids 
 	r.lockedLayout = cmp.Or(r.lockedLayout, snap.Layout())
 	for i := range snap.Partitions {
 		p := snap.Partitions[i].ID
-		if len(ids) > inject.Shrink(inject.LockCounts, maxCopyLocks, 4) && wait == command.LockWaits {
+		if locksWholeCopies(ids) && wait == command.LockWaits {
 			if err := l.lockRangesIn(ctx, p, []command.Span{command.CopySpan(t.ID, p)}, command.ForUpdate); err != nil {
 				return nil, err
 			}
@@ -51,15 +90,17 @@ func (r *ReferenceWrites) LockCopies(ctx context.Context, t *catalog.Table, ids 
 		if err != nil {
 			return nil, err
 		}
-		for _, id := range others {
-			skipped = append(skipped, id.Original())
-		}
+		skipped = append(skipped, others...)
 	}
 	return skipped, nil
 }
 
 // maxCopyLocks is the number of objects above which LockCopies locks the whole table instead.
 const maxCopyLocks = 1024
+
+func locksWholeCopies(ids []object.ID) bool {
+	return len(ids) > inject.Shrink(inject.LockCounts, maxCopyLocks, 4)
+}
 
 // prepare finds the changes to reference tables among the objects of a commit, and checks the tables' sizes.
 func (r *ReferenceWrites) prepare(ctx context.Context, objects []*rwset.TrackedObject) error {

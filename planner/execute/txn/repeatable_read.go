@@ -35,7 +35,7 @@ func (t *Transaction) BeginQuery(ctx context.Context) error {
 // takeWritableSnapshot takes a snapshot without its catalog, which would cost a call to the oracle.
 func (rv *ReadView) takeWritableSnapshot(ctx context.Context) error {
 	t := rv.tx
-	s, err := t.mgr.newSharedSnapshot(ctx)
+	s, err := t.mgr.pinScope(ctx, t.databaseScope, t.mgr.router.WritableSnapshot)
 	if err != nil {
 		return err
 	}
@@ -95,7 +95,7 @@ func (t *Transaction) CheckAlteredTables(ctx context.Context, tables []*catalog.
 		if err != nil {
 			return err
 		}
-		latest, err := t.mgr.StatementSnapshot(ctx)
+		latest, err := t.mgr.StatementSnapshot(ctx, table)
 		if err != nil {
 			return err
 		}

@@ -53,7 +53,7 @@ func (t *Transaction) InheritsView() bool { return t != nil && t.routines.inheri
 func (t *Transaction) CallerSnapshot(ctx context.Context) (_ *Snapshot, err error) {
 	view := t.routines.caller
 	if view.snapshot == nil {
-		if view.snapshot, err = t.mgr.StatementSnapshot(ctx); err != nil {
+		if view.snapshot, err = t.mgr.statementSnapshot(ctx, t.databaseScope); err != nil {
 			return nil, err
 		}
 	}

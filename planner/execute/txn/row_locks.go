@@ -18,10 +18,7 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// MaxLocks limits the number of objects that a transaction locks for writing. Further objects are written without
-// locks and only validated at COMMIT. READ COMMITTED and replayed transactions must not fail that validation, so
-// they are exempt from the limit (see ExceedsLimit). Each lock beyond MaxLocks charges lockBytes to the session's
-// memory.
+// MaxLocks is the default of Config.RowLocks. Each lock beyond it charges lockBytes to the session's memory.
 const (
 	MaxLocks  = 1 << 16
 	lockBytes = 256
@@ -30,19 +27,21 @@ const (
 // RowLocks tracks the locks that a transaction holds. The locks themselves are in the memory of the partition
 // leaders.
 type RowLocks struct {
-	tx      *Transaction
-	timeout time.Duration        // lock_timeout of the latest statement
-	owner   object.TransactionID // zero until the transaction first needs an id
-	objects map[object.ID]heldLock
-	countIn map[object.PartitionID]int // number of objects and tables that are locked in each partition
-	order   []object.ID                // locked objects, in order of first acquisition
+	tx         *Transaction
+	timeout    time.Duration        // lock_timeout of the latest statement
+	owner      object.TransactionID // zero until the transaction first needs an id
+	objects    map[object.ID]heldLock
+	countIn    map[object.PartitionID]int // number of objects and tables that are locked in each partition
+	order      []orderedLock              // the keys of objects, sorted by mark
+	acquired   int                        // see Count
+	escalation escalationState
 	// alsoIn holds the other partitions in which an object was locked before. They stay in countIn, because only their
 	// grants can show that the lock was never interrupted.
 	alsoIn map[object.ID][]object.PartitionID
-	// savepoints holds the length of l.order at each savepoint.
+	// savepoints holds the result of Count at each savepoint.
 	savepoints []int
-	// keptForRestart is the number of locks, at the end of l.order, that a statement keeps when it is restarted.
-	// When the next attempt begins, the number moves to keptFromLastAttempt.
+	// keptForRestart marks the first lock that a statement keeps when it is restarted, or is 0.
+	// When the next attempt begins, the mark moves to keptFromLastAttempt.
 	keptForRestart, keptFromLastAttempt int
 	// kept holds the locks from the previous attempt that the current attempt has not requested yet.
 	kept map[object.ID]bool
@@ -64,13 +63,30 @@ type RowLocks struct {
 }
 
 type heldLock struct {
-	mode command.RowLockMode
-	in   object.PartitionID
+	mode     command.RowLockMode
+	inserted bool // see markInserted
+	in       object.PartitionID
+}
+
+type orderedLock struct {
+	id   object.ID
+	mark int // the result of Count just before the lock was first acquired
+}
+
+// takenSince returns the end of l.order that has the locks taken after Count returned mark.
+func (l *RowLocks) takenSince(mark int) []orderedLock {
+	first, _ := slices.BinarySearchFunc(l.order, mark, func(lock orderedLock, mark int) int { return lock.mark - mark })
+	return l.order[first:]
+}
+
+// compactOrder removes the forgotten locks from l.order.
+func (l *RowLocks) compactOrder() {
+	l.order = slices.DeleteFunc(l.order, func(lock orderedLock) bool { return l.objects[lock.id].mode == 0 })
 }
 
 // unlockAll releases all locks. It waits for other nodes only if the transaction has sent them a claim.
 func (l *RowLocks) unlockAll() {
-	if !l.owner.IsZero() {
+	if !l.owner.IsZero() && l.tx.loan == nil {
 		l.tx.mgr.deps.Partitions.Unlock(l.owner)
 		l.tx.Tables.unlockAll()
 		*l = RowLocks{tx: l.tx, timeout: l.timeout, savepoints: make([]int, len(l.savepoints)),
@@ -78,9 +94,9 @@ func (l *RowLocks) unlockAll() {
 	}
 }
 
-// savepoint records the number of locks for a new savepoint.
+// savepoint marks the locks that precede a new savepoint.
 func (l *RowLocks) savepoint() {
-	l.savepoints = append(l.savepoints, len(l.order))
+	l.savepoints = append(l.savepoints, l.Count())
 }
 
 // release is called after RELEASE SAVEPOINT, with the number of savepoints that remain. It forgets the later
@@ -93,25 +109,32 @@ func (l *RowLocks) release(savepoints int) {
 func (l *RowLocks) rollbackTo(savepoints int) {
 	l.release(savepoints)
 	l.keptForRestart = 0
-	_ = l.UnlockExcept(context.Background(), l.savepoints[savepoints-1], func(object.ID) bool { return false })
+	_ = l.UnlockOthers(context.Background(), l.savepoints[savepoints-1], nil)
 }
 
 // KeepPastSavepoint makes the current locks survive a rollback to the latest savepoint.
-func (l *RowLocks) KeepPastSavepoint() { l.savepoints[len(l.savepoints)-1] = len(l.order) }
+func (l *RowLocks) KeepPastSavepoint() { l.savepoints[len(l.savepoints)-1] = l.Count() }
 
 // UnlockExcept releases the locks taken after Count returned since, except those for which keep returns true. The lock
-// of a copy is kept with that of its original. If ctx ends, it fails and the unprocessed locks stay held.
-func (l *RowLocks) UnlockExcept(ctx context.Context, since int, keep func(object.ID) bool) (err error) {
+// of a copy is kept with that of its original, and escalated ranges are always kept. If ctx ends, it fails and the
+// unprocessed locks stay held.
+func (l *RowLocks) UnlockExcept(ctx context.Context, since int, keep func(object.ID) bool) error {
+	return l.unlockSince(ctx, since, func(id object.ID) bool { return rowlocks.IsRangeName(id) || keep(id.Original()) })
+}
+
+func (l *RowLocks) unlockSince(ctx context.Context, since int, keep func(object.ID) bool) (err error) {
 	var byPartition map[object.PartitionID][]object.ID
-	kept, rest := l.order[:since], l.order[since:]
+	rest := l.takenSince(since)
+	kept := l.order[:len(l.order)-len(rest)]
 	for i := 0; len(rest) > 0 && err == nil; i, rest = i+1, rest[1:] {
-		if id := rest[0]; keep(id.Original()) {
-			kept = append(kept, id)
+		if id := rest[0].id; keep(id) {
+			kept = append(kept, rest[0])
 		} else {
 			if byPartition == nil {
 				byPartition = make(map[object.PartitionID][]object.ID)
 			}
-			l.forget(id, byPartition)
+			l.addByPartition(id, byPartition)
+			l.forget(id)
 		}
 		err = interrupt.Poll(ctx, i)
 	}
@@ -119,29 +142,27 @@ func (l *RowLocks) UnlockExcept(ctx context.Context, since int, keep func(object
 	return cmp.Or(l.unlockIn(ctx, byPartition), err)
 }
 
-// unlockKept releases locks that a statement kept from its previous attempt. Their ids stay in l.order, because
-// other code holds indexes into that slice.
-func (l *RowLocks) unlockKept(ctx context.Context, ids map[object.ID]bool) error {
-	byPartition := make(map[object.PartitionID][]object.ID)
-	for id := range ids {
-		l.forget(id, byPartition)
+// addByPartition adds an object to the lists of the partitions in which it is locked.
+func (l *RowLocks) addByPartition(id object.ID, byPartition map[object.PartitionID][]object.ID) {
+	if held, ok := l.objects[id]; ok {
+		byPartition[held.in] = append(byPartition[held.in], id)
 	}
-	l.kept = nil
-	return l.unlockIn(ctx, byPartition)
+	for _, p := range l.alsoIn[id] {
+		byPartition[p] = append(byPartition[p], id)
+	}
 }
 
-// forget removes the record of an object's lock, and adds the object to byPartition for each partition that must release it.
-func (l *RowLocks) forget(id object.ID, byPartition map[object.PartitionID][]object.ID) {
-	held, ok := l.objects[id]
-	if !ok {
-		return
+// forget removes the record of an object's lock, except from l.order.
+func (l *RowLocks) forget(id object.ID) {
+	if held, ok := l.objects[id]; ok {
+		l.countIn[held.in]--
 	}
-	for _, p := range append(l.alsoIn[id], held.in) {
-		byPartition[p] = append(byPartition[p], id)
+	for _, p := range l.alsoIn[id] {
 		l.countIn[p]--
 	}
 	delete(l.objects, id)
 	delete(l.alsoIn, id)
+	delete(l.kept, id)
 }
 
 // unlockIn releases locks in the given partitions. For a large number of locks it waits only until ctx ends, and
@@ -160,7 +181,7 @@ func (l *RowLocks) unlockIn(ctx context.Context, byPartition map[object.Partitio
 			l.tx.mgr.deps.Partitions.UnlockObjects(p, owner, ids)
 		}
 	}
-	if count <= routing.MaxLockTargets {
+	if count <= routing.MaxLockTargets || l.tx.loan != nil { // no release may outlive a delegated statement
 		unlock()
 		return nil
 	}
@@ -196,7 +217,8 @@ func (l *RowLocks) note(id object.ID, mode command.RowLockMode, in object.Partit
 	held, known := l.objects[id]
 	switch i := slices.Index(l.alsoIn[id], in); {
 	case !known:
-		l.order = append(l.order, id)
+		l.order = append(l.order, orderedLock{id, l.Count()})
+		l.acquired++
 		l.countIn[in]++
 	case i >= 0:
 		l.alsoIn[id][i] = held.in
@@ -207,7 +229,7 @@ func (l *RowLocks) note(id object.ID, mode command.RowLockMode, in object.Partit
 		l.alsoIn[id] = append(l.alsoIn[id], held.in)
 		l.countIn[in]++
 	}
-	l.objects[id] = heldLock{mode.Stronger(held.mode), in}
+	l.objects[id] = heldLock{mode.Stronger(held.mode), held.inserted, in}
 	delete(l.kept, id)
 }
 
@@ -228,11 +250,18 @@ func (l *RowLocks) awaitUnlocked() {
 func (l *RowLocks) ownerID() object.TransactionID {
 	l.awaitUnlocked()
 	if l.owner.IsZero() {
-		l.owner = l.tx.mgr.deps.Partitions.NewTransaction()
-		l.objects, l.countIn = make(map[object.ID]heldLock), make(map[object.PartitionID]int)
-		l.grants = make(map[object.PartitionID]command.LockGrant)
+		if l.tx.opts.LosesDeadlocks {
+			l.setOwner(l.tx.mgr.deps.Partitions.NewRestartableTransaction())
+		} else {
+			l.setOwner(l.tx.mgr.deps.Partitions.NewTransaction())
+		}
 	}
 	return l.owner
+}
+
+func (l *RowLocks) setOwner(owner object.TransactionID) {
+	l.owner, l.grants = owner, make(map[object.PartitionID]command.LockGrant)
+	l.objects, l.countIn = make(map[object.ID]heldLock), make(map[object.PartitionID]int)
 }
 
 // Record records that a partition has locked the items of a batch. A zero grant means that it has locked nothing.
@@ -241,7 +270,7 @@ func (l *RowLocks) Record(batch routing.Batch, items []routing.Item, mode comman
 		return nil
 	}
 	for _, i := range batch.Items {
-		if id := items[i].ID; !l.tx.opts.ReadCommitted && !l.has(id, command.ForShare) {
+		if id := items[i].ID; l.tx.ValidatesReads() && !l.has(id, command.ForShare) {
 			l.tx.readWriteSet.MarkLocked(id)
 		}
 		l.note(items[i].ID, mode, batch.Partition)
@@ -281,7 +310,7 @@ func (l *RowLocks) recordGrant(p object.PartitionID, grant command.LockGrant) er
 // client did not request (plan.Lock.Implied), because COMMIT validates the written row anyway. Under READ COMMITTED,
 // losing such a lock fails the transaction too.
 func (l *RowLocks) RelyOn(lock *plan.Lock) {
-	l.clientRelies = l.clientRelies || !lock.Implied || l.tx.opts.ReadCommitted
+	l.clientRelies = l.clientRelies || !lock.Implied || l.tx.BelowSerializable()
 }
 
 // ReliesOnLocks reports whether the client has requested locks (FOR UPDATE). They may protect something outside the
@@ -355,9 +384,10 @@ func (l *RowLocks) has(id object.ID, mode command.RowLockMode) bool {
 }
 
 // ExceedsLimit reports whether locking count additional objects would exceed MaxLocks. If so, the objects must be
-// written without locks. READ COMMITTED and replayed transactions have no limit.
+// written without locks. READ COMMITTED and replayed transactions have no limit, and none has with
+// format.LockEscalation.
 func (l *RowLocks) ExceedsLimit(count int) bool {
-	return len(l.objects)+count > inject.Shrink(inject.LockCounts, MaxLocks, 8) && !l.tx.opts.ReadCommitted && !l.tx.opts.Replay
+	return len(l.objects)+count > inject.Shrink(inject.LockCounts, MaxLocks, 8) && l.tx.ValidatesReads() && !l.tx.opts.Replay && !l.canEscalate()
 }
 
 // bytes returns the approximate memory of the locks beyond MaxLocks, on this node and on the leaders.
@@ -412,59 +442,14 @@ func (l *RowLocks) lockIn(ctx context.Context, p object.PartitionID, request *co
 	return answer, nil
 }
 
-// LockInOrder is like LockIDs, but behaves as if it locked the objects one by one: while it waits for an object, it
-// holds none of the later ones. Applications rely on this to avoid deadlocks. Uncontended objects are still locked
-// in batches.
-func (l *RowLocks) LockInOrder(ctx context.Context, stats *routing.Stats, table *catalog.Table, ids []object.ID, found ObjectPartitions, mode command.RowLockMode) error {
-	return l.InOrder(ctx, ids, func(ids []object.ID, wait command.LockWaitPolicy) ([]object.ID, error) {
-		return l.LockIDs(ctx, stats, table, ids, found, mode, wait)
-	})
-}
-
-// InOrder is LockInOrder for objects of several tables. The function lock must behave like LockIDs.
-func (l *RowLocks) InOrder(ctx context.Context, ids []object.ID, lock func([]object.ID, command.LockWaitPolicy) (skipped []object.ID, _ error)) error {
-	const afterWaiting = 64 // batch size after a wait; small, to avoid releasing many locks repeatedly
-	all, kept := ids, maps.Clone(l.kept)
-	for limit := len(ids); len(ids) > 0; {
-		since, tried := len(l.order), ids[:min(limit, len(ids))]
-		skipped, err := lock(tried, command.LockSkips)
-		if err != nil {
-			return err
-		}
-		if len(skipped) == 0 {
-			ids, limit = ids[len(tried):], 2*limit
-			continue
-		}
-		others, err := IDSet(ctx, skipped)
-		if err != nil {
-			return err
-		}
-		first := slices.IndexFunc(tried, func(id object.ID) bool { return others[id] })
-		if err := l.UnlockOthers(ctx, since, tried[:first]); err != nil {
-			return err
-		}
-		if kept != nil { // this attempt may need different rows than the previous one
-			for _, id := range all[:len(all)-len(ids)+first] {
-				delete(kept, id)
-			}
-			maps.DeleteFunc(kept, func(id object.ID, _ bool) bool { return !kept[id.Original()] }) // copies stay locked with their originals
-			if err := l.unlockKept(ctx, kept); err != nil {
-				return err
-			}
-			kept = nil
-		}
-		if _, err := lock(tried[first:first+1], command.LockWaits); err != nil {
-			return err
-		}
-		ids, limit = ids[first+1:], afterWaiting
-	}
-	return nil
-}
-
-// UnlockOthers is like UnlockExcept, with a list of the objects to keep.
+// UnlockOthers is like UnlockExcept, with a list of the objects to keep. If the list is empty, it also releases the
+// escalated ranges that replace only locks taken since.
 func (l *RowLocks) UnlockOthers(ctx context.Context, since int, ids []object.ID) error {
-	if slices.Equal(l.order[since:], ids) {
+	if slices.EqualFunc(l.takenSince(since), ids, func(lock orderedLock, id object.ID) bool { return lock.id == id }) {
 		return nil
+	}
+	if len(ids) == 0 {
+		return l.unlockSince(ctx, since, func(object.ID) bool { return false })
 	}
 	keep, err := IDSet(ctx, ids)
 	if err != nil {
@@ -516,16 +501,18 @@ func (l *RowLocks) LockIDs(ctx context.Context, stats *routing.Stats, table *cat
 	if err != nil {
 		return nil, err
 	}
-	skipped, err = l.LockBatches(ctx, tr.Items, batches, mode, wait)
-	if err != nil || !table.Placement.Replicated || mode.Strength() != command.ForUpdate {
-		return skipped, err
+	for round, since := 0, l.Count(); ; round++ {
+		skipped, err = l.LockBatches(ctx, tr.Items, batches, mode, wait)
+		if err != nil || !table.Placement.Replicated || mode.Strength() != command.ForUpdate {
+			return skipped, err
+		}
+		if wait == command.LockSkips || wait == command.LockFails {
+			return l.tx.Copies.tryCopies(ctx, table, ids, skipped, wait)
+		}
+		if again, err := l.tx.Copies.LockCopies(ctx, table, ids, since, round); err != nil || !again {
+			return nil, err
+		}
 	}
-	others, err := IDSet(ctx, skipped)
-	if err != nil {
-		return nil, err
-	}
-	inUse, err := l.tx.Copies.LockCopies(ctx, table, slices.DeleteFunc(slices.Clone(ids), func(id object.ID) bool { return others[id] }), wait)
-	return append(skipped, inUse...), err
 }
 
 func errLocksLost() *pgerror.Error {
@@ -534,8 +521,9 @@ func errLocksLost() *pgerror.Error {
 		WithHint(RetryHint)
 }
 
-// Count returns the number of locked objects. It marks the point from which UnlockExcept and UnlockOthers release locks.
-func (l *RowLocks) Count() int { return len(l.order) }
+// Count returns a positive number that grows with each new lock. It marks the point from which UnlockExcept and
+// UnlockOthers release locks.
+func (l *RowLocks) Count() int { return l.acquired + 1 }
 
 // CountAtSavepoint returns the result that Count had at the latest savepoint.
 func (l *RowLocks) CountAtSavepoint() int { return l.savepoints[len(l.savepoints)-1] }
@@ -552,3 +540,6 @@ func (l *RowLocks) WithTimeout(ctx context.Context) (_ context.Context, stop fun
 
 // RelyForForeignKey records that a foreign key depends on the locks, so that COMMIT fails if they were lost.
 func (l *RowLocks) RelyForForeignKey() { l.foreignKeyRelies = true }
+
+// SetTimeout limits later lock waits, until the next statement begins. 0 means no limit.
+func (l *RowLocks) SetTimeout(d time.Duration) { l.timeout = d }

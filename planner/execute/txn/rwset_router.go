@@ -1,9 +1,11 @@
 package txn
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
@@ -29,6 +31,8 @@ type rwsetRouter struct {
 	awaited    int
 	freeRounds int         // rounds that do not count towards execute.Config.MaxRounds
 	assigned   []object.ID // ids given a temporary location so that their absence can be checked
+	// stoppedAt lists the partitions whose rejections have ended a round before all participants were asked.
+	stoppedAt []object.PartitionID
 }
 
 // tableRouter holds a rwsetRouter's objects of one table. objects[i] corresponds to items[i].
@@ -178,11 +182,11 @@ func (p *rwsetRouter) processVotes(ctx context.Context, parts []command.Particip
 		switch {
 		case v.Yes():
 			continue
-		case v.Rejection != nil && v.Rejection.Reason == command.Aborted:
+		case rejectedFor(v, command.Aborted):
 			done = false // usually caused by another partition's vote
 			continue
 		case v.Rejection == nil && v.Conflict != nil:
-			return false, p.t.FailWithConflict(v.Conflict)
+			return false, p.t.errVoteConflict(v.Conflict)
 		case v.Rejection == nil:
 			return false, p.t.fail(v.Err)
 		}
@@ -196,8 +200,15 @@ func (p *rwsetRouter) processVotes(ctx context.Context, parts []command.Particip
 		p.rememberLocations()
 		return true, nil
 	}
+	if err := p.installMissing(ctx, parts, votes); err != nil {
+		return false, err
+	}
 	p.wait.ShouldWait = p.wait.ShouldWait || !others
 	p.stats.RecordRetry()
+	if p.advanced(parts, votes) {
+		p.wait.ShouldWait = false
+		return false, context.Cause(ctx)
+	}
 	if others && waits && p.freeRounds < routing.FreeRoundsFactor*p.mgr.cfg.MaxRounds { // the second commit phase of a large transaction may take a minute
 		p.freeRounds++
 		return false, p.wait.Pause(ctx, "it is waiting for an object")
@@ -213,6 +224,53 @@ func (p *rwsetRouter) processVotes(ctx context.Context, parts []command.Particip
 		p.wait.ShouldWait = true
 	}
 	return false, p.wait.Pause(ctx, "it is waiting for an object")
+}
+
+func rejectedFor(v *command.Vote, reason command.RejectionReason) bool {
+	return v.Rejection != nil && v.Rejection.Reason == reason
+}
+
+// advanced reports whether a round has stopped at a partition that had not stopped one before. A commit that prepares
+// its participants in order learns of only one rejection in each round, so it may need a round for each of them.
+func (p *rwsetRouter) advanced(parts []command.ParticipantPart, votes []*command.Vote) bool {
+	if !slices.ContainsFunc(votes, func(v *command.Vote) bool { return rejectedFor(v, command.Aborted) }) {
+		return false
+	}
+	before := len(p.stoppedAt)
+	for i, v := range votes {
+		if !v.Yes() && !rejectedFor(v, command.Aborted) && !slices.Contains(p.stoppedAt, parts[i].Partition) {
+			p.stoppedAt = append(p.stoppedAt, parts[i].Partition)
+		}
+	}
+	return len(p.stoppedAt) > before
+}
+
+// installMissing sends descriptors to the participants that lack one. The participants that were not asked probably
+// lack it too, so they also get theirs.
+func (p *rwsetRouter) installMissing(ctx context.Context, parts []command.ParticipantPart, votes []*command.Vote) error {
+	if !slices.ContainsFunc(votes, func(v *command.Vote) bool { return rejectedFor(v, command.SchemaNew) }) {
+		return nil
+	}
+	errs := make([]error, len(parts))
+	var installing sync.WaitGroup
+	slots := make(chan struct{}, p.mgr.cfg.Parallelism)
+	for i, v := range votes {
+		if !rejectedFor(v, command.SchemaNew) && !rejectedFor(v, command.Aborted) {
+			continue
+		}
+		slots <- struct{}{}
+		installing.Go(func() {
+			defer func() { <-slots }()
+			defer p.mgr.router.RecoverPanic(&errs[i])
+			for _, tv := range parts[i].Part.Tables {
+				if t := p.t.readWriteSet.Table(tv.Table); t != nil && errs[i] == nil {
+					errs[i] = p.mgr.router.InstallDescriptor(ctx, parts[i].Partition, t)
+				}
+			}
+		})
+	}
+	installing.Wait()
+	return cmp.Or(errs...)
 }
 
 // awaitsSplit returns and clears routing.Tracker.AwaitsSplit of all tables.
@@ -246,14 +304,7 @@ func (p *rwsetRouter) handleRejection(ctx context.Context, s *command.Participan
 		return nil
 	case command.SchemaOld:
 		return p.t.fail(ErrTableChanged(p.name(s)))
-	case command.SchemaNew:
-		for _, tv := range s.Part.Tables {
-			if t := p.t.readWriteSet.Table(tv.Table); t != nil {
-				if err := p.mgr.router.InstallDescriptor(ctx, s.Partition, t); err != nil {
-					return err
-				}
-			}
-		}
+	case command.SchemaNew: // see installMissing
 		p.wait.ShouldWait = true
 		return nil
 	case command.LayoutOld:

@@ -29,13 +29,22 @@ func (t *Transaction) mark(name string) {
 // WithSavepoint calls write and rolls back its changes if it fails, so that a restarted statement does not see its
 // own rows.
 func (t *Transaction) WithSavepoint(write func() error) error {
-	const name = "\x00" // clients cannot use this name
-	t.mark(name)
-	err := write()
+	t.BeginAtomic()
+	return t.EndAtomic(write())
+}
+
+// internalSavepoint is a name that clients cannot use.
+const internalSavepoint = "\x00"
+
+// BeginAtomic is the first half of WithSavepoint.
+func (t *Transaction) BeginAtomic() { t.mark(internalSavepoint) }
+
+// EndAtomic is the second half of WithSavepoint. It returns its argument.
+func (t *Transaction) EndAtomic(err error) error {
 	if err != nil {
-		_ = t.RollbackTo(name)
+		_ = t.RollbackTo(internalSavepoint)
 	}
-	_ = t.ReleaseSavepoint(name)
+	_ = t.ReleaseSavepoint(internalSavepoint)
 	return err
 }
 
@@ -48,7 +57,6 @@ func (t *Transaction) RollbackTo(name string) error {
 	}
 	savepoints := t.readWriteSet.Savepoints()
 	t.Locks.rollbackTo(savepoints)
-	t.BulkLoads.rollbackTo(savepoints)
 	t.Deferred.rollbackTo(savepoints)
 	t.Triggers.deferred.RollbackTo(savepoints)
 	t.Schema.rollbackTo(savepoints)
@@ -67,7 +75,6 @@ func (t *Transaction) ReleaseSavepoint(name string) error {
 	savepoints := t.readWriteSet.Savepoints()
 	t.Locks.release(savepoints)
 	t.Tables.release(savepoints)
-	t.BulkLoads.release(savepoints)
 	t.Deferred.release(savepoints)
 	t.Triggers.deferred.Release(savepoints)
 	t.Schema.release(savepoints)

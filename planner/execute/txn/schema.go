@@ -22,17 +22,16 @@ type SchemaChanges struct {
 	tx         *Transaction
 	catalogTxn CatalogTxn // nil until the transaction changes the schema
 	marks      []int      // position of catalogTxn at each savepoint
-	// installed holds, for each table that catalogTxn has changed, the descriptor version that all partitions have
+	// installed holds, for each table that catalogTxn has changed, the descriptor version that its partitions have
 	// received.
 	installed map[object.TableID]object.SchemaVersion
-	pinned    pinnedDescriptors
+	rows      map[object.OID]rowChanges // for the tables that were altered or truncated
 }
 
-// Catalog returns the node's latest catalog, overlaid with the transaction's uncommitted changes or with its
-// pinnedDescriptors.
+// Catalog returns the node's latest catalog, overlaid with the transaction's uncommitted changes.
 func (t *Transaction) Catalog() *catalog.Snapshot {
 	if t.Schema.catalogTxn == nil {
-		return t.Schema.pinned.catalog(t.Reads.snapshot, t.mgr.deps.Catalog.Catalog())
+		return t.mgr.deps.Catalog.Catalog()
 	}
 	return t.Schema.catalogTxn.Catalog()
 }
@@ -55,7 +54,7 @@ func (t *Transaction) OwnedTable(id object.TableID) *catalog.Table {
 	return t.Schema.catalogTxn.Own(id)
 }
 
-// InstallDescriptors sends all partitions the latest descriptors of the tables that the transaction has altered,
+// InstallDescriptors sends the partitions the latest descriptors of the tables that the transaction has altered,
 // including the entry tables of their new indexes. This must happen before a statement takes a snapshot, because a
 // descriptor cannot be installed in a pinned state. It considers only the given tables and those in the read/write
 // set. Any other descriptor is sent on demand, when a partition reports it missing.
@@ -79,20 +78,21 @@ func (ts *SchemaChanges) InstallDescriptors(ctx context.Context, tables []*catal
 	return nil
 }
 
-// install sends a descriptor to all partitions, with the entry tables of its new indexes.
+// install sends a descriptor to the table's partitions, with the entry tables of its new indexes.
 func (ts *SchemaChanges) install(ctx context.Context, table *catalog.Table) error {
 	t := ts.tx
 	snap := t.mgr.deps.Catalog.Catalog()
-	errs := make([]error, len(snap.Partitions))
+	parts := snap.PartitionsOf(table)
+	errs := make([]error, len(parts))
 	var wait sync.WaitGroup
 	slots := make(chan struct{}, t.mgr.cfg.Parallelism)
-	for i := range snap.Partitions {
+	for i, p := range parts {
 		slots <- struct{}{}
 		wait.Go(func() {
 			defer func() { <-slots }()
 			defer t.mgr.router.RecoverPanic(&errs[i])
 			for _, one := range append(table.EntryTables(snap.Tables.Get(table.ID)), table) {
-				if errs[i] = t.mgr.router.InstallDescriptor(ctx, snap.Partitions[i].ID, one); errs[i] != nil {
+				if errs[i] = t.mgr.router.InstallDescriptor(ctx, p, one); errs[i] != nil {
 					return
 				}
 			}
@@ -137,10 +137,13 @@ const maxSingleEntryPublishBytes = 1 << 20
 func (ts *SchemaChanges) commit(ctx context.Context) error {
 	ctx = crashpoint.Within(ctx, crashpoint.SchemaCommit)
 	t := ts.tx
-	if t.BulkLoads.none() && ts.catalogTxn.CancelsOut() {
+	if ts.catalogTxn.CancelsOut() {
 		return ts.commitRowsOnly(ctx)
 	}
-	alone := t.readWriteSet.Empty() && t.BulkLoads.none() && ts.catalogTxn.Bytes() <= maxSingleEntryPublishBytes
+	if err := ts.revealRewrites(ctx); err != nil {
+		return err
+	}
+	alone := t.readWriteSet.Empty() && ts.catalogTxn.Bytes() <= maxSingleEntryPublishBytes
 	if alone { // no partition takes part in the commit
 		if err := t.Locks.confirm(ctx); err != nil {
 			return err
@@ -167,8 +170,8 @@ func (ts *SchemaChanges) commit(ctx context.Context) error {
 	var answered *pgerror.Error
 	switch {
 	case err == nil:
-		ts.catalogTxn.Commit(ctx)
-		t.BulkLoads.await(ctx)
+		ts.catalogTxn.Commit(ctx, t.committedAt)
+		t.bulk.await(ctx)
 	case !errors.As(err, &answered) || answered.Code == pgerror.StatementCompletionUnknown:
 		ts.catalogTxn.Abandon()
 	}
@@ -179,7 +182,7 @@ func (ts *SchemaChanges) commit(ctx context.Context) error {
 // ON COMMIT DROP. The catalog keeps its version, and other schema changes are not blocked.
 func (ts *SchemaChanges) commitRowsOnly(ctx context.Context) (err error) {
 	t := ts.tx
-	if t.readWriteSet.Writes() > 0 && !ts.usedOnlyDroppedTables() {
+	if t.hasWrites() && !ts.usedOnlyDroppedTables() {
 		err = t.commit(ctx)
 	} else {
 		err = t.Locks.confirm(ctx)
@@ -205,14 +208,14 @@ func (t *Transaction) IsUnusedNewTable(id object.TableID) bool {
 	return t.OwnedTable(id) != nil && t.mgr.deps.Catalog.Catalog().Tables.Get(id) == nil && !t.HasUsed(id)
 }
 
-// HasUsed reports whether a table is in the transaction's read/write set or has a bulk load.
+// HasUsed reports whether a table is in the transaction's read/write set.
 func (t *Transaction) HasUsed(id object.TableID) bool {
 	for table := range t.readWriteSet.Tables() {
 		if table.ID.Original() == id {
 			return true
 		}
 	}
-	return t.HasBulkLoad(id)
+	return false
 }
 
 // SchemaError converts the error of a schema change. A change that was based on an outdated descriptor gives
@@ -237,6 +240,7 @@ func (ts *SchemaChanges) Begin() TransactionalDDL {
 			role = t.opts.Actor().ID
 		}
 		ts.catalogTxn = t.mgr.deps.BeginCatalogTxn(t.Locks.ownerID(), role)
+		ts.catalogTxn.SetDatabase(t.opts.Database)
 	}
 	return ts.catalogTxn
 }

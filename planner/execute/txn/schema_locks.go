@@ -22,10 +22,16 @@ type TableLock struct {
 	Mode  lockmode.Mode
 }
 
+// LockWait says how a schema change waits for its locks.
+type LockWait struct {
+	Timeout      time.Duration // 0 means no limit
+	Concurrently bool          // as in tablelocks.Request; ignored in a transaction
+}
+
 // LockForSchemaChange locks tables, and the sequences among the given definitions. It waits for the transactions that hold
 // conflicting locks, and lets them continue and commit. The caller must call release after the change. If tx is not nil, the
 // locks last until it ends. Nil tables are ignored.
-func (mgr *Manager) LockForSchemaChange(ctx context.Context, tx *Transaction, timeout time.Duration, tables []TableLock, definitions ...object.OID) (release func(), err error) {
+func (mgr *Manager) LockForSchemaChange(ctx context.Context, tx *Transaction, wait LockWait, tables []TableLock, definitions ...object.OID) (release func(), err error) {
 	locks, hasModes := mgr.sequencesToLock(tx, definitions...), mgr.hasLockModes()
 	var wanted []TableLock
 	for _, l := range tables {
@@ -39,17 +45,20 @@ func (mgr *Manager) LockForSchemaChange(ctx context.Context, tx *Transaction, ti
 	if len(locks) == 0 {
 		return func() {}, nil
 	}
-	ctx, stop := routing.WithLockTimeout(ctx, timeout)
+	if err := mgr.awaitInstalled(ctx, wanted); err != nil {
+		return nil, err
+	}
+	ctx, stop := routing.WithLockTimeout(ctx, wait.Timeout)
 	defer stop()
 	if tx != nil {
-		release, err = tx.Tables.acquire(ctx, tx.lockRequest(locks...), func(ctx context.Context) error { return tx.Tables.lockRows(ctx, wanted) })
+		release, err = tx.Tables.acquire(ctx, tx.lockRequest(locks...), wanted, tx.Tables.lockRows)
 		if err == nil {
 			tx.Tables.retain(locks)
 		}
 		return release, err
 	}
 	for tries := 1; ; tries++ { // on a deadlock, release and retry; no work is lost
-		release, err = mgr.lockWithoutTxn(ctx, locks, wanted)
+		release, err = mgr.lockWithoutTxn(ctx, locks, wanted, wait.Concurrently)
 		if failed := pgerror.As(err); failed == nil || failed.Code != pgerror.DeadlockDetected || tries >= mgr.cfg.MaxRounds {
 			return release, err
 		}
@@ -70,15 +79,29 @@ func (tl *TableLocks) lacks(l TableLock) bool {
 	return !tl.holds(tablelocks.Lock{Table: id, Mode: l.Mode})
 }
 
-// lockWithoutTxn is one attempt of LockForSchemaChange outside a transaction.
-func (mgr *Manager) lockWithoutTxn(ctx context.Context, locks []tablelocks.Lock, tables []TableLock) (release func(), err error) {
-	parts, err := mgr.sortedPartitions()
-	if err != nil {
-		return nil, err
+// awaitInstalled waits until large commits to the tables are installed. Partitions accept no new descriptor before
+// that. Waiting here avoids holding the table lock during the installation. lock_timeout does not apply, because no other
+// session queues behind this wait.
+func (mgr *Manager) awaitInstalled(ctx context.Context, tables []TableLock) error {
+	ids, descriptors := make([]object.TableID, len(tables)), make([]*catalog.Table, len(tables))
+	for i, l := range tables {
+		ids[i], descriptors[i] = l.Table.ID, l.Table
 	}
+	mgr.deps.Partitions.AwaitInstallations(ctx, mgr.deps.Catalog.Catalog().PartitionsOf(descriptors...), ids)
+	return context.Cause(ctx)
+}
+
+// lockWithoutTxn is one attempt of LockForSchemaChange outside a transaction.
+func (mgr *Manager) lockWithoutTxn(ctx context.Context, locks []tablelocks.Lock, tables []TableLock, concurrently bool) (release func(), err error) {
 	claims := mgr.Begin(Options{})
+	r := claims.lockRequest(locks...)
+	r.Concurrently = concurrently
 	var tx *Transaction
-	withdraw, err := claims.Tables.acquire(ctx, claims.lockRequest(locks...), func(ctx context.Context) error {
+	var parts []object.PartitionID // in the order of locking
+	withdraw, err := claims.Tables.acquire(ctx, r, tables, func(ctx context.Context, tables []TableLock) error {
+		if now := mgr.lockedPartitions(tables); !slices.Equal(now, slices.Sorted(slices.Values(parts))) {
+			parts = now
+		}
 		for {
 			tx = mgr.Begin(Options{})
 			n, err := tx.Tables.lockOriginalsOrYield(ctx, parts, tables)
@@ -114,10 +137,11 @@ const partialLockTimeout = time.Second
 // deadlock. After such a timeout, n is the index of the partition that it was waiting for, and the caller should
 // retry with that partition first.
 func (tl *TableLocks) lockOriginalsOrYield(ctx context.Context, parts []object.PartitionID, tables []TableLock) (n int, err error) {
-	if err := tl.lockRanges(ctx, parts[:1], tables); err != nil {
+	if err := tl.lockRanges(ctx, parts[:min(1, len(parts))], tables); err != nil {
 		return 0, err
 	}
-	ctx, stop := context.WithTimeoutCause(ctx, partialLockTimeout, routing.ErrLockTimeout)
+	calls := time.Duration(3*len(parts)) * tl.tx.mgr.RoundTrip()
+	ctx, stop := context.WithTimeoutCause(ctx, partialLockTimeout+calls, routing.ErrLockTimeout)
 	defer stop()
 	for n := 1; n < len(parts); n++ {
 		if err := tl.lockRanges(ctx, parts[n:n+1], tables); err != nil {
@@ -127,26 +151,38 @@ func (tl *TableLocks) lockOriginalsOrYield(ctx context.Context, parts []object.P
 	return 0, nil
 }
 
-// relockWrites locks the written rows again if locks were lost. The commit of a schema change must not wait for them after
-// it has prepared the catalog: their holder may then be waiting for the catalog, and nothing detects that deadlock.
+// relockWrites locks the written rows again if locks were lost, and makes the commit fail if they are lost later. The commit of
+// a schema change must not wait for them after it has prepared the catalog: their holder may then be waiting for the catalog,
+// and nothing detects that deadlock.
 func (l *RowLocks) relockWrites(ctx context.Context) error {
 	if len(l.objects) == 0 || l.clientRelies || l.foreignKeyRelies { // a lock-dependent commit fails instead of waiting
 		return nil
 	}
+	l.clientRelies = true
 	if held, err := l.stillHeld(ctx); err != nil || held && !l.lost {
 		return err
 	}
+	if l.escalation.lastRange > 0 { // the locked rows are no longer known
+		return errLocksLost()
+	}
+	clear(l.grants)
 	byPartition := make(map[object.PartitionID][]object.ID)
-	for _, o := range l.tx.readWriteSet.Written() {
-		if held, ok := l.objects[o.ID]; ok {
-			byPartition[held.in] = append(byPartition[held.in], o.ID)
+	set := l.tx.readWriteSet
+	for _, lock := range l.order {
+		if set.Spilled(lock.id.Table()) || set.LastWrite(lock.id) != 0 {
+			in := l.objects[lock.id].in
+			byPartition[in] = append(byPartition[in], lock.id)
 		}
 	}
 	for _, p := range slices.Sorted(maps.Keys(byPartition)) {
 		for ids := range slices.Chunk(byPartition[p], routing.MaxLockTargets) {
 			request := l.Request(command.ForNoKeyUpdate, command.LockWaits)
 			request.IDs = ids
-			if _, err := l.lockIn(ctx, p, request); err != nil {
+			answer, err := l.lockIn(ctx, p, request)
+			if err == nil {
+				err = l.recordGrant(p, answer.Grant)
+			}
+			if err != nil {
 				return err
 			}
 		}

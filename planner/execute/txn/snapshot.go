@@ -11,7 +11,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/routing"
 )
 
-// A READ ONLY transaction, except under READ COMMITTED, reads one snapshot of all partitions. The first statement
+// A READ ONLY transaction, except under READ COMMITTED, reads one snapshot of its database. The first statement
 // takes the snapshot, and it is kept until the transaction ends. Such a transaction records and validates no reads,
 // so other transactions cannot make it fail. For a REPEATABLE READ transaction that may write, see repeatable_read.go.
 
@@ -23,6 +23,7 @@ type Snapshot struct {
 	users        atomic.Int32      // reference count
 	PerStatement bool              // true if it belongs to one statement, which can be restarted
 	catalog      *catalog.Snapshot // the catalog of the same instant, or nil if it is unknown
+	earlier      *catalog.Snapshot // the node's catalog just before the snapshot was taken; nil if HomeOnly is set
 	HomeOnly     bool              // true if it has only the presumed partition of one placement group
 }
 
@@ -85,13 +86,13 @@ func (rv *ReadView) takeReadOnlySnapshot(ctx context.Context, needsCatalog bool)
 	refreshing := ctx
 	for attempt := 1; ; attempt++ {
 		before := mgr.deps.Catalog.Catalog()
-		s, err := mgr.newSharedSnapshot(ctx)
+		s, err := mgr.newSharedSnapshot(ctx, t.databaseScope)
 		if err != nil {
 			return err
 		}
 		if attempt == 1 && !needsCatalog {
 			var cancel context.CancelFunc
-			refreshing, cancel = context.WithTimeout(ctx, optionalCatalogTimeout)
+			refreshing, cancel = context.WithTimeout(ctx, optionalCatalogTimeout+4*mgr.RoundTrip())
 			defer cancel()
 		}
 		err = mgr.deps.Catalog.Refresh(refreshing)
@@ -127,18 +128,22 @@ func changesTables(before, after *catalog.Snapshot, database object.OID) bool {
 	return false
 }
 
-// newSharedSnapshot takes a snapshot of all partitions, which nothing refers to yet.
-func (mgr *Manager) newSharedSnapshot(ctx context.Context) (*Snapshot, error) {
+// newSharedSnapshot takes a snapshot that nothing refers to yet. If tables are given, only those may be read.
+func (mgr *Manager) newSharedSnapshot(ctx context.Context, scope snapshotScope, only ...*catalog.Table) (*Snapshot, error) {
+	return mgr.pinScope(ctx, scope, func(ctx context.Context, parts []object.PartitionID) (routing.Snapshot, error) {
+		return mgr.router.Snapshot(ctx, parts, only...)
+	})
+}
+
+// pinScope calls pin until no slot split has made the scope incomplete.
+func (mgr *Manager) pinScope(ctx context.Context, scope snapshotScope, pin func(context.Context, []object.PartitionID) (routing.Snapshot, error)) (*Snapshot, error) {
 	for {
 		snap := mgr.deps.Catalog.Catalog()
 		if len(snap.Partitions) == 0 {
 			return nil, routing.ErrNotFormed()
 		}
-		kept := &Snapshot{}
-		for i := range snap.Partitions {
-			kept.Partitions = append(kept.Partitions, snap.Partitions[i].ID)
-		}
-		s, err := mgr.router.Snapshot(ctx, kept.Partitions)
+		kept := &Snapshot{earlier: snap, Partitions: scope(snap)}
+		s, err := pin(ctx, kept.Partitions)
 		if err != nil {
 			return nil, err
 		}
@@ -155,14 +160,27 @@ func (mgr *Manager) newSharedSnapshot(ctx context.Context) (*Snapshot, error) {
 	}
 }
 
-// StatementSnapshot takes a snapshot of all partitions for one statement, which must release it.
-func (mgr *Manager) StatementSnapshot(ctx context.Context) (*Snapshot, error) {
-	s, err := mgr.newSharedSnapshot(ctx)
+// StatementSnapshot takes a snapshot of the given tables for one statement, which must release it. Without tables, the snapshot
+// includes all partitions.
+func (mgr *Manager) StatementSnapshot(ctx context.Context, tables ...*catalog.Table) (*Snapshot, error) {
+	return mgr.statementSnapshot(ctx, func(snap *catalog.Snapshot) []object.PartitionID { return partitionsOfRows(snap, tables) }, tables...)
+}
+
+func (mgr *Manager) statementSnapshot(ctx context.Context, scope snapshotScope, only ...*catalog.Table) (*Snapshot, error) {
+	s, err := mgr.newSharedSnapshot(ctx, scope, only...)
 	if err == nil {
 		s.PerStatement = true
 		s.users.Add(1)
 	}
 	return s, err
+}
+
+// SnapshotOf is like StatementSnapshot, for reads of all partitions that the caller keeps consistent.
+func (mgr *Manager) SnapshotOf(reads routing.Snapshot) *Snapshot {
+	snap := mgr.deps.Catalog.Catalog()
+	s := &Snapshot{Snapshot: reads, Partitions: snap.PartitionIDs(), earlier: snap, PerStatement: true}
+	s.users.Add(1)
+	return s
 }
 
 // HomeSnapshot is like StatementSnapshot, for the presumed partition of one placement group.

@@ -63,23 +63,34 @@ func weakLocksOf(p *plan.Plan) []tablelocks.Lock {
 	return locks
 }
 
-// AwaitTables waits for the table locks that conflict with a query or DML statement outside a transaction.
-func (mgr *Manager) AwaitTables(ctx context.Context, p *plan.Plan, timeout time.Duration) error {
+// AwaitTables waits for the table locks that conflict with a query or DML statement outside a transaction. A plain query also
+// locks its tables. session is then not 0, even after an error, and the caller must pass it to EndQuery.
+func (mgr *Manager) AwaitTables(ctx context.Context, p *plan.Plan, timeout time.Duration) (session uint32, err error) {
+	if p.ReadOnly && len(p.LockModes) == 0 && len(p.Tables) > 0 && p.TransactionMode() == plan.JoinsTransaction {
+		if session = waits.Session(ctx); session != 0 {
+			mgr.tableLocks.BeginQuery(session, p.Tables)
+		}
+	}
 	if !mgr.tableLocks.HasClaims() || p.TransactionMode() != plan.JoinsTransaction {
-		return nil
+		return session, nil
 	}
 	ctx, stop := routing.WithLockTimeout(ctx, timeout)
 	defer stop()
 	var none *Transaction
-	if err := mgr.tableLocks.Use(ctx, none.lockRequest(weakLocksOf(p)...)); err != nil {
-		return err
+	if r := none.lockRequest(weakLocksOf(p)...); session != 0 {
+		err = mgr.tableLocks.UseForQuery(ctx, r, p.Tables)
+	} else {
+		err = mgr.tableLocks.Use(ctx, r)
 	}
 	snap := mgr.deps.Catalog.Catalog()
-	if slices.ContainsFunc(p.Tables, func(t *catalog.Table) bool { return isOutdated(snap, t, plan.AccessOf(p.LockModes[t.ID])) }) {
-		return routing.ErrReplan
+	if err == nil && slices.ContainsFunc(p.Tables, func(t *catalog.Table) bool { return isOutdated(snap, t, plan.AccessOf(p.LockModes[t.ID])) }) {
+		err = routing.ErrReplan
 	}
-	return nil
+	return session, err
 }
+
+// EndQuery calls tablelocks.Locks.EndQuery.
+func (mgr *Manager) EndQuery(session uint32) { mgr.tableLocks.EndQuery(session) }
 
 // AwaitFenceHolder waits for the table lock of the transaction that is changing p.FencedTable. tx may be nil.
 func (mgr *Manager) AwaitFenceHolder(ctx context.Context, tx *Transaction, p *plan.Plan) error {
@@ -103,9 +114,16 @@ func lockError(err error, table *catalog.Table) error {
 // Use takes the table locks of a query or DML statement. It returns ErrReplan if a table has changed since planning.
 func (tl *TableLocks) Use(ctx context.Context, p *plan.Plan) error {
 	t := tl.tx
+	if t.loan != nil { // the session's node has the locks
+		return nil
+	}
 	ctx, stop := t.Locks.WithTimeout(ctx)
 	defer stop()
-	if err := t.mgr.tableLocks.Use(ctx, t.lockRequest(weakLocksOf(p)...)); err != nil {
+	r := t.lockRequest(weakLocksOf(p)...)
+	if t.opts.Autocommit { // pg_stat_activity does not know this transaction
+		r.Session = waits.Session(ctx)
+	}
+	if err := t.mgr.tableLocks.Use(ctx, r); err != nil {
 		return err
 	}
 	for _, table := range p.Tables {
@@ -128,15 +146,13 @@ func (t *Transaction) checkDescriptor(table *catalog.Table, access catalog.Acces
 	if isOutdated(t.Catalog(), table, access) && t.OwnedTable(table.ID) == nil {
 		return routing.ErrReplan
 	}
+	if used := t.readWriteSet.Table(table.ID); used != nil && len(used.Columns) != len(table.Columns) && t.ValidatesReads() && t.OwnedTable(table.ID) == nil {
+		return t.fail(ErrTableChanged(table.Name)) // the filters in the read set must all number the columns in the same way
+	}
 	if access < catalog.WriteAccess {
 		return nil
 	}
-	if t.Schema.pinned.hidesChange(table) && t.Schema.pinned.unpin() {
-		return routing.ErrReplan
-	}
-	if !t.HasBulkLoad(table.ID) {
-		t.readWriteSet.UpgradeTable(table)
-	}
+	t.readWriteSet.UpgradeTable(table)
 	if !t.readWriteSet.CanUseTable(table, access) {
 		return t.fail(ErrTableChanged(table.Name))
 	}
@@ -161,6 +177,9 @@ const (
 func (t *Transaction) UseRelatedTable(ctx context.Context, table *catalog.Table, mode lockmode.Mode) error {
 	if t == nil {
 		return nil
+	}
+	if t.loan != nil {
+		return t.noteRelatedTable(ctx, table, mode)
 	}
 	ctx, stop := t.Locks.WithTimeout(ctx)
 	defer stop()
@@ -237,7 +256,7 @@ func (tl *TableLocks) lockExplicitly(ctx context.Context, table *catalog.Table, 
 	if tl.holds(r.Locks[0]) {
 		return nil
 	}
-	withdraw, err := tl.acquire(ctx, r, func(ctx context.Context) error { return tl.lockRows(ctx, wanted) })
+	withdraw, err := tl.acquire(ctx, r, wanted, tl.lockRows)
 	if err == nil {
 		tl.retain(r.Locks)
 		withdraw()
@@ -250,13 +269,13 @@ func (mgr *Manager) hasLockModes() bool {
 }
 
 // acquire calls tablelocks.Locks.Acquire.
-func (tl *TableLocks) acquire(ctx context.Context, r tablelocks.Request, lockRows func(context.Context) error) (withdraw func(), err error) {
+func (tl *TableLocks) acquire(ctx context.Context, r tablelocks.Request, tables []TableLock, lockRows func(context.Context, []TableLock) error) (withdraw func(), err error) {
 	mgr := tl.tx.mgr
-	r.Queues = mgr.hasLockModes()
+	r.Queues, r.Session = mgr.hasLockModes(), waits.Session(ctx)
 	return mgr.tableLocks.Acquire(ctx, r, mgr.announceClaim, func(attemptCtx context.Context) error {
-		err := lockRows(attemptCtx)
+		err := lockRows(attemptCtx, tables)
 		if err != nil && attemptCtx.Err() != nil { // one attempt may be too short to detect a missing leader
-			return cmp.Or(tl.tx.Locks.checkLeaders(ctx), err)
+			return cmp.Or(tl.tx.Locks.checkLeaders(ctx, tables), err)
 		}
 		return err
 	})
@@ -292,6 +311,9 @@ func (tl *TableLocks) release(savepoints int) { tl.marks = tl.marks[:savepoints]
 // it. A table in the read/write set keeps ACCESS SHARE, because the set depends on its descriptor.
 func (tl *TableLocks) rollbackTo(savepoints int) {
 	tl.release(savepoints)
+	if tl.tx.loan != nil {
+		return
+	}
 	t, epoch := tl.tx, tl.marks[savepoints-1]
 	snap := t.mgr.deps.Catalog.Catalog()
 	stays := func(id object.TableID) bool {

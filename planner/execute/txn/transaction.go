@@ -9,8 +9,12 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/coordination/notify"
+	"github.com/ssmr/ssmr/internal/hlc"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/resource/memory"
+	"github.com/ssmr/ssmr/internal/resource/spill"
+	"github.com/ssmr/ssmr/planner/execute/delegation"
+	"github.com/ssmr/ssmr/planner/execute/queue"
 	"github.com/ssmr/ssmr/planner/execute/recording"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/rwset"
@@ -18,16 +22,26 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
+// Isolation is an isolation level.
+type Isolation uint8
+
+const (
+	// Serializable validates all reads, which therefore see one consistent state.
+	Serializable Isolation = iota
+	// RepeatableRead is snapshot isolation. All statements read one snapshot, and fail if they write or lock a row that has
+	// changed since.
+	RepeatableRead
+	// ReadCommitted makes each statement read a fresh, consistent state.
+	ReadCommitted
+)
+
 // Options configures a transaction.
 type Options struct {
 	// ReadOnly rejects statements that write or lock, with SQLSTATE 25006. All statements then read one snapshot,
 	// which is taken by the first statement that reads a table.
 	ReadOnly bool
-	// ReadCommitted makes each statement read a fresh, consistent state. Reads are not validated later.
-	ReadCommitted bool
-	// RepeatableRead adds snapshot isolation to ReadCommitted, which must be set too. All statements read one snapshot,
-	// and fail if they write or lock a row that has changed since.
-	RepeatableRead bool
+	// Isolation is Serializable by default.
+	Isolation Isolation
 	// Replay is true if the transaction is being executed again after a conflict. It then locks all rows that it
 	// writes.
 	Replay bool
@@ -36,6 +50,8 @@ type Options struct {
 	MaxBytes int64
 	// Memory is the session's account, which is charged for the read/write set. If it is nil, there is no limit.
 	Memory *memory.Account
+	// Disk is the session's account for temporary files. If it is nil, the transaction must fit into memory.
+	Disk *spill.Account
 	// Actor is the same as in stmt.Settings. Errors include key values only if this role may read them.
 	Actor func() *catalog.Actor
 	// Database is the session's database, as in catalog.Schema. Schema changes in other databases do not delay the
@@ -44,15 +60,20 @@ type Options struct {
 	// HoldsAdvisoryLocks reports whether the session holds an advisory lock. It is nil unless a session begins the transaction.
 	HoldsAdvisoryLocks func() bool
 
-	// Autocommit is true if a statement starts the transaction for itself. Unless ReadCommitted is set, a conflict then
+	// Autocommit is true if a statement starts the transaction for itself. If it is serializable, a conflict then
 	// restarts the statement, because the client has not seen any of its reads.
 	Autocommit bool
+	// LosesDeadlocks makes the transaction the preferred victim of a deadlock. See ShouldLoseDeadlocks.
+	LosesDeadlocks bool
 	// Recording receives the accesses of an Autocommit transaction. It may be nil.
 	Recording *recording.Transaction
 	// LockTimeout limits lock waits until BeginStatement replaces it. 0 means no limit.
 	LockTimeout time.Duration
 	// UnlimitedReference exempts the transaction from execute.Config.ReferenceRows and execute.Config.ReferenceBytes.
 	UnlimitedReference bool
+	// DelegatedCommit is set if the transaction runs a statement of another node. It replaces Partitions.Transact, and returns
+	// nil if it has committed.
+	DelegatedCommit func(context.Context, *command.Transaction) error
 }
 
 // Transaction is a session's transaction. Call BeginStatement before each statement, and end it with Commit or Rollback.
@@ -74,21 +95,24 @@ type Transaction struct {
 	failed error
 	ended  bool
 	// conflicted is true if the transaction failed because data that it read has changed.
-	conflicted bool
+	conflicted  bool
+	committedAt hlc.Timestamp // of its rows, unless the commit was delegated
 	// The parts of the transaction. They are valid only through the Transaction that Begin returned.
-	Reads     ReadView
-	Locks     RowLocks
-	Tables    TableLocks
-	Schema    SchemaChanges
-	Deferred  DeferredChecks
-	Triggers  Triggers
-	BulkLoads BulkLoads
-	Copies    ReferenceWrites
-	Locality  Locality
+	Reads    ReadView
+	Locks    RowLocks
+	Tables   TableLocks
+	Schema   SchemaChanges
+	Deferred DeferredChecks
+	Triggers Triggers
+	Copies   ReferenceWrites
+	Locality Locality
 
 	events   notify.EventBuffer
 	routines routineState
 	keys     KeyHistory
+	upserts  upserts
+	queues   *queue.Store // nil until queueStore is called
+	loan     *loan        // nil unless the transaction is borrowed
 
 	// rekeyedIDs holds the new ids of rows whose primary key changed, including changes that were rolled back to a
 	// savepoint. A new id may have inherited a pin, and thus a directory entry. When the transaction ends, the
@@ -99,6 +123,10 @@ type Transaction struct {
 	recording *recording.Transaction // nil if the transaction is not recorded
 	sampled   bool                   // true once a session's transaction has been offered to the sampler
 	held      memory.Reservation     // memory charged for readWriteSet
+	tempFile  *spill.TempFile        // nil until TempFile is called
+	// residentBytes is the size of readWriteSet that the latest eviction has left.
+	residentBytes int64
+	bulk          *bulkCommit // set by Commit; nil if there are no spilled writes
 }
 
 // Events returns the LISTEN and NOTIFY actions that take effect when the transaction commits.
@@ -106,12 +134,14 @@ func (t *Transaction) Events() *notify.EventBuffer { return &t.events }
 
 // Begin starts a transaction. It sends no requests.
 func (mgr *Manager) Begin(opts Options) *Transaction {
-	opts.MaxBytes = cmp.Or(opts.MaxBytes, mgr.cfg.TransactionBytes)
+	if opts.MaxBytes = cmp.Or(opts.MaxBytes, mgr.cfg.TransactionBytes); opts.DelegatedCommit != nil {
+		opts.MaxBytes = min(opts.MaxBytes, delegation.MaxResultBytes)
+	}
 	t := &Transaction{mgr: mgr, opts: opts, readWriteSet: rwset.New(opts.MaxBytes), recording: opts.Recording,
 		held: memory.Reservation{Account: opts.Memory}, events: notify.EventBuffer{Memory: memory.Reservation{Account: opts.Memory}}}
 	t.Reads = ReadView{tx: t, neverWrites: opts.ReadOnly, catalogVersion: mgr.deps.Catalog.Catalog().Version}
 	t.Locks.timeout, t.Tables.tx = opts.LockTimeout, t
-	t.Locks.tx, t.Schema.tx, t.Deferred.tx, t.BulkLoads.tx, t.Copies.tx, t.Triggers.tx = t, t, t, t, t, t
+	t.Locks.tx, t.Schema.tx, t.Deferred.tx, t.Copies.tx, t.Triggers.tx = t, t, t, t, t
 	return t
 }
 
@@ -146,9 +176,11 @@ func (t *Transaction) end() {
 		t.rekeyedIDs, t.rekeyedBytes = nil, 0
 	}
 	t.readWriteSet, t.recording, t.sampled = rwset.New(t.opts.MaxBytes), nil, false
+	t.queues.Close()
+	t.queues = nil
 	t.Deferred.pending, t.Deferred.checked, t.Deferred.bytes = nil, nil, 0
 	t.Triggers.deferred = trigger.Deferred{}
-	t.BulkLoads.close()
+	t.tempFile.Close()
 	t.Copies.changed, t.keys = nil, KeyHistory{}
 	t.held.Release()
 	t.events.Memory.Release()
@@ -156,7 +188,7 @@ func (t *Transaction) end() {
 
 // Empty reports whether the transaction has not read, written or locked anything yet.
 func (t *Transaction) Empty() bool {
-	return t.readWriteSet.Empty() && t.BulkLoads.none() && len(t.Locks.grants) == 0 && t.Reads.snapshot == nil && t.Schema.catalogTxn == nil
+	return t.readWriteSet.Empty() && len(t.Locks.grants) == 0 && t.Reads.snapshot == nil && t.Schema.catalogTxn == nil
 }
 
 // SetReadOnly sets whether the transaction is read-only from now on. If there is a savepoint, a rollback to it may
@@ -180,15 +212,15 @@ func (t *Transaction) BeginStatement(ctx context.Context, p *plan.Plan, lockTime
 	if t.Schema.catalogTxn != nil && t.Schema.catalogTxn.Failed() != nil {
 		return t.fail(t.Schema.catalogTxn.Failed())
 	}
+	if err := t.SpillIfLarge(ctx); err != nil {
+		return err
+	}
 	t.Reads.catalogVersion = t.mgr.deps.Catalog.Catalog().Version
 	t.Locks.timeout, t.Locks.keptFromLastAttempt, t.Locks.keptForRestart = lockTimeout, t.Locks.keptForRestart, 0
 	for _, table := range p.Tables {
 		if !t.readWriteSet.CanUseTable(table, catalog.ReadAccess) {
 			return t.fail(ErrTableChanged(table.Name))
 		}
-	}
-	if p.Root.TransactionMode().ChangesSchema() && t.Schema.pinned.unpin() {
-		return routing.ErrReplan
 	}
 	if _, locks := p.Root.(*plan.LockTable); locks { // LOCK TABLE takes no snapshot
 		return nil
@@ -205,7 +237,6 @@ func (t *Transaction) BeginStatement(ctx context.Context, p *plan.Plan, lockTime
 	if err := t.Reads.readTables(ctx, p.Tables); err != nil {
 		return err
 	}
-	t.pinDescriptors(p.Tables)
 	return t.Schema.InstallDescriptors(ctx, p.Tables)
 }
 
@@ -223,7 +254,7 @@ func (t *Transaction) fail(err error) error {
 // FailWithConflict fails the transaction because of a concurrent change. A READ COMMITTED transaction validates only
 // rows that it has locked and written, so its conflicts are reported as lost locks.
 func (t *Transaction) FailWithConflict(c *command.Conflict) error {
-	if t.opts.ReadCommitted {
+	if t.BelowSerializable() {
 		return t.FailWithLostLocks()
 	}
 	table := t.readWriteSet.Table(c.Table)
@@ -242,7 +273,7 @@ func (t *Transaction) ChargeMemory(ctx context.Context) error {
 	if err := t.checkSize(); err != nil {
 		return err
 	}
-	needed, indexes := t.bytes()+t.Locks.bytes(), t.readWriteSet.IndexBytes()
+	needed, indexes := t.bytes()+t.Locks.bytes()+t.readWriteSet.SpillMemory(), t.readWriteSet.IndexBytes()
 	err := t.held.Set(ctx, needed+indexes)
 	if err != nil && indexes > 0 && ctx.Err() == nil { // the transaction can do without them
 		t.readWriteSet.DisableIndexes()
@@ -253,7 +284,7 @@ func (t *Transaction) ChargeMemory(ctx context.Context) error {
 
 // bytes returns the approximate memory size of the transaction's state.
 func (t *Transaction) bytes() int64 {
-	bytes := t.readWriteSet.Bytes() + t.Deferred.bytes + t.Triggers.deferred.Bytes() + t.rekeyedBytes + t.keys.bytes + t.BulkLoads.bytes
+	bytes := t.readWriteSet.Bytes() + t.Deferred.bytes + t.rekeyedBytes + t.keys.bytes
 	if t.Schema.catalogTxn != nil {
 		bytes += t.Schema.catalogTxn.Bytes()
 	}
@@ -261,10 +292,18 @@ func (t *Transaction) bytes() int64 {
 }
 
 func (t *Transaction) checkSize() error {
-	if t.bytes() > t.readWriteSet.Max() {
-		return ErrTooLarge("the transaction", t.readWriteSet.Max())
+	limit := t.readWriteSet.Max()
+	if t.bytes() <= limit {
+		return t.checkIntact()
 	}
-	return nil
+	err := ErrTooLarge("the transaction", limit)
+	switch {
+	case t.keys.bytes > limit/2:
+		err.Detail += " This includes the old keys of rows that change while a cursor is open."
+	case t.ValidatesReads() && t.OfClient():
+		err.Detail += " A serializable transaction must remember what it has read."
+	}
+	return err
 }
 
 // ReadWriteSet returns the transaction's reads and buffered writes. It returns nil if t is nil.
@@ -301,6 +340,15 @@ const EffectBytes = 100
 
 // Memory returns the account that is charged for the transaction's state.
 func (t *Transaction) Memory() *memory.Account { return t.opts.Memory }
+
+// TempFile returns a temporary file that lasts until the transaction ends, or nil if Options.Disk is nil. The caller must
+// account for the buffers of its runs and readers.
+func (t *Transaction) TempFile() *spill.TempFile {
+	if t.tempFile == nil {
+		t.tempFile = t.opts.Disk.NewTempFile(nil)
+	}
+	return t.tempFile
+}
 
 // TakeOver is like ChargeMemory, for new state that has been charged to held so far. It empties held.
 func (t *Transaction) TakeOver(ctx context.Context, held *memory.Reservation) error {

@@ -51,7 +51,7 @@ func (tt *Triggers) Defers(ev *trigger.Event) bool {
 // fireDeferred fires the deferred events. If all is false, it fires only those that are no longer deferred. The events of
 // dropped triggers are discarded.
 func (tt *Triggers) fireDeferred(ctx context.Context, all bool) error {
-	return tt.deferred.Fire(func(ev *trigger.Event) bool { return all || !tt.Defers(ev) }, func(ev *trigger.Event) error {
+	return tt.deferred.Fire(ctx, func(ev *trigger.Event) bool { return all || !tt.Defers(ev) }, func(ev *trigger.Event) error {
 		t := tt.tx.Catalog().TableByOID(ev.Table.OID)
 		for i := 0; t != nil && i < len(t.Triggers); i++ {
 			if g := &t.Triggers[i]; g.Number == ev.Trigger.Number && g.Function == ev.Trigger.Function && g.Constraint {
@@ -72,8 +72,7 @@ func (tt *Triggers) CallBuiltin(env *expr.Env, ev *trigger.Event) (datum.Datum, 
 // Defer queues an event until the commit, or until its trigger becomes immediate.
 func (tt *Triggers) Defer(ctx context.Context, caller routine.Caller, ev *trigger.Event) error {
 	tt.caller = caller
-	tt.deferred.Add(ev)
-	return tt.tx.ChargeMemory(ctx)
+	return tt.deferred.Add(ctx, tt.tx.queueStore(), *ev)
 }
 
 // Pending reports whether a table has deferred events.

@@ -49,10 +49,27 @@ const jobColumns = [
   ['PID', j => j.pid ?? '–', 'number'],
 ];
 
+const instant = ms => (ms === null ? '–' : new Date(ms).toLocaleString([], {dateStyle: 'medium', timeStyle: 'long', hourCycle: 'h23'}));
+
+function archiveState(a) {
+  if (a.failures > 0) return [badge('bad', 'failing'), ' ', h('small', a.error)];
+  if (a.lag > 60000) return badge('warn', 'behind');
+  return a.restorable_from === null ? badge('busy', 'waiting for a base backup') : badge('good', 'archiving');
+}
+
+const archiveColumns = [
+  ['State', archiveState],
+  ['Restorable from', a => instant(a.restorable_from)],
+  ['Restorable until', a => instant(a.restorable_until)],
+  ['Lag', a => format.duration(a.lag), 'number'],
+  ['Node', a => a.node ?? '–'],
+];
+
 export function activityView() {
   const statements = new Panel('statements', 'Top statements', 'By total time on this node, since it started');
   const waits = new Panel('waits', 'Lock waits', 'Statements that are blocked right now');
-  const jobs = new Panel('jobs', 'Jobs', 'Backups, restores, and builds of indexes and constraints');
+  const jobs = new Panel('jobs', 'Jobs', 'Backups, restores, moves of databases, and builds of indexes and constraints');
+  const archive = new Panel('archive', 'Archive', 'The times that a point-in-time restore can reach');
   const sessions = new Panel('sessions', 'Sessions', 'Up to 100 clients of all nodes, busy ones first');
 
   function update(data) {
@@ -63,9 +80,11 @@ export function activityView() {
       rows => table(waitColumns(data), rows));
     jobs.showSection(data.jobs, empty('No jobs are running', h('code', 'BACKUP'), ' and ', h('code', 'CREATE INDEX'), ' show their progress here.'),
       rows => table(jobColumns, rows));
+    archive.showSection(data.archive, empty('Changes are not archived', 'The setting ', h('code', 'backup.archive'), ' enables point-in-time restores.'),
+      rows => table(archiveColumns, rows));
     sessions.showSection(data.sessions, empty('No clients are connected', 'Connect with psql or any PostgreSQL driver.'),
       rows => table(sessionColumns(data.now), rows));
   }
 
-  return {elements: [statements.element, h('.columns', waits.element, jobs.element), sessions.element], update};
+  return {elements: [statements.element, h('.columns', waits.element, jobs.element), archive.element, sessions.element], update};
 }

@@ -76,6 +76,20 @@ function partitionTiles(partitions) {
     () => `Partition ${p.partition} is in Raft group ${p.raft_group}, with replicas on ${format.list(p.replicas)}.`)));
 }
 
+const consumerColumns = [
+  ['Consumer', c => [h('strong', c.name), ' ', h('small', [c.kind, c.database].filter(Boolean).join(' · '))]],
+  ['State', c => (c.lost_because ? badge('bad', 'lost') : c.active ? badge('good', `active on ${c.node}`) : badge('warn', 'inactive'))],
+  ['Lag', c => (c.lag !== null && c.lag < 60000 ? format.latency(c.lag) : format.duration(c.lag)), 'number'],
+  ['Note', c => h('small', c.lost_because ? `Its changes were discarded, because ${c.lost_because}.` : c.held_back_by && `Waiting for ${c.held_back_by}`), 'wide'],
+];
+
+/** Shows the panel only while the change log has consumers. */
+function showChangeLog(panel, {consumers, change_log: {rows: [log]}}) {
+  panel.element.hidden = consumers.rows.length === 0;
+  panel.aside.replaceChildren(log ? h('small', `${format.bytes(log.bytes)} of ${format.bytes(log.max_bytes)}`,
+    log.limiting_node && `, limited by the free space of ${log.limiting_node}`) : '');
+  panel.show(table(consumerColumns, consumers.rows));
+}
 
 export function clusterView() {
   const summary = h('section.summary', {id: 'health'});
@@ -86,6 +100,8 @@ export function clusterView() {
   const throughput = new Panel('throughput', 'Throughput', 'Statements per second, by the node that received them');
   const latency = new Panel('latency', 'Latency', 'Duration of statements on all nodes, on a logarithmic scale');
   const load = new Panel('partitions', 'Partitions', 'Commands per second, and size');
+  const changeLog = new Panel('change-log', 'Change log', 'The slowest consumer is lost if the retained changes reach their limit.');
+  changeLog.element.hidden = true;
 
   function showChart(panel, chart) {
     panel.aside.replaceChildren(...chart.series.map(legendItem));
@@ -110,6 +126,7 @@ export function clusterView() {
       series: [{name: '99th percentile', color: seriesColor(2), values: traffic.map(p => p.p99)}, {name: 'median', color: seriesColor(0), values: traffic.map(p => p.p50)}],
     });
     load.showSection(data.partitions, empty('No partitions', 'The cluster is still being formed.'), partitionTiles);
+    showChangeLog(changeLog, data);
 
     const error = data.nodes.error ?? data.raft_groups.error ?? data.cluster.error ?? data.partitions.error;
     const groups = assessGroups(nodes, data.raft_groups.rows);
@@ -129,5 +146,5 @@ export function clusterView() {
       figure(format.bytes(error || partitions.some(p => p.bytes === null) ? null : format.sum(partitions.map(p => p.bytes))), 'data'));
   }
 
-  return {elements: [summary, map.element, scaling, h('.columns', throughput.element, latency.element), load.element], update};
+  return {elements: [summary, map.element, scaling, h('.columns', throughput.element, latency.element), load.element, changeLog.element], update};
 }

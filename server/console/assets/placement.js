@@ -31,6 +31,17 @@ const tableColumns = [
   ['Spread over partitions', spread, 'wide'],
 ];
 
+const databaseColumns = [
+  ['Database', d => h('strong', d.database)],
+  ['Partition', d => [partitionChip(d.partition), ' ', h('small', `Raft group ${d.raft_group}`)]],
+  ['Leader', d => [d.leader ?? '–', ' ', d.pinned_node ? badge(d.pinned_node === d.leader ? 'plain' : 'busy', `pinned to ${d.pinned_node}`) : '']],
+  ['Replicas', d => d.replicas.join(', ')],
+  ['Auto tables', d => format.count(d.auto_tables), 'number'],
+  ['Size', d => format.bytes(d.bytes), 'number'],
+  ['Commands/s', d => format.count(d.commands_per_second), 'number'],
+  ['Spread tables', d => format.count(d.spread_tables), 'number'],
+];
+
 const moveColumns = now => [
   ['Subject', m => [h('strong', format.qualified(m.schema, m.table_name)), m.error && h('small.block', m.error)]],
   ['Route', m => h('span.route', partitionChip(m.source), h(m.finished ? 'span.link' : 'span.link.right'), partitionChip(m.destination))],
@@ -53,6 +64,10 @@ const pluginColumns = [
 export function placementView() {
   const heat = new Panel('heat', 'Busiest placement groups', 'Commands per second, for up to 15 minutes. A white line marks a move.');
   const tables = new Panel('tables', 'Tables', 'The placement policy of each table, and where its rows are');
+  const databases = new Panel('databases', 'Databases',
+    'The policy auto keeps the tables of a database in one partition, so that one node answers its queries. ' +
+    'The allocator balances large and busy databases, and MOVE DATABASE chooses a node. ' +
+    'SHOW PLACEMENT ADVICE says whether and how to spread the tables.');
   const moves = new Panel('moves', 'Moves', 'Running moves, then the most recent ones');
   const plugins = new Panel('plugins', 'Plugins', 'Each node runs its own process for each plugin');
   const search = keySearch();
@@ -68,6 +83,7 @@ export function placementView() {
       });
     tables.showSection(data.tables, empty('No tables in this database', 'Run ', h('code', 'CREATE TABLE'), ', or log in to another database.'),
       rows => table(tableColumns, rows));
+    databases.showSection(data.databases, empty('No databases'), rows => table(databaseColumns, rows));
     moves.showSection(data.moves, empty('Nothing has moved recently', 'Try ', h('code', 'MOVE GROUP name WHERE … TO PARTITION 2'), '.'),
       rows => table(moveColumns(data.now), rows));
     plugins.showSection(data.plugins, empty('No plugins', 'All tables use built-in policies. ', h('code', 'CREATE PLACEMENT POLICY'), ' loads your own.'),
@@ -76,5 +92,5 @@ export function placementView() {
     search.update(data.tables.error ? data.tables : {...data.tables, rows: data.tables.rows.filter(t => !t.options['placement.follow'])});
   }
 
-  return {elements: [heat.element, tables.element, h('.columns', moves.element, search.element), plugins.element], update};
+  return {elements: [heat.element, tables.element, databases.element, h('.columns', moves.element, search.element), plugins.element], update};
 }

@@ -15,7 +15,7 @@ func TestScaling(t *testing.T) {
 	b := openBrowser(t, "http://"+c.Nodes[0].HTTP+"/")
 	b.see("#health", "All 3 nodes are healthy")
 
-	harness.MustExec(t, admin, "ALTER CLUSTER SET (allocator = 'paused', partitions = 4, auto_split_delay = 0)")
+	harness.MustExec(t, admin, "ALTER CLUSTER SET (allocator = 'paused', partitions = 4, raft_groups = 4)")
 	b.see("#changes", "Partition 4 was added to Raft group 0")
 	c.Join("--labels", "zone=b")
 	b.see("#changes", `Node n4 joined \(zone=b\)`)
@@ -65,6 +65,11 @@ func TestLargeCluster(t *testing.T) {
 		view.update({
 			now, traffic, nodes: {rows: nodes}, raft_groups: {rows: groups}, partitions: {rows: partitions}, changes: [{at: now, text: 'Node n12 joined'}],
 			cluster: {rows: [{partitions: 32, current_partitions: 30, allocator: 'on'}]},
+			change_log: {rows: [{bytes: 1 << 20, max_bytes: 1 << 30, limiting_node: 'n5'}]},
+			consumers: {rows: [
+				{kind: 'slot', name: 'search', database: 'shop', active: false, lag: null, lost_because: 'the consumer fell behind'},
+				{kind: 'archive', name: 'archive', active: true, node: 'n2', lag: 2000, held_back_by: 'partition 7'},
+			]},
 			steps: {rows: [
 				{raft_group: 2, action: 'move replica', state: 'running', detail: 'n12 is copying the data'},
 				{raft_group: 9, action: 'move replica', state: 'blocked', step: 'move the replica on n3', reason: 'n3 is being decommissioned', detail: 'no node has region=ap'},
@@ -77,6 +82,7 @@ func TestLargeCluster(t *testing.T) {
 	b.see("#map", "n9 c stalled")
 	b.see("#health", "The disk has stalled on n9")
 	b.see("#throughput", "ap eu us")
+	b.see("#change-log", "free space of n5.*search.*lost.*because the consumer fell behind.*active on n2.*Waiting for partition 7")
 	if b.evaluate("[document.querySelector('#map .body')].map(e => e.scrollWidth > e.clientWidth)") != "false" {
 		t.Error("the map needs horizontal scrolling")
 	}

@@ -144,8 +144,7 @@ func TestBulkLoadInTransaction(t *testing.T) {
 	l.loads("t", 8000, 8000, "", "")
 	l.loads("t", 16000, 10, "77\tother\t0\n", "(id)=(77) already exists")
 	l.does("ROLLBACK TO s", "")
-	l.does("SELECT * FROM t", "Commit first")
-	l.does("ROLLBACK TO s", "")
+	l.finds("SELECT count(*) FROM t", 8000)
 	l.loads("t", 8000, 10, "", "")
 	other.finds("SELECT count(*) FROM t", 2)
 	l.does("COMMIT", "")
@@ -192,11 +191,11 @@ func TestRestore(t *testing.T) {
 	l.does("ALTER TABLE ONLY t ADD CONSTRAINT t_pkey PRIMARY KEY (id)", "")
 	l.does("SELECT _id FROM t", "42703") // the primary key has replaced the hidden key
 	l.does("ALTER TABLE ONLY t ADD CONSTRAINT t_fkey FOREIGN KEY (parent) REFERENCES t (id)", "")
-	l.loads("t", 10_000, 10_000, "", "a foreign key to itself")
+	l.loads("t", 10_000, 10_000, "", "")
 	l.finds("SELECT id FROM t WHERE name = 'name 9999'", 9999)
 	l.does("INSERT INTO t VALUES (-1, 'name 17')", "23505")
 	l.does("CREATE TABLE u AS SELECT * FROM t", "")
-	l.finds("SELECT count(*) FROM t JOIN u USING (id, name)", 10_000)
+	l.finds("SELECT count(*) FROM t JOIN u USING (id, name)", 20_000)
 }
 
 // TestBulkLoadForTableRewrite checks that ALTER TABLE can rewrite the primary keys of more rows than a transaction may keep in

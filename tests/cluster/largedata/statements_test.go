@@ -16,10 +16,10 @@ import (
 	"github.com/ssmr/ssmr/tests/lib/harness"
 )
 
-// TestLargeInsert checks that a single INSERT can write 20 MB regardless of work_mem, and that an INSERT which
-// exceeds the transaction size limit names that limit in its error.
+// TestLargeInsert checks that a single INSERT can write 20 MB regardless of work_mem and limits.transaction, and that an
+// INSERT which exceeds the temporary space names that limit in its error.
 func TestLargeInsert(t *testing.T) {
-	cluster := harness.Start(t, 1, "--limits-transaction", "48MiB")
+	cluster := harness.Start(t, 1, "--limits-transaction", "8MiB", "--limits-temporary-files", "128MiB")
 	conn := harness.Connect(t, cluster.Nodes[0])
 	harness.MustExec(t, conn, "CREATE TABLE t (id int PRIMARY KEY, v text)")
 	harness.MustExec(t, conn, "SET work_mem = '1MB'")
@@ -28,7 +28,7 @@ func TestLargeInsert(t *testing.T) {
 		return err
 	}
 	var rejected *pgconn.PgError
-	if err := insert(5000); !errors.As(err, &rejected) || rejected.Code != "54000" || !strings.Contains(rejected.Hint, "limits.transaction") {
+	if err := insert(5000); !errors.As(err, &rejected) || rejected.Code != "53400" || !strings.Contains(rejected.Hint, "limits.temporary-files") {
 		t.Errorf("100 MB: %v, %+v", err, rejected)
 	}
 	if err := insert(1000); err != nil {

@@ -202,12 +202,12 @@ func TestLargeValueInManyRowsIsCharged(t *testing.T) {
 	const made = "(SELECT g, repeat(g::text, 100000) AS v FROM generate_series(100, 499) g OFFSET 0) made"
 	for _, c := range []struct{ sql, want string }{
 		{"PREPARE p (text) AS UPDATE wide SET " + strings.ReplaceAll(repeated("{set}", "", 100), "v", "$1") + " WHERE id = " + numbers +
-			"; EXECUTE p (repeat('x', 50000))", "53200"},
+			"; BEGIN; EXECUTE p (repeat('x', 20000))", ""}, // 800 MB of rows spill to disk
 		{"SELECT FROM keyed WHERE v = " + large + " AND n = " + numbers, ""}, // the lookup keys are truncated
 		{"SELECT FROM keyed WHERE v = " + large + " AND n = ANY (ARRAY(SELECT generate_series(1, 25000)))", "53200"},
-		{"BEGIN; INSERT INTO child SELECT " + large, "53200"},
+		{"BEGIN; INSERT INTO child SELECT repeat('x', 2000000)", ""}, // the deferred keys spill to disk
 		{"COPY (SELECT NULL" + strings.Repeat(", NULL", times) + ") TO STDOUT (NULL '" + strings.Repeat("x", 2000000) + "')", "53200"},
-		{"BEGIN; DELETE FROM short RETURNING repeat(v, 4000000)", "53200"},
+		{"BEGIN; DELETE FROM short RETURNING repeat(v, 2000000)", ""}, // the result spills to disk
 		{strings.Repeat("SELECT count(v) FROM added; ", 3), ""},
 		{"SELECT length(max(v) OVER ()) FROM " + made + " LIMIT 1", ""},
 		{"SELECT count(*) FROM one JOIN many USING (g) GROUP BY v, n % 2", ""},

@@ -125,6 +125,20 @@ func TestAdviceForReferenceApplication(t *testing.T) {
 	a.wantNoAdvice("Nothing to gain")
 }
 
+func TestAdviceForAutoTables(t *testing.T) {
+	node := harness.Start(t, 1, "--default-placement", "auto", "--partitions", "16", "--raft-groups", "6").Nodes[0]
+	a := &advised{t: t, node: node, conn: harness.Connect(t, node)}
+	a.transaction = func() error { return RunPrepared(t.Context(), a.conn, TransactionScript+PageScript) }
+	a.load(Schema + "CREATE TABLE attachment (id bigserial PRIMARY KEY, task_id bigint NOT NULL REFERENCES task)")
+	a.run(minAdviceSamples)
+	a.followAdvice(a.advice("spreading is not needed yet"))
+
+	a.transaction = func() error { return Apply(t.Context(), a.conn, "INSERT INTO attachment (task_id) VALUES (1)") }
+	if share := a.run(minAdviceSamples); share < 95 {
+		t.Errorf("only %.1f %% of the inserts into a table without samples are single-partition", share)
+	}
+}
+
 // checkAdviceIsPrivate checks that the samples give no advice in another database, or to a role that cannot read all
 // rows of the tables.
 func checkAdviceIsPrivate(a *advised) {

@@ -22,8 +22,11 @@ var (
 	//go:embed testdata/composite.sql
 	CompositeSchema string
 
+	// TransactionScript and PageScript are the application's requests, as scripts for pgbench.
 	//go:embed testdata/transaction.sql
-	script string
+	TransactionScript string
+	//go:embed testdata/page.sql
+	PageScript string
 )
 
 // The sizes of Schema. Projects are numbered from 1, in the order of their tenants, and tasks likewise.
@@ -60,18 +63,20 @@ func statementsOf(script string) (list []string) {
 }
 
 // Transaction returns the statements of the reference transaction for a project, with a random task of that project.
-func Transaction(project int) []string { return statementsOf(bind(script, project)) }
+func Transaction(project int) []string { return statementsOf(bind(TransactionScript, project)) }
 
 // CompositeTransaction is like Transaction, for CompositeSchema.
 func CompositeTransaction(project int) []string {
 	tenant := strconv.Itoa(1 + (project-1)/ProjectsPerTenant)
 	withTenant := strings.NewReplacer("WHERE ", "WHERE tenant_id = "+tenant+" AND ", "comment(", "comment(tenant_id,", "VALUES (", "VALUES ("+tenant+",")
-	return statementsOf(bind(withTenant.Replace(script), project))
+	return statementsOf(bind(withTenant.Replace(TransactionScript), project))
 }
+
+func randomTask(project int) int { return (project-1)*tasksPerProject + 1 + rand.IntN(tasksPerProject) }
 
 // bind replaces the variables of the transaction's script.
 func bind(script string, project int) string {
-	task := (project-1)*tasksPerProject + 1 + rand.IntN(tasksPerProject)
+	task := randomTask(project)
 	return strings.NewReplacer(":p", strconv.Itoa(project), ":t", strconv.Itoa(task), ":s", strconv.Itoa(1+rand.IntN(3))).Replace(script)
 }
 
@@ -79,6 +84,18 @@ func bind(script string, project int) string {
 func Run(ctx context.Context, conn *pgx.Conn, statements []string) error {
 	for _, sql := range statements {
 		if _, err := conn.PgConn().Exec(ctx, sql).ReadAll(); err != nil {
+			return fmt.Errorf("%s: %w", sql, err)
+		}
+	}
+	return nil
+}
+
+// RunPrepared executes a script for a random project. It uses prepared statements, with the variables as parameters.
+func RunPrepared(ctx context.Context, conn *pgx.Conn, script string) error {
+	project := 1 + rand.IntN(Tenants*ProjectsPerTenant)
+	args := pgx.NamedArgs{"p": project, "t": randomTask(project), "s": 1 + rand.IntN(3)}
+	for _, sql := range statementsOf(strings.ReplaceAll(script, ":", "@")) {
+		if _, err := conn.Exec(ctx, sql, args); err != nil {
 			return fmt.Errorf("%s: %w", sql, err)
 		}
 	}

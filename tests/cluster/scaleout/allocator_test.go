@@ -93,8 +93,7 @@ func TestGrowFromOneNodeToFive(t *testing.T) {
 
 	a.Join()
 	n5 := a.Join()
-	a.await(n5, "SELECT state FROM ssmr.allocator WHERE action = 'add partitions'", "waiting")
-	a.exec(n5, "ALTER CLUSTER SET (auto_split_delay = '1s')")
+	a.exec(n5, "ALTER CLUSTER SET (raft_groups = 5)")
 	a.await(n5, "SELECT count(*) || ' ' || sum(cardinality(partitions)) FROM ssmr.raft_groups", "5 8")
 	a.awaitCopies(n5, 3)
 	a.awaitEveryNodeLeads(n5)
@@ -121,7 +120,7 @@ func TestMoveToADeadNodeIsRevised(t *testing.T) {
 	t.Parallel()
 	a := newAllocatorTest(t, harness.Start(t, 3))
 	n4, n5 := a.Join(), a.Join()
-	a.exec(n5, "ALTER CLUSTER SET (dead_node_timeout = '6s', allocator = 'paused', auto_split = false)")
+	a.exec(n5, "ALTER CLUSTER SET (dead_node_timeout = '6s', allocator = 'paused')")
 	a.exec(n5, "ALTER NODE n3 DECOMMISSION")
 	a.await(n5, "SELECT step FROM ssmr.allocator WHERE action = 'move replica'", "move the replica on node n3 to node n4")
 	n4.Kill()

@@ -16,7 +16,6 @@ import (
 // node has no replica at first. Long heartbeats keep a busy machine from causing elections, which do lose locks.
 func TestOpenTransactionSurvivesPlannedChanges(t *testing.T) {
 	a := newAllocatorTest(t, harness.Start(t, 3, "--partitions", "2", "--timing-heartbeat", "4s"))
-	a.exec(a.Nodes[0], "ALTER CLUSTER SET (auto_split = false, auto_split_delay = 0)")
 	a.exec(a.Nodes[0], "CREATE TABLE child (id serial PRIMARY KEY, parent int REFERENCES t)")
 	n4 := a.Join()
 	conn, other := harness.Connect(t, n4), harness.Connect(t, n4)
@@ -47,7 +46,7 @@ func TestOpenTransactionSurvivesPlannedChanges(t *testing.T) {
 			a.await(n4, "SELECT count(*) FROM ssmr.partitions", "8")
 		}},
 		{"splits and moves", func() {
-			a.exec(n4, "ALTER CLUSTER SET (auto_split = true)")
+			a.exec(n4, "ALTER CLUSTER SET (raft_groups = 4)")
 			a.await(n4, "SELECT count(*) > 1 AND bool_or('n4' = ANY (replicas)) AND count(operation) = 0 FROM ssmr.raft_groups", "true")
 		}},
 		{"decommission", func() { a.Remove(leader()) }},
@@ -67,7 +66,6 @@ func TestOpenTransactionSurvivesPlannedChanges(t *testing.T) {
 // splits. The transactions commit after that, but not once a Raft group that they have never used has lost its leader.
 func TestLockLossAfterRowsHaveLeftRaftGroup(t *testing.T) {
 	a := newAllocatorTest(t, harness.Start(t, 3, "--partitions", "1", "--timing-heartbeat", "4s", "--cluster-leadership", "stay"))
-	a.exec(a.Nodes[0], "ALTER CLUSTER SET (auto_split = false, auto_split_delay = 0)")
 	n4 := a.Join()
 	a.exec(n4, `CREATE TABLE team (id int PRIMARY KEY, name text UNIQUE) WITH ('placement.group' = 'id');
 		CREATE TABLE player (id int PRIMARY KEY, team int NOT NULL CONSTRAINT plays REFERENCES team) WITH ('placement.follow' = 'plays');
@@ -102,7 +100,7 @@ func TestLockLossAfterRowsHaveLeftRaftGroup(t *testing.T) {
 	a.exec(n4, "ALTER CLUSTER SET (partitions = 4)")
 	a.await(n4, "SELECT count(*) FROM ssmr.partitions", "4")
 	a.exec(n4, "MOVE t WHERE id <= 10 TO PARTITION 4")
-	a.exec(n4, "ALTER CLUSTER SET (auto_split = true)")
+	a.exec(n4, "ALTER CLUSTER SET (raft_groups = 4)")
 	a.await(n4, "SELECT count(DISTINCT preferred_leader) FROM ssmr.raft_groups", "4")
 	a.exec(n4, "ALTER CLUSTER SET (allocator = 'paused')")
 	a.await(n4, "SELECT count(operation) FROM ssmr.raft_groups", "0")

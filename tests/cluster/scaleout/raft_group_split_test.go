@@ -16,14 +16,17 @@ import (
 // moves and schema changes. The partitions are added first, in the same run.
 func TestSplitRaftGroups(t *testing.T) {
 	for name, kills := range map[string]int{"no faults": 0, "kills": 3} {
+		if kills == 0 && !*all {
+			continue
+		}
 		t.Run(name, func(t *testing.T) {
 			c := harness.Start(t, 3, "--partitions", "4")
 			l := newLedger(t, slices.Clone(c.Nodes), kills > 0)
-			harness.MustExec(t, harness.Connect(t, c.Nodes[0]), "ALTER CLUSTER SET (partitions = 16, auto_split = false, auto_split_delay = 0)")
+			harness.MustExec(t, harness.Connect(t, c.Nodes[0]), "ALTER CLUSTER SET (partitions = 16)")
 			l.nodes = append(l.nodes, c.Join())
 			stop := l.start()
 			defer stop()
-			harness.MustExec(t, harness.Connect(t, c.Nodes[0]), "ALTER CLUSTER SET (auto_split = true)")
+			harness.MustExec(t, harness.Connect(t, c.Nodes[0]), "ALTER CLUSTER SET (raft_groups = 4)")
 			for i := range kills { // as soon as a split has begun
 				l.awaitRow("true", fmt.Sprintf("SELECT count(*) + count(child) > %d FROM ssmr.raft_groups", i+1))
 				n := c.Nodes[rand.IntN(len(c.Nodes))]

@@ -303,6 +303,9 @@ func TestAddPartitions(t *testing.T) {
 		name, raftGroups string
 		kills            int
 	}{{"one Raft group", "1", 0}, {"two Raft groups and kills", "2", 4}} {
+		if test.kills == 0 && !*all {
+			continue
+		}
 		t.Run(test.name, func(t *testing.T) {
 			nodes := harness.Start(t, 3, "--partitions", "4", "--raft-groups", test.raftGroups).Nodes
 			l := newLedger(t, nodes, test.kills > 0)

@@ -5,6 +5,7 @@ package scaleout
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -22,6 +23,8 @@ import (
 	"github.com/ssmr/ssmr/tests/lib/harness"
 )
 
+var all = flag.Bool("all", false, "also upgrade from the previous version, and run more variants of the splits")
+
 // gatedStatements lists, for each format version after the baseline, statements that need that version. They run in
 // order, and may use the table "ledger".
 var gatedStatements = map[int][]string{
@@ -36,6 +39,14 @@ var gatedStatements = map[int][]string{
 		"SELECT * FROM ssmr.crossings",
 		"SELECT * FROM ssmr.rebalancing",
 		"SHOW PLACEMENT ADVICE",
+	},
+	12: {
+		"CREATE TABLE gathered (id integer PRIMARY KEY) WITH (placement = 'auto')",
+		"ALTER CLUSTER SET (split_load = 500)",
+		"SELECT * FROM ssmr.databases",
+		"SELECT * FROM ssmr.change_log",
+		"SELECT * FROM ssmr.archive",
+		"CREATE PUBLICATION gated FOR ALL TABLES",
 	},
 	11: {
 		"DO $$BEGIN LOCK ledger IN SHARE UPDATE EXCLUSIVE MODE; END$$",
@@ -71,6 +82,12 @@ var pretendStatements = []string{
 }
 
 func TestRollingUpgrade(t *testing.T) {
+	t.Run("to a pretend next version", func(t *testing.T) {
+		(&rollingUpgrade{T: t, oldBinary: harness.Binary(t), newBinary: harness.BuildNextVersion(t), version: format.Version + 1, gated: pretendStatements}).run()
+	})
+	if !*all {
+		return // compiling the previous version takes minutes
+	}
 	t.Run("from the previous version", func(t *testing.T) {
 		if format.Version == format.MinVersion {
 			t.Skip("the baseline has no previous version")
@@ -80,9 +97,6 @@ func TestRollingUpgrade(t *testing.T) {
 			t.Skip("the Git history lacks the previous version")
 		}
 		(&rollingUpgrade{T: t, oldBinary: previous, newBinary: harness.Binary(t), version: format.Version, gated: gatedStatements[format.Version]}).run()
-	})
-	t.Run("to a pretend next version", func(t *testing.T) {
-		(&rollingUpgrade{T: t, oldBinary: harness.Binary(t), newBinary: harness.BuildNextVersion(t), version: format.Version + 1, gated: pretendStatements}).run()
 	})
 }
 

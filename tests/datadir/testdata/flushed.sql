@@ -152,6 +152,10 @@ CREATE TABLE triggered (id integer PRIMARY KEY, n integer);
 CREATE FUNCTION add_argument() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN NEW.n := NEW.n + TG_ARGV[0]::integer; RETURN NEW; END';
 CREATE TRIGGER add_ten BEFORE INSERT OR UPDATE OF n ON triggered FOR EACH ROW WHEN (NEW.n > 0) EXECUTE FUNCTION add_argument(10);
 
+-- A publication.
+ALTER TABLE triggered REPLICA IDENTITY FULL;
+CREATE PUBLICATION published FOR TABLE triggered (id) WITH (publish = 'insert');
+
 \connect other;
 CREATE TABLE elsewhere (id integer PRIMARY KEY);
 INSERT INTO elsewhere VALUES (1);

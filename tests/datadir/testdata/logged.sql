@@ -41,3 +41,6 @@ MOVE ranged WHERE id = 5 TO PARTITION 4;
 MOVE GROUP rooms WHERE name = 'b' TO PARTITION 2;
 ALTER PLACEMENT GROUP adopted SET (placement = 'least_loaded');
 ALTER PARTITION 3 SET (labels = 'region=us');
+CREATE TABLE gathered (id integer PRIMARY KEY, name text UNIQUE) WITH (placement = 'auto');
+INSERT INTO gathered VALUES (1, 'a'), (2, 'b');
+MOVE gathered WHERE id = 2 TO PARTITION 2;

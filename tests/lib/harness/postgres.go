@@ -19,11 +19,17 @@ import (
 // from the environment variable POSTGRES_CLIENTS, which has the same format as PATH.
 func PostgresClientDirs() []string { return filepath.SplitList(os.Getenv("POSTGRES_CLIENTS")) }
 
+// IsolationTester returns the path at which PostgreSQL installs its program isolationtester.
+func IsolationTester() string {
+	return filepath.Join(postgresBin(), "../lib/pgxs/src/test/isolation/isolationtester")
+}
+
 // StartPostgres starts a PostgreSQL primary with servers-1 standbys and returns the primary's address. If there are
 // standbys, commits wait for one of them. The servers are stopped when the test ends. Both the user and the
 // database are named postgres.
-func StartPostgres(r Reporter, servers int) string {
-	return startPostgres(r, servers, "max_connections = 500\nshared_buffers = '512MB'\nmax_wal_size = '4GB'\n")
+// Each setting is a line for postgresql.conf.
+func StartPostgres(r Reporter, servers int, settings ...string) string {
+	return startPostgres(r, servers, "max_connections = 500\nshared_buffers = '512MB'\nmax_wal_size = '4GB'\n"+strings.Join(settings, "\n")+"\n")
 }
 
 // StartDefaultPostgres is like StartPostgres, for one server with the settings that initdb chooses.

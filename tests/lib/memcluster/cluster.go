@@ -202,6 +202,7 @@ func (w *Cluster) check(err error) {
 func (w *Cluster) Dependencies() execute.Dependencies {
 	return execute.Dependencies{
 		Catalog: w, Directory: w, Schema: w, Mover: w, Sequences: w, Partitions: w, Policies: w, Status: statusSource{w: w},
+		Delegations: w.Delegations(),
 		BeginCatalogTxn: func(id object.TransactionID, role object.RoleID) txn.CatalogTxn {
 			return w.BeginCatalogTxn(id, role)
 		},

@@ -195,16 +195,21 @@ func (w *Cluster) Compared() int { return int(w.compared.Load()) }
 func (w *Cluster) LeadsLocally(p object.PartitionID) bool { return p%2 == 0 }
 
 // Snapshot has the step "snapshot". The snapshot's methods have the same steps as those of w.
-func (w *Cluster) Snapshot(ctx context.Context, parts []object.PartitionID) (routing.Snapshot, error) {
+func (w *Cluster) Snapshot(ctx context.Context, parts []object.PartitionID, tables ...object.TableID) (routing.Snapshot, error) {
 	return hooked(w, "snapshot", "", 0, func() (routing.Snapshot, error) {
 		missing := w.withheld()
-		s, err := w.Client.Snapshot(ctx, parts)
+		s, err := w.Client.Snapshot(ctx, parts, tables...)
 		if err != nil {
 			return nil, err
 		}
 		w.snapshots.Add(1)
 		return &snapshot{Snapshot: s, w: w, missing: func() missingDescriptors { return missing }}, nil
 	})
+}
+
+// LeaderSnapshot equals Snapshot, because the only node leads all partitions.
+func (w *Cluster) LeaderSnapshot(ctx context.Context, parts []object.PartitionID) (routing.Snapshot, error) {
+	return w.Snapshot(ctx, parts)
 }
 
 // Snapshots returns the number of open snapshots.

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/changelog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
@@ -143,6 +144,14 @@ type statusSource struct{ w *Cluster }
 func (statusSource) Self() object.NodeID                                 { return node }
 func (s statusSource) CacheStats() catalog.CacheStats                    { return s.w.CacheStats() }
 func (s statusSource) Moves(ctx context.Context) ([]catalog.Move, error) { return s.w.Moves(ctx) }
+
+func (statusSource) Archive() *status.Archive { return nil }
+
+func (statusSource) Usage(context.Context) (catalog.Weights, error) { return catalog.Weights{}, nil }
+
+func (statusSource) ChangeLog(context.Context) (changelog.Status, error) {
+	return changelog.Status{}, nil
+}
 
 func (statusSource) AllocatorSteps(context.Context) ([]status.AllocatorStep, error) { return nil, nil }
 func (statusSource) Counters(context.Context) ([]status.Counter, error)             { return nil, nil }

@@ -8,15 +8,23 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/tests/lib/harness"
 )
 
-var nodes = flag.Int("nodes", 3, "the number of nodes in TestApplications; a cluster of several loses one")
+var (
+	nodes = flag.Int("nodes", 6, "the number of nodes in TestApplications; a cluster of several loses one")
+	all   = flag.Bool("all", false, "run all applications in TestApplications, instead of one of each kind")
+)
+
+// nightlyApplications run in TestApplications only with the flag -all. Each is of the same kind as one that always runs.
+var nightlyApplications = []string{"Directus", "MediaWiki", "goose", "graphile-worker"}
 
 // database holds the connection details that an application gets, for one node of a fresh cluster.
 type database struct {
@@ -60,6 +68,9 @@ func (app application) prepare(t *testing.T, nodes int, flags ...string) (*harne
 		}
 	}
 	cluster := harness.Start(t, nodes, flags...)
+	if nodes > 1 {
+		arrangeNodes(t, cluster.Nodes)
+	}
 	config, err := pgx.ParseConfig(cluster.Nodes[0].DSN())
 	if err != nil {
 		t.Fatal(err)
@@ -71,11 +82,33 @@ func (app application) prepare(t *testing.T, nodes int, flags ...string) (*harne
 	return cluster, db
 }
 
+// arrangeNodes moves the nodes that have a replica of the database to the end, so that the client's node has none and the
+// lost node has one. It drains the client's node, and waits until that node leads nothing.
+func arrangeNodes(t *testing.T, nodes []*harness.Node) {
+	ctx, conn := harness.StepContext(t), harness.Connect(t, nodes[0])
+	defer conn.Close(ctx)
+	harness.MustExec(t, conn, "CREATE TABLE probe AS SELECT 1 AS n")
+	var replicas []string
+	if err := conn.QueryRow(ctx, "SELECT replicas FROM ssmr.partitions WHERE partition = (SELECT _partition FROM probe)").Scan(&replicas); err != nil {
+		t.Fatal(err)
+	}
+	harness.MustExec(t, conn, "DROP TABLE probe")
+	slices.SortStableFunc(nodes, func(a, b *harness.Node) int { return slices.Index(replicas, a.Name) - slices.Index(replicas, b.Name) })
+	harness.MustExec(t, conn, "ALTER NODE "+nodes[0].Name+" DRAIN")
+	poll.Equal(t, "other nodes lead all Raft groups", true, func() (others bool, err error) {
+		err = conn.QueryRow(ctx, "SELECT bool_and((leader <> $1) IS TRUE) FROM ssmr.raft_groups", nodes[0].Name).Scan(&others)
+		return others, err
+	})
+}
+
 // TestApplications checks that real applications written for PostgreSQL work unmodified on ssmr.
 func TestApplications(t *testing.T) {
 	for _, app := range applications {
+		if !*all && slices.Contains(nightlyApplications, app.name) {
+			continue
+		}
 		t.Run(app.name, func(t *testing.T) {
-			cluster, db := app.prepare(t, *nodes)
+			cluster, db := app.prepare(t, *nodes, "--default-placement", "auto")
 			if *nodes > 1 {
 				db.lose = cluster.Nodes[*nodes-1].Kill
 			}

@@ -1,6 +1,8 @@
 // Package applications tests that third-party applications written for PostgreSQL run unmodified on ssmr. Each
-// application creates its tables and is then exercised for a while, on a three-node cluster that loses a node during the
-// test, or on a single node with -nodes 1. Applications that are not installed are skipped; .ci/install installs them.
+// application creates its tables and is then exercised for a while, on six nodes with the default settings. Its
+// node leads nothing, and another node is lost during the test. With -nodes 1, it runs on a single node.
+// Some applications need the flag -all. Applications that are not installed are skipped; .ci/install
+// installs them.
 //
 // Of Kea, Icinga and Zabbix, only the schemas are tested: they are loaded, dumped, restored and compared with PostgreSQL.
 package applications

@@ -15,7 +15,10 @@ import (
 	"github.com/ssmr/ssmr/tests/lib/harness"
 )
 
-var postgres = flag.Bool("postgres", false, "run the tests against a PostgreSQL server instead, to see whether they are right")
+var (
+	postgres = flag.Bool("postgres", false, "run the tests against a PostgreSQL server instead, to see whether they are right")
+	all      = flag.Bool("all", false, "also test the drivers that take long to compile")
+)
 
 // shared is the server that the tests of this package share, because starting a node takes longer than most of the
 // tests. Each test uses its own tables.

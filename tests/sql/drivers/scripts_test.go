@@ -90,6 +90,15 @@ func TestPostgresJS(t *testing.T) {
 	script(t, exec.CommandContext(limited(t), "node", file))
 }
 
+// TestLogicalReplicationJS runs testdata/logical_replication.js.
+func TestLogicalReplicationJS(t *testing.T) {
+	if *postgres {
+		t.Skip("the server does not have wal_level = logical")
+	}
+	file := nodeScript(t, "testdata/logical_replication.js")
+	script(t, exec.CommandContext(limited(t), "node", file))
+}
+
 // TestJDBC runs testdata/debian/Jdbc.java.
 func TestJDBC(t *testing.T) {
 	const driver = "/usr/share/java/postgresql.jar"
@@ -128,6 +137,9 @@ func TestGORM(t *testing.T) {
 
 // TestTokioPostgres runs the crate in testdata/tokio, with Debian's crates.
 func TestTokioPostgres(t *testing.T) {
+	if !*all {
+		t.Skip("needs -all")
+	}
 	const crates = "/usr/share/cargo/registry"
 	found, _ := filepath.Glob(crates + "/tokio-postgres-*")
 	if _, err := exec.LookPath("cargo"); err != nil || found == nil {

@@ -141,6 +141,9 @@ func TestBulkLoadedGlobalIndexes(t *testing.T) {
 		INSERT INTO grouped SELECT parent % 10, id, code FROM big`)
 	for table, level := range map[string]string{"big": "BEGIN ISOLATION LEVEL SERIALIZABLE", "grouped": "BEGIN"} {
 		for _, begin := range []string{"", level} {
+			if testing.Short() && (table == "big") != (begin == "") { // one variant of each table
+				continue
+			}
 			on := func(sql string) string { return strings.ReplaceAll(sql, "@", table) }
 			s.exec(begin + ";SELECT")
 			if _, err := s.query(on("CREATE UNIQUE INDEX failed ON @ ((code % 10000))")); err == nil || !strings.Contains(err.Error(), `could not create unique index "failed"`) {
@@ -168,6 +171,9 @@ func TestForeignKeyValidationByJoin(t *testing.T) {
 	s.exec("CREATE UNIQUE INDEX ON t (id, k); ALTER TABLE big ADD k int")
 	const add = "ALTER TABLE big ADD CONSTRAINT fk FOREIGN KEY "
 	for _, begin := range []string{"", "BEGIN", "BEGIN ISOLATION LEVEL SERIALIZABLE"} {
+		if testing.Short() && begin != "BEGIN" {
+			continue
+		}
 		for _, c := range []struct{ set, key, want string }{
 			{"parent = NULL", "(parent) REFERENCES t", ""},
 			{"parent = 1001", "(parent) REFERENCES t", "23503"},
@@ -208,7 +214,11 @@ func TestBulkLoadBuildsIndexesAfterwards(t *testing.T) {
 	s := startIndexTest(t)
 	const create = "CREATE TABLE loaded (id int PRIMARY KEY, code int, filler text); CREATE INDEX code ON loaded (code)"
 	const load = "INSERT INTO loaded SELECT g, -g, repeat('x', 3000) FROM generate_series(1, 7000) g"
-	for _, statements := range [][]string{{create, load}, {create + ";" + load}, {create, "BEGIN", load, "ROLLBACK", load}} {
+	variants := [][]string{{create, load}, {create + ";" + load}, {create, "BEGIN", load, "ROLLBACK", load}}
+	if testing.Short() {
+		variants = variants[:1]
+	}
+	for _, statements := range variants {
 		for _, sql := range statements {
 			s.exec(sql)
 		}

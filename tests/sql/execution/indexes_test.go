@@ -36,9 +36,11 @@ func (s session) wantLookup(sql, want, index string, rows int) {
 	}
 }
 
-// awaitIndexBuilds waits for the partitions, which build the local indexes of a transaction after its commit.
+// awaitIndexBuilds waits for the partitions, which build the local indexes of a transaction after its commit. They must also
+// have installed its rows, because a lookup may examine those that are still staged.
 func (s session) awaitIndexBuilds() {
 	s.Helper()
+	s.await("SELECT count(*) FROM ssmr.transactions WHERE state IN ('prepared', 'committed')", "0")
 	s.await("SELECT count(*) FROM ssmr.jobs WHERE job = 'CREATE INDEX'", "0")
 }
 
@@ -255,9 +257,6 @@ func TestExpressionIndexesAreUsed(t *testing.T) {
 	s.exec("CREATE INDEX partial ON t ((1000 / (id - 1) || name)) WHERE name LIKE '%8f14%'")
 	s.exec("CREATE INDEX upper ON t USING gin (upper(name) gin_trgm_ops)")
 	s.exec("BEGIN; INSERT INTO t (id, name) VALUES (2000, 'own'); CREATE INDEX hashed ON t (md5(name)); COMMIT")
-	for id := 991; id <= 1000; id++ { // a read by key waits until its partition has applied the rewritten rows
-		s.exec(fmt.Sprint(selectIDs, "id = ", id))
-	}
 	s.awaitIndexBuilds()
 	s.wantLookup(selectIDs+"(doc ->> 'n')::int = 7", "7", "n", 1)
 	s.wantLookup(selectIDs+"(doc ->> 'n')::int > 990 ORDER BY (doc ->> 'n')::int DESC LIMIT 1", "1000", "n", 4)
@@ -287,6 +286,17 @@ func TestExpressionIndexesAreUsed(t *testing.T) {
 	s.exec("ALTER TABLE t DROP COLUMN body")
 	s.exec("CREATE INDEX length ON t (length(name))") // reuses the value column of n
 	s.wantLookup(selectIDs+"length(name) = 4", "2000", "length", 1)
+	s.want("SELECT * FROM ssmr.check_table('t')", "")
+}
+
+// TestConcurrentExpressionIndexBuilds checks that a build restarts if another one has added a value column.
+func TestConcurrentExpressionIndexBuilds(t *testing.T) {
+	s := startIndexTest(t)
+	var builds sync.WaitGroup
+	for i, builder := range []session{s.another(), s.another()} {
+		builds.Go(func() { builder.want(fmt.Sprintf("CREATE INDEX i%d ON t (md5(name || %[1]d))", i), "") })
+	}
+	builds.Wait()
 	s.want("SELECT * FROM ssmr.check_table('t')", "")
 }
 

@@ -211,7 +211,7 @@ func TestOwnWritesWithLittleMemory(t *testing.T) {
 	}
 }
 
-// The rows of a bulk load join the buffered writes when the transaction reads the table.
+// A transaction reads the rows of its bulk load together with its buffered writes.
 func TestOwnWritesAfterBulkLoad(t *testing.T) {
 	s := startIndexTest(t)
 	s.exec("CREATE TABLE loaded (id int PRIMARY KEY, k int); CREATE INDEX ON loaded (k)")

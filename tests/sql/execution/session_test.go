@@ -27,7 +27,8 @@ type session struct {
 
 // startNode starts a node with the given flags on free ports, and opens a session.
 func startNode(t *testing.T, args ...string) session {
-	cfg, err := configs.Load(append([]string{"--data-dir", filepath.Join(t.TempDir(), "data"), "--listen", "127.0.0.1:0", "--http-listen", "127.0.0.1:0"}, args...), nil)
+	cfg, err := configs.Load(append([]string{"--data-dir", filepath.Join(t.TempDir(), "data"), "--listen", "127.0.0.1:0", "--http-listen", "127.0.0.1:0"}, args...),
+		[]string{"SSMR_DEFAULT_PLACEMENT=hash"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -40,8 +41,11 @@ func startNode(t *testing.T, args ...string) session {
 }
 
 // another opens another session on the same node.
-func (s session) another() session {
-	conn, err := pgconn.Connect(s.Context(), "postgres://test@"+s.node.Addr().String()+"/postgres?sslmode=disable")
+func (s session) another() session { return s.in("postgres") }
+
+// in opens a session in a database of the same node.
+func (s session) in(database string) session {
+	conn, err := pgconn.Connect(s.Context(), "postgres://test@"+s.node.Addr().String()+"/"+database+"?sslmode=disable")
 	if err != nil {
 		s.Fatal(err)
 	}

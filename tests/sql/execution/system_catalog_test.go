@@ -169,10 +169,10 @@ func TestCatalogSnapshot(t *testing.T) {
 
 	const dump = "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; "
 	id := s.exec(dump + "SELECT pg_export_snapshot()")
-	other.exec("CREATE TABLE archive AS SELECT id FROM t WHERE id > 10; DELETE FROM t WHERE id > 10")
+	other.exec("CREATE TABLE archived AS SELECT id FROM t WHERE id > 10; DELETE FROM t WHERE id > 10")
 	worker.exec(dump + "SET TRANSACTION SNAPSHOT '" + id + "'")
 	for _, reader := range []session{s, worker} {
-		reader.want("LOCK t IN ACCESS SHARE MODE; SELECT count(*), (SELECT count(*) FROM pg_class WHERE relname = 'archive') FROM t", "1000 0")
+		reader.want("LOCK t IN ACCESS SHARE MODE; SELECT count(*), (SELECT count(*) FROM pg_class WHERE relname = 'archived') FROM t", "1000 0")
 		other.want("SET LOCAL lock_timeout = 50; ALTER TABLE t ADD blocked int", "55P03")
 	}
 	s.exec("COMMIT")

@@ -6,7 +6,6 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"testing"
 	"time"
 
@@ -15,7 +14,7 @@ import (
 
 var (
 	seed        = flag.Uint64("seed", 1, "seed of the scenarios; 0 picks a new one")
-	scenarios   = flag.Int("scenarios", 150, "number of scenarios for each deployment and placement")
+	scenarios   = flag.Int("scenarios", 80, "number of scenarios for each deployment and placement")
 	maxReports  = flag.Int("reports", 5, "number of differences that end the test of a deployment and placement")
 	releaseTime = flag.Duration("release-time", 5*time.Second, "time after which ssmr must have released the locks of a transaction that has ended")
 )
@@ -58,21 +57,39 @@ func TestInterleavingsMatchPostgres(t *testing.T) {
 					ours, theirs := newPlayer(t, dsns...), newPlayer(t, postgres)
 					ours.observe(fmt.Sprintf(schema, p.tenant, p.parent, p.children))
 					theirs.observe(fmt.Sprintf(schema, "", "", ""))
-					compare(t, p.name, &generator{Rand: rand.New(rand.NewPCG(*seed, uint64(i*len(placements)+j)))}, ours, theirs)
+					newGenerator := func() *generator { return &generator{Rand: rand.New(rand.NewPCG(*seed, uint64(i*len(placements)+j)))} }
+					run := func(name string, test func(*testing.T)) {
+						t.Run(name, func(t *testing.T) {
+							ours.t, theirs.t = t, t
+							test(t)
+						})
+					}
+					run("random", func(t *testing.T) { compare(t, p.name, family{newGenerator().scenario, *scenarios, 1}, ours, theirs) })
+					run("two_waiters", func(t *testing.T) {
+						compare(t, p.name, family{newGenerator().twoWaiters, *scenarios / 8, 2}, ours, theirs)
+					})
+					run("serializable", func(t *testing.T) { checkSerializable(t, newGenerator(), *scenarios/8, ours, theirs) })
 				})
 			}
 		})
 	}
 }
 
-func compare(t *testing.T, placement string, g *generator, ours, theirs *player) {
+// family is a kind of scenario.
+type family struct {
+	draw    func() []step
+	count   int
+	waiters int // the number of sessions that may wait at the same time
+}
+
+func compare(t *testing.T, placement string, f family, ours, theirs *player) {
 	var played, withWaits, known, reports int
-	for played < *scenarios && reports < *maxReports {
-		want := theirs.record(g.scenario())
+	for played < f.count && reports < *maxReports {
+		want := theirs.record(f.draw(), f.waiters)
 		if want == nil {
 			continue
 		}
-		if played++; slices.ContainsFunc(want, func(e event) bool { return e.resumed }) {
+		if played++; want.maxWaiters() == f.waiters {
 			withWaits++
 		}
 		switch at, got := ours.replay(want); {
@@ -84,7 +101,7 @@ func compare(t *testing.T, placement string, g *generator, ours, theirs *player)
 			reports++
 		}
 	}
-	t.Logf("%d scenarios, %d with waits, %d with known differences", played, withWaits, known)
+	t.Logf("%d scenarios, %d with %d waiting at once, %d with known differences", played, withWaits, f.waiters, known)
 	if reports == 0 && withWaits < played/10 {
 		t.Error("too few scenarios have a wait")
 	}

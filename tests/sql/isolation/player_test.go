@@ -40,6 +40,18 @@ func (tr transcript) String() string {
 	return b.String()
 }
 
+// maxWaiters returns the largest number of sessions that wait at the same time.
+func (tr transcript) maxWaiters() (n int) {
+	waits := make(map[int]bool)
+	for _, e := range tr {
+		if delete(waits, e.session); e.outcome == waiting {
+			waits[e.session] = true
+		}
+		n = max(n, len(waits))
+	}
+	return n
+}
+
 // player runs steps on the sessions of one system.
 type player struct {
 	t        *testing.T
@@ -120,12 +132,21 @@ func (p *player) outcome(session int, atLeast time.Duration) string {
 	return "neither ends nor is reported as blocked"
 }
 
+func (p *player) hasIdleTransaction() bool {
+	for i, conn := range p.sessions {
+		if p.pending[i] == nil && conn.TxStatus() == 'T' {
+			return true
+		}
+	}
+	return false
+}
+
 // record plays a scenario, in which a waiting session postpones its later steps. The last event reads the committed rows.
-// The result is nil if two sessions wait at the same time.
-func (p *player) record(steps []step) (tr transcript) {
+// The result is nil if more than maxWaiters sessions wait at the same time.
+func (p *player) record(steps []step, maxWaiters int) (tr transcript) {
 	p.observe(reset)
 	defer p.rollBack()
-	var waiter *step
+	var waiters []step
 	for steps = slices.Clone(steps); len(steps) > 0; {
 		i := slices.IndexFunc(steps, func(s step) bool { return p.pending[s.session] == nil })
 		s := steps[i]
@@ -133,17 +154,20 @@ func (p *player) record(steps []step) (tr transcript) {
 		p.send(s)
 		got := p.outcome(s.session, 0)
 		tr = append(tr, event{s, false, got})
-		switch {
-		case got == waiting && waiter != nil:
-			return nil
-		case got == waiting:
-			waiter = &s
-		case waiter != nil:
-			got = p.outcome(waiter.session, 0)
-			if tr = append(tr, event{*waiter, true, got}); got != waiting {
-				waiter = nil
+		if got == waiting {
+			if waiters = append(waiters, s); len(waiters) > maxWaiters {
+				return nil
 			}
+			continue
 		}
+		for _, w := range waiters {
+			var atLeast time.Duration
+			if !p.hasIdleTransaction() { // only a running statement can block it
+				atLeast = *releaseTime
+			}
+			tr = append(tr, event{w, true, p.outcome(w.session, atLeast)})
+		}
+		waiters = slices.DeleteFunc(waiters, func(w step) bool { return p.pending[w.session] == nil })
 	}
 	if slices.ContainsFunc(tr, func(e event) bool { return e.outcome == "ERROR 40P01" }) {
 		return nil
@@ -156,12 +180,7 @@ func (p *player) record(steps []step) (tr transcript) {
 func (p *player) replay(want transcript) (at int, got string) {
 	p.observe(reset)
 	defer p.rollBack()
-	ended := true // a transaction has ended since the last awaitRelease
 	for i, e := range want {
-		if ended && (e.outcome == waiting || noWait.MatchString(e.sql)) {
-			p.awaitRelease()
-			ended = false
-		}
 		if !e.resumed {
 			p.send(e.step)
 		}
@@ -172,7 +191,6 @@ func (p *player) replay(want transcript) (at int, got string) {
 		if got := p.outcome(e.session, atLeast); got != e.outcome {
 			return i, got
 		}
-		ended = ended || e.outcome != waiting && p.sessions[e.session].TxStatus() != 'T'
 	}
 	return -1, ""
 }

@@ -95,8 +95,13 @@ func (g *generator) statement(begin string) string {
 	if g.IntN(8) == 0 {
 		key = 1 + g.IntN(3)
 	}
+	return g.expand(g.pick(statementKinds...), key)
+}
+
+// expand fills in a template for the given parent.
+func (g *generator) expand(template string, key int) string {
 	g.serial++
-	sql := strings.ReplaceAll(g.pick(statementKinds...), "$where", g.pick(accessPaths...))
+	sql := strings.ReplaceAll(template, "$where", g.pick(accessPaths...))
 	return strings.NewReplacer("$key", strconv.Itoa(key), "$new", strconv.Itoa(g.serial),
 		"$unique", g.pick("id", "code"), "$lock", g.pick(rowLockModes...)).Replace(sql)
 }

@@ -28,32 +28,20 @@ type configuration struct {
 
 var (
 	single         = configuration{"single", func(t *testing.T) *harness.Node { return harness.Start(t, 1).Nodes[0] }}
-	configurations = []configuration{single, {"cluster", startCluster}, {"tiny", startTiny}}
+	tiny           = configuration{"tiny", startTiny}
+	configurations = []configuration{single, {"cluster", startCluster}, {"auto", startAuto}, tiny}
 )
-
-// knownFailure is a statement of a script that fails on one configuration because of a documented limit.
-type knownFailure struct{ configuration, script, prefix string }
-
-// knownFailures lists the statements that neither system executes. Remove an entry together with its limit.
-var knownFailures = []knownFailure{
-	// The transaction exceeds limits.transaction.
-	{"tiny", "cursors_and_writes", "delete from seen;"},
-	{"tiny", "random_values", "UPDATE drawn SET u = gen_random_uuid();"},
-	{"tiny", "random_values", "WITH a AS (UPDATE drawn SET u = gen_random_uuid()"},
-	{"tiny", "trigger_firing", "INSERT INTO tf_parent VALUES (200);"},
-}
-
-func (s *servers) isKnownFailure(file, sql string) bool {
-	return slices.ContainsFunc(knownFailures, func(k knownFailure) bool {
-		return k.configuration == s.configuration && k.script == scriptName(file) && strings.HasPrefix(sql, k.prefix)
-	})
-}
 
 // startCluster starts four nodes with 16 partitions in four Raft groups, and returns a node that leads none of them.
 // That node has replicas of some Raft groups but not of all. It is drained, because leadership would otherwise follow
 // its traffic.
-func startCluster(t *testing.T) *harness.Node {
-	node := harness.Start(t, 4, "--partitions", "16", "--raft-groups", "4").Nodes[3]
+func startCluster(t *testing.T) *harness.Node { return startClusterWith(t, "hash") }
+
+// startAuto is like startCluster, but keeps each database in one partition, as a server does by default.
+func startAuto(t *testing.T) *harness.Node { return startClusterWith(t, "auto") }
+
+func startClusterWith(t *testing.T, placement string) *harness.Node {
+	node := harness.Start(t, 4, "--partitions", "16", "--raft-groups", "4", "--default-placement", placement).Nodes[3]
 	conn := harness.Connect(t, node)
 	harness.MustExec(t, conn, "ALTER NODE "+node.Name+" DRAIN")
 	check := func() error {
@@ -106,20 +94,20 @@ func TestTinyConfigurationSpills(t *testing.T) {
 		{"SELECT array_agg(g ORDER BY -g) FROM " + rows + " g", true},
 		{"INSERT INTO t SELECT g, repeat('x', 2000) FROM " + rows + " g", true}, // more than the write buffer
 	} {
-		before := spilledBytes(t, conn)
+		before := counter(t, conn, "temporary_bytes_written")
 		harness.MustExec(t, conn, c.sql)
-		if bytes := spilledBytes(t, conn) - before; bytes > 0 != c.spills {
+		if bytes := counter(t, conn, "temporary_bytes_written") - before; bytes > 0 != c.spills {
 			t.Errorf("%s wrote %d bytes to temporary files; want any: %t", c.sql, bytes, c.spills)
 		}
 	}
 }
 
-func spilledBytes(t *testing.T, conn *pgx.Conn) (bytes int64) {
+func counter(t *testing.T, conn *pgx.Conn, name string) (value int64) {
 	t.Helper()
-	if err := conn.QueryRow(t.Context(), "SELECT value FROM ssmr.counters WHERE name = 'temporary_bytes_written'").Scan(&bytes); err != nil {
+	if err := conn.QueryRow(t.Context(), "SELECT value FROM ssmr.counters WHERE name = $1", name).Scan(&value); err != nil {
 		t.Fatal(err)
 	}
-	return bytes
+	return value
 }
 
 // servers are a configuration of ssmr and a PostgreSQL server, both started for one test.

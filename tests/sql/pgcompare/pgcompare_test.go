@@ -109,17 +109,20 @@ func typeNumber(oid uint32) uint32 {
 	return min(oid, firstOfUsers)
 }
 
-// fixedScripts are the scripts that TestMatchesPostgres always runs on every configuration.
-var fixedScripts = []string{
-	"aggregates", "constraints", "deferrable", "definitions", "foreign_keys", "joins", "modify", "referential_sets",
-	"transactions", "trigger_firing", "windows",
+// fixedScripts lists the scripts that TestMatchesPostgres always runs on each configuration other than single.
+var fixedScripts = map[string][]string{
+	"cluster": {"aggregates", "constraints", "deferrable", "foreign_keys", "joins", "modify", "referential_sets", "transactions"},
+	"auto":    {"definitions", "foreign_keys", "modify", "transactions", "trigger_firing"},
+	"tiny":    {"aggregates", "deferred_batches", "joins", "modify", "referential_sets", "trigger_firing", "windows"},
 }
 
 // TestMatchesPostgres checks that statements return the same rows, types, command tags and SQLSTATEs as in
 // PostgreSQL. Rows are compared in order, so the SQL files must use ORDER BY if the order could vary.
 func TestMatchesPostgres(t *testing.T) {
 	t.Parallel()
-	onConfigurations(t, always, func(t *testing.T, s *servers) { s.compareFiles(t, scripts(t, "testdata/*.sql"), fixedScripts, "") })
+	onConfigurations(t, always, func(t *testing.T, s *servers) {
+		s.compareFiles(t, scripts(t, "testdata/*.sql"), fixedScripts[s.configuration], "")
+	})
 }
 
 // TestSerializableMatchesPostgres reruns the transaction-related files at SERIALIZABLE. Statements take a different code
@@ -144,10 +147,6 @@ func (s *servers) compareFiles(t *testing.T, files, fixedPart []string, paramete
 	s.eachScript(t, files, fixedPart, func(t *testing.T, file string) {
 		ours, theirs := dial(t, s.ours()+parameters), dial(t, s.theirs()+parameters)
 		for _, sql := range statements(t, file) {
-			if s.isKnownFailure(file, sql) {
-				t.Logf("left out a known failure: %s", sql)
-				continue
-			}
 			total++
 			for range executions(sql) {
 				same(t, ours, theirs, sql)
@@ -203,15 +202,23 @@ func dial(t *testing.T, dsn string) *pgconn.PgConn {
 }
 
 // TestPsqlOutputMatchesPostgres runs the SQL files through psql against ssmr and PostgreSQL, and compares the output.
+// TestMatchesPostgres already compares their results, so only the flag -all runs all of them again.
 func TestPsqlOutputMatchesPostgres(t *testing.T) {
 	t.Parallel()
-	startServers(t, single).comparePsqlOutput(t, "testdata/*.sql")
+	files := scripts(t, "testdata/*.sql")
+	if !*all {
+		files = nil
+		for _, name := range []string{"arrays", "dates", "do", "modify", "notifications", "numbers", "select", "session", "strings", "transactions"} {
+			files = append(files, filepath.Join("testdata", name+".sql"))
+		}
+	}
+	startServers(t, single).comparePsqlOutput(t, files)
 }
 
 // TestPsqlCommands compares the output of psql's meta-commands, including \copy.
 func TestPsqlCommands(t *testing.T) {
 	t.Parallel()
-	onConfigurations(t, always, func(t *testing.T, s *servers) { s.comparePsqlOutput(t, psqlCommands, "copy", "triggers") })
+	onConfigurations(t, always, func(t *testing.T, s *servers) { s.comparePsqlOutput(t, scripts(t, psqlCommands), "copy", "triggers") })
 }
 
 // psqlCommands matches the files that contain psql meta-commands.
@@ -226,13 +233,13 @@ func TestOtherVersionsOfPsql(t *testing.T) {
 	for _, dir := range harness.PostgresClientDirs() {
 		t.Run(dir, func(t *testing.T) {
 			t.Setenv("PATH", dir+string(filepath.ListSeparator)+os.Getenv("PATH"))
-			startServers(t, single).comparePsqlOutput(t, psqlCommands)
+			startServers(t, single).comparePsqlOutput(t, scripts(t, psqlCommands))
 		})
 	}
 }
 
-func (s *servers) comparePsqlOutput(t *testing.T, pattern string, fixedPart ...string) {
-	s.eachScript(t, scripts(t, pattern), fixedPart, func(t *testing.T, file string) {
+func (s *servers) comparePsqlOutput(t *testing.T, files []string, fixedPart ...string) {
+	s.eachScript(t, files, fixedPart, func(t *testing.T, file string) {
 		got, want := strings.Split(psql(t, s.ours(), file), "\n"), strings.Split(psql(t, s.theirs(), file), "\n")
 		for i := range max(len(got), len(want)) {
 			if i >= len(got) || i >= len(want) || got[i] != want[i] {

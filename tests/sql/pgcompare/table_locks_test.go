@@ -6,12 +6,14 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/ssmr/ssmr/internal/sql/lockmode"
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/tests/lib/harness"
 )
 
@@ -41,6 +43,9 @@ var lightChanges = []string{
 	"ALTER TABLE t VALIDATE CONSTRAINT positive",
 	"ALTER TABLE t VALIDATE CONSTRAINT owned",
 }
+
+// lockedPlacements are options of t.
+var lockedPlacements = []string{"", "WITH (placement = 'replicated')", "WITH (placement = 'least_loaded', 'placement.group' = 'id')"}
 
 // lockSessions are three sessions and an observer on one system.
 type lockSessions struct {
@@ -110,7 +115,10 @@ func TestTableLocksMatchPostgres(t *testing.T) {
 	}
 	c := lockComparison{t, connect(nodes[0].DSN(), nodes[1].DSN(), nodes[2].DSN()), connect(postgres, postgres, postgres)}
 	c.explicitLocks()
+	c.runningStatements()
 	c.lightChanges()
+	c.olderSnapshots()
+	c.hiddenColumns()
 	c.upgrades()
 	c.acknowledgedChanges()
 }
@@ -142,28 +150,86 @@ func (c lockComparison) explicitLocks() {
 	}
 }
 
+// runningStatements locks a table that a statement outside a transaction block is using.
+func (c lockComparison) runningStatements() {
+	for _, s := range []lockSessions{c.theirs, c.ours} {
+		for _, sql := range []string{"SELECT pg_sleep(600) FROM t", "INSERT INTO child SELECT 1, length(pg_sleep(600)::text) FROM t"} {
+			a, b := s.conns['A'], s.conns['B']
+			await := func(format string, args ...any) {
+				query := fmt.Sprintf(format, args...)
+				poll.Until(c.t, query, func() bool { return len(s.must(s.observer, query).Rows) > 0 })
+			}
+			var running sync.WaitGroup
+			running.Go(func() { run(a, sql) })
+			await("SELECT 1 FROM pg_locks WHERE pid = %d AND relation = 't'::regclass AND mode = 'AccessShareLock' AND granted", a.PID())
+			running.Go(func() { run(b, "BEGIN; LOCK t") })
+			await("SELECT 1 WHERE pg_blocking_pids(%d) = '{%d}'", b.PID(), a.PID())
+			await("SELECT 1 FROM pg_stat_activity WHERE pid = %d AND wait_event_type = 'Lock' AND wait_event = 'relation'", b.PID())
+			s.must(s.observer, fmt.Sprintf("SELECT pg_cancel_backend(%d)", a.PID()))
+			running.Wait()
+			s.must(b, "SELECT FROM t; COMMIT")
+		}
+	}
+}
+
 func (c lockComparison) lightChanges() {
 	const read = "SELECT n FROM t WHERE id = 1; SELECT id FROM t WHERE n = 2"
-	placements := []string{"", "WITH (placement = 'replicated')", "WITH (placement = 'least_loaded', 'placement.group' = 'id')"}
 	for i, change := range lightChanges {
-		c.reset(placements[i%3])
+		c.reset(lockedPlacements[i%3])
 		for _, statement := range ordinaryStatements {
 			c.compare("A BEGIN; "+change, "B BEGIN; "+statement, "A ROLLBACK", "B COMMIT")
 		}
 		c.compare("A BEGIN; "+ordinaryStatements[3], "B BEGIN; "+change, "A COMMIT", "B COMMIT")
 		for n, level := range []string{"READ COMMITTED", "SERIALIZABLE"} {
-			c.reset(placements[(i+n+1)%3])
+			c.reset(lockedPlacements[(i+n+1)%3])
 			c.compare("A BEGIN ISOLATION LEVEL "+level+"; "+read+" FOR UPDATE; INSERT INTO child VALUES (1, 1)",
 				"C BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; "+read,
 				"B BEGIN; "+change, "A "+read, "C "+read, "B COMMIT", "A "+read, "C "+read,
 				"A "+ordinaryStatements[3], "A COMMIT", "B SELECT id FROM t WHERE n IN (12, 24)")
 		}
-		c.reset(placements[i%3])
+		c.reset(lockedPlacements[i%3])
 		c.compare("A BEGIN ISOLATION LEVEL SERIALIZABLE; "+read+" FOR SHARE; INSERT INTO child VALUES (1, 1)",
 			"C BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; SELECT FROM child", "B "+change, "A COMMIT", "C "+read)
 	}
+	for _, change := range []string{"CREATE INDEX CONCURRENTLY later ON t (n)", "DROP INDEX CONCURRENTLY later"} {
+		const want = "[false true false false"
+		if got := c.ours.play("A BEGIN; UPDATE t SET n = n WHERE id = 1", "B "+change, "C BEGIN; "+ordinaryStatements[3]+"; COMMIT"); !strings.HasPrefix(got, want) {
+			c.t.Errorf("a write while %s waits: %s, want the waits %s", change, got, want)
+		}
+	}
 	const refresh, summary = " REFRESH MATERIALIZED VIEW CONCURRENTLY summary", " SELECT * FROM summary ORDER BY 1"
 	c.compare("C BEGIN;"+summary, "A BEGIN; INSERT INTO owner VALUES (2);"+refresh, "C"+summary, "B BEGIN;"+refresh, "A COMMIT", "B ROLLBACK", "C"+summary)
+}
+
+// olderSnapshots writes a table that was changed after the transaction's snapshot, with and without an earlier read.
+func (c lockComparison) olderSnapshots() {
+	for i, change := range lightChanges {
+		for n, first := range []string{"SELECT", "SELECT FROM t WHERE id = 1 FOR UPDATE"} {
+			c.reset(lockedPlacements[(i+n)%3])
+			c.compare("A BEGIN ISOLATION LEVEL REPEATABLE READ; "+first, "B INSERT INTO t VALUES (3, 3, 1)", "B "+change,
+				"A SELECT id FROM t WHERE n IN (2, 3)", "A UPDATE t SET n = 7 WHERE n = 2 RETURNING n", "A DELETE FROM t WHERE id = 1",
+				"A INSERT INTO t VALUES (4, 1, 1), (5, 7, 1) ON CONFLICT DO NOTHING; INSERT INTO child VALUES (1, 2)",
+				"A SELECT id FROM t WHERE n = 7 ORDER BY id FOR UPDATE", "A SAVEPOINT p; INSERT INTO t VALUES (6, 3, 1)",
+				"A ROLLBACK TO p; COMMIT", "B SELECT id, n FROM t WHERE n IN (1, 2, 3, 7, 14) ORDER BY id")
+		}
+	}
+}
+
+// hiddenColumns reads a table while indexes add columns to it, which shifts the system columns and those of joined tables.
+func (c lockComparison) hiddenColumns() {
+	const (
+		index = "A BEGIN; CREATE INDEX ON t (md5(n::text)); CREATE INDEX ON t USING gin ((ARRAY[n]))"
+		read  = ` SELECT (SELECT count(xmin) FROM t WHERE xmin IS NOT NULL), (SELECT sum(a.n + b.n) FROM t a JOIN t b USING (id)),
+			(SELECT t::text FROM t WHERE md5(n::text) = md5('2')), (SELECT id FROM t WHERE ARRAY[n] @> '{1}')`
+	)
+	for i, level := range []string{"READ COMMITTED", "SERIALIZABLE", "REPEATABLE READ"} {
+		for n := range 2 {
+			c.reset(lockedPlacements[(i+n)%3])
+			c.compare("B BEGIN ISOLATION LEVEL "+level+";"+read, index, "A"+read, "B"+read, "C BEGIN ISOLATION LEVEL REPEATABLE READ;"+read,
+				"A ROLLBACK", "C"+read, index, "C"+read, "A COMMIT", "B"+read, "C"+read,
+				"B INSERT INTO t VALUES (3, 3, 1);"+read, "B COMMIT", "A SELECT id FROM t WHERE md5(n::text) = md5('3')")
+		}
+	}
 }
 
 // upgrades follows a light schema change with a heavier one.

@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"strings"
 
-	"golang.org/x/crypto/blowfish" //nolint:staticcheck // bcrypt is defined in terms of Blowfish
+	"golang.org/x/crypto/blowfish" // deprecated, but bcrypt is defined in terms of Blowfish
 
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr/sqlfn"

@@ -54,6 +54,9 @@ type Session struct {
 	// CheckTable implements ssmr.check_table. It returns one line for each inconsistency in the table. If it is
 	// nil, the call is rejected.
 	CheckTable func(table uint32) ([]string, error)
+	// Leader implements ssmr.leader. key holds the text of each value, and is nil for the current database. The result
+	// is "" for NULL. If Leader is nil, the call is rejected.
+	Leader func(table uint32, key []string, f *datum.Format) (node string, err error)
 	// CursorKey implements WHERE CURRENT OF. It returns one primary key column of the table row on which the cursor
 	// is positioned. If it is nil, the clause is rejected.
 	CursorKey func(cursor, table string, oid uint32, column int) (datum.Datum, error)

@@ -193,6 +193,29 @@ func checkTable(_ *sqlfn.Env, s *sqlfn.Session, a []datum.Datum) (datum.Datum, e
 	return datum.NewArray(datum.Text, list), err
 }
 
+// leader implements ssmr.leader. It has no arguments, or a table followed by the values of a key.
+func leader(env *sqlfn.Env, c sqlfn.Call, a []datum.Datum) (datum.Datum, error) {
+	if env.Session == nil || env.Session.Leader == nil {
+		return datum.Datum{}, pgerror.NotSupported("ssmr.leader here")
+	}
+	var table uint32
+	var key []string
+	if len(a) > 0 {
+		table, key = uint32(a[0].Int()), make([]string, len(a)-1)
+	}
+	for i := range key {
+		var err error
+		if key[i], err = env.TextOf(a[i+1], c.ArgType(i+1)); err != nil {
+			return datum.Datum{}, err
+		}
+	}
+	node, err := env.Session.Leader(table, key, env.Format)
+	if err != nil || node == "" {
+		return datum.Datum{}, err
+	}
+	return datum.NewText(node), nil
+}
+
 // signal implements pg_cancel_backend, or pg_terminate_backend if end is true. The optional second argument of the
 // latter is the time in milliseconds to wait for the session to end.
 func signal(end bool) sqlfn.GeneralFn {

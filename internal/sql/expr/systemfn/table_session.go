@@ -1,9 +1,15 @@
 package systemfn
 
-import "github.com/ssmr/ssmr/internal/sql/expr/sqlfn"
+import (
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/sql/expr/sqlfn"
+)
 
 // Functions returns the definitions of the session and catalog functions.
-func Functions() []sqlfn.Def { return append(sessionFunctions(), catalogFunctions()...) }
+func Functions() []sqlfn.Def {
+	return slices.Concat(sessionFunctions(), catalogFunctions(), ReplicationFunctions())
+}
 
 // sessionFunctions returns the functions that depend on the session, with their OIDs, types and properties from
 // PostgreSQL 15's pg_proc.
@@ -35,6 +41,8 @@ func sessionFunctions() []sqlfn.Def {
 		sqlfn.Define(3296, "pg_notification_queue_usage", "", "float8", "vh", sqlfn.WithSession(notificationQueueUsage)),
 		sqlfn.Define(90039, "pg_listening_channels.all", "", "_text", "vh", sqlfn.WithSession(listeningChannels)),
 		sqlfn.Define(90041, "ssmr.check_table", "regclass", "_text", "vh", sqlfn.WithSession(checkTable)),
+		sqlfn.Define(90042, "ssmr.leader", "", "text", "vh", leader),
+		sqlfn.Define(90043, "ssmr.leader", "regclass,...any", "text", "vh", leader),
 		sqlfn.Define(3036, "pg_notify", "text,text", "void", "vnh", sqlfn.WithSession(notify)),
 		sqlfn.Define(2626, "pg_sleep", "float8", "void", "vh", sqlfn.WithSession(sleep)),
 		sqlfn.Define(746, "session_user", "", "name", "sh", sessionName(sessionUser)),

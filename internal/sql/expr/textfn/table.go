@@ -148,7 +148,6 @@ func textFunctions() []sqlfn.Def {
 		sqlfn.Unsupported(2121, "pg_column_compression", "any", "text", "s"),
 		sqlfn.Define(1269, "pg_column_size", "any", "int4", "s", columnSize),
 		sqlfn.Unsupported(6249, "pg_database_collation_actual_version", "oid", "text", "v"),
-		sqlfn.Unsupported(3780, "pg_drop_replication_slot", "name", "void", "v"),
 		sqlfn.Unsupported(6173, "pg_get_statisticsobjdef_expressions", "oid", "_text", "s"),
 		sqlfn.Unsupported(1137, "pg_get_wal_replay_pause_state", "", "text", "v"),
 		sqlfn.Unsupported(676, "pg_indexam_progress_phasename", "oid,int8", "text", ""),

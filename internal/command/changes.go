@@ -1,0 +1,128 @@
+package command
+
+import (
+	"encoding/binary"
+
+	"github.com/ssmr/ssmr/internal/hlc"
+	"github.com/ssmr/ssmr/internal/lib/wire"
+	"github.com/ssmr/ssmr/internal/object"
+)
+
+// RetainChanges starts, trims or stops a partition's change log. It is idempotent, and requires format.ChangeLog.
+type RetainChanges struct {
+	// Generation grows whenever the oracle starts or stops the change log. A command with a lower one has no effect.
+	Generation uint64
+	// MaxBytes is the size at which the partition discards all its records. 0 stops the change log and deletes it.
+	MaxBytes int64
+	// After lets the partition delete the records up to this timestamp.
+	After hlc.Timestamp
+}
+
+func (*RetainChanges) body() {}
+
+// Change is the net effect of one committed transaction on one object.
+type Change struct {
+	Timestamp hlc.Timestamp // of the commit
+	ID        object.ID
+	// Old and New are encoded by datum.AppendRow. Old is nil for an insert, and New is nil for a delete.
+	Old, New []byte
+}
+
+// ChangeRequest asks a partition for the next records of its change log, in the order of their timestamps and IDs.
+type ChangeRequest struct {
+	// After and AfterID identify the last record that the sender has. An empty AfterID stands for all records with that timestamp.
+	After   hlc.Timestamp
+	AfterID object.ID
+	// MaxBytes is the size at which the page ends. 0 requests only the status.
+	MaxBytes int
+	// Advance makes an idle Raft group advance its clock to this timestamp first.
+	Advance hlc.Timestamp
+	// Unresolved also requests the records after ChangePage.Resolved, between which others may still appear.
+	Unresolved bool
+}
+
+// ChangeLogStatus describes a partition's change log.
+type ChangeLogStatus struct {
+	Generation uint64
+	Capturing  bool
+	// Floor is the timestamp after which the partition has all records, if it is capturing.
+	Floor hlc.Timestamp
+	Bytes int64 // approximate size of the records
+	// BulkLoading means that a bulk load which began before the capture has not ended. Its commit raises Floor.
+	BulkLoading bool
+}
+
+// ChangePage is the response to a ChangeRequest.
+type ChangePage struct {
+	ChangeLogStatus
+	Changes []Change
+	// More means that the page has reached its size.
+	More bool
+	// Resolved is the timestamp up to which the partition will get no more records. If it is held back by a transaction that is
+	// prepared or partly applied, Blocker is that transaction.
+	Resolved hlc.Timestamp
+	Blocker  object.TransactionID
+}
+
+// AppendChangeRequest encodes a request.
+func AppendChangeRequest(dst []byte, q *ChangeRequest) []byte {
+	dst = wire.AppendBytes(appendUint(dst, uint64(q.After)), q.AfterID)
+	return wire.AppendBool(appendUint(appendUint(dst, uint64(q.MaxBytes)), uint64(q.Advance)), q.Unresolved)
+}
+
+// DecodeChangeRequest is the inverse of AppendChangeRequest.
+func DecodeChangeRequest(b []byte) (*ChangeRequest, error) {
+	r := newReader(b)
+	q := &ChangeRequest{After: r.timestamp(), AfterID: object.ID(r.Text()), MaxBytes: r.int(), Advance: r.timestamp(), Unresolved: r.Bool()}
+	return q, r.Done()
+}
+
+// AppendChangePage encodes a page.
+func AppendChangePage(dst []byte, p *ChangePage) []byte {
+	dst = appendUint(wire.AppendBool(appendUint(dst, p.Generation), p.Capturing), uint64(p.Floor))
+	dst = wire.AppendBool(binary.AppendVarint(dst, p.Bytes), p.BulkLoading)
+	dst = appendTransaction(appendUint(wire.AppendBool(dst, p.More), uint64(p.Resolved)), p.Blocker)
+	dst = appendUint(dst, uint64(len(p.Changes)))
+	for i := range p.Changes {
+		c := &p.Changes[i]
+		dst = appendNullableBytes(appendNullableBytes(wire.AppendBytes(appendUint(dst, uint64(c.Timestamp)), c.ID), c.Old), c.New)
+	}
+	return dst
+}
+
+// DecodeChangePage is the inverse of AppendChangePage. Rows in the result alias b.
+func DecodeChangePage(b []byte) (*ChangePage, error) {
+	r := newReader(b)
+	p := &ChangePage{
+		ChangeLogStatus: ChangeLogStatus{Generation: r.Uvarint(), Capturing: r.Bool(), Floor: r.timestamp(), Bytes: r.Varint(), BulkLoading: r.Bool()},
+		More:            r.Bool(), Resolved: r.timestamp(), Blocker: r.transaction(),
+	}
+	if n := r.Count(4); n > 0 {
+		p.Changes = make([]Change, n)
+	}
+	for i := range p.Changes {
+		p.Changes[i] = Change{Timestamp: r.timestamp(), ID: object.ID(r.Text()), Old: r.nullableBytes(), New: r.nullableBytes()}
+	}
+	return p, r.Done()
+}
+
+func (r *reader) timestamp() hlc.Timestamp { return hlc.Timestamp(r.Uvarint()) }
+
+// appendOptionalTimestamp encodes the last field of a message. It is omitted if it is 0, as it is before format.ChangeLog.
+func appendOptionalTimestamp(dst []byte, t hlc.Timestamp) []byte {
+	if t == 0 {
+		return dst
+	}
+	return appendUint(dst, uint64(t))
+}
+
+func (r *reader) optionalTimestamp() hlc.Timestamp {
+	if r.Len() == 0 {
+		return 0
+	}
+	t := r.timestamp()
+	if t == 0 {
+		r.Reject("timestamp is zero")
+	}
+	return t
+}

@@ -1,0 +1,244 @@
+package oracle
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/changelog"
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/hlc"
+	"github.com/ssmr/ssmr/internal/lib/backoff"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/testhooks/inject"
+	"github.com/ssmr/ssmr/internal/transport"
+	"github.com/ssmr/ssmr/oracle/state"
+)
+
+const (
+	// retentionInterval is how often the leader measures the change log and enforces its limits.
+	retentionInterval = 2 * time.Second
+	// trimInterval is how often a change log is trimmed while it is far from its limit. Each range deletion slows reads for a while.
+	trimInterval = 20 * time.Second
+	// partitionLimitFactor times the limit of the whole change log is the size at which a partition discards its records by itself,
+	// which it does if the oracle is unavailable or too slow.
+	partitionLimitFactor = 2
+	// The size limit is at most the free space of the fullest node divided by freeSpaceDivisor, but at least minLimitBytes. The rest is
+	// for the rows themselves, for compactions, and for the time until the next measurement.
+	freeSpaceDivisor = 4
+	minLimitBytes    = 1 << 20
+)
+
+// retentionState is the part of the leader's work on the change log that handlers see.
+type retentionState struct {
+	bytes      atomic.Int64                     // as last measured
+	limits     atomic.Pointer[changelog.Limits] // as last enforced; nil while the change log is off
+	trimWanted atomic.Bool                      // the next round must trim
+	vacancies  sync.Map                         // object.PartitionID -> vacancy
+}
+
+// fitLimits lowers the size limit to what the nodes' free space allows.
+func fitLimits(limits changelog.Limits, free map[object.NodeID]int64) changelog.Limits {
+	for node, bytes := range free {
+		if bytes = max(bytes/freeSpaceDivisor, minLimitBytes); bytes < limits.Bytes {
+			limits.Bytes, limits.FullestNode = bytes, node
+		}
+	}
+	return limits
+}
+
+// maintainChangeLog starts and stops the change log in the partitions, trims it, and invalidates the consumers that exceed its limits.
+// It returns when the change log is off.
+func (d *driver) maintainChangeLog() {
+	var trimmed time.Time
+	var delay backoff.Exponential
+	var backstops sync.Map
+	defer d.retention.limits.Store(nil)
+	defer d.retention.bytes.Store(0)
+	for {
+		// A consumer that is created after this timestamp has a later position.
+		now, capture := d.group.Timestamp(), d.machine.Capture()
+		d.dropOrphanedConsumers()
+		if capture.Phase == state.CaptureOff {
+			return
+		}
+		limits := fitLimits(d.cfg.ChangeLogLimits(), d.cfg.FreeSpace(d.ctx))
+		d.retention.limits.Store(&limits)
+		round := retentionRound{driver: d, capture: capture, limits: limits, consumers: d.machine.Consumers(), backstops: &backstops}
+		round.consumers = slices.DeleteFunc(round.consumers, func(c changelog.Consumer) bool { return c.Lost != "" || c.Start == 0 })
+		slices.SortFunc(round.consumers, func(a, b changelog.Consumer) int { return cmp.Compare(a.Position, b.Position) })
+		due := d.retention.trimWanted.Swap(false) || time.Since(trimmed) >= inject.Shrink(inject.VersionFloor, trimInterval, 0) || d.retention.bytes.Load() > limits.Bytes/4
+		if capture.Phase == state.CaptureOn && due && len(round.consumers) > 0 {
+			round.trim, trimmed = min(now, round.consumers[0].Position), time.Now()
+		}
+		round.run()
+		pause := retentionInterval
+		if capture.Phase == state.CaptureOn {
+			delay.Reset()
+		} else {
+			pause = delay.Next(initialTaskBackoff, maxTaskBackoff)
+		}
+		if !d.awaitCaptureChange(capture, pause) {
+			return
+		}
+	}
+}
+
+// awaitCaptureChange waits until the phase or the generation changes, but no longer than limit. It returns false if the driver stops.
+func (d *driver) awaitCaptureChange(was state.Capture, limit time.Duration) bool {
+	timeout := time.After(limit)
+	for {
+		changed := d.machine.Changed()
+		if now := d.machine.Capture(); now.Phase != was.Phase || now.Generation != was.Generation {
+			return true
+		}
+		select {
+		case <-changed:
+		case <-timeout:
+			return true
+		case <-d.ctx.Done():
+			return false
+		}
+	}
+}
+
+// retentionRound visits every partition once. An unavailable partition is left for the next round.
+type retentionRound struct {
+	*driver
+	capture   state.Capture
+	limits    changelog.Limits
+	consumers []changelog.Consumer // those that need changes, by position
+	trim      hlc.Timestamp        // 0 if the round trims nothing
+	backstops *sync.Map            // object.PartitionID -> the last RetainChanges.MaxBytes that this leader has sent
+}
+
+func (r *retentionRound) run() {
+	parts := r.machine.PartitionIDs()
+	statuses := make([]*command.ChangeLogStatus, len(parts))
+	ctx, cancel := context.WithTimeout(r.ctx, retentionInterval+8*r.roundTrip())
+	defer cancel()
+	var all sync.WaitGroup
+	for i, p := range parts {
+		all.Go(func() { statuses[i] = r.visit(ctx, p) })
+	}
+	all.Wait()
+
+	advance := &state.AdvanceCapture{Generation: r.capture.Generation}
+	ready := !slices.ContainsFunc(statuses, func(s *command.ChangeLogStatus) bool {
+		return s == nil || s.Generation != r.capture.Generation || s.BulkLoading && s.Capturing
+	})
+	if ready && r.capture.Phase != state.CaptureOn {
+		advance.Layout = parts[len(parts)-1]
+	}
+	if r.capture.End > r.capture.Start {
+		advance.Trim = r.trim
+	}
+	for _, s := range statuses {
+		if s != nil && s.Generation > r.capture.Generation {
+			advance.Overtaken = max(advance.Overtaken, s.Generation)
+		}
+	}
+	if advance.Layout != 0 || advance.Trim != 0 || advance.Overtaken != 0 {
+		_, _ = r.propose(r.ctx, advance) // the next round tries again
+	}
+	history := r.machine.Capture()
+	bytes, floor := history.End-history.Start, hlc.Timestamp(0)
+	for _, s := range statuses {
+		if s != nil && s.Capturing {
+			bytes, floor = bytes+s.Bytes, max(floor, s.Floor)
+		}
+	}
+	r.retention.bytes.Store(bytes)
+	r.enforceLimits(bytes, floor)
+}
+
+// visit brings the change log of a partition up to date, and returns its status. The result is nil after a failure.
+func (r *retentionRound) visit(ctx context.Context, p object.PartitionID) *command.ChangeLogStatus {
+	page, err := r.partitions.ReadChanges(ctx, p, new(command.ChangeRequest))
+	if err != nil {
+		return nil
+	}
+	retain := &command.RetainChanges{Generation: r.capture.Generation, After: r.trim}
+	if r.capture.Recording() {
+		retain.MaxBytes = partitionLimitFactor * r.limits.Bytes
+	}
+	// The free space changes all the time, and a small change is not worth a log entry.
+	sent, known := r.backstops.Load(p)
+	similar := known && max(sent.(int64)-retain.MaxBytes, retain.MaxBytes-sent.(int64)) <= retain.MaxBytes/8
+	if similar && page.Generation == r.capture.Generation && page.Capturing == r.capture.Recording() && (page.Bytes == 0 || page.Floor >= r.trim) {
+		return &page.ChangeLogStatus
+	}
+	if _, err = r.partitions.Execute(ctx, p, retain); err == nil {
+		r.backstops.Store(p, retain.MaxBytes)
+		page, err = r.partitions.ReadChanges(ctx, p, new(command.ChangeRequest))
+	}
+	if err != nil {
+		return nil
+	}
+	return &page.ChangeLogStatus
+}
+
+// enforceLimits invalidates the consumers that cannot continue, or that keep too much. bytes is the size of the change log, and floor
+// is the highest floor of any partition.
+func (r *retentionRound) enforceLimits(bytes int64, floor hlc.Timestamp) {
+	now := transport.ClockOf(r.cfg.Transport).Now()
+	for i, c := range r.consumers {
+		switch {
+		case c.Position < floor, i == 0 && r.trim != 0 && bytes > r.limits.Bytes:
+			c.Lost = fmt.Sprintf("the consumer fell behind by more than the size limit of the change log (%d MiB)", r.limits.Bytes>>20)
+			if node := r.limits.FullestNode; node != "" {
+				c.Lost += fmt.Sprintf(", which was lowered because node %s is short of disk space", node)
+			}
+		case now.Sub(c.Position) > r.limits.Age:
+			c.Lost = fmt.Sprintf("the consumer fell behind by more than the age limit of the change log (%s)", r.limits.Age)
+		default:
+			continue
+		}
+		result, err := r.propose(r.ctx, &state.ChangeConsumer{Request: changelog.Request{Action: changelog.ActionInvalidate, Consumer: c}})
+		if err == nil && result.(state.ConsumerResult).Consumer.Lost != "" {
+			r.logger.Warn("invalidated a consumer of the change log", "kind", c.Kind, "name", c.Name, "position", c.Position, "reason", c.Lost)
+		}
+	}
+}
+
+// dropOrphanedConsumers drops the temporary consumers whose holders are gone, and the consumers of dropped databases.
+func (d *driver) dropOrphanedConsumers() {
+	consumers := d.machine.Consumers() // before the catalog, which then has their databases
+	snap, now := d.machine.Snapshot(), transport.ClockOf(d.cfg.Transport).Now()
+	for _, c := range consumers {
+		expired := min(now.Sub(c.Renewed), time.Since(d.began)) > changelog.TemporaryTime
+		if c.Temporary && expired || c.Database != 0 && snap.Definitions.Get(c.Database) == nil {
+			_, _ = d.propose(d.ctx, &state.ChangeConsumer{Request: changelog.Request{Action: changelog.ActionDrop, Consumer: c}}) // repeated after a failure
+		}
+	}
+}
+
+// decisionTimestamp returns the commit timestamp of an orphaned catalog transaction, from the record of its decision object. If there
+// is none, no consumer is that old, and any earlier timestamp will do.
+func (d *driver) decisionTimestamp(txn object.TransactionID, decision *catalog.Table) (hlc.Timestamp, error) {
+	prepared, capture := d.machine.PreparedAt(txn), d.machine.Capture()
+	if prepared == 0 || !capture.Recording() {
+		return prepared, nil
+	}
+	id, _ := catalog.Decision(decision.ID, true)
+	home := d.machine.Snapshot().Home(decision, id).Partition
+	for q := (command.ChangeRequest{After: prepared, MaxBytes: 1 << 20, Unresolved: true}); ; {
+		page, err := d.partitions.ReadChanges(d.ctx, home, &q)
+		if err != nil {
+			return 0, err
+		}
+		for _, c := range page.Changes {
+			if q.After, q.AfterID = c.Timestamp, c.ID; c.ID == id {
+				return c.Timestamp, nil
+			}
+		}
+		if !page.More {
+			return prepared, nil
+		}
+	}
+}

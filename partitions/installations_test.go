@@ -1,0 +1,32 @@
+package partitions
+
+import (
+	"testing"
+	"time"
+
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/object"
+)
+
+// A node waits for the installation of a transaction that another node has committed. Each of its polls installs one row.
+func TestAwaitInstallationsOfAnotherNode(t *testing.T) {
+	t.Parallel()
+	const rows = 5
+	ctx, n := testContext(t), newCluster(t, 1, func(c *Config) { c.RecoverAfter = time.Hour })[0]
+	id, parts := object.TransactionID{Node: "x", Incarnation: 1, Sequence: 1}, []object.PartitionID{1, 2}
+	part := command.TransactionPart{Writes: []*command.Write{createOf(10, rangeOf(rows)...)}}
+	must(n.client.Execute(ctx, 1, &command.Prepare{Transaction: id, Participants: parts, More: true, Part: part}))
+	must(n.client.Execute(ctx, 1, &command.Prepare{Transaction: id, Participants: parts, Continues: true}))
+	installed := false
+	c := clientThrough(t, n, methodInstallation, func(deliver func() ([]byte, error)) ([]byte, error) {
+		outcome := must(n.client.Execute(ctx, 1, &command.Finalize{Commit: []object.TransactionID{id}, Objects: 1}))
+		installed = len(outcome.(*command.FinalizeResult).Rest) == 0
+		return deliver()
+	})
+	if c.AwaitInstallations(ctx, parts[:1], []object.TableID{testTable + 1}); installed {
+		t.Error("waited for the installation in another table")
+	}
+	if c.AwaitInstallations(ctx, parts[:1], []object.TableID{testTable}); !installed {
+		t.Error("did not wait for the installation")
+	}
+}

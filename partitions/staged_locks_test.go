@@ -1,0 +1,214 @@
+package partitions
+
+import (
+	"runtime"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/format"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
+)
+
+// sparseLoad returns a transaction that creates one object per batch in the first of two partitions. It calls staged after
+// each batch.
+func sparseLoad(staged func(id int), ids ...int) *command.Transaction {
+	stream := func(stage command.StageFunc) error {
+		for _, id := range ids {
+			votes, err := stage([]command.ParticipantPart{{Partition: testPartition, Part: command.TransactionPart{
+				Tables:  []command.TableVersion{{Table: testTable, Schema: schemaVersion}},
+				Effects: []command.Effect{{Target: createOf(10, id).Targets[0], Kind: command.EffectPut}},
+			}}})
+			if err != nil {
+				return err
+			}
+			if !votes[0].Yes() {
+				return pgerror.New(pgerror.UniqueViolation, "object %d was not staged", id)
+			}
+			staged(id)
+		}
+		return nil
+	}
+	return &command.Transaction{
+		Parts:    []command.ParticipantPart{{Partition: 1}, {Partition: 2}},
+		BulkLoad: &command.BulkLoad{Spans: scanRead().Spans, Sparse: true, Stream: stream},
+	}
+}
+
+func TestSparseBulkLoad(t *testing.T) {
+	t.Parallel()
+	nodes := newClusterOf(t, 1, 2, nil)
+	c, ctx := nodes[0].client, testContext(t)
+	mustWrite(t, c, createOf(10, 0))
+	lock := func(owner object.TransactionID, id int) {
+		answer, err := c.Lock(ctx, testPartition, &command.LockRequest{Owner: owner, Mode: command.ForUpdate, IDs: []object.ID{idOf(id)}})
+		if err != nil || answer.Err != nil {
+			t.Errorf("locking object %d: %v, %+v", id, err, answer)
+		}
+	}
+	var background sync.WaitGroup
+	startWaiter := func(f func()) {
+		waits := must(nodes[0].service.replica(testPartition)).lockWaits
+		before := waits.Load()
+		background.Go(f)
+		poll.Until(t, "a wait for a lock", func() bool { return waits.Load() > before })
+	}
+
+	t.Run("other rows are not blocked", func(t *testing.T) {
+		mustTransact(t, c, sparseLoad(func(id int) {
+			session := c.NewTransaction()
+			lock(session, 0)
+			c.Unlock(session)
+			mustWrite(t, c, incrementOf(0))
+			byRange := incrementOf(0)
+			byRange.Targets, byRange.Spans = nil, scanRead().Spans
+			mustTransact(t, c, transactionOf(byRange, byRange))
+			mustTransact(t, c, sparseLoad(func(int) {}, id+1))
+		}, 1, 3))
+		for id, want := range []int64{4, 0, 1, 0, 0} {
+			if got := valueOf(t, c, testPartition, id); got != want {
+				t.Errorf("object %d is %d, want %d", id, got, want)
+			}
+		}
+	})
+
+	t.Run("a row lock waits for a staged row", func(t *testing.T) {
+		session := c.NewTransaction()
+		defer c.Unlock(session)
+		mustTransact(t, c, sparseLoad(func(id int) {
+			startWaiter(func() {
+				lock(session, id)
+				if chunk := must(c.Read(ctx, testPartition, pointRead(id))); len(chunk.Rows) != 1 {
+					t.Errorf("the holder of the lock read %+v, want the new row", chunk)
+				}
+			})
+		}, 10))
+		background.Wait()
+	})
+
+	t.Run("the bulk load waits for a row lock without blocking its holder", func(t *testing.T) {
+		session := c.NewTransaction()
+		lock(session, 21)
+		load := sparseLoad(func(int) {}, 20, 21)
+		load.BulkLoad.LockTimeout = time.Millisecond
+		if _, err := c.Transact(ctx, load); pgerror.As(err) == nil || pgerror.As(err).Code != pgerror.LockNotAvailable {
+			t.Fatalf("got %v, want a lock timeout", err)
+		}
+		load.BulkLoad.LockTimeout = 0
+		startWaiter(func() {
+			if _, err := c.Transact(ctx, load); err != nil {
+				t.Error(err)
+			}
+		})
+		lock(session, 20)
+		c.Unlock(session)
+		background.Wait()
+		valueOf(t, c, testPartition, 21)
+	})
+	checkNoLeftovers(t, nodes, 2)
+}
+
+// The readers of one participant do not wait while another participant stages a large part.
+func TestLargeTransactionIsPreparedLast(t *testing.T) {
+	nodes := newClusterOf(t, 1, 2, func(c *Config) {
+		c.Cluster = func() *catalog.Cluster { return &catalog.Cluster{Version: format.Version} }
+	})
+	c := nodes[0].client
+	first, second := must(nodes[0].service.replica(1)).machine, must(nodes[0].service.replica(2)).machine
+	const rows = maxEntryChanges + 1
+	byRange := incrementOf(0)
+	byRange.Targets, byRange.Spans = nil, scanRead().Spans
+	for _, x := range []*command.Transaction{transactionOf(createOf(10, -1), createOf(10, rangeOf(rows)...)), transactionOf(byRange, byRange)} {
+		var done atomic.Bool
+		var watching sync.WaitGroup
+		watching.Go(func() {
+			for ; !done.Load() && !t.Failed(); runtime.Gosched() {
+				for _, prepared := range first.Transactions(command.TransactionPrepared) {
+					for _, other := range second.Transactions(command.TransactionPreparing) {
+						if other.ID == prepared.ID && other.Staged < rows {
+							t.Errorf("partition 1 is prepared, but partition 2 has staged only %d of %d rows", other.Staged, rows)
+						}
+					}
+				}
+			}
+		})
+		votes := mustTransact(t, c, x)
+		done.Store(true)
+		watching.Wait()
+		if a, b := votes[0].Results[0].Affected, votes[1].Results[0].Affected; a != 1 || b != rows {
+			t.Errorf("wrote %d and %d rows, want 1 and %d", a, b, rows)
+		}
+		checkNoLeftovers(t, nodes, 2)
+	}
+}
+
+// A write by key range that waits for a large transaction must not block the rows that only its own ranges cover.
+func TestRangeWriteAwaitsLargeTransactionWithoutLocks(t *testing.T) {
+	t.Parallel()
+	node, ctx := newCluster(t, 1, nil)[0], testContext(t)
+	c, waits := node.client, must(node.service.replica(testPartition)).lockWaits
+	mustWrite(t, c, createOf(10, 0, 1))
+	large, byRange := incrementOf(0), incrementOf(0)
+	large.Targets, large.Spans = nil, []command.Span{{Start: idOf(0), End: idOf(1)}}
+	byRange.Targets, byRange.Spans = nil, scanRead().Spans
+	id, participants := c.nextTransaction(), []object.PartitionID{testPartition}
+	must(c.send(ctx, testPartition, &command.Prepare{
+		Transaction: id, Participants: participants, More: true, Part: command.TransactionPart{Writes: []*command.Write{large}},
+	}))
+	before := waits.Load()
+	var writing sync.WaitGroup
+	writing.Go(func() { mustTransact(t, c, transactionOf(byRange)) })
+	poll.Until(t, "a wait for the large transaction", func() bool { return waits.Load() > before })
+
+	session := c.NewTransaction()
+	answer := must(c.Lock(ctx, testPartition, &command.LockRequest{Owner: session, Mode: command.ForUpdate, Wait: command.LockFails, IDs: []object.ID{idOf(1)}}))
+	if answer.Err != nil {
+		t.Errorf("locking a row outside the large transaction: %v", answer.Err)
+	}
+	c.UnlockObjects(testPartition, session, []object.ID{idOf(1)})
+	defer c.Unlock(session)
+	must(c.send(ctx, testPartition, &command.Finalize{Abort: []object.TransactionID{id}}))
+	writing.Wait()
+	if got := valueOf(t, c, testPartition, 1); got != 1 {
+		t.Errorf("the row was incremented %d times, want once", got)
+	}
+}
+
+// The oracle sends a transaction's descriptors again after its commit, and snapshots wait for that.
+func TestKnownDescriptorIgnoresLargeTransaction(t *testing.T) {
+	t.Parallel()
+	node, ctx := newCluster(t, 1, nil)[0], testContext(t)
+	c, waits := node.client, must(node.service.replica(testPartition)).lockWaits
+	mustWrite(t, c, createOf(10, 0))
+	must(c.send(ctx, testPartition, &command.Prepare{
+		Transaction: c.nextTransaction(), Participants: []object.PartitionID{testPartition}, More: true,
+		Part: command.TransactionPart{Writes: []*command.Write{incrementOf(0)}},
+	}))
+	before := waits.Load()
+	if _, err := c.Execute(ctx, testPartition, &command.InstallTable{Table: table()}); err != nil || waits.Load() != before {
+		t.Errorf("installing the descriptor again returned %v after %d waits; want no error and no wait", err, waits.Load()-before)
+	}
+}
+
+func TestEvaluatedChunksUnderTableLock(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 1, nil)[0].client
+	mustWrite(t, c, createOf(10, 0, 1))
+	id := c.nextTransaction()
+	for i := range 2 {
+		w := incrementOf(i)
+		w.Targets, w.Spans = nil, []command.Span{{Start: idOf(i), End: idOf(i + 1)}}
+		vote := must(c.send(testContext(t), testPartition, &command.Prepare{
+			Transaction: id, Participants: []object.PartitionID{testPartition}, More: true, Continues: i > 0, LocksTables: true,
+			Part: command.TransactionPart{Writes: []*command.Write{w}},
+		})).(*command.Vote)
+		if !vote.Yes() {
+			t.Fatalf("chunk %d: got %+v, want a yes vote", i, vote.Rejection)
+		}
+	}
+}

@@ -1,0 +1,142 @@
+package planner
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/tests/lib/memcluster"
+)
+
+const delegationSchema = `
+CREATE TABLE author (id serial PRIMARY KEY, name text UNIQUE, books int DEFAULT 0);
+CREATE TABLE book (id serial PRIMARY KEY, author int REFERENCES author ON DELETE CASCADE);
+CREATE TABLE review (id int PRIMARY KEY, book int REFERENCES book DEFERRABLE INITIALLY DEFERRED);
+INSERT INTO author (name) VALUES ('a'), ('b');
+CREATE ROLE reader; GRANT SELECT ON author TO reader;
+ALTER TABLE author ENABLE ROW LEVEL SECURITY; CREATE POLICY own ON author USING (name = current_setting('app.name'))`
+
+// newDelegatingBackend returns a node that has delegationSchema and can delegate statements to itself.
+func newDelegatingBackend(t *testing.T, cfg Config) *Backend {
+	w := memcluster.New(t, 4).UseNewestFormat()
+	cfg.DefaultPlacement = catalog.AutoPolicy
+	b := newBackend(t, w, cfg)
+	t.Cleanup(w.Delegations().Serve(b.RunDelegated))
+	connect(t, b, nil).do(t, delegationSchema)
+	return b
+}
+
+func connectDelegating(t *testing.T, b *Backend) *client {
+	return connect(t, b, map[string]string{"ssmr.delegation": "always"})
+}
+
+func delegatedCount(b *Backend) (n int64) {
+	for _, c := range b.deps.Executor.Counters() {
+		if c.Name == "statements_delegated" {
+			n = c.Value
+		}
+	}
+	return n
+}
+
+// TestDelegationChangesNoResult runs a script with and without delegation. A line starts with + if the delegate must execute it.
+func TestDelegationChangesNoResult(t *testing.T) {
+	const script = `+INSERT INTO book (author) VALUES (1), (2) RETURNING id
+		SELECT currval('book_id_seq'), lastval()
+		+INSERT INTO book (author) VALUES (9)
+		+INSERT INTO author (name) VALUES ('a')
+		+INSERT INTO author (name) VALUES ('a') ON CONFLICT (name) DO UPDATE SET books = 1 RETURNING *
+		INSERT INTO book (author) VALUES (length(set_config('app.name', 'a', false))) RETURNING id
+		INSERT INTO book (author) SELECT 1 RETURNING id
+		SELECT nextval('book_id_seq') FROM author
+		SELECT count(*) FROM author, pg_class WHERE relname = 'book'
+		SELECT current_setting('transaction_isolation') FROM author
+		SELECT repeat(name, 600000) FROM author
+		SET ROLE reader
+		+SELECT name, current_user, session_user, now() FROM author
+		SET app.name = 'b'
+		+SELECT name FROM author
+		SELECT * FROM book
+		RESET ROLE
+		SET session_replication_role = replica
+		INSERT INTO book (author) VALUES (9)
+		RESET session_replication_role
+		BEGIN
+		+INSERT INTO review VALUES (1, 50)
+		SAVEPOINT s
+		+DELETE FROM author WHERE name = 'a'
+		+SELECT * FROM book ORDER BY id
+		+UPDATE author SET books = 1 / books
+		ROLLBACK TO s
+		+INSERT INTO book VALUES (50, 1)
+		+SELECT r.id, name FROM review r JOIN book b ON b.id = r.book JOIN author a ON a.id = b.author FOR UPDATE
+		+COMMIT
+		BEGIN
+		+INSERT INTO review VALUES (2, 51)
+		+COMMIT
+		BEGIN
+		SET CONSTRAINTS ALL IMMEDIATE
+		+INSERT INTO review VALUES (2, 51)
+		ROLLBACK
+		BEGIN
+		+INSERT INTO book SELECT g, 2 FROM generate_series(100, 499) g
+		DELETE FROM book WHERE id > 100
+		COMMIT
+		+SELECT * FROM book LEFT JOIN review ON review.book = book.id ORDER BY 1`
+	atEachLevel(t, func(t *testing.T, cfg Config) {
+		b := newDelegatingBackend(t, cfg)
+		delegating, plain := connectDelegating(t, b), connect(t, newDelegatingBackend(t, cfg), nil)
+		for line := range strings.Lines(script) {
+			sql, wantDelegated := strings.CutPrefix(strings.TrimSpace(line), "+")
+			before := delegatedCount(b)
+			delegating.query(t.Context(), sql)
+			plain.query(t.Context(), sql)
+			if got, want := delegating.take(), plain.take(); got != want {
+				t.Errorf("%s returned\n%.500s\nwant\n%.500s", sql, got, want)
+			}
+			if delegated := delegatedCount(b) > before; delegated != wantDelegated {
+				t.Errorf("%s: delegated is %t; want %t", sql, delegated, wantDelegated)
+			}
+		}
+	})
+}
+
+func TestFirstRowsDoNotWaitForTheDelegate(t *testing.T) {
+	const endless = "SELECT a FROM author, generate_series(1, 10000) a, generate_series(1, 10000) b, generate_series(1, 10000) c WHERE id + a + b + c = 4"
+	atEachLevel(t, func(t *testing.T, cfg Config) {
+		c := connectDelegating(t, newDelegatingBackend(t, cfg))
+		c.do(t, "SET statement_timeout = '1min'; BEGIN")
+		c.extended(t.Context(), "parse -: "+endless+"\nbind - -\nexecute - 1\nsync")
+		if got := c.take(); !strings.HasSuffix(got, "ready T\n") {
+			t.Errorf("fetching one row returned\n%s", got)
+		}
+		c.do(t, "INSERT INTO book (author) VALUES (1); COMMIT")
+	})
+}
+
+func TestDelegatedLocksBelongToTheSession(t *testing.T) {
+	b := newDelegatingBackend(t, Config{})
+	holder, other := connectDelegating(t, b), connectDelegating(t, b)
+	for _, sql := range []string{"SELECT FROM author WHERE name = 'a' FOR UPDATE NOWAIT", "LOCK author IN EXCLUSIVE MODE NOWAIT"} {
+		holder.do(t, "BEGIN; SAVEPOINT s; INSERT INTO book (author) VALUES (1)")
+		if e := pgerror.As(other.query(t.Context(), "BEGIN; "+sql)); e == nil || e.Code != pgerror.LockNotAvailable {
+			t.Errorf("%s returned %v; want 55P03", sql, e)
+		}
+		holder.do(t, "ROLLBACK TO s")
+		other.do(t, "ROLLBACK; BEGIN; "+sql+"; ROLLBACK")
+		holder.do(t, "ROLLBACK")
+	}
+}
+
+func TestDelegatedReadsPreventWriteSkew(t *testing.T) {
+	b := newDelegatingBackend(t, serializable)
+	first, second := connectDelegating(t, b), connectDelegating(t, b)
+	for _, read := range []string{"SELECT sum(books) FROM author", "SELECT books FROM author WHERE name = 'b'"} {
+		first.do(t, "BEGIN; "+read+"; UPDATE author SET books = books + 1 WHERE name = 'a'")
+		second.do(t, "BEGIN; SELECT * FROM author; UPDATE author SET books = books + 1 WHERE name = 'b'; COMMIT")
+		if e := pgerror.As(first.query(t.Context(), "COMMIT")); e == nil || e.Code != pgerror.SerializationFailure {
+			t.Errorf("COMMIT after %s returned %v; want 40001", read, e)
+		}
+	}
+}

@@ -1,0 +1,212 @@
+package execute
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/observe/waits"
+	"github.com/ssmr/ssmr/internal/resource/memory"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/planner/execute/delegation"
+	"github.com/ssmr/ssmr/planner/execute/recording"
+	"github.com/ssmr/ssmr/planner/execute/routing"
+	"github.com/ssmr/ssmr/planner/execute/stmt"
+	"github.com/ssmr/ssmr/planner/execute/txn"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// maxDelegatedRestarts limits the restarts of a statement on its delegate. The session's node makes any further attempts.
+const maxDelegatedRestarts = 4
+
+// incoming is a statement that another node has delegated to this one.
+type incoming struct {
+	x         *Executor
+	request   *delegation.Request
+	settings  stmt.Settings
+	tx        *txn.Transaction       // the borrowed transaction; nil if the request has none
+	recording *recording.Transaction // nil unless the request is sampled
+	reply     delegation.Reply
+	held      memory.Reservation // for the rows of reply
+	rowBytes  int64
+
+	usesOthers bool // the statement has used a partition other than the request's
+	committed  bool
+}
+
+// RunDelegated runs a statement for a session of another node. p is nil for COMMIT. ctx must come from the Delegations.
+func (x *Executor) RunDelegated(ctx context.Context, request *delegation.Request, p *plan.Plan, params []datum.Datum, settings *stmt.Settings) *delegation.Reply {
+	in := &incoming{x: x, request: request, settings: *settings, held: memory.Reservation{Account: settings.Memory}}
+	defer in.held.Release()
+	s := &in.settings
+	s.Delegation, s.DelegatedCommit, s.Generated, s.Sequences = delegation.Off, in.commit, in.noteGenerated, nil
+	s.Isolation, s.MaxStaleness, s.Disk = txn.Isolation(request.Isolation), 0, nil
+	if request.Sampled {
+		in.recording = recording.BeginDelegated()
+	}
+	ctx = waits.CountRoundTrips(ctx, int(request.RoundTrips))
+	if in.borrow(ctx) != nil {
+		return &delegation.Reply{Verdict: delegation.Interrupted}
+	}
+	if in.tx != nil {
+		defer in.tx.Rollback()
+	}
+	err := in.run(ctx, p, params)
+	verdict := in.verdictAfter(ctx, err)
+	if verdict == delegation.Executed && request.Txn != nil && p != nil {
+		if in.reply.Txn = in.tx.Changes(); in.reply.Txn == nil {
+			verdict = delegation.Unsuitable
+		}
+	}
+	if request.Txn != nil && in.reply.Txn == nil && !in.committed && !isUnknownOutcome(err) {
+		in.tx.ReleaseNewLocks()
+	}
+	if verdict != delegation.Executed {
+		return &delegation.Reply{Verdict: verdict}
+	}
+	if err != nil && !in.committed {
+		in.reply.Result = command.Result{Err: pgerror.As(err)}
+	}
+	in.reply.Misplaced = in.usesOthers && waits.RoundTripsOf(ctx).Count() > int(request.RoundTrips)
+	in.reply.Accesses, in.reply.LastUUIDTime = in.recording.Accesses(), s.Session.LastUUIDTime
+	return &in.reply
+}
+
+// borrow begins a transaction with the state and the snapshot of the request, if it has either.
+func (in *incoming) borrow(ctx context.Context) (err error) {
+	request, s, snap := in.request, &in.settings, in.x.deps.Catalog.Catalog()
+	opts := txn.Options{
+		Isolation: s.Isolation, Database: s.Database, Memory: s.Memory, Actor: s.Actor, LockTimeout: s.LockTimeout,
+		Recording: in.recording, DelegatedCommit: in.commit,
+	}
+	switch {
+	case request.Snapshot == nil && request.Txn == nil:
+		return nil
+	case request.Snapshot != nil && snap.Version != request.CatalogVersion:
+		return routing.ErrReplan
+	case request.Snapshot != nil: // a serializable transaction has one only if it is read-only
+		opts.Isolation = txn.RepeatableRead
+	}
+	if in.tx, err = in.x.txns.Borrow(ctx, opts, cmp.Or(request.Txn, &delegation.TxnState{}), in.x.dml.Checkers(s)); err == nil && request.Snapshot != nil {
+		in.tx.BorrowSnapshot(snap, request.Partition, request.Snapshot)
+	}
+	return err
+}
+
+func (in *incoming) run(ctx context.Context, p *plan.Plan, params []datum.Datum) error {
+	switch {
+	case p == nil && in.request.Txn != nil:
+		in.tx.Locality.NoteID(in.tx.Catalog(), in.request.Locality)
+		return in.tx.CommitBorrowed(ctx)
+	case p == nil || !canDelegate(p, &in.settings):
+		return delegation.ErrUnsuitable
+	case missingPrivilege(p, in.settings.Actor()) != nil: // the session's node has checked its own plan, not this one
+		return delegation.ErrUnsuitable
+	}
+	for ; ; in.settings.Restarts++ {
+		err := in.attempt(ctx, p, params)
+		if !errors.Is(err, routing.ErrRestart) || in.committed || in.tx.Err() != nil || in.settings.Restarts == maxDelegatedRestarts {
+			return err
+		}
+	}
+}
+
+// attempt is the counterpart of Executor.Start. The session's node has locked the tables.
+func (in *incoming) attempt(ctx context.Context, p *plan.Plan, params []datum.Datum) error {
+	in.reply, in.rowBytes = delegation.Reply{}, 0
+	in.held.Release()
+	e := &Execution{x: in.x, startCatalog: in.x.deps.Catalog.Catalog(), incoming: in}
+	e.init(ctx, p, params, &in.settings, in.tx)
+	defer e.Close()
+	e.st.Serials = slices.Clone(in.request.Serials)
+	e.st.Locality().NoteID(e.startCatalog, in.request.Locality)
+	e.st.RecordInto(in.recording)
+	err := e.start(ctx)
+	if err == nil {
+		err = in.collect(ctx, e.st)
+	}
+	return e.st.ToClient(err)
+}
+
+// collect moves the statement's result into the reply. It is idempotent.
+func (in *incoming) collect(ctx context.Context, st *stmt.Statement) error {
+	for result := &in.reply.Result; st.Rows != nil; {
+		row, ok, err := st.Run.Next(ctx, st.Rows)
+		switch err = cmp.Or(err, st.Env.Spend(1)); {
+		case err != nil && len(result.Rows) > 0 && !isLockError(err): // the client must get the rows before the error
+			return delegation.ErrUnsuitable
+		case err != nil:
+			return st.StreamError(err, false)
+		case !ok:
+			st.Rows.Close()
+			st.Rows = nil
+		case in.rowBytes+datum.TupleBytes(row) > delegation.MaxResultBytes:
+			return delegation.ErrUnsuitable
+		default:
+			encoded := datum.AppendTuple(make([]byte, 0, 64), row)
+			size := int64(len(encoded) + encodedRowOverhead)
+			if result.Rows, in.rowBytes = append(result.Rows, encoded), in.rowBytes+size; !in.held.Try(size) {
+				return delegation.ErrUnsuitable
+			}
+		}
+	}
+	partitions, rounds := st.Stats.PartitionsAndRounds()
+	in.reply.Result.Affected, in.reply.Partitions, in.reply.Rounds = st.Affected, uint32(partitions), uint32(rounds)
+	in.reply.Locality, in.usesOthers = st.Locality().ID(), st.Stats.UsedOtherThan(in.request.Partition)
+	return nil
+}
+
+func (in *incoming) noteGenerated(sequence object.OID, value int64) {
+	others := slices.DeleteFunc(in.reply.Generated, func(g delegation.Generated) bool { return g.Sequence == sequence })
+	in.reply.Generated = append(others, delegation.Generated{Sequence: sequence, Value: value})
+}
+
+// commit implements txn.Options.DelegatedCommit. The reply becomes the receipt, so the partition's log stores its rows.
+func (in *incoming) commit(ctx context.Context, t *command.Transaction) error {
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	if in.usesOthers && len(in.reply.Result.Rows) > 0 && in.x.deps.Catalog.Catalog().Cluster.HasRegions() {
+		return delegation.ErrUnsuitable // the rows may belong to another region
+	}
+	in.reply.LastUUIDTime = in.settings.Session.LastUUIDTime
+	err := in.x.deps.Delegations.Commit(ctx, t, delegation.AppendReply(nil, &in.reply))
+	in.committed = err == nil
+	return err
+}
+
+// verdictAfter decides whether the client gets the statement's error, which may be nil. It does so only if the session's node
+// would have raised the same error.
+func (in *incoming) verdictAfter(ctx context.Context, err error) delegation.Verdict {
+	if ctx.Err() != nil {
+		err = context.Cause(ctx)
+	}
+	e := pgerror.As(err)
+	switch {
+	case in.committed:
+		return delegation.Executed
+	case in.tx.Err() != nil, errors.Is(err, routing.ErrRestart), errors.Is(err, routing.ErrReplan):
+		return delegation.Interrupted
+	case err == nil, isLockError(err):
+		return delegation.Executed
+	case e == nil:
+		return delegation.Interrupted
+	}
+	switch e.Code[:2] {
+	case "21", "22", "23", "44": // cardinality, data, constraints and check options
+		return delegation.Executed
+	case "0A", "53", "54": // the delegate lacks a function or has lower limits
+		return delegation.Unsuitable
+	}
+	return delegation.Interrupted
+}
+
+// isLockError reports whether a wait for a lock has failed. Another attempt would wait again.
+func isLockError(err error) bool {
+	e := pgerror.As(err)
+	return e != nil && (e.Code == pgerror.LockNotAvailable || e.Code == pgerror.DeadlockDetected)
+}

@@ -1,0 +1,290 @@
+package txn
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/format"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/index"
+	"github.com/ssmr/ssmr/internal/sql/lockmode"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/planner/execute/globalindex"
+	"github.com/ssmr/ssmr/planner/execute/routing"
+	"github.com/ssmr/ssmr/planner/execute/rwset"
+	"github.com/ssmr/ssmr/planner/execute/spilled"
+)
+
+// bulkCommit commits the spilled writes of a transaction as a command.BulkLoad.
+type bulkCommit struct {
+	tx *Transaction
+	// spans has one key range for each table to write, in ascending order.
+	spans []command.Span
+	// concernsOracle is true if a write must be reported to the oracle after the commit.
+	concernsOracle bool
+	tables         []*catalog.Table // the tables of spans
+	// redirectedTo lists the partitions to which an earlier attempt would have sent rows, although they were not participants.
+	redirectedTo []object.PartitionID
+}
+
+// newBulkCommit returns nil if the transaction has no spilled writes, except to tables that it has dropped or replaced.
+func (t *Transaction) newBulkCommit() *bulkCommit {
+	if !t.readWriteSet.AnySpilled() {
+		return nil
+	}
+	c := &bulkCommit{tx: t}
+	for _, s := range t.readWriteSet.SpilledSpans() {
+		table := c.tableOf(s)
+		if t.OwnedTable(table.ID) != nil && t.Catalog().Tables.Get(table.ID) == nil && !table.IndexEntries {
+			continue
+		}
+		if table.Grouped() && table.Rules.RequiresRegion() { // all partitions log the span, and only group keys may leave the region
+			s = command.Span{Start: table.GroupPrefix(s.Start), End: command.GroupSpan(table.ID, table.GroupPrefix(s.End)).End}
+		}
+		c.spans, c.tables = append(c.spans, s), append(c.tables, table)
+	}
+	if c.spans == nil {
+		return nil
+	}
+	return c
+}
+
+func (c *bulkCommit) tableOf(s command.Span) *catalog.Table {
+	return c.tx.readWriteSet.Table(s.Start.Table())
+}
+
+// lock reserves the memory for sending the writes. It also locks their key ranges if the bulk load cannot be sparse. A
+// transaction that changes the schema locks all its writes, because it must not wait for row locks during its commit.
+func (c *bulkCommit) lock(ctx context.Context) (err error) {
+	t := c.tx
+	if err := t.held.Add(ctx, StreamBytes); err != nil {
+		return err
+	}
+	switch {
+	case !t.mgr.hasBulkWrites():
+		return t.Locks.LockEverywhere(ctx, c.spans, command.ForUpdate, c.tables...)
+	case !t.ChangesSchema() || t.Schema.catalogTxn.CancelsOut():
+		return nil
+	}
+	t.Locks.unmarkInserted()
+	for i, table := range c.tables {
+		if t.hasSoleAccess(table) {
+			err = t.Locks.LockEverywhere(ctx, c.spans[i:i+1], command.ForUpdate, table)
+		} else {
+			err = c.lockInserted(ctx, table)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// hasSoleAccess reports whether no other transaction can lock the objects of a user table or an entry table.
+func (t *Transaction) hasSoleAccess(objects *catalog.Table) bool {
+	published := t.mgr.deps.Catalog.Catalog()
+	table := published.RowTable(objects.ID)
+	return table == nil || published.Temporary(table) || !t.Tables.lacks(TableLock{table, lockmode.Exclusive})
+}
+
+// lockInserted locks the new objects of a spilled table. The transaction holds the locks on its other writes already. A lock
+// on their key range would be quicker, but could deadlock with a transaction that holds an unrelated row in it.
+func (c *bulkCommit) lockInserted(ctx context.Context, table *catalog.Table) error {
+	t := c.tx
+	lock := func(rows []spilled.Row) error {
+		rows = slices.DeleteFunc(rows, func(r spilled.Row) bool { return r.Revision != 0 })
+		for some := range slices.Chunk(rows, t.Locks.BatchSize()) {
+			if err := t.Locks.lockSpilled(ctx, table, some); err != nil {
+				return err
+			}
+			if err := t.Locks.Escalate(ctx); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	var inMemory []spilled.Row // some may have been spilled and released before
+	for _, o := range t.readWriteSet.InMemory(t.readWriteSet.Written()) {
+		if o.ID.Table() == table.ID {
+			inMemory = append(inMemory, spilled.Row{ID: o.ID, At: o.Location, Revision: o.Revision})
+		}
+	}
+	if err := lock(inMemory); err != nil {
+		return err
+	}
+	return t.readWriteSet.EachSpilled(ctx, table.ID, lock)
+}
+
+// lockSpilled is like LockIDs, but does not load the writes into the read/write set.
+func (l *RowLocks) lockSpilled(ctx context.Context, table *catalog.Table, rows []spilled.Row) error {
+	ids := make([]object.ID, len(rows))
+	for i := range rows {
+		ids[i] = rows[i].ID
+	}
+	var tr routing.Tracker
+	if err := tr.Begin(ctx, l.tx.mgr.router, nil, nil, table, ids); err != nil {
+		return err
+	}
+	for i := range rows {
+		tr.Items[i].Partition = rows[i].At.Partition
+	}
+	if err := tr.Locate(ctx); err != nil {
+		return err
+	}
+	batches, err := tr.Batches(ctx, nil, routing.MaxLockTargets)
+	if err == nil {
+		_, err = l.LockBatches(ctx, tr.Items, batches, command.ForNoKeyUpdate, command.LockWaits)
+	}
+	return err
+}
+
+// errParticipantsChanged ends an attempt to commit a bulk load whose rows belong to a partition that is not a participant,
+// or whose locks a split has copied to another Raft group.
+var errParticipantsChanged = errors.New("txn: the participants changed during a bulk load")
+
+// attach adds the spilled writes to a commit request, and makes every partition of their tables a participant. The rows are staged
+// later, during the commit. If that fails, the error is stored in *failed, unless it came from the call to the
+// partitions, for example because one did not respond.
+func (c *bulkCommit) attach(ctx context.Context, whole *command.Transaction, failed *error) {
+	snap := c.tx.mgr.deps.Catalog.Catalog()
+	participants := append(c.tx.mgr.latestPartitions(c.tables...), c.redirectedTo...)
+	for _, p := range participants {
+		if !slices.ContainsFunc(whole.Parts, func(s command.ParticipantPart) bool { return s.Partition == p }) {
+			whole.Parts = append(whole.Parts, command.ParticipantPart{Partition: p})
+		}
+	}
+	for _, span := range c.spans { // a descriptor cannot be installed once the range is locked
+		version := command.TableVersion{Table: span.Start.Table(), Schema: c.tableOf(span).Version}
+		for i := range whole.Parts {
+			if part := &whole.Parts[i].Part; !slices.Contains(part.Tables, version) {
+				part.Tables = append(part.Tables, version)
+			}
+		}
+	}
+	whole.BulkLoad = &command.BulkLoad{Spans: c.spans, DefersIndexes: snap.Cluster.Has(format.IndexLoads), Stream: func(stage command.StageFunc) error {
+		var lost error
+		err := c.stream(ctx, func(parts []command.ParticipantPart) (votes []*command.Vote, _ error) {
+			for i := range parts {
+				if p := parts[i].Partition; !slices.Contains(participants, p) {
+					if p <= snap.Layout() {
+						c.redirectedTo = append(c.redirectedTo, p)
+					}
+					return nil, errParticipantsChanged
+				}
+			}
+			votes, lost = stage(parts)
+			return votes, lost
+		})
+		if lost == nil {
+			*failed = err
+		}
+		return err
+	}}
+	whole.BulkLoad.Sparse, whole.BulkLoad.LockTimeout = snap.Cluster.Has(format.BulkWrites), c.tx.Locks.timeout
+}
+
+// await waits until the partitions know of the commit. It probes each partition with a read, and gives up if a
+// probe fails. c may be nil.
+func (c *bulkCommit) await(ctx context.Context) {
+	if c == nil {
+		return
+	}
+	for _, span := range c.spans {
+		for _, p := range c.tx.mgr.latestPartitions(c.tableOf(span)) {
+			if _, err := c.tx.mgr.readFirstKey(ctx, p, c.tableOf(span), span, nil); err != nil {
+				return
+			}
+		}
+	}
+}
+
+// finish is called after the commit. It releases the transaction's locks, and waits for the local indexes that partitions have
+// not maintained (see command.Prepare.DefersIndexes).
+func (c *bulkCommit) finish(ctx context.Context) {
+	mgr := c.tx.mgr
+	mgr.bulkCommits.Add(1)
+	c.tx.Unlock()
+	awaited := false
+	for _, span := range c.spans {
+		t := c.tableOf(span)
+		if c.concernsOracle {
+			c.notifyOracle(ctx, t)
+		}
+		for i := range t.Indexes {
+			if t.Grouped() || index.New(t, &t.Indexes[i]) == nil {
+				continue
+			}
+			if !awaited {
+				c.await(ctx)
+				awaited = true
+			}
+			mgr.BuildLocalIndex(ctx, mgr.latestPartitions(t), t, t.Indexes[i].OID, nil)
+		}
+	}
+}
+
+// freesDirectoryEntry reports whether a write deletes an object that has a directory entry of its own.
+func freesDirectoryEntry(t *catalog.Table, r *spilled.Row) bool {
+	return r.Row == nil && !t.Grouped() && (r.At.Version != 0 || !t.Placement.Static)
+}
+
+func needsRelocation(r *spilled.Row) bool { return r.Row != nil && r.Flags&rwset.FlagRelocate != 0 }
+
+// notifyOracle reports the deleted objects of a table, and those whose placement policy must be asked again. Both are only hints.
+func (c *bulkCommit) notifyOracle(ctx context.Context, t *catalog.Table) {
+	deps := &c.tx.mgr.deps
+	_ = c.tx.readWriteSet.EachSpilled(ctx, t.ID, func(rows []spilled.Row) error {
+		var deleted, updated []object.ID
+		for i := range rows {
+			if r := &rows[i]; freesDirectoryEntry(t, r) {
+				deleted = append(deleted, r.ID)
+			} else if needsRelocation(r) {
+				updated = append(updated, r.ID)
+			}
+		}
+		if len(deleted) > 0 {
+			deps.Directory.Release(deleted)
+		}
+		deps.Relocate(updated)
+		return nil
+	})
+}
+
+// errVoteConflict returns the error for a conflict of an object in memory. A large transaction may have inserted that object
+// without keeping it locked.
+func (t *Transaction) errVoteConflict(c *command.Conflict) error {
+	set := t.readWriteSet
+	if !t.BelowSerializable() || !set.Creates(c.ID) || !set.Spilled(c.ID.Table()) {
+		return t.FailWithConflict(c)
+	}
+	return t.fail(t.errStreamConflict(set.Table(c.ID.Table()), new(set.Object(c.ID).Effect(command.Target{ID: c.ID}, true))))
+}
+
+// errStreamConflict returns the error for a spilled write whose object another transaction has changed. New objects are not locked,
+// so their conflicts are unique violations, unless ON CONFLICT would have resolved them.
+func (t *Transaction) errStreamConflict(objects *catalog.Table, e *command.Effect) (err error) {
+	table := t.Catalog().RowTable(objects.ID)
+	if e.Revision != 0 || e.Kind != command.EffectPut || table == nil {
+		return t.FailWithConflict(&command.Conflict{ID: e.ID, Table: objects.ID})
+	}
+	if t.upserts.has(objects.ID) {
+		return t.fail(errUpsertOvertaken(table))
+	}
+	var n *globalindex.Index
+	if i := slices.IndexFunc(table.Indexes, func(x catalog.Index) bool { return x.Entries == objects.ID }); i >= 0 {
+		if n, err = globalindex.New(table, &table.Indexes[i]); err != nil {
+			return err
+		}
+	}
+	err = errDuplicate(objects, n, e.Row, nil)
+	if failed := pgerror.As(err); failed != nil {
+		failed.Schema = t.Catalog().SchemaName(table.Schema)
+		if !MayRead(t.opts.Actor, table, ShownColumns(table, failed)) {
+			failed.Detail = ""
+		}
+	}
+	return err
+}

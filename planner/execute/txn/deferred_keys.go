@@ -1,0 +1,131 @@
+package txn
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/testhooks/inject"
+	"github.com/ssmr/ssmr/planner/execute/interrupt"
+	"github.com/ssmr/ssmr/planner/execute/queue"
+)
+
+// DeferredKey identifies one pending check: a foreign key value, or a row of a unique constraint.
+type DeferredKey struct {
+	Values string    // an encoded tuple, in the order of the foreign key's columns
+	Lost   bool      // the parent row was deleted or its key changed
+	Row    object.ID // set only for a unique constraint
+	Entry  object.ID // the row's previous index entry; empty if it had none
+}
+
+func (k *DeferredKey) size() int64 { return int64(len(k.Values)+len(k.Row)+len(k.Entry)) + 96 }
+
+// DeferredKeys holds the pending checks of one constraint. The recent ones are a set, because many rows usually have the same
+// parent. A key may occur again among the older ones.
+type DeferredKeys struct {
+	recent map[DeferredKey]struct{}
+	bytes  int64                       // memory size of recent
+	older  *queue.Queue[[]DeferredKey] // earlier contents of recent, each sorted
+}
+
+func (ks *DeferredKeys) empty() bool { return len(ks.recent) == 0 && ks.older.Len() == 0 }
+
+func (ks *DeferredKeys) sortedRecent(ctx context.Context) ([]DeferredKey, error) {
+	return interrupt.Sorted(ctx, maps.Keys(ks.recent), func(a, b DeferredKey) int {
+		return cmp.Or(cmp.Compare(a.Values, b.Values), cmp.Compare(a.Row, b.Row))
+	})
+}
+
+// EachBatch calls check with at most maxKeys keys at a time, until it fails.
+func (ks *DeferredKeys) EachBatch(ctx context.Context, maxKeys int, check func([]DeferredKey) error) error {
+	inBatches := func(keys []DeferredKey) error {
+		for some := range slices.Chunk(keys, maxKeys) {
+			if err := check(some); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	if err := ks.older.Each(ctx, inBatches); err != nil {
+		return err
+	}
+	recent, err := ks.sortedRecent(ctx)
+	if err != nil {
+		return err
+	}
+	return inBatches(recent)
+}
+
+// flush moves the recent keys of all constraints to their queues.
+func (dc *DeferredChecks) flush(ctx context.Context) error {
+	all := slices.Collect(maps.Values(dc.pending))
+	for _, c := range dc.checked {
+		all = append(all, c.deferredConstraint)
+	}
+	for _, d := range all {
+		ks := &d.keys
+		if len(ks.recent) == 0 {
+			continue
+		}
+		if ks.older == nil {
+			ks.older = queue.New(dc.tx.queueStore(), deferredKeyCodec{})
+		}
+		recent, err := ks.sortedRecent(ctx)
+		if err == nil {
+			err = ks.older.Add(ctx, recent)
+		}
+		if err != nil {
+			return err
+		}
+		dc.bytes -= ks.bytes
+		ks.recent, ks.bytes = nil, 0
+	}
+	return nil
+}
+
+// queueStore returns the store for the transaction's deferred checks and trigger events.
+func (t *Transaction) queueStore() *queue.Store {
+	if t.queues == nil {
+		t.queues = queue.NewStore(t.opts.Memory, t.opts.Disk, t.maxDeferredBytes())
+	}
+	return t.queues
+}
+
+// maxDeferredBytes limits the memory of the recent deferred keys, and also that of the transaction's queues.
+func (t *Transaction) maxDeferredBytes() int64 {
+	return inject.Shrink(inject.WorkMem, min(4<<20, t.opts.MaxBytes/16), 2048)
+}
+
+// deferredKeyCodec implements queue.Codec.
+type deferredKeyCodec struct{}
+
+func (deferredKeyCodec) Bytes(keys []DeferredKey) (bytes int64) {
+	for i := range keys {
+		bytes += keys[i].size()
+	}
+	return bytes
+}
+
+func (deferredKeyCodec) Encode(e *queue.Encoder, keys []DeferredKey) {
+	e.Int(len(keys))
+	for _, k := range keys {
+		lost := 0
+		if k.Lost {
+			lost = 1
+		}
+		e.Text(k.Values)
+		e.Int(lost)
+		e.Text(string(k.Row))
+		e.Text(string(k.Entry))
+	}
+}
+
+func (deferredKeyCodec) Decode(d *queue.Decoder) []DeferredKey {
+	keys := make([]DeferredKey, d.Int())
+	for i := range keys {
+		keys[i] = DeferredKey{Values: d.Text(), Lost: d.Int() == 1, Row: object.ID(d.Text()), Entry: object.ID(d.Text())}
+	}
+	return keys
+}

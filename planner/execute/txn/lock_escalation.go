@@ -1,0 +1,162 @@
+package txn
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/coordination/rowlocks"
+	"github.com/ssmr/ssmr/internal/format"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/planner/execute/delegation"
+	"github.com/ssmr/ssmr/planner/execute/routing"
+)
+
+// RowLocks tracks an escalated range like an object, under its rowlocks.RangeName. The range has the mark of the earliest lock
+// that it replaces, so it is never released before one of them would have been. See ../DESIGN.md, "Lock escalation".
+
+// maxSeparateSavepoints is the number of innermost savepoints whose locks get ranges of their own.
+const maxSeparateSavepoints = 8
+
+// escalationState is the part of RowLocks that only Escalate changes.
+type escalationState struct {
+	lastRange uint64 // the number in the latest range's name
+	remaining int    // the number of locks after the latest escalation
+}
+
+// lockClass identifies locks that one range in each partition can replace.
+type lockClass struct {
+	table     object.TableID
+	mode      command.RowLockMode
+	savepoint int  // the number of separate savepoints that precede the locks
+	inserted  bool // the locks are released instead
+}
+
+func (l *RowLocks) canEscalate() bool {
+	return l.tx.mgr.deps.Catalog.Catalog().Cluster.Has(format.LockEscalation)
+}
+
+// BatchSize returns the number of rows that a large statement should lock between calls of Escalate.
+func (l *RowLocks) BatchSize() int { return min(routing.MaxReadTargets, l.tx.mgr.cfg.RowLocks) }
+
+// markInserted records that the transaction has created an object. Call it before the object leaves the read/write set.
+func (l *RowLocks) markInserted(id object.ID) {
+	if u := &l.tx.upserts; u.keepsLocks && u.has(id.Table()) {
+		return
+	}
+	if held, ok := l.objects[id]; ok {
+		held.inserted = true
+		l.objects[id] = held
+	}
+}
+
+// unmarkInserted makes Escalate treat the locks of inserted objects like any others.
+func (l *RowLocks) unmarkInserted() {
+	for id, held := range l.objects {
+		held.inserted = false
+		l.objects[id] = held
+	}
+}
+
+// Escalate bounds the memory of the transaction's locks, on this node and on the leaders. It does nothing unless there are
+// more than Config.RowLocks. It then halves their number, starting with the tables that have the most: it releases the locks
+// on inserted rows that have spilled, and replaces those on other rows by range locks. It never waits for another transaction.
+//
+// Savepoints and the results of Count remain valid. HoldsIn is false for the replaced locks, which can be requested again.
+func (l *RowLocks) Escalate(ctx context.Context) error {
+	limit := l.tx.mgr.cfg.RowLocks
+	if len(l.objects) <= max(limit, l.escalation.remaining+limit/2) || !l.canEscalate() {
+		return nil
+	}
+	if l.tx.opts.DelegatedCommit != nil {
+		return delegation.ErrUnsuitable
+	}
+	l.tx.mgr.lockEscalations.Add(1)
+	defer func() {
+		l.compactOrder()
+		slices.SortFunc(l.order, func(a, b orderedLock) int { return cmp.Compare(a.mark, b.mark) })
+	}()
+	classes, left := l.classify(), len(l.objects)
+	largestFirst := func(a, b lockClass) int {
+		return cmp.Or(len(classes[b])-len(classes[a]), classes[a][0].mark-classes[b][0].mark)
+	}
+	for _, class := range slices.SortedFunc(maps.Keys(classes), largestFirst) {
+		if err := l.escalateClass(ctx, class, classes[class]); err != nil {
+			return err
+		}
+		if left -= len(classes[class]); left <= limit/2 {
+			break
+		}
+	}
+	l.escalation.remaining = len(l.objects)
+	return nil
+}
+
+// classify returns the locks of each class in the order of acquisition. They include the ranges of earlier escalations.
+func (l *RowLocks) classify() map[lockClass][]orderedLock {
+	savepoints := slices.Compact(slices.Clone(l.savepoints))
+	savepoints = savepoints[max(0, len(savepoints)-maxSeparateSavepoints):]
+	classes, passed := make(map[lockClass][]orderedLock), 0
+	for _, lock := range l.order {
+		for passed < len(savepoints) && savepoints[passed] <= lock.mark {
+			passed++
+		}
+		held := l.objects[lock.id]
+		if !held.inserted && l.tx.readWriteSet.Creates(lock.id) { // only bulkCommit.lockInserted could take the lock again
+			continue
+		}
+		class := lockClass{rowlocks.TableOf(lock.id), held.mode, passed, held.inserted}
+		classes[class] = append(classes[class], lock)
+	}
+	return classes
+}
+
+// escalateClass replaces or releases locks. After an error, all rows that the transaction has not inserted are still locked.
+func (l *RowLocks) escalateClass(ctx context.Context, class lockClass, locks []orderedLock) error {
+	byPartition := make(map[object.PartitionID][]object.ID)
+	for _, lock := range locks {
+		l.addByPartition(lock.id, byPartition)
+	}
+	kept := make(map[object.ID]bool)
+	if !class.inserted {
+		for p, ids := range byPartition {
+			if err := l.replaceByRange(ctx, p, class, locks[0].mark, ids, kept); err != nil {
+				return err
+			}
+		}
+	}
+	for _, lock := range locks {
+		if !kept[lock.id] {
+			l.forget(lock.id)
+		}
+	}
+	if class.inserted {
+		return l.unlockIn(ctx, byPartition)
+	}
+	return nil
+}
+
+// replaceByRange asks the leader of p to replace locks by a new range. It adds the objects that keep their own locks to kept.
+func (l *RowLocks) replaceByRange(ctx context.Context, p object.PartitionID, class lockClass, mark int, ids []object.ID, kept map[object.ID]bool) error {
+	l.escalation.lastRange++
+	name := rowlocks.RangeName(class.table, l.escalation.lastRange)
+	l.note(name, class.mode, p) // first, because a request that fails may have taken effect
+	l.order[len(l.order)-1].mark = mark
+	for some := range slices.Chunk(ids, routing.MaxReadTargets) {
+		request := l.Request(class.mode, command.LockSkips)
+		request.IDs = append([]object.ID{name}, some...)
+		answer, err := l.lockIn(ctx, p, request)
+		if err != nil {
+			return err
+		}
+		for _, i := range answer.Skipped {
+			kept[request.IDs[i]] = true
+		}
+		if err := l.recordGrant(p, answer.Grant); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,100 @@
+package txn
+
+import (
+	"cmp"
+	"slices"
+	"sync"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/planner/execute/routing"
+)
+
+// snapshotScope returns the partitions that a snapshot must include, according to the node's catalog.
+type snapshotScope func(*catalog.Snapshot) []object.PartitionID
+
+// partitionsOfRows returns the partitions of those tables that store rows, or all partitions if none does.
+func partitionsOfRows(snap *catalog.Snapshot, tables []*catalog.Table) []object.PartitionID {
+	if slices.ContainsFunc(tables, (*catalog.Table).IsView) {
+		tables = slices.DeleteFunc(slices.Clone(tables), (*catalog.Table).IsView)
+	}
+	if len(tables) == 0 {
+		return snap.PartitionIDs()
+	}
+	return snap.PartitionsOf(tables...)
+}
+
+// databaseScope is the snapshotScope of reads that may use any table of the transaction's database.
+func (t *Transaction) databaseScope(snap *catalog.Snapshot) []object.PartitionID {
+	parts := t.mgr.databases.partitions(snap, t.opts.Database)
+	if !t.ChangesSchema() {
+		return parts
+	}
+	own := partitionsOfRows(snap, tablesOfDatabase(t.Catalog(), t.opts.Database))
+	return slices.Compact(slices.Sorted(slices.Values(append(own, parts...))))
+}
+
+func tablesOfDatabase(snap *catalog.Snapshot, database object.OID) (tables []*catalog.Table) {
+	for i := range snap.Schemas {
+		if s := &snap.Schemas[i]; s.Database == database {
+			tables = append(tables, snap.TablesIn(s.ID)...)
+		}
+	}
+	return tables
+}
+
+// databasePartitions remembers the partitions of databases for one catalog, because listing them visits every table.
+type databasePartitions struct {
+	mu         sync.Mutex
+	catalog    *catalog.Snapshot
+	byDatabase map[object.OID][]object.PartitionID
+}
+
+// partitions returns a list that the caller must not modify.
+func (c *databasePartitions) partitions(snap *catalog.Snapshot, database object.OID) []object.PartitionID {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.catalog != snap {
+		c.catalog, c.byDatabase = snap, make(map[object.OID][]object.PartitionID)
+	}
+	if c.byDatabase[database] == nil {
+		c.byDatabase[database] = slices.Clone(partitionsOfRows(snap, tablesOfDatabase(snap, database)))
+	}
+	return c.byDatabase[database]
+}
+
+// PartitionsOf returns the partitions that have the rows of t in the snapshot, and the command.Read.Layout for a scan of them.
+// It fails if the snapshot lacks one of them, because the table was created or spread later. HomeOnly must not be set.
+func (s *Snapshot) PartitionsOf(t *catalog.Table) (parts []object.PartitionID, layout object.PartitionID, err error) {
+	if !t.Placement.IsAuto() && len(s.Partitions) == len(s.earlier.Partitions) {
+		return s.Partitions, s.earlier.Layout(), nil
+	}
+	parts = s.earlier.PartitionsOf(cmp.Or(s.beforeMoves(t), t))
+	switch {
+	case !slices.ContainsFunc(parts, func(p object.PartitionID) bool { return !slices.Contains(s.Partitions, p) }):
+		return parts, s.earlier.Layout(), nil
+	case s.PerStatement:
+		return nil, 0, routing.MarkRestartable(routing.ErrSchemaChanged())
+	}
+	return nil, 0, ErrTableChanged(t.Name)
+}
+
+// latestPartitions returns the partitions of the tables, including those that were added since the tables were planned.
+func (mgr *Manager) latestPartitions(tables ...*catalog.Table) []object.PartitionID {
+	snap, versions := mgr.deps.Catalog.Catalog(), slices.Clone(tables)
+	for _, t := range tables {
+		if now := snap.Tables.Get(t.ID); now != nil {
+			versions = append(versions, now)
+		}
+	}
+	return snap.PartitionsOf(versions...)
+}
+
+// lockedPartitions returns the partitions in which table locks need range locks.
+func (mgr *Manager) lockedPartitions(locks []TableLock) []object.PartitionID {
+	tables := make([]*catalog.Table, len(locks))
+	for i, l := range locks {
+		tables[i] = l.Table
+	}
+	return mgr.latestPartitions(tables...)
+}

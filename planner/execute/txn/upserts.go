@@ -1,0 +1,40 @@
+package txn
+
+import (
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+)
+
+// upserts records where a transaction has used ON CONFLICT. A large transaction releases the locks on its new rows, so another one
+// can insert the same key first. That is no unique violation, because ON CONFLICT would have found the row.
+type upserts struct {
+	tables []object.TableID // includes entry tables
+	// keepsLocks makes the new rows of these tables get range locks, so that a second attempt cannot fail in the same way.
+	keepsLocks bool
+}
+
+// NoteUpsert must be called before an INSERT with ON CONFLICT writes rows. restarted is true if the statement or the transaction
+// has failed before.
+func (t *Transaction) NoteUpsert(table *catalog.Table, restarted bool) {
+	u := &t.upserts
+	if u.keepsLocks = u.keepsLocks || restarted; u.has(table.ID) {
+		return
+	}
+	u.tables = append(u.tables, table.ID)
+	for i := range table.Indexes {
+		if entries := table.Indexes[i].Entries; entries != 0 {
+			u.tables = append(u.tables, entries)
+		}
+	}
+}
+
+func (u *upserts) has(table object.TableID) bool { return slices.Contains(u.tables, table) }
+
+func errUpsertOvertaken(t *catalog.Table) error {
+	return pgerror.New(pgerror.SerializationFailure, "could not serialize access due to a concurrent insert into table %q", t.Name).
+		WithDetail("Another transaction has committed a key that this large transaction has inserted. The transaction did not take effect.").
+		WithHint(RetryHint)
+}

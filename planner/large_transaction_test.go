@@ -1,0 +1,107 @@
+package planner
+
+import (
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/resource/spill"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
+	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/tests/lib/memcluster"
+)
+
+// newSpillingJobs returns a cluster in which the rows of evenRows spill and exceed the limit on row locks.
+func newSpillingJobs(t *testing.T, placement string) *jobs {
+	j := &jobs{T: t, world: memcluster.New(t, 2).UseNewestFormat(), begin: "BEGIN"}
+	disk, err := spill.Open(spill.Config{Dir: t.TempDir(), Bytes: 1 << 30})
+	if err != nil {
+		t.Fatal(err)
+	}
+	x, err := execute.New(execute.Config{TransactionBytes: 1 << 20, RowLocks: 64}, j.world.Dependencies())
+	if err != nil {
+		t.Fatal(err)
+	}
+	cfg := atLevel("READ COMMITTED")
+	cfg.Disk = disk
+	if j.backend, err = New(cfg, Dependencies{Executor: x, Catalog: j.world, Policies: j.world}); err != nil {
+		t.Fatal(err)
+	}
+	j.connect().do(t, fmt.Sprintf("CREATE TABLE t (id int PRIMARY KEY, n int, pad text) WITH (placement = '%s')", placement))
+	return j
+}
+
+const evenRows = "INSERT INTO t SELECT 2 * g, 1, repeat('x', 1000) FROM generate_series(1, 600) g"
+
+// TestLargeMigrationIgnoresUnrelatedLocks checks that the commit of a large transaction with a schema change waits only for
+// the keys that it writes. Any other wait could be part of a deadlock that PostgreSQL does not have.
+func TestLargeMigrationIgnoresUnrelatedLocks(t *testing.T) {
+	for _, placement := range []string{"hash", "chosen"} {
+		for _, c := range []struct{ before, write, other string }{
+			{"", evenRows, "INSERT INTO t VALUES (101, 0)"},
+			{"", evenRows + " RETURNING id", "INSERT INTO t VALUES (101, 0)"},
+			{evenRows, "UPDATE t SET n = 1", "SELECT FROM t WHERE id = 100 FOR KEY SHARE"},
+			{evenRows, "CREATE INDEX ON t (n); UPDATE t SET n = 1", "SELECT FROM t WHERE id = 100 FOR KEY SHARE"},
+		} {
+			j := newSpillingJobs(t, placement)
+			j.connect().do(t, c.before)
+			migration, other := j.started(), j.started()
+			migration.do(t, "SET lock_timeout = '5s'; CREATE TABLE u (id int); "+c.write)
+			other.do(t, c.other)
+			if err := migration.query(t.Context(), "COMMIT"); err != nil {
+				t.Fatalf("%s with placement %s, after %s: %v", c.write, placement, c.other, err)
+			}
+			other.do(t, "COMMIT")
+			j.want(other, "SELECT '<' || sum(n) || '>' FROM t", "<600>")
+		}
+	}
+}
+
+// TestLargeMigrationLocksInsertedKeys checks that such a commit waits for a writer of one of its keys before it prepares the catalog.
+func TestLargeMigrationLocksInsertedKeys(t *testing.T) {
+	j := newSpillingJobs(t, "hash")
+	migration, other := j.started(), j.started()
+	migration.do(t, "CREATE TABLE u (id int); "+evenRows)
+	other.do(t, "INSERT INTO t VALUES (100, 0)")
+	var committing sync.WaitGroup
+	committing.Go(func() {
+		if err := migration.query(t.Context(), "COMMIT"); pgerror.As(err) == nil || pgerror.As(err).Code != pgerror.UniqueViolation {
+			t.Errorf("COMMIT returned %v, want a unique violation", err)
+		}
+	})
+	poll.Until(t, "the commit waits", j.world.HasWaiter)
+	other.do(t, "CREATE TABLE v (id int); COMMIT")
+	committing.Wait()
+}
+
+// TestLargeUpsertMeetsInsert checks that ON CONFLICT also resolves a conflict with a row that is inserted after the statement has
+// released its lock on the key. The second attempt must keep its locks, or it could meet such rows forever.
+func TestLargeUpsertMeetsInsert(t *testing.T) {
+	const upsert = evenRows + " ON CONFLICT (id) DO UPDATE SET n = t.n + 1"
+	for _, statements := range [][]string{{upsert}, {"BEGIN", upsert, "COMMIT"}} {
+		j := newSpillingJobs(t, "hash")
+		large, other := j.connect(), j.connect()
+		var inside atomic.Bool
+		attempts := 0
+		j.world.SetHook(func(step string, _ object.PartitionID) error {
+			if step != "transact" || !inside.CompareAndSwap(false, true) {
+				return nil
+			}
+			defer inside.Store(false)
+			if attempts++; attempts == 1 {
+				other.do(t, "INSERT INTO t VALUES (100, 1)")
+			} else if other.query(t.Context(), "SET lock_timeout = '10ms'; INSERT INTO t VALUES (4, 1)") == nil {
+				t.Error("the second attempt has released a key")
+			}
+			return nil
+		})
+		for _, sql := range statements {
+			large.do(t, sql)
+		}
+		j.world.SetHook(nil)
+		j.want(other, "SELECT '<' || sum(n) || '>' FROM t", "<601>")
+	}
+}

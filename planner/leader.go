@@ -1,0 +1,36 @@
+package planner
+
+import (
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+)
+
+// leader implements sqlfn.Session.Leader.
+func (s *Session) leader(table uint32, key []string, f *datum.Format) (string, error) {
+	executor := s.backend.deps.Executor
+	if key == nil {
+		node, err := executor.DatabaseLeader(s.frame.ctx, s.catalog.database)
+		return string(node), err
+	}
+	snap := s.catalog.current()
+	t := snap.TableByOID(object.OID(table))
+	switch {
+	case t == nil || snap.SchemaByID(t.Schema) == nil:
+		return "", pgerror.New(pgerror.UndefinedTable, "table with OID %d does not exist", table)
+	case t.IsView():
+		return "", pgerror.New(pgerror.WrongObjectType, "%q is not a table", t.Name)
+	case !s.identity.actor().MayReadPlacement(t):
+		return "", pgerror.New(pgerror.InsufficientPrivilege, "permission denied for table %s", t.Name).
+			WithDetail("ssmr.leader requires access to all rows and columns of the table, and of the tables that share its placement groups.")
+	case t.Follows():
+		return "", pgerror.New(pgerror.WrongObjectType, "the rows of table %q are stored with their parents", t.Name).
+			WithHint("Pass a table that has the option placement.group, and the key of the placement group.")
+	case !t.Grouped() && t.HiddenKey():
+		return "", pgerror.New(pgerror.WrongObjectType, "the rows of table %q cannot be located by a key", t.Name).
+			WithDetail("The table has no placement groups, and its rows are not stored under a primary key.").
+			WithHint(`If its placement is "auto", call ssmr.leader without arguments.`)
+	}
+	node, err := executor.KeyLeader(s.frame.ctx, t, key, f)
+	return string(node), err
+}

@@ -1,0 +1,53 @@
+package planner
+
+import (
+	"context"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/format"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/status"
+)
+
+// moveDatabase executes MOVE DATABASE.
+func (r *statementRun) moveDatabase(ctx context.Context, st *ast.MoveDatabase) error {
+	const command = "MOVE DATABASE"
+	s := r.s
+	return r.runClusterChange(ctx, command, s.beginMoveDatabase, func(a ClusterAdmin) (notices []*pgerror.Error, err error) {
+		if err := s.backend.deps.Catalog.Refresh(ctx); err != nil {
+			return nil, err
+		}
+		snap, name := s.backend.deps.Catalog.Catalog(), st.Name.Name
+		if err := snap.Cluster.Require(format.DatabaseAllocation, command); err != nil {
+			return nil, err
+		}
+		var database object.OID
+		if d := snap.DatabaseNamed(name); d != nil {
+			database = d.OID
+		} else if name != s.backend.firstDatabase() && (s.catalog.database != 0 || name != s.conn.Database) {
+			return nil, pgerror.New(pgerror.InvalidCatalogName, "database \"%s\" does not exist", name)
+		}
+		if st.Node == nil {
+			return nil, a.UnpinDatabase(ctx, database)
+		}
+		if status.CountTables(snap)[database].Spread > 0 {
+			notices = append(notices, pgerror.New(pgerror.SuccessfulCompletion, "the spread tables of database \"%s\" have not moved", name).
+				WithDetail("Only tables with the placement policy \"auto\" move with their database."))
+		}
+		return notices, a.MoveDatabase(ctx, database, object.NodeID(st.Node.Name))
+	})
+}
+
+// beginMoveDatabase is like beginSuperuserStatement, but also admits ssmr_admin. Owning the database does not suffice,
+// because the splits of a move cannot be undone and affect all databases.
+func (s *Session) beginMoveDatabase(ctx context.Context, tag string) error {
+	if err := s.tx.rejectInBlock(tag); err != nil {
+		return err
+	}
+	if actor := s.identity.actor(); !actor.Superuser && !actor.HasPrivilegesOf(catalog.Admin) {
+		return pgerror.New(pgerror.InsufficientPrivilege, "must be superuser or have privileges of ssmr_admin to run %s", tag)
+	}
+	return s.commitEarly(ctx)
+}

@@ -1,0 +1,211 @@
+package publication
+
+import (
+	"bytes"
+	"context"
+	"maps"
+	"time"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/changelog"
+	"github.com/ssmr/ssmr/internal/hlc"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/resource/memory"
+	"github.com/ssmr/ssmr/internal/resource/spill"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/session"
+	"github.com/ssmr/ssmr/planner/pgcatalog"
+)
+
+// Catalog is the node's copy of the latest catalog.
+type Catalog interface {
+	Catalog() *catalog.Snapshot
+	Refresh(ctx context.Context) error
+}
+
+// StreamConfig has the client and the resources of a stream.
+type StreamConfig struct {
+	Client  session.Streamer
+	Catalog Catalog
+	Format  *datum.Format
+	// Timeout ends the stream if the client is silent for that long. 0 means no limit.
+	Timeout time.Duration
+	// A transaction that exceeds WorkMem bytes is sorted on Disk.
+	Memory  *memory.Account
+	Disk    *spill.Account
+	WorkMem int64
+	// Progress receives the state for pg_stat_replication. It is called from other goroutines.
+	Progress func(pgcatalog.StreamProgress)
+}
+
+// Stream executes START_REPLICATION. It sends the transactions that commit at or after the command's position, but none that the
+// slot has confirmed. It returns nil when the client ends the stream.
+func (s *Slots) Stream(ctx context.Context, c *Command, cfg StreamConfig) error {
+	lease, err := s.acquire(ctx, c.Slot)
+	if err != nil {
+		return err
+	}
+	defer s.release(ctx, lease)
+	start := max(lease.Consumer().Position, c.Start.covers())
+	if err := s.checkStart(ctx, start); err != nil {
+		return err
+	}
+	sn := &sender{
+		catalog: cfg.Catalog, database: s.Database, publications: c.Publications, encoder: rowEncoder{binary: c.Binary, format: cfg.Format},
+		described: make(map[object.OID]string),
+	}
+	if err := sn.checkPublications(ctx); err != nil {
+		return err
+	}
+	sn.reader, sn.orderer = lease.NewReader(start, cfg.Memory), newOrderer(cfg.Memory, cfg.Disk, cfg.WorkMem)
+	defer sn.reader.Close()
+	defer sn.orderer.close()
+	sn.link = newLink(cfg, lease, s.Log.Clock(), start)
+	return sn.link.run(ctx, sn.run)
+}
+
+// checkStart rejects a position in the future, because the stream would silently skip all transactions until then.
+func (s *Slots) checkStart(ctx context.Context, start hlc.Timestamp) error {
+	if start <= s.Log.Clock().Now() {
+		return nil
+	}
+	now, err := s.Log.Now(ctx)
+	if err != nil || start <= now {
+		return err
+	}
+	return pgerror.New(pgerror.InvalidParameterValue, "requested starting point %s is ahead of the current position %s", End(start), End(now)).
+		WithHint("Start at 0/0 to continue after the position that the slot has confirmed.")
+}
+
+// sender turns the transactions of the change log into messages.
+type sender struct {
+	catalog      Catalog
+	database     object.OID
+	publications []string
+
+	reader  *changelog.Reader
+	orderer *orderer
+	encoder rowEncoder
+	link    *link
+
+	described map[object.OID]string // the last description that was sent of each table
+	open      hlc.Timestamp         // the transaction whose Begin was sent last
+}
+
+// checkPublications fails if the latest catalog lacks one of the publications. The stream would otherwise let the client confirm
+// changes that it has never seen.
+func (s *sender) checkPublications(ctx context.Context) error {
+	for _, name := range s.publications {
+		exists := func() bool { return s.catalog.Catalog().ForDatabase(s.database).Publication(name) != nil }
+		if exists() {
+			continue
+		}
+		if err := s.catalog.Refresh(ctx); err != nil {
+			return err
+		}
+		if !exists() {
+			return pgerror.New(pgerror.UndefinedObject, "publication \"%s\" does not exist", name)
+		}
+	}
+	return nil
+}
+
+// run sends transactions until it fails.
+func (s *sender) run(ctx context.Context) error {
+	for {
+		tx, err := s.reader.Next(ctx)
+		if tx != nil {
+			err = s.sendTransaction(ctx, tx)
+		}
+		if err != nil {
+			return err
+		}
+		s.link.advance(s.reader.Position())
+	}
+}
+
+// adoptRules gives the orderer the rules of a transaction.
+func (s *sender) adoptRules(ctx context.Context, tx *changelog.Transaction) error {
+	if s.orderer.rules.applyTo(tx) {
+		return nil
+	}
+	s.orderer.rules = newRules(tx, s.database, s.publications)
+	maps.DeleteFunc(s.described, func(table object.OID, _ string) bool { return tx.After.TableByOID(table) == nil })
+	if len(s.orderer.rules.publications) == len(s.publications) {
+		return nil
+	}
+	if err := s.catalog.Refresh(ctx); err != nil { // the node's copy may be older than the transaction
+		return err
+	}
+	return s.checkPublications(ctx)
+}
+
+// sendTransaction sends nothing if the transaction has no published changes.
+func (s *sender) sendTransaction(ctx context.Context, tx *changelog.Transaction) error {
+	if err := s.adoptRules(ctx, tx); err != nil {
+		return err
+	}
+	for {
+		c, err := s.reader.Change(ctx)
+		if err != nil {
+			return err
+		}
+		if c == nil {
+			break
+		}
+		if err := s.orderer.add(ctx, rowChange{c.ID, c.Old, c.New}); err != nil {
+			return err
+		}
+	}
+	truncated, err := s.orderer.rules.truncated()
+	if err == nil && len(truncated) > 0 {
+		err = s.send(ctx, tx.Timestamp, 0, func(b []byte) []byte { return appendTruncate(b, truncated) }, truncated...)
+	}
+	if err != nil {
+		return err
+	}
+	err = s.orderer.drain(ctx, func(r *relation, before, after []datum.Datum) error {
+		return s.send(ctx, tx.Timestamp, r.minBytes(before, after), func(b []byte) []byte { return s.encoder.appendChange(b, r, before, after) }, r)
+	})
+	if err != nil || s.open != tx.Timestamp {
+		return err
+	}
+	return s.link.commit(ctx, tx.Timestamp)
+}
+
+// send sends a change, after the Begin and the descriptions that the client still lacks.
+func (s *sender) send(ctx context.Context, at hlc.Timestamp, minBytes int64, message func([]byte) []byte, relations ...*relation) error {
+	if s.open != at {
+		s.open = at
+		if err := s.link.send(ctx, LSN(at), 0, func(b []byte) []byte { return appendBegin(b, at) }); err != nil {
+			return err
+		}
+	}
+	for _, r := range relations {
+		if err := s.announce(ctx, r); err != nil {
+			return err
+		}
+	}
+	return s.link.send(ctx, LSN(at), minBytes, message)
+}
+
+// announce describes a relation if its description has changed.
+func (s *sender) announce(ctx context.Context, r *relation) error {
+	if r.announced {
+		return nil
+	}
+	r.announced = true
+	messages := describe(s.orderer.rules.catalog, r)
+	all := string(bytes.Join(messages, nil))
+	if s.described[r.table.OID] == all {
+		return nil
+	}
+	s.described[r.table.OID] = all
+	for _, m := range messages { // as in PostgreSQL, they have no position
+		if err := s.link.send(ctx, 0, 0, func(b []byte) []byte { return append(b, m...) }); err != nil {
+			return err
+		}
+	}
+	return nil
+}

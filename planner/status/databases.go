@@ -1,0 +1,119 @@
+package status
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/privilege"
+	"github.com/ssmr/ssmr/planner/pgcatalog"
+)
+
+// TableCounts holds the number of a database's tables that have the policy auto, and the number of the others.
+type TableCounts struct{ Auto, Spread int }
+
+// CountTables counts the tables and materialized views of each database. The initial database has the key 0.
+func CountTables(snap *catalog.Snapshot) map[object.OID]TableCounts {
+	counts := make(map[object.OID]TableCounts)
+	for t := range snap.Tables.Values() {
+		if t.IsView() {
+			continue
+		}
+		database := snap.DatabaseOf(t.Schema)
+		if s := snap.SchemaByID(t.Schema); s != nil {
+			database = s.Database
+		}
+		c := counts[database]
+		if t.Placement.IsAuto() {
+			c.Auto++
+		} else {
+			c.Spread++
+		}
+		counts[database] = c
+	}
+	return counts
+}
+
+// InitialDatabase returns the name that a session sees for the initial database, as in pg_database.
+func InitialDatabase(session *pgcatalog.Source) string {
+	if session.DatabaseOID() == catalog.Database {
+		return session.Session.Database
+	}
+	return session.FirstDatabase
+}
+
+// databaseName returns "" if the database has been dropped.
+func databaseName(snap *catalog.Snapshot, database object.OID, initial string) string {
+	if database == 0 {
+		return initial
+	} else if d := snap.Definitions.Get(database); d != nil {
+		return d.Name
+	}
+	return ""
+}
+
+// databaseRows returns the rows of ssmr.databases. The statistics need the privilege CONNECT or
+// the role pg_monitor.
+func databaseRows(ctx context.Context, in Source, snap *catalog.Snapshot, viewer Viewer) (out [][]datum.Datum, err error) {
+	live, err := in.Nodes(ctx)
+	if err != nil {
+		return nil, err
+	}
+	usage, err := in.Usage(ctx)
+	if err != nil {
+		return nil, err
+	}
+	leaders, counts := raftLeaders(live), CountTables(snap)
+	for database, slot := range snap.DatabaseSlots() {
+		p := snap.Partition(snap.SlotPartition(slot))
+		size, load, auto, spread, pinned := datum.Null, datum.Null, datum.Null, datum.Null, datum.Null
+		connect := catalog.RequiredPrivilege{OID: catalog.DatabaseOrInitial(database), Class: catalog.DatabaseClass, Rights: privilege.Connect}
+		if a := viewer.Actor; a == nil || a.HasPrivilegesOf(catalog.Monitor) || a.CheckPrivilege(&connect) == nil {
+			auto, spread = integer(counts[database].Auto), integer(counts[database].Spread)
+			if u := usage.Databases[slot]; leaders[p.RaftGroup] != "" {
+				size, load = datum.NewInt(u.Bytes), datum.NewFloat(float64(u.Load))
+			}
+		}
+		if pin := snap.Cluster.DatabasePin(database); pin != nil {
+			pinned = text(pin.Node)
+		}
+		out = append(out, []datum.Datum{
+			text(databaseName(snap, database, viewer.InitialDatabase)), integer(p.ID), integer(p.RaftGroup), textOrNull(leaders[p.RaftGroup]),
+			texts(slices.Sorted(slices.Values(p.Replicas))), size, load, auto, spread, pinned,
+		})
+	}
+	slices.SortFunc(out, func(a, b []datum.Datum) int { return strings.Compare(a[0].Text(), b[0].Text()) })
+	return out, nil
+}
+
+// databaseJobRows returns the rows of ssmr.jobs for the databases that are moving.
+func databaseJobRows(snap *catalog.Snapshot, initial string) (out [][]datum.Datum) {
+	for _, pin := range snap.Cluster.DatabasePins {
+		if name := databaseName(snap, pin.Database, initial); pin.Moving && name != "" {
+			out = append(out, []datum.Datum{
+				text("MOVE DATABASE"), text(fmt.Sprintf("%s to node %s", name, pin.Node)), datum.Null, datum.Null, datum.Null, datum.Null, datum.Null,
+				text(movePhase(snap, pin)), datum.Null, datum.Null, datum.Null,
+			})
+		}
+	}
+	return out
+}
+
+func movePhase(snap *catalog.Snapshot, pin catalog.DatabasePin) string {
+	c, slot := &snap.Cluster, snap.DatabaseSlot(pin.Database)
+	switch g := c.RaftGroup(snap.Partition(snap.SlotPartition(slot)).RaftGroup); {
+	case c.SlotRequest != nil && slices.Contains(c.SlotRequest.Slots, slot):
+		return "adding a partition"
+	case g.Split != nil:
+		return "splitting the Raft group"
+	case g.Busy():
+		return "moving a replica"
+	case g.LeaderPinned && g.PreferredLeader == pin.Node:
+		return "transferring leadership"
+	}
+	return "waiting"
+}

@@ -1,0 +1,124 @@
+// Package clocksync gives a node's hybrid logical clock its physical time: the median of the wall clocks of the cluster's nodes.
+// Timestamps never go back, so one node with a wall clock far in the future must not be able to set them.
+package clocksync
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/ssmr/ssmr/internal/lib/backoff"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/server/membership"
+	"github.com/ssmr/ssmr/server/rpc"
+)
+
+const (
+	// interval is the time between two measurements, and retryInterval replaces it after a failure.
+	interval      = 30 * time.Second
+	retryInterval = 100 * time.Millisecond
+	// warnOffset is the offset of the node's wall clock from which it is logged.
+	warnOffset = 5 * time.Second
+)
+
+// Config contains the parts of a node that a Synchronizer uses. All fields are required.
+type Config struct {
+	Peers *rpc.Peers
+	// Enabled reports whether the cluster has format.ChangeLog. The clock is not started before.
+	Enabled func() bool
+	// Now reads the wall clock.
+	Now    func() time.Time
+	Logger *slog.Logger
+}
+
+// Synchronizer keeps the clock of a node's transport synchronized.
+type Synchronizer struct {
+	cfg    Config
+	offset atomic.Int64
+}
+
+// New returns a Synchronizer, and starts to answer the requests of other nodes.
+func New(cfg Config) *Synchronizer {
+	rpc.Provide(cfg.Peers, rpc.MethodWallClock, func() int64 { return cfg.Now().Add(injectedSkew().wall).UnixNano() })
+	return &Synchronizer{cfg: cfg}
+}
+
+// Offset returns how far the node's wall clock was ahead of the median at the last measurement.
+func (s *Synchronizer) Offset() time.Duration { return time.Duration(s.offset.Load()) }
+
+// Lead returns how far the hybrid logical clock is ahead of its physical time, or 0 if it has none yet.
+func (s *Synchronizer) Lead() time.Duration {
+	clock := s.cfg.Peers.Transport.Clock()
+	if latest, physical := clock.Latest(), clock.Physical(); physical != 0 {
+		return max(latest.Sub(physical), 0)
+	}
+	return 0
+}
+
+// skew is an error of a node's clocks. It is zero except in fault tests.
+type skew struct {
+	wall     time.Duration // is added to the wall clock, so the median should hide it
+	physical time.Duration // is added to the median
+}
+
+// Run synchronizes the clock periodically until ctx ends.
+func (s *Synchronizer) Run(ctx context.Context) {
+	var delay backoff.Exponential
+	var injected skew
+	for pause := time.Duration(0); sleep(ctx, pause, injected); {
+		switch injected = injectedSkew(); {
+		case !s.cfg.Enabled():
+			pause = retryInterval
+		case s.synchronize(ctx, injected):
+			pause = interval
+			delay.Reset()
+		default:
+			pause = delay.Next(retryInterval, interval/10)
+		}
+	}
+}
+
+// synchronize reports whether enough nodes have answered.
+func (s *Synchronizer) synchronize(ctx context.Context, injected skew) bool {
+	ctx, cancel := context.WithTimeout(ctx, rpc.QueryTimeout+2*s.cfg.Peers.Transport.LongestRoundTrip())
+	defer cancel()
+	now := func() time.Time { return s.cfg.Now().Add(injected.wall) }
+	record := s.cfg.Peers.Members.Record() // the nodes that a recovery has left behind never answer
+	nodes := slices.DeleteFunc(record.Members(), func(node object.NodeID) bool { return membership.IsLost(record, node) })
+	var mu sync.Mutex
+	var offsets []time.Duration
+	var all sync.WaitGroup
+	for _, node := range nodes {
+		all.Go(func() {
+			// A delayed answer makes the peer's clock seem earlier, which does less harm than the opposite.
+			if theirs, err := rpc.Call[int64](ctx, s.cfg.Peers, node, rpc.MethodWallClock, nil); err == nil {
+				mu.Lock()
+				defer mu.Unlock()
+				offsets = append(offsets, time.Unix(0, theirs).Sub(now()))
+			}
+		})
+	}
+	all.Wait()
+	median, ok := medianOffset(offsets, len(nodes))
+	if !ok {
+		return false
+	}
+	s.cfg.Peers.Transport.Clock().Synchronize(now().Add(median + injected.physical))
+	if was := time.Duration(s.offset.Swap(int64(-median))); median.Abs() > warnOffset && was.Abs() <= warnOffset {
+		s.cfg.Logger.Warn("the clock of this node differs from the other nodes' clocks", "ahead_by", (-median).Round(time.Millisecond))
+	}
+	return true
+}
+
+// medianOffset returns the lower median of the answers. It needs two answers unless the cluster has one node, and three if it has more
+// than four, so that a single clock that is ahead cannot decide. A majority may be down while some Raft groups still work.
+func medianOffset(offsets []time.Duration, nodes int) (median time.Duration, ok bool) {
+	if len(offsets) < min(nodes/2+1, 3) {
+		return 0, false
+	}
+	slices.Sort(offsets)
+	return offsets[(len(offsets)-1)/2], true
+}

@@ -1,0 +1,101 @@
+package clocksync
+
+import (
+	"fmt"
+	"log/slog"
+	"net"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
+	"github.com/ssmr/ssmr/internal/transport"
+	"github.com/ssmr/ssmr/server/membership"
+	"github.com/ssmr/ssmr/server/rpc"
+)
+
+const (
+	decade = 10 * 365 * 24 * time.Hour
+	// A node with one of these offsets does not answer.
+	down, lost = time.Duration(-1), time.Duration(-2)
+)
+
+// newCluster returns a Synchronizer for each node that answers. Each node's wall clock is ahead by its offset.
+func newCluster(t *testing.T, log *strings.Builder, offsets ...time.Duration) (running []*Synchronizer) {
+	record, addresses := new(catalog.Cluster), make(map[object.NodeID]string)
+	listeners := make([]net.Listener, len(offsets))
+	for i, offset := range offsets {
+		l, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		node := catalog.Node{Name: object.NodeID(fmt.Sprint("n", i+1)), Address: l.Addr().String(), State: catalog.NodeActive}
+		if offset == lost {
+			node.DataDirID = membership.LostDataDirID
+		}
+		listeners[i], addresses[node.Name], record.Nodes = l, node.Address, append(record.Nodes, node)
+	}
+	for i, offset := range offsets {
+		name := record.Nodes[i].Name
+		network, err := transport.Listen(listeners[i], transport.Config{Node: name, Cluster: "test", Peers: addresses})
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = network.Close() })
+		if offset != down && offset != lost {
+			running = append(running, New(Config{
+				Peers: &rpc.Peers{Transport: network, Members: membership.NewList(name, record)}, Enabled: func() bool { return true },
+				Now: func() time.Time { return time.Now().Add(offset) }, Logger: slog.New(slog.NewTextHandler(log, nil)).With("node", name),
+			}))
+		}
+	}
+	return running
+}
+
+func TestOneWrongClockHasNoEffect(t *testing.T) {
+	for _, offsets := range [][]time.Duration{
+		{decade, 0}, {decade, 0, 0}, {decade, 0, down}, {decade, 0, 0, down, down, down}, {-decade, 0, 0, 0, 0, 0},
+	} {
+		var log strings.Builder
+		for i, s := range newCluster(t, &log, offsets...) {
+			poll.Until(t, "enough nodes answer", func() bool { return s.synchronize(t.Context(), skew{}) })
+			if off := time.Until(s.cfg.Peers.Transport.Clock().Now().Time()); off.Abs() > time.Hour {
+				t.Errorf("offsets %v: the clock of node %d is off by %s", offsets, i+1, off)
+			}
+			if got := s.Offset(); (got - offsets[i]).Abs() > time.Hour {
+				t.Errorf("offsets %v: node %d reports the offset %s", offsets, i+1, got)
+			}
+		}
+		if !strings.Contains(log.String(), `clocks" node=n1`) {
+			t.Errorf("offsets %v: the wrong node did not warn:\n%s", offsets, &log)
+		}
+	}
+}
+
+func TestTooFewAnswers(t *testing.T) {
+	for _, offsets := range [][]time.Duration{{decade, down}, {decade, down, down}, {decade, decade, down, down, down}, {decade, down, lost}} {
+		s := newCluster(t, new(strings.Builder), offsets...)[0]
+		if ok, now := s.synchronize(t.Context(), skew{}), s.cfg.Peers.Transport.Clock().Now(); ok || now != 0 {
+			t.Errorf("offsets %v: the clock was set to %s", offsets, now)
+		}
+	}
+}
+
+func TestRecoveredNodeNeedsNoPeer(t *testing.T) {
+	s := newCluster(t, new(strings.Builder), 0, lost, lost)[0]
+	poll.Until(t, "the node's own answer suffices", func() bool { return s.synchronize(t.Context(), skew{}) })
+}
+
+// TestClockSetBack checks that timestamps keep their order, and that Lead reports the difference.
+func TestClockSetBack(t *testing.T) {
+	s := newCluster(t, new(strings.Builder), 0)[0]
+	clock := s.cfg.Peers.Transport.Clock()
+	poll.Until(t, "the clock starts", func() bool { return s.synchronize(t.Context(), skew{}) })
+	before := clock.Now()
+	poll.Until(t, "the clock is set back", func() bool { return s.synchronize(t.Context(), skew{physical: -24 * time.Hour}) && s.Lead() > 0 })
+	if after := clock.Now(); after < before || s.Lead() < 23*time.Hour {
+		t.Errorf("the clock went from %s to %s, and leads by %s", before, after, s.Lead())
+	}
+}

@@ -1,0 +1,311 @@
+package migrate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/ssmr/ssmr/internal/sql/sqlquote"
+)
+
+// finding is a problem that Check reports.
+type finding struct {
+	Subject, Problem, Advice string
+	Warning                  bool // the migration can start nevertheless
+}
+
+func (f finding) String() string {
+	severity := "error"
+	if f.Warning {
+		severity = "warning"
+	}
+	return severity + ": " + strings.ReplaceAll(f.Subject+": "+f.Problem+"\n"+f.Advice, "\n", "\n    ")
+}
+
+// Check logs every object that the target would reject, and every missing prerequisite. It fails unless they are all
+// warnings. It only reads the source, and it rolls back what it tries in the target.
+func (m *Migration) Check(ctx context.Context) error {
+	if err := m.connect(ctx); err != nil {
+		return err
+	}
+	if err := m.loadState(ctx); err != nil {
+		return err
+	}
+	if m.state.phase != notStarted {
+		return failf("this migration has already started\nHINT: Continue it with \"ssmr-server migrate run\", or use \"ssmr-server migrate abort\".")
+	}
+	_, err := m.check(ctx)
+	return err
+}
+
+// check is like Check. It sets m.tables and returns the source's objects.
+func (m *Migration) check(ctx context.Context) ([]object, error) {
+	m.observer.Progress("checking", 0, 0, "")
+	if err := m.checkTargetExists(ctx); err != nil {
+		return nil, err
+	}
+	version, err := queryValue[int](ctx, m.source, "SELECT current_setting('server_version_num')::int / 10000")
+	if err != nil {
+		return nil, err
+	} else if version < 13 {
+		return nil, failf("the source runs PostgreSQL %d\nHINT: Upgrade it to version 13 or later.", version)
+	}
+	if m.tables, err = m.loadTables(ctx, m.source); err != nil {
+		return nil, err
+	}
+	var findings []finding
+	objects, err := m.dumpSchema(ctx)
+	dumpFailed := errors.As(err, new(dumpError))
+	if dumpFailed {
+		findings = append(findings, finding{Subject: "the schema", Problem: err.Error(),
+			Advice: fmt.Sprintf("Put pg_dump of version %d or later on the PATH, and use a role that may read all tables.", version)})
+	} else if err != nil {
+		return nil, err
+	}
+	for _, part := range []func(context.Context) ([]finding, error){
+		m.checkSource, m.checkTables, m.checkRowSizes, m.checkCollation,
+		func(ctx context.Context) ([]finding, error) { return m.checkTarget(ctx, objects) },
+	} {
+		found, err := part(ctx)
+		if err != nil {
+			return nil, err
+		}
+		findings = append(findings, found...)
+	}
+	findings = slices.DeleteFunc(findings, func(f finding) bool { return m.skip(f.Subject) })
+	if !dumpFailed {
+		findings = append(findings, m.reportSkipped()...)
+	}
+	failures := 0
+	for _, f := range findings {
+		m.observer.Log(f.String())
+		if !f.Warning {
+			failures++
+		}
+	}
+	if failures > 0 {
+		return nil, failf("the migration cannot start: the check found %s", count(failures, "error"))
+	}
+	m.observer.Log(fmt.Sprintf("checked %s and %s: ready to migrate", count(len(m.tables), "table"), count(len(objects), "schema object")))
+	return objects, nil
+}
+
+// checkTargetExists fails if the target's name is only an alias of ssmr's initial database, whose OID is 5. A session
+// sees its own alias in pg_database, so the name is looked up from the database postgres.
+func (m *Migration) checkTargetExists(ctx context.Context) error {
+	name, err := queryValue[string](ctx, m.target, "SELECT CASE WHEN "+thisDatabase+" <> 5 THEN '' ELSE current_database()::text END")
+	if err != nil || name == "" || name == "postgres" {
+		return err
+	}
+	other := &database{label: "the target's database postgres", config: m.target.config.Copy()}
+	other.config.Database = "postgres"
+	defer other.close()
+	if err := other.connect(ctx); err != nil {
+		return err
+	}
+	exists, err := queryValue[bool](ctx, other, "SELECT EXISTS (SELECT FROM pg_database WHERE datname::text = $1)", name)
+	if err == nil && !exists {
+		return failf("database %[1]s does not exist in the target\nHINT: Connect to the database postgres in ssmr, and run \"CREATE DATABASE %[1]s\".", m.target.name)
+	}
+	return err
+}
+
+// sourceChecks returns findings about the source as a whole. $1 is the name of the slot, and $2 lists the target's roles.
+const sourceChecks = `
+SELECT 'the source', problem, advice, warning FROM pg_database d, LATERAL (VALUES
+	(current_setting('wal_level') <> 'logical', 'wal_level is not logical',
+		'Run "ALTER SYSTEM SET wal_level = logical", and restart PostgreSQL.', false),
+	(pg_is_in_recovery(), 'it is a standby', 'Connect to the primary.', false),
+	(current_setting('max_replication_slots')::int < 2 + (SELECT count(*) FROM pg_replication_slots),
+		'fewer than two replication slots are free', 'Raise max_replication_slots, and restart PostgreSQL.', false),
+	(EXISTS (SELECT FROM pg_replication_slots WHERE slot_name = $1) OR EXISTS (SELECT FROM pg_subscription WHERE subdbid = d.oid AND subname = 'ssmr_migration'),
+		'it is part of another migration', 'End that one with "ssmr-server migrate abort" or "ssmr-server migrate finish".', false),
+	(NOT (pg_has_role(datdba, 'USAGE') AND pg_has_role('pg_signal_backend', 'USAGE')), format('role %I cannot stop the writers', current_user),
+		format('Connect as a superuser, or run "GRANT pg_signal_backend, %s TO %I".', datdba::regrole, current_user), false),
+	(EXISTS (SELECT FROM pg_subscription WHERE subdbid = d.oid AND subenabled AND subname <> 'ssmr_migration'),
+		'it has a subscription, which is neither migrated nor stopped', 'Disable the subscription before the cutover.', true)
+) checks (failed, problem, advice, warning) WHERE failed AND datname = current_database()
+UNION ALL
+SELECT 'LARGE OBJECTS', 'ssmr has no large objects, and the source has ' || count(*),
+	'Move them to bytea columns, or leave them out with --skip ''LARGE OBJECTS''.', false
+FROM pg_largeobject_metadata HAVING count(*) > 0
+UNION ALL
+SELECT 'ROLE ' || rolname, CASE WHEN rolpassword LIKE 'md5%' THEN 'ssmr does not accept its MD5 password' ELSE 'only a superuser can copy its password' END,
+	format('Run "ALTER ROLE %I PASSWORD ..." in ssmr before the cutover.', rolname), true
+FROM authid WHERE rolcanlogin AND rolpassword NOT LIKE 'SCRAM-SHA-256$%' AND rolname::text <> ALL ($2::text[])`
+
+func (m *Migration) checkSource(ctx context.Context) ([]finding, error) {
+	roles, err := queryList[string](ctx, m.target, "SELECT rolname::text FROM pg_roles")
+	if err != nil {
+		return nil, err
+	}
+	findings, err := queryStructs[finding](ctx, m.source, m.source.withAuthID()+sourceChecks, m.state.slot, roles)
+	if err != nil {
+		return nil, err
+	}
+	if conn, err := m.source.connectForReplication(ctx); err == nil {
+		_ = conn.Close(ctx)
+	} else if sqlState(err) == "" { // the network has failed
+		return nil, err
+	} else {
+		findings = append(findings, finding{Subject: "the source", Problem: "it rejects replication connections: " + Describe(err),
+			Advice: "Give the role the attribute REPLICATION, and make sure that max_wal_senders leaves a free sender."})
+	}
+	unstoppable, err := m.source.unstoppableRoles(ctx)
+	if len(unstoppable) > 0 {
+		findings = append(findings, finding{Subject: "the source", Problem: unstoppableProblem(unstoppable), Warning: true,
+			Advice: "Stop these clients yourself before the cutover, or give them an ordinary role."})
+	}
+	return findings, err
+}
+
+// tableChecks returns findings about the tables in $1. c is such a table or one of its partitions.
+const tableChecks = `
+SELECT 'TABLE ' || nspname || '.' || root.relname, problem, advice, warning
+FROM pg_class root JOIN pg_namespace n ON n.oid = root.relnamespace
+JOIN pg_class c ON coalesce(pg_partition_root(c.oid), c.oid) = root.oid, LATERAL (VALUES
+	(c.relkind = 'r' AND c.relreplident <> 'f' AND (c.relreplident = 'n' OR c.oid <> root.oid AND (c.relreplident <> 'd' OR root.relreplident <> 'd')
+			OR NOT EXISTS (SELECT FROM pg_index i WHERE i.indrelid = root.oid AND indimmediate
+				AND CASE root.relreplident WHEN 'i' THEN indisreplident ELSE indisprimary END
+				AND NOT EXISTS (SELECT FROM pg_attribute WHERE attrelid = root.oid AND attnum = ANY (indkey) AND attgenerated <> ''))),
+		'it has no usable replica identity, so PostgreSQL would reject its updates and deletes',
+		format('Add a primary key, or run "ALTER TABLE %s REPLICA IDENTITY FULL".', c.oid::regclass), false),
+	(c.relkind = 'r' AND c.relpersistence = 'u', 'it is unlogged, so its changes cannot be followed',
+		format('Run "ALTER TABLE %s SET LOGGED", or leave it out with --skip %L.', c.oid::regclass, 'TABLE ' || nspname || '.' || root.relname), false),
+	(c.relkind = 'f', format('its partition %s is a foreign table', c.oid::regclass), 'Detach the partition.', false),
+	(c.oid = root.oid AND (NOT pg_has_role(c.relowner, 'USAGE') OR row_security_active(c.oid)),
+		format('role %I does not own it, or is subject to its row security', current_user),
+		format('Connect as a superuser, or as a member of %s with BYPASSRLS.', c.relowner::regrole), false),
+	(EXISTS (SELECT FROM pg_trigger WHERE tgrelid = c.oid AND tgenabled IN ('A', 'R')),
+		'it has an ALWAYS or REPLICA trigger, whose effects would be applied twice',
+		format('Run "ALTER TABLE %s ENABLE TRIGGER ..." or "DISABLE TRIGGER ..." for the time of the migration.', c.oid::regclass), false),
+	(c.oid = root.oid AND c.relkind = 'p', 'it is partitioned, and becomes one ordinary table',
+		'Make sure that no client names its partitions. Do not attach, detach, drop or truncate a partition that has rows.', true)
+) checks (failed, problem, advice, warning)
+WHERE root.oid = ANY ($1) AND failed ORDER BY 1, 3`
+
+func (m *Migration) checkTables(ctx context.Context) ([]finding, error) {
+	oids := []uint32{}
+	for _, t := range m.tables {
+		oids = append(oids, t.OID)
+	}
+	return queryStructs[finding](ctx, m.source, tableChecks, oids)
+}
+
+// maxRowBytes is the size of the largest row that ssmr stores.
+const maxRowBytes = 8 << 20
+
+// checkRowSizes scans the tables that have TOAST values for rows that are too large.
+func (m *Migration) checkRowSizes(ctx context.Context) (findings []finding, err error) {
+	toasted, err := queryList[uint32](ctx, m.source, `SELECT coalesce(pg_partition_root(oid), oid)::oid FROM pg_class
+		WHERE relkind = 'r' AND reltoastrelid <> 0 AND pg_relation_size(reltoastrelid) > 0 AND pg_has_role(relowner, 'USAGE') AND NOT row_security_active(oid)`)
+	if err != nil {
+		return nil, err
+	}
+	for _, t := range m.tables {
+		if !slices.Contains(toasted, t.OID) {
+			continue
+		}
+		m.observer.Progress("checking the rows of "+t.Name, 0, 0, "")
+		size := "0::bigint"
+		for _, c := range t.columns {
+			value := c.Quoted + "::text"
+			if c.Type == "bytea" {
+				value = c.Quoted
+			}
+			// No compression method makes a value below 4 kB out of one near the limit.
+			size += fmt.Sprintf(" + CASE WHEN pg_column_size(%s) > 4096 THEN octet_length(%s) ELSE 0 END", c.Quoted, value)
+		}
+		n, err := queryValue[int64](ctx, m.source, fmt.Sprintf("SELECT count(*) FROM %s WHERE %s > %d", t.only(), size, maxRowBytes))
+		if err != nil {
+			return nil, err
+		} else if n > 0 {
+			findings = append(findings, finding{Subject: t.Label, Problem: fmt.Sprintf("it has %s above ssmr's limit of 8 MB", count(n, "row")),
+				Advice: "Split, shorten or delete the large values."})
+		}
+	}
+	return findings, nil
+}
+
+func (m *Migration) checkCollation(ctx context.Context) ([]finding, error) {
+	// The name of the column with the ICU locale depends on PostgreSQL's version.
+	source, err := queryValue[string](ctx, m.source, `SELECT coalesce(to_jsonb(d) ->> 'daticulocale', to_jsonb(d) ->> 'datlocale', datcollate::text)
+		FROM pg_database d WHERE datname = current_database()`)
+	if err != nil {
+		return nil, err
+	}
+	target, err := queryValue[string](ctx, m.target, "SELECT coalesce(daticulocale, datcollate) FROM pg_database WHERE datname = current_database()")
+	if err != nil || language(source) == language(target) {
+		return nil, err
+	}
+	return []finding{{Subject: "the target", Warning: true,
+		Problem: fmt.Sprintf("its collation is %s, but the source's is %s, so text sorts differently", target, source),
+		Advice:  fmt.Sprintf("If the order matters, create the target with \"CREATE DATABASE ... LOCALE %s\".", sqlquote.Literal(source))}}, nil
+}
+
+// language reduces the libc and ICU names of a locale to one form.
+func language(locale string) string {
+	name, _, _ := strings.Cut(locale, ".")
+	return strings.NewReplacer("-", "_", "POSIX", "C").Replace(name)
+}
+
+// checkTarget creates the roles and the objects in a transaction that it rolls back. It does not try the dependents of
+// a rejected object.
+func (m *Migration) checkTarget(ctx context.Context, objects []object) (findings []finding, err error) {
+	roles, err := m.roleObjects(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if !m.target.superuser {
+		return []finding{{Subject: "the target", Problem: "the role is not a superuser, so the schema was not checked", Advice: "Connect as a superuser."}}, nil
+	}
+	existing, err := queryList[string](ctx, m.target, `SELECT c.oid::regclass::text FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
+		WHERE relkind IN ('r', 'p', 'v', 'm', 'S') AND `+isUserRelation+" ORDER BY 1 LIMIT 1")
+	if err != nil {
+		return nil, err
+	} else if len(existing) > 0 {
+		return []finding{{Subject: "the target", Problem: fmt.Sprintf("it already contains %s, so the schema was not checked", existing[0]),
+			Advice: "Create an empty database with CREATE DATABASE, and name it in --target."}}, nil
+	}
+	if err := m.target.run(ctx, "BEGIN"); err != nil {
+		return nil, err
+	}
+	objects = slices.Concat(roles, inPhase(objects, creating), inPhase(objects, building))
+	rejected := make(map[catalogID]bool)
+	for i, o := range objects {
+		if rejected[o.id] {
+			continue
+		}
+		m.observer.Progress("checking", int64(i), int64(len(objects)), "objects")
+		if err := m.target.run(ctx, "SAVEPOINT object"); err != nil {
+			return nil, err
+		}
+		end := "RELEASE object"
+		if err := m.target.run(ctx, o.SQL); err != nil {
+			if isTransient(err) {
+				return nil, err
+			}
+			findings, end = append(findings, rejection(o, err, len(findings) > 0)), "ROLLBACK TO object; RELEASE object"
+			if err := m.addDependents(ctx, rejected, o); err != nil {
+				return nil, err
+			}
+		}
+		if err := m.target.run(ctx, end); err != nil {
+			return nil, err
+		}
+	}
+	return findings, m.target.run(ctx, "ROLLBACK")
+}
+
+// rejection describes the target's error for an object.
+func rejection(o object, err error, afterAnother bool) finding {
+	skip := skipFlag(o.Name)
+	advice := "Change or drop it in the source, or leave it out with " + skip + "."
+	// These codes mean that a table, a type, a function, a column or a schema does not exist.
+	if afterAnother && slices.Contains([]string{"42P01", "42704", "42883", "42703", "3F000"}, sqlState(err)) {
+		advice = "If it depends on an object above, fix that one first. Otherwise, change it or add " + skip + "."
+	}
+	return finding{Subject: o.Name, Problem: Describe(err), Advice: advice}
+}

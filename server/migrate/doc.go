@@ -1,0 +1,23 @@
+// Package migrate moves a running PostgreSQL database to ssmr, and back. It implements "ssmr-server migrate", and is
+// only an SQL client of the two databases, which it calls the source and the target.
+//
+// A migration passes through these phases. The schema ssmr_migration of the target records how far it is, so every
+// method of [Migration] can be interrupted and called again.
+//
+//	phase      entered by  work
+//	creating   Run         create the tables and their primary keys from pg_dump's output
+//	copying    Run         copy each table from a snapshot, and apply changes until all tables are at one LSN
+//	building   Run         create the other indexes, the constraints and the triggers
+//	following  Run         apply the source's changes
+//	moved      Cutover     the source is closed, and may subscribe to the target
+//	returned   FailBack    the target is closed, and the source is open
+//
+// # Exactly once
+//
+// Each schema object and each batch of changes commits together with a compare-and-set of the recorded position. After
+// any failure, including an unknown outcome (40003), the position says what has happened. The replication slot is
+// confirmed only up to that position. A batch contains whole source transactions.
+//
+// A snapshot does not survive a failure, so tables may be copied from different ones. Each table records the LSN of
+// its snapshot, and ignores the transactions that committed before it.
+package migrate

@@ -1,0 +1,229 @@
+package migrate
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/ssmr/ssmr/internal/sql/sqlquote"
+)
+
+// object is an entry of the source's schema, such as a table, an index or the privileges on a view.
+type object struct {
+	Name  string // such as "TABLE public.users"
+	Phase phase  // in which it is created; following marks the refresh of a materialized view
+	SQL   string
+
+	// id is set only in a fresh dump. ownsID is false if the entry, such as a comment, has the ID of the object that it
+	// describes.
+	id     catalogID
+	ownsID bool
+}
+
+// catalogID identifies a row of one of the source's system catalogs.
+type catalogID struct{ Class, OID uint32 }
+
+// pgClass is the OID of the catalog pg_class.
+const pgClass = 1259
+
+// dumpSchema returns the source's objects in the order of their creation. A partitioned table becomes an ordinary one.
+func (m *Migration) dumpSchema(ctx context.Context) ([]object, error) {
+	partitions, err := queryStructs[struct{ Schema, Name string }](ctx, m.source,
+		"SELECT nspname::text, relname::text FROM pg_class JOIN pg_namespace n ON n.oid = relnamespace WHERE relispartition AND relkind IN ('r', 'p', 'f')")
+	if err != nil {
+		return nil, err
+	}
+	args := []string{"--verbose", "--no-password", "--encoding=UTF8", "--no-tablespaces", "--no-blobs", "--no-publications", "--no-subscriptions",
+		"--section=pre-data", "--section=post-data", "--exclude-schema=" + ownName, "--dbname=" + withoutPasswords(m.cfg.Source)}
+	for _, p := range partitions {
+		args = append(args, "--exclude-table="+sqlquote.Ident(p.Schema)+"."+sqlquote.Ident(p.Name))
+	}
+	var stderr bytes.Buffer
+	cmd := exec.CommandContext(ctx, "pg_dump", args...)
+	cmd.Stderr = &stderr
+	cmd.Env = append(os.Environ(), "PGPASSWORD="+m.source.config.Password, "PGAPPNAME="+ownName,
+		"PGOPTIONS=-c standard_conforming_strings=on -c TimeZone=UTC -c quote_all_identifiers=off")
+	script, err := cmd.Output()
+	if err != nil {
+		if err := m.source.Ping(ctx); err != nil {
+			return nil, err
+		}
+		return nil, dumpError{failf("pg_dump failed: %s", strings.TrimSpace(fmt.Sprintf("%v\n%s", err, dumpProgress.ReplaceAll(stderr.Bytes(), nil))))}
+	}
+	return m.withoutSkipped(ctx, parseDump(string(script)))
+}
+
+// dumpProgress matches the messages of --verbose, which is needed for the IDs of the entries. Errors have a second colon.
+var dumpProgress = regexp.MustCompile(`(?m)^pg_dump: [^:\n]*\n`)
+
+// dumpError is a failure of pg_dump while the source is running.
+type dumpError struct{ error }
+
+func (e dumpError) Unwrap() error { return e.error }
+
+var (
+	urlPassword   = regexp.MustCompile(`^(postgres(?:ql)?://[^:/@]*):[^/]*@`)
+	queryPassword = regexp.MustCompile(`\b(?:ssl)?password=[^&]*&?`)
+	keywordValue  = regexp.MustCompile(`(?s)(\w+)\s*=\s*(?:'(?:\\.|[^'\\])*'|(?:\\.|\S)*)`)
+)
+
+// withoutPasswords returns a connection string that may appear in a list of processes.
+func withoutPasswords(connString string) string {
+	if strings.HasPrefix(connString, "postgres://") || strings.HasPrefix(connString, "postgresql://") {
+		return queryPassword.ReplaceAllString(urlPassword.ReplaceAllString(connString, "$1@"), "")
+	}
+	var kept []string
+	for _, setting := range keywordValue.FindAllStringSubmatch(connString, -1) {
+		if !strings.HasSuffix(setting[1], "password") {
+			kept = append(kept, setting[0])
+		}
+	}
+	return strings.Join(kept, " ")
+}
+
+var (
+	// dumpToken matches a comment, a psql command, a partitioning clause, or the start of a quotation.
+	dumpToken   = regexp.MustCompile(`--.*|\n\\(?:un)?restrict .*|\nPARTITION BY |['"]|\$\w*\$|;`)
+	entryHeader = regexp.MustCompile(`^-- Name: (.*); Type: ([A-Z ]+); Schema: (.*); Owner: `)
+	indexTable  = regexp.MustCompile(` ON (?:ONLY )?(.+?) USING `)
+	primaryKey  = regexp.MustCompile(`\n    ADD CONSTRAINT (?:\w+|"(?:[^"]|"")*") PRIMARY KEY `)
+)
+
+// postDataKinds lists the kinds of objects that pg_dump puts after the rows. Their comments follow them.
+var postDataKinds = []string{"CONSTRAINT", "CHECK CONSTRAINT", "FK CONSTRAINT", "INDEX", "STATISTICS", "TRIGGER", "RULE", "POLICY",
+	"ROW SECURITY", "EVENT TRIGGER", "DEFAULT ACL"}
+
+// parseDump splits pg_dump's script at the comments that introduce its entries, and removes PARTITION BY clauses. It
+// skips quotations, so that the body of a function cannot pose as an entry that a superuser would then execute.
+func parseDump(script string) []object {
+	var objects []object
+	var sql strings.Builder
+	current, kind, section, inClause := object{}, "", creating, false
+	var number, parent int // pg_dump's numbers of the next entry, and of the entry that it describes
+	var id catalogID       // of the next entry
+	ids := make(map[int]catalogID)
+	finish := func() {
+		current.SQL, current.Phase = strings.TrimSpace(sql.String()), section
+		sql.Reset()
+		switch {
+		case kind == "CONSTRAINT" && primaryKey.MatchString(current.SQL):
+			current.Phase = creating // adding a primary key rewrites the table
+		case kind == "MATERIALIZED VIEW DATA":
+			current.Phase = following
+		case kind == "INDEX":
+			if table := indexTable.FindStringSubmatch(current.SQL); table != nil {
+				current.Name += " on " + table[1]
+			}
+		}
+		if kind != "" && current.SQL != "" {
+			objects = append(objects, current)
+		}
+	}
+	for at := dumpToken.FindStringIndex(script); at != nil; at = dumpToken.FindStringIndex(script) {
+		before, token := script[:at[0]], script[at[0]:at[1]]
+		script = script[at[1]:]
+		if !inClause {
+			sql.WriteString(before)
+		}
+		switch token[0] {
+		case '\n':
+			inClause = inClause || token == "\nPARTITION BY "
+		case ';':
+			inClause = false
+			sql.WriteString(token)
+		case '-':
+			// Sscanf assigns nothing if the comment is of another kind.
+			_, _ = fmt.Sscanf(token, "-- TOC entry %d (class %d OID %d)", &number, &id.Class, &id.OID)
+			_, _ = fmt.Sscanf(token, "-- Dependencies: %d", &parent)
+			if header := entryHeader.FindStringSubmatch(token); header != nil {
+				finish()
+				kind, current.Name = header[2], header[2]+" "+strings.TrimPrefix(header[3]+"."+header[1], "-.")
+				current.id, current.ownsID = id, id.Class != 0
+				if id.OID == 0 {
+					current.id = ids[parent]
+				} else if id.Class == 0 { // the row security of a table, or the rows of a materialized view
+					current.id.Class = pgClass
+				}
+				ids[number], id, parent = current.id, catalogID{}, 0
+				if slices.Contains(postDataKinds, kind) {
+					section = building
+				}
+			}
+		default:
+			var quoted string
+			if quoted, script, _ = strings.Cut(script, token); !inClause {
+				sql.WriteString(token + quoted + token)
+			}
+		}
+	}
+	finish()
+	return objects
+}
+
+// storedObjects returns the objects that the source had when the migration started.
+func (m *Migration) storedObjects(ctx context.Context) ([]object, error) {
+	return queryStructs[object](ctx, m.target, "SELECT name, phase, sql FROM ssmr_migration.objects ORDER BY n")
+}
+
+func inPhase(objects []object, p phase) []object {
+	return slices.DeleteFunc(slices.Clone(objects), func(o object) bool { return o.Phase != p })
+}
+
+var errSchemaChanged = errors.New("the source's schema has changed")
+
+// changedRowsError reports that the stream has rows that were written under another schema.
+func changedRowsError(what string) error {
+	return failf("%w: %s\nHINT: Rows were written after the change, so undoing it does not help. Use \"ssmr-server migrate abort\" and start again.", errSchemaChanged, what)
+}
+
+// compareSchema fails if the source's schema differs from the stored one.
+func (m *Migration) compareSchema(ctx context.Context, stored []object) error {
+	current, err := m.dumpSchema(ctx)
+	if err != nil {
+		return err
+	}
+	// pg_dump puts a SET before the first object that needs it, so it moves between entries.
+	definitions := func(objects []object) map[string]string {
+		byName := make(map[string]string)
+		for _, o := range objects {
+			byName[o.Name] += trailingSettings.ReplaceAllString(o.SQL, "")
+		}
+		return byName
+	}
+	before, after := definitions(stored), definitions(current)
+	var changes []string
+	for _, o := range slices.Concat(current, stored) {
+		switch was, is := before[o.Name], after[o.Name]; {
+		case was == is:
+		case was == "":
+			changes = append(changes, o.Name+" was created")
+		case is == "":
+			changes = append(changes, o.Name+" was dropped")
+		default:
+			changes = append(changes, o.Name+" was altered")
+		}
+		after[o.Name] = before[o.Name]
+	}
+	if len(changes) > 0 {
+		return failf("%w: %s\nHINT: Use \"ssmr-server migrate abort\" and start again. If no rows of a changed table have been written since, "+
+			"you can instead undo the change and repeat the command.", errSchemaChanged, strings.Join(changes, ", "))
+	}
+	return nil
+}
+
+var trailingSettings = regexp.MustCompile(`(?:\s+SET default_\w+ = \S+;)+$`)
+
+// catalogFingerprint is a cheap query whose result changes with the source's schema, and with its temporary tables.
+var catalogFingerprint = func() string {
+	var parts []string
+	for _, catalog := range []string{"class", "attribute", "attrdef", "constraint", "index", "trigger", "policy", "rewrite", "proc", "type", "enum", "sequence", "namespace"} {
+		parts = append(parts, "(SELECT sum(xmin::text::bigint) FROM pg_"+catalog+")")
+	}
+	return "SELECT concat_ws(' ', " + strings.Join(parts, ", ") + ")"
+}()

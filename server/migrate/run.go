@@ -1,0 +1,183 @@
+package migrate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/jackc/pglogrepl"
+)
+
+// Run starts or resumes the migration. It follows the source's changes until a cutover succeeds, and then returns nil.
+// It retries for as long as a database is unavailable, unless it has never reached it.
+func (m *Migration) Run(ctx context.Context) error {
+	return m.retry(ctx, func() error {
+		err := m.resume(ctx)
+		if err == nil || ctx.Err() != nil || m.state.phase == notStarted {
+			return err
+		}
+		return m.diagnose(ctx, err)
+	})
+}
+
+var errAborted = failf("the migration was aborted")
+
+// resume does the remaining work on new connections.
+func (m *Migration) resume(ctx context.Context) error {
+	started := m.state.phase != notStarted
+	if err := m.open(ctx, workerLock); err != nil {
+		return err
+	}
+	switch m.state.phase {
+	case notStarted:
+		if started {
+			return errAborted
+		}
+		if err := m.start(ctx); err != nil {
+			return err
+		}
+	case moved, returned:
+		m.observer.Log(nothingToFollow)
+		return nil
+	default:
+		if len(m.cfg.Skip) > 0 && !slices.Equal(m.cfg.Skip, m.state.skip) {
+			return failf("--skip cannot change after the migration has started\nHINT: Omit it, or use \"ssmr-server migrate abort\" and start again.")
+		}
+		m.observer.Log("resuming in phase " + string(m.state.phase))
+	}
+	objects, err := m.loadSchema(ctx)
+	if err != nil {
+		return err
+	}
+	if m.state.phase == creating {
+		if err := m.createObjects(ctx, objects, "creating tables", copying); err != nil {
+			return err
+		}
+	}
+	if m.state.phase == copying {
+		if err := m.copyRows(ctx, objects); err != nil {
+			return err
+		}
+	}
+	if m.state.phase == building {
+		if err := m.createObjects(ctx, objects, "building indexes", following); err != nil {
+			return err
+		}
+	}
+	m.observer.Log(`following the source's changes; "ssmr-server migrate cutover" completes the migration`)
+	return m.follow(ctx, objects, forever)
+}
+
+const nothingToFollow = "the cutover is complete, so there is nothing left to follow"
+
+// diagnose looks for the cause of a failure, and returns nil if that is a cutover. An abort or a commit whose outcome
+// was unknown can cause an error that only seems permanent. A schema change may show first as a rejected value.
+func (m *Migration) diagnose(ctx context.Context, failure error) error {
+	current := *m
+	err := m.connect(ctx)
+	if err == nil {
+		err = current.loadState(ctx)
+	}
+	switch {
+	case err == nil && current.state.phase == moved:
+		m.observer.Log(nothingToFollow)
+		return nil
+	case err == nil && current.state.phase == notStarted:
+		return errAborted
+	case isTransient(failure):
+		return failure
+	case err != nil:
+		return err
+	case current.state.position != m.state.position:
+		return errPositionChanged
+	}
+	if _, err := m.loadSchema(ctx); errors.Is(err, errSchemaChanged) {
+		return err
+	}
+	return failure
+}
+
+// start checks both databases, and then creates the roles and the state in one transaction.
+func (m *Migration) start(ctx context.Context) error {
+	objects, err := m.check(ctx)
+	if err != nil {
+		return err
+	}
+	roles, err := m.roleObjects(ctx)
+	if err != nil {
+		return err
+	}
+	if err := m.target.run(ctx, "BEGIN; "+stateSchema); err != nil {
+		return err
+	}
+	for _, o := range roles {
+		if err := m.target.run(ctx, o.SQL); err != nil {
+			return fmt.Errorf("could not create %s: %w", o.Name, err)
+		}
+	}
+	var names, phases, statements []string
+	for _, o := range objects {
+		names, phases, statements = append(names, o.Name), append(phases, string(o.Phase)), append(statements, o.SQL)
+	}
+	if err := m.target.run(ctx, `INSERT INTO ssmr_migration.objects
+		SELECT n, name, phase, sql FROM unnest($1::text[], $2::text[], $3::text[]) WITH ORDINALITY o (name, phase, sql, n)`, names, phases, statements); err != nil {
+		return err
+	}
+	if err := m.target.run(ctx, "INSERT INTO ssmr_migration.state (version, source, slot, skip, phase) VALUES ($1, $2, $3, $4, '')",
+		stateVersion, m.state.source, m.state.slot, m.state.skip); err != nil {
+		return err
+	}
+	return m.commit(ctx, position{phase: creating})
+}
+
+// loadSchema sets m.tables, checks that the source's schema is unchanged, and returns its objects.
+func (m *Migration) loadSchema(ctx context.Context) ([]object, error) {
+	objects, err := m.storedObjects(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if m.tables, err = m.loadTables(ctx, m.source); err != nil {
+		return nil, err
+	}
+	copies, err := queryStructs[struct {
+		Name string
+		LSN  int64
+	}](ctx, m.target, "SELECT name, lsn FROM ssmr_migration.copies")
+	if err != nil {
+		return nil, err
+	}
+	copiedAt := make(map[string]int64)
+	for _, c := range copies {
+		copiedAt[c.Name] = c.LSN
+	}
+	for _, t := range m.tables {
+		t.copiedAt = pglogrepl.LSN(copiedAt[t.Name])
+	}
+	return objects, m.compareSchema(ctx, objects)
+}
+
+// createObjects creates the remaining objects of the current phase, and then enters the next one.
+func (m *Migration) createObjects(ctx context.Context, all []object, step string, next phase) error {
+	objects, done := inPhase(all, m.state.phase), "created the tables"
+	if m.state.phase == building {
+		objects, done = append(objects, inPhase(all, following)...), "built the indexes, constraints and triggers"
+	}
+	for i := m.state.step; i < len(objects); i++ {
+		m.observer.Progress(step, int64(i), int64(len(objects)), "objects")
+		if err := m.advance(ctx, position{m.state.phase, i + 1, m.state.lsn}, objects[i].SQL); err != nil {
+			return fmt.Errorf("could not create %s: %w", objects[i].Name, err)
+		}
+	}
+	// ssmr completes an index that a transaction has created in the background.
+	if err := await(ctx, func() (bool, error) {
+		return queryValue[bool](ctx, m.target, "SELECT NOT EXISTS (SELECT FROM pg_index WHERE NOT indisvalid)")
+	}); err != nil {
+		return err
+	}
+	if err := m.enter(ctx, next); err != nil {
+		return err
+	}
+	m.observer.Log(done)
+	return nil
+}

@@ -1,0 +1,300 @@
+package migrate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/jackc/pglogrepl"
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgproto3"
+)
+
+// A batch is applied when it reaches one of these limits. The first two bound the memory.
+const (
+	batchChanges = 5000
+	batchBytes   = 4 << 20
+	batchDelay   = 100 * time.Millisecond
+)
+
+// forever is an LSN that no stream reaches.
+const forever = pglogrepl.LSN(math.MaxUint64)
+
+// stream applies the changes of the source's slot to the target.
+type stream struct {
+	m       *Migration
+	conn    *pgconn.PgConn
+	tables  map[uint32]*table
+	watcher watcher
+
+	received      pglogrepl.LSN // all transactions before it have been received
+	commitLSN     pglogrepl.LSN // of the transaction that is being received, or 0 between transactions
+	lastCommit    time.Time     // of the batch's last transaction, or zero if it has none
+	changes       []change      // received, but not sent to the target
+	bytes         int           // size of changes
+	inTransaction bool          // the target has an open transaction
+}
+
+// follow applies the source's changes until the recorded position reaches until. The caller must hold workerLock.
+func (m *Migration) follow(ctx context.Context, objects []object, until pglogrepl.LSN) error {
+	if m.state.lsn >= until {
+		return nil
+	}
+	// PostgreSQL would silently start at the confirmed position if that is later.
+	confirmed, err := queryLSN(ctx, m.source, `SELECT confirmed_flush_lsn::text FROM pg_replication_slots
+		WHERE slot_name = $1 AND wal_status IS DISTINCT FROM 'lost'`, m.state.slot)
+	if errors.Is(err, pgx.ErrNoRows) || err == nil && confirmed > m.state.lsn {
+		return failf("the source no longer has the changes after LSN %s\nDETAIL: The replication slot %s was dropped, advanced or invalidated, "+
+			"or the target was restored from a backup.\nHINT: Use \"ssmr-server migrate abort\" and start again.", m.state.lsn, m.state.slot)
+	} else if err != nil {
+		return err
+	}
+	if err := m.source.releaseSlot(ctx, m.state.slot); err != nil {
+		return err
+	}
+	conn, err := m.source.connectForReplication(ctx)
+	if err != nil {
+		return err
+	}
+	defer conn.Close(ctx)
+	options := pglogrepl.StartReplicationOptions{Mode: pglogrepl.LogicalReplication, PluginArgs: []string{"proto_version '1'", "publication_names '" + ownName + "'"}}
+	if err := pglogrepl.StartReplication(ctx, conn, m.state.slot, m.state.lsn, options); err != nil {
+		return err
+	}
+	s := &stream{m: m, conn: conn, tables: make(map[uint32]*table), received: m.state.lsn}
+	s.watcher = watcher{objects: objects, disabled: m.state.phase == following && until != forever}
+	for _, t := range m.tables {
+		s.tables[t.OID] = t
+	}
+	for m.state.lsn < until {
+		if err := s.applyBatch(ctx); err != nil {
+			return err
+		}
+		if err := s.watcher.poll(ctx, m, s.lastCommit); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// applyBatch receives whole transactions for batchDelay or until the batch is full, and commits them in the target.
+func (s *stream) applyBatch(ctx context.Context) error {
+	timed, cancel := context.WithTimeout(ctx, batchDelay)
+	defer cancel()
+	s.lastCommit = time.Time{}
+	for s.commitLSN != 0 || timed.Err() == nil && !s.inTransaction {
+		wait := timed
+		if s.commitLSN != 0 {
+			wait = ctx
+		}
+		message, err := s.conn.ReceiveMessage(wait)
+		if err != nil && s.commitLSN == 0 && timed.Err() != nil && ctx.Err() == nil && !s.conn.IsClosed() {
+			break
+		} else if err != nil {
+			return fmt.Errorf("could not receive the source's changes: %w", err)
+		}
+		if err := s.receive(ctx, message); err != nil {
+			return err
+		}
+		if len(s.changes) >= batchChanges || s.bytes >= batchBytes {
+			if err := s.flush(ctx); err != nil {
+				return err
+			}
+			if err := s.watcher.poll(ctx, s.m, s.lastCommit); err != nil {
+				return err
+			}
+		}
+	}
+	if s.received > s.m.state.lsn {
+		if err := s.flush(ctx); err != nil {
+			return err
+		}
+		if err := s.m.commit(ctx, position{phase: s.m.state.phase, lsn: s.received}); err != nil {
+			return err
+		}
+		s.inTransaction = false
+	}
+	// The reply is a keepalive, which advances the position past WAL that has no changes for us.
+	return pglogrepl.SendStandbyStatusUpdate(ctx, s.conn, pglogrepl.StandbyStatusUpdate{WALWritePosition: s.m.state.lsn, ReplyRequested: true})
+}
+
+// flush sends the received changes to the target's transaction, which it begins if necessary.
+func (s *stream) flush(ctx context.Context) error {
+	if !s.inTransaction {
+		if err := s.m.target.run(ctx, "BEGIN; SET CONSTRAINTS ALL DEFERRED"); err != nil {
+			return err
+		}
+		s.inTransaction = true
+	}
+	err := s.m.apply(ctx, s.changes)
+	s.changes, s.bytes = nil, 0
+	return err
+}
+
+// receive handles a message of the replication protocol.
+func (s *stream) receive(ctx context.Context, message pgproto3.BackendMessage) error {
+	switch message := message.(type) {
+	case *pgproto3.ErrorResponse:
+		return fmt.Errorf("could not receive the source's changes: %w", pgconn.ErrorResponseToPgError(message))
+	case *pgproto3.CopyDone, *pgproto3.CommandComplete:
+		return errors.New("the source has ended the stream of changes")
+	case *pgproto3.CopyData:
+		switch data := message.Data; {
+		case len(data) > 0 && data[0] == pglogrepl.PrimaryKeepaliveMessageByteID:
+			keepalive, err := pglogrepl.ParsePrimaryKeepaliveMessage(data[1:])
+			if s.commitLSN == 0 {
+				s.received = max(s.received, keepalive.ServerWALEnd)
+			}
+			return err
+		case len(data) > 0 && data[0] == pglogrepl.XLogDataByteID:
+			wal, err := pglogrepl.ParseXLogData(data[1:])
+			if err != nil {
+				return err
+			}
+			if len(wal.WALData) < 9 { // pglogrepl mistakes an insert without columns for a truncated message
+				wal.WALData = append(slices.Clip(wal.WALData), 0)
+			}
+			decoded, err := pglogrepl.Parse(wal.WALData)
+			if err != nil {
+				return failf("could not decode a change: %w", err)
+			}
+			s.bytes += len(data)
+			return s.decode(ctx, decoded)
+		}
+	}
+	return nil
+}
+
+// decode handles a message of pgoutput.
+func (s *stream) decode(ctx context.Context, message pglogrepl.Message) error {
+	switch message := message.(type) {
+	case *pglogrepl.BeginMessage:
+		s.commitLSN, s.lastCommit = message.FinalLSN, message.CommitTime
+	case *pglogrepl.CommitMessage:
+		s.commitLSN, s.received = 0, message.TransactionEndLSN
+	case *pglogrepl.RelationMessage:
+		// Partitions are described too, but their changes name the partitioned table.
+		if t := s.tables[message.RelationID]; t != nil && !t.matches(message) {
+			return changedRowsError(t.Label + " was altered")
+		}
+	case *pglogrepl.InsertMessage:
+		return s.add(message.RelationID, nil, message.Tuple, false)
+	case *pglogrepl.UpdateMessage:
+		return s.add(message.RelationID, message.OldTuple, message.NewTuple, true)
+	case *pglogrepl.DeleteMessage:
+		return s.add(message.RelationID, message.OldTuple, nil, false)
+	case *pglogrepl.TruncateMessage:
+		var tables []*table
+		for _, oid := range message.RelationIDs {
+			if t := s.tables[oid]; t != nil && s.commitLSN >= t.copiedAt {
+				tables = append(tables, t)
+			}
+		}
+		if len(tables) == 0 {
+			return nil
+		}
+		if err := s.flush(ctx); err != nil {
+			return err
+		}
+		return s.m.target.run(ctx, "TRUNCATE "+joinMapped(tables, func(t *table) string { return t.Name }))
+	}
+	return nil
+}
+
+// add appends a change to the batch, unless the table's copy already contains it.
+func (s *stream) add(oid uint32, before, after *pglogrepl.TupleData, isUpdate bool) error {
+	t := s.tables[oid]
+	if t == nil {
+		return changedRowsError(fmt.Sprintf("the table with OID %d was dropped, or was added to the publication", oid))
+	}
+	if s.commitLSN < t.copiedAt {
+		return nil
+	}
+	c := change{table: t, old: newRow(before), new: newRow(after)}
+	if isUpdate && before == nil { // the key is unchanged
+		if !t.keyed {
+			return changedRowsError("the replica identity of " + t.Label + " was altered")
+		}
+		c.old = c.new
+	} else if isUpdate {
+		// The old row has the key's TOAST values, or all of them. Its other columns are NULL, which no TOAST value is.
+		for i, v := range c.new {
+			if v.kind == unchanged && c.old[i].kind == present {
+				c.new[i] = c.old[i]
+			}
+		}
+	}
+	s.changes = append(s.changes, c)
+	s.bytes += valueOverhead * (len(c.old) + len(c.new))
+	return nil
+}
+
+// watcher reports the lag, and looks for the schema changes that the stream does not show.
+type watcher struct {
+	disabled            bool // in a cutover, which compares the schema itself
+	objects             []object
+	fingerprint         string
+	nextLag, nextSchema time.Time
+}
+
+// poll does the work that is due. lastCommit is the time of the transaction that is being applied, or zero.
+func (w *watcher) poll(ctx context.Context, m *Migration, lastCommit time.Time) error {
+	began := time.Now()
+	if w.disabled || began.Before(w.nextLag) {
+		return nil
+	}
+	w.nextLag = began.Add(time.Second)
+	var now time.Time
+	var behind int64
+	if err := m.source.QueryRow(ctx, "SELECT now(), (pg_current_wal_lsn() - $1::text::pg_lsn)::bigint", m.state.lsn.String()).Scan(&now, &behind); err != nil {
+		return err
+	}
+	if lastCommit.IsZero() {
+		lastCommit = now
+	}
+	m.observer.Lag(max(now.Sub(lastCommit), 0), max(behind, 0))
+	if began.Before(w.nextSchema) {
+		return nil
+	}
+	fingerprint, err := queryValue[string](ctx, m.source, catalogFingerprint)
+	if err == nil && fingerprint != w.fingerprint {
+		w.fingerprint, err = fingerprint, m.compareSchema(ctx, w.objects)
+	}
+	// A large schema takes long to dump, so use at most a tenth of the time.
+	w.nextSchema = began.Add(min(10*time.Since(began), time.Minute))
+	return err
+}
+
+func queryLSN(ctx context.Context, d *database, sql string, args ...any) (pglogrepl.LSN, error) {
+	text, err := queryValue[string](ctx, d, sql, args...)
+	if err != nil {
+		return 0, err
+	}
+	return pglogrepl.ParseLSN(text)
+}
+
+// releaseSlot ends the session that uses a slot, if there is one. Its client may be gone without the server's knowledge.
+func (d *database) releaseSlot(ctx context.Context, slot string) error {
+	return await(ctx, func() (bool, error) {
+		users, err := queryList[bool](ctx, d, "SELECT pg_terminate_backend(active_pid) FROM pg_replication_slots WHERE slot_name = $1 AND active_pid IS NOT NULL", slot)
+		return len(users) == 0, err
+	})
+}
+
+// dropSlot drops a slot if it exists.
+func (d *database) dropSlot(ctx context.Context, slot string) error {
+	return await(ctx, func() (bool, error) {
+		if err := d.releaseSlot(ctx, slot); err != nil {
+			return false, err
+		}
+		err := d.run(ctx, "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_name = $1", slot)
+		if code := sqlState(err); code == objectInUse || code == "42704" { // a temporary slot ends with its session
+			return false, nil
+		}
+		return true, err
+	})
+}

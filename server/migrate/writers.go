@@ -1,0 +1,138 @@
+package migrate
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/ssmr/ssmr/internal/lib/backoff"
+)
+
+// A database is closed by revoking CONNECT, because many drivers override default_transaction_read_only. That setting
+// is turned on too, because superusers need no privilege. Neither affects a subscription.
+
+const thisDatabase = "(SELECT oid FROM pg_database WHERE datname = current_database())"
+
+// otherSessions selects the database's sessions, except those of migrations.
+const otherSessions = "pg_stat_activity WHERE datid = " + thisDatabase +
+	" AND coalesce(backend_type, 'client backend') = 'client backend' AND usesysid IS NOT NULL AND application_name <> '" + ownName + "'"
+
+// isClosed reports whether the database is read-only by default.
+func (d *database) isClosed(ctx context.Context) (bool, error) {
+	return queryValue[bool](ctx, d, `SELECT EXISTS (SELECT FROM pg_db_role_setting
+		WHERE setdatabase = `+thisDatabase+` AND setrole = 0 AND 'default_transaction_read_only=on' = ANY (setconfig))`)
+}
+
+// closingStatements returns the statements that close the database, and those that undo them.
+func (d *database) closingStatements(ctx context.Context) (closing, reopening string, err error) {
+	grants, err := queryStructs[struct {
+		Role      string
+		Grantable bool
+	}](ctx, d, `SELECT CASE grantee WHEN 0 THEN 'PUBLIC' ELSE quote_ident(pg_get_userbyid(grantee)) END, is_grantable
+		FROM pg_database, aclexplode(coalesce(datacl, acldefault('d', datdba))) WHERE datname = current_database() AND privilege_type = 'CONNECT'`)
+	if err != nil {
+		return "", "", err
+	}
+	closing = fmt.Sprintf("ALTER DATABASE %s SET default_transaction_read_only = on;", d.name)
+	reopening = fmt.Sprintf("ALTER DATABASE %s RESET default_transaction_read_only;", d.name)
+	for _, g := range grants {
+		closing += fmt.Sprintf(" REVOKE CONNECT ON DATABASE %s FROM %s CASCADE;", d.name, g.Role)
+		reopening += fmt.Sprintf(" GRANT CONNECT ON DATABASE %s TO %s", d.name, g.Role)
+		if g.Grantable {
+			reopening += " WITH GRANT OPTION"
+		}
+		reopening += ";"
+	}
+	if !d.superuser {
+		closing += fmt.Sprintf(" GRANT CONNECT ON DATABASE %s TO CURRENT_USER;", d.name)
+	}
+	return closing, reopening, nil
+}
+
+// stopWriters closes a database and ends its sessions. It first records the statements that reopen it in *reopening and
+// in a column of the state, unless an interrupted command has done so.
+func (m *Migration) stopWriters(ctx context.Context, d *database, stateColumn string, reopening *string) error {
+	m.observer.Progress("stopping the writers", 0, 0, "")
+	closed, err := d.isClosed(ctx)
+	if err != nil {
+		return err
+	}
+	if !closed || *reopening == "" {
+		closing, undo, err := d.closingStatements(ctx)
+		if err != nil {
+			return err
+		}
+		if closed {
+			undo += fmt.Sprintf(" ALTER DATABASE %s SET default_transaction_read_only = on;", d.name)
+		}
+		if err := m.target.run(ctx, "UPDATE ssmr_migration.state SET "+stateColumn+" = $1", undo); err != nil {
+			return err
+		}
+		*reopening = undo
+		if err := d.run(ctx, closing); err != nil {
+			return fmt.Errorf("could not close %s: %w", d.label, err)
+		}
+	}
+	// The second round finds the sessions that were logging in.
+	for range 2 {
+		pids, err := d.endSessions(ctx)
+		if err != nil {
+			return err
+		}
+		if err := await(ctx, func() (bool, error) {
+			return queryValue[bool](ctx, d, "SELECT NOT EXISTS (SELECT FROM pg_stat_activity WHERE pid = ANY ($1::int[]))", pids)
+		}); err != nil {
+			return err
+		}
+		backoff.Sleep(ctx, 50*time.Millisecond)
+	}
+	prepared, err := queryList[string](ctx, d, "SELECT gid FROM pg_prepared_xacts WHERE database = current_database()")
+	if err == nil && len(prepared) > 0 {
+		return failf("%s has the prepared transaction %q\nHINT: Commit it or roll it back.", d.label, prepared[0])
+	}
+	return err
+}
+
+// endSessions terminates the other sessions of the database, and returns their process IDs.
+func (d *database) endSessions(ctx context.Context) ([]int32, error) {
+	pids, err := queryList[int32](ctx, d, "SELECT pid FROM "+otherSessions)
+	if err == nil {
+		err = d.run(ctx, "SELECT pg_terminate_backend(pid) FROM unnest($1::int[]) pid", pids)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("could not end the sessions of %s: %w", d.label, err)
+	}
+	return pids, nil
+}
+
+// reopen executes the statements that stopWriters has recorded, if the database is still closed. Sessions that began
+// meanwhile would stay read-only, so it ends them.
+func (d *database) reopen(ctx context.Context, statements string) error {
+	if statements == "" {
+		return nil
+	}
+	if closed, err := d.isClosed(ctx); !closed || err != nil {
+		return err
+	}
+	pids, err := queryList[int32](ctx, d, "SELECT pid FROM "+otherSessions)
+	if err != nil {
+		return err
+	}
+	if err := d.run(ctx, statements); err != nil {
+		return err
+	}
+	// A role that is not a superuser cannot end every session, but the database is open nevertheless.
+	_ = d.run(ctx, "SELECT pg_terminate_backend(pid) FROM unnest($1::int[]) pid", pids)
+	return nil
+}
+
+// unstoppableRoles returns the roles that have sessions, and that can connect to a closed database.
+func (d *database) unstoppableRoles(ctx context.Context) ([]string, error) {
+	return queryList[string](ctx, d, `SELECT rolname::text FROM pg_roles WHERE (rolsuper OR rolname = current_user)
+		AND oid IN (SELECT usesysid FROM `+otherSessions+") ORDER BY 1")
+}
+
+func unstoppableProblem(roles []string) string {
+	return fmt.Sprintf("clients that log in as %s cannot be kept out; their transactions only become read-only by default", strings.Join(roles, " or "))
+}

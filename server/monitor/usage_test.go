@@ -1,0 +1,28 @@
+package monitor
+
+import (
+	"reflect"
+	"slices"
+	"testing"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/partitions"
+)
+
+func TestUsageOmitsIndivisibleLoad(t *testing.T) {
+	const auto, entries, hashed, reference, dropped = 1, 2, 3, 4, 5
+	snap := new(catalog.Snapshot)
+	snap.Tables.Set(auto, &catalog.Table{ID: auto, Placement: catalog.AutoPlacement(7), Indexes: []catalog.Index{{Entries: entries}}})
+	snap.Tables.Set(hashed, &catalog.Table{ID: hashed})
+	snap.Tables.Set(reference, &catalog.Table{ID: reference, Placement: catalog.Placement{Replicated: true}})
+	u := partitions.TableUsage{Bytes: 100, Load: 10, ScanLoad: 4}
+	node := LocalUsage(snap, map[object.PartitionID]map[object.TableID]partitions.TableUsage{
+		1: {auto: u, entries: u, hashed: u, reference: u, dropped: u},
+		2: {hashed: {Bytes: 100, Load: 5000}}, // a hot key
+	})
+	want := catalog.Weights{Spread: catalog.Usage{Bytes: 200, Load: 24}, Databases: map[object.HashSlot]catalog.Usage{7: {Bytes: 200, Load: 40}}}
+	if got := totalUsage(slices.Concat(node, node)); !reflect.DeepEqual(got, want) {
+		t.Errorf("two equal nodes have the usage %+v, want %+v", got, want)
+	}
+}

@@ -1,0 +1,39 @@
+package server
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+
+	"github.com/ssmr/ssmr/internal/hlc"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/planner"
+	"github.com/ssmr/ssmr/planner/execute/routing"
+	"github.com/ssmr/ssmr/planner/execute/txn"
+	"github.com/ssmr/ssmr/server/rpc"
+)
+
+// newReplication connects replication slots to the change log, the partitions and the other nodes.
+func (n *Node) newReplication() *planner.Replication {
+	id := sha256.Sum256(n.dir.Identity().ClusterID())
+	return &planner.Replication{
+		Log: n.replicas.changes, Node: n.cfg.Node, SystemID: binary.BigEndian.Uint64(id[:]) >> 1, // some clients parse a signed number
+		TimestampSnapshot: func(ctx context.Context, parts []object.PartitionID) (routing.Snapshot, hlc.Timestamp, error) {
+			s, at, err := n.replicas.client.TimestampSnapshot(ctx, parts)
+			if err != nil {
+				return nil, 0, err
+			}
+			return s, at, nil
+		},
+		BorrowSnapshot: func(ctx context.Context, node object.NodeID, id string) (*txn.SharedSnapshot, error) {
+			return rpc.Call[*txn.SharedSnapshot](ctx, n.peers, node, rpc.MethodLendSnapshot, id)
+		},
+	}
+}
+
+// serveSnapshots lets other nodes import the snapshots of this node's new replication slots.
+func (n *Node) serveSnapshots() {
+	rpc.Serve(n.peers, rpc.MethodLendSnapshot, func(_ context.Context, id string) (*txn.SharedSnapshot, error) {
+		return n.sql.planner.LendSnapshot(id), nil
+	})
+}

@@ -1,0 +1,140 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/ssmr/ssmr/tests/cluster/placement"
+	"github.com/ssmr/ssmr/tests/lib/harness"
+)
+
+const (
+	// applicationVariant is the variant of the scale-out benchmark that runs the reference application.
+	applicationVariant = "application"
+	// adviceRequests is the number of pages and of transactions from which the advice is computed.
+	adviceRequests = 300
+)
+
+// applicationRequests are measured separately.
+var applicationRequests = []struct{ name, script string }{{"page", placement.PageScript}, {"write", placement.TransactionScript}}
+
+// runApplicationScaleOut prints the CPU time per request of an ORM's schema, with default settings and clients at all
+// nodes. Only one cluster runs at a time.
+func runApplicationScaleOut(r *reporter, o options) {
+	fmt.Printf("# An application with default settings and %d clients at all nodes, %s per measurement, sum of %d\n", o.totalClients, o.time, o.rounds)
+	fmt.Printf("# The ratio divides the busiest node's CPU time per request on %d nodes, without the advice, by that of this line.\n", o.clusterSizes[0])
+	fmt.Printf("%9s %-10s %5s %-7s %9s %11s %9s %6s\n", "databases", "schema", "nodes", "request", "requests", "busiest µs", "total µs", "ratio")
+	for _, databases := range []int{1, 12} {
+		baselines := make(map[string]float64)
+		for _, nodes := range o.clusterSizes {
+			c := startApplicationCluster(r, o, nodes, databases)
+			c.printCosts("unchanged", baselines)
+			if databases == 1 {
+				c.followAdvice()
+				c.printCosts("advised", baselines)
+			}
+			for _, n := range c.Nodes {
+				n.Kill()
+			}
+		}
+	}
+}
+
+// applicationCluster is a cluster with the reference application in each of its databases.
+type applicationCluster struct {
+	*keyCluster // without its table
+	options     options
+	// clients holds each client's connections, one for each database, to one node.
+	clients [][]*pgx.Conn
+}
+
+func startApplicationCluster(r *reporter, o options, nodes, databases int) *applicationCluster {
+	cluster := harness.Prepare(r, nodes, o.serverFlags("--default-placement", "auto", "--limits-memory", "1GiB")...)
+	enableProfiles(r, o, cluster.Nodes)
+	cluster.Start()
+	c := &applicationCluster{
+		keyCluster: &keyCluster{cluster, r, harness.Connect(r, cluster.Nodes[0])}, options: o,
+		clients: make([][]*pgx.Conn, (o.totalClients+nodes-1)/nodes*nodes),
+	}
+	c.await(balanced)
+	for d := range databases {
+		name := fmt.Sprintf("app%d", d+1)
+		c.exec("CREATE DATABASE " + name)
+		for i := range c.clients {
+			c.clients[i] = append(c.clients[i], harness.Connect(r, c.Nodes[i%nodes], func(cfg *pgx.ConnConfig) { cfg.Database = name }))
+		}
+		c.check(placement.Apply(harness.StepContext(r), c.clients[0][d], placement.Schema))
+	}
+	return c
+}
+
+func (c *applicationCluster) check(err error) {
+	if err != nil {
+		c.r.Fatalf("the application on %d nodes: %v", len(c.Nodes), err)
+	}
+}
+
+// followAdvice samples both kinds of requests, and applies the placement advice.
+func (c *applicationCluster) followAdvice() {
+	ctx, conn := harness.StepContext(c.r), c.clients[0][0]
+	c.exec("SELECT pg_stat_statements_reset()")
+	c.run(placement.PageScript+placement.TransactionScript, func(done int64) bool { return done < adviceRequests })
+	advice, err := placement.ShowAdvice(ctx, conn)
+	if c.check(err); len(advice.Statements) == 0 {
+		c.r.Fatalf("there is no advice on %d nodes:\n%s", len(c.Nodes), advice.Text)
+	}
+	c.check(advice.Apply(ctx, conn))
+}
+
+// printCosts measures each kind of request. It adds the results that baselines lacks to it.
+func (c *applicationCluster) printCosts(schema string, baselines map[string]float64) {
+	databases := len(c.clients[0])
+	for _, conn := range c.clients[0] { // a page counts the comments, so it must not find those of earlier measurements
+		c.check(placement.Apply(harness.StepContext(c.r), conn, "DELETE FROM comment WHERE body = 'hello'"))
+	}
+	for _, request := range applicationRequests {
+		warmUpRequests := int64(max(500, 2*databases*len(c.clients))) // each connection prepares its statements
+		c.run(request.script, func(done int64) bool { return done < warmUpRequests })
+		end := time.Now().Add(time.Duration(c.options.rounds) * c.options.time)
+		awaitProfiles := startProfiles(c.options, c.Nodes, fmt.Sprintf("%s.%s.%d.%d", request.name, schema, databases, len(c.Nodes)))
+		cost := c.run(request.script, func(int64) bool { return time.Now().Before(end) })
+		c.check(awaitProfiles())
+		if baselines[request.name] == 0 {
+			baselines[request.name] = cost.busiest()
+		}
+		fmt.Printf("%9d %-10s %5d %-7s %9d %11.0f %9.0f %6.2f\n", databases, schema, len(c.Nodes), request.name,
+			cost.transactions, cost.busiest(), cost.total(), baselines[request.name]/cost.busiest())
+	}
+}
+
+// run lets each client use its databases in turn, for as long as more returns true for the number of completed requests.
+func (c *applicationCluster) run(script string, more func(done int64) bool) (cost cpuCost) {
+	for _, n := range c.Nodes {
+		cost.nodes = append(cost.nodes, -n.ProcessorTime())
+	}
+	var done atomic.Int64
+	var running sync.WaitGroup
+	errs := make([]error, len(c.clients))
+	for i, conns := range c.clients {
+		running.Go(func() {
+			for d := rand.IntN(len(conns)); errs[i] == nil && more(done.Load()); d = (d + 1) % len(conns) {
+				errs[i] = placement.RunPrepared(context.Background(), conns[d], script)
+				done.Add(1)
+			}
+		})
+	}
+	running.Wait()
+	c.check(cmp.Or(errs...))
+	for i, n := range c.Nodes {
+		cost.nodes[i] += n.ProcessorTime()
+	}
+	cost.transactions = done.Load()
+	return cost
+}

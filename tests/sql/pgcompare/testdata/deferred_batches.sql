@@ -1,0 +1,26 @@
+-- With shrunken limits, these statements write in several batches, and their queued checks and events spill.
+CREATE TABLE p (id int PRIMARY KEY, u int UNIQUE DEFERRABLE, w int UNIQUE);
+CREATE TABLE c (id int PRIMARY KEY, p int REFERENCES p ON DELETE CASCADE ON UPDATE CASCADE INITIALLY DEFERRED, up int REFERENCES c ON DELETE SET NULL);
+CREATE INDEX ON c (p);
+CREATE TABLE log (n bigint);
+CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN INSERT INTO log SELECT sum(id) FROM o; RETURN NULL; END';
+CREATE TRIGGER g AFTER DELETE ON c REFERENCING OLD TABLE o EXECUTE FUNCTION f();
+BEGIN;
+INSERT INTO c SELECT g, 1 + g % 200, 601 - g FROM generate_series(1, 600) g;
+INSERT INTO p SELECT g, g, g FROM generate_series(1, 200) g;
+COMMIT;
+UPDATE p SET id = id - 1;
+SELECT count(*) FROM c WHERE p = id % 200;
+UPDATE p SET w = w - 1;
+BEGIN;
+UPDATE p SET u = 201 - u;
+SELECT id FROM p WHERE u IN (1, 100, 200) ORDER BY 1;
+SAVEPOINT s;
+SET CONSTRAINTS ALL DEFERRED;
+UPDATE p SET u = u + 1 WHERE u < 150;
+SET CONSTRAINTS ALL IMMEDIATE;
+ROLLBACK TO s;
+UPDATE c SET p = 7 WHERE id < 300;
+DELETE FROM p WHERE id < 100;
+COMMIT;
+SELECT count(*), count(up), sum(p), (SELECT sum(n) FROM log) FROM c;
