@@ -208,13 +208,13 @@ func TestCascadeFindsRekeyedChild(t *testing.T) {
 
 // TestLockingQueryLocksInOwningPartition is like TestScannedRowsAreLockedInOwningPartition, for SELECT FOR UPDATE.
 func TestLockingQueryLocksInOwningPartition(t *testing.T) {
-	for _, rest := range []string{"WHERE n = 7", "ORDER BY id", "ORDER BY n LIMIT 2"} {
+	for _, rest := range []string{"WHERE n = 7 FOR UPDATE", "ORDER BY id FOR UPDATE", "ORDER BY n LIMIT 2 FOR UPDATE", "WHERE n = 7 FOR UPDATE SKIP LOCKED"} {
 		b := newBank(t, "hash")
 		b.run("UPDATE a SET n = 7 WHERE id = 1")
 		b.move(1)
 		b.w.SetCached(b.id(1), object.Location{})
 		tx := b.x.Begin(txn.Options{Isolation: txn.ReadCommitted})
-		b.must(tx, "SELECT id FROM a "+rest+" FOR UPDATE")
+		b.must(tx, "SELECT id FROM a "+rest)
 		lives, locked := b.w.Where(b.id(1))[0], false
 		for _, held := range b.w.Held() {
 			locked = locked || held.Object == b.id(1) && held.Partition == lives

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"unicode/utf8"
 )
 
@@ -114,6 +115,12 @@ func (e *Error) At(position int) *Error {
 func As(err error) *Error {
 	e, _ := errors.AsType[*Error](err)
 	return e
+}
+
+// HasCode reports whether err's chain contains an *Error with one of the given SQLSTATE codes.
+func HasCode(err error, codes ...string) bool {
+	e := As(err)
+	return e != nil && slices.Contains(codes, e.Code)
 }
 
 // From returns the *Error in err's chain. If there is none, it returns an internal error with the text of err.

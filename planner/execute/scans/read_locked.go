@@ -18,8 +18,9 @@ import (
 )
 
 // readLocked locks objects in order, using the scan's lock mode, and returns their rows as read under the lock. The
-// width argument is the number of columns in each row, and key is the position of the first primary key column.
-func (sc *Scanner) readLocked(ctx context.Context, tx *txn.Transaction, s *plan.Scan, ids []object.ID, read command.Read, width, key int) (map[object.ID][]datum.Datum, error) {
+// width argument is the number of columns in each row, and key is the position of the first primary key column. locations
+// may be nil.
+func (sc *Scanner) readLocked(ctx context.Context, tx *txn.Transaction, s *plan.Scan, ids []object.ID, locations txn.ObjectPartitions, read command.Read, width, key int) (map[object.ID][]datum.Datum, error) {
 	defer sc.releaseReads(sc.Held.Bytes())
 	lock := s.Lock
 	if lock != nil {
@@ -36,7 +37,7 @@ func (sc *Scanner) readLocked(ctx context.Context, tx *txn.Transaction, s *plan.
 		}
 	}
 	if lock.SkipsLocked() {
-		skipped, err := tx.Locks.LockIDs(ctx, sc.Stats, s.Table, ids, nil, lock.Mode, lock.Wait)
+		skipped, err := tx.Locks.LockIDs(ctx, sc.Stats, s.Table, ids, locations, lock.Mode, lock.Wait)
 		if err != nil {
 			return nil, err
 		}
@@ -47,11 +48,11 @@ func (sc *Scanner) readLocked(ctx context.Context, tx *txn.Transaction, s *plan.
 		ids = slices.DeleteFunc(ids, func(id object.ID) bool { return others[id] })
 		lock.Wait = command.LockWaits
 	} else if len(ids)+tx.Locks.Retained() > 1 && lock != nil && lock.Wait == command.LockWaits && !lock.Implied {
-		if err := tx.Locks.LockInOrder(ctx, sc.Stats, s.Table, ids, nil, lock.Mode); err != nil {
+		if err := tx.Locks.LockInOrder(ctx, sc.Stats, s.Table, ids, locations, lock.Mode); err != nil {
 			return nil, err
 		}
 	} else if lock != nil && s.Table.Placement.Replicated { // the read below would not lock the copies
-		if _, err := tx.Locks.LockIDs(ctx, sc.Stats, s.Table, ids, nil, lock.Mode, lock.Wait); err != nil {
+		if _, err := tx.Locks.LockIDs(ctx, sc.Stats, s.Table, ids, locations, lock.Mode, lock.Wait); err != nil {
 			return nil, lockError(s, err)
 		}
 	} else if lock != nil {
@@ -95,7 +96,7 @@ func (sc *Scanner) readLocked(ctx context.Context, tx *txn.Transaction, s *plan.
 
 // lockError adds the table name to a NOWAIT error.
 func lockError(s *plan.Scan, err error) error {
-	if e := pgerror.As(err); e != nil && e.Code == pgerror.LockNotAvailable && s.Lock != nil && s.Lock.Wait == command.LockFails {
+	if pgerror.HasCode(err, pgerror.LockNotAvailable) && s.Lock != nil && s.Lock.Wait == command.LockFails {
 		return errNoWait(s.Table.Name)
 	}
 	return err

@@ -266,7 +266,7 @@ func (r *rowLocker) lockTableRows(ctx context.Context, table int) error {
 	}
 	read := command.Read{Table: s.Table.ID, Schema: s.Table.Version, PushdownExpr: s.Program.Encoded, Context: sc.EvalContext(&s.Program),
 		Limit: -1, ChunkBytes: sc.svc.cfg.ChunkBytes}
-	found, err := sc.readLocked(ctx, sc.Tx, s, ids, read, s.Columns, 0)
+	found, err := sc.readLocked(ctx, sc.Tx, s, ids, nil, read, s.Columns, 0)
 	if err != nil {
 		return err
 	}

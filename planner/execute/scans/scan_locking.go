@@ -180,11 +180,11 @@ func (r *lockingScan) fill(ctx context.Context) (err error) {
 	return r.lockByIDs(ctx)
 }
 
-// lockCandidate is an object that may be locked and returned. row is the version that the search found, or nil if
-// the object has not been read.
+// lockCandidate is an object that may be locked and returned.
 type lockCandidate struct {
-	id  object.ID
-	row []datum.Datum
+	id        object.ID
+	row       []datum.Datum      // the version that the search found; nil if the object has not been read
+	partition object.PartitionID // in which the search found it
 }
 
 // needed returns the number of rows that are still needed, or -1 for all.
@@ -222,17 +222,20 @@ func (r *lockingScan) lockByIDs(ctx context.Context) error {
 // lockCandidates tries to lock the candidates. Each row that it locks is read again under the lock and added to the
 // result.
 func (r *lockingScan) lockCandidates(ctx context.Context, list []lockCandidate) error {
-	ids := make([]object.ID, len(list))
+	ids, locations := make([]object.ID, len(list)), txn.ObjectPartitions{}
 	remembers := r.sc.searchesTxnSnapshot(r.s.Table) // saves reading the snapshot again
 	for i, c := range list {
-		if ids[i] = c.id; remembers && c.row != nil && !r.sc.isOwnWrite(c.id) {
+		if ids[i] = c.id; c.row == nil {
+			continue
+		}
+		if locations[c.id] = c.partition; remembers && !r.sc.isOwnWrite(c.id) {
 			r.sc.rememberRevision(c.id, c.row[:r.width])
 		}
 	}
 	read, batch := r.tx.ReadWriteSet().Mark(), r.read
 	batch.Context.Reseed(r.lockCalls)
 	r.lockCalls++
-	found, err := r.sc.readLocked(ctx, r.tx, r.s, ids, batch, r.width, r.key)
+	found, err := r.sc.readLocked(ctx, r.tx, r.s, ids, locations, batch, r.width, r.key)
 	if err != nil {
 		return err
 	}
@@ -346,7 +349,7 @@ func (r *lockingScan) searchOnce(ctx context.Context, limit searchLimit, tried m
 			}
 			partition := int64(0)
 			if limit.divided {
-				partition = row[r.width].Int()
+				partition = int64(c.partition)
 			}
 			if used[partition]++; last == nil && used[partition] == limit.rows {
 				last = c.row
@@ -437,5 +440,5 @@ func (r *lockingScan) candidate(row []datum.Datum) (lockCandidate, error) {
 	}
 	row = operator.Clone(row)
 	id, err := plan.KeyOf(r.s.Table, row[r.key:])
-	return lockCandidate{id: id, row: row}, err
+	return lockCandidate{id: id, row: row, partition: object.PartitionID(row[r.width].Int())}, err
 }

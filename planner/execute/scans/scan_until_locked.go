@@ -132,7 +132,7 @@ func (r *lockingScan) collect(ctx context.Context, added func(object.ID, object.
 		if err := r.result.add(ctx, c.id, c.row); err != nil {
 			return err
 		}
-		if err := added(c.id, object.PartitionID(row[r.width].Int())); err != nil {
+		if err := added(c.id, c.partition); err != nil {
 			return err
 		}
 	}
