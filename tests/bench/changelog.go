@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
@@ -10,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgproto3"
@@ -193,16 +193,13 @@ type commitStream struct {
 	// inserts counts the transactions, each of which inserts one row. ssmr may send several as one.
 	inserts  int
 	lags     []time.Duration
-	position uint64
+	position pglogrepl.LSN
 	reported time.Time
 }
 
-// postgresEpoch is the origin of the protocol's times.
-var postgresEpoch = time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)
-
 func (c *commitStream) read(ctx context.Context) error {
-	c.conn.Frontend().Send(&pgproto3.Query{String: "START_REPLICATION SLOT bench LOGICAL 0/0 (proto_version '1', publication_names 'bench')"})
-	if err := c.conn.Frontend().Flush(); err != nil {
+	options := pglogrepl.StartReplicationOptions{PluginArgs: []string{"proto_version '1'", "publication_names 'bench'"}}
+	if err := pglogrepl.StartReplication(ctx, c.conn, "bench", 0, options); err != nil {
 		return err
 	}
 	want, deadline := -1, time.Time{}
@@ -223,7 +220,7 @@ func (c *commitStream) read(ctx context.Context) error {
 		case *pgproto3.ErrorResponse:
 			err = pgconn.ErrorResponseToPgError(m)
 		case *pgproto3.CopyData:
-			err = c.receive(m.Data)
+			err = c.receive(ctx, m.Data)
 		}
 		if err != nil {
 			return err
@@ -236,29 +233,35 @@ func (c *commitStream) read(ctx context.Context) error {
 }
 
 // receive handles one message of the stream, and confirms the position about once a second.
-func (c *commitStream) receive(data []byte) error {
-	const dataHeader, commitBytes, keepaliveBytes = 25, 26, 18
+func (c *commitStream) receive(ctx context.Context, data []byte) error {
 	replyWanted := false
-	switch {
-	case len(data) == keepaliveBytes && data[0] == 'k':
-		c.position, replyWanted = max(c.position, binary.BigEndian.Uint64(data[1:])), data[17] != 0
-	case len(data) <= dataHeader || data[0] != 'w':
-		return fmt.Errorf("unexpected message %x in the stream", data)
-	case data[dataHeader] == 'I':
-		c.inserts++
-	case data[dataHeader] == 'C' && len(data) == dataHeader+commitBytes:
-		commit := data[dataHeader:] // the type, flags, two positions and the time
-		c.position = binary.BigEndian.Uint64(commit[10:])
-		c.lags = append(c.lags, time.Since(postgresEpoch)-time.Duration(binary.BigEndian.Uint64(commit[18:]))*time.Microsecond)
+	if data[0] == pglogrepl.PrimaryKeepaliveMessageByteID {
+		keepalive, err := pglogrepl.ParsePrimaryKeepaliveMessage(data[1:])
+		if err != nil {
+			return err
+		}
+		c.position, replyWanted = max(c.position, keepalive.ServerWALEnd), keepalive.ReplyRequested
+	} else if err := c.receiveChange(data[1:]); err != nil {
+		return err
 	}
 	if !replyWanted && time.Since(c.reported) < time.Second {
 		return nil
 	}
 	c.reported = time.Now()
-	status := []byte{'r'}
-	for _, field := range []uint64{c.position, c.position, c.position, uint64(time.Since(postgresEpoch).Microseconds())} {
-		status = binary.BigEndian.AppendUint64(status, field)
+	return pglogrepl.SendStandbyStatusUpdate(ctx, c.conn, pglogrepl.StandbyStatusUpdate{WALWritePosition: c.position})
+}
+
+func (c *commitStream) receiveChange(data []byte) error {
+	change, err := pglogrepl.ParseXLogData(data)
+	if err != nil {
+		return err
 	}
-	c.conn.Frontend().Send(&pgproto3.CopyData{Data: append(status, 0)})
-	return c.conn.Frontend().Flush()
+	message, err := pglogrepl.Parse(change.WALData)
+	switch m := message.(type) {
+	case *pglogrepl.InsertMessage:
+		c.inserts++
+	case *pglogrepl.CommitMessage:
+		c.position, c.lags = m.TransactionEndLSN, append(c.lags, time.Since(m.CommitTime))
+	}
+	return err
 }

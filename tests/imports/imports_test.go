@@ -27,7 +27,7 @@ var owners = map[string][]string{
 	"github.com/spf13/pflag":              {"configs", "server/ssmr-server"},
 	"github.com/spf13/cobra":              {"server/ssmr-server"},
 	"github.com/jackc/pgproto3/v2":        {"pgwire"},
-	"github.com/jackc/pglogrepl":          {"server/migrate", "tests/fault"},
+	"github.com/jackc/pglogrepl":          {"server/migrate", "tests/bench", "tests/fault"},
 	"github.com/xdg-go/scram":             {"internal/security/auth"},
 	"github.com/hashicorp/go-plugin":      {"plugins"},
 	"github.com/prometheus/client_golang": {"server/metrics"},
