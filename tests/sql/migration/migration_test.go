@@ -167,15 +167,13 @@ func TestMigrate(t *testing.T) {
 		{"schema_change", smallSchema, testSchemaChange},
 		{"failed_cutover", smallSchema, testFailedCutover},
 		{"killed_cutover", smallSchema, testKilledCutover},
+		{"fail_back", schema, testFailBack},
 		{"repaired_fail_back", smallSchema, testRepairedFailBack},
 		{"lost_slot", smallSchema, testLostSlot},
 		{"ordinary_role", smallSchema, testOrdinaryRole},
 	} {
 		t.Run(test.name, func(t *testing.T) { test.run(t, newPair(t, postgres.Address, cluster.Nodes[1].SQL, test.schema)) })
 	}
-	t.Run("fail_back", func(t *testing.T) {
-		testFailBack(t, newPair(t, postgres.Address, harness.StartLogicalPostgres(t).Address, schema))
-	})
 	logs := []string{postgres.LogFile()}
 	for _, n := range cluster.Nodes {
 		logs = append(logs, n.LogFile())
@@ -493,7 +491,6 @@ func testOrdinaryRole(t *testing.T, p pair) {
 	p.source.expectClosed()
 }
 
-// testFailBack has a second PostgreSQL as its target, which shows that the command needs only standard behavior.
 func testFailBack(t *testing.T, p pair) {
 	p.source.run("ALTER DATABASE fail_back SET log_statement = 'ddl'")
 	run := p.follow()
