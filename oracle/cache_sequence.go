@@ -231,7 +231,7 @@ func (c *Cache) RestartSequence(ctx context.Context, id object.OID, to catalog.S
 		b.SequenceBlock, b.usage = catalog.SequenceBlock{}, blockUsage{}
 		restart := catalog.SequenceRestart{Sequence: id, State: d.Sequence.State, To: to}
 		reply, err := c.client.schema(ctx, &state.SchemaRequest{Sequence: &restart})
-		if e := pgerror.As(err); e != nil && e.Code == pgerror.SerializationFailure {
+		if pgerror.HasCode(err, pgerror.SerializationFailure) {
 			return true, nil
 		} else if err != nil {
 			return false, err

@@ -72,7 +72,7 @@ func (b *requestBatcher[Q, A]) send(requests []*batch.Request[[]Q, []A]) {
 		}
 		r.Reply(own, err)
 	}
-	if e := pgerror.As(err); e != nil && e.Code == pgerror.CannotConnectNow {
+	if pgerror.HasCode(err, pgerror.CannotConnectNow) {
 		b.queue.FailWaiting(pgerror.Unavailable("the oracle"))
 	}
 }

@@ -75,7 +75,7 @@ func wasCanceled(outcome any) bool {
 // SQLSTATE is 55P03 if a lock timeout ended the context, and 40001 otherwise.
 func (c *Client) notExecuted(ctx context.Context, p object.PartitionID) error {
 	cause := context.Cause(ctx)
-	if e := pgerror.As(cause); e != nil && e.Code == pgerror.LockNotAvailable {
+	if pgerror.HasCode(cause, pgerror.LockNotAvailable) {
 		return cause
 	}
 	return &NoResponseError{Partition: p, Cause: errors.Join(cause, errWaited)}

@@ -132,7 +132,7 @@ func (b *ExprBinder) populateRecordset(call *ast.Call, args []expr.Expr, p *Clau
 		return nil, errNoRow(call)
 	}
 	objects, err := expr.NewFunction(strings.TrimSuffix(call.Name, "populate_recordset")+"objects", args[1])
-	if e := pgerror.As(err); e != nil && e.Code == pgerror.UndefinedFunction {
+	if pgerror.HasCode(err, pgerror.UndefinedFunction) {
 		return nil, undefinedFunctionError(call.Name, call, args)
 	}
 	if err == nil {

@@ -81,7 +81,7 @@ func (b *ExprBinder) unnestArrayEquivalents(call *ast.Call, args []expr.Expr) ([
 	var list []*plan.Series
 	for _, name := range arrayEquivalents[call.Name] {
 		array, err := expr.NewFunction(name, args...)
-		if e := pgerror.As(err); e != nil && e.Code == pgerror.UndefinedFunction {
+		if pgerror.HasCode(err, pgerror.UndefinedFunction) {
 			return nil, undefinedFunctionError(call.Name, call, args)
 		}
 		if err == nil {
@@ -220,7 +220,7 @@ func (b *ExprBinder) replicationSeries(call *ast.Call, args []expr.Expr) (list [
 			part, err = expr.NewCast(args[0], datum.Name)
 		default:
 			part, err = expr.NewFunction(call.Name+"."+field, args...)
-			if e := pgerror.As(err); e != nil && e.Code == pgerror.UndefinedFunction {
+			if pgerror.HasCode(err, pgerror.UndefinedFunction) {
 				return nil, undefinedFunctionError(call.Name, call, args)
 			}
 		}

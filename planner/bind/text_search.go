@@ -48,7 +48,7 @@ func (b *ExprBinder) textSearchSeries(call *ast.Call, args []expr.Expr) (list []
 	}
 	for _, column := range textSearchColumns[call.Name] {
 		array, err := expr.NewFunction(call.Name+"."+column, all...)
-		if e := pgerror.As(err); e != nil && e.Code == pgerror.UndefinedFunction {
+		if pgerror.HasCode(err, pgerror.UndefinedFunction) {
 			return nil, undefinedFunctionError(call.Name, call, args)
 		}
 		if err != nil {

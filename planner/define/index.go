@@ -496,7 +496,7 @@ func indexReadColumns(x *catalog.Index) ([]int, error) {
 // alterIndex binds ALTER INDEX.
 func (b *binder) alterIndex(ctx context.Context, s *ast.AlterIndex) (*plan.Plan, error) {
 	a, x, err := b.lookupIndex(s.Name, s.IfExists)
-	if e := pgerror.As(err); e != nil && e.Code == pgerror.UndefinedObject {
+	if pgerror.HasCode(err, pgerror.UndefinedObject) {
 		err = pgerror.New(pgerror.UndefinedTable, "relation %q does not exist", bind.QualifiedName(s.Name))
 	}
 	if err != nil || a.table == nil {

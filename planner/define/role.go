@@ -278,7 +278,7 @@ func (b *binder) protectedSettings(reset catalog.SettingChange) (restore []catal
 			continue
 		}
 		_, _, err := b.Config.ParseSetting(&ast.Set{Name: s.Name})
-		if e := pgerror.As(err); e != nil && e.Code == pgerror.InsufficientPrivilege {
+		if pgerror.HasCode(err, pgerror.InsufficientPrivilege) {
 			restore = append(restore, catalog.SettingChange{Setting: s, DatabaseOID: reset.DatabaseOID})
 		}
 	}

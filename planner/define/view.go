@@ -267,7 +267,7 @@ func (b *binder) setWritable(t *catalog.Table) error {
 	if t.View.Writable, err = b.UpdatableViewColumns(t); t.View.Writable != nil || t.View.Check == catalog.NoCheck {
 		return nil
 	}
-	if e := pgerror.As(err); e != nil && e.Code == pgerror.FeatureNotSupported {
+	if pgerror.HasCode(err, pgerror.FeatureNotSupported) {
 		return err
 	}
 	return pgerror.New(pgerror.FeatureNotSupported, "WITH CHECK OPTION is supported only on automatically updatable views")

@@ -100,7 +100,7 @@ func (s *Slots) own(name string) *changelog.Lease {
 	if lease == nil {
 		return nil
 	}
-	if e := pgerror.As(context.Cause(lease.Context())); e != nil && (e.Code == pgerror.UndefinedObject || e.Code == pgerror.ObjectInUse) {
+	if pgerror.HasCode(context.Cause(lease.Context()), pgerror.UndefinedObject, pgerror.ObjectInUse) {
 		delete(s.temporary, name)
 		return nil
 	}
@@ -138,7 +138,7 @@ func (s *Slots) Drop(ctx context.Context, name string, wait bool) error {
 	}
 	for { // each attempt lasts until the holder renews its lease
 		err := s.Log.Drop(ctx, changelog.Slot, name)
-		if e := pgerror.As(err); !wait || e == nil || e.Code != pgerror.ObjectInUse {
+		if !wait || !pgerror.HasCode(err, pgerror.ObjectInUse) {
 			return err
 		}
 	}

@@ -98,7 +98,7 @@ func (a *Archiver) poll(ctx context.Context) error {
 	}
 	defer lease.Release(ctx)
 	err = a.archive(ctx, lease)
-	if ctx.Err() != nil || hasCode(context.Cause(lease.Context()), pgerror.ObjectInUse) {
+	if ctx.Err() != nil || pgerror.HasCode(context.Cause(lease.Context()), pgerror.ObjectInUse) {
 		return nil
 	}
 	if lost := lease.Consumer().Lost != "" || errors.Is(err, changelog.ErrDiscarded); lost || errors.Is(err, errDiscontinuous) {
@@ -111,11 +111,6 @@ func (a *Archiver) poll(ctx context.Context) error {
 	return errors.Join(err, a.updateStatus(ctx, func(s *state.ArchiveStatus) {
 		s.Runner, s.Failures, s.Error = a.cfg.Node, s.Failures+1, strings.ToValidUTF8(fmt.Sprintf("%.500v", err), "?")
 	}))
-}
-
-func hasCode(err error, codes ...string) bool {
-	e := pgerror.As(err)
-	return e != nil && slices.Contains(codes, string(e.Code))
 }
 
 func (a *Archiver) updateStatus(ctx context.Context, change func(*state.ArchiveStatus)) error {
@@ -154,7 +149,7 @@ func (a *Archiver) stopIfUnwanted(ctx context.Context, seen state.ArchiveStatus)
 	}
 	if err := a.Changes.Drop(ctx, changelog.Archive, backups.ArchiveName); err == nil {
 		a.cfg.Logger.Info("stopped archiving, because no node has the setting backup.archive")
-	} else if !hasCode(err, pgerror.UndefinedObject) {
+	} else if !pgerror.HasCode(err, pgerror.UndefinedObject) {
 		return err
 	}
 	return a.updateStatus(ctx, func(s *state.ArchiveStatus) {
@@ -172,7 +167,7 @@ func (a *Archiver) takeLease(ctx context.Context) (lease *changelog.Lease, err e
 	} else if err == nil && !c.Active(status.Now) {
 		lease, err = a.Changes.Acquire(ctx, changelog.Archive, backups.ArchiveName, 0)
 	}
-	if hasCode(err, pgerror.DuplicateObject, pgerror.ObjectInUse, pgerror.UndefinedObject) {
+	if pgerror.HasCode(err, pgerror.DuplicateObject, pgerror.ObjectInUse, pgerror.UndefinedObject) {
 		return nil, nil
 	}
 	return lease, err

@@ -94,7 +94,7 @@ func (h *Holder) Lock(ctx context.Context, lock Lock) error {
 			backoff.Sleep(ctx, retryPause)
 		} else if err == nil {
 			err = h.locks.cfg.Deadlock(ctx, h.waitGraphID(), a.Waits)
-			if e := pgerror.As(err); e != nil && e.Code == pgerror.DeadlockDetected && cycles == 0 {
+			if pgerror.HasCode(err, pgerror.DeadlockDetected) && cycles == 0 {
 				cycles, err = 1, nil
 				timeout.Reset()
 			} else if err == nil {

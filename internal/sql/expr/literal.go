@@ -63,7 +63,7 @@ func (l *LiteralParser) read(text string, to datum.Type, explicit bool) (datum.D
 		return readLiteral(text, to, explicit, nil)
 	}
 	v, err := readLiteral(text, to, explicit, &l.timeless)
-	if e := pgerror.As(err); e != nil && e.Code == pgerror.FeatureNotSupported && (l.format.Now != 0 || l.format.Names != nil) {
+	if pgerror.HasCode(err, pgerror.FeatureNotSupported) && (l.format.Now != 0 || l.format.Names != nil) {
 		l.dependsOnTimeOrCatalog = true
 		return readLiteral(text, to, explicit, l.format)
 	}

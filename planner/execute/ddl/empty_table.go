@@ -40,7 +40,7 @@ func (dx *executor) alterEmptyTable(ctx context.Context, a *plan.AlterTable) (do
 	change := withoutBuilds(a.Spec)
 	change.Empty = []int{0} // the oracle checks again after it has fenced the table
 	_, err = dx.alter(ctx, change, dx.lockModeOf(a))
-	if e := pgerror.As(err); e != nil && e.Code == pgerror.NotNullViolation {
+	if pgerror.HasCode(err, pgerror.NotNullViolation) {
 		return true, routing.ErrReplan
 	}
 	return true, err

@@ -30,7 +30,7 @@ const maxPlacementAttempts = 4
 func (tr *Tracker) Assign(ctx context.Context, own *catalog.Table, choose func(tries int) ([]catalog.LocationAssignment, []int, error)) (at []int, rejected bool, err error) {
 	for tries := 1; ; tries++ {
 		assignments, at, err := choose(tries)
-		if e := pgerror.As(err); e != nil && e.Code == pgerror.ObjectNotInPrerequisiteState && tries == 1 {
+		if pgerror.HasCode(err, pgerror.ObjectNotInPrerequisiteState) && tries == 1 {
 			used := tr.Catalog // no partition accepts the items, but the catalog may be stale
 			if err := tr.refreshPlacement(ctx, own, tries); err != nil {
 				return nil, false, err

@@ -96,7 +96,7 @@ func MarkRestartable(err error) error {
 // RestartOnDeadlock makes a deadlock error match ErrRestart. It is for a statement that was its own transaction and
 // has released its locks, which resolves the deadlock.
 func RestartOnDeadlock(err error) error {
-	if e := pgerror.As(err); e != nil && e.Code == pgerror.DeadlockDetected && !errors.Is(err, ErrRestart) {
+	if pgerror.HasCode(err, pgerror.DeadlockDetected) && !errors.Is(err, ErrRestart) {
 		return &RestartError{err}
 	}
 	return err

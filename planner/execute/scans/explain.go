@@ -37,7 +37,7 @@ func (sc *Scanner) ExplainAccess(ctx context.Context, a *plan.Access, alone, cop
 	}
 	objects, err := sc.Resolve(a, false)
 	if err != nil {
-		if p := pgerror.As(err); p != nil && p.Code == pgerror.UndefinedParameter {
+		if pgerror.HasCode(err, pgerror.UndefinedParameter) {
 			return nil
 		}
 		return err
