@@ -3,8 +3,10 @@ package main
 import (
 	"context"
 	"fmt"
+	"os"
 	"os/exec"
 	"regexp"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -18,9 +20,15 @@ import (
 
 // runMigrate migrates pgbench's database while its clients write at full speed. It measures the lag independently of
 // the command, as the time until a row that it writes to the source is visible in the target.
+//
+// The source and its clients get half of the processors, and the target and the command get the others. Otherwise the
+// source's many processes would take most of the CPU time, which a source on its own machine cannot do.
 func runMigrate(r *reporter, o options) {
 	ctx := context.Background()
+	half := runtime.NumCPU() / 2
+	useProcessors(r, 0, half)
 	source := system{name: "postgres", host: harness.StartLogicalPostgres(r).Address, user: "postgres", database: "postgres"}
+	useProcessors(r, half, half)
 	target := startCluster(r, o, "")
 	target.database = "postgres" // the command rejects an alias of the initial database
 	app := source
@@ -39,12 +47,14 @@ func runMigrate(r *reporter, o options) {
 		r.Fatal(err)
 	}
 	harness.MustExec(r, from, "ALTER TABLE pgbench_history REPLICA IDENTITY FULL")
+	useProcessors(r, 0, half)
 	writers := exec.Command("pgbench", "-n", "-M", o.protocol, "-c", strconv.Itoa(o.clients[0]), "-j", "2", "-T", "86400", app.dsn())
 	if err := writers.Start(); err != nil {
 		r.Fatal(err)
 	}
 	r.Cleanup(func() { _, _ = writers.Process.Kill(), writers.Wait() })
 
+	useProcessors(r, half, half)
 	migration, began := harness.Migration{T: r, Source: source.dsn(), Target: target.dsn()}, time.Now()
 	run := migration.Start("run")
 	await := func(what string, done func() bool) {
@@ -96,10 +106,19 @@ func runMigrate(r *reporter, o options) {
 	}
 	checksums, _ := strconv.ParseFloat(times[1], 64)
 	pause, _ := strconv.ParseFloat(times[2], 64)
-	fmt.Printf("# migration of pgbench's scale %d to %d nodes, with %d clients\n", o.pgbenchScale, o.nodes, o.clients[0])
+	fmt.Printf("# migration of pgbench's scale %d to %d nodes, with %d clients; processors for each side: %d\n",
+		o.pgbenchScale, o.nodes, o.clients[0], half)
 	fmt.Printf("copy and indexes: %.1f s; caught up after %.1f s\n", copied.Seconds(), caughtUp.Seconds())
 	fmt.Printf("source: %.0f transactions per second for %s\n", rate, o.time)
 	fmt.Printf("lag: median %.0f ms, max %.0f ms, last %.0f ms (target: does not grow)\n", ms(lags[len(lags)/2]), ms(lags[len(lags)-1]), ms(last))
 	fmt.Printf("peak memory of migrate run: %d MiB (target: 256)\n", memory>>20)
 	fmt.Printf("writers stopped: %.1f s (target: 5) plus %.1f s for the checksums\n", pause-checksums, checksums)
+}
+
+// useProcessors restricts this process, and those that it starts afterwards, to a range of processors.
+func useProcessors(r *reporter, first, count int) {
+	list := fmt.Sprintf("%d-%d", first, first+count-1)
+	if out, err := exec.Command("taskset", "--all-tasks", "--pid", "--cpu-list", list, strconv.Itoa(os.Getpid())).CombinedOutput(); err != nil {
+		r.Fatalf("could not restrict the benchmark to processors %s: %v\n%s", list, err, out)
+	}
 }
