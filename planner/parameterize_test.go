@@ -47,7 +47,8 @@ func TestSharedPlansGiveSameResults(t *testing.T) {
 				if g.rand.IntN(3) == 0 {
 					run = (*client).unnamed
 				}
-				for _, c := range []*client{one, other} {
+				for n, c := range []*client{one, other} {
+					worlds[n].AwaitCommits() // their locks decide which of several failing rows is reported
 					c.r.sorted = true
 					if err := run(c, context.Background(), text); err != nil && c == one {
 						failed++
