@@ -3,6 +3,7 @@ package partitions
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -138,9 +139,9 @@ func TestRecoverySkipsLiveCoordinator(t *testing.T) {
 	if got := valueOf(t, c, 1, 1000); got != 0 {
 		t.Errorf("%d after an abort", got)
 	}
-	if nodes[0].client.counters.recovered.Load()+nodes[1].client.counters.recovered.Load()+nodes[2].client.counters.recovered.Load() == 0 {
-		t.Error("no recovery was counted")
-	}
+	poll.Until(t, "the recovery to be counted", func() bool {
+		return slices.ContainsFunc(nodes, func(n *node) bool { return n.client.counters.recovered.Load() > 0 })
+	})
 }
 
 // Row locks are released when their session ends or its node fails.
