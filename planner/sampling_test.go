@@ -135,6 +135,10 @@ func (d *sampledDatabase) describe(samples []workload.Sample) string {
 			}
 			slices.SortFunc(a.Keys, func(x, y workload.ColumnValue) int { return cmp.Compare(x.Column, y.Column) })
 			for _, k := range a.Keys {
+				if k.Withheld() {
+					line += " " + t.Columns[k.Column].Name + "=?"
+					continue
+				}
 				v, _, _ := datum.DecodeDatum(k.Value)
 				line += " " + t.Columns[k.Column].Name + "=" + datum.TextOf(v, t.Columns[k.Column].Type, nil)
 			}
@@ -165,6 +169,12 @@ func TestSampledAccesses(t *testing.T) {
 			{"SELECT * FROM task WHERE project = 7", "read task search project=7"},
 			{"SELECT * FROM task WHERE project IN (7, 8) AND 1 = status", "read task search project=7 status=1; read task search project=8 status=1"},
 			{"SELECT * FROM task WHERE status = ANY ('{1,2}')", "read task search status=1; read task search status=2"},
+			{"SELECT * FROM task WHERE title = 'x'", "read task search title=?"},
+			{"SELECT * FROM task WHERE title IN ('x', 'y')", "read task search"},
+			{"CREATE INDEX titles ON task (title)", ""},
+			{"SELECT * FROM task WHERE title = 'x'", "read task search title=?"},
+			{"SELECT * FROM task WHERE title IN ('x', 'y')", "read task search"},
+			{"DROP INDEX titles", ""},
 			{"SELECT * FROM task WHERE project > 7 OR status = 1", "read task search"},
 			{"SELECT * FROM message WHERE room = 'lobby' AND id > 0", "read message search room=lobby"},
 			{"SELECT * FROM room r JOIN message m ON m.room = r.name WHERE r.name = 'lobby'", "read message search room=lobby +room; read room name=lobby +message"},

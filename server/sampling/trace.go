@@ -29,13 +29,14 @@ func (t Tracer) Trace(traced *workload.Trace) {
 	})
 	t.Recorder.Record(len(accesses), func(i int) trace.Access {
 		a := &accesses[i]
+		known := slices.DeleteFunc(slices.Clone(a.Keys), workload.ColumnValue.Withheld)
 		out := trace.Access{
 			Table: a.Descriptor, Index: tracedIndex(a), Start: a.Span.Start, End: a.Span.End, Kind: traceKinds[a.Kind], Values: a.Values, Set: a.Set,
-			Known: a.Keys, ForeignKey: a.ForeignKey != 0, Partition: a.Partition, All: a.Partition == 0,
+			Known: known, ForeignKey: a.ForeignKey != 0, Partition: a.Partition, All: a.Partition == 0,
 		}
 		if mayMeanOtherRegion(cluster, a) {
 			out.Values, out.Set, out.Known = nil, nil, nil
-			for _, k := range a.Keys {
+			for _, k := range known {
 				if slices.Contains(a.Descriptor.PrimaryKey, k.Column) {
 					out.Known = append(out.Known, k)
 				}

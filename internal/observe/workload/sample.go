@@ -53,6 +53,8 @@ type Access struct {
 	// Keys has those values of the row's primary key, unique key and foreign key columns that the statement knew. For a
 	// search, these are the values that it required, and a list of alternatives gives one access each. The values
 	// that an UPDATE assigns, NULLs and long values are omitted. The storage key counts as the primary key.
+	//
+	// A search also lists the other columns that it required to equal one value, but withholds that value.
 	Keys []ColumnValue `json:"keys,omitempty"`
 	// Joined lists the other tables of the statement whose rows a join reaches from these along a foreign key, in
 	// either direction.
@@ -64,8 +66,11 @@ type Access struct {
 // ColumnValue is the value of one column.
 type ColumnValue struct {
 	Column int    `json:"column"` // index into catalog.Table.Columns
-	Value  []byte `json:"value"`  // encoded by datum.AppendDatum
+	Value  []byte `json:"value"`  // encoded by datum.AppendDatum; empty if it is withheld
 }
+
+// Withheld reports whether only the column is known.
+func (v ColumnValue) Withheld() bool { return len(v.Value) == 0 }
 
 // Kind is the operation of an Access.
 type Kind uint8

@@ -65,6 +65,15 @@ func (l *keyList) addAll(values []workload.ColumnValue) {
 	}
 }
 
+// addWithheld lists the columns that are in no key, without their values.
+func (l *keyList) addWithheld(columns []int) {
+	for _, c := range columns {
+		if c >= 0 && c < len(l.table.Columns) && !isKeyColumn(l.table, c) && !l.has(c) {
+			l.values = append(l.values, workload.ColumnValue{Column: c})
+		}
+	}
+}
+
 // keyValue encodes a value in the type of its column. It returns false if the value does not belong in Access.Keys.
 func keyValue(t *catalog.Table, column int, v datum.Datum) (workload.ColumnValue, bool) {
 	if v.IsNull() || column < 0 || column >= len(t.Columns) || !isKeyColumn(t, column) || datum.TupleBytes([]datum.Datum{v}) > maxValueBytes {
@@ -101,6 +110,26 @@ func nextFixedValue(span command.Span, prefix object.ID, typ datum.Type) (v datu
 
 // indexValues returns the key values that all entries in a range of a local index share.
 func indexValues(t *catalog.Table, span command.Span) []workload.ColumnValue {
+	keys := keyList{table: t}
+	eachIndexValue(t, span, keys.add)
+	return keys.values
+}
+
+// indexColumns returns the columns that have the same value in all ranges of a lookup, which may be nil.
+func indexColumns(t *catalog.Table, lookup *command.IndexLookup) (columns []int) {
+	if lookup != nil && len(lookup.Spans) > 0 {
+		whole := command.Span{Start: lookup.Spans[0].Start, End: lookup.Spans[len(lookup.Spans)-1].End}
+		eachIndexValue(t, whole, func(column int, v datum.Datum) {
+			if !v.IsNull() {
+				columns = append(columns, column)
+			}
+		})
+	}
+	return columns
+}
+
+// eachIndexValue visits the values that all entries in a range of a local index share. The column of an expression is -1.
+func eachIndexValue(t *catalog.Table, span command.Span, visit func(column int, v datum.Datum)) {
 	var parts []catalog.IndexKey
 	if at := slices.IndexFunc(t.Indexes, func(x catalog.Index) bool { return object.TableID(x.OID) == span.Start.Table() }); at >= 0 {
 		parts = t.Indexes[at].Keys
@@ -109,22 +138,23 @@ func indexValues(t *catalog.Table, span command.Span) []workload.ColumnValue {
 			parts = append(parts, catalog.IndexKey{Column: c, Type: t.Columns[c].Type})
 		}
 	}
-	keys, prefix := keyList{table: t}, object.ID("")
+	prefix := object.ID("")
 	for _, part := range parts {
 		v, longer, ok := nextFixedValue(span, prefix, part.Type)
 		if !ok {
 			break
 		}
 		prefix = longer
-		keys.add(part.Column, v)
+		visit(part.Column, v)
 	}
-	return keys.values
 }
 
 // conditions holds the key values that a filter requires.
 type conditions struct {
 	fixed []workload.ColumnValue // from equalities
 	oneOf []workload.ColumnValue // the alternatives of the first IN list or = ANY
+	// equated lists all columns that must equal a constant, including those that are in no key.
+	equated []int
 }
 
 // conditionsOf examines the conjuncts of a filter, which may be nil.
@@ -139,6 +169,11 @@ func conditionsOf(filter expr.Expr, t *catalog.Table, env *expr.Env) (c conditio
 			if x.Op == "=" && len(x.Args) == 2 {
 				c.fixed = append(c.fixed, comparedValues(t, x.Args[0], x.Args[1:], env)...)
 				c.fixed = append(c.fixed, comparedValues(t, x.Args[1], x.Args[:1], env)...)
+				for i, arg := range x.Args {
+					if column, ok := columnOf(arg); ok && !expr.HasColumns(x.Args[1-i]) {
+						c.equated = append(c.equated, column)
+					}
+				}
 			}
 		case *expr.In:
 			if !x.Not && c.oneOf == nil {

@@ -196,6 +196,7 @@ func (op *Operation) Search(spans []command.Span, lookup *command.IndexLookup, p
 		first = op.usePartition(p) || first
 	}
 	alternatives := op.alternatives(lookup, len(spans))
+	equated := append(indexColumns(op.template.Descriptor, lookup), op.filter.equated...)
 	for _, span := range spans {
 		if span = originalSpan(span); len(span.Start) > maxIDBytes || len(span.End) > maxIDBytes {
 			span = command.TableSpan(op.stored.ID)
@@ -218,6 +219,9 @@ func (op *Operation) Search(spans []command.Span, lookup *command.IndexLookup, p
 			}
 			keys.addAll(alternative)
 			keys.addAll(op.filter.fixed)
+			if a.Search {
+				keys.addWithheld(equated)
+			}
 			a.Keys = keys.values
 			txn.add(&a, first)
 			first = false
