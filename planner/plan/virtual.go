@@ -329,6 +329,12 @@ var virtualTables = map[string]*VirtualTable{
 		{Name: "single_raft_group", Type: datum.Float8},
 		{Name: "samples", Type: datum.Int8},
 		{Name: "since", Type: datum.TimestampTZ}, // time of the oldest sample
+		{Name: "write_transactions", Type: datum.Int8},
+		{Name: "single_partition_reads", Type: datum.Float8}, // share of the transactions that write nothing
+		{Name: "single_partition_writes", Type: datum.Float8},
+		{Name: "read_round_trips", Type: datum.Float8}, // estimated mean
+		{Name: "write_round_trips", Type: datum.Float8},
+		{Name: "skew", Type: datum.Float8},
 	}},
 	"counters": {Kind: CountersTable, Schema: VirtualSchema, Name: "counters", Columns: []VirtualColumn{
 		{Name: "node", Type: datum.Text},

@@ -11,14 +11,29 @@ import (
 	"github.com/ssmr/ssmr/planner/usage"
 )
 
-// LocalityRow returns the row of ssmr.locality.
-func LocalityRow(s *workload.Summary) []datum.Datum {
-	row := []datum.Datum{rounded(s.Transactions), datum.Null, datum.Null, integer(s.Samples), datum.Null}
-	if s.Samples > 0 {
-		share := func(n float64) datum.Datum { return datum.NewFloat(math.Round(n/s.Transactions*1000) / 1000) }
-		row[1], row[2], row[4] = share(s.SinglePartition), share(s.SingleRaftGroup), datum.TimestampTZOf(s.Since)
+// LocalityRow returns the row of ssmr.locality for samples that are sorted by time.
+func LocalityRow(samples []workload.Sample, snap *catalog.Snapshot) []datum.Datum {
+	var tally workload.Tally
+	for i := range samples {
+		tally.Observe(&samples[i])
 	}
-	return row
+	s, since := workload.Summarize(samples, snap), datum.Null
+	if s.Samples > 0 {
+		since = datum.TimestampTZOf(s.Since)
+	}
+	return []datum.Datum{
+		rounded(s.Transactions), Ratio(s.SinglePartition / s.Transactions), Ratio(s.SingleRaftGroup / s.Transactions), integer(s.Samples), since,
+		rounded(tally.Writes.Transactions), Ratio(tally.Reads.Share()), Ratio(tally.Writes.Share()),
+		Ratio(tally.Reads.MeanRoundTrips()), Ratio(tally.Writes.MeanRoundTrips()), Ratio(tally.Skew(len(snap.Partitions))),
+	}
+}
+
+// Ratio rounds a share or a mean to three decimal places. It returns NULL for NaN, which is the mean of no values.
+func Ratio(x float64) datum.Datum {
+	if math.IsNaN(x) {
+		return datum.Null
+	}
+	return datum.NewFloat(math.Round(x*1000) / 1000)
 }
 
 // CrossingRows returns the rows of ssmr.crossings. It hides the text of a statement as ssmr.statements does.

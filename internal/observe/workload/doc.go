@@ -24,7 +24,7 @@
 // # Locality
 //
 // A transaction is single-partition if Sample.Partitions has one element. ScopeOf is the one definition of that, for
-// the counters and the views.
+// the counters and the views. A Tally adds up shares, round trips and load, for both ssmr.locality and the advisor.
 //
 // # Traces
 //

@@ -115,9 +115,10 @@ func (sc *Scanner) sampledRows(ctx context.Context, t *plan.VirtualTable, snap *
 	if err != nil {
 		return nil, err
 	}
-	summary := workload.Summarize(workload.Current(samples, snap), snap)
+	samples = workload.Current(samples, snap)
 	if t.Kind == plan.LocalityTable {
-		return [][]datum.Datum{status.LocalityRow(&summary)}, nil
+		return [][]datum.Datum{status.LocalityRow(samples, snap)}, nil
 	}
+	summary := workload.Summarize(samples, snap)
 	return status.CrossingRows(&summary, snap, sc.Settings.Catalog()), nil
 }
