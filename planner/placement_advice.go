@@ -2,14 +2,15 @@ package planner
 
 import (
 	"context"
-	"math"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/observe/workload"
 	"github.com/ssmr/ssmr/internal/resource/memory"
 	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/session"
 	"github.com/ssmr/ssmr/planner/advisor"
@@ -27,19 +28,31 @@ const (
 	adviceSkew
 	adviceRewriteBytes
 	adviceCrossingShare
+	adviceCurrentSkew
+	adviceCurrentRoundTrips
+	advicePredictedRoundTrips
+	adviceTable
+	advicePlacement
+	adviceParent
 	adviceWidth
 )
 
 func adviceColumns(st *ast.ShowPlacementAdvice) []session.Column {
 	columns := []session.Column{
-		adviceStatement:      {Name: "statement", Type: datum.Text},
-		adviceKind:           {Name: "kind", Type: datum.Text},
-		adviceDetail:         {Name: "detail", Type: datum.Text},
-		adviceCurrentShare:   {Name: "current_share", Type: datum.Float8},
-		advicePredictedShare: {Name: "predicted_share", Type: datum.Float8},
-		adviceSkew:           {Name: "skew", Type: datum.Float8},
-		adviceRewriteBytes:   {Name: "rewrite_bytes", Type: datum.Int8},
-		adviceCrossingShare:  {Name: "crossing_share", Type: datum.Float8},
+		adviceStatement:           {Name: "statement", Type: datum.Text},
+		adviceKind:                {Name: "kind", Type: datum.Text},
+		adviceDetail:              {Name: "detail", Type: datum.Text},
+		adviceCurrentShare:        {Name: "current_share", Type: datum.Float8},
+		advicePredictedShare:      {Name: "predicted_share", Type: datum.Float8},
+		adviceSkew:                {Name: "skew", Type: datum.Float8},
+		adviceRewriteBytes:        {Name: "rewrite_bytes", Type: datum.Int8},
+		adviceCrossingShare:       {Name: "crossing_share", Type: datum.Float8},
+		adviceCurrentSkew:         {Name: "current_skew", Type: datum.Float8},
+		adviceCurrentRoundTrips:   {Name: "current_round_trips", Type: datum.Float8},
+		advicePredictedRoundTrips: {Name: "predicted_round_trips", Type: datum.Float8},
+		adviceTable:               {Name: "table_name", Type: datum.Text},
+		advicePlacement:           {Name: "placement", Type: datum.Text},
+		adviceParent:              {Name: "parent", Type: datum.Text},
 	}
 	if st.StatementsOnly {
 		return columns[:1]
@@ -49,11 +62,11 @@ func adviceColumns(st *ast.ShowPlacementAdvice) []session.Column {
 
 // showPlacementAdvice executes SHOW PLACEMENT ADVICE.
 func (r *statementRun) showPlacementAdvice(ctx context.Context, st *ast.ShowPlacementAdvice) error {
-	advice, err := r.s.placementAdvice(ctx)
+	advice, err := r.s.placementAdvice(ctx, st.Tenant)
 	if err != nil {
 		return err
 	}
-	result := &staticResult{tag: "SHOW", rows: adviceRows(advice)}
+	result := &staticResult{tag: "SHOW", rows: adviceRows(advice, r.s.catalog.current())}
 	if st.StatementsOnly {
 		result.rows, result.width = result.rows[1:1+len(advice.Changes)], 1
 	}
@@ -61,12 +74,17 @@ func (r *statementRun) showPlacementAdvice(ctx context.Context, st *ast.ShowPlac
 	return nil
 }
 
-// placementAdvice runs the advisor on the committed state of the session's database.
-func (s *Session) placementAdvice(ctx context.Context) (*advisor.Advice, error) {
+// placementAdvice runs the advisor on the committed state of the session's database. The name of the tenant table may be nil.
+func (s *Session) placementAdvice(ctx context.Context, tenantName *ast.TableName) (*advisor.Advice, error) {
 	if s.tx.txn != nil && s.tx.txn.ChangesSchema() {
 		return nil, pgerror.New(pgerror.ActiveSQLTransaction, "SHOW PLACEMENT ADVICE cannot run in a transaction that has changed the schema")
 	}
 	if err := s.catalog.current().Cluster.Require(format.Rebalancing, "SHOW PLACEMENT ADVICE"); err != nil { // older nodes have no samples
+		return nil, err
+	}
+	snap := s.catalog.current()
+	tenant, err := s.names.tenantTable(snap, tenantName)
+	if err != nil {
 		return nil, err
 	}
 	executor, settings := s.backend.deps.Executor, s.settings.derived.execution
@@ -82,11 +100,35 @@ func (s *Session) placementAdvice(ctx context.Context) (*advisor.Advice, error) 
 		return nil, err
 	}
 	return advisor.Advise(ctx, advisor.Input{
-		Catalog: s.catalog.current(), Actor: s.identity.actor(), Sizes: sizes, ReferenceRows: executor.ReferenceRows(), Samples: samples, Reserve: reserve,
+		Catalog: snap, Actor: s.identity.actor(), Tenant: tenant, Sizes: sizes, ReferenceRows: executor.ReferenceRows(),
+		Samples: samples, Reserve: reserve,
 		LookUp: func(ctx context.Context, t *catalog.Table, key []int, values [][]datum.Datum, columns []int) ([][]datum.Datum, error) {
 			return executor.Scans().LookUpRows(ctx, t, key, values, columns, settings)
 		},
 	})
+}
+
+// tenantTable resolves the name in SHOW PLACEMENT ADVICE FOR. It returns nil if the name is nil.
+func (r *nameResolver) tenantTable(snap *catalog.Snapshot, n *ast.TableName) (t *catalog.Table, err error) {
+	if n == nil {
+		return nil, nil
+	}
+	if n.Catalog != "" {
+		return nil, pgerror.NotSupported("a database name in SHOW PLACEMENT ADVICE FOR").At(n.Position())
+	}
+	text, found := expr.QuoteIdent(n.Name), false
+	if n.Schema != "" {
+		text = expr.QuoteIdent(n.Schema) + "." + text
+	}
+	err = r.resolveRelation(text, func(name catalog.QualifiedName) bool {
+		t = snap.TablesByName.Get(name)
+		found = t != nil || snap.Definition(name) != nil || systemTable(snap, name)
+		return found
+	})
+	if found && t == nil {
+		err = pgerror.New(pgerror.WrongObjectType, "%q is not a user table", n.Name).At(n.Position())
+	}
+	return t, err
 }
 
 // sizeAttempts is how often requireTableSizes asks the partitions. An attempt waits for up to a second, so this covers
@@ -114,30 +156,44 @@ func (b *Backend) requireTableSizes(ctx context.Context) (map[object.TableID]sta
 		WithDetail("A partition did not respond.").WithHint("Check ssmr.partitions, and try again.")
 }
 
-// adviceRows returns the summary, followed by the changes, the prerequisites, the crossings and the notes.
-func adviceRows(advice *advisor.Advice) (rows [][]datum.Datum) {
+// adviceRows returns the summary, followed by the changes, the figures of reads and writes, the prerequisites,
+// the crossings and the notes.
+func adviceRows(advice *advisor.Advice, snap *catalog.Snapshot) (rows [][]datum.Datum) {
 	add := func(kind, detail string) []datum.Datum {
 		row := make([]datum.Datum, adviceWidth)
 		row[adviceKind], row[adviceDetail] = datum.NewText(kind), datum.NewText(detail)
 		rows = append(rows, row)
 		return row
 	}
-	rounded := func(x float64) datum.Datum { return datum.NewFloat(math.Round(x*1000) / 1000) }
-	summary, bytes := add("summary", advice.Summary), int64(0)
-	if p := advice.Prediction; p != nil {
-		summary[adviceCurrentShare], summary[advicePredictedShare], summary[adviceSkew] = rounded(p.CurrentShare), rounded(p.PredictedShare), rounded(p.Skew)
+	compare := func(row []datum.Datum, current, predicted workload.Totals) {
+		row[adviceCurrentShare], row[advicePredictedShare] = status.Ratio(current.Share()), status.Ratio(predicted.Share())
+		row[adviceCurrentRoundTrips], row[advicePredictedRoundTrips] = status.Ratio(current.MeanRoundTrips()), status.Ratio(predicted.MeanRoundTrips())
 	}
+	name := func(t *catalog.Table) datum.Datum {
+		if t == nil {
+			return datum.Null
+		}
+		return datum.NewText(expr.QuoteIdent(snap.SchemaName(t.Schema)) + "." + expr.QuoteIdent(t.Name))
+	}
+	summary, bytes := add("summary", advice.Summary), int64(0)
 	for _, c := range advice.Changes {
 		row := add("change", c.Reason)
 		row[adviceStatement], row[adviceRewriteBytes] = datum.NewText(c.Statement), datum.NewInt(c.RewriteBytes)
+		row[adviceTable], row[advicePlacement], row[adviceParent] = name(c.Table), datum.NewText(string(c.Kind)), name(c.Parent)
 		bytes += c.RewriteBytes
 	}
 	summary[adviceRewriteBytes] = datum.NewInt(bytes)
+	if p := advice.Prediction; p != nil {
+		compare(summary, p.Current.All, p.Predicted.All)
+		summary[adviceCurrentSkew], summary[adviceSkew] = status.Ratio(p.Current.Skew), status.Ratio(p.Predicted.Skew)
+		compare(add("reads", "Transactions that write nothing."), p.Current.Reads, p.Predicted.Reads)
+		compare(add("writes", "Transactions that insert, update or delete."), p.Current.Writes, p.Predicted.Writes)
+	}
 	for _, statement := range advice.Prerequisites {
 		add("prerequisite", statement)
 	}
 	for _, c := range advice.Crossings {
-		add("crossing", c.Reason)[adviceCrossingShare] = rounded(c.Share)
+		add("crossing", c.Reason)[adviceCrossingShare] = status.Ratio(c.Share)
 	}
 	for _, note := range advice.Notes {
 		add("note", note)

@@ -21,6 +21,10 @@ const (
 	// minCohesionGain is the least increase of the cohesion. Fewer, larger placement groups also share a partition by
 	// chance more often, so a random workload can meet minGain alone.
 	minCohesionGain = 0.10
+	// minWriteSamples is the number of sampled writes from which a gain for the writes alone justifies advice.
+	minWriteSamples = 50
+	// maxSlowdown is the greatest factor by which advice may raise the estimated round trips.
+	maxSlowdown = 1.1
 	// maxConcentration limits how far the busiest partition's share of the load may move from an even share towards
 	// all of the load.
 	maxConcentration = 0.65
@@ -40,6 +44,12 @@ type Input struct {
 	LookUp        LookUp
 	// Reserve charges memory to the statement. It may be nil.
 	Reserve func(bytes int64) error
+	// Tenant is a table of Catalog, or nil. If it is set, the advice places all tables under it, even without samples and
+	// without a predicted gain.
+	Tenant *catalog.Table
+	// Transparent excludes the changes that applications can notice: reference tables, which limit their rows, and
+	// local_to_group, which changes the order of IDs.
+	Transparent bool
 }
 
 // LookUp reads the rows of t that have one of the given values in the columns of a unique key. It returns the listed
@@ -60,20 +70,38 @@ type Advice struct {
 	Notes     []string
 }
 
-// Prediction describes the workload before and after the changes.
-type Prediction struct {
-	// CurrentShare and PredictedShare are shares of single-partition transactions, from 0 to 1.
-	CurrentShare, PredictedShare float64
-	// Skew is the load of the busiest partition after the changes, divided by the mean load.
+// Prediction describes the sampled transactions as they ran, and as they would run after the changes.
+type Prediction struct{ Current, Predicted Figures }
+
+// Figures describes the cost of a workload, in the terms of ssmr.locality.
+type Figures struct {
+	All, Reads, Writes workload.Totals
+	// Skew is the load of the busiest partition, divided by the mean load.
 	Skew float64
 }
 
 // Change is one statement of the advice.
 type Change struct {
-	Statement    string
-	Reason       string
+	Statement string
+	Reason    string
+	Kind      ChangeKind
+	Table     *catalog.Table
+	// Parent is the table above Table in its tree. It is nil for a root, and unless Kind is Group or Follow.
+	Parent       *catalog.Table
 	RewriteBytes int64
 }
+
+// ChangeKind says what a Change sets.
+type ChangeKind string
+
+// The kinds of changes.
+const (
+	Group        ChangeKind = "group"
+	Follow       ChangeKind = "follow"
+	Replicate    ChangeKind = "replicated"
+	Hash         ChangeKind = "hash"
+	LocalToGroup ChangeKind = "local_to_group"
+)
 
 // Crossing is one reason why transactions use several partitions.
 type Crossing struct {
@@ -81,10 +109,33 @@ type Crossing struct {
 	Share  float64 // of all transactions, from 0 to 1
 }
 
-// Advise computes the advice. It fails only if ctx ends, or with an error of in.LookUp or in.Reserve.
-func Advise(ctx context.Context, in Input) (*Advice, error) {
+// Advise computes the advice. It fails only if in.Tenant is unsuitable, if ctx ends, or with an error of in.LookUp or
+// in.Reserve.
+func Advise(ctx context.Context, in Input) (advice *Advice, err error) {
 	s := newSchema(&in)
-	advice, err := s.advise(ctx, in)
+	var tenant *table
+	if in.Tenant != nil {
+		if err := s.checkTenant(in.Tenant); err != nil {
+			return nil, err
+		}
+		tenant = s.byOID[in.Tenant.OID]
+	}
+	s.findLookupTables(tenant)
+	r := &report{schema: s}
+	if r.history, err = loadHistory(ctx, s, &in); err != nil {
+		return nil, err
+	}
+	if r.predicts() {
+		r.observed = observe(s, r.history.transactions)
+	}
+	switch {
+	case tenant != nil:
+		advice, err = r.adviseFor(ctx, tenant)
+	case r.predicts():
+		advice, err = r.adviseFromSamples(ctx)
+	default:
+		advice = r.tooFewSamples()
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -93,17 +144,9 @@ func Advise(ctx context.Context, in Input) (*Advice, error) {
 	return advice, nil
 }
 
-// advise computes the part of the advice that depends on the samples.
-func (s *schema) advise(ctx context.Context, in Input) (*Advice, error) {
-	history, err := loadHistory(ctx, s, &in)
-	if err != nil {
-		return nil, err
-	}
-	r := &report{schema: s, history: history}
-	if len(history.transactions) < minSamples {
-		return r.tooFewSamples(), nil
-	}
-	r.observed = observe(s, history.transactions)
+// adviseFromSamples searches for the layout that suits the samples best.
+func (r *report) adviseFromSamples(ctx context.Context) (*Advice, error) {
+	s, history := r.schema, r.history
 	best, err := s.findLayout(ctx, history, false)
 	if err != nil {
 		return nil, err
@@ -120,7 +163,7 @@ func (s *schema) advise(ctx context.Context, in Input) (*Advice, error) {
 	if slices.ContainsFunc(s.tables, best.alters) {
 		advice = r.recommend(best)
 	}
-	if !s.hasDeferrableKeys() || reached > 1-minGain {
+	if !s.hasPrerequisites() || reached > 1-minGain {
 		return advice, nil
 	}
 	better, err := s.findLayout(ctx, history, true)
@@ -131,18 +174,29 @@ func (s *schema) advise(ctx context.Context, in Input) (*Advice, error) {
 }
 
 // findLayout searches with half of the transactions. It returns nil unless the other half confirms a gain. If
-// undefer is true, the layout may follow deferrable foreign keys.
-func (s *schema) findLayout(ctx context.Context, h *history, undefer bool) (layout, error) {
+// relaxed is true, the layout may follow foreign keys that have prerequisites.
+func (s *schema) findLayout(ctx context.Context, h *history, relaxed bool) (layout, error) {
 	half := len(h.transactions) / 2
-	best, err := newSearch(s, h.transactions[:half], undefer).run(ctx)
+	best, err := newSearch(s, h.transactions[:half], relaxed).run(ctx)
 	if err != nil || !s.gains(best, h.transactions[half:]) {
 		return nil, err
 	}
 	return best, nil
 }
 
-// gains reports whether a layout is clearly better for the transactions than the current one.
+// gains reports whether a layout is clearly better than the current one, for all transactions or for the writes. Cheap
+// reads are often so many that they would hide a gain of the writes.
 func (s *schema) gains(l layout, transactions []*transaction) bool {
+	before, after := baseline(s, transactions), predict(s, l, transactions)
+	if after.All.RoundTrips > maxSlowdown*before.All.RoundTrips {
+		return false
+	}
+	writes := slices.DeleteFunc(slices.Clone(transactions), func(tx *transaction) bool { return !tx.Writes() })
+	return s.raisesShare(l, transactions) || len(writes) >= minWriteSamples && after.share > before.share && s.raisesShare(l, writes)
+}
+
+// raisesShare reports whether a layout makes clearly more of the transactions single-partition, and not by chance.
+func (s *schema) raisesShare(l layout, transactions []*transaction) bool {
 	before, after := predict(s, s.currentLayout(), transactions), predict(s, l, transactions)
 	return after.share-max(before.share, baseline(s, transactions).share) >= minGain && after.cohesion-before.cohesion >= minCohesionGain
 }
@@ -150,5 +204,5 @@ func (s *schema) gains(l layout, transactions []*transaction) bool {
 // concentrated reports whether a change of the layout puts most of the load on one partition.
 func (s *schema) concentrated(after, before outcome) bool {
 	n := float64(len(s.catalog.Partitions))
-	return after.skew > 1+(n-1)*maxConcentration && after.skew > 1.1*before.skew
+	return after.Skew > 1+(n-1)*maxConcentration && after.Skew > 1.1*before.Skew
 }

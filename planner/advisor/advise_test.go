@@ -273,8 +273,18 @@ func TestAdvise(t *testing.T) {
 		}, nil, 0.01, "Nothing to gain"},
 		{"a single tenant is not the root", func(db *database) {
 			tracker(db, 1)
+			db.table("comment").ForeignKeys = db.table("comment").ForeignKeys[:1]
 			db.run(1000, func() { db.comment(insertComment) })
-		}, []string{replicateStatus, "ALTER TABLE public.member SET (placement = 'replicated');", groupProject, followTask, followComment, commentLocalIDs}, 1, ""},
+		}, []string{replicateStatus, groupProject, followTask, followComment, commentLocalIDs}, 1, ""},
+		{"users are not replicated", func(db *database) {
+			tracker(db, 1)
+			db.run(1000, func() { db.comment(insertComment) })
+		}, nil, 0.01, "seem to grow with the users: member"},
+		{"many cheap reads do not hide the writes", func(db *database) {
+			tracker(db, 40)
+			db.run(150, func() { db.comment(insertComment) })
+			db.run(1850, func() { db.read("project", db.Int64N(projects)) })
+		}, trackerAdvice, 1, ""},
 		{"one placement group would take the load", func(db *database) {
 			tracker(db, 1)
 			db.run(1000, func() {
@@ -378,7 +388,7 @@ func TestAdvise(t *testing.T) {
 			if !slices.Equal(statements, c.statements) {
 				t.Errorf("the statements are\n%s\nwant\n%s", strings.Join(statements, "\n"), strings.Join(c.statements, "\n"))
 			}
-			if p := advice.Prediction; (p == nil) != (c.predicted < 0) || p != nil && math.Abs(p.PredictedShare-c.predicted) > 0.05 {
+			if p := advice.Prediction; (p == nil) != (c.predicted < 0) || p != nil && math.Abs(p.Predicted.All.Share()-c.predicted) > 0.05 {
 				t.Errorf("the prediction is %+v, want a share of %v", p, c.predicted)
 			}
 			if text := fmt.Sprint(advice.Summary, advice.Crossings, advice.Notes); !strings.Contains(text, c.mentions) {
@@ -449,7 +459,7 @@ func manyTables(db *database) {
 func TestManyTables(t *testing.T) {
 	db := newDatabase()
 	manyTables(db)
-	if advice := db.advise(t); len(advice.Changes) != 101 || advice.Prediction.PredictedShare < 0.99 || db.lookUps > 2*101 {
+	if advice := db.advise(t); len(advice.Changes) != 101 || advice.Prediction.Predicted.All.Share() < 0.99 || db.lookUps > 2*101 {
 		t.Errorf("%d statements and %d lookups for the prediction %+v", len(advice.Changes), db.lookUps, advice.Prediction)
 	}
 }
@@ -472,14 +482,14 @@ func TestFiguresAddUp(t *testing.T) {
 	db := newDatabase()
 	warehouses(db)
 	advice := db.advise(t)
-	total := advice.Prediction.PredictedShare
+	total := advice.Prediction.Predicted.All.Share()
 	for _, c := range advice.Crossings {
 		total += c.Share
 	}
 	if math.Abs(total-1) > 1e-9 {
 		t.Errorf("the predicted share and the crossings add up to %v", total)
 	}
-	if p := advice.Prediction; p.Skew < 1 || p.Skew > 1.5 || p.CurrentShare > 0.05 {
+	if p := advice.Prediction; p.Predicted.Skew < 1 || p.Predicted.Skew > 1.5 || p.Current.All.Share() > 0.05 {
 		t.Errorf("the prediction is %+v", p)
 	}
 	if got, want := advice.Changes[3].RewriteBytes, db.sizes[db.table("history").ID].Bytes; got != want {
@@ -494,7 +504,7 @@ func TestWeights(t *testing.T) {
 		db.sample().Weight = 3
 		db.search("task", -1, 0)
 	})
-	if p := db.advise(t).Prediction; math.Abs(p.PredictedShare-0.25) > 0.05 {
+	if p := db.advise(t).Prediction; math.Abs(p.Predicted.All.Share()-0.25) > 0.05 {
 		t.Errorf("the prediction is %+v, want a share of 0.25", p)
 	}
 }

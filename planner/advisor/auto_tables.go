@@ -67,7 +67,7 @@ func (s *search) placeAutoTables(ctx context.Context, l layout) (layout, error) 
 	for _, t := range s.tables {
 		switch {
 		case !l[t.position].stays || ctx.Err() != nil:
-		case s.replicable(t) && s.adopt(l, t, []choice{{method: replicate}}, minGain):
+		case s.worthReplicating(t) && s.adopt(l, t, []choice{{method: replicate}}, minGain):
 		case needsSpreading && s.accessedByKey(t):
 			s.adopt(l, t, []choice{t.current}, -maxSpreadingLoss)
 		}
@@ -80,7 +80,7 @@ func (s *search) followOptions(l layout, t *table) (options []choice) {
 	s.work++
 	for _, r := range t.references {
 		tree := l[r.parent.position].tree
-		if tree != nil && !r.Deferrable && s.reassigned[r.OID] <= maxReassignments*s.usage[t.position].accessed {
+		if tree != nil && r.followable() && s.reassigned[r.OID] <= maxReassignments*s.usage[t.position].accessed {
 			options = append(options, choice{method: follow, tree: tree, via: r, localIDs: t.sequence != nil})
 		}
 	}
@@ -121,7 +121,7 @@ func (s *search) accessedByKey(t *table) bool {
 // explainSpreading describes advice that takes tables out of the partition of their database.
 func (r *report) explainSpreading(a *Advice, l layout) {
 	a.Summary = fmt.Sprintf("These statements spread tables over the partitions, and %s of the transactions are then single-partition. "+
-		"Spreading by hash would give %s.", percent(a.Prediction.PredictedShare), percent(baseline(r.schema, r.history.transactions).share))
+		"Spreading by hash would give %s.", percent(a.Prediction.Predicted.All.Share()), percent(baseline(r.schema, r.history.transactions).share))
 	if left := slices.DeleteFunc(slices.Clone(r.schema.tables), func(t *table) bool { return !l[t.position].stays }); len(left) > 0 {
 		a.Notes = append(a.Notes, "These tables stay in the partition of the database: "+listNames(left)+". "+
 			"A transaction crosses partitions if it uses one of them and a spread table.")

@@ -76,7 +76,7 @@ func TestAdviceForAutoTables(t *testing.T) {
 			if !slices.Equal(statements, c.statements) {
 				t.Errorf("got the statements %q, want %q", statements, c.statements)
 			}
-			if p := advice.Prediction; p.CurrentShare != 1 || p.PredictedShare != 1 {
+			if p := advice.Prediction; p.Current.All.Share() != 1 || p.Predicted.All.Share() != 1 {
 				t.Errorf("got the prediction %+v, want both shares to be 1", p)
 			}
 			if text := fmt.Sprint(advice.Summary, advice.Notes); !strings.Contains(text, c.mentions) {

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/sqlquote"
 )
 
@@ -20,7 +19,7 @@ func (s *schema) reportAwaitedKeys(a *Advice) {
 		return
 	}
 	if a.Prediction != nil && len(a.Changes) == 0 && len(a.Prerequisites) == 0 { // there may be something to gain after all
-		a.Summary = fmt.Sprintf("%s of the transactions are single-partition.", percent(a.Prediction.CurrentShare))
+		a.Summary = fmt.Sprintf("%s of the transactions are single-partition.", percent(a.Prediction.Current.All.Share()))
 	}
 	a.Summary = fmt.Sprintf("These tables await their followed keys, so read the notes first: %s. %s", listNames(awaiting), a.Summary)
 	notes := make([]string, len(awaiting))
@@ -34,33 +33,35 @@ func (s *schema) reportAwaitedKeys(a *Advice) {
 func (t *table) howToFollowAgain() string {
 	r := t.replacementKey()
 	if r == nil {
-		return "It needs a valid foreign key on NOT NULL columns, to a table with placement groups."
+		return "It needs a valid foreign key to a table with placement groups."
 	}
-	alter := "ALTER TABLE " + t.qualify(t.Name)
-	undefer := fmt.Sprintf("ALTER CONSTRAINT %s NOT DEFERRABLE", expr.QuoteIdent(r.Name))
-	set := fmt.Sprintf("SET (%s = %s)", sqlquote.Literal(catalog.FollowOption), sqlquote.Literal(r.Name))
+	var actions string
+	for _, p := range r.prerequisites {
+		actions += p.action + ", "
+	}
+	statement := t.alter(actions + fmt.Sprintf("SET (%s = %s)", sqlquote.Literal(catalog.FollowOption), sqlquote.Literal(r.Name)))
 	var first string
 	if r.parent.awaitsKey() {
 		first = fmt.Sprintf("Table %q must follow first. ", r.parent.Name)
-		if r.Name == t.Placement.AwaitedKey && !r.Deferrable {
+		if r.Name == t.Placement.AwaitedKey && r.followable() {
 			return first + "This table then follows too."
 		}
 	}
-	if r.Deferrable {
-		return fmt.Sprintf("%sTo follow table %q, if no transaction relies on the deferred check, run: %s %s, %s;", first, r.parent.Name, alter, undefer, set)
+	if !r.followable() {
+		return fmt.Sprintf("%sTo follow table %q, if the application allows the stricter key, run: %s", first, r.parent.Name, statement)
 	}
-	return fmt.Sprintf("%sTo follow table %q, run: %s %s;", first, r.parent.Name, alter, set)
+	return fmt.Sprintf("%sTo follow table %q, run: %s", first, r.parent.Name, statement)
 }
 
 // replacementKey returns the foreign key that t should follow, or nil. If no key has the awaited name, it returns the
-// newest one, which a migration has probably added in its place.
+// newest one, which a migration has probably added in its place. It prefers keys that are not nullable.
 func (t *table) replacementKey() (newest *reference) {
 	for _, r := range t.references {
 		switch {
 		case !r.parent.Grouped() && !r.parent.awaitsKey():
 		case r.Name == t.Placement.AwaitedKey:
 			return r
-		case newest == nil || r.OID > newest.OID:
+		case newest == nil || newest.nullable && !r.nullable || newest.nullable == r.nullable && r.OID > newest.OID:
 			newest = r
 		}
 	}

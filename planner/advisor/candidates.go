@@ -60,11 +60,16 @@ func (s *search) candidates(ctx context.Context, l layout) []*candidate {
 			existing = append(existing, t.current.tree)
 			all = append(all, s.grow(l, t.current.tree))
 		case s.free(l, t) && len(key) > 0 && t.canGroupBy(key):
-			all = append(all, s.grow(l, s.newTree(l, t, key[:1])))
+			if !t.joinsImpliedParent(key[0]) {
+				all = append(all, s.grow(l, s.newTree(l, t, key[:1])))
+			}
 			if len(key) > 1 && len(t.Referrers) > 0 {
 				all = append(all, s.grow(l, s.newTree(l, t, key)))
 			}
 		}
+	}
+	for _, c := range s.tenantsWithoutTable(l) {
+		all = append(all, s.grow(l, s.newTree(l, c.table, []int{c.column})))
 	}
 	coverage := func(c *candidate) (weight float64) {
 		for _, t := range c.members {
@@ -109,7 +114,7 @@ func (c *candidate) placeAll(l layout) {
 }
 
 // grow finds the tables that can join a tree: those that reach it through foreign keys, and those that have its key in
-// a column.
+// a column. The name of such a column, or its sampled values, must show that.
 func (s *search) grow(l layout, tree *tree) *candidate {
 	c := &candidate{tree: tree, options: make(map[*table][]choice)}
 	for _, t := range s.tables {
@@ -126,6 +131,11 @@ func (s *search) grow(l layout, tree *tree) *candidate {
 			s.addChildren(l, c, c.members[next])
 		}
 	}
+	for _, t := range s.tables {
+		if column := tree.tenantColumn(t); column >= 0 && s.free(l, t) && t != tree.root && tree.accepts(t, []int{column}) {
+			c.add(t, choice{method: group, columns: []int{column}})
+		}
+	}
 	addDescendants()
 	for _, match := range s.matchingColumns(l, c) {
 		c.add(match.table, choice{method: group, columns: []int{match.column}})
@@ -137,16 +147,26 @@ func (s *search) grow(l layout, tree *tree) *candidate {
 	return c
 }
 
-// preference orders the choices that the samples do not tell apart, lowest first. The parent that owns a row usually
-// deletes it too, and is usually declared first.
+// preference orders the choices that the samples do not tell apart, lowest first. Queries usually name the tenant if the
+// table has a column for it. Otherwise, the parent that owns a row is mandatory, usually deletes it too, and is usually
+// declared first.
 func (c choice) preference() int {
+	const drawback = 1 << 16 // exceeds every position
+	rank := 0
 	switch {
 	case c.via == nil:
-		return -2
+		return -3
+	case c.via.conventional && c.via.parent == c.tree.root:
+		rank = -2
 	case c.via.OnDelete == catalog.Cascade:
-		return -1
+		rank = -1
+	default:
+		rank = c.via.position
 	}
-	return c.via.position
+	if c.via.nullable {
+		rank += drawback
+	}
+	return rank + drawback*len(c.via.prerequisites)
 }
 
 // addChildren adds the choices for the tables that have a foreign key to a member of the tree.
@@ -161,14 +181,14 @@ func (s *search) addChildren(l layout, c *candidate, parent *table) {
 			}
 			columns := r.childColumns(c.options[parent][0].columns)
 			grouped := columns != nil && c.tree.accepts(t, columns)
-			if grouped && (t.keyStartsWith(columns) || r.Deferrable) {
+			if grouped && (t.keyStartsWith(columns) || !r.followable()) {
 				c.add(t, choice{method: group, columns: columns})
 				continue
 			}
 			if grouped && slices.ContainsFunc(t.Indexes, func(x catalog.Index) bool { return storedInGroup(&x, columns) }) {
 				c.add(t, choice{method: group, columns: columns}) // the unique indexes of a following table would be global
 			}
-			if !r.Deferrable || s.undefer && !r.needsDeferral {
+			if r.followable() || s.relaxed && r.mayBecomeFollowable() {
 				c.add(t, choice{method: follow, via: r})
 			}
 		}
@@ -254,11 +274,19 @@ func (t *table) hasOwnMeaning(column int) bool {
 		slices.ContainsFunc(t.ForeignKeys, func(k catalog.ForeignKey) bool { return slices.Contains(k.Columns, column) })
 }
 
-// replicable reports whether t is small enough and written rarely enough to be a reference table. A table that grows
-// does not qualify, because its inserts would fail at the limit.
-func (s *search) replicable(t *table) bool {
+// replicable reports whether t may become a reference table. A table that grows may not, because its inserts would fail at
+// the limit.
+func (s *search) replicable(t *table) bool { return s.smallAndQuiet(t) && !t.growsWithUsers }
+
+// smallAndQuiet reports whether the size of t and the samples would allow a reference table.
+func (s *search) smallAndQuiet(t *table) bool {
 	u := s.usage[t.position]
 	cost := max(1, int64(len(s.schema.catalog.Partitions)/fullSizeCopies))
-	return t.changeable() && u.accessed > 0 && u.written <= maxReplicatedWrites*u.accessed && !t.growing &&
+	return !s.schema.transparent && t.changeable() && u.written <= maxReplicatedWrites*u.accessed && !t.growing &&
 		cost*t.size.Objects <= int64(s.schema.referenceRows/2) && cost*t.size.Bytes <= maxReplicatedBytes
+}
+
+// worthReplicating reports whether t is replicable, and the samples use it.
+func (s *search) worthReplicating(t *table) bool {
+	return s.usage[t.position].accessed > 0 && s.replicable(t)
 }

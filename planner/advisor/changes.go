@@ -6,14 +6,13 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/sqlquote"
 )
 
 // changesTo returns the statements that lead to a layout, and the tables that they concern. Tables without
 // placement groups come first, and parents come before their following tables.
 func changesTo(s *schema, l layout) (changes []Change, altered []*table) {
-	altered = slices.DeleteFunc(slices.Clone(s.tables), func(t *table) bool { return !l.alters(t) })
+	altered = s.tablesWhere(l.alters)
 	rank := func(t *table) int {
 		switch c := &l[t.position]; {
 		case c.tree == nil:
@@ -37,52 +36,45 @@ func changesTo(s *schema, l layout) (changes []Change, altered []*table) {
 	return changes, altered
 }
 
-// prerequisitesOf returns the statements that allow the foreign keys of a layout to be followed.
-func prerequisitesOf(s *schema, l layout) (statements []string) {
-	for _, t := range s.tables {
-		if c := &l[t.position]; c.method == follow && c.via.Deferrable {
-			statements = append(statements, fmt.Sprintf("ALTER TABLE %s ALTER CONSTRAINT %s NOT DEFERRABLE;", t.qualify(t.Name), expr.QuoteIdent(c.via.Name)))
-		}
-	}
-	return statements
-}
-
 func alterSequence(s *schema, t *table) Change {
 	reason := fmt.Sprintf("Inserts into table %q stay in one partition. Each row then uses about %d values of the sequence.", t.Name, len(s.catalog.Partitions))
 	const order = " IDs then ascend only among the inserts of one node."
 	if min(t.sequence.Sequence.Max, catalog.MaxOf(t.Columns[t.DeclaredKey()[0]].Type)) <= math.MaxInt32 {
 		reason += " That can waste almost half of the key's range, so consider the type bigint."
 	}
-	return Change{Statement: fmt.Sprintf("ALTER SEQUENCE %s SET (local_to_group = true);", t.qualify(t.sequence.Name)), Reason: reason + order}
+	statement := fmt.Sprintf("ALTER SEQUENCE %s SET (local_to_group = true);", t.qualify(t.sequence.Name))
+	return Change{Statement: statement, Reason: reason + order, Kind: LocalToGroup, Table: t.Table}
 }
 
 func alterTable(s *schema, t *table, c *choice) Change {
 	option := func(name, value string) string {
 		return sqlquote.Literal(name) + " = " + sqlquote.Literal(value)
 	}
-	change := Change{RewriteBytes: t.size.Bytes}
+	change := Change{Table: t.Table, RewriteBytes: t.size.Bytes}
 	var options string
 	switch c.method {
 	case individual:
-		options = "placement = 'hash'"
+		change.Kind, options = Hash, "placement = 'hash'"
 		change.Reason = fmt.Sprintf("Table %q is accessed by key, so its rows are spread over all partitions.", t.Name)
 	case replicate:
-		options = "placement = 'replicated'"
+		change.Kind, options = Replicate, "placement = 'replicated'"
 		change.Reason = fmt.Sprintf("Table %q is small and rarely written, so every partition gets a copy. It can then have at most %d rows.", t.Name, s.referenceRows)
 		change.RewriteBytes *= int64(1 + len(s.catalog.Partitions))
 	case follow:
-		options = option(catalog.FollowOption, c.via.Name)
+		change.Kind, change.Parent, options = Follow, c.via.parent.Table, option(catalog.FollowOption, c.via.Name)
 		change.Reason = fmt.Sprintf("Each row of table %q is stored with its parent in table %q.", t.Name, c.via.parent.Name)
 		if c.tree.root.Rules.Restricts() {
 			change.Reason += fmt.Sprintf(" The table inherits the requirements of table %q.", c.tree.root.Name)
 		}
 	default:
 		options = option(catalog.GroupOption, t.columnNames(c.columns)) + ", " + option(catalog.GroupNameOption, c.tree.name)
+		change.Kind, change.Parent = Group, c.tree.root.Table
 		change.Reason = fmt.Sprintf("The rows of table %q join the placement groups %q.", t.Name, c.tree.name)
 		if t == c.tree.root {
+			change.Parent = nil
 			change.Reason = fmt.Sprintf("Each value of (%s) in table %q gets a placement group.", t.columnNames(c.columns), t.Name)
 		}
 	}
-	change.Statement = fmt.Sprintf("ALTER TABLE %s SET (%s);", t.qualify(t.Name), options)
+	change.Statement = t.alter("SET (" + options + ")")
 	return change
 }

@@ -7,8 +7,8 @@ import (
 
 // cohesion measures how well a layout keeps the rows of each transaction together, apart from chance.
 type cohesion struct {
-	transactions               int
-	weight, single, extraSites float64
+	transactions                           int
+	weight, single, extraSites, roundTrips float64
 	// merged describes the transactions that use several sites now, by the tree in which they start.
 	merged []*popularity
 }
@@ -28,10 +28,12 @@ type spread struct {
 	sites int  // see countSites
 	first site // the first placement group; its tree is nil if there is none
 	apart bool // the transaction also uses another placement group of that tree
+	// roundTrips assumes that different sites are in different partitions.
+	roundTrips int
 }
 
-func spreadOf(visits []visit) spread {
-	s := spread{sites: countSites(visits)}
+func spreadOf(tx *transaction, visits []visit) spread {
+	s := spread{sites: countSites(visits), roundTrips: roundTrips(tx, visits, func(v *visit) site { return v.site })}
 	for i := range visits {
 		if v := &visits[i]; s.first.tree == nil {
 			s.first = v.site
@@ -47,6 +49,7 @@ func (c *cohesion) add(tx *transaction, s spread) {
 	c.transactions++
 	c.weight += tx.Weight
 	c.extraSites += tx.Weight * float64(s.sites-1)
+	c.roundTrips += tx.Weight * float64(s.roundTrips)
 	if s.sites == 1 {
 		c.single += tx.Weight
 	}
@@ -88,6 +91,7 @@ func (c *cohesion) share() float64 {
 }
 
 func (c *cohesion) meanExtraSites() float64 { return c.extraSites / c.weight }
+func (c *cohesion) meanRoundTrips() float64 { return c.roundTrips / c.weight }
 
 // maxCountedSites limits the result of countSites.
 const maxCountedSites = 8

@@ -6,6 +6,9 @@
 //	    fmt.Println(change.Statement)
 //	}
 //
+// With Input.Tenant, the advice follows from the schema, and needs neither samples nor Input.LookUp. Each Change also
+// describes its table's place in the layout, for callers that do not use SQL.
+//
 // Advise depends only on its input, and starts no goroutine. DESIGN.md describes the search and the model that scores
 // its candidates.
 package advisor

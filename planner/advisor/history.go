@@ -18,7 +18,7 @@ const (
 	// as growing. The earlier half may include the statements that filled the table.
 	growingInserts = 2
 	// accessBytes estimates the memory of an access.
-	accessBytes = 64
+	accessBytes = 128
 )
 
 // history holds the usable samples, with the values of the rows that they accessed.
@@ -131,6 +131,7 @@ func loadHistory(ctx context.Context, s *schema, in *Input) (*history, error) {
 		tx.locateGroups(current.layout)
 		tx.noteFirstUses()
 		tx.findNeededDeferrals()
+		tx.noteValues()
 	}
 	findGrowingTables(oldestFirst[len(oldestFirst)/2:])
 	for _, tx := range h.transactions {
@@ -144,6 +145,24 @@ func (tx *transaction) locateGroups(current layout) {
 	for _, a := range tx.accesses {
 		if tree := a.row.table.current.tree; tree != nil && a.index == nil && a.Partition != 0 {
 			tree.locations[current.groupKey(a.row)] = a.Partition
+		}
+	}
+}
+
+// noteValues adds the transaction's accesses to table.sampledValues and table.searchedBy.
+func (tx *transaction) noteValues() {
+	for _, a := range tx.accesses {
+		t := a.row.table
+		if t.sampledValues == nil {
+			t.sampledValues, t.searchedBy = make(map[int][]string), make(map[int]bool)
+		}
+		for _, column := range a.row.withheld {
+			t.searchedBy[column] = true
+		}
+		for _, v := range a.row.values {
+			if !a.Search && a.index == nil && slices.Contains(t.groupColumns, v.column) {
+				t.sampledValues[v.column] = append(t.sampledValues[v.column], v.key)
+			}
 		}
 	}
 }
@@ -251,7 +270,12 @@ func sampledRow(t *table, a *workload.Access) *row {
 		}
 	}
 	for _, k := range a.Keys {
-		if d, _, err := datum.DecodeDatum(k.Value); err == nil && k.Column < len(t.Columns) && d.Kind() == t.Columns[k.Column].Type.Kind() {
+		if k.Column >= len(t.Columns) {
+			continue
+		}
+		if k.Withheld() {
+			r.withheld = append(r.withheld, k.Column)
+		} else if d, _, err := datum.DecodeDatum(k.Value); err == nil && d.Kind() == t.Columns[k.Column].Type.Kind() {
 			r.set(k.Column, d)
 		}
 	}

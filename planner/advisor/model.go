@@ -2,6 +2,7 @@ package advisor
 
 import (
 	"slices"
+	"strconv"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
@@ -11,6 +12,9 @@ import (
 // hintCapacity is the mean number of looked-up rows whose placement group a node remembers. It is less than the capacity
 // of grouphints.Cache, which reserves a part for new rows and discards half of its hints at a time.
 const hintCapacity = 100_000
+
+// minSampledValues is the number of sampled values of a column from which they show its distribution.
+const minSampledValues = 20
 
 // cause is the reason why a transaction visits a site. If a transaction visits several partitions, the advice names
 // the greatest cause among the visits that leave its main partition.
@@ -55,6 +59,27 @@ func (v *visit) partition(snap *catalog.Snapshot) object.PartitionID {
 		return v.tree.partition(snap, v.key)
 	}
 	return hashPartition(snap, v.key)
+}
+
+// stage returns the round of requests in which the statement makes the visit.
+func (v *visit) stage() workload.Stage {
+	switch {
+	case v.cause == unknownKey || v.cause == keyEntry || v.cause == indexEntry:
+		return workload.IndexStage
+	case v.access.ForeignKey != 0:
+		return workload.ForeignKeyStage
+	}
+	return workload.RowStage
+}
+
+// roundTrips estimates the round trips of the visits. Visits with equal results of locate are in one partition.
+func roundTrips[P comparable](tx *transaction, visits []visit, locate func(*visit) P) int {
+	requests := make([]workload.Request[P], 0, 16)
+	for i := range visits {
+		v := &visits[i]
+		requests = append(requests, workload.Request[P]{Statement: v.access.Statement, Stage: v.stage(), Partition: locate(v)})
+	}
+	return workload.RoundTrips(tx.Sample, requests)
 }
 
 // model predicts which sites the server visits for a transaction if the tables are placed by a layout.
@@ -176,6 +201,10 @@ func (m *model) search(a *access) {
 		m.findGroup(a)
 		return
 	}
+	if c := &m.layout[a.row.table.position]; c.method == group && a.row.fixes(c.columns) {
+		m.visits = append(m.visits, visit{site: site{tree: c.tree, key: m.guessGroup(c.tree)}, access: a, cause: groupedRow})
+		return
+	}
 	for _, v := range m.visits {
 		if other := v.access; v.tree != nil && other.Statement == a.Statement && slices.Contains(a.Joined, other.Table) && m.joinKeepsGroup(a.row.table, other.row.table) {
 			m.visits = append(m.visits, visit{site: v.site, access: a, cause: groupedRow, observed: v.observed})
@@ -183,6 +212,23 @@ func (m *model) search(a *access) {
 		}
 	}
 	m.visits = append(m.visits, visit{access: a, cause: unboundedSearch})
+}
+
+// guessGroup returns a key for the placement group of a search whose sample has withheld the value. It assumes that the
+// transaction works for one tenant. If no other access names that tenant, it draws one from the sampled rows of the root,
+// so that the load is as uneven as theirs.
+func (m *model) guessGroup(tr *tree) string {
+	for _, a := range m.tx.accesses {
+		if m.layout[a.row.table.position].tree == tr {
+			if key := m.layout.groupKey(a.row); key != "" {
+				return key
+			}
+		}
+	}
+	if values := tr.root.sampledValues[tr.columns[0]]; len(tr.columns) == 1 && len(values) >= minSampledValues {
+		return values[m.tx.position%len(values)]
+	}
+	return strconv.FormatInt(int64(m.tx.position)%max(1, tr.root.size.Objects), 10)
 }
 
 // joinKeepsGroup reports whether a join of two tables along a foreign key matches only rows of one placement group.

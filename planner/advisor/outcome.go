@@ -5,13 +5,14 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/observe/workload"
 )
 
 // outcome describes a set of transactions under one layout. Shares are weighted, from 0 to 1.
 type outcome struct {
+	Figures
 	share    float64 // of the transactions that use one partition
 	cohesion float64 // see cohesion.share
-	skew     float64
 	// crossings holds the shares of the transactions that use several partitions.
 	crossings map[crossing]float64
 }
@@ -23,51 +24,18 @@ type crossing struct {
 	index *catalog.Index // for indexEntry
 }
 
-// tally accumulates an outcome.
-type tally struct {
-	partitions     []object.PartitionID // all partitions of the cluster
-	load           map[object.PartitionID]float64
-	weight, single float64
-}
-
-func newTally(snap *catalog.Snapshot) *tally {
-	t := &tally{load: make(map[object.PartitionID]float64)}
-	for i := range snap.Partitions {
-		t.partitions = append(t.partitions, snap.Partitions[i].ID)
-	}
-	return t
-}
-
-// add counts a transaction, and divides its load among the partitions that it uses. A transaction that uses none has
-// read only reference tables, which any partition can serve.
-func (t *tally) add(weight float64, used []object.PartitionID) {
-	t.weight += weight
-	if len(used) <= 1 {
-		t.single += weight
-	}
-	if len(used) == 0 {
-		used = t.partitions
-	}
-	for _, p := range used {
-		t.load[p] += weight / float64(len(used))
-	}
-}
-
-func (t *tally) outcome() outcome {
-	busiest := 0.0
-	for _, load := range t.load {
-		busiest = max(busiest, load)
-	}
-	return outcome{share: t.single / t.weight, skew: busiest / t.weight * float64(len(t.partitions))}
+func newOutcome(s *schema, t *workload.Tally) outcome {
+	all := t.All()
+	return outcome{share: all.Share(), Figures: Figures{All: all, Reads: t.Reads, Writes: t.Writes, Skew: t.Skew(len(s.catalog.Partitions))}}
 }
 
 // observe returns the outcome that the samples recorded.
 func observe(s *schema, transactions []*transaction) outcome {
-	t := newTally(s.catalog)
+	var t workload.Tally
 	for _, tx := range transactions {
-		t.add(tx.Weight, tx.Partitions)
+		t.Observe(tx.Sample)
 	}
-	m, o := newModel(s, s.keepAutoTables(s.currentLayout())), t.outcome()
+	m, o := newModel(s, s.keepAutoTables(s.currentLayout())), newOutcome(s, &t)
 	m.cold = true
 	o.crossings = m.outcome(s, transactions).crossings
 	return o
@@ -79,26 +47,30 @@ func predict(s *schema, l layout, transactions []*transaction) outcome {
 }
 
 func (m *model) outcome(s *schema, transactions []*transaction) outcome {
-	l, t := m.layout, newTally(s.catalog)
+	all := make([]object.PartitionID, len(s.catalog.Partitions))
+	for i := range all {
+		all[i] = s.catalog.Partitions[i].ID
+	}
+	var t workload.Tally
 	together, crossings := cohesion{}, make(map[crossing]float64)
 	for _, tx := range transactions {
 		visits := m.trace(tx)
 		used := usedPartitions(s.catalog, visits)
 		if slices.Contains(used, 0) {
-			used = t.partitions
+			used = all
 		}
 		if len(used) > 1 {
 			crossings[blame(s.catalog, visits)] += tx.Weight
 		}
-		if tx.Truncated && !slices.ContainsFunc(tx.accesses, func(a access) bool { return l.relocates(a.row.table) }) {
+		if tx.Truncated && !slices.ContainsFunc(tx.accesses, func(a access) bool { return m.layout.relocates(a.row.table) }) {
 			used = tx.Partitions // includes the accesses that the sample lacks
 		}
-		together.add(tx, spreadOf(visits))
-		t.add(tx.Weight, used)
+		together.add(tx, spreadOf(tx, visits))
+		t.Add(tx.Sample, used, roundTrips(tx, visits, func(v *visit) object.PartitionID { return v.partition(s.catalog) }))
 	}
-	o := t.outcome()
+	o := newOutcome(s, &t)
 	for c := range crossings {
-		crossings[c] /= t.weight
+		crossings[c] /= o.All.Transactions
 	}
 	o.cohesion, o.crossings = together.share(), crossings
 	return o

@@ -19,6 +19,11 @@ const (
 	notableSkew = 1.75
 )
 
+// prerequisitesNote explains how prerequisites can break an application.
+const prerequisitesNote = "The prerequisites change behavior, so they are not among the statements to run. " +
+	"A new constraint rejects the rows that violate it. A key that is not deferrable is checked after each statement. " +
+	"A transaction then fails if it inserts a row before its parent, or deletes the parent first, as a loader of fixtures may do."
+
 // report turns the result of the search into an Advice.
 type report struct {
 	schema   *schema
@@ -26,11 +31,15 @@ type report struct {
 	observed outcome // of all samples, as they were recorded
 }
 
+// predicts reports whether there are enough samples for a prediction.
+func (r *report) predicts() bool { return len(r.history.transactions) >= minSamples }
+
 func percent(share float64) string { return fmt.Sprintf("%.0f%%", 100*share) }
 
 func (r *report) tooFewSamples() *Advice {
 	return &Advice{
-		Summary: fmt.Sprintf("Too few samples: %d transactions were sampled since their tables last changed, and %d are needed. Run the application and ask again.",
+		Summary: fmt.Sprintf("Too few samples: %d transactions were sampled since their tables last changed, and %d are needed. "+
+			"Run the application and ask again, or name the tenant table with SHOW PLACEMENT ADVICE FOR.",
 			len(r.history.transactions), minSamples),
 		Notes: r.sampleNotes(),
 	}
@@ -41,9 +50,9 @@ func (r *report) nothingToGain() *Advice {
 	l := r.schema.keepAutoTables(r.schema.currentLayout())
 	a := &Advice{
 		Summary:    fmt.Sprintf("Nothing to gain: %s of the transactions are single-partition.", percent(r.observed.share)),
-		Prediction: &Prediction{CurrentShare: r.observed.share, PredictedShare: r.observed.share, Skew: r.observed.skew},
+		Prediction: &Prediction{Current: r.observed.Figures, Predicted: r.observed.Figures},
 		Crossings:  r.crossings(l, r.observed),
-		Notes:      slices.Concat(r.sampleNotes(), r.placedTablesNote(), r.largeTablesNote(l)),
+		Notes:      r.layoutNotes(l),
 	}
 	if settled := predict(r.schema, l, r.history.transactions).share; settled-r.observed.share >= minGain {
 		a.Summary += fmt.Sprintf(" The share should rise to %s while the nodes learn the placement groups of the IDs that they look up.", percent(settled))
@@ -53,19 +62,25 @@ func (r *report) nothingToGain() *Advice {
 	return a
 }
 
+// recommend returns the advice for a layout that the search has found.
 func (r *report) recommend(l layout) *Advice {
+	a := r.describe(l)
+	a.Summary = fmt.Sprintf("These statements raise the share of single-partition transactions from %s to %s.",
+		percent(r.observed.share), percent(a.Prediction.Predicted.All.Share()))
+	if slices.ContainsFunc(r.schema.tablesWhere(l.alters), isAuto) {
+		r.explainSpreading(a, l)
+	}
+	return a
+}
+
+// describe returns the advice that leads to a layout, without a summary.
+func (r *report) describe(l layout) *Advice {
 	s := r.schema
 	changes, altered := changesTo(s, l)
-	best := predict(s, l, r.history.transactions)
-	a := &Advice{
-		Summary:    fmt.Sprintf("These statements raise the share of single-partition transactions from %s to %s.", percent(r.observed.share), percent(best.share)),
-		Prediction: &Prediction{CurrentShare: r.observed.share, PredictedShare: best.share, Skew: best.skew},
-		Changes:    changes,
-		Crossings:  r.crossings(l, best),
-		Notes:      slices.Concat(r.sampleNotes(), r.placedTablesNote(), r.largeTablesNote(l)),
-	}
-	if slices.ContainsFunc(altered, isAuto) {
-		r.explainSpreading(a, l)
+	a := &Advice{Changes: changes, Notes: r.layoutNotes(l)}
+	if r.predicts() {
+		best := predict(s, l, r.history.transactions)
+		a.Prediction, a.Crossings = &Prediction{Current: r.observed.Figures, Predicted: best.Figures}, r.crossings(l, best)
 	}
 	if slices.ContainsFunc(altered, l.relocates) {
 		a.Notes = append(a.Notes, "A table cannot be used while a statement rewrites it.")
@@ -73,10 +88,11 @@ func (r *report) recommend(l layout) *Advice {
 	if slices.ContainsFunc(altered, l.hasKeyIndex) {
 		a.Notes = append(a.Notes, "The share may rise gradually, while each node learns the placement groups of the IDs that it looks up.")
 	}
-	if best.skew >= notableSkew {
+	if a.Prediction != nil && a.Prediction.Predicted.Skew >= notableSkew {
 		a.Notes = append(a.Notes, "The load will be uneven. MOVE GROUP can spread the busiest placement groups, but it cannot split one.")
 	}
-	if !slices.ContainsFunc(s.catalog.Partitions, func(p catalog.Partition) bool { return p.RaftGroup != s.catalog.Partitions[0].RaftGroup }) {
+	inOtherRaftGroup := func(p catalog.Partition) bool { return p.RaftGroup != s.catalog.Partitions[0].RaftGroup }
+	if len(altered) > 0 && !slices.ContainsFunc(s.catalog.Partitions, inOtherRaftGroup) {
 		a.Notes = append(a.Notes, "All partitions are in one Raft group, so commits will not get faster until it is split.")
 	}
 	if foreign := slices.DeleteFunc(slices.Clone(altered), s.owns); len(foreign) > 0 {
@@ -91,7 +107,7 @@ func (r *report) recommend(l layout) *Advice {
 	return a
 }
 
-// addPrerequisites tells how to allow a layout that follows deferrable keys, if it is clearly better than the share
+// addPrerequisites tells how to allow a layout whose followed keys have prerequisites, if it is clearly better than the share
 // that the search has reached without them.
 func (r *report) addPrerequisites(a *Advice, l layout, reached float64) {
 	share, statements := predict(r.schema, l, r.history.transactions).share, prerequisitesOf(r.schema, l)
@@ -99,14 +115,31 @@ func (r *report) addPrerequisites(a *Advice, l layout, reached float64) {
 		return
 	}
 	if len(a.Changes) == 0 {
-		a.Summary = fmt.Sprintf("Deferrable foreign keys prevent a better placement: %s of the transactions are single-partition.", percent(r.observed.share))
+		a.Summary = fmt.Sprintf("Some foreign keys prevent a better placement: %s of the transactions are single-partition.",
+			percent(r.observed.share))
 	}
 	a.Summary += fmt.Sprintf(" After the prerequisites, new advice can reach %s.", percent(share))
 	a.Prerequisites = statements
-	a.Notes = slices.Insert(a.Notes, 0,
-		"The prerequisites change behavior, so they are not among the statements to run. A key that is not deferrable is checked after each statement. "+
-			"A transaction then fails if it inserts a row before its parent, or deletes the parent first, as a loader of fixtures may do. The samples show no such transaction.",
+	a.Notes = slices.Insert(a.Notes, 0, prerequisitesNote+" The samples show no such transaction.",
 		"If the application allows it, run the prerequisites instead of any other statements, run the application, and ask again.")
+}
+
+// layoutNotes returns the notes on the samples, and on the tables that a layout does not serve well.
+func (r *report) layoutNotes(l layout) []string {
+	return slices.Concat(r.sampleNotes(), r.placedTablesNote(), r.largeTablesNote(l), r.growingTablesNote(l))
+}
+
+// growingTablesNote names the accessed tables that could be reference tables if they did not seem to grow.
+func (r *report) growingTablesNote(l layout) []string {
+	s := newSearch(r.schema, r.history.transactions, false)
+	growing := slices.DeleteFunc(r.accessedTables(), func(t *table) bool {
+		return !t.growsWithUsers || l[t.position].method != individual || !s.smallAndQuiet(t)
+	})
+	if len(growing) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("These tables are small and rarely written, but seem to grow with the users: %s. "+
+		"They are not replicated, because a reference table can have at most %d rows.", listNames(growing), r.schema.referenceRows)}
 }
 
 // largeTablesNote names the accessed tables that have more rows than a node has hints.
@@ -203,27 +236,4 @@ func (c crossing) explain(l layout) string {
 		return fmt.Sprintf("Searches in table %q ask every partition, because their conditions do not determine a placement group.", t.Name)
 	}
 	return fmt.Sprintf("Searches in table %q ask every partition.%s", t.Name, t.obstacle())
-}
-
-// obstacle returns a sentence, with a leading space, if the declaration of a foreign key keeps the rows of t from
-// following their parents. Otherwise it returns "".
-func (t *table) obstacle() string {
-	if !t.changeable() || slices.ContainsFunc(t.references, func(r *reference) bool { return !r.Deferrable }) {
-		return ""
-	}
-	for _, r := range t.references {
-		if r.needsDeferral {
-			return fmt.Sprintf(" The table cannot follow foreign key %q, because transactions rely on its deferred check.", r.Name)
-		}
-	}
-	for i := range t.ForeignKeys {
-		switch k := &t.ForeignKeys[i]; {
-		case k.Parent == t.OID:
-		case slices.ContainsFunc(k.Columns, func(c int) bool { return !t.Columns[c].NotNull }):
-			return fmt.Sprintf(" The table cannot follow foreign key %q, which is nullable.", k.Name)
-		case k.Deferrable:
-			return fmt.Sprintf(" The table cannot follow foreign key %q, which is deferrable.", k.Name)
-		}
-	}
-	return ""
 }

@@ -22,8 +22,10 @@ type row struct {
 	table   *table
 	values  []value
 	parents []*row // by reference.position; nil if the foreign key's value is unknown
-	read    bool   // the row was looked up, or need not be
-	created bool   // a sampled transaction inserted the row
+	// withheld lists the columns for which a search requires one value, which the sample does not have.
+	withheld []int
+	read     bool // the row was looked up, or need not be
+	created  bool // a sampled transaction inserted the row
 	// firstUses holds, for each node, the oldest transaction that used the row.
 	firstUses []*transaction
 }
@@ -55,6 +57,11 @@ func (r *row) key(columns []int) (key string) {
 		key += v
 	}
 	return key
+}
+
+// fixes reports whether a search requires one value in each of the columns.
+func (r *row) fixes(columns []int) bool {
+	return !slices.ContainsFunc(columns, func(c int) bool { return r.get(c) == "" && !slices.Contains(r.withheld, c) })
 }
 
 // set records the value of a column, unless it is NULL or already known.
@@ -263,6 +270,9 @@ func (c *rowCache) read(ctx context.Context, k uniqueKey, rows []*row) error {
 			r.set(column, stored[i])
 		}
 		found[r.key(key)] = r
+		for _, ref := range t.references {
+			ref.hasNulls = ref.hasNulls || ref.nullable && r.key(ref.Columns) == ""
+		}
 	}
 	for _, r := range rows {
 		if stored := found[r.key(key)]; stored != nil {

@@ -24,6 +24,7 @@ type schema struct {
 	unreadable map[object.OID]bool
 	// referenceRows is the number of rows that a reference table may have.
 	referenceRows int
+	transparent   bool // see Input.Transparent
 }
 
 // table adds to a descriptor the facts that the search needs.
@@ -38,26 +39,41 @@ type table struct {
 	auto       bool  // the table has the policy auto, and is changeable
 	// uniqueKeys lists the columns of each unique key, starting with the storage key.
 	uniqueKeys [][]int
-	// references lists the foreign keys to other tables whose columns are NOT NULL.
+	// references lists the valid foreign keys to other tables.
 	references []*reference
+	implied    []impliedKey
+	// growsWithUsers means that the schema or the size of the table suggests that it is no lookup table.
+	growsWithUsers bool
+	// sampledValues holds, by column, the value of each sampled access to a row.
+	sampledValues map[int][]string
+	// searchedBy holds the columns whose values sampled searches have withheld.
+	searchedBy map[int]bool
 	// groupColumns lists the columns that could determine a row's placement group.
 	groupColumns []int
 	// sequence generates the single column of the primary key. It is nil if local_to_group cannot be used.
 	sequence *catalog.Definition
 }
 
-// reference is a foreign key that gives every row a parent.
+// reference is a foreign key that a table could follow, at least after its prerequisites.
 type reference struct {
 	*catalog.ForeignKey
 	position int // index into table.references and row.parents
 	parent   *table
+	// conventional means that the key has one column, which is named after the parent.
+	conventional  bool
+	nullable      bool
+	prerequisites []prerequisite
+	hasNulls      bool // a sampled row has no parent
 	// needsDeferral means that a sampled transaction would have failed if the key were not deferrable.
 	needsDeferral bool
 }
 
 func newSchema(in *Input) *schema {
 	snap := in.Catalog
-	s := &schema{catalog: snap, actor: in.Actor, byOID: make(map[object.OID]*table), unreadable: make(map[object.OID]bool), referenceRows: in.ReferenceRows}
+	s := &schema{
+		catalog: snap, actor: in.Actor, byOID: make(map[object.OID]*table), unreadable: make(map[object.OID]bool),
+		referenceRows: in.ReferenceRows, transparent: in.Transparent,
+	}
 	names := make(map[object.OID]string)
 	for _, schema := range snap.Schemas {
 		if !catalog.IsOtherTempSchema(schema.Name, "") {
@@ -74,16 +90,27 @@ func newSchema(in *Input) *schema {
 			added := &table{Table: t, position: len(s.tables), schemaName: names[t.Schema], size: in.Sizes[t.ID], key: t.DeclaredKey()}
 			added.auto = t.Placement.IsAuto() && added.changeable()
 			added.findKeys(snap)
+			if in.Transparent && added.sequence != nil && !added.sequence.Sequence.LocalToGroup {
+				added.sequence = nil
+			}
 			added.findCurrentChoice(trees)
 			s.tables, s.byOID[t.OID] = append(s.tables, added), added
 		}
 	}
 	for _, t := range s.tables {
 		s.findReferences(t)
+	}
+	s.findImpliedKeys()
+	for _, t := range s.tables {
 		t.findGroupColumns()
 	}
 	s.smallestFirst = slices.SortedStableFunc(slices.Values(s.tables), func(a, b *table) int { return cmp.Compare(a.size.Objects, b.size.Objects) })
 	return s
+}
+
+// tablesWhere returns the tables that satisfy a condition, in order of creation.
+func (s *schema) tablesWhere(condition func(*table) bool) []*table {
+	return slices.DeleteFunc(slices.Clone(s.tables), func(t *table) bool { return !condition(t) })
 }
 
 func (t *table) findKeys(snap *catalog.Snapshot) {
@@ -125,10 +152,14 @@ func (s *schema) findReferences(t *table) {
 		parent := s.byOID[k.Parent]
 		usable := parent != nil && parent != t && k.Valid()
 		for n, c := range k.Columns {
-			usable = usable && t.Columns[c].NotNull && t.Columns[c].Type.Kind() == parent.Columns[k.ParentColumns[n]].Type.Kind()
+			usable = usable && t.Columns[c].Type.Kind() == parent.Columns[k.ParentColumns[n]].Type.Kind()
 		}
 		if usable {
-			t.references = append(t.references, &reference{ForeignKey: k, position: len(t.references), parent: parent})
+			t.references = append(t.references, &reference{
+				ForeignKey: k, position: len(t.references), parent: parent, prerequisites: t.followPrerequisites(k),
+				conventional: len(k.Columns) == 1 && parent.namedAfter(t.Columns[k.Columns[0]].Name),
+				nullable:     slices.ContainsFunc(k.Columns, func(c int) bool { return !t.Columns[c].NotNull }),
+			})
 		}
 	}
 }
@@ -138,6 +169,11 @@ func (t *table) findGroupColumns() {
 	if t.changeable() {
 		for _, r := range t.references {
 			t.groupColumns = append(t.groupColumns, r.Columns...)
+		}
+		for _, k := range t.implied {
+			if t.Columns[k.column].NotNull {
+				t.groupColumns = append(t.groupColumns, k.column)
+			}
 		}
 		for i := range t.Columns {
 			if t.mayHoldForeignID(i) {
@@ -171,13 +207,6 @@ func (t *table) changeable() bool {
 // hasDefaultPolicy reports whether the policy is hash or auto. With either, new placement groups are placed by hash.
 func (t *table) hasDefaultPolicy() bool {
 	return t.Placement.IsAuto() || t.Placement.Policy == catalog.HashPolicy && t.Placement.Static
-}
-
-// hasDeferrableKeys reports whether a table that could be changed has a deferrable foreign key.
-func (s *schema) hasDeferrableKeys() bool {
-	return slices.ContainsFunc(s.tables, func(t *table) bool {
-		return t.changeable() && slices.ContainsFunc(t.references, func(r *reference) bool { return r.Deferrable })
-	})
 }
 
 // keyStartsWith reports whether the primary key starts with the given columns, in any order.

@@ -28,6 +28,11 @@ const (
 	// siteCost is the cost of each additional site of a transaction. It guides the search while a transaction still
 	// crosses partitions for several reasons.
 	siteCost = 0.0002
+	// roundTripCost is the cost of one round trip of the mean transaction.
+	roundTripCost = 0.005
+	// overloadCost applies to the share of all load that the busiest partition has beyond notableSkew. A lower skew is
+	// mostly an accident of the samples.
+	overloadCost = 0.2
 )
 
 // search looks for the layout under which most transactions use one site.
@@ -39,13 +44,13 @@ type search struct {
 	byTable      [][]*transaction // the transactions that access a table, by table.position
 	// reassigned holds, by foreign key, the weight of the transactions that give a row a new parent.
 	reassigned map[object.OID]float64
-	undefer    bool // deferrable foreign keys may be followed
+	relaxed    bool // foreign keys that have prerequisites may be followed
 	work       int
 }
 
-func newSearch(sc *schema, transactions []*transaction, undefer bool) *search {
+func newSearch(sc *schema, transactions []*transaction, relaxed bool) *search {
 	s := &search{schema: sc, transactions: transactions, usage: make([]usage, len(sc.tables)), byTable: make([][]*transaction, len(sc.tables))}
-	s.reassigned, s.undefer = make(map[object.OID]float64), undefer
+	s.reassigned, s.relaxed = make(map[object.OID]float64), relaxed
 	for _, tx := range transactions {
 		for _, k := range tx.reassignedKeys() {
 			s.reassigned[k] += tx.Weight
@@ -66,9 +71,9 @@ func newSearch(sc *schema, transactions []*transaction, undefer bool) *search {
 	slices.SortStableFunc(s.tables, func(a, b *table) int { return cmp.Compare(s.usage[b.position].accessed, s.usage[a.position].accessed) })
 	s.tables = s.tables[:min(len(s.tables), maxTables)]
 	for i := 0; i < len(s.tables) && len(s.tables) < 2*maxTables; i++ {
-		for _, r := range s.tables[i].references {
-			if !slices.Contains(s.tables, r.parent) {
-				s.tables = append(s.tables, r.parent)
+		for _, parent := range s.tables[i].parents() {
+			if !slices.Contains(s.tables, parent) {
+				s.tables = append(s.tables, parent)
 			}
 		}
 	}
@@ -87,22 +92,33 @@ type scored struct {
 func (s *search) run(ctx context.Context) (layout, error) {
 	best := s.evaluate(s.schema.currentLayout())
 	before := baseline(s.schema, s.transactions)
+	bestScore := best.score - s.overload(before)
 	for range maxTrees {
-		base := best
+		base, baseScore := best, bestScore
 		for _, c := range append(s.candidates(ctx, base.layout), &candidate{}) { // the last one has only reference tables
 			tried, err := s.optimize(ctx, base.layout, c)
 			if err != nil {
 				return nil, err
 			}
-			if tried.score > best.score && !s.schema.concentrated(predict(s.schema, tried.layout, s.transactions), before) {
-				best = tried
+			if tried.score <= base.score || tried.score <= bestScore {
+				continue
+			}
+			after := predict(s.schema, tried.layout, s.transactions)
+			if score := tried.score - s.overload(after); score > bestScore && !s.schema.concentrated(after, before) {
+				best, bestScore = tried, score
 			}
 		}
-		if best.score == base.score || s.work >= maxWork {
+		if bestScore == baseScore || s.work >= maxWork {
 			break
 		}
 	}
 	return best.layout, context.Cause(ctx)
+}
+
+// overload returns the cost of the busiest partition's load. It depends on the root rather than on the choices for single
+// tables, so only whole trees are compared by it.
+func (s *search) overload(o outcome) float64 {
+	return overloadCost * max(0, o.Skew-notableSkew) / float64(len(s.schema.catalog.Partitions))
 }
 
 // optimize adds a tree to a layout. A transaction usually needs several changes before it uses one site, so optimize
@@ -111,7 +127,7 @@ func (s *search) optimize(ctx context.Context, base layout, c *candidate) (score
 	l := slices.Clone(base)
 	c.placeAll(l)
 	for _, t := range s.tables {
-		if s.free(l, t) && s.replicable(t) {
+		if s.free(l, t) && s.worthReplicating(t) {
 			l[t.position] = choice{method: replicate}
 		}
 	}
@@ -162,7 +178,7 @@ func (s *search) alternatives(base layout, c *candidate, t *table, present choic
 	if present.method != individual {
 		list = append(list, t.current)
 	}
-	if present.method != replicate && s.replicable(t) {
+	if present.method != replicate && s.worthReplicating(t) {
 		list = append(list, choice{method: replicate})
 	}
 	for _, option := range c.options[t] {
@@ -202,19 +218,19 @@ func (s *search) complete(e *scored) {
 	for i, tx := range s.transactions {
 		if e.spreads[i].sites == 0 {
 			s.work += len(tx.accesses)
-			e.spreads[i] = spreadOf(e.trace(tx))
+			e.spreads[i] = spreadOf(tx, e.trace(tx))
 		}
 		together.add(tx, e.spreads[i])
 	}
 	s.work += len(s.transactions) + len(e.layout)
-	e.score = together.share() - siteCost*together.meanExtraSites()
+	e.score = together.share() - siteCost*together.meanExtraSites() - roundTripCost*together.meanRoundTrips()
 	for _, t := range s.tables {
 		e.score -= s.cost(e.layout, t)
 	}
 	// A small, read-only table near the top, such as one of plans or countries, would hold all rows together too. It
 	// should rather be replicated, so it costs as much if it is the root of a coarse tree.
 	for _, p := range together.merged {
-		if p.chance()*coarseGroups*float64(len(s.schema.catalog.Partitions)) > 1 && s.replicable(p.tree.root) {
+		if p.chance()*coarseGroups*float64(len(s.schema.catalog.Partitions)) > 1 && s.worthReplicating(p.tree.root) {
 			e.score -= replicateCost
 		}
 	}
@@ -227,8 +243,8 @@ func (s *search) cost(l layout, t *table) (cost float64) {
 	case !l.rewrites(t):
 	case c.method != replicate:
 		cost = rewriteCost
-	case len(t.references) > 0: // rows that belong to other rows will probably multiply with them
-		cost = 2 * replicateCost
+	case slices.ContainsFunc(t.references, func(r *reference) bool { return !r.nullable }):
+		cost = 2 * replicateCost // rows that belong to other rows will probably multiply with them
 	default:
 		cost = replicateCost
 	}

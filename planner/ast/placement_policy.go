@@ -41,10 +41,11 @@ type AlterPartition struct {
 	Options   []Option // for RESET, the options have no values
 }
 
-// ShowPlacementAdvice is SHOW PLACEMENT ADVICE [STATEMENTS].
+// ShowPlacementAdvice is SHOW PLACEMENT ADVICE [STATEMENTS] [FOR <table>].
 type ShowPlacementAdvice struct {
 	Pos
 	StatementsOnly bool
+	Tenant         *TableName // nil without FOR
 }
 
 func (*ShowPlacementAdvice) class() Class { return Class{Subject: MaintenanceSubject} }

@@ -183,3 +183,17 @@ func (p *parser) placementHistory(t *lexer.Token) (ast.Statement, error) {
 	s.Where, err = p.expr()
 	return s, err
 }
+
+// placementAdvice parses the rest of SHOW PLACEMENT ADVICE.
+func (p *parser) placementAdvice(t *lexer.Token) (ast.Statement, error) {
+	s := &ast.ShowPlacementAdvice{Pos: at(t), StatementsOnly: p.isSoftKeyword(p.tok(), "statements")}
+	if s.StatementsOnly {
+		p.i++
+	}
+	if !p.acceptWord("for") {
+		return s, nil
+	}
+	name, err := p.qualifiedName()
+	s.Tenant = &name
+	return s, err
+}

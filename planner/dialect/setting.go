@@ -18,11 +18,7 @@ func (p *parser) setting() (ast.Statement, error) {
 	}
 	if t.Text == "show" && p.isSoftKeyword(p.tok(), "placement") && p.isSoftKeyword(p.peek(1), "advice") {
 		p.i += 2
-		s := &ast.ShowPlacementAdvice{Pos: at(t), StatementsOnly: p.isSoftKeyword(p.tok(), "statements")}
-		if s.StatementsOnly {
-			p.i++
-		}
-		return s, nil
+		return p.placementAdvice(t)
 	}
 	name, ok := p.specialSetting()
 	if !ok {

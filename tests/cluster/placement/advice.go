@@ -33,10 +33,12 @@ func ShowAdvice(ctx context.Context, conn *pgx.Conn) (Advice, error) {
 		if row["kind"] == "prerequisite" {
 			advice.Prerequisites = append(advice.Prerequisites, row["detail"].(string))
 		}
-		if predicted, ok := row["predicted_share"].(float64); ok {
+		if predicted, ok := row["predicted_share"].(float64); ok && row["kind"] == "summary" {
 			advice.Current, advice.Predicted = 100*row["current_share"].(float64), 100*predicted
 		}
-		for _, column := range []string{"kind", "statement", "detail", "skew", "rewrite_bytes", "crossing_share"} {
+		for _, column := range []string{
+			"kind", "statement", "detail", "current_round_trips", "predicted_round_trips", "skew", "rewrite_bytes", "crossing_share",
+		} {
 			if row[column] != nil {
 				fmt.Fprint(&text, row[column], " ")
 			}
