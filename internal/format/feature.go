@@ -54,6 +54,8 @@ var (
 	InstallationStatus = Feature{12} // the call that asks whether a large commit is being installed
 	DatabaseAllocation = Feature{12} // MOVE DATABASE, raft_groups, and splits and balance by size and load
 	LeaderFunction     = Feature{12} // ssmr.leader
+	OptionalParents    = Feature{12} // nullable and deferrable followed keys
+	RootPolicyColumn   = Feature{12} // tables that share placement groups without having the column of the policy list or range
 	Delegation         = Feature{12} // statements that run on the node that has their rows, and command.Prepare.Receipt
 	ChangeLog          = Feature{12} // timestamps, the change log and its consumers
 )

@@ -398,7 +398,7 @@ func (k *keyFinder) compare(column int, op string, value expr.Expr, term int) ([
 		c.upper = []termBound{{plan.Bound{Expr: value, Type: value.Type(), Inclusive: op == "<="}, term}}
 	case ">", ">=":
 		c.lower = []termBound{{plan.Bound{Expr: value, Type: value.Type(), Inclusive: op == ">="}, term}}
-		if k.nullsIndexed {
+		if k.nullsIndexed || k.table.Columns[k.table.PrimaryKey[column]].GroupCopy {
 			c.upper = notNullBound(term)
 		}
 	default:

@@ -184,25 +184,29 @@ func (ce *Enforcer) deferKey(ctx context.Context, child *catalog.Table, k *catal
 }
 
 // CheckDeferredKeys checks one batch of deferred foreign key values. Usually all have a parent row. For values without one, it
-// searches for rows that still reference them.
+// searches for rows that still reference them. The rows of a following table then join the parents that they have gained.
 func (ce *Enforcer) CheckDeferredKeys(ctx context.Context, child *catalog.Table, k *catalog.ForeignKey, keys []txn.DeferredKey) error {
-
 	if err := ce.Held.Add(ctx, int64(len(keys)*len(k.Columns))*datum.SlotBytes); err != nil {
 		return err
 	}
 	var lost, assigned []removedParentKey // kept apart, because a search takes keys of one kind
-	for _, key := range keys {
+	decoded := make([][]datum.Datum, len(keys))
+	for i, key := range keys {
 		values, err := datum.DecodeTupleCancelable(ctx, []byte(key.Values), nil)
 		if err != nil || len(values) != len(k.Columns) {
 			return interrupt.Cause(ctx, fmt.Errorf("constraint: invalid deferred key: %v", err))
 		}
-		if key.Lost {
+		if decoded[i] = values; key.Lost {
 			lost = append(lost, removedParentKey{old: values})
 		} else {
 			assigned = append(assigned, removedParentKey{old: values, neverExisted: true})
 		}
 	}
-	return ce.rejectOrphans(ctx, catalog.ReferencingKey{Table: child, Key: k}, append(assigned, lost...))
+	err := ce.rejectOrphans(ctx, catalog.ReferencingKey{Table: child, Key: k}, append(assigned, lost...))
+	if err != nil || k.OID != child.Placement.Follow {
+		return err
+	}
+	return ce.regroupOrphans(ctx, child, keys, decoded)
 }
 
 func (ce *Enforcer) deferCheck(ctx context.Context, t *catalog.Table, constraint object.OID, key txn.DeferredKey) error {

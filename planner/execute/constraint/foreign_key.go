@@ -114,6 +114,9 @@ func (ce *Enforcer) ErrNoParent(t *catalog.Table, k *catalog.ForeignKey, values 
 	}
 	parent := cmp.Or(ce.Catalog().TableByOID(k.Parent), t)
 	failed.Detail = ce.keyDetail(t, k.Columns, values) + " is not present in table \"" + parent.Name + "\"."
+	if k.OID == t.Placement.Follow && t.Rules.RegionKey != 0 && ce.Tx.Deferred.Defers(k.OID, k.Deferrable, k.Deferred) {
+		failed.Hint = "Insert the parent first, because it determines the region of the row."
+	}
 	return failed
 }
 

@@ -160,9 +160,14 @@ func (ce *Enforcer) planSearch(ctx context.Context, b keyBatch, mode lockmode.Mo
 	if err != nil {
 		return nil, err
 	}
+	return searchFor(ctx, b.Table, where)
+}
+
+// searchFor returns a scan of the rows that match a condition. It does not assume that rows are with their parents.
+func searchFor(ctx context.Context, t *catalog.Table, where expr.Expr) (_ *plan.Scan, err error) {
 	planner := optimize.Planner{Folder: &expr.ConstantFolder{Interrupt: ctx}}
-	s := &plan.Scan{Table: b.Table, Program: plan.PushdownExpr{UsesParams: true}}
-	s.Access, err = planner.ChooseAccess(&s.Program, b.Table, nil, where)
+	s := &plan.Scan{Table: t, Program: plan.PushdownExpr{UsesParams: true}}
+	s.Access, err = planner.ChooseAccess(&s.Program, t, nil, where)
 	return s, err
 }
 
@@ -220,7 +225,7 @@ func (ce *Enforcer) applyReferentialAction(ctx context.Context, b keyBatch, acti
 // deleted row are then still in its placement group. After other changes, they may be waiting to be regrouped.
 func (ce *Enforcer) onlyDeletes() bool {
 	m, ok := ce.Plan.ExecutedPlan().Root.(*plan.Modify)
-	return ok && m.Kind == command.Delete && !ce.Plan.HasModifyingCTE() && !ce.reassigned
+	return ok && m.Kind == command.Delete && !ce.Plan.HasModifyingCTE() && !ce.reassigned && !ce.Tx.HasOrphans()
 }
 
 // actionAssignments returns the assignments that CASCADE, SET NULL or SET DEFAULT makes to the given columns of
@@ -283,11 +288,16 @@ func (ce *Enforcer) isReferenced(ctx context.Context, b keyBatch) (bool, error) 
 	if err != nil {
 		return false, err
 	}
-	s.Program.Project, s.Columns = projection.WithKey(nil, b.Table), len(b.Table.PrimaryKey)
+	return ce.findsRow(ctx, s, b.params())
+}
+
+// findsRow reports whether a result of searchFor matches any row in the latest state.
+func (ce *Enforcer) findsRow(ctx context.Context, s *plan.Scan, params []datum.Datum) (bool, error) {
+	s.Program.Project, s.Columns = projection.WithKey(nil, s.Table), len(s.Table.PrimaryKey)
 	s.Program.Encoded = command.EncodePushdownExpr(&s.Program.PushdownExpr)
 	step := ce.scanner.Step(ctx, stmt.ReferentialAction)
 	defer step.Close()
-	step.Env.Params = b.params()
+	step.Env.Params = params
 	rows, err := step.OpenScan(s)
 	if err != nil {
 		return false, err

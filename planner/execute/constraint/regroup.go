@@ -27,13 +27,15 @@ const regroupKeys = 512
 type regrouper struct {
 	ce     *Enforcer
 	writes pendingQueue // the writes that have stray rows
+	// checked is true if the deferred checks of the keys have passed, so that no row lacks its parent.
+	checked bool
 }
 
 // strayRows describes rows of one following table that may be in another placement group than their parents.
 type strayRows struct {
 	table *catalog.Table
 	keys  []scans.ForeignKeyValue // values of the followed key, all with the same FromParent
-	// groups[i] is the placement group that has the rows with keys[i]. If a value is NULL, the rows had no parent.
+	// groups[i] is the placement group that has the rows with keys[i].
 	groups [][]datum.Datum
 }
 
@@ -134,12 +136,29 @@ func (g *regrouper) regroup(ctx context.Context, s strayRows) error {
 	if err != nil {
 		return err
 	}
+	if !g.checked && g.ce.Tx.Deferred.Pending(s.table.Placement.Follow) {
+		orphan := func(i int) bool { return wanted[i] == nil }
+		if err := s.eachSource(ctx, orphan, func(at []int) error { return g.deferOrphans(ctx, s, at) }); err != nil {
+			return err
+		}
+	}
+	return s.eachSource(ctx, func(i int) bool { return wanted[i] != nil && !SameGroup(s.groups[i], wanted[i]) }, func(at []int) error {
+		where, err := s.condition(ctx, g.ce.Catalog().TableByOID(s.table.FollowedKey().Parent), at)
+		if err != nil {
+			return err
+		}
+		return g.ce.writer.Regroup(ctx, &Step{parent: g.ce, written: g.note}, s.table, where)
+	})
+}
+
+// eachSource calls process with the indexes of the selected keys, in batches that each have one placement group.
+func (s *strayRows) eachSource(ctx context.Context, selected func(int) bool, process func(at []int) error) error {
 	bySource := make(map[object.ID][]int)
 	for i, group := range s.groups {
 		if err := interrupt.Poll(ctx, i); err != nil {
 			return err
 		}
-		if wanted[i] == nil || SameGroup(group, wanted[i]) {
+		if !selected(i) {
 			continue
 		}
 		id, err := plan.PlacementGroupID(s.table, group)
@@ -150,11 +169,7 @@ func (g *regrouper) regroup(ctx context.Context, s strayRows) error {
 	}
 	for _, id := range slices.Sorted(maps.Keys(bySource)) {
 		for some := range slices.Chunk(bySource[id], inject.Shrink(inject.RequestTargets, regroupKeys, 4)) {
-			where, err := s.condition(ctx, g.ce.Catalog().TableByOID(s.table.FollowedKey().Parent), some)
-			if err != nil {
-				return err
-			}
-			if err := g.ce.writer.Regroup(ctx, &Step{parent: g.ce, written: g.note}, s.table, where); err != nil {
+			if err := process(some); err != nil {
 				return err
 			}
 		}
@@ -191,10 +206,10 @@ func (s *strayRows) condition(ctx context.Context, parent *catalog.Table, at []i
 		terms = append(terms, term)
 	}
 	where, err := expr.NewAnd(terms...)
-	if group := s.groups[at[0]]; err == nil && !group[0].IsNull() {
-		return inGroupOf(where, t, group)
+	if err != nil {
+		return nil, err
 	}
-	return where, err
+	return inGroupOf(where, t, s.groups[at[0]])
 }
 
 // ParentGroups returns the values of the placement group columns for n values of a following table's followed key. The
@@ -236,7 +251,10 @@ func (ce *Enforcer) ParentGroups(ctx context.Context, t *catalog.Table, n int, k
 		if len(wanted) > 0 {
 			tx.Locks.RelyForForeignKey()
 		}
-		parents, err = sub.LockParentObjects(ctx, p, wanted)
+		since := tx.Locks.Count()
+		if parents, err = sub.LockParentObjects(ctx, p, wanted); err == nil && tx.Deferred.Defers(p.Key.OID, p.Key.Deferrable, p.Key.Deferred) {
+			err = ce.unlockMissingParents(ctx, since, wanted, parents)
+		}
 	}
 	if err != nil {
 		return nil, err
@@ -255,7 +273,11 @@ func inGroupOf(where expr.Expr, t *catalog.Table, group []datum.Datum) (expr.Exp
 	terms := []expr.Expr{where}
 	for i, v := range group {
 		c := &t.Columns[t.PrimaryKey[i]]
-		same, err := expr.NewOperator("=", expr.NewColumn(t.PrimaryKey[i], c.Type, c.Name), expr.NewConst(v, c.Type))
+		column := expr.NewColumn(t.PrimaryKey[i], c.Type, c.Name)
+		same, err := expr.NewIsNull(column, false)
+		if !v.IsNull() {
+			same, err = expr.NewOperator("=", column, expr.NewConst(v, c.Type))
+		}
 		if err != nil {
 			return nil, err
 		}

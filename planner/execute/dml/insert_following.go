@@ -20,8 +20,8 @@ func (in *insertExecution) joinsParentsLater() bool {
 
 // joinParents puts rows into the placement groups of their parents, if the table is a following table. c may be nil.
 //
-// A row without a parent keeps NULL in its group columns. It is not an error yet, because ON CONFLICT may skip the row,
-// or another part of the statement may insert the parent. The foreign key check at the end of the statement decides.
+// A row without a parent keeps NULL in its group columns, which identifies the default placement group. A missing parent is
+// not an error yet, because ON CONFLICT may skip the row, or the parent may be inserted before the key is checked.
 func (in *insertExecution) joinParents(ctx context.Context, c *constraint.Set, rows []plan.InsertedRow) error {
 	wr, t := in.wr, in.n.Table
 	if !t.Follows() {
@@ -41,8 +41,11 @@ func (in *insertExecution) joinParents(ctx context.Context, c *constraint.Set, r
 			return err
 		}
 		if group == nil {
-			if orphans = true; !in.toleratesOrphans(c) {
-				return wr.Constraints.ErrNoParent(t, k, key(i).Values)
+			if missing := key(i); missing.Values != nil {
+				orphans = true
+				if err := in.admitOrphan(ctx, c, missing, rows[i].Values); err != nil {
+					return err
+				}
 			}
 			continue
 		}
@@ -63,10 +66,20 @@ func (in *insertExecution) joinParents(ctx context.Context, c *constraint.Set, r
 	return wr.Held.Add(ctx, int64(grown))
 }
 
-// toleratesOrphans reports whether the INSERT can continue with a row that has no placement group yet. If the group
-// columns name the row's region, no partition would accept it, so only ON CONFLICT can still avoid an error.
-func (in *insertExecution) toleratesOrphans(c *constraint.Set) bool {
-	return c != nil && !in.loader.used() && (in.n.Table.Rules.RegionKey == 0 || in.resolvesConflicts())
+// admitOrphan fails unless the INSERT can continue with a row whose parent does not exist. If the group columns name the
+// row's region, no partition would accept it, so only ON CONFLICT can still avoid an error. The rows of a bulk load cannot
+// be regrouped before the statement has ended.
+func (in *insertExecution) admitOrphan(ctx context.Context, c *constraint.Set, key scans.ForeignKeyValue, row []datum.Datum) error {
+	wr, t := in.wr, in.n.Table
+	k := t.FollowedKey()
+	switch {
+	case c == nil, t.Rules.RegionKey != 0 && !in.resolvesConflicts():
+	case !in.loader.used():
+		return nil
+	case wr.Tx.Deferred.Defers(k.OID, k.Deferrable, k.Deferred):
+		return wr.Constraints.DeferOrphans(ctx, t, key, constraint.GroupValues(t, row))
+	}
+	return wr.Constraints.ErrNoParent(t, k, key.Values)
 }
 
 // rejectOrphansWithoutRegion fails if a row that is about to be created lacks the parent that would name its region.

@@ -63,7 +63,7 @@ func (sc *Scanner) groupOfParents(ctx context.Context, a *plan.Access) (object.I
 // parentKeys returns the IDs of the objects through which the followed foreign key finds the parents of an access. It
 // returns none if the lookup should not be tried. It ignores errors, because the filter has the same expressions.
 func (sc *Scanner) parentKeys(a *plan.Access) (*ParentKeyResolver, []object.ID) {
-	if sc.Tx.ChangesSchema() {
+	if sc.Tx.ChangesSchema() || sc.Tx.HasOrphans() {
 		return nil, nil
 	}
 	named, err := a.ParentKeys.Resolve(&sc.Env)

@@ -33,6 +33,7 @@ type DeferredChecks struct {
 	checker    Checker                            // from the first statement that deferred a check
 	modes      constraintModes
 	savedModes []constraintModes // value of modes at each savepoint
+	orphans    bool              // see HasOrphans
 }
 
 // deferredConstraint holds the pending checks of one deferred constraint.
@@ -89,6 +90,7 @@ func (dc *DeferredChecks) Add(ctx context.Context, table *catalog.Table, constra
 		d = &deferredConstraint{table: table.OID}
 		dc.pending[constraint] = d
 	}
+	dc.orphans = dc.orphans || key.Values != "" && key.Row != ""
 	ks := &d.keys
 	if _, ok := ks.recent[key]; ok {
 		return nil
@@ -108,6 +110,10 @@ func (dc *DeferredChecks) Add(ctx context.Context, table *catalog.Table, constra
 
 // Pending reports whether a constraint has pending checks.
 func (dc *DeferredChecks) Pending(constraint object.OID) bool { return dc.pending[constraint] != nil }
+
+// HasOrphans reports whether the transaction may see rows of following tables outside the placement groups of their parents.
+// It remains true after the rows have moved, because a cursor or a rollback to a savepoint may bring back the earlier state.
+func (t *Transaction) HasOrphans() bool { return t != nil && t.Deferred.orphans }
 
 // SetConstraints implements SET CONSTRAINTS for the given constraints, or for all if keys is nil. Constraints that
 // become immediate are checked now. After an error their checks and trigger events are pending again.
@@ -171,6 +177,7 @@ func (dc *DeferredChecks) Check(ctx context.Context, all bool, only ...object.OI
 
 // checkOnce makes one attempt for dc.check. On error it also returns the table of the failing constraint.
 func (dc *DeferredChecks) checkOnce(ctx context.Context, all bool, only []object.OID) (*catalog.Table, error) {
+	again := false
 	for _, id := range slices.Sorted(maps.Keys(dc.pending)) {
 		d := dc.pending[id]
 		table, x, k := dc.constraint(id, d.table)
@@ -182,6 +189,7 @@ func (dc *DeferredChecks) checkOnce(ctx context.Context, all bool, only []object
 			err = dc.checker.CheckUnique(ctx, table, x, &d.keys)
 		case k != nil && (all || !dc.Defers(id, k.Deferrable, k.Deferred)):
 			err = dc.checker.CheckForeignKey(ctx, table, k, &d.keys)
+			again = dc.orphans // moving a row defers the checks of its unique constraints
 		case x != nil || k != nil:
 			continue
 		}
@@ -189,6 +197,9 @@ func (dc *DeferredChecks) checkOnce(ctx context.Context, all bool, only []object
 			return table, err
 		}
 		dc.noteChecked(id, d)
+	}
+	if again {
+		return dc.checkOnce(ctx, all, only)
 	}
 	return nil, nil
 }

@@ -16,7 +16,7 @@ import (
 type DeferredKey struct {
 	Values string    // an encoded tuple, in the order of the foreign key's columns
 	Lost   bool      // the parent row was deleted or its key changed
-	Row    object.ID // set only for a unique constraint
+	Row    object.ID // the row of a unique constraint; for a followed key, the placement group that has its orphans, if any
 	Entry  object.ID // the row's previous index entry; empty if it had none
 }
 

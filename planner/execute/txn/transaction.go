@@ -178,7 +178,7 @@ func (t *Transaction) end() {
 	t.readWriteSet, t.recording, t.sampled = rwset.New(t.opts.MaxBytes), nil, false
 	t.queues.Close()
 	t.queues = nil
-	t.Deferred.pending, t.Deferred.checked, t.Deferred.bytes = nil, nil, 0
+	t.Deferred.pending, t.Deferred.checked, t.Deferred.bytes, t.Deferred.orphans = nil, nil, 0, false
 	t.Triggers.deferred = trigger.Deferred{}
 	t.tempFile.Close()
 	t.Copies.changed, t.keys = nil, KeyHistory{}

@@ -1,0 +1,99 @@
+package constraint
+
+import (
+	"context"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/planner/execute/interrupt"
+	"github.com/ssmr/ssmr/planner/execute/scans"
+	"github.com/ssmr/ssmr/planner/execute/txn"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// While a followed key is deferred, rows may lack their parents. Such orphans stay in their placement groups until the key is
+// checked. See "Rows without a parent" in ../DESIGN.md.
+
+// DeferOrphans records that a placement group has rows of the following table t whose key has no parent yet. The deferred
+// check of the key moves them to their parent.
+func (ce *Enforcer) DeferOrphans(ctx context.Context, t *catalog.Table, key scans.ForeignKeyValue, group []datum.Datum) error {
+	id, err := plan.PlacementGroupID(t, group)
+	if err != nil {
+		return err
+	}
+	tuple, err := datum.AppendTupleCancelable(ctx, nil, key.Values)
+	if err != nil {
+		return interrupt.Cause(ctx, err)
+	}
+	return ce.deferCheck(ctx, t, t.Placement.Follow, txn.DeferredKey{Values: string(tuple), Lost: key.FromParent, Row: id})
+}
+
+// deferOrphans calls DeferOrphans for the keys of s at the given indexes, which must all be in one placement group. A removed
+// parent rarely leaves children behind, so a search confirms that first.
+func (g *regrouper) deferOrphans(ctx context.Context, s strayRows, at []int) error {
+	if s.keys[0].FromParent {
+		where, err := s.condition(ctx, g.ce.Catalog().TableByOID(s.table.FollowedKey().Parent), at)
+		if err != nil {
+			return err
+		}
+		search, err := searchFor(ctx, s.table, where)
+		if err != nil {
+			return err
+		}
+		if found, err := g.ce.findsRow(ctx, search, nil); err != nil || !found {
+			return err
+		}
+	}
+	for _, i := range at {
+		if err := g.ce.DeferOrphans(ctx, s.table, s.keys[i], s.groups[i]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// unlockMissingParents releases the new locks on those of the wanted parents that do not exist, so that another transaction
+// can insert them.
+func (ce *Enforcer) unlockMissingParents(ctx context.Context, since int, wanted []object.ID, parents map[object.ID][]datum.Datum) error {
+	missing, err := txn.IDSet(ctx, slices.DeleteFunc(wanted, func(id object.ID) bool { return parents[id] != nil }))
+	if err != nil || len(missing) == 0 {
+		return err
+	}
+	return ce.Tx.Locks.UnlockExcept(ctx, since, func(id object.ID) bool { return !missing[id] })
+}
+
+// regroupOrphans moves the rows that DeferOrphans has recorded in keys. values has the decoded values of each key. The caller
+// must have checked the keys, so that the parents of these rows are locked.
+func (ce *Enforcer) regroupOrphans(ctx context.Context, t *catalog.Table, keys []txn.DeferredKey, values [][]datum.Datum) error {
+	assigned, lost := strayRows{table: t}, strayRows{table: t}
+	for i, key := range keys {
+		if key.Row == "" || key.Row.Table() != t.Placement.Group.ID { // a table rewrite has placed all rows since
+			continue
+		}
+		group, err := datum.DecodeKey([]byte(key.Row.Key()), t.KeyTypes()[:t.Placement.Group.Columns])
+		if err != nil {
+			return err
+		}
+		s := &assigned
+		if key.Lost {
+			s = &lost
+		}
+		s.keys, s.groups = append(s.keys, scans.ForeignKeyValue{Values: values[i], FromParent: key.Lost}), append(s.groups, group)
+	}
+	strays := slices.DeleteFunc([]strayRows{assigned, lost}, func(s strayRows) bool { return len(s.keys) == 0 })
+	if len(strays) == 0 {
+		return nil
+	}
+	return ce.Tx.WithSavepoint(func() error { // a repeated check would not find the descendants of rows that have moved
+		g := regrouper{ce: ce, checked: true}
+		defer func() { g.writes.Clear() }()
+		for _, s := range strays {
+			if err := g.regroup(ctx, s); err != nil {
+				return ce.NoteError(t, err)
+			}
+		}
+		return g.run(ctx)
+	})
+}
