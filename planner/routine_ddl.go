@@ -14,6 +14,9 @@ import (
 func ddlRunsRoutines(p *plan.Plan) bool {
 	switch r := p.Root.(type) {
 	case *plan.AlterTable:
+		if r.InTransaction != nil && readsNoRows(r) { // a transaction would force a rewrite
+			return false
+		}
 		return altersTableWithRoutines(r) || r.PlanRewrite != nil && (requiresExecute(p) || domainDefaultsMayCall(r))
 	case *plan.Drop:
 		return slices.ContainsFunc(r.Reduced, altersTableWithRoutines)
@@ -26,6 +29,12 @@ func ddlRunsRoutines(p *plan.Plan) bool {
 		})
 	}
 	return false
+}
+
+// readsNoRows reports whether a change is one step that neither validates nor indexes rows.
+func readsNoRows(a *plan.AlterTable) bool {
+	return a.TransactionMode() == plan.SingleStepDDL && !a.Spec.NeedsValidation() &&
+		!slices.ContainsFunc(a.Spec.Table.Indexes, func(x catalog.Index) bool { return x.OID == 0 || x.Building })
 }
 
 func altersTableWithRoutines(a *plan.AlterTable) bool {

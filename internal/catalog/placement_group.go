@@ -153,8 +153,8 @@ func (s *Snapshot) Allows(t *Table, id object.ID, p *Partition) (why string, ok 
 	return why, ok
 }
 
-// GroupTables returns the tables that have the given PlacementGroup.ID, sorted by ID. Following tables come last, because
-// the placement policy does not know their columns.
+// GroupTables returns the tables that have the given PlacementGroup.ID, sorted by ID. The tables that the placement policy
+// cannot read come last: first those that lack its column, and then the following tables.
 func GroupTables(tables persistent.Map[object.TableID, *Table], group object.TableID) []*Table {
 	var members []*Table
 	for t := range tables.Values() {
@@ -167,7 +167,31 @@ func GroupTables(tables persistent.Map[object.TableID, *Table], group object.Tab
 }
 
 func compareMembers(a, b *Table) int {
-	return cmp.Or(cmp.Compare(min(a.Placement.Follow, 1), min(b.Placement.Follow, 1)), cmp.Compare(a.ID, b.ID))
+	rank := func(t *Table) int {
+		switch {
+		case t.Placement.Follow != 0:
+			return 2
+		case t.LacksColumnOf(&t.Placement):
+			return 1
+		}
+		return 0
+	}
+	return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a.ID, b.ID))
+}
+
+// PolicyColumn returns the name of the column that the built-in policy list or range reads, or "" for other policies.
+func (p *Placement) PolicyColumn() string {
+	if p.IsPlugin || p.Policy != "list" && p.Policy != "range" {
+		return ""
+	}
+	return p.Options[p.Policy+".column"]
+}
+
+// LacksColumnOf reports whether p has a PolicyColumn that t does not have. Only one of the tables that share placement
+// groups needs that column.
+func (t *Table) LacksColumnOf(p *Placement) bool {
+	name := p.PolicyColumn()
+	return name != "" && !slices.ContainsFunc(t.Columns, func(c Column) bool { return c.HasName(name) })
 }
 
 // TablesByGroupName returns the GroupTables of the placement groups that have the given name in a schema. The last

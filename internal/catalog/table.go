@@ -92,7 +92,7 @@ type Column struct {
 	Hidden      bool        `json:"hidden,omitempty"`   // not in SELECT *
 	Dropped     bool        `json:"dropped,omitempty"`
 	// GroupCopy marks a following table's hidden copy of one of its parent's placement group columns. No statement can name
-	// it. It is NULL only in a row whose parent the current statement has not inserted yet.
+	// it. It is NULL in a row that was inserted without a parent, and in the descendants of such a row.
 	GroupCopy bool `json:"group_copy,omitempty"`
 	// IndexValue marks a hidden generated column that holds the value of an index expression. No statement can name it.
 	IndexValue bool `json:"index_value,omitempty"`

@@ -82,10 +82,11 @@ func (t *applyContext) joinParent(d *catalog.Table) *pgerror.Error {
 }
 
 // checkSharedPlacement rejects a change of placement policy for a table that shares its placement groups with other
-// tables. Following tables are exempt, because they change in the same catalog transaction as their parents.
+// tables. Following tables are exempt, because they change in the same catalog transaction as their parents. So are all
+// steps of a catalog transaction, in which the planner changes the tables one by one.
 func (t *applyContext) checkSharedPlacement(base, next *catalog.Table) *pgerror.Error {
 	p, q := &base.Placement, &next.Placement
-	if !base.Grouped() || base.Follows() || p.Policy == q.Policy && p.IsPlugin == q.IsPlugin && maps.Equal(p.Options, q.Options) {
+	if t.store.b == nil || !base.Grouped() || base.Follows() || p.Policy == q.Policy && p.IsPlugin == q.IsPlugin && maps.Equal(p.Options, q.Options) {
 		return nil
 	}
 	for other := range t.GroupedTables.Values() {

@@ -62,7 +62,7 @@ func (b *binder) alterTable(ctx context.Context, s *ast.AlterTable) (*plan.Plan,
 	a.skipBuilds()
 	a.plan.Atomic = a.buildMayFail() && (slices.ContainsFunc(s.Actions, survivesFailedBuild) || len(a.plan.Spec.NotNull) > 0 || a.referencesUnbuiltIndex()) ||
 		len(a.plan.Validate) > 0 && len(s.Actions) > 1 || a.table.FullName() != base.FullName()
-	return p, nil
+	return p, a.planForTransaction(ctx)
 }
 
 // applyActions applies the actions of a statement, pass by pass. Foreign keys, including those of new columns, are
@@ -254,6 +254,7 @@ type tableAlterer struct {
 	placementChanged bool // the statement changed the placement options
 	newRegionColumn  *int // set if the statement has SET or RESET; see regionColumn
 	follow           followChange
+	suspended        *suspendedGroups // set from changeStorageKey to restoreGroups
 	// rewriteValues lists the columns that a table rewrite sets to new values. If rewriteFilter is not nil, only
 	// the rows that match it are rewritten.
 	rewriteValues []bind.ColumnRewrite
@@ -313,6 +314,9 @@ func (a *tableAlterer) applyAction(action ast.AlterAction) error {
 func (a *tableAlterer) finish(ctx context.Context) error {
 	a.plan.Definitions.Set, a.plan.Drop.DependentsRemovedLater = a.changedSequences, true
 	a.plan.Spec.Base = catalog.TableRef{ID: a.base.ID, Version: a.base.Version, Name: a.base.Name}
+	if err := a.restoreGroups(); err != nil {
+		return err
+	}
 	if err := a.finishFollow(); err != nil {
 		return err
 	}
@@ -372,11 +376,11 @@ func (a *tableAlterer) finishPlacement(ctx context.Context) error {
 		return err
 	}
 	if a.recheckPlacement {
+		if !a.placementChanged {
+			a.adaptPolicy(ctx)
+		}
 		p := a.table.Placement
 		if err := a.binder.setPlacement(ctx, a.table, p.Policy, p.Options); err != nil {
-			if e := pgerror.As(err); e != nil && !a.placementChanged && e.Detail == "" {
-				e.WithDetail("The table's placement depends on the altered column or key. Use SET (placement = ...) to change the placement.")
-			}
 			return err
 		}
 		if a.base.Grouped() && !a.base.Placement.Static && !a.placementChanged && !a.plan.Spec.Rekeyed {
@@ -483,6 +487,9 @@ func (a *tableAlterer) renameComments(part catalog.CommentTarget, from, to strin
 func (a *tableAlterer) setOptions(x *ast.SetOptions) error {
 	if a.table.IsView() {
 		return a.setViewOptions(x)
+	}
+	if err := a.restoreGroups(); err != nil {
+		return err
 	}
 	if err := a.setFollowOption(x); err != nil {
 		return err

@@ -141,6 +141,9 @@ func (a *tableAlterer) removeColumnAndDependents(i int, cascade bool) (list []de
 	if len(list) > 0 && !cascade {
 		return list, nil
 	}
+	if a.isGroupColumn(i) {
+		a.changeStorageKey()
+	}
 	if slices.Contains(t.PrimaryKey, i) {
 		if err := a.dropPrimaryKey(cascade); err != nil {
 			return nil, err
@@ -237,6 +240,7 @@ func (a *tableAlterer) renameColumn(x *ast.RenameColumn) error {
 	if err := cmp.Or(checkNewColumnName(a.table, x.To.Name), checkGroupColumnName(a.table, i, x.To.Name), a.binder.checkColumnRename(a.table, i)); err != nil {
 		return err
 	}
+	a.renameInPolicyOptions(x.From.Name, x.To.Name)
 	a.table.Columns[i].Name = x.To.Name
 	a.changed, a.recheckPlacement = true, true
 	for k := range a.table.Checks {
@@ -334,14 +338,14 @@ func (a *tableAlterer) alterColumn(x *ast.AlterColumn) error {
 		switch identity, _ := a.table.IdentityKey(); {
 		case c.Identity:
 			return pgerror.New(pgerror.SyntaxError, "column %q of relation %q is an identity column", c.Name, a.table.Name)
-		case slices.Contains(a.base.PrimaryKey[:a.base.Placement.Group.Columns], i):
-			return pgerror.New(pgerror.InvalidTableDefinition, "column %q is in option %q", c.Name, catalog.GroupOption)
-		case slices.Contains(a.table.PrimaryKey, i), a.inPrimaryKeyIndex(i):
+		case slices.Contains(a.table.PrimaryKey, i) && !a.table.HiddenKey(), a.inPrimaryKeyIndex(i):
 			return pgerror.New(pgerror.InvalidTableDefinition, "column %q is in a primary key", c.Name)
 		case slices.Contains(identity, i):
 			return pgerror.New(pgerror.InvalidTableDefinition, "column %q is in index used as replica identity", c.Name)
 		case !c.NotNull:
 			return nil
+		case a.isGroupColumn(i):
+			a.changeStorageKey()
 		}
 		c.NotNull = false
 	}

@@ -126,7 +126,7 @@ func (a *tableAlterer) checkSharedPlacement() error {
 	if other == nil || p.Group.ID != a.base.Placement.Group.ID {
 		return nil
 	}
-	if q := &other.Placement; p.Policy == q.Policy && p.Static == q.Static && maps.Equal(p.Options, q.Options) {
+	if q := &a.currentTable(other).Placement; p.Policy == q.Policy && p.Static == q.Static && maps.Equal(p.Options, q.Options) {
 		return nil
 	}
 	return pgerror.New(pgerror.InvalidParameterValue, "cannot change the placement of table %q alone", a.table.Name).

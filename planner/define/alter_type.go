@@ -81,6 +81,7 @@ func (a *tableAlterer) setType(x *ast.AlterColumn, i int) error {
 	}
 	a.retyped = append(a.retyped, typeChange{column: i, noRewrite: keepsValues, baseTypeChanged: !c.Type.Is(to)})
 	c.Type, c.Domain, a.changed = to, domain, true
+	a.recheckPlacement = a.recheckPlacement || len(a.table.Placement.Options) > 0 // the options may hold values of the old type
 	if c.Identity {
 		return a.alterIdentitySequence(x, c, &ast.SequenceOptions{Type: &x.Type})
 	}
@@ -254,10 +255,10 @@ func (a *tableAlterer) prepareColumnRewrite(i int, to datum.Type, equal bool) er
 	if !slices.Contains(a.table.PrimaryKey, i) {
 		return nil
 	}
-	if err := checkStorageKeyType(to); err != nil {
-		return err
+	if a.changeStorageKey(); !slices.Contains(a.table.PrimaryKey, i) { // it was only a column of the placement groups
+		return nil
 	}
-	return a.changeStorageKey("ALTER COLUMN ... TYPE of a primary key column")
+	return checkStorageKeyType(to)
 }
 
 // retypeDefault converts a column's default or generation expression to the new type.

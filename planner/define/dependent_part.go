@@ -345,6 +345,7 @@ func (d *dropBuilder) alterTables(list []dependentObject) (changes []*plan.Alter
 	}
 	early := map[object.TableID]bool{} // views dropped ahead of the columns that they read
 	for _, a := range alterers {
+		a.plan.Notices = nil // the DROP lists its dependents itself
 		if err := a.finish(d.Context); err != nil {
 			return nil, err
 		}
@@ -355,7 +356,7 @@ func (d *dropBuilder) alterTables(list []dependentObject) (changes []*plan.Alter
 		for _, v := range views {
 			early[v.ID] = true
 		}
-		a.plan.Drop.Tables, a.plan.Notices = views, nil
+		a.plan.Drop.Tables = views
 		changes = append(changes, a.plan)
 	}
 	d.spec.Tables = slices.DeleteFunc(d.spec.Tables, func(t catalog.TableRef) bool { return early[t.ID] })

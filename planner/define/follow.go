@@ -95,27 +95,17 @@ func (b *binder) followedParent(t, altered *catalog.Table, valid func(*catalog.F
 		return nil, errNoFollowedKey(t, name)
 	}
 	k := &t.ForeignKeys[i]
-	if c := slices.IndexFunc(k.Columns, func(c int) bool { return !t.Columns[c].NotNull }); c >= 0 {
-		column := t.Columns[k.Columns[c]].Name
-		hint := "Use " + b.alterStatement(t, "ALTER COLUMN "+expr.QuoteIdent(column)+" SET NOT NULL")
-		if t.ID == 0 {
-			hint = "Declare the column NOT NULL"
+	nullable := slices.IndexFunc(k.Columns, func(c int) bool { return !t.Columns[c].NotNull })
+	if nullable >= 0 || k.Deferrable {
+		if err := snap.Cluster.Require(format.OptionalParents, "following a nullable or deferrable foreign key"); err != nil {
+			return nil, err
 		}
-		return nil, errCannotFollow(t, name).WithDetail("Column %q is nullable, so a row might have no parent.", column).
-			WithHint("%s, or follow another foreign key.", hint)
 	}
 	parent := snap.TableByOID(k.Parent)
 	if altered != nil {
 		parent = altered
 	}
 	switch {
-	case k.Deferrable:
-		hint := "Use " + b.alterStatement(t, "ALTER CONSTRAINT "+expr.QuoteIdent(name)+" NOT DEFERRABLE")
-		if t.ID == 0 {
-			hint = "Declare the key NOT DEFERRABLE"
-		}
-		return nil, errCannotFollow(t, name).WithDetail("The key is deferrable, so a row might be inserted before its parent.").
-			WithHint("%s.", hint)
 	case !valid(k):
 		return nil, errCannotFollow(t, name).WithDetail("The key is not valid, so a row might have no parent.").
 			WithHint("Use %s.", b.alterStatement(t, "VALIDATE CONSTRAINT "+expr.QuoteIdent(name)))
@@ -125,6 +115,10 @@ func (b *binder) followedParent(t, altered *catalog.Table, valid func(*catalog.F
 	case parent.Placement.Group.Columns == 0:
 		return nil, errCannotFollow(t, name).WithDetail("The referenced table %q has no placement groups.", parent.Name).
 			WithHint("Set option %q or %q for table %q first.", catalog.GroupOption, catalog.FollowOption, parent.Name)
+	case nullable >= 0 && parent.Rules.RegionKey != 0:
+		return nil, errCannotFollow(t, name).
+			WithDetail("Column %q is nullable, but each row takes its region from its parent.", t.Columns[k.Columns[nullable]].Name).
+			WithHint("Declare the column NOT NULL, or follow another foreign key.")
 	}
 	if label := missingRequirement(t, parent); label != "" && altered == nil {
 		return nil, errCannotFollow(t, name).WithDetail("The table requires %s, but a follower has the requirements of its parent, table %q.", label, parent.Name).
@@ -325,7 +319,12 @@ func (a *tableAlterer) finishFollow() error {
 		return pgerror.New(pgerror.DependentObjectsStillExist, "table %q would no longer follow foreign key %q", t.Name, t.Placement.AwaitedKey).
 			WithDetail("The table takes the region of each row from its parent.").
 			WithHint("Use %s first. Its rows are then stored in any region.", a.binder.alterStatement(t, resetFollowAndRegion))
+	case a.base.Follows() && a.follow.parent != nil && a.follow.parent.Rules.RegionKey != 0 && reason.Code != pgerror.UndefinedObject:
+		return reason // the table would escape its parent's new region requirement
 	case a.base.Follows():
+		if err := a.checkKeepsSharedRegion(); err != nil {
+			return err
+		}
 		a.plan.Notices = append(a.plan.Notices, plan.Notice{Code: pgerror.SuccessfulCompletion, Detail: reason.Detail,
 			Message: fmt.Sprintf("table %q no longer follows foreign key %q", t.Name, t.Placement.AwaitedKey),
 			Hint:    fmt.Sprintf("It will follow a key of that name again as soon as it can. To prevent that, use RESET ('%s').", catalog.FollowOption)})
@@ -342,7 +341,10 @@ func (a *tableAlterer) checkStillFollows() error {
 	if reason == nil && !maps.Equal(t.Rules.Require, parent.Rules.Require) {
 		reason = errCannotFollow(t, t.FollowOptionValue()).WithDetail("A follower has the requirements of its parent, table %q.", parent.Name)
 	}
-	if reason != nil {
+	switch {
+	case reason != nil && t.Rules.RegionKey != 0:
+		return reason.WithHint("Use %s first. Its rows are then stored in any region.", a.binder.alterStatement(t, resetFollowAndRegion))
+	case reason != nil:
 		return reason.WithHint("Use %s first.", a.binder.alterStatement(t, resetFollow))
 	}
 	return nil

@@ -422,12 +422,8 @@ func (a *tableAlterer) removeIndex(i int, cascade bool, what string) error {
 		return err
 	}
 	if a.table.Indexes[i].Primary {
-		switch last := a.table.PrimaryKey[len(a.table.PrimaryKey)-1]; {
-		case a.table.Columns[last].Hidden:
-		case a.table.Follows():
+		if last := a.table.PrimaryKey[len(a.table.PrimaryKey)-1]; !a.table.Columns[last].Hidden { // the storage key ends with its columns
 			return a.dropPrimaryKey(cascade)
-		default:
-			return pgerror.NotSupported("dropping the primary key of a table with placement groups")
 		}
 		a.hasPrimaryKey = false
 	}

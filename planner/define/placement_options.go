@@ -219,6 +219,9 @@ func (b *binder) resolvePlacement(ctx context.Context, t *catalog.Table, policy 
 	if b.isAutoPolicy(policy) {
 		return b.autoPlacement(t, options)
 	}
+	if p := (catalog.Placement{Policy: policy, Options: options}); b.mayLackPolicyColumn(t, &p) {
+		return p, nil
+	}
 	if b.Config.PlacementPolicies != nil {
 		return b.Config.PlacementPolicies.Placement(ctx, t, policy, options)
 	}

@@ -111,3 +111,14 @@ func (a *tableAlterer) checkKeepsRegion() error {
 		WithDetail("The table takes the region of each row from its parent.").
 		WithHint("Set require or require_column in the same statement. To allow any region, use %s.", a.binder.alterStatement(t, resetFollowAndRegion))
 }
+
+// checkKeepsSharedRegion is called if the table loses its placement groups as a side effect. It fails if the table is confined
+// to a region only by another table of those placement groups.
+func (a *tableAlterer) checkKeepsSharedRegion() error {
+	if a.binder.Config.Catalog.RegionTable(a.base) == a.base || a.table.Rules.RequiresRegion() {
+		return nil
+	}
+	return pgerror.New(pgerror.DependentObjectsStillExist, "rows of table %q would leave their regions", a.table.Name).
+		WithDetail("Another table of placement groups %q requires a region.", a.base.Placement.Group.Name).
+		WithHint("Set option \"require\" for all tables of the placement groups first, or reset it for all of them.")
+}

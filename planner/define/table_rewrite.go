@@ -52,19 +52,6 @@ func (a *tableAlterer) rewritePlanner() func(ctx context.Context, t, old *catalo
 	return nil
 }
 
-// changeStorageKey schedules the reinsert that a new storage key requires. It fails for a table with placement
-// groups, other than a following table. The argument what names the operation in the error message.
-func (a *tableAlterer) changeStorageKey(what string) error {
-	t := a.table
-	a.stopFollowing() // until finishFollow
-	if t.Placement.Group.Columns > 0 {
-		return pgerror.NotSupported("%s of a table with placement groups", what).WithDetail("The placement group columns are part of the table's key.").
-			WithHint("Use ALTER TABLE ... RESET ('%s') to remove the placement groups first.", catalog.GroupOption)
-	}
-	a.scheduleReinsert()
-	return nil
-}
-
 // scheduleReinsert arranges for all rows to be inserted into an empty table that replaces this one.
 func (a *tableAlterer) scheduleReinsert() {
 	if !a.plan.Spec.Rekeyed {
@@ -88,9 +75,7 @@ func (a *tableAlterer) dropPrimaryKey(cascade bool) error {
 	if err := a.reportCascade(needing, cascade, "constraint "+a.base.KeyName+" on table "+a.binder.Names.DisplayTableName(a.base)); err != nil {
 		return err
 	}
-	if err := a.changeStorageKey("dropping the primary key"); err != nil {
-		return err
-	}
+	a.changeStorageKey()
 	a.table.PrimaryKey, a.table.KeyName, a.hasPrimaryKey = nil, "", false
 	return nil
 }

@@ -95,6 +95,8 @@ type AlterTable struct {
 	Recheck []object.OID
 	// Following lists the changes of the tables that follow this one. They are executed after this change.
 	Following []*AlterTable
+	// InTransaction, if not nil, is executed instead of this change inside a transaction. It rewrites the table.
+	InTransaction *AlterTable
 	// Definitions are changed after the table.
 	Definitions catalog.DefinitionChange
 	// NoOp means that the table does not change, because of IF EXISTS, IF NOT EXISTS or a rename to the same name.

@@ -118,3 +118,18 @@ func TestReadColumnMustExist(t *testing.T) {
 		t.Errorf("error %v", err)
 	}
 }
+
+func TestPluginMayRead(t *testing.T) {
+	t.Parallel()
+	f, of := newFixture(t, nil), table("remote", nil)
+	if !f.PluginMayRead(t.Context(), of, 0) {
+		t.Error("an unknown plugin is known not to read column id")
+	}
+	f.catalog.policies(catalog.PlacementPolicy{Name: "remote", Plugin: f.program("reads-country")})
+	f.AwaitPlugins(t.Context())
+	for i, c := range of.Columns {
+		if got, want := f.PluginMayRead(t.Context(), of, i), c.Name == "country"; got != want {
+			t.Errorf("column %s: got %v, want %v", c.Name, got, want)
+		}
+	}
+}

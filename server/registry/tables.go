@@ -146,6 +146,23 @@ func (r *Registry) validateWithPlugin(ctx context.Context, t *catalog.Table, pol
 	}
 }
 
+// PluginMayRead reports whether the plugin that places t may read a column. It is true unless the plugin declares the columns
+// that it reads, and omits this one.
+func (r *Registry) PluginMayRead(ctx context.Context, t *catalog.Table, column int) bool {
+	p := r.lookupPlugin(t.Placement.Policy)
+	if p == nil {
+		return true
+	}
+	ctx, cancel := context.WithTimeout(ctx, r.cfg.StartTimeout)
+	defer cancel()
+	plugin, _ := p.awaitReady(ctx)
+	if plugin == nil {
+		return true
+	}
+	c, err := r.fetchCapabilities(ctx, plugin, t, t.Placement.Options)
+	return err != nil || c.reads == nil || slices.Contains(c.reads, column)
+}
+
 func errNotRunning(policy string, cause error) error {
 	return pgerror.New(pgerror.ObjectNotInPrerequisiteState, "placement policy %q is not running on this node", policy).
 		WithDetail("%v", cause).WithHint("Query ssmr.policies to see which nodes are running it.")

@@ -59,6 +59,9 @@ func (dx *executor) execute(ctx context.Context, root plan.Root) error {
 				return err
 			}
 		}
+		if dx.Tx != nil && r.InTransaction != nil {
+			r = r.InTransaction
+		}
 		return dx.alterTable(ctx, r)
 	case *plan.ChangeDefinitions:
 		if r.CreatesDatabase() {

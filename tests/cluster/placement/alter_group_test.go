@@ -132,7 +132,7 @@ func TestAlterPlacementGroup(t *testing.T) {
 	run("ALTER TABLE post RENAME slug TO name; ALTER TABLE room RENAME id TO number")
 	for options, code := range map[string]string{
 		"placement = 'nope'": "42704", "placement = 'replicated'": "22023", "'placement.group' = 'id'": "22023", "fillfactor = 10": "22023",
-		"placement = 'list', 'list.column' = 'name', 'list.map' = 'a:1'": "22023", "require_column = 'name'": "0A000",
+		"placement = 'list', 'list.column' = 'nope', 'list.map' = 'a:1'": "22023", "require_column = 'name'": "0A000",
 	} {
 		wantError("ALTER PLACEMENT GROUP rooms SET ("+options+")", code)
 	}
