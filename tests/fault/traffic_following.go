@@ -14,11 +14,14 @@ const (
 	followingBoards = 8
 	// followingCards is the number of cards above which clients delete cards instead of inserting more.
 	followingCards = 30
+	// noParent stands for NULL in the column parent.
+	noParent = -1
 )
 
 // followingTraffic works on rows that follow their parents through three levels: team, board, card and remark. Each
 // team is a placement group. Clients insert cards and remarks with generated ids, give boards and cards new parents,
-// delete them with their descendants, and look rows up by id and by parent.
+// delete them with their descendants, and look rows up by id and by parent. A board may have no team, and a remark may be
+// inserted before its card.
 //
 // No read may find an orphan, a duplicate, or a row outside the partition of its parent. cardLedger checks that reads
 // agree with the acknowledged inserts and deletes.
@@ -36,8 +39,13 @@ func (*followingTraffic) setup(ctx context.Context, conn *pgx.Conn, w *workloadE
 	for level := boardLevel; level <= remarkLevel; level++ {
 		name := level.String()
 		w.grouped[name] = true
+		key := map[followingLevel]string{
+			boardLevel:  "REFERENCES team ON DELETE CASCADE",
+			cardLevel:   "NOT NULL REFERENCES board ON DELETE CASCADE",
+			remarkLevel: "NOT NULL REFERENCES card ON DELETE CASCADE DEFERRABLE",
+		}[level]
 		script = append(script,
-			fmt.Sprintf("CREATE TABLE %s (id bigserial PRIMARY KEY, parent bigint NOT NULL REFERENCES %s ON DELETE CASCADE)", name, level-1),
+			fmt.Sprintf("CREATE TABLE %s (id bigserial PRIMARY KEY, parent bigint %s)", name, key),
 			fmt.Sprintf("CREATE INDEX ON %s (parent)", name),
 			fmt.Sprintf("ALTER TABLE %[1]s SET ('placement.follow' = '%[1]s_parent_fkey')", name))
 	}
@@ -62,8 +70,13 @@ func (*followingTraffic) tables() (list []table) {
 
 func (t *followingTraffic) step(c *client) {
 	team, board := c.rnd.Int64N(followingTeams), c.rnd.Int64N(followingBoards)
+	if c.rnd.IntN(6) == 0 {
+		team = noParent
+	}
 	card, cards := t.ledger.pickCard(c.rnd)
 	switch choice := c.rnd.IntN(20); {
+	case choice == 0 && cards < followingCards:
+		t.insertRemarkBeforeCard(c, board)
 	case cards == 0 || choice < 3 && cards < followingCards:
 		t.insertCard(c, board)
 	case choice < 3:
@@ -106,6 +119,37 @@ func (t *followingTraffic) insertCard(c *client, board int64) {
 	})
 }
 
+// insertRemarkBeforeCard inserts a remark and then its card. The remark joins the card's placement group at commit.
+func (t *followingTraffic) insertRemarkBeforeCard(c *client, board int64) {
+	c.run(fmt.Sprintf("insert a remark and then its card, on board %d", board), func(ctx context.Context, o *operation) error {
+		var remark, card int64
+		err := o.transaction(ctx, c.beginEither(), func() error {
+			if _, err := o.conn.Exec(ctx, "SET CONSTRAINTS ALL DEFERRED"); err != nil {
+				return err
+			}
+			const insert = "INSERT INTO remark (parent) VALUES (nextval('card_id_seq')) RETURNING id, parent"
+			if err := o.conn.QueryRow(ctx, insert).Scan(&remark, &card); err != nil {
+				return err
+			}
+			if _, err := o.conn.Exec(ctx, "INSERT INTO card VALUES ($1, $2)", card, board); err != nil {
+				return err
+			}
+			found, err := queryIDs(ctx, o.conn, "SELECT id FROM remark WHERE parent = $1", card)
+			if err == nil && len(found) != 1 {
+				return wrongResultError(fmt.Sprintf("a transaction found its own remark %d times", len(found)))
+			}
+			return err
+		})
+		if err != nil {
+			return checkInsertError(err)
+		}
+		o.note("card %d, remark %d", card, remark)
+		now := c.log.now()
+		return errors.Join(t.ledger.inserted(followingRow{cardLevel, card}, card, now),
+			t.ledger.inserted(followingRow{remarkLevel, remark}, card, now))
+	})
+}
+
 // insertRemarks inserts a remark for each of two cards in one statement.
 func (t *followingTraffic) insertRemarks(c *client, first, second int64) {
 	c.run(fmt.Sprintf("insert remarks on cards %d and %d", first, second), func(ctx context.Context, o *operation) error {
@@ -135,11 +179,11 @@ func checkInsertError(err error) error {
 	return err
 }
 
-// reparent gives a board or a card a new parent, which may belong to another team.
+// reparent gives a board or a card a new parent, which may belong to another team or be noParent.
 func (t *followingTraffic) reparent(c *client, row followingRow, parent int64) {
 	c.run(fmt.Sprintf("give %s to %s %d", row, row.level-1, parent), func(ctx context.Context, o *operation) error {
 		return inOptionalTransaction(ctx, c, o, func() error {
-			tag, err := o.conn.Exec(ctx, fmt.Sprintf("UPDATE %s SET parent = $2 WHERE id = $1", row.level), row.id, parent)
+			tag, err := o.conn.Exec(ctx, fmt.Sprintf("UPDATE %s SET parent = nullif($2::bigint, -1) WHERE id = $1", row.level), row.id, parent)
 			if n := tag.RowsAffected(); err == nil && (n > 1 || n == 0 && row.level == cardLevel && t.ledger.survives(row.id)) {
 				return wrongResultError(fmt.Sprintf("%s was updated %d times", row, n))
 			}
@@ -171,7 +215,7 @@ func (t *followingTraffic) replaceBoard(c *client, board, team int64) {
 			o.note("cards %v", cards)
 			t.ledger.beginDelete(cards...)
 			if _, err = o.conn.Exec(ctx, "DELETE FROM board WHERE id = $1", board); err == nil {
-				_, err = o.conn.Exec(ctx, "INSERT INTO board (id, parent) VALUES ($1, $2)", board, team)
+				_, err = o.conn.Exec(ctx, "INSERT INTO board (id, parent) VALUES ($1, nullif($2::bigint, -1))", board, team)
 			}
 			return err
 		})
@@ -226,7 +270,7 @@ func (t *followingTraffic) lookUp(c *client, card int64) {
 
 // finish reads all four tables in one statement and checks the rows.
 func (t *followingTraffic) finish(c *client) error {
-	const sql = `SELECT 0, id, 0::bigint, _partition FROM team UNION ALL SELECT 1, id, parent, _partition FROM board
+	const sql = `SELECT 0, id, 0::bigint, _partition FROM team UNION ALL SELECT 1, id, coalesce(parent, -1), _partition FROM board
 		UNION ALL SELECT 2, id, parent, _partition FROM card UNION ALL SELECT 3, id, parent, _partition FROM remark`
 	return c.run("read all following rows", func(ctx context.Context, o *operation) error {
 		began := c.log.now()

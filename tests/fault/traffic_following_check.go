@@ -46,7 +46,7 @@ func checkFamilies(rows []storedFollowingRow) error {
 		partitions[r.followingRow] = r.partition
 	}
 	for _, r := range rows {
-		if r.level == teamLevel {
+		if r.level == teamLevel || r.parent == noParent {
 			continue
 		}
 		parent := followingRow{r.level - 1, r.parent}
