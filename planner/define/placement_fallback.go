@@ -92,15 +92,14 @@ func (a *tableAlterer) leaveGroups(s *suspendedGroups, reason string) error {
 		return err
 	}
 	t.Placement = catalog.Placement{Policy: catalog.HashPolicy}
-	notice := plan.Notice{Code: pgerror.SuccessfulCompletion, Detail: reason,
-		Message: fmt.Sprintf("table %q leaves placement groups %q and is now placed by hash", t.Name, s.Name),
-		Hint: fmt.Sprintf("To restore the placement, adapt the columns and use %s.",
-			a.binder.alterStatement(t, setPlacementAction(a.base.Placement.Policy, a.base.PlacementOptions())))}
+	message := fmt.Sprintf("table %q leaves placement groups %q and is now placed by hash", t.Name, s.Name)
+	restore := setPlacementAction(a.base.Placement.Policy, a.base.PlacementOptions())
 	if k := a.keyToGroups(s); k != nil {
 		a.useDefaultPlacement(k.Name)
-		notice.Message = fmt.Sprintf("table %q now follows foreign key %q", t.Name, k.Name)
+		message, restore = fmt.Sprintf("table %q now follows foreign key %q", t.Name, k.Name), resetFollow+", "+restore
 	}
-	a.plan.Notices = append(a.plan.Notices, notice)
+	a.plan.Notices = append(a.plan.Notices, plan.Notice{Code: pgerror.SuccessfulCompletion, Message: message, Detail: reason,
+		Hint: fmt.Sprintf("To restore the placement, adapt the columns and use %s.", a.binder.alterStatement(t, restore))})
 	return nil
 }
 
