@@ -85,9 +85,8 @@ func TestAdviceForTenantTable(t *testing.T) {
 			INSERT INTO blog_tag (name) SELECT generate_series(1, 30)`,
 			want: []string{
 				"django_content_type replicated", "auth_permission replicated", "auth_user group", "auth_user_user_permissions group auth_user",
-				"blog_post group auth_user", "ALTER TABLE blog_post_tags ALTER CONSTRAINT blog_post_tags_post_id_fkey NOT DEFERRABLE;",
-			},
-			then: []string{"blog_post_tags follow blog_post"}},
+				"blog_post group auth_user", "blog_post_tags follow blog_post",
+			}},
 		{name: "Rails without foreign keys", tenant: "app.companies", schema: `
 			CREATE TABLE plans (id bigserial PRIMARY KEY, created_at timestamp NOT NULL);
 			CREATE TABLE companies (id bigserial PRIMARY KEY, plan_id bigint, created_at timestamp NOT NULL);

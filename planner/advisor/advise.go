@@ -64,6 +64,7 @@ type Advice struct {
 	// Changes lists the statements to run, in order. It is empty if there is nothing to gain.
 	Changes []Change
 	// Prerequisites lists statements that would allow better advice. Unlike Changes, they can break an application.
+	// There are none without Input.Tenant.
 	Prerequisites []string
 	// Crossings lists why transactions will still use several partitions, most frequent first.
 	Crossings []Crossing
@@ -147,37 +148,26 @@ func Advise(ctx context.Context, in Input) (advice *Advice, err error) {
 // adviseFromSamples searches for the layout that suits the samples best.
 func (r *report) adviseFromSamples(ctx context.Context) (*Advice, error) {
 	s, history := r.schema, r.history
-	best, err := s.findLayout(ctx, history, false)
+	best, err := s.findLayout(ctx, history)
 	if err != nil {
 		return nil, err
 	}
-	advice, reached := r.nothingToGain(), baseline(s, history.transactions).share
-	if best != nil {
-		reached = predict(s, best, history.transactions).share
-	} else {
+	if best == nil {
 		best = s.currentLayout()
 	}
-	if best, err = newSearch(s, history.transactions, false).placeAutoTables(ctx, best); err != nil {
+	if best, err = newSearch(s, history.transactions).placeAutoTables(ctx, best); err != nil {
 		return nil, err
 	}
 	if slices.ContainsFunc(s.tables, best.alters) {
-		advice = r.recommend(best)
+		return r.recommend(best), nil
 	}
-	if !s.hasPrerequisites() || reached > 1-minGain {
-		return advice, nil
-	}
-	better, err := s.findLayout(ctx, history, true)
-	if better != nil {
-		r.addPrerequisites(advice, better, reached)
-	}
-	return advice, err
+	return r.nothingToGain(), nil
 }
 
-// findLayout searches with half of the transactions. It returns nil unless the other half confirms a gain. If
-// relaxed is true, the layout may follow foreign keys that have prerequisites.
-func (s *schema) findLayout(ctx context.Context, h *history, relaxed bool) (layout, error) {
+// findLayout searches with half of the transactions. It returns nil unless the other half confirms a gain.
+func (s *schema) findLayout(ctx context.Context, h *history) (layout, error) {
 	half := len(h.transactions) / 2
-	best, err := newSearch(s, h.transactions[:half], relaxed).run(ctx)
+	best, err := newSearch(s, h.transactions[:half]).run(ctx)
 	if err != nil || !s.gains(best, h.transactions[half:]) {
 		return nil, err
 	}

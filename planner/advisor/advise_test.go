@@ -340,16 +340,6 @@ func TestAdvise(t *testing.T) {
 			tracker(db, 40)
 			db.run(1000, func() { db.read("task", db.Int64N(10*projects)) })
 		}, nil, 1, "Nothing to gain"},
-		{"a nullable foreign key", func(db *database) {
-			tracker(db, 40)
-			db.table("task").Columns[1].NotNull = false
-			db.table("task").ForeignKeys = db.table("task").ForeignKeys[:1]
-			db.run(1000, func() {
-				project := db.Int64N(projects)
-				db.update("project", project)
-				db.update("task", 10*project)
-			})
-		}, nil, 0.25, `"task_project_id_fkey", which is nullable`},
 		{"a table with a plugin", func(db *database) {
 			commenting(db)
 			db.table("task").Placement = catalog.Placement{Policy: "geo", IsPlugin: true}
@@ -403,23 +393,42 @@ func TestDeferrableKeys(t *testing.T) {
 	commenting(db)
 	db.deferKeys()
 	advice := db.advise(t)
-	want := []string{ // the children of the root can be grouped by their keys instead
-		"ALTER TABLE public.task ALTER CONSTRAINT task_project_id_fkey NOT DEFERRABLE;",
-		"ALTER TABLE public.comment ALTER CONSTRAINT comment_task_id_fkey NOT DEFERRABLE;",
-	}
-	if len(advice.Changes) > 0 || !slices.Equal(advice.Prerequisites, want) || !strings.Contains(advice.Summary, "can reach 100%") ||
-		!strings.Contains(advice.Notes[0], "inserts a row before its parent") {
+	follows := slices.ContainsFunc(advice.Changes, func(c Change) bool { return c.Kind == Follow && c.Table.Name == "comment" })
+	if !follows || len(advice.Prerequisites) > 0 || advice.Prediction.Predicted.All.Share() < 0.99 {
 		t.Errorf("the advice is %+v", advice)
 	}
+}
 
-	db.run(1, func() {
-		task := db.newID()
-		db.insert(insertComment, "comment", task, task, 1)
-		db.insert("INSERT INTO task VALUES ($1, $2, $3)", "task", task, 1, 0)
-	})
-	advice = db.advise(t)
-	if slices.Contains(advice.Prerequisites, want[1]) {
-		t.Errorf("a transaction relies on the deferred check, but the advice is %+v", advice)
+// TestNullableKeys checks that a table follows a nullable key only if most of its rows have a parent.
+func TestNullableKeys(t *testing.T) {
+	for nullsInTen, want := range map[int64]bool{0: true, 1: true, 5: false} {
+		db := newDatabase()
+		tracker(db, 40)
+		task := db.table("task")
+		task.Columns[1].NotNull, task.ForeignKeys = false, task.ForeignKeys[:1]
+		db.run(1000, func() {
+			project := db.Int64N(projects)
+			db.update("project", project)
+			db.update("task", 10*project)
+		})
+		in := db.input()
+		in.LookUp = func(ctx context.Context, t *catalog.Table, key []int, values [][]datum.Datum, columns []int) ([][]datum.Datum, error) {
+			rows, err := db.lookUp(ctx, t, key, values, columns)
+			for _, row := range rows {
+				if t == task && row[0].Int()/10%10 < nullsInTen {
+					row[slices.Index(columns, 1)] = datum.Null
+				}
+			}
+			return rows, err
+		}
+		advice, err := Advise(t.Context(), in)
+		if err != nil {
+			t.Fatal(err)
+		}
+		follows := slices.ContainsFunc(advice.Changes, func(c Change) bool { return c.Kind == Follow && c.Table == task })
+		if follows != want || strings.Contains(fmt.Sprint(advice.Crossings), "NULL in many rows") == want {
+			t.Errorf("with %d NULLs in ten rows, the advice is %+v", nullsInTen, advice)
+		}
 	}
 }
 

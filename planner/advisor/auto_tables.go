@@ -80,7 +80,7 @@ func (s *search) followOptions(l layout, t *table) (options []choice) {
 	s.work++
 	for _, r := range t.references {
 		tree := l[r.parent.position].tree
-		if tree != nil && r.followable() && s.reassigned[r.OID] <= maxReassignments*s.usage[t.position].accessed {
+		if tree != nil && r.leadsInto(tree) && s.reassigned[r.OID] <= maxReassignments*s.usage[t.position].accessed {
 			options = append(options, choice{method: follow, tree: tree, via: r, localIDs: t.sequence != nil})
 		}
 	}

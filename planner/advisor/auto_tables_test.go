@@ -60,7 +60,6 @@ func TestAdviceForAutoTables(t *testing.T) {
 			db.create("job", 1, "id", "tenant_id references tenant")
 			db.run(200, func() { db.search("job", -1, 0); db.update("job", db.Int64N(1000)) })
 		}, trackerAdvice, "stay in the partition of the database: job."},
-		{"deferrable keys", func(db *database) { commenting(db); db.deferKeys() }, nil, "After the prerequisites"},
 		{"quiet counters", counters(0), nil, "Nothing to gain"},
 		{"busy counters", counters(1 << 30), []string{"ALTER TABLE public.counter SET (placement = 'hash');"}, "spreading is needed"},
 	} {

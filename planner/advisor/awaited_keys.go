@@ -35,20 +35,13 @@ func (t *table) howToFollowAgain() string {
 	if r == nil {
 		return "It needs a valid foreign key to a table with placement groups."
 	}
-	var actions string
-	for _, p := range r.prerequisites {
-		actions += p.action + ", "
-	}
-	statement := t.alter(actions + fmt.Sprintf("SET (%s = %s)", sqlquote.Literal(catalog.FollowOption), sqlquote.Literal(r.Name)))
+	statement := t.alter(fmt.Sprintf("SET (%s = %s)", sqlquote.Literal(catalog.FollowOption), sqlquote.Literal(r.Name)))
 	var first string
 	if r.parent.awaitsKey() {
 		first = fmt.Sprintf("Table %q must follow first. ", r.parent.Name)
-		if r.Name == t.Placement.AwaitedKey && r.followable() {
+		if r.Name == t.Placement.AwaitedKey {
 			return first + "This table then follows too."
 		}
-	}
-	if !r.followable() {
-		return fmt.Sprintf("%sTo follow table %q, if the application allows the stricter key, run: %s", first, r.parent.Name, statement)
 	}
 	return fmt.Sprintf("%sTo follow table %q, run: %s", first, r.parent.Name, statement)
 }

@@ -15,7 +15,7 @@ func TestAwaitedKeys(t *testing.T) {
 		want                string
 	}{
 		{"renamed", "old_key", true, false, "run: ALTER TABLE public.task " + set},
-		{"deferrable", "task_project_id_fkey", true, true, "run: ALTER TABLE public.task ALTER CONSTRAINT task_project_id_fkey NOT DEFERRABLE, " + set},
+		{"deferrable", "old_key", true, true, "run: ALTER TABLE public.task " + set},
 		{"no parent", "old_key", false, false, "It needs a valid foreign key"},
 	} {
 		t.Run(c.name, func(t *testing.T) {

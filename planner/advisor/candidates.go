@@ -166,7 +166,7 @@ func (c choice) preference() int {
 	if c.via.nullable {
 		rank += drawback
 	}
-	return rank + drawback*len(c.via.prerequisites)
+	return rank
 }
 
 // addChildren adds the choices for the tables that have a foreign key to a member of the tree.
@@ -181,14 +181,14 @@ func (s *search) addChildren(l layout, c *candidate, parent *table) {
 			}
 			columns := r.childColumns(c.options[parent][0].columns)
 			grouped := columns != nil && c.tree.accepts(t, columns)
-			if grouped && (t.keyStartsWith(columns) || !r.followable()) {
+			if grouped && (t.keyStartsWith(columns) || r.Deferrable) {
 				c.add(t, choice{method: group, columns: columns})
 				continue
 			}
 			if grouped && slices.ContainsFunc(t.Indexes, func(x catalog.Index) bool { return storedInGroup(&x, columns) }) {
 				c.add(t, choice{method: group, columns: columns}) // the unique indexes of a following table would be global
 			}
-			if r.followable() || s.relaxed && r.mayBecomeFollowable() {
+			if r.leadsInto(c.tree) {
 				c.add(t, choice{method: follow, via: r})
 			}
 		}

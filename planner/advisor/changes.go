@@ -63,6 +63,9 @@ func alterTable(s *schema, t *table, c *choice) Change {
 	case follow:
 		change.Kind, change.Parent, options = Follow, c.via.parent.Table, option(catalog.FollowOption, c.via.Name)
 		change.Reason = fmt.Sprintf("Each row of table %q is stored with its parent in table %q.", t.Name, c.via.parent.Name)
+		if c.via.nullable {
+			change.Reason += " Rows without a parent share one partition."
+		}
 		if c.tree.root.Rules.Restricts() {
 			change.Reason += fmt.Sprintf(" The table inherits the requirements of table %q.", c.tree.root.Name)
 		}
@@ -77,4 +80,9 @@ func alterTable(s *schema, t *table, c *choice) Change {
 	}
 	change.Statement = t.alter("SET (" + options + ")")
 	return change
+}
+
+// alter returns an ALTER TABLE statement for t.
+func (t *table) alter(action string) string {
+	return "ALTER TABLE " + t.qualify(t.Name) + " " + action + ";"
 }

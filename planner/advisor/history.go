@@ -130,7 +130,6 @@ func loadHistory(ctx context.Context, s *schema, in *Input) (*history, error) {
 	for _, tx := range oldestFirst {
 		tx.locateGroups(current.layout)
 		tx.noteFirstUses()
-		tx.findNeededDeferrals()
 		tx.noteValues()
 	}
 	findGrowingTables(oldestFirst[len(oldestFirst)/2:])
@@ -180,33 +179,6 @@ func (tx *transaction) noteFirstUses() {
 		if a.namesParents() {
 			for _, parent := range a.row.parents {
 				note(parent)
-			}
-		}
-	}
-}
-
-// findNeededDeferrals marks the foreign keys that the transaction violates between two statements. It does so if it
-// inserts a child before its parent, or writes children after it has deleted their parent.
-func (tx *transaction) findNeededDeferrals() {
-	type write struct{ position, statement int }
-	inserted, deleted := make(map[*row]write), make(map[*row]write)
-	for i, a := range slices.Backward(tx.accesses) {
-		if a.Kind == workload.Create {
-			inserted[a.row] = write{i, a.Statement}
-		} else if a.Kind == workload.Delete {
-			deleted[a.row] = write{i, a.Statement}
-		}
-	}
-	for i, a := range tx.accesses {
-		if !a.writes() || a.ForeignKey != 0 {
-			continue
-		}
-		for n, parent := range a.row.parents {
-			if w, ok := inserted[parent]; ok && w.position > i && w.statement != a.Statement && a.Kind == workload.Create {
-				a.row.table.references[n].needsDeferral = true
-			}
-			if w, ok := deleted[parent]; ok && w.position < i && w.statement != a.Statement && a.Kind != workload.Create {
-				a.row.table.references[n].needsDeferral = true
 			}
 		}
 	}

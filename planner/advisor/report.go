@@ -19,11 +19,6 @@ const (
 	notableSkew = 1.75
 )
 
-// prerequisitesNote explains how prerequisites can break an application.
-const prerequisitesNote = "The prerequisites change behavior, so they are not among the statements to run. " +
-	"A new constraint rejects the rows that violate it. A key that is not deferrable is checked after each statement. " +
-	"A transaction then fails if it inserts a row before its parent, or deletes the parent first, as a loader of fixtures may do."
-
 // report turns the result of the search into an Advice.
 type report struct {
 	schema   *schema
@@ -107,23 +102,6 @@ func (r *report) describe(l layout) *Advice {
 	return a
 }
 
-// addPrerequisites tells how to allow a layout whose followed keys have prerequisites, if it is clearly better than the share
-// that the search has reached without them.
-func (r *report) addPrerequisites(a *Advice, l layout, reached float64) {
-	share, statements := predict(r.schema, l, r.history.transactions).share, prerequisitesOf(r.schema, l)
-	if share-reached < minGain || len(statements) == 0 {
-		return
-	}
-	if len(a.Changes) == 0 {
-		a.Summary = fmt.Sprintf("Some foreign keys prevent a better placement: %s of the transactions are single-partition.",
-			percent(r.observed.share))
-	}
-	a.Summary += fmt.Sprintf(" After the prerequisites, new advice can reach %s.", percent(share))
-	a.Prerequisites = statements
-	a.Notes = slices.Insert(a.Notes, 0, prerequisitesNote+" The samples show no such transaction.",
-		"If the application allows it, run the prerequisites instead of any other statements, run the application, and ask again.")
-}
-
 // layoutNotes returns the notes on the samples, and on the tables that a layout does not serve well.
 func (r *report) layoutNotes(l layout) []string {
 	return slices.Concat(r.sampleNotes(), r.placedTablesNote(), r.largeTablesNote(l), r.growingTablesNote(l))
@@ -131,7 +109,7 @@ func (r *report) layoutNotes(l layout) []string {
 
 // growingTablesNote names the accessed tables that could be reference tables if they did not seem to grow.
 func (r *report) growingTablesNote(l layout) []string {
-	s := newSearch(r.schema, r.history.transactions, false)
+	s := newSearch(r.schema, r.history.transactions)
 	growing := slices.DeleteFunc(r.accessedTables(), func(t *table) bool {
 		return !t.growsWithUsers || l[t.position].method != individual || !s.smallAndQuiet(t)
 	})
@@ -236,4 +214,13 @@ func (c crossing) explain(l layout) string {
 		return fmt.Sprintf("Searches in table %q ask every partition, because their conditions do not determine a placement group.", t.Name)
 	}
 	return fmt.Sprintf("Searches in table %q ask every partition.%s", t.Name, t.obstacle())
+}
+
+// obstacle returns a sentence, with a leading space, if t follows no foreign key because too many rows lack a parent.
+// Otherwise it returns "".
+func (t *table) obstacle() string {
+	if !t.changeable() || len(t.references) == 0 || slices.ContainsFunc(t.references, func(r *reference) bool { return !r.oftenNull() }) {
+		return ""
+	}
+	return fmt.Sprintf(" The table does not follow foreign key %q, which is NULL in many rows.", t.references[0].Name)
 }

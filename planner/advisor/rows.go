@@ -271,7 +271,9 @@ func (c *rowCache) read(ctx context.Context, k uniqueKey, rows []*row) error {
 		}
 		found[r.key(key)] = r
 		for _, ref := range t.references {
-			ref.hasNulls = ref.hasNulls || ref.nullable && r.key(ref.Columns) == ""
+			if ref.rowsRead++; ref.nullable && r.key(ref.Columns) == "" {
+				ref.nulls++
+			}
 		}
 	}
 	for _, r := range rows {

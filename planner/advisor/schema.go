@@ -54,18 +54,26 @@ type table struct {
 	sequence *catalog.Definition
 }
 
-// reference is a foreign key that a table could follow, at least after its prerequisites.
+// reference is a valid foreign key to another table.
 type reference struct {
 	*catalog.ForeignKey
 	position int // index into table.references and row.parents
 	parent   *table
 	// conventional means that the key has one column, which is named after the parent.
-	conventional  bool
-	nullable      bool
-	prerequisites []prerequisite
-	hasNulls      bool // a sampled row has no parent
-	// needsDeferral means that a sampled transaction would have failed if the key were not deferrable.
-	needsDeferral bool
+	conventional bool
+	nullable     bool
+	// rowsRead counts the sampled rows that were looked up, and nulls those that have no parent.
+	rowsRead, nulls int
+}
+
+// maxNullShare is the share of rows without a parent up to which a key is followed. These rows are all in one partition.
+const maxNullShare = 0.25
+
+func (r *reference) oftenNull() bool { return float64(r.nulls) > maxNullShare*float64(r.rowsRead) }
+
+// leadsInto reports whether a table can join a tree by following r. A row without a parent would have no region.
+func (r *reference) leadsInto(tr *tree) bool {
+	return !r.nullable || !r.oftenNull() && tr.root.Rules.RegionKey == 0
 }
 
 func newSchema(in *Input) *schema {
@@ -156,7 +164,7 @@ func (s *schema) findReferences(t *table) {
 		}
 		if usable {
 			t.references = append(t.references, &reference{
-				ForeignKey: k, position: len(t.references), parent: parent, prerequisites: t.followPrerequisites(k),
+				ForeignKey: k, position: len(t.references), parent: parent,
 				conventional: len(k.Columns) == 1 && parent.namedAfter(t.Columns[k.Columns[0]].Name),
 				nullable:     slices.ContainsFunc(k.Columns, func(c int) bool { return !t.Columns[c].NotNull }),
 			})

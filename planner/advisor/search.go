@@ -44,13 +44,12 @@ type search struct {
 	byTable      [][]*transaction // the transactions that access a table, by table.position
 	// reassigned holds, by foreign key, the weight of the transactions that give a row a new parent.
 	reassigned map[object.OID]float64
-	relaxed    bool // foreign keys that have prerequisites may be followed
 	work       int
 }
 
-func newSearch(sc *schema, transactions []*transaction, relaxed bool) *search {
+func newSearch(sc *schema, transactions []*transaction) *search {
 	s := &search{schema: sc, transactions: transactions, usage: make([]usage, len(sc.tables)), byTable: make([][]*transaction, len(sc.tables))}
-	s.reassigned, s.relaxed = make(map[object.OID]float64), relaxed
+	s.reassigned = make(map[object.OID]float64)
 	for _, tx := range transactions {
 		for _, k := range tx.reassignedKeys() {
 			s.reassigned[k] += tx.Weight

@@ -46,7 +46,7 @@ func (r *report) adviseFor(ctx context.Context, tenant *table) (*Advice, error) 
 		transactions = r.history.transactions
 	}
 	s := r.schema
-	l, err := newSearch(s, transactions, false).tenantLayout(ctx, tenant)
+	l, err := newSearch(s, transactions).tenantLayout(ctx, tenant)
 	if err != nil {
 		return nil, err
 	}
@@ -66,14 +66,10 @@ func (r *report) adviseFor(ctx context.Context, tenant *table) (*Advice, error) 
 	if left := s.tablesWhere(outside); len(left) > 0 {
 		a.Notes = append(a.Notes, "These tables are not under the tenant table, and keep their placement: "+listNames(left)+".")
 	}
-
-	relaxed, err := newSearch(s, transactions, true).tenantLayout(ctx, tenant)
-	if err != nil {
-		return nil, err
-	}
-	if a.Prerequisites = append(prerequisitesOf(s, relaxed), s.missingKeys(relaxed, tenant)...); len(a.Prerequisites) > 0 {
+	if a.Prerequisites = s.missingKeys(l, tenant); len(a.Prerequisites) > 0 {
 		a.Summary += " After the prerequisites, new advice can place more tables."
-		a.Notes = slices.Insert(a.Notes, 0, prerequisitesNote, "If the application allows it, run the prerequisites first, and ask again.")
+		a.Notes = slices.Insert(a.Notes, 0, "The prerequisites add constraints, so they are not among the statements to run. "+
+			"If the application never violates them, run the prerequisites first, and ask again.")
 	}
 	return a, nil
 }
@@ -131,7 +127,7 @@ func (s *schema) missingKeys(l layout, tenant *table) (statements []string) {
 			for _, t := range s.tables {
 				for _, k := range t.implied {
 					if !joined[t] && joined[k.parent] && t.changeable() && (nullable || t.Columns[k.column].NotNull) {
-						joined[t], changed, statements = true, true, append(statements, t.declare(k, tenant)...)
+						joined[t], changed, statements = true, true, append(statements, t.declare(k, tenant))
 					}
 				}
 			}
@@ -140,15 +136,11 @@ func (s *schema) missingKeys(l layout, tenant *table) (statements []string) {
 	return statements
 }
 
-// declare returns the statements that make an implied key usable. A tenant column needs no foreign key.
-func (t *table) declare(k impliedKey, tenant *table) []string {
+// declare returns the statement that makes an implied key usable. A tenant column needs no foreign key.
+func (t *table) declare(k impliedKey, tenant *table) string {
 	c := &t.Columns[k.column]
 	if k.parent == tenant && !c.NotNull && c.Type == tenant.Columns[tenant.key[0]].Type {
-		return []string{t.alter(t.setNotNull(k.column))}
+		return t.alter("ALTER COLUMN " + expr.QuoteIdent(c.Name) + " SET NOT NULL")
 	}
-	statements := []string{t.alter(fmt.Sprintf("ADD FOREIGN KEY (%s) REFERENCES %s", expr.QuoteIdent(c.Name), k.parent.qualify(k.parent.Name)))}
-	for _, p := range t.followPrerequisites(&catalog.ForeignKey{Columns: []int{k.column}}) {
-		statements = append(statements, t.alter(p.action))
-	}
-	return statements
+	return t.alter(fmt.Sprintf("ADD FOREIGN KEY (%s) REFERENCES %s", expr.QuoteIdent(c.Name), k.parent.qualify(k.parent.Name)))
 }

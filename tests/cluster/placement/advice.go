@@ -10,7 +10,7 @@ import (
 
 // Advice is the result of SHOW PLACEMENT ADVICE.
 type Advice struct {
-	Statements, Prerequisites []string
+	Statements []string
 	// Current and Predicted are percentages of single-partition transactions. They are 0 if there are too few samples.
 	Current, Predicted float64
 	// Text has a line for each row.
@@ -29,9 +29,6 @@ func ShowAdvice(ctx context.Context, conn *pgx.Conn) (Advice, error) {
 	for _, row := range list {
 		if statement, ok := row["statement"].(string); ok {
 			advice.Statements = append(advice.Statements, statement)
-		}
-		if row["kind"] == "prerequisite" {
-			advice.Prerequisites = append(advice.Prerequisites, row["detail"].(string))
 		}
 		if predicted, ok := row["predicted_share"].(float64); ok && row["kind"] == "summary" {
 			advice.Current, advice.Predicted = 100*row["current_share"].(float64), 100*predicted

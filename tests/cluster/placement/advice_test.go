@@ -258,12 +258,6 @@ func TestAdviceForDeferrableKeys(t *testing.T) {
 	a.transaction = func() error { return Run(t.Context(), a.conn, Transaction(randomProject())) }
 	a.load(regexp.MustCompile(`(references \w+)( on delete cascade)?`).ReplaceAllString(Schema, "$1 deferrable initially deferred"))
 	a.run(minAdviceSamples)
-	advice := a.advice("ALTER TABLE public.task ALTER CONSTRAINT task_project_id_fkey NOT DEFERRABLE")
-	if len(advice.Statements) > 0 {
-		t.Fatal("the advice has statements before its prerequisites are met")
-	}
-	a.must(Run(t.Context(), a.conn, advice.Prerequisites))
-	a.run(minAdviceSamples)
 	a.followAdvice(a.advice("placement.follow"))
 }
 
