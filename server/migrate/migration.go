@@ -19,7 +19,7 @@ import (
 // sessions, which lets them survive when a database is closed.
 const ownName = "ssmr_migration"
 
-// pollInterval is the pause between the queries of a wait. Writers may be stopped meanwhile, so it is short.
+// pollInterval is the pause between the queries of a wait. It is short, because the writers may be stopped during the wait.
 const pollInterval = 25 * time.Millisecond
 
 // Config describes a migration.

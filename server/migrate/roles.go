@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// rolesQuery returns the statements for what pg_dump omits: the roles that are not among $1, with their memberships
+// rolesQuery returns statements for the objects that pg_dump omits: the roles that are not among $1, with their memberships
 // and settings, and the owner, privileges and settings of the database, whose new name is $2. "authid" stands for a
 // relation with the columns of pg_roles.
 const rolesQuery = `

@@ -107,7 +107,7 @@ func (d *database) endSessions(ctx context.Context) ([]int32, error) {
 }
 
 // reopen executes the statements that stopWriters has recorded, if the database is still closed. Sessions that began
-// meanwhile would stay read-only, so it ends them.
+// while it was closed would stay read-only, so reopen ends them.
 func (d *database) reopen(ctx context.Context, statements string) error {
 	if statements == "" {
 		return nil
