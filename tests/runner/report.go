@@ -2,16 +2,21 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
 )
 
-const module = "github.com/ssmr/ssmr/"
+const (
+	module       = "github.com/ssmr/ssmr/"
+	timeoutPanic = "panic: test timed out"
+)
 
 // report collects the results of concurrent jobs.
 type report struct {
@@ -37,7 +42,7 @@ type event struct {
 func (r *report) read(events io.Reader) (failed bool) {
 	// outputs holds the output of each unfinished test by package and name. The package's own output has the name "".
 	outputs := make(map[string]map[string]*strings.Builder)
-	hasFailedTest := make(map[string]bool)
+	hasFailedTest, timedOut := make(map[string]bool), make(map[string]bool)
 	var compiler strings.Builder
 	for lines := bufio.NewReader(events); ; {
 		line, err := lines.ReadBytes('\n')
@@ -52,6 +57,11 @@ func (r *report) read(events io.Reader) (failed bool) {
 		dir := strings.TrimPrefix(e.Package, module)
 		if outputs[dir] == nil {
 			outputs[dir] = make(map[string]*strings.Builder)
+		}
+		// The go command may attribute the stacks after a timeout to the last test that has passed.
+		timedOut[dir] = timedOut[dir] || strings.HasPrefix(e.Output, timeoutPanic)
+		if timedOut[dir] && e.Action == "output" {
+			e.Test = ""
 		}
 		tests := outputs[dir]
 		if tests[e.Test] == nil {
@@ -78,7 +88,7 @@ func (r *report) read(events io.Reader) (failed bool) {
 				for _, name := range slices.Sorted(maps.Keys(tests)) { // after a crash or a timeout
 					r.fail(dir, name, "the test did not finish\n"+tests[name].String())
 				}
-				if hasFailedTest[dir] {
+				if hasFailedTest[dir] && !timedOut[dir] {
 					r.print(output)
 				} else {
 					r.fail(dir, "", compiler.String()+output)
@@ -138,7 +148,7 @@ func (r *report) finish() bool {
 }
 
 // excerpt returns the lines of a failure's output that most likely explain it: the first lines of a crash or data race,
-// or else the last lines before the logs of the nodes, which the harness appends.
+// the deepest stacks after a timeout, or else the last lines before the logs of the nodes, which the harness appends.
 func excerpt(output string) string {
 	const maxLines = 20
 	output, _, _ = strings.Cut(output, "end of the log of ")
@@ -148,10 +158,30 @@ func excerpt(output string) string {
 	})
 	if first < 0 {
 		first = max(len(lines)-maxLines, 0)
+	} else if strings.HasPrefix(lines[first], timeoutPanic) {
+		lines = append(lines[:first+1], condenseStacks(output)...)
 	}
 	var b strings.Builder
 	for _, line := range lines[first:min(first+maxLines, len(lines))] {
 		fmt.Fprintf(&b, "  | %.300s\n", line)
 	}
 	return b.String()
+}
+
+var stackFrame = regexp.MustCompile(`(?m)^` + regexp.QuoteMeta(module) + `.*\.(\pL\w*)\S*\(.*\n\t.*/(\S+)`)
+
+// condenseStacks returns one line for each distinct stack of a goroutine dump, with only this module's functions. The
+// deepest stacks come first, because idle goroutines have shallow ones.
+func condenseStacks(dump string) []string {
+	depths := make(map[string]int)
+	for stack := range strings.SplitSeq(dump, "\n\n") {
+		var frames []string
+		for _, m := range stackFrame.FindAllStringSubmatch(stack, -1) {
+			frames = append(frames, m[1]+" "+m[2])
+		}
+		if frames != nil {
+			depths[strings.Join(frames, " < ")] = len(frames)
+		}
+	}
+	return slices.SortedFunc(maps.Keys(depths), func(a, b string) int { return cmp.Or(depths[b]-depths[a], cmp.Compare(a, b)) })
 }

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"bytes"
+	"encoding/json"
 	"io"
 	"os"
 	"path/filepath"
@@ -109,5 +111,31 @@ FAILED exits
 	}
 	if strings.Contains(out.String(), "noise") {
 		t.Errorf("the output has the log of a test that passed:\n%s", &out)
+	}
+}
+
+func TestTimeoutShowsStacks(t *testing.T) {
+	var events bytes.Buffer
+	for _, e := range []event{
+		{Action: "run", Test: "TestHangs"},
+		{Action: "output", Test: "TestPasses", Output: "panic: test timed out after 10m0s\n"},
+		{Action: "output", Test: "TestPasses", Output: "\ngoroutine 1 [select]:\n" + module + "p.idle()\n\t/p/a.go:1 +0x1\n"},
+		{Action: "output", Test: "TestPasses", Output: "\ngoroutine 2 [select, 9 minutes]:\nsync.wait()\n\t/sync/a.go:2 +0x1\n" +
+			module + "p.(*table).lock(0x1, {0x2, ...})\n\t/p/a.go:3 +0x1\n" + module + "p.TestHangs(...)\n\t/p/a_test.go:4\n"},
+		{Action: "pass", Test: "TestPasses"},
+		{Action: "fail"},
+	} {
+		e.Package = module + "p"
+		if err := json.NewEncoder(&events).Encode(e); err != nil {
+			t.Fatal(err)
+		}
+	}
+	var out strings.Builder
+	r := &report{out: &out, times: io.Discard}
+	r.read(&events)
+	r.finish()
+	const want = "  | lock a.go:3 < TestHangs a_test.go:4\n  | idle a.go:1\nFAILED p TestHangs\n"
+	if !strings.Contains(out.String(), want) {
+		t.Errorf("the output lacks %q:\n%s", want, &out)
 	}
 }
