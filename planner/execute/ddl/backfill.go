@@ -37,11 +37,14 @@ type constraintBuilder struct {
 	progress *buildProgress
 	columns  []int // columns that the constraints depend on, ascending
 
-	reading    sync.Mutex // guards rows, peeked and exhausted
-	rows       operator.Rows
-	peeked     []scannedRow // a batch that nextBatch must return again
-	exhausted  bool         // rows has ended
-	committing sync.Mutex   // serializes commits
+	reading   sync.Mutex // guards rows, peeked and exhausted
+	rows      operator.Rows
+	peeked    []scannedRow // a batch that nextBatch must return again
+	exhausted bool         // rows has ended
+
+	// writing lets one build transaction at a time lock rows and commit. The deadlock detector does not know this mutex,
+	// so a transaction must acquire it before its first row lock.
+	writing sync.Mutex
 }
 
 // scannedRow is a row as of the start of the build.
@@ -193,19 +196,18 @@ func (b *constraintBuilder) estimateEntries(row []datum.Datum) (entries int) {
 	return entries
 }
 
-// begin returns a step in the transaction of dx, or in a new transaction if dx has none.
+// begin returns a step in the transaction of dx, or in a new transaction if dx has none. The build repeats its own
+// transactions, so they lose a deadlock with a client's transaction.
 func (b *constraintBuilder) begin(ctx context.Context, dx *executor, lockTimeout time.Duration) *executor {
 	tx := dx.Tx
 	if tx == nil {
-		tx = dx.svc.deps.Txns.Begin(txn.Options{Memory: dx.Settings.Memory, Disk: dx.Settings.Disk, LockTimeout: lockTimeout})
+		tx = dx.svc.deps.Txns.Begin(txn.Options{Memory: dx.Settings.Memory, Disk: dx.Settings.Disk, LockTimeout: lockTimeout, LosesDeadlocks: true})
 	}
 	return dx.step(ctx, dx.StepSpec(tx, stmt.AsTableOwner))
 }
 
-// commit commits build transactions one at a time.
+// commit commits a build transaction, and then pauses for foreground work. The caller holds b.writing.
 func (b *constraintBuilder) commit(ctx context.Context, dx *executor) error {
-	b.committing.Lock()
-	defer b.committing.Unlock()
 	began := time.Now()
 	err := dx.Tx.Commit(ctx)
 	dx.svc.pauseAfterBackfill(ctx, began)
@@ -262,6 +264,8 @@ func (b *constraintBuilder) buildOptimistically(ctx context.Context, dx *executo
 		}
 	}
 	if err = sub.Tx.ChargeMemory(ctx); err == nil {
+		b.writing.Lock()
+		defer b.writing.Unlock()
 		err = b.commit(ctx, sub)
 	}
 	if routing.Restartable(err) {
@@ -297,6 +301,8 @@ func isReplaced(snap *catalog.Snapshot, t *catalog.Table) bool {
 
 // buildBatch processes one batch of rows in a transaction.
 func (b *constraintBuilder) buildBatch(ctx context.Context, dx *executor, rows []scannedRow) error {
+	b.writing.Lock()
+	defer b.writing.Unlock()
 	sub := b.begin(ctx, dx, dx.Settings.LockTimeout)
 	defer sub.Close()
 	if dx.Tx == nil {

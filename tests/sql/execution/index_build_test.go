@@ -77,6 +77,33 @@ func TestIndexBuildsDuringWrites(t *testing.T) {
 	s.wantLookup("SELECT id FROM big WHERE tags @> '{t1}'", "1", "tags", 1)
 }
 
+// The writers' transactions lock index entries in several batches of the build, and in another order. They share no row, so
+// any wait cycle includes the build, which must give way.
+func TestIndexBuildDoesNotDeadlockWriters(t *testing.T) {
+	s := startBuildTest(t)
+	const clients = 4
+	var writers sync.WaitGroup
+	var stop atomic.Bool
+	for client := range clients {
+		writer := s.another()
+		writers.Go(func() {
+			for n := 0; !stop.Load() && !t.Failed(); {
+				writer.want("BEGIN", "")
+				for range 4 {
+					n = (n + 1543) % (10000 / clients)
+					writer.want(fmt.Sprintf("UPDATE big SET code = -code WHERE id = %d", n*clients+client), "")
+				}
+				writer.want("COMMIT", "")
+			}
+		})
+	}
+	s.exec("SET statement_timeout = '2min'")
+	s.want("CREATE UNIQUE INDEX CONCURRENTLY ON big (code)", "")
+	stop.Store(true)
+	writers.Wait()
+	s.wantConsistent("big")
+}
+
 // A transaction writes a row during the scan of a unique index build, and commits after the scan. The build's bulk load
 // cannot see that write, so it must not store an entry that contradicts it.
 func TestBulkLoadedIndexWithOpenTransaction(t *testing.T) {
