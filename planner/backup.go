@@ -83,7 +83,7 @@ func (r *statementRun) runBackupEngine(ctx context.Context, tag string, run func
 	}
 	result, err := run(engine, backups.Session{
 		User: s.identity.acting.name, InitialDatabase: s.backend.firstDatabase(), Alias: alias,
-		Settings: s.settings.derived.execution, Progress: s.conn.activity.SetBackupProgress,
+		Settings: s.settings.derived.execution, Progress: s.conn.activity.SetJobProgress,
 	})
 	if err != nil {
 		return err

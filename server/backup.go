@@ -39,7 +39,7 @@ func (n *Node) newBackupEngine() *backups.Engine {
 			_, err := schema.NewTable(t)
 			return err
 		},
-		BeginRestore: func() backups.RestoreTxn { return n.view.Cache.BeginRestore(n.replicas.client.NewTransaction()) },
+		BeginStaging: func() backups.RestoreTxn { return n.view.Cache.BeginStaging(n.replicas.client.NewTransaction()) },
 	})
 }
 

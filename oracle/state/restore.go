@@ -24,7 +24,7 @@ const (
 )
 
 // RestoreChanges returns the changes that apply a step of a restore to the catalog base.
-func RestoreChanges(txn object.TransactionID, phase RestorePhase, base *catalog.Snapshot, step *catalog.RestoreStep) *PreparedChanges {
+func RestoreChanges(txn object.TransactionID, phase RestorePhase, base *catalog.Snapshot, step *catalog.StagingStep) *PreparedChanges {
 	p := &PreparedChanges{Txn: txn, Restore: phase, Delta: &CatalogDelta{
 		Version: base.Version, Base: base.Version,
 		Tables: step.Tables, Definitions: step.Definitions, Entries: step.Entries, RemovedEntries: step.RemovedEntries,

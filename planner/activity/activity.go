@@ -118,12 +118,12 @@ func (e *Entry) SetBuildProgress(b *pgcatalog.BuildProgress) {
 	e.info.Building = b
 }
 
-// SetBackupProgress records the progress of the session's BACKUP or RESTORE. The zero value means that the statement
+// SetJobProgress records the progress of the session's job. The zero value means that the statement
 // has ended.
-func (e *Entry) SetBackupProgress(p pgcatalog.BackupProgress) {
+func (e *Entry) SetJobProgress(p pgcatalog.JobProgress) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.info.Backup = p
+	e.info.Job = p
 }
 
 // SetCopyProgress records the progress of the session's COPY. The zero value means that the COPY has ended.

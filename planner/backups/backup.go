@@ -35,7 +35,7 @@ func (e *Engine) Backup(ctx context.Context, s Session, url, database string) (R
 	if err := held.Add(ctx, backup.FileMemory+2*scans.ExportChunkBytes); err != nil {
 		return Result{}, err
 	}
-	b := &backupRun{Engine: e, session: s, database: database, progress: progress{s.Progress, pgcatalog.BackupProgress{Command: "BACKUP"}}}
+	b := &backupRun{Engine: e, session: s, database: database, progress: progress{s.Progress, pgcatalog.JobProgress{Command: "BACKUP"}}}
 	defer b.progress.end()
 	for attempt := 1; ; attempt++ {
 		result, err := b.attempt(ctx, dest)
@@ -46,7 +46,7 @@ func (e *Engine) Backup(ctx context.Context, s Session, url, database string) (R
 			}
 			return result, nil
 		}
-		if ctx.Err() != nil || !interrupted(err) || attempt == maxBackupAttempts {
+		if ctx.Err() != nil || !routing.Interrupted(err) || attempt == maxBackupAttempts {
 			return Result{}, clientError(ctx, "BACKUP", err)
 		}
 		e.cfg.Logger.Info("restarting backup", "url", u, "reason", err)

@@ -37,8 +37,8 @@ type Dependencies struct {
 	Changes  *changelog.Log
 	// CheckTable fails if a partition would reject a descriptor. The oracle would try forever to install it.
 	CheckTable func(*catalog.Table) error
-	// BeginRestore starts the catalog transaction of a restore.
-	BeginRestore func() RestoreTxn
+	// BeginStaging starts the catalog transaction of a restore.
+	BeginStaging func() RestoreTxn
 	// ClusterBackedUp is called after each successful backup of the whole cluster.
 	ClusterBackedUp func(context.Context)
 }
@@ -76,9 +76,9 @@ type RestoreTxn interface {
 	// Reserve returns n unused OIDs in ascending order, and a version for new descriptors.
 	Reserve(ctx context.Context, n int) (oids []object.OID, version uint64, err error)
 	// Stage adds schemas with reserved OIDs, or objects in them. The oracle drops them unless Commit succeeds.
-	Stage(ctx context.Context, build func(*catalog.Snapshot) (*catalog.RestoreStep, error)) error
+	Stage(ctx context.Context, build func(*catalog.Snapshot) (*catalog.StagingStep, error)) error
 	// Commit applies the last step. It cannot be canceled.
-	Commit(ctx context.Context, build func(*catalog.Snapshot) (*catalog.RestoreStep, error)) error
+	Commit(ctx context.Context, build func(*catalog.Snapshot) (*catalog.StagingStep, error)) error
 	// Close aborts the transaction unless it has committed.
 	Close(ctx context.Context)
 }
@@ -103,7 +103,7 @@ type Session struct {
 	// Settings provides the memory account, the temporary files and the channel for notices.
 	Settings *stmt.Settings
 	// Progress is called whenever the statement advances, and with the zero value at the end.
-	Progress func(pgcatalog.BackupProgress)
+	Progress func(pgcatalog.JobProgress)
 }
 
 // Result summarizes a backup that was written or restored.
@@ -115,8 +115,8 @@ type Result struct {
 
 // progress reports the progress of one statement.
 type progress struct {
-	report func(pgcatalog.BackupProgress)
-	now    pgcatalog.BackupProgress
+	report func(pgcatalog.JobProgress)
+	now    pgcatalog.JobProgress
 }
 
 // begin starts a phase. unit is empty if the phase is not measured.
@@ -132,7 +132,7 @@ func (p *progress) set(done int64) {
 
 func (p *progress) add(n int) { p.set(p.now.Done + int64(n)) }
 
-func (p *progress) end() { p.report(pgcatalog.BackupProgress{}) }
+func (p *progress) end() { p.report(pgcatalog.JobProgress{}) }
 
 func openDestination(text string) (*backup.Destination, backup.URL, error) {
 	u, err := backup.ParseURL(text)
@@ -145,14 +145,6 @@ func openDestination(text string) (*backup.Destination, backup.URL, error) {
 	return nil, u, pgerror.New(pgerror.InvalidParameterValue, "%v", err)
 }
 
-// interrupted reports whether err comes from a concurrent change or a failure in the cluster, so that another attempt
-// may succeed.
-func interrupted(err error) bool {
-	e := pgerror.As(err)
-	return errors.Is(err, routing.ErrReplan) || errors.Is(err, routing.ErrRestart) || errors.Is(err, routing.ErrSnapshotTooOld) ||
-		e != nil && (e.Code == pgerror.SerializationFailure || e.Code == pgerror.StatementCompletionUnknown)
-}
-
 // clientError converts the error of a statement that has had no effect. The result never asks the session to restart
 // the statement.
 func clientError(ctx context.Context, command string, err error) error {
@@ -160,7 +152,7 @@ func clientError(ctx context.Context, command string, err error) error {
 	switch {
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
-	case interrupted(err):
+	case routing.Interrupted(err):
 		return pgerror.New(pgerror.SerializationFailure, "%s was interrupted by a failure or a concurrent change in the cluster", command).
 			WithDetail("%v", err).WithHint("The statement did not take effect and can be retried.")
 	case pgerror.As(err) != nil:

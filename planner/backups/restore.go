@@ -41,7 +41,7 @@ func (e *Engine) Restore(ctx context.Context, s Session, req RestoreRequest) (Re
 	defer dest.Close()
 	r := &restoreRun{
 		Engine: e, session: s, held: memory.Reservation{Account: s.Settings.Memory},
-		progress: progress{s.Progress, pgcatalog.BackupProgress{Command: "RESTORE"}},
+		progress: progress{s.Progress, pgcatalog.JobProgress{Command: "RESTORE"}},
 	}
 	defer r.close()
 	defer r.progress.end()
@@ -55,7 +55,7 @@ func (e *Engine) Restore(ctx context.Context, s Session, req RestoreRequest) (Re
 		return Result{}, clientError(ctx, "RESTORE", err)
 	}
 	result := r.img.result(r.reader.Manifest)
-	txn := e.deps.BeginRestore()
+	txn := e.deps.BeginStaging()
 	defer txn.Close(ctx)
 	if err := r.fill(ctx, txn, result.Rows); err != nil {
 		return Result{}, clientError(ctx, "RESTORE", err)
@@ -64,7 +64,7 @@ func (e *Engine) Restore(ctx context.Context, s Session, req RestoreRequest) (Re
 		result.Bytes += r.point.storedSize(backup.Rows) + r.point.storedSize(backup.Schema)
 	}
 	r.progress.begin("committing", "", 0)
-	err = txn.Commit(ctx, func(snap *catalog.Snapshot) (*catalog.RestoreStep, error) { return r.commitStep(snap, r.newRoles) })
+	err = txn.Commit(ctx, func(snap *catalog.Snapshot) (*catalog.StagingStep, error) { return r.commitStep(snap, r.newRoles) })
 	if pgerror.As(err) != nil {
 		return Result{}, err
 	} else if err != nil {
@@ -382,19 +382,19 @@ const stageBytes = 256 << 10
 // stage adds the schemas to the catalog, and then their contents in batches. No session sees them, because their
 // databases do not exist.
 func (r *restoreRun) stage(ctx context.Context, txn RestoreTxn) error {
-	err := txn.Stage(ctx, func(snap *catalog.Snapshot) (*catalog.RestoreStep, error) {
-		step := &catalog.RestoreStep{Schemas: snap.Schemas}
+	err := txn.Stage(ctx, func(snap *catalog.Snapshot) (*catalog.StagingStep, error) {
+		step := &catalog.StagingStep{Schemas: snap.Schemas}
 		for _, s := range r.img.Schemas {
 			step.Schemas, step.Entries = catalog.WithSchema(step.Schemas, s), append(step.Entries, r.img.Entries[s.ID])
 		}
 		return step, nil
 	})
-	step, bytes := &catalog.RestoreStep{Positions: r.img.Positions}, 0
+	step, bytes := &catalog.StagingStep{Positions: r.img.Positions}, 0
 	flush := func() {
 		if err == nil && bytes > 0 {
-			err = txn.Stage(ctx, func(*catalog.Snapshot) (*catalog.RestoreStep, error) { return step, nil })
+			err = txn.Stage(ctx, func(*catalog.Snapshot) (*catalog.StagingStep, error) { return step, nil })
 		}
-		step, bytes = &catalog.RestoreStep{Positions: r.img.Positions}, 0
+		step, bytes = &catalog.StagingStep{Positions: r.img.Positions}, 0
 	}
 	added := func(id object.OID, descriptor any) {
 		step.Entries = append(step.Entries, r.img.Entries[id])

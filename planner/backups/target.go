@@ -200,11 +200,11 @@ func errNoPartition(table *catalog.Table, why string) error {
 
 // commitStep returns the step that makes the staged objects of the renumbered image visible in the catalog snap.
 // newRoles holds the IDs of the roles that the restore creates.
-func (t *target) commitStep(snap *catalog.Snapshot, newRoles map[object.RoleID]bool) (*catalog.RestoreStep, error) {
+func (t *target) commitStep(snap *catalog.Snapshot, newRoles map[object.RoleID]bool) (*catalog.StagingStep, error) {
 	if err := t.checkDatabases(snap); err != nil {
 		return nil, err
 	}
-	step := &catalog.RestoreStep{Schemas: slices.Clone(snap.Schemas), Settings: snap.Settings}
+	step := &catalog.StagingStep{Schemas: slices.Clone(snap.Schemas), Settings: snap.Settings}
 	databases := make(map[object.OID]object.OID) // from the staged OID to the final Schema.Database
 	for _, db := range t.img.Databases {
 		databases[db.OID] = t.publishDatabase(snap, db, step)
@@ -254,7 +254,7 @@ func (t *target) commitStep(snap *catalog.Snapshot, newRoles map[object.RoleID]b
 
 // publishDatabase adds the changes for one database to step, and returns the database's value for Schema.Database. If
 // the database exists, the staged schemas replace its empty public schema.
-func (t *target) publishDatabase(snap *catalog.Snapshot, db *catalog.Definition, step *catalog.RestoreStep) object.OID {
+func (t *target) publishDatabase(snap *catalog.Snapshot, db *catalog.Definition, step *catalog.StagingStep) object.OID {
 	entry := *t.img.Entries[db.OID]
 	step.Entries = append(step.Entries, &entry)
 	final := t.existing(snap, db)

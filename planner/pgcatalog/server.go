@@ -264,17 +264,17 @@ type Activity struct {
 	Building *BuildProgress `json:"building"`
 	// Copying is the progress of the session's COPY, or the zero value if none is running.
 	Copying CopyProgress `json:"copying,omitzero"`
-	// Backup is the progress of the session's BACKUP or RESTORE, or the zero value if none is running.
-	Backup BackupProgress `json:"backup,omitzero"`
+	// Job is the progress of the session's BACKUP or RESTORE, or the zero value if none is running.
+	Job JobProgress `json:"backup,omitzero"`
 	// Replication is true for a replication connection. Stream is its state during START_REPLICATION, and otherwise the zero value.
 	Replication bool           `json:"replication,omitempty"`
 	Stream      StreamProgress `json:"stream,omitzero"`
 }
 
-// BackupProgress is the progress of a BACKUP or RESTORE.
-type BackupProgress struct {
-	Command string `json:"command"` // BACKUP or RESTORE
-	ID      string `json:"id"`      // the backup's ID; empty until it is known
+// JobProgress is the progress of a statement that ssmr.jobs lists.
+type JobProgress struct {
+	Command string `json:"command"` // such as BACKUP
+	ID      string `json:"id"`      // the backup's ID or the table's name; empty until it is known
 	Phase   string `json:"phase"`
 	// Done and Total measure the work of the current phase in Unit, which is "rows" or "bytes". Total is an estimate.
 	// Unit is empty if the phase is not measured.

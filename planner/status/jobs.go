@@ -42,8 +42,8 @@ func jobRows(ctx context.Context, in Source, snap *catalog.Snapshot, viewer View
 		if s.Building != nil {
 			building[s.Building.Index] = s.PID
 		}
-		if s.Backup.Command != "" {
-			out = append(out, backupJobRow(s))
+		if s.Job.Command != "" {
+			out = append(out, sessionJobRow(s))
 		}
 	}
 	if row := splitJobRow(snap); row != nil {
@@ -86,9 +86,9 @@ func jobRows(ctx context.Context, in Source, snap *catalog.Snapshot, viewer View
 	return out, nil
 }
 
-// backupJobRow returns the row of a session that runs BACKUP or RESTORE.
-func backupJobRow(s *pgcatalog.Activity) []datum.Datum {
-	p := &s.Backup
+// sessionJobRow returns the row of a session whose statement is a job.
+func sessionJobRow(s *pgcatalog.Activity) []datum.Datum {
+	p := &s.Job
 	name, done, total, unit := datum.Null, datum.Null, datum.Null, datum.Null
 	if p.ID != "" {
 		name = text(p.ID)

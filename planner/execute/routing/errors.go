@@ -164,3 +164,11 @@ func unavailable(err error) bool {
 // internalError returns an error for a violated contract between packages. Its text is logged and not sent to the
 // client.
 func internalError(format string, args ...any) error { return fmt.Errorf("routing: "+format, args...) }
+
+// Interrupted reports whether err comes from a concurrent change or a failure in the cluster, so that another attempt
+// may succeed.
+func Interrupted(err error) bool {
+	e := pgerror.As(err)
+	return errors.Is(err, ErrReplan) || errors.Is(err, ErrRestart) || errors.Is(err, ErrSnapshotTooOld) ||
+		e != nil && (e.Code == pgerror.SerializationFailure || e.Code == pgerror.StatementCompletionUnknown)
+}

@@ -2,8 +2,8 @@ package catalog
 
 import "github.com/ssmr/ssmr/internal/object"
 
-// RestoreStep is a change that a restore makes to the catalog. Its objects already have their final OIDs.
-type RestoreStep struct {
+// StagingStep is a change that a staging transaction makes to the catalog. Its objects already have their final OIDs.
+type StagingStep struct {
 	// Tables, Definitions and Entries are added to the catalog. An entry may also replace an existing one.
 	Tables         []*Table
 	Definitions    []*Definition

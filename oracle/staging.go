@@ -13,19 +13,19 @@ import (
 	"github.com/ssmr/ssmr/oracle/state"
 )
 
-// Restore is the catalog transaction of a RESTORE. Unlike a CatalogTxn, it publishes its tables early, in schemas that
-// no session sees. The oracle drops those schemas if the restore is aborted or its node stops sending heartbeats.
+// Staging is a catalog transaction that publishes its tables early, in schemas that no session sees. The oracle drops
+// those schemas if the transaction is aborted or its node stops sending heartbeats.
 //
-// A Restore is used by one goroutine, which must call Close.
-type Restore struct{ txn *CatalogTxn }
+// A Staging is used by one goroutine, which must call Close.
+type Staging struct{ txn *CatalogTxn }
 
-// BeginRestore starts the catalog transaction of a restore. It does not contact the oracle.
-func (c *Cache) BeginRestore(id object.TransactionID) *Restore {
-	return &Restore{c.BeginCatalogTxn(id, 0)}
+// BeginStaging starts a staging transaction. It does not contact the oracle.
+func (c *Cache) BeginStaging(id object.TransactionID) *Staging {
+	return &Staging{c.BeginCatalogTxn(id, 0)}
 }
 
 // Reserve returns n unused OIDs in ascending order, and a version for new descriptors.
-func (r *Restore) Reserve(ctx context.Context, n int) (oids []object.OID, version uint64, err error) {
+func (r *Staging) Reserve(ctx context.Context, n int) (oids []object.OID, version uint64, err error) {
 	for len(oids) < n {
 		want := state.ClaimRequest{First: !r.txn.claimed.Load(), OIDs: uint32(min(n-len(oids), state.MaxClaim))}
 		if err := r.txn.claim(ctx, want); err != nil {
@@ -40,7 +40,7 @@ func (r *Restore) Reserve(ctx context.Context, n int) (oids []object.OID, versio
 
 // Stage adds schemas with reserved OIDs to the catalog, or objects in such schemas. It returns when all partitions
 // have the new descriptors. build is called again if the catalog changes in the meantime.
-func (r *Restore) Stage(ctx context.Context, build func(*catalog.Snapshot) (*catalog.RestoreStep, error)) error {
+func (r *Staging) Stage(ctx context.Context, build func(*catalog.Snapshot) (*catalog.StagingStep, error)) error {
 	if err := r.apply(ctx, state.RestoreStage, build); err != nil {
 		return err
 	}
@@ -48,8 +48,8 @@ func (r *Restore) Stage(ctx context.Context, build func(*catalog.Snapshot) (*cat
 }
 
 // Commit atomically applies the last step and ends the transaction, so that the staged objects stay. Any error other
-// than 40003 means that the restore is not committed.
-func (r *Restore) Commit(ctx context.Context, build func(*catalog.Snapshot) (*catalog.RestoreStep, error)) error {
+// than 40003 means that the transaction is not committed.
+func (r *Staging) Commit(ctx context.Context, build func(*catalog.Snapshot) (*catalog.StagingStep, error)) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), finalizeTimeout)
 	defer cancel()
 	if err := r.apply(ctx, state.RestoreCommit, build); err != nil {
@@ -60,7 +60,7 @@ func (r *Restore) Commit(ctx context.Context, build func(*catalog.Snapshot) (*ca
 	return nil
 }
 
-func (r *Restore) apply(ctx context.Context, phase state.RestorePhase, build func(*catalog.Snapshot) (*catalog.RestoreStep, error)) error {
+func (r *Staging) apply(ctx context.Context, phase state.RestorePhase, build func(*catalog.Snapshot) (*catalog.StagingStep, error)) error {
 	c := r.txn.c
 	for range maxPrepares {
 		if err := c.Refresh(ctx); err != nil {
@@ -81,9 +81,9 @@ func (r *Restore) apply(ctx context.Context, phase state.RestorePhase, build fun
 	return pgerror.New(pgerror.SerializationFailure, "could not serialize access due to repeated concurrent schema changes")
 }
 
-// Close drops the staged objects, unless the restore has committed. It works even if ctx is done. If the oracle is
+// Close drops the staged objects, unless the transaction has committed. It works even if ctx is done. If the oracle is
 // unreachable, it drops them itself when it misses the heartbeats.
-func (r *Restore) Close(ctx context.Context) {
+func (r *Staging) Close(ctx context.Context) {
 	c := r.txn.c
 	if !c.catalogTxns.unregister(r.txn) {
 		return
