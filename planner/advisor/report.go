@@ -78,7 +78,7 @@ func (r *report) describe(l layout) *Advice {
 		a.Prediction, a.Crossings = &Prediction{Current: r.observed.Figures, Predicted: best.Figures}, r.crossings(l, best)
 	}
 	if slices.ContainsFunc(altered, l.relocates) {
-		a.Notes = append(a.Notes, "A table cannot be used while a statement rewrites it.")
+		a.Notes = append(a.Notes, "APPLY PLACEMENT ADVICE makes all changes in one job, while clients keep reading and writing.")
 	}
 	if slices.ContainsFunc(altered, l.hasKeyIndex) {
 		a.Notes = append(a.Notes, "The share may rise gradually, while each node learns the placement groups of the IDs that it looks up.")

@@ -220,11 +220,12 @@ func (c *rowCache) readAll(ctx context.Context, rows []*row) (complete bool, err
 	var order []uniqueKey
 	byKey := make(map[uniqueKey][]*row)
 	for _, r := range rows {
-		if r.read || r.table.Fenced || r.table.current.method == replicate || r.key(r.table.groupColumns) != "" || len(r.table.groupColumns) == 0 {
+		if r.read || r.table.Fenced || r.table.current.method == replicate || len(r.table.groupColumns) == 0 {
 			continue
 		}
-		r.read = true
-		if keys := r.uniqueKeys(); len(keys) > 0 {
+		if r.read = true; r.key(r.table.groupColumns) != "" {
+			r.countNulls()
+		} else if keys := r.uniqueKeys(); len(keys) > 0 {
 			k := keys[0].uniqueKey
 			if byKey[k] == nil {
 				order = append(order, k)
@@ -270,11 +271,7 @@ func (c *rowCache) read(ctx context.Context, k uniqueKey, rows []*row) error {
 			r.set(column, stored[i])
 		}
 		found[r.key(key)] = r
-		for _, ref := range t.references {
-			if ref.rowsRead++; ref.nullable && r.key(ref.Columns) == "" {
-				ref.nulls++
-			}
-		}
+		r.countNulls()
 	}
 	for _, r := range rows {
 		if stored := found[r.key(key)]; stored != nil {
@@ -282,4 +279,13 @@ func (c *rowCache) read(ctx context.Context, k uniqueKey, rows []*row) error {
 		}
 	}
 	return nil
+}
+
+// countNulls adds a row whose foreign keys are all known to the statistics of these keys.
+func (r *row) countNulls() {
+	for _, ref := range r.table.references {
+		if ref.rowsKnown++; ref.nullable && r.key(ref.Columns) == "" {
+			ref.nulls++
+		}
+	}
 }

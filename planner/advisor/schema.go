@@ -62,14 +62,19 @@ type reference struct {
 	// conventional means that the key has one column, which is named after the parent.
 	conventional bool
 	nullable     bool
-	// rowsRead counts the sampled rows that were looked up, and nulls those that have no parent.
-	rowsRead, nulls int
+	// rowsKnown counts the sampled rows whose key is known, and nulls those that have no parent.
+	rowsKnown, nulls int
 }
 
 // maxNullShare is the share of rows without a parent up to which a key is followed. These rows are all in one partition.
 const maxNullShare = 0.25
 
-func (r *reference) oftenNull() bool { return float64(r.nulls) > maxNullShare*float64(r.rowsRead) }
+// minNullSamples keeps a few rows from deciding that a key is often NULL.
+const minNullSamples = 20
+
+func (r *reference) oftenNull() bool {
+	return float64(r.nulls) > maxNullShare*float64(max(r.rowsKnown, minNullSamples))
+}
 
 // leadsInto reports whether a table can join a tree by following r. A row without a parent would have no region.
 func (r *reference) leadsInto(tr *tree) bool {
