@@ -47,6 +47,17 @@ func (r *Staging) Stage(ctx context.Context, build func(*catalog.Snapshot) (*cat
 	return r.txn.c.Refresh(ctx)
 }
 
+// Hold fences tables until the transaction ends, and returns a version for the descriptors that replace them. When it returns, no
+// write to the tables can commit. The error is 40001 if a descriptor is outdated.
+func (r *Staging) Hold(ctx context.Context, tables []*catalog.Table) (object.SchemaVersion, error) {
+	want := state.ClaimRequest{First: !r.txn.claimed.Load()}
+	for _, t := range tables {
+		want.Tables = append(want.Tables, catalog.TableRef{ID: t.ID, Version: t.Version, Name: t.Name})
+	}
+	err := r.txn.claim(ctx, want)
+	return object.SchemaVersion(r.txn.next.Clock), err
+}
+
 // Commit atomically applies the last step and ends the transaction, so that the staged objects stay. Any error other
 // than 40003 means that the transaction is not committed.
 func (r *Staging) Commit(ctx context.Context, build func(*catalog.Snapshot) (*catalog.StagingStep, error)) error {

@@ -24,6 +24,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/txn"
 	"github.com/ssmr/ssmr/planner/pgcatalog"
 	"github.com/ssmr/ssmr/planner/plancache"
+	"github.com/ssmr/ssmr/planner/rewrite"
 	"github.com/ssmr/ssmr/planner/settings"
 	"github.com/ssmr/ssmr/planner/usage"
 )
@@ -106,6 +107,8 @@ type Dependencies struct {
 	Peers ClusterSessions
 	// Backups executes BACKUP and RESTORE. If it is nil, those statements are rejected.
 	Backups *backups.Engine
+	// Rewrites changes the placement of tables online. If it is nil, such changes block their tables.
+	Rewrites *rewrite.Engine
 	// Admin executes ALTER CLUSTER and ALTER NODE. If it is nil, those statements are rejected.
 	Admin ClusterAdmin
 	// Replication provides replication slots. If it is nil, they are rejected.
@@ -166,8 +169,8 @@ func (b *Backend) Workload() usage.WorkloadTotals { return b.workload.Totals() }
 
 // openInternal starts a session for the node's background work in a database. The session acts as the bootstrap
 // role without logging in, so per-role and per-database settings do not apply to it.
-func (b *Backend) openInternal(database object.OID) (*Session, error) {
-	start := session.Startup{User: catalog.Bootstrap().Name, Database: b.firstDatabase()}
+func (b *Backend) openInternal(database object.OID, pid uint32) (*Session, error) {
+	start := session.Startup{User: catalog.Bootstrap().Name, Database: b.firstDatabase(), PID: pid}
 	if d := b.deps.Catalog.Catalog().Definitions.Get(database); d != nil {
 		start.Database = d.Name
 	}

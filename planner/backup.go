@@ -96,7 +96,7 @@ func (r *statementRun) runBackupEngine(ctx context.Context, tag string, run func
 
 // BackUpCluster runs BACKUP in an internal session. Like a client's statement, it is audited and appears in ssmr.jobs.
 func (b *Backend) BackUpCluster(ctx context.Context, url string) error {
-	return b.withInternalSession(0, func(s *Session) error {
+	return b.withInternalSession(0, 0, func(s *Session) error {
 		text := session.StatementText{SQL: "BACKUP TO " + sqlquote.Literal(url)}
 		_, err := s.Query(ctx, text, 0, 1, ignoredRows{})
 		return err

@@ -71,22 +71,22 @@ func (u *BuildResumer) Resume(ctx context.Context) {
 
 // finishBuild builds an index or a foreign key of a table in an internal session.
 func (b *Backend) finishBuild(ctx context.Context, t *catalog.Table, id object.OID) error {
-	return b.withInternalSession(b.deps.Catalog.Catalog().ForDatabase(0).DatabaseOf(t.Schema), func(s *Session) error {
+	return b.withInternalSession(b.deps.Catalog.Catalog().ForDatabase(0).DatabaseOf(t.Schema), 0, func(s *Session) error {
 		return s.executeUnchecked(ctx, &plan.Plan{Tag: "ALTER TABLE", Tables: []*catalog.Table{t}, Root: &plan.AlterTable{
 			Spec: catalog.TableChange{Base: catalog.TableRef{ID: t.ID, Version: t.Version, Name: t.Name}}, NoOp: true, Validate: []object.OID{id}}})
 	})
 }
 
 // withInternalSession runs background work in a database, in a session without a client. It converts a panic to an
-// error so that the node keeps running.
-func (b *Backend) withInternalSession(database object.OID, work func(*Session) error) (err error) {
+// error so that the node keeps running. pid is 0 unless other sessions can signal this one.
+func (b *Backend) withInternalSession(database object.OID, pid uint32, work func(*Session) error) (err error) {
 	defer func() {
 		if cause := recover(); cause != nil {
 			b.cfg.Logger.Error("background work panicked", "panic", cause, "stack", string(debug.Stack()))
 			err = pgerror.OpaqueInternal()
 		}
 	}()
-	s, err := b.openInternal(database)
+	s, err := b.openInternal(database, pid)
 	if err != nil {
 		return err
 	}

@@ -153,7 +153,7 @@ func (v *catalogView) findDatabase(ctx context.Context, name string) error {
 // another client creates the database concurrently.
 func (v *catalogView) makeDatabase(ctx context.Context, name string) error {
 	b := v.backend
-	creator, err := b.openInternal(0)
+	creator, err := b.openInternal(0, 0)
 	if err != nil {
 		return err
 	}

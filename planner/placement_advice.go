@@ -3,6 +3,7 @@ package planner
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/format"
@@ -15,6 +16,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/session"
 	"github.com/ssmr/ssmr/planner/advisor"
 	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/status"
 )
 
@@ -71,6 +73,43 @@ func (r *statementRun) showPlacementAdvice(ctx context.Context, st *ast.ShowPlac
 		result.rows, result.width = result.rows[1:1+len(advice.Changes)], 1
 	}
 	r.result, r.columns = result, adviceColumns(st)
+	return nil
+}
+
+const applyAdviceTag = "APPLY PLACEMENT ADVICE"
+
+// applyPlacementAdvice executes APPLY PLACEMENT ADVICE.
+func (r *statementRun) applyPlacementAdvice(ctx context.Context, st *ast.ApplyPlacementAdvice) (err error) {
+	s, p := r.s, &plan.Plan{Tag: applyAdviceTag}
+	defer func() { r.audit(p, err) }()
+	switch {
+	case s.backend.deps.Rewrites == nil:
+		return pgerror.NotSupported("%s here", p.Tag)
+	case s.tx.modes.readOnly:
+		return errReadOnly(p, nil)
+	}
+	if err := s.tx.rejectInBlock(p.Tag); err != nil {
+		return err
+	}
+	if err := s.commitEarly(ctx); err != nil {
+		return err
+	}
+	advice, err := s.placementAdvice(ctx, st.Tenant)
+	if err != nil {
+		return err
+	}
+	notice := plan.Notice{Code: pgerror.SuccessfulCompletion, Message: "there is no advice to apply", Detail: advice.Summary}
+	if len(advice.Changes) > 0 {
+		var statements []string
+		for _, c := range advice.Changes {
+			statements = append(statements, c.Statement)
+		}
+		if err := s.runRewrite(ctx, p.Tag, statements); err != nil {
+			return err
+		}
+		notice.Message, notice.Detail = "applied the placement advice", strings.Join(statements, "\n")
+	}
+	s.settings.derived.execution.Notify(notice)
 	return nil
 }
 

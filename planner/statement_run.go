@@ -195,6 +195,9 @@ func (r *statementRun) startOnce(ctx context.Context) error {
 	if err := s.routines.checkStatement(r.st, p); err != nil {
 		return err
 	}
+	if done, err := r.rewriteOnline(ctx, p); done {
+		return err
+	}
 	_, isDo := r.st.tree.(*ast.Do)
 	r.chooseTransaction(isDo || p.Routines.Any() || ddlRunsRoutines(p))
 	if u, ok := p.Root.(*plan.Utility); ok {

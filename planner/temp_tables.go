@@ -249,7 +249,7 @@ func (b *Backend) DropTemporary(ctx context.Context, own func(pid uint32) bool) 
 		if pid, err := strconv.ParseUint(number, 10, 32); !found || err != nil || !own(uint32(pid)) || since == b.incarnation() && open[uint32(pid)] {
 			continue
 		}
-		if err := b.withInternalSession(schema.Database, func(s *Session) error { return s.temporary.dropSchema(ctx, schema.Name) }); err != nil {
+		if err := b.withInternalSession(schema.Database, 0, func(s *Session) error { return s.temporary.dropSchema(ctx, schema.Name) }); err != nil {
 			failures = append(failures, fmt.Errorf("schema %s: %w", schema.Name, err))
 		}
 	}

@@ -69,6 +69,8 @@ func (r *statementRun) utility(ctx context.Context, u *plan.Utility) error {
 		return r.show(st.Name)
 	case *ast.ShowPlacementAdvice:
 		return r.showPlacementAdvice(ctx, st)
+	case *ast.ApplyPlacementAdvice:
+		tag, err = applyAdviceTag, r.applyPlacementAdvice(ctx, st)
 	case *ast.Prepare:
 		tag, err = "PREPARE", r.prepare(ctx, st)
 	case *ast.Execute:

@@ -22,6 +22,7 @@ import (
 	"github.com/ssmr/ssmr/pgwire"
 	"github.com/ssmr/ssmr/planner"
 	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/planner/rewrite"
 	"github.com/ssmr/ssmr/server/checksums"
 	"github.com/ssmr/ssmr/server/clocksync"
 	"github.com/ssmr/ssmr/server/clusterview"
@@ -116,6 +117,7 @@ type sqlParts struct {
 	channels   *notify.Broker
 	samples    *sampling.Cluster
 	rebalancer *rebalance.Loop
+	rewrites   *rewrite.Engine
 	executor   *execute.Executor
 	planner    *planner.Backend
 }

@@ -18,17 +18,19 @@ func (n *Node) newReplication() *planner.Replication {
 	id := sha256.Sum256(n.dir.Identity().ClusterID())
 	return &planner.Replication{
 		Log: n.replicas.changes, Node: n.cfg.Node, SystemID: binary.BigEndian.Uint64(id[:]) >> 1, // some clients parse a signed number
-		TimestampSnapshot: func(ctx context.Context, parts []object.PartitionID) (routing.Snapshot, hlc.Timestamp, error) {
-			s, at, err := n.replicas.client.TimestampSnapshot(ctx, parts)
-			if err != nil {
-				return nil, 0, err
-			}
-			return s, at, nil
-		},
+		TimestampSnapshot: n.timestampSnapshot,
 		BorrowSnapshot: func(ctx context.Context, node object.NodeID, id string) (*txn.SharedSnapshot, error) {
 			return rpc.Call[*txn.SharedSnapshot](ctx, n.peers, node, rpc.MethodLendSnapshot, id)
 		},
 	}
+}
+
+func (n *Node) timestampSnapshot(ctx context.Context, parts []object.PartitionID) (routing.Snapshot, hlc.Timestamp, error) {
+	s, at, err := n.replicas.client.TimestampSnapshot(ctx, parts)
+	if err != nil {
+		return nil, 0, err
+	}
+	return s, at, nil
 }
 
 // serveSnapshots lets other nodes import the snapshots of this node's new replication slots.

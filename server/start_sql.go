@@ -179,6 +179,7 @@ func (n *Node) startExecutor(context.Context) error {
 	}
 	n.life.onClose("executor", func() error { executor.Close(); return nil })
 	n.sql.executor, trials.executor = executor, executor
+	n.sql.rewrites = n.newRewriteEngine()
 	rpc.Provide(n.peers, rpc.MethodCounters, n.counters)
 	rpc.Provide(n.peers, rpc.MethodGroupTraffic, executor.Scans().GroupTraffic)
 	rpc.Provide(n.peers, rpc.MethodLeadership, n.monitor.Leadership)
@@ -195,7 +196,7 @@ func (n *Node) startPlanner(context.Context) (err error) {
 		DefaultPlacement: n.cfg.DefaultPlacement,
 	}, planner.Dependencies{
 		Executor: n.sql.executor, Backups: n.newBackupEngine(), Catalog: n.view.Cache, Policies: n.sql.policies, Locks: n.sql.locks.Advisory, Channels: n.sql.channels, Peers: cluster,
-		Admin: &admin.Admin{Finalize: n.sql.upgrades.Finalize, Record: n.view.Cache, Ping: n.ping}, Replication: n.newReplication(),
+		Admin: &admin.Admin{Finalize: n.sql.upgrades.Finalize, Record: n.view.Cache, Ping: n.ping}, Replication: n.newReplication(), Rewrites: n.sql.rewrites,
 	})
 	if err == nil {
 		cluster.Serve(n.sql.planner.Activity)
@@ -300,6 +301,9 @@ func (n *Node) startBackgroundWork(ctx context.Context) error {
 	n.life.run("placement group rebalancer", n.sql.rebalancer.Run)
 	builds := n.sql.planner.NewBuildResumer()
 	n.life.run("orphaned build watcher", func(ctx context.Context) { n.view.RunOnOracleLeader(ctx, orphanedBuildInterval, builds.Resume) })
+	n.life.run("orphaned rewrite watcher", func(ctx context.Context) {
+		n.view.RunOnOracleLeader(ctx, orphanedBuildInterval, func(ctx context.Context) { n.sql.planner.ResumeRewrites(ctx, n.clients) })
+	})
 	n.life.run("replica comparison", func(ctx context.Context) { n.replicas.comparer.Run(ctx, n.cfg.Storage.CompareInterval, n.view.Cache) })
 	purges := purge.Config{
 		Interval: n.cfg.Storage.PurgeInterval, State: n.stores.state, LogStore: n.stores.log, PurgeFiles: n.sql.executor.PurgeStatistics, Logger: n.log.With("part", "purge"),

@@ -4,11 +4,13 @@ import "github.com/ssmr/ssmr/internal/object"
 
 // StagingStep is a change that a staging transaction makes to the catalog. Its objects already have their final OIDs.
 type StagingStep struct {
-	// Tables, Definitions and Entries are added to the catalog. An entry may also replace an existing one.
+	// Tables, Definitions and Entries are added to the catalog. They may also replace existing ones, but a table only if it
+	// is staged or held.
 	Tables         []*Table
 	Definitions    []*Definition
 	Entries        []*Entry
 	RemovedEntries []object.OID
+	RemovedTables  []object.TableID // must be held
 	// Positions holds the positions of the sequences in Definitions, keyed by the OID of the sequence.
 	Positions map[object.OID]SequencePosition
 	// Each of these lists replaces the catalog's list, unless it is nil. A role is stored only if its Version differs

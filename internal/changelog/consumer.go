@@ -24,6 +24,7 @@ type Kind string
 const (
 	Slot    Kind = "replication slot"
 	Archive Kind = "archive"
+	Rewrite Kind = "online rewrite"
 )
 
 // Consumer is the oracle's record of a reader of the change log.
@@ -36,6 +37,8 @@ type Consumer struct {
 	Plugin   string     `json:"plugin,omitempty"`
 	// Temporary makes the oracle drop the consumer when its holder releases it or disappears.
 	Temporary bool `json:"temporary,omitempty"`
+	// Task describes the work of a Rewrite, so that another holder can take it over. Only package rewrite decodes it.
+	Task string `json:"task,omitempty"`
 
 	// Start is the first position. It tells consumers with the same name apart. It is 0 until all partitions record their changes.
 	Start hlc.Timestamp `json:"start,omitempty"`
@@ -76,7 +79,7 @@ type Action string
 const (
 	ActionCreate     Action = "create"  // also takes the lease
 	ActionAcquire    Action = "acquire" // takes the lease
-	ActionRenew      Action = "renew"   // stores Position and HeldBack
+	ActionRenew      Action = "renew"   // stores Position, HeldBack and Task
 	ActionRelease    Action = "release" // stores Position
 	ActionDrop       Action = "drop"
 	ActionInvalidate Action = "invalidate" // stores Lost, unless the consumer has passed Position

@@ -99,6 +99,13 @@ func (l *Lease) NewReader(after hlc.Timestamp, account *memory.Account) *Reader 
 	return &Reader{log: l.log, lease: l, position: after &^ (hlc.Tick - 1), held: memory.Reservation{Account: account}}
 }
 
+// SetTask sets Consumer.Task. Like Confirm, it does not wait for the oracle.
+func (l *Lease) SetTask(task string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.consumer.Task = task
+}
+
 func (l *Lease) setHeldBack(reason string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

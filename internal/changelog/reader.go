@@ -106,6 +106,12 @@ func (r *Reader) Position() hlc.Timestamp { return r.position }
 // reached the oracle.
 func (r *Reader) Catalog() *catalog.Snapshot { return r.catalogs.catalog }
 
+// Advance makes the position reach a timestamp as soon as possible, even if nothing changes. The timestamp must not be in the future.
+func (r *Reader) Advance(to hlc.Timestamp) {
+	r.target, r.lastPoll = max(r.target, to), time.Time{}
+	r.pause.Reset()
+}
+
 // Close releases the reader's memory.
 func (r *Reader) Close() { r.held.Release() }
 

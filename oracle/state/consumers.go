@@ -95,6 +95,7 @@ func (t *applyContext) changeConsumer(r *changelog.Request) ConsumerResult {
 	case r.Action == changelog.ActionDrop, r.Action == changelog.ActionRelease && c.Temporary:
 		drop = true
 	default:
+		c.Task = ask.Task
 		if c.Renewed, c.HeldBack = now, ask.HeldBack; c.Start != 0 && c.Lost == "" {
 			c.Position = max(c.Position, min(ask.Position, now))
 		}

@@ -27,7 +27,7 @@ const (
 func RestoreChanges(txn object.TransactionID, phase RestorePhase, base *catalog.Snapshot, step *catalog.StagingStep) *PreparedChanges {
 	p := &PreparedChanges{Txn: txn, Restore: phase, Delta: &CatalogDelta{
 		Version: base.Version, Base: base.Version,
-		Tables: step.Tables, Definitions: step.Definitions, Entries: step.Entries, RemovedEntries: step.RemovedEntries,
+		Tables: step.Tables, Removed: step.RemovedTables, Definitions: step.Definitions, Entries: step.Entries, RemovedEntries: step.RemovedEntries,
 		Schemas: step.Schemas, Roles: step.Roles, Settings: step.Settings, Policies: step.Policies,
 	}}
 	if step.Partitions != nil {

@@ -122,6 +122,9 @@ func (t *applyContext) setFenceState(old *catalog.Table, fenced bool, holder obj
 
 // setTable stores d as the table's current descriptor.
 func (t *applyContext) setTable(d *catalog.Table) {
+	if old := t.Tables.Get(d.ID); old != nil && old.OID != d.OID { // a staged table takes the place of another
+		t.setDescriptorSize(old.OID, 0)
+	}
 	t.PutTable(d)
 	t.store.delete(fenceStateKey(d.ID))
 	t.setDescriptorSize(d.OID, t.store.setJSON(tableKey(d.ID), d))

@@ -50,6 +50,14 @@ type ShowPlacementAdvice struct {
 
 func (*ShowPlacementAdvice) class() Class { return Class{Subject: MaintenanceSubject} }
 
+// ApplyPlacementAdvice is APPLY PLACEMENT ADVICE [FOR <table>].
+type ApplyPlacementAdvice struct {
+	Pos
+	Tenant *TableName // nil without FOR
+}
+
+func (*ApplyPlacementAdvice) class() Class { return Class{Subject: SchemaSubject} }
+
 // ShowPlacementHistory is SHOW PLACEMENT HISTORY FOR <table> WHERE ...
 type ShowPlacementHistory struct {
 	Pos

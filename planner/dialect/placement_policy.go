@@ -185,15 +185,29 @@ func (p *parser) placementHistory(t *lexer.Token) (ast.Statement, error) {
 }
 
 // placementAdvice parses the rest of SHOW PLACEMENT ADVICE.
-func (p *parser) placementAdvice(t *lexer.Token) (ast.Statement, error) {
+func (p *parser) placementAdvice(t *lexer.Token) (_ ast.Statement, err error) {
 	s := &ast.ShowPlacementAdvice{Pos: at(t), StatementsOnly: p.isSoftKeyword(p.tok(), "statements")}
 	if s.StatementsOnly {
 		p.i++
 	}
+	s.Tenant, err = p.tenantClause()
+	return s, err
+}
+
+// applyPlacementAdvice parses APPLY PLACEMENT ADVICE.
+func (p *parser) applyPlacementAdvice() (_ ast.Statement, err error) {
+	s := &ast.ApplyPlacementAdvice{Pos: at(p.advance())}
+	if !p.acceptSoftKeyword("placement") || !p.acceptSoftKeyword("advice") {
+		return nil, p.syntaxError()
+	}
+	s.Tenant, err = p.tenantClause()
+	return s, err
+}
+
+func (p *parser) tenantClause() (*ast.TableName, error) {
 	if !p.acceptWord("for") {
-		return s, nil
+		return nil, nil
 	}
 	name, err := p.qualifiedName()
-	s.Tenant = &name
-	return s, err
+	return &name, err
 }

@@ -41,7 +41,7 @@ type Execution struct {
 // the enclosing transaction, or nil if the statement is its own transaction.
 func (x *Executor) Start(ctx context.Context, p *plan.Plan, params []datum.Datum, settings *stmt.Settings, tx *txn.Transaction) (*Execution, error) {
 	e := &Execution{x: x, startCatalog: x.deps.Catalog.Catalog()}
-	if err := x.checkPrivileges(ctx, p, settings); err != nil {
+	if err := x.CheckPrivileges(ctx, p, settings); err != nil {
 		return nil, err
 	}
 	if p.ExecutedPlan() != p {

@@ -9,9 +9,9 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// checkPrivileges fails if the current role lacks a privilege that the plan needs. Before failing it refreshes the
+// CheckPrivileges fails if the current role lacks a privilege that the plan needs. Before failing it refreshes the
 // catalog, in case the privilege was just granted. A revoked privilege may remain usable for a few seconds.
-func (x *Executor) checkPrivileges(ctx context.Context, p *plan.Plan, settings *stmt.Settings) error {
+func (x *Executor) CheckPrivileges(ctx context.Context, p *plan.Plan, settings *stmt.Settings) error {
 	if len(p.RequiredPrivileges) == 0 || settings.Actor == nil {
 		return nil
 	}

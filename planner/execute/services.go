@@ -98,7 +98,7 @@ func (x *Executor) CheckTable(ctx context.Context, table object.OID, settings *s
 		return nil, pgerror.New(pgerror.WrongObjectType, "\"%s\" is not a table", t.Name)
 	}
 	p := &plan.Plan{Tables: []*catalog.Table{t}, RequiredPrivileges: []catalog.RequiredPrivilege{{OID: t.OID, Class: catalog.TableClass, Owner: true}}}
-	if err := x.checkPrivileges(ctx, p, settings); err != nil {
+	if err := x.CheckPrivileges(ctx, p, settings); err != nil {
 		return nil, err
 	}
 	sc := x.scans.Open(ctx, stmt.Spec{Plan: p, Settings: settings, Role: stmt.AsTableOwner})

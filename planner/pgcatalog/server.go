@@ -264,7 +264,7 @@ type Activity struct {
 	Building *BuildProgress `json:"building"`
 	// Copying is the progress of the session's COPY, or the zero value if none is running.
 	Copying CopyProgress `json:"copying,omitzero"`
-	// Job is the progress of the session's BACKUP or RESTORE, or the zero value if none is running.
+	// Job is the progress of the session's backup, restore or online rewrite, or the zero value if none is running.
 	Job JobProgress `json:"backup,omitzero"`
 	// Replication is true for a replication connection. Stream is its state during START_REPLICATION, and otherwise the zero value.
 	Replication bool           `json:"replication,omitempty"`

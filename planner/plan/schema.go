@@ -2,6 +2,7 @@ package plan
 
 import (
 	"context"
+	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
@@ -182,4 +183,18 @@ type VirtualColumn struct {
 	Matches float64
 	// Narrow is true if such a lookup finds the rows of about one object, unlike a lookup by schema.
 	Narrow bool
+}
+
+// WithoutBuilds returns a change in which the indexes and foreign keys that need a build are already valid.
+func WithoutBuilds(change catalog.TableChange) catalog.TableChange {
+	t := *change.Table
+	t.Indexes, t.ForeignKeys = slices.Clone(t.Indexes), slices.Clone(t.ForeignKeys)
+	for i := range t.Indexes {
+		t.Indexes[i].Building = false
+	}
+	for i := range t.ForeignKeys {
+		t.ForeignKeys[i].Building = false
+	}
+	change.Table = &t
+	return change
 }

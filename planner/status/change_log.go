@@ -26,7 +26,7 @@ func consumerRows(ctx context.Context, in Source, snap *catalog.Snapshot, viewer
 	out := make([][]datum.Datum, len(s.Consumers))
 	for i, c := range s.Consumers {
 		database, node, pid, confirmed, lag, heldBack := datum.Null, datum.Null, datum.Null, datum.Null, datum.Null, datum.Null
-		if c.Kind == changelog.Slot {
+		if c.Kind != changelog.Archive {
 			database = textOrNull(databaseName(snap, c.Database, viewer.InitialDatabase))
 		}
 		active := c.Active(s.Now)

@@ -122,7 +122,7 @@ placement group. The help desk has an ORM's schema, and its rows are spread by h
        SELECT left(query, 50), table_name, cause, name, crossings FROM ssmr.crossings LIMIT 5;
        SHOW PLACEMENT ADVICE;
   4. Apply the advice, and watch the console's Locality view.
-       SHOW PLACEMENT ADVICE STATEMENTS \gexec
+       APPLY PLACEMENT ADVICE;
   5. Kill a node from another shell. Orders keep arriving, and the node restarts after %[5]s.
        kill -9 %[6]d
 

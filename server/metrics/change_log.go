@@ -12,7 +12,7 @@ var changeLogFamilies = []family{
 	{"ssmr_change_log_limit_bytes", gauge, "", "Size at which the slowest consumer is invalidated. It is below limits.change-log if a node is short of disk space.",
 		changeLog(func(l *changelog.Status, out series) { out.add(float64(l.Limits.Bytes)) })},
 	{"ssmr_change_log_consumers", gauge, "state", "Consumers that are active, inactive or lost.", changeLog(consumerStates)},
-	{"ssmr_change_log_consumer_lag_seconds", gauge, "kind name", "Age of a valid consumer's confirmed position. Temporary replication slots share the name (temporary), with their highest lag.",
+	{"ssmr_change_log_consumer_lag_seconds", gauge, "kind name", "Age of a valid consumer's confirmed position. Temporary replication slots and online rewrites share the name (temporary), with their highest lag.",
 		changeLog(consumerLags)},
 	{"ssmr_clock_offset_seconds", gauge, "", "How far this node's wall clock is ahead of the median of all nodes. It is measured every 30 seconds.",
 		clock(func(c *Clock) time.Duration { return c.Offset })},
@@ -58,7 +58,7 @@ func consumerLags(l *changelog.Status, out series) {
 	lags := make(map[[2]string]time.Duration)
 	for _, c := range l.Consumers {
 		labels := [2]string{string(c.Kind), c.Name}
-		if c.Temporary {
+		if c.Temporary || c.Kind == changelog.Rewrite {
 			labels[1] = "(temporary)"
 		}
 		if lag, ok := c.Lag(l.Now); ok {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/lib/backoff"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/pgwire"
 	"github.com/ssmr/ssmr/planner/pgcatalog"
 	"github.com/ssmr/ssmr/server/membership"
@@ -62,10 +63,24 @@ func (p *Port) forwardCancel(ctx context.Context, pid, key uint32) {
 	}
 }
 
+// RunInBackground implements planner.BackgroundSessions.
+func (p *Port) RunInBackground(ctx context.Context, work func(ctx context.Context, pid uint32) error) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	pid := p.NewPID()
+	p.background.Store(pid, cancel)
+	defer p.background.Delete(pid)
+	return work(ctx, pid)
+}
+
 func (p *Port) signal(s Signal) (exists bool) {
 	if s.Key != nil {
 		p.CancelWithKey(s.PID, *s.Key)
 		return false // the client gets no answer
+	}
+	if cancel, found := p.background.Load(s.PID); found {
+		cancel.(context.CancelCauseFunc)(pgerror.New(pgerror.QueryCanceled, "canceling statement due to user request"))
+		return true
 	}
 	if s.End {
 		return p.Terminate(s.PID, nil)

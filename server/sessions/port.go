@@ -57,6 +57,7 @@ type Port struct {
 
 	backend       atomic.Pointer[Backend] // nil until Admit
 	startupStatus atomic.Value            // a string
+	background    sync.Map                // process ID -> context.CancelCauseFunc
 }
 
 // Listen starts serving l, and takes ownership of it.

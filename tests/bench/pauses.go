@@ -24,8 +24,7 @@ const (
 func runPauses(r *reporter, o options) {
 	o.groups = 0
 	c := loadKeys(r, harness.Start(r, 3, o.serverFlags()...))
-	fmt.Printf("# longest time between two successful updates of one client; %d rows of 100 bytes, %d clients per node\n", rows, pauseClientsPerNode)
-	fmt.Printf("%-46s %9s %9s %7s %9s\n", "event", "seconds", "updates", "errors", "pause ms")
+	printPauseHeader(rows)
 
 	c.printPause("none", c.Nodes, func() { time.Sleep(pauseMargin) })
 	c.printPause("a fourth node joins", c.Nodes, func() { c.Join() })
@@ -48,8 +47,18 @@ func runPauses(r *reporter, o options) {
 	c.printPause("election after a leader is killed", c.Nodes[:last], c.Nodes[last].Kill)
 }
 
+func printPauseHeader(rows int) {
+	fmt.Printf("# longest time between two successful updates of one client; %d rows of 100 bytes, %d clients per node\n", rows, pauseClientsPerNode)
+	fmt.Printf("%-46s %9s %9s %7s %9s\n", "event", "seconds", "updates", "errors", "pause ms")
+}
+
 // printPause runs event while clients at the given nodes update random keys, and prints their longest pause.
 func (c *keyCluster) printPause(name string, nodes []*harness.Node, event func()) {
+	c.printPauseOf(updateKey, name, nodes, event)
+}
+
+// printPauseOf is printPause with another statement, whose parameter is the key.
+func (c *keyCluster) printPauseOf(update, name string, nodes []*harness.Node, event func()) {
 	var conns []*pgx.Conn
 	for _, n := range nodes {
 		for range pauseClientsPerNode {
@@ -65,7 +74,7 @@ func (c *keyCluster) printPause(name string, nodes []*harness.Node, event func()
 			defer conn.Close(context.Background())
 			// A client stops only after a success, so that its last pause is complete.
 			for last := time.Now(); ; {
-				_, err := conn.Exec(context.Background(), updateKey, 1+rand.Int64N(rows))
+				_, err := conn.Exec(context.Background(), update, 1+rand.Int64N(rows))
 				pauses[i] = max(pauses[i], time.Since(last))
 				if err != nil {
 					if failures.Add(1); conn.IsClosed() || pauses[i] > awaitLimit {

@@ -19,6 +19,7 @@ var standaloneWorkloads = []struct {
 	{"backup", "BACKUP and RESTORE against pg_dump and pg_restore", runBackup},
 	{"changelog", "TPC-B with and without a replication slot or the archive, and their lag", runChangeLog},
 	{"migrate", "migrating pgbench's database from PostgreSQL while eight clients write", runMigrate},
+	{"regroup", "the longest pause of a client while 1,000,000 rows are placed by tenant", runRegroup},
 	{"singlenode", "pgbench -i, TPC-B and index builds on one server each, with default settings", runSingleNode},
 	{"schema", "creating and dumping 500 tables, and temporary tables, in an empty and a large catalog", runSchema},
 	{"scans", "statements that read 500,000 rows", runScans},

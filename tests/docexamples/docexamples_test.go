@@ -76,6 +76,7 @@ func TestDocuments(t *testing.T) {
 		"guides/reference-tables.md",
 		"guides/triggers.md",
 		"guides/placement-advice.md",
+		"guides/changing-placement.md",
 		"guides/scaling.md",
 		"guides/security.md",
 		"guides/text-search.md",

@@ -104,6 +104,9 @@ func (cfg *config) drawTraffic(c *choices) {
 			cfg.traffic = append(cfg.traffic, k)
 		}
 	}
+	if c.enabled("online-rewrites", 0.3) {
+		cfg.traffic = append(cfg.traffic, trafficKind{name: "rewrites", make: func() traffic { return new(rewriteTraffic) }})
+	}
 	for _, b := range backgroundTasks {
 		if c.enabled("background:"+b.name, 0.4) {
 			cfg.background = append(cfg.background, b)

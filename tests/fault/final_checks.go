@@ -65,6 +65,7 @@ func (r *testRun) checkRecovery() {
 	c.nodes, c.timeout = r.cluster.nodes, scaleStallLimit
 	if !r.injector.awaitState(func() (unfinished string) {
 		c.execUntilDone(`SELECT coalesce(string_agg(what, '; '), '') FROM (SELECT concat_ws(' ', job, name, table_name, phase) FROM ssmr.jobs
+			UNION ALL SELECT kind || ' ' || name FROM ssmr.change_log_consumers WHERE kind = 'online rewrite'
 			UNION ALL SELECT concat_ws(' ', 'move', move, table_name, state) FROM ssmr.moves WHERE finished IS NULL) unfinished (what)`, &unfinished)
 		return unfinished
 	}) {

@@ -142,12 +142,21 @@ func (g *regrouper) regroup(ctx context.Context, s strayRows) error {
 			return err
 		}
 	}
-	return s.eachSource(ctx, func(i int) bool { return wanted[i] != nil && !SameGroup(s.groups[i], wanted[i]) }, func(at []int) error {
-		where, err := s.condition(ctx, g.ce.Catalog().TableByOID(s.table.FollowedKey().Parent), at)
+	return FindStrays(ctx, s.table, g.ce.Catalog().TableByOID(s.table.FollowedKey().Parent), s.keys, s.groups, wanted, func(where expr.Expr) error {
+		return g.ce.writer.Regroup(ctx, &Step{parent: g.ce, written: g.note}, s.table, where)
+	})
+}
+
+// FindStrays calls regroup with conditions that together match the rows of a following table which must change their placement
+// group. The rows with keys[i] are in groups[i], and belong in wanted[i] unless that is nil. A condition may match other rows too.
+func FindStrays(ctx context.Context, t, parent *catalog.Table, keys []scans.ForeignKeyValue, groups, wanted [][]datum.Datum, regroup func(where expr.Expr) error) error {
+	s := strayRows{table: t, keys: keys, groups: groups}
+	return s.eachSource(ctx, func(i int) bool { return wanted[i] != nil && !SameGroup(groups[i], wanted[i]) }, func(at []int) error {
+		where, err := s.condition(ctx, parent, at)
 		if err != nil {
 			return err
 		}
-		return g.ce.writer.Regroup(ctx, &Step{parent: g.ce, written: g.note}, s.table, where)
+		return regroup(where)
 	})
 }
 
@@ -220,34 +229,17 @@ func (ce *Enforcer) ParentGroups(ctx context.Context, t *catalog.Table, n int, k
 	tx := ce.Tx
 	sub := ce.scanner.Step(ctx, stmt.Ordinary)
 	defer sub.Close()
-	p, err := sub.NewParentKeyResolver(t, t.FollowedKey())
+	p, err := sub.FollowedKeyResolver(t)
 	if err != nil {
 		return nil, err
-	}
-	if p == nil || p.Table.Placement.Group.ID != t.Placement.Group.ID { // the catalog is newer than t
-		return nil, routing.ErrReplan
 	}
 	if err := tx.UseRelatedTable(ctx, p.Table, lockmode.RowShare); err != nil {
 		return nil, err
 	}
-	ids, wanted := make([]object.ID, n), make([]object.ID, 0, n)
-	for i := range n {
-		if err := interrupt.Poll(ctx, i); err != nil {
-			return nil, err
+	return p.Groups(ctx, n, key, func(wanted []object.ID) (parents map[object.ID][]datum.Datum, err error) {
+		if ce.Purpose == stmt.TableRewrite && tx.OwnedTable(p.Table.ID) != nil {
+			return sub.ReadHeldParents(ctx, p, wanted)
 		}
-		if value := key(i); value.Values != nil {
-			if ids[i], err = p.ID(value); err != nil {
-				return nil, err
-			}
-		}
-		if ids[i] != "" {
-			wanted = append(wanted, ids[i])
-		}
-	}
-	var parents map[object.ID][]datum.Datum
-	if ce.Purpose == stmt.TableRewrite && tx.OwnedTable(p.Table.ID) != nil {
-		parents, err = sub.ReadHeldParents(ctx, p, wanted)
-	} else {
 		if len(wanted) > 0 {
 			tx.Locks.RelyForForeignKey()
 		}
@@ -255,17 +247,8 @@ func (ce *Enforcer) ParentGroups(ctx context.Context, t *catalog.Table, n int, k
 		if parents, err = sub.LockParentObjects(ctx, p, wanted); err == nil && tx.Deferred.Defers(p.Key.OID, p.Key.Deferrable, p.Key.Deferred) {
 			err = ce.unlockMissingParents(ctx, since, wanted, parents)
 		}
-	}
-	if err != nil {
-		return nil, err
-	}
-	groups := make([][]datum.Datum, n)
-	for i, id := range ids {
-		if values := parents[id]; values != nil {
-			groups[i] = p.GroupOf(values)
-		}
-	}
-	return groups, nil
+		return parents, err
+	})
 }
 
 // inGroupOf restricts a condition on the rows of t to the placement group with the given values.

@@ -26,7 +26,7 @@ func (dx *executor) alterEmptyTable(ctx context.Context, a *plan.AlterTable) (do
 		if !dx.Tx.IsUnusedNewTable(old.ID) {
 			return false, nil
 		}
-		t, err := dx.alter(ctx, withoutBuilds(a.Spec), lockmode.AccessExclusive)
+		t, err := dx.alter(ctx, plan.WithoutBuilds(a.Spec), lockmode.AccessExclusive)
 		if err == nil && a.PlanRewrite != nil {
 			_, err = a.PlanRewrite(ctx, t, dx.Tx.OwnedTable(old.ID)) // reports an invalid conversion
 		}
@@ -37,7 +37,7 @@ func (dx *executor) alterEmptyTable(ctx context.Context, a *plan.AlterTable) (do
 	if empty, err := dx.hasNoCommittedRows(ctx, old); err != nil || !empty {
 		return false, err
 	}
-	change := withoutBuilds(a.Spec)
+	change := plan.WithoutBuilds(a.Spec)
 	change.Empty = []int{0} // the oracle checks again after it has fenced the table
 	_, err = dx.alter(ctx, change, dx.lockModeOf(a))
 	if pgerror.HasCode(err, pgerror.NotNullViolation) {
@@ -63,7 +63,7 @@ func (dx *executor) completeEmptyReplacement(ctx context.Context, a *plan.AlterT
 		return false, err
 	}
 	if _, err = a.PlanRewrite(ctx, t, old); err == nil && t.BuildsInProgress() != nil {
-		_, err = dx.alter(ctx, withoutBuilds(descriptorChange(t, t)), lockmode.AccessExclusive)
+		_, err = dx.alter(ctx, plan.WithoutBuilds(descriptorChange(t, t)), lockmode.AccessExclusive)
 	}
 	return true, err
 }
@@ -87,18 +87,4 @@ func (dx *executor) hasNoCommittedRows(ctx context.Context, t *catalog.Table) (b
 	sc := dx.svc.deps.Scans.Open(ctx, stmt.Spec{Settings: &latest, Stats: dx.Stats})
 	defer sc.Close()
 	return sc.IsEmpty(ctx, t)
-}
-
-// withoutBuilds returns a change in which the indexes and foreign keys that need a build are already valid.
-func withoutBuilds(change catalog.TableChange) catalog.TableChange {
-	t := *change.Table
-	t.Indexes, t.ForeignKeys = slices.Clone(t.Indexes), slices.Clone(t.ForeignKeys)
-	for i := range t.Indexes {
-		t.Indexes[i].Building = false
-	}
-	for i := range t.ForeignKeys {
-		t.ForeignKeys[i].Building = false
-	}
-	change.Table = &t
-	return change
 }

@@ -21,7 +21,7 @@ import (
 func (cw constraintWrites) Regroup(ctx context.Context, s *constraint.Step, t *catalog.Table, where expr.Expr) error {
 	sub := cw.wr.step(ctx, stmt.AsTableOwner, stmt.ReferentialAction)
 	defer sub.Close()
-	source, err := lockAllRows(ctx, sub, t, where)
+	source, err := sub.RowsWhere(ctx, t, where, &plan.Lock{Mode: command.ForUpdate, Implied: true})
 	if err != nil {
 		return err
 	}
@@ -132,9 +132,9 @@ func (wr *Writer) rekeyUnchanged(ctx context.Context, t *catalog.Table, r *rekey
 	return wr.Tx.ChargeMemory(ctx)
 }
 
-// lockAllRows locks and returns the rows that match a condition. The scan has ended when it returns.
-func lockAllRows(ctx context.Context, wr *Writer, t *catalog.Table, where expr.Expr) (_ operator.Rows, err error) {
-	scan := &plan.Scan{Table: t, Columns: len(t.Columns), Lock: &plan.Lock{Mode: command.ForUpdate, Implied: true}}
+// RowsWhere returns the rows that match a condition, and locks them unless lock is nil. The scan has ended when it returns.
+func (wr *Writer) RowsWhere(ctx context.Context, t *catalog.Table, where expr.Expr, lock *plan.Lock) (_ operator.Rows, err error) {
+	scan := &plan.Scan{Table: t, Columns: len(t.Columns), Lock: lock}
 	planner := optimize.Planner{Folder: &expr.ConstantFolder{Interrupt: ctx}}
 	if scan.Access, err = planner.ChooseAccess(&scan.Program, t, nil, where); err != nil {
 		return nil, err

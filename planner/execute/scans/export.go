@@ -29,8 +29,11 @@ func (svc *Service) BeginExport(ctx context.Context, tables ...*catalog.Table) (
 	if err != nil {
 		return nil, err
 	}
-	return &Export{svc, s}, nil
+	return svc.ExportOf(s), nil
 }
+
+// ExportOf returns an export of a snapshot. Close is then the same as releasing the snapshot.
+func (svc *Service) ExportOf(s *txn.Snapshot) *Export { return &Export{svc, s} }
 
 // Close releases the snapshot.
 func (e *Export) Close() { e.snapshot.Release() }

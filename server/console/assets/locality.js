@@ -24,7 +24,7 @@ const crossingColumns = [
 ];
 
 const changeColumns = [
-  ['Statements to run, in this order', c => h('code.advice', c.statement), 'wide'],
+  ['Statements that APPLY PLACEMENT ADVICE runs', c => h('code.advice', c.statement), 'wide'],
   ['Why', c => h('small', c.detail)],
   ['Rewrites', c => format.bytes(c.rewrite_bytes), 'number'],
 ];

@@ -1,0 +1,107 @@
+package planner
+
+import (
+	"context"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/define"
+	"github.com/ssmr/ssmr/planner/dialect"
+	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/rewrite"
+)
+
+// setsOnlyOptions reports whether a statement can change nothing but the placement of tables.
+func setsOnlyOptions(tree ast.Statement) bool {
+	st, ok := tree.(*ast.AlterTable)
+	return ok && !slices.ContainsFunc(st.Actions, func(a ast.AlterAction) bool {
+		_, sets := a.(*ast.SetOptions)
+		return !sets
+	})
+}
+
+// rewriteOnline runs a change of placement as a job, if it rewrites large tables and is a transaction of its own. Otherwise done is
+// false.
+func (r *statementRun) rewriteOnline(ctx context.Context, p *plan.Plan) (done bool, err error) {
+	s, engine := r.s, r.s.backend.deps.Rewrites
+	// The deadlock detector could not see that a transaction waits for an advisory lock of the job's session.
+	if !setsOnlyOptions(r.st.tree) || engine == nil || !s.statementIsAlone() || s.tx.inRoutine || s.tx.modes.readOnly || s.advisory.holdsAny() {
+		return false, nil
+	}
+	online, err := engine.Suits(ctx, p, s.settings.derived.execution)
+	if err == nil && !online {
+		return false, nil
+	}
+	if err == nil {
+		err = s.runRewrite(ctx, p.Tag, []string{r.st.text})
+	}
+	if r.audit(p, err); err == nil {
+		r.result, r.columns = &staticResult{tag: p.Tag}, nil
+	}
+	return true, err
+}
+
+// runRewrite runs statements as one job. The session must have no transaction.
+func (s *Session) runRewrite(ctx context.Context, command string, statements []string) error {
+	path, _ := s.settings.value("search_path")
+	task := rewrite.Task{Command: command, Statements: statements, Role: s.identity.role(), SearchPath: path}
+	if err := s.backend.deps.Rewrites.Run(ctx, s.rewriteSession(), task); err != nil {
+		return err
+	}
+	s.batch.committed, s.batch.tookEffect = s.batch.executed+1, true
+	return nil
+}
+
+func (s *Session) rewriteSession() rewrite.Session {
+	settings := s.settings.derived.execution
+	return rewrite.Session{
+		PID: int32(s.conn.PID), Settings: settings, Progress: s.conn.activity.SetJobProgress,
+		Plan: func(ctx context.Context, snap *catalog.Snapshot, text string) (*plan.Plan, error) {
+			tree, err := dialect.Parse(ctx, text)
+			if err != nil {
+				return nil, err
+			}
+			s.names.snapshot() // resolves the search path
+			s.frame.planGrowthMemory.Release()
+			config := s.planner.bindConfig(ctx, &statement{}, snap.ForDatabase(s.catalog.database))
+			config.Notice = func(plan.Notice) {} // a job plans its statements several times
+			p, err := define.Statement(ctx, tree, config)
+			if err != nil {
+				return nil, err
+			}
+			return p, s.backend.deps.Executor.CheckPrivileges(ctx, p, settings)
+		},
+	}
+}
+
+// BackgroundSessions assigns process IDs to sessions without a client.
+type BackgroundSessions interface {
+	// RunInBackground calls work with a new process ID, and with a context that ends if that process is signaled.
+	RunInBackground(ctx context.Context, work func(ctx context.Context, pid uint32) error) error
+}
+
+// ResumeRewrites runs the online rewrites whose nodes have failed, one after another and with the roles of their clients. If ctx
+// ends, the running job is left for the next call on any node.
+func (b *Backend) ResumeRewrites(ctx context.Context, sessions BackgroundSessions) {
+	orphans, _ := b.deps.Rewrites.Orphans(ctx) // the next call tries again
+	stopping := func() bool { return ctx.Err() != nil }
+	for _, o := range orphans {
+		b.cfg.Logger.Info("resuming orphaned online rewrite", "command", o.Command)
+		err := sessions.RunInBackground(ctx, func(ctx context.Context, pid uint32) error {
+			return b.withInternalSession(o.Database, pid, func(s *Session) error {
+				s.settings.override("search_path", o.SearchPath)
+				ctx, end := s.beginCall(ctx)
+				defer end()
+				return s.runAs(o.Role, securityDefiner, func() error { return b.deps.Rewrites.Resume(ctx, s.rewriteSession(), o, stopping) })
+			})
+		})
+		if e := pgerror.As(err); e != nil {
+			err = pgerror.New(e.Code, "%s", e.Message) // the detail may quote a row
+		}
+		if err != nil && !stopping() {
+			b.cfg.Logger.Warn("could not complete online rewrite", "command", o.Command, "reason", err)
+		}
+	}
+}

@@ -1,0 +1,187 @@
+package rewrite
+
+import (
+	"cmp"
+	"context"
+	"math"
+	"time"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/lockmode"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/planner/execute/interrupt"
+	"github.com/ssmr/ssmr/planner/execute/routing"
+	"github.com/ssmr/ssmr/planner/execute/txn"
+)
+
+const (
+	// A job waits firstLockWait for its table locks before it catches up again. Each later wait is twice as long, up to maxLockWait.
+	firstLockWait = 2 * time.Second
+	maxLockWait   = 2 * time.Minute
+	// blockedCallTimeout limits each wait for the partitions while the job blocks clients.
+	blockedCallTimeout = 10 * time.Second
+)
+
+// attempt is one set of shadow tables, from their creation until they are published or dropped.
+type attempt struct {
+	*job
+	staging  Staging
+	firstOID object.OID
+	change   *change
+	shadows  []*catalog.Table
+	copier   *copier
+	inDoubt  bool // the commit has an unknown outcome
+}
+
+func (a *attempt) run(ctx context.Context) (err error) {
+	defer a.staging.Close(ctx)
+	if err := a.stage(ctx); err != nil {
+		return err
+	}
+	if a.copier, err = newCopier(a.job, a.change, a.shadows); err != nil {
+		return err
+	}
+	defer a.copier.close()
+	if err := a.copier.copyRows(ctx); err != nil {
+		return err
+	}
+	unlock, err := a.lockWhenCaughtUp(ctx)
+	if err != nil {
+		return err
+	}
+	defer unlock() // which also makes all nodes refresh their catalogs
+	return a.switchOver(ctx)
+}
+
+// stage plans the change and creates the shadow tables.
+func (a *attempt) stage(ctx context.Context) error {
+	a.beginPhase("creating tables", 0)
+	if err := cmp.Or(a.lease.Flush(ctx), a.Executor.Transactions().RefreshCatalog(ctx)); err != nil {
+		return err
+	}
+	estimate, err := a.planChange(ctx, a.catalog(), placeholderOID)
+	if err != nil {
+		return err
+	}
+	oids, version, err := a.staging.Reserve(ctx, estimate.oids+estimate.stagedOIDs())
+	if err != nil {
+		return err
+	}
+	if a.firstOID = oids[0]; int(oids[len(oids)-1]-a.firstOID) >= len(oids) { // they are not consecutive
+		return routing.ErrReplan
+	}
+	return a.staging.Stage(ctx, func(snap *catalog.Snapshot) (_ *catalog.StagingStep, err error) {
+		if a.change, err = a.planChange(ctx, snap, a.firstOID); err != nil {
+			return nil, err
+		}
+		if a.change.oids+a.change.stagedOIDs() > len(oids) {
+			return nil, routing.ErrReplan
+		}
+		step := a.change.stageShadows(snap, oids[a.change.oids:], version)
+		a.shadows = step.Tables
+		return step, a.checkTables(a.change)
+	})
+}
+
+// lockWhenCaughtUp returns with all tables locked, and with their last changes collected. It gives the locks up again if those
+// changes are too many. It accepts twice as many each time, so the job ends even if the writers are faster.
+func (a *attempt) lockWhenCaughtUp(ctx context.Context) (unlock func(), err error) {
+	var locks []txn.TableLock
+	for _, t := range a.change.currentTables() {
+		locks = append(locks, txn.TableLock{Table: t, Mode: lockmode.AccessExclusive})
+	}
+	accepted, wait, waitLeft := batchRows(), firstLockWait, cmp.Or(a.session.Settings.LockTimeout, math.MaxInt64)
+	for {
+		if err := a.catchUp(ctx); err != nil {
+			return nil, err
+		}
+		a.beginPhase("waiting for transactions", 0)
+		unlock, err := a.Executor.Transactions().LockForSchemaChange(ctx, nil, txn.LockWait{Timeout: min(wait, waitLeft), Concurrently: true}, locks)
+		if pgerror.HasCode(err, pgerror.LockNotAvailable) && waitLeft > wait {
+			wait, waitLeft = min(2*wait, maxLockWait), waitLeft-wait
+			continue
+		} else if err != nil {
+			return nil, err
+		}
+		if err = a.briefly(ctx, a.copier.endWindow); err == nil && a.copier.backlog() <= accepted {
+			return unlock, nil
+		}
+		if unlock(); err != nil {
+			return nil, err
+		}
+		accepted *= 2
+	}
+}
+
+// catchUp applies changes until few are left, or until their number stops falling. It then checks that the task still has the same
+// effect, and that the role still has the privileges.
+func (a *attempt) catchUp(ctx context.Context) error {
+	for previous := math.MaxInt; ; {
+		if err := a.copier.endWindow(ctx); err != nil {
+			return err
+		}
+		backlog := a.copier.backlog()
+		a.beginPhase("applying changes", int64(backlog))
+		if err := a.copier.applyWindow(ctx); err != nil {
+			return err
+		}
+		if backlog <= batchRows()/4 || backlog >= previous {
+			break
+		}
+		previous = backlog
+	}
+	snap := *a.catalog()
+	for _, shadow := range a.shadows {
+		snap.RemoveTable(shadow)
+	}
+	now, err := a.planChange(ctx, &snap, a.firstOID)
+	if err == nil && !now.equal(a.change) {
+		return routing.ErrReplan
+	}
+	return err
+}
+
+// switchOver applies the last changes and publishes the tables. The caller has locked them.
+func (a *attempt) switchOver(ctx context.Context) error {
+	a.beginPhase("switching", 0)
+	if err := a.copier.applyWindow(ctx); err != nil {
+		return err
+	}
+	var version object.SchemaVersion
+	err := a.briefly(ctx, func(ctx context.Context) (err error) { // locks can be lost, but fences cannot
+		if version, err = a.staging.Hold(ctx, a.change.currentTables()); err != nil {
+			return err
+		}
+		return a.copier.checkComplete(ctx)
+	})
+	if err != nil {
+		return err
+	}
+	err = a.staging.Commit(ctx, func(snap *catalog.Snapshot) (*catalog.StagingStep, error) {
+		return a.change.replaceTables(snap, a.shadows, version)
+	})
+	if a.inDoubt = pgerror.HasCode(err, pgerror.StatementCompletionUnknown); a.inDoubt {
+		return err
+	} else if err != nil && pgerror.As(err) == nil {
+		return pgerror.New(pgerror.SerializationFailure, "could not publish the tables: %v", err)
+	} else if err != nil {
+		return err
+	}
+	a.completed.Add(1)
+	for _, n := range a.change.notices {
+		a.session.Settings.Notify(n)
+	}
+	return nil
+}
+
+// briefly calls step with a time limit. An unavailable partition must not block the clients of the others.
+func (a *attempt) briefly(ctx context.Context, step func(context.Context) error) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, blockedCallTimeout+20*a.Executor.RoundTrip(),
+		pgerror.New(pgerror.SerializationFailure, "a partition did not respond while the tables were locked"))
+	defer cancel()
+	if err := step(ctx); err != nil {
+		return interrupt.Cause(ctx, err)
+	}
+	return nil
+}

@@ -1,0 +1,103 @@
+package rewrite
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/planner/execute/routing"
+)
+
+// stagedOIDs returns the number of OIDs that stageShadows may need in addition to c.oids.
+func (c *change) stagedOIDs() int { return 1 + len(c.tables) }
+
+// stageShadows returns the step that adds a shadow table for each rewritten table. Each schema gets a namesake in a database that
+// does not exist, so no session sees the shadow tables, while placement policies and errors see the real names.
+func (c *change) stageShadows(snap *catalog.Snapshot, oids []object.OID, version uint64) *catalog.StagingStep {
+	step, database := &catalog.StagingStep{Schemas: snap.Schemas}, oids[0]
+	copyEntry := func(from, to object.OID, class catalog.ObjectClass) {
+		e := *snap.Entry(from, class)
+		e.OID, e.Comments = to, nil
+		step.Entries = append(step.Entries, &e)
+	}
+	schemas := make(map[object.OID]object.OID)
+	for _, t := range c.tables {
+		if t.before.ID == t.after.ID {
+			continue
+		}
+		if from := t.after.Schema; schemas[from] == 0 {
+			s := catalog.Schema{ID: oids[1+len(schemas)], Name: snap.SchemaName(from), Database: database}
+			schemas[from], step.Schemas = s.ID, catalog.WithSchema(step.Schemas, s)
+			copyEntry(from, s.ID, catalog.SchemaClass)
+		}
+		shadow := c.shadowOf(t.after)
+		shadow.Schema, shadow.Version = schemas[t.after.Schema], object.SchemaVersion(version)
+		step.Tables = append(step.Tables, shadow)
+		copyEntry(t.after.OID, shadow.OID, catalog.TableClass)
+	}
+	return step
+}
+
+// shadowOf returns a descriptor that stores rows and index entries exactly as t does, but enforces nothing. Its OID equals its ID.
+func (c *change) shadowOf(t *catalog.Table) *catalog.Table {
+	shadow := &catalog.Table{
+		ID: t.ID, OID: object.OID(t.ID), Name: t.Name, Columns: slices.Clone(t.Columns), PrimaryKey: t.PrimaryKey, KeyName: t.KeyName,
+		Indexes: t.Indexes, Placement: t.Placement, Rules: t.Rules,
+	}
+	for i := range shadow.Columns {
+		column := &shadow.Columns[i]
+		column.Domain, column.Default, column.Serial, column.Sequence, column.Identity, column.Always = nil, nil, false, 0, false, false
+	}
+	if k := t.FollowedKey(); k != nil { // the parent does not list the shadow table as a referrer, so its writers ignore this key
+		shadow.ForeignKeys = []catalog.ForeignKey{*k}
+		for _, parent := range c.tables {
+			if parent.after.OID == k.Parent && parent.before.ID != parent.after.ID {
+				shadow.ForeignKeys[0].Parent = object.OID(parent.after.ID)
+			}
+		}
+	}
+	return shadow
+}
+
+// replaceTables returns the step that publishes the change, and thereby turns the shadow tables into the real ones. version must be
+// newer than that of any descriptor.
+func (c *change) replaceTables(snap *catalog.Snapshot, shadows []*catalog.Table, version object.SchemaVersion) (*catalog.StagingStep, error) {
+	if !areCurrent(snap, shadows) {
+		return nil, routing.ErrReplan
+	}
+	step := &catalog.StagingStep{Schemas: snap.Schemas, RemovedTables: c.rewrittenIDs()}
+	staged := make(map[object.OID]bool)
+	for _, shadow := range shadows {
+		step.Schemas = catalog.WithoutSchema(step.Schemas, shadow.Schema)
+		staged[shadow.OID], staged[shadow.Schema] = true, true
+	}
+	step.RemovedEntries = slices.Sorted(maps.Keys(staged))
+	for _, t := range c.tables {
+		next := *t.after
+		if next.Version, next.Compatible = version, (catalog.Compatibility{}); next.ID != t.before.ID {
+			next.Indexes = slices.Clone(next.Indexes)
+			for i := range next.Indexes { // an earlier snapshot has incomplete entry tables, and must reject reads of them
+				if x := &next.Indexes[i]; x.Entries != 0 {
+					x.EntriesRevision++
+				}
+			}
+		}
+		step.Tables = append(step.Tables, &next)
+	}
+	for _, d := range c.definitions {
+		if now := snap.Definitions.Get(d.before.OID); now == nil || now.Version != d.before.Version {
+			return nil, routing.ErrReplan
+		}
+		step.Definitions = append(step.Definitions, d.after)
+	}
+	return step, nil
+}
+
+// areCurrent reports whether snap has exactly these versions of tables.
+func areCurrent(snap *catalog.Snapshot, tables []*catalog.Table) bool {
+	return !slices.ContainsFunc(tables, func(t *catalog.Table) bool {
+		now := snap.Tables.Get(t.ID)
+		return now == nil || now.Version != t.Version
+	})
+}
