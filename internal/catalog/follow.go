@@ -1,5 +1,7 @@
 package catalog
 
+import "slices"
+
 // FollowOption is the table option that names the foreign key of Placement.Follow.
 const FollowOption = "placement.follow"
 
@@ -38,6 +40,28 @@ func (t *Table) FollowOptionValue() string {
 // Followed reports whether the rows of the referencing table follow their parents along this key.
 func (r ReferencingKey) Followed() bool {
 	return r.Key.OID == r.Table.Placement.Follow && r.Key.OID != 0
+}
+
+// PlacedByParent reports whether x is an index of a following table whose entries are in the placement groups of their rows. The ID
+// of such an entry starts with the group values, which only the parent row can supply. x may be nil.
+func (t *Table) PlacedByParent(x *Index) bool { return x != nil && x.InGroup && t.Follows() }
+
+// DeterminesParent reports whether x is unique, and any rows that conflict in x have the same non-null value of the foreign key k.
+func (t *Table) DeterminesParent(x *Index, k *ForeignKey) bool {
+	return x.Unique && !slices.ContainsFunc(k.Columns, func(c int) bool {
+		return x.NullsNotDistinct && !t.Columns[c].NotNull || !slices.ContainsFunc(x.Keys, func(key IndexKey) bool { return key.Column == c })
+	})
+}
+
+// BareIndex returns x, unless x is PlacedByParent. It then returns a copy whose entries lack the group values. The IDs of such bare
+// entries identify keys regardless of their placement groups. No object has them.
+func (t *Table) BareIndex(x *Index) *Index {
+	if !t.PlacedByParent(x) {
+		return x
+	}
+	bare := *x
+	bare.InGroup = false
+	return &bare
 }
 
 // OwnKey returns the storage key without a following table's group columns. These columns identify a row even if it changes

@@ -47,8 +47,8 @@ type Index struct {
 	Entries object.TableID `json:"entries,omitempty"`
 	// EntriesRevision counts the changes of that table's descriptor. See EntryTable.
 	EntriesRevision object.SchemaVersion `json:"entries_revision,omitempty"`
-	// InGroup means that the keys include the table's placement group columns, and that each index entry is stored
-	// in the placement group of its row.
+	// InGroup means that each index entry is stored in the placement group of its row. The keys then include the
+	// table's placement group columns, or its followed key (see Table.PlacedByParent).
 	InGroup bool `json:"inGroup,omitempty"`
 	// Ordered means that a global index also has local entries, which serve range scans and ordered scans.
 	Ordered bool `json:"ordered,omitempty"`
@@ -146,10 +146,10 @@ func (t *Table) groupKeys(x *Index) (keys []int) {
 }
 
 // EntryKeys returns the positions of the keys of x, in the order in which index entries store them. If x.InGroup is
-// set, the placement group columns come first.
+// set, the keys that are placement group columns come first.
 func (t *Table) EntryKeys(x *Index) []int {
 	keys := make([]int, 0, len(x.Keys))
-	if x.InGroup {
+	if x.InGroup && !t.Follows() {
 		keys = append(keys, t.groupKeys(x)...)
 	}
 	for i := range x.Keys {
@@ -160,10 +160,25 @@ func (t *Table) EntryKeys(x *Index) []int {
 	return keys
 }
 
+// EntryColumns returns the leading columns of the entries of x. These are the keys in EntryKeys order. If x is PlacedByParent,
+// the table's hidden group columns precede them.
+func (t *Table) EntryColumns(x *Index) []IndexKey {
+	columns := make([]IndexKey, 0, len(x.Keys))
+	if t.PlacedByParent(x) {
+		for _, c := range t.PrimaryKey[:t.Placement.Group.Columns] {
+			columns = append(columns, IndexKey{Column: c, Type: t.Columns[c].Type})
+		}
+	}
+	for _, k := range t.EntryKeys(x) {
+		columns = append(columns, x.Keys[k])
+	}
+	return columns
+}
+
 // EntryTable returns the descriptor of the hidden table that holds the entries of the global index x. Its columns
-// are the index keys, in EntryKeys order, followed by the primary key of the indexed row.
+// are the EntryColumns, followed by the primary key of the indexed row.
 //
-// For a unique index, the hidden table's primary key consists of the index keys. For a non-unique index, it consists
+// For a unique index, the hidden table's primary key consists of the EntryColumns. For a non-unique index, it consists
 // of all columns, and entries with equal index keys are placed in the same partition.
 //
 // The descriptor is derived from x on each call. The fields that partitions use change only if the entries are stored
@@ -176,9 +191,10 @@ func (t *Table) EntryTable(x *Index) *Table {
 	if e.KeyName = e.Name; x.InGroup {
 		e.Rules = t.Rules
 	}
-	for i, k := range t.EntryKeys(x) {
+	for i, k := range t.EntryColumns(x) {
+		nullable := x.NullsNotDistinct || k.Column >= 0 && t.Columns[k.Column].GroupCopy
 		e.PrimaryKey = append(e.PrimaryKey, i)
-		e.Columns = append(e.Columns, Column{Name: "key" + strconv.Itoa(i+1), Type: x.Keys[k].Type, NotNull: !x.NullsNotDistinct})
+		e.Columns = append(e.Columns, Column{Name: "key" + strconv.Itoa(i+1), Type: k.Type, NotNull: !nullable})
 	}
 	for i, k := range t.PrimaryKey {
 		if !x.Unique {

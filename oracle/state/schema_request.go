@@ -153,7 +153,7 @@ func checkTable(t *catalog.Table) error {
 		return pgerror.New(pgerror.InternalError, "region refers to key column %d, which does not determine the location", n)
 	}
 	for i := range t.Indexes {
-		if x := &t.Indexes[i]; x.InGroup && !t.HasGroupColumns(x) {
+		if x := &t.Indexes[i]; x.InGroup && !t.Follows() && !t.HasGroupColumns(x) {
 			return pgerror.New(pgerror.InternalError, "key of an index stored in placement groups does not determine the group")
 		}
 	}

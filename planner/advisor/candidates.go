@@ -186,7 +186,7 @@ func (s *search) addChildren(l layout, c *candidate, parent *table) {
 				continue
 			}
 			if grouped && slices.ContainsFunc(t.Indexes, func(x catalog.Index) bool { return storedInGroup(&x, columns) }) {
-				c.add(t, choice{method: group, columns: columns}) // the unique indexes of a following table would be global
+				c.add(t, choice{method: group, columns: columns}) // a lookup in that index then needs no parent
 			}
 			if r.leadsInto(c.tree) {
 				c.add(t, choice{method: follow, via: r})

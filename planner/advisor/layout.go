@@ -86,11 +86,11 @@ func (l layout) hasKeyIndex(t *table) bool {
 	c := &l[t.position]
 	switch {
 	case !l.rewrites(t):
-		return c.method == group && t.PrimaryKeyIndex() != nil
+		return c.method == group && t.PrimaryKeyIndex() != nil && !t.PlacedByParent(t.PrimaryKeyIndex())
 	case c.method == group:
 		return t.key != nil && !t.keyStartsWith(c.columns)
 	}
-	return c.method == follow && t.key != nil
+	return c.method == follow && t.key != nil && !c.via.inPrimaryKey
 }
 
 // depth returns the number of foreign keys that the rows of t follow to a table with group columns. It returns -1 if

@@ -182,6 +182,7 @@ func (m *model) entry(a *access) {
 		m.row(a)
 	case a.index.Primary: // the access to the row accounts for it
 	case c.method == group && storedInGroup(a.index, c.columns) && m.visitGroup(a):
+	case c.method == follow && c.via.placesEntries && a.row.table.DeterminesParent(a.index, c.via.ForeignKey) && m.visitGroup(a):
 	default:
 		m.visitEntry(a, indexEntry)
 	}
@@ -259,8 +260,7 @@ func (m *model) row(a *access) {
 // visit. A node tries the placement groups that the transaction has used before it reads that index.
 func (m *model) findGroup(a *access) {
 	r := a.row
-	if a.namesParents() {
-		c := &m.layout[r.table.position]
+	if c := &m.layout[r.table.position]; a.namesParents() || c.method == follow && c.via.inPrimaryKey {
 		if c.method != follow {
 			return
 		}

@@ -6,9 +6,11 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/status"
 )
 
@@ -62,6 +64,9 @@ type reference struct {
 	// conventional means that the key has one column, which is named after the parent.
 	conventional bool
 	nullable     bool
+	// placesEntries means that unique indexes which include the key are local if the table follows it. inPrimaryKey means
+	// that this applies to the primary key.
+	placesEntries, inPrimaryKey bool
 	// rowsKnown counts the sampled rows whose key is known, and nulls those that have no parent.
 	rowsKnown, nulls int
 }
@@ -168,8 +173,11 @@ func (s *schema) findReferences(t *table) {
 			usable = usable && t.Columns[c].Type.Kind() == parent.Columns[k.ParentColumns[n]].Type.Kind()
 		}
 		if usable {
+			placesEntries := s.catalog.Cluster.Has(format.EntriesWithParents) && plan.ReferencesSameTypes(t.Table, k, parent.Table) &&
+				slices.Equal(k.ParentColumns, parent.key)
 			t.references = append(t.references, &reference{
-				ForeignKey: k, position: len(t.references), parent: parent,
+				ForeignKey: k, position: len(t.references), parent: parent, placesEntries: placesEntries,
+				inPrimaryKey: placesEntries && !slices.ContainsFunc(k.Columns, func(c int) bool { return !slices.Contains(t.key, c) }),
 				conventional: len(k.Columns) == 1 && parent.namedAfter(t.Columns[k.Columns[0]].Name),
 				nullable:     slices.ContainsFunc(k.Columns, func(c int) bool { return !t.Columns[c].NotNull }),
 			})

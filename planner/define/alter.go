@@ -340,7 +340,7 @@ func (a *tableAlterer) finish(ctx context.Context) error {
 		a.binder.Privileges.RequireSchema(a.table.Schema, privilege.Create)
 	}
 	a.limitIndexCost()
-	a.table.ColocateIndexEntries()
+	a.placeIndexEntries(a.follow.parent)
 	if err := a.binder.checkTableSize(a.table); err != nil {
 		return err
 	}

@@ -98,7 +98,7 @@ func (b *binder) createTable(ctx context.Context, s *ast.CreateTable) (*plan.Pla
 			return nil, err
 		}
 	}
-	d.table.ColocateIndexEntries()
+	d.placeIndexEntries(nil)
 	p.Root = &plan.CreateTable{Spec: catalog.TableSpec{Table: d.table, IfNotExists: s.IfNotExists, Owner: b.Config.Role, Comments: d.comments}}
 	return p, b.checkTableSize(d.table)
 }

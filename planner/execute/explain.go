@@ -121,7 +121,7 @@ func (e *Execution) explainConstraints(f *plan.ExecStats, root plan.Root) {
 // foreign key finds its parent.
 func inOneGroup(child, parent *catalog.Table, k *catalog.ForeignKey) bool {
 	group := child.Placement.Group
-	if x, _ := parent.UniqueKey(k.ParentColumns); k.OID == child.Placement.Follow && (x == nil || plan.UsesGroupHints(parent, x)) {
+	if x, _ := parent.UniqueKey(k.ParentColumns); k.OID == child.Placement.Follow && (x == nil || parent.PlacedByParent(x) || plan.UsesGroupHints(parent, x)) {
 		return true
 	}
 	if x, _ := parent.UniqueKey(k.ParentColumns); x != nil && !x.InGroup || group.Columns == 0 || group != parent.Placement.Group {

@@ -86,7 +86,7 @@ func (p *Planner) securedFilter(guard, filter []expr.Expr) (expr.Expr, error) {
 // findGlobalIndex looks for a global index whose keys are all fixed by terms, and stores it in the access path. It
 // prefers a unique index. The terms stay in the filter.
 //
-// It skips an index that includes the placement group columns. With such an index, all matching rows are in one
+// It skips an index whose entries are in placement groups. With such an index, all matching rows are in one
 // placement group, so that group's partition can find them in one step through the index's local entries.
 func (p *Planner) findGlobalIndex(a *plan.Access, terms []expr.Expr) {
 	for i := range a.Table.Indexes {

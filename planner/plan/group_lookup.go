@@ -17,6 +17,15 @@ func UsesGroupHints(t *catalog.Table, x *catalog.Index) bool {
 	return slices.EqualFunc(t.PrimaryKey[t.Placement.Group.Columns:], x.Keys, func(column int, k catalog.IndexKey) bool { return column == k.Column })
 }
 
+// ReferencesSameTypes reports whether the columns of the foreign key k of t have the types of the referenced columns, apart from
+// the sizes of integers. Otherwise equal values may reference different parents.
+func ReferencesSameTypes(t *catalog.Table, k *catalog.ForeignKey, parent *catalog.Table) bool {
+	return slices.EqualFunc(k.Columns, k.ParentColumns, func(a, b int) bool {
+		from, to := t.Columns[a].Type, parent.Columns[b].Type
+		return from.OID == to.OID || from.IsInteger() && to.IsInteger()
+	})
+}
+
 // ByHintedKey reports whether the access selects rows only by a declared primary key for which UsesGroupHints is true.
 func (a *Access) ByHintedKey() bool {
 	return a.Entries != nil && len(a.Or) == 0 && UsesGroupHints(a.Table, a.Index)

@@ -127,7 +127,7 @@ func (r *rules) newRelation(t *catalog.Table) (_ *relation, err error) {
 	}
 	for i := range t.Indexes {
 		if x := &t.Indexes[i]; x.Unique {
-			index, err := globalindex.New(t, x)
+			index, err := globalindex.New(t, t.BareIndex(x))
 			if err != nil {
 				return nil, err
 			}

@@ -115,6 +115,7 @@ func (l *ledger) setup(ctx context.Context, conn *pgx.Conn, w *workloadEnv) erro
 	create("ledger_voucher", "PRIMARY KEY (id)", "id", "")
 	create("ledger_claim", "voucher bigint REFERENCES ledger_voucher"+key, "", "")
 	script = append(script,
+		when(l.uniqueIndexes, "CREATE UNIQUE INDEX ON ledger_document (folder, (id % 32))"),
 		when(l.localIndexes, "CREATE INDEX ON ledger_document (folder)"),
 		when(l.localIndexes, "CREATE INDEX ON ledger_account (balance)"),
 		when(l.localIndexes, "CREATE INDEX ON ledger_entry (currency) WHERE amount > 3"),

@@ -50,6 +50,9 @@ func (*followingTraffic) setup(ctx context.Context, conn *pgx.Conn, w *workloadE
 			fmt.Sprintf("ALTER TABLE %[1]s SET ('placement.follow' = '%[1]s_parent_fkey')", name))
 	}
 	script = append(script,
+		`CREATE TABLE vote (id uuid PRIMARY KEY DEFAULT gen_random_uuid(), card bigint REFERENCES card ON DELETE CASCADE, voter bigint,
+			UNIQUE (card, voter)) WITH ('placement.follow' = 'vote_card_fkey')`,
+		"CREATE TABLE vote_receipt (card bigint, voter bigint, FOREIGN KEY (card, voter) REFERENCES vote (card, voter) ON DELETE CASCADE)",
 		"ALTER SEQUENCE remark_id_seq SET (local_to_group = true)",
 		fmt.Sprintf("INSERT INTO team SELECT generate_series(0, %d)", followingTeams-1),
 		fmt.Sprintf("INSERT INTO board SELECT g, g %% %d FROM generate_series(0, %d) g", followingTeams, followingBoards-1))
@@ -74,7 +77,7 @@ func (t *followingTraffic) step(c *client) {
 		team = noParent
 	}
 	card, cards := t.ledger.pickCard(c.rnd)
-	switch choice := c.rnd.IntN(20); {
+	switch choice := c.rnd.IntN(23); {
 	case choice == 0 && cards < followingCards:
 		t.insertRemarkBeforeCard(c, board)
 	case cards == 0 || choice < 3 && cards < followingCards:
@@ -92,6 +95,8 @@ func (t *followingTraffic) step(c *client) {
 		t.replaceBoard(c, board, team)
 	case choice < 17:
 		t.lookUp(c, card)
+	case choice < 20:
+		t.vote(c, card, c.rnd.Int64N(3))
 	default:
 		_ = t.finish(c)
 	}
@@ -167,6 +172,34 @@ func (t *followingTraffic) insertRemarks(c *client, first, second int64) {
 			err = errors.Join(err, t.ledger.inserted(followingRow{remarkLevel, id}, card, c.log.now()))
 		}
 		return err
+	})
+}
+
+// vote upserts a row by a unique key that includes the followed key, references it, and looks it up.
+func (t *followingTraffic) vote(c *client, card, voter int64) {
+	c.run(fmt.Sprintf("let %d vote for card %d", voter, card), func(ctx context.Context, o *operation) error {
+		var found []int64
+		err := inOptionalTransaction(ctx, c, o, func() (err error) {
+			for _, sql := range []string{
+				"INSERT INTO vote (card, voter) VALUES ($1, $2) ON CONFLICT (card, voter) DO " + pick(c.rnd, "NOTHING", "UPDATE SET voter = $2"),
+				"INSERT INTO vote_receipt VALUES ($1, $2)",
+			} {
+				if _, err := o.conn.Exec(ctx, sql, card, voter); err != nil {
+					return err
+				}
+			}
+			found, err = queryIDs(ctx, o.conn, "SELECT voter FROM vote WHERE card = $1 AND voter = $2", card, voter)
+			return err
+		})
+		switch {
+		case err != nil && codeOf(err) == "23503" && t.ledger.survives(card):
+			return wrongResultError("a foreign key check did not find a card or a vote that exists")
+		case err != nil:
+			return checkInsertError(err)
+		case len(found) > 1, len(found) == 0 && t.ledger.survives(card):
+			return wrongResultError(fmt.Sprintf("a vote was found %d times", len(found)))
+		}
+		return nil
 	})
 }
 

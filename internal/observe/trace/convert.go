@@ -107,15 +107,15 @@ func (r *AccessRecord) describeEntry(t *Access) {
 		r.Slot = uint16(table.EntryTable(x).Slot(id))
 	}
 	rest := []byte(id.Key())
-	for n, k := range t.Table.EntryKeys(x) {
-		d, after, err := datum.DecodeKeyPart(rest, x.Keys[k].Type)
+	for n, k := range t.Table.EntryColumns(x) {
+		d, after, err := datum.DecodeKeyPart(rest, k.Type)
 		if err != nil {
 			return
 		}
 		if x.InGroup && n < t.Table.Placement.Group.Columns {
-			r.Range = append(r.Range, datum.TextOf(d, x.Keys[k].Type, nil))
+			r.Range = append(r.Range, datum.TextOf(d, k.Type, nil))
 		}
-		if c := x.Keys[k].Column; c >= 0 {
+		if c := k.Column; c >= 0 && !t.Table.Columns[c].GroupCopy {
 			r.addKnown(&t.Table.Columns[c], d)
 		}
 		rest = after

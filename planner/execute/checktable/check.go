@@ -223,7 +223,7 @@ func (c *tableCheck) compareRows(ctx context.Context, rows [][]datum.Datum) erro
 			}
 			orphan[i] = ids[i] == ""
 		}
-		existing, err := c.sc.ReadExpected(ctx, p.LookupTable, p.StorageKeyColumns(), ids)
+		existing, err := c.sc.ReadParents(ctx, p, ids, c.sc.ReadExpected)
 		if err != nil {
 			return err
 		}

@@ -41,6 +41,7 @@ type Enforcer struct {
 	postponed     []object.OID // deferrable unique constraints that must be checked after the last write
 	reassigned    bool         // true once a referential action has assigned values other than NULL
 	severalWrites bool         // see ExpectSeveralWrites
+	regrouping    bool         // see announceStrays
 }
 
 // New returns the enforcer for the statement of sc.
@@ -133,6 +134,9 @@ func (ce *Enforcer) queueKeyChecks(ctx context.Context, p pending) error {
 	if len(p.changes) == 0 {
 		return nil
 	}
+	if err := ce.announceStrays(ctx, p); err != nil {
+		return err
+	}
 	return ce.enqueue(ctx, &ce.unchecked, p)
 }
 
@@ -167,6 +171,10 @@ func (ce *Enforcer) enforceForeignKeys(ctx context.Context) error {
 	}
 	if err := strays.run(ctx); err != nil {
 		return err
+	}
+	if ce.regrouping {
+		ce.regrouping = false
+		ce.Tx.EndRegrouping()
 	}
 	if changed && ce.Tx.SingleStatement() {
 		return ce.Tx.Deferred.Check(ctx, false)

@@ -101,8 +101,10 @@ func (ce *Enforcer) maintainEntries(ctx context.Context, t *catalog.Table, x *ca
 	err = ce.writeEntries(ctx, command.Create, n, slices.Collect(maps.Keys(made)), made)
 	if canWait && IsUniqueViolation(err) {
 		return ce.enqueue(ctx, &ce.blocked, pending{&Set{Table: t, Indexes: []*catalog.Index{x}}, entering})
+	} else if err != nil {
+		return err
 	}
-	return err
+	return ce.rejectOrphanDuplicates(ctx, t, x, changes)
 }
 
 // removedIndexEntry is the entry for the old version of a row. It may not exist if the index is still being built.

@@ -47,6 +47,19 @@ func (g *regrouper) note(ctx context.Context, w pending) error {
 	return g.ce.enqueue(ctx, &g.writes, w)
 }
 
+// announceStrays tells the transaction if a write may have separated rows from their parents, and a routine or another part of
+// the statement could look for them before they are regrouped.
+func (ce *Enforcer) announceStrays(ctx context.Context, w pending) error {
+	if ce.regrouping || !ce.Plan.Routines.Any() && !ce.Plan.HasModifyingCTE() {
+		return nil
+	}
+	strays, err := straysOf(ctx, w)
+	if ce.regrouping = len(strays) > 0; ce.regrouping {
+		ce.Tx.BeginRegrouping()
+	}
+	return err
+}
+
 // straysOf returns the rows of following tables that a write may have separated from their parents.
 func straysOf(ctx context.Context, w pending) (strays []strayRows, err error) {
 	t := w.of.Table
@@ -120,6 +133,11 @@ func (g *regrouper) run(ctx context.Context) error {
 		for _, s := range strays {
 			if err := g.regroup(ctx, s); err != nil {
 				return g.ce.NoteError(s.table, err)
+			}
+		}
+		for _, x := range w.of.Indexes { // the write may have made the first orphans
+			if err == nil && !g.ce.Tx.Deferred.Pending(x.OID) {
+				err = g.ce.rejectOrphanDuplicates(ctx, w.of.Table, x, w.changes)
 			}
 		}
 		return err

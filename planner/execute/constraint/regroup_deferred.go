@@ -7,6 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/planner/execute/globalindex"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/execute/scans"
 	"github.com/ssmr/ssmr/planner/execute/txn"
@@ -52,6 +53,40 @@ func (g *regrouper) deferOrphans(ctx context.Context, s strayRows, at []int) err
 		}
 	}
 	return nil
+}
+
+// rejectOrphanDuplicates fails if a changed row has taken a key of x that a row in another placement group has too. The entries of
+// the two rows would not collide before the followed key is checked, whereas PostgreSQL reports the duplicate at once.
+func (ce *Enforcer) rejectOrphanDuplicates(ctx context.Context, t *catalog.Table, x *catalog.Index, changes []RowChange) error {
+	if !t.PlacedByParent(x) || x.Building || !ce.Tx.HasOrphans() || !ce.Tx.Deferred.Pending(t.Placement.Follow) {
+		return nil
+	}
+	n, err := globalindex.New(t, t.BareIndex(x))
+	if err != nil {
+		return err
+	}
+	taken := make(map[object.ID][]datum.Datum)
+	for _, c := range changes {
+		old, _, err := ce.IndexEntry(ctx, n, c.Old)
+		if err != nil {
+			return err
+		}
+		id, values, err := ce.IndexEntry(ctx, n, c.New)
+		if err != nil {
+			return err
+		}
+		if id != "" && id != old {
+			taken[id] = values
+		}
+	}
+	seen := make(map[object.ID]bool)
+	return ce.scanner.SearchEntries(ctx, n, taken, func(id object.ID, values []datum.Datum) error {
+		if seen[id] {
+			return n.Duplicate(values)
+		}
+		seen[id] = true
+		return nil
+	})
 }
 
 // unlockMissingParents releases the new locks on those of the wanted parents that do not exist, so that another transaction

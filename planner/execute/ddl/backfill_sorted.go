@@ -253,7 +253,7 @@ func (b *constraintBuilder) checkParents(ctx context.Context, dx *executor, p *s
 	var found map[object.ID]bool
 	wanted := slices.Compact(slices.DeleteFunc(slices.Clone(ids), func(id object.ID) bool { return id == "" }))
 	// Other transactions do not enforce an uncommitted key, so a transaction must lock the parents or their table.
-	if len(wanted) > 0 && (dx.Tx == nil || dx.Tx.OwnedTable(p.Table.ID) != nil) {
+	if len(wanted) > 0 && !p.PlacedByParent() && (dx.Tx == nil || dx.Tx.OwnedTable(p.Table.ID) != nil) {
 		var err error
 		if found, err = dx.svc.deps.Scans.Existing(ctx, dx.Stats, dx.Tx, p.LookupTable, wanted); err != nil && dx.Tx != nil {
 			return err

@@ -9,14 +9,10 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
-	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/execute/constraint"
 	"github.com/ssmr/ssmr/planner/execute/globalindex"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
-	"github.com/ssmr/ssmr/planner/execute/projection"
-	"github.com/ssmr/ssmr/planner/execute/stmt"
-	"github.com/ssmr/ssmr/planner/optimize"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -155,9 +151,14 @@ func (a *conflictArbiter) confirmEntries(ctx context.Context, wr *Writer) error 
 }
 
 // lockAbsentEntries locks the entries of the given rows. It returns errRetryPass if one has been created since the lookup.
-func (a *conflictArbiter) lockAbsentEntries(ctx context.Context, in *insertExecution, ranks []int) error {
+func (a *conflictArbiter) lockAbsentEntries(ctx context.Context, in *insertExecution, ranks []int) (err error) {
 	var ids []object.ID
 	for _, i := range ranks {
+		if a.ids[i] != "" && in.joinsParentsLater() { // the row has joined its parent since the lookup
+			if a.ids[i], _, err = in.wr.IndexEntry(ctx, a.Index, in.newRows[i].Values); err != nil {
+				return err
+			}
+		}
 		if a.ids[i] != "" {
 			ids = append(ids, a.ids[i])
 		}
@@ -186,12 +187,11 @@ func (in *insertExecution) arbiters(ctx context.Context, c *constraint.Set) (lis
 		if x.Deferrable { // conflictingRow rejects every row that reaches this index
 			return append(list, a), nil
 		}
-		if x.InGroup {
+		if x.InGroup && !c.Table.Follows() {
 			if err := in.placeEarly(ctx); err != nil {
 				return nil, err
 			}
 		}
-		var ids []object.ID
 		for i := range in.newRows {
 			if err := interrupt.Poll(ctx, i); err != nil {
 				return nil, err
@@ -199,10 +199,13 @@ func (in *insertExecution) arbiters(ctx context.Context, c *constraint.Set) (lis
 			if a.ids[i], _, err = in.wr.IndexEntry(ctx, a.Index, in.newRows[i].Values); err != nil {
 				return nil, err
 			}
-			if a.ids[i] != "" {
-				ids = append(ids, a.ids[i])
+		}
+		if c.Table.PlacedByParent(x) {
+			if err := a.locateEntries(ctx, in); err != nil {
+				return nil, err
 			}
 		}
+		ids := slices.DeleteFunc(slices.Clone(a.ids), func(id object.ID) bool { return id == "" })
 		if a.existing, err = in.wr.Scanner.CheckKeys(ctx, a.EntryTable, a.RowColumns(), ids, in.wr.lockWait); err != nil {
 			return nil, err
 		}
@@ -246,49 +249,68 @@ func conflictingRow(arbiters []*conflictArbiter, i int) (object.ID, error) {
 // This is needed while the index is being built, because an existing row may not have its entry yet. The missing
 // entries are locked, so no row can gain or lose one of these keys during the scan.
 func (a *conflictArbiter) searchRows(ctx context.Context, wr *Writer, made []plan.InsertedRow) error {
-	wanted := make(map[object.ID][]datum.Datum)
+	bare, err := globalindex.New(a.Table, a.Table.BareIndex(a.Def))
+	if err != nil {
+		return err
+	}
+	wanted, entries := make(map[object.ID][]datum.Datum), make(map[object.ID]object.ID)
 	for i, id := range a.ids {
 		if err := interrupt.Poll(ctx, i); err != nil {
 			return err
 		}
 		if id != "" && a.existing[id] == nil {
-			var err error
-			if _, wanted[id], err = wr.IndexEntry(ctx, a.Index, made[i].Values); err != nil {
+			key, values, err := wr.IndexEntry(ctx, bare, made[i].Values)
+			if err != nil {
 				return err
 			}
+			wanted[key], entries[key] = values, id
 		}
 	}
-	if len(wanted) == 0 {
+	groupColumns := len(a.EntryTable.Columns) - len(bare.EntryTable.Columns)
+	return wr.Scanner.SearchEntries(ctx, bare, wanted, func(key object.ID, values []datum.Datum) error {
+		a.existing[entries[key]] = slices.Concat(values[len(a.Def.Keys):][:groupColumns], values)
 		return nil
-	}
-	where, err := a.CandidateFilter(ctx, wanted)
+	})
+}
+
+// locateEntries corrects a.ids for an index that is placed by the parent rows. A row that has not joined its parent yet would look for
+// conflicts in the default placement group. The parents are not locked, because PostgreSQL locks none for a row with a conflict.
+func (a *conflictArbiter) locateEntries(ctx context.Context, in *insertExecution) error {
+	wr, t := in.wr, a.Table
+	n, err := globalindex.New(t, t.BareIndex(a.Def))
 	if err != nil {
 		return err
 	}
-	scan := &plan.Scan{Table: a.Table, Program: plan.PushdownExpr{PushdownExpr: projection.KeyAndColumns(a.Table, a.Def.Reads)}}
-	planner := optimize.Planner{Folder: &expr.ConstantFolder{Interrupt: ctx}}
-	if scan.Access, err = planner.ChooseAccess(&scan.Program, a.Table, nil, where); err != nil {
-		return err
-	}
-	scan.Columns, scan.Program.Encoded = len(scan.Program.Project), command.EncodePushdownExpr(&scan.Program.PushdownExpr)
-	sub := wr.Scanner.Step(ctx, stmt.Ordinary)
-	defer sub.Close()
-	rows, err := sub.OpenScan(scan)
-	if err != nil {
-		return err
-	}
-	defer rows.Close()
-	for {
-		row, ok, err := rows.Next(ctx)
-		if err != nil || !ok {
-			return err
-		}
-		id, values, err := a.Entry(&wr.Env, projection.Expand(a.Table, a.Def.Reads, row))
+	keys, unplaced := make([]object.ID, len(a.ids)), make([]object.ID, len(a.ids))
+	searched := make(map[object.ID][]datum.Datum)
+	for i, row := range in.newRows {
+		key, values, err := wr.IndexEntry(ctx, n, row.Values)
 		if err != nil {
 			return err
 		}
-		if wanted[id] != nil {
-			a.existing[id] = values
+		if keys[i] = key; in.joinsParentsLater() && row.Values[t.PrimaryKey[0]].IsNull() {
+			unplaced[i] = key
+		}
+		if key != "" && wr.Tx.HasStrays() {
+			searched[key] = values
 		}
 	}
+	groups, err := wr.Scanner.GroupsOfEntries(ctx, t, a.Def, unplaced)
+	if err != nil {
+		return err
+	}
+	rows := make(map[object.ID]object.ID)
+	err = wr.Scanner.SearchEntries(ctx, n, searched, func(key object.ID, values []datum.Datum) (err error) {
+		rows[key], err = n.RowOf(values)
+		return err
+	})
+	for i, key := range keys {
+		if row := rows[key]; row != "" {
+			groups[i] = t.DirectoryID(row)
+		}
+		if groups[i] != "" {
+			a.ids[i] = globalindex.EntryIn(groups[i], key)
+		}
+	}
+	return err
 }

@@ -47,7 +47,10 @@ func (in *insertExecution) joinParents(ctx context.Context, c *constraint.Set, r
 					return err
 				}
 			}
-			continue
+			if rows[i].Values[t.PrimaryKey[0]].IsNull() {
+				continue
+			}
+			group = slices.Repeat([]datum.Datum{datum.Null}, t.Placement.Group.Columns) // an earlier pass still found the parent
 		}
 		row := &rows[i]
 		grown -= len(row.ID) + len(row.Row)

@@ -22,6 +22,9 @@ func (n *Index) CandidateFilter(ctx context.Context, wanted map[object.ID][]datu
 	if err != nil || n.where == nil {
 		return all, err
 	}
+	if n.Def.Columns() != nil {
+		return expr.NewAnd(all, n.where)
+	}
 	return expr.NewCase(nil, []expr.When{{Cond: n.where, Then: all}}, expr.NewBool(false)) // key expressions may fail on rows outside the partial index
 }
 

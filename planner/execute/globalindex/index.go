@@ -17,15 +17,15 @@ type Index struct {
 	Table      *catalog.Table // the indexed table
 	Def        *catalog.Index
 	EntryTable *catalog.Table // the hidden table that stores the entries
-	keys       []expr.Expr    // key expressions, in the order of catalog.Table.EntryKeys
+	keys       []expr.Expr    // key expressions, one for each of catalog.Table.EntryColumns
 	where      expr.Expr      // predicate of a partial index; nil if all rows are indexed
 }
 
 // New prepares the global index x of t. It fails if a stored expression cannot be decoded.
 func New(t *catalog.Table, x *catalog.Index) (*Index, error) {
-	n := &Index{Table: t, Def: x, EntryTable: t.EntryTable(x), keys: make([]expr.Expr, len(x.Keys))}
-	for i, at := range t.EntryKeys(x) {
-		k := &x.Keys[at]
+	columns := t.EntryColumns(x)
+	n := &Index{Table: t, Def: x, EntryTable: t.EntryTable(x), keys: make([]expr.Expr, len(columns))}
+	for i, k := range columns {
 		if k.Column >= 0 {
 			n.keys[i] = expr.NewColumn(k.Column, k.Type, t.Columns[k.Column].Name)
 			continue
@@ -67,9 +67,9 @@ func (n *Index) Entry(env *expr.Env, row []datum.Datum) (id object.ID, values []
 			return "", nil, err
 		}
 	}
-	for _, k := range n.keys {
+	for i, k := range n.keys {
 		v, err := expr.EvalOfTable(uint32(n.Table.OID), k, env)
-		if err != nil || v.IsNull() && !n.Def.NullsNotDistinct {
+		if err != nil || v.IsNull() && n.EntryTable.Columns[i].NotNull {
 			return "", nil, err
 		}
 		values = append(values, v)
@@ -90,8 +90,9 @@ func (n *Index) Duplicate(values []datum.Datum) *pgerror.Error {
 
 // Key formats an entry's key for error messages.
 func (n *Index) Key(values []datum.Datum) string {
-	names, texts := make([]string, len(n.keys)), make([]string, len(n.keys))
+	names, texts := make([]string, len(n.Def.Keys)), make([]string, len(n.Def.Keys))
 	for i, at := range n.Table.EntryKeys(n.Def) {
+		i += len(n.keys) - len(n.Def.Keys) // skip the hidden group columns
 		if names[at], texts[at] = expr.Format(n.keys[i]), "null"; !values[i].IsNull() {
 			texts[at] = datum.TextOf(values[i], n.EntryTable.Columns[i].Type, nil)
 		}
@@ -100,6 +101,11 @@ func (n *Index) Key(values []datum.Datum) string {
 		}
 	}
 	return command.KeyText(names, texts)
+}
+
+// EntryIn returns the id that a bare entry has in a placement group. See catalog.Table.BareIndex.
+func EntryIn(group, bare object.ID) object.ID {
+	return object.NewID(bare.Table(), []byte(group.Key()+bare.Key()))
 }
 
 // RowOf returns the id of the row that an entry points to.

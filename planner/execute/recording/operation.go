@@ -67,8 +67,8 @@ func (s *Statement) Begin(c Command) *Operation {
 		if t, x = s.indexOf(t.ID); x == nil {
 			return nil
 		}
-		for _, k := range t.EntryKeys(x) {
-			op.columns = append(op.columns, x.Keys[k].Column)
+		for _, k := range t.EntryColumns(x) {
+			op.columns = append(op.columns, k.Column)
 		}
 		a.Index, op.columns = x.OID, append(op.columns, t.PrimaryKey...)
 	}

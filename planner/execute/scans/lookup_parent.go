@@ -63,7 +63,7 @@ func (sc *Scanner) groupOfParents(ctx context.Context, a *plan.Access) (object.I
 // parentKeys returns the IDs of the objects through which the followed foreign key finds the parents of an access. It
 // returns none if the lookup should not be tried. It ignores errors, because the filter has the same expressions.
 func (sc *Scanner) parentKeys(a *plan.Access) (*ParentKeyResolver, []object.ID) {
-	if sc.Tx.ChangesSchema() || sc.Tx.HasOrphans() {
+	if sc.Tx.ChangesSchema() || sc.Tx.HasStrays() {
 		return nil, nil
 	}
 	named, err := a.ParentKeys.Resolve(&sc.Env)
@@ -75,10 +75,8 @@ func (sc *Scanner) parentKeys(a *plan.Access) (*ParentKeyResolver, []object.ID) 
 		return nil, nil
 	}
 	keys, types := make([]object.ID, len(named.IDs)), a.ParentKeys.Table.KeyTypes()
-	for i, from := range types { // with different types, equal values may reference different parents
-		if to := p.Table.Columns[p.Key.ParentColumns[i]].Type; from.OID != to.OID && !(from.IsInteger() && to.IsInteger()) {
-			return nil, nil
-		}
+	if !plan.ReferencesSameTypes(a.Table, p.Key, p.Table) {
+		return nil, nil
 	}
 	for i, id := range named.IDs {
 		values, err := datum.DecodeKey([]byte(id.Key()), types)
@@ -88,6 +86,9 @@ func (sc *Scanner) parentKeys(a *plan.Access) (*ParentKeyResolver, []object.ID) 
 		if err != nil || keys[i] == "" {
 			return nil, nil
 		}
+	}
+	if p, keys, err = sc.placingAncestors(p, keys); p == nil || err != nil || slices.Contains(keys, "") {
+		return nil, nil
 	}
 	slices.Sort(keys)
 	return p, slices.Compact(keys)

@@ -8,7 +8,6 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
-	"github.com/ssmr/ssmr/planner/execute/globalindex"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/execute/projection"
 	"github.com/ssmr/ssmr/planner/execute/routing"
@@ -56,21 +55,21 @@ func (sc *Scanner) rowIDs(ctx context.Context, t *catalog.Table, key []int, valu
 			ids = append(ids, id)
 		}
 	}
-	index, _ := t.UniqueKey(key)
-	if index == nil {
+	if resolver.Index == nil {
 		return ids, nil
 	}
-	global, err := globalindex.New(t, index)
-	if err != nil {
-		return nil, err
-	}
-	entries, err := sc.ReadByIDs(ctx, global.EntryTable, global.RowColumns(), ids, 0)
+	return sc.rowsOfEntries(ctx, resolver, ids)
+}
+
+// rowsOfEntries returns the IDs of the rows that have the given entries in the resolver's index. It overwrites ids.
+func (sc *Scanner) rowsOfEntries(ctx context.Context, resolver *ParentKeyResolver, ids []object.ID) ([]object.ID, error) {
+	entries, err := sc.ReadParents(ctx, resolver, ids, sc.reader(0))
 	if err != nil {
 		return nil, err
 	}
 	ids = ids[:0]
 	for _, entry := range entries {
-		id, err := global.RowOf(entry)
+		id, err := resolver.rowOf(entry)
 		if err != nil {
 			return nil, err
 		}

@@ -22,7 +22,8 @@ type ForeignKeyValue struct {
 	FromParent bool          // the values come from a parent row and have the parent's column types
 }
 
-// ParentKeyResolver maps the values of a foreign key to the id of the parent row or of its unique index entry.
+// ParentKeyResolver maps the values of a foreign key to the id of the parent row or of its unique index entry. If
+// PlacedByParent is true, the ids are bare, and must not be read from LookupTable. ReadParents and LockParentObjects accept them.
 type ParentKeyResolver struct {
 	Key         *catalog.ForeignKey
 	Table       *catalog.Table
@@ -48,7 +49,7 @@ func (sc *Scanner) NewParentKeyResolver(t *catalog.Table, k *catalog.ForeignKey)
 	}
 	p := &ParentKeyResolver{Key: k, Table: parent, Index: x, LookupTable: parent, columns: parent.PrimaryKey, casts: make([]expr.Expr, len(k.Columns)), env: &sc.Env}
 	if x != nil {
-		p.LookupTable, p.columns = parent.EntryTable(x), parent.EntryKeys(x)
+		p.LookupTable, p.columns = parent.EntryTable(parent.BareIndex(x)), parent.EntryKeys(x)
 		for i, at := range p.columns {
 			p.columns[i] = x.Keys[at].Column
 		}
@@ -99,7 +100,7 @@ func outOfRange(err error) bool {
 func (p *ParentKeyResolver) StorageKeyColumns() (columns []int) {
 	if p.LookupTable != p.Table {
 		for i := range p.Table.PrimaryKey {
-			columns = append(columns, len(p.columns)+i)
+			columns = append(columns, len(p.LookupTable.PrimaryKey)+i)
 		}
 	}
 	return columns
@@ -111,7 +112,9 @@ func (p *ParentKeyResolver) GroupOf(values []datum.Datum) []datum.Datum {
 }
 
 // keyContainsGroup reports whether the referenced key includes the parent's placement group columns.
-func (p *ParentKeyResolver) keyContainsGroup() bool { return p.Index == nil || p.Index.InGroup }
+func (p *ParentKeyResolver) keyContainsGroup() bool {
+	return p.Index == nil || p.Index.InGroup && !p.PlacedByParent()
+}
 
 // LockParentObjects locks the objects of p.LookupTable with the given ids, and returns those that exist. If the parent
 // table has placement groups, the values of each object end with the storage key of the parent row.
@@ -120,6 +123,13 @@ func (sc *Scanner) LockParentObjects(ctx context.Context, p *ParentKeyResolver, 
 		return nil, err
 	}
 	defer sc.releaseReads(sc.Held.Bytes())
+	if p.PlacedByParent() {
+		return sc.lockBareParents(ctx, p, ids)
+	}
+	return sc.lockStoredParents(ctx, p, ids)
+}
+
+func (sc *Scanner) lockStoredParents(ctx context.Context, p *ParentKeyResolver, ids []object.ID) (map[object.ID][]datum.Datum, error) {
 	if sc.ChecksConcurrentUpdates(p.Table) {
 		return sc.lockVisibleParents(ctx, p, ids)
 	}
@@ -174,7 +184,7 @@ func (sc *Scanner) lockIndexedParents(ctx context.Context, p *ParentKeyResolver,
 			return err
 		}
 		if _, own := sc.Tx.ReadWriteSet().OwnWrite(id); !own && entries[id] != nil {
-			row, err := plan.KeyOf(p.Table, entries[id][len(p.columns):])
+			row, err := plan.KeyOf(p.Table, entries[id][len(p.LookupTable.PrimaryKey):])
 			if err != nil {
 				return err
 			}
@@ -212,5 +222,5 @@ func (sc *Scanner) ReadHeldParents(ctx context.Context, p *ParentKeyResolver, id
 		return nil, err
 	}
 	defer tx.ReadWriteSet().ForgetObjects(tx.ReadWriteSet().Mark(), func(object.ID) bool { return false })
-	return sc.ReadByIDs(ctx, p.LookupTable, p.StorageKeyColumns(), ids, 0)
+	return sc.ReadParents(ctx, p, ids, sc.reader(0))
 }

@@ -33,11 +33,10 @@ func (sc *Scanner) openHistory(h *plan.PlacementHistory) (operator.Rows, error) 
 		ids = []object.ID{objects.Spans[0].Start}
 	}
 	if h.Index != nil {
-		rows, err := idLookup{sc, h.Table, h.Index}.readIndex(sc.Run.Context(), ids, sc.reader(0))
-		if err != nil {
+		key := &ParentKeyResolver{Table: h.Table, Index: h.Index, LookupTable: h.Table.EntryTable(h.Table.BareIndex(h.Index))}
+		if ids, err = sc.rowsOfEntries(sc.Run.Context(), key, ids); err != nil {
 			return nil, err
 		}
-		ids = rows.ids()
 	}
 	return &placementHistoryRows{sc: sc, table: h.Table, ids: ids}, nil
 }

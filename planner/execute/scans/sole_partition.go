@@ -97,8 +97,15 @@ func (sc *Scanner) guessParent(ctx context.Context, t *catalog.Table, k *catalog
 		return nil, ""
 	}
 	key, err := p.ID(ForeignKeyValue{Values: values})
-	switch {
-	case err != nil || key == "":
+	if err != nil {
+		return nil, ""
+	}
+	p, keys, err := sc.placingAncestors(p, []object.ID{key})
+	if err != nil || p == nil {
+		return nil, ""
+	}
+	switch key = keys[0]; {
+	case key == "":
 	case p.keyContainsGroup():
 		return p.LookupTable, key
 	case plan.UsesGroupHints(p.Table, p.Index):

@@ -26,14 +26,15 @@ import (
 
 // DeferredChecks holds the constraint checks that a transaction has deferred.
 type DeferredChecks struct {
-	tx         *Transaction
-	pending    map[object.OID]*deferredConstraint // checks pending until COMMIT
-	checked    []checkedConstraint                // checks that passed after a savepoint, oldest first
-	bytes      int64                              // memory size of their recent keys
-	checker    Checker                            // from the first statement that deferred a check
-	modes      constraintModes
-	savedModes []constraintModes // value of modes at each savepoint
-	orphans    bool              // see HasOrphans
+	tx          *Transaction
+	pending     map[object.OID]*deferredConstraint // checks pending until COMMIT
+	checked     []checkedConstraint                // checks that passed after a savepoint, oldest first
+	bytes       int64                              // memory size of their recent keys
+	checker     Checker                            // from the first statement that deferred a check
+	modes       constraintModes
+	savedModes  []constraintModes // value of modes at each savepoint
+	orphans     bool              // see HasOrphans
+	regroupings int               // see BeginRegrouping
 }
 
 // deferredConstraint holds the pending checks of one deferred constraint.
@@ -114,6 +115,18 @@ func (dc *DeferredChecks) Pending(constraint object.OID) bool { return dc.pendin
 // HasOrphans reports whether the transaction may see rows of following tables outside the placement groups of their parents.
 // It remains true after the rows have moved, because a cursor or a rollback to a savepoint may bring back the earlier state.
 func (t *Transaction) HasOrphans() bool { return t != nil && t.Deferred.orphans }
+
+// HasStrays is like HasOrphans, but is also true between BeginRegrouping and EndRegrouping.
+func (t *Transaction) HasStrays() bool {
+	return t != nil && (t.Deferred.orphans || t.Deferred.regroupings > 0)
+}
+
+// BeginRegrouping records that a running statement may have separated rows from their parents. A statement that fails need not
+// call EndRegrouping, because HasStrays only makes the transaction slower.
+func (t *Transaction) BeginRegrouping() { t.Deferred.regroupings++ }
+
+// EndRegrouping records that the rows have joined their parents.
+func (t *Transaction) EndRegrouping() { t.Deferred.regroupings-- }
 
 // SetConstraints implements SET CONSTRAINTS for the given constraints, or for all if keys is nil. Constraints that
 // become immediate are checked now. After an error their checks and trigger events are pending again.

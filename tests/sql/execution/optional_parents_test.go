@@ -10,8 +10,8 @@ import (
 )
 
 var (
-	parentsSeed  = flag.Uint64("parents-seed", 1, "seed of TestOptionalParentsMatchOrdinaryTables")
-	parentsSteps = flag.Int("parents-steps", 60, "transactions of TestOptionalParentsMatchOrdinaryTables")
+	parentsSeed  = flag.Uint64("parents-seed", 1, "seed of compareWithOrdinaryTables")
+	parentsSteps = flag.Int("parents-steps", 60, "transactions of compareWithOrdinaryTables")
 )
 
 // optionalParents has followed keys that are nullable and deferred, as Django declares them.
@@ -67,13 +67,18 @@ var optionalParentQueries = []string{
 	"SELECT card, n FROM pin ORDER BY 1, 2",
 }
 
-// TestOptionalParentsMatchOrdinaryTables runs the same random statements in two schemas that differ only in their placement.
 func TestOptionalParentsMatchOrdinaryTables(t *testing.T) {
+	compareWithOrdinaryTables(t, optionalParents, insertMissingParents, optionalParentStatements, optionalParentQueries)
+}
+
+// compareWithOrdinaryTables runs the same random statements in two schemas that differ only in their placement. The script repair
+// satisfies the deferred foreign keys.
+func compareWithOrdinaryTables(t *testing.T, schema, repair string, statements, queries []string) {
 	t.Parallel()
 	placed := startNode(t)
 	plain := placed.another()
-	placed.exec(optionalParents)
-	plain.exec("CREATE SCHEMA plain; SET search_path = plain; " + placementClause.ReplaceAllString(optionalParents, ""))
+	placed.exec(schema)
+	plain.exec("CREATE SCHEMA plain; SET search_path = plain; " + placementClause.ReplaceAllString(schema, ""))
 	rng, number := rand.New(rand.NewPCG(*parentsSeed, 0)), regexp.MustCompile(`[#?]`)
 	var history []string
 	run := func(choices ...string) (ok bool) {
@@ -96,18 +101,18 @@ func TestOptionalParentsMatchOrdinaryTables(t *testing.T) {
 		if step%20 == 0 {
 			placed.exec("SET ssmr.delegation = " + []string{"off", "always"}[step/20%2])
 		}
-		run(optionalParentStatements...)
+		run(statements...)
 		run("BEGIN", "BEGIN", "BEGIN ISOLATION LEVEL REPEATABLE READ", "BEGIN ISOLATION LEVEL SERIALIZABLE")
 		for range 1 + rng.IntN(5) {
-			if run("SAVEPOINT s"); !run(optionalParentStatements...) || rng.IntN(8) == 0 {
+			if run("SAVEPOINT s"); !run(statements...) || rng.IntN(8) == 0 {
 				run("ROLLBACK TO s")
 			}
-			run(optionalParentQueries...)
+			run(queries...)
 		}
-		run(insertMissingParents, insertMissingParents, "SELECT")
-		run(optionalParentQueries...)
+		run(repair, repair, "SELECT")
+		run(queries...)
 		run("COMMIT")
-		run(optionalParentQueries...)
+		run(queries...)
 		if placed.checkTables(); t.Failed() {
 			t.Fatalf("seed %d, after:\n%s", *parentsSeed, strings.Join(history[max(len(history)-30, 0):], "\n"))
 		}
