@@ -1,6 +1,10 @@
 package catalog
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/sql/datum"
+)
 
 // LocalToGroupOption is the option of ALTER SEQUENCE that sets Sequence.LocalToGroup.
 const LocalToGroupOption = "local_to_group"
@@ -9,17 +13,22 @@ const LocalToGroupOption = "local_to_group"
 // skip the values of a small sequence.
 const SmallSequenceValues = 1 << 16
 
-// SerialKeyColumns returns the columns on which Sequence.LocalToGroup has an effect. These are the serial columns of
-// a primary key whose index entries are placed by hash, in a table with placement groups.
-//
-// The result is empty if a key or a placement group depends on a generated column, because such a column may change
-// with the serial values.
+// SerialKeyColumns returns the columns on which Sequence.LocalToGroup has an effect. These are the serial columns among
+// the FreeKeyColumns of the primary key.
 func (t *Table) SerialKeyColumns() []int {
-	if !t.Grouped() {
-		return nil
-	}
-	x := t.PrimaryKeyIndex()
-	if x == nil || x.InGroup || x.Entries == 0 {
+	return slices.DeleteFunc(t.FreeKeyColumns(t.PrimaryKeyIndex()), func(c int) bool { return !t.Columns[c].Serial })
+}
+
+// HasUUIDDefault reports whether the column is a uuid with a default, which presumably generates a new value for each row.
+func (c *Column) HasUUIDDefault() bool { return c.Default != nil && c.Type.Is(datum.UUID) }
+
+// FreeKeyColumns returns the columns whose values affect the partition of a row's entry in x, but not the row's placement
+// group. The result is empty unless the table has placement groups and x is a unique index that is placed by hash. x may be nil.
+//
+// It is also empty if a key or a placement group depends on a generated column, because such a column may change
+// with the others.
+func (t *Table) FreeKeyColumns(x *Index) []int {
+	if !t.Grouped() || x == nil || !x.Unique || x.InGroup || x.Entries == 0 {
 		return nil
 	}
 	key, group := x.Columns(), t.PrimaryKey[:t.Placement.Group.Columns]
@@ -29,7 +38,7 @@ func (t *Table) SerialKeyColumns() []int {
 	if slices.ContainsFunc(slices.Concat(key, group), func(c int) bool { return t.Columns[c].Generated != nil }) {
 		return nil
 	}
-	return slices.DeleteFunc(key, func(c int) bool { return !t.Columns[c].Serial || slices.Contains(group, c) })
+	return slices.DeleteFunc(key, func(c int) bool { return slices.Contains(group, c) })
 }
 
 // LocalKeyColumn returns the first of t.SerialKeyColumns whose sequence has LocalToGroup set, and that sequence.

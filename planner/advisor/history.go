@@ -220,7 +220,7 @@ func (l *loader) transaction(ctx context.Context, sample *workload.Sample) *tran
 		}
 		if a.Kind == workload.Create && a.Statement < len(sample.Statements) {
 			a.row.created = true
-			a.generated = t.sequence != nil && l.generatesKey(ctx, t, sample.Statements[a.Statement].Text)
+			a.generated = (t.sequence != nil || t.hasUUIDKey()) && l.generatesKey(ctx, t, sample.Statements[a.Statement].Text)
 		}
 		tx.accesses = append(tx.accesses, a)
 	}

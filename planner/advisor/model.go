@@ -148,7 +148,7 @@ func (m *model) unchanged(a *access) {
 		return
 	case a.index != nil && a.index.Primary && !a.writes() && key != "" && !m.cold && m.unhinted[t.position] == 0:
 		return
-	case c.tree != nil && (a.index == nil || a.index.InGroup || a.index.Primary && t.current.localIDs && a.Partition == c.tree.locations[key]):
+	case c.tree != nil && (a.index == nil || a.index.InGroup || a.index.Primary && (t.current.localIDs || t.hasUUIDKey()) && a.Partition == c.tree.locations[key]):
 		v.site, v.cause = site{tree: c.tree, key: key}, groupedRow
 	case a.index != nil && a.index.Primary && a.writes():
 		v.cause = keyEntry
@@ -249,7 +249,7 @@ func (m *model) row(a *access) {
 		return
 	}
 	m.findGroup(a)
-	localIDs := m.layout[t.position].localIDs
+	localIDs := m.layout[t.position].localIDs || t.hasUUIDKey()
 	remoteEntry := a.Kind == workload.Create && !(localIDs && a.generated) || a.Kind == workload.Delete && !(localIDs && a.row.created)
 	if remoteEntry && m.layout.hasKeyIndex(t) {
 		m.visitEntry(a, keyEntry)

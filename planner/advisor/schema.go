@@ -146,6 +146,11 @@ func (t *table) findKeys(snap *catalog.Snapshot) {
 	}
 }
 
+// hasUUIDKey reports whether the server can generate the primary key as a UUID. Such a key is local without an option.
+func (t *table) hasUUIDKey() bool {
+	return len(t.key) == 1 && t.Columns[t.key[0]].HasUUIDDefault() && !t.HasRowTriggers(catalog.BeforeTrigger, catalog.InsertEvent)
+}
+
 // findCurrentChoice sets t.current. The argument holds the trees of the tables so far, by the ID of their placement
 // groups.
 func (t *table) findCurrentChoice(trees map[object.TableID]*tree) {

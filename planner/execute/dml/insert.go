@@ -140,6 +140,11 @@ func (in *insertExecution) writeRows(ctx context.Context) error {
 	if err := in.keys.replaceKeys(ctx); err != nil {
 		return err
 	}
+	if !in.joinsParentsLater() {
+		if err := in.chooseUUIDs(ctx, in.newRows); err != nil {
+			return err
+		}
+	}
 	if wr.Tx != nil {
 		return in.writeInPasses(ctx, c)
 	}

@@ -129,6 +129,9 @@ func (in *insertExecution) lockNewKeys(ctx context.Context, c *constraint.Set, r
 		if err := in.joinParents(ctx, c, rows); err != nil {
 			return nil, err
 		}
+		if err := in.chooseUUIDs(ctx, rows); err != nil {
+			return nil, err
+		}
 		for n, i := range ranks {
 			in.newRows[i] = rows[n]
 		}
@@ -154,7 +157,7 @@ func (a *conflictArbiter) confirmEntries(ctx context.Context, wr *Writer) error 
 func (a *conflictArbiter) lockAbsentEntries(ctx context.Context, in *insertExecution, ranks []int) (err error) {
 	var ids []object.ID
 	for _, i := range ranks {
-		if a.ids[i] != "" && in.joinsParentsLater() { // the row has joined its parent since the lookup
+		if a.ids[i] != "" && in.joinsParentsLater() { // the row has received its placement group and its final UUIDs since the lookup
 			if a.ids[i], _, err = in.wr.IndexEntry(ctx, a.Index, in.newRows[i].Values); err != nil {
 				return err
 			}
@@ -206,6 +209,9 @@ func (in *insertExecution) arbiters(ctx context.Context, c *constraint.Set) (lis
 			}
 		}
 		ids := slices.DeleteFunc(slices.Clone(a.ids), func(id object.ID) bool { return id == "" })
+		if in.joinsParentsLater() && localUUIDColumn(in.n, x) >= 0 { // the keys are new, and not final yet
+			ids = nil
+		}
 		if a.existing, err = in.wr.Scanner.CheckKeys(ctx, a.EntryTable, a.RowColumns(), ids, in.wr.lockWait); err != nil {
 			return nil, err
 		}

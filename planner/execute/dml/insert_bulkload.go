@@ -159,6 +159,9 @@ func (l *bulkLoader) spillRows(ctx context.Context) error {
 	if err := in.keys.replaceKeys(ctx); err != nil {
 		return err
 	}
+	if err := in.chooseUUIDs(ctx, in.newRows); err != nil {
+		return err
+	}
 	if err := in.prepareCreate(ctx); err != nil {
 		return err
 	}

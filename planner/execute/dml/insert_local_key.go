@@ -18,7 +18,7 @@ import (
 // keyTriesPerPartition, multiplied by the number of partitions, limits the sequence values that one row skips.
 const keyTriesPerPartition = 32
 
-// localKeyCounters counts the keys that localKeyChooser has handled, by whether the index entry belongs to the row's
+// localKeyCounters counts the keys that localKeyChooser and redrawUUIDs have handled, by whether the index entry belongs to the row's
 // partition.
 type localKeyCounters struct {
 	local, remote atomic.Int64
@@ -51,8 +51,11 @@ func localKeyColumn(snap *catalog.Snapshot, n *plan.Insert) (int, *catalog.Seque
 // ChoosesLocalKeys reports whether root is an INSERT that keeps its entries of index x with their rows.
 func ChoosesLocalKeys(snap *catalog.Snapshot, root plan.Root, x *catalog.Index) bool {
 	n, inserts := root.(*plan.Insert)
-	if !inserts || !x.Primary {
+	if !inserts {
 		return false
+	}
+	if drawn := localUUIDColumn(n, x) >= 0; drawn || !x.Primary {
+		return drawn
 	}
 	column, sequence := localKeyColumn(snap, n)
 	return sequence != nil && sequence.MaySkip(sequence.Start, &n.Table.Columns[column])
@@ -128,7 +131,7 @@ func (k *localKeyChooser) chooseKeys(ctx context.Context) (keys []int64, local i
 	if err != nil {
 		return nil, 0, err
 	}
-	partitions, err := k.partitions(ctx, snap)
+	partitions, err := k.in.partitionsOf(ctx, snap, rows)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -158,14 +161,10 @@ func (k *localKeyChooser) chooseKeys(ctx context.Context) (keys []int64, local i
 	return keys, local, nil
 }
 
-// partitions returns the partition of each row in newRows, as far as this node knows it. It is 0 if the row's placement
+// partitionsOf returns the partition of each row, as far as this node knows it. It is 0 if the row's placement
 // group has no location yet, or if its partition owns no hash slot and therefore no index entry.
-func (k *localKeyChooser) partitions(ctx context.Context, snap *catalog.Snapshot) ([]object.PartitionID, error) {
-	svc, t := k.in.wr.svc, k.in.n.Table
-	ids := make([]object.ID, len(k.in.newRows))
-	for i := range ids {
-		ids[i] = k.in.newRows[i].ID
-	}
+func (in *insertExecution) partitionsOf(ctx context.Context, snap *catalog.Snapshot, rows []plan.InsertedRow) ([]object.PartitionID, error) {
+	svc, t, ids := in.wr.svc, in.n.Table, idsOf(rows)
 	var located []catalog.LocationInfo
 	if !t.Placement.Static {
 		var err error

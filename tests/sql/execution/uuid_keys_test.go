@@ -1,0 +1,29 @@
+package execution
+
+import (
+	"testing"
+)
+
+func TestGeneratedUUIDsStayInOnePartition(t *testing.T) {
+	t.Parallel()
+	s := startNode(t)
+	s.exec(`CREATE TABLE org (id int PRIMARY KEY) WITH ('placement.group' = 'id');
+		CREATE TABLE item (id int PRIMARY KEY, org int CONSTRAINT i REFERENCES org) WITH ('placement.follow' = 'i');
+		CREATE TABLE note (id uuid PRIMARY KEY DEFAULT gen_random_uuid(), token uuid UNIQUE DEFAULT uuid_generate_v1(),
+			item int CONSTRAINT n REFERENCES item, n int, copy text GENERATED ALWAYS AS (id::text) STORED, UNIQUE (item, n))
+			WITH ('placement.follow' = 'n');
+		CREATE TABLE event (id uuid PRIMARY KEY DEFAULT uuid_generate_v7(), org int NOT NULL, n int) WITH ('placement.group' = 'org');
+		INSERT INTO org SELECT generate_series(1, 6);
+		INSERT INTO item SELECT id, id FROM org`)
+	s.wantLocal("INSERT INTO note (item) VALUES (#)")
+	s.wantLocal("INSERT INTO note (item, n) VALUES (#, 1), (#, 1), (#, 2) ON CONFLICT DO NOTHING")
+	s.wantLocal("INSERT INTO note (item, n) VALUES (#, 1), (#, 3) ON CONFLICT (item, n) DO UPDATE SET n = 4")
+	s.wantLocal("DELETE FROM note WHERE item = # AND n = 2")
+	s.want("SELECT count(*) FROM note WHERE copy = id::text", "18")
+	s.wantLocal("INSERT INTO event (org, n) SELECT #, #0 + generate_series(0, 9)")
+	s.want("SELECT array_agg(n ORDER BY id) = array_agg(n ORDER BY n) FROM event", "t")
+
+	id := s.exec("INSERT INTO note (item) VALUES (1) RETURNING id")
+	s.want("INSERT INTO note (id, item) VALUES (DEFAULT, 2), ('"+id+"', 2)", "23505")
+	s.checkTables()
+}
