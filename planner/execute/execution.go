@@ -27,6 +27,7 @@ type Execution struct {
 	situation    situation         // see chooseMode
 	startCatalog *catalog.Snapshot // the node's catalog when the statement began
 	rowsReturned int64
+	hints        scans.ResultHints
 	ended        bool
 	querySession uint32 // the result of txn.Manager.AwaitTables; 0 after unlockTables
 
@@ -242,6 +243,7 @@ func (e *Execution) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 		return nil, false, nil
 	}
 	e.rowsReturned++
+	e.hints.Learn(&e.writer.Scanner, row)
 	return row, true, nil
 }
 

@@ -67,6 +67,19 @@ func (c *Cache) PutInserted(key, group object.ID) {
 	c.inserted.add(key, group)
 }
 
+// PutLikely records the probable placement group of a key that a query has returned, unless the key has a hint. The hint is
+// stored like that of a new row.
+func (c *Cache) PutLikely(key, group object.ID) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, g := range c.generations() {
+		if g.groups[key] != "" {
+			return
+		}
+	}
+	c.inserted.add(key, group)
+}
+
 // Bytes returns the approximate memory of the hints.
 func (c *Cache) Bytes() (n int64) {
 	c.mu.Lock()

@@ -208,7 +208,12 @@ func (a *localAttempt) check(access *plan.Access, found int64) error {
 
 // takeGuessedSnapshot takes the snapshot of an attempt with homeSnapshot set.
 func (sc *Scanner) takeGuessedSnapshot(ctx context.Context) error {
-	if home := sc.guessPartition(ctx); home != 0 {
+	home := sc.guessPartition(ctx)
+	if home == 0 { // one index entry is cheaper than a snapshot of all partitions
+		sc.attempt.byIndex = true
+		home = sc.guessPartition(ctx)
+	}
+	if home != 0 {
 		return sc.takeHomeSnapshot(ctx, home)
 	}
 	return errNotAtHome
@@ -264,7 +269,12 @@ func (sc *Scanner) guessFirstObject(ctx context.Context, a *plan.Access) (*catal
 	if len(keys) == 0 || !plan.UsesGroupHints(l.table, l.index) {
 		return nil, "", nil
 	}
-	rows, err := l.guess(ctx, keys[:1])
+	keys = keys[:min(len(keys), maxParentKeys)]
+	if sc.attempt.homeSnapshot && sc.attempt.byIndex {
+		rows, err := l.guessOrSample(ctx, keys, sc.reader(0))
+		return l.table, rows[keys[0]], err
+	}
+	rows, err := l.guess(ctx, keys)
 	return l.table, rows[keys[0]], err
 }
 

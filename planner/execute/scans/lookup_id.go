@@ -78,22 +78,44 @@ func (l idLookup) rowIn(group, key object.ID) object.ID {
 	return prefix + object.ID(key.Key())
 }
 
-// guess returns the probable rows of the keys, from the node's hints or else from the current placement group.
+// guess returns the probable rows of the keys, from the node's hints. A key without a hint is presumed to be with the other keys if
+// their hints agree, and otherwise in the current placement group.
 func (l idLookup) guess(ctx context.Context, keys []object.ID) (rowsByKey, error) {
 	rows := make(rowsByKey)
 	for i, key := range keys {
 		if err := interrupt.Poll(ctx, i); err != nil {
 			return nil, err
 		}
-		row := l.rowIn(l.sc.svc.hints.Get(key), key)
-		if row == "" && len(keys) <= maxCurrentGroupKeys {
-			row = l.rowIn(l.sc.Locality().Group(), key)
+		if row := l.rowIn(l.sc.svc.hints.Get(key), key); row != "" {
+			rows[key] = row
 		}
-		if row != "" {
+	}
+	if len(rows) == len(keys) || len(keys) > maxParentKeys {
+		return rows, nil
+	}
+	group := commonGroup(l.table, rows.ids())
+	if group == "" && len(keys) <= maxCurrentGroupKeys {
+		group = l.sc.Locality().Group()
+	}
+	for _, key := range rows.missing(keys) {
+		if row := l.rowIn(group, key); row != "" {
 			rows[key] = row
 		}
 	}
 	return rows, nil
+}
+
+// guessOrSample is like guess. If it has no guess at all, it reads the first key's index entry, whose hint then serves all keys.
+func (l idLookup) guessOrSample(ctx context.Context, keys []object.ID, read objectReader) (rowsByKey, error) {
+	rows, err := l.guess(ctx, keys)
+	if err != nil || len(rows) > 0 {
+		return rows, err
+	}
+	if _, err := l.readIndex(ctx, keys[:1], read); err != nil {
+		return nil, err
+	}
+	l.sc.Stats.EndIndexLookup()
+	return l.guess(ctx, keys)
 }
 
 // confirmed records that guessed rows exist.

@@ -46,8 +46,10 @@ func (sc *Scanner) groupOfParents(ctx context.Context, a *plan.Access) (object.I
 	switch read := sc.consistentReader(l.table); {
 	case sc.Snapshot != nil && !sc.Snapshot.PerStatement: // the parent table may have been altered since the snapshot
 	case read != nil:
-		if rows, err = l.guess(ctx, keys); err != nil || len(keys) > 1 && commonGroup(l.table, rows.ids()) == "" {
-			return "", err
+		if len(keys) > 1 {
+			if rows, err = l.guessOrSample(ctx, keys, read); err != nil || commonGroup(l.table, rows.ids()) == "" {
+				return "", err
+			}
 		}
 		rows, err = l.find(ctx, keys, read)
 	case sc.attempt.access == a && len(keys) == 1:

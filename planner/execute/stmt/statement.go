@@ -186,6 +186,7 @@ func (st *Statement) BeginOwnTxn(level txn.Isolation) {
 // EndOwnTxn rolls back the statement's own transaction, unless it was committed. It is idempotent.
 func (st *Statement) EndOwnTxn() {
 	if st.Tx != nil {
+		st.ownLocality = st.Tx.Locality
 		st.Tx.Rollback()
 		st.Tx = nil
 		st.Settings.setStatementTxn(nil)
