@@ -123,6 +123,7 @@ func (in *incoming) attempt(ctx context.Context, p *plan.Plan, params []datum.Da
 	e.init(ctx, p, params, &in.settings, in.tx)
 	defer e.Close()
 	e.st.Serials = slices.Clone(in.request.Serials)
+	e.st.Reserved = in.request.Reserved
 	e.st.Locality().NoteID(e.startCatalog, in.request.Locality)
 	e.st.RecordInto(in.recording)
 	err := e.start(ctx)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -52,6 +53,7 @@ type outgoing struct {
 	key                  uint64 // for delegation.History
 	needsLeader, commits bool
 	timeout              time.Duration // if positive, the statement runs on this node after this time
+	meanwhile            func()        // if not nil, it runs while the request is in flight
 }
 
 // rowLimitTimeout is how long a delegate may compute a query whose client has asked for only the first rows. A delegate replies
@@ -106,6 +108,11 @@ func (x *Executor) send(ctx context.Context, out *outgoing) (reply *delegation.R
 		defer time.AfterFunc(out.timeout, func() { cancel(errDelegateTooSlow) }).Stop()
 	}
 	message := delegation.AppendRequest(make([]byte, 0, 1024), &out.Request)
+	if out.meanwhile != nil {
+		var running sync.WaitGroup
+		running.Go(out.meanwhile)
+		defer running.Wait()
+	}
 	if out.needsLeader {
 		message, err = x.deps.Delegations.Run(call, out.node, out.Partition, owner, out.commits, message)
 	} else {
@@ -185,7 +192,7 @@ func (e *Execution) validatesReads() bool {
 func (e *Execution) planDelegation(ctx context.Context) *outgoing {
 	st, p := e.st, e.st.Plan.ExecutedPlan()
 	always := st.Settings.Delegation == delegation.Always
-	if !e.x.mayDelegate(st.Settings, st.Tx) || st.Tx != nil && !st.Tx.OfClient() || !canDelegate(st.Plan, st.Settings) ||
+	if !e.x.mayDelegate(st.Settings, st.Tx) || st.Tx != nil && !st.Tx.OfClient() && !e.lendsOwnTxn || !canDelegate(st.Plan, st.Settings) ||
 		st.Tx == nil && e.situation.stale && !writesRows(p) || !always && !e.needsSeveralRounds() {
 		return nil
 	}
@@ -234,6 +241,11 @@ func (e *Execution) delegate(ctx context.Context) (done bool, err error) {
 			return err != nil, err
 		}
 		out.Serials = e.st.Serials
+		if tx := e.st.Tx; tx.BelowSerializable() || tx == nil && e.st.Settings.Isolation == txn.ReadCommitted {
+			if entries := e.writer.Scanner.EntriesOutside(n, out.Partition); len(entries) > 0 {
+				return e.delegateWithEntries(ctx, out, entries)
+			}
+		}
 	}
 	reply, err := e.x.send(ctx, out)
 	if reply == nil {

@@ -32,6 +32,7 @@ type Execution struct {
 	querySession uint32 // the result of txn.Manager.AwaitTables; 0 after unlockTables
 
 	incoming       *incoming // nil unless the statement belongs to a session of another node
+	lendsOwnTxn    bool      // the statement may be delegated although it has begun its own transaction
 	failedRemotely bool      // the error comes from a delegate, which has completed it for the client
 }
 

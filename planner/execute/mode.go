@@ -72,7 +72,11 @@ func chooseMode(p *plan.Plan, s situation) mode {
 
 // DependsOnIsolation reports whether stmt.Settings.Isolation affects a statement.
 func DependsOnIsolation(p *plan.Plan) bool {
-	return p.ReadsAndWrites() || upsertsQuery(p.ExecutedPlan().Root)
+	root := p.ExecutedPlan().Root
+	if n, inserts := root.(*plan.Insert); inserts && n.Source == nil && n.Table.Grouped() { // see delegateWithEntries
+		return true
+	}
+	return p.ReadsAndWrites() || upsertsQuery(root)
 }
 
 // upsertsQuery reports whether a statement is an INSERT ... SELECT ... ON CONFLICT. It may meet more existing rows than a

@@ -163,6 +163,7 @@ func requestFields(c *codec, r *Request) {
 		number(c, &s.Values.N)
 		number(c, &s.Values.Step)
 	})
+	list(c, &r.Reserved, text)
 	optional(c, &r.Txn, txnFields)
 	optional(c, &r.Snapshot, snapshotFields)
 }

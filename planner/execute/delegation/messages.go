@@ -80,8 +80,10 @@ type Request struct {
 	RoundTrips uint32             // so far, including this request
 	Sampled    bool               // asks for Reply.Accesses
 	Serials    []Serials
-	Txn        *TxnState // nil if the statement runs outside the session's transaction
-	Snapshot   *Snapshot // nil unless the session's transaction has a snapshot
+	// Reserved lists the index entries that the sender locks in the meantime. It discards the reply unless all are absent.
+	Reserved []object.ID
+	Txn      *TxnState // nil if the statement runs outside the session's transaction
+	Snapshot *Snapshot // nil unless the session's transaction has a snapshot
 }
 
 // Snapshot is the part of a transaction's snapshot that is in Request.Partition. The fields are those of command.StateView.

@@ -22,7 +22,12 @@ import (
 // constraintWrites implements constraint.Writer.
 type constraintWrites struct{ wr *Writer }
 
-func (cw constraintWrites) WriteEntries(ctx context.Context, kind command.WriteKind, n *globalindex.Index, ids []object.ID, values map[object.ID][]datum.Datum) error {
+func (cw constraintWrites) WriteEntries(ctx context.Context, kind command.WriteKind, n *globalindex.Index, ids []object.ID, values map[object.ID][]datum.Datum) (err error) {
+	if kind == command.Create && len(cw.wr.Reserved) > 0 {
+		if ids, err = cw.wr.createReserved(ctx, n.EntryTable, ids, values); err != nil || len(ids) == 0 {
+			return err
+		}
+	}
 	w := &writeOperation{}
 	if err := w.prepare(ctx, cw.wr, n.EntryTable, kind, &plan.PushdownExpr{}, ids); err != nil {
 		return err

@@ -240,6 +240,14 @@ func (sc *Scanner) CheckKeys(ctx context.Context, t *catalog.Table, columns []in
 
 // LockAndRead is ReadByIDs with the wait policy LockWaits or LockFails.
 func (sc *Scanner) LockAndRead(ctx context.Context, t *catalog.Table, columns []int, ids []object.ID, mode command.RowLockMode, wait command.LockWaitPolicy) (map[object.ID][]datum.Datum, error) {
+	if len(ids) > 0 && mode != 0 && mode != command.ForUniqueCheck {
+		sc.Tx.Locks.RelyOn(&plan.Lock{Implied: true}) // READ COMMITTED does not validate reads, so it relies on the locks
+	}
+	return sc.readUnderLocks(ctx, t, columns, ids, mode, wait)
+}
+
+// readUnderLocks is like LockAndRead, but the transaction survives the loss of the locks.
+func (sc *Scanner) readUnderLocks(ctx context.Context, t *catalog.Table, columns []int, ids []object.ID, mode command.RowLockMode, wait command.LockWaitPolicy) (map[object.ID][]datum.Datum, error) {
 	if len(ids) == 0 {
 		return map[object.ID][]datum.Datum{}, nil
 	}
@@ -258,9 +266,6 @@ func (sc *Scanner) LockAndRead(ctx context.Context, t *catalog.Table, columns []
 	r.width, r.held = len(program.Project), &sc.Held
 	if mode != 0 {
 		r.lock = &plan.Lock{Mode: mode, Wait: wait}
-	}
-	if mode != 0 && mode != command.ForUniqueCheck {
-		sc.Tx.Locks.RelyOn(&plan.Lock{Implied: true}) // READ COMMITTED does not validate reads, so it relies on the locks
 	}
 	return collectByID(ctx, t, r)
 }

@@ -36,15 +36,7 @@ func (sc *Scanner) SolePartition(ctx context.Context) (object.PartitionID, objec
 
 // guessGroup returns an object in the placement group that the statement probably uses, or "" if there is no guess.
 func (sc *Scanner) guessGroup(ctx context.Context) (*catalog.Table, object.ID) {
-	params, subquery := sc.Env.Params, sc.Env.Subquery
-	defer func() { sc.Env.Params, sc.Env.Subquery = params, subquery }()
-	sc.Env.Subquery = nil
-	if hidden := sc.Plan.Hidden; len(hidden) > 0 {
-		sc.Env.Params = slices.Concat(params, make([]datum.Datum, len(hidden)))
-		for i, h := range hidden {
-			sc.Env.Params[len(params)+i] = sc.peek(h.Expr)
-		}
-	}
+	defer sc.beginPeeking()()
 	if n, ok := sc.Plan.ExecutedPlan().Root.(*plan.Insert); ok && n.Source == nil && n.Table.Grouped() {
 		return sc.guessGroupOfRow(ctx, n.Table, n.Rows[0])
 	}
@@ -54,6 +46,19 @@ func (sc *Scanner) guessGroup(ctx context.Context) (*catalog.Table, object.ID) {
 		}
 	}
 	return nil, ""
+}
+
+// beginPeeking prepares the environment for peek, until end is called.
+func (sc *Scanner) beginPeeking() (end func()) {
+	params, subquery := sc.Env.Params, sc.Env.Subquery
+	sc.Env.Subquery = nil
+	if hidden := sc.Plan.Hidden; len(hidden) > 0 {
+		sc.Env.Params = slices.Concat(params, make([]datum.Datum, len(hidden)))
+		for i, h := range hidden {
+			sc.Env.Params[len(params)+i] = sc.peek(h.Expr)
+		}
+	}
+	return func() { sc.Env.Params, sc.Env.Subquery = params, subquery }
 }
 
 // peek evaluates an expression before its statement starts. It returns NULL if that fails or could have an effect.

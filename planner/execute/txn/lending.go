@@ -3,9 +3,11 @@ package txn
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/lockmode"
 	"github.com/ssmr/ssmr/planner/execute/delegation"
@@ -90,11 +92,12 @@ func (l *RowLocks) adopt(state *delegation.TxnState) {
 	for _, lock := range state.Locks {
 		l.note(lock.ID, lock.Mode, lock.Partition)
 	}
-	clear(l.grants)
+	// The state lacks the grants of the entries that were reserved while the statement ran.
+	maps.DeleteFunc(l.grants, func(p object.PartitionID, _ command.LockGrant) bool { return !l.hasIn(p) })
 	for _, g := range state.Grants {
 		l.grants[g.Partition] = g.Grant
 	}
-	l.clientRelies, l.foreignKeyRelies, l.lost = state.ClientRelies, state.ForeignKeyRelies, state.LocksLost
+	l.clientRelies, l.foreignKeyRelies, l.lost = state.ClientRelies, state.ForeignKeyRelies, l.lost || state.LocksLost
 }
 
 // AnyPending reports whether some constraint has pending checks.

@@ -92,3 +92,32 @@ func TestOneRoundTripPerStatement(t *testing.T) {
 		}
 	}
 }
+
+// TestKeysAddNoRoundTrip inserts into a tenant from each node, with keys whose index entries may be on any node.
+func TestKeysAddNoRoundTrip(t *testing.T) {
+	nodes := harness.Start(t, 3, "--raft-groups", "4", "--cluster-leadership", "stay", "--timing-heartbeat", "4s").Nodes
+	harness.MustExec(t, harness.Connect(t, nodes[0]), `
+		CREATE TABLE org (id int PRIMARY KEY) WITH ('placement.group' = 'id');
+		CREATE TABLE note (id uuid PRIMARY KEY, org int CONSTRAINT n REFERENCES org, n int, UNIQUE (org, n))
+			WITH ('placement.follow' = 'n');
+		INSERT INTO org VALUES (1)`)
+	key := 0
+	for _, node := range nodes {
+		conn := harness.Connect(t, node)
+		for _, begin := range []string{"SELECT", "BEGIN"} {
+			var counts []string
+			for streak := 0; streak < 6; streak++ { // cold caches or a change of leader may interrupt it
+				if key++; len(counts) == 200 {
+					t.Fatalf("%s: round trips from %s are %v; want at most 1", begin, node.Name, counts)
+				}
+				harness.MustExec(t, conn, begin)
+				explained := rowsOf(t, conn, strings.ReplaceAll("EXPLAIN ANALYZE INSERT INTO note VALUES (md5('#')::uuid, 1, #)", "#", strconv.Itoa(key)))
+				harness.MustExec(t, conn, "COMMIT")
+				n := networkRoundTrips.FindStringSubmatch(explained)[1]
+				if counts = append(counts, n); n != "0" && n != "1" {
+					streak = -1
+				}
+			}
+		}
+	}
+}

@@ -1,6 +1,7 @@
 package execution
 
 import (
+	"fmt"
 	"testing"
 )
 
@@ -25,5 +26,39 @@ func TestGeneratedUUIDsStayInOnePartition(t *testing.T) {
 
 	id := s.exec("INSERT INTO note (item) VALUES (1) RETURNING id")
 	s.want("INSERT INTO note (id, item) VALUES (DEFAULT, 2), ('"+id+"', 2)", "23505")
+	s.checkTables()
+}
+
+func TestReservedKeysStayUnique(t *testing.T) {
+	t.Parallel()
+	s := startNode(t, "--raft-groups", "4")
+	other, observer := s.another(), s.another()
+	s.exec(`CREATE TABLE org (id int PRIMARY KEY) WITH ('placement.group' = 'id');
+		CREATE TABLE note (id uuid PRIMARY KEY, org int CONSTRAINT n REFERENCES org INITIALLY DEFERRED, n serial UNIQUE)
+			WITH ('placement.follow' = 'n');
+		INSERT INTO org SELECT generate_series(0, 3)`)
+	s.exec("SET ssmr.delegation = always")
+	other.exec("SET ssmr.delegation = always")
+	for key := range 8 {
+		insert := func(org int) string {
+			return fmt.Sprintf("INSERT INTO note VALUES ('%032d', %d) RETURNING 'new'", key, org)
+		}
+		s.want(insert(9), "23503")
+		s.exec("BEGIN")
+		s.exec(insert(0))
+		s.want("SAVEPOINT s; "+insert(1), "23505")
+		s.exec("ROLLBACK TO s")
+		result := other.inBackground(insert(key/2), observer)
+		end, want := "COMMIT", "23505"
+		if key%2 == 1 {
+			end, want = "ROLLBACK", "new"
+		}
+		s.exec(end)
+		if got := <-result; got != want {
+			t.Errorf("key %d after %s: got %q, want %q", key, end, got, want)
+		}
+		s.want(insert(2), "23505")
+		s.exec("BEGIN; DELETE FROM note; " + insert(3) + "; COMMIT")
+	}
 	s.checkTables()
 }
