@@ -107,7 +107,7 @@ func (x *translator) addRegrouped(t *simulatedTable, a trace.AccessRecord, r *kn
 	switch {
 	case index.Primary && a.Kind != trace.Read: // the access to the row accounts for it
 		return
-	case a.Index != "" && !index.Primary && (t.follow != nil || !index.Unique || !containsAll(index.Columns, t.Group)):
+	case a.Index != "" && !index.Primary && (!index.Unique || !containsAll(index.Columns, t.leadingColumns())):
 		if a.Range != nil { // the entry was stored in a placement group
 			a.Slot = uint16(catalog.HashSlot(rowName(t.recorded, index.Columns, r)))
 		}

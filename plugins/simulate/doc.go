@@ -44,10 +44,11 @@
 //   - A row's placement group comes from the values that the trace has shown for it and its parents (rows.go). If they
 //     are missing, the row counts as a group of its own, and the report has a note.
 //   - If the primary key does not start with the group's columns, an insert or delete also writes its index entry.
-//     With local_to_group, an insert does not leave the row's partition for that.
+//     With local_to_group, an insert does not leave the row's partition for that. A generated UUID counts like a
+//     client's, because a trace does not show defaults.
 //   - A lookup by that key reads the entry, unless the row was used before or the command has already used its group.
 //     All nodes share this knowledge, and never forget it.
-//   - A unique index that contains the group's columns is stored in the group.
+//   - A unique index that contains the group's columns or the followed key is stored in the group.
 //   - A search that fixes neither the group's columns nor the followed key touches all partitions, even in a join.
 //   - A read of a reference table needs no partition of its own, and a write needs all of them.
 //

@@ -123,7 +123,10 @@ func primaryKey(t *trace.Table) []string {
 // hasKeyIndex reports whether a table with this layout needs a global index to find a row by its primary key.
 func (l *layout) hasKeyIndex(t *trace.Table) bool {
 	key := primaryKey(t)
-	return l.follow != nil || !containsAll(key[:min(len(key), len(l.group))], l.group)
+	if l.follow != nil {
+		return !containsAll(key, l.follow.Columns)
+	}
+	return !containsAll(key[:min(len(key), len(l.group))], l.group)
 }
 
 func containsAll(list, wanted []string) bool {
