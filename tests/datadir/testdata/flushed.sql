@@ -123,6 +123,7 @@ INSERT INTO room VALUES ('a'), ('b');
 INSERT INTO message VALUES ('a', 1), ('a', 2), ('b', 1);
 CREATE TABLE topic (id integer PRIMARY KEY, room text NOT NULL REFERENCES room) WITH ('placement.follow' = 'topic_room_fkey');
 INSERT INTO topic VALUES (1, 'a');
+CREATE UNIQUE INDEX topic_room_id ON topic (room, id);
 MOVE GROUP rooms WHERE name = 'a' TO PARTITION 3;
 CREATE TABLE adopted (id integer PRIMARY KEY, name text, UNIQUE (id, name)) WITH ('placement.group' = 'id');
 INSERT INTO adopted VALUES (1, 'a'), (2, 'b');
