@@ -289,6 +289,9 @@ type ForeignKey struct {
 	Building bool `json:"building,omitempty"`
 	// NotValid means that existing rows are not checked until VALIDATE CONSTRAINT is run.
 	NotValid bool `json:"notValid,omitempty"`
+	// Colocated means that every committed row whose key is not NULL has a parent row in its own placement group. Until the
+	// key is valid, that applies only to new rows. A transaction that would make the mark false clears it first.
+	Colocated bool `json:"colocated,omitempty"`
 }
 
 // Valid reports whether all rows are known to satisfy the constraint.

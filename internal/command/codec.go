@@ -151,8 +151,14 @@ func (r *reader) spans() []Span {
 }
 
 // appendContext encodes an EvalContext. stop may be nil. If stop reports an error, the result is invalid.
+// colocatedKeyTag is encoded in place of EvalContext.Format if EvalContext.ColocatedKey and the real format follow.
+const colocatedKeyTag = "\x00"
+
 func appendContext(stop timeslice.Stopper, dst []byte, c *EvalContext) []byte {
 	dst, _ = datum.AppendTupleCancelable(stop, dst, c.Params)
+	if c.ColocatedKey != 0 {
+		dst = appendUint(wire.AppendBytes(dst, colocatedKeyTag), uint64(c.ColocatedKey))
+	}
 	dst = wire.AppendBytes(dst, c.Format)
 	return appendUint(dst, c.Seed)
 }
@@ -175,7 +181,12 @@ func (r *reader) context(params []datum.Datum) EvalContext {
 			r.SkipTo(rest)
 		}
 	}
-	c.Format = r.internedString()
+	if c.Format = r.internedString(); c.Format == colocatedKeyTag {
+		if c.ColocatedKey = object.OID(r.Uvarint32()); c.ColocatedKey == 0 {
+			r.Reject("colocated key is zero")
+		}
+		c.Format = r.internedString()
+	}
 	c.Seed = r.Uvarint()
 	return c
 }

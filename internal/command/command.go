@@ -51,6 +51,9 @@ type EvalContext struct {
 	Format string // the session's formatting settings; see datum.ParseFormat
 	// Seed seeds random() and gen_random_uuid(), so that a command produces the same values on every replica.
 	Seed uint64
+	// ColocatedKey is the foreign key by which the sender has restricted a search to one placement group, or 0. A partition
+	// rejects the request, and fails its validation, unless its descriptor still allows that (catalog.ForeignKey.RoutesSearches).
+	ColocatedKey object.OID
 }
 
 // Reseed derives an independent seed for the nth piece of an operation that was split up. Seeds stay independent if

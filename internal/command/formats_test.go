@@ -25,6 +25,7 @@ func openFormats(t *testing.T, name string) *formattest.File {
 	// Only an effect that writes nothing encodes the columns that were used.
 	formattest.Use(g, func(int) EffectKind { return EffectNone })
 	formattest.Skip(g, func(l *IndexLookup) []any { return []any{&l.Terms} })
+	formattest.Skip(g, func(c *EvalContext) []any { return []any{&c.ColocatedKey} })
 	return g
 }
 
@@ -194,6 +195,7 @@ func TestFormatOfReads(t *testing.T) {
 		*r = Read{Lookup: &IndexLookup{Index: 3, Terms: []TermLookup{{Index: 3, Clauses: []TermClause{clause}}}}}
 	})
 	formattest.Binary(g, "read with trimmed rows", &Read{Trim: ReadTrim{After: 1001, Columns: 2}}, formattest.Appender(uninterrupted(AppendRead)), DecodeRead)
+	formattest.Binary(g, "read by a colocated key", &Read{Context: EvalContext{ColocatedKey: 300}}, formattest.Appender(uninterrupted(AppendRead)), DecodeRead)
 	message(g, "chunk", AppendChunk, DecodeChunk)
 	message(g, "plain chunk", AppendChunk, DecodeChunk, func(c *ReadChunk) { *c = ReadChunk{Rows: c.Rows} })
 	message(g, "evaluate", uninterrupted(AppendEvaluateRequest), DecodeEvaluateRequest)

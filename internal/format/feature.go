@@ -56,6 +56,7 @@ var (
 	LeaderFunction     = Feature{12} // ssmr.leader
 	OptionalParents    = Feature{12} // nullable and deferrable followed keys
 	EntriesWithParents = Feature{12} // unique index entries in the placement groups of following tables
+	ColocatedKeys      = Feature{12} // catalog.ForeignKey.Colocated, and the requests that rely on it
 	RootPolicyColumn   = Feature{12} // tables that share placement groups without having the column of the policy list or range
 	Delegation         = Feature{12} // statements that run on the node that has their rows, and command.Prepare.Receipt
 	ChangeLog          = Feature{12} // timestamps, the change log and its consumers

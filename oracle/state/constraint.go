@@ -23,11 +23,13 @@ func (t *applyContext) registerConstraints(j *SchemaJob, d *catalog.Table) {
 			x.Entries = object.TableID(t.newOID())
 		}
 	}
+	var added []*catalog.ForeignKey
 	for i := range d.ForeignKeys {
 		k := &d.ForeignKeys[i]
 		if k.OID != 0 {
 			continue
 		}
+		added = append(added, k)
 		if k.OID = t.newOID(); k.Parent == 0 || k.Parent == d.OID {
 			k.Parent = d.OID
 			d.Referrers = withOID(d.Referrers, d.OID)
@@ -44,6 +46,13 @@ func (t *applyContext) registerConstraints(j *SchemaJob, d *catalog.Table) {
 		}
 	}
 	d.ResolveFollowedKey()
+	for _, k := range added {
+		parent := d
+		if k.Parent != d.OID {
+			parent = t.TableByOID(k.Parent)
+		}
+		k.Colocated = t.cluster.Has(format.ColocatedKeys) && d.CanColocate(k, parent)
+	}
 }
 
 func withOID(list []object.OID, id object.OID) []object.OID {

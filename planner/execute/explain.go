@@ -122,18 +122,13 @@ func (e *Execution) explainConstraints(f *plan.ExecStats, root plan.Root) {
 // foreign key finds its parent.
 func inOneGroup(child, parent *catalog.Table, k *catalog.ForeignKey) bool {
 	group := child.Placement.Group
-	if x, _ := parent.UniqueKey(k.ParentColumns); k.OID == child.Placement.Follow && (x == nil || parent.PlacedByParent(x) || plan.UsesGroupHints(parent, x)) {
+	if x, _ := parent.UniqueKey(k.ParentColumns); (k.OID == child.Placement.Follow || k.RoutesSearches()) && (x == nil || parent.PlacedByParent(x) || plan.UsesGroupHints(parent, x)) {
 		return true
 	}
 	if x, _ := parent.UniqueKey(k.ParentColumns); x != nil && !x.InGroup || group.Columns == 0 || group != parent.Placement.Group {
 		return false
 	}
-	for i, column := range child.PrimaryKey[:group.Columns] {
-		if at := slices.Index(k.Columns, column); at < 0 || k.ParentColumns[at] != parent.PrimaryKey[i] {
-			return false
-		}
-	}
-	return true
+	return child.EquatesGroups(k, parent)
 }
 
 // analyze executes the plan of an EXPLAIN ANALYZE.

@@ -11,31 +11,51 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// findParentKeys returns the values to which terms restrict the followed foreign key of t (plan.Access.ParentKeys). It
-// returns nil if they do not fix all of its columns.
-func (p *Planner) findParentKeys(t *catalog.Table, terms []expr.Expr) *plan.Access {
-	k := t.FollowedKey()
-	if k == nil || !p.UsesFollowedKeys {
-		return nil
+// findParentKeys returns plan.Access.ParentKeys and plan.Access.ColocatedKey for a foreign key of t whose columns are all
+// fixed by terms. It prefers the followed key, and then a key with a single value.
+func (p *Planner) findParentKeys(t *catalog.Table, terms []expr.Expr) (best *plan.Access, colocatedKey object.OID) {
+	if !p.UsesFollowedKeys {
+		return nil, 0
 	}
-	by := *t
-	by.PrimaryKey, by.Placement = k.Columns, catalog.Placement{}
-	if keys, _ := p.findKeys(&by, terms, false); keys.IsPointLookup() {
-		return keys
+	followed := t.FollowedKey()
+	for i := range t.ForeignKeys {
+		k := &t.ForeignKeys[i]
+		if k != followed && !k.RoutesSearches() {
+			continue
+		}
+		by := *t
+		by.PrimaryKey, by.Placement = k.Columns, catalog.Placement{}
+		switch keys, _ := p.findKeys(&by, terms, false); {
+		case !keys.IsPointLookup():
+		case k == followed:
+			return keys, 0
+		case best == nil || keys.IsSingleKey() && !best.IsSingleKey():
+			best, colocatedKey = keys, k.OID
+		}
 	}
-	return nil
+	return best, colocatedKey
 }
 
 // joinsAlongFollowedKey reports whether the conditions equate the followed foreign key of child with the key of parent
 // that it references. Matching rows are then in the same placement group.
 func joinsAlongFollowedKey(child, parent *relationLeaf, on []condition) bool {
 	from, _ := child.rel.(*logical.Table)
+	return from != nil && joinsAlong(from, from.Table.FollowedKey(), parent, on)
+}
+
+// joinsWithinGroup is like joinsAlongFollowedKey, but also accepts colocated keys. Only costs may depend on the result,
+// because such a key can lose its mark.
+func joinsWithinGroup(child, parent *relationLeaf, on []condition) bool {
+	from, _ := child.rel.(*logical.Table)
+	return joinsAlongFollowedKey(child, parent, on) || from != nil && slices.ContainsFunc(from.Table.ForeignKeys, func(k catalog.ForeignKey) bool {
+		return k.RoutesSearches() && joinsAlong(from, &k, parent, on)
+	})
+}
+
+// joinsAlong reports whether the conditions equate a foreign key of from with the referenced key of parent. k may be nil.
+func joinsAlong(from *logical.Table, k *catalog.ForeignKey, parent *relationLeaf, on []condition) bool {
 	to, _ := parent.rel.(*logical.Table)
-	if from == nil || to == nil {
-		return false
-	}
-	k := from.Table.FollowedKey()
-	if k == nil || k.Parent != to.Table.OID {
+	if k == nil || to == nil || k.Parent != to.Table.OID {
 		return false
 	}
 	for i := range k.Columns {
@@ -87,7 +107,7 @@ func (c *colocatedJoin) prefersIndexJoin(first *plan.Scan) bool {
 const scatterCost = 1000
 
 // lookUpStaysInGroup reports whether the rows of l that match the relations in left are probably in one placement group.
-// That is the case if l is joined to one of them along a followed key, and one of them reads a single placement group.
+// That is the case if l is joined to one of them along a followed or colocated key, and one of them reads a single group.
 // Lookups then stay in that group's partition, so they are better than a full scan even if they examine more rows.
 func (j *joinPlanner) lookUpStaysInGroup(left relationSet, l *relationLeaf, on []condition) bool {
 	t, ok := l.rel.(*logical.Table)
@@ -104,7 +124,7 @@ func (j *joinPlanner) lookUpStaysInGroup(left relationSet, l *relationLeaf, on [
 	}
 	group := t.Table.Placement.Group.ID
 	return anyLeft(func(other *relationLeaf) bool {
-		return joinsAlongFollowedKey(l, other, on) || joinsAlongFollowedKey(other, l, on)
+		return joinsWithinGroup(l, other, on) || joinsWithinGroup(other, l, on)
 	}) && !j.readsOneGroup(l, group) && anyLeft(func(other *relationLeaf) bool { return j.readsOneGroup(other, group) })
 }
 

@@ -40,7 +40,7 @@ func (p *Planner) ChooseAccess(to *plan.PushdownExpr, t *catalog.Table, secure, 
 			}
 		}
 		if a.Entries == nil {
-			a.ParentKeys = p.findParentKeys(t, terms)
+			a.ParentKeys, a.ColocatedKey = p.findParentKeys(t, terms)
 		}
 	}
 	a.Lookup, a.Conditions = p.findLookup(a, all), all

@@ -30,10 +30,13 @@ type Access struct {
 	// Or lists further access paths whose results are united with those of Entries. Each uses a unique global index
 	// or the primary key.
 	Or []*Access
-	// ParentKeys, if not nil, lists the values that the table's followed foreign key can have. The matching objects are
+	// ParentKeys, if not nil, lists the values that the followed key or ColocatedKey can have. The matching objects are
 	// in the placement groups of those parent rows. ParentKeys.Table describes the table as if the foreign key were its
 	// primary key. All is set, and the filter checks the same conditions.
 	ParentKeys *Access
+	// ColocatedKey is the foreign key on whose mark the access relies (catalog.ForeignKey.Colocated), or 0. Without
+	// ParentKeys, the conditions already name the parents' placement group.
+	ColocatedKey object.OID
 	// Lookup, if not nil, lets partitions find the objects through a local index.
 	Lookup *IndexLookup
 	// Optional lists conditions that narrow the key ranges for some parameter values. The filter checks the same
@@ -91,6 +94,8 @@ type ResolvedKeys struct {
 	// Home means that all objects in Spans are colocated, because they belong to one placement group or have the
 	// same static home partition. Spans[0].Start contains all key columns that determine the partition.
 	Home bool
+	// ColocatedKey must be sent with each request for the objects, as command.EvalContext.ColocatedKey.
+	ColocatedKey object.OID
 }
 
 // IsPointLookup reports whether the access selects objects only by their full keys, so that Resolve never returns

@@ -92,7 +92,7 @@ func (c *Validator) ValidateRanges(ranges []command.ReadRange, tables []command.
 // validateRange reports whether a range still contains exactly the objects that the transaction read.
 func (c *Validator) validateRange(r *command.ReadRange, tables []command.TableVersion) (same bool, failure *pgerror.Error, err error) {
 	t := c.Schema.Tables.Get(r.Table)
-	if t == nil {
+	if t == nil || t.LacksColocatedKey(&r.Context) {
 		return false, nil, nil
 	}
 	if since := t.Desc.Compatible.Ranges; since != 0 && // the transaction has not read the range in all partitions of the table

@@ -288,7 +288,7 @@ func (q *Query) startConsistent(ctx context.Context, chunk *command.ReadChunk) e
 // that the read lists.
 func (q *Query) start(ctx context.Context, chunk *command.ReadChunk) error {
 	q.started = true
-	if q.rejection = q.schema.CheckCoverage(q.t, q.read.Schema, q.read.Layout); q.rejection != nil {
+	if q.rejection = q.schema.CheckCoverage(q.t, q.read.Schema, q.read.Layout, &q.read.Context); q.rejection != nil {
 		return nil
 	}
 	if q.exprHandle == nil {

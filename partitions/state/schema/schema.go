@@ -82,10 +82,19 @@ func (v *Schema) IsHome(t *Table, id object.ID) bool {
 	return t.Desc.Placement.Static && v.Slots.owns(t.Desc.Slot(id))
 }
 
-// CheckCoverage rejects a request for key ranges whose sender may have left out a partition that has rows of t. version and
-// layout are those of the request.
-func (v *Schema) CheckCoverage(t *Table, version object.SchemaVersion, layout object.PartitionID) *command.Rejection {
-	if layout != 0 && version < t.Desc.Compatible.Ranges {
+// LacksColocatedKey reports whether a request relies on a foreign key whose rows may have left their parents' placement groups.
+func (t *Table) LacksColocatedKey(c *command.EvalContext) bool {
+	if c.ColocatedKey == 0 {
+		return false
+	}
+	k := t.Desc.ForeignKeyByOID(c.ColocatedKey)
+	return k == nil || !k.RoutesSearches()
+}
+
+// CheckCoverage rejects a request for key ranges whose sender may have left out a partition that has rows of t. version, layout
+// and c are those of the request.
+func (v *Schema) CheckCoverage(t *Table, version object.SchemaVersion, layout object.PartitionID, c *command.EvalContext) *command.Rejection {
+	if layout != 0 && version < t.Desc.Compatible.Ranges || t.LacksColocatedKey(c) {
 		return &command.Rejection{Reason: command.SchemaOld, Schema: t.Desc.Version}
 	}
 	return v.Slots.CheckLayout(layout)

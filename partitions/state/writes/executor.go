@@ -40,7 +40,7 @@ type Executor struct {
 func (o *Executor) Begin(w *command.Write, on Store, v *schema.Schema, c *compute.ExprCache, wk *compute.Evaluator) (*command.Rejection, *pgerror.Error) {
 	t, rejection := v.TableAtVersion(w.Table, w.Schema, catalog.WriteAccess)
 	if rejection == nil {
-		rejection = v.CheckCoverage(t, w.Schema, w.Layout)
+		rejection = v.CheckCoverage(t, w.Schema, w.Layout, &w.Context)
 	}
 	if rejection != nil {
 		return rejection, nil

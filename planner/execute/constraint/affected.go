@@ -21,6 +21,7 @@ type Set struct {
 	Indexes   []*catalog.Index
 	Keys      []*catalog.ForeignKey
 	Referrers []catalog.ReferencingKey
+	watched   []watchedKey
 	// Columns are the columns whose old and new values partitions return for each row, in ascending order.
 	Columns []int
 }
@@ -71,7 +72,16 @@ func (ce *Enforcer) AffectedBy(t *catalog.Table, kind command.WriteKind, set []c
 		}
 	}
 	triggers := !t.TriggersDisabled && !ce.Settings.NoTriggers
+	watch := func(r catalog.ReferencingKey, fromParent bool) {
+		w := watchedKey{r, fromParent, !triggers}
+		if r.Key.Colocated && t.Grouped() && (rekeys || w.unchecked) && touches(w.columns(), rekeys) {
+			c.watched = append(c.watched, w)
+		}
+	}
 	for i := range t.ForeignKeys {
+		if kind != command.Delete {
+			watch(catalog.ReferencingKey{Table: t, Key: &t.ForeignKeys[i]}, false)
+		}
 		// An update normally checks a foreign key only if it assigns one of the key's columns. A MATCH FULL key that
 		// has not been validated is always checked, because existing rows may mix NULLs and values. As in
 		// PostgreSQL, any update that leaves such a mix fails.
@@ -81,6 +91,7 @@ func (ce *Enforcer) AffectedBy(t *catalog.Table, kind command.WriteKind, set []c
 	}
 	if (triggers || t.Grouped()) && len(t.Referrers) > 0 && (kind != command.Create || len(set) > 0) {
 		for _, r := range ce.Catalog().ReferencingKeys(t) {
+			watch(r, true)
 			if !triggers && r.Followed() { // a following table's rows need their parents, so the key is checked, but has no action
 				k := *r.Key
 				k.OnDelete, k.OnUpdate, r.Key = catalog.NoAction, catalog.NoAction, &k
@@ -90,7 +101,7 @@ func (ce *Enforcer) AffectedBy(t *catalog.Table, kind command.WriteKind, set []c
 			}
 		}
 	}
-	if len(c.Indexes)+len(c.Keys)+len(c.Referrers) == 0 {
+	if len(c.Indexes)+len(c.Keys)+len(c.Referrers)+len(c.watched) == 0 {
 		return nil
 	}
 	for _, k := range t.PrimaryKey {

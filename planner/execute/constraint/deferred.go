@@ -180,7 +180,13 @@ func (ce *Enforcer) deferKey(ctx context.Context, child *catalog.Table, k *catal
 	if err != nil {
 		return interrupt.Cause(ctx, err)
 	}
-	return ce.deferCheck(ctx, child, k.OID, txn.DeferredKey{Values: string(tuple), Lost: key.FromParent})
+	deferred := txn.DeferredKey{Values: string(tuple), Lost: key.FromParent}
+	if key.Group != nil {
+		if deferred.Entry, err = plan.PlacementGroupID(child, key.Group); err != nil {
+			return err
+		}
+	}
+	return ce.deferCheck(ctx, child, k.OID, deferred)
 }
 
 // CheckDeferredKeys checks one batch of deferred foreign key values. Usually all have a parent row. For values without one, it
@@ -196,10 +202,14 @@ func (ce *Enforcer) CheckDeferredKeys(ctx context.Context, child *catalog.Table,
 		if err != nil || len(values) != len(k.Columns) {
 			return interrupt.Cause(ctx, fmt.Errorf("constraint: invalid deferred key: %v", err))
 		}
+		group, err := decodeGroup(child, key.Entry)
+		if err != nil {
+			return err
+		}
 		if decoded[i] = values; key.Lost {
-			lost = append(lost, removedParentKey{old: values})
+			lost = append(lost, removedParentKey{old: values, group: group})
 		} else {
-			assigned = append(assigned, removedParentKey{old: values, neverExisted: true})
+			assigned = append(assigned, removedParentKey{old: values, group: group, neverExisted: true})
 		}
 	}
 	err := ce.rejectOrphans(ctx, catalog.ReferencingKey{Table: child, Key: k}, append(assigned, lost...))

@@ -33,8 +33,8 @@ type Writer interface {
 type Enforcer struct {
 	*stmt.Statement
 	scanner *scans.Scanner
-	writer  Writer // nil in a step that only reads
-	step    *Step  // nil unless another Enforcer has requested the write
+	writer  Writer
+	step    *Step // nil unless another Enforcer has requested the write
 
 	unchecked     pendingQueue // foreign key checks queued by writes and referential actions
 	blocked       pendingQueue // new rows that lack an index entry; see maintainAcrossBatches
@@ -58,6 +58,9 @@ func (ce *Enforcer) ExpectSeveralWrites() { ce.severalWrites = true }
 
 // CheckInserted enforces the foreign keys of new rows at once.
 func (ce *Enforcer) CheckInserted(ctx context.Context, c *Set, rows []RowChange) error {
+	if err := ce.watchColocatedKeys(ctx, c, rows); err != nil {
+		return err
+	}
 	if err := ce.queueKeyChecks(ctx, pending{c, rows}); err != nil {
 		return err
 	}
@@ -82,6 +85,9 @@ func (ce *Enforcer) Finish(ctx context.Context) error {
 func (ce *Enforcer) AfterWrite(ctx context.Context, c *Set, changes []RowChange) error {
 	if len(changes) == 0 {
 		return nil
+	}
+	if err := ce.watchColocatedKeys(ctx, c, changes); err != nil {
+		return err
 	}
 	for _, x := range c.Indexes {
 		keep := ce.MaintainIndexEntries
@@ -209,7 +215,7 @@ func (ce *Enforcer) enforceForeignKey(ctx context.Context, rows pending, k *cata
 	switch {
 	case ce.defersKey(k):
 	case changed:
-		return ce.RejectOrphans(ctx, t, k, rows.changes)
+		return ce.rejectOrphansOf(ctx, t, k, rows.changes, func(c RowChange) scans.ForeignKeyValue { return watchedReference(t, k, c) })
 	default:
 		return ce.FindParents(ctx, t, k, rows.changes)
 	}
@@ -217,7 +223,7 @@ func (ce *Enforcer) enforceForeignKey(ctx context.Context, rows pending, k *cata
 		if err := interrupt.Poll(ctx, i); err != nil {
 			return err
 		}
-		if key := ReferenceOf(change, k); key.Values != nil {
+		if key := watchedReference(t, k, change); key.Values != nil {
 			if err := ce.deferKey(ctx, t, k, key); err != nil {
 				return err
 			}

@@ -37,7 +37,7 @@ func hasNull(values []datum.Datum) bool {
 
 // FindParents checks that the changed rows have parent rows, and locks the parents.
 func (ce *Enforcer) FindParents(ctx context.Context, t *catalog.Table, k *catalog.ForeignKey, changes []RowChange) error {
-	orphans, err := ce.lockParents(ctx, t, k, len(changes), func(i int) scans.ForeignKeyValue { return ReferenceOf(changes[i], k) })
+	orphans, err := ce.lockParents(ctx, t, k, len(changes), func(i int) scans.ForeignKeyValue { return watchedReference(t, k, changes[i]) })
 	if len(orphans) == 0 || err != nil {
 		return err
 	}
@@ -88,6 +88,15 @@ func (ce *Enforcer) lockParents(ctx context.Context, t *catalog.Table, k *catalo
 	existing, err := ce.scanner.LockParentObjects(ctx, p, wanted)
 	if err != nil {
 		return nil, err
+	}
+	if k.Colocated && t.CanColocate(k, p.Table) {
+		for _, i := range orphans {
+			if v, parent := key(i), existing[ids[i]]; v.Group != nil && parent != nil && !SameGroup(v.Group, p.GroupOf(parent)) {
+				if err := ce.noteSeparation(ctx, catalog.ReferencingKey{Table: t, Key: k}, v); err != nil {
+					return nil, err
+				}
+			}
+		}
 	}
 	return slices.DeleteFunc(orphans, func(i int) bool { return existing[ids[i]] != nil }), nil
 }
@@ -143,12 +152,17 @@ func (ce *Enforcer) keyDetail(t *catalog.Table, columns []int, values []datum.Da
 }
 
 // RejectOrphans fails if a changed row had a key that has no parent row and that some row still references. Unlike
-// FindParents, it allows for rows that have been updated or deleted since.
+// FindParents, it allows for rows that have been updated or deleted since. It does not compare placement groups.
 func (ce *Enforcer) RejectOrphans(ctx context.Context, child *catalog.Table, k *catalog.ForeignKey, changes []RowChange) error {
+	return ce.rejectOrphansOf(ctx, child, k, changes, func(c RowChange) scans.ForeignKeyValue { return ReferenceOf(c, k) })
+}
+
+func (ce *Enforcer) rejectOrphansOf(ctx context.Context, child *catalog.Table, k *catalog.ForeignKey, changes []RowChange, reference func(RowChange) scans.ForeignKeyValue) error {
 	for some := range slices.Chunk(changes, scans.BatchRows) {
 		keys := make([]removedParentKey, len(some))
 		for i, c := range some {
-			keys[i] = removedParentKey{old: ReferenceOf(c, k).Values, neverExisted: true}
+			v := reference(c)
+			keys[i] = removedParentKey{old: v.Values, group: v.Group, neverExisted: true}
 		}
 		if err := ce.rejectOrphans(ctx, catalog.ReferencingKey{Table: child, Key: k}, keys); err != nil {
 			return err

@@ -29,11 +29,12 @@ const (
 type removedParentKey struct {
 	old, new     []datum.Datum // new is nil if the row was deleted
 	deleted      []datum.Datum // the deleted row, with at least its storage key; nil for an update
+	group        []datum.Datum // as in scans.ForeignKeyValue
 	neverExisted bool          // no parent is known to have had the key; old has the child's column types
 }
 
 func (k *removedParentKey) value() scans.ForeignKeyValue {
-	return scans.ForeignKeyValue{Values: k.old, FromParent: !k.neverExisted}
+	return scans.ForeignKeyValue{Values: k.old, FromParent: !k.neverExisted, Group: k.group}
 }
 
 // sameKind reports whether one search and one action can serve both keys.

@@ -25,7 +25,7 @@ import (
 // changes to ce.unchecked.
 func (ce *Enforcer) applyReferentialActions(ctx context.Context, rows pending, restricting bool) error {
 	for _, r := range rows.of.Referrers {
-		list := removedParentKeys(rows.changes, r.Key)
+		list := removedParentKeys(rows.of.Table, rows.changes, r.Key)
 		if !restricting && r.Key.OnUpdate == catalog.Cascade && len(list) > 1 {
 			var err error
 			if list, err = ce.orderCascades(ctx, r, list); err != nil {
@@ -120,13 +120,13 @@ func identical(a, b datum.Datum) bool {
 	return datum.Equal(a, b) && bytes.Equal(datum.AppendDatum(x[:0], a), datum.AppendDatum(y[:0], b))
 }
 
-func removedParentKeys(changes []RowChange, k *catalog.ForeignKey) (list []removedParentKey) {
+func removedParentKeys(parent *catalog.Table, changes []RowChange, k *catalog.ForeignKey) (list []removedParentKey) {
 	for _, c := range changes {
 		old, ok := valuesOf(c.Old, k.ParentColumns)
 		if !ok {
 			continue
 		}
-		lost := removedParentKey{old: old}
+		lost := removedParentKey{old: old, group: watchedGroup(parent, k, c.Old)}
 		if c.New == nil {
 			lost.deleted = c.Old
 		} else {
@@ -155,6 +155,13 @@ func (ce *Enforcer) planSearch(ctx context.Context, b keyBatch, mode lockmode.Mo
 	ce.Tx.Locks.RelyForForeignKey()
 	if err := ce.Tx.UseRelatedTable(ctx, b.Table, mode); err != nil {
 		return nil, err
+	}
+	if ce.staysInGroup(b) {
+		s, err := b.searchInGroup(ctx)
+		if err == nil {
+			s.Access.ColocatedKey = b.Key.OID
+		}
+		return s, err
 	}
 	where, err := b.condition(ctx, b.Followed() && b.keys[0].deleted != nil && ce.onlyDeletes())
 	if err != nil {
@@ -265,7 +272,7 @@ func (ce *Enforcer) rejectReferencingRows(ctx context.Context, b keyBatch, actio
 	}
 	missing := b.keys
 	if action == catalog.NoAction {
-		step := New(ce.scanner.Step(ctx, stmt.ReferentialAction), nil)
+		step := New(ce.scanner.Step(ctx, stmt.ReferentialAction), ce.writer)
 		defer step.Close()
 		if missing, err = step.withoutParents(ctx, b.ReferencingKey, b.keys); err != nil || len(missing) == 0 {
 			return err

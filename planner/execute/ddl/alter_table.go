@@ -41,6 +41,7 @@ func (dx *executor) alterTable(ctx context.Context, a *plan.AlterTable) error {
 		if err := dx.replaceDescriptor(ctx, a, t); err != nil {
 			return err
 		}
+		dx.noteRewrittenKeys(a)
 	}
 	if err := dx.changeDefinitions(ctx, &plan.ChangeDefinitions{Change: a.Definitions, Notices: a.Notices}); err != nil {
 		return err
@@ -189,13 +190,17 @@ func (dx *executor) validateDomain(ctx context.Context, t *catalog.Table, list [
 	return dx.rejectViolatingRows(ctx, t, list)
 }
 
-// recheck validates all rows against the given foreign keys from or to t. The transaction must hold t exclusively.
-func (dx *executor) recheck(ctx context.Context, t *catalog.Table, keys []object.OID) error {
+func (dx *executor) keysFromAndTo(t *catalog.Table) []catalog.ReferencingKey {
 	list := slices.DeleteFunc(dx.Catalog().ReferencingKeys(t), func(r catalog.ReferencingKey) bool { return r.Table.OID == t.OID })
 	for i := range t.ForeignKeys {
 		list = append(list, catalog.ReferencingKey{Table: t, Key: &t.ForeignKeys[i]})
 	}
-	for _, r := range list {
+	return list
+}
+
+// recheck validates all rows against the given foreign keys from or to t. The transaction must hold t exclusively.
+func (dx *executor) recheck(ctx context.Context, t *catalog.Table, keys []object.OID) error {
+	for _, r := range dx.keysFromAndTo(t) {
 		if r.Key.NotValid || !slices.Contains(keys, r.Key.OID) {
 			continue
 		}

@@ -185,6 +185,13 @@ func (dx *executor) buildOnce(ctx context.Context, t *catalog.Table, own map[obj
 	}
 	valid := markValid(t, own)
 	mode := catalog.LockModeOfChange(t, valid)
+	for _, k := range c.Keys {
+		if k.Colocated {
+			if valid.ForeignKeyByOID(k.OID).Colocated, err = dx.rowsAreColocated(ctx, t, k); err != nil {
+				return err
+			}
+		}
+	}
 	release, err := dx.lock(ctx, inMode(mode, t))
 	if err != nil {
 		return err

@@ -26,7 +26,8 @@ type executor struct {
 	constraints *constraint.Enforcer
 	writer      *dml.Writer
 
-	startCatalog *catalog.Snapshot // the node's catalog when the statement began; nil in a step
+	startCatalog  *catalog.Snapshot // the node's catalog when the statement began; nil in a step
+	rewrittenKeys []keyRef          // see markRewrittenKeys
 }
 
 func (svc *Service) executorOf(wr *dml.Writer) *executor {

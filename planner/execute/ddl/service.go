@@ -68,6 +68,9 @@ func (svc *Service) Execute(ctx context.Context, wr *dml.Writer, start *catalog.
 	dx := svc.executorOf(wr)
 	dx.startCatalog = start
 	err := dx.execute(ctx, root)
+	if err == nil {
+		err = dx.markRewrittenKeys(ctx)
+	}
 	if err == nil && wr.Tx == nil {
 		svc.deps.Txns.AnnounceSchemaChange(ctx, start)
 	}

@@ -139,6 +139,19 @@ func (c *checker) CheckForeignKey(ctx context.Context, t *catalog.Table, k *cata
 	})
 }
 
+func (c *checker) CheckSeparations(ctx context.Context, t *catalog.Table, k *catalog.ForeignKey, list []txn.Separation) (separated bool, err error) {
+	for some := range slices.Chunk(list, scans.BatchRows) {
+		err = c.run(ctx, []*catalog.Table{t}, func(ce *constraint.Enforcer) (err error) {
+			separated, err = ce.AnySeparated(ctx, catalog.ReferencingKey{Table: t, Key: k}, some)
+			return err
+		})
+		if separated || err != nil {
+			break
+		}
+	}
+	return separated, err
+}
+
 // run calls check in a statement of its own, which uses the given tables.
 func (c *checker) run(ctx context.Context, tables []*catalog.Table, check func(*constraint.Enforcer) error) error {
 	wr := c.svc.Open(ctx, stmt.Spec{Plan: &plan.Plan{Tables: tables}, Settings: &c.settings, Tx: c.tx})

@@ -211,7 +211,7 @@ func (l *bulkLoader) spillEntries(ctx context.Context, n *globalindex.Index, to 
 }
 
 func (l *bulkLoader) findParents(ctx context.Context) error {
-	if l.in.constraints == nil || len(l.in.constraints.Keys) == 0 {
+	if !l.in.constraints.ChecksKeys() {
 		return nil
 	}
 	sub := l.in.wr.step(ctx, stmt.NoUserCode, stmt.Ordinary)

@@ -100,6 +100,7 @@ func (p *pushedDownWrite) modifyObjects(ctx context.Context, objects plan.Resolv
 	if err := w.prepare(ctx, wr, m.Table, m.Kind, &m.Program, objects.IDs); err != nil {
 		return err
 	}
+	w.cmd.Context.ColocatedKey = objects.ColocatedKey
 	if wr.Tx != nil {
 		w.evaluation.wait = wr.Tx.Locks.IfExists(command.LockWaits)
 	}

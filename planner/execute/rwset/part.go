@@ -114,7 +114,7 @@ func (r *TrackedRange) exactIndexSpans() []command.Span {
 func (r *TrackedRange) sameQuery(o *TrackedRange) bool {
 	return r.Partition == o.Partition && r.Table == o.Table && r.Home == o.Home && slices.Equal(r.Spans, o.Spans) && slices.Equal(r.exactIndexSpans(), o.exactIndexSpans()) &&
 		bytes.Equal(r.PushdownExpr, o.PushdownExpr) && r.Context.Format == o.Context.Format && r.Context.Seed == o.Context.Seed &&
-		slices.EqualFunc(r.Context.Params, o.Context.Params, sameParam)
+		r.Context.ColocatedKey == o.Context.ColocatedKey && slices.EqualFunc(r.Context.Params, o.Context.Params, sameParam)
 }
 
 func sameParam(a, b datum.Datum) bool {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
@@ -17,6 +18,7 @@ import (
 // and the next range read that needs an order does the rest.
 type writtenTable struct {
 	count    int
+	prefix   object.ID        // the longest common prefix of the ids
 	byID     orderedObjects   // keyed by object.ID.Key
 	unsorted []*TrackedObject // not yet in byID
 	// indexes holds the indexes that reads have used. They and the fields below belong to one version of the descriptor.
@@ -51,12 +53,17 @@ var errNoIndex = errors.New("rwset: the buffered writes have no such index")
 func (f *ReadWriteSet) addToWritten(o *TrackedObject) {
 	w := f.written[o.ID.Table()]
 	if w == nil {
-		w = &writtenTable{}
+		w = &writtenTable{prefix: o.ID}
 		set(&f.written, o.ID.Table(), w)
 	}
 	if !o.listed {
 		o.listed, w.unsorted = true, append(w.unsorted, o)
 		w.count++
+		n := 0
+		for n < min(len(w.prefix), len(o.ID)) && w.prefix[n] == o.ID[n] {
+			n++
+		}
+		w.prefix = w.prefix[:n]
 	}
 	for _, x := range w.indexes {
 		set(&x.changed, o, struct{}{})
@@ -65,6 +72,12 @@ func (f *ReadWriteSet) addToWritten(o *TrackedObject) {
 
 // Wrote reports whether the transaction may have written objects of a table.
 func (f *ReadWriteSet) Wrote(t object.TableID) bool { return f.written[t] != nil || f.Spilled(t) }
+
+// WroteOnlyUnder reports whether prefix is known to begin the ids of all objects that the transaction has written in its table.
+func (f *ReadWriteSet) WroteOnlyUnder(prefix object.ID) bool {
+	w := f.written[prefix.Table()]
+	return !f.Spilled(prefix.Table()) && (w == nil || strings.HasPrefix(string(w.prefix), string(prefix)))
+}
 
 // TakeWrote is like Wrote, but ignores the writes that preceded the previous call for the same table.
 func (f *ReadWriteSet) TakeWrote(t object.TableID) bool {

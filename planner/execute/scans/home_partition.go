@@ -55,7 +55,7 @@ func (sc *Scanner) scanHome(t *catalog.Table, read command.Read, width int, orde
 	r := sc.scan(t, read, width, order, []object.PartitionID{0}) // atHome fills in the partition
 	r.streams[0].read.Home = true
 	r.home = func(ctx context.Context) (object.PartitionID, bool) {
-		if t.Grouped() && sc.Tx == nil && sc.Snapshot == nil {
+		if t.Grouped() && sc.Tx == nil && sc.Snapshot == nil && o.ColocatedKey == 0 { // only a partition can confirm that key
 			return sc.svc.router.LocatePlacementGroup(ctx, t, o.Spans[0].Start)
 		}
 		return sc.HomePartition(ctx, t, o), false

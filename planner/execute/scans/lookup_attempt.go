@@ -67,7 +67,7 @@ func (sc *Scanner) firstAttempt() (attempt localAttempt, ok bool) {
 	if sc.Settings.Cursor || sc.Tx == nil && sc.Settings.MaxStaleness > 0 || sc.Tx.Snapshot() != nil || sc.Tx.ChangesSchema() {
 		return attempt, false
 	}
-	if !slices.ContainsFunc(sc.Plan.Tables, stmt.HasGuessableGroups) {
+	if !sc.guessesGroups() {
 		return localAttempt{unpinned: true}, sc.suitsUnpinnedReads()
 	}
 	_, isQuery := sc.Plan.ExecutedPlan().Root.(*plan.Query)
@@ -80,6 +80,15 @@ func (sc *Scanner) firstAttempt() (attempt localAttempt, ok bool) {
 		return localAttempt{access: a, locks: true}, filter == nil || expr.VolatilityOf(filter) != expr.Volatile
 	}
 	return localAttempt{homeSnapshot: true}, sc.suitsHomeSnapshot()
+}
+
+// guessesGroups reports whether the statement may select rows without naming their placement group.
+func (sc *Scanner) guessesGroups() bool {
+	hasColocatedKey := func(t *catalog.Table) bool {
+		return t.Grouped() && slices.ContainsFunc(t.ForeignKeys, func(k catalog.ForeignKey) bool { return k.Colocated })
+	}
+	return slices.ContainsFunc(sc.Plan.Tables, stmt.HasGuessableGroups) || slices.ContainsFunc(sc.Plan.Tables, hasColocatedKey) &&
+		slices.ContainsFunc(sc.Plan.Accesses(), func(a *plan.Access) bool { return a.ColocatedKey != 0 })
 }
 
 // attemptAfter returns the attempt that follows a failed one. ok is false if there is none.
@@ -222,7 +231,7 @@ func (sc *Scanner) takeGuessedSnapshot(ctx context.Context) error {
 // guessPartition returns the partition that the statement's lookups will probably read, or 0 if there is no guess. The
 // guessed placement group becomes the current one.
 func (sc *Scanner) guessPartition(ctx context.Context) object.PartitionID {
-	if !slices.ContainsFunc(sc.Plan.Tables, stmt.HasGuessableGroups) {
+	if !sc.guessesGroups() {
 		return 0
 	}
 	subquery := sc.Env.Subquery

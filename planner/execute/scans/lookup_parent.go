@@ -1,6 +1,7 @@
 package scans
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -14,17 +15,28 @@ import (
 // maxParentKeys limits the parents whose placement groups a scan looks up. With more, it asks all partitions.
 const maxParentKeys = 1024
 
-// childrenOf resolves an access that fixes the followed foreign key (plan.Access.ParentKeys). If the parents are in one
-// placement group, it returns the following table's key range in that group. Otherwise it returns the whole table.
+// childrenOf resolves an access that fixes a followed or colocated key (plan.Access.ParentKeys). If the parents are in one
+// placement group, it returns the table's key range in that group. Otherwise it returns the whole table.
 func (sc *Scanner) childrenOf(ctx context.Context, a *plan.Access) (plan.ResolvedKeys, error) {
+	if a.ColocatedKey != 0 && sc.attempt.access == a && sc.attempt.locks && sc.Tx.Wrote(a.Table) {
+		return plan.ResolvedKeys{}, errNotAtHome // an uncommitted child does not show where its parent is
+	}
 	group, err := sc.groupOfParents(ctx, a)
 	if err != nil {
 		return plan.ResolvedKeys{}, err
 	}
-	if group == "" {
+	if group == "" || a.ColocatedKey != 0 && !sc.mayRelyOnColocatedKey(a, group) {
 		return a.Resolve(&sc.Env)
 	}
-	return plan.ResolvedKeys{Spans: []command.Span{command.GroupSpan(a.Table.ID, group)}, Home: true}, nil
+	return plan.ResolvedKeys{Spans: []command.Span{command.GroupSpan(a.Table.ID, group)}, Home: true, ColocatedKey: a.ColocatedKey}, nil
+}
+
+// mayRelyOnColocatedKey reports whether the statement sees no children outside the placement group of their parents. The mark
+// says nothing about the transaction's own writes, and a transaction's snapshot may be older than the mark. The partitions of a
+// fenced table may have lost the mark already.
+func (sc *Scanner) mayRelyOnColocatedKey(a *plan.Access, group object.ID) bool {
+	parent := sc.Catalog().TableByOID(a.Table.ForeignKeyByOID(a.ColocatedKey).Parent)
+	return parent != nil && !a.Table.Fenced && sc.Tx.Snapshot() == nil && sc.Tx.WroteOnlyIn(group, a.Table, parent)
 }
 
 // groupOfParents returns the directory ID of the placement group that holds all parents of an access, or "" if there
@@ -62,7 +74,7 @@ func (sc *Scanner) groupOfParents(ctx context.Context, a *plan.Access) (object.I
 	return commonGroup(l.table, rows.ids()), nil
 }
 
-// parentKeys returns the IDs of the objects through which the followed foreign key finds the parents of an access. It
+// parentKeys returns the IDs of the objects through which the foreign key finds the parents of an access. It
 // returns none if the lookup should not be tried. It ignores errors, because the filter has the same expressions.
 func (sc *Scanner) parentKeys(a *plan.Access) (*ParentKeyResolver, []object.ID) {
 	if sc.Tx.ChangesSchema() || sc.Tx.HasStrays() {
@@ -72,7 +84,7 @@ func (sc *Scanner) parentKeys(a *plan.Access) (*ParentKeyResolver, []object.ID) 
 	if err != nil || len(named.IDs) > maxParentKeys {
 		return nil, nil
 	}
-	p, err := sc.NewParentKeyResolver(a.Table, a.Table.FollowedKey())
+	p, err := sc.NewParentKeyResolver(a.Table, a.Table.ForeignKeyByOID(cmp.Or(a.ColocatedKey, a.Table.Placement.Follow)))
 	if p == nil || err != nil || p.Table.Placement.Group != a.Table.Placement.Group || p.Table.Fenced {
 		return nil, nil
 	}

@@ -121,6 +121,7 @@ func (sc *Scanner) EachMatch(ctx context.Context, m *plan.Modify, o plan.Resolve
 		Table: m.Table.ID, Schema: m.Table.Version, Spans: o.Spans, Lookup: sc.ResolveLookup(m.Access),
 		PushdownExpr: command.EncodePushdownExpr(&program), Context: sc.EvalContext(&m.Program), Limit: -1, ChunkBytes: sc.svc.cfg.ChunkBytes,
 	}
+	read.Context.ColocatedKey = o.ColocatedKey
 	scan, err := sc.scanHome(m.Table, read, len(program.Project), nil, &o)
 	if err != nil {
 		return err

@@ -20,6 +20,9 @@ import (
 type ForeignKeyValue struct {
 	Values     []datum.Datum // nil if there is nothing to check; a NULL element matches no parent
 	FromParent bool          // the values come from a parent row and have the parent's column types
+	// Group holds the placement group columns of the rows that may have this value, if the key is colocated. The check of the
+	// value compares them with those of the parent.
+	Group []datum.Datum
 }
 
 // ParentKeyResolver maps the values of a foreign key to the id of the parent row or of its unique index entry. If
@@ -214,8 +217,8 @@ func (sc *Scanner) shareKeys(ctx context.Context, t *catalog.Table, columns []in
 	return sc.ReadByIDs(ctx, t, columns, ids, command.ForKeyShare)
 }
 
-// ReadHeldParents is like LockParentObjects, for a parent table that the transaction holds exclusively. It keeps
-// neither locks nor reads.
+// ReadHeldParents is like LockParentObjects, but keeps neither locks nor reads. The result remains true only if the
+// transaction already holds the parents or their table.
 func (sc *Scanner) ReadHeldParents(ctx context.Context, p *ParentKeyResolver, ids []object.ID) (map[object.ID][]datum.Datum, error) {
 	tx := sc.Tx
 	if err := tx.Schema.InstallDescriptors(ctx, []*catalog.Table{p.Table}); err != nil {

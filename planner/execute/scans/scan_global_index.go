@@ -31,6 +31,13 @@ func (sc *Scanner) Resolve(a *plan.Access, locks bool) (plan.ResolvedKeys, error
 		return sc.childrenOf(sc.Run.Context(), a)
 	}
 	locks = locks && !sc.searchesTxnSnapshot(a.Table) // the index is then read as for a query
+	o, err := sc.objectsByAll(a, locks)
+	o.ColocatedKey = a.ColocatedKey
+	return o, err
+}
+
+// objectsByAll resolves an access path together with a.Or.
+func (sc *Scanner) objectsByAll(a *plan.Access, locks bool) (plan.ResolvedKeys, error) {
 	o, err := sc.objectsBy(a, locks)
 	for _, other := range a.Or {
 		if err != nil || len(o.Spans) > 0 {

@@ -146,6 +146,7 @@ func (sc *Scanner) openFirstRows(s *plan.Scan, first int64) (operator.Rows, erro
 		PushdownExpr: s.Program.Encoded, Context: sc.EvalContext(&s.Program), Limit: first,
 		ChunkBytes: sc.svc.cfg.ChunkBytes,
 	}
+	read.Context.ColocatedKey = objects.ColocatedKey
 	if s.Filters != nil && (sc.Tx == nil || from != nil) { // a transaction would have to store the filters and send them at COMMIT
 		read.Context.Params = sc.Run.ParamsWithFilters(s)
 	}

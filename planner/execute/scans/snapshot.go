@@ -100,7 +100,7 @@ func (sc *Scanner) idsAsRanges(t *catalog.Table, o plan.ResolvedKeys) plan.Resol
 		}
 		return snap.Home(t, a).Partition == snap.Home(t, b).Partition
 	}
-	out := plan.ResolvedKeys{Home: t.Placement.Static || t.Grouped()}
+	out := plan.ResolvedKeys{Home: t.Placement.Static || t.Grouped(), ColocatedKey: o.ColocatedKey}
 	for _, id := range o.IDs {
 		out.Spans = append(out.Spans, command.Span{Start: id, End: id + "\x00"})
 		out.Home = out.Home && together(id, o.IDs[0])

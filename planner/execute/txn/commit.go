@@ -51,8 +51,8 @@ func (t *Transaction) Commit(ctx context.Context) error {
 	return nil
 }
 
-// RunDeferred fires the deferred triggers and checks the deferred constraints. It is the first step of Commit. After an
-// error the transaction must be rolled back.
+// RunDeferred fires the deferred triggers, and checks the deferred constraints and the colocated keys. It is the first step of
+// Commit. After an error the transaction must be rolled back.
 func (t *Transaction) RunDeferred(ctx context.Context) error {
 	if t.failed != nil {
 		return t.failed
@@ -60,7 +60,10 @@ func (t *Transaction) RunDeferred(ctx context.Context) error {
 	if err := t.Triggers.fireDeferred(ctx, true); err != nil {
 		return err
 	}
-	return t.Deferred.Check(ctx, true)
+	if err := t.Deferred.Check(ctx, true); err != nil {
+		return err
+	}
+	return t.resolveSeparations(ctx)
 }
 
 // hasWrites reports whether the commit has rows to write, in memory or on disk.

@@ -78,6 +78,8 @@ type Checker interface {
 	CheckUnique(ctx context.Context, t *catalog.Table, x *catalog.Index, keys *DeferredKeys) error
 	// CheckForeignKey checks foreign key k of table t.
 	CheckForeignKey(ctx context.Context, t *catalog.Table, k *catalog.ForeignKey, keys *DeferredKeys) error
+	// CheckSeparations reports whether one of the separations of foreign key k has rows whose parent is not in their placement group.
+	CheckSeparations(ctx context.Context, t *catalog.Table, k *catalog.ForeignKey, list []Separation) (bool, error)
 }
 
 // Add records a pending check of a deferred constraint. It calls newChecker if no other check is pending. It charges the

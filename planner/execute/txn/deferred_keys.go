@@ -17,7 +17,7 @@ type DeferredKey struct {
 	Values string    // an encoded tuple, in the order of the foreign key's columns
 	Lost   bool      // the parent row was deleted or its key changed
 	Row    object.ID // the row of a unique constraint; for a followed key, the placement group that has its orphans, if any
-	Entry  object.ID // the row's previous index entry; empty if it had none
+	Entry  object.ID // the row's previous index entry, if any; for a colocated key, the placement group of the referencing rows
 }
 
 func (k *DeferredKey) size() int64 { return int64(len(k.Values)+len(k.Row)+len(k.Entry)) + 96 }

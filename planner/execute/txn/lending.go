@@ -66,7 +66,7 @@ func (t *Transaction) LendForCommit() (*delegation.TxnState, object.PartitionID)
 func (t *Transaction) export(since rwset.TransferMark) *delegation.TxnState {
 	data, ok := t.readWriteSet.Export(since, t.ValidatesReads())
 	state := &delegation.TxnState{Data: data, CheckedIn: t.Copies.checkedIn}
-	if !ok || len(t.rekeyedIDs) > 0 || t.Copies.lockedLayout != 0 || !t.Deferred.export(state) {
+	if !ok || len(t.rekeyedIDs)+len(t.separations.byKey) > 0 || t.Copies.lockedLayout != 0 || !t.Deferred.export(state) {
 		return nil
 	}
 	t.Locks.export(state)

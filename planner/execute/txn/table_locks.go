@@ -189,11 +189,18 @@ func (t *Transaction) UseRelatedTable(ctx context.Context, table *catalog.Table,
 	if access := plan.AccessOf(mode); !table.Blocks(access) {
 		return t.checkDescriptor(table, access)
 	}
+	return cmp.Or(t.awaitNextDescriptor(ctx, table), routing.ErrReplan)
+}
+
+// awaitNextDescriptor waits, subject to lock_timeout, until the catalog no longer has the given fenced descriptor.
+func (t *Transaction) awaitNextDescriptor(ctx context.Context, table *catalog.Table) error {
+	ctx, stop := t.Locks.WithTimeout(ctx)
+	defer stop()
 	defer waits.Begin(ctx, waits.TableLock).End()
 	var delay backoff.Exponential
 	for {
 		if now := t.Catalog().Tables.Get(table.ID); now == nil || now.Version != table.Version || !now.Fenced {
-			return routing.ErrReplan
+			return nil
 		}
 		if delay.Last() >= deadlockCheckDelay {
 			if err := t.Await(ctx, table.Holder); err != nil {

@@ -107,12 +107,13 @@ type Transaction struct {
 	Copies   ReferenceWrites
 	Locality Locality
 
-	events   notify.EventBuffer
-	routines routineState
-	keys     KeyHistory
-	upserts  upserts
-	queues   *queue.Store // nil until queueStore is called
-	loan     *loan        // nil unless the transaction is borrowed
+	events      notify.EventBuffer
+	routines    routineState
+	keys        KeyHistory
+	upserts     upserts
+	separations separations
+	queues      *queue.Store // nil until queueStore is called
+	loan        *loan        // nil unless the transaction is borrowed
 
 	// rekeyedIDs holds the new ids of rows whose primary key changed, including changes that were rolled back to a
 	// savepoint. A new id may have inherited a pin, and thus a directory entry. When the transaction ends, the
@@ -181,7 +182,7 @@ func (t *Transaction) end() {
 	t.Deferred.pending, t.Deferred.checked, t.Deferred.bytes, t.Deferred.orphans = nil, nil, 0, false
 	t.Triggers.deferred = trigger.Deferred{}
 	t.tempFile.Close()
-	t.Copies.changed, t.keys = nil, KeyHistory{}
+	t.Copies.changed, t.keys, t.separations = nil, KeyHistory{}, separations{}
 	t.held.Release()
 	t.events.Memory.Release()
 }
@@ -273,7 +274,7 @@ func (t *Transaction) ChargeMemory(ctx context.Context) error {
 	if err := t.checkSize(); err != nil {
 		return err
 	}
-	needed, indexes := t.bytes()+t.Locks.bytes()+t.readWriteSet.SpillMemory(), t.readWriteSet.IndexBytes()
+	needed, indexes := t.bytes()+t.Locks.bytes()+t.separations.bytes+t.readWriteSet.SpillMemory(), t.readWriteSet.IndexBytes()
 	err := t.held.Set(ctx, needed+indexes)
 	if err != nil && indexes > 0 && ctx.Err() == nil { // the transaction can do without them
 		t.readWriteSet.DisableIndexes()

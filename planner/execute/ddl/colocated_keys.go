@@ -1,0 +1,150 @@
+package ddl
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/format"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/lockmode"
+	"github.com/ssmr/ssmr/planner/execute/constraint"
+	"github.com/ssmr/ssmr/planner/execute/routing"
+	"github.com/ssmr/ssmr/planner/execute/scans"
+	"github.com/ssmr/ssmr/planner/execute/stmt"
+	"github.com/ssmr/ssmr/planner/execute/txn"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// This file decides whether existing rows allow catalog.ForeignKey.Colocated. See "Colocated foreign keys" in ../DESIGN.md.
+
+// keyRef names a foreign key in any version of its table's descriptor.
+type keyRef struct{ table, key object.OID }
+
+// noteRewrittenKeys records the foreign keys whose values or placement groups a completed change may have replaced.
+func (dx *executor) noteRewrittenKeys(a *plan.AlterTable) {
+	if !a.Spec.Rekeyed && len(a.Recheck) == 0 {
+		return
+	}
+	for _, r := range dx.keysFromAndTo(dx.Catalog().TableByOID(a.Spec.Table.OID)) {
+		if ref := (keyRef{r.Table.OID, r.Key.OID}); (a.Spec.Rekeyed || slices.Contains(a.Recheck, ref.key)) && !slices.Contains(dx.rewrittenKeys, ref) {
+			dx.rewrittenKeys = append(dx.rewrittenKeys, ref)
+		}
+	}
+}
+
+// markRewrittenKeys sets or clears the marks of dx.rewrittenKeys. It runs at the end of the statement, when the following
+// tables have been rewritten too.
+func (dx *executor) markRewrittenKeys(ctx context.Context) error {
+	for _, ref := range dx.rewrittenKeys {
+		if err := dx.markRewrittenKey(ctx, ref); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (dx *executor) markRewrittenKey(ctx context.Context, ref keyRef) error {
+	snap := dx.Catalog()
+	child := snap.TableByOID(ref.table)
+	k := child.ForeignKeyByOID(ref.key)
+	if k == nil || !snap.Cluster.Has(format.ColocatedKeys) {
+		return nil
+	}
+	colocated := child.CanColocate(k, snap.TableByOID(k.Parent))
+	if colocated {
+		// New versions stop the writers of both tables, including those whose plans do not know the mark.
+		for _, id := range slices.Compact([]object.OID{k.Parent, child.OID}) {
+			t := dx.Catalog().TableByOID(id)
+			t, err := dx.alter(ctx, descriptorChange(t, t), lockmode.ShareRowExclusive)
+			if err == nil {
+				err = dx.Tx.Schema.InstallDescriptors(ctx, []*catalog.Table{t})
+			}
+			if err != nil {
+				return err
+			}
+			child = t
+		}
+		if k = child.ForeignKeyByOID(ref.key); k == nil {
+			return nil
+		}
+	}
+	var err error
+	if colocated && !k.NotValid { // VALIDATE CONSTRAINT will check the rows
+		colocated, err = dx.rowsAreColocated(ctx, child, k)
+	}
+	if err != nil || colocated == k.Colocated {
+		return err
+	}
+	mode := lockmode.ShareRowExclusive
+	if !colocated { // readers rely on the mark
+		mode = lockmode.AccessExclusive
+	}
+	_, err = dx.alter(ctx, descriptorChange(child, child.WithColocated(k.OID, colocated)), mode)
+	return err
+}
+
+var errSeparated = errors.New("ddl: a row is not in the placement group of its parent")
+
+// rowsAreColocated reports whether all existing rows of t are in the placement groups of the parents that k names.
+func (dx *executor) rowsAreColocated(ctx context.Context, t *catalog.Table, k *catalog.ForeignKey) (bool, error) {
+	if parent := dx.Catalog().TableByOID(k.Parent); parent == nil || !t.CanColocate(k, parent) {
+		return false, nil
+	}
+	c := &constraint.Set{Table: t, Keys: []*catalog.ForeignKey{k}}
+	b := &constraintBuilder{Set: c, progress: &buildProgress{}, columns: c.Reads()}
+	var batch []txn.Separation
+	listed, bytes := make(map[txn.Separation]bool), 0
+	check := func() error {
+		err := b.rejectSeparations(ctx, dx, batch)
+		clear(listed)
+		batch, bytes = batch[:0], 0
+		return err
+	}
+	err := b.scanAll(ctx, dx, dx.Tx == nil, func(row []datum.Datum, _ object.Location) error {
+		key := constraint.ReferenceOf(constraint.RowChange{New: row}, k)
+		if key.Values == nil {
+			return nil
+		}
+		key.Group = constraint.GroupValues(t, row)
+		separation, err := constraint.SeparationOf(ctx, t, key)
+		if err != nil || listed[separation] {
+			return err
+		}
+		listed[separation], batch, bytes = true, append(batch, separation), bytes+len(separation.Values)+len(separation.Group)
+		if len(batch) < scans.RowsPerBatch(t) && bytes < scans.BatchBytes {
+			return nil
+		}
+		return check()
+	})
+	if err == nil && len(batch) > 0 {
+		err = check()
+	}
+	if errors.Is(err, errSeparated) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+// rejectSeparations returns errSeparated unless the rows of a batch are with the parents of the builder's only key.
+func (b *constraintBuilder) rejectSeparations(ctx context.Context, dx *executor, batch []txn.Separation) error {
+	tx := dx.Tx
+	if tx == nil {
+		tx = dx.svc.deps.Txns.Begin(txn.Options{Isolation: txn.ReadCommitted, Memory: dx.Settings.Memory})
+		defer tx.Rollback()
+	}
+	sub := dx.step(ctx, dx.StepSpec(tx, stmt.NoUserCode))
+	defer sub.Close()
+	separated, err := sub.constraints.AnySeparated(ctx, catalog.ReferencingKey{Table: b.Table, Key: b.Keys[0]}, batch)
+	switch {
+	case errors.Is(err, routing.ErrRestart) && dx.Tx == nil: // the build starts again, but the statement cannot
+		return routing.ErrReplan
+	case err != nil:
+		return err
+	case separated:
+		return errSeparated
+	}
+	return tx.SpillIfLarge(ctx)
+}
