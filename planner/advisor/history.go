@@ -148,7 +148,7 @@ func (tx *transaction) locateGroups(current layout) {
 	}
 }
 
-// noteValues adds the transaction's accesses to table.sampledValues and table.searchedBy.
+// noteValues adds the transaction's accesses to table.sampledValues, table.searchedBy and reference.children.
 func (tx *transaction) noteValues() {
 	for _, a := range tx.accesses {
 		t := a.row.table
@@ -157,6 +157,11 @@ func (tx *transaction) noteValues() {
 		}
 		for _, column := range a.row.withheld {
 			t.searchedBy[column] = true
+		}
+		for i, parent := range a.row.parents {
+			if ref := t.references[i]; parent != nil && !a.Search && len(ref.children) < maxSampledChildren && !slices.Contains(ref.children, a.row) {
+				ref.children = append(ref.children, a.row)
+			}
 		}
 		for _, v := range a.row.values {
 			if !a.Search && a.index == nil && slices.Contains(t.groupColumns, v.column) {

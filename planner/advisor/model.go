@@ -89,7 +89,8 @@ type model struct {
 	unhinted []float64
 	// cold keeps the sampled lookups that a hint will replace. Otherwise the model describes nodes that have run the
 	// workload for some time.
-	cold bool
+	cold      bool
+	colocated map[*reference]bool // the results of colocates
 	// The argument and the result of the last call of trace.
 	tx     *transaction
 	visits []visit
@@ -97,7 +98,7 @@ type model struct {
 
 // newModel gives the hints to the smallest tables first, because their rows are used most often.
 func newModel(s *schema, l layout) *model {
-	m := &model{layout: l, unhinted: make([]float64, len(l))}
+	m := &model{layout: l, unhinted: make([]float64, len(l)), colocated: make(map[*reference]bool)}
 	free := int64(hintCapacity)
 	for _, t := range s.smallestFirst {
 		if rows := t.size.Objects; rows > 0 && l.hasKeyIndex(t) {
@@ -206,6 +207,13 @@ func (m *model) search(a *access) {
 		m.visits = append(m.visits, visit{site: site{tree: c.tree, key: m.guessGroup(c.tree)}, access: a, cause: groupedRow})
 		return
 	}
+	for i, parent := range a.row.parents {
+		if key := m.layout.groupKey(parent); key != "" && m.colocates(a.row.table, a.row.table.references[i]) {
+			m.visits = append(m.visits, visit{site: site{tree: m.layout[parent.table.position].tree, key: key}, access: a, cause: groupedRow})
+			m.findGroupOf(parent, a)
+			return
+		}
+	}
 	for _, v := range m.visits {
 		if other := v.access; v.tree != nil && other.Statement == a.Statement && slices.Contains(a.Joined, other.Table) && m.joinKeepsGroup(a.row.table, other.row.table) {
 			m.visits = append(m.visits, visit{site: v.site, access: a, cause: groupedRow, observed: v.observed})
@@ -236,9 +244,31 @@ func (m *model) guessGroup(tr *tree) string {
 func (m *model) joinKeepsGroup(a, b *table) bool {
 	follows := func(child, parent *table) bool {
 		c := &m.layout[child.position]
-		return c.method == follow && c.via.parent == parent
+		return c.method == follow && c.via.parent == parent ||
+			slices.ContainsFunc(child.references, func(r *reference) bool { return r.parent == parent && m.colocates(child, r) })
 	}
 	return follows(a, b) || follows(b, a)
+}
+
+// colocates reports whether a foreign key of t would be colocated. Some sampled rows must be in the placement groups of their
+// parents, and none in another.
+func (m *model) colocates(t *table, ref *reference) bool {
+	if tree := m.layout[t.position].tree; tree == nil || tree != m.layout[ref.parent.position].tree {
+		return false
+	}
+	together, known := m.colocated[ref]
+	if known {
+		return together
+	}
+	for _, child := range ref.children {
+		if own, parents := m.layout.groupKey(child), m.layout.groupKey(child.parents[ref.position]); own != "" && parents != "" {
+			if together = own == parents; !together {
+				break
+			}
+		}
+	}
+	m.colocated[ref] = together
+	return together
 }
 
 // row adds the visits for a single row of a table that gets placement groups.
@@ -266,6 +296,11 @@ func (m *model) findGroup(a *access) {
 		}
 		r = r.parents[c.via.position]
 	}
+	m.findGroupOf(r, a)
+}
+
+// findGroupOf is findGroup for an access that finds its placement group through r.
+func (m *model) findGroupOf(r *row, a *access) {
 	last := len(m.visits) - 1
 	if !m.hinted(r) && !slices.ContainsFunc(m.visits[:last], func(v visit) bool { return v.site == m.visits[last].site }) {
 		m.visits = append(m.visits, visit{site: site{key: r.key(r.table.key) + r.table.Name}, access: a, cause: unknownKey})

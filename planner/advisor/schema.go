@@ -69,7 +69,12 @@ type reference struct {
 	placesEntries, inPrimaryKey bool
 	// rowsKnown counts the sampled rows whose key is known, and nulls those that have no parent.
 	rowsKnown, nulls int
+	// children holds up to maxSampledChildren sampled rows whose parents are known.
+	children []*row
 }
+
+// maxSampledChildren limits the rows from which the model judges whether a foreign key would be colocated.
+const maxSampledChildren = 2000
 
 // maxNullShare is the share of rows without a parent up to which a key is followed. These rows are all in one partition.
 const maxNullShare = 0.25

@@ -201,7 +201,7 @@ func (s *search) reevaluate(l layout, changed *table, earlier scored) scored {
 	e := scored{model: newModel(s.schema, l), spreads: slices.Clone(earlier.spreads)}
 	differs := func(t *table) bool { return t == changed || e.unhinted[t.position] != earlier.unhinted[t.position] }
 	for _, t := range s.schema.tables {
-		if l.leadsTo(t, differs) {
+		if l.leadsTo(t, differs) || slices.ContainsFunc(t.references, func(r *reference) bool { return l.leadsTo(r.parent, differs) }) {
 			for _, tx := range s.byTable[t.position] {
 				e.spreads[tx.position] = spread{}
 			}
