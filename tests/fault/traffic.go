@@ -147,6 +147,7 @@ var trafficKinds = []trafficKind{
 	{"rooms", "UPDATE and upsert move rows between placement groups; each row is in one, and each change is applied once", func() traffic { return newRooms() }, true},
 	{"friends", "transfers within teams, which the policy colocate moves together; each team's sum is constant", func() traffic { return newFriends() }, true},
 	{"followers", "inserts, re-parenting and cascading deletes of rows that follow their parents; no orphan, no duplicate, each row with its parent", func() traffic { return newFollowingTraffic() }, true},
+	{"colocated", "searches by foreign keys whose rows begin to refer to other placement groups; no search misses a row", func() traffic { return colocatedTraffic{} }, true},
 	{"orders", "customers with unique e-mail addresses, orders, order lines and indexes; every read is consistent", func() traffic { return newOrders() }, true},
 	{"reference", "writes of replicated tables, reads of their copies and foreign keys to them; no copy is stale", func() traffic { return newReference() }, true},
 	{"triggers", "writes whose triggers keep a counter and an audit table; both agree with the rows in every read", func() traffic { return newTriggers() }, true},
