@@ -53,6 +53,9 @@ func (d *CatalogTxn) Prepare(ctx context.Context, alone bool) (decision *catalog
 			return nil, err
 		}
 		p := &state.PreparedChanges{Txn: d.id, Delta: state.DiffCatalogs(d.published, now), Slot: d.commonSlot()}
+		if !agreesWithSchemas(d.published, now, p.Delta) {
+			return nil, errConcurrentSchemaChange()
+		}
 		d.prepareSequences(p)
 		d.c.assignDatabaseSlots(ctx, d.published, p.Delta)
 		for _, id := range d.createdTables {
@@ -83,6 +86,29 @@ func (d *CatalogTxn) Prepare(ctx context.Context, alone bool) (decision *catalog
 	}
 	return nil, pgerror.New(pgerror.SerializationFailure, "could not serialize access due to repeated concurrent schema changes").
 		WithDetail("The transaction did not take effect.")
+}
+
+// agreesWithSchemas reports whether each table has the placement of its schema after a transaction's changes. That is not the
+// case if one transaction has added a table to a schema while another has changed the schema's placement.
+func agreesWithSchemas(before, now *catalog.Snapshot, delta *state.CatalogDelta) bool {
+	tables := slices.Clone(delta.Tables)
+	if delta.Schemas != nil {
+		placements := make(map[object.OID]catalog.SchemaPlacement)
+		for i := range before.Schemas {
+			if s := &before.Schemas[i]; s.IsGroup() {
+				placements[s.ID] = s.Placement
+			}
+		}
+		for i := range now.Schemas {
+			if s := &now.Schemas[i]; s.Placement != placements[s.ID] {
+				tables = append(tables, now.TablesIn(s.ID)...)
+			}
+		}
+	}
+	return !slices.ContainsFunc(tables, func(t *catalog.Table) bool {
+		s := now.SchemaByID(t.Schema)
+		return s != nil && !s.Admits(t)
+	})
 }
 
 // SetDatabase names the transaction's database, so that its commit can stay in that database's partition.

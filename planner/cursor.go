@@ -98,8 +98,14 @@ func redefinedTables(p *plan.Plan, tree ast.Statement) []catalog.TableRef {
 		return root.Spec.Tables
 	case *plan.Drop:
 		return root.Spec.Tables
+	case *plan.ChangeSchema:
+		refs := make([]catalog.TableRef, len(root.Tables))
+		for i, a := range root.Tables {
+			refs[i] = a.Spec.Base
+		}
+		return refs
 	case *plan.AlterTable:
-		if conflictsWithCursor(tree) {
+		if conflictsWithCursor(tree) || len(root.Following) > 0 && root.Following[0].Spec.Base == root.Spec.Base { // SET SCHEMA may rewrite
 			return []catalog.TableRef{root.Spec.Base}
 		}
 	}

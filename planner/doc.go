@@ -119,6 +119,7 @@
 // differently:
 //
 //	ssmr.read_consistency  strong (default), or stale to let any replica serve reads
+//	ssmr.schema_placement  the placement of new schemas
 //	ssmr.show_placement    off omits placement from the options of tables
 //	ssmr.max_staleness     maximum age of a stale read (default 10 s)
 //	ssmr.move_rate         maximum objects per second for MOVE; 0 means no limit

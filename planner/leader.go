@@ -23,6 +23,11 @@ func (s *Session) leader(table uint32, key []string, f *datum.Format) (string, e
 	case !s.identity.actor().MayReadPlacement(t):
 		return "", pgerror.New(pgerror.InsufficientPrivilege, "permission denied for table %s", t.Name).
 			WithDetail("ssmr.leader requires access to all rows and columns of the table, and of the tables that share its placement groups.")
+	case t.InSchemaGroup():
+		if len(key) != 1 || key[0] != snap.SchemaGroupKey(t) {
+			return "", pgerror.New(pgerror.InvalidParameterValue, "the rows of table %q are located by the name of its schema", t.Name)
+		}
+		key = nil
 	case t.Follows():
 		return "", pgerror.New(pgerror.WrongObjectType, "the rows of table %q are stored with their parents", t.Name).
 			WithHint("Pass a table that has the option placement.group, and the key of the placement group.")

@@ -225,8 +225,8 @@ func (pl *statementPlanner) bindConfig(ctx context.Context, st *statement, snap 
 	return bind.Config{
 		Routine: st.scope, CheckRoutine: checkRoutine,
 		Catalog: snap, PlacementPolicies: b.deps.Policies, Params: st.declared, Peek: st.peek, Values: st.values, Cursor: st.cursor,
-		DefaultPlacement: b.cfg.DefaultPlacement,
-		Database:         pl.conn.Database, InitialDatabase: b.firstDatabase(),
+		DefaultPlacement: b.cfg.DefaultPlacement, SchemaPlacement: derived.schemaPlacement,
+		Database: pl.conn.Database, InitialDatabase: b.firstDatabase(),
 		User: pl.identity.acting.name, SessionUser: pl.identity.owner.name, Role: pl.identity.role(),
 		SearchPath: pl.names.path.schemas, CreationSchema: pl.names.path.target, TempSchema: pl.names.tempSchema,
 		Format: derived.format, Disabled: derived.plan.Disabled, Replica: derived.plan.Replica, NoRowSecurity: derived.noRowSecurity, ForwardReferences: derived.noBodyChecks,

@@ -18,6 +18,8 @@ func ddlRunsRoutines(p *plan.Plan) bool {
 			return false
 		}
 		return altersTableWithRoutines(r) || r.PlanRewrite != nil && (requiresExecute(p) || domainDefaultsMayCall(r))
+	case *plan.ChangeSchema:
+		return slices.ContainsFunc(r.Tables, altersTableWithRoutines)
 	case *plan.Drop:
 		return slices.ContainsFunc(r.Reduced, altersTableWithRoutines)
 	case *plan.ChangeDefinitions:

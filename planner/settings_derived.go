@@ -26,6 +26,7 @@ type derivedSettings struct {
 	plan              plancache.Settings // without the search path; see statementPlanner.planSettings
 	noRowSecurity     bool               // row_security is off, so queries that it would filter are rejected
 	noBodyChecks      bool               // check_function_bodies is off
+	schemaPlacement   string             // ssmr.schema_placement
 	modes             transactionModes   // defaults for new transactions
 	encoded           encodedSession     // zero until it is needed
 }
@@ -65,9 +66,11 @@ func (ss *sessionSettings) derive(names datum.CatalogNames, x *stmt.Settings) {
 			readOnly:   get("default_transaction_read_only") == "on",
 			deferrable: get("default_transaction_deferrable") == "on",
 		},
-		noBodyChecks:  get("check_function_bodies") == "off",
-		noRowSecurity: get("row_security") == "off",
-		plan:          plancache.Settings{Format: f.Encode(zone), Database: ss.conn.Database},
+		noBodyChecks: get("check_function_bodies") == "off",
+
+		schemaPlacement: get("ssmr.schema_placement"),
+		noRowSecurity:   get("row_security") == "off",
+		plan:            plancache.Settings{Format: f.Encode(zone), Database: ss.conn.Database},
 	}
 	n.plan.Disabled = optimize.DisabledJoins{HashJoin: get("enable_hashjoin") == "off", MergeJoin: get("enable_mergejoin") == "off", NestedLoop: get("enable_nestloop") == "off"}
 	x.Format, x.FormatText = f, n.plan.Format

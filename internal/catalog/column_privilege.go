@@ -48,11 +48,11 @@ func (a *Actor) MayRead(t *Table, columns ...int) bool {
 
 // MayReadPlacement reports whether the actor may see the partition of any row of t, and the reason for that
 // placement. A placement policy can derive both from any column, so the actor must be able to read all of t and of
-// every table that shares t's placement groups.
+// every table that shares t's placement groups. The policy of a schema group reads no table.
 func (a *Actor) MayReadPlacement(t *Table) bool {
 	if a == nil || a.Superuser {
 		return true
 	}
-	return a.MayRead(t, WholeTable) && (!t.Grouped() ||
+	return a.MayRead(t, WholeTable) && (!t.Grouped() || t.InSchemaGroup() ||
 		!slices.ContainsFunc(GroupTables(a.snapshot.GroupedTables, t.Placement.Group.ID), func(m *Table) bool { return !a.MayRead(m, WholeTable) }))
 }

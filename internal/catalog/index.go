@@ -120,11 +120,11 @@ func (x *Index) Expressions() (list []*StoredExpr) {
 }
 
 // ColocateIndexEntries sets InGroup on every unique index that contains the placement group columns and has no
-// entry table yet.
+// entry table yet. In a schema group, it does so for every global index.
 func (t *Table) ColocateIndexEntries() {
 	for i := range t.Indexes {
 		if x := &t.Indexes[i]; x.Entries == 0 {
-			x.InGroup, x.EntrySlot = x.Unique && t.HasGroupColumns(x), nil
+			x.InGroup, x.EntrySlot = t.InSchemaGroup() && x.Global() || x.Unique && t.HasGroupColumns(x), nil
 		}
 	}
 }
@@ -133,7 +133,7 @@ func (t *Table) ColocateIndexEntries() {
 // columns.
 func (t *Table) HasGroupColumns(x *Index) bool {
 	keys := t.groupKeys(x)
-	return len(keys) > 0 && !slices.Contains(keys, -1)
+	return t.InSchemaGroup() || len(keys) > 0 && !slices.Contains(keys, -1)
 }
 
 // groupKeys returns the position of each placement group column among the keys of x, or -1 for a column that is not
@@ -202,7 +202,7 @@ func (t *Table) EntryTable(x *Index) *Table {
 		}
 		e.Columns = append(e.Columns, Column{Name: "row" + strconv.Itoa(i+1), Type: t.Columns[k].Type, NotNull: !t.Columns[k].GroupCopy})
 	}
-	if !x.Unique && !e.Placement.IsAuto() {
+	if !x.Unique && !e.Placement.IsAuto() && !e.InSchemaGroup() {
 		e.Placement.Columns = slices.Clone(e.PrimaryKey[:len(x.Keys)])
 	}
 	return e

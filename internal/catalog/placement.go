@@ -17,6 +17,9 @@ func (t *Table) Slot(id object.ID) object.HashSlot {
 	if t.Placement.IsAuto() {
 		return t.Placement.Slot
 	}
+	if t.InSchemaGroup() {
+		return t.Placement.Schema.Slot
+	}
 	if len(t.Placement.Columns) == 0 {
 		return HashSlot(string(id))
 	}

@@ -83,10 +83,13 @@ func (t *Table) PlacementOptions() map[string]string {
 // Rules combine the rules of all member tables. It is fenced if any member table is fenced, and then has a Holder only
 // if every fenced member table has one.
 func GroupsOf(tables persistent.Map[object.TableID, *Table]) map[object.TableID]*Table {
-	var groups map[object.TableID]*Table
+	return groupsWhere(tables, (*Table).Grouped)
+}
+
+func groupsWhere(tables persistent.Map[object.TableID, *Table], include func(*Table) bool) (groups map[object.TableID]*Table) {
 	var grouped []*Table
 	for t := range tables.Values() {
-		if t.Grouped() {
+		if include(t) {
 			grouped = append(grouped, t)
 		}
 	}
@@ -110,17 +113,40 @@ func GroupsOf(tables persistent.Map[object.TableID, *Table]) map[object.TableID]
 	return groups
 }
 
-// GroupedEntriesOf returns the EntryTablesInGroups of all tables, keyed by ID, or nil if there are none.
-func GroupedEntriesOf(tables persistent.Map[object.TableID, *Table]) (all map[object.TableID]*Table) {
-	for t := range tables.Values() {
-		for _, e := range t.EntryTablesInGroups() {
-			if all == nil {
-				all = make(map[object.TableID]*Table)
+// UpdateGroups returns Snapshot.Groups and Snapshot.GroupedEntries for the grouped tables now, given their values for the
+// tables before. It derives only the descriptors that have changed, because schema groups may have thousands of tables. It does
+// not modify its arguments.
+func UpdateGroups(before, now persistent.Map[object.TableID, *Table], oldGroups, oldEntries map[object.TableID]*Table) (groups, entries map[object.TableID]*Table) {
+	groups, entries = maps.Clone(oldGroups), maps.Clone(oldEntries)
+	changed, added := make(map[object.TableID]bool), make(map[object.TableID]*Table)
+	for old, t := range persistent.Diff(before, now) {
+		if old != nil {
+			changed[old.Placement.Group.ID] = true
+			delete(groups, old.Placement.Group.ID)
+			for i := range old.Indexes {
+				delete(entries, old.Indexes[i].Entries)
 			}
-			all[e.ID] = e
+		}
+		if t != nil {
+			changed[t.Placement.Group.ID] = true
+			for _, e := range t.EntryTablesInGroups() {
+				added[e.ID] = e
+			}
 		}
 	}
-	return all
+	return union(groups, groupsWhere(now, func(t *Table) bool { return changed[t.Placement.Group.ID] })), union(entries, added)
+}
+
+// union adds the descriptors of b to a, which may be nil. It returns nil if both are empty.
+func union(a, b map[object.TableID]*Table) map[object.TableID]*Table {
+	switch {
+	case len(a)+len(b) == 0:
+		return nil
+	case len(a) == 0:
+		return b
+	}
+	maps.Copy(a, b)
+	return a
 }
 
 // merge tightens r so that it also enforces the other set of rules. If the two sets require different values for the

@@ -18,6 +18,8 @@ type Schema struct {
 	Version uint64 `json:"version"`
 	// Dropped marks a tombstone. Tombstones are only stored for built-in schemas.
 	Dropped bool `json:"dropped,omitempty"`
+	// Placement is set if the schema is one placement group.
+	Placement SchemaPlacement `json:"placement,omitzero"`
 }
 
 // SchemaChange asks the oracle to create a schema or to replace its descriptor. It fails with 40001 if the name has

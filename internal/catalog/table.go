@@ -193,6 +193,8 @@ type Placement struct {
 	// OverridesDefault means that the user has chosen AutoPolicy or HashPolicy while the other one was the default. A dump
 	// names these policies only in that case, so that PostgreSQL can restore the dumps of ordinary tables.
 	OverridesDefault bool `json:"overrides_default,omitempty"`
+	// Schema is a copy of Schema.Placement. If it is set, Group has neither columns nor a name.
+	Schema SchemaPlacement `json:"schema,omitzero"`
 }
 
 // The system columns, which are hidden but can be selected by name. In a row they follow the table's own columns,
@@ -240,7 +242,6 @@ type Snapshot struct {
 	Slots []object.Location // the length is object.NumHashSlots
 	// Groups is the result of GroupsOf(GroupedTables). It is nil if no table has placement groups.
 	Groups map[object.TableID]*Table
-	// GroupedEntries is the result of GroupedEntriesOf(GroupedTables): the index entry tables that are stored in placement
-	// groups.
+	// GroupedEntries holds the EntryTablesInGroups of all tables, or is nil if there are none.
 	GroupedEntries map[object.TableID]*Table
 }

@@ -62,6 +62,9 @@ func (t *applyContext) changeSchema(c *changeSchema) SchemaChangeResult {
 		case next.ID == 0:
 			r.Err = t.checkOwnerExists(c.Change.Owner)
 		}
+		if r.Err == nil {
+			r.Err = t.checkPolicyExists(&catalog.Placement{Policy: next.Placement.Policy, IsPlugin: next.Placement.IsPlugin})
+		}
 		if r.Err != nil {
 			return false
 		}

@@ -32,8 +32,8 @@ func (t *applyContext) invalidateGroups(d *catalog.Table) {
 // Readers may nevertheless call deriveGroups, because they run between commands, when the map is never stale.
 func (s *state) deriveGroups() {
 	if s.groupsStale {
-		s.placementGroups, s.groupedEntries = catalog.GroupsOf(s.GroupedTables), catalog.GroupedEntriesOf(s.GroupedTables)
-		s.groupsStale = false
+		s.placementGroups, s.groupedEntries = catalog.UpdateGroups(s.groupsSource, s.GroupedTables, s.placementGroups, s.groupedEntries)
+		s.groupsSource, s.groupsStale = s.GroupedTables, false
 	}
 }
 
@@ -67,6 +67,22 @@ func (t *applyContext) joinGroup(d *catalog.Table, owner object.RoleID) *pgerror
 	}
 	g.ID = other.Placement.Group.ID
 	return nil
+}
+
+// joinSchemaGroup gives d the placement group id of the tables in its schema that have the same placement, or else a new one.
+// It does nothing unless d is in a schema group. If d replaces a table that was in the group, pass that table, so that
+// a schema with one table keeps its location.
+func (t *applyContext) joinSchemaGroup(d, replaced *catalog.Table) {
+	if !d.InSchemaGroup() {
+		return
+	}
+	for _, m := range append(t.StoredTablesIn(d.Schema), replaced) {
+		if m != nil && m.Placement.Schema == d.Placement.Schema {
+			d.Placement.Group = m.Placement.Group
+			return
+		}
+	}
+	d.Placement.Group.ID = object.TableID(t.newOID())
 }
 
 // joinParent gives the new following table d the placement group id of its parent table.

@@ -144,8 +144,14 @@ func (s *state) policyNeededForRollback(name string) bool {
 	return false
 }
 
-// checkPolicyUnused returns an error if a table uses the placement policy, which then cannot be dropped.
+// checkPolicyUnused returns an error if a schema or a table uses the placement policy, which then cannot be dropped.
 func (s *state) checkPolicyUnused(name string) *pgerror.Error {
+	for i := range s.schemas {
+		if p := &s.schemas[i].Placement; p.IsPlugin && p.Policy == name {
+			return pgerror.New(pgerror.DependentObjectsStillExist, "cannot drop placement policy %q because schema %q is placed by it", name, s.schemas[i].Name).
+				WithHint("Use ALTER SCHEMA ... SET (placement = ...) to give the schema another policy.")
+		}
+	}
 	var tables []string
 	for t := range s.Tables.Values() {
 		if usesPolicy(t, name) {

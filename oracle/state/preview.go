@@ -44,5 +44,6 @@ func stateFromSnapshot(snap *catalog.Snapshot) state {
 	s.partitions, s.slots, s.policies, s.roles = snap.Partitions, snap.Slots, snap.Policies, snap.Roles
 	s.cluster, s.settings, s.schemas = snap.Cluster, snap.Settings, snap.Schemas
 	s.Objects, s.placementGroups, s.groupedEntries = snap.Objects, snap.Groups, snap.GroupedEntries
+	s.groupsSource = snap.GroupedTables
 	return s
 }

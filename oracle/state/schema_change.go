@@ -224,6 +224,9 @@ func (t *applyContext) createTable(c *CreateTable) SchemaChangeResult {
 		if r.Err = t.checkOwnerExists(c.Spec.Owner); r.Err == nil {
 			r.Err = t.checkSchemaExists(d.Schema)
 		}
+		if r.Err == nil && !t.schemaByID(d.Schema).Admits(&d) {
+			r.Err = errSchemaChanged()
+		}
 		if r.Err == nil {
 			r.Err = t.checkColumnTypes(&d, nil)
 		}
@@ -242,6 +245,7 @@ func (t *applyContext) createTable(c *CreateTable) SchemaChangeResult {
 		if g := &d.Placement.Group; g.Columns > 0 && g.ID == 0 {
 			g.ID = object.TableID(t.newOID())
 		}
+		t.joinSchemaGroup(&d, nil)
 		d.ID, d.Version, d.Fenced = object.TableID(d.OID), object.SchemaVersion(j.ID), false
 		if t.registerConstraints(j, &d); len(j.Parents) > 0 {
 			j.Phase, d.Fenced = PhaseFence, true
@@ -388,6 +392,11 @@ func (t *applyContext) rekey(c *alterTable) SchemaChangeResult {
 		}
 		if g := &next.Placement.Group; g.Columns > 0 && g.ID == 0 {
 			g.ID = object.TableID(t.newOID())
+		}
+		if c.Change.Table.Placement.Group == base.Placement.Group {
+			t.joinSchemaGroup(&next, base)
+		} else {
+			t.joinSchemaGroup(&next, nil)
 		}
 		t.setTable(&next)
 		t.publishParents(&j)

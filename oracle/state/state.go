@@ -7,6 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/changelog"
 	"github.com/ssmr/ssmr/internal/hlc"
+	"github.com/ssmr/ssmr/internal/lib/persistent"
 	"github.com/ssmr/ssmr/internal/lib/wire"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage"
@@ -161,8 +162,9 @@ type state struct {
 	// groupsStale is set; see invalidateGroups.
 	placementGroups, groupedEntries map[object.TableID]*catalog.Table
 	groupsStale                     bool
-	renames                         map[catalog.QualifiedName]object.TableID // the new names of the tables that jobs are renaming
-	usage                           map[object.RoleID]catalogUsage           // of the objects that each role owns; not maintained by Preview
+	groupsSource                    persistent.Map[object.TableID, *catalog.Table] // the GroupedTables that they were derived from
+	renames                         map[catalog.QualifiedName]object.TableID       // the new names of the tables that jobs are renaming
+	usage                           map[object.RoleID]catalogUsage                 // of the objects that each role owns; not maintained by Preview
 	// sizes holds the stored size in bytes of each table descriptor and definition.
 	sizes        map[object.OID]int
 	sequences    map[object.OID]SequenceState

@@ -86,7 +86,7 @@ type Change struct {
 	Statement string
 	Reason    string
 	Kind      ChangeKind
-	Table     *catalog.Table
+	Table     *catalog.Table // nil if Kind is Schema
 	// Parent is the table above Table in its tree. It is nil for a root, and unless Kind is Group or Follow.
 	Parent       *catalog.Table
 	RewriteBytes int64
@@ -101,6 +101,7 @@ const (
 	Follow       ChangeKind = "follow"
 	Replicate    ChangeKind = "replicated"
 	Hash         ChangeKind = "hash"
+	Schema       ChangeKind = "schema"
 	LocalToGroup ChangeKind = "local_to_group"
 )
 
@@ -129,7 +130,11 @@ func Advise(ctx context.Context, in Input) (advice *Advice, err error) {
 	if r.predicts() {
 		r.observed = observe(s, r.history.transactions)
 	}
+	if tenant == nil {
+		advice = r.adviseSchemaGroups()
+	}
 	switch {
+	case advice != nil:
 	case tenant != nil:
 		advice, err = r.adviseFor(ctx, tenant)
 	case r.predicts():

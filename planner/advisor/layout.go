@@ -13,6 +13,7 @@ const (
 	group                    // placement.group, or any existing placement groups
 	follow                   // placement.follow
 	replicate                // placement = 'replicated'
+	withSchema               // the schema is one placement group
 )
 
 // choice is the placement of one table.
@@ -24,6 +25,8 @@ type choice struct {
 	localIDs bool       // the primary key's sequence has local_to_group
 	// stays means that an auto table with the method individual remains in its partition. Otherwise it is spread by hash.
 	stays bool
+	// home is the partition that a table gets if its method becomes withSchema.
+	home object.PartitionID
 }
 
 // tree is a set of placement groups that several tables can share.

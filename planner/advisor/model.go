@@ -23,6 +23,7 @@ type cause uint8
 const (
 	groupedRow      cause = iota // a row in a placement group
 	autoRow                      // a row or index entry in the partition of its database
+	schemaRow                    // a row or index entry in the placement group of its schema
 	individualRow                // a row that is placed on its own
 	unknownKey                   // the primary key's index entry, for a row whose placement group the node does not know
 	keyEntry                     // the primary key's index entry, for a row that is inserted or deleted
@@ -44,7 +45,7 @@ type visit struct {
 	site
 	access *access
 	cause  cause
-	// observed is the site's partition if the layout does not change it, and otherwise 0.
+	// observed is the site's partition if the layout does not change it or names it, and otherwise 0.
 	observed object.PartitionID
 }
 
@@ -119,6 +120,8 @@ func (m *model) trace(tx *transaction) []visit {
 			if a.writes() {
 				m.visits = append(m.visits, visit{access: a, cause: replicatedRow})
 			}
+		case m.layout[t.position].method == withSchema:
+			m.withSchema(a)
 		case m.layout.hashes(t):
 			m.hashed(a)
 		case !m.layout.rewrites(t):
@@ -159,6 +162,18 @@ func (m *model) unchanged(a *access) {
 		v.cause = indexEntry
 	case !t.Placement.Static || len(a.ID) == 0:
 		v.site = site{chosen: a.Partition}
+	}
+	m.visits = append(m.visits, v)
+}
+
+// withSchema adds the visit for a table whose schema is one placement group.
+func (m *model) withSchema(a *access) {
+	t := a.row.table
+	v := visit{site: site{key: t.schemaName}, access: a, cause: schemaRow, observed: a.Partition}
+	if m.layout.rewrites(t) {
+		v.observed = m.layout[t.position].home
+	} else if a.Partition == 0 {
+		v.site, v.cause = site{}, unboundedSearch
 	}
 	m.visits = append(m.visits, v)
 }

@@ -197,6 +197,8 @@ func (c crossing) explain(l layout) string {
 	switch c.cause {
 	case groupedRow:
 		return fmt.Sprintf("Transactions use rows of table %q in another placement group than their other rows.", t.Name)
+	case schemaRow:
+		return fmt.Sprintf("Table %q is stored with its schema, %q.", t.Name, t.schemaName)
 	case autoRow:
 		return fmt.Sprintf("Table %q stays in the partition of its database.%s", t.Name, t.obstacle())
 	case individualRow:

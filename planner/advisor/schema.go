@@ -163,6 +163,8 @@ func (t *table) findCurrentChoice(trees map[object.TableID]*tree) {
 	switch g := t.Placement.Group; {
 	case t.Placement.Replicated:
 		t.current.method = replicate
+	case t.InSchemaGroup():
+		t.current.method = withSchema
 	case t.Grouped():
 		if trees[g.ID] == nil {
 			trees[g.ID] = &tree{name: g.Name, locations: make(map[string]object.PartitionID)}
@@ -230,9 +232,12 @@ func (t *table) mayHoldForeignID(column int) bool {
 // changeable reports whether the table still has the default placement. The advice leaves all other tables alone. That
 // includes a table whose primary key needs an index anyway, such as a deferrable one, because nodes have no hints for it.
 func (t *table) changeable() bool {
+	return t.hasDefaultPlacement() && t.View == nil && t.PrimaryKeyIndex() == nil
+}
+
+func (t *table) hasDefaultPlacement() bool {
 	p := &t.Placement
-	return t.hasDefaultPolicy() && !t.Grouped() && !p.Replicated && p.AwaitedKey == "" && !t.Rules.Restricts() &&
-		t.View == nil && t.PrimaryKeyIndex() == nil
+	return t.hasDefaultPolicy() && !t.Grouped() && !p.Replicated && p.AwaitedKey == "" && !t.Rules.Restricts()
 }
 
 // hasDefaultPolicy reports whether the policy is hash or auto. With either, new placement groups are placed by hash.

@@ -25,6 +25,8 @@ func (s *schema) checkTenant(named *catalog.Table) error {
 	case t.Follows() || t.awaitsKey():
 		return unsuitable.WithDetail("The table has option %q, so its rows are stored with their parents.", catalog.FollowOption).
 			WithHint("Name the table at the top of the followed keys, or reset the option.")
+	case t.InSchemaGroup():
+		return unsuitable.WithDetail("Its schema is one placement group.")
 	case t.Grouped():
 		return nil
 	case t.key == nil:

@@ -100,7 +100,9 @@ type Move struct {
 	Pos
 	Group bool
 	Table Table
-	Where Expr // nil means all rows; always set with TO PARTITION
+	// Schema is set for MOVE SCHEMA <name>, which has no WHERE. Group is then set too, and Table.Name holds the schema's name.
+	Schema bool
+	Where  Expr // nil means all rows; always set with TO PARTITION
 	// Partition is the destination partition's number, as an expression without column references. It is nil for TO
 	// POLICY.
 	Partition Expr

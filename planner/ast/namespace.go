@@ -17,12 +17,16 @@ type DropSchema struct {
 	Cascade  bool
 }
 
-// AlterSchema is ALTER SCHEMA <name> RENAME TO <name> | OWNER TO <role>. Exactly one of Rename and Owner is set.
+// AlterSchema is ALTER SCHEMA <name> RENAME TO <name> | OWNER TO <role> | SET (...) | RESET (...). Exactly one of the
+// pointers is set.
 type AlterSchema struct {
 	Pos
-	Name   Ident
-	Rename *Ident
-	Owner  *RoleName
+	Name    Ident
+	Rename  *Ident
+	Owner   *RoleName
+	Options *SetOptions
+	// Label is the text of SECURITY LABEL FOR ssmr ON SCHEMA, which replaces all options. It is empty for NULL.
+	Label *string
 }
 
 // ReassignOwned is REASSIGN OWNED BY <role>, ... TO <role>.

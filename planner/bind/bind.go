@@ -25,6 +25,8 @@ type Config struct {
 	PlacementPolicies PlacementPolicies
 	// DefaultPlacement is the placement policy of a new table that names none. It is hash unless this is catalog.AutoPolicy.
 	DefaultPlacement string
+	// SchemaPlacement is the value of catalog.SchemaPlacementSetting.
+	SchemaPlacement string
 	// Params holds the parameter types that the client declared. Entries that are the zero Type or datum.Unknown
 	// are inferred. The list may be longer or shorter than the statement needs.
 	Params []datum.Type

@@ -11,6 +11,9 @@ import (
 
 // move binds MOVE.
 func (b *dmlBinder) move(s *ast.Move) (*plan.Plan, error) {
+	if s.Schema {
+		return b.moveSchema(s)
+	}
 	if s.Group {
 		return b.movePlacementGroups(s)
 	}
@@ -22,6 +25,10 @@ func (b *dmlBinder) move(s *ast.Move) (*plan.Plan, error) {
 	if t.Placement.Replicated {
 		return nil, pgerror.New(pgerror.WrongObjectType, "cannot move rows of table %q", t.Name).
 			WithDetail("The table is replicated, so every partition has all of its rows.")
+	}
+	if t.InSchemaGroup() {
+		return nil, pgerror.New(pgerror.WrongObjectType, "cannot move individual rows of table %q", t.Name).
+			WithDetail("Its schema is one placement group.").WithHint("Use MOVE SCHEMA to move all tables of the schema.")
 	}
 	if t.Grouped() {
 		return nil, pgerror.New(pgerror.WrongObjectType, "cannot move individual rows of table %q", t.Name).

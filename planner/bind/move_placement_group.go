@@ -73,6 +73,36 @@ func (b *dmlBinder) movePlacementGroups(s *ast.Move) (*plan.Plan, error) {
 	return &plan.Plan{Tag: "MOVE", Root: root}, nil
 }
 
+// moveSchema binds MOVE SCHEMA. Row security does not apply, because the statement has no condition and the placement policy
+// sees no row.
+func (b *dmlBinder) moveSchema(s *ast.Move) (*plan.Plan, error) {
+	name := s.Table.Name.Name
+	schema := b.names.LookupSchema(name)
+	if schema == nil {
+		return nil, UndefinedSchemaError(name)
+	}
+	if !schema.IsGroup() {
+		return nil, pgerror.New(pgerror.WrongObjectType, "schema %q is not a placement group", name).
+			WithHint("Use ALTER SCHEMA %s SET (placement = 'hash') first.", expr.QuoteIdent(name))
+	}
+	var moves []*plan.Move
+	for _, t := range b.names.config.Catalog.StoredTablesIn(schema.ID) {
+		b.names.DependOnTable(t)
+		b.privileges.RequireTable(t.OID, privilege.Move)
+		m := &plan.Move{Table: t, Groups: true, Access: &plan.Access{Table: t, All: true}}
+		if err := b.destination(s, m); err != nil {
+			return nil, err
+		}
+		b.builder.registerPushdown(&m.Program)
+		moves = append(moves, m)
+	}
+	if moves == nil {
+		return nil, pgerror.New(pgerror.ObjectNotInPrerequisiteState, "schema %q has no tables to move", name)
+	}
+	moves[0].Others = moves[1:]
+	return &plan.Plan{Tag: "MOVE", Root: moves[0]}, nil
+}
+
 // requireConditionColumns requires SELECT on the columns of t that the condition of a MOVE GROUP reads, because the
 // number of placement groups moved reveals which keys the table contains.
 func (b *dmlBinder) requireConditionColumns(t *catalog.Table, where expr.Expr) {
@@ -103,7 +133,7 @@ func (r *Resolver) PlacementGroupTables(n ast.TableName) ([]*catalog.Table, erro
 		}
 	}
 	err := pgerror.New(pgerror.UndefinedObject, "placement group %q does not exist", QualifiedName(n)).At(n.Position())
-	if found, failed := r.Lookup(n); failed == nil && found.Table != nil && found.Table.Grouped() {
+	if found, failed := r.Lookup(n); failed == nil && found.Table != nil && found.Table.Placement.Group.Name != "" {
 		return nil, err.WithHint("The placement group of table \"%s\" is named %s.", found.Table.Name, found.Table.Placement.Group.Name)
 	}
 	return nil, err.WithHint("Use the table option %q to define placement groups.", catalog.GroupOption)

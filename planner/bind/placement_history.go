@@ -54,7 +54,7 @@ func (b *Binder) placementHistory(s *ast.ShowPlacementHistory) (*plan.Plan, erro
 	}
 	if left.Filter != nil || !h.Access.IsSingleKey() && !(by.Grouped() && h.Access.SinglePartition()) {
 		what, columns := "one object by its primary key", by.PrimaryKey
-		if by.Grouped() {
+		if by.Grouped() && !by.InSchemaGroup() {
 			what, columns = "one placement group", columns[:t.Placement.Group.Columns]
 		}
 		return nil, pgerror.NotSupported("SHOW PLACEMENT HISTORY of anything but %s", what).

@@ -59,6 +59,9 @@ func (b *binder) alterTable(ctx context.Context, s *ast.AlterTable) (*plan.Plan,
 	if err := a.finish(ctx); err != nil {
 		return nil, err
 	}
+	if err := a.adaptToNewSchema(ctx); err != nil {
+		return nil, err
+	}
 	a.skipBuilds()
 	a.plan.Atomic = a.buildMayFail() && (slices.ContainsFunc(s.Actions, survivesFailedBuild) || len(a.plan.Spec.NotNull) > 0 || a.referencesUnbuiltIndex()) ||
 		len(a.plan.Validate) > 0 && len(s.Actions) > 1 || a.table.FullName() != base.FullName()
@@ -367,9 +370,10 @@ func (a *tableAlterer) finish(ctx context.Context) error {
 	return a.alterFollowingTables(ctx)
 }
 
-// finishPlacement validates the altered table's placement and rules. A following table has those of its parent.
+// finishPlacement validates the altered table's placement and rules. A following table has those of its parent, and
+// a table in a schema group has those of its schema.
 func (a *tableAlterer) finishPlacement(ctx context.Context) error {
-	if a.table.Follows() {
+	if a.table.Follows() || a.table.InSchemaGroup() {
 		return nil
 	}
 	if err := a.applyRequirements(); err != nil {
@@ -455,7 +459,7 @@ func (a *tableAlterer) setSchema(x *ast.SetSchema) error {
 	case a.binder.relationExists(catalog.QualifiedName{Schema: schema.ID, Name: a.table.Name}):
 		return pgerror.New(pgerror.DuplicateTable, "relation %q already exists in schema %q", a.table.Name, schema.Name)
 	}
-	if g := a.table.Placement.Group; g.ID != 0 && !a.table.Follows() {
+	if g := a.table.Placement.Group; g.Name != "" && !a.table.Follows() {
 		if others := catalog.TablesByGroupName(a.binder.Config.Catalog.GroupedTables, schema.ID, g.Name, a.table.ID); others != nil && others[0].Placement.Group.ID != g.ID {
 			return pgerror.New(pgerror.DuplicateObject, "placement groups %q already exist in schema %q", g.Name, schema.Name)
 		}
@@ -487,6 +491,9 @@ func (a *tableAlterer) renameComments(part catalog.CommentTarget, from, to strin
 func (a *tableAlterer) setOptions(x *ast.SetOptions) error {
 	if a.table.IsView() {
 		return a.setViewOptions(x)
+	}
+	if a.table.InSchemaGroup() {
+		return a.binder.checkSchemaGroupOptions(a.table, x.Options)
 	}
 	if err := a.restoreGroups(); err != nil {
 		return err

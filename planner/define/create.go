@@ -69,6 +69,9 @@ func (b *binder) createTable(ctx context.Context, s *ast.CreateTable) (*plan.Pla
 	if err := d.completeStorageKey(); err != nil {
 		return nil, err
 	}
+	if err := b.checkSchemaGroupOptions(d.table, s.Options); err != nil {
+		return nil, err
+	}
 	if _, follows, _ := followOption(s.Options); follows {
 		if err := checkFollowingOptions(d.table, s.Options); err != nil {
 			return nil, err

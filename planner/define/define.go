@@ -67,11 +67,11 @@ func (b *binder) statement(ctx context.Context, stmt ast.Statement) (*plan.Plan,
 	case *ast.DropDatabase:
 		return b.dropDatabase(s)
 	case *ast.CreateSchema:
-		return b.createSchema(s)
+		return b.createSchema(ctx, s)
 	case *ast.DropSchema:
 		return b.dropSchema(s)
 	case *ast.AlterSchema:
-		return b.alterSchema(s)
+		return b.alterSchema(ctx, s)
 	case *ast.ReassignOwned:
 		return b.reassignOwned(s)
 	case *ast.DropOwned:

@@ -1,6 +1,7 @@
 package define
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -53,7 +54,7 @@ func checkNewSchemaName(name string) error {
 }
 
 // createSchema binds CREATE SCHEMA.
-func (b *binder) createSchema(s *ast.CreateSchema) (*plan.Plan, error) {
+func (b *binder) createSchema(ctx context.Context, s *ast.CreateSchema) (*plan.Plan, error) {
 	name, owner := s.Name.Name, b.Config.Role
 	if s.Owner != nil {
 		var err error
@@ -75,17 +76,25 @@ func (b *binder) createSchema(s *ast.CreateSchema) (*plan.Plan, error) {
 			return nil, pgerror.New(pgerror.DuplicateSchema, "schema %q already exists", name)
 		}
 		out.Notices = []plan.Notice{{Code: pgerror.DuplicateSchema, Message: `schema "` + name + `" already exists, skipping`}}
+	} else if err := b.placeNewSchema(ctx, &out.Change.Schema); err != nil {
+		return nil, err
 	}
 	return &plan.Plan{Tag: "CREATE SCHEMA", Root: out}, nil
 }
 
 // alterSchema binds ALTER SCHEMA.
-func (b *binder) alterSchema(s *ast.AlterSchema) (*plan.Plan, error) {
+func (b *binder) alterSchema(ctx context.Context, s *ast.AlterSchema) (*plan.Plan, error) {
 	schema, err := b.existingSchema(s.Name)
 	if err != nil {
 		return nil, err
 	}
 	p := &plan.Plan{Tag: "ALTER SCHEMA"}
+	if s.Options != nil || s.Label != nil {
+		if p.Root, err = b.alterSchemaPlacement(ctx, schema, s); err != nil {
+			return nil, b.Privileges.ErrorOr(err)
+		}
+		return p, nil
+	}
 	if s.Owner != nil {
 		change, err := b.changeOwner(schema.ID, catalog.SchemaClass, *s.Owner)
 		if err != nil {

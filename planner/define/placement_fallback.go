@@ -135,7 +135,7 @@ func setPlacementAction(policy string, options map[string]string) string {
 // nothing while another table that shares the options has a column with the old name.
 func (a *tableAlterer) renameInPolicyOptions(from, to string) {
 	t := a.table
-	if t.Follows() || a.binder.otherMemberHasColumn(t, from) {
+	if t.Follows() || t.InSchemaGroup() || a.binder.otherMemberHasColumn(t, from) {
 		return
 	}
 	options := maps.Clone(t.Placement.Options)
@@ -180,7 +180,7 @@ func (a *tableAlterer) changeSharedPolicy(change func(*catalog.Placement)) {
 // mayLackPolicyColumn reports whether t can have the placement p although it lacks the column that p reads. Another table of
 // its placement groups must have the column. A dump may create that table later.
 func (b *binder) mayLackPolicyColumn(t *catalog.Table, p *catalog.Placement) bool {
-	return t.Placement.Group.Columns > 0 && t.LacksColumnOf(p) && b.Config.Catalog.Cluster.Has(format.RootPolicyColumn) &&
+	return t.Placement.Group.Columns > 0 && !t.InSchemaGroup() && t.LacksColumnOf(p) && b.Config.Catalog.Cluster.Has(format.RootPolicyColumn) &&
 		(b.Config.ForwardReferences || b.otherMemberHasColumn(t, p.PolicyColumn()))
 }
 

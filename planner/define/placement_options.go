@@ -165,6 +165,9 @@ func (p *placementOptions) reset(list []ast.Option) error {
 
 // place validates the options of a new table, and sets t.Rules and t.Placement.
 func (b *binder) place(ctx context.Context, t *catalog.Table, o *placementOptions) error {
+	if s := b.schemaGroupOf(t); s != nil {
+		return b.placeInSchemaGroup(ctx, t, s)
+	}
 	t.Rules, t.Placement.OverridesDefault = o.rules, b.overridesDefault(o.policy)
 	if err := cmp.Or(b.checkAutoOptions(t, o), setRegionColumn(t, o.regionColumn)); err != nil {
 		return err

@@ -176,6 +176,9 @@ func (b *binder) relationFromQuery(ctx context.Context, t *catalog.Table, column
 	if err := d.completeStorageKey(); err != nil {
 		return nil, err
 	}
+	if err := b.checkSchemaGroupOptions(t, options); err != nil {
+		return nil, err
+	}
 	o := placementOptions{policy: b.defaultPolicy()}
 	if err := o.set(options); err != nil {
 		return nil, err

@@ -7,16 +7,16 @@ import (
 
 // anyMove parses a statement that begins with MOVE.
 func (p *parser) anyMove() (ast.Statement, error) {
-	if p.atMoveDatabase() {
+	if p.atMoveOf("database") {
 		return p.moveDatabase()
 	}
 	return p.move()
 }
 
-// atMoveDatabase reports whether the statement begins with MOVE DATABASE <name> TO. To move a table that is named
-// "database" under an alias and without WHERE, a statement needs quotes or AS.
-func (p *parser) atMoveDatabase() bool {
-	return p.i+3 < len(p.toks) && p.toks[p.i+1].IsWord("database") && !p.toks[p.i+2].IsSymbol("*") && p.toks[p.i+3].IsWord("to")
+// atMoveOf reports whether the statement begins with MOVE <kind> <name> TO. To move a table that is named
+// "database" or "schema" under an alias and without WHERE, a statement needs quotes or AS.
+func (p *parser) atMoveOf(kind string) bool {
+	return p.i+3 < len(p.toks) && p.toks[p.i+1].IsWord(kind) && !p.toks[p.i+2].IsSymbol("*") && p.toks[p.i+3].IsWord("to")
 }
 
 func (p *parser) moveDatabase() (_ ast.Statement, err error) {
@@ -47,11 +47,12 @@ func (p *parser) move() (ast.Statement, error) {
 	if !p.movesObjects() {
 		return p.fetch()
 	}
-	if p.atMoveDatabase() {
+	if p.atMoveOf("database") {
 		return nil, pgerror.NotSupported("MOVE DATABASE in EXPLAIN or PREPARE")
 	}
-	m := &ast.Move{Pos: at(p.advance())}
-	m.Group = p.acceptWord("group")
+	m := &ast.Move{Schema: p.atMoveOf("schema")}
+	m.Pos = at(p.advance())
+	m.Group = m.Schema && p.acceptWord("schema") || p.acceptWord("group")
 	table, err := p.modifiedTable()
 	if err != nil {
 		return nil, err
@@ -75,7 +76,7 @@ func (p *parser) move() (ast.Statement, error) {
 	if err := p.expectWord("partition"); err != nil {
 		return nil, err
 	}
-	if m.Where == nil {
+	if m.Where == nil && !m.Schema {
 		// A forgotten WHERE clause must not move a whole table.
 		what := "a whole table"
 		if m.Group {

@@ -88,7 +88,20 @@ func (p *parser) alterSchema() (ast.Statement, error) {
 	case p.acceptWords("owner", "to"):
 		err = readInto(&a.Owner, p.roleName)
 	default:
-		return nil, p.syntaxError()
+		a.Options = &ast.SetOptions{Pos: p.pos()}
+		a.Options.Reset, a.Options.Options, err = p.setOrReset()
+	}
+	return a, err
+}
+
+// schemaLabel parses the rest of SECURITY LABEL FOR ssmr ON SCHEMA, with which pg_dump restores the placement of a schema.
+func (p *parser) schemaLabel(pos ast.Pos) (_ ast.Statement, err error) {
+	a := &ast.AlterSchema{Pos: pos, Label: new(string)}
+	if a.Name, err = p.colID(); err != nil {
+		return nil, err
+	}
+	if err = p.expectWord("is"); err == nil && !p.acceptWord("null") {
+		*a.Label, err = p.stringLiteral()
 	}
 	return a, err
 }

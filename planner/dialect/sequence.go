@@ -48,11 +48,15 @@ func (p *parser) alterSequence() (ast.Statement, error) {
 }
 
 // securityLabel parses SECURITY LABEL FOR ssmr ON SEQUENCE, with which pg_dump restores the parameter of a sequence. It
-// returns the equivalent ALTER SEQUENCE. Other security labels are not supported.
+// returns the equivalent ALTER SEQUENCE. The only other supported label is that of schemaLabel.
 func (p *parser) securityLabel() (ast.Statement, error) {
 	start := p.i
 	a := &ast.AlterSequence{Pos: p.pos()}
-	if !p.acceptWords("security", "label", "for") || p.advance().Text != "ssmr" || !p.acceptWords("on", "sequence") {
+	ours := p.acceptWords("security", "label", "for") && p.advance().Text == "ssmr"
+	if ours && p.acceptWords("on", "schema") {
+		return p.schemaLabel(a.Pos)
+	}
+	if !ours || !p.acceptWords("on", "sequence") {
 		p.i = start
 		return p.unsupportedStatement()
 	}

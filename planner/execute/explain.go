@@ -125,7 +125,7 @@ func inOneGroup(child, parent *catalog.Table, k *catalog.ForeignKey) bool {
 	if x, _ := parent.UniqueKey(k.ParentColumns); (k.OID == child.Placement.Follow || k.RoutesSearches()) && (x == nil || parent.PlacedByParent(x) || plan.UsesGroupHints(parent, x)) {
 		return true
 	}
-	if x, _ := parent.UniqueKey(k.ParentColumns); x != nil && !x.InGroup || group.Columns == 0 || group != parent.Placement.Group {
+	if x, _ := parent.UniqueKey(k.ParentColumns); x != nil && !x.InGroup || !child.Grouped() || group != parent.Placement.Group {
 		return false
 	}
 	return child.EquatesGroups(k, parent)

@@ -187,11 +187,12 @@ func (c *colocatedJoin) cheapestFirstTable(g *innerJoin) int {
 	return best
 }
 
-// canInclude reports whether a table can take part in the colocated join.
+// canInclude reports whether a table can take part in the colocated join. The tables of a schema group are joined
+// like auto tables instead, because a partition would join them without their indexes.
 func (c *colocatedJoin) canInclude(l *relationLeaf) bool {
 	t := l.rel.(*logical.Table)
 	return t.Lock == nil && len(l.lateralParams) == 0 && canPushDownAll(l.conds) && (len(c.tables) == 0 || t.Table.Placement.Replicated ||
-		t.Table.Grouped() && c.tables[0].table.Placement.Group.ID == t.Table.Placement.Group.ID)
+		t.Table.Grouped() && !t.Table.InSchemaGroup() && c.tables[0].table.Placement.Group.ID == t.Table.Placement.Group.ID)
 }
 
 // canPushDownAll reports whether the partitions can evaluate all the conditions in a colocated join. It rejects

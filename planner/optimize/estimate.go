@@ -53,7 +53,7 @@ func (p *Planner) tableRows(t *catalog.Table) float64 {
 
 // prefixLookUpCost returns the cost, in scanned rows, of finding the rows with one key prefix.
 func (p *Planner) prefixLookUpCost(t *logical.Table) float64 {
-	if t.Lock == nil && !t.Table.Grouped() && p.tableRows(t.Table) > cachedRows {
+	if t.Lock == nil && t.Table.Placement.Group.Columns == 0 && p.tableRows(t.Table) > cachedRows {
 		return 4 * indexLookUpCost
 	}
 	return indexLookUpCost

@@ -91,7 +91,7 @@ func (p *Planner) securedFilter(guard, filter []expr.Expr) (expr.Expr, error) {
 func (p *Planner) findGlobalIndex(a *plan.Access, terms []expr.Expr) {
 	for i := range a.Table.Indexes {
 		x := &a.Table.Indexes[i]
-		if !x.Global() || x.InGroup || x.Building || a.Entries != nil && !x.Unique || p.checkCancelled() != nil {
+		if !x.Global() || x.InGroup && (x.Ordered || !a.Table.InSchemaGroup()) || x.Building || a.Entries != nil && !x.Unique || p.checkCancelled() != nil {
 			continue
 		}
 		if given, ok := p.indexCovers(x, terms); !ok || len(given) > 0 {

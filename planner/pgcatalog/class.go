@@ -93,8 +93,11 @@ func (r *rowEmitter) tableClass(c *classRow) {
 }
 
 // placementOptions returns a table's placement options as they are written in CREATE TABLE ... WITH. It returns
-// NULL if the table has the default placement.
+// NULL if the table has the default placement, or that of its schema.
 func placementOptions(t *catalog.Table) datum.Datum {
+	if t.InSchemaGroup() {
+		return datum.Null
+	}
 	options := make(map[string]string)
 	maps.Copy(options, t.PlacementOptions())
 	if len(t.Rules.Require) > 0 { // a dump must not lose the requirements

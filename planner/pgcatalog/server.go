@@ -159,6 +159,8 @@ func (s *Source) tablespaceOf(t *catalog.Table) object.OID {
 	switch {
 	case shown != AllPlacements:
 		return 0
+	case t.InSchemaGroup():
+		return t.OID
 	case t.Placement.IsAuto():
 		return autoTablespace
 	}
@@ -189,6 +191,8 @@ func tablespaceName(t *catalog.Table) string {
 	name := t.Placement.Policy
 	if columns := t.PlacementOptions()[catalog.GroupOption]; columns != "" {
 		name += " by " + columns
+	} else if t.InSchemaGroup() {
+		name += " with its schema"
 	} else if t.Follows() {
 		name += " following " + t.FollowOptionValue()
 	}

@@ -134,7 +134,8 @@ const MaxObjects = 1 << 20
 // SQLSTATE 54000 if there are more than MaxObjects.
 func (a *Access) Resolve(env *expr.Env) (ResolvedKeys, error) {
 	if a.All {
-		return ResolvedKeys{Spans: a.narrow(env, []command.Span{command.TableSpan(a.Table.ID)})}, nil
+		spans := a.narrow(env, []command.Span{command.TableSpan(a.Table.ID)})
+		return ResolvedKeys{Spans: spans, Home: len(spans) > 0 && a.SinglePartition()}, nil
 	}
 	if len(a.Alternatives) == 1 && a.IsSingleKey() && a.Alternatives[0].prefixUnbounded() {
 		return a.resolveSingleKey(env, &a.Alternatives[0])
@@ -193,6 +194,9 @@ func intersect(a, b []command.Span) (both []command.Span) {
 // SinglePartition reports whether all selected objects are colocated. That is the case if the access fixes each key
 // column that determines the table's placement group or static placement to one value.
 func (a *Access) SinglePartition() bool {
+	if a.Table.InSchemaGroup() {
+		return true
+	}
 	p := &a.Table.Placement
 	if a.All || !p.Static && !a.Table.Grouped() || len(p.Columns) == 0 {
 		return false

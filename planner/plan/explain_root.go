@@ -130,7 +130,9 @@ func (x *explainer) move(m *Move) *explainNode {
 		to += ", unpinned"
 	}
 	n.on = expr.QuoteIdent(m.Table.Name)
-	if m.Groups {
+	if m.Table.InSchemaGroup() {
+		n.title, n.on = "Move Schema", ""
+	} else if m.Groups {
 		n.title = "Move Placement Groups"
 		n.addField("Placement Group Name", m.Table.Placement.Group.Name)
 	}

@@ -43,9 +43,12 @@ type Drop struct {
 	Notices []Notice
 }
 
-// ChangeSchema creates or renames a schema.
+// ChangeSchema creates or renames a schema, or changes its placement.
 type ChangeSchema struct {
 	Change catalog.SchemaChange
+	// ChangesPlacement is true if an existing schema gets another placement. Tables then adapts all of its tables.
+	ChangesPlacement bool
+	Tables           []*AlterTable
 	// Notices, if not empty, explain why there is nothing to do.
 	Notices []Notice
 }

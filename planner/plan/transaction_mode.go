@@ -50,7 +50,6 @@ func (*Insert) TransactionMode() TransactionMode                { return JoinsTr
 func (*Modify) TransactionMode() TransactionMode                { return JoinsTransaction }
 func (*ModifyRows) TransactionMode() TransactionMode            { return JoinsTransaction }
 func (*LockTable) TransactionMode() TransactionMode             { return JoinsTransaction }
-func (*ChangeSchema) TransactionMode() TransactionMode          { return SingleStepDDL }
 func (*ChangePrivileges) TransactionMode() TransactionMode      { return SingleStepDDL }
 func (*ChangeRoles) TransactionMode() TransactionMode           { return SingleStepDDL }
 func (*Grant) TransactionMode() TransactionMode                 { return SingleStepDDL }
@@ -77,6 +76,8 @@ func (x *Explain) TransactionMode() TransactionMode {
 func (c *CreateTable) TransactionMode() TransactionMode {
 	return ddlMode(!c.Exists && slices.ContainsFunc(c.Spec.Table.ForeignKeys, func(k catalog.ForeignKey) bool { return k.Parent != 0 }))
 }
+
+func (c *ChangeSchema) TransactionMode() TransactionMode { return ddlMode(c.ChangesPlacement) }
 
 func (d *Drop) TransactionMode() TransactionMode {
 	return ddlMode(len(d.Altered)+len(d.Reduced)+len(d.Referencing)+len(d.Settings) > 0)

@@ -136,6 +136,7 @@ var byKey = index([]Setting{
 	{Name: "ssmr.move_rate", kind: intSetting, Boot: "0", max: maxInt, Description: "Sets the maximum number of objects that MOVE moves per second; 0 means no limit."},
 	{Name: "ssmr.ordered_sequences", kind: boolSetting, Boot: "off", Description: "Makes sequence values increase across nodes, at the cost of a write to the oracle for each allocation."},
 	{Name: "ssmr.read_consistency", kind: enumSetting, Boot: "strong", options: []string{"strong", "stale"}, Description: "Whether reads are linearizable or may be answered by any replica."},
+	{Name: catalog.SchemaPlacementSetting, Description: "Makes each new schema one placement group, with this placement policy or list of options."},
 	{Name: "ssmr.show_placement", kind: boolSetting, Boot: "on", Description: "Includes placement in the options of tables; turn it off for a dump that will be restored into PostgreSQL."},
 	{Name: "standard_conforming_strings", kind: boolSetting, Report: true, Boot: "on", onlyValue: "on", Description: "A backslash is an ordinary character, except in E'' literals; always on."},
 	{Name: "statement_timeout", kind: intSetting, Boot: "0", unit: "ms", max: maxInt, Description: "Cancels a statement that runs for this long; 0 means no limit."},

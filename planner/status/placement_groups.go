@@ -52,16 +52,19 @@ func DescribePlacementGroup(snap *catalog.Snapshot, actor *catalog.Actor, id obj
 	if !isVisible(snap, g) {
 		return d, false
 	}
-	d = PlacementGroupDescription{Schema: snap.SchemaName(g.Schema), Name: g.Placement.Group.Name, Readable: actor.MayReadPlacement(g)}
+	d = PlacementGroupDescription{Schema: snap.SchemaName(g.Schema), Name: g.ForPolicy().Placement.Group.Name, Readable: actor.MayReadPlacement(g)}
 	if d.Readable {
-		d.Key = strings.Join(PlacementGroupKey(g, id), ", ")
+		d.Key = strings.Join(PlacementGroupKey(snap, g, id), ", ")
 	}
 	return d, true
 }
 
 // PlacementGroupKey returns the key columns of a placement group as text. t is one of the tables that use the
 // placement group.
-func PlacementGroupKey(t *catalog.Table, id object.ID) []string {
+func PlacementGroupKey(snap *catalog.Snapshot, t *catalog.Table, id object.ID) []string {
+	if t.InSchemaGroup() {
+		return []string{snap.SchemaGroupKey(t)}
+	}
 	types := t.KeyTypes()[:t.Placement.Group.Columns]
 	key, err := datum.DecodeKey([]byte(id.Key()), types)
 	if err != nil {

@@ -40,7 +40,7 @@ func rebalancingRows(ctx context.Context, in Source, snap *catalog.Snapshot, act
 			r.Status = ""
 		}
 		out = append(out, []datum.Datum{
-			text(snap.SchemaName(g.Schema)), text(g.Placement.Group.Name), text(r.Policy), text(r.Node), datum.TimestampTZOf(r.Started),
+			text(snap.SchemaName(g.Schema)), text(g.ForPolicy().Placement.Group.Name), text(r.Policy), text(r.Node), datum.TimestampTZOf(r.Started),
 			integer(r.Groups), integer(r.Samples), integer(r.Requested), integer(r.Moved), textOrNull(r.Status),
 		})
 	}

@@ -199,7 +199,7 @@ func shownOptions(t *catalog.Table) map[string]string {
 	if key := t.FollowOptionValue(); key != "" && !t.Follows() {
 		return map[string]string{catalog.FollowOption: key, "awaited_key": key}
 	}
-	return t.PlacementOptions()
+	return t.ForPolicy().PlacementOptions()
 }
 
 // objectsByPartition returns a JSON object with the number of a table's objects in each partition that has any. It
@@ -248,7 +248,7 @@ func moveRows(ctx context.Context, in Source, snap *catalog.Snapshot) ([][]datum
 		if t := snap.Tables.Get(m.Table); isVisible(snap, t) {
 			name, schema = text(t.Name), text(snap.SchemaName(t.Schema))
 		} else if g := snap.Groups[m.Table]; isVisible(snap, g) {
-			name, schema = text(g.Placement.Group.Name), text(snap.SchemaName(g.Schema))
+			name, schema = text(g.ForPolicy().Placement.Group.Name), text(snap.SchemaName(g.Schema))
 		}
 		out[i] = []datum.Datum{
 			integer(m.Version), name, text(m.State.String()), integer(m.From), integer(m.To),

@@ -102,6 +102,13 @@ func (c *LeaderCheck) partition(ctx context.Context, query url.Values) object.Pa
 	}
 	earliest := time.Now().Add(minGroupCheckTime)
 	defer func() { backoff.Sleep(context.WithoutCancel(ctx), time.Until(earliest)) }()
+	if known && query.Get("group") == catalog.SchemaColumn {
+		if schema := snap.ForDatabase(database).Schema(query.Get("key")); schema != nil && schema.IsGroup() {
+			if tables := snap.StoredTablesIn(schema.ID); len(tables) > 0 {
+				return c.locate(ctx, tables[0], object.NewID(tables[0].ID, nil))
+			}
+		}
+	}
 	query.Set("schema", cmp.Or(query.Get("schema"), "public"))
 	if schema := snap.ForDatabase(database).Schema(query.Get("schema")); known && schema != nil {
 		if tables := catalog.TablesByGroupName(snap.GroupedTables, schema.ID, query.Get("group"), 0); len(tables) > 0 {

@@ -45,7 +45,7 @@ func (r *round) run(ctx context.Context, busy []status.PlacementGroup) {
 		r.report.Requested = len(moves)
 		err = r.execute(ctx, moves)
 		r.dropped.Add(int64(r.report.Requested - r.report.Moved))
-		r.log.Info("rebalanced placement groups", "name", r.table.Placement.Group.Name, "policy", r.report.Policy, "requested", len(moves), "moved", r.report.Moved)
+		r.log.Info("rebalanced placement groups", "name", r.table.ForPolicy().Placement.Group.Name, "policy", r.report.Policy, "requested", len(moves), "moved", r.report.Moved)
 	}
 	if err != nil { // the error may quote a key, so it is not logged
 		r.failures.Add(1)
@@ -143,7 +143,7 @@ func (r *round) balanceOf(groups []status.PlacementGroup, cooldown time.Duration
 			partition = last.to
 		}
 		b.Groups[i] = placement.Group{
-			Key: status.PlacementGroupKey(r.table, g.ID), Partition: uint32(partition), Pinned: g.Placed.Pinned,
+			Key: status.PlacementGroupKey(r.deps.Oracle.Catalog(), r.table, g.ID), Partition: uint32(partition), Pinned: g.Placed.Pinned,
 			CommandsPerSecond: g.CommandsPerSecond, Regions: g.Regions, InCooldown: cooling(last.at) || g.Placed.From != 0 && cooling(g.Placed.At),
 		}
 		if g.Size != nil {

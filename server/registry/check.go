@@ -100,7 +100,7 @@ func (r *Registry) validateTables(ctx context.Context, policy catalog.PlacementP
 		if !t.Placement.IsPlugin || t.Placement.Policy != policy.Name || t.Follows() {
 			continue
 		}
-		if _, err := c.Configure(ctx, placement.Options(t.Placement.Options), r.describeTable(t)); err != nil {
+		if _, err := c.Configure(ctx, placement.Options(t.Placement.Options), r.describeTable(t.ForPolicy())); err != nil {
 			if ctx.Err() != nil {
 				return context.Cause(ctx)
 			}

@@ -5,12 +5,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/observe/waits"
+	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/plugins/host"
@@ -64,10 +66,22 @@ type placementRun struct {
 func (r *Registry) choose(ctx context.Context, request *routing.PlacementRequest, replace bool) (routing.PlacementResult, error) {
 	defer waits.Begin(ctx, waits.Placement).End()
 	snap := r.deps.Catalog.Catalog()
+	request = forPolicy(snap, request)
 	if regional := snap.RegionTable(request.Table); regional.Rules.RequiresRegion() {
 		return r.chooseByRegion(ctx, snap, regional, request, replace)
 	}
 	return r.chooseIn(ctx, r.partitionViewFor(snap, request), request, replace)
+}
+
+// forPolicy adapts a request to catalog.Table.ForPolicy.
+func forPolicy(snap *catalog.Snapshot, request *routing.PlacementRequest) *routing.PlacementRequest {
+	if !request.Table.InSchemaGroup() {
+		return request
+	}
+	shown := *request
+	shown.Table = request.Table.ForPolicy()
+	shown.Rows = slices.Repeat([][]datum.Datum{{datum.NewText(snap.SchemaGroupKey(request.Table))}}, len(request.Rows))
+	return &shown
 }
 
 // chooseIn places the rows of a request in the partitions that a view allows.

@@ -206,6 +206,7 @@ func (r *Registry) tableInfoFor(t *catalog.Table) (*tableInfo, error) {
 	if d != nil && d.version == t.Version {
 		return d, nil
 	}
+	t = t.ForPolicy()
 	d = &tableInfo{version: t.Version, table: r.describeTable(t)}
 	if !t.Placement.IsPlugin {
 		b := r.builtin[t.Placement.Policy]
@@ -237,7 +238,7 @@ func (r *Registry) tableInfoFor(t *catalog.Table) (*tableInfo, error) {
 // columns of the previous version. If the plugin has started but has not been configured for any version of the
 // table, RelocateColumns returns all columns, so that Relocate is called after every update.
 func (r *Registry) RelocateColumns(t *catalog.Table) []int {
-	if !t.Placement.IsPlugin || t.Follows() {
+	if !t.Placement.IsPlugin || t.Follows() || t.InSchemaGroup() {
 		return nil
 	}
 	r.mu.RLock()
@@ -334,6 +335,7 @@ func (r *Registry) configureTable(t *catalog.Table) {
 
 // fetchCapabilities calls the plugin's Configure method for a table and resolves the column names in the response.
 func (r *Registry) fetchCapabilities(ctx context.Context, plugin *host.Plugin, t *catalog.Table, options map[string]string) (*tableCapabilities, error) {
+	t = t.ForPolicy()
 	table := r.describeTable(t)
 	resp, err := plugin.Configure(ctx, placement.Options(options), table)
 	if err != nil {

@@ -78,6 +78,7 @@ func TestDocuments(t *testing.T) {
 		"guides/placement-advice.md",
 		"guides/changing-placement.md",
 		"guides/scaling.md",
+		"guides/schema-per-tenant.md",
 		"guides/security.md",
 		"guides/text-search.md",
 		"reference/sql.md",

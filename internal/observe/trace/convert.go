@@ -99,9 +99,9 @@ func (r *AccessRecord) addKnown(c *catalog.Column, d datum.Datum) {
 func (r *AccessRecord) describeEntry(t *Access) {
 	id, x := cmp.Or(t.ID, t.Start), t.Index
 	r.Index = x.Name
-	if !x.InGroup {
+	if !x.InGroup || t.Table.InSchemaGroup() {
 		table := *t.Table
-		if table.Placement.IsAuto() {
+		if table.Placement.IsAuto() || table.InSchemaGroup() {
 			table.Placement = catalog.Placement{Policy: catalog.HashPolicy, Static: true}
 		}
 		r.Slot = uint16(table.EntryTable(x).Slot(id))
@@ -182,6 +182,9 @@ func describeTable(snap *catalog.Snapshot, t *catalog.Table) *Table {
 	}
 	if t.Placement.IsAuto() {
 		out.Placement.Slot = new(uint16(t.Placement.Slot))
+	}
+	if t.InSchemaGroup() { // a trace has no placement groups without columns, so the simulator keeps the schema at its home
+		out.Placement, out.Require = Placement{Policy: catalog.AutoPolicy, Static: true, Slot: new(uint16(t.Placement.Schema.Slot))}, nil
 	}
 	out.Key = columnNames(t, t.PrimaryKey)
 	for _, k := range t.Placement.Columns {

@@ -224,10 +224,25 @@ func (dx *executor) sendNotices(notices []plan.Notice) error {
 }
 
 func (dx *executor) changeSchema(ctx context.Context, c *plan.ChangeSchema) error {
-	if len(c.Notices) == 0 {
-		return dx.finish(ctx, dx.schema().ChangeSchema(ctx, c.Change))
+	if len(c.Notices) > 0 {
+		return dx.sendNotices(c.Notices)
 	}
-	return dx.sendNotices(c.Notices)
+	if len(c.Tables) > 0 {
+		if err := dx.writer.RejectPendingEvents("ALTER SCHEMA", dx.Plan.Tables); err != nil {
+			return err
+		}
+		release, err := dx.lockExclusive(ctx, dx.Plan.Tables) // a later wait could deadlock after much work
+		if err != nil {
+			return err
+		}
+		defer release()
+	}
+	for _, a := range c.Tables {
+		if err := dx.alterTable(ctx, a); err != nil {
+			return err
+		}
+	}
+	return dx.finish(ctx, dx.schema().ChangeSchema(ctx, c.Change))
 }
 
 func (dx *executor) changeEntries(ctx context.Context, c *plan.ChangePrivileges) error {

@@ -48,6 +48,9 @@ func HomeReason(t *catalog.Table) string {
 	if t.Placement.IsAuto() {
 		return "the partition of its database"
 	}
+	if t.InSchemaGroup() {
+		return "the home of its schema"
+	}
 	return "the home of its key"
 }
 

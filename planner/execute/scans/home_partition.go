@@ -7,6 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -23,6 +24,9 @@ func (sc *Scanner) HomePartition(ctx context.Context, t *catalog.Table, o *plan.
 	from := sc.SnapshotOf(t)
 	if from != nil && from.HomeOnly && !sc.attempt.homeSnapshot {
 		return from.Partitions[0] // the cache may have a newer location
+	}
+	if owner := from.OwnerOf(t); owner != 0 {
+		return owner
 	}
 	var home object.PartitionID
 	if t.Grouped() {
@@ -61,7 +65,7 @@ func (sc *Scanner) scanHome(t *catalog.Table, read command.Read, width int, orde
 		return sc.HomePartition(ctx, t, o), false
 	}
 	r.useAllPartitions = func() error {
-		parts, layout, err := sc.readable(t)
+		parts, layout, err := sc.fallbackPartitions(r)
 		if err == nil {
 			all := read
 			all.Layout = layout
@@ -70,6 +74,15 @@ func (sc *Scanner) scanHome(t *catalog.Table, read command.Read, width int, orde
 		return err
 	}
 	return r, nil
+}
+
+// fallbackPartitions is like readable, for a scan that does not rely on its home partition. If the scan reads the latest
+// state, a schema group may have left the partitions of the statement's snapshot.
+func (sc *Scanner) fallbackPartitions(r *scanRows) (parts []object.PartitionID, layout object.PartitionID, err error) {
+	if !r.homeConfirmed && sc.SnapshotOf(r.table).OwnerOf(r.table) != 0 {
+		return sc.svc.router.TablePartitions(r.table, sc.Stats)
+	}
+	return sc.readable(r.table)
 }
 
 // atHome reads the first chunk from the home partition, or prepares the fallback to all partitions.
@@ -103,6 +116,9 @@ func (r *scanRows) atHome(ctx context.Context) error {
 	case err != nil:
 		return err
 	case chunk.Rejection != nil && chunk.Rejection.Reason == command.WrongPartition:
+		if r.homeConfirmed { // the snapshot has no other partition to ask
+			return routing.MarkRestartable(routing.ErrSchemaChanged())
+		}
 		r.svc.router.RefreshGroupLocation(ctx, r.table, s.read.Spans[0].Start)
 		return r.useAllPartitions()
 	}

@@ -69,6 +69,7 @@ type scanRows struct {
 	// replaces the stream with one stream per partition.
 	home             func(context.Context) (at object.PartitionID, nowhere bool)
 	useAllPartitions func() error
+	homeConfirmed    bool // the scan reads a snapshot that knows the table's partition; see txn.Snapshot.OwnerOf
 	// short points to plan.Scan.RecentlyShort, a hint that the previous execution of this scan examined few objects.
 	// It may be nil.
 	short   *atomic.Bool
@@ -118,6 +119,7 @@ func (r *scanRows) addStream(p object.PartitionID, read command.Read) {
 func (r *scanRows) useSnapshot(s *txn.Snapshot) {
 	if s != nil {
 		r.pinned, r.txnSnapshot = s.ForTable(r.table), !s.PerStatement
+		r.homeConfirmed = s.OwnerOf(r.table) != 0
 		if r.txnSnapshot && !r.tx.RepeatableRead() {
 			r.tx = nil // a READ ONLY transaction records no reads and has no writes
 		}

@@ -43,7 +43,7 @@ func (sc *Scanner) defersSnapshot() bool {
 		return false
 	}
 	scan, _ := plan.FirstScan(query.Stage)
-	return scan.Access.Index.InGroup && len(scan.Access.Or) == 0 && scan.Lock == nil && scan.LockedBy == nil && scan.Joined == nil
+	return scan.Access.Index.InGroup && scan.Access.Index.Unique && len(scan.Access.Or) == 0 && scan.Lock == nil && scan.LockedBy == nil && scan.Joined == nil
 }
 
 // takeHomeSnapshot makes the statement read a snapshot of one partition. A scan fails with errNotAtHome if it needs more.
@@ -67,6 +67,11 @@ func (sc *Scanner) TakeStatementSnapshot(ctx context.Context) (err error) {
 	}
 	if sc.needsCopies = sc.readsOnlyCopies(); sc.needsCopies {
 		return sc.takeHomeSnapshot(ctx, sc.localPartition())
+	}
+	if !sc.Tx.ChangesSchema() {
+		if sc.Snapshot, err = sc.svc.deps.Txns.SchemaGroupSnapshot(ctx, sc.Plan.Tables); sc.Snapshot != nil || err != nil {
+			return err
+		}
 	}
 	sc.Snapshot, err = sc.svc.deps.Txns.StatementSnapshot(ctx, sc.Plan.Tables...)
 	return err

@@ -231,4 +231,6 @@ func (st *Statement) WatchesRegrouping(t *catalog.Table) bool {
 }
 
 // HasGuessableGroups reports whether a statement may select rows of t without naming their placement group.
-func HasGuessableGroups(t *catalog.Table) bool { return t.Grouped() && t.HiddenKey() }
+func HasGuessableGroups(t *catalog.Table) bool {
+	return t.Grouped() && t.HiddenKey() && !t.InSchemaGroup()
+}

@@ -37,7 +37,7 @@ func messageID(t *testing.T, buf string, id int) object.ID {
 func rates(c *Counter) map[string]float64 {
 	out := make(map[string]float64)
 	for _, g := range c.Groups() {
-		out[status.PlacementGroupKey(messages(), object.ID(g.Group))[0]] = g.CommandsPerSecond
+		out[status.PlacementGroupKey(nil, messages(), object.ID(g.Group))[0]] = g.CommandsPerSecond
 	}
 	return out
 }

@@ -25,6 +25,8 @@ type Snapshot struct {
 	catalog      *catalog.Snapshot // the catalog of the same instant, or nil if it is unknown
 	earlier      *catalog.Snapshot // the node's catalog just before the snapshot was taken; nil if HomeOnly is set
 	HomeOnly     bool              // true if it has only the presumed partition of one placement group
+	// owners has the partitions of the schema groups that SchemaGroupSnapshot has confirmed, by placement group ID.
+	owners map[object.TableID]object.PartitionID
 }
 
 // Close does nothing.

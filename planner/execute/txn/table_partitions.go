@@ -66,6 +66,9 @@ func (c *databasePartitions) partitions(snap *catalog.Snapshot, database object.
 // PartitionsOf returns the partitions that have the rows of t in the snapshot, and the command.Read.Layout for a scan of them.
 // It fails if the snapshot lacks one of them, because the table was created or spread later. HomeOnly must not be set.
 func (s *Snapshot) PartitionsOf(t *catalog.Table) (parts []object.PartitionID, layout object.PartitionID, err error) {
+	if owner := s.OwnerOf(t); owner != 0 {
+		return []object.PartitionID{owner}, s.earlier.Layout(), nil
+	}
 	if !t.Placement.IsAuto() && len(s.Partitions) == len(s.earlier.Partitions) {
 		return s.Partitions, s.earlier.Layout(), nil
 	}

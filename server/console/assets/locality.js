@@ -60,7 +60,7 @@ function comparison(rows, measured) {
 
 /** Draws the changed tables below their parents. A parent that is already placed has no change of its own. */
 function proposedTree(changes) {
-  const placed = changes.filter(c => c.placement !== 'local_to_group');
+  const placed = changes.filter(c => c.table_name !== null && c.placement !== 'local_to_group');
   const children = Map.groupBy(placed, c => c.parent);
   const unchanged = [...children.keys()].filter(name => name !== null && !placed.some(c => c.table_name === name));
   const branch = c => h('li', h('strong', c.table_name), ' ', badge('plain', c.placement),

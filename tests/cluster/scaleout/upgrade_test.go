@@ -43,6 +43,7 @@ var gatedStatements = map[int][]string{
 	12: {
 		"CREATE TABLE gathered (id integer PRIMARY KEY) WITH (placement = 'auto')",
 		"ALTER CLUSTER SET (split_load = 500)",
+		"CREATE SCHEMA IF NOT EXISTS tenant; ALTER SCHEMA tenant SET (placement = 'hash')",
 		"SELECT * FROM ssmr.databases",
 		"SELECT * FROM ssmr.change_log",
 		"SELECT * FROM ssmr.archive",

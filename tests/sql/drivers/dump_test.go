@@ -72,6 +72,29 @@ func TestDumpOfFollowingTables(t *testing.T) {
 	run("dropdb", "followed")
 }
 
+// TestDumpOfSchemaGroups checks that a dump keeps the placement of each schema, even if new schemas get another one.
+func TestDumpOfSchemaGroups(t *testing.T) {
+	run := runner(t)
+	run("createdb", "tenants")
+	run("psql", "-Xq", "-d", "tenants", "-c", `
+		CREATE SCHEMA shared CREATE TABLE kind (id int PRIMARY KEY) WITH (placement = 'replicated');
+		CREATE SCHEMA acme CREATE TABLE item (id int PRIMARY KEY, parent int UNIQUE REFERENCES item);
+		ALTER SCHEMA acme SET (placement = 'list', 'list.column' = 'schema', 'list.map' = 'acme:2');
+		INSERT INTO acme.item SELECT g, g FROM generate_series(1, 20) g;
+		ALTER DATABASE tenants SET ssmr.schema_placement = 'hash'`)
+	script, want := filepath.Join(t.TempDir(), "tenants.sql"), run("pg_dump", "tenants")
+	run("pg_dump", "--create", "-f", script, "tenants")
+	run("dropdb", "tenants")
+	run("psql", "-Xq", "-v", "ON_ERROR_STOP=1", "-f", script)
+	if got := run("pg_dump", "tenants"); sorted(got) != sorted(want) {
+		t.Errorf("the dump of the restored database differs:\n%s\nwas\n%s", got, want)
+	}
+	if got := run("psql", "-XAtc", "SELECT _partition, count(*) FROM acme.item GROUP BY 1", "tenants"); got != "2|20\n" {
+		t.Errorf("the restored rows are not all in partition 2:\n%s", got)
+	}
+	run("dropdb", "tenants")
+}
+
 // TestDumpOfReferenceTables checks that a dump has each row once, and that restoring it fills all copies.
 func TestDumpOfReferenceTables(t *testing.T) {
 	run := runner(t)

@@ -1,0 +1,80 @@
+package advisor
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/format"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+)
+
+// minTenantSchemas is the number of schemas with the same tables from which they count as tenants. Two are often just a
+// schema and its archive.
+const minTenantSchemas = 3
+
+// tenantSchemas returns the tables of each schema that should become a placement group, ordered by the schema's name. Such a
+// schema has the same table names as several others, and all of its tables have the default placement.
+func (s *schema) tenantSchemas() (tenants [][]*table) {
+	bySchema := make(map[object.OID][]*table)
+	for _, t := range s.tables {
+		bySchema[t.Schema] = append(bySchema[t.Schema], t)
+	}
+	alike := make(map[string][][]*table)
+	for _, tables := range bySchema {
+		names := make([]string, len(tables))
+		for i, t := range tables {
+			names[i] = t.Name
+		}
+		slices.Sort(names)
+		key := strings.Join(names, "\x00")
+		alike[key] = append(alike[key], tables)
+	}
+	for _, schemas := range alike {
+		for _, tables := range schemas {
+			if len(schemas) >= minTenantSchemas && len(tables) == len(s.catalog.StoredTablesIn(tables[0].Schema)) &&
+				!slices.ContainsFunc(tables, func(t *table) bool { return !t.hasDefaultPlacement() }) {
+				tenants = append(tenants, tables)
+			}
+		}
+	}
+	slices.SortFunc(tenants, func(a, b []*table) int { return strings.Compare(a[0].schemaName, b[0].schemaName) })
+	return tenants
+}
+
+// adviseSchemaGroups returns the advice for an application with a schema per tenant. It returns nil if there are no such
+// schemas, or if there are enough samples and they show no gain.
+func (r *report) adviseSchemaGroups() *Advice {
+	s := r.schema
+	tenants := s.tenantSchemas()
+	if len(tenants) == 0 || !s.catalog.Cluster.Has(format.SchemaGroups) {
+		return nil
+	}
+	a, l := &Advice{Summary: "Several schemas have the same tables. These statements make each of them one placement group."}, s.currentLayout()
+	for _, tables := range tenants {
+		name := tables[0].schemaName
+		change := Change{
+			Statement: fmt.Sprintf("ALTER SCHEMA %s SET (placement = 'hash');", expr.QuoteIdent(name)), Kind: Schema,
+			Reason: fmt.Sprintf("Schema %q seems to belong to one tenant, so all of its rows are stored in one partition.", name),
+		}
+		home := s.catalog.SlotPartition(s.catalog.SchemaSlot(s.catalog.Schema(name)))
+		for _, t := range tables {
+			l[t.position] = choice{method: withSchema, home: home}
+			change.RewriteBytes += t.size.Bytes
+		}
+		a.Changes = append(a.Changes, change)
+	}
+	if r.predicts() {
+		if !s.gains(l, r.history.transactions) {
+			return nil
+		}
+		l = s.keepAutoTables(l)
+		after := predict(s, l, r.history.transactions)
+		a.Prediction, a.Crossings = &Prediction{Current: r.observed.Figures, Predicted: after.Figures}, r.crossings(l, after)
+	}
+	a.Notes = append(r.sampleNotes(), "A schema cannot be used while a statement rewrites its tables.",
+		"To place new schemas in the same way, use ALTER DATABASE ... SET "+catalog.SchemaPlacementSetting+" = 'hash'.")
+	return a
+}
