@@ -27,7 +27,7 @@ type backgroundTask struct {
 // backgroundTasks lists all available background tasks.
 var backgroundTasks = []backgroundTask{
 	{"moves", "MOVE of random rows to random partitions", moveSome, time.Millisecond, 50 * time.Millisecond, 200 * time.Millisecond},
-	{"policies", "ALTER TABLE or PLACEMENT GROUP ... SET (placement = ...), MOVE ... TO POLICY UNPIN", changePolicy, 300 * time.Millisecond, 2 * time.Second, 0},
+	{"policies", "ALTER TABLE, SCHEMA or PLACEMENT GROUP ... SET (placement = ...), MOVE ... TO POLICY UNPIN", changePolicy, 300 * time.Millisecond, 2 * time.Second, 0},
 	{"indexes", "CREATE INDEX, CREATE UNIQUE INDEX, DROP INDEX", changeIndexes, 300 * time.Millisecond, 2 * time.Second, 0},
 	{"schema", "ALTER TABLE ... ADD COLUMN, DROP COLUMN", changeSchema, 300 * time.Millisecond, 2 * time.Second, 0},
 }
@@ -54,7 +54,7 @@ func newBackgroundState(rnd *rand.Rand, tables []table) *backgroundState {
 func moveSome(s *backgroundState) string {
 	t := randomMovableTable(s.rnd, s.tables)
 	if s.auto && !t.grouped && !t.longLocks && s.rnd.IntN(4) == 0 { // an auto table then has one partition again
-		return fmt.Sprintf("MOVE %s TO POLICY UNPIN", t.name)
+		return fmt.Sprintf("MOVE %s TO POLICY UNPIN", t.moveTarget())
 	}
 	return t.move(s.rnd)
 }
@@ -66,6 +66,10 @@ func changePolicy(s *backgroundState) string {
 		return fmt.Sprintf("MOVE %s TO POLICY UNPIN", name)
 	}
 	t := randomMovableTable(s.rnd, s.alterable)
+	if t.schema != "" {
+		s.lastAltered = t.moveTarget()
+		return fmt.Sprintf("ALTER SCHEMA %s SET (placement = %s)", t.schema, pick(s.rnd, "'hash'", "'least_loaded'"))
+	}
 	if t.grouped && !t.rebalanced && s.rnd.IntN(2) == 0 {
 		return fmt.Sprintf("ALTER PLACEMENT %s SET (placement = %s)", t.moveTarget(), []string{"'hash'", "'least_loaded'"}[s.rnd.IntN(2)])
 	}

@@ -1,9 +1,11 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 
 	"github.com/jackc/pgx/v5"
 )
@@ -35,6 +37,8 @@ type ledgerSchema struct {
 	foreignKeys, deferredKeys, cascades           bool
 	triggers, deferredTriggers, sequences         bool
 	placementGroups, following, reference, plugin bool
+	// schemaGroup puts the tenantTables in a schema that is one placement group.
+	schemaGroup bool
 }
 
 func drawLedgerFeatures(c *choices) (f ledgerFeatures) {
@@ -72,8 +76,12 @@ func drawLedgerFeatures(c *choices) (f ledgerFeatures) {
 			f.actions = append(f.actions, action)
 		}
 	}
+	f.schemaGroup = c.enabled("schema-group", when(!f.placementGroups, 0.5))
 	return f
 }
+
+// tenantTables lists the tables of ledgerSchema.schemaGroup. Tables with long locks would keep the schema from moving.
+var tenantTables = []string{"ledger_receipt", "ledger_account", "ledger_counter", "ledger_entry", "ledger_folder", "ledger_document", "ledger_tally"}
 
 // tallyFunction keeps the number of pages of all documents in ledger_tally.
 const tallyFunction = `CREATE FUNCTION ledger_count_pages() RETURNS trigger LANGUAGE plpgsql AS $$
@@ -128,6 +136,13 @@ func (l *ledger) setup(ctx context.Context, conn *pgx.Conn, w *workloadEnv) erro
 		fmt.Sprintf("INSERT INTO ledger_account SELECT g, g, g %% %d FROM generate_series(0, %d) g", ledgerBranches, ledgerAccounts-1),
 		fmt.Sprintf("INSERT INTO ledger_folder SELECT generate_series(0, %d)", ledgerFolders-1),
 		fmt.Sprintf("INSERT INTO ledger_escrow SELECT generate_series(0, %d)", ledgerHolders-1))
+	if l.schemaGroup {
+		script = append(script, "CREATE SCHEMA tenant", "ALTER ROLE ALL SET search_path = public, tenant",
+			"ALTER SCHEMA tenant SET (placement = "+cmp.Or(when(l.plugin, "'scatter'"), w.policy(true))+")")
+		for _, name := range tenantTables {
+			script = append(script, "ALTER TABLE "+name+" SET SCHEMA tenant")
+		}
+	}
 	for _, sql := range script {
 		if sql == "" {
 			continue
@@ -146,7 +161,7 @@ func (l *ledger) tables() []table {
 	if l.placementGroups {
 		account.group, account.key = "branch", below(ledgerBranches)
 	}
-	return []table{
+	all := []table{
 		account,
 		{name: "ledger_receipt", key: l.recentReceipt},
 		{name: "ledger_currency", key: below(ledgerCurrencies), indexed: "rate", replicated: l.reference},
@@ -159,4 +174,8 @@ func (l *ledger) tables() []table {
 		{name: "ledger_voucher", key: l.recentReceipt, longLocks: true},
 		{name: "ledger_claim", key: l.recentReceipt, longLocks: true},
 	}
+	for i := range all {
+		all[i].schema = when(l.schemaGroup && slices.Contains(tenantTables, all[i].name), "tenant")
+	}
+	return all
 }

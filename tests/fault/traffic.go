@@ -49,6 +49,8 @@ type table struct {
 	group   string
 	// groupName names the table's placement groups, if the table follows another one.
 	groupName string
+	// schema names the table's schema if that is one placement group.
+	schema string
 	// indexed names the column on which background tasks create indexes. It should be a column that the workload
 	// writes. If the field is empty, the id column is used.
 	indexed string
@@ -80,7 +82,7 @@ func (t table) moveColumn() string { return cmp.Or(t.group, "id") }
 
 // moveWhere returns a statement that moves the matching rows to a random partition.
 func (t table) moveWhere(rnd *rand.Rand, condition string) string {
-	sql := fmt.Sprintf("MOVE %s WHERE %s TO PARTITION %d", t.moveTarget(), condition, 1+rnd.Int64N(t.partitions.Load()))
+	sql := fmt.Sprintf("MOVE %s%s TO PARTITION %d", t.moveTarget(), when(t.schema == "", " WHERE "+condition), 1+rnd.Int64N(t.partitions.Load()))
 	if t.rebalanced {
 		sql += " NO PIN"
 	}
@@ -89,6 +91,9 @@ func (t table) moveWhere(rnd *rand.Rand, condition string) string {
 
 // moveTarget returns the table as a MOVE statement must name it.
 func (t table) moveTarget() string {
+	if t.schema != "" {
+		return "SCHEMA " + t.schema
+	}
 	if t.grouped {
 		return "GROUP " + cmp.Or(t.groupName, t.name)
 	}
