@@ -157,6 +157,13 @@ CREATE TRIGGER add_ten BEFORE INSERT OR UPDATE OF n ON triggered FOR EACH ROW WH
 ALTER TABLE triggered REPLICA IDENTITY FULL;
 CREATE PUBLICATION published FOR TABLE triggered (id) WITH (publish = 'insert');
 
+-- A schema that is one placement group.
+CREATE SCHEMA one_group;
+ALTER SCHEMA one_group SET (placement = 'hash');
+CREATE TABLE one_group.item (id integer PRIMARY KEY, name text UNIQUE);
+INSERT INTO one_group.item VALUES (1, 'a'), (2, 'b');
+MOVE SCHEMA one_group TO PARTITION 2;
+
 \connect other;
 CREATE TABLE elsewhere (id integer PRIMARY KEY);
 INSERT INTO elsewhere VALUES (1);
