@@ -146,13 +146,14 @@ func (img *image) only(db *catalog.Definition) *image {
 		Partitions: img.Partitions, Positions: img.Positions, Rows: img.Rows, Placements: img.Placements,
 	}
 	keep := func(id object.OID) { part.Entries[id] = img.Entries[id] }
+	policies := make(map[string]bool)
 	for _, s := range img.Schemas {
 		if s.Database == db.OID {
 			part.Schemas = append(part.Schemas, s)
+			policies[s.Placement.Policy] = true // the schema may have no table yet
 			keep(s.ID)
 		}
 	}
-	policies := make(map[string]bool)
 	for _, t := range img.Tables {
 		if part.Entries[t.Schema] != nil {
 			part.Tables = append(part.Tables, t)
