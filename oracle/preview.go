@@ -29,6 +29,11 @@ func (p *Preview) AlterTable(change catalog.TableChange) error {
 	return p.change(&state.SchemaRequest{Alter: &change})
 }
 
+// ChangeSchema replaces a schema's descriptor.
+func (p *Preview) ChangeSchema(change catalog.SchemaChange) error {
+	return p.change(&state.SchemaRequest{Schema: &change})
+}
+
 // ChangeDefinitions creates and replaces definitions.
 func (p *Preview) ChangeDefinitions(change catalog.DefinitionChange) error {
 	return p.change(&state.SchemaRequest{Definitions: &change})

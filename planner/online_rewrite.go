@@ -15,6 +15,9 @@ import (
 
 // setsOnlyOptions reports whether a statement can change nothing but the placement of tables.
 func setsOnlyOptions(tree ast.Statement) bool {
+	if st, ok := tree.(*ast.AlterSchema); ok {
+		return st.Options != nil
+	}
 	st, ok := tree.(*ast.AlterTable)
 	return ok && !slices.ContainsFunc(st.Actions, func(a ast.AlterAction) bool {
 		_, sets := a.(*ast.SetOptions)

@@ -7,7 +7,7 @@ import (
 )
 
 // RoutesSearches reports whether a search by the key may be restricted to the placement group of the parent row.
-func (k *ForeignKey) RoutesSearches() bool { return k.Colocated && k.Valid() }
+func (k *ForeignKey) RoutesSearches() bool { return k.Colocated && !k.Unverified && k.Valid() }
 
 // CanColocate reports whether ForeignKey.Colocated applies to the foreign key k of t. The tables must share their
 // placement groups. A key that cannot leave its placement group needs no mark.
@@ -37,10 +37,11 @@ func (t *Table) ForeignKeyByOID(id object.OID) *ForeignKey {
 	return nil
 }
 
-// WithColocated returns a copy of t in which one of its foreign keys has the given value of Colocated.
+// WithColocated returns a copy of t in which one of its foreign keys has the given value of Colocated, and is not Unverified.
 func (t *Table) WithColocated(key object.OID, colocated bool) *Table {
 	next := *t
 	next.ForeignKeys = slices.Clone(t.ForeignKeys)
-	next.ForeignKeyByOID(key).Colocated = colocated
+	k := next.ForeignKeyByOID(key)
+	k.Colocated, k.Unverified = colocated, false
 	return &next
 }

@@ -77,3 +77,8 @@ func (t *Table) OwnKey() []int {
 func (c *Column) HasName(name string) bool {
 	return c.Name == name && !c.Dropped && !c.GroupCopy && !c.IndexValue
 }
+
+// IsOptional reports whether the foreign key k of t has a nullable column, so that a row need not have a parent.
+func (t *Table) IsOptional(k *ForeignKey) bool {
+	return slices.ContainsFunc(k.Columns, func(c int) bool { return !t.Columns[c].NotNull })
+}

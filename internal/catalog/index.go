@@ -292,6 +292,8 @@ type ForeignKey struct {
 	// Colocated means that every committed row whose key is not NULL has a parent row in its own placement group. Until the
 	// key is valid, that applies only to new rows. A transaction that would make the mark false clears it first.
 	Colocated bool `json:"colocated,omitempty"`
+	// Unverified means that Colocated applies only to the rows that were written after an online rewrite, even if the key is valid.
+	Unverified bool `json:"unverified,omitempty"`
 }
 
 // Valid reports whether all rows are known to satisfy the constraint.

@@ -61,6 +61,8 @@ type Table struct {
 	// Rewrites changes in a transaction that rewrites the table and does nothing else to its rows. The change log has records of
 	// such a transaction, but a replication stream omits them. Any other transaction that changes ID has emptied the table.
 	Rewrites uint32 `json:"rewrites,omitempty"`
+	// Shadow marks the hidden copy that an online rewrite is building. It does not keep the objects that it uses from being dropped.
+	Shadow bool `json:"shadow,omitempty"`
 }
 
 // Column describes one column.

@@ -108,6 +108,9 @@ func (t *Table) terms() []term {
 		l.addOIDs(g.Function, g.From)
 		l.addCondition(g.When)
 	}
+	if t.Shadow {
+		return slices.DeleteFunc(l, func(x term) bool { return x.kind == uses })
+	}
 	return l
 }
 

@@ -150,10 +150,10 @@ func (r *reader) spans() []Span {
 	return spans
 }
 
-// appendContext encodes an EvalContext. stop may be nil. If stop reports an error, the result is invalid.
 // colocatedKeyTag is encoded in place of EvalContext.Format if EvalContext.ColocatedKey and the real format follow.
 const colocatedKeyTag = "\x00"
 
+// appendContext encodes an EvalContext. stop may be nil. If stop reports an error, the result is invalid.
 func appendContext(stop timeslice.Stopper, dst []byte, c *EvalContext) []byte {
 	dst, _ = datum.AppendTupleCancelable(stop, dst, c.Params)
 	if c.ColocatedKey != 0 {

@@ -191,7 +191,7 @@ func (s *schema) findReferences(t *table) {
 				ForeignKey: k, position: len(t.references), parent: parent, placesEntries: placesEntries,
 				inPrimaryKey: placesEntries && !slices.ContainsFunc(k.Columns, func(c int) bool { return !slices.Contains(t.key, c) }),
 				conventional: len(k.Columns) == 1 && parent.namedAfter(t.Columns[k.Columns[0]].Name),
-				nullable:     slices.ContainsFunc(k.Columns, func(c int) bool { return !t.Columns[c].NotNull }),
+				nullable:     t.IsOptional(k),
 			})
 		}
 	}

@@ -41,7 +41,7 @@ func (b *dmlBinder) movePlacementGroups(s *ast.Move) (*plan.Plan, error) {
 	for _, t := range tables {
 		b.names.DependOnTable(t)
 		b.privileges.RequireTable(t.OID, privilege.Move)
-		if k := t.FollowedKey(); k != nil && !slices.ContainsFunc(k.Columns, func(c int) bool { return !t.Columns[c].NotNull }) {
+		if k := t.FollowedKey(); k != nil && !t.IsOptional(k) {
 			// Each of its placement groups also has a row of the parent table.
 			continue
 		}

@@ -31,6 +31,13 @@ func (x *Executor) Scans() *scans.Service { return x.scans }
 // DML returns the service for writes outside statements, such as table loads.
 func (x *Executor) DML() *dml.Service { return x.dml }
 
+// VerifyColocatedKeys calls ddl.Service.VerifyColocatedKeys.
+func (x *Executor) VerifyColocatedKeys(ctx context.Context, table object.OID, settings *stmt.Settings) error {
+	wr := x.dml.Open(ctx, stmt.Spec{Plan: &plan.Plan{}, Settings: settings, Role: stmt.NoUserCode})
+	defer wr.Close()
+	return x.ddl.VerifyColocatedKeys(ctx, wr, table)
+}
+
 // Begin starts a transaction. It sends no requests.
 func (x *Executor) Begin(opts txn.Options) *txn.Transaction { return x.txns.Begin(opts) }
 

@@ -27,7 +27,8 @@ const placeholderOID = 1 << 31
 type change struct {
 	tables      []replacement[catalog.Table]      // sorted by OID
 	definitions []replacement[catalog.Definition] // sorted by OID
-	oids        int                               // the number of new OIDs
+	schemas     []replacement[catalog.Schema]
+	oids        int // the number of new OIDs
 	notices     []plan.Notice
 }
 
@@ -52,7 +53,8 @@ func (c *change) currentTables() (list []*catalog.Table) {
 }
 
 func (c *change) equal(other *change) bool {
-	return reflect.DeepEqual(c.tables, other.tables) && reflect.DeepEqual(c.definitions, other.definitions)
+	return reflect.DeepEqual(c.tables, other.tables) && reflect.DeepEqual(c.definitions, other.definitions) &&
+		reflect.DeepEqual(c.schemas, other.schemas)
 }
 
 // planChange computes the effect of the task on snap, without changing or locking anything.
@@ -70,7 +72,13 @@ func (j *job) planChange(ctx context.Context, snap *catalog.Snapshot, firstOID o
 			return nil, err
 		}
 	}
-	next := preview.Catalog()
+	next := withUnverifiedMarks(snap, preview.Catalog())
+	for i := range next.Schemas {
+		after := &next.Schemas[i]
+		if before := snap.SchemaByID(after.ID); before != nil && before.Placement != after.Placement {
+			c.schemas = append(c.schemas, replacement[catalog.Schema]{before, after})
+		}
+	}
 	for before, after := range persistent.Diff(snap.TablesByOID, next.TablesByOID) {
 		c.tables = append(c.tables, replacement[catalog.Table]{before, after})
 	}
@@ -104,19 +112,28 @@ func (c *change) apply(preview Preview, root plan.Root) error {
 			}
 		}
 	}
-	if d, ok := root.(*plan.ChangeDefinitions); ok {
-		return preview.ChangeDefinitions(d.Change)
+	switch r := root.(type) {
+	case *plan.AlterTable:
+		return nil
+	case *plan.ChangeDefinitions:
+		return preview.ChangeDefinitions(r.Change)
+	case *plan.ChangeSchema:
+		return preview.ChangeSchema(r.Change)
 	}
-	return nil
+	return pgerror.New(pgerror.InternalError, "unexpected plan %T in an online rewrite", root)
 }
 
 // alterations lists the changes of tables in a plan, in the order of their execution.
 func alterations(root plan.Root) (list []*plan.AlterTable) {
-	if a, ok := root.(*plan.AlterTable); ok {
-		list = append(list, a)
-		for _, f := range a.Following {
-			list = append(list, alterations(f)...)
-		}
+	var nested []*plan.AlterTable
+	switch r := root.(type) {
+	case *plan.AlterTable:
+		list, nested = append(list, r), r.Following
+	case *plan.ChangeSchema:
+		nested = r.Tables
+	}
+	for _, a := range nested {
+		list = append(list, alterations(a)...)
 	}
 	return list
 }

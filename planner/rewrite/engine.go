@@ -55,6 +55,7 @@ type Preview interface {
 	Catalog() *catalog.Snapshot
 	NextOID() object.OID
 	AlterTable(catalog.TableChange) error
+	ChangeSchema(catalog.SchemaChange) error
 	ChangeDefinitions(catalog.DefinitionChange) error
 }
 
@@ -138,6 +139,9 @@ func (e *Engine) Run(ctx context.Context, s Session, task Task) error {
 		j.lease.SetTask(string(stored))
 		err = j.run(ctx)
 	}
+	if err == nil {
+		j.verifyMarks(ctx)
+	}
 	return j.end(ctx, err)
 }
 
@@ -176,6 +180,7 @@ func (e *Engine) Resume(ctx context.Context, s Session, o Orphan, stopping func(
 		j.lease.Release(ctx)
 		return err
 	}
+	j.verifyMarks(ctx) // also after an error, because the failed node may have published the tables
 	return j.end(ctx, err)
 }
 

@@ -27,7 +27,7 @@ func (c *change) stageShadows(snap *catalog.Snapshot, oids []object.OID, version
 			continue
 		}
 		if from := t.after.Schema; schemas[from] == 0 {
-			s := catalog.Schema{ID: oids[1+len(schemas)], Name: snap.SchemaName(from), Database: database}
+			s := catalog.Schema{ID: oids[1+len(schemas)], Name: snap.SchemaName(from), Database: database, Placement: t.after.Placement.Schema}
 			schemas[from], step.Schemas = s.ID, catalog.WithSchema(step.Schemas, s)
 			copyEntry(from, s.ID, catalog.SchemaClass)
 		}
@@ -43,7 +43,7 @@ func (c *change) stageShadows(snap *catalog.Snapshot, oids []object.OID, version
 func (c *change) shadowOf(t *catalog.Table) *catalog.Table {
 	shadow := &catalog.Table{
 		ID: t.ID, OID: object.OID(t.ID), Name: t.Name, Columns: slices.Clone(t.Columns), PrimaryKey: t.PrimaryKey, KeyName: t.KeyName,
-		Indexes: t.Indexes, Placement: t.Placement, Rules: t.Rules,
+		Indexes: t.Indexes, Placement: t.Placement, Rules: t.Rules, Shadow: true,
 	}
 	for i := range shadow.Columns {
 		column := &shadow.Columns[i]
@@ -91,7 +91,25 @@ func (c *change) replaceTables(snap *catalog.Snapshot, shadows []*catalog.Table,
 		}
 		step.Definitions = append(step.Definitions, d.after)
 	}
-	return step, nil
+	return step, c.replaceSchemas(snap, step, version)
+}
+
+// replaceSchemas adds the changes of schemas to step. It fails if one of them has a table that the job does not know.
+func (c *change) replaceSchemas(snap *catalog.Snapshot, step *catalog.StagingStep, version object.SchemaVersion) error {
+	known := make(map[object.OID]bool)
+	for _, t := range c.tables {
+		known[t.before.OID] = true
+	}
+	for _, s := range c.schemas {
+		next := *s.after
+		if now := snap.SchemaByID(next.ID); now == nil || now.Version != s.before.Version ||
+			slices.ContainsFunc(snap.StoredTablesIn(next.ID), func(t *catalog.Table) bool { return !known[t.OID] }) {
+			return routing.ErrReplan
+		}
+		next.Version = uint64(version)
+		step.Schemas = catalog.WithSchema(step.Schemas, next)
+	}
+	return nil
 }
 
 // areCurrent reports whether snap has exactly these versions of tables.

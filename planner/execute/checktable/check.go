@@ -233,7 +233,7 @@ func (c *tableCheck) compareRows(ctx context.Context, rows [][]datum.Datum) erro
 					return err
 				}
 			}
-			if parent := existing[ids[i]]; parent != nil && (p.Key.OID == c.table.Placement.Follow || p.Key.Colocated) && !constraint.SameGroup(constraint.GroupValues(c.table, row), p.GroupOf(parent)) {
+			if parent := existing[ids[i]]; parent != nil && (p.Key.OID == c.table.Placement.Follow || p.Key.RoutesSearches()) && !constraint.SameGroup(constraint.GroupValues(c.table, row), p.GroupOf(parent)) {
 				if err := c.addProblem("row %s is not in the placement group of its parent in table \"%s\"", c.key(row), p.Table.Name); err != nil {
 					return err
 				}

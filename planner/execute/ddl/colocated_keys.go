@@ -11,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/lockmode"
 	"github.com/ssmr/ssmr/planner/execute/constraint"
+	"github.com/ssmr/ssmr/planner/execute/dml"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/scans"
 	"github.com/ssmr/ssmr/planner/execute/stmt"
@@ -75,7 +76,7 @@ func (dx *executor) markRewrittenKey(ctx context.Context, ref keyRef) error {
 	if colocated && !k.NotValid { // VALIDATE CONSTRAINT will check the rows
 		colocated, err = dx.rowsAreColocated(ctx, child, k)
 	}
-	if err != nil || colocated == k.Colocated {
+	if err != nil || colocated == k.Colocated && !k.Unverified {
 		return err
 	}
 	mode := lockmode.ShareRowExclusive
@@ -83,6 +84,39 @@ func (dx *executor) markRewrittenKey(ctx context.Context, ref keyRef) error {
 		mode = lockmode.AccessExclusive
 	}
 	_, err = dx.alter(ctx, descriptorChange(child, child.WithColocated(k.OID, colocated)), mode)
+	return err
+}
+
+// VerifyColocatedKeys confirms or clears the marks of a table that are catalog.ForeignKey.Unverified. wr must have no transaction.
+// It blocks neither readers nor writers.
+func (svc *Service) VerifyColocatedKeys(ctx context.Context, wr *dml.Writer, table object.OID) error {
+	dx := svc.executorOf(wr)
+	for range svc.cfg.MaxRounds {
+		t, err := dx.awaitUnfenced(ctx, table)
+		if err == nil {
+			dx.startCatalog = svc.deps.Catalog.Catalog()
+			err = dx.verifyColocatedKeys(ctx, t)
+		}
+		if !errors.Is(err, routing.ErrReplan) {
+			return err
+		}
+	}
+	return routing.ErrSchemaChanged()
+}
+
+// verifyColocatedKeys fails with routing.ErrReplan if t changes meanwhile, for example because a writer has cleared a mark.
+func (dx *executor) verifyColocatedKeys(ctx context.Context, t *catalog.Table) error {
+	next := t
+	for i := range t.ForeignKeys {
+		if k := &t.ForeignKeys[i]; k.Unverified {
+			colocated, err := dx.rowsAreColocated(ctx, t, k)
+			if err != nil {
+				return err
+			}
+			next = next.WithColocated(k.OID, colocated)
+		}
+	}
+	_, err := dx.alter(ctx, descriptorChange(t, next), lockmode.ShareUpdateExclusive)
 	return err
 }
 

@@ -67,6 +67,6 @@ func (sc *Scanner) ReadParentGroups(ctx context.Context, t *catalog.Table, from 
 			return sub.ReadHeldParents(ctx, p, ids)
 		}
 		sub.Tx, sub.Snapshot = nil, from
-		return sub.ReadInSnapshot(ctx, p.LookupTable, p.StorageKeyColumns(), slices.Compact(ids))
+		return sub.ReadParents(ctx, p, slices.Compact(ids), sub.ReadInSnapshot)
 	})
 }

@@ -119,7 +119,7 @@ func (t *Transaction) maySeparate(ctx context.Context, key object.OID, of *keySe
 	if k == nil || !k.Colocated {
 		return false, nil
 	}
-	if of.possible == nil || !k.Valid() {
+	if of.possible == nil || !k.RoutesSearches() {
 		return true, nil
 	}
 	for _, table := range []*catalog.Table{child, snap.TableByOID(k.Parent)} {

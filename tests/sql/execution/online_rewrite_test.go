@@ -32,6 +32,9 @@ type pausedJob struct {
 
 func (s session) startPausedJob(sql string) pausedJob {
 	j, runner := pausedJob{s.another(), make(chan error, 1)}, s.another()
+	path := "SET search_path = " + s.exec("SHOW search_path")
+	runner.exec(path)
+	j.holder.exec(path)
 	j.holder.exec("BEGIN; LOCK item IN ACCESS SHARE MODE")
 	go func() { j.result <- runner.conn.Exec(s.Context(), sql).Close() }()
 	return j
@@ -162,4 +165,47 @@ func TestOnlineRewriteWithMigrationAndOldSnapshot(t *testing.T) {
 	if got, err := s.query("SELECT id FROM item WHERE label = 5"); got != "5" && got != "40001" {
 		t.Errorf("the old snapshot returned %q, %v", got, err)
 	}
+}
+
+func TestOnlineRewriteOfSchema(t *testing.T) {
+	t.Parallel()
+	s := startNode(t, "--partitions", "4", "--raft-groups", "2")
+	s.inNewSchema("tenant", rewriteSchema+"; CREATE TYPE color AS ENUM ('red'); ALTER TABLE item ADD color color")
+	j := s.startPausedJob("ALTER SCHEMA tenant SET (placement = 'least_loaded')")
+	s.awaitPause(j)
+	s.exec("CREATE TABLE during AS SELECT generate_series(1, 20) n; DELETE FROM item WHERE id = 1")
+	j.finish()
+	s.exec("CREATE TABLE later AS TABLE during")
+	s.want(`SELECT count(*), count(DISTINCT p) FROM
+		(SELECT _partition p FROM item UNION ALL SELECT _partition FROM during UNION ALL SELECT _partition FROM later) r`, "2439 1")
+	for _, table := range rewrittenTables {
+		s.wantConsistent(table)
+	}
+
+	j = s.startPausedJob("ALTER SCHEMA tenant RESET (placement)")
+	s.awaitPause(j)
+	j.holder.exec("DROP SCHEMA tenant CASCADE; COMMIT")
+	if err := <-j.result; err == nil || !strings.Contains(err.Error(), "3F000") {
+		t.Errorf("the job of a dropped schema returned %v", err)
+	}
+}
+
+// Table memo is not rewritten, but its key loses the mark when table item leaves their placement groups.
+func TestOnlineRewriteVerifiesColocatedKeys(t *testing.T) {
+	t.Parallel()
+	s := startNode(t)
+	s.exec(colocatedTables + colocatedRows + "; INSERT INTO item SELECT g, 3, 31, 31 FROM generate_series(100, 2200) g")
+	s.exec("ALTER TABLE event RESET ('placement.follow')")
+	s.exec("ALTER TABLE item RESET ('placement.follow')")
+	s.wantUnmarked("leaving the placement groups", "owner reviewer event_org memo_item")
+	j := s.startPausedJob("ALTER TABLE item SET ('placement.follow' = 'i')")
+	s.awaitPause(j)
+	s.exec("UPDATE item SET reviewer = 11 WHERE id < 100")
+	j.finish()
+	s.wantUnmarked("joining the placement groups", "reviewer event_org")
+	s.want("SELECT count(*) FROM item WHERE reviewer = 11", "4")
+	s.exec("UPDATE memo SET item = 11")
+	s.want("SELECT count(*) FROM memo WHERE item = 11", "4")
+	s.wantConsistent("item")
+	s.wantConsistent("memo")
 }

@@ -1,0 +1,61 @@
+package rewrite
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/lib/persistent"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// withUnverifiedMarks returns next with new values of catalog.ForeignKey.Colocated for the keys from and to its rewritten tables.
+// Both tables of a marked key get new descriptors, so that the job stops the writers whose plans do not know the mark.
+func withUnverifiedMarks(current, next *catalog.Snapshot) *catalog.Snapshot {
+	marked := *next
+	mark := func(child *catalog.Table, k *catalog.ForeignKey) {
+		parent := *marked.TableByOID(k.Parent)
+		colocated := child.CanColocate(k, &parent)
+		if !colocated && !k.Colocated {
+			return
+		}
+		marked.PutTable(&parent)
+		child = marked.TableByOID(child.OID).WithColocated(k.OID, colocated)
+		child.ForeignKeyByOID(k.OID).Unverified = colocated && k.Valid() // validation verifies the mark too
+		marked.PutTable(child)
+	}
+	for before, t := range persistent.Diff(current.TablesByOID, next.TablesByOID) {
+		if before.ID == t.ID {
+			continue
+		}
+		for i := range t.ForeignKeys {
+			mark(t, &t.ForeignKeys[i])
+		}
+		for _, r := range next.ReferencingKeys(t) {
+			mark(r.Table, r.Key)
+		}
+	}
+	return &marked
+}
+
+// verifyMarks verifies all unverified marks in the job's database, including those of interrupted jobs. It cannot fail the job,
+// whose tables are already in use.
+func (j *job) verifyMarks(ctx context.Context) {
+	snap, settings := j.catalog(), j.session.Settings
+	for t := range snap.GroupedTables.Values() {
+		if !slices.ContainsFunc(t.ForeignKeys, func(k catalog.ForeignKey) bool { return k.Unverified }) ||
+			snap.SchemaByID(t.Schema).Database != settings.Database {
+			continue
+		}
+		j.beginPhase("checking foreign keys", 0)
+		if err := j.Executor.VerifyColocatedKeys(ctx, t.OID, settings); err != nil {
+			settings.Notify(plan.Notice{
+				Code: pgerror.SuccessfulCompletion, Detail: err.Error(),
+				Message: fmt.Sprintf("could not check whether the foreign keys of table %q are colocated", t.Name),
+				Hint:    "Searches by these keys visit all partitions until the next online change of placement, or until the keys are added again.",
+			})
+		}
+	}
+}
