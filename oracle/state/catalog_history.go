@@ -69,7 +69,8 @@ func (t *applyContext) recordHistory(c Command) {
 	if t.recorded == nil || !t.catalogChanged {
 		return
 	}
-	before, after := t.recorded, t.settledCatalog()
+	before, after := new(*t.recorded), t.settledCatalog()
+	before.Version = after.Version // the recorded version depends on when this replica last restarted
 	t.recorded = after
 	forward := DiffCatalogs(before, after)
 	if forward.IsEmpty() {

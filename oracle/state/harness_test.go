@@ -21,10 +21,23 @@ type memoryGroup struct {
 	machine *Machine
 	index   uint64
 	clock   hlc.Counter // issues 0 until a test raises it
+	// restarting is a second replica, which restarts before each of the first maxComparedEntries entries.
+	restarting *memoryGroup
 }
+
+const maxComparedEntries = 100
 
 // newGroup returns a memoryGroup with a new state machine on an in-memory store.
 func newGroup(t testing.TB) *memoryGroup {
+	t.Helper()
+	g := newReplica(t)
+	if _, isTest := t.(*testing.T); isTest {
+		g.restarting = newReplica(t)
+	}
+	return g
+}
+
+func newReplica(t testing.TB) *memoryGroup {
 	t.Helper()
 	store, err := storage.Open("oracle", storage.Options{FS: storage.NewMemFS()})
 	if err != nil {
@@ -49,8 +62,41 @@ func (g *memoryGroup) restart() {
 	}
 }
 
-// apply applies commands as one log entry and returns their results.
+// apply applies commands as one log entry and returns their results. It checks that the stored result does not depend on restarts.
 func (g *memoryGroup) apply(commands ...Command) []any {
+	other := g.restarting
+	if other == nil || g.index >= maxComparedEntries || other.index != g.index { // some tests bypass this function
+		return g.applyEntry(commands)
+	}
+	other.restart()
+	other.clock.Raise(g.clock.Last())
+	other.applyEntry(commands)
+	results := g.applyEntry(commands)
+	if want, got := g.contents(), other.contents(); !slices.Equal(got, want) {
+		g.restarting = nil
+		g.t.Errorf("entry %d (%T): a replica that has restarted differs in %.500q", g.index, commands[0],
+			slices.DeleteFunc(got, func(pair string) bool { return slices.Contains(want, pair) }))
+	}
+	return results
+}
+
+// contents returns the stored keys with their values.
+func (g *memoryGroup) contents() (pairs []string) {
+	snap, err := g.space.Snapshot()
+	if err == nil {
+		defer snap.Close()
+		err = snap.ForEach(func(key, value []byte) error {
+			pairs = append(pairs, string(key)+"="+string(value))
+			return nil
+		})
+	}
+	if err != nil {
+		g.t.Fatal(err)
+	}
+	return pairs
+}
+
+func (g *memoryGroup) applyEntry(commands []Command) []any {
 	g.index++
 	e := replication.Entry{Index: g.index, Term: 1, Clock: &g.clock}
 	for _, c := range commands {
