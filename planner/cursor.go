@@ -30,11 +30,11 @@ func (r *statementRun) declare(ctx context.Context, d *ast.DeclareCursor) error 
 	case s.portals.get(d.Name) != nil:
 		return errPortalExists(d.Name)
 	}
-	st := &statement{text: d.Text, fromSQL: true, cursor: true}
+	st := &statement{text: d.Text, declared: r.st.declared, fromSQL: true, cursor: true}
 	if err := s.planner.analyzeTree(ctx, st, d.Query); err != nil {
 		return err
 	}
-	if len(st.description.Params) > 0 {
+	if len(st.description.Params) > len(r.params) {
 		return pgerror.New(pgerror.UndefinedParameter, "there is no parameter $%d", len(st.description.Params))
 	}
 	if err := s.statements.retain(ctx, st, r.st.text); err != nil {
@@ -56,14 +56,28 @@ func (r *statementRun) declare(ctx context.Context, d *ast.DeclareCursor) error 
 			p.description.Columns[i].Binary = true
 		}
 	}
-	p.run = statementRun{s: s, st: st, columns: st.description.Columns}
-	err = p.startRun(ctx)
+	p.run = statementRun{s: s, st: st, params: slices.Clone(r.params), columns: st.description.Columns}
+	if err = p.held.Add(ctx, parameterBytes(r.params)); err == nil {
+		err = p.startRun(ctx)
+	}
 	if err == nil {
 		err = p.run.peek(ctx) // computing the first row fixes the cursor's snapshot
 	}
 	if err != nil {
 		s.portals.drop(p)
 	}
+	return err
+}
+
+// describeCursorParameters gives a DECLARE the parameters of its query. It ignores other statements.
+func (pl *statementPlanner) describeCursorParameters(ctx context.Context, st *statement) error {
+	d, ok := st.tree.(*ast.DeclareCursor)
+	if !ok {
+		return nil
+	}
+	query := &statement{text: d.Text, declared: st.declared, cursor: true}
+	err := pl.analyzeTree(ctx, query, d.Query)
+	st.declared, st.description.Params = query.declared, query.description.Params
 	return err
 }
 

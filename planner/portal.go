@@ -82,11 +82,7 @@ func (s *Session) bindPortal(ctx context.Context, name, statement string, params
 		return err
 	}
 	p.description = session.Portal{Columns: st.description.Columns, Formats: append(p.description.Formats[:0], formats...)}
-	size := int64(len(name) + 2*len(formats))
-	for i := range params {
-		size += params[i].MemoryBytes()
-	}
-	if err := p.held.Add(ctx, size); err != nil {
+	if err := p.held.Add(ctx, int64(len(name)+2*len(formats))+parameterBytes(params)); err != nil {
 		s.portals.drop(p)
 		return err
 	}
@@ -252,4 +248,11 @@ func errResultChanged() error {
 	e := pgerror.New(pgerror.FeatureNotSupported, "cached plan must not change result type")
 	e.Routine = "RevalidateCachedQuery"
 	return e
+}
+
+func parameterBytes(params []datum.Datum) (size int64) {
+	for i := range params {
+		size += params[i].MemoryBytes()
+	}
+	return size
 }

@@ -112,6 +112,9 @@ func (s *Session) parse(ctx context.Context, name, query string, oids []uint32) 
 		if err := s.planner.analyze(ctx, st); err != nil {
 			return shiftErrorPosition(err, st.offset)
 		}
+		if err := s.planner.describeCursorParameters(ctx, st); err != nil {
+			return shiftErrorPosition(err, st.offset)
+		}
 	default:
 		return pgerror.New(pgerror.SyntaxError, "cannot insert multiple commands into a prepared statement")
 	}
