@@ -54,13 +54,14 @@ func TestAlterClusterAndNode(t *testing.T) {
 		{"tester", "ALTER NODE 'Db-1' RESUME", "Db-1 active\n"},
 		{"tester", `ALTER NODE "db-1" DECOMMISSION`, "db-1 decommissioning\n"},
 		{"tester", "ALTER CLUSTER FINALIZE UPGRADE", "finalized\nALTER CLUSTER\n"},
-		{"tester", "ALTER CLUSTER SET (replication_factor = 3, partitions = 16, allocator = on)", "{3 16 false 9 0s false 0s 0 0 0}\nALTER CLUSTER\n"},
-		{"tester", "ALTER CLUSTER SET (max_replica_moves = 1, dead_node_timeout = '1min', auto_split, auto_split_delay = 2)", "{5 8 true 1 1m0s true 2s 0 0 0}"},
+		{"tester", "ALTER CLUSTER SET (replication_factor = 3, partitions = 16, allocator = on)", "{3 16 false 9 0s false 0s false 0 0 0}\nALTER CLUSTER\n"},
+		{"tester", "ALTER CLUSTER SET (max_replica_moves = 1, dead_node_timeout = '1min', auto_split, auto_split_delay = 2)", "{5 8 true 1 1m0s true 2s false 0 0 0}"},
 		{"tester", "ALTER CLUSTER SET (partitions = 4)", "{5 4 true"}, // withdraws the request for partitions that do not exist yet
-		{"tester", "ALTER CLUSTER RESET (replication_factor, partitions, allocator)", "{3 4 false 9 0s false 0s 0 0 0}"},
-		{"tester", "ALTER CLUSTER RESET (max_replica_moves, dead_node_timeout, auto_split, auto_split_delay)", "{5 8 true 2 5m0s true 10m0s 0 0 0}"},
+		{"tester", "ALTER CLUSTER RESET (replication_factor, partitions, allocator)", "{3 4 false 9 0s false 0s false 0 0 0}"},
+		{"tester", "ALTER CLUSTER RESET (max_replica_moves, dead_node_timeout, auto_split, auto_split_delay)", "{5 8 true 2 5m0s true 10m0s false 0 0 0}"},
 		{"tester", "ALTER CLUSTER SET (raft_groups = 6, split_size = '1MB', split_load = 50)", " 6 1048576 50}"},
 		{"tester", "ALTER CLUSTER RESET (raft_groups, split_size, split_load)", " 0 0 0}"},
+		{"tester", "ALTER CLUSTER SET (auto_spread = off)", " true 0 0 0}"},
 		{"tester", "MOVE DATABASE postgres TO NODE 'db-1'", "MOVE 1\n"},
 		{"eve", "MOVE DATABASE postgres TO POLICY UNPIN", "MOVE 1\n"},
 

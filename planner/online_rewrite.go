@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/define"
@@ -38,7 +39,7 @@ func (r *statementRun) rewriteOnline(ctx context.Context, p *plan.Plan) (done bo
 		return false, nil
 	}
 	if err == nil {
-		err = s.runRewrite(ctx, p.Tag, []string{r.st.text})
+		err = s.runRewrite(ctx, rewrite.Task{Command: p.Tag, Statements: []string{r.st.text}})
 	}
 	if r.audit(p, err); err == nil {
 		r.result, r.columns = &staticResult{tag: p.Tag}, nil
@@ -46,10 +47,10 @@ func (r *statementRun) rewriteOnline(ctx context.Context, p *plan.Plan) (done bo
 	return true, err
 }
 
-// runRewrite runs statements as one job. The session must have no transaction.
-func (s *Session) runRewrite(ctx context.Context, command string, statements []string) error {
-	path, _ := s.settings.value("search_path")
-	task := rewrite.Task{Command: command, Statements: statements, Role: s.identity.role(), SearchPath: path}
+// runRewrite runs a task with the session's role and search path. The session must have no transaction.
+func (s *Session) runRewrite(ctx context.Context, task rewrite.Task) error {
+	task.Role = s.identity.role()
+	task.SearchPath, _ = s.settings.value("search_path")
 	if err := s.backend.deps.Rewrites.Run(ctx, s.rewriteSession(), task); err != nil {
 		return err
 	}
@@ -92,19 +93,27 @@ func (b *Backend) ResumeRewrites(ctx context.Context, sessions BackgroundSession
 	stopping := func() bool { return ctx.Err() != nil }
 	for _, o := range orphans {
 		b.cfg.Logger.Info("resuming orphaned online rewrite", "command", o.Command)
-		err := sessions.RunInBackground(ctx, func(ctx context.Context, pid uint32) error {
-			return b.withInternalSession(o.Database, pid, func(s *Session) error {
-				s.settings.override("search_path", o.SearchPath)
-				ctx, end := s.beginCall(ctx)
-				defer end()
-				return s.runAs(o.Role, securityDefiner, func() error { return b.deps.Rewrites.Resume(ctx, s.rewriteSession(), o, stopping) })
-			})
+		err := b.runJob(ctx, sessions, o.Database, func(ctx context.Context, s *Session) error {
+			s.settings.override("search_path", o.SearchPath)
+			return s.runAs(o.Role, securityDefiner, func() error { return b.deps.Rewrites.Resume(ctx, s.rewriteSession(), o, stopping) })
 		})
-		if e := pgerror.As(err); e != nil {
-			err = pgerror.New(e.Code, "%s", e.Message) // the detail may quote a row
-		}
 		if err != nil && !stopping() {
 			b.cfg.Logger.Warn("could not complete online rewrite", "command", o.Command, "reason", err)
 		}
 	}
+}
+
+// runJob calls work in an internal session that other sessions can cancel. The error is suitable for the log.
+func (b *Backend) runJob(ctx context.Context, sessions BackgroundSessions, database object.OID, work func(context.Context, *Session) error) error {
+	err := sessions.RunInBackground(ctx, func(ctx context.Context, pid uint32) error {
+		return b.withInternalSession(database, pid, func(s *Session) error {
+			ctx, end := s.beginCall(ctx)
+			defer end()
+			return work(ctx, s)
+		})
+	})
+	if e := pgerror.As(err); e != nil {
+		return pgerror.New(e.Code, "%s", e.Message) // the detail may quote a row
+	}
+	return err
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/ssmr/ssmr/planner/advisor"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/rewrite"
 	"github.com/ssmr/ssmr/planner/status"
 )
 
@@ -100,11 +101,8 @@ func (r *statementRun) applyPlacementAdvice(ctx context.Context, st *ast.ApplyPl
 	}
 	notice := plan.Notice{Code: pgerror.SuccessfulCompletion, Message: "there is no advice to apply", Detail: advice.Summary}
 	if len(advice.Changes) > 0 {
-		var statements []string
-		for _, c := range advice.Changes {
-			statements = append(statements, c.Statement)
-		}
-		if err := s.runRewrite(ctx, p.Tag, statements); err != nil {
+		statements := advice.Statements()
+		if err := s.runRewrite(ctx, rewrite.Task{Command: p.Tag, Statements: statements}); err != nil {
 			return err
 		}
 		notice.Message, notice.Detail = "applied the placement advice", strings.Join(statements, "\n")
@@ -126,6 +124,11 @@ func (s *Session) placementAdvice(ctx context.Context, tenantName *ast.TableName
 	if err != nil {
 		return nil, err
 	}
+	return s.runAdvisor(ctx, advisor.Advise, advisor.Input{Catalog: snap, Actor: s.identity.actor(), Tenant: tenant})
+}
+
+// runAdvisor adds the measurements of the session's database to the input, and passes it to advise.
+func (s *Session) runAdvisor(ctx context.Context, advise func(context.Context, advisor.Input) (*advisor.Advice, error), in advisor.Input) (*advisor.Advice, error) {
 	executor, settings := s.backend.deps.Executor, s.settings.derived.execution
 	held := memory.Reservation{Account: s.conn.Memory}
 	defer held.Release()
@@ -138,13 +141,11 @@ func (s *Session) placementAdvice(ctx context.Context, tenantName *ast.TableName
 	if err != nil {
 		return nil, err
 	}
-	return advisor.Advise(ctx, advisor.Input{
-		Catalog: snap, Actor: s.identity.actor(), Tenant: tenant, Sizes: sizes, ReferenceRows: executor.ReferenceRows(),
-		Samples: samples, Reserve: reserve,
-		LookUp: func(ctx context.Context, t *catalog.Table, key []int, values [][]datum.Datum, columns []int) ([][]datum.Datum, error) {
-			return executor.Scans().LookUpRows(ctx, t, key, values, columns, settings)
-		},
-	})
+	in.Sizes, in.ReferenceRows, in.Samples, in.Reserve = sizes, executor.ReferenceRows(), samples, reserve
+	in.LookUp = func(ctx context.Context, t *catalog.Table, key []int, values [][]datum.Datum, columns []int) ([][]datum.Datum, error) {
+		return executor.Scans().LookUpRows(ctx, t, key, values, columns, settings)
+	}
+	return advise(ctx, in)
 }
 
 // tenantTable resolves the name in SHOW PLACEMENT ADVICE FOR. It returns nil if the name is nil.

@@ -52,7 +52,7 @@ func TestFormats(t *testing.T) {
 		c := &id.Record
 		id.ResetChangeLog = false
 		c.SlotRequest, c.Weights, c.DatabasePins, c.RaftGroups[0].LeaderPinned = nil, catalog.Weights{}, nil, false
-		c.Settings.RaftGroups, c.Settings.SplitSize, c.Settings.SplitLoad = 0, 0, 0
+		c.Settings.RaftGroups, c.Settings.SplitSize, c.Settings.SplitLoad, c.Settings.NoAutoSpread = 0, 0, 0, false
 	}).ComputeChecksum()
 	g.Lines("checksum of ssmr.json", fmt.Sprint(sum, err))
 	formattest.JSON[[]history.Position](g, "earlier starts")

@@ -292,6 +292,9 @@ func (n *Node) serveClients(context.Context) error {
 // keys.
 const orphanedBuildInterval = 5 * time.Second
 
+// spreadInterval is how often the oracle's leader looks for databases that have outgrown their partition.
+const spreadInterval = 5 * time.Second
+
 // startBackgroundWork starts the loops that clients do not wait for.
 func (n *Node) startBackgroundWork(ctx context.Context) error {
 	n.life.run("temporary table sweeper", func(ctx context.Context) { sessions.SweepTemporaryTables(ctx, n.cfg.Node, n.view.Cache, n.sql.planner) })
@@ -304,6 +307,8 @@ func (n *Node) startBackgroundWork(ctx context.Context) error {
 	n.life.run("orphaned rewrite watcher", func(ctx context.Context) {
 		n.view.RunOnOracleLeader(ctx, orphanedBuildInterval, func(ctx context.Context) { n.sql.planner.ResumeRewrites(ctx, n.clients) })
 	})
+	spreader := n.sql.planner.NewSpreader(n.clients)
+	n.life.run("table spreader", func(ctx context.Context) { n.view.RunOnOracleLeader(ctx, spreadInterval, spreader.Spread) })
 	n.life.run("replica comparison", func(ctx context.Context) { n.replicas.comparer.Run(ctx, n.cfg.Storage.CompareInterval, n.view.Cache) })
 	purges := purge.Config{
 		Interval: n.cfg.Storage.PurgeInterval, State: n.stores.state, LogStore: n.stores.log, PurgeFiles: n.sql.executor.PurgeStatistics, Logger: n.log.With("part", "purge"),

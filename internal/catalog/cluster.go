@@ -53,6 +53,8 @@ type ClusterSettings struct {
 
 	// The remaining fields require format.DatabaseAllocation.
 
+	// NoAutoSpread keeps auto tables in the partition of their database, even if they exceed SplitThreshold.
+	NoAutoSpread bool `json:"no_auto_spread,omitempty"`
 	// RaftGroups is the requested number of Raft groups. They are split until there are at least this many.
 	RaftGroups int `json:"raft_groups,omitempty"`
 	// SplitSize and SplitLoad are 0 for their defaults. See SplitThreshold.

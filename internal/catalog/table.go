@@ -61,6 +61,8 @@ type Table struct {
 	// Rewrites changes in a transaction that rewrites the table and does nothing else to its rows. The change log has records of
 	// such a transaction, but a replication stream omits them. Any other transaction that changes ID has emptied the table.
 	Rewrites uint32 `json:"rewrites,omitempty"`
+	// Spread is set if the server has chosen the table's placement, and no user has changed it since.
+	Spread AutoSpread `json:"spread,omitzero"`
 	// Shadow marks the hidden copy that an online rewrite is building. It does not keep the objects that it uses from being dropped.
 	Shadow bool `json:"shadow,omitempty"`
 }
@@ -192,7 +194,7 @@ type Placement struct {
 	// such a table may have been moved, in ascending order.
 	Slot    object.HashSlot      `json:"slot,omitempty"`
 	MovedTo []object.PartitionID `json:"moved_to,omitempty"`
-	// OverridesDefault means that the user has chosen AutoPolicy or HashPolicy while the other one was the default. A dump
+	// OverridesDefault means that the user has named AutoPolicy, or has chosen HashPolicy while that was not the default. A dump
 	// names these policies only in that case, so that PostgreSQL can restore the dumps of ordinary tables.
 	OverridesDefault bool `json:"overrides_default,omitempty"`
 	// Schema is a copy of Schema.Placement. If it is set, Group has neither columns nor a name.

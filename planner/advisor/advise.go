@@ -50,6 +50,8 @@ type Input struct {
 	// Transparent excludes the changes that applications can notice: reference tables, which limit their rows, and
 	// local_to_group, which changes the order of IDs.
 	Transparent bool
+	// Fixed reports whether a table must keep its placement. It may be nil.
+	Fixed func(*catalog.Table) bool
 }
 
 // LookUp reads the rows of t that have one of the given values in the columns of a unique key. It returns the listed
@@ -69,6 +71,14 @@ type Advice struct {
 	// Crossings lists why transactions will still use several partitions, most frequent first.
 	Crossings []Crossing
 	Notes     []string
+}
+
+// Statements returns the statements of the changes.
+func (a *Advice) Statements() (list []string) {
+	for _, c := range a.Changes {
+		list = append(list, c.Statement)
+	}
+	return list
 }
 
 // Prediction describes the sampled transactions as they ran, and as they would run after the changes.

@@ -41,7 +41,7 @@ func (s *schema) keepAutoTables(l layout) layout {
 func (s *schema) autoUsage() (u catalog.Usage, needsSpreading bool) {
 	u.Load = s.catalog.Cluster.Weights.Databases[s.catalog.DatabaseSlot(s.catalog.Database)].Load
 	for _, t := range s.tables {
-		if t.Placement.IsAuto() {
+		if t.Placement.IsAuto() && !t.fixed {
 			u.Bytes += t.size.Bytes
 		}
 	}

@@ -68,6 +68,8 @@ func (r *report) recommend(l layout) *Advice {
 	return a
 }
 
+const applyNote = "APPLY PLACEMENT ADVICE makes all changes in one job, while clients keep reading and writing."
+
 // describe returns the advice that leads to a layout, without a summary.
 func (r *report) describe(l layout) *Advice {
 	s := r.schema
@@ -78,7 +80,7 @@ func (r *report) describe(l layout) *Advice {
 		a.Prediction, a.Crossings = &Prediction{Current: r.observed.Figures, Predicted: best.Figures}, r.crossings(l, best)
 	}
 	if slices.ContainsFunc(altered, l.relocates) {
-		a.Notes = append(a.Notes, "APPLY PLACEMENT ADVICE makes all changes in one job, while clients keep reading and writing.")
+		a.Notes = append(a.Notes, applyNote)
 	}
 	if slices.ContainsFunc(altered, l.hasKeyIndex) {
 		a.Notes = append(a.Notes, "The share may rise gradually, while each node learns the placement groups of the IDs that it looks up.")

@@ -38,6 +38,7 @@ type table struct {
 	current    choice
 	key        []int // the declared primary key; nil if there is none
 	growing    bool  // recent transactions have inserted rows
+	fixed      bool  // see Input.Fixed
 	auto       bool  // the table has the policy auto, and is changeable
 	// uniqueKeys lists the columns of each unique key, starting with the storage key.
 	uniqueKeys [][]int
@@ -111,6 +112,7 @@ func newSchema(in *Input) *schema {
 			s.unreadable[t.OID] = true
 		default:
 			added := &table{Table: t, position: len(s.tables), schemaName: names[t.Schema], size: in.Sizes[t.ID], key: t.DeclaredKey()}
+			added.fixed = in.Fixed != nil && in.Fixed(t)
 			added.auto = t.Placement.IsAuto() && added.changeable()
 			added.findKeys(snap)
 			if in.Transparent && added.sequence != nil && !added.sequence.Sequence.LocalToGroup {
@@ -237,7 +239,7 @@ func (t *table) changeable() bool {
 
 func (t *table) hasDefaultPlacement() bool {
 	p := &t.Placement
-	return t.hasDefaultPolicy() && !t.Grouped() && !p.Replicated && p.AwaitedKey == "" && !t.Rules.Restricts()
+	return !t.fixed && t.hasDefaultPolicy() && !t.Grouped() && !p.Replicated && p.AwaitedKey == "" && !t.Rules.Restricts()
 }
 
 // hasDefaultPolicy reports whether the policy is hash or auto. With either, new placement groups are placed by hash.

@@ -74,7 +74,7 @@ func (r *report) adviseSchemaGroups() *Advice {
 		after := predict(s, l, r.history.transactions)
 		a.Prediction, a.Crossings = &Prediction{Current: r.observed.Figures, Predicted: after.Figures}, r.crossings(l, after)
 	}
-	a.Notes = append(r.sampleNotes(), "A schema cannot be used while a statement rewrites its tables.",
+	a.Notes = append(r.sampleNotes(), applyNote,
 		"To place new schemas in the same way, use ALTER DATABASE ... SET "+catalog.SchemaPlacementSetting+" = 'hash'.")
 	return a
 }

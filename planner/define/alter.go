@@ -523,7 +523,8 @@ func (a *tableAlterer) setOptions(x *ast.SetOptions) error {
 		if err := cmp.Or(a.binder.checkAutoOptions(a.table, &o), a.regroup(&o)); err != nil {
 			return err
 		}
-		a.table.Placement = catalog.Placement{Policy: o.policy, Options: o.options, Group: a.table.Placement.Group, OverridesDefault: a.binder.overridesDefault(o.policy)}
+		a.table.Placement = catalog.Placement{Policy: o.policy, Options: o.options, Group: a.table.Placement.Group, OverridesDefault: a.binder.overridesDefault(&o)}
+		a.table.Spread = catalog.AutoSpread{}
 		a.recheckPlacement, a.placementChanged = true, true
 	}
 	return nil

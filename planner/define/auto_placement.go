@@ -24,8 +24,9 @@ func (b *binder) defaultPolicy() string {
 }
 
 // overridesDefault returns catalog.Placement.OverridesDefault for a policy that the statement has set or reset.
-func (b *binder) overridesDefault(policy string) bool {
-	return (policy == catalog.HashPolicy || b.isAutoPolicy(policy)) && policy != b.defaultPolicy()
+func (b *binder) overridesDefault(o *placementOptions) bool {
+	auto := b.isAutoPolicy(o.policy)
+	return auto && o.policyNamed || (auto || o.policy == catalog.HashPolicy) && o.policy != b.defaultPolicy()
 }
 
 // checkAutoOptions rejects a statement that names the policy auto for a table that must be spread. If the statement does not

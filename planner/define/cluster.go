@@ -25,7 +25,7 @@ func ClusterSettings(snap *catalog.Snapshot, st *ast.AlterCluster) (catalog.Clus
 		if st.Reset {
 			return resetClusterSetting(&s, o, catalog.DefaultClusterSettings(partitions))
 		}
-		if o.Name == "raft_groups" || o.Name == "split_size" || o.Name == "split_load" {
+		if o.Name == "raft_groups" || o.Name == "split_size" || o.Name == "split_load" || o.Name == "auto_spread" {
 			return setSplitSetting(&s, o, &snap.Cluster)
 		}
 		return setClusterSetting(&s, o, partitions)
@@ -81,6 +81,10 @@ func setSplitSetting(s *catalog.ClusterSettings, o *optionItem, c *catalog.Clust
 		var load int
 		load, err = o.intBetween(1, math.MaxInt32)
 		s.SplitLoad = int64(load)
+	case "auto_spread":
+		var on bool
+		on, err = o.bool()
+		s.NoAutoSpread = !on
 	}
 	return err
 }
@@ -107,6 +111,8 @@ func resetClusterSetting(s *catalog.ClusterSettings, o *optionItem, defaults cat
 		s.SplitSize = defaults.SplitSize
 	case "split_load":
 		s.SplitLoad = defaults.SplitLoad
+	case "auto_spread":
+		s.NoAutoSpread = defaults.NoAutoSpread
 	default:
 		return unknownClusterOption(o)
 	}
@@ -115,5 +121,5 @@ func resetClusterSetting(s *catalog.ClusterSettings, o *optionItem, defaults cat
 
 func unknownClusterOption(o *optionItem) error {
 	return o.errUnknown().WithHint("Valid cluster options are replication_factor, partitions, raft_groups, allocator, max_replica_moves, " +
-		"dead_node_timeout, auto_split, auto_split_delay, split_size and split_load.")
+		"dead_node_timeout, auto_split, auto_split_delay, auto_spread, split_size and split_load.")
 }

@@ -168,7 +168,7 @@ func (b *binder) place(ctx context.Context, t *catalog.Table, o *placementOption
 	if s := b.schemaGroupOf(t); s != nil {
 		return b.placeInSchemaGroup(ctx, t, s)
 	}
-	t.Rules, t.Placement.OverridesDefault = o.rules, b.overridesDefault(o.policy)
+	t.Rules, t.Placement.OverridesDefault = o.rules, b.overridesDefault(o)
 	if err := cmp.Or(b.checkAutoOptions(t, o), setRegionColumn(t, o.regionColumn)); err != nil {
 		return err
 	}

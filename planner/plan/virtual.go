@@ -106,6 +106,7 @@ var virtualTables = map[string]*VirtualTable{
 		{Name: "raft_groups", Type: datum.Int4}, // as requested
 		{Name: "split_size", Type: datum.Int8},  // in bytes
 		{Name: "split_load", Type: datum.Int8},  // in commands per second
+		{Name: "auto_spread", Type: datum.Bool},
 	}},
 	"databases": {Kind: DatabasesTable, Schema: VirtualSchema, Name: "databases", Feature: format.DatabaseAllocation, Columns: []VirtualColumn{
 		{Name: "database", Type: datum.Text},

@@ -158,8 +158,12 @@ func (a *attempt) switchOver(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	spread := catalog.AutoSpread{Reason: a.task.SpreadReason}
+	if spread.Reason != "" {
+		spread.At = time.Now().UnixMicro()
+	}
 	err = a.staging.Commit(ctx, func(snap *catalog.Snapshot) (*catalog.StagingStep, error) {
-		return a.change.replaceTables(snap, a.shadows, version)
+		return a.change.replaceTables(snap, a.shadows, version, spread)
 	})
 	if a.inDoubt = pgerror.HasCode(err, pgerror.StatementCompletionUnknown); a.inDoubt {
 		return err
@@ -169,6 +173,9 @@ func (a *attempt) switchOver(ctx context.Context) error {
 		return err
 	}
 	a.completed.Add(1)
+	if spread.Reason != "" {
+		a.spreads.Add(1)
+	}
 	for _, n := range a.change.notices {
 		a.session.Settings.Notify(n)
 	}

@@ -68,6 +68,9 @@ func (j *job) planChange(ctx context.Context, snap *catalog.Snapshot, firstOID o
 		if p.FencedTable() != nil {
 			return nil, routing.ErrReplan
 		}
+		if err := j.checkSpread(preview.Catalog(), p.Root); err != nil {
+			return nil, err
+		}
 		if err := c.apply(preview, p.Root); err != nil {
 			return nil, err
 		}
@@ -91,11 +94,27 @@ func (j *job) planChange(ctx context.Context, snap *catalog.Snapshot, firstOID o
 	return c, nil
 }
 
+// checkSpread fails a job that no user has started if it would override a user's choice.
+func (j *job) checkSpread(snap *catalog.Snapshot, root plan.Root) error {
+	if j.task.SpreadReason == "" {
+		return nil
+	}
+	if snap.Cluster.Settings.NoAutoSpread || snap.Cluster.DatabasePin(j.session.Settings.Database) != nil {
+		return pgerror.New(pgerror.ObjectNotInPrerequisiteState, "auto_spread has been turned off, or the database has been pinned")
+	}
+	for _, a := range alterations(root) {
+		if t := snap.Tables.Get(a.Spec.Base.ID); t == nil || !t.MaySpread() {
+			return pgerror.New(pgerror.ObjectNotInPrerequisiteState, "a user has chosen the placement of table %q", a.Spec.Base.Name)
+		}
+	}
+	return nil
+}
+
 // apply makes the catalog changes of one statement.
 func (c *change) apply(preview Preview, root plan.Root) error {
 	for _, a := range alterations(root) {
 		a = cmp.Or(a.InTransaction, a)
-		if reason := obstacle(preview.Catalog(), a); reason != "" {
+		if reason := obstacleTo(preview.Catalog(), a); reason != "" {
 			return pgerror.NotSupported("changing the placement of table %q online", a.Spec.Base.Name).WithDetail("%s", reason).
 				WithHint("Use ALTER TABLE, which blocks this table while it is rewritten.")
 		}
@@ -138,15 +157,24 @@ func alterations(root plan.Root) (list []*plan.AlterTable) {
 	return list
 }
 
-// obstacle returns the reason why a job cannot make a change, or "".
-func obstacle(snap *catalog.Snapshot, a *plan.AlterTable) string {
+// Obstacle returns the reason why no job can rewrite t, or "".
+func Obstacle(t *catalog.Table) string {
+	if t.BuildsInProgress() != nil {
+		return "An index or a constraint of the table is still being built."
+	}
+	if indexes := dml.CopiedIndexes(t); indexes != nil {
+		return fmt.Sprintf("Index %q calls a user-defined function.", indexes[0].Name)
+	}
+	return ""
+}
+
+// obstacleTo returns the reason why a job cannot make a change, or "".
+func obstacleTo(snap *catalog.Snapshot, a *plan.AlterTable) string {
 	old := snap.Tables.Get(a.Spec.Base.ID)
 	switch {
 	case old == nil || !a.Spec.Rekeyed:
-	case old.BuildsInProgress() != nil:
-		return "An index or a constraint of the table is still being built."
-	case dml.CopiedIndexes(old) != nil:
-		return fmt.Sprintf("Index %q calls a user-defined function.", dml.CopiedIndexes(old)[0].Name)
+	case Obstacle(old) != "":
+		return Obstacle(old)
 	case !a.Drop.IsEmpty() || len(a.Validate)+len(a.Recheck)+len(a.Definitions.Set) > 0 || a.Spec.NeedsValidation() ||
 		slices.ContainsFunc(a.Spec.Table.Columns[len(old.Columns):], func(c catalog.Column) bool { return !c.GroupCopy }):
 		return "The change also affects the columns or constraints of the table."
@@ -162,7 +190,7 @@ func (e *Engine) Suits(ctx context.Context, p *plan.Plan, settings *stmt.Setting
 	var reason string
 	for _, a := range alterations(p.Root) {
 		if t := snap.Tables.Get(a.Spec.Base.ID); t != nil && a.Spec.Rekeyed && !snap.Temporary(t) {
-			tables, reason = append(tables, t), cmp.Or(reason, obstacle(snap, a))
+			tables, reason = append(tables, t), cmp.Or(reason, obstacleTo(snap, a))
 		}
 	}
 	if tables == nil || !snap.Cluster.Has(format.ChangeLog) {

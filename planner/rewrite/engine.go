@@ -62,7 +62,7 @@ type Preview interface {
 // Engine runs the online rewrites of a node. It is safe for concurrent use.
 type Engine struct {
 	Dependencies
-	completed, restarts atomic.Int64
+	completed, restarts, spreads atomic.Int64
 }
 
 // New returns an Engine. It runs no background work.
@@ -70,7 +70,10 @@ func New(deps Dependencies) *Engine { return &Engine{Dependencies: deps} }
 
 // Counters returns the engine's counters since it was created. The caller fills in Node.
 func (e *Engine) Counters() []status.Counter {
-	return []status.Counter{{Name: "online_rewrites", Value: e.completed.Load()}, {Name: "online_rewrite_restarts", Value: e.restarts.Load()}}
+	return []status.Counter{
+		{Name: "online_rewrites", Value: e.completed.Load()}, {Name: "online_rewrite_restarts", Value: e.restarts.Load()},
+		{Name: "auto_spreads", Value: e.spreads.Load()},
+	}
 }
 
 // Task is everything that another node needs to repeat a job. The oracle stores it.
@@ -80,6 +83,8 @@ type Task struct {
 	Statements []string      `json:"statements"`
 	Role       object.RoleID `json:"role"`
 	SearchPath string        `json:"search_path"`
+	// SpreadReason is set if the server has started the job. See catalog.AutoSpread.
+	SpreadReason string `json:"spread_reason,omitempty"`
 	// Tables lists the tables that are rewritten. Run sets it. A job is resumed only if it would rewrite the same ones.
 	Tables []object.TableID `json:"tables"`
 }
@@ -143,6 +148,17 @@ func (e *Engine) Run(ctx context.Context, s Session, task Task) error {
 		j.verifyMarks(ctx)
 	}
 	return j.end(ctx, err)
+}
+
+// Idle reports whether the cluster is known to have no job.
+func (e *Engine) Idle(ctx context.Context) bool {
+	log, err := e.Changes.Status(ctx)
+	for _, c := range log.Consumers {
+		if c.Kind == changelog.Rewrite {
+			return false
+		}
+	}
+	return err == nil
 }
 
 // Orphan is a job whose node has failed.

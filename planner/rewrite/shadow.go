@@ -62,7 +62,8 @@ func (c *change) shadowOf(t *catalog.Table) *catalog.Table {
 
 // replaceTables returns the step that publishes the change, and thereby turns the shadow tables into the real ones. version must be
 // newer than that of any descriptor.
-func (c *change) replaceTables(snap *catalog.Snapshot, shadows []*catalog.Table, version object.SchemaVersion) (*catalog.StagingStep, error) {
+func (c *change) replaceTables(snap *catalog.Snapshot, shadows []*catalog.Table, version object.SchemaVersion,
+	spread catalog.AutoSpread) (*catalog.StagingStep, error) {
 	if !areCurrent(snap, shadows) {
 		return nil, routing.ErrReplan
 	}
@@ -76,7 +77,7 @@ func (c *change) replaceTables(snap *catalog.Snapshot, shadows []*catalog.Table,
 	for _, t := range c.tables {
 		next := *t.after
 		if next.Version, next.Compatible = version, (catalog.Compatibility{}); next.ID != t.before.ID {
-			next.Indexes = slices.Clone(next.Indexes)
+			next.Indexes, next.Spread = slices.Clone(next.Indexes), spread
 			for i := range next.Indexes { // an earlier snapshot has incomplete entry tables, and must reject reads of them
 				if x := &next.Indexes[i]; x.Entries != 0 {
 					x.EntriesRevision++

@@ -120,6 +120,7 @@ func clusterRow(ctx context.Context, in Source, snap *catalog.Snapshot) []datum.
 		integer(s.MaxReplicaMoves), interval(s.DeadNodeTimeout), datum.NewBool(s.AutoSplit), interval(s.AutoSplitDelay),
 		integer(len(snap.Partitions)), datum.NewBool(settled(snap) && !in.IsRebuilding(ctx, &snap.Cluster)),
 		integer(max(s.RaftGroups, len(snap.Cluster.RaftGroups))), datum.NewInt(s.SplitThreshold().Bytes), datum.NewInt(s.SplitThreshold().Load),
+		datum.NewBool(!s.NoAutoSpread),
 	}
 }
 

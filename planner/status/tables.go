@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -199,7 +200,13 @@ func shownOptions(t *catalog.Table) map[string]string {
 	if key := t.FollowOptionValue(); key != "" && !t.Follows() {
 		return map[string]string{catalog.FollowOption: key, "awaited_key": key}
 	}
-	return t.ForPolicy().PlacementOptions()
+	options := t.ForPolicy().PlacementOptions()
+	if t.Spread.Reason == "" {
+		return options
+	}
+	shown := map[string]string{"spread_reason": t.Spread.Reason, "spread_at": time.UnixMicro(t.Spread.At).UTC().Format(time.RFC3339)}
+	maps.Copy(shown, options)
+	return shown
 }
 
 // objectsByPartition returns a JSON object with the number of a table's objects in each partition that has any. It

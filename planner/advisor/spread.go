@@ -1,0 +1,69 @@
+package advisor
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+)
+
+const (
+	// minAutomaticShare is the single-partition share below which more leaders are unlikely to make up for distributed transactions.
+	minAutomaticShare = 0.6
+	// maxUnsampledSize is the size, as a multiple of split_size, up to which a database waits for samples. After an import, only
+	// the application's first transactions can show its tenants.
+	maxUnsampledSize = 2
+)
+
+// Spread returns the changes that the server should make without being asked, because the auto tables have outgrown their
+// partition. The summary gives the reason, also if there are no changes. It implies in.Transparent, and has the errors of Advise.
+func Spread(ctx context.Context, in Input) (*Advice, error) {
+	in.Transparent = true
+	s := newSchema(&in)
+	usage, needed := s.autoUsage()
+	if !needed {
+		return &Advice{Summary: "The tables that may be spread are below split_size and split_load."}, nil
+	}
+	a, err := Advise(ctx, in)
+	if err != nil {
+		return nil, err
+	}
+	limit := s.catalog.Cluster.Settings.SplitThreshold()
+	tooLarge, verdict := usage.Bytes >= limit.Bytes, ""
+	switch p := a.Prediction; {
+	case slices.ContainsFunc(a.Changes, Change.inheritsPolicy):
+		a.Changes, verdict = nil, "The advice would subject tables to the policy or the requirements of another table."
+	case p == nil && usage.Bytes/maxUnsampledSize < limit.Bytes:
+		a.Changes, verdict = nil, "There are too few samples."
+	case len(a.Changes) == 0 && tooLarge:
+		a.Changes, verdict = s.hashLargest(usage.Bytes, limit.Bytes), "No tenant was found, so the largest tables are placed by hash."
+	case p == nil:
+		verdict = "Several schemas have the same tables."
+	case len(a.Changes) == 0 || !tooLarge && p.Predicted.All.Share() < minAutomaticShare:
+		a.Changes, verdict = nil, "Too many transactions would cross partitions."
+	default:
+		verdict = fmt.Sprintf("The advice keeps %s of the transactions single-partition.", percent(p.Predicted.All.Share()))
+	}
+	a.Summary = fmt.Sprintf("The auto tables had %s of split_size and %s of split_load. %s",
+		percent(float64(usage.Bytes)/float64(limit.Bytes)), percent(float64(usage.Load)/float64(limit.Load)), verdict)
+	return a, nil
+}
+
+// inheritsPolicy reports whether the table joins placement groups whose policy may reject rows.
+func (c Change) inheritsPolicy() bool {
+	return c.Parent != nil && c.Parent.Grouped() && (c.Parent.Placement.Policy != catalog.HashPolicy || c.Parent.Rules.Restricts())
+}
+
+// hashLargest hashes auto tables until half of the size limit is left. It keeps those that are too small to matter.
+func (s *schema) hashLargest(bytes, limit int64) (changes []Change) {
+	tables := s.tablesWhere(func(t *table) bool { return t.auto && t.size.Bytes >= limit/100 })
+	slices.SortStableFunc(tables, func(a, b *table) int { return cmp.Compare(b.size.Bytes, a.size.Bytes) })
+	for _, t := range tables {
+		if bytes > limit/2 {
+			bytes, changes = bytes-t.size.Bytes, append(changes, alterTable(s, t, &choice{method: individual}))
+		}
+	}
+	return changes
+}

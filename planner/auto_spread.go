@@ -1,0 +1,116 @@
+package planner
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/format"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/planner/advisor"
+	"github.com/ssmr/ssmr/planner/rewrite"
+)
+
+const (
+	// minSettlingTime is the least time in which the allocator's weights reflect that tables have left their partition.
+	minSettlingTime = time.Minute
+	// maxSpreadDelay limits the time between attempts whose jobs fail.
+	maxSpreadDelay = 24 * time.Hour
+)
+
+// Spreader spreads the auto tables of databases that have outgrown their partition. See "Spreading without a statement" in
+// advisor/DESIGN.md. It is not safe for concurrent use.
+type Spreader struct {
+	backend  *Backend
+	sessions BackgroundSessions
+	retries  map[tableOwner]spreadRetry
+}
+
+// tableOwner identifies the tables that one job may spread. Placement groups would tie together the tables of different owners.
+type tableOwner struct {
+	database object.OID
+	role     object.RoleID
+}
+
+type spreadRetry struct {
+	at    time.Time
+	delay time.Duration
+}
+
+// NewSpreader returns a Spreader. Only one node at a time should use one.
+func (b *Backend) NewSpreader(sessions BackgroundSessions) *Spreader {
+	return &Spreader{b, sessions, make(map[tableOwner]spreadRetry)}
+}
+
+// Spread makes at most one attempt, and waits for its job.
+func (sp *Spreader) Spread(ctx context.Context) {
+	b := sp.backend
+	snap, now := b.deps.Catalog.Catalog(), b.deps.Clock.Now()
+	due := dueForSpreading(snap, now)
+	maps.DeleteFunc(sp.retries, func(_ tableOwner, r spreadRetry) bool { return now.Sub(r.at) > maxSpreadDelay })
+	for owner := range due {
+		if now.Before(sp.retries[owner].at) || !b.deps.Rewrites.Idle(ctx) {
+			continue
+		}
+		delay := snap.Cluster.Settings.AutoSplitDelay
+		err := b.runJob(ctx, sp.sessions, owner.database, func(ctx context.Context, s *Session) error { return s.spreadTables(ctx, owner.role) })
+		if err != nil && ctx.Err() == nil {
+			delay = min(2*max(delay, sp.retries[owner].delay, time.Second), maxSpreadDelay)
+			b.cfg.Logger.Warn("could not spread tables", "database", catalog.DatabaseOrInitial(owner.database), "reason", err, "retry", delay)
+		}
+		sp.retries[owner] = spreadRetry{b.deps.Clock.Now().Add(delay), delay}
+		return
+	}
+}
+
+// dueForSpreading returns the owners of the tables that may be spread now.
+func dueForSpreading(snap *catalog.Snapshot, now time.Time) map[tableOwner]bool {
+	c := &snap.Cluster
+	if !c.Has(format.ChangeLog) || !snap.SpreadsTables() {
+		return nil
+	}
+	due, unsettled := make(map[tableOwner]bool), make(map[object.OID]bool)
+	settled := now.Add(-max(2*c.Settings.AutoSplitDelay, minSettlingTime)).UnixMicro()
+	for i := range snap.Schemas {
+		s := &snap.Schemas[i]
+		if c.Settings.Pressure(c.Weights.Databases[snap.DatabaseSlot(s.Database)]) < 1 || c.DatabasePin(s.Database) != nil || snap.TemporarySchema(s.ID) {
+			continue
+		}
+		for _, t := range snap.StoredTablesIn(s.ID) {
+			if t.Spread.At > settled {
+				unsettled[s.Database] = true
+			} else if canSpread(t) {
+				due[tableOwner{s.Database, snap.Entry(t.OID, catalog.TableClass).Owner}] = true
+			}
+		}
+	}
+	maps.DeleteFunc(due, func(o tableOwner, _ bool) bool { return unsettled[o.database] })
+	return due
+}
+
+// canSpread excludes keys of user-defined types, because the values of an enum cannot be renamed once a table follows them.
+func canSpread(t *catalog.Table) bool {
+	return t.MaySpread() && rewrite.Obstacle(t) == "" && !slices.ContainsFunc(t.PrimaryKey, func(c int) bool { return t.Columns[c].Type.IsUserDefined() })
+}
+
+// spreadTables applies the result of advisor.Spread to the tables of one owner, with that role's privileges.
+func (s *Session) spreadTables(ctx context.Context, owner object.RoleID) error {
+	snap := s.catalog.current()
+	fixed := func(t *catalog.Table) bool {
+		return !canSpread(t) || snap.Entry(t.OID, catalog.TableClass).Owner != owner
+	}
+	advice, err := s.runAdvisor(ctx, advisor.Spread, advisor.Input{Catalog: snap, Fixed: fixed})
+	if err != nil {
+		return err
+	}
+	log := s.backend.cfg.Logger.With("database", catalog.DatabaseOrInitial(s.catalog.database), "reason", advice.Summary)
+	if len(advice.Changes) == 0 {
+		log.Info("not spreading tables")
+		return nil
+	}
+	task := rewrite.Task{Command: "AUTO SPREAD", Statements: advice.Statements(), SpreadReason: advice.Summary}
+	log.Info("spreading tables", "statements", task.Statements)
+	return s.runAs(owner, securityDefiner, func() error { return s.runRewrite(ctx, task) })
+}
