@@ -42,7 +42,7 @@ func (e *Execution) explain(ctx context.Context, x *plan.Explain) error {
 		stats.Node = ""
 	}
 	e.explainConstraints(stats, x.Plan.Root)
-	uncounted := waits.CountRoundTrips(ctx, 0) // these calls must not make a delegated statement seem misplaced
+	uncounted := waits.CountRoundTrips(ctx, 0)               // these calls must not make a delegated statement seem misplaced
 	if sizes, err := e.x.TableSizes(uncounted); err == nil { // without sizes the plan shows estimates
 		stats.Sizes = make(map[object.TableID]int64, len(sizes))
 		for id, size := range sizes {
