@@ -308,7 +308,7 @@ func TestGeneratedKeysAreNoTargets(t *testing.T) {
 		c := new(fakeCluster)
 		c.alter(func(t *catalog.Table) {
 			t.Columns[1].Serial, t.Columns[1].Sequence = true, sequence
-			t.Indexes = []catalog.Index{{OID: index, Primary: true, Entries: index, Keys: []catalog.IndexKey{{Column: 1}}}}
+			t.Indexes = []catalog.Index{{OID: index, Primary: true, Unique: true, Entries: index, Keys: []catalog.IndexKey{{Column: 1}}}}
 		})
 		c.snap.PutDefinition(&catalog.Definition{OID: sequence, Sequence: &catalog.Sequence{LocalToGroup: test.local}})
 		row, entry := access(people, 1, "ann", 7), access(index, test.entryAt, 7)

@@ -115,11 +115,11 @@ func TestSpreadingAutoTables(t *testing.T) {
 		{"SET (placement = 'hash')", "hash 40 4 t"},
 		{"RESET (placement)", "auto 40 1 f"},
 		{"SET ('placement.group' = 'id')", "hash 40 4 t"},
-		{"RESET ('placement.group'), SET (placement = 'auto')", "auto 40 1 f"},
+		{"RESET ('placement.group'), SET (placement = 'auto')", "auto 40 1 t"},
 		{"SET (placement = 'replicated')", "replicated 40 4 t"},
-		{"SET (placement = 'auto')", "auto 40 1 f"},
+		{"SET (placement = 'auto')", "auto 40 1 t"},
 		{"SET (placement = 'least_loaded')", "least_loaded 40 1 t"}, // the rows stay, as they do after hash
-		{"SET (placement = 'auto')", "auto 40 1 f"},
+		{"SET (placement = 'auto')", "auto 40 1 t"},
 	} {
 		s.exec("ALTER TABLE author " + c.change)
 		s.want(state, c.want)
