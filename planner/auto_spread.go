@@ -48,21 +48,22 @@ func (b *Backend) NewSpreader(sessions BackgroundSessions) *Spreader {
 func (sp *Spreader) Spread(ctx context.Context) {
 	b := sp.backend
 	snap, now := b.deps.Catalog.Catalog(), b.deps.Clock.Now()
-	due := dueForSpreading(snap, now)
+	due := slices.Collect(maps.Keys(dueForSpreading(snap, now)))
 	maps.DeleteFunc(sp.retries, func(_ tableOwner, r spreadRetry) bool { return now.Sub(r.at) > maxSpreadDelay })
-	for owner := range due {
-		if now.Before(sp.retries[owner].at) || !b.deps.Rewrites.Idle(ctx) {
-			continue
-		}
-		delay := snap.Cluster.Settings.AutoSplitDelay
-		err := b.runJob(ctx, sp.sessions, owner.database, func(ctx context.Context, s *Session) error { return s.spreadTables(ctx, owner.role) })
-		if err != nil && ctx.Err() == nil {
-			delay = min(2*max(delay, sp.retries[owner].delay, time.Second), maxSpreadDelay)
-			b.cfg.Logger.Warn("could not spread tables", "database", catalog.DatabaseOrInitial(owner.database), "reason", err, "retry", delay)
-		}
-		sp.retries[owner] = spreadRetry{b.deps.Clock.Now().Add(delay), delay}
+	if len(due) == 0 {
 		return
 	}
+	owner := slices.MinFunc(due, func(x, y tableOwner) int { return sp.retries[x].at.Compare(sp.retries[y].at) })
+	if now.Before(sp.retries[owner].at) || !b.deps.Rewrites.Idle(ctx) {
+		return
+	}
+	delay := snap.Cluster.Settings.AutoSplitDelay
+	err := b.runJob(ctx, sp.sessions, owner.database, func(ctx context.Context, s *Session) error { return s.spreadTables(ctx, owner.role) })
+	if err != nil && ctx.Err() == nil {
+		delay = min(2*max(delay, sp.retries[owner].delay, time.Second), maxSpreadDelay)
+		b.cfg.Logger.Warn("could not spread tables", "database", catalog.DatabaseOrInitial(owner.database), "reason", err, "retry", delay)
+	}
+	sp.retries[owner] = spreadRetry{b.deps.Clock.Now().Add(delay), delay}
 }
 
 // dueForSpreading returns the owners of the tables that may be spread now.
@@ -95,7 +96,7 @@ func canSpread(t *catalog.Table) bool {
 	return t.MaySpread() && rewrite.Obstacle(t) == "" && !slices.ContainsFunc(t.PrimaryKey, func(c int) bool { return t.Columns[c].Type.IsUserDefined() })
 }
 
-// spreadTables applies the result of advisor.Spread to the tables of one owner, with that role's privileges.
+// spreadTables applies the result of advisor.Spread to the tables of one owner.
 func (s *Session) spreadTables(ctx context.Context, owner object.RoleID) error {
 	snap := s.catalog.current()
 	fixed := func(t *catalog.Table) bool {
@@ -112,5 +113,9 @@ func (s *Session) spreadTables(ctx context.Context, owner object.RoleID) error {
 	}
 	task := rewrite.Task{Command: "AUTO SPREAD", Statements: advice.Statements(), SpreadReason: advice.Summary}
 	log.Info("spreading tables", "statements", task.Statements)
-	return s.runAs(owner, securityDefiner, func() error { return s.runRewrite(ctx, task) })
+	role := owner
+	if advice.Changes[0].Kind == advisor.Schema { // the schemas may have other owners than their tables
+		role = catalog.BootstrapRole
+	}
+	return s.runAs(role, securityDefiner, func() error { return s.runRewrite(ctx, task) })
 }

@@ -39,6 +39,9 @@ func Spread(ctx context.Context, in Input) (*Advice, error) {
 		a.Changes, verdict = nil, "There are too few samples."
 	case len(a.Changes) == 0 && tooLarge:
 		a.Changes, verdict = s.hashLargest(usage.Bytes, limit.Bytes), "No tenant was found, so the largest tables are placed by hash."
+		if a.Changes == nil {
+			verdict = "No tenant was found, and no large table can be placed by hash."
+		}
 	case p == nil:
 		verdict = "Several schemas have the same tables."
 	case len(a.Changes) == 0 || !tooLarge && p.Predicted.All.Share() < minAutomaticShare:

@@ -524,6 +524,9 @@ func (a *tableAlterer) setOptions(x *ast.SetOptions) error {
 			return err
 		}
 		a.table.Placement = catalog.Placement{Policy: o.policy, Options: o.options, Group: a.table.Placement.Group, OverridesDefault: a.binder.overridesDefault(&o)}
+		if old.IsAuto() && !hasOption(x.Options, "placement") {
+			a.table.Placement.OverridesDefault = old.OverridesDefault
+		}
 		a.table.Spread = catalog.AutoSpread{}
 		a.recheckPlacement, a.placementChanged = true, true
 	}

@@ -217,7 +217,8 @@ func (a *tableAlterer) adaptToSchema(ctx context.Context, s *catalog.Schema, isM
 	b, t, old := a.binder, a.table, *a.table
 	if !s.IsGroup() {
 		t.Placement, t.Rules = catalog.Placement{Policy: b.defaultPolicy()}, catalog.PlacementRules{Require: t.Rules.Require}
-		a.placementChanged = true
+		t.Placement.OverridesDefault = t.Spread.Reason != "" // the server must not repeat what a user has undone
+		a.placementChanged, t.Spread = true, catalog.AutoSpread{}
 		a.scheduleReinsert()
 		return a.finish(ctx)
 	}

@@ -114,8 +114,7 @@ func (a *attempt) lockWhenCaughtUp(ctx context.Context) (unlock func(), err erro
 	}
 }
 
-// catchUp applies changes until few are left, or until their number stops falling. It then checks that the task still has the same
-// effect, and that the role still has the privileges.
+// catchUp applies changes until few are left, or until their number stops falling.
 func (a *attempt) catchUp(ctx context.Context) error {
 	for previous := math.MaxInt; ; {
 		if err := a.copier.endWindow(ctx); err != nil {
@@ -127,9 +126,16 @@ func (a *attempt) catchUp(ctx context.Context) error {
 			return err
 		}
 		if backlog <= batchRows()/4 || backlog >= previous {
-			break
+			return a.checkTask(ctx)
 		}
 		previous = backlog
+	}
+}
+
+// checkTask fails unless the task is still permitted, and still has the same effect.
+func (a *attempt) checkTask(ctx context.Context) error {
+	if err := a.Executor.Transactions().RefreshCatalog(ctx); err != nil {
+		return err
 	}
 	snap := *a.catalog()
 	for _, shadow := range a.shadows {
@@ -146,6 +152,9 @@ func (a *attempt) catchUp(ctx context.Context) error {
 func (a *attempt) switchOver(ctx context.Context) error {
 	a.beginPhase("switching", 0)
 	if err := a.copier.applyWindow(ctx); err != nil {
+		return err
+	}
+	if err := a.briefly(ctx, a.checkTask); err != nil { // the wait for the locks may have been long
 		return err
 	}
 	var version object.SchemaVersion

@@ -120,6 +120,7 @@ func TestSpreadingAutoTables(t *testing.T) {
 		{"SET (placement = 'auto')", "auto 40 1 t"},
 		{"SET (placement = 'least_loaded')", "least_loaded 40 1 t"}, // the rows stay, as they do after hash
 		{"SET (placement = 'auto')", "auto 40 1 t"},
+		{"RESET ('placement.group')", "auto 40 1 t"},
 	} {
 		s.exec("ALTER TABLE author " + c.change)
 		s.want(state, c.want)

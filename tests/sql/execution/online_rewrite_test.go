@@ -30,10 +30,10 @@ type pausedJob struct {
 	result chan error
 }
 
-func (s session) startPausedJob(sql string) pausedJob {
+func (s session) startPausedJob(sql string, setup ...string) pausedJob {
 	j, runner := pausedJob{s.another(), make(chan error, 1)}, s.another()
 	path := "SET search_path = " + s.exec("SHOW search_path")
-	runner.exec(path)
+	runner.exec(path + ";" + strings.Join(setup, ";"))
 	j.holder.exec(path)
 	j.holder.exec("BEGIN; LOCK item IN ACCESS SHARE MODE")
 	go func() { j.result <- runner.conn.Exec(s.Context(), sql).Close() }()
@@ -142,7 +142,13 @@ func TestFailedOnlineRewriteLeavesNoTrace(t *testing.T) {
 	s.want("DO $$ BEGIN EXECUTE 'APPLY PLACEMENT ADVICE'; END $$", "25001")
 	s.exec("SET ROLE guest")
 	s.want("ALTER TABLE item SET (placement = 'auto')", "42501")
-	s.exec("RESET ROLE")
+	s.exec("RESET ROLE; CREATE ROLE owner; GRANT owner TO guest; ALTER TABLE item OWNER TO owner")
+	j = s.startPausedJob("ALTER TABLE item SET (placement = 'auto')", "SET ROLE guest")
+	s.awaitPause(j)
+	j.holder.exec("REVOKE owner FROM guest; COMMIT")
+	if err := <-j.result; err == nil || !strings.Contains(err.Error(), "42501") {
+		t.Errorf("the job of a former owner returned %v", err)
+	}
 	s.await(trace, before)
 }
 
