@@ -314,8 +314,25 @@ func (n *Node) Argument(flag string) string {
 	return ""
 }
 
-// Stop suspends the process with SIGSTOP.
-func (n *Node) Stop() { n.signal(syscall.SIGSTOP) }
+// Stop suspends the process with SIGSTOP. On Linux, it waits until that has taken effect. The kernel gives the signal to one
+// thread, and the others keep running while that one waits for the disk.
+func (n *Node) Stop() {
+	n.signal(syscall.SIGSTOP)
+	for deadline := time.Now().Add(stopLimit); hasRunningThread(n.Pid()) && time.Now().Before(deadline); {
+		time.Sleep(time.Millisecond)
+	}
+}
+
+// stopLimit ends the wait of Stop, in case another goroutine has resumed the process.
+const stopLimit = 5 * time.Second
+
+func hasRunningThread(pid int) bool {
+	files, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", pid))
+	return slices.ContainsFunc(files, func(name string) bool {
+		text, err := os.ReadFile(name)
+		return err == nil && !bytes.Contains(text, []byte(") T ")) && !bytes.Contains(text, []byte(") Z "))
+	})
+}
 
 // Continue resumes a process that Stop suspended.
 func (n *Node) Continue() { n.signal(syscall.SIGCONT) }
