@@ -66,8 +66,7 @@ func (ss *sessionSettings) derive(names datum.CatalogNames, x *stmt.Settings) {
 			readOnly:   get("default_transaction_read_only") == "on",
 			deferrable: get("default_transaction_deferrable") == "on",
 		},
-		noBodyChecks: get("check_function_bodies") == "off",
-
+		noBodyChecks:    get("check_function_bodies") == "off",
 		schemaPlacement: get("ssmr.schema_placement"),
 		noRowSecurity:   get("row_security") == "off",
 		plan:            plancache.Settings{Format: f.Encode(zone), Database: ss.conn.Database},

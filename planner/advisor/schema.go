@@ -70,7 +70,7 @@ type reference struct {
 	placesEntries, inPrimaryKey bool
 	// rowsKnown counts the sampled rows whose key is known, and nulls those that have no parent.
 	rowsKnown, nulls int
-	// children holds up to maxSampledChildren sampled rows whose parents are known.
+	// children lists sampled rows with a known parent. Its length is at most maxSampledChildren.
 	children []*row
 }
 

@@ -171,12 +171,14 @@ func Obstacle(t *catalog.Table) string {
 // obstacleTo returns the reason why a job cannot make a change, or "".
 func obstacleTo(snap *catalog.Snapshot, a *plan.AlterTable) string {
 	old := snap.Tables.Get(a.Spec.Base.ID)
-	switch {
-	case old == nil || !a.Spec.Rekeyed:
-	case Obstacle(old) != "":
-		return Obstacle(old)
-	case !a.Drop.IsEmpty() || len(a.Validate)+len(a.Recheck)+len(a.Definitions.Set) > 0 || a.Spec.NeedsValidation() ||
-		slices.ContainsFunc(a.Spec.Table.Columns[len(old.Columns):], func(c catalog.Column) bool { return !c.GroupCopy }):
+	if old == nil || !a.Spec.Rekeyed {
+		return ""
+	}
+	if reason := Obstacle(old); reason != "" {
+		return reason
+	}
+	if !a.Drop.IsEmpty() || len(a.Validate)+len(a.Recheck)+len(a.Definitions.Set) > 0 || a.Spec.NeedsValidation() ||
+		slices.ContainsFunc(a.Spec.Table.Columns[len(old.Columns):], func(c catalog.Column) bool { return !c.GroupCopy }) {
 		return "The change also affects the columns or constraints of the table."
 	}
 	return ""

@@ -104,7 +104,7 @@ func (svc *Service) VerifyColocatedKeys(ctx context.Context, wr *dml.Writer, tab
 	return routing.ErrSchemaChanged()
 }
 
-// verifyColocatedKeys fails with routing.ErrReplan if t changes meanwhile, for example because a writer has cleared a mark.
+// verifyColocatedKeys fails with routing.ErrReplan if t changes during the check, as when a writer clears a mark.
 func (dx *executor) verifyColocatedKeys(ctx context.Context, t *catalog.Table) error {
 	next := t
 	for i := range t.ForeignKeys {

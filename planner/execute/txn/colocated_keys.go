@@ -230,7 +230,7 @@ func (ts *SchemaChanges) clearColocated(ctx context.Context, table *catalog.Tabl
 	return nil
 }
 
-// installEverywhere is like install, but also reaches the partitions that are added meanwhile.
+// installEverywhere is like install, but also reaches the partitions that are added during the call.
 func (ts *SchemaChanges) installEverywhere(ctx context.Context, table *catalog.Table) error {
 	for mgr := ts.tx.mgr; ; { // a slot split may have given the old descriptor to a new partition
 		partitions := len(mgr.deps.Catalog.Catalog().Partitions)
