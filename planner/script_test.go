@@ -17,8 +17,11 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/session"
+	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/dialect"
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/execute/routing"
+	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/plancache"
 	"github.com/ssmr/ssmr/tests/lib/memcluster"
 )
@@ -149,6 +152,8 @@ func (r *recorder) failed(err error) {
 type client struct {
 	r *recorder
 	s session.Session
+
+	beforeQuery func(s *Session, text string) // if not nil, called before each statement of a simple query
 }
 
 func connect(t testing.TB, b *Backend, options map[string]string) *client {
@@ -182,6 +187,9 @@ func (c *client) query(ctx context.Context, text string) error {
 		c.r.completed(session.Completion{})
 	}
 	for i := 0; err == nil && i < len(texts); i++ {
+		if c.beforeQuery != nil {
+			c.beforeQuery(c.s.(*Session), texts[i].SQL)
+		}
 		var done session.Completion
 		if done, err = c.s.Query(ctx, texts[i], i, len(texts), c.r); err == nil {
 			c.r.completed(done)
@@ -317,21 +325,39 @@ func (c *client) described(cols []session.Column) error {
 	return c.r.Columns(cols)
 }
 
-// TestScripts runs the SQL scripts in testdata/scripts against an in-memory cluster. Each script runs three
-// times, on a fresh cluster but with the same plan cache. By the third run, simple queries use plans shared by
-// statement fingerprint, and must produce the same output.
+// TestScripts runs the SQL scripts in testdata/scripts against an in-memory cluster. Each script runs twice, on a fresh
+// cluster. In the second run, simple queries use plans shared by statement fingerprint, and must produce the same output.
 func TestScripts(t *testing.T) {
 	shared := 0
 	datadriven.Walk(t, "testdata/scripts", func(t *testing.T, path string) {
-		plans := plancache.New(4096, 16<<20)
-		for range 3 {
-			runScript(t, path, plans)
-		}
-		shared += sharedPlanCount(plans)
+		runScript(t, path, nil)
+		runScript(t, path, func(s *Session, text string) {
+			if buildSharedPlan(t.Context(), s, text) {
+				shared++
+			}
+		})
 	})
-	if !t.Failed() && shared < 50 {
-		t.Errorf("simple queries shared %d plans", shared)
+	if !t.Failed() && shared < 150 {
+		t.Errorf("%d simple queries used a shared plan, want at least 150", shared)
 	}
+}
+
+// buildSharedPlan caches the plan for a statement's fingerprint, as if the statement had run before with other literals.
+// It reports whether the statement can use that plan.
+func buildSharedPlan(ctx context.Context, s *Session, text string) bool {
+	pl := &s.planner
+	tree, err := dialect.Parse(ctx, text)
+	if err != nil || tree == nil || !ast.ClassOf(tree).BindsEarly {
+		return false
+	}
+	st := &statement{text: text, snap: pl.names.snapshot(), plan: &plan.Plan{Cacheable: true}}
+	st.settings = pl.planSettings()
+	pl.sharedPlan(st, st.snap) // takes the fingerprint
+	pl.learnFingerprint(st, tree)
+	for range 2 {
+		pl.cacheSharedPlan(ctx, st)
+	}
+	return pl.useSharedPlan(st, st.snap)
 }
 
 // sharedPlanCount counts the cached plans that are keyed by statement fingerprint.
@@ -350,7 +376,7 @@ var (
 	locationVersion = regexp.MustCompile(`location version \d+`)
 )
 
-func runScript(t *testing.T, path string, plans *plancache.Cache) {
+func runScript(t *testing.T, path string, beforeQuery func(*Session, string)) {
 	w := memcluster.New(t, 4)
 	if strings.Contains(path, "routine") || strings.Contains(path, "sequences") {
 		w.UseNewestFormat()
@@ -364,7 +390,6 @@ func runScript(t *testing.T, path string, plans *plancache.Cache) {
 		return out, nil
 	}
 	b := newBackend(t, w, Config{Version: "test"})
-	b.plans = plans
 	clients := make(map[string]*client)
 	datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 		name, user := "main", "tester"
@@ -377,6 +402,7 @@ func runScript(t *testing.T, path string, plans *plancache.Cache) {
 		c := clients[name]
 		if c == nil {
 			c = connectAs(t, b, user, nil)
+			c.beforeQuery = beforeQuery
 			clients[name] = c
 		}
 		c.r.sorted = d.HasArg("sort")
