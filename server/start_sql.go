@@ -295,6 +295,9 @@ const orphanedBuildInterval = 5 * time.Second
 // spreadInterval is how often the oracle's leader looks for databases that have outgrown their partition.
 const spreadInterval = 5 * time.Second
 
+// orphanMarkInterval is how often the oracle's leader checks whether following tables still have rows without a parent.
+const orphanMarkInterval = 10 * time.Second
+
 // startBackgroundWork starts the loops that clients do not wait for.
 func (n *Node) startBackgroundWork(ctx context.Context) error {
 	n.life.run("temporary table sweeper", func(ctx context.Context) { sessions.SweepTemporaryTables(ctx, n.cfg.Node, n.view.Cache, n.sql.planner) })
@@ -306,6 +309,9 @@ func (n *Node) startBackgroundWork(ctx context.Context) error {
 	n.life.run("orphaned build watcher", func(ctx context.Context) { n.view.RunOnOracleLeader(ctx, orphanedBuildInterval, builds.Resume) })
 	n.life.run("orphaned rewrite watcher", func(ctx context.Context) {
 		n.view.RunOnOracleLeader(ctx, orphanedBuildInterval, func(ctx context.Context) { n.sql.planner.ResumeRewrites(ctx, n.clients) })
+	})
+	n.life.run("orphaned row watcher", func(ctx context.Context) {
+		n.view.RunOnOracleLeader(ctx, orphanMarkInterval, func(ctx context.Context) { n.sql.planner.UnmarkOrphans(ctx, n.clients) })
 	})
 	spreader := n.sql.planner.NewSpreader(n.clients)
 	n.life.run("table spreader", func(ctx context.Context) { n.view.RunOnOracleLeader(ctx, spreadInterval, spreader.Spread) })

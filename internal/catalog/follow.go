@@ -1,6 +1,10 @@
 package catalog
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/format"
+)
 
 // FollowOption is the table option that names the foreign key of Placement.Follow.
 const FollowOption = "placement.follow"
@@ -27,6 +31,28 @@ func (t *Table) ResolveFollowedKey() {
 	if k := t.FollowedKey(); k != nil {
 		t.Placement.Follow, t.Placement.AwaitedKey = k.OID, ""
 	}
+}
+
+// AllowsOrphans reports whether committed rows of the following table t can lack their parents. They cannot if the parent
+// determines their region.
+func (s *Snapshot) AllowsOrphans(t *Table) bool {
+	return t.Rules.RegionKey == 0 && s.Cluster.Has(format.OptionalParents)
+}
+
+// HasOrphans returns ForeignKey.Orphans of the followed key, or false if there is no such key.
+func (t *Table) HasOrphans() bool {
+	k := t.FollowedKey()
+	return k != nil && k.Orphans
+}
+
+// WithOrphans returns a copy of t in which the followed key, if any, has the given value of ForeignKey.Orphans.
+func (t *Table) WithOrphans(orphans bool) *Table {
+	next := *t
+	next.ForeignKeys = slices.Clone(t.ForeignKeys)
+	if k := next.FollowedKey(); k != nil {
+		k.Orphans = orphans
+	}
+	return &next
 }
 
 // FollowOptionValue returns the value of FollowOption, or "" if the option is not set.

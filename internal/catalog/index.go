@@ -294,6 +294,9 @@ type ForeignKey struct {
 	Colocated bool `json:"colocated,omitempty"`
 	// Unverified means that Colocated applies only to the rows that were written after an online rewrite, even if the key is valid.
 	Unverified bool `json:"unverified,omitempty"`
+	// Orphans applies to a followed key. It means that the default placement group may have committed rows whose parents do not
+	// exist, because triggers were disabled. A transaction that creates such a parent moves the rows.
+	Orphans bool `json:"orphans,omitempty"`
 }
 
 // Valid reports whether all rows are known to satisfy the constraint.
@@ -352,6 +355,15 @@ func (s *Snapshot) ReferencingKeys(t *Table) (list []ReferencingKey) {
 				list = append(list, ReferencingKey{child, &child.ForeignKeys[i]})
 			}
 		}
+	}
+	return list
+}
+
+// KeysFromAndTo returns the foreign keys of t and those that reference it, each once.
+func (s *Snapshot) KeysFromAndTo(t *Table) []ReferencingKey {
+	list := slices.DeleteFunc(s.ReferencingKeys(t), func(r ReferencingKey) bool { return r.Table.OID == t.OID })
+	for i := range t.ForeignKeys {
+		list = append(list, ReferencingKey{t, &t.ForeignKeys[i]})
 	}
 	return list
 }

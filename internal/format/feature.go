@@ -54,7 +54,7 @@ var (
 	InstallationStatus = Feature{12} // the call that asks whether a large commit is being installed
 	DatabaseAllocation = Feature{12} // MOVE DATABASE, raft_groups, and splits and balance by size and load
 	LeaderFunction     = Feature{12} // ssmr.leader
-	OptionalParents    = Feature{12} // nullable and deferrable followed keys
+	OptionalParents    = Feature{12} // followed keys that are nullable, deferrable or disabled
 	EntriesWithParents = Feature{12} // unique index entries in the placement groups of following tables
 	ColocatedKeys      = Feature{12} // catalog.ForeignKey.Colocated, and the requests that rely on it
 	RootPolicyColumn   = Feature{12} // tables that share placement groups without having the column of the policy list or range

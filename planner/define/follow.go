@@ -260,7 +260,7 @@ func (a *tableAlterer) setFollowOption(x *ast.SetOptions) error {
 	}
 	a.stopFollowing()
 	a.useDefaultPlacement(key)
-	a.follow.declared = true
+	a.follow.declared, t.Spread = true, catalog.AutoSpread{}
 	return nil
 }
 
@@ -364,6 +364,7 @@ func (a *tableAlterer) rewriteAsFollowing(parent *catalog.Table) error {
 		return err
 	}
 	k := a.table.FollowedKey() // the rewrite looks up the parent of each row, so the key needs no other validation
+	a.plan.ValidatesFollowedKey = k.OID == 0 || !k.Valid() || slices.Contains(a.plan.Recheck, k.OID)
 	k.Building, k.NotValid = false, false
 	validated := func(id object.OID) bool { return id == k.OID }
 	a.plan.Validate, a.plan.Recheck = slices.DeleteFunc(a.plan.Validate, validated), slices.DeleteFunc(a.plan.Recheck, validated)

@@ -87,15 +87,15 @@ func (r *rowEmitter) tableClass(c *classRow) {
 	r.set("relforcerowsecurity", datum.NewBool(c.table.Security.Forced))
 	r.set("relacl", r.acl(r.Entry(c.table.OID, catalog.TableClass).ACL))
 	if r.shownPlacements() != NoPlacements {
-		r.set("reloptions", placementOptions(c.table))
+		r.set("reloptions", r.placementOptions(c.table))
 		r.set("reltablespace", integer(r.tablespaceOf(c.table)))
 	}
 }
 
 // placementOptions returns a table's placement options as they are written in CREATE TABLE ... WITH. It returns
 // NULL if the table has the default placement, or that of its schema.
-func placementOptions(t *catalog.Table) datum.Datum {
-	if t.InSchemaGroup() {
+func (s *Source) placementOptions(t *catalog.Table) datum.Datum {
+	if t.InSchemaGroup() || s.hidesSpread(t) {
 		return datum.Null
 	}
 	options := make(map[string]string)
@@ -117,6 +117,26 @@ func placementOptions(t *catalog.Table) datum.Datum {
 		list = append(list, text(name+"="+options[name]))
 	}
 	return datum.NewArray(datum.Text, list)
+}
+
+// hidesSpread reports whether the placement of t is omitted because the server has chosen it. A dump is then the same as before.
+// It is not omitted if a user has added another table to the same placement groups.
+func (s *Source) hidesSpread(t *catalog.Table) bool {
+	if !placedByServer(t) || s.shownPlacements() == AllPlacements {
+		return false
+	}
+	if t.Grouped() && !t.InSchemaGroup() {
+		for other := range s.GroupedTables.Values() {
+			if other.Placement.Group.ID == t.Placement.Group.ID && !placedByServer(other) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+func placedByServer(t *catalog.Table) bool {
+	return t.Spread.Reason != "" && t.Placement.Policy == catalog.HashPolicy && len(t.Rules.Require) == 0 && t.Rules.RegionKey == 0
 }
 
 // ownerOf returns the role that owns a relation.

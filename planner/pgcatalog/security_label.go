@@ -45,7 +45,7 @@ func emitSecurityLabels(r *rowEmitter, describe func(kind string, schema object.
 		slices.ContainsFunc(r.Schemas, func(s catalog.Schema) bool { return s.IsGroup() })
 	for _, s := range r.searchedSchemas("objoid") {
 		created := s.ID >= catalog.FirstOID && s.Name != "public" && !catalog.IsOtherTempSchema(s.Name, "")
-		if s.IsGroup() || placesNew && created {
+		if s.IsGroup() && !slices.ContainsFunc(r.StoredTablesIn(s.ID), r.hidesSpread) || placesNew && created {
 			if describe("schema", s.ID, s.Name); !emit(namespaceRelation, s.ID, s.Placement.Options) {
 				return
 			}

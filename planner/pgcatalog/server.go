@@ -153,7 +153,7 @@ func (s *Source) tablespaceOf(t *catalog.Table) object.OID {
 	if t == nil || t.IsView() || shown == NoPlacements {
 		return 0
 	}
-	if options := placementOptions(t); !options.IsNull() {
+	if options := s.placementOptions(t); !options.IsNull() {
 		return t.OID
 	}
 	switch {

@@ -23,6 +23,8 @@ type Insert struct {
 	// Source produces the rows of INSERT ... SELECT. Rows then has one element, whose expressions refer to the
 	// source row.
 	Source Stage
+	// KeepsOrphans lets the rewrite of a following table copy rows whose parents do not exist.
+	KeepsOrphans bool
 	// Security holds the row security checks for new rows. Without ON CONFLICT, it also holds the check options of
 	// views.
 	Security []command.RowCheck

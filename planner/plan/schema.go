@@ -97,6 +97,8 @@ type AlterTable struct {
 	// Recheck lists the foreign keys, from or to the table, that must be validated again because the rewrite changes
 	// the values in their columns. For a NOT VALID key, only the transaction's deferred checks are run.
 	Recheck []object.OID
+	// ValidatesFollowedKey means that the rewrite must find the parent of each row, in place of Validate or Recheck.
+	ValidatesFollowedKey bool
 	// Following lists the changes of the tables that follow this one. They are executed after this change.
 	Following []*AlterTable
 	// InTransaction, if not nil, is executed instead of this change inside a transaction. It rewrites the table.

@@ -172,7 +172,7 @@ func (a *attempt) switchOver(ctx context.Context) error {
 		spread.At = time.Now().UnixMicro()
 	}
 	err = a.staging.Commit(ctx, func(snap *catalog.Snapshot) (*catalog.StagingStep, error) {
-		return a.change.replaceTables(snap, a.shadows, version, spread)
+		return a.change.replaceTables(snap, a.shadows, version, spread, a.copier.hasOrphans)
 	})
 	if a.inDoubt = pgerror.HasCode(err, pgerror.StatementCompletionUnknown); a.inDoubt {
 		return err

@@ -30,10 +30,7 @@ func withUnverifiedMarks(current, next *catalog.Snapshot) *catalog.Snapshot {
 		if before.ID == t.ID {
 			continue
 		}
-		for i := range t.ForeignKeys {
-			mark(t, &t.ForeignKeys[i])
-		}
-		for _, r := range next.ReferencingKeys(t) {
+		for _, r := range next.KeysFromAndTo(t) {
 			mark(r.Table, r.Key)
 		}
 	}

@@ -49,6 +49,8 @@ type table struct {
 	children []*table
 	// strays holds the placement groups and keys that parents have had. See copier.regroup.
 	strays *extsort.Sorter
+	// orphans is true once the shadow table has had a row whose parent was missing.
+	orphans bool
 }
 
 func newCopier(j *job, ch *change, shadows []*catalog.Table) (*copier, error) {
@@ -200,6 +202,9 @@ func (c *copier) collectTransaction(ctx context.Context) error {
 	}
 }
 
+// hasOrphans returns catalog.ForeignKey.Orphans for the replacement of a table.
+func (c *copier) hasOrphans(source object.TableID) bool { return c.tables[c.positions[source]].orphans }
+
 // backlog returns the number of collected changes that have not been applied.
 func (c *copier) backlog() int { return c.window.changes }
 
@@ -229,9 +234,6 @@ func (c *copier) applyWindow(ctx context.Context) error {
 	})
 	err := b.finish(w.drain(ctx, func(position int, isNew bool, stored []byte) error {
 		t := c.tables[position]
-		if isNew && t.shadow == nil {
-			return nil
-		}
 		if t != current || isNew != inserts {
 			if err := b.flush(); err != nil {
 				return err

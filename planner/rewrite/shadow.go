@@ -63,7 +63,7 @@ func (c *change) shadowOf(t *catalog.Table) *catalog.Table {
 // replaceTables returns the step that publishes the change, and thereby turns the shadow tables into the real ones. version must be
 // newer than that of any descriptor.
 func (c *change) replaceTables(snap *catalog.Snapshot, shadows []*catalog.Table, version object.SchemaVersion,
-	spread catalog.AutoSpread) (*catalog.StagingStep, error) {
+	spread catalog.AutoSpread, hasOrphans func(object.TableID) bool) (*catalog.StagingStep, error) {
 	if !areCurrent(snap, shadows) {
 		return nil, routing.ErrReplan
 	}
@@ -77,6 +77,7 @@ func (c *change) replaceTables(snap *catalog.Snapshot, shadows []*catalog.Table,
 	for _, t := range c.tables {
 		next := *t.after
 		if next.Version, next.Compatible = version, (catalog.Compatibility{}); next.ID != t.before.ID {
+			next = *next.WithOrphans(hasOrphans(t.before.ID))
 			next.Indexes, next.Spread = slices.Clone(next.Indexes), spread
 			for i := range next.Indexes { // an earlier snapshot has incomplete entry tables, and must reject reads of them
 				if x := &next.Indexes[i]; x.Entries != 0 {

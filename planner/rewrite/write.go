@@ -104,6 +104,9 @@ func (c *copier) openWriter(ctx context.Context, tx *txn.Transaction) *dml.Write
 
 // insert adds rows of the source to the shadow table. They must be those of the snapshot.
 func (c *copier) insert(ctx context.Context, t *table, at *txn.Snapshot, rows [][]datum.Datum) error {
+	if err := t.noteArrived(ctx, rows); err != nil || t.shadow == nil {
+		return err
+	}
 	defer c.advance(len(rows))
 	return c.transact(ctx, func(wr *dml.Writer) error {
 		converted, err := t.convert(ctx, wr, at, rows)
@@ -153,7 +156,9 @@ func (t *table) convert(ctx context.Context, wr *dml.Writer, at *txn.Snapshot, r
 	groups, err := t.parentGroups(ctx, wr, at, keys)
 	for n, group := range groups {
 		if group == nil && keys[n].Values != nil { // the row was written while the key's triggers were disabled
-			return nil, wr.Constraints.ErrNoParent(t.shadow, k, keys[n].Values)
+			if t.orphans = true; !wr.Catalog().AllowsOrphans(t.shadow) {
+				return nil, wr.Constraints.ErrNoParent(t.shadow, k, keys[n].Values)
+			}
 		}
 		for i, v := range group {
 			converted[n][t.shadow.PrimaryKey[i]] = v
@@ -174,21 +179,36 @@ func (t *table) parentGroups(ctx context.Context, wr *dml.Writer, at *txn.Snapsh
 // noteDeparted records that rows may have left their placement groups or lost their keys, so that their children are regrouped.
 func (t *table) noteDeparted(ctx context.Context, rows [][]datum.Datum) error {
 	for _, child := range t.children {
-		columns := child.shadow.FollowedKey().ParentColumns
 		for _, row := range rows {
-			if slices.ContainsFunc(columns, func(c int) bool { return row[c].IsNull() }) {
-				continue
-			}
-			pair := constraint.GroupValues(cmp.Or(t.shadow, t.source), row)
-			for _, c := range columns {
-				pair = append(pair, row[c])
-			}
-			if err := addSorted(ctx, child.strays, datum.AppendTuple(nil, pair), nil); err != nil {
+			if err := child.noteStrays(ctx, constraint.GroupValues(cmp.Or(t.shadow, t.source), row), row); err != nil {
 				return err
 			}
 		}
 	}
 	return nil
+}
+
+// noteArrived records that rows may be the missing parents of orphans.
+func (t *table) noteArrived(ctx context.Context, rows [][]datum.Datum) error {
+	for _, child := range t.children {
+		for i := 0; child.orphans && i < len(rows); i++ {
+			if err := child.noteStrays(ctx, constraint.DefaultGroup(child.shadow), rows[i]); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// noteStrays records that a placement group may have children of a parent row, which is elsewhere.
+func (t *table) noteStrays(ctx context.Context, group, parent []datum.Datum) error {
+	pair := slices.Clone(group)
+	for _, c := range t.shadow.FollowedKey().ParentColumns {
+		if pair = append(pair, parent[c]); parent[c].IsNull() {
+			return nil
+		}
+	}
+	return addSorted(ctx, t.strays, datum.AppendTuple(nil, pair), nil)
 }
 
 // regroup moves the rows of a following table whose parents are now in another placement group. The parents must be in place.
@@ -206,6 +226,11 @@ func (c *copier) regroup(ctx context.Context, t *table, at *txn.Snapshot) error 
 		})
 		if err != nil {
 			return err
+		}
+		for i := range now {
+			if now[i] == nil { // any children are orphans, which convert must see even if they are in the default placement group
+				now[i] = []datum.Datum{}
+			}
 		}
 		return constraint.FindStrays(ctx, t.shadow, t.parent.source, keys, before, now, func(where expr.Expr) error {
 			return c.regroupWhere(ctx, t, at, where)

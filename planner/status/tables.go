@@ -201,6 +201,10 @@ func shownOptions(t *catalog.Table) map[string]string {
 		return map[string]string{catalog.FollowOption: key, "awaited_key": key}
 	}
 	options := t.ForPolicy().PlacementOptions()
+	if t.HasOrphans() {
+		options = maps.Clone(options)
+		options["orphans"] = "on"
+	}
 	if t.Spread.Reason == "" {
 		return options
 	}

@@ -232,6 +232,11 @@ func (c *tableCheck) compareRows(ctx context.Context, rows [][]datum.Datum) erro
 				if err := c.addProblem("row %s breaks foreign key \"%s\": there is no such row in table \"%s\"", c.key(row), p.Key.Name, p.Table.Name); err != nil {
 					return err
 				}
+				if p.Key.OID == c.table.Placement.Follow && !orphan[i] && (!p.Key.Orphans || !row[c.table.PrimaryKey[0]].IsNull()) {
+					if err := c.addProblem("row %s would not join a new parent", c.key(row)); err != nil {
+						return err
+					}
+				}
 			}
 			if parent := existing[ids[i]]; parent != nil && (p.Key.OID == c.table.Placement.Follow || p.Key.RoutesSearches()) && !constraint.SameGroup(constraint.GroupValues(c.table, row), p.GroupOf(parent)) {
 				if err := c.addProblem("row %s is not in the placement group of its parent in table \"%s\"", c.key(row), p.Table.Name); err != nil {

@@ -22,6 +22,9 @@ type Set struct {
 	Keys      []*catalog.ForeignKey
 	Referrers []catalog.ReferencingKey
 	watched   []watchedKey
+	// Unchecked means that triggers are disabled. Keys and Referrers then have only followed keys, whose rows are merely regrouped.
+	Unchecked bool
+	adopted   []catalog.ReferencingKey // the followed keys whose committed orphans may gain a parent
 	// Columns are the columns whose old and new values partitions return for each row, in ascending order.
 	Columns []int
 }
@@ -72,6 +75,7 @@ func (ce *Enforcer) AffectedBy(t *catalog.Table, kind command.WriteKind, set []c
 		}
 	}
 	triggers := !t.TriggersDisabled && !ce.Settings.NoTriggers
+	c.Unchecked = !triggers && ce.Catalog().AllowsOrphans(t)
 	watch := func(r catalog.ReferencingKey, fromParent bool) {
 		w := watchedKey{r, fromParent, !triggers}
 		if r.Key.Colocated && t.Grouped() && (rekeys || w.unchecked) && touches(w.columns(), rekeys) {
@@ -92,7 +96,7 @@ func (ce *Enforcer) AffectedBy(t *catalog.Table, kind command.WriteKind, set []c
 	if (triggers || t.Grouped()) && len(t.Referrers) > 0 && (kind != command.Create || len(set) > 0) {
 		for _, r := range ce.Catalog().ReferencingKeys(t) {
 			watch(r, true)
-			if !triggers && r.Followed() { // a following table's rows need their parents, so the key is checked, but has no action
+			if !triggers && r.Followed() { // the key has no action
 				k := *r.Key
 				k.OnDelete, k.OnUpdate, r.Key = catalog.NoAction, catalog.NoAction, &k
 			}
@@ -101,7 +105,14 @@ func (ce *Enforcer) AffectedBy(t *catalog.Table, kind command.WriteKind, set []c
 			}
 		}
 	}
-	if len(c.Indexes)+len(c.Keys)+len(c.Referrers)+len(c.watched) == 0 {
+	if t.Grouped() && kind != command.Delete {
+		for _, r := range ce.Catalog().ReferencingKeys(t) {
+			if r.Key.Orphans && r.Followed() && touches(r.Key.ParentColumns, false) {
+				c.adopted = append(c.adopted, r)
+			}
+		}
+	}
+	if len(c.Indexes)+len(c.Keys)+len(c.Referrers)+len(c.watched)+len(c.adopted) == 0 {
 		return nil
 	}
 	for _, k := range t.PrimaryKey {

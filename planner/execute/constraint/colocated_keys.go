@@ -33,7 +33,7 @@ func (w *watchedKey) columns() []int {
 }
 
 // ChecksKeys reports whether new rows must be passed to CheckInserted. c may be nil.
-func (c *Set) ChecksKeys() bool { return c != nil && len(c.Keys)+len(c.watched) > 0 }
+func (c *Set) ChecksKeys() bool { return c != nil && len(c.Keys)+len(c.watched)+len(c.adopted) > 0 }
 
 // watchColocatedKeys records the separations that no foreign key check will reveal.
 func (ce *Enforcer) watchColocatedKeys(ctx context.Context, c *Set, changes []RowChange) error {

@@ -196,17 +196,16 @@ func (ce *Enforcer) CheckDeferredKeys(ctx context.Context, child *catalog.Table,
 		return err
 	}
 	var lost, assigned []removedParentKey // kept apart, because a search takes keys of one kind
-	decoded := make([][]datum.Datum, len(keys))
-	for i, key := range keys {
-		values, err := datum.DecodeTupleCancelable(ctx, []byte(key.Values), nil)
-		if err != nil || len(values) != len(k.Columns) {
-			return interrupt.Cause(ctx, fmt.Errorf("constraint: invalid deferred key: %v", err))
+	for _, key := range keys {
+		values, err := decodeKey(ctx, k, key)
+		if err != nil {
+			return err
 		}
 		group, err := decodeGroup(child, key.Entry)
 		if err != nil {
 			return err
 		}
-		if decoded[i] = values; key.Lost {
+		if key.Lost {
 			lost = append(lost, removedParentKey{old: values, group: group})
 		} else {
 			assigned = append(assigned, removedParentKey{old: values, group: group, neverExisted: true})
@@ -216,7 +215,16 @@ func (ce *Enforcer) CheckDeferredKeys(ctx context.Context, child *catalog.Table,
 	if err != nil || k.OID != child.Placement.Follow {
 		return err
 	}
-	return ce.regroupOrphans(ctx, child, keys, decoded)
+	_, err = ce.regroupOrphans(ctx, strayRows{table: child}, keys)
+	return err
+}
+
+func decodeKey(ctx context.Context, k *catalog.ForeignKey, key txn.DeferredKey) ([]datum.Datum, error) {
+	values, err := datum.DecodeTupleCancelable(ctx, []byte(key.Values), nil)
+	if err != nil || len(values) != len(k.Columns) {
+		return nil, interrupt.Cause(ctx, fmt.Errorf("constraint: invalid deferred key: %v", err))
+	}
+	return values, nil
 }
 
 func (ce *Enforcer) deferCheck(ctx context.Context, t *catalog.Table, constraint object.OID, key txn.DeferredKey) error {

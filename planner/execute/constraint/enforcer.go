@@ -58,7 +58,7 @@ func (ce *Enforcer) ExpectSeveralWrites() { ce.severalWrites = true }
 
 // CheckInserted enforces the foreign keys of new rows at once.
 func (ce *Enforcer) CheckInserted(ctx context.Context, c *Set, rows []RowChange) error {
-	if err := ce.watchColocatedKeys(ctx, c, rows); err != nil {
+	if err := ce.watchKeys(ctx, c, rows); err != nil {
 		return err
 	}
 	if err := ce.queueKeyChecks(ctx, pending{c, rows}); err != nil {
@@ -86,7 +86,7 @@ func (ce *Enforcer) AfterWrite(ctx context.Context, c *Set, changes []RowChange)
 	if len(changes) == 0 {
 		return nil
 	}
-	if err := ce.watchColocatedKeys(ctx, c, changes); err != nil {
+	if err := ce.watchKeys(ctx, c, changes); err != nil {
 		return err
 	}
 	for _, x := range c.Indexes {
@@ -107,6 +107,14 @@ func (ce *Enforcer) AfterWrite(ctx context.Context, c *Set, changes []RowChange)
 		return ce.step.written(ctx, pending{c, changes})
 	}
 	return ce.queueKeyChecks(ctx, pending{c, changes})
+}
+
+// watchKeys records the effects of a write on placement groups that no foreign key check will reveal.
+func (ce *Enforcer) watchKeys(ctx context.Context, c *Set, changes []RowChange) error {
+	if err := ce.watchColocatedKeys(ctx, c, changes); err != nil {
+		return err
+	}
+	return ce.adoptOrphans(ctx, c, changes)
 }
 
 // postpone leaves the check of a deferrable unique constraint to Finish if the statement may have other writes. It reports
@@ -213,6 +221,8 @@ func (ce *Enforcer) defersKey(k *catalog.ForeignKey) bool {
 func (ce *Enforcer) enforceForeignKey(ctx context.Context, rows pending, k *catalog.ForeignKey, changed bool) error {
 	t := rows.of.Table
 	switch {
+	case rows.of.Unchecked:
+		return nil
 	case ce.defersKey(k):
 	case changed:
 		return ce.rejectOrphansOf(ctx, t, k, rows.changes, func(c RowChange) scans.ForeignKeyValue { return watchedReference(t, k, c) })

@@ -133,8 +133,9 @@ func (ce *Enforcer) ErrNoParent(t *catalog.Table, k *catalog.ForeignKey, values 
 func (ce *Enforcer) errForeignKey(t *catalog.Table, k *catalog.ForeignKey, format string, args ...any) *pgerror.Error {
 	failed := command.ConstraintError(pgerror.ForeignKeyViolation, t, k.Name, format, args...)
 	failed.Schema = ce.Catalog().SchemaName(t.Schema)
-	if parent := ce.Catalog().TableByOID(k.Parent); k.OID == t.Placement.Follow && (ce.Settings.NoTriggers || t.TriggersDisabled || parent != nil && parent.TriggersDisabled) {
-		failed.Hint = "The key is checked even if triggers are disabled, because option \"" + catalog.FollowOption + "\" names it."
+	if parent := ce.Catalog().TableByOID(k.Parent); k.OID == t.Placement.Follow && t.Rules.RegionKey != 0 &&
+		(ce.Settings.NoTriggers || t.TriggersDisabled || parent != nil && parent.TriggersDisabled) {
+		failed.Hint = "The key is checked even if triggers are disabled, because the parent determines the region of the row."
 	}
 	return failed
 }

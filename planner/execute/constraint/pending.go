@@ -90,7 +90,7 @@ func (c *pendingCodec) Decode(d *queue.Decoder) pending {
 }
 
 func (c *Set) sameConstraints(other *Set) bool {
-	return c.Table == other.Table && slices.Equal(c.Indexes, other.Indexes) && slices.Equal(c.Keys, other.Keys) &&
+	return c.Table == other.Table && c.Unchecked == other.Unchecked && slices.Equal(c.Indexes, other.Indexes) && slices.Equal(c.Keys, other.Keys) &&
 		slices.EqualFunc(c.Referrers, other.Referrers, func(a, b catalog.ReferencingKey) bool { // AffectedBy may copy a key
 			return a.Table == b.Table && a.Key.OID == b.Key.OID && a.Key.OnDelete == b.Key.OnDelete && a.Key.OnUpdate == b.Key.OnUpdate
 		})

@@ -27,7 +27,7 @@ const regroupKeys = 512
 type regrouper struct {
 	ce     *Enforcer
 	writes pendingQueue // the writes that have stray rows
-	// checked is true if the deferred checks of the keys have passed, so that no row lacks its parent.
+	// checked is true if the rows come from deferred checks, so that those without a parent are not deferred again.
 	checked bool
 }
 
@@ -37,6 +37,10 @@ type strayRows struct {
 	keys  []scans.ForeignKeyValue // values of the followed key, all with the same FromParent
 	// groups[i] is the placement group that has the rows with keys[i].
 	groups [][]datum.Datum
+	// unchecked is true if the rows need no parents, because triggers were disabled.
+	unchecked bool
+	// gathered is true if the rows without a parent must move into the default placement group.
+	gathered bool
 }
 
 // note queues a write if it may have separated rows of following tables from their parents.
@@ -101,7 +105,7 @@ func keyLeftBehind(parent *catalog.Table, k *catalog.ForeignKey, c RowChange) sc
 // appendStrays appends rows of a following table. For each change, stray returns their key, if any, and a row of the changed
 // table that has their placement group.
 func appendStrays(ctx context.Context, strays []strayRows, following *catalog.Table, w pending, stray func(RowChange) (scans.ForeignKeyValue, []datum.Datum)) ([]strayRows, error) {
-	s := strayRows{table: following}
+	s := strayRows{table: following, unchecked: w.of.Unchecked}
 	for i, c := range w.changes {
 		if err := interrupt.Poll(ctx, i); err != nil {
 			return nil, err
@@ -131,7 +135,7 @@ func (g *regrouper) run(ctx context.Context) error {
 	return g.ce.eachPending(ctx, g.writes, func(w pending) error { // it also reaches the writes that regroup adds
 		strays, err := straysOf(ctx, w)
 		for _, s := range strays {
-			if err := g.regroup(ctx, s); err != nil {
+			if _, err := g.regroup(ctx, s); err != nil {
 				return g.ce.NoteError(s.table, err)
 			}
 		}
@@ -144,32 +148,55 @@ func (g *regrouper) run(ctx context.Context) error {
 	})
 }
 
-// regroup searches for the rows of s whose parents are in another placement group, and moves them there.
-func (g *regrouper) regroup(ctx context.Context, s strayRows) error {
-	defer g.ce.Stats.Recording().ForForeignKey(s.table.FollowedKey())()
-	if err := g.ce.Tx.UseRelatedTable(ctx, s.table, lockmode.RowExclusive); err != nil {
-		return err
+// regroup searches for the rows of s whose parents are in another placement group, and moves them there. It returns the indexes of
+// keys that have no parent but may have rows, if such rows are possible.
+func (g *regrouper) regroup(ctx context.Context, s strayRows) (orphans []int, err error) {
+	ce, k := g.ce, s.table.FollowedKey()
+	defer ce.Stats.Recording().ForForeignKey(k)()
+	if err := ce.Tx.UseRelatedTable(ctx, s.table, lockmode.RowExclusive); err != nil {
+		return nil, err
 	}
-	wanted, err := g.ce.ParentGroups(ctx, s.table, len(s.keys), func(i int) scans.ForeignKeyValue { return s.keys[i] })
+	wanted, err := ce.ParentGroups(ctx, s.table, len(s.keys), func(i int) scans.ForeignKeyValue { return s.keys[i] })
 	if err != nil {
-		return err
+		return nil, err
 	}
-	if !g.checked && g.ce.Tx.Deferred.Pending(s.table.Placement.Follow) {
-		orphan := func(i int) bool { return wanted[i] == nil }
-		if err := s.eachSource(ctx, orphan, func(at []int) error { return g.deferOrphans(ctx, s, at) }); err != nil {
-			return err
+	if s.gathered {
+		UseDefaultGroup(s.table, wanted)
+	} else if s.unchecked || !g.checked && ce.Tx.Deferred.Pending(k.OID) {
+		if orphans, err = g.findOrphans(ctx, s, wanted); err != nil {
+			return nil, err
 		}
 	}
-	return FindStrays(ctx, s.table, g.ce.Catalog().TableByOID(s.table.FollowedKey().Parent), s.keys, s.groups, wanted, func(where expr.Expr) error {
-		return g.ce.writer.Regroup(ctx, &Step{parent: g.ce, written: g.note}, s.table, where)
+	for n := 0; n < len(orphans) && !g.checked; n++ {
+		if err := ce.DeferOrphans(ctx, s.table, s.keys[orphans[n]], s.groups[orphans[n]], s.unchecked); err != nil {
+			return nil, err
+		}
+	}
+	return orphans, FindStrays(ctx, s.table, ce.Catalog().TableByOID(k.Parent), s.keys, s.groups, wanted, func(where expr.Expr) error {
+		return ce.writer.Regroup(ctx, &Step{parent: ce, written: g.note, GathersOrphans: s.gathered}, s.table, where)
 	})
 }
 
+// DefaultGroup returns the values of the default placement group of t.
+func DefaultGroup(t *catalog.Table) []datum.Datum {
+	return slices.Repeat([]datum.Datum{datum.Null}, t.Placement.Group.Columns)
+}
+
+// UseDefaultGroup replaces each nil in groups with DefaultGroup.
+func UseDefaultGroup(t *catalog.Table, groups [][]datum.Datum) {
+	for i := range groups {
+		if groups[i] == nil {
+			groups[i] = DefaultGroup(t)
+		}
+	}
+}
+
 // FindStrays calls regroup with conditions that together match the rows of a following table which must change their placement
-// group. The rows with keys[i] are in groups[i], and belong in wanted[i] unless that is nil. A condition may match other rows too.
+// group. The rows with keys[i] are in groups[i], and belong in wanted[i] unless that is nil. If wanted[i] is empty,
+// they are matched in any case. A condition may match other rows too.
 func FindStrays(ctx context.Context, t, parent *catalog.Table, keys []scans.ForeignKeyValue, groups, wanted [][]datum.Datum, regroup func(where expr.Expr) error) error {
 	s := strayRows{table: t, keys: keys, groups: groups}
-	return s.eachSource(ctx, func(i int) bool { return wanted[i] != nil && !SameGroup(groups[i], wanted[i]) }, func(at []int) error {
+	return s.eachSource(ctx, func(i int) bool { return wanted[i] != nil && (len(wanted[i]) == 0 || !SameGroup(groups[i], wanted[i])) }, func(at []int) error {
 		where, err := s.condition(ctx, parent, at)
 		if err != nil {
 			return err
@@ -262,7 +289,7 @@ func (ce *Enforcer) ParentGroups(ctx context.Context, t *catalog.Table, n int, k
 			tx.Locks.RelyForForeignKey()
 		}
 		since := tx.Locks.Count()
-		if parents, err = sub.LockParentObjects(ctx, p, wanted); err == nil && tx.Deferred.Defers(p.Key.OID, p.Key.Deferrable, p.Key.Deferred) {
+		if parents, err = sub.LockParentObjects(ctx, p, wanted); err == nil {
 			err = ce.unlockMissingParents(ctx, since, wanted, parents)
 		}
 		return parents, err

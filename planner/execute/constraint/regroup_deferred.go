@@ -7,6 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/execute/globalindex"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/execute/scans"
@@ -18,8 +19,8 @@ import (
 // checked. See "Rows without a parent" in ../DESIGN.md.
 
 // DeferOrphans records that a placement group has rows of the following table t whose key has no parent yet. The deferred
-// check of the key moves them to their parent.
-func (ce *Enforcer) DeferOrphans(ctx context.Context, t *catalog.Table, key scans.ForeignKeyValue, group []datum.Datum) error {
+// check of the key moves them to their parent. If unchecked is true, PlaceOrphans does so instead, and the parent need not exist.
+func (ce *Enforcer) DeferOrphans(ctx context.Context, t *catalog.Table, key scans.ForeignKeyValue, group []datum.Datum, unchecked bool) error {
 	id, err := plan.PlacementGroupID(t, group)
 	if err != nil {
 		return err
@@ -28,37 +29,44 @@ func (ce *Enforcer) DeferOrphans(ctx context.Context, t *catalog.Table, key scan
 	if err != nil {
 		return interrupt.Cause(ctx, err)
 	}
-	return ce.deferCheck(ctx, t, t.Placement.Follow, txn.DeferredKey{Values: string(tuple), Lost: key.FromParent, Row: id})
+	check := t.Placement.Follow
+	if unchecked {
+		check = t.OID
+	}
+	return ce.deferCheck(ctx, t, check, txn.DeferredKey{Values: string(tuple), Lost: key.FromParent, Row: id})
 }
 
-// deferOrphans calls DeferOrphans for the keys of s at the given indexes, which must all be in one placement group. A removed
-// parent rarely leaves children behind, so a search confirms that first.
-func (g *regrouper) deferOrphans(ctx context.Context, s strayRows, at []int) error {
-	if s.keys[0].FromParent {
-		where, err := s.condition(ctx, g.ce.Catalog().TableByOID(s.table.FollowedKey().Parent), at)
-		if err != nil {
-			return err
+// findOrphans returns the indexes of the keys of s that have no parent, as shown by the result of ParentGroups, and may have rows.
+// A search confirms that, unless the current statement has assigned the keys.
+func (g *regrouper) findOrphans(ctx context.Context, s strayRows, wanted [][]datum.Datum) (orphans []int, _ error) {
+	err := s.eachSource(ctx, func(i int) bool { return wanted[i] == nil }, func(at []int) error {
+		if s.keys[0].FromParent || g.checked {
+			where, err := s.condition(ctx, g.ce.Catalog().TableByOID(s.table.FollowedKey().Parent), at)
+			if err != nil {
+				return err
+			}
+			if found, err := g.ce.findsRowWhere(ctx, s.table, where); err != nil || !found {
+				return err
+			}
 		}
-		search, err := searchFor(ctx, s.table, where)
-		if err != nil {
-			return err
-		}
-		if found, err := g.ce.findsRow(ctx, search, nil); err != nil || !found {
-			return err
-		}
+		orphans = append(orphans, at...)
+		return nil
+	})
+	return orphans, err
+}
+
+func (ce *Enforcer) findsRowWhere(ctx context.Context, t *catalog.Table, where expr.Expr) (bool, error) {
+	search, err := searchFor(ctx, t, where)
+	if err != nil {
+		return false, err
 	}
-	for _, i := range at {
-		if err := g.ce.DeferOrphans(ctx, s.table, s.keys[i], s.groups[i]); err != nil {
-			return err
-		}
-	}
-	return nil
+	return ce.findsRow(ctx, search, nil)
 }
 
 // rejectOrphanDuplicates fails if a changed row has taken a key of x that a row in another placement group has too. The entries of
 // the two rows would not collide before the followed key is checked, whereas PostgreSQL reports the duplicate at once.
 func (ce *Enforcer) rejectOrphanDuplicates(ctx context.Context, t *catalog.Table, x *catalog.Index, changes []RowChange) error {
-	if !t.PlacedByParent(x) || x.Building || !ce.Tx.HasOrphans() || !ce.Tx.Deferred.Pending(t.Placement.Follow) {
+	if !t.PlacedByParent(x) || x.Building || !ce.Tx.HasOrphans() || !ce.Tx.Deferred.Pending(t.Placement.Follow) && !ce.Tx.Deferred.Pending(t.OID) {
 		return nil
 	}
 	n, err := globalindex.New(t, t.BareIndex(x))
@@ -99,36 +107,43 @@ func (ce *Enforcer) unlockMissingParents(ctx context.Context, since int, wanted 
 	return ce.Tx.Locks.UnlockExcept(ctx, since, func(id object.ID) bool { return !missing[id] })
 }
 
-// regroupOrphans moves the rows that DeferOrphans has recorded in keys. values has the decoded values of each key. The caller
-// must have checked the keys, so that the parents of these rows are locked.
-func (ce *Enforcer) regroupOrphans(ctx context.Context, t *catalog.Table, keys []txn.DeferredKey, values [][]datum.Datum) error {
-	assigned, lost := strayRows{table: t}, strayRows{table: t}
-	for i, key := range keys {
+// regroupOrphans moves the rows that DeferOrphans has recorded in keys. kind has their table and flags, and no keys. The result is
+// true if they are unchecked, and some remain without a parent.
+func (ce *Enforcer) regroupOrphans(ctx context.Context, kind strayRows, keys []txn.DeferredKey) (remain bool, err error) {
+	t, assigned, lost := kind.table, kind, kind
+	for _, key := range keys {
 		if key.Row == "" || key.Row.Table() != t.Placement.Group.ID { // a table rewrite has placed all rows since
 			continue
 		}
 		group, err := datum.DecodeKey([]byte(key.Row.Key()), t.KeyTypes()[:t.Placement.Group.Columns])
 		if err != nil {
-			return err
+			return false, err
+		}
+		values, err := decodeKey(ctx, t.FollowedKey(), key)
+		if err != nil {
+			return false, err
 		}
 		s := &assigned
 		if key.Lost {
 			s = &lost
 		}
-		s.keys, s.groups = append(s.keys, scans.ForeignKeyValue{Values: values[i], FromParent: key.Lost}), append(s.groups, group)
+		s.keys, s.groups = append(s.keys, scans.ForeignKeyValue{Values: values, FromParent: key.Lost}), append(s.groups, group)
 	}
 	strays := slices.DeleteFunc([]strayRows{assigned, lost}, func(s strayRows) bool { return len(s.keys) == 0 })
 	if len(strays) == 0 {
-		return nil
+		return false, nil
 	}
-	return ce.Tx.WithSavepoint(func() error { // a repeated check would not find the descendants of rows that have moved
+	err = ce.Tx.WithSavepoint(func() error { // a repeated check would not find the descendants of rows that have moved
 		g := regrouper{ce: ce, checked: true}
 		defer func() { g.writes.Clear() }()
 		for _, s := range strays {
-			if err := g.regroup(ctx, s); err != nil {
+			orphans, err := g.regroup(ctx, s)
+			if err != nil {
 				return ce.NoteError(t, err)
 			}
+			remain = remain || orphans != nil
 		}
 		return g.run(ctx)
 	})
+	return remain, err
 }

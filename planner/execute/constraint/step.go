@@ -7,6 +7,9 @@ type Step struct {
 	parent   *Enforcer
 	written  func(context.Context, pending) error // receives the changes that affect foreign keys
 	cascades bool                                 // the write is the action CASCADE
+
+	// GathersOrphans makes Writer.Regroup move rows whose parents do not exist into the default placement group.
+	GathersOrphans bool
 }
 
 // RunStep calls write, which executes a Step in the internal statement of ce. It takes the place of Finish.

@@ -190,17 +190,9 @@ func (dx *executor) validateDomain(ctx context.Context, t *catalog.Table, list [
 	return dx.rejectViolatingRows(ctx, t, list)
 }
 
-func (dx *executor) keysFromAndTo(t *catalog.Table) []catalog.ReferencingKey {
-	list := slices.DeleteFunc(dx.Catalog().ReferencingKeys(t), func(r catalog.ReferencingKey) bool { return r.Table.OID == t.OID })
-	for i := range t.ForeignKeys {
-		list = append(list, catalog.ReferencingKey{Table: t, Key: &t.ForeignKeys[i]})
-	}
-	return list
-}
-
 // recheck validates all rows against the given foreign keys from or to t. The transaction must hold t exclusively.
 func (dx *executor) recheck(ctx context.Context, t *catalog.Table, keys []object.OID) error {
-	for _, r := range dx.keysFromAndTo(t) {
+	for _, r := range dx.Catalog().KeysFromAndTo(t) {
 		if r.Key.NotValid || !slices.Contains(keys, r.Key.OID) {
 			continue
 		}
@@ -223,6 +215,9 @@ func (dx *executor) rewriteTable(ctx context.Context, a *plan.AlterTable, t *cat
 	p, err := a.PlanRewrite(ctx, t, dx.Tx.OwnedTable(a.Spec.Base.ID))
 	if err != nil {
 		return err
+	}
+	if insert, ok := p.Root.(*plan.Insert); ok {
+		insert.KeepsOrphans = !a.ValidatesFollowedKey && dx.Catalog().AllowsOrphans(t)
 	}
 	spec := dx.StepSpec(dx.Tx, stmt.AsCurrentRoleAndTableOwner)
 	spec.Plan, spec.Purpose = p, stmt.TableRewrite

@@ -29,7 +29,7 @@ func (dx *executor) noteRewrittenKeys(a *plan.AlterTable) {
 	if !a.Spec.Rekeyed && len(a.Recheck) == 0 {
 		return
 	}
-	for _, r := range dx.keysFromAndTo(dx.Catalog().TableByOID(a.Spec.Table.OID)) {
+	for _, r := range dx.Catalog().KeysFromAndTo(dx.Catalog().TableByOID(a.Spec.Table.OID)) {
 		if ref := (keyRef{r.Table.OID, r.Key.OID}); (a.Spec.Rekeyed || slices.Contains(a.Recheck, ref.key)) && !slices.Contains(dx.rewrittenKeys, ref) {
 			dx.rewrittenKeys = append(dx.rewrittenKeys, ref)
 		}

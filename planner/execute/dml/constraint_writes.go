@@ -130,9 +130,15 @@ func (c *checker) CheckUnique(ctx context.Context, t *catalog.Table, x *catalog.
 }
 
 func (c *checker) CheckForeignKey(ctx context.Context, t *catalog.Table, k *catalog.ForeignKey, keys *txn.DeferredKeys) error {
+	return c.eachBatch(ctx, t, k, keys, func(ce *constraint.Enforcer, some []txn.DeferredKey) error {
+		return ce.CheckDeferredKeys(ctx, t, k, some)
+	})
+}
+
+func (c *checker) eachBatch(ctx context.Context, t *catalog.Table, k *catalog.ForeignKey, keys *txn.DeferredKeys, check func(*constraint.Enforcer, []txn.DeferredKey) error) error {
 	return keys.EachBatch(ctx, scans.BatchRows, func(some []txn.DeferredKey) error {
 		tables := []*catalog.Table{t, c.tx.Catalog().TableByOID(k.Parent)}
-		if err := c.run(ctx, tables, func(ce *constraint.Enforcer) error { return ce.CheckDeferredKeys(ctx, t, k, some) }); err != nil {
+		if err := c.run(ctx, tables, func(ce *constraint.Enforcer) error { return check(ce, some) }); err != nil {
 			return err
 		}
 		return c.tx.SpillIfLarge(ctx)

@@ -43,14 +43,14 @@ func (in *insertExecution) joinParents(ctx context.Context, c *constraint.Set, r
 		if group == nil {
 			if missing := key(i); missing.Values != nil {
 				orphans = true
-				if err := in.admitOrphan(ctx, c, missing, rows[i].Values); err != nil {
+				if err := in.admitOrphan(ctx, c, missing); err != nil {
 					return err
 				}
 			}
 			if rows[i].Values[t.PrimaryKey[0]].IsNull() {
 				continue
 			}
-			group = slices.Repeat([]datum.Datum{datum.Null}, t.Placement.Group.Columns) // an earlier pass still found the parent
+			group = constraint.DefaultGroup(t) // an earlier pass still found the parent
 		}
 		row := &rows[i]
 		grown -= len(row.ID) + len(row.Row)
@@ -72,15 +72,17 @@ func (in *insertExecution) joinParents(ctx context.Context, c *constraint.Set, r
 // admitOrphan fails unless the INSERT can continue with a row whose parent does not exist. If the group columns name the
 // row's region, no partition would accept it, so only ON CONFLICT can still avoid an error. The rows of a bulk load cannot
 // be regrouped before the statement has ended.
-func (in *insertExecution) admitOrphan(ctx context.Context, c *constraint.Set, key scans.ForeignKeyValue, row []datum.Datum) error {
+func (in *insertExecution) admitOrphan(ctx context.Context, c *constraint.Set, key scans.ForeignKeyValue) error {
 	wr, t := in.wr, in.n.Table
 	k := t.FollowedKey()
 	switch {
+	case in.n.KeepsOrphans, c != nil && c.Unchecked && in.loader.used():
+		return wr.Constraints.DeferOrphans(ctx, t, key, constraint.DefaultGroup(t), true)
 	case c == nil, t.Rules.RegionKey != 0 && !in.resolvesConflicts():
 	case !in.loader.used():
 		return nil
 	case wr.Tx.Deferred.Defers(k.OID, k.Deferrable, k.Deferred):
-		return wr.Constraints.DeferOrphans(ctx, t, key, constraint.GroupValues(t, row))
+		return wr.Constraints.DeferOrphans(ctx, t, key, constraint.DefaultGroup(t), false)
 	}
 	return wr.Constraints.ErrNoParent(t, k, key.Values)
 }

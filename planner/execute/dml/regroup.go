@@ -32,7 +32,7 @@ func (cw constraintWrites) Regroup(ctx context.Context, s *constraint.Step, t *c
 			if len(rows) == 0 || err != nil {
 				return err
 			}
-			if err := sub.Constraints.InBatch(ctx, func() error { return sub.regroupRows(ctx, t, rows) }); err != nil {
+			if err := sub.Constraints.InBatch(ctx, func() error { return sub.regroupRows(ctx, s, t, rows) }); err != nil {
 				return err
 			}
 		}
@@ -51,13 +51,16 @@ func nextRegroupBatch(ctx context.Context, source operator.Rows, maxRows int) (r
 }
 
 // regroupRows moves locked rows into the placement groups of their parents.
-func (wr *Writer) regroupRows(ctx context.Context, t *catalog.Table, rows [][]datum.Datum) error {
+func (wr *Writer) regroupRows(ctx context.Context, s *constraint.Step, t *catalog.Table, rows [][]datum.Datum) error {
 	k := t.FollowedKey()
 	groups, err := wr.Constraints.ParentGroups(ctx, t, len(rows), func(i int) scans.ForeignKeyValue {
 		return constraint.ReferenceOf(constraint.RowChange{New: rows[i]}, k)
 	})
 	if err != nil {
 		return err
+	}
+	if s.GathersOrphans {
+		constraint.UseDefaultGroup(t, groups)
 	}
 	unbuilt, err := plan.UnbuiltIndexValues(t, t.Indexes)
 	if err != nil {

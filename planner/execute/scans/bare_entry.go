@@ -47,10 +47,10 @@ func (sc *Scanner) placingAncestors(p *ParentKeyResolver, ids []object.ID) (*Par
 }
 
 // ancestorsOfEntries maps each bare entry of x to the key of the nearest ancestor that can be looked up directly, or to "" if
-// it can have none. The resolver is nil if another transaction is changing the ancestor's table.
+// it can have none. The resolver is nil if another transaction is changing the ancestor's table, or if there may be orphans.
 func (sc *Scanner) ancestorsOfEntries(t *catalog.Table, x *catalog.Index, bare []object.ID) (*ParentKeyResolver, []object.ID, error) {
 	k := t.FollowedKey()
-	if k == nil {
+	if k == nil || k.Orphans {
 		return nil, nil, nil
 	}
 	p, err := sc.NewParentKeyResolver(t, k)

@@ -88,6 +88,9 @@ func (sc *Scanner) parentKeys(a *plan.Access) (*ParentKeyResolver, []object.ID) 
 	if p == nil || err != nil || p.Table.Placement.Group != a.Table.Placement.Group || p.Table.Fenced {
 		return nil, nil
 	}
+	if p.Key.Orphans && (p.keyContainsGroup() || p.PlacedByParent()) { // the lookup would not notice that the parent is missing
+		return nil, nil
+	}
 	keys, types := make([]object.ID, len(named.IDs)), a.ParentKeys.Table.KeyTypes()
 	if !plan.ReferencesSameTypes(a.Table, p.Key, p.Table) {
 		return nil, nil

@@ -12,7 +12,6 @@ import (
 	"github.com/ssmr/ssmr/internal/lib/backoff"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/lockmode"
-	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/execute/delegation"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/execute/routing"
@@ -165,7 +164,7 @@ func (t *Transaction) clearColocated(ctx context.Context, tableOID, key object.O
 			}
 			continue
 		}
-		if err := t.tryClearing(ctx, table, key); err == nil || t.failed != nil || !mayPassNextTime(err) {
+		if err := t.tryClearing(ctx, table, key); err == nil || t.failed != nil || !routing.Interrupted(err) {
 			return err
 		}
 		if failures++; failures >= t.mgr.cfg.MaxRounds {
@@ -175,10 +174,6 @@ func (t *Transaction) clearColocated(ctx context.Context, tableOID, key object.O
 			return err
 		}
 	}
-}
-
-func mayPassNextTime(err error) bool {
-	return errors.Is(err, routing.ErrReplan) || routing.IsSerializationFailure(err) || pgerror.HasCode(err, pgerror.StatementCompletionUnknown)
 }
 
 // tryClearing is one attempt of clearColocated. If the read set relies on the mark, the transaction clears it together with its

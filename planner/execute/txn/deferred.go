@@ -23,6 +23,9 @@ import (
 // is valid if it owns its index entry. It is therefore harmless to keep the record of a write that was rolled back
 // to a savepoint. A record that passes its check while a savepoint exists must be kept, because a rollback may undo
 // the write that made it valid.
+//
+// The records under the OID of a following table belong to no constraint. They name rows that may lack their parents even after
+// the commit, and SET CONSTRAINTS ignores them.
 
 // DeferredChecks holds the constraint checks that a transaction has deferred.
 type DeferredChecks struct {
@@ -78,6 +81,8 @@ type Checker interface {
 	CheckUnique(ctx context.Context, t *catalog.Table, x *catalog.Index, keys *DeferredKeys) error
 	// CheckForeignKey checks foreign key k of table t.
 	CheckForeignKey(ctx context.Context, t *catalog.Table, k *catalog.ForeignKey, keys *DeferredKeys) error
+	// PlaceOrphans moves the recorded rows of a following table to their parents, or else to the default placement group.
+	PlaceOrphans(ctx context.Context, t *catalog.Table, keys *DeferredKeys) error
 	// CheckSeparations reports whether one of the separations of foreign key k has rows whose parent is not in their placement group.
 	CheckSeparations(ctx context.Context, t *catalog.Table, k *catalog.ForeignKey, list []Separation) (bool, error)
 }
@@ -198,8 +203,10 @@ func (dc *DeferredChecks) checkOnce(ctx context.Context, all bool, only []object
 		table, x, k := dc.constraint(id, d.table)
 		var err error
 		switch {
-		case len(only) > 0 && !slices.Contains(only, id):
+		case len(only) > 0 && !slices.Contains(only, id), id == d.table && !all:
 			continue
+		case id == d.table && table != nil && table.Follows():
+			err, again = dc.checker.PlaceOrphans(ctx, table, &d.keys), true
 		case x != nil && (all || !dc.Defers(id, x.Deferrable, x.Deferred)):
 			err = dc.checker.CheckUnique(ctx, table, x, &d.keys)
 		case k != nil && (all || !dc.Defers(id, k.Deferrable, k.Deferred)):
@@ -224,6 +231,14 @@ func (dc *DeferredChecks) checkOnce(ctx context.Context, all bool, only []object
 // nothing was pending for it. That mark makes a ROLLBACK TO an earlier savepoint discard the key values that are
 // recorded after the rewrite, which have the new types.
 func (dc *DeferredChecks) CheckBeforeRewrite(ctx context.Context, keys []object.OID) error {
+	if len(keys) == 0 {
+		return nil
+	}
+	for t := range dc.tx.Catalog().GroupedTables.Values() {
+		if slices.Contains(keys, t.Placement.Follow) { // the rewrite places all of its rows
+			dc.noteChecked(t.OID, cmp.Or(dc.pending[t.OID], &deferredConstraint{}))
+		}
+	}
 	for _, id := range keys {
 		d := cmp.Or(dc.pending[id], &deferredConstraint{})
 		if table, _, k := dc.constraint(id, d.table); k != nil {

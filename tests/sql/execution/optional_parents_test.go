@@ -81,6 +81,10 @@ func compareWithOrdinaryTables(t *testing.T, schema, repair string, statements, 
 	plain.exec("CREATE SCHEMA plain; SET search_path = plain; " + placementClause.ReplaceAllString(schema, ""))
 	rng, number := rand.New(rand.NewPCG(*parentsSeed, 0)), regexp.MustCompile(`[#?]`)
 	var history []string
+	tolerated := ""
+	if strings.Contains(strings.Join(statements, ""), "session_replication_role") {
+		tolerated = brokenKey
+	}
 	run := func(choices ...string) (ok bool) {
 		sql := number.ReplaceAllStringFunc(choices[rng.IntN(len(choices))], func(mark string) string {
 			if mark == "?" && rng.IntN(4) == 0 {
@@ -113,7 +117,7 @@ func compareWithOrdinaryTables(t *testing.T, schema, repair string, statements, 
 		run(queries...)
 		run("COMMIT")
 		run(queries...)
-		if placed.checkTables(); t.Failed() {
+		if placed.checkTablesExcept(tolerated); t.Failed() {
 			t.Fatalf("seed %d, after:\n%s", *parentsSeed, strings.Join(history[max(len(history)-30, 0):], "\n"))
 		}
 	}

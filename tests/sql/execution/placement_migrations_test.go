@@ -26,8 +26,14 @@ func (s session) withNotices(list *[]string) session {
 // checkTables fails the test if ssmr.check_table finds a problem in a table of the current schema.
 func (s session) checkTables() {
 	s.Helper()
+	s.checkTablesExcept("")
+}
+
+// checkTablesExcept is like checkTables, but ignores the problems that match a LIKE pattern.
+func (s session) checkTablesExcept(pattern string) {
+	s.Helper()
 	for table := range strings.SplitSeq(s.exec("SELECT tablename FROM pg_tables WHERE schemaname = current_schema()"), ",") {
-		s.want("SELECT * FROM ssmr.check_table('"+table+"')", "")
+		s.want("SELECT * FROM ssmr.check_table('"+table+"') p WHERE p::text NOT LIKE '"+pattern+"'", "")
 	}
 }
 
