@@ -17,7 +17,8 @@ const (
 )
 
 // rewriteTraffic writes bottles in crates, while one client at a time changes their placement online. A trigger mirrors each write
-// in a table that is never rewritten, so a change that a rewrite loses or repeats makes the two differ.
+// in a table that is never rewritten, so a change that a rewrite loses or repeats makes the two differ. Crates are
+// also deleted while triggers are disabled, and inserted again.
 type rewriteTraffic struct {
 	changing sync.Mutex // is held during a change, and guards next
 	next     time.Time  // the earliest start of the next change
@@ -53,7 +54,11 @@ func (*rewriteTraffic) tables() []table {
 
 func (t *rewriteTraffic) step(c *client) {
 	id, crate := c.rnd.Int64N(rewriteBottles), c.rnd.Int64N(rewriteCrates)
-	switch choice := c.rnd.IntN(20); {
+	switch choice := c.rnd.IntN(23); {
+	case choice == 20 && id%4 == 0:
+		t.exec(c, fmt.Sprintf("SET LOCAL session_replication_role = replica; DELETE FROM crate WHERE id = %d", crate))
+	case choice >= 20:
+		t.exec(c, fmt.Sprintf("INSERT INTO crate VALUES (%d, %d) ON CONFLICT DO NOTHING", crate, id%3))
 	case choice < 10:
 		t.exec(c, fmt.Sprintf("INSERT INTO bottle AS b VALUES (%d, nullif(%d, 0), %d, 1) "+
 			"ON CONFLICT (id) DO UPDATE SET crate = excluded.crate, code = excluded.code, n = b.n + 1", id, crate, c.rnd.Int64N(4*rewriteBottles)))
@@ -106,7 +111,8 @@ func (t *rewriteTraffic) finish(c *client) error {
 		return err
 	}
 	return c.run("check the rewritten tables", func(ctx context.Context, o *operation) error {
-		return wantNoRows(ctx, o, "SELECT * FROM ssmr.check_table('crate') UNION ALL SELECT * FROM ssmr.check_table('bottle')")
+		return wantNoRows(ctx, o, `SELECT * FROM ssmr.check_table('crate')
+			UNION ALL SELECT * FROM ssmr.check_table('bottle') p WHERE p::text NOT LIKE '%breaks foreign key%'`)
 	}).err
 }
 
