@@ -102,7 +102,8 @@ func TestBackupLosesSnapshot(t *testing.T) {
 		"restarted":    func(n *harness.Node) { n.Terminate(); n.Start(); n.WaitReady(startLimit) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			cluster, dir := harness.Start(t, 3, "--cluster-leadership", "stay"), t.TempDir()
+			// With one Raft group, the runner could take the snapshot from its own replica.
+			cluster, dir := harness.Start(t, 3, "--cluster-leadership", "stay", "--raft-groups", "2"), t.TempDir()
 			createBackupTables(t, cluster.Nodes[0])
 			holder := queryNode(t, cluster, "SELECT leader FROM ssmr.partitions WHERE partition = 1")
 			runner := cluster.Nodes[(slices.Index(cluster.Nodes, holder)+1)%3]
