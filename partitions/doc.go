@@ -109,7 +109,7 @@
 //
 // Every command checks the lock table before it is proposed (replica.acquireCommandLocks) and waits for conflicting
 // sessions. A Prepare of a transaction that spans Raft groups is rejected instead of waiting. Its sender then takes
-// the locks itself and resends it. A move to another Raft group waits up to 250 ms for locks, and skips the objects
+// the locks itself and resends it. A move to another Raft group waits briefly for locks (moveWaits), and skips the objects
 // that are still locked.
 //
 // The locks of a lock-dependent transaction must survive from its first Prepare until it is decided. Otherwise

@@ -24,6 +24,7 @@ type raftGroupLocks struct {
 	parent     atomic.Pointer[parentLocks] // set for a child, from the split until this node leads it
 	handedOver atomic.Uint64               // the last term whose locks a successor has copied
 	localMoves atomic.Int64                // moves in flight that ignore row locks, because they stay in the Raft group
+	moveWaits  moveWaits
 
 	mu       sync.Mutex
 	replicas []*replica // the Raft group's replicas on this node; guarded by mu

@@ -262,11 +262,6 @@ func (r *replica) acquireCommandLocks(ctx context.Context, conclusive bool, comm
 	return q, err
 }
 
-// moveLockTimeout is how long a move waits for transactions that have locked its objects. Most transactions end
-// within milliseconds, but one that is waiting for its client may never end. Other requests for these objects queue
-// behind the move for the same time.
-const moveLockTimeout = 250 * time.Millisecond
-
 // beginMove returns body if it moves objects to another Raft group, whose leader would not know about their locks. During
 // a split, that may become true of any move. A move within the Raft group delays splits until end is called.
 func (r *replica) beginMove(body command.Body) (leaving *command.Depart, end func()) {
@@ -282,7 +277,7 @@ func (r *replica) beginMove(body command.Body) (leaving *command.Depart, end fun
 	return b, func() {}
 }
 
-// acquireMoveLocks acquires the locks for a move to another Raft group, waiting up to moveLockTimeout. If other
+// acquireMoveLocks acquires the locks for a move to another Raft group, waiting for a limited time. If other
 // transactions still have some of the objects locked then, the returned request has only the other objects. It
 // does not wait if conclusive is set, which means that an earlier attempt may be in the log.
 func (r *replica) acquireMoveLocks(ctx context.Context, b *command.Depart, conclusive bool) (*rowlocks.Request, error) {
@@ -290,18 +285,39 @@ func (r *replica) acquireMoveLocks(ctx context.Context, b *command.Depart, concl
 	if err != nil {
 		return nil, err
 	}
-	q := &rowlocks.Request{Partition: r.id}
+	q := &rowlocks.Request{Partition: r.id, TimesOut: true}
 	addMoveLocks(q, b)
-	if !conclusive {
-		table.SkipSlow(q)
-		waiting, cancel := context.WithTimeout(ctx, moveLockTimeout)
-		defer cancel()
-		if err := r.awaitLock(waiting, table, q); err == nil || ctx.Err() != nil || waiting.Err() == nil {
+	if conclusive {
+		table.SkipHeld(q)
+		return q, nil
+	}
+	table.SkipSlow(q)
+	omitPartialGroups(q, b)
+	awaited, timeout := slices.Clone(q.IDs), r.locks.moveWaits.timeout(q.IDs, time.Now())
+	waiting, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	if err := r.awaitLock(waiting, table, q); err != nil {
+		if ctx.Err() != nil || waiting.Err() == nil {
 			return q, err
 		}
+		table.SkipHeld(q)
 	}
-	table.SkipHeld(q)
+	r.locks.moveWaits.record(awaited, excludeLockedObjects(*b, q).Locked, time.Now())
 	return q, nil
+}
+
+// omitPartialGroups removes from q the placement groups of b for which q lacks a lock. They cannot move, so a wait for their other
+// locks would only block clients.
+func omitPartialGroups(q *rowlocks.Request, b *command.Depart) {
+	if len(b.Spans) == 0 {
+		return
+	}
+	stays := make(map[string]bool)
+	for _, id := range excludeLockedObjects(*b, q).Locked {
+		stays[id.Key()] = true
+	}
+	q.IDs = slices.DeleteFunc(q.IDs, func(id object.ID) bool { return stays[id.Key()] })
+	q.Spans = slices.DeleteFunc(q.Spans, func(s command.Span) bool { return stays[s.Start.Key()] })
 }
 
 // excludeLockedObjects returns a copy of b whose Locked field lists the objects whose locks were not granted, so

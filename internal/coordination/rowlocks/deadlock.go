@@ -143,7 +143,7 @@ func (t *Table) waitsOf(r *Request) (out []object.TransactionID) {
 			by := b.by
 			if b.waiting != nil {
 				by = b.waiting.by
-				if by == nil && !seen[b.waiting] {
+				if by == nil && !b.waiting.TimesOut && !seen[b.waiting] {
 					seen[b.waiting] = true
 					visit(b.waiting)
 				}

@@ -117,3 +117,15 @@ func TestSeize(t *testing.T) {
 		t.Errorf("left: %+v", &table)
 	}
 }
+
+// A wait behind a move must not count as a part of a deadlock across Raft groups.
+func TestWaitsOmitCommandsThatTimeOut(t *testing.T) {
+	for timesOut, edges := range map[bool]int{false: 1, true: 0} {
+		var table Table
+		move := &Request{Mode: command.ForUpdate, IDs: want(0, 0, 1, 2).IDs, TimesOut: timesOut}
+		ask(&table, want(1, command.ForUpdate, 1), move, want(2, command.ForUpdate, 2))
+		if got := table.Waits(); len(got) != edges {
+			t.Errorf("with TimesOut = %v, the waits are %v, want %d", timesOut, got, edges)
+		}
+	}
+}

@@ -93,6 +93,8 @@ type Request struct {
 	Grant command.LockGrant
 	// Writes means that Owner needs the locks for its commit. See command.BlockWrites.
 	Writes bool
+	// TimesOut means that a command soon stops waiting. A request that is queued behind it is therefore not deadlocked.
+	TimesOut bool
 	// Exempt is a transaction that keeps its locks when the request is passed to Seize.
 	Exempt object.TransactionID
 	// Until must be set for a command that is passed to Inherit. Its locks are released when the channel is closed.
