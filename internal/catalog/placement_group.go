@@ -75,51 +75,41 @@ func (t *Table) PlacementOptions() map[string]string {
 	return options
 }
 
-// GroupsOf returns one synthetic table descriptor for each PlacementGroup.ID, or nil if no table has placement
-// groups.
+// describeGroups returns the synthetic table descriptor for a PlacementGroup.ID, or nil if no table has that ID.
 //
 // The tables that share a PlacementGroup.ID are called its member tables. The synthetic descriptor is a copy of the
 // descriptor of the first member table (see GroupTables), with three changes. Its ID is the PlacementGroup.ID. Its
 // Rules combine the rules of all member tables. It is fenced if any member table is fenced, and then has a Holder only
 // if every fenced member table has one.
-func GroupsOf(tables persistent.Map[object.TableID, *Table]) map[object.TableID]*Table {
-	return groupsWhere(tables, (*Table).Grouped)
-}
-
-func groupsWhere(tables persistent.Map[object.TableID, *Table], include func(*Table) bool) (groups map[object.TableID]*Table) {
-	var grouped []*Table
-	for t := range tables.Values() {
-		if include(t) {
-			grouped = append(grouped, t)
-		}
+func (o *Objects) describeGroups(id object.TableID) *Table {
+	members := o.tablesWith(term{kind: inPlacementGroups, oid: object.OID(id)})
+	if members == nil {
+		return nil
 	}
-	slices.SortFunc(grouped, compareMembers)
-	for _, t := range grouped {
-		if groups == nil {
-			groups = make(map[object.TableID]*Table)
-		}
-		g := groups[t.Placement.Group.ID]
-		if g == nil {
-			described := *t
-			described.ID = t.Placement.Group.ID
-			groups[described.ID] = &described
-			continue
-		}
+	slices.SortFunc(members, compareMembers)
+	g := *members[0]
+	g.ID = id
+	for _, t := range members[1:] {
 		if !g.Fenced || t.Fenced && !g.BlocksAssignments() {
 			g.Fenced, g.Holder, g.Compatible = t.Fenced, t.Holder, t.Compatible
 		}
 		g.Rules.merge(&t.Rules)
 	}
-	return groups
+	return &g
 }
 
-// UpdateGroups returns Snapshot.Groups and Snapshot.GroupedEntries for the grouped tables now, given their values for the
-// tables before. It derives only the descriptors that have changed, because schema groups may have thousands of tables. It does
-// not modify its arguments.
-func UpdateGroups(before, now persistent.Map[object.TableID, *Table], oldGroups, oldEntries map[object.TableID]*Table) (groups, entries map[object.TableID]*Table) {
+// DeriveGroups sets Groups and GroupedEntries. It reuses the unchanged descriptors of another snapshot, which may be empty.
+func (s *Snapshot) DeriveGroups(old *Snapshot) {
+	s.Groups, s.GroupedEntries = s.UpdateGroups(old.GroupedTables, old.Groups, old.GroupedEntries)
+}
+
+// UpdateGroups returns Snapshot.Groups and Snapshot.GroupedEntries for o, given their values for the grouped tables before. It
+// derives only the descriptors that have changed, because schema groups may have thousands of tables. It does not modify its
+// arguments.
+func (o *Objects) UpdateGroups(before persistent.Map[object.TableID, *Table], oldGroups, oldEntries map[object.TableID]*Table) (groups, entries map[object.TableID]*Table) {
 	groups, entries = maps.Clone(oldGroups), maps.Clone(oldEntries)
 	changed, added := make(map[object.TableID]bool), make(map[object.TableID]*Table)
-	for old, t := range persistent.Diff(before, now) {
+	for old, t := range persistent.Diff(before, o.GroupedTables) {
 		if old != nil {
 			changed[old.Placement.Group.ID] = true
 			delete(groups, old.Placement.Group.ID)
@@ -134,7 +124,13 @@ func UpdateGroups(before, now persistent.Map[object.TableID, *Table], oldGroups,
 			}
 		}
 	}
-	return union(groups, groupsWhere(now, func(t *Table) bool { return changed[t.Placement.Group.ID] })), union(entries, added)
+	described := make(map[object.TableID]*Table)
+	for id := range changed {
+		if g := o.describeGroups(id); g != nil {
+			described[id] = g
+		}
+	}
+	return union(groups, described), union(entries, added)
 }
 
 // union adds the descriptors of b to a, which may be nil. It returns nil if both are empty.

@@ -51,16 +51,16 @@ func TestDirectoryID(t *testing.T) {
 	}
 	tables := tablesByID(message, member, plain)
 	member.Fenced = true
-	groups := GroupsOf(tables)
+	groups := groupsOf(tables)
 	if g := groups[9]; len(groups) != 1 || g.ID != 9 || !g.Fenced || message.ID != 3 || message.Fenced {
 		t.Errorf("%+v", groups)
 	}
 	message.Fenced, message.Holder.Node = true, "n1"
-	if g := GroupsOf(tables)[9]; !g.Fenced || !g.Holder.IsZero() {
+	if g := groupsOf(tables)[9]; !g.Fenced || !g.Holder.IsZero() {
 		t.Errorf("%+v has a fence holder although one of its tables has none", g)
 	}
 	member.Fenced = false
-	if g := GroupsOf(tables)[9]; !g.Fenced || g.Holder != message.Holder {
+	if g := groupsOf(tables)[9]; !g.Fenced || g.Holder != message.Holder {
 		t.Errorf("%+v does not have the same fence holder as its table", g)
 	}
 	if s := groups[9].Slot(group); s != message.Slot(idOf(t, message, a, datum.NewInt(7))) || s != member.Slot(idOf(t, member, a)) {
@@ -81,11 +81,11 @@ func TestSharedPlacementGroupCombinesRules(t *testing.T) {
 	first := &Table{ID: 1, Placement: shared, Rules: PlacementRules{Require: map[string]string{"disk": "ssd"}, Budget: MoveBudget{Moves: 5, Cooldown: 1}}}
 	second := &Table{ID: 2, Placement: shared, Rules: PlacementRules{Require: map[string]string{"region": "eu"}, Budget: MoveBudget{Moves: 2, Bytes: 7, Cooldown: 3}}}
 	tables := tablesByID(first, second)
-	if r := GroupsOf(tables)[9].Rules; len(r.Require) != 2 || r.Budget != second.Rules.Budget || len(first.Rules.Require)+len(second.Rules.Require) != 2 {
+	if r := groupsOf(tables)[9].Rules; len(r.Require) != 2 || r.Budget != second.Rules.Budget || len(first.Rules.Require)+len(second.Rules.Require) != 2 {
 		t.Errorf("the combined rules are %+v, from %+v and %+v", r, first.Rules, second.Rules)
 	}
 	first.Rules.Require = map[string]string{"region": "us"}
-	s := &Snapshot{Groups: GroupsOf(tables)}
+	s := &Snapshot{Groups: groupsOf(tables)}
 	for table := range tables.Values() {
 		if _, ok := s.Allows(table, "", &Partition{PartitionLimits: PartitionLimits{Labels: table.Rules.Require}}); ok {
 			t.Errorf("a partition accepts placement groups that only table %d allows there", table.ID)
@@ -98,4 +98,13 @@ func tablesByID(list ...*Table) (tables persistent.Map[object.TableID, *Table]) 
 		tables.Set(t.ID, t)
 	}
 	return tables
+}
+
+func groupsOf(tables persistent.Map[object.TableID, *Table]) map[object.TableID]*Table {
+	var s Snapshot
+	for t := range tables.Values() {
+		s.PutTable(t)
+	}
+	s.DeriveGroups(new(Snapshot))
+	return s.Groups
 }

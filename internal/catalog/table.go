@@ -244,7 +244,7 @@ type Snapshot struct {
 	Settings     []Setting         // session defaults of roles and databases
 	// Slots maps each hash slot to its partition and the version of that assignment.
 	Slots []object.Location // the length is object.NumHashSlots
-	// Groups is the result of GroupsOf(GroupedTables). It is nil if no table has placement groups.
+	// Groups has a descriptor for each PlacementGroup.ID (see describeGroups). It is nil if no table has placement groups.
 	Groups map[object.TableID]*Table
 	// GroupedEntries holds the EntryTablesInGroups of all tables, or is nil if there are none.
 	GroupedEntries map[object.TableID]*Table

@@ -21,12 +21,13 @@ type term struct {
 type termKind uint32
 
 const (
-	inSchema      termKind = iota // oid is the schema
-	uses                          // oid is a table or a definition that the descriptor refers to
-	isNamed                       // name is that of a table, routine or operator
-	hasIndex                      // oid and name are the qualified name of an index
-	hasConstraint                 // oid and name are the qualified name of a check, a foreign key or a trigger
-	hasEntryTable                 // oid is the ID of the entry table of a global index
+	inSchema          termKind = iota // oid is the schema
+	uses                              // oid is a table or a definition that the descriptor refers to
+	isNamed                           // name is that of a table, routine or operator
+	hasIndex                          // oid and name are the qualified name of an index
+	hasConstraint                     // oid and name are the qualified name of a check, a foreign key or a trigger
+	hasEntryTable                     // oid is the ID of the entry table of a global index
+	inPlacementGroups                 // oid is a PlacementGroup.ID
 )
 
 func compareTerms(a, b term) int {
@@ -76,6 +77,9 @@ func (t *Table) terms() []term {
 	named := func(kind termKind, name string) { l = append(l, term{kind, t.Schema, name}) }
 	if !t.HiddenKey() && t.KeyName != "" {
 		named(hasIndex, t.KeyName)
+	}
+	if t.Grouped() {
+		l = append(l, term{kind: inPlacementGroups, oid: object.OID(t.Placement.Group.ID)})
 	}
 	l.addOIDs(t.Dependencies()...)
 	l.addColumns(t.Columns)

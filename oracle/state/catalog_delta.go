@@ -122,7 +122,7 @@ func (d *CatalogDelta) Apply(old *catalog.Snapshot) (*catalog.Snapshot, error) {
 		next.PutTable(t)
 	}
 	if next.GroupedTables != old.GroupedTables {
-		next.Groups, next.GroupedEntries = catalog.UpdateGroups(old.GroupedTables, next.GroupedTables, old.Groups, old.GroupedEntries)
+		next.DeriveGroups(old)
 	}
 	if d.Cluster != nil {
 		next.Cluster = *d.Cluster

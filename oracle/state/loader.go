@@ -46,7 +46,6 @@ func loadState(space *storage.Space) (state, error) {
 			return s, fmt.Errorf("oracle: load state (%c): %w", l.kind, err)
 		}
 	}
-	s.groupsStale = true
 	s.deriveGroups()
 	slices.SortFunc(s.roles, func(a, b catalog.Role) int { return strings.Compare(a.Name, b.Name) })
 	s.resetHistory()

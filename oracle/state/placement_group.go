@@ -22,18 +22,13 @@ func (s *state) inGroup(id object.ID) bool {
 	return t != nil && t.Grouped()
 }
 
-// invalidateGroups marks placementGroups as stale if d uses placement groups. The map is rebuilt on the next lookup
-// or at the end of the command, because one command may change thousands of tables.
-func (t *applyContext) invalidateGroups(d *catalog.Table) {
-	t.groupsStale = t.groupsStale || d.Grouped()
-}
-
-// deriveGroups rebuilds placementGroups if the map is stale. Rebuilding requires exclusive access to the state.
-// Readers may nevertheless call deriveGroups, because they run between commands, when the map is never stale.
+// deriveGroups updates placementGroups if grouped tables have changed. It is called before a lookup and at the end of a
+// command, because one command may change thousands of tables. An update requires exclusive access to the state. Readers may
+// nevertheless call deriveGroups, because they run between commands, when the map is never stale.
 func (s *state) deriveGroups() {
-	if s.groupsStale {
-		s.placementGroups, s.groupedEntries = catalog.UpdateGroups(s.groupsSource, s.GroupedTables, s.placementGroups, s.groupedEntries)
-		s.groupsSource, s.groupsStale = s.GroupedTables, false
+	if s.groupsSource != s.GroupedTables {
+		s.placementGroups, s.groupedEntries = s.UpdateGroups(s.groupsSource, s.placementGroups, s.groupedEntries)
+		s.groupsSource = s.GroupedTables
 	}
 }
 

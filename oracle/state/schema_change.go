@@ -116,7 +116,6 @@ func (t *applyContext) setFenceState(old *catalog.Table, fenced bool, holder obj
 	t.PutTableVersion(&d)
 	t.store.setJSON(fenceStateKey(d.ID), &now)
 	t.catalogChanged, t.changed = true, true
-	t.invalidateGroups(&d)
 	return &d
 }
 
@@ -129,7 +128,6 @@ func (t *applyContext) setTable(d *catalog.Table) {
 	t.store.delete(fenceStateKey(d.ID))
 	t.setDescriptorSize(d.OID, t.store.setJSON(tableKey(d.ID), d))
 	t.catalogChanged, t.changed = true, true
-	t.invalidateGroups(d)
 }
 
 func (t *applyContext) removeTable(d *catalog.Table) {
@@ -138,7 +136,6 @@ func (t *applyContext) removeTable(d *catalog.Table) {
 	t.store.delete(fenceStateKey(d.ID))
 	t.setDescriptorSize(d.OID, 0)
 	t.catalogChanged, t.changed = true, true
-	t.invalidateGroups(d)
 }
 
 // initialise registers the partitions of a new cluster and distributes the slots among them. It does nothing if the

@@ -158,10 +158,8 @@ type state struct {
 	settings   []catalog.Setting         // role and database settings; copy-on-write
 	schemas    []catalog.Schema          // sorted by name; copy-on-write
 	catalog.Objects
-	// placementGroups and groupedEntries are derived from the tables, and are copy-on-write. They must be rebuilt if
-	// groupsStale is set; see invalidateGroups.
+	// placementGroups and groupedEntries are derived from the tables, and are copy-on-write. See deriveGroups.
 	placementGroups, groupedEntries map[object.TableID]*catalog.Table
-	groupsStale                     bool
 	groupsSource                    persistent.Map[object.TableID, *catalog.Table] // the GroupedTables that they were derived from
 	renames                         map[catalog.QualifiedName]object.TableID       // the new names of the tables that jobs are renaming
 	usage                           map[object.RoleID]catalogUsage                 // of the objects that each role owns; not maintained by Preview

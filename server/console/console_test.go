@@ -80,7 +80,7 @@ func (f *fixture) catalog() *catalog.Snapshot {
 		}
 	}
 	snap.SetTables(tables)
-	snap.Groups = catalog.GroupsOf(snap.Tables)
+	snap.DeriveGroups(new(catalog.Snapshot))
 	return &snap
 }
 

@@ -97,7 +97,7 @@ func (c *fakeCluster) alter(change func(*catalog.Table)) {
 	change(tables[people])
 	c.snap = new(catalog.Snapshot)
 	c.snap.SetTables(tables)
-	c.snap.Groups = catalog.GroupsOf(c.snap.Tables)
+	c.snap.DeriveGroups(new(catalog.Snapshot))
 }
 
 func (c *fakeCluster) Catalog() *catalog.Snapshot {

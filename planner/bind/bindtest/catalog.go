@@ -158,7 +158,7 @@ func (c *Catalog) changePolicy(r *plan.ChangePlacementPolicy) []string {
 func (c *Catalog) put(t *catalog.Table) {
 	t.Version++
 	c.Snapshot.PutTable(t)
-	c.Snapshot.Groups = catalog.GroupsOf(c.Snapshot.Tables)
+	c.Snapshot.DeriveGroups(new(catalog.Snapshot))
 }
 
 // placementPolicies implements the placement policies hash, column and list as far as binding needs them. It also knows
