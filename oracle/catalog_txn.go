@@ -171,7 +171,7 @@ func errConcurrentSchemaChange() error {
 // Renaming a label rewrites only the tables and domains that the renaming transaction can see.
 //
 // There is therefore a conflict in two cases: another transaction renamed a label while this one had uncommitted
-// changes, or this transaction renames a label and another one has changed a table or domain in the meantime.
+// changes, or this transaction renames a label and another one may have used it in a table or domain in the meantime.
 func (d *CatalogTxn) conflictsWithEnumRename(public, next *catalog.Snapshot) bool {
 	if public.Relabelled(d.published) {
 		return len(d.steps) > 0
@@ -179,8 +179,19 @@ func (d *CatalogTxn) conflictsWithEnumRename(public, next *catalog.Snapshot) boo
 	if !next.Relabelled(public) {
 		return false
 	}
-	for id, t := range public.Tables.All() {
-		if old := d.published.Tables.Get(id); t.Holder != d.id && (old == nil || old.Version != t.Version) {
+	users := make(map[object.OID]bool)
+	for old := range persistent.Diff(public.Definitions, next.Definitions) {
+		if old != nil {
+			for _, t := range public.TablesUsing(old.OID) {
+				users[t.OID] = true
+			}
+		}
+	}
+	for old, t := range persistent.Diff(d.published.TablesByOID, public.TablesByOID) {
+		if t == nil || t.Shadow || t.Holder == d.id || old != nil && old.Version == t.Version {
+			continue
+		}
+		if old == nil || users[t.OID] || !sameQueries(old, t) {
 			return true
 		}
 	}
@@ -190,6 +201,11 @@ func (d *CatalogTxn) conflictsWithEnumRename(public, next *catalog.Snapshot) boo
 		}
 	}
 	return false
+}
+
+// sameQueries compares the parts of two descriptors that may have SQL text, which can use an enum label without naming its type.
+func sameQueries(a, b *catalog.Table) bool {
+	return reflect.DeepEqual(a.View, b.View) && reflect.DeepEqual(a.Security, b.Security) && reflect.DeepEqual(a.Triggers, b.Triggers)
 }
 
 func (d *CatalogTxn) fail(err error) {

@@ -151,6 +151,15 @@ func (o *Objects) RemoveEntry(id object.OID) {
 	o.Entries.Delete(id)
 }
 
+// IsShadow reports whether e belongs to a shadow table or its schema. Such an entry is a copy that an online rewrite will
+// discard, so it does not keep a role from being dropped.
+func (o *Objects) IsShadow(e *Entry) bool {
+	if t := o.TableByOID(e.OID); t != nil {
+		return t.Shadow
+	}
+	return e.Class == SchemaClass && slices.ContainsFunc(o.TablesIn(e.OID), func(t *Table) bool { return t.Shadow })
+}
+
 // TablesIn returns the tables and views of a schema, sorted by OID.
 func (o *Objects) TablesIn(schema object.OID) []*Table {
 	return o.tablesWith(term{kind: inSchema, oid: schema})

@@ -177,6 +177,9 @@ func (s *state) mentionedRoles() map[object.RoleID]bool {
 		}
 	}
 	for e := range s.Entries.Values() {
+		if s.IsShadow(e) {
+			continue
+		}
 		mentioned[e.Owner] = true
 		add(e.ACL)
 		for _, l := range e.Columns {

@@ -126,6 +126,7 @@ func (b *binder) checkRoleUnused(r *catalog.Role) error {
 	}
 	for _, e := range b.allEntries() {
 		switch {
+		case snap.IsShadow(e):
 		case e.Owner == r.ID:
 			add(snap.DatabaseOfEntry(e), "owner of "+b.describeEntry(e))
 		case e.MentionsRole(r.ID):

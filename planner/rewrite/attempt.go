@@ -31,7 +31,8 @@ type attempt struct {
 	change   *change
 	shadows  []*catalog.Table
 	copier   *copier
-	inDoubt  bool // the commit has an unknown outcome
+	checked  uint64 // the catalog version that checkTask has last seen
+	inDoubt  bool   // the commit has an unknown outcome
 }
 
 func (a *attempt) run(ctx context.Context) (err error) {
@@ -97,7 +98,8 @@ func (a *attempt) lockWhenCaughtUp(ctx context.Context) (unlock func(), err erro
 			return nil, err
 		}
 		a.beginPhase("waiting for transactions", 0)
-		unlock, err := a.Executor.Transactions().LockForSchemaChange(ctx, nil, txn.LockWait{Timeout: min(wait, waitLeft), Concurrently: true}, locks)
+		unlock, err := a.Executor.Transactions().LockForSchemaChange(ctx, nil, txn.LockWait{Timeout: min(wait, waitLeft), Concurrently: true},
+			locks, a.change.otherObjects()...)
 		if pgerror.HasCode(err, pgerror.LockNotAvailable) && waitLeft > wait {
 			wait, waitLeft = min(2*wait, maxLockWait), waitLeft-wait
 			continue
@@ -138,6 +140,10 @@ func (a *attempt) checkTask(ctx context.Context) error {
 		return err
 	}
 	snap := *a.catalog()
+	if snap.Version == a.checked { // planning thousands of tables again would prolong the clients' pause
+		return nil
+	}
+	a.checked = snap.Version
 	for _, shadow := range a.shadows {
 		snap.RemoveTable(shadow)
 	}

@@ -52,6 +52,17 @@ func (c *change) currentTables() (list []*catalog.Table) {
 	return list
 }
 
+// otherObjects returns the definitions and schemas that the change replaces.
+func (c *change) otherObjects() (oids []object.OID) {
+	for _, d := range c.definitions {
+		oids = append(oids, d.before.OID)
+	}
+	for _, s := range c.schemas {
+		oids = append(oids, s.before.ID)
+	}
+	return oids
+}
+
 func (c *change) equal(other *change) bool {
 	return reflect.DeepEqual(c.tables, other.tables) && reflect.DeepEqual(c.definitions, other.definitions) &&
 		reflect.DeepEqual(c.schemas, other.schemas)

@@ -28,6 +28,7 @@ type copier struct {
 	tables    []*table               // parents come before their following tables
 	positions map[object.TableID]int // in tables, by the ID of the source
 	planned   []*catalog.Table       // the descriptors that must not change
+	checked   uint64                 // a catalog version that has them
 
 	// The shadow tables match the snapshot start. The window has the later changes. end is nil unless they lead exactly to it.
 	start, end *txn.Snapshot
@@ -127,9 +128,11 @@ func (c *copier) takeSnapshot(ctx context.Context) (s *txn.Snapshot, at hlc.Time
 }
 
 func (c *copier) checkDescriptors() error {
-	if !areCurrent(c.catalog(), c.planned) {
+	snap := c.catalog()
+	if snap.Version != c.checked && !areCurrent(snap, c.planned) {
 		return routing.ErrReplan
 	}
+	c.checked = snap.Version
 	return nil
 }
 

@@ -67,12 +67,12 @@ func (c *change) replaceTables(snap *catalog.Snapshot, shadows []*catalog.Table,
 	if !areCurrent(snap, shadows) {
 		return nil, routing.ErrReplan
 	}
-	step := &catalog.StagingStep{Schemas: snap.Schemas, RemovedTables: c.rewrittenIDs()}
+	step := &catalog.StagingStep{RemovedTables: c.rewrittenIDs()}
 	staged := make(map[object.OID]bool)
 	for _, shadow := range shadows {
-		step.Schemas = catalog.WithoutSchema(step.Schemas, shadow.Schema)
 		staged[shadow.OID], staged[shadow.Schema] = true, true
 	}
+	step.Schemas = slices.DeleteFunc(slices.Clone(snap.Schemas), func(s catalog.Schema) bool { return staged[s.ID] })
 	step.RemovedEntries = slices.Sorted(maps.Keys(staged))
 	for _, t := range c.tables {
 		next := *t.after

@@ -348,6 +348,8 @@ func lockRows(ctx context.Context, in Source, snap *catalog.Snapshot, actor *cat
 			}
 		} else if d := snap.Definitions.Get(object.OID(l.Table)); d != nil && snap.SchemaByID(d.Schema) != nil { // a sequence
 			name, schema = text(d.Name), text(snap.SchemaName(d.Schema))
+		} else {
+			schema = textOrNull(snap.SchemaName(object.OID(l.Table)))
 		}
 		transaction := datum.Null
 		if !l.Transaction.IsZero() {

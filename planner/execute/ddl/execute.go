@@ -40,6 +40,11 @@ func (dx *executor) step(ctx context.Context, spec stmt.Spec) *executor {
 }
 
 func (dx *executor) execute(ctx context.Context, root plan.Root) error {
+	release, err := dx.lockSchemas(ctx, root)
+	if err != nil {
+		return err
+	}
+	defer release()
 	switch r := root.(type) {
 	case *plan.CreateTable:
 		return dx.createTable(ctx, r)
@@ -132,8 +137,15 @@ func (dx *executor) lockWithParents(ctx context.Context, wanted *catalog.Table, 
 			parents = append(parents, p)
 		}
 	}
-	if release, err = dx.lock(ctx, append(inMode(lockmode.ShareRowExclusive, parents...), own)); err != nil || len(parents) == 0 && own.Table == nil {
-		return release, err
+	if release, err = dx.lock(ctx, append(inMode(lockmode.ShareRowExclusive, parents...), own)); err != nil {
+		return nil, err
+	}
+	if err := dx.useTables(ctx, tablesReadBy(wanted)...); err != nil {
+		release()
+		return nil, err
+	}
+	if len(parents) == 0 && own.Table == nil {
+		return release, nil
 	}
 	if err := dx.svc.deps.Txns.RefreshCatalog(ctx); err != nil {
 		release()
@@ -189,7 +201,7 @@ func (dx *executor) remove(ctx context.Context, spec catalog.DropRequest, refere
 	if spec.IsEmpty() {
 		return nil
 	}
-	release, err := dx.lockExclusive(ctx, dx.tablesOf(slices.Concat(spec.Tables, referencing)))
+	release, err := dx.lockExclusive(ctx, dx.tablesOf(slices.Concat(spec.Tables, referencing)), dx.emptiedSchemaGroups(dx.tablesOf(spec.Tables))...)
 	if err != nil {
 		return err
 	}
@@ -226,16 +238,6 @@ func (dx *executor) sendNotices(notices []plan.Notice) error {
 func (dx *executor) changeSchema(ctx context.Context, c *plan.ChangeSchema) error {
 	if len(c.Notices) > 0 {
 		return dx.sendNotices(c.Notices)
-	}
-	if len(c.Tables) > 0 {
-		if err := dx.writer.RejectPendingEvents("ALTER SCHEMA", dx.Plan.Tables); err != nil {
-			return err
-		}
-		release, err := dx.lockExclusive(ctx, dx.Plan.Tables) // a later wait could deadlock after much work
-		if err != nil {
-			return err
-		}
-		defer release()
 	}
 	for _, a := range c.Tables {
 		if err := dx.alterTable(ctx, a); err != nil {
@@ -299,15 +301,22 @@ func (dx *executor) changeDefinitions(ctx context.Context, c *plan.ChangeDefinit
 		return err
 	}
 	if len(c.Change.Set) > 0 {
+		var owners []object.OID
 		changed := make([]object.OID, len(c.Change.Set))
 		for i := range changed {
 			changed[i] = c.Change.Set[i].OID
+			if s := c.Change.Set[i].Sequence; s != nil {
+				owners = append(owners, s.Owner.Table)
+			}
 		}
 		release, err := dx.lockExclusive(ctx, nil, changed...)
 		if err != nil {
 			return err
 		}
 		defer release()
+		if err := dx.useTables(ctx, owners...); err != nil {
+			return err
+		}
 		if err := dx.sequencesFit(ctx, c.Change.Set); err != nil {
 			return err
 		}

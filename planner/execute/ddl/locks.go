@@ -13,14 +13,42 @@ import (
 )
 
 // lock calls txn.Manager.LockForSchemaChange for the statement.
-func (dx *executor) lock(ctx context.Context, tables []txn.TableLock, definitions ...object.OID) (release func(), err error) {
+func (dx *executor) lock(ctx context.Context, tables []txn.TableLock, objects ...object.OID) (release func(), err error) {
 	a, _ := dx.Plan.Root.(*plan.AlterTable)
 	wait := txn.LockWait{Timeout: dx.Settings.LockTimeout, Concurrently: a != nil && a.Concurrently}
-	return dx.svc.deps.Txns.LockForSchemaChange(ctx, dx.Tx, wait, tables, definitions...)
+	return dx.svc.deps.Txns.LockForSchemaChange(ctx, dx.Tx, wait, tables, objects...)
 }
 
-func (dx *executor) lockExclusive(ctx context.Context, tables []*catalog.Table, definitions ...object.OID) (release func(), err error) {
-	return dx.lock(ctx, inMode(lockmode.AccessExclusive, tables...), definitions...)
+func (dx *executor) lockExclusive(ctx context.Context, tables []*catalog.Table, objects ...object.OID) (release func(), err error) {
+	return dx.lock(ctx, inMode(lockmode.AccessExclusive, tables...), objects...)
+}
+
+// useTables takes ACCESS SHARE on tables that an uncommitted descriptor refers to. The catalog transaction could not replay its
+// steps while another change has fenced one of them.
+func (dx *executor) useTables(ctx context.Context, oids ...object.OID) error {
+	for _, oid := range oids {
+		if t := dx.Catalog().TableByOID(oid); t != nil && dx.Tx.OwnedTable(t.ID) == nil {
+			if err := dx.Tx.UseRelatedTable(ctx, t, lockmode.AccessShare); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// tablesReadBy returns the other tables in the query of a view, or in the row security policies of a table.
+func tablesReadBy(t *catalog.Table) (oids []object.OID) {
+	if t.View != nil {
+		for _, n := range t.View.Names {
+			oids = append(oids, n.Table)
+		}
+	}
+	for i := range t.Security.Policies {
+		for _, n := range t.Security.Policies[i].Names() {
+			oids = append(oids, n.Table)
+		}
+	}
+	return slices.DeleteFunc(oids, func(oid object.OID) bool { return oid == t.OID })
 }
 
 func inMode(mode lockmode.Mode, tables ...*catalog.Table) []txn.TableLock {

@@ -11,15 +11,15 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
 )
 
-// Lock is a lock on one table or sequence.
+// Lock is a lock on one table, sequence or schema.
 type Lock struct {
 	Table object.TableID
 	Mode  lockmode.Mode
 }
 
-// SequenceID returns the ID under which a sequence is locked. No table has it, because the oracle takes table IDs and OIDs
+// OnObject returns a lock on a sequence or a schema. No table has the same ID, because the oracle takes table IDs and OIDs
 // from one counter.
-func SequenceID(sequence object.OID) object.TableID { return object.TableID(sequence) }
+func OnObject(oid object.OID, mode lockmode.Mode) Lock { return Lock{object.TableID(oid), mode} }
 
 // Claim notifies a node that a transaction wants or holds locks. Modes, Since and Explicit require
 // format.TableLockModes.

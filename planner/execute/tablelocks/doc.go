@@ -10,5 +10,5 @@
 // partitions, which check range locks and descriptor versions. The affected transactions wait there, or fail with
 // SQLSTATE 40001.
 //
-// Sequences are locked like tables (see SequenceID).
+// Sequences and schemas are locked like tables (see OnObject).
 package tablelocks

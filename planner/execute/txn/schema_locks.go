@@ -8,6 +8,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/lockmode"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -28,11 +29,12 @@ type LockWait struct {
 	Concurrently bool          // as in tablelocks.Request; ignored in a transaction
 }
 
-// LockForSchemaChange locks tables, and the sequences among the given definitions. It waits for the transactions that hold
-// conflicting locks, and lets them continue and commit. The caller must call release after the change. If tx is not nil, the
-// locks last until it ends. Nil tables are ignored.
-func (mgr *Manager) LockForSchemaChange(ctx context.Context, tx *Transaction, wait LockWait, tables []TableLock, definitions ...object.OID) (release func(), err error) {
-	locks, hasModes := mgr.sequencesToLock(tx, definitions...), mgr.hasLockModes()
+// LockForSchemaChange locks tables, and locks the sequences and schemas among objects exclusively. It waits for the transactions
+// that hold conflicting locks, and lets them continue and commit. The caller must call release after the change. If tx is not
+// nil, the locks last until it ends. Nil tables are ignored.
+func (mgr *Manager) LockForSchemaChange(ctx context.Context, tx *Transaction, wait LockWait, tables []TableLock, objects ...object.OID) (release func(), err error) {
+	locks := append(mgr.sequencesToLock(tx, objects...), mgr.schemasToLock(tx, lockmode.AccessExclusive, objects...)...)
+	hasModes := mgr.hasLockModes()
 	var wanted []TableLock
 	for _, l := range tables {
 		if !hasModes {
@@ -63,6 +65,45 @@ func (mgr *Manager) LockForSchemaChange(ctx context.Context, tx *Transaction, wa
 			return release, err
 		}
 	}
+}
+
+// LockSchema locks a schema until tx ends. If tx is nil, the lock lasts until the caller calls release.
+func (mgr *Manager) LockSchema(ctx context.Context, tx *Transaction, timeout time.Duration, schema object.OID, mode lockmode.Mode) (release func(), err error) {
+	release = func() {}
+	locks := mgr.schemasToLock(tx, mode, schema)
+	if len(locks) == 0 {
+		return release, nil
+	}
+	if tx == nil {
+		tx = mgr.Begin(Options{})
+		release = tx.Rollback
+	}
+	ctx, stop := routing.WithLockTimeout(ctx, timeout)
+	defer stop()
+	if r := tx.lockRequest(locks...); mode.IsWeak() {
+		err = mgr.tableLocks.Use(ctx, r)
+	} else {
+		err = tx.Tables.acquireAndRetain(ctx, r, nil)
+	}
+	if err != nil {
+		release()
+		return nil, err
+	}
+	return release, nil
+}
+
+// schemasToLock returns the missing locks for those objects that are schemas which other sessions can use at present.
+func (mgr *Manager) schemasToLock(tx *Transaction, mode lockmode.Mode, objects ...object.OID) (locks []tablelocks.Lock) {
+	snap := mgr.deps.Catalog.Catalog()
+	if !snap.Cluster.Has(format.SchemaGroups) {
+		return nil
+	}
+	for _, oid := range objects {
+		if l := tablelocks.OnObject(oid, mode); snap.SchemaByID(oid) != nil && !snap.TemporarySchema(oid) && (tx == nil || !tx.Tables.holds(l)) {
+			locks = append(locks, l)
+		}
+	}
+	return locks
 }
 
 // lacks reports whether a schema change must acquire l. A table that the transaction has created needs no lock.

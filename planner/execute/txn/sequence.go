@@ -22,7 +22,7 @@ func (mgr *Manager) useSequence(ctx context.Context, tx *Transaction, timeout ti
 	}
 	ctx, stop := routing.WithLockTimeout(ctx, timeout)
 	defer stop()
-	r := tx.lockRequest(tablelocks.Lock{Table: tablelocks.SequenceID(sequence), Mode: lockmode.RowExclusive})
+	r := tx.lockRequest(tablelocks.OnObject(sequence, lockmode.RowExclusive))
 	r.Queues = true
 	err := mgr.tableLocks.Use(ctx, r)
 	if err == nil && tx != nil {
@@ -35,7 +35,7 @@ func (mgr *Manager) useSequence(ctx context.Context, tx *Transaction, timeout ti
 func (mgr *Manager) sequencesToLock(tx *Transaction, definitions ...object.OID) (locks []tablelocks.Lock) {
 	snap := mgr.deps.Catalog.Catalog()
 	for _, oid := range definitions {
-		d, l := snap.Definitions.Get(oid), tablelocks.Lock{Table: tablelocks.SequenceID(oid), Mode: lockmode.AccessExclusive}
+		d, l := snap.Definitions.Get(oid), tablelocks.OnObject(oid, lockmode.AccessExclusive)
 		if d != nil && d.Sequence != nil && !snap.TemporarySchema(d.Schema) && (tx == nil || !tx.Tables.holds(l)) {
 			locks = append(locks, l)
 		}

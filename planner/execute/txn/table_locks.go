@@ -263,7 +263,12 @@ func (tl *TableLocks) lockExplicitly(ctx context.Context, table *catalog.Table, 
 	if tl.holds(r.Locks[0]) {
 		return nil
 	}
-	withdraw, err := tl.acquire(ctx, r, wanted, tl.lockRows)
+	return tl.acquireAndRetain(ctx, r, wanted)
+}
+
+// acquireAndRetain takes locks that are not weak for the rest of the transaction.
+func (tl *TableLocks) acquireAndRetain(ctx context.Context, r tablelocks.Request, tables []TableLock) error {
+	withdraw, err := tl.acquire(ctx, r, tables, tl.lockRows)
 	if err == nil {
 		tl.retain(r.Locks)
 		withdraw()

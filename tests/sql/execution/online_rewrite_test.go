@@ -195,6 +195,53 @@ func TestOnlineRewriteOfSchema(t *testing.T) {
 	}
 }
 
+func TestOnlineRewriteWaitsForMigrations(t *testing.T) {
+	t.Parallel()
+	s := startNode(t, "--partitions", "2")
+	s.inNewSchema("tenant", "CREATE TABLE item (id serial PRIMARY KEY); INSERT INTO item SELECT generate_series(1, 2100)")
+	s.exec("CREATE TABLE public.a (id int); CREATE TABLE public.b (id int)")
+	runner, observer := s.another(), s.another()
+	for i, sql := range []string{
+		"CREATE TABLE added AS SELECT 1 id",
+		"ALTER TABLE public.a SET SCHEMA tenant",
+		"CREATE VIEW public.items AS TABLE item",
+		"CREATE POLICY p ON public.b USING (id IN (TABLE item))",
+		"ALTER SEQUENCE item_id_seq INCREMENT 2",
+		"ALTER SCHEMA tenant RENAME TO renamed; ALTER SCHEMA renamed RENAME TO tenant",
+	} {
+		t.Log(sql)
+		s.exec("BEGIN;" + sql)
+		job := runner.inBackground("ALTER SCHEMA tenant "+[]string{"SET (placement = 'hash')", "RESET (placement)"}[i%2], observer)
+		s.exec("COMMIT")
+		if got := <-job; got != "" {
+			t.Fatalf("the job failed with %s", got)
+		}
+	}
+	s.want("SELECT value FROM ssmr.counters WHERE name = 'online_rewrites'", "6")
+}
+
+func TestShadowTablesDoNotFailMigrations(t *testing.T) {
+	t.Parallel()
+	s := startNode(t, "--partitions", "2")
+	s.inNewSchema("tenant", `CREATE TABLE item AS SELECT generate_series(1, 2100) id; CREATE TYPE color AS ENUM ('red');
+		CREATE ROLE former; GRANT USAGE ON SCHEMA tenant TO former; ALTER TABLE item OWNER TO former`)
+	renamer := s.another()
+	renamer.exec("BEGIN; ALTER TYPE tenant.color RENAME VALUE 'red' TO 'pink'")
+	j := s.startPausedJob("ALTER SCHEMA tenant SET (placement = 'least_loaded')")
+	s.awaitPause(j)
+	renamer.exec("SELECT 'pink'::tenant.color")
+	s.want("DROP ROLE former", "2BP01")
+	s.exec("REASSIGN OWNED BY former TO postgres; DROP OWNED BY former; DROP ROLE former")
+	s.exec("INSERT INTO item VALUES (0)")
+	j.finish()
+	renamer.exec("COMMIT")
+	s.want("SELECT count(*), count(DISTINCT _partition) FROM item", "2101 1")
+
+	renamer.exec("BEGIN; ALTER TYPE tenant.color RENAME VALUE 'pink' TO 'red'")
+	s.exec("ALTER TABLE item ADD color color DEFAULT 'pink'")
+	renamer.want("COMMIT", "40001")
+}
+
 // Table memo is not rewritten, but its key loses the mark when table item leaves their placement groups.
 func TestOnlineRewriteVerifiesColocatedKeys(t *testing.T) {
 	t.Parallel()

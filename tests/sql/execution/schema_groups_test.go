@@ -75,6 +75,10 @@ func TestSchemaGroupUsesOnePartition(t *testing.T) {
 		s.want("INSERT INTO post (editor) VALUES ('nobody')", "23503")
 		s.checkTables()
 	}
+	poll.Until(t, "the second phase of the rewrite's commit has ended", func() bool { // until then, scans pin all partitions
+		m := partitionIDs.FindStringSubmatch(s.exec("EXPLAIN ANALYZE TABLE author"))
+		return m != nil && m[1] == home
+	})
 	check(home)
 	away := s.moveAway()
 	check(away)
@@ -212,21 +216,47 @@ func TestSchemaGroupRejections(t *testing.T) {
 	s.wantSchemaIn("2", "RESET (placement) with a requirement")
 }
 
-// If a table is created while its schema gets a placement, the later commit fails or is replayed.
-func TestSchemaPlacementRacesWithNewTable(t *testing.T) {
-	s := startTenant(t)
-	other := s.another()
-	statements := []string{"ALTER SCHEMA race SET (placement = 'hash')", "CREATE TABLE race.t (id int)"}
-	for first := range statements {
-		s.exec("CREATE SCHEMA race")
-		s.exec("BEGIN; " + statements[first])
-		other.exec(statements[1-first])
-		if code, _ := s.query("COMMIT"); code == "40001" {
-			s.exec(statements[first])
+// Two changes that depend on a schema's placement group take turns, and neither fails.
+func TestConcurrentChangesOfSchemaGroup(t *testing.T) {
+	t.Parallel()
+	s := startNode(t)
+	other, observer := s.another(), s.another()
+	s.exec("SET search_path = race")
+	const (
+		place   = "ALTER SCHEMA race SET (placement = 'least_loaded');"
+		createA = "CREATE TABLE race.a AS SELECT generate_series(1, 40) id;"
+		createB = "CREATE TABLE race.b AS SELECT generate_series(1, 40) id;"
+		outside = "CREATE TABLE public.c AS SELECT generate_series(1, 40) id;"
+		moveIn  = "ALTER TABLE public.c SET SCHEMA race"
+	)
+	for _, c := range []struct{ setup, first, second string }{
+		{"", place, createA},
+		{"", createA, place},
+		{outside, place, moveIn},
+		{outside, moveIn, place},
+		{place, createA, createB},
+		{place, createA, "CREATE TABLE race.b (id int)"},
+		{place + outside, createA, moveIn},
+		{place + createA, createB, "DROP TABLE race.a"},
+		{place + createA, "DROP TABLE race.a", createB},
+		{place + createA, createB, "ALTER TABLE race.a SET SCHEMA public"},
+	} {
+		t.Log(c)
+		s.exec("CREATE SCHEMA race;" + c.setup)
+		s.exec("BEGIN;" + c.first)
+		second := other.inBackground(c.second, observer)
+		s.exec("COMMIT")
+		if got := <-second; got != "" {
+			t.Fatalf("%s failed with %s", c.second, got)
 		}
-		s.want("INSERT INTO race.t SELECT generate_series(1, 40); SELECT count(DISTINCT _partition) FROM race.t", "1")
+		s.moveAway()
 		s.exec("DROP SCHEMA race CASCADE")
 	}
+	s.exec("CREATE SCHEMA race;" + place + createA)
+	s.exec("BEGIN;" + createB)
+	other.exec("CREATE TABLE race.c AS TABLE race.a") // only the first table makes others wait
+	s.exec("COMMIT")
+	s.moveAway()
 }
 
 func TestAdviceForSchemaPerTenant(t *testing.T) {
