@@ -52,7 +52,8 @@ func (dx *executor) enterSchema(ctx context.Context, t *catalog.Table) (release 
 	if !t.InSchemaGroup() || len(snap.StoredTablesIn(t.Schema)) > 0 {
 		return unlock, nil
 	}
-	unlock()                                                           // outside a transaction, the two locks have different owners, which could wait for each other through a queued request
+	// Outside a transaction, the two locks have different owners, which could wait for each other through a queued request.
+	unlock()
 	return dx.lockSchema(ctx, t.Schema, lockmode.ShareUpdateExclusive) // t creates the placement group
 }
 
