@@ -63,6 +63,7 @@ func TestUndoMistake(t *testing.T) {
 		`+script+`
 		psql -XAt shop -c "SELECT concat_ws(' ', 'sum', sum(id), (SELECT count(*) FROM audit), nextval('item_id_seq') > 2000) FROM item"`)
 	cmd.Env = append(harness.Environ(), "SERVER="+harness.Binary(t), "PGHOST="+conn.Config().Host, fmt.Sprint("PGPORT=", conn.Config().Port), "PGUSER=postgres")
+	cmd.Dir = t.TempDir() // the commands write a file
 	if out, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(out), "sum 502500 1 t") {
 		t.Fatalf("want the deleted rows, one run of the trigger and an unchanged sequence: %v\n%s", err, out)
 	}
