@@ -63,6 +63,8 @@ type Preview interface {
 type Engine struct {
 	Dependencies
 	completed, restarts, spreads atomic.Int64
+	// running counts the jobs, and rowsLeft the rows that remain in their current phases.
+	running, rowsLeft atomic.Int64
 }
 
 // New returns an Engine. It runs no background work.
@@ -73,6 +75,7 @@ func (e *Engine) Counters() []status.Counter {
 	return []status.Counter{
 		{Name: "online_rewrites", Value: e.completed.Load()}, {Name: "online_rewrite_restarts", Value: e.restarts.Load()},
 		{Name: "auto_spreads", Value: e.spreads.Load()},
+		{Name: "online_rewrites_running", Value: e.running.Load()}, {Name: "online_rewrite_rows_left", Value: e.rowsLeft.Load()},
 	}
 }
 
@@ -115,20 +118,30 @@ type job struct {
 	task     Task
 	lease    *changelog.Lease
 	progress pgcatalog.JobProgress
+	rowsLeft int64 // the job's part of Engine.rowsLeft
 	resumed  bool
 }
 
+// newJob returns a job, which the caller must close.
 func (e *Engine) newJob(s Session, task Task) *job {
+	e.running.Add(1)
 	settings := *s.Settings
 	settings.MaxStaleness, settings.Untracked, s.Settings = 0, true, &settings
 	return &job{Engine: e, session: s, task: task, progress: pgcatalog.JobProgress{Command: task.Command}}
+}
+
+// close removes the job from ssmr.jobs and from the metrics.
+func (j *job) close() {
+	j.progress = pgcatalog.JobProgress{}
+	j.advance(0)
+	j.running.Add(-1)
 }
 
 // Run executes a task. After 40003 the task may have taken effect, or may do so later. After any other error it has had no
 // effect. routing.ErrReplan means that the job could not begin because of another schema change.
 func (e *Engine) Run(ctx context.Context, s Session, task Task) error {
 	j := e.newJob(s, task)
-	defer s.Progress(pgcatalog.JobProgress{})
+	defer j.close()
 	c, err := j.planChange(ctx, j.catalog(), placeholderOID)
 	if err != nil {
 		return err
@@ -188,7 +201,7 @@ func (e *Engine) Orphans(ctx context.Context) (list []Orphan, err error) {
 func (e *Engine) Resume(ctx context.Context, s Session, o Orphan, stopping func() bool) (err error) {
 	j := e.newJob(s, o.Task)
 	j.resumed = true
-	defer s.Progress(pgcatalog.JobProgress{})
+	defer j.close()
 	if j.lease, err = j.Changes.Acquire(ctx, changelog.Rewrite, o.name, s.PID); err != nil {
 		return err
 	}
@@ -270,5 +283,8 @@ func (j *job) beginPhase(phase string, rows int64) {
 
 func (j *job) advance(rows int) {
 	j.progress.Done += int64(rows)
+	left := max(j.progress.Total-j.progress.Done, 0)
+	j.Engine.rowsLeft.Add(left - j.rowsLeft)
+	j.rowsLeft = left
 	j.session.Progress(j.progress)
 }

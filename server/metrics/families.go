@@ -89,6 +89,8 @@ var sections = []struct {
 		{"ssmr_rows_regrouped_total", counter, "", "Rows that this node's statements have moved to another placement group, because they follow a parent there.", fromCounter("rows_regrouped")},
 		{"ssmr_online_rewrites_total", counter, "", "Online changes of placement that this node has completed.", fromCounter("online_rewrites")},
 		{"ssmr_online_rewrite_restarts_total", counter, "", "Times that such a change has started again after a failure or a migration.", fromCounter("online_rewrite_restarts")},
+		{"ssmr_online_rewrites_running", gauge, "", "Online changes of placement that this node is running.", fromCounter("online_rewrites_running")},
+		{"ssmr_online_rewrite_remaining_rows", gauge, "", "Estimated rows that those changes still have to process in their current phases.", fromCounter("online_rewrite_rows_left")},
 		{"ssmr_auto_spreads_total", counter, "", "Online changes of placement that the server has made without a statement.", fromCounter("auto_spreads")},
 		{"ssmr_reference_reads_total", counter, "", "Scans and foreign key checks that this node has sent to a copy of a reference table. Joins that partitions compute are not included.", fromCounter("reference_reads")},
 		{"ssmr_reference_commits_total", counter, "", "Commits that have involved all partitions because they changed a reference table.", fromCounter("reference_commits")},
