@@ -61,6 +61,7 @@ func (c *Console) cluster(s *sqlSession) (response, error) {
 		"consumers":   consumers,
 		"partitions":  s.query(`SELECT * FROM ssmr.partitions ORDER BY partition`),
 		"cluster":     s.query(`SELECT replication_factor, partitions, current_partitions, allocator FROM ssmr.cluster`),
+		"archive":     s.query(`SELECT failures, error FROM ssmr.archive`),
 		"traffic":     c.history.traffic(),
 		"changes":     c.changes.latest(),
 	}, nil
@@ -71,6 +72,7 @@ func (c *Console) placement(s *sqlSession) (response, error) {
 		"tables": s.query(`SELECT schema, name, key, placement, options, objects, bytes, objects_by_partition
 			FROM ssmr.tables ORDER BY bytes DESC NULLS LAST, schema, name`),
 		"databases": s.query(`SELECT * FROM ssmr.databases ORDER BY bytes DESC NULLS LAST, database LIMIT 100`),
+		"jobs":      s.query(`SELECT * FROM ssmr.jobs WHERE job NOT IN ('BACKUP', 'RESTORE') AND table_name IS NULL LIMIT 100`),
 		"moves":     s.query(`SELECT * FROM ssmr.moves WHERE table_name IS NOT NULL ORDER BY finished IS NULL DESC, move DESC LIMIT 12`),
 		"plugins":   s.query(`SELECT * FROM ssmr.policies WHERE kind = 'plugin' ORDER BY name, node`),
 		"heat":      c.heatMap(s),

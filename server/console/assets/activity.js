@@ -42,7 +42,7 @@ function progress(job) {
   return [total > 0 && h('.measure', format.percent(Math.min(done / total, 1)), bar(Math.min(done / total, 1))), h('small', job.phase && `${job.phase}: `, amount)];
 }
 
-const jobColumns = [
+export const jobColumns = [
   ['Job', j => [h('strong', j.job), ' ', j.name]],
   ['Table', j => format.qualified(j.schema, j.table_name) ?? '–'],
   ['Progress', progress],
@@ -68,7 +68,7 @@ const archiveColumns = [
 export function activityView() {
   const statements = new Panel('statements', 'Top statements', 'By total time on this node, since it started');
   const waits = new Panel('waits', 'Lock waits', 'Statements that are blocked right now');
-  const jobs = new Panel('jobs', 'Jobs', 'Backups, restores, moves of databases, and builds of indexes and constraints');
+  const jobs = new Panel('jobs', 'Jobs', 'Backups, restores, changes of placement, moves of databases, and builds of indexes and constraints');
   const archive = new Panel('archive', 'Archive', 'The times that a point-in-time restore can reach');
   const sessions = new Panel('sessions', 'Sessions', 'Up to 100 clients of all nodes, busy ones first');
 

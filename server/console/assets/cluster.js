@@ -6,7 +6,7 @@ import * as format from './format.js';
 import {arrangeNodes, assessGroups, describeOperation, showTopology} from './topology.js';
 
 /** Returns the cluster's health as [tone, headline, explanation]. */
-function health(nodes, groups) {
+function health(nodes, groups, archive) {
   const down = nodes.filter(n => !n.alive).map(n => n.node);
   const unreachable = `${down.length === 1 ? 'Node' : 'Nodes'} ${format.list(down)} ${down.length === 1 ? 'is' : 'are'} unreachable`;
   const names = list => `${list.length === 1 ? 'Raft group' : 'Raft groups'} ${format.list(list.map(g => g.raft_group))}`;
@@ -31,6 +31,9 @@ function health(nodes, groups) {
   }
   if (down.length > 0) {
     return ['warn', unreachable, `All data can still be read and written, ${spare > 0 ? 'even if another node fails' : 'but one more failure could stop that'}. Restart or replace ${format.list(down)}.`];
+  }
+  if (archive?.failures > 0) {
+    return ['warn', 'Changes are not being archived', `All data can be read and written, but recent changes cannot be restored. The last error was: ${archive.error}`];
   }
   if (nodes.length === 1) return ['good', 'The node is healthy', 'It holds the only copy of the data. A cluster of three nodes survives the loss of one.'];
   return ['good', `All ${nodes.length} nodes are healthy`,
@@ -130,7 +133,7 @@ export function clusterView() {
 
     const error = data.nodes.error ?? data.raft_groups.error ?? data.cluster.error ?? data.partitions.error;
     const groups = assessGroups(nodes, data.raft_groups.rows);
-    const [tone, headline, explanation] = error ? ['bad', 'The state of the cluster is unknown', error.message] : health(nodes, groups);
+    const [tone, headline, explanation] = error ? ['bad', 'The state of the cluster is unknown', error.message] : health(nodes, groups, data.archive.rows[0]);
     if (error) map.show(failure(error));
     else showTopology(map, nodes, groups, data);
     const running = error ? [] : workInProgress(nodes, groups, data);

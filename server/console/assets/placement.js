@@ -1,5 +1,6 @@
 // The Placement view.
 
+import {jobColumns} from './activity.js';
 import {heatMap} from './charts.js';
 import {Panel, badge, empty, h, partitionChip, partitionColor, table, withTooltip} from './dom.js';
 import * as format from './format.js';
@@ -19,7 +20,7 @@ function spread({placement, objects, objects_by_partition: counts}) {
 function policy({placement, options}) {
   const {'placement.group': group, 'placement.group_name': name, 'placement.follow': key, awaited_key: awaited, ...others} = options;
   const details = [group && `grouped by ${group} as ${name}`, key && !awaited && `follows ${key}`,
-    ...Object.entries(others).map(([option, value]) => `${option} = ${value}`)];
+    ...Object.entries(others).filter(([option]) => !option.startsWith('spread_')).map(([option, value]) => `${option} = ${value}`)];
   return [badge('plain', placement), ' ', awaited ? badge('warn', `awaits key ${awaited}`) : '', h('small', details.filter(Boolean).join(' · '))];
 }
 
@@ -30,6 +31,19 @@ const tableColumns = [
   ['Size', t => format.bytes(t.bytes), 'number'],
   ['Spread over partitions', spread, 'wide'],
 ];
+
+// A row is the list of the tables that one job has spread.
+const spreadColumns = now => [
+  ['Tables', list => h('strong', list.slice(0, 8).map(t => format.qualified(t.schema, t.name)).sort().join(', '), list.length > 8 && ` and ${list.length - 8} more`)],
+  ['Reason', ([t]) => t.options.spread_reason],
+  ['Finished', ([t]) => `${format.duration(now - Date.parse(t.options.spread_at))} ago`, 'number'],
+];
+
+/** Shows a table in a panel that is hidden while there are no rows. */
+function showIfAny(panel, columns, rows) {
+  panel.element.hidden = rows.length === 0;
+  panel.show(table(columns, rows));
+}
 
 const databaseColumns = [
   ['Database', d => h('strong', d.database)],
@@ -70,9 +84,15 @@ export function placementView() {
     'SHOW PLACEMENT ADVICE says whether and how to spread the tables.');
   const moves = new Panel('moves', 'Moves', 'Running moves, then the most recent ones');
   const plugins = new Panel('plugins', 'Plugins', 'Each node runs its own process for each plugin');
+  const jobs = new Panel('placement-jobs', 'In progress', 'Changes of placement in all databases. Clients keep reading and writing.');
+  const spreads = new Panel('spreads', 'Spread by the server', 'These tables had outgrown the partition of their database.');
+  jobs.element.hidden = spreads.element.hidden = true;
   const search = keySearch();
 
   function update(data) {
+    showIfAny(jobs, jobColumns.filter(([title]) => title !== 'Table'), data.jobs.rows);
+    const byJob = Map.groupBy(data.tables.rows.filter(t => t.options.spread_at), t => t.options.spread_at);
+    showIfAny(spreads, spreadColumns(data.now), [...byJob.values()]);
     heat.aside.replaceChildren();
     heat.showSection(data.heat,
       empty('No traffic on placement groups', 'Tables with the option ', h('code', "'placement.group'"), ' appear here a few seconds after clients use them.'),
@@ -92,5 +112,5 @@ export function placementView() {
     search.update(data.tables.error ? data.tables : {...data.tables, rows: data.tables.rows.filter(t => !t.options['placement.follow'])});
   }
 
-  return {elements: [heat.element, tables.element, databases.element, h('.columns', moves.element, search.element), plugins.element], update};
+  return {elements: [jobs.element, spreads.element, heat.element, tables.element, databases.element, h('.columns', moves.element, search.element), plugins.element], update};
 }

@@ -278,3 +278,30 @@ func TestJobProgress(t *testing.T) {
 	b.see("#archive", `failing access denied .*2026.* 2 min n2`)
 	b.see("#jobs", `BACKUP b1 – 25% copying rows: 500 rows 7 CREATE INDEX i t 50% 2 partitions 7 ADD CONSTRAINT k s\.t running 7`)
 }
+
+// TestSpreadingAndFailingArchive adds rows to the responses of a real node, and passes them to the views.
+func TestSpreadingAndFailingArchive(t *testing.T) {
+	node := harness.Start(t, 1).Nodes[0]
+	harness.MustExec(t, harness.Connect(t, node), "CREATE TABLE a (id int); CREATE TABLE b (id int)")
+	b := openBrowser(t, "http://"+node.HTTP+"/")
+	b.see("#health", "healthy")
+	b.evaluate(`(async () => {
+		const {call} = await import('./api.js');
+		const complete = async name => { // a query may time out
+			const data = await call(name).catch(error => ({request: {error}}));
+			return Object.values(data).some(section => section?.error) ? complete(name) : data;
+		};
+		const cluster = await complete('cluster'), placement = await complete('placement');
+		cluster.archive.rows.push({failures: 2, error: 'access denied'});
+		placement.jobs.rows.push({job: 'AUTO SPREAD', name: 'c', pid: 7, phase: 'copying rows', done: 500, total: 2000, unit: 'rows'});
+		for (const t of placement.tables.rows) t.options = {spread_reason: 'Too large.', spread_at: new Date(placement.now - 120000).toISOString()};
+		const views = [(await import('./cluster.js')).clusterView(), (await import('./placement.js')).placementView()];
+		views[0].update(cluster);
+		views[1].update(placement);
+		document.getElementById('view').replaceChildren(views[0].elements[0], ...views[1].elements);
+	})()`)
+	b.see("#health.warn", "Changes are not being archived.*access denied")
+	b.see("#placement-jobs", "AUTO SPREAD c 25% copying rows: 500 rows 7")
+	b.see("#spreads", `a, b Too large\. 2 min ago`)
+	b.screenshot("spreading")
+}

@@ -65,6 +65,7 @@ func TestLargeCluster(t *testing.T) {
 		view.update({
 			now, traffic, nodes: {rows: nodes}, raft_groups: {rows: groups}, partitions: {rows: partitions}, changes: [{at: now, text: 'Node n12 joined'}],
 			cluster: {rows: [{partitions: 32, current_partitions: 30, allocator: 'on'}]},
+			archive: {rows: []},
 			change_log: {rows: [{bytes: 1 << 20, max_bytes: 1 << 30, limiting_node: 'n5'}]},
 			consumers: {rows: [
 				{kind: 'slot', name: 'search', database: 'shop', active: false, lag: null, lost_because: 'the consumer fell behind'},
