@@ -11,6 +11,8 @@ import (
 	"sync"
 	"text/tabwriter"
 	"time"
+
+	"github.com/jackc/pgx/v5"
 )
 
 // Config configures a demo.
@@ -26,6 +28,9 @@ type Config struct {
 	Rate int
 	// RestartAfter is how long a node stays down after its process has exited.
 	RestartAfter time.Duration
+	// Grow selects the demo that starts with one node. It adds five more after a line or the end of Input.
+	Grow  bool
+	Input io.Reader
 }
 
 // dirPrefix starts the name of every demo's temporary directory.
@@ -58,7 +63,6 @@ func runIn(ctx context.Context, dir string, cfg Config, events *log.Logger) erro
 	if err != nil {
 		return err
 	}
-	events.Printf("Starting %d nodes in %s ...", len(nodes), dir)
 	ctx, stop := context.WithCancel(ctx)
 	var running sync.WaitGroup
 	defer func() {
@@ -68,12 +72,26 @@ func runIn(ctx context.Context, dir string, cfg Config, events *log.Logger) erro
 			n.kill()
 		}
 	}()
+	run := runShops
+	if cfg.Grow {
+		run = runGrowth
+	}
+	if err := run(ctx, cfg, nodes, &running, events); err != nil {
+		return err
+	}
+	<-ctx.Done()
+	return nil
+}
+
+// runShops starts all nodes, the shops and the help desk. The goroutines that it adds to running end with ctx.
+func runShops(ctx context.Context, cfg Config, nodes []*node, running *sync.WaitGroup, events *log.Logger) error {
+	events.Printf("Starting %d nodes in %s ...", len(nodes), nodes[0].dir)
 	if err := startNodes(ctx, nodes); err != nil {
 		return err
 	}
 	events.Printf("Loading %d online shops and a help desk ...", len(tenants))
-	if err := loadData(ctx, nodes[0]); err != nil {
-		return fmt.Errorf("could not load the sample data: %w", err)
+	if err := loadData(ctx, nodes[0], loadShops, loadHelpdesk); err != nil {
+		return err
 	}
 	events.Print(instructions(cfg, nodes))
 	for _, n := range nodes {
@@ -82,28 +100,34 @@ func runIn(ctx context.Context, dir string, cfg Config, events *log.Logger) erro
 	if cfg.Rate > 0 {
 		running.Go(func() { sendTraffic(ctx, nodes, cfg.Rate, events) })
 	}
-	<-ctx.Done()
 	return nil
 }
 
-// loadData creates both applications.
-func loadData(ctx context.Context, n *node) error {
+// loadData runs the steps as the superuser.
+func loadData(ctx context.Context, n *node, steps ...func(context.Context, *pgx.Conn) error) error {
 	conn, err := connect(ctx, n, superuser)
 	if err != nil {
 		return err
 	}
 	defer conn.Close(ctx)
-	if err := loadShops(ctx, conn); err != nil {
-		return err
+	for _, step := range steps {
+		if err := step(ctx, conn); err != nil {
+			return fmt.Errorf("could not load the sample data: %w", err)
+		}
 	}
-	return loadHelpdesk(ctx, conn)
+	return nil
+}
+
+// addresses returns the paragraph that tells the user how to reach a node.
+func addresses(n *node) string {
+	return fmt.Sprintf("\n  console  http://%s/\n  connect  psql %q\n\n", loopback(n.httpPort), n.dsn(superuser))
 }
 
 // instructions returns the text that tells the user how to connect and what to try.
 func instructions(cfg Config, nodes []*node) string {
 	first, last := nodes[0], nodes[len(nodes)-1]
 	var b strings.Builder
-	fmt.Fprintf(&b, "\n  console  http://%s/\n  connect  psql %q\n\n", loopback(first.httpPort), first.dsn(superuser))
+	b.WriteString(addresses(first))
 	table := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "  node\tSQL port\tHTTP port\tprocess\tlog")
 	for _, n := range nodes {
@@ -126,6 +150,7 @@ placement group. The help desk has an ORM's schema, and its rows are spread by h
   5. Kill a node from another shell. Orders keep arriving, and the node restarts after %[5]s.
        kill -9 %[6]d
 
+To watch one node grow to six instead, run the demo with --grow.
 Press Ctrl-C to stop the demo and delete its data.`,
 		cfg.Rate, hotPartition, tenants[0], partitions, cfg.RestartAfter, last.process.pid())
 	return b.String()

@@ -16,7 +16,6 @@ import (
 const (
 	nodeCount  = 3
 	partitions = 4
-	database   = "shop"
 	superuser  = "postgres"
 	// clusterPortOffset separates the cluster ports from the client ports, as in configs/cluster-n1.yaml.
 	clusterPortOffset = 8
@@ -26,6 +25,7 @@ const (
 // node is one member of the demo's cluster.
 type node struct {
 	name, dir                      string // dir is the demo's directory, which all nodes share
+	database                       string
 	sqlPort, httpPort, clusterPort int
 	command, environ               []string
 	// process is the most recent process, or nil before the first start. While supervise runs, only supervise
@@ -38,14 +38,17 @@ func configureNodes(dir string, cfg Config) ([]*node, error) {
 	environ := slices.DeleteFunc(append([]string{}, cfg.Environ...), func(v string) bool { return strings.HasPrefix(v, "SSMR_") })
 	var ports portFinder
 	var nodes []*node
-	var peers []string
-	for i := range nodeCount {
+	count, database := nodeCount, "shop"
+	if cfg.Grow {
+		count, database = grownNodes, "tracker"
+	}
+	for i := range count {
 		n := &node{
-			name: fmt.Sprintf("n%d", i+1), dir: dir, environ: environ,
+			name: fmt.Sprintf("n%d", i+1), dir: dir, database: database, environ: environ,
 			sqlPort: ports.next(cfg.Port), httpPort: ports.next(cfg.HTTPPort), clusterPort: ports.next(cfg.Port + clusterPortOffset),
 		}
 		n.command = append(slices.Clone(cfg.Command), n.configFile())
-		nodes, peers = append(nodes, n), append(peers, n.name+"="+loopback(n.clusterPort))
+		nodes = append(nodes, n)
 	}
 	if ports.err != nil {
 		return nil, ports.err
@@ -56,13 +59,10 @@ data-dir: %q
 listen: %s
 http-listen: %s
 database: %s
-partitions: %d
-raft-groups: %d
-default-placement: hash
-cluster: {name: %s, nodes: %q}
+%s
 limits: {memory: 512MiB}
 storage: {cache: 32MiB, memtable: 8MiB}
-`, n.name, filepath.Join(dir, n.name), loopback(n.sqlPort), loopback(n.httpPort), database, partitions, partitions, filepath.Base(dir), strings.Join(peers, ","))
+`, n.name, filepath.Join(dir, n.name), loopback(n.sqlPort), loopback(n.httpPort), database, n.clusterSettings(nodes, cfg.Grow))
 		if err := os.WriteFile(n.configFile(), []byte(settings), 0o600); err != nil {
 			return nil, err
 		}
@@ -70,12 +70,29 @@ storage: {cache: 32MiB, memtable: 8MiB}
 	return nodes, nil
 }
 
+// clusterSettings returns the lines of the configuration file that say how the node finds the others.
+func (n *node) clusterSettings(nodes []*node, grow bool) string {
+	name := filepath.Base(n.dir)
+	if grow {
+		settings := fmt.Sprintf("cluster: {name: %s, listen: %q}", name, loopback(n.clusterPort))
+		if n != nodes[0] {
+			settings += "\njoin: " + loopback(nodes[0].clusterPort)
+		}
+		return settings
+	}
+	var peers []string
+	for _, peer := range nodes {
+		peers = append(peers, peer.name+"="+loopback(peer.clusterPort))
+	}
+	return fmt.Sprintf("cluster: {name: %s, nodes: %q}\npartitions: %d\nraft-groups: %[3]d\ndefault-placement: hash", name, strings.Join(peers, ","), partitions)
+}
+
 func (n *node) configFile() string { return filepath.Join(n.dir, n.name+".yaml") }
 func (n *node) logFile() string    { return filepath.Join(n.dir, n.name+".log") }
 
 // dsn returns a connection string for the given role.
 func (n *node) dsn(user string) string {
-	return fmt.Sprintf("host=127.0.0.1 port=%d user=%s dbname=%s", n.sqlPort, user, database)
+	return fmt.Sprintf("host=127.0.0.1 port=%d user=%s dbname=%s", n.sqlPort, user, n.database)
 }
 
 // startNodes starts all nodes and waits until they serve clients. The caller must kill them, also after an error.

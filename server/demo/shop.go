@@ -74,7 +74,3 @@ func planOf(rank int) string {
 	}
 	return "starter"
 }
-
-func connect(ctx context.Context, n *node, user string) (*pgx.Conn, error) {
-	return pgx.Connect(ctx, n.dsn(user)+" sslmode=disable application_name=demo")
-}

@@ -30,7 +30,10 @@ func sendTraffic(ctx context.Context, nodes []*node, rate int, events *log.Logge
 	var running sync.WaitGroup
 	for range shopperCount {
 		running.Go(func() {
-			s := shopper{nodes: nodes, conns: make([]*pgx.Conn, len(nodes))}
+			var s shopper
+			for _, n := range nodes {
+				s.sessions = append(s.sessions, &session{node: n, user: shopperRole})
+			}
 			defer s.close(ctx)
 			for {
 				select {
@@ -75,8 +78,7 @@ func pickTenant(now time.Time) string {
 
 // shopper sends one request at a time. Like a client behind a load balancer, it uses any node that is up.
 type shopper struct {
-	nodes []*node
-	conns []*pgx.Conn // one per node; nil before the first use
+	sessions []*session // one per node
 }
 
 // sendRequest runs a random request of the given shop or, half of the time, of the help desk.
@@ -127,22 +129,17 @@ func placeOrder(ctx context.Context, conn *pgx.Conn, tenant string, customer, pr
 }
 
 // anyConnection returns a connection to a random node among those that accept one.
-func (s *shopper) anyConnection(ctx context.Context) (_ *pgx.Conn, err error) {
-	for _, i := range rand.Perm(len(s.nodes)) {
-		if s.conns[i] == nil || s.conns[i].IsClosed() {
-			if s.conns[i], err = connect(ctx, s.nodes[i], shopperRole); err != nil {
-				continue
-			}
+func (s *shopper) anyConnection(ctx context.Context) (conn *pgx.Conn, err error) {
+	for _, i := range rand.Perm(len(s.sessions)) {
+		if conn, err = s.sessions[i].connection(ctx); err == nil {
+			break
 		}
-		return s.conns[i], nil
 	}
-	return nil, err
+	return conn, err
 }
 
 func (s *shopper) close(ctx context.Context) {
-	for _, conn := range s.conns {
-		if conn != nil {
-			_ = conn.Close(ctx)
-		}
+	for _, session := range s.sessions {
+		session.close(ctx)
 	}
 }

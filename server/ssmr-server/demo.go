@@ -23,12 +23,16 @@ func newDemoCommand(environ []string) *cobra.Command {
 them light traffic. The command prints the console's URL, a psql command and things to try.
 Ctrl-C stops the nodes and deletes their data.
 
+With --grow, start one node with an application that has no placement options, and add five
+nodes when you press Enter. The server then spreads the application's tenants by itself.
+
 The nodes listen on loopback only and trust all local clients. They skip ports that are in
 use, and ignore the SSMR_ environment variables.`,
 		Args:              noArguments,
 		ValidArgsFunction: cobra.NoFileCompletions,
 	}
 	cfg := demo.Config{Environ: environ}
+	cmd.Flags().BoolVar(&cfg.Grow, "grow", false, "grow from one node to six under a running application")
 	cmd.Flags().IntVar(&cfg.Port, "port", 5433, "first `port` to try for PostgreSQL clients")
 	cmd.Flags().IntVar(&cfg.HTTPPort, "http-port", 8433, "first `port` to try for the console")
 	cmd.Flags().IntVar(&cfg.Rate, "rate", 100, "requests per second; 0 disables the traffic")
@@ -39,6 +43,8 @@ use, and ignore the SSMR_ environment variables.`,
 			return usageErrorf(cmd, "--port and --http-port must be from 1 to %d", math.MaxUint16)
 		case cfg.Rate < 0 || cfg.Rate > maxDemoRate:
 			return usageErrorf(cmd, "--rate must be from 0 to %d", maxDemoRate)
+		case cfg.Grow && cfg.Rate < demo.MinGrowthRate:
+			return usageErrorf(cmd, "--rate must be at least %d with --grow", demo.MinGrowthRate)
 		case cfg.RestartAfter < time.Second:
 			return usageErrorf(cmd, "--restart-after must be at least 1s")
 		}
@@ -46,7 +52,7 @@ use, and ignore the SSMR_ environment variables.`,
 		if err != nil {
 			return err
 		}
-		cfg.Command = []string{program, "demo", "node"}
+		cfg.Command, cfg.Input = []string{program, "demo", "node"}, cmd.InOrStdin()
 		ctx, stop := signal.NotifyContext(cmd.Context(), syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP)
 		defer stop()
 		return demo.Run(ctx, cfg, cmd.OutOrStdout())

@@ -102,6 +102,7 @@ func TestUsageErrorsAreOneLine(t *testing.T) {
 		{"", []string{"quarantine", "redo"}, []string{`unknown command "redo"`}},
 		{"", []string{"completion", "csh"}, []string{`unknown command "csh"`}},
 		{"", []string{"demo", "--rate", "-1"}, []string{"--rate", "ssmr-server help demo"}},
+		{"", []string{"demo", "--grow", "--rate", "0"}, []string{"--rate must be at least"}},
 		{"", []string{"demo", "--port", "0"}, []string{"--port"}},
 		{"", []string{"demo", "node", file}, []string{"not the configuration file of a demo"}},
 		{"", []string{"cert", "node"}, []string{"name of a node"}},

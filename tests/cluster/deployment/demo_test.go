@@ -5,6 +5,7 @@ package deployment
 import (
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"os"
@@ -25,6 +26,7 @@ import (
 type demo struct {
 	t          *testing.T
 	cmd        *exec.Cmd
+	input      io.Writer
 	tempDir    string // the parent of the demo's directory
 	outputFile string
 }
@@ -51,6 +53,8 @@ func startDemo(t *testing.T, args ...string) *demo {
 	d.cmd.Env = append(harness.Environ(), "TMPDIR="+d.tempDir, "SSMR_PARTITIONS=1")
 	d.cmd.Stdout, d.cmd.Stderr = out, out
 	d.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	d.input, err = d.cmd.StdinPipe()
+	check(t, err)
 	check(t, d.cmd.Start())
 	t.Cleanup(func() {
 		_ = d.cmd.Process.Signal(syscall.SIGTERM)
