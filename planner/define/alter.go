@@ -527,6 +527,9 @@ func (a *tableAlterer) setOptions(x *ast.SetOptions) error {
 		if old.IsAuto() && !hasOption(x.Options, "placement") {
 			a.table.Placement.OverridesDefault = old.OverridesDefault
 		}
+		if a.base.Spread.Reason != "" && a.binder.isAutoPolicy(o.policy) { // the server must not repeat what a user has undone
+			a.table.Placement.OverridesDefault = true
+		}
 		a.table.Spread = catalog.AutoSpread{}
 		a.recheckPlacement, a.placementChanged = true, true
 	}

@@ -245,6 +245,7 @@ func (a *tableAlterer) setFollowOption(x *ast.SetOptions) error {
 	case found && x.Reset:
 		a.stopFollowing()
 		t.Placement.AwaitedKey, a.follow.declared, a.follow.reset = "", false, true
+		t.Spread = catalog.AutoSpread{}
 		return nil
 	case found:
 		if err := a.binder.declareFollow(key); err != nil {
