@@ -4,7 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"math/rand/v2"
+	"net"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -135,7 +138,11 @@ func (c *client) run(what string, f func(ctx context.Context, o *operation) erro
 	if o.readCommitted && r.err != nil && codeOf(r.err) == "40001" {
 		c.node.cluster.losses.addSerializationFailure(l)
 	}
-	if why := violationOf(r.err, o.usedTransaction); why != "" {
+	why := violationOf(r.err, o.usedTransaction)
+	if why == "" && !c.conn.IsClosed() && isClientError(r.err) {
+		why = "an error in the client"
+	}
+	if why != "" {
 		c.verdict.add(violation{where: c.traffic, what: why, text: fmt.Sprintf("%s at %s, on %s: %s\n%s",
 			what, time.Duration(r.call), c.node.Name, describeError(r.err), strings.Join(o.steps, "\n"))})
 	}
@@ -212,6 +219,21 @@ type abandonedError string
 
 // Error returns the reason.
 func (g abandonedError) Error() string { return string(g) }
+
+// ambiguousError replaces an error of the server that may have followed a commit.
+type ambiguousError string
+
+// Error describes the server's error.
+func (a ambiguousError) Error() string { return string(a) }
+
+// isClientError reports whether err is unexpected, and comes neither from the server nor from the network. Examples are a wrong
+// number of parameters, and a result that the driver cannot scan.
+func isClientError(err error) bool {
+	expected := []any{new(*pgconn.PgError), new(*pgconn.ConnectError), new(net.Error), new(abandonedError), new(ambiguousError)}
+	lost := []error{io.EOF, io.ErrUnexpectedEOF, pgconn.ErrConnClosed, context.Canceled}
+	return err != nil && !slices.ContainsFunc(expected, func(target any) bool { return errors.As(err, target) }) &&
+		!slices.ContainsFunc(lost, func(target error) bool { return errors.Is(err, target) })
+}
 
 // outcomeOf maps an error to an outcome according to ssmr's guarantees. A lost connection, a timeout, SQLSTATE
 // 40003 and the classes 08 and XX leave the outcome unknown. Every other SQLSTATE means that the operation had no

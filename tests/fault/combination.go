@@ -35,6 +35,8 @@ type combination struct {
 	archive bool
 	// subscribes is true if a subscriber follows the tables.
 	subscribes bool
+	// autoSpread makes the server spread tables before the sequence begins.
+	autoSpread bool
 }
 
 // smallSettings are the lowest limits that a node accepts.
@@ -76,7 +78,8 @@ func (cfg *config) drawCluster(c *choices) {
 	cfg.partitions = c.number("partitions", 1, 2, 4, 4, 7, 16, 16, maxPartitions)
 	cfg.groups = min(c.number("raft-groups", 0, 0, 1, 1, 2, 4), cfg.partitions) // 0 is the server's default
 	cfg.roundTrip = time.Duration(c.number("round-trip-ms", 0, 0, 0, 0, 2, 5, 20)) * time.Millisecond
-	if cfg.combination.autoPercent = c.number("auto-percent", 0, 0, 50, 100, 100); cfg.hasAutoTables() {
+	cfg.combination.autoSpread = c.enabled("auto-spread", when(cfg.nodes > replicationFactor && cfg.partitions > 1, 0.3))
+	if cfg.combination.autoPercent = c.number("auto-percent", 0, 0, 50, 100, 100); cfg.hasAutoTables() || cfg.combination.autoSpread {
 		cfg.settings = append(cfg.settings, "--default-placement", "auto")
 	}
 	if c.enabled("leaders-stay", 0.3) {
@@ -106,6 +109,9 @@ func (cfg *config) drawTraffic(c *choices) {
 	}
 	if c.enabled("online-rewrites", 0.3) {
 		cfg.traffic = append(cfg.traffic, trafficKind{name: "rewrites", make: func() traffic { return new(rewriteTraffic) }})
+	}
+	if cfg.combination.autoSpread {
+		cfg.traffic = append(cfg.traffic, trafficKind{name: "orchards", make: func() traffic { return new(orchardTraffic) }})
 	}
 	for _, b := range backgroundTasks {
 		if c.enabled("background:"+b.name, 0.4) {

@@ -12,10 +12,10 @@ import (
 var slowPlants = flag.Bool("slow-plants", false, "also run the tests that take minutes to detect planted bugs")
 
 // TestCombinations runs a few combinations that together have one to six nodes, injected errors and lowered limits.
-// "make soak" runs new ones.
+// "make soak" runs new ones, and also automatic spreading, which adds a minute.
 func TestCombinations(t *testing.T) {
 	for _, seed := range []string{"104", "107", "111", "113"} {
-		t.Run(seed, func(t *testing.T) { hold(t, mix(t, *duration, "-combination", "-seed", seed)) })
+		t.Run(seed, func(t *testing.T) { hold(t, mix(t, *duration, "-combination", "-seed", seed, "-choose", "auto-spread=0")) })
 	}
 }
 

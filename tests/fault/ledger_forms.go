@@ -1,7 +1,6 @@
 package main
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -194,7 +193,7 @@ func (s *ledgerSession) asProcedure() error {
 	s.note("sent as %s", sql)
 	_, err := s.conn.Exec(s.ctx, sql)
 	if err != nil && isPlausible(err) && (continues || codeOf(err) == "57P01") {
-		return errors.New("the procedure failed, possibly after its commit: " + describeError(err))
+		return ambiguousError("the procedure failed, possibly after its commit: " + describeError(err))
 	}
 	return err
 }

@@ -276,6 +276,9 @@ func (r *testRun) driveCombination(stop context.Context, running *sync.WaitGroup
 			running.Go(func() { l.holdLocks(stop, r.client("holder", id, streamHolders+uint64(id), counts)) })
 		}
 	}
+	if r.cfg.combination.autoSpread { // comes first, because frequent injected errors can restart a job forever
+		r.injector.perform(autoSpreading)
+	}
 	if err := os.WriteFile(r.injectionFile(), []byte(r.cfg.combination.injected), 0o600); err != nil {
 		r.verdict.markInconclusive("could not inject errors: %v", err)
 	}
