@@ -18,6 +18,8 @@ const (
 	minSettlingTime = time.Minute
 	// maxSpreadDelay limits the time between attempts whose jobs fail.
 	maxSpreadDelay = 24 * time.Hour
+	// schemasPerJob limits the pause at the end of a job, which grows with the number of tables.
+	schemasPerJob = 8
 )
 
 // Spreader spreads the auto tables of databases that have outgrown their partition. See "Spreading without a statement" in
@@ -44,7 +46,7 @@ func (b *Backend) NewSpreader(sessions BackgroundSessions) *Spreader {
 	return &Spreader{b, sessions, make(map[tableOwner]spreadRetry)}
 }
 
-// Spread makes at most one attempt, and waits for its job.
+// Spread makes at most one attempt, and waits for its jobs.
 func (sp *Spreader) Spread(ctx context.Context) {
 	b := sp.backend
 	snap, now := b.deps.Catalog.Catalog(), b.deps.Clock.Now()
@@ -111,11 +113,16 @@ func (s *Session) spreadTables(ctx context.Context, owner object.RoleID) error {
 		log.Info("not spreading tables")
 		return nil
 	}
-	task := rewrite.Task{Command: "AUTO SPREAD", Statements: advice.Statements(), SpreadReason: advice.Summary}
-	log.Info("spreading tables", "statements", task.Statements)
-	role := owner
+	role, perJob := owner, len(advice.Changes)
 	if advice.Changes[0].Kind == advisor.Schema { // the schemas may have other owners than their tables
-		role = catalog.BootstrapRole
+		role, perJob = catalog.BootstrapRole, schemasPerJob
 	}
-	return s.runAs(role, securityDefiner, func() error { return s.runRewrite(ctx, task) })
+	for statements := range slices.Chunk(advice.Statements(), perJob) {
+		log.Info("spreading tables", "statements", statements)
+		task := rewrite.Task{Command: "AUTO SPREAD", Statements: statements, SpreadReason: advice.Summary}
+		if err := s.runAs(role, securityDefiner, func() error { return s.runRewrite(ctx, task) }); err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -49,6 +49,7 @@ func TestGrowingClusterSpreadsTenants(t *testing.T) {
 	d.await("The companies are on all 6 nodes")
 	await(`count(*) = (SELECT sum(last_task) FROM project) FROM task t JOIN project p ON p.id = t.project_id + 0
 		JOIN company c ON c.id = p.company_id + 0 WHERE t._partition = c._partition AND p._partition = c._partition`)
+	await("string_agg(relname, ',') = 'chosen' FROM pg_class WHERE reloptions IS NOT NULL") // a dump omits the server's choice
 
 	tutorial, err := os.ReadFile("../../../docs/growth-tutorial.md")
 	check(t, err)

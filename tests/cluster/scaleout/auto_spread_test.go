@@ -42,6 +42,7 @@ func TestAutoSpreadYieldsToUsers(t *testing.T) {
 	a.exec(n1, create)
 	a.exec(n1, "ALTER CLUSTER RESET (auto_spread)")
 	a.await(n1, tables, "event auto, item spread")
+	a.await(n1, "SELECT count(*) FROM pg_seclabels", "0") // a dump omits the server's choice
 
 	// Each later job shows that the server has considered the tables that were reset.
 	a.exec(n1, reset)
