@@ -15,6 +15,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/operator"
 	"github.com/ssmr/ssmr/planner/execute/projection"
 	"github.com/ssmr/ssmr/planner/execute/stmt"
+	"github.com/ssmr/ssmr/planner/execute/txn"
 	"github.com/ssmr/ssmr/planner/pgcatalog"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -299,7 +300,11 @@ func collectByID(ctx context.Context, t *catalog.Table, r operator.Rows) (map[ob
 //
 // If a transaction fills value columns, the stored rows lack the values until it commits. An index on those rows misses
 // some that pass the filter, so the fingerprint of a read would change when the partition finishes building the index.
+// Another transaction's snapshot may have such an index too.
 func (sc *Scanner) ResolveLookup(a *plan.Access) *command.IndexLookup {
+	if a.Lookup != nil && mayLackValues(sc.SnapshotOf(a.Table), a.Table, a.Lookup) {
+		return nil
+	}
 	if tx := sc.Tx; a.Lookup != nil && tx.OwnedTable(a.Table.ID.Original()) != nil && tx.ValidatesReads() &&
 		tx.ReadWriteSet().Wrote(a.Table.ID.Original()) && readsValueColumns(a.Lookup) {
 		return nil
@@ -309,4 +314,9 @@ func (sc *Scanner) ResolveLookup(a *plan.Access) *command.IndexLookup {
 
 func readsValueColumns(l *plan.IndexLookup) bool {
 	return l.Index != nil && l.Index.ValueColumns() != nil || slices.ContainsFunc(l.Or, readsValueColumns)
+}
+
+func mayLackValues(s *txn.Snapshot, t *catalog.Table, l *plan.IndexLookup) bool {
+	return l.Index != nil && l.Index.ValueColumns() != nil && s.MayLackIndex(t, l.Index) ||
+		slices.ContainsFunc(l.Or, func(other *plan.IndexLookup) bool { return mayLackValues(s, t, other) })
 }

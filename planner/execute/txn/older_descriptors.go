@@ -16,19 +16,32 @@ import (
 // with the new descriptor, so that writes maintain the new indexes and fire the new triggers. This file lets those plans read
 // the snapshot, which has the old descriptor.
 
-// MayLackIndex reports whether the global index x of t may have been incomplete when a transaction took the snapshot. s may be
-// nil. For a local index, partitions decide this themselves.
+// MayLackIndex reports whether index x of t may have been incomplete when a transaction took the snapshot. s may be
+// nil. For a local index without value columns, partitions decide this themselves.
 func (s *Snapshot) MayLackIndex(t *catalog.Table, x *catalog.Index) bool {
 	if s == nil || s.PerStatement {
 		return false
 	}
 	old := s.earlier.Tables.Get(t.ID)
-	return old == nil || !slices.ContainsFunc(old.Indexes, func(o catalog.Index) bool { return o.Entries == x.Entries && !o.Building })
+	return old == nil || !slices.ContainsFunc(old.Indexes, func(o catalog.Index) bool { return o.OID == x.OID && o.Entries == x.Entries && !o.Building })
+}
+
+// Predates reports whether a transaction may have taken the snapshot before the commit of a change that keeps plans with t from
+// reading older rows. The partitions cannot tell, because they get the descriptors of a change before it commits.
+func (s *Snapshot) Predates(t *catalog.Table) bool {
+	if s.PerStatement {
+		return false
+	}
+	old := s.earlier.TableByOID(t.OID)
+	if old == nil {
+		return false
+	}
+	return old.ID < t.ID.Original() || old.Version < t.Version && t.Allows(old.Version) == catalog.NoAccess
 }
 
 // ForTable returns the snapshot for reads that were planned with t.
 func (s *Snapshot) ForTable(t *catalog.Table) routing.Snapshot {
-	if s.PerStatement || t.Compatible.Reads == 0 {
+	if s.PerStatement || t.Compatible.Reads == 0 && !s.Predates(t) {
 		return s
 	}
 	return tableSnapshot{s, t}
@@ -55,6 +68,9 @@ func (s *Snapshot) beforeMoves(t *catalog.Table) *catalog.Table {
 // Read repeats a rejected read with an older version, if the partition's descriptor is equivalent for readers.
 func (s tableSnapshot) Read(ctx context.Context, p object.PartitionID, r *command.Read) (*command.ReadChunk, error) {
 	t := s.table
+	if s.Predates(t) {
+		return &command.ReadChunk{Rejection: &command.Rejection{Reason: command.SchemaNew}}, nil
+	}
 	if old := s.beforeMoves(t); old != nil {
 		return s.readAs(ctx, p, r, old.Version, old.Compatible.Ranges)
 	}
