@@ -123,8 +123,9 @@ type Crossing struct {
 
 // Advise computes the advice. It fails only if in.Tenant is unsuitable, if ctx ends, or with an error of in.LookUp or
 // in.Reserve.
-func Advise(ctx context.Context, in Input) (advice *Advice, err error) {
-	s := newSchema(&in)
+func Advise(ctx context.Context, in Input) (*Advice, error) { return newSchema(&in).advise(ctx, &in) }
+
+func (s *schema) advise(ctx context.Context, in *Input) (advice *Advice, err error) {
 	var tenant *table
 	if in.Tenant != nil {
 		if err := s.checkTenant(in.Tenant); err != nil {
@@ -134,7 +135,7 @@ func Advise(ctx context.Context, in Input) (advice *Advice, err error) {
 	}
 	s.findLookupTables(tenant)
 	r := &report{schema: s}
-	if r.history, err = loadHistory(ctx, s, &in); err != nil {
+	if r.history, err = loadHistory(ctx, s, in); err != nil {
 		return nil, err
 	}
 	if r.predicts() {
@@ -192,18 +193,30 @@ func (s *schema) findLayout(ctx context.Context, h *history) (layout, error) {
 // gains reports whether a layout is clearly better than the current one, for all transactions or for the writes. Cheap
 // reads are often so many that they would hide a gain of the writes.
 func (s *schema) gains(l layout, transactions []*transaction) bool {
-	before, after := baseline(s, transactions), predict(s, l, transactions)
-	if after.All.RoundTrips > maxSlowdown*before.All.RoundTrips {
+	all := s.compare(l, transactions)
+	if all.after.All.RoundTrips > maxSlowdown*all.baseline.All.RoundTrips {
 		return false
 	}
 	writes := slices.DeleteFunc(slices.Clone(transactions), func(tx *transaction) bool { return !tx.Writes() })
-	return s.raisesShare(l, transactions) || len(writes) >= minWriteSamples && after.share > before.share && s.raisesShare(l, writes)
+	return all.raisesShare() ||
+		len(writes) >= minWriteSamples && all.after.All.Share() > all.baseline.All.Share() && s.compare(l, writes).raisesShare()
 }
 
-// raisesShare reports whether a layout makes clearly more of the transactions single-partition, and not by chance.
-func (s *schema) raisesShare(l layout, transactions []*transaction) bool {
-	before, after := predict(s, s.currentLayout(), transactions), predict(s, l, transactions)
-	return after.share-max(before.share, baseline(s, transactions).share) >= minGain && after.cohesion-before.cohesion >= minCohesionGain
+// comparison holds the baseline of some transactions, and their predictions for the current layout and for another one.
+type comparison struct{ baseline, before, after outcome }
+
+func (s *schema) compare(l layout, transactions []*transaction) comparison {
+	base := baseline(s, transactions)
+	c := comparison{baseline: base, before: base, after: predict(s, l, transactions)}
+	if !slices.ContainsFunc(transactions, (*transaction).usesAutoTable) { // the baseline is an observation
+		c.before = predict(s, s.currentLayout(), transactions)
+	}
+	return c
+}
+
+// raisesShare reports whether the layout makes clearly more of the transactions single-partition, and not by chance.
+func (c comparison) raisesShare() bool {
+	return c.after.All.Share()-max(c.before.All.Share(), c.baseline.All.Share()) >= minGain && c.after.cohesion-c.before.cohesion >= minCohesionGain
 }
 
 // concentrated reports whether a change of the layout puts most of the load on one partition.

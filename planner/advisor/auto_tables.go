@@ -95,7 +95,7 @@ func (s *search) adopt(l layout, t *table, options []choice, gain float64) bool 
 	shareWith := func(c choice) float64 {
 		l[t.position] = c
 		s.work += len(transactions) + len(l)
-		return predict(s.schema, l, transactions).share
+		return predict(s.schema, l, transactions).All.Share()
 	}
 	for _, option := range options {
 		if len(transactions) == 0 || shareWith(option)-shareWith(present) >= gain {
@@ -121,7 +121,7 @@ func (s *search) accessedByKey(t *table) bool {
 // explainSpreading describes advice that takes tables out of the partition of their database.
 func (r *report) explainSpreading(a *Advice, l layout) {
 	a.Summary = fmt.Sprintf("These statements spread tables over the partitions, and %s of the transactions are then single-partition. "+
-		"Spreading by hash would give %s.", percent(a.Prediction.Predicted.All.Share()), percent(baseline(r.schema, r.history.transactions).share))
+		"Spreading by hash would give %s.", percent(a.Prediction.Predicted.All.Share()), percent(baseline(r.schema, r.history.transactions).All.Share()))
 	if left := slices.DeleteFunc(slices.Clone(r.schema.tables), func(t *table) bool { return !l[t.position].stays }); len(left) > 0 {
 		a.Notes = append(a.Notes, "These tables stay in the partition of the database: "+listNames(left)+". "+
 			"A transaction crosses partitions if it uses one of them and a spread table.")

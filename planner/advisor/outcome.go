@@ -11,7 +11,6 @@ import (
 // outcome describes a set of transactions under one layout. Shares are weighted, from 0 to 1.
 type outcome struct {
 	Figures
-	share    float64 // of the transactions that use one partition
 	cohesion float64 // see cohesion.share
 	// crossings holds the shares of the transactions that use several partitions.
 	crossings map[crossing]float64
@@ -25,8 +24,7 @@ type crossing struct {
 }
 
 func newOutcome(s *schema, t *workload.Tally) outcome {
-	all := t.All()
-	return outcome{share: all.Share(), Figures: Figures{All: all, Reads: t.Reads, Writes: t.Writes, Skew: t.Skew(len(s.catalog.Partitions))}}
+	return outcome{Figures: Figures{All: t.All(), Reads: t.Reads, Writes: t.Writes, Skew: t.Skew(len(s.catalog.Partitions))}}
 }
 
 // observe returns the outcome that the samples recorded.

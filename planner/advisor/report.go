@@ -44,14 +44,14 @@ func (r *report) tooFewSamples() *Advice {
 func (r *report) nothingToGain() *Advice {
 	l := r.schema.keepAutoTables(r.schema.currentLayout())
 	a := &Advice{
-		Summary:    fmt.Sprintf("Nothing to gain: %s of the transactions are single-partition.", percent(r.observed.share)),
+		Summary:    fmt.Sprintf("Nothing to gain: %s of the transactions are single-partition.", percent(r.observed.All.Share())),
 		Prediction: &Prediction{Current: r.observed.Figures, Predicted: r.observed.Figures},
 		Crossings:  r.crossings(l, r.observed),
 		Notes:      r.layoutNotes(l),
 	}
-	if settled := predict(r.schema, l, r.history.transactions).share; settled-r.observed.share >= minGain {
+	if settled := predict(r.schema, l, r.history.transactions).All.Share(); settled-r.observed.All.Share() >= minGain {
 		a.Summary += fmt.Sprintf(" The share should rise to %s while the nodes learn the placement groups of the IDs that they look up.", percent(settled))
-	} else if r.observed.share < 1-minCohesionGain {
+	} else if r.observed.All.Share() < 1-minCohesionGain {
 		a.Summary += " Other placements would raise the share only slightly, by chance, or by putting most of the load on one partition."
 	}
 	return a
@@ -61,7 +61,7 @@ func (r *report) nothingToGain() *Advice {
 func (r *report) recommend(l layout) *Advice {
 	a := r.describe(l)
 	a.Summary = fmt.Sprintf("These statements raise the share of single-partition transactions from %s to %s.",
-		percent(r.observed.share), percent(a.Prediction.Predicted.All.Share()))
+		percent(r.observed.All.Share()), percent(a.Prediction.Predicted.All.Share()))
 	if slices.ContainsFunc(r.schema.tablesWhere(l.alters), isAuto) {
 		r.explainSpreading(a, l)
 	}

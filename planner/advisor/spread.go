@@ -26,7 +26,7 @@ func Spread(ctx context.Context, in Input) (*Advice, error) {
 	if !needed {
 		return &Advice{Summary: "The tables that may be spread are below split_size and split_load."}, nil
 	}
-	a, err := Advise(ctx, in)
+	a, err := s.advise(ctx, &in)
 	if err != nil {
 		return nil, err
 	}
