@@ -33,6 +33,11 @@ var lookupStatements = []string{
 	"DELETE FROM @project p WHERE id = $p AND NOT EXISTS (SELECT FROM @task WHERE project = p.id) RETURNING id",
 	"DELETE FROM @task WHERE id IN ($t, $t) AND n = $n RETURNING id",
 	"DELETE FROM @task WHERE project = $p AND n = $n RETURNING id",
+	"UPDATE @task SET code = $n WHERE id = $t RETURNING id",
+	"UPDATE @task SET code = NULL WHERE code = $n RETURNING id",
+	"SELECT * FROM @task WHERE code = $n AND n <> $n",
+	"SELECT * FROM @task t JOIN @project p ON p.id = t.project WHERE t.code = $n",
+	"SELECT id, (SELECT id FROM @task WHERE code = p.n) FROM @project p WHERE id = $p",
 	"SELECT * FROM @project WHERE id = $p",
 	"SELECT * FROM @task WHERE id IN ($t, $t, $t)",
 	"SELECT * FROM @task WHERE project IN ($p, $p)",
@@ -64,7 +69,7 @@ func TestLookupsMatchUnplacedTables(t *testing.T) {
 		for prefix, with := range map[string][2]string{"plain_": {}, "placed_": {"WITH ('placement.group' = 'tenant')", "WITH ('placement.follow' = 'parent')"}} {
 			for _, sql := range []string{
 				"CREATE TABLE @project (id int PRIMARY KEY, tenant int NOT NULL, n int NOT NULL DEFAULT 0) " + with[0],
-				"CREATE TABLE @task (id int PRIMARY KEY, project int NOT NULL CONSTRAINT parent REFERENCES @project ON DELETE CASCADE, n int NOT NULL DEFAULT 0) " + with[1],
+				"CREATE TABLE @task (id int PRIMARY KEY, project int NOT NULL CONSTRAINT parent REFERENCES @project ON DELETE CASCADE, n int NOT NULL DEFAULT 0, code int UNIQUE) " + with[1],
 				"INSERT INTO @project SELECT g, g % 4 FROM generate_series(0, 5) g",
 				"INSERT INTO @task SELECT g, g % 6 FROM generate_series(0, 11) g",
 			} {

@@ -143,7 +143,7 @@ func (j *joinPlanner) readsOneGroup(l *relationLeaf, groups object.TableID) bool
 		return false
 	}
 	a := scan.Access
-	return a.SinglePartition() || a.ByHintedKey() && a.Entries.IsSingleKey() || a.ParentKeys != nil && a.ParentKeys.IsSingleKey()
+	return a.SinglePartition() || a.BySecondaryKey() || a.ByHintedKey() && a.Entries.IsSingleKey() || a.ParentKeys != nil && a.ParentKeys.IsSingleKey()
 }
 
 // preferLookUpsInGroup makes the search look up an item by the keys of the other items, instead of scanning it.

@@ -31,6 +31,17 @@ func (a *Access) ByHintedKey() bool {
 	return a.Entries != nil && len(a.Or) == 0 && UsesGroupHints(a.Table, a.Index)
 }
 
+// IsSecondaryKey reports whether x is not the primary key of t, is unique at all times, and can be computed without user code.
+func IsSecondaryKey(t *catalog.Table, x *catalog.Index) bool {
+	return x.Unique && !x.Primary && !x.Building && !x.Deferrable && t.IndexRoutines() == nil
+}
+
+// BySecondaryKey reports whether the access selects one value of a secondary key whose index entries are placed apart from their rows.
+func (a *Access) BySecondaryKey() bool {
+	return a.Entries != nil && len(a.Or) == 0 && !a.Index.InGroup && !a.Table.Placement.IsAuto() && !a.Table.Placement.Replicated &&
+		a.Entries.IsSingleKey() && IsSecondaryKey(a.Table, a.Index)
+}
+
 // Accesses returns the access paths of all tables that a statement reads, locks, updates or deletes from.
 func (p *Plan) Accesses() (all []*Access) {
 	p = p.ExecutedPlan()

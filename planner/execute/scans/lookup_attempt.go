@@ -11,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/planner/execute/globalindex"
 	"github.com/ssmr/ssmr/planner/execute/operator"
 	"github.com/ssmr/ssmr/planner/execute/stmt"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -27,6 +28,8 @@ type localAttempt struct {
 	// access is the statement's only access path, if the statement reads, locks or writes the guessed rows directly.
 	access *plan.Access
 	locks  bool // the access locks or writes its rows
+	// rowHint means that the access reads the row of a row hint, which must match its condition.
+	rowHint bool
 	// byIndex means that the guesses come from an unlocked read of the global index, and not from hints.
 	byIndex bool
 	// expected is the number of rows that must exist to confirm the guess. existing counts the rows that the access has
@@ -67,6 +70,16 @@ func (sc *Scanner) firstAttempt() (attempt localAttempt, ok bool) {
 	if sc.Settings.Cursor || sc.Tx == nil && sc.Settings.MaxStaleness > 0 || sc.Tx.Snapshot() != nil || sc.Tx.ChangesSchema() {
 		return attempt, false
 	}
+	if sc.Plan.ByGlobalIndex() {
+		if a, _, _ := sc.Plan.OnlyAccess(); a != nil && sc.suitsHintedRead(a) {
+			return localAttempt{access: a, rowHint: true}, true
+		}
+	}
+	return sc.attemptWithoutHintedRead()
+}
+
+// attemptWithoutHintedRead is firstAttempt for a statement that cannot simply read the row of a row hint.
+func (sc *Scanner) attemptWithoutHintedRead() (attempt localAttempt, ok bool) {
 	if !sc.guessesGroups() {
 		return localAttempt{unpinned: true}, sc.suitsUnpinnedReads()
 	}
@@ -84,16 +97,18 @@ func (sc *Scanner) firstAttempt() (attempt localAttempt, ok bool) {
 
 // guessesGroups reports whether the statement may select rows without naming their placement group.
 func (sc *Scanner) guessesGroups() bool {
-	hasColocatedKey := func(t *catalog.Table) bool {
-		return t.Grouped() && slices.ContainsFunc(t.ForeignKeys, func(k catalog.ForeignKey) bool { return k.Colocated })
+	hasOtherKey := func(t *catalog.Table) bool {
+		return t.Grouped() && (globalindex.Any(t) || slices.ContainsFunc(t.ForeignKeys, func(k catalog.ForeignKey) bool { return k.Colocated }))
 	}
-	return slices.ContainsFunc(sc.Plan.Tables, stmt.HasGuessableGroups) || slices.ContainsFunc(sc.Plan.Tables, hasColocatedKey) &&
-		slices.ContainsFunc(sc.Plan.Accesses(), func(a *plan.Access) bool { return a.ColocatedKey != 0 })
+	return slices.ContainsFunc(sc.Plan.Tables, stmt.HasGuessableGroups) || slices.ContainsFunc(sc.Plan.Tables, hasOtherKey) &&
+		slices.ContainsFunc(sc.Plan.Accesses(), func(a *plan.Access) bool { return a.ColocatedKey != 0 || a.Table.Grouped() && sc.usesRowHint(a) })
 }
 
 // attemptAfter returns the attempt that follows a failed one. ok is false if there is none.
 func (sc *Scanner) attemptAfter(failed *localAttempt) (attempt localAttempt, ok bool) {
 	switch {
+	case failed.rowHint:
+		return sc.attemptWithoutHintedRead()
 	case failed.access == nil || sc.Tx.ValidatesReads():
 		return attempt, false
 	case failed.access.ParentKeys != nil: // the parent may be in the guessed group, but have no matching child
@@ -119,7 +134,7 @@ func (sc *Scanner) suitsHomeSnapshot() bool {
 	case *plan.ModifyRows: // it has a savepoint
 		suits = sc.Tx != nil
 	}
-	return suits && slices.ContainsFunc(p.Accesses(), func(a *plan.Access) bool { return a.ByHintedKey() || a.ParentKeys != nil })
+	return suits && slices.ContainsFunc(p.Accesses(), func(a *plan.Access) bool { return a.ByHintedKey() || a.ParentKeys != nil || sc.usesRowHint(a) })
 }
 
 // makeAttempt executes or opens the statement. If it fails with errNotAtHome, the statement can begin again, and attempt
@@ -258,6 +273,9 @@ func (sc *Scanner) guessFirstObject(ctx context.Context, a *plan.Access) (*catal
 			return nil, "", err
 		}
 		l, keys = idLookup{sc, a.Table, a.Index}, named.IDs
+	case a.Table.Grouped() && sc.usesRowHint(a):
+		row, err := sc.guessRow(ctx, a)
+		return a.Table, row, err
 	case a.ParentKeys != nil:
 		var p *ParentKeyResolver
 		if p, keys = sc.parentKeys(a); len(keys) == 0 {

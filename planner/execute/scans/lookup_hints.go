@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// groupHintBytes is the capacity of a node's hints. It suffices for about 200,000 integer keys.
+	// groupHintBytes is the capacity of each of a node's two caches of hints. It suffices for about 200,000 integer keys.
 	groupHintBytes = 16 << 20
 
 	// hintLoadTimeout ends a load that waits for an unavailable partition.
@@ -27,6 +27,7 @@ const (
 // groupHints holds a node's hints and counts their use.
 type groupHints struct {
 	*grouphints.Cache
+	rows     *grouphints.Cache // row hints; see lookup_unique.go
 	schedule grouphints.Schedule
 
 	mu      sync.Mutex           // guards pending
@@ -42,7 +43,7 @@ func (h *groupHints) counters() []status.Counter {
 		{Name: "group_hint_hits", Value: h.hits.Load()},
 		{Name: "group_hint_misses", Value: h.misses.Load()},
 		{Name: "group_hint_loads", Value: h.loads.Load()},
-		{Name: "group_hint_bytes", Value: h.Bytes()},
+		{Name: "group_hint_bytes", Value: h.Bytes() + h.rows.Bytes()},
 	}
 }
 
@@ -57,11 +58,11 @@ func (sc *Scanner) RememberGroup(n *globalindex.Index, entry object.ID, values [
 	}
 }
 
-// loadHintsIfDue counts keys that were found in a primary key's index, and may start to load the table's hints in the
-// background. One table is loaded at a time.
+// loadHintsIfDue counts keys that were found in a unique index, and may start to load its hints in the
+// background. One index is loaded at a time.
 func (svc *Service) loadHintsIfDue(n *globalindex.Index, found int) {
 	h := &svc.hints
-	if svc.cfg.HintLoadBytes < 0 || !h.schedule.Miss(n.Table.ID, found) {
+	if svc.cfg.HintLoadBytes < 0 || !h.schedule.Miss(n.Def.Entries, found) {
 		return
 	}
 	h.mu.Lock()
@@ -74,7 +75,7 @@ func (svc *Service) loadHintsIfDue(n *globalindex.Index, found int) {
 			if err := svc.loadHints(ctx, n); err != nil {
 				svc.cfg.Logger.Debug("could not load placement group hints", "table", n.Table.Name, "error", err)
 			}
-			h.schedule.Loaded(n.Table.ID)
+			h.schedule.Loaded(n.Def.Entries)
 		}
 	})
 }
@@ -90,7 +91,7 @@ func (h *groupHints) nextPending() *globalindex.Index {
 	return h.pending[0]
 }
 
-// loadHints reads a primary key's index and stores its entries as hints, unless they exceed execute.Config.HintLoadBytes.
+// loadHints reads a unique index and stores its entries as hints, unless they exceed execute.Config.HintLoadBytes.
 // It takes no snapshot, because a hint may be wrong or missing.
 func (svc *Service) loadHints(ctx context.Context, n *globalindex.Index) (err error) {
 	defer svc.router.RecoverPanic(&err)
@@ -101,7 +102,11 @@ func (svc *Service) loadHints(ctx context.Context, n *globalindex.Index) (err er
 		Table: t.ID, Schema: t.Version, Spans: []command.Span{command.TableSpan(t.ID)},
 		PushdownExpr: command.EncodePushdownExpr(&program), Limit: -1, ChunkBytes: svc.cfg.ChunkBytes,
 	}
-	groups, bytes := make(map[object.ID]object.ID), int64(0)
+	cache := svc.hints.rows
+	if n.Def.Primary {
+		cache = svc.hints.Cache
+	}
+	hints, bytes := make(map[object.ID]object.ID), int64(0)
 	for _, p := range svc.deps.Catalog.Catalog().Partitions {
 		err := svc.readPartition(ctx, p.ID, t, read, len(program.Project), func(values []datum.Datum) (bool, error) {
 			key, err := plan.KeyOf(t, values)
@@ -112,16 +117,18 @@ func (svc *Service) loadHints(ctx context.Context, n *globalindex.Index) (err er
 			if err != nil {
 				return false, err
 			}
-			groups[key] = n.Table.DirectoryID(row)
-			bytes += grouphints.Size(key, groups[key])
+			if hints[key] = row; n.Def.Primary {
+				hints[key] = n.Table.DirectoryID(row)
+			}
+			bytes += grouphints.Size(key, hints[key])
 			return bytes <= svc.cfg.HintLoadBytes, nil
 		})
 		if err != nil || bytes > svc.cfg.HintLoadBytes {
 			return err
 		}
 	}
-	for key, group := range groups {
-		svc.hints.Put(key, group)
+	for key, hint := range hints {
+		cache.Put(key, hint)
 	}
 	svc.hints.loads.Add(1)
 	return nil

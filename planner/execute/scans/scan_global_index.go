@@ -87,6 +87,12 @@ func (sc *Scanner) objectsBy(a *plan.Access, locks bool) (plan.ResolvedKeys, err
 	if err != nil {
 		return plan.ResolvedKeys{}, err
 	}
+	hinted := a.BySecondaryKey() && len(named.IDs) == 1
+	if hinted {
+		if row, err := sc.resolveByRowHint(ctx, a, n, named.IDs[0]); err != nil || row != "" {
+			return plan.ResolvedKeys{IDs: []object.ID{row}}, err
+		}
+	}
 	entries := n.EntryTable
 	if !locks && sc.hasCurrentCopies(entries) {
 		entries, named = sc.inLocalCopy(entries, named)
@@ -113,6 +119,9 @@ func (sc *Scanner) objectsBy(a *plan.Access, locks bool) (plan.ResolvedKeys, err
 		return plan.ResolvedKeys{}, err
 	}
 	sc.Stats.EndIndexLookup()
+	if hinted && !locks {
+		sc.rememberRow(n, named.IDs[0], existing[named.IDs[0]])
+	}
 	ids := make([]object.ID, 0, len(existing))
 	for _, values := range existing {
 		id, err := n.RowOf(values)

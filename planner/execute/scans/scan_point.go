@@ -36,6 +36,8 @@ type pointReadRows struct {
 
 	inPlace bool // see DecodeInPlace
 	guessed bool // the single object's placement group is a guess, so its absence gives errNotAtHome
+	// mustMatch means that the single object is a guess, so the read gives errNotAtHome unless the object passes the filter.
+	mustMatch bool
 
 	existing int // number of objects that exist, whether or not they pass the filter; set by the first call of Next
 
@@ -123,6 +125,9 @@ func (r *pointReadRows) fetch(ctx context.Context) error {
 		}
 		if err == nil && !again {
 			r.record()
+			if r.mustMatch && (len(r.answers) == 0 || r.answers[0].chunk.Err != nil || len(r.answers[0].chunk.Rows) == 0) {
+				return errNotAtHome
+			}
 			if err := r.hold(ctx); err != nil {
 				return err
 			}

@@ -166,6 +166,7 @@ func (sc *Scanner) openFirstRows(s *plan.Scan, first int64) (operator.Rows, erro
 			return nil, err
 		}
 		r.read, r.width, r.held, r.guessed = read, width, &sc.Held, sc.attempt.expects(s.Access)
+		r.mustMatch = sc.attempt.rowHint
 		return sc.inTableOrder(s, r, len(objects.IDs) == 1), nil
 	case len(objects.Spans) == 0:
 		return operator.EmptyRows{}, nil

@@ -62,7 +62,9 @@ type Service struct {
 
 // NewService returns a service that sends its requests through router.
 func NewService(cfg Config, router *routing.Router, deps Dependencies) *Service {
-	return &Service{cfg: cfg, deps: deps, router: router, traffic: traffic.New(deps.Now), hints: groupHints{Cache: grouphints.New(groupHintBytes)}}
+	return &Service{cfg: cfg, deps: deps, router: router, traffic: traffic.New(deps.Now), hints: groupHints{
+		Cache: grouphints.New(groupHintBytes), rows: grouphints.New(groupHintBytes),
+	}}
 }
 
 // Counters returns the service's counters since it was created.
