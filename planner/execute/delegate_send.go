@@ -188,6 +188,20 @@ func (e *Execution) validatesReads() bool {
 	return e.st.Tx.ValidatesReads() && e.st.Tx.Snapshot() == nil
 }
 
+// readsOwnWrites reports whether the transaction has written a table that the statement reads. A search by a foreign key also reads
+// the parent, to find its placement group.
+func (e *Execution) readsOwnWrites() bool {
+	st := e.st
+	wroteParent := func(a *plan.Access) bool {
+		if a.ParentKeys == nil {
+			return false
+		}
+		parent := st.Catalog().TableByOID(a.Table.ForeignKeyByOID(cmp.Or(a.ColocatedKey, a.Table.Placement.Follow)).Parent)
+		return parent != nil && st.Tx.Wrote(parent)
+	}
+	return st.Tx != nil && (slices.ContainsFunc(st.Plan.Tables, st.Tx.Wrote) || slices.ContainsFunc(st.Plan.Accesses(), wroteParent))
+}
+
 // planDelegation returns nil if the statement should run on this node.
 func (e *Execution) planDelegation(ctx context.Context) *outgoing {
 	st, p := e.st, e.st.Plan.ExecutedPlan()
@@ -208,7 +222,7 @@ func (e *Execution) planDelegation(ctx context.Context) *outgoing {
 		return nil
 	}
 	// A query that needs only the transaction's writes can still read this node's replica.
-	overlays := !locks && !e.validatesReads() && slices.ContainsFunc(st.Plan.Tables, st.Tx.Wrote)
+	overlays := !locks && !e.validatesReads() && e.readsOwnWrites()
 	if ds := e.x.deps.Delegations; overlays && !always && st.Tx.Snapshot() == nil && ds.NodeFor(partition, false) == ds.Self() {
 		return nil
 	}

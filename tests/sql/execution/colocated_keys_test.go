@@ -286,3 +286,19 @@ func TestColocatedKeysMatchOrdinaryTables(t *testing.T) {
 		}
 	}
 }
+
+// TestDelegatedSearchSeesNewParent checks that a delegate gets the transaction's writes if it needs them to find a placement group.
+func TestDelegatedSearchSeesNewParent(t *testing.T) {
+	t.Parallel()
+	s := startNode(t)
+	s.exec(colocatedTables + colocatedRows)
+	for _, sql := range []string{
+		"SET ssmr.delegation = always", "SELECT pg_stat_statements_reset()", "BEGIN", "INSERT INTO item VALUES (12, 1)",
+		"SELECT id FROM event WHERE item = 12", "SELECT id FROM memo WHERE item = 12", "COMMIT",
+	} {
+		s.exec(sql)
+	}
+	if got := s.exec("SELECT query FROM ssmr.crossings WHERE cause = 'search'"); got != "" {
+		t.Errorf("these searches crossed partitions, want none: %s", got)
+	}
+}
