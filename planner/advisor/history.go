@@ -47,6 +47,11 @@ type access struct {
 
 func (a *access) writes() bool { return a.Kind != workload.Read }
 
+// filtersBy reports whether the statement's condition fixes a column. The sample does not show that for the storage key.
+func (a *access) filtersBy(column int) bool {
+	return !slices.Contains(a.row.table.PrimaryKey, column) && slices.ContainsFunc(a.Keys, func(k workload.ColumnValue) bool { return k.Column == column })
+}
+
 // namesParents reports whether a following table's access finds its placement group through the parent's key, and not through
 // its own.
 func (a *access) namesParents() bool { return a.Search || a.Kind == workload.Create }
@@ -222,6 +227,9 @@ func (l *loader) transaction(ctx context.Context, sample *workload.Sample) *tran
 			l.rows.addSearch(a.row)
 		} else {
 			a.row = l.rows.intern(a.row)
+		}
+		if a.Kind == workload.Delete && a.index == nil && !a.Search {
+			a.row.deleted = true
 		}
 		if a.Kind == workload.Create && a.Statement < len(sample.Statements) {
 			a.row.created = true

@@ -137,3 +137,11 @@ func (l layout) groupKey(r *row) string {
 	}
 	return ""
 }
+
+// lostGroupKey reports whether the keys from r to its placement group end at a row that has been deleted since it was sampled.
+func (l layout) lostGroupKey(r *row) bool {
+	for c := &l[r.table.position]; c.method == follow && r.parents[c.via.position] != nil; c = &l[r.table.position] {
+		r = r.parents[c.via.position]
+	}
+	return r.deleted
+}

@@ -7,11 +7,15 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/observe/workload"
+	"github.com/ssmr/ssmr/planner/plan"
 )
 
 // hintCapacity is the mean number of looked-up rows whose placement group a node remembers. It is less than the capacity
 // of grouphints.Cache, which reserves a part for new rows and discards half of its hints at a time.
 const hintCapacity = 100_000
+
+// maxLoadedHints is about the number of rows up to which a node loads all row hints of a table with placement groups.
+const maxLoadedHints = 35_000
 
 // minSampledValues is the number of sampled values of a column from which they show its distribution.
 const minSampledValues = 20
@@ -181,6 +185,7 @@ func (m *model) withSchema(a *access) {
 // hashed adds the visit for an auto table that is spread by hash.
 func (m *model) hashed(a *access) {
 	switch {
+	case a.index != nil && m.skipsEntry(a):
 	case a.index != nil:
 		m.visitEntry(a, indexEntry)
 	case a.Search:
@@ -199,9 +204,34 @@ func (m *model) entry(a *access) {
 	case a.index.Primary: // the access to the row accounts for it
 	case c.method == group && storedInGroup(a.index, c.columns) && m.visitGroup(a):
 	case c.method == follow && c.via.placesEntries && a.row.table.DeterminesParent(a.index, c.via.ForeignKey) && m.visitGroup(a):
+	case m.skipsEntry(a):
 	default:
 		m.visitEntry(a, indexEntry)
 	}
+}
+
+// skipsEntry reports whether a statement finds its row without the index entry that it read in the sample. Either its condition
+// also names the placement group, or it is a query and the node has a row hint.
+func (m *model) skipsEntry(entry *access) bool {
+	if entry.writes() || entry.ForeignKey != 0 {
+		return false
+	}
+	t := entry.row.table
+	c := &m.layout[t.position]
+	found, hintable := false, plan.IsSecondaryKey(t.Table, entry.index)
+	for i := range m.tx.accesses {
+		a := &m.tx.accesses[i]
+		if a.Statement != entry.Statement || a == entry {
+			continue
+		}
+		if a.row.table == t && a.index == nil && a.Kind != workload.Create {
+			if found = true; c.method == group && !slices.ContainsFunc(c.columns, func(column int) bool { return !a.filtersBy(column) }) {
+				return true
+			}
+		}
+		hintable = hintable && !a.writes() && a.index != entry.index && (c.tree != nil || a.row.table == t)
+	}
+	return found && hintable && (c.tree != nil && t.size.Objects <= maxLoadedHints || !slices.Contains(entry.row.firstUses, m.tx))
 }
 
 // storedInGroup reports whether the entries of x would be in the placement groups of a table with these group columns.
@@ -238,7 +268,7 @@ func (m *model) search(a *access) {
 	m.visits = append(m.visits, visit{access: a, cause: unboundedSearch})
 }
 
-// guessGroup returns a key for the placement group of a search whose sample has withheld the value. It assumes that the
+// guessGroup returns a key for the placement group of a deleted row, or of a search with a withheld value. It assumes that the
 // transaction works for one tenant. If no other access names that tenant, it draws one from the sampled rows of the root,
 // so that the load is as uneven as theirs.
 func (m *model) guessGroup(tr *tree) string {
@@ -289,7 +319,7 @@ func (m *model) colocates(t *table, ref *reference) bool {
 // row adds the visits for a single row of a table that gets placement groups.
 func (m *model) row(a *access) {
 	t := a.row.table
-	if !m.visitGroup(a) { // the row did not exist, or has been deleted since
+	if !m.visitGroup(a) { // the row did not exist
 		m.visitEntry(a, unknownKey)
 		return
 	}
@@ -309,7 +339,9 @@ func (m *model) findGroup(a *access) {
 		if c.method != follow {
 			return
 		}
-		r = r.parents[c.via.position]
+		if r = r.parents[c.via.position]; r == nil { // the row has been deleted
+			return
+		}
 	}
 	m.findGroupOf(r, a)
 }
@@ -333,6 +365,9 @@ func (m *model) hinted(r *row) bool {
 // visitGroup adds a visit to the placement group of an access. It returns false if that group is unknown.
 func (m *model) visitGroup(a *access) bool {
 	key := m.layout.groupKey(a.row)
+	if key == "" && m.layout.lostGroupKey(a.row) {
+		key = m.guessGroup(m.layout[a.row.table.position].tree)
+	}
 	if key != "" {
 		m.visits = append(m.visits, visit{site: site{tree: m.layout[a.row.table.position].tree, key: key}, access: a, cause: groupedRow})
 	}

@@ -26,6 +26,7 @@ type row struct {
 	withheld []int
 	read     bool // the row was looked up, or need not be
 	created  bool // a sampled transaction inserted the row
+	deleted  bool // a sampled transaction deleted the row
 	// firstUses holds, for each node, the oldest transaction that used the row.
 	firstUses []*transaction
 }

@@ -16,8 +16,9 @@ import (
 const minTenantSchemas = 3
 
 // tenantSchemas returns the tables of each schema that should become a placement group, ordered by the schema's name. Such a
-// schema has the same table names as several others, and all of its tables have the default placement.
-func (s *schema) tenantSchemas() (tenants [][]*table) {
+// schema has the same table names as several others, and all of its tables have the default placement. continues is true
+// if for each of them, one of those others is a placement group already.
+func (s *schema) tenantSchemas() (tenants [][]*table, continues bool) {
 	bySchema := make(map[object.OID][]*table)
 	for _, t := range s.tables {
 		bySchema[t.Schema] = append(bySchema[t.Schema], t)
@@ -32,23 +33,26 @@ func (s *schema) tenantSchemas() (tenants [][]*table) {
 		key := strings.Join(names, "\x00")
 		alike[key] = append(alike[key], tables)
 	}
+	continues = true
 	for _, schemas := range alike {
+		begun := slices.ContainsFunc(schemas, func(tables []*table) bool { return tables[0].InSchemaGroup() })
 		for _, tables := range schemas {
 			if len(schemas) >= minTenantSchemas && len(tables) == len(s.catalog.StoredTablesIn(tables[0].Schema)) &&
 				!slices.ContainsFunc(tables, func(t *table) bool { return !t.hasDefaultPlacement() }) {
-				tenants = append(tenants, tables)
+				tenants, continues = append(tenants, tables), continues && begun
 			}
 		}
 	}
 	slices.SortFunc(tenants, func(a, b []*table) int { return strings.Compare(a[0].schemaName, b[0].schemaName) })
-	return tenants
+	return tenants, continues
 }
 
 // adviseSchemaGroups returns the advice for an application with a schema per tenant. It returns nil if there are no such
-// schemas, or if there are enough samples and they show no gain.
+// schemas, or if there are enough samples and they show no gain. A few new tenants among placed ones could not show a gain, so they
+// need none.
 func (r *report) adviseSchemaGroups() *Advice {
 	s := r.schema
-	tenants := s.tenantSchemas()
+	tenants, continues := s.tenantSchemas()
 	if len(tenants) == 0 || !s.catalog.Cluster.Has(format.SchemaGroups) {
 		return nil
 	}
@@ -67,7 +71,7 @@ func (r *report) adviseSchemaGroups() *Advice {
 		a.Changes = append(a.Changes, change)
 	}
 	if r.predicts() {
-		if !s.gains(l, r.history.transactions) {
+		if !continues && !s.gains(l, r.history.transactions) {
 			return nil
 		}
 		l = s.keepAutoTables(l)

@@ -269,6 +269,10 @@ func TestAdviceForSchemaPerTenant(t *testing.T) {
 	s.exec("CREATE TABLE shared (id int); ALTER SCHEMA a SET (placement = 'hash')")
 	const advice = "ALTER SCHEMA b SET (placement = 'hash');,ALTER SCHEMA c SET (placement = 'hash');"
 	s.want("SHOW PLACEMENT ADVICE STATEMENTS", advice)
+	for range 150 { // enough samples, none of which can gain
+		s.exec("SELECT id FROM a.item")
+	}
+	s.want("SHOW PLACEMENT ADVICE STATEMENTS", advice)
 	s.exec("SHOW PLACEMENT ADVICE")
 	s.exec(strings.ReplaceAll(advice, ",", ""))
 	s.want("SHOW PLACEMENT ADVICE STATEMENTS", "")
