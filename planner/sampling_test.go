@@ -165,7 +165,9 @@ func TestSampledAccesses(t *testing.T) {
 			{"CREATE UNIQUE INDEX titles ON task (title); DROP INDEX titles", ""},
 			{"SELECT * FROM task WHERE id IN (1, 2)", "read task id=1; read task id=2"},
 			{"SELECT * FROM task WHERE id = 1 AND project = 7 AND title = 'x' FOR UPDATE", "read task id=1 project=7"},
-			{"SELECT * FROM project WHERE code = 'a'", "read project entry code=a; read project id=7 code=a"},
+			{"(SELECT * FROM project WHERE code = 'a')", "read project entry code=a; read project id=7 code=a"},
+			{"(SELECT * FROM project WHERE code = 'a')", "read project id=7 code=a"}, // by a row hint
+			{"BEGIN; SELECT * FROM project WHERE code = 'b'; COMMIT", "read project entry code=b; read project id=8 code=b"},
 			{"SELECT * FROM task WHERE project = 7", "read task search project=7"},
 			{"SELECT * FROM task WHERE project IN (7, 8) AND 1 = status", "read task search project=7 status=1; read task search project=8 status=1"},
 			{"SELECT * FROM task WHERE status = ANY ('{1,2}')", "read task search status=1; read task search status=2"},
@@ -192,7 +194,7 @@ func TestSampledAccesses(t *testing.T) {
 					t.Errorf("%s\n got: %s\nwant: %s", sql, got, test[1])
 				}
 				if !strings.HasPrefix(sql, "SELECT") {
-					break // a write cannot be repeated
+					break // a write cannot be repeated, and neither can a first lookup
 				}
 			}
 		}

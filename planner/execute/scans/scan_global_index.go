@@ -119,7 +119,7 @@ func (sc *Scanner) objectsBy(a *plan.Access, locks bool) (plan.ResolvedKeys, err
 		return plan.ResolvedKeys{}, err
 	}
 	sc.Stats.EndIndexLookup()
-	if hinted && !locks {
+	if _, query := sc.Plan.ExecutedPlan().Root.(*plan.Query); hinted && query && !locks {
 		sc.rememberRow(n, named.IDs[0], existing[named.IDs[0]])
 	}
 	ids := make([]object.ID, 0, len(existing))
