@@ -98,6 +98,7 @@ func loadHistory(ctx context.Context, s *schema, in *Input) (*history, error) {
 		}
 	}
 	rand.New(rand.NewPCG(1, 1)).Shuffle(len(usable), func(i, j int) { usable[i], usable[j] = usable[j], usable[i] })
+	lifetimes := findLifetimes(usable)
 	usable = usable[:min(len(usable), maxSamples)]
 
 	reserve := in.Reserve
@@ -105,6 +106,7 @@ func loadHistory(ctx context.Context, s *schema, in *Input) (*history, error) {
 		reserve = func(int64) error { return nil }
 	}
 	l := &loader{schema: s, rows: rowCache{lookUp: in.LookUp, reserve: reserve, rows: make(map[rowKey]*row)}, inserts: make(map[string]*ast.Insert)}
+	l.lifetimes = lifetimes
 	for len(h.transactions) < len(usable) {
 		done := len(h.transactions)
 		batch := usable[done:min(len(usable), done+l.rows.nextBatch(done))]
@@ -142,6 +144,23 @@ func loadHistory(ctx context.Context, s *schema, in *Input) (*history, error) {
 		tx.scattered = countSites(current.trace(tx)) > 1
 	}
 	return h, nil
+}
+
+// lifetime says whether sampled transactions have inserted a row, and whether they have deleted it.
+type lifetime struct{ created, deleted bool }
+
+// findLifetimes returns the lifetimes of rows by their IDs. It needs all samples, because a subset would rarely have both events.
+func findLifetimes(samples []*workload.Sample) map[string]lifetime {
+	lifetimes := make(map[string]lifetime)
+	for _, sample := range samples {
+		for _, a := range sample.Accesses {
+			if creates, deletes := a.Kind == workload.Create, a.Kind == workload.Delete; (creates || deletes) && a.Index == 0 && !a.Search {
+				life := lifetimes[string(a.ID)]
+				lifetimes[string(a.ID)] = lifetime{life.created || creates, life.deleted || deletes}
+			}
+		}
+	}
+	return lifetimes
 }
 
 // locateGroups records in which partitions the transaction found existing placement groups.
@@ -208,9 +227,10 @@ func findGrowingTables(recent []*transaction) {
 
 // loader converts samples to transactions.
 type loader struct {
-	schema  *schema
-	rows    rowCache
-	inserts map[string]*ast.Insert // by statement text; nil if the statement is not an INSERT
+	schema    *schema
+	rows      rowCache
+	inserts   map[string]*ast.Insert // by statement text; nil if the statement is not an INSERT
+	lifetimes map[string]lifetime    // the result of findLifetimes
 }
 
 func (l *loader) transaction(ctx context.Context, sample *workload.Sample) *transaction {
@@ -228,11 +248,10 @@ func (l *loader) transaction(ctx context.Context, sample *workload.Sample) *tran
 		} else {
 			a.row = l.rows.intern(a.row)
 		}
-		if a.Kind == workload.Delete && a.index == nil && !a.Search {
-			a.row.deleted = true
+		if life, ok := l.lifetimes[string(a.ID)]; ok && !a.Search {
+			a.row.lifetime = life
 		}
 		if a.Kind == workload.Create && a.Statement < len(sample.Statements) {
-			a.row.created = true
 			a.generated = (t.sequence != nil || t.hasUUIDKey()) && l.generatesKey(ctx, t, sample.Statements[a.Statement].Text)
 		}
 		tx.accesses = append(tx.accesses, a)

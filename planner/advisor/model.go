@@ -231,7 +231,16 @@ func (m *model) skipsEntry(entry *access) bool {
 		}
 		hintable = hintable && !a.writes() && a.index != entry.index && (c.tree != nil || a.row.table == t)
 	}
-	return found && hintable && (c.tree != nil && t.size.Objects <= maxLoadedHints || !slices.Contains(entry.row.firstUses, m.tx))
+	return found && hintable && (!slices.Contains(entry.row.firstUses, m.tx) || m.loadsRowHints(t))
+}
+
+// loadsRowHints reports whether the model assumes that nodes have loaded the row hints of t. Loading only shortens the warm-up,
+// which must not be the sole reason for a tree, so a table that is alone in its tree does not count.
+func (m *model) loadsRowHints(t *table) bool {
+	tree := m.layout[t.position].tree
+	inTree := func(c choice) bool { return c.tree == tree }
+	return tree != nil && t.size.Objects <= maxLoadedHints &&
+		(slices.ContainsFunc(m.layout[:t.position], inTree) || slices.ContainsFunc(m.layout[t.position+1:], inTree))
 }
 
 // storedInGroup reports whether the entries of x would be in the placement groups of a table with these group columns.

@@ -25,8 +25,7 @@ type row struct {
 	// withheld lists the columns for which a search requires one value, which the sample does not have.
 	withheld []int
 	read     bool // the row was looked up, or need not be
-	created  bool // a sampled transaction inserted the row
-	deleted  bool // a sampled transaction deleted the row
+	lifetime
 	// firstUses holds, for each node, the oldest transaction that used the row.
 	firstUses []*transaction
 }
