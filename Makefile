@@ -7,7 +7,7 @@ JOBS ?= 2
 RUN = $(GO) run ./tests/runner -jobs $(JOBS)
 
 .PHONY: check build lint imports formats formats-fixture test race fuzz
-.PHONY: integration postgres drivers applications long cluster queries planted soak nightly
+.PHONY: integration postgres drivers applications long cluster queries tenants planted soak nightly
 
 check: lint test race
 
@@ -82,6 +82,11 @@ cluster-%:
 SEED ?= 2
 queries:
 	$(GO) test -count=1 -vet=off -timeout 15m -tags integration ./tests/sql/pgcompare -run TestRandomQueries -v -seed $(SEED) -queries 4000 -agreeing 200
+
+# Not part of CI, which runs a short form. The benchmark of multi-tenant applications in docs/reference/performance.md.
+tenants:
+	. .ci/env && $(GO) test -count=1 -vet=off -timeout 60m -tags integration ./tests/sql/applications -run '^TestTenants$$' -v \
+		-all -tenant-nodes 6 -tenants 32 -visits 100
 
 # The tests of the fault injection hooks, and the planted bugs that the simulation must find. The simulation has no
 # single-entry commits, so a test of package partitions must find split-retry.

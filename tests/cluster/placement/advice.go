@@ -13,13 +13,15 @@ type Advice struct {
 	Statements []string
 	// Current and Predicted are percentages of single-partition transactions. They are 0 if there are too few samples.
 	Current, Predicted float64
+	// PredictedReads and PredictedWrites are like Predicted, for each kind of transaction.
+	PredictedReads, PredictedWrites float64
 	// Text has a line for each row.
 	Text string
 }
 
-// ShowAdvice runs SHOW PLACEMENT ADVICE.
-func ShowAdvice(ctx context.Context, conn *pgx.Conn) (Advice, error) {
-	rows, err := conn.Query(ctx, "SHOW PLACEMENT ADVICE")
+// ShowAdvice runs SHOW PLACEMENT ADVICE with the given clauses.
+func ShowAdvice(ctx context.Context, conn *pgx.Conn, clauses ...string) (Advice, error) {
+	rows, err := conn.Query(ctx, "SHOW PLACEMENT ADVICE "+strings.Join(clauses, " "))
 	if err != nil {
 		return Advice{}, err
 	}
@@ -30,8 +32,15 @@ func ShowAdvice(ctx context.Context, conn *pgx.Conn) (Advice, error) {
 		if statement, ok := row["statement"].(string); ok {
 			advice.Statements = append(advice.Statements, statement)
 		}
-		if predicted, ok := row["predicted_share"].(float64); ok && row["kind"] == "summary" {
-			advice.Current, advice.Predicted = 100*row["current_share"].(float64), 100*predicted
+		if predicted, ok := row["predicted_share"].(float64); ok {
+			switch row["kind"] {
+			case "summary":
+				advice.Current, advice.Predicted = 100*row["current_share"].(float64), 100*predicted
+			case "reads":
+				advice.PredictedReads = 100 * predicted
+			case "writes":
+				advice.PredictedWrites = 100 * predicted
+			}
 		}
 		for _, column := range []string{
 			"kind", "statement", "detail", "current_round_trips", "predicted_round_trips", "skew", "rewrite_bytes", "crossing_share",

@@ -20,7 +20,7 @@ import (
 
 var (
 	nodes = flag.Int("nodes", 6, "the number of nodes in TestApplications; a cluster of several loses one")
-	all   = flag.Bool("all", false, "run all applications in TestApplications, instead of one of each kind")
+	all   = flag.Bool("all", false, "run all applications in TestApplications, instead of one of each kind, and all variants in TestTenants")
 )
 
 // nightlyApplications run in TestApplications only with the flag -all. Each is of the same kind as one that always runs.
@@ -60,13 +60,18 @@ var applications = []application{
 	{"graphile-worker", []string{"node", "graphile-worker"}, useGraphileWorker, 0},
 }
 
-// prepare starts a cluster for the application, or skips the test if the application is not installed.
-func (app application) prepare(t *testing.T, nodes int, flags ...string) (*harness.Cluster, database) {
-	for _, name := range app.programs {
+// requirePrograms skips the test unless the programs are installed.
+func requirePrograms(t *testing.T, programs []string) {
+	for _, name := range programs {
 		if _, err := exec.LookPath(name); err != nil {
 			t.Skipf("%s is not installed", name)
 		}
 	}
+}
+
+// prepare starts a cluster for the application, or skips the test if the application is not installed.
+func (app application) prepare(t *testing.T, nodes int, flags ...string) (*harness.Cluster, database) {
+	requirePrograms(t, app.programs)
 	cluster := harness.Start(t, nodes, flags...)
 	if nodes > 1 {
 		arrangeNodes(t, cluster.Nodes)

@@ -4,5 +4,7 @@
 // Some applications need the flag -all. Applications that are not installed are skipped; .ci/install
 // installs them.
 //
+// TestTenants is a benchmark of placement for multi-tenant applications. Without flags, it runs in a short form.
+//
 // Of Kea, Icinga and Zabbix, only the schemas are tested: they are loaded, dumped, restored and compared with PostgreSQL.
 package applications

@@ -24,6 +24,8 @@ import (
 // minifluxProgram is the name that "go install" gives Miniflux.
 const minifluxProgram = "miniflux.app"
 
+const minifluxPassword = "correct-horse"
+
 // articles are the items of the feed that Miniflux subscribes to. They were published on consecutive days. Three of
 // them mention gardens: in the title, twice in the text, and once in the text.
 var articles = []struct{ title, text, extra string }{
@@ -44,9 +46,10 @@ func serveFeed(t *testing.T, published *atomic.Int32) string {
 			return
 		}
 		var items strings.Builder
-		for i, a := range articles[:published.Load()] {
+		for i := range int(published.Load()) {
+			a := articles[i%len(articles)]
 			fmt.Fprintf(&items, `<item><title>%s</title><link>http://%s/%d</link><pubDate>2024-03-%02dT12:00:00Z</pubDate>
-				<description>%s</description>%s</item>`, a.title, r.Host, i, i+1, a.text, a.extra)
+				<description>%s</description>%s</item>`, a.title, r.Host, i, i%31+1, a.text, a.extra)
 		}
 		_, _ = fmt.Fprintf(w, `<rss version="2.0"><channel><title>News</title><link>http://%[1]s/</link>
 			<image><url>http://%[1]s/icon.svg</url></image>%[2]s</channel></rss>`, r.Host, items.String())
@@ -55,32 +58,38 @@ func serveFeed(t *testing.T, published *atomic.Int32) string {
 	return server.URL + "/feed"
 }
 
+func minifluxEnvironment(databaseURL string) []string {
+	return []string{"DATABASE_URL=" + databaseURL, "FETCHER_ALLOW_PRIVATE_NETWORKS=1", "DISABLE_SCHEDULER_SERVICE=1"}
+}
+
+// checkMinifluxLog returns the log, which must have no errors. Miniflux only logs the failures of many statements.
+func checkMinifluxLog(t *testing.T, log string) string {
+	t.Helper()
+	if strings.Contains(log, "level=ERROR") || strings.Contains(log, "pq: ") {
+		t.Errorf("Miniflux logged an error:\n%s", log)
+	}
+	return log
+}
+
+// startMiniflux starts a server with the user admin, and checks its log when the test ends.
+func startMiniflux(t *testing.T, databaseURL, address string) {
+	server := exec.Command(minifluxProgram)
+	server.Env = append(append(os.Environ(), minifluxEnvironment(databaseURL)...),
+		"LISTEN_ADDR="+address, "RUN_MIGRATIONS=1", "CREATE_ADMIN=1", "ADMIN_USERNAME=admin", "ADMIN_PASSWORD="+minifluxPassword)
+	output := startWebServer(t, address, server)
+	t.Cleanup(func() { checkMinifluxLog(t, output()) })
+}
+
 // useMiniflux runs the migrations of the Miniflux feed reader, and then reads a feed through two of its servers.
 func useMiniflux(t *testing.T, db database) {
-	const password = "correct-horse"
-	environment := func(node int) []string {
-		return []string{"DATABASE_URL=" + db.node(node), "FETCHER_ALLOW_PRIVATE_NETWORKS=1", "DISABLE_SCHEDULER_SERVICE=1"}
-	}
-	// Miniflux only logs the failures of many statements.
-	checkLog := func(log string) string {
-		t.Helper()
-		if strings.Contains(log, "level=ERROR") || strings.Contains(log, "pq: ") {
-			t.Errorf("Miniflux logged an error:\n%s", log)
-		}
-		return log
-	}
 	command := func(node int, args ...string) string {
 		t.Helper()
-		return checkLog(run(t, "", "env", append(append(environment(node), minifluxProgram), args...)...))
+		return checkMinifluxLog(t, run(t, "", "env", append(append(minifluxEnvironment(db.node(node)), minifluxProgram), args...)...))
 	}
 	contains(t, command(2, "-migrate"), "current_version=0")
 	addresses := harness.FreePorts(t, 2)
 	for node, address := range addresses {
-		server := exec.Command(minifluxProgram)
-		server.Env = append(append(os.Environ(), environment(node)...),
-			"LISTEN_ADDR="+address, "RUN_MIGRATIONS=1", "CREATE_ADMIN=1", "ADMIN_USERNAME=admin", "ADMIN_PASSWORD="+password)
-		output := startWebServer(t, address, server)
-		defer func() { checkLog(output()) }()
+		startMiniflux(t, db.node(node), address)
 	}
 	// Requests alternate between the servers.
 	requests := 0
@@ -88,7 +97,7 @@ func useMiniflux(t *testing.T, db database) {
 		return func(method, path, body string) jsonResponse {
 			t.Helper()
 			requests++
-			target := fmt.Sprintf("http://%s:%s@%s/v1%s", user, password, addresses[requests%len(addresses)], path)
+			target := fmt.Sprintf("http://%s:%s@%s/v1%s", user, minifluxPassword, addresses[requests%len(addresses)], path)
 			return jsonResponse{t, fetch(t, http.DefaultClient, method, target, "application/json", body)}
 		}
 	}
@@ -104,7 +113,7 @@ func useMiniflux(t *testing.T, db database) {
 	defer func() { _ = conn.Close(harness.StepContext(t)) }()
 
 	// Users, categories and subscriptions.
-	user := admin("POST", "/users", fmt.Sprintf(`{"username": "Ada", "password": %q}`, password)).expect("username", "ada").get("id")
+	user := admin("POST", "/users", fmt.Sprintf(`{"username": "Ada", "password": %q}`, minifluxPassword)).expect("username", "ada").get("id")
 	ada("PUT", "/users/"+user, `{"timezone": "Europe/Zurich"}`).expect("timezone", "Europe/Zurich")
 	admin("GET", "/users", "").expect("username", "ada,admin")
 	ada("POST", "/api-keys", `{"description": "phone"}`)
@@ -175,7 +184,7 @@ func useMiniflux(t *testing.T, db database) {
 	if csrf == nil {
 		t.Fatal("the login form has no token")
 	}
-	form := url.Values{"csrf": {csrf[1]}, "username": {"ada"}, "password": {password}}
+	form := url.Values{"csrf": {csrf[1]}, "username": {"ada"}, "password": {minifluxPassword}}
 	contains(t, fetch(t, browser, "POST", "http://"+addresses[1]+"/login", "application/x-www-form-urlencoded", form.Encode()), "Weather")
 	contains(t, page("/search?q=garden"), "Gardening", "Tomatoes", "Birds")
 	contains(t, page("/search/entry/"+ids[1]+"?q=garden"), "dry gardens", `title="Gardening"`, `title="Birds"`)
