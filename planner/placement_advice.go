@@ -100,6 +100,9 @@ func (r *statementRun) applyPlacementAdvice(ctx context.Context, st *ast.ApplyPl
 		return err
 	}
 	notice := plan.Notice{Code: pgerror.SuccessfulCompletion, Message: "there is no advice to apply", Detail: advice.Summary}
+	if len(advice.Changes) == 0 && len(advice.Notes) > 0 {
+		notice.Hint = "SHOW PLACEMENT ADVICE has notes, which may name statements to run by hand."
+	}
 	if len(advice.Changes) > 0 {
 		statements := advice.Statements()
 		if err := s.runRewrite(ctx, rewrite.Task{Command: p.Tag, Statements: statements}); err != nil {

@@ -157,6 +157,7 @@ func (s *schema) advise(ctx context.Context, in *Input) (advice *Advice, err err
 		return nil, err
 	}
 	s.reportAwaitedKeys(advice)
+	s.reportSeparatedKeys(advice)
 	s.reportNeedToSpread(advice)
 	return advice, nil
 }

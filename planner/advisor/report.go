@@ -158,7 +158,7 @@ func (r *report) sampleNotes() (notes []string) {
 			truncated++
 		}
 	}
-	if 10*truncated > len(r.history.transactions) {
+	if r.predicts() && 10*truncated > len(r.history.transactions) {
 		notes = append(notes, "Many transactions make more accesses than a sample holds, so the prediction may be too high.")
 	}
 	return notes

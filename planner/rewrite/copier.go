@@ -153,6 +153,9 @@ func (c *copier) copyRows(ctx context.Context) error {
 	export := c.Executor.Scans().ExportOf(snapshot)
 	for _, t := range rewritten {
 		c.progress.ID = t.source.Name
+		if schema := c.catalog().SchemaName(t.source.Schema); schema != "public" { // the schemas of tenants have the same table names
+			c.progress.ID = schema + "." + t.source.Name
+		}
 		b := c.newBatch(func(rows [][]datum.Datum) error {
 			began := time.Now()
 			err := c.insert(ctx, t, snapshot, rows)

@@ -79,7 +79,7 @@ func awaitLine(ctx context.Context, input io.Reader) error {
 	return ctx.Err()
 }
 
-// growthState is what the cluster has done with the task tracker so far.
+// growthState describes the current placement of the task tracker.
 type growthState struct {
 	spreadTables, reason string         // empty until the server has spread tables
 	companies            map[string]int // by the leader of their partition

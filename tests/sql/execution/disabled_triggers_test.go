@@ -2,6 +2,7 @@ package execution
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 )
 
@@ -122,4 +123,17 @@ func TestRewritesKeepOrphans(t *testing.T) {
 	s.want("ALTER TABLE item ALTER board TYPE bigint USING board + 1", "23503")
 	s.want("ALTER TABLE board ALTER id TYPE bigint USING id + 1000", "23503")
 	s.want("ALTER TABLE item DROP CONSTRAINT item_board_fkey, ADD FOREIGN KEY (board) REFERENCES board", "23503")
+}
+
+func TestAdviceNamesKeysThatAreNoLongerColocated(t *testing.T) {
+	t.Parallel()
+	s := startNode(t)
+	s.exec(followingKeys)
+	const add = "ALTER TABLE slot ADD CONSTRAINT second FOREIGN KEY (n) REFERENCES item"
+	for i, sql := range []string{add, replicaRole + "; INSERT INTO slot VALUES (1, 1)", "ALTER TABLE slot DROP CONSTRAINT second; " + add} {
+		s.exec(sql)
+		if advice := s.exec("SHOW PLACEMENT ADVICE"); strings.Contains(advice, `Searches by foreign key "second"`) != (i == 1) {
+			t.Errorf("after %s, the advice is %s", sql, advice)
+		}
+	}
 }

@@ -1,0 +1,16 @@
+package advisor
+
+import "fmt"
+
+// reportSeparatedKeys adds a note for each foreign key within a tree that has stopped being colocated. No client was told of that.
+func (s *schema) reportSeparatedKeys(a *Advice) {
+	for _, t := range s.tables {
+		for _, r := range t.references {
+			if !r.Colocated && t.CanColocate(r.ForeignKey, r.parent.Table) {
+				a.Notes = append(a.Notes, fmt.Sprintf("Searches by foreign key %q of table %q visit all partitions. "+
+					"A row may have referred to another tenant, or was written while triggers were disabled. "+
+					"If all rows now stay within their tenants, drop the key and add it again.", r.Name, t.Name))
+			}
+		}
+	}
+}
