@@ -15,7 +15,9 @@ var slowPlants = flag.Bool("slow-plants", false, "also run the tests that take m
 // "make soak" runs new ones, and also automatic spreading, which adds a minute.
 func TestCombinations(t *testing.T) {
 	for _, seed := range []string{"104", "107", "111", "113"} {
-		t.Run(seed, func(t *testing.T) { hold(t, mix(t, *duration, "-combination", "-seed", seed, "-choose", "auto-spread=0")) })
+		t.Run(seed, func(t *testing.T) {
+			hold(t, mix(t, *duration, "-combination", "-seed", seed, "-choose", "auto-spread=0"))
+		})
 	}
 }
 

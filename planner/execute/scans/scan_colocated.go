@@ -49,7 +49,9 @@ func (sc *Scanner) readsSeparately(s *plan.Colocated) bool {
 	}
 	scan, _ := plan.FirstScan(s.Joined)
 	if sc.Tx.Snapshot() != nil {
-		differs := func(t *catalog.Table) bool { return sc.SnapshotOf(t) == nil || sc.Tx.Wrote(t) || sc.SnapshotOf(t).Predates(t) }
+		differs := func(t *catalog.Table) bool {
+			return sc.SnapshotOf(t) == nil || sc.Tx.Wrote(t) || sc.SnapshotOf(t).Predates(t)
+		}
 		return differs(scan.Table) || slices.ContainsFunc(scan.Joined, differs)
 	}
 	return !sc.Tx.BelowSerializable() || sc.Tx.Wrote(scan.Table) || slices.ContainsFunc(scan.Joined, sc.Tx.Wrote)
