@@ -53,6 +53,11 @@ func startClusterWith(t *testing.T, placement string) *harness.Node {
 		}
 		return err
 	}
+	// A Raft group has no leader during a transfer, so the allocator's transfers must not coincide with the final check.
+	poll.Equal(t, "the preferred leaders lead", 4, func() (n int, err error) {
+		err = conn.QueryRow(harness.StepContext(t), "SELECT count(*) FROM ssmr.raft_groups WHERE leader = preferred_leader AND leader <> $1", node.Name).Scan(&n)
+		return n, err
+	})
 	poll.NoError(t, "the client's node leads nothing", check)
 	t.Cleanup(func() {
 		if err := check(); err != nil {
