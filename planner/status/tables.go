@@ -340,7 +340,8 @@ func lockRows(ctx context.Context, in Source, snap *catalog.Snapshot, actor *cat
 	list = withoutUncontended(list)
 	out := make([][]datum.Datum, len(list))
 	for i, l := range list {
-		name, key, schema := datum.Null, datum.Null, datum.Null
+		name, key := datum.Null, datum.Null
+		var schema datum.Datum
 		if t := snap.Tables.Get(l.Table.Original()); isVisible(snap, t) {
 			name, schema = text(t.Name), text(snap.SchemaName(t.Schema))
 			if actor.MayRead(t, t.PrimaryKey...) {
