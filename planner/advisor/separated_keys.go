@@ -2,7 +2,7 @@ package advisor
 
 import "fmt"
 
-// reportSeparatedKeys adds a note for each foreign key within a tree that has stopped being colocated. No client was told of that.
+// reportSeparatedKeys adds a note for each foreign key within a tree that has stopped being colocated.
 func (s *schema) reportSeparatedKeys(a *Advice) {
 	for _, t := range s.tables {
 		for _, r := range t.references {

@@ -227,12 +227,9 @@ func (c *copier) regroup(ctx context.Context, t *table, at *txn.Snapshot) error 
 		if err != nil {
 			return err
 		}
-		for i := range now {
-			if now[i] == nil { // any children are orphans, which convert must see even if they are in the default placement group
-				now[i] = []datum.Datum{}
-			}
-		}
-		return constraint.FindStrays(ctx, t.shadow, t.parent.source, keys, before, now, func(where expr.Expr) error {
+		// The children of a missing parent are orphans, which convert must see even if they are in the default placement group.
+		affected := func(i int) bool { return now[i] == nil || !constraint.SameGroup(before[i], now[i]) }
+		return constraint.FindStrays(ctx, t.shadow, t.parent.source, keys, before, affected, func(where expr.Expr) error {
 			return c.regroupWhere(ctx, t, at, where)
 		})
 	})

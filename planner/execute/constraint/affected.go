@@ -93,8 +93,15 @@ func (ce *Enforcer) AffectedBy(t *catalog.Table, kind command.WriteKind, set []c
 			c.Keys = append(c.Keys, k)
 		}
 	}
-	if (triggers || t.Grouped()) && len(t.Referrers) > 0 && (kind != command.Create || len(set) > 0) {
+	onlyInserts := kind == command.Create && len(set) == 0
+	if len(t.Referrers) > 0 && (t.Grouped() || triggers && !onlyInserts) {
 		for _, r := range ce.Catalog().ReferencingKeys(t) {
+			if r.Key.Orphans && r.Followed() && kind != command.Delete && touches(r.Key.ParentColumns, false) {
+				c.adopted = append(c.adopted, r)
+			}
+			if onlyInserts {
+				continue
+			}
 			watch(r, true)
 			if !triggers && r.Followed() { // the key has no action
 				k := *r.Key
@@ -102,13 +109,6 @@ func (ce *Enforcer) AffectedBy(t *catalog.Table, kind command.WriteKind, set []c
 			}
 			if (triggers || r.Followed()) && touches(r.Key.ParentColumns, rekeys && r.Followed()) {
 				c.Referrers = append(c.Referrers, r)
-			}
-		}
-	}
-	if t.Grouped() && kind != command.Delete {
-		for _, r := range ce.Catalog().ReferencingKeys(t) {
-			if r.Key.Orphans && r.Followed() && touches(r.Key.ParentColumns, false) {
-				c.adopted = append(c.adopted, r)
 			}
 		}
 	}

@@ -172,7 +172,8 @@ func (g *regrouper) regroup(ctx context.Context, s strayRows) (orphans []int, er
 			return nil, err
 		}
 	}
-	return orphans, FindStrays(ctx, s.table, ce.Catalog().TableByOID(k.Parent), s.keys, s.groups, wanted, func(where expr.Expr) error {
+	misplaced := func(i int) bool { return wanted[i] != nil && !SameGroup(s.groups[i], wanted[i]) }
+	return orphans, FindStrays(ctx, s.table, ce.Catalog().TableByOID(k.Parent), s.keys, s.groups, misplaced, func(where expr.Expr) error {
 		return ce.writer.Regroup(ctx, &Step{parent: ce, written: g.note, GathersOrphans: s.gathered}, s.table, where)
 	})
 }
@@ -192,11 +193,10 @@ func UseDefaultGroup(t *catalog.Table, groups [][]datum.Datum) {
 }
 
 // FindStrays calls regroup with conditions that together match the rows of a following table which must change their placement
-// group. The rows with keys[i] are in groups[i], and belong in wanted[i] unless that is nil. If wanted[i] is empty,
-// they are matched in any case. A condition may match other rows too.
-func FindStrays(ctx context.Context, t, parent *catalog.Table, keys []scans.ForeignKeyValue, groups, wanted [][]datum.Datum, regroup func(where expr.Expr) error) error {
+// group. The rows with keys[i] are in groups[i], and are wanted if selected(i) is true. A condition may match other rows too.
+func FindStrays(ctx context.Context, t, parent *catalog.Table, keys []scans.ForeignKeyValue, groups [][]datum.Datum, selected func(int) bool, regroup func(where expr.Expr) error) error {
 	s := strayRows{table: t, keys: keys, groups: groups}
-	return s.eachSource(ctx, func(i int) bool { return wanted[i] != nil && (len(wanted[i]) == 0 || !SameGroup(groups[i], wanted[i])) }, func(at []int) error {
+	return s.eachSource(ctx, selected, func(at []int) error {
 		where, err := s.condition(ctx, parent, at)
 		if err != nil {
 			return err

@@ -6,6 +6,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/planner/execute/globalindex"
+	"github.com/ssmr/ssmr/planner/execute/projection"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -82,10 +83,7 @@ func (sc *Scanner) resolveByRowHint(ctx context.Context, a *plan.Access, n *glob
 	if err != nil || found[id] == nil {
 		return "", err
 	}
-	row := make([]datum.Datum, len(a.Table.Columns))
-	for i, column := range a.Index.Reads {
-		row[column] = found[id][len(a.Table.PrimaryKey)+i]
-	}
+	row := projection.Expand(a.Table, a.Index.Reads, found[id])
 	if actual, _, err := n.Entry(&sc.Env, row); err != nil || actual != entry {
 		return "", err
 	}

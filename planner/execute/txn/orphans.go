@@ -54,7 +54,8 @@ func (ts *SchemaChanges) expireSearchesThrough(ctx context.Context, t *catalog.T
 
 func unchanged(t *catalog.Table) *catalog.Table { return t }
 
-// replace locks a table and gives it a new descriptor version. The error is routing.ErrReplan if the table was rewritten meanwhile.
+// replace locks a table and gives it a new descriptor version. The error is routing.ErrReplan if the table is rewritten or
+// dropped during the wait for the lock.
 func (ts *SchemaChanges) replace(ctx context.Context, table object.OID, mode lockmode.Mode, change func(*catalog.Table) *catalog.Table) error {
 	tx := ts.tx
 	t := tx.Catalog().TableByOID(table)
