@@ -715,7 +715,8 @@ func TestFailingFlushesStallWrites(t *testing.T) {
 			err = b.Commit(storage.NoSync)
 			b.Close()
 		}
-		written <- err
+		// The write buffer is drained in the background, so the stalled write may outlast the last commit.
+		written <- errors.Join(err, s.Sync(t.Context()))
 	}()
 	poll.Until(t, "writes stall or fail", func() bool { return s.Stalled() != 0 || len(written) > 0 })
 	stalled := s.Stalled()
