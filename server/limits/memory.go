@@ -7,6 +7,7 @@ import (
 
 	"github.com/ssmr/ssmr/configs"
 	"github.com/ssmr/ssmr/internal/resource/memory"
+	"github.com/ssmr/ssmr/internal/storage"
 )
 
 // Memory returns the memory limit of the process (limits.memory) in bytes.
@@ -17,11 +18,15 @@ func Memory(cfg *configs.Config) int64 {
 // HeapBytes returns the part of Memory that is available to the Go heap.
 func HeapBytes(cfg *configs.Config) int64 {
 	limit := Memory(cfg)
-	return max(heapAfterStores(fitStorage(cfg), limit), limit/4)
+	s := fitStorage(cfg)
+	heap := max(heapAfterStores(s, limit), limit/4)
+	if storage.CachesOnHeap {
+		heap += storeBytes(s)
+	}
+	return heap
 }
 
-// heapAfterStores returns how much of limit remains for the Go heap after the stores' off-heap caches and fixed
-// overhead.
+// heapAfterStores returns how much of limit remains for the Go heap after the stores' caches and fixed overhead.
 func heapAfterStores(s configs.Storage, limit int64) int64 {
 	const program = 64 << 20                                       // the executable's code and the cache allocator's overhead
 	return limit - storeBytes(s) - program - min(limit/16, 64<<20) // margin, because the garbage collector's limit is soft

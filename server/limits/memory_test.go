@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/configs"
+	"github.com/ssmr/ssmr/internal/storage"
 )
 
 // TestHeapAndCachesFitTheLimit checks that the heap and the storage caches leave room for the executable within the
@@ -14,6 +15,9 @@ func TestHeapAndCachesFitTheLimit(t *testing.T) {
 		cfg := &configs.Config{Storage: usual}
 		cfg.Limits.Memory.Bytes = limit
 		s, heap := fitStorage(cfg), HeapBytes(cfg)
+		if storage.CachesOnHeap {
+			heap -= storeBytes(s)
+		}
 		if heap < limit/2 || heap+storeBytes(s)+64<<20 > limit || (s == usual) != (limit >= 768<<20) {
 			t.Errorf("%d MiB: a heap of %d MiB in addition to %+v", limit>>20, heap>>20, s)
 		}
