@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"slices"
 	"strings"
 	"text/template"
@@ -26,7 +27,7 @@ type Config struct {
 	Name string
 	// Module is the Go module's path. Default: example.com/<name>.
 	Module string
-	// Source selects how the module obtains the SDK. Default: the result of Detect.
+	// Source selects how the module obtains the SDK. Default: a copy of the SDK.
 	Source Source
 
 	versions map[string]string // of the SDK's dependencies, by module path; the default is those of the running binary
@@ -86,7 +87,7 @@ func (c Config) withDefaults() (Config, error) {
 		return c, fmt.Errorf("%q is not a valid module path", c.Module)
 	}
 	if c.Source == (Source{}) {
-		c.Source = Detect()
+		c.Source.Go = strings.TrimPrefix(runtime.Version(), "go")
 	}
 	if c.versions == nil {
 		c.versions = linkedModules()
@@ -112,7 +113,7 @@ func Write(ctx context.Context, cfg Config) (*Result, error) {
 		return nil, err
 	}
 	files["go.sum"] = checkoutSums() // the go command fetches the checksums that are missing
-	if cfg.Source.ReplaceDir() == "./"+sdkCopyDir {
+	if cfg.Source.Checkout == "" {
 		sdk, err := copySDK(cfg.Source.Go, cfg.versions)
 		if err != nil {
 			return nil, err

@@ -34,23 +34,6 @@ func TestInvalidArguments(t *testing.T) {
 	}
 }
 
-// TestVersionIsRequired checks the go.mod that is generated for an author who has no ssmr checkout. It must require
-// a released version.
-func TestVersionIsRequired(t *testing.T) {
-	files, err := render(&Result{Name: "shop", Program: "shop-policy", Module: "example.com/shop", Source: Source{Version: "v1.2.3", Go: "1.26.8"}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if got, want := string(files["go.mod"]), "module example.com/shop\n\ngo 1.26.8\n\nrequire github.com/ssmr/ssmr v1.2.3\n"; got != want {
-		t.Errorf("go.mod is\n%s\nwant\n%s", got, want)
-	}
-	for version, want := range map[string]bool{"v1.2.3": true, "v0.0.0-20260101000000-abcdefabcdef": false, "(devel)": false, "": false, "v1.2.3+dirty": false} {
-		if releaseVersion.MatchString(version) != want {
-			t.Errorf("version %q can be fetched: %v, want %v", version, !want, want)
-		}
-	}
-}
-
 func TestCheckout(t *testing.T) {
 	s, err := Checkout(filepath.Join("..", ".."))
 	if err != nil {

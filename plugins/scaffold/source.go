@@ -1,6 +1,7 @@
 package scaffold
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -18,44 +19,18 @@ import (
 // module is the path of the module that holds the SDK.
 const module = "github.com/ssmr/ssmr"
 
-// Source selects how a generated module obtains the SDK: from a local checkout of ssmr, or by downloading a
-// released version. If neither is set, the module gets its own copy of the SDK, so that it builds anywhere.
+// Source selects how a generated module obtains the SDK. Without a checkout, the module gets its own copy of the SDK,
+// so that it builds anywhere and does not inherit the server's dependencies.
 type Source struct {
-	Checkout string // absolute path of an ssmr checkout
-	Version  string // released version, for example "v0.1.0"
+	Checkout string // absolute path of an ssmr checkout, or ""
 	Go       string // minimum Go version, for example "1.26.8"
 }
 
 // sdkCopyDir is the subdirectory of a generated module that holds its copy of the SDK.
 const sdkCopyDir = "ssmr"
 
-// ReplaceDir returns the directory for the replace directive in go.mod, or "" if the SDK is downloaded.
-func (s Source) ReplaceDir() string {
-	switch {
-	case s.Checkout != "":
-		return s.Checkout
-	case s.Version != "":
-		return ""
-	}
-	return "./" + sdkCopyDir
-}
-
-// Detect returns the default Source. It selects the running binary's version if that is a release, and a copy of
-// the SDK otherwise.
-func Detect() Source {
-	info, ok := debug.ReadBuildInfo()
-	if !ok {
-		return Source{Go: strings.TrimPrefix(runtime.Version(), "go")}
-	}
-	s := Source{Go: strings.TrimPrefix(info.GoVersion, "go")}
-	if info.Main.Path == module && releaseVersion.MatchString(info.Main.Version) {
-		s.Version = info.Main.Version
-	}
-	return s
-}
-
-// releaseVersion matches versions that can be downloaded. The pseudo-version of a development build does not match.
-var releaseVersion = regexp.MustCompile(`^v\d+\.\d+\.\d+$`)
+// ReplaceDir returns the directory for the replace directive in go.mod.
+func (s Source) ReplaceDir() string { return cmp.Or(s.Checkout, "./"+sdkCopyDir) }
 
 // goLine matches the go directive of a go.mod file.
 var goLine = regexp.MustCompile(`(?m)^go (\S+)$`)

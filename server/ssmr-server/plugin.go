@@ -54,18 +54,14 @@ DIRECTORY must be empty or not exist.`,
 		if err != nil {
 			return err
 		}
-		source := "version " + result.Source.Version
-		if dir := result.Source.ReplaceDir(); dir != "" {
-			source = "in " + dir
-		}
 		fmt.Fprintf(cmd.OutOrStdout(), `Created placement policy %s in %s: %s
-It uses the ssmr SDK %s. Next steps:
+It uses the ssmr SDK in %s. Next steps:
 
   cd %[2]s
   go test ./...
   go build -o %[5]s .
   ssmr-server plugin verify ./%[5]s
-`, result.Name, cfg.Dir, strings.Join(result.Files, ", "), source, result.Program)
+`, result.Name, cfg.Dir, strings.Join(result.Files, ", "), result.Source.ReplaceDir(), result.Program)
 		return nil
 	}
 	return cmd
