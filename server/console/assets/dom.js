@@ -72,16 +72,18 @@ export function table(columns, rows) {
     h('tbody', rows.map(row => h('tr', columns.map(([, cell, kind = '']) => h(`td.${kind}`, cell(row)))))));
 }
 
+const tooltips = new WeakMap();
+
 /** Shows the result of describe(event) next to the pointer while it is over element. */
 export function withTooltip(element, describe) {
-  element.tooltip = describe;
+  tooltips.set(element, describe);
   return element;
 }
 
 /** Updates the tooltip after the pointer has moved. */
 export function moveTooltip(event) {
   const tooltip = document.getElementById('tooltip');
-  const content = event.composedPath().find(element => element.tooltip)?.tooltip(event);
+  const content = tooltips.get(event.composedPath().find(element => tooltips.has(element)))?.(event);
   tooltip.hidden = !content;
   if (!content) return;
   tooltip.replaceChildren(h('div', content));

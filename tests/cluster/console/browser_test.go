@@ -112,10 +112,23 @@ func (b *browser) click(selector string) {
 	run(b, chromedp.Click(chromedp.CSS(selector)))
 }
 
+// open switches to a view. It first shows every tooltip of the current view, to detect exceptions.
 func (b *browser) open(view string) {
 	b.t.Helper()
+	b.hover("main *")
+	b.hover("nav")
 	b.click(`nav a[href="#` + view + `"]`)
 	b.see("nav [aria-current]", "(?i)"+view)
+}
+
+// hover moves the pointer over every element that matches selector. It returns the text of the last tooltip.
+func (b *browser) hover(selector string) string {
+	b.t.Helper()
+	return b.evaluate(fmt.Sprintf(`[...document.querySelectorAll(%q)].map(e => {
+		const box = e.getBoundingClientRect(), tooltip = document.getElementById('tooltip');
+		e.dispatchEvent(new PointerEvent('pointermove', {bubbles: true, clientX: box.x + box.width / 2, clientY: box.y + box.height / 2}));
+		return tooltip.hidden ? '' : tooltip.innerText;
+	}).at(-1)`, selector))
 }
 
 // fill sets the value of a form field.

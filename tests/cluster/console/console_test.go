@@ -135,6 +135,9 @@ func TestConsole(t *testing.T) {
 	b.open("cluster")
 	b.see("[data-node=n3]", `[1-9][0-9.]*k? statements/s`)
 	b.see("#health", `healthy .* [0-9.]+ m?s 99th percentile`)
+	if over, beside := b.hover(".tiles > *"), b.hover("nav"); !strings.Contains(strings.ToLower(over), "partition") || beside != "" {
+		t.Errorf("the tooltip is %q over a partition, and %q over the navigation", over, beside)
+	}
 	b.screenshot("cluster")
 	c.Nodes[2].Kill()
 	b.see("#health", "Node n3 is unreachable All data can still be read and written")
