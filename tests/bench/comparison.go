@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -75,8 +76,9 @@ func (c *comparison) run(sc script) {
 		var ratios []float64
 		for round := range c.o.rounds {
 			for i, s := range systems {
+				awaitProfiles := startProfiles(c.o, s.nodes, sc.name+"."+s.name)
 				got, err := measure(c.r, s, sc, n, c.o.time)
-				if err != nil {
+				if err := errors.Join(err, awaitProfiles()); err != nil {
 					c.r.Fatalf("%s, %s, %d clients: %v", s.name, sc.name, n, err)
 				}
 				all[i] = append(all[i], got)

@@ -78,12 +78,12 @@ type options struct {
 	// variants lists the parts of a workload to run, separated by commas. If it is empty, all parts run.
 	variants string
 
-	pgbenchScale int // scale factor of singlenode and migrate
+	pgbenchScale int    // scale factor of singlenode and migrate
+	profileDir   string // if not empty, the directory that receives CPU profiles
 
 	// These options apply only to the scale-out benchmark.
 	clusterSizes []int
-	totalClients int    // of the application, in a cluster of any size
-	profileDir   string // if not empty, the directory that receives CPU profiles
+	totalClients int // of the application, in a cluster of any size
 }
 
 func main() {
@@ -112,7 +112,7 @@ func main() {
 	flag.StringVar(&clusterSizes, "cluster-sizes", "3,6,12", "comma-separated numbers of nodes for -only scaleout; ratios refer to the first")
 	flag.StringVar(&o.variants, "variants", "", "comma-separated variants for -only scaleout (default all): application, or read, update, multi1 or multi10, each optionally followed by -leader; for -only colocate: friends, shift, posts or random; for -only changelog: postgres, stream or archive; for -only plans: parts of the statements' names")
 	flag.IntVar(&o.totalClients, "total-clients", 24, "clients of the variant application of -only scaleout, rounded up to a multiple of the nodes")
-	flag.StringVar(&o.profileDir, "profile-dir", "", "existing directory in which -only scaleout saves a CPU profile of each node and variant")
+	flag.StringVar(&o.profileDir, "profile-dir", "", "existing directory that receives a CPU profile of each node, for -only scaleout and for the transaction workloads")
 	flag.Parse()
 	o.only = strings.Split(only, ",")
 	defaultClients, defaultTime := "1,16,64,256", 5*time.Second
@@ -259,6 +259,7 @@ func (o options) serverFlags(more ...string) []string {
 // this checkout.
 func startCluster(r *reporter, o options, program string, flags ...string) system {
 	cluster := harness.Prepare(r, o.nodes, o.serverFlags(flags...)...)
+	enableProfiles(r, o, cluster.Nodes)
 	name := "ssmr"
 	for _, n := range cluster.Nodes {
 		if program != "" {
@@ -268,7 +269,7 @@ func startCluster(r *reporter, o options, program string, flags ...string) syste
 		}
 		n.Start()
 	}
-	s := system{name: name, host: cluster.Nodes[0].SQL, user: "test", database: "test", protocol: o.protocol}
+	s := system{name: name, host: cluster.Nodes[0].SQL, user: "test", database: "test", protocol: o.protocol, nodes: cluster.Nodes}
 	for _, n := range cluster.Nodes {
 		n.WaitReady(time.Minute)
 		s.pids, s.hosts = append(s.pids, n.Pid()), append(s.hosts, n.SQL)

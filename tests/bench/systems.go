@@ -17,10 +17,11 @@ import (
 // system is a database under test.
 type system struct {
 	name, host, user, database string
-	protocol                   string   // as for pgbench -M
-	sslmode                    string   // empty means "disable"
-	pids                       []int    // process IDs of the servers
-	hosts                      []string // addresses of all nodes (ssmr only)
+	protocol                   string          // as for pgbench -M
+	sslmode                    string          // empty means "disable"
+	pids                       []int           // process IDs of the servers
+	hosts                      []string        // addresses of all nodes (ssmr only)
+	nodes                      []*harness.Node // ssmr only
 }
 
 func (s system) dsn() string {

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -37,15 +38,15 @@ type tpccRun struct {
 // terminals connected to the node that leads the warehouse. If asFunction is true, the terminals execute only
 // New-Order, as one call of a function. Two versions of ssmr are compared only with placement groups.
 func (c *comparison) tpcc(asFunction bool) {
-	next, workload, database := (*tpcc.Terminal).Next, "TPC-C's five transactions", "hashed"
+	next, workload, title := (*tpcc.Terminal).Next, "tpcc", "TPC-C's five transactions"
 	if asFunction {
-		next, workload, database = (*tpcc.Terminal).CallNewOrder, "TPC-C's New-Order as one PL/pgSQL function", "hashed_function"
+		next, workload, title = (*tpcc.Terminal).CallNewOrder, "neworder", "TPC-C's New-Order as one PL/pgSQL function"
 	}
 	hash := tpcc.Data{Warehouses: tpccWarehouses}
 	other := tpccRun{system: c.systems[0], data: hash, next: next}
 	grouped := tpccRun{system: c.systems[1], data: tpcc.Data{Warehouses: tpccWarehouses, Grouped: true}, next: next}
 	hashed := tpccRun{system: c.systems[1], data: hash, next: next}
-	grouped.name, hashed.name, hashed.database = "ssmr grouped", "ssmr hash", database
+	grouped.name, hashed.name, hashed.database = "ssmr grouped", "ssmr hash", "hashed_"+workload
 	runs := []tpccRun{grouped, hashed, other}
 	if c.o.against != "" { // a second database would give only one of the two versions more data to cache and compact
 		other.data.Grouped = true
@@ -63,13 +64,13 @@ func (c *comparison) tpcc(asFunction bool) {
 		}
 		r.measure(16, leaderMigrationTime) // warm up: fill the caches and move leadership
 	}
-	fmt.Printf("# %s, %d warehouses, no think time; transactions that fail with 40001 or 40P01 are retried\n", workload, tpccWarehouses)
+	fmt.Printf("# %s, %d warehouses, no think time; transactions that fail with 40001 or 40P01 are retried\n", title, tpccWarehouses)
 	fmt.Printf("%-14s %8s %10s %12s %10s %10s %10s  %s\n", "system", "clients", "tps", "grouped/this", "ms", "CPU ms", "retries", "ms by transaction")
 	for _, n := range c.o.clients {
 		if n >= manyClients && c.pooled.host != "" {
-			c.measureAlternately(n, append(runs, tpccRun{system: c.pooled, data: hash, next: next})...)
+			c.measureAlternately(workload, n, append(runs, tpccRun{system: c.pooled, data: hash, next: next})...)
 		} else {
-			c.measureAlternately(n, runs...)
+			c.measureAlternately(workload, n, runs...)
 		}
 	}
 	if c.o.groups > 1 && c.o.against == "" {
@@ -78,7 +79,7 @@ func (c *comparison) tpcc(asFunction bool) {
 		hashed.warehouseHosts = grouped.warehouseHosts
 		grouped.measure(16, 2*leaderMigrationTime)
 		for _, n := range c.o.clients {
-			c.measureAlternately(n, grouped, hashed)
+			c.measureAlternately(workload, n, grouped, hashed)
 		}
 	}
 	for _, r := range runs {
@@ -109,7 +110,7 @@ func (r *tpccRun) assignNodes(ctx context.Context, conn *pgx.Conn) error {
 
 // measureAlternately measures the systems in turn, once in each round. It prints one line per system, which includes
 // the first system's throughput divided by the throughput of the system on that line.
-func (c *comparison) measureAlternately(clients int, runs ...tpccRun) {
+func (c *comparison) measureAlternately(workload string, clients int, runs ...tpccRun) {
 	counts, used := make([]tpccCounts, len(runs)), make([]time.Duration, len(runs))
 	for i := range counts {
 		counts[i] = newTPCCCounts()
@@ -117,8 +118,12 @@ func (c *comparison) measureAlternately(clients int, runs ...tpccRun) {
 	for range c.o.rounds {
 		for i, r := range runs {
 			before := harness.ProcessorTime(r.pids)
+			awaitProfiles := startProfiles(c.o, r.nodes, workload+"."+strings.ReplaceAll(r.name, " ", "-"))
 			counts[i].add(r.measure(clients, c.o.time))
 			used[i] += harness.ProcessorTime(r.pids) - before
+			if err := awaitProfiles(); err != nil {
+				c.r.Fatalf("%s: %v", r.name, err)
+			}
 		}
 	}
 	length := time.Duration(c.o.rounds) * c.o.time
