@@ -30,7 +30,8 @@ CREATE VIEW operand_type AS
 
 -- The other types occur only in the signatures of functions and in the columns of system relations.
 CREATE VIEW listed_type AS SELECT * FROM pg_type WHERE oid IN (TABLE operand_type)
-	OR typname IN ('anyrange', 'cstring', '_cstring', 'event_trigger', 'internal', 'language_handler', 'pg_lsn', '_pg_lsn', 'trigger');
+	OR typname IN ('anyrange', 'anymultirange', 'cstring', '_cstring', 'event_trigger', '_int2vector', 'internal', 'language_handler',
+		'_oidvector', 'pg_lsn', '_pg_lsn', 'trigger');
 
 CREATE VIEW listed_cast AS SELECT * FROM pg_cast
 	WHERE castsource IN (TABLE supported_type) AND casttarget IN (TABLE supported_type);

@@ -204,3 +204,22 @@ func TestServerViewsAreNotTheUsers(t *testing.T) {
 	s.want("SELECT schemaname FROM pg_tables WHERE schemaname = 'ssmr' UNION SELECT schemaname FROM pg_views WHERE schemaname = 'ssmr'", "")
 	s.want("SELECT relkind FROM pg_class JOIN pg_namespace n ON n.oid = relnamespace WHERE nspname = 'ssmr' AND relname = 'nodes'", "v")
 }
+
+// TestCatalogListsReferencedTypes checks that tools can resolve every type that the system catalogs mention.
+func TestCatalogListsReferencedTypes(t *testing.T) {
+	s := startIndexTest(t)
+	for name := range strings.SplitSeq(s.exec("SELECT name FROM pg_available_extensions"), ",") {
+		s.exec(fmt.Sprintf("CREATE EXTENSION IF NOT EXISTS %q", name))
+	}
+	for relation, types := range map[string]string{
+		"pg_proc":      "proargtypes::oid[] || proallargtypes || prorettype || provariadic",
+		"pg_operator":  "ARRAY[oprleft, oprright, oprresult]",
+		"pg_cast":      "ARRAY[castsource, casttarget]",
+		"pg_aggregate": "ARRAY[aggtranstype]",
+		"pg_attribute": "ARRAY[atttypid]",
+		"pg_opclass":   "ARRAY[opcintype]",
+		"pg_type":      "ARRAY[typelem, typarray, typbasetype]",
+	} {
+		s.want(fmt.Sprintf("SELECT DISTINCT t FROM %s, unnest(%s) t WHERE t <> 0 AND t NOT IN (SELECT oid FROM pg_type)", relation, types), "")
+	}
+}
