@@ -20,7 +20,8 @@ type Config struct {
 	// Catalog returns the current catalog, which maps partitions to Raft groups. If it is nil, all partitions count as
 	// one Raft group.
 	Catalog func() *catalog.Snapshot
-	// Rate is the number of transactions per second above which only some are selected. Default: 1,000.
+	// Rate is the number of transactions per second above which only some are selected. Default: 1,000. A transaction
+	// counts once more for each distinct statement beyond the fourth, because it costs more to record.
 	Rate int64
 	// MaxSamples and MaxBytes limit the samples that are kept. Defaults: 65,536 and 16 MiB.
 	MaxSamples, MaxBytes int
@@ -35,6 +36,9 @@ const (
 	defaultBytes   = 16 << 20
 )
 
+// ordinaryStatements is the number of statements up to which a transaction counts once toward Config.Rate.
+const ordinaryStatements = 4
+
 // maxSegments is the number of segments into which a sampler's capacity is divided.
 const maxSegments = 16
 
@@ -44,7 +48,7 @@ type Sampler struct {
 	cfg    Config
 	weight atomic.Int64 // a transaction is selected with a probability of 1/weight
 	// selected is the number of transactions that were selected since the last adjustment, and offered is the sum of
-	// their weights.
+	// their weights, counted as Config.Rate describes.
 	selected, offered atomic.Int64
 	committed         [ClusterScope + 1]atomic.Int64 // estimated number of transactions, by scope
 
@@ -123,6 +127,7 @@ func (s *Sampler) Add(sample *Sample) {
 		snap = s.cfg.Catalog()
 	}
 	s.committed[ScopeOf(sample.Partitions, snap)].Add(int64(sample.Weight))
+	s.offered.Add(int64(sample.Weight) * int64(max(0, len(sample.Statements)-ordinaryStatements)))
 
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -222,3 +222,19 @@ func FuzzPage(f *testing.F) {
 		}
 	})
 }
+
+func TestLongTransactionsAreSampledLessOften(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := NewSampler(Config{})
+		go s.Run(t.Context())
+		for range 1000 {
+			sample := pointRead("q", nil, s.Select())
+			sample.Statements = make([]Statement, ordinaryStatements+4)
+			s.Add(sample)
+		}
+		time.Sleep(3 * time.Second / 2)
+		if got := s.weight.Load(); got != 5 {
+			t.Errorf("one in %d transactions is selected, want one in 5", got)
+		}
+	})
+}
