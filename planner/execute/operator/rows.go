@@ -68,7 +68,7 @@ type rowArena struct {
 // freed together.
 func (a *rowArena) clone(row []datum.Datum) []datum.Datum {
 	if len(row) > len(a.free) {
-		a.size = max(min(max(2*a.size, 16), 1024), len(row))
+		a.size = max(min(4*a.size, 1024), len(row))
 		a.free = make([]datum.Datum, a.size)
 	}
 	kept := a.free[:len(row):len(row)]
