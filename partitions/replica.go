@@ -402,12 +402,17 @@ func (r *replica) read(ctx context.Context, q *command.Read, following bool) (*c
 		}
 		return nil, nil, err
 	}
-	r.answered.Add(1)
-	r.tableLoad.recordRead(q)
+	r.countRead(q)
 	if chunk.Rejection != nil {
 		r.rejected.Add(1)
 	}
 	return chunk, query, nil
+}
+
+// countRead adds a read to the load of the replica and of its table.
+func (r *replica) countRead(q *command.Read) {
+	r.answered.Add(1)
+	r.tableLoad.recordRead(q)
 }
 
 // begin pins a state and computes the first chunk. The state is the latest one unless q allows stale reads.
@@ -441,7 +446,7 @@ func (r *replica) status(node object.NodeID) Status {
 	gs := r.group.Status()
 	s := Status{
 		Partition: r.id, Node: node, Leader: gs.Role.Leader, Leading: gs.Role.Leading,
-		Applied: gs.AppliedIndex, CommandsPerSecond: r.rate.perSecond(),
+		Applied: gs.AppliedIndex, CommandsPerSecond: r.rate.perSecond(), Commands: r.answered.Load(),
 		UnbuiltIndexes: r.machine.PendingIndexBuilds(), Outgoing: r.machine.Outgoing(), Parked: int(r.parked.Load()), Rejected: r.rejected.Load(),
 		Tables: make(map[object.TableID]Size),
 	}

@@ -292,6 +292,9 @@ func (s *Service) readPinned(ctx context.Context, p object.PartitionID, q *comma
 // readState starts a read of a pinned state. The state's owner may close it concurrently.
 func (s *Service) readState(ctx context.Context, p object.PartitionID, pinned *reads.PinnedState, q *command.Read) (*command.ReadChunk, error) {
 	fanout.From(ctx).Leave()
+	if r, err := s.replica(p); err == nil {
+		r.countRead(q)
+	}
 	query, err := pinned.Begin(q)
 	if err != nil {
 		return nil, s.wrapStorageError(ctx, p, translateUnpinned(err), errPinLost)

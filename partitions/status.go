@@ -25,6 +25,8 @@ type Status struct {
 	// CommandsPerSecond is the rate of commands and reads that this node served for the partition over the last few
 	// seconds.
 	CommandsPerSecond float64 `json:"commandsPerSecond"`
+	// Commands is their number since the replica started. It is not sent to other nodes.
+	Commands uint64 `json:"-"`
 	// UnbuiltIndexes lists the local indexes that this partition has not finished building.
 	UnbuiltIndexes []command.BuildIndex `json:"unbuilt,omitempty"`
 	Markers        int64                `json:"markers"`  // IDs that have a record but no object
