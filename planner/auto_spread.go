@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -18,8 +19,6 @@ const (
 	minSettlingTime = time.Minute
 	// maxSpreadDelay limits the time between attempts whose jobs fail.
 	maxSpreadDelay = 24 * time.Hour
-	// schemasPerJob limits the pause at the end of a job, which grows with the number of tables.
-	schemasPerJob = 8
 )
 
 // Spreader spreads the auto tables of databases that have outgrown their partition. See "Spreading without a statement" in
@@ -113,16 +112,18 @@ func (s *Session) spreadTables(ctx context.Context, owner object.RoleID) error {
 		log.Info("not spreading tables")
 		return nil
 	}
-	role, perJob := owner, len(advice.Changes)
+	role := owner
 	if advice.Changes[0].Kind == advisor.Schema { // the schemas may have other owners than their tables
-		role, perJob = catalog.BootstrapRole, schemasPerJob
+		role = catalog.BootstrapRole
 	}
-	for statements := range slices.Chunk(advice.Statements(), perJob) {
+	var failed error
+	for _, statements := range advice.Jobs() {
 		log.Info("spreading tables", "statements", statements)
 		task := rewrite.Task{Command: "AUTO SPREAD", Statements: statements, SpreadReason: advice.Summary}
-		if err := s.runAs(role, securityDefiner, func() error { return s.runRewrite(ctx, task) }); err != nil {
-			return err
+		err := s.runAs(role, securityDefiner, func() error { return s.runRewrite(ctx, task) })
+		if failed = cmp.Or(failed, err); ctx.Err() != nil {
+			break
 		}
 	}
-	return nil
+	return failed
 }

@@ -15,6 +15,8 @@ const (
 	// maxUnsampledSize is the size, as a multiple of split_size, up to which a database waits for samples. After an import, only
 	// the application's first transactions can show its tenants.
 	maxUnsampledSize = 2
+	// schemasPerJob limits the pause at the end of a job, which grows with the number of tables.
+	schemasPerJob = 8
 )
 
 // Spread returns the changes that the server should make without being asked, because the auto tables have outgrown their
@@ -52,6 +54,33 @@ func Spread(ctx context.Context, in Input) (*Advice, error) {
 	a.Summary = fmt.Sprintf("The auto tables had %s of split_size and %s of split_load. %s",
 		percent(float64(usage.Bytes)/float64(limit.Bytes)), percent(float64(usage.Load)/float64(limit.Load)), verdict)
 	return a, nil
+}
+
+// Jobs divides the statements of Spread into independent jobs, because a job starts again whenever one of its tables is altered
+// or truncated. Each tree of tables gets a job. The largest comes first, and includes the reference tables.
+func (a *Advice) Jobs() [][]string {
+	if len(a.Changes) == 0 || a.Changes[0].Kind == Schema {
+		return slices.Collect(slices.Chunk(a.Statements(), schemasPerJob))
+	}
+	var roots []*catalog.Table
+	rootOf, bytes := make(map[*catalog.Table]*catalog.Table), make(map[*catalog.Table]int64)
+	for _, c := range a.Changes { // parents precede their children
+		if c.Kind == Replicate {
+			continue
+		}
+		root := cmp.Or(rootOf[c.Parent], c.Parent, c.Table)
+		if _, known := bytes[root]; !known {
+			roots = append(roots, root)
+		}
+		rootOf[c.Table], bytes[root] = root, bytes[root]+c.RewriteBytes
+	}
+	slices.SortStableFunc(roots, func(x, y *catalog.Table) int { return cmp.Compare(bytes[y], bytes[x]) })
+	jobs := make([][]string, max(1, len(roots)))
+	for _, c := range a.Changes {
+		i := max(0, slices.Index(roots, rootOf[c.Table]))
+		jobs[i] = append(jobs[i], c.Statement)
+	}
+	return jobs
 }
 
 // inheritsPolicy reports whether the table joins placement groups whose policy may reject rows.

@@ -1,6 +1,7 @@
 package advisor
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -46,5 +47,20 @@ func TestSpread(t *testing.T) {
 		} else if !slices.Equal(a.Statements(), c.statements) || !strings.Contains(a.Summary, c.reason) {
 			t.Errorf("got %q with the reason %q, want %q with %q", a.Statements(), a.Summary, c.statements, c.reason)
 		}
+	}
+}
+
+func TestUnrelatedTablesGetTheirOwnJobs(t *testing.T) {
+	var country, staging, shop, order, line, placed, note catalog.Table
+	a := Advice{Changes: []Change{
+		{Statement: "country", Kind: Replicate, Table: &country, RewriteBytes: 100},
+		{Statement: "staging", Kind: Hash, Table: &staging, RewriteBytes: 5},
+		{Statement: "shop", Kind: Group, Table: &shop, RewriteBytes: 1},
+		{Statement: "order", Kind: Follow, Table: &order, Parent: &shop, RewriteBytes: 2},
+		{Statement: "note", Kind: Follow, Table: &note, Parent: &placed},
+		{Statement: "line", Kind: Follow, Table: &line, Parent: &order, RewriteBytes: 3},
+	}}
+	if got, want := fmt.Sprint(a.Jobs()), "[[country shop order line] [staging] [note]]"; got != want {
+		t.Errorf("got the jobs %s, want %s", got, want)
 	}
 }
