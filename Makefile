@@ -43,6 +43,13 @@ formats-fixture:
 notices:
 	GO='$(GO)' tests/notices/generate > THIRD_PARTY_NOTICES
 
+# Builds the archives, the Debian packages and their checksums into dist. It needs no tag, and publishes nothing.
+VERSION = $(shell sed -n 's/^const release = "\(.*\)"/\1/p' server/version/version.go)
+.PHONY: release
+release:
+	.ci/install goreleaser
+	. .ci/env && VERSION=$(VERSION) goreleaser release --snapshot --clean --parallelism 1 --timeout 2h
+
 # The README's test command, "go test ./...". It needs only Go.
 test:
 	$(RUN)

@@ -143,7 +143,7 @@ func readSystemd(t *testing.T) (d deployment) {
 	for _, i := range []string{"1", "2", "3"} {
 		d.nodes = append(d.nodes, node{
 			host:        "db" + i + ".example.com",
-			args:        strings.Fields(find(t, unit, `^ExecStart=/usr/local/bin/ssmr-server (.*)`)),
+			args:        strings.Fields(find(t, unit, `^ExecStart=ssmr-server (.*)`)),
 			files:       map[string]string{"/etc/ssmr/ssmr.yaml": strings.Replace(settings, "\nnode: n1\n", "\nnode: n"+i+"\n", 1)},
 			volume:      "/var/lib/" + find(t, unit, `^StateDirectory=(.*)`),
 			stopTimeout: parseDuration(t, find(t, unit, `^TimeoutStopSec=(.*)`)),
