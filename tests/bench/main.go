@@ -59,6 +59,7 @@ func triggerTable(statement string) []string {
 type options struct {
 	updatedRows     int
 	backupMegabytes int
+	dataMegabytes   int
 	clients         []int
 	time            time.Duration
 	rounds          int
@@ -83,7 +84,8 @@ type options struct {
 
 	// These options apply only to the scale-out benchmark.
 	clusterSizes []int
-	totalClients int // of the application, in a cluster of any size
+	totalClients int    // of the application, in a cluster of any size
+	chart        string // if not empty, the path of the SVG file to write
 }
 
 func main() {
@@ -97,6 +99,7 @@ func main() {
 	flag.DurationVar(&o.time, "time", 0, "duration of one measurement (default 5s; for scaleout and placement 3s; for changelog 20s; for migrate 30s)")
 	flag.IntVar(&o.rounds, "rounds", 2, "number of measurements per system; the systems alternate")
 	flag.IntVar(&o.backupMegabytes, "backup-megabytes", 1000, "size of the table in the backup benchmark")
+	flag.IntVar(&o.dataMegabytes, "data-megabytes", 5000, "size of the table for -only smallmemory")
 	flag.IntVar(&o.updatedRows, "updated-rows", 10_000_000, "number of rows for -only largeupdate")
 	flag.StringVar(&only, "only", "read,update,hot,insert", workloadsHelp())
 	flag.IntVar(&o.size, "size", 64, "size in megabytes of the placement group that groupmove moves")
@@ -113,6 +116,7 @@ func main() {
 	flag.StringVar(&o.variants, "variants", "", "comma-separated variants for -only scaleout (default all): application, or read, update, multi1 or multi10, each optionally followed by -leader; for -only colocate: friends, shift, posts or random; for -only changelog: postgres, stream or archive; for -only plans: parts of the statements' names")
 	flag.IntVar(&o.totalClients, "total-clients", 24, "clients of the variant application of -only scaleout, rounded up to a multiple of the nodes")
 	flag.StringVar(&o.profileDir, "profile-dir", "", "existing directory that receives a CPU profile of each node, for -only scaleout and for the transaction workloads")
+	flag.StringVar(&o.chart, "chart", "", "path of an SVG file that receives a chart of the variant application of -only scaleout")
 	flag.Parse()
 	o.only = strings.Split(only, ",")
 	defaultClients, defaultTime := "1,16,64,256", 5*time.Second

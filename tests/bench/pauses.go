@@ -24,7 +24,7 @@ const (
 func runPauses(r *reporter, o options) {
 	o.groups = 0
 	c := loadKeys(r, harness.Start(r, 3, o.serverFlags()...))
-	printPauseHeader(rows)
+	printPauseHeader(rows, 100)
 
 	c.printPause("none", c.Nodes, func() { time.Sleep(pauseMargin) })
 	c.printPause("a fourth node joins", c.Nodes, func() { c.Join() })
@@ -47,8 +47,8 @@ func runPauses(r *reporter, o options) {
 	c.printPause("election after a leader is killed", c.Nodes[:last], c.Nodes[last].Kill)
 }
 
-func printPauseHeader(rows int) {
-	fmt.Printf("# longest time between two successful updates of one client; %d rows of 100 bytes, %d clients per node\n", rows, pauseClientsPerNode)
+func printPauseHeader(rows, rowBytes int) {
+	fmt.Printf("# longest time between two successful updates of one client; %d rows of %d bytes, %d clients per node\n", rows, rowBytes, pauseClientsPerNode)
 	fmt.Printf("%-46s %9s %9s %7s %9s\n", "event", "seconds", "updates", "errors", "pause ms")
 }
 
@@ -97,5 +97,5 @@ func (c *keyCluster) printPauseOf(update, name string, nodes []*harness.Node, ev
 	time.Sleep(pauseMargin)
 	stop.Store(true)
 	running.Wait()
-	fmt.Printf("%-46s %9.1f %9d %7d %9.0f\n", name, took.Seconds(), updates.Load(), failures.Load(), ms(slices.Max(pauses)))
+	fmt.Printf("%-46s %9.1f %9d %7d %9.0f\n", name, took.Seconds(), updates.Load(), failures.Load(), ms(slices.Max(append(pauses, 0))))
 }

@@ -26,7 +26,7 @@ func runRegroup(r *reporter, o options) {
 		INSERT INTO tenant SELECT generate_series(0, 999);
 		INSERT INTO item SELECT g, g %% 1000, 0, repeat('x', 80) FROM generate_series(1, %d) g`, regroupedRows))()
 	const update = "UPDATE item SET n = n + 1 WHERE id = $1"
-	printPauseHeader(regroupedRows)
+	printPauseHeader(regroupedRows, 100)
 	c.printPauseOf(update, "none", c.Nodes, func() { time.Sleep(pauseMargin) })
 	c.printPauseOf(update, "APPLY PLACEMENT ADVICE", c.Nodes, exec("APPLY PLACEMENT ADVICE FOR tenant"))
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -23,7 +24,10 @@ const (
 )
 
 // applicationRequests are measured separately.
-var applicationRequests = []struct{ name, script string }{{"page", placement.PageScript}, {"write", placement.TransactionScript}}
+var applicationRequests = []struct{ name, title, script string }{
+	{"page", "Page of three queries", placement.PageScript},
+	{"write", "Write transaction", placement.TransactionScript},
+}
 
 // runApplicationScaleOut prints the CPU time per request of an ORM's schema, with default settings and clients at all
 // nodes. Only one cluster runs at a time.
@@ -31,18 +35,24 @@ func runApplicationScaleOut(r *reporter, o options) {
 	fmt.Printf("# An application with default settings and %d clients at all nodes, %s per measurement, sum of %d\n", o.totalClients, o.time, o.rounds)
 	fmt.Printf("# The ratio divides the busiest node's CPU time per request on %d nodes, without the advice, by that of this line.\n", o.clusterSizes[0])
 	fmt.Printf("%9s %-10s %5s %-7s %9s %11s %9s %6s\n", "databases", "schema", "nodes", "request", "requests", "busiest µs", "total µs", "ratio")
+	chart := &scaleOutChart{sizes: o.clusterSizes, ratios: make(map[[2]string][]float64)}
 	for _, databases := range []int{1, 12} {
 		baselines := make(map[string]float64)
 		for _, nodes := range o.clusterSizes {
 			c := startApplicationCluster(r, o, nodes, databases)
-			c.printCosts("unchanged", baselines)
+			c.printCosts("unchanged", baselines, chart)
 			if databases == 1 {
 				c.followAdvice()
-				c.printCosts("advised", baselines)
+				c.printCosts("advised", baselines, chart)
 			}
 			for _, n := range c.Nodes {
 				n.Kill()
 			}
+		}
+	}
+	if o.chart != "" {
+		if err := os.WriteFile(o.chart, chart.svg(applicationRequests[0].title, applicationRequests[1].title), 0o644); err != nil {
+			r.Fatal(err)
 		}
 	}
 }
@@ -94,8 +104,11 @@ func (c *applicationCluster) followAdvice() {
 }
 
 // printCosts measures each kind of request. It adds the results that baselines lacks to it.
-func (c *applicationCluster) printCosts(schema string, baselines map[string]float64) {
-	databases := len(c.clients[0])
+func (c *applicationCluster) printCosts(schema string, baselines map[string]float64, chart *scaleOutChart) {
+	databases, series := len(c.clients[0]), "One database, "+schema
+	if databases > 1 {
+		series = fmt.Sprint(databases, " databases")
+	}
 	for _, conn := range c.clients[0] { // a page counts the comments, so it must not find those of earlier measurements
 		c.check(placement.Apply(harness.StepContext(c.r), conn, "DELETE FROM comment WHERE body = 'hello'"))
 	}
@@ -109,8 +122,10 @@ func (c *applicationCluster) printCosts(schema string, baselines map[string]floa
 		if baselines[request.name] == 0 {
 			baselines[request.name] = cost.busiest()
 		}
+		ratio := baselines[request.name] / cost.busiest()
+		chart.add(request.title, series, ratio)
 		fmt.Printf("%9d %-10s %5d %-7s %9d %11.0f %9.0f %6.2f\n", databases, schema, len(c.Nodes), request.name,
-			cost.transactions, cost.busiest(), cost.total(), baselines[request.name]/cost.busiest())
+			cost.transactions, cost.busiest(), cost.total(), ratio)
 	}
 }
 
