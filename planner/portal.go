@@ -71,6 +71,7 @@ func (s *Session) bindPortal(ctx context.Context, name, statement string, params
 			return err
 		}
 	}
+	s.planner.refreshColumns(st)
 	if old := s.portals.get(name); old != nil {
 		if name != "" {
 			return errPortalExists(name)

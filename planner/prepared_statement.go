@@ -164,6 +164,7 @@ func (s *Session) Statement(name string) (*session.Statement, error) {
 	if st == nil {
 		return nil, s.clientError(context.Background(), errNoStatement(name))
 	}
+	s.planner.refreshColumns(st)
 	if s.tx.aborted() && st.description.Columns != nil {
 		return nil, errAborted
 	}

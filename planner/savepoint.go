@@ -56,6 +56,7 @@ func (s *Session) releaseSavepoint(name string) error {
 	for j := len(s.tx.savepoints) - 1; j >= i; j-- {
 		s.tx.undoAt(j).Merge(s.tx.savepoints[j].undo)
 	}
+	s.tx.setReadOnly(s.tx.savepoints[i].readOnly) // unlike other settings, the mode ends with the subtransaction
 	s.tx.savepoints = slices.Delete(s.tx.savepoints, i, len(s.tx.savepoints))
 	s.advisory.promote(i)
 	s.portals.promote(i)

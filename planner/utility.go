@@ -35,6 +35,15 @@ func (pl *statementPlanner) utilityColumns(tree ast.Statement) []session.Column 
 	return nil
 }
 
+// refreshColumns describes a prepared FETCH or EXECUTE again, because its name may refer to another cursor or statement
+// by now.
+func (pl *statementPlanner) refreshColumns(st *statement) {
+	switch st.tree.(type) {
+	case *ast.Fetch, *ast.Execute:
+		st.description.Columns = pl.utilityColumns(st.tree)
+	}
+}
+
 // utility executes a utility statement, which the session handles itself instead of passing it to the executor.
 func (r *statementRun) utility(ctx context.Context, u *plan.Utility) error {
 	s := r.s

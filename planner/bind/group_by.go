@@ -17,8 +17,16 @@ func (b *queryBinder) groupBy(s *ast.Select, sel *selectBuilder) error {
 	if len(s.GroupBy) > maxResultColumns {
 		return errTooManyColumns()
 	}
+	if slices.ContainsFunc(s.GroupBy, func(e ast.Expr) bool { _, ok := e.(*ast.GroupingSet); return ok }) {
+		sel.ownKeys = make(map[int]int)
+	}
 	if err := b.groupingSets(s, sel); err != nil {
 		return err
+	}
+	for i := 0; len(sel.ownKeys) > 0 && i < len(sel.groups); i++ { // other uses of an expression read its first key
+		if _, known := sel.groupIndex.Find(sel.groups[i]); !known {
+			sel.groupIndex.Add(sel.groups[i], i)
+		}
 	}
 	grouped := len(s.GroupBy) > 0 || sel.grouped || len(sel.aggregates.calls)+len(sel.aggregates.groupings) > 0
 	if err := sel.placeSeries(s, grouped); err != nil || !grouped {
@@ -28,14 +36,25 @@ func (b *queryBinder) groupBy(s *ast.Select, sel *selectBuilder) error {
 	return b.rewriteAfterGrouping(sel)
 }
 
-// bindGroupingKey binds a GROUP BY expression and returns its index in sel.groups.
+// bindGroupingKey binds a GROUP BY expression and returns its index in sel.groups. With grouping sets, an output column
+// that repeats an earlier one is a key of its own, because a set may contain only one of the two.
 func (b *queryBinder) bindGroupingKey(e ast.Expr, sel *selectBuilder) (int, error) {
-	x, err := b.groupKey(e, sel)
+	x, item, err := b.groupKey(e, sel)
+	if err == nil && x == nil {
+		x, err = groupItem(item, e, sel)
+	}
 	if err != nil {
 		return 0, err
 	}
 	if err := checkComparable(x.Type(), e); err != nil {
 		return 0, err
+	}
+	if sel.ownKeys != nil && slices.ContainsFunc(sel.items[:item], func(c outputColumn) bool { return expr.Same(c.x, x) }) {
+		if _, known := sel.ownKeys[item]; !known {
+			sel.ownKeys[item] = len(sel.groups)
+			sel.groups = append(sel.groups, x)
+		}
+		return sel.ownKeys[item], nil
 	}
 	if i, known := sel.groupIndex.Find(x); known {
 		return i, nil
@@ -44,8 +63,8 @@ func (b *queryBinder) bindGroupingKey(e ast.Expr, sel *selectBuilder) (int, erro
 }
 
 // groupKey resolves a GROUP BY item. A bare name refers to an input column if there is one, and otherwise to an
-// output column.
-func (b *queryBinder) groupKey(e ast.Expr, sel *selectBuilder) (expr.Expr, error) {
+// output column. It returns either an expression and 0, or nil and the index of an output column.
+func (b *queryBinder) groupKey(e ast.Expr, sel *selectBuilder) (expr.Expr, int, error) {
 	p := &ClauseContext{Name: "GROUP BY", Scope: sel.from.scope, series: sel.series}
 	switch e := e.(type) {
 	case *ast.ColumnRef:
@@ -54,33 +73,30 @@ func (b *queryBinder) groupKey(e ast.Expr, sel *selectBuilder) (expr.Expr, error
 		}
 		c, _, err := b.columns.column(sel.from.scope, e)
 		if err == nil {
-			return b.columns.reference(c, e), nil
+			return b.columns.reference(c, e), 0, nil
 		}
 		if pe := pgerror.As(err); pe == nil || pe.Code == pgerror.AmbiguousColumn {
-			return nil, err
+			return nil, 0, err
 		}
 		i, ambiguous := sel.byName(e, "GROUP BY")
 		if ambiguous != nil {
-			return nil, ambiguous
+			return nil, 0, ambiguous
 		}
 		if i < 0 {
 			x, err := b.exprs.Expr(e, p)
-			return x, err
+			return x, 0, err
 		}
-		return groupItem(i, e, sel)
+		return nil, i, nil
 	case *ast.Literal:
 		i, err := sel.byNumber(e, "GROUP BY")
-		if err != nil {
-			return nil, err
-		}
-		return groupItem(i, e, sel)
+		return nil, i, err
 	}
 	x, err := b.exprs.Expr(e, p)
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
 	x, err = expr.ResolveUnknown(x)
-	return x, At(err, e)
+	return x, 0, At(err, e)
 }
 
 func groupItem(i int, e ast.Expr, sel *selectBuilder) (expr.Expr, error) {
@@ -129,6 +145,10 @@ func (b *queryBinder) rewriteAfterGrouping(sel *selectBuilder) error {
 				return pgerror.NotSupported("a direct argument of an ordered-set aggregate that is not in all grouping sets")
 			}
 		}
+	}
+	for item, key := range sel.ownKeys {
+		x := &sel.items[item].x
+		*x = expr.NewColumn(groupBase+key, (*x).Type(), expr.ColumnLabel(*x))
 	}
 	if err := sel.eachPostGroupExpr(r.rewrite); err != nil {
 		return err

@@ -65,8 +65,9 @@ type selectBuilder struct {
 	where          expr.Expr // nil if there is no WHERE clause
 	groups         []expr.Expr
 	groupIndex     expr.PositionMap
-	sets           [][]int // grouping sets as indexes into groups; nil for a plain GROUP BY
-	grouped        bool    // the query has GROUP BY, HAVING or aggregates
+	ownKeys        map[int]int // maps output columns to indexes into groups; see bindGroupingKey
+	sets           [][]int     // grouping sets as indexes into groups; nil for a plain GROUP BY
+	grouped        bool        // the query has GROUP BY, HAVING or aggregates
 	having         expr.Expr
 	order          []sortKey
 	outerSort      *outerSort // nil unless an enclosing query executes order and limit

@@ -230,7 +230,7 @@ func parseArrayBinary(b []byte, t Type, f *Format) (Datum, error) {
 	if flags != 0 && flags != 1 {
 		return Datum{}, pgerror.New(pgerror.InvalidBinaryRepresentation, "invalid array flags")
 	}
-	if oid != elem.OID {
+	if !acceptsOID(elem, oid) {
 		return Datum{}, wrongElementType(oid, elem)
 	}
 	b = b[12:]
@@ -260,6 +260,12 @@ func parseArrayBinary(b []byte, t Type, f *Format) (Datum, error) {
 	}
 	d := NewArrayDims(elem, dims, elems)
 	return d, d.CacheSize(f.meter())
+}
+
+// acceptsOID reports whether binary input may label an element or a field of type t with oid. As in PostgreSQL, only
+// built-in OIDs must match. The others differ between servers, or name a domain over t.
+func acceptsOID(t Type, oid uint32) bool {
+	return oid == t.OID || t.IsUserDefined() || Type{oid, -1}.IsUserDefined()
 }
 
 func wrongElementType(oid uint32, want Type) error {

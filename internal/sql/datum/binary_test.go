@@ -130,3 +130,10 @@ func TestInputExpansionIsLimited(t *testing.T) {
 		}
 	}
 }
+
+func TestBinaryArrayOfDomain(t *testing.T) {
+	const header, domain, rest = "\x00\x00\x00\x01\x00\x00\x00\x00", "\x20\x00\x80\x00", "\x00\x00\x00\x01\x00\x00\x00\x01\x00\x00\x00\x01x"
+	if d, err := ParseBinary([]byte(header+domain+rest), TextArray, nil); err != nil || d.Array().Elems[0].Text() != "x" {
+		t.Errorf("an array with the OID of a domain was parsed as %v, %v, want {x}", d, err)
+	}
+}

@@ -139,10 +139,9 @@ func parseCompositeBinary(b []byte, t Type, f *Format) (Datum, error) {
 		}
 		oid, size := binary.BigEndian.Uint32(b), int32(binary.BigEndian.Uint32(b[4:]))
 		b = b[8:]
-		// As in PostgreSQL, only built-in OIDs must match, because the others differ between servers.
-		if got := (Type{oid, -1}); oid != typ.OID && !typ.IsUserDefined() && !got.IsUserDefined() {
+		if !acceptsOID(typ, oid) {
 			return Datum{}, pgerror.New(pgerror.DatatypeMismatch, "binary data has type %d (%s) instead of expected %d (%s) in record column %d",
-				oid, got, typ.OID, typ.WithMod(-1), i+1)
+				oid, Type{oid, -1}, typ.OID, typ.WithMod(-1), i+1)
 		}
 		if size == -1 {
 			continue

@@ -48,10 +48,14 @@ func number(s string) string {
 // chain of accessors. Pass true for the parameter enclosed to put n in parentheses if it is an operator.
 func write(b *strings.Builder, n *Node, inside, enclosed bool) {
 	operand := func(x *Node) { write(b, x, false, x.Kind.precedence() <= n.Kind.precedence()) }
-	if op := n.Kind.Operator(); op != "" || n.Kind == LikeRegex {
-		if enclosed {
-			b.WriteByte('(')
-		}
+	op := n.Kind.Operator()
+	isOperator := op != "" || n.Kind == LikeRegex
+	// A value is stored as this text, so an accessor must still apply to all of n when the text is parsed.
+	enclosed = enclosed && isOperator || n.Next != nil && (isOperator || n.Kind == Number || n.Kind == Not || n.Kind == IsUnknown || n.Kind == Exists)
+	if enclosed {
+		b.WriteByte('(')
+	}
+	if isOperator {
 		switch {
 		case n.Kind == LikeRegex:
 			operand(n.Args[0])
@@ -68,11 +72,11 @@ func write(b *strings.Builder, n *Node, inside, enclosed bool) {
 			b.WriteString(" " + op + " ")
 			operand(n.Args[1])
 		}
-		if enclosed {
-			b.WriteByte(')')
-		}
 	} else {
 		item(b, n, inside)
+	}
+	if enclosed {
+		b.WriteByte(')')
 	}
 	if n.Next != nil {
 		write(b, n.Next, true, true)

@@ -234,12 +234,22 @@ func integerPower(env *sqlfn.Env, x ScaledInt, e int) (datum.Datum, error) {
 	return roundFloat(z, scale).Datum()
 }
 
+// lnOfPower estimates ln(x^y) for a positive x. PostgreSQL derives the scale of a power from such an estimate, which has
+// eight digits of precision.
+func lnOfPower(x ScaledInt, y *apd.Decimal) float64 {
+	weight, excess := lnWeight(x), ScaledInt{new(big.Int).Sub(x.Coef, Pow10(x.Scale)), x.Scale}
+	if weight < -8 || excess.Coef.Sign() == 0 { // ln(x) is x-1 to this precision, and nearLn would lose it to cancellation
+		product, _ := new(big.Float).Mul(excess.float(64), ScaledOf(y).float(64)).Float64()
+		return product
+	}
+	unit := math.Pow10(8 - weight)
+	return math.Round(math.Round(x.nearLn()*unit)*NumericFloat(y)) / unit
+}
+
 func fractionPower(env *sqlfn.Env, x, y *apd.Decimal) (datum.Datum, error) {
 	ax := decimalOf(ScaledOf(x))
 	ax.Negative = false
-	// PostgreSQL estimates the size of the result, and thus its scale, with eight digits of precision.
-	unit := math.Pow10(8 - lnWeight(ScaledOf(ax)))
-	lead := math.Round(math.Round(ScaledOf(ax).nearLn()*unit)*NumericFloat(y)) / unit
+	lead := lnOfPower(ScaledOf(ax), y)
 	if math.IsNaN(lead) || math.Abs(lead) >= maxExponent {
 		if lead > 0 {
 			return datum.Datum{}, NumericOverflow()

@@ -35,3 +35,7 @@ SELECT jsonb_path_exists('[{"a":1},{"b":2}]', 'strict $[*].a', '{}', true), json
 SELECT '[{"a":1},{"b":2}]'::jsonb @? 'strict $[*].a', '[{"a":true},{"b":2}]'::jsonb @@ 'strict $[*].a', '[{"a":3},{"b":2}]'::jsonb @@ 'strict $[*].a';
 SELECT jsonb_path_match('[{"a":true},{"b":2}]', 'strict $[*].a');
 SELECT jsonb_path_match('[1, null]', 'strict $[1]'), jsonb_path_match('[1]', '$', '{}', true);
+
+-- Accessors after parentheses.
+SELECT '(5).abs()'::jsonpath, '(-1.5).abs()'::jsonpath, '(1)[0]'::jsonpath, '1 ? (@ > 0)'::jsonpath;
+SELECT jsonb_path_query_array('[-3]', p::jsonpath) FROM unnest(ARRAY['(-5).abs()', '$[*] ? ((@ + 1).abs() == 2)', '1 + ($[0] * 2).abs()', '(exists($)).type()', '(!(1 == 1)).type()', '((1 == 1) is unknown).type()']) p;

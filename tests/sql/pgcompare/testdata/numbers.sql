@@ -81,3 +81,8 @@ select div(7.5,2), mod(7.5,2), 7.5 % -2, round(2.5), round(-2.5), round(1234.567
 SELECT to_char('NaN'::numeric, '999th');
 SELECT to_char('NaN'::float8, '999.9th'), to_char('-Infinity'::numeric, '99999999th'), to_char('Infinity'::float8, '999th');
 SELECT to_number('-1.2', '9.9S'), to_number('-12.5', '99D9S'), to_number('+1.5-', '99.9S'), to_number('-12', '99.9S'), to_number('1.2-', '9.9S');
+
+-- Powers of numbers that are very close to 1.
+SELECT (1 + 1e-20) ^ 1e20, (1 - 1e-20) ^ 1e21, (1 + 1e-15) ^ 1e17, (1 + 1e-9) ^ 1e11, (-1 - 1e-30) ^ (1e30 + 1), (1 + 1e-20) ^ 2.7;
+SELECT round((1 + 1e-400) ^ 1e400, 20), 1.000 ^ 1e400, (1 - 1e-20) ^ 1e30 = 0;
+SELECT (1 + 1e-20) ^ 1e30;

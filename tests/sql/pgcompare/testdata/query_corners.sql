@@ -46,3 +46,13 @@ insert into twice values (8, 'x');
 select * from twice order by id;
 drop view twice;
 drop table corner, computed;
+
+-- One expression under two names in grouping sets.
+CREATE TABLE twice_grouped AS SELECT generate_series(7, 8) AS a;
+SELECT a AS x, a AS y, count(*) FROM twice_grouped GROUP BY x, ROLLUP (y) ORDER BY 1, 2;
+SELECT g::text FROM (SELECT a + 1 AS x, a + 1 AS y FROM twice_grouped GROUP BY CUBE (2, 1)) g ORDER BY x + 0, y + 0;
+SELECT a AS x, a AS y FROM twice_grouped GROUP BY ROLLUP (y) ORDER BY 2;
+SELECT a AS x, a AS y, grouping(a) FROM twice_grouped GROUP BY GROUPING SETS (a, y) ORDER BY 1, 2;
+SELECT count(y) FROM (SELECT a AS x, a AS y FROM twice_grouped GROUP BY x, ROLLUP (y)) g;
+SELECT x, y FROM (SELECT a AS x, a AS y FROM twice_grouped) s GROUP BY x, ROLLUP (y) ORDER BY 1, 2;
+DROP TABLE twice_grouped;

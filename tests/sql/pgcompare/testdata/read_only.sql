@@ -57,3 +57,13 @@ SELECT * FROM fleeting;
 COMMIT;
 SELECT * FROM fleeting;
 DROP TABLE lasting, noted, fleeting;
+
+-- READ ONLY ends with its subtransaction.
+BEGIN READ WRITE;
+SAVEPOINT s;
+SET TRANSACTION READ ONLY;
+RELEASE s;
+SHOW transaction_read_only;
+DO $$ BEGIN SET transaction_read_only = on; EXCEPTION WHEN division_by_zero THEN END $$;
+CREATE TABLE after_release AS SELECT 1;
+ROLLBACK;
