@@ -25,44 +25,52 @@ const expressionPrefix = "SELECT "
 // Evaluate implements routine.Host.
 func (h *routineHost) Evaluate(ctx context.Context, src *routine.Statement, vars routine.Variables) (routine.Value, error) {
 	defer h.s.frame.releaseMemory()
-	v, err := h.evaluate(ctx, src, vars)
+	v, _, err := h.evaluate(ctx, src, vars, nil)
 	return v, h.note(inQuery(err, expressionPrefix, src.SQL))
 }
 
-func (h *routineHost) evaluate(ctx context.Context, src *routine.Statement, vars routine.Variables) (v routine.Value, err error) {
+// EvaluateSuffix implements routine.Host.
+func (h *routineHost) EvaluateSuffix(ctx context.Context, src *routine.Statement, vars routine.Variables, slot int) (routine.Value, bool, error) {
+	defer h.s.frame.releaseMemory()
+	v, isSuffix, err := h.evaluate(ctx, src, vars, &slot)
+	return v, isSuffix, h.note(inQuery(err, expressionPrefix, src.SQL))
+}
+
+func (h *routineHost) evaluate(ctx context.Context, src *routine.Statement, vars routine.Variables, suffixOf *int) (v routine.Value, isSuffix bool, err error) {
 	scope := h.scope(src, vars)
+	scope.IsExpression, scope.SuffixOf = true, suffixOf
 	st, err := h.prepare(ctx, src, expressionPrefix, scope)
 	if err != nil {
-		return v, err
+		return v, false, err
 	}
 	if st.plan == nil || st.plan.Columns == nil {
-		return v, pgerror.New(pgerror.SyntaxError, "query did not return data")
+		return v, false, pgerror.New(pgerror.SyntaxError, "query did not return data")
 	}
 	if n := len(st.plan.Columns); n != 1 {
-		return v, pgerror.New(pgerror.SyntaxError, "query returned %d columns", n)
+		return v, false, pgerror.New(pgerror.SyntaxError, "query returned %d columns", n)
 	}
 	if x := simpleExpression(st.plan); x != nil {
 		h.params, _ = scope.Values(h.params[:0], st.plan)
 		params, err := h.s.catalog.refreshValues(ctx, h.params, st.plan.Params)
 		if err != nil {
-			return v, err
+			return v, false, err
 		}
 		d, err := h.s.routines.evaluate(ctx, x, params)
-		return routine.ValueOf(d, x.Type()), err
+		return routine.ValueOf(d, x.Type()), st.plan.ReturnsSuffix, err
 	}
 	result, err := h.run(ctx, st, scope, 2)
 	if err != nil {
-		return v, err
+		return v, false, err
 	}
 	defer result.Close()
 	if result.RowCount > 1 {
-		return v, pgerror.New(pgerror.CardinalityViolation, "query returned more than one row")
+		return v, false, pgerror.New(pgerror.CardinalityViolation, "query returned more than one row")
 	}
 	row, ok, err := result.Next(ctx)
 	if !ok {
-		return routine.ValueOf(datum.Null, result.Columns.Types[0]), err
+		return routine.ValueOf(datum.Null, result.Columns.Types[0]), result.IsSuffix, err
 	}
-	return routine.ValueOf(row[0], result.Columns.Types[0]), nil
+	return routine.ValueOf(row[0], result.Columns.Types[0]), result.IsSuffix, nil
 }
 
 // simpleExpression returns the expression that a query of one column computes, if it can be evaluated without an
@@ -269,7 +277,7 @@ func (h *routineHost) run(ctx context.Context, prepared *statement, scope *bind.
 		}
 	}
 	if result.Columns = rowTypeOf(r.columns); r.plan != nil {
-		result.Outputs = r.plan.OutputArgs
+		result.Outputs, result.IsSuffix = r.plan.OutputArgs, r.plan.ReturnsSuffix
 	}
 	result.Tag, result.RowCount = splitTag(r.result.Tag(r.rowCount), r.rowCount)
 	return result, nil

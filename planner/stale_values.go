@@ -3,6 +3,7 @@ package planner
 import (
 	"context"
 	"slices"
+	"weak"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/sql/datum"
@@ -71,6 +72,9 @@ func adaptValue(snap *catalog.Snapshot, d datum.Datum, t datum.Type) (_ datum.Da
 	case datum.KindArray:
 		a := d.Array()
 		elem, _ := t.Elem()
+		if len(a.Elems) >= minMarkedLen && elementsAreCurrent(snap, d, elem) {
+			return d, false, nil
+		}
 		elems, changed, err := mapValues(a.Elems, func(i int) (datum.Datum, bool, error) { return adaptValue(snap, a.Elems[i], elem) })
 		if changed {
 			d = datum.NewArrayDims(a.Elem, a.Dims, elems)
@@ -78,6 +82,25 @@ func adaptValue(snap *catalog.Snapshot, d datum.Datum, t datum.Type) (_ datum.Da
 		return d, changed, err
 	}
 	return d, false, nil
+}
+
+// minMarkedLen is the length from which an array remembers that its elements are current.
+const minMarkedLen = 32
+
+// elementsAreCurrent reports whether no element of an array needs to be adapted. It examines an element only once for
+// each catalog, so that a loop over an array variable takes linear time.
+func elementsAreCurrent(snap *catalog.Snapshot, array datum.Datum, elem datum.Type) bool {
+	check := struct {
+		snap weak.Pointer[catalog.Snapshot]
+		elem datum.Type
+	}{weak.Make(snap), elem}
+	for d := range array.Unchecked(check) {
+		if _, changed, err := adaptValue(snap, d, elem); changed || err != nil {
+			return false
+		}
+	}
+	array.MarkChecked(check)
+	return true
 }
 
 func adaptEnum(def *catalog.Definition, d datum.Datum) (_ datum.Datum, changed bool, _ error) {

@@ -49,8 +49,9 @@ func (b *dmlBinder) selectStatement(s *ast.Select) (*plan.Plan, error) {
 	if b.config.Cursor {
 		root.Positions = sel.addCursorKeys(q.logical)
 	}
+	isSuffix := b.exprs.avoidArrayCopies(s, q.logical)
 	b.builder.deferPlanning(&root.Stage, q.logical)
-	return &plan.Plan{Tag: "SELECT", Columns: q.columns, ReadOnly: !b.ctes.hasModifying, Cacheable: true, Root: root}, nil
+	return &plan.Plan{Tag: "SELECT", Columns: q.columns, ReturnsSuffix: isSuffix, ReadOnly: !b.ctes.hasModifying, Cacheable: true, Root: root}, nil
 }
 
 // returning binds a RETURNING list. The returned columns are nil if the list is empty.

@@ -66,6 +66,7 @@ type ExprBinder struct {
 	callsVolatile bool            // see plan.Plan.CallsVolatile
 	routines      plan.RoutineUse // see plan.Plan.Routines
 	variables     []plan.Variable // see plan.Plan.Variables
+	targetUses    int             // the number of references to the variable RoutineScope.SuffixOf
 
 	format     datum.Format // the session's settings for parsing literals
 	rowTypes   rowTypeRegistry

@@ -109,7 +109,7 @@ func (b *ExprBinder) bindBody(r *catalog.Routine, call *expr.RoutineCall) (*Bind
 		stmt, err = c.Parse(b.ctx, r.Source)
 	}
 	s, ok := stmt.(*ast.Select)
-	if err != nil || !ok || len(s.Items) != 1 || !reflect.DeepEqual(*s, ast.Select{Pos: s.Pos, Items: s.Items}) {
+	if err != nil || !ok || !isOneExpression(s) {
 		return nil, nil
 	}
 	p := &ClauseContext{Scope: &Scope{relations: []*scopeRelation{params}}, NoSubqueries: pgerror.NotSupported("inlining a subquery")}
@@ -129,6 +129,11 @@ func (b *ExprBinder) bindBody(r *catalog.Routine, call *expr.RoutineCall) (*Bind
 		return nil, nil
 	}
 	return inner, x
+}
+
+// isOneExpression reports whether s has one output column and no other clause.
+func isOneExpression(s *ast.Select) bool {
+	return len(s.Items) == 1 && reflect.DeepEqual(*s, ast.Select{Pos: s.Pos, Items: s.Items})
 }
 
 // isStrict reports whether x is NULL whenever one of its columns is.

@@ -24,6 +24,10 @@ type RoutineScope struct {
 	Trigger *routine.TriggerEvent
 	// Collation is the collation of the call's arguments.
 	Collation expr.Collation
+	// IsExpression is true if the statement is the query for an expression.
+	IsExpression bool
+	// SuffixOf, if not nil, is the slot that was passed to routine.Host.EvaluateSuffix.
+	SuffixOf *int
 }
 
 // collationOf returns the collation of a variable. Fields have the default collation here, except for those of NEW and
@@ -47,7 +51,7 @@ func (s *RoutineScope) collationOf(v *plan.Variable) expr.Collation {
 func (s *RoutineScope) Values(dst []datum.Datum, p *plan.Plan) (values []datum.Datum, ok bool) {
 	for i := range p.Variables {
 		want := &p.Variables[i]
-		v := s.Variables.Value(want.Slot)
+		v := s.valueFor(want)
 		for _, name := range want.Path {
 			if v, ok = v.Field(name); !ok {
 				return dst, false
@@ -109,7 +113,7 @@ func (b *ExprBinder) findVariable(name []string) *variableMatch {
 		return nil
 	}
 	m := &variableMatch{Variable: plan.Variable{Slot: slot, Name: name[used-1], Path: name[used:]}}
-	v := s.Variables.Value(slot)
+	v := s.borrow(slot)
 	for i, field := range m.Path {
 		record := name[used+i-1]
 		switch {
@@ -226,6 +230,9 @@ func (b *ExprBinder) variableParam(v *plan.Variable) expr.Expr {
 	i := slices.IndexFunc(b.variables, func(known plan.Variable) bool { return known.Slot == v.Slot && slices.Equal(known.Path, v.Path) })
 	if i < 0 {
 		i, b.variables = len(b.variables), append(b.variables, *v)
+	}
+	if s := b.config.Routine; s.SuffixOf != nil && *s.SuffixOf == v.Slot {
+		b.targetUses++
 	}
 	if v.Fields == nil || !v.Type.Is(datum.Record) {
 		return expr.NewParam(i, v.Type)

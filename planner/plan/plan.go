@@ -76,6 +76,8 @@ type Plan struct {
 	Routines RoutineUse
 	// Variables describes each of Params if the statement is part of a routine.
 	Variables []Variable
+	// ReturnsSuffix means that the plan computes only the elements that its expression appends to an array variable.
+	ReturnsSuffix bool
 	// Procedure is set for CALL. Root then computes one row with its arguments, and the session calls it. Columns
 	// describes its output arguments.
 	Procedure *expr.RoutineCall

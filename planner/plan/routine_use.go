@@ -42,7 +42,18 @@ type Variable struct {
 	Collation *expr.Collation
 	// Fields describes the value if it is a row with known fields.
 	Fields *datum.RowType
+	Use    VariableUse
 }
+
+// VariableUse says how long a statement needs the value of a variable.
+type VariableUse uint8
+
+// The uses of a variable.
+const (
+	Retained VariableUse = iota // the value may be referenced after the statement has ended
+	Borrowed                    // an array, of which only elements can outlive the statement
+	TypeOnly                    // the statement does not read the value
+)
 
 // TransitionTable returns the relation through which a trigger function reads a transition table.
 func TransitionTable(name string, row *datum.RowType) *VirtualTable {

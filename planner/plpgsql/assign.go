@@ -14,25 +14,30 @@ import (
 type assignment struct {
 	target target
 	value  *sqlText
+	suffix routine.Statement // a copy of value, for Host.EvaluateSuffix
+}
+
+func newAssignment(t target, value *sqlText) *assignment {
+	return &assignment{target: t, value: value, suffix: value.Statement}
 }
 
 func (p *parser) assignment() *assignment {
 	start := p.i
-	a := &assignment{target: p.target()}
+	t := p.target()
 	for p.at("[", ".") {
 		if p.accept(".") {
-			a.target.path = append(a.target.path, selector{field: p.name()})
+			t.path = append(t.path, selector{field: p.name()})
 		} else {
-			a.target.path = append(a.target.path, p.subscripts())
+			t.path = append(t.path, p.subscripts())
 		}
-		if len(a.target.path) > maxNesting {
+		if len(t.path) > maxNesting {
 			p.fail(errTooDeep())
 		}
 	}
 	p.expectOneOf(":=", "=")
-	a.value = p.expression(";")
-	a.value.context = quotedContext("PL/pgSQL assignment", p.textSince(start))
-	return a
+	value := p.expression(";")
+	value.context = quotedContext("PL/pgSQL assignment", p.textSince(start))
+	return newAssignment(t, value)
 }
 
 func (p *parser) subscripts() (s selector) {
@@ -87,6 +92,9 @@ func (p *parser) targets() (list []target) {
 }
 
 func (a *assignment) execute(f *frame) (*jump, error) {
+	if len(a.target.path) == 0 && f.vars.slots[a.target.slot].bufferedDims() == 1 {
+		return nil, a.assignArray(f)
+	}
 	v, err := f.evaluate(a.value)
 	if err != nil {
 		return nil, err
@@ -99,6 +107,9 @@ func (a *assignment) execute(f *frame) (*jump, error) {
 
 func (f *frame) assign(t target, v routine.Value) (err error) {
 	if len(t.path) > 0 {
+		if s := t.path[0]; len(s.subscripts) > 0 && !s.isSlice && len(s.subscripts) == f.vars.slots[t.slot].bufferedDims() {
+			return f.assignElement(t, v)
+		}
 		if v, err = f.replacePart(f.prog.variables[t.slot].name, f.vars.Value(t.slot), t.path, v); err != nil {
 			return err
 		}
@@ -221,34 +232,46 @@ func (f *frame) replacePart(name string, whole routine.Value, path []selector, v
 
 // replaceElements is replacePart for a path that starts with subscripts.
 func (f *frame) replaceElements(name string, whole routine.Value, path []selector, v routine.Value) (routine.Value, error) {
+	part, indexes, err := f.newElements(name, whole, path, v)
+	if err != nil {
+		return v, err
+	}
+	return f.withElements(whole, part, indexes, path[0].isSlice)
+}
+
+// newElements evaluates the subscripts at the start of path, and returns the new value of the part that they select.
+func (f *frame) newElements(name string, whole routine.Value, path []selector, v routine.Value) (*expr.Const, []expr.Expr, error) {
 	t, isSlice := whole.Type.Type, path[0].isSlice
 	partType, isArray := t.Elem()
 	switch {
 	case !isArray && !t.Is(datum.JSONB):
-		return v, pgerror.New(pgerror.DatatypeMismatch, "cannot subscript type %s because it does not support subscripting", t.WithMod(-1))
+		return nil, nil, pgerror.New(pgerror.DatatypeMismatch, "cannot subscript type %s because it does not support subscripting", t.WithMod(-1))
 	case !isArray || isSlice:
 		partType = t
 	}
 	indexes, err := f.indexes(path[0], isArray)
 	if err != nil {
-		return v, err
+		return nil, nil, err
 	}
 	old, part := expr.NewConst(whole.Datum, t), routine.Value{Type: typeOf(partType)}
 	if len(path) > 1 && isArray && !isSlice {
 		d, err := f.compute(expr.NewSubscript(old, slices.Clone(indexes)...))
 		if err != nil {
-			return v, err
+			return nil, nil, err
 		}
 		part = routine.ValueOf(d, partType)
 	}
-	if v, err = f.replacePart(name, part, path[1:], v); err != nil {
-		return v, err
-	}
-	build := expr.NewElementAssignment
+	v, err = f.replacePart(name, part, path[1:], v)
+	return expr.NewConst(v.Datum, partType), indexes, err
+}
+
+// withElements returns a copy of whole that contains the results of newElements.
+func (f *frame) withElements(whole routine.Value, part expr.Expr, indexes []expr.Expr, isSlice bool) (routine.Value, error) {
+	t, build := whole.Type.Type, expr.NewElementAssignment
 	if isSlice {
 		build = expr.NewSliceAssignment
 	}
-	d, err := f.compute(build(old, expr.NewConst(v.Datum, partType), indexes))
+	d, err := f.compute(build(expr.NewConst(whole.Datum, t), part, indexes))
 	return routine.ValueOf(d, t), err
 }
 

@@ -115,7 +115,7 @@ func (p *parser) openBound(slot int) *openCursor {
 			p.reject(pgerror.SyntaxError, "value for parameter %q of cursor %q specified more than once", p.prog.variables[params[at]].name, v.name)
 		}
 		given[at] = true
-		o.args = append(o.args, assignment{target{slot: params[at]}, p.expression(")", ",")})
+		o.args = append(o.args, *newAssignment(target{slot: params[at]}, p.expression(")", ",")))
 		switch last := i == len(params)-1; {
 		case last && p.at(","):
 			p.reject(pgerror.SyntaxError, "too many arguments for cursor %q", v.name)

@@ -79,10 +79,19 @@ func (f *frame) executeAll(list []statement) (j *jump, err error) {
 }
 
 func (f *frame) evaluate(s *sqlText) (routine.Value, error) {
+	f.enterExpression(s)
+	v, err := f.host.Evaluate(f.ctx, &s.Statement, &f.vars)
+	return f.leaveExpression(s, v, err)
+}
+
+func (f *frame) enterExpression(s *sqlText) {
 	if f.vars.scope = s.scope; !s.isSimple {
 		f.place.sql = s.context
 	}
-	v, err := f.host.Evaluate(f.ctx, &s.Statement, &f.vars)
+}
+
+// leaveExpression completes the host's result for an expression.
+func (f *frame) leaveExpression(s *sqlText, v routine.Value, err error) (routine.Value, error) {
 	f.place.sql = ""
 	if v.Type.Type.Is(datum.Unknown) {
 		v.Type = typeOf(datum.Text)

@@ -54,6 +54,11 @@ func (h *fakeHost) Evaluate(_ context.Context, s *routine.Statement, vars routin
 	return a, pgerror.New(pgerror.DivisionByZero, "division by zero")
 }
 
+func (h *fakeHost) EvaluateSuffix(ctx context.Context, s *routine.Statement, vars routine.Variables, _ int) (routine.Value, bool, error) {
+	v, err := h.Evaluate(ctx, s, vars)
+	return v, false, err
+}
+
 func operand(word string, vars routine.Variables) (routine.Value, error) {
 	if n, err := strconv.Atoi(word); err == nil {
 		return routine.ValueOf(datum.NewInt(int64(n)), datum.Int4), nil

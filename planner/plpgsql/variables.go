@@ -20,6 +20,8 @@ type slot struct {
 	declared routine.Type
 	value    routine.Value // for a record variable, its type has the fields of the current row
 	bytes    int64
+	// buffer, if not nil, holds the elements of value, and no other value refers to them.
+	buffer *datum.ArrayBuffer
 }
 
 // slotBytes is the approximate size of a slot without its datum.
@@ -31,7 +33,13 @@ func (v *variables) Lookup(name []string) (slot, used int, ok bool) {
 }
 
 // Value implements routine.Variables.
-func (v *variables) Value(slot int) routine.Value { return v.slots[slot].value }
+func (v *variables) Value(slot int) routine.Value {
+	v.slots[slot].buffer = nil // the caller may retain the value
+	return v.slots[slot].value
+}
+
+// Borrow implements routine.Lender.
+func (v *variables) Borrow(slot int) routine.Value { return v.slots[slot].value }
 
 // reservationStep is the granularity of reservations. A call whose variables stay below it reserves nothing.
 const reservationStep = 4 << 10
@@ -41,13 +49,22 @@ func (f *frame) store(slot int, value routine.Value) error {
 	v, s := &f.vars, &f.vars.slots[slot]
 	bytes := value.Datum.MemoryBytes()
 	used := v.used + bytes - s.bytes
+	if err := f.reserve(used); err != nil {
+		return err
+	}
+	s.value, s.bytes, s.buffer, v.used = value, bytes, nil, used
+	return nil
+}
+
+// reserve adjusts the reservation to variables of the given total size. It can fail only if the reservation grows.
+func (f *frame) reserve(used int64) error {
+	v := &f.vars
 	if need := used / reservationStep * reservationStep; need > v.reserved || need < v.reserved-reservationStep {
 		if err := f.host.Reserve(f.ctx, need-v.reserved); err != nil {
 			return err
 		}
 		v.reserved = need
 	}
-	s.value, s.bytes, v.used = value, bytes, used
 	return nil
 }
 

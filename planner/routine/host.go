@@ -15,6 +15,9 @@ type Host interface {
 	// Evaluate computes an expression, which may have subqueries and the clauses of a SELECT. An expression without a
 	// query runs without an execution.
 	Evaluate(ctx context.Context, s *Statement, vars Variables) (Value, error)
+	// EvaluateSuffix is like Evaluate. But if the expression appends to the array in the given slot, it may return an array
+	// of the new elements alone, or NULL, and set isSuffix. s must not be used with another method or slot.
+	EvaluateSuffix(ctx context.Context, s *Statement, vars Variables, slot int) (v Value, isSuffix bool, err error)
 	// Execute runs a statement to completion. The caller must close the result.
 	Execute(ctx context.Context, s *Statement, vars Variables) (*Result, error)
 	// ResolveType looks up a type name, including the forms table.column%TYPE and table%ROWTYPE.
@@ -96,6 +99,12 @@ type Variables interface {
 	Value(slot int) Value
 }
 
+// Lender is implemented by Variables that change an array in place unless Value has returned it.
+type Lender interface {
+	// Borrow is like Value, but an array is valid only until the variable is assigned. Its elements stay valid.
+	Borrow(slot int) Value
+}
+
 // Type is the type of a variable or a value.
 type Type struct {
 	catalog.TypeRef
@@ -116,5 +125,6 @@ type Result struct {
 	Tag      string         // the command, such as SELECT or UPDATE
 	RowCount int64          // the rows that were returned or changed
 	// Outputs is set for CALL. For each column, it holds the index of the argument, as written, that receives it.
-	Outputs []int
+	Outputs  []int
+	IsSuffix bool // see Host.EvaluateSuffix
 }

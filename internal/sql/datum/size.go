@@ -38,15 +38,18 @@ func (x *outOfLineData) bytes() int64 {
 type arraySummary struct {
 	memory, minOutput, tuple int64  // sums of MemoryBytes, MinOutputBytes and TupleBytes
 	kinds                    uint64 // one bit for each Kind that occurs
+	// All elements except those at the positions in changed have passed check. See MarkChecked.
+	check   any
+	changed []int32
 }
 
 // minSummarizedLen is the minimum length of an array that caches an arraySummary.
 const minSummarizedLen = 1024
 
-// summary returns the array's summary, computing it if necessary. It returns nil for a short array.
+// summary returns the array's summary, computing it if necessary. It returns nil for a short array that has none.
 func (x *outOfLineData) summary() *arraySummary {
 	if len(x.arr.Elems) < minSummarizedLen {
-		return nil
+		return x.sum.Load()
 	}
 	s, _ := x.summarize(nil)
 	return s
