@@ -273,6 +273,7 @@ func (b *Binder) finish(p *plan.Plan) error {
 		executed.Routines |= b.Exprs.routines
 		p.Routines = executed.Routines
 	}
-	p.Cacheable = p.Cacheable && !b.Exprs.literals.DependsOnTimeOrCatalog() && !b.builder.optimizer.SuitsOnlyPeekedValues
+	p.Cacheable = p.Cacheable && !b.Exprs.literals.DependsOnTimeOrCatalog() && !b.builder.optimizer.SuitsOnlyPeekedValues &&
+		(b.Exprs.inliner == nil || !b.Exprs.inliner.uncacheable)
 	return nil
 }

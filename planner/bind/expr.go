@@ -262,7 +262,7 @@ func (b *ExprBinder) param(e *ast.Param, p *ClauseContext) (expr.Expr, error) {
 		return nil, err.At(e.Position())
 	}
 	if b.config.Routine != nil {
-		return b.numberedVariable(e)
+		return b.numberedVariable(e, p.Scope)
 	}
 	if e.Number < 1 || b.config.NoParams {
 		return nil, pgerror.New(pgerror.UndefinedParameter, "there is no parameter $%d", e.Number).At(e.Position())

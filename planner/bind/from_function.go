@@ -38,7 +38,7 @@ func (b *queryBinder) fromFunction(f *fromClause, e *ast.TableFunc) (logical.Rel
 		b.exprs.collations.inputs = nil
 		var list []*plan.Series
 		p := &ClauseContext{Name: "functions in FROM", Scope: &Scope{level: l}}
-		if routines[i], err = b.exprs.routineInFrom(&functions[i], p); routines[i] != nil {
+		if routines[i], err = b.exprs.routineInFrom(&functions[i], p, len(functions) == 1 && !e.Ordinality); routines[i] != nil {
 			list = []*plan.Series{routines[i].series}
 		} else if err == nil {
 			list, err = b.functionSeries(&functions[i], p)
@@ -49,7 +49,11 @@ func (b *queryBinder) fromFunction(f *fromClause, e *ast.TableFunc) (logical.Rel
 		rows.Series = append(rows.Series, list...)
 		ends[i], collations[i] = len(rows.Series), b.exprs.collations.inputs.asColumn()
 	}
-	r, first, at := &scopeRelation{name: name}, b.optimizer.NewColumnIDs(rows.Width()), 0
+	width, inlined := rows.Width(), routines[0] != nil && routines[0].inlined != nil
+	if inlined {
+		width = len(routines[0].inlined.Output) + 1 // the extra column is for isNullExtended
+	}
+	r, first, at := &scopeRelation{name: name}, b.optimizer.NewColumnIDs(width), 0
 	for i := range functions {
 		fn, series := &functions[i], rows.Series[at:ends[i]]
 		if len(rows.Series) == 1 && series[0].Type.IsComposite() {
@@ -102,9 +106,14 @@ func (b *queryBinder) fromFunction(f *fromClause, e *ast.TableFunc) (logical.Rel
 	if e.Ordinality {
 		r.columns = append(r.columns, scopeColumn{name: "ordinality", typ: datum.Int8, index: first + at})
 	}
-	r.scalar = len(r.columns) == 1 && r.columns[0].x == nil
+	r.scalar = len(r.columns) == 1 && r.columns[0].x == nil && (!inlined || routines[0].fields == nil)
 	if err := r.rename(e.Columns, "table"); err != nil {
 		return nil, err
+	}
+	if inlined {
+		query := &logical.Subquery{Base: first, Query: routines[0].inlined, Outer: l.refs.Outer}
+		b.inlinedCalls = append(b.inlinedCalls, query)
+		return f.add(r, query), nil
 	}
 	return f.add(r, &logical.ComputedRows{Base: first, Stage: rowsFromStage(rows), Outer: l.refs.Outer}), nil
 }

@@ -8,14 +8,16 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
 // routineRows is a user-defined function in FROM.
 type routineRows struct {
-	series *plan.Series
-	fields *datum.RowType // nil if the function does not return rows with fields
-	output string         // the name of its only output parameter, if it has one
+	series  *plan.Series
+	fields  *datum.RowType  // nil if the function does not return rows with fields
+	output  string          // the name of its only output parameter, if it has one
+	inlined *logical.Select // if not nil, it replaces series, and has one column for each field
 }
 
 // routineSeries returns the stage that produces the values of a set-returning function.
@@ -29,8 +31,9 @@ func (r *Resolver) mayReturnSet(e *ast.Call) bool {
 	return slices.ContainsFunc(r.routineMatches(r.config.withoutVoidParams(e), false), func(m routineMatch) bool { return m.def.Routine.ReturnsSet })
 }
 
-// routineInFrom binds a function in FROM. It returns nil if the function is not user-defined.
-func (b *ExprBinder) routineInFrom(fn *ast.TableFunc, p *ClauseContext) (*routineRows, error) {
+// routineInFrom binds a function in FROM. It returns nil if the function is not user-defined. alone is true if
+// the function produces all columns of its FROM item.
+func (b *ExprBinder) routineInFrom(fn *ast.TableFunc, p *ClauseContext, alone bool) (*routineRows, error) {
 	e, ok := fn.Call.(*ast.Call)
 	if !ok {
 		return nil, nil
@@ -63,9 +66,17 @@ func (b *ExprBinder) routineInFrom(fn *ast.TableFunc, p *ClauseContext) (*routin
 	if i := slices.IndexFunc(r.Args, func(a catalog.RoutineArg) bool { return a.Mode.IsOutput() }); i >= 0 {
 		rows.output = r.Args[i].Name
 	}
-	if r.ReturnsSet {
+	if r.ReturnsSet && alone {
+		if rows.inlined, err = b.subqueries.queries.inlineQuery(m.def, call, rows.fields); err != nil {
+			return nil, err
+		}
+	}
+	switch {
+	case rows.inlined != nil:
+		rows.series = &plan.Series{Kind: plan.RoutineSet, Type: call.Typ}
+	case r.ReturnsSet:
 		rows.series = b.routineSeries(call)
-	} else {
+	default:
 		rows.series = &plan.Series{Kind: plan.SingleValue, Args: []expr.Expr{b.inlineOrCall(m.def, call)}, Type: call.Typ}
 	}
 	return rows, nil
@@ -103,7 +114,8 @@ func (b *ExprBinder) resultFields(fn *ast.TableFunc, call *expr.RoutineCall) (*d
 	return row, nil
 }
 
-// columns returns the columns that the function adds to its relation. value is the output column of its series.
+// columns returns the columns that the function adds to its relation. value is the output column of its series, or
+// the first column of its inlined query.
 func (r *routineRows) columns(value *expr.Column) ([]scopeColumn, error) {
 	if r.fields == nil {
 		c := scopeColumn{name: value.Name, typ: value.Typ, index: value.Index}
@@ -114,6 +126,10 @@ func (r *routineRows) columns(value *expr.Column) ([]scopeColumn, error) {
 	}
 	columns := make([]scopeColumn, len(r.fields.Names))
 	for i, name := range r.fields.Names {
+		if r.inlined != nil {
+			columns[i] = scopeColumn{name: name, typ: r.fields.Types[i], index: value.Index + i}
+			continue
+		}
 		x, err := expr.NewField(value, i, name, r.fields.Types[i])
 		if err != nil {
 			return nil, err

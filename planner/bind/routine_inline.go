@@ -29,6 +29,8 @@ const (
 type inliner struct {
 	calls  int
 	active []object.OID // the functions whose bodies are being bound
+	// uncacheable is true if an inlined query has a literal that depends on the time or the catalog.
+	uncacheable bool
 }
 
 // inlineOrCall returns the expression that computes a call of a function that returns one value.

@@ -127,6 +127,10 @@ func (b *queryBinder) lockableTables(r logical.Relation, words string, named boo
 		right, err := b.lockableTables(r.Right, words, false)
 		return append(left, right...), err
 	case *logical.Subquery:
+		if slices.Contains(b.inlinedCalls, r) {
+			what = "a function"
+			break
+		}
 		if q := r.Query; q.Grouped || q.Distinct {
 			return nil, pgerror.New(pgerror.FeatureNotSupported, "%s is not allowed with GROUP BY or DISTINCT clause", words)
 		}

@@ -37,6 +37,8 @@ type queryBinder struct {
 	// tableOwnerViews maps each table that is read through a view to the view whose owner's privileges apply.
 	viewLocks       map[*logical.Subquery]catalog.RequiredPrivilege
 	tableOwnerViews map[*logical.Table]object.OID
+	// inlinedCalls holds the subqueries that replace functions. A locking clause does not apply to them.
+	inlinedCalls []*logical.Subquery
 }
 
 // boundQuery is a fully bound query and the description of its result columns.

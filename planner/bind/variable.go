@@ -28,6 +28,8 @@ type RoutineScope struct {
 	IsExpression bool
 	// SuffixOf, if not nil, is the slot that was passed to routine.Host.EvaluateSuffix.
 	SuffixOf *int
+
+	inlined *inlinedArguments // set if the statement is inlined into another one
 }
 
 // collationOf returns the collation of a variable. Fields have the default collation here, except for those of NEW and
@@ -151,7 +153,7 @@ func (b *ExprBinder) variable(e *ast.ColumnRef, s *Scope) (expr.Expr, error) {
 	}
 	b.names.stored.noteArgument(e, &m.Variable)
 	b.collations.inputs = m.derivation
-	return b.variableParam(&m.Variable), nil
+	return b.variableValue(&m.Variable, s)
 }
 
 // chooseVariable decides between a variable and a column or relation with the same name. It returns nil unless the
@@ -190,13 +192,13 @@ func (b *ExprBinder) namesColumn(e *ast.ColumnRef, s *Scope) bool {
 }
 
 // numberedVariable binds $n in a statement of a routine.
-func (b *ExprBinder) numberedVariable(e *ast.Param) (expr.Expr, error) {
+func (b *ExprBinder) numberedVariable(e *ast.Param, s *Scope) (expr.Expr, error) {
 	m := b.findVariable([]string{"$" + strconv.Itoa(e.Number)})
 	if m == nil {
 		return nil, pgerror.New(pgerror.UndefinedParameter, "there is no parameter $%d", e.Number).At(e.Position())
 	}
 	b.collations.inputs = m.derivation
-	return b.variableParam(&m.Variable), nil
+	return b.variableValue(&m.Variable, s)
 }
 
 // variableFields expands variable.* into the variable's fields. expanded is false if e does not refer to a variable.
@@ -219,9 +221,21 @@ func (b *ExprBinder) variableFields(e *ast.ColumnRef, s *Scope) (items []outputC
 		if field == nil || field.err != nil {
 			return nil, true, pgerror.New(pgerror.UndefinedColumn, "record \"%s\" has no field \"%s\"", m.Name, name)
 		}
-		items = append(items, outputColumn{x: b.variableParam(&field.Variable), name: name, at: e, collation: field.derivation})
+		x, err := b.variableValue(&field.Variable, s)
+		if err != nil {
+			return nil, true, err
+		}
+		items = append(items, outputColumn{x: x, name: name, at: e, collation: field.derivation})
 	}
 	return items, true, nil
+}
+
+// variableValue returns the expression that reads a variable in the scope s.
+func (b *ExprBinder) variableValue(v *plan.Variable, s *Scope) (expr.Expr, error) {
+	if args := b.config.Routine.inlined; args != nil {
+		return b.inlinedArgument(args, v, s)
+	}
+	return b.variableParam(v), nil
 }
 
 // variableParam returns the parameter that stands for a variable. A field of a record gets a parameter of its own,

@@ -144,12 +144,19 @@ func checkViewColumns(t *catalog.Table, q *boundQuery) error {
 }
 
 // enterStoredText prepares to bind a view query or row security condition. It hides the enclosing statement's WITH
-// queries and parameters, which stored text must not see. The returned function restores the previous state.
+// queries and parameters, which stored text must not see. The returned function restores the previous state. n is
+// nil for the source of an inlined function, whose names are not pinned.
 func (b *viewBinder) enterStoredText(n *storedNames, literals *expr.LiteralParser) (back func()) {
 	with, around, read, params := b.ctes.scope, b.names.stored, b.exprs.literals, b.exprs.params
-	n.withinRecording = around != nil && (around.recording || around.withinRecording)
+	if n != nil {
+		n.withinRecording = around != nil && (around.recording || around.withinRecording)
+	}
 	b.ctes.scope, b.names.stored, b.exprs.literals, b.exprs.params = nil, n, literals, expr.NewParamTypes(nil)
-	return func() { b.ctes.scope, b.names.stored, b.exprs.literals, b.exprs.params = with, around, read, params }
+	recursiveRefs := b.ctes.recursiveRefs // recursion within the text does not make an enclosing WITH query correlated
+	return func() {
+		b.ctes.scope, b.names.stored, b.exprs.literals, b.exprs.params = with, around, read, params
+		b.ctes.recursiveRefs = recursiveRefs
+	}
 }
 
 // parse parses SQL text stored in the catalog and accounts for the memory of its syntax tree.

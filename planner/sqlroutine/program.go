@@ -68,6 +68,15 @@ func (p *Program) Check(fields func(datum.Type) *datum.RowType, describe func(*r
 	return p.addContext(err, "")
 }
 
+// OnlyStatement returns the statement of a body that has exactly one, and nil otherwise. The variables are NULL arguments
+// of the given types, whose slots are their positions. fields is like routine.Host.Fields.
+func (p *Program) OnlyStatement(types []datum.Type, fields func(datum.Type) *datum.RowType) (*routine.Statement, routine.Variables) {
+	if len(p.statements) != 1 {
+		return nil, nil
+	}
+	return p.statements[0], &arguments{p, &routine.Call{Args: make([]datum.Datum, len(types)), ArgTypes: types}, fields}
+}
+
 // Call runs a routine that returns at most one value.
 func (p *Program) Call(ctx context.Context, host routine.Host, c *routine.Call) (result datum.Datum, err error) {
 	seen := false

@@ -84,6 +84,7 @@ func (s *ledgerSession) read() error {
 		"SELECT balance FROM ledger_account WHERE id = $1",
 		"SELECT balance FROM ledger_account WHERE code = $1 FOR SHARE",
 		"SELECT rate FROM ledger_account a JOIN ledger_currency c ON c.id = a.id % 2 WHERE a.id = $1",
+		"SELECT f.balance FROM ledger_account a, ledger_accounts(a.id) f WHERE a.id = $1 AND f.code = a.code",
 		"SELECT count(*) FROM ledger_document WHERE folder = $1",
 		"SELECT count(ssmr.leader()) FROM ledger_account WHERE id = $1",
 	), s.rnd.Int64N(ledgerAccounts)))
@@ -98,8 +99,11 @@ func (s *ledgerSession) lockAndOverwrite() error {
 	if s.usedTransaction && !s.readCommitted {
 		clauses = append(clauses, "", "FOR KEY SHARE")
 	}
-	balance, err := s.queryOne(statement("SELECT balance FROM ledger_account WHERE "+pick(s.rnd, "id", "code")+" = $1 "+
-		pick(s.rnd, clauses...), account))
+	from, clause := "ledger_account", pick(s.rnd, clauses...)
+	if clause == "" {
+		from = pick(s.rnd, from, "ledger_accounts(0)")
+	}
+	balance, err := s.queryOne(statement("SELECT balance FROM "+from+" WHERE "+pick(s.rnd, "id", "code")+" = $1 "+clause, account))
 	if err != nil {
 		return err
 	}

@@ -83,6 +83,10 @@ func drawLedgerFeatures(c *choices) (f ledgerFeatures) {
 // tenantTables lists the tables of ledgerSchema.schemaGroup. Tables with long locks would keep the schema from moving.
 var tenantTables = []string{"ledger_receipt", "ledger_account", "ledger_counter", "ledger_entry", "ledger_folder", "ledger_document", "ledger_tally"}
 
+// accountsFunction is inlined into the queries that call it.
+const accountsFunction = `CREATE FUNCTION ledger_accounts(low bigint) RETURNS TABLE (id bigint, code bigint, balance bigint)
+LANGUAGE sql STABLE AS 'SELECT id, code, balance FROM ledger_account WHERE id >= low'`
+
 // tallyFunction keeps the number of pages of all documents in ledger_tally.
 const tallyFunction = `CREATE FUNCTION ledger_count_pages() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN
@@ -129,6 +133,7 @@ func (l *ledger) setup(ctx context.Context, conn *pgx.Conn, w *workloadEnv) erro
 		when(l.localIndexes, "CREATE INDEX ON ledger_entry (currency) WHERE amount > 3"),
 		when(l.globalIndexes, "CREATE INDEX ON ledger_document (pages) WITH (scope = 'global')"),
 		when(l.globalIndexes, "CREATE INDEX ON ledger_counter (n) WITH (scope = 'global')"),
+		accountsFunction,
 		when(l.triggers, tallyFunction),
 		when(l.triggers, "CREATE CONSTRAINT TRIGGER count_pages AFTER INSERT OR UPDATE OR DELETE ON ledger_document"+
 			when(l.deferredTriggers, " INITIALLY DEFERRED")+" FOR EACH ROW EXECUTE FUNCTION ledger_count_pages()"),
