@@ -69,7 +69,8 @@ func (b *queryBinder) fromFunction(f *fromClause, e *ast.TableFunc) (logical.Rel
 				return nil, At(err, fn)
 			}
 			b.collateResult(columns, series[0].Type, collations[i])
-			r.columns, at = append(r.columns, columns...), ends[i]
+			b.names.addFields(r, columns, series[0].Type)
+			at = ends[i]
 			continue
 		}
 		if returnsComposite(fn, series) {
@@ -78,20 +79,23 @@ func (b *queryBinder) fromFunction(f *fromClause, e *ast.TableFunc) (logical.Rel
 				return nil, err
 			}
 			b.collateResult(columns, series[0].Type, collations[i])
-			r.columns, at = append(r.columns, columns...), ends[i]
+			b.names.addFields(r, columns, series[0].Type)
+			at = ends[i]
 			continue
 		}
 		fields, err := b.exprs.recordFields(fn)
 		if err != nil {
 			return nil, err
 		}
+		var columns []scopeColumn
 		for _, field := range fields {
 			c, err := field.extract(b.exprs, expr.NewColumn(first+at, series[0].Type, "record"))
 			if err != nil {
 				return nil, err
 			}
-			r.columns = append(r.columns, c)
+			columns = append(columns, c)
 		}
+		b.names.addFields(r, columns, b.exprs.populatedType(fn))
 		for n := 0; n < len(series) && fields == nil; n++ {
 			c := scopeColumn{name: name, typ: series[n].Type, index: first + at + n, collation: collations[i]}
 			if fields := seriesColumnNames(fn.Call, series); fields != nil {
@@ -109,6 +113,14 @@ func (b *queryBinder) fromFunction(f *fromClause, e *ast.TableFunc) (logical.Rel
 	r.scalar = len(r.columns) == 1 && r.columns[0].x == nil && (!inlined || routines[0].fields == nil)
 	if err := r.rename(e.Columns, "table"); err != nil {
 		return nil, err
+	}
+	for _, c := range r.columns[:len(e.Columns)] { // dropping one of these would shift the aliases
+		if c.field != nil {
+			b.names.noteField(*c.field)
+		}
+	}
+	if len(functions) > 1 || e.Ordinality || len(e.Columns) > 0 { // the whole row is not the function's result
+		r.currentColumns = nil
 	}
 	if inlined {
 		query := &logical.Subquery{Base: first, Query: routines[0].inlined, Outer: l.refs.Outer}

@@ -160,3 +160,11 @@ func (f *jsonRecordField) extract(b *ExprBinder, record expr.Expr) (c scopeColum
 	}
 	return c, At(err, f.at)
 }
+
+// populatedType returns the composite type whose fields recordFields returns for stored text, or the zero Type.
+func (b *ExprBinder) populatedType(fn *ast.TableFunc) (t datum.Type) {
+	if call, ok := fn.Call.(*ast.Call); ok && b.names.stored != nil && fn.ColumnDefs == nil && nullTableCast(call) != nil {
+		t, _ = b.names.TypeName(nullTableCast(call).Type) // recordFields reports the error
+	}
+	return t
+}

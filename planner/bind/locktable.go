@@ -49,7 +49,7 @@ func (b *Binder) lockTable(s *ast.LockTable) (*plan.Plan, error) {
 			owner = 0
 		}
 		for _, n := range t.View.Names[1:] {
-			if read := b.Config.Catalog.TableByOID(n.Table); read != nil && (read.View == nil || read.IsView()) {
+			if read := b.Config.Catalog.TableByOID(n.Table); read != nil && n.Name != "" && (read.View == nil || read.IsView()) {
 				lock(read, owner)
 			}
 		}

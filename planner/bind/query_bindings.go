@@ -161,6 +161,9 @@ func (m *QueryBindings) noteItem(e ast.TableExpr, r *scopeRelation) {
 			m.origins[c.index] = m.columnOrigin(r, c)
 		}
 	}
+	for i := len(r.columns); r.table == nil && i < len(r.currentColumns); i++ { // a function's result has gained fields
+		m.Names[e] = append(m.Names[e], r.currentColumns[i].name)
+	}
 }
 
 func (m *QueryBindings) noteMerged(e *ast.Join, r *scopeRelation) {

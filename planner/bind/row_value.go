@@ -185,6 +185,7 @@ func (b *ExprBinder) expandStar(e ast.Expr, p *ClauseContext) (items []outputCol
 			if err := b.budget.countNode(); err != nil {
 				return nil, true, err
 			}
+			b.names.noteField(namedField{x.Type(), name})
 			field, err := expr.NewField(x, i, name, row.Types[i])
 			if err != nil {
 				return nil, true, At(err, e)
@@ -211,6 +212,10 @@ func (b *ExprBinder) field(e *ast.Field, p *ClauseContext) (expr.Expr, error) {
 	x, err := b.Expr(e.X, p)
 	if err != nil {
 		return nil, err
+	}
+	if name := b.names.currentFieldName(x.Type(), e.Name); name != e.Name {
+		e = new(*e)
+		e.Name = name
 	}
 	row := b.rowTypes.fields(x.Type())
 	switch {
@@ -278,6 +283,7 @@ func (b *ExprBinder) wholeRow(ref *ast.ColumnRef, s *Scope) (expr.Expr, error) {
 	var collations []*derivation
 	for _, c := range columns {
 		if !c.hidden {
+			c.field = nil // the whole row follows the changes of its type
 			names, fields, collations = append(names, c.name), append(fields, b.columns.reference(c, ref)), append(collations, c.collation)
 		}
 	}

@@ -78,6 +78,7 @@ type scopeColumn struct {
 	// derived is true for an output column of a subquery. Reading the column requires no privileges, even if the
 	// table field is set.
 	derived bool
+	field   *namedField // set in stored text for a column of a function that returns a named type
 }
 
 // columnBinder resolves references to columns and relations in a Scope and in the scopes that enclose it.
@@ -271,6 +272,9 @@ func (b *columnBinder) reference(c scopeColumn, at ast.Node) expr.Expr {
 	}
 	if c.table != 0 && !c.derived {
 		b.privileges.RequireTable(c.table, privilege.Select, c.privilegeColumns()...)
+	}
+	if c.field != nil {
+		b.names.noteField(*c.field)
 	}
 	for _, n := range c.requirements {
 		addRequiredColumns(b.privileges.record(n), n.Columns)

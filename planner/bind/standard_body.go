@@ -27,7 +27,7 @@ func (b *Binder) BodyStatement(name, text string, args routine.Variables) (*cata
 	}
 	n.noteColumns(separate.Privileges.required)
 	b.Privileges.requireSchemasOf(separate.Privileges.required)
-	if len(n.tables) == 1 { // no column can ever hide an argument
+	if !slices.ContainsFunc(n.tables[1:], func(t catalog.ReferencedTable) bool { return t.Name != "" }) { // no column can ever hide an argument
 		n.edits = slices.DeleteFunc(n.edits, func(e textEdit) bool { return e.bareArgument })
 	}
 	v := &catalog.View{}

@@ -28,7 +28,8 @@ type storedNames struct {
 	edits           []textEdit                // changes to apply to the text before it is stored
 	// onLiteral, if not nil, is called with the value and type that each string literal is parsed as.
 	onLiteral func(*ast.Literal, datum.Datum, datum.Type)
-	inRoutine bool // the text is a statement of a standard body
+	onField   func(namedField) // if not nil, it is called for each field that the text selects
+	inRoutine bool             // the text is a statement of a standard body
 }
 
 // newRecordingNames returns a storedNames that records the names in a new view t, or in a new row security

@@ -114,7 +114,7 @@ func (b *ExprBinder) findVariable(name []string) *variableMatch {
 	if !ok {
 		return nil
 	}
-	m := &variableMatch{Variable: plan.Variable{Slot: slot, Name: name[used-1], Path: name[used:]}}
+	m := &variableMatch{Variable: plan.Variable{Slot: slot, Name: name[used-1], Path: slices.Clone(name[used:])}}
 	v := s.borrow(slot)
 	for i, field := range m.Path {
 		record := name[used+i-1]
@@ -126,6 +126,8 @@ func (b *ExprBinder) findVariable(name []string) *variableMatch {
 		default:
 			return nil
 		}
+		field = b.names.currentFieldName(v.Type.Type, field)
+		m.Path[i] = field
 		m.derivation = b.fieldCollation(v.Type.Type, nil, field)
 		if v, ok = v.Field(field); !ok {
 			m.err = pgerror.New(pgerror.UndefinedColumn, "record \"%s\" has no field \"%s\"", record, field)

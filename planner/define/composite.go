@@ -130,13 +130,17 @@ func (b *binder) alterAttribute(d *catalog.Definition, action ast.AlterAction) e
 		if a == nil {
 			return missing(x.Name)
 		}
+		if view := b.viewSelecting(d, a.Name); view != nil {
+			return b.Privileges.ErrorOr(pgerror.New(pgerror.DependentObjectsStillExist, "cannot drop column %s of composite type %s because view %s depends on it",
+				a.Name, d.Name, view.Name).WithHint("Drop the view first."))
+		}
 		*a = catalog.Column{Name: a.Name, Type: datum.Text, Dropped: true}
 	case *ast.AlterColumn:
 		a := findAttribute(d, x.Name.Name)
 		if a == nil {
 			return missing(x.Name)
 		}
-		return b.setAttributeType(d, a, x.Type, x.Collation)
+		return cmp.Or(b.checkNotSelected(d, a.Name), b.setAttributeType(d, a, x.Type, x.Collation))
 	case *ast.RenameColumn:
 		a := findAttribute(d, x.From.Name)
 		if a == nil {
@@ -146,6 +150,27 @@ func (b *binder) alterAttribute(d *catalog.Definition, action ast.AlterAction) e
 			return taken(x.To.Name)
 		}
 		a.Name = x.To.Name
+		return b.checkNotSelected(d, x.From.Name)
+	}
+	return nil
+}
+
+// viewSelecting returns a view that selects an attribute of d from the result of a function, or nil if there is none.
+// tablesToRewrite finds the views that name the type.
+func (b *binder) viewSelecting(d *catalog.Definition, attribute string) (first *catalog.Table) {
+	for t := range b.Config.Catalog.Tables.Values() {
+		if t.View != nil && (first == nil || t.OID < first.OID) &&
+			slices.ContainsFunc(t.View.Uses, func(u catalog.NameReference) bool { return u.Routine != 0 }) &&
+			bind.ViewSelectsField(b.Context, t, b.Config, datum.Type{OID: uint32(d.OID), Mod: -1}, attribute) {
+			first = t
+		}
+	}
+	return first
+}
+
+func (b *binder) checkNotSelected(d *catalog.Definition, attribute string) error {
+	if view := b.viewSelecting(d, attribute); view != nil {
+		return b.Privileges.ErrorOr(pgerror.New(pgerror.FeatureNotSupported, "cannot alter type %q because view %s uses it", d.Name, view.Name))
 	}
 	return nil
 }

@@ -59,15 +59,29 @@ func getViewDefinition(s *Source, a []datum.Datum) (datum.Datum, error) {
 	return text(s.shownQuery(c.table, len(a) > 1 && (a[1].Kind() != datum.KindBool || a[1].Bool()))), nil
 }
 
-// shownQuery returns the query of a view. It is deparsed if pretty is set and deparsing succeeds, and is otherwise
-// printed from its tokens.
+// shownQuery returns the query of a view. It is deparsed if pretty is set or its tokens are outdated. Otherwise, and if
+// deparsing fails, it is printed from its tokens.
 func (s *Source) shownQuery(t *catalog.Table, pretty bool) string {
-	if pretty && s.Deparse != nil {
+	if s.Deparse != nil && (pretty || s.selectsRenamedField(t.View)) {
 		if query, ok := s.Deparse(t); ok {
 			return query + ";"
 		}
 	}
 	return s.viewDefinition(t)
+}
+
+// selectsRenamedField reports whether a view may select a renamed column from a value of a table's row type.
+func (s *Source) selectsRenamedField(v *catalog.View) bool {
+	return slices.ContainsFunc(v.Names[1:], func(n catalog.ReferencedTable) bool {
+		t := s.TableByOID(n.Table)
+		if t == nil || !slices.ContainsFunc(n.Used, func(i int) bool { return t.Columns[i].Name != n.Columns[i] }) {
+			return false
+		}
+		return n.Name == "" || slices.ContainsFunc(v.Uses, func(u catalog.NameReference) bool {
+			d := s.Definitions.Get(u.Routine)
+			return d != nil && d.Routine != nil && d.Routine.Returns.Type.Is(t.RowType())
+		})
+	})
 }
 
 // ruleDefinition implements pg_get_ruledef. Only views have rules.
