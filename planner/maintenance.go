@@ -12,6 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/define"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 )
 
@@ -159,9 +160,7 @@ func (m *maintenance) checkReindex(r *ast.Reindex) (object.OID, error) {
 	return need.OID, nil
 }
 
-// indexesToRebuild returns the substatements of a REINDEX whose object has the given OID. Index entries are written
-// together with their rows, so only an index that calls a user-defined function can be outdated, after that function was
-// replaced.
+// indexesToRebuild returns the substatements of a REINDEX whose object has the given OID.
 func (m *maintenance) indexesToRebuild(r *ast.Reindex, target object.OID) (list []*ast.RebuildIndexes) {
 	snap := m.names.snapshot()
 	for t := range snap.TablesByName.Values() {
@@ -173,8 +172,7 @@ func (m *maintenance) indexesToRebuild(r *ast.Reindex, target object.OID) (list 
 		rebuild := &ast.RebuildIndexes{Table: ast.TableName{Schema: schema, Name: t.Name}}
 		for i := range t.Indexes {
 			x := &t.Indexes[i]
-			calls := slices.ContainsFunc(x.Expressions(), func(e *catalog.StoredExpr) bool { return expr.StoredRoutines(e.Expr) != nil })
-			if calls && (r.Kind != "INDEX" || x.Name == r.Name.Name) {
+			if define.MayBeOutdated(snap, t, x) && (r.Kind != "INDEX" || x.Name == r.Name.Name) {
 				rebuild.Indexes = append(rebuild.Indexes, x.Name)
 			}
 		}

@@ -66,6 +66,8 @@ type Index struct {
 	EntrySlot *object.HashSlot `json:"entry_slot,omitempty"`
 	// ReplicaIdentity marks the index of IndexIdentity. It has no meaning while the table has another replica identity.
 	ReplicaIdentity bool `json:"replica_identity,omitempty"`
+	// CollationVersion is the collatefn.Version of the sort keys in a companion. It is empty for a declared index.
+	CollationVersion string `json:"collation_version,omitempty"`
 }
 
 // IndexScope specifies where the entries of an index are stored.
@@ -86,12 +88,14 @@ type IndexKey struct {
 	Operators  string      `json:"operators,omitempty"` // operator class, if one was specified
 	Descending bool        `json:"descending,omitempty"`
 	NullsFirst bool        `json:"nullsFirst,omitempty"`
-	// Collation and UserCollation are set as in Column if the key has a COLLATE clause. They affect only the
-	// definition: every index is ordered by bytes.
+	// Collation and UserCollation are set as in Column if the key has a COLLATE clause. They select the order of the
+	// index's companion.
 	Collation     string     `json:"collation,omitempty"`
 	UserCollation object.OID `json:"user_collation,omitempty"`
 	// ValueColumn is the value column that holds the result of Value, or 0. See Index.ValueColumns.
 	ValueColumn int `json:"value_column,omitempty"`
+	// SortKey means that Value is the sort key of a string. Only a companion has such keys.
+	SortKey bool `json:"sort_key,omitempty"`
 }
 
 // Columns returns the key columns of the index, or nil if any key is an expression.

@@ -22,8 +22,10 @@ func (x *Index) ValueColumns() (list []int) {
 	return list
 }
 
-// DropUnusedValueColumns drops the value columns that no index uses. It does not modify the array behind t.Columns.
-func (t *Table) DropUnusedValueColumns() {
+// DropUnusedIndexStorage drops the companions and value columns that no index uses. It does not modify the arrays behind
+// t.Indexes and t.Columns.
+func (t *Table) DropUnusedIndexStorage() {
+	t.dropOrphanedCompanions()
 	for i, c := range t.Columns {
 		if !c.IndexValue || c.Dropped || slices.ContainsFunc(t.Indexes, func(x Index) bool { return slices.Contains(x.ValueColumns(), i) }) {
 			continue

@@ -59,6 +59,7 @@ var (
 	ColocatedKeys      = Feature{12} // catalog.ForeignKey.Colocated, and the requests that rely on it
 	RootPolicyColumn   = Feature{12} // tables that share placement groups without having the column of the policy list or range
 	Delegation         = Feature{12} // statements that run on the node that has their rows, and command.Prepare.Receipt
+	CollatedIndexes    = Feature{12} // companions of indexes, and collation versions in pushed-down expressions
 	SchemaGroups       = Feature{12} // a schema as one placement group
 	ChangeLog          = Feature{12} // timestamps, the change log and its consumers
 )

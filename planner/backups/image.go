@@ -97,7 +97,7 @@ func isPermanent(s *catalog.Schema) bool {
 func withoutBuilds(t *catalog.Table) *catalog.Table {
 	d := *t
 	d.Indexes = slices.DeleteFunc(slices.Clone(t.Indexes), func(x catalog.Index) bool { return x.Building })
-	d.DropUnusedValueColumns()
+	d.DropUnusedIndexStorage()
 	d.ForeignKeys = slices.DeleteFunc(slices.Clone(t.ForeignKeys), func(k catalog.ForeignKey) bool { return k.Building && !k.NotValid })
 	for i := range d.ForeignKeys {
 		d.ForeignKeys[i].Building = false

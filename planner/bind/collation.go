@@ -171,6 +171,8 @@ type collationBinder struct {
 	inputs *derivation
 	// last is the derivation of the expression that was bound last.
 	last *derivation
+	// madeKeys is set once the statement has a sort key.
+	madeKeys bool
 }
 
 // combine returns the derivation of an expression with two operands. Collations that order by bytes do not conflict
@@ -325,6 +327,7 @@ func (c *collationBinder) sortKeys(d *derivation, operands []expr.Expr) (replace
 	if locale == "" {
 		return false, err
 	}
+	c.madeKeys = true
 	t := comparedType(operands)
 	for i, x := range operands {
 		if own := x.Type(); !own.Is(t) && (own == datum.Unknown || t.IsString()) {

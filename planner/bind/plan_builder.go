@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/logical"
@@ -15,8 +16,9 @@ import (
 // planBuilder holds the work that must wait until the whole statement is bound and all types are known: optimizing
 // the queries, folding constants and encoding the pushed-down expressions.
 type planBuilder struct {
-	ctx    context.Context
-	budget *Budget
+	ctx        context.Context
+	budget     *Budget
+	collations *collationBinder
 
 	// optimizer plans the queries. It also collects the plan's pushed-down expressions.
 	optimizer      optimize.Planner
@@ -117,6 +119,9 @@ func (b *planBuilder) preparePushdown(p *plan.PushdownExpr) error {
 	return b.eachExpr(&p.PushdownExpr, func(e expr.Expr) (expr.Expr, error) {
 		p.UsesParams = p.UsesParams || expr.HasParams(e)
 		p.Volatile = p.Volatile || expr.VolatilityOf(e) == expr.Volatile
+		if b.collations.madeKeys && b.collations.config.Catalog.Cluster.Has(format.CollatedIndexes) { // keys of several nodes are compared
+			return expr.PinCollationVersion(b.ctx, e)
+		}
 		return e, nil
 	})
 }

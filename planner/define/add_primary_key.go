@@ -98,7 +98,7 @@ func (a *tableAlterer) addConstraintUsingIndex(con *ast.Constraint) error {
 		}
 		a.plan.Notices = append(a.plan.Notices, plan.Notice{Code: pgerror.SuccessfulCompletion,
 			Message: fmt.Sprintf("ALTER TABLE / ADD CONSTRAINT USING INDEX will rename index %q to %q", x.Name, con.Name)})
-		x.Name = con.Name
+		t.RenameIndex(x, con.Name)
 	}
 	x.Constraint, x.Deferrable, x.Deferred = true, con.Deferrable, con.Deferred
 	return nil

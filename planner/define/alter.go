@@ -9,6 +9,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/format"
+	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -263,6 +264,7 @@ type tableAlterer struct {
 	rewriteValues []bind.ColumnRewrite
 	rewriteFilter expr.Expr
 	retyped       []typeChange // type changes waiting for propagateTypeChanges
+	recollated    []object.OID // see resetCompanions
 	// changedSequences holds the sequences that change together with the table.
 	changedSequences []catalog.Definition
 }
@@ -343,6 +345,9 @@ func (a *tableAlterer) finish(ctx context.Context) error {
 		a.binder.Privileges.RequireSchema(a.table.Schema, privilege.Create)
 	}
 	a.limitIndexCost()
+	if err := a.addCompanions(a.recollated); err != nil {
+		return err
+	}
 	a.placeIndexEntries(a.follow.parent)
 	if err := a.binder.checkTableSize(a.table); err != nil {
 		return err

@@ -94,7 +94,7 @@ func (a *tableAlterer) renameConstraint(x *ast.RenameConstraint) error {
 	}
 	for i := range t.Indexes {
 		if keeps(t.Indexes[i]) {
-			t.Indexes[i].Name = x.To.Name
+			t.RenameIndex(&t.Indexes[i], x.To.Name)
 			a.renameComments(catalog.IndexComment, x.From.Name, x.To.Name)
 		}
 	}

@@ -61,6 +61,9 @@ func (a *tableAlterer) setType(x *ast.AlterColumn, i int) error {
 		return err
 	}
 	keepsValues := (x.Expr == nil || a.isColumnOrCast(x.Expr, c.Name, to)) && (c.Type == to || isTextWidening(c.Type, to) || isNumericWidening(c.Type, to))
+	a.resetCompanions(func(x *catalog.Index) bool {
+		return slices.Contains(x.Reads, i) && (recollated || !keepsValues || x.Expressions() != nil)
+	})
 	if (recollated || c.UsesCType != was.UsesCType) && a.isReadByExpression(i) { // a rewrite evaluates the expressions again
 		keepsValues = false
 	}
@@ -113,6 +116,7 @@ type typeChange struct {
 // propagateTypeChanges adapts check constraints, indexes and foreign keys to the new column types. It runs after
 // all type changes, because one expression may read several of the columns.
 func (a *tableAlterer) propagateTypeChanges() error {
+	a.table.DropUnusedIndexStorage() // of the companions that setType has dropped
 	for _, r := range a.retyped {
 		if err := a.rebindExpressions(r.column); err != nil {
 			return err
@@ -400,7 +404,7 @@ func (a *tableAlterer) rebindExpressions(i int) error {
 		}
 		next := **c
 		x, err := expr.Decode(next.Expr)
-		if err == nil {
+		if _, sortKey := expr.OfIndexKey(x); err == nil && !sortKey { // setType keeps only the sort keys that do not change
 			err = a.rebindExpr(&next.Expr, i, x.Type().Is(datum.Bool))
 		}
 		*c = &next

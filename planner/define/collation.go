@@ -2,7 +2,6 @@ package define
 
 import (
 	"cmp"
-	"fmt"
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -66,17 +65,13 @@ func (a *tableAlterer) setKeyCollation(k *catalog.IndexKey, name *ast.TableName)
 	if c.Collation == "" && c.UserCollation == 0 {
 		k.Collation = "default"
 	}
-	if (bind.CollationRef{Name: c.Collation, OID: c.UserCollation}).In(snap).Tag != "" {
-		a.plan.Notices = append(a.plan.Notices, byteOrderNotice(fmt.Sprintf("collation %q", name.Name)))
-	}
 	return nil
 }
 
-// byteOrderNotice explains the cost of a collation that does not order by bytes.
+// byteOrderNotice explains the cost of a default collation that does not order by bytes.
 func byteOrderNotice(collation string) plan.Notice {
-	return plan.Notice{Code: pgerror.SuccessfulCompletion, Message: "indexes do not supply the order of " + collation,
-		Detail: "They serve equality and prefix searches. ORDER BY, min, max and ranges on text read all rows that the other conditions select.",
-		Hint:   `Use COLLATE "C" for the columns that queries page through.`}
+	return plan.Notice{Code: pgerror.SuccessfulCompletion, Message: "primary keys do not supply the order of " + collation,
+		Hint: `If queries page through a text primary key, create an index on it or declare it with COLLATE "C".`}
 }
 
 // maxLocale is the maximum length of a locale name in bytes.

@@ -101,6 +101,9 @@ func (b *binder) createTable(ctx context.Context, s *ast.CreateTable) (*plan.Pla
 			return nil, err
 		}
 	}
+	if err := d.addCompanions(nil); err != nil {
+		return nil, err
+	}
 	d.placeIndexEntries(nil)
 	p.Root = &plan.CreateTable{Spec: catalog.TableSpec{Table: d.table, IfNotExists: s.IfNotExists, Owner: b.Config.Role, Comments: d.comments}}
 	return p, b.checkTableSize(d.table)

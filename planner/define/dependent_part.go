@@ -207,6 +207,9 @@ func (u definitionUsage) addTable(t *catalog.Table) {
 		u.add(u.usedByExprs(t.Checks[i].Expr), func() dependentObject { return u.checkDependent(t, i) })
 	}
 	for i := range t.Indexes {
+		if t.Indexes[i].IsCompanion() {
+			continue
+		}
 		uses := u.usedByExprs(indexExprs(&t.Indexes[i])...)
 		for _, k := range t.Indexes[i].Keys {
 			uses = append(uses, objectUse{oid: k.UserCollation})

@@ -213,7 +213,7 @@ func (a *tableAlterer) limitIndexCost() {
 		default:
 			x.TooCostly = true
 			releaseValueColumns(x)
-			a.table.DropUnusedValueColumns()
+			a.table.DropUnusedIndexStorage()
 			a.noticeUnusedIndex(x, "The expressions and predicates of the table's indexes would take too long to evaluate for each row.")
 		}
 	}
@@ -428,7 +428,7 @@ func (a *tableAlterer) removeIndex(i int, cascade bool, what string) error {
 		a.hasPrimaryKey = false
 	}
 	a.table.Indexes = slices.Delete(a.table.Indexes, i, i+1)
-	a.table.DropUnusedValueColumns()
+	a.table.DropUnusedIndexStorage()
 	a.changed = true
 	return nil
 }
@@ -511,7 +511,8 @@ func (b *binder) alterIndex(ctx context.Context, s *ast.AlterIndex) (*plan.Plan,
 		}
 	} else {
 		a.renameComments(catalog.IndexComment, x.Name, s.To.Name)
-		x.Name, a.changed = s.To.Name, true
+		a.table.RenameIndex(x, s.To.Name)
+		a.changed = true
 	}
 	return &plan.Plan{Tag: "ALTER INDEX", Root: a.plan}, a.finish(ctx)
 }

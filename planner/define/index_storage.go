@@ -25,7 +25,7 @@ func (d *tableBuilder) chooseIndexStorage(x *catalog.Index) error {
 		return nil
 	}
 	x.Inverted, x.Keys = index.ShouldInvert(x), slices.Clone(x.Keys)
-	defer d.table.DropUnusedValueColumns()
+	defer d.table.DropUnusedIndexStorage()
 	where, keys, err := d.indexValueExprs(x)
 	if err != nil {
 		return err
@@ -148,6 +148,18 @@ func (a *tableAlterer) refreshIndexStorage(column int) error {
 	return nil
 }
 
+// MayBeOutdated reports whether REINDEX has work to do for an index of t. Index entries are written together with their
+// rows, so only a replaced function or another collation version can outdate them. An old index may also lack its companion.
+func MayBeOutdated(snap *catalog.Snapshot, t *catalog.Table, x *catalog.Index) bool {
+	return hasUnfrozenExprs(x) || needsCompanion(snap, t, x)
+}
+
+// hasUnfrozenExprs reports whether the expressions of x call a user-defined function or compare collated strings.
+func hasUnfrozenExprs(x *catalog.Index) bool {
+	return slices.ContainsFunc(x.Expressions(), func(e *catalog.StoredExpr) bool { return expr.StoredRoutines(e.Expr) != nil }) ||
+		anyExprNode(indexExprs(x), expr.IsSortKey)
+}
+
 // rebuildIndexes binds a substatement of REINDEX, which has already checked the privileges.
 func (b *binder) rebuildIndexes(ctx context.Context, s *ast.RebuildIndexes) (*plan.Plan, error) {
 	base, err := b.Names.LookupAlterable(s.Table)
@@ -155,8 +167,11 @@ func (b *binder) rebuildIndexes(ctx context.Context, s *ast.RebuildIndexes) (*pl
 		return nil, bind.WithoutPosition(err)
 	}
 	a := newTableAlterer(b, base)
+	a.resetCompanions(func(x *catalog.Index) bool {
+		return slices.Contains(s.Indexes, x.Name) && needsCompanion(b.Config.Catalog, base, x)
+	})
 	for i := range a.table.Indexes {
-		if x := &a.table.Indexes[i]; slices.Contains(s.Indexes, x.Name) && (x.Global() || x.ValueColumns() != nil) {
+		if x := &a.table.Indexes[i]; slices.Contains(s.Indexes, x.Name) && hasUnfrozenExprs(x) && (x.Global() || x.ValueColumns() != nil) {
 			x.Entries, x.Building, a.changed = 0, true, true
 		}
 	}

@@ -139,6 +139,9 @@ func (d *tableBuilder) likeIndexes(l *ast.LikeTable, from *catalog.Table, to map
 		}
 	}
 	for _, x := range from.Indexes {
+		if x.IsCompanion() {
+			continue
+		}
 		if x.Constraint {
 			con := &ast.Constraint{Pos: l.Pos, Kind: ast.UniqueConstraint, Deferrable: x.Deferrable, Deferred: x.Deferred, NullsNotDistinct: x.NullsNotDistinct}
 			for _, c := range x.Include {

@@ -8,7 +8,6 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/expr"
-	"github.com/ssmr/ssmr/internal/sql/index"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -59,7 +58,7 @@ func (p *Planner) indexLookup(e *accessEstimator, terms []expr.Expr, bestRows fl
 	var lastResort *plan.IndexLookup
 	for i := range t.Indexes {
 		x := &t.Indexes[i]
-		if p.checkCancelled() != nil || index.New(t, x) == nil {
+		if p.checkCancelled() != nil || !servesLookups(t, x, terms) {
 			continue
 		}
 		l, assumed := p.lookupIn(t, x, terms), false
@@ -159,7 +158,7 @@ func indexAsTable(stop expr.Interrupter, t *catalog.Table, x *catalog.Index, ter
 	by := *t
 	by.ID, by.PrimaryKey, by.Placement = object.TableID(x.OID), nil, catalog.Placement{}
 	by.Columns = append(slices.Clip(t.Columns), catalog.SystemColumns[:]...)
-	for _, k := range x.Keys {
+	for n, k := range x.Keys {
 		if k.Column >= 0 {
 			by.PrimaryKey = append(by.PrimaryKey, k.Column)
 			continue
@@ -167,6 +166,11 @@ func indexAsTable(stop expr.Interrupter, t *catalog.Table, x *catalog.Index, ter
 		column := len(by.Columns)
 		by.PrimaryKey = append(by.PrimaryKey, column)
 		by.Columns = append(by.Columns, catalog.Column{Name: k.Value.Text, Type: k.Type})
+		if text, ok := k.CollatedText(); ok {
+			by.Columns[column].Name = declaredKeyName(t, x, n)
+			terms = collatedKey{text, expr.NewColumn(column, k.Type, "")}.translateAll(stop, terms)
+			continue
+		}
 		value, err := decodeIndexExpr(k.Value)
 		if err != nil {
 			continue

@@ -29,7 +29,7 @@ func (p *Planner) orderLookup(s *plan.Scan, order []command.SortKey, wanted floa
 	}
 	rows, unordered := p.tableRows(a.Table), best == 0
 	for i := range a.Table.Indexes {
-		l := p.orderedLookup(a, &a.Table.Indexes[i])
+		l := p.orderedLookup(a, &a.Table.Indexes[i], keys)
 		if l == nil || present != nil && len(l.Preconditions) > 0 { // it may be unusable for some parameter values
 			continue
 		}
@@ -44,9 +44,9 @@ func (p *Planner) orderLookup(s *plan.Scan, order []command.SortKey, wanted floa
 }
 
 // orderedLookup returns a lookup in x that finds all rows of an access path, even if it must scan the whole index. It
-// returns nil if x has no ordered local entries or lacks some rows.
-func (p *Planner) orderedLookup(a *plan.Access, x *catalog.Index) *plan.IndexLookup {
-	if x.Inverted || index.New(a.Table, x) == nil || p.checkCancelled() != nil {
+// returns nil if x has no ordered local entries for the sort keys, or lacks some rows.
+func (p *Planner) orderedLookup(a *plan.Access, x *catalog.Index, keys []expr.Expr) *plan.IndexLookup {
+	if x.Inverted || !servesLookups(a.Table, x, keys) || p.checkCancelled() != nil {
 		return nil
 	}
 	if l := p.lookupIn(a.Table, x, a.Conditions); l != nil {

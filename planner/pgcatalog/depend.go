@@ -280,6 +280,9 @@ func (s *Source) dependencies(t *catalog.Table) []dependency {
 	}
 	for i := range t.Indexes {
 		x := &t.Indexes[i]
+		if x.IsCompanion() {
+			continue
+		}
 		object, class := uint32(x.OID), uint32(classRelation)
 		if x.Constraint {
 			object, class = constraintOID(x), constraintRelation

@@ -198,6 +198,9 @@ func indexesOf(t *catalog.Table) (list []*classRow) {
 	}
 	for i := range t.Indexes {
 		x := &t.Indexes[i]
+		if x.IsCompanion() {
+			continue
+		}
 		list = append(list, &classRow{oid: uint32(x.OID), schema: t.Schema, name: x.Name, kind: indexKind, table: t, index: x})
 	}
 	return list

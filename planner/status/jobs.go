@@ -61,6 +61,7 @@ func jobRows(ctx context.Context, in Source, snap *catalog.Snapshot, viewer View
 		if !isVisible(snap, t) {
 			continue
 		}
+		listed := map[string]bool{}
 		for i := range t.Indexes {
 			x := &t.Indexes[i]
 			job := "CREATE INDEX"
@@ -68,9 +69,12 @@ func jobRows(ctx context.Context, in Source, snap *catalog.Snapshot, viewer View
 				job = "ADD CONSTRAINT"
 			}
 			switch left := unbuilt[x.OID]; {
+			case listed[x.Name]: // an index and its companion are one job
 			case x.Building:
+				listed[x.Name] = true
 				add(t, job, x.OID, x.Name, datum.Null)
 			case left > 0 && index.New(t, x) != nil:
+				listed[x.Name] = true
 				add(t, job, x.OID, x.Name, integer(len(partitions)-left))
 			}
 		}

@@ -51,6 +51,9 @@ func (l *ledger) auditQueries(catalog bool) []string {
 		when(l.localIndexes, viaIndex("folder")),
 		when(l.uniqueIndexes, viaIndex("label")),
 		when(l.globalIndexes, viaIndex("pages")),
+		when(l.collatedIndex, fmt.Sprintf("SELECT 'difference between a scan and a page of the collated index', 0, "+
+			"(ARRAY(SELECT id FROM ledger_document WHERE %[1]s > 'c' ORDER BY %[1]s, id LIMIT 5) <> "+
+			"ARRAY(SELECT id FROM ledger_document WHERE %[1]s || '' > 'c' ORDER BY %[1]s || '', id LIMIT 5))::int", documentTitle)),
 		when(catalog, fmt.Sprintf("SELECT 'migration', substr(name, %d)::bigint, 1 FROM (SELECT relname::text FROM pg_class UNION ALL "+
 			"SELECT attname::text FROM pg_attribute WHERE attrelid IN ('ledger_account'::regclass, 'ledger_counter'::regclass)) made (name) "+
 			"WHERE name ~ '^%s[0-9]+$'", len(migrationPrefix)+1, migrationPrefix)),

@@ -34,6 +34,7 @@ type ledgerFeatures struct {
 // ledgerSchema selects the features of the ledger's tables.
 type ledgerSchema struct {
 	uniqueIndexes, globalIndexes, localIndexes    bool
+	collatedIndex                                 bool
 	foreignKeys, deferredKeys, cascades           bool
 	triggers, deferredTriggers, sequences         bool
 	placementGroups, following, reference, plugin bool
@@ -77,6 +78,7 @@ func drawLedgerFeatures(c *choices) (f ledgerFeatures) {
 		}
 	}
 	f.schemaGroup = c.enabled("schema-group", when(!f.placementGroups, 0.5))
+	f.collatedIndex = c.enabled("collated-index", 0.5)
 	return f
 }
 
@@ -86,6 +88,9 @@ var tenantTables = []string{"ledger_receipt", "ledger_account", "ledger_counter"
 // accountsFunction is inlined into the queries that call it.
 const accountsFunction = `CREATE FUNCTION ledger_accounts(low bigint) RETURNS TABLE (id bigint, code bigint, balance bigint)
 LANGUAGE sql STABLE AS 'SELECT id, code, balance FROM ledger_account WHERE id >= low'`
+
+// documentTitle is the key of the collated index. Its order differs from that of its bytes.
+const documentTitle = `(translate(pages::text || label::text, '0123456789', 'aBcDéFgHiJ') COLLATE "en-x-icu")`
 
 // tallyFunction keeps the number of pages of all documents in ledger_tally.
 const tallyFunction = `CREATE FUNCTION ledger_count_pages() RETURNS trigger LANGUAGE plpgsql AS $$
@@ -134,6 +139,7 @@ func (l *ledger) setup(ctx context.Context, conn *pgx.Conn, w *workloadEnv) erro
 		when(l.globalIndexes, "CREATE INDEX ON ledger_document (pages) WITH (scope = 'global')"),
 		when(l.globalIndexes, "CREATE INDEX ON ledger_counter (n) WITH (scope = 'global')"),
 		accountsFunction,
+		when(l.collatedIndex, "CREATE INDEX ON ledger_document ("+documentTitle+")"),
 		when(l.triggers, tallyFunction),
 		when(l.triggers, "CREATE CONSTRAINT TRIGGER count_pages AFTER INSERT OR UPDATE OR DELETE ON ledger_document"+
 			when(l.deferredTriggers, " INITIALLY DEFERRED")+" FOR EACH ROW EXECUTE FUNCTION ledger_count_pages()"),

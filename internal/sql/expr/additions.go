@@ -38,6 +38,7 @@ func additions() []addition {
 			4210, 4211, 4212, 4213, 4214, 4215, 4216, 5001, 5003, 5004, 5006, 5007, 5009, 90700, 90701, 90702,
 			90703, 90704, 90705, 90706, 90707, 90708, 90709, 90710, 90711, 90712, 90713, 90714, 90715, 90716,
 		}},
+		{feature: format.CollatedIndexes, functions: []uint32{collatefn.IndexKeyOID, collatefn.LocaleOID}},
 		{feature: format.RowKeyParts, functions: []uint32{RowKeyPartOID, RowKeyPartOID + 1}},
 		{feature: format.WaitingSessions, functions: []uint32{3378}},
 		{feature: format.LeaderFunction, functions: []uint32{90042, 90043}},

@@ -15,8 +15,7 @@ type Collation struct {
 
 // NewSortKey returns an expression whose byte order is the order of x in a locale, which is a result of
 // collatefn.ParseLocale. For rows, locale may be a comma-separated list with an element for each field. The key of a
-// string is a text, and any other key has the type of x. Indexes and partition keys cannot match the result, so they
-// never supply that order.
+// string is a text, and any other key has the type of x. Only an index on CollatedText.IndexKey supplies that order.
 func NewSortKey(x Expr, locale string) (Expr, error) {
 	function := "collation_keys"
 	if t := x.Type(); t.IsString() || t == datum.Unknown {
@@ -79,7 +78,7 @@ func NewCollateClause(x Expr, name string, oid uint32) (Expr, error) {
 
 func isCollationCall(e Expr) bool {
 	c, ok := e.(*Call)
-	return ok && c.Fn.ID >= collatefn.KeyOID && c.Fn.ID <= collatefn.ValuesOID
+	return ok && c.Fn.ID >= collatefn.KeyOID && c.Fn.ID <= collatefn.LocaleOID
 }
 
 func isSortKey(c *Call) bool { return c.Fn.ID == collatefn.KeyOID || c.Fn.ID == collatefn.KeysOID }
@@ -97,7 +96,11 @@ func isSortKeyOf(key, x Expr) bool {
 // collation prints a call for which isCollationCall is true. A definition omits sort keys, because the binder derives
 // them again from its text.
 func (p *printer) collation(c *Call) {
-	arg, constant := c.Args[len(c.Args)-1].(*Const)
+	last := c.Args[min(1, len(c.Args)-1)]
+	if pinned, ok := last.(*Call); ok && pinned.Fn.ID == collatefn.LocaleOID {
+		last = pinned.Args[0]
+	}
+	arg, constant := last.(*Const)
 	if len(c.Args) == 1 || !constant || isSortKey(c) && p.definition {
 		p.expr(c.Args[0])
 		return

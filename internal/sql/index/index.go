@@ -60,6 +60,7 @@ type keyExpr struct {
 	expr.Expr
 	fold     func(byte) byte // converts the case of a byte; nil for no conversion
 	document *expr.Column    // jsonb column that the key is extracted from; usually nil
+	sortKey  bool            // the value is empty if a node with another collation version wrote the row
 }
 
 // New returns the Index for x, or nil if x has no local entries. That is the case if x is only global, if MayHaveEntries
@@ -86,6 +87,7 @@ func New(t *catalog.Table, x *catalog.Index) *Index {
 		}
 		if k.Column >= 0 {
 			n.keys[i].Expr = expr.NewColumn(k.Column, k.Type, t.Columns[k.Column].Name)
+			n.keys[i].sortKey = k.SortKey
 			if k.Type.Is(datum.CIText) {
 				n.keys[i].fold = lower
 			}
@@ -167,7 +169,7 @@ func (n *Index) expressionKey(c *catalog.StoredExpr) keyExpr {
 func (n *Index) key(x expr.Expr, fold func(byte) byte) keyExpr {
 	if document, steps := jsonPathSteps(x); steps > 0 {
 		n.Nodes += steps * stepNodes
-		return keyExpr{x, fold, document}
+		return keyExpr{Expr: x, fold: fold, document: document}
 	}
 	return keyExpr{Expr: n.bounded(x), fold: fold}
 }
@@ -259,7 +261,7 @@ func (k *keyExpr) value(env *expr.Env) (v datum.Datum, known bool) {
 	}
 	v, err := k.Eval(env)
 	switch {
-	case err != nil:
+	case err != nil, k.sortKey && !v.IsNull() && len(v.Bytes()) == 0:
 		return v, false
 	case v.Kind() == datum.KindNumeric:
 		return v, v.Numeric().Coeff.BitLen() <= maxNumericBits

@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/index"
 	"github.com/ssmr/ssmr/partitions/state/objects"
 	"github.com/ssmr/ssmr/partitions/state/schema"
@@ -61,6 +62,9 @@ func NewTopN(t *schema.Table, l *command.IndexLookup, order []command.SortKey, l
 	n := &TopN{limit: limit, unordered: len(order) == 0, indexKeys: len(keys)}
 	parts := make([]int, 0, len(keys)+len(t.Desc.PrimaryKey))
 	for _, k := range keys {
+		if k.SortKey {
+			k.Column = k.ValueColumn
+		}
 		parts, n.types = append(parts, k.Column), append(n.types, k.Type)
 	}
 	if t.Desc.ID.HoldsCopies() { // the key of a copy begins with its partition
@@ -91,6 +95,25 @@ func NewTopN(t *schema.Table, l *command.IndexLookup, order []command.SortKey, l
 		n.spans = append(n.spans, s)
 	}
 	return n
+}
+
+// SortColumn returns the table column whose order in the entries of a lookup is the order of x, or -1 if there is none.
+func SortColumn(t *schema.Table, l *command.IndexLookup, x expr.Expr) int {
+	if c, ok := x.(*expr.Column); ok {
+		return c.Index
+	}
+	wanted, ok := expr.OfSortKey(x)
+	if !ok || wanted.Column() < 0 {
+		return -1
+	}
+	if at := slices.IndexFunc(t.Desc.Indexes, func(x catalog.Index) bool { return x.OID == l.Index }); at >= 0 {
+		for _, k := range t.Desc.Indexes[at].Keys {
+			if stored, ok := k.CollatedText(); ok && stored.Locale == wanted.Locale && stored.Column() == wanted.Column() {
+				return k.ValueColumn
+			}
+		}
+	}
+	return -1
 }
 
 // withSharedPrefix finds the leading parts that have a single value in a span, and excludes the entries with unknown keys.

@@ -6,7 +6,6 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
-	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/index"
 	"github.com/ssmr/ssmr/partitions/state/conflicts"
 	"github.com/ssmr/ssmr/partitions/state/indexes"
@@ -61,10 +60,7 @@ func (q *Query) topN() *indexes.TopN {
 		return indexes.NewTopN(q.t, q.read.Lookup, order, q.read.Limit)
 	}
 	for _, o := range p.OrderBy {
-		c, plain := p.Project[o.Column].(*expr.Column)
-		if o.Column = -1; plain {
-			o.Column = c.Index
-		}
+		o.Column = indexes.SortColumn(q.t, q.read.Lookup, p.Project[o.Column])
 		order = append(order, o)
 	}
 	return indexes.NewTopN(q.t, q.read.Lookup, order, q.read.Limit)

@@ -142,7 +142,9 @@ func unfinishedConstraints(t *catalog.Table, own map[object.OID]bool) (left []ob
 func newConstraintOIDs(wanted, t *catalog.Table) map[object.OID]bool {
 	own := make(map[object.OID]bool)
 	for _, x := range t.Indexes {
-		if x.Building && slices.ContainsFunc(wanted.Indexes, func(w catalog.Index) bool { return w.Entries == 0 && w.Name == x.Name }) {
+		if x.Building && slices.ContainsFunc(wanted.Indexes, func(w catalog.Index) bool {
+			return w.Entries == 0 && w.Name == x.Name && w.IsCompanion() == x.IsCompanion()
+		}) {
 			own[x.OID] = true
 		}
 	}
@@ -179,6 +181,13 @@ func (dx *executor) buildOnce(ctx context.Context, t *catalog.Table, own map[obj
 	values, err := plan.UnbuiltIndexValues(t, local)
 	if err != nil {
 		return err
+	}
+	if len(values) > 0 && len(c.Indexes) > 0 { // without value columns, global indexes can be built by sorting
+		if err := dx.buildRows(ctx, &constraint.Set{Table: t, Indexes: c.Indexes}, nil, progress); err != nil {
+			return err
+		}
+		c.Indexes = nil
+		progress.restart()
 	}
 	if err := dx.buildRows(ctx, c, values, progress); err != nil {
 		return err
@@ -224,7 +233,9 @@ func (dx *executor) buildLocalIndexes(ctx context.Context, wanted, t *catalog.Ta
 	own := make(map[object.OID]bool)
 	for i := range t.Indexes {
 		x := &t.Indexes[i]
-		isNew := slices.ContainsFunc(wanted.Indexes, func(w catalog.Index) bool { return w.OID == 0 && w.Name == x.Name })
+		isNew := slices.ContainsFunc(wanted.Indexes, func(w catalog.Index) bool {
+			return w.OID == 0 && w.Name == x.Name && w.IsCompanion() == x.IsCompanion()
+		})
 		if isNew && !x.Global() && index.New(t, x) != nil {
 			own[x.OID] = true
 		}

@@ -33,7 +33,7 @@ func (a *addedConstraints) removeFrom(t *catalog.Table) *catalog.Table {
 	if len(next.Indexes) == len(t.Indexes) && len(next.ForeignKeys) == len(t.ForeignKeys) {
 		return nil
 	}
-	next.DropUnusedValueColumns()
+	next.DropUnusedIndexStorage()
 	return &next
 }
 

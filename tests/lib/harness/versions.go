@@ -9,10 +9,10 @@ import (
 )
 
 // BuildNextVersion builds an ssmr-server that pretends to have the next format version, and returns its path. That
-// version adds the function pretend_is_even(integer).
+// version adds the function pretend_is_even(integer), and has another collation version.
 func BuildNextVersion(t Reporter) string {
 	t.Helper()
-	return Build(t, "-ldflags", "-X github.com/ssmr/ssmr/internal/format.pretendNext=true")
+	return Build(t, "-ldflags", "-X github.com/ssmr/ssmr/internal/format.pretendNext=true -X github.com/ssmr/ssmr/internal/sql/expr/collatefn.version=next")
 }
 
 // BuildVersion builds ssmr-server from the last commit that had the given format version, and returns its path. It

@@ -4,7 +4,7 @@
 // internal function collation_key, whose results sort bytewise in the order of the collation. Strings that the
 // collation treats as equal are ordered by their bytes, so every collation is deterministic.
 //
-// A sort key is never stored, so a new version of the library cannot corrupt an index. It is never computed while a log
-// entry is applied, so replicas cannot diverge (see expr.BoundedCost). But a new order could invalidate rows that have
-// passed a CHECK constraint or the predicate of an index. The test of this package pins the order for that reason.
+// A sort key is never computed while a log entry is applied, so replicas cannot diverge (see expr.BoundedCost). An index
+// that stores sort keys also stores their Version (see internal/sql/index/DESIGN.md). A new order could still invalidate
+// rows that have passed a CHECK constraint or the predicate of an index, so the tests of this package pin the order.
 package collatefn

@@ -24,6 +24,11 @@ const (
 	// sort keys. locales is one locale, or a comma-separated list that has one for each field of a row.
 	KeysOID   = 90904
 	ValuesOID = 90905 // collation_values(keys) is the inverse of collation_keys for a value that contains no row
+	// IndexKeyOID is collation_index_key(text, locale, version), which returns a shorter sort key with the same order,
+	// truncated to MaxIndexKeyBytes. The result is empty if the version is not this binary's.
+	IndexKeyOID = 90906
+	// LocaleOID is collation_locale(locale, version), which returns the locale. It fails if the version is not this binary's.
+	LocaleOID = 90907
 )
 
 // Functions returns the internal functions of collations.
@@ -36,6 +41,8 @@ func Functions() []sqlfn.Def {
 		sqlfn.Define(UserClauseOID, "collation_clause", "anyelement,regcollation", "anyelement", "", firstArgument),
 		sqlfn.Define(KeysOID, "collation_keys", "anyelement,text", "anyelement", "", known.keys),
 		sqlfn.Define(ValuesOID, "collation_values", "anyelement", "anyelement", "", valuesOfKeys),
+		sqlfn.Define(IndexKeyOID, "collation_index_key", "text,text,text", "bytea", "", known.indexKey),
+		sqlfn.Define(LocaleOID, "collation_locale", "text,text", "text", "", localeOfVersion),
 	}
 }
 
@@ -78,6 +85,16 @@ func (c *collators) pool(locale string) *sync.Pool {
 
 // key implements collation_key.
 func (c *collators) key(env *sqlfn.Env, v, locale datum.Datum) (datum.Datum, error) {
+	var digits string
+	if err := c.withWeights(env, v, locale, func(weights []byte) { digits = hex.EncodeToString(weights) }); err != nil {
+		return datum.Datum{}, err
+	}
+	key, err := env.Concat(digits, keyEnd, v.Text())
+	return withText(v, key), err
+}
+
+// withWeights calls use with the collation weights of the string v. They are valid only during the call.
+func (c *collators) withWeights(env *sqlfn.Env, v, locale datum.Datum, use func(weights []byte)) error {
 	s := v.Text()
 	n := min(len(s), maxCollatedBytes)
 	for n < len(s) && n > 0 && !utf8.RuneStart(s[n]) {
@@ -88,15 +105,14 @@ func (c *collators) key(env *sqlfn.Env, v, locale datum.Datum) (datum.Datum, err
 		collated = strings.ToLower(collated)
 	}
 	if err := env.Spend(sqlfn.CallWork + 64*int64(n)); err != nil {
-		return datum.Datum{}, err
+		return err
 	}
 	pool := c.pool(locale.Text())
 	one := pool.Get().(*collator)
-	weights := hex.EncodeToString(one.KeyFromString(&one.buffer, collated))
+	use(one.KeyFromString(&one.buffer, collated))
 	one.buffer.Reset()
 	pool.Put(one)
-	key, err := env.Concat(weights, keyEnd, s)
-	return withText(v, key), err
+	return nil
 }
 
 // withText returns s as a value of the same kind as the string v.

@@ -1,0 +1,50 @@
+package collatefn
+
+import (
+	"unicode"
+
+	"golang.org/x/text/collate"
+	"golang.org/x/text/unicode/norm"
+
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr/sqlfn"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+)
+
+// revision must be raised if sort keys change although the versions of the tables do not. TestVersionPinsKeys fails then.
+const revision = "1"
+
+// version is a variable only so that a test can link a server with another value.
+var version = revision + "-" + collate.CLDRVersion + "-" + norm.Version + "-" + unicode.Version
+
+// Version identifies the sort keys that this binary computes. Keys of different versions must not be compared.
+func Version() string { return version }
+
+// MaxIndexKeyBytes is the length at which collation_index_key truncates its result. It must be at least index.MaxBytes,
+// so that the entry of a truncated key is recognized as truncated.
+const MaxIndexKeyBytes = 1024
+
+// indexKey implements collation_index_key. Two zero bytes end the weights, because they sort before every weight.
+func (c *collators) indexKey(env *sqlfn.Env, v, locale, wanted datum.Datum) (datum.Datum, error) {
+	if wanted.Text() != version {
+		return datum.NewBytes([]byte{}), nil
+	}
+	var key []byte
+	err := c.withWeights(env, v, locale, func(weights []byte) {
+		key = make([]byte, min(len(weights)+2+len(v.Text()), MaxIndexKeyBytes))
+		if end := copy(key, weights) + 2; end < len(key) {
+			copy(key[end:], v.Text())
+		}
+	})
+	return datum.NewBytes(key), err
+}
+
+// localeOfVersion implements collation_locale.
+func localeOfVersion(locale, wanted datum.Datum) (datum.Datum, error) {
+	if wanted.Text() != version {
+		return datum.Datum{}, pgerror.New(pgerror.ObjectNotInPrerequisiteState, "nodes have different collation versions").
+			WithDetail("The statement was planned with version %s, but a node that stores its rows has version %s.", wanted.Text(), version).
+			WithHint("Run the same build of the server on all nodes.")
+	}
+	return locale, nil
+}
