@@ -16,6 +16,7 @@ func Extensions() []Extension {
 		{"btree_gin", "1.3", "scalar columns in gin indexes"},
 		{"btree_gist", "1.7", "accepted so that existing schemas load"},
 		{citext, "1.6", "a text type whose comparisons ignore case"},
+		{"fuzzystrmatch", "1.1", "edit distances and phonetic codes"},
 		{string(ModDateTime), "1.0", "a trigger function that stores the time of each update"},
 		{StatementsExtension, "1.10", "call counts and timings for each kind of statement"},
 		{"pg_trgm", "1.6", "fuzzy matching of text by its sequences of three characters"},

@@ -60,6 +60,8 @@ var (
 	RootPolicyColumn   = Feature{12} // tables that share placement groups without having the column of the policy list or range
 	Delegation         = Feature{12} // statements that run on the node that has their rows, and command.Prepare.Receipt
 	CollatedIndexes    = Feature{12} // companions of indexes, and collation versions in pushed-down expressions
+	Normalization      = Feature{12} // NORMALIZE and IS NORMALIZED
+	FuzzyStrMatch      = Feature{12} // the extension fuzzystrmatch
 	SchemaGroups       = Feature{12} // a schema as one placement group
 	ChangeLog          = Feature{12} // timestamps, the change log and its consumers
 )

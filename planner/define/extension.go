@@ -34,6 +34,11 @@ func (b *binder) createExtension(s *ast.CreateExtension) (*plan.Plan, error) {
 			return nil, err
 		}
 	}
+	if s.Name.Name == "fuzzystrmatch" {
+		if err := b.Config.Catalog.Cluster.Require(format.FuzzyStrMatch, "extension %s", s.Name.Name); err != nil {
+			return nil, err
+		}
+	}
 	trusted := s.Name.Name != catalog.StatementsExtension && s.Name.Name != string(catalog.ModDateTime) // as in PostgreSQL
 	if !trusted && !b.actor().Superuser {
 		return nil, pgerror.New(pgerror.InsufficientPrivilege, "permission denied to create extension %q", s.Name.Name).

@@ -304,7 +304,6 @@ func (p *parser) isTest(left ast.Expr, t *lexer.Token, basic bool) (ast.Expr, er
 		return &ast.IsNull{Pos: at(t), X: left, Not: true}, nil
 	}
 	not := p.acceptWord("not")
-	what := p.tok()
 	if p.acceptWords("distinct", "from") {
 		right, err := p.binary(levelIs+1, basic)
 		if err != nil {
@@ -315,11 +314,18 @@ func (p *parser) isTest(left ast.Expr, t *lexer.Token, basic bool) (ast.Expr, er
 		}
 		return &ast.IsDistinct{Pos: at(t), L: left, R: right, Not: not}, nil
 	}
-	if p.atAnyWord("document", "normalized", "nfc", "nfd", "nfkc", "nfkd") {
-		return nil, p.unsupported(at(t), "IS %s", map[bool]string{true: "DOCUMENT", false: "NORMALIZED"}[what.Text == "document"])
+	if p.atAnyWord("document") {
+		return nil, p.unsupported(at(t), "IS DOCUMENT")
 	}
 	if basic {
 		return nil, p.syntaxError()
+	}
+	if form := p.normalForm(); form != nil || p.atAnyWord("normalized") {
+		var test ast.Expr = &ast.Call{Pos: at(t), Name: "is_normalized", Args: append([]ast.Expr{left}, form...), Special: true}
+		if not {
+			test = &ast.Not{Pos: at(t), X: test}
+		}
+		return test, p.expectWord("normalized")
 	}
 	if p.acceptWord("null") {
 		return &ast.IsNull{Pos: at(t), X: left, Not: not}, nil

@@ -2,6 +2,7 @@ package dialect
 
 import (
 	"strconv"
+	"strings"
 
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
@@ -27,8 +28,6 @@ func (p *parser) specialCall(t *lexer.Token) (e ast.Expr, ok bool, err error) {
 			return nil, true, p.unsupported(at(t), "XML")
 		case "treat":
 			return nil, true, p.unsupported(at(t), "TREAT")
-		case "normalize":
-			return nil, true, p.unsupported(at(t), "NORMALIZE")
 		}
 		return nil, false, nil
 	}
@@ -57,6 +56,8 @@ func (p *parser) specialSyntax(name string) func(*lexer.Token) (ast.Expr, error)
 		return p.nullIf
 	case "extract":
 		return p.extract
+	case "normalize":
+		return p.normalize
 	case "position":
 		return p.position
 	case "substring":
@@ -123,6 +124,31 @@ func (p *parser) extract(t *lexer.Token) (ast.Expr, error) {
 	x, err := p.expr()
 	name := &ast.Literal{Pos: at(field), Kind: ast.String, Text: field.Text}
 	return &ast.Call{Pos: at(t), Name: "extract", Args: []ast.Expr{name, x}}, err
+}
+
+// normalize parses NORMALIZE(x [, form]).
+func (p *parser) normalize(t *lexer.Token) (ast.Expr, error) {
+	x, err := p.expr()
+	if err != nil {
+		return nil, err
+	}
+	var form []ast.Expr
+	if p.acceptSymbol(",") {
+		if form = p.normalForm(); form == nil {
+			return nil, p.syntaxError()
+		}
+	}
+	return &ast.Call{Pos: at(t), Name: "normalize", Args: append([]ast.Expr{x}, form...)}, nil
+}
+
+// normalForm parses an optional Unicode normalization form, and returns it as a list of at most one argument.
+func (p *parser) normalForm() []ast.Expr {
+	if !p.atAnyWord("nfc", "nfd", "nfkc", "nfkd") {
+		return nil
+	}
+	t := p.tok()
+	p.i++
+	return []ast.Expr{&ast.Literal{Pos: at(t), Kind: ast.String, Text: strings.ToUpper(t.Text)}}
 }
 
 // position parses POSITION(a IN b), which is position(b, a).

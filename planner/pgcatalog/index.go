@@ -150,7 +150,7 @@ func isCall(encoded []byte) bool {
 	}
 	text := expr.Format(e)
 	name, _, ok := strings.Cut(text, "(")
-	return ok && name != "" && name == expr.QuoteIdent(name) && strings.HasSuffix(text, ")")
+	return ok && name != "" && (name == expr.QuoteIdent(name) || name == "NORMALIZE") && strings.HasSuffix(text, ")")
 }
 
 // indexDefinition implements pg_get_indexdef, for a whole index or for one of its columns.

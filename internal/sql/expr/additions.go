@@ -39,6 +39,8 @@ func additions() []addition {
 			90703, 90704, 90705, 90706, 90707, 90708, 90709, 90710, 90711, 90712, 90713, 90714, 90715, 90716,
 		}},
 		{feature: format.CollatedIndexes, functions: []uint32{collatefn.IndexKeyOID, collatefn.LocaleOID}},
+		{feature: format.Normalization, functions: []uint32{4350, 4351, 90910, 90911}},
+		{feature: format.FuzzyStrMatch, functions: []uint32{90920, 90921, 90922, 90923, 90924, 90925, 90926, 90927, 90928, 90929}},
 		{feature: format.RowKeyParts, functions: []uint32{RowKeyPartOID, RowKeyPartOID + 1}},
 		{feature: format.WaitingSessions, functions: []uint32{3378}},
 		{feature: format.LeaderFunction, functions: []uint32{90042, 90043}},

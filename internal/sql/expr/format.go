@@ -2,6 +2,7 @@ package expr
 
 import (
 	"cmp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -314,6 +315,19 @@ func (c *Call) format(p *printer) {
 		p.close()
 	case isCollationCall(c):
 		p.collation(c)
+	case c.Fn.Name == "normalize" && hasKeywordForm(c):
+		p.put("NORMALIZE(")
+		if p.expr(c.Args[0]); len(c.Args) > 1 {
+			p.put(", ", c.Args[1].(*Const).Value.Text())
+		}
+		p.put(")")
+	case c.Fn.Name == "is_normalized" && hasKeywordForm(c):
+		p.put("(")
+		p.operand(c.Args[0], c)
+		if p.put(" IS "); len(c.Args) > 1 {
+			p.put(c.Args[1].(*Const).Value.Text(), " ")
+		}
+		p.put("NORMALIZED)")
 	case isKeywordFunction(c.Fn.Name) && len(c.Args) == 0:
 		p.put(strings.ToUpper(c.Fn.Name))
 	case c.Fn.Name == "extract" && len(c.Args) == 2 && isConst(c.Args[0]):
@@ -328,6 +342,11 @@ func (c *Call) format(p *printer) {
 		p.list(c.Args, ", ")
 		p.put(")")
 	}
+}
+
+// hasKeywordForm reports whether the normalization form of a call is absent or can be written as a keyword.
+func hasKeywordForm(c *Call) bool {
+	return len(c.Args) == 1 || isConst(c.Args[1]) && slices.Contains([]string{"NFC", "NFD", "NFKC", "NFKD"}, c.Args[1].(*Const).Value.Text())
 }
 
 // ExtensionNames is an optional interface of datum.CatalogNames. It qualifies the functions and operators of extensions

@@ -12,6 +12,8 @@ func ExtensionOf(function string) string {
 		return "pgcrypto"
 	case "show_trgm", "similarity", "similarity_op", "similarity_dist", "show_limit", "set_limit":
 		return "pg_trgm"
+	case "levenshtein", "levenshtein_less_equal", "soundex", "text_soundex", "difference", "metaphone", "dmetaphone", "dmetaphone_alt":
+		return "fuzzystrmatch"
 	case "moddatetime", "unaccent":
 		return function
 	case "pg_stat_statements", "pg_stat_statements_reset":

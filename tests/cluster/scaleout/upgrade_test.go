@@ -42,6 +42,8 @@ var gatedStatements = map[int][]string{
 	},
 	12: {
 		"CREATE TABLE gathered (id integer PRIMARY KEY) WITH (placement = 'auto')",
+		"CREATE EXTENSION fuzzystrmatch",
+		"SELECT normalize('a')",
 		"ALTER CLUSTER SET (split_load = 500)",
 		"CREATE SCHEMA IF NOT EXISTS tenant; ALTER SCHEMA tenant SET (placement = 'hash')",
 		"SELECT * FROM ssmr.databases",

@@ -1,0 +1,20 @@
+-- Unicode normalization.
+SELECT normalize(U&'a\0308'), normalize('ä', NFD)::bytea, normalize('ﬁ²', nfkc), normalize('ẛ', NFKD)::bytea, normalize(''), normalize(NULL);
+SELECT 'ä' IS NORMALIZED, 'ä' IS NFD NORMALIZED, 'ﬁ' IS NOT NFKC NORMALIZED, 'a' || U&'\0308' IS NOT NORMALIZED, NULL IS NORMALIZED;
+SELECT "normalize"('²', 'nfkc'), pg_catalog.normalize('a'), is_normalized('a'), is_normalized('ä', 'NFD');
+SELECT "normalize"('a', 'other');
+SELECT is_normalized('', 'other');
+SELECT normalize('a', 'NFC');
+SELECT 'a' IS NFC;
+SELECT md5(normalize('a' || repeat(U&'\0301\0323', 700))), md5(normalize(repeat(U&'\1100\1161\11A8e\0301', 900))), 'x' || repeat(U&'\0301', 40) IS NORMALIZED;
+SELECT normalize(U&'\+010041\0301')::bytea, normalize(U&'\+011099\+0110BA')::bytea, normalize(U&'\1100\314F', NFKC)::bytea;
+SELECT f, md5("normalize"(s, f)) FROM (SELECT string_agg(chr(g) || chr(768 + g % 50) || chr(768 + g % 41), '' ORDER BY g) s FROM generate_series(1, 13300) g) x, unnest('{NFC,NFD,NFKC,NFKD}'::text[]) f ORDER BY f;
+CREATE TABLE no_t (w text CHECK (w IS NFC NORMALIZED), plain text GENERATED ALWAYS AS (normalize(w, NFKC)) STORED);
+CREATE UNIQUE INDEX no_w ON no_t (normalize(w, NFKD));
+INSERT INTO no_t VALUES ('ﬁ') RETURNING *;
+INSERT INTO no_t VALUES ('fi');
+INSERT INTO no_t VALUES (U&'a\0308');
+CREATE VIEW no_v AS SELECT normalize(w), w IS NOT NORMALIZED AS odd FROM no_t;
+SELECT * FROM no_v;
+SELECT pg_get_viewdef('no_v', true), pg_get_indexdef('no_w'::regclass), pg_get_constraintdef(oid) FROM pg_constraint WHERE conname = 'no_t_w_check';
+DROP TABLE no_t CASCADE;
