@@ -3,8 +3,10 @@ package oracle
 import (
 	"context"
 	"encoding/binary"
+	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/lib/backoff"
 	"github.com/ssmr/ssmr/internal/lib/wire"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -36,6 +38,11 @@ func (r *Staging) Reserve(ctx context.Context, n int) (oids []object.OID, versio
 		}
 	}
 	return oids, r.txn.next.Clock, nil
+}
+
+// ReserveName keeps other transactions from using a name until this one ends. It waits for a transaction that has reserved it.
+func (r *Staging) ReserveName(ctx context.Context, name catalog.QualifiedName) error {
+	return r.txn.claim(ctx, state.ClaimRequest{First: !r.txn.claimed.Load(), Names: []catalog.QualifiedName{name}})
 }
 
 // Stage adds schemas with reserved OIDs to the catalog, or objects in such schemas. It returns when all partitions
@@ -73,7 +80,12 @@ func (r *Staging) Commit(ctx context.Context, build func(*catalog.Snapshot) (*ca
 
 func (r *Staging) apply(ctx context.Context, phase state.RestorePhase, build func(*catalog.Snapshot) (*catalog.StagingStep, error)) error {
 	c := r.txn.c
-	for range maxPrepares {
+	var delay backoff.Exponential
+	for attempt := range maxPrepares {
+		// Of the steps that are built from one catalog, only one succeeds, so many concurrent transactions must spread out.
+		if attempt > 1 && !backoff.Sleep(ctx, delay.Next(time.Millisecond, 200*time.Millisecond)) {
+			return context.Cause(ctx)
+		}
 		if err := c.Refresh(ctx); err != nil {
 			return err
 		}

@@ -77,14 +77,7 @@ func (r *statementRun) runBackupEngine(ctx context.Context, tag string, run func
 	if err := s.beginSuperuserStatement(ctx, tag); err != nil {
 		return err
 	}
-	var alias string
-	if s.catalog.database == 0 {
-		alias = s.conn.Database
-	}
-	result, err := run(engine, backups.Session{
-		User: s.identity.acting.name, InitialDatabase: s.backend.firstDatabase(), Alias: alias,
-		Settings: s.settings.derived.execution, Progress: s.conn.activity.SetJobProgress,
-	})
+	result, err := run(engine, s.backupSession())
 	if err != nil {
 		return err
 	}
@@ -92,6 +85,17 @@ func (r *statementRun) runBackupEngine(ctx context.Context, tag string, run func
 	row := []datum.Datum{datum.NewText(result.ID), datum.NewInt(result.Tables), datum.NewInt(result.Rows), datum.NewInt(result.Bytes)}
 	r.result, r.columns = &staticResult{tag: tag, rows: [][]datum.Datum{row}}, backupColumns()
 	return nil
+}
+
+func (s *Session) backupSession() backups.Session {
+	var alias string
+	if s.catalog.database == 0 {
+		alias = s.conn.Database
+	}
+	return backups.Session{
+		User: s.identity.acting.name, InitialDatabase: s.backend.firstDatabase(), Alias: alias,
+		Settings: s.settings.derived.execution, Progress: s.conn.activity.SetJobProgress,
+	}
 }
 
 // BackUpCluster runs BACKUP in an internal session. Like a client's statement, it is audited and appears in ssmr.jobs.

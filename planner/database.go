@@ -3,6 +3,7 @@ package planner
 import (
 	"cmp"
 	"context"
+	"maps"
 	"sync"
 	"time"
 
@@ -30,13 +31,15 @@ func (v *databaseCatalogCache) view(whole *catalog.Snapshot, database object.OID
 	if v.views == nil {
 		v.views = make(map[object.OID]databaseCatalog)
 	}
+	if _, known := v.views[database]; !known { // test runners create and drop databases without end
+		maps.DeleteFunc(v.views, func(id object.OID, _ databaseCatalog) bool { return id != 0 && whole.Definitions.Get(id) == nil })
+	}
 	in := whole.ForDatabase(database)
 	v.views[database] = databaseCatalog{whole, in}
 	return in
 }
 
-// databaseLookupTimeout limits how long a login waits for the oracle if the node does not know the requested
-// database.
+// databaseLookupTimeout limits how long a login waits for the oracle.
 const databaseLookupTimeout = time.Second
 
 // firstDatabase returns the name of the cluster's first database, as sessions in other databases see it.
@@ -130,23 +133,31 @@ func lookUpName[T any](v *catalogView, lookUp func() (T, error)) (T, error) {
 func (v *catalogView) findDatabase(ctx context.Context, name string) error {
 	known := v.backend.deps.Catalog
 	first := v.backend.cfg.Database
-	if known.Catalog().DatabaseNamed(name) == nil && name != first {
-		ctx, cancel := context.WithTimeout(ctx, databaseLookupTimeout+4*v.backend.deps.Executor.RoundTrip()) // the database may have just been created
-		defer cancel()
-		_ = known.Refresh(ctx)
+	lookup, cancel := context.WithTimeout(ctx, databaseLookupTimeout+4*v.backend.deps.Executor.RoundTrip())
+	defer cancel()
+	if known.Catalog().DatabaseNamed(name) != nil {
+		known.TryRefresh(lookup) // the database may have just been altered, or replaced by a new copy of its template
+	} else if name != first {
+		_ = known.Refresh(lookup) // the database may have just been created
 	}
 	switch d := known.Catalog().DatabaseNamed(name); {
+	case d != nil && d.NoConnections:
+		return errNoConnections(name)
 	case d != nil:
 		v.database = d.OID
 	case name == v.backend.firstDatabase():
 	case name == catalog.MaintenanceDatabase || name == catalog.TemplateDatabase:
 		return v.makeDatabase(ctx, name)
 	case name == catalog.EmptyDatabase:
-		return pgerror.New(pgerror.ObjectNotInPrerequisiteState, "database \"%s\" is not currently accepting connections", name)
+		return errNoConnections(name)
 	case first != "":
 		return pgerror.New(pgerror.InvalidCatalogName, "database \"%s\" does not exist", name)
 	}
 	return nil
+}
+
+func errNoConnections(name string) error {
+	return pgerror.New(pgerror.ObjectNotInPrerequisiteState, "database \"%s\" is not currently accepting connections", name)
 }
 
 // makeDatabase creates the database that the client requested, owned by the bootstrap role. It also succeeds if

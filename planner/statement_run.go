@@ -198,8 +198,11 @@ func (r *statementRun) startOnce(ctx context.Context) error {
 	if done, err := r.rewriteOnline(ctx, p); done {
 		return err
 	}
+	if c, ok := p.Root.(*plan.ChangeDefinitions); ok && c.Template != 0 {
+		return r.copyDatabase(ctx, p, c)
+	}
 	_, isDo := r.st.tree.(*ast.Do)
-	r.chooseTransaction(isDo || p.Routines.Any() || ddlRunsRoutines(p))
+	r.chooseTransaction(isDo || p.AltersDatabases || p.Routines.Any() || ddlRunsRoutines(p))
 	if u, ok := p.Root.(*plan.Utility); ok {
 		return r.utility(ctx, u)
 	}
@@ -275,6 +278,9 @@ func (r *statementRun) startOnce(ctx context.Context) error {
 	r.result, r.execution, r.plan, r.columns = x, x, p, p.Columns
 	if p.Procedure != nil {
 		return r.callProcedure(ctx)
+	}
+	if p.AltersDatabases {
+		return r.alterDatabases(ctx)
 	}
 	if joined && projectsAfterLimit(p) {
 		r.result = &prefetchResult{statementResult: x}

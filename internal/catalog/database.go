@@ -18,6 +18,14 @@ const (
 	EmptyDatabase       = "template0"
 )
 
+// IsTemplate reports whether every role with CREATEDB may copy the database d, which is nil for the initial database.
+func (d *Definition) IsTemplate() bool {
+	if d != nil && d.Template != nil {
+		return *d.Template
+	}
+	return d != nil && d.Name == TemplateDatabase
+}
+
 // DatabaseNamed returns the user-created database with the given name, or nil if there is none.
 func (s *Snapshot) DatabaseNamed(name string) *Definition {
 	return s.Definition(QualifiedName{Name: name, Space: DatabaseNames})

@@ -25,6 +25,10 @@ type Definition struct {
 	Slot object.HashSlot `json:"slot,omitempty"`
 	// Publication is set for a publication, whose Schema is 0.
 	Publication *Publication `json:"publication,omitempty"`
+	// Template is a database's option IS_TEMPLATE, or nil if it has the default. See IsTemplate.
+	Template *bool `json:"template,omitempty"`
+	// NoConnections is set for a database with ALLOW_CONNECTIONS false.
+	NoConnections bool `json:"no_connections,omitempty"`
 }
 
 // Dependencies returns the OIDs of the tables and definitions that a routine or an operator depends on, or of the

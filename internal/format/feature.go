@@ -54,6 +54,7 @@ var (
 	InstallationStatus = Feature{12} // the call that asks whether a large commit is being installed
 	DatabaseAllocation = Feature{12} // MOVE DATABASE, raft_groups, and splits and balance by size and load
 	LeaderFunction     = Feature{12} // ssmr.leader
+	ActivityCounters   = Feature{12} // pg_stat_reset, and the calls that collect the counters of all nodes
 	OptionalParents    = Feature{12} // followed keys that are nullable, deferrable or disabled
 	EntriesWithParents = Feature{12} // unique index entries in the placement groups of following tables
 	ColocatedKeys      = Feature{12} // catalog.ForeignKey.Colocated, and the requests that rely on it
@@ -62,6 +63,7 @@ var (
 	CollatedIndexes    = Feature{12} // companions of indexes, and collation versions in pushed-down expressions
 	Normalization      = Feature{12} // NORMALIZE and IS NORMALIZED
 	FuzzyStrMatch      = Feature{12} // the extension fuzzystrmatch
+	DatabaseTemplates  = Feature{12} // IS_TEMPLATE and ALLOW_CONNECTIONS
 	SchemaGroups       = Feature{12} // a schema as one placement group
 	ChangeLog          = Feature{12} // timestamps, the change log and its consumers
 )

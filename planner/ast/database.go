@@ -4,21 +4,25 @@ package ast
 // honor.
 type CreateDatabase struct {
 	Pos
-	Name   Ident
-	Owner  *RoleName // nil means the current role
-	Empty  bool      // TEMPLATE template0 was specified
-	Locale Locale
+	Name     Ident
+	Owner    *RoleName // nil means the current role
+	Template string    // empty for the default
+	Locale   Locale
+	Options  DatabaseOptions
 }
 
-// AlterDatabase is ALTER DATABASE <name> OWNER TO <role>, or RENAME TO <name>.
+// DatabaseOptions holds the options that ALTER DATABASE can change. An option that was omitted is nil.
+type DatabaseOptions struct {
+	IsTemplate, AllowConnections *bool
+}
+
+// AlterDatabase is ALTER DATABASE <name> OWNER TO <role>, RENAME TO <name>, or [WITH] <option> ...
 type AlterDatabase struct {
 	Pos
-	Name   Ident
-	Owner  RoleName
-	Rename *Ident
-	// Unchanged is true if the statement has no effect, because it only sets options to values that are fixed in
-	// ssmr, such as CONNECTION LIMIT -1.
-	Unchanged bool
+	Name    Ident
+	Owner   RoleName
+	Rename  *Ident
+	Options *DatabaseOptions
 }
 
 // DropDatabase is DROP DATABASE [IF EXISTS] <name> [[WITH] (FORCE)].

@@ -200,15 +200,25 @@ func (b *backupRun) readSequences(ctx context.Context, img *image) error {
 func (b *backupRun) writePlacements(ctx context.Context, w *backup.Writer, img *image) error {
 	b.progress.begin("copying placements", "", 0)
 	out := recordWriter{backup: w, name: placementsFile}
+	err := b.scanPlacements(ctx, img.Tables, func(p object.PartitionID, payload []byte) error { return out.write(ctx, p, payload) })
+	if err != nil {
+		return err
+	}
+	img.Placements = out.count
+	return out.close()
+}
+
+// scanPlacements passes the explicit placements of the tables to use, as records of placementsFile.
+func (e *Engine) scanPlacements(ctx context.Context, tables []*catalog.Table, use useRecord) error {
 	copied := make(map[object.TableID]bool)
-	for _, t := range img.Tables {
+	for _, t := range tables {
 		id := directoryTable(t)
 		if t.IsView() || copied[id] {
 			continue
 		}
 		copied[id] = true
 		for from := object.NewID(id, nil); from != ""; {
-			list, next, err := b.deps.Oracle.ExplicitPlacements(ctx, from)
+			list, next, err := e.deps.Oracle.ExplicitPlacements(ctx, from)
 			if err != nil {
 				return err
 			}
@@ -217,15 +227,14 @@ func (b *backupRun) writePlacements(ctx context.Context, w *backup.Writer, img *
 				if p.Pinned {
 					payload[0] = 1
 				}
-				if err := out.write(ctx, p.Partition, payload); err != nil {
+				if err := use(p.Partition, payload); err != nil {
 					return err
 				}
 			}
 			from = next
 		}
 	}
-	img.Placements = out.count
-	return out.close()
+	return nil
 }
 
 // directoryTable returns the ID with which the directory entries of a table's rows begin.
@@ -236,13 +245,17 @@ func directoryTable(t *catalog.Table) object.TableID {
 	return t.ID
 }
 
-func (b *backupRun) writeRows(ctx context.Context, w *backup.Writer, img *image, export *scans.Export) error {
-	sizes, _ := b.deps.Executor.TableSizes(ctx) // only for the estimate
-	var total int64
+// estimateRows returns the approximate number of rows in b.tables, for progress reports.
+func (b *backupRun) estimateRows(ctx context.Context) (total int64) {
+	sizes, _ := b.deps.Executor.TableSizes(ctx)
 	for _, t := range b.tables {
 		total += sizes[t.ID].Objects
 	}
-	b.progress.begin("copying rows", "rows", total)
+	return total
+}
+
+func (b *backupRun) writeRows(ctx context.Context, w *backup.Writer, img *image, export *scans.Export) error {
+	b.progress.begin("copying rows", "rows", b.estimateRows(ctx))
 	img.Rows = make(map[object.OID]int64)
 	for _, t := range b.tables {
 		if t.IsView() {
@@ -264,10 +277,20 @@ func (b *backupRun) writeRows(ctx context.Context, w *backup.Writer, img *image,
 // writeTable copies the rows of t to the file of a table or an index. It passes the size of each batch to copied.
 func (b *backupRun) writeTable(ctx context.Context, w *backup.Writer, img *image, export *scans.Export, t *catalog.Table, of object.OID, copied func(int)) error {
 	out := recordWriter{backup: w, name: rowsFile(of)}
-	for _, p := range img.Partitions {
+	write := func(p object.PartitionID, row []byte) error { return out.write(ctx, p, row) }
+	if err := scanRows(ctx, export, t, img.Partitions, write, copied); err != nil {
+		return err
+	}
+	img.Rows[of] = out.count
+	return out.close()
+}
+
+// scanRows passes the rows of t to use, and the size of each batch to copied.
+func scanRows(ctx context.Context, export *scans.Export, t *catalog.Table, partitions []catalog.Partition, use useRecord, copied func(int)) error {
+	for _, p := range partitions {
 		err := export.Scan(ctx, t, p.ID, func(rows [][]byte) error {
 			for _, row := range rows {
-				if err := out.write(ctx, p.ID, row); err != nil {
+				if err := use(p.ID, row); err != nil {
 					return err
 				}
 			}
@@ -278,8 +301,7 @@ func (b *backupRun) writeTable(ctx context.Context, w *backup.Writer, img *image
 			return err
 		}
 	}
-	img.Rows[of] = out.count
-	return out.close()
+	return nil
 }
 
 func writeJSONFile(ctx context.Context, w *backup.Writer, name string, value any) error {

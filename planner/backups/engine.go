@@ -75,6 +75,8 @@ type Policies interface {
 type RestoreTxn interface {
 	// Reserve returns n unused OIDs in ascending order, and a version for new descriptors.
 	Reserve(ctx context.Context, n int) (oids []object.OID, version uint64, err error)
+	// ReserveName keeps other transactions from using a name. It waits for a transaction that has reserved it.
+	ReserveName(ctx context.Context, name catalog.QualifiedName) error
 	// Stage adds schemas with reserved OIDs, or objects in them. The oracle drops them unless Commit succeeds.
 	Stage(ctx context.Context, build func(*catalog.Snapshot) (*catalog.StagingStep, error)) error
 	// Commit applies the last step. It cannot be canceled.

@@ -74,9 +74,32 @@ func (w *recordWriter) close() error {
 	return w.file.Close()
 }
 
-// readRecords passes each record of a file to use, and fails unless there are exactly count. The payload is valid only
-// during the call.
-func readRecords(ctx context.Context, r *backup.Reader, name string, count int64, account *memory.Account, use func(object.PartitionID, []byte) error) error {
+// useRecord receives a record. The payload is valid only during the call.
+type useRecord func(p object.PartitionID, payload []byte) error
+
+// fileSource is the recordSource of a backup.
+type fileSource struct {
+	reader  *backup.Reader
+	img     *image
+	account *memory.Account
+}
+
+func (s fileSource) rows(ctx context.Context, of object.OID, use useRecord) error {
+	return readRecords(ctx, s.reader, rowsFile(of), s.img.Rows[of], s.account, use)
+}
+
+func (s fileSource) placements(ctx context.Context, use useRecord) error {
+	return readRecords(ctx, s.reader, placementsFile, s.img.Placements, s.account, use)
+}
+
+func (s fileSource) errInvalid(file, reason string, args ...any) error {
+	return errDamaged(s.reader, file, reason, args...)
+}
+
+func (s fileSource) reason() string { return "restored from backup " + s.reader.Manifest.ID }
+
+// readRecords passes each record of a file to use, and fails unless there are exactly count.
+func readRecords(ctx context.Context, r *backup.Reader, name string, count int64, account *memory.Account, use useRecord) error {
 	if count == 0 {
 		return nil
 	}

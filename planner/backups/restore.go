@@ -54,6 +54,7 @@ func (e *Engine) Restore(ctx context.Context, s Session, req RestoreRequest) (Re
 	if err := r.placeReplicas(ctx); err != nil {
 		return Result{}, clientError(ctx, "RESTORE", err)
 	}
+	r.source = fileSource{r.reader, r.img, s.Settings.Memory}
 	result := r.img.result(r.reader.Manifest)
 	txn := e.deps.BeginStaging()
 	defer txn.Close(ctx)
@@ -63,25 +64,32 @@ func (e *Engine) Restore(ctx context.Context, s Session, req RestoreRequest) (Re
 	if result.Rows = r.loadedRows; r.point != nil {
 		result.Bytes += r.point.storedSize(backup.Rows) + r.point.storedSize(backup.Schema)
 	}
-	r.progress.begin("committing", "", 0)
-	err = txn.Commit(ctx, func(snap *catalog.Snapshot) (*catalog.StagingStep, error) { return r.commitStep(snap, r.newRoles) })
-	if pgerror.As(err) != nil {
+	if err := r.commit(ctx, txn); err != nil {
 		return Result{}, err
-	} else if err != nil {
-		return Result{}, pgerror.New(pgerror.SerializationFailure, "could not commit the restore: %v", err).WithDetail("The statement did not take effect.")
 	}
 	e.cfg.Logger.Info("restore complete", "id", result.ID, "url", u, "database", req.Database, "rows", result.Rows)
 	return result, nil
 }
 
-// restoreRun is one RESTORE statement.
+// commit makes the staged objects visible. Its error is suitable for the client.
+func (r *restoreRun) commit(ctx context.Context, txn RestoreTxn) error {
+	r.progress.begin("committing", "", 0)
+	err := txn.Commit(ctx, func(snap *catalog.Snapshot) (*catalog.StagingStep, error) { return r.commitStep(snap, r.newRoles) })
+	if err != nil && pgerror.As(err) == nil {
+		return pgerror.New(pgerror.SerializationFailure, "could not commit %s: %v", r.progress.now.Command, err).WithDetail("The statement did not take effect.")
+	}
+	return err
+}
+
+// restoreRun is one RESTORE statement, or one attempt to copy a template.
 type restoreRun struct {
 	*Engine
 	target
 	session  Session
 	progress progress
 	held     memory.Reservation
-	reader   *backup.Reader
+	source   recordSource
+	reader   *backup.Reader // nil for a template
 	// point and versions are nil without AS OF.
 	point    *restorePoint
 	versions *rowVersions
@@ -371,7 +379,7 @@ func (r *restoreRun) renumber(ctx context.Context, txn RestoreTxn) error {
 	}
 	img.Positions = positions
 	if err := r.numbers.apply(img); err != nil {
-		return errDamaged(r.reader, catalogFile, "%s", message(err))
+		return r.source.errInvalid(catalogFile, "%s", message(err))
 	}
 	return nil
 }

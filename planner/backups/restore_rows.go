@@ -20,9 +20,20 @@ import (
 // progressRows is the number of records between two progress reports.
 const progressRows = 1024
 
+// recordSource supplies the records that a restore loads, in the format of a backup's files.
+type recordSource interface {
+	// rows reads the records of a table or an index, given its OID before the renumbering.
+	rows(ctx context.Context, of object.OID, use useRecord) error
+	placements(ctx context.Context, use useRecord) error
+	// errInvalid returns the error for invalid contents of a file.
+	errInvalid(file, reason string, args ...any) error
+	// reason describes the source in the placement history.
+	reason() string
+}
+
 // origin returns the origin that the placement history shows for restored rows.
 func (r *restoreRun) origin() catalog.PlacementOrigin {
-	return catalog.PlacementOrigin{User: r.session.User, Reason: "restored from backup " + r.reader.Manifest.ID}
+	return catalog.PlacementOrigin{User: r.session.User, Reason: r.source.reason()}
 }
 
 func (r *restoreRun) newLoader(t *restoredTable) (*dml.TableLoader, error) {
@@ -96,14 +107,14 @@ func (r *restoreRun) rowAdder(ctx context.Context, t *restoredTable, part int, l
 func (r *restoreRun) readRows(ctx context.Context, t *restoredTable, part int, add addRow) error {
 	var row []datum.Datum
 	file, count := rowsFile(t.oids[part]), 0
-	return readRecords(ctx, r.reader, file, r.img.Rows[t.oids[part]], r.session.Settings.Memory, func(p object.PartitionID, payload []byte) (err error) {
+	return r.source.rows(ctx, t.oids[part], func(p object.PartitionID, payload []byte) (err error) {
 		count++
 		if row, err = datum.DecodeTupleInPlace(nil, payload, row[:0]); err == nil {
 			if err = add(row, p); !errors.Is(err, errInvalidRow) {
 				return err
 			}
 		}
-		return errDamaged(r.reader, file, "record %d is not a row of table \"%s\"", count, t.Name)
+		return r.source.errInvalid(file, "record %d is not a row of table \"%s\"", count, t.Name)
 	})
 }
 
@@ -170,9 +181,9 @@ func (r *restoreRun) restorePlacements(ctx context.Context) error {
 		bytes = 0
 		return nil
 	}
-	err := readRecords(ctx, r.reader, placementsFile, r.img.Placements, r.session.Settings.Memory, func(p object.PartitionID, payload []byte) error {
+	err := r.source.placements(ctx, func(p object.PartitionID, payload []byte) error {
 		if len(payload) == 0 {
-			return errDamaged(r.reader, placementsFile, "a record is empty")
+			return r.source.errInvalid(placementsFile, "a record is empty")
 		}
 		old := object.ID(payload[1:])
 		t := tables[old.Table()]
@@ -187,7 +198,7 @@ func (r *restoreRun) restorePlacements(ctx context.Context) error {
 			return nil
 		}
 		if err != nil || target.to == 0 {
-			return errDamaged(r.reader, placementsFile, "a record for table \"%s\" is invalid", t.Name)
+			return r.source.errInvalid(placementsFile, "a record for table \"%s\" is invalid", t.Name)
 		}
 		if t.Placement.IsAuto() && !slices.Contains(t.Placement.MovedTo, target.to) { // the row moved after the snapshot
 			r.progress.add(1)

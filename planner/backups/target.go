@@ -24,6 +24,8 @@ type target struct {
 	initialDatabase string // the name of this cluster's initial database
 	// toInitial is the database of the image that is restored into the initial database, or nil.
 	toInitial *catalog.Definition
+	// template is the database of this cluster that the image was taken from, or 0 if the image is from a backup.
+	template object.OID
 }
 
 // existing returns the OID of the cluster's database that db is restored into, or 0 if the restore creates it.
@@ -40,6 +42,9 @@ func (t *target) existing(snap *catalog.Snapshot, db *catalog.Definition) object
 // checkDatabases fails unless each database that the restore fills is absent or empty. Restoring a whole cluster
 // requires all databases to be empty.
 func (t *target) checkDatabases(snap *catalog.Snapshot) error {
+	if t.template != 0 {
+		return checkCopy(snap, t.template, t.img.Databases[0].Name)
+	}
 	now := newImage(snap, t.initialDatabase)
 	for _, db := range now.Databases {
 		filled := slices.ContainsFunc(t.img.Databases, func(d *catalog.Definition) bool { return t.existing(snap, d) == db.OID })
@@ -81,6 +86,9 @@ func (img *image) anyObject() string {
 // counterpart returns the cluster's role that stands for a role of the image, or nil if there is none. The
 // bootstrap role may have been renamed. Clients log in under that name, so restoring a whole cluster creates it.
 func (t *target) counterpart(snap *catalog.Snapshot, r *catalog.Role) *catalog.Role {
+	if t.template != 0 {
+		return snap.RoleByID(r.ID)
+	}
 	named := snap.Role(r.Name)
 	if object.OID(r.ID) >= catalog.FirstOID || r.ID == catalog.BootstrapRole && (named != nil || t.wholeCluster) {
 		return named
@@ -300,6 +308,8 @@ func (t *target) mergeRoles(snap *catalog.Snapshot, newRoles map[object.RoleID]b
 			r.DefaultPrivileges = nil
 		case !exists:
 			return nil, pgerror.New(pgerror.SerializationFailure, "role \"%s\" was created or dropped during the restore", restored.Name)
+		case !t.wholeCluster && len(restored.DefaultPrivileges) == 0:
+			continue // a new version would conflict with concurrent changes of the role
 		default:
 			r.Secret, r.Comment = cmp.Or(r.Secret, restored.Secret), cmp.Or(r.Comment, restored.Comment)
 			for _, m := range restored.MemberOf {

@@ -219,6 +219,9 @@ func (b *Binder) Statement(ctx context.Context, stmt ast.Statement) (*plan.Plan,
 	case *ast.Insert:
 		return b.dml.insert(s)
 	case *ast.Update:
+		if b.Names.isPgDatabase(s.Table.Name) {
+			return b.dml.updateDatabases(s)
+		}
 		return b.dml.update(s)
 	case *ast.Delete:
 		return b.dml.delete(s)

@@ -1,10 +1,12 @@
 package define
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
@@ -44,15 +46,94 @@ func (b *binder) createDatabase(s *ast.CreateDatabase) (*plan.Plan, error) {
 		}
 		b.Privileges.RequireRoleMembership(owner)
 	}
+	template, err := b.templateNamed(cmp.Or(s.Template, catalog.TemplateDatabase))
+	if err != nil {
+		return nil, err
+	}
 	if err := b.checkNewDatabaseName(s.Name.Name); err != nil {
 		return nil, err
 	}
-	if !s.Empty && b.templateUsed() {
-		return nil, pgerror.NotSupported("copying the objects in template1 into a new database").
-			WithHint("Specify TEMPLATE template0, or drop database template1.")
+	d := catalog.Definition{Class: catalog.DatabaseClass, Name: s.Name.Name}
+	if template == 0 {
+		d.Collation, err = b.databaseCollation(s.Locale)
+	} else {
+		d.Collation, err = b.inheritedCollation(s.Locale, template)
 	}
-	collation, err := b.databaseCollation(s.Locale)
-	return newDatabase(s.Name.Name, owner, collation), err
+	if err != nil {
+		return nil, err
+	}
+	if err := b.setDatabaseOptions(&d, s.Options); err != nil {
+		return nil, err
+	}
+	return newDatabase(d, owner, template), nil
+}
+
+// templateNamed returns the database that CREATE DATABASE copies, or 0 if there is nothing to copy. It fails unless the
+// current role may copy it.
+func (b *binder) templateNamed(name string) (object.OID, error) {
+	snap := b.Config.Catalog
+	d := snap.DatabaseNamed(name)
+	notCreatedYet := d == nil && name == catalog.MaintenanceDatabase && name != b.Config.InitialDatabase
+	if name == catalog.EmptyDatabase || name == catalog.TemplateDatabase && !b.templateUsed() || notCreatedYet {
+		return 0, nil
+	}
+	oid, err := b.databaseNamed(name)
+	switch self := b.actor(); {
+	case !self.Superuser && !self.CreateDB:
+		return 0, pgerror.New(pgerror.InsufficientPrivilege, "permission denied to create database")
+	case err != nil:
+		return 0, pgerror.New(pgerror.InvalidCatalogName, "template database \"%s\" does not exist", name)
+	case !d.IsTemplate() && !self.Owns(snap.Entry(oid, catalog.DatabaseClass)):
+		return 0, pgerror.New(pgerror.InsufficientPrivilege, "permission denied to copy database \"%s\"", name)
+	}
+	return oid, nil
+}
+
+// inheritedCollation returns the default collation of a template. A copy cannot have another one, because stored expressions
+// and indexes depend on it.
+func (b *binder) inheritedCollation(l ast.Locale, template object.OID) (inherited *catalog.Collation, err error) {
+	if d := b.Config.Catalog.Definitions.Get(template); d != nil {
+		inherited = d.Collation
+	}
+	wanted, err := collationOf(l)
+	if has := cmp.Or(inherited, &catalog.Collation{Locale: "C"}); err == nil && wanted != nil && wanted.Tag != has.Tag {
+		return nil, pgerror.New(pgerror.InvalidParameterValue, "new collation (%s) is incompatible with the collation of the template database (%s)", wanted.Locale, has.Locale).
+			WithHint("Omit the locale, or specify TEMPLATE template0.")
+	}
+	return inherited, err
+}
+
+// setDatabaseOptions applies options to d. It leaves d unchanged if it already has their values.
+func (b *binder) setDatabaseOptions(d *catalog.Definition, o ast.DatabaseOptions) error {
+	if o.IsTemplate != nil && *o.IsTemplate != d.IsTemplate() {
+		d.Template = o.IsTemplate
+	}
+	if o.AllowConnections != nil {
+		d.NoConnections = !*o.AllowConnections
+	}
+	if d.Template != nil || d.NoConnections {
+		if err := b.Config.Catalog.Cluster.Require(format.DatabaseTemplates, "IS_TEMPLATE or ALLOW_CONNECTIONS"); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (b *binder) alterDatabaseOptions(oid object.OID, o ast.DatabaseOptions) (*plan.Plan, error) {
+	old := cmp.Or(b.Config.Catalog.Definitions.Get(oid), new(catalog.Definition))
+	next, out := *old, new(plan.ChangeDefinitions)
+	switch err := b.setDatabaseOptions(&next, o); {
+	case err != nil:
+		return nil, err
+	case next == *old:
+	case next.NoConnections && !old.NoConnections && oid == b.Config.Catalog.DatabaseOID():
+		return nil, pgerror.New(pgerror.InvalidParameterValue, "cannot disallow connections for current database")
+	case oid == catalog.Database:
+		return nil, pgerror.NotSupported("changing IS_TEMPLATE or ALLOW_CONNECTIONS of the initial database")
+	default:
+		out.Change.Set = []catalog.Definition{next}
+	}
+	return &plan.Plan{Tag: "ALTER DATABASE", Root: out}, nil
 }
 
 // templateUsed reports whether any object has been created in template1.
@@ -61,7 +142,7 @@ func (b *binder) templateUsed() bool {
 	if template == nil {
 		return false
 	}
-	snap := b.Config.Catalog
+	snap := b.Config.Catalog.ForDatabase(template.OID)
 	return slices.ContainsFunc(snap.Schemas, func(s catalog.Schema) bool {
 		return s.Database == template.OID && !strings.HasPrefix(s.Name, catalog.TemporaryPrefix) &&
 			(s.Name != "public" || len(snap.TablesIn(s.ID))+len(snap.DefinitionsIn(s.ID)) > 0)
@@ -69,12 +150,13 @@ func (b *binder) templateUsed() bool {
 }
 
 // NewDatabase returns a plan that creates an empty database.
-func NewDatabase(name string, owner object.RoleID) *plan.Plan { return newDatabase(name, owner, nil) }
+func NewDatabase(name string, owner object.RoleID) *plan.Plan {
+	return newDatabase(catalog.Definition{Class: catalog.DatabaseClass, Name: name}, owner, 0)
+}
 
-func newDatabase(name string, owner object.RoleID, collation *catalog.Collation) *plan.Plan {
-	d := catalog.Definition{Class: catalog.DatabaseClass, Name: name, Collation: collation}
-	out := &plan.ChangeDefinitions{Change: catalog.DefinitionChange{Set: []catalog.Definition{d}, Owner: owner}}
-	if collation != nil {
+func newDatabase(d catalog.Definition, owner object.RoleID, template object.OID) *plan.Plan {
+	out := &plan.ChangeDefinitions{Change: catalog.DefinitionChange{Set: []catalog.Definition{d}, Owner: owner}, Template: template}
+	if collation := d.Collation; collation != nil {
 		out.Notices = []plan.Notice{byteOrderNotice("locale \"" + collation.Locale + "\"")}
 	}
 	return &plan.Plan{Tag: "CREATE DATABASE", Root: out}
@@ -87,8 +169,8 @@ func (b *binder) alterDatabase(s *ast.AlterDatabase) (*plan.Plan, error) {
 		return nil, err
 	}
 	b.Privileges.RequireOwnership(oid, catalog.DatabaseClass)
-	if s.Unchanged {
-		return &plan.Plan{Tag: "ALTER DATABASE", Root: &plan.ChangeDefinitions{}}, nil
+	if s.Options != nil {
+		return b.alterDatabaseOptions(oid, *s.Options)
 	}
 	if s.Rename != nil {
 		return b.renameDatabase(s.Name.Name, s.Rename.Name)
@@ -151,6 +233,8 @@ func (b *binder) dropDatabase(s *ast.DropDatabase) (*plan.Plan, error) {
 		return d.plan("DROP DATABASE", false)
 	case of == nil:
 		return nil, pgerror.New(pgerror.InvalidCatalogName, "database \"%s\" does not exist", name)
+	case of.Template != nil && *of.Template && b.actor().Owns(b.Config.Catalog.Entry(of.OID, of.Class)):
+		return nil, pgerror.New(pgerror.WrongObjectType, "cannot drop a template database")
 	}
 	b.Privileges.RequireOwnership(of.OID, of.Class)
 	b.Config.Catalog = b.Config.Catalog.ForDatabase(of.OID)

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/dialect/lexer"
 )
@@ -27,15 +28,18 @@ func (p *parser) createDatabase() (ast.Statement, error) {
 			c.Owner = &owner
 			continue
 		}
-		template, option := p.atWord("template"), localeOption(&c.Locale, strings.ToLower(p.src[p.tok().Start:p.tok().End]))
-		if err := p.databaseOption("CREATE"); err != nil {
+		if p.acceptWord("template") {
+			if c.Template, err = p.templateName(); err != nil {
+				return nil, err
+			}
+			continue
+		}
+		option := localeOption(&c.Locale, strings.ToLower(p.src[p.tok().Start:p.tok().End]))
+		if err := p.databaseOption("CREATE", &c.Options); err != nil {
 			return nil, err
 		}
 		last := p.toks[p.i-1]
 		value := strings.Trim(p.src[last.Start:last.End], `'"`)
-		if template {
-			c.Empty = strings.EqualFold(value, "template0")
-		}
 		if option != nil && !last.IsWord("default") {
 			*option = &value
 		}
@@ -43,11 +47,24 @@ func (p *parser) createDatabase() (ast.Statement, error) {
 	return c, nil
 }
 
+// templateName parses the value of the option TEMPLATE. It returns "" for DEFAULT.
+func (p *parser) templateName() (string, error) {
+	p.acceptSymbol("=")
+	if p.acceptWord("default") {
+		return "", nil
+	}
+	if t := p.tok(); t.Kind == lexer.KindString && t.Text != "" {
+		return p.advance().Text, nil
+	}
+	name, err := p.colID()
+	return name.Name, err
+}
+
 // databaseOptions lists the accepted values for each option of CREATE DATABASE. A nil list accepts any value.
 var databaseOptions = map[string][]string{
-	"template": {"template0", "template1", "default"}, "encoding": {"utf8", "utf-8", "unicode", "6", "default"},
-	"locale": nil, "lc_collate": nil, "lc_ctype": nil, "locale_provider": nil, "icu_locale": nil, "collation_version": nil, "strategy": nil,
-	"tablespace": {"pg_default", "default"}, "connection limit": {"-1"}, "allow_connections": {"true", "default"}, "is_template": {"false", "default"},
+	"encoding": {"utf8", "utf-8", "unicode", "6", "default"},
+	"locale":   nil, "lc_collate": nil, "lc_ctype": nil, "locale_provider": nil, "icu_locale": nil, "collation_version": nil, "strategy": nil,
+	"tablespace": {"pg_default", "default"}, "connection limit": {"-1"}, "allow_connections": nil, "is_template": nil,
 }
 
 // atAlterableOption reports whether the next token starts a database option that is also valid in ALTER DATABASE.
@@ -58,7 +75,7 @@ func (p *parser) atAlterableOption() bool {
 }
 
 // databaseOption parses one database option. It accepts only the values that databaseOptions allows.
-func (p *parser) databaseOption(verb string) error {
+func (p *parser) databaseOption(verb string, into *ast.DatabaseOptions) error {
 	t := p.advance()
 	name := strings.ToLower(p.src[t.Start:t.End])
 	if name == "connection" && p.acceptWord("limit") {
@@ -76,13 +93,27 @@ func (p *parser) databaseOption(verb string) error {
 		return p.syntaxErrorAt(end)
 	}
 	value := strings.ToLower(strings.Trim(p.src[start.Start:end.End], `'"`))
-	if slices.Contains(values, value) {
-		return nil
-	}
-	if values == nil {
+	switch {
+	case name == "is_template":
+		return setBooleanOption(&into.IsTemplate, name, value, false)
+	case name == "allow_connections":
+		return setBooleanOption(&into.AllowConnections, name, value, true)
+	case values == nil || slices.Contains(values, value):
 		return nil
 	}
 	return p.unsupported(at(t), "%s DATABASE with %s %s", verb, name, value)
+}
+
+func setBooleanOption(option **bool, name, text string, byDefault bool) error {
+	value, valid := map[string]bool{"true": true, "on": true, "1": true, "false": false, "off": false, "0": false, "default": byDefault}[text]
+	switch {
+	case *option != nil:
+		return pgerror.New(pgerror.SyntaxError, "conflicting or redundant options")
+	case !valid:
+		return pgerror.New(pgerror.SyntaxError, "%s requires a Boolean value", name)
+	}
+	*option = &value
+	return nil
 }
 
 // dropDatabase parses DROP DATABASE.

@@ -82,8 +82,7 @@ func (p *parser) alterSettings(a *ast.AlterSettings) (ast.Statement, error) {
 	return a, nil
 }
 
-// alterDatabase parses ALTER DATABASE with SET, RESET, OWNER TO, RENAME TO, or options that have no effect. Other
-// actions are not supported.
+// alterDatabase parses ALTER DATABASE with SET, RESET, OWNER TO, RENAME TO, or options. Other actions are not supported.
 func (p *parser) alterDatabase() (ast.Statement, error) {
 	a := &ast.AlterSettings{Pos: p.pos(), OfDatabase: true}
 	p.i += 2
@@ -106,12 +105,13 @@ func (p *parser) alterDatabase() (ast.Statement, error) {
 	if !p.atAlterableOption() {
 		return p.unsupportedAlter(a.Pos, "DATABASE")
 	}
+	options := new(ast.DatabaseOptions)
 	for p.atAlterableOption() {
-		if err := p.databaseOption("ALTER"); err != nil {
+		if err := p.databaseOption("ALTER", options); err != nil {
 			return nil, err
 		}
 	}
-	return &ast.AlterDatabase{Pos: a.Pos, Name: name, Unchanged: true}, nil
+	return &ast.AlterDatabase{Pos: a.Pos, Name: name, Options: options}, nil
 }
 
 // dropRole parses DROP ROLE, USER or GROUP.

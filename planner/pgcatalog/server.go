@@ -87,19 +87,19 @@ func (s *Source) databaseName(oid object.OID) (found string) {
 }
 
 func (r *rowEmitter) database(oid object.OID, name string) bool {
-	e := r.Entry(oid, catalog.DatabaseClass)
+	e, d := r.Entry(oid, catalog.DatabaseClass), r.Definitions.Get(oid)
 	r.set("oid", integer(oid))
 	r.set("datname", text(name))
 	r.set("datdba", integer(e.Owner))
 	r.set("encoding", integer(utf8))
 	r.set("datlocprovider", text("c"))
-	r.set("datistemplate", datum.NewBool(name == catalog.TemplateDatabase))
-	r.set("datallowconn", yes)
+	r.set("datistemplate", datum.NewBool(d.IsTemplate()))
+	r.set("datallowconn", datum.NewBool(d == nil || !d.NoConnections))
 	r.set("datconnlimit", integer(-1))
 	r.set("dattablespace", integer(defaultTablespace))
 	r.set("datcollate", text("C"))
 	r.set("datctype", text("C"))
-	if d := r.Definitions.Get(oid); d != nil && d.Collation != nil {
+	if d != nil && d.Collation != nil {
 		if locale := text(d.Collation.Locale); d.Collation.ICU {
 			r.set("datlocprovider", text("i"))
 			r.set("daticulocale", locale)

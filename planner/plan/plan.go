@@ -81,6 +81,9 @@ type Plan struct {
 	// Procedure is set for CALL. Root then computes one row with its arguments, and the session calls it. Columns
 	// describes its output arguments.
 	Procedure *expr.RoutineCall
+	// AltersDatabases is set for UPDATE pg_database. Root then computes the name and the new values of datistemplate and
+	// datallowconn for each database, and the session applies them.
+	AltersDatabases bool
 	// OutputArgs is set for CALL. For each of Columns, it holds the index of the argument that the statement wrote for
 	// that parameter, or -1 if the parameter has its default.
 	OutputArgs []int

@@ -117,7 +117,9 @@ type ChangeDefinitions struct {
 	Altered     []AlteredTable          // dependent tables, which are changed first
 	TypeRewrite *TypeRewrite            // nil unless an enum value is renamed or attributes change
 	Settings    []catalog.SettingChange // database settings that follow a rename
-	Notices     []Notice
+	// Template is the database that CREATE DATABASE copies, or 0. The session executes such a plan itself.
+	Template object.OID
+	Notices  []Notice
 }
 
 // TypeRewrite lists the tables and domains that contain a renamed enum value, or values of a composite type whose

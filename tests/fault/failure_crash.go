@@ -22,6 +22,7 @@ var crashes = []failure{
 	crashIn(crashpoint.Membership, 10, failure{name: "decommission", inject: (*injector).requestDecommission, minNodes: replicationFactor + 1, removedNodes: 1}),
 	crashIn(crashpoint.Backup, 24, failure{inject: backUp}),
 	crashIn(crashpoint.Restore, 300, failure{inject: restore}),
+	crashIn(crashpoint.Restore, 300, failure{name: "copy", inject: copyDatabase}),
 	crashIn(crashpoint.ChangeLog, 40, failure{inject: backgroundStatements(createTemporarySlot)}),
 }
 

@@ -27,6 +27,7 @@ var operations = []failure{
 	{name: "drain", help: "drain a node and resume it", inject: drain, minNodes: replicationFactor},
 	{name: "backup", help: "take a backup, which is later restored and audited", inject: backUp},
 	{name: "restore", help: "restore the latest backup as another database, which is later audited", inject: restore},
+	{name: "copy-database", help: "use the database as the template of another one, which is later audited", inject: copyDatabase},
 	{name: "settle", help: "wait until the cluster has finished its operations", inject: func(s *injector) { s.settle() }},
 }
 

@@ -45,6 +45,20 @@ func restore(s *injector) {
 	})
 }
 
+// copyDatabase uses the running database as a template. The statement counts as both a backup and its restore.
+func copyDatabase(s *injector) {
+	s.announce("copy the database")
+	s.inBackground(func(c *client) {
+		b := &s.backups
+		b.mu.Lock()
+		r := &restoredCopy{database: fmt.Sprint("copied", len(b.copies))}
+		b.copies = append(b.copies, r)
+		b.mu.Unlock()
+		r.result = c.exec("CREATE DATABASE " + r.database + " TEMPLATE postgres")
+		r.backup.result = r.result
+	})
+}
+
 func (b *backupLog) take(c *client) {
 	var taken takenBackup
 	if taken.result = c.exec("BACKUP TO '"+b.url+"'", &taken.id, nil, nil, nil); taken.outcome == done {

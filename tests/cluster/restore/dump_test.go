@@ -71,6 +71,8 @@ func TestDumpsAreEqual(t *testing.T) {
 		sameDump(t, "the dump of "+name, database(target, name), want)
 		query(t, conn, "RESTORE DATABASE %s AS %[1]s_copy FROM '%s'", name, url)
 		sameDump(t, "the dump of the copy of "+name, database(target, name+"_copy"), want)
+		query(t, conn, "CREATE DATABASE %s_clone TEMPLATE %[1]s", name)
+		sameDump(t, "the dump of the database with the template "+name, database(target, name+"_clone"), want)
 	}
 }
 

@@ -50,6 +50,7 @@ var gatedStatements = map[int][]string{
 		"SELECT * FROM ssmr.change_log",
 		"SELECT * FROM ssmr.archive",
 		"CREATE PUBLICATION gated FOR ALL TABLES",
+		"CREATE DATABASE gated IS_TEMPLATE true",
 	},
 	11: {
 		"DO $$BEGIN LOCK ledger IN SHARE UPDATE EXCLUSIVE MODE; END$$",

@@ -257,12 +257,16 @@ func TestPostgresAndTemplateDatabasesExist(t *testing.T) {
 		CREATE DATABASE copied;
 		CREATE DATABASE empty TEMPLATE template0;
 		\c postgres
+		CREATE DATABASE copied_elsewhere;
 		DROP DATABASE template1;
-		CREATE DATABASE copied;
+		\c copied
+		SELECT 'a'::citext = 'A';
+		\c copied_elsewhere
+		SELECT 'a'::citext = 'A';
 		SELECT string_agg(datname || ':' || datdba::regrole, ' ' ORDER BY datname) FROM pg_database`,
 		"psql", "-XqAt", "-v", "VERBOSITY=sqlstate", "-f", "-", server+"/test")
-	want := "ERROR:  42P04\nt\nERROR:  42P04\nERROR:  0A000\nERROR:  0A000\nERROR:  0A000\n" +
-		"copied:postgres empty:postgres plain:postgres postgres:postgres test:maker\n"
+	want := "ERROR:  42P04\nt\nERROR:  42P04\nERROR:  0A000\nERROR:  0A000\nt\nt\n" +
+		"copied:postgres copied_elsewhere:postgres empty:postgres plain:postgres postgres:postgres test:maker\n"
 	if got = place.ReplaceAllString(got, ""); err != nil || got != want {
 		t.Errorf("%v\n%s", err, got)
 	}
