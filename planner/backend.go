@@ -20,6 +20,7 @@ import (
 	"github.com/ssmr/ssmr/planner/activity"
 	"github.com/ssmr/ssmr/planner/backups"
 	"github.com/ssmr/ssmr/planner/bind"
+	"github.com/ssmr/ssmr/planner/counters"
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/execute/txn"
 	"github.com/ssmr/ssmr/planner/pgcatalog"
@@ -105,6 +106,9 @@ type Dependencies struct {
 	// Peers provides access to the sessions of all nodes. If it is nil, only this node's sessions are visible, and
 	// no session can be signaled.
 	Peers ClusterSessions
+	// Counters sends a request to all nodes, and returns the reports of those that respond. If it is nil, the statistics
+	// views show only this node.
+	Counters func(context.Context, counters.Request) []counters.Report
 	// Backups executes BACKUP and RESTORE. If it is nil, those statements are rejected.
 	Backups *backups.Engine
 	// Rewrites changes the placement of tables online. If it is nil, such changes block their tables.
@@ -220,5 +224,6 @@ func (b *Backend) Open(ctx context.Context, start session.Startup) (session.Sess
 		}
 	}
 	s.refreshSettings()
+	s.count(counters.Sessions)
 	return s, nil
 }

@@ -47,6 +47,7 @@ type clusterAccess struct {
 
 	contention cachedLockState
 	sizes      statementTableSizes
+	counters   statementCounters
 }
 
 // listActivity returns the contents of pg_stat_activity.

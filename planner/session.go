@@ -151,7 +151,7 @@ func (s *Session) refreshSettings() {
 		Session: &s.functions, Actor: s.identity.actor, Catalog: s.names.queriedSource, TableRows: s.backend.tableRows,
 		Memory: s.conn.Memory, Reserve: s.frame.reserve, Values: &s.frame.valueMemory, Disk: s.conn.disk, TimeSlices: s.backend.cfg.TimeSlices,
 		Generated: s.sequences.note, Sequences: &s.sequences, BuildProgress: s.conn.activity.SetBuildProgress, Statement: s.startingStatement,
-		Describe: s.describeForDelegate, Untracked: s.conn.Untracked,
+		Describe: s.describeForDelegate, Untracked: s.conn.Untracked, Counters: s.databaseCounters(),
 		Database: s.catalog.database, Routines: &s.routines, Roles: sessionRoles{s}, OpenTransition: s.routines.openTransition,
 		Notice: func(m plan.Notice) {
 			s.conn.sendNotice(severityOf(m.Code), pgerror.Error{Code: m.Code, Message: m.Message, Detail: m.Detail, Hint: m.Hint})

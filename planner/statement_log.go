@@ -7,6 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/observe/waits"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/session"
+	"github.com/ssmr/ssmr/planner/counters"
 	"github.com/ssmr/ssmr/planner/dialect/lexer"
 	"github.com/ssmr/ssmr/planner/usage"
 )
@@ -88,6 +89,9 @@ func (s *Session) countFailure(took time.Duration, err error) (sqlstate string) 
 	if !s.conn.Untracked {
 		s.backend.workload.Count(s.conn.PID, usage.Failed, took)
 		s.backend.workload.CountError(sqlstate)
+	}
+	if sqlstate == pgerror.DeadlockDetected {
+		s.count(counters.Deadlocks)
 	}
 	return sqlstate
 }

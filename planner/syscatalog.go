@@ -28,7 +28,7 @@ func (s *Session) newCatalogSource(snap *catalog.Snapshot) *pgcatalog.Source {
 			Size: s.cluster.tableSize, Sessions: s.cluster.listActivity, AdvisoryLocks: s.cluster.listLocks, LockState: s.cluster.listContention,
 			Statistics: s.backend.deps.Executor.Statistics().Peek, Deparse: s.deparse, Placements: s.settings.shownPlacements,
 			Now: s.backend.deps.Clock.Now, Usage: &s.backend.usage, Access: s.backend.cfg.Access, AvailableLocks: s.cluster.listAvailableLocks,
-			ReplicationSlots: s.listSlots,
+			ReplicationSlots: s.listSlots, Counters: s.cluster.readCounters, Started: datum.Micros(s.backend.started),
 		},
 	}
 	if s.identity.login == 0 {
@@ -101,6 +101,11 @@ func (s *Session) callCatalog(function string, args []datum.Datum) (datum.Datum,
 		return addr, nil
 	case "pg_stat_statements_reset":
 		return s.resetUsage(args)
+	case "pg_stat_reset", "pg_stat_reset_single_table_counters":
+		return datum.NewText(""), s.cluster.resetCounters(function, args)
+	case "pg_stat_clear_snapshot", "pg_stat_force_next_flush":
+		s.cluster.forgetCounters()
+		return datum.NewText(""), nil
 	case "pg_current_wal_lsn", "pg_current_wal_flush_lsn", "pg_current_wal_insert_lsn":
 		lsn, err := s.currentLSN(s.frame.ctx)
 		return lsn.Datum(), err

@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/session"
 	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/counters"
 	"github.com/ssmr/ssmr/planner/dialect"
 	"github.com/ssmr/ssmr/planner/execute/txn"
 	"github.com/ssmr/ssmr/planner/settings"
@@ -103,6 +104,11 @@ func (s *Session) beginTxn(options txn.Options) *txn.Transaction {
 
 // leaveTransaction releases transaction-scoped state after a commit or a rollback.
 func (s *Session) leaveTransaction(outcome txnEvent) {
+	if outcome == onCommitted {
+		s.count(counters.Commits)
+	} else if s.tx.state != noBlock {
+		s.count(counters.Rollbacks)
+	}
 	s.tx.step(outcome)
 	s.tx.reset()
 	s.settings.endTransaction()
@@ -168,6 +174,7 @@ func (s *Session) Sync(ctx context.Context, failed bool) (err error) {
 	s.batch.executed, s.batch.committed, s.batch.tookEffect = 0, 0, false
 	s.frame.releaseMemory()
 	s.cluster.forgetLocks()
+	s.cluster.forgetCounters()
 	s.conn.query = ""
 	s.conn.activity.SetIdle(s.Status(), datum.Micros(s.backend.deps.Clock.Now()))
 	return err

@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/format/formattest"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/observe/workload"
+	"github.com/ssmr/ssmr/planner/counters"
 	"github.com/ssmr/ssmr/planner/execute/tablelocks"
 	"github.com/ssmr/ssmr/planner/execute/traffic"
 	"github.com/ssmr/ssmr/planner/execute/txn"
@@ -38,6 +39,9 @@ func TestFormats(t *testing.T) {
 	g.Constants("usage methods", formattest.Names{"usage": rpc.MethodUsage})
 	g.Constants("disk methods", formattest.Names{"free space": rpc.MethodFreeSpace})
 	formattest.JSON[[]int64](g, "free space of a node")
+	g.Constants("statistics methods", formattest.Names{"statistics": rpc.MethodStatistics})
+	formattest.JSON[counters.Request](g, "request for cumulative statistics")
+	formattest.JSON[[]counters.Report](g, "cumulative statistics of a node")
 	g.Constants("sampling methods", formattest.Names{"size": rpc.MethodSampleSize, "page": rpc.MethodSamplePage, "reset": rpc.MethodResetSamples})
 	g.Constants("snapshot methods", formattest.Names{"lend": rpc.MethodLendSnapshot})
 	g.Constants("rebalancer methods", formattest.Names{"status": rpc.MethodRebalancing})

@@ -197,8 +197,10 @@ func (n *Node) startPlanner(context.Context) (err error) {
 	}, planner.Dependencies{
 		Executor: n.sql.executor, Backups: n.newBackupEngine(), Catalog: n.view.Cache, Policies: n.sql.policies, Locks: n.sql.locks.Advisory, Channels: n.sql.channels, Peers: cluster,
 		Admin: &admin.Admin{Finalize: n.sql.upgrades.Finalize, Record: n.view.Cache, Ping: n.ping}, Replication: n.newReplication(), Rewrites: n.sql.rewrites,
+		Counters: n.callStatistics,
 	})
 	if err == nil {
+		n.serveStatistics()
 		cluster.Serve(n.sql.planner.Activity)
 		n.serveSnapshots()
 		stop := n.replicas.client.Delegations().Serve(n.sql.planner.RunDelegated)
@@ -300,6 +302,7 @@ const orphanMarkInterval = 10 * time.Second
 
 // startBackgroundWork starts the loops that clients do not wait for.
 func (n *Node) startBackgroundWork(ctx context.Context) error {
+	n.life.run("statistics sweeper", n.sweepStatistics)
 	n.life.run("temporary table sweeper", func(ctx context.Context) { sessions.SweepTemporaryTables(ctx, n.cfg.Node, n.view.Cache, n.sql.planner) })
 	n.life.run("peer watchers", health.NewPeerWatcher(n.peers, n.dir, n.replicas.host, n.formation, n.log).Run)
 	n.reports.leadership = health.WatchLeadership(ctx, n.cfg.Node, n.replicas.host, n.view.PartitionsOf, n.log)

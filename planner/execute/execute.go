@@ -12,6 +12,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/testhooks/inject"
+	"github.com/ssmr/ssmr/planner/counters"
 	"github.com/ssmr/ssmr/planner/execute/ddl"
 	"github.com/ssmr/ssmr/planner/execute/dml"
 	"github.com/ssmr/ssmr/planner/execute/move"
@@ -98,6 +99,7 @@ type Executor struct {
 	ddl    *ddl.Service
 
 	statistics *statistics.Cache // the planner's column statistics
+	cumulative counters.Set
 	background backgroundTasks
 	delegated  delegationStats
 }
@@ -149,7 +151,7 @@ func New(cfg Config, deps Dependencies) (*Executor, error) {
 	})
 	x.background.ctx, x.background.stop = context.WithCancel(context.Background())
 	x.statistics = statistics.NewCache(statistics.Config{
-		Sample: x.scans.Statistics, Dir: cfg.StatisticsDir, Now: deps.Clock.Now, Logger: cfg.Logger,
+		Sample: x.sample, Dir: cfg.StatisticsDir, Now: deps.Clock.Now, Logger: cfg.Logger,
 		Exists: func(table object.OID) bool { return deps.Catalog.Catalog().TableByOID(table) != nil },
 		MemoryOnly: func(table object.OID) bool {
 			t := deps.Catalog.Catalog().TableByOID(table)

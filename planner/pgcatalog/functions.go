@@ -14,6 +14,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/privilege"
+	"github.com/ssmr/ssmr/planner/counters"
 )
 
 // Call evaluates the named catalog function. The caller must not pass NULL for an argument that does not allow it.
@@ -118,14 +119,14 @@ var catalogFunctions = map[string]catalogFunction{
 	"_pg_truetypmod":              trueTypeFunction("atttypmod", "typtypmod", datum.Int4),
 
 	// ssmr does not track these values.
-	"age":                         constantFunction(datum.NewInt(0)),
-	"mxid_age":                    constantFunction(datum.NewInt(0)),
-	"pg_stat_clear_snapshot":      constantFunction(text("")),
-	"pg_stat_get_blocks_fetched":  constantFunction(datum.Null),
-	"pg_stat_get_blocks_hit":      constantFunction(datum.Null),
-	"pg_stat_get_numscans":        constantFunction(datum.Null),
-	"pg_stat_get_tuples_fetched":  constantFunction(datum.Null),
-	"pg_stat_get_tuples_returned": constantFunction(datum.Null),
+	"age":                        constantFunction(datum.NewInt(0)),
+	"mxid_age":                   constantFunction(datum.NewInt(0)),
+	"pg_stat_get_blocks_fetched": constantFunction(datum.Null),
+	"pg_stat_get_blocks_hit":     constantFunction(datum.Null),
+
+	"pg_stat_get_numscans":        relationCounter(counters.SeqScans, counters.IndexScans),
+	"pg_stat_get_tuples_fetched":  relationCounter(counters.IndexRows, counters.IndexRows),
+	"pg_stat_get_tuples_returned": relationCounter(counters.SeqRows, counters.IndexRows),
 
 	"pg_database_size":       databaseSize,
 	"pg_tablespace_size":     tablespaceSize,

@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/security/auth"
 	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/planner/counters"
 	"github.com/ssmr/ssmr/planner/statistics"
 	"github.com/ssmr/ssmr/planner/usage"
 )
@@ -71,6 +72,11 @@ type Session struct {
 	Now func() time.Time
 	// Usage holds this node's statement statistics, for pg_stat_statements. It is nil if they are not collected.
 	Usage *usage.StatementStats
+	// Counters returns the cumulative statistics of a database's tables and indexes, or of all databases if the argument is 0.
+	// If it is nil, all counters are 0.
+	Counters func(database object.OID) (counters.Totals, error)
+	// Started is the time at which the node started, as datum.Micros returns it.
+	Started int64
 }
 
 // classRow is a row of pg_class: a table, view, index, sequence, composite type or system relation.

@@ -1,9 +1,6 @@
 package pgcatalog
 
 import (
-	"strings"
-
-	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/privilege"
 )
@@ -87,78 +84,4 @@ func pgSequences(r *rowEmitter) {
 			return
 		}
 	}
-}
-
-// statTables computes pg_stat_user_tables and the related views. Of their counters, ssmr tracks only the number of
-// rows.
-func statTables(r *rowEmitter) {
-	for _, c := range r.candidates() {
-		if c.kind != tableKind && c.kind != matviewKind || !r.statViewIncludes(c) {
-			continue
-		}
-		r.set("relid", integer(c.oid))
-		r.set("schemaname", text(r.SchemaName(c.schema)))
-		r.set("relname", text(c.name))
-		if _, counts := r.relation.index["n_live_tup"]; counts && c.table != nil && r.Size != nil {
-			objects, _, err := r.Size(c.table.ID)
-			if err != nil {
-				r.err = err
-				return
-			}
-			r.set("n_live_tup", integer(objects))
-			r.set("n_dead_tup", integer(0))
-		}
-		if !r.emit() {
-			return
-		}
-	}
-}
-
-// statViewIncludes reports whether the statistics view being computed lists c. Depending on its name, a view lists
-// all tables, user tables (pg_stat_user_tables) or system tables (pg_stat_sys_tables).
-func (r *rowEmitter) statViewIncludes(c *classRow) bool {
-	_, kind, _ := strings.Cut(strings.TrimPrefix(r.relation.Name, "pg_stat"), "_")
-	kind = strings.TrimPrefix(kind, "xact_")
-	return !strings.HasPrefix(kind, "user_") && !strings.HasPrefix(kind, "sys_") || (c.table == nil) == strings.HasPrefix(kind, "sys_")
-}
-
-// statIndexes computes pg_stat_user_indexes and the related views. ssmr does not track index usage.
-func statIndexes(r *rowEmitter) {
-	for _, c := range r.candidates() {
-		if c.kind != indexKind {
-			continue
-		}
-		r.set("relid", integer(c.table.OID))
-		r.set("indexrelid", integer(c.oid))
-		r.set("schemaname", text(r.SchemaName(c.schema)))
-		r.set("relname", text(c.table.Name))
-		r.set("indexrelname", text(c.name))
-		if !r.emit() {
-			return
-		}
-	}
-}
-
-// statSequences computes pg_statio_all_sequences and the related views.
-func statSequences(r *rowEmitter) {
-	for _, c := range r.candidates() {
-		if c.kind != sequenceKind {
-			continue
-		}
-		r.set("relid", integer(c.oid))
-		r.set("schemaname", text(r.SchemaName(c.schema)))
-		r.set("relname", text(c.name))
-		if !r.emit() {
-			return
-		}
-	}
-}
-
-// statDatabases computes pg_stat_database. ssmr does not track any of its counters.
-func statDatabases(r *rowEmitter) {
-	r.eachDatabase(func(oid object.OID, name string) bool {
-		r.set("datid", integer(oid))
-		r.set("datname", text(name))
-		return r.emit()
-	})
 }

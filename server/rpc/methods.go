@@ -32,6 +32,9 @@ const MethodWallClock uint16 = 0x0343
 // MethodFreeSpace requests the free bytes on a node's disk, as a list that is empty if they are unknown. It needs format.ChangeLog.
 const MethodFreeSpace uint16 = 0x0348
 
+// MethodStatistics reads or resets a node's cumulative statistics. It needs format.ActivityCounters.
+const MethodStatistics uint16 = 0x0321
+
 // MethodLendSnapshot begins or renews the use of a snapshot that a node has exported. It needs format.ChangeLog.
 const MethodLendSnapshot uint16 = 0x0370
 

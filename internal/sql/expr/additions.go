@@ -43,6 +43,7 @@ func additions() []addition {
 		{feature: format.FuzzyStrMatch, functions: []uint32{90920, 90921, 90922, 90923, 90924, 90925, 90926, 90927, 90928, 90929}},
 		{feature: format.RowKeyParts, functions: []uint32{RowKeyPartOID, RowKeyPartOID + 1}},
 		{feature: format.WaitingSessions, functions: []uint32{3378}},
+		{feature: format.ActivityCounters, functions: []uint32{2137, 2274, 3776}},
 		{feature: format.LeaderFunction, functions: []uint32{90042, 90043}},
 		{feature: format.ChangeLog, types: []uint32{3220, 3221}, functions: []uint32{4189, 4190}}, // pg_lsn and its aggregates
 	}

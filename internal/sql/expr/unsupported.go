@@ -76,7 +76,7 @@ func UnsupportedTypeError(name string) *pgerror.Error {
 // otherwise.
 func UnsupportedFunctionError(name string) *pgerror.Error {
 	if isStatisticsFunction(name) && len(builtins().byName[name]) == 0 {
-		return unsupportedError("function", name, "PostgreSQL's cumulative statistics counters")
+		return unsupportedError("function", name, "this part of PostgreSQL's cumulative statistics")
 	}
 	_, functions := unsupportedNames()
 	return unsupportedError("function", name, functions[name])

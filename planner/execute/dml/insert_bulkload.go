@@ -12,6 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/testhooks/inject"
+	"github.com/ssmr/ssmr/planner/counters"
 	"github.com/ssmr/ssmr/planner/execute/constraint"
 	"github.com/ssmr/ssmr/planner/execute/globalindex"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
@@ -250,7 +251,9 @@ func (l *bulkLoader) finish(ctx context.Context) error {
 	if err == nil && l.ownTxn {
 		err = routing.RestartOnDeadlock(wr.Tx.Commit(ctx))
 	}
-	wr.Affected = l.in.affected
+	if wr.Affected = l.in.affected; err == nil {
+		wr.CountersOf(l.in.n.Table).Add(counters.Inserted, wr.Affected)
+	}
 	return err
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/planner/counters"
 	"github.com/ssmr/ssmr/planner/execute/projection"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/scans"
@@ -40,6 +41,7 @@ type pushedDownWrite struct {
 	// searchesAgain makes a match that no longer exists set missedRows.
 	searchesAgain, missedRows bool
 	found                     int64 // number of existing objects so far
+	examined                  counters.Counter
 }
 
 // modifyPushedDown executes a pushedDownWrite. It tries to find and write the rows in one step.
@@ -48,7 +50,7 @@ func (wr *Writer) modifyPushedDown(ctx context.Context, m *plan.Modify, sink row
 	if err != nil {
 		return err
 	}
-	p := pushedDownWrite{wr: wr, m: m, named: objects.IDs, sink: sink}
+	p := pushedDownWrite{wr: wr, m: m, named: objects.IDs, sink: sink, examined: wr.Scanner.CountScan(m.Access, &m.Program)}
 	if wr.Scanner.SnapshotOf(m.Table) != nil {
 		return p.modifyMatches(ctx, objects)
 	}
@@ -133,6 +135,7 @@ func (p *pushedDownWrite) modifyObjects(ctx context.Context, objects plan.Resolv
 		return err
 	}
 	p.missedRows = p.missedRows || p.searchesAgain && w.existing < int64(len(objects.IDs))
+	p.examined.Add(max(w.affected, w.existing))
 	if p.found += max(w.affected, w.existing); !p.inBatches {
 		if err := wr.Scanner.ConfirmGuess(m.Access, p.found); err != nil {
 			return err

@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/observe/workload"
+	"github.com/ssmr/ssmr/planner/counters"
 	"github.com/ssmr/ssmr/planner/execute/constraint"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/execute/recording"
@@ -31,6 +32,7 @@ type writeOperation struct {
 	isUpdate    bool             // the command is an upsert of rows that are known to exist
 
 	affected   int64
+	replaced   int64 // number of the affected rows that ON CONFLICT has updated; known only in a transaction
 	existing   int64 // number of the items that exist, whether or not they pass the filter
 	output     writeOutput
 	sink       rowSink // receives the changed rows for AFTER triggers; may be nil
@@ -67,6 +69,7 @@ func (w *writeOperation) prepare(ctx context.Context, wr *Writer, t *catalog.Tab
 	w.lockTimeout, w.output.held = wr.Settings.LockTimeout, &wr.Held
 	w.cmd = command.Write{Kind: kind, Table: t.ID, Schema: t.Version, PushdownExpr: p.Encoded, Context: wr.EvalContext(p)}
 	w.svc, w.tx, w.evaluation.wait = wr.svc, wr.Tx, wr.lockWait
+	w.replaced = 0
 	if wr.Scanner.ChecksConcurrentUpdates(t) && wr.Catalog().Tables.Get(t.ID) != nil { // an index entry changes only with its row
 		w.snapshot.scanner = &wr.Scanner
 	}
@@ -98,8 +101,22 @@ func (w *writeOperation) finish(ctx context.Context, wr *Writer, c *constraint.S
 		}
 	}
 	wr.Affected = w.affected + int64(len(others))
+	w.count(wr.CountersOf(w.Table), wr.Affected)
 	wr.svc.deps.Moves.Relocate(w.updates.ids)
 	return nil
+}
+
+// count adds the written rows to the cumulative statistics of the table.
+func (w *writeOperation) count(table *counters.Set, rows int64) {
+	switch {
+	case w.cmd.Kind == command.Delete:
+		table.Add(counters.Deleted, rows)
+	case w.cmd.Kind == command.Update || w.isUpdate:
+		table.Add(counters.Updated, rows)
+	default:
+		table.Add(counters.Inserted, rows-w.replaced)
+		table.Add(counters.Updated, w.replaced)
+	}
 }
 
 // run executes the write, or buffers it if there is a transaction.

@@ -49,6 +49,11 @@ func (w *writeOperation) bufferEffects(ctx context.Context, batches []routing.Ba
 					w.tx.ReadWriteSet().MarkForRelocation(e.ID)
 				}
 			}
+			if w.cmd.Conflict == command.ConflictUpdates && !w.isUpdate {
+				if old := w.tx.ReadWriteSet().Object(e.ID); old != nil && (old.Kind == command.EffectPut || old.Revision != 0 && old.Kind != command.EffectDelete) {
+					w.replaced++
+				}
+			}
 			if e.Kind == command.EffectDelete {
 				w.tx.KeyHistory().NoteDeleted(w.Table, e.ID)
 			}

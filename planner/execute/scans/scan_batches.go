@@ -5,6 +5,7 @@ import (
 	"math"
 
 	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/planner/counters"
 	"github.com/ssmr/ssmr/planner/execute/operator"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -36,10 +37,11 @@ type batchedScan struct {
 	// last is the last row that an earlier batch returned, until the current batch has passed it.
 	last     []datum.Datum
 	previous int64 // limit of the previous batch
+	examined counters.Counter
 }
 
-func (sc *Scanner) openBatched(s *plan.Scan) (operator.Rows, error) {
-	r := &batchedScan{sc: sc, plan: s, limit: s.Goal.Rows(&sc.Env), used: map[int64]int64{}}
+func (sc *Scanner) openBatched(s *plan.Scan, examined counters.Counter) (operator.Rows, error) {
+	r := &batchedScan{sc: sc, plan: s, limit: s.Goal.Rows(&sc.Env), used: map[int64]int64{}, examined: examined}
 	if r.limit > 0 {
 		r.limit = shareOf(r.limit, sc.partitionsSharing(s))
 	}
@@ -66,7 +68,7 @@ func shareOf(rows, partitions int64) int64 {
 func (sc *Scanner) hasOwnWrites(s *plan.Scan) bool { return sc.Tx.Wrote(s.Table) }
 
 func (r *batchedScan) open() error {
-	rows, err := r.sc.openFirstRows(r.plan, r.limit)
+	rows, err := r.sc.openFirstRows(r.plan, r.limit, r.examined)
 	if err == nil {
 		_, locks := rows.(*lockingScan)
 		r.rows, r.spent, r.shared = rows, false, locks || r.sc.hasOwnWrites(r.plan)

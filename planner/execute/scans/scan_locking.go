@@ -11,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/testhooks/inject"
+	"github.com/ssmr/ssmr/planner/counters"
 	"github.com/ssmr/ssmr/planner/execute/operator"
 	"github.com/ssmr/ssmr/planner/execute/projection"
 	"github.com/ssmr/ssmr/planner/execute/routing"
@@ -47,14 +48,15 @@ type lockingScan struct {
 	first   int64 // number of rows needed; -1 means all
 
 	result    lockedResult
-	rows      operator.Rows // returns the result; nil until the first call of Next
-	since     int           // the result of RowLocks.Count before the latest batch
-	writeSeq  uint64        // the transaction's write counter when the rows were read
-	lockCalls uint64        // number of lockCandidates calls so far
+	rows      operator.Rows    // returns the result; nil until the first call of Next
+	since     int              // the result of RowLocks.Count before the latest batch
+	writeSeq  uint64           // the transaction's write counter when the rows were read
+	lockCalls uint64           // number of lockCandidates calls so far
+	examined  counters.Counter // counts the rows that are read under their locks
 }
 
-func (sc *Scanner) openLocking(s *plan.Scan, objects plan.ResolvedKeys, named []object.ID, read command.Read, first int64) (operator.Rows, error) {
-	r := &lockingScan{sc: sc, tx: sc.Tx, s: s, objects: objects, named: named, read: read, first: first, result: lockedResult{memory: sc.Run.Memory("FOR UPDATE")}}
+func (sc *Scanner) openLocking(s *plan.Scan, objects plan.ResolvedKeys, named []object.ID, read command.Read, first int64, examined counters.Counter) (operator.Rows, error) {
+	r := &lockingScan{sc: sc, tx: sc.Tx, s: s, objects: objects, named: named, read: read, first: first, examined: examined, result: lockedResult{memory: sc.Run.Memory("FOR UPDATE")}}
 	p := s.Program.Sent()
 	r.key = len(p.Project)
 	p.Project, r.from = projection.WithKey(p.Project, s.Table), sc.SnapshotOf(s.Table)
@@ -236,6 +238,7 @@ func (r *lockingScan) lockCandidates(ctx context.Context, list []lockCandidate) 
 	batch.Context.Reseed(r.lockCalls)
 	r.lockCalls++
 	found, err := r.sc.readLocked(ctx, r.tx, r.s, ids, locations, batch, r.width, r.key)
+	r.examined.Add(int64(len(found)))
 	if err != nil {
 		return err
 	}

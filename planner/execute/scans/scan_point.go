@@ -12,6 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/resource/memory"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/planner/counters"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/execute/projection"
 	"github.com/ssmr/ssmr/planner/execute/recording"
@@ -39,7 +40,8 @@ type pointReadRows struct {
 	// mustMatch means that the single object is a guess, so the read gives errNotAtHome unless the object passes the filter.
 	mustMatch bool
 
-	existing int // number of objects that exist, whether or not they pass the filter; set by the first call of Next
+	existing int              // number of objects that exist, whether or not they pass the filter; set by the first call of Next
+	examined counters.Counter // receives existing
 
 	triedUnpinned bool // see sendAll
 	begun         bool
@@ -77,6 +79,7 @@ func (r *pointReadRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 				r.existing += len(a.batch.Items) - len(a.chunk.Absent)
 			}
 		}
+		r.examined.Add(int64(r.existing))
 		if r.guessed && (r.Items[0].NoLocation || r.existing == 0) {
 			return nil, false, errNotAtHome
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/resource/memory"
 	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/planner/counters"
 	"github.com/ssmr/ssmr/planner/execute/operator"
 	"github.com/ssmr/ssmr/planner/execute/projection"
 	"github.com/ssmr/ssmr/planner/execute/routing"
@@ -72,8 +73,9 @@ type scanRows struct {
 	homeConfirmed    bool // the scan reads a snapshot that knows the table's partition; see txn.Snapshot.OwnerOf
 	// short points to plan.Scan.RecentlyShort, a hint that the previous execution of this scan examined few objects.
 	// It may be nil.
-	short   *atomic.Bool
-	scanned atomic.Int64 // number of objects that partitions have examined
+	short    *atomic.Bool
+	scanned  atomic.Int64     // number of objects that partitions have examined
+	examined counters.Counter // counts the same objects
 
 	begun           bool
 	fetchCtx        context.Context // context of background fetches, from the first row until Close
@@ -353,6 +355,7 @@ func (r *scanRows) chunk(ctx context.Context, s *partitionStream) (chunk *comman
 	}
 	s.cursor = chunk.Cursor
 	r.scanned.Add(chunk.Scanned)
+	r.examined.Add(chunk.Scanned)
 	return chunk, nil
 }
 

@@ -172,7 +172,7 @@ func (r *scanRows) leaveHome() (err error) {
 
 // derive returns a scan of the same partitions and snapshot, outside the transaction. It must be called after leaveHome.
 func (r *scanRows) derive(read command.Read, width int) *scanRows {
-	d := &scanRows{svc: r.svc, run: r.run, stats: r.stats, table: r.table, width: width, held: r.held, pinned: r.pinned, txnSnapshot: r.txnSnapshot}
+	d := &scanRows{svc: r.svc, run: r.run, stats: r.stats, table: r.table, width: width, held: r.held, pinned: r.pinned, txnSnapshot: r.txnSnapshot, examined: r.examined}
 	for _, s := range r.streams {
 		read.Home, read.Layout = false, s.read.Layout
 		d.addStream(s.part, read)

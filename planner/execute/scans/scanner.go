@@ -10,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/planner/counters"
 	"github.com/ssmr/ssmr/planner/execute/delegation"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/execute/operator"
@@ -114,19 +115,23 @@ func (sc *Scanner) TableRows(ctx context.Context, t *catalog.Table) (int64, bool
 
 // OpenScan opens a read of a table from its partitions, by key or by key range.
 func (sc *Scanner) OpenScan(s *plan.Scan) (operator.Rows, error) {
+	examined := sc.CountScan(s.Access, &s.Program)
+	for _, t := range s.Joined {
+		countIndexScan(sc.CountersOf(t), t, nil)
+	}
 	if s.Goal != nil {
-		return sc.openBatched(s)
+		return sc.openBatched(s, examined)
 	}
 	first, err := s.Limit.RowsNeeded(&sc.Env)
 	if err != nil {
 		return nil, err
 	}
-	return sc.openFirstRows(s, first)
+	return sc.openFirstRows(s, first, examined)
 }
 
 // openFirstRows is OpenScan for a caller that needs the given number of rows, or all if first is -1. If the scan has a
 // goal and takes no locks, it returns that many rows of each partition, with the partition in an additional column.
-func (sc *Scanner) openFirstRows(s *plan.Scan, first int64) (operator.Rows, error) {
+func (sc *Scanner) openFirstRows(s *plan.Scan, first int64, examined counters.Counter) (operator.Rows, error) {
 	later := s.LockedBy != nil && sc.locksLater(s.LockedBy)
 	locks, provisional := s.Lock != nil && !later, later && s.Provisional && !sc.Tx.BelowSerializable()
 	objects, err := sc.Resolve(s.Access, locks)
@@ -155,7 +160,7 @@ func (sc *Scanner) openFirstRows(s *plan.Scan, first int64) (operator.Rows, erro
 		read.MaxStaleness = sc.Settings.MaxStaleness.Milliseconds()
 	}
 	if locks && len(objects.IDs)+len(objects.Spans) > 0 {
-		return sc.openLocking(s, objects, named, read, first)
+		return sc.openLocking(s, objects, named, read, first, examined)
 	}
 	width := s.Columns + len(s.Program.OrderKey)
 	read.Limit = sc.limitForTableOrder(s, first)
@@ -166,7 +171,7 @@ func (sc *Scanner) openFirstRows(s *plan.Scan, first int64) (operator.Rows, erro
 			return nil, err
 		}
 		r.read, r.width, r.held, r.guessed = read, width, &sc.Held, sc.attempt.expects(s.Access)
-		r.mustMatch = sc.attempt.rowHint
+		r.mustMatch, r.examined = sc.attempt.rowHint, examined
 		return sc.inTableOrder(s, r, len(objects.IDs) == 1), nil
 	case len(objects.Spans) == 0:
 		return operator.EmptyRows{}, nil
@@ -182,6 +187,7 @@ func (sc *Scanner) openFirstRows(s *plan.Scan, first int64) (operator.Rows, erro
 	if err != nil {
 		return nil, err
 	}
+	scan.examined = examined
 	scan.useSnapshot(from)
 	if provisional {
 		scan.provisional, scan.provisionalReads = true, &sc.provisionalReads

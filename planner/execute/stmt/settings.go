@@ -13,6 +13,7 @@ import (
 	"github.com/ssmr/ssmr/internal/resource/timeslice"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr/sqlfn"
+	"github.com/ssmr/ssmr/planner/counters"
 	"github.com/ssmr/ssmr/planner/execute/delegation"
 	"github.com/ssmr/ssmr/planner/execute/operator"
 	"github.com/ssmr/ssmr/planner/execute/txn"
@@ -81,6 +82,8 @@ type Settings struct {
 	Statement func() workload.Statement
 	// Untracked excludes the statement from the samples and the trace.
 	Untracked bool
+	// Counters holds the cumulative statistics of the session's database. If it is nil, nothing is counted.
+	Counters *counters.Set
 	// Hint is passed to placement policies.
 	Hint string
 	// NoTriggers means session_replication_role = replica. It disables foreign key checks, referential actions and the

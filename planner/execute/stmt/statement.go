@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/resource/memory"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/expr/sqlfn"
+	"github.com/ssmr/ssmr/planner/counters"
 	"github.com/ssmr/ssmr/planner/execute/delegation"
 	"github.com/ssmr/ssmr/planner/execute/operator"
 	"github.com/ssmr/ssmr/planner/execute/queue"
@@ -163,6 +164,14 @@ func (st *Statement) Queues() *queue.Store {
 
 // Catalog returns the catalog that the statement sees.
 func (st *Statement) Catalog() *catalog.Snapshot { return st.txns.Catalog(st.Tx) }
+
+// CountersOf returns the cumulative statistics of a table, or nil if the statement's use of it does not count.
+func (st *Statement) CountersOf(t *catalog.Table) *counters.Set {
+	if t.IndexEntries || st.Purpose == TableRewrite {
+		return nil
+	}
+	return st.Settings.Counters.Child(t.OID)
+}
 
 // CommandTag returns the command tag of the plan, or of the explained plan for EXPLAIN.
 func (st *Statement) CommandTag() string {
