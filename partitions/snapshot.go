@@ -42,7 +42,8 @@ type snapshotPartition struct {
 // was acknowledged before the call. The caller must close it. If no consistent instant is found within 10 s, the
 // error is 40001. If a partition has no leader, it is 57P03.
 //
-// If tables are given, only those may be read. Transactions and moves on other tables then add no partitions to the snapshot.
+// If tables are given, only those and the copies of reference tables may be read. Transactions and moves on other tables
+// then add no partitions to the snapshot.
 func (c *Client) Snapshot(ctx context.Context, parts []object.PartitionID, tables ...object.TableID) (*Snapshot, error) {
 	return c.snapshot(ctx, parts, tables, true)
 }

@@ -99,13 +99,15 @@ func (s *sharedSnapshot) resolveMoves(ctx context.Context, c *Client, from *snap
 // missingPartitions returns the further partitions that a snapshot needs for reading the given tables, or any table if
 // there are none. It makes the tables of the other undecided changes unreadable.
 func (s *Snapshot) missingPartitions(ctx context.Context, tables []object.TableID) (more []object.PartitionID) {
+	// A read of any table may join the copies of a reference table, in a pushed-down expression.
+	mayRead := func(t object.TableID) bool { return t.HoldsCopies() || slices.Contains(tables, t) }
 	for p, part := range s.parts {
 		if len(part.undecided.dependOn) == 0 {
 			continue
 		}
 		if len(more) == 0 && len(tables) > 0 && s.c.has(format.OneCallSnapshots) {
 			changed, err := s.c.undecidedTables(ctx, p, part)
-			if err == nil && !slices.ContainsFunc(changed, func(t object.TableID) bool { return slices.Contains(tables, t) }) {
+			if err == nil && !slices.ContainsFunc(changed, mayRead) {
 				if s.unreadable == nil {
 					s.unreadable = make(map[object.PartitionID][]object.TableID)
 				}

@@ -71,7 +71,9 @@ func (t *referenceTraffic) step(c *client) {
 	kind := &t.kinds[c.rnd.IntN(referenceKinds)]
 	switch choice := c.rnd.IntN(20); {
 	case choice < 3:
-		t.raise(c, c.rnd.Int64N(referenceRates/2))
+		site := c.rnd.Int64N(referenceSites)
+		t.raise(c, site%(referenceRates/2))
+		_ = t.read(c, site) // while the second phase of the commit is in flight
 	case choice < 11:
 		_ = t.read(c, c.rnd.Int64N(referenceSites))
 	case choice < 14 && kind.replacing.TryLock():

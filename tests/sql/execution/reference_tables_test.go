@@ -334,3 +334,15 @@ func TestCopyScanAfterMove(t *testing.T) {
 		s.exec("COMMIT")
 	}
 }
+
+// The second phase of the update is usually still in flight when the join pins some of its participants.
+func TestJoinSeesAcknowledgedWriteToReferenceTable(t *testing.T) {
+	s := startReferenceTest(t)
+	s.exec("CREATE TABLE site (id int PRIMARY KEY, status int) WITH (placement = 'auto'); INSERT INTO site VALUES (1, 1), (2, 1)")
+	s.exec("MOVE site WHERE id = 1 TO PARTITION 2")
+	s.exec("MOVE site WHERE id = 2 TO PARTITION 3")
+	for i := 0; i < 100 && !t.Failed(); i++ {
+		s.exec(fmt.Sprintf("UPDATE status SET rank = %d WHERE id = 1", i))
+		s.want("SELECT rank FROM site JOIN status ON status.id = site.status", fmt.Sprint(i, ",", i))
+	}
+}
