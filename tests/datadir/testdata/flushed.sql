@@ -134,6 +134,7 @@ CREATE OPERATOR <+> (LEFTARG = integer, RIGHTARG = integer, FUNCTION = plus);
 CREATE TYPE dimensions AS (width integer, unit text);
 CREATE COLLATION natural_order (provider = icu, locale = 'en-u-kn-true');
 CREATE TABLE parcel (name text COLLATE natural_order PRIMARY KEY, size dimensions DEFAULT ROW(1, 'm'), parts dimensions[]);
+CREATE INDEX ON parcel (name);
 INSERT INTO parcel VALUES ('p10', DEFAULT, NULL), ('p9', '(2,cm)', '{"(3,mm)"}');
 
 CREATE TABLE searched (
