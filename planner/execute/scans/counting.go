@@ -1,6 +1,8 @@
 package scans
 
 import (
+	"slices"
+
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/planner/counters"
 	"github.com/ssmr/ssmr/planner/pgcatalog"
@@ -42,6 +44,9 @@ func (sc *Scanner) CountScan(a *plan.Access, p *plan.PushdownExpr) counters.Coun
 func countIndexScan(table *counters.Set, t *catalog.Table, x *catalog.Index) *counters.Set {
 	id := pgcatalog.KeyIndexOID(t.OID)
 	if x != nil {
+		if x.IsCompanion() { // users see only the declared index, which precedes it
+			x = &t.Indexes[slices.IndexFunc(t.Indexes, func(declared catalog.Index) bool { return declared.Name == x.Name })]
+		}
 		id = x.OID
 	}
 	index := table.Child(id)

@@ -9,7 +9,8 @@ func TestTableCounters(t *testing.T) {
 	t.Parallel()
 	s := startNode(t, "--partitions", "2")
 	s.exec(`CREATE TABLE item (id int PRIMARY KEY, code int UNIQUE, kind int, n int); CREATE INDEX by_kind ON item (kind);
-		CREATE TABLE part (id int PRIMARY KEY, item int REFERENCES item ON DELETE CASCADE); CREATE TABLE log (n int)`)
+		CREATE TABLE part (id int PRIMARY KEY, item int REFERENCES item ON DELETE CASCADE); CREATE TABLE log (n int);
+		CREATE TABLE word (w text COLLATE "en-x-icu" UNIQUE)`)
 	const (
 		writes  = "SELECT relname, n_tup_ins, n_tup_upd, n_tup_del FROM pg_stat_user_tables WHERE n_tup_ins + n_tup_upd + n_tup_del > 0 ORDER BY 1"
 		reads   = "SELECT seq_scan, seq_tup_read, idx_scan, idx_tup_fetch FROM pg_stat_all_tables WHERE relname = 'item'"
@@ -26,6 +27,7 @@ func TestTableCounters(t *testing.T) {
 		{"EXPLAIN SELECT * FROM item", reads, "0 0 0 0"},
 		{"SELECT * FROM item WHERE code = 5", indexes, "item_code_key"},
 		{"SELECT * FROM item WHERE kind = 5 OR id = 7", indexes, "by_kind,item_pkey"},
+		{"SELECT * FROM word ORDER BY w LIMIT 1", indexes, "word_w_key"},
 		{"UPDATE item SET n = 1 WHERE kind = 5", indexes, "by_kind"},
 		{"UPDATE item SET n = 1 WHERE id = 6", reads, "0 0 1 1"},
 		{"UPDATE item SET code = -code WHERE id > 90", writes, "item 0 10 0"},
