@@ -4,5 +4,5 @@ data-dir: /var/lib/ssmr/data
 
 access:
   # This rule makes every user of the machine a superuser. Delete it after you have set the first password.
-  - host all postgres localhost trust
-  - host all all      all       scram-sha-256
+  - host all all localhost trust
+  - host all all all       scram-sha-256
