@@ -24,7 +24,9 @@ func autoSpread(s *injector) {
 		return s.awaitState(func() string {
 			var found *string
 			if c.execUntilDone(query, &found); found == nil {
-				return "the server has not spread table apple"
+				var progress string // a job that advances has not stalled
+				c.execUntilDone("SELECT coalesce(max(concat_ws(' ', phase, done)), 'none') FROM ssmr.jobs WHERE job = 'AUTO SPREAD'", &progress)
+				return "the server has not spread table apple; its job: " + progress
 			}
 			s.announce("AUTO SPREAD: %s", *found)
 			return ""
