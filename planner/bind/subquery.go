@@ -109,7 +109,7 @@ func arrayOf(t datum.Type) (datum.Type, error) {
 	if !ok {
 		return t, pgerror.New(pgerror.UndefinedObject, "could not find array type for data type %s", t)
 	}
-	if t.Is(datum.Record) { // see rowTypeRegistry
+	if t.Is(datum.Record) || t.Is(datum.Char) { // the modifier gives the fields (see rowTypeRegistry), or the padding
 		array.Mod = t.Mod
 	}
 	return array, nil

@@ -136,3 +136,9 @@ UPDATE sliced SET n[2:3] = array[2.25, 3.35], v[1:1] = '{"ab  "}', t[1:1] = '{1:
 UPDATE sliced SET v[1:1] = '{abc}';
 UPDATE sliced SET n[1:1] = '{100}';
 DROP TABLE sliced;
+
+-- ARRAY(SELECT ...) keeps the padding of character(n).
+CREATE TABLE padded_element (c char(5));
+INSERT INTO padded_element VALUES ('a');
+SELECT ARRAY(SELECT c FROM padded_element), ARRAY(SELECT c FROM padded_element)::text, (ARRAY(SELECT c FROM padded_element))[1];
+SELECT (SELECT c FROM padded_element), ARRAY(SELECT ARRAY[c] FROM padded_element), ARRAY(SELECT c FROM padded_element) || 'longer than five'::bpchar;
