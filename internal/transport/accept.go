@@ -128,7 +128,7 @@ func (t *Transport) acceptHandshake(raw net.Conn) (net.Conn, handshakeRequest, S
 	case !h.versions.Overlaps(t.acceptedVersions()):
 		rejection = t.versionMismatch(h)
 	case h.cluster != t.cfg.Cluster:
-		rejection = fmt.Sprintf("this node belongs to cluster %q, but the caller belongs to %q", t.cfg.Cluster, h.cluster)
+		rejection = fmt.Sprintf("the called node belongs to cluster %q, but the calling node to %q", t.cfg.Cluster, h.cluster)
 	case h.to != t.cfg.Node && (h.to != "" || !visit):
 		rejection = fmt.Sprintf("this is node %q, not %q", t.cfg.Node, h.to)
 	case identityErr != nil:
