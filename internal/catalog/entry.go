@@ -144,6 +144,14 @@ func (e *Entry) RevokeAll(role object.RoleID) {
 	e.Columns = columns
 }
 
+// PublicSchemaACL returns the privileges on schema public in a new database.
+func PublicSchemaACL() privilege.ACL {
+	return privilege.ACL{
+		{Grantee: DatabaseOwner, Grantor: DatabaseOwner, Rights: SchemaClass.AllPrivileges()},
+		{Grantee: privilege.Public, Grantor: DatabaseOwner, Rights: privilege.Usage},
+	}
+}
+
 // systemEntry returns the implicit entry of a built-in object, or of an object created before the catalog recorded
 // owners. The owner is the bootstrap role, except that DatabaseOwner owns the public schema.
 func systemEntry(id object.OID, c ObjectClass) *Entry {
@@ -151,9 +159,7 @@ func systemEntry(id object.OID, c ObjectClass) *Entry {
 	all := privilege.ACLItem{Grantee: BootstrapRole, Grantor: BootstrapRole, Rights: c.AllPrivileges()}
 	switch id {
 	case PublicSchema:
-		e.Owner = DatabaseOwner
-		all.Grantee, all.Grantor = DatabaseOwner, DatabaseOwner
-		e.ACL = privilege.ACL{all, {Grantee: privilege.Public, Grantor: DatabaseOwner, Rights: privilege.Usage}}
+		e.Owner, e.ACL = DatabaseOwner, PublicSchemaACL()
 	case CatalogSchema, InformationSchema, ServerSchema:
 		e.ACL = privilege.ACL{all, {Grantee: privilege.Public, Grantor: BootstrapRole, Rights: privilege.Usage}}
 	case Database:

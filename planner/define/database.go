@@ -136,13 +136,22 @@ func (b *binder) alterDatabaseOptions(oid object.OID, o ast.DatabaseOptions) (*p
 	return &plan.Plan{Tag: "ALTER DATABASE", Root: out}, nil
 }
 
-// templateUsed reports whether any object has been created in template1.
+// templateUsed reports whether template1 has other objects or privileges than a new database.
 func (b *binder) templateUsed() bool {
 	template := b.Config.Catalog.DatabaseNamed(catalog.TemplateDatabase)
 	if template == nil {
 		return false
 	}
 	snap := b.Config.Catalog.ForDatabase(template.OID)
+	public := snap.Schema("public")
+	if public == nil || !slices.Equal(snap.Entry(public.ID, catalog.SchemaClass).ACL, catalog.PublicSchemaACL()) {
+		return true
+	}
+	for _, r := range snap.Roles {
+		if slices.ContainsFunc(r.DefaultPrivileges, func(d catalog.DefaultPrivileges) bool { return d.Database == template.OID }) {
+			return true
+		}
+	}
 	return slices.ContainsFunc(snap.Schemas, func(s catalog.Schema) bool {
 		return s.Database == template.OID && !strings.HasPrefix(s.Name, catalog.TemporaryPrefix) &&
 			(s.Name != "public" || len(snap.TablesIn(s.ID))+len(snap.DefinitionsIn(s.ID)) > 0)

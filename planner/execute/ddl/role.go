@@ -5,7 +5,6 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
-	"github.com/ssmr/ssmr/internal/sql/privilege"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -63,11 +62,7 @@ func (dx *executor) createDatabase(ctx context.Context, c *plan.ChangeDefinition
 		return err
 	}
 	entry := *dx.Catalog().Entry(dx.Catalog().ForDatabase(public.Database).Schema(public.Name).ID, catalog.SchemaClass)
-	entry.Owner = catalog.DatabaseOwner
-	entry.ACL = privilege.ACL{
-		{Grantee: entry.Owner, Grantor: entry.Owner, Rights: catalog.SchemaClass.AllPrivileges()},
-		{Grantee: privilege.Public, Grantor: entry.Owner, Rights: privilege.Usage},
-	}
+	entry.Owner, entry.ACL = catalog.DatabaseOwner, catalog.PublicSchemaACL()
 	entry.Comments = []catalog.Comment{{Target: catalog.ObjectComment, Text: "standard public schema"}} // otherwise pg_dump emits a command to clear the comment
 	return dx.finish(ctx, dx.schema().ChangeEntries(ctx, catalog.EntryChange{Set: []catalog.Entry{entry}}))
 }
