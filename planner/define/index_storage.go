@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/expr/collatefn"
 	"github.com/ssmr/ssmr/internal/sql/index"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
@@ -151,7 +152,8 @@ func (a *tableAlterer) refreshIndexStorage(column int) error {
 // MayBeOutdated reports whether REINDEX has work to do for an index of t. Index entries are written together with their
 // rows, so only a replaced function or another collation version can outdate them. An old index may also lack its companion.
 func MayBeOutdated(snap *catalog.Snapshot, t *catalog.Table, x *catalog.Index) bool {
-	return hasUnfrozenExprs(x) || needsCompanion(snap, t, x)
+	c := t.Companion(x.Name)
+	return hasUnfrozenExprs(x) || needsCompanion(snap, t, x) && (c == nil || c.Building || c.CollationVersion != collatefn.Version())
 }
 
 // hasUnfrozenExprs reports whether the expressions of x call a user-defined function or compare collated strings.
@@ -168,7 +170,7 @@ func (b *binder) rebuildIndexes(ctx context.Context, s *ast.RebuildIndexes) (*pl
 	}
 	a := newTableAlterer(b, base)
 	a.resetCompanions(func(x *catalog.Index) bool {
-		return slices.Contains(s.Indexes, x.Name) && needsCompanion(b.Config.Catalog, base, x)
+		return slices.Contains(s.Indexes, x.Name) && needsCompanion(b.Config.Catalog, base, x) && MayBeOutdated(b.Config.Catalog, base, x)
 	})
 	for i := range a.table.Indexes {
 		if x := &a.table.Indexes[i]; slices.Contains(s.Indexes, x.Name) && hasUnfrozenExprs(x) && (x.Global() || x.ValueColumns() != nil) {

@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/expr/collatefn"
 	"github.com/ssmr/ssmr/internal/sql/index"
+	"github.com/ssmr/ssmr/planner/plan"
 )
 
 // servesLookups reports whether x has local entries that are worth considering for the given conditions or sort keys. A
@@ -18,6 +19,24 @@ func servesLookups(t *catalog.Table, x *catalog.Index, exprs []expr.Expr) bool {
 		return false
 	}
 	return index.New(t, x) != nil
+}
+
+// losesPrefix reports whether the present lookup, which may be nil, matches a prefix of a string whose sort key is in the index
+// of l. The matches of LIKE 'p%' are adjacent in the collated order too, so l would read all rows before them.
+func losesPrefix(l, present *plan.IndexLookup) bool {
+	if present == nil || present.Or != nil || present.Terms != nil {
+		return false
+	}
+	keyName := func(a *plan.Access, i int) string { return a.Table.Columns[a.Table.PrimaryKey[i]].Name }
+	for _, alt := range present.Keys.Alternatives {
+		isPrefix := slices.ContainsFunc(alt.Range.Lower, func(b plan.Bound) bool { return b.Pattern != plan.NoPattern })
+		for i, k := range l.Index.Keys {
+			if isPrefix && k.SortKey && keyName(l.Keys, i) == keyName(present.Keys, len(alt.Prefix)) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // collatedKey translates expressions over a string into expressions over the column of indexAsTable that stands for its

@@ -34,7 +34,7 @@ func (p *Planner) orderLookup(s *plan.Scan, order []command.SortKey, wanted floa
 			continue
 		}
 		terms := matchIndexOrder(l, a.Table, keys, order)
-		if terms == 0 || terms < best || terms == best && (a.Lookup == present || !isNarrower(l, a.Lookup, rows)) {
+		if terms == 0 || terms < best || losesPrefix(l, present) || terms == best && (a.Lookup == present || !isNarrower(l, a.Lookup, rows)) {
 			continue
 		}
 		if appliesSameConditions(l, a, present) || unordered && a.All && !s.Program.KeyOrder && p.preferOrderedIndex(s, wanted) {

@@ -44,6 +44,7 @@ func TestIndexesSupplyCollatedOrder(t *testing.T) {
 			"WHERE name > 'b' ORDER BY name LIMIT 5", "WHERE 'e' >= name ORDER BY name DESC LIMIT 5", "WHERE name BETWEEN 'b' AND 'bb' ORDER BY id",
 			"WHERE name LIKE 'Éa%' ORDER BY name", "WHERE name IS NOT NULL ORDER BY name DESC LIMIT 5", `ORDER BY name COLLATE "C" LIMIT 5`,
 			"WHERE name < '-a' OR name > 'zz' ORDER BY id", "SELECT min(name), max(name) FROM t", "SELECT max(name) FROM t WHERE name < 'c'",
+			"WHERE name LIKE 'za%' AND name > '-' ORDER BY name LIMIT 5", "WHERE name LIKE 'z%' ORDER BY name LIMIT 1",
 			"SELECT t.id FROM t LEFT JOIN t o ON o.id = t.k ORDER BY t.name LIMIT 5",
 		},
 		"(city)": {"ORDER BY city, id LIMIT 5", "WHERE (city, id) > ('Ystad', 590) ORDER BY city, id LIMIT 5", "SELECT city FROM t ORDER BY city DESC LIMIT 5"},
@@ -100,4 +101,13 @@ func TestRestoreKeepsCollatedIndex(t *testing.T) {
 	s.exec("BACKUP DATABASE d TO " + url)
 	s.exec("RESTORE DATABASE d AS restored FROM " + url)
 	s.in("restored").wantCollatedLookup("SELECT name FROM t WHERE name > 'b' ORDER BY name LIMIT 5")
+}
+
+func TestReindexKeepsCurrentCompanion(t *testing.T) {
+	s := startCollatedTest(t)
+	s.exec("CREATE INDEX x ON t (name)")
+	s.wantCollatedLookup("SELECT id FROM t ORDER BY name LIMIT 5")
+	before := s.exec("SELECT _revision FROM t WHERE id = 9")
+	s.exec("REINDEX INDEX CONCURRENTLY x")
+	s.want("SELECT _revision FROM t WHERE id = 9", before)
 }
