@@ -39,7 +39,8 @@ func (r *replica) rowLocks() (*rowlocks.Table, error) {
 // awaitLock waits until q is granted. It fails if ctx ends, if it detects a deadlock (40P01), if this node loses
 // leadership, or if the partition leaves the Raft group. After an error, q holds no locks.
 func (r *replica) awaitLock(ctx context.Context, table *rowlocks.Table, q *rowlocks.Request) error {
-	if !q.Owner.IsZero() && len(q.IDs)+len(q.Spans) > 0 && inject.Now(inject.Deadlock) {
+	// Most transactions are spared. Otherwise every restart of a statement with hundreds of requests would be a victim.
+	if !q.Owner.IsZero() && q.Owner.Sequence%5 == 0 && len(q.IDs)+len(q.Spans) > 0 && inject.Now(inject.Deadlock) {
 		return errDeadlock(nil)
 	}
 	if q.Session = waits.Session(ctx); table.Acquire(q) {
