@@ -125,14 +125,8 @@ func (s *Source) hidesSpread(t *catalog.Table) bool {
 	if !placedByServer(t) || s.shownPlacements() == AllPlacements {
 		return false
 	}
-	if t.Grouped() && !t.InSchemaGroup() {
-		for other := range s.GroupedTables.Values() {
-			if other.Placement.Group.ID == t.Placement.Group.ID && !placedByServer(other) {
-				return false
-			}
-		}
-	}
-	return true
+	placedByUser := func(other *catalog.Table) bool { return !placedByServer(other) }
+	return !t.Grouped() || t.InSchemaGroup() || !slices.ContainsFunc(catalog.GroupTables(s.GroupedTables, t.Placement.Group.ID), placedByUser)
 }
 
 func placedByServer(t *catalog.Table) bool {

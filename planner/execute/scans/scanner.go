@@ -16,7 +16,6 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/operator"
 	"github.com/ssmr/ssmr/planner/execute/projection"
 	"github.com/ssmr/ssmr/planner/execute/stmt"
-	"github.com/ssmr/ssmr/planner/execute/txn"
 	"github.com/ssmr/ssmr/planner/pgcatalog"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -309,21 +308,18 @@ func collectByID(ctx context.Context, t *catalog.Table, r operator.Rows) (map[ob
 // some that pass the filter, so the fingerprint of a read would change when the partition finishes building the index.
 // Another transaction's snapshot may have such an index too.
 func (sc *Scanner) ResolveLookup(a *plan.Access) *command.IndexLookup {
-	if a.Lookup != nil && mayLackValues(sc.SnapshotOf(a.Table), a.Table, a.Lookup) {
+	if a.Lookup != nil && readsValueColumns(a.Lookup, func(x *catalog.Index) bool { return sc.SnapshotOf(a.Table).MayLackIndex(a.Table, x) }) {
 		return nil
 	}
 	if tx := sc.Tx; a.Lookup != nil && tx.OwnedTable(a.Table.ID.Original()) != nil && tx.ValidatesReads() &&
-		tx.ReadWriteSet().Wrote(a.Table.ID.Original()) && readsValueColumns(a.Lookup) {
+		tx.ReadWriteSet().Wrote(a.Table.ID.Original()) && readsValueColumns(a.Lookup, func(*catalog.Index) bool { return true }) {
 		return nil
 	}
 	return a.Lookup.Resolve(&sc.Env)
 }
 
-func readsValueColumns(l *plan.IndexLookup) bool {
-	return l.Index != nil && l.Index.ValueColumns() != nil || slices.ContainsFunc(l.Or, readsValueColumns)
-}
-
-func mayLackValues(s *txn.Snapshot, t *catalog.Table, l *plan.IndexLookup) bool {
-	return l.Index != nil && l.Index.ValueColumns() != nil && s.MayLackIndex(t, l.Index) ||
-		slices.ContainsFunc(l.Or, func(other *plan.IndexLookup) bool { return mayLackValues(s, t, other) })
+// readsValueColumns reports whether a lookup uses a selected index that has value columns.
+func readsValueColumns(l *plan.IndexLookup, selected func(*catalog.Index) bool) bool {
+	return l.Index != nil && l.Index.ValueColumns() != nil && selected(l.Index) ||
+		slices.ContainsFunc(l.Or, func(other *plan.IndexLookup) bool { return readsValueColumns(other, selected) })
 }
