@@ -31,6 +31,14 @@ func (t *Table) RenameIndex(x *Index, name string) {
 	x.Name = name
 }
 
+// DeclaredIndex returns the index of which x is the companion, or x itself if it is not a companion.
+func (t *Table) DeclaredIndex(x *Index) *Index {
+	if !x.IsCompanion() {
+		return x
+	}
+	return &t.Indexes[slices.IndexFunc(t.Indexes, func(d Index) bool { return d.Name == x.Name })] // it precedes x
+}
+
 // dropOrphanedCompanions drops the companions whose index is gone or has become the primary key. It does not modify the
 // array behind t.Indexes.
 func (t *Table) dropOrphanedCompanions() {

@@ -48,7 +48,7 @@ type collatedKey struct {
 
 // declaredKeyName returns the name that indexAsTable gives to key i of the declared index of a companion.
 func declaredKeyName(t *catalog.Table, companion *catalog.Index, i int) string {
-	k := t.Indexes[slices.IndexFunc(t.Indexes, func(x catalog.Index) bool { return x.Name == companion.Name })].Keys[i]
+	k := t.DeclaredIndex(companion).Keys[i]
 	if k.Column >= 0 {
 		return t.Columns[k.Column].Name
 	}

@@ -1,8 +1,6 @@
 package scans
 
 import (
-	"slices"
-
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/planner/counters"
 	"github.com/ssmr/ssmr/planner/pgcatalog"
@@ -44,10 +42,7 @@ func (sc *Scanner) CountScan(a *plan.Access, p *plan.PushdownExpr) counters.Coun
 func countIndexScan(table *counters.Set, t *catalog.Table, x *catalog.Index) *counters.Set {
 	id := pgcatalog.KeyIndexOID(t.OID)
 	if x != nil {
-		if x.IsCompanion() { // users see only the declared index, which precedes it
-			x = &t.Indexes[slices.IndexFunc(t.Indexes, func(declared catalog.Index) bool { return declared.Name == x.Name })]
-		}
-		id = x.OID
+		id = t.DeclaredIndex(x).OID // users do not see companions
 	}
 	index := table.Child(id)
 	index.Add(counters.IndexScans, 1)
