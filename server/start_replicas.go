@@ -34,9 +34,13 @@ func (n *Node) openHost(context.Context) error {
 	if n.stores.temporary, err = spill.Open(spill.Config{Dir: n.dir.File(datadir.TemporaryDir), Bytes: n.cfg.Limits.TemporaryBytes}); err != nil {
 		return err
 	}
+	// A new leader asks its voters for the time, so this node must answer before it votes.
+	n.replicas.clock = clocksync.New(clocksync.Config{
+		Peers: n.peers, Enabled: func() bool { return n.view.Cluster().Has(format.ChangeLog) }, Now: time.Now, Logger: n.log.With("part", "clock"),
+	})
 	n.replicas.host, err = replication.NewHost(replication.Config{
 		Network: n.peers.Transport, State: n.stores.state, Log: n.stores.log, Attempts: attempts,
-		Admit: n.history.Admit, SplitApplied: func() { n.replicas.manager.Wake() },
+		Admit: n.history.Admit, SplitApplied: func() { n.replicas.manager.Wake() }, AwaitClock: n.replicas.clock.Await,
 		ReplicaFailed: func(err error) {
 			// A conflict means that the replica has a committed entry that the leader lacks. If a replica stops for any
 			// other reason, the node keeps running.
@@ -151,9 +155,6 @@ func (n *Node) openMonitor(context.Context) error {
 
 // openChangeLog starts the node's hybrid logical clock, and connects the change log to the oracle and the partitions.
 func (n *Node) openChangeLog(ctx context.Context) error {
-	n.replicas.clock = clocksync.New(clocksync.Config{
-		Peers: n.peers, Enabled: func() bool { return n.view.Cluster().Has(format.ChangeLog) }, Now: time.Now, Logger: n.log.With("part", "clock"),
-	})
 	n.life.run("clock synchronizer", n.replicas.clock.Run)
 	n.replicas.changes = changelog.New(n.cfg.Node, n.peers.Transport.Clock(), n.view.Cache, n.replicas.client)
 	n.addMetrics(n.readChangeLogMetrics)

@@ -129,8 +129,11 @@ type Config struct {
 	// SplitApplied, if not nil, is called when RaftGroup.Splits may have changed. StoredMembers may then list a new
 	// replica, which the caller must start. It must not block.
 	SplitApplied func()
-	Clock        Clock        // nil means the system clock
-	Logger       *slog.Logger // nil disables logging
+	// AwaitClock, if not nil, is called before a leader stamps a log entry while the node's hybrid logical clock has timestamps
+	// but no physical time, as it does after a restart. It may block briefly, but must not wait for a log entry.
+	AwaitClock func()
+	Clock      Clock        // nil means the system clock
+	Logger     *slog.Logger // nil disables logging
 }
 
 // Timing configures elections and leases. Zero values select the defaults. All nodes of a cluster should use the

@@ -40,6 +40,15 @@ func storeClock(w interface{ SetMeta(key, value []byte) }, t hlc.Timestamp) {
 	}
 }
 
+// stamp returns the timestamp of a new log entry. Without its physical time, a restarted node would continue from its last
+// entry, and a restore to an instant during the outage would include later transactions.
+func (h *Host) stamp() hlc.Timestamp {
+	if h.cfg.AwaitClock != nil && h.clock.Latest() != 0 && h.clock.Physical() == 0 {
+		h.cfg.AwaitClock()
+	}
+	return h.clock.Now()
+}
+
 // Timestamp returns a timestamp up to which this replica's visible state is complete. The commands of all later log entries get
 // later timestamps.
 func (g *RaftGroup) Timestamp() hlc.Timestamp { return hlc.Timestamp(g.timestamp.Load()) }

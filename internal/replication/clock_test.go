@@ -10,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/hlc"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
+	"github.com/ssmr/ssmr/internal/transport"
 )
 
 // Clock returns the node's clock. Unlike a real transport, the test network does not carry it.
@@ -93,4 +94,22 @@ func TestClockIsPartOfTheState(t *testing.T) {
 	check("after a restart", lagging, lagging.group.RaftGroup)
 	c.mustSplit(t)
 	check("in the child of a split", lagging, c.startChild(lagging).RaftGroup)
+}
+
+// TestStampAwaitsPhysicalTime gives the leader the clock of a restarted node, which has only the timestamp of its last entry.
+func TestStampAwaitsPhysicalTime(t *testing.T) {
+	t.Parallel()
+	now := time.Now()
+	c := newStableLeaderCluster(t, func(_ object.NodeID, cfg *Config) {
+		clock := transport.ClockOf(cfg.Network)
+		cfg.AwaitClock = func() { clock.Synchronize(now) }
+	})
+	leader := c.leader()
+	if c.add("x 1"); leader.group.Timestamp() != 0 {
+		t.Errorf("a cluster without timestamps got the timestamp %s", leader.group.Timestamp())
+	}
+	leader.node.clock.Observe(someTime)
+	if c.add("x 1"); leader.group.Timestamp() < hlc.At(now) {
+		t.Errorf("a write after %s has the timestamp %s", hlc.At(now), leader.group.Timestamp())
+	}
 }

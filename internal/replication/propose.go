@@ -297,7 +297,7 @@ func (f *inFlightEntry) resolve() {
 // proposeBatch submits proposals to Raft as one log entry. The next entry is submitted as soon as this one is
 // committed, so its replication overlaps with applying this one.
 func (g *RaftGroup) proposeBatch(batch []*proposal) {
-	f := &inFlightEntry{g: g, data: encodeEntry(batch, g.host.clock.Now()), batch: batch}
+	f := &inFlightEntry{g: g, data: encodeEntry(batch, g.host.stamp()), batch: batch}
 	g.lastProposed.Store(f)
 	future := g.raft.ApplyLog(raft.Log{Data: f.data}, 0)
 	f.future.Store(&future)

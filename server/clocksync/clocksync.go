@@ -20,6 +20,10 @@ const (
 	// interval is the time between two measurements, and retryInterval replaces it after a failure.
 	interval      = 30 * time.Second
 	retryInterval = 100 * time.Millisecond
+	// maxRetryInterval limits the backoff after repeated failures.
+	maxRetryInterval = 500 * time.Millisecond
+	// awaitTimeout limits Await.
+	awaitTimeout = 2 * time.Second
 	// warnOffset is the offset of the node's wall clock from which it is logged.
 	warnOffset = 5 * time.Second
 )
@@ -36,8 +40,9 @@ type Config struct {
 
 // Synchronizer keeps the clock of a node's transport synchronized.
 type Synchronizer struct {
-	cfg    Config
-	offset atomic.Int64
+	cfg     Config
+	offset  atomic.Int64
+	awaited sync.Once
 }
 
 // New returns a Synchronizer, and starts to answer the requests of other nodes.
@@ -76,9 +81,24 @@ func (s *Synchronizer) Run(ctx context.Context) {
 			pause = interval
 			delay.Reset()
 		default:
-			pause = delay.Next(retryInterval, interval/10)
+			pause = delay.Next(retryInterval, maxRetryInterval)
 		}
 	}
+}
+
+// Await synchronizes the clock at once, even before Run has begun. The cluster must have format.ChangeLog. If too few nodes answer,
+// Await gives up after about two seconds, because writes must not depend on the clock. Later calls only wait for the first.
+func (s *Synchronizer) Await() {
+	s.awaited.Do(func() {
+		ctx, cancel := context.WithTimeout(context.Background(), awaitTimeout+2*s.cfg.Peers.Transport.LongestRoundTrip())
+		defer cancel()
+		for !s.synchronize(ctx, injectedSkew()) {
+			if !backoff.Sleep(ctx, retryInterval) {
+				s.cfg.Logger.Warn("too few nodes answer to synchronize the clock; commit timestamps will be too early until they do")
+				return
+			}
+		}
+	})
 }
 
 // synchronize reports whether enough nodes have answered.

@@ -99,3 +99,13 @@ func TestClockSetBack(t *testing.T) {
 		t.Errorf("the clock went from %s to %s, and leads by %s", before, after, s.Lead())
 	}
 }
+
+func TestAwait(t *testing.T) {
+	for _, peer := range []time.Duration{lost, down} {
+		s := newCluster(t, new(strings.Builder), 0, peer)[0]
+		s.Await()
+		if got, want := s.cfg.Peers.Transport.Clock().Physical() != 0, peer == lost; got != want {
+			t.Errorf("with the peer's offset %d, the clock is synchronized: %t, want %t", peer, got, want)
+		}
+	}
+}
