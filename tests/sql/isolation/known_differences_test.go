@@ -18,7 +18,8 @@ type difference struct {
 
 // isKnown reports whether docs/reference/compatibility.md lists the difference. Remove a rule together with its cause.
 func (d difference) isKnown() bool {
-	return d.failsWithoutWaiting() || d.keepsUpgrade() || d.acceptsUnchangedKey()
+	return d.failsWithoutWaiting() || d.keepsUpgrade() || d.acceptsUnchangedKey() ||
+		d.usesReinsertedRow() || d.deadlocksOnDuplicate() || d.honorsNoWait()
 }
 
 // follows reports whether another session has sent a matching statement before the difference, without an error.
@@ -33,7 +34,58 @@ func (d difference) follows(pattern string) bool {
 func (d difference) acceptsUnchangedKey() bool {
 	e := d.want[d.at]
 	sharesKey := checksForeignKey.MatchString(e.sql) && d.got == "INSERT 0 1" || strings.Contains(e.sql, "KEY SHARE") && strings.HasPrefix(d.got, "SELECT")
-	return e.outcome == "ERROR 40001" && sharesKey && d.follows("FOR UPDATE") && !d.follows("^DELETE|SET code")
+	return e.outcome == "ERROR 40001" && sharesKey && d.follows("FOR UPDATE") && !d.follows(`(^DELETE|SET code).* WHERE \D*`+parentOf(e.sql))
+}
+
+var parentNumber = regexp.MustCompile(`\b[1-3]\b`)
+
+// parentOf returns $key of an INSERT, a DELETE or a query by key.
+func parentOf(sql string) string { return parentNumber.FindString(sql) }
+
+// usesReinsertedRow reports whether ssmr's statement succeeds on a row whose key another session had deleted, while PostgreSQL
+// still considers the deleted row.
+func (d difference) usesReinsertedRow() bool {
+	last := d.want[d.at]
+	if d.got == waiting || last.outcome == waiting || strings.HasPrefix(d.got, "ERROR") || last.outcome == "ERROR 23505" || last.sql == contents {
+		return false
+	}
+	ours := slices.Clone(d.want[:d.at+1])
+	ours[d.at].outcome = d.got
+	hasWaited := slices.ContainsFunc(ours, func(e event) bool { return e.session == last.session && e.sql == last.sql && e.outcome == waiting })
+	hasSnapshot := slices.ContainsFunc(ours, func(e event) bool { return e.session == last.session && e.sql == repeatableRead })
+	deleters := make(map[string]int)
+	for _, e := range ours {
+		deleter, deleted := deleters[parentOf(e.sql)]
+		switch {
+		case strings.HasPrefix(e.outcome, "DELETE 1") && e.session != last.session:
+			deleters[parentOf(e.sql)] = e.session
+		case !deleted || !strings.HasPrefix(e.sql, "INSERT INTO parent") || !strings.HasPrefix(e.outcome, "INSERT 0 1"):
+		case hasSnapshot && e.session == last.session, !hasSnapshot && hasWaited && e.session == deleter:
+			return true
+		}
+	}
+	return false
+}
+
+// deadlocksOnDuplicate reports whether an INSERT deadlocks with a change of the same key, or with an INSERT that moves parent 2
+// to the default tenant.
+func (d difference) deadlocksOnDuplicate() bool {
+	e := d.want[d.at]
+	if d.got == "ERROR 40P01" && d.at > 0 && d.want[d.at-1].outcome == "ERROR 23505" { // the waiting session was the victim
+		d.at--
+		e = d.want[d.at]
+	}
+	if d.got != "ERROR 40P01" || !strings.HasPrefix(e.sql, "INSERT INTO parent") {
+		return false
+	}
+	return d.follows("SET code") && d.follows(checksForeignKey.String()) ||
+		d.placement == "following" && parentOf(e.sql) == "2" && d.follows(`^INSERT INTO parent VALUES \(2,`)
+}
+
+// honorsNoWait reports whether PostgreSQL waits in spite of NOWAIT.
+func (d difference) honorsNoWait() bool {
+	e := d.want[d.at]
+	return e.outcome == waiting && strings.HasSuffix(e.sql, "KEY SHARE NOWAIT") && d.got == "ERROR 55P03"
 }
 
 // failsWithoutWaiting reports whether ssmr returns 40001 at once, and PostgreSQL after a wait.
