@@ -82,8 +82,8 @@ func (r *replica) evaluate(ctx context.Context, e *command.EvaluateRequest, foll
 	if e.View.Lock == nil {
 		return r.evaluateOnce(ctx, e, following)
 	}
-	if r.mayBeUncommitted(e.View.Lock, e.Write.Targets) {
-		if answer, err := r.evaluateOnce(ctx, e, false); err != nil || answer.Result != nil && len(answer.Result.Absent) > 0 {
+	if r.checksBeforeWaiting(e.View.Lock, e.Write.Targets) {
+		if answer, err := r.evaluateOnce(ctx, e, false); err != nil || matchesNothing(answer) {
 			return answer, err
 		}
 	}

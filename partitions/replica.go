@@ -109,8 +109,8 @@ func (r *replica) execute(ctx context.Context, from object.NodeID, encoded []byt
 		r.rejected.Add(1)
 		return rejectedOutcome(body, &command.Rejection{Reason: command.NotArrived}), nil
 	}
-	if absent := r.resultIfAbsent(ctx, body); absent != nil && !conclusive {
-		return absent, nil
+	if unmatched := r.resultIfUnmatched(ctx, body); unmatched != nil && !conclusive {
+		return unmatched, nil
 	}
 	if !conclusive {
 		if err := r.awaitLargeWrites(ctx, body); err != nil {
@@ -358,9 +358,9 @@ func (r *replica) park(ctx context.Context, awaiting func() (bool, error)) (read
 
 // readLocked takes row locks on the read's targets for a session's transaction, and then reads them.
 func (r *replica) readLocked(ctx context.Context, q *command.Read) (*command.ReadChunk, *reads.Query, error) {
-	if r.mayBeUncommitted(q.View.Lock, q.Targets) {
+	if r.checksBeforeWaiting(q.View.Lock, q.Targets) {
 		chunk, query, err := r.read(ctx, q, false)
-		if err != nil || len(chunk.Absent) > 0 {
+		if err != nil || len(chunk.Absent) > 0 || query == nil && chunk.Err == nil && chunk.Rejection == nil && len(chunk.Rows) == 0 {
 			return chunk, query, err
 		}
 		if query != nil {

@@ -152,21 +152,26 @@ func (r *replica) lockTargets(ctx context.Context, l *command.LockRequest, targe
 	return r.lock(ctx, &command.LockRequest{Owner: l.Owner, Mode: l.Mode, Wait: l.Wait, IDs: ids})
 }
 
-// mayBeUncommitted reports whether the target of a request with LockWaitsIfExists may be another transaction's new row.
-func (r *replica) mayBeUncommitted(l *command.LockRequest, targets []command.Target) bool {
+// checksBeforeWaiting reports whether a request with LockWaitsIfExists may have to wait for its only target.
+func (r *replica) checksBeforeWaiting(l *command.LockRequest, targets []command.Target) bool {
 	return l.Wait == command.LockWaitsIfExists && len(targets) == 1 &&
 		(r.locks.HeldByOther(l.Owner, targets[0].ID) || r.isBeingLoaded(targets[0].ID))
 }
 
-// resultIfAbsent returns the result of an UPDATE or DELETE whose only target is locked but does not exist. Such a command has
-// no effect, and must not wait for an uncommitted INSERT. The result is nil for any other command.
-func (r *replica) resultIfAbsent(ctx context.Context, body command.Body) *command.Result {
+// matchesNothing reports whether all targets of a write are absent or fail its condition.
+func matchesNothing(answer *command.EvaluateResult) bool {
+	return answer.Err == nil && answer.Result != nil && answer.Result.Affected == 0
+}
+
+// resultIfUnmatched returns the result of an UPDATE or DELETE whose only target is locked, but is absent or fails the condition.
+// Such a command has no effect, and must not wait for the holder. The result is nil for any other command.
+func (r *replica) resultIfUnmatched(ctx context.Context, body command.Body) *command.Result {
 	w, ok := body.(*command.Write)
 	if !ok || w.Kind == command.Create || len(w.Targets) != 1 || !r.locks.HeldByOther(object.TransactionID{}, w.Targets[0].ID) {
 		return nil
 	}
 	answer, err := r.evaluateOnce(ctx, &command.EvaluateRequest{Write: w}, false)
-	if err != nil || answer.Result == nil || len(answer.Result.Absent) == 0 {
+	if err != nil || !matchesNothing(answer) {
 		return nil
 	}
 	return answer.Result

@@ -299,8 +299,8 @@ const (
 	LockWaits LockWaitPolicy = iota // wait in the queue
 	LockFails                       // NOWAIT: fail with 55P03
 	LockSkips                       // SKIP LOCKED: skip the object
-	// LockWaitsIfExists is like LockWaits. But if the only target of a read or an evaluation is locked and does not exist,
-	// the partition answers at once, without a lock grant. It needs format.PreciseRowLocks.
+	// LockWaitsIfExists is like LockWaits. But if the only target of a read or an evaluation is locked, and is absent or
+	// fails the filter, the partition answers at once, without a lock grant. It needs format.PreciseRowLocks.
 	LockWaitsIfExists
 )
 

@@ -32,7 +32,7 @@ func (l *RowLocks) UniqueCheckMode() command.RowLockMode {
 }
 
 // IfExists adapts the wait policy of a statement that ignores absent rows, so that it does not wait for an uncommitted
-// INSERT. A serializable transaction block does wait, because that INSERT would otherwise make it fail.
+// write of a row that does not match. A serializable transaction block does wait, because that write would otherwise make it fail.
 func (l *RowLocks) IfExists(wait command.LockWaitPolicy) command.LockWaitPolicy {
 	if wait == command.LockWaits && (l.tx.BelowSerializable() || l.tx.SingleStatement()) && l.precise() {
 		return command.LockWaitsIfExists

@@ -65,6 +65,9 @@ func TestInterleavingsMatchPostgres(t *testing.T) {
 						})
 					}
 					run("random", func(t *testing.T) { compare(t, p.name, family{newGenerator().scenario, *scenarios, 1}, ours, theirs) })
+					if p.name != "reference" {
+						run("unmatched", func(t *testing.T) { compareUnmatched(t, ours, theirs) })
+					}
 					run("two_waiters", func(t *testing.T) {
 						compare(t, p.name, family{newGenerator().twoWaiters, *scenarios / 8, 2}, ours, theirs)
 					})
@@ -104,5 +107,26 @@ func compare(t *testing.T, placement string, f family, ours, theirs *player) {
 	t.Logf("%d scenarios, %d with %d waiting at once, %d with known differences", played, withWaits, f.waiters, known)
 	if reports == 0 && withWaits < played/10 {
 		t.Error("too few scenarios have a wait")
+	}
+}
+
+// compareUnmatched runs statements whose condition matches only another session's uncommitted version of a row. They must not wait.
+func compareUnmatched(t *testing.T, ours, theirs *player) {
+	for _, begin := range []string{autocommit, readCommitted, repeatableRead} {
+		for _, key := range []string{"id", "code"} {
+			for _, format := range []string{"UPDATE parent SET n = 9 WHERE %s", "DELETE FROM parent WHERE %s", "SELECT id FROM parent WHERE %s FOR UPDATE"} {
+				steps := []step{{0, readCommitted}, {0, "UPDATE parent SET n = 7 WHERE id = 1"}, {1, fmt.Sprintf(format, key+" = 1 AND n = 7")}, {0, "COMMIT"}}
+				if begin != autocommit {
+					steps = append(append([]step{{1, begin}}, steps...), step{1, "COMMIT"})
+				}
+				want := theirs.record(steps, 1)
+				if want == nil {
+					t.Fatalf("PostgreSQL did not complete %v", steps)
+				}
+				if at, got := ours.replay(want); at >= 0 {
+					t.Errorf("PostgreSQL:\n%sssmr's last outcome: %s", want[:at+1], got)
+				}
+			}
+		}
 	}
 }
