@@ -41,12 +41,12 @@ var (
 	PreciseRowLocks = Feature{11} // writes that lock only what PostgreSQL locks
 	TableLockModes  = Feature{11} // PostgreSQL's eight modes
 	CursorRenewals  = Feature{11} // the call that keeps the cursors of a slow reader open
-	BulkWrites      = Feature{11} // bulk loads that update and delete, and that block only the writers of their own objects
-	LockEscalation  = Feature{11} // range locks that replace many row locks
 )
 
 // The features of version 12.
 var (
+	BulkWrites         = Feature{12} // bulk loads that update and delete, and that block only the writers of their own objects
+	LockEscalation     = Feature{12} // range locks that replace many row locks
 	AutoPlacement      = Feature{12} // the policy auto
 	CombinedCalls      = Feature{12} // one message for the requests of a round to a node
 	OneCallSnapshots   = Feature{12} // pins without a release, holds of a chosen length, and the tables of in-flight changes
