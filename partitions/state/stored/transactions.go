@@ -142,7 +142,9 @@ func DecodeTransaction(key, b []byte) (*Transaction, error) {
 		}
 	}
 	if b[1]&recordLockDependencies != 0 {
-		t.LockDependencies, err = command.DecodeRowLocks([]byte(c.Text()))
+		if t.LockDependencies, err = command.DecodeRowLocks([]byte(c.Text())); len(t.LockDependencies) == 0 {
+			c.Reject("empty list of lock dependencies")
+		}
 	}
 	if b[1]&recordTimestamp != 0 {
 		t.Timestamp = hlc.Timestamp(c.Uvarint())
