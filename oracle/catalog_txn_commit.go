@@ -303,8 +303,9 @@ func (c *Cache) maintainCatalogTxns() {
 // aborted.
 func (c *Cache) renewCatalogTxns(live []*CatalogTxn) {
 	ids := make([]object.TransactionID, len(live))
+	claimed := make([]bool, len(live)) // before the call, because a heartbeat can overtake the first claim
 	for i, d := range live {
-		ids[i] = d.id
+		ids[i], claimed[i] = d.id, d.claimed.Load()
 	}
 	req, err := json.Marshal(ids)
 	if err != nil {
@@ -317,7 +318,7 @@ func (c *Cache) renewCatalogTxns(live []*CatalogTxn) {
 		return
 	}
 	for i, d := range live {
-		d.expired.Store(answer[i] == 0 && d.claimed.Load())
+		d.expired.Store(answer[i] == 0 && claimed[i])
 	}
 }
 
