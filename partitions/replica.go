@@ -109,10 +109,10 @@ func (r *replica) execute(ctx context.Context, from object.NodeID, encoded []byt
 		r.rejected.Add(1)
 		return rejectedOutcome(body, &command.Rejection{Reason: command.NotArrived}), nil
 	}
-	if unmatched := r.resultIfUnmatched(ctx, body); unmatched != nil && !conclusive {
-		return unmatched, nil
-	}
 	if !conclusive {
+		if unmatched := r.resultIfUnmatched(ctx, body); unmatched != nil {
+			return unmatched, nil
+		}
 		if err := r.awaitLargeWrites(ctx, body); err != nil {
 			return nil, err
 		}
