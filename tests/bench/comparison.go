@@ -58,6 +58,16 @@ func (c *comparison) setUp(sc script) {
 	}
 }
 
+// warmUp runs one round and discards its results. Otherwise, the background work that follows a load would count
+// against the system that was loaded last.
+func (c *comparison) warmUp(sc script) {
+	for _, s := range c.systems {
+		if _, err := measure(c.r, s, sc, c.o.clients[0], c.o.time); err != nil {
+			c.r.Fatalf("%s, %s, warm-up: %v", s.name, sc.name, err)
+		}
+	}
+}
+
 func (c *comparison) printHeader() {
 	fmt.Printf("%-10s %8s %12s %12s %12s %8s %12s %10s %10s %10s %10s %10s %8s %8s %10s %10s\n", "traffic", "clients", c.systems[0].name+" tps", "pooled tps", "ssmr tps",
 		"ratio", "ratio range", "vs pooled", "its ms", "ssmr ms", "base CPU", "ssmr CPU", "ratio", "retries", "base fail%", "ssmr fail %")
@@ -67,6 +77,7 @@ func (c *comparison) printHeader() {
 // the machine's speed fluctuates, many short rounds are more informative than a few long ones.
 func (c *comparison) run(sc script) {
 	c.setUp(sc)
+	c.warmUp(sc)
 	for _, n := range c.o.clients {
 		systems := c.systems
 		if n >= manyClients && c.pooled.host != "" {
