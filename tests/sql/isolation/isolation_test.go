@@ -97,7 +97,7 @@ func compare(t *testing.T, placement string, f family, ours, theirs *player) {
 		}
 		switch at, got := ours.replay(want); {
 		case at < 0:
-		case difference{placement, want, at, got}.isKnown():
+		case difference{placement, want, at, got, theirs}.isKnown():
 			known++
 		default:
 			t.Errorf("PostgreSQL:\n%sssmr's last outcome: %s", want[:at+1], got)

@@ -14,6 +14,7 @@ type difference struct {
 	want      transcript // PostgreSQL's, to the end of the scenario
 	at        int
 	got       string
+	postgres  *player
 }
 
 // isKnown reports whether docs/reference/compatibility.md lists the difference. Remove a rule together with its cause.
@@ -43,7 +44,7 @@ var parentNumber = regexp.MustCompile(`\b[1-3]\b`)
 func parentOf(sql string) string { return parentNumber.FindString(sql) }
 
 // usesReinsertedRow reports whether ssmr's statement succeeds on a row whose key another session had deleted, while PostgreSQL
-// still considers the deleted row.
+// still considers the deleted row. The outcome must be correct for the new row.
 func (d difference) usesReinsertedRow() bool {
 	last := d.want[d.at]
 	if d.got == waiting || last.outcome == waiting || strings.HasPrefix(d.got, "ERROR") || last.outcome == "ERROR 23505" || last.sql == contents {
@@ -61,10 +62,29 @@ func (d difference) usesReinsertedRow() bool {
 			deleters[parentOf(e.sql)] = e.session
 		case !deleted || !strings.HasPrefix(e.sql, "INSERT INTO parent") || !strings.HasPrefix(e.outcome, "INSERT 0 1"):
 		case hasSnapshot && e.session == last.session, !hasSnapshot && hasWaited && e.session == deleter:
-			return true
+			return d.got == d.serialOutcome()
 		}
 	}
 	return false
+}
+
+var changedRows = regexp.MustCompile(`^(INSERT 0|UPDATE|DELETE|MERGE) [1-9]`)
+
+// serialOutcome returns PostgreSQL's outcome of the statement if it runs alone, after the committed writes and those of its own
+// transaction.
+func (d difference) serialOutcome() string {
+	last, before := d.want[d.at], d.want[:d.at]
+	var uncommitted [maxSessions]bool
+	for _, e := range before {
+		uncommitted[e.session] = strings.HasPrefix(e.sql, "BEGIN") || uncommitted[e.session] && e.outcome != "COMMIT"
+	}
+	var steps []step
+	for _, e := range before {
+		if changedRows.MatchString(e.outcome) && (e.session == last.session || !uncommitted[e.session]) {
+			steps = append(steps, step{0, e.sql})
+		}
+	}
+	return d.postgres.record(append(steps, step{0, last.sql}), 0)[len(steps)].outcome
 }
 
 // deadlocksOnDuplicate reports whether an INSERT deadlocks with a change of the same key, or with an INSERT that moves parent 2
