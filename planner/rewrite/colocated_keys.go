@@ -4,9 +4,12 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/lib/backoff"
 	"github.com/ssmr/ssmr/internal/lib/persistent"
+	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -42,12 +45,12 @@ func withUnverifiedMarks(current, next *catalog.Snapshot) *catalog.Snapshot {
 func (j *job) verifyMarks(ctx context.Context) {
 	snap, settings := j.catalog(), j.session.Settings
 	for t := range snap.GroupedTables.Values() {
-		if !slices.ContainsFunc(t.ForeignKeys, func(k catalog.ForeignKey) bool { return k.Unverified }) ||
-			snap.SchemaByID(t.Schema).Database != settings.Database {
+		if !hasUnverifiedMarks(t) || snap.SchemaByID(t.Schema).Database != settings.Database {
 			continue
 		}
 		j.beginPhase("checking foreign keys", 0)
-		if err := j.Executor.VerifyColocatedKeys(ctx, t.OID, settings); err != nil {
+		if err := j.verifyMarksOf(ctx, t.OID); err != nil {
+			j.Logger.Warn("could not check whether foreign keys are colocated", "table", t.Name, "error", err)
 			settings.Notify(plan.Notice{
 				Code: pgerror.SuccessfulCompletion, Detail: err.Error(),
 				Message: fmt.Sprintf("could not check whether the foreign keys of table %q are colocated", t.Name),
@@ -55,4 +58,23 @@ func (j *job) verifyMarks(ctx context.Context) {
 			})
 		}
 	}
+}
+
+// verifyMarksOf verifies the marks of one table. It retries after transient errors, because only a later job would check them again.
+func (j *job) verifyMarksOf(ctx context.Context, table object.OID) error {
+	var delay backoff.Exponential
+	for n := 1; ; n++ {
+		err := j.Executor.VerifyColocatedKeys(ctx, table, j.session.Settings)
+		if err == nil || !hasUnverifiedMarks(j.catalog().TableByOID(table)) {
+			return nil
+		}
+		if n == maxAttempts || !isTransient(err) || !backoff.Sleep(ctx, delay.Next(100*time.Millisecond, 10*time.Second)) {
+			return err
+		}
+	}
+}
+
+// hasUnverifiedMarks accepts nil for a dropped table.
+func hasUnverifiedMarks(t *catalog.Table) bool {
+	return t != nil && slices.ContainsFunc(t.ForeignKeys, func(k catalog.ForeignKey) bool { return k.Unverified })
 }

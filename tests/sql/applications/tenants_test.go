@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/ssmr/ssmr/tests/cluster/placement"
 	"github.com/ssmr/ssmr/tests/lib/harness"
@@ -82,7 +83,10 @@ func TestTenants(t *testing.T) {
 			requirePrograms(t, w.programs)
 			cluster := harness.Start(t, *tenantNodes, "--partitions", "16")
 			random := rand.New(rand.NewPCG(1, 1))
-			r := tenantRun{t: t, conn: harness.Connect(t, cluster.Nodes[0]), random: random, app: w.install(t, balancer{cluster.Nodes, random})}
+			conn := harness.Connect(t, cluster.Nodes[0], func(c *pgx.ConnConfig) {
+				c.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) { t.Logf("notice: %s: %s", n.Message, n.Detail) }
+			})
+			r := tenantRun{t: t, conn: conn, random: random, app: w.install(t, balancer{cluster.Nodes, random})}
 			for range *tenants {
 				r.signUp()
 			}
