@@ -106,8 +106,8 @@ SOAK ?= 15m
 soak:
 	$(GO) run ./tests/fault -soak $(SOAK) -keep
 
-# Under the race detector, these tests would take many minutes each or exceed their memory limits.
-UNFIT_FOR_RACE = TestEveryFunctionRespectsResourceLimits|TestImmutableFunctionsIgnoreSettings|TestFunctionsNeverPanic|TestDamageIsNeverSilent|TestTooLong|TestParsingMemoryPerByte
+# Under the race detector, these tests would take many minutes each, or exceed their limits on memory or allocations.
+UNFIT_FOR_RACE = TestEveryFunctionRespectsResourceLimits|TestImmutableFunctionsIgnoreSettings|TestFunctionsNeverPanic|TestDamageIsNeverSilent|TestTooLong|TestParsingMemoryPerByte|TestLongListsAreCancelable
 
 # Not part of CI. Longer runs of the randomized tests, mostly with new seeds, the planted bugs in real processes, the
 # SQL comparisons on every configuration, the variants that need the flag -all, and the race detector on every test.
