@@ -76,9 +76,8 @@ func TestPrefixScanReadsHomePartition(t *testing.T) {
 			t.Errorf("%s: %s, want %s", sql, got, want)
 		}
 	}
-	move := func() { // a locked row would stay, and a write may return before it has released its locks
-		b.w.AwaitCommits()
-		poll.Until(t, "no row is locked", func() bool { return b.w.Locks() == 0 })
+	move := func() { // Where does not find a row until the second phase of its last write has ended
+		poll.Until(t, "the row is readable", func() bool { return len(b.w.Where(b.tenantID(1, 16))) == 1 })
 		b.moveOn(1, 16)
 	}
 	alone, everywhere := "1 0 0", "4 1 0"
