@@ -25,11 +25,20 @@ IDIOMS = {
   lock_in_order: ->(_) { Account.transaction { Account.where(name: %w[a b]).order(:name).lock.each { |account| account.entries.create! } } }
 }.freeze
 
+# Without the lock, PostgreSQL cannot describe an index that a migration drops at the same time.
+def cache_indexes
+  Account.transaction do
+    Account.connection.execute('LOCK accounts IN ACCESS SHARE MODE')
+    Account.connection.schema_cache.indexes('accounts')
+  end
+end
+
 together = Concurrent::CyclicBarrier.new(CLIENTS)
 threads = urls.cycle.first(CLIENTS).map do |url|
   Thread.new do
     ActiveRecord::Base.connection_handler = ActiveRecord::ConnectionAdapters::ConnectionHandler.new
     ActiveRecord::Base.establish_connection(url)
+    cache_indexes
     rounds.to_i.times do |number|
       IDIOMS.each do |name, idiom|
         together.wait
