@@ -48,7 +48,10 @@ func (sc *Scanner) readLocked(ctx context.Context, tx *txn.Transaction, s *plan.
 		ids = slices.DeleteFunc(ids, func(id object.ID) bool { return others[id] })
 		lock.Wait = command.LockWaits
 	} else if len(ids)+tx.Locks.Retained() > 1 && lock != nil && lock.Wait == command.LockWaits && !lock.Implied {
-		if err := tx.Locks.LockInOrder(ctx, sc.Stats, s.Table, ids, locations, lock.Mode); err != nil {
+		err := tx.Locks.InOrder(ctx, ids, func(ids []object.ID, wait command.LockWaitPolicy) ([]object.ID, error) {
+			return sc.lockInOrderStep(ctx, tx, s.Table, ids, locations, plan.Lock{Mode: lock.Mode, Wait: wait})
+		})
+		if err != nil {
 			return nil, err
 		}
 	} else if lock != nil && s.Table.Placement.Replicated { // the read below would not lock the copies

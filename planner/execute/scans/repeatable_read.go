@@ -132,12 +132,22 @@ func (sc *Scanner) lockUnchanged(ctx context.Context, t *catalog.Table, ids []ob
 // later writer of the row.
 func (sc *Scanner) failBeforeWaiting(ctx context.Context, t *catalog.Table, ids []object.ID, mode command.RowLockMode) error {
 	switch {
-	case !sc.searchesTxnSnapshot(t):
+	case len(ids) == 0 || !sc.searchesTxnSnapshot(t):
 		return nil
 	case mode == command.ForKeyShare:
 		return sc.requireSameKeys(ctx, t, ids, plan.Lock{})
 	}
 	return sc.requireSameRevisions(ctx, t, ids, plan.Lock{})
+}
+
+// lockInOrderStep locks objects for txn.RowLocks.InOrder. If an awaited row has changed, a REPEATABLE READ statement fails before it
+// waits for the next row.
+func (sc *Scanner) lockInOrderStep(ctx context.Context, tx *txn.Transaction, t *catalog.Table, ids []object.ID, found txn.ObjectPartitions, lock plan.Lock) (skipped []object.ID, err error) {
+	skipped, err = tx.Locks.LockIDs(ctx, sc.Stats, t, ids, found, lock.Mode, lock.Wait)
+	if err == nil && lock.Wait == command.LockWaits {
+		err = sc.failBeforeWaiting(ctx, t, ids, lock.Mode)
+	}
+	return skipped, err
 }
 
 // requireSameRevisions is like requireSameKeys, for any change of the rows.

@@ -239,10 +239,18 @@ func (r *rowLocker) lockRowByRow(ctx context.Context) error {
 			}
 		}
 	}
+	objectsOf := func(s *plan.Scan, ids []object.ID) []object.ID {
+		return slices.DeleteFunc(slices.Clone(ids), func(id object.ID) bool { return scanOf[id] != s })
+	}
+	for _, t := range tables {
+		if err := r.sc.failBeforeWaiting(ctx, t.Scan.Table, objectsOf(t.Scan, ids), locks.ModeOf(t.Scan.Lock)); err != nil {
+			return err
+		}
+	}
 	return locks.InOrder(ctx, ids, func(ids []object.ID, wait command.LockWaitPolicy) (skipped []object.ID, _ error) {
 		for _, t := range tables {
-			own := slices.DeleteFunc(slices.Clone(ids), func(id object.ID) bool { return scanOf[id] != t.Scan })
-			others, err := locks.LockIDs(ctx, r.sc.Stats, t.Scan.Table, own, nil, locks.ModeOf(t.Scan.Lock), wait)
+			lock := plan.Lock{Mode: locks.ModeOf(t.Scan.Lock), Wait: wait}
+			others, err := r.sc.lockInOrderStep(ctx, r.sc.Tx, t.Scan.Table, objectsOf(t.Scan, ids), nil, lock)
 			if err != nil {
 				return nil, err
 			}

@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 
@@ -68,6 +69,7 @@ func TestInterleavingsMatchPostgres(t *testing.T) {
 					if p.name != "reference" {
 						run("unmatched", func(t *testing.T) { compareUnmatched(t, ours, theirs) })
 					}
+					run("changed_first_row", func(t *testing.T) { compareChangedFirstRow(t, ours, theirs) })
 					run("two_waiters", func(t *testing.T) {
 						compare(t, p.name, family{newGenerator().twoWaiters, *scenarios / 8, 2}, ours, theirs)
 					})
@@ -119,14 +121,34 @@ func compareUnmatched(t *testing.T, ours, theirs *player) {
 				if begin != autocommit {
 					steps = append(append([]step{{1, begin}}, steps...), step{1, "COMMIT"})
 				}
-				want := theirs.record(steps, 1)
-				if want == nil {
-					t.Fatalf("PostgreSQL did not complete %v", steps)
-				}
-				if at, got := ours.replay(want); at >= 0 {
-					t.Errorf("PostgreSQL:\n%sssmr's last outcome: %s", want[:at+1], got)
-				}
+				compareSteps(t, steps, ours, theirs)
 			}
 		}
+	}
+}
+
+// compareChangedFirstRow locks two rows at REPEATABLE READ. The first changes before the statement or while it waits. The statement
+// must then fail without waiting for the second.
+func compareChangedFirstRow(t *testing.T, ours, theirs *player) {
+	for _, from := range []string{"parent p", "parent p JOIN tenant t ON t.id = p.tenant"} {
+		for _, change := range []string{"DELETE FROM parent WHERE id = 1", "UPDATE parent SET n = 7 WHERE id = 1"} {
+			begin := []step{{0, repeatableRead}, {1, readCommitted}, {1, change}, {2, readCommitted}, {2, "UPDATE parent SET n = 8 WHERE id = 2"}}
+			lock, commit := step{0, "SELECT p.id FROM " + from + " ORDER BY p.id FOR UPDATE"}, step{1, "COMMIT"}
+			end := []step{{2, "COMMIT"}, {0, "ROLLBACK"}}
+			compareSteps(t, slices.Concat(begin, []step{commit, lock}, end), ours, theirs)
+			compareSteps(t, slices.Concat(begin, []step{lock, commit}, end), ours, theirs)
+		}
+	}
+}
+
+// compareSteps plays one scenario, and accepts no difference.
+func compareSteps(t *testing.T, steps []step, ours, theirs *player) {
+	t.Helper()
+	want := theirs.record(steps, 1)
+	if want == nil {
+		t.Fatalf("PostgreSQL did not complete %v", steps)
+	}
+	if at, got := ours.replay(want); at >= 0 {
+		t.Errorf("PostgreSQL:\n%sssmr's last outcome: %s", want[:at+1], got)
 	}
 }
