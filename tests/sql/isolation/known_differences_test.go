@@ -61,7 +61,8 @@ func (d difference) usesReinsertedRow() bool {
 		case strings.HasPrefix(e.outcome, "DELETE 1") && e.session != last.session:
 			deleters[parentOf(e.sql)] = e.session
 		case !deleted || !strings.HasPrefix(e.sql, "INSERT INTO parent") || !strings.HasPrefix(e.outcome, "INSERT 0 1"):
-		case hasSnapshot && e.session == last.session, !hasSnapshot && hasWaited && e.session == deleter:
+		case hasSnapshot && e.session == last.session, !hasSnapshot && hasWaited && e.session == deleter,
+			last.outcome == "ERROR 40001" && checksForeignKey.MatchString(last.sql) && parentOf(last.sql) == parentOf(e.sql):
 			return d.got == d.serialOutcome()
 		}
 	}
