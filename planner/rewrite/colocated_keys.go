@@ -4,10 +4,8 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/lib/backoff"
 	"github.com/ssmr/ssmr/internal/lib/persistent"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -62,13 +60,12 @@ func (j *job) verifyMarks(ctx context.Context) {
 
 // verifyMarksOf verifies the marks of one table. It retries after transient errors, because only a later job would check them again.
 func (j *job) verifyMarksOf(ctx context.Context, table object.OID) error {
-	var delay backoff.Exponential
-	for n := 1; ; n++ {
+	for retries := (retryBudget{}); ; retries.pause(ctx) {
 		err := j.Executor.VerifyColocatedKeys(ctx, table, j.session.Settings)
 		if err == nil || !hasUnverifiedMarks(j.catalog().TableByOID(table)) {
 			return nil
 		}
-		if n == maxAttempts || !isTransient(err) || !backoff.Sleep(ctx, delay.Next(100*time.Millisecond, 10*time.Second)) {
+		if !retries.allow(ctx, err) {
 			return err
 		}
 	}

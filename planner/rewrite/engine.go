@@ -15,7 +15,6 @@ import (
 	"github.com/ssmr/ssmr/internal/changelog"
 	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/hlc"
-	"github.com/ssmr/ssmr/internal/lib/backoff"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/resource/throttle"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -103,8 +102,6 @@ type Session struct {
 }
 
 const (
-	// maxAttempts limits how often a job starts again after a failure in the cluster or a concurrent schema change.
-	maxAttempts = 10
 	// orphanTime is how long the lease of a job must have been expired before the job is resumed.
 	orphanTime = changelog.LeaseTime
 	// endTimeout limits the wait for the oracle at the end of a job.
@@ -215,20 +212,18 @@ func (e *Engine) Resume(ctx context.Context, s Session, o Orphan, stopping func(
 
 // run makes attempts until one has reached its commit.
 func (j *job) run(ctx context.Context) error {
-	var delay backoff.Exponential
-	for n := 1; ; n++ {
+	for retries := (retryBudget{}); ; retries.pause(ctx) {
 		a := &attempt{job: j, staging: j.BeginStaging()}
 		err := a.run(ctx)
 		if err == nil || a.inDoubt {
 			return err
 		}
-		if n == maxAttempts || !isTransient(err) || ctx.Err() != nil {
+		if !retries.allow(ctx, err) {
 			return j.clientError(ctx, err)
 		}
 		j.restarts.Add(1)
 		j.Logger.Info("restarting online rewrite", "table", j.progress.ID, "phase", j.progress.Phase, "reason", err)
 		j.beginPhase("waiting to restart", 0)
-		backoff.Sleep(ctx, delay.Next(100*time.Millisecond, 10*time.Second))
 	}
 }
 
@@ -252,10 +247,6 @@ func (j *job) end(ctx context.Context, result error) error {
 	}
 	return pgerror.New(pgerror.StatementCompletionUnknown, "%s was interrupted, and may continue on another node", j.task.Command).
 		WithDetail("%v", result).WithHint("Check ssmr.jobs and ssmr.tables.")
-}
-
-func isTransient(err error) bool {
-	return routing.Interrupted(err) || routing.Restartable(err) || pgerror.HasCode(err, pgerror.CannotConnectNow)
 }
 
 // clientError converts the error of an attempt that has had no effect. The result does not make the session restart the statement.
