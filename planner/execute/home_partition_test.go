@@ -9,7 +9,6 @@ import (
 
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
-	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/planner/execute/txn"
 )
 
@@ -76,10 +75,6 @@ func TestPrefixScanReadsHomePartition(t *testing.T) {
 			t.Errorf("%s: %s, want %s", sql, got, want)
 		}
 	}
-	move := func() { // Where does not find a row until the second phase of its last write has ended
-		poll.Until(t, "the row is readable", func() bool { return len(b.w.Where(b.tenantID(1, 16))) == 1 })
-		b.moveOn(1, 16)
-	}
 	alone, everywhere := "1 0 0", "4 1 0"
 	expect("SELECT id FROM c WHERE tenant = 1 ORDER BY id DESC LIMIT 3", "26 21 16: "+alone)
 	expect("SELECT sum(n) FROM c WHERE tenant = 1 AND id > 10", "400: "+alone)
@@ -89,15 +84,15 @@ func TestPrefixScanReadsHomePartition(t *testing.T) {
 	expect("SELECT count(*) FROM c WHERE tenant > 1", "18: 3 1 0")
 	expect("SELECT count(*) FROM c WHERE id = 1", "1: 3 1 0")
 	expect("UPDATE c SET n = n + 1 WHERE tenant = 1", "UPDATE 6: 0 0 1")
-	move()
+	b.moveOn(1, 16)
 	expect("SELECT id FROM c WHERE tenant = 1 ORDER BY id DESC LIMIT 3", "26 21 16: "+everywhere)
 	expect("SELECT count(*) FROM c WHERE tenant = 1 AND id > 16", "2: "+alone)
 	expect("SELECT count(*) FROM c WHERE tenant = 2", "6: "+alone)
 	expect("UPDATE c SET n = n - 1 WHERE tenant = 1 AND id < 20", "UPDATE 4: 0 0 2")
 	expect("DELETE FROM c WHERE tenant = 1 AND id > 20", "DELETE 2: 0 0 1")
-	move()
+	b.moveOn(1, 16)
 	expect("SELECT sum(n) FROM c WHERE tenant = 1", "400: "+everywhere)
-	move() // back to its home partition
+	b.moveOn(1, 16) // back to its home partition
 	expect("SELECT sum(n) FROM c WHERE tenant = 1", "400: "+alone)
 
 	tx := b.x.Begin(txn.Options{})

@@ -48,15 +48,24 @@ func (w *Cluster) IDs(table object.TableID) (ids []object.ID) {
 	return ids
 }
 
-// rows executes a read under whichever descriptor the partition has. It returns nothing if the read is rejected.
+// rows executes a read under whichever descriptor the partition has. It waits for the second phase of a commit that
+// has written the rows, and returns nothing if the read is rejected for another reason.
 func (w *Cluster) rows(p object.PartitionID, r command.Read, project []expr.Expr) (rows [][]byte) {
 	ctx := context.Background()
 	r.Limit, r.PushdownExpr = -1, command.EncodePushdownExpr(&command.PushdownExpr{Project: project})
-	chunk, err := w.Client.Read(ctx, p, &r)
-	for err == nil && chunk.Rejection != nil && chunk.Rejection.Schema > r.Schema {
-		r.Schema = chunk.Rejection.Schema
+	var chunk *command.ReadChunk
+	var err error
+	w.check(poll.Retry(poll.Timeout, func() error {
 		chunk, err = w.Client.Read(ctx, p, &r)
-	}
+		for err == nil && chunk.Rejection != nil && chunk.Rejection.Schema > r.Schema {
+			r.Schema = chunk.Rejection.Schema
+			chunk, err = w.Client.Read(ctx, p, &r)
+		}
+		if err == nil && chunk.Rejection != nil && chunk.Rejection.Reason == command.NotArrived {
+			return errors.New("a row still has a staged change")
+		}
+		return nil
+	}))
 	for err == nil {
 		if chunk.Err != nil {
 			err = chunk.Err
