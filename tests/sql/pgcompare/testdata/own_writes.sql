@@ -40,15 +40,17 @@ COMMIT;
 SELECT count(*), count(shelf), sum(grade) FROM own_item;
 
 -- A queue that is filled and partly emptied in one transaction.
+-- Each round sorts all rows. With tiny limits that takes hundreds of runs on disk, so one call would exceed the timeout.
+CREATE PROCEDURE own_take(rounds int) LANGUAGE plpgsql AS $$ BEGIN FOR i IN 1..rounds LOOP
+  DELETE FROM own_item WHERE id = (SELECT id FROM own_item ORDER BY grade, id LIMIT 1 FOR UPDATE SKIP LOCKED); END LOOP; END $$;
 BEGIN;
 INSERT INTO own_item (id, grade) SELECT -g, -g FROM generate_series(1, 100) g;
-DO $$ BEGIN FOR i IN 1..110 LOOP
-  DELETE FROM own_item WHERE id = (SELECT id FROM own_item ORDER BY grade, id LIMIT 1 FOR UPDATE SKIP LOCKED); END LOOP; END $$;
--- The stored rows have equal grades, so each round sorts them all. With tiny limits, one loop would exceed the timeout.
-DO $$ BEGIN FOR i IN 111..120 LOOP
-  DELETE FROM own_item WHERE id = (SELECT id FROM own_item ORDER BY grade, id LIMIT 1 FOR UPDATE SKIP LOCKED); END LOOP; END $$;
-DO $$ BEGIN FOR i IN 121..130 LOOP
-  DELETE FROM own_item WHERE id = (SELECT id FROM own_item ORDER BY grade, id LIMIT 1 FOR UPDATE SKIP LOCKED); END LOOP; END $$;
+CALL own_take(26);
+CALL own_take(26);
+CALL own_take(26);
+CALL own_take(26);
+CALL own_take(26);
 SELECT min(id), min(grade), count(*) FROM own_item WHERE grade < 6;
 ROLLBACK;
+DROP PROCEDURE own_take;
 DROP TABLE own_item, own_shelf;
