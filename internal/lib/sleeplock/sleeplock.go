@@ -1,0 +1,80 @@
+// Package sleeplock provides locks that may be held while the holder waits for the network, the disk or a timer.
+//
+// A goroutine that waits for a sync.Mutex stops the clock of a testing/synctest bubble, so a holder that waits for time to
+// pass would never release it. These locks wait on a sync.Cond, which lets the clock advance. Use package sync for all
+// locks that guard only computation.
+package sleeplock
+
+import "sync"
+
+// Mutex is a mutual exclusion lock that is granted in the order of the requests. The zero value is unlocked.
+type Mutex struct{ rw RWMutex }
+
+// Lock waits until the caller holds m.
+func (m *Mutex) Lock() { m.rw.Lock() }
+
+// Unlock releases m.
+func (m *Mutex) Unlock() { m.rw.Unlock() }
+
+// RWMutex is a reader/writer lock that is granted in the order of the requests. The zero value is unlocked.
+type RWMutex struct {
+	mu      sync.Mutex // guards the fields below
+	changed sync.Cond
+	// Each request draws the ticket next, and waits until that is served. A reader passes the turn on at once, and a
+	// writer when it unlocks.
+	next, serving uint64
+	readers       int
+}
+
+// awaitTurn draws a ticket and waits until it is served. The caller holds mu.
+func (m *RWMutex) awaitTurn() {
+	if m.changed.L == nil {
+		m.changed.L = &m.mu
+	}
+	ticket := m.next
+	m.next++
+	for m.serving != ticket {
+		m.changed.Wait()
+	}
+}
+
+// Lock waits until the caller holds m exclusively.
+func (m *RWMutex) Lock() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.awaitTurn()
+	for m.readers > 0 {
+		m.changed.Wait()
+	}
+}
+
+// Unlock undoes Lock.
+func (m *RWMutex) Unlock() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.serving == m.next {
+		panic("sleeplock: unlock of an unlocked mutex")
+	}
+	m.serving++
+	m.changed.Broadcast()
+}
+
+// RLock waits until the caller holds m, possibly together with other readers.
+func (m *RWMutex) RLock() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.awaitTurn()
+	m.readers++
+	m.serving++
+	m.changed.Broadcast()
+}
+
+// RUnlock undoes RLock.
+func (m *RWMutex) RUnlock() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.readers--
+	if m.readers == 0 {
+		m.changed.Broadcast()
+	}
+}
