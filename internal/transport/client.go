@@ -32,6 +32,8 @@ type peerClient struct {
 	rejection atomic.Pointer[RejectedError] // from the last handshake; nil if it succeeded
 	stalled   atomic.Bool                   // see Transport.IsStalled
 	roundTrip roundTripMeter
+
+	resultChannels sync.Pool // empty values of type chan callResult
 }
 
 // connSlot holds one pooled connection. The connection is dialed on first use, and again after it is lost.
@@ -59,8 +61,6 @@ type callResult struct {
 	err  error
 }
 
-var resultChannelPool = sync.Pool{New: func() any { return make(chan callResult, 1) }}
-
 func (p *peerClient) call(ctx context.Context, method uint16, req []byte) ([]byte, error) {
 	if len(req) > maxFrameBytes/2 {
 		return nil, fmt.Errorf("request of %d bytes exceeds the maximum size", len(req))
@@ -73,10 +73,13 @@ func (p *peerClient) call(ctx context.Context, method uint16, req []byte) ([]byt
 	if err != nil {
 		return nil, err
 	}
-	ch := resultChannelPool.Get().(chan callResult)
+	ch, ok := p.resultChannels.Get().(chan callResult)
+	if !ok {
+		ch = make(chan callResult, 1)
+	}
 	id, err := c.register(ch)
 	if err != nil {
-		resultChannelPool.Put(ch)
+		p.resultChannels.Put(ch)
 		return nil, err
 	}
 	var head [10]byte
@@ -87,7 +90,7 @@ func (p *peerClient) call(ctx context.Context, method uint16, req []byte) ([]byt
 	sent := time.Now()
 	if !c.out.sendInRound(ctx, member, frameRequest, id, head[:], req) {
 		if c.unregister(id) {
-			resultChannelPool.Put(ch)
+			p.resultChannels.Put(ch)
 		}
 		if ctx.Err() != nil {
 			return nil, ctx.Err()
@@ -99,17 +102,17 @@ func (p *peerClient) call(ctx context.Context, method uint16, req []byte) ([]byt
 		if a.err == nil {
 			p.roundTrip.record(sent, time.Since(sent))
 		}
-		resultChannelPool.Put(ch)
+		p.resultChannels.Put(ch)
 		return a.body, a.err
 	case <-ctx.Done():
 		if c.unregister(id) {
-			resultChannelPool.Put(ch)
+			p.resultChannels.Put(ch)
 			member.Flush() // the cancellation must follow the request
 			c.out.sendControl(frameCancel, id)
 			return nil, fmt.Errorf("%w: %w", ErrInterrupted, ctx.Err())
 		}
 		a := <-ch
-		resultChannelPool.Put(ch)
+		p.resultChannels.Put(ch)
 		return a.body, a.err
 	}
 }

@@ -38,6 +38,8 @@ type Config struct {
 	CrossEpochMethods []uint16
 	// GuestMethods lists the methods that are served to visitors, in any epoch; see Transport.Visit.
 	GuestMethods []uint16
+	// Dial opens a connection to another node, like net.Dialer.DialContext. If it is nil, the transport uses TCP.
+	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
 // StreamHandler serves a stream that a peer opened. It owns the connection.
@@ -75,6 +77,9 @@ func Listen(listener net.Listener, cfg Config) (*Transport, error) {
 		return nil, errors.New("cluster: node id is missing")
 	}
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
+	if cfg.Dial == nil {
+		cfg.Dial = new(net.Dialer).DialContext
+	}
 	ctx, stop := context.WithCancel(context.Background())
 	t := &Transport{
 		cfg: cfg, listener: listener, ctx: ctx, stop: stop, gate: certs.NewHandshakeLimiter(), versions: format.Supported(),
@@ -246,8 +251,9 @@ func (t *Transport) connect(ctx context.Context, to object.NodeID, address, purp
 	case !allowed:
 		return nil, errors.New("cut off by a netsplit")
 	}
-	d := net.Dialer{Timeout: dialTimeout}
-	raw, err := d.DialContext(ctx, "tcp", address)
+	dialCtx, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	raw, err := t.cfg.Dial(dialCtx, "tcp", address)
 	if err != nil {
 		return nil, err
 	}
