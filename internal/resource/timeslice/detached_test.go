@@ -3,8 +3,12 @@ package timeslice
 import (
 	"context"
 	"errors"
+	"runtime"
+	"sync"
 	"slices"
 	"testing"
+	"testing/synctest"
+	"time"
 )
 
 // RunDetached returns as soon as its context is canceled, and leaves the function running. No more such functions
@@ -50,4 +54,26 @@ func TestGrow(t *testing.T) {
 	if kept, err := Grow(ctx, list, 7); err == nil || len(kept) != len(list) {
 		t.Errorf("%d, %v", len(kept), err)
 	}
+}
+
+// The slots stand for the processors, which all synctest bubbles share. A wait for a slot must count as computation:
+// it neither advances virtual time nor looks like a deadlock.
+func TestBubblesShareDetachedSlots(t *testing.T) {
+	var bubbles sync.WaitGroup
+	for range 2 * processors {
+		bubbles.Go(func() {
+			t.Run("bubble", func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					ctx, cancel := context.WithTimeout(t.Context(), time.Nanosecond)
+					defer cancel()
+					for range 1000 {
+						if _, err := RunDetached(ctx, func() (int, error) { runtime.Gosched(); return 1, nil }); err != nil {
+							t.Fatal(err)
+						}
+					}
+				})
+			})
+		})
+	}
+	bubbles.Wait()
 }
