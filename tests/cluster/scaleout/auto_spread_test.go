@@ -22,10 +22,11 @@ func TestAutoSpreadYieldsToUsers(t *testing.T) {
 		tables  = "SELECT string_agg(DISTINCT name || ' ' || CASE WHEN options ? 'spread_reason' THEN 'spread' ELSE placement END, ', ') FROM ssmr.tables"
 		running = "SELECT sum(value) FROM ssmr.counters WHERE name = 'online_rewrites_running'"
 	)
+	a.await(n1, "SELECT auto_spread::text FROM ssmr.cluster", "false")
 	a.exec(n1, large("event"))
 	holder := harness.Connect(t, n1)
 	harness.MustExec(t, holder, "BEGIN; LOCK event IN ACCESS SHARE MODE")
-	a.exec(n1, "ALTER CLUSTER SET (split_size = '64kB', auto_split_delay = 0)")
+	a.exec(n1, "ALTER CLUSTER SET (auto_spread = on, split_size = '64kB', auto_split_delay = 0)")
 	a.await(n1, "SELECT phase FROM ssmr.jobs WHERE job = 'AUTO SPREAD'", "waiting for transactions")
 	a.await(n1, running, "1")
 	a.exec(n1, "ALTER CLUSTER SET (auto_spread = off)")
@@ -40,7 +41,7 @@ func TestAutoSpreadYieldsToUsers(t *testing.T) {
 		reset += fmt.Sprintf("ALTER SCHEMA s%d RESET (placement);", i)
 	}
 	a.exec(n1, create)
-	a.exec(n1, "ALTER CLUSTER RESET (auto_spread)")
+	a.exec(n1, "ALTER CLUSTER SET (auto_spread = on)")
 	a.await(n1, tables, "event auto, item spread")
 	a.await(n1, "SELECT count(*) FROM pg_seclabels", "0") // a dump omits the server's choice
 
