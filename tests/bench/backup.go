@@ -20,7 +20,7 @@ const backupBatchRows = 50_000
 func runBackup(r *reporter, o options) {
 	o.nodes = 1
 	postgres, dir := startPostgres(r, o), r.TempDir()
-	node := harness.Start(r, 1, "--limits-memory", "512MiB").Nodes[0]
+	node := harness.Start(r, 1, harness.Hash, "--limits-memory", "512MiB").Nodes[0]
 	sql := func(dsn, text string) time.Duration {
 		conn, err := pgconn.Connect(context.Background(), dsn)
 		if err != nil {

@@ -71,6 +71,8 @@ type options struct {
 	protocol string
 	// isolation is the default isolation level of every server that is started.
 	isolation string
+	// defaultPlacement is the setting default-placement of ssmr, unless a workload overrides it.
+	defaultPlacement string
 	// against is the path of another ssmr-server binary to use as the baseline instead of PostgreSQL.
 	against string
 	scale   float64 // scale factor of package tpch
@@ -107,6 +109,7 @@ func main() {
 	flag.IntVar(&o.groups, "raft-groups", 0, "number of Raft groups that ssmr's partitions share; 0 uses as few as possible")
 	flag.StringVar(&o.protocol, "protocol", "prepared", "query protocol, as for pgbench -M: prepared, or simple (values are inlined in the statement text)")
 	flag.StringVar(&o.isolation, "isolation", "read committed", "isolation level of both systems: 'read committed' or 'serializable'")
+	flag.StringVar(&o.defaultPlacement, "default-placement", "hash", "placement of the tables for which a workload names none: hash or auto")
 	flag.StringVar(&o.against, "against", "", "path of another ssmr-server binary to compare with instead of PostgreSQL")
 	flag.Float64Var(&o.scale, "scale", 0.1, "scale factor for -only tpch; scale 1 has 6,000,000 items")
 	flag.IntVar(&o.pgbenchScale, "pgbench-scale", 50, "scale factor for -only singlenode and migrate; scale 1 has 100,000 accounts")
@@ -252,7 +255,7 @@ func startPostgres(r *reporter, o options, settings ...string) system {
 
 // serverFlags returns the flags that every ssmr-server of the run gets, followed by more.
 func (o options) serverFlags(more ...string) []string {
-	flags := []string{"--isolation", o.isolation}
+	flags := []string{"--isolation", o.isolation, "--default-placement", o.defaultPlacement}
 	if o.groups != 0 {
 		flags = append(flags, "--raft-groups", strconv.Itoa(o.groups))
 	}

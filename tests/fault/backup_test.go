@@ -56,7 +56,7 @@ func backUpAndRestore(t *testing.T, url string) {
 	traffic.Wait()
 
 	for i, b := range backups {
-		target := harness.Prepare(t, 1, "--partitions", fmt.Sprint(partitions+i))
+		target := harness.Prepare(t, 1, harness.Hash, "--partitions", fmt.Sprint(partitions+i))
 		target.Nodes[0].UseBinary(harness.FaultBinary(t))
 		target.Start()
 		r.cluster.nodes = []*node{{Node: target.Nodes[0], cluster: r.cluster}}

@@ -79,7 +79,7 @@ type clusterConfig struct {
 // newTestCluster starts a cluster and waits until it is ready.
 func newTestCluster(r harness.Reporter, cfg clusterConfig, log *history, v *verdict, logf func(string, ...any)) *testCluster {
 	s := &testCluster{log: log, verdict: v, logf: logf, hooks: cfg.hooks, clocks: cfg.clocks, roundTrip: cfg.roundTrip}
-	cluster := harness.Prepare(r, cfg.nodes, cfg.settings...)
+	cluster := harness.Prepare(r, cfg.nodes, append([]string{harness.Hash}, cfg.settings...)...) // the settings may override it
 	for _, n := range cluster.Nodes {
 		n.Configure("--partitions", strconv.Itoa(cfg.partitions), "--raft-groups", strconv.Itoa(cfg.groups))
 	}

@@ -68,7 +68,7 @@ func TestRestartedTypeChangeAppliesUsingOnce(t *testing.T) {
 // TestValidateDuringParentTypeChange checks that VALIDATE CONSTRAINT does not rely on parent keys that a concurrent
 // ALTER TABLE has rewritten since they were read.
 func TestValidateDuringParentTypeChange(t *testing.T) {
-	node := harness.Start(t, 1).Nodes[0]
+	node := harness.Start(t, 1, harness.Hash).Nodes[0]
 	reader, validator, changer := harness.Connect(t, node), harness.Connect(t, node), harness.Connect(t, node)
 	harness.MustExec(t, reader, `CREATE TABLE parent (id int PRIMARY KEY); CREATE TABLE child (id int); INSERT INTO parent VALUES (1); INSERT INTO child VALUES (1);
 		ALTER TABLE child ADD CONSTRAINT k FOREIGN KEY (id) REFERENCES parent NOT VALID`)
@@ -85,7 +85,7 @@ func TestValidateDuringParentTypeChange(t *testing.T) {
 // TestForeignKeyAfterParentTypeChange checks that a new foreign key is validated against the parent's column types as
 // they are after the statement has locked the parent.
 func TestForeignKeyAfterParentTypeChange(t *testing.T) {
-	node := harness.Start(t, 1).Nodes[0]
+	node := harness.Start(t, 1, harness.Hash).Nodes[0]
 	changer, adder := harness.Connect(t, node), harness.Connect(t, node)
 	for _, sql := range []string{
 		"ALTER TABLE child ADD FOREIGN KEY (id) REFERENCES parent",

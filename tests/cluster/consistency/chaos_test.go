@@ -63,7 +63,7 @@ func runChaos(t *testing.T, placement, groups string) {
 		s = uint64(time.Now().UnixNano())
 	}
 	t.Logf("seed %d", s)
-	cluster := harness.Start(t, 3, "--raft-groups", groups)
+	cluster := harness.Start(t, 3, harness.Hash, "--raft-groups", groups)
 	ctx := context.Background()
 	conn := harness.Connect(t, cluster.Nodes[0])
 	harness.MustExec(t, conn, fmt.Sprintf("CREATE TABLE register (%s) WITH (placement = '%s')", linearizability.Columns, placement))
@@ -94,6 +94,7 @@ func runChaos(t *testing.T, placement, groups string) {
 	if !c.conclusive() {
 		t.Error("too few operations completed for a meaningful run")
 	}
+	harness.RequireCrossing(t, harness.Connect(t, cluster.Nodes[0]))
 	c.finalReads()
 	c.check()
 	c.checkCopies()

@@ -42,7 +42,7 @@ var joinedTables = []struct{ name, columns, rows string }{
 }
 
 func joinColocated(t *testing.T, partitions int, r *rand.Rand) {
-	cluster := harness.Start(t, 1, "--partitions", fmt.Sprint(partitions))
+	cluster := harness.Start(t, 1, harness.Hash, "--partitions", fmt.Sprint(partitions))
 	conn, mover := harness.Connect(t, cluster.Nodes[0]), harness.Connect(t, cluster.Nodes[0])
 	for _, table := range joinedTables {
 		with := ") WITH (placement = 'least_loaded', 'placement.group' = 'tenant', 'placement.group_name' = 'tenants')"

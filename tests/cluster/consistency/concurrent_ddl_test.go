@@ -62,7 +62,7 @@ func TestOvertakenSchemaChange(t *testing.T) {
 // TestConcurrentTypeChangesOfForeignKey checks that two concurrent ALTER TABLE statements cannot give the two sides of a foreign key
 // incompatible types.
 func TestConcurrentTypeChangesOfForeignKey(t *testing.T) {
-	node := harness.Start(t, 1).Nodes[0]
+	node := harness.Start(t, 1, harness.Hash).Nodes[0]
 	holder, changer := harness.Connect(t, node), harness.Connect(t, node)
 	changes := map[string]string{"parent": "ALTER TABLE parent ALTER id TYPE int", "child": "ALTER TABLE child ALTER id TYPE numeric"}
 	for held, other := range map[string]string{"parent": "child", "child": "parent"} {
@@ -80,7 +80,7 @@ func TestConcurrentTypeChangesOfForeignKey(t *testing.T) {
 // TestBuildCancelledAtItsStart checks that CREATE INDEX leaves no index behind if it is cancelled while the oracle
 // is adding the index to the catalog.
 func TestBuildCancelledAtItsStart(t *testing.T) {
-	node := harness.Start(t, 1).Nodes[0]
+	node := harness.Start(t, 1, harness.Hash).Nodes[0]
 	c, other := harness.Connect(t, node), harness.Connect(t, node)
 	harness.MustExec(t, c, "CREATE TABLE t (id int PRIMARY KEY, a int); INSERT INTO t VALUES (1, 1)")
 	for limit := 1; limit <= 20; limit++ {
@@ -101,7 +101,7 @@ func TestBuildCancelledAtItsStart(t *testing.T) {
 // TestCopyDuringSchemaChange checks that indexes and constraints created while COPY waits for client data apply to
 // all the copied rows.
 func TestCopyDuringSchemaChange(t *testing.T) {
-	node := harness.Start(t, 1).Nodes[0]
+	node := harness.Start(t, 1, harness.Hash).Nodes[0]
 	copier, changer := harness.Connect(t, node), harness.Connect(t, node)
 	const half = 1000
 	for change, code := range map[string]string{
@@ -179,7 +179,7 @@ func TestSchemaChangeWaitCycle(t *testing.T) {
 // TestSchemaChangeRestartsAtCommit checks that an autocommit DDL statement is restarted if another session changes the schema
 // before it commits.
 func TestSchemaChangeRestartsAtCommit(t *testing.T) {
-	node := harness.Start(t, 1).Nodes[0]
+	node := harness.Start(t, 1, harness.Hash).Nodes[0]
 	harness.MustExec(t, harness.Connect(t, node), "CREATE TABLE parent (id int PRIMARY KEY); CREATE TYPE e AS ENUM ('0')")
 	var running sync.WaitGroup
 	for _, format := range []string{"CREATE TABLE t%d_%d (id int REFERENCES parent)", "ALTER TYPE e RENAME VALUE '%d' TO '%d'"} {

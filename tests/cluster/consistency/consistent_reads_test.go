@@ -29,7 +29,7 @@ var probing = flag.Duration("probing", 8*time.Second, "how long transactions rea
 func TestTransactionSeesConsistentState(t *testing.T) {
 	s := cmp.Or(*seed, rand.Uint64())
 	t.Logf("seed %d", s)
-	w := &witness{t: t, cluster: harness.Start(t, 3, "--raft-groups", "4"), states: []model{{}}}
+	w := &witness{t: t, cluster: harness.Start(t, 3, harness.Hash, "--raft-groups", "4"), states: []model{{}}}
 	harness.MustExec(t, harness.Connect(t, w.cluster.Nodes[0]), modelSchema())
 
 	var running sync.WaitGroup
@@ -40,6 +40,7 @@ func TestTransactionSeesConsistentState(t *testing.T) {
 		running.Go(func() { w.run(c, w.cluster.Nodes[i%3], rand.New(rand.NewPCG(s, uint64(i)))) })
 	}
 	running.Wait()
+	harness.RequireCrossing(t, harness.Connect(t, w.cluster.Nodes[0]))
 	t.Logf("%d states, %d moves, %d results checked", w.committed.Load(), w.moves.Load(), w.checked.Load())
 }
 

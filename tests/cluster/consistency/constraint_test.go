@@ -26,7 +26,7 @@ const addresses = 12
 // parents that other clients delete. Meanwhile rows move, and a node is killed and restarted. At the end there must
 // be no duplicate values and no orphaned children, and the index entries must match the rows.
 func TestConstraintsHoldUnderRaces(t *testing.T) {
-	cluster := harness.Start(t, 3, "--raft-groups", "2")
+	cluster := harness.Start(t, 3, harness.Hash, "--raft-groups", "2")
 	ctx, cancel := context.WithTimeout(context.Background(), 4*time.Minute)
 	defer cancel()
 	conn := connectTo(ctx, t, cluster, 0)
@@ -89,6 +89,7 @@ func TestConstraintsHoldUnderRaces(t *testing.T) {
 	if succeeded.Load() == 0 || duplicates.Load() == 0 || orphans.Load() == 0 {
 		t.Error("there was no race")
 	}
+	harness.RequireCrossing(t, conn)
 	for what, sql := range map[string]string{
 		"duplicates": `SELECT count(*) FROM (SELECT email FROM person GROUP BY email HAVING count(*) > 1) d`,
 		"orphans": `SELECT count(*) FROM letter l WHERE person IS NOT NULL AND NOT EXISTS (SELECT 1 FROM person p WHERE p.id = l.person)
@@ -136,7 +137,7 @@ func change(r *rand.Rand) string {
 // updated. One goroutine drives them all, so any lock wait would hang the test. A DELETE of the parent row must
 // wait.
 func TestHotParent(t *testing.T) {
-	cluster := harness.Start(t, 3, "--raft-groups", "2")
+	cluster := harness.Start(t, 3, harness.Hash, "--raft-groups", "2")
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	must := func(conn *pgx.Conn, sql string) {

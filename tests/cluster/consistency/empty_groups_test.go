@@ -17,7 +17,7 @@ import (
 // TestEmptyGroupsAreRemoved checks that empty placement groups are removed from the directory. That cleanup runs
 // once a minute.
 func TestEmptyGroupsAreRemoved(t *testing.T) {
-	conn := harness.Connect(t, harness.Start(t, 1).Nodes[0])
+	conn := harness.Connect(t, harness.Start(t, 1, harness.Hash).Nodes[0])
 	harness.MustExec(t, conn, "CREATE TABLE message (room int, id int, PRIMARY KEY (room, id)) WITH (placement = 'least_loaded', 'placement.group' = 'room')")
 	harness.MustExec(t, conn, "INSERT INTO message SELECT g % 4, g FROM generate_series(0, 39) g")
 	harness.MustExec(t, conn, "DELETE FROM message WHERE room = 2")

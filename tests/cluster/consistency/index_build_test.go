@@ -18,7 +18,7 @@ import (
 // TestBuildsSurviveNodeFailure kills a node while it builds an index or validates a foreign key. The other nodes
 // must finish the build without intervention, or remove the index or constraint if the rows violate it.
 func TestBuildsSurviveNodeFailure(t *testing.T) {
-	cluster := harness.Start(t, 3)
+	cluster := harness.Start(t, 3, harness.Hash)
 	admin := harness.Connect(t, cluster.Nodes[1])
 	harness.MustExec(t, admin, "CREATE TABLE item (id int PRIMARY KEY, code int, same int, parent int)")
 	harness.MustExec(t, admin, "INSERT INTO item SELECT n, n, n / 2, 1 FROM generate_series(1, 20000) AS n")
@@ -85,7 +85,7 @@ func count(t *testing.T, n *harness.Node, sql string) (value int) {
 // table. A build that times out must leave no index behind, even though the index cannot be dropped until that
 // transaction ends.
 func TestBuildWaitsForConcurrentAlter(t *testing.T) {
-	node := harness.Start(t, 1).Nodes[0]
+	node := harness.Start(t, 1, harness.Hash).Nodes[0]
 	holder, builder := harness.Connect(t, node), harness.Connect(t, node)
 	harness.MustExec(t, holder, "CREATE TABLE item (id int PRIMARY KEY, code int)")
 	harness.MustExec(t, holder, "INSERT INTO item SELECT n, n FROM generate_series(1, 60000) AS n")

@@ -17,7 +17,7 @@ import (
 // TestKeyUpdateKeepsPlacement checks that a row whose primary key is updated keeps its partition, its pin and its
 // placement history. An update that is rolled back must leave no pin behind.
 func TestKeyUpdateKeepsPlacement(t *testing.T) {
-	cluster := harness.Start(t, 3, "--raft-groups", "2")
+	cluster := harness.Start(t, 3, harness.Hash, "--raft-groups", "2")
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	conn := connectTo(ctx, t, cluster, 1)

@@ -20,7 +20,7 @@ import (
 // TestMigrationsAreAtomic checks the atomicity of transactions that create a table, alter another table and
 // insert rows. Nodes are killed meanwhile, including the client's own node at any point during COMMIT.
 func TestMigrationsAreAtomic(t *testing.T) {
-	cluster := harness.Start(t, 3)
+	cluster := harness.Start(t, 3, harness.Hash)
 	admin := harness.Connect(t, cluster.Nodes[0])
 	harness.MustExec(t, admin, "CREATE TABLE migrations (version int PRIMARY KEY)")
 	harness.MustExec(t, admin, "CREATE TABLE shared (id int PRIMARY KEY)")
@@ -102,7 +102,7 @@ func migrate(node *harness.Node, i int) bool {
 // TestSchemaLocks checks that a session waits for a table that another transaction is altering, that lock_timeout
 // bounds the wait, and that deadlocks are detected.
 func TestSchemaLocks(t *testing.T) {
-	cluster := harness.Start(t, 3)
+	cluster := harness.Start(t, 3, harness.Hash)
 	one, two := harness.Connect(t, cluster.Nodes[0]), harness.Connect(t, cluster.Nodes[1])
 	harness.MustExec(t, one, "CREATE TABLE a (id int PRIMARY KEY, n int); CREATE TABLE b (id int PRIMARY KEY, n int); INSERT INTO a VALUES (1, 1); INSERT INTO b VALUES (1, 1)")
 	for name, statements := range map[string][4]string{
@@ -159,7 +159,7 @@ func TestSchemaLocks(t *testing.T) {
 // Those transactions must be able to continue and commit, and other sessions must still be able to access the
 // table.
 func TestSchemaChangeWaitsForRowLocks(t *testing.T) {
-	cluster := harness.Start(t, 3)
+	cluster := harness.Start(t, 3, harness.Hash)
 	one, two, three := harness.Connect(t, cluster.Nodes[0]), harness.Connect(t, cluster.Nodes[1]), harness.Connect(t, cluster.Nodes[2])
 	harness.MustExec(t, one, "CREATE TABLE a (id int PRIMARY KEY, n int)")
 	for _, sql := range []string{"ALTER TABLE a ADD COLUMN x int", "BEGIN; ALTER TABLE a DROP COLUMN x; COMMIT", "CREATE INDEX ON a (n)", "CREATE UNIQUE INDEX ON a (id, n)", "TRUNCATE a", "DROP TABLE a"} {
@@ -192,7 +192,7 @@ func TestSchemaChangeWaitsForRowLocks(t *testing.T) {
 // the table.
 func TestSchemaChangeWaitsForReaders(t *testing.T) {
 	t.Parallel()
-	cluster := harness.Start(t, 3)
+	cluster := harness.Start(t, 3, harness.Hash)
 	one, two, three := harness.Connect(t, cluster.Nodes[0]), harness.Connect(t, cluster.Nodes[1]), harness.Connect(t, cluster.Nodes[2])
 	harness.MustExec(t, one, "CREATE TABLE a (id int PRIMARY KEY, n int); CREATE TABLE b (n int)")
 	for _, level := range []string{"SERIALIZABLE", "READ COMMITTED"} {

@@ -26,7 +26,7 @@ func TestGroupsMoveUnderLoad(t *testing.T) {
 }
 
 func moveGroups(t *testing.T, placement string) {
-	cluster := harness.Start(t, 3)
+	cluster := harness.Start(t, 3, harness.Hash)
 	var admins []*pgx.Conn
 	for _, n := range cluster.Nodes {
 		admins = append(admins, harness.Connect(t, n))
@@ -57,7 +57,7 @@ func moveGroups(t *testing.T, placement string) {
 // source. No move may leave a stale copy behind.
 func TestLargeGroupMoves(t *testing.T) {
 	for _, groups := range []string{"1", "4"} {
-		t.Run(groups+" Raft groups", func(t *testing.T) { moveLargeGroup(t, harness.Start(t, 3, "--raft-groups", groups)) })
+		t.Run(groups+" Raft groups", func(t *testing.T) { moveLargeGroup(t, harness.Start(t, 3, harness.Hash, "--raft-groups", groups)) })
 	}
 }
 
@@ -126,7 +126,7 @@ func moveLargeGroup(t *testing.T, cluster *harness.Cluster) {
 // TestCascadesChangeGroups checks that ON UPDATE CASCADE relocates rows to the placement group of their new key,
 // whether or not the group column is part of their primary key.
 func TestCascadesChangeGroups(t *testing.T) {
-	conn := harness.Connect(t, harness.Start(t, 1).Nodes[0])
+	conn := harness.Connect(t, harness.Start(t, 1, harness.Hash).Nodes[0])
 	const with = " WITH (placement = 'least_loaded', 'placement.group_name' = 'rooms', 'placement.group' = "
 	for _, sql := range []string{
 		"CREATE TABLE room (id text PRIMARY KEY)" + with + "'id')",
@@ -148,7 +148,7 @@ func TestCascadesChangeGroups(t *testing.T) {
 // TestMovesWaitForLocks checks that a move to another Raft group does not break row locks. Unlocked rows move at
 // once, locked rows move after their transaction ends, and that transaction commits.
 func TestMovesWaitForLocks(t *testing.T) {
-	ctx, cluster := context.Background(), harness.Start(t, 3, "--raft-groups", "4")
+	ctx, cluster := context.Background(), harness.Start(t, 3, harness.Hash, "--raft-groups", "4")
 	mover, holder, conn := harness.Connect(t, cluster.Nodes[0]), harness.Connect(t, cluster.Nodes[1]), harness.Connect(t, cluster.Nodes[2])
 	for _, c := range []struct {
 		table, options, moved string
@@ -211,7 +211,7 @@ func TestMovesWaitForLocks(t *testing.T) {
 // TestMoveToPolicyReevaluatesAfterLockWait checks that MOVE ... TO POLICY consults the placement policy again after waiting for a
 // row lock, because the lock holder may have changed the row.
 func TestMoveToPolicyReevaluatesAfterLockWait(t *testing.T) {
-	ctx, cluster := context.Background(), harness.Start(t, 3, "--raft-groups", "4")
+	ctx, cluster := context.Background(), harness.Start(t, 3, harness.Hash, "--raft-groups", "4")
 	mover, holder, conn := harness.Connect(t, cluster.Nodes[0]), harness.Connect(t, cluster.Nodes[1]), harness.Connect(t, cluster.Nodes[2])
 	for _, c := range []struct{ options, moved string }{{"", "t"}, {", 'placement.group' = 'id'", "GROUP t"}} {
 		places := func() (list string) {
@@ -260,7 +260,7 @@ func whole(t *testing.T, conn *pgx.Conn) {
 // that placement group's partition, under any placement policy. A row whose group columns change must join the
 // other tables' rows in its new group, and ssmr.groups must reflect this.
 func TestSingleGroupStatementsUseOnePartition(t *testing.T) {
-	conn := harness.Connect(t, harness.Start(t, 1).Nodes[0])
+	conn := harness.Connect(t, harness.Start(t, 1, harness.Hash).Nodes[0])
 	for _, placement := range []string{"least_loaded", "hash", "column"} {
 		group := "'placement.group' = 'room', 'placement.group_name' = 'of_" + placement + "'"
 		if placement == "column" { // this policy has its own option for grouping
@@ -305,7 +305,7 @@ func TestSingleGroupStatementsUseOnePartition(t *testing.T) {
 // TestRulesHoldForGroups checks that placement groups are neither created in nor moved to a partition that the
 // placement rules exclude. A pinned group must stay in place when the placement policy is consulted again.
 func TestRulesHoldForGroups(t *testing.T) {
-	conn := harness.Connect(t, harness.Start(t, 1).Nodes[0])
+	conn := harness.Connect(t, harness.Start(t, 1, harness.Hash).Nodes[0])
 	harness.MustExec(t, conn, "CREATE TABLE message (room int, id int, PRIMARY KEY (room, id)) WITH (placement = 'least_loaded', 'placement.group' = 'room')")
 	harness.MustExec(t, conn, "CREATE UNIQUE INDEX ON message ((room * 100 + id))") // some index entries belong to partition 2
 	harness.MustExec(t, conn, "ALTER PARTITION 2 SET (accepting = false)")
@@ -369,7 +369,7 @@ func partitionsAsked(t *testing.T, conn *pgx.Conn, sql string) string {
 // TestGroupsViewAndFullPartitions checks that ssmr.groups reports the rows and bytes of each placement group, and that no
 // new group is placed in a full partition.
 func TestGroupsViewAndFullPartitions(t *testing.T) {
-	conn := harness.Connect(t, harness.Start(t, 1).Nodes[0])
+	conn := harness.Connect(t, harness.Start(t, 1, harness.Hash).Nodes[0])
 	harness.MustExec(t, conn, "CREATE TABLE message (room int, id int, body text, PRIMARY KEY (room, id)) WITH (placement = 'least_loaded', 'placement.group' = 'room')")
 	harness.MustExec(t, conn, "INSERT INTO message SELECT g % 4, g, repeat('x', 100 * (g % 4 + 1)) FROM generate_series(0, 39) g")
 	var same int // each partition holds one group, so their counts must match
@@ -392,7 +392,7 @@ func TestGroupsViewAndFullPartitions(t *testing.T) {
 // stored with their rows and move with them. Entries of a dropped index or of a failed build must not block a move.
 func TestUniqueEntriesLiveInGroups(t *testing.T) {
 	t.Parallel()
-	cluster := harness.Start(t, 3, "--raft-groups", "4")
+	cluster := harness.Start(t, 3, harness.Hash, "--raft-groups", "4")
 	ctx, conn, other := context.Background(), harness.Connect(t, cluster.Nodes[0]), harness.Connect(t, cluster.Nodes[1])
 	harness.MustExec(t, conn, "CREATE TABLE member (team int, id int, email text, about text, PRIMARY KEY (team, id), UNIQUE (email, team)) WITH (placement = 'least_loaded', 'placement.group' = 'team')")
 	const rows = 4500 // enough for a bulk load
@@ -455,7 +455,7 @@ func TestUniqueEntriesLiveInGroups(t *testing.T) {
 // TestLookupInGroupReadsOneSnapshot checks that a READ COMMITTED lookup in a unique index of a placement group finds its
 // row exactly once, while the row changes its key and the placement group moves.
 func TestLookupInGroupReadsOneSnapshot(t *testing.T) {
-	cluster := harness.Start(t, 3, "--raft-groups", "2")
+	cluster := harness.Start(t, 3, harness.Hash, "--raft-groups", "2")
 	reader, writer := harness.Connect(t, cluster.Nodes[0]), harness.Connect(t, cluster.Nodes[1])
 	for _, placement := range []string{"hash", "least_loaded"} {
 		harness.MustExec(t, writer, "CREATE TABLE g (tenant int, id int, a int, PRIMARY KEY (tenant, id), UNIQUE (tenant, a)) WITH (placement = '"+placement+"', 'placement.group' = 'tenant')")

@@ -148,7 +148,7 @@ func (l *owners) check(t *testing.T, conn *pgx.Conn, when string) {
 // and reinsert rows. It moves a whole table between partitions, switches its placement policy between static and
 // directory placement, and moves its objects to follow the policy. It checks the rows again after a restart.
 func TestPlacementChangesUnderLoad(t *testing.T) {
-	cluster := harness.Start(t, 3)
+	cluster := harness.Start(t, 3, harness.Hash)
 	var admins []*pgx.Conn
 	for _, n := range cluster.Nodes {
 		admins = append(admins, harness.Connect(t, n))

@@ -26,11 +26,12 @@ var (
 // because of concurrent writers. Each repeated read must return the snapshot taken at its first statement.
 func TestReadOnlyWithConcurrentWriters(t *testing.T) {
 	const accounts, each = 300, 100
-	cluster := harness.Start(t, 3)
+	cluster := harness.Start(t, 3, harness.Hash)
 	reader := harness.Connect(t, cluster.Nodes[1])
 	harness.MustExec(t, reader, "CREATE TABLE account (id int PRIMARY KEY, balance int NOT NULL)")
 	harness.MustExec(t, reader, "CREATE TABLE journal (id bigserial PRIMARY KEY, amount int NOT NULL)")
 	harness.MustExec(t, reader, fmt.Sprintf("INSERT INTO account SELECT g, %d FROM generate_series(1, %d) g", each, accounts))
+	harness.RequireSpread(t, reader, "account")
 
 	stop, cancel := context.WithCancel(context.Background())
 	defer cancel()

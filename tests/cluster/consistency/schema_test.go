@@ -15,7 +15,7 @@ import (
 // TestSchemaChangesUnderLoad checks that a statement planned against an outdated schema is replanned transparently.
 // One node adds and drops columns while clients read and write through all nodes.
 func TestSchemaChangesUnderLoad(t *testing.T) {
-	cluster := harness.Start(t, 3)
+	cluster := harness.Start(t, 3, harness.Hash)
 	admin := harness.Connect(t, cluster.Nodes[0])
 	harness.MustExec(t, admin, "CREATE TABLE busy (id int PRIMARY KEY, n bigint NOT NULL DEFAULT 0)")
 	const rows, writers = 50, 6

@@ -10,7 +10,7 @@ import (
 
 // TestAdvice checks that the Locality view draws the proposed tree, and keeps the prediction while the advice is applied.
 func TestAdvice(t *testing.T) {
-	node := harness.Start(t, 1).Nodes[0]
+	node := harness.Start(t, 1, harness.Hash).Nodes[0]
 	conn := harness.Connect(t, node)
 	harness.MustExec(t, conn, `CREATE TABLE account (id int PRIMARY KEY); INSERT INTO account SELECT generate_series(1, 120);
 		CREATE TABLE invoice (account_id int, n int, PRIMARY KEY (account_id, n))`)

@@ -70,7 +70,7 @@ func TestConsole(t *testing.T) {
 	if out, err := exec.Command("go", "build", "-o", filepath.Join(plugins, "geo"), "github.com/ssmr/ssmr/plugins/examples/geo").CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	c := harness.Start(t, 3, "--raft-groups", "2", "--plugins-dir", plugins)
+	c := harness.Start(t, 3, harness.Hash, "--raft-groups", "2", "--plugins-dir", plugins)
 	admin := harness.Connect(t, c.Nodes[0])
 	b := openBrowser(t, "http://"+c.Nodes[0].HTTP+"/")
 

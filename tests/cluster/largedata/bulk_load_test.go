@@ -21,8 +21,8 @@ import (
 )
 
 // smallTransactions are server flags that make a statement spill to disk from about 1,000 rows, and limit a
-// transaction to about 5,000 rows in memory.
-var smallTransactions = []string{"--limits-transaction", "2MiB"}
+// transaction to about 5,000 rows in memory. They also make its commit cross partitions.
+var smallTransactions = []string{harness.Hash, "--limits-transaction", "2MiB"}
 
 // loader is a client that loads rows of (id, name, parent) with COPY.
 type loader struct {

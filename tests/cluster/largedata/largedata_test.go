@@ -25,7 +25,7 @@ const memoryLimit = 512 << 20
 //	go test -tags cluster ./tests/cluster/largedata -rows 1000000 -v
 func TestDataLargerThanMemory(t *testing.T) {
 	t.Setenv("GOMEMLIMIT", "320MiB")
-	cluster := harness.Start(t, 1, "--storage-cache", "64MiB", "--storage-memtable", "16MiB")
+	cluster := harness.Start(t, 1, harness.Hash, "--storage-cache", "64MiB", "--storage-memtable", "16MiB")
 	node := cluster.Nodes[0]
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Minute)
 	defer cancel()

@@ -19,7 +19,7 @@ import (
 // TestLargeInsert checks that a single INSERT can write 20 MB regardless of work_mem and limits.transaction, and that an
 // INSERT which exceeds the temporary space names that limit in its error.
 func TestLargeInsert(t *testing.T) {
-	cluster := harness.Start(t, 1, "--limits-transaction", "8MiB", "--limits-temporary-files", "128MiB")
+	cluster := harness.Start(t, 1, harness.Hash, "--limits-transaction", "8MiB", "--limits-temporary-files", "128MiB")
 	conn := harness.Connect(t, cluster.Nodes[0])
 	harness.MustExec(t, conn, "CREATE TABLE t (id int PRIMARY KEY, v text)")
 	harness.MustExec(t, conn, "SET work_mem = '1MB'")
@@ -82,7 +82,7 @@ func TestLargeStatementInOnePartition(t *testing.T) {
 // TestSelectiveQueriesScanFewRows checks that pagination, min and max of a key, and prefix searches scan only a few of
 // 5,000 objects. This must hold for any page, and also in a transaction that has written rows.
 func TestSelectiveQueriesScanFewRows(t *testing.T) {
-	conn := harness.Connect(t, harness.Start(t, 1).Nodes[0])
+	conn := harness.Connect(t, harness.Start(t, 1, harness.Hash).Nodes[0])
 	harness.MustExec(t, conn, "CREATE TABLE page (tenant int, at timestamptz, id int, kind int, PRIMARY KEY (tenant, at, id))")
 	harness.MustExec(t, conn, "INSERT INTO page SELECT 1, timestamptz '2024-01-01 00:00+00' + g * interval '1 min', g, g % 4 FROM generate_series(1, 5000) g")
 	harness.MustExec(t, conn, "CREATE INDEX ON page (id)")
@@ -150,7 +150,7 @@ func TestSelectiveQueriesScanFewRows(t *testing.T) {
 // TestSelectiveJoinsScanFewRows checks that paginated joins and per-group min and max scan only a few rows of large
 // tables, with or without statistics.
 func TestSelectiveJoinsScanFewRows(t *testing.T) {
-	conn := harness.Connect(t, harness.Start(t, 1).Nodes[0])
+	conn := harness.Connect(t, harness.Start(t, 1, harness.Hash).Nodes[0])
 	harness.MustExec(t, conn, "CREATE TABLE room (id bigint PRIMARY KEY, name text)")
 	harness.MustExec(t, conn, "INSERT INTO room SELECT g, 'r' || g FROM generate_series(1, 6) g")
 	harness.MustExec(t, conn, "CREATE TABLE said (room int, ts int, body text, PRIMARY KEY (room, ts))")

@@ -23,7 +23,7 @@ import (
 // recording waits if log_min_duration_statement is set.
 func BenchmarkMetricsCost(b *testing.B) {
 	const clients, readsPerClient, scrapes, counts = 8, 5000, 100, 1_000_000
-	node := harness.Start(b, 1).Nodes[0]
+	node := harness.Start(b, 1, harness.Hash).Nodes[0]
 	var conns []*pgx.Conn
 	for range clients {
 		conns = append(conns, harness.Connect(b, node))

@@ -86,7 +86,7 @@ func TestRulesAndDashboard(t *testing.T) {
 
 func TestLifeOfCluster(t *testing.T) {
 	t.Parallel()
-	c := harness.Prepare(t, 3, "--raft-groups", "2", "--timing-drain", "1m")
+	c := harness.Prepare(t, 3, harness.Hash, "--raft-groups", "2", "--timing-drain", "1m")
 	n1, n2, n3 := c.Nodes[0], c.Nodes[1], c.Nodes[2]
 	n1.Start()
 	awaitProbe(t, n1, "/healthz", 200, "ok")

@@ -18,7 +18,7 @@ import (
 func TestAttacksOnThreeNodes(t *testing.T) {
 	t.Parallel()
 	const rows = 20_000
-	cluster := harness.Start(t, 3, "--limits-memory", fmt.Sprint(hostileMemory>>20)+"MiB", "--storage-cache", "32MiB")
+	cluster := harness.Start(t, 3, harness.Hash, "--limits-memory", fmt.Sprint(hostileMemory>>20)+"MiB", "--storage-cache", "32MiB")
 	conn := harness.Connect(t, cluster.Nodes[0])
 	harness.MustExec(t, conn, "CREATE TABLE victim (id int PRIMARY KEY, v text, n int)")
 	harness.MustExec(t, conn, fmt.Sprintf("INSERT INTO victim SELECT g, 'a', 0 FROM generate_series(1, %d) g", rows))

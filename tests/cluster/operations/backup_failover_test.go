@@ -103,7 +103,7 @@ func TestBackupLosesSnapshot(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			// With one Raft group, the runner could take the snapshot from its own replica.
-			cluster, dir := harness.Start(t, 3, "--cluster-leadership", "stay", "--raft-groups", "2"), t.TempDir()
+			cluster, dir := harness.Start(t, 3, harness.Hash, "--cluster-leadership", "stay", "--raft-groups", "2"), t.TempDir()
 			createBackupTables(t, cluster.Nodes[0])
 			holder := queryNode(t, cluster, "SELECT leader FROM ssmr.partitions WHERE partition = 1")
 			runner := cluster.Nodes[(slices.Index(cluster.Nodes, holder)+1)%3]

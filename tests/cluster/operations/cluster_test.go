@@ -61,7 +61,7 @@ func TestConflictingNodeConfigurations(t *testing.T) {
 // and then starts it with an empty data directory.
 func TestClusterOfThree(t *testing.T) {
 	t.Parallel()
-	cluster := harness.Start(t, 3, "--timing-drain", "5s")
+	cluster := harness.Start(t, 3, harness.Hash, "--timing-drain", "5s")
 	conn := harness.Connect(t, cluster.Nodes[0])
 	harness.MustExec(t, conn, "CREATE TABLE t (id int PRIMARY KEY, v int)")
 	var leader string
@@ -120,7 +120,7 @@ func TestClusterOfThree(t *testing.T) {
 // system views remain readable.
 func TestMajorityLost(t *testing.T) {
 	t.Parallel()
-	cluster := harness.Start(t, 3, "--timing-leader-wait", "2s")
+	cluster := harness.Start(t, 3, harness.Hash, "--timing-leader-wait", "2s")
 	left := cluster.Nodes[0]
 	conn := harness.Connect(t, left)
 	harness.MustExec(t, conn, "CREATE TABLE t (id int PRIMARY KEY, v int)")
@@ -186,7 +186,7 @@ func TestMajorityLost(t *testing.T) {
 // is lost, even though they have also lost their snapshots and locks.
 func TestMajorityLostUnderTransactions(t *testing.T) {
 	t.Parallel()
-	cluster := harness.Start(t, 3, "--timing-leader-wait", "2s")
+	cluster := harness.Start(t, 3, harness.Hash, "--timing-leader-wait", "2s")
 	conn := harness.Connect(t, cluster.Nodes[0])
 	harness.MustExec(t, conn, "CREATE TABLE t (id int PRIMARY KEY, v int)")
 	harness.MustExec(t, conn, "INSERT INTO t SELECT n, n FROM generate_series(1, 20) n")

@@ -187,7 +187,7 @@ func TestDamagedTablesAreRepaired(t *testing.T) {
 	t.Parallel()
 	for _, store := range []string{"log", "state"} {
 		t.Run(store, func(t *testing.T) {
-			cluster := harness.Start(t, 3, "--storage-compare-interval", "200ms")
+			cluster := harness.Start(t, 3, harness.Hash, "--storage-compare-interval", "200ms")
 			n1, n3 := cluster.Nodes[0], cluster.Nodes[2]
 			insertMarks(t, n1, 0, 1)
 			harness.MustExec(t, harness.Connect(t, n1), "INSERT INTO t SELECT g, sha512(g::text::bytea)::text FROM generate_series(1, 4999) g")
@@ -273,7 +273,7 @@ func TestTwoDamagedNodes(t *testing.T) {
 // and n5 do not. If both nodes were replaced automatically, those Raft groups could never elect a leader again.
 func TestTwoDamagedNodesOfFive(t *testing.T) {
 	t.Parallel()
-	cluster := harness.Start(t, 5)
+	cluster := harness.Start(t, 5, harness.Hash)
 	n1, n4, n5 := cluster.Nodes[0], cluster.Nodes[3], cluster.Nodes[4]
 	insertMarks(t, n1, 0, 50)
 	queryInt(t, n1, "SELECT count(*) FROM ssmr.replicas")
@@ -429,7 +429,7 @@ func appendTornRecord(wal []byte) []byte {
 // TestChecksumMismatchIsReported changes a replica's data in a way that leaves all files valid.
 func TestChecksumMismatchIsReported(t *testing.T) {
 	t.Parallel()
-	cluster := harness.Start(t, 3, "--storage-compare-interval", "200ms")
+	cluster := harness.Start(t, 3, harness.Hash, "--storage-compare-interval", "200ms")
 	n1, n3 := cluster.Nodes[0], cluster.Nodes[2]
 	insertMarks(t, n3, 0, 10)
 	queryInt(t, n3, "SELECT count(*) FROM ssmr.replicas")

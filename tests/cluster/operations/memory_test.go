@@ -99,7 +99,7 @@ func TestGreedySessions(t *testing.T) {
 func TestCursorsOverLargeValues(t *testing.T) {
 	t.Parallel()
 	const limit = 512 << 20
-	node := harness.Start(t, 1, "--limits-memory", "512MiB", "--storage-cache", "32MiB").Nodes[0]
+	node := harness.Start(t, 1, harness.Hash, "--limits-memory", "512MiB", "--storage-cache", "32MiB").Nodes[0]
 	harness.MustExec(t, harness.Connect(t, node), "CREATE TABLE seed AS SELECT 'x' AS v FROM generate_series(1, 100)")
 	state, served := "", -1
 	for ; state == "" && served < 20; served++ {
@@ -152,7 +152,7 @@ func repeated(sql, from string, n int) string {
 func TestRepeatedLargeValueIsCharged(t *testing.T) {
 	t.Parallel()
 	const limit, times = 512 << 20, 300
-	node := harness.Start(t, 1, "--limits-memory", "512MiB", "--storage-cache", "32MiB").Nodes[0]
+	node := harness.Start(t, 1, harness.Hash, "--limits-memory", "512MiB", "--storage-cache", "32MiB").Nodes[0]
 	conn := harness.Connect(t, node)
 	harness.MustExec(t, conn, repeated("CREATE TABLE large (id int PRIMARY KEY, v text); CREATE TABLE wide (id int PRIMARY KEY, v text, {columns})", "", times))
 	harness.MustExec(t, conn, "INSERT INTO large SELECT g, repeat(g::text, 3000000) FROM generate_series(1, 4) g")

@@ -82,7 +82,7 @@ const denied = "42501"
 // not read it.
 func TestKeysDoNotLeakThroughSideChannels(t *testing.T) {
 	t.Parallel()
-	node := harness.Start(t, 1).Nodes[0]
+	node := harness.Start(t, 1, harness.Hash).Nodes[0]
 	s := newRoleSession(t, node)
 	s.run("postgres", "CREATE ROLE clerk", "CREATE ROLE reader", "CREATE ROLE watcher IN ROLE pg_monitor",
 		"CREATE TABLE t (token text PRIMARY KEY, nick text UNIQUE, n int)", "INSERT INTO t VALUES ('SECRET', 'bob', 1)",

@@ -22,7 +22,7 @@ import (
 func TestCrashingLogEntryIsQuarantined(t *testing.T) {
 	t.Parallel()
 	program := harness.FaultBinary(t)
-	cluster := harness.Prepare(t, 3)
+	cluster := harness.Prepare(t, 3, harness.Hash)
 	sick := cluster.Nodes[2]
 	sick.UseBinary(program)
 	sick.Setenv("FAULT_PLANT=" + string(planted.DeadlyEntry))

@@ -56,7 +56,7 @@ func TestRandomStatements(t *testing.T) {
 		*seed = rand.Uint64()
 	}
 	t.Logf("-seed %d", *seed)
-	cluster := harness.Start(t, *nodes, "--limits-memory", fmt.Sprint(hostileMemory>>20)+"MiB", "--storage-cache", "32MiB")
+	cluster := harness.Start(t, *nodes, harness.Hash, "--limits-memory", fmt.Sprint(hostileMemory>>20)+"MiB", "--storage-cache", "32MiB")
 	limit, scripts := *duration, math.MaxInt
 	if limit == 0 {
 		limit, scripts = suiteDuration, suiteScripts

@@ -155,7 +155,7 @@ func TestRecover(t *testing.T) {
 }
 
 func recoverUnderTraffic(t *testing.T, groups string) {
-	cluster := harness.Start(t, 3, "--partitions", "3", "--raft-groups", groups)
+	cluster := harness.Start(t, 3, harness.Hash, "--partitions", "3", "--raft-groups", groups)
 	survivor, two, three := cluster.Nodes[0], cluster.Nodes[1], cluster.Nodes[2]
 	conn := harness.Connect(t, survivor)
 	createMovableTables(t, conn)
@@ -265,7 +265,7 @@ func rollBackRaftGroup(t *testing.T, dir, older string, group object.RaftGroupID
 // Raft group 0 holds the oracle.
 func TestRecoverUnevenRaftGroups(t *testing.T) {
 	t.Parallel()
-	cluster := harness.Start(t, 3, "--partitions", "3", "--raft-groups", "3")
+	cluster := harness.Start(t, 3, harness.Hash, "--partitions", "3", "--raft-groups", "3")
 	survivor, other := cluster.Nodes[0], cluster.Nodes[1]
 	conn := harness.Connect(t, other)
 	stopAndCopy := func() string {
@@ -347,7 +347,7 @@ func TestRecoverUnevenRaftGroups(t *testing.T) {
 // TestRecoverFromSeveralSurvivors recovers a cluster of five nodes, in which no node holds all Raft groups.
 func TestRecoverFromSeveralSurvivors(t *testing.T) {
 	t.Parallel()
-	cluster := harness.Start(t, 5, "--partitions", "5")
+	cluster := harness.Start(t, 5, harness.Hash, "--partitions", "5")
 	survivor, second := cluster.Nodes[0], cluster.Nodes[3]
 	createMovableTables(t, harness.Connect(t, survivor))
 	queryInt(t, survivor, "SELECT count(checksum) FROM ssmr.replicas")
@@ -366,7 +366,7 @@ func TestRecoverFromSeveralSurvivors(t *testing.T) {
 // TestDamagedNodeAfterRecovery checks that a node that was left behind does not rejoin through an automatic repair.
 func TestDamagedNodeAfterRecovery(t *testing.T) {
 	t.Parallel()
-	cluster := harness.Start(t, 3)
+	cluster := harness.Start(t, 3, harness.Hash)
 	survivor, damaged := cluster.Nodes[0], cluster.Nodes[1]
 	queryInt(t, survivor, "SELECT count(checksum) FROM ssmr.replicas")
 	for _, n := range cluster.Nodes {
@@ -388,7 +388,7 @@ func TestDamagedNodeAfterRecovery(t *testing.T) {
 // that it serves data again when a second node returns.
 func TestRestartWithoutMajority(t *testing.T) {
 	t.Parallel()
-	cluster := harness.Start(t, 3, "--timing-leader-wait", "4s", "--raft-groups", "2")
+	cluster := harness.Start(t, 3, harness.Hash, "--timing-leader-wait", "4s", "--raft-groups", "2")
 	left := cluster.Nodes[0]
 	harness.MustExec(t, harness.Connect(t, left), "CREATE TABLE t AS SELECT 1 id; CREATE ROLE barred NOLOGIN")
 	queryInt(t, left, "SELECT count(checksum) FROM ssmr.replicas")

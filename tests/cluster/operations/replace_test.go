@@ -122,7 +122,7 @@ func TestNodeReplaced(t *testing.T) {
 }
 
 func replaceOneOf(t *testing.T, nodes int) {
-	cluster := harness.Start(t, nodes)
+	cluster := harness.Start(t, nodes, harness.Hash)
 	one, two, lost := cluster.Nodes[0], cluster.Nodes[1], cluster.Nodes[nodes-1]
 	conn := harness.Connect(t, one)
 	harness.MustExec(t, conn, "CREATE TABLE t (id int PRIMARY KEY)")

@@ -26,7 +26,7 @@ type advised struct {
 }
 
 func startAdvised(t *testing.T) *advised {
-	node := harness.Start(t, 1, "--raft-groups", "4").Nodes[0]
+	node := harness.Start(t, 1, harness.Hash, "--raft-groups", "4").Nodes[0]
 	return &advised{t: t, node: node, conn: harness.Connect(t, node)}
 }
 
@@ -126,7 +126,7 @@ func TestAdviceForReferenceApplication(t *testing.T) {
 }
 
 func TestAdviceForAutoTables(t *testing.T) {
-	node := harness.Start(t, 1, "--default-placement", "auto", "--partitions", "16", "--raft-groups", "6").Nodes[0]
+	node := harness.Start(t, 1, "--partitions", "16", "--raft-groups", "6").Nodes[0]
 	a := &advised{t: t, node: node, conn: harness.Connect(t, node)}
 	a.transaction = func() error { return RunPrepared(t.Context(), a.conn, TransactionScript+PageScript) }
 	a.load(Schema + "CREATE TABLE attachment (id bigserial PRIMARY KEY, task_id bigint NOT NULL REFERENCES task)")
@@ -262,7 +262,7 @@ func TestAdviceForDeferrableKeys(t *testing.T) {
 }
 
 func TestSamplesOfCluster(t *testing.T) {
-	nodes := harness.Start(t, 3).Nodes
+	nodes := harness.Start(t, 3, harness.Hash).Nodes
 	var conns []*pgx.Conn
 	for _, node := range nodes {
 		conns = append(conns, harness.Connect(t, node))

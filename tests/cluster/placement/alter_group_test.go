@@ -20,7 +20,7 @@ import (
 // TestAlterPlacementGroup changes static placement groups to a policy that needs directory entries, and back, while
 // clients write. No row may be rewritten, moved, lost or reported as missing.
 func TestAlterPlacementGroup(t *testing.T) {
-	node := harness.Start(t, 1, "--raft-groups", "4").Nodes[0]
+	node := harness.Start(t, 1, harness.Hash, "--raft-groups", "4").Nodes[0]
 	conn := harness.Connect(t, node)
 	run := func(script string) {
 		t.Helper()

@@ -17,7 +17,7 @@ import (
 // TestReferenceApplicationStaysInOnePartition checks that placement alone makes the unchanged reference application
 // single-partition, at both isolation levels, and also after its tenants have moved and its node has restarted.
 func TestReferenceApplicationStaysInOnePartition(t *testing.T) {
-	node := harness.Start(t, 1, "--raft-groups", "4").Nodes[0]
+	node := harness.Start(t, 1, harness.Hash, "--raft-groups", "4").Nodes[0]
 	conn := harness.Connect(t, node)
 	apply := func(script string) {
 		t.Helper()

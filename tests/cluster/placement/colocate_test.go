@@ -16,7 +16,7 @@ import (
 // and a closed partition must stay as they are.
 func TestColocate(t *testing.T) {
 	t.Parallel()
-	conn := harness.Connect(t, harness.Start(t, 1, "--raft-groups", "4").Nodes[0])
+	conn := harness.Connect(t, harness.Start(t, 1, harness.Hash, "--raft-groups", "4").Nodes[0])
 	count := func(sql string) (n int) {
 		t.Helper()
 		if err := conn.QueryRow(t.Context(), sql).Scan(&n); err != nil {

@@ -18,7 +18,7 @@ import (
 
 // startFollowingTables creates four tenants in different partitions. Projects, tasks and notes 1 to 4 belong to them.
 func startFollowingTables(t *testing.T) (*harness.Node, *pgx.Conn) {
-	node := harness.Start(t, 1, "--raft-groups", "4").Nodes[0]
+	node := harness.Start(t, 1, harness.Hash, "--raft-groups", "4").Nodes[0]
 	conn := harness.Connect(t, node)
 	harness.MustExec(t, conn, strings.NewReplacer("$D", "CASCADE", "$U", "CASCADE").Replace(followedTables))
 	harness.MustExec(t, conn, "ALTER TABLE tenant SET ('placement.group' = 'id');"+followOptions)

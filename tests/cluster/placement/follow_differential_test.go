@@ -116,7 +116,7 @@ func TestFollowingTablesMatchPlainTables(t *testing.T) {
 		seed = rand.Uint64()
 	}
 	t.Logf("-follow-seed %d", seed)
-	node := harness.Start(t, 1, "--raft-groups", "4").Nodes[0]
+	node := harness.Start(t, 1, harness.Hash, "--raft-groups", "4").Nodes[0]
 	for i, c := range []struct{ tables, onDelete, onUpdate, placement string }{
 		{followedTables, "CASCADE", "CASCADE", "'placement.group' = 'id'"},
 		{followedTables, "NO ACTION", "NO ACTION", "'placement.group' = 'zone, id', placement = 'least_loaded'"},

@@ -76,7 +76,7 @@ func TestFollowScript(t *testing.T) {
 		t.Fatal(err)
 	}
 	var got strings.Builder
-	conn := harness.Connect(t, harness.Start(t, 1, "--raft-groups", "4").Nodes[0], func(c *pgx.ConnConfig) {
+	conn := harness.Connect(t, harness.Start(t, 1, harness.Hash, "--raft-groups", "4").Nodes[0], func(c *pgx.ConnConfig) {
 		c.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) { got.WriteString(describeMessage((*pgconn.PgError)(n))) }
 	})
 	backups, last := "file://"+t.TempDir(), ""
@@ -139,7 +139,7 @@ func TestCopyOfFollowingTable(t *testing.T) {
 // TestRewriteOfLargeFollowingTables rewrites several levels in one transaction, although no table fits into its memory.
 func TestRewriteOfLargeFollowingTables(t *testing.T) {
 	t.Parallel()
-	conn := harness.Connect(t, harness.Start(t, 1, "--raft-groups", "4", "--limits-transaction", "2MiB").Nodes[0])
+	conn := harness.Connect(t, harness.Start(t, 1, harness.Hash, "--raft-groups", "4", "--limits-transaction", "2MiB").Nodes[0])
 	harness.MustExec(t, conn, `CREATE TABLE tenant (id int PRIMARY KEY, zone text NOT NULL);
 		CREATE TABLE project (id int PRIMARY KEY, tenant int NOT NULL);
 		CREATE TABLE task (id int PRIMARY KEY, project int NOT NULL)`)

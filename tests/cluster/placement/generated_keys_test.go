@@ -94,7 +94,7 @@ func (s keySession) checkTable(name string) {
 
 // TestGeneratedKeys tests the option local_to_group of sequences.
 func TestGeneratedKeys(t *testing.T) {
-	node := harness.Start(t, 1, "--raft-groups", "4").Nodes[0]
+	node := harness.Start(t, 1, harness.Hash, "--raft-groups", "4").Nodes[0]
 	var notices []string
 	conn := harness.Connect(t, node, func(c *pgx.ConnConfig) {
 		c.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) { notices = append(notices, n.Message) }

@@ -14,7 +14,7 @@ import (
 // TestOnlineRewriteOutlivesItsNode kills the node of two jobs. Other nodes resume both with their client's role and search path.
 // The first is then canceled, and the second completes.
 func TestOnlineRewriteOutlivesItsNode(t *testing.T) {
-	nodes := harness.Start(t, 3).Nodes
+	nodes := harness.Start(t, 3, harness.Hash).Nodes
 	conn, holder := harness.Connect(t, nodes[0]), harness.Connect(t, nodes[0])
 	await := func(sql, want string) {
 		t.Helper()

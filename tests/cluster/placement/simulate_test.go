@@ -50,7 +50,7 @@ type recording struct {
 
 func record(t *testing.T, schema string, transaction func(project int) []string) recording {
 	r := recording{file: filepath.Join(t.TempDir(), "n1.trace")}
-	node := harness.Start(t, 1, "--raft-groups", "4", "--trace-file", r.file).Nodes[0]
+	node := harness.Start(t, 1, harness.Hash, "--raft-groups", "4", "--trace-file", r.file).Nodes[0]
 	conn, random := harness.Connect(t, node), rand.New(rand.NewPCG(1, 2))
 	var err error
 	r.share, err = SinglePartitionShare(t.Context(), conn, func() error {

@@ -44,7 +44,7 @@ func series(first, last int) (list []int) {
 
 // TestTableOrder checks the order of rows without ORDER BY, for each way of storing a table.
 func TestTableOrder(t *testing.T) {
-	node := harness.Start(t, 1, "--raft-groups", "2").Nodes[0]
+	node := harness.Start(t, 1, harness.Hash, "--raft-groups", "2").Nodes[0]
 	conn := harness.Connect(t, node)
 	harness.MustExec(t, conn, "CREATE TABLE tenant (id int PRIMARY KEY) WITH ('placement.group' = 'id'); INSERT INTO tenant SELECT generate_series(0, 6)")
 	const columns = "n int, tenant int NOT NULL, pad text"
@@ -127,7 +127,7 @@ func testLargeTable(s keySession, table string) {
 
 // TestOrderedSequences checks the ways of setting the parameter ordered, and its effect across nodes.
 func TestOrderedSequences(t *testing.T) {
-	c := harness.Start(t, 3)
+	c := harness.Start(t, 3, harness.Hash)
 	sessions := []keySession{{t, harness.Connect(t, c.Nodes[0])}, {t, harness.Connect(t, c.Nodes[1])}}
 	s := sessions[0]
 	s.exec("CREATE SEQUENCE plain START 1 WITH (ordered); CREATE SEQUENCE labeled; SECURITY LABEL FOR ssmr ON SEQUENCE labeled IS 'ordered'")
@@ -145,7 +145,7 @@ func TestOrderedSequences(t *testing.T) {
 
 // TestNumberingLargeTable adds a serial column to a table that does not fit into a transaction.
 func TestNumberingLargeTable(t *testing.T) {
-	s := keySession{t, harness.Connect(t, harness.Start(t, 1, "--limits-transaction", "4MiB").Nodes[0])}
+	s := keySession{t, harness.Connect(t, harness.Start(t, 1, harness.Hash, "--limits-transaction", "4MiB").Nodes[0])}
 	s.exec("CREATE TABLE keyless AS SELECT n, md5(n::text) FROM generate_series(1, 60000) n; CREATE INDEX ON keyless (n)")
 	s.exec("CREATE TABLE keyed (n int PRIMARY KEY, md5 text); CREATE TABLE child (n int REFERENCES keyed); CREATE SEQUENCE numbers")
 	s.exec("INSERT INTO keyed TABLE keyless")

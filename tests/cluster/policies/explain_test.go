@@ -38,7 +38,7 @@ func TestExplainAlterPolicy(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "plugins")
 	install(t, dir, "v1", "v2", "scatter", "unknown", "crash", "ends")
-	conn := harness.Connect(t, harness.Start(t, 1, "--raft-groups", "4", "--plugins-dir", dir, "--plugins-call-timeout", "20s").Nodes[0])
+	conn := harness.Connect(t, harness.Start(t, 1, harness.Hash, "--raft-groups", "4", "--plugins-dir", dir, "--plugins-call-timeout", "20s").Nodes[0])
 	harness.MustExec(t, conn, "CREATE PLACEMENT POLICY tried FROM 'v1'")
 	harness.MustExec(t, conn, "CREATE TABLE t (id int PRIMARY KEY, n int) WITH (placement = 'tried')")
 	harness.MustExec(t, conn, "CREATE TABLE g (a int, b int, PRIMARY KEY (a, b)) WITH (placement = 'tried', 'placement.group' = 'a')")

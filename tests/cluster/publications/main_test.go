@@ -23,7 +23,7 @@ type servers struct {
 
 func TestPublications(t *testing.T) {
 	t.Setenv("PGTZ", "UTC")
-	s := servers{harness.Start(t, 3, "--partitions", "4", "--raft-groups", "2"), harness.StartLogicalPostgres(t).Address}
+	s := servers{harness.Start(t, 3, harness.Hash, "--partitions", "4", "--raft-groups", "2"), harness.StartLogicalPostgres(t).Address}
 	for _, test := range []struct {
 		name string
 		run  func(*testing.T, *databases)

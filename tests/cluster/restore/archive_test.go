@@ -80,7 +80,7 @@ func TestPointInTimeRestore(t *testing.T) {
 	if harness.HasS3() {
 		url = harness.S3URL(harness.StartS3(t), "archive")
 	}
-	nodes := harness.Start(t, 3, "--partitions", "4", "--backup-url", url, "--backup-archive").Nodes
+	nodes := harness.Start(t, 3, harness.Hash, "--partitions", "4", "--backup-url", url, "--backup-archive").Nodes
 	conn := connect(t, nodes[0], "postgres")
 	waitFor(t, conn, "SELECT restorable_from IS NOT NULL FROM ssmr.archive", "[t]")
 	i := slices.IndexFunc(nodes, func(n *harness.Node) bool { return n.Name == value(t, conn, "SELECT node FROM ssmr.archive") })
@@ -143,7 +143,7 @@ func TestPointInTimeRestore(t *testing.T) {
 	checkObjects(t, early)
 	expectCommand(t, true, "is intact", "backup", "verify", url)
 
-	fresh := harness.Start(t, 1).Nodes[0]
+	fresh := harness.Start(t, 1, harness.Hash).Nodes[0]
 	expectCommand(t, true, "restored the state as of "+created, "restore", url, "--as-of", created, "--connect", fresh.DSN())
 	checkObjects(t, connect(t, fresh, "shop"))
 }
@@ -153,7 +153,7 @@ func TestPointInTimeRestore(t *testing.T) {
 func TestRestoreDuringSchemaChanges(t *testing.T) {
 	t.Parallel()
 	url := "file://" + t.TempDir()
-	node := harness.Start(t, 1, "--partitions", "2", "--limits-memory", "256MiB", "--backup-url", url, "--backup-archive").Nodes[0]
+	node := harness.Start(t, 1, harness.Hash, "--partitions", "2", "--limits-memory", "256MiB", "--backup-url", url, "--backup-archive").Nodes[0]
 	conn := connect(t, node, "postgres")
 	waitFor(t, conn, "SELECT restorable_from IS NOT NULL FROM ssmr.archive", "[t]")
 	query(t, conn, "CREATE DATABASE shop")

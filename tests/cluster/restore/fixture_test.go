@@ -35,7 +35,7 @@ func runScript(t *testing.T, conn *pgx.Conn, name string) {
 // startSource starts a cluster with four partitions. Its databases postgres and shop have every kind of object.
 func startSource(t *testing.T) *harness.Node {
 	t.Helper()
-	n := harness.Start(t, 1, "--partitions", "4").Nodes[0]
+	n := harness.Start(t, 1, harness.Hash, "--partitions", "4").Nodes[0]
 	conn := connect(t, n, "postgres")
 	runScript(t, conn, "roles.sql")
 	harness.MustExec(t, conn, "CREATE DATABASE shop OWNER alice")

@@ -33,7 +33,7 @@ func TestRestoreAddsPartitions(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			groups := fmt.Sprint(test.groups)
-			nodes := harness.Start(t, test.nodes, "--partitions", groups, "--raft-groups", groups).Nodes
+			nodes := harness.Start(t, test.nodes, harness.Hash, "--partitions", groups, "--raft-groups", groups).Nodes
 			last, down := nodes[len(nodes)-1], len(nodes) > 1
 			if down { // it learns of the partitions from the log
 				last.Kill()
@@ -80,13 +80,13 @@ func TestRestoreAddsPartitions(t *testing.T) {
 
 // TestAddingPartitionsWithOtherSessions restores into a cluster with one partition that other sessions are using.
 func TestAddingPartitionsWithOtherSessions(t *testing.T) {
-	source, url := connect(t, harness.Start(t, 1, "--partitions", "4").Nodes[0], "postgres"), "file://"+t.TempDir()
+	source, url := connect(t, harness.Start(t, 1, harness.Hash, "--partitions", "4").Nodes[0], "postgres"), "file://"+t.TempDir()
 	query(t, source, "CREATE TABLE t (id integer PRIMARY KEY); INSERT INTO t SELECT generate_series(1, 100)")
 	query(t, source, "MOVE t WHERE id = 1 TO PARTITION 4")
 	query(t, source, "BACKUP TO '%s'", url)
 	restoreDatabase := "RESTORE DATABASE postgres AS copy FROM '" + url + "'"
 
-	nodes := harness.Start(t, 3, "--partitions", "1").Nodes
+	nodes := harness.Start(t, 3, harness.Hash, "--partitions", "1").Nodes
 	observer, other, reader := connect(t, nodes[0], "postgres"), connect(t, nodes[1], "postgres"), connect(t, nodes[0], "postgres")
 
 	query(t, other, "CREATE TABLE mine (id integer PRIMARY KEY)")

@@ -346,7 +346,7 @@ func TestCredentialsAreHidden(t *testing.T) {
 
 // TestInterruptedRestore cancels one restore and kills the node of another, while they are loading rows.
 func TestInterruptedRestore(t *testing.T) {
-	nodes, url := harness.Start(t, 3).Nodes, "file://"+t.TempDir()
+	nodes, url := harness.Start(t, 3, harness.Hash).Nodes, "file://"+t.TempDir()
 	observer := connect(t, nodes[1], "postgres")
 	query(t, observer, "CREATE TABLE small (id serial PRIMARY KEY); INSERT INTO small SELECT generate_series(1, 2000)")
 	query(t, observer, "CREATE TABLE large (id integer PRIMARY KEY, note text)")

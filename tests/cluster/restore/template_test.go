@@ -15,7 +15,7 @@ import (
 )
 
 func TestTemplate(t *testing.T) {
-	nodes := harness.Start(t, 3, "--partitions", "4", "--default-placement", "auto").Nodes
+	nodes := harness.Start(t, 3, "--partitions", "4").Nodes
 	admin := connect(t, nodes[0], "postgres")
 	runScript(t, admin, "roles.sql")
 	query(t, admin, "CREATE DATABASE shop")
@@ -60,7 +60,7 @@ func TestTemplate(t *testing.T) {
 }
 
 func TestFailedCopyLeavesNothing(t *testing.T) {
-	n := harness.Start(t, 1, "--partitions", "2").Nodes[0]
+	n := harness.Start(t, 1, harness.Hash, "--partitions", "2").Nodes[0]
 	admin, conn := connect(t, n, "postgres"), connect(t, n, "postgres")
 	const create, objects = "CREATE DATABASE copy TEMPLATE postgres", "SELECT sum(objects) FROM ssmr.partitions"
 	query(t, admin, "ALTER PARTITION 2 SET (labels = 'disk=fast')")

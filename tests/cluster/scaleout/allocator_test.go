@@ -24,6 +24,9 @@ func newAllocatorTest(t *testing.T, c *harness.Cluster) *allocatorTest {
 	a := &allocatorTest{Cluster: c, t: t}
 	a.exec(c.Nodes[0], "CREATE TABLE t (id int PRIMARY KEY, v int)")
 	a.exec(c.Nodes[0], fmt.Sprintf("INSERT INTO t SELECT g, 0 FROM generate_series(1, %d) g", allocatorTestRows))
+	conn := harness.Connect(t, c.Nodes[0])
+	defer conn.Close(t.Context())
+	harness.RequireSpread(t, conn, "t")
 	return a
 }
 
@@ -84,7 +87,7 @@ func (a *allocatorTest) checkAvailable(n *harness.Node) {
 
 func TestGrowFromOneNodeToFive(t *testing.T) {
 	t.Parallel()
-	a := newAllocatorTest(t, harness.Start(t, 1))
+	a := newAllocatorTest(t, harness.Start(t, 1, harness.Hash))
 	n2 := a.Join()
 	a.await(n2, "SELECT state FROM ssmr.allocator WHERE action = 'add replica'", "blocked")
 	a.Join()
@@ -102,7 +105,7 @@ func TestGrowFromOneNodeToFive(t *testing.T) {
 
 func TestDeadNodeIsRepaired(t *testing.T) {
 	t.Parallel()
-	a := newAllocatorTest(t, harness.Start(t, 4))
+	a := newAllocatorTest(t, harness.Start(t, 4, harness.Hash))
 	n1, n2, n4 := a.Nodes[0], a.Nodes[1], a.Nodes[3]
 	a.exec(n4, "ALTER CLUSTER SET (dead_node_timeout = '6s', allocator = 'paused')")
 	n1.Kill()
@@ -118,7 +121,7 @@ func TestDeadNodeIsRepaired(t *testing.T) {
 // The allocator resumes before it can notice that n4, its first choice, has died. It must then revise the move.
 func TestMoveToADeadNodeIsRevised(t *testing.T) {
 	t.Parallel()
-	a := newAllocatorTest(t, harness.Start(t, 3))
+	a := newAllocatorTest(t, harness.Start(t, 3, harness.Hash))
 	n4, n5 := a.Join(), a.Join()
 	a.exec(n5, "ALTER CLUSTER SET (dead_node_timeout = '6s', allocator = 'paused')")
 	a.exec(n5, "ALTER NODE n3 DECOMMISSION")
@@ -132,7 +135,7 @@ func TestMoveToADeadNodeIsRevised(t *testing.T) {
 
 func TestFactorFiveSurvivesTwoFailures(t *testing.T) {
 	t.Parallel()
-	a := newAllocatorTest(t, harness.Start(t, 5))
+	a := newAllocatorTest(t, harness.Start(t, 5, harness.Hash))
 	n5 := a.Nodes[4]
 	a.exec(n5, "ALTER CLUSTER SET (replication_factor = 5)")
 	a.awaitCopies(n5, 5)
@@ -145,7 +148,7 @@ func TestFactorFiveSurvivesTwoFailures(t *testing.T) {
 // The oracle starts on n1, n2 and n3, two of which are in the zone that fails.
 func TestSixNodesSurviveTheLossOfAZone(t *testing.T) {
 	t.Parallel()
-	c := harness.Prepare(t, 6)
+	c := harness.Prepare(t, 6, harness.Hash)
 	for i, n := range c.Nodes {
 		n.Configure("--labels", fmt.Sprintf("zone=%c", 'a'+i/2))
 	}
@@ -160,7 +163,7 @@ func TestSixNodesSurviveTheLossOfAZone(t *testing.T) {
 
 func TestLeadersSpreadAfterRollingRestartAndDrain(t *testing.T) {
 	t.Parallel()
-	a := newAllocatorTest(t, harness.Start(t, 4, "--cluster-leadership", "stay"))
+	a := newAllocatorTest(t, harness.Start(t, 4, harness.Hash, "--cluster-leadership", "stay"))
 	n1 := a.Nodes[0]
 	for _, n := range a.Nodes {
 		n.Terminate()

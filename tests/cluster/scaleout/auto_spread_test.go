@@ -13,7 +13,7 @@ import (
 // tests/cluster/deployment has the test of a growing cluster.
 func TestAutoSpreadYieldsToUsers(t *testing.T) {
 	t.Parallel()
-	a := &allocatorTest{Cluster: harness.Start(t, 4, "--default-placement", "auto", "--cluster-leadership", "stay"), t: t}
+	a := &allocatorTest{Cluster: harness.Start(t, 4, "--cluster-leadership", "stay"), t: t}
 	n1 := a.Nodes[0]
 	large := func(table string) string { // has more than twice split_size, so the server needs no samples
 		return fmt.Sprintf("CREATE TABLE %s (id int PRIMARY KEY, v text); INSERT INTO %[1]s SELECT generate_series(1, 200), repeat('x', 1000);", table)

@@ -51,7 +51,7 @@ func TestConcurrentDatabasesGetDifferentPartitions(t *testing.T) {
 
 func TestMoveDatabase(t *testing.T) {
 	t.Parallel()
-	a := newAllocatorTest(t, harness.Start(t, 4, "--partitions", "1"))
+	a := newAllocatorTest(t, harness.Start(t, 4, harness.Hash, "--partitions", "1"))
 	n1, n2 := a.Nodes[0], a.Nodes[1]
 	shop := a.createDatabase(n2, "shop")
 
@@ -81,7 +81,7 @@ func TestMoveDatabase(t *testing.T) {
 
 func TestLargeDatabasesGetDifferentLeaders(t *testing.T) {
 	t.Parallel()
-	a := newAllocatorTest(t, harness.Start(t, 4, "--partitions", "1", "--cluster-leadership", "stay"))
+	a := newAllocatorTest(t, harness.Start(t, 4, harness.Hash, "--partitions", "1", "--cluster-leadership", "stay"))
 	n4 := a.Nodes[3]
 	conns := []*pgx.Conn{a.createDatabase(n4, "d1"), a.createDatabase(n4, "d2")}
 	a.exec(n4, "ALTER CLUSTER SET (split_size = '128kB', auto_split_delay = 0)")

@@ -24,7 +24,7 @@ import (
 // machine from causing elections, which do lose locks.
 func TestStoppingNodeCostsOnlyIdleConnections(t *testing.T) {
 	t.Parallel()
-	a := newAllocatorTest(t, harness.Start(t, 3, "--raft-groups", "2", "--timing-heartbeat", "4s", "--timing-drain", "5m"))
+	a := newAllocatorTest(t, harness.Start(t, 3, harness.Hash, "--raft-groups", "2", "--timing-heartbeat", "4s", "--timing-drain", "5m"))
 	a.exec(a.Nodes[0], `CREATE TABLE receipt (client int, parent int REFERENCES t DEFERRABLE INITIALLY DEFERRED);
 		CREATE TABLE locked (id int PRIMARY KEY);
 		CREATE TABLE wide AS SELECT repeat('x', 2000) FROM generate_series(1, 3000)`)
@@ -177,7 +177,7 @@ func writeReceipts(ctx context.Context, t *testing.T, dsn string, client int) (c
 // A decommission can be canceled while the node drains, and does not wait for a transaction beyond timing.drain.
 func TestDrainOfDecommissionEnds(t *testing.T) {
 	t.Parallel()
-	a := newAllocatorTest(t, harness.Start(t, 1, "--timing-drain", "5m"))
+	a := newAllocatorTest(t, harness.Start(t, 1, harness.Hash, "--timing-drain", "5m"))
 	n1, n2 := a.Nodes[0], a.Join("--timing-drain", "5m")
 	idle, block := harness.Connect(t, n2), harness.Connect(t, n2)
 	harness.MustExec(t, block, "BEGIN")

@@ -18,7 +18,7 @@ const (
 // startWithFaults starts a cluster whose nodes obey setFault.
 func startWithFaults(t *testing.T, program string, nodes int, args ...string) *harness.Cluster {
 	t.Helper()
-	c := harness.Prepare(t, nodes, args...)
+	c := harness.Prepare(t, nodes, append(args, harness.Hash)...)
 	for _, n := range c.Nodes {
 		n.UseBinary(program)
 		for _, kind := range []string{diskFault, crashFault} {

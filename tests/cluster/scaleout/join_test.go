@@ -81,7 +81,7 @@ func runServerCommand(t *testing.T, args ...string) {
 // TestJoinSingleNode grows a single node to three, and uses the services that involve every node.
 func TestJoinSingleNode(t *testing.T) {
 	t.Parallel()
-	cluster := harness.Start(t, 1)
+	cluster := harness.Start(t, 1, harness.Hash)
 	n1 := cluster.Nodes[0]
 	harness.MustExec(t, harness.Connect(t, n1), "CREATE TABLE t AS SELECT generate_series(1, 100) id")
 	n2 := cluster.Join("--labels", "region=eu,zone=b")
@@ -189,7 +189,7 @@ func TestJoinInterrupted(t *testing.T) {
 // TestDamagedOnlyCopy damages the first of two nodes. The second has no replicas, so the first must salvage its own data.
 func TestDamagedOnlyCopy(t *testing.T) {
 	t.Parallel()
-	cluster := harness.Start(t, 1)
+	cluster := harness.Start(t, 1, harness.Hash)
 	n1, n2 := cluster.Nodes[0], cluster.Join()
 	harness.MustExec(t, harness.Connect(t, n2), "CREATE TABLE t AS SELECT generate_series(1, 100) id")
 	n1.Terminate()
@@ -290,7 +290,7 @@ func TestStaleMemberList(t *testing.T) {
 // TestRepairGrownCluster repairs, replaces and recovers the nodes of a cluster that has no cluster.nodes.
 func TestRepairGrownCluster(t *testing.T) {
 	t.Parallel()
-	cluster := harness.Start(t, 1)
+	cluster := harness.Start(t, 1, harness.Hash)
 	n1, n2, n3 := cluster.Nodes[0], cluster.Join("--labels", "zone=b"), cluster.Join()
 	harness.MustExec(t, harness.Connect(t, n1), "CREATE TABLE t AS SELECT generate_series(1, 100) id")
 	awaitThreeCopies(t, n1)

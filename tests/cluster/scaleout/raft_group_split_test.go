@@ -20,7 +20,7 @@ func TestSplitRaftGroups(t *testing.T) {
 			continue
 		}
 		t.Run(name, func(t *testing.T) {
-			c := harness.Start(t, 3, "--partitions", "4")
+			c := harness.Start(t, 3, harness.Hash, "--partitions", "4")
 			l := newLedger(t, slices.Clone(c.Nodes), kills > 0)
 			harness.MustExec(t, harness.Connect(t, c.Nodes[0]), "ALTER CLUSTER SET (partitions = 16)")
 			l.nodes = append(l.nodes, c.Join())

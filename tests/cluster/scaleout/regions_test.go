@@ -36,7 +36,7 @@ type regionCluster struct {
 
 // startRegions starts a cluster in which the partitions must be split from their Raft groups to reach their regions.
 func startRegions(t *testing.T, trace bool, args ...string) *regionCluster {
-	c := &regionCluster{Cluster: harness.Prepare(t, 6, append(args, "--partitions", "4", "--raft-groups", "2")...), t: t, nodes: make(map[string][]*harness.Node)}
+	c := &regionCluster{Cluster: harness.Prepare(t, 6, append(args, harness.Hash, "--partitions", "4", "--raft-groups", "2")...), t: t, nodes: make(map[string][]*harness.Node)}
 	for i, n := range c.Nodes {
 		region := []string{"eu", "us"}[i%2]
 		n.Configure("--labels", "region="+region)
@@ -311,7 +311,7 @@ func TestRowsStayInTheirRegion(t *testing.T) {
 // TestReplicasTakeNoRowsAlong grows a cluster in region eu into region us. The Raft groups that move there have had rows
 // of region eu in their logs and in their saved results.
 func TestReplicasTakeNoRowsAlong(t *testing.T) {
-	c := &regionCluster{Cluster: harness.Start(t, 3, "--partitions", "4", "--raft-groups", "1", "--labels", "region=eu", "--storage-purge-interval", "8760h"), t: t}
+	c := &regionCluster{Cluster: harness.Start(t, 3, harness.Hash, "--partitions", "4", "--raft-groups", "1", "--labels", "region=eu", "--storage-purge-interval", "8760h"), t: t}
 	c.nodes, c.conn = map[string][]*harness.Node{"eu": slices.Clone(c.Nodes)}, harness.Connect(t, c.Nodes[0])
 	eu := regionMarkers{}
 	for p := 1; p <= 3; p++ {

@@ -27,6 +27,7 @@ func incrementCounters(t *testing.T, n *harness.Node) (check func()) {
 	conn := harness.Connect(t, n)
 	harness.MustExec(t, conn, "CREATE TABLE counter (id int PRIMARY KEY, n bigint NOT NULL)")
 	harness.MustExec(t, conn, "INSERT INTO counter SELECT generate_series(0, $1::int - 1), 0", rows)
+	harness.RequireSpread(t, conn, "counter")
 	var acknowledged, unknown [rows]int64
 	verify := func(id int) {
 		var got int64
@@ -70,7 +71,7 @@ func incrementCounters(t *testing.T, n *harness.Node) (check func()) {
 // status views after the oracle has lost its majority.
 func TestOracleMovesAway(t *testing.T) {
 	t.Parallel()
-	cluster := harness.Start(t, 3)
+	cluster := harness.Start(t, 3, harness.Hash)
 	founders := cluster.Nodes
 	absent := cluster.Join()
 	harness.MustExec(t, harness.Connect(t, absent), "ALTER NODE n4 DRAIN")
@@ -108,7 +109,7 @@ func TestOracleMovesAway(t *testing.T) {
 // new ones of the same Raft groups.
 func TestReplicationFactorChanges(t *testing.T) {
 	t.Parallel()
-	cluster := harness.Start(t, 5, "--partitions", "4", "--raft-groups", "2")
+	cluster := harness.Start(t, 5, harness.Hash, "--partitions", "4", "--raft-groups", "2")
 	n := cluster.Nodes[4]
 	check := incrementCounters(t, n)
 	for _, factor := range []int{5, 3, 5} {
@@ -128,7 +129,7 @@ func TestReplicationFactorChanges(t *testing.T) {
 // The receiving node is killed during a move, and then all nodes are. The move completes after they restart.
 func TestMoveSurvivesCrashes(t *testing.T) {
 	t.Parallel()
-	cluster := harness.Start(t, 3)
+	cluster := harness.Start(t, 3, harness.Hash)
 	n1, n2 := cluster.Nodes[0], cluster.Nodes[1]
 	harness.MustExec(t, harness.Connect(t, n2), "CREATE TABLE t AS SELECT id, repeat(md5(id::text), 10) filler FROM generate_series(1, 50000) id")
 	n4 := cluster.Join()

@@ -33,7 +33,7 @@ func copyDataDir(t *testing.T, n *harness.Node) (restore func()) {
 // and n2 has no replica that could lag. Neither may take part in the cluster before it has been repaired.
 func TestOldCopyFromBeforeGrowth(t *testing.T) {
 	t.Parallel()
-	cluster := harness.Start(t, 1, "--timing-leader-wait", "4s")
+	cluster := harness.Start(t, 1, harness.Hash, "--timing-leader-wait", "4s")
 	n1, n2 := cluster.Nodes[0], cluster.Join()
 	harness.MustExec(t, harness.Connect(t, n1), "CREATE TABLE t AS SELECT 1 id")
 	restore := map[*harness.Node]func(){n1: copyDataDir(t, n1), n2: copyDataDir(t, n2)}
@@ -61,7 +61,7 @@ func TestOldCopyFromBeforeGrowth(t *testing.T) {
 // The only replica returns to a state from before a join and a schema change, and the operator accepts the loss.
 func TestDataLossRollsBackJoin(t *testing.T) {
 	t.Parallel()
-	cluster := harness.Start(t, 1)
+	cluster := harness.Start(t, 1, harness.Hash)
 	n1, n2 := cluster.Nodes[0], cluster.Join()
 	harness.MustExec(t, harness.Connect(t, n1), "ALTER NODE n2 DRAIN") // so that it gets no replicas
 	restore := copyDataDir(t, n1)
@@ -88,7 +88,7 @@ func TestDataLossRollsBackJoin(t *testing.T) {
 // After a recovery, nodes with new names take the places of the lost ones.
 func TestDecommissionAfterRecovery(t *testing.T) {
 	t.Parallel()
-	cluster := harness.Start(t, 3)
+	cluster := harness.Start(t, 3, harness.Hash)
 	n1 := cluster.Nodes[0]
 	harness.MustExec(t, harness.Connect(t, n1), "CREATE TABLE t AS SELECT generate_series(1, 100) id")
 	awaitThreeCopies(t, n1)

@@ -32,7 +32,7 @@ func sendCancelRequest(t *testing.T, n *harness.Node, pid, key uint32) {
 // temporary tables are dropped after the node has been killed and removed.
 func TestSessionsOfNodeWithoutReplicas(t *testing.T) {
 	t.Parallel()
-	cluster := harness.Start(t, 3, "--raft-groups", "2")
+	cluster := harness.Start(t, 3, harness.Hash, "--raft-groups", "2")
 	n1 := cluster.Nodes[0]
 	harness.MustExec(t, harness.Connect(t, n1), "ALTER CLUSTER SET (allocator = 'paused')")
 	n4 := cluster.Join()
@@ -54,6 +54,7 @@ func TestSessionsOfNodeWithoutReplicas(t *testing.T) {
 	}
 
 	harness.MustExec(t, conn, "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t SELECT generate_series(1, 100)")
+	harness.RequireSpread(t, conn, "t")
 	harness.MustExec(t, conn, "BEGIN; SELECT FROM t WHERE _partition = 1 FOR UPDATE")
 	harness.MustExec(t, other, "BEGIN; SELECT FROM t WHERE _partition <> 1 FOR UPDATE")
 	for _, c := range []*pgx.Conn{conn, other} {

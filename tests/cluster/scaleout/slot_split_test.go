@@ -60,6 +60,7 @@ func newLedger(t *testing.T, nodes []*harness.Node, faults bool) *ledger {
 	} {
 		harness.MustExec(t, conn, sql)
 	}
+	harness.RequireSpread(t, conn, "pinned")
 	return &ledger{t: t, nodes: nodes, faults: faults, succeeded: make(map[string]int), failed: make(map[string]int)}
 }
 
@@ -307,7 +308,7 @@ func TestAddPartitions(t *testing.T) {
 			continue
 		}
 		t.Run(test.name, func(t *testing.T) {
-			nodes := harness.Start(t, 3, "--partitions", "4", "--raft-groups", test.raftGroups).Nodes
+			nodes := harness.Start(t, 3, harness.Hash, "--partitions", "4", "--raft-groups", test.raftGroups).Nodes
 			l := newLedger(t, nodes, test.kills > 0)
 			stop := l.start()
 			defer stop()

@@ -13,7 +13,7 @@ import (
 
 // TestSlowNetwork runs scans, a schema change and a move under writers, with the default timing and 300 ms between nodes.
 func TestSlowNetwork(t *testing.T) {
-	c := harness.Prepare(t, 4, "--partitions", "8", "--raft-groups", "4")
+	c := harness.Prepare(t, 4, harness.Hash, "--partitions", "8", "--raft-groups", "4")
 	network := harness.Interpose(t, c.Nodes, len(c.Nodes))
 	c.Start()
 	admin := harness.Connect(t, c.Nodes[0])

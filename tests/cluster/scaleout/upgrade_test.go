@@ -117,7 +117,7 @@ type rollingUpgrade struct {
 }
 
 func (u *rollingUpgrade) run() {
-	u.cluster = harness.Prepare(u, 3, "--raft-groups", "2")
+	u.cluster = harness.Prepare(u, 3, harness.Hash, "--raft-groups", "2")
 	n1, n2, n3 := u.cluster.Nodes[0], u.cluster.Nodes[1], u.cluster.Nodes[2]
 	for _, n := range u.cluster.Nodes {
 		n.UseBinary(u.oldBinary)

@@ -205,7 +205,7 @@ func (n *Node) Start() {
 	}
 	cmd := exec.Command(program, n.args...)
 	cmd.Stdout, cmd.Stderr = out, out
-	cmd.Env = slices.Concat(Environ(), placementEnviron(program), n.env)
+	cmd.Env = slices.Concat(Environ(), n.env)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if err := cmd.Start(); err != nil {
 		_ = out.Close()

@@ -21,7 +21,7 @@ var less = strings.NewReplacer("weight = 20", "weight > 20", "= 'desk oiled oak'
 // TestAnswers checks that every query returns the same result as in PostgreSQL.
 func TestAnswers(t *testing.T) {
 	data := Data{Scale: 0.002, Seed: 1}
-	ours := dial(t, harness.Start(t, 1).Nodes[0].DSN(), data)
+	ours := dial(t, harness.Start(t, 1, harness.Hash).Nodes[0].DSN(), data)
 	theirs := dial(t, fmt.Sprintf("postgres://postgres@%s/postgres?sslmode=disable", harness.StartPostgres(t, 1)), data)
 	for i, q := range data.Queries() {
 		q = less.Replace(q)

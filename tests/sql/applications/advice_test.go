@@ -19,7 +19,7 @@ func TestPlacementAdvice(t *testing.T) {
 			continue
 		}
 		t.Run(app.name, func(t *testing.T) {
-			cluster, db := app.prepare(t, 1, "--raft-groups", "4")
+			cluster, db := app.prepare(t, 1, harness.Hash, "--raft-groups", "4")
 			db.repeat = func(work func(round int)) {
 				conn := harness.Connect(t, cluster.Nodes[0]) // not earlier, because the application may create the database
 				round := 0

@@ -113,7 +113,7 @@ func TestApplications(t *testing.T) {
 			continue
 		}
 		t.Run(app.name, func(t *testing.T) {
-			cluster, db := app.prepare(t, *nodes, "--default-placement", "auto")
+			cluster, db := app.prepare(t, *nodes)
 			if *nodes > 1 {
 				db.lose = cluster.Nodes[*nodes-1].Kill
 			}

@@ -36,7 +36,7 @@ type writer interface {
 // TestMigration tells the story of docs/guides/migrating.md, while the command and both servers are killed.
 func TestMigration(t *testing.T) {
 	postgres := harness.StartLogicalPostgres(t)
-	cluster := harness.Start(t, 3, "--default-placement", "auto")
+	cluster := harness.Start(t, 3)
 	var hosts []string
 	for _, n := range cluster.Nodes {
 		hosts = append(hosts, n.SQL)

@@ -81,7 +81,7 @@ func TestTenants(t *testing.T) {
 		}
 		t.Run(w.name, func(t *testing.T) {
 			requirePrograms(t, w.programs)
-			cluster := harness.Start(t, *tenantNodes, "--partitions", "16")
+			cluster := harness.Start(t, *tenantNodes, harness.Hash, "--partitions", "16")
 			random := rand.New(rand.NewPCG(1, 1))
 			conn := harness.Connect(t, cluster.Nodes[0], func(c *pgx.ConnConfig) {
 				c.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) { t.Logf("notice: %s: %s", n.Message, n.Detail) }

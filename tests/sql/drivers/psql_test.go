@@ -84,7 +84,7 @@ func TestPsqlShowsPlacement(t *testing.T) {
 		t.Fatalf("%v\n%s", err, got)
 	}
 	footers := regexp.MustCompile(`Tablespace: .*`).FindAllString(got, -1)
-	if want := `Tablespace: "hash", Tablespace: "least_loaded"`; strings.Join(footers, ", ") != want {
+	if want := `Tablespace: "auto", Tablespace: "least_loaded"`; strings.Join(footers, ", ") != want {
 		t.Errorf("the footers should be %s:\n%s", want, got)
 	}
 }

@@ -10,7 +10,7 @@ import (
 // startAuto starts a node whose four partitions have their own Raft groups, with a small application.
 func startAuto(t *testing.T) session {
 	t.Parallel()
-	s := startNode(t, "--default-placement", "auto", "--raft-groups", "4")
+	s := startNode(t, "--raft-groups", "4")
 	s.exec(`CREATE TABLE author (id int PRIMARY KEY, email text UNIQUE, n int DEFAULT 0);
 		CREATE TABLE post (id serial PRIMARY KEY, author int REFERENCES author ON DELETE CASCADE);
 		CREATE INDEX ON post (author) WITH (scope = 'global');

@@ -6,12 +6,13 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
+	"github.com/ssmr/ssmr/tests/lib/harness"
 )
 
 // startCollatedTest returns a session in a database with a locale. Its tables t and unindexed have the same 600 rows.
 func startCollatedTest(t *testing.T) session {
 	t.Parallel()
-	s := startNode(t, "--partitions", "2")
+	s := startNode(t, harness.Hash, "--partitions", "2")
 	s.exec("CREATE DATABASE d LOCALE 'en_US.UTF-8'")
 	s = s.in("d")
 	s.exec(`CREATE TABLE t (id int PRIMARY KEY, k int, name varchar(40), city text COLLATE "sv-x-icu", code char(12))`)

@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/ssmr/ssmr/tests/lib/harness"
 )
 
 var (
@@ -59,7 +61,7 @@ func (s session) wantUnmarked(after, want string) {
 
 func TestColocatedKeysLoseTheirMarks(t *testing.T) {
 	t.Parallel()
-	s := startNode(t)
+	s := startNode(t, harness.Hash)
 	const replica = "SET LOCAL session_replication_role = replica; "
 	for i, c := range []struct{ write, unmarked, owned string }{
 		{`UPDATE person SET org = 2 WHERE id = 11; UPDATE item SET org = 2 WHERE id = 11; UPDATE event SET org = 2 WHERE id = 11;
@@ -90,7 +92,7 @@ func TestColocatedKeysLoseTheirMarks(t *testing.T) {
 
 func TestSchemaChangesMarkColocatedKeys(t *testing.T) {
 	t.Parallel()
-	s := startNode(t)
+	s := startNode(t, harness.Hash)
 	s.exec(placementClause.ReplaceAllString(colocatedTables, "") + colocatedRows)
 	const addAgain = "ALTER TABLE item DROP CONSTRAINT owner, ADD CONSTRAINT owner FOREIGN KEY (owner) REFERENCES person"
 	const validate = "ALTER TABLE item VALIDATE CONSTRAINT owner"
@@ -120,7 +122,7 @@ func TestSchemaChangesMarkColocatedKeys(t *testing.T) {
 // TestSeparationDisturbsNoTransaction clears a mark while transactions of all isolation levels have relied on it.
 func TestSeparationDisturbsNoTransaction(t *testing.T) {
 	t.Parallel()
-	s := startNode(t, "--raft-groups", "4")
+	s := startNode(t, harness.Hash, "--raft-groups", "4")
 	s.exec(colocatedTables + colocatedRows)
 	var open []session
 	for i, level := range []string{"READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"} {
@@ -141,7 +143,7 @@ func TestSeparationDisturbsNoTransaction(t *testing.T) {
 // TestSeparationIsNoPhantom reads a new row by its id, after a search by a colocated key has shown that it does not exist.
 func TestSeparationIsNoPhantom(t *testing.T) {
 	t.Parallel()
-	s := startNode(t, "--raft-groups", "4")
+	s := startNode(t, harness.Hash, "--raft-groups", "4")
 	s.exec(colocatedTables + colocatedRows)
 	s.exec("MOVE GROUP orgs WHERE id = 1 TO PARTITION 1")
 	s.exec("MOVE GROUP orgs WHERE id > 1 TO PARTITION 2")
@@ -158,7 +160,7 @@ func TestSeparationIsNoPhantom(t *testing.T) {
 // TestSeparationAwaitsSchemaChange covers the only wait that clearing a mark adds.
 func TestSeparationAwaitsSchemaChange(t *testing.T) {
 	t.Parallel()
-	s := startNode(t)
+	s := startNode(t, harness.Hash)
 	s.exec(colocatedTables + colocatedRows)
 	other := s.another()
 	other.exec("BEGIN; CREATE INDEX ON item (n)")
@@ -173,7 +175,7 @@ func TestSeparationAwaitsSchemaChange(t *testing.T) {
 // TestActionWaitsForSeparation plans a DELETE while its key is still colocated.
 func TestActionWaitsForSeparation(t *testing.T) {
 	t.Parallel()
-	s := startNode(t, "--raft-groups", "4")
+	s := startNode(t, harness.Hash, "--raft-groups", "4")
 	s.exec(colocatedTables + colocatedRows)
 	s.exec("BEGIN; UPDATE memo SET org = 2 WHERE id = 11")
 	deleted := s.another().inBackground("DELETE FROM item WHERE id = 11 RETURNING id", s.another())
@@ -186,7 +188,7 @@ func TestActionWaitsForSeparation(t *testing.T) {
 
 func TestBulkLoadsClearMarks(t *testing.T) {
 	t.Parallel()
-	s := startNode(t, "--limits-transaction", "2MiB")
+	s := startNode(t, harness.Hash, "--limits-transaction", "2MiB")
 	s.exec(colocatedTables + colocatedRows + "; ALTER TABLE item ADD body text")
 	const load = "INSERT INTO item SELECT g + %d, 1, %s, 0, repeat('x', 2000) FROM generate_series(1, 1000) g"
 	s.exec(fmt.Sprintf(load, 1000, "CASE g WHEN 7 THEN 21 ELSE 11 END, 11"))
@@ -234,7 +236,7 @@ var colocatedQueries = []string{
 // round has new tables, because the keys lose their marks.
 func TestColocatedKeysMatchOrdinaryTables(t *testing.T) {
 	t.Parallel()
-	placed := startNode(t)
+	placed := startNode(t, harness.Hash)
 	plain := placed.another()
 	rng, placeholder, tenant := rand.New(rand.NewPCG(*colocatedSeed, 0)), regexp.MustCompile(`[@#?]`), 0
 	var history []string
@@ -290,7 +292,7 @@ func TestColocatedKeysMatchOrdinaryTables(t *testing.T) {
 // TestDelegatedSearchSeesNewParent checks that a delegate gets the transaction's writes if it needs them to find a placement group.
 func TestDelegatedSearchSeesNewParent(t *testing.T) {
 	t.Parallel()
-	s := startNode(t)
+	s := startNode(t, harness.Hash)
 	s.exec(colocatedTables + colocatedRows)
 	for _, sql := range []string{
 		"SET ssmr.delegation = always", "SELECT pg_stat_statements_reset()", "BEGIN", "INSERT INTO item VALUES (12, 1)",

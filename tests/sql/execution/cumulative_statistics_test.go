@@ -3,11 +3,13 @@ package execution
 import (
 	"fmt"
 	"testing"
+
+	"github.com/ssmr/ssmr/tests/lib/harness"
 )
 
 func TestTableCounters(t *testing.T) {
 	t.Parallel()
-	s := startNode(t, "--partitions", "2")
+	s := startNode(t, harness.Hash, "--partitions", "2")
 	s.exec(`CREATE TABLE item (id int PRIMARY KEY, code int UNIQUE, kind int, n int); CREATE INDEX by_kind ON item (kind);
 		CREATE TABLE part (id int PRIMARY KEY, item int REFERENCES item ON DELETE CASCADE); CREATE TABLE log (n int);
 		CREATE TABLE word (w text COLLATE "en-x-icu" UNIQUE)`)

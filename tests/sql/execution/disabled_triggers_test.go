@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/ssmr/ssmr/tests/lib/harness"
 )
 
 // brokenKey matches the problem that ssmr.check_table reports for a row without a parent.
@@ -46,7 +48,7 @@ func TestDisabledTriggersMatchOrdinaryTables(t *testing.T) {
 
 func TestLoadInReverseOrder(t *testing.T) {
 	t.Parallel()
-	s := startNode(t)
+	s := startNode(t, harness.Hash)
 	s.exec(followingKeys)
 
 	// Fixtures, as ActiveRecord loads them.
@@ -70,7 +72,7 @@ func TestLoadInReverseOrder(t *testing.T) {
 
 func TestOrphanAndConcurrentParent(t *testing.T) {
 	t.Parallel()
-	s := startNode(t, "--raft-groups", "4")
+	s := startNode(t, harness.Hash, "--raft-groups", "4")
 	other, observer := s.another(), s.another()
 	s.exec(followingKeys)
 	s.exec(replicaRole)
@@ -104,7 +106,7 @@ func TestOrphanAndConcurrentParent(t *testing.T) {
 
 func TestRewritesKeepOrphans(t *testing.T) {
 	t.Parallel()
-	s := startNode(t)
+	s := startNode(t, harness.Hash)
 	s.exec(rewriteSchema)
 	s.exec(replicaRole + "; UPDATE item SET board = -id WHERE id IN (1, 2, 3)")
 	j := s.startPausedJob("APPLY PLACEMENT ADVICE FOR org")
@@ -127,7 +129,7 @@ func TestRewritesKeepOrphans(t *testing.T) {
 
 func TestAdviceNamesKeysThatAreNoLongerColocated(t *testing.T) {
 	t.Parallel()
-	s := startNode(t)
+	s := startNode(t, harness.Hash)
 	s.exec(followingKeys)
 	const add = "ALTER TABLE slot ADD CONSTRAINT second FOREIGN KEY (n) REFERENCES item"
 	for i, sql := range []string{add, replicaRole + "; INSERT INTO slot VALUES (1, 1)", "ALTER TABLE slot DROP CONSTRAINT second; " + add} {

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/ssmr/ssmr/tests/lib/harness"
 )
 
 // followingKeys has unique keys that include the followed key, and foreign keys that reference them.
@@ -79,7 +81,7 @@ func (s session) wantLocal(script string) {
 
 func TestFollowingKeysStayInOnePartition(t *testing.T) {
 	t.Parallel()
-	s := startNode(t)
+	s := startNode(t, harness.Hash)
 	s.exec(followingKeys)
 	s.exec("DROP TABLE link")
 	s.exec("INSERT INTO item VALUES (4, 4), (5, 5), (6, 6)")
@@ -107,7 +109,7 @@ func TestFollowingKeysStayInOnePartition(t *testing.T) {
 
 func TestFollowingKeysWithConcurrentRegrouping(t *testing.T) {
 	t.Parallel()
-	s := startNode(t, "--raft-groups", "4")
+	s := startNode(t, harness.Hash, "--raft-groups", "4")
 	other, observer := s.another(), s.another()
 	s.exec(followingKeys)
 	s.exec("INSERT INTO watcher VALUES (1, 1, 0); INSERT INTO revision VALUES (1, 1, 0)")
@@ -145,7 +147,7 @@ func TestFollowingKeysWithConcurrentRegrouping(t *testing.T) {
 
 func TestMigrationsOfFollowingKeys(t *testing.T) {
 	t.Parallel()
-	s := startNode(t)
+	s := startNode(t, harness.Hash)
 	s.exec(followingKeys)
 	s.exec(`CREATE TABLE tag (item int NOT NULL CONSTRAINT t REFERENCES item, name text, UNIQUE NULLS NOT DISTINCT (item, name))
 		WITH ('placement.follow' = 't')`)

@@ -8,12 +8,14 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/ssmr/ssmr/tests/lib/harness"
 )
 
 // startIndexTest starts a node with two partitions, and creates a table of 1,000 rows without indexes.
 func startIndexTest(t *testing.T, args ...string) session {
 	t.Parallel()
-	s := startNode(t, append(args, "--partitions", "2")...)
+	s := startNode(t, append(args, harness.Hash, "--partitions", "2")...)
 	s.exec(`CREATE EXTENSION pg_trgm; CREATE EXTENSION btree_gin;
 		CREATE TABLE t (id int PRIMARY KEY, k int, doc jsonb, tags text[], name varchar);
 		INSERT INTO t SELECT g, g % 2, jsonb_build_object('n', g, 'all', true, 'key' || g, 0), ARRAY['all', 't' || g], 'Name ' || md5(g::text)

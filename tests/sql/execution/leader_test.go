@@ -2,10 +2,12 @@ package execution
 
 import (
 	"testing"
+
+	"github.com/ssmr/ssmr/tests/lib/harness"
 )
 
 func TestLeaderFunction(t *testing.T) {
-	s := startNode(t, "--node", "one")
+	s := startNode(t, harness.Hash, "--node", "one")
 	s.exec(`CREATE TYPE tier AS ENUM ('free'); CREATE TABLE price (tier tier, day date, PRIMARY KEY (tier, day));
 		CREATE TABLE tenant (id bigint PRIMARY KEY) WITH (placement = 'least_loaded', 'placement.group' = 'id');
 		CREATE TABLE note (tenant bigint NOT NULL REFERENCES tenant) WITH ('placement.follow' = 'note_tenant_fkey');

@@ -2,6 +2,8 @@ package execution
 
 import (
 	"testing"
+
+	"github.com/ssmr/ssmr/tests/lib/harness"
 )
 
 // TestManyPartitions runs the statements that involve every partition on more partitions than a commit has rounds, and than
@@ -11,7 +13,7 @@ func TestManyPartitions(t *testing.T) {
 	if testing.Short() {
 		partitions = "40"
 	}
-	s := startNode(t, "--partitions", partitions, "--raft-groups", "6")
+	s := startNode(t, harness.Hash, "--partitions", partitions, "--raft-groups", "6")
 	for _, sql := range []string{
 		"CREATE TABLE tenant (id bigint PRIMARY KEY) WITH ('placement.group' = 'id')",
 		"CREATE TABLE task (id bigint PRIMARY KEY, tenant bigint NOT NULL REFERENCES tenant, body text) WITH (placement = 'hash')",

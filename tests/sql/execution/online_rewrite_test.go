@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
+	"github.com/ssmr/ssmr/tests/lib/harness"
 )
 
 // rewriteSchema has just enough rows in table item for online rewrites. Table note has no primary key.
@@ -61,7 +62,7 @@ func (j pausedJob) finish() {
 // TestOnlineRewrites goes through all kinds of placement while a client writes. The same writes go to tables that never change.
 func TestOnlineRewrites(t *testing.T) {
 	t.Parallel()
-	s := startNode(t, "--partitions", "4", "--raft-groups", "2")
+	s := startNode(t, harness.Hash, "--partitions", "4", "--raft-groups", "2")
 	plain := s.another()
 	s.exec(rewriteSchema)
 	plain.exec("CREATE SCHEMA plain; SET search_path = plain;" + rewriteSchema)
@@ -119,7 +120,7 @@ func TestOnlineRewrites(t *testing.T) {
 
 func TestFailedOnlineRewriteLeavesNoTrace(t *testing.T) {
 	t.Parallel()
-	s := startNode(t, "--partitions", "2")
+	s := startNode(t, harness.Hash, "--partitions", "2")
 	s.exec(rewriteSchema)
 	s.awaitIndexBuilds()
 	const trace = `SELECT (SELECT sum(objects) FROM ssmr.partitions), (SELECT count(*) FROM ssmr.change_log_consumers),
@@ -154,7 +155,7 @@ func TestFailedOnlineRewriteLeavesNoTrace(t *testing.T) {
 // A migration neither waits for a job nor is lost. A snapshot from before the switch has incomplete shadow tables.
 func TestOnlineRewriteWithMigrationAndOldSnapshot(t *testing.T) {
 	t.Parallel()
-	s := startNode(t, "--partitions", "2")
+	s := startNode(t, harness.Hash, "--partitions", "2")
 	s.exec(rewriteSchema + "; CREATE TYPE color AS ENUM ('red'); ALTER TABLE item ADD color color, ADD label int UNIQUE")
 	j := s.startPausedJob("ALTER TABLE item SET ('placement.group' = 'board')")
 	s.awaitPause(j)
@@ -174,7 +175,7 @@ func TestOnlineRewriteWithMigrationAndOldSnapshot(t *testing.T) {
 
 func TestOnlineRewriteOfSchema(t *testing.T) {
 	t.Parallel()
-	s := startNode(t, "--partitions", "4", "--raft-groups", "2")
+	s := startNode(t, harness.Hash, "--partitions", "4", "--raft-groups", "2")
 	s.inNewSchema("tenant", rewriteSchema+"; CREATE TYPE color AS ENUM ('red'); ALTER TABLE item ADD color color")
 	j := s.startPausedJob("ALTER SCHEMA tenant SET (placement = 'least_loaded')")
 	s.awaitPause(j)
@@ -197,7 +198,7 @@ func TestOnlineRewriteOfSchema(t *testing.T) {
 
 func TestOnlineRewriteWaitsForMigrations(t *testing.T) {
 	t.Parallel()
-	s := startNode(t, "--partitions", "2")
+	s := startNode(t, harness.Hash, "--partitions", "2")
 	s.inNewSchema("tenant", "CREATE TABLE item (id serial PRIMARY KEY); INSERT INTO item SELECT generate_series(1, 2100)")
 	s.exec("CREATE TABLE public.a (id int); CREATE TABLE public.b (id int)")
 	runner, observer := s.another(), s.another()
@@ -222,7 +223,7 @@ func TestOnlineRewriteWaitsForMigrations(t *testing.T) {
 
 func TestShadowTablesDoNotFailMigrations(t *testing.T) {
 	t.Parallel()
-	s := startNode(t, "--partitions", "2")
+	s := startNode(t, harness.Hash, "--partitions", "2")
 	s.inNewSchema("tenant", `CREATE TABLE item AS SELECT generate_series(1, 2100) id; CREATE TYPE color AS ENUM ('red');
 		CREATE ROLE former; GRANT USAGE ON SCHEMA tenant TO former; ALTER TABLE item OWNER TO former`)
 	renamer := s.another()
@@ -245,7 +246,7 @@ func TestShadowTablesDoNotFailMigrations(t *testing.T) {
 // Table memo is not rewritten, but its key loses the mark when table item leaves their placement groups.
 func TestOnlineRewriteVerifiesColocatedKeys(t *testing.T) {
 	t.Parallel()
-	s := startNode(t)
+	s := startNode(t, harness.Hash)
 	s.exec(colocatedTables + colocatedRows + "; INSERT INTO item SELECT g, 3, 31, 31 FROM generate_series(100, 2200) g")
 	s.exec("ALTER TABLE event RESET ('placement.follow')")
 	s.exec("ALTER TABLE item RESET ('placement.follow')")

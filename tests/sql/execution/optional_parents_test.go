@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/ssmr/ssmr/tests/lib/harness"
 )
 
 var (
@@ -75,7 +77,7 @@ func TestOptionalParentsMatchOrdinaryTables(t *testing.T) {
 // satisfies the deferred foreign keys.
 func compareWithOrdinaryTables(t *testing.T, schema, repair string, statements, queries []string) {
 	t.Parallel()
-	placed := startNode(t)
+	placed := startNode(t, harness.Hash)
 	plain := placed.another()
 	placed.exec(schema)
 	plain.exec("CREATE SCHEMA plain; SET search_path = plain; " + placementClause.ReplaceAllString(schema, ""))
@@ -126,7 +128,7 @@ func compareWithOrdinaryTables(t *testing.T, schema, repair string, statements, 
 // startOptionalParents returns two sessions. Teams 1 to 4 are in the partitions with their numbers.
 func startOptionalParents(t *testing.T) (s, other session) {
 	t.Parallel()
-	s = startNode(t, "--raft-groups", "4")
+	s = startNode(t, harness.Hash, "--raft-groups", "4")
 	s.exec(optionalParents)
 	for id := 1; id <= 4; id++ {
 		s.exec(fmt.Sprintf("MOVE GROUP team WHERE id = %d TO PARTITION %[1]d", id))
@@ -196,7 +198,7 @@ func TestDefaultPlacementGroup(t *testing.T) {
 
 func TestBulkLoadBeforeItsParents(t *testing.T) {
 	t.Parallel()
-	s := startNode(t, "--limits-transaction", "2MiB")
+	s := startNode(t, harness.Hash, "--limits-transaction", "2MiB")
 	s.exec(optionalParents)
 	s.exec(`CREATE TABLE page (id int PRIMARY KEY, team int CONSTRAINT k REFERENCES team INITIALLY DEFERRED, body text)
 		WITH ('placement.follow' = 'k')`)

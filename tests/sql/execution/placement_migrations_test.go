@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/ssmr/ssmr/tests/lib/harness"
 )
 
 // withNotices opens another session, which appends the messages of its notices to list.
@@ -102,7 +104,7 @@ var migrations = []struct{ sql, unplaced, notice string }{
 // and in one transaction.
 func TestMigrationsWorkWithPlacement(t *testing.T) {
 	t.Parallel()
-	node := startNode(t)
+	node := startNode(t, harness.Hash)
 	for i, m := range migrations {
 		t.Run(fmt.Sprint(i), func(t *testing.T) {
 			node.T = t
@@ -156,7 +158,7 @@ func (s session) probeMigrated() (outcomes []string) {
 
 func TestMigrationsKeepRegions(t *testing.T) {
 	t.Parallel()
-	s := startNode(t)
+	s := startNode(t, harness.Hash)
 	s.exec("ALTER PARTITION 2 SET (labels = 'region=eu')")
 	s.exec(`CREATE TABLE org (id int PRIMARY KEY, zone int NOT NULL, region text NOT NULL) WITH ('placement.group' = 'region, zone');
 		CREATE TABLE item (id int PRIMARY KEY, org int CONSTRAINT k REFERENCES org INITIALLY DEFERRED) WITH ('placement.follow' = 'k');
@@ -185,7 +187,7 @@ func TestMigrationsKeepRegions(t *testing.T) {
 
 func TestPlacementChangeThatNeedsATransaction(t *testing.T) {
 	t.Parallel()
-	s := startNode(t)
+	s := startNode(t, harness.Hash)
 	s.exec("CREATE FUNCTION positive(int) RETURNS boolean IMMUTABLE RETURN $1 > 0")
 	const list = "SET (placement = 'list', 'list.column' = 'n', 'list.map' = '1:2')"
 	for _, c := range []struct{ setup, change, partitions string }{
@@ -209,7 +211,7 @@ func TestPlacementChangeThatNeedsATransaction(t *testing.T) {
 func TestMigrationOfPolicyColumn(t *testing.T) {
 	t.Parallel()
 	var notices []string
-	s := startNode(t).withNotices(&notices)
+	s := startNode(t, harness.Hash).withNotices(&notices)
 	wantNotice := func(sql, want string) {
 		t.Helper()
 		notices = nil

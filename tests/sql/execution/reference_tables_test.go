@@ -9,12 +9,13 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
+	"github.com/ssmr/ssmr/tests/lib/harness"
 )
 
 // startReferenceTest starts a node with four Raft groups, and creates a reference table and a table that refers to it.
 func startReferenceTest(t *testing.T, args ...string) session {
 	t.Parallel()
-	s := startNode(t, append(args, "--partitions", "4", "--raft-groups", "4")...)
+	s := startNode(t, append(args, harness.Hash, "--partitions", "4", "--raft-groups", "4")...)
 	s.exec(`CREATE TABLE status (id int PRIMARY KEY, name text NOT NULL UNIQUE, rank int) WITH (placement = 'replicated');
 		CREATE INDEX ON status (rank);
 		INSERT INTO status VALUES (1, 'open', 10), (2, 'doing', 20), (3, 'done', 30);

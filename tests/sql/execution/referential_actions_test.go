@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"strconv"
 	"testing"
+
+	"github.com/ssmr/ssmr/tests/lib/harness"
 )
 
 var roundTrips = regexp.MustCompile(`Round Trips: (\d+)`)
@@ -13,7 +15,7 @@ var roundTrips = regexp.MustCompile(`Round Trips: (\d+)`)
 // through their index.
 func TestReferentialActionsWorkOnSets(t *testing.T) {
 	t.Parallel()
-	s := startNode(t)
+	s := startNode(t, harness.Hash)
 	const remove, rekey = "DELETE FROM parent WHERE id <= 300", "UPDATE parent SET id = -id WHERE id <= 300"
 	for _, c := range []struct{ columns, action, parentOptions, childOptions, statement, want string }{
 		{"id", "ON DELETE CASCADE", "", "", remove, "2700 301"},

@@ -1,11 +1,15 @@
 package execution
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/ssmr/ssmr/tests/lib/harness"
+)
 
 // TestSnapshotSurvivesOwnValidation checks a REPEATABLE READ transaction whose own schema change admits other writers.
 func TestSnapshotSurvivesOwnValidation(t *testing.T) {
 	t.Parallel()
-	a := startNode(t)
+	a := startNode(t, harness.Hash)
 	b := a.another()
 	a.exec("CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 0); ALTER TABLE t ADD CONSTRAINT c CHECK (n >= 0) NOT VALID")
 	const begin = "BEGIN ISOLATION LEVEL REPEATABLE READ; ALTER TABLE t VALIDATE CONSTRAINT c; SELECT 1"

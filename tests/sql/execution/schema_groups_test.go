@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
+	"github.com/ssmr/ssmr/tests/lib/harness"
 )
 
 const tenantTables = `
@@ -22,7 +23,7 @@ const tenantTables = `
 // startTenant starts a node with four Raft groups. The session uses schema acme, which became a placement group after it had rows.
 func startTenant(t *testing.T) session {
 	t.Parallel()
-	s := startNode(t, "--raft-groups", "4")
+	s := startNode(t, harness.Hash, "--raft-groups", "4")
 	s.exec("CREATE SCHEMA acme; SET search_path = acme;" + tenantTables)
 	s.exec("ALTER SCHEMA acme SET (placement = 'hash')")
 	return s
@@ -161,7 +162,7 @@ func TestMigrationsOfSchemaGroup(t *testing.T) {
 
 func TestPlacementOfNewSchemas(t *testing.T) {
 	t.Parallel()
-	s := startNode(t)
+	s := startNode(t, harness.Hash)
 	const options = `'list.column' = 'schema', 'list.map' = 't2:2,t3:3,renamed:4', placement = 'list'`
 	s.exec("ALTER DATABASE postgres SET ssmr.schema_placement = $$" + options + "$$")
 	s = s.another()
@@ -219,7 +220,7 @@ func TestSchemaGroupRejections(t *testing.T) {
 // Two changes that depend on a schema's placement group take turns, and neither fails.
 func TestConcurrentChangesOfSchemaGroup(t *testing.T) {
 	t.Parallel()
-	s := startNode(t)
+	s := startNode(t, harness.Hash)
 	other, observer := s.another(), s.another()
 	s.exec("SET search_path = race")
 	const (
@@ -261,7 +262,7 @@ func TestConcurrentChangesOfSchemaGroup(t *testing.T) {
 
 func TestAdviceForSchemaPerTenant(t *testing.T) {
 	t.Parallel()
-	s := startNode(t)
+	s := startNode(t, harness.Hash)
 	for _, name := range []string{"a", "b", "c"} {
 		s.want("SHOW PLACEMENT ADVICE STATEMENTS", "")
 		s.exec("CREATE SCHEMA " + name + " CREATE TABLE item (id int PRIMARY KEY)")

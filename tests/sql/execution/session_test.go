@@ -27,8 +27,7 @@ type session struct {
 
 // startNode starts a node with the given flags on free ports, and opens a session.
 func startNode(t *testing.T, args ...string) session {
-	cfg, err := configs.Load(append([]string{"--data-dir", filepath.Join(t.TempDir(), "data"), "--listen", "127.0.0.1:0", "--http-listen", "127.0.0.1:0"}, args...),
-		[]string{"SSMR_DEFAULT_PLACEMENT=hash"})
+	cfg, err := configs.Load(append([]string{"--data-dir", filepath.Join(t.TempDir(), "data"), "--listen", "127.0.0.1:0", "--http-listen", "127.0.0.1:0"}, args...), nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,11 +1,15 @@
 package execution
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/ssmr/ssmr/tests/lib/harness"
+)
 
 // The partitions have the descriptors of an uncommitted schema change, but not yet its rows.
 func TestSnapshotDuringUncommittedSchemaChange(t *testing.T) {
 	t.Parallel()
-	s := startNode(t, "--partitions", "2")
+	s := startNode(t, harness.Hash, "--partitions", "2")
 	reader := s.another()
 	for _, change := range []string{
 		"ALTER TABLE t RESET ('placement.follow')",

@@ -30,7 +30,7 @@ func (s session) costOf(f func()) (c cost) {
 // allocations are about a tenth above the measured numbers, which -v prints. They include sampling for the placement
 // advice. The test must not run in parallel with others.
 func TestStatementCosts(t *testing.T) {
-	s := startNode(t, "--default-placement", "auto")
+	s := startNode(t)
 	s.exec(`CREATE TABLE account (id int PRIMARY KEY, email text UNIQUE, balance int NOT NULL);
 		CREATE TABLE item (id int PRIMARY KEY, account int REFERENCES account, title text); CREATE INDEX ON item (account);
 		CREATE TABLE event (id int PRIMARY KEY, n int);

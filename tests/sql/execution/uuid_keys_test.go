@@ -3,11 +3,13 @@ package execution
 import (
 	"fmt"
 	"testing"
+
+	"github.com/ssmr/ssmr/tests/lib/harness"
 )
 
 func TestGeneratedUUIDsStayInOnePartition(t *testing.T) {
 	t.Parallel()
-	s := startNode(t)
+	s := startNode(t, harness.Hash)
 	s.exec(`CREATE TABLE org (id int PRIMARY KEY) WITH ('placement.group' = 'id');
 		CREATE TABLE item (id int PRIMARY KEY, org int CONSTRAINT i REFERENCES org) WITH ('placement.follow' = 'i');
 		CREATE TABLE note (id uuid PRIMARY KEY DEFAULT gen_random_uuid(), token uuid UNIQUE DEFAULT uuid_generate_v1(),
@@ -31,7 +33,7 @@ func TestGeneratedUUIDsStayInOnePartition(t *testing.T) {
 
 func TestReservedKeysStayUnique(t *testing.T) {
 	t.Parallel()
-	s := startNode(t, "--raft-groups", "4")
+	s := startNode(t, harness.Hash, "--raft-groups", "4")
 	other, observer := s.another(), s.another()
 	s.exec(`CREATE TABLE org (id int PRIMARY KEY) WITH ('placement.group' = 'id');
 		CREATE TABLE note (id uuid PRIMARY KEY, org int CONSTRAINT n REFERENCES org INITIALLY DEFERRED, n serial UNIQUE)

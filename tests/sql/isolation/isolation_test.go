@@ -28,8 +28,8 @@ type deployment struct {
 }
 
 var deployments = []deployment{
-	{"single", 1, nil},
-	{"cluster", 6, []string{"--partitions", "16", "--raft-groups", "6"}},
+	{"single", 1, []string{harness.Hash}},
+	{"cluster", 6, []string{harness.Hash, "--partitions", "16", "--raft-groups", "6"}},
 }
 
 // start returns the connection strings of the nodes.

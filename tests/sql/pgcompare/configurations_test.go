@@ -27,7 +27,7 @@ type configuration struct {
 }
 
 var (
-	single         = configuration{"single", func(t *testing.T) *harness.Node { return harness.Start(t, 1).Nodes[0] }}
+	single         = configuration{"single", func(t *testing.T) *harness.Node { return harness.Start(t, 1, harness.Hash).Nodes[0] }}
 	tiny           = configuration{"tiny", startTiny}
 	configurations = []configuration{single, {"cluster", startCluster}, {"auto", startAuto}, tiny}
 )
@@ -74,7 +74,7 @@ func startTiny(t *testing.T) *harness.Node {
 	for _, limit := range inject.Limits() {
 		limits = append(limits, string(limit))
 	}
-	cluster := harness.Prepare(t, 1, "--limits-memory", "256MiB", "--limits-transaction", "4MiB")
+	cluster := harness.Prepare(t, 1, harness.Hash, "--limits-memory", "256MiB", "--limits-transaction", "4MiB")
 	node := cluster.Nodes[0]
 	node.UseBinary(harness.FaultBinary(t))
 	node.Setenv("FAULT_LIMITS=" + strings.Join(limits, ","))

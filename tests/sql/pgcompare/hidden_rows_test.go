@@ -186,7 +186,7 @@ func compareHiddenRows(t *testing.T, s *servers) {
 
 // TestCopyAndMoveSkipHiddenRows covers the statements that TestHiddenRows cannot compare.
 func TestCopyAndMoveSkipHiddenRows(t *testing.T) {
-	conn := dial(t, harness.Start(t, 1).Nodes[0].DSN())
+	conn := dial(t, harness.Start(t, 1, harness.Hash).Nodes[0].DSN())
 	for _, sql := range slices.Concat([]string{"CREATE ROLE reader; CREATE ROLE maker"}, hiddenSetup, hidingWays["policy"], []string{"SET ROLE reader"}) {
 		if got := execIgnoringError(t, conn, strings.Replace(sql, "%s", "", 1)); got.Code != "" {
 			t.Fatalf("%s: %v", sql, got)

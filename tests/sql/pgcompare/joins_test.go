@@ -14,7 +14,7 @@ import (
 // partitions, and switch from key lookups to a hash table. Each must return the same rows as a plain hash join.
 func TestJoinMethods(t *testing.T) {
 	t.Parallel()
-	conn := dial(t, harness.Start(t, 1).Nodes[0].DSN())
+	conn := dial(t, harness.Start(t, 1, harness.Hash).Nodes[0].DSN())
 	for _, sql := range []string{
 		"CREATE TABLE head (id int PRIMARY KEY, kind int, note text)",
 		"CREATE TABLE line (head bigint, no int, part int, amount numeric, PRIMARY KEY (head, no))",
@@ -70,7 +70,7 @@ func TestJoinMethods(t *testing.T) {
 // TestJoinsWithoutStatistics checks that tables without statistics are joined on their join conditions, not by a
 // Cartesian product.
 func TestJoinsWithoutStatistics(t *testing.T) {
-	conn := dial(t, harness.Start(t, 1).Nodes[0].DSN())
+	conn := dial(t, harness.Start(t, 1, harness.Hash).Nodes[0].DSN())
 	rowsOf(t, conn, "CREATE TABLE a (id int PRIMARY KEY, k int); CREATE TABLE b (id int PRIMARY KEY, k int, m int); CREATE TABLE c (id int PRIMARY KEY, m int)")
 	for _, from := range []string{"a JOIN b USING (k) JOIN c USING (m)", "a, c, b WHERE a.k = b.k AND b.m + 1 = c.m + 2"} {
 		if plan := rowsOf(t, conn, "EXPLAIN SELECT count(*) FROM "+from); strings.Count(plan, "Hash Join") != 2 {

@@ -32,7 +32,7 @@ func TestRandomQueriesAgree(t *testing.T) {
 	t.Parallel()
 	var sites []*site
 	for _, partitions := range []int{1, 4, 16} {
-		dsn := harness.Start(t, 1, "--partitions", strconv.Itoa(partitions)).Nodes[0].DSN()
+		dsn := harness.Start(t, 1, harness.Hash, "--partitions", strconv.Itoa(partitions)).Nodes[0].DSN()
 		sites = append(sites, &site{partitions: partitions, conn: dial(t, dsn), mover: dial(t, dsn)})
 	}
 	seed := *seed

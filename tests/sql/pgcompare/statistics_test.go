@@ -14,7 +14,7 @@ import (
 // TestStatisticsSurviveRestart checks that the statistics from ANALYZE, and the plans based on them, survive a restart and
 // schema changes.
 func TestStatisticsSurviveRestart(t *testing.T) {
-	cluster := harness.Start(t, 1)
+	cluster := harness.Start(t, 1, harness.Hash)
 	node := cluster.Nodes[0]
 	conn := dial(t, node.DSN())
 	must := func(sql string) string {

@@ -108,7 +108,7 @@ func (c lockComparison) compare(steps ...string) {
 
 // TestTableLocksMatchPostgres compares the waits and results of overlapping table locks, schema changes and ordinary statements.
 func TestTableLocksMatchPostgres(t *testing.T) {
-	nodes := harness.Start(t, 3).Nodes
+	nodes := harness.Start(t, 3, harness.Hash).Nodes
 	postgres := fmt.Sprintf("postgres://postgres@%s/postgres?sslmode=disable", harness.StartPostgres(t, 1))
 	connect := func(a, b, c string) lockSessions {
 		return lockSessions{sessions{t: t, observer: dial(t, c)}, map[byte]*pgconn.PgConn{'A': dial(t, a), 'B': dial(t, b), 'C': dial(t, c)}}

@@ -44,7 +44,7 @@ const (
 // and logs the queries for which ssmr reads far more rows, the worst first.
 func TestRandomQueriesWork(t *testing.T) {
 	t.Parallel()
-	c := workComparison{t: t, ours: dial(t, harness.Start(t, 1).Nodes[0].DSN())}
+	c := workComparison{t: t, ours: dial(t, harness.Start(t, 1, harness.Hash).Nodes[0].DSN())}
 	c.theirs = dial(t, fmt.Sprintf("postgres://postgres@%s/postgres?sslmode=disable&max_parallel_workers_per_gather=0&jit=off", harness.StartPostgres(t, 1)))
 	seed := cmp.Or(*seed, uint64(time.Now().UnixNano()))
 	t.Logf("-seed=%d -work=%d", seed, *workQueries)

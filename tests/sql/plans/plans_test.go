@@ -23,7 +23,7 @@ const (
 
 // TestStatements checks that each statement returns the same rows as on PostgreSQL, and does not read far more rows.
 func TestStatements(t *testing.T) {
-	ours := dial(t, harness.Start(t, 1).Nodes[0].DSN())
+	ours := dial(t, harness.Start(t, 1, harness.Hash).Nodes[0].DSN())
 	theirs := dial(t, fmt.Sprintf("postgres://postgres@%s/postgres?sslmode=disable&max_parallel_workers_per_gather=0", harness.StartPostgres(t, 1)))
 	for _, s := range Statements() {
 		t.Run(s.Name, func(t *testing.T) {
