@@ -1,7 +1,6 @@
 package planner
 
 import (
-	"math/rand/v2"
 	"runtime"
 	"runtime/debug"
 	"testing"
@@ -12,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/observe/workload"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/session"
+	"github.com/ssmr/ssmr/internal/testhooks/testrand"
 )
 
 // BenchmarkSampling compares the CPU time of point reads without a sampler, under heavy traffic, and with every read
@@ -21,6 +21,7 @@ import (
 // The partitions take no time here. Garbage is collected between the runs, because an assist would be charged to a
 // random one.
 func BenchmarkSampling(b *testing.B) {
+	random := testrand.New(b)
 	const reads, defaultRate = 200, 1000
 	var sessions [3]session.Session
 	var params []datum.Datum
@@ -36,7 +37,7 @@ func BenchmarkSampling(b *testing.B) {
 	var times [3]time.Duration
 	rounds := 0
 	round := func() {
-		for _, i := range rand.Perm(len(sessions)) {
+		for _, i := range random.Perm(len(sessions)) {
 			start := threadTime()
 			for range reads {
 				runPrepared(b, sessions[i], params)

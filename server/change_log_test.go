@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
-	"math/rand/v2"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -23,6 +22,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
+	"github.com/ssmr/ssmr/internal/testhooks/testrand"
 	"github.com/ssmr/ssmr/tests/lib/harness"
 )
 
@@ -198,8 +198,8 @@ func TestChangeLog(t *testing.T) {
 	for k, n := range nodes {
 		repeat(n, func(run func(string, ...any) [][][]byte, i int) {
 			n.peers.Transport.Clock().Synchronize(time.Now().Add(time.Duration((k+i/50)%3-2) * time.Second))
-			from := 1 + rand.IntN(accounts-1)
-			run("UPDATE account SET balance = balance - 1 WHERE id = %d; UPDATE account SET balance = balance + 1 WHERE id = %d", from, from+1+rand.IntN(accounts-from))
+			from := 1 + testrand.Shared().IntN(accounts-1)
+			run("UPDATE account SET balance = balance - 1 WHERE id = %d; UPDATE account SET balance = balance + 1 WHERE id = %d", from, from+1+testrand.Shared().IntN(accounts-from))
 		})
 	}
 	repeat(nodes[1], func(run func(string, ...any) [][][]byte, _ int) { run("UPDATE source SET n = n + 1 WHERE id = 0") })
@@ -209,7 +209,7 @@ func TestChangeLog(t *testing.T) {
 		}
 	})
 	repeat(nodes[0], func(run func(string, ...any) [][][]byte, i int) {
-		run("MOVE account WHERE id = %d TO PARTITION %d", 1+rand.IntN(accounts), 1+rand.IntN(4))
+		run("MOVE account WHERE id = %d TO PARTITION %d", 1+testrand.Shared().IntN(accounts), 1+testrand.Shared().IntN(4))
 		run("UPDATE rate SET n = n + 1")
 		if i%8 == 0 {
 			run("CREATE TABLE created_%d (id int PRIMARY KEY, n int); INSERT INTO created_%[1]d VALUES (1, 1), (2, 2), (3, 3)", i)
@@ -219,7 +219,7 @@ func TestChangeLog(t *testing.T) {
 	for _, change := range []string{"partitions = 6", "raft_groups = 3"} {
 		admin("ALTER CLUSTER SET (%s)", change)
 		poll.Until(t, change, func() bool {
-			if rows, at := timestampSnapshot(t, nodes[rand.IntN(3)]); rows != nil {
+			if rows, at := timestampSnapshot(t, nodes[testrand.Shared().IntN(3)]); rows != nil {
 				snapshots[at] = rows
 			}
 			c := nodes[0].Catalog()

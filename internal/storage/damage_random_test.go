@@ -12,6 +12,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/storage"
 	"github.com/ssmr/ssmr/internal/storage/storagetest"
+	"github.com/ssmr/ssmr/internal/testhooks/testrand"
 )
 
 // fileFaults returns ways to damage a file, by description. A nil result removes the file.
@@ -39,9 +40,7 @@ func TestDamageIsNeverSilent(t *testing.T) {
 	if testing.Short() {
 		t.Skip("a long computation on one goroutine")
 	}
-	seed := rand.Uint64()
-	t.Log("seed", seed)
-	rnd := rand.New(rand.NewPCG(seed, 0))
+	rnd := testrand.New(t)
 	for _, forLog := range []bool{true, false} {
 		killed, closed := writtenStore(t, forLog)
 		for disk, minKeys := range map[*storagetest.Disk]int{killed: writtenKeys - 1, closed: writtenKeys} {

@@ -9,6 +9,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+
+	"github.com/ssmr/ssmr/internal/testhooks/testrand"
 )
 
 // queueSpace is a space whose keys are numbers.
@@ -142,9 +144,7 @@ func TestEmptyRangesAgainstModel(t *testing.T) {
 	if testing.Short() {
 		t.Skip("a long computation on one goroutine")
 	}
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	r, q := rand.New(rand.NewPCG(seed, 0)), newQueueSpace(t)
+	r, q := testrand.New(t), newQueueSpace(t)
 	const size = 1500
 	type view struct {
 		Reader
@@ -242,8 +242,7 @@ func TestEmptyRangesDoNotChangeSnapshots(t *testing.T) {
 	if testing.Short() {
 		rounds = 30
 	}
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := testrand.Seed(t)
 	q := newQueueSpace(t)
 	q.write(0, size, false)
 	write := func(r *rand.Rand) error {

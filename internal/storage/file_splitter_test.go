@@ -4,8 +4,9 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
-	"math/rand/v2"
 	"testing"
+
+	"github.com/ssmr/ssmr/internal/testhooks/testrand"
 )
 
 // Table files are split at the boundaries between SQL tables within a part, between kinds of key within a part, and
@@ -73,6 +74,7 @@ func FuzzRegions(f *testing.F) {
 
 // BenchmarkAppendWriteAmplification appends objects to the ends of several tables and reports the write amplification in table files.
 func BenchmarkAppendWriteAmplification(b *testing.B) {
+	random := testrand.New(b)
 	s, whole := openSpace(b, b.TempDir(), Options{MemTableBytes: 1 << 20})
 	value := make([]byte, 104)
 	written := 0
@@ -83,7 +85,7 @@ func BenchmarkAppendWriteAmplification(b *testing.B) {
 			for table := range uint32(3) {
 				key := binary.BigEndian.AppendUint32([]byte{'o'}, table)
 				for i := 0; i < len(value); i += 8 {
-					binary.BigEndian.PutUint64(value[i:], rand.Uint64())
+					binary.BigEndian.PutUint64(value[i:], random.Uint64())
 				}
 				p.Set(binary.BigEndian.AppendUint64(key, uint64(n)), value)
 				written += len(key) + 8 + len(value)

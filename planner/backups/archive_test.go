@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"hash/maphash"
 	"maps"
-	"math/rand/v2"
 	"reflect"
 	"slices"
 	"testing"
@@ -15,6 +14,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/resource/extsort"
 	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/testhooks/testrand"
 )
 
 func TestCatalogChanges(t *testing.T) {
@@ -91,6 +91,7 @@ func TestCatalogChanges(t *testing.T) {
 }
 
 func TestLastVersionWins(t *testing.T) {
+	random := testrand.New(t)
 	v := &rowVersions{sorter: extsort.New(nil, nil, 1<<20), filter: make([]byte, 64), seed: maphash.MakeSeed()}
 	defer v.sorter.Close()
 	type version struct {
@@ -105,7 +106,7 @@ func TestLastVersionWins(t *testing.T) {
 		{b, 0, "old"}, {b, 8, "old"}, {b, 16, ""},
 		{other, 8, ""}, {other, 8, "relocated"},
 	}
-	rand.Shuffle(len(versions), reflect.Swapper(versions))
+	random.Shuffle(len(versions), reflect.Swapper(versions))
 	for _, x := range versions {
 		var row []byte
 		if err := v.add(t.Context(), x.id, x.at, 3, append(row, x.row...)); err != nil {

@@ -2,12 +2,12 @@ package execute_test
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/ssmr/ssmr/internal/testhooks/testrand"
 	"github.com/ssmr/ssmr/planner/execute/txn"
 )
 
@@ -63,9 +63,7 @@ var lookupStatements = []string{
 // must have the same result on placed and unplaced tables.
 func TestLookupsMatchUnplacedTables(t *testing.T) {
 	withTenants(t, func(t *testing.T, f *tenants) {
-		seed := rand.Uint64()
-		t.Log("seed", seed)
-		random := rand.New(rand.NewPCG(seed, 0))
+		random := testrand.New(t)
 		for prefix, with := range map[string][2]string{"plain_": {}, "placed_": {"WITH ('placement.group' = 'tenant')", "WITH ('placement.follow' = 'parent')"}} {
 			for _, sql := range []string{
 				"CREATE TABLE @project (id int PRIMARY KEY, tenant int NOT NULL, n int NOT NULL DEFAULT 0) " + with[0],

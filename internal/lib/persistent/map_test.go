@@ -2,16 +2,15 @@ package persistent
 
 import (
 	"maps"
-	"math/rand/v2"
 	"testing"
+
+	"github.com/ssmr/ssmr/internal/testhooks/testrand"
 )
 
 // TestVersions changes a map at random, and checks that every version keeps its contents and that Diff finds exactly the
 // changes between two versions.
 func TestVersions(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	random := rand.New(rand.NewPCG(seed, 0))
+	random := testrand.New(t)
 	type version struct {
 		m    Map[int, int]
 		want map[int]int

@@ -3,7 +3,6 @@ package spilled
 import (
 	"cmp"
 	"fmt"
-	"math/rand/v2"
 	"reflect"
 	"slices"
 	"strings"
@@ -12,11 +11,13 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/resource/spill"
+	"github.com/ssmr/ssmr/internal/testhooks/testrand"
 )
 
 // TestOrder checks that spilled rows are read back intact and in order, and that the number of sorted runs stays
 // small however many are written.
 func TestOrder(t *testing.T) {
+	random := testrand.New(t)
 	store, err := spill.Open(spill.Config{Dir: t.TempDir(), Bytes: 1 << 30})
 	if err != nil {
 		t.Fatal(err)
@@ -31,7 +32,7 @@ func TestOrder(t *testing.T) {
 		return r
 	}
 	const adds, each = fanIn*fanIn + 100, 10
-	sets, order := []*Rows{New(space), New(space)}, rand.Perm(adds*each)
+	sets, order := []*Rows{New(space), New(space)}, random.Perm(adds*each)
 	for i := range adds {
 		var mixed, ascending []Row
 		for n := i * each; n < (i+1)*each; n++ {
@@ -132,6 +133,7 @@ func TestFindReadsFewRows(t *testing.T) {
 // TestInterleavedInput checks that a few interleaved sorted sequences need only a few runs, and that the rows and
 // the span stay correct if they alternate with other input.
 func TestInterleavedInput(t *testing.T) {
+	random := testrand.New(t)
 	store, err := spill.Open(spill.Config{Dir: t.TempDir(), Bytes: 1 << 30})
 	if err != nil {
 		t.Fatal(err)
@@ -146,8 +148,8 @@ func TestInterleavedInput(t *testing.T) {
 		for batch := 1; batch <= 200; batch++ {
 			var rows []Row
 			for range 300 {
-				n := rand.IntN(c.sequences)
-				next[n] += rand.IntN(2 + n) // the sequences drift apart, and have duplicates
+				n := random.IntN(c.sequences)
+				next[n] += random.IntN(2 + n) // the sequences drift apart, and have duplicates
 				id := object.ID(fmt.Sprintf("%06d", next[n]))
 				if batch == 100 && len(rows) == 150 {
 					id = "-" // extends the span downwards
@@ -155,7 +157,7 @@ func TestInterleavedInput(t *testing.T) {
 				rows, want = append(rows, Row{ID: id, Row: []byte(id)}), append(want, id)
 			}
 			if batch%c.shuffleEvery == 0 {
-				rand.Shuffle(len(rows), reflect.Swapper(rows))
+				random.Shuffle(len(rows), reflect.Swapper(rows))
 			}
 			if err := s.Add(t.Context(), rows); err != nil {
 				t.Fatal(err)
@@ -194,9 +196,10 @@ func TestInterleavedInput(t *testing.T) {
 
 // TestSortRows sorts ids that are prefixes of each other, and ids whose abbreviated keys are equal.
 func TestSortRows(t *testing.T) {
+	random := testrand.New(t)
 	var rows []Row
 	for range 1000 {
-		id := "common" + strings.Repeat(string(rune(rand.IntN(2))), rand.IntN(12)) + strings.Repeat("z", rand.IntN(3))
+		id := "common" + strings.Repeat(string(rune(random.IntN(2))), random.IntN(12)) + strings.Repeat("z", random.IntN(3))
 		rows = append(rows, Row{ID: object.ID(id), Row: []byte(id)})
 	}
 	want := slices.SortedFunc(slices.Values(rows), func(a, b Row) int { return cmp.Compare(a.ID, b.ID) })

@@ -18,14 +18,12 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
+	"github.com/ssmr/ssmr/internal/testhooks/testrand"
 	"github.com/ssmr/ssmr/tests/lib/harness"
 	"github.com/ssmr/ssmr/tests/lib/linearizability"
 )
 
-var (
-	duration = flag.Duration("duration", 15*time.Second, "minimum duration of each run under failures")
-	seed     = flag.Uint64("seed", 0, "seed of the random choices; 0 picks one")
-)
+var duration = flag.Duration("duration", 15*time.Second, "minimum duration of each run under failures")
 
 const (
 	objects    = 24
@@ -58,11 +56,7 @@ func TestLinearizableUnderFailures(t *testing.T) {
 }
 
 func runChaos(t *testing.T, placement, groups string) {
-	s := *seed
-	if s == 0 {
-		s = uint64(time.Now().UnixNano())
-	}
-	t.Logf("seed %d", s)
+	s := testrand.Seed(t)
 	cluster := harness.Start(t, 3, harness.Hash, "--raft-groups", groups)
 	ctx := context.Background()
 	conn := harness.Connect(t, cluster.Nodes[0])

@@ -13,6 +13,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/ssmr/ssmr/internal/testhooks/testrand"
 	"github.com/ssmr/ssmr/tests/lib/harness"
 )
 
@@ -20,10 +21,9 @@ import (
 // ungrouped copies of those tables. It uses 1, 4 and 16 partitions, runs inside and outside a transaction that has
 // written, and moves placement groups concurrently.
 func TestColocatedJoins(t *testing.T) {
-	from := max(*seed, 1)
+	from := testrand.Seed(t)
 	for _, partitions := range []int{1, 4, 16} {
 		t.Run(fmt.Sprint(partitions), func(t *testing.T) {
-			t.Logf("-seed=%d", from)
 			joinColocated(t, partitions, rand.New(rand.NewPCG(from, uint64(partitions))))
 		})
 	}

@@ -3,7 +3,6 @@
 package consistency
 
 import (
-	"cmp"
 	"context"
 	"flag"
 	"fmt"
@@ -18,6 +17,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/ssmr/ssmr/internal/testhooks/testrand"
 	"github.com/ssmr/ssmr/tests/lib/harness"
 )
 
@@ -27,8 +27,7 @@ var probing = flag.Duration("probing", 8*time.Second, "how long transactions rea
 // are consistent with a single state that existed while it ran. There is only one writer, so the sequence of states
 // is known. Rows move concurrently.
 func TestTransactionSeesConsistentState(t *testing.T) {
-	s := cmp.Or(*seed, rand.Uint64())
-	t.Logf("seed %d", s)
+	s := testrand.Seed(t)
 	w := &witness{t: t, cluster: harness.Start(t, 3, harness.Hash, "--raft-groups", "4"), states: []model{{}}}
 	harness.MustExec(t, harness.Connect(t, w.cluster.Nodes[0]), modelSchema())
 

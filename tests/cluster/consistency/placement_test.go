@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"sync"
 	"testing"
 	"time"
@@ -14,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/ssmr/ssmr/internal/testhooks/testrand"
 	"github.com/ssmr/ssmr/tests/lib/harness"
 )
 
@@ -30,7 +30,7 @@ const keysOfOwner = 60
 
 // step executes one random statement on a random node and checks the result.
 func (o *owner) step(ctx context.Context) {
-	c, key, value := o.conns[rand.IntN(len(o.conns))], rand.IntN(keysOfOwner), rand.Int64N(1000)
+	c, key, value := o.conns[testrand.Shared().IntN(len(o.conns))], testrand.Shared().IntN(keysOfOwner), testrand.Shared().Int64N(1000)
 	before, exists := o.known[key]
 	want := int64(1)
 	if !exists {
@@ -39,7 +39,7 @@ func (o *owner) step(ctx context.Context) {
 	var got int64
 	var tag pgconn.CommandTag
 	var err error
-	op := rand.IntN(5)
+	op := testrand.Shared().IntN(5)
 	switch op {
 	case 0: // upsert
 		tag, err = c.Exec(ctx, "INSERT INTO placed VALUES ($1, $2, $3) ON CONFLICT (owner, id) DO UPDATE SET n = EXCLUDED.n", o.id, key, value)

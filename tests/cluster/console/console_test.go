@@ -6,7 +6,6 @@ import (
 	"context"
 	"flag"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -18,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/testhooks/testrand"
 	"github.com/ssmr/ssmr/tests/lib/harness"
 )
 
@@ -47,15 +47,15 @@ func openShop(t *testing.T, c *harness.Cluster) *shop {
 		conn := harness.Connect(t, node)
 		clients.Go(func() {
 			for t.Context().Err() == nil && !conn.IsClosed() {
-				tenant := tenants[int(rand.ExpFloat64()*4)%len(tenants)]
-				if hot := s.hot.Load(); hot != nil && rand.IntN(2) == 0 {
+				tenant := tenants[int(testrand.Shared().ExpFloat64()*4)%len(tenants)]
+				if hot := s.hot.Load(); hot != nil && testrand.Shared().IntN(2) == 0 {
 					tenant = *hot
 				}
 				sql := "SELECT total FROM orders WHERE tenant = $1 AND id = $2"
-				if rand.IntN(4) == 0 {
+				if testrand.Shared().IntN(4) == 0 {
 					sql = "UPDATE orders SET total = total + 1 WHERE tenant = $1 AND id = $2"
 				}
-				_, _ = conn.Exec(t.Context(), sql, tenant, 1+rand.IntN(100)) // statements fail while a node is killed
+				_, _ = conn.Exec(t.Context(), sql, tenant, 1+testrand.Shared().IntN(100)) // statements fail while a node is killed
 				time.Sleep(10 * time.Millisecond)
 			}
 		})

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"math/rand/v2"
 	"os"
 	"regexp"
 	"slices"
@@ -20,12 +19,12 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/ssmr/ssmr/internal/testhooks/testrand"
 	"github.com/ssmr/ssmr/tests/lib/harness"
 )
 
 var (
 	duration = flag.Duration("duration", 0, "how long hostile clients send random statements; 0: until each has sent a fixed number of scripts. From 10m on, the latency of others is judged, too")
-	seed     = flag.Uint64("seed", 1, "seed of the random statements; 0 draws one")
 	nodes    = flag.Int("nodes", 1, "nodes of the cluster that random statements and floods are sent to")
 	hostile  = flag.Int("hostile", 4, "clients that send random statements")
 	history  = flag.String("history", "", "file that records all random statements and their results")
@@ -52,10 +51,6 @@ const (
 // allows an expression. The server must keep running, respect its time and memory limits, keep serving a
 // well-behaved client, and never return an internal error.
 func TestRandomStatements(t *testing.T) {
-	if *seed == 0 {
-		*seed = rand.Uint64()
-	}
-	t.Logf("-seed %d", *seed)
 	cluster := harness.Start(t, *nodes, harness.Hash, "--limits-memory", fmt.Sprint(hostileMemory>>20)+"MiB", "--storage-cache", "32MiB")
 	limit, scripts := *duration, math.MaxInt
 	if limit == 0 {
@@ -74,7 +69,7 @@ func TestRandomStatements(t *testing.T) {
 	}
 	conn := harness.Connect(t, cluster.Nodes[0])
 	harness.MustExec(t, conn, "CREATE EXTENSION citext")
-	for _, sql := range newGenerator(*seed, 0).begin("victim0") { // a failed setup would silently weaken the test
+	for _, sql := range newGenerator(testrand.Seed(t), 0).begin("victim0") { // a failed setup would silently weaken the test
 		harness.MustExec(t, conn, sql)
 	}
 	wellBehavedClient := startWellBehavedClient(t, cluster.Nodes[0])
@@ -119,7 +114,7 @@ type randomRun struct {
 
 // attack runs one hostile client.
 func (r *randomRun) attack(ctx context.Context, number, scripts int) {
-	g := newGenerator(*seed, uint64(number))
+	g := newGenerator(testrand.Seed(r.t), uint64(number))
 	node := r.cluster.Nodes[number%len(r.cluster.Nodes)]
 	name := fmt.Sprintf("victim%d", number/2) // each pair of clients shares its tables
 	for scripts > 0 && ctx.Err() == nil {

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -22,6 +21,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
+	"github.com/ssmr/ssmr/internal/testhooks/testrand"
 	"github.com/ssmr/ssmr/tests/lib/harness"
 )
 
@@ -162,9 +162,9 @@ func recoverUnderTraffic(t *testing.T, groups string) {
 	harness.MustExec(t, conn, "CREATE TABLE t (id int PRIMARY KEY, n bigserial)")
 	var running sync.WaitGroup
 	for _, table := range movableTables {
-		repeatUntilFailure(t, &running, two, func() string { return moveTenant(table, rand.IntN(10), 1+rand.IntN(3)) })
+		repeatUntilFailure(t, &running, two, func() string { return moveTenant(table, testrand.Shared().IntN(10), 1+testrand.Shared().IntN(3)) })
 		repeatUntilFailure(t, &running, three, func() string {
-			return fmt.Sprintf("UPDATE %s SET v = v + CASE tenant WHEN 0 THEN -1 ELSE 1 END WHERE tenant IN (0, %d)", table, 1+rand.IntN(9))
+			return fmt.Sprintf("UPDATE %s SET v = v + CASE tenant WHEN 0 THEN -1 ELSE 1 END WHERE tenant IN (0, %d)", table, 1+testrand.Shared().IntN(9))
 		})
 	}
 	writer := insertThrough(two, 0)

@@ -5,7 +5,6 @@ package placement
 import (
 	"fmt"
 	"math"
-	"math/rand/v2"
 	"regexp"
 	"slices"
 	"strings"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/ssmr/ssmr/internal/testhooks/testrand"
 	"github.com/ssmr/ssmr/tests/lib/harness"
 	"github.com/ssmr/ssmr/tests/lib/tpcc"
 )
@@ -83,7 +83,7 @@ func (a *advised) wantClose(what string, advised, counted float64) {
 	}
 }
 
-func randomProject() int { return 1 + rand.IntN(Tenants*ProjectsPerTenant) }
+func randomProject() int { return 1 + testrand.Shared().IntN(Tenants*ProjectsPerTenant) }
 
 func TestAdviceForReferenceApplication(t *testing.T) {
 	a := startAdvised(t)
@@ -157,7 +157,7 @@ func checkAdviceIsPrivate(a *advised) {
 func TestAdviceRespectsRowSecurity(t *testing.T) {
 	a := startAdvised(t)
 	a.transaction = func() error {
-		_, err := a.conn.Exec(t.Context(), "SELECT * FROM note WHERE owner = $1", rand.IntN(100))
+		_, err := a.conn.Exec(t.Context(), "SELECT * FROM note WHERE owner = $1", testrand.Shared().IntN(100))
 		return err
 	}
 	a.load(`CREATE TABLE note (owner int, n int, PRIMARY KEY (owner, n)); CREATE ROLE analyst; GRANT SELECT ON note TO analyst;

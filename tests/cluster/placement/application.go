@@ -4,11 +4,12 @@ import (
 	"context"
 	_ "embed"
 	"fmt"
-	"math/rand/v2"
 	"strconv"
 	"strings"
 
 	"github.com/jackc/pgx/v5"
+
+	"github.com/ssmr/ssmr/internal/testhooks/testrand"
 )
 
 var (
@@ -72,12 +73,14 @@ func CompositeTransaction(project int) []string {
 	return statementsOf(bind(withTenant.Replace(TransactionScript), project))
 }
 
-func randomTask(project int) int { return (project-1)*tasksPerProject + 1 + rand.IntN(tasksPerProject) }
+func randomTask(project int) int {
+	return (project-1)*tasksPerProject + 1 + testrand.Shared().IntN(tasksPerProject)
+}
 
 // bind replaces the variables of the transaction's script.
 func bind(script string, project int) string {
 	task := randomTask(project)
-	return strings.NewReplacer(":p", strconv.Itoa(project), ":t", strconv.Itoa(task), ":s", strconv.Itoa(1+rand.IntN(3))).Replace(script)
+	return strings.NewReplacer(":p", strconv.Itoa(project), ":t", strconv.Itoa(task), ":s", strconv.Itoa(1+testrand.Shared().IntN(3))).Replace(script)
 }
 
 // Run executes statements one by one, as an application would.
@@ -92,8 +95,8 @@ func Run(ctx context.Context, conn *pgx.Conn, statements []string) error {
 
 // RunPrepared executes a script for a random project. It uses prepared statements, with the variables as parameters.
 func RunPrepared(ctx context.Context, conn *pgx.Conn, script string) error {
-	project := 1 + rand.IntN(Tenants*ProjectsPerTenant)
-	args := pgx.NamedArgs{"p": project, "t": randomTask(project), "s": 1 + rand.IntN(3)}
+	project := 1 + testrand.Shared().IntN(Tenants*ProjectsPerTenant)
+	args := pgx.NamedArgs{"p": project, "t": randomTask(project), "s": 1 + testrand.Shared().IntN(3)}
 	for _, sql := range statementsOf(strings.ReplaceAll(script, ":", "@")) {
 		if _, err := conn.Exec(ctx, sql, args); err != nil {
 			return fmt.Errorf("%s: %w", sql, err)

@@ -4,13 +4,13 @@ package placement
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"testing"
 	"time"
 
 	"github.com/jackc/pgx/v5"
 
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
+	"github.com/ssmr/ssmr/internal/testhooks/testrand"
 	"github.com/ssmr/ssmr/tests/lib/harness"
 )
 
@@ -31,7 +31,7 @@ func TestReferenceApplicationStaysInOnePartition(t *testing.T) {
 		t.Helper()
 		share, err := SinglePartitionShare(t.Context(), conn, func() (err error) {
 			for i := 0; i < n && err == nil; i++ {
-				err = Run(t.Context(), conn, Transaction(1+rand.IntN(projects)))
+				err = Run(t.Context(), conn, Transaction(1+testrand.Shared().IntN(projects)))
 			}
 			return err
 		})

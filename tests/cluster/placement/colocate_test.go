@@ -3,12 +3,12 @@
 package placement
 
 import (
-	"math/rand/v2"
 	"testing"
 	"time"
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/ssmr/ssmr/internal/testhooks/testrand"
 	"github.com/ssmr/ssmr/tests/lib/harness"
 )
 
@@ -45,7 +45,7 @@ func TestColocate(t *testing.T) {
 			t.Fatalf("%d pairs are apart: %v, %v", count(apart), rounds, err)
 		}
 		for range 50 {
-			first := 2 * rand.IntN(40)
+			first := 2 * testrand.Shared().IntN(40)
 			harness.MustExec(t, conn, "UPDATE account SET n = n + 1 WHERE id IN ($1, $2)", first, first+1)
 			updates += 2
 		}

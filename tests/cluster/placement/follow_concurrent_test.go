@@ -4,7 +4,6 @@ package placement
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/ssmr/ssmr/internal/testhooks/testrand"
 	"github.com/ssmr/ssmr/tests/lib/harness"
 )
 
@@ -96,9 +96,9 @@ func TestConcurrentReparenting(t *testing.T) {
 		conn := harness.Connect(t, node)
 		clients.Go(func() {
 			for range 40 {
-				sql := strings.NewReplacer("$1", fmt.Sprint(1+rand.IntN(4)), "$2", fmt.Sprint(1+rand.IntN(4))).Replace(templates[rand.IntN(len(templates))])
+				sql := strings.NewReplacer("$1", fmt.Sprint(1+testrand.Shared().IntN(4)), "$2", fmt.Sprint(1+testrand.Shared().IntN(4))).Replace(templates[testrand.Shared().IntN(len(templates))])
 				if want != "" {
-					sql = []string{"", "BEGIN;", "BEGIN ISOLATION LEVEL SERIALIZABLE;"}[rand.IntN(3)] + sql + "; COMMIT"
+					sql = []string{"", "BEGIN;", "BEGIN ISOLATION LEVEL SERIALIZABLE;"}[testrand.Shared().IntN(3)] + sql + "; COMMIT"
 				}
 				switch got := transcript(conn, sql); {
 				case strings.Contains(got, "ERROR 40001"), strings.Contains(got, "ERROR 40P01"):

@@ -13,13 +13,11 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/ssmr/ssmr/internal/testhooks/testrand"
 	"github.com/ssmr/ssmr/tests/lib/harness"
 )
 
-var (
-	followSeed       = flag.Uint64("follow-seed", 0, "seed of TestFollowingTablesMatchPlainTables; 0 picks one")
-	followStatements = flag.Int("follow-statements", 150, "statements for each schema of TestFollowingTablesMatchPlainTables")
-)
+var followStatements = flag.Int("follow-statements", 150, "statements for each schema of TestFollowingTablesMatchPlainTables")
 
 // followedTables has three levels of following tables. The last has no primary key. $D and $U stand for referential actions.
 const followedTables = `
@@ -111,11 +109,7 @@ func comparableResult(result string) string {
 // TestFollowingTablesMatchPlainTables runs the same random statements on following tables and on tables without placement options.
 func TestFollowingTablesMatchPlainTables(t *testing.T) {
 	t.Parallel()
-	seed := *followSeed
-	if seed == 0 {
-		seed = rand.Uint64()
-	}
-	t.Logf("-follow-seed %d", seed)
+	seed := testrand.Seed(t)
 	node := harness.Start(t, 1, harness.Hash, "--raft-groups", "4").Nodes[0]
 	for i, c := range []struct{ tables, onDelete, onUpdate, placement string }{
 		{followedTables, "CASCADE", "CASCADE", "'placement.group' = 'id'"},

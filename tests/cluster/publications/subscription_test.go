@@ -5,7 +5,6 @@ package publications
 import (
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"regexp"
 	"strings"
@@ -14,6 +13,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
+	"github.com/ssmr/ssmr/internal/testhooks/testrand"
 	"github.com/ssmr/ssmr/tests/lib/harness"
 )
 
@@ -63,9 +63,7 @@ func testSubscription(t *testing.T, d *databases) {
 	const sample = `INSERT INTO sample VALUES (%d, true, 1.50, 1e100, 'x', '\x00ff', 'infinity', '2024-02-29 12:00+05', '1 mon -2 s', '{"a": [1]}',
 		gen_random_uuid(), '{{1,NULL},{3,4}}', 'sad', '{ok}', (1, 'a "b"'), 7, '10.0.0.1/8', B'101', 'a fat cat', '16/B374D848', repeat(md5('%[1]d'), 100000))`
 	run(t, d.ssmr, fmt.Sprintf(sample, 1))
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	rnd := rand.New(rand.NewPCG(seed, 0))
+	rnd := testrand.New(t)
 	stop := writeUntilStopped(t, d, 2, func(i int) string {
 		return strings.NewReplacer("$a", fmt.Sprint(rnd.IntN(8)), "$b", fmt.Sprint(rnd.IntN(8)), "$n", fmt.Sprint(i)).Replace(writes[rnd.IntN(len(writes))])
 	})

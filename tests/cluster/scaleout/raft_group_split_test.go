@@ -4,11 +4,11 @@ package scaleout
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"testing"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/testhooks/testrand"
 	"github.com/ssmr/ssmr/tests/lib/harness"
 )
 
@@ -29,7 +29,7 @@ func TestSplitRaftGroups(t *testing.T) {
 			harness.MustExec(t, harness.Connect(t, c.Nodes[0]), "ALTER CLUSTER SET (raft_groups = 4)")
 			for i := range kills { // as soon as a split has begun
 				l.awaitRow("true", fmt.Sprintf("SELECT count(*) + count(child) > %d FROM ssmr.raft_groups", i+1))
-				n := c.Nodes[rand.IntN(len(c.Nodes))]
+				n := c.Nodes[testrand.Shared().IntN(len(c.Nodes))]
 				n.Kill()
 				n.Start()
 				n.WaitReady(time.Minute)

@@ -5,7 +5,6 @@ package scaleout
 import (
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"sync"
@@ -16,6 +15,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
+	"github.com/ssmr/ssmr/internal/testhooks/testrand"
 	"github.com/ssmr/ssmr/tests/lib/harness"
 )
 
@@ -87,8 +87,8 @@ func expectAffected(ctx context.Context, conn *pgx.Conn, want int64, sql string,
 }
 
 func (l *ledger) transfer(ctx context.Context, conn *pgx.Conn) error {
-	from, to := 1+rand.IntN(ledgerAccounts/2), 1+ledgerAccounts/2+rand.IntN(ledgerAccounts/2)
-	level, began := []pgx.TxIsoLevel{pgx.ReadCommitted, pgx.Serializable}[rand.IntN(2)], time.Now()
+	from, to := 1+testrand.Shared().IntN(ledgerAccounts/2), 1+ledgerAccounts/2+testrand.Shared().IntN(ledgerAccounts/2)
+	level, began := []pgx.TxIsoLevel{pgx.ReadCommitted, pgx.Serializable}[testrand.Shared().IntN(2)], time.Now()
 	defer func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
@@ -105,11 +105,11 @@ func (l *ledger) transfer(ctx context.Context, conn *pgx.Conn) error {
 func (l *ledger) audit(ctx context.Context, conn *pgx.Conn) error {
 	const sql = "SELECT count(*), sum(balance)::bigint FROM account"
 	want := fmt.Sprint(ledgerAccounts, " 0")
-	switch rand.IntN(4) {
+	switch testrand.Shared().IntN(4) {
 	case 0:
 		return expectRow(ctx, conn, want, sql)
 	case 1:
-		return expectRow(ctx, conn, fmt.Sprint(ledgerAccounts/10), "SELECT count(*) FROM account WHERE branch = $1", rand.IntN(10))
+		return expectRow(ctx, conn, fmt.Sprint(ledgerAccounts/10), "SELECT count(*) FROM account WHERE branch = $1", testrand.Shared().IntN(10))
 	case 2:
 		return expectAffected(ctx, conn, 41, "UPDATE account SET balance = balance WHERE id BETWEEN 100 AND 140")
 	}
@@ -118,7 +118,7 @@ func (l *ledger) audit(ctx context.Context, conn *pgx.Conn) error {
 			return err
 		}
 		time.Sleep(100 * time.Millisecond) // the snapshot outlives a switch
-		if err := expectRow(ctx, conn, "1", "SELECT count(*) FROM account WHERE id = $1", 1+rand.IntN(ledgerAccounts)); err != nil {
+		if err := expectRow(ctx, conn, "1", "SELECT count(*) FROM account WHERE id = $1", 1+testrand.Shared().IntN(ledgerAccounts)); err != nil {
 			return err
 		}
 		return expectRow(ctx, conn, want, sql)
@@ -139,7 +139,7 @@ func (l *ledger) insert(ctx context.Context, conn *pgx.Conn) error {
 
 // updatePinned updates a row that may have to follow its slot and move back.
 func (l *ledger) updatePinned(ctx context.Context, conn *pgx.Conn) error {
-	return expectAffected(ctx, conn, 1, "UPDATE pinned SET n = n + 1 WHERE id = $1", 1+rand.IntN(ledgerPins))
+	return expectAffected(ctx, conn, 1, "UPDATE pinned SET n = n + 1 WHERE id = $1", 1+testrand.Shared().IntN(ledgerPins))
 }
 
 // load copies a batch that is staged in several commands, finds its duplicates rejected, and deletes it.
@@ -151,7 +151,7 @@ func (l *ledger) load(ctx context.Context, conn *pgx.Conn) error {
 	if err != nil {
 		return err
 	}
-	if _, err = conn.Exec(ctx, "INSERT INTO loaded VALUES ($1, $2)", batch, rand.IntN(rows)); err == nil {
+	if _, err = conn.Exec(ctx, "INSERT INTO loaded VALUES ($1, $2)", batch, testrand.Shared().IntN(rows)); err == nil {
 		return wrongAnswer{fmt.Errorf("a duplicate was inserted into batch %d", batch)}
 	} else if harness.SQLState(err) != "23505" {
 		return err
@@ -161,31 +161,31 @@ func (l *ledger) load(ctx context.Context, conn *pgx.Conn) error {
 
 func (l *ledger) move(ctx context.Context, conn *pgx.Conn) error {
 	var to int
-	if err := conn.QueryRow(ctx, "SELECT _partition FROM account WHERE id = $1", 1+rand.IntN(ledgerAccounts)).Scan(&to); err != nil {
+	if err := conn.QueryRow(ctx, "SELECT _partition FROM account WHERE id = $1", 1+testrand.Shared().IntN(ledgerAccounts)).Scan(&to); err != nil {
 		return err
 	}
-	first := 21 + rand.IntN(200)
+	first := 21 + testrand.Shared().IntN(200)
 	_, err := conn.Exec(ctx, []string{
 		fmt.Sprintf("MOVE account WHERE id BETWEEN %d AND %d TO PARTITION %d NO PIN", first, first+5, to),
 		fmt.Sprintf("MOVE account WHERE id BETWEEN %d AND %d TO POLICY", first, first+20),
-		fmt.Sprintf("MOVE GROUP event WHERE tenant = %d TO PARTITION %d NO PIN", rand.IntN(ledgerTenants), to),
-	}[rand.IntN(3)])
+		fmt.Sprintf("MOVE GROUP event WHERE tenant = %d TO PARTITION %d NO PIN", testrand.Shared().IntN(ledgerTenants), to),
+	}[testrand.Shared().IntN(3)])
 	return err
 }
 
 func (l *ledger) changeSchema(ctx context.Context, conn *pgx.Conn) error {
-	name := fmt.Sprint("scratch", rand.Uint32())
+	name := fmt.Sprint("scratch", testrand.Shared().Uint32())
 	for _, sql := range []string{
 		"BEGIN; CREATE TABLE %s (id integer PRIMARY KEY, n integer); INSERT INTO %[1]s SELECT i, i FROM generate_series(1, 200) i; COMMIT",
 		"CREATE UNIQUE INDEX ON %s (n)",
 		"ALTER TABLE %s ADD COLUMN m integer DEFAULT 1",
-		[]string{"ALTER TABLE %s SET (placement = 'least_loaded')", "CREATE INDEX ON %s (m)"}[rand.IntN(2)],
+		[]string{"ALTER TABLE %s SET (placement = 'least_loaded')", "CREATE INDEX ON %s (m)"}[testrand.Shared().IntN(2)],
 	} {
 		if _, err := conn.Exec(ctx, fmt.Sprintf(sql, name)); err != nil {
 			return err
 		}
 	}
-	_, err := conn.Exec(ctx, fmt.Sprintf("ALTER TABLE %s ADD CHECK (n <> %d)", name, 1+rand.IntN(200)))
+	_, err := conn.Exec(ctx, fmt.Sprintf("ALTER TABLE %s ADD CHECK (n <> %d)", name, 1+testrand.Shared().IntN(200)))
 	if err == nil {
 		return wrongAnswer{fmt.Errorf("a violated constraint was added to %s", name)}
 	} else if harness.SQLState(err) != "23514" {
@@ -225,7 +225,7 @@ func (l *ledger) session(name string, operation func(context.Context, *pgx.Conn)
 	defer cancel()
 	timeout := time.AfterFunc(operationTimeout, cancel)
 	defer timeout.Stop()
-	conn, err := l.nodes[rand.IntN(len(l.nodes))].Connect(ctx)
+	conn, err := l.nodes[testrand.Shared().IntN(len(l.nodes))].Connect(ctx)
 	if err != nil {
 		time.Sleep(100 * time.Millisecond)
 		return
@@ -258,7 +258,7 @@ func (l *ledger) awaitRow(want, sql string) {
 	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
 	defer cancel()
 	poll.Within(l.t, 3*time.Minute, sql, func() error {
-		conn, err := l.nodes[rand.IntN(len(l.nodes))].Connect(ctx)
+		conn, err := l.nodes[testrand.Shared().IntN(len(l.nodes))].Connect(ctx)
 		if err == nil {
 			err = expectRow(ctx, conn, want, sql)
 			conn.Close(ctx)
@@ -315,7 +315,7 @@ func TestAddPartitions(t *testing.T) {
 			harness.MustExec(t, harness.Connect(t, nodes[0]), "ALTER CLUSTER SET (partitions = 16)")
 			for i := range test.kills {
 				l.awaitRow("true", fmt.Sprintf("SELECT coalesce(min(partitions_done), 16) >= %d FROM ssmr.jobs WHERE job = 'ADD PARTITIONS'", 5+3*i))
-				n := nodes[rand.IntN(len(nodes))]
+				n := nodes[testrand.Shared().IntN(len(nodes))]
 				n.Kill()
 				n.Start()
 				n.WaitReady(time.Minute)

@@ -3,18 +3,15 @@ package execution
 import (
 	"flag"
 	"fmt"
-	"math/rand/v2"
 	"regexp"
 	"strings"
 	"testing"
 
+	"github.com/ssmr/ssmr/internal/testhooks/testrand"
 	"github.com/ssmr/ssmr/tests/lib/harness"
 )
 
-var (
-	colocatedSeed   = flag.Uint64("colocated-seed", 1, "seed of TestColocatedKeysMatchOrdinaryTables")
-	colocatedRounds = flag.Int("colocated-rounds", 6, "schemas of TestColocatedKeysMatchOrdinaryTables")
-)
+var colocatedRounds = flag.Int("colocated-rounds", 6, "schemas of TestColocatedKeysMatchOrdinaryTables")
 
 // colocatedTables has the colocated keys owner, reviewer, boss, event_org and memo_item.
 const colocatedTables = `
@@ -238,7 +235,7 @@ func TestColocatedKeysMatchOrdinaryTables(t *testing.T) {
 	t.Parallel()
 	placed := startNode(t, harness.Hash)
 	plain := placed.another()
-	rng, placeholder, tenant := rand.New(rand.NewPCG(*colocatedSeed, 0)), regexp.MustCompile(`[@#?]`), 0
+	rng, placeholder, tenant := testrand.New(t), regexp.MustCompile(`[@#?]`), 0
 	var history []string
 	run := func(choices ...string) (ok bool) {
 		sql := placeholder.ReplaceAllStringFunc(choices[rng.IntN(len(choices))], func(mark string) string {
@@ -257,7 +254,7 @@ func TestColocatedKeysMatchOrdinaryTables(t *testing.T) {
 		want, wantErr := plain.query(sql)
 		got, err := placed.query(sql)
 		if got != want || err != nil && !strings.HasPrefix(got, "23") {
-			t.Fatalf("seed %d: got %q (%v), want %q (%v), after:\n%s", *colocatedSeed, got, err, want, wantErr, strings.Join(history, "\n"))
+			t.Fatalf("got %q (%v), want %q (%v), after:\n%s", got, err, want, wantErr, strings.Join(history, "\n"))
 		}
 		return err == nil
 	}
@@ -280,7 +277,7 @@ func TestColocatedKeysMatchOrdinaryTables(t *testing.T) {
 			run("COMMIT", "COMMIT", "ROLLBACK")
 			run(colocatedQueries...)
 			if placed.checkTables(); t.Failed() {
-				t.Fatalf("seed %d, after:\n%s", *colocatedSeed, strings.Join(history, "\n"))
+				t.Fatalf("after:\n%s", strings.Join(history, "\n"))
 			}
 		}
 		for _, table := range []string{"person", "item", "event", "memo"} {

@@ -2,13 +2,13 @@ package execution
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"regexp"
 	"strconv"
 	"strings"
 	"sync"
 	"testing"
 
+	"github.com/ssmr/ssmr/internal/testhooks/testrand"
 	"github.com/ssmr/ssmr/tests/lib/harness"
 )
 
@@ -324,9 +324,7 @@ func TestExpressionIndexesOnOtherRelations(t *testing.T) {
 // TestIndexesAgreeWithScans builds indexes during random writes, and compares lookups with scans.
 func TestIndexesAgreeWithScans(t *testing.T) {
 	s := startIndexTest(t)
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	random := rand.New(rand.NewPCG(seed, 0))
+	random := testrand.New(t)
 	// fill replaces each # with a random number.
 	fill := func(text string) string {
 		for strings.Contains(text, "#") {

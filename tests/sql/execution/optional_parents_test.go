@@ -3,18 +3,15 @@ package execution
 import (
 	"flag"
 	"fmt"
-	"math/rand/v2"
 	"regexp"
 	"strings"
 	"testing"
 
+	"github.com/ssmr/ssmr/internal/testhooks/testrand"
 	"github.com/ssmr/ssmr/tests/lib/harness"
 )
 
-var (
-	parentsSeed  = flag.Uint64("parents-seed", 1, "seed of compareWithOrdinaryTables")
-	parentsSteps = flag.Int("parents-steps", 60, "transactions of compareWithOrdinaryTables")
-)
+var parentsSteps = flag.Int("parents-steps", 60, "transactions of compareWithOrdinaryTables")
 
 // optionalParents has followed keys that are nullable and deferred, as Django declares them.
 const optionalParents = `
@@ -81,7 +78,7 @@ func compareWithOrdinaryTables(t *testing.T, schema, repair string, statements, 
 	plain := placed.another()
 	placed.exec(schema)
 	plain.exec("CREATE SCHEMA plain; SET search_path = plain; " + placementClause.ReplaceAllString(schema, ""))
-	rng, number := rand.New(rand.NewPCG(*parentsSeed, 0)), regexp.MustCompile(`[#?]`)
+	rng, number := testrand.New(t), regexp.MustCompile(`[#?]`)
 	var history []string
 	tolerated := ""
 	if strings.Contains(strings.Join(statements, ""), "session_replication_role") {
@@ -98,8 +95,7 @@ func compareWithOrdinaryTables(t *testing.T, schema, repair string, statements, 
 		want, wantErr := plain.query(sql)
 		got, err := placed.query(sql)
 		if got != want || err != nil && !strings.HasPrefix(got, "23") {
-			t.Fatalf("seed %d: got %q (%v), want %q (%v), after:\n%s",
-				*parentsSeed, got, err, want, wantErr, strings.Join(history[max(len(history)-30, 0):], "\n"))
+			t.Fatalf("got %q (%v), want %q (%v), after:\n%s", got, err, want, wantErr, strings.Join(history[max(len(history)-30, 0):], "\n"))
 		}
 		return err == nil
 	}
@@ -120,7 +116,7 @@ func compareWithOrdinaryTables(t *testing.T, schema, repair string, statements, 
 		run("COMMIT")
 		run(queries...)
 		if placed.checkTablesExcept(tolerated); t.Failed() {
-			t.Fatalf("seed %d, after:\n%s", *parentsSeed, strings.Join(history[max(len(history)-30, 0):], "\n"))
+			t.Fatalf("after:\n%s", strings.Join(history[max(len(history)-30, 0):], "\n"))
 		}
 	}
 }

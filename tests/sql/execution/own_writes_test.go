@@ -2,10 +2,11 @@ package execution
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/ssmr/ssmr/internal/testhooks/testrand"
 )
 
 // startOwnWritesTest creates a table with indexes of all kinds and the given number of rows.
@@ -85,9 +86,7 @@ func TestOwnWritesAgainstScans(t *testing.T) {
 // some of their statements.
 func compareWithScans(s session, interfere func(level string, n int)) {
 	const size = 900
-	seed := rand.Uint64()
-	s.Logf("seed %d", seed)
-	r := rand.New(rand.NewPCG(seed, 0))
+	r := testrand.New(s)
 	pick := func(list ...string) string {
 		n := r.IntN(size)
 		return strings.NewReplacer("$a", strconv.Itoa(n), "$b", strconv.Itoa(n+r.IntN(1<<r.IntN(8))), "$s", strconv.Itoa(r.IntN(3))).Replace(list[r.IntN(len(list))])

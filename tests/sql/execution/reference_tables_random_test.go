@@ -3,16 +3,14 @@ package execution
 import (
 	"flag"
 	"fmt"
-	"math/rand/v2"
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/ssmr/ssmr/internal/testhooks/testrand"
 )
 
-var (
-	referenceSeed  = flag.Uint64("reference-seed", 1, "seed of TestReferenceTableMatchesOrdinaryTable")
-	referenceSteps = flag.Int("reference-steps", 100, "transactions of TestReferenceTableMatchesOrdinaryTable")
-)
+var referenceSteps = flag.Int("reference-steps", 100, "transactions of TestReferenceTableMatchesOrdinaryTable")
 
 // In these statements, # stands for a small random number, and PLACEMENT for the schema's placement option.
 const referenceSchema = `
@@ -90,7 +88,7 @@ func TestReferenceTableMatchesOrdinaryTable(t *testing.T) {
 	ordinary := replicated.another()
 	replicated.exec("CREATE SCHEMA replicated; SET search_path = replicated")
 	ordinary.exec("CREATE SCHEMA ordinary; SET search_path = ordinary")
-	rng, number := rand.New(rand.NewPCG(*referenceSeed, 0)), regexp.MustCompile("#")
+	rng, number := testrand.New(t), regexp.MustCompile("#")
 	var history []string
 	run := func(choices ...string) (result string, ok bool) {
 		sql := number.ReplaceAllStringFunc(choices[rng.IntN(len(choices))], func(string) string { return fmt.Sprint(rng.IntN(12)) })
@@ -98,7 +96,7 @@ func TestReferenceTableMatchesOrdinaryTable(t *testing.T) {
 		want, wantErr := ordinary.query(strings.ReplaceAll(sql, "PLACEMENT", "placement = 'hash'"))
 		got, err := replicated.query(strings.ReplaceAll(sql, "PLACEMENT", "placement = 'replicated'"))
 		if got != want || err != nil && !strings.HasPrefix(got, "23") && !strings.HasPrefix(got, "42") && got != "25P01" {
-			t.Fatalf("seed %d: got %q (%v), want %q (%v), after:\n%s", *referenceSeed, got, err, want, wantErr, strings.Join(history[max(len(history)-20, 0):], "\n"))
+			t.Fatalf("got %q (%v), want %q (%v), after:\n%s", got, err, want, wantErr, strings.Join(history[max(len(history)-20, 0):], "\n"))
 		}
 		return got, err == nil
 	}

@@ -1,7 +1,7 @@
 // Package isolation plays generated interleavings of two and three sessions on PostgreSQL and on ssmr. It compares which
 // statements wait, which fail, what they return and what is committed. The tests need the build tag integration:
 //
-//	go test -tags integration ./tests/sql/isolation -seed 0 -scenarios 2000
+//	TEST_SEED=$RANDOM go test -tags integration ./tests/sql/isolation -scenarios 2000
 //
 // PostgreSQL plays each scenario first, and thereby fixes the order of its steps. A random scenario is dropped if two sessions
 // wait at the same time there, because chance then decides which of them continues or becomes a deadlock victim. Other

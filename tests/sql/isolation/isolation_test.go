@@ -10,11 +10,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/testhooks/testrand"
 	"github.com/ssmr/ssmr/tests/lib/harness"
 )
 
 var (
-	seed        = flag.Uint64("seed", 1, "seed of the scenarios; 0 picks a new one")
 	scenarios   = flag.Int("scenarios", 80, "number of scenarios for each deployment and placement")
 	maxReports  = flag.Int("reports", 5, "number of differences that end the test of a deployment and placement")
 	releaseTime = flag.Duration("release-time", 5*time.Second, "time after which ssmr must have released the locks of a transaction that has ended")
@@ -45,10 +45,7 @@ func startPostgres(t *testing.T) (dsn string) {
 }
 
 func TestInterleavingsMatchPostgres(t *testing.T) {
-	if *seed == 0 {
-		*seed = rand.Uint64()
-	}
-	t.Logf("-seed %d", *seed)
+	seed := testrand.Seed(t)
 	postgres := startPostgres(t) + "&deadlock_timeout=100ms&synchronous_commit=off"
 	for i, d := range deployments {
 		t.Run(d.name, func(t *testing.T) {
@@ -58,7 +55,7 @@ func TestInterleavingsMatchPostgres(t *testing.T) {
 					ours, theirs := newPlayer(t, dsns...), newPlayer(t, postgres)
 					ours.observe(fmt.Sprintf(schema, p.tenant, p.parent, p.children))
 					theirs.observe(fmt.Sprintf(schema, "", "", ""))
-					newGenerator := func() *generator { return &generator{Rand: rand.New(rand.NewPCG(*seed, uint64(i*len(placements)+j)))} }
+					newGenerator := func() *generator { return &generator{Rand: rand.New(rand.NewPCG(seed, uint64(i*len(placements)+j)))} }
 					run := func(name string, test func(*testing.T)) {
 						t.Run(name, func(t *testing.T) {
 							ours.t, theirs.t = t, t

@@ -14,6 +14,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/testhooks/inject"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
+	"github.com/ssmr/ssmr/internal/testhooks/testrand"
 	"github.com/ssmr/ssmr/tests/lib/harness"
 )
 
@@ -190,7 +191,8 @@ func explainFailure(t *testing.T, configuration string) {
 		if !t.Failed() {
 			return
 		}
-		command := fmt.Sprintf("go test -tags integration ./tests/sql/pgcompare -run '^%s$' -all", strings.ReplaceAll(t.Name(), "/", "$/^"))
+		command := fmt.Sprintf("TEST_SEED=%d go test -tags integration ./tests/sql/pgcompare -run '^%s$' -all",
+			testrand.Seed(t), strings.ReplaceAll(t.Name(), "/", "$/^"))
 		flag.Visit(func(f *flag.Flag) {
 			if f.Name != "all" && !strings.HasPrefix(f.Name, "test.") {
 				command += fmt.Sprintf(" -%s=%s", f.Name, f.Value)

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ssmr/ssmr/internal/testhooks/testrand"
 	"github.com/ssmr/ssmr/tests/lib/harness"
 )
 
@@ -53,15 +54,10 @@ func (g grammar) make(r *rand.Rand, name string, depth int) string {
 var placeholder = regexp.MustCompile(`<[a-z0-9_]+>`)
 
 // TestGeneratedExpressions compares ssmr with PostgreSQL on statements generated from a grammar, which combines
-// types, type modifiers, settings, functions and edge-case values. The default seed is fixed, so that a failure
-// always points to a code change. Use -seed=0 to try new statements.
+// types, type modifiers, settings, functions and edge-case values.
 func TestGeneratedExpressions(t *testing.T) {
 	t.Parallel()
-	seed := *seed
-	if seed == 0 {
-		seed = rand.Uint64()
-	}
-	t.Logf("-seed %d", seed)
+	seed := testrand.Seed(t)
 	r := rand.New(rand.NewPCG(seed, 0))
 	g := readGrammar(t, "testdata/generated.grammar")
 	cluster := harness.Start(t, 1)

@@ -8,8 +8,8 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
-	"time"
 
+	"github.com/ssmr/ssmr/internal/testhooks/testrand"
 	"github.com/ssmr/ssmr/tests/lib/harness"
 )
 
@@ -99,17 +99,14 @@ func TestLargeTransactionsMatchPostgres(t *testing.T) {
 	t.Parallel()
 	s := startServers(t, tiny)
 	ours, theirs := dial(t, s.ours()), dial(t, s.theirs())
-	from := *seed
-	if from == 0 {
-		from = uint64(time.Now().UnixNano())
-	}
+	from := testrand.Seed(t)
 	for n := from; n < from+uint64(*largeTransactions); n++ {
 		var history []string
 		for _, sql := range largeTransaction(n) {
 			history = append(history, own.Replace(sql))
 			got, want := rowsOf(t, ours, own.Replace(sql)), rowsOf(t, theirs, sql)
 			if got != want {
-				t.Fatalf("-seed=%d -large=1:\n%s;\n  ssmr:       %.400s\n  PostgreSQL: %.400s", n, strings.Join(history, ";\n"), got, want)
+				t.Fatalf("TEST_SEED=%d -large=1:\n%s;\n  ssmr:       %.400s\n  PostgreSQL: %.400s", n, strings.Join(history, ";\n"), got, want)
 			}
 			if theirs.TxStatus() == 'E' {
 				history = append(history, "ROLLBACK TO s")
@@ -117,7 +114,7 @@ func TestLargeTransactionsMatchPostgres(t *testing.T) {
 			}
 		}
 		if o, err := run(ours, "SELECT x.* FROM unnest('{p,c,tree}'::text[]) t, ssmr.check_table(t) x"); err != nil || o.Code != "" || o.Rows != nil {
-			t.Fatalf("-seed=%d -large=1: %v %v", n, o, err)
+			t.Fatalf("TEST_SEED=%d -large=1: %v %v", n, o, err)
 		}
 	}
 	if spills := counter(t, harness.Connect(t, s.node), "transaction_spills"); spills < 10*int64(*largeTransactions) {

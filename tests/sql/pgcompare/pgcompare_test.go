@@ -23,7 +23,6 @@ import (
 
 var (
 	verbose   = flag.Bool("messages", false, "also list errors whose SQLSTATEs agree and whose messages differ")
-	seed      = flag.Uint64("seed", 1, "seed of the generated statements; 0 picks a new one")
 	generated = flag.Int("generated", 1500, "the number of generated statements")
 )
 

@@ -15,6 +15,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/ssmr/ssmr/internal/testhooks/testrand"
 	"github.com/ssmr/ssmr/tests/lib/harness"
 )
 
@@ -35,11 +36,7 @@ func TestRandomQueriesAgree(t *testing.T) {
 		dsn := harness.Start(t, 1, harness.Hash, "--partitions", strconv.Itoa(partitions)).Nodes[0].DSN()
 		sites = append(sites, &site{partitions: partitions, conn: dial(t, dsn), mover: dial(t, dsn)})
 	}
-	seed := *seed
-	if seed == 0 {
-		seed = uint64(time.Now().UnixNano())
-	}
-	t.Logf("-seed=%d -agreeing=%d", seed, *agreeing)
+	seed := testrand.Seed(t)
 	r := rand.New(rand.NewPCG(seed, 1))
 	planned := map[string]int{}
 	for first := 0; first < *agreeing && !t.Failed(); first += perSchema {

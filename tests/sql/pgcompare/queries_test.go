@@ -9,9 +9,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/ssmr/ssmr/internal/testhooks/testrand"
 )
 
 var queries = flag.Int("queries", 200, "the number of random queries over many tables")
@@ -24,7 +25,7 @@ func TestRandomQueries(t *testing.T) {
 	onConfigurations(t, nightly, func(t *testing.T, s *servers) {
 		ours := dial(t, s.ours())
 		theirs := dial(t, s.theirs())
-		compareQueries(t, ours, theirs, *seed, *queries)
+		compareQueries(t, ours, theirs, testrand.Seed(t), *queries)
 	})
 }
 
@@ -32,10 +33,6 @@ func TestRandomQueries(t *testing.T) {
 const perSchema = 40
 
 func compareQueries(t *testing.T, ours, theirs *pgconn.PgConn, seed uint64, count int) {
-	if seed == 0 {
-		seed = uint64(time.Now().UnixNano())
-	}
-	t.Logf("-seed=%d -queries=%d", seed, count)
 	r := rand.New(rand.NewPCG(seed, 0))
 	var g *generator
 	different, failed := 0, 0

@@ -14,10 +14,10 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/ssmr/ssmr/internal/testhooks/testrand"
 	"github.com/ssmr/ssmr/tests/lib/harness"
 )
 
@@ -46,8 +46,7 @@ func TestRandomQueriesWork(t *testing.T) {
 	t.Parallel()
 	c := workComparison{t: t, ours: dial(t, harness.Start(t, 1, harness.Hash).Nodes[0].DSN())}
 	c.theirs = dial(t, fmt.Sprintf("postgres://postgres@%s/postgres?sslmode=disable&max_parallel_workers_per_gather=0&jit=off", harness.StartPostgres(t, 1)))
-	seed := cmp.Or(*seed, uint64(time.Now().UnixNano()))
-	t.Logf("-seed=%d -work=%d", seed, *workQueries)
+	seed := testrand.Seed(t)
 	r := rand.New(rand.NewPCG(seed, 2))
 	var flagged []work
 	var g *generator

@@ -8,7 +8,8 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
-	"time"
+
+	"github.com/ssmr/ssmr/internal/testhooks/testrand"
 )
 
 var writes = flag.Int("writes", 1000, "the number of random writes of tables with constraints")
@@ -24,11 +25,7 @@ func TestRandomWrites(t *testing.T) {
 func compareRandomWrites(t *testing.T, s *servers) {
 	ours := dial(t, s.ours())
 	theirs := dial(t, s.theirs())
-	from := *seed
-	if from == 0 {
-		from = uint64(time.Now().UnixNano())
-	}
-	t.Logf("-seed=%d -writes=%d", from, *writes)
+	from := testrand.Seed(t)
 	g, rejected := writer{rand.New(rand.NewPCG(from, 0))}, 0
 	const perSchema = 50
 	for range *writes / perSchema {

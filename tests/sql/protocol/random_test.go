@@ -11,13 +11,11 @@ import (
 
 	"github.com/jackc/pgx/v5/pgproto3"
 
+	"github.com/ssmr/ssmr/internal/testhooks/testrand"
 	"github.com/ssmr/ssmr/tests/lib/harness"
 )
 
-var (
-	seed    = flag.Uint64("seed", 1, "seed of the random messages; 0 picks a new one")
-	scripts = flag.Int("scripts", 60, "how many random scripts are sent")
-)
+var scripts = flag.Int("scripts", 60, "how many random scripts are sent")
 
 // TestRandomMessages sends the same random transaction-related messages to ssmr and to PostgreSQL, and checks that
 // the responses are identical.
@@ -26,16 +24,12 @@ func TestRandomMessages(t *testing.T) {
 		t.Skip("this test always compares with PostgreSQL")
 	}
 	ours, theirs := harness.Start(t, 1).Nodes[0].SQL, harness.StartPostgres(t, 1)
-	from := *seed
-	if from == 0 {
-		from = rand.Uint64() >> 1
-	}
+	from := testrand.Seed(t)
 	for i := range uint64(*scripts) {
 		if !sameAnswers(t, from+i, ours, theirs) {
-			t.Fatalf("reproduce the script with -seed=%d -scripts=1", from+i)
+			t.Fatalf("reproduce the script with TEST_SEED=%d and -scripts=1", from+i)
 		}
 	}
-	t.Logf("the first seed was %d", from)
 }
 
 // sameAnswers sends one random script to both servers and compares the responses after each exchange.

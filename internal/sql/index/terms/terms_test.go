@@ -12,6 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/testhooks/testrand"
 )
 
 func jsonb(t testing.TB, s string) datum.Datum {
@@ -187,9 +188,7 @@ func (g generator) value(t datum.Type, pattern bool) datum.Datum {
 
 // TestClausesFindAllMatches compares the clauses of each operator with the operator itself.
 func TestClausesFindAllMatches(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	g := generator{rand.New(rand.NewPCG(seed, 0)), t}
+	g := generator{testrand.New(t), t}
 	array, _ := datum.Text.Array()
 	for _, c := range []struct {
 		class        Class

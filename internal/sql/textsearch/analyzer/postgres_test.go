@@ -19,12 +19,12 @@ import (
 
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/textsearch"
+	"github.com/ssmr/ssmr/internal/testhooks/testrand"
 	"github.com/ssmr/ssmr/tests/lib/harness"
 )
 
 var (
 	server = flag.String("postgres", "", "the address of a running PostgreSQL 15; by default the test starts one")
-	seed   = flag.Uint64("seed", 1, "the seed of the random inputs")
 	cases  = flag.Int("cases", 2000, "the number of random inputs for each comparison")
 )
 
@@ -262,8 +262,7 @@ func stemming(g generator, l textsearch.Language) comparison {
 }
 
 func TestMatchesPostgres(t *testing.T) {
-	t.Logf("seed %d", *seed)
-	conn, g := connect(t), generator{rand.New(rand.NewPCG(*seed, 0))}
+	conn, g := connect(t), generator{testrand.New(t)}
 	for _, c := range comparisons(g) {
 		t.Run(c.name, func(t *testing.T) { c.run(t, conn, *cases) })
 	}
