@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package examples tests the example placement policies the way a plugin author would.
 package examples
 
