@@ -4,6 +4,7 @@ package scaleout
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"slices"
 	"strings"
@@ -18,6 +19,8 @@ import (
 	"github.com/ssmr/ssmr/internal/testhooks/testrand"
 	"github.com/ssmr/ssmr/tests/lib/harness"
 )
+
+var all = flag.Bool("all", false, "also run the splits without kills")
 
 const (
 	ledgerAccounts = 4000

@@ -5,11 +5,11 @@ package scaleout
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -23,58 +23,49 @@ import (
 	"github.com/ssmr/ssmr/tests/lib/harness"
 )
 
-var all = flag.Bool("all", false, "also upgrade from the previous version, and run more variants of the splits")
+// gatedStatements need a later format version than that of the last release. They run in order, and may use the table
+// "ledger".
+var gatedStatements = []string{}
 
-// gatedStatements lists, for each format version after the baseline, statements that need that version. They run in
-// order, and may use the table "ledger".
-var gatedStatements = map[int][]string{
-	8: {
-		"CREATE TABLE IF NOT EXISTS followed (id integer PRIMARY KEY) WITH ('placement.group' = 'id'); " +
-			"CREATE TABLE follower (id integer NOT NULL REFERENCES followed) WITH ('placement.follow' = 'follower_id_fkey')",
-		"CREATE SEQUENCE IF NOT EXISTS gated; ALTER SEQUENCE gated SET (local_to_group = true)",
-		"CREATE TABLE learned (id integer PRIMARY KEY) WITH (placement = 'colocate', 'placement.group' = 'id')",
-		"CREATE TABLE IF NOT EXISTS shared (id integer PRIMARY KEY) WITH ('placement.group' = 'id'); ALTER PLACEMENT GROUP shared SET (placement = 'least_loaded')",
-		"CREATE TABLE reference (id integer PRIMARY KEY) WITH (placement = 'replicated')",
-		"CREATE VIEW sampled AS SELECT * FROM ssmr.locality",
-		"SELECT * FROM ssmr.crossings",
-		"SELECT * FROM ssmr.rebalancing",
-		"SHOW PLACEMENT ADVICE",
-	},
-	12: {
-		"CREATE TABLE gathered (id integer PRIMARY KEY) WITH (placement = 'auto')",
-		"CREATE EXTENSION fuzzystrmatch",
-		"SELECT normalize('a')",
-		"ALTER CLUSTER SET (split_load = 500)",
-		"CREATE SCHEMA IF NOT EXISTS tenant; ALTER SCHEMA tenant SET (placement = 'hash')",
-		"SELECT * FROM ssmr.databases",
-		"SELECT * FROM ssmr.change_log",
-		"SELECT * FROM ssmr.archive",
-		"CREATE PUBLICATION gated FOR ALL TABLES",
-		"CREATE DATABASE gated IS_TEMPLATE true",
-	},
-	11: {
-		"DO $$BEGIN LOCK ledger IN SHARE UPDATE EXCLUSIVE MODE; END$$",
-	},
-	10: {
-		"CREATE SEQUENCE gated_ordered WITH (ordered)",
-	},
-	9: {
-		"CREATE TYPE gated_pair AS (n integer)",
-		"SELECT NULL::ledger",
-		`CREATE COLLATION gated_order FROM "de-x-icu"`,
-		"CREATE TABLE words (words tsvector)",
-		"SELECT to_tsvector('english', 'fat cats')",
-		"CREATE EXTENSION unaccent",
-		"CREATE FUNCTION gated() RETURNS integer LANGUAGE sql AS 'SELECT 1'",
-		"CREATE AGGREGATE gated(integer) (SFUNC = int4pl, STYPE = integer)",
-		"CREATE OPERATOR <+> (LEFTARG = integer, RIGHTARG = integer, FUNCTION = int4pl)",
-		"CREATE EXTENSION moddatetime",
-		"CREATE TABLE IF NOT EXISTS triggered (id integer PRIMARY KEY); " +
-			"CREATE TRIGGER gated BEFORE UPDATE ON triggered FOR EACH ROW EXECUTE FUNCTION suppress_redundant_updates_trigger()",
-		"ALTER DEFAULT PRIVILEGES REVOKE EXECUTE ON FUNCTIONS FROM PUBLIC",
-		`SELECT 'a' COLLATE "de-x-icu"`,
-		"SELECT NULL::refcursor",
-	},
+// releasedStatements use features of the last release, so they must work in a mixed cluster.
+var releasedStatements = []string{
+	"CREATE TABLE IF NOT EXISTS followed (id integer PRIMARY KEY) WITH ('placement.group' = 'id'); " +
+		"CREATE TABLE follower (id integer NOT NULL REFERENCES followed) WITH ('placement.follow' = 'follower_id_fkey')",
+	"CREATE SEQUENCE IF NOT EXISTS released; ALTER SEQUENCE released SET (local_to_group = true)",
+	"CREATE TABLE learned (id integer PRIMARY KEY) WITH (placement = 'colocate', 'placement.group' = 'id')",
+	"CREATE TABLE IF NOT EXISTS shared (id integer PRIMARY KEY) WITH ('placement.group' = 'id'); ALTER PLACEMENT GROUP shared SET (placement = 'least_loaded')",
+	"CREATE TABLE reference (id integer PRIMARY KEY) WITH (placement = 'replicated')",
+	"CREATE VIEW sampled AS SELECT * FROM ssmr.locality",
+	"SELECT * FROM ssmr.crossings",
+	"SELECT * FROM ssmr.rebalancing",
+	"SHOW PLACEMENT ADVICE",
+	"CREATE TABLE gathered (id integer PRIMARY KEY) WITH (placement = 'auto')",
+	"CREATE EXTENSION fuzzystrmatch",
+	"SELECT normalize('a')",
+	"ALTER CLUSTER SET (split_load = 500)",
+	"CREATE SCHEMA IF NOT EXISTS tenant; ALTER SCHEMA tenant SET (placement = 'hash')",
+	"SELECT * FROM ssmr.databases",
+	"SELECT * FROM ssmr.change_log",
+	"SELECT * FROM ssmr.archive",
+	"CREATE PUBLICATION released FOR ALL TABLES",
+	"CREATE DATABASE released IS_TEMPLATE true",
+	"DO $$BEGIN LOCK ledger IN SHARE UPDATE EXCLUSIVE MODE; END$$",
+	"CREATE SEQUENCE released_ordered WITH (ordered)",
+	"CREATE TYPE released_pair AS (n integer)",
+	"SELECT NULL::ledger",
+	`CREATE COLLATION released_order FROM "de-x-icu"`,
+	"CREATE TABLE words (words tsvector)",
+	"SELECT to_tsvector('english', 'fat cats')",
+	"CREATE EXTENSION unaccent",
+	"CREATE FUNCTION released() RETURNS integer LANGUAGE sql AS 'SELECT 1'",
+	"CREATE AGGREGATE released(integer) (SFUNC = int4pl, STYPE = integer)",
+	"CREATE OPERATOR <+> (LEFTARG = integer, RIGHTARG = integer, FUNCTION = int4pl)",
+	"CREATE EXTENSION moddatetime",
+	"CREATE TABLE IF NOT EXISTS triggered (id integer PRIMARY KEY); " +
+		"CREATE TRIGGER released BEFORE UPDATE ON triggered FOR EACH ROW EXECUTE FUNCTION suppress_redundant_updates_trigger()",
+	"ALTER DEFAULT PRIVILEGES REVOKE EXECUTE ON FUNCTIONS FROM PUBLIC",
+	`SELECT 'a' COLLATE "de-x-icu"`,
+	"SELECT NULL::refcursor",
 }
 
 // pretendStatements need the version that harness.BuildNextVersion pretends to have.
@@ -85,26 +76,28 @@ var pretendStatements = []string{
 	"CREATE VIEW constant AS SELECT (SELECT pretend_is_even(2))",
 }
 
+// TestRollingUpgrade upgrades to a build that pretends to have the next format version.
 func TestRollingUpgrade(t *testing.T) {
-	t.Run("to a pretend next version", func(t *testing.T) {
-		(&rollingUpgrade{T: t, oldBinary: harness.Binary(t), newBinary: harness.BuildNextVersion(t), version: format.Version + 1, gated: pretendStatements}).run()
-	})
-	if !*all {
-		return // compiling the previous version takes minutes
+	u := &rollingUpgrade{
+		T: t, oldBinary: harness.Binary(t), newBinary: harness.BuildNextVersion(t),
+		version: format.Version + 1, gated: pretendStatements,
 	}
-	t.Run("from the previous version", func(t *testing.T) {
-		if format.Version == format.MinVersion {
-			t.Skip("the baseline has no previous version")
-		}
-		previous := harness.BuildVersion(t, format.Version-1)
-		if previous == "" {
-			t.Skip("the Git history lacks the previous version")
-		}
-		(&rollingUpgrade{T: t, oldBinary: previous, newBinary: harness.Binary(t), version: format.Version, gated: gatedStatements[format.Version]}).run()
-	})
+	u.run()
 }
 
-// rollingUpgrade upgrades a cluster by one format version while a client writes.
+// TestUpgradeFromRelease upgrades from the last release to the working tree.
+func TestUpgradeFromRelease(t *testing.T) {
+	oldBinary, newBinary := harness.BuildRelease(t), harness.Binary(t)
+	upgrade := func(t *testing.T) *rollingUpgrade {
+		return &rollingUpgrade{T: t, oldBinary: oldBinary, newBinary: newBinary, version: format.Version, gated: gatedStatements}
+	}
+	t.Run("without finalization", func(t *testing.T) { upgrade(t).runWithoutFinalization() })
+	if format.Version > harness.ReleaseFormatVersion {
+		t.Run("with finalization", func(t *testing.T) { upgrade(t).run() })
+	}
+}
+
+// rollingUpgrade upgrades a cluster while a client writes.
 type rollingUpgrade struct {
 	*testing.T
 	oldBinary, newBinary string
@@ -116,19 +109,73 @@ type rollingUpgrade struct {
 	acknowledged []int      // the IDs in ledger
 }
 
-func (u *rollingUpgrade) run() {
+// start starts three nodes with the old binary, and the client. stopWriter may be called more than once.
+func (u *rollingUpgrade) start() (stopWriter func()) {
 	u.cluster = harness.Prepare(u, 3, harness.Hash, "--raft-groups", "2")
-	n1, n2, n3 := u.cluster.Nodes[0], u.cluster.Nodes[1], u.cluster.Nodes[2]
-	for _, n := range u.cluster.Nodes {
+	nodes := slices.Clone(u.cluster.Nodes)
+	for _, n := range nodes {
 		n.UseBinary(u.oldBinary)
 	}
 	u.cluster.Start()
-	u.mustExec(n1, "CREATE TABLE ledger (id integer PRIMARY KEY, twin integer UNIQUE)")
+	u.mustExec(nodes[0], "CREATE TABLE ledger (id integer PRIMARY KEY, twin integer UNIQUE)")
 	ctx, stop := context.WithCancel(context.Background())
 	var writer sync.WaitGroup
-	writer.Go(func() { u.write(ctx, []*harness.Node{n1, n2, n3}) })
-	defer writer.Wait()
-	defer stop()
+	writer.Go(func() { u.write(ctx, nodes) })
+	return func() {
+		stop()
+		writer.Wait()
+	}
+}
+
+// runWithoutFinalization replaces the binaries but keeps the format version, so the old binary must remain usable.
+func (u *rollingUpgrade) runWithoutFinalization() {
+	stopWriter := u.start()
+	defer stopWriter()
+	n1, n2, n3 := u.cluster.Nodes[0], u.cluster.Nodes[1], u.cluster.Nodes[2]
+	oldBackup := u.backUp(n1)
+
+	u.Log("a mixed cluster has the features of the release")
+	u.restart(n1, u.newBinary)
+	u.restart(n2, u.newBinary)
+	u.checkMixedCluster()
+	for i, sql := range releasedStatements {
+		u.mustExec(u.cluster.Nodes[i%len(u.cluster.Nodes)], sql)
+	}
+	n4 := u.cluster.Join()
+	u.restart(n3, u.newBinary)
+	u.checkData()
+	newBackup := u.backUp(n2)
+
+	u.Log("all nodes can be rolled back, including one that has joined with the new binary")
+	for _, n := range []*harness.Node{n4, n1, n2, n3} {
+		u.restart(n, u.oldBinary)
+	}
+	stopWriter()
+	u.checkData()
+
+	u.Log("each binary restores the backup of the other")
+	u.mustExec(u.startSingleNode(u.newBinary), "RESTORE FROM "+oldBackup)
+	u.mustExec(u.startSingleNode(u.oldBinary), "RESTORE FROM "+newBackup)
+}
+
+// checkMixedCluster runs schema changes, a move and conflicting transactions while only n3 has the old binary.
+func (u *rollingUpgrade) checkMixedCluster() {
+	n1, n2, n3 := u.cluster.Nodes[0], u.cluster.Nodes[1], u.cluster.Nodes[2]
+	u.mustExec(n1, "ALTER TABLE ledger ADD COLUMN note text DEFAULT 'new'")
+	u.mustExec(n3, "CREATE INDEX ON ledger (note)")
+	u.mustExec(n2, "MOVE ledger WHERE id < 10 TO PARTITION 2")
+	u.mustExec(n1, "ANALYZE")
+	u.checkForeignKeys(n1, n3)
+	conn := harness.Connect(u, n1)
+	defer conn.Close(u.Context())
+	harness.RequireCrossing(u, conn)
+}
+
+// run raises the format version of the cluster.
+func (u *rollingUpgrade) run() {
+	stopWriter := u.start()
+	defer stopWriter()
+	n1, n2, n3 := u.cluster.Nodes[0], u.cluster.Nodes[1], u.cluster.Nodes[2]
 	u.awaitStatus(n1, "nothing to finalize")
 
 	u.Log("a mixed cluster works, but the new features do not")
@@ -139,11 +186,7 @@ func (u *rollingUpgrade) run() {
 	for _, n := range []*harness.Node{n1, n3} {
 		u.wantError(n, "ALTER CLUSTER FINALIZE UPGRADE", "55000", `Node "n3" runs an ssmr-server that supports only`)
 	}
-	u.mustExec(n1, "ALTER TABLE ledger ADD COLUMN note text DEFAULT 'new'")
-	u.mustExec(n3, "CREATE INDEX ON ledger (note)")
-	u.mustExec(n2, "MOVE ledger WHERE id < 10 TO PARTITION 2")
-	u.mustExec(n1, "ANALYZE")
-	u.checkForeignKeys(n1, n3)
+	u.checkMixedCluster()
 	oldBackup := u.backUp(n1)
 
 	u.Log("a node that has joined with the new binary can be rolled back, like one that was upgraded")
@@ -190,22 +233,14 @@ func (u *rollingUpgrade) run() {
 	n5.UseBinary(u.oldBinary)
 	u.wantRejection(n5, `upgrade ssmr-server on node "n5"`)
 	u.cluster.Forget(n5)
-	stop()
-	writer.Wait()
+	stopWriter()
 	u.checkData()
 	u.checkBackups(oldBackup, newBackup)
 }
 
 // checkBackups restores backups that were taken by the new binary before and after finalization.
 func (u *rollingUpgrade) checkBackups(oldBackup, newBackup string) {
-	startNode := func(program string) *harness.Node {
-		n := harness.Prepare(u, 1).Nodes[0]
-		n.UseBinary(program)
-		n.Start()
-		n.WaitReady(time.Minute)
-		return n
-	}
-	old := startNode(u.oldBinary)
+	old := u.startSingleNode(u.oldBinary)
 	u.wantError(old, "RESTORE FROM "+newBackup, "0A000", "newer ssmr-server")
 	u.mustExec(old, "RESTORE FROM "+oldBackup)
 	old.Terminate()
@@ -217,7 +252,7 @@ func (u *rollingUpgrade) checkBackups(oldBackup, newBackup string) {
 	u.mustExec(old, "ALTER CLUSTER FINALIZE UPGRADE")
 	u.mustExec(old, restoreCopy+newBackup)
 
-	fresh := startNode(u.newBinary) // a new cluster has the new version at once
+	fresh := u.startSingleNode(u.newBinary) // a new cluster has the new version at once
 	u.mustExec(fresh, "RESTORE FROM "+oldBackup)
 	for _, sql := range u.gated {
 		u.mustExec(fresh, sql)
@@ -225,6 +260,14 @@ func (u *rollingUpgrade) checkBackups(oldBackup, newBackup string) {
 	fresh.Terminate()
 	fresh.UseBinary(u.oldBinary)
 	u.wantRejection(fresh, "newer ssmr-server")
+}
+
+func (u *rollingUpgrade) startSingleNode(program string) *harness.Node {
+	n := harness.Prepare(u, 1).Nodes[0]
+	n.UseBinary(program)
+	n.Start()
+	n.WaitReady(time.Minute)
+	return n
 }
 
 // write inserts rows through each node in turn until ctx ends.
@@ -270,8 +313,7 @@ func (u *rollingUpgrade) checkData() {
 }
 
 // checkForeignKeys checks that the locks of each node's foreign key checks conflict with the other node's changes of the
-// parent. The parent has a surrogate key, whose checks lock the index entry in format version 7 and the row in later
-// versions.
+// parent. The parent has a surrogate key.
 func (u *rollingUpgrade) checkForeignKeys(a, b *harness.Node) {
 	u.mustExec(a, `CREATE TABLE post (id integer PRIMARY KEY, room integer NOT NULL) WITH ('placement.group' = 'room');
 		CREATE TABLE reply (post integer REFERENCES post); INSERT INTO post VALUES (1, 1)`)

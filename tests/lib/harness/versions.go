@@ -1,11 +1,9 @@
 package harness
 
 import (
-	"bytes"
-	"fmt"
+	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 )
 
 // BuildNextVersion builds an ssmr-server that pretends to have the next format version, and returns its path. That
@@ -15,33 +13,29 @@ func BuildNextVersion(t Reporter) string {
 	return Build(t, "-ldflags", "-X github.com/ssmr/ssmr/internal/format.pretendNext=true -X github.com/ssmr/ssmr/internal/sql/expr/collatefn.version=next")
 }
 
-// BuildVersion builds ssmr-server from the last commit that had the given format version, and returns its path. It
-// returns "" if the Git history lacks that commit, as in a shallow clone or a source archive.
-func BuildVersion(t Reporter, version int) string {
+// ReleaseFormatVersion is the format version of the server that BuildRelease returns.
+const ReleaseFormatVersion = 12
+
+// releaseCommit is the commit of release 0.1.0.
+const releaseCommit = "a761a120566a448dadd392c46755d6fa5ff2c796"
+
+// BuildRelease builds the ssmr-server of the last release from the Git history, and returns its path. If the environment
+// variable SSMR_RELEASE_BINARY is set, it returns that path instead. A shallow clone or a source archive needs the variable.
+func BuildRelease(t Reporter) string {
 	t.Helper()
-	const file = "internal/format/version.go"
+	if given := os.Getenv("SSMR_RELEASE_BINARY"); given != "" {
+		return given
+	}
 	root, err := moduleRoot()
 	if err != nil {
 		t.Fatal(err)
 	}
-	git := func(args ...string) []byte {
-		out, _ := exec.Command("git", append([]string{"-C", root}, args...)...).Output() // a failure finds nothing
-		return out
-	}
-	candidates := []string{"HEAD"} // the version may have been raised only in the working tree
-	for commit := range strings.FieldsSeq(string(git("log", "--first-parent", "--format=%H", "--", file))) {
-		candidates = append(candidates, commit+"^")
-	}
-	for _, commit := range candidates {
-		if bytes.Contains(git("show", commit+":"+file), fmt.Appendf(nil, "\nconst Version = %d\n", version)) {
-			dir := t.TempDir()
-			runIn(t, root, "git", "archive", "--output", filepath.Join(dir, "source.tar"), commit)
-			runIn(t, dir, "tar", "-xf", "source.tar")
-			runIn(t, dir, "go", "build", "-o", "ssmr-server", "./server/ssmr-server")
-			return filepath.Join(dir, "ssmr-server")
-		}
-	}
-	return ""
+	dir := t.TempDir()
+	runIn(t, root, "git", "archive", "--output", filepath.Join(dir, "source.tar"), releaseCommit)
+	runIn(t, dir, "tar", "-xf", "source.tar")
+	// With -trimpath, the build cache serves the next run, which has another directory.
+	runIn(t, dir, "go", "build", "-trimpath", "-o", "ssmr-server", "./server/ssmr-server")
+	return filepath.Join(dir, "ssmr-server")
 }
 
 // runIn runs a command in a directory.
