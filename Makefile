@@ -1,4 +1,5 @@
-# What CI calls, and what a developer calls before a commit.
+# The tests have three tiers: .ci/run, "make full" and "make nightly". Each tier is a list of the targets below, which
+# ".ci/run TARGET..." also runs separately. See CONTRIBUTING.md.
 GO ?= go
 
 # Runs "go test" and prints the failed and skipped tests. With -tags, it runs only the tests that the tags add, in JOBS
@@ -6,10 +7,22 @@ GO ?= go
 JOBS ?= 2
 RUN = $(GO) run ./tests/runner -jobs $(JOBS)
 
-.PHONY: check build lint imports formats formats-fixture test race fuzz
-.PHONY: integration postgres drivers applications long cluster queries tenants planted soak nightly
+# The targets that want a new seed pass this one. "make seeds SEED=7" repeats a run.
+ifndef SEED
+SEED := $(shell date +%s)
+endif
 
+.PHONY: check full nightly
 check: lint test race
+
+full:
+	.ci/run install-all build long simulation race-rest integration cluster seeds seeds-tagged seeds-faults
+
+nightly:
+	.ci/run install-all build soak nightly-faults nightly-sql nightly-variants nightly-models nightly-race
+
+# The stages of .ci/run.
+.PHONY: build lint test faults race processes
 
 # "go run" leaves the two servers that the tests start in the build cache.
 build:
@@ -26,8 +39,126 @@ lint:
 	. .ci/env && golangci-lint run
 	. .ci/env && golangci-lint run --build-tags fault,planted ./internal/storage ./internal/testhooks/...
 
+# The README's test command, "go test ./...". It needs only Go.
+test:
+	$(RUN)
+
+# The tests that need the fault injection hooks in their own process. A test of package partitions must find the planted
+# bug split-retry.
+faults:
+	$(RUN) -tags fault,planted -except ./tests/simulation
+	@FAULT_PLANT=split-retry $(GO) test -count=1 -vet=off -tags fault,planted -run LostReplyAcrossSplit ./partitions | grep -q 'the values are -2 and 2'
+
+# Runs the tests of concurrent code under the race detector, which makes computation about ten times slower. With -short,
+# tests use smaller counts and skip long computations on one goroutine. The build keeps the jobs from compiling the same
+# packages at the same time.
+CORE = ./internal/replication ./internal/coordination ./partitions ./oracle
+SOURCES = ./internal ./pgwire ./planner ./oracle ./partitions ./plugins ./server ./tests/sql/execution
+race race-rest nightly-race: export CGO_ENABLED = 1
+race race-rest nightly-race: export GORACE = atexit_sleep_ms=0
+race:
+	$(GO) build -race $(addsuffix /...,$(CORE))
+	$(RUN) -concurrent $(CORE) -- -race -short -parallel 2
+
+# The SQL corpus, and a few tests of real processes and drivers. tests/runner/gate.go lists them.
+processes:
+	$(RUN) -tags integration,cluster -gate
+
+# The stages of "make full".
+.PHONY: install-all long simulation race-rest integration cluster seeds seeds-tagged seeds-faults
+
+install-all:
+	.ci/install
+
+# Slow tests that start no server process.
+long:
+	$(RUN) -tags long
+
+# The planted bugs that the simulation must find.
+simulation:
+	$(RUN) -tags fault,planted ./tests/simulation
+
+race-rest:
+	$(GO) build -race ./server
+	$(RUN) -concurrent -except '$(CORE)' $(SOURCES) -- -race -short -parallel 2
+
+# Tests that need other programs or the network.
+integration:
+	$(RUN) -tags integration -skip-gate
+
+# Server processes under load and failures, including the rolling upgrade from the last release.
+cluster:
+	$(RUN) -tags cluster -skip-gate
+
+# The next three targets run the randomized tests with new seeds. Their budget is 15 minutes in all.
+seeds:
+	TEST_SEED=$(SEED) $(RUN) -seeded
+	$(GO) run ./tests/simulation -seed $(SEED) -schedules 0 -duration 1m
+
+seeds-tagged:
+	TEST_SEED=$(SEED) $(RUN) -seeded -tags integration,long,cluster,fault,planted
+
+seeds-faults:
+	$(MAKE) soak SOAK=7m
+
+# The stages of "make nightly".
+.PHONY: soak nightly-faults nightly-sql nightly-variants nightly-models nightly-race
+
+# The combination test with new seeds, for as long as SOAK says. See tests/fault/README.md.
+SOAK ?= 15m
+soak:
+	$(GO) run ./tests/fault -soak $(SOAK) -keep
+
+nightly-faults:
+	$(RUN) -tags cluster ./tests/fault -- -timeout 60m -run 'FindPlantedBugs$$' -slow-plants
+	TEST_SEED=$(SEED) $(RUN) -tags cluster ./tests/cluster/consistency -- -run '^TestLinearizableUnderFailures$$' -duration 5m
+	TEST_SEED=$(SEED) $(RUN) -tags cluster ./tests/fault -- -timeout 90m -run '^(TestFailures|TestPlacement)$$' -duration 10m
+	TEST_SEED=$(SEED) $(RUN) -tags cluster ./tests/cluster/operations -- -run '^TestRandomStatements$$' -duration 10m
+
+nightly-sql:
+	TEST_SEED=$(SEED) $(RUN) -tags integration ./tests/sql/pgcompare -- -timeout 90m -run '^TestRandom|^TestGenerated' \
+		-queries 40000 -agreeing 2000 -writes 10000 -generated 15000
+	TEST_SEED=$(SEED) $(RUN) -tags integration ./tests/sql/isolation -- -timeout 60m -scenarios 2000
+	TEST_SEED=$(SEED) $(RUN) -tags integration ./tests/sql/protocol -- -run '^TestRandomMessages$$' -scripts 600
+
+nightly-variants:
+	$(RUN) -tags integration ./tests/sql/pgcompare -- -timeout 90m -all
+	$(RUN) -tags integration ./tests/sql/applications -- -run '^TestApplications$$' -all
+	$(RUN) -tags integration ./tests/sql/applications -- -run '^TestApplications$$' -all -nodes 1
+	$(RUN) -tags integration ./tests/sql/drivers -- -run '^TestTokioPostgres$$' -all
+	$(RUN) -tags cluster ./tests/cluster/scaleout -- -run '^Test(AddPartitions|SplitRaftGroups)$$' -all
+
+nightly-models:
+	$(GO) test -count=1 -timeout 30m ./partitions/state -run '^Test(Model|TransactModel|Views)$$' -model.runs 50
+	$(GO) test -count=1 ./tests/lib/checker -run '^TestAgainstBruteForce$$' -histories 100000
+	$(GO) run ./tests/simulation -seed $(SEED) -schedules 0 -duration 10m
+
+# Under the race detector, these tests would take many minutes each, or exceed their limits on memory or allocations.
+UNFIT_FOR_RACE = TestEveryFunctionRespectsResourceLimits|TestImmutableFunctionsIgnoreSettings|TestFunctionsNeverPanic|TestDamageIsNeverSilent|TestTooLong|TestParsingMemoryPerByte|TestLongListsAreCancelable
+nightly-race:
+	$(GO) test -race -vet=off -parallel 2 -tags integration,long,cluster -timeout 60m -skip '^($(UNFIT_FOR_RACE))$$' $(addsuffix /...,$(SOURCES))
+
+# Parts of the tiers, for use during development.
+.PHONY: imports postgres drivers applications queries
+
 imports:
 	$(GO) test -count=1 ./tests/imports
+
+postgres:
+	$(RUN) -tags integration ./internal/sql/textsearch/analyzer ./planner/bind ./planner/pgcatalog ./tests/sql/pgcompare ./tests/sql/isolation ./tests/sql/protocol ./tests/docexamples ./tests/lib/tpch ./tests/sql/plans ./tests/cluster/publications
+
+drivers applications:
+	$(RUN) -tags integration ./tests/sql/$@
+
+cluster-%:
+	$(RUN) -tags cluster $(wildcard ./tests/$* ./tests/cluster/$*)
+
+# Random queries, compared with PostgreSQL and across ssmr's own plans: many more than "postgres" sends.
+queries:
+	TEST_SEED=$(SEED) $(GO) test -count=1 -vet=off -timeout 15m -tags integration ./tests/sql/pgcompare -run TestRandomQueries -v -queries 4000 -agreeing 200
+
+# Targets outside the tiers.
+.PHONY: formats formats-fixture notices release tenants fuzz
 
 # Rewrites the golden files of stored and sent formats, then records them for a new format version. See docs/formats.md.
 formats:
@@ -39,98 +170,21 @@ formats-fixture:
 	$(GO) test ./tests/datadir -regenerate
 
 # Regenerates the third-party notices after a change of the server's dependencies.
-.PHONY: notices
 notices:
 	GO='$(GO)' tests/notices/generate > THIRD_PARTY_NOTICES
 
 # Builds the archives, the Debian packages and their checksums into dist. It needs no tag, and publishes nothing.
 VERSION = $(shell sed -n 's/^const release = "\(.*\)"/\1/p' server/version/version.go)
-.PHONY: release
 release:
 	.ci/install goreleaser
 	. .ci/env && VERSION=$(VERSION) goreleaser release --snapshot --clean --parallelism 1 --timeout 2h
 
-# The README's test command, "go test ./...". It needs only Go.
-test:
-	$(RUN)
-
-# Runs the tests of concurrent code under the race detector, which makes computation about ten times slower. With -short,
-# tests use smaller counts and skip long computations on one goroutine. The build keeps the jobs from compiling the same
-# packages at the same time.
-SOURCES = ./internal ./pgwire ./planner ./oracle ./partitions ./plugins ./server ./tests/sql/execution
-race nightly: export GORACE = atexit_sleep_ms=0
-race:
-	$(GO) build -race ./server
-	$(RUN) -concurrent $(SOURCES) -- -race -short -parallel 2
-
-# Tests that need other programs or the network. The next three targets run parts of them.
-integration:
-	$(RUN) -tags integration
-
-postgres:
-	$(RUN) -tags integration ./internal/sql/textsearch/analyzer ./planner/bind ./planner/pgcatalog ./tests/sql/pgcompare ./tests/sql/isolation ./tests/sql/protocol ./tests/docexamples ./tests/lib/tpch ./tests/sql/plans ./tests/cluster/publications
-
-drivers applications:
-	$(RUN) -tags integration ./tests/sql/$@
-
-# Slow tests that start no server process.
-long:
-	$(RUN) -tags long
-
-# Server processes under load and failures.
-cluster:
-	$(RUN) -tags cluster
-
-cluster-%:
-	$(RUN) -tags cluster $(wildcard ./tests/$* ./tests/cluster/$*)
-
-# Not part of CI. Random queries, compared with PostgreSQL and across ssmr's own plans: many more than "postgres" sends.
-# SEED=0 takes a new seed.
-SEED ?= 2
-queries:
-	$(GO) test -count=1 -vet=off -timeout 15m -tags integration ./tests/sql/pgcompare -run TestRandomQueries -v -seed $(SEED) -queries 4000 -agreeing 200
-
-# Not part of CI, which runs a short form. The benchmark of multi-tenant applications in docs/reference/performance.md.
+# The benchmark of multi-tenant applications in docs/reference/performance.md.
 tenants:
 	. .ci/env && $(GO) test -count=1 -vet=off -timeout 60m -tags integration ./tests/sql/applications -run '^TestTenants$$' -v \
 		-all -tenant-nodes 6 -tenants 32 -visits 100
 
-# The tests of the fault injection hooks, and the planted bugs that the simulation must find. The simulation has no
-# single-entry commits, so a test of package partitions must find split-retry.
-planted:
-	$(RUN) -tags fault,planted
-	@FAULT_PLANT=split-retry $(GO) test -count=1 -vet=off -tags fault,planted -run LostReplyAcrossSplit ./partitions | grep -q 'the values are -2 and 2'
-
-# Not part of CI. The combination test with new seeds, for as long as SOAK says. See tests/fault/README.md.
-SOAK ?= 15m
-soak:
-	$(GO) run ./tests/fault -soak $(SOAK) -keep
-
-# Under the race detector, these tests would take many minutes each, or exceed their limits on memory or allocations.
-UNFIT_FOR_RACE = TestEveryFunctionRespectsResourceLimits|TestImmutableFunctionsIgnoreSettings|TestFunctionsNeverPanic|TestDamageIsNeverSilent|TestTooLong|TestParsingMemoryPerByte|TestLongListsAreCancelable
-
-# Not part of CI. Longer runs of the randomized tests, mostly with new seeds, the planted bugs in real processes, the
-# SQL comparisons on every configuration, the variants that need the flag -all, and the race detector on every test.
-nightly: soak
-	$(GO) test -count=1 -timeout 60m -tags cluster ./tests/fault -run 'FindPlantedBugs$$' -slow-plants
-	$(GO) test -count=1 -timeout 30m -tags cluster ./tests/cluster/consistency -run '^TestLinearizableUnderFailures$$' -duration 5m
-	$(GO) test -count=1 -timeout 90m -tags cluster ./tests/fault -run '^(TestFailures|TestPlacement)$$' -duration 10m
-	$(GO) test -count=1 -timeout 30m -tags cluster ./tests/cluster/operations -run '^TestRandomStatements$$' -seed 0 -duration 10m
-	$(GO) test -count=1 -timeout 90m -tags integration ./tests/sql/pgcompare -run '^TestRandom|^TestGenerated' -v \
-		-seed 0 -queries 40000 -agreeing 2000 -writes 10000 -generated 15000
-	$(GO) test -count=1 -timeout 90m -tags integration ./tests/sql/pgcompare -all
-	$(GO) test -count=1 -timeout 60m -tags integration ./tests/sql/isolation -seed 0 -scenarios 2000
-	$(GO) test -count=1 -timeout 30m -tags integration ./tests/sql/protocol -run '^TestRandomMessages$$' -seed 0 -scripts 600
-	$(RUN) -tags integration ./tests/sql/applications -- -run '^TestApplications$$' -all
-	$(RUN) -tags integration ./tests/sql/applications -- -run '^TestApplications$$' -all -nodes 1
-	$(RUN) -tags integration ./tests/sql/drivers -- -run '^TestTokioPostgres$$' -all
-	$(RUN) -tags cluster ./tests/cluster/scaleout -- -run '^Test(RollingUpgrade|AddPartitions|SplitRaftGroups)$$' -all
-	$(GO) test -count=1 -timeout 30m ./partitions/state -run '^Test(Model|TransactModel|Views)$$' -model.runs 50
-	$(GO) test -count=1 ./tests/lib/checker -run '^TestAgainstBruteForce$$' -histories 100000
-	$(GO) run ./tests/simulation -seed $$(date +%s) -schedules 0 -duration 10m
-	$(GO) test -race -vet=off -parallel 2 -tags integration,long,cluster -timeout 60m -skip '^($(UNFIT_FOR_RACE))$$' $(addsuffix /...,$(SOURCES))
-
-# Not part of CI. Each fuzz target of FUZZPACKAGES whose name matches FUZZ runs for FUZZTIME, in processes that cannot get
+# Each fuzz target of FUZZPACKAGES whose name matches FUZZ runs for FUZZTIME, in processes that cannot get
 # more than FUZZMEMORY bytes: an input that takes more is a finding. The default is what strangers can reach, and the log.
 FUZZPACKAGES ?= ./pgwire ./planner/publication ./tests/sql/protocol ./internal/transport ./internal/replication ./internal/lib/wire ./internal/command ./partitions ./partitions/state ./oracle ./oracle/state ./internal/backup ./planner/execute/delegation
 FUZZ ?= Fuzz

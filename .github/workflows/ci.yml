@@ -16,31 +16,28 @@ concurrency:
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 jobs:
-  commit:
-    if: github.event_name == 'push' || github.event_name == 'pull_request'
-    strategy:
-      fail-fast: false
-      matrix:
-        stages:
-          - build lint
-          - build test long planted
-          - race
-          - install build integration
-          - install build cluster
+  gate:
     uses: ./.github/workflows/stages.yml
     with:
-      stages: ${{ matrix.stages }}
+      command: .ci/run
       minutes: 60
+
+  full:
+    if: github.event_name != 'pull_request'
+    uses: ./.github/workflows/stages.yml
+    with:
+      command: make full
+      minutes: 150
 
   nightly:
     if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
     strategy:
       fail-fast: false
       matrix:
-        stages:
-          - install build nightly
-          - install fuzz
+        command:
+          - make nightly
+          - .ci/run install fuzz
     uses: ./.github/workflows/stages.yml
     with:
-      stages: ${{ matrix.stages }}
+      command: ${{ matrix.command }}
       minutes: 360

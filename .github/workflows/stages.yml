@@ -4,8 +4,8 @@ name: Stages
 on:
   workflow_call:
     inputs:
-      stages:
-        description: The arguments of .ci/run
+      command:
+        description: A call of .ci/run, or of a target that calls it
         type: string
         required: true
       minutes:
@@ -24,7 +24,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
         with:
-          fetch-depth: 0 # the upgrade test builds the previous format version from the history
+          fetch-depth: 0 # the upgrade test builds the last release from the history
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - uses: actions/setup-node@v4
         with:
@@ -33,4 +33,4 @@ jobs:
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
-      - run: .ci/run ${{ inputs.stages }}
+      - run: ${{ inputs.command }}

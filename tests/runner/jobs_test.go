@@ -34,13 +34,13 @@ func TestJobs(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	jobs, err := taggedJobs([]string{"."}, []string{"slow"})
+	files, err := goFiles()
 	if err != nil {
 		t.Fatal(err)
 	}
 	var out strings.Builder
 	r := &report{out: &out, times: io.Discard, strict: true}
-	for _, j := range jobs {
+	for _, j := range (selection{tags: "slow"}).jobs(files, nil) {
 		j.run(r, []string{"-tags", "slow"})
 	}
 	if r.finish() {

@@ -1,9 +1,9 @@
 // Command runner runs a selection of the tests with "go test", and prints only what needs attention: failed tests,
 // skipped tests and one line per package. The Makefile calls it from the repository's root:
 //
-//	go run ./tests/runner [-tags TAGS | -concurrent] [-jobs N] [DIRECTORY...] [-- FLAGS OF GO TEST]
+//	go run ./tests/runner [FLAGS] [DIRECTORY...] [-- FLAGS OF GO TEST]
 //
-// Without -tags and -concurrent, it runs "go test ./...". Two environment variables serve .ci/run. If CI is set, a
+// Without a selection, it runs "go test ./...". Two environment variables serve .ci/run. If CI is set, a
 // skipped test is a failure unless allowedSkips lists it. If TEST_TIMES names a file, the runner appends the times of
 // the tests and packages to it.
 package main
@@ -26,28 +26,22 @@ func main() {
 	if i := slices.Index(args, "--"); i >= 0 {
 		args, testFlags = args[:i], args[i+1:]
 	}
-	tags := flag.String("tags", "", "run the tests that these comma-separated build tags add")
-	concurrent := flag.Bool("concurrent", false, "run the tests that are worth running under the race detector")
-	parallel := flag.Int("jobs", 2, "the number of packages that run at a time, with -tags or -concurrent")
+	var s selection
+	s.register(flag.CommandLine)
+	parallel := flag.Int("jobs", 2, "the number of packages that run at a time, if flags select the tests")
 	_ = flag.CommandLine.Parse(args) // exits on an error
-	dirs := flag.Args()
-	if len(dirs) == 0 {
-		dirs = []string{"."}
-	}
 
 	var jobs []job
 	var err error
-	switch {
-	case *tags != "":
-		jobs, err = taggedJobs(dirs, strings.Split(*tags, ","))
-		testFlags = append([]string{"-tags", *tags}, testFlags...)
-	case *concurrent:
-		jobs, err = concurrentJobs(dirs)
-	default:
-		for _, dir := range dirs {
-			jobs = append(jobs, job{pattern: strings.TrimSuffix(dir, "/") + "/..."})
-		}
-		*parallel = 1 // the go command runs the packages of a job in parallel
+	if s == (selection{}) && flag.NArg() == 0 {
+		jobs = []job{{pattern: "./..."}}
+	} else {
+		var files []goFile
+		files, err = goFiles()
+		jobs = s.jobs(files, flag.Args())
+	}
+	if s.tags != "" {
+		testFlags = append([]string{"-tags", s.tags}, testFlags...)
 	}
 	// A test that -short skips is checked by the run without -short.
 	r := &report{out: os.Stdout, times: io.Discard, strict: os.Getenv("CI") != "" && !slices.Contains(testFlags, "-short")}

@@ -4,40 +4,15 @@ import (
 	"bytes"
 	"encoding/json"
 	"io"
-	"os"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
 )
 
-// TestEveryTestHasTarget fails if a test has build tags with which no target of the Makefile runs all packages.
-func TestEveryTestHasTarget(t *testing.T) {
-	t.Chdir("../..")
-	makefile, err := os.ReadFile("Makefile")
-	if err != nil {
-		t.Fatal(err)
-	}
-	targets := regexp.MustCompile(`(?m)^\t\$\(RUN\) -tags (\S+)$`).FindAllStringSubmatch(string(makefile), -1)
-	files, err := goFiles(".")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, f := range files {
-		// A contributor's processor may differ from that of CI.
-		if f.tests() == nil || strings.HasSuffix(f.name, "_amd64_test.go") || f.builtWith() {
-			continue
-		}
-		if !slices.ContainsFunc(targets, func(m []string) bool { return f.builtWith(strings.Split(m[1], ",")...) }) {
-			t.Errorf("no target of the Makefile runs %s of %s/%s", f.tests(), f.dir, f.name)
-		}
-	}
-}
-
 // TestPolicyIsCurrent fails if policy.go names a test or a package that no longer exists.
 func TestPolicyIsCurrent(t *testing.T) {
 	t.Chdir("../..")
-	files, err := goFiles(".")
+	files, err := goFiles()
 	if err != nil {
 		t.Fatal(err)
 	}

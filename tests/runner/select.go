@@ -1,6 +1,7 @@
 package main
 
 import (
+	"flag"
 	"go/build"
 	"io/fs"
 	"maps"
@@ -13,6 +14,7 @@ import (
 
 var (
 	testFunction    = regexp.MustCompile(`(?m)^func ((?:Test|Fuzz|Example)\w*)\(`)
+	usesSeed        = regexp.MustCompile(`testrand\.(Seed|New)\(`)
 	startsGoroutine = regexp.MustCompile(`(?m)^\s*go \pL|\.(Go|AfterFunc)\(`)
 )
 
@@ -22,27 +24,22 @@ type goFile struct {
 	text      []byte
 }
 
-// goFiles returns the Go files in and below dirs, except in the directories that the go command ignores.
-func goFiles(dirs ...string) (files []goFile, err error) {
-	for _, root := range dirs {
-		err := filepath.WalkDir(root, func(path string, e fs.DirEntry, err error) error {
-			switch {
-			case err != nil:
-				return err
-			case e.IsDir() && path != root && (e.Name() == "testdata" || strings.ContainsAny(e.Name()[:1], "._")):
-				return filepath.SkipDir
-			case !e.IsDir() && strings.HasSuffix(path, ".go"):
-				text, err := os.ReadFile(path)
-				files = append(files, goFile{filepath.Dir(path), e.Name(), text})
-				return err
-			}
-			return nil
-		})
-		if err != nil {
-			return nil, err
+// goFiles returns the Go files below the working directory, except in the directories that the go command ignores.
+func goFiles() (files []goFile, err error) {
+	err = filepath.WalkDir(".", func(path string, e fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case e.IsDir() && path != "." && (e.Name() == "testdata" || strings.ContainsAny(e.Name()[:1], "._")):
+			return filepath.SkipDir
+		case !e.IsDir() && strings.HasSuffix(path, ".go"):
+			text, err := os.ReadFile(path)
+			files = append(files, goFile{filepath.Dir(path), e.Name(), text})
+			return err
 		}
-	}
-	return files, nil
+		return nil
+	})
+	return files, err
 }
 
 // builtWith reports whether the file is part of a build with the given tags. A malformed file is, so that the compiler
@@ -67,31 +64,70 @@ func (f goFile) tests() (names []string) {
 	return names
 }
 
-// taggedJobs selects the tests that are built with the tags but not without them.
-func taggedJobs(dirs, tags []string) ([]job, error) {
-	files, err := goFiles(dirs...)
-	return jobsOf(files, func(f goFile) bool { return f.builtWith(tags...) && !f.builtWith() }), err
+// within reports whether the file is in or below one of the directories.
+func (f goFile) within(dirs []string) bool {
+	return slices.ContainsFunc(dirs, func(dir string) bool {
+		dir = filepath.Clean(dir)
+		return dir == "." || strings.HasPrefix(f.dir+"/", dir+"/")
+	})
 }
 
-// concurrentJobs selects the untagged tests of the packages that start goroutines.
-func concurrentJobs(dirs []string) ([]job, error) {
-	files, err := goFiles(dirs...)
-	concurrent := make(map[string]bool)
-	for _, f := range files {
-		concurrent[f.dir] = concurrent[f.dir] || startsGoroutine.Match(f.text)
+// selection holds the flags that select tests. A test must satisfy all of them. The zero value selects the untagged tests.
+type selection struct {
+	tags, except       string
+	gate, skipGate     bool
+	concurrent, seeded bool
+}
+
+func (s *selection) register(flags *flag.FlagSet) {
+	flags.StringVar(&s.tags, "tags", "", "run the tests that these comma-separated build tags add")
+	flags.StringVar(&s.except, "except", "", "omit these space-separated directories")
+	flags.BoolVar(&s.gate, "gate", false, "run only the tests that gate.go lists")
+	flags.BoolVar(&s.skipGate, "skip-gate", false, "omit the tests that gate.go lists")
+	flags.BoolVar(&s.concurrent, "concurrent", false, "run only the tests that are worth running under the race detector")
+	flags.BoolVar(&s.seeded, "seeded", false, "run only the test files that take a seed from package testrand")
+}
+
+// matches applies the flags that depend only on the file.
+func (s selection) matches(f goFile) bool {
+	switch {
+	case !strings.HasSuffix(f.name, "_test.go"), f.within(strings.Fields(s.except)):
+		return false
+	case s.seeded && !usesSeed.Match(f.text):
+		return false
+	case s.concurrent && slices.Contains(mostlySequential, f.dir) && !startsGoroutine.Match(f.text):
+		return false
+	case s.tags == "":
+		return f.builtWith()
 	}
-	return jobsOf(files, func(f goFile) bool {
-		return f.builtWith() && concurrent[f.dir] && (!slices.Contains(mostlySequential, f.dir) || startsGoroutine.Match(f.text))
-	}), err
+	return f.builtWith(strings.Split(s.tags, ",")...) && !f.builtWith()
 }
 
-// jobsOf returns one job for each package that has tests in the selected files, in the order in which they should start.
-func jobsOf(files []goFile, selected func(goFile) bool) (jobs []job) {
+// jobs returns one job for each package that has selected tests, in the order in which they should start. If dirs is not
+// empty, it considers only the files in and below these directories.
+func (s selection) jobs(files []goFile, dirs []string) (jobs []job) {
 	tests := make(map[string][]string)
+	hasGoroutines := make(map[string]bool)
 	for _, f := range files {
-		if names := f.tests(); names != nil && selected(f) {
-			tests[f.dir] = append(tests[f.dir], names...)
+		if len(dirs) > 0 && !f.within(dirs) {
+			continue
 		}
+		if s.concurrent && !hasGoroutines[f.dir] {
+			hasGoroutines[f.dir] = startsGoroutine.Match(f.text)
+		}
+		if !s.matches(f) {
+			continue
+		}
+		for _, name := range f.tests() {
+			listed := slices.Contains(gateTests[f.dir], name)
+			if s.gate && !listed || s.skipGate && listed {
+				continue
+			}
+			tests[f.dir] = append(tests[f.dir], name)
+		}
+	}
+	if s.concurrent {
+		maps.DeleteFunc(tests, func(dir string, _ []string) bool { return !hasGoroutines[dir] })
 	}
 	for _, dir := range slices.Concat(slowest, slices.Sorted(maps.Keys(tests))) {
 		if tests[dir] != nil {

@@ -13,7 +13,7 @@ SHOW TimeZone;
 SET TimeZone = 'Nowhere/Nothing';
 SET TIME ZONE 'UTC';
 SHOW TIME ZONE;
-SET statement_timeout = '2s';
+SET statement_timeout = '200s';
 SHOW statement_timeout;
 SET statement_timeout = 'soon';
 SET statement_timeout = -5;

@@ -1,0 +1,20 @@
+package main
+
+// gateTests lists, by directory, the tests with the tag integration or cluster that .ci/run includes. "make full" runs the
+// others. A listed test must not assert a real duration, and may use only the programs of ".ci/install gate".
+var gateTests = map[string][]string{
+	// The SQL corpus.
+	"tests/sql/pgcompare": {
+		"TestMatchesPostgres", "TestSerializableMatchesPostgres", "TestPsqlCommands", "TestPLpgSQL", "TestTriggers",
+		"TestPrivileges", "TestRowSecurity", "TestTinyConfigurationSpills",
+	},
+	"tests/sql/drivers": {
+		"TestPgxModes", "TestPgxValues", "TestPgxTransactions", "TestPqStatements", "TestPqValues", "TestPqTransactions",
+		"TestPsycopg2", "TestJDBC",
+	},
+	"tests/docexamples":        {"TestTour", "TestSQL", "TestDocuments"},
+	"tests/cluster/operations": {"TestAcknowledgedWritesSurviveKill"},
+	"tests/cluster/policies":   {"TestPluginCleanup"},
+	"tests/cluster/restore":    {"TestRestorePlugin"},
+	"tests/cluster/scaleout":   {"TestRollingUpgrade"},
+}
