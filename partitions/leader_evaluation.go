@@ -27,6 +27,9 @@ const (
 	// optimisticRounds is how many times a command is re-evaluated after concurrent writes before it takes a latch
 	// that blocks further writers.
 	optimisticRounds = 3
+	// minEvaluationPause and maxEvaluationPause bound the backoff of an evaluation that has found a locked object.
+	minEvaluationPause = 100 * time.Microsecond
+	maxEvaluationPause = 2 * time.Millisecond
 	// noWaitTimeout is how long a no-wait command waits for conflicting commands that were admitted before it.
 	// abortTimeout limits the time for discarding staged changes.
 	noWaitTimeout = 100 * time.Millisecond

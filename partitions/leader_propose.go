@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/lib/backoff"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -72,6 +73,7 @@ func executeEvaluated(ctx context.Context, replicas []*replica, commands []parti
 		list[i], reads = v, append(reads, v.reads)
 	}
 	began := time.Now()
+	var pause backoff.Exponential
 evaluating:
 	for round := 0; ; round++ {
 		ready, all := slices.Clone(commands), true
@@ -88,8 +90,11 @@ evaluating:
 			}
 			if vote.Rejection != nil && vote.Rejection.Reason == command.Locked && (v.wait == 0 || time.Since(began) < v.wait) {
 				// The wait timed out. Release the latch so that it does not block other writers needlessly, then
-				// retry.
+				// retry. A no-wait evaluation is rejected at once, so it would spin without the pause.
 				v.reads.unlatch()
+				if !backoff.Sleep(ctx, pause.Next(minEvaluationPause, maxEvaluationPause)) {
+					return nil, ctx.Err()
+				}
 				round = -1
 				continue evaluating
 			}
