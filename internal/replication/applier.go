@@ -8,12 +8,12 @@ import (
 	"io"
 	"runtime/debug"
 	"slices"
-	"sync"
 	"syscall"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/ssmr/ssmr/internal/hlc"
+	"github.com/ssmr/ssmr/internal/lib/sleeplock"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage"
 	"github.com/ssmr/ssmr/internal/testhooks/crashpoint"
@@ -42,7 +42,7 @@ type applier struct {
 	space      *storage.Space
 	newMachine func(object.StateMachineID) (StateMachine, error)
 
-	mu                sync.Mutex // held while entries are applied; guards the fields below
+	mu                sleeplock.Mutex // held while entries are applied; guards the fields below
 	machines          map[object.StateMachineID]*Machine
 	index             uint64 // last entry applied to the batch or committed
 	term              uint64

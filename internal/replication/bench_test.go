@@ -3,14 +3,13 @@ package replication
 import (
 	"context"
 	"fmt"
-	"net"
 	"sync/atomic"
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
-	"github.com/ssmr/ssmr/internal/transport"
+	"github.com/ssmr/ssmr/internal/transport/transporttest"
 )
 
 // sink is a state machine that stores each command unchanged.
@@ -29,24 +28,13 @@ func (sink) Apply(e Entry, b *storage.Batch) ([]any, error) {
 
 // realNodes starts nodes that use TCP and real disks.
 func realNodes(b *testing.B, nodes, groups int, config func(*Config)) []*Host {
-	peers := make(map[object.NodeID]string)
 	var ids []object.NodeID
-	listeners := make(map[object.NodeID]net.Listener)
 	for i := range nodes {
-		id := object.NodeID(rune('a' + i))
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			b.Fatal(err)
-		}
-		ids, listeners[id], peers[id] = append(ids, id), l, l.Addr().String()
+		ids = append(ids, object.NodeID(rune('a'+i)))
 	}
 	var hosts []*Host
-	for _, id := range ids {
+	for _, t := range transporttest.Connect(b, ids...) {
 		dir := b.TempDir()
-		t, err := transport.Listen(listeners[id], transport.Config{Node: id, Cluster: "bench", Peers: peers})
-		if err != nil {
-			b.Fatal(err)
-		}
 		state, err := storage.Open(dir+"/state", storage.Options{})
 		if err != nil {
 			b.Fatal(err)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/hlc"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/internal/transport"
 )
@@ -18,8 +19,9 @@ func (n *testNode) Clock() *hlc.Clock { return &n.clock }
 
 const someTime = 1000 * hlc.Tick
 
-func TestReadAt(t *testing.T) {
-	t.Parallel()
+func TestReadAt(t *testing.T) { bubble.Test(t, testReadAt) }
+
+func testReadAt(t *testing.T) {
 	c := newStableLeaderCluster(t, nil)
 	leader := c.leader()
 	leader.node.clock.Observe(someTime)
@@ -61,8 +63,9 @@ func TestReadAt(t *testing.T) {
 }
 
 // The clock of a Raft group never goes back, even if the nodes' clocks do.
-func TestClockIsPartOfTheState(t *testing.T) {
-	t.Parallel()
+func TestClockIsPartOfTheState(t *testing.T) { bubble.Test(t, testClockIsPartOfTheState) }
+
+func testClockIsPartOfTheState(t *testing.T) {
 	c := newTestCluster(t, 3, func(_ object.NodeID, cfg *Config) {
 		cfg.Limits.SnapshotBytes, cfg.Limits.TrailingBytes, cfg.Limits.TrailingEntries = 10<<10, 1, 1
 	})
@@ -97,8 +100,9 @@ func TestClockIsPartOfTheState(t *testing.T) {
 }
 
 // TestStampAwaitsPhysicalTime gives the leader the clock of a restarted node, which has only the timestamp of its last entry.
-func TestStampAwaitsPhysicalTime(t *testing.T) {
-	t.Parallel()
+func TestStampAwaitsPhysicalTime(t *testing.T) { bubble.Test(t, testStampAwaitsPhysicalTime) }
+
+func testStampAwaitsPhysicalTime(t *testing.T) {
 	now := time.Now()
 	c := newStableLeaderCluster(t, func(_ object.NodeID, cfg *Config) {
 		clock := transport.ClockOf(cfg.Network)

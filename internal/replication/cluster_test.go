@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"log/slog"
@@ -20,13 +19,6 @@ import (
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/internal/transport"
 )
-
-// TestMain raises the default of -parallel, because the parallel tests mostly wait for elections and timeouts. Tests
-// that keep a processor busy must not call t.Parallel.
-func TestMain(m *testing.M) {
-	_ = flag.Set("test.parallel", "8")
-	m.Run()
-}
 
 // counters is a state machine that stores named counters. The command "name n" adds n to a counter and returns the
 // new value. The total of all counters is derived state that is kept only in memory.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage/storagetest"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 )
 
@@ -55,7 +56,10 @@ func wantConflict(t *testing.T, c *testCluster) {
 }
 
 func TestLogConflictStopsReplicaWithCommittedWrite(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testLogConflictStopsReplicaWithCommittedWrite)
+}
+
+func testLogConflictStopsReplicaWithCommittedWrite(t *testing.T) {
 	c := loseAcknowledgedWrite(t, nil, func(c *testCluster) { c.stop("a") })
 	c.add("later 1")
 	wantConflict(t, c)
@@ -65,8 +69,9 @@ func TestLogConflictStopsReplicaWithCommittedWrite(t *testing.T) {
 }
 
 // The leader has truncated the conflicting entries from its log, so it would send a snapshot instead.
-func TestConflictAfterLogTruncation(t *testing.T) {
-	t.Parallel()
+func TestConflictAfterLogTruncation(t *testing.T) { bubble.Test(t, testConflictAfterLogTruncation) }
+
+func testConflictAfterLogTruncation(t *testing.T) {
 	c := loseAcknowledgedWrite(t, func(_ object.NodeID, cfg *Config) {
 		cfg.Limits.SnapshotBytes, cfg.Limits.TrailingEntries = 10<<10, 1
 	}, func(c *testCluster) { c.stop("a") })
@@ -81,8 +86,9 @@ func TestConflictAfterLogTruncation(t *testing.T) {
 }
 
 // After a kill, the state lacks the write, and only the attempts file shows that it was committed.
-func TestConflictAfterKill(t *testing.T) {
-	t.Parallel()
+func TestConflictAfterKill(t *testing.T) { bubble.Test(t, testConflictAfterKill) }
+
+func testConflictAfterKill(t *testing.T) {
 	attempts, err := OpenApplyAttempts(t.TempDir() + "/attempts")
 	if err != nil {
 		t.Fatal(err)
@@ -99,7 +105,10 @@ func TestConflictAfterKill(t *testing.T) {
 // A follower that is merely lagging must not be reported as conflicting. Its newest committed entry may be in the
 // leader's log, in the leader's term history, or in a term history that the leader received with a snapshot.
 func TestLaggingReplicaReportsNoConflict(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testLaggingReplicaReportsNoConflict)
+}
+
+func testLaggingReplicaReportsNoConflict(t *testing.T) {
 	c := newStableLeaderCluster(t, func(_ object.NodeID, cfg *Config) {
 		cfg.Limits.SnapshotBytes, cfg.Limits.TrailingEntries = 10<<10, 1
 	})
@@ -126,7 +135,9 @@ func TestLaggingReplicaReportsNoConflict(t *testing.T) {
 }
 
 // Two leaders of the same term can be elected if a voter forgets its vote.
-func TestConflictWithinSameTerm(t *testing.T) {
+func TestConflictWithinSameTerm(t *testing.T) { bubble.Test(t, testConflictWithinSameTerm) }
+
+func testConflictWithinSameTerm(t *testing.T) {
 	c := newTestCluster(t, 1, nil)
 	c.add("x 1")
 	g := c.leader().group
@@ -145,7 +156,10 @@ func TestConflictWithinSameTerm(t *testing.T) {
 }
 
 func TestUnadmittedNodeDoesNotParticipate(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testUnadmittedNodeDoesNotParticipate)
+}
+
+func testUnadmittedNodeDoesNotParticipate(t *testing.T) {
 	rejected := errors.New("not admitted")
 	c := newTestCluster(t, 3, func(id object.NodeID, cfg *Config) {
 		if id == "c" {
@@ -164,6 +178,10 @@ func TestUnadmittedNodeDoesNotParticipate(t *testing.T) {
 
 // The log store is restored from an old copy while the state store is current.
 func TestStateAheadOfLogIsReportedAsDamage(t *testing.T) {
+	bubble.Test(t, testStateAheadOfLogIsReportedAsDamage)
+}
+
+func testStateAheadOfLogIsReportedAsDamage(t *testing.T) {
 	c := newTestCluster(t, 1, nil)
 	c.add("x 1")
 	r := c.replicas["a"]
@@ -191,7 +209,10 @@ func startOn(t *testing.T, c *testCluster, stateDisk, logDisk *storagetest.Disk)
 
 // A leader that has been deposed lacks the entries that its successor has committed. That is not a conflict.
 func TestDeposedLeaderReportsNoConflict(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testDeposedLeaderReportsNoConflict)
+}
+
+func testDeposedLeaderReportsNoConflict(t *testing.T) {
 	c := newTestCluster(t, 3, nil)
 	c.add("x 1")
 	old := c.leader()

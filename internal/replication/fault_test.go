@@ -15,6 +15,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage"
 	"github.com/ssmr/ssmr/internal/storage/storagetest"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/internal/transport"
 )
@@ -24,9 +25,8 @@ var errDisk = errors.New("disk is broken")
 // A leader that cannot sync its log acknowledges nothing more and stops. The other replicas continue with all
 // acknowledged writes.
 func TestLeaderDiskFailure(t *testing.T) {
-	t.Parallel()
 	for name, op := range map[string]storagetest.Op{"sync": storagetest.Sync, "write": storagetest.Write} {
-		t.Run(name, func(t *testing.T) {
+		bubble.Run(t, name, func(t *testing.T) {
 			c := newTestCluster(t, 3, nil)
 			want := c.add("x 1")
 			leader := c.leader()
@@ -62,7 +62,9 @@ func TestLeaderDiskFailure(t *testing.T) {
 	}
 }
 
-func TestFollowerDiskFailure(t *testing.T) {
+func TestFollowerDiskFailure(t *testing.T) { bubble.Test(t, testFollowerDiskFailure) }
+
+func testFollowerDiskFailure(t *testing.T) {
 	c := newStableLeaderCluster(t, nil)
 	c.add("x 1")
 	follower := c.follower()
@@ -81,8 +83,9 @@ func TestFollowerDiskFailure(t *testing.T) {
 }
 
 // Writes to the state store are not synced, so a sync failure only shows when a snapshot is taken.
-func TestStateStoreDiskFailure(t *testing.T) {
-	t.Parallel()
+func TestStateStoreDiskFailure(t *testing.T) { bubble.Test(t, testStateStoreDiskFailure) }
+
+func testStateStoreDiskFailure(t *testing.T) {
 	c := newTestCluster(t, 3, nil)
 	c.add("x 1")
 	leader := c.leader()
@@ -106,7 +109,9 @@ func TestStateStoreDiskFailure(t *testing.T) {
 }
 
 // A node must fail to start if its log store and state store do not belong together.
-func TestMismatchedLogAndStateStores(t *testing.T) {
+func TestMismatchedLogAndStateStores(t *testing.T) { bubble.Test(t, testMismatchedLogAndStateStores) }
+
+func testMismatchedLogAndStateStores(t *testing.T) {
 	c := newTestCluster(t, 1, func(_ object.NodeID, cfg *Config) {
 		cfg.Limits.SnapshotBytes, cfg.Limits.TrailingBytes, cfg.Limits.TrailingEntries = 10<<10, 1, 1
 	})
@@ -131,8 +136,9 @@ func TestMismatchedLogAndStateStores(t *testing.T) {
 
 // If a snapshot stream breaks at any byte, the follower keeps its old state and receives the snapshot on the next
 // attempt.
-func TestBrokenSnapshotStream(t *testing.T) {
-	t.Parallel()
+func TestBrokenSnapshotStream(t *testing.T) { bubble.Test(t, testBrokenSnapshotStream) }
+
+func testBrokenSnapshotStream(t *testing.T) {
 	c := newStableLeaderCluster(t, func(_ object.NodeID, cfg *Config) {
 		cfg.Limits.SnapshotBytes, cfg.Limits.TrailingBytes, cfg.Limits.TrailingEntries = 10<<10, 1, 1
 	})
@@ -158,7 +164,9 @@ func TestBrokenSnapshotStream(t *testing.T) {
 
 // The transport itself retries entries for an unreachable follower for as long as this replica is the leader. It
 // does not leave that to the Raft library, whose backoff grows to seconds.
-func TestUnreachableFollowerIsRetried(t *testing.T) {
+func TestUnreachableFollowerIsRetried(t *testing.T) { bubble.Test(t, testUnreachableFollowerIsRetried) }
+
+func testUnreachableFollowerIsRetried(t *testing.T) {
 	c := newStableLeaderCluster(t, nil)
 	c.add("x 1")
 	leader, f := c.leader(), c.follower()
@@ -219,7 +227,9 @@ func TestUnreachableFollowerIsRetried(t *testing.T) {
 	c.net.block(nil)
 }
 
-func TestHostRejectsInvalidConfig(t *testing.T) {
+func TestHostRejectsInvalidConfig(t *testing.T) { bubble.Test(t, testHostRejectsInvalidConfig) }
+
+func testHostRejectsInvalidConfig(t *testing.T) {
 	disk := storagetest.NewDisk()
 	state, err := storage.Open("state", storage.Options{FS: disk.FS()})
 	if err != nil {
@@ -281,8 +291,9 @@ func TestHostRejectsInvalidConfig(t *testing.T) {
 
 // Power fails after a received snapshot has been installed in the state store, but before the log store has
 // recorded it.
-func TestCrashBetweenStateAndLog(t *testing.T) {
-	t.Parallel()
+func TestCrashBetweenStateAndLog(t *testing.T) { bubble.Test(t, testCrashBetweenStateAndLog) }
+
+func testCrashBetweenStateAndLog(t *testing.T) {
 	c := newStableLeaderCluster(t, func(_ object.NodeID, cfg *Config) {
 		cfg.Limits.SnapshotBytes, cfg.Limits.TrailingEntries = 10<<10, 1
 	})
@@ -312,7 +323,9 @@ func TestCrashBetweenStateAndLog(t *testing.T) {
 }
 
 // A follower that needs a snapshot catches up even while the leader keeps writing and repeatedly compacts its log.
-func TestCatchUpUnderLoad(t *testing.T) {
+func TestCatchUpUnderLoad(t *testing.T) { bubble.Test(t, testCatchUpUnderLoad) }
+
+func testCatchUpUnderLoad(t *testing.T) {
 	c := newStableLeaderCluster(t, func(_ object.NodeID, cfg *Config) {
 		cfg.Limits.SnapshotBytes, cfg.Limits.TrailingBytes, cfg.Limits.TrailingEntries = 50<<10, 10<<10, 20
 	})
@@ -325,6 +338,7 @@ func TestCatchUpUnderLoad(t *testing.T) {
 		wg.Go(func() {
 			for n := 0; ctx.Err() == nil; n++ {
 				_, _ = leader.group.Propose(ctx, fmt.Appendf(nil, "w%d.%d %s", i, n%500, strings.Repeat("p", 1000)))
+				time.Sleep(20 * time.Millisecond)
 			}
 		})
 	}

@@ -4,10 +4,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 )
 
-func TestFollowerLeases(t *testing.T) {
+func TestFollowerLeases(t *testing.T) { bubble.Test(t, testFollowerLeases) }
+
+func testFollowerLeases(t *testing.T) {
 	clock := newManualClock()
 	g := &visibilityGate{clock: clock}
 	if !g.grantFollowerLease() {
@@ -41,7 +44,10 @@ func TestFollowerLeases(t *testing.T) {
 
 // A new leader waits until any follower leases that the previous leader granted have expired.
 func TestNewLeaderWaitsForOldFollowerLeases(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testNewLeaderWaitsForOldFollowerLeases)
+}
+
+func testNewLeaderWaitsForOldFollowerLeases(t *testing.T) {
 	c := newTestCluster(t, 3, nil)
 	c.add("x 1")
 	before := c.leader()
@@ -59,8 +65,9 @@ func TestNewLeaderWaitsForOldFollowerLeases(t *testing.T) {
 }
 
 // A follower that holds a lease serves reads without asking the leader. A write waits until the lease expires.
-func TestFollowerReadUnderLease(t *testing.T) {
-	t.Parallel()
+func TestFollowerReadUnderLease(t *testing.T) { bubble.Test(t, testFollowerReadUnderLease) }
+
+func testFollowerReadUnderLease(t *testing.T) {
 	c := newTestCluster(t, 3, nil)
 	c.add("x 1")
 	f := c.follower()

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 )
 
@@ -52,8 +53,9 @@ func (c *testCluster) follows(r *replica, want int64) {
 }
 
 // A follower read sees every write that was acknowledged before the read started.
-func TestFollowerRead(t *testing.T) {
-	t.Parallel()
+func TestFollowerRead(t *testing.T) { bubble.Test(t, testFollowerRead) }
+
+func testFollowerRead(t *testing.T) {
 	c := newStableLeaderCluster(t, nil)
 	for i := range int64(20) {
 		c.add("x 1")
@@ -73,6 +75,10 @@ func TestFollowerRead(t *testing.T) {
 // A follower read must see the state at exactly the index that the leader reported. A write that the follower
 // applies during the read may not have been applied by the leader yet.
 func TestFollowerReadSeesExactReadIndex(t *testing.T) {
+	bubble.Test(t, testFollowerReadSeesExactReadIndex)
+}
+
+func testFollowerReadSeesExactReadIndex(t *testing.T) {
 	c := newStableLeaderCluster(t, nil)
 	c.add("x 1")
 	f := c.follower()
@@ -106,7 +112,10 @@ func TestFollowerReadSeesExactReadIndex(t *testing.T) {
 
 // A failed read diverts the next reads to the leader, even if they come after the backoff period.
 func TestInfrequentReadsAvoidLaggingFollower(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testInfrequentReadsAvoidLaggingFollower)
+}
+
+func testInfrequentReadsAvoidLaggingFollower(t *testing.T) {
 	c := newStableLeaderCluster(t, nil)
 	c.add("x 1")
 	f := c.follower()
@@ -132,7 +141,10 @@ func TestInfrequentReadsAvoidLaggingFollower(t *testing.T) {
 // A leader whose lease has expired does not report a read index, even if it does not know yet that another leader
 // was elected.
 func TestFollowerReadWithExpiredLeaderLease(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testFollowerReadWithExpiredLeaderLease)
+}
+
+func testFollowerReadWithExpiredLeaderLease(t *testing.T) {
 	c := newTestCluster(t, 3, nil)
 	old := c.leader()
 	f := c.follower()
@@ -158,7 +170,9 @@ func TestFollowerReadWithExpiredLeaderLease(t *testing.T) {
 }
 
 // A disconnected follower serves no reads. After it reconnects, it serves the current state.
-func TestFollowerReadDuringNetsplit(t *testing.T) {
+func TestFollowerReadDuringNetsplit(t *testing.T) { bubble.Test(t, testFollowerReadDuringNetsplit) }
+
+func testFollowerReadDuringNetsplit(t *testing.T) {
 	c := newStableLeaderCluster(t, nil)
 	c.add("x 1")
 	f := c.follower()
@@ -176,7 +190,10 @@ func TestFollowerReadDuringNetsplit(t *testing.T) {
 
 // A follower that restores a snapshot either serves the new state or rejects the read.
 func TestFollowerReadDuringSnapshotRestore(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testFollowerReadDuringSnapshotRestore)
+}
+
+func testFollowerReadDuringSnapshotRestore(t *testing.T) {
 	c := newStableLeaderCluster(t, func(_ object.NodeID, cfg *Config) {
 		cfg.Limits.SnapshotEntries, cfg.Limits.TrailingEntries, cfg.Limits.TrailingBytes = 100, 10, 1000
 	})
@@ -202,7 +219,10 @@ func TestFollowerReadDuringSnapshotRestore(t *testing.T) {
 
 // Reads that arrive while a read index request is in flight share the next request.
 func TestFollowerReadsShareReadIndexRequests(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testFollowerReadsShareReadIndexRequests)
+}
+
+func testFollowerReadsShareReadIndexRequests(t *testing.T) {
 	c := newTestCluster(t, 3, func(_ object.NodeID, cfg *Config) { cfg.Timing.Heartbeat = 2 * time.Second })
 	c.add("x 1")
 	f := c.follower()

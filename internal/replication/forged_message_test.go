@@ -6,11 +6,16 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 )
 
 // A forged message must not advance a Raft group to the maximum term, after which no leader could be elected.
 func TestImplausibleMessagesAreRejected(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testImplausibleMessagesAreRejected)
+}
+
+func testImplausibleMessagesAreRejected(t *testing.T) {
 	c := newTestCluster(t, 3, nil)
 	c.add("x 1")
 	f := c.follower()

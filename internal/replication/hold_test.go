@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/internal/transport"
 )
@@ -48,7 +49,9 @@ func mustHold(t *testing.T, g *visibilityGate, limit time.Duration) uint64 {
 }
 
 // A batch waits until the last of several overlapping holds is released.
-func TestGateWaitsForTheLastHold(t *testing.T) {
+func TestGateWaitsForTheLastHold(t *testing.T) { bubble.Test(t, testGateWaitsForTheLastHold) }
+
+func testGateWaitsForTheLastHold(t *testing.T) {
 	g := &visibilityGate{clock: newManualClock()}
 	first := mustHold(t, g, time.Second)
 	second := mustHold(t, g, time.Millisecond)
@@ -76,7 +79,9 @@ func TestGateWaitsForTheLastHold(t *testing.T) {
 }
 
 // A hold is broken only after its time limit has passed and a batch has become visible.
-func TestGateHoldExpires(t *testing.T) {
+func TestGateHoldExpires(t *testing.T) { bubble.Test(t, testGateHoldExpires) }
+
+func testGateHoldExpires(t *testing.T) {
 	clock := newManualClock()
 	g := &visibilityGate{clock: clock}
 	lost := mustHold(t, g, 20*time.Millisecond)
@@ -110,7 +115,9 @@ func TestGateHoldExpires(t *testing.T) {
 const testHoldLimit = 100 * time.Millisecond
 
 // A continuous series of holds does not block a batch forever.
-func TestGateHoldsDoNotStarveWrites(t *testing.T) {
+func TestGateHoldsDoNotStarveWrites(t *testing.T) { bubble.Test(t, testGateHoldsDoNotStarveWrites) }
+
+func testGateHoldsDoNotStarveWrites(t *testing.T) {
 	clock := newManualClock()
 	g := &visibilityGate{clock: clock}
 	last := mustHold(t, g, time.Second)
@@ -139,6 +146,10 @@ func TestGateHoldsDoNotStarveWrites(t *testing.T) {
 
 // A batch waits for both follower leases and holds, whichever ends later.
 func TestGateWaitsForHoldsAndFollowerLeases(t *testing.T) {
+	bubble.Test(t, testGateWaitsForHoldsAndFollowerLeases)
+}
+
+func testGateWaitsForHoldsAndFollowerLeases(t *testing.T) {
 	clock := newManualClock()
 	g := &visibilityGate{clock: clock}
 	if !g.grantFollowerLease() {
@@ -249,7 +260,9 @@ func (r *replica) lastIndex() uint64 {
 
 // During a hold, a newer write is neither acknowledged nor visible on the leader or a follower. Log replication
 // continues.
-func TestHold(t *testing.T) {
+func TestHold(t *testing.T) { bubble.Test(t, testHold) }
+
+func testHold(t *testing.T) {
 	clock, config := stoppableClocks()
 	c := newStableLeaderCluster(t, config)
 	leader, f := c.leader(), c.follower()
@@ -302,7 +315,10 @@ func TestHold(t *testing.T) {
 // The hold of a leader whose process was suspended is not valid, because a new leader may have committed writes
 // meanwhile.
 func TestHoldOfSuspendedLeaderIsInvalid(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testHoldOfSuspendedLeaderIsInvalid)
+}
+
+func testHoldOfSuspendedLeaderIsInvalid(t *testing.T) {
 	clock, config := clocks()
 	c := newTestCluster(t, 3, config)
 	c.add("x 1")
@@ -324,7 +340,9 @@ func TestHoldOfSuspendedLeaderIsInvalid(t *testing.T) {
 }
 
 // A leader change breaks a hold immediately.
-func TestHoldEndsWithLeadership(t *testing.T) {
+func TestHoldEndsWithLeadership(t *testing.T) { bubble.Test(t, testHoldEndsWithLeadership) }
+
+func testHoldEndsWithLeadership(t *testing.T) {
 	clock, config := clocks()
 	c := newStableLeaderCluster(t, config)
 	c.add("x 1")
@@ -352,7 +370,9 @@ func TestHoldEndsWithLeadership(t *testing.T) {
 
 // If leases are disabled, Release confirms the leadership with the followers. It returns false if they do not
 // respond.
-func TestHoldWithoutLease(t *testing.T) {
+func TestHoldWithoutLease(t *testing.T) { bubble.Test(t, testHoldWithoutLease) }
+
+func testHoldWithoutLease(t *testing.T) {
 	c := newStableLeaderCluster(t, func(_ object.NodeID, cfg *Config) { cfg.Timing.NoLease = true })
 	c.add("x 1")
 	poll.Until(t, "a hold", func() bool {
@@ -371,7 +391,9 @@ func TestHoldWithoutLease(t *testing.T) {
 }
 
 // If the function passed to Hold fails, no hold remains.
-func TestFailedHoldIsReleased(t *testing.T) {
+func TestFailedHoldIsReleased(t *testing.T) { bubble.Test(t, testFailedHoldIsReleased) }
+
+func testFailedHoldIsReleased(t *testing.T) {
 	c := newTestCluster(t, 1, nil)
 	c.add("x 1")
 	failure := errors.New("failure")
@@ -417,6 +439,10 @@ func (c *testCluster) pair(ctx context.Context, groups [2]map[object.NodeID]*rep
 // fail. Each write to the second Raft group starts after the matching write to the first was acknowledged, so the
 // second must never be ahead.
 func TestHoldsAcrossRaftGroupsAreConsistent(t *testing.T) {
+	bubble.Test(t, testHoldsAcrossRaftGroupsAreConsistent)
+}
+
+func testHoldsAcrossRaftGroupsAreConsistent(t *testing.T) {
 	c := newTestCluster(t, 3, nil)
 	groups := [2]map[object.NodeID]*replica{c.replicas, make(map[object.NodeID]*replica)}
 	second := &testCluster{t: t, net: c.net, peers: c.peers, replicas: groups[1]}
@@ -433,7 +459,7 @@ func TestHoldsAcrossRaftGroupsAreConsistent(t *testing.T) {
 	var written, sure atomic.Int64
 	var wg sync.WaitGroup
 	write := func(c *testCluster, want int64) {
-		for ctx.Err() == nil {
+		for ; ctx.Err() == nil; time.Sleep(testLatency) {
 			for _, r := range c.replicas {
 				result, err := r.group.Propose(ctx, []byte("x 1"))
 				switch {
@@ -459,7 +485,7 @@ func TestHoldsAcrossRaftGroupsAreConsistent(t *testing.T) {
 	})
 	for range 3 {
 		wg.Go(func() {
-			for ctx.Err() == nil {
+			for ; ctx.Err() == nil; time.Sleep(testLatency) {
 				before := written.Load()
 				values, ok := c.pair(ctx, groups)
 				if !ok {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/hlc"
+	"github.com/ssmr/ssmr/internal/lib/sleeplock"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/testhooks/inject"
 	"github.com/ssmr/ssmr/internal/transport"
@@ -30,8 +31,8 @@ type Host struct {
 	transferPacer    transferPacer
 	readIndexClients sync.Map // object.NodeID -> *readIndexClient
 
-	creatingChild sync.Mutex // keeps a replica from starting while a split creates it
-	newChildren   sync.Map   // object.RaftGroupID -> MemberID of the parent's leader, until the child starts
+	creatingChild sleeplock.Mutex // keeps a replica from starting while a split creates it
+	newChildren   sync.Map        // object.RaftGroupID -> MemberID of the parent's leader, until the child starts
 
 	mu       sync.RWMutex // guards the fields below
 	groups   map[object.RaftGroupID]*RaftGroup

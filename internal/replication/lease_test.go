@@ -12,7 +12,9 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/ssmr/ssmr/internal/lib/sleeplock"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/internal/transport"
 )
@@ -218,7 +220,10 @@ func TestNoVoteRightAfterRestart(t *testing.T) {
 // last heartbeats are still in its sockets. It must not take them as proof that it is still the leader (see "Leader
 // reads" in DESIGN.md).
 func TestSuspendedLeaderServesNoStaleRead(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testSuspendedLeaderServesNoStaleRead)
+}
+
+func testSuspendedLeaderServesNoStaleRead(t *testing.T) {
 	// Long timeouts keep node a from noticing that it has lost contact with the others, as if its process had been
 	// suspended.
 	c := newTestCluster(t, 3, func(id object.NodeID, cfg *Config) {
@@ -274,8 +279,9 @@ func TestSuspendedLeaderServesNoStaleRead(t *testing.T) {
 }
 
 // A leader on the minority side of a network partition never serves a stale read. It stops serving reads instead.
-func TestNetsplitLeader(t *testing.T) {
-	t.Parallel()
+func TestNetsplitLeader(t *testing.T) { bubble.Test(t, testNetsplitLeader) }
+
+func testNetsplitLeader(t *testing.T) {
 	c := newTestCluster(t, 3, nil)
 	old := c.leader()
 	c.add("x 1")
@@ -296,8 +302,9 @@ func TestNetsplitLeader(t *testing.T) {
 }
 
 // A proposal on a disconnected leader reports an unknown outcome, never a wrong one.
-func TestNetsplitProposal(t *testing.T) {
-	t.Parallel()
+func TestNetsplitProposal(t *testing.T) { bubble.Test(t, testNetsplitProposal) }
+
+func testNetsplitProposal(t *testing.T) {
 	c := newTestCluster(t, 3, nil)
 	old := c.leader()
 	c.add("x 1")
@@ -313,7 +320,9 @@ func TestNetsplitProposal(t *testing.T) {
 	c.equal()
 }
 
-func TestReadsWithoutLease(t *testing.T) {
+func TestReadsWithoutLease(t *testing.T) { bubble.Test(t, testReadsWithoutLease) }
+
+func testReadsWithoutLease(t *testing.T) {
 	c := newTestCluster(t, 3, func(_ object.NodeID, cfg *Config) { cfg.Timing.NoLease = true })
 	for i := range 20 {
 		c.add("x 1")
@@ -329,8 +338,9 @@ func TestReadsWithoutLease(t *testing.T) {
 	}
 }
 
-func TestReadStale(t *testing.T) {
-	t.Parallel()
+func TestReadStale(t *testing.T) { bubble.Test(t, testReadStale) }
+
+func testReadStale(t *testing.T) {
 	c := newTestCluster(t, 3, nil)
 	c.add("x 1")
 	for _, r := range c.replicas {
@@ -360,7 +370,10 @@ func TestReadStale(t *testing.T) {
 // If a leadership transfer fails because the target never catches up, the leader keeps its lease, because no
 // follower was told to start an election.
 func TestLeaseSurvivesFailedLeadershipTransfer(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testLeaseSurvivesFailedLeadershipTransfer)
+}
+
+func testLeaseSurvivesFailedLeadershipTransfer(t *testing.T) {
 	c := newStableLeaderCluster(t, nil)
 	c.add("x 1")
 	g := c.leader().group
@@ -375,8 +388,9 @@ func TestLeaseSurvivesFailedLeadershipTransfer(t *testing.T) {
 }
 
 // Followers count as up to date under a new leader even before that leader has written any command.
-func TestReadStaleAfterAnElection(t *testing.T) {
-	t.Parallel()
+func TestReadStaleAfterAnElection(t *testing.T) { bubble.Test(t, testReadStaleAfterAnElection) }
+
+func testReadStaleAfterAnElection(t *testing.T) {
 	c := newStableLeaderCluster(t, nil)
 	c.add("x 1")
 	poll.Until(t, "another leader", func() bool {
@@ -393,7 +407,9 @@ func TestReadStaleAfterAnElection(t *testing.T) {
 }
 
 // A message without a commit index must not make a follower consider its state up to date.
-func TestReadStaleNeedsTheCommitIndex(t *testing.T) {
+func TestReadStaleNeedsTheCommitIndex(t *testing.T) { bubble.Test(t, testReadStaleNeedsTheCommitIndex) }
+
+func testReadStaleNeedsTheCommitIndex(t *testing.T) {
 	c := newStableLeaderCluster(t, nil)
 	c.add("x 1")
 	c.get("x") // wait for the leader's barrier entry
@@ -430,13 +446,17 @@ func TestReadStaleNeedsTheCommitIndex(t *testing.T) {
 // TestReadsSeeWritesThroughFailures checks linearizability for one counter during node and network failures. A read
 // on a leader or follower must see every write that was acknowledged or read before the read started.
 func TestReadsSeeWritesThroughFailures(t *testing.T) {
+	bubble.Test(t, testReadsSeeWritesThroughFailures)
+}
+
+func testReadsSeeWritesThroughFailures(t *testing.T) {
 	const seed = 1 // fixed, so that failures come from code changes, not from chance
 	rng := rand.New(rand.NewPCG(seed, 1))
 	c := newTestCluster(t, 3, func(_ object.NodeID, cfg *Config) {
 		cfg.Limits.SnapshotEntries, cfg.Limits.TrailingEntries, cfg.Limits.TrailingBytes = 200, 20, 1000
 	})
 	var acknowledged, attempted, seen, reads, followed, granted atomic.Int64
-	var nodes sync.RWMutex // write-locked while nodes are stopped or started
+	var nodes sleeplock.RWMutex // write-locked while nodes are stopped or started
 	ctx, cancel := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
 	pick := func(n int) *replica { return c.replicas[c.peers[n%len(c.peers)]] }
@@ -451,6 +471,8 @@ func TestReadsSeeWritesThroughFailures(t *testing.T) {
 			if err == nil {
 				acknowledged.Store(v.(int64))
 				n--
+			} else {
+				time.Sleep(time.Millisecond)
 			}
 			if v, ok := v.(int64); ok && v%8 == 0 {
 				time.Sleep(2 * followerLeaseIdleTime) // pause so that followers can get leases
@@ -485,9 +507,7 @@ func TestReadsSeeWritesThroughFailures(t *testing.T) {
 					}
 				}
 				nodes.RUnlock()
-				if err != nil {
-					time.Sleep(time.Millisecond)
-				}
+				time.Sleep(testLatency)
 			}
 		})
 	}

@@ -4,12 +4,17 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/storage/storagetest"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 )
 
 // The followers have stored an entry, but the leader has not synced it yet. The Raft library considers the entry
 // committed, but it must not be applied, acknowledged or announced to the followers.
 func TestNoAcknowledgementBeforeLeaderSync(t *testing.T) {
+	bubble.Test(t, testNoAcknowledgementBeforeLeaderSync)
+}
+
+func testNoAcknowledgementBeforeLeaderSync(t *testing.T) {
 	c := newStableLeaderCluster(t, nil)
 	c.add("x 1")
 	leader := c.leader()

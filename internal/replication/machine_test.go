@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/internal/transport"
 )
@@ -79,8 +80,9 @@ func (c *testCluster) equalMachines(want map[object.StateMachineID]int64) {
 
 // State machines share a log, and one entry can have commands for several of them. Each state machine gets its own
 // commands and returns its own results in order, even on nodes that have not opened it before.
-func TestStateMachinesShareALog(t *testing.T) {
-	t.Parallel()
+func TestStateMachinesShareALog(t *testing.T) { bubble.Test(t, testStateMachinesShareALog) }
+
+func testStateMachinesShareALog(t *testing.T) {
 	c := newStableLeaderCluster(t, nil)
 	leader := c.leader()
 	const machines, each = 5, 200
@@ -130,7 +132,10 @@ func TestStateMachinesShareALog(t *testing.T) {
 // A follower that is too far behind for the log receives all state machines in one snapshot, including those that
 // it has never opened.
 func TestSnapshotCoversAllStateMachines(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testSnapshotCoversAllStateMachines)
+}
+
+func testSnapshotCoversAllStateMachines(t *testing.T) {
 	c := newStableLeaderCluster(t, func(_ object.NodeID, cfg *Config) {
 		cfg.Limits.SnapshotBytes, cfg.Limits.TrailingBytes, cfg.Limits.TrailingEntries = 64<<10, 16<<10, 10
 	})
@@ -160,6 +165,10 @@ func TestSnapshotCoversAllStateMachines(t *testing.T) {
 // Holds on state machines that share a log see a consistent snapshot. A write to one is never visible without an
 // earlier acknowledged write to the other.
 func TestHoldsOnSharedLogAreConsistent(t *testing.T) {
+	bubble.Test(t, testHoldsOnSharedLogAreConsistent)
+}
+
+func testHoldsOnSharedLogAreConsistent(t *testing.T) {
 	c := newStableLeaderCluster(t, nil)
 	leader := c.leader()
 	first, a := leader.machineOf(t, 30)
@@ -203,6 +212,10 @@ func TestHoldsOnSharedLogAreConsistent(t *testing.T) {
 
 // A command for a state machine that the node cannot create stops the replica. It must not be skipped.
 func TestUnknownStateMachineStopsTheReplica(t *testing.T) {
+	bubble.Test(t, testUnknownStateMachineStopsTheReplica)
+}
+
+func testUnknownStateMachineStopsTheReplica(t *testing.T) {
 	c := newTestCluster(t, 1, nil)
 	g := c.leader().group
 	g.applier.mu.Lock()

@@ -16,6 +16,7 @@ import (
 	"github.com/ssmr/ssmr/internal/lib/backoff"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage/storagetest"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/internal/transport"
 )
@@ -141,8 +142,9 @@ func (c *testCluster) join(member MemberID) *replica {
 }
 
 // A Raft group grows from one voter to five and shrinks to another single voter, while a client increments a counter.
-func TestMembersGrowAndShrink(t *testing.T) {
-	t.Parallel()
+func TestMembersGrowAndShrink(t *testing.T) { bubble.Test(t, testMembersGrowAndShrink) }
+
+func testMembersGrowAndShrink(t *testing.T) {
 	c := newTestCluster(t, 1, func(_ object.NodeID, cfg *Config) {
 		cfg.Timing.Heartbeat = 5 * testHeartbeat
 		cfg.Limits.TrailingEntries, cfg.Limits.TrailingBytes = 1, 1
@@ -187,8 +189,9 @@ func TestMembersGrowAndShrink(t *testing.T) {
 }
 
 // A sole voter elects itself without a timeout, but has the configured timeouts when it gains a voter.
-func TestSoleVoterStartsImmediately(t *testing.T) {
-	t.Parallel()
+func TestSoleVoterStartsImmediately(t *testing.T) { bubble.Test(t, testSoleVoterStartsImmediately) }
+
+func testSoleVoterStartsImmediately(t *testing.T) {
 	c := newTestCluster(t, 1, func(_ object.NodeID, cfg *Config) { cfg.Timing.Heartbeat = time.Hour })
 	c.add("x 1")
 	c.crash("a")
@@ -201,8 +204,9 @@ func TestSoleVoterStartsImmediately(t *testing.T) {
 }
 
 // A member that does not run is not promoted, and the member that it is to replace is not removed.
-func TestConvergeWaitsForNewMember(t *testing.T) {
-	t.Parallel()
+func TestConvergeWaitsForNewMember(t *testing.T) { bubble.Test(t, testConvergeWaitsForNewMember) }
+
+func testConvergeWaitsForNewMember(t *testing.T) {
 	c := newStableLeaderCluster(t, nil)
 	c.join("d#1") // an earlier replica must not answer for its successor
 	leader := c.leader().group
@@ -218,8 +222,9 @@ func TestConvergeWaitsForNewMember(t *testing.T) {
 
 // A deposed leader's configuration may equal the target although the Raft group has gained a voter. If it reported
 // success, that voter would be deleted.
-func TestDeposedLeaderDoesNotConverge(t *testing.T) {
-	t.Parallel()
+func TestDeposedLeaderDoesNotConverge(t *testing.T) { bubble.Test(t, testDeposedLeaderDoesNotConverge) }
+
+func testDeposedLeaderDoesNotConverge(t *testing.T) {
 	c := newStableLeaderCluster(t, nil)
 	old := c.leader()
 	err := old.group.Converge(t.Context(), Target{Voters: func(context.Context) ([]MemberID, error) {
@@ -233,8 +238,9 @@ func TestDeposedLeaderDoesNotConverge(t *testing.T) {
 
 // A step can reach Raft in a later term than the one that it was chosen in. It may then remove a wanted member, or give
 // a vote to a deleted one.
-func TestLateStepIsUndone(t *testing.T) {
-	t.Parallel()
+func TestLateStepIsUndone(t *testing.T) { bubble.Test(t, testLateStepIsUndone) }
+
+func testLateStepIsUndone(t *testing.T) {
 	c := newStableLeaderCluster(t, nil)
 	c.add("x 1")
 	for i, step := range []membershipStep{changePromote, changeRemove} {
@@ -258,8 +264,7 @@ func TestLateStepIsUndone(t *testing.T) {
 // acknowledged write may be lost.
 func TestMembersReplaced(t *testing.T) {
 	for name, trailing := range map[string]uint64{"by the log": 10_000, "by the state": 1} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		bubble.Run(t, name, func(t *testing.T) {
 			c := newStableLeaderCluster(t, func(_ object.NodeID, cfg *Config) {
 				cfg.Limits.TrailingEntries, cfg.Limits.TrailingBytes = trailing, int64(trailing)
 			})
@@ -321,8 +326,9 @@ func TestMembersReplaced(t *testing.T) {
 }
 
 // A responsive member is not removed if the remaining responsive members would not form a majority.
-func TestReplaceKeepsAMajority(t *testing.T) {
-	t.Parallel()
+func TestReplaceKeepsAMajority(t *testing.T) { bubble.Test(t, testReplaceKeepsAMajority) }
+
+func testReplaceKeepsAMajority(t *testing.T) {
 	c := newStableLeaderCluster(t, nil)
 	leader := c.leader()
 	var followers []object.NodeID
@@ -347,7 +353,10 @@ func TestReplaceKeepsAMajority(t *testing.T) {
 // A lease stays valid after the members that granted it have failed, so it does not prove that the Raft group can
 // still commit a membership change.
 func TestConfirmMajorityIgnoresTheLease(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testConfirmMajorityIgnoresTheLease)
+}
+
+func testConfirmMajorityIgnoresTheLease(t *testing.T) {
 	c := newStableLeaderCluster(t, nil)
 	c.add("x 1")
 	leader := c.leader()

@@ -6,13 +6,18 @@ import (
 	"fmt"
 	"net"
 	"sync"
+	"time"
 
 	"github.com/ssmr/ssmr/internal/hlc"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/transport"
 )
 
-// testNetwork delivers calls in memory. It can simulate network partitions and suspended nodes.
+// testLatency is the one-way delay of a call. Without it, a loop of calls would stop virtual time.
+const testLatency = 100 * time.Microsecond
+
+// testNetwork delivers calls in memory. It can simulate network partitions and suspended nodes. Unlike connections, it
+// can also lose or reorder single calls.
 type testNetwork struct {
 	mu     sync.Mutex // guards the fields below
 	nodes  map[object.NodeID]*testNode
@@ -148,8 +153,10 @@ func (n *testNode) Call(ctx context.Context, to object.NodeID, method uint16, re
 	done := make(chan answer, 1)
 	req = append([]byte(nil), req...)
 	go func() {
+		time.Sleep(testLatency)
 		n.net.thawed(to)
 		b, err := h(ctx, n.id, req)
+		time.Sleep(testLatency)
 		n.net.thawed(n.id)
 		if _, cut := n.net.reach(n.id, to, method); cut != nil {
 			return // the response is lost

@@ -5,13 +5,12 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 )
 
 func TestNewMemberGetsNoOldEntries(t *testing.T) {
-	t.Parallel()
 	for _, oldSnapshot := range []bool{false, true} {
-		t.Run(fmt.Sprint("old snapshot ", oldSnapshot), func(t *testing.T) {
-			t.Parallel()
+		bubble.Run(t, fmt.Sprint("old snapshot ", oldSnapshot), func(t *testing.T) {
 			c := newTestCluster(t, 1, func(_ object.NodeID, cfg *Config) { cfg.Timing.Heartbeat = 5 * testHeartbeat })
 			c.add("x 1")
 			g := c.leader().group

@@ -7,12 +7,14 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 )
 
 // A log entry that has crashed the replica twice is quarantined. It is not applied again until that is explicitly
 // requested.
-func TestQuarantine(t *testing.T) {
-	t.Parallel()
+func TestQuarantine(t *testing.T) { bubble.Test(t, testQuarantine) }
+
+func testQuarantine(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "attempts")
 	open := func() *ApplyAttempts {
 		a, err := OpenApplyAttempts(path)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/ssmr/ssmr/internal/lib/sleeplock"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage"
 )
@@ -81,7 +82,7 @@ type RaftGroup struct {
 	leaving atomic.Pointer[[]object.StateMachineID] // state machines of the split that this leader is proposing
 
 	// stateSwap is locked for writing while a state transfer or a split replaces the content of the space.
-	stateSwap sync.RWMutex
+	stateSwap sleeplock.RWMutex
 
 	commandsProposed atomic.Uint64
 	commandsApplied  atomic.Uint64

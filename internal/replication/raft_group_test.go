@@ -10,14 +10,14 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/internal/transport"
 )
 
 func TestWritesAndReads(t *testing.T) {
-	t.Parallel()
 	for _, nodes := range []int{1, 3, 5} {
-		t.Run(fmt.Sprint(nodes), func(t *testing.T) {
+		bubble.Run(t, fmt.Sprint(nodes), func(t *testing.T) {
 			c := newTestCluster(t, nodes, nil)
 			for i := range 20 {
 				if got := c.add("x 1"); got != int64(i+1) {
@@ -32,7 +32,9 @@ func TestWritesAndReads(t *testing.T) {
 	}
 }
 
-func TestFollowersRejectRequests(t *testing.T) {
+func TestFollowersRejectRequests(t *testing.T) { bubble.Test(t, testFollowersRejectRequests) }
+
+func testFollowersRejectRequests(t *testing.T) {
 	c := newStableLeaderCluster(t, nil)
 	leader := c.leader()
 	c.add("x 1")
@@ -52,8 +54,9 @@ func TestFollowersRejectRequests(t *testing.T) {
 }
 
 // Acknowledged writes survive the loss of the leader.
-func TestLeaderLost(t *testing.T) {
-	t.Parallel()
+func TestLeaderLost(t *testing.T) { bubble.Test(t, testLeaderLost) }
+
+func testLeaderLost(t *testing.T) {
 	c := newTestCluster(t, 3, nil)
 	for i := range 3 {
 		c.add(fmt.Sprintf("x %d", i+1))
@@ -68,7 +71,9 @@ func TestLeaderLost(t *testing.T) {
 }
 
 // Acknowledged writes survive a simultaneous power failure on all nodes.
-func TestAllRestart(t *testing.T) {
+func TestAllRestart(t *testing.T) { bubble.Test(t, testAllRestart) }
+
+func testAllRestart(t *testing.T) {
 	c := newTestCluster(t, 3, nil)
 	want := int64(0)
 	for range 3 {
@@ -92,6 +97,10 @@ func TestAllRestart(t *testing.T) {
 }
 
 func TestConcurrentWritersGetTheirOwnResults(t *testing.T) {
+	bubble.Test(t, testConcurrentWritersGetTheirOwnResults)
+}
+
+func testConcurrentWritersGetTheirOwnResults(t *testing.T) {
 	c := newStableLeaderCluster(t, nil)
 	leader := c.leader()
 	var wg sync.WaitGroup
@@ -114,8 +123,9 @@ func TestConcurrentWritersGetTheirOwnResults(t *testing.T) {
 	c.equal()
 }
 
-func TestLogIsCompacted(t *testing.T) {
-	t.Parallel()
+func TestLogIsCompacted(t *testing.T) { bubble.Test(t, testLogIsCompacted) }
+
+func testLogIsCompacted(t *testing.T) {
 	c := newStableLeaderCluster(t, func(_ object.NodeID, cfg *Config) {
 		cfg.Limits.SnapshotBytes, cfg.Limits.TrailingBytes = 64<<10, 16<<10
 		cfg.Limits.TrailingEntries = 50
@@ -138,8 +148,9 @@ func TestLogIsCompacted(t *testing.T) {
 }
 
 // A snapshot can be taken at the index of an entry that state machines do not see, such as a barrier.
-func TestSnapshotAtABarrier(t *testing.T) {
-	t.Parallel()
+func TestSnapshotAtABarrier(t *testing.T) { bubble.Test(t, testSnapshotAtABarrier) }
+
+func testSnapshotAtABarrier(t *testing.T) {
 	c := newStableLeaderCluster(t, func(_ object.NodeID, cfg *Config) {
 		cfg.Limits.TrailingEntries, cfg.Limits.TrailingBytes = 1, 1
 	})
@@ -171,8 +182,9 @@ func TestSnapshotAtABarrier(t *testing.T) {
 }
 
 // A follower that is too far behind for the log receives a snapshot over a stream.
-func TestLaggingFollowerCatchesUp(t *testing.T) {
-	t.Parallel()
+func TestLaggingFollowerCatchesUp(t *testing.T) { bubble.Test(t, testLaggingFollowerCatchesUp) }
+
+func testLaggingFollowerCatchesUp(t *testing.T) {
 	c := newStableLeaderCluster(t, func(_ object.NodeID, cfg *Config) {
 		cfg.Limits.SnapshotBytes, cfg.Limits.TrailingBytes = 64<<10, 16<<10
 		cfg.Limits.TrailingEntries = 10
@@ -217,7 +229,10 @@ func TestLaggingFollowerCatchesUp(t *testing.T) {
 }
 
 func TestWritesAndReadsDuringLeadershipTransfer(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testWritesAndReadsDuringLeadershipTransfer)
+}
+
+func testWritesAndReadsDuringLeadershipTransfer(t *testing.T) {
 	c := newStableLeaderCluster(t, nil) // a transfer that times out may still interrupt the next write
 	for i := range 5 {
 		old := c.leader()
@@ -235,6 +250,10 @@ func TestWritesAndReadsDuringLeadershipTransfer(t *testing.T) {
 }
 
 func TestUnknownCommandStopsTheReplica(t *testing.T) {
+	bubble.Test(t, testUnknownCommandStopsTheReplica)
+}
+
+func testUnknownCommandStopsTheReplica(t *testing.T) {
 	for _, command := range []string{"nonsense", "panic now"} {
 		c := newStableLeaderCluster(t, nil)
 		c.add("x 1")
@@ -254,7 +273,9 @@ func TestUnknownCommandStopsTheReplica(t *testing.T) {
 	}
 }
 
-func TestLimits(t *testing.T) {
+func TestLimits(t *testing.T) { bubble.Test(t, testLimits) }
+
+func testLimits(t *testing.T) {
 	c := newTestCluster(t, 1, func(_ object.NodeID, cfg *Config) { cfg.Limits.CommandBytes = 100 })
 	leader := c.leader()
 	if _, err := leader.group.Propose(t.Context(), make([]byte, 101)); !errors.Is(err, ErrTooLarge) {
@@ -270,6 +291,10 @@ func TestLimits(t *testing.T) {
 // The next entry is proposed as soon as the previous one is committed, even if that one cannot become visible yet.
 // Later commands accumulate in the queue.
 func TestNextEntryIsProposedAfterCommit(t *testing.T) {
+	bubble.Test(t, testNextEntryIsProposedAfterCommit)
+}
+
+func testNextEntryIsProposedAfterCommit(t *testing.T) {
 	clock, config := stoppableClocks()
 	c := newStableLeaderCluster(t, config)
 	leader := c.leader()

@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage"
 	"github.com/ssmr/ssmr/internal/storage/storagetest"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 )
 
 func openStores(t *testing.T, stateDisk, logDisk *storagetest.Disk) (state, log *storage.Store) {
@@ -21,7 +22,9 @@ func openStores(t *testing.T, stateDisk, logDisk *storagetest.Disk) (state, log 
 }
 
 // TestReconcile combines copies of a single node's log store and state store that were taken at different times.
-func TestReconcile(t *testing.T) {
+func TestReconcile(t *testing.T) { bubble.Test(t, testReconcile) }
+
+func testReconcile(t *testing.T) {
 	c := newTestCluster(t, 1, func(_ object.NodeID, cfg *Config) { cfg.Limits.TrailingEntries = 30 })
 	r := c.replicas["a"]
 	disks := map[int]*storagetest.Disk{0: storagetest.NewDisk()} // keyed by the value of x
@@ -52,37 +55,39 @@ func TestReconcile(t *testing.T) {
 		"damaged state stays":                 {state: 100, log: 100, gaps: true, want: 100, wantGaps: true},
 		"nothing is left":                     {state: 0, log: 100, wantErr: "the state is lost"},
 	} {
-		t.Run(name, func(t *testing.T) {
-			r.disk, r.logDisk = disks[test.state].Copy(), disks[test.log].Copy()
-			state, log := openStores(t, r.disk, r.logDisk)
-			groups, err := Reconcile(ReconcileConfig{State: state, Log: log, StateHasGaps: test.gaps, SoleMember: func(object.RaftGroupID) MemberID { return r.group.Member() }})
-			if err := errors.Join(state.Close(), log.Close()); err != nil {
-				t.Fatal(err)
+		t.Log(name)
+		r.disk, r.logDisk = disks[test.state].Copy(), disks[test.log].Copy()
+		state, log := openStores(t, r.disk, r.logDisk)
+		groups, err := Reconcile(ReconcileConfig{State: state, Log: log, StateHasGaps: test.gaps, SoleMember: func(object.RaftGroupID) MemberID { return r.group.Member() }})
+		if err := errors.Join(state.Close(), log.Close()); err != nil {
+			t.Fatal(err)
+		}
+		if test.wantErr != "" {
+			if err == nil || !strings.Contains(err.Error(), test.wantErr) {
+				t.Errorf("got %v, want %q", err, test.wantErr)
 			}
-			if test.wantErr != "" {
-				if err == nil || !strings.Contains(err.Error(), test.wantErr) {
-					t.Errorf("got %v, want %q", err, test.wantErr)
-				}
-				return
+			continue
+		}
+		if err != nil || len(groups) != 1 || groups[0].StateHasGaps != test.wantGaps {
+			t.Fatalf("%+v, %v", groups, err)
+		}
+		for restarts := range int64(2) {
+			c.start("a")
+			if got := c.add("x 1") - 1 - restarts; got != test.want {
+				t.Errorf("x is %d, want %d", got, test.want)
 			}
-			if err != nil || len(groups) != 1 || groups[0].StateHasGaps != test.wantGaps {
-				t.Fatalf("%+v, %v", groups, err)
-			}
-			for restarts := range int64(2) {
-				c.start("a")
-				if got := c.add("x 1") - 1 - restarts; got != test.want {
-					t.Errorf("x is %d, want %d", got, test.want)
-				}
-				c.stop("a")
-			}
-		})
+			c.stop("a")
+		}
 	}
 }
 
 // Two of three replicas have a damaged state store that cannot be rebuilt from their truncated logs. The third
 // replica has all the data.
 func TestReconcileEmptiesAReplicaThatHasPeers(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testReconcileEmptiesAReplicaThatHasPeers)
+}
+
+func testReconcileEmptiesAReplicaThatHasPeers(t *testing.T) {
 	c := newTestCluster(t, 3, func(_ object.NodeID, cfg *Config) { cfg.Limits.TrailingEntries = 1 })
 	for range 20 {
 		c.add("x 1")
@@ -114,8 +119,9 @@ func TestReconcileEmptiesAReplicaThatHasPeers(t *testing.T) {
 }
 
 // A cluster has shrunk to a node that was not a founder, which then loses its log store.
-func TestReconcileLaterMember(t *testing.T) {
-	t.Parallel()
+func TestReconcileLaterMember(t *testing.T) { bubble.Test(t, testReconcileLaterMember) }
+
+func testReconcileLaterMember(t *testing.T) {
 	c := newTestCluster(t, 1, nil)
 	r := c.join("b#1")
 	c.converge("b")

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 )
 
@@ -85,8 +86,9 @@ func (l *ledger) FinishEntry() {
 
 // The commands of a single-entry commit take effect atomically on every replica, even if the log entry also has
 // other commands for the same state machines.
-func TestSingleEntryCommitIsAtomic(t *testing.T) {
-	t.Parallel()
+func TestSingleEntryCommitIsAtomic(t *testing.T) { bubble.Test(t, testSingleEntryCommitIsAtomic) }
+
+func testSingleEntryCommitIsAtomic(t *testing.T) {
 	c := newStableLeaderCluster(t, nil)
 	const machines, accounts, money = 3, 4, 10
 	groups := make(map[object.NodeID]*RaftGroup)

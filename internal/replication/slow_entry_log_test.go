@@ -7,13 +7,18 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 )
 
 // An entry is logged as slow only if it used much CPU time. Time spent waiting for a CPU is not the entry's fault.
-func TestSlowEntriesAreLogged(t *testing.T) {
+func TestSlowEntriesAreLogged(t *testing.T) { bubble.Test(t, testSlowEntriesAreLogged) }
+
+func testSlowEntriesAreLogged(t *testing.T) {
 	spend := func(*raft.Log) ([]any, error) {
 		for before := threadTime(); threadTime() < before+slowCPUTime; {
 		}
+		time.Sleep(slowCPUTime) // computation takes no virtual time
 		return nil, nil
 	}
 	wait := func(*raft.Log) ([]any, error) { time.Sleep(slowWallTime); return nil, nil }

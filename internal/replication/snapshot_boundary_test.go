@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 )
 
 // scriptedLeader sends the messages of a leader to a replica whose peers are stopped.
@@ -73,7 +75,10 @@ func (l *scriptedLeader) wantLog(first, last uint64) {
 
 // The leader sends entries again if the response is lost.
 func TestEntriesAfterSnapshotCanBeResent(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testEntriesAfterSnapshotCanBeResent)
+}
+
+func testEntriesAfterSnapshotCanBeResent(t *testing.T) {
 	l := newScriptedLeader(t)
 	l.append(100, 103, 0)
 	l.append(100, 105, 0)
@@ -83,7 +88,10 @@ func TestEntriesAfterSnapshotCanBeResent(t *testing.T) {
 }
 
 func TestLateSnapshotKeepsAcknowledgedEntries(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testLateSnapshotKeepsAcknowledgedEntries)
+}
+
+func testLateSnapshotKeepsAcknowledgedEntries(t *testing.T) {
 	l := newScriptedLeader(t)
 	l.append(100, 105, 0)
 	for _, index := range []uint64{100, 90, 103} {
@@ -93,7 +101,10 @@ func TestLateSnapshotKeepsAcknowledgedEntries(t *testing.T) {
 }
 
 func TestSnapshotReplacesLongerConflictingLog(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testSnapshotReplacesLongerConflictingLog)
+}
+
+func testSnapshotReplacesLongerConflictingLog(t *testing.T) {
 	l := newScriptedLeader(t)
 	l.append(100, 110, 0)
 	l.term++
@@ -105,7 +116,10 @@ func TestSnapshotReplacesLongerConflictingLog(t *testing.T) {
 
 // A message that ends within the snapshot says nothing about the entries that follow the snapshot.
 func TestEntriesWithinSnapshotCommitNothingNewer(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testEntriesWithinSnapshotCommitNothingNewer)
+}
+
+func testEntriesWithinSnapshotCommitNothingNewer(t *testing.T) {
 	l := newScriptedLeader(t)
 	l.append(100, 105, 0)
 	l.term++

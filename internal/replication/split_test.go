@@ -11,6 +11,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/internal/transport"
 )
@@ -101,8 +102,9 @@ func (r *replica) hasLeavingData(t *testing.T) (found bool) {
 	return found
 }
 
-func TestSplit(t *testing.T) {
-	t.Parallel()
+func TestSplit(t *testing.T) { bubble.Test(t, testSplitRaftGroup) }
+
+func testSplitRaftGroup(t *testing.T) {
 	c := newTestCluster(t, 3, func(_ object.NodeID, cfg *Config) { cfg.Timing.Heartbeat = time.Hour }) // no election by timeout
 	leader := c.replicas["a"]
 	elect(t, leader.group.RaftGroup)
@@ -148,8 +150,9 @@ func TestSplit(t *testing.T) {
 }
 
 // A split entry that reaches the log in a later term has no effect, because that term's leader has not prepared for it.
-func TestSplitOfEarlierTermIsIgnored(t *testing.T) {
-	t.Parallel()
+func TestSplitOfEarlierTermIsIgnored(t *testing.T) { bubble.Test(t, testSplitOfEarlierTermIsIgnored) }
+
+func testSplitOfEarlierTermIsIgnored(t *testing.T) {
 	c := newTestCluster(t, 1, nil)
 	c.addTo(leavingMachine, "x 5")
 	g := c.leader().group
@@ -165,7 +168,10 @@ func TestSplitOfEarlierTermIsIgnored(t *testing.T) {
 // The followers apply the split and commit a write in the child, while the parent's leader has not applied it. That
 // leader must not vouch for the old value in any way.
 func TestParentLeaderServesNoStaleReadDuringSplit(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testParentLeaderServesNoStaleReadDuringSplit)
+}
+
+func testParentLeaderServesNoStaleReadDuringSplit(t *testing.T) {
 	c := newStableLeaderCluster(t, nil)
 	c.addTo(leavingMachine, "x 5")
 	leader := c.leader()
@@ -213,8 +219,9 @@ func TestParentLeaderServesNoStaleReadDuringSplit(t *testing.T) {
 }
 
 // All nodes lose power right after the split, some of them between the writes to the two stores.
-func TestSplitSurvivesCrash(t *testing.T) {
-	t.Parallel()
+func TestSplitSurvivesCrash(t *testing.T) { bubble.Test(t, testSplitSurvivesCrash) }
+
+func testSplitSurvivesCrash(t *testing.T) {
 	c := newStableLeaderCluster(t, nil)
 	c.addTo(leavingMachine, "x 5")
 
@@ -268,8 +275,9 @@ func mustMeta(t *testing.T, space *storage.Space, key []byte) []byte {
 
 // A replica that receives the parent's state from after the split discards its outdated copy of the state machine, and
 // joins the child empty.
-func TestReplicaSkipsSplitBySnapshot(t *testing.T) {
-	t.Parallel()
+func TestReplicaSkipsSplitBySnapshot(t *testing.T) { bubble.Test(t, testReplicaSkipsSplitBySnapshot) }
+
+func testReplicaSkipsSplitBySnapshot(t *testing.T) {
 	c := newStableLeaderCluster(t, func(_ object.NodeID, cfg *Config) { cfg.Limits.TrailingBytes, cfg.Limits.TrailingEntries = 1<<10, 2 })
 	c.addTo(leavingMachine, "x 5")
 	behind := c.follower()
@@ -303,8 +311,9 @@ func TestReplicaSkipsSplitBySnapshot(t *testing.T) {
 
 // A node has started an empty replica of the child, and voted in it, before its replica of the parent applies the
 // split. The split must not reset that replica.
-func TestSplitKeepsExistingChild(t *testing.T) {
-	t.Parallel()
+func TestSplitKeepsExistingChild(t *testing.T) { bubble.Test(t, testSplitKeepsExistingChild) }
+
+func testSplitKeepsExistingChild(t *testing.T) {
 	c := newStableLeaderCluster(t, nil)
 	c.addTo(leavingMachine, "x 5")
 	late := c.follower()
@@ -330,7 +339,10 @@ func TestSplitKeepsExistingChild(t *testing.T) {
 
 // A replica that applies a split from before it was a member is no member of the child.
 func TestSplitWithoutThisMemberCreatesNoChild(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testSplitWithoutThisMemberCreatesNoChild)
+}
+
+func testSplitWithoutThisMemberCreatesNoChild(t *testing.T) {
 	c := newTestCluster(t, 1, nil)
 	c.addTo(leavingMachine, "x 5")
 	r := c.leader()
@@ -343,8 +355,9 @@ func TestSplitWithoutThisMemberCreatesNoChild(t *testing.T) {
 	}
 }
 
-func TestChildOutlivesParent(t *testing.T) {
-	t.Parallel()
+func TestChildOutlivesParent(t *testing.T) { bubble.Test(t, testChildOutlivesParent) }
+
+func testChildOutlivesParent(t *testing.T) {
 	c := newTestCluster(t, 1, nil)
 	c.addTo(leavingMachine, "x 5")
 	c.mustSplit(t)

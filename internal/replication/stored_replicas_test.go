@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/storage"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 )
 
 // checkErased fails unless a node has no trace of a replica but its tombstone.
@@ -26,8 +27,9 @@ func checkErased(t *testing.T, r *replica, member MemberID) {
 }
 
 // A node deletes a replica and gets a new one of the same Raft group, twice.
-func TestDeleteAndAddAgain(t *testing.T) {
-	t.Parallel()
+func TestDeleteAndAddAgain(t *testing.T) { bubble.Test(t, testDeleteAndAddAgain) }
+
+func testDeleteAndAddAgain(t *testing.T) {
 	c := newStableLeaderCluster(t, nil)
 	r := c.replicas["c"]
 	for i, next := range memberIDs("c#1 c#2") {
@@ -62,8 +64,9 @@ func TestDeleteAndAddAgain(t *testing.T) {
 }
 
 // A founder crashes just after it has stored the tombstone. It must neither keep the data nor found the Raft group again.
-func TestDeletionFinishesAfterCrash(t *testing.T) {
-	t.Parallel()
+func TestDeletionFinishesAfterCrash(t *testing.T) { bubble.Test(t, testDeletionFinishesAfterCrash) }
+
+func testDeletionFinishesAfterCrash(t *testing.T) {
 	c := newTestCluster(t, 1, nil)
 	c.add("x 1")
 	r := c.replicas["a"]

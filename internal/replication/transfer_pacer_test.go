@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 )
 
 func TestTransfersShareTheRate(t *testing.T) {
@@ -35,8 +36,9 @@ func TestTransfersShareTheRate(t *testing.T) {
 }
 
 // A lagging voter may be needed for the majority, so its state transfer runs at full speed.
-func TestOnlyNewReplicasArePaced(t *testing.T) {
-	t.Parallel()
+func TestOnlyNewReplicasArePaced(t *testing.T) { bubble.Test(t, testOnlyNewReplicasArePaced) }
+
+func testOnlyNewReplicasArePaced(t *testing.T) {
 	c := newStableLeaderCluster(t, func(_ object.NodeID, cfg *Config) {
 		cfg.Limits.TrailingEntries, cfg.Limits.TrailingBytes, cfg.Limits.TransferBytesPerSecond = 1, 1, 1<<20
 	})
