@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/oracle/state"
 )
 
@@ -22,7 +23,10 @@ func wantLimit(t *testing.T, what string, err error) {
 // A statement that would store more descriptor data than one log entry can apply in time is rejected before it is
 // proposed.
 func TestLargeSchemaChangesAreRejected(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testLargeSchemaChangesAreRejected)
+}
+
+func testLargeSchemaChangesAreRejected(t *testing.T) {
 	o := startOracle(t)
 	long := strings.Repeat("x", 200<<10)
 	child := tableSpec("child", true)
@@ -53,8 +57,9 @@ func TestLargeSchemaChangesAreRejected(t *testing.T) {
 }
 
 // A node with a recent catalog version receives only a delta, not the full catalog.
-func TestRefreshSendsDelta(t *testing.T) {
-	t.Parallel()
+func TestRefreshSendsDelta(t *testing.T) { bubble.Test(t, testRefreshSendsDelta) }
+
+func testRefreshSendsDelta(t *testing.T) {
 	o := startOracle(t)
 	o.createTable("old", true)
 	has := o.cache.Catalog()
@@ -70,8 +75,9 @@ func TestRefreshSendsDelta(t *testing.T) {
 
 // A statement is rejected if it would create, restart or drop more of its tables' sequences than one log entry can
 // apply in time.
-func TestTooManySequencesAreRejected(t *testing.T) {
-	t.Parallel()
+func TestTooManySequencesAreRejected(t *testing.T) { bubble.Test(t, testTooManySequencesAreRejected) }
+
+func testTooManySequencesAreRejected(t *testing.T) {
 	o := startOracle(t)
 	create := func(name string, serials int) (*catalog.Table, error) {
 		spec := tableSpec(name, true)

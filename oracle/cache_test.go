@@ -15,6 +15,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/internal/transport"
 )
@@ -88,8 +89,9 @@ func TestBatchingIsBoundedAndCancelable(t *testing.T) {
 }
 
 // The absence of a location is never cached, because the ID may be assigned at any time.
-func TestMissingLocationIsNotCached(t *testing.T) {
-	t.Parallel()
+func TestMissingLocationIsNotCached(t *testing.T) { bubble.Test(t, testMissingLocationIsNotCached) }
+
+func testMissingLocationIsNotCached(t *testing.T) {
 	o := startOracle(t)
 	d := o.createTable("t", false)
 	ids := []object.ID{idOf(t, d.ID, 1)}
@@ -118,6 +120,10 @@ func TestMissingLocationIsNotCached(t *testing.T) {
 
 // A node that has not yet heard of a partition must not report that the partition does not exist.
 func TestStaleCacheAcceptsNewPartition(t *testing.T) {
+	bubble.Test(t, testStaleCacheAcceptsNewPartition)
+}
+
+func testStaleCacheAcceptsNewPartition(t *testing.T) {
 	o := startOracle(t)
 	ids := []object.ID{idOf(t, o.createTable("t", false).ID, 1)}
 	forgetPartition := func() {
@@ -148,8 +154,9 @@ func sqlState(err error) string {
 }
 
 // The oracle pushes updates to a node's cache when an object moves or is deleted.
-func TestUpdatesReachTheCache(t *testing.T) {
-	t.Parallel()
+func TestUpdatesReachTheCache(t *testing.T) { bubble.Test(t, testUpdatesReachTheCache) }
+
+func testUpdatesReachTheCache(t *testing.T) {
 	o := startOracle(t)
 	d := o.createTable("t", false)
 	ids := o.fill(d)
@@ -202,8 +209,9 @@ func TestUpdatesReachTheCache(t *testing.T) {
 }
 
 // After a leader change, the update stream resumes from the new leader, and the cache keeps its entries.
-func TestCacheFollowsTheNextLeader(t *testing.T) {
-	t.Parallel()
+func TestCacheFollowsTheNextLeader(t *testing.T) { bubble.Test(t, testCacheFollowsTheNextLeader) }
+
+func testCacheFollowsTheNextLeader(t *testing.T) {
 	o := startOracle(t)
 	d := o.createTable("t", false)
 	ids := o.fill(d)
@@ -230,8 +238,9 @@ func TestCacheFollowsTheNextLeader(t *testing.T) {
 }
 
 // Catalog changes reach a node without a request. Unchanged descriptors keep their pointer identity.
-func TestCatalogIsPushed(t *testing.T) {
-	t.Parallel()
+func TestCatalogIsPushed(t *testing.T) { bubble.Test(t, testCatalogIsPushed) }
+
+func testCatalogIsPushed(t *testing.T) {
 	o := startOracle(t)
 	first := o.createTable("t", true)
 	o.createTable("u", true)
@@ -249,8 +258,9 @@ func TestCatalogIsPushed(t *testing.T) {
 
 // An answer from a replica that is not the leader must not make the catalog count as current, or an isolated node would
 // honor revoked privileges forever.
-func TestFollowerDoesNotRenewCatalog(t *testing.T) {
-	t.Parallel()
+func TestFollowerDoesNotRenewCatalog(t *testing.T) { bubble.Test(t, testFollowerDoesNotRenewCatalog) }
+
+func testFollowerDoesNotRenewCatalog(t *testing.T) {
 	o := startOracle(t)
 	o.cache.Close()
 	o.cache.lastContact.Store(0)
@@ -271,8 +281,9 @@ func TestFollowerDoesNotRenewCatalog(t *testing.T) {
 
 // A node that has not heard from the oracle for a while refreshes its catalog before using it. If the oracle does
 // not respond, the node does not use the catalog.
-func TestStaleCatalogIsRefreshed(t *testing.T) {
-	t.Parallel()
+func TestStaleCatalogIsRefreshed(t *testing.T) { bubble.Test(t, testStaleCatalogIsRefreshed) }
+
+func testStaleCatalogIsRefreshed(t *testing.T) {
 	o := startOracle(t)
 	if err := o.cache.Refresh(o.ctx()); err != nil {
 		t.Fatal(err)
@@ -295,8 +306,9 @@ func TestStaleCatalogIsRefreshed(t *testing.T) {
 }
 
 // TryRefresh fetches a change that the update stream has not delivered. During an outage, only its first call waits.
-func TestTryRefresh(t *testing.T) {
-	t.Parallel()
+func TestTryRefresh(t *testing.T) { bubble.Test(t, testTryRefresh) }
+
+func testTryRefresh(t *testing.T) {
 	o := startOracle(t)
 	lagging, err := NewCache(CacheConfig{}, o.client)
 	if err != nil {
@@ -322,8 +334,9 @@ func TestTryRefresh(t *testing.T) {
 	}
 }
 
-func TestSequenceValuesAreUnique(t *testing.T) {
-	t.Parallel()
+func TestSequenceValuesAreUnique(t *testing.T) { bubble.Test(t, testSequenceValuesAreUnique) }
+
+func testSequenceValuesAreUnique(t *testing.T) {
 	o := startOracle(t)
 	seq := o.createSequence("s")
 	other, err := NewCache(CacheConfig{}, o.client)
@@ -370,8 +383,9 @@ func TestSequenceValuesAreUnique(t *testing.T) {
 }
 
 // Concurrent assignments of the same ID all return the same location.
-func TestConcurrentAssignmentsAgree(t *testing.T) {
-	t.Parallel()
+func TestConcurrentAssignmentsAgree(t *testing.T) { bubble.Test(t, testConcurrentAssignmentsAgree) }
+
+func testConcurrentAssignmentsAgree(t *testing.T) {
 	o := startOracle(t)
 	d := o.createTable("t", false)
 	const workers, keys = 8, 50
@@ -397,8 +411,9 @@ func TestConcurrentAssignmentsAgree(t *testing.T) {
 	}
 }
 
-func TestCacheIgnoresOlderLocations(t *testing.T) {
-	t.Parallel()
+func TestCacheIgnoresOlderLocations(t *testing.T) { bubble.Test(t, testCacheIgnoresOlderLocations) }
+
+func testCacheIgnoresOlderLocations(t *testing.T) {
 	o := startOracle(t)
 	d := o.createTable("t", false)
 	id := idOf(t, d.ID, 1)

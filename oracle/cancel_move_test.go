@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/oracle/state"
 )
 
@@ -113,7 +114,10 @@ func TestPoliciesDoNotWaitForCopies(t *testing.T) {
 
 // An ID that is already moving to another partition does not block the other moves in a placement policy's request.
 func TestBusyIDDoesNotBlockPolicyMoves(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testBusyIDDoesNotBlockPolicyMoves)
+}
+
+func testBusyIDDoesNotBlockPolicyMoves(t *testing.T) {
 	o, _, ids := budgeted(t, catalog.MoveBudget{}, 2)
 	o.partitions.mu.Lock()
 	o.partitions.before = func(p object.PartitionID, _ command.Body) error {

@@ -7,6 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/oracle/state"
 )
 
@@ -25,8 +26,9 @@ func (o *oracleUnderTest) newRole(name string) *catalog.Role {
 }
 
 // A role that has exhausted its catalog quota does not prevent other roles from creating objects.
-func TestPerRoleCatalogQuota(t *testing.T) {
-	t.Parallel()
+func TestPerRoleCatalogQuota(t *testing.T) { bubble.Test(t, testPerRoleCatalogQuota) }
+
+func testPerRoleCatalogQuota(t *testing.T) {
 	o := startOracle(t)
 	ctx := o.ctx()
 	greedy, honest := o.newRole("greedy"), o.newRole("honest")
@@ -86,7 +88,10 @@ func TestPerRoleCatalogQuota(t *testing.T) {
 // A role that keeps its maximum number of catalog transactions open does not prevent other roles from starting
 // theirs.
 func TestPerRoleCatalogTransactionLimit(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testPerRoleCatalogTransactionLimit)
+}
+
+func testPerRoleCatalogTransactionLimit(t *testing.T) {
 	o := startOracle(t)
 	greedy := o.newRole("greedy")
 	make := func(n int, role object.RoleID) error {

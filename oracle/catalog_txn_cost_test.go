@@ -5,11 +5,13 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 )
 
 // A transaction that claims one table after another does not replay its earlier steps.
-func TestClaimsDoNotReplaySteps(t *testing.T) {
-	t.Parallel()
+func TestClaimsDoNotReplaySteps(t *testing.T) { bubble.Test(t, testClaimsDoNotReplaySteps) }
+
+func testClaimsDoNotReplaySteps(t *testing.T) {
 	o := startOracle(t)
 	var tables []*catalog.Table
 	for i := range 5 {

@@ -5,11 +5,14 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 )
 
 // TestHeartbeatOvertakesFirstClaim lets a transaction's first claim complete after the oracle has answered that it does not know
 // the transaction, and before that answer arrives.
-func TestHeartbeatOvertakesFirstClaim(t *testing.T) {
+func TestHeartbeatOvertakesFirstClaim(t *testing.T) { bubble.Test(t, testHeartbeatOvertakesFirstClaim) }
+
+func testHeartbeatOvertakesFirstClaim(t *testing.T) {
 	txn, transport := new(CatalogTxn), newTransport()
 	transport.Handle(methodRenew, func(context.Context, object.NodeID, []byte) ([]byte, error) {
 		txn.claimed.Store(true)

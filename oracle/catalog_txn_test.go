@@ -15,6 +15,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 )
 
@@ -41,7 +42,10 @@ func (o *oracleUnderTest) free() {
 
 // The objects that a catalog transaction creates are private until it commits, and are then published atomically.
 func TestCatalogTransactionPublishesAtomically(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testCatalogTransactionPublishesAtomically)
+}
+
+func testCatalogTransactionPublishesAtomically(t *testing.T) {
 	o := startOracle(t)
 	ctx := o.ctx()
 	d := o.newCatalogTxn(1)
@@ -78,8 +82,9 @@ func TestCatalogTransactionPublishesAtomically(t *testing.T) {
 
 // A table that a catalog transaction changes is fenced for other sessions. A rollback restores its previous
 // definition.
-func TestCatalogTransactionRollback(t *testing.T) {
-	t.Parallel()
+func TestCatalogTransactionRollback(t *testing.T) { bubble.Test(t, testCatalogTransactionRollback) }
+
+func testCatalogTransactionRollback(t *testing.T) {
 	o := startOracle(t)
 	ctx := o.ctx()
 	was, gone := o.createTable("t", true), o.createTable("gone", true)
@@ -127,7 +132,10 @@ func TestCatalogTransactionRollback(t *testing.T) {
 // Rolling back to a savepoint gives the restored descriptor a new version, and keeps the changes from before the
 // savepoint.
 func TestCatalogTransactionRollbackToSavepoint(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testCatalogTransactionRollbackToSavepoint)
+}
+
+func testCatalogTransactionRollbackToSavepoint(t *testing.T) {
 	o := startOracle(t)
 	ctx := o.ctx()
 	d := o.newCatalogTxn(1)
@@ -166,8 +174,9 @@ func TestCatalogTransactionRollbackToSavepoint(t *testing.T) {
 }
 
 // A catalog transaction is rebased onto concurrent catalog changes. It fails if both have changed the same object.
-func TestCatalogTransactionRebase(t *testing.T) {
-	t.Parallel()
+func TestCatalogTransactionRebase(t *testing.T) { bubble.Test(t, testCatalogTransactionRebase) }
+
+func testCatalogTransactionRebase(t *testing.T) {
 	o := startOracle(t)
 	ctx := o.ctx()
 	d := o.newCatalogTxn(1)
@@ -198,7 +207,10 @@ func TestCatalogTransactionRebase(t *testing.T) {
 
 // A catalog transaction that needs a name or table held by another one waits until that one ends.
 func TestCatalogTransactionsWaitForEachOther(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testCatalogTransactionsWaitForEachOther)
+}
+
+func testCatalogTransactionsWaitForEachOther(t *testing.T) {
 	o := startOracle(t)
 	table := o.createTable("t", true)
 	first, second := o.newCatalogTxn(1), o.newCatalogTxn(2)
@@ -239,10 +251,8 @@ func TestCatalogTransactionsWaitForEachOther(t *testing.T) {
 // If a node fails, the oracle publishes its catalog transaction if the transaction committed, and aborts it
 // otherwise. Until the outcome is known, no node gets a catalog that may be stale.
 func TestCatalogTransactionOfFailedNode(t *testing.T) {
-	t.Parallel()
 	for name, committed := range map[string]bool{"committed": true, "not committed": false} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		bubble.Run(t, name, func(t *testing.T) {
 			o := startOracle(t)
 			table := o.createTable("t", true)
 			d := o.newCatalogTxn(1)
@@ -284,8 +294,9 @@ func TestCatalogTransactionOfFailedNode(t *testing.T) {
 
 // A catalog transaction that is too large to publish in one log entry is rejected as a whole, without affecting
 // other sessions.
-func TestCatalogTransactionSizeLimit(t *testing.T) {
-	t.Parallel()
+func TestCatalogTransactionSizeLimit(t *testing.T) { bubble.Test(t, testCatalogTransactionSizeLimit) }
+
+func testCatalogTransactionSizeLimit(t *testing.T) {
 	o := startOracle(t)
 	ctx := o.ctx()
 	const tables = 8
@@ -320,7 +331,10 @@ func TestCatalogTransactionSizeLimit(t *testing.T) {
 // Each step of a catalog transaction retains a descriptor. The memory estimate must use the in-memory size of its
 // columns, which exceeds their encoded size.
 func TestCatalogTransactionMemoryIncludesColumns(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testCatalogTransactionMemoryIncludesColumns)
+}
+
+func testCatalogTransactionMemoryIncludesColumns(t *testing.T) {
 	o := startOracle(t)
 	d, spec := o.newCatalogTxn(1), tableSpec("t", true)
 	for c := range 1000 {
@@ -342,7 +356,10 @@ func groupedSpec(name string) catalog.TableSpec {
 // A catalog transaction can create tables with placement groups, and assign locations to the placement groups,
 // before the tables are published.
 func TestCatalogTransactionWithPlacementGroups(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testCatalogTransactionWithPlacementGroups)
+}
+
+func testCatalogTransactionWithPlacementGroups(t *testing.T) {
 	o := startOracle(t)
 	ctx := o.ctx()
 	first, second := o.newCatalogTxn(1), o.newCatalogTxn(2)
@@ -391,7 +408,10 @@ func TestCatalogTransactionWithPlacementGroups(t *testing.T) {
 // If a transaction alters and then drops a table, its reads of the table are validated with the last descriptor
 // that the partitions received. This also holds after the catalog transaction is rebased onto a newer catalog.
 func TestCatalogTransactionRemembersDroppedTables(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testCatalogTransactionRemembersDroppedTables)
+}
+
+func testCatalogTransactionRemembersDroppedTables(t *testing.T) {
 	o := startOracle(t)
 	ctx := o.ctx()
 	gone, other := o.createTable("t", true), o.createTable("other", true)
@@ -415,7 +435,10 @@ func TestCatalogTransactionRemembersDroppedTables(t *testing.T) {
 
 // Publishing a catalog transaction must not undo changes that other sessions made while it was being prepared.
 func TestCatalogTransactionKeepsConcurrentChanges(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testCatalogTransactionKeepsConcurrentChanges)
+}
+
+func testCatalogTransactionKeepsConcurrentChanges(t *testing.T) {
 	o := startOracle(t)
 	ctx := o.ctx()
 	change := func(name string) {
@@ -447,8 +470,9 @@ func TestCatalogTransactionKeepsConcurrentChanges(t *testing.T) {
 }
 
 // A partition delays the drop of a table while it installs a large transaction, and snapshots must not wait for that.
-func TestAwaitInstalledIgnoresDrops(t *testing.T) {
-	t.Parallel()
+func TestAwaitInstalledIgnoresDrops(t *testing.T) { bubble.Test(t, testAwaitInstalledIgnoresDrops) }
+
+func testAwaitInstalledIgnoresDrops(t *testing.T) {
 	o := startOracle(t)
 	old, _, err := o.cache.CreateTable(o.ctx(), tableSpec("old", true))
 	if err != nil {
@@ -482,8 +506,9 @@ func TestAwaitInstalledIgnoresDrops(t *testing.T) {
 
 // A catalog transaction's tables are published before the partitions have installed them. A node can wait for the
 // installation, and does so once per catalog version.
-func TestAwaitInstalled(t *testing.T) {
-	t.Parallel()
+func TestAwaitInstalled(t *testing.T) { bubble.Test(t, testAwaitInstalled) }
+
+func testAwaitInstalled(t *testing.T) {
 	o := startOracle(t)
 	d := o.newCatalogTxn(1)
 	made, _, err := d.CreateTable(o.ctx(), tableSpec("t", true))

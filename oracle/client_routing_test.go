@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/internal/transport"
 )
 
@@ -27,7 +28,9 @@ func (r routedTransport) Call(ctx context.Context, to object.NodeID, method uint
 
 // A node returns after the oracle has left all nodes that held it. A node without a replica directs it to a leader that
 // it has never heard of.
-func TestClientFindsMovedOracle(t *testing.T) {
+func TestClientFindsMovedOracle(t *testing.T) { bubble.Test(t, testClientFindsMovedOracle) }
+
+func testClientFindsMovedOracle(t *testing.T) {
 	nodes := map[object.NodeID]*memoryTransport{"returned": newTransport(), "bystander": newTransport(), "new": newTransport()}
 	nodes["new"].Handle(methodBackupStatus, func(context.Context, object.NodeID, []byte) ([]byte, error) {
 		return []byte(`{"version": 7}`), nil
@@ -56,8 +59,9 @@ func TestClientFindsMovedOracle(t *testing.T) {
 	}
 }
 
-func TestCacheNoticesRolledBackOracle(t *testing.T) {
-	t.Parallel()
+func TestCacheNoticesRolledBackOracle(t *testing.T) { bubble.Test(t, testCacheNoticesRolledBackOracle) }
+
+func testCacheNoticesRolledBackOracle(t *testing.T) {
 	o := startOracle(t)
 	ahead := *o.cache.Catalog()
 	ahead.Version += 100

@@ -12,6 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/oracle/state"
 )
@@ -51,7 +52,7 @@ func atEveryStep(t *testing.T, prepare func(o *oracleUnderTest), run func(o *ora
 	for _, taken := range []bool{false, true} {
 		for n := 1; ; n++ {
 			over := false
-			ok := t.Run(fmt.Sprintf("step %d, taken %v", n, taken), func(t *testing.T) {
+			ok := bubble.Run(t, fmt.Sprintf("step %d, taken %v", n, taken), func(t *testing.T) {
 				o := startOracle(t)
 				prepare(o)
 				happened := crash(o, n, taken)
@@ -140,7 +141,6 @@ func (o *oracleUnderTest) fill(d *catalog.Table) []object.ID {
 }
 
 func TestLeaderLostAtEveryStepOfAMove(t *testing.T) {
-	t.Parallel()
 	for _, static := range []bool{true, false} {
 		t.Run(fmt.Sprintf("static %v", static), func(t *testing.T) {
 			var ids []object.ID
@@ -174,7 +174,6 @@ func TestLeaderLostAtEveryStepOfAMove(t *testing.T) {
 }
 
 func TestLeaderLostAtEveryStepOfARelease(t *testing.T) {
-	t.Parallel()
 	var ids []object.ID
 	atEveryStep(t, func(o *oracleUnderTest) {
 		d := o.createTable("t", true)
@@ -227,7 +226,6 @@ func refOf(d *catalog.Table) catalog.TableRef {
 }
 
 func TestLeaderLostAtEveryStepOfASchemaChange(t *testing.T) {
-	t.Parallel()
 	var base *catalog.Table
 	atEveryStep(t, func(o *oracleUnderTest) {
 		base = o.createTable("t", true)
@@ -258,7 +256,6 @@ func (o *oracleUnderTest) everyPartitionHas(d *catalog.Table) {
 }
 
 func TestLeaderLostAtEveryStepOfAFailingSchemaChange(t *testing.T) {
-	t.Parallel()
 	var base *catalog.Table
 	atEveryStep(t, func(o *oracleUnderTest) {
 		base = o.createTable("t", true)
@@ -280,7 +277,6 @@ func TestLeaderLostAtEveryStepOfAFailingSchemaChange(t *testing.T) {
 }
 
 func TestLeaderLostAtEveryStepOfTruncate(t *testing.T) {
-	t.Parallel()
 	var base *catalog.Table
 	var ids []object.ID
 	atEveryStep(t, func(o *oracleUnderTest) {
@@ -317,7 +313,6 @@ func TestLeaderLostAtEveryStepOfTruncate(t *testing.T) {
 }
 
 func TestLeaderLostAtEveryStepOfAdoption(t *testing.T) {
-	t.Parallel()
 	var base *catalog.Table
 	var ids []object.ID
 	atEveryStep(t, func(o *oracleUnderTest) {

@@ -6,12 +6,14 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 )
 
 // Columns carry copies of their domain's constraints. If one session creates a table while another changes the
 // domain, the later one fails with 40001 and must restart.
-func TestDomainAndColumnsAgree(t *testing.T) {
-	t.Parallel()
+func TestDomainAndColumnsAgree(t *testing.T) { bubble.Test(t, testDomainAndColumnsAgree) }
+
+func testDomainAndColumnsAgree(t *testing.T) {
 	o := startOracle(t)
 	d := catalog.Definition{Class: catalog.TypeClass, Schema: catalog.PublicSchema, Name: "d", Domain: &catalog.Domain{Base: datum.Int4}}
 	id := o.define(d)

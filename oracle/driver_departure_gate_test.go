@@ -7,6 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/oracle/state"
 )
 
@@ -104,8 +105,9 @@ func TestGatePausesDepartures(t *testing.T) {
 }
 
 // The source partition is notified of the arrival even if the oracle cannot finish the move.
-func TestSourceIsNotifiedOfArrival(t *testing.T) {
-	t.Parallel()
+func TestSourceIsNotifiedOfArrival(t *testing.T) { bubble.Test(t, testSourceIsNotifiedOfArrival) }
+
+func testSourceIsNotifiedOfArrival(t *testing.T) {
 	o := startOracle(t)
 	ids := o.fill(o.createTable("t", false))
 	heard, tried := make(chan object.LocationVersion, 8), make(chan struct{}, 1000)

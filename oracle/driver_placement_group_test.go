@@ -6,6 +6,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 )
 
 // staticGroupTable creates a hash-placed table in the placement groups "rooms".
@@ -30,7 +31,6 @@ func toListPolicy(tables ...*catalog.Table) (c catalog.PlacementGroupChange) {
 // Each placement group must end with a directory entry whose version has arrived in the group's partition, whichever
 // table has its rows.
 func TestLeaderLostAtEveryStepOfAPlacementGroupChange(t *testing.T) {
-	t.Parallel()
 	var tables []*catalog.Table
 	var groups []object.ID
 	var homes []object.PartitionID
@@ -68,7 +68,10 @@ func TestLeaderLostAtEveryStepOfAPlacementGroupChange(t *testing.T) {
 
 // A change must fail if a table has joined the placement groups since it was planned.
 func TestPlacementGroupChangeThatOmitsATable(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testPlacementGroupChangeThatOmitsATable)
+}
+
+func testPlacementGroupChangeThatOmitsATable(t *testing.T) {
 	o := startOracle(t)
 	a := o.staticGroupTable("a")
 	o.staticGroupTable("b")

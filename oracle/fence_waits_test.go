@@ -7,11 +7,13 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 )
 
 // If two catalog transactions wait for each other, one of them gets a deadlock error.
-func TestCatalogTransactionDeadlock(t *testing.T) {
-	t.Parallel()
+func TestCatalogTransactionDeadlock(t *testing.T) { bubble.Test(t, testCatalogTransactionDeadlock) }
+
+func testCatalogTransactionDeadlock(t *testing.T) {
 	o := startOracle(t)
 	tables := []*catalog.Table{o.createTable("a", true), o.createTable("b", true)}
 	errs := make(chan error, 2)

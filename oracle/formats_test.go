@@ -14,6 +14,7 @@ import (
 	"github.com/ssmr/ssmr/internal/format/formattest"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/oracle/codec"
 	"github.com/ssmr/ssmr/oracle/state"
 )
@@ -29,7 +30,9 @@ func openFormats(t *testing.T, name string) *formattest.File {
 	return g
 }
 
-func TestFormatOfMessages(t *testing.T) {
+func TestFormatOfMessages(t *testing.T) { bubble.Test(t, testFormatOfMessages) }
+
+func testFormatOfMessages(t *testing.T) {
 	g := openFormats(t, "oracle-messages")
 	g.Constants("oracle methods", formattest.Names{
 		"locate": methodLocate, "assign": methodAssign, "release": methodRelease, "move": methodMove,

@@ -2,7 +2,6 @@ package oracle
 
 import (
 	"context"
-	"flag"
 	"fmt"
 	"net"
 	"slices"
@@ -21,12 +20,6 @@ import (
 	"github.com/ssmr/ssmr/internal/transport"
 	"github.com/ssmr/ssmr/oracle/state"
 )
-
-// TestMain raises the default of -parallel, because the tests mostly wait for timers.
-func TestMain(m *testing.M) {
-	_ = flag.Set("test.parallel", "16")
-	m.Run()
-}
 
 // memoryGroup is an in-memory stand-in for a Raft group with one replica. It applies proposals immediately.
 type memoryGroup struct {

@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/oracle/state"
 )
 
@@ -64,8 +65,9 @@ func budgeted(t *testing.T, b catalog.MoveBudget, objects int) (*oracleUnderTest
 }
 
 // The move budget limits how many objects a placement policy moves per second. It does not limit users.
-func TestMoveBudgetLimitsObjects(t *testing.T) {
-	t.Parallel()
+func TestMoveBudgetLimitsObjects(t *testing.T) { bubble.Test(t, testMoveBudgetLimitsObjects) }
+
+func testMoveBudgetLimitsObjects(t *testing.T) {
 	o, clock, ids := budgeted(t, catalog.MoveBudget{Moves: 3}, 10)
 	policy := catalog.MoveRequest{To: 2, IDs: ids, Origin: byGeo}
 	got := o.ask(policy)
@@ -95,8 +97,9 @@ func TestMoveBudgetLimitsObjects(t *testing.T) {
 	}
 }
 
-func TestMoveBudgetLimitsBytes(t *testing.T) {
-	t.Parallel()
+func TestMoveBudgetLimitsBytes(t *testing.T) { bubble.Test(t, testMoveBudgetLimitsBytes) }
+
+func testMoveBudgetLimitsBytes(t *testing.T) {
 	o, clock, ids := budgeted(t, catalog.MoveBudget{Bytes: 1000}, 4)
 	sizes := []int64{600, 5000, 10, 10}
 	policy := catalog.MoveRequest{To: 2, IDs: ids, Origin: byGeo, Bytes: sizes}
@@ -164,8 +167,9 @@ func TestCooldown(t *testing.T) {
 
 // Repeating a request for moves that are already in flight does not use the budget again, and does not defer those
 // moves.
-func TestMoveBudgetIsChargedOnce(t *testing.T) {
-	t.Parallel()
+func TestMoveBudgetIsChargedOnce(t *testing.T) { bubble.Test(t, testMoveBudgetIsChargedOnce) }
+
+func testMoveBudgetIsChargedOnce(t *testing.T) {
 	o, _, ids := budgeted(t, catalog.MoveBudget{Moves: 2}, 3)
 	request := &catalog.MoveRequest{To: 2, IDs: ids, Origin: byGeo}
 	w := func() *pendingMoveRequest {
@@ -199,8 +203,9 @@ func (o *oracleUnderTest) hold(on bool) {
 
 // A placement group counts as one move, with the total size of its rows. The budget comes from the tables that
 // share the placement groups.
-func TestMoveBudgetForPlacementGroups(t *testing.T) {
-	t.Parallel()
+func TestMoveBudgetForPlacementGroups(t *testing.T) { bubble.Test(t, testMoveBudgetForPlacementGroups) }
+
+func testMoveBudgetForPlacementGroups(t *testing.T) {
 	o, clock, _ := budgeted(t, catalog.MoveBudget{}, 0)
 	spec := groupedSpec("chat")
 	spec.Table.Rules.Budget = catalog.MoveBudget{Moves: 2, Bytes: 1000}

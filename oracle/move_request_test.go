@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/oracle/state"
 )
@@ -146,7 +147,6 @@ func TestDeferredObjectsGetFollowUpMove(t *testing.T) {
 // several batches, each of which defers some objects. One log entry records the intent for all of them, so either
 // all move or none does.
 func TestLeaderLostAtEveryStepOfManyMoves(t *testing.T) {
-	t.Parallel()
 	const objects = 9
 	var ids []object.ID
 	atEveryStep(t, func(o *oracleUnderTest) {
@@ -208,8 +208,9 @@ func (o *oracleUnderTest) changeLeaderTo(batch int) {
 }
 
 // A move request waits for ids that are busy, and then moves all of its objects.
-func TestRequestWaitsForBusyIDs(t *testing.T) {
-	t.Parallel()
+func TestRequestWaitsForBusyIDs(t *testing.T) { bubble.Test(t, testRequestWaitsForBusyIDs) }
+
+func testRequestWaitsForBusyIDs(t *testing.T) {
 	o := startOracle(t)
 	ids := o.fill(o.createTable("t", false))
 	arrived, hold := make(chan struct{}), make(chan struct{})
@@ -261,7 +262,10 @@ func TestRequestWaitsForBusyIDs(t *testing.T) {
 
 // A request that moves more than state.MaxMoveObjects objects is rejected.
 func TestOversizedMoveRequestIsRejected(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testOversizedMoveRequestIsRejected)
+}
+
+func testOversizedMoveRequestIsRejected(t *testing.T) {
 	o := startOracle(t)
 	d := o.createTable("t", true)
 	ids := slices.Repeat([]object.ID{idOf(t, d.ID, 1)}, state.MaxMoveObjects+1)

@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/privilege"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 )
 
 func (o *oracleUnderTest) createRole(name string) object.RoleID {
@@ -20,8 +21,9 @@ func (o *oracleUnderTest) createRole(name string) object.RoleID {
 
 // A table has an owner from its creation on. TestTablesHaveOwners follows it through an ownership change, TRUNCATE
 // and a restart.
-func TestTablesHaveOwners(t *testing.T) {
-	t.Parallel()
+func TestTablesHaveOwners(t *testing.T) { bubble.Test(t, testTablesHaveOwners) }
+
+func testTablesHaveOwners(t *testing.T) {
 	o := startOracle(t)
 	ann := o.createRole("ann")
 	spec := tableSpec("t", true)
@@ -73,7 +75,10 @@ func TestTablesHaveOwners(t *testing.T) {
 
 // An object without a catalog entry belongs to the bootstrap role, and can be transferred to another role.
 func TestObjectsWithoutEntriesBelongToBootstrapRole(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testObjectsWithoutEntriesBelongToBootstrapRole)
+}
+
+func testObjectsWithoutEntriesBelongToBootstrapRole(t *testing.T) {
 	o := startOracle(t)
 	ann, d := o.createRole("ann"), o.createTable("t", true)
 	o.group.erase(catalogEntryPrefix)
@@ -93,8 +98,9 @@ func TestObjectsWithoutEntriesBelongToBootstrapRole(t *testing.T) {
 
 // If an owner revokes all privileges, including its own, the empty ACL is preserved. It must not become nil, which
 // means the default privileges.
-func TestEmptyACLIsPreserved(t *testing.T) {
-	t.Parallel()
+func TestEmptyACLIsPreserved(t *testing.T) { bubble.Test(t, testEmptyACLIsPreserved) }
+
+func testEmptyACLIsPreserved(t *testing.T) {
 	o := startOracle(t)
 	d := o.createTable("t", true)
 	e := *o.cache.Catalog().Entry(d.OID, catalog.TableClass)
@@ -112,8 +118,9 @@ func TestEmptyACLIsPreserved(t *testing.T) {
 
 // Default privileges are dropped with their schema, prevent dropping the roles that they name, and cannot be
 // granted to a role that was dropped concurrently.
-func TestDefaultPrivilegeDependencies(t *testing.T) {
-	t.Parallel()
+func TestDefaultPrivilegeDependencies(t *testing.T) { bubble.Test(t, testDefaultPrivilegeDependencies) }
+
+func testDefaultPrivilegeDependencies(t *testing.T) {
 	o := startOracle(t)
 	ann, bob := o.createRole("ann"), o.createRole("bob")
 	if err := o.cache.ChangeSchema(o.ctx(), catalog.SchemaChange{Schema: catalog.Schema{Name: "yard"}, Owner: ann}); err != nil {
@@ -154,7 +161,10 @@ func TestDefaultPrivilegeDependencies(t *testing.T) {
 // A serial column's sequence has its own catalog entry, with the table creator's ownership and default privileges.
 // The entry is removed when the table is dropped.
 func TestSerialSequencesHaveCatalogEntries(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testSerialSequencesHaveCatalogEntries)
+}
+
+func testSerialSequencesHaveCatalogEntries(t *testing.T) {
 	o := startOracle(t)
 	ann := o.createRole("ann")
 	creator := *o.cache.Catalog().RoleByID(ann)

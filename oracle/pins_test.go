@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/oracle/state"
 )
@@ -56,9 +57,8 @@ var (
 
 // A placement policy cannot move an object that a user has pinned until it is unpinned.
 func TestPinnedObjectsStay(t *testing.T) {
-	t.Parallel()
 	for _, static := range []bool{true, false} {
-		t.Run(fmt.Sprintf("static %v", static), func(t *testing.T) {
+		bubble.Run(t, fmt.Sprintf("static %v", static), func(t *testing.T) {
 			o := startOracle(t)
 			ids := o.fill(o.createTable("t", static))
 			o.ask(catalog.MoveRequest{To: 3, IDs: ids, Pin: catalog.Pin, Origin: byAnn})
@@ -101,8 +101,9 @@ func (o *oracleUnderTest) home(id object.ID) object.PartitionID {
 
 // An object of a statically placed table can be pinned in its home partition. It then gets a directory entry that
 // every node learns of, so that deleting the object removes the pin.
-func TestPinInHomePartition(t *testing.T) {
-	t.Parallel()
+func TestPinInHomePartition(t *testing.T) { bubble.Test(t, testPinInHomePartition) }
+
+func testPinInHomePartition(t *testing.T) {
 	o := startOracle(t)
 	id := o.fill(o.createTable("t", true))[0]
 	home := o.home(id)
@@ -154,10 +155,9 @@ func (o *oracleUnderTest) checkNoLeftovers(t *testing.T) {
 // Deleting an object removes its pin, in whichever partition it is. A pin on a nonexistent object is removed
 // immediately.
 func TestDeleteRemovesPin(t *testing.T) {
-	t.Parallel()
 	for _, static := range []bool{true, false} {
 		for _, away := range []bool{true, false} {
-			t.Run(fmt.Sprintf("static %v, away %v", static, away), func(t *testing.T) {
+			bubble.Run(t, fmt.Sprintf("static %v, away %v", static, away), func(t *testing.T) {
 				o := startOracle(t)
 				id := o.fill(o.createTable("t", static))[0]
 				to := o.home(id)
@@ -190,8 +190,9 @@ func TestDeleteRemovesPin(t *testing.T) {
 	}
 }
 
-func TestPinNonexistentObject(t *testing.T) {
-	t.Parallel()
+func TestPinNonexistentObject(t *testing.T) { bubble.Test(t, testPinNonexistentObject) }
+
+func testPinNonexistentObject(t *testing.T) {
 	o := startOracle(t)
 	d := o.createTable("t", true)
 	id := idOf(t, d.ID, 7)
@@ -281,7 +282,6 @@ func TestRacePinAndPolicyMove(t *testing.T) {
 // A move carries its requester, reason and pin mode. Each move is recorded in the history exactly once, regardless
 // of the step at which the leader fails.
 func TestLeaderLostAtEveryStepOfAPin(t *testing.T) {
-	t.Parallel()
 	var ids []object.ID
 	var from []object.PartitionID
 	reasons := []string{"one", "two", "three"}

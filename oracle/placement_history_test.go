@@ -8,13 +8,15 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/oracle/state"
 )
 
 // An object's history records each placement since its creation, and the user or placement policy that chose it.
 // The history is deleted with the object.
-func TestHistory(t *testing.T) {
-	t.Parallel()
+func TestHistory(t *testing.T) { bubble.Test(t, testHistory) }
+
+func testHistory(t *testing.T) {
 	o := startOracle(t)
 	d := o.createTable("t", false)
 	id := idOf(t, d.ID, 1)
@@ -71,7 +73,10 @@ func TestHistory(t *testing.T) {
 
 // Assignments from different statements keep their own origins when they are sent in one batch.
 func TestBatchedAssignmentsKeepOrigins(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testBatchedAssignmentsKeepOrigins)
+}
+
+func testBatchedAssignmentsKeepOrigins(t *testing.T) {
 	o := startOracle(t)
 	d := o.createTable("t", false)
 	var items []catalog.LocationAssignment
@@ -118,7 +123,10 @@ func TestSameLogSameBytes(t *testing.T) {
 
 // A partition gets no new objects if it is closed or lacks the labels that the table requires.
 func TestIneligiblePartitionsGetNoObjects(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testIneligiblePartitionsGetNoObjects)
+}
+
+func testIneligiblePartitionsGetNoObjects(t *testing.T) {
 	o := startOracle(t)
 	spec := tableSpec("t", false)
 	spec.Table.Rules = catalog.PlacementRules{Require: map[string]string{"region": "eu"}}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 )
 
 // geoPolicy returns a placement policy that is implemented by a plugin.
@@ -34,8 +35,9 @@ func policyNames(snap *catalog.Snapshot) []string {
 	return names
 }
 
-func TestCreateReplaceAndDropPolicy(t *testing.T) {
-	t.Parallel()
+func TestCreateReplaceAndDropPolicy(t *testing.T) { bubble.Test(t, testCreateReplaceAndDropPolicy) }
+
+func testCreateReplaceAndDropPolicy(t *testing.T) {
 	o := startOracle(t)
 	change := func(c catalog.PlacementPolicyChange) error { return o.cache.ChangePolicy(o.ctx(), c) }
 	if err := change(catalog.PlacementPolicyChange{Policy: geoPolicy()}); err != nil {
@@ -85,8 +87,9 @@ func TestCreateReplaceAndDropPolicy(t *testing.T) {
 
 // A placement policy cannot be dropped while a table uses it, and a table cannot be created with a dropped
 // placement policy.
-func TestPolicyInUseCannotBeDropped(t *testing.T) {
-	t.Parallel()
+func TestPolicyInUseCannotBeDropped(t *testing.T) { bubble.Test(t, testPolicyInUseCannotBeDropped) }
+
+func testPolicyInUseCannotBeDropped(t *testing.T) {
 	o := startOracle(t)
 	if _, _, err := o.cache.CreateTable(o.ctx(), placedBy("t", "geo")); sqlState(err) != pgerror.UndefinedObject {
 		t.Fatalf("a table with a nonexistent policy: %v, want 42704", err)
@@ -127,8 +130,9 @@ func TestPolicyInUseCannotBeDropped(t *testing.T) {
 
 // If a placement policy is dropped while tables are concurrently created and altered, no table ends up with a
 // nonexistent placement policy.
-func TestRaceDropPolicyAndTableDDL(t *testing.T) {
-	t.Parallel()
+func TestRaceDropPolicyAndTableDDL(t *testing.T) { bubble.Test(t, testRaceDropPolicyAndTableDDL) }
+
+func testRaceDropPolicyAndTableDDL(t *testing.T) {
 	o := startOracle(t)
 	ends := make(map[string]int)
 	for round := range 30 {
@@ -177,8 +181,9 @@ func TestRaceDropPolicyAndTableDDL(t *testing.T) {
 	t.Log(ends)
 }
 
-func TestPartitionLimits(t *testing.T) {
-	t.Parallel()
+func TestPartitionLimits(t *testing.T) { bubble.Test(t, testPartitionLimits) }
+
+func testPartitionLimits(t *testing.T) {
 	o := startOracle(t)
 	limits := catalog.PartitionLimits{Labels: map[string]string{"region": "eu"}, Capacity: 10 << 30, Closed: true}
 	before := o.cache.Catalog()

@@ -12,13 +12,15 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/internal/transport"
 	"github.com/ssmr/ssmr/oracle/state"
 )
 
-func TestNamesAreUnique(t *testing.T) {
-	t.Parallel()
+func TestNamesAreUnique(t *testing.T) { bubble.Test(t, testNamesAreUnique) }
+
+func testNamesAreUnique(t *testing.T) {
 	o := startOracle(t)
 	first := o.createTable("t", true)
 	if _, _, err := o.cache.CreateTable(o.ctx(), tableSpec("t", false)); sqlState(err) != pgerror.DuplicateTable {
@@ -38,8 +40,9 @@ func TestNamesAreUnique(t *testing.T) {
 }
 
 // A change that is based on an outdated descriptor version fails with 40001. Table IDs are never reused.
-func TestChangesNeedTheCurrentVersion(t *testing.T) {
-	t.Parallel()
+func TestChangesNeedTheCurrentVersion(t *testing.T) { bubble.Test(t, testChangesNeedTheCurrentVersion) }
+
+func testChangesNeedTheCurrentVersion(t *testing.T) {
 	o := startOracle(t)
 	d := o.createTable("t", true)
 	changed, err := o.cache.AlterTable(o.ctx(), alter(d))
@@ -69,7 +72,10 @@ func TestChangesNeedTheCurrentVersion(t *testing.T) {
 
 // An error while evaluating the validation expression aborts the schema change and rolls it back.
 func TestValidationErrorAbortsSchemaChange(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testValidationErrorAbortsSchemaChange)
+}
+
+func testValidationErrorAbortsSchemaChange(t *testing.T) {
 	o := startOracle(t)
 	d := o.createTable("t", true)
 	o.partitions.put(1, idOf(t, d.ID, 1), "divide by zero", 0)
@@ -115,8 +121,9 @@ func TestSweep(t *testing.T) {
 
 // The leader raises the version floor when that lets the partitions discard enough markers, and sends the new floor
 // to them.
-func TestVersionFloorIsRaised(t *testing.T) {
-	t.Parallel()
+func TestVersionFloorIsRaised(t *testing.T) { bubble.Test(t, testVersionFloorIsRaised) }
+
+func testVersionFloorIsRaised(t *testing.T) {
 	o := startOracle(t)
 	o.service.Close()
 	var err error
@@ -182,8 +189,9 @@ func TestMovesAreBounded(t *testing.T) {
 }
 
 // A table is dropped before one of the partitions has learned of its creation.
-func TestDropOvertakesCreate(t *testing.T) {
-	t.Parallel()
+func TestDropOvertakesCreate(t *testing.T) { bubble.Test(t, testDropOvertakesCreate) }
+
+func testDropOvertakesCreate(t *testing.T) {
 	o := startOracle(t)
 	version := make(chan object.SchemaVersion, 1)
 	o.partitions.mu.Lock()
@@ -278,7 +286,10 @@ func TestFinishedMoveHasOutcome(t *testing.T) {
 
 // If many tables are dropped together, their directory entries are all purged, but over several log entries.
 func TestDroppedTablesArePurgedInBatches(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testDroppedTablesArePurgedInBatches)
+}
+
+func testDroppedTablesArePurgedInBatches(t *testing.T) {
 	o := startOracle(t)
 	var drop catalog.DropRequest
 	for i := range purgeBatchTables + 2 {

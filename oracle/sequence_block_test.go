@@ -11,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/oracle/state"
 )
@@ -61,8 +62,9 @@ func (s *sequenceNodes) wantNext(c *Cache, want int64) {
 	}
 }
 
-func TestSequenceBlocksExpire(t *testing.T) {
-	t.Parallel()
+func TestSequenceBlocksExpire(t *testing.T) { bubble.Test(t, testSequenceBlocksExpire) }
+
+func testSequenceBlocksExpire(t *testing.T) {
 	s := startSequenceNodes(t, 9, false) // nodes of this version return no values
 	s.draw(s.a, 100)
 	s.pass(time.Minute)
@@ -73,8 +75,9 @@ func TestSequenceBlocksExpire(t *testing.T) {
 	s.wantNext(s.a, later+1)
 }
 
-func TestQuietSequenceSkipsNothing(t *testing.T) {
-	t.Parallel()
+func TestQuietSequenceSkipsNothing(t *testing.T) { bubble.Test(t, testQuietSequenceSkipsNothing) }
+
+func testQuietSequenceSkipsNothing(t *testing.T) {
 	s := startSequenceNodes(t, 10, false)
 	for i := range int64(20) {
 		s.wantNext([]*Cache{s.a, s.b}[i%2], i+1)
@@ -85,8 +88,9 @@ func TestQuietSequenceSkipsNothing(t *testing.T) {
 	}
 }
 
-func TestSequenceBlocksFollowRate(t *testing.T) {
-	t.Parallel()
+func TestSequenceBlocksFollowRate(t *testing.T) { bubble.Test(t, testSequenceBlocksFollowRate) }
+
+func testSequenceBlocksFollowRate(t *testing.T) {
 	s := startSequenceNodes(t, 10, false)
 	for _, perSecond := range []int{10_000, 100} {
 		before := s.transport.count(methodSequence)
@@ -105,7 +109,10 @@ func TestSequenceBlocksFollowRate(t *testing.T) {
 }
 
 func TestUnusedSequenceValuesAreReturned(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testUnusedSequenceValuesAreReturned)
+}
+
+func testUnusedSequenceValuesAreReturned(t *testing.T) {
 	s := startSequenceNodes(t, 10, false)
 	s.draw(s.a, 1000)
 	key := s.a.Catalog().Definitions.Get(s.id).Sequence.State
@@ -131,8 +138,9 @@ func TestUnusedSequenceValuesAreReturned(t *testing.T) {
 	s.wantNext(s.cache, last+1)
 }
 
-func TestEndOfSequenceIsNotPrefetched(t *testing.T) {
-	t.Parallel()
+func TestEndOfSequenceIsNotPrefetched(t *testing.T) { bubble.Test(t, testEndOfSequenceIsNotPrefetched) }
+
+func testEndOfSequenceIsNotPrefetched(t *testing.T) {
 	s := startSequenceNodes(t, 10, false)
 	if err := s.a.RestartSequence(s.ctx(), s.id, catalog.SequencePosition{Last: math.MaxInt64 - 20}); err != nil {
 		t.Fatal(err)
@@ -141,8 +149,9 @@ func TestEndOfSequenceIsNotPrefetched(t *testing.T) {
 	s.wantNext(s.b, math.MaxInt64)
 }
 
-func TestOrderedCallsShareWrites(t *testing.T) {
-	t.Parallel()
+func TestOrderedCallsShareWrites(t *testing.T) { bubble.Test(t, testOrderedCallsShareWrites) }
+
+func testOrderedCallsShareWrites(t *testing.T) {
 	s := startSequenceNodes(t, 10, true)
 	for i := range int64(10) {
 		s.wantNext([]*Cache{s.a, s.a, s.b}[i%3], i+1)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 )
 
@@ -32,7 +33,10 @@ func (s *sequenceNodes) inspect(c *Cache, n int64) (waited time.Time, available 
 }
 
 func TestStandingBlocksServeSlowClients(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testStandingBlocksServeSlowClients)
+}
+
+func testStandingBlocksServeSlowClients(t *testing.T) {
 	s := startStandingBlocks(t)
 	const values = minStandingRows / 4
 	first, _ := s.inspect(s.a, 0)
@@ -61,8 +65,9 @@ func TestStandingBlocksServeSlowClients(t *testing.T) {
 	}
 }
 
-func TestIdleStandingBlockIsKept(t *testing.T) {
-	t.Parallel()
+func TestIdleStandingBlockIsKept(t *testing.T) { bubble.Test(t, testIdleStandingBlockIsKept) }
+
+func testIdleStandingBlockIsKept(t *testing.T) {
 	s := startStandingBlocks(t)
 	s.pass(2 * renewalPeriod)
 	if s.a.renewBlocks() || s.a.returnBlocks(s.ctx(), blockIdleTime) {
@@ -75,8 +80,9 @@ func TestIdleStandingBlockIsKept(t *testing.T) {
 	}
 }
 
-func TestResetEndsStandingBlocks(t *testing.T) {
-	t.Parallel()
+func TestResetEndsStandingBlocks(t *testing.T) { bubble.Test(t, testResetEndsStandingBlocks) }
+
+func testResetEndsStandingBlocks(t *testing.T) {
 	s := startStandingBlocks(t)
 	if err := s.a.RestartSequence(s.ctx(), s.id, catalog.SequencePosition{Last: math.MaxInt64 - 20}); err != nil {
 		t.Fatal(err)

@@ -10,13 +10,15 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/oracle/state"
 )
 
 // After a sequence has been set, no node returns a value that it had cached earlier, and no value is returned
 // twice.
-func TestRestartedSequence(t *testing.T) {
-	t.Parallel()
+func TestRestartedSequence(t *testing.T) { bubble.Test(t, testRestartedSequence) }
+
+func testRestartedSequence(t *testing.T) {
 	o := startOracle(t)
 	seq := o.createSequence("s")
 	other, err := NewCache(CacheConfig{}, o.client)
@@ -73,8 +75,9 @@ func TestRestartedSequence(t *testing.T) {
 }
 
 // Ordered values increase across nodes, even if the nodes hold blocks, and the sequence's position includes them.
-func TestOrderedSequence(t *testing.T) {
-	t.Parallel()
+func TestOrderedSequence(t *testing.T) { bubble.Test(t, testOrderedSequence) }
+
+func testOrderedSequence(t *testing.T) {
 	o := startOracle(t)
 	seq := o.createSequence("s")
 	other, err := NewCache(CacheConfig{}, o.client)
@@ -125,8 +128,9 @@ func (o *oracleUnderTest) define(d catalog.Definition) object.OID {
 
 // A sequence that reaches its limit has returned each value exactly once across all nodes. A cycling sequence then
 // wraps around. The position survives a leader change.
-func TestSequenceReachesLimit(t *testing.T) {
-	t.Parallel()
+func TestSequenceReachesLimit(t *testing.T) { bubble.Test(t, testSequenceReachesLimit) }
+
+func testSequenceReachesLimit(t *testing.T) {
 	o := startOracle(t)
 	short := catalog.NewSequence(datum.Int4)
 	short.Max, short.Increment = 9, 3
@@ -163,8 +167,9 @@ func TestSequenceReachesLimit(t *testing.T) {
 }
 
 // A node that has not yet learned of a changed increment must not return values that the oracle has not reserved.
-func TestSequenceWithOldIncrement(t *testing.T) {
-	t.Parallel()
+func TestSequenceWithOldIncrement(t *testing.T) { bubble.Test(t, testSequenceWithOldIncrement) }
+
+func testSequenceWithOldIncrement(t *testing.T) {
 	o := startOracle(t)
 	wide := catalog.NewSequence(datum.Int8)
 	wide.Increment = 10
@@ -182,7 +187,6 @@ func TestSequenceWithOldIncrement(t *testing.T) {
 // After a change that restarts a sequence has returned, no node returns values from the old sequence state, even if
 // it has not learned of the change.
 func TestSequenceRestartAppliesToAllNodes(t *testing.T) {
-	t.Parallel()
 	restart := func(o *oracleUnderTest, id object.OID) catalog.DefinitionChange {
 		d := *o.cache.Catalog().Definitions.Get(id)
 		s := *d.Sequence
@@ -224,8 +228,7 @@ func TestSequenceRestartAppliesToAllNodes(t *testing.T) {
 		"catalog transaction alone":     inCatalogTxn(true),
 		"catalog transaction with rows": inCatalogTxn(false),
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		bubble.Run(t, name, func(t *testing.T) {
 			o := startOracle(t)
 			spec := tableSpec("t", true)
 			spec.Table.Columns[0].Serial = true
@@ -257,7 +260,10 @@ func TestSequenceRestartAppliesToAllNodes(t *testing.T) {
 // After DROP SEQUENCE has returned, no node returns the sequence's cached values, even if it has not learned of the
 // drop. Another sequence may have taken the name.
 func TestDropSequenceAppliesToAllNodes(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testDropSequenceAppliesToAllNodes)
+}
+
+func testDropSequenceAppliesToAllNodes(t *testing.T) {
 	o := startOracle(t)
 	id := o.createSequence("s")
 	other, err := NewCache(CacheConfig{}, o.client)

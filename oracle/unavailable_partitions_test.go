@@ -10,13 +10,15 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/oracle/state"
 )
 
 // If the oracle has no leader, calls time out with an error that shows whether they may have taken effect.
-func TestOracleWithoutLeader(t *testing.T) {
-	t.Parallel()
+func TestOracleWithoutLeader(t *testing.T) { bubble.Test(t, testOracleWithoutLeader) }
+
+func testOracleWithoutLeader(t *testing.T) {
 	o := startOracle(t)
 	d := o.createTable("t", false)
 	o.client.cfg.CurrentLeaderTimeout = func() time.Duration { return 50 * time.Millisecond }
@@ -52,8 +54,9 @@ func TestOracleWithoutLeader(t *testing.T) {
 
 // Work that needs a leaderless partition resumes when the partition has a leader again. The client gets an error
 // instead of waiting.
-func TestPartitionWithoutLeader(t *testing.T) {
-	t.Parallel()
+func TestPartitionWithoutLeader(t *testing.T) { bubble.Test(t, testPartitionWithoutLeader) }
+
+func testPartitionWithoutLeader(t *testing.T) {
 	o := startOracle(t)
 	away := func(p object.PartitionID, _ command.Body) error {
 		if p == 3 {
@@ -85,8 +88,9 @@ func TestPartitionWithoutLeader(t *testing.T) {
 
 // A leader that steps down while it waits for a logged operation must not answer that the call had no effect, because
 // the next leader completes the operation.
-func TestLeaderStepsDownAfterLogging(t *testing.T) {
-	t.Parallel()
+func TestLeaderStepsDownAfterLogging(t *testing.T) { bubble.Test(t, testLeaderStepsDownAfterLogging) }
+
+func testLeaderStepsDownAfterLogging(t *testing.T) {
 	for name, call := range map[string]func(*oracleUnderTest, object.ID) error{
 		"CreateTable": func(o *oracleUnderTest, _ object.ID) error {
 			_, _, err := o.cache.CreateTable(o.ctx(), tableSpec("u", true))
@@ -118,7 +122,10 @@ func TestLeaderStepsDownAfterLogging(t *testing.T) {
 
 // The error of a repeated request says nothing about an earlier attempt that was lost or is still pending.
 func TestErrorOfRepeatedRequestLeavesOutcomeUnknown(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testErrorOfRepeatedRequestLeavesOutcomeUnknown)
+}
+
+func testErrorOfRepeatedRequestLeavesOutcomeUnknown(t *testing.T) {
 	for _, first := range []error{errInjected, nil} {
 		for _, later := range []error{pgerror.Unavailable("partition 1"), pgerror.New(pgerror.SerializationFailure, "partition 1 did not answer")} {
 			o, sent := startOracle(t), false

@@ -10,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 )
 
 // scriptedLeader is a Network whose leader answers commands from a script. It is also a Clock, which advances by
@@ -38,7 +39,6 @@ func (l *scriptedLeader) Now() time.Time {
 
 // A write whose evaluation is stale is retried until both the retry count and the time limit are used up.
 func TestReevaluationIsBounded(t *testing.T) {
-	t.Parallel()
 	stale := &command.Result{Rejection: &command.Rejection{Reason: command.EvaluationStale}}
 	done := &command.Result{Affected: 1}
 	batch := &command.Result{Affected: 1, Rest: scanRead().Spans}
@@ -56,7 +56,7 @@ func TestReevaluationIsBounded(t *testing.T) {
 		{"retry count", time.Hour, nil, minReevaluations + 1, pgerror.SerializationFailure},
 		{"after a partial write", time.Hour, map[int64]*command.Result{1: batch}, minReevaluations + 2, pgerror.StatementCompletionUnknown},
 	} {
-		t.Run(test.name, func(t *testing.T) {
+		bubble.Run(t, test.name, func(t *testing.T) {
 			leader := &scriptedLeader{step: test.step, script: func(call int64) *command.Result {
 				if result, ok := test.results[call]; ok {
 					return result

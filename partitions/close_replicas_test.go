@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/replication"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/internal/transport"
 )
@@ -29,8 +30,9 @@ func (n *node) deleteReplica(t *testing.T) {
 }
 
 // The leader's node loses its replica and later gets a new one. Its client follows the partition, and its cursor survives.
-func TestPartitionLeavesAndReturns(t *testing.T) {
-	t.Parallel()
+func TestPartitionLeavesAndReturns(t *testing.T) { bubble.Test(t, testPartitionLeavesAndReturns) }
+
+func testPartitionLeavesAndReturns(t *testing.T) {
 	nodes := newCluster(t, 2, nil)
 	a := nodes[0]
 	mustWrite(t, a.client, createOf(10, rangeOf(200)...))
@@ -76,8 +78,9 @@ func (p pausedReader) Read(ctx context.Context, fn func() error) error {
 
 // A point read looks up its row after the lease was checked, without a snapshot. If the replica is deleted in between,
 // the read must not report that the row does not exist.
-func TestReadOfDeletedReplicaFails(t *testing.T) {
-	t.Parallel()
+func TestReadOfDeletedReplicaFails(t *testing.T) { bubble.Test(t, testReadOfDeletedReplicaFails) }
+
+func testReadOfDeletedReplicaFails(t *testing.T) {
 	n := newCluster(t, 1, nil)[0]
 	mustWrite(t, n.client, createOf(10, 1))
 	r := must(n.service.replica(testPartition))

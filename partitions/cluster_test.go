@@ -2,8 +2,6 @@ package partitions
 
 import (
 	"context"
-	"flag"
-	"net"
 	"testing"
 	"time"
 
@@ -14,16 +12,11 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/storage"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/internal/transport"
+	"github.com/ssmr/ssmr/internal/transport/transporttest"
 )
-
-// TestMain raises the default of -parallel, because the parallel tests mostly wait for elections and timeouts. Tests
-// that keep a processor busy must not call t.Parallel.
-func TestMain(m *testing.M) {
-	_ = flag.Set("test.parallel", "8")
-	m.Run()
-}
 
 const (
 	testPartition object.PartitionID = 1
@@ -41,7 +34,7 @@ type node struct {
 	close     func()
 }
 
-// newCluster starts n nodes on loopback addresses, each with a replica of one partition.
+// newCluster starts n nodes, each with a replica of one partition.
 func newCluster(t testing.TB, n int, config func(*Config)) []*node {
 	t.Helper()
 	return newClusterOf(t, n, 1, config)
@@ -63,8 +56,8 @@ func together(object.PartitionID) object.RaftGroupID { return 1 }
 
 // eachLayout runs a test twice: with the partitions in separate Raft groups, and with all of them in one.
 func eachLayout(t *testing.T, test func(*testing.T, layout)) {
-	t.Run("apart", func(t *testing.T) { test(t, apart) })
-	t.Run("together", func(t *testing.T) { test(t, together) })
+	bubble.Run(t, "apart", func(t *testing.T) { test(t, apart) })
+	bubble.Run(t, "together", func(t *testing.T) { test(t, together) })
 }
 
 // newClusterOf starts n nodes that each hold a replica of every partition, using the layout apart.
@@ -75,20 +68,13 @@ func newClusterOf(t testing.TB, n, partitions int, config func(*Config)) []*node
 
 func newClusterIn(t testing.TB, n, partitions int, groups layout, config func(*Config)) []*node {
 	t.Helper()
-	peers := make(map[object.NodeID]string)
-	listeners := make([]net.Listener, n)
 	ids := make([]object.NodeID, n)
 	for i := range n {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
 		ids[i] = object.NodeID(rune('a' + i))
-		listeners[i], peers[ids[i]] = l, l.Addr().String()
 	}
 	nodes := make([]*node, n)
-	for i, id := range ids {
-		nodes[i] = startNode(t, id, listeners[i], peers, ids, groups, config)
+	for i, network := range transporttest.Connect(t, ids...) {
+		nodes[i] = startNode(t, network, ids, groups, config)
 	}
 	ctx := testContext(t)
 	for p := object.PartitionID(1); int(p) <= partitions; p++ {
@@ -127,13 +113,8 @@ func (n *node) machine(id object.StateMachineID) (replication.StateMachine, erro
 	return n.service.StateMachine(id)
 }
 
-func startNode(t testing.TB, id object.NodeID, l net.Listener, peers map[object.NodeID]string, ids []object.NodeID, groups layout, config func(*Config)) *node {
+func startNode(t testing.TB, network *transport.Transport, ids []object.NodeID, groups layout, config func(*Config)) *node {
 	t.Helper()
-	// Each test has its own cluster name, because a parallel test may get the port of a node that has stopped.
-	network, err := transport.Listen(l, transport.Config{Node: id, Cluster: t.Name(), Peers: peers})
-	if err != nil {
-		t.Fatal(err)
-	}
 	open := func(log bool) *storage.Store {
 		s, err := storage.Open("store", storage.Options{FS: storage.NewMemFS(), ForLog: log})
 		if err != nil {
@@ -163,7 +144,7 @@ func startNode(t testing.TB, id object.NodeID, l net.Listener, peers map[object.
 	if err != nil {
 		t.Fatal(err)
 	}
-	n := &node{id: id, transport: network, host: host, service: service, client: client}
+	n := &node{id: network.Node(), transport: network, host: host, service: service, client: client}
 	n.close = func() {
 		_ = client.Close()
 		_ = service.Close()

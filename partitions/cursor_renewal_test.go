@@ -8,11 +8,13 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 )
 
 // A cursor outlives Config.CursorIdle while its reader holds it, but not ClientConfig.CursorAge.
-func TestHeldCursorsAreRenewed(t *testing.T) {
-	t.Parallel()
+func TestHeldCursorsAreRenewed(t *testing.T) { bubble.Test(t, testHeldCursorsAreRenewed) }
+
+func testHeldCursorsAreRenewed(t *testing.T) {
 	nodes := newCluster(t, 3, func(c *Config) {
 		c.Cluster = func() *catalog.Cluster { return &catalog.Cluster{Version: format.Version} }
 	})
@@ -21,6 +23,7 @@ func TestHeldCursorsAreRenewed(t *testing.T) {
 	for _, reader := range nodes { // the snapshot is local to one of them
 		c := reader.client
 		renewAndExpire := func(later time.Duration) {
+			time.Sleep(time.Millisecond)
 			now := time.Now()
 			c.renewCursors(now.Add(later))
 			for _, n := range nodes {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/internal/transport"
 )
@@ -29,7 +30,10 @@ func creationOf(id int) *command.Transaction {
 }
 
 func TestDelegatedCommitSurvivesItsDelegate(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testDelegatedCommitSurvivesItsDelegate)
+}
+
+func testDelegatedCommitSurvivesItsDelegate(t *testing.T) {
 	delegate, sender := newDelegationPair(t)
 	closed := make(chan struct{})
 	delegate.client.Delegations().Serve(func(ctx context.Context, _ []byte) []byte {
@@ -52,7 +56,10 @@ func TestDelegatedCommitSurvivesItsDelegate(t *testing.T) {
 }
 
 func TestDelegatedCommitReleasesLocksAfterLeadershipTransfer(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testDelegatedCommitReleasesLocksAfterLeadershipTransfer)
+}
+
+func testDelegatedCommitReleasesLocksAfterLeadershipTransfer(t *testing.T) {
 	delegate, sender := newDelegationPair(t)
 	delegate.client.Delegations().Serve(func(ctx context.Context, _ []byte) []byte {
 		c, creation := delegate.client, creationOf(1)
@@ -77,7 +84,10 @@ func TestDelegatedCommitReleasesLocksAfterLeadershipTransfer(t *testing.T) {
 
 // A partition that has forgotten a command rejects it. That rules out a commit only if the command was not sent before.
 func TestExpiredCommitIsUnknownOnlyIfResent(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testExpiredCommitIsUnknownOnlyIfResent)
+}
+
+func testExpiredCommitIsUnknownOnlyIfResent(t *testing.T) {
 	c := leaderOf(t, newCluster(t, 1, nil)).client
 	forgotten := delegationRequest{Partition: testPartition, Command: 1, Acknowledged: 2}
 	if _, err := c.Delegations().fetchReceipt(testContext(t), forgotten); !mayStillCommit(err) || !errors.Is(err, errOutcomeExpired) {
@@ -92,7 +102,10 @@ func TestExpiredCommitIsUnknownOnlyIfResent(t *testing.T) {
 }
 
 func TestAbandonedDelegateCannotCommit(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testAbandonedDelegateCannotCommit)
+}
+
+func testAbandonedDelegateCannotCommit(t *testing.T) {
 	delegate, sender := newDelegationPair(t)
 	ctx, cancel := context.WithCancel(testContext(t))
 	defer cancel()
@@ -116,7 +129,10 @@ func TestAbandonedDelegateCannotCommit(t *testing.T) {
 }
 
 func TestAbandonedDelegateCannotReleaseLaterLocks(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testAbandonedDelegateCannotReleaseLaterLocks)
+}
+
+func testAbandonedDelegateCannotReleaseLaterLocks(t *testing.T) {
 	delegate, sender := newDelegationPair(t)
 	ctx, cancel := context.WithCancel(testContext(t))
 	defer cancel()

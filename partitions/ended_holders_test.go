@@ -5,10 +5,12 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 )
 
-func TestNoWaitIgnoresEndedHolder(t *testing.T) {
-	t.Parallel()
+func TestNoWaitIgnoresEndedHolder(t *testing.T) { bubble.Test(t, testNoWaitIgnoresEndedHolder) }
+
+func testNoWaitIgnoresEndedHolder(t *testing.T) {
 	nodes := newClusterOf(t, 3, 1, func(c *Config) { c.RecoverAfter = time.Hour })
 	fill(t, nodes[0].client, 1, 1)
 	c := nodes[0].client

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/replication"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 )
 
@@ -40,8 +41,9 @@ func serves(t *testing.T, n *node, q *command.Read) *command.ReadChunk {
 }
 
 // A cursor lives on the node that served the read, and a client on any node can continue it.
-func TestCursorsOnFollowers(t *testing.T) {
-	t.Parallel()
+func TestCursorsOnFollowers(t *testing.T) { bubble.Test(t, testCursorsOnFollowers) }
+
+func testCursorsOnFollowers(t *testing.T) {
 	nodes := newCluster(t, 3, nil)
 	mustWrite(t, nodes[0].client, createOf(10, rangeOf(200)...))
 	f := followerOf(t, nodes)
@@ -65,8 +67,9 @@ func TestCursorsOnFollowers(t *testing.T) {
 
 // A read on a follower waits there for an object that is in transit. If the object lives elsewhere, the follower
 // rejects the read as the leader would.
-func TestFollowerReadsWaitOrRedirect(t *testing.T) {
-	t.Parallel()
+func TestFollowerReadsWaitOrRedirect(t *testing.T) { bubble.Test(t, testFollowerReadsWaitOrRedirect) }
+
+func testFollowerReadsWaitOrRedirect(t *testing.T) {
 	nodes := newCluster(t, 3, func(c *Config) { c.ParkedTime = 20 * time.Second })
 	mustWrite(t, nodes[0].client, createOf(10, 1))
 	f := followerOf(t, nodes)
@@ -127,7 +130,10 @@ func (l lateGroup) ReadOnFollower(ctx context.Context, pin func() error) error {
 // A follower must not return writes that it applied after the leader confirmed the read, because the leader may not
 // have published them yet. A leader may return such later writes.
 func TestFollowerHidesWritesAfterReadIndex(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testFollowerHidesWritesAfterReadIndex)
+}
+
+func testFollowerHidesWritesAfterReadIndex(t *testing.T) {
 	nodes := newCluster(t, 3, nil)
 	mustWrite(t, nodes[0].client, createOf(10, 1))
 	for _, n := range []*node{followerOf(t, nodes), leaderOf(t, nodes)} {

@@ -13,6 +13,7 @@ import (
 	"github.com/ssmr/ssmr/internal/format/formattest"
 	"github.com/ssmr/ssmr/internal/lib/wire"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 )
 
 // scriptedNetwork records each call and replies with the bytes that the test has set.
@@ -39,7 +40,9 @@ func (n scriptedNetwork) Call(ctx context.Context, _ object.NodeID, method uint1
 }
 
 // TestFormats fixes the client's side of each call. The other tests show that the service agrees with the client.
-func TestFormats(t *testing.T) {
+func TestFormats(t *testing.T) { bubble.Test(t, testFormats) }
+
+func testFormats(t *testing.T) {
 	g := formattest.Open(t, "partition-messages")
 	g.Constants("partition methods", formattest.Names{
 		"execute": methodExecute, "read": methodRead, "next": methodNext, "close": methodClose, "status": methodStatus,

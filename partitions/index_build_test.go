@@ -6,12 +6,14 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 )
 
 // The leader builds an index even if no session waits for it.
-func TestLeaderBuildsIndexes(t *testing.T) {
-	t.Parallel()
+func TestLeaderBuildsIndexes(t *testing.T) { bubble.Test(t, testLeaderBuildsIndexes) }
+
+func testLeaderBuildsIndexes(t *testing.T) {
 	nodes := newClusterOf(t, 1, 1, nil)
 	ctx := testContext(t)
 	ids := make([]int, 3000)

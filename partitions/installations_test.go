@@ -6,11 +6,15 @@ import (
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 )
 
 // A node waits for the installation of a transaction that another node has committed. Each of its polls installs one row.
 func TestAwaitInstallationsOfAnotherNode(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testAwaitInstallationsOfAnotherNode)
+}
+
+func testAwaitInstallationsOfAnotherNode(t *testing.T) {
 	const rows = 5
 	ctx, n := testContext(t), newCluster(t, 1, func(c *Config) { c.RecoverAfter = time.Hour })[0]
 	id, parts := object.TransactionID{Node: "x", Incarnation: 1, Sequence: 1}, []object.PartitionID{1, 2}

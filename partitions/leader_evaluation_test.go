@@ -16,6 +16,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 )
 
 // slowly returns a condition that is always true but slow to evaluate.
@@ -95,7 +96,10 @@ func costly(id int) *command.Write {
 // Statements that are evaluated on the leader, over ranges and on single objects, run concurrently with ordinary
 // writes while leaders change. Each takes effect exactly once, unless its error reports that it had no effect.
 func TestLeaderEvaluatedStatementsApplyOnce(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testLeaderEvaluatedStatementsApplyOnce)
+}
+
+func testLeaderEvaluatedStatementsApplyOnce(t *testing.T) {
 	nodes := newClusterOf(t, 3, 1, nil)
 	fill(t, nodes[0].client, 1, 4)
 	var counted, unknown [4]atomic.Int64
@@ -170,9 +174,8 @@ func TestLeaderEvaluatedStatementsApplyOnce(t *testing.T) {
 }
 
 // A very slow statement stops when its context is canceled, reports that it had no effect, and does not block other
-// statements.
+// statements. The test runs in real time, because virtual time stands still during the computation.
 func TestCostlyStatementIsCancelled(t *testing.T) {
-	t.Parallel()
 	nodes := newCluster(t, 3, nil)
 	mustWrite(t, nodes[0].client, createOf(10, 1, 2))
 	var hashes []expr.Expr
@@ -202,7 +205,10 @@ func TestCostlyStatementIsCancelled(t *testing.T) {
 
 // An UPDATE of large rows by key is split over several log entries, but is still atomic.
 func TestLargeRowUpdateSpansLogEntries(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testLargeRowUpdateSpansLogEntries)
+}
+
+func testLargeRowUpdateSpansLogEntries(t *testing.T) {
 	const rows, size = 6, 300_000
 	nodes := newCluster(t, 1, nil)
 	c, ctx := nodes[0].client, testContext(t)
@@ -246,6 +252,10 @@ func TestLargeRowUpdateSpansLogEntries(t *testing.T) {
 // A statement that is staged in several log entries finishes, and takes effect once, even if leadership is
 // transferred before the last entry. If it were resent unchanged, it would wait for its own staged changes.
 func TestStagedStatementsSurviveLeadershipTransfer(t *testing.T) {
+	bubble.Test(t, testStagedStatementsSurviveLeadershipTransfer)
+}
+
+func testStagedStatementsSurviveLeadershipTransfer(t *testing.T) {
 	nodes := newClusterIn(t, 3, 2, apart, nil)
 	c, ctx := nodes[0].client, testContext(t)
 	fill(t, c, 2, maxStagedChanges+1)

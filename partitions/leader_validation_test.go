@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/partitions/state"
 )
@@ -111,7 +112,10 @@ func TestConcurrentCreatesHaveOneWinner(t *testing.T) {
 // names none of its objects. The new leader must not rely on having found one of those objects absent before that
 // entry.
 func TestNewLeaderTracksQueuedCommands(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testNewLeaderTracksQueuedCommands)
+}
+
+func testNewLeaderTracksQueuedCommands(t *testing.T) {
 	nodes := newClusterIn(t, 3, 2, apart, nil)
 	c, ctx := nodes[0].client, testContext(t)
 	fill(t, c, 2, minLeaderValidated+1)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 )
 
 // An expensive command waits for the in-flight commands on its own table, but not for those on other tables.
@@ -45,7 +46,9 @@ func TestBacklog(t *testing.T) {
 
 // However many ranges a transaction reads or a statement writes, the logged command locks only a few ranges per
 // table, which cover all of them.
-func TestRangeLocksAreCoalesced(t *testing.T) {
+func TestRangeLocksAreCoalesced(t *testing.T) { bubble.Test(t, testRangeLocksAreCoalesced) }
+
+func testRangeLocksAreCoalesced(t *testing.T) {
 	var part command.TransactionPart
 	for i := range 10000 {
 		id := object.NewID(testTable+object.TableID(i%2), []byte(idOf(2*i).Key()))

@@ -9,12 +9,12 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/coordination/rowlocks"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 )
 
 // Locks keep their modes through several leadership transfers, and their transaction commits.
 func TestTransferKeepsRowLocks(t *testing.T) {
-	t.Parallel()
 	eachLayout(t, func(t *testing.T, groups layout) {
 		nodes := newClusterIn(t, 3, 2, groups, nil)
 		c := nodes[0].client
@@ -56,7 +56,10 @@ func TestTransferKeepsRowLocks(t *testing.T) {
 // Sessions on all nodes lock a counter, read it and increment it, while the leadership keeps moving. Only the lock
 // protects the read, so two sessions read the same value if two leaders honor conflicting locks.
 func TestRowLocksExcludeAcrossTransfers(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testRowLocksExcludeAcrossTransfers)
+}
+
+func testRowLocksExcludeAcrossTransfers(t *testing.T) {
 	nodes := newClusterOf(t, 3, 1, nil)
 	fill(t, nodes[0].client, 1, 1)
 	ctx, stop := context.WithCancel(t.Context())

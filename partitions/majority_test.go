@@ -7,13 +7,15 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 )
 
 // Without a majority, every call fails with 57P03, or with 40003 if the command may be in a log. The code 40001
 // would make the client retry forever.
-func TestMajorityLost(t *testing.T) {
-	t.Parallel()
+func TestMajorityLost(t *testing.T) { bubble.Test(t, testMajorityLost) }
+
+func testMajorityLost(t *testing.T) {
 	nodes := newClusterOf(t, 3, 2, nil)
 	left := nodes[0]
 	mustWrite(t, left.client, createOf(10, 1))
@@ -44,13 +46,10 @@ func TestMajorityLost(t *testing.T) {
 			return err
 		},
 	} {
-		t.Run(what, func(t *testing.T) {
-			t.Parallel()
-			e := pgerror.As(call())
-			harmless := what == "read" || what == "snapshot"
-			if e == nil || e.Code != pgerror.CannotConnectNow && (harmless || e.Code != pgerror.StatementCompletionUnknown) {
-				t.Errorf("got %v", e)
-			}
-		})
+		e := pgerror.As(call())
+		harmless := what == "read" || what == "snapshot"
+		if e == nil || e.Code != pgerror.CannotConnectNow && (harmless || e.Code != pgerror.StatementCompletionUnknown) {
+			t.Errorf("%s: got %v", what, e)
+		}
 	}
 }

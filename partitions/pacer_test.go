@@ -8,6 +8,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 )
 
 // Steps run immediately if no other client writes, one at a time if another client has written recently, and with
@@ -39,7 +40,9 @@ func TestStepPacing(t *testing.T) {
 
 // Only the steps of large transactions are paced, and only after small commands. The wait ends when the statement
 // is canceled.
-func TestLargeTransactionStepsYield(t *testing.T) {
+func TestLargeTransactionStepsYield(t *testing.T) { bubble.Test(t, testLargeTransactionStepsYield) }
+
+func testLargeTransactionStepsYield(t *testing.T) {
 	ended, end := context.WithCancel(context.Background())
 	end()
 	for name, c := range map[string]struct {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 )
 
 // Transaction parts of random sizes are split into chunks. The chunks must contain everything, in order and within
@@ -99,6 +100,10 @@ func TestPartsAreSplitIntoChunks(t *testing.T) {
 
 // A few slow commands do not keep a client session from sending others.
 func TestSlowCommandsDoNotBlockClientSession(t *testing.T) {
+	bubble.Test(t, testSlowCommandsDoNotBlockClientSession)
+}
+
+func testSlowCommandsDoNotBlockClientSession(t *testing.T) {
 	l := newClientSession(16)
 	ctx := context.Background()
 	stuck := make([]uint64, 3)
@@ -135,8 +140,9 @@ func TestSlowCommandsDoNotBlockClientSession(t *testing.T) {
 }
 
 // A client that is closed first sends its pending commit decisions to the participants.
-func TestCloseSendsPendingDecisions(t *testing.T) {
-	t.Parallel()
+func TestCloseSendsPendingDecisions(t *testing.T) { bubble.Test(t, testCloseSendsPendingDecisions) }
+
+func testCloseSendsPendingDecisions(t *testing.T) {
 	nodes := newClusterOf(t, 3, 2, func(c *Config) { c.RecoverAfter = time.Hour })
 	fill(t, nodes[0].client, 2, 100)
 	c := nodes[2].client

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/internal/transport"
 )
@@ -27,8 +28,9 @@ func (h *hanging) Call(ctx context.Context, to object.NodeID, method uint16, req
 }
 
 // A statement that hangs on a suspended leader continues on the next leader.
-func TestSuspendedLeader(t *testing.T) {
-	t.Parallel()
+func TestSuspendedLeader(t *testing.T) { bubble.Test(t, testSuspendedLeader) }
+
+func testSuspendedLeader(t *testing.T) {
 	nodes := newCluster(t, 3, nil)
 	leader := leaderOf(t, nodes)
 	var other *node

@@ -7,6 +7,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/coordination/rowlocks"
+	"github.com/ssmr/ssmr/internal/lib/sleeplock"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
 	"github.com/ssmr/ssmr/partitions/state"
@@ -20,7 +21,7 @@ type raftGroupLocks struct {
 	service *Service
 	group   atomic.Pointer[replication.RaftGroup] // nil until a partition is opened
 
-	beginning  sync.Mutex                  // makes requests wait while a new leader gets the locks of its predecessor
+	beginning  sleeplock.Mutex             // makes requests wait while a new leader gets the locks of its predecessor
 	parent     atomic.Pointer[parentLocks] // set for a child, from the split until this node leads it
 	handedOver atomic.Uint64               // the last term whose locks a successor has copied
 	localMoves atomic.Int64                // moves in flight that ignore row locks, because they stay in the Raft group

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/internal/transport"
 )
@@ -49,7 +50,6 @@ func changeLeaderLosingLocks(t *testing.T, nodes []*node, p object.PartitionID) 
 // a leader change or because the session seemed to have ended. It covers a lock in a partition that the transaction
 // writes, and in one that it does not.
 func TestCommitNeedsItsLocks(t *testing.T) {
-	t.Parallel()
 	eachLayout(t, func(t *testing.T, groups layout) {
 		nodes := newClusterIn(t, 3, 2, groups, nil)
 		c := nodes[0].client
@@ -143,8 +143,9 @@ func abandonEverywhere(nodes []*node, owner object.TransactionID) {
 // TestLocksSurviveBetweenPrepares tries to make a transaction lose its lock while it is prepared in the lock's
 // partition, but not yet in the other one. A transaction that got the lock now would miss the write in the other
 // partition, such as a new child of the parent row that it deletes.
-func TestLocksSurviveBetweenPrepares(t *testing.T) {
-	t.Parallel()
+func TestLocksSurviveBetweenPrepares(t *testing.T) { bubble.Test(t, testLocksSurviveBetweenPrepares) }
+
+func testLocksSurviveBetweenPrepares(t *testing.T) {
 	nodes := newClusterOf(t, 3, 2, func(c *Config) { c.RecoverAfter = 100 * time.Millisecond })
 	c := nodes[0].client
 	fill(t, c, 2, 2)
@@ -202,7 +203,10 @@ func TestLocksSurviveBetweenPrepares(t *testing.T) {
 // The locks of a lock-dependent transaction survive while its first Prepare waits in the lock queue, even if the
 // sender gives up and the session seems to have ended.
 func TestLocksSurviveWhilePrepareIsQueued(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testLocksSurviveWhilePrepareIsQueued)
+}
+
+func testLocksSurviveWhilePrepareIsQueued(t *testing.T) {
 	nodes := newClusterOf(t, 1, 2, func(c *Config) { c.RecoverAfter = 100 * time.Millisecond })
 	c := nodes[0].client
 	fill(t, c, 2, 2)
@@ -251,7 +255,9 @@ func (n silentB) Call(ctx context.Context, to object.NodeID, method uint16, req 
 }
 
 // A session's locks outlive the session if its commit may still be prepared in a partition that does not respond.
-func TestLocksSurviveUnknownOutcome(t *testing.T) {
+func TestLocksSurviveUnknownOutcome(t *testing.T) { bubble.Test(t, testLocksSurviveUnknownOutcome) }
+
+func testLocksSurviveUnknownOutcome(t *testing.T) {
 	a := newCluster(t, 1, nil)[0]
 	fill(t, a.client, 1, 1)
 	ctx, cancel := context.WithCancel(testContext(t))
@@ -291,7 +297,6 @@ func TestLocksSurviveUnknownOutcome(t *testing.T) {
 // the lock stays valid after the move. A move to another Raft group waits briefly for the lock, and then skips the
 // object.
 func TestMoveLockedObject(t *testing.T) {
-	t.Parallel()
 	eachLayout(t, func(t *testing.T, groups layout) {
 		nodes := newClusterIn(t, 3, 2, groups, nil)
 		c := nodes[0].client
@@ -343,7 +348,9 @@ func TestMoveLockedObject(t *testing.T) {
 }
 
 // A schema change revokes the row locks on its table, except for those of the transaction that changes the schema.
-func TestSchemaChangeRevokesRowLocks(t *testing.T) {
+func TestSchemaChangeRevokesRowLocks(t *testing.T) { bubble.Test(t, testSchemaChangeRevokesRowLocks) }
+
+func testSchemaChangeRevokesRowLocks(t *testing.T) {
 	c := newCluster(t, 1, nil)[0].client
 	fill(t, c, 1, 2)
 	grantOf := func(owner object.TransactionID) command.LockGrant {

@@ -13,6 +13,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/internal/transport"
 )
@@ -63,8 +64,9 @@ func (c *splitCluster) expect(first, second int64) {
 
 // Transfers between the partitions run before, during and after the split, at first with a stale catalog. Each one is
 // executed once, and snapshots never see half of one.
-func TestTransfersThroughSplit(t *testing.T) {
-	t.Parallel()
+func TestTransfersThroughSplit(t *testing.T) { bubble.Test(t, testTransfersThroughSplit) }
+
+func testTransfersThroughSplit(t *testing.T) {
 	c := newSplitCluster(t, 3, 1)
 	ctx, stop := context.WithCancel(t.Context())
 	var transfers atomic.Int64
@@ -117,14 +119,13 @@ func (n *lostReply) Call(ctx context.Context, to object.NodeID, method uint16, r
 // The participants of a single-entry commit are separated before the client has learned its outcome. Whether the client
 // or the leader notices that, the transaction is executed exactly once.
 func TestSingleEntryCommitWithLostReplyAcrossSplit(t *testing.T) {
-	t.Parallel()
 	for name, test := range map[string]struct{ delivered, listed, assign bool }{
 		"executed, stale catalog":     {delivered: true},
 		"executed, current catalog":   {delivered: true, listed: true},
 		"not executed, stale catalog": {},
 		"executed with the oracle":    {delivered: true, assign: true},
 	} {
-		t.Run(name, func(t *testing.T) {
+		bubble.Run(t, name, func(t *testing.T) {
 			c := newSplitCluster(t, 1, 1)
 			own := c.nodes[0].client
 			network := &lostReply{Network: own.network, delivered: test.delivered, then: func() { c.split(); c.listed.Store(test.listed) }}
@@ -183,7 +184,10 @@ func verified(t *testing.T, c *Client, x *command.Transaction) *command.Transact
 
 // A transaction that has only used one partition cannot commit after the other side of a split has lost its locks.
 func TestCommitVerifiesBothSidesOfSplit(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testCommitVerifiesBothSidesOfSplit)
+}
+
+func testCommitVerifiesBothSidesOfSplit(t *testing.T) {
 	c := newSplitCluster(t, 1, 1)
 	client := c.nodes[0].client
 	losers := map[object.RaftGroupID]*command.Transaction{
@@ -202,7 +206,10 @@ func TestCommitVerifiesBothSidesOfSplit(t *testing.T) {
 
 // A commit that depends on locks and is prepared already would not verify their copy.
 func TestSplitWaitsForLockDependentCommit(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testSplitWaitsForLockDependentCommit)
+}
+
+func testSplitWaitsForLockDependentCommit(t *testing.T) {
 	c := newSplitCluster(t, 1, 1)
 	client := c.nodes[0].client
 	x, prepare := halfCommitted(t, client)
@@ -230,7 +237,10 @@ func queueBehindPrepared(ctx context.Context, t *testing.T, n *node, body comman
 
 // A move that ignores row locks must not end up crossing Raft groups.
 func TestSplitWaitsForMoveWithinRaftGroup(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testSplitWaitsForMoveWithinRaftGroup)
+}
+
+func testSplitWaitsForMoveWithinRaftGroup(t *testing.T) {
 	c := newSplitCluster(t, 1, 1)
 	release := queueBehindPrepared(testContext(t), t, c.nodes[0], &command.Depart{Move: 20, To: 2, Objects: []object.ID{idOf(1000)}})
 	if err := c.attempt(); !errors.Is(err, errSplitPostponed) {
@@ -241,8 +251,9 @@ func TestSplitWaitsForMoveWithinRaftGroup(t *testing.T) {
 }
 
 // A new leader grants no lock on the objects of a command that its predecessor has left in the lock queue.
-func TestQueuedCommandKeepsRowLocks(t *testing.T) {
-	t.Parallel()
+func TestQueuedCommandKeepsRowLocks(t *testing.T) { bubble.Test(t, testQueuedCommandKeepsRowLocks) }
+
+func testQueuedCommandKeepsRowLocks(t *testing.T) {
 	c := newSplitCluster(t, 3, 2)
 	client := c.nodes[0].client
 	release := queueBehindPrepared(testContext(t), t, c.nodes[0], &command.Depart{Move: 20, To: 2, Objects: []object.ID{idOf(1000), idOf(1001)}})
@@ -256,8 +267,9 @@ func TestQueuedCommandKeepsRowLocks(t *testing.T) {
 
 // Transactions that outlast the drain keep their locks in both Raft groups. A request that was waiting gets its lock from
 // the child, and the copies that no transaction releases are recovered.
-func TestSplitKeepsRowLocks(t *testing.T) {
-	t.Parallel()
+func TestSplitKeepsRowLocks(t *testing.T) { bubble.Test(t, testSplitKeepsRowLocks) }
+
+func testSplitKeepsRowLocks(t *testing.T) {
 	c := newSplitCluster(t, 1, 2)
 	client := c.nodes[0].client
 	staying, leaving := dependentWrite(t, client, client.NewTransaction(), 1), dependentWrite(t, client, client.NewTransaction(), 2)
@@ -289,7 +301,10 @@ func TestSplitKeepsRowLocks(t *testing.T) {
 
 // A transaction with locks on both sides of a split commits in two phases, although its catalog lacks the split.
 func TestSplitBetweenLocksOfTransaction(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testSplitBetweenLocksOfTransaction)
+}
+
+func testSplitBetweenLocksOfTransaction(t *testing.T) {
 	c := newSplitCluster(t, 1, 1)
 	client := c.nodes[0].client
 	x := dependentWrite(t, client, client.NewTransaction(), 1)
@@ -303,7 +318,10 @@ func TestSplitBetweenLocksOfTransaction(t *testing.T) {
 
 // A write that waits for a prepared transaction, and an open snapshot, both outlive the split.
 func TestPreparedTransactionMovesWithPartition(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testPreparedTransactionMovesWithPartition)
+}
+
+func testPreparedTransactionMovesWithPartition(t *testing.T) {
 	c := newSplitCluster(t, 1, 1)
 	client := c.nodes[0].client
 	snapshot := mustSnapshot(t, client, 1, 2)
@@ -328,8 +346,9 @@ func TestPreparedTransactionMovesWithPartition(t *testing.T) {
 
 // A node whose catalog lacks the split finds a deadlock across the Raft groups once the catalog arrives. The locks that
 // it forgets meanwhile are released by recovery.
-func TestRowLocksWithStaleCatalog(t *testing.T) {
-	t.Parallel()
+func TestRowLocksWithStaleCatalog(t *testing.T) { bubble.Test(t, testRowLocksWithStaleCatalog) }
+
+func testRowLocksWithStaleCatalog(t *testing.T) {
 	c := newSplitCluster(t, 1, 1)
 	c.split()
 	client := c.nodes[0].client

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 )
 
@@ -33,8 +34,9 @@ func TestReadsAreSpreadOnlyIfFollowersCanHoldLeases(t *testing.T) {
 }
 
 // A node without a replica reads from followers, and still sees every acknowledged write.
-func TestReadsFromOtherNodesFollowers(t *testing.T) {
-	t.Parallel()
+func TestReadsFromOtherNodesFollowers(t *testing.T) { bubble.Test(t, testReadsFromOtherNodesFollowers) }
+
+func testReadsFromOtherNodesFollowers(t *testing.T) {
 	nodes := newCluster(t, 3, nil)
 	mustWrite(t, nodes[0].client, createOf(10, rangeOf(200)...))
 	f := followerOf(t, nodes)

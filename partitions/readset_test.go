@@ -10,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 )
 
 // queueGroup is a fake Raft group that records the commands enqueued on it.
@@ -42,7 +43,9 @@ func enter(t *testing.T, a *logAdmission, g raftGroupHandle, p object.PartitionI
 
 // A read set is notified of the commands that change its objects in its partition, including those that were in
 // flight when it was created. It waits only for those commands.
-func TestReadSetIsNotifiedOfChanges(t *testing.T) {
+func TestReadSetIsNotifiedOfChanges(t *testing.T) { bubble.Test(t, testReadSetIsNotifiedOfChanges) }
+
+func testReadSetIsNotifiedOfChanges(t *testing.T) {
 	a, g := new(logAdmission), new(queueGroup)
 	span := command.Span{Start: idOf(10), End: idOf(20)}
 	enter(t, a, g, 1, updateOf(11)).finish()
@@ -89,7 +92,9 @@ func TestReadSetIsNotifiedOfChanges(t *testing.T) {
 
 // A command that would change a latched read set is admitted as soon as the read set is closed. A transaction that
 // holds locks is not blocked, and one that may hold locks in another partition is blocked only briefly.
-func TestLatch(t *testing.T) {
+func TestLatch(t *testing.T) { bubble.Test(t, testLatch) }
+
+func testLatch(t *testing.T) {
 	a, g := new(logAdmission), new(queueGroup)
 	s := a.newReadSet(1, []object.ID{idOf(5)}, nil)
 	s.latch()
@@ -123,7 +128,9 @@ func TestLatch(t *testing.T) {
 
 // If the copy of a placement group lags, its writers are admitted only after the switchover, even if they hold a
 // latch themselves. Copy-only steps do not unblock them.
-func TestWritersWaitForSwitchover(t *testing.T) {
+func TestWritersWaitForSwitchover(t *testing.T) { bubble.Test(t, testWritersWaitForSwitchover) }
+
+func testWritersWaitForSwitchover(t *testing.T) {
 	a, g := new(logAdmission), new(queueGroup)
 	spans := []command.Span{{Start: idOf(10), End: idOf(20)}}
 	defer a.blockWriters(1, spans).close()
@@ -148,6 +155,10 @@ func TestWritersWaitForSwitchover(t *testing.T) {
 
 // Commands keep their sequence numbers when the list of in-flight commands is compacted.
 func TestAdmissionCompactionKeepsInFlightCommands(t *testing.T) {
+	bubble.Test(t, testAdmissionCompactionKeepsInFlightCommands)
+}
+
+func testAdmissionCompactionKeepsInFlightCommands(t *testing.T) {
 	a, g := new(logAdmission), new(queueGroup)
 	slow := enter(t, a, g, 1, updateOf(1))
 	var open []admittedEntry

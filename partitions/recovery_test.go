@@ -11,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 )
 
@@ -45,8 +46,9 @@ func (c *pausedClock) resumeClock() {
 
 // A coordinator dies at each step of a transaction over two partitions. The participants' leaders recover the
 // transaction, and it either commits in both partitions or in neither.
-func TestRecoveryAtEachStep(t *testing.T) {
-	t.Parallel()
+func TestRecoveryAtEachStep(t *testing.T) { bubble.Test(t, testRecoveryAtEachStep) }
+
+func testRecoveryAtEachStep(t *testing.T) {
 	clock := new(pausedClock) // delays recovery until each case is set up
 	nodes := newClusterOf(t, 3, 2, func(c *Config) { c.RecoverAfter, c.Clock = 200*time.Millisecond, clock })
 	fill(t, nodes[0].client, 2, 1)
@@ -110,8 +112,9 @@ func TestRecoveryAtEachStep(t *testing.T) {
 }
 
 // Recovery leaves a transaction alone while its coordinator still knows it.
-func TestRecoverySkipsLiveCoordinator(t *testing.T) {
-	t.Parallel()
+func TestRecoverySkipsLiveCoordinator(t *testing.T) { bubble.Test(t, testRecoverySkipsLiveCoordinator) }
+
+func testRecoverySkipsLiveCoordinator(t *testing.T) {
 	nodes := newClusterOf(t, 3, 2, func(c *Config) { c.RecoverAfter = 50 * time.Millisecond })
 	fill(t, nodes[0].client, 2, 1)
 	c := nodes[1].client
@@ -145,8 +148,9 @@ func TestRecoverySkipsLiveCoordinator(t *testing.T) {
 }
 
 // Row locks are released when their session ends or its node fails.
-func TestLocksAreReleasedWithSession(t *testing.T) {
-	t.Parallel()
+func TestLocksAreReleasedWithSession(t *testing.T) { bubble.Test(t, testLocksAreReleasedWithSession) }
+
+func testLocksAreReleasedWithSession(t *testing.T) {
 	nodes := newClusterOf(t, 3, 1, func(c *Config) { c.RecoverAfter = 200 * time.Millisecond })
 	fill(t, nodes[0].client, 1, 3)
 	leader := leaderOf(t, nodes)
@@ -201,7 +205,10 @@ func TestLocksAreReleasedWithSession(t *testing.T) {
 // A NOWAIT or SKIP LOCKED request still waits for a planned leadership transfer to finish, because the transfer
 // would lose its lock.
 func TestNoWaitWaitsForLeadershipTransfer(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testNoWaitWaitsForLeadershipTransfer)
+}
+
+func testNoWaitWaitsForLeadershipTransfer(t *testing.T) {
 	nodes := newClusterOf(t, 3, 1, nil)
 	fill(t, nodes[0].client, 1, 1)
 	table := must(leaderOf(t, nodes).service.replica(1)).locks
@@ -225,8 +232,9 @@ func TestNoWaitWaitsForLeadershipTransfer(t *testing.T) {
 }
 
 // A node that dies while it coordinates transactions leaves no locks and no partly committed transactions behind.
-func TestCoordinatorNodeFailure(t *testing.T) {
-	t.Parallel()
+func TestCoordinatorNodeFailure(t *testing.T) { bubble.Test(t, testCoordinatorNodeFailure) }
+
+func testCoordinatorNodeFailure(t *testing.T) {
 	nodes := newClusterOf(t, 4, 2, func(c *Config) { c.RecoverAfter = 200 * time.Millisecond })
 	fill(t, nodes[0].client, 2, 8)
 	dying := nodes[3]
@@ -267,7 +275,9 @@ func TestCoordinatorNodeFailure(t *testing.T) {
 	checkNoLeftovers(t, nodes[:3], 2)
 }
 
-func TestMalformedCallsAreRejected(t *testing.T) {
+func TestMalformedCallsAreRejected(t *testing.T) { bubble.Test(t, testMalformedCallsAreRejected) }
+
+func testMalformedCallsAreRejected(t *testing.T) {
 	n := newCluster(t, 1, nil)[0]
 	for _, method := range []uint16{methodEvaluate, methodValidate, methodPin, methodRelease, methodArrived, methodTransactions, methodCoordinatorStatus} {
 		for _, req := range [][]byte{nil, {0}, {1, 200}, {1, 1}, {2, 1, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff}, []byte(fmt.Sprint(method))} {

@@ -13,6 +13,7 @@ import (
 	"github.com/ssmr/ssmr/internal/coordination/rowlocks"
 	"github.com/ssmr/ssmr/internal/hlc"
 	"github.com/ssmr/ssmr/internal/lib/broadcast"
+	"github.com/ssmr/ssmr/internal/lib/sleeplock"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/observe/waits"
 	"github.com/ssmr/ssmr/internal/replication"
@@ -62,7 +63,7 @@ type replica struct {
 
 	lockWaits *atomic.Int64 // node-wide count of requests that waited for locks
 
-	inheritMu     sync.Mutex
+	inheritMu     sleeplock.Mutex
 	inheritedTerm uint64 // last term in which inheritQueue ran; guarded by inheritMu
 
 	observationsMu sync.Mutex

@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/storage"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 )
 
 // breaking is a Network that fails the first few execute calls to one partition.
@@ -30,7 +31,10 @@ func (b *breaking) Call(ctx context.Context, to object.NodeID, method uint16, re
 // A transaction that failed to reach a participant, and is known to have had no effect, is retried. Its caller sees
 // no error.
 func TestTransactRetriesUnreachableParticipant(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testTransactRetriesUnreachableParticipant)
+}
+
+func testTransactRetriesUnreachableParticipant(t *testing.T) {
 	nodes := newClusterOf(t, 3, 2, nil)
 	fill(t, nodes[0].client, 2, 1)
 	net := &breaking{Network: nodes[1].transport, partition: 2}

@@ -13,11 +13,13 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 )
 
-func TestWriteAndReadFromAnyNode(t *testing.T) {
-	t.Parallel()
+func TestWriteAndReadFromAnyNode(t *testing.T) { bubble.Test(t, testWriteAndReadFromAnyNode) }
+
+func testWriteAndReadFromAnyNode(t *testing.T) {
 	nodes := newCluster(t, 3, nil)
 	mustWrite(t, nodes[0].client, createOf(10, 1))
 	for i, n := range nodes {
@@ -44,8 +46,9 @@ func TestWriteAndReadFromAnyNode(t *testing.T) {
 	}
 }
 
-func TestCursors(t *testing.T) {
-	t.Parallel()
+func TestCursors(t *testing.T) { bubble.Test(t, testCursors) }
+
+func testCursors(t *testing.T) {
 	nodes := newCluster(t, 3, nil)
 	mustWrite(t, nodes[0].client, createOf(10, rangeOf(200)...))
 	for _, n := range nodes {
@@ -101,8 +104,9 @@ func TestCursors(t *testing.T) {
 	}
 }
 
-func TestCursorsAreBoundedAndExpire(t *testing.T) {
-	t.Parallel()
+func TestCursorsAreBoundedAndExpire(t *testing.T) { bubble.Test(t, testCursorsAreBoundedAndExpire) }
+
+func testCursorsAreBoundedAndExpire(t *testing.T) {
 	nodes := newCluster(t, 1, func(c *Config) { c.MaxCursors, c.CursorIdle = 2, 10*time.Millisecond })
 	c := nodes[0].client
 	mustWrite(t, c, createOf(10, rangeOf(200)...))
@@ -121,7 +125,10 @@ func TestCursorsAreBoundedAndExpire(t *testing.T) {
 // Commands are retried with the same id across leader changes. Each increment takes effect once, and no
 // acknowledged write is lost.
 func TestAtMostOnceThroughLeaderChanges(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testAtMostOnceThroughLeaderChanges)
+}
+
+func testAtMostOnceThroughLeaderChanges(t *testing.T) {
 	nodes := newCluster(t, 3, nil)
 	mustWrite(t, nodes[0].client, createOf(10, 1))
 	const clients, each = 6, 40
@@ -177,7 +184,10 @@ func TestAtMostOnceThroughLeaderChanges(t *testing.T) {
 // Without a majority, a command that reached a leader has an unknown outcome. A command that found no leader had no
 // effect.
 func TestErrorsDistinguishUnknownOutcome(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testErrorsDistinguishUnknownOutcome)
+}
+
+func testErrorsDistinguishUnknownOutcome(t *testing.T) {
 	nodes := newCluster(t, 3, nil)
 	mustWrite(t, nodes[0].client, createOf(10, 1))
 	leader := leaderOf(t, nodes)
@@ -209,6 +219,10 @@ func TestErrorsDistinguishUnknownOutcome(t *testing.T) {
 // A command on an object that is in transit waits for it to arrive, subject to a timeout and a limit on waiting
 // commands.
 func TestCommandsWaitForObjectsInTransit(t *testing.T) {
+	bubble.Test(t, testCommandsWaitForObjectsInTransit)
+}
+
+func testCommandsWaitForObjectsInTransit(t *testing.T) {
 	nodes := newCluster(t, 1, func(c *Config) { c.ParkedTime = 50 * time.Millisecond })
 	n := nodes[0]
 	early := incrementOf(1)
@@ -258,7 +272,9 @@ func TestCommandsWaitForObjectsInTransit(t *testing.T) {
 }
 
 // A large statement is executed in batches, and the client sees one result.
-func TestLongDelete(t *testing.T) {
+func TestLongDelete(t *testing.T) { bubble.Test(t, testLongDelete) }
+
+func testLongDelete(t *testing.T) {
 	nodes := newCluster(t, 1, nil)
 	c := nodes[0].client
 	const n = 40_000
@@ -293,6 +309,10 @@ func TestLongDelete(t *testing.T) {
 }
 
 func TestExecuteRejectsUndecodableCommands(t *testing.T) {
+	bubble.Test(t, testExecuteRejectsUndecodableCommands)
+}
+
+func testExecuteRejectsUndecodableCommands(t *testing.T) {
 	nodes := newCluster(t, 1, nil)
 	c := nodes[0].client
 	if _, err := c.Execute(testContext(t), testPartition, &command.InstallTable{}); err == nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/ssmr/ssmr/internal/replication"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/storage"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 )
 
 // directory is a fake oracle. Its command is a list of object numbers, 8 bytes each. It assigns locations to them
@@ -72,8 +73,9 @@ func acceptAll(c *Config) { c.CheckAssign = func([]byte) error { return nil } }
 
 // All nodes try to assign and create the same pairs of objects while leaders change. The two objects of a pair are
 // in different partitions. Exactly one attempt creates both, and it reports success.
-func TestAssignAndCreateHasOneWinner(t *testing.T) {
-	t.Parallel()
+func TestAssignAndCreateHasOneWinner(t *testing.T) { bubble.Test(t, testAssignAndCreateHasOneWinner) }
+
+func testAssignAndCreateHasOneWinner(t *testing.T) {
 	nodes := newClusterIn(t, 3, 2, withOracle, acceptAll)
 	stop := make(chan struct{})
 	var background sync.WaitGroup
@@ -124,8 +126,9 @@ func TestAssignAndCreateHasOneWinner(t *testing.T) {
 }
 
 // If the oracle or any partition rejects its part of AssignAndCreate, no part takes effect.
-func TestAssignAndCreateIsAtomic(t *testing.T) {
-	t.Parallel()
+func TestAssignAndCreateIsAtomic(t *testing.T) { bubble.Test(t, testAssignAndCreateIsAtomic) }
+
+func testAssignAndCreateIsAtomic(t *testing.T) {
 	nodes := newClusterIn(t, 3, 2, withOracle, acceptAll)
 	found := func(n int, t2 *command.Transaction, assign []byte) (object.LocationVersion, []*command.Vote) {
 		t.Helper()
@@ -165,7 +168,10 @@ func TestAssignAndCreateIsAtomic(t *testing.T) {
 
 // A delete in several partitions uses a single-entry commit only if one log entry has time to read all the rows.
 func TestLargeRowDeleteAcrossPartitions(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testLargeRowDeleteAcrossPartitions)
+}
+
+func testLargeRowDeleteAcrossPartitions(t *testing.T) {
 	const rows = 600
 	c := newClusterIn(t, 1, 2, together, nil)[0].client
 	for _, bytes := range []int{10, 8000} {

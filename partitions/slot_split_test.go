@@ -8,6 +8,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 )
 
@@ -109,8 +110,7 @@ func homeAfterSplit(id int) object.PartitionID {
 // A replica gets both partitions by a state transfer in the middle of a split, and then completes the split as the leader.
 func TestStateTransferDuringSlotSplit(t *testing.T) {
 	for _, state := range []command.SplitState{command.SplitCaughtUp, command.SplitSwitched} {
-		t.Run(fmt.Sprint("state ", state), func(t *testing.T) {
-			t.Parallel()
+		bubble.Run(t, fmt.Sprint("state ", state), func(t *testing.T) {
 			const rows, updated = 1500, 150
 			s := newSlotSplit(t, 3, rows)
 			leader := leaderOf(t, s.nodes)
@@ -153,8 +153,9 @@ func TestStateTransferDuringSlotSplit(t *testing.T) {
 }
 
 // Backpressure blocks writers but neither the copy nor the switch. A blocked writer is redirected after the switch.
-func TestBackpressureDuringSlotSplit(t *testing.T) {
-	t.Parallel()
+func TestBackpressureDuringSlotSplit(t *testing.T) { bubble.Test(t, testBackpressureDuringSlotSplit) }
+
+func testBackpressureDuringSlotSplit(t *testing.T) {
 	const rows = 20
 	s := newSlotSplit(t, 1, rows)
 	s.advance(command.SplitCaughtUp)
@@ -177,7 +178,10 @@ func TestBackpressureDuringSlotSplit(t *testing.T) {
 
 // One large transaction only postpones the switch. If large transactions overlap, new ones wait for the switch.
 func TestOverlappingLargeTransactionsLetSwitchPass(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testOverlappingLargeTransactionsLetSwitchPass)
+}
+
+func testOverlappingLargeTransactionsLetSwitchPass(t *testing.T) {
 	const rows = 20
 	s := newSlotSplit(t, 1, rows)
 	s.advance(command.SplitCaughtUp)

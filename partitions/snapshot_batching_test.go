@@ -10,12 +10,16 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 )
 
 // A shared snapshot is started after each of the calls that it serves, even if some callers give up. Only one
 // snapshot is taken at a time, and it is released when its last user closes it.
 func TestConcurrentCallersShareSnapshots(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testConcurrentCallersShareSnapshots)
+}
+
+func testConcurrentCallersShareSnapshots(t *testing.T) {
 	var (
 		r      snapshotBatcher
 		clock  atomic.Int64

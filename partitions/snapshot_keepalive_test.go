@@ -6,12 +6,14 @@ import (
 
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 )
 
 // KeepAlive renews a snapshot's pinned states on their nodes until the snapshot is too old or is closed.
-func TestSnapshotKeepAlive(t *testing.T) {
-	t.Parallel()
+func TestSnapshotKeepAlive(t *testing.T) { bubble.Test(t, testSnapshotKeepAlive) }
+
+func testSnapshotKeepAlive(t *testing.T) {
 	nodes := newClusterOf(t, 3, 3, nil)
 	fill(t, nodes[0].client, 3, 2)
 	s := mustSnapshot(t, nodes[0].client, 1, 2, 3)

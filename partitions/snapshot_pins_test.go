@@ -9,6 +9,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/resource/memory"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/internal/transport"
 )
@@ -47,7 +48,6 @@ func clientThrough(t *testing.T, n *node, method uint16, around func(func() ([]b
 
 // No lost message leaves a state pinned until Config.PinIdle.
 func TestLostMessagesLeaveNoPins(t *testing.T) {
-	t.Parallel()
 	for _, test := range []struct {
 		name      string
 		method    uint16
@@ -58,8 +58,7 @@ func TestLostMessagesLeaveNoPins(t *testing.T) {
 		{"release reply", methodRelease, true},
 		{"unpin request", methodUnpin, false},
 	} {
-		t.Run(test.name, func(t *testing.T) {
-			t.Parallel()
+		bubble.Run(t, test.name, func(t *testing.T) {
 			n := newClusterOf(t, 1, 2, func(c *Config) { c.PinIdle = time.Hour })[0]
 			var calls atomic.Int32
 			c := clientThrough(t, n, test.method, func(deliver func() ([]byte, error)) ([]byte, error) {
@@ -80,8 +79,9 @@ func TestLostMessagesLeaveNoPins(t *testing.T) {
 }
 
 // A scan of many partitions closes more cursors at once than there are senders.
-func TestBurstOfClosedCursors(t *testing.T) {
-	t.Parallel()
+func TestBurstOfClosedCursors(t *testing.T) { bubble.Test(t, testBurstOfClosedCursors) }
+
+func testBurstOfClosedCursors(t *testing.T) {
 	n := newClusterOf(t, 1, 1, func(c *Config) { c.CursorIdle = time.Hour })[0]
 	fill(t, n.client, 1, 100)
 	proceed := make(chan struct{})
@@ -103,6 +103,10 @@ func TestBurstOfClosedCursors(t *testing.T) {
 
 // The number of snapshots that can be open does not shrink as partitions are added, and a pin fits into budgetPerPin.
 func TestManySnapshotsOfManyPartitions(t *testing.T) {
+	bubble.Test(t, testManySnapshotsOfManyPartitions)
+}
+
+func testManySnapshotsOfManyPartitions(t *testing.T) {
 	const sessions, partitions = 300, 32
 	n := newClusterIn(t, 1, partitions, together, func(c *Config) { c.PinIdle = time.Hour })[0]
 	c := clientThrough(t, n, 0, nil)

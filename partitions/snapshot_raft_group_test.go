@@ -8,6 +8,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 )
 
@@ -20,7 +21,10 @@ func counting(calls *atomic.Int32) func(func() ([]byte, error)) ([]byte, error) 
 }
 
 func TestSnapshotOfOneRaftGroupTakesOneCall(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testSnapshotOfOneRaftGroupTakesOneCall)
+}
+
+func testSnapshotOfOneRaftGroupTakesOneCall(t *testing.T) {
 	n := newClusterOf(t, 1, 3, nil)[0]
 	fill(t, n.client, 3, 1)
 	var calls atomic.Int32
@@ -41,8 +45,9 @@ func TestSnapshotOfOneRaftGroupTakesOneCall(t *testing.T) {
 	}
 }
 
-func TestFollowerPinsItsOwnReplica(t *testing.T) {
-	t.Parallel()
+func TestFollowerPinsItsOwnReplica(t *testing.T) { bubble.Test(t, testFollowerPinsItsOwnReplica) }
+
+func testFollowerPinsItsOwnReplica(t *testing.T) {
 	nodes := newClusterIn(t, 3, 2, together, nil)
 	fill(t, nodes[0].client, 2, 1)
 	f := followerOf(t, nodes)
@@ -59,7 +64,6 @@ func TestFollowerPinsItsOwnReplica(t *testing.T) {
 }
 
 func TestChangesToOtherTablesDoNotWidenSnapshots(t *testing.T) {
-	t.Parallel()
 	for name, change := range map[string]command.Body{
 		"move": &command.Depart{Move: 20, To: 2, Objects: []object.ID{idOf(1000)}},
 		"transaction": &command.Prepare{
@@ -67,7 +71,7 @@ func TestChangesToOtherTablesDoNotWidenSnapshots(t *testing.T) {
 			Part: command.TransactionPart{Writes: []*command.Write{addTo(1000, 1)}},
 		},
 	} {
-		t.Run(name, func(t *testing.T) {
+		bubble.Run(t, name, func(t *testing.T) {
 			ctx, n := testContext(t), newClusterOf(t, 1, 2, func(c *Config) { c.RecoverAfter = time.Hour })[0]
 			fill(t, n.client, 2, 1)
 			must(n.client.Execute(ctx, 1, change))

@@ -11,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 )
 
@@ -47,7 +48,6 @@ func valuesIn(t testing.TB, s *Snapshot, p object.PartitionID) map[int64]int64 {
 
 // A snapshot contains every write that was acknowledged before it was taken, and no later write.
 func TestSnapshotsAreConsistent(t *testing.T) {
-	t.Parallel()
 	eachLayout(t, func(t *testing.T, groups layout) {
 		nodes := newClusterIn(t, 3, 3, groups, nil)
 		fill(t, nodes[0].client, 3, 2)
@@ -84,7 +84,10 @@ func TestSnapshotsAreConsistent(t *testing.T) {
 // A prepared transaction is visible in a snapshot if and only if all its participants have prepared or committed
 // it. Participants that the caller did not request are consulted too.
 func TestSnapshotsResolvePreparedTransactions(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testSnapshotsResolvePreparedTransactions)
+}
+
+func testSnapshotsResolvePreparedTransactions(t *testing.T) {
 	nodes := newClusterOf(t, 3, 3, func(c *Config) { c.RecoverAfter = time.Hour })
 	fill(t, nodes[0].client, 3, 4)
 	c := nodes[0].client
@@ -146,7 +149,10 @@ func TestSnapshotsResolvePreparedTransactions(t *testing.T) {
 
 // A moving object appears in a snapshot exactly once, at every stage of the move.
 func TestSnapshotsIncludeObjectsInTransit(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testSnapshotsIncludeObjectsInTransit)
+}
+
+func testSnapshotsIncludeObjectsInTransit(t *testing.T) {
 	nodes := newClusterOf(t, 3, 3, nil)
 	fill(t, nodes[0].client, 3, 2)
 	c := nodes[0].client
@@ -203,12 +209,13 @@ func TestSnapshotsKeepRealTimeOrder(t *testing.T) {
 	eachLayout(t, func(t *testing.T, groups layout) {
 		nodes := newClusterIn(t, 3, 3, groups, nil)
 		fill(t, nodes[0].client, 3, 1)
-		ctx, cancel := context.WithTimeout(context.Background(), 1500*time.Millisecond)
+		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		var wg sync.WaitGroup
 		written := 0
 		wg.Go(func() {
-			for i := 0; ctx.Err() == nil; i++ {
+			defer cancel()
+			for i := range 500 {
 				p := i%3 + 1
 				if r, err := nodes[i%2].client.Write(testContext(t), object.PartitionID(p), addTo(1000*p, 1)); err != nil || r.Affected != 1 {
 					t.Errorf("%v %+v", err, r)
@@ -232,6 +239,7 @@ func TestSnapshotsKeepRealTimeOrder(t *testing.T) {
 					}
 					s.Close()
 					taken[i]++
+					time.Sleep(100 * time.Microsecond) // a snapshot of local replicas takes no virtual time
 				}
 			})
 		}
@@ -241,7 +249,10 @@ func TestSnapshotsKeepRealTimeOrder(t *testing.T) {
 }
 
 func TestPinnedStatesAreBoundedAndExpire(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testPinnedStatesAreBoundedAndExpire)
+}
+
+func testPinnedStatesAreBoundedAndExpire(t *testing.T) {
 	n := newClusterOf(t, 1, 2, func(c *Config) { c.MaxPins, c.PinIdle = 1, 10*time.Millisecond })[0]
 	fill(t, n.client, 2, 1)
 	s := mustSnapshot(t, n.client, 1, 2)

@@ -12,6 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 )
 
@@ -40,8 +41,9 @@ func sparseLoad(staged func(id int), ids ...int) *command.Transaction {
 	}
 }
 
-func TestSparseBulkLoad(t *testing.T) {
-	t.Parallel()
+func TestSparseBulkLoad(t *testing.T) { bubble.Test(t, testSparseBulkLoad) }
+
+func testSparseBulkLoad(t *testing.T) {
 	nodes := newClusterOf(t, 1, 2, nil)
 	c, ctx := nodes[0].client, testContext(t)
 	mustWrite(t, c, createOf(10, 0))
@@ -59,61 +61,59 @@ func TestSparseBulkLoad(t *testing.T) {
 		poll.Until(t, "a wait for a lock", func() bool { return waits.Load() > before })
 	}
 
-	t.Run("other rows are not blocked", func(t *testing.T) {
-		mustTransact(t, c, sparseLoad(func(id int) {
-			session := c.NewTransaction()
-			lock(session, 0)
-			c.Unlock(session)
-			mustWrite(t, c, incrementOf(0))
-			byRange := incrementOf(0)
-			byRange.Targets, byRange.Spans = nil, scanRead().Spans
-			mustTransact(t, c, transactionOf(byRange, byRange))
-			mustTransact(t, c, sparseLoad(func(int) {}, id+1))
-		}, 1, 3))
-		for id, want := range []int64{4, 0, 1, 0, 0} {
-			if got := valueOf(t, c, testPartition, id); got != want {
-				t.Errorf("object %d is %d, want %d", id, got, want)
-			}
-		}
-	})
-
-	t.Run("a row lock waits for a staged row", func(t *testing.T) {
+	t.Log("other rows are not blocked")
+	mustTransact(t, c, sparseLoad(func(id int) {
 		session := c.NewTransaction()
-		defer c.Unlock(session)
-		mustTransact(t, c, sparseLoad(func(id int) {
-			startWaiter(func() {
-				lock(session, id)
-				if chunk := must(c.Read(ctx, testPartition, pointRead(id))); len(chunk.Rows) != 1 {
-					t.Errorf("the holder of the lock read %+v, want the new row", chunk)
-				}
-			})
-		}, 10))
-		background.Wait()
-	})
-
-	t.Run("the bulk load waits for a row lock without blocking its holder", func(t *testing.T) {
-		session := c.NewTransaction()
-		lock(session, 21)
-		load := sparseLoad(func(int) {}, 20, 21)
-		load.BulkLoad.LockTimeout = time.Millisecond
-		if _, err := c.Transact(ctx, load); pgerror.As(err) == nil || pgerror.As(err).Code != pgerror.LockNotAvailable {
-			t.Fatalf("got %v, want a lock timeout", err)
+		lock(session, 0)
+		c.Unlock(session)
+		mustWrite(t, c, incrementOf(0))
+		byRange := incrementOf(0)
+		byRange.Targets, byRange.Spans = nil, scanRead().Spans
+		mustTransact(t, c, transactionOf(byRange, byRange))
+		mustTransact(t, c, sparseLoad(func(int) {}, id+1))
+	}, 1, 3))
+	for id, want := range []int64{4, 0, 1, 0, 0} {
+		if got := valueOf(t, c, testPartition, id); got != want {
+			t.Errorf("object %d is %d, want %d", id, got, want)
 		}
-		load.BulkLoad.LockTimeout = 0
+	}
+
+	t.Log("a row lock waits for a staged row")
+	session := c.NewTransaction()
+	mustTransact(t, c, sparseLoad(func(id int) {
 		startWaiter(func() {
-			if _, err := c.Transact(ctx, load); err != nil {
-				t.Error(err)
+			lock(session, id)
+			if chunk := must(c.Read(ctx, testPartition, pointRead(id))); len(chunk.Rows) != 1 {
+				t.Errorf("the holder of the lock read %+v, want the new row", chunk)
 			}
 		})
-		lock(session, 20)
-		c.Unlock(session)
-		background.Wait()
-		valueOf(t, c, testPartition, 21)
+	}, 10))
+	background.Wait()
+	c.Unlock(session)
+
+	t.Log("the bulk load waits for a row lock without blocking its holder")
+	session = c.NewTransaction()
+	lock(session, 21)
+	load := sparseLoad(func(int) {}, 20, 21)
+	load.BulkLoad.LockTimeout = time.Millisecond
+	if _, err := c.Transact(ctx, load); pgerror.As(err) == nil || pgerror.As(err).Code != pgerror.LockNotAvailable {
+		t.Fatalf("got %v, want a lock timeout", err)
+	}
+	load.BulkLoad.LockTimeout = 0
+	startWaiter(func() {
+		if _, err := c.Transact(ctx, load); err != nil {
+			t.Error(err)
+		}
 	})
+	lock(session, 20)
+	c.Unlock(session)
+	background.Wait()
+	valueOf(t, c, testPartition, 21)
 	checkNoLeftovers(t, nodes, 2)
 }
 
-// The readers of one participant do not wait while another participant stages a large part.
+// The readers of one participant do not wait while another participant stages a large part. The test runs in real time,
+// because its watcher never sleeps.
 func TestLargeTransactionIsPreparedLast(t *testing.T) {
 	nodes := newClusterOf(t, 1, 2, func(c *Config) {
 		c.Cluster = func() *catalog.Cluster { return &catalog.Cluster{Version: format.Version} }
@@ -149,7 +149,10 @@ func TestLargeTransactionIsPreparedLast(t *testing.T) {
 
 // A write by key range that waits for a large transaction must not block the rows that only its own ranges cover.
 func TestRangeWriteAwaitsLargeTransactionWithoutLocks(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testRangeWriteAwaitsLargeTransactionWithoutLocks)
+}
+
+func testRangeWriteAwaitsLargeTransactionWithoutLocks(t *testing.T) {
 	node, ctx := newCluster(t, 1, nil)[0], testContext(t)
 	c, waits := node.client, must(node.service.replica(testPartition)).lockWaits
 	mustWrite(t, c, createOf(10, 0, 1))
@@ -181,7 +184,10 @@ func TestRangeWriteAwaitsLargeTransactionWithoutLocks(t *testing.T) {
 
 // The oracle sends a transaction's descriptors again after its commit, and snapshots wait for that.
 func TestKnownDescriptorIgnoresLargeTransaction(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testKnownDescriptorIgnoresLargeTransaction)
+}
+
+func testKnownDescriptorIgnoresLargeTransaction(t *testing.T) {
 	node, ctx := newCluster(t, 1, nil)[0], testContext(t)
 	c, waits := node.client, must(node.service.replica(testPartition)).lockWaits
 	mustWrite(t, c, createOf(10, 0))
@@ -196,7 +202,10 @@ func TestKnownDescriptorIgnoresLargeTransaction(t *testing.T) {
 }
 
 func TestEvaluatedChunksUnderTableLock(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testEvaluatedChunksUnderTableLock)
+}
+
+func testEvaluatedChunksUnderTableLock(t *testing.T) {
 	c := newCluster(t, 1, nil)[0].client
 	mustWrite(t, c, createOf(10, 0, 1))
 	id := c.nextTransaction()

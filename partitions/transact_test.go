@@ -14,6 +14,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/internal/transport"
 )
@@ -84,7 +85,6 @@ func fill(t testing.TB, c *Client, partitions, n int) {
 }
 
 func TestTransactAllOrNothing(t *testing.T) {
-	t.Parallel()
 	eachLayout(t, testTransactAllOrNothing)
 }
 
@@ -293,7 +293,9 @@ func readSum(ctx context.Context, s *Snapshot, list []object.PartitionID) (sum i
 }
 
 // A Write with more targets than fit in one log entry is still atomic.
-func TestLargeWrites(t *testing.T) {
+func TestLargeWrites(t *testing.T) { bubble.Test(t, testLargeWrites) }
+
+func testLargeWrites(t *testing.T) {
 	nodes := newClusterOf(t, 3, 1, nil)
 	c, n := nodes[1].client, 2*oneEntryTargets
 	ids := rangeOf(2*n - 1)
@@ -314,8 +316,9 @@ func TestLargeWrites(t *testing.T) {
 
 // A command that waits for a lock is canceled when its caller's context ends, and the error reports that it had no
 // effect.
-func TestCancelWhileWaitingForLock(t *testing.T) {
-	t.Parallel()
+func TestCancelWhileWaitingForLock(t *testing.T) { bubble.Test(t, testCancelWhileWaitingForLock) }
+
+func testCancelWhileWaitingForLock(t *testing.T) {
 	nodes := newClusterOf(t, 3, 2, nil)
 	fill(t, nodes[0].client, 2, 2)
 	holder, c := nodes[0].client, nodes[1].client
@@ -381,8 +384,9 @@ func mustLock(t testing.TB, c *Client, owner object.TransactionID, p object.Part
 }
 
 // If two sessions wait for each other, one fails with a deadlock error and the other continues.
-func TestDeadlock(t *testing.T) {
-	t.Parallel()
+func TestDeadlock(t *testing.T) { bubble.Test(t, testDeadlock) }
+
+func testDeadlock(t *testing.T) {
 	nodes := newClusterOf(t, 3, 2, nil)
 	fill(t, nodes[0].client, 2, 1)
 	a, b := nodes[0].client, nodes[1].client
@@ -424,7 +428,9 @@ func TestDeadlock(t *testing.T) {
 
 // A statement that has yielded too often wins a deadlock across Raft groups, even if it is the younger one. Until
 // then it yields, even if it is the older one.
-func TestDeadlockVictimSelection(t *testing.T) {
+func TestDeadlockVictimSelection(t *testing.T) { bubble.Test(t, testDeadlockVictimSelection) }
+
+func testDeadlockVictimSelection(t *testing.T) {
 	nodes := newClusterOf(t, 1, 2, nil)
 	c := nodes[0].client
 	fill(t, c, 2, 1)
@@ -467,6 +473,10 @@ func (n delayedResponses) Call(ctx context.Context, to object.NodeID, method uin
 // The lock timeout does not cancel a command that is slow but is not waiting for a lock. A part may take long, and
 // canceling it would lose its result.
 func TestLockTimeoutIgnoresSlowCommands(t *testing.T) {
+	bubble.Test(t, testLockTimeoutIgnoresSlowCommands)
+}
+
+func testLockTimeoutIgnoresSlowCommands(t *testing.T) {
 	nodes := newClusterOf(t, 1, 1, nil)
 	fill(t, nodes[0].client, 1, 1)
 	c, err := NewClient(ClientConfig{
@@ -489,7 +499,9 @@ func TestLockTimeoutIgnoresSlowCommands(t *testing.T) {
 }
 
 // The lock timeout does not cancel a part that the leader evaluates and stages in several steps.
-func TestLockTimeoutIgnoresStaging(t *testing.T) {
+func TestLockTimeoutIgnoresStaging(t *testing.T) { bubble.Test(t, testLockTimeoutIgnoresStaging) }
+
+func testLockTimeoutIgnoresStaging(t *testing.T) {
 	c := newClusterOf(t, 1, 1, nil)[0].client
 	mustWrite(t, c, createOf(10, rangeOf(3*maxStagedChanges)...))
 	all := addTo(0, 1)
@@ -504,6 +516,10 @@ func TestLockTimeoutIgnoresStaging(t *testing.T) {
 
 // A canceled statement returns immediately, without waiting for its locks to be released.
 func TestCanceledStatementsReturnImmediately(t *testing.T) {
+	bubble.Test(t, testCanceledStatementsReturnImmediately)
+}
+
+func testCanceledStatementsReturnImmediately(t *testing.T) {
 	c := newClusterOf(t, 1, 1, nil)[0].client
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()

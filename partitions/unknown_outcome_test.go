@@ -9,6 +9,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/internal/transport"
 )
 
@@ -31,7 +32,10 @@ func (n *failsAfterDelivery) Call(ctx context.Context, to object.NodeID, method 
 
 // After a write has been sent, no later failure may make its error say that it had no effect.
 func TestErrorAfterLostReplyLeavesOutcomeUnknown(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testErrorAfterLostReplyLeavesOutcomeUnknown)
+}
+
+func testErrorAfterLostReplyLeavesOutcomeUnknown(t *testing.T) {
 	nodes := newClusterIn(t, 1, 2, together, nil)
 	own := nodes[0].client
 	fill(t, own, 2, 1)

@@ -3,15 +3,15 @@ package clocksync
 import (
 	"fmt"
 	"log/slog"
-	"net"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
-	"github.com/ssmr/ssmr/internal/transport"
+	"github.com/ssmr/ssmr/internal/transport/transporttest"
 	"github.com/ssmr/ssmr/server/membership"
 	"github.com/ssmr/ssmr/server/rpc"
 )
@@ -24,26 +24,20 @@ const (
 
 // newCluster returns a Synchronizer for each node that answers. Each node's wall clock is ahead by its offset.
 func newCluster(t *testing.T, log *strings.Builder, offsets ...time.Duration) (running []*Synchronizer) {
-	record, addresses := new(catalog.Cluster), make(map[object.NodeID]string)
-	listeners := make([]net.Listener, len(offsets))
+	var names []object.NodeID
+	for i := range offsets {
+		names = append(names, object.NodeID(fmt.Sprint("n", i+1)))
+	}
+	record, networks := new(catalog.Cluster), transporttest.Connect(t, names...)
 	for i, offset := range offsets {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		node := catalog.Node{Name: object.NodeID(fmt.Sprint("n", i+1)), Address: l.Addr().String(), State: catalog.NodeActive}
+		node := catalog.Node{Name: names[i], Address: networks[i].Addr().String(), State: catalog.NodeActive}
 		if offset == lost {
 			node.DataDirID = membership.LostDataDirID
 		}
-		listeners[i], addresses[node.Name], record.Nodes = l, node.Address, append(record.Nodes, node)
+		record.Nodes = append(record.Nodes, node)
 	}
 	for i, offset := range offsets {
-		name := record.Nodes[i].Name
-		network, err := transport.Listen(listeners[i], transport.Config{Node: name, Cluster: "test", Peers: addresses})
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { _ = network.Close() })
+		name, network := names[i], networks[i]
 		if offset != down && offset != lost {
 			running = append(running, New(Config{
 				Peers: &rpc.Peers{Transport: network, Members: membership.NewList(name, record)}, Enabled: func() bool { return true },
@@ -54,7 +48,9 @@ func newCluster(t *testing.T, log *strings.Builder, offsets ...time.Duration) (r
 	return running
 }
 
-func TestOneWrongClockHasNoEffect(t *testing.T) {
+func TestOneWrongClockHasNoEffect(t *testing.T) { bubble.Test(t, testOneWrongClockHasNoEffect) }
+
+func testOneWrongClockHasNoEffect(t *testing.T) {
 	for _, offsets := range [][]time.Duration{
 		{decade, 0}, {decade, 0, 0}, {decade, 0, down}, {decade, 0, 0, down, down, down}, {-decade, 0, 0, 0, 0, 0},
 	} {
@@ -83,13 +79,17 @@ func TestTooFewAnswers(t *testing.T) {
 	}
 }
 
-func TestRecoveredNodeNeedsNoPeer(t *testing.T) {
+func TestRecoveredNodeNeedsNoPeer(t *testing.T) { bubble.Test(t, testRecoveredNodeNeedsNoPeer) }
+
+func testRecoveredNodeNeedsNoPeer(t *testing.T) {
 	s := newCluster(t, new(strings.Builder), 0, lost, lost)[0]
 	poll.Until(t, "the node's own answer suffices", func() bool { return s.synchronize(t.Context(), skew{}) })
 }
 
 // TestClockSetBack checks that timestamps keep their order, and that Lead reports the difference.
-func TestClockSetBack(t *testing.T) {
+func TestClockSetBack(t *testing.T) { bubble.Test(t, testClockSetBack) }
+
+func testClockSetBack(t *testing.T) {
 	s := newCluster(t, new(strings.Builder), 0)[0]
 	clock := s.cfg.Peers.Transport.Clock()
 	poll.Until(t, "the clock starts", func() bool { return s.synchronize(t.Context(), skew{}) })

@@ -2,7 +2,6 @@ package recovery
 
 import (
 	"errors"
-	"net"
 	"slices"
 	"testing"
 
@@ -10,8 +9,9 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
 	"github.com/ssmr/ssmr/internal/storage"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
-	"github.com/ssmr/ssmr/internal/transport"
+	"github.com/ssmr/ssmr/internal/transport/transporttest"
 	oraclestate "github.com/ssmr/ssmr/oracle/state"
 	"github.com/ssmr/ssmr/partitions/state"
 )
@@ -40,7 +40,7 @@ func survivorOfSplit(t *testing.T, records int, applied bool) Survivor {
 		Nodes:      []catalog.Node{{Name: "a", State: catalog.NodeActive, Generation: 1, DataDirID: "DIR"}},
 		RaftGroups: []catalog.RaftGroup{{Epoch: 1, Replicas: []catalog.Replica{{Node: "a", State: catalog.ReplicaActive}}}},
 	}}
-	network := must(transport.Listen(must(net.Listen("tcp", "127.0.0.1:0")), transport.Config{Node: "a", Cluster: t.Name()}))
+	network := transporttest.Connect(t, "a")[0]
 	defer network.Close()
 	host := must(replication.NewHost(replication.Config{Network: network, State: s.State, Log: s.Log}))
 	defer host.Close()
@@ -95,7 +95,7 @@ func TestRebuildCompletesSplit(t *testing.T) {
 		"it is complete":               {2, true},
 		"only the oracle remembers it": {2, false},
 	} {
-		t.Run(name, func(t *testing.T) {
+		bubble.Run(t, name, func(t *testing.T) {
 			s := survivorOfSplit(t, test.records, test.applied)
 			report := must(Rebuild(Config{
 				Survivors: []Survivor{s}, DataDirID: "DIR", Scratch: openMemStore(t),

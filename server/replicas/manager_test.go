@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"net"
 	"reflect"
 	"slices"
 	"sync"
@@ -16,8 +15,9 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
 	"github.com/ssmr/ssmr/internal/storage"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
-	"github.com/ssmr/ssmr/internal/transport"
+	"github.com/ssmr/ssmr/internal/transport/transporttest"
 	"github.com/ssmr/ssmr/server/membership"
 )
 
@@ -111,21 +111,14 @@ type testNode struct {
 // newNodes returns nodes that are not running, and a record in which the first node has the only replica.
 func newNodes(t *testing.T, names ...object.NodeID) (map[object.NodeID]*testNode, *fakeOracle) {
 	c := catalog.Cluster{RaftGroups: []catalog.RaftGroup{{ID: group, Epoch: 1, Replicas: []catalog.Replica{{Node: names[0], State: catalog.ReplicaActive}}}}}
-	listeners, peers := make(map[object.NodeID]net.Listener), make(map[object.NodeID]string)
 	for _, name := range names {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		listeners[name], peers[name] = l, l.Addr().String()
 		c.Nodes = append(c.Nodes, catalog.Node{Name: name, Generation: 1, DataDirID: "DIR"})
 	}
 	nodes := make(map[object.NodeID]*testNode)
-	for _, name := range names {
-		network, err := transport.Listen(listeners[name], transport.Config{Node: name, Cluster: t.Name(), Peers: peers})
+	for _, network := range transporttest.Connect(t, names...) {
 		state, stateErr := storage.Open("state", storage.Options{FS: storage.NewMemFS()})
 		log, logErr := storage.Open("log", storage.Options{FS: storage.NewMemFS(), ForLog: true})
-		if err := errors.Join(err, stateErr, logErr); err != nil {
+		if err := errors.Join(stateErr, logErr); err != nil {
 			t.Fatal(err)
 		}
 		n := &testNode{t: t, cfg: replication.Config{Network: network, State: state, Log: log}, stop: func() {}}
@@ -135,7 +128,7 @@ func newNodes(t *testing.T, names ...object.NodeID) (map[object.NodeID]*testNode
 				t.Error(err)
 			}
 		})
-		nodes[name] = n
+		nodes[network.Node()] = n
 	}
 	return nodes, fixedCatalog(&catalog.Snapshot{Cluster: c})
 }
@@ -181,8 +174,9 @@ func awaitReplicas(t *testing.T, o *fakeOracle, want ...object.NodeID) {
 type states = map[object.NodeID]catalog.ReplicaState
 
 // The only replica moves to another node and back. Stale catalogs neither revive the old replica nor delete the new one.
-func TestReplicaMovesAndReturns(t *testing.T) {
-	t.Parallel()
+func TestReplicaMovesAndReturns(t *testing.T) { bubble.Test(t, testReplicaMovesAndReturns) }
+
+func testReplicaMovesAndReturns(t *testing.T) {
 	nodes, o := newNodes(t, "a", "b")
 	a, b, first := nodes["a"], nodes["b"], o.Catalog()
 	a.restart(o)
@@ -214,8 +208,9 @@ func TestReplicaMovesAndReturns(t *testing.T) {
 }
 
 // An operation that waits for a node says so, and can be revised.
-func TestBlockedOperationIsRevised(t *testing.T) {
-	t.Parallel()
+func TestBlockedOperationIsRevised(t *testing.T) { bubble.Test(t, testBlockedOperationIsRevised) }
+
+func testBlockedOperationIsRevised(t *testing.T) {
 	nodes, o := newNodes(t, "a", "b", "c")
 	nodes["b"].services.splitPending.Store(true)
 	for _, n := range nodes {
@@ -233,7 +228,10 @@ func TestBlockedOperationIsRevised(t *testing.T) {
 
 // A recovery has left two nodes behind, and only one of them has a successor.
 func TestOperationDoesNotWaitForLostNode(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testOperationDoesNotWaitForLostNode)
+}
+
+func testOperationDoesNotWaitForLostNode(t *testing.T) {
 	nodes, o := newNodes(t, "a", "b", "c", "d")
 	nodes["a"].restart(o)
 	nodes["d"].restart(o)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 )
 
@@ -27,7 +28,10 @@ func (o *failingOracle) UpdateCluster(ctx context.Context, edit func(*catalog.Sn
 // The child serves before the record lists it. Another leader lists it, and a node that was down gets its replica from
 // its own copy of the parent.
 func TestSplitIsResumedByAnotherLeader(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testSplitIsResumedByAnotherLeader)
+}
+
+func testSplitIsResumedByAnotherLeader(t *testing.T) {
 	const child = group + 1
 	nodes, record := newNodes(t, "a", "b", "c")
 	o := &failingOracle{fakeOracle: record}

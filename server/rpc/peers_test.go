@@ -2,30 +2,21 @@ package rpc
 
 import (
 	"fmt"
-	"net"
 	"slices"
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/transport"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
+	"github.com/ssmr/ssmr/internal/transport/transporttest"
 	"github.com/ssmr/ssmr/server/membership"
 )
 
 // connect returns the Peers of a cluster's nodes, in the order of their names.
 func connect(t *testing.T, names ...object.NodeID) (all []*Peers) {
 	record := new(catalog.Cluster)
-	for _, name := range names {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		tr, err := transport.Listen(l, transport.Config{Node: name})
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { _ = tr.Close() })
-		record.Nodes = append(record.Nodes, catalog.Node{Name: name, Address: l.Addr().String(), State: catalog.NodeActive})
+	for _, tr := range transporttest.Connect(t, names...) {
+		record.Nodes = append(record.Nodes, catalog.Node{Name: tr.Node(), Address: tr.Addr().String(), State: catalog.NodeActive})
 		all = append(all, &Peers{Transport: tr})
 	}
 	for _, p := range all {
@@ -35,7 +26,9 @@ func connect(t *testing.T, names ...object.NodeID) (all []*Peers) {
 	return all
 }
 
-func TestGatherOmitsNodesThatFail(t *testing.T) {
+func TestGatherOmitsNodesThatFail(t *testing.T) { bubble.Test(t, testGatherOmitsNodesThatFail) }
+
+func testGatherOmitsNodesThatFail(t *testing.T) {
 	nodes := connect(t, "a", "b", "c", "d", "e")
 	Provide(nodes[0], MethodCounters, func() []string { return []string{"1", "2"} })
 	Provide(nodes[1], MethodCounters, func() []string { return []string{"\xff"} }) // JSON would replace this byte

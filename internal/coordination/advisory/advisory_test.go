@@ -13,6 +13,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 )
 
@@ -85,7 +86,9 @@ func TestModes(t *testing.T) {
 }
 
 // TestWaiting checks that a waiter gets the lock after it is released, and that a deadlock is reported.
-func TestWaiting(t *testing.T) {
+func TestWaiting(t *testing.T) { bubble.Test(t, testWaiting) }
+
+func testWaiting(t *testing.T) {
 	c := startCluster(t, 0, "n1", "n2")
 	a, b := c.locks["n1"].Open(1, 0), c.locks["n2"].Open(2, 0)
 	defer a.Close()
@@ -173,7 +176,9 @@ func TestQueuedWaiterReportsHolder(t *testing.T) {
 }
 
 // Locks survive leader changes, and two sessions never hold the same exclusive lock at once.
-func TestLeaderChanges(t *testing.T) {
+func TestLeaderChanges(t *testing.T) { bubble.Test(t, testLeaderChanges) }
+
+func testLeaderChanges(t *testing.T) {
 	c := startCluster(t, 0, "n1", "n2", "n3")
 	kept := c.locks["n2"].Open(1, 0)
 	defer kept.Close()
@@ -227,7 +232,9 @@ func TestLeaderChanges(t *testing.T) {
 
 // The locks of an unreachable node are granted to other sessions, but only after that node has terminated the
 // sessions that held them.
-func TestLostNode(t *testing.T) {
+func TestLostNode(t *testing.T) { bubble.Test(t, testLostNode) }
+
+func testLostNode(t *testing.T) {
 	c := startCluster(t, time.Second, "n1", "n2", "n3")
 	lost, other := c.locks["n3"].Open(3, 0), c.locks["n2"].Open(2, 0)
 	defer lost.Close()
@@ -247,7 +254,9 @@ func TestLostNode(t *testing.T) {
 }
 
 // The number of locks is limited, and closing a session releases its locks.
-func TestLockLimit(t *testing.T) {
+func TestLockLimit(t *testing.T) { bubble.Test(t, testLockLimit) }
+
+func testLockLimit(t *testing.T) {
 	c := startCluster(t, 0, "n1")
 	h := c.locks["n1"].Open(1, 0)
 	for i := range uint32(maxTestLocks) {
@@ -302,7 +311,9 @@ func TestSuspendedNode(t *testing.T) {
 }
 
 // TestLeaveEndsTheLease checks that a new leader does not wait for a node that has stopped cleanly.
-func TestLeaveEndsTheLease(t *testing.T) {
+func TestLeaveEndsTheLease(t *testing.T) { bubble.Test(t, testLeaveEndsTheLease) }
+
+func testLeaveEndsTheLease(t *testing.T) {
 	c := startCluster(t, time.Hour, "n1", "n2")
 	lock, leaving, staying := Lock{key(1), Exclusive}, c.locks["n1"].Open(1, 0), c.locks["n2"].Open(2, 0)
 	defer staying.Close()

@@ -11,6 +11,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 )
 
 func tx(n int) object.TransactionID {
@@ -262,7 +263,9 @@ func TestNewTermDropsAllLocks(t *testing.T) {
 
 // TestRandomTraffic runs transactions and commands that lock objects at random. Conflicting locks must never be
 // held at the same time, and every request must eventually be granted.
-func TestRandomTraffic(t *testing.T) {
+func TestRandomTraffic(t *testing.T) { bubble.Test(t, testRandomTraffic) }
+
+func testRandomTraffic(t *testing.T) {
 	const seed = 1 // fixed, so that failures come from code changes, not from chance
 	var table Table
 	var mu sync.Mutex // guards held

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 )
 
@@ -135,7 +136,9 @@ func TestForceAddIsCharged(t *testing.T) {
 	}
 }
 
-func TestWaitForMemoryEnds(t *testing.T) {
+func TestWaitForMemoryEnds(t *testing.T) { bubble.Test(t, testWaitForMemoryEnds) }
+
+func testWaitForMemoryEnds(t *testing.T) {
 	b := New(Config{Bytes: 80 * mega, Timeout: time.Hour})
 	large := holding(t, b, 35*mega)
 	waits := func(ctx context.Context) <-chan error {
