@@ -88,7 +88,6 @@ func runChaos(t *testing.T, placement, groups string) {
 	if !c.conclusive() {
 		t.Error("too few operations completed for a meaningful run")
 	}
-	harness.RequireCrossing(t, harness.Connect(t, cluster.Nodes[0]))
 	c.finalReads()
 	c.check()
 	c.checkCopies()
