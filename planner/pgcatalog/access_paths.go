@@ -131,11 +131,12 @@ func owningObject(r *rowEmitter) []*classRow {
 
 // inTablespace finds the tables that may be in the pseudo-tablespace whose OID is the value.
 func inTablespace(r *rowEmitter) []*classRow {
-	if oidOf(r.value) != hashTablespace {
+	oid := object.OID(oidOf(r.value))
+	if oid != hashTablespace && oid != autoTablespace {
 		return withOID(r)
 	}
 	for t := range r.Tables.Values() { // one table is enough to list the tablespace
-		if r.SchemaByID(t.Schema) != nil && t.View == nil && r.tablespaceOf(t) == hashTablespace {
+		if r.SchemaByID(t.Schema) != nil && t.View == nil && r.tablespaceOf(t) == oid {
 			return oneClass(classOfTable(t))
 		}
 	}
