@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/lib/backoff"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -128,7 +127,7 @@ func (c *Cache) fillBlock(ctx context.Context, d *catalog.Definition, b *sequenc
 		prefetch = b.prefetch(asked)
 	}
 	holder, lease := c.sequences.holder, sequenceLease
-	if prefetch == 0 && c.Catalog().Cluster.Has(format.SequenceReturns) {
+	if prefetch == 0 {
 		holder, lease = 0, 0
 	}
 	answer, err := c.fetchSequenceBlock(ctx, d, min(max(demand, n)+prefetch, state.MaxSequenceBlock), holder)
@@ -165,9 +164,6 @@ func (c *Cache) returnIdleBlocks() {
 // returnBlocks returns the values of the blocks that have been unused for the given time. It reports whether other
 // blocks have values. It ignores standing blocks unless that time is 0.
 func (c *Cache) returnBlocks(ctx context.Context, idle time.Duration) (busy bool) {
-	if !c.Catalog().Cluster.Has(format.SequenceReturns) {
-		return false
-	}
 	for _, b := range c.sequences.all() {
 		if b.lock(ctx) != nil {
 			break
@@ -188,7 +184,7 @@ func (c *Cache) returnValues(ctx context.Context, b *sequenceBlock) {
 	c.endStanding(b)
 	unused, snap := b.Cut(b.N), c.Catalog()
 	d := snap.Definitions.Get(b.id)
-	if unused.N == 0 || !snap.Cluster.Has(format.SequenceReturns) || d == nil || d.Sequence.State != b.definition.State {
+	if unused.N == 0 || d == nil || d.Sequence.State != b.definition.State {
 		return
 	}
 	_, _ = c.client.call(ctx, methodReturnSequenceValues, state.EncodeCommand(&state.ReturnSequenceValues{

@@ -117,9 +117,6 @@ func (d *CatalogTxn) SetDatabase(database object.OID) { d.database = database }
 // commonSlot returns the slot of the transaction's database, or nil if the transaction has changed a table that is not kept there.
 func (d *CatalogTxn) commonSlot() *object.HashSlot {
 	snap := d.c.Catalog()
-	if !snap.Cluster.Has(format.AutoPlacement) {
-		return nil
-	}
 	slot := snap.DatabaseSlot(d.database)
 	for _, t := range d.ownTables {
 		if !t.Placement.IsAuto() || t.Placement.Slot != slot {

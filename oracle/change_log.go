@@ -14,7 +14,7 @@ import (
 	"github.com/ssmr/ssmr/oracle/state"
 )
 
-// The methods in this file implement changelog.Oracle. They require format.ChangeLog.
+// The methods in this file implement changelog.Oracle.
 
 // historyRequest asks for the changes of the catalog after a timestamp, or for the whole catalog as of that timestamp.
 type historyRequest struct {

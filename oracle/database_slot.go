@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/oracle/state"
 )
@@ -14,9 +13,6 @@ import (
 // its base is current, so concurrent statements see each other's choices. No table can have the slot yet, because a
 // session cannot connect to an uncommitted database.
 func (c *Cache) assignDatabaseSlots(ctx context.Context, base *catalog.Snapshot, delta *state.CatalogDelta) {
-	if !base.Cluster.Has(format.AutoPlacement) {
-		return
-	}
 	var taken []object.HashSlot
 	for i, d := range delta.Definitions {
 		if d.Class == catalog.DatabaseClass && d.Slot == 0 && base.Definitions.Get(d.OID) == nil {

@@ -237,7 +237,7 @@ func (d *driver) execute(p object.PartitionID, table object.TableID, body comman
 	}
 	if rejection.Reason == command.SchemaNew {
 		for _, t := range d.machine.TablesOf(table) {
-			if _, err := d.partitions.Execute(d.ctx, p, d.installCommand(t)); err != nil {
+			if _, err := d.partitions.Execute(d.ctx, p, command.NewInstallTable(t)); err != nil {
 				return nil, err
 			}
 		}

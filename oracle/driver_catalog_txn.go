@@ -45,7 +45,7 @@ func (d *driver) resolveOrphanedTxn(id object.TransactionID, decision *catalog.T
 func (d *driver) forceDecision(t *catalog.Table) (committed bool, err error) {
 	id, row := catalog.Decision(t.ID, false)
 	home := d.machine.Snapshot().Home(t, id).Partition
-	if _, err := d.execute(home, 0, d.installCommand(t)); err != nil {
+	if _, err := d.execute(home, 0, command.NewInstallTable(t)); err != nil {
 		return false, err
 	}
 	no := &command.Write{Kind: command.Create, Table: t.ID, Schema: t.Version, Targets: []command.Target{{ID: id, Row: row}}}

@@ -108,7 +108,7 @@ func (d *driver) sendDescriptors(what string, j *state.SchemaJob, tables, droppe
 				return nil
 			}
 			return forTablesConcurrently(append(t.EntryTables(nil), t), func(one *catalog.Table) error {
-				_, err := d.execute(p, t.ID, d.installCommand(one))
+				_, err := d.execute(p, t.ID, command.NewInstallTable(one))
 				return err
 			})
 		})
@@ -123,10 +123,6 @@ func (d *driver) sendDescriptors(what string, j *state.SchemaJob, tables, droppe
 			return err
 		})
 	})
-}
-
-func (d *driver) installCommand(t *catalog.Table) *command.InstallTable {
-	return command.NewInstallTable(t, &d.machine.Snapshot().Cluster)
 }
 
 // forTablesConcurrently calls the given function for every table. It runs parallelTables calls at a time, so that
@@ -217,7 +213,7 @@ func (d *driver) scan(ctx context.Context, p, layout object.PartitionID, t *cata
 		case err != nil:
 			return err
 		case chunk.Rejection != nil && chunk.Rejection.Reason == command.SchemaNew:
-			if _, err = d.execute(p, t.ID, d.installCommand(t)); err != nil {
+			if _, err = d.execute(p, t.ID, command.NewInstallTable(t)); err != nil {
 				return err
 			}
 			return &rejectionError{p, chunk.Rejection}

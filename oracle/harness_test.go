@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/hlc"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
@@ -265,11 +266,6 @@ type oracleUnderTest struct {
 // startOracle starts an oracle with four partitions that have been given their hash slots.
 func startOracle(t testing.TB) *oracleUnderTest {
 	t.Helper()
-	return startOracleOf(t, catalog.Cluster{})
-}
-
-func startOracleOf(t testing.TB, record catalog.Cluster) *oracleUnderTest {
-	t.Helper()
 	o := &oracleUnderTest{t: t, group: newGroup(t), partitions: newPartitions(4), transport: newTransport()}
 	o.startService()
 	var err error
@@ -281,7 +277,7 @@ func startOracleOf(t testing.TB, record catalog.Cluster) *oracleUnderTest {
 	}
 	t.Cleanup(func() { o.cache.Close(); o.service.Close() })
 	ctx := o.ctx()
-	if err := o.client.Initialise(ctx, fourPartitions(), record); err != nil {
+	if err := o.client.Initialise(ctx, fourPartitions(), catalog.Cluster{Version: format.Version}); err != nil {
 		t.Fatal(err)
 	}
 	if err := o.cache.Refresh(ctx); err != nil {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/oracle/locationcache"
 	"github.com/ssmr/ssmr/oracle/state"
@@ -112,7 +113,7 @@ func runWorld(t *testing.T, seed uint64, steps int, total map[string]int) {
 }
 
 func (w *world) prepare() {
-	w.group.apply(&state.InitialiseCluster{Partitions: fourPartitions()})
+	w.group.apply(&state.InitialiseCluster{Partitions: fourPartitions(), Cluster: catalog.Cluster{Version: format.Version}})
 	for i, static := range []bool{true, false} {
 		spec := tableSpec(fmt.Sprintf("t%d", i), static)
 		w.group.apply(&state.CreateTable{Request: state.RequestID{byte(i + 1)}, Spec: spec})

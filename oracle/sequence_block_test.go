@@ -24,8 +24,8 @@ type sequenceNodes struct {
 	elapsed atomic.Int64
 }
 
-func startSequenceNodes(t *testing.T, version int, ordered bool) *sequenceNodes {
-	s := &sequenceNodes{oracleUnderTest: startOracleOf(t, catalog.Cluster{Version: version})}
+func startSequenceNodes(t *testing.T, ordered bool) *sequenceNodes {
+	s := &sequenceNodes{oracleUnderTest: startOracle(t)}
 	sequence := catalog.NewSequence(datum.Int8)
 	sequence.Ordered = ordered
 	s.id = s.define(catalog.Definition{Class: catalog.SequenceClass, Schema: catalog.PublicSchema, Name: "s", Sequence: sequence})
@@ -65,7 +65,7 @@ func (s *sequenceNodes) wantNext(c *Cache, want int64) {
 func TestSequenceBlocksExpire(t *testing.T) { bubble.Test(t, testSequenceBlocksExpire) }
 
 func testSequenceBlocksExpire(t *testing.T) {
-	s := startSequenceNodes(t, 9, false) // nodes of this version return no values
+	s := startSequenceNodes(t, false) // pass fires no timer, so idle blocks are not returned
 	s.draw(s.a, 100)
 	s.pass(time.Minute)
 	s.wantNext(s.a, 101) // no other node has used the sequence
@@ -78,7 +78,7 @@ func testSequenceBlocksExpire(t *testing.T) {
 func TestQuietSequenceSkipsNothing(t *testing.T) { bubble.Test(t, testQuietSequenceSkipsNothing) }
 
 func testQuietSequenceSkipsNothing(t *testing.T) {
-	s := startSequenceNodes(t, 10, false)
+	s := startSequenceNodes(t, false)
 	for i := range int64(20) {
 		s.wantNext([]*Cache{s.a, s.b}[i%2], i+1)
 		s.pass(blockDuration)
@@ -91,7 +91,7 @@ func testQuietSequenceSkipsNothing(t *testing.T) {
 func TestSequenceBlocksFollowRate(t *testing.T) { bubble.Test(t, testSequenceBlocksFollowRate) }
 
 func testSequenceBlocksFollowRate(t *testing.T) {
-	s := startSequenceNodes(t, 10, false)
+	s := startSequenceNodes(t, false)
 	for _, perSecond := range []int{10_000, 100} {
 		before := s.transport.count(methodSequence)
 		var last int64
@@ -113,7 +113,7 @@ func TestUnusedSequenceValuesAreReturned(t *testing.T) {
 }
 
 func testUnusedSequenceValuesAreReturned(t *testing.T) {
-	s := startSequenceNodes(t, 10, false)
+	s := startSequenceNodes(t, false)
 	s.draw(s.a, 1000)
 	key := s.a.Catalog().Definitions.Get(s.id).Sequence.State
 	reserved := s.group.machine.SequenceStatus(s.id, key)
@@ -141,7 +141,7 @@ func testUnusedSequenceValuesAreReturned(t *testing.T) {
 func TestEndOfSequenceIsNotPrefetched(t *testing.T) { bubble.Test(t, testEndOfSequenceIsNotPrefetched) }
 
 func testEndOfSequenceIsNotPrefetched(t *testing.T) {
-	s := startSequenceNodes(t, 10, false)
+	s := startSequenceNodes(t, false)
 	if err := s.a.RestartSequence(s.ctx(), s.id, catalog.SequencePosition{Last: math.MaxInt64 - 20}); err != nil {
 		t.Fatal(err)
 	}
@@ -152,7 +152,7 @@ func testEndOfSequenceIsNotPrefetched(t *testing.T) {
 func TestOrderedCallsShareWrites(t *testing.T) { bubble.Test(t, testOrderedCallsShareWrites) }
 
 func testOrderedCallsShareWrites(t *testing.T) {
-	s := startSequenceNodes(t, 10, true)
+	s := startSequenceNodes(t, true)
 	for i := range int64(10) {
 		s.wantNext([]*Cache{s.a, s.a, s.b}[i%3], i+1)
 	}

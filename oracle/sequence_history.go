@@ -16,7 +16,7 @@ type sequenceHistoryReply struct {
 	Discarded bool                        `json:"discarded,omitempty"`
 }
 
-// SequenceHistory returns the input of changelog.PositionsAt for the requested interval. It requires format.ChangeLog.
+// SequenceHistory returns the input of changelog.PositionsAt for the requested interval.
 func (c *Cache) SequenceHistory(ctx context.Context, q changelog.SequenceRequest) ([]changelog.SequenceVersion, error) {
 	reply, err := callJSON[sequenceHistoryReply](ctx, c.client, methodSequenceHistory, &q)
 	if reply.Discarded {

@@ -13,7 +13,7 @@ import (
 
 // startStandingBlocks returns two nodes that each have a standing block.
 func startStandingBlocks(t *testing.T) *sequenceNodes {
-	s := startSequenceNodes(t, 10, false)
+	s := startSequenceNodes(t, false)
 	sequence := catalog.NewSequence(datum.Int8)
 	sequence.LocalToGroup = true
 	s.id = s.define(catalog.Definition{Class: catalog.SequenceClass, Schema: catalog.PublicSchema, Name: "local", Sequence: sequence})

@@ -10,7 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 )
 
-// ReadChanges asks a partition's leader for records of its change log. It requires format.ChangeLog. Use package changelog to
+// ReadChanges asks a partition's leader for records of its change log. Use package changelog to
 // read the changes of all partitions in order.
 func (c *Client) ReadChanges(ctx context.Context, p object.PartitionID, q *command.ChangeRequest) (*command.ChangePage, error) {
 	r := leaderRouter{c: c, p: p, l: c.session(p), noSideEffects: true}
@@ -60,7 +60,7 @@ func (s *Service) readChanges(ctx context.Context, p object.PartitionID, q *comm
 
 // TimestampSnapshot is like LeaderSnapshot, but the snapshot has exactly the transactions with timestamps up to at. A reader of
 // the change log that starts after at therefore continues it. parts must list all partitions, and Snapshot.Layout tells whether
-// it did. TimestampSnapshot takes some tens of milliseconds, delays no writer, and requires format.ChangeLog.
+// it did. TimestampSnapshot takes some tens of milliseconds, and delays no writer.
 func (c *Client) TimestampSnapshot(ctx context.Context, parts []object.PartitionID) (s *Snapshot, at hlc.Timestamp, err error) {
 	if c.clock.Now() == 0 {
 		return nil, 0, pgerror.New(pgerror.ObjectNotInPrerequisiteState, "the clock of this node has not been synchronized")

@@ -138,15 +138,6 @@ func (c *Client) session(p object.PartitionID) *clientSession {
 // RoundTrip returns the network's round trip to the most distant node.
 func (c *Client) RoundTrip() time.Duration { return c.delays.LongestRoundTrip() }
 
-// has reports whether the cluster's format version has a feature. Without Config.Cluster, it has all features.
-func (c *Client) has(f format.Feature) bool {
-	if c.service == nil || c.service.cfg.Cluster == nil {
-		return true
-	}
-	cluster := c.service.cfg.Cluster()
-	return cluster != nil && cluster.Has(f)
-}
-
 func (c *Client) jitter(maxDelay time.Duration) time.Duration {
 	c.randMu.Lock()
 	defer c.randMu.Unlock()

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/hlc"
 	"github.com/ssmr/ssmr/internal/lib/backoff"
 	"github.com/ssmr/ssmr/internal/lib/fanout"
@@ -283,7 +282,7 @@ func (x *txnCoordinator) completePrepare(s *participantState, b *command.Prepare
 	b.Transaction, b.Participants, b.Owner, b.Grant, b.Continues = x.id, x.participants, x.owner, s.grant, s.sent > 0
 	if len(b.BulkLoadSpans) > 0 {
 		b.Sparse = x.bulkLoad.Sparse
-	} else if x.c.service != nil && x.c.service.clusterHas(format.BulkWrites) {
+	} else {
 		b.Unlimited, b.LocksTables = true, needsTableLocks(s.part)
 	}
 }

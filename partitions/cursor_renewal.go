@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 )
 
@@ -73,7 +72,7 @@ func (c *Client) renewCursors(now time.Time) {
 	for node, ids := range c.cursors.readSince(now.Add(-c.cfg.CursorAge)) {
 		if node == c.node {
 			c.service.cursors.renew(ids, now)
-		} else if c.service.clusterHas(format.CursorRenewals) {
+		} else {
 			all.Go(func() { _ = c.renewCursorsAt(ctx, node, ids) })
 		}
 	}
@@ -99,12 +98,4 @@ func (s *Service) handleRenewCursors(_ context.Context, _ object.NodeID, req []b
 	}
 	s.cursors.renew(ids, s.cfg.Clock.Now())
 	return nil, nil
-}
-
-func (s *Service) clusterHas(f format.Feature) bool {
-	if s.cfg.Cluster == nil {
-		return false
-	}
-	cluster := s.cfg.Cluster()
-	return cluster != nil && cluster.Has(f)
 }

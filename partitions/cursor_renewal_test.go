@@ -4,9 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 )
@@ -15,9 +13,7 @@ import (
 func TestHeldCursorsAreRenewed(t *testing.T) { bubble.Test(t, testHeldCursorsAreRenewed) }
 
 func testHeldCursorsAreRenewed(t *testing.T) {
-	nodes := newCluster(t, 3, func(c *Config) {
-		c.Cluster = func() *catalog.Cluster { return &catalog.Cluster{Version: format.Version} }
-	})
+	nodes := newCluster(t, 3, nil)
 	mustWrite(t, nodes[0].client, createOf(10, rangeOf(1000)...))
 	ctx := testContext(t)
 	for _, reader := range nodes { // the snapshot is local to one of them

@@ -21,7 +21,7 @@ import (
 // delegation_serve.go the receiver's. The statement and its reply are opaque here. planner/execute/delegation/DESIGN.md
 // lists the races.
 
-// The methods of delegation, which need format.Delegation.
+// The methods of delegation.
 const (
 	methodDelegate uint16 = 0x0130
 	methodRevoke   uint16 = 0x0131

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/lib/backoff"
 	"github.com/ssmr/ssmr/internal/resource/extsort"
 	"github.com/ssmr/ssmr/internal/testhooks/inject"
@@ -54,7 +53,7 @@ type indexLoader struct {
 // startIndexLoad returns the loader of an index, and starts it if necessary. It returns nil if the index needs none, and
 // BuildIndex must be proposed instead.
 func (s *Service) startIndexLoad(r *replica, b command.BuildIndex) *indexLoader {
-	if !s.clusterHas(format.IndexLoads) || !r.group.IsLeader() || !r.machine.ShouldLoadIndex(b) {
+	if !r.group.IsLeader() || !r.machine.ShouldLoadIndex(b) {
 		return nil
 	}
 	id := indexLoadID{r, b}

@@ -42,7 +42,6 @@ type Lock struct {
 	Transaction object.TransactionID `json:"transaction"` // zero for a command outside a transaction
 	Waiting     bool                 `json:"waiting,omitempty"`
 	// Session is the process ID of a session that waits for the lock, and WaitsFor lists the transactions that block it.
-	// Both need format.WaitingSessions.
 	Session  uint32                 `json:"session,omitempty"`
 	WaitsFor []object.TransactionID `json:"waits_for,omitempty"`
 }

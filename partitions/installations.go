@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/lib/backoff"
 	"github.com/ssmr/ssmr/internal/lib/wire"
 	"github.com/ssmr/ssmr/internal/object"
@@ -30,9 +29,6 @@ type installation struct {
 // AwaitInstallations waits while one of the partitions is applying a large commit to one of the tables, or until ctx ends.
 // It ignores partitions that do not answer.
 func (c *Client) AwaitInstallations(ctx context.Context, parts []object.PartitionID, tables []object.TableID) {
-	if !c.has(format.InstallationStatus) {
-		return
-	}
 	var all sync.WaitGroup
 	for _, p := range parts {
 		all.Go(func() { c.awaitInstallationsIn(ctx, p, tables) })

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/lib/wire"
 	"github.com/ssmr/ssmr/internal/object"
 )
@@ -95,7 +94,7 @@ func (c *Client) preferredReplica(p object.PartitionID, l *clientSession) object
 		return ""
 	}
 	node, perSecond := l.reads.next(c.cfg.Clock.Now())
-	if perSecond > 0 && c.has(format.ReplicaReads) {
+	if perSecond > 0 {
 		c.startBackground(func() {
 			ctx, cancel := context.WithTimeout(c.closingContext, readReportLifetime)
 			defer cancel()

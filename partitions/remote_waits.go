@@ -15,7 +15,7 @@ import (
 const reportWaitsFlag uint16 = 0x0080
 
 // sessionFlag is set in the method number of a call whose request ends with the process ID of its session, as four
-// big-endian bytes. The leader shows the ID while the request waits for a lock. The flag needs format.WaitingSessions.
+// big-endian bytes. The leader shows the ID while the request waits for a lock.
 const sessionFlag uint16 = 0x0040
 
 var reportedWaits = [...]waits.Event{waits.RowLock, waits.Move}

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/hlc"
 	"github.com/ssmr/ssmr/internal/lib/wire"
 	"github.com/ssmr/ssmr/internal/object"
@@ -18,9 +17,6 @@ func (c *Client) pinAt(ctx context.Context, node object.NodeID, list []object.Pa
 		return c.service.pinLocally(ctx, list, when)
 	}
 	millis := uint64(when.hold.Milliseconds())
-	if !c.has(format.OneCallSnapshots) {
-		millis = min(millis, 1) // earlier versions have a flag
-	}
 	req := wire.AppendUvarints(binary.AppendUvarint(nil, millis), list)
 	if when.at != 0 {
 		req = binary.AppendUvarint(binary.AppendUvarint(req, uint64(when.at)), uint64(when.wait.Milliseconds()))

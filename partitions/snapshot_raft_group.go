@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/lib/wire"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/partitions/state/reads"
@@ -16,7 +15,7 @@ import (
 // caller must use holds instead, normally because the partitions do not share a Raft group.
 func (c *Client) snapshotOfRaftGroup(ctx context.Context, wanted []object.PartitionID, mayFollow bool) (_ *Snapshot, err error) {
 	s := c.pinOwnReplicas(ctx, wanted, mayFollow)
-	if s == nil && c.shareRaftGroup(wanted) && c.has(format.OneCallSnapshots) {
+	if s == nil && c.shareRaftGroup(wanted) {
 		s, err = c.pinAtLeader(ctx, wanted)
 	}
 	if s == nil {

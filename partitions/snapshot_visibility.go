@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/lib/wire"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/testhooks/inject"
@@ -105,7 +104,7 @@ func (s *Snapshot) missingPartitions(ctx context.Context, tables []object.TableI
 		if len(part.undecided.dependOn) == 0 {
 			continue
 		}
-		if len(more) == 0 && len(tables) > 0 && s.c.has(format.OneCallSnapshots) {
+		if len(more) == 0 && len(tables) > 0 {
 			changed, err := s.c.undecidedTables(ctx, p, part)
 			if err == nil && !slices.ContainsFunc(changed, mayRead) {
 				if s.unreadable == nil {

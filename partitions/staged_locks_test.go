@@ -7,9 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/testhooks/bubble"
@@ -115,9 +113,7 @@ func testSparseBulkLoad(t *testing.T) {
 // The readers of one participant do not wait while another participant stages a large part. The test runs in real time,
 // because its watcher never sleeps.
 func TestLargeTransactionIsPreparedLast(t *testing.T) {
-	nodes := newClusterOf(t, 1, 2, func(c *Config) {
-		c.Cluster = func() *catalog.Cluster { return &catalog.Cluster{Version: format.Version} }
-	})
+	nodes := newClusterOf(t, 1, 2, nil)
 	c := nodes[0].client
 	first, second := must(nodes[0].service.replica(1)).machine, must(nodes[0].service.replica(2)).machine
 	const rows = maxEntryChanges + 1

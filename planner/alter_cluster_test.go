@@ -46,7 +46,7 @@ func (echoAdmin) UnpinDatabase(context.Context, object.OID) error { return nil }
 
 func TestAlterClusterAndNode(t *testing.T) {
 	var log strings.Builder
-	b := newBackend(t, memcluster.New(t, 1).UseNewestFormat(), Config{Audit: slog.New(slog.NewTextHandler(&log, nil))})
+	b := newBackend(t, memcluster.New(t, 1), Config{Audit: slog.New(slog.NewTextHandler(&log, nil))})
 	b.deps.Admin = echoAdmin{}
 	connect(t, b, nil).do(t, "CREATE USER eve IN ROLE ssmr_admin; CREATE USER bob")
 	for _, c := range []struct{ user, sql, want string }{

@@ -40,7 +40,7 @@ func TestAuditRecordsDeniedStatements(t *testing.T) {
 // Each schema change leaves one record with its text, and other statements leave none.
 func TestAuditRecordsSchemaChanges(t *testing.T) {
 	var log strings.Builder
-	cluster := memcluster.New(t, 1).UseNewestFormat()
+	cluster := memcluster.New(t, 1)
 	c := connect(t, newBackend(t, cluster, Config{Audit: slog.New(slog.NewTextHandler(&log, nil))}), nil)
 	for _, sql := range []string{
 		"CREATE TABLE t (id int PRIMARY KEY, v int)",

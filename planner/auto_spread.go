@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/planner/advisor"
 	"github.com/ssmr/ssmr/planner/rewrite"
@@ -70,7 +69,7 @@ func (sp *Spreader) Spread(ctx context.Context) {
 // dueForSpreading returns the owners of the tables that may be spread now.
 func dueForSpreading(snap *catalog.Snapshot, now time.Time) map[tableOwner]bool {
 	c := &snap.Cluster
-	if !c.Has(format.ChangeLog) || !snap.SpreadsTables() {
+	if !snap.SpreadsTables() {
 		return nil
 	}
 	due, unsettled := make(map[tableOwner]bool), make(map[object.OID]bool)

@@ -14,7 +14,7 @@ import (
 // If a node fails while it builds a unique index or a foreign key, another node resumes the build. It drops the
 // index or constraint if the rows violate it.
 func TestOrphanedBuildsAreResumed(t *testing.T) {
-	w, ctx := memcluster.New(t, 2), context.Background()
+	w, ctx := memcluster.NewDistributed(t, 2), context.Background()
 	b := newBackend(t, w, Config{})
 	c := connect(t, b, nil)
 	exec := func(sql string) {
@@ -103,7 +103,7 @@ func TestPanicInResumedBuild(t *testing.T) {
 // The NOT NULL of a new primary key is not visible until the key is built. A node that resumed the build could not
 // roll it back, and another session could rely on it.
 func TestAddedKeyLeavesNothingToResume(t *testing.T) {
-	w, ctx := memcluster.New(t, 2), context.Background()
+	w, ctx := memcluster.NewDistributed(t, 2), context.Background()
 	c := connect(t, newBackend(t, w, Config{}), nil)
 	if err := c.query(ctx, "CREATE TABLE t (a int); INSERT INTO t VALUES (1), (1)"); err != nil {
 		t.Fatal(err)
@@ -122,7 +122,7 @@ func TestAddedKeyLeavesNothingToResume(t *testing.T) {
 
 // A resumed build calls the index's functions as the table's owner, although its session belongs to a superuser.
 func TestResumedBuildRunsAsOwner(t *testing.T) {
-	w, ctx := memcluster.New(t, 2).UseNewestFormat(), t.Context()
+	w, ctx := memcluster.NewDistributed(t, 2), t.Context()
 	s := openRunAsSession(t, w)
 	s.must("GRANT CREATE ON SCHEMA public TO ada", "COMMIT", "SET ROLE ada",
 		`CREATE FUNCTION f(int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS $$BEGIN ASSERT current_user = 'ada'; RETURN (SELECT $1); END$$`,

@@ -114,7 +114,7 @@ func expand(text string) string {
 
 // run executes the statement in a new database.
 func (l largeStatement) run(b *testing.B, w *stopwatch.Watch) error {
-	world := memcluster.New(b, 4)
+	world := memcluster.NewDistributed(b, 4)
 	defer world.Close()
 	deps := world.Dependencies()
 	deps.Partitions = untimed{world, w}
@@ -126,7 +126,7 @@ func (l largeStatement) run(b *testing.B, w *stopwatch.Watch) error {
 	if err != nil {
 		b.Fatal(err)
 	}
-	backend, err := New(Config{Disk: disk}, Dependencies{Executor: x, Catalog: world, Policies: world})
+	backend, err := New(Config{Disk: disk, DefaultPlacement: world.DefaultPlacement}, Dependencies{Executor: x, Catalog: world, Policies: world})
 	if err != nil {
 		b.Fatal(err)
 	}

@@ -8,7 +8,6 @@ import (
 
 func TestColocatedKeysKeepStatementsInOnePartition(t *testing.T) {
 	d := newSampledDatabase(t, Config{})
-	d.cluster.UseNewestFormat()
 	const grouped = " WITH ('placement.group' = 'org', 'placement.group_name' = 'orgs')"
 	for _, sql := range []string{
 		"CREATE TABLE org (org int PRIMARY KEY)" + grouped,

@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -76,7 +75,7 @@ func (r *statementRun) runSubstatements(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if st.Concurrently && r.s.catalog.current().Cluster.Has(format.BulkWrites) {
+		if st.Concurrently {
 			r.result, r.columns = &staticResult{tag: made.plan.Tag}, nil
 			return r.refreshInPlace(ctx, made.plan.Tables[0])
 		}

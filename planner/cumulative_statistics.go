@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -22,9 +21,9 @@ func (s *Session) databaseCounters() *counters.Set {
 // count counts an event of the session's database.
 func (s *Session) count(k counters.Kind) { s.settings.derived.execution.Counters.Add(k, 1) }
 
-// callCounters sends a request to all nodes, or only to this one if the others may not understand it.
+// callCounters sends a request to all nodes, or only to this one if Dependencies.Counters is nil.
 func (b *Backend) callCounters(ctx context.Context, req counters.Request) ([]counters.Report, error) {
-	if b.deps.Counters == nil || !b.deps.Catalog.Catalog().Cluster.Has(format.ActivityCounters) {
+	if b.deps.Counters == nil {
 		return b.deps.Executor.CumulativeStatistics().Handle(req), nil
 	}
 	reports := b.deps.Counters(ctx, req)

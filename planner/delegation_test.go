@@ -4,7 +4,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/tests/lib/memcluster"
 )
@@ -19,8 +18,7 @@ ALTER TABLE author ENABLE ROW LEVEL SECURITY; CREATE POLICY own ON author USING 
 
 // newDelegatingBackend returns a node that has delegationSchema and can delegate statements to itself.
 func newDelegatingBackend(t *testing.T, cfg Config) *Backend {
-	w := memcluster.New(t, 4).UseNewestFormat()
-	cfg.DefaultPlacement = catalog.AutoPolicy
+	w := memcluster.New(t, 4)
 	b := newBackend(t, w, cfg)
 	t.Cleanup(w.Delegations().Serve(b.RunDelegated))
 	connect(t, b, nil).do(t, delegationSchema)

@@ -13,7 +13,7 @@ import (
 // other's error. One of them must fail, even though both rolled back to a savepoint after the error.
 func TestWriteSkewThroughErrors(t *testing.T) {
 	for _, reported := range []string{"SELECT 1 / v FROM op WHERE id = %", "INSERT INTO op VALUES (%, 1)"} {
-		b := newBackend(t, memcluster.New(t, 3), serializable)
+		b := newBackend(t, memcluster.NewDistributed(t, 3), serializable)
 		x, y := connect(t, b, nil), connect(t, b, nil)
 		x.do(t, "CREATE TABLE op (id int PRIMARY KEY, v int); INSERT INTO op VALUES (1, 0), (2, 0)")
 		on := func(id byte) string {
@@ -44,7 +44,7 @@ func TestWriteSkewThroughErrors(t *testing.T) {
 // not report an error from a newer state than the first statement read.
 func TestImplicitTransactionErrorIsConsistent(t *testing.T) {
 	for _, begin := range []string{"", "BEGIN; "} {
-		w := memcluster.New(t, 3)
+		w := memcluster.NewDistributed(t, 3)
 		b := newBackend(t, w, serializable)
 		x, y := connect(t, b, nil), connect(t, b, nil)
 		x.do(t, "CREATE TABLE op (id int PRIMARY KEY, v int CHECK (v >= 0)); INSERT INTO op VALUES (6, 50), (7, 50)")

@@ -16,7 +16,7 @@ import (
 
 // newSpillingJobs returns a cluster in which the rows of evenRows spill and exceed the limit on row locks.
 func newSpillingJobs(t *testing.T, placement string) *jobs {
-	j := &jobs{T: t, world: memcluster.New(t, 2).UseNewestFormat(), begin: "BEGIN"}
+	j := &jobs{T: t, world: memcluster.NewDistributed(t, 2), begin: "BEGIN"}
 	disk, err := spill.Open(spill.Config{Dir: t.TempDir(), Bytes: 1 << 30})
 	if err != nil {
 		t.Fatal(err)
@@ -27,6 +27,7 @@ func newSpillingJobs(t *testing.T, placement string) *jobs {
 	}
 	cfg := atLevel("READ COMMITTED")
 	cfg.Disk = disk
+	cfg.DefaultPlacement = j.world.DefaultPlacement
 	if j.backend, err = New(cfg, Dependencies{Executor: x, Catalog: j.world, Policies: j.world}); err != nil {
 		t.Fatal(err)
 	}

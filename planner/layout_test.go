@@ -88,7 +88,7 @@ func TestStatementsWithOldLayout(t *testing.T) {
 		{sql: "INSERT INTO t SELECT generate_series(1, 100)", state: "23505"},
 		{sql: "INSERT INTO loaded SELECT i, repeat('x', 1000) FROM generate_series(1, 3000) i", check: has("3000", "SELECT count(*) FROM loaded")},
 	} {
-		w := &splitCluster{Cluster: memcluster.New(t, 2)}
+		w := &splitCluster{Cluster: memcluster.NewDistributed(t, 2)}
 		w.Choose = func(routing.PlacementRequest) ([]object.PartitionID, error) { return []object.PartitionID{1}, nil }
 		deps := w.Dependencies()
 		deps.Catalog, deps.Partitions = w, w
@@ -96,7 +96,7 @@ func TestStatementsWithOldLayout(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		b, err := New(Config{Disk: disk}, Dependencies{Executor: x, Catalog: w.Cluster, Policies: w})
+		b, err := New(Config{Disk: disk, DefaultPlacement: w.DefaultPlacement}, Dependencies{Executor: x, Catalog: w.Cluster, Policies: w})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -33,7 +33,7 @@ func withJobs(t *testing.T, test func(j *jobs)) {
 }
 
 func newJobs(t *testing.T, level string) *jobs {
-	j := &jobs{T: t, world: memcluster.New(t, 3), begin: "BEGIN ISOLATION LEVEL " + level}
+	j := &jobs{T: t, world: memcluster.NewDistributed(t, 3), begin: "BEGIN ISOLATION LEVEL " + level}
 	j.backend = newBackend(t, j.world, atLevel(level))
 	j.connect().do(t, `CREATE TABLE queue (id int PRIMARY KEY, open bool); INSERT INTO queue VALUES (0, true), (1, false);
 		CREATE TABLE job (id int PRIMARY KEY, queue int, n int);`+insertJobs)

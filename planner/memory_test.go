@@ -55,7 +55,7 @@ func TestSettingMemoryAccounting(t *testing.T) {
 // TestMemoryIsReleased checks that a session holds no memory once it has nothing open, whether its statements
 // succeeded or failed.
 func TestMemoryIsReleased(t *testing.T) {
-	w := memcluster.New(t, 3)
+	w := memcluster.NewDistributed(t, 3)
 	b := newBackend(t, w, Config{})
 	all := budget.New(budget.Config{Bytes: 64 << 20, Timeout: time.Millisecond})
 	account := all.Open()

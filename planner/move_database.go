@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
@@ -20,9 +19,6 @@ func (r *statementRun) moveDatabase(ctx context.Context, st *ast.MoveDatabase) e
 			return nil, err
 		}
 		snap, name := s.backend.deps.Catalog.Catalog(), st.Name.Name
-		if err := snap.Cluster.Require(format.DatabaseAllocation, command); err != nil {
-			return nil, err
-		}
 		var database object.OID
 		if d := snap.DatabaseNamed(name); d != nil {
 			database = d.OID

@@ -22,7 +22,7 @@ func TestSharedPlansGiveSameResults(t *testing.T) {
 	}
 	for seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			worlds := []*memcluster.Cluster{memcluster.New(t, 4), memcluster.New(t, 4)}
+			worlds := []*memcluster.Cluster{memcluster.NewDistributed(t, 4), memcluster.NewDistributed(t, 4)}
 			shared := newBackend(t, worlds[0], Config{})
 			alone := newBackend(t, worlds[1], Config{PlanBytes: 64}) // too small to cache any statement
 			one, other := connect(t, shared, nil), connect(t, alone, nil)
@@ -48,7 +48,7 @@ func TestSharedPlansGiveSameResults(t *testing.T) {
 					run = (*client).unnamed
 				}
 				for n, c := range []*client{one, other} {
-					worlds[n].AwaitCommits() // their locks decide which of several failing rows is reported
+					worlds[n].Settle() // the locks of commits decide which of several failing rows is reported
 					c.r.sorted = true
 					if err := run(c, context.Background(), text); err != nil && c == one {
 						failed++
@@ -254,7 +254,7 @@ func (g *queries) next() string {
 // stale during execution. The parameter numbering differs: in its own plan the literals are not parameters, so
 // now() is the first parameter.
 func TestStaleSharedPlan(t *testing.T) {
-	w := memcluster.New(t, 4)
+	w := memcluster.NewDistributed(t, 4)
 	b := newBackend(t, w, Config{})
 	c := connect(t, b, nil)
 	run := func(text string) string {
@@ -281,7 +281,7 @@ func TestStaleSharedPlan(t *testing.T) {
 // TestLargeScansHaveTheirOwnPlans checks that statements that filter all rows of a large table are planned with
 // their literal values, while statements that look up a few rows share a plan.
 func TestLargeScansHaveTheirOwnPlans(t *testing.T) {
-	b := newBackend(t, memcluster.New(t, 4), Config{})
+	b := newBackend(t, memcluster.NewDistributed(t, 4), Config{})
 	c := connect(t, b, nil)
 	run := func(format string) {
 		t.Helper()

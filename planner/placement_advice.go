@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/observe/workload"
 	"github.com/ssmr/ssmr/internal/resource/memory"
@@ -118,9 +117,6 @@ func (r *statementRun) applyPlacementAdvice(ctx context.Context, st *ast.ApplyPl
 func (s *Session) placementAdvice(ctx context.Context, tenantName *ast.TableName) (*advisor.Advice, error) {
 	if s.tx.txn != nil && s.tx.txn.ChangesSchema() {
 		return nil, pgerror.New(pgerror.ActiveSQLTransaction, "SHOW PLACEMENT ADVICE cannot run in a transaction that has changed the schema")
-	}
-	if err := s.catalog.current().Cluster.Require(format.Rebalancing, "SHOW PLACEMENT ADVICE"); err != nil { // older nodes have no samples
-		return nil, err
 	}
 	snap := s.catalog.current()
 	tenant, err := s.names.tenantTable(snap, tenantName)

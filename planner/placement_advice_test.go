@@ -12,7 +12,6 @@ import (
 // newAdvisedDatabase runs a script in a schema of its own, and discards its samples.
 func newAdvisedDatabase(t *testing.T, script string) *sampledDatabase {
 	d := newSampledDatabase(t, Config{})
-	d.cluster.UseNewestFormat()
 	d.run("DROP TABLE status, project, task, room, message; CREATE SCHEMA app; SET search_path = app")
 	for sql := range strings.SplitSeq(script, ";") {
 		d.run(sql)

@@ -388,7 +388,7 @@ func (hangingPolicies) Placement(ctx context.Context, _ *catalog.Table, _ string
 func TestCancelPlacement(t *testing.T) {
 	r := newRace(t, "hash", true)
 	r.b.deps.Policies = hangingPolicies{r.b.deps.Policies}
-	for _, sql := range []string{"CREATE TABLE other (id int PRIMARY KEY)", "ALTER TABLE t SET (placement = 'hash')"} {
+	for _, sql := range []string{"CREATE TABLE other (id int PRIMARY KEY) WITH (placement = 'hash')", "ALTER TABLE t SET (placement = 'hash')"} {
 		ctx, cancel := context.WithCancelCause(context.Background())
 		cause := pgerror.New(pgerror.QueryCanceled, "canceling statement due to user request")
 		time.AfterFunc(10*time.Millisecond, func() { cancel(cause) })

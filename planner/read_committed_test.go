@@ -81,7 +81,7 @@ func runWithConcurrentTransaction(t *testing.T, statement, other string, before 
 // A condition with random() is evaluated once per row, even though the row is read before it is locked and again
 // afterwards.
 func TestVolatileConditionIsEvaluatedOncePerLockedRow(t *testing.T) {
-	x := connect(t, newBackend(t, memcluster.New(t, 3), Config{}), nil)
+	x := connect(t, newBackend(t, memcluster.NewDistributed(t, 3), Config{}), nil)
 	x.do(t, "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t SELECT generate_series(1, 2000)")
 	rows := x.do(t, "SELECT 'drawn' FROM t WHERE random() < 0.5 FOR UPDATE SKIP LOCKED")
 	if got := strings.Count(rows, "drawn"); got < 800 || got > 1200 {

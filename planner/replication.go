@@ -9,7 +9,6 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/changelog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/hlc"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
@@ -74,9 +73,6 @@ func (s *Session) checkReplication(ctx context.Context, role object.RoleID, acti
 	if a := snap.Actor(role); !a.Superuser && !a.Replication {
 		return pgerror.New(pgerror.InsufficientPrivilege, "must be superuser or replication role to %s", action).
 			WithHint("Use ALTER ROLE ... REPLICATION to give a role this attribute.")
-	}
-	if err := snap.Cluster.Require(format.ChangeLog, "logical replication"); err != nil {
-		return err
 	}
 	return nil
 }

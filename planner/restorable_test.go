@@ -4,7 +4,7 @@ import "testing"
 
 // TestUnrestorableColumnNames checks that a column cannot get a name with which its table's dump would fail.
 func TestUnrestorableColumnNames(t *testing.T) {
-	s := newRoutineSession(t)
+	s := newRunAsSession(t)
 	s.must("CREATE TABLE t (id int PRIMARY KEY, n int) WITH ('placement.group' = 'id')", "SAVEPOINT start")
 	for sql, want := range map[string]string{
 		`ALTER TABLE t RENAME id TO "a,b"`:         "42P16",
@@ -22,7 +22,7 @@ func TestUnrestorableColumnNames(t *testing.T) {
 
 // TestDependenciesOfConstants checks the rows of pg_depend that make pg_dump create an object before the constraints that name it.
 func TestDependenciesOfConstants(t *testing.T) {
-	newRoutineSession(t).must("CREATE FUNCTION f() RETURNS int RETURN 1", "CREATE TABLE named ()",
+	newRunAsSession(t).must("CREATE FUNCTION f() RETURNS int RETURN 1", "CREATE TABLE named ()",
 		"CREATE DOMAIN d AS regproc CHECK (coalesce(VALUE, 'f'::regproc) > 0)",
 		"CREATE TABLE t (p regproc CHECK (coalesce(p, 'f'::regproc) > 0), c regclass CHECK (coalesce(c, 'named'::regclass) > 0))",
 		`DO $$BEGIN ASSERT 3 = (SELECT count(*) FROM pg_depend

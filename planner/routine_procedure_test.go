@@ -19,7 +19,7 @@ func TestConflictInProcedureThatCommits(t *testing.T) {
 		END LOOP; END`
 	for _, query := range []string{"CALL p()", "DO $$" + body + "$$", "DO 'BEGIN CALL p(); END'"} {
 		for conflictIn, want := range []string{"3", "1", "2"} {
-			b := newBackend(t, memcluster.New(t, 3).UseNewestFormat(), serializable)
+			b := newBackend(t, memcluster.NewDistributed(t, 3), serializable)
 			other := connect(t, b, nil)
 			other.do(t, "CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 0), (2, 0)")
 			other.do(t, "CREATE PROCEDURE p() LANGUAGE plpgsql AS $$"+body+"$$")
@@ -49,7 +49,7 @@ func TestRestartWithCursors(t *testing.T) {
 		"OPEN c FOR SELECT 5; FETCH c INTO x": "5",
 		"c := 'held'; FETCH c INTO x":         "0",
 	} {
-		b := newBackend(t, memcluster.New(t, 3).UseNewestFormat(), serializable)
+		b := newBackend(t, memcluster.NewDistributed(t, 3), serializable)
 		other := connect(t, b, nil)
 		other.do(t, "CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 0), (2, 0)")
 		main := connectOnNotice(t, b, func() { other.do(t, "UPDATE t SET n = n + 1 WHERE id = 1") })

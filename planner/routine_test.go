@@ -47,7 +47,7 @@ func TestRoutineTakesEffectOnce(t *testing.T) {
 		{"procedure in a transaction", "BEGIN; CALL p(); COMMIT", "BEGIN\nNOTICE 00000: counting\nCALL\nCOMMIT\n", ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			w := memcluster.New(t, 3).UseNewestFormat()
+			w := memcluster.NewDistributed(t, 3)
 			options := map[string]string{"my.runs": "", "my.count": onOff(c.runs != "")} // set_config rules out a replay
 			main, other := connect(t, newBackend(t, w, serializable), options), connect(t, newBackend(t, w, serializable), nil)
 			other.do(t, "CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 0), (2, 0)")
@@ -86,7 +86,7 @@ func connectOnNotice(t *testing.T, b *Backend, call func()) *client {
 // TestRoutineSnapshots lets another session commit between two reads of a function under READ COMMITTED.
 func TestRoutineSnapshots(t *testing.T) {
 	for volatility, want := range map[string]string{"VOLATILE": "1", "STABLE": "0"} {
-		b := newBackend(t, memcluster.New(t, 3).UseNewestFormat(), atLevel("read committed"))
+		b := newBackend(t, memcluster.NewDistributed(t, 3), atLevel("read committed"))
 		other := connect(t, b, nil)
 		other.do(t, "CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 0)")
 		other.do(t, `CREATE FUNCTION growth() RETURNS int LANGUAGE plpgsql `+volatility+` AS $$
@@ -102,7 +102,7 @@ func TestRoutineSnapshots(t *testing.T) {
 
 // TestHandlerDoesNotCatchConflict changes a row between two reads of a serializable block.
 func TestHandlerDoesNotCatchConflict(t *testing.T) {
-	b := newBackend(t, memcluster.New(t, 3).UseNewestFormat(), serializable)
+	b := newBackend(t, memcluster.NewDistributed(t, 3), serializable)
 	other := connect(t, b, nil)
 	other.do(t, "CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 0), (2, 0)")
 	notices := 0
@@ -125,7 +125,7 @@ func TestHandlerDoesNotCatchConflict(t *testing.T) {
 func TestRoutineIsCanceled(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	c := connectOnNotice(t, newBackend(t, memcluster.New(t, 1).UseNewestFormat(), Config{}), cancel)
+	c := connectOnNotice(t, newBackend(t, memcluster.New(t, 1), Config{}), cancel)
 	err := c.query(ctx, "DO $$ BEGIN RAISE NOTICE 'started'; LOOP BEGIN LOOP END LOOP; EXCEPTION WHEN OTHERS OR query_canceled THEN END; END LOOP; END $$")
 	if sqlState(err) != pgerror.QueryCanceled {
 		t.Errorf("got %v", err)
@@ -135,7 +135,7 @@ func TestRoutineIsCanceled(t *testing.T) {
 
 // TestRecursionIsLimited checks both limits: many shallow calls, and few calls within deep expressions.
 func TestRecursionIsLimited(t *testing.T) {
-	c := connect(t, newBackend(t, memcluster.New(t, 1).UseNewestFormat(), Config{}), nil)
+	c := connect(t, newBackend(t, memcluster.New(t, 1), Config{}), nil)
 	c.do(t, "CREATE SEQUENCE calls")
 	for _, nesting := range []int{0, 700} {
 		call := strings.Repeat("abs(", nesting) + "f(nextval('calls'))" + strings.Repeat(")", nesting)
@@ -154,7 +154,7 @@ func TestRecursionIsLimited(t *testing.T) {
 // TestDeferredTriggerTakesEffectOnce makes a commit fail after its deferred trigger has fired, so that the transaction is
 // replayed.
 func TestDeferredTriggerTakesEffectOnce(t *testing.T) {
-	w := memcluster.New(t, 3).UseNewestFormat()
+	w := memcluster.NewDistributed(t, 3)
 	main, other := connect(t, newBackend(t, w, serializable), nil), connect(t, newBackend(t, w, serializable), nil)
 	other.do(t, `CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 0), (2, 0); CREATE TABLE events (id int PRIMARY KEY);
 		CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
@@ -174,7 +174,7 @@ func TestDeferredTriggerTakesEffectOnce(t *testing.T) {
 
 // TestRoutineReportsLastingSettings checks that the client does not hear of a function's SET clause.
 func TestRoutineReportsLastingSettings(t *testing.T) {
-	c := connect(t, newBackend(t, memcluster.New(t, 1).UseNewestFormat(), Config{}), nil)
+	c := connect(t, newBackend(t, memcluster.New(t, 1), Config{}), nil)
 	_ = c.query(t.Context(), `CREATE PROCEDURE p() LANGUAGE sql SET datestyle = german AS $$ SET application_name = 'a'; SET application_name = 'b' $$; CALL p()`)
 	if got := c.take(); got != "CREATE PROCEDURE\nPARAMETER application_name=b\nCALL\n" {
 		t.Error(got)
@@ -185,7 +185,7 @@ func TestRoutineReportsLastingSettings(t *testing.T) {
 func TestRoutineMemoryIsLimited(t *testing.T) {
 	account := memory.New(memory.Config{Bytes: 16 << 20, Timeout: time.Millisecond}).Open()
 	r := &recorder{}
-	s, err := newBackend(t, memcluster.New(t, 1).UseNewestFormat(), Config{}).
+	s, err := newBackend(t, memcluster.New(t, 1), Config{}).
 		Open(t.Context(), session.Startup{User: "tester", Database: "test", Client: r, Memory: account})
 	if err != nil {
 		t.Fatal(err)
@@ -217,7 +217,7 @@ func TestRoutineMemoryIsLimited(t *testing.T) {
 
 // TestRoutinesAreCounted checks the metrics, and that the statistics of a statement include the work of its routines.
 func TestRoutinesAreCounted(t *testing.T) {
-	b := newBackend(t, memcluster.New(t, 1).UseNewestFormat(), Config{})
+	b := newBackend(t, memcluster.New(t, 1), Config{})
 	c := connect(t, b, nil)
 	c.do(t, `CREATE TABLE t (id int PRIMARY KEY);
 		CREATE FUNCTION keep() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RETURN NEW; END $$;
@@ -249,7 +249,7 @@ func TestRoutineMayReleaseItsOwnLock(t *testing.T) {
 
 // TestErrorShowsInternalQuery checks that a position refers to the routine's statement, never to the client's.
 func TestErrorShowsInternalQuery(t *testing.T) {
-	c := connect(t, newBackend(t, memcluster.New(t, 1).UseNewestFormat(), Config{}), nil)
+	c := connect(t, newBackend(t, memcluster.New(t, 1), Config{}), nil)
 	c.do(t, "CREATE FUNCTION inner_call() RETURNS int LANGUAGE plpgsql AS $$ BEGIN RETURN 1 + nope; END $$")
 	for _, test := range []struct {
 		sql, query string
@@ -283,7 +283,7 @@ func TestTimestampTriggerIsInlined(t *testing.T) {
 		"NEW.at := now(); NEW.n := 1":                 false,
 		"NEW.at := (SELECT max(at) FROM t) + '1 day'": false,
 	} {
-		w := memcluster.New(t, 1).UseNewestFormat()
+		w := memcluster.New(t, 1)
 		c := connect(t, newBackend(t, w, Config{}), nil)
 		c.do(t, "CREATE TABLE t (id int PRIMARY KEY, n int, at timestamptz); INSERT INTO t VALUES (1, 0, NULL)")
 		c.do(t, "CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS $$BEGIN "+body+"; RETURN NEW; END$$")

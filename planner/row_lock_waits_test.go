@@ -204,7 +204,7 @@ func TestRowLockWaits(t *testing.T) {
 		"'placement.group' = 'tenant'", "'placement.follow' = 't_tenant_fkey'",
 	} {
 		t.Run(placement, func(t *testing.T) {
-			world := memcluster.New(t, 3).UseNewestFormat()
+			world := memcluster.NewDistributed(t, 3)
 			backend := newBackend(t, world, atLevel("READ COMMITTED"))
 			connect(t, backend, nil).do(t, fmt.Sprintf(lockWaitSchema, placement))
 			for _, s := range lockWaitScripts {

@@ -24,11 +24,6 @@ type runAsSession struct {
 
 func newRunAsSession(t *testing.T) runAsSession { return openRunAsSession(t, memcluster.New(t, 2)) }
 
-// newRoutineSession is like newRunAsSession, in a cluster whose format allows routines.
-func newRoutineSession(t *testing.T) runAsSession {
-	return openRunAsSession(t, memcluster.New(t, 2).UseNewestFormat())
-}
-
 func openRunAsSession(t *testing.T, w *memcluster.Cluster) runAsSession {
 	opened, err := newBackend(t, w, Config{}).Open(t.Context(), session.Startup{User: "postgres", Database: "app"})
 	if err != nil {
@@ -133,7 +128,7 @@ func TestRunAsRejects(t *testing.T) {
 
 // TestOwnerOfDroppedObject checks that nothing acts as a superuser because its object was dropped concurrently.
 func TestOwnerOfDroppedObject(t *testing.T) {
-	s := newRoutineSession(t)
+	s := newRunAsSession(t)
 	s.must("CREATE TABLE secret (n int)", "CREATE VIEW v AS TABLE secret", "CREATE FUNCTION f() RETURNS int SECURITY DEFINER RETURN 1")
 	snap := s.catalog.current()
 	public := snap.Schema("public").ID
@@ -157,7 +152,7 @@ func TestOwnerOfDroppedObject(t *testing.T) {
 // TestCascadedDeleteIgnoresSearchPath checks that the deleting role cannot substitute its own function in the index
 // expressions of another role's tables, with or without triggers.
 func TestCascadedDeleteIgnoresSearchPath(t *testing.T) {
-	s := newRoutineSession(t)
+	s := newRunAsSession(t)
 	const function = "(int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS "
 	s.must("CREATE SCHEMA AUTHORIZATION ada",
 		"CREATE FUNCTION helper"+function+"'BEGIN RETURN $1; END'",
@@ -178,7 +173,7 @@ func TestCascadedDeleteIgnoresSearchPath(t *testing.T) {
 
 // TestPrepareAndExecuteBindAsCurrentRole covers the parameter types of PREPARE and the arguments of EXECUTE.
 func TestPrepareAndExecuteBindAsCurrentRole(t *testing.T) {
-	s := newRoutineSession(t)
+	s := newRunAsSession(t)
 	s.must("CREATE SCHEMA hidden", "CREATE TYPE hidden.mood AS ENUM ('calm')",
 		"CREATE FUNCTION inlined() RETURNS int LANGUAGE sql AS 'SELECT 1'",
 		"CREATE TABLE secret AS SELECT 0 AS n", "GRANT SELECT ON secret TO ada", "ALTER TABLE secret ENABLE ROW LEVEL SECURITY",

@@ -44,7 +44,7 @@ func (s *flakyStatus) TableSizes(ctx context.Context) (map[object.TableID]status
 }
 
 func newSampledDatabase(t *testing.T, cfg Config) *sampledDatabase {
-	d := &sampledDatabase{t: t, cluster: memcluster.New(t, 4), sampler: workload.NewSampler(workload.Config{})}
+	d := &sampledDatabase{t: t, cluster: memcluster.NewDistributed(t, 4), sampler: workload.NewSampler(workload.Config{})}
 	deps := d.cluster.Dependencies()
 	deps.Sampler, deps.Samples, deps.Trace, deps.Clock = d.sampler, d.sampler, d, nil
 	d.status.Source, deps.Status = deps.Status, &d.status
@@ -54,6 +54,7 @@ func newSampledDatabase(t *testing.T, cfg Config) *sampledDatabase {
 		t.Fatal(err)
 	}
 	t.Cleanup(x.Close)
+	cfg.DefaultPlacement = d.cluster.DefaultPlacement
 	if d.backend, err = New(cfg, Dependencies{Executor: x, Catalog: d.cluster, Policies: d.cluster}); err != nil {
 		t.Fatal(err)
 	}
@@ -78,7 +79,6 @@ func newSampledDatabase(t *testing.T, cfg Config) *sampledDatabase {
 	} {
 		d.run(sql)
 	}
-	d.cluster.UsePlacementFormat() // the views of the samples need it
 	d.take()
 	return d
 }

@@ -209,7 +209,6 @@ func TestPartitionsEnforceTableLocks(t *testing.T) {
 		{write + "; SET lock_timeout = 50; SELECT FROM queue", "BEGIN; LOCK job IN SHARE MODE", pgerror.LockNotAvailable},
 	} {
 		j := newJobs(t, "SERIALIZABLE")
-		j.world.UseNewestFormat()
 		changer, x := j.connect(), connect(t, newBackend(t, j.world, atLevel("SERIALIZABLE")), nil)
 		changer.do(t, "ALTER TABLE job ADD CONSTRAINT small CHECK (n < 10) NOT VALID")
 		x.do(t, "BEGIN; SELECT FROM queue FOR UPDATE; "+c.statement) // FOR UPDATE prevents a replay of the transaction

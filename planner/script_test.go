@@ -45,6 +45,7 @@ func newBackend(t testing.TB, w *memcluster.Cluster, cfg Config) *Backend {
 		t.Fatal(err)
 	}
 	t.Cleanup(x.Close)
+	cfg.DefaultPlacement = w.DefaultPlacement
 	b, err := New(cfg, Dependencies{Executor: x, Catalog: w, Policies: w, Clock: fixedClock{}})
 	if err != nil {
 		t.Fatal(err)
@@ -377,10 +378,7 @@ var (
 )
 
 func runScript(t *testing.T, path string, beforeQuery func(*Session, string)) {
-	w := memcluster.New(t, 4)
-	if strings.Contains(path, "routine") || strings.Contains(path, "sequences") {
-		w.UseNewestFormat()
-	}
+	w := memcluster.NewDistributed(t, 4)
 	w.ChunkBytes = 8
 	w.Choose = func(r routing.PlacementRequest) ([]object.PartitionID, error) {
 		out := make([]object.PartitionID, len(r.Rows))

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/coordination/notify"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/observe/waits"
 	"github.com/ssmr/ssmr/internal/resource/memory"
 	"github.com/ssmr/ssmr/internal/sql/datum"
@@ -175,7 +174,7 @@ func (s *Session) beginCall(ctx context.Context) (context.Context, func()) {
 	s.functions.StatementTime = datum.Micros(s.frame.began)
 	s.enterBlock()
 	s.settings.derived.format.Now = s.functions.TransactionTime
-	ctx = s.attributeWaits(ctx)
+	ctx = waits.WithSession(ctx, s.conn.PID)
 	if s.settings.derived.timeout <= 0 {
 		s.frame.ctx = ctx
 		return ctx, s.endCall
@@ -183,14 +182,6 @@ func (s *Session) beginCall(ctx context.Context) (context.Context, func()) {
 	limited, cancel := s.settings.withStatementTimeout(ctx)
 	s.frame.ctx = limited
 	return limited, func() { cancel(); s.endCall() }
-}
-
-// attributeWaits returns a context whose lock waits other sessions can see as this session's.
-func (s *Session) attributeWaits(ctx context.Context) context.Context {
-	if !s.backend.deps.Catalog.Catalog().Cluster.Has(format.WaitingSessions) {
-		return ctx
-	}
-	return waits.WithSession(ctx, s.conn.PID)
 }
 
 func (s *Session) endCall() { s.frame.ctx = nil }

@@ -104,7 +104,7 @@ func TestSharedPlans(t *testing.T) {
 
 // TestStatementsWaitForFencedTable checks that statements on a table that is fenced for DDL wait until the new descriptor is published.
 func TestStatementsWaitForFencedTable(t *testing.T) {
-	w := memcluster.New(t, 2)
+	w := memcluster.NewDistributed(t, 2)
 	b := newBackend(t, w, Config{})
 	c := connect(t, b, nil)
 	ctx := context.Background()
@@ -136,7 +136,7 @@ func TestStatementsWaitForFencedTable(t *testing.T) {
 // TestTraffic updates a few rows from several sessions while the rows are moved and the table is altered. Every
 // acknowledged update must be applied exactly once.
 func TestTraffic(t *testing.T) {
-	w := memcluster.New(t, 3)
+	w := memcluster.NewDistributed(t, 3)
 	b := newBackend(t, w, Config{})
 	c := connect(t, b, nil)
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
@@ -204,7 +204,7 @@ func TestWorkMemIsCapped(t *testing.T) {
 // TestConcurrentSchemaChanges alters one table from several sessions concurrently. DDL that was planned against an old
 // descriptor must be replanned, and no change may be lost.
 func TestConcurrentSchemaChanges(t *testing.T) {
-	w := memcluster.New(t, 2)
+	w := memcluster.NewDistributed(t, 2)
 	b := newBackend(t, w, Config{})
 	c := connect(t, b, nil)
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)

@@ -12,7 +12,7 @@ import (
 // TestExportedSnapshot checks that a second transaction can import the snapshot of the first, as parallel pg_dump
 // does.
 func TestExportedSnapshot(t *testing.T) {
-	w := memcluster.New(t, 3)
+	w := memcluster.NewDistributed(t, 3)
 	b := newBackend(t, w, Config{})
 	x, y, other := connect(t, b, nil), connect(t, b, nil), connect(t, b, nil)
 	other.do(t, "CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t SELECT g, 1 FROM generate_series(1, 9) AS g")

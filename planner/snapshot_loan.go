@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/lib/backoff"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -73,7 +72,7 @@ func (s *Session) borrowSnapshot(ctx context.Context, id string) (err error) {
 	var shared *txn.SharedSnapshot
 	_, name, _ := strings.Cut(id, nodeSeparator)
 	node, cluster := object.NodeID(name), &s.backend.deps.Catalog.Catalog().Cluster
-	if deps != nil && node != deps.Node && cluster.Has(format.ChangeLog) && cluster.Node(node) != nil {
+	if deps != nil && node != deps.Node && cluster.Node(node) != nil {
 		if shared, err = deps.BorrowSnapshot(ctx, node, id); err != nil {
 			return pgerror.New(pgerror.SerializationFailure, "could not get the snapshot from node %s", node).WithHint("Try again.")
 		}

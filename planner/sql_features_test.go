@@ -46,7 +46,7 @@ var featureUses = map[string]string{
 // rejected.
 func TestSQLFeaturesIsAccurate(t *testing.T) {
 	for id, use := range featureUses {
-		c := connect(t, newBackend(t, memcluster.New(t, 1).UseNewestFormat(), Config{}), nil)
+		c := connect(t, newBackend(t, memcluster.New(t, 1), Config{}), nil)
 		c.do(t, "CREATE TABLE t (a int PRIMARY KEY, b int)")
 		reported := c.do(t, fmt.Sprintf("SELECT is_supported, count(*) OVER () = %d FROM information_schema.sql_features ORDER BY feature_id <> '%s' LIMIT 1", len(featureUses), id))
 		want, err := "YES|t", c.query(t.Context(), use)

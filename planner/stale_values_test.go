@@ -35,7 +35,7 @@ func TestStaleValues(t *testing.T) {
 		{"CREATE DOMAIN item AS int", "1", "ALTER DOMAIN item ADD CHECK (VALUE > 1)", "", "23514"},
 	} {
 		for _, h := range holders {
-			s := newRoutineSession(t)
+			s := newRunAsSession(t)
 			s.must(strings.Split(c.create, ";")...)
 			err := s.try(fmt.Sprintf(`DO $$ DECLARE x item := '%s'; got text; %s BEGIN %s %s; %s
 				CREATE TABLE stored (v item); INSERT INTO stored VALUES (%s);
@@ -56,7 +56,7 @@ func TestTypeAlteredByCalledFunction(t *testing.T) {
 		{"item", "x := ROW(1); ALTER TYPE item ALTER ATTRIBUTE a TYPE text; RETURN x;", "SELECT f()", "42804"},
 		{"int", "ALTER TYPE item ADD ATTRIBUTE b int; RETURN 1;", "CREATE TABLE stored AS SELECT ROW(1)::item, f()", "55006"},
 	} {
-		s := newRoutineSession(t)
+		s := newRunAsSession(t)
 		s.must("CREATE TYPE item AS (a int)", "CREATE FUNCTION f() RETURNS "+c.returns+" LANGUAGE plpgsql AS $$ DECLARE x item; BEGIN "+c.body+" END $$")
 		if err := s.try(c.sql); sqlState(err) != c.code {
 			t.Errorf("%s: %v, want SQLSTATE %s", c.body, err, c.code)
@@ -66,7 +66,7 @@ func TestTypeAlteredByCalledFunction(t *testing.T) {
 
 // TestStaleValueInQueuedEvent checks that a deferred trigger stores its row's values with their current type.
 func TestStaleValueInQueuedEvent(t *testing.T) {
-	newRoutineSession(t).must("CREATE TYPE item AS (a text, b int)", "CREATE TABLE source (v item)", "CREATE TABLE stored (v item)",
+	newRunAsSession(t).must("CREATE TYPE item AS (a text, b int)", "CREATE TABLE source (v item)", "CREATE TABLE stored (v item)",
 		"CREATE FUNCTION keep() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN INSERT INTO stored VALUES (NEW.v); RETURN NULL; END'",
 		"CREATE CONSTRAINT TRIGGER keep AFTER INSERT ON source INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION keep()",
 		"INSERT INTO source VALUES ('(abc,1)')", "ALTER TYPE item DROP ATTRIBUTE a", "COMMIT",
@@ -75,7 +75,7 @@ func TestStaleValueInQueuedEvent(t *testing.T) {
 
 // TestStaleValueInTransitionTable alters a type while the rows that a cascade has deleted hold its values.
 func TestStaleValueInTransitionTable(t *testing.T) {
-	newRoutineSession(t).must("CREATE TYPE item AS (a text, b int)", "CREATE TABLE parent (id int PRIMARY KEY)",
+	newRunAsSession(t).must("CREATE TYPE item AS (a text, b int)", "CREATE TABLE parent (id int PRIMARY KEY)",
 		"CREATE TABLE child (p int REFERENCES parent ON DELETE CASCADE, v item)",
 		`CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
 			ALTER TYPE item DROP ATTRIBUTE a; ASSERT (SELECT (v).b FROM gone) = 1; RETURN NULL; END $$`,

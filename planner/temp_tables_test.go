@@ -98,7 +98,7 @@ func TestTemporaryTableCleanupNeedsNoLogin(t *testing.T) {
 // TestTemporarySchemaWithFailingFunction checks that a sweep does not evaluate the constraints of the tables that it
 // rewrites, and that it continues after a schema whose drop fails.
 func TestTemporarySchemaWithFailingFunction(t *testing.T) {
-	w, ctx := memcluster.New(t, 1).UseNewestFormat(), t.Context()
+	w, ctx := memcluster.New(t, 1), t.Context()
 	for i, use := range []string{"CREATE UNIQUE INDEX ON t# (f#(n))", "ALTER TABLE t# ADD CHECK (f#(n) > 0)", "CREATE INDEX ON t# (f#(n))"} {
 		b := newBackend(t, w, Config{})
 		b.started = b.started.Add(time.Duration(i) * time.Hour)

@@ -151,7 +151,7 @@ func (end transactionEnd) check(t *testing.T, w *memcluster.Cluster, cfg Config,
 }
 
 func withReceipts(t *testing.T, cfg Config) (*memcluster.Cluster, *client) {
-	w := memcluster.New(t, 2).UseNewestFormat()
+	w := memcluster.NewDistributed(t, 2)
 	c := connectCopier(t, w, cfg)
 	c.do(t, receiptSchema)
 	return w, c

@@ -58,7 +58,7 @@ func TestReplay(t *testing.T) {
 			"CREATE TABLE\nn:int4\n0\nSELECT 1\nINSERT 0 1\n", "0"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			w := memcluster.New(t, 3)
+			w := memcluster.NewDistributed(t, 3)
 			// The other session is on a different node. It does not see the transaction's table locks, so its DDL
 			// does not wait.
 			main, other := connect(t, newBackend(t, w, serializable), nil), connect(t, newBackend(t, w, serializable), nil)
@@ -97,7 +97,7 @@ func TestReplay(t *testing.T) {
 // TestReplayLimitQuery changes rows while a query with LIMIT evaluates a subquery for each output row. The first rows
 // must not be sent early, so that the statement can still be replayed.
 func TestReplayLimitQuery(t *testing.T) {
-	w := memcluster.New(t, 3)
+	w := memcluster.NewDistributed(t, 3)
 	b := newBackend(t, w, serializable)
 	main, other := connect(t, b, nil), connect(t, b, nil)
 	other.do(t, "CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t SELECT g, 0 FROM generate_series(1, 5) AS g")
@@ -123,7 +123,7 @@ func TestReplayLimitQuery(t *testing.T) {
 // TestReplayStatement checks the replay of an implicit transaction whose conflict is detected by a statement
 // instead of at commit.
 func TestReplayStatement(t *testing.T) {
-	w := memcluster.New(t, 3)
+	w := memcluster.NewDistributed(t, 3)
 	b := newBackend(t, w, serializable)
 	main, other := connect(t, b, nil), connect(t, b, nil)
 	other.do(t, "CREATE TABLE t (id int PRIMARY KEY, n int)")
@@ -145,7 +145,7 @@ func TestReplayConcurrentIncrements(t *testing.T) { atEachLevel(t, testReplayCou
 
 func testReplayCounts(t *testing.T, cfg Config) {
 	const clients, rounds = 4, 50
-	w := memcluster.New(t, 3)
+	w := memcluster.NewDistributed(t, 3)
 	b := newBackend(t, w, cfg)
 	setup := connect(t, b, nil)
 	setup.do(t, "CREATE TABLE t (id int PRIMARY KEY, n int)")
@@ -206,7 +206,7 @@ func TestReplayNotifies(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer channels.Close()
-	b := newBackend(t, memcluster.New(t, 3), serializable)
+	b := newBackend(t, memcluster.NewDistributed(t, 3), serializable)
 	b.deps.Channels = channels
 	main, other := connect(t, b, nil), connect(t, b, nil)
 	listener := channels.Open(1, main.s.(*Session).catalog.database, nil, func() {})

@@ -93,7 +93,7 @@ func TestTransactionTime(t *testing.T) {
 
 // TestCloseRollsBack checks that closing a session rolls back its transaction and releases its locks.
 func TestCloseRollsBack(t *testing.T) {
-	w := memcluster.New(t, 3)
+	w := memcluster.NewDistributed(t, 3)
 	b := newBackend(t, w, Config{})
 	a := connect(t, b, nil)
 	a.do(t, "CREATE TABLE t (id int PRIMARY KEY, n int)")
@@ -127,7 +127,7 @@ func TestCommitFails(t *testing.T) {
 		{"transacted", errors.New("the answer is lost"), "40003"},
 	} {
 		for _, end := range []string{"COMMIT", "COMMIT AND CHAIN", "END"} {
-			w := memcluster.New(t, 3)
+			w := memcluster.NewDistributed(t, 3)
 			x := connect(t, newBackend(t, w, Config{}), nil)
 			x.do(t, "CREATE TABLE t (id int PRIMARY KEY, n int)")
 			x.do(t, "BEGIN; INSERT INTO t SELECT g, 0 FROM generate_series(1, 9) AS g; SET application_name = 'x'")
@@ -153,7 +153,7 @@ func TestCommitFails(t *testing.T) {
 // TestImplicitCommitFails checks that the failure of an implicit commit, at Sync or at the end of a simple query,
 // is reported to the client, and that the statements have no effect.
 func TestImplicitCommitFails(t *testing.T) {
-	w := memcluster.New(t, 3)
+	w := memcluster.NewDistributed(t, 3)
 	c := connect(t, newBackend(t, w, Config{}), nil)
 	c.do(t, "CREATE TABLE t (id int PRIMARY KEY, n int)")
 	fail := func(step string, _ object.PartitionID) error {
@@ -187,7 +187,7 @@ sync`
 // the error reports an unknown outcome.
 func TestCommitHonorsTimeout(t *testing.T) {
 	for _, end := range []string{"COMMIT", "sync"} {
-		w := memcluster.New(t, 3)
+		w := memcluster.NewDistributed(t, 3)
 		c := connect(t, newBackend(t, w, Config{}), nil)
 		c.do(t, "CREATE TABLE t (id int PRIMARY KEY, n int)")
 		c.do(t, "SET statement_timeout = 1000") // long enough for the statements before the commit
@@ -236,7 +236,7 @@ func TestBank(t *testing.T) { atEachLevel(t, testBank) }
 
 func testBank(t *testing.T, cfg Config) {
 	const accounts, clients, rounds = 12, 4, 60
-	w := memcluster.New(t, 3)
+	w := memcluster.NewDistributed(t, 3)
 	w.Choose = func(r routing.PlacementRequest) ([]object.PartitionID, error) {
 		return make([]object.PartitionID, len(r.Rows)), nil
 	}

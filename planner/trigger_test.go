@@ -25,7 +25,7 @@ func TestTriggersTakeEffectOnce(t *testing.T) {
 		"cascade":          {"DELETE FROM parent", "DELETE 1\n"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := memcluster.New(t, 3).UseNewestFormat()
+			w := memcluster.NewDistributed(t, 3)
 			main, other := connect(t, newBackend(t, w, serializable), nil), connect(t, newBackend(t, w, serializable), nil)
 			other.do(t, `CREATE TABLE parent (id int PRIMARY KEY); INSERT INTO parent VALUES (1);
 				CREATE TABLE t (id int PRIMARY KEY, n int, parent int REFERENCES parent ON DELETE SET NULL); INSERT INTO t VALUES (1, 0, 1);
@@ -65,12 +65,12 @@ func TestLargeInsertWithTriggers(t *testing.T) {
 		{trigger: "AFTER INSERT ON t FOR EACH ROW", body: "INSERT INTO parent VALUES (-NEW.id)", check: "SELECT count(*) = 3001 FROM parent"},
 		{trigger: "AFTER INSERT ON t REFERENCING NEW TABLE added", body: "INSERT INTO parent SELECT count(*) FROM added", check: "SELECT max(id) = 3000 FROM parent"},
 	} {
-		w := memcluster.New(t, 2).UseNewestFormat()
+		w := memcluster.NewDistributed(t, 2)
 		x, err := execute.New(execute.Config{TransactionBytes: 2 << 20}, w.Dependencies())
 		if err != nil {
 			t.Fatal(err)
 		}
-		b, err := New(Config{Disk: disk}, Dependencies{Executor: x, Catalog: w, Policies: w})
+		b, err := New(Config{Disk: disk, DefaultPlacement: w.DefaultPlacement}, Dependencies{Executor: x, Catalog: w, Policies: w})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -89,7 +89,7 @@ func TestLargeInsertWithTriggers(t *testing.T) {
 // TestTriggerEventsAreCharged queues more events than the session has memory for, although the rows are small.
 func TestTriggerEventsAreCharged(t *testing.T) {
 	account, r := budget.New(budget.Config{Bytes: 8 << 20, Timeout: time.Millisecond}).Open(), &recorder{}
-	s, err := newBackend(t, memcluster.New(t, 1).UseNewestFormat(), Config{}).Open(t.Context(), session.Startup{User: "tester", Database: "test", Client: r, Memory: account})
+	s, err := newBackend(t, memcluster.New(t, 1), Config{}).Open(t.Context(), session.Startup{User: "tester", Database: "test", Client: r, Memory: account})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/ssmr/ssmr/configs"
 	"github.com/ssmr/ssmr/internal/changelog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/replication"
 	"github.com/ssmr/ssmr/internal/resource/spill"
 	"github.com/ssmr/ssmr/internal/testhooks/planted"
@@ -36,7 +35,7 @@ func (n *Node) openHost(context.Context) error {
 	}
 	// A new leader asks its voters for the time, so this node must answer before it votes.
 	n.replicas.clock = clocksync.New(clocksync.Config{
-		Peers: n.peers, Enabled: func() bool { return n.view.Cluster().Has(format.ChangeLog) }, Now: time.Now, Logger: n.log.With("part", "clock"),
+		Peers: n.peers, Now: time.Now, Logger: n.log.With("part", "clock"),
 	})
 	n.replicas.host, err = replication.NewHost(replication.Config{
 		Network: n.peers.Transport, State: n.stores.state, Log: n.stores.log, Attempts: attempts,

@@ -41,7 +41,7 @@ type TableChange struct {
 	// Empty lists the columns, by index, that were added as NOT NULL without a default. If there are any, the table
 	// must be empty, or the change fails with 23502.
 	Empty []int `json:"empty"`
-	// Keeps is the access that remains to statements that were planned with Base. It requires format.TableLockModes.
+	// Keeps is the access that remains to statements that were planned with Base.
 	Keeps Access `json:"keeps,omitempty"`
 }
 

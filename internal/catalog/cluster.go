@@ -26,8 +26,6 @@ type Cluster struct {
 	// SlotSplit is the addition of a partition that is in progress, or nil. Only the oracle changes it.
 	SlotSplit *SlotSplit `json:"slot_split,omitempty"`
 
-	// The remaining fields require format.DatabaseAllocation.
-
 	// SlotRequest is set by the allocator, together with a higher Settings.Partitions, until that slot split has ended.
 	SlotRequest  *SlotRequest  `json:"slot_request,omitempty"`
 	Weights      Weights       `json:"weights,omitzero"`
@@ -50,8 +48,6 @@ type ClusterSettings struct {
 	// SplitThreshold for AutoSplitDelay.
 	AutoSplit      bool          `json:"auto_split"`
 	AutoSplitDelay time.Duration `json:"auto_split_delay"`
-
-	// The remaining fields require format.DatabaseAllocation.
 
 	// NoAutoSpread keeps auto tables in the partition of their database, even if they exceed SplitThreshold.
 	NoAutoSpread bool `json:"no_auto_spread,omitempty"`

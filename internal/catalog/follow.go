@@ -1,10 +1,6 @@
 package catalog
 
-import (
-	"slices"
-
-	"github.com/ssmr/ssmr/internal/format"
-)
+import "slices"
 
 // FollowOption is the table option that names the foreign key of Placement.Follow.
 const FollowOption = "placement.follow"
@@ -35,8 +31,8 @@ func (t *Table) ResolveFollowedKey() {
 
 // AllowsOrphans reports whether committed rows of the following table t can lack their parents. They cannot if the parent
 // determines their region.
-func (s *Snapshot) AllowsOrphans(t *Table) bool {
-	return t.Rules.RegionKey == 0 && s.Cluster.Has(format.OptionalParents)
+func (t *Table) AllowsOrphans() bool {
+	return t.Rules.RegionKey == 0
 }
 
 // HasOrphans returns ForeignKey.Orphans of the followed key, or false if there is no such key.

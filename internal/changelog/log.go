@@ -10,7 +10,6 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/hlc"
 	"github.com/ssmr/ssmr/internal/lib/backoff"
 	"github.com/ssmr/ssmr/internal/lib/fanout"
@@ -72,7 +71,7 @@ func (l *Log) Clock() *hlc.Clock { return l.clock }
 
 // Now returns a timestamp that is not before any transaction that was acknowledged before the call. It asks all leaders.
 func (l *Log) Now(ctx context.Context) (hlc.Timestamp, error) {
-	if err := cmp.Or(l.require(), l.oracle.Refresh(ctx)); err != nil {
+	if err := l.oracle.Refresh(ctx); err != nil {
 		return 0, err
 	}
 	parts := l.oracle.Catalog().Partitions
@@ -98,26 +97,13 @@ func inRound(ctx context.Context, n int, f func(ctx context.Context, i int)) {
 	all.Wait()
 }
 
-func (l *Log) require() error {
-	if err := l.oracle.Catalog().Cluster.Require(format.ChangeLog, "the change log"); err != nil {
-		return err
-	}
-	return nil
-}
-
 // Status returns the consumers and the size of the change log.
 func (l *Log) Status(ctx context.Context) (Status, error) {
-	if !l.oracle.Catalog().Cluster.Has(format.ChangeLog) {
-		return Status{}, nil
-	}
 	return l.oracle.ChangeLogStatus(ctx)
 }
 
 // Reset invalidates all consumers, because committed changes may have been lost. The reason becomes their Lost field.
 func (l *Log) Reset(ctx context.Context, reason string) error {
-	if !l.oracle.Catalog().Cluster.Has(format.ChangeLog) {
-		return nil
-	}
 	_, err := l.oracle.ChangeConsumer(ctx, Request{ActionReset, Consumer{Lost: reason}})
 	return err
 }
@@ -130,10 +116,7 @@ const pollInterval = 50 * time.Millisecond
 // transaction that begins afterwards follows the consumer's Position. The error is 42710 if the name is taken, and 53400 if
 // there are MaxConsumers.
 func (l *Log) Create(ctx context.Context, c Consumer, pid int32) (*Lease, error) {
-	if err := l.require(); err != nil {
-		return nil, err
-	}
-	for l.clock.Now() == 0 { // the node has just started, or the upgrade has just been finalized
+	for l.clock.Now() == 0 { // the node has just started
 		if !backoff.Sleep(ctx, pollInterval) {
 			return nil, context.Cause(ctx)
 		}
@@ -197,9 +180,6 @@ func (l *Log) Drop(ctx context.Context, kind Kind, name string) error {
 
 // takeOver repeats a request that another holder blocks, until that holder renews its lease and thereby proves to be alive.
 func (l *Log) takeOver(ctx context.Context, request Request) (Consumer, error) {
-	if err := l.require(); err != nil {
-		return Consumer{}, err
-	}
 	var first hlc.Timestamp
 	for delay := new(backoff.Exponential); ; {
 		c, err := l.oracle.ChangeConsumer(ctx, request)

@@ -8,7 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// RetainChanges starts, trims or stops a partition's change log. It is idempotent, and requires format.ChangeLog.
+// RetainChanges starts, trims or stops a partition's change log. It is idempotent.
 type RetainChanges struct {
 	// Generation grows whenever the oracle starts or stops the change log. A command with a lower one has no effect.
 	Generation uint64
@@ -108,7 +108,7 @@ func DecodeChangePage(b []byte) (*ChangePage, error) {
 
 func (r *reader) timestamp() hlc.Timestamp { return hlc.Timestamp(r.Uvarint()) }
 
-// appendOptionalTimestamp encodes the last field of a message. It is omitted if it is 0, as it is before format.ChangeLog.
+// appendOptionalTimestamp encodes the last field of a message. It is omitted if it is 0, as in log entries from before format version 12.
 func appendOptionalTimestamp(dst []byte, t hlc.Timestamp) []byte {
 	if t == 0 {
 		return dst

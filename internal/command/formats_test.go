@@ -86,7 +86,7 @@ func TestFormatOfCommands(t *testing.T) {
 	})
 	formattest.Skip(g, func(p *Prepare) []any { return []any{&p.Receipt} })
 
-	// The recorded name is fixed, although format.BulkWrites requires version 12.
+	// The recorded name is fixed, although version 12 added bulk writes.
 	g.Constants("bulk writes of version 11", formattest.Names{
 		"prepare with options": kindPrepareOptions, "defers indexes": optionDefersIndexes, "sparse": optionSparse,
 		"locks tables": optionLocksTables, "unlimited": optionUnlimited, "sparse lock": LockSparse,

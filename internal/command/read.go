@@ -48,7 +48,7 @@ type Read struct {
 }
 
 // ReadTrim omits the last Columns columns of PushdownExpr.Project from the rows that follow the first After rows. It
-// does not apply to a read that sorts, aggregates, joins or removes duplicates. A nonzero value needs format version 10.
+// does not apply to a read that sorts, aggregates, joins or removes duplicates.
 type ReadTrim struct{ After, Columns int }
 
 // IndexMismatch is an inconsistency in a local index: either an object lacks its index entry, or an index entry has

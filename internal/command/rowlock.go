@@ -16,15 +16,14 @@ const (
 	ForNoKeyUpdate                        // taken by UPDATE and INSERT
 	ForUpdate                             // taken by DELETE, and by an UPDATE of a unique key
 	// ForUniqueCheck conflicts like ForNoKeyUpdate, except with locks that are marked LockOnly. An INSERT uses it to wait
-	// for the writers of a key. A transaction does not keep it. Sending it needs format.PreciseRowLocks.
+	// for the writers of a key. A transaction does not keep it.
 	ForUniqueCheck
 	// BlockWrites is for key ranges. It is like ForShare, but conflicts with another transaction's locks only once that
-	// transaction commits. It requires format.TableLockModes.
+	// transaction commits.
 	BlockWrites
 )
 
-// LockOnly is a flag for ForShare, ForNoKeyUpdate and ForUpdate. It means that the holder has not written the row. It
-// needs format.PreciseRowLocks.
+// LockOnly is a flag for ForShare, ForNoKeyUpdate and ForUpdate. It means that the holder has not written the row.
 const LockOnly RowLockMode = 0x80
 
 // Strength returns m without the flag LockOnly.
@@ -94,7 +93,7 @@ func (k WriteKind) WriteLock() RowLockMode {
 }
 
 // TableRangeID returns the ID by which a transaction releases its lock on the whole key range of a table. No object has
-// that ID. It requires format.TableLockModes.
+// that ID.
 func TableRangeID(table object.TableID, mode RowLockMode) object.ID {
 	return object.NewID(0, []byte(object.NewID(table, []byte{byte(mode)})))
 }

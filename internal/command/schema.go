@@ -2,7 +2,6 @@ package command
 
 import (
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 )
 
@@ -11,13 +10,13 @@ import (
 type InstallTable struct {
 	Table *catalog.Table
 	// BuildsIfEmpty makes a partition that has no rows of the table mark its local indexes as built, which saves a
-	// BuildIndex for each. It requires format version 10.
+	// BuildIndex for each.
 	BuildsIfEmpty bool
 }
 
-// NewInstallTable returns the command that installs t in a partition of the given cluster.
-func NewInstallTable(t *catalog.Table, cluster *catalog.Cluster) *InstallTable {
-	return &InstallTable{Table: t, BuildsIfEmpty: cluster.Has(format.QuickDDL)}
+// NewInstallTable returns the command that installs t in a partition.
+func NewInstallTable(t *catalog.Table) *InstallTable {
+	return &InstallTable{Table: t, BuildsIfEmpty: true}
 }
 
 // DropTable deletes a table's objects. The partition rejects later commands for that table ID.

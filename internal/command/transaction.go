@@ -52,18 +52,17 @@ type Prepare struct {
 	// The transaction's last command must also set BulkLoadSpans.
 	BulkLoadSpans []Span
 	// DefersIndexes lets a bulk load fill an empty table without maintaining its local indexes. They are then unbuilt,
-	// and are built again after the transaction. It requires format version 10.
+	// and are built again after the transaction.
 	DefersIndexes bool
 	// Sparse makes a bulk load lock its spans in the mode LockSparse. Its effects may then also update an object, delete
-	// it, or check that it is absent. Its first and last commands must have no effects. Sparse and the next two fields
-	// require format.BulkWrites.
+	// it, or check that it is absent. Its first and last commands must have no effects.
 	Sparse bool
 	// LocksTables replaces the locks of Part with locks on their whole tables.
 	LocksTables bool
 	// Unlimited lifts the limits on the locks and the staged bytes of one transaction.
 	Unlimited bool
 	// Receipt is returned as the only row of the vote's only result, if this command commits the transaction by itself. It
-	// thereby becomes part of the saved outcome. Part must have no Writes. It requires format.Delegation.
+	// thereby becomes part of the saved outcome. Part must have no Writes.
 	Receipt []byte
 	// Evaluated is set by the partition's leader if it evaluated TransactionPart.Ranges and TransactionPart.Writes before proposing the
 	// command.
@@ -300,7 +299,7 @@ const (
 	LockFails                       // NOWAIT: fail with 55P03
 	LockSkips                       // SKIP LOCKED: skip the object
 	// LockWaitsIfExists is like LockWaits. But if the only target of a read or an evaluation is locked, and is absent or
-	// fails the filter, the partition answers at once, without a lock grant. It needs format.PreciseRowLocks.
+	// fails the filter, the partition answers at once, without a lock grant.
 	LockWaitsIfExists
 )
 

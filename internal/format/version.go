@@ -8,8 +8,12 @@ import "fmt"
 // Neither constant says what a node may write. That depends on the cluster's version; see catalog.Cluster.Require.
 const Version = 12
 
-// MinVersion is the baseline. Every later version reads everything that it writes.
-const MinVersion = 7
+// MinVersion is the baseline: the oldest supported version of a cluster, a data directory or a backup. A cluster that was
+// upgraded to it can still hold records and log entries of earlier versions, so their decoders must stay.
+const MinVersion = 12
+
+// BaselineRelease is the release that upgrades earlier versions to MinVersion.
+const BaselineRelease = "0.1.0"
 
 // pretendNext makes a binary support one more version than exists, for the tests of upgrades. It is set by the linker:
 //
@@ -36,7 +40,7 @@ func (r Range) Contains(version int) bool { return r.Min <= version && version <
 // Overlaps reports whether the ranges have a version in common.
 func (r Range) Overlaps(other Range) bool { return max(r.Min, other.Min) <= min(r.Max, other.Max) }
 
-// String returns "version 7" or "versions 7 to 9".
+// String returns "version 12" or "versions 12 to 14".
 func (r Range) String() string {
 	if r.Min == r.Max {
 		return fmt.Sprintf("version %d", r.Min)

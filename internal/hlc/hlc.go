@@ -48,7 +48,7 @@ func (t Timestamp) Sub(u Timestamp) time.Duration { return time.Duration(int64(t
 func (t Timestamp) String() string { return t.Time().Format(time.RFC3339Nano) }
 
 // Clock is the clock of a node. It never goes back, and is safe for concurrent use. It shows 0 until the first call of
-// Synchronize or Observe, so that a cluster with an older format version sees no timestamps. A nil Clock always shows 0.
+// Synchronize or Observe. A nil Clock always shows 0.
 type Clock struct {
 	latest atomic.Uint64
 	origin atomic.Pointer[origin]

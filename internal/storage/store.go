@@ -33,10 +33,10 @@ var (
 	ErrNewerFormat = errors.New("storage: directory was written by a newer version")
 )
 
-// formatVersion is the version of the key layout, which has not changed since the baseline. formatMajor is the version
-// of Pebble's file format.
+// formatVersion is the format version that last changed the key layout. An upgrade does not raise it in existing stores.
+// formatMajor is the version of Pebble's file format.
 const (
-	formatVersion = format.MinVersion
+	formatVersion = 7
 	formatMajor   = pebble.FormatValueSeparation
 )
 
@@ -223,7 +223,10 @@ func (s *Store) checkFormatVersion() error {
 	if len(value) != 4 {
 		return fmt.Errorf("%w: %s: format version has invalid length %d", ErrCorrupt, s.dir, len(value))
 	}
-	return format.Check("store "+s.dir, int(binary.BigEndian.Uint32(value)))
+	if version := int(binary.BigEndian.Uint32(value)); version != formatVersion {
+		return format.Check("store "+s.dir, version)
+	}
+	return nil
 }
 
 // removeLeftovers removes table files that were never ingested because of a crash. It also removes Pebble's OPTIONS

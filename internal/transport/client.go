@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/hlc"
+	"github.com/ssmr/ssmr/internal/lib/fanout"
 	"github.com/ssmr/ssmr/internal/object"
 )
 
@@ -65,7 +66,7 @@ func (p *peerClient) call(ctx context.Context, method uint16, req []byte) ([]byt
 	if len(req) > maxFrameBytes/2 {
 		return nil, fmt.Errorf("request of %d bytes exceeds the maximum size", len(req))
 	}
-	member, slot := p.t.roundOf(ctx), &p.conn[0] // the requests of a round must share a connection
+	member, slot := fanout.From(ctx), &p.conn[0] // the requests of a round must share a connection
 	if member == nil {
 		slot = &p.conn[p.next.Add(1)%connectionsPerPeer]
 	}

@@ -3,7 +3,6 @@ package transport
 import (
 	"context"
 
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/lib/fanout"
 )
 
@@ -13,16 +12,6 @@ import (
 
 // maxCombinedBytes is the largest request or response that waits for others.
 const maxCombinedBytes = 16 << 10
-
-// roundOf returns the caller's membership in a round, or nil if its request must be sent alone.
-func (t *Transport) roundOf(ctx context.Context) *fanout.Member {
-	member := fanout.From(ctx)
-	if member != nil && t.acceptedVersions().Min < format.CombinedCalls.Version() {
-		member.Leave()
-		return nil
-	}
-	return member
-}
 
 // sendInRound is like send, but lets a small frame wait for the other members of a round. member may be nil.
 func (o *frameWriter) sendInRound(ctx context.Context, member *fanout.Member, kind byte, id uint64, head, body []byte) bool {

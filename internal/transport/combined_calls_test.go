@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/lib/fanout"
 	"github.com/ssmr/ssmr/internal/object"
 )
@@ -19,10 +18,6 @@ func TestRoundIsOneSeriesOfFrames(t *testing.T) {
 	defer l.Close()
 	caller := startAs(t, "a", l.Addr().String(), nil)
 	round := fanout.Round{MaxDelay: time.Hour}
-	if caller.roundOf(round.Join().Attach(t.Context())) != nil {
-		t.Error("calls are combined although a peer may have an old version")
-	}
-	caller.RequireVersion(format.CombinedCalls.Version())
 	var calls sync.WaitGroup
 	defer calls.Wait()
 	for range 3 {
@@ -49,7 +44,6 @@ func TestRoundIsOneSeriesOfFrames(t *testing.T) {
 
 func TestCombinedCallsEndIndependently(t *testing.T) {
 	a, b := pair(t)
-	a.RequireVersion(format.CombinedCalls.Version())
 	canceled := make(chan struct{})
 	b.Handle(1, echo)
 	b.Handle(2, func(ctx context.Context, _ object.NodeID, _ []byte) ([]byte, error) {

@@ -22,9 +22,8 @@ type BackupStatus struct {
 	// Failures counts the scheduled backups that have failed in a row.
 	Failures uint32 `json:"failures"`
 	// LastSuccess is the end of the last successful backup of the whole cluster, scheduled or not.
-	LastSuccess int64 `json:"last_success"`
-	// Archive requires format.ChangeLog.
-	Archive ArchiveStatus `json:"archive,omitzero"`
+	LastSuccess int64         `json:"last_success"`
+	Archive     ArchiveStatus `json:"archive,omitzero"`
 }
 
 // ArchiveStatus describes the archiving of changes. It is zero if no node archives.

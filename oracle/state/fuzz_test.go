@@ -15,7 +15,7 @@ func FuzzApply(f *testing.F) {
 		f.Add(c.append(nil))
 	}
 	g := newGroup(f)
-	g.apply(&InitialiseCluster{Partitions: fourPartitions()})
+	g.apply(initialCommand())
 	applied := 0
 	f.Fuzz(func(t *testing.T, b []byte) {
 		c, err := DecodeCommand(b)

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/hlc"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
@@ -124,7 +125,7 @@ type world struct {
 
 func newWorld(t *testing.T) *world {
 	w := &world{t: t, group: newGroup(t)}
-	w.group.apply(&InitialiseCluster{Partitions: fourPartitions()})
+	w.group.apply(initialCommand())
 	for i, static := range []bool{true, false} {
 		c := &CreateTable{Request: RequestID{byte(i + 1)}, Spec: tableSpec(fmt.Sprint("t", i), static)}
 		table := w.group.apply(c)[0].(SchemaChangeResult).Request.Table
@@ -208,4 +209,9 @@ func alter(d *catalog.Table) catalog.TableChange {
 	next.Columns[1].NotNull = true
 	next.Name = "renamed"
 	return catalog.TableChange{Base: refOf(d), Table: &next, NotNull: []int{1}}
+}
+
+// initialCommand founds a cluster with four partitions and the current format version.
+func initialCommand() *InitialiseCluster {
+	return &InitialiseCluster{Partitions: fourPartitions(), Cluster: catalog.Cluster{Version: format.Version}}
 }

@@ -117,7 +117,7 @@ func (t *applyContext) advance(c *AdvanceJob) {
 const maxCheckedForPurge = 16
 
 // needsPurge reports whether the tables that a job has dropped may have directory entries. Skipping PhasePurge saves two
-// log entries, and requires format version 10.
+// log entries.
 func (t *applyContext) needsPurge(j *SchemaJob) bool {
 	if !t.cluster.Has(format.QuickDDL) || t.store.b == nil || len(j.Tables) > maxCheckedForPurge {
 		return true

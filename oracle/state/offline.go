@@ -4,7 +4,6 @@ import (
 	"math"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
 	"github.com/ssmr/ssmr/internal/storage"
@@ -72,9 +71,6 @@ func (o *Offline) SkipIssued(sequenceGap int64) error {
 
 // ResetChangeLog invalidates the consumers of the change log. See changelog.ActionReset.
 func (o *Offline) ResetChangeLog(reason string) error {
-	if !o.Snapshot().Cluster.Has(format.ChangeLog) {
-		return nil
-	}
 	return o.edit(func(t *applyContext) { t.resetCapture(reason) })
 }
 

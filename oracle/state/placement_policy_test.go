@@ -50,7 +50,7 @@ func (w *world) alterJob() SchemaJob {
 // Applying a catalog delta on a node reproduces the oracle's snapshot.
 func TestCatalogDeltaCoversPoliciesAndLimits(t *testing.T) {
 	g := newGroup(t)
-	g.apply(&InitialiseCluster{Partitions: fourPartitions()})
+	g.apply(initialCommand())
 	first := g.machine.Snapshot()
 	g.apply(&changePolicy{Request: RequestID{1}, Change: catalog.PlacementPolicyChange{Policy: geoPolicy()}})
 	second := g.machine.Snapshot()

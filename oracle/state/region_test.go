@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -25,6 +26,7 @@ type regionWorld struct {
 func newRegionWorld(t *testing.T) *regionWorld {
 	w := &regionWorld{world: world{t: t, group: newGroup(t)}}
 	init := &InitialiseCluster{Partitions: fourPartitions(), Cluster: catalog.Cluster{
+		Version:  format.Version,
 		Revision: 1, Settings: catalog.DefaultClusterSettings(4),
 		Nodes: []catalog.Node{{Name: "e", State: catalog.NodeActive, Labels: inRegion("eu")}, {Name: "u", Number: 1, State: catalog.NodeActive, Labels: inRegion("us")}},
 	}}

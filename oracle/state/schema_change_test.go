@@ -10,7 +10,7 @@ import (
 // A request is executed only once, even if it is resent to a new leader.
 func TestRequestsAreDeduplicated(t *testing.T) {
 	g := newGroup(t)
-	g.apply(&InitialiseCluster{Partitions: fourPartitions()})
+	g.apply(initialCommand())
 	c := &CreateTable{Request: RequestID{1}, Spec: tableSpec("t", true)}
 	first := g.apply(c)[0].(SchemaChangeResult)
 	g.restart()
@@ -71,7 +71,7 @@ func (g *memoryGroup) advanceAll() {
 // One log entry may fence thousands of tables, so fencing must not rewrite their descriptors.
 func TestFencingDoesNotRewriteDescriptors(t *testing.T) {
 	g := newGroup(t)
-	g.apply(&InitialiseCluster{Partitions: fourPartitions()})
+	g.apply(initialCommand())
 	g.apply(&CreateTable{Request: RequestID{1}, Spec: tableSpec("t", true)})
 	g.advanceAll()
 	table := func() *catalog.Table {
@@ -112,7 +112,7 @@ func TestFencingDoesNotRewriteDescriptors(t *testing.T) {
 // change of such a table.
 func TestDropRemovesReferencingKeys(t *testing.T) {
 	g := newGroup(t)
-	g.apply(&InitialiseCluster{Partitions: fourPartitions()})
+	g.apply(initialCommand())
 	table := func(name string) *catalog.Table { return g.machine.Snapshot().Relation("public", name) }
 	finish := func(result any) {
 		t.Helper()

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 )
 
@@ -18,6 +19,7 @@ func newSplitWorld(t *testing.T, wanted int, empty bool) *world {
 	partitions[2].RaftGroup, partitions[3].RaftGroup = 1, 1
 	replicas := []catalog.Replica{{Node: "a", State: catalog.ReplicaActive}}
 	w.group.apply(&InitialiseCluster{Partitions: partitions, Cluster: catalog.Cluster{
+		Version:  format.Version,
 		Revision: 1, Settings: catalog.DefaultClusterSettings(wanted), Nodes: []catalog.Node{{Name: "a", State: catalog.NodeActive}},
 		RaftGroups: []catalog.RaftGroup{{ID: 0, Replicas: replicas}, {ID: 1, Replicas: replicas}},
 	}})

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
@@ -187,7 +186,7 @@ func (s *schema) findReferences(t *table) {
 			usable = usable && t.Columns[c].Type.Kind() == parent.Columns[k.ParentColumns[n]].Type.Kind()
 		}
 		if usable {
-			placesEntries := s.catalog.Cluster.Has(format.EntriesWithParents) && plan.ReferencesSameTypes(t.Table, k, parent.Table) &&
+			placesEntries := plan.ReferencesSameTypes(t.Table, k, parent.Table) &&
 				slices.Equal(k.ParentColumns, parent.key)
 			t.references = append(t.references, &reference{
 				ForeignKey: k, position: len(t.references), parent: parent, placesEntries: placesEntries,

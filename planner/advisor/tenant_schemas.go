@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 )
@@ -53,7 +52,7 @@ func (s *schema) tenantSchemas() (tenants [][]*table, continues bool) {
 func (r *report) adviseSchemaGroups() *Advice {
 	s := r.schema
 	tenants, continues := s.tenantSchemas()
-	if len(tenants) == 0 || !s.catalog.Cluster.Has(format.SchemaGroups) {
+	if len(tenants) == 0 {
 		return nil
 	}
 	a, l := &Advice{Summary: "Several schemas have the same tables. These statements make each of them one placement group."}, s.currentLayout()

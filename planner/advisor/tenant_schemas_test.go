@@ -4,13 +4,11 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 )
 
 func TestSamplesDecideOnSchemaGroups(t *testing.T) {
 	for _, crossing := range []bool{false, true} {
 		db, names := newDatabase(), []string{"a", "b", "c", "d", "e", "f"}
-		db.snap.Cluster.Version = format.Version
 		for _, name := range names {
 			db.create(name, 1, "id")
 		}

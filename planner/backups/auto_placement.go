@@ -5,15 +5,11 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 )
 
 // assignSlots gives the databases of the image their hash slots in this cluster, and adapts their auto tables.
 func (r *restoreRun) assignSlots(ctx context.Context, snap *catalog.Snapshot) {
-	if !snap.Cluster.Has(format.AutoPlacement) {
-		return
-	}
 	byDatabase, bySchema := make(map[object.OID]object.HashSlot), make(map[object.OID]object.HashSlot)
 	var taken []object.HashSlot
 	for _, db := range r.img.Databases {

@@ -207,7 +207,7 @@ func checkVersion(m *backup.Manifest, cluster *catalog.Cluster) error {
 func checkFormat(name string, contents []byte, cluster *catalog.Cluster) error {
 	version := format.PeekVersion(contents, "format")
 	if err := format.Check(name, version); err != nil {
-		hint := "Restore it with the ssmr-server that wrote it, and copy the data with pg_dump."
+		hint := "Upgrade through release " + format.BaselineRelease + ": restore the backup into a new cluster of that release, and take a new backup."
 		if version > format.Supported().Max {
 			hint = "Restore it with a newer ssmr-server."
 		}

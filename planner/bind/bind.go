@@ -23,7 +23,8 @@ type Config struct {
 	// PlacementPolicies validates table placements. It is required for CREATE TABLE, ALTER TABLE and
 	// CREATE/ALTER/DROP PLACEMENT POLICY.
 	PlacementPolicies PlacementPolicies
-	// DefaultPlacement is the placement policy of a new table that names none. It is hash unless this is catalog.AutoPolicy.
+	// DefaultPlacement is the placement policy of a new table that names none: catalog.AutoPolicy, which is the default,
+	// or catalog.HashPolicy.
 	DefaultPlacement string
 	// SchemaPlacement is the value of catalog.SchemaPlacementSetting.
 	SchemaPlacement string
@@ -186,9 +187,6 @@ func New(ctx context.Context, c Config) *Binder {
 	*optimizer = optimize.Planner{Folder: folder, Rows: c.Rows, Statistics: security.statistics, Peek: c.Peek, Values: c.Values,
 		Disabled: c.Disabled, Grow: budget.reserveNodes, UsesFollowedKeys: true}
 
-	if c.Catalog != nil {
-		optimizer.ClusterVersion = c.Catalog.Cluster.Version
-	}
 	if c.Format != nil {
 		exprs.format = *c.Format
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/planner/bind/bindtest"
 )
@@ -15,6 +16,7 @@ import (
 func TestGolden(t *testing.T) {
 	bindtest.RunScripts(t, "testdata/statements", func(t *testing.T) bindtest.Runner {
 		c := bindtest.NewCatalog()
+		c.Base.DefaultPlacement = catalog.HashPolicy // the plans show how requests are routed
 		return func(d *datadriven.TestData, sql string) ([]string, error) {
 			var names []string
 			var params []datum.Type

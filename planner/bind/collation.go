@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
@@ -62,9 +61,6 @@ func (r *Resolver) Collation(n ast.TableName) (CollationRef, error) {
 			return CollationRef{Name: n.Name}, nil
 		}
 		if _, ok := catalog.PredefinedCollation(n.Name); ok {
-			if err := snap.Cluster.Require(format.Collations, "collation %q", n.Name); err != nil {
-				return CollationRef{}, At(err, n)
-			}
 			return CollationRef{Name: n.Name}, nil
 		}
 	}
@@ -227,7 +223,7 @@ func (c *collationBinder) finish(e ast.Expr, x expr.Expr, outer *derivation) (_ 
 // collation follows Unicode in every database.
 func (c *collationBinder) withCType(d *derivation, x expr.Expr) (expr.Expr, error) {
 	snap := c.config.Catalog
-	if d == nil || d.unicode || d.conflict != nil || d.collation == (CollationRef{}) || !snap.Cluster.Has(format.Collations) {
+	if d == nil || d.unicode || d.conflict != nil || d.collation == (CollationRef{}) {
 		return x, nil
 	}
 	if locale := d.collation.In(snap).Locale; locale != "C" && locale != "POSIX" {
@@ -391,7 +387,7 @@ func (b *ExprBinder) collate(e *ast.Collate, p *ClauseContext) (expr.Expr, error
 	}
 	snap := b.config.Catalog
 	b.collations.inputs = &derivation{collation: ref, explicit: true}
-	if p.NoSubqueries == nil && b.bindings == nil || !snap.Cluster.Has(format.Collations) { // only a printed definition needs the clause
+	if p.NoSubqueries == nil && b.bindings == nil { // only a printed definition needs the clause
 		return x, nil
 	}
 	if x, err = expr.ResolveUnknown(x); err == nil {

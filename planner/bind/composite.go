@@ -3,7 +3,6 @@ package bind
 import (
 	"slices"
 
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -72,11 +71,10 @@ func (b *ExprBinder) convertRow(untyped, typed []expr.Expr, to datum.Type, ctx e
 // relationRow builds the whole row of r from its columns. The row has the relation's named type, if any, unless
 // column aliases or the names in a stored query make its fields differ.
 func (b *ExprBinder) relationRow(r *scopeRelation, names []string, fields []expr.Expr, at ast.Node) (expr.Expr, error) {
-	if snap, t := b.config.Catalog, r.namedType(); snap.Cluster.Has(format.CompositeTypes) {
-		if row := snap.Composite(t); row != nil && slices.Equal(row.Names, names) && slices.EqualFunc(row.Types, typesOf(fields), datum.Type.Is) {
-			x, err := expr.NewRow(names, fields, t)
-			return x, At(err, at)
-		}
+	t := r.namedType()
+	if row := b.config.Catalog.Composite(t); row != nil && slices.Equal(row.Names, names) && slices.EqualFunc(row.Types, typesOf(fields), datum.Type.Is) {
+		x, err := expr.NewRow(names, fields, t)
+		return x, At(err, at)
 	}
 	return b.newRow(names, fields, at)
 }

@@ -4,7 +4,6 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -80,20 +79,12 @@ func (b *ExprBinder) populate(call *ast.Call, base, object expr.Expr, fields []j
 	if err != nil {
 		return nil, At(err, call)
 	}
-	if base.Type() == datum.Unknown {
-		base = expr.NewConst(datum.Null, row.Type())
-	}
 	row, err = ifNull(object, base, row)
 	return row, At(err, call)
 }
 
-// populatedRow binds the base row argument and returns its fields. Before format version 9, NULL::table is bound as
-// a NULL of unknown type.
+// populatedRow binds the base row argument and returns its fields.
 func (b *ExprBinder) populatedRow(call *ast.Call, p *ClauseContext) (base expr.Expr, fields []jsonRecordField, err error) {
-	if nullTableCast(call) != nil && !b.config.Catalog.Cluster.Has(format.CompositeTypes) {
-		fields, err = b.recordFields(&ast.TableFunc{Call: call})
-		return expr.NewNull(), fields, err
-	}
 	if base, err = b.Expr(call.Args[0], p); err != nil {
 		return nil, nil, err
 	}
@@ -122,8 +113,8 @@ func errNoRow(call *ast.Call) error {
 // record has no such key.
 func (f *jsonRecordField) extractOrBase(b *ExprBinder, call *ast.Call, base expr.Expr, i int, record expr.Expr) (expr.Expr, error) {
 	c, err := f.extract(b, record)
-	if err != nil || base.Type() == datum.Unknown {
-		return c.x, err
+	if err != nil {
+		return nil, err
 	}
 	given, err := expr.NewOperator("->", record, expr.NewConst(datum.NewText(f.name), datum.Text))
 	if err != nil {

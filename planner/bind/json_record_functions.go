@@ -4,7 +4,6 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -101,21 +100,13 @@ func (b *ExprBinder) recordFields(fn *ast.TableFunc) ([]jsonRecordField, error) 
 	return fields, err
 }
 
-// castFields returns the fields of the composite type in the result of nullTableCast. Before format version 9, it
-// accepts the name of a table here although no expression can have the table's type.
+// castFields returns the fields of the composite type in the result of nullTableCast.
 func (b *ExprBinder) castFields(row *ast.Cast, call *ast.Call) ([]catalog.Column, error) {
-	snap := b.config.Catalog
-	var t datum.Type
-	if d := b.names.NamedType(row.Type); d != nil && !snap.Cluster.Has(format.CompositeTypes) && b.names.stored == nil {
-		t = datum.Type{OID: uint32(d.OID), Mod: -1}
-		b.names.dependOnType(t)
-	} else {
-		var err error
-		if t, err = b.names.TypeName(row.Type); err != nil {
-			return nil, err
-		}
+	t, err := b.names.TypeName(row.Type)
+	if err != nil {
+		return nil, err
 	}
-	fields, ok := snap.Fields(t)
+	fields, ok := b.config.Catalog.Fields(t)
 	if !ok {
 		return nil, errNoRow(call)
 	}

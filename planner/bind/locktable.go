@@ -4,7 +4,6 @@ import (
 	"cmp"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/lockmode"
 	"github.com/ssmr/ssmr/internal/sql/privilege"
@@ -14,11 +13,6 @@ import (
 
 // lockTable binds LOCK TABLE.
 func (b *Binder) lockTable(s *ast.LockTable) (*plan.Plan, error) {
-	if s.Mode == lockmode.ShareUpdateExclusive {
-		if err := b.Config.Catalog.Cluster.Require(format.TableLockModes, "LOCK TABLE IN SHARE UPDATE EXCLUSIVE MODE"); err != nil {
-			return nil, err
-		}
-	}
 	out := &plan.LockTable{Mode: s.Mode, NoWait: s.NoWait}
 	rights := privilege.Update | privilege.Delete | privilege.Truncate
 	switch s.Mode {

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/logical"
@@ -119,7 +118,7 @@ func (b *planBuilder) preparePushdown(p *plan.PushdownExpr) error {
 	return b.eachExpr(&p.PushdownExpr, func(e expr.Expr) (expr.Expr, error) {
 		p.UsesParams = p.UsesParams || expr.HasParams(e)
 		p.Volatile = p.Volatile || expr.VolatilityOf(e) == expr.Volatile
-		if b.collations.madeKeys && b.collations.config.Catalog.Cluster.Has(format.CollatedIndexes) { // keys of several nodes are compared
+		if b.collations.madeKeys { // keys of several nodes are compared
 			return expr.PinCollationVersion(b.ctx, e)
 		}
 		return e, nil

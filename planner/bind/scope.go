@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
@@ -107,7 +106,7 @@ func (b *columnBinder) tableRelation(t *catalog.Table, ref *ast.Table, base logi
 		r.columns[i].relation = r
 	}
 	if stored := b.names.stored; stored != nil {
-		if !stored.recording && !t.IsView() && len(ref.Columns) == 0 && b.names.config.Catalog.Cluster.Has(format.CompositeTypes) {
+		if !stored.recording && !t.IsView() && len(ref.Columns) == 0 {
 			r.currentColumns = slices.Clone(r.columns)
 		}
 		stored.restoreNames(r, t, ref.Name)

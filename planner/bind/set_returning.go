@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -205,9 +204,6 @@ func (b *ExprBinder) series(call *ast.Call, p *ClauseContext) ([]*plan.Series, e
 
 // replicationSeries binds the functions of publications and replication slots that return rows.
 func (b *ExprBinder) replicationSeries(call *ast.Call, args []expr.Expr) (list []*plan.Series, err error) {
-	if err := b.config.Catalog.Cluster.Require(format.ChangeLog, "function %s", call.Name); err != nil {
-		return nil, At(err, call)
-	}
 	if len(args) == 0 {
 		return nil, undefinedFunctionError(call.Name, call, args)
 	}

@@ -1,7 +1,6 @@
 package bind
 
 import (
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -35,9 +34,6 @@ func isTextSearchSeries(call *ast.Call, args []expr.Expr) bool {
 
 // textSearchSeries binds a call for which isTextSearchSeries is true.
 func (b *ExprBinder) textSearchSeries(call *ast.Call, args []expr.Expr) (list []*plan.Series, err error) {
-	if err := b.config.Catalog.Cluster.Require(format.TextSearch, "function %s", call.Name); err != nil {
-		return nil, At(err, call)
-	}
 	all := args
 	if call.Name == "ts_debug" && len(args) == 1 {
 		config, err := expr.NewFunction("get_current_ts_config")

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -67,11 +66,6 @@ func (r *Resolver) TypeOrDomain(n ast.TypeName) (datum.Type, *catalog.ColumnDoma
 	}
 	if len(n.Mods) > 0 {
 		return datum.Type{}, nil, pgerror.New(pgerror.SyntaxError, "type modifier is not allowed for type %q", d.Name).At(n.Position())
-	}
-	if d.Composite != nil {
-		if err := r.config.Catalog.Cluster.Require(format.CompositeTypes, "the row type of table %s", d.Name); err != nil {
-			return datum.Type{}, nil, At(err, n)
-		}
 	}
 	r.dependOnType(datum.Type{OID: uint32(d.OID), Mod: -1})
 	r.stored.noteName(n, catalog.NameReference{Type: d.OID})

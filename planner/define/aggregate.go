@@ -76,7 +76,7 @@ var unsupportedAggregateAttributes = []string{
 // createAggregate binds CREATE AGGREGATE.
 func (b *binder) createAggregate(s *ast.CreateAggregate) (*plan.Plan, error) {
 	const tag = "CREATE AGGREGATE"
-	schema, err := b.routineSchema(tag, s.Name)
+	schema, err := b.routineSchema(s.Name)
 	if err != nil {
 		return nil, err
 	}

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
@@ -353,7 +352,7 @@ func (a *tableAlterer) finish(ctx context.Context) error {
 		return err
 	}
 	a.plan.Spec.Table = a.table
-	if a.plan.PlanRewrite = a.rewritePlanner(); a.plan.PlanRewrite != nil && a.binder.Config.Catalog.Cluster.Has(format.ChangeLog) {
+	if a.plan.PlanRewrite = a.rewritePlanner(); a.plan.PlanRewrite != nil {
 		a.table.Rewrites++
 	}
 	filled := func(column int) bool {

@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
@@ -17,9 +16,6 @@ import (
 // alterPlacementGroup binds ALTER PLACEMENT GROUP, which applies the same options to each table that shares the
 // placement groups. No row is rewritten or moved.
 func (b *binder) alterPlacementGroup(ctx context.Context, s *ast.AlterPlacementGroup) (*plan.Plan, error) {
-	if err := b.Config.Catalog.Cluster.Require(format.AlterPlacementGroup, "ALTER PLACEMENT GROUP"); err != nil {
-		return nil, err
-	}
 	tables, err := b.Names.PlacementGroupTables(s.Name)
 	if err != nil {
 		return nil, err

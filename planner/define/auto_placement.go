@@ -1,11 +1,11 @@
 package define
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 )
 
@@ -17,7 +17,7 @@ func (b *binder) isAutoPolicy(policy string) bool {
 
 // defaultPolicy returns the placement policy of a table that names none.
 func (b *binder) defaultPolicy() string {
-	if b.isAutoPolicy(b.Config.DefaultPlacement) && b.Config.Catalog.Cluster.Has(format.AutoPlacement) {
+	if b.isAutoPolicy(cmp.Or(b.Config.DefaultPlacement, catalog.AutoPolicy)) {
 		return catalog.AutoPolicy
 	}
 	return catalog.HashPolicy
@@ -57,9 +57,6 @@ func (b *binder) autoPlacement(t *catalog.Table, options map[string]string) (cat
 	p := catalog.AutoPlacement(snap.DatabaseSlot(snap.DatabaseOf(t.Schema)))
 	if len(options) > 0 {
 		return p, pgerror.New(pgerror.InvalidParameterValue, "placement %q has no option %q", p.Policy, slices.Min(slices.Collect(maps.Keys(options))))
-	}
-	if err := snap.Cluster.Require(format.AutoPlacement, "placement %q", p.Policy); err != nil {
-		return p, err
 	}
 	return p, nil
 }

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 )
@@ -62,11 +61,8 @@ func setClusterSetting(s *catalog.ClusterSettings, o *optionItem, partitions int
 	return err
 }
 
-// setSplitSetting sets one of the options that need format.DatabaseAllocation.
+// setSplitSetting sets one of the options that control splits by size and load.
 func setSplitSetting(s *catalog.ClusterSettings, o *optionItem, c *catalog.Cluster) (err error) {
-	if err := c.Require(format.DatabaseAllocation, "option \"%s\"", o.Name); err != nil {
-		return err
-	}
 	switch o.Name {
 	case "raft_groups":
 		if s.RaftGroups, err = o.intBetween(1, maxRequestedPartitions); err == nil && s.RaftGroups < len(c.RaftGroups) {

@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr/collatefn"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -25,7 +24,7 @@ func (b *binder) setCollation(c *catalog.Column, name *ast.TableName, t datum.Ty
 	}
 	ref, err := b.Names.Collation(*name)
 	c.Collation, c.UserCollation = ref.Name, ref.OID
-	c.UsesCType = ref != bind.CollationRef{} && b.Config.Catalog.Cluster.Has(format.Collations)
+	c.UsesCType = ref != bind.CollationRef{}
 	return err
 }
 
@@ -56,9 +55,8 @@ func (a *tableAlterer) setKeyCollation(k *catalog.IndexKey, name *ast.TableName)
 	if name == nil {
 		return nil
 	}
-	snap := a.binder.Config.Catalog
 	var c catalog.Column
-	if err := a.binder.setCollation(&c, name, k.Type); err != nil || !snap.Cluster.Has(format.Collations) {
+	if err := a.binder.setCollation(&c, name, k.Type); err != nil {
 		return bind.WithoutPosition(err)
 	}
 	k.Collation, k.UserCollation = c.Collation, c.UserCollation
@@ -83,17 +81,11 @@ func (b *binder) databaseCollation(l ast.Locale) (*catalog.Collation, error) {
 	if err != nil || c == nil || c.Tag == "" {
 		return nil, err
 	}
-	if err := b.Config.Catalog.Cluster.Require(format.Collations, "CREATE DATABASE with locale %q", c.Locale); err != nil {
-		return nil, err
-	}
 	return c, nil
 }
 
 // createCollation binds CREATE COLLATION.
 func (b *binder) createCollation(s *ast.CreateCollation) (*plan.Plan, error) {
-	if err := b.Config.Catalog.Cluster.Require(format.Collations, "CREATE COLLATION"); err != nil {
-		return nil, err
-	}
 	schema, err := b.creationSchema(s.Name)
 	if err != nil {
 		return nil, bind.WithoutPosition(err)

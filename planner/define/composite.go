@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -17,9 +16,6 @@ import (
 
 // createComposite binds CREATE TYPE ... AS (...).
 func (b *binder) createComposite(s *ast.CreateComposite) (*plan.Plan, error) {
-	if err := b.Config.Catalog.Cluster.Require(format.CompositeTypes, "CREATE TYPE AS a composite type"); err != nil {
-		return nil, err
-	}
 	schema, err := b.creationSchema(s.Name)
 	if err != nil {
 		return nil, bind.WithoutPosition(err)

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
@@ -62,9 +61,7 @@ func (b *binder) createDatabase(s *ast.CreateDatabase) (*plan.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := b.setDatabaseOptions(&d, s.Options); err != nil {
-		return nil, err
-	}
+	setDatabaseOptions(&d, s.Options)
 	return newDatabase(d, owner, template), nil
 }
 
@@ -104,27 +101,20 @@ func (b *binder) inheritedCollation(l ast.Locale, template object.OID) (inherite
 }
 
 // setDatabaseOptions applies options to d. It leaves d unchanged if it already has their values.
-func (b *binder) setDatabaseOptions(d *catalog.Definition, o ast.DatabaseOptions) error {
+func setDatabaseOptions(d *catalog.Definition, o ast.DatabaseOptions) {
 	if o.IsTemplate != nil && *o.IsTemplate != d.IsTemplate() {
 		d.Template = o.IsTemplate
 	}
 	if o.AllowConnections != nil {
 		d.NoConnections = !*o.AllowConnections
 	}
-	if d.Template != nil || d.NoConnections {
-		if err := b.Config.Catalog.Cluster.Require(format.DatabaseTemplates, "IS_TEMPLATE or ALLOW_CONNECTIONS"); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 func (b *binder) alterDatabaseOptions(oid object.OID, o ast.DatabaseOptions) (*plan.Plan, error) {
 	old := cmp.Or(b.Config.Catalog.Definitions.Get(oid), new(catalog.Definition))
 	next, out := *old, new(plan.ChangeDefinitions)
-	switch err := b.setDatabaseOptions(&next, o); {
-	case err != nil:
-		return nil, err
+	setDatabaseOptions(&next, o)
+	switch {
 	case next == *old:
 	case next.NoConnections && !old.NoConnections && oid == b.Config.Catalog.DatabaseOID():
 		return nil, pgerror.New(pgerror.InvalidParameterValue, "cannot disallow connections for current database")

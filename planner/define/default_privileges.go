@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/privilege"
@@ -26,9 +25,6 @@ func (b *binder) alterDefaultPrivileges(s *ast.AlterDefaults) (*plan.Plan, error
 	}
 	if s.Grant.On == ast.OnRoutinesOfSchema {
 		class, what = catalog.RoutineClass, "function"
-		if err := b.Config.Catalog.Cluster.Require(format.Routines, "ALTER DEFAULT PRIVILEGES ON FUNCTIONS"); err != nil {
-			return nil, err
-		}
 	}
 	all := class.AllPrivileges()
 	var rights privilege.Set

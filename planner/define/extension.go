@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/privilege"
@@ -28,16 +27,6 @@ func (b *binder) createExtension(s *ast.CreateExtension) (*plan.Plan, error) {
 	}
 	if !slices.ContainsFunc(catalog.Extensions(), func(x catalog.Extension) bool { return x.Name == s.Name.Name }) {
 		return nil, pgerror.NotSupported("extension %q", s.Name.Name).At(s.Name.Position())
-	}
-	if s.Name.Name == "unaccent" || s.Name.Name == string(catalog.ModDateTime) {
-		if err := b.Config.Catalog.Cluster.Require(format.ContribExtensions, "extension %s", s.Name.Name); err != nil {
-			return nil, err
-		}
-	}
-	if s.Name.Name == "fuzzystrmatch" {
-		if err := b.Config.Catalog.Cluster.Require(format.FuzzyStrMatch, "extension %s", s.Name.Name); err != nil {
-			return nil, err
-		}
 	}
 	trusted := s.Name.Name != catalog.StatementsExtension && s.Name.Name != string(catalog.ModDateTime) // as in PostgreSQL
 	if !trusted && !b.actor().Superuser {

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -64,9 +63,6 @@ func (b *binder) declareFollow(key string) error {
 		return pgerror.New(pgerror.InvalidParameterValue, "invalid value for option %q: %s", catalog.FollowOption, key).
 			WithHint("Specify the name of a foreign key constraint of the table.")
 	}
-	if err := b.Config.Catalog.Cluster.Require(format.FollowingTables, "option %q", catalog.FollowOption); err != nil {
-		return err
-	}
 	return nil
 }
 
@@ -96,11 +92,6 @@ func (b *binder) followedParent(t, altered *catalog.Table, valid func(*catalog.F
 	}
 	k := &t.ForeignKeys[i]
 	nullable := slices.IndexFunc(k.Columns, func(c int) bool { return !t.Columns[c].NotNull })
-	if nullable >= 0 || k.Deferrable {
-		if err := snap.Cluster.Require(format.OptionalParents, "following a nullable or deferrable foreign key"); err != nil {
-			return nil, err
-		}
-	}
 	parent := snap.TableByOID(k.Parent)
 	if altered != nil {
 		parent = altered

@@ -4,7 +4,6 @@ import (
 	"cmp"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -14,7 +13,7 @@ func (d *tableBuilder) placeIndexEntries(altered *catalog.Table) {
 	t, snap := d.table, d.binder.Config.Catalog
 	t.ColocateIndexEntries()
 	k := t.FollowedKey()
-	if k == nil || !snap.Cluster.Has(format.EntriesWithParents) {
+	if k == nil {
 		return
 	}
 	parent := cmp.Or(altered, snap.TableByOID(k.Parent))

@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/index"
@@ -131,11 +130,7 @@ func (a *tableAlterer) defineIndex(s *ast.CreateIndex) error {
 	if err := a.chooseIndexStorage(added); err != nil {
 		return err
 	}
-	switch {
-	case x.Global() || localEntries(a.table, *added) != nil:
-	case !a.binder.Config.Catalog.Cluster.Has(format.InvertedIndexes):
-		a.noticeUnusedIndex(added, "Index entries are maintained only for btree and hash indexes on columns, lower(), upper(), jsonb text fields and simple operators.")
-	default:
+	if !x.Global() && localEntries(a.table, *added) == nil {
 		a.noticeUnusedIndex(added, "Index entries are not maintained for this combination of access method, key types and expressions.")
 	}
 	return nil

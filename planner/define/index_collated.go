@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
@@ -20,7 +19,7 @@ func needsCompanion(snap *catalog.Snapshot, t *catalog.Table, x *catalog.Index) 
 	if x.IsCompanion() || x.Primary || x.Method != "btree" || x.Global() && !x.Unique || x.TooCostly || !index.MayHaveEntries(x) {
 		return false
 	}
-	return snap.Cluster.Has(format.CollatedIndexes) && slices.ContainsFunc(x.Keys, func(k catalog.IndexKey) bool { return keyLocale(snap, t, &k) != "" })
+	return slices.ContainsFunc(x.Keys, func(k catalog.IndexKey) bool { return keyLocale(snap, t, &k) != "" })
 }
 
 // keyLocale returns the locale that orders an index key, or "" if it is ordered by bytes.

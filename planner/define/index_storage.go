@@ -6,7 +6,6 @@ import (
 	"strconv"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/expr/collatefn"
@@ -19,10 +18,8 @@ import (
 
 // chooseIndexStorage decides whether a local index is inverted, and which of its expressions are stored in value
 // columns. If it changes a value column of an existing table, it marks the index as still to be built.
-//
-// Both features need format version 9. Before that, such an index is only a definition.
 func (d *tableBuilder) chooseIndexStorage(x *catalog.Index) error {
-	if x.Global() || x.TooCostly || !d.binder.Config.Catalog.Cluster.Has(format.InvertedIndexes) {
+	if x.Global() || x.TooCostly {
 		return nil
 	}
 	x.Inverted, x.Keys = index.ShouldInvert(x), slices.Clone(x.Keys)

@@ -16,7 +16,7 @@ import (
 // createOperator binds CREATE OPERATOR.
 func (b *binder) createOperator(s *ast.CreateOperator) (*plan.Plan, error) {
 	const tag = "CREATE OPERATOR"
-	schema, err := b.routineSchema(tag, ast.TableName{Pos: s.Name.Pos, Schema: s.Name.Schema, Name: s.Name.Name})
+	schema, err := b.routineSchema(ast.TableName{Pos: s.Name.Pos, Schema: s.Name.Schema, Name: s.Name.Name})
 	if err != nil {
 		return nil, err
 	}

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/sqlquote"
@@ -180,7 +179,7 @@ func (a *tableAlterer) changeSharedPolicy(change func(*catalog.Placement)) {
 // mayLackPolicyColumn reports whether t can have the placement p although it lacks the column that p reads. Another table of
 // its placement groups must have the column. A dump may create that table later.
 func (b *binder) mayLackPolicyColumn(t *catalog.Table, p *catalog.Placement) bool {
-	return t.Placement.Group.Columns > 0 && !t.InSchemaGroup() && t.LacksColumnOf(p) && b.Config.Catalog.Cluster.Has(format.RootPolicyColumn) &&
+	return t.Placement.Group.Columns > 0 && !t.InSchemaGroup() && t.LacksColumnOf(p) &&
 		(b.Config.ForwardReferences || b.otherMemberHasColumn(t, p.PolicyColumn()))
 }
 

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
@@ -72,9 +71,6 @@ func (b *binder) alterPolicy(s *ast.AlterPlacementPolicy) (*plan.Plan, error) {
 
 // explainAlterPolicy binds EXPLAIN ALTER PLACEMENT POLICY, which needs the same privileges as the statement itself.
 func (b *binder) explainAlterPolicy(s *ast.Explain, alter *ast.AlterPlacementPolicy) (*plan.Plan, error) {
-	if err := b.Config.Catalog.Cluster.Require(format.Rebalancing, "EXPLAIN ALTER PLACEMENT POLICY"); err != nil { // older nodes have no samples
-		return nil, err
-	}
 	if s.Analyze {
 		return nil, pgerror.NotSupported("EXPLAIN ANALYZE of ALTER PLACEMENT POLICY").WithHint("EXPLAIN without ANALYZE tries the new version and changes nothing.")
 	}

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/privilege"
@@ -18,9 +17,6 @@ import (
 // createPublication binds CREATE PUBLICATION.
 func (b *binder) createPublication(s *ast.CreatePublication) (*plan.Plan, error) {
 	snap := b.Config.Catalog
-	if err := snap.Cluster.Require(format.ChangeLog, "CREATE PUBLICATION"); err != nil {
-		return nil, err
-	}
 	b.Privileges.RequireCreateSchema() // the CREATE privilege on the database
 	if s.AllTables && !b.actor().Superuser {
 		return nil, b.Privileges.ErrorOr(pgerror.New(pgerror.InsufficientPrivilege, "must be superuser to create FOR ALL TABLES publication"))
@@ -304,9 +300,6 @@ func (a *tableAlterer) setReplicaIdentity(s *ast.SetReplicaIdentity) error {
 	t, identity := a.table, catalog.DefaultIdentity
 	if s.Kind != "default" {
 		identity = catalog.ReplicaIdentity(s.Kind)
-		if err := a.binder.Config.Catalog.Cluster.Require(format.ChangeLog, "REPLICA IDENTITY"); err != nil {
-			return err
-		}
 	}
 	at := slices.IndexFunc(t.Indexes, func(x catalog.Index) bool { return x.Name == s.Index.Name })
 	switch {

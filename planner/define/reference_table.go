@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 )
 
@@ -24,9 +23,6 @@ func (b *binder) replicatedPlacement(t *catalog.Table, options map[string]string
 			WithHint("Reset option %q, or choose another placement, in the same statement.", catalog.GroupOption)
 	case len(options) > 0:
 		return p, pgerror.New(pgerror.InvalidParameterValue, "placement %q has no option %q", p.Policy, slices.Min(slices.Collect(maps.Keys(options))))
-	}
-	if err := b.Config.Catalog.Cluster.Require(format.ReferenceTables, "placement %q", p.Policy); err != nil {
-		return p, err
 	}
 	return p, nil
 }

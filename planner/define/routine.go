@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -28,10 +27,7 @@ func errInvalidFunction(format string, args ...any) *pgerror.Error {
 }
 
 // routineSchema returns the schema for a new routine or operator, after the checks that all of them need.
-func (b *binder) routineSchema(tag string, name ast.TableName) (object.OID, error) {
-	if err := b.Config.Catalog.Cluster.Require(format.Routines, "%s", tag); err != nil {
-		return 0, err
-	}
+func (b *binder) routineSchema(name ast.TableName) (object.OID, error) {
 	schema, err := b.creationSchema(name)
 	if err != nil {
 		return 0, bind.WithoutPosition(err)
@@ -43,7 +39,7 @@ func (b *binder) routineSchema(tag string, name ast.TableName) (object.OID, erro
 // createRoutine binds CREATE FUNCTION and CREATE PROCEDURE.
 func (b *binder) createRoutine(s *ast.CreateRoutine) (*plan.Plan, error) {
 	tag := "CREATE " + strings.ToUpper(string(s.Kind))
-	schema, err := b.routineSchema(tag, s.Name)
+	schema, err := b.routineSchema(s.Name)
 	if err != nil {
 		return nil, err
 	}

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/sqlquote"
@@ -105,9 +104,6 @@ func hasOption(list []ast.Option, name string) bool {
 // setSchemaPlacement validates the complete option list of a schema group, and sets s.Placement.
 func (b *binder) setSchemaPlacement(ctx context.Context, s *catalog.Schema, list []ast.Option) (err error) {
 	snap, p := b.Config.Catalog, &s.Placement
-	if err := snap.Cluster.Require(format.SchemaGroups, "the placement of a schema"); err != nil {
-		return err
-	}
 	if p.Options, err = formatSchemaOptions(list); err != nil {
 		return err
 	}

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -38,19 +37,14 @@ func (b *binder) setSequenceParameters(d *catalog.Definition, x *ast.SetOptions)
 // applySequenceParameters sets or resets the listed parameters of s.
 func (b *binder) applySequenceParameters(s *catalog.Sequence, list []ast.Option, reset bool) error {
 	err := eachOption(list, func(o *optionItem) (err error) {
-		field, feature := &s.Ordered, format.OrderedSequences
+		field := &s.Ordered
 		if o.Name == catalog.LocalToGroupOption {
-			field, feature = &s.LocalToGroup, format.GroupLocalSequences
+			field = &s.LocalToGroup
 		} else if o.Name != catalog.OrderedOption {
 			return o.errUnknown().WithHint("The parameters of a sequence are %s and %s.", catalog.LocalToGroupOption, catalog.OrderedOption)
 		}
 		if *field = false; !reset {
 			*field, err = o.bool()
-		}
-		if *field {
-			if err := b.Config.Catalog.Cluster.Require(feature, "%s", o.Name); err != nil {
-				return err
-			}
 		}
 		return err
 	})

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -40,9 +39,6 @@ func (b *binder) triggerTable(name ast.TableName) (*catalog.Table, error) {
 
 // createTrigger binds CREATE TRIGGER.
 func (b *binder) createTrigger(ctx context.Context, s *ast.CreateTrigger) (*plan.Plan, error) {
-	if err := b.Config.Catalog.Cluster.Require(format.Triggers, "CREATE TRIGGER"); err != nil {
-		return nil, err
-	}
 	t, err := b.triggerTable(s.Table)
 	if err != nil {
 		return nil, err

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -219,9 +218,7 @@ func (d *tableBuilder) inheritDomainAndCollation(i int, of bind.QueryColumn) err
 	if !d.table.IsView() && c.CheckDomain(d.binder.Env(), datum.Null) != nil { // the domain would reject the NULLs of an outer join
 		c.Domain = nil
 	}
-	err := of.SetCollation(c)
-	c.UsesCType = c.UsesCType && snap.Cluster.Has(format.Collations)
-	return err
+	return of.SetCollation(c)
 }
 
 // replaceView replaces the query of a view. The new query must keep the existing columns and may add more.

@@ -68,7 +68,6 @@ func TestCheckTable(t *testing.T) {
 
 func TestCheckTableFindsMisplacedFollower(t *testing.T) {
 	f := newFixture(t)
-	f.w.UsePlacementFormat()
 	f.run("CREATE TABLE p (id int PRIMARY KEY, tenant int NOT NULL) WITH ('placement.group' = 'tenant')")
 	f.run("CREATE TABLE c (id int PRIMARY KEY, p int NOT NULL REFERENCES p) WITH ('placement.follow' = 'c_p_fkey')")
 	f.run("INSERT INTO p SELECT g, 10 * g FROM generate_series(1, 50) g")

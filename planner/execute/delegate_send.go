@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/observe/waits"
 	"github.com/ssmr/ssmr/internal/sql/datum"
@@ -68,7 +67,7 @@ func (x *Executor) mayDelegate(settings *stmt.Settings, tx *txn.Transaction) boo
 		return false
 	}
 	cluster := &x.deps.Catalog.Catalog().Cluster
-	return (len(cluster.Nodes) > 1 || settings.Delegation == delegation.Always) && cluster.Has(format.Delegation) && tx.CanDelegate()
+	return (len(cluster.Nodes) > 1 || settings.Delegation == delegation.Always) && tx.CanDelegate()
 }
 
 // address chooses the delegate, and has the session describe the statement. It returns false if the statement should stay.

@@ -37,7 +37,7 @@ type fixture struct {
 }
 
 func newFixture(t *testing.T, edit ...func(*execute.Config, *execute.Dependencies)) *fixture {
-	w := memcluster.New(t, 4)
+	w := memcluster.NewDistributed(t, 4)
 	cfg := execute.Config{RetryBudget: 100 * time.Millisecond, MaxRounds: 5}
 	deps := w.Dependencies()
 	for _, f := range edit {
@@ -72,7 +72,7 @@ func (f *fixture) bind(sql string) *plan.Plan {
 	if err != nil {
 		f.t.Fatal(err)
 	}
-	p, err := define.Statement(context.Background(), tree, bind.Config{Catalog: f.w.UnfencedCatalog(), PlacementPolicies: f.w})
+	p, err := define.Statement(context.Background(), tree, bind.Config{Catalog: f.w.UnfencedCatalog(), PlacementPolicies: f.w, DefaultPlacement: f.w.DefaultPlacement})
 	if err != nil {
 		f.t.Fatal(err)
 	}

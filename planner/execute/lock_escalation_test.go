@@ -18,7 +18,6 @@ func withEscalation(t *testing.T, test func(f *fixture, tx *txn.Transaction)) {
 	for _, level := range []txn.Isolation{txn.ReadCommitted, txn.RepeatableRead, txn.Serializable} {
 		t.Run(fmt.Sprint("level ", level), func(t *testing.T) {
 			f := newFixture(t, func(c *execute.Config, _ *execute.Dependencies) { c.RowLocks = fewRowLocks })
-			f.w.UseNewestFormat()
 			f.run("CREATE TABLE child (id int PRIMARY KEY, parent int REFERENCES t)")
 			tx := f.x.Begin(txn.Options{Isolation: level})
 			test(f, tx)

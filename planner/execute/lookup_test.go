@@ -30,7 +30,6 @@ func withTenants(t *testing.T, test func(t *testing.T, f *tenants)) {
 	for level, options := range map[string]*txn.Options{"autocommit": nil, "read committed": {Isolation: txn.ReadCommitted}, "serializable": {}} {
 		t.Run(level, func(t *testing.T) {
 			f := &tenants{fixture: newFixture(t, withoutHintLoads), options: options}
-			f.w.UsePlacementFormat()
 			x, err := execute.New(execute.Config{HintLoadBytes: -1}, f.w.Dependencies())
 			if err != nil {
 				t.Fatal(err)

@@ -9,7 +9,6 @@ import (
 
 func TestChooseMode(t *testing.T) {
 	f := newFixture(t)
-	f.w.UsePlacementFormat()
 	f.run("CREATE TABLE parent (id int PRIMARY KEY, name text UNIQUE, n int)")
 	f.run("CREATE TABLE child (id int PRIMARY KEY, parent int REFERENCES parent, n int)")
 	f.run("CREATE TABLE reference (id int PRIMARY KEY) WITH (placement = 'replicated')")

@@ -78,7 +78,6 @@ func (l *lockedAtFirst) Move(ctx context.Context, r catalog.MoveRequest) ([]cata
 func TestMoveOfLockedGroupsReleasesMemory(t *testing.T) {
 	locked := &lockedAtFirst{times: 3}
 	f := newFixture(t, func(_ *execute.Config, d *execute.Dependencies) { locked.Mover, d.Mover = d.Mover, locked })
-	f.w.UsePlacementFormat()
 	f.run("CREATE TABLE g (tenant int, id int, PRIMARY KEY (tenant, id)) WITH ('placement.group' = 'tenant', 'placement.group_name' = 'tenants')")
 	f.run("INSERT INTO g SELECT a, id FROM t")
 	f.s.Memory = memory.New(memory.Config{Bytes: 64 << 20}).Open()

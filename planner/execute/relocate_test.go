@@ -32,7 +32,7 @@ type country struct {
 }
 
 func newCountry(t *testing.T, cfg execute.Config, edit ...func(*memcluster.Cluster, *execute.Dependencies)) *country {
-	w := memcluster.New(t, 4)
+	w := memcluster.NewDistributed(t, 4)
 	deps := w.Dependencies()
 	for _, f := range edit {
 		f(w, &deps)

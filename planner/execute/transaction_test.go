@@ -31,7 +31,7 @@ const accounts = 6
 // newBank creates a bank with the given placement policy. The special name "founded" means the policy "chosen" with
 // an AtomicCreator, as when the oracle and the partitions share a Raft log.
 func newBank(t *testing.T, placement string) *bank {
-	w := memcluster.New(t, 3)
+	w := memcluster.NewDistributed(t, 3)
 	deps := w.Dependencies()
 	if placement == "founded" {
 		deps.AtomicCreator, placement = w, "chosen"

@@ -36,7 +36,6 @@ func forEachIsolation(t *testing.T, test func(f *triggerFixture)) {
 	for name, readCommitted := range map[string]bool{"read committed": true, "serializable": false} {
 		t.Run(name, func(t *testing.T) {
 			f := &triggerFixture{fixture: newFixture(t), functions: map[string]triggerFunction{}}
-			f.w.UseNewestFormat()
 			f.s.Routines, f.s.Roles, f.s.Isolation = f, singleRole{}, isolationOf(readCommitted)
 			f.define("note", "", func(*routine.TriggerEvent, []datum.Datum) (bool, error) { return true, nil })
 			f.run("CREATE TABLE r (id int PRIMARY KEY, a int, b int)")
@@ -98,7 +97,7 @@ func (f *triggerFixture) plan(sql string) *plan.Plan {
 	if err != nil {
 		f.t.Fatal(err)
 	}
-	p, err := define.Statement(context.Background(), tree, bind.Config{Catalog: f.w.UnfencedCatalog(), PlacementPolicies: f.w, Parse: dialect.Parse})
+	p, err := define.Statement(context.Background(), tree, bind.Config{Catalog: f.w.UnfencedCatalog(), PlacementPolicies: f.w, DefaultPlacement: f.w.DefaultPlacement, Parse: dialect.Parse})
 	if err != nil {
 		f.t.Fatalf("%s: %v", sql, err)
 	}

@@ -9,7 +9,6 @@ import (
 	"github.com/cockroachdb/datadriven"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/planner/bind/bindtest"
@@ -25,8 +24,8 @@ import (
 func TestGolden(t *testing.T) {
 	bindtest.RunScripts(t, "testdata", func(t *testing.T) bindtest.Runner {
 		c, stats := bindtest.NewCatalog(), map[string]*statistics.Table{}
-		c.Base.Role = catalog.BootstrapRole // owns the tables, but is no superuser in this catalog
-		c.Snapshot.Cluster.Version = format.Version
+		c.Base.Role = catalog.BootstrapRole          // owns the tables, but is no superuser in this catalog
+		c.Base.DefaultPlacement = catalog.HashPolicy // the plans show how requests are routed
 		c.Base.Statistics = func(t *catalog.Table) *statistics.Table { return stats[t.Name] }
 		c.Base.Rows = func(t *catalog.Table) (int64, bool) {
 			if s := stats[t.Name]; s != nil {

@@ -25,8 +25,6 @@ type Planner struct {
 	Values []datum.Datum
 	// Assumptions collects the conditions on parameters that the plan depends on.
 	Assumptions []plan.Assumption
-	// ClusterVersion is the format version of the cluster, which limits the functions that partitions can evaluate.
-	ClusterVersion int
 	// Disabled lists the join methods to use only if no other method applies.
 	Disabled DisabledJoins
 	// UsesFollowedKeys lets access paths assume that each row of a following table is in its parent's placement group. That is

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -62,9 +61,6 @@ func (p *Planner) expandRowKeyEquality(x *expr.Call) (expr.Expr, error) {
 	}
 	values := expr.RowKeyColumns(r)
 	if !slices.EqualFunc(columns, values, func(a, b expr.Expr) bool { return a.Type().Is(b.Type()) }) {
-		if len(columns) > 1 && p.ClusterVersion < format.RowKeyParts.Version() { // partitions may have to evaluate it
-			return x, nil
-		}
 		var err error
 		if values, err = expr.RowValues(r, typesOf(columns...)); err != nil {
 			return nil, err

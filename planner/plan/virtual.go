@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 )
 
@@ -108,7 +107,7 @@ var virtualTables = map[string]*VirtualTable{
 		{Name: "split_load", Type: datum.Int8},  // in commands per second
 		{Name: "auto_spread", Type: datum.Bool},
 	}},
-	"databases": {Kind: DatabasesTable, Schema: VirtualSchema, Name: "databases", Feature: format.DatabaseAllocation, Columns: []VirtualColumn{
+	"databases": {Kind: DatabasesTable, Schema: VirtualSchema, Name: "databases", Columns: []VirtualColumn{
 		{Name: "database", Type: datum.Text},
 		{Name: "partition", Type: datum.Int4}, // the home of its auto tables
 		{Name: "raft_group", Type: datum.Int4},
@@ -193,7 +192,7 @@ var virtualTables = map[string]*VirtualTable{
 		{Name: "total", Type: datum.Int8},           // estimate of all work of the phase
 		{Name: "unit", Type: datum.Text},            // rows or bytes
 	}},
-	"archive": {Kind: ArchiveTable, Schema: VirtualSchema, Name: "archive", Feature: format.ChangeLog, MonitorOnly: true, Columns: []VirtualColumn{
+	"archive": {Kind: ArchiveTable, Schema: VirtualSchema, Name: "archive", MonitorOnly: true, Columns: []VirtualColumn{
 		{Name: "node", Type: datum.Text},
 		{Name: "restorable_from", Type: datum.TimestampTZ}, // NULL if there is no base backup yet
 		{Name: "restorable_until", Type: datum.TimestampTZ},
@@ -210,13 +209,13 @@ var virtualTables = map[string]*VirtualTable{
 		{Name: "detail", Type: datum.Text},     // what it is waiting for; may be NULL if it is running
 		{Name: "since", Type: datum.TimestampTZ},
 	}},
-	"change_log": {Kind: ChangeLogTable, Schema: VirtualSchema, Name: "change_log", Feature: format.ChangeLog, Columns: []VirtualColumn{
+	"change_log": {Kind: ChangeLogTable, Schema: VirtualSchema, Name: "change_log", Columns: []VirtualColumn{
 		{Name: "bytes", Type: datum.Int8}, // of one copy
 		{Name: "max_bytes", Type: datum.Int8},
 		{Name: "limiting_node", Type: datum.Text}, // the node whose free space determines max_bytes; NULL if the setting does
 		{Name: "max_age", Type: datum.Interval},
 	}},
-	"change_log_consumers": {Kind: ChangeLogConsumersTable, Schema: VirtualSchema, Name: "change_log_consumers", Feature: format.ChangeLog, Columns: []VirtualColumn{
+	"change_log_consumers": {Kind: ChangeLogConsumersTable, Schema: VirtualSchema, Name: "change_log_consumers", Columns: []VirtualColumn{
 		{Name: "kind", Type: datum.Text}, // replication slot, archive
 		{Name: "name", Type: datum.Text},
 		{Name: "database", Type: datum.Text}, // NULL except for a replication slot
@@ -266,7 +265,7 @@ var virtualTables = map[string]*VirtualTable{
 		{Name: "granted", Type: datum.Bool},     // false while the lock is being waited for
 		{Name: "schema", Type: datum.Text},      // the table's schema
 	}},
-	"rebalancing": {Kind: RebalancingTable, Schema: VirtualSchema, Name: "rebalancing", Feature: format.Rebalancing, MonitorOnly: true, Columns: []VirtualColumn{
+	"rebalancing": {Kind: RebalancingTable, Schema: VirtualSchema, Name: "rebalancing", MonitorOnly: true, Columns: []VirtualColumn{
 		{Name: "schema", Type: datum.Text},
 		{Name: "name", Type: datum.Text}, // of the placement groups
 		{Name: "policy", Type: datum.Text},
@@ -313,7 +312,7 @@ var virtualTables = map[string]*VirtualTable{
 		{Name: "objects", Type: datum.Int8}, // misplaced rows; NULL unless the role may read the table
 		{Name: "detail", Type: datum.Text},
 	}},
-	"crossings": {Kind: CrossingsTable, Schema: VirtualSchema, Name: "crossings", Feature: format.Rebalancing, Columns: []VirtualColumn{
+	"crossings": {Kind: CrossingsTable, Schema: VirtualSchema, Name: "crossings", Columns: []VirtualColumn{
 		{Name: "query", Type: datum.Text}, // as in ssmr.statements
 		{Name: "table_name", Type: datum.Text},
 		{Name: "cause", Type: datum.Text},                // row, search, index, foreign key
@@ -324,7 +323,7 @@ var virtualTables = map[string]*VirtualTable{
 		{Name: "schema", Type: datum.Text},
 		{Name: "role", Type: datum.Text}, // NULL if the role has been dropped
 	}},
-	"locality": {Kind: LocalityTable, Schema: VirtualSchema, Name: "locality", Feature: format.Rebalancing, Columns: []VirtualColumn{
+	"locality": {Kind: LocalityTable, Schema: VirtualSchema, Name: "locality", Columns: []VirtualColumn{
 		{Name: "transactions", Type: datum.Int8},
 		{Name: "single_partition", Type: datum.Float8}, // share between 0 and 1; NULL without transactions
 		{Name: "single_raft_group", Type: datum.Float8},

@@ -9,7 +9,6 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/lib/persistent"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -206,7 +205,7 @@ func (e *Engine) Suits(ctx context.Context, p *plan.Plan, settings *stmt.Setting
 			tables, reason = append(tables, t), cmp.Or(reason, obstacleTo(snap, a))
 		}
 	}
-	if tables == nil || !snap.Cluster.Has(format.ChangeLog) {
+	if tables == nil {
 		return false, nil
 	}
 	if err := e.Executor.CheckPrivileges(ctx, p, settings); err != nil {

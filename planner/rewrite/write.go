@@ -156,7 +156,7 @@ func (t *table) convert(ctx context.Context, wr *dml.Writer, at *txn.Snapshot, r
 	groups, err := t.parentGroups(ctx, wr, at, keys)
 	for n, group := range groups {
 		if group == nil && keys[n].Values != nil { // the row was written while the key's triggers were disabled
-			if t.orphans = true; !wr.Catalog().AllowsOrphans(t.shadow) {
+			if t.orphans = true; !t.shadow.AllowsOrphans() {
 				return nil, wr.Constraints.ErrNoParent(t.shadow, k, keys[n].Values)
 			}
 		}

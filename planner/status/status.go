@@ -134,7 +134,6 @@ type Lock struct {
 	Transaction object.TransactionID `json:"transaction"`
 	Granted     bool                 `json:"granted"`
 	// Session is the process ID of the waiter or the holder, if known. WaitsFor lists the transactions that block a waiter.
-	// Both need format.WaitingSessions.
 	Session  uint32                 `json:"session,omitempty"`
 	WaitsFor []object.TransactionID `json:"waits_for,omitempty"`
 }

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 )
 
@@ -186,7 +185,7 @@ func databasesOf(snap *catalog.Snapshot) map[object.OID]Database {
 // sampleUsage adds a sample to the window if one is due.
 func (r *Runner) sampleUsage(ctx context.Context) {
 	c, now := &r.cfg.Catalog.Catalog().Cluster, time.Now()
-	if c.Has(format.DatabaseAllocation) && r.usage.due(now, c.Settings.AutoSplitDelay) {
+	if r.usage.due(now, c.Settings.AutoSplitDelay) {
 		if sample, err := r.cfg.Usage(ctx); err == nil {
 			r.usage.add(now, sample)
 		}

@@ -15,7 +15,6 @@ import (
 	"github.com/ssmr/ssmr/internal/backup"
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/changelog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/hlc"
 	"github.com/ssmr/ssmr/internal/lib/backoff"
 	"github.com/ssmr/ssmr/internal/object"
@@ -85,7 +84,7 @@ func (a *Archiver) Run(ctx context.Context) {
 func (a *Archiver) poll(ctx context.Context) error {
 	status, archives := a.Oracle.BackupStatus().Archive, !a.cfg.URL.IsZero()
 	switch {
-	case !a.Record().Has(format.ChangeLog) || a.Changes.Clock().Now() == 0:
+	case a.Changes.Clock().Now() == 0:
 		return nil
 	case slices.Contains(strings.Fields(status.Nodes), string(a.cfg.Node)) != archives:
 		return a.register(ctx, archives)

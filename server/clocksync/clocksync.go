@@ -31,8 +31,6 @@ const (
 // Config contains the parts of a node that a Synchronizer uses. All fields are required.
 type Config struct {
 	Peers *rpc.Peers
-	// Enabled reports whether the cluster has format.ChangeLog. The clock is not started before.
-	Enabled func() bool
 	// Now reads the wall clock.
 	Now    func() time.Time
 	Logger *slog.Logger
@@ -74,19 +72,17 @@ func (s *Synchronizer) Run(ctx context.Context) {
 	var delay backoff.Exponential
 	var injected skew
 	for pause := time.Duration(0); sleep(ctx, pause, injected); {
-		switch injected = injectedSkew(); {
-		case !s.cfg.Enabled():
-			pause = retryInterval
-		case s.synchronize(ctx, injected):
+		injected = injectedSkew()
+		if s.synchronize(ctx, injected) {
 			pause = interval
 			delay.Reset()
-		default:
+		} else {
 			pause = delay.Next(retryInterval, maxRetryInterval)
 		}
 	}
 }
 
-// Await synchronizes the clock at once, even before Run has begun. The cluster must have format.ChangeLog. If too few nodes answer,
+// Await synchronizes the clock at once, even before Run has begun. If too few nodes answer,
 // Await gives up after about two seconds, because writes must not depend on the clock. Later calls only wait for the first.
 func (s *Synchronizer) Await() {
 	s.awaited.Do(func() {

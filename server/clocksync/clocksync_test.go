@@ -40,8 +40,8 @@ func newCluster(t *testing.T, log *strings.Builder, offsets ...time.Duration) (r
 		name, network := names[i], networks[i]
 		if offset != down && offset != lost {
 			running = append(running, New(Config{
-				Peers: &rpc.Peers{Transport: network, Members: membership.NewList(name, record)}, Enabled: func() bool { return true },
-				Now: func() time.Time { return time.Now().Add(offset) }, Logger: slog.New(slog.NewTextHandler(log, nil)).With("node", name),
+				Peers: &rpc.Peers{Transport: network, Members: membership.NewList(name, record)},
+				Now:   func() time.Time { return time.Now().Add(offset) }, Logger: slog.New(slog.NewTextHandler(log, nil)).With("node", name),
 			}))
 		}
 	}

@@ -40,7 +40,6 @@ type fixture struct {
 func newFixture(t *testing.T, cfg Config, rules ...string) *fixture {
 	t.Helper()
 	f := &fixture{t: t, cluster: memcluster.New(t, 4), now: time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)}
-	f.cluster.UseNewestFormat() // the Locality view needs it
 	deps := f.cluster.Dependencies()
 	deps.Sampler = workload.NewSampler(workload.Config{})
 	deps.Samples = deps.Sampler

@@ -51,6 +51,10 @@ func (d *Dir) readIdentityFile(name string) (id Identity, err error) {
 	if sum, err := id.ComputeChecksum(); err != nil || sum != id.Checksum {
 		return id, fmt.Errorf("data directory %s: %s is damaged: its checksum is wrong", d.Path, name)
 	}
+	// An interrupted finalization leaves the directory with a later version than its cluster.
+	if version := id.Record.Version; 0 < version && version < format.MinVersion {
+		return id, errDataDirVersion(d.Path, version)
+	}
 	return id, nil
 }
 

@@ -176,3 +176,18 @@ func TestIncarnationsOfGenerations(t *testing.T) {
 		}
 	}
 }
+
+func TestInterruptedUpgradeToBaselineIsRejected(t *testing.T) {
+	cfg := testConfig(t, "--data-dir", t.TempDir())
+	d, err := Open(cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := d.Update(func(id *Identity) { id.Record.Version = format.MinVersion - 1 }); err != nil {
+		t.Fatal(err)
+	}
+	d.Close()
+	if _, err := Open(cfg); !errors.As(err, new(*format.VersionError)) {
+		t.Errorf("Open returned %v, want a VersionError", err)
+	}
+}

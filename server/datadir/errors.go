@@ -59,7 +59,7 @@ func ForgottenError(path string, node object.NodeID) error {
 
 // errDataDirVersion returns the error for a data directory whose version this binary does not support.
 func errDataDirVersion(path string, version int) error {
-	advice := "Use the ssmr-server that wrote the directory; to change versions, run pg_dump against it and load the dump into a new data directory"
+	advice := "Upgrade through release " + format.BaselineRelease + ": start it on all nodes, and run ALTER CLUSTER FINALIZE UPGRADE"
 	if version > format.Supported().Max {
 		advice = "Use a newer ssmr-server; a node cannot be rolled back after an upgrade is finalized"
 	}

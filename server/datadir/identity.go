@@ -46,8 +46,7 @@ type Identity struct {
 	// Installing is set while the stores of a recovery are being moved into place. It names the subdirectory that
 	// receives the old stores.
 	Installing string `json:"installing,omitempty"`
-	// ResetChangeLog is true from an accepted loss of data until the oracle has invalidated the consumers of the change log. It
-	// needs format.ChangeLog.
+	// ResetChangeLog is true from an accepted loss of data until the oracle has invalidated the consumers of the change log.
 	ResetChangeLog bool `json:"reset_change_log,omitempty"`
 	// Checksum is the CRC-32 of the compact JSON encoding of the identity without this field.
 	Checksum uint32 `json:"checksum,omitempty"`

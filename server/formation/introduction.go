@@ -79,12 +79,20 @@ func chosenSettings(cfg *configs.Config) membership.Settings {
 	return s
 }
 
-// decodeIntroduction decodes the introduction of a node, whose format version this node must support.
+// decodeIntroduction decodes the introduction of a node, which must have a format version in common with this node.
 func decodeIntroduction(node object.NodeID, b []byte) (other Introduction, err error) {
 	if len(b) > maxIntroductionBytes {
 		return other, fmt.Errorf("introduction of %d bytes is too large", len(b))
 	}
-	if err := format.Check(fmt.Sprintf("node %q", node), format.PeekVersion(b, "version")); err != nil {
+	version := format.PeekVersion(b, "version")
+	if version < format.MinVersion && format.PeekVersion(b, "node", "max_version") >= format.MinVersion {
+		// A new data directory has the oldest version of its binary, until the node adopts the version of its cluster.
+		version = format.MinVersion
+	}
+	if ofCluster := format.PeekVersion(b, "record", "version"); 0 < ofCluster && ofCluster < format.MinVersion {
+		version = ofCluster
+	}
+	if err := format.Check(fmt.Sprintf("node %q", node), version); err != nil {
 		return other, err
 	}
 	if err := format.Unmarshal(b, &other); err != nil {

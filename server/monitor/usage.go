@@ -46,7 +46,6 @@ func LocalUsage(snap *catalog.Snapshot, replicas map[object.PartitionID]map[obje
 }
 
 // Usage returns the current size and load of the databases and of the spread tables, according to the nodes that respond.
-// It requires format.DatabaseAllocation.
 func (m *Monitor) Usage(ctx context.Context) (catalog.Weights, error) {
 	replicas, err := rpc.Gather[ReplicaUsage](ctx, m.deps.Peers, rpc.MethodUsage, nil)
 	return totalUsage(replicas), err

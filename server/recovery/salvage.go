@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/configs"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
 	"github.com/ssmr/ssmr/internal/storage"
@@ -79,9 +78,8 @@ func AcceptDataLoss(cfg *configs.Config, out io.Writer) error {
 
 // requestChangeLogReset leaves the invalidation of consumers to the node's next start, because the oracle may have other replicas.
 func requestChangeLogReset(id *datadir.Identity, out io.Writer) {
-	if id.ResetChangeLog = id.Record.Has(format.ChangeLog); id.ResetChangeLog {
-		fmt.Fprintln(out, "When the node starts, it will invalidate all replication slots and the archive, which may have received changes that are lost.")
-	}
+	id.ResetChangeLog = true
+	fmt.Fprintln(out, "When the node starts, it will invalidate all replication slots and the archive, which may have received changes that are lost.")
 }
 
 // storeCopies holds open copies of the readable data of a node's stores.

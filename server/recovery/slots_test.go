@@ -5,6 +5,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
 	"github.com/ssmr/ssmr/internal/sql/datum"
@@ -92,7 +93,7 @@ func TestRecoveryOfSlotSplit(t *testing.T) {
 			}
 			toOracle(&oraclestate.InitialiseCluster{
 				Partitions: []catalog.Partition{{ID: 1, RaftGroup: 1, Replicas: []object.NodeID{"a"}, PartitionLimits: catalog.PartitionLimits{Capacity: 7}}},
-				Cluster:    catalog.Cluster{Settings: catalog.ClusterSettings{Partitions: 2}},
+				Cluster:    catalog.Cluster{Version: format.Version, Settings: catalog.ClusterSettings{Partitions: 2}},
 			})
 			toOracle(&oraclestate.AdvanceJob{Job: s.oracle.Work().Jobs[0].ID, From: oraclestate.PhaseInstall})
 			toOracle(&oraclestate.CreateTable{Spec: catalog.TableSpec{Table: &catalog.Table{

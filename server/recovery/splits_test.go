@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
 	"github.com/ssmr/ssmr/internal/storage"
@@ -36,6 +37,7 @@ var markerKey = []byte("\xfemarker")
 // 1. The oracle has 0, 1 or both of the split's records, and the Raft group may have applied the split.
 func survivorOfSplit(t *testing.T, records int, applied bool) Survivor {
 	s := Survivor{Node: "a", State: openMemStore(t), Log: openMemStore(t), Record: &catalog.Cluster{
+		Version:  format.Version,
 		Revision: 1, Settings: catalog.DefaultClusterSettings(2),
 		Nodes:      []catalog.Node{{Name: "a", State: catalog.NodeActive, Generation: 1, DataDirID: "DIR"}},
 		RaftGroups: []catalog.RaftGroup{{Epoch: 1, Replicas: []catalog.Replica{{Node: "a", State: catalog.ReplicaActive}}}},

@@ -156,7 +156,6 @@ func TestConfiguredOptions(t *testing.T) {
 // TestUnknownPolicyHint checks that the hint lists auto, which the registry does not implement.
 func TestUnknownPolicyHint(t *testing.T) {
 	f := newFixture(t, nil)
-	f.catalog.change(func(next *catalog.Snapshot) { next.Cluster.Revision, next.Cluster.Version = 1, 12 })
 	_, err := f.Placement(context.Background(), table("", nil), "automatic", nil)
 	if e := pgerror.As(err); e == nil || !strings.Contains(e.Hint, "are: auto, colocate,") {
 		t.Errorf("placement automatic: got %#v, want a hint that lists auto", e)

@@ -68,15 +68,10 @@ func TestRebalance(t *testing.T) {
 	}
 }
 
-// TestBuiltinRebalancer checks that colocate needs format version 8, is static, and is called with its default budget.
+// TestBuiltinRebalancer checks that colocate is static and is called with its default budget.
 func TestBuiltinRebalancer(t *testing.T) {
 	f := newFixture(t, nil)
 	of := rooms()
-	f.catalog.change(func(next *catalog.Snapshot) { next.Cluster.Revision, next.Cluster.Version = 1, 7 })
-	if _, err := f.Placement(context.Background(), of, "colocate", nil); err == nil {
-		t.Error("colocate was accepted at format version 7")
-	}
-	f.catalog.change(func(next *catalog.Snapshot) { next.Cluster.Version = 8 })
 	placed, err := f.Placement(context.Background(), of, "colocate", nil)
 	if err != nil || !placed.Static {
 		t.Fatalf("got %+v, %v", placed, err)

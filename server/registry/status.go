@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/planner/status"
 	"github.com/ssmr/ssmr/plugins/placement"
 )
@@ -94,7 +93,7 @@ func (r *Registry) Statuses() []status.PlacementPolicy {
 	}
 	// The planner implements auto. A plugin that had the name earlier keeps it.
 	at, taken := slices.BinarySearchFunc(out, catalog.AutoPolicy, func(s status.PlacementPolicy, name string) int { return cmp.Compare(s.Name, name) })
-	if !taken && r.deps.Catalog.Catalog().Cluster.Has(format.AutoPlacement) {
+	if !taken {
 		out = slices.Insert(out, at, status.PlacementPolicy{Name: catalog.AutoPolicy, Kind: "builtin", Static: true, State: "ready"})
 	}
 	return out

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/lib/backoff"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
@@ -53,11 +52,6 @@ const (
 // It waits up to Config.StartTimeout for a plugin to start or restart.
 func (r *Registry) Placement(ctx context.Context, t *catalog.Table, policy string, options map[string]string) (catalog.Placement, error) {
 	if b := r.lookupBuiltin(policy); b != nil {
-		if policy == colocate.Name {
-			if err := r.deps.Catalog.Catalog().Cluster.Require(format.Rebalancing, "placement policy colocate"); err != nil {
-				return catalog.Placement{}, err
-			}
-		}
 		return r.builtinPlacement(b.policy, t, options)
 	}
 	err := r.validateWithPlugin(ctx, t, policy, options)

@@ -23,22 +23,22 @@ const (
 	MethodLeadership     uint16 = 0x034c // requests the Raft groups that a node leads
 )
 
-// MethodUsage requests the size and load of a node's replicas. It needs format.DatabaseAllocation.
+// MethodUsage requests the size and load of a node's replicas.
 const MethodUsage uint16 = 0x0342
 
-// MethodWallClock requests the time of a node's wall clock. It needs format.ChangeLog.
+// MethodWallClock requests the time of a node's wall clock.
 const MethodWallClock uint16 = 0x0343
 
-// MethodFreeSpace requests the free bytes on a node's disk, as a list that is empty if they are unknown. It needs format.ChangeLog.
+// MethodFreeSpace requests the free bytes on a node's disk, as a list that is empty if they are unknown.
 const MethodFreeSpace uint16 = 0x0348
 
-// MethodStatistics reads or resets a node's cumulative statistics. It needs format.ActivityCounters.
+// MethodStatistics reads or resets a node's cumulative statistics.
 const MethodStatistics uint16 = 0x0321
 
-// MethodLendSnapshot begins or renews the use of a snapshot that a node has exported. It needs format.ChangeLog.
+// MethodLendSnapshot begins or renews the use of a snapshot that a node has exported.
 const MethodLendSnapshot uint16 = 0x0370
 
-// These methods need format version 8.
+// These methods serve the samples of the workload, and rebalancing.
 const (
 	MethodSampleSize   uint16 = 0x0360 // requests the size of a node's samples of the workload
 	MethodSamplePage   uint16 = 0x0361 // requests a page of those samples

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/observe/workload"
 	"github.com/ssmr/ssmr/planner/status"
@@ -24,7 +23,6 @@ type Cluster struct {
 	Own *workload.Sampler
 
 	cluster *rpc.Peers
-	catalog func() *catalog.Snapshot
 }
 
 // New creates this node's sampler, and serves its samples to the other nodes.
@@ -36,14 +34,11 @@ func New(peers *rpc.Peers, catalog func() *catalog.Snapshot) *Cluster {
 		own.Reset()
 		return nil, nil
 	})
-	return &Cluster{Own: own, cluster: peers, catalog: catalog}
+	return &Cluster{Own: own, cluster: peers}
 }
 
-// peers returns the other nodes, or none if they may not take samples yet.
+// peers returns the other nodes.
 func (s *Cluster) peers() (peers []peerSamples) {
-	if !s.catalog().Cluster.Has(format.Rebalancing) {
-		return nil
-	}
 	for _, name := range s.cluster.Members.Peers() {
 		peers = append(peers, peerSamples{s.cluster, name})
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
@@ -174,7 +175,7 @@ func (w *world) bootstrap() {
 		partitions = append(partitions, catalog.Partition{ID: object.PartitionID(g.id), Replicas: []object.NodeID{"n1"}})
 	}
 	o := w.oracleGroup()
-	record := catalog.Cluster{Settings: catalog.ClusterSettings{Partitions: len(partitions) + w.plan.SlotSplits}}
+	record := catalog.Cluster{Version: format.Version, Settings: catalog.ClusterSettings{Partitions: len(partitions) + w.plan.SlotSplits}}
 	o.applyNow(oraclestate.EncodeCommand(&oraclestate.InitialiseCluster{Partitions: partitions, Cluster: record}))
 	machine := o.leader.machine.(*oraclestate.Machine)
 	create := func(spec *catalog.Table) *catalog.Table {

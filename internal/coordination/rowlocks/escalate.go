@@ -11,8 +11,7 @@ import (
 // rangeNameBytes is the length of a range name: table 0, which has no objects, then the range's table and its number.
 const rangeNameBytes = 4 + 4 + 8
 
-// RangeName returns the ID by which a transaction refers to one of its escalated ranges. It is part of the wire format, and
-// requires format.LockEscalation.
+// RangeName returns the ID by which a transaction refers to one of its escalated ranges. It is part of the wire format.
 func RangeName(table object.TableID, number uint64) object.ID {
 	return object.NewID(0, []byte(object.NewID(table, binary.BigEndian.AppendUint64(nil, number))))
 }

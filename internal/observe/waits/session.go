@@ -5,7 +5,7 @@ import "context"
 type sessionKey struct{}
 
 // WithSession returns a context whose lock waits are attributed to the session with the given process ID. Requests carry
-// the ID to other nodes, so the cluster must have format.WaitingSessions.
+// the ID to other nodes.
 func WithSession(ctx context.Context, pid uint32) context.Context {
 	return context.WithValue(ctx, sessionKey{}, pid)
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr/sqlfn"
@@ -27,6 +28,7 @@ type Catalog struct {
 // NewCatalog returns the catalog of an empty database named app.
 func NewCatalog() *Catalog {
 	s := &catalog.Snapshot{Partitions: []catalog.Partition{{ID: 1}, {ID: 2}}, Schemas: catalog.SystemSchemas()}
+	s.Cluster.Version = format.Supported().Max
 	return &Catalog{next: 100, Snapshot: s, Base: bind.Config{Catalog: s, PlacementPolicies: placementPolicies{s}, Database: "app",
 		Parse: dialect.Parse, Session: &sqlfn.Session{TransactionTime: 86400_000_000}}}
 }

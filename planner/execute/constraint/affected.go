@@ -75,7 +75,7 @@ func (ce *Enforcer) AffectedBy(t *catalog.Table, kind command.WriteKind, set []c
 		}
 	}
 	triggers := !t.TriggersDisabled && !ce.Settings.NoTriggers
-	c.Unchecked = !triggers && ce.Catalog().AllowsOrphans(t)
+	c.Unchecked = !triggers && t.AllowsOrphans()
 	watch := func(r catalog.ReferencingKey, fromParent bool) {
 		w := watchedKey{r, fromParent, !triggers}
 		if r.Key.Colocated && t.Grouped() && (rekeys || w.unchecked) && touches(w.columns(), rekeys) {

@@ -217,7 +217,7 @@ func (dx *executor) rewriteTable(ctx context.Context, a *plan.AlterTable, t *cat
 		return err
 	}
 	if insert, ok := p.Root.(*plan.Insert); ok {
-		insert.KeepsOrphans = !a.ValidatesFollowedKey && dx.Catalog().AllowsOrphans(t)
+		insert.KeepsOrphans = !a.ValidatesFollowedKey && t.AllowsOrphans()
 	}
 	spec := dx.StepSpec(dx.Tx, stmt.AsCurrentRoleAndTableOwner)
 	spec.Plan, spec.Purpose = p, stmt.TableRewrite

@@ -206,7 +206,7 @@ func (dx *executor) buildOnce(ctx context.Context, t *catalog.Table, own map[obj
 		return err
 	}
 	defer release()
-	_, err = dx.schema().AlterTable(context.WithoutCancel(ctx), dx.svc.underLock(descriptorChange(t, valid), mode))
+	_, err = dx.schema().AlterTable(context.WithoutCancel(ctx), underLock(descriptorChange(t, valid), mode))
 	return dx.finish(ctx, err)
 }
 

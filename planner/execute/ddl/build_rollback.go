@@ -128,7 +128,7 @@ func (svc *Service) tryRollBackBuild(ctx context.Context, a *addedConstraints) e
 	case !t.Holder.IsZero():
 		return routing.ErrSchemaChanged()
 	}
-	_, err := svc.deps.Schema.AlterTable(ctx, svc.underLock(descriptorChange(t, next), catalog.LockModeOfChange(t, next)))
+	_, err := svc.deps.Schema.AlterTable(ctx, underLock(descriptorChange(t, next), catalog.LockModeOfChange(t, next)))
 	return err
 }
 

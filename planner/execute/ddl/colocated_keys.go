@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/lockmode"
@@ -51,7 +50,7 @@ func (dx *executor) markRewrittenKey(ctx context.Context, ref keyRef) error {
 	snap := dx.Catalog()
 	child := snap.TableByOID(ref.table)
 	k := child.ForeignKeyByOID(ref.key)
-	if k == nil || !snap.Cluster.Has(format.ColocatedKeys) {
+	if k == nil {
 		return nil
 	}
 	colocated := child.CanColocate(k, snap.TableByOID(k.Parent))

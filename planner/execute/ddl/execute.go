@@ -183,7 +183,7 @@ func (dx *executor) alter(ctx context.Context, change catalog.TableChange, mode 
 		callCtx, stop = interrupt.WithGracePeriod(ctx, answerGrace)
 		defer stop()
 	}
-	t, err := dx.schema().AlterTable(callCtx, dx.svc.underLock(change, mode))
+	t, err := dx.schema().AlterTable(callCtx, underLock(change, mode))
 	return t, dx.finish(ctx, err)
 }
 

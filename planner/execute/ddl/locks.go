@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/lockmode"
 	"github.com/ssmr/ssmr/planner/execute/txn"
@@ -69,9 +68,7 @@ func (dx *executor) lockModeOf(a *plan.AlterTable) lockmode.Mode {
 }
 
 // underLock returns a change that leaves other transactions the access that a lock mode permits.
-func (svc *Service) underLock(change catalog.TableChange, mode lockmode.Mode) catalog.TableChange {
-	if svc.deps.Catalog.Catalog().Cluster.Has(format.TableLockModes) {
-		change.Keeps = catalog.AccessDuring(mode)
-	}
+func underLock(change catalog.TableChange, mode lockmode.Mode) catalog.TableChange {
+	change.Keeps = catalog.AccessDuring(mode)
 	return change
 }

@@ -6,5 +6,5 @@
 //		// The statement has had no effect, and runs on the session's node.
 //	}
 //
-// All messages need format.Delegation. DESIGN.md has the invariants.
+// DESIGN.md has the invariants.
 package delegation

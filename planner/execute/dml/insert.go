@@ -253,7 +253,7 @@ func (in *insertExecution) prepareCreate(ctx context.Context) error {
 // that their keys are known to be new and that no output is needed.
 func (in *insertExecution) canSkipEvaluation() bool {
 	return in.tx != nil && !in.tx.ReadOnly() && in.n.NewKeys() && in.Table.Placement.Static && !in.Table.Grouped() &&
-		!in.output.wanted && in.cmd.Conflict == command.ConflictFails && in.size < maxComputeBytes && !in.tx.Locks.ExceedsLimit(len(in.Items))
+		!in.output.wanted && in.cmd.Conflict == command.ConflictFails && in.size < maxComputeBytes
 }
 
 // createNew buffers the rows in the transaction without evaluating them (see canSkipEvaluation). It still locks

@@ -251,7 +251,7 @@ func (w *writeOperation) evaluateBatches(ctx context.Context, batches []routing.
 			return nil, err
 		}
 	}
-	if w.ranges.spans == nil && !w.skipsLocks(len(w.Items)) {
+	if w.ranges.spans == nil {
 		mode := w.cmd.Kind.WriteLock()
 		if len(batches) == 1 {
 			return w.evaluateLocking(ctx, batches[0], requests[0], mode)
@@ -259,9 +259,6 @@ func (w *writeOperation) evaluateBatches(ctx context.Context, batches []routing.
 		if _, err := w.tx.Locks.LockBatches(ctx, w.Items, batches, mode, w.evaluation.wait); err != nil {
 			return nil, err
 		}
-	}
-	if len(batches) == 1 && w.ranges.spans == nil { // several batches must all see the same snapshot
-		return w.evaluate(ctx, nil, batches[0], requests[0]), nil
 	}
 	if w.cmd.Home && !w.evaluation.needsSnapshot {
 		if answer, ok := w.evaluateAtHome(ctx, batches[0], requests[0]); ok {
@@ -290,16 +287,6 @@ func (w *writeOperation) evaluateBatches(ctx context.Context, batches []routing.
 		return nil, errLargeWrite
 	}
 	return slices.Concat(answers...), nil
-}
-
-// skipsLocks reports whether count objects are written without locks because of txn.MaxLocks. The delete of a key that foreign
-// keys may refer to always takes its locks (see txn.RowLocks.RelyForForeignKey).
-func (w *writeOperation) skipsLocks(count int) bool {
-	if !w.tx.Locks.ExceedsLimit(count) {
-		return false
-	}
-	rows := w.tx.Catalog().RowTable(w.Table.ID)
-	return w.cmd.Kind != command.Delete || rows == nil || len(rows.Referrers) == 0
 }
 
 // evaluateAtHome evaluates key ranges against the latest state of their home partition. This avoids a snapshot,
@@ -352,7 +339,7 @@ func (w *writeOperation) lockFound(ctx context.Context, answers []partitionEvalu
 			}
 		}
 	}
-	if len(missing.Items) == 0 || w.skipsLocks(len(missing.Items)) {
+	if len(missing.Items) == 0 {
 		return false, nil
 	}
 	batches, err := missing.Batches(ctx, nil, routing.MaxLockTargets)

@@ -21,7 +21,7 @@ import (
 // already relied on the lock must then restart. If it is its own transaction, it would lose the new lock, so it keeps the row.
 func (w *writeOperation) lockChangedKeys(ctx context.Context, answers []partitionEvaluation, since int) (again bool, err error) {
 	ids, found, err := w.rowsWithChangedKeys(ctx, answers)
-	if err != nil || len(ids) == 0 || w.skipsLocks(len(ids)) {
+	if err != nil || len(ids) == 0 {
 		return false, err
 	}
 	locks := &w.tx.Locks

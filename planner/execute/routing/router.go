@@ -82,7 +82,7 @@ func (rt *Router) AwaitLayout(ctx context.Context, layout object.PartitionID) er
 // InstallDescriptor sends a table's descriptor to a partition. If it is unknown whether the partition installed the
 // descriptor, the error is restartable rather than 40003, because the statement itself has had no effect.
 func (rt *Router) InstallDescriptor(ctx context.Context, p object.PartitionID, t *catalog.Table) error {
-	_, err := rt.partitions.Execute(ctx, p, command.NewInstallTable(t, &rt.catalog.Catalog().Cluster))
+	_, err := rt.partitions.Execute(ctx, p, command.NewInstallTable(t))
 	if pgerror.HasCode(err, pgerror.StatementCompletionUnknown) && ctx.Err() == nil {
 		return MarkRestartable(ErrRetryBudgetExhausted("it has not received the table's descriptor"))
 	}

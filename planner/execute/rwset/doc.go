@@ -4,7 +4,7 @@
 //	f := rwset.New(64 << 20)
 //	ok := f.UseTable(table) // false if the table's descriptor has changed
 //	checks, since, err := f.ChecksForObjects(ctx, partition, targets) // send these with the read
-//	overlay, err := f.OverlayFor(ctx, table, read, true) // the transaction's own writes; see RangeOverlay
+//	overlay, err := f.OverlayFor(ctx, table, read)       // the transaction's own writes; see RangeOverlay
 //	f.RecordChanges(partition, &response.Changes)
 //	ok = f.Read(id, location, revision, used) // false on a conflict
 //	ok = f.IsConsistent(catalogVersion) // if false, validate in the other partitions

@@ -17,8 +17,6 @@ type SpillOptions struct {
 	File *spill.TempFile
 	// KeepReads is true if the transaction validates its reads. Otherwise the entries without a write are dropped.
 	KeepReads bool
-	// OnlyInserts keeps updates and deletes in memory.
-	OnlyInserts bool
 	// Inserted is called for each evicted object that the transaction has created.
 	Inserted func(object.ID)
 }
@@ -74,7 +72,7 @@ func (f *ReadWriteSet) chooseEvicted(opts SpillOptions) {
 		case f.tables[o.ID.Table()].Placement.Replicated:
 			o.evicted = false
 		default:
-			o.evicted = !opts.OnlyInserts || o.Revision == 0 && o.Kind == command.EffectPut
+			o.evicted = true
 		}
 		add(o, o.bytes())
 	}

@@ -47,9 +47,9 @@ const (
 	minListedMatches, maxListedMatches = 256, 1 << 16
 )
 
-// OverlayFor returns the overlay for a read of key ranges, or for a Write that is described as one. If partial is
-// false, the overlay is never partial. The caller must have loaded the spilled writes that can affect the read.
-func (f *ReadWriteSet) OverlayFor(ctx context.Context, t *catalog.Table, read *command.Read, partial bool) (*RangeOverlay, error) {
+// OverlayFor returns the overlay for a read of key ranges, or for a Write that is described as one. The caller
+// must have loaded the spilled writes that can affect the read.
+func (f *ReadWriteSet) OverlayFor(ctx context.Context, t *catalog.Table, read *command.Read) (*RangeOverlay, error) {
 	w := f.written[t.ID]
 	if w == nil {
 		return nil, nil
@@ -65,7 +65,7 @@ func (f *ReadWriteSet) OverlayFor(ctx context.Context, t *catalog.Table, read *c
 	if errors.Is(err, errNoIndex) {
 		return v, nil
 	}
-	if v.selected, v.partial = found, partial && len(found) <= maxListedMatches; v.partial && err == nil && read.Limit > 0 {
+	if v.selected, v.partial = found, len(found) <= maxListedMatches; v.partial && err == nil && read.Limit > 0 {
 		v.repeated = f.repeatedReadOf(w, read)
 	}
 	return v, err

@@ -252,7 +252,7 @@ func compare(t *testing.T, f *ReadWriteSet, m *model, when string) {
 	}
 	for p := object.PartitionID(1); p <= 3; p++ {
 		var view command.StateView
-		overlay, _ := f.OverlayFor(context.Background(), &catalog.Table{ID: 7}, &command.Read{Spans: all(), Limit: -1}, true)
+		overlay, _ := f.OverlayFor(context.Background(), &catalog.Table{ID: 7}, &command.Read{Spans: all(), Limit: -1})
 		_ = overlay.Fill(context.Background(), &view, p, p == 0, 1)
 		over := view.Overlay
 		if len(over) != len(m.now) || !slices.IsSortedFunc(over, func(a, b command.OverlayObject) int { return strings.Compare(string(a.ID), string(b.ID)) }) {

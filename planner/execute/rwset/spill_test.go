@@ -89,7 +89,7 @@ func (p *twins) overlay(f *ReadWriteSet, reverse bool) any {
 		rest, err = f.LoadWindow(p.t.Context(), 7, rest, 500, reverse)
 	}
 	var view command.StateView
-	overlay, _ := f.OverlayFor(p.t.Context(), f.Table(7), &command.Read{Spans: all(), Limit: -1}, false)
+	overlay, _ := f.OverlayFor(p.t.Context(), f.Table(7), &command.Read{Spans: all(), Limit: -1})
 	err = errors.Join(err, overlay.Fill(p.t.Context(), &view, 1, true, 1))
 	return []any{view.Overlay, err}
 }
@@ -122,10 +122,10 @@ func TestSpillingIsInvisible(t *testing.T) {
 	for seed := range uint64(48) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			p := &twins{t: t, rnd: rand.New(rand.NewPCG(seed, 0)), sets: [2]*ReadWriteSet{newReadWriteSet(), newReadWriteSet()}}
-			p.opts = SpillOptions{File: tempFile(t, 1<<30), KeepReads: seed%2 == 1, OnlyInserts: seed%3 == 2, Inserted: func(object.ID) {}}
+			p.opts = SpillOptions{File: tempFile(t, 1<<30), KeepReads: seed%2 == 1, Inserted: func(object.ID) {}}
 			p.play(min(int(seed/6), 1))
 			p.compare("commit", p.committed)
-			p.opts.KeepReads, p.opts.OnlyInserts = false, false
+			p.opts.KeepReads = false
 			if f := p.sets[1]; f.Spill(t.Context(), p.opts) != nil || f.Bytes() != 0 || f.Writes() != 0 {
 				t.Errorf("%d bytes and %d writes remain in memory", f.Bytes(), f.Writes())
 			}

@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/planner/execute/operator"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -14,7 +13,7 @@ import (
 
 // trimOf returns the columns that a range scan needs only for its first rows. A merge looks one row ahead.
 func (sc *Scanner) trimOf(s *plan.Scan) command.ReadTrim {
-	if len(s.Program.OrderKey) == 0 || !sc.svc.deps.Catalog.Catalog().Cluster.Has(format.TrimmedReads) {
+	if len(s.Program.OrderKey) == 0 {
 		return command.ReadTrim{}
 	}
 	return command.ReadTrim{After: plan.TableOrderRows + 1, Columns: len(s.Program.OrderKey)}

@@ -238,7 +238,7 @@ func (sc *Scanner) ReadByIDs(ctx context.Context, t *catalog.Table, columns []in
 func (sc *Scanner) CheckKeys(ctx context.Context, t *catalog.Table, columns []int, ids []object.ID, wait command.LockWaitPolicy) (map[object.ID][]datum.Datum, error) {
 	locks, reads := &sc.Tx.Locks, sc.Tx.ReadWriteSet()
 	locked, read := locks.Count(), reads.Mark()
-	existing, err := sc.LockAndRead(ctx, t, columns, ids, locks.UniqueCheckMode(), wait)
+	existing, err := sc.LockAndRead(ctx, t, columns, ids, command.ForUniqueCheck, wait)
 	if err != nil {
 		return nil, err
 	}

@@ -29,6 +29,7 @@ var errYield = errors.New("yielding to other transactions")
 // Transactions that arrive later are blocked until withdraw is called. While Acquire is still waiting, it periodically lets
 // them pass, because a holder may be waiting for one of them.
 func (u *Locks) Acquire(ctx context.Context, r Request, announce AnnounceFunc, lockRows func(context.Context) error) (withdraw func(), err error) {
+	r.Queues = true
 	r.unannounced = true
 	defer u.enqueue(ctx, &r)()
 	defer waits.Begin(ctx, waits.TableLock).End()
@@ -64,10 +65,7 @@ func (a *acquisition) run(ctx context.Context) (err error) {
 	check := time.Now().Add(deadlockCheckDelay)
 	for n, pause := 1, time.Millisecond; ; n, pause = n+1, min(2*pause, maxRetryPause) {
 		var holders []object.TransactionID
-		var blocker *receivedClaim
-		if a.r.Queues {
-			blocker = a.u.findBlocker(a.r)
-		}
+		blocker := a.u.findBlocker(a.r)
 		if n > 1 || blocker != nil || a.r.Concurrently {
 			holders = a.queue(ctx)
 		}
@@ -100,9 +98,8 @@ func (a *acquisition) run(ctx context.Context) (err error) {
 // queue announces that the request is waiting, and returns the holders of conflicting locks.
 func (a *acquisition) queue(ctx context.Context) []object.TransactionID {
 	claim := a.claim
-	if claim.Shuts = !a.schedule.ShouldYield(); a.r.Queues {
-		claim.Since = a.r.since
-	}
+	claim.Shuts = !a.schedule.ShouldYield()
+	claim.Since = a.r.since
 	if !a.r.Concurrently {
 		return a.send(ctx, claim)
 	}

@@ -21,8 +21,7 @@ type Lock struct {
 // from one counter.
 func OnObject(oid object.OID, mode lockmode.Mode) Lock { return Lock{object.TableID(oid), mode} }
 
-// Claim notifies a node that a transaction wants or holds locks. Modes, Since and Explicit require
-// format.TableLockModes.
+// Claim notifies a node that a transaction wants or holds locks.
 type Claim struct {
 	By     object.TransactionID `json:"by"`
 	Tables []object.TableID     `json:"tables"`

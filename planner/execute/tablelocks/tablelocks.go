@@ -81,8 +81,7 @@ type Request struct {
 	Epoch int
 	// NoWait makes the request fail with ErrNotAvailable instead of waiting.
 	NoWait bool
-	// Queues lets Acquire use Claim.Since, so that requests are granted in order of arrival. It also makes a statement
-	// outside a transaction queue behind a schema change.
+	// Queues makes a statement outside a transaction queue behind a schema change. Acquire implies it.
 	Queues bool
 	// Explicit is the same as in Claim.
 	Explicit bool

@@ -7,7 +7,6 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/index"
 	"github.com/ssmr/ssmr/internal/sql/lockmode"
@@ -56,17 +55,14 @@ func (c *bulkCommit) tableOf(s command.Span) *catalog.Table {
 	return c.tx.readWriteSet.Table(s.Start.Table())
 }
 
-// lock reserves the memory for sending the writes. It also locks their key ranges if the bulk load cannot be sparse. A
-// transaction that changes the schema locks all its writes, because it must not wait for row locks during its commit.
+// lock reserves the memory for sending the writes. A transaction that changes the schema also locks all its writes,
+// because it must not wait for row locks during its commit.
 func (c *bulkCommit) lock(ctx context.Context) (err error) {
 	t := c.tx
 	if err := t.held.Add(ctx, StreamBytes); err != nil {
 		return err
 	}
-	switch {
-	case !t.mgr.hasBulkWrites():
-		return t.Locks.LockEverywhere(ctx, c.spans, command.ForUpdate, c.tables...)
-	case !t.ChangesSchema() || t.Schema.catalogTxn.CancelsOut():
+	if !t.ChangesSchema() || t.Schema.catalogTxn.CancelsOut() {
 		return nil
 	}
 	t.Locks.unmarkInserted()
@@ -164,7 +160,7 @@ func (c *bulkCommit) attach(ctx context.Context, whole *command.Transaction, fai
 			}
 		}
 	}
-	whole.BulkLoad = &command.BulkLoad{Spans: c.spans, DefersIndexes: snap.Cluster.Has(format.IndexLoads), Stream: func(stage command.StageFunc) error {
+	whole.BulkLoad = &command.BulkLoad{Spans: c.spans, DefersIndexes: true, Sparse: true, Stream: func(stage command.StageFunc) error {
 		var lost error
 		err := c.stream(ctx, func(parts []command.ParticipantPart) (votes []*command.Vote, _ error) {
 			for i := range parts {
@@ -183,7 +179,7 @@ func (c *bulkCommit) attach(ctx context.Context, whole *command.Transaction, fai
 		}
 		return err
 	}}
-	whole.BulkLoad.Sparse, whole.BulkLoad.LockTimeout = snap.Cluster.Has(format.BulkWrites), c.tx.Locks.timeout
+	whole.BulkLoad.LockTimeout = c.tx.Locks.timeout
 }
 
 // await waits until the partitions know of the commit. It probes each partition with a read, and gives up if a

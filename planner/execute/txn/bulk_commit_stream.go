@@ -93,9 +93,6 @@ type partitionEffects struct {
 
 // add appends rows to the batch.
 func (b *bulkLoadBatch) add(ctx context.Context, rows []spilled.Row) error {
-	if !b.t.mgr.hasBulkWrites() { // these objects were created and deleted again
-		rows = slices.DeleteFunc(rows, func(r spilled.Row) bool { return r.Row == nil })
-	}
 	if !b.table.Placement.Static {
 		return b.route(ctx, rows)
 	}

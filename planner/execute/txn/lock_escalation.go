@@ -8,7 +8,6 @@ import (
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/coordination/rowlocks"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/planner/execute/delegation"
 	"github.com/ssmr/ssmr/planner/execute/routing"
@@ -32,10 +31,6 @@ type lockClass struct {
 	mode      command.RowLockMode
 	savepoint int  // the number of separate savepoints that precede the locks
 	inserted  bool // the locks are released instead
-}
-
-func (l *RowLocks) canEscalate() bool {
-	return l.tx.mgr.deps.Catalog.Catalog().Cluster.Has(format.LockEscalation)
 }
 
 // BatchSize returns the number of rows that a large statement should lock between calls of Escalate.
@@ -67,7 +62,7 @@ func (l *RowLocks) unmarkInserted() {
 // Savepoints and the results of Count remain valid. HoldsIn is false for the replaced locks, which can be requested again.
 func (l *RowLocks) Escalate(ctx context.Context) error {
 	limit := l.tx.mgr.cfg.RowLocks
-	if len(l.objects) <= max(limit, l.escalation.remaining+limit/2) || !l.canEscalate() {
+	if len(l.objects) <= max(limit, l.escalation.remaining+limit/2) {
 		return nil
 	}
 	if l.tx.opts.DelegatedCommit != nil {

@@ -63,14 +63,12 @@ type tableRange struct {
 }
 
 // rangeMode returns the range lock that enforces a table lock in the partitions, or 0 if it needs none.
-func (mgr *Manager) rangeMode(mode lockmode.Mode) command.RowLockMode {
+func rangeMode(mode lockmode.Mode) command.RowLockMode {
 	switch {
 	case mode < lockmode.Share:
 		return 0
-	case mode < lockmode.Exclusive && mgr.hasLockModes():
+	case mode < lockmode.Exclusive:
 		return command.BlockWrites
-	case mode == lockmode.Share:
-		return command.ForShare
 	}
 	return command.ForUpdate
 }
@@ -99,7 +97,7 @@ func copiesOf(tables []TableLock) (copies []TableLock) {
 func (tl *TableLocks) lockRanges(ctx context.Context, parts []object.PartitionID, tables []TableLock) error {
 	spans := make(map[command.RowLockMode][]command.Span)
 	for _, l := range tables {
-		if mode := tl.tx.mgr.rangeMode(l.Mode); mode != 0 {
+		if mode := rangeMode(l.Mode); mode != 0 {
 			spans[mode] = append(spans[mode], command.TableSpan(l.Table.ID))
 		}
 	}

@@ -6,7 +6,6 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/execute/routing"
@@ -334,5 +333,5 @@ func (t *Transaction) OverlayFor(ctx context.Context, table *catalog.Table, read
 	if !t.readWriteSet.Wrote(table.ID) {
 		return nil, nil
 	}
-	return t.readWriteSet.OverlayFor(ctx, table, read, t.mgr.deps.Catalog.Catalog().Cluster.Has(format.PartialOverlays))
+	return t.readWriteSet.OverlayFor(ctx, table, read)
 }

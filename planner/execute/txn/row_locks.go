@@ -12,7 +12,6 @@ import (
 	"github.com/ssmr/ssmr/internal/coordination/rowlocks"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
-	"github.com/ssmr/ssmr/internal/testhooks/inject"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -381,13 +380,6 @@ func (l *RowLocks) stillHeld(ctx context.Context) (bool, error) {
 func (l *RowLocks) has(id object.ID, mode command.RowLockMode) bool {
 	held := l.objects[id].mode
 	return held != 0 && held.Stronger(mode) == held
-}
-
-// ExceedsLimit reports whether locking count additional objects would exceed MaxLocks. If so, the objects must be
-// written without locks. READ COMMITTED and replayed transactions have no limit, and none has with
-// format.LockEscalation.
-func (l *RowLocks) ExceedsLimit(count int) bool {
-	return len(l.objects)+count > inject.Shrink(inject.LockCounts, MaxLocks, 8) && l.tx.ValidatesReads() && !l.tx.opts.Replay && !l.canEscalate()
 }
 
 // bytes returns the approximate memory of the locks beyond MaxLocks, on this node and on the leaders.

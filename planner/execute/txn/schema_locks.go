@@ -8,7 +8,6 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/lockmode"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -34,12 +33,8 @@ type LockWait struct {
 // nil, the locks last until it ends. Nil tables are ignored.
 func (mgr *Manager) LockForSchemaChange(ctx context.Context, tx *Transaction, wait LockWait, tables []TableLock, objects ...object.OID) (release func(), err error) {
 	locks := append(mgr.sequencesToLock(tx, objects...), mgr.schemasToLock(tx, lockmode.AccessExclusive, objects...)...)
-	hasModes := mgr.hasLockModes()
 	var wanted []TableLock
 	for _, l := range tables {
-		if !hasModes {
-			l.Mode = lockmode.AccessExclusive
-		}
 		if l.Table != nil && (tx == nil || tx.Tables.lacks(l)) {
 			wanted, locks = append(wanted, l), append(locks, tablelocks.Lock{Table: l.Table.ID, Mode: l.Mode})
 		}
@@ -95,9 +90,6 @@ func (mgr *Manager) LockSchema(ctx context.Context, tx *Transaction, timeout tim
 // schemasToLock returns the missing locks for those objects that are schemas which other sessions can use at present.
 func (mgr *Manager) schemasToLock(tx *Transaction, mode lockmode.Mode, objects ...object.OID) (locks []tablelocks.Lock) {
 	snap := mgr.deps.Catalog.Catalog()
-	if !snap.Cluster.Has(format.SchemaGroups) {
-		return nil
-	}
 	for _, oid := range objects {
 		if l := tablelocks.OnObject(oid, mode); snap.SchemaByID(oid) != nil && !snap.TemporarySchema(oid) && (tx == nil || !tx.Tables.holds(l)) {
 			locks = append(locks, l)

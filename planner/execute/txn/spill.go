@@ -6,7 +6,6 @@ import (
 	"errors"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/resource/memory"
 	"github.com/ssmr/ssmr/internal/testhooks/inject"
@@ -49,9 +48,7 @@ func (t *Transaction) SpillIfLarge(ctx context.Context) error {
 func (t *Transaction) EvictIfLarge(ctx context.Context) error {
 	set := t.readWriteSet
 	if t.mustEvict() {
-		err := set.Spill(ctx, rwset.SpillOptions{
-			File: t.TempFile(), KeepReads: t.ValidatesReads(), OnlyInserts: !t.mgr.hasBulkWrites(), Inserted: t.Locks.markInserted,
-		})
+		err := set.Spill(ctx, rwset.SpillOptions{File: t.TempFile(), KeepReads: t.ValidatesReads(), Inserted: t.Locks.markInserted})
 		if err != nil {
 			return err
 		}
@@ -64,10 +61,6 @@ func (t *Transaction) EvictIfLarge(ctx context.Context) error {
 		return err
 	}
 	return t.ChargeMemory(ctx)
-}
-
-func (mgr *Manager) hasBulkWrites() bool {
-	return mgr.deps.Catalog.Catalog().Cluster.Has(format.BulkWrites)
 }
 
 func (t *Transaction) mustEvict() bool {

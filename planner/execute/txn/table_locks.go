@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/lib/backoff"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/observe/waits"
@@ -235,9 +234,6 @@ func (t *Transaction) LockTables(ctx context.Context, l *plan.LockTable) error {
 	return nil
 }
 
-// noWaitTimeout is how long LOCK TABLE ... NOWAIT waits without format.TableLockModes: just long enough for the request itself.
-const noWaitTimeout = 100 * time.Millisecond
-
 // lockExplicitly locks a table as LOCK TABLE does.
 func (tl *TableLocks) lockExplicitly(ctx context.Context, table *catalog.Table, mode lockmode.Mode, noWait bool) error {
 	t := tl.tx
@@ -249,17 +245,6 @@ func (tl *TableLocks) lockExplicitly(ctx context.Context, table *catalog.Table, 
 		return t.mgr.tableLocks.Use(ctx, r)
 	}
 	t.Locks.clientRelies = true
-	if !t.mgr.hasLockModes() { // only the range locks block other transactions
-		if noWait {
-			ctx, stop = context.WithTimeoutCause(ctx, noWaitTimeout, tablelocks.ErrNotAvailable)
-			defer stop()
-		}
-		r.Locks[0].Mode = lockmode.AccessShare
-		if err := t.mgr.tableLocks.Use(ctx, r); err != nil {
-			return err
-		}
-		return tl.lockRows(ctx, wanted)
-	}
 	if tl.holds(r.Locks[0]) {
 		return nil
 	}
@@ -276,14 +261,10 @@ func (tl *TableLocks) acquireAndRetain(ctx context.Context, r tablelocks.Request
 	return err
 }
 
-func (mgr *Manager) hasLockModes() bool {
-	return mgr.deps.Catalog.Catalog().Cluster.Has(format.TableLockModes)
-}
-
 // acquire calls tablelocks.Locks.Acquire.
 func (tl *TableLocks) acquire(ctx context.Context, r tablelocks.Request, tables []TableLock, lockRows func(context.Context, []TableLock) error) (withdraw func(), err error) {
 	mgr := tl.tx.mgr
-	r.Queues, r.Session = mgr.hasLockModes(), waits.Session(ctx)
+	r.Session = waits.Session(ctx)
 	return mgr.tableLocks.Acquire(ctx, r, mgr.announceClaim, func(attemptCtx context.Context) error {
 		err := lockRows(attemptCtx, tables)
 		if err != nil && attemptCtx.Err() != nil { // one attempt may be too short to detect a missing leader
@@ -330,7 +311,7 @@ func (tl *TableLocks) rollbackTo(savepoints int) {
 	snap := t.mgr.deps.Catalog.Catalog()
 	stays := func(id object.TableID) bool {
 		table := snap.Tables.Get(id)
-		return table != nil && (table.Holder == t.Locks.owner || tl.writtenByRange[id] || !snap.Cluster.Has(format.TableLockModes))
+		return table != nil && (table.Holder == t.Locks.owner || tl.writtenByRange[id])
 	}
 	tl.unlockRows(epoch, stays)
 	t.mgr.tableLocks.RollBack(t.Locks.owner, epoch, func(l tablelocks.Lock) (lockmode.Mode, bool) {

@@ -20,6 +20,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/format"
+	"github.com/ssmr/ssmr/internal/hlc"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
 	"github.com/ssmr/ssmr/internal/storage"
@@ -42,6 +43,9 @@ type Cluster struct {
 	// ChunkBytes replaces the chunk size of every read. The default is 1 KiB, so that small tables need cursors too. A
 	// chunk has at least one row.
 	ChunkBytes int
+	// DefaultPlacement is the value for planner.Config and bind.Config. It is empty, for the product's default, unless
+	// NewDistributed started the cluster.
+	DefaultPlacement string
 
 	t            testing.TB
 	oracle       *state.Machine
@@ -53,6 +57,7 @@ type Cluster struct {
 
 	stepHook            atomic.Pointer[Hook]
 	snapshots, compared atomic.Int64
+	reached             partitionSet // the partitions that have received reads, writes or moves
 
 	mu       sync.Mutex                    // guards the fields below
 	lagging  *catalog.Snapshot             // the node's catalog while it lags, or nil
@@ -62,7 +67,7 @@ type Cluster struct {
 	missing  missingDescriptors
 }
 
-// New starts a cluster with the given number of partitions and the oldest supported format version. It stops when the
+// New starts a cluster with the given number of partitions and the current format version. It stops when the
 // test ends, or at Close.
 func New(t testing.TB, count int) *Cluster {
 	t.Helper()
@@ -71,6 +76,7 @@ func New(t testing.TB, count int) *Cluster {
 		stale: make(map[object.ID]object.Location), paused: make(map[object.ID]*pausedMove),
 	}
 	w.Policies.w = w
+	w.network.clock.Synchronize(time.Now())
 	t.Cleanup(w.Close)
 	if err := w.start(count); err != nil {
 		t.Fatalf("could not start the cluster: %v", err)
@@ -164,7 +170,7 @@ func (w *Cluster) startOracle(group *replication.RaftGroup, layout []catalog.Par
 	}
 	client.SetLocal(service)
 	err = client.Initialise(context.Background(), layout, catalog.Cluster{
-		Revision: 1, Version: format.MinVersion, Settings: catalog.DefaultClusterSettings(len(layout)),
+		Revision: 1, Version: format.Version, Settings: catalog.DefaultClusterSettings(len(layout)),
 		Nodes:      []catalog.Node{{Name: node, Address: "127.0.0.1:7000", State: catalog.NodeActive, MinVersion: format.MinVersion, MaxVersion: format.Version}},
 		RaftGroups: []catalog.RaftGroup{{Epoch: 1, Replicas: []catalog.Replica{{Node: node, State: catalog.ReplicaActive}}}},
 	})
@@ -209,26 +215,16 @@ func (w *Cluster) Dependencies() execute.Dependencies {
 	}
 }
 
-// UseNewestFormat gives the cluster the newest format version, so that it accepts every statement.
-func (w *Cluster) UseNewestFormat() *Cluster { return w.useFormat(format.Version) }
-
-// UsePlacementFormat gives the cluster the format version that added following tables and reference tables.
-func (w *Cluster) UsePlacementFormat() { w.useFormat(format.FollowingTables.Version()) }
-
-func (w *Cluster) useFormat(version int) *Cluster {
-	w.check(w.UpdateCluster(context.Background(), func(_ *catalog.Snapshot, next *catalog.Cluster) error {
-		next.Version = version
-		return nil
-	}))
-	return w
-}
-
 // loopback is the network of a node without peers. It has no streams, because the oracle's client opens the local one
 // itself.
-type loopback struct{ handlers sync.Map }
+type loopback struct {
+	handlers sync.Map
+	clock    hlc.Clock
+}
 
 type handler = func(context.Context, object.NodeID, []byte) ([]byte, error)
 
+func (l *loopback) Clock() *hlc.Clock                                                 { return &l.clock }
 func (*loopback) Node() object.NodeID                                                 { return node }
 func (l *loopback) Handle(method uint16, h handler)                                   { l.handlers.Store(method, h) }
 func (l *loopback) HandleCritical(method uint16, h handler)                           { l.Handle(method, h) }

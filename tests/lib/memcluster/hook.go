@@ -49,6 +49,7 @@ func hooked[T any](w *Cluster, before, after string, p object.PartitionID, call 
 
 // Write has the steps "write" and "written".
 func (w *Cluster) Write(ctx context.Context, p object.PartitionID, cmd *command.Write) (*command.Result, error) {
+	w.reached.add(p)
 	return hooked(w, "write", "written", p, func() (*command.Result, error) {
 		if r := w.withheld().reject(p, cmd.Table); r != nil {
 			return &command.Result{Rejection: r}, nil
@@ -74,6 +75,7 @@ type reader interface {
 }
 
 func (w *Cluster) read(ctx context.Context, from reader, missing func() missingDescriptors, p object.PartitionID, r *command.Read) (*command.ReadChunk, error) {
+	w.reached.add(p)
 	return hooked(w, "read", "answered", p, func() (*command.ReadChunk, error) {
 		if locked, err := w.lockAhead(ctx, p, r.View.Lock, r.Targets); err != nil {
 			return nil, err
@@ -91,6 +93,7 @@ func (w *Cluster) read(ctx context.Context, from reader, missing func() missingD
 }
 
 func (w *Cluster) evaluate(ctx context.Context, from reader, missing func() missingDescriptors, p object.PartitionID, e *command.EvaluateRequest) (*command.EvaluateResult, error) {
+	w.reached.add(p)
 	return hooked(w, "evaluate", "", p, func() (*command.EvaluateResult, error) {
 		if locked, err := w.lockAhead(ctx, p, e.View.Lock, e.Write.Targets); err != nil {
 			return nil, err
@@ -176,6 +179,7 @@ func (w *Cluster) transact(t *command.Transaction, commit func() ([]*command.Vot
 			return votes, nil
 		}
 		for i := range t.Parts {
+			w.reached.add(t.Parts[i].Partition)
 			w.countCompared(&t.Parts[i].Part)
 		}
 		return commit()
@@ -239,6 +243,7 @@ func (s *snapshot) Close() {
 
 // Move has the step "move".
 func (w *Cluster) Move(ctx context.Context, r catalog.MoveRequest) ([]catalog.MoveResult, error) {
+	w.reached.add(r.To)
 	return hooked(w, "move", "", r.To, func() ([]catalog.MoveResult, error) {
 		defer w.forgetStale(r.IDs...)
 		return w.Cache.Move(ctx, r)

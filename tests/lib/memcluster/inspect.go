@@ -120,20 +120,10 @@ func (w *Cluster) locks() (held []partitions.Lock, committing bool) {
 	return held, len(held) < len(all)
 }
 
-// AwaitCommits waits until no two-phase commit is in flight. The second phase of one continues after its statement has returned.
-func (w *Cluster) AwaitCommits() {
-	w.check(poll.Retry(poll.Timeout, func() error {
-		if _, committing := w.locks(); committing {
-			return errors.New("a two-phase commit has not ended")
-		}
-		return nil
-	}))
-}
-
 // settledStatus returns the status of the partitions after the two-phase commits in flight have ended, so that sizes,
 // and the plans that depend on them, are reproducible.
 func (w *Cluster) settledStatus() []partitions.Status {
-	w.AwaitCommits()
+	w.await(w.pendingCommit)
 	return w.service.Status()
 }
 
