@@ -464,7 +464,12 @@ func (b *Batch) CommitAsync() error {
 }
 
 // Wait blocks until the writes of CommitAsync are durable. After an error, the store has failed.
-func (b *Batch) Wait() error { return b.space.store.waitForSync(b.b) }
+func (b *Batch) Wait() error {
+	if err := b.space.store.waitForSync(b.b); err != nil {
+		return err
+	}
+	return b.space.store.passSyncGate()
+}
 
 // checkCommittable returns an error if the batch cannot be committed.
 func (b *Batch) checkCommittable() error {

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -50,10 +51,9 @@ type Store struct {
 	opts Options
 	dir  string
 
-	// closeMu is read-locked by every operation and write-locked by Close.
-	closeMu sync.RWMutex
-	closed  bool // guarded by closeMu
-	handles atomic.Int64
+	closed     atomic.Bool
+	operations atomic.Int64 // between enter and leave
+	handles    atomic.Int64
 
 	writeStalls  atomic.Int64
 	stalledSince atomic.Pointer[time.Time] // nil unless writes are stalled
@@ -62,6 +62,8 @@ type Store struct {
 	failOnce sync.Once
 	failed   chan struct{}
 	failure  error // written before failed is closed
+	// stuck is closed after a failure inside Pebble, whose operations may then never return.
+	stuck chan struct{}
 
 	mu     sync.Mutex // guards spaces
 	spaces map[object.RaftGroupID]*Space
@@ -81,7 +83,7 @@ func Open(dir string, opts Options) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Store{opts: opts, dir: dir, failed: make(chan struct{}), spaces: make(map[object.RaftGroupID]*Space)}
+	s := &Store{opts: opts, dir: dir, failed: make(chan struct{}), stuck: make(chan struct{}), spaces: make(map[object.RaftGroupID]*Space)}
 	s.syncs = newSyncQueue(s.syncNow)
 	if err := opts.FS.MkdirAll(dir, 0o755); err != nil {
 		return nil, fmt.Errorf("storage: %w", err)
@@ -264,6 +266,9 @@ func (s *Store) fail(err error) {
 	s.failOnce.Do(func() {
 		s.failure = fmt.Errorf("storage: %s has failed: %w", s.dir, err)
 		close(s.failed)
+		if !errors.Is(err, errSyncRejected) {
+			close(s.stuck)
+		}
 		s.opts.Logger.Error("store has failed; the process must be restarted", "dir", s.dir, "error", err)
 	})
 }
@@ -271,19 +276,19 @@ func (s *Store) fail(err error) {
 // enter begins an operation, and keeps the store from closing until leave is called. The caller must call leave
 // unless enter returns an error.
 func (s *Store) enter() error {
-	s.closeMu.RLock()
-	if s.closed {
-		s.closeMu.RUnlock()
+	s.operations.Add(1) // first, so that either Close sees the operation or the operation sees closed
+	if s.closed.Load() {
+		s.leave()
 		return ErrClosed
 	}
 	if err := s.Err(); err != nil {
-		s.closeMu.RUnlock()
+		s.leave()
 		return err
 	}
 	return nil
 }
 
-func (s *Store) leave() { s.closeMu.RUnlock() }
+func (s *Store) leave() { s.operations.Add(-1) }
 
 // Close waits for running operations and for open iterators, snapshots and batches. It then drains the write buffers
 // and closes Pebble, without flushing the memtables. If an iterator, snapshot or batch is still open after
@@ -292,30 +297,36 @@ func (s *Store) leave() { s.closeMu.RUnlock() }
 // Close is idempotent. If the store has failed, or fails during Close, Close returns that error without waiting for
 // the database to be closed.
 func (s *Store) Close() error {
-	if err := s.Err(); err != nil {
-		return err // operations may be stuck in the failed store
+	if s.isStuck() || s.closed.Swap(true) {
+		return s.Err()
 	}
 	closed := make(chan error, 1)
-	go func() {
-		if !s.markClosed() { // this can also block on a stuck operation
-			closed <- nil
-			return
-		}
-		closed <- s.finishClose()
-	}()
+	go func() { closed <- s.finishClose() }()
 	select {
 	case err := <-closed:
-		return err
-	case <-s.failed:
+		return cmp.Or(s.Err(), err)
+	case <-s.stuck:
 		return s.Err()
+	}
+}
+
+func (s *Store) isStuck() bool {
+	select {
+	case <-s.stuck:
+		return true
+	default:
+		return false
 	}
 }
 
 // finishClose waits for in-flight work and closes the database. It may never return if the store fails.
 func (s *Store) finishClose() error {
+	for s.operations.Load() > 0 && !s.isStuck() {
+		time.Sleep(time.Millisecond)
+	}
 	s.syncs.Close(ErrClosed)
-	if err := s.Err(); err != nil {
-		return err
+	if s.isStuck() {
+		return s.Err()
 	}
 	for deadline := time.Now().Add(closeTimeout); s.handles.Load() > 0; {
 		if time.Now().After(deadline) {
@@ -323,7 +334,7 @@ func (s *Store) finishClose() error {
 		}
 		time.Sleep(time.Millisecond)
 	}
-	if err := s.drainBuffers(); err != nil {
+	if err := s.drainBuffers(); err != nil && !errors.Is(err, errSyncRejected) {
 		return err
 	}
 	err := errors.Join(s.db.Close(), s.points.close())
@@ -331,15 +342,6 @@ func (s *Store) finishClose() error {
 		err = lockErr
 	}
 	return err
-}
-
-// markClosed rejects new operations. It returns false if the store was already marked closed.
-func (s *Store) markClosed() bool {
-	s.closeMu.Lock()
-	defer s.closeMu.Unlock()
-	was := s.closed
-	s.closed = true
-	return !was
 }
 
 // Sync returns when all writes that were committed before the call are durable. Concurrent calls share one sync.
@@ -469,6 +471,9 @@ func (s *Store) commit(b *pebble.Batch, durability Durability) error {
 func (s *Store) write(b *pebble.Batch, durability Durability) error {
 	if durability == NoSync {
 		return s.apply(b, pebble.NoSync, s.db.Apply)
+	}
+	if err := s.passSyncGate(); err != nil {
+		return err
 	}
 	if err := s.apply(b, pebble.Sync, s.db.ApplyNoSyncWait); err != nil {
 		return err
