@@ -69,14 +69,17 @@ func WaitedForInput(c net.Conn) bool {
 }
 
 // HungUp reports whether the peer of a connection created by Wrap is known to have closed its end, even if unread
-// data remains. It may be called concurrently with reads and writes.
+// data remains. It may be called concurrently with reads and writes. Other connections can answer
+// with a method HungUp.
 func HungUp(c net.Conn) bool {
-	q, ok := c.(*watchedConn)
-	if !ok {
-		return false
-	}
+	q, ok := c.(interface{ HungUp() bool })
+	return ok && q.HungUp()
+}
+
+// HungUp asks the kernel whether the peer has closed its end.
+func (c *watchedConn) HungUp() bool {
 	gone := false
-	_ = q.raw.Control(func(fd uintptr) { gone = anyHungUp(fd) }) // an error means that the local end is closed
+	_ = c.raw.Control(func(fd uintptr) { gone = anyHungUp(fd) }) // an error means that the local end is closed
 	return gone
 }
 
@@ -86,6 +89,8 @@ func MayHaveHungUp(conns []net.Conn) bool {
 	for _, c := range conns {
 		if q, ok := c.(*watchedConn); ok {
 			fds = append(fds, q.fd)
+		} else if HungUp(c) {
+			return true
 		}
 	}
 	return len(fds) > 0 && anyHungUp(fds...)
