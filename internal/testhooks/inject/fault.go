@@ -17,17 +17,21 @@ const Enabled = true
 
 const rereadInterval = 100 * time.Millisecond
 
-var (
-	process = injector{path: os.Getenv("FAULT_INJECT")}
-	shrunk  = strings.Split(os.Getenv("FAULT_LIMITS"), ",")
-)
+var process = newInjector()
+
+func newInjector() *injector {
+	return &injector{path: os.Getenv("FAULT_INJECT"), shrunk: strings.Split(os.Getenv("FAULT_LIMITS"), ",")}
+}
+
+// Configure reads the environment variables again, for nodes that run in a test's process. None may be running.
+func Configure() { process = newInjector() }
 
 // Now reports whether the caller must inject an error. Call it only after all other conditions hold.
 func Now(e Error) bool { return process.path != "" && process.draw(e) }
 
 // Shrink returns tiny if FAULT_LIMITS lists l, and normal otherwise.
 func Shrink[T any](l Limit, normal, tiny T) T {
-	if slices.Contains(shrunk, string(l)) {
+	if slices.Contains(process.shrunk, string(l)) {
 		return tiny
 	}
 	return normal
@@ -35,7 +39,8 @@ func Shrink[T any](l Limit, normal, tiny T) T {
 
 // injector follows a control file.
 type injector struct {
-	path string
+	path   string
+	shrunk []string
 
 	mu            sync.Mutex // guards the fields below
 	readAt        time.Time

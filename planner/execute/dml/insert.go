@@ -262,7 +262,7 @@ func (in *insertExecution) createNew(ctx context.Context) error {
 	if err := in.place(ctx); err != nil {
 		return err
 	}
-	batches, err := in.Batches(ctx, nil, routing.MaxLockTargets)
+	batches, err := in.Batches(ctx, nil, routing.MaxLockTargets())
 	if err != nil {
 		return err
 	}

@@ -175,7 +175,7 @@ func (w *writeOperation) evaluateOnce(ctx context.Context) (batches []routing.Ba
 		if err := w.place(ctx); err != nil {
 			return nil, nil, false, err
 		}
-		if batches, err = w.Batches(ctx, nil, routing.MaxLockTargets); err != nil {
+		if batches, err = w.Batches(ctx, nil, routing.MaxLockTargets()); err != nil {
 			return nil, nil, false, err
 		}
 		batches = w.splitOversized(batches)
@@ -342,7 +342,7 @@ func (w *writeOperation) lockFound(ctx context.Context, answers []partitionEvalu
 	if len(missing.Items) == 0 {
 		return false, nil
 	}
-	batches, err := missing.Batches(ctx, nil, routing.MaxLockTargets)
+	batches, err := missing.Batches(ctx, nil, routing.MaxLockTargets())
 	if err == nil {
 		_, err = w.tx.Locks.LockBatches(ctx, missing.Items, batches, mode, command.LockWaits)
 	}

@@ -21,11 +21,11 @@ type Batch struct {
 }
 
 // MaxReadTargets limits the objects in one read request, so that it fits in a message.
-var MaxReadTargets = inject.Shrink(inject.RequestTargets, 8192, 16)
+func MaxReadTargets() int { return inject.Shrink(inject.RequestTargets, 8192, 16) }
 
 // MaxLockTargets limits the objects that one call locks, because the call blocks all other lock requests in the
 // partition's Raft group.
-var MaxLockTargets = inject.Shrink(inject.RequestTargets, 1024, 4)
+func MaxLockTargets() int { return inject.Shrink(inject.RequestTargets, 1024, 4) }
 
 // Batches splits the unfinished items into batches of limited size, in ascending partition order. Items of
 // the same partition keep their order.

@@ -9,7 +9,7 @@
 //	err := tr.Begin(ctx, router, stats, nil, table, ids)
 //	for {
 //		err = tr.Locate(ctx)
-//		batches, err := tr.Batches(ctx, nil, routing.MaxReadTargets)
+//		batches, err := tr.Batches(ctx, nil, routing.MaxReadTargets())
 //		for _, batch := range batches {
 //			chunk, err := router.Read(ctx, nil, batch.Partition, table, request, stats)
 //			// Pass a rejection to tr.HandleRejection, and absent objects to tr.HandleAbsent.

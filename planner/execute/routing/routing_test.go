@@ -71,7 +71,7 @@ func TestTrackerFollowsRedirectsUntilMaxRounds(t *testing.T) {
 		if err := tr.Locate(ctx); err != nil {
 			t.Fatal(err)
 		}
-		batches, err := tr.Batches(ctx, nil, routing.MaxReadTargets)
+		batches, err := tr.Batches(ctx, nil, routing.MaxReadTargets())
 		if err != nil || len(batches) != 1 || batches[0].Partition != at.Partition {
 			t.Fatalf("round %d: got batches %v and error %v, want one batch for partition %d", round, batches, err, at.Partition)
 		}

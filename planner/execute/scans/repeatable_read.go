@@ -109,7 +109,7 @@ func (sc *Scanner) readInTxnSnapshot(ctx context.Context, t *catalog.Table, colu
 	defer func() { sc.Snapshot = outer }()
 	sc.Snapshot = sc.Tx.Snapshot()
 	found := make(map[object.ID][]datum.Datum)
-	for some := range slices.Chunk(ids, routing.MaxReadTargets) {
+	for some := range slices.Chunk(ids, routing.MaxReadTargets()) {
 		rows, err := sc.ReadInSnapshot(ctx, t, columns, some)
 		if err != nil {
 			return nil, err

@@ -168,9 +168,9 @@ func (r *pointReadRows) readRound(ctx context.Context) (again bool, err error) {
 		r.batches = r.oneBatch[:]
 		r.answers = r.oneResponse[:1]
 	} else {
-		limit := routing.MaxReadTargets
+		limit := routing.MaxReadTargets()
 		if r.lock != nil {
-			limit = routing.MaxLockTargets
+			limit = routing.MaxLockTargets()
 		}
 		if r.batches, err = r.Batches(ctx, r.batches, limit); err != nil {
 			return false, err

@@ -130,7 +130,7 @@ func (l *RowLocks) lockSpilled(ctx context.Context, table *catalog.Table, rows [
 	if err := tr.Locate(ctx); err != nil {
 		return err
 	}
-	batches, err := tr.Batches(ctx, nil, routing.MaxLockTargets)
+	batches, err := tr.Batches(ctx, nil, routing.MaxLockTargets())
 	if err == nil {
 		_, err = l.LockBatches(ctx, tr.Items, batches, command.ForNoKeyUpdate, command.LockWaits)
 	}

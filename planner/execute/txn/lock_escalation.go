@@ -34,7 +34,7 @@ type lockClass struct {
 }
 
 // BatchSize returns the number of rows that a large statement should lock between calls of Escalate.
-func (l *RowLocks) BatchSize() int { return min(routing.MaxReadTargets, l.tx.mgr.cfg.RowLocks) }
+func (l *RowLocks) BatchSize() int { return min(routing.MaxReadTargets(), l.tx.mgr.cfg.RowLocks) }
 
 // markInserted records that the transaction has created an object. Call it before the object leaves the read/write set.
 func (l *RowLocks) markInserted(id object.ID) {
@@ -139,7 +139,7 @@ func (l *RowLocks) replaceByRange(ctx context.Context, p object.PartitionID, cla
 	name := rowlocks.RangeName(class.table, l.escalation.lastRange)
 	l.note(name, class.mode, p) // first, because a request that fails may have taken effect
 	l.order[len(l.order)-1].mark = mark
-	for some := range slices.Chunk(ids, routing.MaxReadTargets) {
+	for some := range slices.Chunk(ids, routing.MaxReadTargets()) {
 		request := l.Request(class.mode, command.LockSkips)
 		request.IDs = append([]object.ID{name}, some...)
 		answer, err := l.lockIn(ctx, p, request)

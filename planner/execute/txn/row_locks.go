@@ -180,7 +180,7 @@ func (l *RowLocks) unlockIn(ctx context.Context, byPartition map[object.Partitio
 			l.tx.mgr.deps.Partitions.UnlockObjects(p, owner, ids)
 		}
 	}
-	if count <= routing.MaxLockTargets || l.tx.loan != nil { // no release may outlive a delegated statement
+	if count <= routing.MaxLockTargets() || l.tx.loan != nil { // no release may outlive a delegated statement
 		unlock()
 		return nil
 	}
@@ -489,7 +489,7 @@ func (l *RowLocks) LockIDs(ctx context.Context, stats *routing.Stats, table *cat
 	if err := tr.Locate(ctx); err != nil {
 		return nil, err
 	}
-	batches, err := tr.Batches(ctx, nil, routing.MaxLockTargets)
+	batches, err := tr.Batches(ctx, nil, routing.MaxLockTargets())
 	if err != nil {
 		return nil, err
 	}

@@ -208,7 +208,7 @@ func (l *RowLocks) relockWrites(ctx context.Context) error {
 		}
 	}
 	for _, p := range slices.Sorted(maps.Keys(byPartition)) {
-		for ids := range slices.Chunk(byPartition[p], routing.MaxLockTargets) {
+		for ids := range slices.Chunk(byPartition[p], routing.MaxLockTargets()) {
 			request := l.Request(command.ForNoKeyUpdate, command.LockWaits)
 			request.IDs = ids
 			answer, err := l.lockIn(ctx, p, request)
