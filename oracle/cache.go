@@ -16,6 +16,7 @@ import (
 	"github.com/ssmr/ssmr/internal/lib/wire"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/crashpoint"
 	"github.com/ssmr/ssmr/oracle/codec"
 	"github.com/ssmr/ssmr/oracle/locationcache"
 	"github.com/ssmr/ssmr/oracle/state"
@@ -46,6 +47,8 @@ type CacheConfig struct {
 	Now func() time.Time
 	// HasLeader reports whether the leader of a partition responds. New databases avoid the other partitions. It may be nil.
 	HasLeader func(context.Context, object.PartitionID) bool
+	// CrashPoints is nil except in tests.
+	CrashPoints crashpoint.Hook
 }
 
 func (c CacheConfig) withDefaults() CacheConfig {

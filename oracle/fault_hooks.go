@@ -28,7 +28,7 @@ func (c *Client) callNode(ctx context.Context, node object.NodeID, method uint16
 
 // withinClusterChange returns a context whose crash points belong to the protocols that a new cluster record advances.
 func (s *Service) withinClusterChange(ctx context.Context, next *catalog.Cluster) context.Context {
-	if !crashpoint.Enabled {
+	if s.cfg.CrashPoints == nil {
 		return ctx
 	}
 	old := &s.machine.Snapshot().Cluster

@@ -51,6 +51,10 @@ type ServiceConfig struct {
 	ChangeLogLimits func() changelog.Limits
 	// FreeSpace returns the free bytes on the disk of each node that answers in time. It is called only while the change log is on.
 	FreeSpace func(context.Context) map[object.NodeID]int64
+	// CrashPoints is nil except in tests.
+	CrashPoints crashpoint.Hook
+	// CPULoad returns the machine's CPU load, from 0 (idle) to 1 (busy). If it is nil, the service measures the load.
+	CPULoad func() float64
 }
 
 func (c ServiceConfig) withDefaults() (ServiceConfig, error) {
@@ -116,7 +120,7 @@ func NewService(cfg ServiceConfig, machine *state.Machine, group RaftGroup, part
 		return nil, err
 	}
 	s := &Service{
-		copyThrottle: copyThrottle{foreground: cfg.Throttle},
+		copyThrottle: copyThrottle{foreground: cfg.Throttle, cpuLoad: cfg.CPULoad},
 		cfg:          cfg, logger: cfg.Logger, machine: machine, group: group, partitions: partitions,
 		active: make(map[object.LocationVersion]bool),
 	}
@@ -168,9 +172,9 @@ func (s *Service) trackStream() bool {
 
 // propose replicates and applies a command, and returns its result.
 func (s *Service) propose(ctx context.Context, c state.Command) (any, error) {
-	crashpoint.Before(ctx, c)
+	s.cfg.CrashPoints.Before(ctx, c)
 	result, err := s.group.Propose(ctx, state.EncodeCommand(c))
-	crashpoint.After(ctx, c)
+	s.cfg.CrashPoints.After(ctx, c)
 	return result, err
 }
 

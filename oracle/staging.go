@@ -94,9 +94,9 @@ func (r *Staging) apply(ctx context.Context, phase state.RestorePhase, build fun
 		if err != nil {
 			return err
 		}
-		crashpoint.Restore.Before("PublishCatalog")
+		r.txn.c.cfg.CrashPoints.BeforeStep(crashpoint.Restore, "PublishCatalog")
 		reply, err := c.client.schema(ctx, &state.SchemaRequest{Prepare: state.RestoreChanges(r.txn.id, phase, base, step)})
-		crashpoint.Restore.After("PublishCatalog")
+		r.txn.c.cfg.CrashPoints.AfterStep(crashpoint.Restore, "PublishCatalog")
 		if err != nil || !reply.Stale {
 			return err
 		}

@@ -19,6 +19,8 @@ import (
 // evaluation on the leader about concurrent writes (see readSet). If no evaluation is running, the overhead is two
 // short list operations per command.
 type logAdmission struct {
+	crashPoints crashpoint.Hook
+
 	mu            sync.Mutex // guards the fields below; held while a command is enqueued in the Raft group
 	first         uint64     // sequence number of inFlight[head]
 	head          int
@@ -51,7 +53,7 @@ type admittedEntry struct {
 // propose enqueues a command after all previously admitted ones. It waits while a latch blocks the command. After
 // an error, the command is not in the log and never will be. cost is the value of state.Machine.Cost.
 func (a *logAdmission) propose(ctx context.Context, g raftGroupHandle, p object.PartitionID, encoded []byte, body command.Body, cost time.Duration) (admittedEntry, error) {
-	passProposal(ctx, crashpoint.Before, body)
+	a.passProposal(ctx, crashpoint.Hook.Before, body)
 	var began time.Time
 	if isStep(body, cost) {
 		if err := a.awaitStep(ctx, body); err != nil {
@@ -77,7 +79,7 @@ func (a *logAdmission) propose(ctx context.Context, g raftGroupHandle, p object.
 // is used to wait for latches and to track the commands while they are in flight. The addressed argument holds
 // the log entry's contents: the same commands, optionally preceded by a command for the oracle.
 func (a *logAdmission) proposeSingleEntry(ctx context.Context, g raftGroupHandle, commands []partitionCommand, addressed []replication.AddressedCommand, cost time.Duration) (admittedEntry, error) {
-	passProposal(ctx, crashpoint.Before, commands[0].body)
+	a.passProposal(ctx, crashpoint.Hook.Before, commands[0].body)
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if err := a.awaitLatches(ctx, noAge, commands); err != nil {
@@ -89,7 +91,7 @@ func (a *logAdmission) proposeSingleEntry(ctx context.Context, g raftGroupHandle
 // proposeEvaluated is like proposeSingleEntry, for one or more commands that were evaluated on the leader. If any
 // of the read sets has changed since the evaluation, it proposes nothing and returns false.
 func (a *logAdmission) proposeEvaluated(ctx context.Context, g raftGroupHandle, commands []partitionCommand, cost time.Duration, reads []*readSet) (e admittedEntry, ok bool, err error) {
-	passProposal(ctx, crashpoint.Before, commands[0].body)
+	a.passProposal(ctx, crashpoint.Hook.Before, commands[0].body)
 	addressed := make([]replication.AddressedCommand, len(commands))
 	for i, c := range commands {
 		addressed[i] = replication.AddressedCommand{To: c.partition.Machine(), Command: c.encoded}

@@ -17,7 +17,6 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/observe/waits"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
-	"github.com/ssmr/ssmr/internal/testhooks/crashpoint"
 	"github.com/ssmr/ssmr/internal/transport"
 )
 
@@ -190,9 +189,9 @@ func (c *Client) sendWithLockTimeout(ctx context.Context, p object.PartitionID, 
 
 // deliver sends a command that has its ID. If ctx ends, it still tries to learn the outcome of a write.
 func (c *Client) deliver(ctx context.Context, r *leaderRouter, k *commandCall) (any, error) {
-	crashpoint.Before(ctx, k.body)
+	c.cfg.CrashPoints.Before(ctx, k.body)
 	outcome, err := c.sendToLeader(ctx, r, k)
-	crashpoint.After(ctx, k.body)
+	c.cfg.CrashPoints.After(ctx, k.body)
 	if err == nil || !r.outcomeUnknown || ctx.Err() == nil {
 		return outcome, err
 	}

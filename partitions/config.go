@@ -12,6 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/resource/memory"
 	"github.com/ssmr/ssmr/internal/resource/spill"
 	"github.com/ssmr/ssmr/internal/resource/throttle"
+	"github.com/ssmr/ssmr/internal/testhooks/crashpoint"
 	"github.com/ssmr/ssmr/partitions/state"
 )
 
@@ -103,6 +104,8 @@ type Config struct {
 	Cluster func() *catalog.Cluster
 	Logger  *slog.Logger // nil discards the log
 	Clock   Clock        // nil selects the system clock
+	// CrashPoints is nil except in tests.
+	CrashPoints crashpoint.Hook
 }
 
 // Clock provides the current time.
@@ -137,6 +140,8 @@ type ClientConfig struct {
 	Logger      *slog.Logger // nil discards the log
 	Clock       Clock        // nil selects the system clock
 	Rand        *rand.Rand   // for backoff jitter; nil selects a randomly seeded source
+	// CrashPoints is nil except in tests.
+	CrashPoints crashpoint.Hook
 }
 
 type systemClock struct{}

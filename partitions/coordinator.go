@@ -163,7 +163,7 @@ func (x *txnCoordinator) perform(s twophase.Step, member *fanout.Member) {
 // finalized is called by a txnFinalizer after partition p has executed the commit or abort.
 func (x *txnCoordinator) finalized(p object.PartitionID) {
 	if len(x.bulkLoad.Spans) > 0 {
-		crashpoint.BulkLoad.After("Finalize")
+		x.c.cfg.CrashPoints.AfterStep(crashpoint.BulkLoad, "Finalize")
 	}
 	x.report(func(a *twophase.Attempt) { a.Finalized(p) })
 }

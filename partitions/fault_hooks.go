@@ -11,7 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/transport"
 )
 
-// The functions in this file have an effect only with the build tag fault. See packages inject and crashpoint.
+// The functions in this file have an effect only in tests. See packages inject and crashpoint.
 
 // withInjectedErrors returns a function that calls ask, but may lose the request or the reply.
 func withInjectedErrors[T any](ctx context.Context, r *leaderRouter, ask func(object.NodeID) (T, error)) func(object.NodeID) (T, error) {
@@ -72,24 +72,24 @@ func injectedRejection(commands []command.Body) error {
 	return nil
 }
 
-// passProposal calls crashpoint.Before or crashpoint.After for a command that this leader proposes.
-func passProposal(ctx context.Context, point func(context.Context, any), body command.Body) {
-	if !crashpoint.Enabled {
+// passProposal calls Hook.Before or Hook.After for a command that this leader proposes.
+func (a *logAdmission) passProposal(ctx context.Context, point func(crashpoint.Hook, context.Context, any), body command.Body) {
+	if a.crashPoints == nil {
 		return
 	}
 	if b, ok := body.(*command.Prepare); ok && len(b.BulkLoadSpans) > 0 {
 		ctx = crashpoint.Within(ctx, crashpoint.BulkLoad)
 	}
-	point(ctx, crashpoint.Proposal{Command: body})
+	point(a.crashPoints, ctx, crashpoint.Proposal{Command: body})
 }
 
 // passCrashPoint marks the point after the entry's proposal. Call it before the entry is finished or detached.
 func (e admittedEntry) passCrashPoint(ctx context.Context) {
-	if !crashpoint.Enabled {
+	if e.a.crashPoints == nil {
 		return
 	}
 	e.a.mu.Lock()
 	body := e.a.inFlight[e.a.head+int(e.number-e.a.first)].body
 	e.a.mu.Unlock()
-	passProposal(ctx, crashpoint.After, body)
+	e.a.passProposal(ctx, crashpoint.Hook.After, body)
 }

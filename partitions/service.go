@@ -178,7 +178,7 @@ func (s *Service) admissionOf(g object.RaftGroupID) *logAdmission {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.admissions[g] == nil {
-		s.admissions[g] = new(logAdmission)
+		s.admissions[g] = &logAdmission{crashPoints: s.cfg.CrashPoints}
 	}
 	return s.admissions[g]
 }

@@ -13,7 +13,6 @@ import (
 	"github.com/ssmr/ssmr/internal/observe/waits"
 	"github.com/ssmr/ssmr/internal/replication"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
-	"github.com/ssmr/ssmr/internal/testhooks/crashpoint"
 	"github.com/ssmr/ssmr/partitions/state"
 )
 
@@ -147,9 +146,9 @@ func (j *singleEntryCall) end() {
 // outcome for up to ClientConfig.GracePeriod.
 func (j *singleEntryCall) send(ctx context.Context) ([]any, error) {
 	r := leaderRouter{c: j.c, p: j.calls[0].p, l: j.c.session(j.calls[0].p)}
-	crashpoint.Before(ctx, j.calls[0].body)
+	j.c.cfg.CrashPoints.Before(ctx, j.calls[0].body)
 	outcomes, err := j.sendToLeader(ctx, &r)
-	crashpoint.After(ctx, j.calls[0].body)
+	j.c.cfg.CrashPoints.After(ctx, j.calls[0].body)
 	if err == nil || !r.outcomeUnknown || ctx.Err() == nil {
 		return outcomes, err
 	}

@@ -24,7 +24,7 @@ const recordBackupTimeout = 5 * time.Second
 func (n *Node) newBackupEngine() *backups.Engine {
 	return backups.New(backups.Config{
 		Cluster: backupClusterID(n.dir.Identity()), Epoch: n.dir.Identity().Epoch(), InitialDatabase: cmp.Or(n.cfg.Database, catalog.MaintenanceDatabase),
-		Now: time.Now, Logger: n.log.With("part", "backup"),
+		Now: time.Now, Logger: n.log.With("part", "backup"), CrashPoints: n.cfg.Env.CrashPoints,
 	}, backups.Dependencies{
 		Executor: n.sql.executor, Oracle: n.view.Cache, Policies: n.sql.policies, Changes: n.replicas.changes,
 		// All nodes learn of the backup through the oracle, for their metrics.

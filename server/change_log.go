@@ -25,6 +25,7 @@ func (n *Node) oracleConfig() oracle.ServiceConfig {
 	})
 	return oracle.ServiceConfig{
 		Transport: n.peers.Transport, Logger: n.log.With("part", "oracle"), Throttle: n.resources.Throttle,
+		CPULoad: n.cfg.Env.CPULoad, CrashPoints: n.cfg.Env.CrashPoints,
 		ChangeLogLimits: func() changelog.Limits {
 			return changelog.Limits{Bytes: n.cfg.Limits.ChangeLogBytes, Age: n.cfg.Limits.ChangeLogAge}
 		},

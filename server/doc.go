@@ -15,5 +15,6 @@
 // The parts themselves are in subpackages, which ARCHITECTURE.md lists. None of them knows Node. A part receives the
 // few other parts that it uses. If it can find a fatal error, it also receives a function that stops the node.
 //
-// The ssmr-server program adds only flags, signal handling and an exit code. Tests use the same assembly.
+// Run is the whole life of a node, to which the ssmr-server program adds only flags, signals and an exit code. Tests use
+// the same assembly in another Environment.
 package server

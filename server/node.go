@@ -47,10 +47,11 @@ import (
 	"github.com/ssmr/ssmr/server/version"
 )
 
-// Config contains a node's configuration and its logger.
+// Config contains a node's configuration, its logger and its environment.
 type Config struct {
 	configs.Config
 	Logger *slog.Logger // nil disables logging
+	Env    Environment
 }
 
 // Node is a running server. The steps of Start set its fields.
@@ -130,7 +131,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	n := &Node{cfg: cfg, log: cfg.Logger.With("node", string(cfg.Node))}
 	n.life = &lifecycle{started: time.Now(), probes: &n.reports.probes, failed: make(chan error, 1)}
 	ctx, n.life.abortStart = context.WithCancel(ctx)
-	n.resources = limits.Apply(&n.cfg.Config, n.log)
+	n.resources = limits.Apply(&n.cfg.Config, cfg.Env.SharedHeap, n.log)
 	defer func() {
 		if err != nil {
 			_ = n.stores.runStep(n.life.closeAll)

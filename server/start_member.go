@@ -27,6 +27,7 @@ func (n *Node) openClientPort(context.Context) (err error) {
 	if n.ports, err = ports.New(&n.cfg.Config, n.log); err != nil {
 		return err
 	}
+	n.ports.ListenWith(n.cfg.Env.Listen)
 	l, err := n.ports.SQL.Listen()
 	if err != nil {
 		return err
@@ -42,7 +43,7 @@ func (n *Node) openClientPort(context.Context) (err error) {
 }
 
 func (n *Node) openDataDir(context.Context) error {
-	dir, err := datadir.Open(&n.cfg.Config)
+	dir, err := datadir.Open(&n.cfg.Config, n.cfg.Env.CrashPoints)
 	if err != nil {
 		return err
 	}
@@ -94,7 +95,7 @@ func (n *Node) openClusterPort(context.Context) error {
 	t, err := transport.Listen(listener, transport.Config{
 		Node: n.cfg.Node, Cluster: n.cfg.Cluster.Name, Peers: members.Addresses(), Certificates: n.ports.Certificates, Memory: n.resources.Budget, MinVersion: n.dir.Identity().Format,
 		Logger: n.log.With("part", "cluster"), CrossEpochMethods: []uint16{rpc.MethodIntroduce, rpc.MethodAlive},
-		GuestMethods: []uint16{rpc.MethodIntroduce, rpc.MethodJoin, rpc.MethodReplace},
+		GuestMethods: []uint16{rpc.MethodIntroduce, rpc.MethodJoin, rpc.MethodReplace}, Dial: n.cfg.Env.Dial,
 	})
 	if err != nil {
 		return err
@@ -132,6 +133,7 @@ func (n *Node) openLog(context.Context) (err error) {
 // openStore opens a store in the data directory, and fails the node if the store fails later.
 func (n *Node) openStore(what, dir string, opts storage.Options) (*storage.Store, error) {
 	opts.MemTableBytes, opts.MaxOpenFiles, opts.Logger = int(n.cfg.Storage.MemtableBytes), n.resources.MaxStoreFiles, n.log.With("part", what)
+	opts.FS = n.cfg.Env.FS
 	opts.MustExist = n.dir.Identity().Formed // the stores are created before the cluster is formed
 	store, err := storage.Open(n.dir.File(dir), opts)
 	if err != nil {

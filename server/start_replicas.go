@@ -35,7 +35,7 @@ func (n *Node) openHost(context.Context) error {
 	}
 	// A new leader asks its voters for the time, so this node must answer before it votes.
 	n.replicas.clock = clocksync.New(clocksync.Config{
-		Peers: n.peers, Now: time.Now, Logger: n.log.With("part", "clock"),
+		Peers: n.peers, Now: time.Now, Skew: n.cfg.Env.ClockSkew, Logger: n.log.With("part", "clock"),
 	})
 	n.replicas.host, err = replication.NewHost(replication.Config{
 		Network: n.peers.Transport, State: n.stores.state, Log: n.stores.log, Attempts: attempts,
@@ -47,7 +47,7 @@ func (n *Node) openHost(context.Context) error {
 				go n.life.fail(err)
 			}
 		},
-		Timing: replication.Timing{Heartbeat: n.cfg.Timing.Heartbeat}, Logger: n.log.With("part", "replication"),
+		Timing: replication.Timing{Heartbeat: n.cfg.Timing.Heartbeat}, Logger: n.log.With("part", "replication"), CrashPoints: n.cfg.Env.CrashPoints,
 		Limits: replication.Limits{TransferBytesPerSecond: n.cfg.Limits.TransferBytes},
 	})
 	if err != nil {
@@ -68,7 +68,7 @@ func (n *Node) openPartitions(context.Context) (err error) {
 	n.replicas.service, err = partitions.NewService(partitions.Config{
 		State: state.Limits{Memory: n.resources.Budget, TimeSlices: n.resources.TimeSlices}, DisableLeaderLocality: n.cfg.Cluster.Leadership == "stay", CheckAssign: oraclestate.CheckSingleEntryAssignment, Memory: n.resources.Budget,
 		ObjectCacheBytes: int(n.cfg.Storage.CacheBytes) / 2, ColumnCacheBytes: int(limits.ColumnBytes(&n.cfg.Config)),
-		Disk: n.stores.temporary, Throttle: n.resources.Throttle, Cluster: n.view.Cluster, Logger: n.log.With("part", "partitions"),
+		Disk: n.stores.temporary, Throttle: n.resources.Throttle, Cluster: n.view.Cluster, Logger: n.log.With("part", "partitions"), CrashPoints: n.cfg.Env.CrashPoints,
 	}, n.peers.Transport)
 	if err != nil {
 		return err
@@ -77,7 +77,7 @@ func (n *Node) openPartitions(context.Context) (err error) {
 	n.replicas.client, err = partitions.NewClient(partitions.ClientConfig{
 		Incarnation: n.dir.Identity().Incarnation, Replicas: n.view.Replicas, RaftGroup: n.view.RaftGroupOf, Partitions: n.view.PartitionIDs,
 		LeaderTimeout: leaderWait(n.cfg.Timing), CurrentLeaderTimeout: n.view.PartitionLeaderWait, CursorAge: n.cfg.Limits.SnapshotAge,
-		Logger: n.log.With("part", "partitions"),
+		Logger: n.log.With("part", "partitions"), CrashPoints: n.cfg.Env.CrashPoints,
 	}, n.peers.Transport, n.replicas.service)
 	if err != nil {
 		return err
@@ -92,7 +92,7 @@ func (n *Node) startReplicas(ctx context.Context) error {
 	if err != nil {
 		return datadir.AsDamage(err)
 	}
-	cache := oracle.CacheConfig{Bytes: n.cfg.Limits.LocationCacheBytes, HasLeader: n.replicas.client.HasLeader, Logger: n.log.With("part", "oracle")}
+	cache := oracle.CacheConfig{Bytes: n.cfg.Limits.LocationCacheBytes, HasLeader: n.replicas.client.HasLeader, Logger: n.log.With("part", "oracle"), CrashPoints: n.cfg.Env.CrashPoints}
 	if err := n.view.Connect(cache); err != nil {
 		return err
 	}

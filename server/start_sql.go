@@ -55,7 +55,7 @@ func (n *Node) openUpgrades(context.Context) error {
 			// Always write the identity, because an earlier attempt may have changed it only in memory.
 			return n.dir.Update(func(id *datadir.Identity) { id.Format = max(id.Format, version) })
 		},
-		Record: n.view.Cache, Transport: n.peers.Transport, Logger: n.log.With("part", "upgrade"),
+		Record: n.view.Cache, Transport: n.peers.Transport, Logger: n.log.With("part", "upgrade"), CrashPoints: n.cfg.Env.CrashPoints,
 	})
 	if err := n.sql.upgrades.Adopt(); err != nil {
 		return err

@@ -13,11 +13,15 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/backup/s3"
+	"github.com/ssmr/ssmr/internal/testhooks/crashpoint"
 )
 
 // Destination is a directory, or a prefix in a bucket, that holds backups. It is safe for
 // concurrent use, and several processes may use the same one.
 type Destination struct {
+	// CrashPoints is nil except in tests.
+	CrashPoints crashpoint.Hook
+
 	url   URL
 	store store
 }

@@ -69,8 +69,8 @@ func (w *Writer) put(ctx context.Context, name string, data []byte) error {
 	if _, err = f.Write(data); err != nil {
 		discard()
 	}
-	crashpoint.Backup.Before("PutFile")
-	defer crashpoint.Backup.After("PutFile")
+	w.dest.CrashPoints.BeforeStep(crashpoint.Backup, "PutFile")
+	defer w.dest.CrashPoints.AfterStep(crashpoint.Backup, "PutFile")
 	return cmp.Or(err, f.Close())
 }
 
@@ -80,6 +80,7 @@ func (w *Writer) put(ctx context.Context, name string, data []byte) error {
 // In S3, a file can have at most 78 GiB after compression.
 func (w *Writer) Create(ctx context.Context, name string) (*FileWriter, error) {
 	f := newFileWriter(w.ID(), name, w.encoder)
+	f.crashPoints = w.dest.CrashPoints
 	if err := w.register(f); err != nil {
 		return nil, storageError("create", w.ID(), name+fileSuffix, err)
 	}
@@ -174,6 +175,8 @@ type FileWriter struct {
 	pending  []byte // input that has not been compressed yet
 	block    []byte
 	err      error
+
+	crashPoints crashpoint.Hook
 }
 
 func newFileWriter(dir, name string, encoder *zstd.Encoder) *FileWriter {
@@ -234,8 +237,8 @@ func (f *FileWriter) Close() error {
 	if f.err == nil && len(f.pending) > 0 {
 		f.flush()
 	}
-	crashpoint.Backup.Before("CloseFile")
-	defer crashpoint.Backup.After("CloseFile")
+	f.crashPoints.BeforeStep(crashpoint.Backup, "CloseFile")
+	defer f.crashPoints.AfterStep(crashpoint.Backup, "CloseFile")
 	if err := f.out.Close(); err != nil {
 		_ = f.fail(err)
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/hlc"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage"
+	"github.com/ssmr/ssmr/internal/testhooks/crashpoint"
 )
 
 // StateMachine is a deterministic state machine that a Raft group replicates. Several state machines can share one
@@ -134,6 +135,8 @@ type Config struct {
 	AwaitClock func()
 	Clock      Clock        // nil means the system clock
 	Logger     *slog.Logger // nil disables logging
+	// CrashPoints is nil except in tests.
+	CrashPoints crashpoint.Hook
 }
 
 // Timing configures elections and leases. Zero values select the defaults. All nodes of a cluster should use the

@@ -464,7 +464,7 @@ func (a *applier) fetch(t snapshotToken) error {
 		a.g.stateSwap.Lock() // reads must not combine new content with old in-memory state
 		defer a.g.stateSwap.Unlock()
 		a.g.gate.breakHolds()
-		crashpoint.ReplicaChange.Before("ReplaceState")
+		a.g.host.cfg.CrashPoints.BeforeStep(crashpoint.ReplicaChange, "ReplaceState")
 		if err := replacement.Finish(); err != nil {
 			return err
 		}

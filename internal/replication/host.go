@@ -76,7 +76,7 @@ func NewHost(cfg Config) (*Host, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, err
 	}
-	stored, err := openReplicaList(cfg.State, cfg.Log)
+	stored, err := openReplicaList(cfg.State, cfg.Log, cfg.CrashPoints)
 	if err != nil {
 		return nil, err
 	}

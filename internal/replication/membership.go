@@ -201,8 +201,8 @@ func (g *RaftGroup) handOver(ctx context.Context, target Target, to MemberID) er
 // leader, so the lease's quorum overlaps the quorum of any such election.
 func (g *RaftGroup) changeOnce(term uint64, step membershipStep, member MemberID) error {
 	g.lease.setVoters(term, g.voters())
-	crashpoint.ReplicaChange.Before("ChangeMembers")
-	defer crashpoint.ReplicaChange.After("ChangeMembers")
+	g.host.cfg.CrashPoints.BeforeStep(crashpoint.ReplicaChange, "ChangeMembers")
+	defer g.host.cfg.CrashPoints.AfterStep(crashpoint.ReplicaChange, "ChangeMembers")
 	asked := make(chan error, 1)
 	go func() { // leaks if Raft drops the request during shutdown
 		switch id, address := raft.ServerID(member), raft.ServerAddress(member); {

@@ -41,7 +41,7 @@ func (e LogEnd) Compare(other LogEnd) int {
 
 // open opens the replica without starting Raft. The caller must stop the result.
 func (r OfflineReplica) open(machine func(object.StateMachineID) (StateMachine, error)) (*RaftGroup, error) {
-	stored, err := openReplicaList(r.State, r.Log)
+	stored, err := openReplicaList(r.State, r.Log, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -154,7 +154,7 @@ func (r OfflineReplica) Restart(at Entry, voter MemberID, others []MemberID) err
 	if err := (&snapshotStore{group: r.Group, log: log}).record(record, true); err != nil {
 		return err
 	}
-	stored, err := openReplicaList(r.State, r.Log)
+	stored, err := openReplicaList(r.State, r.Log, nil)
 	if err != nil {
 		return err
 	}

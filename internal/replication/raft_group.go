@@ -133,6 +133,7 @@ func (h *Host) newGroup(cfg RaftGroupConfig) (*RaftGroup, error) {
 	if g.snapshots, err = openSnapshots(cfg.ID, h.self, g.logs); err != nil {
 		return nil, err
 	}
+	g.snapshots.crashPoints = h.cfg.CrashPoints
 	g.applier = &applier{g: g, space: g.space, newMachine: cfg.Machine, machines: make(map[object.StateMachineID]*Machine)}
 	if g.applier.attempt, err = h.cfg.Attempts.start(cfg.ID); err != nil {
 		return nil, err

@@ -40,7 +40,7 @@ type ReconcileResult struct {
 // then start even though the state store or the log store has lost data. Reconcile discards the log entries that
 // cannot be applied. The replica may afterwards lack writes that it has acknowledged.
 func Reconcile(cfg ReconcileConfig) ([]ReconcileResult, error) {
-	if _, err := openReplicaList(cfg.State, cfg.Log); err != nil { // finishes interrupted deletions and splits
+	if _, err := openReplicaList(cfg.State, cfg.Log, nil); err != nil { // finishes interrupted deletions and splits
 		return nil, err
 	}
 	inState, stateErr := cfg.State.RaftGroups()

@@ -22,9 +22,10 @@ import (
 // The record of a received snapshot stays in memory until the state has arrived, and commitReceived then writes it.
 // A crash in between leaves a replica that lags, but has no gap.
 type snapshotStore struct {
-	group object.RaftGroupID
-	node  object.NodeID
-	log   *logStore
+	group       object.RaftGroupID
+	node        object.NodeID
+	log         *logStore
+	crashPoints crashpoint.Hook
 
 	mu      sync.Mutex // guards the fields below
 	current *snapshotRecord
@@ -193,8 +194,8 @@ func (s *snapshotStore) commitReceived(token []byte, state uint64) error {
 	if found == nil {
 		return errors.New("snapshot is no longer pending")
 	}
-	crashpoint.ReplicaChange.Before("RecordSnapshot")
-	defer crashpoint.ReplicaChange.After("RecordSnapshot")
+	s.crashPoints.BeforeStep(crashpoint.ReplicaChange, "RecordSnapshot")
+	defer s.crashPoints.AfterStep(crashpoint.ReplicaChange, "RecordSnapshot")
 	return s.record(snapshotRecord{found.meta, state}, true)
 }
 

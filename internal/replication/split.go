@@ -82,9 +82,9 @@ func (g *RaftGroup) Split(ctx context.Context, term uint64, s Split) error {
 	g.gate.waitForFollowerLeases()
 
 	// The wait ignores ctx, because reads must stay disabled until the outcome is known or the term has ended.
-	crashpoint.RaftGroupSplit.Before("ProposeSplit")
+	g.host.cfg.CrashPoints.BeforeStep(crashpoint.RaftGroupSplit, "ProposeSplit")
 	_, err = g.propose(g.ctx, AddressedCommand{Command: text}, entrySplit)
-	crashpoint.RaftGroupSplit.After("ProposeSplit")
+	g.host.cfg.CrashPoints.AfterStep(crashpoint.RaftGroupSplit, "ProposeSplit")
 	if errors.Is(err, transport.ErrInterrupted) {
 		g.lease.end(term) // Raft has stepped down or stopped, but watchLeadership may not have noticed yet
 	}

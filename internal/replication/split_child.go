@@ -36,7 +36,7 @@ type childOrigin struct {
 // It deletes that data instead if the node has no use for it. That is the case for a member that the split does
 // not list, and for a node that has got a replica of the child in another way.
 func (h *Host) createChild(parent object.RaftGroupID, batch *storage.Batch, index uint64, clock hlc.Timestamp, entry *splitEntry) error {
-	crashpoint.RaftGroupSplit.Before("SplitState")
+	h.cfg.CrashPoints.BeforeStep(crashpoint.RaftGroupSplit, "SplitState")
 	h.creatingChild.Lock()
 	defer h.creatingChild.Unlock()
 	own, _ := h.stored.get(parent)
@@ -113,19 +113,19 @@ func (l *replicaList) finishChild(id object.RaftGroupID) error {
 	log.Set([]byte{keySnapshot}, snapshot)
 	log.Set(logKey(origin.Index), appendLog(nil, &raft.Log{Index: origin.Index, Term: origin.Term, Type: raft.LogNoop}))
 	log.Set(stableKey(keyCurrentTerm), appendU64(nil, origin.Term))
-	crashpoint.RaftGroupSplit.Before("CreateLog")
+	l.crashPoints.BeforeStep(crashpoint.RaftGroupSplit, "CreateLog")
 	if err := log.Commit(storage.Sync); err != nil {
 		return err
 	}
-	crashpoint.RaftGroupSplit.Before("ListChild")
+	l.crashPoints.BeforeStep(crashpoint.RaftGroupSplit, "ListChild")
 	if err := l.put(storedReplica{Group: id, Member: origin.Member, HasData: true}); err != nil {
 		return err
 	}
 	done := state.NewWriteBatch()
 	defer done.Close()
 	done.DeleteMeta(keyOrigin)
-	crashpoint.RaftGroupSplit.Before("DeleteOrigin")
-	defer crashpoint.RaftGroupSplit.After("DeleteOrigin")
+	l.crashPoints.BeforeStep(crashpoint.RaftGroupSplit, "DeleteOrigin")
+	defer l.crashPoints.AfterStep(crashpoint.RaftGroupSplit, "DeleteOrigin")
 	return done.Commit(storage.Sync)
 }
 

@@ -33,15 +33,16 @@ type storedReplica struct {
 
 // replicaList is the durable list of a node's replicas and tombstones.
 type replicaList struct {
-	state, log *storage.Store
+	state, log  *storage.Store
+	crashPoints crashpoint.Hook
 
 	mu      sync.Mutex // guards records, and orders the writes of replicasRecord
 	records map[object.RaftGroupID]storedReplica
 }
 
 // openReplicaList reads the list, and finishes the deletions and splits that a crash has interrupted.
-func openReplicaList(state, log *storage.Store) (*replicaList, error) {
-	l := &replicaList{state: state, log: log, records: make(map[object.RaftGroupID]storedReplica)}
+func openReplicaList(state, log *storage.Store, crashPoints crashpoint.Hook) (*replicaList, error) {
+	l := &replicaList{state: state, log: log, crashPoints: crashPoints, records: make(map[object.RaftGroupID]storedReplica)}
 	text, found, err := log.NodeRecord(replicasRecord)
 	if err != nil || !found {
 		return l, cmp.Or(err, l.finishChildren())
@@ -81,9 +82,9 @@ func (l *replicaList) put(r storedReplica) error {
 	next[r.Group] = r
 	text, err := json.Marshal(slices.SortedFunc(maps.Values(next), func(a, b storedReplica) int { return cmp.Compare(a.Group, b.Group) }))
 	if err == nil {
-		crashpoint.ReplicaChange.Before("ListReplica")
+		l.crashPoints.BeforeStep(crashpoint.ReplicaChange, "ListReplica")
 		err = l.log.SetNodeRecord(replicasRecord, text)
-		crashpoint.ReplicaChange.After("ListReplica")
+		l.crashPoints.AfterStep(crashpoint.ReplicaChange, "ListReplica")
 	}
 	if err == nil {
 		l.records = next
@@ -109,9 +110,9 @@ func (l *replicaList) erase(tombstone storedReplica) error {
 	for _, store := range []*storage.Store{l.state, l.log} {
 		space, err := store.Space(tombstone.Group)
 		if err == nil {
-			crashpoint.ReplicaChange.Before("EraseReplica")
+			l.crashPoints.BeforeStep(crashpoint.ReplicaChange, "EraseReplica")
 			err = space.Clear()
-			crashpoint.ReplicaChange.After("EraseReplica")
+			l.crashPoints.AfterStep(crashpoint.ReplicaChange, "EraseReplica")
 		}
 		if err != nil {
 			return fmt.Errorf("could not erase the replica of Raft group %d: %w", tombstone.Group, err)

@@ -71,6 +71,7 @@ func (b *backupRun) attempt(ctx context.Context, dest *backup.Destination) (Resu
 	if _, err := b.latestImage(ctx); err != nil { // reject an unknown database before anything is written
 		return Result{}, err
 	}
+	dest.CrashPoints = b.cfg.CrashPoints
 	w, err := dest.Create(ctx, backup.Source{Cluster: b.cfg.Cluster, Database: b.database}, b.cfg.Now)
 	if err != nil {
 		return Result{}, err

@@ -12,6 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/changelog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/crashpoint"
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/stmt"
@@ -27,6 +28,8 @@ type Config struct {
 	InitialDatabase string
 	Now             func() time.Time
 	Logger          *slog.Logger
+	// CrashPoints is nil except in tests.
+	CrashPoints crashpoint.Hook
 }
 
 // Dependencies are the services that an Engine calls. All are required.

@@ -227,9 +227,9 @@ func (r *restoreRun) move(ctx context.Context, target moveTarget, ids []object.I
 	request := catalog.MoveRequest{To: target.to, IDs: ids, Pin: target.pin, Origin: r.origin()}
 	var delay backoff.Exponential
 	for range maxMoveAttempts {
-		crashpoint.Restore.Before("PlaceRows")
+		r.cfg.CrashPoints.BeforeStep(crashpoint.Restore, "PlaceRows")
 		results, err := r.deps.Oracle.Move(ctx, request)
-		crashpoint.Restore.After("PlaceRows")
+		r.cfg.CrashPoints.AfterStep(crashpoint.Restore, "PlaceRows")
 		if err != nil {
 			return err
 		}

@@ -28,12 +28,14 @@ const (
 	warnOffset = 5 * time.Second
 )
 
-// Config contains the parts of a node that a Synchronizer uses. All fields are required.
+// Config contains the parts of a node that a Synchronizer uses. All fields but Skew are required.
 type Config struct {
 	Peers *rpc.Peers
 	// Now reads the wall clock.
 	Now    func() time.Time
 	Logger *slog.Logger
+	// Skew returns the error that a test has injected into the clocks.
+	Skew func() Skew
 }
 
 // Synchronizer keeps the clock of a node's transport synchronized.
@@ -45,7 +47,7 @@ type Synchronizer struct {
 
 // New returns a Synchronizer, and starts to answer the requests of other nodes.
 func New(cfg Config) *Synchronizer {
-	rpc.Provide(cfg.Peers, rpc.MethodWallClock, func() int64 { return cfg.Now().Add(injectedSkew().wall).UnixNano() })
+	rpc.Provide(cfg.Peers, rpc.MethodWallClock, func() int64 { return cfg.Now().Add(cfg.skew().Wall).UnixNano() })
 	return &Synchronizer{cfg: cfg}
 }
 
@@ -61,18 +63,12 @@ func (s *Synchronizer) Lead() time.Duration {
 	return 0
 }
 
-// skew is an error of a node's clocks. It is zero except in fault tests.
-type skew struct {
-	wall     time.Duration // is added to the wall clock, so the median should hide it
-	physical time.Duration // is added to the median
-}
-
 // Run synchronizes the clock periodically until ctx ends.
 func (s *Synchronizer) Run(ctx context.Context) {
 	var delay backoff.Exponential
-	var injected skew
-	for pause := time.Duration(0); sleep(ctx, pause, injected); {
-		injected = injectedSkew()
+	var injected Skew
+	for pause := time.Duration(0); s.cfg.sleep(ctx, pause, injected); {
+		injected = s.cfg.skew()
 		if s.synchronize(ctx, injected) {
 			pause = interval
 			delay.Reset()
@@ -88,7 +84,7 @@ func (s *Synchronizer) Await() {
 	s.awaited.Do(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), awaitTimeout+2*s.cfg.Peers.Transport.LongestRoundTrip())
 		defer cancel()
-		for !s.synchronize(ctx, injectedSkew()) {
+		for !s.synchronize(ctx, s.cfg.skew()) {
 			if !backoff.Sleep(ctx, retryInterval) {
 				s.cfg.Logger.Warn("too few nodes answer to synchronize the clock; commit timestamps will be too early until they do")
 				return
@@ -98,10 +94,10 @@ func (s *Synchronizer) Await() {
 }
 
 // synchronize reports whether enough nodes have answered.
-func (s *Synchronizer) synchronize(ctx context.Context, injected skew) bool {
+func (s *Synchronizer) synchronize(ctx context.Context, injected Skew) bool {
 	ctx, cancel := context.WithTimeout(ctx, rpc.QueryTimeout+2*s.cfg.Peers.Transport.LongestRoundTrip())
 	defer cancel()
-	now := func() time.Time { return s.cfg.Now().Add(injected.wall) }
+	now := func() time.Time { return s.cfg.Now().Add(injected.Wall) }
 	record := s.cfg.Peers.Members.Record() // the nodes that a recovery has left behind never answer
 	nodes := slices.DeleteFunc(record.Members(), func(node object.NodeID) bool { return membership.IsLost(record, node) })
 	var mu sync.Mutex
@@ -122,7 +118,7 @@ func (s *Synchronizer) synchronize(ctx context.Context, injected skew) bool {
 	if !ok {
 		return false
 	}
-	s.cfg.Peers.Transport.Clock().Synchronize(now().Add(median + injected.physical))
+	s.cfg.Peers.Transport.Clock().Synchronize(now().Add(median + injected.Physical))
 	if was := time.Duration(s.offset.Swap(int64(-median))); median.Abs() > warnOffset && was.Abs() <= warnOffset {
 		s.cfg.Logger.Warn("the clock of this node differs from the other nodes' clocks", "ahead_by", (-median).Round(time.Millisecond))
 	}

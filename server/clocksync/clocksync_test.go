@@ -56,7 +56,7 @@ func testOneWrongClockHasNoEffect(t *testing.T) {
 	} {
 		var log strings.Builder
 		for i, s := range newCluster(t, &log, offsets...) {
-			poll.Until(t, "enough nodes answer", func() bool { return s.synchronize(t.Context(), skew{}) })
+			poll.Until(t, "enough nodes answer", func() bool { return s.synchronize(t.Context(), Skew{}) })
 			if off := time.Until(s.cfg.Peers.Transport.Clock().Now().Time()); off.Abs() > time.Hour {
 				t.Errorf("offsets %v: the clock of node %d is off by %s", offsets, i+1, off)
 			}
@@ -73,7 +73,7 @@ func testOneWrongClockHasNoEffect(t *testing.T) {
 func TestTooFewAnswers(t *testing.T) {
 	for _, offsets := range [][]time.Duration{{decade, down}, {decade, down, down}, {decade, decade, down, down, down}, {decade, down, lost}} {
 		s := newCluster(t, new(strings.Builder), offsets...)[0]
-		if ok, now := s.synchronize(t.Context(), skew{}), s.cfg.Peers.Transport.Clock().Now(); ok || now != 0 {
+		if ok, now := s.synchronize(t.Context(), Skew{}), s.cfg.Peers.Transport.Clock().Now(); ok || now != 0 {
 			t.Errorf("offsets %v: the clock was set to %s", offsets, now)
 		}
 	}
@@ -83,7 +83,7 @@ func TestRecoveredNodeNeedsNoPeer(t *testing.T) { bubble.Test(t, testRecoveredNo
 
 func testRecoveredNodeNeedsNoPeer(t *testing.T) {
 	s := newCluster(t, new(strings.Builder), 0, lost, lost)[0]
-	poll.Until(t, "the node's own answer suffices", func() bool { return s.synchronize(t.Context(), skew{}) })
+	poll.Until(t, "the node's own answer suffices", func() bool { return s.synchronize(t.Context(), Skew{}) })
 }
 
 // TestClockSetBack checks that timestamps keep their order, and that Lead reports the difference.
@@ -92,9 +92,9 @@ func TestClockSetBack(t *testing.T) { bubble.Test(t, testClockSetBack) }
 func testClockSetBack(t *testing.T) {
 	s := newCluster(t, new(strings.Builder), 0)[0]
 	clock := s.cfg.Peers.Transport.Clock()
-	poll.Until(t, "the clock starts", func() bool { return s.synchronize(t.Context(), skew{}) })
+	poll.Until(t, "the clock starts", func() bool { return s.synchronize(t.Context(), Skew{}) })
 	before := clock.Now()
-	poll.Until(t, "the clock is set back", func() bool { return s.synchronize(t.Context(), skew{physical: -24 * time.Hour}) && s.Lead() > 0 })
+	poll.Until(t, "the clock is set back", func() bool { return s.synchronize(t.Context(), Skew{Physical: -24 * time.Hour}) && s.Lead() > 0 })
 	if after := clock.Now(); after < before || s.Lead() < 23*time.Hour {
 		t.Errorf("the clock went from %s to %s, and leads by %s", before, after, s.Lead())
 	}

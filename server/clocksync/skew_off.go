@@ -2,13 +2,5 @@
 
 package clocksync
 
-import (
-	"context"
-	"time"
-
-	"github.com/ssmr/ssmr/internal/lib/backoff"
-)
-
-func injectedSkew() skew { return skew{} }
-
-func sleep(ctx context.Context, d time.Duration, _ skew) bool { return backoff.Sleep(ctx, d) }
+// SkewFromEnvironment returns the Config.Skew of a server process. Without the build tag fault, it returns nil.
+func SkewFromEnvironment() func() Skew { return nil }

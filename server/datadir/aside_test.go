@@ -17,7 +17,7 @@ func TestInterruptedRecovery(t *testing.T) {
 	for done := -1; done <= len(renames); done++ { // -1 is before the commit
 		dir := t.TempDir()
 		cfg := testConfig(t, "--data-dir", dir)
-		d, err := Open(cfg)
+		d, err := Open(cfg, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -37,7 +37,7 @@ func TestInterruptedRecovery(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		if d, err = Open(cfg); err != nil {
+		if d, err = Open(cfg, nil); err != nil {
 			t.Fatalf("after %d renames: %v", done, err)
 		}
 		for _, name := range want {

@@ -60,8 +60,9 @@ func (d *Dir) readIdentityFile(name string) (id Identity, err error) {
 
 // Dir is an open data directory, locked against other processes.
 type Dir struct {
-	Path string
-	lock *os.File
+	Path        string
+	lock        *os.File
+	crashPoints crashpoint.Hook
 	// IdentityDamage is the error that forced the identity to be read from IdentityCopyFile. It is nil if
 	// IdentityFile was intact.
 	IdentityDamage error
@@ -95,8 +96,8 @@ func (d *Dir) Assume(id Identity) {
 	d.id = id
 }
 
-// Open opens or creates the data directory, and increments the incarnation.
-func Open(cfg *configs.Config) (*Dir, error) {
+// Open opens or creates the data directory, and increments the incarnation. crashPoints is nil except in tests.
+func Open(cfg *configs.Config, crashPoints crashpoint.Hook) (*Dir, error) {
 	path, err := filepath.Abs(cfg.DataDir)
 	if err != nil {
 		return nil, fmt.Errorf("data directory %s: %w", cfg.DataDir, err)
@@ -108,7 +109,7 @@ func Open(cfg *configs.Config) (*Dir, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := &Dir{Path: path, lock: lock}
+	d := &Dir{Path: path, lock: lock, crashPoints: crashPoints}
 	if err := d.readIdentity(cfg); err != nil {
 		d.Close()
 		return nil, err
@@ -129,7 +130,7 @@ func OpenExisting(cfg *configs.Config) (*Dir, error) {
 	if entries, _ := filepath.Glob(filepath.Join(cfg.DataDir, IdentityFile+"*")); len(entries) == 0 {
 		return nil, fmt.Errorf("%s is not the data directory of a node, because it has no %s; give the node's --config or --data-dir", cfg.DataDir, IdentityFile)
 	}
-	return Open(cfg)
+	return Open(cfg, nil)
 }
 
 // OpenSurvivor locks another node's data directory, and verifies that it has the same history as this node's.
@@ -229,11 +230,11 @@ func (d *Dir) writeIdentity() error {
 		if err := writeSynced(name+unfinishedSuffix, text); err != nil {
 			return fmt.Errorf("data directory: %w", err)
 		}
-		crashpoint.Membership.Before("ReplaceIdentity")
+		d.crashPoints.BeforeStep(crashpoint.Membership, "ReplaceIdentity")
 		if err := os.Rename(name+unfinishedSuffix, name); err != nil {
 			return fmt.Errorf("data directory: %w", err)
 		}
-		crashpoint.Membership.After("ReplaceIdentity")
+		d.crashPoints.AfterStep(crashpoint.Membership, "ReplaceIdentity")
 	}
 	return SyncDir(d.Path)
 }

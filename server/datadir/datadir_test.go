@@ -29,7 +29,7 @@ func testConfig(t *testing.T, args ...string) *configs.Config {
 func TestDataDirCountsStarts(t *testing.T) {
 	cfg := testConfig(t, "--data-dir", filepath.Join(t.TempDir(), "data"))
 	for want := uint64(1); want <= 3; want++ {
-		d, err := Open(cfg)
+		d, err := Open(cfg, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -45,13 +45,13 @@ func TestDataDirCountsStarts(t *testing.T) {
 func TestDataDirErrors(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	cfg := testConfig(t, "--data-dir", dir)
-	d, err := Open(cfg)
+	d, err := Open(cfg, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	rejected := func(cfg *configs.Config, want string) {
 		t.Helper()
-		got, err := Open(cfg)
+		got, err := Open(cfg, nil)
 		if err == nil {
 			got.Close()
 			t.Errorf("no error, want %q", want)
@@ -93,7 +93,7 @@ func TestCrashDuringTheFirstStart(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, IdentityFile+unfinishedSuffix), []byte(`{"form`), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	d, err := Open(testConfig(t, "--data-dir", dir))
+	d, err := Open(testConfig(t, "--data-dir", dir), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -103,7 +103,7 @@ func TestCrashDuringTheFirstStart(t *testing.T) {
 // TestIdentityIsRestoredFromItsCopy corrupts each byte of the identity file in turn, often leaving valid JSON. The
 // identity must be restored from its copy.
 func TestIdentityIsRestoredFromItsCopy(t *testing.T) {
-	d, err := Open(testConfig(t, "--data-dir", t.TempDir()))
+	d, err := Open(testConfig(t, "--data-dir", t.TempDir()), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -141,7 +141,7 @@ func TestExpelledDataDir(t *testing.T) {
 		{"n1", func(n *catalog.Node) { n.State = catalog.NodeRemoved }, "has been removed"},
 	} {
 		cfg := testConfig(t, "--data-dir", filepath.Join(t.TempDir(), "data"))
-		d, err := Open(cfg)
+		d, err := Open(cfg, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -152,7 +152,7 @@ func TestExpelledDataDir(t *testing.T) {
 		if d.Close(); err != nil {
 			t.Fatal(err)
 		}
-		if d, err = Open(cfg); err == nil {
+		if d, err = Open(cfg, nil); err == nil {
 			d.Close()
 		}
 		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {

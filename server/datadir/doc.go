@@ -1,6 +1,6 @@
 // Package datadir owns a node's data directory: its lock, its identity file and the names of its stores.
 //
-//	dir, err := datadir.Open(cfg) // locks the directory and counts the start
+//	dir, err := datadir.Open(cfg, nil) // locks the directory and counts the start
 //	defer dir.Close()
 //	err = dir.Update(func(id *datadir.Identity) { id.Formed = true })
 //

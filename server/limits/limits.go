@@ -23,7 +23,8 @@ type Resources struct {
 }
 
 // Apply returns the resources of a node. It lowers the storage caches and limits.connections in cfg if they do not fit.
-func Apply(cfg *configs.Config, log *slog.Logger) Resources {
-	budget := newBudget(cfg, log)
+// With sharedHeap, the budget ignores the size of the heap.
+func Apply(cfg *configs.Config, sharedHeap bool, log *slog.Logger) Resources {
+	budget := newBudget(cfg, sharedHeap, log)
 	return Resources{Budget: budget, TimeSlices: timeslice.New(budget.CheckHeap), Throttle: throttle.New(), MaxStoreFiles: applyFileLimit(cfg, log)}
 }

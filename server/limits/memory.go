@@ -82,7 +82,7 @@ func ColumnBytes(cfg *configs.Config) int64 {
 
 // newBudget creates the memory budget that clients share. The budget is three quarters of the memory that remains of
 // limits.memory after the caches. The last quarter is for untracked memory and garbage.
-func newBudget(cfg *configs.Config, log *slog.Logger) *memory.Budget {
+func newBudget(cfg *configs.Config, sharedHeap bool, log *slog.Logger) *memory.Budget {
 	limit := Memory(cfg)
 	s, configured := fitStorage(cfg), cfg.Storage
 	if s.CacheBytes < configured.CacheBytes || s.MemtableBytes < configured.MemtableBytes {
@@ -95,6 +95,9 @@ func newBudget(cfg *configs.Config, log *slog.Logger) *memory.Budget {
 	if minimum := limit / 4; bytes < minimum {
 		bytes = minimum
 		log.Warn("caches use most of limits.memory", "memory", limit, "caches", caches, "clients", bytes)
+	}
+	if sharedHeap {
+		return memory.New(memory.Config{Bytes: bytes})
 	}
 	return memory.New(memory.Config{Bytes: bytes, HeapBytes: HeapBytes(cfg) + limit/4})
 }

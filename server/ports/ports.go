@@ -17,13 +17,18 @@ import (
 // Port is a TCP address that the node listens on. Its host name is resolved only once, so the address that is
 // checked for exposure is the address that is bound.
 type Port struct {
-	name    string       // for messages; includes the configuration key
-	Address *net.TCPAddr // nil if the node does not listen on this port
+	name    string                                     // for messages; includes the configuration key
+	Address *net.TCPAddr                               // nil if the node does not listen on this port
+	listen  func(address string) (net.Listener, error) // nil means package net
 }
 
 // Listen binds the port.
-func (p Port) Listen() (net.Listener, error) {
-	l, err := net.ListenTCP("tcp", p.Address)
+func (p Port) Listen() (l net.Listener, err error) {
+	if p.listen != nil {
+		l, err = p.listen(p.Address.String())
+	} else {
+		l, err = net.ListenTCP("tcp", p.Address)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", p.name, err)
 	}
@@ -37,6 +42,13 @@ func (p Port) Exposed() bool { return p.Address != nil && !p.Address.IP.IsLoopba
 type Ports struct {
 	SQL, Cluster, HTTP, Debug Port
 	Certificates              *certs.Reloader // nil if TLS is off
+}
+
+// ListenWith sets the function that binds the ports. nil means package net.
+func (p *Ports) ListenWith(listen func(address string) (net.Listener, error)) {
+	for _, port := range []*Port{&p.SQL, &p.Cluster, &p.HTTP, &p.Debug} {
+		port.listen = listen
+	}
 }
 
 // resolvePorts resolves the addresses that a configuration asks the node to listen on.

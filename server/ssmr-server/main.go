@@ -10,17 +10,17 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"os"
 	"os/signal"
 	"runtime"
 	"runtime/debug"
 	"strings"
 	"syscall"
-	"time"
 
 	"github.com/ssmr/ssmr/configs"
+	"github.com/ssmr/ssmr/internal/testhooks/crashpoint"
 	"github.com/ssmr/ssmr/server"
+	"github.com/ssmr/ssmr/server/clocksync"
 	"github.com/ssmr/ssmr/server/datadir"
 	"github.com/ssmr/ssmr/server/limits"
 )
@@ -78,55 +78,21 @@ func serve(cfg *configs.Config, stdout, stderr io.Writer) error {
 	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT)
 	defer signal.Stop(signals)
 
-	starting, cancel := context.WithCancel(context.Background())
-	defer cancel()
-	interrupted := make(chan struct{})
-	ready := make(chan struct{})
+	stop := make(chan struct{})
 	go func() {
-		select {
-		case <-signals:
-			close(interrupted)
-			cancel()
-		case <-ready:
-		}
-	}()
-	node, err := server.Start(starting, server.Config{Config: *cfg, Logger: log})
-	close(ready)
-	if err != nil {
-		select {
-		case <-interrupted:
-			return nil
-		default:
-			return err
-		}
-	}
-	if cfg.Log.Format == "text" {
-		fmt.Fprint(stdout, node.Greeting())
-	} else {
-		node.LogGreeting()
-	}
-	select {
-	case s := <-signals:
-		log.Info("stopping", "signal", s.String(), "grace", cfg.Timing.Drain.String())
-	case <-interrupted:
-		log.Info("stopping", "grace", cfg.Timing.Drain.String())
-	case err := <-node.Failed():
-		shutdown(node, time.Second, log)
-		if errors.Is(err, datadir.ErrRemoved) {
-			log.Info("decommission is complete; this node has been removed from the cluster, and its data directory can be deleted")
-			return nil
-		}
-		if len(signals) > 0 && errors.Is(err, datadir.ErrRestart) {
-			return nil // a stop signal arrived during the shutdown, so do not restart
-		}
-		return err
-	}
-	go func() {
+		log.Info("received a signal", "signal", (<-signals).String())
+		close(stop)
 		<-signals
 		os.Exit(exitFailure)
 	}()
-	shutdown(node, cfg.Timing.Drain, log)
-	return nil
+	env := server.Environment{ClockSkew: clocksync.SkewFromEnvironment(), CrashPoints: crashpoint.FromEnvironment()}
+	return server.Run(context.Background(), server.Config{Config: *cfg, Logger: log, Env: env}, stop, func(node *server.Node) {
+		if cfg.Log.Format == "text" {
+			fmt.Fprint(stdout, node.Greeting())
+		} else {
+			node.LogGreeting()
+		}
+	})
 }
 
 // gcPercent is the default for GOGC. The live heap is usually much smaller than limits.memory,
@@ -148,13 +114,4 @@ func limitHeap(cfg *configs.Config) {
 	if os.Getenv("GOGC") == "" {
 		debug.SetGCPercent(gcPercent)
 	}
-}
-
-func shutdown(node *server.Node, grace time.Duration, log *slog.Logger) {
-	ctx, cancel := context.WithTimeout(context.Background(), grace)
-	defer cancel()
-	if err := node.Shutdown(ctx); err != nil && !errors.Is(err, context.DeadlineExceeded) {
-		log.Warn("stopping the node failed", "error", err)
-	}
-	log.Info("stopped")
 }

@@ -67,7 +67,7 @@ func (s *Service) raise(ctx context.Context, cluster *catalog.Cluster, version i
 	for _, a := range answers {
 		confirmed[a.node] = a.reply
 	}
-	crashpoint.Upgrade.Before("RecordVersion")
+	s.cfg.CrashPoints.BeforeStep(crashpoint.Upgrade, "RecordVersion")
 	err := s.cfg.Record.UpdateCluster(ctx, func(_ *catalog.Snapshot, next *catalog.Cluster) error {
 		if next.Version >= version {
 			return nil

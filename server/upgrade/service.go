@@ -58,6 +58,8 @@ type Config struct {
 	Record         Record
 	Transport      Transport
 	Logger         *slog.Logger
+	// CrashPoints is nil except in tests.
+	CrashPoints crashpoint.Hook
 }
 
 // Service is one node's part in upgrades.
@@ -92,9 +94,9 @@ func (s *Service) require(version int) error {
 	if int64(version) <= s.required.Load() {
 		return nil
 	}
-	crashpoint.Upgrade.Before("RequireVersion")
+	s.cfg.CrashPoints.BeforeStep(crashpoint.Upgrade, "RequireVersion")
 	err := s.cfg.RequireVersion(version)
-	crashpoint.Upgrade.After("RequireVersion")
+	s.cfg.CrashPoints.AfterStep(crashpoint.Upgrade, "RequireVersion")
 	if err == nil {
 		s.required.Store(int64(version))
 	}

@@ -10,10 +10,7 @@ import (
 )
 
 func TestControlFileSelectsOnePoint(t *testing.T) {
-	points := []struct {
-		when, step string
-		protocols  []Protocol
-	}{
+	points := []Point{
 		{"before", "Depart", []Protocol{Move}},
 		{"before", "Prepare", []Protocol{Commit, Restore}},
 		{"after", "Depart", []Protocol{Move}},
@@ -31,7 +28,7 @@ func TestControlFileSelectsOnePoint(t *testing.T) {
 		}
 		var got [4]syscall.Signal
 		for i, p := range points {
-			got[i], _ = tr.pass(p.when, p.step, p.protocols)
+			got[i] = tr.pass(p)
 		}
 		if got != want {
 			t.Errorf("%q sent the signals %d, want %d", text, got, want)

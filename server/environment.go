@@ -1,0 +1,28 @@
+package server
+
+import (
+	"context"
+	"net"
+
+	"github.com/ssmr/ssmr/internal/storage"
+	"github.com/ssmr/ssmr/internal/testhooks/crashpoint"
+	"github.com/ssmr/ssmr/server/clocksync"
+)
+
+// Environment replaces the operating system's network, disk and clocks, and lets a test stop the node at chosen steps. The
+// zero value is that of an ordinary server process.
+type Environment struct {
+	// Listen binds a TCP port, and Dial connects to another node. The default is package net.
+	Listen func(address string) (net.Listener, error)
+	Dial   func(ctx context.Context, network, address string) (net.Conn, error)
+	// FS holds the two stores. It must show the files of the data directory. The default is the operating system's.
+	FS storage.FS
+	// ClockSkew returns the current error of the node's clocks.
+	ClockSkew func() clocksync.Skew
+	// CrashPoints is called before and after each durable step of a protocol.
+	CrashPoints crashpoint.Hook
+	// CPULoad returns the machine's CPU load, from 0 (idle) to 1 (busy). The default measures it.
+	CPULoad func() float64
+	// SharedHeap is true if other nodes run in the same process. The size of the heap then does not limit statements.
+	SharedHeap bool
+}
