@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/lib/sleeplock"
 	"github.com/ssmr/ssmr/internal/storage"
 	"github.com/ssmr/ssmr/server/datadir"
 	"github.com/ssmr/ssmr/server/formation"
@@ -24,10 +25,10 @@ type lifecycle struct {
 	// formation records damaged data. It is set before the stores are opened.
 	formation atomic.Pointer[formation.Formation]
 	failed    chan error
-	failOnce  sync.Once
+	failOnce  sleeplock.Once
 
 	closers  []closer
-	shutdown sync.Once
+	shutdown sleeplock.Once
 	err      error // the result of the shutdown
 }
 

@@ -96,7 +96,7 @@ type RaftGroup struct {
 	running  sync.WaitGroup // stop waits for it; added to under mu, unless stopping
 	dead     chan struct{}  // closed when pending requests will never be answered
 	deadOnce sync.Once
-	stopOnce sync.Once
+	stopOnce sleeplock.Once
 	stopErr  error
 }
 

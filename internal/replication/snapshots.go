@@ -7,10 +7,10 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
-	"sync"
 
 	"github.com/hashicorp/raft"
 
+	"github.com/ssmr/ssmr/internal/lib/sleeplock"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage"
 	"github.com/ssmr/ssmr/internal/testhooks/crashpoint"
@@ -27,7 +27,7 @@ type snapshotStore struct {
 	log         *logStore
 	crashPoints crashpoint.Hook
 
-	mu      sync.Mutex // guards the fields below
+	mu      sleeplock.Mutex // guards the fields below
 	current *snapshotRecord
 	pending map[string]*snapshotSink
 	number  int

@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"sync"
 
 	"github.com/ssmr/ssmr/internal/format"
+	"github.com/ssmr/ssmr/internal/lib/sleeplock"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage"
 	"github.com/ssmr/ssmr/internal/testhooks/crashpoint"
@@ -36,7 +36,7 @@ type replicaList struct {
 	state, log  *storage.Store
 	crashPoints crashpoint.Hook
 
-	mu      sync.Mutex // guards records, and orders the writes of replicasRecord
+	mu      sleeplock.Mutex // guards records, and orders the writes of replicasRecord
 	records map[object.RaftGroupID]storedReplica
 }
 

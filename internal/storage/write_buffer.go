@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/ssmr/ssmr/internal/lib/sleeplock"
 )
 
 // bufferedContent is one generation of a Raft group's data, with a write buffer in front of Pebble. A Replacement
@@ -19,8 +21,8 @@ import (
 type bufferedContent struct {
 	*spaceLayout
 
-	drainMu sync.Mutex // held while writing to Pebble or to ingestion files
-	order   []uint32   // sort buffer, guarded by drainMu
+	drainMu sleeplock.Mutex // held while writing to Pebble or to ingestion files
+	order   []uint32        // sort buffer, guarded by drainMu
 
 	mu             sync.RWMutex // guards the fields below; not held during Pebble calls
 	recent         *writeBuffer // receives new commits

@@ -11,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/changelog"
 	"github.com/ssmr/ssmr/internal/hlc"
 	"github.com/ssmr/ssmr/internal/lib/backoff"
+	"github.com/ssmr/ssmr/internal/lib/sleeplock"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/session"
@@ -40,7 +41,7 @@ type link struct {
 	began   hlc.Timestamp
 
 	// writing serializes the use of client. Nothing that the receiving goroutine does waits for it.
-	writing sync.Mutex
+	writing sleeplock.Mutex
 	// sent is the LSN before which all transactions have been written. A keepalive never overtakes a Commit, because commit holds
 	// writing while it raises sent.
 	sent      atomic.Uint64

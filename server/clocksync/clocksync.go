@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/lib/backoff"
+	"github.com/ssmr/ssmr/internal/lib/sleeplock"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/server/membership"
 	"github.com/ssmr/ssmr/server/rpc"
@@ -42,7 +43,7 @@ type Config struct {
 type Synchronizer struct {
 	cfg     Config
 	offset  atomic.Int64
-	awaited sync.Once
+	awaited sleeplock.Once
 }
 
 // New returns a Synchronizer, and starts to answer the requests of other nodes.

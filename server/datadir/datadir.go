@@ -9,13 +9,13 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"syscall"
 
 	"github.com/ssmr/ssmr/configs"
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/format"
+	"github.com/ssmr/ssmr/internal/lib/sleeplock"
 	"github.com/ssmr/ssmr/internal/testhooks/crashpoint"
 )
 
@@ -68,7 +68,7 @@ type Dir struct {
 	IdentityDamage error
 	space          atomic.Pointer[Space]
 
-	mu sync.Mutex // guards id, and serializes writes of the identity file
+	mu sleeplock.Mutex // guards id, and serializes writes of the identity file
 	id Identity
 }
 

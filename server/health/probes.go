@@ -12,6 +12,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/lib/backoff"
+	"github.com/ssmr/ssmr/internal/lib/sleeplock"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage"
 	"github.com/ssmr/ssmr/partitions"
@@ -48,7 +49,7 @@ type Probes struct {
 
 	passed atomic.Bool // the last check has succeeded
 
-	mu        sync.Mutex                  // guards the fields below; held during a check, which concurrent probes share
+	mu        sleeplock.Mutex             // guards the fields below; held during a check, which concurrent probes share
 	check     func(context.Context) error // nil until the node serves clients
 	checkedAt time.Time
 	result    error

@@ -17,6 +17,7 @@ import (
 	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/lib/backoff"
 	"github.com/ssmr/ssmr/internal/lib/broadcast"
+	"github.com/ssmr/ssmr/internal/lib/sleeplock"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
 	"github.com/ssmr/ssmr/internal/storage"
@@ -89,7 +90,7 @@ type Checker struct {
 	catalog  atomic.Pointer[Catalog]          // nil until ReplicasStarted
 	admitted sync.Map                         // object.NodeID -> bool
 
-	mu        sync.Mutex // guards the fields below, and orders the writes of PositionsRecord
+	mu        sleeplock.Mutex // guards the fields below, and orders the writes of PositionsRecord
 	starts    []Position
 	positions map[object.NodeID]Position
 	logsAt    uint64                     // the result of inspectLogs at the last change of Progress

@@ -2,9 +2,9 @@ package metrics
 
 import (
 	"slices"
-	"sync"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/lib/sleeplock"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
 	"github.com/ssmr/ssmr/server/allocator"
@@ -16,7 +16,7 @@ type Sources struct {
 	// Process fills in the values that do not depend on a component.
 	Process func(*Snapshot)
 
-	mu   sync.RWMutex // guards read; held while the functions run
+	mu   sleeplock.RWMutex // guards read; held while the functions run
 	read []func(*Snapshot)
 }
 

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/lib/sleeplock"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
 )
@@ -59,7 +60,7 @@ type Manager struct {
 	cfg  Config
 	wake chan struct{}
 
-	syncing sync.Mutex // held during Sync
+	syncing sleeplock.Mutex // held during Sync
 
 	mu      sync.Mutex // guards blocked
 	blocked map[object.RaftGroupID]string

@@ -5,7 +5,10 @@
 // locks that guard only computation.
 package sleeplock
 
-import "sync"
+import (
+	"sync"
+	"sync/atomic"
+)
 
 // Mutex is a mutual exclusion lock that is granted in the order of the requests. The zero value is unlocked.
 type Mutex struct{ rw RWMutex }
@@ -76,5 +79,24 @@ func (m *RWMutex) RUnlock() {
 	m.readers--
 	if m.readers == 0 {
 		m.changed.Broadcast()
+	}
+}
+
+// Once is like sync.Once, for a function that waits.
+type Once struct {
+	done atomic.Bool
+	mu   Mutex
+}
+
+// Do calls f, unless Do has been called before. It returns when the first call has ended.
+func (o *Once) Do(f func()) {
+	if o.done.Load() {
+		return
+	}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if !o.done.Load() {
+		defer o.done.Store(true)
+		f()
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/lib/sleeplock"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/index"
@@ -37,14 +38,14 @@ type constraintBuilder struct {
 	progress *buildProgress
 	columns  []int // columns that the constraints depend on, ascending
 
-	reading   sync.Mutex // guards rows, peeked and exhausted
+	reading   sleeplock.Mutex // guards rows, peeked and exhausted
 	rows      operator.Rows
 	peeked    []scannedRow // a batch that nextBatch must return again
 	exhausted bool         // rows has ended
 
 	// writing lets one build transaction at a time lock rows and commit. The deadlock detector does not know this mutex,
 	// so a transaction must acquire it before its first row lock.
-	writing sync.Mutex
+	writing sleeplock.Mutex
 }
 
 // scannedRow is a row as of the start of the build.

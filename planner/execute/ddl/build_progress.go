@@ -2,9 +2,9 @@ package ddl
 
 import (
 	"context"
-	"sync"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/lib/sleeplock"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/planner/pgcatalog"
 )
@@ -12,7 +12,7 @@ import (
 // buildProgress reports the progress of an index build or constraint validation.
 type buildProgress struct {
 	report func(*pgcatalog.BuildProgress) // nil if progress is not reported
-	mu     sync.Mutex                     // guards the fields below
+	mu     sleeplock.Mutex                // guards the fields below
 	now    pgcatalog.BuildProgress
 	// countRows returns the size of the table, and is nil once it was called. The call is postponed until there is a
 	// row, because it asks for the sizes of all tables.
