@@ -4,23 +4,16 @@ package harness
 
 import (
 	"bufio"
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
-	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"syscall"
 	"time"
-
-	"github.com/jackc/pgx/v5"
 
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 )
@@ -48,13 +41,15 @@ type Cluster struct {
 	// Nodes lists the founders, and then the nodes that have joined. Remove deletes a node from it.
 	Nodes []*Node
 
-	dir   string
-	extra []string // arguments of every node
-	all   []*Node  // includes the removed nodes
+	platform Platform
+	dir      string
+	extra    []string // arguments of every node
+	all      []*Node  // includes the removed nodes
 }
 
-// Node is one server process.
+// Node is one server, across its restarts.
 type Node struct {
+	Machine
 	t    Reporter
 	Name string
 	SQL  string // host:port for PostgreSQL clients
@@ -66,9 +61,8 @@ type Node struct {
 	program string
 	env     []string
 
-	mu     sync.Mutex // guards the fields below
-	cmd    *exec.Cmd
-	exited chan struct{}
+	mu      sync.Mutex
+	process Process // guarded by mu; the latest one, or nil
 }
 
 // Start starts a cluster of n nodes and waits until it is ready. The cluster is killed when the test ends. The
@@ -94,9 +88,15 @@ func (c *Cluster) Start() {
 // Prepare configures a cluster like Start, but does not start any process.
 func Prepare(t Reporter, n int, extra ...string) *Cluster {
 	t.Helper()
-	c := &Cluster{t: t, dir: t.TempDir(), extra: extra}
+	return PrepareOn(operatingSystem{t}, t, n, extra...)
+}
+
+// PrepareOn is like Prepare, for nodes that run on the given platform.
+func PrepareOn(platform Platform, t Reporter, n int, extra ...string) *Cluster {
+	t.Helper()
+	c := &Cluster{t: t, platform: platform, dir: t.TempDir(), extra: extra}
 	var peers []string
-	for i, port := range FreePorts(t, n) {
+	for i, port := range platform.Addresses(n) {
 		peers = append(peers, fmt.Sprintf("n%d=%s", i+1, port))
 	}
 	for range n {
@@ -113,65 +113,16 @@ func Prepare(t Reporter, n int, extra ...string) *Cluster {
 // addNode configures a node with the next unused name. The cluster's extra arguments override args.
 func (c *Cluster) addNode(args ...string) *Node {
 	c.t.Helper()
-	name, ports := fmt.Sprintf("n%d", len(c.all)+1), FreePorts(c.t, 2)
+	name, ports := fmt.Sprintf("n%d", len(c.all)+1), c.platform.Addresses(2)
 	dir := filepath.Join(c.dir, name)
 	n := &Node{
 		t: c.t, Name: name, SQL: ports[0], HTTP: ports[1], Dir: dir, log: &logFile{path: dir + ".log"},
 		args: slices.Concat([]string{"--node", name, "--data-dir", dir, "--listen", ports[0], "--http-listen", ports[1]}, args, c.extra),
 	}
+	n.Machine = c.platform.NewMachine(n)
 	c.Nodes, c.all = append(c.Nodes, n), append(c.all, n)
 	return n
 }
-
-// Server ports lie below the ephemeral port range, so that an outgoing connection cannot take the port of a node
-// that is down. Test processes run concurrently, so each reserves its own ranges of ports. A process reserves a
-// range by listening on its first port until the process exits.
-const (
-	minPort, maxPort = 12_000, 32_000
-	portsPerRange    = 100
-)
-
-var ports struct {
-	sync.Mutex
-	guards    []net.Listener // listeners on the first port of each reserved range
-	next, end int            // the unused ports of the most recent range
-}
-
-// FreePorts returns n loopback addresses. No other test receives them, even while nothing listens on them.
-func FreePorts(t Reporter, n int) []string {
-	t.Helper()
-	ports.Lock()
-	defer ports.Unlock()
-	var out []string
-	for len(out) < n {
-		if ports.next == ports.end && !reservePortRange() {
-			t.Fatalf("no free ports from %d to %d", minPort, maxPort)
-		}
-		address := loopback(ports.next)
-		ports.next++
-		if l, err := net.Listen("tcp", address); err == nil { // the port is not in use by another program
-			_ = l.Close()
-			out = append(out, address)
-		}
-	}
-	return out
-}
-
-// reservePortRange reserves a range of ports that no other process has reserved. It returns false if there is none.
-func reservePortRange() bool {
-	const ranges = (maxPort - minPort) / portsPerRange
-	for i, first := 0, rand.IntN(ranges); i < ranges; i++ {
-		port := minPort + (first+i)%ranges*portsPerRange
-		if guard, err := net.Listen("tcp", loopback(port)); err == nil {
-			ports.guards = append(ports.guards, guard)
-			ports.next, ports.end = port+1, port+portsPerRange
-			return true
-		}
-	}
-	return false
-}
-
-func loopback(port int) string { return fmt.Sprintf("127.0.0.1:%d", port) }
 
 func (c *Cluster) stop() {
 	for _, n := range c.all {
@@ -182,12 +133,7 @@ func (c *Cluster) stop() {
 	}
 }
 
-// Connect opens a connection to the node.
-func (n *Node) Connect(ctx context.Context) (*pgx.Conn, error) {
-	return pgx.Connect(ctx, n.DSN())
-}
-
-// DSN returns the node's connection string.
+// DSN returns the node's connection string. Only the node's own methods can use it to reach a node in virtual time.
 func (n *Node) DSN() string {
 	return fmt.Sprintf("postgres://test@%s/test?sslmode=disable&connect_timeout=30", n.SQL)
 }
@@ -199,27 +145,29 @@ func (n *Node) Start() {
 	if err != nil {
 		n.t.Fatal(err)
 	}
-	program := n.program
-	if program == "" {
-		program = Binary(n.t)
-	}
-	cmd := exec.Command(program, n.args...)
-	cmd.Stdout, cmd.Stderr = out, out
-	cmd.Env = slices.Concat(Environ(), n.env)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	if err := cmd.Start(); err != nil {
+	process, err := n.Launch(slices.Clone(n.args), out)
+	if err != nil {
 		_ = out.Close()
 		n.t.Fatal(err)
 	}
-	exited := make(chan struct{})
-	go func() {
-		_ = cmd.Wait()
-		_ = out.Close()
-		close(exited)
-	}()
 	n.mu.Lock()
-	n.cmd, n.exited = cmd, exited
-	n.mu.Unlock()
+	defer n.mu.Unlock()
+	n.process = process
+}
+
+func (n *Node) latestProcess() Process {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.process
+}
+
+// Exited returns a channel that is closed when the most recently started process exits. It returns nil if the node
+// was never started.
+func (n *Node) Exited() <-chan struct{} {
+	if p := n.latestProcess(); p != nil {
+		return p.Exited()
+	}
+	return nil
 }
 
 // WaitReady waits until the node can execute a query. It fails the test if that takes longer than limit.
@@ -258,36 +206,36 @@ func (n *Node) ping() error {
 }
 
 // Kill sends SIGKILL to the process and waits for it to exit.
-func (n *Node) Kill() {
-	n.signal(syscall.SIGKILL)
-	n.wait()
-}
+func (n *Node) Kill() { n.end(syscall.SIGKILL) }
 
 // Terminate sends SIGTERM to the process, waits for it to exit, and returns its exit code.
-func (n *Node) Terminate() int {
-	n.signal(syscall.SIGTERM)
-	n.wait()
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.cmd == nil || n.cmd.ProcessState == nil {
+func (n *Node) Terminate() int { return n.end(syscall.SIGTERM) }
+
+func (n *Node) end(s syscall.Signal) (exitCode int) {
+	p := n.latestProcess()
+	if p == nil {
 		return -1
 	}
-	return n.cmd.ProcessState.ExitCode()
+	p.Signal(s)
+	<-p.Exited()
+	return p.ExitCode()
 }
 
 // Signal sends the process a signal.
-func (n *Node) Signal(s syscall.Signal) { n.signal(s) }
+func (n *Node) Signal(s syscall.Signal) {
+	if p := n.latestProcess(); p != nil {
+		p.Signal(s)
+	}
+}
 
 // WaitExit waits for the process to exit and returns its exit code. It fails the test if that takes longer than
 // limit.
 func (n *Node) WaitExit(limit time.Duration) int {
 	n.t.Helper()
-	n.mu.Lock()
-	cmd, exited := n.cmd, n.exited
-	n.mu.Unlock()
+	p := n.latestProcess()
 	select {
-	case <-exited:
-		return cmd.ProcessState.ExitCode()
+	case <-p.Exited():
+		return p.ExitCode()
 	case <-time.After(limit):
 		n.t.Fatalf("%s has not exited after %s\n%s", n.Name, limit, n.log.tail(40))
 		return -1
@@ -314,48 +262,17 @@ func (n *Node) Argument(flag string) string {
 	return ""
 }
 
-// Stop suspends the process with SIGSTOP. On Linux, it waits until that has taken effect. The kernel gives the signal to one
-// thread, and the others keep running while that one waits for the disk.
-func (n *Node) Stop() {
-	n.signal(syscall.SIGSTOP)
-	for deadline := time.Now().Add(stopLimit); hasRunningThread(n.Pid()) && time.Now().Before(deadline); {
-		time.Sleep(time.Millisecond)
-	}
-}
-
-// stopLimit ends the wait of Stop, in case another goroutine has resumed the process.
-const stopLimit = 5 * time.Second
-
-func hasRunningThread(pid int) bool {
-	files, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", pid))
-	return slices.ContainsFunc(files, func(name string) bool {
-		text, err := os.ReadFile(name)
-		return err == nil && !bytes.Contains(text, []byte(") T ")) && !bytes.Contains(text, []byte(") Z "))
-	})
-}
+// Stop suspends the process with SIGSTOP.
+func (n *Node) Stop() { n.Signal(syscall.SIGSTOP) }
 
 // Continue resumes a process that Stop suspended.
-func (n *Node) Continue() { n.signal(syscall.SIGCONT) }
+func (n *Node) Continue() { n.Signal(syscall.SIGCONT) }
 
 // Log returns the last lines of the node's output.
 func (n *Node) Log(lines int) string { return n.log.tail(lines) }
 
-func (n *Node) signal(s syscall.Signal) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.cmd != nil && n.cmd.Process != nil {
-		_ = n.cmd.Process.Signal(s)
-	}
-}
-
-func (n *Node) wait() {
-	n.mu.Lock()
-	exited := n.exited
-	n.mu.Unlock()
-	if exited != nil {
-		<-exited
-	}
-}
+// LogFile returns the path of the file that holds the node's output across all restarts.
+func (n *Node) LogFile() string { return n.log.path }
 
 // logFile collects the output of one node across restarts.
 type logFile struct{ path string }
@@ -378,45 +295,4 @@ func (l *logFile) tail(n int) string {
 		}
 	}
 	return strings.Join(lines, "\n")
-}
-
-// PeakMemory returns the peak resident set size of the process in bytes, or 0 if it is not available.
-func (n *Node) PeakMemory() int64 {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.cmd == nil || n.cmd.Process == nil {
-		return 0
-	}
-	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", n.cmd.Process.Pid))
-	if err != nil {
-		return 0
-	}
-	for line := range strings.Lines(string(text)) {
-		var kib int64
-		if _, err := fmt.Sscanf(line, "VmHWM: %d kB", &kib); err == nil {
-			return kib << 10
-		}
-	}
-	return 0
-}
-
-// ProcessorTime returns the CPU time that the process has used since it started, or 0 if it is not available. It is
-// accurate to a few hundredths of a second.
-func (n *Node) ProcessorTime() time.Duration {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.cmd == nil || n.cmd.Process == nil {
-		return 0
-	}
-	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", n.cmd.Process.Pid))
-	if err != nil {
-		return 0
-	}
-	fields := strings.Fields(string(text[bytes.LastIndexByte(text, ')')+1:])) // skip the command name, which may contain spaces
-	if len(fields) < 13 {
-		return 0
-	}
-	user, _ := strconv.Atoi(fields[11])
-	system, _ := strconv.Atoi(fields[12])
-	return time.Duration(user+system) * (time.Second / 100)
 }

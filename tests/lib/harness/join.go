@@ -28,7 +28,7 @@ func (c *Cluster) PrepareJoin(args ...string) *Node {
 	for _, n := range c.Nodes {
 		seeds = append(seeds, n.ClusterAddress())
 	}
-	n := c.addNode("--join", strings.Join(seeds, ","), "--cluster-listen", FreePorts(c.t, 1)[0])
+	n := c.addNode("--join", strings.Join(seeds, ","), "--cluster-listen", c.platform.Addresses(1)[0])
 	n.program, n.env = c.Nodes[0].program, slices.Clone(c.Nodes[0].env)
 	n.Configure(args...)
 	n.Name = n.Argument("--node")
@@ -43,8 +43,8 @@ func (c *Cluster) OpenClusterPort() {
 	if n.ClusterAddress() != "" {
 		return
 	}
-	n.Configure("--cluster-listen", FreePorts(c.t, 1)[0])
-	if n.Pid() != 0 {
+	n.Configure("--cluster-listen", c.platform.Addresses(1)[0])
+	if n.Exited() != nil {
 		n.Terminate()
 		n.Start()
 		n.WaitReady(membershipLimit)
