@@ -1,0 +1,200 @@
+package testcluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"sync"
+	"syscall"
+
+	"github.com/ssmr/ssmr/configs"
+	"github.com/ssmr/ssmr/internal/storage/storagetest"
+	"github.com/ssmr/ssmr/internal/testhooks/crashpoint"
+	"github.com/ssmr/ssmr/internal/testhooks/memnet"
+	"github.com/ssmr/ssmr/server"
+	"github.com/ssmr/ssmr/server/datadir"
+)
+
+// processState says what a process can do. A process never returns from crashing or dead to an earlier state.
+type processState int
+
+const (
+	running   processState = iota
+	suspended              // its network calls, syncs and steps block
+	crashing               // like suspended, until the image of its data directory is taken
+	dead                   // its network calls and syncs fail, so that its goroutines end without any effect
+)
+
+// process implements harness.Process with the goroutines of one server.
+type process struct {
+	m      *machine
+	cfg    *configs.Config
+	output *os.File
+	host   *memnet.Host
+	files  *storagetest.PageCache
+
+	terminate  func() // closes terminated, once
+	terminated chan struct{}
+	crashed    chan struct{} // closed in the state crashing
+	exited     chan struct{}
+	exitCode   int // set before exited is closed
+
+	// m.mu guards these fields.
+	state         processState
+	losesUnsynced bool         // when it crashes
+	server        *server.Node // nil while it starts
+}
+
+func newProcess(m *machine, cfg *configs.Config, output *os.File) *process {
+	p := &process{
+		m: m, cfg: cfg, output: output, host: m.cluster.Network.packets.Host(m.name), files: storagetest.NewPageCache(),
+		terminated: make(chan struct{}), crashed: make(chan struct{}), exited: make(chan struct{}),
+	}
+	p.terminate = sync.OnceFunc(func() { close(p.terminated) })
+	return p
+}
+
+func (p *process) Exited() <-chan struct{} { return p.exited }
+
+func (p *process) ExitCode() int { return p.exitCode }
+
+func (p *process) Signal(s syscall.Signal) {
+	p.m.mu.Lock()
+	defer p.m.mu.Unlock()
+	switch s {
+	case syscall.SIGTERM, syscall.SIGINT:
+		p.terminate()
+	case syscall.SIGSTOP:
+		p.setState(suspended)
+	case syscall.SIGCONT:
+		p.setState(running)
+	default:
+		p.setState(crashing)
+	}
+}
+
+// setState changes the state, if that is possible. The caller holds m.mu.
+func (p *process) setState(next processState) {
+	if p.state >= crashing && next <= p.state {
+		return
+	}
+	p.state = next
+	switch next {
+	case running:
+		p.host.Resume()
+	case suspended:
+		p.host.Suspend()
+	case crashing:
+		p.host.Suspend()
+		close(p.crashed)
+	case dead:
+		p.host.Close()
+	}
+	p.m.changed.Broadcast()
+}
+
+// isFrozen reports whether the goroutines of the process must wait. The caller holds m.mu.
+func (p *process) isFrozen() bool { return p.state == suspended || p.state == crashing }
+
+// supervise runs the server until it exits or crashes.
+func (p *process) supervise() {
+	defer close(p.exited)
+	ctx, discard := context.WithCancel(context.Background())
+	defer discard()
+	ended := make(chan int, 1)
+	go func() { ended <- p.serve(ctx) }()
+	select {
+	case p.exitCode = <-ended:
+		p.die()
+		return
+	case <-p.crashed:
+		p.exitCode = -1
+	}
+	// Goroutines cannot be killed, so the server has to shut down, which changes its files. The image is therefore taken
+	// before the server can notice the crash, and replaces the files after the server has closed them.
+	var image diskImage
+	atomically(func() { image = p.takeImage() })
+	p.die()
+	discard()
+	<-ended
+	image.restore()
+}
+
+func (p *process) die() {
+	_ = p.output.Close() // first, so that the log has no reaction to the death
+	p.m.mu.Lock()
+	defer p.m.mu.Unlock()
+	p.setState(dead)
+}
+
+// serve does what the program ssmr-server does, and returns its exit code.
+func (p *process) serve(ctx context.Context) int {
+	cfg := server.Config{Config: *p.cfg, Logger: server.NewLogger(p.output, p.cfg.Log), Env: server.Environment{
+		Listen: p.host.Listen, Dial: p.host.Dial, FS: disk{p.files, p}, ClockSkew: p.m.clockSkew, CrashPoints: p.pass,
+		CPULoad: func() float64 { return 0 }, SharedHeap: true,
+	}}
+	for {
+		err := server.Run(ctx, cfg, p.terminated, func(n *server.Node) {
+			fmt.Fprint(p.output, n.Greeting())
+			p.setServer(n)
+		})
+		p.setServer(nil)
+		switch {
+		case err == nil:
+			return 0
+		case !errors.Is(err, datadir.ErrRestart):
+			fmt.Fprintln(p.output, "ssmr-server:", err)
+			return 1
+		}
+	}
+}
+
+func (p *process) setServer(n *server.Node) {
+	p.m.mu.Lock()
+	defer p.m.mu.Unlock()
+	p.server = n
+}
+
+// pass is the server's crashpoint.Hook.
+func (p *process) pass(point crashpoint.Point) {
+	if !p.passCrashPoint(point) {
+		return
+	}
+	pause := p.m.cluster.reachPause(p.m.node, point)
+	if pause == nil {
+		return
+	}
+	select {
+	case <-pause.resumed:
+	case <-p.crashed:
+	}
+	p.m.mu.Lock()
+	defer p.m.mu.Unlock()
+	p.waitWhileFrozen()
+}
+
+// passCrashPoint kills or suspends the process if point is its crash point. It returns false if the process is dead.
+func (p *process) passCrashPoint(point crashpoint.Point) bool {
+	m := p.m
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if p.state == running && m.crashPoint.Pass(point) {
+		fmt.Fprintln(p.output, "fault: crash point", point)
+		if m.crashAction == "stop" {
+			p.setState(suspended)
+		} else {
+			p.setState(crashing)
+		}
+		m.crashAction = ""
+	}
+	p.waitWhileFrozen()
+	return p.state != dead
+}
+
+// waitWhileFrozen blocks until the process runs or is dead. The caller holds m.mu.
+func (p *process) waitWhileFrozen() {
+	for p.isFrozen() {
+		p.m.changed.Wait()
+	}
+}
