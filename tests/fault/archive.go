@@ -94,7 +94,7 @@ func (l *ledger) activeSpan() (first, last time.Duration) {
 func (r *testRun) checkRestoredTables(n *node, database string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), scaleStallLimit)
 	defer cancel()
-	conn, err := pgx.Connect(ctx, n.DSN()+"&dbname="+database)
+	conn, err := n.ConnectDSN(ctx, n.DSN()+"&dbname="+database)
 	if err != nil {
 		return err
 	}

@@ -5,8 +5,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"io"
-	"path/filepath"
 	"sync"
 	"testing"
 	"time"
@@ -29,12 +27,8 @@ func TestBackupUnderTraffic(t *testing.T) {
 }
 
 func backUpAndRestore(t *testing.T, url string) {
-	cfg, err := parse([]string{"-traffic", "set,bank,orders,constraints", "-clients", "2", "-raft-groups", "4", "-failure", "none",
-		"-moves", "-policies", "-schema", "-indexes", "-duration", (*duration / 2).String(),
-		"-history", filepath.Join(t.TempDir(), "history.jsonl"), "-seed", fmt.Sprint(*seed)}, io.Discard)
-	if err != nil {
-		t.Fatal(err)
-	}
+	cfg := configure(t, *duration/2, "-traffic", "set,bank,orders,constraints", "-clients", "2", "-raft-groups", "4", "-failure", "none",
+		"-moves", "-policies", "-schema", "-indexes")
 	r, err := newTestRun(cfg, t, t.Logf)
 	if err != nil {
 		t.Fatal(err)

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -28,7 +27,7 @@ type testCluster struct {
 	all, nodes, spare []*node
 	partitions        atomic.Int64 // number of partitions that are known to exist
 
-	network   *harness.Network
+	network   network
 	roundTrip time.Duration // between nodes, if no failure is injected
 	log       *history
 	verdict   *verdict
@@ -44,13 +43,18 @@ type testCluster struct {
 	crashing      atomic.Bool  // a crash point is set, so any process may exit
 }
 
+// network injects failures between nodes. See harness.Network.
+type network interface {
+	Cut(from, to string)
+	Slow(from, to string, delay time.Duration)
+	SetRoundTrip(d time.Duration)
+	Heal(reset bool)
+}
+
 // node is one server with its fault injection controls.
 type node struct {
 	*harness.Node
 	cluster *testCluster
-	disk    string // path of the file that sets the disk's failure mode
-	step    string // path of the file that sets the crash point
-	skew    string // path of the file that skews the hybrid logical clock
 	// leaving is true once the node is to be decommissioned. Its process may then exit at any time.
 	leaving atomic.Bool
 
@@ -74,12 +78,20 @@ type clusterConfig struct {
 	env        []string      // extra environment for all nodes
 	hooks      bool          // program was built with the tag fault
 	clocks     bool
+	// virtual prepares a cluster in virtual time. If it is nil, the nodes are real processes.
+	virtual func(clusterConfig) (*harness.Cluster, network)
 }
 
 // newTestCluster starts a cluster and waits until it is ready.
 func newTestCluster(r harness.Reporter, cfg clusterConfig, log *history, v *verdict, logf func(string, ...any)) *testCluster {
 	s := &testCluster{log: log, verdict: v, logf: logf, hooks: cfg.hooks, clocks: cfg.clocks, roundTrip: cfg.roundTrip}
-	cluster := harness.Prepare(r, cfg.nodes, append([]string{harness.Hash}, cfg.settings...)...) // the settings may override it
+	cfg.settings = append([]string{harness.Hash}, cfg.settings...) // the settings may override it
+	var cluster *harness.Cluster
+	if cfg.virtual != nil {
+		cluster, s.network = cfg.virtual(cfg)
+	} else {
+		cluster = harness.Prepare(r, cfg.nodes, cfg.settings...)
+	}
 	for _, n := range cluster.Nodes {
 		n.Configure("--partitions", strconv.Itoa(cfg.partitions), "--raft-groups", strconv.Itoa(cfg.groups))
 	}
@@ -87,18 +99,18 @@ func newTestCluster(r harness.Reporter, cfg clusterConfig, log *history, v *verd
 	for range cfg.spare {
 		cluster.PrepareJoin()
 	}
-	if len(cluster.Nodes) > 1 {
+	if cfg.virtual == nil && len(cluster.Nodes) > 1 {
 		s.network = harness.Interpose(r, cluster.Nodes, cfg.nodes)
 	}
 	for i, n := range cluster.Nodes {
-		member := &node{Node: n, cluster: s, disk: n.Dir + ".disk", step: n.Dir + ".step", skew: n.Dir + ".skew"}
+		member := &node{Node: n, cluster: s}
 		n.UseBinary(cfg.program)
 		if cfg.oldProgram != "" && i%2 == 1 {
 			n.UseBinary(cfg.oldProgram)
 		}
 		n.Setenv(cfg.env...)
 		if cfg.hooks {
-			n.Setenv("FAULT_DISK="+member.disk, "FAULT_STEP="+member.step, "FAULT_CLOCK="+member.skew)
+			n.EnableFaults()
 		}
 		s.all = append(s.all, member)
 	}
@@ -178,21 +190,6 @@ func (n *node) terminate() {
 	}
 }
 
-// setDisk sets the failure mode of the node's disk. An empty mode makes the disk healthy.
-func (n *node) setDisk(mode string) {
-	if err := replaceFile(n.disk, mode); err != nil {
-		n.cluster.verdict.markInconclusive("could not set the disk mode of %s: %v", n.Name, err)
-	}
-}
-
-// replaceFile writes a control file atomically.
-func replaceFile(path, text string) error {
-	if err := os.WriteFile(path+".new", []byte(text), 0o600); err != nil {
-		return err
-	}
-	return os.Rename(path+".new", path)
-}
-
 // ensureServing waits until the node serves queries. It restarts the process if it has exited or exits during the
 // wait. It also resumes all nodes, because they may have suspended themselves at a crash point.
 // A leaving node is only restarted, because it may have been removed.
@@ -262,10 +259,10 @@ func (s *testCluster) dumpGoroutines() {
 func (s *testCluster) heal() {
 	s.healNetwork(false)
 	for _, n := range s.nodes {
-		n.setDisk("")
+		n.SetDisk("")
 		n.Continue()
 		n.setClockOffset(0)
-		n.setSkew(0, 0)
+		n.SetSkew(0, 0)
 	}
 	for _, n := range s.nodes {
 		n.ensureServing()

@@ -1,9 +1,6 @@
 package main
 
-import (
-	"fmt"
-	"time"
-)
+import "time"
 
 // jumps lists the amounts by which clocks jump forward or backward.
 var jumps = []time.Duration{
@@ -57,14 +54,7 @@ func skewClocks(s *injector) {
 			wall = pick(s.rnd, -time.Hour, time.Minute, 10*365*24*time.Hour)
 		}
 		s.announce("physical time of %s is off by %s, and its wall clock by %s", n.Name, physical, wall)
-		n.setSkew(wall, physical)
+		n.SetSkew(wall, physical)
 	}
 	s.wait(500*time.Millisecond, 3*time.Second)
-}
-
-// setSkew writes the control file of package server/clocksync.
-func (n *node) setSkew(wall, physical time.Duration) {
-	if err := replaceFile(n.skew, fmt.Sprintf("%d %d", wall, physical)); err != nil {
-		n.cluster.verdict.markInconclusive("could not skew the clock of %s: %v", n.Name, err)
-	}
 }

@@ -27,9 +27,9 @@ func fsyncFails(s *injector) {
 func badDisk(s *injector, n *node, mode string) {
 	n.allowExit(true)
 	printed := n.logSize()
-	n.setDisk(mode)
+	n.SetDisk(mode)
 	s.wait(300*time.Millisecond, 3*time.Second)
-	n.setDisk("")
+	n.SetDisk("")
 	time.Sleep(300 * time.Millisecond) // let in-flight I/O finish or fail
 	if n.loggedSince(printed, "store has failed") {
 		// Wait for the exit, because until then the node may still answer queries as if it were healthy.
@@ -69,11 +69,11 @@ func slowDisk(s *injector) {
 		}
 		d := s.between(5*time.Millisecond, 200*time.Millisecond).Round(time.Millisecond)
 		s.announce("fsync takes %s on %s", d, n.Name)
-		n.setDisk(fmt.Sprintf("slow %s", d))
+		n.SetDisk(fmt.Sprintf("slow %s", d))
 	}
 	s.wait(time.Second, 6*time.Second)
 	for _, n := range s.nodes {
-		n.setDisk("")
+		n.SetDisk("")
 	}
 }
 
@@ -86,7 +86,7 @@ func powerLost(s *injector) {
 	s.announce("power failure on %s", namesOf(nodes))
 	for _, n := range nodes {
 		n.allowExit(true)
-		n.setDisk("power")
+		n.SetDisk("power")
 	}
 	for _, n := range nodes {
 		select {
@@ -95,7 +95,7 @@ func powerLost(s *injector) {
 			n.cluster.verdict.markInconclusive("%s did not react to the simulated power failure", n.Name)
 			n.Kill()
 		}
-		n.setDisk("")
+		n.SetDisk("")
 	}
 	s.wait(50*time.Millisecond, 2*time.Second)
 	for _, n := range nodes {

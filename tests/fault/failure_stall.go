@@ -26,8 +26,8 @@ func stalledDisk(s *injector) {
 		n = s.oracleLeader(n)
 	}
 	s.announce("fsync hangs on %s", n.Name)
-	n.setDisk("stall")
-	defer n.setDisk("")
+	n.SetDisk("stall")
+	defer n.SetDisk("")
 	if len(s.nodes) < replicationFactor {
 		s.wait(2*time.Second, 15*time.Second)
 		return
@@ -51,10 +51,8 @@ func stalledDisk(s *injector) {
 }
 
 func (n *node) reportsReady() bool {
-	response, err := (&http.Client{Timeout: connectTimeout}).Get("http://" + n.HTTP + "/readyz")
-	if err != nil {
-		return false
-	}
-	defer response.Body.Close()
-	return response.StatusCode == http.StatusOK
+	ctx, cancel := context.WithTimeout(context.Background(), connectTimeout)
+	defer cancel()
+	status, _, err := n.Get(ctx, "/readyz")
+	return err == nil && status == http.StatusOK
 }

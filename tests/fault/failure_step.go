@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"os"
 	"time"
 )
 
@@ -43,7 +42,7 @@ func failAtCrashPoint(s *injector) {
 func (s *injector) armCrashPoint(text string) {
 	s.crashing.Store(true)
 	for _, n := range s.all {
-		n.setCrashPoint(text)
+		n.SetCrashPoint(text)
 	}
 }
 
@@ -61,22 +60,10 @@ func (s *injector) recoverFromCrashPoint() {
 func (s *injector) awaitCrashPoint(timeout time.Duration) *node {
 	for deadline := time.Now().Add(timeout); time.Now().Before(deadline) && s.stop.Err() == nil; time.Sleep(5 * time.Millisecond) {
 		for _, n := range s.nodes {
-			if _, err := os.Stat(n.step); os.IsNotExist(err) {
+			if !n.HasCrashPoint() {
 				return n
 			}
 		}
 	}
 	return nil
-}
-
-// setCrashPoint tells the process to kill or pause itself at a step. The text has the form "kill before Depart" or
-// "stop after Arrive". An empty text clears the crash point.
-func (n *node) setCrashPoint(text string) {
-	err := os.WriteFile(n.step, []byte(text), 0o600)
-	if text == "" {
-		err = os.Remove(n.step)
-	}
-	if err != nil && !os.IsNotExist(err) {
-		n.cluster.verdict.markInconclusive("could not set the crash point of %s: %v", n.Name, err)
-	}
 }

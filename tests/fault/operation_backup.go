@@ -4,8 +4,6 @@ import (
 	"context"
 	"fmt"
 	"sync"
-
-	"github.com/jackc/pgx/v5"
 )
 
 // takenBackup is a backup and the time span of its statement.
@@ -106,7 +104,7 @@ func (b *backupLog) audit(c *client, l *ledger) {
 func (r *restoredCopy) audit(n *node, l *ledger) error {
 	ctx, cancel := context.WithTimeout(context.Background(), scaleStallLimit)
 	defer cancel()
-	conn, err := pgx.Connect(ctx, n.DSN()+"&dbname="+r.database)
+	conn, err := n.ConnectDSN(ctx, n.DSN()+"&dbname="+r.database)
 	if err != nil {
 		return err
 	}

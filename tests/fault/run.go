@@ -121,7 +121,7 @@ func (r *testRun) rand(stream uint64) *rand.Rand { return rand.New(rand.NewPCG(r
 func (r *testRun) prepare() error {
 	sc := r.cfg.clusterConfig
 	r.dir = r.report.TempDir()
-	if sc.program == "" {
+	if sc.program == "" && sc.virtual == nil {
 		sc.program = harness.FaultBinary(r.report)
 	}
 	if r.cfg.plant != "" {
@@ -142,7 +142,7 @@ func (r *testRun) prepare() error {
 	}
 	for _, f := range possible {
 		sc.hooks = sc.hooks || f.needsHooks
-		sc.clocks = sc.clocks || f.name == "clock"
+		sc.clocks = sc.clocks || f.name == "clock" && sc.virtual == nil
 	}
 	r.cluster = newTestCluster(r.report, sc, r.log, r.verdict, r.logf)
 	ctx, cancel := context.WithTimeout(context.Background(), maxWarmUp)

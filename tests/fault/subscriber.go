@@ -76,7 +76,12 @@ func mayEndStream(err error) bool {
 
 // connectForReplication opens a replication connection to a random node.
 func connectForReplication(ctx context.Context, rnd *rand.Rand, nodes []*node) (*pgconn.PgConn, error) {
-	return pgconn.Connect(ctx, pick(rnd, nodes...).DSN()+"&replication=database")
+	n := pick(rnd, nodes...)
+	cfg, err := n.ParseDSN(n.DSN() + "&replication=database")
+	if err != nil {
+		return nil, err
+	}
+	return pgconn.ConnectConfig(ctx, &cfg.Config)
 }
 
 func (s *subscriber) subscribe() error {

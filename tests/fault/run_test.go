@@ -1,0 +1,74 @@
+//go:build cluster || (fault && planted)
+
+package main
+
+import (
+	"bytes"
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/ssmr/ssmr/internal/testhooks/testrand"
+)
+
+var duration = flag.Duration("duration", 20*time.Second, "how long each mix runs")
+
+// configure returns the configuration of a run. The arguments may override the seed of the test.
+func configure(t *testing.T, length time.Duration, args ...string) config {
+	t.Helper()
+	args = append([]string{"-seed", fmt.Sprint(testrand.Seed(t)), "-duration", length.String(), "-history", filepath.Join(t.ArtifactDir(), "history.jsonl")}, args...)
+	var out bytes.Buffer
+	cfg, err := parse(args, &out)
+	if err != nil {
+		t.Fatalf("%v\n%s", err, out.String())
+	}
+	return cfg
+}
+
+// perform performs a run and returns its verdict.
+func perform(t *testing.T, cfg config) *verdict {
+	t.Helper()
+	v, err := start(cfg, artifactReporter{t}, t.Logf)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return v
+}
+
+// artifactReporter creates directories that "go test -artifacts" keeps.
+type artifactReporter struct{ *testing.T }
+
+func (r artifactReporter) TempDir() string {
+	dir, err := os.MkdirTemp(r.ArtifactDir(), "")
+	if err != nil {
+		r.Fatal(err)
+	}
+	return dir
+}
+
+func hold(t *testing.T, v *verdict) {
+	t.Helper()
+	var out bytes.Buffer
+	if v.print(&out); v.code() != exitOK {
+		t.Error(out.String())
+	}
+}
+
+// testFailures runs all kinds of traffic under process, network and disk failures and under file damage, one
+// category at a time. Moves, placement policy changes and schema changes run concurrently. No checker may report a
+// violation.
+func testFailures(t *testing.T, check func(t *testing.T, args ...string)) {
+	for _, c := range []struct{ name, failures string }{
+		{"processes", "kill,pause,terminate,restart,oracle,step,clock,skew"},
+		{"network", "netsplit,slow-net,pause,kill"},
+		{"disks", "disk-full,fsync,slow-disk,power,torn"},
+		{"damage", "flip,truncate,missing,rollback"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			check(t, "-traffic", "all", "-clients", "2", "-failure", c.failures, "-moves", "-policies", "-schema", "-indexes")
+		})
+	}
+}

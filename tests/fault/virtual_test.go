@@ -1,0 +1,105 @@
+//go:build fault && planted
+
+package main
+
+import (
+	"flag"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/ssmr/ssmr/internal/testhooks/inject"
+	"github.com/ssmr/ssmr/internal/testhooks/planted"
+	"github.com/ssmr/ssmr/internal/testhooks/testrand"
+	"github.com/ssmr/ssmr/tests/lib/harness"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
+)
+
+var (
+	combinationFlags = flag.String("flags", "", "flags of the command fault that TestCombinations runs instead of its own seeds")
+	soakTime         = flag.Duration("soak", 0, "real time for which TestCombinations runs consecutive seeds, from TEST_SEED on")
+	clientRoundTrip  = flag.Duration("client-round-trip", 40*time.Millisecond, "virtual time between a client and a node, which limits the traffic")
+)
+
+// runVirtually performs a run in virtual time, and calls judge while the nodes' logs still exist.
+func runVirtually(t *testing.T, args []string, judge func(*testing.T, *verdict)) {
+	t.Helper()
+	testcluster.Run(t, func(t *testing.T) {
+		cfg := configure(t, *duration, args...)
+		if cfg.combination != nil && cfg.combination.ledger.plugin { // it would be another process
+			cfg = configure(t, *duration, append(args, "-choose", cfg.combination.choices.String()+",plugin=0")...)
+		}
+		cfg.virtual = func(cfg clusterConfig) (*harness.Cluster, network) {
+			configureHooks(t, cfg.env)
+			c := testcluster.Prepare(artifactReporter{t}, cfg.nodes, cfg.settings...)
+			c.Network.SetClientRoundTrip(*clientRoundTrip)
+			return c.Cluster, c.Network
+		}
+		judge(t, perform(t, cfg))
+	})
+}
+
+// configureHooks applies the nodes' environment variables to this process, until the test ends.
+func configureHooks(t *testing.T, env []string) {
+	reread := func() {
+		inject.Configure()
+		planted.Configure()
+	}
+	t.Cleanup(reread)
+	for _, variable := range env {
+		name, value, _ := strings.Cut(variable, "=")
+		t.Setenv(name, value)
+	}
+	reread()
+}
+
+// holdVirtually performs a run in virtual time, in which no checker may report a violation.
+func holdVirtually(t *testing.T, args ...string) {
+	t.Helper()
+	runVirtually(t, args, hold)
+}
+
+func TestFailures(t *testing.T) { testFailures(t, holdVirtually) }
+
+// TestCombinations runs combinations that together have one to six nodes, injected errors and lowered limits.
+func TestCombinations(t *testing.T) {
+	run := func(seed uint64) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			holdVirtually(t, append([]string{"-combination", "-seed", fmt.Sprint(seed)}, strings.Fields(*combinationFlags)...)...)
+		})
+	}
+	switch {
+	case *soakTime > 0:
+		for seed, began := testrand.Seed(t), time.Now(); time.Since(began) < *soakTime; seed++ {
+			run(seed)
+		}
+	case *combinationFlags != "":
+		run(testrand.Seed(t))
+	default:
+		for seed := uint64(104); seed <= 113; seed++ {
+			run(seed)
+		}
+	}
+}
+
+// TestGrowAndShrink takes a cluster from one node to three and to seven, from 4 to 16 partitions, and back to three
+// nodes. All kinds of traffic, moves, schema changes and kills run concurrently. No checker may report a violation.
+func TestGrowAndShrink(t *testing.T) {
+	holdVirtually(t, "-nodes", "1", "-raft-groups", "1", "-scale", "nodes=3,nodes=7+partitions=16,nodes=3",
+		"-traffic", "all", "-clients", "1", "-failure", "kill,oracle", "-moves", "-policies", "-schema", "-indexes")
+}
+
+// TestPlacement checks re-parenting, writes of reference tables and the moves of the policy colocate while nodes fail,
+// partitions are added, and a fourth node makes the Raft groups split. The policy must move something, and no checker may
+// report a violation.
+func TestPlacement(t *testing.T) {
+	holdVirtually(t, "-raft-groups", "2", "-scale", "partitions=8,nodes=4", "-traffic", "followers,reference,friends",
+		"-clients", "3", "-failure", "kill,oracle,netsplit", "-moves", "-policies")
+}
+
+// TestReadCommitted checks that no READ COMMITTED transaction fails with 40001 when no faults are injected, even
+// while tables are altered and rows move between Raft groups.
+func TestReadCommitted(t *testing.T) {
+	holdVirtually(t, "-traffic", "bank,committed,register,set,triggers", "-clients", "3", "-raft-groups", "4", "-failure", "none", "-moves", "-policies", "-schema", "-indexes")
+}
