@@ -2,8 +2,9 @@ package replication
 
 import (
 	"context"
-	"sync"
 	"time"
+
+	"github.com/ssmr/ssmr/internal/lib/sleeplock"
 )
 
 // MaxHoldDuration is the longest time for which one call of RaftGroup.Hold may delay writes.
@@ -15,7 +16,7 @@ type VisibilityHold struct {
 	term  uint64
 	epoch uint64
 
-	once  sync.Once
+	once  sleeplock.Once
 	valid bool
 }
 
