@@ -16,7 +16,7 @@ endif
 check: lint test race
 
 full:
-	.ci/run install-all build long simulation race-rest integration cluster seeds seeds-tagged seeds-faults
+	.ci/run install-all build long planted race-rest integration cluster seeds seeds-tagged seeds-faults
 
 nightly:
 	.ci/run install-all build soak nightly-faults nightly-sql nightly-variants nightly-models nightly-race
@@ -30,14 +30,14 @@ build:
 	$(GO) run -exec true ./server/ssmr-server
 	$(GO) run -exec true -tags fault,planted ./server/ssmr-server
 
-# The second run of golangci-lint covers the hooks that replace other files if the tags are set.
+# The second run of golangci-lint covers the files that the tags fault and planted add.
 lint:
 	@files=$$(gofmt -l $$(git ls-files '*.go')); if [ -n "$$files" ]; then echo "not formatted:"; echo "$$files"; exit 1; fi
 	$(GO) mod tidy -diff
 	.ci/install linters
 	. .ci/env && actionlint
 	. .ci/env && golangci-lint run
-	. .ci/env && golangci-lint run --build-tags fault,planted ./internal/storage ./internal/testhooks/...
+	. .ci/env && golangci-lint run --build-tags fault,planted ./internal/storage ./internal/testhooks/... ./tests/fault
 
 # The README's test command, "go test ./...". It needs only Go.
 test:
@@ -53,7 +53,7 @@ faults:
 # tests use smaller counts and skip long computations on one goroutine. The build keeps the jobs from compiling the same
 # packages at the same time.
 CORE = ./internal/replication ./internal/coordination ./partitions ./oracle
-SOURCES = ./internal ./pgwire ./planner ./oracle ./partitions ./plugins ./server ./tests/sql/execution
+SOURCES = ./internal ./pgwire ./planner ./oracle ./partitions ./plugins ./server ./tests/sql/execution ./tests/lib/testcluster
 race race-rest nightly-race: export CGO_ENABLED = 1
 race race-rest nightly-race: export GORACE = atexit_sleep_ms=0
 race:
@@ -65,7 +65,7 @@ processes:
 	$(RUN) -tags integration,cluster -gate
 
 # The stages of "make full".
-.PHONY: install-all long simulation race-rest integration cluster seeds seeds-tagged seeds-faults
+.PHONY: install-all long planted race-rest integration cluster seeds seeds-tagged seeds-faults
 
 install-all:
 	.ci/install
@@ -74,9 +74,10 @@ install-all:
 long:
 	$(RUN) -tags long
 
-# The planted bugs that the simulation must find.
-simulation:
+# The planted bugs that the simulation and the checkers of tests/fault must find.
+planted:
 	$(RUN) -tags fault,planted ./tests/simulation
+	$(RUN) -tags fault,planted ./tests/fault -- -run 'FindPlantedBugs$$' -plants
 
 race-rest:
 	$(GO) build -race ./server
@@ -96,23 +97,28 @@ seeds:
 	$(GO) run ./tests/simulation -seed $(SEED) -schedules 0 -duration 1m
 
 seeds-tagged:
-	TEST_SEED=$(SEED) $(RUN) -seeded -tags integration,long,cluster,fault,planted
+	TEST_SEED=$(SEED) $(RUN) -seeded -tags integration,long,cluster
 
 seeds-faults:
-	$(MAKE) soak SOAK=7m
+	$(MAKE) -j2 soak SOAK=7m SEED=$(SEED)
 
 # The stages of "make nightly".
-.PHONY: soak nightly-faults nightly-sql nightly-variants nightly-models nightly-race
+.PHONY: soak soak-virtual soak-processes nightly-faults nightly-sql nightly-variants nightly-models nightly-race
 
-# The combination test with new seeds, for as long as SOAK says. See tests/fault/README.md.
+# The combination test with new seeds, for as long as SOAK says on each platform. See tests/fault/README.md.
 SOAK ?= 15m
-soak:
+soak: soak-virtual soak-processes
+
+soak-virtual:
+	TEST_SEED=$(SEED) $(RUN) -tags fault,planted ./tests/fault -- -timeout 0 -run '^TestCombinations$$' -soak $(SOAK)
+
+soak-processes:
 	$(GO) run ./tests/fault -soak $(SOAK) -keep
 
 nightly-faults:
-	$(RUN) -tags cluster ./tests/fault -- -timeout 60m -run 'FindPlantedBugs$$' -slow-plants
 	TEST_SEED=$(SEED) $(RUN) -tags cluster ./tests/cluster/consistency -- -run '^TestLinearizableUnderFailures$$' -duration 5m
-	TEST_SEED=$(SEED) $(RUN) -tags cluster ./tests/fault -- -timeout 90m -run '^(TestFailures|TestPlacement)$$' -duration 10m
+	TEST_SEED=$(SEED) $(RUN) -tags cluster ./tests/fault -- -timeout 90m -run '^TestFailuresOnProcesses$$' -duration 10m
+	TEST_SEED=$(SEED) $(RUN) -tags fault,planted ./tests/fault -- -timeout 90m -run '^(TestFailures|TestPlacement)$$' -duration 5m
 	TEST_SEED=$(SEED) $(RUN) -tags cluster ./tests/cluster/operations -- -run '^TestRandomStatements$$' -duration 10m
 
 nightly-sql:

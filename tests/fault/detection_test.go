@@ -3,11 +3,20 @@
 package main
 
 import (
+	"flag"
 	"fmt"
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/testhooks/planted"
 )
+
+var plants = flag.Bool("plants", false, "run the tests that search for planted bugs")
+
+func skipWithoutPlants(t *testing.T) {
+	if !*plants {
+		t.Skip("needs -plants")
+	}
+}
 
 // find plants a bug, and runs consecutive seeds until a checker reports a violation. Some bugs show only if a failure
 // occurs at the right moment, which does not happen in every run.
@@ -30,6 +39,7 @@ func find(t *testing.T, bug planted.Bug, args ...string) {
 // TestCheckersFindPlantedBugs tests the checkers themselves. They must detect each planted bug, and must report
 // nothing if no bug is planted.
 func TestCheckersFindPlantedBugs(t *testing.T) {
+	skipWithoutPlants(t)
 	t.Run("none", func(t *testing.T) { holdVirtually(t, "-traffic", "register,bank", "-failure", "none", "-clients", "6") })
 	for _, p := range plantedBugs {
 		t.Run(string(p.bug), func(t *testing.T) {
@@ -41,6 +51,7 @@ func TestCheckersFindPlantedBugs(t *testing.T) {
 // TestCombinationsFindPlantedBugs reinstates bugs that appear only if several features meet. It fixes the choices that
 // each bug needs, which a soak reaches by chance.
 func TestCombinationsFindPlantedBugs(t *testing.T) {
+	skipWithoutPlants(t)
 	for _, c := range []struct {
 		bug               planted.Bug
 		sequence, choices string

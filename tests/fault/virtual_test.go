@@ -62,23 +62,23 @@ func holdVirtually(t *testing.T, args ...string) {
 
 func TestFailures(t *testing.T) { testFailures(t, holdVirtually) }
 
-// TestCombinations runs combinations that together have one to six nodes, injected errors and lowered limits.
+// TestCombinations runs the combination test.
 func TestCombinations(t *testing.T) {
-	run := func(seed uint64) {
+	run := func(seed uint64, flags string) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			holdVirtually(t, append([]string{"-combination", "-seed", fmt.Sprint(seed)}, strings.Fields(*combinationFlags)...)...)
+			holdVirtually(t, append([]string{"-combination", "-seed", fmt.Sprint(seed)}, strings.Fields(flags)...)...)
 		})
 	}
 	switch {
 	case *soakTime > 0:
 		for seed, began := testrand.Seed(t), time.Now(); time.Since(began) < *soakTime; seed++ {
-			run(seed)
+			run(seed, *combinationFlags)
 		}
 	case *combinationFlags != "":
-		run(testrand.Seed(t))
+		run(testrand.Seed(t), *combinationFlags)
 	default:
-		for seed := uint64(104); seed <= 113; seed++ {
-			run(seed)
+		for _, seed := range combinationSeeds {
+			run(seed, "-choose auto-spread=0")
 		}
 	}
 }

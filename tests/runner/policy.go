@@ -2,13 +2,11 @@ package main
 
 // allowedSkips maps the tests that may be skipped in CI, as "directory test", to the reason.
 var allowedSkips = map[string]string{
-	"server/ssmr-server TestGOMAXPROCSRisesDuringDiskWrites":          "the temporary directory may be in memory",
-	"tests/cluster/operations TestWellBehavedClientProcess":           "it is the child process of other tests",
-	"tests/sql/drivers TestTokioPostgres":                             "make nightly runs it",
-	"tests/fault TestCheckersFindPlantedBugs":                         "make nightly runs it",
-	"tests/fault TestCombinationsFindPlantedBugs/blocked-start":       "make nightly runs it",
-	"tests/fault TestCombinationsFindPlantedBugs/unnoticed-lock-loss": "make nightly runs it",
-	"tests/fault TestCombinationsFindPlantedBugs/ignored-stall":       "make nightly runs it",
+	"server/ssmr-server TestGOMAXPROCSRisesDuringDiskWrites": "the temporary directory may be in memory",
+	"tests/cluster/operations TestWellBehavedClientProcess":  "it is the child process of other tests",
+	"tests/sql/drivers TestTokioPostgres":                    "make nightly runs it",
+	"tests/fault TestCheckersFindPlantedBugs":                "make planted runs it",
+	"tests/fault TestCombinationsFindPlantedBugs":            "make planted runs it",
 }
 
 // slowest lists the packages that start first, so that none of them is left to run alone at the end.
