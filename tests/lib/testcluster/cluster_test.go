@@ -1,6 +1,7 @@
 package testcluster
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -144,5 +145,15 @@ func TestStoppedClockIsRecognized(t *testing.T) {
 	synctest.Test(t, func(*testing.T) { mu.Lock() })
 	if err := <-found; err != nil {
 		t.Error(err)
+	}
+}
+
+func TestGuideShowsExample(t *testing.T) {
+	source, err := os.ReadFile("example_test.go")
+	must(err)
+	guide, err := os.ReadFile("../../../CONTRIBUTING.md")
+	must(err)
+	if example := source[bytes.Index(source, []byte("func Test")):]; !bytes.Contains(guide, example) {
+		t.Errorf("CONTRIBUTING.md does not contain the current example:\n%s", example)
 	}
 }

@@ -60,6 +60,9 @@ func (p *process) Exited() <-chan struct{} { return p.exited }
 func (p *process) ExitCode() int { return p.exitCode }
 
 func (p *process) Signal(s syscall.Signal) {
+	if s == syscall.SIGSTOP {
+		defer atomically(func() {}) // the caller may copy the files, which then stay unchanged until time passes
+	}
 	p.m.mu.Lock()
 	defer p.m.mu.Unlock()
 	switch s {
