@@ -5,11 +5,12 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
 // startAuto starts a node whose four partitions have their own Raft groups, with a small application.
 func startAuto(t *testing.T) session {
-	t.Parallel()
 	s := startNode(t, "--raft-groups", "4")
 	s.exec(`CREATE TABLE author (id int PRIMARY KEY, email text UNIQUE, n int DEFAULT 0);
 		CREATE TABLE post (id serial PRIMARY KEY, author int REFERENCES author ON DELETE CASCADE);
@@ -30,7 +31,9 @@ func (s session) wantPartitions(sql, want string) {
 	}
 }
 
-func TestAutoTablesUseOnePartition(t *testing.T) {
+func TestAutoTablesUseOnePartition(t *testing.T) { testcluster.Run(t, testAutoTablesUseOnePartition) }
+
+func testAutoTablesUseOnePartition(t *testing.T) {
 	s := startAuto(t)
 	for _, sql := range []string{
 		"TABLE author", "SELECT * FROM author WHERE email = 'a7'", "SELECT * FROM post WHERE author = 3",
@@ -41,7 +44,9 @@ func TestAutoTablesUseOnePartition(t *testing.T) {
 	}
 }
 
-func TestMoveOfAutoRows(t *testing.T) {
+func TestMoveOfAutoRows(t *testing.T) { testcluster.Run(t, testMoveOfAutoRows) }
+
+func testMoveOfAutoRows(t *testing.T) {
 	s := startAuto(t)
 	s.exec("MOVE author WHERE n < 0 TO PARTITION 2")
 	s.wantPartitions("TABLE author", "1")
@@ -70,6 +75,10 @@ func TestMoveOfAutoRows(t *testing.T) {
 
 // A move that changes the list of a table's partitions neither waits for open transactions nor hides rows from them.
 func TestAutoTableMovesDuringTransactions(t *testing.T) {
+	testcluster.Run(t, testAutoTableMovesDuringTransactions)
+}
+
+func testAutoTableMovesDuringTransactions(t *testing.T) {
 	mover := startAuto(t)
 	s := mover.another()
 	for _, move := range []string{"WHERE id < 5 TO PARTITION 3", "WHERE id < 3 TO PARTITION 2", "WHERE id < 5 TO POLICY UNPIN"} {
@@ -98,6 +107,10 @@ func TestAutoTableMovesDuringTransactions(t *testing.T) {
 
 // A row leaves the only partition that a serializable transaction has searched, and then comes to match the search.
 func TestPhantomInNewPartitionOfAutoTable(t *testing.T) {
+	testcluster.Run(t, testPhantomInNewPartitionOfAutoTable)
+}
+
+func testPhantomInNewPartitionOfAutoTable(t *testing.T) {
 	other := startAuto(t)
 	s := other.another()
 	s.want("BEGIN ISOLATION LEVEL SERIALIZABLE; SELECT count(*) FROM author WHERE n = 1", "0")
@@ -107,7 +120,9 @@ func TestPhantomInNewPartitionOfAutoTable(t *testing.T) {
 	s.want("COMMIT", "40001")
 }
 
-func TestSpreadingAutoTables(t *testing.T) {
+func TestSpreadingAutoTables(t *testing.T) { testcluster.Run(t, testSpreadingAutoTables) }
+
+func testSpreadingAutoTables(t *testing.T) {
 	s := startAuto(t)
 	const state = `SELECT (SELECT placement FROM ssmr.tables WHERE name = 'author'), count(*), count(DISTINCT _partition),
 		(SELECT reloptions IS NOT NULL FROM pg_class WHERE relname = 'author') FROM author`
@@ -132,13 +147,17 @@ func TestSpreadingAutoTables(t *testing.T) {
 	s.want("CREATE TABLE t (id int) WITH ('list.column' = 'id')", "22023")
 }
 
-func TestViewsHaveNoPlacement(t *testing.T) {
+func TestViewsHaveNoPlacement(t *testing.T) { testcluster.Run(t, testViewsHaveNoPlacement) }
+
+func testViewsHaveNoPlacement(t *testing.T) {
 	s := startAuto(t)
 	s.exec("CREATE VIEW plain AS TABLE author; CREATE MATERIALIZED VIEW stored AS TABLE author")
 	s.want("SELECT name, placement FROM ssmr.tables WHERE name IN ('plain', 'stored')", "stored auto")
 }
 
-func TestRestoreOfAutoTables(t *testing.T) {
+func TestRestoreOfAutoTables(t *testing.T) { testcluster.Run(t, testRestoreOfAutoTables) }
+
+func testRestoreOfAutoTables(t *testing.T) {
 	s := startAuto(t)
 	s.exec("MOVE author WHERE id = 1 TO PARTITION 4")
 	url := "'file://" + t.TempDir() + "'"

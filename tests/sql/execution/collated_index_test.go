@@ -7,11 +7,11 @@ import (
 
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/tests/lib/harness"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
 // startCollatedTest returns a session in a database with a locale. Its tables t and unindexed have the same 600 rows.
 func startCollatedTest(t *testing.T) session {
-	t.Parallel()
 	s := startNode(t, harness.Hash, "--partitions", "2")
 	s.exec("CREATE DATABASE d LOCALE 'en_US.UTF-8'")
 	s = s.in("d")
@@ -37,7 +37,9 @@ func (s session) wantCollatedLookup(sql string) {
 	})
 }
 
-func TestIndexesSupplyCollatedOrder(t *testing.T) {
+func TestIndexesSupplyCollatedOrder(t *testing.T) { testcluster.Run(t, testIndexesSupplyCollatedOrder) }
+
+func testIndexesSupplyCollatedOrder(t *testing.T) {
 	s := startCollatedTest(t)
 	for keys, queries := range map[string][]string{
 		"(name)": {
@@ -71,6 +73,10 @@ func TestIndexesSupplyCollatedOrder(t *testing.T) {
 }
 
 func TestCollatedIndexSurvivesChanges(t *testing.T) {
+	testcluster.Run(t, testCollatedIndexSurvivesChanges)
+}
+
+func testCollatedIndexSurvivesChanges(t *testing.T) {
 	s := startCollatedTest(t)
 	for _, change := range []string{
 		"ALTER TABLE t ADD CONSTRAINT x UNIQUE (name)",
@@ -96,7 +102,9 @@ func TestCollatedIndexSurvivesChanges(t *testing.T) {
 	s.wantConsistent("t")
 }
 
-func TestRestoreKeepsCollatedIndex(t *testing.T) {
+func TestRestoreKeepsCollatedIndex(t *testing.T) { testcluster.Run(t, testRestoreKeepsCollatedIndex) }
+
+func testRestoreKeepsCollatedIndex(t *testing.T) {
 	s, url := startCollatedTest(t), "'file://"+t.TempDir()+"'"
 	s.exec("CREATE UNIQUE INDEX ON t (name)")
 	s.exec("BACKUP DATABASE d TO " + url)
@@ -105,6 +113,10 @@ func TestRestoreKeepsCollatedIndex(t *testing.T) {
 }
 
 func TestReindexKeepsCurrentCompanion(t *testing.T) {
+	testcluster.Run(t, testReindexKeepsCurrentCompanion)
+}
+
+func testReindexKeepsCurrentCompanion(t *testing.T) {
 	s := startCollatedTest(t)
 	s.exec("CREATE INDEX x ON t (name)")
 	s.wantCollatedLookup("SELECT id FROM t ORDER BY name LIMIT 5")

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/testhooks/testrand"
 	"github.com/ssmr/ssmr/tests/lib/harness"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
 var colocatedRounds = flag.Int("colocated-rounds", 6, "schemas of TestColocatedKeysMatchOrdinaryTables")
@@ -57,7 +58,10 @@ func (s session) wantUnmarked(after, want string) {
 }
 
 func TestColocatedKeysLoseTheirMarks(t *testing.T) {
-	t.Parallel()
+	testcluster.Run(t, testColocatedKeysLoseTheirMarks)
+}
+
+func testColocatedKeysLoseTheirMarks(t *testing.T) {
 	s := startNode(t, harness.Hash)
 	const replica = "SET LOCAL session_replication_role = replica; "
 	for i, c := range []struct{ write, unmarked, owned string }{
@@ -88,7 +92,10 @@ func TestColocatedKeysLoseTheirMarks(t *testing.T) {
 }
 
 func TestSchemaChangesMarkColocatedKeys(t *testing.T) {
-	t.Parallel()
+	testcluster.Run(t, testSchemaChangesMarkColocatedKeys)
+}
+
+func testSchemaChangesMarkColocatedKeys(t *testing.T) {
 	s := startNode(t, harness.Hash)
 	s.exec(placementClause.ReplaceAllString(colocatedTables, "") + colocatedRows)
 	const addAgain = "ALTER TABLE item DROP CONSTRAINT owner, ADD CONSTRAINT owner FOREIGN KEY (owner) REFERENCES person"
@@ -118,7 +125,10 @@ func TestSchemaChangesMarkColocatedKeys(t *testing.T) {
 
 // TestSeparationDisturbsNoTransaction clears a mark while transactions of all isolation levels have relied on it.
 func TestSeparationDisturbsNoTransaction(t *testing.T) {
-	t.Parallel()
+	testcluster.Run(t, testSeparationDisturbsNoTransaction)
+}
+
+func testSeparationDisturbsNoTransaction(t *testing.T) {
 	s := startNode(t, harness.Hash, "--raft-groups", "4")
 	s.exec(colocatedTables + colocatedRows)
 	var open []session
@@ -138,8 +148,9 @@ func TestSeparationDisturbsNoTransaction(t *testing.T) {
 }
 
 // TestSeparationIsNoPhantom reads a new row by its id, after a search by a colocated key has shown that it does not exist.
-func TestSeparationIsNoPhantom(t *testing.T) {
-	t.Parallel()
+func TestSeparationIsNoPhantom(t *testing.T) { testcluster.Run(t, testSeparationIsNoPhantom) }
+
+func testSeparationIsNoPhantom(t *testing.T) {
 	s := startNode(t, harness.Hash, "--raft-groups", "4")
 	s.exec(colocatedTables + colocatedRows)
 	s.exec("MOVE GROUP orgs WHERE id = 1 TO PARTITION 1")
@@ -156,7 +167,10 @@ func TestSeparationIsNoPhantom(t *testing.T) {
 
 // TestSeparationAwaitsSchemaChange covers the only wait that clearing a mark adds.
 func TestSeparationAwaitsSchemaChange(t *testing.T) {
-	t.Parallel()
+	testcluster.Run(t, testSeparationAwaitsSchemaChange)
+}
+
+func testSeparationAwaitsSchemaChange(t *testing.T) {
 	s := startNode(t, harness.Hash)
 	s.exec(colocatedTables + colocatedRows)
 	other := s.another()
@@ -170,8 +184,9 @@ func TestSeparationAwaitsSchemaChange(t *testing.T) {
 }
 
 // TestActionWaitsForSeparation plans a DELETE while its key is still colocated.
-func TestActionWaitsForSeparation(t *testing.T) {
-	t.Parallel()
+func TestActionWaitsForSeparation(t *testing.T) { testcluster.Run(t, testActionWaitsForSeparation) }
+
+func testActionWaitsForSeparation(t *testing.T) {
 	s := startNode(t, harness.Hash, "--raft-groups", "4")
 	s.exec(colocatedTables + colocatedRows)
 	s.exec("BEGIN; UPDATE memo SET org = 2 WHERE id = 11")
@@ -183,8 +198,9 @@ func TestActionWaitsForSeparation(t *testing.T) {
 	s.want("SELECT id FROM memo ORDER BY 1", "21,31,41")
 }
 
-func TestBulkLoadsClearMarks(t *testing.T) {
-	t.Parallel()
+func TestBulkLoadsClearMarks(t *testing.T) { testcluster.Run(t, testBulkLoadsClearMarks) }
+
+func testBulkLoadsClearMarks(t *testing.T) {
 	s := startNode(t, harness.Hash, "--limits-transaction", "2MiB")
 	s.exec(colocatedTables + colocatedRows + "; ALTER TABLE item ADD body text")
 	const load = "INSERT INTO item SELECT g + %d, 1, %s, 0, repeat('x', 2000) FROM generate_series(1, 1000) g"
@@ -232,7 +248,10 @@ var colocatedQueries = []string{
 // TestColocatedKeysMatchOrdinaryTables runs the same random statements in two schemas that differ only in their placement. Each
 // round has new tables, because the keys lose their marks.
 func TestColocatedKeysMatchOrdinaryTables(t *testing.T) {
-	t.Parallel()
+	testcluster.Run(t, testColocatedKeysMatchOrdinaryTables)
+}
+
+func testColocatedKeysMatchOrdinaryTables(t *testing.T) {
 	placed := startNode(t, harness.Hash)
 	plain := placed.another()
 	rng, placeholder, tenant := testrand.New(t), regexp.MustCompile(`[@#?]`), 0
@@ -288,7 +307,10 @@ func TestColocatedKeysMatchOrdinaryTables(t *testing.T) {
 
 // TestDelegatedSearchSeesNewParent checks that a delegate gets the transaction's writes if it needs them to find a placement group.
 func TestDelegatedSearchSeesNewParent(t *testing.T) {
-	t.Parallel()
+	testcluster.Run(t, testDelegatedSearchSeesNewParent)
+}
+
+func testDelegatedSearchSeesNewParent(t *testing.T) {
 	s := startNode(t, harness.Hash)
 	s.exec(colocatedTables + colocatedRows)
 	for _, sql := range []string{

@@ -5,10 +5,12 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/tests/lib/harness"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
-func TestTableCounters(t *testing.T) {
-	t.Parallel()
+func TestTableCounters(t *testing.T) { testcluster.Run(t, testTableCounters) }
+
+func testTableCounters(t *testing.T) {
 	s := startNode(t, harness.Hash, "--partitions", "2")
 	s.exec(`CREATE TABLE item (id int PRIMARY KEY, code int UNIQUE, kind int, n int); CREATE INDEX by_kind ON item (kind);
 		CREATE TABLE part (id int PRIMARY KEY, item int REFERENCES item ON DELETE CASCADE); CREATE TABLE log (n int);
@@ -56,8 +58,9 @@ func TestTableCounters(t *testing.T) {
 	}
 }
 
-func TestDatabaseCounters(t *testing.T) {
-	t.Parallel()
+func TestDatabaseCounters(t *testing.T) { testcluster.Run(t, testDatabaseCounters) }
+
+func testDatabaseCounters(t *testing.T) {
 	s := startNode(t, "--partitions", "1")
 	want := func(columns, values string) {
 		t.Helper()

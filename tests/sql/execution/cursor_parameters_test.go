@@ -1,10 +1,15 @@
 package execution
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
+)
 
 // The server-side cursors of psycopg 3 send DECLARE with bound parameters.
-func TestCursorWithParameters(t *testing.T) {
-	t.Parallel()
+func TestCursorWithParameters(t *testing.T) { testcluster.Run(t, testCursorWithParameters) }
+
+func testCursorWithParameters(t *testing.T) {
 	s := startNode(t)
 	s.exec("CREATE TABLE t AS SELECT generate_series(1, 5) id; BEGIN")
 	for name, options := range map[string]string{"plain": "CURSOR", "held": "SCROLL CURSOR WITH HOLD"} {

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/tests/lib/harness"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
 // brokenKey matches the problem that ssmr.check_table reports for a row without a parent.
@@ -17,6 +18,10 @@ const (
 )
 
 func TestDisabledTriggersMatchOrdinaryTables(t *testing.T) {
+	testcluster.Run(t, testDisabledTriggersMatchOrdinaryTables)
+}
+
+func testDisabledTriggersMatchOrdinaryTables(t *testing.T) {
 	compareWithOrdinaryTables(t, followingKeys, "SELECT", []string{
 		replicaRole, replicaRole, "RESET session_replication_role",
 		"DELETE FROM org WHERE id = #",
@@ -46,8 +51,9 @@ func TestDisabledTriggersMatchOrdinaryTables(t *testing.T) {
 	})
 }
 
-func TestLoadInReverseOrder(t *testing.T) {
-	t.Parallel()
+func TestLoadInReverseOrder(t *testing.T) { testcluster.Run(t, testLoadInReverseOrder) }
+
+func testLoadInReverseOrder(t *testing.T) {
 	s := startNode(t, harness.Hash)
 	s.exec(followingKeys)
 
@@ -70,8 +76,9 @@ func TestLoadInReverseOrder(t *testing.T) {
 	s.wantLocal("SELECT * FROM item WHERE org = #")
 }
 
-func TestOrphanAndConcurrentParent(t *testing.T) {
-	t.Parallel()
+func TestOrphanAndConcurrentParent(t *testing.T) { testcluster.Run(t, testOrphanAndConcurrentParent) }
+
+func testOrphanAndConcurrentParent(t *testing.T) {
 	s := startNode(t, harness.Hash, "--raft-groups", "4")
 	other, observer := s.another(), s.another()
 	s.exec(followingKeys)
@@ -104,8 +111,9 @@ func TestOrphanAndConcurrentParent(t *testing.T) {
 	s.checkTablesExcept(brokenKey)
 }
 
-func TestRewritesKeepOrphans(t *testing.T) {
-	t.Parallel()
+func TestRewritesKeepOrphans(t *testing.T) { testcluster.Run(t, testRewritesKeepOrphans) }
+
+func testRewritesKeepOrphans(t *testing.T) {
 	s := startNode(t, harness.Hash)
 	s.exec(rewriteSchema)
 	s.exec(replicaRole + "; UPDATE item SET board = -id WHERE id IN (1, 2, 3)")
@@ -128,7 +136,10 @@ func TestRewritesKeepOrphans(t *testing.T) {
 }
 
 func TestAdviceNamesKeysThatAreNoLongerColocated(t *testing.T) {
-	t.Parallel()
+	testcluster.Run(t, testAdviceNamesKeysThatAreNoLongerColocated)
+}
+
+func testAdviceNamesKeysThatAreNoLongerColocated(t *testing.T) {
 	s := startNode(t, harness.Hash)
 	s.exec(followingKeys)
 	const add = "ALTER TABLE slot ADD CONSTRAINT second FOREIGN KEY (n) REFERENCES item"

@@ -1,8 +1,14 @@
 package execution
 
-import "testing"
+import (
+	"testing"
 
-func TestEmptyRelationsSpareReads(t *testing.T) {
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
+)
+
+func TestEmptyRelationsSpareReads(t *testing.T) { testcluster.Run(t, testEmptyRelationsSpareReads) }
+
+func testEmptyRelationsSpareReads(t *testing.T) {
 	s := startPlanTest(t)
 	s.exec(`CREATE VIEW totals AS SELECT max(at + 1) AS n FROM live UNION ALL SELECT count(at) FROM past;
 		CREATE VIEW page AS SELECT 4 AS kind, id FROM live ORDER BY at + 1 LIMIT 5`)
@@ -31,6 +37,10 @@ func TestEmptyRelationsSpareReads(t *testing.T) {
 }
 
 func TestJoinReadsCheapEmptySideFirst(t *testing.T) {
+	testcluster.Run(t, testJoinReadsCheapEmptySideFirst)
+}
+
+func testJoinReadsCheapEmptySideFirst(t *testing.T) {
 	s := startPlanTest(t)
 	s.exec("INSERT INTO past SELECT g, g % 500, g, 'c' || g FROM generate_series(3001, 5000) g; ANALYZE past")
 	s.wantFewRows("SELECT p.id FROM past p, live l WHERE p.code IS NULL AND l.id = 3 AND l.at = 4", "")
@@ -39,6 +49,10 @@ func TestJoinReadsCheapEmptySideFirst(t *testing.T) {
 }
 
 func TestFirstRowsWithUnhelpfulSortKeys(t *testing.T) {
+	testcluster.Run(t, testFirstRowsWithUnhelpfulSortKeys)
+}
+
+func testFirstRowsWithUnhelpfulSortKeys(t *testing.T) {
 	s := startPlanTest(t)
 	s.exec(`CREATE TABLE line (a int, b int, v int, PRIMARY KEY (a, b)); CREATE INDEX ON live (at) WHERE code IS NOT NULL;
 		INSERT INTO line SELECT g / 4, g % 4, g FROM generate_series(0, 1999) g`)

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
 // wantFirstPage checks the result of a statement, and that it examines far fewer rows than a table of these tests has. It
@@ -19,7 +21,9 @@ func (s session) wantFirstPage(level, sql, want string) {
 	}
 }
 
-func TestFirstPagesStopEarly(t *testing.T) {
+func TestFirstPagesStopEarly(t *testing.T) { testcluster.Run(t, testFirstPagesStopEarly) }
+
+func testFirstPagesStopEarly(t *testing.T) {
 	if testing.Short() {
 		t.Skip("many plans in one session")
 	}
@@ -96,7 +100,9 @@ func TestFirstPagesStopEarly(t *testing.T) {
 	}
 }
 
-func TestQueuesSkipTies(t *testing.T) {
+func TestQueuesSkipTies(t *testing.T) { testcluster.Run(t, testQueuesSkipTies) }
+
+func testQueuesSkipTies(t *testing.T) {
 	s := startIndexTest(t)
 	s.exec(`CREATE TABLE job (id int PRIMARY KEY, queue int NOT NULL, priority int NOT NULL, run_at int, done bool NOT NULL);
 		CREATE INDEX ON job (priority); CREATE INDEX ON job (queue, priority DESC, run_at)`)
@@ -135,7 +141,9 @@ func TestQueuesSkipTies(t *testing.T) {
 
 // A search for unlocked rows divides its limit among the partitions. It must return the next rows in order, wherever the
 // locked rows end, and must not miss the last rows.
-func TestSkipLockedKeepsOrder(t *testing.T) {
+func TestSkipLockedKeepsOrder(t *testing.T) { testcluster.Run(t, testSkipLockedKeepsOrder) }
+
+func testSkipLockedKeepsOrder(t *testing.T) {
 	s := startIndexTest(t)
 	s.exec("CREATE TABLE queued (id int PRIMARY KEY, due int, tied int); CREATE INDEX ON queued (due); CREATE INDEX ON queued (tied)")
 	s.exec("INSERT INTO queued SELECT g, -g, g / 40 FROM generate_series(0, 199) g")

@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/ssmr/ssmr/tests/lib/harness"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
 // followingKeys has unique keys that include the followed key, and foreign keys that reference them.
@@ -31,6 +32,10 @@ const followingKeys = `
 	INSERT INTO item SELECT id, id FROM org WHERE id < 4`
 
 func TestFollowingKeysMatchOrdinaryTables(t *testing.T) {
+	testcluster.Run(t, testFollowingKeysMatchOrdinaryTables)
+}
+
+func testFollowingKeysMatchOrdinaryTables(t *testing.T) {
 	const repair = `INSERT INTO item SELECT item, # FROM (SELECT item FROM watcher UNION SELECT item FROM revision) c
 		WHERE item > 0 ON CONFLICT DO NOTHING`
 	compareWithOrdinaryTables(t, followingKeys, repair, []string{
@@ -80,7 +85,10 @@ func (s session) wantLocal(script string) {
 }
 
 func TestFollowingKeysStayInOnePartition(t *testing.T) {
-	t.Parallel()
+	testcluster.Run(t, testFollowingKeysStayInOnePartition)
+}
+
+func testFollowingKeysStayInOnePartition(t *testing.T) {
 	s := startNode(t, harness.Hash)
 	s.exec(followingKeys)
 	s.exec("DROP TABLE link")
@@ -108,7 +116,10 @@ func TestFollowingKeysStayInOnePartition(t *testing.T) {
 }
 
 func TestFollowingKeysWithConcurrentRegrouping(t *testing.T) {
-	t.Parallel()
+	testcluster.Run(t, testFollowingKeysWithConcurrentRegrouping)
+}
+
+func testFollowingKeysWithConcurrentRegrouping(t *testing.T) {
 	s := startNode(t, harness.Hash, "--raft-groups", "4")
 	other, observer := s.another(), s.another()
 	s.exec(followingKeys)
@@ -145,8 +156,9 @@ func TestFollowingKeysWithConcurrentRegrouping(t *testing.T) {
 	s.checkTables()
 }
 
-func TestMigrationsOfFollowingKeys(t *testing.T) {
-	t.Parallel()
+func TestMigrationsOfFollowingKeys(t *testing.T) { testcluster.Run(t, testMigrationsOfFollowingKeys) }
+
+func testMigrationsOfFollowingKeys(t *testing.T) {
 	s := startNode(t, harness.Hash)
 	s.exec(followingKeys)
 	s.exec(`CREATE TABLE tag (item int NOT NULL CONSTRAINT t REFERENCES item, name text, UNIQUE NULLS NOT DISTINCT (item, name))

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
 // startBuildTest adds the table big, whose partitions are large enough to build their indexes by sorting.
@@ -15,6 +16,7 @@ func startBuildTest(t *testing.T) session {
 	s := startIndexTest(t)
 	s.exec(`CREATE TABLE big (id int PRIMARY KEY, code int, parent bigint, tags text[]);
 		INSERT INTO big SELECT g, g * 7919 % 10007, 1 + g % 1000, ARRAY['all', 't' || g] FROM generate_series(1, 10000) g`)
+	s.slowDownSyncs()
 	return s
 }
 
@@ -27,14 +29,16 @@ func (s session) wantConsistent(table string) {
 // logEntriesOf returns the number of log entries that a statement takes.
 func (s session) logEntriesOf(sql string) int {
 	s.Helper()
-	before := s.node.Partitions()[0].Applied
+	before := testcluster.Server(s.node).Partitions()[0].Applied
 	s.exec(sql)
-	return int(s.node.Partitions()[0].Applied - before)
+	return int(testcluster.Server(s.node).Partitions()[0].Applied - before)
 }
 
 // The log entries of a build carry thousands of sorted entries each. Unsorted steps and small transactions take 1,000 or
 // 2,000 rows.
-func TestBuildsTakeFewLogEntries(t *testing.T) {
+func TestBuildsTakeFewLogEntries(t *testing.T) { testcluster.Run(t, testBuildsTakeFewLogEntries) }
+
+func testBuildsTakeFewLogEntries(t *testing.T) {
 	s := startIndexTest(t)
 	s.exec(`CREATE TABLE big (id int PRIMARY KEY, code int);
 		INSERT INTO big SELECT g, g * 7919 % 100003 FROM generate_series(1, 100000) g`)
@@ -48,7 +52,9 @@ func TestBuildsTakeFewLogEntries(t *testing.T) {
 	}
 }
 
-func TestIndexBuildsDuringWrites(t *testing.T) {
+func TestIndexBuildsDuringWrites(t *testing.T) { testcluster.Run(t, testIndexBuildsDuringWrites) }
+
+func testIndexBuildsDuringWrites(t *testing.T) {
 	s := startBuildTest(t)
 	var writers sync.WaitGroup
 	var stop atomic.Bool
@@ -80,6 +86,10 @@ func TestIndexBuildsDuringWrites(t *testing.T) {
 // The writers' transactions lock index entries in several batches of the build, and in another order. They share no row, so
 // any wait cycle includes the build, which must give way.
 func TestIndexBuildDoesNotDeadlockWriters(t *testing.T) {
+	testcluster.Run(t, testIndexBuildDoesNotDeadlockWriters)
+}
+
+func testIndexBuildDoesNotDeadlockWriters(t *testing.T) {
 	s := startBuildTest(t)
 	const clients = 4
 	var writers sync.WaitGroup
@@ -107,6 +117,10 @@ func TestIndexBuildDoesNotDeadlockWriters(t *testing.T) {
 // A transaction writes a row during the scan of a unique index build, and commits after the scan. The build's bulk load
 // cannot see that write, so it must not store an entry that contradicts it.
 func TestBulkLoadedIndexWithOpenTransaction(t *testing.T) {
+	testcluster.Run(t, testBulkLoadedIndexWithOpenTransaction)
+}
+
+func testBulkLoadedIndexWithOpenTransaction(t *testing.T) {
 	s := startBuildTest(t)
 	builder := s.another()
 	for i, level := range isolationLevels {
@@ -135,6 +149,10 @@ func TestBulkLoadedIndexWithOpenTransaction(t *testing.T) {
 
 // A bulk load finds duplicates by the ids of the entries, which must therefore be equal for all equal keys.
 func TestBulkLoadedIndexFindsEqualKeys(t *testing.T) {
+	testcluster.Run(t, testBulkLoadedIndexFindsEqualKeys)
+}
+
+func testBulkLoadedIndexFindsEqualKeys(t *testing.T) {
 	s := startBuildTest(t)
 	s.exec(`CREATE TABLE twins (id int PRIMARY KEY, n int, m numeric, z int);
 		INSERT INTO twins SELECT id, id, id, nullif(id, 1) FROM big UNION ALL VALUES (0, 9000, 9000.00, NULL::int)`)
@@ -146,6 +164,10 @@ func TestBulkLoadedIndexFindsEqualKeys(t *testing.T) {
 }
 
 func TestIndexBuildsDuringSplitsAndAfterCancellation(t *testing.T) {
+	testcluster.Run(t, testIndexBuildsDuringSplitsAndAfterCancellation)
+}
+
+func testIndexBuildsDuringSplitsAndAfterCancellation(t *testing.T) {
 	s := startBuildTest(t)
 	for _, timeout := range []int{5, 20, 60} {
 		_, _ = s.query(fmt.Sprintf("SET statement_timeout = %d", timeout))
@@ -162,7 +184,9 @@ func TestIndexBuildsDuringSplitsAndAfterCancellation(t *testing.T) {
 		s.exec("SELECT count(*) FROM big WHERE code % 10 = 0"))
 }
 
-func TestBulkLoadedGlobalIndexes(t *testing.T) {
+func TestBulkLoadedGlobalIndexes(t *testing.T) { testcluster.Run(t, testBulkLoadedGlobalIndexes) }
+
+func testBulkLoadedGlobalIndexes(t *testing.T) {
 	s := startBuildTest(t)
 	s.exec(`CREATE TABLE grouped (parent bigint, id int, code int, PRIMARY KEY (parent, id)) WITH (placement = 'least_loaded', 'placement.group' = 'parent');
 		INSERT INTO grouped SELECT parent % 10, id, code FROM big`)
@@ -193,7 +217,9 @@ func TestBulkLoadedGlobalIndexes(t *testing.T) {
 	}
 }
 
-func TestForeignKeyValidationByJoin(t *testing.T) {
+func TestForeignKeyValidationByJoin(t *testing.T) { testcluster.Run(t, testForeignKeyValidationByJoin) }
+
+func testForeignKeyValidationByJoin(t *testing.T) {
 	s := startBuildTest(t)
 	s.exec("CREATE UNIQUE INDEX ON t (id, k); ALTER TABLE big ADD k int")
 	const add = "ALTER TABLE big ADD CONSTRAINT fk FOREIGN KEY "
@@ -223,7 +249,9 @@ func TestForeignKeyValidationByJoin(t *testing.T) {
 }
 
 // Rows that fit into memory become a bulk load if they fill an empty table.
-func TestBulkLoadOfFewRows(t *testing.T) {
+func TestBulkLoadOfFewRows(t *testing.T) { testcluster.Run(t, testBulkLoadOfFewRows) }
+
+func testBulkLoadOfFewRows(t *testing.T) {
 	s := startIndexTest(t)
 	s.exec("CREATE TABLE few (id int PRIMARY KEY, code int UNIQUE)")
 	s.want("INSERT INTO few SELECT g, g % 8999 FROM generate_series(1, 9000) g", "23505")
@@ -238,6 +266,10 @@ func TestBulkLoadOfFewRows(t *testing.T) {
 
 // A bulk load into an empty table returns once it has built the indexes.
 func TestBulkLoadBuildsIndexesAfterwards(t *testing.T) {
+	testcluster.Run(t, testBulkLoadBuildsIndexesAfterwards)
+}
+
+func testBulkLoadBuildsIndexesAfterwards(t *testing.T) {
 	s := startIndexTest(t)
 	const create = "CREATE TABLE loaded (id int PRIMARY KEY, code int, filler text); CREATE INDEX code ON loaded (code)"
 	const load = "INSERT INTO loaded SELECT g, -g, repeat('x', 3000) FROM generate_series(1, 7000) g"

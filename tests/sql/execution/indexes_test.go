@@ -10,11 +10,11 @@ import (
 
 	"github.com/ssmr/ssmr/internal/testhooks/testrand"
 	"github.com/ssmr/ssmr/tests/lib/harness"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
 // startIndexTest starts a node with two partitions, and creates a table of 1,000 rows without indexes.
 func startIndexTest(t *testing.T, args ...string) session {
-	t.Parallel()
 	s := startNode(t, append(args, harness.Hash, "--partitions", "2")...)
 	s.exec(`CREATE EXTENSION pg_trgm; CREATE EXTENSION btree_gin;
 		CREATE TABLE t (id int PRIMARY KEY, k int, doc jsonb, tags text[], name varchar);
@@ -49,6 +49,10 @@ func (s session) awaitIndexBuilds() {
 const selectIDs = "SELECT id FROM t WHERE "
 
 func TestSimilarityThresholdAppliesToCachedPlans(t *testing.T) {
+	testcluster.Run(t, testSimilarityThresholdAppliesToCachedPlans)
+}
+
+func testSimilarityThresholdAppliesToCachedPlans(t *testing.T) {
 	s := startIndexTest(t)
 	s.exec("CREATE INDEX name ON t USING gin (name gin_trgm_ops)")
 	s.awaitIndexBuilds()
@@ -64,7 +68,9 @@ func TestSimilarityThresholdAppliesToCachedPlans(t *testing.T) {
 	s.want("SELECT count(*) FROM t WHERE name % '8f14e45fc'", "1000")
 }
 
-func TestInvertedIndexesAreUsed(t *testing.T) {
+func TestInvertedIndexesAreUsed(t *testing.T) { testcluster.Run(t, testInvertedIndexesAreUsed) }
+
+func testInvertedIndexesAreUsed(t *testing.T) {
 	s := startIndexTest(t)
 	s.exec("CREATE INDEX doc ON t USING gin (doc)")
 	s.exec("CREATE INDEX tags ON t USING gin (k, tags)")
@@ -121,7 +127,9 @@ func TestInvertedIndexesAreUsed(t *testing.T) {
 }
 
 // TestLongPostingLists intersects terms whose entries the partitions read in many blocks.
-func TestLongPostingLists(t *testing.T) {
+func TestLongPostingLists(t *testing.T) { testcluster.Run(t, testLongPostingLists) }
+
+func testLongPostingLists(t *testing.T) {
 	s := startIndexTest(t)
 	s.exec("UPDATE t SET tags = ARRAY['all', 'a' || id % 2, 'b' || id % 3, 'c' || id % 5, 'd' || id / 100]")
 	s.exec("CREATE INDEX tags ON t USING gin (tags)")
@@ -133,7 +141,9 @@ func TestLongPostingLists(t *testing.T) {
 	}
 }
 
-func TestTextSearchIndexesAreUsed(t *testing.T) {
+func TestTextSearchIndexesAreUsed(t *testing.T) { testcluster.Run(t, testTextSearchIndexesAreUsed) }
+
+func testTextSearchIndexesAreUsed(t *testing.T) {
 	s := startIndexTest(t)
 	s.exec("CREATE INDEX words ON t USING gin (to_tsvector('english', name))")
 	s.exec("UPDATE t SET name = 'Name of the jumping foxes' WHERE id = 7; INSERT INTO t (id, name) VALUES (2000, 'A fox names jumpers')")
@@ -148,7 +158,9 @@ func TestTextSearchIndexesAreUsed(t *testing.T) {
 	s.want("SELECT * FROM ssmr.check_table('t')", "")
 }
 
-func TestJoinsUseInvertedIndexes(t *testing.T) {
+func TestJoinsUseInvertedIndexes(t *testing.T) { testcluster.Run(t, testJoinsUseInvertedIndexes) }
+
+func testJoinsUseInvertedIndexes(t *testing.T) {
 	s := startIndexTest(t)
 	s.exec("CREATE INDEX words ON t USING gin (to_tsvector('english', name))")
 	s.exec("CREATE INDEX tags ON t USING gin (tags)")
@@ -167,7 +179,9 @@ func TestJoinsUseInvertedIndexes(t *testing.T) {
 }
 
 // TestSpellingsOfIndexKeys checks the forms in which frameworks repeat the expression of an index.
-func TestSpellingsOfIndexKeys(t *testing.T) {
+func TestSpellingsOfIndexKeys(t *testing.T) { testcluster.Run(t, testSpellingsOfIndexKeys) }
+
+func testSpellingsOfIndexKeys(t *testing.T) {
 	s := startIndexTest(t)
 	s.exec(`CREATE EXTENSION citext; ALTER TABLE t ADD at timestamp, ADD email citext;
 		UPDATE t SET at = '2024-02-29 12:00', email = 'Ann@Example.org', name = 'Foxes' WHERE id = 7`)
@@ -200,7 +214,9 @@ func TestSpellingsOfIndexKeys(t *testing.T) {
 	s.want("EXECUTE scaled (1.00, '7.00')", "7")
 }
 
-func TestManyExpressionIndexes(t *testing.T) {
+func TestManyExpressionIndexes(t *testing.T) { testcluster.Run(t, testManyExpressionIndexes) }
+
+func testManyExpressionIndexes(t *testing.T) {
 	s := startIndexTest(t)
 	s.exec("DELETE FROM t WHERE id > 100")
 	for i := range 12 { // more than the partitions may compute themselves
@@ -210,6 +226,10 @@ func TestManyExpressionIndexes(t *testing.T) {
 }
 
 func TestReindexAfterReplacingFunction(t *testing.T) {
+	testcluster.Run(t, testReindexAfterReplacingFunction)
+}
+
+func testReindexAfterReplacingFunction(t *testing.T) {
 	s := startIndexTest(t)
 	define := func(result string) {
 		s.exec("CREATE OR REPLACE FUNCTION f(n int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS 'BEGIN RETURN " + result + "; END'")
@@ -231,6 +251,10 @@ func TestReindexAfterReplacingFunction(t *testing.T) {
 }
 
 func TestInvertedIndexInTransactions(t *testing.T) {
+	testcluster.Run(t, testInvertedIndexInTransactions)
+}
+
+func testInvertedIndexInTransactions(t *testing.T) {
 	s := startIndexTest(t)
 	other := s.another()
 	s.exec("CREATE INDEX tags ON t USING gin (tags)")
@@ -251,7 +275,9 @@ func TestInvertedIndexInTransactions(t *testing.T) {
 	}
 }
 
-func TestExpressionIndexesAreUsed(t *testing.T) {
+func TestExpressionIndexesAreUsed(t *testing.T) { testcluster.Run(t, testExpressionIndexesAreUsed) }
+
+func testExpressionIndexesAreUsed(t *testing.T) {
 	s := startIndexTest(t)
 	s.exec("ALTER TABLE t ADD CHECK (id <> 7) NOT VALID") // does not stop a build
 	s.exec("CREATE INDEX n ON t (((doc ->> 'n')::int))")
@@ -293,6 +319,10 @@ func TestExpressionIndexesAreUsed(t *testing.T) {
 
 // TestConcurrentExpressionIndexBuilds checks that a build restarts if another one has added a value column.
 func TestConcurrentExpressionIndexBuilds(t *testing.T) {
+	testcluster.Run(t, testConcurrentExpressionIndexBuilds)
+}
+
+func testConcurrentExpressionIndexBuilds(t *testing.T) {
 	s := startIndexTest(t)
 	var builds sync.WaitGroup
 	for i, builder := range []session{s.another(), s.another()} {
@@ -303,6 +333,10 @@ func TestConcurrentExpressionIndexBuilds(t *testing.T) {
 }
 
 func TestExpressionIndexesOnOtherRelations(t *testing.T) {
+	testcluster.Run(t, testExpressionIndexesOnOtherRelations)
+}
+
+func testExpressionIndexesOnOtherRelations(t *testing.T) {
 	s := startIndexTest(t)
 	s.exec(`CREATE TABLE ref (id int PRIMARY KEY, a text, b text GENERATED ALWAYS AS (a || 'b') STORED) WITH (placement = 'replicated');
 		INSERT INTO ref SELECT g, g FROM generate_series(1, 100) g`)
@@ -322,7 +356,9 @@ func TestExpressionIndexesOnOtherRelations(t *testing.T) {
 }
 
 // TestIndexesAgreeWithScans builds indexes during random writes, and compares lookups with scans.
-func TestIndexesAgreeWithScans(t *testing.T) {
+func TestIndexesAgreeWithScans(t *testing.T) { testcluster.Run(t, testIndexesAgreeWithScans) }
+
+func testIndexesAgreeWithScans(t *testing.T) {
 	s := startIndexTest(t)
 	random := testrand.New(t)
 	// fill replaces each # with a random number.
@@ -332,6 +368,7 @@ func TestIndexesAgreeWithScans(t *testing.T) {
 		}
 		return text
 	}
+	s.slowDownSyncs()
 	var building sync.WaitGroup
 	builder, built := s.another(), make(chan struct{})
 	building.Go(func() {
@@ -373,7 +410,9 @@ func TestIndexesAgreeWithScans(t *testing.T) {
 }
 
 // TestLongListUsesIndex checks the query with which ORMs load the children of a page of rows.
-func TestLongListUsesIndex(t *testing.T) {
+func TestLongListUsesIndex(t *testing.T) { testcluster.Run(t, testLongListUsesIndex) }
+
+func testLongListUsesIndex(t *testing.T) {
 	s := startOwnWritesTest(t, 3000)
 	list := s.exec("SELECT generate_series(101, 140)")
 	for _, prepare := range []string{"SELECT", "ANALYZE w"} {

@@ -4,9 +4,12 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/tests/lib/harness"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
-func TestLeaderFunction(t *testing.T) {
+func TestLeaderFunction(t *testing.T) { testcluster.Run(t, testLeaderFunction) }
+
+func testLeaderFunction(t *testing.T) {
 	s := startNode(t, harness.Hash, "--node", "one")
 	s.exec(`CREATE TYPE tier AS ENUM ('free'); CREATE TABLE price (tier tier, day date, PRIMARY KEY (tier, day));
 		CREATE TABLE tenant (id bigint PRIMARY KEY) WITH (placement = 'least_loaded', 'placement.group' = 'id');

@@ -4,11 +4,14 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/tests/lib/harness"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
 // TestManyPartitions runs the statements that involve every partition on more partitions than a commit has rounds, and than
 // a scan has full chunks.
-func TestManyPartitions(t *testing.T) {
+func TestManyPartitions(t *testing.T) { testcluster.Run(t, testManyPartitions) }
+
+func testManyPartitions(t *testing.T) {
 	partitions := "256"
 	if testing.Short() {
 		partitions = "40"

@@ -1,8 +1,16 @@
 package execution
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
+)
 
 func TestFalseConditionsPreventReads(t *testing.T) {
+	testcluster.Run(t, testFalseConditionsPreventReads)
+}
+
+func testFalseConditionsPreventReads(t *testing.T) {
 	s := startPlanTest(t)
 	s.exec("CREATE VIEW totals AS SELECT at, count(*) AS n FROM past GROUP BY at")
 	for _, c := range [][2]string{

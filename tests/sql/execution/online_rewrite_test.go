@@ -8,6 +8,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/tests/lib/harness"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
 // rewriteSchema has just enough rows in table item for online rewrites. Table note has no primary key.
@@ -60,8 +61,9 @@ func (j pausedJob) finish() {
 }
 
 // TestOnlineRewrites goes through all kinds of placement while a client writes. The same writes go to tables that never change.
-func TestOnlineRewrites(t *testing.T) {
-	t.Parallel()
+func TestOnlineRewrites(t *testing.T) { testcluster.Run(t, testOnlineRewrites) }
+
+func testOnlineRewrites(t *testing.T) {
 	s := startNode(t, harness.Hash, "--partitions", "4", "--raft-groups", "2")
 	plain := s.another()
 	s.exec(rewriteSchema)
@@ -119,7 +121,10 @@ func TestOnlineRewrites(t *testing.T) {
 }
 
 func TestFailedOnlineRewriteLeavesNoTrace(t *testing.T) {
-	t.Parallel()
+	testcluster.Run(t, testFailedOnlineRewriteLeavesNoTrace)
+}
+
+func testFailedOnlineRewriteLeavesNoTrace(t *testing.T) {
 	s := startNode(t, harness.Hash, "--partitions", "2")
 	s.exec(rewriteSchema)
 	s.awaitIndexBuilds()
@@ -154,7 +159,10 @@ func TestFailedOnlineRewriteLeavesNoTrace(t *testing.T) {
 
 // A migration neither waits for a job nor is lost. A snapshot from before the switch has incomplete shadow tables.
 func TestOnlineRewriteWithMigrationAndOldSnapshot(t *testing.T) {
-	t.Parallel()
+	testcluster.Run(t, testOnlineRewriteWithMigrationAndOldSnapshot)
+}
+
+func testOnlineRewriteWithMigrationAndOldSnapshot(t *testing.T) {
 	s := startNode(t, harness.Hash, "--partitions", "2")
 	s.exec(rewriteSchema + "; CREATE TYPE color AS ENUM ('red'); ALTER TABLE item ADD color color, ADD label int UNIQUE")
 	j := s.startPausedJob("ALTER TABLE item SET ('placement.group' = 'board')")
@@ -173,8 +181,9 @@ func TestOnlineRewriteWithMigrationAndOldSnapshot(t *testing.T) {
 	}
 }
 
-func TestOnlineRewriteOfSchema(t *testing.T) {
-	t.Parallel()
+func TestOnlineRewriteOfSchema(t *testing.T) { testcluster.Run(t, testOnlineRewriteOfSchema) }
+
+func testOnlineRewriteOfSchema(t *testing.T) {
 	s := startNode(t, harness.Hash, "--partitions", "4", "--raft-groups", "2")
 	s.inNewSchema("tenant", rewriteSchema+"; CREATE TYPE color AS ENUM ('red'); ALTER TABLE item ADD color color")
 	j := s.startPausedJob("ALTER SCHEMA tenant SET (placement = 'least_loaded')")
@@ -197,7 +206,10 @@ func TestOnlineRewriteOfSchema(t *testing.T) {
 }
 
 func TestOnlineRewriteWaitsForMigrations(t *testing.T) {
-	t.Parallel()
+	testcluster.Run(t, testOnlineRewriteWaitsForMigrations)
+}
+
+func testOnlineRewriteWaitsForMigrations(t *testing.T) {
 	s := startNode(t, harness.Hash, "--partitions", "2")
 	s.inNewSchema("tenant", "CREATE TABLE item (id serial PRIMARY KEY); INSERT INTO item SELECT generate_series(1, 2100)")
 	s.exec("CREATE TABLE public.a (id int); CREATE TABLE public.b (id int)")
@@ -222,7 +234,10 @@ func TestOnlineRewriteWaitsForMigrations(t *testing.T) {
 }
 
 func TestShadowTablesDoNotFailMigrations(t *testing.T) {
-	t.Parallel()
+	testcluster.Run(t, testShadowTablesDoNotFailMigrations)
+}
+
+func testShadowTablesDoNotFailMigrations(t *testing.T) {
 	s := startNode(t, harness.Hash, "--partitions", "2")
 	s.inNewSchema("tenant", `CREATE TABLE item AS SELECT generate_series(1, 2100) id; CREATE TYPE color AS ENUM ('red');
 		CREATE ROLE former; GRANT USAGE ON SCHEMA tenant TO former; ALTER TABLE item OWNER TO former`)
@@ -245,7 +260,10 @@ func TestShadowTablesDoNotFailMigrations(t *testing.T) {
 
 // Table memo is not rewritten, but its key loses the mark when table item leaves their placement groups.
 func TestOnlineRewriteVerifiesColocatedKeys(t *testing.T) {
-	t.Parallel()
+	testcluster.Run(t, testOnlineRewriteVerifiesColocatedKeys)
+}
+
+func testOnlineRewriteVerifiesColocatedKeys(t *testing.T) {
 	s := startNode(t, harness.Hash)
 	s.exec(colocatedTables + colocatedRows + "; INSERT INTO item SELECT g, 3, 31, 31 FROM generate_series(100, 2200) g")
 	s.exec("ALTER TABLE event RESET ('placement.follow')")

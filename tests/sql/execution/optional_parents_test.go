@@ -9,6 +9,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/testhooks/testrand"
 	"github.com/ssmr/ssmr/tests/lib/harness"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
 var parentsSteps = flag.Int("parents-steps", 60, "transactions of compareWithOrdinaryTables")
@@ -67,13 +68,16 @@ var optionalParentQueries = []string{
 }
 
 func TestOptionalParentsMatchOrdinaryTables(t *testing.T) {
+	testcluster.Run(t, testOptionalParentsMatchOrdinaryTables)
+}
+
+func testOptionalParentsMatchOrdinaryTables(t *testing.T) {
 	compareWithOrdinaryTables(t, optionalParents, insertMissingParents, optionalParentStatements, optionalParentQueries)
 }
 
 // compareWithOrdinaryTables runs the same random statements in two schemas that differ only in their placement. The script repair
 // satisfies the deferred foreign keys.
 func compareWithOrdinaryTables(t *testing.T, schema, repair string, statements, queries []string) {
-	t.Parallel()
 	placed := startNode(t, harness.Hash)
 	plain := placed.another()
 	placed.exec(schema)
@@ -123,7 +127,6 @@ func compareWithOrdinaryTables(t *testing.T, schema, repair string, statements, 
 
 // startOptionalParents returns two sessions. Teams 1 to 4 are in the partitions with their numbers.
 func startOptionalParents(t *testing.T) (s, other session) {
-	t.Parallel()
 	s = startNode(t, harness.Hash, "--raft-groups", "4")
 	s.exec(optionalParents)
 	for id := 1; id <= 4; id++ {
@@ -144,6 +147,10 @@ func (s session) inBackground(sql string, observer session) <-chan string {
 }
 
 func TestParentFromAnotherTransaction(t *testing.T) {
+	testcluster.Run(t, testParentFromAnotherTransaction)
+}
+
+func testParentFromAnotherTransaction(t *testing.T) {
 	s, other := startOptionalParents(t)
 	s.exec("BEGIN; INSERT INTO card VALUES (1, 7); INSERT INTO note VALUES (1, 1); INSERT INTO board VALUES (9, 9)")
 	other.exec("INSERT INTO team VALUES (9); INSERT INTO board VALUES (7, 2); INSERT INTO card VALUES (2, 7)")
@@ -160,6 +167,10 @@ func TestParentFromAnotherTransaction(t *testing.T) {
 }
 
 func TestParentThatIsReplacedInAnotherGroup(t *testing.T) {
+	testcluster.Run(t, testParentThatIsReplacedInAnotherGroup)
+}
+
+func testParentThatIsReplacedInAnotherGroup(t *testing.T) {
 	s, other := startOptionalParents(t)
 	s.exec("INSERT INTO board VALUES (7, 1); INSERT INTO card VALUES (1, 7, 1)")
 	s.exec("BEGIN; DELETE FROM board WHERE id = 7; INSERT INTO board VALUES (7, 4)")
@@ -176,7 +187,9 @@ func TestParentThatIsReplacedInAnotherGroup(t *testing.T) {
 	s.checkTables()
 }
 
-func TestDefaultPlacementGroup(t *testing.T) {
+func TestDefaultPlacementGroup(t *testing.T) { testcluster.Run(t, testDefaultPlacementGroup) }
+
+func testDefaultPlacementGroup(t *testing.T) {
 	s, other := startOptionalParents(t)
 	s.exec("INSERT INTO board VALUES (7, NULL), (8, 2); INSERT INTO card VALUES (1, 7); UPDATE board SET team = NULL WHERE id = 8")
 	s.exec("DELETE FROM team WHERE id = 2")
@@ -192,8 +205,9 @@ func TestDefaultPlacementGroup(t *testing.T) {
 	s.checkTables()
 }
 
-func TestBulkLoadBeforeItsParents(t *testing.T) {
-	t.Parallel()
+func TestBulkLoadBeforeItsParents(t *testing.T) { testcluster.Run(t, testBulkLoadBeforeItsParents) }
+
+func testBulkLoadBeforeItsParents(t *testing.T) {
 	s := startNode(t, harness.Hash, "--limits-transaction", "2MiB")
 	s.exec(optionalParents)
 	s.exec(`CREATE TABLE page (id int PRIMARY KEY, team int CONSTRAINT k REFERENCES team INITIALLY DEFERRED, body text)

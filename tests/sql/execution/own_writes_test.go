@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/testhooks/testrand"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
 // startOwnWritesTest creates a table with indexes of all kinds and the given number of rows.
@@ -29,7 +30,9 @@ func insertOwnRows(from, to int) string {
 	return fmt.Sprintf("INSERT INTO w SELECT g, nullif(g, g / 50 * 50), g %% 3, 'N' || g, ARRAY[0, g] FROM generate_series(%d, %d) g ON CONFLICT DO NOTHING", from, to)
 }
 
-func TestReadsDoNotScanOwnWrites(t *testing.T) {
+func TestReadsDoNotScanOwnWrites(t *testing.T) { testcluster.Run(t, testReadsDoNotScanOwnWrites) }
+
+func testReadsDoNotScanOwnWrites(t *testing.T) {
 	s := startOwnWritesTest(t, 1000)
 	for _, level := range isolationLevels {
 		s.exec("BEGIN ISOLATION LEVEL " + level)
@@ -62,23 +65,29 @@ func TestReadsDoNotScanOwnWrites(t *testing.T) {
 
 // TestOwnWritesAgainstScans compares reads that search a transaction's writes with reads that scan them all.
 func TestOwnWritesAgainstScans(t *testing.T) {
-	t.Run("hash placement", func(t *testing.T) { compareWithScans(startOwnWritesTest(t, 450), nil) })
+	t.Run("hash placement", func(t *testing.T) {
+		testcluster.Run(t, func(t *testing.T) {
+			compareWithScans(startOwnWritesTest(t, 450), nil)
+		})
+	})
 	t.Run("concurrent moves and writes", func(t *testing.T) {
-		s := startIndexTest(t).createOwnWritesTable("WITH (placement = 'least_loaded')", 450)
-		other, moved := s.another(), 0
-		other.exec("SET statement_timeout = 300; SET lock_timeout = 5")
-		compareWithScans(s, func(level string, n int) {
-			if _, err := other.query(fmt.Sprintf("MOVE w WHERE id = %d TO PARTITION %d", n/6*3, 1+n%2)); err == nil {
-				moved++
-			}
-			if level == "READ COMMITTED" { // these fail if the row is locked
-				_, _ = other.query(fmt.Sprintf("UPDATE w SET k = %d WHERE id = %d", n%20, n/6*3))
-				_, _ = other.query(fmt.Sprintf("INSERT INTO w (id, k, state) VALUES (-1 - %[1]d, %[1]d, 0)", n))
+		testcluster.Run(t, func(t *testing.T) {
+			s := startIndexTest(t).createOwnWritesTable("WITH (placement = 'least_loaded')", 450)
+			other, moved := s.another(), 0
+			other.exec("SET statement_timeout = 300; SET lock_timeout = 5")
+			compareWithScans(s, func(level string, n int) {
+				if _, err := other.query(fmt.Sprintf("MOVE w WHERE id = %d TO PARTITION %d", n/6*3, 1+n%2)); err == nil {
+					moved++
+				}
+				if level == "READ COMMITTED" { // these fail if the row is locked
+					_, _ = other.query(fmt.Sprintf("UPDATE w SET k = %d WHERE id = %d", n%20, n/6*3))
+					_, _ = other.query(fmt.Sprintf("INSERT INTO w (id, k, state) VALUES (-1 - %[1]d, %[1]d, 0)", n))
+				}
+			})
+			if moved == 0 {
+				t.Error("no move has succeeded")
 			}
 		})
-		if moved == 0 {
-			t.Error("no move has succeeded")
-		}
 	})
 }
 
@@ -153,6 +162,10 @@ func compareWithScans(s session, interfere func(level string, n int)) {
 // TestTakingFirstRowsInOneTransaction checks that a read does not pass the stored rows that earlier statements have
 // taken, and that it still notices rollbacks and the changes of other transactions.
 func TestTakingFirstRowsInOneTransaction(t *testing.T) {
+	testcluster.Run(t, testTakingFirstRowsInOneTransaction)
+}
+
+func testTakingFirstRowsInOneTransaction(t *testing.T) {
 	if testing.Short() {
 		t.Skip("thousands of statements in one session")
 	}
@@ -191,7 +204,9 @@ func TestTakingFirstRowsInOneTransaction(t *testing.T) {
 }
 
 // The indexes on the writes would exceed the limit of the transaction, but the writes do not.
-func TestOwnWritesWithLittleMemory(t *testing.T) {
+func TestOwnWritesWithLittleMemory(t *testing.T) { testcluster.Run(t, testOwnWritesWithLittleMemory) }
+
+func testOwnWritesWithLittleMemory(t *testing.T) {
 	s := startIndexTest(t, "--limits-transaction", "1MiB").createOwnWritesTable("", 100)
 	for _, level := range isolationLevels {
 		s.exec("BEGIN ISOLATION LEVEL " + level + "; DELETE FROM w WHERE id <= 50")
@@ -211,7 +226,9 @@ func TestOwnWritesWithLittleMemory(t *testing.T) {
 }
 
 // A transaction reads the rows of its bulk load together with its buffered writes.
-func TestOwnWritesAfterBulkLoad(t *testing.T) {
+func TestOwnWritesAfterBulkLoad(t *testing.T) { testcluster.Run(t, testOwnWritesAfterBulkLoad) }
+
+func testOwnWritesAfterBulkLoad(t *testing.T) {
 	s := startIndexTest(t)
 	s.exec("CREATE TABLE loaded (id int PRIMARY KEY, k int); CREATE INDEX ON loaded (k)")
 	var rows strings.Builder
@@ -237,6 +254,10 @@ func TestOwnWritesAfterBulkLoad(t *testing.T) {
 }
 
 func TestOwnWritesAcrossSchemaChanges(t *testing.T) {
+	testcluster.Run(t, testOwnWritesAcrossSchemaChanges)
+}
+
+func testOwnWritesAcrossSchemaChanges(t *testing.T) {
 	s := startOwnWritesTest(t, 100)
 	s.exec("BEGIN ISOLATION LEVEL SERIALIZABLE; " + insertOwnRows(101, 200) + "; SAVEPOINT s")
 	for _, value := range []string{"5", "6"} {
@@ -254,9 +275,12 @@ func TestOwnWritesAcrossSchemaChanges(t *testing.T) {
 }
 
 // Lookups see all or none of a large transaction while it is being committed.
-func TestLookupsDuringLargeCommit(t *testing.T) {
+func TestLookupsDuringLargeCommit(t *testing.T) { testcluster.Run(t, testLookupsDuringLargeCommit) }
+
+func testLookupsDuringLargeCommit(t *testing.T) {
 	s := startIndexTest(t, "--raft-groups", "2").createOwnWritesTable("", 6000)
 	s.awaitIndexBuilds()
+	s.slowDownSyncs()
 	writer, done := s.another(), make(chan error, 1)
 	go func() {
 		_, err := writer.query("BEGIN; UPDATE w SET k = 6001 - id, tags = ARRAY[0, 6001 - id]; COMMIT")

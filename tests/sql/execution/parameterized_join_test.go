@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
 // startParameterizedJoinTest creates the table few with 3 rows, and the tables many and child with 6,000 rows each.
@@ -32,6 +33,10 @@ func startParameterizedJoinTest(t *testing.T) session {
 }
 
 func TestParameterizedJoinsReadFewRows(t *testing.T) {
+	testcluster.Run(t, testParameterizedJoinsReadFewRows)
+}
+
+func testParameterizedJoinsReadFewRows(t *testing.T) {
 	s := startParameterizedJoinTest(t)
 	s.exec("ANALYZE few, many, child")
 	for _, c := range []struct{ from, count string }{
@@ -84,6 +89,10 @@ func TestParameterizedJoinsReadFewRows(t *testing.T) {
 }
 
 func TestParameterizedJoinSwitchesToFullScan(t *testing.T) {
+	testcluster.Run(t, testParameterizedJoinSwitchesToFullScan)
+}
+
+func testParameterizedJoinSwitchesToFullScan(t *testing.T) {
 	s := startParameterizedJoinTest(t)
 	s.exec("ANALYZE few, many, child")
 	const manyMoreThanEstimated = "unnest(ARRAY(SELECT generate_series(1, 3000))) g"
@@ -105,6 +114,10 @@ func TestParameterizedJoinSwitchesToFullScan(t *testing.T) {
 }
 
 func TestSmallTableWithoutStatisticsLooksUpRows(t *testing.T) {
+	testcluster.Run(t, testSmallTableWithoutStatisticsLooksUpRows)
+}
+
+func testSmallTableWithoutStatisticsLooksUpRows(t *testing.T) {
 	s := startParameterizedJoinTest(t)
 	poll.Until(t, "the partitions report the sizes", func() bool { return strings.Contains(s.exec("EXPLAIN SELECT * FROM few"), "rows=3 ") })
 	s.exec("ANALYZE child")

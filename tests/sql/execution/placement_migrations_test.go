@@ -6,23 +6,19 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/ssmr/ssmr/tests/lib/harness"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
 // withNotices opens another session, which appends the messages of its notices to list.
 func (s session) withNotices(list *[]string) session {
-	config, err := pgconn.ParseConfig("postgres://test@" + s.node.Addr().String() + "/postgres?sslmode=disable")
-	if err != nil {
-		s.Fatal(err)
-	}
-	config.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) { *list = append(*list, n.Message) }
-	if s.conn, err = pgconn.ConnectConfig(s.Context(), config); err != nil {
-		s.Fatal(err)
-	}
-	s.Cleanup(func() { _ = s.conn.Close(s.Context()) })
-	return s
+	return s.connect(func(cfg *pgx.ConnConfig) {
+		cfg.Database = "postgres"
+		cfg.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) { *list = append(*list, n.Message) }
+	})
 }
 
 // checkTables fails the test if ssmr.check_table finds a problem in a table of the current schema.
@@ -103,42 +99,43 @@ var migrations = []struct{ sql, unplaced, notice string }{
 // TestMigrationsWorkWithPlacement runs each migration in a schema without placement and in two with it: statement by statement,
 // and in one transaction.
 func TestMigrationsWorkWithPlacement(t *testing.T) {
-	t.Parallel()
+	testcluster.Run(t, testMigrationsWorkWithPlacement)
+}
+
+func testMigrationsWorkWithPlacement(t *testing.T) {
 	node := startNode(t, harness.Hash)
 	for i, m := range migrations {
-		t.Run(fmt.Sprint(i), func(t *testing.T) {
-			node.T = t
-			var want []string
-			for _, way := range []string{"plain", "placed", "transaction"} {
-				var notices []string
-				s, schema, statements := node.withNotices(&notices), migrationSchema, strings.Split(m.sql, ";")
-				if way == "plain" {
-					schema = placementClause.ReplaceAllString(schema, "")
-				} else if way == "transaction" {
-					statements = []string{"BEGIN;" + m.sql + "; COMMIT"}
-				}
-				s.exec(fmt.Sprintf("CREATE SCHEMA %s%d; SET search_path = %[1]s%[2]d; %s", way, i, schema))
-				for _, sql := range statements {
-					s.exec(sql)
-				}
-				got := s.probeMigrated()
-				if way == "plain" {
-					want = got
-					continue
-				}
-				for n := range want {
-					if got[n] != want[n] {
-						t.Errorf("%s: got %s\nwant %s", way, got[n], want[n])
-					}
-				}
-				s.checkTables()
-				s.want(`SELECT name FROM ssmr.tables JOIN pg_class c ON relname = name AND relnamespace = current_schema()::regnamespace
-					WHERE schema = current_schema() AND (options ? 'awaited_key' OR reloptions IS NULL) ORDER BY 1`, m.unplaced)
-				if !strings.Contains(strings.Join(notices, "\n"), m.notice) {
-					t.Errorf("%s: the notices %q lack %q", way, notices, m.notice)
+		t.Logf("migration %d", i)
+		var want []string
+		for _, way := range []string{"plain", "placed", "transaction"} {
+			var notices []string
+			s, schema, statements := node.withNotices(&notices), migrationSchema, strings.Split(m.sql, ";")
+			if way == "plain" {
+				schema = placementClause.ReplaceAllString(schema, "")
+			} else if way == "transaction" {
+				statements = []string{"BEGIN;" + m.sql + "; COMMIT"}
+			}
+			s.exec(fmt.Sprintf("CREATE SCHEMA %s%d; SET search_path = %[1]s%[2]d; %s", way, i, schema))
+			for _, sql := range statements {
+				s.exec(sql)
+			}
+			got := s.probeMigrated()
+			if way == "plain" {
+				want = got
+				continue
+			}
+			for n := range want {
+				if got[n] != want[n] {
+					t.Errorf("%s: got %s\nwant %s", way, got[n], want[n])
 				}
 			}
-		})
+			s.checkTables()
+			s.want(`SELECT name FROM ssmr.tables JOIN pg_class c ON relname = name AND relnamespace = current_schema()::regnamespace
+					WHERE schema = current_schema() AND (options ? 'awaited_key' OR reloptions IS NULL) ORDER BY 1`, m.unplaced)
+			if !strings.Contains(strings.Join(notices, "\n"), m.notice) {
+				t.Errorf("%s: the notices %q lack %q", way, notices, m.notice)
+			}
+		}
 	}
 }
 
@@ -156,8 +153,9 @@ func (s session) probeMigrated() (outcomes []string) {
 	return outcomes
 }
 
-func TestMigrationsKeepRegions(t *testing.T) {
-	t.Parallel()
+func TestMigrationsKeepRegions(t *testing.T) { testcluster.Run(t, testMigrationsKeepRegions) }
+
+func testMigrationsKeepRegions(t *testing.T) {
 	s := startNode(t, harness.Hash)
 	s.exec("ALTER PARTITION 2 SET (labels = 'region=eu')")
 	s.exec(`CREATE TABLE org (id int PRIMARY KEY, zone int NOT NULL, region text NOT NULL) WITH ('placement.group' = 'region, zone');
@@ -186,7 +184,10 @@ func TestMigrationsKeepRegions(t *testing.T) {
 }
 
 func TestPlacementChangeThatNeedsATransaction(t *testing.T) {
-	t.Parallel()
+	testcluster.Run(t, testPlacementChangeThatNeedsATransaction)
+}
+
+func testPlacementChangeThatNeedsATransaction(t *testing.T) {
 	s := startNode(t, harness.Hash)
 	s.exec("CREATE FUNCTION positive(int) RETURNS boolean IMMUTABLE RETURN $1 > 0")
 	const list = "SET (placement = 'list', 'list.column' = 'n', 'list.map' = '1:2')"
@@ -208,8 +209,9 @@ func TestPlacementChangeThatNeedsATransaction(t *testing.T) {
 	}
 }
 
-func TestMigrationOfPolicyColumn(t *testing.T) {
-	t.Parallel()
+func TestMigrationOfPolicyColumn(t *testing.T) { testcluster.Run(t, testMigrationOfPolicyColumn) }
+
+func testMigrationOfPolicyColumn(t *testing.T) {
 	var notices []string
 	s := startNode(t, harness.Hash).withNotices(&notices)
 	wantNotice := func(sql, want string) {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
 // startPlanTest starts a node with two partitions and two tables of 2,000 rows.
@@ -60,7 +61,9 @@ func (s session) wantScanned(begin, sql string, limit int) (scanned int) {
 	return scanned
 }
 
-func TestViewsReadOnlyNeededRows(t *testing.T) {
+func TestViewsReadOnlyNeededRows(t *testing.T) { testcluster.Run(t, testViewsReadOnlyNeededRows) }
+
+func testViewsReadOnlyNeededRows(t *testing.T) {
 	s := startPlanTest(t)
 	s.exec(`CREATE VIEW either AS SELECT *, 'live' AS kind FROM live UNION ALL SELECT *, 'past' FROM past;
 		CREATE VIEW guarded WITH (security_barrier) AS SELECT * FROM either WHERE at > 0;
@@ -98,6 +101,10 @@ func TestViewsReadOnlyNeededRows(t *testing.T) {
 }
 
 func TestJoinsLookUpRowsIfEstimatesAreGuesses(t *testing.T) {
+	testcluster.Run(t, testJoinsLookUpRowsIfEstimatesAreGuesses)
+}
+
+func testJoinsLookUpRowsIfEstimatesAreGuesses(t *testing.T) {
 	s := startIndexTest(t)
 	s.exec(`CREATE TABLE parent (id int PRIMARY KEY, code text, kind int); CREATE TABLE child (id int PRIMARY KEY, parent int, day date)`)
 	s.exec("CREATE INDEX ON parent (code); CREATE INDEX ON parent (kind); CREATE INDEX ON child (parent); CREATE INDEX ON child (day)")
@@ -123,6 +130,10 @@ func TestJoinsLookUpRowsIfEstimatesAreGuesses(t *testing.T) {
 }
 
 func TestParameterValuesChooseThePlan(t *testing.T) {
+	testcluster.Run(t, testParameterValuesChooseThePlan)
+}
+
+func testParameterValuesChooseThePlan(t *testing.T) {
 	s := startPlanTest(t)
 	s.exec(`CREATE TABLE job (id int PRIMARY KEY, state text, kind text, at int); CREATE INDEX ON job (state); CREATE INDEX ON job (kind);
 		CREATE TABLE mail (id int PRIMARY KEY, state text, at int);
@@ -161,7 +172,9 @@ func TestParameterValuesChooseThePlan(t *testing.T) {
 }
 
 // A row that is examined in vain makes these statements fail, so they show which plan ran outside EXPLAIN.
-func TestCachedPlansHaveVariants(t *testing.T) {
+func TestCachedPlansHaveVariants(t *testing.T) { testcluster.Run(t, testCachedPlansHaveVariants) }
+
+func testCachedPlansHaveVariants(t *testing.T) {
 	s := startPlanTest(t)
 	s.exec(`CREATE FUNCTION find(wanted text) RETURNS int LANGUAGE plpgsql AS
 			'BEGIN RETURN (SELECT sum(id) FROM live WHERE wanted IS NULL AND 1 / (at - 5) < 9 OR 1 / (at - 5) < 9 AND code = wanted); END';
@@ -174,7 +187,9 @@ func TestCachedPlansHaveVariants(t *testing.T) {
 	}
 }
 
-func TestNamedRowsAreLookedUp(t *testing.T) {
+func TestNamedRowsAreLookedUp(t *testing.T) { testcluster.Run(t, testNamedRowsAreLookedUp) }
+
+func testNamedRowsAreLookedUp(t *testing.T) {
 	s := startPlanTest(t)
 	s.exec(`CREATE TABLE single (a text, b int PRIMARY KEY, n int); CREATE TABLE pair (a text, b int, n int, PRIMARY KEY (a, b));
 		CREATE TABLE bare (a text, b int, n int)`)

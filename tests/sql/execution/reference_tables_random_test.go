@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/testhooks/testrand"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
 var referenceSteps = flag.Int("reference-steps", 100, "transactions of TestReferenceTableMatchesOrdinaryTable")
@@ -84,6 +85,10 @@ var referenceSchemaChanges = []string{
 
 // TestReferenceTableMatchesOrdinaryTable runs the same random statements in two schemas that differ only in their placement.
 func TestReferenceTableMatchesOrdinaryTable(t *testing.T) {
+	testcluster.Run(t, testReferenceTableMatchesOrdinaryTable)
+}
+
+func testReferenceTableMatchesOrdinaryTable(t *testing.T) {
 	replicated := startReferenceTest(t)
 	ordinary := replicated.another()
 	replicated.exec("CREATE SCHEMA replicated; SET search_path = replicated")

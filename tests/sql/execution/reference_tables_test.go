@@ -6,15 +6,13 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/jackc/pgx/v5/pgconn"
-
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/tests/lib/harness"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
 // startReferenceTest starts a node with four Raft groups, and creates a reference table and a table that refers to it.
 func startReferenceTest(t *testing.T, args ...string) session {
-	t.Parallel()
 	s := startNode(t, append(args, harness.Hash, "--partitions", "4", "--raft-groups", "4")...)
 	s.exec(`CREATE TABLE status (id int PRIMARY KEY, name text NOT NULL UNIQUE, rank int) WITH (placement = 'replicated');
 		CREATE INDEX ON status (rank);
@@ -39,12 +37,16 @@ func (s session) wantEverywhere(sql, want string) {
 // addPartitions waits until the cluster has n partitions.
 func (s session) addPartitions(n int) {
 	s.exec(fmt.Sprintf("ALTER CLUSTER SET (partitions = %d)", n))
-	poll.Until(s.T, "the partitions are added", func() bool { return len(s.node.Catalog().Partitions) >= n })
+	poll.Until(s.T, "the partitions are added", func() bool { return len(testcluster.Server(s.node).Catalog().Partitions) >= n })
 }
 
 var isolationLevels = []string{"READ COMMITTED", "SERIALIZABLE"}
 
 func TestReferenceTableKeepsTransactionsLocal(t *testing.T) {
+	testcluster.Run(t, testReferenceTableKeepsTransactionsLocal)
+}
+
+func testReferenceTableKeepsTransactionsLocal(t *testing.T) {
 	s := startReferenceTest(t)
 	const crossings = "SELECT value FROM ssmr.counters WHERE name = 'commands_several_partitions'"
 	before := s.exec(crossings)
@@ -84,7 +86,9 @@ func TestReferenceTableKeepsTransactionsLocal(t *testing.T) {
 }
 
 // The queries must return the same rows as with an ordinary table.
-func TestReferenceTableQueries(t *testing.T) {
+func TestReferenceTableQueries(t *testing.T) { testcluster.Run(t, testReferenceTableQueries) }
+
+func testReferenceTableQueries(t *testing.T) {
 	s := startReferenceTest(t)
 	s.exec(`INSERT INTO status SELECT i, 's' || i, i % 7 FROM generate_series(4, 300) i;
 		CREATE TABLE plain (id int PRIMARY KEY, name text NOT NULL UNIQUE, rank int); INSERT INTO plain SELECT * FROM status;
@@ -120,7 +124,9 @@ func TestReferenceTableQueries(t *testing.T) {
 	s.want("SELECT DISTINCT r._partition, r._revision FROM task JOIN status r ON r.id = status_id WHERE status_id = 1", revision)
 }
 
-func TestReferenceTableWrites(t *testing.T) {
+func TestReferenceTableWrites(t *testing.T) { testcluster.Run(t, testReferenceTableWrites) }
+
+func testReferenceTableWrites(t *testing.T) {
 	s := startReferenceTest(t, "--limits-reference-rows", "10")
 	const all = "SELECT id, name FROM status ORDER BY id"
 	s.exec("UPDATE status SET name = 'busy' WHERE id = 2")
@@ -153,7 +159,9 @@ func TestReferenceTableWrites(t *testing.T) {
 }
 
 // A foreign key check locks only one copy, which must block deletes as the row itself would.
-func TestReferenceTableLocks(t *testing.T) {
+func TestReferenceTableLocks(t *testing.T) { testcluster.Run(t, testReferenceTableLocks) }
+
+func testReferenceTableLocks(t *testing.T) {
 	s := startReferenceTest(t)
 	other := s.another()
 	other.exec("SET lock_timeout = '50ms'")
@@ -189,7 +197,9 @@ func TestReferenceTableLocks(t *testing.T) {
 }
 
 // A statement that locks the copies one after another must not deadlock with a transaction that it waits for.
-func TestReferenceTableLockOrder(t *testing.T) {
+func TestReferenceTableLockOrder(t *testing.T) { testcluster.Run(t, testReferenceTableLockOrder) }
+
+func testReferenceTableLockOrder(t *testing.T) {
 	s := startReferenceTest(t)
 	s.exec("INSERT INTO status SELECT i, 's' || i FROM generate_series(4, 40) i")
 	lastRow := s.exec("SELECT min(id) FROM status WHERE _partition = 4")
@@ -217,7 +227,9 @@ func TestReferenceTableLockOrder(t *testing.T) {
 	}
 }
 
-func TestReferenceTableSizeLimit(t *testing.T) {
+func TestReferenceTableSizeLimit(t *testing.T) { testcluster.Run(t, testReferenceTableSizeLimit) }
+
+func testReferenceTableSizeLimit(t *testing.T) {
 	s := startReferenceTest(t, "--limits-reference-size", "100KiB")
 	s.exec("CREATE TABLE doc (id int PRIMARY KEY, body text) WITH (placement = 'replicated')")
 	insert := func(first, last int) string {
@@ -237,7 +249,9 @@ func TestReferenceTableSizeLimit(t *testing.T) {
 	s.want("ALTER TABLE doc SET (placement = 'replicated')", "54000")
 }
 
-func TestReferenceTableDDL(t *testing.T) {
+func TestReferenceTableDDL(t *testing.T) { testcluster.Run(t, testReferenceTableDDL) }
+
+func testReferenceTableDDL(t *testing.T) {
 	s := startReferenceTest(t)
 	for _, sql := range []string{
 		"ALTER TABLE status SET (require = 'disk=ssd')", "ALTER TABLE status SET ('placement.group' = 'id')", "ALTER TABLE status SET ('list.column' = 'id')",
@@ -274,12 +288,7 @@ func TestReferenceTableDDL(t *testing.T) {
 	backups := "'file://" + t.TempDir() + "'"
 	s.exec("BACKUP TO " + backups)
 	s.exec("RESTORE DATABASE postgres AS restored FROM " + backups)
-	conn, err := pgconn.Connect(t.Context(), "postgres://test@"+s.node.Addr().String()+"/restored?sslmode=disable")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close(t.Context())
-	session{T: t, conn: conn}.wantEverywhere("SELECT id FROM status WHERE code = 21", "3")
+	s.in("restored").wantEverywhere("SELECT id FROM status WHERE code = 21", "3")
 
 	s.exec("TRUNCATE status CASCADE")
 	s.exec("INSERT INTO task SELECT i, 0 FROM generate_series(1, 32) i; INSERT INTO status VALUES (8, 'open')")
@@ -288,6 +297,10 @@ func TestReferenceTableDDL(t *testing.T) {
 }
 
 func TestReferenceTableInNewPartitions(t *testing.T) {
+	testcluster.Run(t, testReferenceTableInNewPartitions)
+}
+
+func testReferenceTableInNewPartitions(t *testing.T) {
 	s := startReferenceTest(t)
 	s.exec("INSERT INTO status SELECT i, 's' || i, 0 FROM generate_series(4, 1500) i")
 	updater, deleter, writer := s.another(), s.another(), s.another()
@@ -321,7 +334,9 @@ func TestReferenceTableInNewPartitions(t *testing.T) {
 
 // A transaction scans the copy in the partition from which it has read a row. The row has moved since, so that partition
 // rejects the validation that accompanies the scan.
-func TestCopyScanAfterMove(t *testing.T) {
+func TestCopyScanAfterMove(t *testing.T) { testcluster.Run(t, testCopyScanAfterMove) }
+
+func testCopyScanAfterMove(t *testing.T) {
 	s := startIndexTest(t)
 	s.exec("CREATE TABLE rate (id int PRIMARY KEY) WITH (placement = 'replicated')")
 	s.exec("CREATE TABLE site (id int PRIMARY KEY) WITH (placement = 'hash', 'placement.group' = 'id')")
@@ -338,6 +353,10 @@ func TestCopyScanAfterMove(t *testing.T) {
 
 // The second phase of the update is usually still in flight when the join pins some of its participants.
 func TestJoinSeesAcknowledgedWriteToReferenceTable(t *testing.T) {
+	testcluster.Run(t, testJoinSeesAcknowledgedWriteToReferenceTable)
+}
+
+func testJoinSeesAcknowledgedWriteToReferenceTable(t *testing.T) {
 	s := startReferenceTest(t)
 	s.exec("CREATE TABLE site (id int PRIMARY KEY, status int) WITH (placement = 'auto'); INSERT INTO site VALUES (1, 1), (2, 1)")
 	s.exec("MOVE site WHERE id = 1 TO PARTITION 2")

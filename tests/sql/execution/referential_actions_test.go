@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/tests/lib/harness"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
 var roundTrips = regexp.MustCompile(`Round Trips: (\d+)`)
@@ -14,7 +15,10 @@ var roundTrips = regexp.MustCompile(`Round Trips: (\d+)`)
 // TestReferentialActionsWorkOnSets changes 300 of 3,000 parents. The children must be found in a few round trips, and
 // through their index.
 func TestReferentialActionsWorkOnSets(t *testing.T) {
-	t.Parallel()
+	testcluster.Run(t, testReferentialActionsWorkOnSets)
+}
+
+func testReferentialActionsWorkOnSets(t *testing.T) {
 	s := startNode(t, harness.Hash)
 	const remove, rekey = "DELETE FROM parent WHERE id <= 300", "UPDATE parent SET id = -id WHERE id <= 300"
 	for _, c := range []struct{ columns, action, parentOptions, childOptions, statement, want string }{

@@ -4,11 +4,15 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/tests/lib/harness"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
 // TestSnapshotSurvivesOwnValidation checks a REPEATABLE READ transaction whose own schema change admits other writers.
 func TestSnapshotSurvivesOwnValidation(t *testing.T) {
-	t.Parallel()
+	testcluster.Run(t, testSnapshotSurvivesOwnValidation)
+}
+
+func testSnapshotSurvivesOwnValidation(t *testing.T) {
 	a := startNode(t, harness.Hash)
 	b := a.another()
 	a.exec("CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 0); ALTER TABLE t ADD CONSTRAINT c CHECK (n >= 0) NOT VALID")

@@ -5,9 +5,13 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
-func TestInlinedFunctionsUseIndexes(t *testing.T) {
+func TestInlinedFunctionsUseIndexes(t *testing.T) { testcluster.Run(t, testInlinedFunctionsUseIndexes) }
+
+func testInlinedFunctionsUseIndexes(t *testing.T) {
 	s := startPlanTest(t)
 	s.exec(`CREATE FUNCTION since(low int) RETURNS SETOF live STABLE LANGUAGE sql AS 'SELECT * FROM live WHERE at >= low';
 		CREATE FUNCTION owned(who bigint) RETURNS TABLE (id int, at bigint) STABLE BEGIN ATOMIC SELECT id, at FROM since(0) WHERE owner = who; END;
@@ -35,7 +39,9 @@ func TestInlinedFunctionsUseIndexes(t *testing.T) {
 	}
 }
 
-func TestLoopsDoNotCopyArrays(t *testing.T) {
+func TestLoopsDoNotCopyArrays(t *testing.T) { testcluster.Run(t, testLoopsDoNotCopyArrays) }
+
+func testLoopsDoNotCopyArrays(t *testing.T) {
 	s := startNode(t)
 	s.exec("CREATE TYPE pair AS (x int, y int); CREATE FUNCTION same(i int) RETURNS int LANGUAGE plpgsql AS 'BEGIN RETURN i; END'")
 	// Copying the array in each iteration would allocate more than 4 GB.

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
 // schemaChanges are common statements that together leave the catalog as it was.
@@ -32,6 +33,10 @@ var schemaChanges = []string{
 // TestSchemaChangesDoNotCopyCatalog compares the memory that schema changes allocate in a small and in a large catalog. It
 // counts the allocations of the whole process, so it must not run in parallel with other tests.
 func TestSchemaChangesDoNotCopyCatalog(t *testing.T) {
+	testcluster.Run(t, testSchemaChangesDoNotCopyCatalog)
+}
+
+func testSchemaChangesDoNotCopyCatalog(t *testing.T) {
 	s := startNode(t, "--partitions", "2")
 	addTables := func(from, to int) {
 		for ; from < to; from += 50 {
@@ -63,9 +68,13 @@ func TestSchemaChangesDoNotCopyCatalog(t *testing.T) {
 // TestTransientTablesLeaveCatalogAlone checks that a transaction that drops the tables that it has created publishes
 // nothing, and still commits its other writes.
 func TestTransientTablesLeaveCatalogAlone(t *testing.T) {
+	testcluster.Run(t, testTransientTablesLeaveCatalogAlone)
+}
+
+func testTransientTablesLeaveCatalogAlone(t *testing.T) {
 	s := startIndexTest(t)
 	s.exec("CREATE TEMP TABLE kept (id int)")
-	before := s.node.Catalog().Version
+	before := testcluster.Server(s.node).Catalog().Version
 	for i := range 3 {
 		s.exec("CREATE TEMP TABLE scratch (id int PRIMARY KEY) ON COMMIT DROP; INSERT INTO scratch VALUES (1)")
 		s.exec(fmt.Sprintf(`CREATE TEMP TABLE scratch (id serial, n int UNIQUE) ON COMMIT DROP; INSERT INTO scratch (n) VALUES (%d);
@@ -74,14 +83,16 @@ func TestTransientTablesLeaveCatalogAlone(t *testing.T) {
 	}
 	s.another().want("SELECT id FROM t WHERE id >= 2000 ORDER BY 1", "2000,2001,2002")
 	s.want("SELECT count(*) FROM kept", "12")
-	if after := s.node.Catalog().Version; after != before {
+	if after := testcluster.Server(s.node).Catalog().Version; after != before {
 		t.Errorf("the catalog version has changed from %d to %d", before, after)
 	}
 }
 
 // TestConstraintsOnEmptyTables checks that constraints that need no build are enforced, and that a table with rows is
 // never taken for empty.
-func TestConstraintsOnEmptyTables(t *testing.T) {
+func TestConstraintsOnEmptyTables(t *testing.T) { testcluster.Run(t, testConstraintsOnEmptyTables) }
+
+func testConstraintsOnEmptyTables(t *testing.T) {
 	s := startIndexTest(t)
 	fails := func(sql, code string) {
 		t.Helper()

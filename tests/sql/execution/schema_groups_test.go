@@ -7,6 +7,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/tests/lib/harness"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
 const tenantTables = `
@@ -22,7 +23,6 @@ const tenantTables = `
 
 // startTenant starts a node with four Raft groups. The session uses schema acme, which became a placement group after it had rows.
 func startTenant(t *testing.T) session {
-	t.Parallel()
 	s := startNode(t, harness.Hash, "--raft-groups", "4")
 	s.exec("CREATE SCHEMA acme; SET search_path = acme;" + tenantTables)
 	s.exec("ALTER SCHEMA acme SET (placement = 'hash')")
@@ -53,6 +53,10 @@ func (s session) moveAway() string {
 }
 
 func TestSchemaGroupUsesOnePartition(t *testing.T) {
+	testcluster.Run(t, testSchemaGroupUsesOnePartition)
+}
+
+func testSchemaGroupUsesOnePartition(t *testing.T) {
 	s := startTenant(t)
 	home := s.schemaPartitions()
 	check := func(partition string) {
@@ -100,6 +104,10 @@ func TestSchemaGroupUsesOnePartition(t *testing.T) {
 }
 
 func TestSchemaGroupMovesDuringTransactions(t *testing.T) {
+	testcluster.Run(t, testSchemaGroupMovesDuringTransactions)
+}
+
+func testSchemaGroupMovesDuringTransactions(t *testing.T) {
 	s := startTenant(t)
 	s.exec("INSERT INTO author SELECT g, 'a' || g FROM generate_series(41, 1500) g") // too many for one step of a move
 	var open []session
@@ -131,37 +139,40 @@ func TestSchemaGroupMovesDuringTransactions(t *testing.T) {
 func TestMigrationsOfSchemaGroup(t *testing.T) {
 	for _, policy := range []string{"hash", "least_loaded"} {
 		t.Run(policy, func(t *testing.T) {
-			s := startTenant(t)
-			s.exec("ALTER SCHEMA acme SET (placement = '" + policy + "')")
-			away := s.moveAway()
-			for _, sql := range []string{
-				"CREATE TABLE tag (name text UNIQUE, post int REFERENCES post) WITH (fillfactor = 90); INSERT INTO tag VALUES ('a', 1), ('b', 2)",
-				"ALTER TABLE tag ADD id serial PRIMARY KEY", "ALTER TABLE author ALTER id TYPE bigint", "ALTER TABLE tag DROP CONSTRAINT tag_pkey",
-				"CREATE UNIQUE INDEX ON post (author, id)", "CREATE INDEX CONCURRENTLY ON author (n) WITH (scope = 'global')",
-				"CREATE MATERIALIZED VIEW lines AS TABLE log", "REFRESH MATERIALIZED VIEW lines",
-				"CREATE TABLE copy (LIKE author INCLUDING ALL); INSERT INTO copy TABLE author", "TRUNCATE tag; INSERT INTO tag VALUES ('a', 1)",
-				"BEGIN; SAVEPOINT a; ALTER SCHEMA acme RESET (placement); ROLLBACK TO a; INSERT INTO log VALUES ('third'); COMMIT",
-				"ALTER TABLE post SET SCHEMA public", "ALTER TABLE public.post SET SCHEMA acme",
-				"ALTER SCHEMA acme SET (move_limit = 5)", "ALTER SCHEMA acme RENAME TO apex; SET search_path = apex; CREATE TABLE later AS TABLE log",
-			} {
-				if strings.Contains(sql, "TYPE") {
-					s.exec("DROP VIEW bylines")
+			testcluster.Run(t, func(t *testing.T) {
+				s := startTenant(t)
+				s.exec("ALTER SCHEMA acme SET (placement = '" + policy + "')")
+				away := s.moveAway()
+				for _, sql := range []string{
+					"CREATE TABLE tag (name text UNIQUE, post int REFERENCES post) WITH (fillfactor = 90); INSERT INTO tag VALUES ('a', 1), ('b', 2)",
+					"ALTER TABLE tag ADD id serial PRIMARY KEY", "ALTER TABLE author ALTER id TYPE bigint", "ALTER TABLE tag DROP CONSTRAINT tag_pkey",
+					"CREATE UNIQUE INDEX ON post (author, id)", "CREATE INDEX CONCURRENTLY ON author (n) WITH (scope = 'global')",
+					"CREATE MATERIALIZED VIEW lines AS TABLE log", "REFRESH MATERIALIZED VIEW lines",
+					"CREATE TABLE copy (LIKE author INCLUDING ALL); INSERT INTO copy TABLE author", "TRUNCATE tag; INSERT INTO tag VALUES ('a', 1)",
+					"BEGIN; SAVEPOINT a; ALTER SCHEMA acme RESET (placement); ROLLBACK TO a; INSERT INTO log VALUES ('third'); COMMIT",
+					"ALTER TABLE post SET SCHEMA public", "ALTER TABLE public.post SET SCHEMA acme",
+					"ALTER SCHEMA acme SET (move_limit = 5)", "ALTER SCHEMA acme RENAME TO apex; SET search_path = apex; CREATE TABLE later AS TABLE log",
+				} {
+					if strings.Contains(sql, "TYPE") {
+						s.exec("DROP VIEW bylines")
+					}
+					s.exec(sql)
+					s.wantSchemaIn(away, sql)
 				}
-				s.exec(sql)
-				s.wantSchemaIn(away, sql)
-			}
-			s.moveAway()
-			s.checkTables()
-			s.exec("ALTER SCHEMA apex RESET (placement)")
-			s.wantSchemaIn("1,2,3,4", "RESET")
-			s.want("SELECT count(*) FROM post JOIN author a ON a.id = author", "40")
-			s.checkTables()
+				s.moveAway()
+				s.checkTables()
+				s.exec("ALTER SCHEMA apex RESET (placement)")
+				s.wantSchemaIn("1,2,3,4", "RESET")
+				s.want("SELECT count(*) FROM post JOIN author a ON a.id = author", "40")
+				s.checkTables()
+			})
 		})
 	}
 }
 
-func TestPlacementOfNewSchemas(t *testing.T) {
-	t.Parallel()
+func TestPlacementOfNewSchemas(t *testing.T) { testcluster.Run(t, testPlacementOfNewSchemas) }
+
+func testPlacementOfNewSchemas(t *testing.T) {
 	s := startNode(t, harness.Hash)
 	const options = `'list.column' = 'schema', 'list.map' = 't2:2,t3:3,renamed:4', placement = 'list'`
 	s.exec("ALTER DATABASE postgres SET ssmr.schema_placement = $$" + options + "$$")
@@ -186,7 +197,9 @@ func TestPlacementOfNewSchemas(t *testing.T) {
 	s.wantSchemaIn(away, "a rewrite of the only table")
 }
 
-func TestSchemaGroupRejections(t *testing.T) {
+func TestSchemaGroupRejections(t *testing.T) { testcluster.Run(t, testSchemaGroupRejections) }
+
+func testSchemaGroupRejections(t *testing.T) {
 	s := startTenant(t)
 	s.exec("ALTER PARTITION 2 SET (labels = 'disk=ssd')")
 	s.exec(`CREATE ROLE guest; GRANT USAGE ON SCHEMA acme TO guest; CREATE SCHEMA empty;
@@ -219,7 +232,10 @@ func TestSchemaGroupRejections(t *testing.T) {
 
 // Two changes that depend on a schema's placement group take turns, and neither fails.
 func TestConcurrentChangesOfSchemaGroup(t *testing.T) {
-	t.Parallel()
+	testcluster.Run(t, testConcurrentChangesOfSchemaGroup)
+}
+
+func testConcurrentChangesOfSchemaGroup(t *testing.T) {
 	s := startNode(t, harness.Hash)
 	other, observer := s.another(), s.another()
 	s.exec("SET search_path = race")
@@ -260,8 +276,9 @@ func TestConcurrentChangesOfSchemaGroup(t *testing.T) {
 	s.moveAway()
 }
 
-func TestAdviceForSchemaPerTenant(t *testing.T) {
-	t.Parallel()
+func TestAdviceForSchemaPerTenant(t *testing.T) { testcluster.Run(t, testAdviceForSchemaPerTenant) }
+
+func testAdviceForSchemaPerTenant(t *testing.T) {
 	s := startNode(t, harness.Hash)
 	for _, name := range []string{"a", "b", "c"} {
 		s.want("SHOW PLACEMENT ADVICE STATEMENTS", "")

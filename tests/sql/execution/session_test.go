@@ -1,42 +1,31 @@
-// Package execution tests SQL on a node in the test's process. The tests check what results alone do not show, such as
+// Package execution tests SQL on a node in virtual time. The tests check what results alone do not show, such as
 // the rows that a statement examines and the log entries that it takes.
 package execution
 
 import (
-	"context"
 	"errors"
 	"fmt"
-	"log/slog"
-	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"github.com/ssmr/ssmr/configs"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
-	"github.com/ssmr/ssmr/server"
+	"github.com/ssmr/ssmr/tests/lib/harness"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
 // session is a client's connection to a node.
 type session struct {
 	*testing.T
-	node *server.Node
+	node *harness.Node
 	conn *pgconn.PgConn
 }
 
-// startNode starts a node with the given flags on free ports, and opens a session.
+// startNode starts a node with the given flags, and opens a session.
 func startNode(t *testing.T, args ...string) session {
-	cfg, err := configs.Load(append([]string{"--data-dir", filepath.Join(t.TempDir(), "data"), "--listen", "127.0.0.1:0", "--http-listen", "127.0.0.1:0"}, args...), nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	n, err := server.Start(t.Context(), server.Config{Config: *cfg, Logger: slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelError}))})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = n.Shutdown(context.Background()) })
-	return session{T: t, node: n}.another()
+	return session{T: t, node: testcluster.Start(t, 1, args...).Nodes[0]}.another()
 }
 
 // another opens another session on the same node.
@@ -44,14 +33,18 @@ func (s session) another() session { return s.in("postgres") }
 
 // in opens a session in a database of the same node.
 func (s session) in(database string) session {
-	conn, err := pgconn.Connect(s.Context(), "postgres://test@"+s.node.Addr().String()+"/"+database+"?sslmode=disable")
-	if err != nil {
-		s.Fatal(err)
-	}
-	s.Cleanup(func() { _ = conn.Close(context.Background()) })
-	s.conn = conn
+	return s.connect(func(cfg *pgx.ConnConfig) { cfg.Database = database })
+}
+
+// connect opens a session with a changed configuration on the same node.
+func (s session) connect(change func(*pgx.ConnConfig)) session {
+	s.conn = harness.Connect(s.T, s.node, change).PgConn()
 	return s
 }
+
+// slowDownSyncs makes a log entry take longer than a client's round trip. Other sessions can then run statements
+// between any two steps of a job, although its computation takes no time.
+func (s session) slowDownSyncs() { s.node.SetDisk("slow 5ms") }
 
 // query returns the rows of the last statement as "a b,c d", or the SQLSTATE of the first error.
 func (s session) query(sql string) (string, error) {

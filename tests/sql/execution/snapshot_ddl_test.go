@@ -4,11 +4,15 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/tests/lib/harness"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
 // The partitions have the descriptors of an uncommitted schema change, but not yet its rows.
 func TestSnapshotDuringUncommittedSchemaChange(t *testing.T) {
-	t.Parallel()
+	testcluster.Run(t, testSnapshotDuringUncommittedSchemaChange)
+}
+
+func testSnapshotDuringUncommittedSchemaChange(t *testing.T) {
 	s := startNode(t, harness.Hash, "--partitions", "2")
 	reader := s.another()
 	for _, change := range []string{
@@ -47,7 +51,10 @@ func TestSnapshotDuringUncommittedSchemaChange(t *testing.T) {
 
 // The partitions build an uncommitted index from rows that lack the values of its function.
 func TestSnapshotDuringUncommittedFunctionIndex(t *testing.T) {
-	t.Parallel()
+	testcluster.Run(t, testSnapshotDuringUncommittedFunctionIndex)
+}
+
+func testSnapshotDuringUncommittedFunctionIndex(t *testing.T) {
 	s := startNode(t, "--partitions", "1")
 	reader := s.another()
 	s.exec(`CREATE FUNCTION twice(n int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS 'BEGIN RETURN 2 * n; END';

@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
 // cost counts the work of the whole process, including the client's allocations.
@@ -14,11 +16,11 @@ type cost struct{ commands, logEntries, allocations uint64 }
 // costOf returns the cost of a function on a node with one Raft group.
 func (s session) costOf(f func()) (c cost) {
 	var start, end runtime.MemStats
-	before := s.node.Partitions()
+	before := testcluster.Server(s.node).Partitions()
 	runtime.ReadMemStats(&start)
 	f()
 	runtime.ReadMemStats(&end)
-	after := s.node.Partitions()
+	after := testcluster.Server(s.node).Partitions()
 	for i := range after {
 		c.commands += after[i].Commands - before[i].Commands
 	}
@@ -29,7 +31,9 @@ func (s session) costOf(f func()) (c cost) {
 // TestStatementCosts keeps new features from adding to the cost of basic prepared statements. The limits on
 // allocations are about a tenth above the measured numbers, which -v prints. They include sampling for the placement
 // advice. The test must not run in parallel with others.
-func TestStatementCosts(t *testing.T) {
+func TestStatementCosts(t *testing.T) { testcluster.Run(t, testStatementCosts) }
+
+func testStatementCosts(t *testing.T) {
 	s := startNode(t)
 	s.exec(`CREATE TABLE account (id int PRIMARY KEY, email text UNIQUE, balance int NOT NULL);
 		CREATE TABLE item (id int PRIMARY KEY, account int REFERENCES account, title text); CREATE INDEX ON item (account);

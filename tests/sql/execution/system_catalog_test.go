@@ -8,11 +8,14 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/planner/pgcatalog"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
 // TestCatalogLookupsMatchScans looks up every value of every column that has an access path, after each of several schema
 // changes. The lookups together must find each row once.
-func TestCatalogLookupsMatchScans(t *testing.T) {
+func TestCatalogLookupsMatchScans(t *testing.T) { testcluster.Run(t, testCatalogLookupsMatchScans) }
+
+func testCatalogLookupsMatchScans(t *testing.T) {
 	s := startIndexTest(t)
 	for _, change := range []string{
 		`CREATE SCHEMA other; CREATE EXTENSION citext; CREATE TYPE mood AS ENUM ('calm', 'wild'); CREATE TYPE other.pair AS (m mood, n int);
@@ -52,7 +55,9 @@ func TestCatalogLookupsMatchScans(t *testing.T) {
 
 // TestIntrospectionOfOneTable checks that the queries of ORMs and of psql read only the rows of the table that they ask
 // about, and that they list its columns by position.
-func TestIntrospectionOfOneTable(t *testing.T) {
+func TestIntrospectionOfOneTable(t *testing.T) { testcluster.Run(t, testIntrospectionOfOneTable) }
+
+func testIntrospectionOfOneTable(t *testing.T) {
 	if testing.Short() {
 		t.Skip("many plans in one session")
 	}
@@ -115,6 +120,10 @@ var actualRows = regexp.MustCompile(`actual[^)]* rows=(\d+)`)
 
 // TestCorrelatedSearchOfComputedRows checks that a computed relation is not read again for each of 1,000 outer rows.
 func TestCorrelatedSearchOfComputedRows(t *testing.T) {
+	testcluster.Run(t, testCorrelatedSearchOfComputedRows)
+}
+
+func testCorrelatedSearchOfComputedRows(t *testing.T) {
 	s := startIndexTest(t)
 	const with = "WITH w AS MATERIALIZED (SELECT id, nullif(id + 1, 3) AS next, id::text AS label FROM t) "
 	for _, c := range [][2]string{
@@ -149,7 +158,9 @@ func TestCorrelatedSearchOfComputedRows(t *testing.T) {
 
 // TestCatalogSnapshot checks that the system relations of a transaction do not change, and that it cannot read rows that
 // disagree with them.
-func TestCatalogSnapshot(t *testing.T) {
+func TestCatalogSnapshot(t *testing.T) { testcluster.Run(t, testCatalogSnapshot) }
+
+func testCatalogSnapshot(t *testing.T) {
 	s := startIndexTest(t)
 	other, worker := s.another(), s.another()
 	const state = `SELECT (SELECT count(*) FROM pg_class), (SELECT count(*) FROM information_schema.columns WHERE table_name = 't'),
@@ -195,7 +206,9 @@ func TestCatalogSnapshot(t *testing.T) {
 }
 
 // TestServerViewsAreNotTheUsers checks that schema ssmr is listed only by the relations that psql reads.
-func TestServerViewsAreNotTheUsers(t *testing.T) {
+func TestServerViewsAreNotTheUsers(t *testing.T) { testcluster.Run(t, testServerViewsAreNotTheUsers) }
+
+func testServerViewsAreNotTheUsers(t *testing.T) {
 	s := startIndexTest(t)
 	for _, relation := range []string{"tables", "views", "columns", "table_privileges", "column_privileges", "column_udt_usage"} {
 		s.want("SELECT count(*) FROM information_schema."+relation+" WHERE table_schema = 'ssmr'", "0")
@@ -207,6 +220,10 @@ func TestServerViewsAreNotTheUsers(t *testing.T) {
 
 // TestCatalogListsReferencedTypes checks that tools can resolve every type that the system catalogs mention.
 func TestCatalogListsReferencedTypes(t *testing.T) {
+	testcluster.Run(t, testCatalogListsReferencedTypes)
+}
+
+func testCatalogListsReferencedTypes(t *testing.T) {
 	s := startIndexTest(t)
 	for name := range strings.SplitSeq(s.exec("SELECT name FROM pg_available_extensions"), ",") {
 		s.exec(fmt.Sprintf("CREATE EXTENSION IF NOT EXISTS %q", name))

@@ -1,9 +1,16 @@
 package execution
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
+)
 
 func TestNewDatabasesInheritPrivilegesOfTemplate1(t *testing.T) {
-	t.Parallel()
+	testcluster.Run(t, testNewDatabasesInheritPrivilegesOfTemplate1)
+}
+
+func testNewDatabasesInheritPrivilegesOfTemplate1(t *testing.T) {
 	s := startNode(t)
 	template := s.in("template1")
 	template.exec("REVOKE ALL ON SCHEMA public FROM PUBLIC")

@@ -5,10 +5,14 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/tests/lib/harness"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
 func TestGeneratedUUIDsStayInOnePartition(t *testing.T) {
-	t.Parallel()
+	testcluster.Run(t, testGeneratedUUIDsStayInOnePartition)
+}
+
+func testGeneratedUUIDsStayInOnePartition(t *testing.T) {
 	s := startNode(t, harness.Hash)
 	s.exec(`CREATE TABLE org (id int PRIMARY KEY) WITH ('placement.group' = 'id');
 		CREATE TABLE item (id int PRIMARY KEY, org int CONSTRAINT i REFERENCES org) WITH ('placement.follow' = 'i');
@@ -31,8 +35,9 @@ func TestGeneratedUUIDsStayInOnePartition(t *testing.T) {
 	s.checkTables()
 }
 
-func TestReservedKeysStayUnique(t *testing.T) {
-	t.Parallel()
+func TestReservedKeysStayUnique(t *testing.T) { testcluster.Run(t, testReservedKeysStayUnique) }
+
+func testReservedKeysStayUnique(t *testing.T) {
 	s := startNode(t, harness.Hash, "--raft-groups", "4")
 	other, observer := s.another(), s.another()
 	s.exec(`CREATE TABLE org (id int PRIMARY KEY) WITH ('placement.group' = 'id');
