@@ -3,6 +3,7 @@ package testcluster
 import (
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"strings"
@@ -49,6 +50,34 @@ func (m *machine) syncTime() time.Duration {
 	d, err := time.ParseDuration(text)
 	must(err)
 	return d
+}
+
+// Lock counts a store as open until it releases the lock of its directory.
+func (d disk) Lock(path string) (io.Closer, error) {
+	lock, err := d.FS.Lock(path)
+	if err != nil {
+		return nil, err
+	}
+	d.p.openStores.Add(1)
+	return storeLock{lock, d.p}, nil
+}
+
+type storeLock struct {
+	io.Closer
+	p *process
+}
+
+func (l storeLock) Close() error {
+	defer l.p.openStores.Add(-1)
+	return l.Closer.Close()
+}
+
+// awaitClosedStores waits for the rest of the shutdown, which continues after server.Run if a store has failed. A store
+// that is stuck never closes, so the wait has a limit.
+func (p *process) awaitClosedStores() {
+	for deadline := time.Now().Add(time.Minute); p.openStores.Load() > 0 && time.Now().Before(deadline); {
+		time.Sleep(tick)
+	}
 }
 
 // diskImage is a copy of a data directory.

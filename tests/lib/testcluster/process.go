@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"sync"
+	"sync/atomic"
 	"syscall"
 
 	"github.com/ssmr/ssmr/configs"
@@ -33,6 +34,8 @@ type process struct {
 	output *os.File
 	host   *memnet.Host
 	files  *storagetest.PageCache
+
+	openStores atomic.Int32
 
 	terminate  func() // closes terminated, once
 	terminated chan struct{}
@@ -110,6 +113,7 @@ func (p *process) supervise() {
 	select {
 	case p.exitCode = <-ended:
 		p.die()
+		p.awaitClosedStores()
 		return
 	case <-p.crashed:
 		p.exitCode = -1
@@ -121,6 +125,7 @@ func (p *process) supervise() {
 	p.die()
 	discard()
 	<-ended
+	p.awaitClosedStores()
 	image.restore()
 }
 
