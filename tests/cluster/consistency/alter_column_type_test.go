@@ -10,6 +10,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/tests/lib/harness"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
 // claims is a query fragment that selects the schema changes waiting for a table lock. The caller appends the table
@@ -43,7 +44,11 @@ func wantConsistent(t *testing.T, c *pgx.Conn, table string) {
 // TestRestartedTypeChangeAppliesUsingOnce checks that a restarted ALTER TABLE applies its USING expressions only once. The
 // statement rewrites the rows, waits for the table on the other side of a foreign key, and is then restarted.
 func TestRestartedTypeChangeAppliesUsingOnce(t *testing.T) {
-	node := harness.Start(t, 1).Nodes[0]
+	testcluster.Run(t, testRestartedTypeChangeAppliesUsingOnce)
+}
+
+func testRestartedTypeChangeAppliesUsingOnce(t *testing.T) {
+	node := testcluster.Start(t, 1).Nodes[0]
 	holder, changer := harness.Connect(t, node), harness.Connect(t, node)
 	for _, level := range []string{"SERIALIZABLE", "READ COMMITTED"} {
 		for changed, held := range map[string]string{"parent": "child", "child": "parent"} {
@@ -68,7 +73,11 @@ func TestRestartedTypeChangeAppliesUsingOnce(t *testing.T) {
 // TestValidateDuringParentTypeChange checks that VALIDATE CONSTRAINT does not rely on parent keys that a concurrent
 // ALTER TABLE has rewritten since they were read.
 func TestValidateDuringParentTypeChange(t *testing.T) {
-	node := harness.Start(t, 1, harness.Hash).Nodes[0]
+	testcluster.Run(t, testValidateDuringParentTypeChange)
+}
+
+func testValidateDuringParentTypeChange(t *testing.T) {
+	node := testcluster.Start(t, 1, harness.Hash).Nodes[0]
 	reader, validator, changer := harness.Connect(t, node), harness.Connect(t, node), harness.Connect(t, node)
 	harness.MustExec(t, reader, `CREATE TABLE parent (id int PRIMARY KEY); CREATE TABLE child (id int); INSERT INTO parent VALUES (1); INSERT INTO child VALUES (1);
 		ALTER TABLE child ADD CONSTRAINT k FOREIGN KEY (id) REFERENCES parent NOT VALID`)
@@ -85,7 +94,11 @@ func TestValidateDuringParentTypeChange(t *testing.T) {
 // TestForeignKeyAfterParentTypeChange checks that a new foreign key is validated against the parent's column types as
 // they are after the statement has locked the parent.
 func TestForeignKeyAfterParentTypeChange(t *testing.T) {
-	node := harness.Start(t, 1, harness.Hash).Nodes[0]
+	testcluster.Run(t, testForeignKeyAfterParentTypeChange)
+}
+
+func testForeignKeyAfterParentTypeChange(t *testing.T) {
+	node := testcluster.Start(t, 1, harness.Hash).Nodes[0]
 	changer, adder := harness.Connect(t, node), harness.Connect(t, node)
 	for _, sql := range []string{
 		"ALTER TABLE child ADD FOREIGN KEY (id) REFERENCES parent",
@@ -106,7 +119,11 @@ func TestForeignKeyAfterParentTypeChange(t *testing.T) {
 // TestTypeChangeReevaluatesExpressions checks that expression indexes, partial indexes and CHECK constraints are reevaluated
 // after a column type change, because the same values can produce different results in the new type.
 func TestTypeChangeReevaluatesExpressions(t *testing.T) {
-	node := harness.Start(t, 1).Nodes[0]
+	testcluster.Run(t, testTypeChangeReevaluatesExpressions)
+}
+
+func testTypeChangeReevaluatesExpressions(t *testing.T) {
+	node := testcluster.Start(t, 1).Nodes[0]
 	c := harness.Connect(t, node)
 	for _, test := range []struct{ before, change, code string }{
 		{"CREATE UNIQUE INDEX ON item (to_hex(n))", "ALTER TABLE item ALTER n TYPE bigint", ""},
@@ -117,22 +134,21 @@ func TestTypeChangeReevaluatesExpressions(t *testing.T) {
 		{"CREATE INDEX ON item ((f * f))", "ALTER TABLE item ALTER f TYPE float8", ""},
 		{"CREATE INDEX ON item (id) WHERE f * f > 0.0100000005", "ALTER TABLE item ALTER f TYPE float8", ""},
 	} {
-		t.Run(test.before, func(t *testing.T) {
-			harness.MustExec(t, c, "DROP TABLE IF EXISTS item; CREATE TABLE item (id int PRIMARY KEY, n int, f real); INSERT INTO item VALUES (1, -100000, 0.1)")
-			built := func() bool { return count(t, node, "SELECT count(*) FROM ssmr.jobs") == 0 }
-			harness.MustExec(t, c, test.before)
-			poll.Until(t, "all indexes are built", built)
-			if _, err := c.Exec(t.Context(), test.change); harness.SQLState(err) != test.code {
-				t.Errorf("%v, want %q", err, test.code)
-			}
-			poll.Until(t, "all indexes are rebuilt", built)
-			wantConsistent(t, c, "item")
-		})
+		t.Log(test.before)
+		harness.MustExec(t, c, "DROP TABLE IF EXISTS item; CREATE TABLE item (id int PRIMARY KEY, n int, f real); INSERT INTO item VALUES (1, -100000, 0.1)")
+		built := func() bool { return count(t, node, "SELECT count(*) FROM ssmr.jobs") == 0 }
+		harness.MustExec(t, c, test.before)
+		poll.Until(t, "all indexes are built", built)
+		if _, err := c.Exec(t.Context(), test.change); harness.SQLState(err) != test.code {
+			t.Errorf("%v, want %q", err, test.code)
+		}
+		poll.Until(t, "all indexes are rebuilt", built)
+		wantConsistent(t, c, "item")
 	}
 }
 
 // TestCanceledTypeChangeKeepsIndex checks that cancelling a column type change does not drop a global index that it
-// was rebuilding.
+// was rebuilding. It needs a real process, because the rebuild takes no virtual time.
 func TestCanceledTypeChangeKeepsIndex(t *testing.T) {
 	node := harness.Start(t, 1).Nodes[0]
 	c := harness.Connect(t, node)

@@ -21,6 +21,7 @@ import (
 	"github.com/ssmr/ssmr/internal/testhooks/testrand"
 	"github.com/ssmr/ssmr/tests/lib/harness"
 	"github.com/ssmr/ssmr/tests/lib/linearizability"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
 var duration = flag.Duration("duration", 15*time.Second, "minimum duration of each run under failures")
@@ -31,12 +32,14 @@ const (
 	faultKinds = 3
 	// maxOvertime is how long an inconclusive run may continue beyond its duration.
 	maxOvertime = 2 * time.Minute
+	// busyRoundTrip limits the CPU time of clients that run statements in a loop for seconds.
+	busyRoundTrip = 20 * time.Millisecond
 )
 
 // chaos is one test run, in which clients, a mover and a fault injector work on one cluster.
 type chaos struct {
 	t       *testing.T
-	cluster *harness.Cluster
+	cluster *testcluster.Cluster
 	began   time.Time
 	history linearizability.History
 	stop    context.Context
@@ -51,13 +54,16 @@ type chaos struct {
 // test runs once with a Raft group per partition and once with a single Raft group.
 func TestLinearizableUnderFailures(t *testing.T) {
 	for _, c := range []struct{ placement, groups string }{{"hash", "4"}, {"least_loaded", "1"}} {
-		t.Run(c.placement, func(t *testing.T) { runChaos(t, c.placement, c.groups) })
+		t.Run(c.placement, func(t *testing.T) {
+			testcluster.Run(t, func(t *testing.T) { runChaos(t, c.placement, c.groups) })
+		})
 	}
 }
 
 func runChaos(t *testing.T, placement, groups string) {
 	s := testrand.Seed(t)
-	cluster := harness.Start(t, 3, harness.Hash, "--raft-groups", groups)
+	cluster := testcluster.Start(t, 3, harness.Hash, "--raft-groups", groups)
+	cluster.Network.SetClientRoundTrip(busyRoundTrip)
 	ctx := context.Background()
 	conn := harness.Connect(t, cluster.Nodes[0])
 	harness.MustExec(t, conn, fmt.Sprintf("CREATE TABLE register (%s) WITH (placement = '%s')", linearizability.Columns, placement))

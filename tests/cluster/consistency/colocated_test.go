@@ -8,13 +8,14 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/ssmr/ssmr/internal/lib/sleeplock"
 	"github.com/ssmr/ssmr/internal/testhooks/testrand"
 	"github.com/ssmr/ssmr/tests/lib/harness"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
 // TestColocatedJoins checks that random joins return the same rows on tables that share placement groups as on
@@ -24,7 +25,9 @@ func TestColocatedJoins(t *testing.T) {
 	from := testrand.Seed(t)
 	for _, partitions := range []int{1, 4, 16} {
 		t.Run(fmt.Sprint(partitions), func(t *testing.T) {
-			joinColocated(t, partitions, rand.New(rand.NewPCG(from, uint64(partitions))))
+			testcluster.Run(t, func(t *testing.T) {
+				joinColocated(t, partitions, rand.New(rand.NewPCG(from, uint64(partitions))))
+			})
 		})
 	}
 }
@@ -42,7 +45,7 @@ var joinedTables = []struct{ name, columns, rows string }{
 }
 
 func joinColocated(t *testing.T, partitions int, r *rand.Rand) {
-	cluster := harness.Start(t, 1, harness.Hash, "--partitions", fmt.Sprint(partitions))
+	cluster := testcluster.Start(t, 1, harness.Hash, "--partitions", fmt.Sprint(partitions))
 	conn, mover := harness.Connect(t, cluster.Nodes[0]), harness.Connect(t, cluster.Nodes[0])
 	for _, table := range joinedTables {
 		with := ") WITH (placement = 'least_loaded', 'placement.group' = 'tenant', 'placement.group_name' = 'tenants')"
@@ -53,10 +56,10 @@ func joinColocated(t *testing.T, partitions int, r *rand.Rand) {
 		harness.MustExec(t, conn, "INSERT INTO plain_"+table.name+" "+rows)
 	}
 	ctx, stop := context.WithCancel(context.Background())
-	var still sync.Mutex // blocks moves, which would abort a transaction that tracks its reads
+	var still sleeplock.Mutex // blocks moves, which would abort a transaction that tracks its reads
 	moved := make(chan error, 1)
+	random := rand.New(rand.NewPCG(r.Uint64(), 0))
 	go func() {
-		random := rand.New(rand.NewPCG(r.Uint64(), 0))
 		var err error
 		for ctx.Err() == nil && err == nil && partitions > 1 {
 			still.Lock()

@@ -14,12 +14,15 @@ import (
 
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/tests/lib/harness"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
 // TestOvertakenSchemaChange checks that a schema change which waited for a table lock is validated against the DDL
 // that committed during the wait.
-func TestOvertakenSchemaChange(t *testing.T) {
-	node := harness.Start(t, 1).Nodes[0]
+func TestOvertakenSchemaChange(t *testing.T) { testcluster.Run(t, testOvertakenSchemaChange) }
+
+func testOvertakenSchemaChange(t *testing.T) {
+	node := testcluster.Start(t, 1).Nodes[0]
 	holder, changer := harness.Connect(t, node), harness.Connect(t, node)
 	const (
 		relabel = "ALTER TYPE e RENAME VALUE 'a' TO 'c'"
@@ -62,7 +65,11 @@ func TestOvertakenSchemaChange(t *testing.T) {
 // TestConcurrentTypeChangesOfForeignKey checks that two concurrent ALTER TABLE statements cannot give the two sides of a foreign key
 // incompatible types.
 func TestConcurrentTypeChangesOfForeignKey(t *testing.T) {
-	node := harness.Start(t, 1, harness.Hash).Nodes[0]
+	testcluster.Run(t, testConcurrentTypeChangesOfForeignKey)
+}
+
+func testConcurrentTypeChangesOfForeignKey(t *testing.T) {
+	node := testcluster.Start(t, 1, harness.Hash).Nodes[0]
 	holder, changer := harness.Connect(t, node), harness.Connect(t, node)
 	changes := map[string]string{"parent": "ALTER TABLE parent ALTER id TYPE int", "child": "ALTER TABLE child ALTER id TYPE numeric"}
 	for held, other := range map[string]string{"parent": "child", "child": "parent"} {
@@ -79,10 +86,13 @@ func TestConcurrentTypeChangesOfForeignKey(t *testing.T) {
 
 // TestBuildCancelledAtItsStart checks that CREATE INDEX leaves no index behind if it is cancelled while the oracle
 // is adding the index to the catalog.
-func TestBuildCancelledAtItsStart(t *testing.T) {
-	node := harness.Start(t, 1, harness.Hash).Nodes[0]
+func TestBuildCancelledAtItsStart(t *testing.T) { testcluster.Run(t, testBuildCancelledAtItsStart) }
+
+func testBuildCancelledAtItsStart(t *testing.T) {
+	node := testcluster.Start(t, 1, harness.Hash).Nodes[0]
 	c, other := harness.Connect(t, node), harness.Connect(t, node)
 	harness.MustExec(t, c, "CREATE TABLE t (id int PRIMARY KEY, a int); INSERT INTO t VALUES (1, 1)")
+	node.SetDisk("slow 2ms") // some timeout expires during each step
 	for limit := 1; limit <= 20; limit++ {
 		for _, kind := range []string{"", "UNIQUE"} {
 			harness.MustExec(t, other, "DROP INDEX IF EXISTS x")
@@ -100,8 +110,10 @@ func TestBuildCancelledAtItsStart(t *testing.T) {
 
 // TestCopyDuringSchemaChange checks that indexes and constraints created while COPY waits for client data apply to
 // all the copied rows.
-func TestCopyDuringSchemaChange(t *testing.T) {
-	node := harness.Start(t, 1, harness.Hash).Nodes[0]
+func TestCopyDuringSchemaChange(t *testing.T) { testcluster.Run(t, testCopyDuringSchemaChange) }
+
+func testCopyDuringSchemaChange(t *testing.T) {
+	node := testcluster.Start(t, 1, harness.Hash).Nodes[0]
 	copier, changer := harness.Connect(t, node), harness.Connect(t, node)
 	const half = 1000
 	for change, code := range map[string]string{
@@ -143,7 +155,6 @@ func TestCopyDuringSchemaChange(t *testing.T) {
 // TestSchemaChangeWaitCycle checks that a schema change does not hang if it blocks a transaction that it is itself waiting
 // for. It must either yield or report a deadlock.
 func TestSchemaChangeWaitCycle(t *testing.T) {
-	node := harness.Start(t, 1).Nodes[0]
 	for i, test := range []struct{ first, between, change, code string }{
 		// For its foreign keys, the INSERT has locked a row of t, which it does not mention, and waits for a row of
 		// u.
@@ -153,25 +164,27 @@ func TestSchemaChangeWaitCycle(t *testing.T) {
 		{"CREATE TABLE z ()", "", "CREATE TABLE z (id int REFERENCES t)", "40P01"},
 	} {
 		t.Run(test.change, func(t *testing.T) {
-			t.Parallel()
-			schema := fmt.Sprint("s", i)
-			connect := func() *pgx.Conn {
-				c := harness.Connect(t, node)
-				harness.MustExec(t, c, "SET statement_timeout = '30s'; SET search_path = "+schema)
-				return c
-			}
-			holder, writer, changer := connect(), connect(), connect()
-			harness.MustExec(t, holder, "CREATE SCHEMA "+schema+`; CREATE TABLE t (id int PRIMARY KEY); CREATE TABLE u (id int PRIMARY KEY);
-				CREATE TABLE child (t int REFERENCES t, u int REFERENCES u); INSERT INTO t VALUES (1); INSERT INTO u VALUES (1)`)
-			harness.MustExec(t, holder, "BEGIN; "+test.first)
-			waits := "SELECT count(*) FROM ssmr.locks WHERE (NOT granted OR mode IN ('ACCESS EXCLUSIVE', 'SHARE ROW EXCLUSIVE')) AND schema = '" + schema + "' AND table_name = "
-			written := waiting(t, node, writer, test.between, waits+"'u'")
-			changed := waiting(t, node, changer, test.change, waits+"'t'")
-			_, err := holder.Exec(t.Context(), "DELETE FROM t WHERE id = 0")
-			harness.MustExec(t, holder, "ROLLBACK")
-			if a, b, c := harness.SQLState(err), harness.SQLState(<-written), harness.SQLState(<-changed); b != "" || a+c != "" && a+c != test.code {
-				t.Errorf("the errors are %q, %q and %q", a, b, c)
-			}
+			testcluster.Run(t, func(t *testing.T) {
+				node := testcluster.Start(t, 1).Nodes[0]
+				schema := fmt.Sprint("s", i)
+				connect := func() *pgx.Conn {
+					c := harness.Connect(t, node)
+					harness.MustExec(t, c, "SET statement_timeout = '30s'; SET search_path = "+schema)
+					return c
+				}
+				holder, writer, changer := connect(), connect(), connect()
+				harness.MustExec(t, holder, "CREATE SCHEMA "+schema+`; CREATE TABLE t (id int PRIMARY KEY); CREATE TABLE u (id int PRIMARY KEY);
+					CREATE TABLE child (t int REFERENCES t, u int REFERENCES u); INSERT INTO t VALUES (1); INSERT INTO u VALUES (1)`)
+				harness.MustExec(t, holder, "BEGIN; "+test.first)
+				waits := "SELECT count(*) FROM ssmr.locks WHERE (NOT granted OR mode IN ('ACCESS EXCLUSIVE', 'SHARE ROW EXCLUSIVE')) AND schema = '" + schema + "' AND table_name = "
+				written := waiting(t, node, writer, test.between, waits+"'u'")
+				changed := waiting(t, node, changer, test.change, waits+"'t'")
+				_, err := holder.Exec(t.Context(), "DELETE FROM t WHERE id = 0")
+				harness.MustExec(t, holder, "ROLLBACK")
+				if a, b, c := harness.SQLState(err), harness.SQLState(<-written), harness.SQLState(<-changed); b != "" || a+c != "" && a+c != test.code {
+					t.Errorf("the errors are %q, %q and %q", a, b, c)
+				}
+			})
 		})
 	}
 }
@@ -179,8 +192,13 @@ func TestSchemaChangeWaitCycle(t *testing.T) {
 // TestSchemaChangeRestartsAtCommit checks that an autocommit DDL statement is restarted if another session changes the schema
 // before it commits.
 func TestSchemaChangeRestartsAtCommit(t *testing.T) {
-	node := harness.Start(t, 1, harness.Hash).Nodes[0]
+	testcluster.Run(t, testSchemaChangeRestartsAtCommit)
+}
+
+func testSchemaChangeRestartsAtCommit(t *testing.T) {
+	node := testcluster.Start(t, 1, harness.Hash).Nodes[0]
 	harness.MustExec(t, harness.Connect(t, node), "CREATE TABLE parent (id int PRIMARY KEY); CREATE TYPE e AS ENUM ('0')")
+	node.SetDisk("slow 3ms") // the statements overlap
 	var running sync.WaitGroup
 	for _, format := range []string{"CREATE TABLE t%d_%d (id int REFERENCES parent)", "ALTER TYPE e RENAME VALUE '%d' TO '%d'"} {
 		c := harness.Connect(t, node)

@@ -19,6 +19,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/testhooks/testrand"
 	"github.com/ssmr/ssmr/tests/lib/harness"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
 var probing = flag.Duration("probing", 8*time.Second, "how long transactions read with all access methods while a writer runs")
@@ -27,8 +28,12 @@ var probing = flag.Duration("probing", 8*time.Second, "how long transactions rea
 // are consistent with a single state that existed while it ran. There is only one writer, so the sequence of states
 // is known. Rows move concurrently.
 func TestTransactionSeesConsistentState(t *testing.T) {
+	testcluster.Run(t, testTransactionSeesConsistentState)
+}
+
+func testTransactionSeesConsistentState(t *testing.T) {
 	s := testrand.Seed(t)
-	w := &witness{t: t, cluster: harness.Start(t, 3, harness.Hash, "--raft-groups", "4"), states: []model{{}}}
+	w := &witness{t: t, cluster: testcluster.Start(t, 3, harness.Hash, "--raft-groups", "4"), states: []model{{}}}
 	harness.MustExec(t, harness.Connect(t, w.cluster.Nodes[0]), modelSchema())
 
 	var running sync.WaitGroup
@@ -46,7 +51,7 @@ func TestTransactionSeesConsistentState(t *testing.T) {
 // witness records the sequence of database states that the writer has produced.
 type witness struct {
 	t       *testing.T
-	cluster *harness.Cluster
+	cluster *testcluster.Cluster
 	ctx     context.Context
 	stop    context.CancelFunc
 

@@ -17,6 +17,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/ssmr/ssmr/tests/lib/harness"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
 // addresses is the number of distinct email addresses. It is small so that clients collide.
@@ -25,8 +26,10 @@ const addresses = 12
 // TestConstraintsHoldUnderRaces runs clients on all nodes that write the same unique values and insert children of
 // parents that other clients delete. Meanwhile rows move, and a node is killed and restarted. At the end there must
 // be no duplicate values and no orphaned children, and the index entries must match the rows.
-func TestConstraintsHoldUnderRaces(t *testing.T) {
-	cluster := harness.Start(t, 3, harness.Hash, "--raft-groups", "2")
+func TestConstraintsHoldUnderRaces(t *testing.T) { testcluster.Run(t, testConstraintsHoldUnderRaces) }
+
+func testConstraintsHoldUnderRaces(t *testing.T) {
+	cluster := testcluster.Start(t, 3, harness.Hash, "--raft-groups", "2")
 	ctx, cancel := context.WithTimeout(context.Background(), 4*time.Minute)
 	defer cancel()
 	conn := connectTo(ctx, t, cluster, 0)
@@ -38,6 +41,7 @@ func TestConstraintsHoldUnderRaces(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	cluster.Network.SetClientRoundTrip(busyRoundTrip)
 	stop := make(chan struct{})
 	var done sync.WaitGroup
 	var succeeded, duplicates, orphans atomic.Int64
@@ -52,7 +56,7 @@ func TestConstraintsHoldUnderRaces(t *testing.T) {
 				default:
 				}
 				if own == nil || own.IsClosed() {
-					if own, _ = pgx.Connect(ctx, cluster.Nodes[c%3].DSN()); own == nil {
+					if own, _ = cluster.Nodes[c%3].Connect(ctx); own == nil {
 						time.Sleep(100 * time.Millisecond)
 						continue
 					}
@@ -136,8 +140,10 @@ func change(r *rand.Rand) string {
 // TestHotParent checks that transactions on all nodes can insert children of one parent row while that row is
 // updated. One goroutine drives them all, so any lock wait would hang the test. A DELETE of the parent row must
 // wait.
-func TestHotParent(t *testing.T) {
-	cluster := harness.Start(t, 3, harness.Hash, "--raft-groups", "2")
+func TestHotParent(t *testing.T) { testcluster.Run(t, testHotParent) }
+
+func testHotParent(t *testing.T) {
+	cluster := testcluster.Start(t, 3, harness.Hash, "--raft-groups", "2")
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	must := func(conn *pgx.Conn, sql string) {
@@ -171,9 +177,9 @@ func TestHotParent(t *testing.T) {
 	}
 }
 
-func connectTo(ctx context.Context, t *testing.T, cluster *harness.Cluster, node int) *pgx.Conn {
+func connectTo(ctx context.Context, t *testing.T, cluster *testcluster.Cluster, node int) *pgx.Conn {
 	t.Helper()
-	conn, err := pgx.Connect(ctx, cluster.Nodes[node].DSN())
+	conn, err := cluster.Nodes[node].Connect(ctx)
 	if err != nil {
 		t.Fatal(err)
 	}

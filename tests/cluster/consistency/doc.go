@@ -1,3 +1,2 @@
-// Package consistency tests clusters of server processes under load and failures, and checks the results that clients
-// observed.
+// Package consistency tests clusters under load and failures, and checks the results that clients observed.
 package consistency

@@ -13,15 +13,24 @@ import (
 
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/tests/lib/harness"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
+
+// slowDisk makes a build last for many statements of other sessions. Its computation takes no virtual time.
+const slowDisk = "slow 50ms"
 
 // TestBuildsSurviveNodeFailure kills a node while it builds an index or validates a foreign key. The other nodes
 // must finish the build without intervention, or remove the index or constraint if the rows violate it.
-func TestBuildsSurviveNodeFailure(t *testing.T) {
-	cluster := harness.Start(t, 3, harness.Hash)
+func TestBuildsSurviveNodeFailure(t *testing.T) { testcluster.Run(t, testBuildsSurviveNodeFailure) }
+
+func testBuildsSurviveNodeFailure(t *testing.T) {
+	cluster := testcluster.Start(t, 3, harness.Hash)
 	admin := harness.Connect(t, cluster.Nodes[1])
 	harness.MustExec(t, admin, "CREATE TABLE item (id int PRIMARY KEY, code int, same int, parent int)")
 	harness.MustExec(t, admin, "INSERT INTO item SELECT n, n, n / 2, 1 FROM generate_series(1, 20000) AS n")
+	for _, n := range cluster.Nodes {
+		n.SetDisk(slowDisk)
+	}
 	for i, change := range []string{
 		"CREATE UNIQUE INDEX built ON item (code)",
 		"CREATE UNIQUE INDEX CONCURRENTLY built ON item (code)",
@@ -85,10 +94,15 @@ func count(t *testing.T, n *harness.Node, sql string) (value int) {
 // table. A build that times out must leave no index behind, even though the index cannot be dropped until that
 // transaction ends.
 func TestBuildWaitsForConcurrentAlter(t *testing.T) {
-	node := harness.Start(t, 1, harness.Hash).Nodes[0]
+	testcluster.Run(t, testBuildWaitsForConcurrentAlter)
+}
+
+func testBuildWaitsForConcurrentAlter(t *testing.T) {
+	node := testcluster.Start(t, 1, harness.Hash).Nodes[0]
 	holder, builder := harness.Connect(t, node), harness.Connect(t, node)
 	harness.MustExec(t, holder, "CREATE TABLE item (id int PRIMARY KEY, code int)")
 	harness.MustExec(t, holder, "INSERT INTO item SELECT n, n FROM generate_series(1, 60000) AS n")
+	node.SetDisk(slowDisk)
 	for i, c := range []struct {
 		setting, code string
 		left          int
@@ -123,10 +137,15 @@ func TestBuildWaitsForConcurrentAlter(t *testing.T) {
 // TestCanceledBuildKeepsIndexWithDependents checks that a cancelled CREATE INDEX does not drop its index if a
 // foreign key has come to depend on it.
 func TestCanceledBuildKeepsIndexWithDependents(t *testing.T) {
-	node := harness.Start(t, 1).Nodes[0]
+	testcluster.Run(t, testCanceledBuildKeepsIndexWithDependents)
+}
+
+func testCanceledBuildKeepsIndexWithDependents(t *testing.T) {
+	node := testcluster.Start(t, 1).Nodes[0]
 	holder, builder := harness.Connect(t, node), harness.Connect(t, node)
 	harness.MustExec(t, holder, "CREATE TABLE item (id int PRIMARY KEY, code int); CREATE TABLE line (code int)")
 	harness.MustExec(t, holder, "INSERT INTO item SELECT n, n FROM generate_series(1, 30000) AS n")
+	node.SetDisk(slowDisk)
 	done := waiting(t, node, builder, "CREATE UNIQUE INDEX CONCURRENTLY built ON item (code)", "SELECT count(pid) FROM ssmr.jobs")
 	harness.MustExec(t, holder, "BEGIN; ALTER TABLE item ALTER code TYPE numeric; ALTER TABLE line ADD FOREIGN KEY (code) REFERENCES item (code)")
 	count(t, node, fmt.Sprintf("SELECT pg_cancel_backend(%d)::int", builder.PgConn().PID()))
@@ -140,11 +159,14 @@ func TestCanceledBuildKeepsIndexWithDependents(t *testing.T) {
 
 // TestFailedAlterKeepsForeignKey checks that a foreign key stays enforced throughout an ALTER TABLE that drops
 // it but then fails while validating rows.
-func TestFailedAlterKeepsForeignKey(t *testing.T) {
-	node := harness.Start(t, 1).Nodes[0]
+func TestFailedAlterKeepsForeignKey(t *testing.T) { testcluster.Run(t, testFailedAlterKeepsForeignKey) }
+
+func testFailedAlterKeepsForeignKey(t *testing.T) {
+	node := testcluster.Start(t, 1).Nodes[0]
 	changer, deleter := harness.Connect(t, node), harness.Connect(t, node)
 	harness.MustExec(t, changer, `CREATE TABLE parent (id int PRIMARY KEY); CREATE TABLE other (id int PRIMARY KEY); INSERT INTO parent VALUES (1);
 		CREATE TABLE child (id int PRIMARY KEY, parent int CONSTRAINT k REFERENCES parent); INSERT INTO child VALUES (1, 1)`)
+	node.SetDisk("slow 3ms") // a DELETE can arrive during each step of the change
 	done := make(chan struct{})
 	go func() {
 		defer close(done)

@@ -12,12 +12,15 @@ import (
 
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/tests/lib/harness"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
 // TestKeyUpdateKeepsPlacement checks that a row whose primary key is updated keeps its partition, its pin and its
 // placement history. An update that is rolled back must leave no pin behind.
-func TestKeyUpdateKeepsPlacement(t *testing.T) {
-	cluster := harness.Start(t, 3, harness.Hash, "--raft-groups", "2")
+func TestKeyUpdateKeepsPlacement(t *testing.T) { testcluster.Run(t, testKeyUpdateKeepsPlacement) }
+
+func testKeyUpdateKeepsPlacement(t *testing.T) {
+	cluster := testcluster.Start(t, 3, harness.Hash, "--raft-groups", "2")
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	conn := connectTo(ctx, t, cluster, 1)

@@ -15,15 +15,19 @@ import (
 
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/tests/lib/harness"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
 // TestMigrationsAreAtomic checks the atomicity of transactions that create a table, alter another table and
 // insert rows. Nodes are killed meanwhile, including the client's own node at any point during COMMIT.
-func TestMigrationsAreAtomic(t *testing.T) {
-	cluster := harness.Start(t, 3, harness.Hash)
+func TestMigrationsAreAtomic(t *testing.T) { testcluster.Run(t, testMigrationsAreAtomic) }
+
+func testMigrationsAreAtomic(t *testing.T) {
+	cluster := testcluster.Start(t, 3, harness.Hash)
 	admin := harness.Connect(t, cluster.Nodes[0])
 	harness.MustExec(t, admin, "CREATE TABLE migrations (version int PRIMARY KEY)")
 	harness.MustExec(t, admin, "CREATE TABLE shared (id int PRIMARY KEY)")
+	cluster.Network.SetRoundTrip(20 * time.Millisecond) // the migrations last for several kills
 	const migrations, workers = 30, 3
 	random := rand.New(rand.NewPCG(1, 1))
 	committed := make([]bool, migrations)
@@ -101,8 +105,10 @@ func migrate(node *harness.Node, i int) bool {
 
 // TestSchemaLocks checks that a session waits for a table that another transaction is altering, that lock_timeout
 // bounds the wait, and that deadlocks are detected.
-func TestSchemaLocks(t *testing.T) {
-	cluster := harness.Start(t, 3, harness.Hash)
+func TestSchemaLocks(t *testing.T) { testcluster.Run(t, testSchemaLocks) }
+
+func testSchemaLocks(t *testing.T) {
+	cluster := testcluster.Start(t, 3, harness.Hash)
 	one, two := harness.Connect(t, cluster.Nodes[0]), harness.Connect(t, cluster.Nodes[1])
 	harness.MustExec(t, one, "CREATE TABLE a (id int PRIMARY KEY, n int); CREATE TABLE b (id int PRIMARY KEY, n int); INSERT INTO a VALUES (1, 1); INSERT INTO b VALUES (1, 1)")
 	for name, statements := range map[string][4]string{
@@ -111,34 +117,33 @@ func TestSchemaLocks(t *testing.T) {
 		"table and row":  {"ALTER TABLE a ADD COLUMN x int", "UPDATE b SET n = n + 1", "UPDATE b SET n = n + 1", "SELECT * FROM a"},
 		"drop and write": {"DROP TABLE a", "DROP TABLE b", "INSERT INTO b VALUES (2, 2)", "DROP TABLE a"},
 	} {
-		t.Run(name, func(t *testing.T) {
-			harness.MustExec(t, one, "BEGIN")
-			harness.MustExec(t, two, "BEGIN")
-			harness.MustExec(t, one, statements[0])
-			harness.MustExec(t, two, statements[1])
-			for i, sql := range statements[2:] {
-				if !strings.HasPrefix(sql, "ALTER") && !strings.HasPrefix(sql, "CREATE") && !strings.HasPrefix(sql, "DROP") {
-					awaitLock(t, cluster.Nodes[i], sql)
+		t.Log(name)
+		harness.MustExec(t, one, "BEGIN")
+		harness.MustExec(t, two, "BEGIN")
+		harness.MustExec(t, one, statements[0])
+		harness.MustExec(t, two, statements[1])
+		for i, sql := range statements[2:] {
+			if !strings.HasPrefix(sql, "ALTER") && !strings.HasPrefix(sql, "CREATE") && !strings.HasPrefix(sql, "DROP") {
+				awaitLock(t, cluster.Nodes[i], sql)
+			}
+		}
+		errs := make(chan error, 2)
+		for i, conn := range []*pgx.Conn{one, two} {
+			go func() {
+				ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
+				defer cancel()
+				_, err := conn.Exec(ctx, statements[2+i])
+				if _, end := conn.Exec(ctx, "ROLLBACK"); end != nil {
+					err = end
 				}
-			}
-			errs := make(chan error, 2)
-			for i, conn := range []*pgx.Conn{one, two} {
-				go func() {
-					ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
-					defer cancel()
-					_, err := conn.Exec(ctx, statements[2+i])
-					if _, end := conn.Exec(ctx, "ROLLBACK"); end != nil {
-						err = end
-					}
-					errs <- err
-				}()
-			}
-			codes := map[string]int{harness.SQLState(<-errs): 1}
-			codes[harness.SQLState(<-errs)]++
-			if codes["40P01"] != 1 || codes[""] != 1 {
-				t.Errorf("got %v, want one deadlock and one success", codes)
-			}
-		})
+				errs <- err
+			}()
+		}
+		codes := map[string]int{harness.SQLState(<-errs): 1}
+		codes[harness.SQLState(<-errs)]++
+		if codes["40P01"] != 1 || codes[""] != 1 {
+			t.Errorf("got %v, want one deadlock and one success", codes)
+		}
 	}
 	harness.MustExec(t, one, "BEGIN")
 	harness.MustExec(t, one, "ALTER TABLE a ADD COLUMN x int")
@@ -159,7 +164,11 @@ func TestSchemaLocks(t *testing.T) {
 // Those transactions must be able to continue and commit, and other sessions must still be able to access the
 // table.
 func TestSchemaChangeWaitsForRowLocks(t *testing.T) {
-	cluster := harness.Start(t, 3, harness.Hash)
+	testcluster.Run(t, testSchemaChangeWaitsForRowLocks)
+}
+
+func testSchemaChangeWaitsForRowLocks(t *testing.T) {
+	cluster := testcluster.Start(t, 3, harness.Hash)
 	one, two, three := harness.Connect(t, cluster.Nodes[0]), harness.Connect(t, cluster.Nodes[1]), harness.Connect(t, cluster.Nodes[2])
 	harness.MustExec(t, one, "CREATE TABLE a (id int PRIMARY KEY, n int)")
 	for _, sql := range []string{"ALTER TABLE a ADD COLUMN x int", "BEGIN; ALTER TABLE a DROP COLUMN x; COMMIT", "CREATE INDEX ON a (n)", "CREATE UNIQUE INDEX ON a (id, n)", "TRUNCATE a", "DROP TABLE a"} {
@@ -191,8 +200,11 @@ func TestSchemaChangeWaitsForRowLocks(t *testing.T) {
 // Those transactions must be able to write other tables and commit, and other sessions must still be able to use
 // the table.
 func TestSchemaChangeWaitsForReaders(t *testing.T) {
-	t.Parallel()
-	cluster := harness.Start(t, 3, harness.Hash)
+	testcluster.Run(t, testSchemaChangeWaitsForReaders)
+}
+
+func testSchemaChangeWaitsForReaders(t *testing.T) {
+	cluster := testcluster.Start(t, 3, harness.Hash)
 	one, two, three := harness.Connect(t, cluster.Nodes[0]), harness.Connect(t, cluster.Nodes[1]), harness.Connect(t, cluster.Nodes[2])
 	harness.MustExec(t, one, "CREATE TABLE a (id int PRIMARY KEY, n int); CREATE TABLE b (n int)")
 	for _, level := range []string{"SERIALIZABLE", "READ COMMITTED"} {

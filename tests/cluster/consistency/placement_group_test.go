@@ -15,18 +15,21 @@ import (
 
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/tests/lib/harness"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
 // TestGroupsMoveUnderLoad checks that moves of placement groups are invisible to concurrent readers and writers,
 // and that a placement group is always in exactly one partition.
 func TestGroupsMoveUnderLoad(t *testing.T) {
 	for _, placement := range []string{"least_loaded", "hash"} {
-		t.Run(placement, func(t *testing.T) { moveGroups(t, placement) })
+		t.Run(placement, func(t *testing.T) {
+			testcluster.Run(t, func(t *testing.T) { moveGroups(t, placement) })
+		})
 	}
 }
 
 func moveGroups(t *testing.T, placement string) {
-	cluster := harness.Start(t, 3, harness.Hash)
+	cluster := testcluster.Start(t, 3, harness.Hash)
 	var admins []*pgx.Conn
 	for _, n := range cluster.Nodes {
 		admins = append(admins, harness.Connect(t, n))
@@ -57,11 +60,13 @@ func moveGroups(t *testing.T, placement string) {
 // source. No move may leave a stale copy behind.
 func TestLargeGroupMoves(t *testing.T) {
 	for _, groups := range []string{"1", "4"} {
-		t.Run(groups+" Raft groups", func(t *testing.T) { moveLargeGroup(t, harness.Start(t, 3, harness.Hash, "--raft-groups", groups)) })
+		t.Run(groups+" Raft groups", func(t *testing.T) {
+			testcluster.Run(t, func(t *testing.T) { moveLargeGroup(t, testcluster.Start(t, 3, harness.Hash, "--raft-groups", groups)) })
+		})
 	}
 }
 
-func moveLargeGroup(t *testing.T, cluster *harness.Cluster) {
+func moveLargeGroup(t *testing.T, cluster *testcluster.Cluster) {
 	const rows = 6000
 	ctx := context.Background()
 	mover, conn := harness.Connect(t, cluster.Nodes[0]), harness.Connect(t, cluster.Nodes[1])
@@ -125,8 +130,10 @@ func moveLargeGroup(t *testing.T, cluster *harness.Cluster) {
 
 // TestCascadesChangeGroups checks that ON UPDATE CASCADE relocates rows to the placement group of their new key,
 // whether or not the group column is part of their primary key.
-func TestCascadesChangeGroups(t *testing.T) {
-	conn := harness.Connect(t, harness.Start(t, 1, harness.Hash).Nodes[0])
+func TestCascadesChangeGroups(t *testing.T) { testcluster.Run(t, testCascadesChangeGroups) }
+
+func testCascadesChangeGroups(t *testing.T) {
+	conn := harness.Connect(t, testcluster.Start(t, 1, harness.Hash).Nodes[0])
 	const with = " WITH (placement = 'least_loaded', 'placement.group_name' = 'rooms', 'placement.group' = "
 	for _, sql := range []string{
 		"CREATE TABLE room (id text PRIMARY KEY)" + with + "'id')",
@@ -147,8 +154,10 @@ func TestCascadesChangeGroups(t *testing.T) {
 
 // TestMovesWaitForLocks checks that a move to another Raft group does not break row locks. Unlocked rows move at
 // once, locked rows move after their transaction ends, and that transaction commits.
-func TestMovesWaitForLocks(t *testing.T) {
-	ctx, cluster := context.Background(), harness.Start(t, 3, harness.Hash, "--raft-groups", "4")
+func TestMovesWaitForLocks(t *testing.T) { testcluster.Run(t, testMovesWaitForLocks) }
+
+func testMovesWaitForLocks(t *testing.T) {
+	ctx, cluster := context.Background(), testcluster.Start(t, 3, harness.Hash, "--raft-groups", "4")
 	mover, holder, conn := harness.Connect(t, cluster.Nodes[0]), harness.Connect(t, cluster.Nodes[1]), harness.Connect(t, cluster.Nodes[2])
 	for _, c := range []struct {
 		table, options, moved string
@@ -158,60 +167,63 @@ func TestMovesWaitForLocks(t *testing.T) {
 		{"small", ", 'placement.group' = 'owner'", "GROUP small", 3},
 		{"large", ", 'placement.group' = 'owner'", "GROUP large", 3000},
 	} {
-		t.Run(c.table, func(t *testing.T) {
-			number := func(sql string) (n int) {
-				t.Helper()
-				if err := conn.QueryRow(ctx, strings.ReplaceAll(sql, "$table", c.table)).Scan(&n); err != nil {
-					t.Fatalf("%s: %v", sql, err)
-				}
-				return n
+		t.Log(c.table)
+		number := func(sql string) (n int) {
+			t.Helper()
+			if err := conn.QueryRow(ctx, strings.ReplaceAll(sql, "$table", c.table)).Scan(&n); err != nil {
+				t.Fatalf("%s: %v", sql, err)
 			}
-			harness.MustExec(t, conn, fmt.Sprintf("CREATE TABLE %s (owner int, id int, n int, PRIMARY KEY (owner, id)) WITH (placement = 'least_loaded'%s)", c.table, c.options))
-			harness.MustExec(t, conn, fmt.Sprintf("INSERT INTO %s SELECT o, g, 0 FROM generate_series(0, 1) o, generate_series(1, %d) g", c.table, c.rows))
-			harness.MustExec(t, conn, fmt.Sprintf("MOVE %s WHERE owner < 2 TO PARTITION 1", c.moved))
-			poll.Until(t, "no copy is left", func() bool { return number("SELECT count(*) FROM ssmr.moves WHERE finished IS NULL") == 0 })
-			move, ended := fmt.Sprintf("MOVE %s WHERE owner < 2 TO PARTITION 2", c.moved), make(chan error, 1)
-			lock := func() {
-				harness.MustExec(t, holder, "BEGIN ISOLATION LEVEL READ COMMITTED")
-				harness.MustExec(t, holder, fmt.Sprintf("UPDATE %s SET n = n + 1 WHERE owner = 0 AND id = 1", c.table))
+			return n
+		}
+		harness.MustExec(t, conn, fmt.Sprintf("CREATE TABLE %s (owner int, id int, n int, PRIMARY KEY (owner, id)) WITH (placement = 'least_loaded'%s)", c.table, c.options))
+		harness.MustExec(t, conn, fmt.Sprintf("INSERT INTO %s SELECT o, g, 0 FROM generate_series(0, 1) o, generate_series(1, %d) g", c.table, c.rows))
+		harness.MustExec(t, conn, fmt.Sprintf("MOVE %s WHERE owner < 2 TO PARTITION 1", c.moved))
+		poll.Until(t, "no copy is left", func() bool { return number("SELECT count(*) FROM ssmr.moves WHERE finished IS NULL") == 0 })
+		move, ended := fmt.Sprintf("MOVE %s WHERE owner < 2 TO PARTITION 2", c.moved), make(chan error, 1)
+		lock := func() {
+			harness.MustExec(t, holder, "BEGIN ISOLATION LEVEL READ COMMITTED")
+			harness.MustExec(t, holder, fmt.Sprintf("UPDATE %s SET n = n + 1 WHERE owner = 0 AND id = 1", c.table))
+		}
+		if c.table == "large" { // take the lock during the copy phase
+			go func() { _, err := mover.Exec(ctx, move); ended <- err }()
+			poll.Until(t, "the copy has begun", func() bool {
+				return len(ended) > 0 || number("SELECT count(*) FROM ssmr.moves WHERE state = 'copying'") > 0
+			})
+			lock()
+		} else {
+			lock()
+			harness.MustExec(t, mover, "SET lock_timeout = '50ms'")
+			if _, err := mover.Exec(ctx, move); harness.SQLState(err) != "55P03" {
+				t.Fatalf("with lock_timeout: %v", err)
 			}
-			if c.table == "large" { // take the lock during the copy phase
-				go func() { _, err := mover.Exec(ctx, move); ended <- err }()
-				poll.Until(t, "the copy has begun", func() bool {
-					return len(ended) > 0 || number("SELECT count(*) FROM ssmr.moves WHERE state = 'copying'") > 0
-				})
-				lock()
-			} else {
-				lock()
-				harness.MustExec(t, mover, "SET lock_timeout = '50ms'")
-				if _, err := mover.Exec(ctx, move); harness.SQLState(err) != "55P03" {
-					t.Fatalf("with lock_timeout: %v", err)
-				}
-				harness.MustExec(t, mover, "RESET lock_timeout")
-				go func() { _, err := mover.Exec(ctx, move); ended <- err }()
-			}
-			poll.Until(t, "the unlocked rows have moved", func() bool { return number("SELECT min(_partition) FROM $table WHERE owner = 1") == 2 })
-			place := number("SELECT min(_partition) FROM $table WHERE owner = 0")
-			harness.MustExec(t, conn, fmt.Sprintf("INSERT INTO %s VALUES (0, 0, 1)", c.table))
-			time.Sleep(time.Second)
-			if now := number("SELECT _partition FROM $table WHERE owner = 0 AND id = 1"); now != place || c.table != "large" && now != 1 {
-				t.Errorf("a locked row moved to partition %d", now)
-			}
-			harness.MustExec(t, holder, "COMMIT")
-			if err := <-ended; err != nil {
-				t.Fatal(err)
-			}
-			if n, sum := number("SELECT count(*) FROM $table WHERE id > 0 AND _partition = 2"), number("SELECT sum(n) FROM $table"); n != 2*c.rows || sum != 2 {
-				t.Errorf("%d of %d rows have arrived, and %d of 2 writes", n, 2*c.rows, sum)
-			}
-		})
+			harness.MustExec(t, mover, "RESET lock_timeout")
+			go func() { _, err := mover.Exec(ctx, move); ended <- err }()
+		}
+		poll.Until(t, "the unlocked rows have moved", func() bool { return number("SELECT min(_partition) FROM $table WHERE owner = 1") == 2 })
+		place := number("SELECT min(_partition) FROM $table WHERE owner = 0")
+		harness.MustExec(t, conn, fmt.Sprintf("INSERT INTO %s VALUES (0, 0, 1)", c.table))
+		time.Sleep(time.Second)
+		if now := number("SELECT _partition FROM $table WHERE owner = 0 AND id = 1"); now != place || c.table != "large" && now != 1 {
+			t.Errorf("a locked row moved to partition %d", now)
+		}
+		harness.MustExec(t, holder, "COMMIT")
+		if err := <-ended; err != nil {
+			t.Fatal(err)
+		}
+		if n, sum := number("SELECT count(*) FROM $table WHERE id > 0 AND _partition = 2"), number("SELECT sum(n) FROM $table"); n != 2*c.rows || sum != 2 {
+			t.Errorf("%d of %d rows have arrived, and %d of 2 writes", n, 2*c.rows, sum)
+		}
 	}
 }
 
 // TestMoveToPolicyReevaluatesAfterLockWait checks that MOVE ... TO POLICY consults the placement policy again after waiting for a
 // row lock, because the lock holder may have changed the row.
 func TestMoveToPolicyReevaluatesAfterLockWait(t *testing.T) {
-	ctx, cluster := context.Background(), harness.Start(t, 3, harness.Hash, "--raft-groups", "4")
+	testcluster.Run(t, testMoveToPolicyReevaluatesAfterLockWait)
+}
+
+func testMoveToPolicyReevaluatesAfterLockWait(t *testing.T) {
+	ctx, cluster := context.Background(), testcluster.Start(t, 3, harness.Hash, "--raft-groups", "4")
 	mover, holder, conn := harness.Connect(t, cluster.Nodes[0]), harness.Connect(t, cluster.Nodes[1]), harness.Connect(t, cluster.Nodes[2])
 	for _, c := range []struct{ options, moved string }{{"", "t"}, {", 'placement.group' = 'id'", "GROUP t"}} {
 		places := func() (list string) {
@@ -260,7 +272,11 @@ func whole(t *testing.T, conn *pgx.Conn) {
 // that placement group's partition, under any placement policy. A row whose group columns change must join the
 // other tables' rows in its new group, and ssmr.groups must reflect this.
 func TestSingleGroupStatementsUseOnePartition(t *testing.T) {
-	conn := harness.Connect(t, harness.Start(t, 1, harness.Hash).Nodes[0])
+	testcluster.Run(t, testSingleGroupStatementsUseOnePartition)
+}
+
+func testSingleGroupStatementsUseOnePartition(t *testing.T) {
+	conn := harness.Connect(t, testcluster.Start(t, 1, harness.Hash).Nodes[0])
 	for _, placement := range []string{"least_loaded", "hash", "column"} {
 		group := "'placement.group' = 'room', 'placement.group_name' = 'of_" + placement + "'"
 		if placement == "column" { // this policy has its own option for grouping
@@ -304,8 +320,10 @@ func TestSingleGroupStatementsUseOnePartition(t *testing.T) {
 
 // TestRulesHoldForGroups checks that placement groups are neither created in nor moved to a partition that the
 // placement rules exclude. A pinned group must stay in place when the placement policy is consulted again.
-func TestRulesHoldForGroups(t *testing.T) {
-	conn := harness.Connect(t, harness.Start(t, 1, harness.Hash).Nodes[0])
+func TestRulesHoldForGroups(t *testing.T) { testcluster.Run(t, testRulesHoldForGroups) }
+
+func testRulesHoldForGroups(t *testing.T) {
+	conn := harness.Connect(t, testcluster.Start(t, 1, harness.Hash).Nodes[0])
 	harness.MustExec(t, conn, "CREATE TABLE message (room int, id int, PRIMARY KEY (room, id)) WITH (placement = 'least_loaded', 'placement.group' = 'room')")
 	harness.MustExec(t, conn, "CREATE UNIQUE INDEX ON message ((room * 100 + id))") // some index entries belong to partition 2
 	harness.MustExec(t, conn, "ALTER PARTITION 2 SET (accepting = false)")
@@ -369,7 +387,11 @@ func partitionsAsked(t *testing.T, conn *pgx.Conn, sql string) string {
 // TestGroupsViewAndFullPartitions checks that ssmr.groups reports the rows and bytes of each placement group, and that no
 // new group is placed in a full partition.
 func TestGroupsViewAndFullPartitions(t *testing.T) {
-	conn := harness.Connect(t, harness.Start(t, 1, harness.Hash).Nodes[0])
+	testcluster.Run(t, testGroupsViewAndFullPartitions)
+}
+
+func testGroupsViewAndFullPartitions(t *testing.T) {
+	conn := harness.Connect(t, testcluster.Start(t, 1, harness.Hash).Nodes[0])
 	harness.MustExec(t, conn, "CREATE TABLE message (room int, id int, body text, PRIMARY KEY (room, id)) WITH (placement = 'least_loaded', 'placement.group' = 'room')")
 	harness.MustExec(t, conn, "INSERT INTO message SELECT g % 4, g, repeat('x', 100 * (g % 4 + 1)) FROM generate_series(0, 39) g")
 	var same int // each partition holds one group, so their counts must match
@@ -390,9 +412,10 @@ func TestGroupsViewAndFullPartitions(t *testing.T) {
 
 // TestUniqueEntriesLiveInGroups checks that the entries of a unique index that includes the group columns are
 // stored with their rows and move with them. Entries of a dropped index or of a failed build must not block a move.
-func TestUniqueEntriesLiveInGroups(t *testing.T) {
-	t.Parallel()
-	cluster := harness.Start(t, 3, harness.Hash, "--raft-groups", "4")
+func TestUniqueEntriesLiveInGroups(t *testing.T) { testcluster.Run(t, testUniqueEntriesLiveInGroups) }
+
+func testUniqueEntriesLiveInGroups(t *testing.T) {
+	cluster := testcluster.Start(t, 3, harness.Hash, "--raft-groups", "4")
 	ctx, conn, other := context.Background(), harness.Connect(t, cluster.Nodes[0]), harness.Connect(t, cluster.Nodes[1])
 	harness.MustExec(t, conn, "CREATE TABLE member (team int, id int, email text, about text, PRIMARY KEY (team, id), UNIQUE (email, team)) WITH (placement = 'least_loaded', 'placement.group' = 'team')")
 	const rows = 4500 // enough for a bulk load
@@ -455,7 +478,11 @@ func TestUniqueEntriesLiveInGroups(t *testing.T) {
 // TestLookupInGroupReadsOneSnapshot checks that a READ COMMITTED lookup in a unique index of a placement group finds its
 // row exactly once, while the row changes its key and the placement group moves.
 func TestLookupInGroupReadsOneSnapshot(t *testing.T) {
-	cluster := harness.Start(t, 3, harness.Hash, "--raft-groups", "2")
+	testcluster.Run(t, testLookupInGroupReadsOneSnapshot)
+}
+
+func testLookupInGroupReadsOneSnapshot(t *testing.T) {
+	cluster := testcluster.Start(t, 3, harness.Hash, "--raft-groups", "2")
 	reader, writer := harness.Connect(t, cluster.Nodes[0]), harness.Connect(t, cluster.Nodes[1])
 	for _, placement := range []string{"hash", "least_loaded"} {
 		harness.MustExec(t, writer, "CREATE TABLE g (tenant int, id int, a int, PRIMARY KEY (tenant, id), UNIQUE (tenant, a)) WITH (placement = '"+placement+"', 'placement.group' = 'tenant')")

@@ -13,8 +13,10 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/ssmr/ssmr/internal/lib/sleeplock"
 	"github.com/ssmr/ssmr/internal/testhooks/testrand"
 	"github.com/ssmr/ssmr/tests/lib/harness"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
 // owner is a client that is the only writer of its part of a table, so it can predict the result of every
@@ -78,12 +80,12 @@ func (o *owner) step(ctx context.Context) {
 // owners is a set of clients that work concurrently on the table "placed".
 type owners struct {
 	list    []*owner
-	pause   sync.RWMutex // read-locked by each owner during a step
+	pause   sleeplock.RWMutex // read-locked by each owner during a step
 	running sync.WaitGroup
 	end     func() // stops the owners and waits for them
 }
 
-func startOwners(t *testing.T, cluster *harness.Cluster) *owners {
+func startOwners(t *testing.T, cluster *testcluster.Cluster) *owners {
 	l := new(owners)
 	stop, cancel := context.WithCancel(context.Background())
 	l.end = func() {
@@ -147,8 +149,10 @@ func (l *owners) check(t *testing.T, conn *pgx.Conn, when string) {
 // TestPlacementChangesUnderLoad checks that placement changes are invisible to clients that insert, update, delete
 // and reinsert rows. It moves a whole table between partitions, switches its placement policy between static and
 // directory placement, and moves its objects to follow the policy. It checks the rows again after a restart.
-func TestPlacementChangesUnderLoad(t *testing.T) {
-	cluster := harness.Start(t, 3, harness.Hash)
+func TestPlacementChangesUnderLoad(t *testing.T) { testcluster.Run(t, testPlacementChangesUnderLoad) }
+
+func testPlacementChangesUnderLoad(t *testing.T) {
+	cluster := testcluster.Start(t, 3, harness.Hash)
 	var admins []*pgx.Conn
 	for _, n := range cluster.Nodes {
 		admins = append(admins, harness.Connect(t, n))
@@ -183,7 +187,7 @@ func TestPlacementChangesUnderLoad(t *testing.T) {
 }
 
 // restart kills and restarts all nodes at once, and then checks the rows through each node.
-func restart(t *testing.T, cluster *harness.Cluster, l *owners) {
+func restart(t *testing.T, cluster *testcluster.Cluster, l *owners) {
 	for _, n := range cluster.Nodes {
 		n.Kill()
 	}

@@ -12,13 +12,18 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/ssmr/ssmr/tests/lib/harness"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
 // TestAbsentRowsAreConsistentWithEarlierReads checks that a transaction which has read a row does not find a second row missing
 // when both were deleted together. The second row's placement group has since moved to a partition that never
 // stored that row, so the partition has no record of the deletion.
 func TestAbsentRowsAreConsistentWithEarlierReads(t *testing.T) {
-	cluster := harness.Start(t, 3, harness.Hash, "--raft-groups", "4")
+	testcluster.Run(t, testAbsentRowsAreConsistentWithEarlierReads)
+}
+
+func testAbsentRowsAreConsistentWithEarlierReads(t *testing.T) {
+	cluster := testcluster.Start(t, 3, harness.Hash, "--raft-groups", "4")
 	admin, reader := harness.Connect(t, cluster.Nodes[0]), harness.Connect(t, cluster.Nodes[1])
 	for _, placement := range []string{"hash", "least_loaded"} {
 		for _, rest := range []string{"id = 1", "true"} { // the group keeps a row, or becomes empty
@@ -49,7 +54,11 @@ func TestAbsentRowsAreConsistentWithEarlierReads(t *testing.T) {
 // together with an update of that row. The partitions may not report the change, because they may have received the
 // new table descriptor before the COMMIT.
 func TestSchemaIsConsistentWithEarlierReads(t *testing.T) {
-	cluster := harness.Start(t, 3, harness.Hash, "--raft-groups", "4")
+	testcluster.Run(t, testSchemaIsConsistentWithEarlierReads)
+}
+
+func testSchemaIsConsistentWithEarlierReads(t *testing.T) {
+	cluster := testcluster.Start(t, 3, harness.Hash, "--raft-groups", "4")
 	admin, reader := harness.Connect(t, cluster.Nodes[0]), harness.Connect(t, cluster.Nodes[1])
 	exec := func(sql string) { harness.MustExec(t, admin, sql) }
 	changes := []string{"TRUNCATE other", "ALTER TABLE other ADD COLUMN more int DEFAULT 7"}
@@ -79,8 +88,10 @@ func TestSchemaIsConsistentWithEarlierReads(t *testing.T) {
 
 // TestLockUpgradeRevalidatesRow checks that an upgraded lock is not taken as proof that a row is unchanged. The row
 // changes under a weak lock, and the statement that upgrades the lock fails before it rereads the row.
-func TestLockUpgradeRevalidatesRow(t *testing.T) {
-	node := harness.Start(t, 1, harness.Hash, "--raft-groups", "1").Nodes[0]
+func TestLockUpgradeRevalidatesRow(t *testing.T) { testcluster.Run(t, testLockUpgradeRevalidatesRow) }
+
+func testLockUpgradeRevalidatesRow(t *testing.T) {
+	node := testcluster.Start(t, 1, harness.Hash, "--raft-groups", "1").Nodes[0]
 	other, reader := harness.Connect(t, node), harness.Connect(t, node)
 	harness.MustExec(t, other, "CREATE TABLE seen (id int PRIMARY KEY, n int); INSERT INTO seen VALUES (1, 0), (2, 0), (3, 0)")
 	for id := 1; id <= 3; id++ {
@@ -103,7 +114,11 @@ func TestLockUpgradeRevalidatesRow(t *testing.T) {
 // TestLateReadOnlyIsConsistentWithCursor checks that a transaction which becomes READ ONLY after declaring a cursor does not
 // read from a snapshot while the cursor reads a different state.
 func TestLateReadOnlyIsConsistentWithCursor(t *testing.T) {
-	node := harness.Start(t, 1, harness.Hash).Nodes[0]
+	testcluster.Run(t, testLateReadOnlyIsConsistentWithCursor)
+}
+
+func testLateReadOnlyIsConsistentWithCursor(t *testing.T) {
+	node := testcluster.Start(t, 1, harness.Hash).Nodes[0]
 	other, reader := harness.Connect(t, node), harness.Connect(t, node)
 	harness.MustExec(t, other, "CREATE TABLE seen (id int PRIMARY KEY, n int); INSERT INTO seen VALUES (1, 0), (2, 0)")
 	harness.MustExec(t, reader, "BEGIN ISOLATION LEVEL SERIALIZABLE; DECLARE c CURSOR FOR VALUES (7), (7) UNION ALL SELECT n FROM seen WHERE id = 2")

@@ -15,6 +15,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/ssmr/ssmr/tests/lib/harness"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
 var (
@@ -25,14 +26,19 @@ var (
 // TestReadOnlyWithConcurrentWriters checks that a REPEATABLE READ, READ ONLY transaction, such as pg_dump uses, never fails
 // because of concurrent writers. Each repeated read must return the snapshot taken at its first statement.
 func TestReadOnlyWithConcurrentWriters(t *testing.T) {
+	testcluster.Run(t, testReadOnlyWithConcurrentWriters)
+}
+
+func testReadOnlyWithConcurrentWriters(t *testing.T) {
 	const accounts, each = 300, 100
-	cluster := harness.Start(t, 3, harness.Hash)
+	cluster := testcluster.Start(t, 3, harness.Hash)
 	reader := harness.Connect(t, cluster.Nodes[1])
 	harness.MustExec(t, reader, "CREATE TABLE account (id int PRIMARY KEY, balance int NOT NULL)")
 	harness.MustExec(t, reader, "CREATE TABLE journal (id bigserial PRIMARY KEY, amount int NOT NULL)")
 	harness.MustExec(t, reader, fmt.Sprintf("INSERT INTO account SELECT g, %d FROM generate_series(1, %d) g", each, accounts))
 	harness.RequireSpread(t, reader, "account")
 
+	cluster.Network.SetClientRoundTrip(busyRoundTrip)
 	stop, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	var running sync.WaitGroup

@@ -10,12 +10,15 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/tests/lib/harness"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
 // TestSchemaChangesUnderLoad checks that a statement planned against an outdated schema is replanned transparently.
 // One node adds and drops columns while clients read and write through all nodes.
-func TestSchemaChangesUnderLoad(t *testing.T) {
-	cluster := harness.Start(t, 3, harness.Hash)
+func TestSchemaChangesUnderLoad(t *testing.T) { testcluster.Run(t, testSchemaChangesUnderLoad) }
+
+func testSchemaChangesUnderLoad(t *testing.T) {
+	cluster := testcluster.Start(t, 3, harness.Hash)
 	admin := harness.Connect(t, cluster.Nodes[0])
 	harness.MustExec(t, admin, "CREATE TABLE busy (id int PRIMARY KEY, n bigint NOT NULL DEFAULT 0)")
 	const rows, writers = 50, 6
