@@ -4,8 +4,6 @@ package restore
 
 import (
 	"fmt"
-	"io"
-	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -19,6 +17,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/tests/lib/harness"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
 // value returns the result of a query that has one row and one column.
@@ -195,21 +194,20 @@ func TestRestoreDuringSchemaChanges(t *testing.T) {
 
 // metric returns the value of a metric that has no labels.
 func metric(t *testing.T, n *harness.Node, name string) (value float64) {
-	response, err := http.Get("http://" + n.HTTP + "/metrics")
+	_, body, err := n.Get(t.Context(), "/metrics")
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer response.Body.Close()
-	body, _ := io.ReadAll(response.Body)
-	_, rest, _ := strings.Cut(string(body), "\n"+name+" ")
+	_, rest, _ := strings.Cut(body, "\n"+name+" ")
 	if _, err := fmt.Sscan(rest, &value); err != nil {
 		t.Fatalf("%s: %v", name, err)
 	}
 	return value
 }
 
-func TestArchiveFailures(t *testing.T) {
-	t.Parallel()
+func TestArchiveFailures(t *testing.T) { testcluster.Run(t, testArchiveFailures) }
+
+func testArchiveFailures(t *testing.T) {
 	must := func(err error) {
 		t.Helper()
 		if err != nil {
@@ -224,7 +222,7 @@ func TestArchiveFailures(t *testing.T) {
 	}
 	link(stored)
 	url := "file://" + root + "/backups"
-	node := harness.Start(t, 1, "--backup-url", url, "--backup-archive").Nodes[0]
+	node := testcluster.Start(t, 1, "--backup-url", url, "--backup-archive").Nodes[0]
 	conn := connect(t, node, "postgres")
 	restore := func(instant string) string {
 		return "RESTORE DATABASE postgres AS copy FROM '" + url + "' AS OF '" + instant + "'"

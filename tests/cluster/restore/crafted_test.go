@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/backup"
-	"github.com/ssmr/ssmr/tests/lib/harness"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
 // copyWithCatalog copies a backup, with correct checksums and an edited catalog. It returns the ID of the copy.
@@ -43,8 +43,10 @@ func copyWithCatalog(t *testing.T, dest *backup.Destination, r *backup.Reader, e
 }
 
 // TestCraftedCatalog checks that descriptors that would stall or crash a state machine never reach one.
-func TestCraftedCatalog(t *testing.T) {
-	conn, url := connect(t, harness.Start(t, 1).Nodes[0], "postgres"), "file://"+t.TempDir()
+func TestCraftedCatalog(t *testing.T) { testcluster.Run(t, testCraftedCatalog) }
+
+func testCraftedCatalog(t *testing.T) {
+	conn, url := connect(t, testcluster.Start(t, 1).Nodes[0], "postgres"), "file://"+t.TempDir()
 	query(t, conn, "CREATE TYPE mood AS ENUM ('fine')")
 	query(t, conn, "CREATE TABLE t (id serial PRIMARY KEY CHECK (id > 0), boss integer REFERENCES t) WITH ('placement.group' = 'id')")
 	query(t, conn, "BACKUP TO '%s'", url)

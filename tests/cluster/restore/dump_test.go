@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/tests/lib/harness"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
 // dump returns the lines that a client program prints. It sorts the rows of each COPY, and omits the random keys of
@@ -51,7 +52,7 @@ func sameDump(t *testing.T, what string, got, want []string) {
 
 // TestDumpsAreEqual checks that pg_dump cannot tell a restored database from the original.
 func TestDumpsAreEqual(t *testing.T) {
-	source, url := startSource(t), "file://"+t.TempDir()
+	source, url := fillSource(t, harness.Start(t, 1, harness.Hash, "--partitions", "4").Nodes[0]), "file://"+t.TempDir()
 	query(t, connect(t, source, "postgres"), "BACKUP TO '%s'", url)
 	database := func(n *harness.Node, name string) []string {
 		return dump(t, "pg_dump", "--dbname", strings.Replace(n.DSN(), "/test?", "/"+name+"?", 1))
@@ -77,8 +78,10 @@ func TestDumpsAreEqual(t *testing.T) {
 }
 
 // TestRestoreCallsNoFunctions checks that the superuser who restores a table does not run the code of its owner.
-func TestRestoreCallsNoFunctions(t *testing.T) {
-	conn, url := connect(t, harness.Start(t, 1).Nodes[0], "postgres"), "file://"+t.TempDir()
+func TestRestoreCallsNoFunctions(t *testing.T) { testcluster.Run(t, testRestoreCallsNoFunctions) }
+
+func testRestoreCallsNoFunctions(t *testing.T) {
+	conn, url := connect(t, testcluster.Start(t, 1).Nodes[0], "postgres"), "file://"+t.TempDir()
 	const function = "CREATE OR REPLACE FUNCTION f(int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS 'BEGIN %s; END'"
 	query(t, conn, function, "RETURN $1")
 	query(t, conn, `CREATE DOMAIN d AS int CHECK (f(VALUE) > 0);

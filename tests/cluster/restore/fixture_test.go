@@ -32,10 +32,9 @@ func runScript(t *testing.T, conn *pgx.Conn, name string) {
 	}
 }
 
-// startSource starts a cluster with four partitions. Its databases postgres and shop have every kind of object.
-func startSource(t *testing.T) *harness.Node {
+// fillSource creates every kind of object in the databases postgres and shop, and returns n. It needs four partitions.
+func fillSource(t *testing.T, n *harness.Node) *harness.Node {
 	t.Helper()
-	n := harness.Start(t, 1, harness.Hash, "--partitions", "4").Nodes[0]
 	conn := connect(t, n, "postgres")
 	runScript(t, conn, "roles.sql")
 	harness.MustExec(t, conn, "CREATE DATABASE shop OWNER alice")

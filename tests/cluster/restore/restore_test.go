@@ -18,7 +18,14 @@ import (
 
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/tests/lib/harness"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
+
+// startSource starts a node in virtual time, with the objects of fillSource.
+func startSource(t *testing.T) *harness.Node {
+	t.Helper()
+	return fillSource(t, testcluster.Start(t, 1, harness.Hash, "--partitions", "4").Nodes[0])
+}
 
 func expect(t *testing.T, conn *pgx.Conn, sql, want string) {
 	t.Helper()
@@ -87,49 +94,56 @@ const placements = `SELECT 'room', tenant, _partition FROM app.room UNION SELECT
 	UNION SELECT 'pinned', id, _partition FROM pinned WHERE id <= 10 UNION SELECT 'european', id, _partition FROM european
 	UNION SELECT 'hashed', tenant, _partition FROM hashed_groups WHERE tenant < 3 ORDER BY 1, 2, 3`
 
-func TestRestoreCluster(t *testing.T) {
+func TestRestoreCluster(t *testing.T) { testcluster.Run(t, testRestoreCluster) }
+
+func testRestoreCluster(t *testing.T) {
 	source, url := connect(t, startSource(t), "postgres"), "file://"+t.TempDir()
 	query(t, source, "ALTER PARTITION 3 SET (accepting = false)")
 	query(t, source, "BACKUP TO '%s'", url)
 	expectError(t, source, "RESTORE FROM '"+url+"'", "55000", "not empty")
-	const options = "SELECT partition, labels, capacity, accepting FROM ssmr.partitions WHERE partition BETWEEN 1 AND 4 ORDER BY 1"
-
-	t.Run("more partitions", func(t *testing.T) {
-		nodes := harness.Start(t, 3, "--partitions", "6").Nodes
-		query(t, connect(t, nodes[0], "postgres"), "RESTORE FROM '%s'", url)
-		conn := connect(t, nodes[1], "postgres")
-		waitFor(t, conn, "SELECT count(*) FROM pg_roles WHERE rolname = 'alice'", "[1]")
-		expect(t, conn, options, query(t, source, options))
-		expect(t, conn, placements, query(t, source, placements))
-		query(t, conn, "ALTER PARTITION 3 RESET (accepting)")
-		query(t, conn, "MOVE pinned TO POLICY; MOVE GROUP app.tenants TO POLICY")
-		expect(t, conn, "SELECT DISTINCT _partition FROM pinned WHERE id <= 10", "[3]")
-		expect(t, conn, "SELECT DISTINCT _partition FROM app.message WHERE tenant = 3", "[4]")
-		checkObjects(t, conn)
-		shop := connect(t, nodes[2], "shop")
-		expect(t, shop, "SHOW lock_timeout", "[9s]")
-		checkObjects(t, shop)
-	})
-	t.Run("one database into fewer partitions", func(t *testing.T) {
-		n := harness.Start(t, 1, "--partitions", "2").Nodes[0]
-		conn, restore := connect(t, n, "postgres"), "RESTORE DATABASE shop FROM '"+url+"'"
-		query(t, conn, "CREATE ROLE staff; CREATE ROLE alice IN ROLE staff; CREATE ROLE auditor")
-		expectError(t, conn, restore, "55000", "european", "region=eu")
-		expect(t, conn, partitionCount, "[2]")
-		query(t, conn, "ALTER PARTITION 2 SET (labels = 'region=eu')")
-		query(t, conn, "CREATE TABLE occupant (id integer)")
-		query(t, conn, "%s", restore)
-		n.Kill()
-		n.Start()
-		n.WaitReady(time.Minute)
-		conn = connect(t, n, "shop")
-		expect(t, conn, partitionCount, "[2]")
-		expect(t, conn, "SELECT DISTINCT _partition FROM european", "[2]")
-		checkObjects(t, conn)
-	})
+	restoreIntoMorePartitions(t, source, url)
+	restoreDatabaseIntoFewerPartitions(t, url)
 }
 
-func TestRestoreDatabase(t *testing.T) {
+func restoreIntoMorePartitions(t *testing.T, source *pgx.Conn, url string) {
+	const options = "SELECT partition, labels, capacity, accepting FROM ssmr.partitions WHERE partition BETWEEN 1 AND 4 ORDER BY 1"
+	nodes := testcluster.Start(t, 3, "--partitions", "6").Nodes
+	query(t, connect(t, nodes[0], "postgres"), "RESTORE FROM '%s'", url)
+	conn := connect(t, nodes[1], "postgres")
+	waitFor(t, conn, "SELECT count(*) FROM pg_roles WHERE rolname = 'alice'", "[1]")
+	expect(t, conn, options, query(t, source, options))
+	expect(t, conn, placements, query(t, source, placements))
+	query(t, conn, "ALTER PARTITION 3 RESET (accepting)")
+	query(t, conn, "MOVE pinned TO POLICY; MOVE GROUP app.tenants TO POLICY")
+	expect(t, conn, "SELECT DISTINCT _partition FROM pinned WHERE id <= 10", "[3]")
+	expect(t, conn, "SELECT DISTINCT _partition FROM app.message WHERE tenant = 3", "[4]")
+	checkObjects(t, conn)
+	shop := connect(t, nodes[2], "shop")
+	expect(t, shop, "SHOW lock_timeout", "[9s]")
+	checkObjects(t, shop)
+}
+
+func restoreDatabaseIntoFewerPartitions(t *testing.T, url string) {
+	n := testcluster.Start(t, 1, "--partitions", "2").Nodes[0]
+	conn, restore := connect(t, n, "postgres"), "RESTORE DATABASE shop FROM '"+url+"'"
+	query(t, conn, "CREATE ROLE staff; CREATE ROLE alice IN ROLE staff; CREATE ROLE auditor")
+	expectError(t, conn, restore, "55000", "european", "region=eu")
+	expect(t, conn, partitionCount, "[2]")
+	query(t, conn, "ALTER PARTITION 2 SET (labels = 'region=eu')")
+	query(t, conn, "CREATE TABLE occupant (id integer)")
+	query(t, conn, "%s", restore)
+	n.Kill()
+	n.Start()
+	n.WaitReady(time.Minute)
+	conn = connect(t, n, "shop")
+	expect(t, conn, partitionCount, "[2]")
+	expect(t, conn, "SELECT DISTINCT _partition FROM european", "[2]")
+	checkObjects(t, conn)
+}
+
+func TestRestoreDatabase(t *testing.T) { testcluster.Run(t, testRestoreDatabase) }
+
+func testRestoreDatabase(t *testing.T) {
 	n, url := startSource(t), "file://"+t.TempDir()
 	conn := connect(t, n, "shop")
 	id := strings.Fields(query(t, conn, "BACKUP DATABASE shop TO '%s'", url))[0][1:]
@@ -150,14 +164,16 @@ func TestRestoreDatabase(t *testing.T) {
 	checkObjects(t, conn) // the original shares nothing with its copy
 	query(t, conn, "DROP DATABASE latest WITH (FORCE)")
 
-	other := connect(t, harness.Start(t, 1, "--partitions", "4").Nodes[0], "postgres")
+	other := connect(t, testcluster.Start(t, 1, "--partitions", "4").Nodes[0], "postgres")
 	query(t, other, "CREATE ROLE staff")
 	expectError(t, other, "RESTORE FROM '"+url+"'", "42704", `"alice"`, `"auditor"`)
 }
 
 // TestRestoreOversizedRow restores a row that exceeds the size limit only with the default of a column added later.
-func TestRestoreOversizedRow(t *testing.T) {
-	n, url := harness.Start(t, 1).Nodes[0], "file://"+t.TempDir()
+func TestRestoreOversizedRow(t *testing.T) { testcluster.Run(t, testRestoreOversizedRow) }
+
+func testRestoreOversizedRow(t *testing.T) {
+	n, url := testcluster.Start(t, 1).Nodes[0], "file://"+t.TempDir()
 	conn := connect(t, n, "postgres")
 	query(t, conn, "CREATE TYPE mood AS ENUM ('fine'); CREATE TABLE t (id integer PRIMARY KEY, body text)")
 	query(t, conn, "INSERT INTO t VALUES (1, repeat('x', 8380000)), (2, '')")
@@ -170,8 +186,10 @@ func TestRestoreOversizedRow(t *testing.T) {
 }
 
 // TestRestoreBuiltInObjects checks that changes to the system schemas and to the bootstrap role survive.
-func TestRestoreBuiltInObjects(t *testing.T) {
-	n, url := harness.Start(t, 1).Nodes[0], "file://"+t.TempDir()
+func TestRestoreBuiltInObjects(t *testing.T) { testcluster.Run(t, testRestoreBuiltInObjects) }
+
+func testRestoreBuiltInObjects(t *testing.T) {
+	n, url := testcluster.Start(t, 1).Nodes[0], "file://"+t.TempDir()
 	query(t, connect(t, n, "postgres"), "CREATE ROLE monitor; CREATE ROLE operator SUPERUSER LOGIN")
 	source := harness.Connect(t, n, func(c *pgx.ConnConfig) { c.User = "operator" })
 	query(t, source, "REVOKE USAGE ON SCHEMA ssmr FROM PUBLIC; GRANT USAGE ON SCHEMA ssmr TO monitor")
@@ -179,7 +197,7 @@ func TestRestoreBuiltInObjects(t *testing.T) {
 	query(t, source, "CREATE TABLE t (); ALTER TABLE t OWNER TO boss")
 	query(t, source, "BACKUP TO '%s'", url)
 
-	conn := connect(t, harness.Start(t, 1).Nodes[0], "postgres")
+	conn := connect(t, testcluster.Start(t, 1).Nodes[0], "postgres")
 	query(t, conn, "RESTORE DATABASE postgres AS copy FROM '%s'", url)
 	query(t, conn, "DROP DATABASE copy")
 	query(t, conn, "RESTORE FROM '%s'", url)
@@ -192,21 +210,27 @@ func TestRestoreBuiltInObjects(t *testing.T) {
 }
 
 // TestRestoreLargeCatalog restores schemas whose comments are larger than what one ordinary transaction could create.
-func TestRestoreLargeCatalog(t *testing.T) {
-	source, url := connect(t, harness.Start(t, 1).Nodes[0], "postgres"), "file://"+t.TempDir()
+func TestRestoreLargeCatalog(t *testing.T) { testcluster.Run(t, testRestoreLargeCatalog) }
+
+func testRestoreLargeCatalog(t *testing.T) {
+	source, url := connect(t, testcluster.Start(t, 1).Nodes[0], "postgres"), "file://"+t.TempDir()
 	for i := range 200 {
 		query(t, source, "CREATE SCHEMA s%d; COMMENT ON SCHEMA s%[1]d IS '%s'", i, strings.Repeat("x", 6000))
 	}
 	query(t, source, "BACKUP TO '%s'", url)
-	conn := connect(t, harness.Start(t, 1).Nodes[0], "postgres")
+	conn := connect(t, testcluster.Start(t, 1).Nodes[0], "postgres")
 	query(t, conn, "RESTORE FROM '%s'", url)
 	expect(t, conn, "SELECT count(*) FROM pg_namespace WHERE length(obj_description(oid, 'pg_namespace')) = 6000", "[200]")
 }
 
 func TestRestoreWarnsAboutOtherClusters(t *testing.T) {
+	testcluster.Run(t, testRestoreWarnsAboutOtherClusters)
+}
+
+func testRestoreWarnsAboutOtherClusters(t *testing.T) {
 	url, notices := "file://"+t.TempDir(), ""
 	for i := range 2 {
-		conn := harness.Connect(t, harness.Start(t, 1).Nodes[0], func(c *pgx.ConnConfig) {
+		conn := harness.Connect(t, testcluster.Start(t, 1).Nodes[0], func(c *pgx.ConnConfig) {
 			c.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) { notices += n.Message }
 		})
 		query(t, conn, "BACKUP TO '%s'", url)
@@ -218,8 +242,10 @@ func TestRestoreWarnsAboutOtherClusters(t *testing.T) {
 }
 
 // TestUnstorableColumn checks that a user cannot create a table that no backup could read.
-func TestUnstorableColumn(t *testing.T) {
-	conn := connect(t, harness.Start(t, 1).Nodes[0], "postgres")
+func TestUnstorableColumn(t *testing.T) { testcluster.Run(t, testUnstorableColumn) }
+
+func testUnstorableColumn(t *testing.T) {
+	conn := connect(t, testcluster.Start(t, 1).Nodes[0], "postgres")
 	for _, kind := range []string{"TABLE", "MATERIALIZED VIEW"} {
 		expectError(t, conn, "CREATE "+kind+" t AS SELECT * FROM pg_attribute", "0A000", "attmissingval")
 	}
@@ -284,8 +310,10 @@ func TestRestorePlugin(t *testing.T) {
 	}
 }
 
-func TestRejectedStatements(t *testing.T) {
-	n, dir := harness.Start(t, 1).Nodes[0], t.TempDir()
+func TestRejectedStatements(t *testing.T) { testcluster.Run(t, testRejectedStatements) }
+
+func testRejectedStatements(t *testing.T) {
+	n, dir := testcluster.Start(t, 1).Nodes[0], t.TempDir()
 	conn, from := connect(t, n, "postgres"), "RESTORE DATABASE postgres AS copy FROM 'file://"+dir+"'"
 	expectError(t, conn, from, "58P01")
 	query(t, conn, "CREATE ROLE plain CREATEDB; CREATE TABLE t AS SELECT generate_series(1, 1000) id")
@@ -345,8 +373,10 @@ func TestCredentialsAreHidden(t *testing.T) {
 }
 
 // TestInterruptedRestore cancels one restore and kills the node of another, while they are loading rows.
-func TestInterruptedRestore(t *testing.T) {
-	nodes, url := harness.Start(t, 3, harness.Hash).Nodes, "file://"+t.TempDir()
+func TestInterruptedRestore(t *testing.T) { testcluster.Run(t, testInterruptedRestore) }
+
+func testInterruptedRestore(t *testing.T) {
+	nodes, url := testcluster.Start(t, 3, harness.Hash).Nodes, "file://"+t.TempDir()
 	observer := connect(t, nodes[1], "postgres")
 	query(t, observer, "CREATE TABLE small (id serial PRIMARY KEY); INSERT INTO small SELECT generate_series(1, 2000)")
 	query(t, observer, "CREATE TABLE large (id integer PRIMARY KEY, note text)")
@@ -355,6 +385,9 @@ func TestInterruptedRestore(t *testing.T) {
 	const objects = "SELECT sum(objects) FROM ssmr.partitions"
 	waitFor(t, observer, objects, "[202000]")
 
+	for _, n := range nodes {
+		n.SetDisk("slow 50ms") // the load lasts long enough for the observer to see it
+	}
 	restore := "RESTORE DATABASE postgres AS copy FROM '" + url + "'"
 	for _, crash := range []bool{false, true} {
 		conn, done := connect(t, nodes[0], "postgres"), make(chan error, 1)

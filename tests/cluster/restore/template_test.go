@@ -12,10 +12,13 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/ssmr/ssmr/tests/lib/harness"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
-func TestTemplate(t *testing.T) {
-	nodes := harness.Start(t, 3, "--partitions", "4").Nodes
+func TestTemplate(t *testing.T) { testcluster.Run(t, testTemplate) }
+
+func testTemplate(t *testing.T) {
+	nodes := testcluster.Start(t, 3, "--partitions", "4").Nodes
 	admin := connect(t, nodes[0], "postgres")
 	runScript(t, admin, "roles.sql")
 	query(t, admin, "CREATE DATABASE shop")
@@ -28,7 +31,7 @@ func TestTemplate(t *testing.T) {
 	if err != nil || tag.String() != "UPDATE 1" {
 		t.Fatalf("updating pg_database returned %q and %v, want UPDATE 1", tag, err)
 	}
-	if _, err := pgx.Connect(harness.StepContext(t), nodes[0].DSN()+"&dbname=shop"); harness.SQLState(err) != "55000" {
+	if _, err := nodes[0].ConnectDSN(harness.StepContext(t), nodes[0].DSN()+"&dbname=shop"); harness.SQLState(err) != "55000" {
 		t.Errorf("connecting to the closed template returned %v, want 55000", err)
 	}
 
@@ -59,8 +62,10 @@ func TestTemplate(t *testing.T) {
 	}
 }
 
-func TestFailedCopyLeavesNothing(t *testing.T) {
-	n := harness.Start(t, 1, harness.Hash, "--partitions", "2").Nodes[0]
+func TestFailedCopyLeavesNothing(t *testing.T) { testcluster.Run(t, testFailedCopyLeavesNothing) }
+
+func testFailedCopyLeavesNothing(t *testing.T) {
+	n := testcluster.Start(t, 1, harness.Hash, "--partitions", "2").Nodes[0]
 	admin, conn := connect(t, n, "postgres"), connect(t, n, "postgres")
 	const create, objects = "CREATE DATABASE copy TEMPLATE postgres", "SELECT sum(objects) FROM ssmr.partitions"
 	query(t, admin, "ALTER PARTITION 2 SET (labels = 'disk=fast')")
