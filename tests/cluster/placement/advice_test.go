@@ -14,6 +14,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/testhooks/testrand"
 	"github.com/ssmr/ssmr/tests/lib/harness"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 	"github.com/ssmr/ssmr/tests/lib/tpcc"
 )
 
@@ -26,7 +27,7 @@ type advised struct {
 }
 
 func startAdvised(t *testing.T) *advised {
-	node := harness.Start(t, 1, harness.Hash, "--raft-groups", "4").Nodes[0]
+	node := testcluster.Start(t, 1, harness.Hash, "--raft-groups", "4").Nodes[0]
 	return &advised{t: t, node: node, conn: harness.Connect(t, node)}
 }
 
@@ -86,6 +87,10 @@ func (a *advised) wantClose(what string, advised, counted float64) {
 func randomProject() int { return 1 + testrand.Shared().IntN(Tenants*ProjectsPerTenant) }
 
 func TestAdviceForReferenceApplication(t *testing.T) {
+	testcluster.Run(t, testAdviceForReferenceApplication)
+}
+
+func testAdviceForReferenceApplication(t *testing.T) {
 	a := startAdvised(t)
 	a.transaction = func() error { return Run(t.Context(), a.conn, Transaction(randomProject())) }
 	a.load(Schema)
@@ -125,8 +130,10 @@ func TestAdviceForReferenceApplication(t *testing.T) {
 	a.wantNoAdvice("Nothing to gain")
 }
 
-func TestAdviceForAutoTables(t *testing.T) {
-	node := harness.Start(t, 1, "--partitions", "16", "--raft-groups", "6").Nodes[0]
+func TestAdviceForAutoTables(t *testing.T) { testcluster.Run(t, testAdviceForAutoTables) }
+
+func testAdviceForAutoTables(t *testing.T) {
+	node := testcluster.Start(t, 1, "--partitions", "16", "--raft-groups", "6").Nodes[0]
 	a := &advised{t: t, node: node, conn: harness.Connect(t, node)}
 	a.transaction = func() error { return RunPrepared(t.Context(), a.conn, TransactionScript+PageScript) }
 	a.load(Schema + "CREATE TABLE attachment (id bigserial PRIMARY KEY, task_id bigint NOT NULL REFERENCES task)")
@@ -154,7 +161,9 @@ func checkAdviceIsPrivate(a *advised) {
 	harness.MustExec(t, a.conn, "RESET ROLE")
 }
 
-func TestAdviceRespectsRowSecurity(t *testing.T) {
+func TestAdviceRespectsRowSecurity(t *testing.T) { testcluster.Run(t, testAdviceRespectsRowSecurity) }
+
+func testAdviceRespectsRowSecurity(t *testing.T) {
 	a := startAdvised(t)
 	a.transaction = func() error {
 		_, err := a.conn.Exec(t.Context(), "SELECT * FROM note WHERE owner = $1", testrand.Shared().IntN(100))
@@ -168,7 +177,9 @@ func TestAdviceRespectsRowSecurity(t *testing.T) {
 	a.wantNoAdvice("cannot read completely")
 }
 
-func TestAdviceForTPCC(t *testing.T) {
+func TestAdviceForTPCC(t *testing.T) { testcluster.Run(t, testAdviceForTPCC) }
+
+func testAdviceForTPCC(t *testing.T) {
 	a := startAdvised(t)
 	data := tpcc.Data{Warehouses: 4, Small: true}
 	a.must(data.Load(t.Context(), a.conn))
@@ -202,7 +213,9 @@ func TestAdviceForTPCC(t *testing.T) {
 	a.must(data.Check(t.Context(), a.conn))
 }
 
-func TestNoAdviceForRandomWorkload(t *testing.T) {
+func TestNoAdviceForRandomWorkload(t *testing.T) { testcluster.Run(t, testNoAdviceForRandomWorkload) }
+
+func testNoAdviceForRandomWorkload(t *testing.T) {
 	a := startAdvised(t)
 	a.load(Schema)
 	a.transaction = func() error {
@@ -227,7 +240,9 @@ func (a *advised) followAdvice(advice Advice) {
 // minAdviceSamples is the number of transactions that the advice needs.
 const minAdviceSamples = 100
 
-func TestAdviceForUnusualNames(t *testing.T) {
+func TestAdviceForUnusualNames(t *testing.T) { testcluster.Run(t, testAdviceForUnusualNames) }
+
+func testAdviceForUnusualNames(t *testing.T) {
 	a := startAdvised(t)
 	const org, board, card = `"My ""App"""."Org's"`, `"My ""App"""."select"`, `public."a.b"`
 	a.load(`CREATE SCHEMA "My ""App""";
@@ -253,7 +268,9 @@ func TestAdviceForUnusualNames(t *testing.T) {
 	a.followAdvice(advice)
 }
 
-func TestAdviceForDeferrableKeys(t *testing.T) {
+func TestAdviceForDeferrableKeys(t *testing.T) { testcluster.Run(t, testAdviceForDeferrableKeys) }
+
+func testAdviceForDeferrableKeys(t *testing.T) {
 	a := startAdvised(t)
 	a.transaction = func() error { return Run(t.Context(), a.conn, Transaction(randomProject())) }
 	a.load(regexp.MustCompile(`(references \w+)( on delete cascade)?`).ReplaceAllString(Schema, "$1 deferrable initially deferred"))
@@ -261,8 +278,10 @@ func TestAdviceForDeferrableKeys(t *testing.T) {
 	a.followAdvice(a.advice("placement.follow"))
 }
 
-func TestSamplesOfCluster(t *testing.T) {
-	nodes := harness.Start(t, 3, harness.Hash).Nodes
+func TestSamplesOfCluster(t *testing.T) { testcluster.Run(t, testSamplesOfCluster) }
+
+func testSamplesOfCluster(t *testing.T) {
+	nodes := testcluster.Start(t, 3, harness.Hash).Nodes
 	var conns []*pgx.Conn
 	for _, node := range nodes {
 		conns = append(conns, harness.Connect(t, node))

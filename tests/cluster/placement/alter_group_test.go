@@ -15,12 +15,15 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/ssmr/ssmr/tests/lib/harness"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
 // TestAlterPlacementGroup changes static placement groups to a policy that needs directory entries, and back, while
 // clients write. No row may be rewritten, moved, lost or reported as missing.
-func TestAlterPlacementGroup(t *testing.T) {
-	node := harness.Start(t, 1, harness.Hash, "--raft-groups", "4").Nodes[0]
+func TestAlterPlacementGroup(t *testing.T) { testcluster.Run(t, testAlterPlacementGroup) }
+
+func testAlterPlacementGroup(t *testing.T) {
+	node := testcluster.Start(t, 1, harness.Hash, "--raft-groups", "4").Nodes[0]
 	conn := harness.Connect(t, node)
 	run := func(script string) {
 		t.Helper()
@@ -88,7 +91,9 @@ func TestAlterPlacementGroup(t *testing.T) {
 	if _, err := conn.Exec(t.Context(), "ALTER TABLE post SET (placement = 'least_loaded')"); !strings.Contains(hintOf(err), "ALTER PLACEMENT GROUP rooms") {
 		t.Errorf("changing one of the tables: %v", err)
 	}
+	node.SetDisk("slow 5ms") // the clients run during each step of the change
 	run("ALTER PLACEMENT GROUP rooms SET (placement = 'least_loaded', move_limit = 7)")
+	node.SetDisk("")
 	stop.Store(true)
 	clients.Wait()
 

@@ -12,12 +12,17 @@ import (
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/internal/testhooks/testrand"
 	"github.com/ssmr/ssmr/tests/lib/harness"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
 // TestReferenceApplicationStaysInOnePartition checks that placement alone makes the unchanged reference application
 // single-partition, at both isolation levels, and also after its tenants have moved and its node has restarted.
 func TestReferenceApplicationStaysInOnePartition(t *testing.T) {
-	node := harness.Start(t, 1, harness.Hash, "--raft-groups", "4").Nodes[0]
+	testcluster.Run(t, testReferenceApplicationStaysInOnePartition)
+}
+
+func testReferenceApplicationStaysInOnePartition(t *testing.T) {
+	node := testcluster.Start(t, 1, harness.Hash, "--raft-groups", "4").Nodes[0]
 	conn := harness.Connect(t, node)
 	apply := func(script string) {
 		t.Helper()

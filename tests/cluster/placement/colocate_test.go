@@ -10,13 +10,15 @@ import (
 
 	"github.com/ssmr/ssmr/internal/testhooks/testrand"
 	"github.com/ssmr/ssmr/tests/lib/harness"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
 // TestColocate runs transactions on pairs of accounts until colocate has brought the pairs together. A pinned account
 // and a closed partition must stay as they are.
-func TestColocate(t *testing.T) {
-	t.Parallel()
-	conn := harness.Connect(t, harness.Start(t, 1, harness.Hash, "--raft-groups", "4").Nodes[0])
+func TestColocate(t *testing.T) { testcluster.Run(t, testColocate) }
+
+func testColocate(t *testing.T) {
+	conn := harness.Connect(t, testcluster.Start(t, 1, harness.Hash, "--raft-groups", "4").Nodes[0])
 	count := func(sql string) (n int) {
 		t.Helper()
 		if err := conn.QueryRow(t.Context(), sql).Scan(&n); err != nil {
@@ -49,6 +51,7 @@ func TestColocate(t *testing.T) {
 			harness.MustExec(t, conn, "UPDATE account SET n = n + 1 WHERE id IN ($1, $2)", first, first+1)
 			updates += 2
 		}
+		time.Sleep(time.Second) // limits the CPU time between two rounds of rebalancing
 	}
 	for sql, want := range map[string]int{
 		"SELECT sum(n) FROM account":                                                                                            updates,

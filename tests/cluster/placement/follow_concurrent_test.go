@@ -14,11 +14,12 @@ import (
 
 	"github.com/ssmr/ssmr/internal/testhooks/testrand"
 	"github.com/ssmr/ssmr/tests/lib/harness"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
 // startFollowingTables creates four tenants in different partitions. Projects, tasks and notes 1 to 4 belong to them.
 func startFollowingTables(t *testing.T) (*harness.Node, *pgx.Conn) {
-	node := harness.Start(t, 1, harness.Hash, "--raft-groups", "4").Nodes[0]
+	node := testcluster.Start(t, 1, harness.Hash, "--raft-groups", "4").Nodes[0]
 	conn := harness.Connect(t, node)
 	harness.MustExec(t, conn, strings.NewReplacer("$D", "CASCADE", "$U", "CASCADE").Replace(followedTables))
 	harness.MustExec(t, conn, "ALTER TABLE tenant SET ('placement.group' = 'id');"+followOptions)
@@ -47,8 +48,9 @@ func whileLocked(t *testing.T, observer, holder, waiter *pgx.Conn, sql string) s
 }
 
 // A statement that waits for a row while its ancestor gets a new parent must find the row in its new placement group.
-func TestWaitingForRegroupedRow(t *testing.T) {
-	t.Parallel()
+func TestWaitingForRegroupedRow(t *testing.T) { testcluster.Run(t, testWaitingForRegroupedRow) }
+
+func testWaitingForRegroupedRow(t *testing.T) {
 	node, conn := startFollowingTables(t)
 	holder, waiter := harness.Connect(t, node), harness.Connect(t, node)
 	const reparent = "UPDATE project SET tenant = tenant % 4 + 1 WHERE id = 1"
@@ -87,8 +89,9 @@ func TestWaitingForRegroupedRow(t *testing.T) {
 }
 
 // TestConcurrentReparenting re-parents rows while others insert and update their descendants and move the tenants.
-func TestConcurrentReparenting(t *testing.T) {
-	t.Parallel()
+func TestConcurrentReparenting(t *testing.T) { testcluster.Run(t, testConcurrentReparenting) }
+
+func testConcurrentReparenting(t *testing.T) {
 	node, conn := startFollowingTables(t)
 	var updates, inserts atomic.Int64
 	var clients sync.WaitGroup

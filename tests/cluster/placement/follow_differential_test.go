@@ -15,6 +15,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/testhooks/testrand"
 	"github.com/ssmr/ssmr/tests/lib/harness"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
 var followStatements = flag.Int("follow-statements", 150, "statements for each schema of TestFollowingTablesMatchPlainTables")
@@ -108,9 +109,7 @@ func comparableResult(result string) string {
 
 // TestFollowingTablesMatchPlainTables runs the same random statements on following tables and on tables without placement options.
 func TestFollowingTablesMatchPlainTables(t *testing.T) {
-	t.Parallel()
 	seed := testrand.Seed(t)
-	node := harness.Start(t, 1, harness.Hash, "--raft-groups", "4").Nodes[0]
 	for i, c := range []struct{ tables, onDelete, onUpdate, placement string }{
 		{followedTables, "CASCADE", "CASCADE", "'placement.group' = 'id'"},
 		{followedTables, "NO ACTION", "NO ACTION", "'placement.group' = 'zone, id', placement = 'least_loaded'"},
@@ -121,40 +120,43 @@ func TestFollowingTablesMatchPlainTables(t *testing.T) {
 		{compositeKeyTables, "CASCADE", "NO ACTION", "'placement.group' = 'id'"},
 	} {
 		t.Run(c.onDelete, func(t *testing.T) {
-			r := rand.New(rand.NewPCG(seed, uint64(i)))
-			plain, following := harness.Connect(t, node), harness.Connect(t, node)
-			for n, conn := range []*pgx.Conn{plain, following} {
-				harness.MustExec(t, conn, fmt.Sprintf("CREATE SCHEMA s%d_%d; SET search_path = s%[1]d_%[2]d", i, n))
-				harness.MustExec(t, conn, strings.NewReplacer("$D", c.onDelete, "$U", c.onUpdate).Replace(c.tables))
-				harness.MustExec(t, conn, `INSERT INTO tenant SELECT g, g FROM generate_series(1, 10) g;
-					INSERT INTO project SELECT id, id, id FROM tenant WHERE id < 9; INSERT INTO task SELECT id, id FROM project; INSERT INTO note SELECT id, id FROM task`)
-			}
-			harness.MustExec(t, following, "ALTER TABLE tenant SET ("+c.placement+");"+followOptions)
-			compare := func(sql string) (failed bool) {
-				want, got := transcript(plain, sql), transcript(following, sql)
-				if comparableResult(got) != comparableResult(want) {
-					t.Fatalf("%s\nfollowing tables:\n%splain tables:\n%s", sql, got, want)
+			testcluster.Run(t, func(t *testing.T) {
+				node := testcluster.Start(t, 1, harness.Hash, "--raft-groups", "4").Nodes[0]
+				r := rand.New(rand.NewPCG(seed, uint64(i)))
+				plain, following := harness.Connect(t, node), harness.Connect(t, node)
+				for n, conn := range []*pgx.Conn{plain, following} {
+					harness.MustExec(t, conn, fmt.Sprintf("CREATE SCHEMA s%d_%d; SET search_path = s%[1]d_%[2]d", i, n))
+					harness.MustExec(t, conn, strings.NewReplacer("$D", c.onDelete, "$U", c.onUpdate).Replace(c.tables))
+					harness.MustExec(t, conn, `INSERT INTO tenant SELECT g, g FROM generate_series(1, 10) g;
+						INSERT INTO project SELECT id, id, id FROM tenant WHERE id < 9; INSERT INTO task SELECT id, id FROM project; INSERT INTO note SELECT id, id FROM task`)
 				}
-				return strings.Contains(want, "ERROR")
-			}
-			for left := *followStatements; left > 0; {
-				begin := []string{"", "BEGIN", "BEGIN ISOLATION LEVEL SERIALIZABLE"}[r.IntN(3)]
-				compare(begin)
-				var done []string
-				for range 1 + r.IntN(4) {
-					left, done = left-1, append(done, randomFollowStatement(r))
-					if compare(done[len(done)-1]) {
-						break
+				harness.MustExec(t, following, "ALTER TABLE tenant SET ("+c.placement+");"+followOptions)
+				compare := func(sql string) (failed bool) {
+					want, got := transcript(plain, sql), transcript(following, sql)
+					if comparableResult(got) != comparableResult(want) {
+						t.Fatalf("%s\nfollowing tables:\n%splain tables:\n%s", sql, got, want)
+					}
+					return strings.Contains(want, "ERROR")
+				}
+				for left := *followStatements; left > 0; {
+					begin := []string{"", "BEGIN", "BEGIN ISOLATION LEVEL SERIALIZABLE"}[r.IntN(3)]
+					compare(begin)
+					var done []string
+					for range 1 + r.IntN(4) {
+						left, done = left-1, append(done, randomFollowStatement(r))
+						if compare(done[len(done)-1]) {
+							break
+						}
+					}
+					compare("COMMIT")
+					compare("TABLE tenant; TABLE project; TABLE task; TABLE note -- after " + strings.Join(done, "; "))
+					if r.IntN(4) == 0 {
+						checkTables(t, following, strings.Join(done, "; "))
+						harness.MustExec(t, following, fmt.Sprintf("MOVE GROUP tenant WHERE _partition = %d TO PARTITION %d", 1+r.IntN(4), 1+r.IntN(4)))
 					}
 				}
-				compare("COMMIT")
-				compare("TABLE tenant; TABLE project; TABLE task; TABLE note -- after " + strings.Join(done, "; "))
-				if r.IntN(4) == 0 {
-					checkTables(t, following, strings.Join(done, "; "))
-					harness.MustExec(t, following, fmt.Sprintf("MOVE GROUP tenant WHERE _partition = %d TO PARTITION %d", 1+r.IntN(4), 1+r.IntN(4)))
-				}
-			}
-			checkTables(t, following, "all statements")
+				checkTables(t, following, "all statements")
+			})
 		})
 	}
 }

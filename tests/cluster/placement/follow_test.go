@@ -15,6 +15,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/ssmr/ssmr/tests/lib/harness"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
 var rewriteFollowScript = flag.Bool("rewrite-follow", false, "rewrite the results in testdata/follow.txt")
@@ -68,15 +69,16 @@ func checkTables(t *testing.T, conn *pgx.Conn, after string) {
 
 // TestFollowScript runs testdata/follow.txt. Each statement is a line that starts with "> ", and is followed by its
 // notices and its result. The tables are checked at each empty line.
-func TestFollowScript(t *testing.T) {
-	t.Parallel()
+func TestFollowScript(t *testing.T) { testcluster.Run(t, testFollowScript) }
+
+func testFollowScript(t *testing.T) {
 	const file = "testdata/follow.txt"
 	want, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
 	}
 	var got strings.Builder
-	conn := harness.Connect(t, harness.Start(t, 1, harness.Hash, "--raft-groups", "4").Nodes[0], func(c *pgx.ConnConfig) {
+	conn := harness.Connect(t, testcluster.Start(t, 1, harness.Hash, "--raft-groups", "4").Nodes[0], func(c *pgx.ConnConfig) {
 		c.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) { got.WriteString(describeMessage((*pgconn.PgError)(n))) }
 	})
 	backups, last := "file://"+t.TempDir(), ""
@@ -118,8 +120,9 @@ func TestFollowScript(t *testing.T) {
 	}
 }
 
-func TestCopyOfFollowingTable(t *testing.T) {
-	t.Parallel()
+func TestCopyOfFollowingTable(t *testing.T) { testcluster.Run(t, testCopyOfFollowingTable) }
+
+func testCopyOfFollowingTable(t *testing.T) {
 	_, conn := startFollowingTables(t)
 	if _, err := conn.PgConn().CopyFrom(t.Context(), strings.NewReader("5,3,7\n"), "COPY note FROM STDIN (FORMAT csv)"); err != nil {
 		t.Fatal(err)
@@ -138,8 +141,11 @@ func TestCopyOfFollowingTable(t *testing.T) {
 
 // TestRewriteOfLargeFollowingTables rewrites several levels in one transaction, although no table fits into its memory.
 func TestRewriteOfLargeFollowingTables(t *testing.T) {
-	t.Parallel()
-	conn := harness.Connect(t, harness.Start(t, 1, harness.Hash, "--raft-groups", "4", "--limits-transaction", "2MiB").Nodes[0])
+	testcluster.Run(t, testRewriteOfLargeFollowingTables)
+}
+
+func testRewriteOfLargeFollowingTables(t *testing.T) {
+	conn := harness.Connect(t, testcluster.Start(t, 1, harness.Hash, "--raft-groups", "4", "--limits-transaction", "2MiB").Nodes[0])
 	harness.MustExec(t, conn, `CREATE TABLE tenant (id int PRIMARY KEY, zone text NOT NULL);
 		CREATE TABLE project (id int PRIMARY KEY, tenant int NOT NULL);
 		CREATE TABLE task (id int PRIMARY KEY, project int NOT NULL)`)
@@ -165,7 +171,10 @@ func TestRewriteOfLargeFollowingTables(t *testing.T) {
 
 // TestPlacementHistoryOfFollowingTable checks that a row has the history of the placement group that it is in now.
 func TestPlacementHistoryOfFollowingTable(t *testing.T) {
-	t.Parallel()
+	testcluster.Run(t, testPlacementHistoryOfFollowingTable)
+}
+
+func testPlacementHistoryOfFollowingTable(t *testing.T) {
 	_, conn := startFollowingTables(t)
 	harness.MustExec(t, conn, "UPDATE project SET tenant = 3 WHERE id = 1")
 	want := transcript(conn, "SHOW PLACEMENT HISTORY FOR tenant WHERE id = 3")

@@ -12,6 +12,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/tests/lib/harness"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
 // keySession is a session of TestGeneratedKeys.
@@ -93,13 +94,18 @@ func (s keySession) checkTable(name string) {
 }
 
 // TestGeneratedKeys tests the option local_to_group of sequences.
-func TestGeneratedKeys(t *testing.T) {
-	node := harness.Start(t, 1, harness.Hash, "--raft-groups", "4").Nodes[0]
+func TestGeneratedKeys(t *testing.T) { testcluster.Run(t, testGeneratedKeys) }
+
+func testGeneratedKeys(t *testing.T) {
+	node := testcluster.Start(t, 1, harness.Hash, "--raft-groups", "4").Nodes[0]
 	var notices []string
 	conn := harness.Connect(t, node, func(c *pgx.ConnConfig) {
 		c.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) { notices = append(notices, n.Message) }
 	})
-	run := func(name string, f func(keySession)) { t.Run(name, func(t *testing.T) { f(keySession{t, conn}) }) }
+	run := func(name string, f func(keySession)) {
+		t.Log(name)
+		f(keySession{t, conn})
+	}
 
 	for _, placement := range []string{"hash", "least_loaded"} {
 		run(placement, func(s keySession) { testKeysStayLocal(s, placement) })

@@ -9,12 +9,17 @@ import (
 
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/tests/lib/harness"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
 // TestOnlineRewriteOutlivesItsNode kills the node of two jobs. Other nodes resume both with their client's role and search path.
 // The first is then canceled, and the second completes.
 func TestOnlineRewriteOutlivesItsNode(t *testing.T) {
-	nodes := harness.Start(t, 3, harness.Hash).Nodes
+	testcluster.Run(t, testOnlineRewriteOutlivesItsNode)
+}
+
+func testOnlineRewriteOutlivesItsNode(t *testing.T) {
+	nodes := testcluster.Start(t, 3, harness.Hash).Nodes
 	conn, holder := harness.Connect(t, nodes[0]), harness.Connect(t, nodes[0])
 	await := func(sql, want string) {
 		t.Helper()

@@ -13,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/ssmr/ssmr/tests/lib/harness"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
 const roundTripSchema = `
@@ -41,8 +42,10 @@ var roundTripStatements = []string{
 var networkRoundTrips = regexp.MustCompile(`Network Round Trips: (\d+)`)
 
 // TestOneRoundTripPerStatement counts round trips from the leader, the followers and a node without a replica.
-func TestOneRoundTripPerStatement(t *testing.T) {
-	nodes := harness.Start(t, 4, "--raft-groups", "1", "--cluster-leadership", "stay", "--timing-heartbeat", "4s").Nodes
+func TestOneRoundTripPerStatement(t *testing.T) { testcluster.Run(t, testOneRoundTripPerStatement) }
+
+func testOneRoundTripPerStatement(t *testing.T) {
+	nodes := testcluster.Start(t, 4, "--raft-groups", "1", "--cluster-leadership", "stay", "--timing-heartbeat", "4s").Nodes
 	admin := harness.Connect(t, nodes[0])
 	harness.MustExec(t, admin, roundTripSchema)
 	key := 0
@@ -94,8 +97,10 @@ func TestOneRoundTripPerStatement(t *testing.T) {
 }
 
 // TestKeysAddNoRoundTrip inserts into a tenant from each node, with keys whose index entries may be on any node.
-func TestKeysAddNoRoundTrip(t *testing.T) {
-	nodes := harness.Start(t, 3, harness.Hash, "--raft-groups", "4", "--cluster-leadership", "stay", "--timing-heartbeat", "4s").Nodes
+func TestKeysAddNoRoundTrip(t *testing.T) { testcluster.Run(t, testKeysAddNoRoundTrip) }
+
+func testKeysAddNoRoundTrip(t *testing.T) {
+	nodes := testcluster.Start(t, 3, harness.Hash, "--raft-groups", "4", "--cluster-leadership", "stay", "--timing-heartbeat", "4s").Nodes
 	harness.MustExec(t, harness.Connect(t, nodes[0]), `
 		CREATE TABLE org (id int PRIMARY KEY) WITH ('placement.group' = 'id');
 		CREATE TABLE note (id uuid PRIMARY KEY, org int CONSTRAINT n REFERENCES org, n int, UNIQUE (org, n))

@@ -11,6 +11,7 @@ import (
 
 	"github.com/ssmr/ssmr/plugins/simulate"
 	"github.com/ssmr/ssmr/tests/lib/harness"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
 // tenantColumnSchema is Schema with a tenant column in every table. The primary keys are unchanged.
@@ -50,7 +51,7 @@ type recording struct {
 
 func record(t *testing.T, schema string, transaction func(project int) []string) recording {
 	r := recording{file: filepath.Join(t.TempDir(), "n1.trace")}
-	node := harness.Start(t, 1, harness.Hash, "--raft-groups", "4", "--trace-file", r.file).Nodes[0]
+	node := testcluster.Start(t, 1, harness.Hash, "--raft-groups", "4", "--trace-file", r.file).Nodes[0]
 	conn, random := harness.Connect(t, node), rand.New(rand.NewPCG(1, 2))
 	var err error
 	r.share, err = SinglePartitionShare(t.Context(), conn, func() error {
@@ -99,18 +100,23 @@ func TestSimulationAgreesWithServer(t *testing.T) {
 		{"composite keys", CompositeSchema, CompositeTransaction, 95, 100},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			t.Parallel()
-			r := record(t, c.schema, c.transaction)
-			if r.share < c.least || r.share > c.most {
-				t.Errorf("the server counted %.1f %%", r.share)
-			}
-			wantShare(t, r.file, nil, r.share, 2)
+			testcluster.Run(t, func(t *testing.T) {
+				r := record(t, c.schema, c.transaction)
+				if r.share < c.least || r.share > c.most {
+					t.Errorf("the server counted %.1f %%", r.share)
+				}
+				wantShare(t, r.file, nil, r.share, 2)
+			})
 		})
 	}
 }
 
 // TestSimulationPredictsFollowingTables simulates following tables, reference tables and local_to_group on a trace without them.
 func TestSimulationPredictsFollowingTables(t *testing.T) {
+	testcluster.Run(t, testSimulationPredictsFollowingTables)
+}
+
+func testSimulationPredictsFollowingTables(t *testing.T) {
 	ddl, rows, _ := strings.Cut(Schema, "insert into")
 	placed := record(t, ddl+Statements+"insert into"+rows, Transaction)
 	wantShare(t, placed.file, nil, placed.share, 2)
@@ -124,6 +130,10 @@ func TestSimulationPredictsFollowingTables(t *testing.T) {
 // TestSimulationPredictsTenantColumn simulates groups by a column outside the primary key on a trace without them. The
 // new index entries and the statuses are in other partitions in each run, so the shares differ by chance.
 func TestSimulationPredictsTenantColumn(t *testing.T) {
+	testcluster.Run(t, testSimulationPredictsTenantColumn)
+}
+
+func testSimulationPredictsTenantColumn(t *testing.T) {
 	placed := record(t, groupedByTenant(tenantColumnSchema), tenantColumnTransaction)
 	wantShare(t, record(t, tenantColumnSchema, tenantColumnTransaction).file,
 		map[string]string{"placement.group": "tenant_id", "placement.group_name": "tenants"}, placed.share, 10)

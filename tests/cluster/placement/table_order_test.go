@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/tests/lib/harness"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
 // wantSeries checks that a query's last column counts from first to last.
@@ -44,9 +45,6 @@ func series(first, last int) (list []int) {
 
 // TestTableOrder checks the order of rows without ORDER BY, for each way of storing a table.
 func TestTableOrder(t *testing.T) {
-	node := harness.Start(t, 1, harness.Hash, "--raft-groups", "2").Nodes[0]
-	conn := harness.Connect(t, node)
-	harness.MustExec(t, conn, "CREATE TABLE tenant (id int PRIMARY KEY) WITH ('placement.group' = 'id'); INSERT INTO tenant SELECT generate_series(0, 6)")
 	const columns = "n int, tenant int NOT NULL, pad text"
 	for name, definition := range map[string]string{
 		"keyed":           "TABLE %s (id int PRIMARY KEY, " + columns + ")",
@@ -59,24 +57,29 @@ func TestTableOrder(t *testing.T) {
 		"following":       "TABLE %s (id int PRIMARY KEY, " + columns + ", CONSTRAINT up FOREIGN KEY (tenant) REFERENCES tenant) WITH ('placement.follow' = 'up')",
 	} {
 		t.Run(name, func(t *testing.T) {
-			s, table := keySession{t, conn}, "t_"+name
-			s.exec("CREATE "+definition, table)
-			fill := func(first, last int) {
-				direction := "ASC"
-				if strings.Contains(definition, "PRIMARY KEY") {
-					direction = "DESC"
+			testcluster.Run(t, func(t *testing.T) {
+				node := testcluster.Start(t, 1, harness.Hash, "--raft-groups", "2").Nodes[0]
+				conn := harness.Connect(t, node)
+				harness.MustExec(t, conn, "CREATE TABLE tenant (id int PRIMARY KEY) WITH ('placement.group' = 'id'); INSERT INTO tenant SELECT generate_series(0, 6)")
+				s, table := keySession{t, conn}, "t_"+name
+				s.exec("CREATE "+definition, table)
+				fill := func(first, last int) {
+					direction := "ASC"
+					if strings.Contains(definition, "PRIMARY KEY") {
+						direction = "DESC"
+					}
+					s.exec("INSERT INTO %s SELECT g, g, g %% 7 FROM generate_series(%d, %d) g ORDER BY g %s", table, first, last, direction)
 				}
-				s.exec("INSERT INTO %s SELECT g, g, g %% 7 FROM generate_series(%d, %d) g ORDER BY g %s", table, first, last, direction)
-			}
-			fill(1, 990)
-			s.exec("BEGIN")
-			fill(991, 1000)
-			s.exec("UPDATE %s SET pad = 'own' WHERE n %% 100 = 0", table)
-			testSmallTable(s, table)
-			s.exec("COMMIT")
-			testSmallTable(s, table)
-			fill(1001, 10_000)
-			testLargeTable(s, table)
+				fill(1, 990)
+				s.exec("BEGIN")
+				fill(991, 1000)
+				s.exec("UPDATE %s SET pad = 'own' WHERE n %% 100 = 0", table)
+				testSmallTable(s, table)
+				s.exec("COMMIT")
+				testSmallTable(s, table)
+				fill(1001, 10_000)
+				testLargeTable(s, table)
+			})
 		})
 	}
 }
@@ -126,8 +129,10 @@ func testLargeTable(s keySession, table string) {
 }
 
 // TestOrderedSequences checks the ways of setting the parameter ordered, and its effect across nodes.
-func TestOrderedSequences(t *testing.T) {
-	c := harness.Start(t, 3, harness.Hash)
+func TestOrderedSequences(t *testing.T) { testcluster.Run(t, testOrderedSequences) }
+
+func testOrderedSequences(t *testing.T) {
+	c := testcluster.Start(t, 3, harness.Hash)
 	sessions := []keySession{{t, harness.Connect(t, c.Nodes[0])}, {t, harness.Connect(t, c.Nodes[1])}}
 	s := sessions[0]
 	s.exec("CREATE SEQUENCE plain START 1 WITH (ordered); CREATE SEQUENCE labeled; SECURITY LABEL FOR ssmr ON SEQUENCE labeled IS 'ordered'")
@@ -144,8 +149,10 @@ func TestOrderedSequences(t *testing.T) {
 }
 
 // TestNumberingLargeTable adds a serial column to a table that does not fit into a transaction.
-func TestNumberingLargeTable(t *testing.T) {
-	s := keySession{t, harness.Connect(t, harness.Start(t, 1, harness.Hash, "--limits-transaction", "4MiB").Nodes[0])}
+func TestNumberingLargeTable(t *testing.T) { testcluster.Run(t, testNumberingLargeTable) }
+
+func testNumberingLargeTable(t *testing.T) {
+	s := keySession{t, harness.Connect(t, testcluster.Start(t, 1, harness.Hash, "--limits-transaction", "4MiB").Nodes[0])}
 	s.exec("CREATE TABLE keyless AS SELECT n, md5(n::text) FROM generate_series(1, 60000) n; CREATE INDEX ON keyless (n)")
 	s.exec("CREATE TABLE keyed (n int PRIMARY KEY, md5 text); CREATE TABLE child (n int REFERENCES keyed); CREATE SEQUENCE numbers")
 	s.exec("INSERT INTO keyed TABLE keyless")
