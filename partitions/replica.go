@@ -66,7 +66,7 @@ type replica struct {
 	inheritMu     sleeplock.Mutex
 	inheritedTerm uint64 // last term in which inheritQueue ran; guarded by inheritMu
 
-	observationsMu sync.Mutex
+	observationsMu sleeplock.Mutex
 	observations   map[object.TransactionID]*txnRecoverySchedule // guarded by observationsMu; see recovery.go
 
 	switchGate     switchGate
