@@ -15,6 +15,15 @@ var gateTests = map[string][]string{
 	"tests/docexamples":        {"TestTour", "TestSQL", "TestDocuments"},
 	"tests/cluster/operations": {"TestAcknowledgedWritesSurviveKill"},
 	"tests/cluster/policies":   {"TestPluginCleanup"},
-	"tests/cluster/restore":    {"TestRestorePlugin"},
-	"tests/cluster/scaleout":   {"TestRollingUpgrade"},
+	"tests/cluster/consistency": {
+		"TestRestartedTypeChangeAppliesUsingOnce", "TestOvertakenSchemaChange", "TestCopyDuringSchemaChange", "TestSchemaChangeWaitCycle",
+		"TestHotParent", "TestMigrationsAreAtomic", "TestSchemaLocks", "TestGroupsMoveUnderLoad", "TestLargeGroupMoves",
+		"TestMovesWaitForLocks", "TestPlacementChangesUnderLoad", "TestReadOnlyWithConcurrentWriters", "TestSchemaChangesUnderLoad",
+	},
+	"tests/cluster/placement": {
+		"TestAlterPlacementGroup", "TestReferenceApplicationStaysInOnePartition", "TestColocate", "TestConcurrentReparenting",
+		"TestFollowScript", "TestOnlineRewriteOutlivesItsNode", "TestOneRoundTripPerStatement",
+	},
+	"tests/cluster/restore":  {"TestRestorePlugin", "TestRestoreCluster", "TestCraftedCatalog", "TestFailedCopyLeavesNothing"},
+	"tests/cluster/scaleout": {"TestRollingUpgrade"},
 }
