@@ -159,6 +159,9 @@ func (n *node) allowExit(may bool) {
 	n.mayExit = may
 }
 
+// isVirtual reports whether a node that has been started runs in virtual time.
+func (n *node) isVirtual() bool { return n.Pid() == 0 }
+
 // alive reports whether the process is running.
 func (n *node) alive() bool {
 	select {

@@ -79,6 +79,9 @@ func (s *injector) randomFile() (string, error) {
 		found, _ := filepath.Glob(filepath.Join(s.victim.Dir, pattern))
 		paths = append(paths, found...)
 	}
+	if s.victim.isVirtual() { // a store that finds a damaged table file stays stuck until its process ends
+		paths = slices.DeleteFunc(paths, func(path string) bool { return filepath.Ext(path) == ".sst" })
+	}
 	if len(paths) == 0 {
 		return "", fmt.Errorf("%s has no files", s.victim.Dir)
 	}
