@@ -88,13 +88,13 @@ func (c *Cluster) Start() {
 // Prepare configures a cluster like Start, but does not start any process.
 func Prepare(t Reporter, n int, extra ...string) *Cluster {
 	t.Helper()
-	return PrepareOn(operatingSystem{t}, t, n, extra...)
+	return PrepareOn(operatingSystem{t}, t, t.TempDir(), n, extra...)
 }
 
-// PrepareOn is like Prepare, for nodes that run on the given platform.
-func PrepareOn(platform Platform, t Reporter, n int, extra ...string) *Cluster {
+// PrepareOn is like Prepare, for nodes that run on the given platform and keep their files in dir.
+func PrepareOn(platform Platform, t Reporter, dir string, n int, extra ...string) *Cluster {
 	t.Helper()
-	c := &Cluster{t: t, platform: platform, dir: t.TempDir(), extra: extra}
+	c := &Cluster{t: t, platform: platform, dir: dir, extra: extra}
 	var peers []string
 	for i, port := range platform.Addresses(n) {
 		peers = append(peers, fmt.Sprintf("n%d=%s", i+1, port))

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/server"
@@ -15,11 +17,15 @@ type Cluster struct {
 	*harness.Cluster
 	Network *Network
 
-	t harness.Reporter
+	t        harness.Reporter
+	launches atomic.Int64 // processes so far
 
 	mu     sync.Mutex
 	pauses []*Pause // guarded by mu
 }
+
+// discardTime is enough for the goroutines of a dead server to end.
+const discardTime = 30 * time.Second
 
 // Start starts a cluster of n nodes and waits until it is ready. It must be called inside Run. The nodes have default
 // settings, except for the given command-line arguments. They are killed when the test ends.
@@ -34,8 +40,12 @@ func Start(t harness.Reporter, n int, args ...string) *Cluster {
 func Prepare(t harness.Reporter, n int, args ...string) *Cluster {
 	t.Helper()
 	c := &Cluster{t: t, Network: newNetwork()}
-	t.Cleanup(c.Network.clients.Close)
-	c.Cluster = harness.PrepareOn(platform{c}, t, n, args...)
+	dir := t.TempDir()
+	t.Cleanup(func() { // runs after the nodes are killed, and before their files are removed
+		c.Network.clients.Close()
+		time.Sleep(discardTime)
+	})
+	c.Cluster = harness.PrepareOn(platform{c}, t, dir, n, args...)
 	return c
 }
 

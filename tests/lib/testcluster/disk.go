@@ -3,7 +3,6 @@ package testcluster
 import (
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"strings"
@@ -52,62 +51,32 @@ func (m *machine) syncTime() time.Duration {
 	return d
 }
 
-// Lock counts a store as open until it releases the lock of its directory.
-func (d disk) Lock(path string) (io.Closer, error) {
-	lock, err := d.FS.Lock(path)
-	if err != nil {
-		return nil, err
-	}
-	d.p.openStores.Add(1)
-	return storeLock{lock, d.p}, nil
+// mount is a process's path to its data directory. Goroutines cannot be killed, so a dead server has to shut down, which
+// takes time and changes files. The path is a symbolic link, so that those changes can be diverted.
+type mount struct{ dir, link string }
+
+func newMount(dir string, process int) (mount, error) {
+	m := mount{dir: dir, link: fmt.Sprintf("%s.process%d", dir, process)}
+	return m, errors.Join(os.MkdirAll(dir, 0o700), os.Symlink(dir, m.link))
 }
 
-type storeLock struct {
-	io.Closer
-	p *process
-}
-
-func (l storeLock) Close() error {
-	defer l.p.openStores.Add(-1)
-	return l.Closer.Close()
-}
-
-// awaitClosedStores waits for the rest of the shutdown, which continues after server.Run if a store has failed. A store
-// that is stuck never closes, so the wait has a limit.
-func (p *process) awaitClosedStores() {
-	for deadline := time.Now().Add(time.Minute); p.openStores.Load() > 0 && time.Now().Before(deadline); {
-		time.Sleep(tick)
-	}
-}
-
-// diskImage is a copy of a data directory.
-type diskImage struct{ original, copy string }
-
-// takeImage copies the data directory as a crash would leave it. No goroutine of the process may be running.
-func (p *process) takeImage() diskImage {
-	image := diskImage{p.cfg.DataDir, p.cfg.DataDir + ".crashed"}
-	must(os.MkdirAll(image.original, 0o700))
-	must(os.Mkdir(image.copy, 0o700))
-	must(os.CopyFS(image.copy, os.DirFS(image.original)))
-	p.m.mu.Lock()
-	losesUnsynced := p.losesUnsynced
-	p.m.mu.Unlock()
-	if losesUnsynced {
-		for path, length := range p.files.Unsynced() {
-			err := os.Truncate(image.copy+strings.TrimPrefix(path, image.original), length)
-			if !errors.Is(err, fs.ErrNotExist) { // a repair sets whole stores aside
-				must(err)
-			}
+// detach replaces the data directory with a copy, and leaves the original files to the process. It truncates the copies
+// of the files in lengths, which are named by their paths in the mount. No goroutine of the process may be running.
+func (m mount) detach(lengths map[string]int64) {
+	must(os.Remove(m.link))
+	must(os.Rename(m.dir, m.link))
+	must(os.Mkdir(m.dir, 0o700))
+	must(os.CopyFS(m.dir, os.DirFS(m.link)))
+	for path, length := range lengths {
+		err := os.Truncate(m.resolve(path), length)
+		if !errors.Is(err, fs.ErrNotExist) { // a repair sets whole stores aside
+			must(err)
 		}
 	}
-	return image
 }
 
-// restore puts the copy in the place of the original.
-func (i diskImage) restore() {
-	must(os.RemoveAll(i.original))
-	must(os.Rename(i.copy, i.original))
-}
+// resolve replaces the mount's path in a text with that of the data directory.
+func (m mount) resolve(text string) string { return strings.ReplaceAll(text, m.link, m.dir) }
 
 // must panics after an error of the simulation itself, because only the test's goroutine could call t.Fatal.
 func must(err error) {

@@ -16,12 +16,12 @@
 // Computation takes no time. Messages and syncs do, so a client that runs statements in a loop lets time pass. Its cost is
 // still that of its statements: limit a workload by their number, let it sleep, or call Network.SetClientRoundTrip.
 //
-// Data directories are real, but nothing waits for the stores' files to reach the disk. A crash takes an image of the
-// directory at one instant, discards the node, and then puts the image in its place. Files elsewhere, such as a backup,
-// are not part of the image. A stalled or failing disk affects the stores' durable commits (see storage.SyncGate).
+// Data directories are real, but nothing waits for the stores' files to reach the disk. A crash takes no time, and
+// leaves the directory as it was at that instant. The dead node can still finish or remove a file elsewhere, such as one
+// of a backup. A stalled or failing disk affects the stores' durable commits (see storage.SyncGate).
 //
 // A suspended node neither communicates nor syncs, but its timers keep running. Plugins, memory limits, jumps of the
-// system clock and clients in other processes need package harness.
+// system clock, damaged table files and clients in other processes need package harness.
 //
 // # Rules
 //

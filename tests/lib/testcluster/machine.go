@@ -35,12 +35,16 @@ func (m *machine) Launch(args []string, output *os.File) (harness.Process, error
 	if err != nil {
 		return nil, err
 	}
-	p := newProcess(m, cfg, output)
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.process = p
-	go p.supervise()
-	return p, nil
+	mount, err := newMount(cfg.DataDir, int(m.cluster.launches.Add(1)))
+	if err != nil {
+		return nil, err
+	}
+	cfg.DataDir = mount.link
+	m.process = newProcess(m, cfg, mount, output)
+	go m.process.supervise()
+	return m.process, nil
 }
 
 func (m *machine) Dial(ctx context.Context, network, address string) (net.Conn, error) {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"sync"
-	"sync/atomic"
 	"syscall"
 
 	"github.com/ssmr/ssmr/configs"
@@ -23,7 +22,7 @@ type processState int
 const (
 	running   processState = iota
 	suspended              // its network calls, syncs and steps block
-	crashing               // like suspended, until the image of its data directory is taken
+	crashing               // like suspended, until its data directory is detached
 	dead                   // its network calls and syncs fail, so that its goroutines end without any effect
 )
 
@@ -31,11 +30,10 @@ const (
 type process struct {
 	m      *machine
 	cfg    *configs.Config
+	mount  mount
 	output *os.File
 	host   *memnet.Host
 	files  *storagetest.PageCache
-
-	openStores atomic.Int32
 
 	terminate  func() // closes terminated, once
 	terminated chan struct{}
@@ -49,9 +47,9 @@ type process struct {
 	server        *server.Node // nil while it starts
 }
 
-func newProcess(m *machine, cfg *configs.Config, output *os.File) *process {
+func newProcess(m *machine, cfg *configs.Config, mount mount, output *os.File) *process {
 	p := &process{
-		m: m, cfg: cfg, output: output, host: m.cluster.Network.packets.Host(m.name), files: storagetest.NewPageCache(),
+		m: m, cfg: cfg, mount: mount, output: output, host: m.cluster.Network.packets.Host(m.name), files: storagetest.NewPageCache(),
 		terminated: make(chan struct{}), crashed: make(chan struct{}), exited: make(chan struct{}),
 	}
 	p.terminate = sync.OnceFunc(func() { close(p.terminated) })
@@ -105,46 +103,49 @@ func (p *process) isFrozen() bool { return p.state == suspended || p.state == cr
 
 // supervise runs the server until it exits or crashes.
 func (p *process) supervise() {
-	defer close(p.exited)
 	ctx, discard := context.WithCancel(context.Background())
 	defer discard()
 	ended := make(chan int, 1)
 	go func() { ended <- p.serve(ctx) }()
 	select {
-	case p.exitCode = <-ended:
-		p.die()
-		p.awaitClosedStores()
-		return
+	case p.exitCode = <-ended: // after a failure, the stores may still be open
 	case <-p.crashed:
 		p.exitCode = -1
 	}
-	// Goroutines cannot be killed, so the server has to shut down, which changes its files. The image is therefore taken
-	// before the server can notice the crash, and replaces the files after the server has closed them.
-	var image diskImage
-	atomically(func() { image = p.takeImage() })
-	p.die()
-	discard()
-	<-ended
-	p.awaitClosedStores()
-	image.restore()
-}
-
-func (p *process) die() {
-	_ = p.output.Close() // first, so that the log has no reaction to the death
+	// The files and the log are detached first, so that they show no reaction to the death.
+	atomically(func() { p.mount.detach(p.lostData()) })
+	_ = p.output.Close()
 	p.m.mu.Lock()
 	defer p.m.mu.Unlock()
 	p.setState(dead)
+	close(p.exited)
+}
+
+// lostData returns the lengths to which the death of the process shortens files.
+func (p *process) lostData() map[string]int64 {
+	p.m.mu.Lock()
+	defer p.m.mu.Unlock()
+	if !p.losesUnsynced {
+		return nil
+	}
+	return p.files.Unsynced()
+}
+
+// Write appends to the node's log.
+func (p *process) Write(text []byte) (int, error) {
+	_, err := p.output.WriteString(p.mount.resolve(string(text)))
+	return len(text), err
 }
 
 // serve does what the program ssmr-server does, and returns its exit code.
 func (p *process) serve(ctx context.Context) int {
-	cfg := server.Config{Config: *p.cfg, Logger: server.NewLogger(p.output, p.cfg.Log), Env: server.Environment{
+	cfg := server.Config{Config: *p.cfg, Logger: server.NewLogger(p, p.cfg.Log), Env: server.Environment{
 		Listen: p.host.Listen, Dial: p.host.Dial, FS: disk{p.files, p}, ClockSkew: p.m.clockSkew, CrashPoints: p.pass,
 		CPULoad: func() float64 { return 0 }, SharedHeap: true,
 	}}
 	for {
 		err := server.Run(ctx, cfg, p.terminated, func(n *server.Node) {
-			fmt.Fprint(p.output, n.Greeting())
+			fmt.Fprint(p, n.Greeting())
 			p.setServer(n)
 		})
 		p.setServer(nil)
@@ -152,7 +153,7 @@ func (p *process) serve(ctx context.Context) int {
 		case err == nil:
 			return 0
 		case !errors.Is(err, datadir.ErrRestart):
-			fmt.Fprintln(p.output, "ssmr-server:", err)
+			fmt.Fprintln(p, "ssmr-server:", err)
 			return 1
 		}
 	}
@@ -188,7 +189,7 @@ func (p *process) passCrashPoint(point crashpoint.Point) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if p.state == running && m.crashPoint.Pass(point) {
-		fmt.Fprintln(p.output, "fault: crash point", point)
+		fmt.Fprintln(p, "fault: crash point", point)
 		if m.crashAction == "stop" {
 			p.setState(suspended)
 		} else {
