@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/security/auth"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 )
 
 // A flood of silent connections does not lock out other clients. The oldest silent connections are closed first.
@@ -66,10 +67,12 @@ func (l lines) Write(b []byte) (int, error) {
 }
 
 // A client that takes too long to authenticate gets a FATAL error, and the timeout is logged.
-func TestSlowLogin(t *testing.T) {
+func TestSlowLogin(t *testing.T) { bubble.Test(t, testSlowLogin) }
+
+func testSlowLogin(t *testing.T) {
 	logged := make(lines, 10)
-	_, _, addr := start(t, Config{StartupTimeout: 200 * time.Millisecond, Access: passwords{}, Audit: slog.New(slog.NewTextHandler(logged, nil))})
-	p := dial(t, addr)
+	_, connect := startInMemory(t, Config{StartupTimeout: 200 * time.Millisecond, Access: passwords{}, Audit: slog.New(slog.NewTextHandler(logged, nil))})
+	p := connect()
 	if _, err := p.conn.Write(packet(3<<16, "user\x00me\x00\x00")); err != nil {
 		t.Fatal(err)
 	}

@@ -12,11 +12,13 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/jackc/pgproto3/v2"
 
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 )
 
@@ -248,22 +250,18 @@ func TestPanicClosesOnlyItsConnection(t *testing.T) {
 }
 
 // The server does not buffer results for a client that does not read them, and other clients are not blocked.
-func TestSlowReaderDoesNotBlockOthers(t *testing.T) {
-	_, backend, addr := start(t, Config{})
-	slow, other := dial(t, addr), dial(t, addr)
+func TestSlowReaderDoesNotBlockOthers(t *testing.T) { bubble.Test(t, testSlowReaderDoesNotBlockOthers) }
+
+func testSlowReaderDoesNotBlockOthers(t *testing.T) {
+	backend, connect := startInMemory(t, Config{})
+	slow, other := connect(), connect()
 	slow.login()
 	other.login()
 	const rows = 50_000_000
 	slow.send(&pgproto3.Query{String: "rows 50000000"})
-	var last int64 = -1
-	for deadline := time.Now().Add(60 * time.Second); ; time.Sleep(100 * time.Millisecond) {
-		now := backend.sent.Load()
-		if now > 0 && now == last {
-			break // the socket buffer is full and the statement is blocked
-		}
-		if last = now; time.Now().After(deadline) || now == rows {
-			t.Fatalf("%d rows were sent to a client that is not reading", now)
-		}
+	synctest.Wait()
+	if sent := backend.sent.Load(); sent == 0 || sent == rows {
+		t.Fatalf("%d rows were sent to a client that is not reading", sent)
 	}
 	other.send(&pgproto3.Query{String: "insert"})
 	if got := other.until(1); got != "C(INSERT 0 1) ZI" {

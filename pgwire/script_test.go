@@ -19,6 +19,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/session"
+	"github.com/ssmr/ssmr/internal/testhooks/memnet"
 )
 
 // scripted is a fake backend whose statements are keywords: "rows N", "insert", "fail", "internal", "wait", "echo"
@@ -222,12 +223,30 @@ func (s *scriptedSession) Close()                            { s.backend.closed.
 // start runs a server with the scripted backend on loopback.
 func start(t testing.TB, cfg Config) (*Server, *scripted, string) {
 	t.Helper()
-	backend := &scripted{}
-	srv, err := New(cfg, backend)
+	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	srv, backend := startOn(t, cfg, l)
+	return srv, backend, l.Addr().String()
+}
+
+// startInMemory is like start, for tests in virtual time.
+func startInMemory(t testing.TB, cfg Config) (_ *scripted, connect func() *peer) {
+	t.Helper()
+	host := memnet.New().Host("local")
+	l, err := host.Listen("127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, backend := startOn(t, cfg, l)
+	return backend, func() *peer { return dialWith(t, host.Dial, l.Addr().String()) }
+}
+
+func startOn(t testing.TB, cfg Config, l net.Listener) (*Server, *scripted) {
+	t.Helper()
+	backend := &scripted{}
+	srv, err := New(cfg, backend)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -241,7 +260,7 @@ func start(t testing.TB, cfg Config) (*Server, *scripted, string) {
 			t.Errorf("Serve returned %v", err)
 		}
 	})
-	return srv, backend, l.Addr().String()
+	return srv, backend
 }
 
 // peer is the client's side of a connection.
@@ -253,7 +272,12 @@ type peer struct {
 
 func dial(t testing.TB, addr string) *peer {
 	t.Helper()
-	conn, err := net.Dial("tcp", addr)
+	return dialWith(t, new(net.Dialer).DialContext, addr)
+}
+
+func dialWith(t testing.TB, dial func(context.Context, string, string) (net.Conn, error), addr string) *peer {
+	t.Helper()
+	conn, err := dial(t.Context(), "tcp", addr)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/lib/socket"
 	"github.com/ssmr/ssmr/internal/resource/timeslice"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 )
 
 // A client that waits for each response never waits for a time slice. If a client sends so fast that there is
@@ -74,7 +75,9 @@ func TestTimeSlices(t *testing.T) {
 
 // Time that a statement spends waiting, for example for the disk, is not computation. The next message therefore
 // does not wait for a time slice.
-func TestTimeSlicesExcludeWaiting(t *testing.T) {
+func TestTimeSlicesExcludeWaiting(t *testing.T) { bubble.Test(t, testTimeSlicesExcludeWaiting) }
+
+func testTimeSlicesExcludeWaiting(t *testing.T) {
 	r := newMessageReader(bytes.NewReader(bytes.Repeat([]byte{'H', 0, 0, 0, 4}, 3)), 1<<10, nil)
 	r.timeSlices = new(timeslice.Scheduler) // never grants a second time slice
 	done := make(chan error)

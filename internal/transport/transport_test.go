@@ -16,19 +16,32 @@ import (
 
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
+	"github.com/ssmr/ssmr/internal/testhooks/memnet"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 )
 
 // pair starts two transports, a and b, that are each other's peers.
 func pair(t testing.TB) (a, b *Transport) {
 	t.Helper()
-	la, lb := listen(t), listen(t)
+	return pairOn(t, listen(t), listen(t), nil)
+}
+
+// pairInMemory is like pair, for tests in virtual time.
+func pairInMemory(t testing.TB) (a, b *Transport) {
+	t.Helper()
+	host := memnet.New().Host("local")
+	return pairOn(t, listenInMemory(t, host), listenInMemory(t, host), host.Dial)
+}
+
+func pairOn(t testing.TB, la, lb net.Listener, dial func(context.Context, string, string) (net.Conn, error)) (a, b *Transport) {
+	t.Helper()
 	peers := map[object.NodeID]string{"a": la.Addr().String(), "b": lb.Addr().String()}
-	a, err := Listen(la, Config{Node: "a", Cluster: "test", Peers: peers})
+	a, err := Listen(la, Config{Node: "a", Cluster: "test", Peers: peers, Dial: dial})
 	if err != nil {
 		t.Fatal(err)
 	}
-	b, err = Listen(lb, Config{Node: "b", Cluster: "test", Peers: peers})
+	b, err = Listen(lb, Config{Node: "b", Cluster: "test", Peers: peers, Dial: dial})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -39,6 +52,15 @@ func pair(t testing.TB) (a, b *Transport) {
 func listen(t testing.TB) net.Listener {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return l
+}
+
+func listenInMemory(t testing.TB, host *memnet.Host) net.Listener {
+	t.Helper()
+	l, err := host.Listen("127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -131,8 +153,10 @@ func (c lateContext) Deadline() (time.Time, bool) { return c.deadline, true }
 
 // If the peer notices the expired deadline before the caller does, the call still fails with the error of the
 // caller's context and is not retried.
-func TestCallDeadlineExceeded(t *testing.T) {
-	a, b := pair(t)
+func TestCallDeadlineExceeded(t *testing.T) { bubble.Test(t, testCallDeadlineExceeded) }
+
+func testCallDeadlineExceeded(t *testing.T) {
+	a, b := pairInMemory(t)
 	b.Handle(1, func(ctx context.Context, _ object.NodeID, _ []byte) ([]byte, error) {
 		<-ctx.Done()
 		return nil, ctx.Err()
@@ -276,11 +300,14 @@ func bufioReader(b []byte) *bufio.Reader { return bufio.NewReader(bytes.NewReade
 
 // A peer that accepts connections but never responds, like a suspended process, must not block Close, or block
 // callers after their context ends.
-func TestUnresponsivePeer(t *testing.T) {
-	silent := listen(t)
+func TestUnresponsivePeer(t *testing.T) { bubble.Test(t, testUnresponsivePeer) }
+
+func testUnresponsivePeer(t *testing.T) {
+	host := memnet.New().Host("local")
+	silent := listenInMemory(t, host)
 	defer silent.Close()
-	l := listen(t)
-	a, err := Listen(l, Config{Node: "a", Cluster: "test", Peers: map[object.NodeID]string{
+	l := listenInMemory(t, host)
+	a, err := Listen(l, Config{Node: "a", Cluster: "test", Dial: host.Dial, Peers: map[object.NodeID]string{
 		"a": l.Addr().String(), "b": silent.Addr().String(),
 	}})
 	if err != nil {
@@ -295,21 +322,21 @@ func TestUnresponsivePeer(t *testing.T) {
 			if _, err := a.Call(ctx, "b", 1, nil); !errors.Is(err, ErrUnreachable) {
 				t.Errorf("got %v, want ErrUnreachable", err)
 			}
-			if took := time.Since(start); took > dialTimeout {
+			if took := time.Since(start); took != 50*time.Millisecond {
 				t.Errorf("a call with a 50 ms timeout took %s", took)
 			}
 		})
 	}
 	wg.Wait()
 	// The same applies to an incoming connection that sends nothing.
-	conn, err := net.Dial("tcp", a.Addr().String())
+	conn, err := host.Dial(t.Context(), "tcp", a.Addr().String())
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer conn.Close()
 	start := time.Now()
 	a.Close()
-	if took := time.Since(start); took > handshakeTimeout/2 {
+	if took := time.Since(start); took > 0 {
 		t.Errorf("Close took %s", took)
 	}
 	if _, err := a.Call(context.Background(), "b", 1, nil); !errors.Is(err, ErrClosed) {
@@ -318,8 +345,10 @@ func TestUnresponsivePeer(t *testing.T) {
 }
 
 // The connection remains usable after a handler calls runtime.Goexit.
-func TestHandlerCallsGoexit(t *testing.T) {
-	a, b := pair(t)
+func TestHandlerCallsGoexit(t *testing.T) { bubble.Test(t, testHandlerCallsGoexit) }
+
+func testHandlerCallsGoexit(t *testing.T) {
+	a, b := pairInMemory(t)
 	b.Handle(1, func(context.Context, object.NodeID, []byte) ([]byte, error) { runtime.Goexit(); return nil, nil })
 	b.Handle(2, echo)
 	ctx, cancel := context.WithTimeout(context.Background(), 100*time.Millisecond)

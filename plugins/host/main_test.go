@@ -44,10 +44,10 @@ func behave(how string) {
 	case "ends":
 		os.Exit(3)
 	case "silent":
-		select {}
+		time.Sleep(time.Hour) // without cgo, the runtime would end an empty select as a deadlock
 	case "babbles":
 		fmt.Println("hello, I am not a plugin")
-		select {}
+		time.Sleep(time.Hour)
 	case "together":
 		asked.Add(atOnce)
 	case "garbage":
@@ -110,12 +110,8 @@ func (p *policy) Replace(ctx context.Context, b *placement.Batch) ([]placement.P
 	return p.Place(ctx, b)
 }
 
-const (
-	// slowTime is how long the plugin takes to answer a request with the hint "slow".
-	slowTime = 200 * time.Millisecond
-	// atOnce is the number of concurrent requests that the plugin "together" waits for before it responds.
-	atOnce = 2 * maxIdleStreams
-)
+// atOnce is the number of concurrent requests that the plugin "together" waits for before it responds.
+const atOnce = 2 * maxIdleStreams
 
 var asked sync.WaitGroup // counts down the requests to the plugin "together"
 
@@ -127,7 +123,7 @@ func (p *policy) Place(_ context.Context, b *placement.Batch) ([]placement.Place
 	if p.how == "hinted" {
 		switch b.Hint {
 		case "slow":
-			time.Sleep(slowTime)
+			time.Sleep(time.Hour)
 		case "refuse":
 			return nil, fmt.Errorf("not today")
 		case "short":
@@ -202,5 +198,5 @@ func hostUntilKilled(dir string) {
 		return
 	}
 	fmt.Println("pid", p.Status().PID)
-	select {}
+	time.Sleep(time.Hour)
 }

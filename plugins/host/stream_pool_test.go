@@ -66,7 +66,7 @@ func TestStreamClosesOnFailure(t *testing.T) {
 		b.Hint = hint
 		ctx, cancel := context.WithCancel(context.Background())
 		if hint == "slow" {
-			time.AfterFunc(slowTime/10, cancel)
+			time.AfterFunc(20*time.Millisecond, cancel)
 		}
 		if _, err := p.Place(ctx, b); err == nil || (hint == "refuse") != errors.Is(err, ErrRejected) || (hint == "slow") != errors.Is(err, context.Canceled) {
 			t.Errorf("%s: error %v", hint, err)

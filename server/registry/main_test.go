@@ -107,7 +107,7 @@ func (p *policy) Version() string { return p.version }
 
 func (p *policy) Initialize(options placement.Options) error {
 	if _, ok := options["hang"]; ok {
-		time.Sleep(time.Minute)
+		time.Sleep(time.Hour)
 	}
 	if v, ok := options["bad"]; ok {
 		return &placement.OptionError{Option: "bad", Value: v, Allowed: "nothing"}
@@ -117,7 +117,7 @@ func (p *policy) Initialize(options placement.Options) error {
 
 func (p *policy) Configure(options placement.Options, _ placement.Table) (placement.Policy, error) {
 	if _, ok := options["remote.hang"]; ok {
-		time.Sleep(time.Minute)
+		time.Sleep(time.Hour)
 	}
 	if marker, ok := options["remote.crash"]; ok && os.Mkdir(marker, 0o700) == nil { // only the first call crashes
 		os.Exit(1)
@@ -152,7 +152,7 @@ func (p *policy) Place(ctx context.Context, b *placement.Batch) ([]placement.Pla
 		return nil, errors.New("not today")
 	case "hang":
 		<-ctx.Done()
-		time.Sleep(time.Minute)
+		time.Sleep(time.Hour)
 	case "none":
 		out[0].Partition = 0
 	case "unknown":

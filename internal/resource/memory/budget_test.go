@@ -60,7 +60,9 @@ func TestAccountsReleaseEverything(t *testing.T) {
 }
 
 // Many accounts of one owner cannot exhaust the budget, so other owners can still reserve memory.
-func TestOneOwnerCannotExhaustBudget(t *testing.T) {
+func TestOneOwnerCannotExhaustBudget(t *testing.T) { bubble.Test(t, testOneOwnerCannotExhaustBudget) }
+
+func testOneOwnerCannotExhaustBudget(t *testing.T) {
 	b := New(Config{Bytes: 80 * mega, Timeout: time.Millisecond})
 	ctx := context.Background()
 	var flood []*Reservation
@@ -112,7 +114,9 @@ func TestNilBudgetIsUnlimited(t *testing.T) {
 
 // One account can reserve at most half of the budget, and further accounts get less. Small reservations succeed
 // regardless of how much other accounts hold.
-func TestAccountQuotas(t *testing.T) {
+func TestAccountQuotas(t *testing.T) { bubble.Test(t, testAccountQuotas) }
+
+func testAccountQuotas(t *testing.T) {
 	b := New(Config{Bytes: 80 * mega, Timeout: time.Millisecond})
 	ctx := context.Background()
 	first := holding(t, b, 35*mega)
@@ -124,7 +128,9 @@ func TestAccountQuotas(t *testing.T) {
 	}
 }
 
-func TestForceAddIsCharged(t *testing.T) {
+func TestForceAddIsCharged(t *testing.T) { bubble.Test(t, testForceAddIsCharged) }
+
+func testForceAddIsCharged(t *testing.T) {
 	b := New(Config{Bytes: 80 * mega, Timeout: time.Millisecond})
 	h := holding(t, b, mega)
 	h.ForceAdd(100 * mega)
@@ -173,7 +179,9 @@ func testWaitForMemoryEnds(t *testing.T) {
 
 // If two accounts hold memory and both need more than is free, they must not both wait, because that would
 // deadlock. The second one fails, and the first gets the memory that the second releases.
-func TestWaitingAccountsDoNotDeadlock(t *testing.T) {
+func TestWaitingAccountsDoNotDeadlock(t *testing.T) { bubble.Test(t, testWaitingAccountsDoNotDeadlock) }
+
+func testWaitingAccountsDoNotDeadlock(t *testing.T) {
 	b := New(Config{Bytes: 80 * mega, Timeout: time.Hour})
 	var all sync.WaitGroup
 	served := make(chan bool, 2)
@@ -191,7 +199,9 @@ func TestWaitingAccountsDoNotDeadlock(t *testing.T) {
 }
 
 // Many accounts compete for memory at random. All of them must finish, and no memory may remain reserved.
-func TestCompetingAccounts(t *testing.T) {
+func TestCompetingAccounts(t *testing.T) { bubble.Test(t, testCompetingAccounts) }
+
+func testCompetingAccounts(t *testing.T) {
 	b := New(Config{Bytes: 40 * mega, Timeout: 50 * time.Millisecond})
 	var all sync.WaitGroup
 	for i := range 16 {
@@ -221,6 +231,10 @@ func TestCompetingAccounts(t *testing.T) {
 
 // Reservations for spillable data leave some of the account's limit for data that must stay in memory.
 func TestSpillableReservationsLeaveHeadroom(t *testing.T) {
+	bubble.Test(t, testSpillableReservationsLeaveHeadroom)
+}
+
+func testSpillableReservationsLeaveHeadroom(t *testing.T) {
 	b := New(Config{Bytes: 80 * mega, Timeout: time.Millisecond})
 	h := Reservation{Account: b.Open()}
 	for h.TrySpillable(mega) {
