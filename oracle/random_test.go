@@ -12,13 +12,14 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/testhooks/effort"
 	"github.com/ssmr/ssmr/oracle/locationcache"
 	"github.com/ssmr/ssmr/oracle/state"
 )
 
 var (
 	randomSeed = flag.Uint64("random.seed", 0, "run only this seed; 0 runs many")
-	randomRuns = flag.Uint64("random.runs", 150, "how many seeds to run")
+	randomRuns = flag.Uint64("random.runs", effort.Pick[uint64](15, 150), "how many seeds to run")
 )
 
 // TestSingleOwnerUnderRandomInterleavings interleaves random steps: commands from two nodes with stale caches, moves, releases,

@@ -17,6 +17,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/testhooks/bubble"
+	"github.com/ssmr/ssmr/internal/testhooks/effort"
 )
 
 // slowly returns a condition that is always true but slow to evaluate.
@@ -46,10 +47,7 @@ func testBlackAndWhite(t *testing.T, groups layout) {
 	nodes := newClusterIn(t, 1, 2, groups, nil)
 	c := nodes[0].client
 	fill(t, c, 2, 4)
-	rounds := 30
-	if testing.Short() {
-		rounds = 5
-	}
+	rounds := effort.Pick(5, 30)
 	for round := range rounds {
 		for p := 1; p <= 2; p++ {
 			for i := range 4 {
@@ -262,14 +260,13 @@ func testStagedStatementsSurviveLeadershipTransfer(t *testing.T) {
 	all := costly(0)
 	all.Targets, all.Spans = nil, scanRead().Spans
 	part := command.TransactionPart{Writes: []*command.Write{all}}
-	statements := 100
-	if testing.Short() {
-		statements = 10
-	}
+	statements := effort.Pick(10, 100)
+	var shortest time.Duration // the transfers are spread over the duration of a statement
 	for i := range statements {
 		var transferLeadership sync.WaitGroup
+		began, delay := time.Now(), shortest*time.Duration(i)/time.Duration(statements)
 		transferLeadership.Go(func() {
-			time.Sleep(time.Duration(i) * 10 * time.Millisecond / time.Duration(statements))
+			time.Sleep(delay)
 			for _, n := range nodes {
 				if g := n.host.RaftGroup(apart(1)); g.IsLeader() {
 					_ = g.TransferLeadership(ctx, "")
@@ -278,6 +275,9 @@ func testStagedStatementsSurviveLeadershipTransfer(t *testing.T) {
 			}
 		})
 		votes, err := c.Transact(ctx, &command.Transaction{Parts: []command.ParticipantPart{{Partition: 1, Part: part}, {Partition: 2, Part: part}}})
+		if took := time.Since(began); i == 0 || took < shortest {
+			shortest = took
+		}
 		transferLeadership.Wait()
 		if err != nil && pgerror.As(err).Code != pgerror.StatementCompletionUnknown || slices.ContainsFunc(votes, notYes) {
 			t.Fatalf("statement %d: %+v, %v", i, votes, err)

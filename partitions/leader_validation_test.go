@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/testhooks/bubble"
+	"github.com/ssmr/ssmr/internal/testhooks/effort"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/partitions/state"
 )
@@ -51,7 +52,7 @@ func TestLargeReadSetsAreSerializable(t *testing.T) {
 		var clients sync.WaitGroup
 		for i := range 6 {
 			clients.Go(func() {
-				for c, done := nodes[i%3].client, 0; done < 10 && !t.Failed(); {
+				for c, done := nodes[i%3].client, 0; done < effort.Pick(3, 10) && !t.Failed(); {
 					x, greatest := readMany(t, c)
 					e := &x.Parts[i%2].Part.Effects[i]
 					e.Kind, e.Row = command.EffectPut, rowOf(1000*(1+i%2)+i, greatest+1)

@@ -12,6 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/testhooks/bubble"
+	"github.com/ssmr/ssmr/internal/testhooks/effort"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 )
 
@@ -215,7 +216,7 @@ func TestSnapshotsKeepRealTimeOrder(t *testing.T) {
 		written := 0
 		wg.Go(func() {
 			defer cancel()
-			for i := range 500 {
+			for i := range effort.Pick(150, 1500) {
 				p := i%3 + 1
 				if r, err := nodes[i%2].client.Write(testContext(t), object.PartitionID(p), addTo(1000*p, 1)); err != nil || r.Affected != 1 {
 					t.Errorf("%v %+v", err, r)

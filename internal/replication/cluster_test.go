@@ -168,8 +168,8 @@ func newTestCluster(t testing.TB, nodes int, config func(object.NodeID, *Config)
 	return c
 }
 
-// newStableLeaderCluster returns a cluster with timeouts long enough that its first leader stays in office even on a busy
-// machine.
+// newStableLeaderCluster returns a cluster with timeouts long enough that its first leader stays in office during short
+// faults.
 func newStableLeaderCluster(t testing.TB, config func(object.NodeID, *Config)) *testCluster {
 	c := newTestCluster(t, 3, func(id object.NodeID, cfg *Config) {
 		cfg.Timing.Heartbeat = 5 * testHeartbeat

@@ -16,6 +16,7 @@ import (
 	"github.com/ssmr/ssmr/internal/storage"
 	"github.com/ssmr/ssmr/internal/storage/storagetest"
 	"github.com/ssmr/ssmr/internal/testhooks/bubble"
+	"github.com/ssmr/ssmr/internal/testhooks/effort"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/internal/transport"
 )
@@ -343,7 +344,7 @@ func testCatchUpUnderLoad(t *testing.T) {
 		})
 	}
 	poll.Until(t, "the log to advance", func() bool { return leader.group.Status().FirstIndex > 200 })
-	for range 3 {
+	for range effort.Pick(1, 3) {
 		behind = c.start(behind.id)
 		at := leader.group.AppliedIndex()
 		poll.Until(t, "catching up", func() bool { return behind.group.AppliedIndex() >= at })

@@ -12,6 +12,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/storage"
 	"github.com/ssmr/ssmr/internal/storage/storagetest"
+	"github.com/ssmr/ssmr/internal/testhooks/effort"
 )
 
 const (
@@ -207,7 +208,7 @@ func TestPowerFailureIsNotDamage(t *testing.T) {
 		disk := storagetest.NewDisk()
 		opts := damageOptions(disk, forLog)
 		opts.MustExist = false
-		for seed := range uint64(30) {
+		for seed := range uint64(effort.Pick(8, 30)) {
 			s, err := storage.Open("dir", opts)
 			if err != nil {
 				t.Fatalf("log store %t, after power failure %d: %v", forLog, seed, err)

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/ssmr/ssmr/internal/testhooks/effort"
 	"github.com/ssmr/ssmr/internal/testhooks/testrand"
 )
 
@@ -151,7 +152,7 @@ func TestEmptyRangesAgainstModel(t *testing.T) {
 		keys map[int]bool
 	}
 	views := []view{{q, map[int]bool{}}}
-	for range 3000 {
+	for range effort.Pick(1000, 3000) {
 		from := r.IntN(size)
 		switch to, action := min(size, from+1+r.IntN(1<<r.IntN(10))), r.IntN(20); {
 		case action < 5:
@@ -238,10 +239,7 @@ func TestEmptyRangesUnderConcurrentWrites(t *testing.T) {
 // ingest, delete ranges and report tombstones.
 func TestEmptyRangesDoNotChangeSnapshots(t *testing.T) {
 	const size = 600
-	rounds := 120
-	if testing.Short() {
-		rounds = 30
-	}
+	rounds := effort.Pick(30, 120)
 	seed := testrand.Seed(t)
 	q := newQueueSpace(t)
 	q.write(0, size, false)

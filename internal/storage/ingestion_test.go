@@ -12,6 +12,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/storage"
 	"github.com/ssmr/ssmr/internal/storage/storagetest"
+	"github.com/ssmr/ssmr/internal/testhooks/effort"
 )
 
 // filler fills the key ranges a, b and c through ingestions, adding 50 keys to each range per commit. The key
@@ -80,7 +81,7 @@ func (f *filler) findsAll(r storage.Reader) {
 
 // Ingested keys can be read, overwritten and deleted like other keys, both in their own batch and later.
 func TestIngestionIsTransparent(t *testing.T) {
-	for seed := range uint64(33) {
+	for seed := range uint64(effort.Pick(11, 33)) {
 		random, disk := rand.New(rand.NewPCG(seed, 0)), storagetest.NewDisk()
 		s := open(t, disk)
 		f := newFiller(t, s)

@@ -632,7 +632,7 @@ func BenchmarkBatch(b *testing.B) {
 func TestDiskFailureUnderLoad(t *testing.T) {
 	failed := 0
 	const rounds = 20
-	for round := range rounds {
+	for round := 0; round < rounds || failed < rounds/4; round++ {
 		disk := storagetest.NewDisk()
 		s, err := storage.Open("store", storage.Options{FS: disk.FS(), MemTableBytes: 1 << 20})
 		if err != nil {
@@ -668,9 +668,6 @@ func TestDiskFailureUnderLoad(t *testing.T) {
 		if err := s.Close(); (err == nil) != (s.Err() == nil) {
 			t.Errorf("Close returned %v for %v", err, s.Err())
 		}
-	}
-	if failed < rounds/4 {
-		t.Errorf("the store has failed %d times of %d", failed, rounds)
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/storage"
 	"github.com/ssmr/ssmr/internal/storage/storagetest"
+	"github.com/ssmr/ssmr/internal/testhooks/effort"
 )
 
 // history records the expected content of a space after each commit. The key "n" stores the number of the commit.
@@ -232,7 +233,7 @@ func TestReadersSeeWholeCommits(t *testing.T) {
 	})
 	random := rand.New(rand.NewPCG(seed, 0))
 	key := func() string { return fmt.Sprintf("k%02d", random.IntN(100)) }
-	for range 1500 {
+	for range effort.Pick(500, 1500) {
 		h.commit(random, key)
 	}
 	close(stop)

@@ -10,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/testhooks/effort"
 	"github.com/ssmr/ssmr/oracle/codec"
 )
 
@@ -103,7 +104,7 @@ func someKey(t *testing.T, random *rand.Rand) []byte {
 
 // Each ID has its own slot in a directory page, even if keys differ in length.
 func TestDirectoryPageSlots(t *testing.T) {
-	for seed := range uint64(60) {
+	for seed := range uint64(effort.Pick(10, 60)) {
 		w, random := newWorld(t), newRand(seed)
 		table := w.directoryID().Table()
 		columns := 1 + random.IntN(2)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/testhooks/effort"
 )
 
 // play simulates three nodes with one Raft group, and the traffic that they send to its leader.
@@ -74,7 +75,7 @@ func (p *play) close() {
 // traffic settles on one node, leadership moves there and stays.
 func TestLocalityDoesNotFlap(t *testing.T) {
 	const seed = 1 // fixed, so that failures are reproducible
-	for round := range uint64(30) {
+	for round := range uint64(effort.Pick(5, 30)) {
 		synctest.Test(t, func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, round))
 			p := newPlay()

@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/testhooks/effort"
 	"github.com/ssmr/ssmr/partitions/state/reads"
 )
 
@@ -77,7 +78,7 @@ func TestColumnCacheMatchesRows(t *testing.T) {
 		}
 	}
 	byColumns := 0
-	for range 20 {
+	for range effort.Pick(6, 20) {
 		before := must(f.m.Pin())
 		for range rnd.IntN(6) {
 			change()

@@ -12,6 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/testhooks/effort"
 	"github.com/ssmr/ssmr/partitions/state/indexes"
 	"github.com/ssmr/ssmr/partitions/state/stored"
 )
@@ -100,7 +101,7 @@ func (f *fixture) allRows(table object.TableID, layout object.PartitionID) strin
 // partition of its slot.
 func TestSlotSplitUnderWrites(t *testing.T) {
 	count := command.EncodePushdownExpr(&command.PushdownExpr{Aggregates: []*expr.Aggregate{must(expr.NewAggregate("count", true, nil, nil, false, nil))}})
-	for seed := range uint64(6) {
+	for seed := range uint64(effort.Pick(2, 6)) {
 		rnd, s, model := rand.New(rand.NewPCG(seed, 1)), newSplit(t, 0), map[int]string{}
 		s.source.build(staticTable, indexN)
 		s.source.says("a row that is not hash-placed", create(directoryTable, 1, 1, 5), "1")

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/testhooks/effort"
 )
 
 // store is the transaction's state in one participant.
@@ -308,6 +309,7 @@ func explore(n int, ordered, gated bool, votesNo []bool) *explorer {
 // coordinator's death and concurrent recovery. Either all participants commit or none does, and the client is told
 // the true outcome.
 func TestEveryOrder(t *testing.T) {
+	quick := effort.Pick(true, false)
 	states := 0
 	for n := 1; n <= 3; n++ {
 		for no := range 1 << n {
@@ -316,8 +318,8 @@ func TestEveryOrder(t *testing.T) {
 				votesNo[i] = no>>i&1 == 1
 			}
 			for _, ordered := range []bool{false, true} {
-				if n == 3 && (no > 1 && !ordered || no > 0 && testing.Short()) {
-					continue // symmetric to another case
+				if n == 3 && (no > 1 || quick) && !ordered {
+					continue // symmetric to another case, or too slow for a quick run
 				}
 				e := explore(n, ordered, true, votesNo)
 				states += len(e.seen)

@@ -12,9 +12,10 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/testhooks/effort"
 )
 
-var histories = flag.Int("histories", 40, "number of random histories to simulate; each one's number is its seed")
+var histories = flag.Int("histories", effort.Pick(10, 40), "number of random histories to simulate; each one's number is its seed")
 
 // simulation runs the allocator against a testCluster, and checks each plan.
 type simulation struct {

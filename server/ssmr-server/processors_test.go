@@ -1,3 +1,7 @@
+//go:build long
+
+// These tests depend on the CPU time that the process gets.
+
 package main
 
 import (

@@ -15,6 +15,7 @@ import (
 var (
 	testFunction    = regexp.MustCompile(`(?m)^func ((?:Test|Fuzz|Example)\w*)\(`)
 	usesSeed        = regexp.MustCompile(`testrand\.(Seed|New)\(`)
+	picksEffort     = regexp.MustCompile(`effort\.Pick\b`)
 	startsGoroutine = regexp.MustCompile(`(?m)^\s*go \pL|\.(Go|AfterFunc)\(`)
 )
 
@@ -80,7 +81,7 @@ type selection struct {
 }
 
 func (s *selection) register(flags *flag.FlagSet) {
-	flags.StringVar(&s.tags, "tags", "", "run the tests that these comma-separated build tags add")
+	flags.StringVar(&s.tags, "tags", "", "run the tests that these comma-separated build tags add or enlarge")
 	flags.StringVar(&s.except, "except", "", "omit these space-separated directories")
 	flags.BoolVar(&s.gate, "gate", false, "run only the tests that gate.go lists")
 	flags.BoolVar(&s.skipGate, "skip-gate", false, "omit the tests that gate.go lists")
@@ -100,7 +101,9 @@ func (s selection) matches(f goFile) bool {
 	case s.tags == "":
 		return f.builtWith()
 	}
-	return f.builtWith(strings.Split(s.tags, ",")...) && !f.builtWith()
+	tags := strings.Split(s.tags, ",")
+	grows := slices.Contains(tags, "long") && picksEffort.Match(f.text)
+	return f.builtWith(tags...) && (grows || !f.builtWith())
 }
 
 // jobs returns one job for each package that has selected tests, in the order in which they should start. If dirs is not

@@ -7,6 +7,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/testhooks/effort"
 )
 
 // splitModel has three partitions that begin in one Raft group, and a transaction that has locked a row in the first.
@@ -91,7 +92,7 @@ func (m *splitModel) accepts(grants map[object.PartitionID]command.LockGrant) bo
 	return true
 }
 
-// After every sequence of up to four events, the transaction commits if all were planned, and does not if its lock was
+// After every short sequence of events, the transaction commits if all were planned, and does not if its lock was
 // interrupted. The latter also holds for a commit that has verified its grants before some of the events.
 func TestLockLossIsNoticedAfterAnySequence(t *testing.T) {
 	actions := map[string]func(*splitModel, object.PartitionID){
@@ -121,7 +122,7 @@ func TestLockLossIsNoticedAfterAnySequence(t *testing.T) {
 		if m.interrupted && (commits || slices.ContainsFunc(earlier, m.accepts)) {
 			t.Fatalf("the commit succeeds after %v", events)
 		}
-		if len(events) == 4 || testing.Short() && len(events) == 3 {
+		if len(events) == effort.Pick(3, 4) {
 			return
 		}
 		for action := range actions {

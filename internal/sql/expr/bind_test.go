@@ -10,6 +10,7 @@ import (
 	. "github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/expr/sqlfn"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/effort"
 )
 
 // A parameter's type is inferred from its first use.
@@ -125,7 +126,7 @@ func TestDepthIsBounded(t *testing.T) {
 		t.Error(err)
 	}
 	var or Expr = NewBool(false)
-	for range 10000 {
+	for range effort.Pick(MaxDepth+1, 10000) {
 		if or, err = NewOr(or, NewBool(false)); err != nil {
 			t.Fatal(err)
 		}

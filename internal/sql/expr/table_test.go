@@ -11,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr/sqlfn"
 	"github.com/ssmr/ssmr/internal/sql/expr/textfn"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/effort"
 )
 
 // samples returns sample values, including extreme ones, by type OID.
@@ -98,7 +99,7 @@ func TestFunctionsNeverPanic(t *testing.T) {
 		if !fn.Supported || fn.Name == "pg_sleep" {
 			continue
 		}
-		for range 400 {
+		for range effort.Pick(50, 400) {
 			callAtRandom(t, rnd, fn, pool)
 		}
 	}

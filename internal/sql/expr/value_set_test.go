@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	. "github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/expr/sqlfn"
+	"github.com/ssmr/ssmr/internal/testhooks/effort"
 )
 
 // IN finds exactly the values in a long list, even if an earlier evaluation was interrupted while it sorted the
@@ -65,7 +66,7 @@ func TestAnyAllReusesArrayAcrossRows(t *testing.T) {
 			lists = append(lists, datum.NewArray(datum.Int4, elems))
 		}
 		env := &Env{}
-		for i := range 5000 {
+		for i := range effort.Pick(500, 5000) {
 			list := lists[i/7%len(lists)]
 			v := datum.NewInt(rng.Int64N(2000))
 			if i%100 == 0 {
