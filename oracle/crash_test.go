@@ -243,9 +243,10 @@ func TestLeaderLostAtEveryStepOfASchemaChange(t *testing.T) {
 }
 
 // everyPartitionHas checks that all partitions have installed this version of the descriptor, and that it is not
-// fenced.
+// fenced. It first waits for the installation, which may continue after a schema change has returned.
 func (o *oracleUnderTest) everyPartitionHas(d *catalog.Table) {
 	o.t.Helper()
+	poll.Until(o.t, "the descriptors are installed", func() bool { return len(o.group.machine.InstallingJobs()) == 0 })
 	o.partitions.mu.Lock()
 	defer o.partitions.mu.Unlock()
 	for id, p := range o.partitions.all {
