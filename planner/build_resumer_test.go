@@ -8,12 +8,15 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/tests/lib/memcluster"
 )
 
 // If a node fails while it builds a unique index or a foreign key, another node resumes the build. It drops the
 // index or constraint if the rows violate it.
-func TestOrphanedBuildsAreResumed(t *testing.T) {
+func TestOrphanedBuildsAreResumed(t *testing.T) { bubble.Test(t, testOrphanedBuildsAreResumed) }
+
+func testOrphanedBuildsAreResumed(t *testing.T) {
 	w, ctx := memcluster.NewDistributed(t, 2), context.Background()
 	b := newBackend(t, w, Config{})
 	c := connect(t, b, nil)
@@ -53,6 +56,10 @@ func TestOrphanedBuildsAreResumed(t *testing.T) {
 
 // If a table was replaced by an empty one in the meantime, its builds resume on the replacement.
 func TestOrphanedBuildsResumeAfterTruncate(t *testing.T) {
+	bubble.Test(t, testOrphanedBuildsResumeAfterTruncate)
+}
+
+func testOrphanedBuildsResumeAfterTruncate(t *testing.T) {
 	j, ctx := newJobs(t, "READ COMMITTED"), context.Background()
 	c := j.connect()
 	c.do(t, "ALTER TABLE job ADD FOREIGN KEY (queue) REFERENCES queue NOT VALID, ADD FOREIGN KEY (n) REFERENCES queue NOT VALID")
@@ -82,7 +89,9 @@ func TestOrphanedBuildsResumeAfterTruncate(t *testing.T) {
 }
 
 // A panic in a resumed build fails the build, and does not crash the node.
-func TestPanicInResumedBuild(t *testing.T) {
+func TestPanicInResumedBuild(t *testing.T) { bubble.Test(t, testPanicInResumedBuild) }
+
+func testPanicInResumedBuild(t *testing.T) {
 	j, ctx := newJobs(t, "READ COMMITTED"), context.Background()
 	j.connect().do(t, "ALTER TABLE job ADD FOREIGN KEY (queue) REFERENCES queue NOT VALID")
 	table := j.world.Catalog().Relation("public", "job")
@@ -103,6 +112,10 @@ func TestPanicInResumedBuild(t *testing.T) {
 // The NOT NULL of a new primary key is not visible until the key is built. A node that resumed the build could not
 // roll it back, and another session could rely on it.
 func TestAddedKeyLeavesNothingToResume(t *testing.T) {
+	bubble.Test(t, testAddedKeyLeavesNothingToResume)
+}
+
+func testAddedKeyLeavesNothingToResume(t *testing.T) {
 	w, ctx := memcluster.NewDistributed(t, 2), context.Background()
 	c := connect(t, newBackend(t, w, Config{}), nil)
 	if err := c.query(ctx, "CREATE TABLE t (a int); INSERT INTO t VALUES (1), (1)"); err != nil {
@@ -121,7 +134,9 @@ func TestAddedKeyLeavesNothingToResume(t *testing.T) {
 }
 
 // A resumed build calls the index's functions as the table's owner, although its session belongs to a superuser.
-func TestResumedBuildRunsAsOwner(t *testing.T) {
+func TestResumedBuildRunsAsOwner(t *testing.T) { bubble.Test(t, testResumedBuildRunsAsOwner) }
+
+func testResumedBuildRunsAsOwner(t *testing.T) {
 	w, ctx := memcluster.NewDistributed(t, 2), t.Context()
 	s := openRunAsSession(t, w)
 	s.must("GRANT CREATE ON SCHEMA public TO ada", "COMMIT", "SET ROLE ada",

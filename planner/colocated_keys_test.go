@@ -4,9 +4,15 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 )
 
 func TestColocatedKeysKeepStatementsInOnePartition(t *testing.T) {
+	bubble.Test(t, testColocatedKeysKeepStatementsInOnePartition)
+}
+
+func testColocatedKeysKeepStatementsInOnePartition(t *testing.T) {
 	d := newSampledDatabase(t, Config{})
 	const grouped = " WITH ('placement.group' = 'org', 'placement.group_name' = 'orgs')"
 	for _, sql := range []string{

@@ -102,15 +102,16 @@ func TestDelegationChangesNoResult(t *testing.T) {
 
 func TestFirstRowsDoNotWaitForTheDelegate(t *testing.T) {
 	const endless = "SELECT a FROM author, generate_series(1, 10000) a, generate_series(1, 10000) b, generate_series(1, 10000) c WHERE id + a + b + c = 4"
-	atEachLevel(t, func(t *testing.T, cfg Config) {
-		c := connectDelegating(t, newDelegatingBackend(t, cfg))
+	// The test runs in real time, because a timer must fire while the delegate computes.
+	for _, level := range []string{"read committed", "serializable"} {
+		c := connectDelegating(t, newDelegatingBackend(t, atLevel(level)))
 		c.do(t, "SET statement_timeout = '1min'; BEGIN")
 		c.extended(t.Context(), "parse -: "+endless+"\nbind - -\nexecute - 1\nsync")
 		if got := c.take(); !strings.HasSuffix(got, "ready T\n") {
 			t.Errorf("fetching one row returned\n%s", got)
 		}
 		c.do(t, "INSERT INTO book (author) VALUES (1); COMMIT")
-	})
+	}
 }
 
 func TestDelegatedLocksBelongToTheSession(t *testing.T) {

@@ -6,12 +6,15 @@ import (
 
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/tests/lib/memcluster"
 )
 
 // TestWriteSkewThroughErrors runs two transactions that each get an error and then change the row that caused the
 // other's error. One of them must fail, even though both rolled back to a savepoint after the error.
-func TestWriteSkewThroughErrors(t *testing.T) {
+func TestWriteSkewThroughErrors(t *testing.T) { bubble.Test(t, testWriteSkewThroughErrors) }
+
+func testWriteSkewThroughErrors(t *testing.T) {
 	for _, reported := range []string{"SELECT 1 / v FROM op WHERE id = %", "INSERT INTO op VALUES (%, 1)"} {
 		b := newBackend(t, memcluster.NewDistributed(t, 3), serializable)
 		x, y := connect(t, b, nil), connect(t, b, nil)
@@ -43,6 +46,10 @@ func TestWriteSkewThroughErrors(t *testing.T) {
 // TestImplicitTransactionErrorIsConsistent changes rows between two statements of a simple query. The second statement must
 // not report an error from a newer state than the first statement read.
 func TestImplicitTransactionErrorIsConsistent(t *testing.T) {
+	bubble.Test(t, testImplicitTransactionErrorIsConsistent)
+}
+
+func testImplicitTransactionErrorIsConsistent(t *testing.T) {
 	for _, begin := range []string{"", "BEGIN; "} {
 		w := memcluster.NewDistributed(t, 3)
 		b := newBackend(t, w, serializable)

@@ -13,6 +13,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/session"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/tests/lib/memcluster"
 )
 
@@ -134,6 +135,10 @@ func TestRepeatedConstantSizeLimit(t *testing.T) {
 
 // Parameters are decoded between calls of the session, but decoding must still honor statement_timeout.
 func TestParameterDecodingHonorsTimeout(t *testing.T) {
+	bubble.Test(t, testParameterDecodingHonorsTimeout)
+}
+
+func testParameterDecodingHonorsTimeout(t *testing.T) {
 	c := sessionWithTable(t)
 	if err := c.query(t.Context(), "SET statement_timeout = 1"); err != nil {
 		t.Fatal(err)

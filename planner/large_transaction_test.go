@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/resource/spill"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/tests/lib/memcluster"
@@ -40,6 +41,10 @@ const evenRows = "INSERT INTO t SELECT 2 * g, 1, repeat('x', 1000) FROM generate
 // TestLargeMigrationIgnoresUnrelatedLocks checks that the commit of a large transaction with a schema change waits only for
 // the keys that it writes. Any other wait could be part of a deadlock that PostgreSQL does not have.
 func TestLargeMigrationIgnoresUnrelatedLocks(t *testing.T) {
+	bubble.Test(t, testLargeMigrationIgnoresUnrelatedLocks)
+}
+
+func testLargeMigrationIgnoresUnrelatedLocks(t *testing.T) {
 	for _, placement := range []string{"hash", "chosen"} {
 		for _, c := range []struct{ before, write, other string }{
 			{"", evenRows, "INSERT INTO t VALUES (101, 0)"},
@@ -63,6 +68,10 @@ func TestLargeMigrationIgnoresUnrelatedLocks(t *testing.T) {
 
 // TestLargeMigrationLocksInsertedKeys checks that such a commit waits for a writer of one of its keys before it prepares the catalog.
 func TestLargeMigrationLocksInsertedKeys(t *testing.T) {
+	bubble.Test(t, testLargeMigrationLocksInsertedKeys)
+}
+
+func testLargeMigrationLocksInsertedKeys(t *testing.T) {
 	j := newSpillingJobs(t, "hash")
 	migration, other := j.started(), j.started()
 	migration.do(t, "CREATE TABLE u (id int); "+evenRows)
@@ -80,7 +89,9 @@ func TestLargeMigrationLocksInsertedKeys(t *testing.T) {
 
 // TestLargeUpsertMeetsInsert checks that ON CONFLICT also resolves a conflict with a row that is inserted after the statement has
 // released its lock on the key. The second attempt must keep its locks, or it could meet such rows forever.
-func TestLargeUpsertMeetsInsert(t *testing.T) {
+func TestLargeUpsertMeetsInsert(t *testing.T) { bubble.Test(t, testLargeUpsertMeetsInsert) }
+
+func testLargeUpsertMeetsInsert(t *testing.T) {
 	const upsert = evenRows + " ON CONFLICT (id) DO UPDATE SET n = t.n + 1"
 	for _, statements := range [][]string{{upsert}, {"BEGIN", upsert, "COMMIT"}} {
 		j := newSpillingJobs(t, "hash")

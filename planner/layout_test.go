@@ -10,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/resource/spill"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/tests/lib/memcluster"
@@ -68,7 +69,9 @@ func (s splitSnapshot) Evaluate(ctx context.Context, p object.PartitionID, e *co
 }
 
 // Every kind of statement finds the rows in a partition that the node does not know yet.
-func TestStatementsWithOldLayout(t *testing.T) {
+func TestStatementsWithOldLayout(t *testing.T) { bubble.Test(t, testStatementsWithOldLayout) }
+
+func testStatementsWithOldLayout(t *testing.T) {
 	disk, err := spill.Open(spill.Config{Dir: t.TempDir(), Bytes: 1 << 30})
 	if err != nil {
 		t.Fatal(err)

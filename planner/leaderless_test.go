@@ -3,12 +3,12 @@ package planner
 import (
 	"context"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/tests/lib/memcluster"
 )
@@ -29,7 +29,7 @@ func (leaderless) Lock(ctx context.Context, _ object.PartitionID, _ *command.Loc
 // lock attempts times out sooner than the wait for a leader does.
 func TestSchemaChangeWithoutMajority(t *testing.T) {
 	for _, sql := range []string{"ALTER TABLE t ADD n int", "BEGIN; TRUNCATE t"} {
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
 			w := memcluster.New(t, 2)
 			deps := w.Dependencies()
 			deps.Partitions = leaderless{w}

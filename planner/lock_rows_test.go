@@ -13,6 +13,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/tests/lib/memcluster"
 )
@@ -25,15 +26,21 @@ type jobs struct {
 	begin   string
 }
 
-// withJobs runs a test at SERIALIZABLE and at READ COMMITTED.
+// withJobs runs a test at SERIALIZABLE and at READ COMMITTED, with each default placement.
 func withJobs(t *testing.T, test func(j *jobs)) {
 	for _, level := range []string{"SERIALIZABLE", "READ COMMITTED"} {
-		t.Run(level, func(t *testing.T) { test(newJobs(t, level)) })
+		for placement, start := range memcluster.Placements {
+			t.Run(level+"/"+placement, func(t *testing.T) { test(newJobsIn(t, start(t, 3), level)) })
+		}
 	}
 }
 
 func newJobs(t *testing.T, level string) *jobs {
-	j := &jobs{T: t, world: memcluster.NewDistributed(t, 3), begin: "BEGIN ISOLATION LEVEL " + level}
+	return newJobsIn(t, memcluster.NewDistributed(t, 3), level)
+}
+
+func newJobsIn(t *testing.T, w *memcluster.Cluster, level string) *jobs {
+	j := &jobs{T: t, world: w, begin: "BEGIN ISOLATION LEVEL " + level}
 	j.backend = newBackend(t, j.world, atLevel(level))
 	j.connect().do(t, `CREATE TABLE queue (id int PRIMARY KEY, open bool); INSERT INTO queue VALUES (0, true), (1, false);
 		CREATE TABLE job (id int PRIMARY KEY, queue int, n int);`+insertJobs)
@@ -158,6 +165,10 @@ func TestJoinWithNoWaitAndSkipLocked(t *testing.T) {
 // The statement must be ordered entirely before or after the write. It must not fail, even though its transaction
 // cannot be replayed.
 func TestLockingJoinWithConcurrentWrite(t *testing.T) {
+	bubble.Test(t, testLockingJoinWithConcurrentWrite)
+}
+
+func testLockingJoinWithConcurrentWrite(t *testing.T) {
 	const (
 		first = "SELECT '<' || j.id || ':' || n || '>' FROM job j JOIN queue q ON q.id = j.queue WHERE q.open AND n < 9 ORDER BY j.id LIMIT 1 FOR UPDATE OF j"
 		add   = "WITH u AS (UPDATE job SET n = n + 1 FROM queue q WHERE q.id = job.queue AND q.open AND job.id IN (2, 8) RETURNING job.id, n) " +
@@ -201,7 +212,9 @@ func TestLockingJoinWithConcurrentWrite(t *testing.T) {
 
 // TestLockedJoinIsSerializable checks that the result of a locking join is part of the read set, and that the
 // transaction's earlier reads are still validated.
-func TestLockedJoinIsSerializable(t *testing.T) {
+func TestLockedJoinIsSerializable(t *testing.T) { bubble.Test(t, testLockedJoinIsSerializable) }
+
+func testLockedJoinIsSerializable(t *testing.T) {
 	const notes = "SELECT FROM job j JOIN note ON note.job = j.id FOR UPDATE OF j SKIP LOCKED"
 	for _, c := range []struct{ before, other, behind string }{
 		{openJobs + "FOR UPDATE OF j", "INSERT INTO job VALUES (8, 0, 0)", ""},
@@ -227,7 +240,9 @@ func TestLockedJoinIsSerializable(t *testing.T) {
 
 // TestJoinIsNotStarved checks that a join update completes even if all unlocked rows change before each of its lock
 // requests.
-func TestJoinIsNotStarved(t *testing.T) {
+func TestJoinIsNotStarved(t *testing.T) { bubble.Test(t, testJoinIsNotStarved) }
+
+func testJoinIsNotStarved(t *testing.T) {
 	j := newJobs(t, "SERIALIZABLE")
 	x, y := j.connect(), j.connect()
 	var busy atomic.Bool
@@ -344,7 +359,9 @@ func TestRowsAreLockedInOrder(t *testing.T) {
 
 // TestMergeCanBeReplayed checks that the implicit row locks of MERGE do not prevent its transaction from being
 // replayed after a conflict.
-func TestMergeCanBeReplayed(t *testing.T) {
+func TestMergeCanBeReplayed(t *testing.T) { bubble.Test(t, testMergeCanBeReplayed) }
+
+func testMergeCanBeReplayed(t *testing.T) {
 	for before, met := int64(1), true; met; before++ {
 		j := newJobs(t, "SERIALIZABLE")
 		x, other := j.started(), j.connect()

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/sql/session"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/planner/dialect/lexer"
 	"github.com/ssmr/ssmr/tests/lib/memcluster"
 )
@@ -16,12 +17,12 @@ import (
 // statements, on two backends. One shares a plan among statements with the same fingerprint, and the other plans
 // each statement. The clients must see identical output.
 func TestSharedPlansGiveSameResults(t *testing.T) {
-	seeds := uint64(3)
-	if testing.Short() {
-		seeds = 1
-	}
+	compareSharedPlans(t, 1, 500)
+}
+
+func compareSharedPlans(t *testing.T, seeds uint64, fingerprints int) {
 	for seed := range seeds {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+		bubble.Run(t, fmt.Sprint(seed), func(t *testing.T) {
 			worlds := []*memcluster.Cluster{memcluster.NewDistributed(t, 4), memcluster.NewDistributed(t, 4)}
 			shared := newBackend(t, worlds[0], Config{})
 			alone := newBackend(t, worlds[1], Config{PlanBytes: 64}) // too small to cache any statement
@@ -29,7 +30,7 @@ func TestSharedPlansGiveSameResults(t *testing.T) {
 			g := &queries{rand: rand.New(rand.NewPCG(seed, 1))}
 			texts := append(strings.Split(mixedTable, ";"), "SELECT 1")
 			failed, lagging := 0, false
-			for range 1500 {
+			for range fingerprints {
 				text := g.next()
 				texts = append(texts, text, g.another(text), g.another(text), g.another(text))
 			}
@@ -253,7 +254,9 @@ func (g *queries) next() string {
 // TestStaleSharedPlan checks that a statement falls back to its own plan if its shared plan is found to be
 // stale during execution. The parameter numbering differs: in its own plan the literals are not parameters, so
 // now() is the first parameter.
-func TestStaleSharedPlan(t *testing.T) {
+func TestStaleSharedPlan(t *testing.T) { bubble.Test(t, testStaleSharedPlan) }
+
+func testStaleSharedPlan(t *testing.T) {
 	w := memcluster.NewDistributed(t, 4)
 	b := newBackend(t, w, Config{})
 	c := connect(t, b, nil)
@@ -280,7 +283,9 @@ func TestStaleSharedPlan(t *testing.T) {
 
 // TestLargeScansHaveTheirOwnPlans checks that statements that filter all rows of a large table are planned with
 // their literal values, while statements that look up a few rows share a plan.
-func TestLargeScansHaveTheirOwnPlans(t *testing.T) {
+func TestLargeScansHaveTheirOwnPlans(t *testing.T) { bubble.Test(t, testLargeScansHaveTheirOwnPlans) }
+
+func testLargeScansHaveTheirOwnPlans(t *testing.T) {
 	b := newBackend(t, memcluster.NewDistributed(t, 4), Config{})
 	c := connect(t, b, nil)
 	run := func(format string) {

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 )
 
 // newAdvisedDatabase runs a script in a schema of its own, and discards its samples.
@@ -108,7 +109,7 @@ func TestAdviceForTenantTable(t *testing.T) {
 			CREATE TABLE other (id uuid PRIMARY KEY, org_id int NOT NULL)`,
 			want: []string{`"Org" group`, `event group "Org"`, `note group "Org"`, `board follow "Org"`, "card follow board"}},
 	} {
-		t.Run(c.name, func(t *testing.T) {
+		bubble.Run(t, c.name, func(t *testing.T) {
 			d := newAdvisedDatabase(t, c.schema)
 			statements := d.rows("SHOW PLACEMENT ADVICE STATEMENTS FOR " + c.tenant)
 			for i, want := range [][]string{c.want, c.then, nil} {
@@ -132,7 +133,9 @@ func TestAdviceForTenantTable(t *testing.T) {
 	}
 }
 
-func TestUnsuitableTenantTables(t *testing.T) {
+func TestUnsuitableTenantTables(t *testing.T) { bubble.Test(t, testUnsuitableTenantTables) }
+
+func testUnsuitableTenantTables(t *testing.T) {
 	d := newAdvisedDatabase(t, `
 		CREATE TABLE team (id serial PRIMARY KEY) WITH ('placement.group' = 'id');
 		CREATE TABLE board (id int PRIMARY KEY, team_id int NOT NULL REFERENCES team) WITH ('placement.follow' = 'board_team_id_fkey');
@@ -177,7 +180,7 @@ func TestAdviceFindsTenantColumns(t *testing.T) {
 		{"named tenant table", schema + account, "SHOW PLACEMENT ADVICE FOR account", withAccount},
 		{"no tenant table", schema + "SELECT", "SHOW PLACEMENT ADVICE", "invoice group\npayment group invoice\ninvoice local_to_group"},
 	} {
-		t.Run(c.name, func(t *testing.T) {
+		bubble.Run(t, c.name, func(t *testing.T) {
 			d := newAdvisedDatabase(t, c.schema)
 			work := func() (locality []string) {
 				d.sampler.Reset()
@@ -212,6 +215,10 @@ func TestAdviceFindsTenantColumns(t *testing.T) {
 }
 
 func TestAdviceDoesNotReplicateSessions(t *testing.T) {
+	bubble.Test(t, testAdviceDoesNotReplicateSessions)
+}
+
+func testAdviceDoesNotReplicateSessions(t *testing.T) {
 	d := newAdvisedDatabase(t, `
 		CREATE TABLE login (id bigserial PRIMARY KEY, secret text NOT NULL UNIQUE, created_at timestamptz DEFAULT now());
 		INSERT INTO login (secret) SELECT 's' || g FROM generate_series(1, 120) g`)

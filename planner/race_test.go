@@ -12,6 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/planner/bind"
 	"github.com/ssmr/ssmr/tests/lib/memcluster"
 )
@@ -158,7 +159,6 @@ func (r *race) run(t *testing.T, sql string, e event, k int) (out string, reache
 // TestRaces injects every event at every step of each single-row statement. The row must never be lost or
 // duplicated, and each write must be applied exactly once.
 func TestRaces(t *testing.T) {
-	t.Parallel()
 	statements := []struct {
 		name, sql string
 		check     func(t *testing.T, r *race, e event, out string)
@@ -201,7 +201,6 @@ func TestRaces(t *testing.T) {
 		}},
 	}
 	for _, placement := range []string{"hash", "chosen"} {
-		r := newRace(t, placement, true)
 		for _, st := range statements {
 			for _, e := range events {
 				// A partition accepts an insert for an id that it has no record of. That is safe, because a real
@@ -210,7 +209,8 @@ func TestRaces(t *testing.T) {
 					continue
 				}
 				for _, warm := range []bool{true, false} {
-					t.Run(fmt.Sprintf("%s/%s/%s/warm=%v", placement, st.name, e.name, warm), func(t *testing.T) {
+					bubble.Run(t, fmt.Sprintf("%s/%s/%s/warm=%v", placement, st.name, e.name, warm), func(t *testing.T) {
+						r := newRace(t, placement, true)
 						for k := 0; ; k++ {
 							r.reset(t, true)
 							if !warm {
@@ -253,7 +253,9 @@ func (r *race) value(t *testing.T) string {
 
 // TestReadAndCreate reads a row at each step of its INSERT: before the oracle has assigned a location, after that
 // but before the partition stores the row, and after the row is stored.
-func TestReadAndCreate(t *testing.T) {
+func TestReadAndCreate(t *testing.T) { bubble.Test(t, testReadAndCreate) }
+
+func testReadAndCreate(t *testing.T) {
 	for _, placement := range []string{"hash", "chosen"} {
 		for k := 0; ; k++ {
 			r := newRace(t, placement, false)
@@ -285,7 +287,9 @@ func TestReadAndCreate(t *testing.T) {
 
 // TestLostResponse drops the response to a write. The client must get SQLSTATE 40003 (outcome unknown), and the write
 // must not be resent.
-func TestLostResponse(t *testing.T) {
+func TestLostResponse(t *testing.T) { bubble.Test(t, testLostResponse) }
+
+func testLostResponse(t *testing.T) {
 	r := newRace(t, "hash", true)
 	lost := errors.New("the connection broke")
 	r.w.SetHook(func(step string, _ object.PartitionID) error {
@@ -306,7 +310,9 @@ func TestLostResponse(t *testing.T) {
 
 // TestWriteFailsBeforeSending makes a write fail before it is sent. The client must get SQLSTATE 40001, and the write must have no
 // effect.
-func TestWriteFailsBeforeSending(t *testing.T) {
+func TestWriteFailsBeforeSending(t *testing.T) { bubble.Test(t, testWriteFailsBeforeSending) }
+
+func testWriteFailsBeforeSending(t *testing.T) {
 	r := newRace(t, "hash", true)
 	r.w.SetHook(func(step string, _ object.PartitionID) error {
 		if step == "write" {
@@ -327,6 +333,10 @@ func TestWriteFailsBeforeSending(t *testing.T) {
 // TestMultiPartitionStatementIsAtomic checks that a multi-partition statement is atomic, and that its error distinguishes "no effect" from
 // "outcome unknown".
 func TestMultiPartitionStatementIsAtomic(t *testing.T) {
+	bubble.Test(t, testMultiPartitionStatementIsAtomic)
+}
+
+func testMultiPartitionStatementIsAtomic(t *testing.T) {
 	for _, c := range []struct{ step, code, changed string }{
 		{"transact", pgerror.SerializationFailure, "0"},
 		{"transacted", pgerror.StatementCompletionUnknown, "30"},
@@ -356,7 +366,9 @@ func TestMultiPartitionStatementIsAtomic(t *testing.T) {
 }
 
 // TestCancel cancels statements that are blocked or sleeping.
-func TestCancel(t *testing.T) {
+func TestCancel(t *testing.T) { bubble.Test(t, testCancel) }
+
+func testCancel(t *testing.T) {
 	r := newRace(t, "hash", true)
 	ctx, cancel := context.WithCancelCause(context.Background())
 	cause := pgerror.New(pgerror.QueryCanceled, "canceling statement due to user request")
@@ -385,7 +397,9 @@ func (hangingPolicies) Placement(ctx context.Context, _ *catalog.Table, _ string
 }
 
 // TestCancelPlacement checks that DDL can be canceled while it waits for a placement policy to accept its table.
-func TestCancelPlacement(t *testing.T) {
+func TestCancelPlacement(t *testing.T) { bubble.Test(t, testCancelPlacement) }
+
+func testCancelPlacement(t *testing.T) {
 	r := newRace(t, "hash", true)
 	r.b.deps.Policies = hangingPolicies{r.b.deps.Policies}
 	for _, sql := range []string{"CREATE TABLE other (id int PRIMARY KEY) WITH (placement = 'hash')", "ALTER TABLE t SET (placement = 'hash')"} {
@@ -404,7 +418,9 @@ func TestCancelPlacement(t *testing.T) {
 
 // TestCancelValidation cancels DDL while it validates existing rows. The statement must have no effect and must
 // report the cancellation.
-func TestCancelValidation(t *testing.T) {
+func TestCancelValidation(t *testing.T) { bubble.Test(t, testCancelValidation) }
+
+func testCancelValidation(t *testing.T) {
 	r := newRace(t, "hash", true)
 	r.must(t, "ALTER TABLE t ADD CONSTRAINT old CHECK (n < 9) NOT VALID")
 	for _, change := range []string{"ADD CHECK (n >= 0)", "ALTER n SET NOT NULL", "VALIDATE CONSTRAINT old", "ADD FOREIGN KEY (n) REFERENCES t"} {

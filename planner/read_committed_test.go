@@ -12,6 +12,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/tests/lib/memcluster"
 )
 
@@ -19,6 +20,10 @@ import (
 // transaction commits before each step in turn. The statement must see either all of that transaction's changes or
 // none.
 func TestReadCommittedWriteUsesConsistentReads(t *testing.T) {
+	bubble.Test(t, testReadCommittedWriteUsesConsistentReads)
+}
+
+func testReadCommittedWriteUsesConsistentReads(t *testing.T) {
 	const (
 		family = "SELECT FROM parent WHERE id = 3 FOR UPDATE NOWAIT; INSERT INTO parent VALUES (3, 0); INSERT INTO child VALUES (3, 3)"
 		lock   = "SELECT FROM parent WHERE id = 2 FOR UPDATE NOWAIT; "
@@ -57,6 +62,7 @@ func TestReadCommittedWriteUsesConsistentReads(t *testing.T) {
 // rows of table parent. met is false if there is no such step, or if the other transaction would have to wait.
 func runWithConcurrentTransaction(t *testing.T, statement, other string, before int64) (rows string, met bool) {
 	w := memcluster.New(t, 1)
+	defer w.Close()
 	b := newBackend(t, w, Config{})
 	x, y := connect(t, b, nil), connect(t, b, nil)
 	x.do(t, `CREATE TABLE parent (id int PRIMARY KEY, n int); CREATE TABLE child (id int PRIMARY KEY, parent int);
@@ -81,6 +87,10 @@ func runWithConcurrentTransaction(t *testing.T, statement, other string, before 
 // A condition with random() is evaluated once per row, even though the row is read before it is locked and again
 // afterwards.
 func TestVolatileConditionIsEvaluatedOncePerLockedRow(t *testing.T) {
+	bubble.Test(t, testVolatileConditionIsEvaluatedOncePerLockedRow)
+}
+
+func testVolatileConditionIsEvaluatedOncePerLockedRow(t *testing.T) {
 	x := connect(t, newBackend(t, memcluster.NewDistributed(t, 3), Config{}), nil)
 	x.do(t, "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t SELECT generate_series(1, 2000)")
 	rows := x.do(t, "SELECT 'drawn' FROM t WHERE random() < 0.5 FOR UPDATE SKIP LOCKED")
@@ -90,7 +100,9 @@ func TestVolatileConditionIsEvaluatedOncePerLockedRow(t *testing.T) {
 }
 
 // A READ COMMITTED statement finishes even if another session inserts a row before each of its steps.
-func TestReadCommittedIsNotStarved(t *testing.T) {
+func TestReadCommittedIsNotStarved(t *testing.T) { bubble.Test(t, testReadCommittedIsNotStarved) }
+
+func testReadCommittedIsNotStarved(t *testing.T) {
 	for _, statement := range []string{
 		"UPDATE job SET n = 1",
 		"UPDATE job SET code = -id",
@@ -130,6 +142,10 @@ func TestReadCommittedIsNotStarved(t *testing.T) {
 // READ COMMITTED locks every row that it writes, even beyond the limit on row locks that applies to other
 // transactions.
 func TestReadCommittedLocksAllWrittenRows(t *testing.T) {
+	bubble.Test(t, testReadCommittedLocksAllWrittenRows)
+}
+
+func testReadCommittedLocksAllWrittenRows(t *testing.T) {
 	j := newJobs(t, "READ COMMITTED")
 	x := j.started()
 	x.do(t, "INSERT INTO queue SELECT generate_series(2, 65537); UPDATE job SET n = 1 WHERE id = 1; DELETE FROM job WHERE queue = 0")
@@ -141,6 +157,10 @@ func TestReadCommittedLocksAllWrittenRows(t *testing.T) {
 // A transaction locks a row before and after it moves, and then rolls back to a savepoint. Its commit must not fail
 // because of lost locks.
 func TestSavepointReleasesLockOnMovedRow(t *testing.T) {
+	bubble.Test(t, testSavepointReleasesLockOnMovedRow)
+}
+
+func testSavepointReleasesLockOnMovedRow(t *testing.T) {
 	j := newJobs(t, "READ COMMITTED")
 	x, y := j.started(), j.connect()
 	y.do(t, "MOVE job WHERE id = 1 TO PARTITION 1")

@@ -75,7 +75,8 @@ func TestIdleSessionMemoryIsCharged(t *testing.T) {
 	}
 	for name, step := range cases {
 		account, r := budget.New(budget.Config{Bytes: 1 << 30}).Open(), &recorder{}
-		s, err := newBackend(t, memcluster.New(t, 1), Config{}).Open(t.Context(), session.Startup{User: "tester", Database: "test", Client: r, Memory: account})
+		w := memcluster.New(t, 1)
+		s, err := newBackend(t, w, Config{}).Open(t.Context(), session.Startup{User: "tester", Database: "test", Client: r, Memory: account})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -95,6 +96,7 @@ func TestIdleSessionMemoryIsCharged(t *testing.T) {
 		if s.Close(); account.Held() != 0 {
 			t.Errorf("%s: %d bytes are held at the end", name, account.Held())
 		}
+		w.Close()
 	}
 }
 

@@ -7,11 +7,14 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/session"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/tests/lib/memcluster"
 )
 
 // Per-role settings override per-database settings, and the client's startup options override both.
-func TestInitialSettingPrecedence(t *testing.T) {
+func TestInitialSettingPrecedence(t *testing.T) { bubble.Test(t, testInitialSettingPrecedence) }
+
+func testInitialSettingPrecedence(t *testing.T) {
 	b := newBackend(t, memcluster.New(t, 2), Config{})
 	admin, err := b.Open(t.Context(), session.Startup{User: "me", Database: "app"})
 	if err != nil {

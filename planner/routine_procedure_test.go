@@ -4,12 +4,17 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/tests/lib/memcluster"
 )
 
 // TestConflictInProcedureThatCommits lets another session invalidate a read of each of three transactions in turn. Only
 // a conflict in the first one may restart the call.
 func TestConflictInProcedureThatCommits(t *testing.T) {
+	bubble.Test(t, testConflictInProcedureThatCommits)
+}
+
+func testConflictInProcedureThatCommits(t *testing.T) {
 	const body = `BEGIN
 		FOR i IN 1..3 LOOP
 			PERFORM FROM t WHERE id = 1 AND _revision > 0;
@@ -44,7 +49,9 @@ func TestConflictInProcedureThatCommits(t *testing.T) {
 
 // TestRestartWithCursors checks that a restart closes the cursors of the failed attempt, and that a statement is not
 // restarted after it has consumed a row of an older cursor.
-func TestRestartWithCursors(t *testing.T) {
+func TestRestartWithCursors(t *testing.T) { bubble.Test(t, testRestartWithCursors) }
+
+func testRestartWithCursors(t *testing.T) {
 	for before, want := range map[string]string{
 		"OPEN c FOR SELECT 5; FETCH c INTO x": "5",
 		"c := 'held'; FETCH c INTO x":         "0",

@@ -11,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/resource/memory"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/session"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/tests/lib/memcluster"
 )
 
@@ -46,7 +47,7 @@ func TestRoutineTakesEffectOnce(t *testing.T) {
 		{"block in a transaction", "BEGIN; DO $$" + body + "$$; COMMIT", "BEGIN\nNOTICE 00000: counting\nDO\nCOMMIT\n", ""},
 		{"procedure in a transaction", "BEGIN; CALL p(); COMMIT", "BEGIN\nNOTICE 00000: counting\nCALL\nCOMMIT\n", ""},
 	} {
-		t.Run(c.name, func(t *testing.T) {
+		bubble.Run(t, c.name, func(t *testing.T) {
 			w := memcluster.NewDistributed(t, 3)
 			options := map[string]string{"my.runs": "", "my.count": onOff(c.runs != "")} // set_config rules out a replay
 			main, other := connect(t, newBackend(t, w, serializable), options), connect(t, newBackend(t, w, serializable), nil)
@@ -84,7 +85,9 @@ func connectOnNotice(t *testing.T, b *Backend, call func()) *client {
 }
 
 // TestRoutineSnapshots lets another session commit between two reads of a function under READ COMMITTED.
-func TestRoutineSnapshots(t *testing.T) {
+func TestRoutineSnapshots(t *testing.T) { bubble.Test(t, testRoutineSnapshots) }
+
+func testRoutineSnapshots(t *testing.T) {
 	for volatility, want := range map[string]string{"VOLATILE": "1", "STABLE": "0"} {
 		b := newBackend(t, memcluster.NewDistributed(t, 3), atLevel("read committed"))
 		other := connect(t, b, nil)
@@ -101,7 +104,9 @@ func TestRoutineSnapshots(t *testing.T) {
 }
 
 // TestHandlerDoesNotCatchConflict changes a row between two reads of a serializable block.
-func TestHandlerDoesNotCatchConflict(t *testing.T) {
+func TestHandlerDoesNotCatchConflict(t *testing.T) { bubble.Test(t, testHandlerDoesNotCatchConflict) }
+
+func testHandlerDoesNotCatchConflict(t *testing.T) {
 	b := newBackend(t, memcluster.NewDistributed(t, 3), serializable)
 	other := connect(t, b, nil)
 	other.do(t, "CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 0), (2, 0)")
@@ -154,6 +159,10 @@ func TestRecursionIsLimited(t *testing.T) {
 // TestDeferredTriggerTakesEffectOnce makes a commit fail after its deferred trigger has fired, so that the transaction is
 // replayed.
 func TestDeferredTriggerTakesEffectOnce(t *testing.T) {
+	bubble.Test(t, testDeferredTriggerTakesEffectOnce)
+}
+
+func testDeferredTriggerTakesEffectOnce(t *testing.T) {
 	w := memcluster.NewDistributed(t, 3)
 	main, other := connect(t, newBackend(t, w, serializable), nil), connect(t, newBackend(t, w, serializable), nil)
 	other.do(t, `CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 0), (2, 0); CREATE TABLE events (id int PRIMARY KEY);
@@ -272,7 +281,9 @@ func TestErrorShowsInternalQuery(t *testing.T) {
 }
 
 // TestTimestampTriggerIsInlined checks that the usual updated_at trigger leaves an UPDATE a single command.
-func TestTimestampTriggerIsInlined(t *testing.T) {
+func TestTimestampTriggerIsInlined(t *testing.T) { bubble.Test(t, testTimestampTriggerIsInlined) }
+
+func testTimestampTriggerIsInlined(t *testing.T) {
 	for body, wantInlined := range map[string]bool{
 		"NEW.at := now()":                             true,
 		"NEW.at = CURRENT_TIMESTAMP":                  true,

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/tests/lib/memcluster"
 )
@@ -200,24 +201,28 @@ var lockWaitScripts = []struct{ name, variants, steps string }{
 // TestRowLockWaits checks that the placement of a table does not change which statements wait for each other.
 func TestRowLockWaits(t *testing.T) {
 	for _, placement := range []string{
-		"placement = 'hash'", "placement = 'chosen'", "placement = 'replicated'",
+		"placement = 'auto'", "placement = 'hash'", "placement = 'chosen'", "placement = 'replicated'",
 		"'placement.group' = 'tenant'", "'placement.follow' = 't_tenant_fkey'",
 	} {
-		t.Run(placement, func(t *testing.T) {
-			world := memcluster.NewDistributed(t, 3)
+		bubble.Run(t, placement, func(t *testing.T) {
+			start := memcluster.NewDistributed
+			if placement == "placement = 'auto'" {
+				start = memcluster.New
+			}
+			world := start(t, 3)
 			backend := newBackend(t, world, atLevel("READ COMMITTED"))
 			connect(t, backend, nil).do(t, fmt.Sprintf(lockWaitSchema, placement))
 			for _, s := range lockWaitScripts {
 				for variant := range strings.SplitSeq(strings.TrimSpace(s.variants), "\n") {
 					steps := strings.ReplaceAll(s.steps, "$", strings.TrimSpace(variant))
-					t.Run(s.name, func(t *testing.T) { playLockWaits(t, world, backend, steps) })
+					playLockWaits(t, world, backend, s.name, steps)
 				}
 			}
 		})
 	}
 }
 
-func playLockWaits(t *testing.T, world *memcluster.Cluster, backend *Backend, steps string) {
+func playLockWaits(t *testing.T, world *memcluster.Cluster, backend *Backend, script, steps string) {
 	clients := map[string]*client{"A": connect(t, backend, nil), "B": connect(t, backend, nil), "C": connect(t, backend, nil)}
 	clients["C"].do(t, lockWaitRows)
 	for name, c := range clients {
@@ -252,7 +257,7 @@ func playLockWaits(t *testing.T, world *memcluster.Cluster, backend *Backend, st
 			got = run()
 		}
 		if got != want {
-			t.Errorf("%s: got %q in%s", strings.TrimSpace(line), cmp.Or(got, "no rows"), steps)
+			t.Errorf("%s: %s: got %q in%s", script, strings.TrimSpace(line), cmp.Or(got, "no rows"), steps)
 		}
 	}
 }
@@ -260,6 +265,10 @@ func playLockWaits(t *testing.T, world *memcluster.Cluster, backend *Backend, st
 // TestSearchingWriteIgnoresOtherLocksAfterConflict checks that a new match does not make a write outside a transaction wait for
 // the rows that it does not need.
 func TestSearchingWriteIgnoresOtherLocksAfterConflict(t *testing.T) {
+	bubble.Test(t, testSearchingWriteIgnoresOtherLocksAfterConflict)
+}
+
+func testSearchingWriteIgnoresOtherLocksAfterConflict(t *testing.T) {
 	j := newJobs(t, "READ COMMITTED")
 	holder, writer, inserter := j.started(), j.connect(), j.connect()
 	holder.do(t, "UPDATE job SET n = 1 WHERE id = 1")

@@ -13,6 +13,7 @@ import (
 	"github.com/ssmr/ssmr/internal/resource/spill"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/status"
@@ -201,7 +202,9 @@ func TestSampledAccesses(t *testing.T) {
 	})
 }
 
-func TestSampleOfTransaction(t *testing.T) {
+func TestSampleOfTransaction(t *testing.T) { bubble.Test(t, testSampleOfTransaction) }
+
+func testSampleOfTransaction(t *testing.T) {
 	d := newSampledDatabase(t, Config{})
 	for _, sql := range []string{
 		"BEGIN", "SET CONSTRAINTS ALL DEFERRED", "SELECT n FROM project WHERE id = 7", "SELECT n FROM project WHERE id = 7",
@@ -227,6 +230,10 @@ func TestSampleOfTransaction(t *testing.T) {
 }
 
 func TestLargeSampleKeepsAllPartitions(t *testing.T) {
+	bubble.Test(t, testLargeSampleKeepsAllPartitions)
+}
+
+func testLargeSampleKeepsAllPartitions(t *testing.T) {
 	d := newSampledDatabase(t, Config{})
 	d.run("INSERT INTO task SELECT i, 7, 1 FROM generate_series(10, 2009) i")
 	if len(d.traces) != 1 || len(d.traces[0].Accesses) != 2002 || d.traces[0].Truncated {
@@ -238,7 +245,9 @@ func TestLargeSampleKeepsAllPartitions(t *testing.T) {
 	}
 }
 
-func TestRecordingDoesNotChangeJoins(t *testing.T) {
+func TestRecordingDoesNotChangeJoins(t *testing.T) { bubble.Test(t, testRecordingDoesNotChangeJoins) }
+
+func testRecordingDoesNotChangeJoins(t *testing.T) {
 	d := newSampledDatabase(t, Config{})
 	d.run("INSERT INTO message SELECT 'lobby', i FROM generate_series(2, 100) i")
 	unrecorded := connect(t, newBackend(t, d.cluster, Config{}), nil)
@@ -255,6 +264,10 @@ func TestRecordingDoesNotChangeJoins(t *testing.T) {
 }
 
 func TestRecordingDoesNotPreventBulkLoads(t *testing.T) {
+	bubble.Test(t, testRecordingDoesNotPreventBulkLoads)
+}
+
+func testRecordingDoesNotPreventBulkLoads(t *testing.T) {
 	disk, err := spill.Open(spill.Config{Dir: t.TempDir(), Bytes: 1 << 30})
 	if err != nil {
 		t.Fatal(err)
@@ -267,7 +280,9 @@ func TestRecordingDoesNotPreventBulkLoads(t *testing.T) {
 	}
 }
 
-func TestCrossings(t *testing.T) {
+func TestCrossings(t *testing.T) { bubble.Test(t, testCrossings) }
+
+func testCrossings(t *testing.T) {
 	d := newSampledDatabase(t, Config{})
 	expect := func(c *client, sql, want string) {
 		t.Helper()
@@ -297,6 +312,10 @@ func TestCrossings(t *testing.T) {
 }
 
 func TestAdviceFailsRatherThanMisleads(t *testing.T) {
+	bubble.Test(t, testAdviceFailsRatherThanMisleads)
+}
+
+func testAdviceFailsRatherThanMisleads(t *testing.T) {
 	d := newSampledDatabase(t, Config{})
 	d.run("CREATE TABLE note (owner int, n int, PRIMARY KEY (owner, n))")
 	d.run("SHOW PLACEMENT ADVICE")

@@ -10,12 +10,17 @@ import (
 
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 )
 
 // TestSchemaChangeWaitsForForeignKeys checks that a transaction that locked rows of a table through a foreign key
 // can keep using that table while DDL on the table waits for the transaction.
 func TestSchemaChangeWaitsForForeignKeys(t *testing.T) {
+	bubble.Test(t, testSchemaChangeWaitsForForeignKeys)
+}
+
+func testSchemaChangeWaitsForForeignKeys(t *testing.T) {
 	for _, c := range []struct{ statement, table string }{
 		{"INSERT INTO job VALUES (7, 0, 0)", "queue"},
 		{"DELETE FROM queue WHERE id = 0", "job"},
@@ -27,6 +32,7 @@ func TestSchemaChangeWaitsForForeignKeys(t *testing.T) {
 		var changing sync.WaitGroup
 		changing.Go(func() { changer.do(t, "ALTER TABLE "+c.table+" ADD more int") })
 		for reader.query(context.Background(), "SET lock_timeout = '10ms'; SELECT FROM "+c.table) == nil { // until the DDL has claimed the table
+			time.Sleep(time.Millisecond)
 		}
 		if err := x.query(context.Background(), "SET lock_timeout = '5s'; SELECT FROM "+c.table+"; COMMIT"); err != nil {
 			t.Errorf("behind %s: %v", c.statement, err)
@@ -38,6 +44,10 @@ func TestSchemaChangeWaitsForForeignKeys(t *testing.T) {
 // TestStatementWaitsForSchemaChange checks that a statement that was planned before a schema change, and then waited
 // for it, runs against the changed table.
 func TestStatementWaitsForSchemaChange(t *testing.T) {
+	bubble.Test(t, testStatementWaitsForSchemaChange)
+}
+
+func testStatementWaitsForSchemaChange(t *testing.T) {
 	for _, c := range []struct{ change, statement, want string }{
 		{"TRUNCATE log", "INSERT INTO log VALUES (1)", "INSERT 0 1"}, // inserts with hidden keys contact no partition
 		{"ALTER TABLE log ADD more int", "INSERT INTO log VALUES (1)", "INSERT 0 1"},
@@ -72,6 +82,10 @@ func TestStatementWaitsForSchemaChange(t *testing.T) {
 // TestFailedIndexWaitsForTransactions checks that transactions that began during an index build can commit before
 // the failed build is rolled back.
 func TestFailedIndexWaitsForTransactions(t *testing.T) {
+	bubble.Test(t, testFailedIndexWaitsForTransactions)
+}
+
+func testFailedIndexWaitsForTransactions(t *testing.T) {
 	j := newJobs(t, "READ COMMITTED")
 	x, changer := j.started(), j.connect()
 	var committing sync.WaitGroup
@@ -97,6 +111,10 @@ func TestFailedIndexWaitsForTransactions(t *testing.T) {
 // TestCanceledIndexWaitsForTransactions checks that the removal of a canceled index waits for a transaction that began
 // during the build. The transaction commits once the removal has claimed the table.
 func TestCanceledIndexWaitsForTransactions(t *testing.T) {
+	bubble.Test(t, testCanceledIndexWaitsForTransactions)
+}
+
+func testCanceledIndexWaitsForTransactions(t *testing.T) {
 	j := newJobs(t, "READ COMMITTED")
 	x, changer, reader := j.started(), j.connect(), j.connect()
 	ctx, cancel := context.WithCancel(t.Context())
@@ -109,6 +127,7 @@ func TestCanceledIndexWaitsForTransactions(t *testing.T) {
 			cancel()
 			committing.Go(func() {
 				for !returned.Load() && reader.query(context.Background(), "SET lock_timeout = '10ms'; DELETE FROM job WHERE id = 0") == nil {
+					time.Sleep(time.Millisecond)
 				}
 				if err := x.query(context.Background(), "COMMIT"); err != nil {
 					t.Error(err)
@@ -128,6 +147,10 @@ func TestCanceledIndexWaitsForTransactions(t *testing.T) {
 // TestRefreshInTransactionDoesNotWaitForCommit runs statements that need the latest catalog but do not change it. The commit of a
 // schema change does not continue until they end, so waiting for it would be a deadlock that nothing detects.
 func TestRefreshInTransactionDoesNotWaitForCommit(t *testing.T) {
+	bubble.Test(t, testRefreshInTransactionDoesNotWaitForCommit)
+}
+
+func testRefreshInTransactionDoesNotWaitForCommit(t *testing.T) {
 	j := newJobs(t, "READ COMMITTED")
 	x, changer := j.started(), j.started()
 	changer.do(t, "CREATE TABLE made (id int); UPDATE job SET n = 1 WHERE id = 1")
@@ -156,6 +179,10 @@ func TestRefreshInTransactionDoesNotWaitForCommit(t *testing.T) {
 // TestCommitThatLostLocksDoesNotBlockSchemaChanges changes the schema in a transaction whose row lock the commit of another
 // schema change is waiting for.
 func TestCommitThatLostLocksDoesNotBlockSchemaChanges(t *testing.T) {
+	bubble.Test(t, testCommitThatLostLocksDoesNotBlockSchemaChanges)
+}
+
+func testCommitThatLostLocksDoesNotBlockSchemaChanges(t *testing.T) {
 	j := newJobs(t, "READ COMMITTED")
 	x, changer := j.started(), j.started()
 	changer.do(t, "CREATE TABLE made (id int); UPDATE job SET n = 1 WHERE id = 1")
@@ -174,6 +201,10 @@ func TestCommitThatLostLocksDoesNotBlockSchemaChanges(t *testing.T) {
 // TestPreparedSchemaChangeDoesNotWaitForLostLocks loses the row lock after the catalog was prepared. The row's new holder may
 // need the catalog, so the commit must not wait for it.
 func TestPreparedSchemaChangeDoesNotWaitForLostLocks(t *testing.T) {
+	bubble.Test(t, testPreparedSchemaChangeDoesNotWaitForLostLocks)
+}
+
+func testPreparedSchemaChangeDoesNotWaitForLostLocks(t *testing.T) {
 	j := newJobs(t, "READ COMMITTED")
 	x, changer := j.started(), j.started()
 	changer.do(t, "SET lock_timeout = '30s'; CREATE TABLE made (id int); UPDATE job SET n = 1 WHERE id = 1")
@@ -192,7 +223,9 @@ func TestPreparedSchemaChangeDoesNotWaitForLostLocks(t *testing.T) {
 }
 
 // TestPartitionsEnforceTableLocks commits a transaction on a node that receives no claims, as during a network partition.
-func TestPartitionsEnforceTableLocks(t *testing.T) {
+func TestPartitionsEnforceTableLocks(t *testing.T) { bubble.Test(t, testPartitionsEnforceTableLocks) }
+
+func testPartitionsEnforceTableLocks(t *testing.T) {
 	const (
 		read     = "SELECT n FROM job WHERE id = 1; UPDATE queue SET open = NOT open"
 		write    = "UPDATE job SET n = 9 WHERE id = 1"

@@ -3,6 +3,7 @@ package planner
 import (
 	"context"
 	"fmt"
+	"os"
 	"regexp"
 	"slices"
 	"strconv"
@@ -13,10 +14,12 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/session"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/dialect"
 	"github.com/ssmr/ssmr/planner/execute"
@@ -37,10 +40,7 @@ func newBackend(t testing.TB, w *memcluster.Cluster, cfg Config) *Backend {
 	deps := w.Dependencies()
 	deps.Clock = fixedClock{}
 	var seed atomic.Uint64
-	x, err := execute.New(execute.Config{
-		RetryBudget: 200 * time.Millisecond,
-		Rand:        func() uint64 { return seed.Add(1000003) },
-	}, deps)
+	x, err := execute.New(execute.Config{Rand: func() uint64 { return seed.Add(1000003) }}, deps)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -64,7 +64,7 @@ var serializable = atLevel("serializable")
 // atEachLevel runs a test at both isolation levels that behave differently.
 func atEachLevel(t *testing.T, test func(*testing.T, Config)) {
 	for _, level := range []string{"read committed", "serializable"} {
-		t.Run(level, func(t *testing.T) { test(t, atLevel(level)) })
+		bubble.Run(t, level, func(t *testing.T) { test(t, atLevel(level)) })
 	}
 }
 
@@ -326,20 +326,34 @@ func (c *client) described(cols []session.Column) error {
 	return c.r.Columns(cols)
 }
 
-// TestScripts runs the SQL scripts in testdata/scripts against an in-memory cluster. Each script runs twice, on a fresh
+// scriptPlacement matches the first line of a script whose output depends on the default placement.
+var scriptPlacement = regexp.MustCompile(`^# placement: (auto|hash)`)
+
+// TestScripts runs the SQL scripts in testdata/scripts with each default placement. Each script runs twice, on a fresh
 // cluster. In the second run, simple queries use plans shared by statement fingerprint, and must produce the same output.
 func TestScripts(t *testing.T) {
-	shared := 0
+	shared := make(map[string]int)
 	datadriven.Walk(t, "testdata/scripts", func(t *testing.T, path string) {
-		runScript(t, path, nil)
-		runScript(t, path, func(s *Session, text string) {
-			if buildSharedPlan(t.Context(), s, text) {
-				shared++
+		script, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for placement, start := range memcluster.Placements {
+			if only := scriptPlacement.FindSubmatch(script); only != nil && string(only[1]) != placement {
+				continue
 			}
-		})
+			bubble.Run(t, placement, func(t *testing.T) {
+				runScript(t, start(t, 4), path, nil)
+				runScript(t, start(t, 4), path, func(s *Session, text string) {
+					if buildSharedPlan(t.Context(), s, text) {
+						shared[placement]++
+					}
+				})
+			})
+		}
 	})
-	if !t.Failed() && shared < 150 {
-		t.Errorf("%d simple queries used a shared plan, want at least 150", shared)
+	if n := max(shared[catalog.AutoPolicy], shared[catalog.HashPolicy]); !t.Failed() && n < 150 {
+		t.Errorf("%d simple queries used a shared plan, want at least 150", n)
 	}
 }
 
@@ -377,8 +391,7 @@ var (
 	locationVersion = regexp.MustCompile(`location version \d+`)
 )
 
-func runScript(t *testing.T, path string, beforeQuery func(*Session, string)) {
-	w := memcluster.NewDistributed(t, 4)
+func runScript(t *testing.T, w *memcluster.Cluster, path string, beforeQuery func(*Session, string)) {
 	w.ChunkBytes = 8
 	w.Choose = func(r routing.PlacementRequest) ([]object.PartitionID, error) {
 		out := make([]object.PartitionID, len(r.Rows))

@@ -13,6 +13,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/session"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/planner/settings"
 	"github.com/ssmr/ssmr/tests/lib/memcluster"
 )
@@ -103,8 +104,10 @@ func TestSharedPlans(t *testing.T) {
 }
 
 // TestStatementsWaitForFencedTable checks that statements on a table that is fenced for DDL wait until the new descriptor is published.
-func TestStatementsWaitForFencedTable(t *testing.T) {
-	w := memcluster.NewDistributed(t, 2)
+func TestStatementsWaitForFencedTable(t *testing.T) { bubble.Test(t, testStatementsWaitForFencedTable) }
+
+func testStatementsWaitForFencedTable(t *testing.T) {
+	w := memcluster.New(t, 2)
 	b := newBackend(t, w, Config{})
 	c := connect(t, b, nil)
 	ctx := context.Background()
@@ -135,7 +138,9 @@ func TestStatementsWaitForFencedTable(t *testing.T) {
 
 // TestTraffic updates a few rows from several sessions while the rows are moved and the table is altered. Every
 // acknowledged update must be applied exactly once.
-func TestTraffic(t *testing.T) {
+func TestTraffic(t *testing.T) { bubble.Test(t, testTraffic) }
+
+func testTraffic(t *testing.T) {
 	w := memcluster.NewDistributed(t, 3)
 	b := newBackend(t, w, Config{})
 	c := connect(t, b, nil)
@@ -203,13 +208,15 @@ func TestWorkMemIsCapped(t *testing.T) {
 
 // TestConcurrentSchemaChanges alters one table from several sessions concurrently. DDL that was planned against an old
 // descriptor must be replanned, and no change may be lost.
-func TestConcurrentSchemaChanges(t *testing.T) {
+func TestConcurrentSchemaChanges(t *testing.T) { bubble.Test(t, testConcurrentSchemaChanges) }
+
+func testConcurrentSchemaChanges(t *testing.T) {
 	w := memcluster.NewDistributed(t, 2)
 	b := newBackend(t, w, Config{})
 	c := connect(t, b, nil)
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	if err := c.query(ctx, "CREATE TABLE t (id int PRIMARY KEY)"); err != nil {
+	if err := c.query(ctx, "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t SELECT generate_series(1, 10)"); err != nil {
 		t.Fatal(err)
 	}
 	var wg sync.WaitGroup

@@ -6,12 +6,15 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/tests/lib/memcluster"
 )
 
 // TestExportedSnapshot checks that a second transaction can import the snapshot of the first, as parallel pg_dump
 // does.
-func TestExportedSnapshot(t *testing.T) {
+func TestExportedSnapshot(t *testing.T) { bubble.Test(t, testExportedSnapshot) }
+
+func testExportedSnapshot(t *testing.T) {
 	w := memcluster.NewDistributed(t, 3)
 	b := newBackend(t, w, Config{})
 	x, y, other := connect(t, b, nil), connect(t, b, nil), connect(t, b, nil)

@@ -3,6 +3,8 @@ package planner
 import (
 	"strings"
 	"testing"
+
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 )
 
 // TestStatementsSeeAcknowledgedSchemaChanges runs statements on a node that has not yet received a schema change from the
@@ -39,7 +41,7 @@ func TestStatementsSeeAcknowledgedSchemaChanges(t *testing.T) {
 		{"DROP TABLE old; CREATE VIEW old AS SELECT 1", "DROP VIEW old", "SELECT count(*) FROM pg_class WHERE relname = 'old'", "0"},
 		{"ALTER TABLE old ADD more int", "", "INSERT INTO old VALUES (1, 2) RETURNING 1", "1"},
 	} {
-		t.Run("", func(t *testing.T) {
+		bubble.Run(t, "", func(t *testing.T) {
 			j := newJobs(t, "READ COMMITTED")
 			changer, reader := j.connect(), j.connect()
 			changer.do(t, "CREATE TABLE old (id int NOT NULL CONSTRAINT positive CHECK (id > 0)); CREATE TYPE mood AS ENUM ('old')")
@@ -59,6 +61,10 @@ func TestStatementsSeeAcknowledgedSchemaChanges(t *testing.T) {
 // TestMoveToPartitionThatTheNodeHasNotSeen runs MOVE on a node whose catalog lacks the newest partition. The later
 // executions use cached plans, which have no syntax tree.
 func TestMoveToPartitionThatTheNodeHasNotSeen(t *testing.T) {
+	bubble.Test(t, testMoveToPartitionThatTheNodeHasNotSeen)
+}
+
+func testMoveToPartitionThatTheNodeHasNotSeen(t *testing.T) {
 	j := newJobs(t, "READ COMMITTED")
 	c := j.connect()
 	for _, id := range []string{"1", "1", "2", "3"} {
@@ -87,7 +93,7 @@ func TestStaleCatalogRejectsNothing(t *testing.T) {
 		{"", "CREATE TABLE fresh (id int)", "ANALYZE fresh"},
 		{"", "CREATE TABLE fresh (id int)", "REINDEX TABLE fresh"},
 	} {
-		t.Run(c.statement, func(t *testing.T) {
+		bubble.Run(t, c.statement, func(t *testing.T) {
 			j := newJobs(t, "READ COMMITTED")
 			changer := j.connect()
 			changer.do(t, c.setup)

@@ -13,6 +13,7 @@ import (
 	"github.com/ssmr/ssmr/internal/coordination/notify"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/planner/pgcatalog"
 	"github.com/ssmr/ssmr/tests/lib/memcluster"
 )
@@ -109,7 +110,9 @@ func changeOnce(t *testing.T, w *memcluster.Cluster, other *client, sql string) 
 
 // TestRestartAdvisoryLocks checks that a restarted statement acquires or releases a session-level advisory lock
 // only once.
-func TestRestartAdvisoryLocks(t *testing.T) {
+func TestRestartAdvisoryLocks(t *testing.T) { bubble.Test(t, testRestartAdvisoryLocks) }
+
+func testRestartAdvisoryLocks(t *testing.T) {
 	for _, c := range []struct{ call, held string }{
 		{"pg_try_advisory_lock(5)", "[5]"},
 		{"pg_try_advisory_lock(n)", "[7]"},
@@ -127,7 +130,9 @@ func TestRestartAdvisoryLocks(t *testing.T) {
 
 // TestRestartUnlocksOnce checks that a statement is not restarted after it has released an advisory lock. Another
 // session may have acquired the lock in the meantime.
-func TestRestartUnlocksOnce(t *testing.T) {
+func TestRestartUnlocksOnce(t *testing.T) { bubble.Test(t, testRestartUnlocksOnce) }
+
+func testRestartUnlocksOnce(t *testing.T) {
 	w := memcluster.New(t, 1)
 	main, _ := withAdvisoryLocks(t, w)
 	other := connect(t, newBackend(t, w, serializable), nil) // on another node, so its DDL does not wait for the statement
@@ -146,7 +151,9 @@ func TestRestartUnlocksOnce(t *testing.T) {
 }
 
 // TestRestartNotifies checks that a restarted statement sends only the notifications of its last attempt.
-func TestRestartNotifies(t *testing.T) {
+func TestRestartNotifies(t *testing.T) { bubble.Test(t, testRestartNotifies) }
+
+func testRestartNotifies(t *testing.T) {
 	channels, err := notify.New(notify.Config{Transport: oneNode{}, Terminate: func(uint32, *pgerror.Error) {}})
 	if err != nil {
 		t.Fatal(err)
@@ -212,7 +219,9 @@ func TestReplayCausesNoSideEffects(t *testing.T) {
 
 // TestRestartRestoresSessionState checks that a restarted statement does not see the settings or sequence values from
 // its first attempt.
-func TestRestartRestoresSessionState(t *testing.T) {
+func TestRestartRestoresSessionState(t *testing.T) { bubble.Test(t, testRestartRestoresSessionState) }
+
+func testRestartRestoresSessionState(t *testing.T) {
 	for _, value := range []string{
 		"set_config('my.n', current_setting('my.n') || '1', false)::int",
 		"set_config('my.n', current_setting('my.n') || '1', true)::int",
@@ -234,7 +243,9 @@ func TestRestartRestoresSessionState(t *testing.T) {
 
 // TestRestartSignalsOnce checks that a restarted statement does not repeat pg_cancel_backend. A second signal would
 // cancel the target's next statement.
-func TestRestartSignalsOnce(t *testing.T) {
+func TestRestartSignalsOnce(t *testing.T) { bubble.Test(t, testRestartSignalsOnce) }
+
+func testRestartSignalsOnce(t *testing.T) {
 	w := memcluster.New(t, 1)
 	b, signals := newBackend(t, w, serializable), new(signalCount)
 	b.deps.Peers = signals

@@ -9,13 +9,13 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 
 	"github.com/ssmr/ssmr/internal/coordination/notify"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/session"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/tests/lib/memcluster"
 )
 
@@ -80,25 +80,23 @@ var transactionEnds = []transactionEnd{
 
 // TestReportedOutcomeIsTrue ends a transaction in every way, and lets each of its calls to the cluster fail in turn.
 func TestReportedOutcomeIsTrue(t *testing.T) {
-	t.Parallel()
 	if testing.Short() {
 		t.Skip("computes on one goroutine")
 	}
-	atEachLevel(t, func(t *testing.T, cfg Config) {
+	for _, level := range []string{"read committed", "serializable"} {
+		cfg := atLevel(level)
 		for _, end := range transactionEnds {
-			t.Run(end.name, func(t *testing.T) {
-				synctest.Test(t, func(t *testing.T) {
-					w, owner := withReceipts(t, cfg)
-					defer owner.s.Close()
-					owner.do(t, end.schema)
-					for call := range end.check(t, w, cfg, 0, 0) {
-						end.check(t, w, cfg, call, 1)
-						end.check(t, w, cfg, call, 40) // outlasts the retries of a deferred check
-					}
-				})
+			bubble.Run(t, level+"/"+end.name, func(t *testing.T) {
+				w, owner := withReceipts(t, cfg)
+				defer owner.s.Close()
+				owner.do(t, end.schema)
+				for call := range end.check(t, w, cfg, 0, 0) {
+					end.check(t, w, cfg, call, 1)
+					end.check(t, w, cfg, call, 40) // outlasts the retries of a deferred check
+				}
 			})
 		}
-	})
+	}
 }
 
 // check runs the transaction on a new backend, whose calls to the cluster fail for a while after the first good ones. It
@@ -189,6 +187,10 @@ func (c *oneRowCopier) ReadCopy(context.Context) ([]byte, error) {
 }
 
 func TestInterruptedDeferredCheckIsRepeated(t *testing.T) {
+	bubble.Test(t, testInterruptedDeferredCheckIsRepeated)
+}
+
+func testInterruptedDeferredCheckIsRepeated(t *testing.T) {
 	w, c := withReceipts(t, atLevel("read committed"))
 	c.do(t, "BEGIN; SELECT FROM parent WHERE id = 3 FOR UPDATE; DELETE FROM parent WHERE id = 2")
 	var failed atomic.Bool
@@ -211,6 +213,10 @@ func (fullSink) Row([]datum.Datum) error {
 }
 
 func TestErrorAfterCommitDoesNotDenyIt(t *testing.T) {
+	bubble.Test(t, testErrorAfterCommitDoesNotDenyIt)
+}
+
+func testErrorAfterCommitDoesNotDenyIt(t *testing.T) {
 	for _, sql := range []string{"INSERT INTO copied VALUES (1) RETURNING 1", "EXECUTE p", "EXPLAIN ANALYZE EXECUTE p", "SELECT sign_receipt()", "CALL q(NULL)"} {
 		_, c := withReceipts(t, Config{})
 		c.do(t, `PREPARE p AS INSERT INTO copied VALUES (1) RETURNING 1;
@@ -223,6 +229,10 @@ func TestErrorAfterCommitDoesNotDenyIt(t *testing.T) {
 }
 
 func TestOnCommitActionFollowsDeferredTriggers(t *testing.T) {
+	bubble.Test(t, testOnCommitActionFollowsDeferredTriggers)
+}
+
+func testOnCommitActionFollowsDeferredTriggers(t *testing.T) {
 	_, c := withReceipts(t, Config{})
 	c.do(t, "CREATE TEMP TABLE copied (id int) ON COMMIT DELETE ROWS")
 	c.do(t, writeReceipt)

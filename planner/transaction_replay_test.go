@@ -12,6 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/coordination/notify"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/tests/lib/memcluster"
 )
 
@@ -57,7 +58,7 @@ func TestReplay(t *testing.T) {
 		{"a schema change", "CREATE TABLE u (id int PRIMARY KEY)\nSELECT n FROM t WHERE id = 1; INSERT INTO u VALUES (1)", "ALTER TABLE t ADD COLUMN x int", 1,
 			"CREATE TABLE\nn:int4\n0\nSELECT 1\nINSERT 0 1\n", "0"},
 	} {
-		t.Run(c.name, func(t *testing.T) {
+		bubble.Run(t, c.name, func(t *testing.T) {
 			w := memcluster.NewDistributed(t, 3)
 			// The other session is on a different node. It does not see the transaction's table locks, so its DDL
 			// does not wait.
@@ -96,7 +97,9 @@ func TestReplay(t *testing.T) {
 
 // TestReplayLimitQuery changes rows while a query with LIMIT evaluates a subquery for each output row. The first rows
 // must not be sent early, so that the statement can still be replayed.
-func TestReplayLimitQuery(t *testing.T) {
+func TestReplayLimitQuery(t *testing.T) { bubble.Test(t, testReplayLimitQuery) }
+
+func testReplayLimitQuery(t *testing.T) {
 	w := memcluster.NewDistributed(t, 3)
 	b := newBackend(t, w, serializable)
 	main, other := connect(t, b, nil), connect(t, b, nil)
@@ -122,7 +125,9 @@ func TestReplayLimitQuery(t *testing.T) {
 
 // TestReplayStatement checks the replay of an implicit transaction whose conflict is detected by a statement
 // instead of at commit.
-func TestReplayStatement(t *testing.T) {
+func TestReplayStatement(t *testing.T) { bubble.Test(t, testReplayStatement) }
+
+func testReplayStatement(t *testing.T) {
 	w := memcluster.NewDistributed(t, 3)
 	b := newBackend(t, w, serializable)
 	main, other := connect(t, b, nil), connect(t, b, nil)
@@ -200,7 +205,9 @@ func (oneNode) Node() object.NodeID { return "one" }
 func (oneNode) Handle(uint16, func(context.Context, object.NodeID, []byte) ([]byte, error)) {}
 
 // TestReplayNotifies checks that a replayed transaction sends each notification exactly once.
-func TestReplayNotifies(t *testing.T) {
+func TestReplayNotifies(t *testing.T) { bubble.Test(t, testReplayNotifies) }
+
+func testReplayNotifies(t *testing.T) {
 	channels, err := notify.New(notify.Config{Transport: oneNode{}, Terminate: func(uint32, *pgerror.Error) {}})
 	if err != nil {
 		t.Fatal(err)

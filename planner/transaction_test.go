@@ -14,6 +14,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/session"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/tests/lib/memcluster"
 )
@@ -31,7 +32,9 @@ func (c *client) do(t testing.TB, text string) string {
 
 // TestIdleTimeouts checks that idle_session_timeout and idle_in_transaction_session_timeout apply in the same states
 // as in PostgreSQL.
-func TestIdleTimeouts(t *testing.T) {
+func TestIdleTimeouts(t *testing.T) { bubble.Test(t, testIdleTimeouts) }
+
+func testIdleTimeouts(t *testing.T) {
 	c := connect(t, newBackend(t, memcluster.New(t, 1), Config{}), map[string]string{
 		"idle_session_timeout": "7s", "idle_in_transaction_session_timeout": "3s"})
 	limit := func(want time.Duration, code string) {
@@ -92,7 +95,9 @@ func TestTransactionTime(t *testing.T) {
 }
 
 // TestCloseRollsBack checks that closing a session rolls back its transaction and releases its locks.
-func TestCloseRollsBack(t *testing.T) {
+func TestCloseRollsBack(t *testing.T) { bubble.Test(t, testCloseRollsBack) }
+
+func testCloseRollsBack(t *testing.T) {
 	w := memcluster.NewDistributed(t, 3)
 	b := newBackend(t, w, Config{})
 	a := connect(t, b, nil)
@@ -117,7 +122,9 @@ func TestCloseRollsBack(t *testing.T) {
 
 // TestCommitFails checks that after a failed COMMIT the session is outside a transaction and has its earlier
 // settings.
-func TestCommitFails(t *testing.T) {
+func TestCommitFails(t *testing.T) { bubble.Test(t, testCommitFails) }
+
+func testCommitFails(t *testing.T) {
 	for _, c := range []struct {
 		step string
 		err  error
@@ -152,7 +159,9 @@ func TestCommitFails(t *testing.T) {
 
 // TestImplicitCommitFails checks that the failure of an implicit commit, at Sync or at the end of a simple query,
 // is reported to the client, and that the statements have no effect.
-func TestImplicitCommitFails(t *testing.T) {
+func TestImplicitCommitFails(t *testing.T) { bubble.Test(t, testImplicitCommitFails) }
+
+func testImplicitCommitFails(t *testing.T) {
 	w := memcluster.NewDistributed(t, 3)
 	c := connect(t, newBackend(t, w, Config{}), nil)
 	c.do(t, "CREATE TABLE t (id int PRIMARY KEY, n int)")
@@ -185,7 +194,9 @@ sync`
 
 // TestCommitHonorsTimeout checks that statement_timeout applies to COMMIT and to the implicit commit at Sync, and that
 // the error reports an unknown outcome.
-func TestCommitHonorsTimeout(t *testing.T) {
+func TestCommitHonorsTimeout(t *testing.T) { bubble.Test(t, testCommitHonorsTimeout) }
+
+func testCommitHonorsTimeout(t *testing.T) {
 	for _, end := range []string{"COMMIT", "sync"} {
 		w := memcluster.NewDistributed(t, 3)
 		c := connect(t, newBackend(t, w, Config{}), nil)

@@ -10,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/resource/spill"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/session"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/tests/lib/memcluster"
 )
@@ -24,7 +25,7 @@ func TestTriggersTakeEffectOnce(t *testing.T) {
 		"after a rollback": {"BEGIN; SAVEPOINT s; " + update + "; ROLLBACK TO s; " + update + "; COMMIT", "BEGIN\nSAVEPOINT\nUPDATE 1\nROLLBACK\nUPDATE 1\nCOMMIT\n"},
 		"cascade":          {"DELETE FROM parent", "DELETE 1\n"},
 	} {
-		t.Run(name, func(t *testing.T) {
+		bubble.Run(t, name, func(t *testing.T) {
 			w := memcluster.NewDistributed(t, 3)
 			main, other := connect(t, newBackend(t, w, serializable), nil), connect(t, newBackend(t, w, serializable), nil)
 			other.do(t, `CREATE TABLE parent (id int PRIMARY KEY); INSERT INTO parent VALUES (1);
@@ -52,7 +53,9 @@ func TestTriggersTakeEffectOnce(t *testing.T) {
 }
 
 // TestLargeInsertWithTriggers inserts more rows than fit into a transaction's memory, with each kind of trigger.
-func TestLargeInsertWithTriggers(t *testing.T) {
+func TestLargeInsertWithTriggers(t *testing.T) { bubble.Test(t, testLargeInsertWithTriggers) }
+
+func testLargeInsertWithTriggers(t *testing.T) {
 	disk, err := spill.Open(spill.Config{Dir: t.TempDir(), Bytes: 1 << 30})
 	if err != nil {
 		t.Fatal(err)

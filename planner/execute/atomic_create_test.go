@@ -9,12 +9,15 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/planner/execute/dml"
 )
 
 // If the oracle and the partitions share a Raft group, new objects are assigned and created in one round of
 // replication.
-func TestAssignAndCreateInOneRound(t *testing.T) {
+func TestAssignAndCreateInOneRound(t *testing.T) { bubble.Test(t, testAssignAndCreateInOneRound) }
+
+func testAssignAndCreateInOneRound(t *testing.T) {
 	b := newBank(t, "founded")
 	var steps []string
 	b.w.SetHook(func(step string, _ object.PartitionID) error {
@@ -42,7 +45,9 @@ func TestAssignAndCreateInOneRound(t *testing.T) {
 }
 
 // If another node has assigned the id in the meantime, the object is created at that location.
-func TestAssignAndCreateLosesRace(t *testing.T) {
+func TestAssignAndCreateLosesRace(t *testing.T) { bubble.Test(t, testAssignAndCreateLosesRace) }
+
+func testAssignAndCreateLosesRace(t *testing.T) {
 	b := newBank(t, "founded")
 	b.w.SetHook(func(step string, _ object.PartitionID) error {
 		if step == "found" {
@@ -67,7 +72,9 @@ func TestAssignAndCreateLosesRace(t *testing.T) {
 
 // If the combined assign-and-create fails without effect, the statement falls back to separate steps. If its
 // outcome is unknown, the client gets an error.
-func TestAssignAndCreateFailure(t *testing.T) {
+func TestAssignAndCreateFailure(t *testing.T) { bubble.Test(t, testAssignAndCreateFailure) }
+
+func testAssignAndCreateFailure(t *testing.T) {
 	for _, c := range []struct {
 		err  error
 		want string
@@ -100,6 +107,10 @@ func TestAssignAndCreateFailure(t *testing.T) {
 
 // A failed statement leaves no directory entry behind.
 func TestFailedAssignAndCreateLeavesNoDirectoryEntry(t *testing.T) {
+	bubble.Test(t, testFailedAssignAndCreateLeavesNoDirectoryEntry)
+}
+
+func testFailedAssignAndCreateLeavesNoDirectoryEntry(t *testing.T) {
 	b := newBank(t, "founded")
 	b.run("CREATE TABLE c (id int PRIMARY KEY, n int CHECK (n > 0)) WITH (placement = 'chosen')")
 	_, _, err := b.rows(context.Background(), "INSERT INTO c VALUES (1, 1), (2, -1)")

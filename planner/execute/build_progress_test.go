@@ -11,13 +11,16 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/planner/pgcatalog"
 )
 
 // TestBuildReportsProgress checks that a unique index build reports its progress, and that ssmr.jobs lists the build until
 // it finishes.
-func TestBuildReportsProgress(t *testing.T) {
+func TestBuildReportsProgress(t *testing.T) { bubble.Test(t, testBuildReportsProgress) }
+
+func testBuildReportsProgress(t *testing.T) {
 	f := newFixture(t)
 	const jobs = "SELECT count(*), sum(partitions), count(partitions_done) FROM ssmr.jobs WHERE job = 'CREATE INDEX' AND name = 'made' AND table_name = 't'"
 	var reported []*pgcatalog.BuildProgress
@@ -44,6 +47,10 @@ func TestBuildReportsProgress(t *testing.T) {
 // TestCancelBuildAfterConcurrentSchemaChange checks that canceling a build removes the new index or foreign key, even if the
 // table was altered after the build started.
 func TestCancelBuildAfterConcurrentSchemaChange(t *testing.T) {
+	bubble.Test(t, testCancelBuildAfterConcurrentSchemaChange)
+}
+
+func testCancelBuildAfterConcurrentSchemaChange(t *testing.T) {
 	for _, sql := range []string{
 		"CREATE INDEX made ON t (a)",
 		"CREATE UNIQUE INDEX made ON t (a, id)",
@@ -77,7 +84,9 @@ func TestCancelBuildAfterConcurrentSchemaChange(t *testing.T) {
 
 // TestFailedBuildWithoutRollback checks that a build fails with 40003 if its index or foreign key could not be removed.
 // Another node completes a build that has no session, so any other error would be wrong.
-func TestFailedBuildWithoutRollback(t *testing.T) {
+func TestFailedBuildWithoutRollback(t *testing.T) { bubble.Test(t, testFailedBuildWithoutRollback) }
+
+func testFailedBuildWithoutRollback(t *testing.T) {
 	for _, c := range []struct {
 		sql       string
 		completed bool // another session completes the build; otherwise the oracle becomes unreachable
@@ -130,7 +139,9 @@ func (f *fixture) additions(name string) int {
 // TestNewColumnNeedsNoBuild checks that a new column and its constraint are added in one step if no existing row
 // can violate the constraint. With two steps, a cancellation between them would leave the column without its
 // constraint.
-func TestNewColumnNeedsNoBuild(t *testing.T) {
+func TestNewColumnNeedsNoBuild(t *testing.T) { bubble.Test(t, testNewColumnNeedsNoBuild) }
+
+func testNewColumnNeedsNoBuild(t *testing.T) {
 	f := newFixture(t)
 	f.s.BuildProgress = func(*pgcatalog.BuildProgress) { t.Error("a build was started") }
 	f.run("ALTER TABLE t ADD code int UNIQUE, ADD parent int REFERENCES t")

@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -33,7 +34,9 @@ func (f *fixture) write(kind command.WriteKind, t *catalog.Table, values ...datu
 
 // TestCheckTable checks that CheckTable reports index entries without a row, rows without an index entry, and child
 // rows without a parent.
-func TestCheckTable(t *testing.T) {
+func TestCheckTable(t *testing.T) { bubble.Test(t, testCheckTable) }
+
+func testCheckTable(t *testing.T) {
 	f := newFixture(t)
 	f.run("CREATE TABLE p (id int PRIMARY KEY, email text UNIQUE)")
 	f.run("CREATE TABLE c (id int PRIMARY KEY, p int REFERENCES p, email text REFERENCES p (email))")
@@ -67,6 +70,10 @@ func TestCheckTable(t *testing.T) {
 }
 
 func TestCheckTableFindsMisplacedFollower(t *testing.T) {
+	bubble.Test(t, testCheckTableFindsMisplacedFollower)
+}
+
+func testCheckTableFindsMisplacedFollower(t *testing.T) {
 	f := newFixture(t)
 	f.run("CREATE TABLE p (id int PRIMARY KEY, tenant int NOT NULL) WITH ('placement.group' = 'tenant')")
 	f.run("CREATE TABLE c (id int PRIMARY KEY, p int NOT NULL REFERENCES p) WITH ('placement.follow' = 'c_p_fkey')")

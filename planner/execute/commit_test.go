@@ -8,12 +8,15 @@ import (
 
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/planner/execute/txn"
 )
 
 // TestParentWithLostLock checks that a READ COMMITTED transaction cannot commit the deletion of a parent row if it
 // lost the row lock and a child row was then inserted.
-func TestParentWithLostLock(t *testing.T) {
+func TestParentWithLostLock(t *testing.T) { bubble.Test(t, testParentWithLostLock) }
+
+func testParentWithLostLock(t *testing.T) {
 	for _, key := range []string{"", "ON DELETE CASCADE", "ON DELETE SET NULL"} {
 		for _, goesOn := range []bool{false, true} {
 			b := newBank(t, "chosen") // row n is in partition n % 3 + 1
@@ -35,6 +38,10 @@ func TestParentWithLostLock(t *testing.T) {
 // TestSerializableParentWithLostLock checks that a serializable delete of a parent row cannot commit if it lost its lock.
 // A READ COMMITTED transaction has found the parent since, and neither commit would notice the other.
 func TestSerializableParentWithLostLock(t *testing.T) {
+	bubble.Test(t, testSerializableParentWithLostLock)
+}
+
+func testSerializableParentWithLostLock(t *testing.T) {
 	for _, key := range []string{"", "ON DELETE CASCADE", "ON DELETE SET NULL"} {
 		b := newBank(t, "hash")
 		b.run("CREATE TABLE child (id int PRIMARY KEY, parent int REFERENCES a " + key + ")")
@@ -48,8 +55,12 @@ func TestSerializableParentWithLostLock(t *testing.T) {
 }
 
 // TestParentIsLockedBeyondLockLimit checks that a serializable transaction locks a parent row that it deletes, although it
-// writes other rows without locks.
+// already holds txn.MaxLocks locks.
 func TestParentIsLockedBeyondLockLimit(t *testing.T) {
+	bubble.Test(t, testParentIsLockedBeyondLockLimit)
+}
+
+func testParentIsLockedBeyondLockLimit(t *testing.T) {
 	b := newBank(t, "hash")
 	b.run("CREATE TABLE child (id int PRIMARY KEY, parent int REFERENCES a)")
 	b.run("CREATE TABLE large (id int PRIMARY KEY)")
@@ -64,7 +75,9 @@ func TestParentIsLockedBeyondLockLimit(t *testing.T) {
 
 // TestParentWithoutLocks is like TestParentWithLostLock, but the transaction releases its own locks. That happens
 // when a session prepares to replay a transaction, and continues with the original after the replay fails.
-func TestParentWithoutLocks(t *testing.T) {
+func TestParentWithoutLocks(t *testing.T) { bubble.Test(t, testParentWithoutLocks) }
+
+func testParentWithoutLocks(t *testing.T) {
 	b := newBank(t, "hash")
 	b.run("CREATE TABLE child (id int PRIMARY KEY, parent int REFERENCES a)")
 	tx := b.x.Begin(txn.Options{Isolation: txn.ReadCommitted})
@@ -76,7 +89,9 @@ func TestParentWithoutLocks(t *testing.T) {
 
 // TestChildWithLostLock checks that the insert of a child row cannot commit if it lost its lock on the parent and a
 // READ COMMITTED transaction deleted the parent. The deleting transaction does not search for children again.
-func TestChildWithLostLock(t *testing.T) {
+func TestChildWithLostLock(t *testing.T) { bubble.Test(t, testChildWithLostLock) }
+
+func testChildWithLostLock(t *testing.T) {
 	b := newBank(t, "hash")
 	b.run("CREATE TABLE child (id int PRIMARY KEY, parent int REFERENCES a)")
 	inserts, deletes := b.x.Begin(txn.Options{}), b.x.Begin(txn.Options{Isolation: txn.ReadCommitted})
@@ -90,6 +105,10 @@ func TestChildWithLostLock(t *testing.T) {
 // TestLostLockIsTakenAgainAfterMove checks that a second lock in a row's new partition does not hide the loss of the first
 // one, even after the transaction has released its other locks in the old partition.
 func TestLostLockIsTakenAgainAfterMove(t *testing.T) {
+	bubble.Test(t, testLostLockIsTakenAgainAfterMove)
+}
+
+func testLostLockIsTakenAgainAfterMove(t *testing.T) {
 	b := newBank(t, "chosen") // rows 1 and 4 share a partition
 	tx := b.x.Begin(txn.Options{Isolation: txn.ReadCommitted})
 	b.must(tx, "SELECT n FROM a WHERE id = 1 FOR UPDATE")
@@ -109,6 +128,10 @@ func TestLostLockIsTakenAgainAfterMove(t *testing.T) {
 // even if the node's directory cache is stale. A lock in the wrong Raft group would not prevent inserting children
 // of a deleted parent.
 func TestScannedRowsAreLockedInOwningPartition(t *testing.T) {
+	bubble.Test(t, testScannedRowsAreLockedInOwningPartition)
+}
+
+func testScannedRowsAreLockedInOwningPartition(t *testing.T) {
 	b := newBank(t, "hash")
 	b.run("UPDATE a SET n = 7 WHERE id = 1")
 	b.move(1)
@@ -122,9 +145,13 @@ func TestScannedRowsAreLockedInOwningPartition(t *testing.T) {
 }
 
 // TestReadColumnsAreValidatedAfterRangeUpdate checks that the columns that a transaction read from a row are still validated when
-// a range UPDATE later writes the row without locking it. The partition has too many recent changes to list them
+// a range UPDATE later writes the row, in a large transaction. The partition has too many recent changes to list them
 // individually.
 func TestReadColumnsAreValidatedAfterRangeUpdate(t *testing.T) {
+	bubble.Test(t, testReadColumnsAreValidatedAfterRangeUpdate)
+}
+
+func testReadColumnsAreValidatedAfterRangeUpdate(t *testing.T) {
 	b := newBank(t, "chosen") // row n is in partition n % 3 + 1
 	b.run("CREATE TABLE busy (id int PRIMARY KEY) WITH (placement = 'chosen')")
 	b.run("CREATE TABLE large (id int PRIMARY KEY) WITH (placement = 'chosen')")
@@ -181,7 +208,9 @@ func TestInsertFromMaterializedCTE(t *testing.T) {
 
 // TestCascadeFindsRekeyedChild checks that a cascading update under READ COMMITTED keeps searching for a child row
 // whose primary key changes repeatedly just before the row is locked.
-func TestCascadeFindsRekeyedChild(t *testing.T) {
+func TestCascadeFindsRekeyedChild(t *testing.T) { bubble.Test(t, testCascadeFindsRekeyedChild) }
+
+func testCascadeFindsRekeyedChild(t *testing.T) {
 	b := newBank(t, "hash")
 	b.run("CREATE TABLE child (parent int REFERENCES a ON UPDATE CASCADE, k int, PRIMARY KEY (parent, k))")
 	b.run("INSERT INTO child VALUES (1, 0)")
@@ -208,6 +237,10 @@ func TestCascadeFindsRekeyedChild(t *testing.T) {
 
 // TestLockingQueryLocksInOwningPartition is like TestScannedRowsAreLockedInOwningPartition, for SELECT FOR UPDATE.
 func TestLockingQueryLocksInOwningPartition(t *testing.T) {
+	bubble.Test(t, testLockingQueryLocksInOwningPartition)
+}
+
+func testLockingQueryLocksInOwningPartition(t *testing.T) {
 	for _, rest := range []string{"WHERE n = 7 FOR UPDATE", "ORDER BY id FOR UPDATE", "ORDER BY n LIMIT 2 FOR UPDATE", "WHERE n = 7 FOR UPDATE SKIP LOCKED"} {
 		b := newBank(t, "hash")
 		b.run("UPDATE a SET n = 7 WHERE id = 1")

@@ -7,13 +7,14 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 )
 
 // TestRowsMoveBeforeEveryAttempt checks that a multi-row statement succeeds when a different row moves before
 // each attempt. The total number of moves exceeds the retry limit for a single row.
 func TestRowsMoveBeforeEveryAttempt(t *testing.T) {
 	for _, placement := range []string{"hash", "chosen"} {
-		t.Run(placement, func(t *testing.T) {
+		bubble.Run(t, placement, func(t *testing.T) {
 			b := newBank(t, placement)
 			const first, many = 100, 30
 			b.do(fmt.Sprintf("INSERT INTO a SELECT g, 0 FROM generate_series(%d, %d) AS g", first, first+many-1))

@@ -16,6 +16,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr/sqlfn"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/planner/bind"
 	"github.com/ssmr/ssmr/planner/define"
 	"github.com/ssmr/ssmr/planner/dialect"
@@ -47,6 +48,7 @@ func newFixture(t *testing.T, edit ...func(*execute.Config, *execute.Dependencie
 	if err != nil {
 		t.Fatal(err)
 	}
+	t.Cleanup(x.Close)
 	f := &fixture{t: t, w: w, x: x, s: stmt.Settings{Session: &sqlfn.Session{}}}
 	f.run("CREATE TABLE t (id int PRIMARY KEY, a int)")
 	f.run("CREATE TABLE d (id int PRIMARY KEY, a int) WITH (placement = 'chosen')")
@@ -131,7 +133,9 @@ func (f *fixture) count(steps ...string) *atomic.Int64 {
 	return n
 }
 
-func TestMergeByKeyOrder(t *testing.T) {
+func TestMergeByKeyOrder(t *testing.T) { bubble.Test(t, testMergeByKeyOrder) }
+
+func testMergeByKeyOrder(t *testing.T) {
 	f := newFixture(t)
 	f.w.ChunkBytes = 8
 	for _, order := range []string{"", " DESC"} {
@@ -149,14 +153,18 @@ func TestMergeByKeyOrder(t *testing.T) {
 	}
 }
 
-func TestTopNIsSorted(t *testing.T) {
+func TestTopNIsSorted(t *testing.T) { bubble.Test(t, testTopNIsSorted) }
+
+func testTopNIsSorted(t *testing.T) {
 	f := newFixture(t)
 	if got, want := f.run("SELECT a, id FROM t ORDER BY a DESC, id LIMIT 3 OFFSET 1"), []string{"9,19", "9,29", "9,39"}; !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 }
 
-func TestLimitStopsEarly(t *testing.T) {
+func TestLimitStopsEarly(t *testing.T) { bubble.Test(t, testLimitStopsEarly) }
+
+func testLimitStopsEarly(t *testing.T) {
 	f := newFixture(t)
 	f.w.ChunkBytes = 1
 	next := f.count("next")
@@ -174,7 +182,9 @@ func TestLimitStopsEarly(t *testing.T) {
 
 // TestScanBackpressure checks that a scan prefetches at most one chunk per partition for a slow client, and that a query can be
 // closed before its last row.
-func TestScanBackpressure(t *testing.T) {
+func TestScanBackpressure(t *testing.T) { bubble.Test(t, testScanBackpressure) }
+
+func testScanBackpressure(t *testing.T) {
 	f := newFixture(t)
 	f.w.ChunkBytes = 1
 	calls := f.count("read", "next")
@@ -195,7 +205,9 @@ func TestScanBackpressure(t *testing.T) {
 	e.Close()
 }
 
-func TestWorkMem(t *testing.T) {
+func TestWorkMem(t *testing.T) { bubble.Test(t, testWorkMem) }
+
+func testWorkMem(t *testing.T) {
 	f := newFixture(t)
 	f.s.WorkMem = 2000
 	for sql, want := range map[string]string{
@@ -224,6 +236,10 @@ func TestWorkMem(t *testing.T) {
 // TestStatementsUseTransactionMemoryLimit checks that inserted rows and RETURNING results are bounded by the
 // transaction memory limit, regardless of work_mem.
 func TestStatementsUseTransactionMemoryLimit(t *testing.T) {
+	bubble.Test(t, testStatementsUseTransactionMemoryLimit)
+}
+
+func testStatementsUseTransactionMemoryLimit(t *testing.T) {
 	f := newFixture(t, func(cfg *execute.Config, _ *execute.Dependencies) { cfg.TransactionBytes = 80 << 10 })
 	f.s.WorkMem = 1000
 	f.run("CREATE TABLE s (id int PRIMARY KEY, a text)")
@@ -246,7 +262,9 @@ func TestStatementsUseTransactionMemoryLimit(t *testing.T) {
 	}
 }
 
-func TestLostCursor(t *testing.T) {
+func TestLostCursor(t *testing.T) { bubble.Test(t, testLostCursor) }
+
+func testLostCursor(t *testing.T) {
 	f := newFixture(t)
 	f.w.ChunkBytes = 1
 	lost := pgerror.New(pgerror.SerializationFailure, "the read was interrupted")
@@ -269,6 +287,10 @@ func TestLostCursor(t *testing.T) {
 // TestScanReturnsNoRowsUntilAllPartitionsRespond makes one partition fail after the others have responded. The scan must not have returned a
 // row yet, so that the statement can be restarted.
 func TestScanReturnsNoRowsUntilAllPartitionsRespond(t *testing.T) {
+	bubble.Test(t, testScanReturnsNoRowsUntilAllPartitionsRespond)
+}
+
+func testScanReturnsNoRowsUntilAllPartitionsRespond(t *testing.T) {
 	for _, sql := range []string{"SELECT a FROM t", "SELECT id FROM t ORDER BY id"} {
 		f := newFixture(t)
 		var answers atomic.Int64
@@ -301,7 +323,9 @@ func TestScanReturnsNoRowsUntilAllPartitionsRespond(t *testing.T) {
 // TestDescriptorMissing reads from and writes to a partition that lacks the table's descriptor. The executor must
 // install the descriptor and must not reuse a snapshot taken before that. If the install request gets no response,
 // the statement fails with ErrRestart.
-func TestDescriptorMissing(t *testing.T) {
+func TestDescriptorMissing(t *testing.T) { bubble.Test(t, testDescriptorMissing) }
+
+func testDescriptorMissing(t *testing.T) {
 	const part = 2
 	f := newFixture(t)
 	table := f.w.Catalog().Relation("public", "t")
@@ -331,7 +355,9 @@ func TestDescriptorMissing(t *testing.T) {
 	}
 }
 
-func TestCancelDuringScan(t *testing.T) {
+func TestCancelDuringScan(t *testing.T) { bubble.Test(t, testCancelDuringScan) }
+
+func testCancelDuringScan(t *testing.T) {
 	f := newFixture(t)
 	f.w.ChunkBytes = 1
 	e, err := f.start(context.Background(), "SELECT id FROM t")
@@ -356,7 +382,9 @@ func TestCancelDuringScan(t *testing.T) {
 	}
 }
 
-func TestPolicyResultIsValidated(t *testing.T) {
+func TestPolicyResultIsValidated(t *testing.T) { bubble.Test(t, testPolicyResultIsValidated) }
+
+func testPolicyResultIsValidated(t *testing.T) {
 	for name, choose := range map[string]func(routing.PlacementRequest) ([]object.PartitionID, error){
 		"error":   func(routing.PlacementRequest) ([]object.PartitionID, error) { return nil, errors.New("crashed") },
 		"too few": func(routing.PlacementRequest) ([]object.PartitionID, error) { return []object.PartitionID{1}, nil },
@@ -404,7 +432,9 @@ func (s *alwaysWrongPartition) Write(ctx context.Context, p object.PartitionID, 
 	return s.Partitions.Write(ctx, p, w)
 }
 
-func TestRedirectRoundsAreBounded(t *testing.T) {
+func TestRedirectRoundsAreBounded(t *testing.T) { bubble.Test(t, testRedirectRoundsAreBounded) }
+
+func testRedirectRoundsAreBounded(t *testing.T) {
 	s := &alwaysWrongPartition{}
 	f := newFixture(t, func(_ *execute.Config, d *execute.Dependencies) { s.Partitions, d.Partitions = d.Partitions, s })
 	s.on = true
@@ -418,7 +448,9 @@ func TestRedirectRoundsAreBounded(t *testing.T) {
 
 // TestDuplicateKeysWithinInsert checks that duplicate keys within one INSERT are detected, whether or not the rows arrive in key
 // order.
-func TestDuplicateKeysWithinInsert(t *testing.T) {
+func TestDuplicateKeysWithinInsert(t *testing.T) { bubble.Test(t, testDuplicateKeysWithinInsert) }
+
+func testDuplicateKeysWithinInsert(t *testing.T) {
 	f := newFixture(t)
 	f.run("CREATE TABLE s (id int PRIMARY KEY)")
 	for _, ids := range []string{"1,1", "1,2,3,1", "1,2,3,3", "3,1,1", "1,4,2,5,2", "1,4,2,5,5", "1,4,2,5,4"} {
@@ -446,7 +478,9 @@ func (w *watched) Read(ctx context.Context, p object.PartitionID, r *command.Rea
 	return w.Partitions.Read(ctx, p, r)
 }
 
-func TestStaleReads(t *testing.T) {
+func TestStaleReads(t *testing.T) { bubble.Test(t, testStaleReads) }
+
+func testStaleReads(t *testing.T) {
 	var w *watched
 	f := newFixture(t, func(_ *execute.Config, d *execute.Dependencies) {
 		w = &watched{Partitions: d.Partitions}
@@ -475,7 +509,9 @@ func (b *batches) Move(ctx context.Context, r catalog.MoveRequest) ([]catalog.Mo
 	return out, err
 }
 
-func TestMoveInBatches(t *testing.T) {
+func TestMoveInBatches(t *testing.T) { bubble.Test(t, testMoveInBatches) }
+
+func testMoveInBatches(t *testing.T) {
 	var b *batches
 	f := newFixture(t, func(_ *execute.Config, d *execute.Dependencies) { b = &batches{Mover: d.Mover}; d.Mover = b })
 	f.s.MoveRate = 20
@@ -494,7 +530,9 @@ func TestMoveInBatches(t *testing.T) {
 }
 
 // TestManyKeys looks up more keys than fit in one read request.
-func TestManyKeys(t *testing.T) {
+func TestManyKeys(t *testing.T) { bubble.Test(t, testManyKeys) }
+
+func testManyKeys(t *testing.T) {
 	f := newFixture(t)
 	f.run("INSERT INTO d SELECT g, 1 FROM generate_series(1, 40000) AS g")
 	keys := make([]string, 40000)
@@ -510,7 +548,9 @@ func TestManyKeys(t *testing.T) {
 	}
 }
 
-func TestInsertSelect(t *testing.T) {
+func TestInsertSelect(t *testing.T) { bubble.Test(t, testInsertSelect) }
+
+func testInsertSelect(t *testing.T) {
 	f := newFixture(t)
 	f.run("INSERT INTO d SELECT id, a + 1 FROM t WHERE id <= 5")
 	if got := f.run("SELECT id, a FROM d ORDER BY id"); !slices.Equal(got, []string{"1,2", "2,3", "3,4", "4,5", "5,6"}) {
@@ -518,7 +558,9 @@ func TestInsertSelect(t *testing.T) {
 	}
 }
 
-func TestSeries(t *testing.T) {
+func TestSeries(t *testing.T) { bubble.Test(t, testSeries) }
+
+func testSeries(t *testing.T) {
 	f := newFixture(t)
 	for sql, want := range map[string]string{
 		"SELECT * FROM generate_series(1, 3)":                                     "1 2 3",
@@ -542,7 +584,9 @@ func TestSeries(t *testing.T) {
 }
 
 // Concurrent callers of NextValue never get the same value.
-func TestNextValues(t *testing.T) {
+func TestNextValues(t *testing.T) { bubble.Test(t, testNextValues) }
+
+func testNextValues(t *testing.T) {
 	f := newFixture(t)
 	name := catalog.Definition{Class: catalog.SequenceClass, Schema: catalog.PublicSchema, Name: "s", Sequence: catalog.NewSequence(datum.Int8)}
 	if err := f.w.ChangeDefinitions(context.Background(), catalog.DefinitionChange{Set: []catalog.Definition{name}}); err != nil {

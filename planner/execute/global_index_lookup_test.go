@@ -10,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/execute/txn"
 )
@@ -47,7 +48,9 @@ func (f *fixture) checked(table string) {
 // TestNonUniqueGlobalIndexLookup checks that a lookup in a non-unique global index reads only the partition with the
 // value's index entries and the partitions with the matching rows. It also checks that the entries are maintained
 // when rows change.
-func TestNonUniqueGlobalIndexLookup(t *testing.T) {
+func TestNonUniqueGlobalIndexLookup(t *testing.T) { bubble.Test(t, testNonUniqueGlobalIndexLookup) }
+
+func testNonUniqueGlobalIndexLookup(t *testing.T) {
 	f := newFixture(t)
 	f.run("CREATE TABLE g (id int PRIMARY KEY, a int, b int)")
 	f.run("INSERT INTO g SELECT g, g % 100, g FROM generate_series(1, 300) AS g")
@@ -85,6 +88,10 @@ func TestNonUniqueGlobalIndexLookup(t *testing.T) {
 // TestGlobalIndexIsValidatedAtCommit checks that a transaction fails if a concurrent write changes the result of one
 // of its global index lookups, including an empty result.
 func TestGlobalIndexIsValidatedAtCommit(t *testing.T) {
+	bubble.Test(t, testGlobalIndexIsValidatedAtCommit)
+}
+
+func testGlobalIndexIsValidatedAtCommit(t *testing.T) {
 	f := newFixture(t)
 	f.run("CREATE TABLE g (id int PRIMARY KEY, a int)")
 	f.run("CREATE INDEX ga ON g (a) WITH (scope = 'global')")
@@ -122,7 +129,9 @@ func TestGlobalIndexIsValidatedAtCommit(t *testing.T) {
 
 // TestGlobalIndexWithCommonValue checks that the rows for a very common value are not fetched one by one through the
 // index.
-func TestGlobalIndexWithCommonValue(t *testing.T) {
+func TestGlobalIndexWithCommonValue(t *testing.T) { bubble.Test(t, testGlobalIndexWithCommonValue) }
+
+func testGlobalIndexWithCommonValue(t *testing.T) {
 	f := newFixture(t, func(c *execute.Config, _ *execute.Dependencies) { c.LookUpRows = 100 })
 	f.run("CREATE TABLE g (id int PRIMARY KEY, a int)")
 	f.run("INSERT INTO g SELECT g, 1 FROM generate_series(1, 200) AS g")
@@ -153,7 +162,9 @@ func TestGlobalIndexWithCommonValue(t *testing.T) {
 
 // TestGlobalIndexAsQueue checks that a transaction that locks the first row with an indexed value does not lock the
 // other matching rows, and does not fail if they change.
-func TestGlobalIndexAsQueue(t *testing.T) {
+func TestGlobalIndexAsQueue(t *testing.T) { bubble.Test(t, testGlobalIndexAsQueue) }
+
+func testGlobalIndexAsQueue(t *testing.T) {
 	f := newFixture(t)
 	f.run("CREATE TABLE g (id int PRIMARY KEY, a int)")
 	f.run("CREATE INDEX ga ON g (a) WITH (scope = 'global')")
@@ -176,7 +187,9 @@ func TestGlobalIndexAsQueue(t *testing.T) {
 
 // TestDescriptorNotYetInstalled checks that a query that has already returned rows does not fail because a partition
 // lacked the descriptor of a new index when the snapshot was taken.
-func TestDescriptorNotYetInstalled(t *testing.T) {
+func TestDescriptorNotYetInstalled(t *testing.T) { bubble.Test(t, testDescriptorNotYetInstalled) }
+
+func testDescriptorNotYetInstalled(t *testing.T) {
 	f := newFixture(t)
 	f.run("CREATE TABLE g (b int UNIQUE)")
 	f.run("INSERT INTO g SELECT -id FROM t") // now every partition has the index's descriptor

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/planner/execute/txn"
 )
 
@@ -45,7 +46,9 @@ func (b *bank) next(tenant, id int64) object.PartitionID {
 
 // TestPrefixScanReadsHomePartition checks that a scan of a key prefix reads only the prefix's home partition, unless a row in the
 // range has moved to another partition.
-func TestPrefixScanReadsHomePartition(t *testing.T) {
+func TestPrefixScanReadsHomePartition(t *testing.T) { bubble.Test(t, testPrefixScanReadsHomePartition) }
+
+func testPrefixScanReadsHomePartition(t *testing.T) {
 	b := newTenants(t)
 	var reads, snapshots, transacts atomic.Int64
 	b.w.SetHook(func(step string, _ object.PartitionID) error {
@@ -109,6 +112,10 @@ func TestPrefixScanReadsHomePartition(t *testing.T) {
 // TestRowLeavingHomePartitionConflicts checks that a transaction that scanned only a home partition fails if a row in the scanned range
 // moves to another partition before the commit.
 func TestRowLeavingHomePartitionConflicts(t *testing.T) {
+	bubble.Test(t, testRowLeavingHomePartitionConflicts)
+}
+
+func testRowLeavingHomePartitionConflicts(t *testing.T) {
 	for _, created := range []bool{false, true} {
 		b := newTenants(t)
 		if created { // the home partition is empty both at the read and at the commit
@@ -132,8 +139,9 @@ func TestRowLeavingHomePartitionConflicts(t *testing.T) {
 
 // TestPrefixStatementRaces injects moves at every step of statements that address only the home partition of a key
 // prefix.
-func TestPrefixStatementRaces(t *testing.T) {
-	t.Parallel()
+func TestPrefixStatementRaces(t *testing.T) { bubble.Test(t, testPrefixStatementRaces) }
+
+func testPrefixStatementRaces(t *testing.T) {
 	b := newTenants(t)
 	happenings := map[string][2]func(b *bank){
 		"move":           {func(b *bank) { b.moveOn(1, 16) }},

@@ -4,12 +4,15 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/planner/execute/txn"
 )
 
 // TestInsertNewKeys checks that an INSERT in a transaction sends no requests to partitions if the primary keys are
 // freshly generated. In every other respect it must behave like any INSERT.
-func TestInsertNewKeys(t *testing.T) {
+func TestInsertNewKeys(t *testing.T) { bubble.Test(t, testInsertNewKeys) }
+
+func testInsertNewKeys(t *testing.T) {
 	b := newBank(t, "hash")
 	b.run("CREATE TABLE log (n int)")
 	b.run("CREATE TABLE item (id uuid DEFAULT gen_random_uuid() PRIMARY KEY, n int CHECK (n > 0))")

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/planner/bind"
 	"github.com/ssmr/ssmr/planner/define"
 	"github.com/ssmr/ssmr/planner/dialect"
@@ -66,7 +67,9 @@ func (f *fixture) execute(p *plan.Plan, tx *txn.Transaction) (out []string) {
 
 // TestJoinAccessMethods joins tables using each access method, inside and outside transactions. A statement must take
 // one snapshot for all its reads, and a transaction must see its own writes.
-func TestJoinAccessMethods(t *testing.T) {
+func TestJoinAccessMethods(t *testing.T) { bubble.Test(t, testJoinAccessMethods) }
+
+func testJoinAccessMethods(t *testing.T) {
 	f := newFixture(t)
 	f.run("INSERT INTO d SELECT g, g FROM generate_series(100, 300) AS g")
 	var want []string
@@ -111,7 +114,9 @@ func TestJoinAccessMethods(t *testing.T) {
 
 // TestLockingJoin checks that a query that locks only some of the rows that it reads still sees one consistent
 // state. In autocommit mode it runs in its own transaction, and must be restarted if those rows change.
-func TestLockingJoin(t *testing.T) {
+func TestLockingJoin(t *testing.T) { bubble.Test(t, testLockingJoin) }
+
+func testLockingJoin(t *testing.T) {
 	f := newFixture(t)
 	p := f.join("SELECT id, a FROM t WHERE id < 4 FOR UPDATE", "SELECT id, a FROM t", nil)
 	locks := f.count("lock")

@@ -7,6 +7,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/execute/txn"
 )
@@ -16,7 +17,7 @@ const fewRowLocks = 32
 // withEscalation runs a test in a transaction of each isolation level. Table t has the ids 1 to 200.
 func withEscalation(t *testing.T, test func(f *fixture, tx *txn.Transaction)) {
 	for _, level := range []txn.Isolation{txn.ReadCommitted, txn.RepeatableRead, txn.Serializable} {
-		t.Run(fmt.Sprint("level ", level), func(t *testing.T) {
+		bubble.Run(t, fmt.Sprint("level ", level), func(t *testing.T) {
 			f := newFixture(t, func(c *execute.Config, _ *execute.Dependencies) { c.RowLocks = fewRowLocks })
 			f.run("CREATE TABLE child (id int PRIMARY KEY, parent int REFERENCES t)")
 			tx := f.x.Begin(txn.Options{Isolation: level})

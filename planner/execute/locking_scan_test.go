@@ -11,6 +11,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/planner/execute/txn"
 )
 
@@ -288,7 +289,9 @@ func TestOwnRowsForUpdate(t *testing.T) {
 }
 
 // TestReadOnlyForUpdate checks that FOR UPDATE is rejected in a read-only transaction.
-func TestReadOnlyForUpdate(t *testing.T) {
+func TestReadOnlyForUpdate(t *testing.T) { bubble.Test(t, testReadOnlyForUpdate) }
+
+func testReadOnlyForUpdate(t *testing.T) {
 	b := newBank(t, "hash")
 	tx := b.x.Begin(txn.Options{ReadOnly: true})
 	defer tx.Rollback()
@@ -297,7 +300,9 @@ func TestReadOnlyForUpdate(t *testing.T) {
 
 // TestLostLockResponse drops the response to a granted lock request. The lock must still be released when the transaction
 // ends.
-func TestLostLockResponse(t *testing.T) {
+func TestLostLockResponse(t *testing.T) { bubble.Test(t, testLostLockResponse) }
+
+func testLostLockResponse(t *testing.T) {
 	b := newBank(t, "hash")
 	lost := errors.New("the connection broke")
 	b.w.SetHook(func(step string, _ object.PartitionID) error {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/execute/txn"
 )
@@ -28,7 +29,7 @@ func withoutHintLoads(cfg *execute.Config, _ *execute.Dependencies) { cfg.HintLo
 // withTenants runs a test outside a transaction and at both isolation levels.
 func withTenants(t *testing.T, test func(t *testing.T, f *tenants)) {
 	for level, options := range map[string]*txn.Options{"autocommit": nil, "read committed": {Isolation: txn.ReadCommitted}, "serializable": {}} {
-		t.Run(level, func(t *testing.T) {
+		bubble.Run(t, level, func(t *testing.T) {
 			f := &tenants{fixture: newFixture(t, withoutHintLoads), options: options}
 			x, err := execute.New(execute.Config{HintLoadBytes: -1}, f.w.Dependencies())
 			if err != nil {

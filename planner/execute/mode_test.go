@@ -4,10 +4,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/planner/execute/txn"
 )
 
-func TestChooseMode(t *testing.T) {
+func TestChooseMode(t *testing.T) { bubble.Test(t, testChooseMode) }
+
+func testChooseMode(t *testing.T) {
 	f := newFixture(t)
 	f.run("CREATE TABLE parent (id int PRIMARY KEY, name text UNIQUE, n int)")
 	f.run("CREATE TABLE child (id int PRIMARY KEY, parent int REFERENCES parent, n int)")

@@ -8,11 +8,14 @@ import (
 
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 )
 
 // TestOracleUnavailable makes calls to the oracle fail. The error must say that the statement had no effect, and must
 // not expose internal details.
-func TestOracleUnavailable(t *testing.T) {
+func TestOracleUnavailable(t *testing.T) { bubble.Test(t, testOracleUnavailable) }
+
+func testOracleUnavailable(t *testing.T) {
 	f := newFixture(t)
 	f.run("INSERT INTO d VALUES (1, 1)")
 	table := f.w.Catalog().Relation("public", "d")

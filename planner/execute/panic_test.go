@@ -8,11 +8,14 @@ import (
 
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 )
 
 // TestPanicFailsOnlyItsStatement injects a panic into each kind of partition call. The statement must fail with an
 // internal error, whichever goroutine panics.
-func TestPanicFailsOnlyItsStatement(t *testing.T) {
+func TestPanicFailsOnlyItsStatement(t *testing.T) { bubble.Test(t, testPanicFailsOnlyItsStatement) }
+
+func testPanicFailsOnlyItsStatement(t *testing.T) {
 	f := newFixture(t)
 	for _, sql := range []string{
 		"SELECT sum(a) FROM t", "SELECT * FROM t WHERE id IN (1, 2, 3, 4, 5, 6, 7, 8)", "UPDATE t SET a = a + 1 WHERE a > 3",

@@ -11,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/planner/bind"
 	"github.com/ssmr/ssmr/planner/define"
 	"github.com/ssmr/ssmr/planner/dialect"
@@ -49,7 +50,7 @@ func (b *bank) history(n int64) string {
 // assignment and insert, and once with both in one round trip (AtomicCreator).
 func chosen(t *testing.T, run func(t *testing.T, b *bank)) {
 	for _, placement := range []string{"chosen", "founded"} {
-		t.Run(placement, func(t *testing.T) { run(t, newBank(t, placement)) })
+		bubble.Run(t, placement, func(t *testing.T) { run(t, newBank(t, placement)) })
 	}
 }
 
@@ -61,7 +62,9 @@ func (b *bank) limit(p object.PartitionID, l catalog.PartitionLimits) {
 }
 
 // TestExistingRowsDoNotCallPolicy checks that reading, updating or deleting existing rows never calls the placement policy.
-func TestExistingRowsDoNotCallPolicy(t *testing.T) {
+func TestExistingRowsDoNotCallPolicy(t *testing.T) { bubble.Test(t, testExistingRowsDoNotCallPolicy) }
+
+func testExistingRowsDoNotCallPolicy(t *testing.T) {
 	for _, sql := range []string{
 		"SELECT n FROM a WHERE id = 1",
 		"SELECT n FROM a WHERE id IN (1, 2, 3, 70)",
@@ -202,6 +205,10 @@ func TestMoveToClosedPartition(t *testing.T) {
 // TestInsertAvoidsClosedPartitionWithStaleCatalog checks that inserts avoid a closed partition that the node's stale catalog still
 // shows as open.
 func TestInsertAvoidsClosedPartitionWithStaleCatalog(t *testing.T) {
+	bubble.Test(t, testInsertAvoidsClosedPartitionWithStaleCatalog)
+}
+
+func testInsertAvoidsClosedPartitionWithStaleCatalog(t *testing.T) {
 	for _, way := range []string{"statement", "founded", "transaction", "commit"} {
 		placement := "chosen"
 		if way == "founded" {
@@ -256,7 +263,9 @@ func noPartitionAccepts(t *testing.T, b *bank) {
 
 // TestReadMissingKeyWithClosedHome checks that a writing transaction can read a nonexistent key whose home partition is
 // closed.
-func TestReadMissingKeyWithClosedHome(t *testing.T) {
+func TestReadMissingKeyWithClosedHome(t *testing.T) { bubble.Test(t, testReadMissingKeyWithClosedHome) }
+
+func testReadMissingKeyWithClosedHome(t *testing.T) {
 	for _, lag := range []bool{false, true} {
 		b := newBank(t, "chosen")
 		b.w.SetCatalogLag(lag)
@@ -271,7 +280,9 @@ func TestReadMissingKeyWithClosedHome(t *testing.T) {
 }
 
 // TestClosedHome checks that an insert into a statically placed table fails if the row's home partition is closed.
-func TestClosedHome(t *testing.T) {
+func TestClosedHome(t *testing.T) { bubble.Test(t, testClosedHome) }
+
+func testClosedHome(t *testing.T) {
 	b := newBank(t, "hash")
 	table := b.w.Catalog().Relation("public", "a")
 	const exists = 1
@@ -331,7 +342,9 @@ func testFallbackWarnsOnce(t *testing.T, b *bank) {
 
 // TestPlacementPolicyDDL creates, alters and drops a placement policy. The plugin must be checked before the change
 // is sent to the oracle.
-func TestPlacementPolicyDDL(t *testing.T) {
+func TestPlacementPolicyDDL(t *testing.T) { bubble.Test(t, testPlacementPolicyDDL) }
+
+func testPlacementPolicyDDL(t *testing.T) {
 	b := newBank(t, "hash")
 	reported := b.listen()
 	checks := b.count("check")
@@ -431,6 +444,10 @@ func TestHistory(t *testing.T) {
 // TestStaleLocationsFromStaticPlacement inserts rows in transactions while the directory cache holds locations from when the
 // table was statically placed. The oracle has no directory entries for these locations.
 func TestStaleLocationsFromStaticPlacement(t *testing.T) {
+	bubble.Test(t, testStaleLocationsFromStaticPlacement)
+}
+
+func testStaleLocationsFromStaticPlacement(t *testing.T) {
 	for name, statements := range map[string][]string{
 		"created":          {"INSERT INTO a VALUES (70, 5)"},
 		"read before":      {"SELECT n FROM a WHERE id = 70", "INSERT INTO a VALUES (70, 5)"},
@@ -468,7 +485,9 @@ func TestStaleLocationsFromStaticPlacement(t *testing.T) {
 }
 
 // TestExplainWarnsOfFailingMove checks that EXPLAIN sends a notice if the MOVE would fail.
-func TestExplainWarnsOfFailingMove(t *testing.T) {
+func TestExplainWarnsOfFailingMove(t *testing.T) { bubble.Test(t, testExplainWarnsOfFailingMove) }
+
+func testExplainWarnsOfFailingMove(t *testing.T) {
 	b := newBank(t, "hash")
 	reported := b.listen()
 	explain := func() {

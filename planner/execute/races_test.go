@@ -10,6 +10,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/planner/execute/txn"
 )
 
@@ -137,17 +138,23 @@ func (b *bank) transfer(from, to int) {
 	b.do(fmt.Sprintf("UPDATE a SET n = n + CASE WHEN id = %d THEN -10 ELSE 10 END WHERE id IN (%d, %d)", from, from, to))
 }
 
-// sweep calls run and then check for every combination of placement, event and step at which the event is injected.
-// With -short, each event runs with only one placement.
-func sweep(t *testing.T, run func(b *bank) error, check func(t *testing.T, b *bank, e event, k int, err error)) {
+// coverage selects the placements with which sweep runs each event.
+type coverage int
+
+const (
+	onePlacement coverage = iota // the events take turns
+	allPlacements
+)
+
+// sweep calls run and then check for every combination of an event and a step at which the event is injected.
+func sweep(t *testing.T, cover coverage, run func(b *bank) error, check func(t *testing.T, b *bank, e event, k int, err error)) {
 	for i, placement := range placements {
-		b := newBank(t, placement)
 		for j, e := range events {
-			if testing.Short() && j%len(placements) != i {
+			if cover != allPlacements && j%len(placements) != i {
 				continue
 			}
-			t.Run(placement+"/"+e.name, func(t *testing.T) {
-				b.t = t
+			bubble.Run(t, placement+"/"+e.name, func(t *testing.T) {
+				b := newBank(t, placement)
 				for k := 0; ; k++ {
 					b.reset()
 					s := &stepped{b: b, k: k, act: func() { e.act(b) }}
@@ -173,7 +180,6 @@ func sweep(t *testing.T, run func(b *bank) error, check func(t *testing.T, b *ba
 				}
 			})
 		}
-		b.w.Close()
 	}
 }
 
@@ -185,15 +191,16 @@ func sum(t *testing.T, b *bank) {
 }
 
 // TestReadRaces injects events into multi-partition reads. Each read must see one consistent state.
-func TestReadRaces(t *testing.T) {
-	t.Parallel()
+func TestReadRaces(t *testing.T) { testReadRaces(t, onePlacement) }
+
+func testReadRaces(t *testing.T, cover coverage) {
 	for _, sql := range []string{
 		"SELECT sum(n) FROM a",
 		"SELECT sum(n) FROM a WHERE id IN (1, 2, 3, 4, 5, 6)",
 		"SELECT sum(n) FROM a WHERE id IN (1, 2, 3, 4, 5, 6, 60)",
 	} {
 		var got string
-		sweep(t, func(b *bank) error { got = b.must(nil, sql); return nil }, func(t *testing.T, b *bank, e event, k int, _ error) {
+		sweep(t, cover, func(b *bank) error { got = b.must(nil, sql); return nil }, func(t *testing.T, b *bank, e event, k int, _ error) {
 			if got != "600" {
 				t.Errorf("%s: %s", sql, got)
 			}
@@ -203,8 +210,9 @@ func TestReadRaces(t *testing.T) {
 
 // TestWriteRaces injects events into multi-partition writes. Each write must be atomic, and must not return an
 // error that an internal retry could have avoided.
-func TestWriteRaces(t *testing.T) {
-	t.Parallel()
+func TestWriteRaces(t *testing.T) { testWriteRaces(t, onePlacement) }
+
+func testWriteRaces(t *testing.T, cover coverage) {
 	for _, sql := range []string{
 		"UPDATE a SET n = n + CASE WHEN id < 3 THEN 5 ELSE -5 END WHERE id IN (1, 2, 3, 4)",
 		"UPDATE a SET n = n + CASE WHEN id < 3 THEN 5 ELSE -5 END WHERE id < 5",
@@ -212,7 +220,7 @@ func TestWriteRaces(t *testing.T) {
 		"INSERT INTO a VALUES (70, 5), (71, -5), (72, 5), (73, -5)",
 		"UPDATE a SET n = n + CASE WHEN id < 3 THEN 5 ELSE -5 END WHERE id IN (1, 2, 3, 4, 90)",
 	} {
-		sweep(t, func(b *bank) error {
+		sweep(t, cover, func(b *bank) error {
 			_, tag, err := b.in(nil, sql)
 			if err == nil && !strings.HasSuffix(tag, " 4") {
 				err = errors.New(tag)
@@ -228,10 +236,11 @@ func TestWriteRaces(t *testing.T) {
 }
 
 // TestDeleteRaces injects events into a DELETE, which must still remove all matching rows.
-func TestDeleteRaces(t *testing.T) {
-	t.Parallel()
+func TestDeleteRaces(t *testing.T) { testDeleteRaces(t, onePlacement) }
+
+func testDeleteRaces(t *testing.T, cover coverage) {
 	for _, sql := range []string{"DELETE FROM a WHERE id IN (1, 4, 5, 6)", "DELETE FROM a WHERE id = 1 OR id > 3"} {
-		sweep(t, func(b *bank) error { _, _, err := b.in(nil, sql); return err }, func(t *testing.T, b *bank, e event, k int, err error) {
+		sweep(t, cover, func(b *bank) error { _, _, err := b.in(nil, sql); return err }, func(t *testing.T, b *bank, e event, k int, err error) {
 			if got := b.must(nil, "SELECT count(*), sum(n) FROM a"); err != nil || got != "2,200" {
 				t.Errorf("%s: %s, %v", sql, got, err)
 			}
@@ -242,8 +251,9 @@ func TestDeleteRaces(t *testing.T) {
 // TestTransactionRaces injects events into transactions. Each transaction must either commit, or fail with 40001
 // because of a real conflict and leave no effects. In the scripts, "->" introduces a statement's expected result,
 // which includes the transaction's own writes.
-func TestTransactionRaces(t *testing.T) {
-	t.Parallel()
+func TestTransactionRaces(t *testing.T) { testTransactionRaces(t, onePlacement) }
+
+func testTransactionRaces(t *testing.T, cover coverage) {
 	for i, script := range []string{
 		"SELECT n FROM a WHERE id = 1; SELECT n FROM a WHERE id = 2; UPDATE a SET n = n - 7 WHERE id = 1; UPDATE a SET n = n + 7 WHERE id = 2",
 		"SELECT sum(n) FROM a -> 600; UPDATE a SET n = n + CASE WHEN id < 3 THEN 7 ELSE -7 END WHERE id IN (1, 2, 3, 4); SELECT sum(n) FROM a -> 600",
@@ -258,7 +268,7 @@ func TestTransactionRaces(t *testing.T) {
 		if testing.Short() && i%4 != 0 {
 			continue
 		}
-		sweep(t, func(b *bank) error {
+		sweep(t, cover, func(b *bank) error {
 			tx := b.x.Begin(txn.Options{})
 			defer tx.Rollback()
 			for _, step := range strings.Split(script, "; ") {
@@ -346,6 +356,10 @@ func TestFailedStatementHasNoPartialEffect(t *testing.T) {
 
 // TestLocationsAreReleasedAfterCommit checks that the locations of deleted rows are released after the commit, and not before.
 func TestLocationsAreReleasedAfterCommit(t *testing.T) {
+	bubble.Test(t, testLocationsAreReleasedAfterCommit)
+}
+
+func testLocationsAreReleasedAfterCommit(t *testing.T) {
 	b := newBank(t, "chosen")
 	tx := b.x.Begin(txn.Options{})
 	b.must(tx, "DELETE FROM a WHERE id IN (1, 2)")

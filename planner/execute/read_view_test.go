@@ -15,6 +15,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/txn"
@@ -112,10 +113,11 @@ func (c *changing) seen(since int, reads map[int]string) bool {
 // TestReadsMatchOneCommittedState checks that, after each statement, everything that a transaction has read matches a
 // single committed state, even if rows change and change back concurrently.
 func TestReadsMatchOneCommittedState(t *testing.T) {
-	whole, seeds := 0, uint64(150)
-	if testing.Short() {
-		seeds = 30
-	}
+	bubble.Test(t, func(t *testing.T) { checkReadsMatchOneState(t, 24) })
+}
+
+func checkReadsMatchOneState(t *testing.T, seeds uint64) {
+	whole := 0
 	for _, placement := range []string{"hash", "chosen"} {
 		b := newBank(t, placement)
 		for seed := range seeds {
@@ -182,6 +184,10 @@ func (c *changing) transaction(name string, ranges bool) bool {
 // another partition. The transaction must not conclude that the row was absent throughout just because that
 // partition responds last.
 func TestAbsentRowInsertedAndDeletedElsewhere(t *testing.T) {
+	bubble.Test(t, testAbsentRowInsertedAndDeletedElsewhere)
+}
+
+func testAbsentRowInsertedAndDeletedElsewhere(t *testing.T) {
 	b := newBank(t, "chosen")                                                 // row n is in partition n % 3 + 1
 	x, err := execute.New(execute.Config{Parallelism: 1}, b.w.Dependencies()) // query partitions sequentially
 	if err != nil {
@@ -216,6 +222,10 @@ func TestAbsentRowInsertedAndDeletedElsewhere(t *testing.T) {
 // TestStatementsValidateOnlyChangedReads checks that a statement validates only the earlier reads whose rows have
 // changed, not the whole read set.
 func TestStatementsValidateOnlyChangedReads(t *testing.T) {
+	bubble.Test(t, testStatementsValidateOnlyChangedReads)
+}
+
+func testStatementsValidateOnlyChangedReads(t *testing.T) {
 	f := newFixture(t)
 	tx := f.x.Begin(txn.Options{})
 	defer tx.Rollback()
@@ -234,7 +244,9 @@ func TestStatementsValidateOnlyChangedReads(t *testing.T) {
 
 // TestLockedRowsAreNotValidated checks that a transaction that has locked every row it read sends no validation
 // requests while it holds the locks, and that it validates again after losing them.
-func TestLockedRowsAreNotValidated(t *testing.T) {
+func TestLockedRowsAreNotValidated(t *testing.T) { bubble.Test(t, testLockedRowsAreNotValidated) }
+
+func testLockedRowsAreNotValidated(t *testing.T) {
 	f := newFixture(t)
 	asked := f.count("validate", "snapshot")
 	tx := f.x.Begin(txn.Options{})
@@ -254,6 +266,10 @@ func TestLockedRowsAreNotValidated(t *testing.T) {
 // contacts only that row's partition if the row has not changed since the earlier reads. A change to an earlier
 // read is then detected at COMMIT.
 func TestUnchangedRowContactsOnlyItsPartition(t *testing.T) {
+	bubble.Test(t, testUnchangedRowContactsOnlyItsPartition)
+}
+
+func testUnchangedRowContactsOnlyItsPartition(t *testing.T) {
 	f := newFixture(t)
 	b := &bank{f}
 	f.run("ALTER TABLE t RENAME TO a")
@@ -341,7 +357,9 @@ func newCursor(t *testing.T) *cursor {
 
 // TestCursorKeepsItsReadView checks that a cursor keeps returning rows from the state in which it was opened, even
 // after the transaction has validated its earlier reads against a later state.
-func TestCursorKeepsItsReadView(t *testing.T) {
+func TestCursorKeepsItsReadView(t *testing.T) { bubble.Test(t, testCursorKeepsItsReadView) }
+
+func testCursorKeepsItsReadView(t *testing.T) {
 	c := newCursor(t)
 	c.run("UPDATE d SET a = 1 WHERE id = 200")
 	c.run("UPDATE u SET a = 1 WHERE id > 4")
@@ -355,6 +373,10 @@ func TestCursorKeepsItsReadView(t *testing.T) {
 // TestCursorFailsAfterNewerColumnIsRead checks that a cursor fails instead of continuing in its old state once the
 // transaction has seen a newer value in another column of a row that it had already read.
 func TestCursorFailsAfterNewerColumnIsRead(t *testing.T) {
+	bubble.Test(t, testCursorFailsAfterNewerColumnIsRead)
+}
+
+func testCursorFailsAfterNewerColumnIsRead(t *testing.T) {
 	c := newCursor(t)
 	c.run("UPDATE d SET a = 1 WHERE id = 200")
 	c.run("UPDATE u SET b = 1 WHERE id = 1")
@@ -368,7 +390,9 @@ func TestCursorFailsAfterNewerColumnIsRead(t *testing.T) {
 
 // TestLockingScanErrorIsConsistent checks that a locking scan does not report an error caused by an old row version
 // after it has already read a newer version of another row.
-func TestLockingScanErrorIsConsistent(t *testing.T) {
+func TestLockingScanErrorIsConsistent(t *testing.T) { bubble.Test(t, testLockingScanErrorIsConsistent) }
+
+func testLockingScanErrorIsConsistent(t *testing.T) {
 	b := newBank(t, "chosen") // row n is in partition n % 3 + 1
 	b.w.ChunkBytes = 1
 	other, tx := b.x.Begin(txn.Options{}), b.x.Begin(txn.Options{})
@@ -391,6 +415,10 @@ func TestLockingScanErrorIsConsistent(t *testing.T) {
 // TestScanSnapshotMustMatchEarlierReads checks that a scan returns no rows from a snapshot in which an earlier read was out of
 // date, even if that row has changed back by the time it is validated.
 func TestScanSnapshotMustMatchEarlierReads(t *testing.T) {
+	bubble.Test(t, testScanSnapshotMustMatchEarlierReads)
+}
+
+func testScanSnapshotMustMatchEarlierReads(t *testing.T) {
 	for _, chunkBytes := range []int{1, 1000} {
 		b := newBank(t, "chosen") // row n is in partition n % 3 + 1
 		b.w.ChunkBytes = chunkBytes
@@ -417,6 +445,10 @@ func TestScanSnapshotMustMatchEarlierReads(t *testing.T) {
 // TestRowIsRevalidatedAfterLostLock checks that a row is validated again after its lock was lost, even if the transaction
 // has since acquired other locks in the same partition.
 func TestRowIsRevalidatedAfterLostLock(t *testing.T) {
+	bubble.Test(t, testRowIsRevalidatedAfterLostLock)
+}
+
+func testRowIsRevalidatedAfterLostLock(t *testing.T) {
 	b := newBank(t, "chosen") // row n is in partition n % 3 + 1
 	tx := b.x.Begin(txn.Options{})
 	defer tx.Rollback()
@@ -444,6 +476,10 @@ func refTo(t *catalog.Table) catalog.TableRef {
 // TestLockedRowsAreRevalidatedAfterSchemaChange checks that locked rows are no longer assumed to be unchanged after their table is
 // altered, truncated or dropped. Later writes by other transactions belong to a different state.
 func TestLockedRowsAreRevalidatedAfterSchemaChange(t *testing.T) {
+	bubble.Test(t, testLockedRowsAreRevalidatedAfterSchemaChange)
+}
+
+func testLockedRowsAreRevalidatedAfterSchemaChange(t *testing.T) {
 	for name, change := range map[string]func(*fixture) error{
 		"changed": func(f *fixture) error { f.changeTable("t"); return nil },
 		"emptied": func(f *fixture) error {

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/execute/txn"
 )
@@ -33,6 +34,10 @@ func (r *rejectingPartitions) Transact(ctx context.Context, t *command.Transacti
 // TestTransientRejectionsAreRetried checks that transient rejections are retried. A rejection that only waits for another
 // transaction to commit or abort is not limited by MaxRounds.
 func TestTransientRejectionsAreRetried(t *testing.T) {
+	bubble.Test(t, testTransientRejectionsAreRetried)
+}
+
+func testTransientRejectionsAreRetried(t *testing.T) {
 	const rounds = 3
 	for reason, times := range map[command.RejectionReason]int{
 		command.Busy: 1, command.Locked: 1, command.RowLocked: 1, command.Aborted: 1, command.Cancelled: 1, command.EvaluationStale: 1,
@@ -80,6 +85,10 @@ func (r *orderedRejections) Transact(ctx context.Context, t *command.Transaction
 }
 
 func TestEachParticipantMayRejectARound(t *testing.T) {
+	bubble.Test(t, testEachParticipantMayRejectARound)
+}
+
+func testEachParticipantMayRejectARound(t *testing.T) {
 	b := newBank(t, "chosen")
 	deps := b.w.Dependencies()
 	partitions := &orderedRejections{Partitions: deps.Partitions}

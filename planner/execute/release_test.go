@@ -11,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/resource/memory"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/execute/move"
 	"github.com/ssmr/ssmr/planner/execute/txn"
@@ -32,6 +33,10 @@ func (s *slowUnlock) UnlockObjects(p object.PartitionID, owner object.Transactio
 // TestCancelReleasesLocksInBackground checks that a canceled statement returns without waiting for its locks to
 // be released, and that the background release does not drop locks that the transaction takes later.
 func TestCancelReleasesLocksInBackground(t *testing.T) {
+	bubble.Test(t, testCancelReleasesLocksInBackground)
+}
+
+func testCancelReleasesLocksInBackground(t *testing.T) {
 	ctx, cancel := context.WithCancelCause(t.Context())
 	slow := &slowUnlock{begun: func() { cancel(pgerror.New(pgerror.QueryCanceled, "cancelled")) }, let: make(chan struct{})}
 	f := newFixture(t, func(_ *execute.Config, d *execute.Dependencies) { slow.Partitions, d.Partitions = d.Partitions, slow })
@@ -76,6 +81,10 @@ func (l *lockedAtFirst) Move(ctx context.Context, r catalog.MoveRequest) ([]cata
 }
 
 func TestMoveOfLockedGroupsReleasesMemory(t *testing.T) {
+	bubble.Test(t, testMoveOfLockedGroupsReleasesMemory)
+}
+
+func testMoveOfLockedGroupsReleasesMemory(t *testing.T) {
 	locked := &lockedAtFirst{times: 3}
 	f := newFixture(t, func(_ *execute.Config, d *execute.Dependencies) { locked.Mover, d.Mover = d.Mover, locked })
 	f.run("CREATE TABLE g (tenant int, id int, PRIMARY KEY (tenant, id)) WITH ('placement.group' = 'tenant', 'placement.group_name' = 'tenants')")

@@ -16,6 +16,7 @@ import (
 	"github.com/ssmr/ssmr/internal/observe/workload"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr/sqlfn"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/execute/routing"
@@ -32,7 +33,7 @@ type country struct {
 }
 
 func newCountry(t *testing.T, cfg execute.Config, edit ...func(*memcluster.Cluster, *execute.Dependencies)) *country {
-	w := memcluster.NewDistributed(t, 4)
+	w := memcluster.New(t, 4) // the tests check where their rows are, and some expect no move
 	deps := w.Dependencies()
 	for _, f := range edit {
 		f(w, &deps)
@@ -91,7 +92,9 @@ func (c *country) lives(p object.PartitionID, ids ...int64) {
 
 // TestRelocate updates the placement column with every kind of statement. Exactly the updated rows must be passed to
 // the placement policy and relocated after the statement.
-func TestRelocate(t *testing.T) {
+func TestRelocate(t *testing.T) { bubble.Test(t, testRelocate) }
+
+func testRelocate(t *testing.T) {
 	for _, test := range []struct {
 		sql, out, tag string
 		asked         []int64
@@ -144,13 +147,16 @@ func TestRelocate(t *testing.T) {
 				if len(test.asked) > 0 && !strings.HasSuffix(c.history(test.asked[0]), fmt.Sprintf("1>%d /chosen/1.0: chosen said so", test.to)) {
 					t.Errorf("%s: history %s", test.sql, c.history(test.asked[0]))
 				}
+				c.w.Close()
 			}
 		}
 	}
 }
 
 // TestRelocateOnlyCommittedWrites checks that relocation considers only the writes that a transaction finally commits.
-func TestRelocateOnlyCommittedWrites(t *testing.T) {
+func TestRelocateOnlyCommittedWrites(t *testing.T) { bubble.Test(t, testRelocateOnlyCommittedWrites) }
+
+func testRelocateOnlyCommittedWrites(t *testing.T) {
 	c := newCountry(t, execute.Config{})
 	tx := c.x.Begin(txn.Options{})
 	c.must(tx, "UPDATE a SET n = 2 WHERE id = 1")
@@ -182,7 +188,9 @@ func TestRelocateOnlyCommittedWrites(t *testing.T) {
 
 // TestRelocateTakesNoSnapshot checks that relocation reads rows from several partitions without a snapshot, since it
 // does not need a consistent view.
-func TestRelocateTakesNoSnapshot(t *testing.T) {
+func TestRelocateTakesNoSnapshot(t *testing.T) { bubble.Test(t, testRelocateTakesNoSnapshot) }
+
+func testRelocateTakesNoSnapshot(t *testing.T) {
 	c := newCountry(t, execute.Config{})
 	c.must(nil, "MOVE a WHERE id > 3 TO PARTITION 2 NO PIN")
 	c.must(nil, "SELECT n FROM a WHERE id IN (1, 2, 3, 4, 5, 6)") // warm the directory cache
@@ -212,7 +220,9 @@ func (m *deferringMover) Move(ctx context.Context, r catalog.MoveRequest) ([]cat
 
 // TestRelocateRetries checks that deferred and failed relocations are retried, and that pinned rows are not
 // relocated.
-func TestRelocateRetries(t *testing.T) {
+func TestRelocateRetries(t *testing.T) { bubble.Test(t, testRelocateRetries) }
+
+func testRelocateRetries(t *testing.T) {
 	var failures atomic.Int64
 	c := newCountry(t, execute.Config{}, func(w *memcluster.Cluster, deps *execute.Dependencies) {
 		deps.Mover = &deferringMover{Cluster: w}
@@ -262,7 +272,9 @@ func (m *slowMover) Move(ctx context.Context, r catalog.MoveRequest) ([]catalog.
 
 // TestRelocateCancelsCopy reverts an update while the row's placement group is being copied to another partition. The
 // oracle must be told that the placement group stays where it is.
-func TestRelocateCancelsCopy(t *testing.T) {
+func TestRelocateCancelsCopy(t *testing.T) { bubble.Test(t, testRelocateCancelsCopy) }
+
+func testRelocateCancelsCopy(t *testing.T) {
 	var mover slowMover
 	c := newCountry(t, execute.Config{}, func(w *memcluster.Cluster, deps *execute.Dependencies) {
 		mover.Cluster, deps.Mover = w, &mover
@@ -278,7 +290,9 @@ func TestRelocateCancelsCopy(t *testing.T) {
 
 // TestRelocateWithinMoveBudget makes the move budget defer many relocations at once. All of them must be retried as the
 // budget allows, and none may be dropped.
-func TestRelocateWithinMoveBudget(t *testing.T) {
+func TestRelocateWithinMoveBudget(t *testing.T) { bubble.Test(t, testRelocateWithinMoveBudget) }
+
+func testRelocateWithinMoveBudget(t *testing.T) {
 	c := newCountry(t, execute.Config{})
 	c.run("ALTER TABLE a SET (move_limit = 200)")
 	c.run("INSERT INTO a SELECT g, 1, 0 FROM generate_series(101, 500) AS g")
@@ -296,7 +310,9 @@ func TestRelocateWithinMoveBudget(t *testing.T) {
 }
 
 // TestRelocationQueueIsBounded checks that a full relocation queue does not block or fail statements.
-func TestRelocationQueueIsBounded(t *testing.T) {
+func TestRelocationQueueIsBounded(t *testing.T) { bubble.Test(t, testRelocationQueueIsBounded) }
+
+func testRelocationQueueIsBounded(t *testing.T) {
 	stuck := make(chan struct{})
 	c := newCountry(t, execute.Config{RelocateQueue: 2})
 	c.w.SetHook(func(step string, _ object.PartitionID) error {
@@ -318,7 +334,9 @@ func TestRelocationQueueIsBounded(t *testing.T) {
 
 // TestMoveLimitsPolicyBatchBytes checks that the batches of rows passed to the placement policy are limited by their
 // size in bytes.
-func TestMoveLimitsPolicyBatchBytes(t *testing.T) {
+func TestMoveLimitsPolicyBatchBytes(t *testing.T) { bubble.Test(t, testMoveLimitsPolicyBatchBytes) }
+
+func testMoveLimitsPolicyBatchBytes(t *testing.T) {
 	c := newCountry(t, execute.Config{})
 	c.run("CREATE TABLE big (id int PRIMARY KEY, n int, v text) WITH (placement = 'chosen')")
 	c.run("INSERT INTO big SELECT g, 1, repeat('x', 400000) FROM generate_series(1, 8) AS g")
@@ -369,7 +387,9 @@ func (s *traces) texts() (out []string) {
 }
 
 // TestTrace checks that each command that took effect is traced exactly once.
-func TestTrace(t *testing.T) {
+func TestTrace(t *testing.T) { bubble.Test(t, testTrace) }
+
+func testTrace(t *testing.T) {
 	s := &traces{}
 	c := newCountry(t, execute.Config{}, func(_ *memcluster.Cluster, d *execute.Dependencies) { d.Trace = s })
 	s.recorded = nil

@@ -5,11 +5,15 @@ import (
 	"errors"
 	"math"
 	"testing"
+
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 )
 
 // TestAnalyze samples a table that is small enough to be read completely, and tables that have more rows per
 // partition than the sample reads. No row may be read twice, even if the keys have gaps.
-func TestAnalyze(t *testing.T) {
+func TestAnalyze(t *testing.T) { bubble.Test(t, testAnalyze) }
+
+func testAnalyze(t *testing.T) {
 	if testing.Short() {
 		t.Skip("loads large tables")
 	}

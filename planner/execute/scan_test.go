@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/planner/bind"
 	"github.com/ssmr/ssmr/planner/define"
 	"github.com/ssmr/ssmr/planner/dialect"
@@ -13,6 +14,10 @@ import (
 // TestRepeatedScanAdaptsToResultSize reuses one plan while its table grows. The way a scan queries the partitions depends on the size of
 // the plan's previous result.
 func TestRepeatedScanAdaptsToResultSize(t *testing.T) {
+	bubble.Test(t, testRepeatedScanAdaptsToResultSize)
+}
+
+func testRepeatedScanAdaptsToResultSize(t *testing.T) {
 	f := newFixture(t)
 	f.run("CREATE TABLE a (id int PRIMARY KEY, n int)")
 	tree, err := dialect.Parse(t.Context(), "SELECT id FROM a WHERE id > 0")

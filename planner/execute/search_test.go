@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 )
 
 func TestLargeSearchIsRepeatedOnlyAfterChange(t *testing.T) {
@@ -28,7 +29,9 @@ func TestLargeSearchIsRepeatedOnlyAfterChange(t *testing.T) {
 }
 
 // TestLookupOfManyKeys has adjacent, distant and absent keys. The long ones are truncated to the same index key.
-func TestLookupOfManyKeys(t *testing.T) {
+func TestLookupOfManyKeys(t *testing.T) { bubble.Test(t, testLookupOfManyKeys) }
+
+func testLookupOfManyKeys(t *testing.T) {
 	f := newFixture(t)
 	const key = "CASE WHEN g BETWEEN 30 AND 33 THEN repeat('5', 5000) ELSE '' END || g"
 	f.run("CREATE TABLE m (id int PRIMARY KEY, k text)")

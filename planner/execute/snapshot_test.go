@@ -6,6 +6,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/planner/execute/txn"
 )
 
@@ -103,7 +104,9 @@ func TestLostSnapshot(t *testing.T) {
 }
 
 // TestReadOnlyCost checks that a point lookup in a READ ONLY transaction costs exactly one read request.
-func TestReadOnlyCost(t *testing.T) {
+func TestReadOnlyCost(t *testing.T) { bubble.Test(t, testReadOnlyCost) }
+
+func testReadOnlyCost(t *testing.T) {
 	b := newBank(t, "hash")
 	tx := b.x.Begin(txn.Options{ReadOnly: true})
 	b.must(tx, "SELECT n FROM a WHERE id = 1")

@@ -12,6 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/resource/spill"
 	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/execute/txn"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -19,7 +20,9 @@ import (
 
 // TestSpillToDisk checks that queries that exceed work_mem spill to disk and return the same results as in memory, and
 // that EXPLAIN ANALYZE reports the spill.
-func TestSpillToDisk(t *testing.T) {
+func TestSpillToDisk(t *testing.T) { bubble.Test(t, testSpillToDisk) }
+
+func testSpillToDisk(t *testing.T) {
 	f := newFixture(t)
 	store, err := spill.Open(spill.Config{Dir: filepath.Join(t.TempDir(), "spill"), Bytes: 1 << 30})
 	if err != nil {
@@ -79,6 +82,10 @@ func explained(t *testing.T, f *fixture, sql string) string {
 // TestBulkLoadRefreshesReleasedLocations checks that the spilled rows of a bulk load get new locations if their original
 // locations were released before COMMIT.
 func TestBulkLoadRefreshesReleasedLocations(t *testing.T) {
+	bubble.Test(t, testBulkLoadRefreshesReleasedLocations)
+}
+
+func testBulkLoadRefreshesReleasedLocations(t *testing.T) {
 	f := newFixture(t, func(c *execute.Config, _ *execute.Dependencies) { c.TransactionBytes = 1 << 20 })
 	store, err := spill.Open(spill.Config{Dir: t.TempDir(), Bytes: 1 << 30})
 	if err != nil {
@@ -118,7 +125,9 @@ func TestBulkLoadRefreshesReleasedLocations(t *testing.T) {
 
 // TestSmallInsertsAfterBulkLoad checks that small INSERTs that follow a bulk load in the same transaction do not each
 // allocate bulk load buffers.
-func TestSmallInsertsAfterBulkLoad(t *testing.T) {
+func TestSmallInsertsAfterBulkLoad(t *testing.T) { bubble.Test(t, testSmallInsertsAfterBulkLoad) }
+
+func testSmallInsertsAfterBulkLoad(t *testing.T) {
 	f := newFixture(t, func(c *execute.Config, _ *execute.Dependencies) { c.TransactionBytes = 8 << 20 })
 	store, err := spill.Open(spill.Config{Dir: t.TempDir(), Bytes: 1 << 30})
 	if err != nil {

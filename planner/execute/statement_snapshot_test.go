@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/planner/execute/txn"
 )
 
@@ -23,6 +24,10 @@ func (f *fixture) beforeRead(nth int64, sql string) {
 // from the same snapshot, wherever the scan is in the plan. Exactly one row has the indexed value at any time. A
 // concurrent write transfers the value to another row before the nth read.
 func TestGlobalIndexAndRowsShareSnapshot(t *testing.T) {
+	bubble.Test(t, testGlobalIndexAndRowsShareSnapshot)
+}
+
+func testGlobalIndexAndRowsShareSnapshot(t *testing.T) {
 	for _, sql := range []string{
 		"SELECT count(*) FROM g WHERE a = 1",
 		"SELECT (SELECT count(*) FROM g WHERE a = 1)",
@@ -50,6 +55,10 @@ func TestGlobalIndexAndRowsShareSnapshot(t *testing.T) {
 // TestMoveAndSubqueriesShareSnapshot checks that MOVE and its subqueries read the same snapshot. Exactly one row satisfies
 // the condition in any snapshot.
 func TestMoveAndSubqueriesShareSnapshot(t *testing.T) {
+	bubble.Test(t, testMoveAndSubqueriesShareSnapshot)
+}
+
+func testMoveAndSubqueriesShareSnapshot(t *testing.T) {
 	for _, where := range []string{
 		"a = (SELECT max(a) FROM g)",
 		"id = 2 AND a = (SELECT max(a) FROM g)",

@@ -15,6 +15,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr/sqlfn"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/stmt"
@@ -40,6 +41,7 @@ func newBank(t *testing.T, placement string) *bank {
 	if err != nil {
 		t.Fatal(err)
 	}
+	t.Cleanup(x.Close)
 	b := &bank{&fixture{t: t, w: w, x: x, s: stmt.Settings{Session: &sqlfn.Session{}}}}
 	b.w.Choose = func(r routing.PlacementRequest) ([]object.PartitionID, error) {
 		out := make([]object.PartitionID, len(r.Rows))
@@ -188,7 +190,7 @@ var placements = []string{"hash", "chosen", "founded"}
 // both runs a test on a new bank for each entry of placements, which covers static and policy-chosen placement.
 func both(t *testing.T, run func(t *testing.T, b *bank)) {
 	for _, placement := range placements {
-		t.Run(placement, func(t *testing.T) {
+		bubble.Run(t, placement, func(t *testing.T) {
 			b := newBank(t, placement)
 			run(t, b)
 			b.clean()
@@ -399,7 +401,9 @@ func TestSavepoints(t *testing.T) {
 	})
 }
 
-func TestNotAllowedInTransactionBlock(t *testing.T) {
+func TestNotAllowedInTransactionBlock(t *testing.T) { bubble.Test(t, testNotAllowedInTransactionBlock) }
+
+func testNotAllowedInTransactionBlock(t *testing.T) {
 	b := newBank(t, "hash")
 	tx := b.x.Begin(txn.Options{})
 	for _, sql := range []string{"ALTER PARTITION 1 SET (accepting = true)",
@@ -417,7 +421,9 @@ func TestNotAllowedInTransactionBlock(t *testing.T) {
 }
 
 // TestTransactionMemoryLimit checks that both writes and reads count toward a transaction's memory limit.
-func TestTransactionMemoryLimit(t *testing.T) {
+func TestTransactionMemoryLimit(t *testing.T) { bubble.Test(t, testTransactionMemoryLimit) }
+
+func testTransactionMemoryLimit(t *testing.T) {
 	b := newBank(t, "hash")
 	tx := b.x.Begin(txn.Options{MaxBytes: 20000})
 	b.fails(tx, "INSERT INTO a SELECT g, g FROM generate_series(100, 1000) AS g", pgerror.ProgramLimitExceeded)
@@ -489,7 +495,9 @@ func TestInsertSelectIsAtomic(t *testing.T) {
 	})
 }
 
-func TestExplainShowsPartitions(t *testing.T) {
+func TestExplainShowsPartitions(t *testing.T) { bubble.Test(t, testExplainShowsPartitions) }
+
+func testExplainShowsPartitions(t *testing.T) {
 	b := newBank(t, "hash")
 	for sql, want := range map[string]string{
 		"EXPLAIN SELECT n FROM a WHERE id = 1":                  "Atomicity: one partition",
@@ -525,6 +533,10 @@ func TestExplainShowsPartitions(t *testing.T) {
 // TestExplainAnalyzeRunsModifyingCTEOnce checks that EXPLAIN ANALYZE executes a data-modifying CTE exactly once, whether or not
 // its rows are read.
 func TestExplainAnalyzeRunsModifyingCTEOnce(t *testing.T) {
+	bubble.Test(t, testExplainAnalyzeRunsModifyingCTEOnce)
+}
+
+func testExplainAnalyzeRunsModifyingCTEOnce(t *testing.T) {
 	b := newBank(t, "hash")
 	b.must(nil, "EXPLAIN ANALYZE WITH w AS (INSERT INTO a (id, n) VALUES (1001, 1) RETURNING id) SELECT 1")
 	b.must(nil, "EXPLAIN ANALYZE WITH w AS (UPDATE a SET n = n + 1 WHERE id = 1001) UPDATE a SET n = 7 WHERE id = 1")
@@ -533,7 +545,9 @@ func TestExplainAnalyzeRunsModifyingCTEOnce(t *testing.T) {
 }
 
 // TestRestartUndoesEarlierAttempt checks that a restarted statement does not see the writes of its previous attempt.
-func TestRestartUndoesEarlierAttempt(t *testing.T) {
+func TestRestartUndoesEarlierAttempt(t *testing.T) { bubble.Test(t, testRestartUndoesEarlierAttempt) }
+
+func testRestartUndoesEarlierAttempt(t *testing.T) {
 	b := newBank(t, "chosen")
 	b.run("CREATE TABLE u (id int PRIMARY KEY, label int UNIQUE)")
 	for _, sql := range []string{
@@ -566,7 +580,9 @@ func TestRestartUndoesEarlierAttempt(t *testing.T) {
 
 // TestRangeAtHomeNeedsNoSnapshot checks that a range update in a transaction takes no snapshot if all its rows have
 // the same home partition.
-func TestRangeAtHomeNeedsNoSnapshot(t *testing.T) {
+func TestRangeAtHomeNeedsNoSnapshot(t *testing.T) { bubble.Test(t, testRangeAtHomeNeedsNoSnapshot) }
+
+func testRangeAtHomeNeedsNoSnapshot(t *testing.T) {
 	b := newBank(t, placements[0])
 	b.must(nil, "CREATE TABLE line (o int, n int, v int, PRIMARY KEY (o, n)) WITH (placement = 'column', 'placement.columns' = 'o')")
 	b.must(nil, "INSERT INTO line VALUES (1, 1, 0), (1, 2, 0), (2, 1, 0)")

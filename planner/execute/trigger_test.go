@@ -9,6 +9,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/planner/bind"
 	"github.com/ssmr/ssmr/planner/define"
 	"github.com/ssmr/ssmr/planner/dialect"
@@ -34,7 +35,7 @@ type triggerFunction func(ev *routine.TriggerEvent, newRow []datum.Datum) (bool,
 // forEachIsolation runs a test in a transaction of each isolation level.
 func forEachIsolation(t *testing.T, test func(f *triggerFixture)) {
 	for name, readCommitted := range map[string]bool{"read committed": true, "serializable": false} {
-		t.Run(name, func(t *testing.T) {
+		bubble.Run(t, name, func(t *testing.T) {
 			f := &triggerFixture{fixture: newFixture(t), functions: map[string]triggerFunction{}}
 			f.s.Routines, f.s.Roles, f.s.Isolation = f, singleRole{}, isolationOf(readCommitted)
 			f.define("note", "", func(*routine.TriggerEvent, []datum.Datum) (bool, error) { return true, nil })

@@ -7,6 +7,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/execute/txn"
 	"github.com/ssmr/ssmr/tests/lib/memcluster"
@@ -25,7 +26,9 @@ func (c separateRaftGroups) Catalog() *catalog.Snapshot {
 }
 
 // Each query returns 1 in every state. It takes a snapshot only if its rows change after its first read.
-func TestFewKeysNeedNoSnapshot(t *testing.T) {
+func TestFewKeysNeedNoSnapshot(t *testing.T) { bubble.Test(t, testFewKeysNeedNoSnapshot) }
+
+func testFewKeysNeedNoSnapshot(t *testing.T) {
 	for _, query := range []string{
 		"SELECT count(*) FROM u WHERE code = 1",
 		"SELECT x.n + y.n FROM u x, u y WHERE x.id = 1 AND y.id = 2",

@@ -33,3 +33,13 @@ func (s *partitionSet) len() (n int) {
 	}
 	return n
 }
+
+// Starter is New or NewDistributed.
+type Starter func(t testing.TB, count int) *Cluster
+
+// Placements yields each default placement with its Starter, for a test whose results must not depend on the placement.
+func Placements(yield func(string, Starter) bool) {
+	if yield(catalog.AutoPolicy, New) {
+		yield(catalog.HashPolicy, NewDistributed)
+	}
+}
