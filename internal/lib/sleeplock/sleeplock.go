@@ -10,14 +10,50 @@ import (
 	"sync/atomic"
 )
 
-// Mutex is a mutual exclusion lock that is granted in the order of the requests. The zero value is unlocked.
-type Mutex struct{ rw RWMutex }
+// Mutex is a mutual exclusion lock. The zero value is unlocked.
+//
+// As with sync.Mutex, a running goroutine may overtake a waiter that is waking up, which avoids lock convoys. A waiter
+// that has been overtaken once receives the lock directly from its holder, so that it does not starve.
+type Mutex struct {
+	mu         sync.Mutex // guards the fields below
+	held       bool
+	released   sync.Cond
+	overtaken  int // number of goroutines that wait for handedOver
+	handedOver sync.Cond
+}
 
 // Lock waits until the caller holds m.
-func (m *Mutex) Lock() { m.rw.Lock() }
+func (m *Mutex) Lock() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.released.L == nil {
+		m.released.L, m.handedOver.L = &m.mu, &m.mu
+	}
+	if m.held {
+		m.released.Wait()
+	}
+	if m.held {
+		m.overtaken++
+		m.handedOver.Wait()
+	}
+	m.held = true
+}
 
 // Unlock releases m.
-func (m *Mutex) Unlock() { m.rw.Unlock() }
+func (m *Mutex) Unlock() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	switch {
+	case !m.held:
+		panic("sleeplock: unlock of an unlocked mutex")
+	case m.overtaken > 0:
+		m.overtaken--
+		m.handedOver.Signal()
+	default:
+		m.held = false
+		m.released.Signal()
+	}
+}
 
 // RWMutex is a reader/writer lock that is granted in the order of the requests. The zero value is unlocked.
 type RWMutex struct {
