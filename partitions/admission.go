@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/lib/sleeplock"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
 	"github.com/ssmr/ssmr/internal/testhooks/crashpoint"
@@ -21,8 +21,8 @@ import (
 type logAdmission struct {
 	crashPoints crashpoint.Hook
 
-	mu            sync.Mutex // guards the fields below; held while a command is enqueued in the Raft group
-	first         uint64     // sequence number of inFlight[head]
+	mu            sleeplock.Mutex // guards the fields below; held while a command is enqueued in the Raft group
+	first         uint64          // sequence number of inFlight[head]
 	head          int
 	inFlight      []admittedCommand // commands from the oldest unfinished one onward
 	readSets      []*readSet
