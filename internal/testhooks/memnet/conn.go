@@ -26,6 +26,7 @@ type conn struct {
 	arrived    int
 	inFlight   []packet
 	peerClosed bool // the peer's close has arrived
+	lostWrite  bool // a write after the peer's close was discarded
 
 	closed, reset  bool
 	writing        bool // a Write is incomplete, and others must not interleave with it
@@ -85,6 +86,11 @@ func (c *conn) Write(p []byte) (written int, _ error) {
 	for {
 		if err := c.poll(&c.writer); err != nil {
 			return written, opError("write", c.peer.address, err)
+		}
+		if c.peerClosed && !c.lostWrite && len(p) <= bufferBytes-c.peer.unread.Len() {
+			// As in TCP, a client can send a request, and then read why the server has closed the connection.
+			c.lostWrite = true
+			return len(p), nil
 		}
 		if c.peerClosed {
 			return written, opError("write", c.peer.address, syscall.EPIPE)

@@ -108,6 +108,16 @@ func TestCutWithholdsOneDirection(t *testing.T) {
 	})
 }
 
+func TestFirstWriteAfterLastMessageSucceeds(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		f.write(f.server, "goodbye", nil)
+		f.server.Close()
+		f.write(f.client, "lost", nil)
+		f.write(f.client, "rejected", syscall.EPIPE)
+		f.read(f.client, "goodbye", nil, 0)
+	})
+}
+
 func TestCutHidesDeadProcess(t *testing.T) {
 	inBubble(t, func(f *fixture) {
 		f.Cut("b", "a")
@@ -115,6 +125,7 @@ func TestCutHidesDeadProcess(t *testing.T) {
 		f.write(f.client, "lost", nil)
 		time.AfterFunc(time.Second, func() { f.Heal("b", "a") })
 		f.dial(syscall.ECONNREFUSED, time.Second)
+		f.write(f.client, "discarded", nil)
 		f.write(f.client, "rejected", syscall.EPIPE)
 	})
 }
