@@ -1,11 +1,10 @@
-package server
+package server_test
 
 import (
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"strings"
 	"sync"
 	"testing"
@@ -17,63 +16,53 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
+	"github.com/ssmr/ssmr/server"
 	"github.com/ssmr/ssmr/server/recovery"
 	"github.com/ssmr/ssmr/server/rpc"
 	"github.com/ssmr/ssmr/tests/lib/harness"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
-// operatedNode is a node in the test's process that can be stopped and started again.
+// operatedNode is a node in virtual time, together with the server of its latest start.
 type operatedNode struct {
-	*Node
+	*server.Node
 	t      *testing.T
-	config Config
+	member *harness.Node
 }
 
-// operateNodes starts a cluster that has the table item.
-func operateNodes(t *testing.T, count int, args ...string) []*operatedNode {
-	var peers []string
-	for i, address := range harness.FreePorts(t, count) {
-		peers = append(peers, fmt.Sprintf("n%d=%s", i+1, address))
+func operatedNodes(t *testing.T, c *testcluster.Cluster) (nodes []*operatedNode) {
+	for _, n := range c.Nodes {
+		nodes = append(nodes, &operatedNode{Node: testcluster.Server(n), t: t, member: n})
 	}
-	nodes := make([]*operatedNode, count)
-	var starting sync.WaitGroup
-	for i := range nodes {
-		cfg := singleNodeConfig(t, append(args, "--node", fmt.Sprint("n", i+1), "--cluster-nodes", strings.Join(peers, ","))...)
-		nodes[i] = &operatedNode{t: t, config: Config{Config: cfg}}
-		t.Cleanup(nodes[i].stop)
-		starting.Go(nodes[i].start)
-	}
-	if starting.Wait(); t.Failed() {
-		t.FailNow()
-	}
+	return nodes
+}
+
+// startWithItems starts a cluster that has the table item.
+func startWithItems(t *testing.T, count int, args ...string) []*operatedNode {
+	nodes := operatedNodes(t, testcluster.Start(t, count, args...))
 	nodes[0].exec("CREATE TABLE item (id serial PRIMARY KEY, body text) WITH (placement = 'hash')")
 	return nodes
 }
 
+// start returns as soon as the node serves clients.
 func (n *operatedNode) start() {
-	var err error
-	if n.Node, err = Start(n.t.Context(), n.config); err != nil {
-		n.t.Errorf("starting %s: %v", n.config.Node, err)
-	}
-}
-
-func (n *operatedNode) stop() {
-	ended, cancel := context.WithCancel(context.Background())
-	if cancel(); n.Node != nil {
-		_ = n.Shutdown(ended) // without a handover
-	}
+	n.member.Start()
+	poll.Until(n.t, n.member.Name+" has started", func() bool {
+		n.Node = testcluster.Server(n.member)
+		return n.Node != nil
+	})
 }
 
 // query returns the values of the last statement, separated by spaces.
 func (n *operatedNode) query(sql string) (string, error) {
 	ctx, cancel := context.WithTimeout(n.t.Context(), poll.Timeout)
 	defer cancel()
-	conn, err := pgconn.Connect(ctx, "postgres://test@"+n.Addr().String()+"/postgres?sslmode=disable")
+	conn, err := n.member.Connect(ctx)
 	if err != nil {
 		return "", err
 	}
 	defer conn.Close(ctx)
-	results, err := conn.Exec(ctx, sql).ReadAll()
+	results, err := conn.PgConn().Exec(ctx, sql).ReadAll()
 	if err != nil {
 		return "", err
 	}
@@ -106,13 +95,8 @@ func (n *operatedNode) awaitLoss(name, reason string) {
 func (n *operatedNode) awaitMetric(line string) {
 	n.t.Helper()
 	poll.Until(n.t, "the metrics have "+line, func() bool {
-		response, err := http.Get(n.HTTPURL() + "/metrics")
-		if err != nil {
-			return false
-		}
-		defer response.Body.Close()
-		body, _ := io.ReadAll(response.Body)
-		return strings.Contains(string(body), "\n"+line)
+		_, body, err := n.member.Get(n.t.Context(), "/metrics")
+		return err == nil && strings.Contains(body, "\n"+line)
 	})
 }
 
@@ -121,7 +105,7 @@ func (n *operatedNode) createSlot(name string) *changelog.Lease {
 	n.t.Helper()
 	ctx, cancel := context.WithTimeout(n.t.Context(), poll.Timeout)
 	defer cancel()
-	lease, err := n.replicas.changes.Create(ctx, changelog.Consumer{Kind: changelog.Slot, Name: name}, 7)
+	lease, err := n.ChangeLog().Create(ctx, changelog.Consumer{Kind: changelog.Slot, Name: name}, 7)
 	if err != nil {
 		n.t.Fatalf("creating slot %s: %v", name, err)
 	}
@@ -136,7 +120,7 @@ func (n *operatedNode) checkNewSlot() {
 	n.exec("INSERT INTO item (body) SELECT 'x' FROM generate_series(1, 100)")
 	ctx, cancel := context.WithTimeout(n.t.Context(), poll.Timeout)
 	defer cancel()
-	end, err := n.replicas.changes.Now(ctx)
+	end, err := n.ChangeLog().Now(ctx)
 	reader, rows := lease.NewReader(lease.Consumer().Position, nil), 0
 	defer reader.Close()
 	for err == nil && reader.Position() < end {
@@ -154,7 +138,7 @@ func (n *operatedNode) checkNewSlot() {
 
 func (n *operatedNode) partitionLog(p object.PartitionID) command.ChangeLogStatus {
 	n.t.Helper()
-	page, err := n.replicas.client.ReadChanges(n.t.Context(), p, new(command.ChangeRequest))
+	page, err := n.PartitionClient().ReadChanges(n.t.Context(), p, new(command.ChangeRequest))
 	if err != nil {
 		n.t.Fatal(err)
 	}
@@ -164,19 +148,20 @@ func (n *operatedNode) partitionLog(p object.PartitionID) command.ChangeLogStatu
 // overtake gives partition 2 a generation whose start the oracle does not remember.
 func (n *operatedNode) overtake(generation uint64) {
 	n.t.Helper()
-	if _, err := n.replicas.client.Execute(n.t.Context(), 2, &command.RetainChanges{Generation: generation, MaxBytes: 1 << 30}); err != nil {
+	if _, err := n.PartitionClient().Execute(n.t.Context(), 2, &command.RetainChanges{Generation: generation, MaxBytes: 1 << 30}); err != nil {
 		n.t.Fatal(err)
 	}
 }
 
 const insertMegabytes = "INSERT INTO item (body) SELECT repeat('x', 10000) FROM generate_series(1, %d * 105)"
 
-func TestChangeLogSizeLimit(t *testing.T) {
-	t.Parallel()
-	n := operateNodes(t, 1, "--limits-change-log", "2MiB")[0]
+func TestChangeLogSizeLimit(t *testing.T) { testcluster.Run(t, testChangeLogSizeLimit) }
+
+func testChangeLogSizeLimit(t *testing.T) {
+	n := startWithItems(t, 1, "--limits-change-log", "2MiB")[0]
 	lease := n.createSlot("stalled")
 	n.await("SELECT kind, name, database, active, node, pid, lag < '1h', confirmed > now() - interval '1h', lost_because IS NULL FROM ssmr.change_log_consumers",
-		"replication slot stalled postgres t n1 7 t t t")
+		"replication slot stalled test t n1 7 t t t")
 	lease.Release(t.Context())
 	n.exec(fmt.Sprintf(insertMegabytes, 1))
 	n.exec("CREATE ROLE plain")
@@ -191,48 +176,51 @@ func TestChangeLogSizeLimit(t *testing.T) {
 	n.awaitMetric("ssmr_change_log_bytes 0")
 }
 
-func TestChangeLogAgeLimit(t *testing.T) {
-	t.Parallel()
-	n := operateNodes(t, 1)[0]
-	n.stop()
-	n.config.Limits.ChangeLogAge = time.Second // less than the setting allows
-	n.start()
+func TestChangeLogAgeLimit(t *testing.T) { testcluster.Run(t, testChangeLogAgeLimit) }
+
+func testChangeLogAgeLimit(t *testing.T) {
+	n := startWithItems(t, 1, "--limits-change-log-age", "5m")[0]
 	n.createSlot("stalled").Release(t.Context())
-	n.awaitLoss("stalled", "the consumer fell behind by more than the age limit of the change log (1s)")
+	time.Sleep(5 * time.Minute)
+	n.awaitLoss("stalled", "the consumer fell behind by more than the age limit of the change log (5m0s)")
 }
 
 // TestChangeLogFollowsFreeSpace lets the disk of a node that does not lead the oracle fill up while the change log is on.
-func TestChangeLogFollowsFreeSpace(t *testing.T) {
-	t.Parallel()
-	nodes := operateNodes(t, 3, "--limits-change-log", "1000TiB", "--cluster-leadership", "stay")
+func TestChangeLogFollowsFreeSpace(t *testing.T) { testcluster.Run(t, testChangeLogFollowsFreeSpace) }
+
+func testChangeLogFollowsFreeSpace(t *testing.T) {
+	nodes := startWithItems(t, 3, "--limits-change-log", "1000TiB", "--cluster-leadership", "stay")
 	n, full := nodes[0], nodes[1]
-	if full.view.LeadsOracle() {
+	if full.View().LeadsOracle() {
 		full = nodes[2]
 	}
 	n.createSlot("stalled").Release(t.Context())
 	n.await("SELECT limiting_node IS NOT NULL FROM ssmr.change_log", "t") // no real disk is that large
-	rpc.Provide(full.peers, rpc.MethodFreeSpace, func() []int64 { return []int64{4 << 20} })
-	n.await("SELECT max_bytes, limiting_node FROM ssmr.change_log", fmt.Sprint(1<<20, " ", full.config.Node))
+	rpc.Provide(full.Peers(), rpc.MethodFreeSpace, func() []int64 { return []int64{4 << 20} })
+	n.await("SELECT max_bytes, limiting_node FROM ssmr.change_log", fmt.Sprint(1<<20, " ", full.member.Name))
 
 	// The partitions must know the new limit, and enforce it without the oracle.
 	n.exec("INSERT INTO item (body) VALUES (repeat('x', 200000))")
 	n.await("SELECT bytes > 200000 FROM ssmr.change_log", "t") // so the round with the new limit has ended
 	n.exec("INSERT INTO item (body) VALUES (repeat('x', 3000000))")
-	for _, p := range n.view.PartitionIDs() {
+	for _, p := range n.View().PartitionIDs() {
 		if bytes := n.partitionLog(p).Bytes; bytes > 2<<20 {
 			t.Errorf("partition %d keeps %d bytes", p, bytes)
 		}
 	}
-	n.awaitLoss("stalled", fmt.Sprintf("the consumer fell behind by more than the size limit of the change log (1 MiB), which was lowered because node %s is short of disk space", full.config.Node))
+	n.awaitLoss("stalled", fmt.Sprintf("the consumer fell behind by more than the size limit of the change log (1 MiB), which was lowered because node %s is short of disk space", full.member.Name))
 }
 
 func TestAcceptedDataLossInvalidatesConsumers(t *testing.T) {
-	t.Parallel()
-	n := operateNodes(t, 1)[0]
+	testcluster.Run(t, testAcceptedDataLossInvalidatesConsumers)
+}
+
+func testAcceptedDataLossInvalidatesConsumers(t *testing.T) {
+	n := startWithItems(t, 1)[0]
 	n.createSlot("old").Release(t.Context())
 	n.exec(fmt.Sprintf(insertMegabytes, 1))
-	n.stop()
-	if err := recovery.AcceptDataLoss(&n.config.Config, io.Discard); err != nil {
+	n.member.Terminate()
+	if err := recovery.AcceptDataLoss(n.Settings(), io.Discard); err != nil {
 		t.Fatal(err)
 	}
 	n.start()
@@ -242,14 +230,17 @@ func TestAcceptedDataLossInvalidatesConsumers(t *testing.T) {
 	n.checkNewSlot()
 
 	n.createSlot("later").Release(t.Context())
-	n.stop()
+	n.member.Terminate()
 	n.start()
 	n.await("SELECT name FROM ssmr.change_log_consumers WHERE lost_because IS NULL", "later")
 }
 
 func TestRecoveryInvalidatesConsumers(t *testing.T) {
-	t.Parallel()
-	nodes := operateNodes(t, 3, "--raft-groups", "2")
+	testcluster.Run(t, testRecoveryInvalidatesConsumers)
+}
+
+func testRecoveryInvalidatesConsumers(t *testing.T) {
+	nodes := startWithItems(t, 3, "--raft-groups", "2")
 	n := nodes[0]
 	n.createSlot("old").Release(t.Context())
 	n.overtake(50)
@@ -257,14 +248,14 @@ func TestRecoveryInvalidatesConsumers(t *testing.T) {
 	n.createSlot("valid").Release(t.Context())
 	n.exec(fmt.Sprintf(insertMegabytes, 1))
 	poll.Until(t, "the survivor knows the slot's position", func() bool {
-		consumers := n.view.Oracle.Local().ChangeLogStatus().Consumers
+		consumers := n.View().Oracle.Local().ChangeLogStatus().Consumers
 		return len(consumers) == 2 && consumers[1].Start != 0
 	})
 	for _, n := range nodes {
-		n.stop()
+		n.member.Terminate()
 	}
 	var out strings.Builder
-	if err := recovery.Recover(t.Context(), &n.config.Config, recovery.Options{SequenceGap: 1000, Confirm: func() error { return nil }}, &out); err != nil {
+	if err := recovery.Recover(t.Context(), n.Settings(), recovery.Options{SequenceGap: 1000, Confirm: func() error { return nil }}, &out); err != nil {
 		t.Fatal(err)
 	}
 	if got := out.String(); !strings.Contains(got, `replication slot "valid" is invalidated`) || strings.Contains(got, `"old"`) {
@@ -272,15 +263,18 @@ func TestRecoveryInvalidatesConsumers(t *testing.T) {
 	}
 	n.start()
 	n.awaitLoss("valid", "the cluster was recovered after the loss of a majority")
-	poll.Until(t, "the clock runs without the lost nodes", func() bool { return n.replicas.changes.Clock().Physical() != 0 })
+	poll.Until(t, "the clock runs without the lost nodes", func() bool { return n.ChangeLog().Clock().Physical() != 0 })
 	poll.Until(t, "the records are deleted", func() bool { return n.partitionLog(1).Bytes+n.partitionLog(2).Bytes == 0 })
 	n.overtake(100)
 	n.checkNewSlot()
 }
 
 func TestChangesKeepPartitionInItsRegion(t *testing.T) {
-	t.Parallel()
-	n := operateNodes(t, 1, "--labels", "region=eu")[0]
+	testcluster.Run(t, testChangesKeepPartitionInItsRegion)
+}
+
+func testChangesKeepPartitionInItsRegion(t *testing.T) {
+	n := startWithItems(t, 1, "--labels", "region=eu")[0]
 	n.exec("ALTER PARTITION 1 SET (require = 'region=eu')")
 	n.exec("CREATE TABLE patient (id int PRIMARY KEY, name text) WITH (require = 'region=eu')")
 	n.createSlot("slow").Release(t.Context())
@@ -303,7 +297,7 @@ func TestChangesKeepPartitionInItsRegion(t *testing.T) {
 	}
 
 	// Later records do not count, so the statement succeeds although the consumer never has all of them.
-	lease, err := n.replicas.changes.Acquire(t.Context(), changelog.Slot, "slow", 0)
+	lease, err := n.ChangeLog().Acquire(t.Context(), changelog.Slot, "slow", 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -313,11 +307,11 @@ func TestChangesKeepPartitionInItsRegion(t *testing.T) {
 	var writer sync.WaitGroup
 	defer writer.Wait()
 	defer stop()
-	vacant := n.replicas.changes.Clock().Now()
+	vacant := n.ChangeLog().Clock().Now()
 	writer.Go(func() {
 		for ; ctx.Err() == nil; time.Sleep(20 * time.Millisecond) {
 			lease.Confirm(passed)
-			passed = n.replicas.changes.Clock().Now()
+			passed = n.ChangeLog().Clock().Now()
 			_, _ = n.query("UPDATE item SET body = 'y'")
 		}
 	})

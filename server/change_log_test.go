@@ -1,10 +1,8 @@
-package server
+package server_test
 
 import (
-	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"maps"
 	"strings"
 	"sync"
@@ -24,44 +22,12 @@ import (
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/internal/testhooks/testrand"
 	"github.com/ssmr/ssmr/tests/lib/harness"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
-// startNodes starts a cluster in the test's process.
-func startNodes(t *testing.T, count int, args ...string) []*Node {
-	var peers []string
-	for i, address := range harness.FreePorts(t, count) {
-		peers = append(peers, fmt.Sprintf("n%d=%s", i+1, address))
-	}
-	nodes, errs := make([]*Node, count), make([]error, count)
-	var starting sync.WaitGroup
-	for i := range nodes {
-		cfg := singleNodeConfig(t, append(args, "--node", fmt.Sprint("n", i+1), "--cluster-nodes", strings.Join(peers, ","), "--default-placement", "hash")...)
-		log := slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelError}))
-		starting.Go(func() { nodes[i], errs[i] = Start(t.Context(), Config{Config: cfg, Logger: log}) })
-	}
-	starting.Wait()
-	t.Cleanup(func() {
-		ended, cancel := context.WithCancel(context.Background())
-		cancel()
-		for _, n := range nodes {
-			if n != nil {
-				_ = n.Shutdown(ended) // without a handover, because no node remains
-			}
-		}
-	})
-	if err := errors.Join(errs...); err != nil {
-		t.Fatal(err)
-	}
-	return nodes
-}
-
 // connect returns a function that runs SQL in a new session, and returns the rows of the last statement.
-func connect(t *testing.T, n *Node) func(sql string, args ...any) [][][]byte {
-	conn, err := pgconn.Connect(t.Context(), "postgres://test@"+n.Addr().String()+"/postgres?sslmode=disable")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = conn.Close(context.Background()) })
+func connect(t *testing.T, n *operatedNode) func(sql string, args ...any) [][][]byte {
+	conn := harness.Connect(t, n.member).PgConn()
 	return func(sql string, args ...any) [][][]byte {
 		results, err := conn.Exec(t.Context(), fmt.Sprintf(sql, args...)).ReadAll()
 		if e, ok := errors.AsType[*pgconn.PgError](err); ok && strings.HasPrefix(e.Code, "40") {
@@ -138,9 +104,9 @@ func (m *mirror) apply(snap *catalog.Snapshot, change *changelog.Change) {
 }
 
 // timestampSnapshot returns the rows of table account at a timestamp.
-func timestampSnapshot(t *testing.T, n *Node) (rows map[int64]int64, at hlc.Timestamp) {
+func timestampSnapshot(t *testing.T, n *operatedNode) (rows map[int64]int64, at hlc.Timestamp) {
 	snap := n.Catalog()
-	s, at, err := n.replicas.client.TimestampSnapshot(t.Context(), n.view.PartitionIDs())
+	s, at, err := n.PartitionClient().TimestampSnapshot(t.Context(), n.View().PartitionIDs())
 	if err != nil {
 		t.Error(err)
 		return nil, 0
@@ -167,11 +133,14 @@ func timestampSnapshot(t *testing.T, n *Node) (rows map[int64]int64, at hlc.Time
 
 // TestChangeLog reads the changes of concurrent clients, while the nodes' clocks differ by seconds, rows move, and partitions and Raft
 // groups split. Every prefix must be a consistent state, and must equal the snapshot at its timestamp.
-func TestChangeLog(t *testing.T) {
-	t.Parallel()
+func TestChangeLog(t *testing.T) { testcluster.Run(t, testChangeLog) }
+
+func testChangeLog(t *testing.T) {
 	const accounts = 40
-	nodes := startNodes(t, 3, "--partitions", "4", "--raft-groups", "2")
-	lease, err := nodes[0].replicas.changes.Create(t.Context(), changelog.Consumer{Kind: changelog.Slot, Name: "test"}, 0)
+	cluster := testcluster.Start(t, 3, harness.Hash, "--partitions", "4", "--raft-groups", "2")
+	cluster.Network.SetRoundTrip(10 * time.Millisecond) // the clients then spend a larger part of their time in the splits
+	nodes := operatedNodes(t, cluster)
+	lease, err := nodes[0].ChangeLog().Create(t.Context(), changelog.Consumer{Kind: changelog.Slot, Name: "test"}, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -184,7 +153,7 @@ func TestChangeLog(t *testing.T) {
 	var stop atomic.Bool
 	var clients sync.WaitGroup
 	var steps atomic.Int64
-	repeat := func(n *Node, step func(run func(string, ...any) [][][]byte, i int)) {
+	repeat := func(n *operatedNode, step func(run func(string, ...any) [][][]byte, i int)) {
 		run := connect(t, n)
 		clients.Go(func() {
 			for i := 1; !stop.Load() && !t.Failed(); i++ {
@@ -197,7 +166,7 @@ func TestChangeLog(t *testing.T) {
 	defer func() { stop.Store(true); clients.Wait() }()
 	for k, n := range nodes {
 		repeat(n, func(run func(string, ...any) [][][]byte, i int) {
-			n.peers.Transport.Clock().Synchronize(time.Now().Add(time.Duration((k+i/50)%3-2) * time.Second))
+			n.Peers().Transport.Clock().Synchronize(time.Now().Add(time.Duration((k+i/50)%3-2) * time.Second))
 			from := 1 + testrand.Shared().IntN(accounts-1)
 			run("UPDATE account SET balance = balance - 1 WHERE id = %d; UPDATE account SET balance = balance + 1 WHERE id = %d", from, from+1+testrand.Shared().IntN(accounts-from))
 		})
@@ -262,7 +231,7 @@ func TestChangeLog(t *testing.T) {
 			t.Errorf("at %s, the balances add up to %d", tx.Timestamp, sum)
 		}
 	}
-	end, err := nodes[1].replicas.changes.Now(t.Context())
+	end, err := nodes[1].ChangeLog().Now(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -281,7 +250,7 @@ func TestChangeLog(t *testing.T) {
 	future := end.Add(time.Hour)
 	early := lease.NewReader(future, nil)
 	defer early.Close()
-	if tx, err := early.Next(t.Context()); tx != nil || err != nil || nodes[0].peers.Transport.Clock().Now() >= future {
+	if tx, err := early.Next(t.Context()); tx != nil || err != nil || nodes[0].Peers().Transport.Clock().Now() >= future {
 		t.Errorf("a reader that starts in the future returned %v, %v, or has advanced the clock", tx, err)
 	}
 
@@ -290,7 +259,7 @@ func TestChangeLog(t *testing.T) {
 	}
 	for p := range object.PartitionID(6) {
 		poll.Until(t, "the change log to stop", func() bool {
-			page, err := nodes[0].replicas.client.ReadChanges(t.Context(), p+1, new(command.ChangeRequest))
+			page, err := nodes[0].PartitionClient().ReadChanges(t.Context(), p+1, new(command.ChangeRequest))
 			return err == nil && !page.Capturing && page.Bytes == 0
 		})
 	}
@@ -298,17 +267,20 @@ func TestChangeLog(t *testing.T) {
 
 // The oracle publishes the schema changes of a transaction whose node has failed seconds after its rows have committed.
 func TestChangeLogOfOrphanedSchemaChange(t *testing.T) {
-	t.Parallel()
-	n := startNodes(t, 1)[0]
-	lease, err := n.replicas.changes.Create(t.Context(), changelog.Consumer{Kind: changelog.Slot, Name: "test", Temporary: true}, 0)
+	testcluster.Run(t, testChangeLogOfOrphanedSchemaChange)
+}
+
+func testChangeLogOfOrphanedSchemaChange(t *testing.T) {
+	n := testcluster.Server(testcluster.Start(t, 1, harness.Hash).Nodes[0])
+	lease, err := n.ChangeLog().Create(t.Context(), changelog.Consumer{Kind: changelog.Slot, Name: "test", Temporary: true}, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer lease.Release(t.Context())
 	m := &mirror{t: t, reader: lease.NewReader(lease.Consumer().Position, nil)}
 	defer m.reader.Close()
-	ctx, client := t.Context(), n.replicas.client
-	txn := n.view.Cache.BeginCatalogTxn(client.NewTransaction(), catalog.BootstrapRole)
+	ctx, client := t.Context(), n.PartitionClient()
+	txn := n.View().Cache.BeginCatalogTxn(client.NewTransaction(), catalog.BootstrapRole)
 	table, _, err := txn.CreateTable(ctx, catalog.TableSpec{Table: &catalog.Table{
 		Schema: catalog.PublicSchema, Name: "t", Columns: []catalog.Column{{Name: "id", Type: datum.Int4, NotNull: true}},
 		PrimaryKey: []int{0}, KeyName: "t_pkey", Placement: catalog.Placement{Policy: "hash", Static: true},

@@ -1,0 +1,21 @@
+package server
+
+import (
+	"github.com/ssmr/ssmr/configs"
+	"github.com/ssmr/ssmr/internal/changelog"
+	"github.com/ssmr/ssmr/partitions"
+	"github.com/ssmr/ssmr/server/clusterview"
+	"github.com/ssmr/ssmr/server/rpc"
+)
+
+// These methods serve the tests of package server_test. They cannot be in this package, because testcluster imports it.
+
+func (n *Node) ChangeLog() *changelog.Log { return n.replicas.changes }
+
+func (n *Node) PartitionClient() *partitions.Client { return n.replicas.client }
+
+func (n *Node) View() *clusterview.View { return n.view }
+
+func (n *Node) Peers() *rpc.Peers { return n.peers }
+
+func (n *Node) Settings() *configs.Config { return &n.cfg.Config }
