@@ -9,18 +9,19 @@ import (
 
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/tests/lib/harness"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
 // allocatorTest is a cluster with a table that has rows in every partition.
 type allocatorTest struct {
-	*harness.Cluster
+	*testcluster.Cluster
 	t      *testing.T
 	rounds int // how often every row has been updated
 }
 
 const allocatorTestRows = 500
 
-func newAllocatorTest(t *testing.T, c *harness.Cluster) *allocatorTest {
+func newAllocatorTest(t *testing.T, c *testcluster.Cluster) *allocatorTest {
 	a := &allocatorTest{Cluster: c, t: t}
 	a.exec(c.Nodes[0], "CREATE TABLE t (id int PRIMARY KEY, v int)")
 	a.exec(c.Nodes[0], fmt.Sprintf("INSERT INTO t SELECT g, 0 FROM generate_series(1, %d) g", allocatorTestRows))
@@ -85,9 +86,10 @@ func (a *allocatorTest) checkAvailable(n *harness.Node) {
 	}
 }
 
-func TestGrowFromOneNodeToFive(t *testing.T) {
-	t.Parallel()
-	a := newAllocatorTest(t, harness.Start(t, 1, harness.Hash))
+func TestGrowFromOneNodeToFive(t *testing.T) { testcluster.Run(t, testGrowFromOneNodeToFive) }
+
+func testGrowFromOneNodeToFive(t *testing.T) {
+	a := newAllocatorTest(t, testcluster.Start(t, 1, harness.Hash))
 	n2 := a.Join()
 	a.await(n2, "SELECT state FROM ssmr.allocator WHERE action = 'add replica'", "blocked")
 	a.Join()
@@ -103,9 +105,10 @@ func TestGrowFromOneNodeToFive(t *testing.T) {
 	a.checkAvailable(n5)
 }
 
-func TestDeadNodeIsRepaired(t *testing.T) {
-	t.Parallel()
-	a := newAllocatorTest(t, harness.Start(t, 4, harness.Hash))
+func TestDeadNodeIsRepaired(t *testing.T) { testcluster.Run(t, testDeadNodeIsRepaired) }
+
+func testDeadNodeIsRepaired(t *testing.T) {
+	a := newAllocatorTest(t, testcluster.Start(t, 4, harness.Hash))
 	n1, n2, n4 := a.Nodes[0], a.Nodes[1], a.Nodes[3]
 	a.exec(n4, "ALTER CLUSTER SET (dead_node_timeout = '6s', allocator = 'paused')")
 	n1.Kill()
@@ -119,9 +122,10 @@ func TestDeadNodeIsRepaired(t *testing.T) {
 }
 
 // The allocator resumes before it can notice that n4, its first choice, has died. It must then revise the move.
-func TestMoveToADeadNodeIsRevised(t *testing.T) {
-	t.Parallel()
-	a := newAllocatorTest(t, harness.Start(t, 3, harness.Hash))
+func TestMoveToADeadNodeIsRevised(t *testing.T) { testcluster.Run(t, testMoveToADeadNodeIsRevised) }
+
+func testMoveToADeadNodeIsRevised(t *testing.T) {
+	a := newAllocatorTest(t, testcluster.Start(t, 3, harness.Hash))
 	n4, n5 := a.Join(), a.Join()
 	a.exec(n5, "ALTER CLUSTER SET (dead_node_timeout = '6s', allocator = 'paused')")
 	a.exec(n5, "ALTER NODE n3 DECOMMISSION")
@@ -134,8 +138,11 @@ func TestMoveToADeadNodeIsRevised(t *testing.T) {
 }
 
 func TestFactorFiveSurvivesTwoFailures(t *testing.T) {
-	t.Parallel()
-	a := newAllocatorTest(t, harness.Start(t, 5, harness.Hash))
+	testcluster.Run(t, testFactorFiveSurvivesTwoFailures)
+}
+
+func testFactorFiveSurvivesTwoFailures(t *testing.T) {
+	a := newAllocatorTest(t, testcluster.Start(t, 5, harness.Hash))
 	n5 := a.Nodes[4]
 	a.exec(n5, "ALTER CLUSTER SET (replication_factor = 5)")
 	a.awaitCopies(n5, 5)
@@ -147,8 +154,11 @@ func TestFactorFiveSurvivesTwoFailures(t *testing.T) {
 
 // The oracle starts on n1, n2 and n3, two of which are in the zone that fails.
 func TestSixNodesSurviveTheLossOfAZone(t *testing.T) {
-	t.Parallel()
-	c := harness.Prepare(t, 6, harness.Hash)
+	testcluster.Run(t, testSixNodesSurviveTheLossOfAZone)
+}
+
+func testSixNodesSurviveTheLossOfAZone(t *testing.T) {
+	c := testcluster.Prepare(t, 6, harness.Hash)
 	for i, n := range c.Nodes {
 		n.Configure("--labels", fmt.Sprintf("zone=%c", 'a'+i/2))
 	}
@@ -162,8 +172,11 @@ func TestSixNodesSurviveTheLossOfAZone(t *testing.T) {
 }
 
 func TestLeadersSpreadAfterRollingRestartAndDrain(t *testing.T) {
-	t.Parallel()
-	a := newAllocatorTest(t, harness.Start(t, 4, harness.Hash, "--cluster-leadership", "stay"))
+	testcluster.Run(t, testLeadersSpreadAfterRollingRestartAndDrain)
+}
+
+func testLeadersSpreadAfterRollingRestartAndDrain(t *testing.T) {
+	a := newAllocatorTest(t, testcluster.Start(t, 4, harness.Hash, "--cluster-leadership", "stay"))
 	n1 := a.Nodes[0]
 	for _, n := range a.Nodes {
 		n.Terminate()

@@ -11,11 +11,16 @@ import (
 
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/tests/lib/harness"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
 // A database whose tables have the policy auto needs only its own Raft group and the oracle.
 func TestUnavailableRaftGroupAffectsOnlyItsTables(t *testing.T) {
-	c := harness.Start(t, 6, "--timing-leader-wait", "3s")
+	testcluster.Run(t, testUnavailableRaftGroupAffectsOnlyItsTables)
+}
+
+func testUnavailableRaftGroupAffectsOnlyItsTables(t *testing.T) {
+	c := testcluster.Start(t, 6, "--timing-leader-wait", "3s")
 	conn := harness.Connect(t, c.Nodes[0])
 	harness.MustExec(t, conn, "CREATE DATABASE other")
 	inOther := func(cfg *pgx.ConnConfig) { cfg.Database = "other" }
@@ -75,8 +80,11 @@ func TestUnavailableRaftGroupAffectsOnlyItsTables(t *testing.T) {
 // Open transactions keep their snapshots and their own writes while the database gets another partition. A row that was pinned
 // at its home stays behind.
 func TestTransactionsOutlastTheMoveOfTheirDatabase(t *testing.T) {
-	t.Parallel()
-	c := harness.Start(t, 4, "--partitions", "1")
+	testcluster.Run(t, testTransactionsOutlastTheMoveOfTheirDatabase)
+}
+
+func testTransactionsOutlastTheMoveOfTheirDatabase(t *testing.T) {
+	c := testcluster.Start(t, 4, "--partitions", "1")
 	admin := harness.Connect(t, c.Nodes[0])
 	harness.MustExec(t, admin, `CREATE TABLE item (id int PRIMARY KEY, code int UNIQUE, n int DEFAULT 0); CREATE TABLE kept (id int PRIMARY KEY);
 		INSERT INTO item SELECT g, g FROM generate_series(1, 10) g; INSERT INTO kept VALUES (1), (2); MOVE kept WHERE id = 1 TO PARTITION 1`)

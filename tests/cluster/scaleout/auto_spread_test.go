@@ -7,13 +7,15 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/tests/lib/harness"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
 // TestAutoSpreadYieldsToUsers stops the server's job, lets the next ones finish, and undoes them.
 // tests/cluster/deployment has the test of a growing cluster.
-func TestAutoSpreadYieldsToUsers(t *testing.T) {
-	t.Parallel()
-	a := &allocatorTest{Cluster: harness.Start(t, 4, "--cluster-leadership", "stay"), t: t}
+func TestAutoSpreadYieldsToUsers(t *testing.T) { testcluster.Run(t, testAutoSpreadYieldsToUsers) }
+
+func testAutoSpreadYieldsToUsers(t *testing.T) {
+	a := &allocatorTest{Cluster: testcluster.Start(t, 4, "--cluster-leadership", "stay"), t: t}
 	n1 := a.Nodes[0]
 	large := func(table string) string { // has more than twice split_size, so the server needs no samples
 		return fmt.Sprintf("CREATE TABLE %s (id int PRIMARY KEY, v text); INSERT INTO %[1]s SELECT generate_series(1, 200), repeat('x', 1000);", table)

@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/ssmr/ssmr/tests/lib/harness"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
 // createDatabase creates a database with an auto table of about 100 kB, and connects to it.
@@ -30,9 +31,12 @@ func (a *allocatorTest) createDatabase(n *harness.Node, name string) *pgx.Conn {
 }
 
 func TestConcurrentDatabasesGetDifferentPartitions(t *testing.T) {
-	t.Parallel()
+	testcluster.Run(t, testConcurrentDatabasesGetDifferentPartitions)
+}
+
+func testConcurrentDatabasesGetDifferentPartitions(t *testing.T) {
 	const databases = 8
-	c := harness.Start(t, 1, "--partitions", fmt.Sprint(databases))
+	c := testcluster.Start(t, 1, "--partitions", fmt.Sprint(databases))
 	conns := make([]*pgx.Conn, databases)
 	for i := range conns {
 		conns[i] = harness.Connect(t, c.Nodes[0])
@@ -49,9 +53,10 @@ func TestConcurrentDatabasesGetDifferentPartitions(t *testing.T) {
 	wantAnswer(t, conns[0], "SELECT count(DISTINCT partition) FROM ssmr.databases WHERE database LIKE 'd_'", databases)
 }
 
-func TestMoveDatabase(t *testing.T) {
-	t.Parallel()
-	a := newAllocatorTest(t, harness.Start(t, 4, harness.Hash, "--partitions", "1"))
+func TestMoveDatabase(t *testing.T) { testcluster.Run(t, testMoveDatabase) }
+
+func testMoveDatabase(t *testing.T) {
+	a := newAllocatorTest(t, testcluster.Start(t, 4, harness.Hash, "--partitions", "1"))
 	n1, n2 := a.Nodes[0], a.Nodes[1]
 	shop := a.createDatabase(n2, "shop")
 
@@ -80,8 +85,11 @@ func TestMoveDatabase(t *testing.T) {
 }
 
 func TestLargeDatabasesGetDifferentLeaders(t *testing.T) {
-	t.Parallel()
-	a := newAllocatorTest(t, harness.Start(t, 4, harness.Hash, "--partitions", "1", "--cluster-leadership", "stay"))
+	testcluster.Run(t, testLargeDatabasesGetDifferentLeaders)
+}
+
+func testLargeDatabasesGetDifferentLeaders(t *testing.T) {
+	a := newAllocatorTest(t, testcluster.Start(t, 4, harness.Hash, "--partitions", "1", "--cluster-leadership", "stay"))
 	n4 := a.Nodes[3]
 	conns := []*pgx.Conn{a.createDatabase(n4, "d1"), a.createDatabase(n4, "d2")}
 	a.exec(n4, "ALTER CLUSTER SET (split_size = '128kB', auto_split_delay = 0)")

@@ -1,3 +1,3 @@
-// Package scaleout tests clusters of real processes that grow, shrink, split and upgrade. The tests need the build tag
-// cluster.
+// Package scaleout tests clusters that grow, shrink, split and upgrade. Most run in virtual time; those that need a plugin,
+// another binary or a command that connects to a node use real processes. The tests need the build tag cluster.
 package scaleout

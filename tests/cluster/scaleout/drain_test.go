@@ -18,24 +18,28 @@ import (
 	"github.com/ssmr/ssmr/internal/lib/backoff"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/tests/lib/harness"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
-// A rolling restart and a decommission cause no error except 57P01 between transactions. Long heartbeats keep a busy
-// machine from causing elections, which do lose locks.
+// A rolling restart and a decommission cause no error except 57P01 between transactions.
 func TestStoppingNodeCostsOnlyIdleConnections(t *testing.T) {
-	t.Parallel()
-	a := newAllocatorTest(t, harness.Start(t, 3, harness.Hash, "--raft-groups", "2", "--timing-heartbeat", "4s", "--timing-drain", "5m"))
+	testcluster.Run(t, testStoppingNodeCostsOnlyIdleConnections)
+}
+
+func testStoppingNodeCostsOnlyIdleConnections(t *testing.T) {
+	a := newAllocatorTest(t, testcluster.Start(t, 3, harness.Hash, "--raft-groups", "2", "--timing-drain", "5m"))
 	a.exec(a.Nodes[0], `CREATE TABLE receipt (client int, parent int REFERENCES t DEFERRABLE INITIALLY DEFERRED);
 		CREATE TABLE locked (id int PRIMARY KEY);
 		CREATE TABLE wide AS SELECT repeat('x', 2000) FROM generate_series(1, 3000)`)
 	n4 := a.Join()
+	a.Network.SetClientRoundTrip(20 * time.Millisecond)
 	ctx, stop := context.WithCancel(t.Context())
 	var clients sync.WaitGroup
 	defer clients.Wait()
 	defer stop()
 	var committed atomic.Int64
 	for i, n := range a.Nodes {
-		clients.Go(func() { committed.Add(writeReceipts(ctx, t, n.DSN(), i+1)) })
+		clients.Go(func() { committed.Add(writeReceipts(ctx, t, n, i+1)) })
 	}
 
 	for _, n := range a.Nodes[:3] {
@@ -143,7 +147,7 @@ func awaitDrain(t *testing.T, conn *pgx.Conn) {
 
 // writeReceipts runs transactions on one node until ctx ends, and reconnects whenever the node is available. It returns the
 // number of commits.
-func writeReceipts(ctx context.Context, t *testing.T, dsn string, client int) (committed int64) {
+func writeReceipts(ctx context.Context, t *testing.T, n *harness.Node, client int) (committed int64) {
 	statements := []string{
 		"BEGIN",
 		"SELECT FROM t WHERE id = 10 FOR UPDATE",
@@ -154,7 +158,7 @@ func writeReceipts(ctx context.Context, t *testing.T, dsn string, client int) (c
 		"COMMIT",
 	}
 	for backoff.Sleep(ctx, 100*time.Millisecond) {
-		conn, err := pgx.Connect(ctx, dsn)
+		conn, err := n.Connect(ctx)
 		if err != nil {
 			continue
 		}
@@ -175,9 +179,10 @@ func writeReceipts(ctx context.Context, t *testing.T, dsn string, client int) (c
 }
 
 // A decommission can be canceled while the node drains, and does not wait for a transaction beyond timing.drain.
-func TestDrainOfDecommissionEnds(t *testing.T) {
-	t.Parallel()
-	a := newAllocatorTest(t, harness.Start(t, 1, harness.Hash, "--timing-drain", "5m"))
+func TestDrainOfDecommissionEnds(t *testing.T) { testcluster.Run(t, testDrainOfDecommissionEnds) }
+
+func testDrainOfDecommissionEnds(t *testing.T) {
+	a := newAllocatorTest(t, testcluster.Start(t, 1, harness.Hash, "--timing-drain", "5m"))
 	n1, n2 := a.Nodes[0], a.Join("--timing-drain", "5m")
 	idle, block := harness.Connect(t, n2), harness.Connect(t, n2)
 	harness.MustExec(t, block, "BEGIN")

@@ -13,6 +13,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/tests/lib/harness"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
 const joinLimit = 2 * time.Minute
@@ -79,9 +80,10 @@ func runServerCommand(t *testing.T, args ...string) {
 }
 
 // TestJoinSingleNode grows a single node to three, and uses the services that involve every node.
-func TestJoinSingleNode(t *testing.T) {
-	t.Parallel()
-	cluster := harness.Start(t, 1, harness.Hash)
+func TestJoinSingleNode(t *testing.T) { testcluster.Run(t, testJoinSingleNode) }
+
+func testJoinSingleNode(t *testing.T) {
+	cluster := testcluster.Start(t, 1, harness.Hash)
 	n1 := cluster.Nodes[0]
 	harness.MustExec(t, harness.Connect(t, n1), "CREATE TABLE t AS SELECT generate_series(1, 100) id")
 	n2 := cluster.Join("--labels", "region=eu,zone=b")
@@ -122,17 +124,18 @@ func TestJoinSingleNode(t *testing.T) {
 	n2.Terminate()
 	wantStartError(t, n2, "needs a cluster port", "--cluster-listen", "")
 	n3.Terminate() // the oracle needs n2 to record n2's new address
-	address := harness.FreePorts(t, 1)[0]
+	address := cluster.Network.Addresses(1)[0]
 	restartWith(n2, "--labels", "zone=c", "--cluster-listen", address)
 	n3.Start()
 	awaitAnswer(t, n3, "SELECT labels || ' ' || address FROM ssmr.nodes WHERE node = 'n2' AND alive", "zone=c "+address)
 }
 
 // TestJoinRejected makes the usual mistakes with one data directory, which can still join afterwards.
-func TestJoinRejected(t *testing.T) {
-	t.Parallel()
+func TestJoinRejected(t *testing.T) { testcluster.Run(t, testJoinRejected) }
+
+func testJoinRejected(t *testing.T) {
 	dir := harness.Certificates(t, []string{"n1", "n2", "n3", "n9"}, nil)
-	cluster := harness.Start(t, 2, "--tls-dir", dir)
+	cluster := testcluster.Start(t, 2, "--tls-dir", dir)
 	n1, n2, n3 := cluster.Nodes[0], cluster.Nodes[1], cluster.PrepareJoin()
 	certificate := func(name string) []string {
 		return []string{"--tls-certificate", filepath.Join(dir, name+".crt"), "--tls-key", filepath.Join(dir, name+".key")}
@@ -144,7 +147,7 @@ func TestJoinRejected(t *testing.T) {
 	wantStartError(t, n3, `certificate belongs to node "n9"`, certificate("n9")...)
 	wantStartError(t, n3, `"partitions" is 7, but the cluster has 4`, "--partitions", "7")
 
-	n3.Configure("--cluster-advertise", harness.FreePorts(t, 1)[0])
+	n3.Configure("--cluster-advertise", cluster.Network.Addresses(1)[0])
 	n3.Start()
 	n3.WaitLog("cannot reach node")
 	n3.Kill()
@@ -156,15 +159,19 @@ func TestJoinRejected(t *testing.T) {
 	n3.WaitReady(joinLimit)
 	awaitMembers(t, n1, "n1 n2 n3")
 
-	other := harness.Start(t, 1, "--tls-dir", dir, "--node", "n9", "--cluster-listen", harness.FreePorts(t, 1)[0]).Nodes[0]
+	other := cluster.PrepareJoin("--node", "n9")
+	other.Unconfigure("--join") // so it founds another cluster in the same network
+	other.Start()
+	other.WaitReady(joinLimit)
 	other.Terminate()
 	wantStartError(t, other, "already belongs to a cluster", "--join", n1.ClusterAddress())
 }
 
 // TestJoinInterrupted returns a node to the moment at which it had been admitted but did not know it.
-func TestJoinInterrupted(t *testing.T) {
-	t.Parallel()
-	cluster := harness.Start(t, 1)
+func TestJoinInterrupted(t *testing.T) { testcluster.Run(t, testJoinInterrupted) }
+
+func testJoinInterrupted(t *testing.T) {
+	cluster := testcluster.Start(t, 1)
 	n1, n2 := cluster.Nodes[0], cluster.PrepareJoin()
 	n1.Terminate()
 	n2.Start()
@@ -187,9 +194,10 @@ func TestJoinInterrupted(t *testing.T) {
 }
 
 // TestDamagedOnlyCopy damages the first of two nodes. The second has no replicas, so the first must salvage its own data.
-func TestDamagedOnlyCopy(t *testing.T) {
-	t.Parallel()
-	cluster := harness.Start(t, 1, harness.Hash)
+func TestDamagedOnlyCopy(t *testing.T) { testcluster.Run(t, testDamagedOnlyCopy) }
+
+func testDamagedOnlyCopy(t *testing.T) {
+	cluster := testcluster.Start(t, 1, harness.Hash)
 	n1, n2 := cluster.Nodes[0], cluster.Join()
 	harness.MustExec(t, harness.Connect(t, n2), "CREATE TABLE t AS SELECT generate_series(1, 100) id")
 	n1.Terminate()
@@ -203,10 +211,11 @@ func TestDamagedOnlyCopy(t *testing.T) {
 }
 
 // TestSettingsContradictCluster changes a founder's settings as if that could change the cluster.
-func TestSettingsContradictCluster(t *testing.T) {
-	t.Parallel()
-	cluster := harness.Start(t, 3)
-	n1, ports := cluster.Nodes[0], harness.FreePorts(t, 2)
+func TestSettingsContradictCluster(t *testing.T) { testcluster.Run(t, testSettingsContradictCluster) }
+
+func testSettingsContradictCluster(t *testing.T) {
+	cluster := testcluster.Start(t, 3)
+	n1, ports := cluster.Nodes[0], cluster.Network.Addresses(2)
 	founders := n1.Argument("--cluster-nodes")
 	withoutN3, _, _ := strings.Cut(founders, ",n3=")
 	n1.Terminate()
@@ -225,9 +234,11 @@ func TestSettingsContradictCluster(t *testing.T) {
 }
 
 // TestAllAddressesChange restarts a whole cluster with a new cluster.nodes.
-func TestAllAddressesChange(t *testing.T) {
-	t.Parallel()
-	cluster, ports := harness.Start(t, 3), harness.FreePorts(t, 3)
+func TestAllAddressesChange(t *testing.T) { testcluster.Run(t, testAllAddressesChange) }
+
+func testAllAddressesChange(t *testing.T) {
+	cluster := testcluster.Start(t, 3)
+	ports := cluster.Network.Addresses(3)
 	for _, n := range cluster.Nodes {
 		n.Kill()
 		n.Configure("--cluster-nodes", "n1="+ports[0]+",n2="+ports[1]+",n3="+ports[2])
@@ -237,9 +248,10 @@ func TestAllAddressesChange(t *testing.T) {
 }
 
 // TestRemovedNode removes a founder and reuses its name. The other founders keep their configuration.
-func TestRemovedNode(t *testing.T) {
-	t.Parallel()
-	cluster := harness.Start(t, 3)
+func TestRemovedNode(t *testing.T) { testcluster.Run(t, testRemovedNode) }
+
+func testRemovedNode(t *testing.T) {
+	cluster := testcluster.Start(t, 3)
 	n1, n3 := cluster.Nodes[0], cluster.Nodes[2]
 	harness.MustExec(t, harness.Connect(t, n3), "CREATE TABLE t AS SELECT 1 id")
 	n3.Terminate()
@@ -271,9 +283,10 @@ func TestRemovedNode(t *testing.T) {
 }
 
 // TestStaleMemberList restarts a node after all members that it knew have left.
-func TestStaleMemberList(t *testing.T) {
-	t.Parallel()
-	cluster := harness.Start(t, 1)
+func TestStaleMemberList(t *testing.T) { testcluster.Run(t, testStaleMemberList) }
+
+func testStaleMemberList(t *testing.T) {
+	cluster := testcluster.Start(t, 1)
 	n1, stale := cluster.Nodes[0], cluster.Join()
 	harness.MustExec(t, harness.Connect(t, stale), "CREATE TABLE t AS SELECT 1 id")
 	harness.MustExec(t, harness.Connect(t, n1), "ALTER NODE n2 DRAIN") // so that it gets no replicas

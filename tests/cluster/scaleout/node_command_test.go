@@ -3,8 +3,6 @@
 package scaleout
 
 import (
-	"io"
-	"net/http"
 	"os/exec"
 	"regexp"
 	"strings"
@@ -30,13 +28,8 @@ func expectNodeCommand(t *testing.T, via *harness.Node, args string, code int, p
 func awaitReadiness(t *testing.T, n *harness.Node, want string) {
 	t.Helper()
 	poll.Equal(t, "/readyz of "+n.Name, want, func() (string, error) {
-		response, err := http.Get("http://" + n.HTTP + "/readyz")
-		if err != nil {
-			return "", err
-		}
-		defer response.Body.Close()
-		got, err := io.ReadAll(response.Body)
-		return strings.TrimSpace(string(got)), err
+		_, got, err := n.Get(t.Context(), "/readyz")
+		return strings.TrimSpace(got), err
 	})
 }
 

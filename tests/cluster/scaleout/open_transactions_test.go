@@ -10,12 +10,17 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/ssmr/ssmr/tests/lib/harness"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
 // A READ COMMITTED transaction keeps its row locks through each planned change of the cluster, and then commits. Its
-// node has no replica at first. Long heartbeats keep a busy machine from causing elections, which do lose locks.
+// node has no replica at first.
 func TestOpenTransactionSurvivesPlannedChanges(t *testing.T) {
-	a := newAllocatorTest(t, harness.Start(t, 3, harness.Hash, "--partitions", "2", "--timing-heartbeat", "4s"))
+	testcluster.Run(t, testOpenTransactionSurvivesPlannedChanges)
+}
+
+func testOpenTransactionSurvivesPlannedChanges(t *testing.T) {
+	a := newAllocatorTest(t, testcluster.Start(t, 3, harness.Hash, "--partitions", "2"))
 	a.exec(a.Nodes[0], "CREATE TABLE child (id serial PRIMARY KEY, parent int REFERENCES t)")
 	n4 := a.Join()
 	conn, other := harness.Connect(t, n4), harness.Connect(t, n4)
@@ -65,7 +70,11 @@ func TestOpenTransactionSurvivesPlannedChanges(t *testing.T) {
 // Each transaction takes its locks in the only partition. A slot split and moves then spread the rows, and the Raft group
 // splits. The transactions commit after that, but not once a Raft group that they have never used has lost its leader.
 func TestLockLossAfterRowsHaveLeftRaftGroup(t *testing.T) {
-	a := newAllocatorTest(t, harness.Start(t, 3, harness.Hash, "--partitions", "1", "--timing-heartbeat", "4s", "--cluster-leadership", "stay"))
+	testcluster.Run(t, testLockLossAfterRowsHaveLeftRaftGroup)
+}
+
+func testLockLossAfterRowsHaveLeftRaftGroup(t *testing.T) {
+	a := newAllocatorTest(t, testcluster.Start(t, 3, harness.Hash, "--partitions", "1", "--cluster-leadership", "stay"))
 	n4 := a.Join()
 	a.exec(n4, `CREATE TABLE team (id int PRIMARY KEY, name text UNIQUE) WITH ('placement.group' = 'id');
 		CREATE TABLE player (id int PRIMARY KEY, team int NOT NULL CONSTRAINT plays REFERENCES team) WITH ('placement.follow' = 'plays');

@@ -24,6 +24,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/tests/lib/harness"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
 // regionCluster has three nodes in region eu and three in region us.
@@ -34,15 +35,22 @@ type regionCluster struct {
 	conn  *pgx.Conn                  // to a node in region us
 }
 
-// startRegions starts a cluster in which the partitions must be split from their Raft groups to reach their regions.
-func startRegions(t *testing.T, trace bool, args ...string) *regionCluster {
-	c := &regionCluster{Cluster: harness.Prepare(t, 6, append(args, harness.Hash, "--partitions", "4", "--raft-groups", "2")...), t: t, nodes: make(map[string][]*harness.Node)}
+// regionArgs adds the arguments with which the partitions must be split from their Raft groups to reach their regions.
+func regionArgs(args ...string) []string {
+	return append(args, harness.Hash, "--partitions", "4", "--raft-groups", "2")
+}
+
+// startRegions starts a cluster in virtual time.
+func startRegions(t *testing.T, args ...string) *regionCluster {
+	return startInRegions(t, testcluster.Prepare(t, 6, regionArgs(args...)...).Cluster)
+}
+
+// startInRegions labels the nodes of a prepared cluster, and starts them.
+func startInRegions(t *testing.T, prepared *harness.Cluster) *regionCluster {
+	c := &regionCluster{Cluster: prepared, t: t, nodes: make(map[string][]*harness.Node)}
 	for i, n := range c.Nodes {
 		region := []string{"eu", "us"}[i%2]
 		n.Configure("--labels", "region="+region)
-		if trace {
-			n.Configure("--trace-file", filepath.Join(n.Dir, "trace"))
-		}
 		c.nodes[region] = append(c.nodes[region], n)
 	}
 	c.Start()
@@ -219,7 +227,11 @@ func TestRowsStayInTheirRegion(t *testing.T) {
 	if out, err := exec.Command("go", "build", "-o", filepath.Join(plugins, "geo"), "../../../plugins/examples/geo").CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	c := startRegions(t, true, "--plugins-dir", plugins, "--plugins-call-timeout", "10s", "--storage-purge-interval", "8760h")
+	prepared := harness.Prepare(t, 6, regionArgs("--plugins-dir", plugins, "--plugins-call-timeout", "10s", "--storage-purge-interval", "8760h")...)
+	for _, n := range prepared.Nodes {
+		n.Configure("--trace-file", filepath.Join(n.Dir, "trace"))
+	}
+	c := startInRegions(t, prepared)
 	eu, everywhere := regionMarkers{}, regionMarkers{}
 	c.exec("CREATE TABLE patient (id bigint PRIMARY KEY, name text) WITH (require = 'region=eu')")
 	c.fails("55000", "INSERT INTO patient VALUES (1, 'nowhere to go')")
@@ -310,8 +322,10 @@ func TestRowsStayInTheirRegion(t *testing.T) {
 
 // TestReplicasTakeNoRowsAlong grows a cluster in region eu into region us. The Raft groups that move there have had rows
 // of region eu in their logs and in their saved results.
-func TestReplicasTakeNoRowsAlong(t *testing.T) {
-	c := &regionCluster{Cluster: harness.Start(t, 3, harness.Hash, "--partitions", "4", "--raft-groups", "1", "--labels", "region=eu", "--storage-purge-interval", "8760h"), t: t}
+func TestReplicasTakeNoRowsAlong(t *testing.T) { testcluster.Run(t, testReplicasTakeNoRowsAlong) }
+
+func testReplicasTakeNoRowsAlong(t *testing.T) {
+	c := &regionCluster{Cluster: testcluster.Start(t, 3, harness.Hash, "--partitions", "4", "--raft-groups", "1", "--labels", "region=eu", "--storage-purge-interval", "8760h").Cluster, t: t}
 	c.nodes, c.conn = map[string][]*harness.Node{"eu": slices.Clone(c.Nodes)}, harness.Connect(t, c.Nodes[0])
 	eu := regionMarkers{}
 	for p := 1; p <= 3; p++ {
@@ -367,8 +381,10 @@ func TestReplicasTakeNoRowsAlong(t *testing.T) {
 
 // TestRowsLeaveTheirOldDisks checks that a purge removes the rows that have left a region: with their replicas, by a
 // table rewrite, and by an update. It then restores a backup into a cluster whose partitions have no requirements.
-func TestRowsLeaveTheirOldDisks(t *testing.T) {
-	c := startRegions(t, false, "--storage-purge-interval", "10s")
+func TestRowsLeaveTheirOldDisks(t *testing.T) { testcluster.Run(t, testRowsLeaveTheirOldDisks) }
+
+func testRowsLeaveTheirOldDisks(t *testing.T) {
+	c := startRegions(t, "--storage-purge-interval", "10s")
 	eu, backups := regionMarkers{}, t.TempDir()
 	c.exec("CREATE TABLE patient (id bigint PRIMARY KEY, name text)")
 	c.exec("INSERT INTO patient SELECT g, '%s' FROM generate_series(1, 100) g", eu.add("a table that gets a region"))
@@ -387,7 +403,7 @@ func TestRowsLeaveTheirOldDisks(t *testing.T) {
 		n.Kill()
 	}
 
-	c = startRegions(t, false, "--storage-purge-interval", "8760h")
+	c = startRegions(t, "--storage-purge-interval", "8760h")
 	c.exec("RESTORE FROM 'file://%s'", backups)
 	if got := c.value("SELECT count(*) FROM patient, account"); got != "200" {
 		t.Errorf("the restored tables have a product of %s rows", got)
@@ -403,7 +419,11 @@ func TestRowsLeaveTheirOldDisks(t *testing.T) {
 // TestLocalStatementsStayInTheirRegion runs statements while the nodes of the other region are stopped, so that no
 // message to them is answered. The other region has the majority of the oracle.
 func TestLocalStatementsStayInTheirRegion(t *testing.T) {
-	c := startRegions(t, false)
+	testcluster.Run(t, testLocalStatementsStayInTheirRegion)
+}
+
+func testLocalStatementsStayInTheirRegion(t *testing.T) {
+	c := startRegions(t)
 	c.assignPartitions()
 	c.exec(`CREATE TABLE account (region text, tenant int, id int, n int, PRIMARY KEY (region, tenant, id), UNIQUE (region, tenant, n))
 		WITH ('placement.group' = 'region, tenant', 'placement.group_name' = 'tenants', require_column = 'region')`)
@@ -478,14 +498,8 @@ func TestLocalStatementsStayInTheirRegion(t *testing.T) {
 	}
 	// The region has at most one replica of the oracle, so the nodes cover the cases with and without one.
 	for _, n := range c.nodes[local] {
-		const attempts = 4 // a slow machine can make a statement look as if it needed the stopped region, but never the reverse
-		for attempt := 1; ; attempt++ {
-			failed := run(n, statements)
-			if failed == "" {
-				break
-			} else if t.Log(failed); attempt == attempts {
-				t.Fatalf("on %s, a statement needs the other region: %s", n.Name, failed)
-			}
+		if failed := run(n, statements); failed != "" {
+			t.Fatalf("on %s, a statement needs the other region: %s", n.Name, failed)
 		}
 	}
 	if run(c.nodes[local][0], []string{"SELECT * FROM account WHERE region = $r AND tenant = 99 AND id = 1"}) == "" {

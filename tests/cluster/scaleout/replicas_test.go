@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/tests/lib/harness"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
 // awaitEqualReplicas waits until the oracle and every partition have the given number of equal, voting replicas.
@@ -69,9 +70,10 @@ func incrementCounters(t *testing.T, n *harness.Node) (check func()) {
 
 // All replicas move to other nodes while a node without replicas is down. It finds the oracle again, and serves the
 // status views after the oracle has lost its majority.
-func TestOracleMovesAway(t *testing.T) {
-	t.Parallel()
-	cluster := harness.Start(t, 3, harness.Hash)
+func TestOracleMovesAway(t *testing.T) { testcluster.Run(t, testOracleMovesAway) }
+
+func testOracleMovesAway(t *testing.T) {
+	cluster := testcluster.Start(t, 3, harness.Hash)
 	founders := cluster.Nodes
 	absent := cluster.Join()
 	harness.MustExec(t, harness.Connect(t, absent), "ALTER NODE n4 DRAIN")
@@ -107,9 +109,10 @@ func TestOracleMovesAway(t *testing.T) {
 
 // Five replicas survive two failures. The nodes then delete the replicas that a lower factor makes superfluous, and get
 // new ones of the same Raft groups.
-func TestReplicationFactorChanges(t *testing.T) {
-	t.Parallel()
-	cluster := harness.Start(t, 5, harness.Hash, "--partitions", "4", "--raft-groups", "2")
+func TestReplicationFactorChanges(t *testing.T) { testcluster.Run(t, testReplicationFactorChanges) }
+
+func testReplicationFactorChanges(t *testing.T) {
+	cluster := testcluster.Start(t, 5, harness.Hash, "--partitions", "4", "--raft-groups", "2")
 	n := cluster.Nodes[4]
 	check := incrementCounters(t, n)
 	for _, factor := range []int{5, 3, 5} {
@@ -127,18 +130,19 @@ func TestReplicationFactorChanges(t *testing.T) {
 }
 
 // The receiving node is killed during a move, and then all nodes are. The move completes after they restart.
-func TestMoveSurvivesCrashes(t *testing.T) {
-	t.Parallel()
-	cluster := harness.Start(t, 3, harness.Hash)
+func TestMoveSurvivesCrashes(t *testing.T) { testcluster.Run(t, testMoveSurvivesCrashes) }
+
+func testMoveSurvivesCrashes(t *testing.T) {
+	cluster := testcluster.Start(t, 3, harness.Hash)
 	n1, n2 := cluster.Nodes[0], cluster.Nodes[1]
 	harness.MustExec(t, harness.Connect(t, n2), "CREATE TABLE t AS SELECT id, repeat(md5(id::text), 10) filler FROM generate_series(1, 50000) id")
 	n4 := cluster.Join()
+	transfer := cluster.PauseAt("before ReplaceState")
 	harness.MustExec(t, harness.Connect(t, n2), "ALTER NODE n1 DECOMMISSION")
+	transfer.Wait()
 	n4.WaitLog("receiving state transfer")
 	n4.Kill()
-	// The move is blocked, unless it was faster than the signal.
-	awaitAnswer(t, n2, `EXISTS (SELECT FROM ssmr.allocator a WHERE a::text LIKE '%n4%respond%')
-		OR NOT EXISTS (SELECT FROM ssmr.partitions WHERE 'n1' = ANY (replicas))`, "true")
+	awaitAnswer(t, n2, "EXISTS (SELECT FROM ssmr.allocator a WHERE a::text LIKE '%n4%respond%')", "true")
 	for _, n := range cluster.Nodes[:3] {
 		n.Kill()
 	}

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/tests/lib/harness"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
 // copyDataDir restarts a node to copy its data directory. restore puts the copy back, after the node has stopped.
@@ -31,9 +32,10 @@ func copyDataDir(t *testing.T, n *harness.Node) (restore func()) {
 
 // The copies are from before the nodes shared replicas, and start while no peer runs. n1 then leads its own Raft group,
 // and n2 has no replica that could lag. Neither may take part in the cluster before it has been repaired.
-func TestOldCopyFromBeforeGrowth(t *testing.T) {
-	t.Parallel()
-	cluster := harness.Start(t, 1, harness.Hash, "--timing-leader-wait", "4s")
+func TestOldCopyFromBeforeGrowth(t *testing.T) { testcluster.Run(t, testOldCopyFromBeforeGrowth) }
+
+func testOldCopyFromBeforeGrowth(t *testing.T) {
+	cluster := testcluster.Start(t, 1, harness.Hash, "--timing-leader-wait", "4s")
 	n1, n2 := cluster.Nodes[0], cluster.Join()
 	harness.MustExec(t, harness.Connect(t, n1), "CREATE TABLE t AS SELECT 1 id")
 	restore := map[*harness.Node]func(){n1: copyDataDir(t, n1), n2: copyDataDir(t, n2)}
@@ -59,9 +61,10 @@ func TestOldCopyFromBeforeGrowth(t *testing.T) {
 }
 
 // The only replica returns to a state from before a join and a schema change, and the operator accepts the loss.
-func TestDataLossRollsBackJoin(t *testing.T) {
-	t.Parallel()
-	cluster := harness.Start(t, 1, harness.Hash)
+func TestDataLossRollsBackJoin(t *testing.T) { testcluster.Run(t, testDataLossRollsBackJoin) }
+
+func testDataLossRollsBackJoin(t *testing.T) {
+	cluster := testcluster.Start(t, 1, harness.Hash)
 	n1, n2 := cluster.Nodes[0], cluster.Join()
 	harness.MustExec(t, harness.Connect(t, n1), "ALTER NODE n2 DRAIN") // so that it gets no replicas
 	restore := copyDataDir(t, n1)
@@ -86,9 +89,10 @@ func TestDataLossRollsBackJoin(t *testing.T) {
 }
 
 // After a recovery, nodes with new names take the places of the lost ones.
-func TestDecommissionAfterRecovery(t *testing.T) {
-	t.Parallel()
-	cluster := harness.Start(t, 3, harness.Hash)
+func TestDecommissionAfterRecovery(t *testing.T) { testcluster.Run(t, testDecommissionAfterRecovery) }
+
+func testDecommissionAfterRecovery(t *testing.T) {
+	cluster := testcluster.Start(t, 3, harness.Hash)
 	n1 := cluster.Nodes[0]
 	harness.MustExec(t, harness.Connect(t, n1), "CREATE TABLE t AS SELECT generate_series(1, 100) id")
 	awaitThreeCopies(t, n1)

@@ -6,18 +6,18 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
-	"net"
 	"testing"
 
 	"github.com/jackc/pgx/v5"
 
 	"github.com/ssmr/ssmr/tests/lib/harness"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
 // sendCancelRequest sends a CancelRequest to a node, and waits until the node has handled it.
 func sendCancelRequest(t *testing.T, n *harness.Node, pid, key uint32) {
 	t.Helper()
-	conn, err := net.Dial("tcp", harness.Connect(t, n).PgConn().Conn().RemoteAddr().String())
+	conn, err := n.Dial(t.Context(), "tcp", n.SQL)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -31,8 +31,11 @@ func sendCancelRequest(t *testing.T, n *harness.Node, pid, key uint32) {
 // The sessions of a node without replicas can be canceled through other nodes, and their deadlocks are detected. Their
 // temporary tables are dropped after the node has been killed and removed.
 func TestSessionsOfNodeWithoutReplicas(t *testing.T) {
-	t.Parallel()
-	cluster := harness.Start(t, 3, harness.Hash, "--raft-groups", "2")
+	testcluster.Run(t, testSessionsOfNodeWithoutReplicas)
+}
+
+func testSessionsOfNodeWithoutReplicas(t *testing.T) {
+	cluster := testcluster.Start(t, 3, harness.Hash, "--raft-groups", "2")
 	n1 := cluster.Nodes[0]
 	harness.MustExec(t, harness.Connect(t, n1), "ALTER CLUSTER SET (allocator = 'paused')")
 	n4 := cluster.Join()

@@ -18,6 +18,7 @@ import (
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/internal/testhooks/testrand"
 	"github.com/ssmr/ssmr/tests/lib/harness"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
 var all = flag.Bool("all", false, "also run the splits without kills")
@@ -201,8 +202,11 @@ func (l *ledger) changeSchema(ctx context.Context, conn *pgx.Conn) error {
 	return err
 }
 
-// start runs the traffic until the returned function is called.
-func (l *ledger) start() (stop func()) {
+// start runs the traffic until the returned function is called. It slows down the network, so that few operations run
+// while the cluster waits for a timeout, but each step of a split still overlaps with some.
+func (l *ledger) start(network *testcluster.Network) (stop func()) {
+	network.SetRoundTrip(40 * time.Millisecond)
+	network.SetClientRoundTrip(80 * time.Millisecond)
 	var clients sync.WaitGroup
 	var stopped atomic.Bool
 	for name, operation := range map[string]func(context.Context, *pgx.Conn) error{
@@ -215,10 +219,10 @@ func (l *ledger) start() (stop func()) {
 			}
 		})
 	}
-	return sync.OnceFunc(func() {
+	return func() {
 		stopped.Store(true)
 		clients.Wait()
-	})
+	}
 }
 
 // session repeats an operation on a random node until it fails.
@@ -311,21 +315,24 @@ func TestAddPartitions(t *testing.T) {
 			continue
 		}
 		t.Run(test.name, func(t *testing.T) {
-			nodes := harness.Start(t, 3, harness.Hash, "--partitions", "4", "--raft-groups", test.raftGroups).Nodes
-			l := newLedger(t, nodes, test.kills > 0)
-			stop := l.start()
-			defer stop()
-			harness.MustExec(t, harness.Connect(t, nodes[0]), "ALTER CLUSTER SET (partitions = 16)")
-			for i := range test.kills {
-				l.awaitRow("true", fmt.Sprintf("SELECT coalesce(min(partitions_done), 16) >= %d FROM ssmr.jobs WHERE job = 'ADD PARTITIONS'", 5+3*i))
-				n := nodes[testrand.Shared().IntN(len(nodes))]
-				n.Kill()
-				n.Start()
-				n.WaitReady(time.Minute)
-			}
-			l.awaitRow("0", "SELECT count(*) FROM ssmr.jobs WHERE job = 'ADD PARTITIONS'")
-			stop()
-			l.check()
+			testcluster.Run(t, func(t *testing.T) {
+				c := testcluster.Start(t, 3, harness.Hash, "--partitions", "4", "--raft-groups", test.raftGroups)
+				nodes := c.Nodes
+				l := newLedger(t, nodes, test.kills > 0)
+				stop := l.start(c.Network)
+				defer stop()
+				harness.MustExec(t, harness.Connect(t, nodes[0]), "ALTER CLUSTER SET (partitions = 16)")
+				for i := range test.kills {
+					l.awaitRow("true", fmt.Sprintf("SELECT coalesce(min(partitions_done), 16) >= %d FROM ssmr.jobs WHERE job = 'ADD PARTITIONS'", 5+3*i))
+					n := nodes[testrand.Shared().IntN(len(nodes))]
+					n.Kill()
+					n.Start()
+					n.WaitReady(time.Minute)
+				}
+				l.awaitRow("0", "SELECT count(*) FROM ssmr.jobs WHERE job = 'ADD PARTITIONS'")
+				stop()
+				l.check()
+			})
 		})
 	}
 }

@@ -9,19 +9,20 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/tests/lib/harness"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
 // TestSlowNetwork runs scans, a schema change and a move under writers, with the default timing and 300 ms between nodes.
-func TestSlowNetwork(t *testing.T) {
-	c := harness.Prepare(t, 4, harness.Hash, "--partitions", "8", "--raft-groups", "4")
-	network := harness.Interpose(t, c.Nodes, len(c.Nodes))
-	c.Start()
+func TestSlowNetwork(t *testing.T) { testcluster.Run(t, testSlowNetwork) }
+
+func testSlowNetwork(t *testing.T) {
+	c := testcluster.Start(t, 4, harness.Hash, "--partitions", "8", "--raft-groups", "4")
 	admin := harness.Connect(t, c.Nodes[0])
 	for _, table := range []string{"setting", "counter"} {
 		harness.MustExec(t, admin, "CREATE TABLE "+table+" (id int PRIMARY KEY, n int) WITH (placement = 'hash')")
 		harness.MustExec(t, admin, "INSERT INTO "+table+" SELECT generate_series(0, 99), 0")
 	}
-	network.SetRoundTrip(300 * time.Millisecond)
+	c.Network.SetRoundTrip(300 * time.Millisecond)
 
 	var writers, readers sync.WaitGroup
 	var done atomic.Bool
