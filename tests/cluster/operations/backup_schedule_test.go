@@ -4,8 +4,6 @@ package operations
 
 import (
 	"fmt"
-	"io"
-	"net/http"
 	"slices"
 	"strings"
 	"testing"
@@ -14,14 +12,16 @@ import (
 	"github.com/ssmr/ssmr/internal/backup"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/tests/lib/harness"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
 // TestBackupSchedule checks that three nodes take each scheduled backup once, while they stop and start in turn.
-func TestBackupSchedule(t *testing.T) {
-	t.Parallel()
+func TestBackupSchedule(t *testing.T) { testcluster.Run(t, testBackupSchedule) }
+
+func testBackupSchedule(t *testing.T) {
 	const interval = 2 * time.Second
 	text, began := "file://"+t.TempDir(), time.Now()
-	cluster := harness.Start(t, 3, "--backup-url", text, "--backup-schedule", "@every "+interval.String())
+	cluster := testcluster.Start(t, 3, "--backup-url", text, "--backup-schedule", "@every "+interval.String())
 	u, _ := backup.ParseURL(text)
 	dest, _ := backup.Open(u)
 	complete := func() []backup.Summary {
@@ -69,13 +69,11 @@ func TestBackupSchedule(t *testing.T) {
 // gauge returns the value of a node's metric that has no labels, or 0 if it is missing.
 func gauge(t *testing.T, node *harness.Node, name string) (value float64) {
 	t.Helper()
-	response, err := http.Get("http://" + node.HTTP + "/metrics")
+	_, body, err := node.Get(t.Context(), "/metrics")
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer response.Body.Close()
-	body, _ := io.ReadAll(response.Body)
-	_, rest, _ := strings.Cut(string(body), "\n"+name+" ")
+	_, rest, _ := strings.Cut(body, "\n"+name+" ")
 	_, _ = fmt.Sscan(rest, &value)
 	return value
 }

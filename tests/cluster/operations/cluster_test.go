@@ -15,6 +15,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/tests/lib/harness"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
 const startLimit = time.Minute
@@ -22,8 +23,6 @@ const startLimit = time.Minute
 // TestConflictingNodeConfigurations checks that nodes with conflicting configurations do not form a cluster, and that they log
 // the reason.
 func TestConflictingNodeConfigurations(t *testing.T) {
-	t.Parallel()
-	ports := harness.FreePorts(t, 2)
 	for name, c := range map[string]struct {
 		args []string
 		want string
@@ -32,26 +31,28 @@ func TestConflictingNodeConfigurations(t *testing.T) {
 		"addresses":  {nil, "cluster.nodes are"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			cluster := harness.Prepare(t, 3)
-			n1, n2 := cluster.Nodes[0], cluster.Nodes[1]
-			if n2.Configure(c.args...); c.args == nil {
-				list := n2.Argument("--cluster-nodes")
-				i := strings.Index(list, ",n3=")
-				n2.Configure("--cluster-nodes", list[:i]+",n4="+ports[0])
-			}
-			n1.Start()
-			n2.Start()
-			// Both nodes log the mismatch. The first to detect it exits, and the other may keep waiting.
-			n1.WaitLog(c.want)
-			n2.WaitLog(c.want)
-			gaveUp := func() bool {
-				return strings.Contains(n1.Log(100)+n2.Log(100), "ssmr-server: could not form the cluster: ")
-			}
-			poll.NoError(t, "one of the nodes exits", func() error {
-				if !gaveUp() {
-					return fmt.Errorf("their logs are:\n%s\n%s", n1.Log(100), n2.Log(100))
+			testcluster.Run(t, func(t *testing.T) {
+				cluster := testcluster.Prepare(t, 3)
+				n1, n2 := cluster.Nodes[0], cluster.Nodes[1]
+				if n2.Configure(c.args...); c.args == nil {
+					list := n2.Argument("--cluster-nodes")
+					i := strings.Index(list, ",n3=")
+					n2.Configure("--cluster-nodes", list[:i]+",n4="+cluster.Network.Addresses(1)[0])
 				}
-				return nil
+				n1.Start()
+				n2.Start()
+				// Both nodes log the mismatch. The first to detect it exits, and the other may keep waiting.
+				n1.WaitLog(c.want)
+				n2.WaitLog(c.want)
+				gaveUp := func() bool {
+					return strings.Contains(n1.Log(100)+n2.Log(100), "ssmr-server: could not form the cluster: ")
+				}
+				poll.NoError(t, "one of the nodes exits", func() error {
+					if !gaveUp() {
+						return fmt.Errorf("their logs are:\n%s\n%s", n1.Log(100), n2.Log(100))
+					}
+					return nil
+				})
 			})
 		})
 	}
@@ -59,9 +60,10 @@ func TestConflictingNodeConfigurations(t *testing.T) {
 
 // TestClusterOfThree performs routine operations on a cluster. It stops a leader while clients write, restarts it,
 // and then starts it with an empty data directory.
-func TestClusterOfThree(t *testing.T) {
-	t.Parallel()
-	cluster := harness.Start(t, 3, harness.Hash, "--timing-drain", "5s")
+func TestClusterOfThree(t *testing.T) { testcluster.Run(t, testClusterOfThree) }
+
+func testClusterOfThree(t *testing.T) {
+	cluster := testcluster.Start(t, 3, harness.Hash, "--timing-drain", "5s")
 	conn := harness.Connect(t, cluster.Nodes[0])
 	harness.MustExec(t, conn, "CREATE TABLE t (id int PRIMARY KEY, v int)")
 	var leader string
@@ -118,9 +120,10 @@ func TestClusterOfThree(t *testing.T) {
 
 // TestMajorityLost checks that statements fail with a clear error if there is no majority, and that the diagnostic
 // system views remain readable.
-func TestMajorityLost(t *testing.T) {
-	t.Parallel()
-	cluster := harness.Start(t, 3, harness.Hash, "--timing-leader-wait", "2s")
+func TestMajorityLost(t *testing.T) { testcluster.Run(t, testMajorityLost) }
+
+func testMajorityLost(t *testing.T) {
+	cluster := testcluster.Start(t, 3, harness.Hash, "--timing-leader-wait", "2s")
 	left := cluster.Nodes[0]
 	conn := harness.Connect(t, left)
 	harness.MustExec(t, conn, "CREATE TABLE t (id int PRIMARY KEY, v int)")
@@ -171,22 +174,27 @@ func TestMajorityLost(t *testing.T) {
 		{"SELECT * FROM ssmr.replicas", ""},
 		{"SELECT * FROM ssmr.policies", ""},
 	}
+	var all sync.WaitGroup
 	for _, s := range statements {
-		t.Run(s.sql, func(t *testing.T) {
-			t.Parallel()
-			_, err := harness.Connect(t, left).PgConn().Exec(harness.StepContext(t), s.sql).ReadAll()
+		conn := harness.Connect(t, left)
+		all.Go(func() {
+			_, err := conn.PgConn().Exec(harness.StepContext(t), s.sql).ReadAll()
 			if state := harness.SQLState(err); (state == "") != (s.want == "") || !strings.Contains(s.want, state) || err != nil && state == "" {
-				t.Errorf("got %v, want %q", err, s.want)
+				t.Errorf("%s: got %v, want %q", s.sql, err, s.want)
 			}
 		})
 	}
+	all.Wait()
 }
 
 // TestMajorityLostUnderTransactions checks that open transactions get the same errors as new ones when the majority
 // is lost, even though they have also lost their snapshots and locks.
 func TestMajorityLostUnderTransactions(t *testing.T) {
-	t.Parallel()
-	cluster := harness.Start(t, 3, harness.Hash, "--timing-leader-wait", "2s")
+	testcluster.Run(t, testMajorityLostUnderTransactions)
+}
+
+func testMajorityLostUnderTransactions(t *testing.T) {
+	cluster := testcluster.Start(t, 3, harness.Hash, "--timing-leader-wait", "2s")
 	conn := harness.Connect(t, cluster.Nodes[0])
 	harness.MustExec(t, conn, "CREATE TABLE t (id int PRIMARY KEY, v int)")
 	harness.MustExec(t, conn, "INSERT INTO t SELECT n, n FROM generate_series(1, 20) n")

@@ -18,6 +18,7 @@ import (
 	"github.com/ssmr/ssmr/internal/storage"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/tests/lib/harness"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
 func mark(id int) string { return fmt.Sprintf("MARK%04d", id) }
@@ -136,7 +137,6 @@ func copyDir(t *testing.T, n *harness.Node) (restore func()) {
 // TestDamagedNodeDoesNotVote checks that a node which has lost acknowledged writes cannot help elect a leader that
 // lacks them. n1 and n3 acknowledge writes that n2 misses. Then n3 loses those writes and starts together with n2.
 func TestDamagedNodeDoesNotVote(t *testing.T) {
-	t.Parallel()
 	for name, prepare := range map[string]func(*testing.T, *harness.Node) (damage func()){
 		"flipped byte in the write-ahead log": func(t *testing.T, n *harness.Node) func() {
 			return func() { flip(t, n, "log/*.log", mark(40)) }
@@ -154,35 +154,37 @@ func TestDamagedNodeDoesNotVote(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			cluster := harness.Start(t, 3)
-			n1, n2, n3 := cluster.Nodes[0], cluster.Nodes[1], cluster.Nodes[2]
-			insertMarks(t, n1, 0, 10)
-			damage := prepare(t, n3)
-			insertMarks(t, n3, 10, 20)
-			queryInt(t, n3, "SELECT count(*) FROM ssmr.replicas") // wait until all replicas have the rows
-			n2.Terminate()
-			insertMarks(t, n1, 20, 50)
-			n1.Kill()
-			n3.Kill()
-			damage()
+			testcluster.Run(t, func(t *testing.T) {
+				cluster := testcluster.Start(t, 3)
+				n1, n2, n3 := cluster.Nodes[0], cluster.Nodes[1], cluster.Nodes[2]
+				insertMarks(t, n1, 0, 10)
+				damage := prepare(t, n3)
+				insertMarks(t, n3, 10, 20)
+				queryInt(t, n3, "SELECT count(*) FROM ssmr.replicas") // wait until all replicas have the rows
+				n2.Terminate()
+				insertMarks(t, n1, 20, 50)
+				n1.Kill()
+				n3.Kill()
+				damage()
 
-			n2.Start()
-			n3.Start()
-			n3.WaitLog("this node does not vote")
-			n1.Start()
-			awaitRepair(t, n3)
-			wantRows(t, 50, n1, n2, n3)
-			if log := n1.Log(100) + n2.Log(100); strings.Contains(log, "ssmr-server replace") || strings.Contains(log, "different data directory") {
-				t.Errorf("the peers report the repair as a wrong data directory:\n%s", log)
-			}
-			n1.Kill()
-			insertMarks(t, n3, 50, 51) // n3 is needed for a majority
+				n2.Start()
+				n3.Start()
+				n3.WaitLog("this node does not vote")
+				n1.Start()
+				awaitRepair(t, n3)
+				wantRows(t, 50, n1, n2, n3)
+				if log := n1.Log(100) + n2.Log(100); strings.Contains(log, "ssmr-server replace") || strings.Contains(log, "different data directory") {
+					t.Errorf("the peers report the repair as a wrong data directory:\n%s", log)
+				}
+				n1.Kill()
+				insertMarks(t, n3, 50, 51) // n3 is needed for a majority
+			})
 		})
 	}
 }
 
 // TestDamagedTablesAreRepaired covers damaged SSTables that are detected at startup, and those that only a read
-// detects.
+// detects. It needs real processes, because a store that has found damage stays locked until its process ends.
 func TestDamagedTablesAreRepaired(t *testing.T) {
 	t.Parallel()
 	for _, store := range []string{"log", "state"} {
@@ -208,8 +210,11 @@ func TestDamagedTablesAreRepaired(t *testing.T) {
 // TestUndetectedRestoreFromOldCopy restores n2 from an old copy when no running node can detect that, so a write is lost.
 // The node that still has the write must not join the others, and must keep its data.
 func TestUndetectedRestoreFromOldCopy(t *testing.T) {
-	t.Parallel()
-	cluster := harness.Start(t, 3)
+	testcluster.Run(t, testUndetectedRestoreFromOldCopy)
+}
+
+func testUndetectedRestoreFromOldCopy(t *testing.T) {
+	cluster := testcluster.Start(t, 3)
 	n1, n2, n3 := cluster.Nodes[0], cluster.Nodes[1], cluster.Nodes[2]
 	insertMarks(t, n1, 0, 10)
 	n3.Terminate()
@@ -242,9 +247,10 @@ func TestUndetectedRestoreFromOldCopy(t *testing.T) {
 
 // TestTwoDamagedNodes checks that a cluster with two damaged nodes stops rather than lose writes, until the
 // operator accepts data loss on one of them.
-func TestTwoDamagedNodes(t *testing.T) {
-	t.Parallel()
-	cluster := harness.Start(t, 3)
+func TestTwoDamagedNodes(t *testing.T) { testcluster.Run(t, testTwoDamagedNodes) }
+
+func testTwoDamagedNodes(t *testing.T) {
+	cluster := testcluster.Start(t, 3)
 	n1, n2, n3 := cluster.Nodes[0], cluster.Nodes[1], cluster.Nodes[2]
 	insertMarks(t, n1, 0, 50)
 	queryInt(t, n1, "SELECT count(*) FROM ssmr.replicas")
@@ -271,9 +277,10 @@ func TestTwoDamagedNodes(t *testing.T) {
 
 // TestTwoDamagedNodesOfFive damages two nodes so that the oracle keeps its majority, but the Raft groups on both n4
 // and n5 do not. If both nodes were replaced automatically, those Raft groups could never elect a leader again.
-func TestTwoDamagedNodesOfFive(t *testing.T) {
-	t.Parallel()
-	cluster := harness.Start(t, 5, harness.Hash)
+func TestTwoDamagedNodesOfFive(t *testing.T) { testcluster.Run(t, testTwoDamagedNodesOfFive) }
+
+func testTwoDamagedNodesOfFive(t *testing.T) {
+	cluster := testcluster.Start(t, 5, harness.Hash)
 	n1, n4, n5 := cluster.Nodes[0], cluster.Nodes[3], cluster.Nodes[4]
 	insertMarks(t, n1, 0, 50)
 	queryInt(t, n1, "SELECT count(*) FROM ssmr.replicas")
@@ -295,41 +302,47 @@ func TestTwoDamagedNodesOfFive(t *testing.T) {
 }
 
 func TestDamagedSingleNode(t *testing.T) {
-	t.Parallel()
 	const rejection = `/\d+\.(log|sst) is damaged at offset \d+: .*"ssmr-server accept-data-loss"`
 	start := func(t *testing.T) *harness.Node {
-		n := harness.Start(t, 1).Nodes[0]
+		n := testcluster.Start(t, 1).Nodes[0]
 		insertMarks(t, n, 0, 50)
 		return n
 	}
 	t.Run("log record", func(t *testing.T) {
-		n := start(t)
-		n.Kill()
-		flip(t, n, "log/*.log", mark(30))
-		wantRejection(t, n, rejection)
-		mustAcceptDataLoss(t, n, "Any later writes are lost.")
-		n.Start()
-		wantRows(t, 30, n)
-		insertMarks(t, n, 30, 31)
+		testcluster.Run(t, func(t *testing.T) {
+			n := start(t)
+			n.Kill()
+			flip(t, n, "log/*.log", mark(30))
+			wantRejection(t, n, rejection)
+			mustAcceptDataLoss(t, n, "Any later writes are lost.")
+			n.Start()
+			wantRows(t, 30, n)
+			insertMarks(t, n, 30, 31)
+		})
 	})
 	t.Run("no damage", func(t *testing.T) {
-		n := start(t)
-		n.Kill()
-		mustAcceptDataLoss(t, n, "No file is damaged.\nRaft group 0 has lost no writes.")
-		n.Start()
-		wantRows(t, 50, n)
+		testcluster.Run(t, func(t *testing.T) {
+			n := start(t)
+			n.Kill()
+			mustAcceptDataLoss(t, n, "No file is damaged.\nRaft group 0 has lost no writes.")
+			n.Start()
+			wantRows(t, 50, n)
+		})
 	})
 	t.Run("file is restored", func(t *testing.T) {
-		n := start(t)
-		n.Kill()
-		flip(t, n, "log/*.log", mark(30))
-		wantRejection(t, n, rejection)
-		flip(t, n, "log/*.log", string(rune('M'^0x55))+mark(30)[1:])
-		n.Start()
-		wantRows(t, 50, n)
+		testcluster.Run(t, func(t *testing.T) {
+			n := start(t)
+			n.Kill()
+			flip(t, n, "log/*.log", mark(30))
+			wantRejection(t, n, rejection)
+			flip(t, n, "log/*.log", string(rune('M'^0x55))+mark(30)[1:])
+			n.Start()
+			wantRows(t, 50, n)
+		})
 	})
 	t.Run("state table is rebuilt from the log", func(t *testing.T) {
-		n := start(t)
+		n := harness.Start(t, 1).Nodes[0] // the failed store stays locked until its process ends
+		insertMarks(t, n, 0, 50)
 		harness.MustExec(t, harness.Connect(t, n), "INSERT INTO t SELECT g, sha512(g::text::bytea)::text FROM generate_series(50, 4999) g")
 		flushStores(t, n)
 		flip(t, n, "state/*.sst", "")
@@ -351,30 +364,35 @@ func TestDamagedSingleNode(t *testing.T) {
 		wantRows(t, 5000, n)
 	})
 	t.Run("log store is missing", func(t *testing.T) {
-		n := start(t)
-		n.Terminate()
-		if err := os.RemoveAll(filepath.Join(n.Dir, "log")); err != nil {
-			t.Fatal(err)
-		}
-		wantRejection(t, n, "/log is damaged: .* is missing.*accept-data-loss")
-		mustAcceptDataLoss(t, n, "Any later writes are lost.")
-		n.Start()
-		wantRows(t, 50, n)
+		testcluster.Run(t, func(t *testing.T) {
+			n := start(t)
+			n.Terminate()
+			if err := os.RemoveAll(filepath.Join(n.Dir, "log")); err != nil {
+				t.Fatal(err)
+			}
+			wantRejection(t, n, "/log is damaged: .* is missing.*accept-data-loss")
+			mustAcceptDataLoss(t, n, "Any later writes are lost.")
+			n.Start()
+			wantRows(t, 50, n)
+		})
 	})
 	t.Run("identity file", func(t *testing.T) {
-		n := start(t)
-		n.Kill()
-		flip(t, n, "ssmr.json", "")
-		n.Start()
-		wantRows(t, 50, n)
-		n.WaitLog("restored the identity file")
+		testcluster.Run(t, func(t *testing.T) {
+			n := start(t)
+			n.Kill()
+			flip(t, n, "ssmr.json", "")
+			n.Start()
+			wantRows(t, 50, n)
+			n.WaitLog("restored the identity file")
+		})
 	})
 }
 
 // TestTornFinalRecords leaves an incomplete last log record on all nodes, as a power failure would. The nodes must
 // restart without operator intervention.
-func TestTornFinalRecords(t *testing.T) {
-	t.Parallel()
+func TestTornFinalRecords(t *testing.T) { testcluster.Run(t, testTornFinalRecords) }
+
+func testTornFinalRecords(t *testing.T) {
 	for _, c := range []struct {
 		nodes, minRows int
 		tear           func(wal []byte) []byte
@@ -384,7 +402,7 @@ func TestTornFinalRecords(t *testing.T) {
 		// it would stop, as in TestUndetectedRestoreFromOldCopy.
 		{3, 21, appendTornRecord},
 	} {
-		cluster := harness.Start(t, c.nodes)
+		cluster := testcluster.Start(t, c.nodes)
 		insertMarks(t, cluster.Nodes[0], 0, 21)
 		for _, n := range cluster.Nodes {
 			n.Kill()
@@ -427,9 +445,10 @@ func appendTornRecord(wal []byte) []byte {
 }
 
 // TestChecksumMismatchIsReported changes a replica's data in a way that leaves all files valid.
-func TestChecksumMismatchIsReported(t *testing.T) {
-	t.Parallel()
-	cluster := harness.Start(t, 3, harness.Hash, "--storage-compare-interval", "200ms")
+func TestChecksumMismatchIsReported(t *testing.T) { testcluster.Run(t, testChecksumMismatchIsReported) }
+
+func testChecksumMismatchIsReported(t *testing.T) {
+	cluster := testcluster.Start(t, 3, harness.Hash, "--storage-compare-interval", "200ms")
 	n1, n3 := cluster.Nodes[0], cluster.Nodes[2]
 	insertMarks(t, n3, 0, 10)
 	queryInt(t, n3, "SELECT count(*) FROM ssmr.replicas")

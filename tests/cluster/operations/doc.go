@@ -1,3 +1,3 @@
-// Package operations tests server processes from an operator's point of view: their output, how they exit, and how
-// they handle hostile clients.
+// Package operations tests servers from an operator's point of view: their output, how they exit, and how they handle
+// damaged files and hostile clients. The tests that need no real process run in virtual time.
 package operations

@@ -10,21 +10,22 @@ import (
 	"testing"
 	"time"
 
-	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/tests/lib/harness"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
 // TestLogins checks that every node authenticates users by the first matching access rule, and returns PostgreSQL's
 // errors.
-func TestLogins(t *testing.T) {
-	t.Parallel()
+func TestLogins(t *testing.T) { testcluster.Run(t, testLogins) }
+
+func testLogins(t *testing.T) {
 	dir := harness.Certificates(t, []string{"n1", "n2", "n3"}, []string{"ada", "eve"})
 	rules := "host test all localhost trust; hostssl sealed all all cert; hostssl all all all scram-sha-256; host plain ada all scram-sha-256; host plain all all reject"
-	cluster := harness.Start(t, 3, "--tls-dir", dir, "--access", rules)
-	admin, err := pgx.Connect(t.Context(), cluster.Nodes[0].DSN())
+	cluster := testcluster.Start(t, 3, "--tls-dir", dir, "--access", rules)
+	admin, err := cluster.Nodes[0].Connect(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -54,7 +55,7 @@ func TestLogins(t *testing.T) {
 	} {
 		node := cluster.Nodes[i%3]
 		got := ""
-		conn, err := pgx.Connect(t.Context(), "postgres://"+tt.user+"@"+node.SQL+"/"+tt.database+"?"+tt.options)
+		conn, err := node.ConnectDSN(t.Context(), "postgres://"+tt.user+"@"+node.SQL+"/"+tt.database+"?"+tt.options)
 		if err == nil {
 			conn.Close(t.Context())
 		} else if e := new(pgconn.PgError); errors.As(err, &e) {
@@ -90,14 +91,17 @@ func TestPublicListenerNeedsAuthentication(t *testing.T) {
 // TestPasswordLoginWithoutMajority checks that an operator can log in with a password, over SQL and to the console,
 // while the other nodes are down. A node that is starting must not claim that the password is wrong.
 func TestPasswordLoginWithoutMajority(t *testing.T) {
-	t.Parallel()
+	testcluster.Run(t, testPasswordLoginWithoutMajority)
+}
+
+func testPasswordLoginWithoutMajority(t *testing.T) {
 	rules := "host all test localhost trust; host all ada all scram-sha-256; host all +staff all scram-sha-256"
-	cluster := harness.Start(t, 3, "--timing-leader-wait", "4s", "--access", rules, "--insecure")
+	cluster := testcluster.Start(t, 3, "--timing-leader-wait", "4s", "--access", rules, "--insecure")
 	left := cluster.Nodes[0]
 	harness.MustExec(t, harness.Connect(t, left), "CREATE USER ada PASSWORD 'right'; CREATE ROLE staff; CREATE USER bob PASSWORD 'right' IN ROLE staff")
 	queryInt(t, left, "SELECT count(checksum) FROM ssmr.replicas") // waits until this node's replica has the roles
 	logIn := func(credentials string) error {
-		conn, err := pgx.Connect(harness.StepContext(t), "postgres://"+credentials+"@"+left.SQL+"/postgres?sslmode=disable")
+		conn, err := left.ConnectDSN(harness.StepContext(t), "postgres://"+credentials+"@"+left.SQL+"/postgres?sslmode=disable")
 		if err != nil {
 			return err
 		}
@@ -105,6 +109,7 @@ func TestPasswordLoginWithoutMajority(t *testing.T) {
 		_, err = conn.Exec(harness.StepContext(t), "SELECT * FROM ssmr.nodes")
 		return err
 	}
+	browser := &http.Client{Transport: &http.Transport{DialContext: left.Dial, DisableKeepAlives: true}}
 	check := func(when string) {
 		t.Helper()
 		for credentials, want := range map[string]string{"ada:right": "", "bob:right": "", "ada:wrong": "28P01", "nobody:right": "28000"} {
@@ -113,7 +118,7 @@ func TestPasswordLoginWithoutMajority(t *testing.T) {
 			}
 		}
 		for password, want := range map[string]int{"right": http.StatusOK, "wrong": http.StatusUnauthorized} {
-			response, err := http.Post("http://"+left.HTTP+"/api/login", "application/json", strings.NewReader(`{"user": "bob", "password": "`+password+`"}`))
+			response, err := browser.Post("http://"+left.HTTP+"/api/login", "application/json", strings.NewReader(`{"user": "bob", "password": "`+password+`"}`))
 			if err != nil {
 				t.Fatal(err)
 			}

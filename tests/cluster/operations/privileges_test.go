@@ -14,6 +14,7 @@ import (
 
 	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/tests/lib/harness"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
 // These tests cover the privileges that PostgreSQL has no counterpart for. tests/sql/pgcompare covers the rest.
@@ -81,8 +82,11 @@ const denied = "42501"
 // TestKeysDoNotLeakThroughSideChannels checks the channels other than query results through which a key or a value could reach a role that may
 // not read it.
 func TestKeysDoNotLeakThroughSideChannels(t *testing.T) {
-	t.Parallel()
-	node := harness.Start(t, 1, harness.Hash).Nodes[0]
+	testcluster.Run(t, testKeysDoNotLeakThroughSideChannels)
+}
+
+func testKeysDoNotLeakThroughSideChannels(t *testing.T) {
+	node := testcluster.Start(t, 1, harness.Hash).Nodes[0]
 	s := newRoleSession(t, node)
 	s.run("postgres", "CREATE ROLE clerk", "CREATE ROLE reader", "CREATE ROLE watcher IN ROLE pg_monitor",
 		"CREATE TABLE t (token text PRIMARY KEY, nick text UNIQUE, n int)", "INSERT INTO t VALUES ('SECRET', 'bob', 1)",
@@ -156,8 +160,11 @@ func TestKeysDoNotLeakThroughSideChannels(t *testing.T) {
 
 // TestEstimatesIgnoreHiddenValues checks that EXPLAIN's row estimates cannot be used to search for values in hidden rows.
 func TestEstimatesIgnoreHiddenValues(t *testing.T) {
-	t.Parallel()
-	s := newRoleSession(t, harness.Start(t, 1).Nodes[0])
+	testcluster.Run(t, testEstimatesIgnoreHiddenValues)
+}
+
+func testEstimatesIgnoreHiddenValues(t *testing.T) {
+	s := newRoleSession(t, testcluster.Start(t, 1).Nodes[0])
 	s.run("postgres", "CREATE ROLE reader", "CREATE TABLE t (id int PRIMARY KEY, visible bool, v text)",
 		"INSERT INTO t SELECT i, i > 150, CASE WHEN i > 150 THEN 'open' ELSE 'SECRET' END FROM generate_series(1, 200) i", "ANALYZE t",
 		"CREATE VIEW inner_view AS SELECT * FROM t", "CREATE VIEW barrier WITH (security_barrier) AS SELECT * FROM inner_view WHERE id > 0",
@@ -179,9 +186,10 @@ func TestEstimatesIgnoreHiddenValues(t *testing.T) {
 }
 
 // TestRangesUnderRowSecurity checks that a join on a narrow range uses an index even though the values are withheld.
-func TestRangesUnderRowSecurity(t *testing.T) {
-	t.Parallel()
-	s := newRoleSession(t, harness.Start(t, 1).Nodes[0])
+func TestRangesUnderRowSecurity(t *testing.T) { testcluster.Run(t, testRangesUnderRowSecurity) }
+
+func testRangesUnderRowSecurity(t *testing.T) {
+	s := newRoleSession(t, testcluster.Start(t, 1).Nodes[0])
 	s.run("postgres", "CREATE ROLE reader", "CREATE TABLE head (id int PRIMARY KEY, day int)", "CREATE TABLE line (id int PRIMARY KEY, head int)",
 		"CREATE INDEX line_head ON line (head)", "INSERT INTO head SELECT i, i FROM generate_series(1, 20000) i", "INSERT INTO line TABLE head", "ANALYZE head, line",
 		"ALTER TABLE head ENABLE ROW LEVEL SECURITY", "CREATE POLICY p ON head USING (true)", "GRANT SELECT ON head, line TO reader")
@@ -193,9 +201,10 @@ func TestRangesUnderRowSecurity(t *testing.T) {
 }
 
 // TestJoiningPlacementGroups tries every way for a table to get into the placement groups of another role's table.
-func TestJoiningPlacementGroups(t *testing.T) {
-	t.Parallel()
-	s := newRoleSession(t, harness.Start(t, 1).Nodes[0])
+func TestJoiningPlacementGroups(t *testing.T) { testcluster.Run(t, testJoiningPlacementGroups) }
+
+func testJoiningPlacementGroups(t *testing.T) {
+	s := newRoleSession(t, testcluster.Start(t, 1).Nodes[0])
 	const (
 		columns = " (room text PRIMARY KEY)"
 		grouped = "placement = 'least_loaded', 'placement.group' = 'room'"
@@ -234,8 +243,11 @@ func TestJoiningPlacementGroups(t *testing.T) {
 
 // TestPrivilegesOfPlacementStatements checks the statements, views and functions that only ssmr has.
 func TestPrivilegesOfPlacementStatements(t *testing.T) {
-	t.Parallel()
-	s := newRoleSession(t, harness.Start(t, 1).Nodes[0])
+	testcluster.Run(t, testPrivilegesOfPlacementStatements)
+}
+
+func testPrivilegesOfPlacementStatements(t *testing.T) {
+	s := newRoleSession(t, testcluster.Start(t, 1).Nodes[0])
 	roles := []string{"visitor", "editor", "mover", "holder", "watcher", "admin", "stranger"}
 	for _, role := range roles {
 		s.run("postgres", "CREATE ROLE "+role)

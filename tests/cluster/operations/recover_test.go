@@ -23,6 +23,7 @@ import (
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/internal/testhooks/testrand"
 	"github.com/ssmr/ssmr/tests/lib/harness"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
 // runRecover runs "ssmr-server recover" on a node, with the given standard input.
@@ -263,9 +264,10 @@ func rollBackRaftGroup(t *testing.T, dir, older string, group object.RaftGroupID
 
 // TestRecoverUnevenRaftGroups recovers from a node on which one Raft group has missed many moves and schema changes.
 // Raft group 0 holds the oracle.
-func TestRecoverUnevenRaftGroups(t *testing.T) {
-	t.Parallel()
-	cluster := harness.Start(t, 3, harness.Hash, "--partitions", "3", "--raft-groups", "3")
+func TestRecoverUnevenRaftGroups(t *testing.T) { testcluster.Run(t, testRecoverUnevenRaftGroups) }
+
+func testRecoverUnevenRaftGroups(t *testing.T) {
+	cluster := testcluster.Start(t, 3, harness.Hash, "--partitions", "3", "--raft-groups", "3")
 	survivor, other := cluster.Nodes[0], cluster.Nodes[1]
 	conn := harness.Connect(t, other)
 	stopAndCopy := func() string {
@@ -364,9 +366,10 @@ func TestRecoverFromSeveralSurvivors(t *testing.T) {
 }
 
 // TestDamagedNodeAfterRecovery checks that a node that was left behind does not rejoin through an automatic repair.
-func TestDamagedNodeAfterRecovery(t *testing.T) {
-	t.Parallel()
-	cluster := harness.Start(t, 3, harness.Hash)
+func TestDamagedNodeAfterRecovery(t *testing.T) { testcluster.Run(t, testDamagedNodeAfterRecovery) }
+
+func testDamagedNodeAfterRecovery(t *testing.T) {
+	cluster := testcluster.Start(t, 3, harness.Hash)
 	survivor, damaged := cluster.Nodes[0], cluster.Nodes[1]
 	queryInt(t, survivor, "SELECT count(checksum) FROM ssmr.replicas")
 	for _, n := range cluster.Nodes {
@@ -386,9 +389,10 @@ func TestDamagedNodeAfterRecovery(t *testing.T) {
 
 // TestRestartWithoutMajority checks that a node that restarts alone knows its roles and answers the status views, and
 // that it serves data again when a second node returns.
-func TestRestartWithoutMajority(t *testing.T) {
-	t.Parallel()
-	cluster := harness.Start(t, 3, harness.Hash, "--timing-leader-wait", "4s", "--raft-groups", "2")
+func TestRestartWithoutMajority(t *testing.T) { testcluster.Run(t, testRestartWithoutMajority) }
+
+func testRestartWithoutMajority(t *testing.T) {
+	cluster := testcluster.Start(t, 3, harness.Hash, "--timing-leader-wait", "4s", "--raft-groups", "2")
 	left := cluster.Nodes[0]
 	harness.MustExec(t, harness.Connect(t, left), "CREATE TABLE t AS SELECT 1 id; CREATE ROLE barred NOLOGIN")
 	queryInt(t, left, "SELECT count(checksum) FROM ssmr.replicas")
@@ -398,7 +402,7 @@ func TestRestartWithoutMajority(t *testing.T) {
 	left.Start()
 	left.WaitLog("cannot reach a majority")
 	poll.Until(t, "the node has started", func() bool {
-		_, err := pgx.Connect(harness.StepContext(t), strings.Replace(left.DSN(), "test@", "barred@", 1))
+		_, err := left.ConnectDSN(harness.StepContext(t), strings.Replace(left.DSN(), "test@", "barred@", 1))
 		code := harness.SQLState(err)
 		if code != "28000" && code != "57P03" {
 			t.Fatalf("logging in as a role without LOGIN: %v", err)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/tests/lib/harness"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
 // marked is a distinctive password that cannot appear in any output by chance.
@@ -24,10 +25,13 @@ const marked = "Zw5xSecretQ7"
 // TestPasswordsNeverAppearInOutput checks that a password never appears in the server log, the audit log, traces, system
 // views or error messages, whichever statement contains it.
 func TestPasswordsNeverAppearInOutput(t *testing.T) {
-	t.Parallel()
+	testcluster.Run(t, testPasswordsNeverAppearInOutput)
+}
+
+func testPasswordsNeverAppearInOutput(t *testing.T) {
 	dir := t.TempDir()
 	audit, trace := filepath.Join(dir, "audit.log"), filepath.Join(dir, "trace")
-	node := harness.Start(t, 1, "--audit", audit, "--log-level", "debug", "--trace-file", trace).Nodes[0]
+	node := testcluster.Start(t, 1, "--audit", audit, "--log-level", "debug", "--trace-file", trace).Nodes[0]
 	conn, other := harness.Connect(t, node), harness.Connect(t, node)
 	harness.MustExec(t, conn, "CREATE TABLE accounts (id int PRIMARY KEY)")
 	var reported strings.Builder
@@ -56,7 +60,7 @@ func TestPasswordsNeverAppearInOutput(t *testing.T) {
 		}
 	}
 	for _, user := range []string{"ada", "nobody"} {
-		_, err := pgx.Connect(t.Context(), "postgres://"+user+":wrong"+marked+"@"+node.SQL+"/app?sslmode=disable")
+		_, err := node.ConnectDSN(t.Context(), "postgres://"+user+":wrong"+marked+"@"+node.SQL+"/app?sslmode=disable")
 		note(err)
 	}
 	for _, table := range plan.VirtualTables() {

@@ -7,7 +7,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -18,6 +17,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/tests/lib/harness"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
 // wantStartFailure runs a server that must fail to start. It expects exit code 1, no output on stdout, and a
@@ -79,8 +79,11 @@ func TestStartupErrors(t *testing.T) {
 // TestClientsBeforeTheClusterIsFormed checks that a node which cannot serve yet returns an error immediately, even
 // to a client that first requests TLS.
 func TestClientsBeforeTheClusterIsFormed(t *testing.T) {
-	t.Parallel()
-	cluster := harness.Prepare(t, 3)
+	testcluster.Run(t, testClientsBeforeTheClusterIsFormed)
+}
+
+func testClientsBeforeTheClusterIsFormed(t *testing.T) {
+	cluster := testcluster.Prepare(t, 3)
 	early := cluster.Nodes[0]
 	early.Start()
 	awaitPort(t, early)
@@ -107,7 +110,7 @@ func TestClientsBeforeTheClusterIsFormed(t *testing.T) {
 func awaitPort(t *testing.T, n *harness.Node) {
 	t.Helper()
 	poll.NoError(t, n.Name+" opens its port", func() error {
-		conn, err := net.Dial("tcp", n.SQL)
+		conn, err := n.Dial(t.Context(), "tcp", n.SQL)
 		if err != nil {
 			return fmt.Errorf("%w\n%s", err, n.Log(40))
 		}

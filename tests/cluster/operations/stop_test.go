@@ -16,6 +16,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/tests/lib/harness"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
 const sigterm = syscall.SIGTERM
@@ -33,9 +34,10 @@ func running(t *testing.T, conn *pgconn.PgConn, last string) *pgconn.MultiResult
 
 // TestStopWhileStatementsRun checks that SIGTERM lets a running statement finish, and cancels it when the drain
 // period ends. In both cases the exit code must be 0 and acknowledged writes must survive.
-func TestStopWhileStatementsRun(t *testing.T) {
-	t.Parallel()
-	node := harness.Start(t, 1, "--timing-drain", "20s").Nodes[0]
+func TestStopWhileStatementsRun(t *testing.T) { testcluster.Run(t, testStopWhileStatementsRun) }
+
+func testStopWhileStatementsRun(t *testing.T) {
+	node := testcluster.Start(t, 1, "--timing-drain", "20s").Nodes[0]
 	harness.MustExec(t, harness.Connect(t, node), "CREATE TABLE t (id int PRIMARY KEY)")
 	results := running(t, harness.Connect(t, node).PgConn(), "SELECT pg_sleep(0.5); INSERT INTO t VALUES (1)")
 	node.Signal(sigterm)

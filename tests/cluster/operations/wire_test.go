@@ -28,7 +28,7 @@ type wire struct {
 
 func dial(t *testing.T, n *harness.Node) *wire {
 	t.Helper()
-	conn, err := net.Dial("tcp", n.SQL)
+	conn, err := n.Dial(t.Context(), "tcp", n.SQL)
 	if err != nil {
 		t.Fatal(err)
 	}
