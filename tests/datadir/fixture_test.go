@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/jackc/pgx/v5"
@@ -18,6 +19,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage"
 	"github.com/ssmr/ssmr/server"
+	"github.com/ssmr/ssmr/server/datadir"
 )
 
 // oldestVersion is the oldest format version that release 0.1.0 can upgrade.
@@ -39,25 +41,39 @@ func (f fixture) String() string {
 func (f fixture) dataDir() string { return fmt.Sprintf("testdata/datadir-%s.tar.gz", f) }
 func (f fixture) backup() string  { return fmt.Sprintf("testdata/backup-%s.tar.gz", f) }
 
-// writeFixtures runs flushed.sql and stops the node cleanly, which writes its state to disk. Then it runs logged.sql and
-// copies the directory of the running node, so that the log has entries that the stored state lacks. The backup has the
-// effects of both scripts.
+// writeFixtures runs flushed.sql and stops the node cleanly, which writes its state to disk. Then it runs logged.sql.
+// The fixture has the earlier state store and the later log, as after a power failure, so that the log has entries that the
+// stored state lacks. The backup has the effects of both scripts.
 func writeFixtures(t *testing.T) {
 	f, dir := fixture{format.Version, format.Version}, t.TempDir()
 	if err := startAndExecute(t, dir, "testdata/flushed.sql").Shutdown(t.Context()); err != nil {
 		t.Fatal(err)
 	}
+	crashed := t.TempDir()
+	copyEntries(t, crashed, dir, datadir.StateDir)
 	startAndExecute(t, dir, "testdata/logged.sql")
-
-	// The sockets of plugins cannot be archived, and a starting node makes new ones.
-	if err := os.RemoveAll(filepath.Join(dir, "sockets")); err != nil {
-		t.Fatal(err)
-	}
-	pack(t, f.dataDir(), dir)
+	copyEntries(t, crashed, dir, datadir.LogDir, datadir.StatisticsDir, datadir.AttemptsFile, datadir.IdentityFile, datadir.IdentityCopyFile, datadir.LockFile)
+	pack(t, f.dataDir(), crashed)
 
 	backups := t.TempDir()
 	mustExec(t, connect(t, start(t, extract(t, f.dataDir()))), "BACKUP TO 'file://"+backups+"'")
 	pack(t, f.backup(), backups)
+}
+
+// copyEntries copies the named files and subdirectories from one directory to another.
+func copyEntries(t *testing.T, to, from string, names ...string) {
+	for _, name := range names {
+		source, target := filepath.Join(from, name), filepath.Join(to, name)
+		content, err := os.ReadFile(source)
+		if errors.Is(err, syscall.EISDIR) {
+			err = os.CopyFS(target, os.DirFS(source))
+		} else if err == nil {
+			err = os.WriteFile(target, content, 0o600)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
 }
 
 // startAndExecute starts a node and runs a script. Its tables are spread by hash, so that the log has commits across partitions.
