@@ -12,9 +12,12 @@ var gateTests = map[string][]string{
 		"TestPgxModes", "TestPgxValues", "TestPgxTransactions", "TestPqStatements", "TestPqValues", "TestPqTransactions",
 		"TestPsycopg2", "TestJDBC",
 	},
-	"tests/docexamples":        {"TestTour", "TestSQL", "TestDocuments"},
-	"tests/cluster/operations": {"TestAcknowledgedWritesSurviveKill"},
-	"tests/cluster/policies":   {"TestPluginCleanup"},
+	"tests/docexamples": {"TestTour", "TestSQL", "TestDocuments"},
+	"tests/cluster/operations": {
+		"TestAcknowledgedWritesSurviveKill", "TestClusterOfThree", "TestMajorityLostUnderTransactions", "TestDamagedNodeDoesNotVote",
+		"TestTornFinalRecords", "TestLogins", "TestKeysDoNotLeakThroughSideChannels", "TestPrivilegesOfPlacementStatements",
+	},
+	"tests/cluster/policies": {"TestPluginCleanup"},
 	"tests/cluster/consistency": {
 		"TestRestartedTypeChangeAppliesUsingOnce", "TestOvertakenSchemaChange", "TestCopyDuringSchemaChange", "TestSchemaChangeWaitCycle",
 		"TestHotParent", "TestMigrationsAreAtomic", "TestSchemaLocks", "TestGroupsMoveUnderLoad", "TestLargeGroupMoves",
@@ -24,6 +27,10 @@ var gateTests = map[string][]string{
 		"TestAlterPlacementGroup", "TestReferenceApplicationStaysInOnePartition", "TestColocate", "TestConcurrentReparenting",
 		"TestFollowScript", "TestOnlineRewriteOutlivesItsNode", "TestOneRoundTripPerStatement",
 	},
-	"tests/cluster/restore":  {"TestRestorePlugin", "TestRestoreCluster", "TestCraftedCatalog", "TestFailedCopyLeavesNothing"},
-	"tests/cluster/scaleout": {"TestRollingUpgrade"},
+	"tests/cluster/restore": {"TestRestorePlugin", "TestRestoreCluster", "TestCraftedCatalog", "TestFailedCopyLeavesNothing"},
+	"tests/cluster/scaleout": {
+		"TestRollingUpgrade", "TestGrowFromOneNodeToFive", "TestDeadNodeIsRepaired", "TestSixNodesSurviveTheLossOfAZone", "TestMoveDatabase",
+		"TestRestartAfterCrashDuringSchemaCommit", "TestStalledDisk", "TestJoinInterrupted", "TestOracleMovesAway",
+		"TestOpenTransactionSurvivesPlannedChanges", "TestLockLossAfterRowsHaveLeftRaftGroup", "TestOldCopyFromBeforeGrowth",
+	},
 }
