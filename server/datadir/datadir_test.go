@@ -179,7 +179,7 @@ func TestIncarnationsOfGenerations(t *testing.T) {
 
 func TestInterruptedUpgradeToBaselineIsRejected(t *testing.T) {
 	cfg := testConfig(t, "--data-dir", t.TempDir())
-	d, err := Open(cfg)
+	d, err := Open(cfg, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -187,7 +187,7 @@ func TestInterruptedUpgradeToBaselineIsRejected(t *testing.T) {
 		t.Fatal(err)
 	}
 	d.Close()
-	if _, err := Open(cfg); !errors.As(err, new(*format.VersionError)) {
+	if _, err := Open(cfg, nil); !errors.As(err, new(*format.VersionError)) {
 		t.Errorf("Open returned %v, want a VersionError", err)
 	}
 }
