@@ -460,15 +460,19 @@ func (b *Batch) CommitAsync() error {
 	if err := b.bypassBuffer(false); err != nil {
 		return err
 	}
+	if store.gate != nil { // the sync must not begin before Wait has passed the gate
+		return store.write(b.b, NoSync)
+	}
 	return store.apply(b.b, pebble.Sync, store.db.ApplyNoSyncWait)
 }
 
 // Wait blocks until the writes of CommitAsync are durable. After an error, the store has failed.
 func (b *Batch) Wait() error {
-	if err := b.space.store.waitForSync(b.b); err != nil {
-		return err
+	store := b.space.store
+	if store.gate != nil {
+		return store.syncLog() // the open batch keeps the store from closing
 	}
-	return b.space.store.passSyncGate()
+	return store.waitForSync(b.b)
 }
 
 // checkCommittable returns an error if the batch cannot be committed.

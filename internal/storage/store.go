@@ -49,6 +49,7 @@ type Store struct {
 	db   *pebble.DB
 	lock *pebble.Lock
 	opts Options
+	gate SyncGate // nil unless opts.FS implements it
 	dir  string
 
 	closed     atomic.Bool
@@ -84,6 +85,7 @@ func Open(dir string, opts Options) (*Store, error) {
 		return nil, err
 	}
 	s := &Store{opts: opts, dir: dir, failed: make(chan struct{}), stuck: make(chan struct{}), spaces: make(map[object.RaftGroupID]*Space)}
+	s.gate, _ = opts.FS.(SyncGate)
 	s.syncs = newSyncQueue(s.syncNow)
 	if err := opts.FS.MkdirAll(dir, 0o755); err != nil {
 		return nil, fmt.Errorf("storage: %w", err)
@@ -294,8 +296,8 @@ func (s *Store) leave() { s.operations.Add(-1) }
 // and closes Pebble, without flushing the memtables. If an iterator, snapshot or batch is still open after
 // closeTimeout, Close returns an error and leaves the database open.
 //
-// Close is idempotent. If the store has failed, or fails during Close, Close returns that error without waiting for
-// the database to be closed.
+// Close is idempotent. If the store has failed, or fails during Close, Close returns that error. Unless a SyncGate
+// caused the failure, it does not wait for the database to be closed.
 func (s *Store) Close() error {
 	if s.isStuck() || s.closed.Swap(true) {
 		return s.Err()

@@ -112,6 +112,30 @@ func TestPowerFailureLosesUnsyncedData(t *testing.T) {
 	})
 }
 
+// TestLeaderLosesEntryThatItHasNotSynced covers the leader's asynchronous log writes.
+func TestLeaderLosesEntryThatItHasNotSynced(t *testing.T) {
+	Run(t, func(t *testing.T) {
+		c := startWithRow(t, 3)
+		c.Settle()
+		leader := c.Leader(1)
+		conn := harness.Connect(t, leader)
+		for _, n := range c.Nodes {
+			n.SetDisk("stall")
+		}
+		go func() { _, _ = conn.Exec(t.Context(), "INSERT INTO t VALUES (2)") }()
+		time.Sleep(100 * time.Millisecond)
+		for _, n := range c.Nodes {
+			n.SetDisk("power")
+			n.SetDisk("")
+		}
+		// With only one other voter, the old leader would have to win if it had kept the entry.
+		leader.Start()
+		c.Others(leader)[0].Start()
+		c.Settle()
+		wantRows(t, leader, 1)
+	})
+}
+
 func TestSettleWaitsForSecondPhase(t *testing.T) {
 	Run(t, func(t *testing.T) {
 		c := Start(t, 3, "--raft-groups", "4")

@@ -6,6 +6,7 @@ import (
 	"os"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/ssmr/ssmr/configs"
@@ -53,13 +54,14 @@ func (m *machine) Dial(ctx context.Context, network, address string) (net.Conn, 
 
 func (m *machine) SetDisk(mode string) {
 	m.mu.Lock()
-	defer m.mu.Unlock()
 	m.disk = mode
-	if p := m.process; p != nil && mode == "power" {
-		p.losesUnsynced = true
-		p.setState(crashing)
-	}
 	m.changed.Broadcast()
+	p := m.process
+	m.mu.Unlock()
+	if p != nil && mode == "power" {
+		p.Signal(syscall.SIGKILL)
+		<-p.exited
+	}
 }
 
 func (m *machine) SetCrashPoint(text string) {

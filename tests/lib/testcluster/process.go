@@ -42,9 +42,8 @@ type process struct {
 	exitCode   int // set before exited is closed
 
 	// m.mu guards these fields.
-	state         processState
-	losesUnsynced bool         // when it crashes
-	server        *server.Node // nil while it starts
+	state  processState
+	server *server.Node // nil while it starts
 }
 
 func newProcess(m *machine, cfg *configs.Config, mount mount, output *os.File) *process {
@@ -125,7 +124,7 @@ func (p *process) supervise() {
 func (p *process) lostData() map[string]int64 {
 	p.m.mu.Lock()
 	defer p.m.mu.Unlock()
-	if !p.losesUnsynced {
+	if p.m.disk != "power" {
 		return nil
 	}
 	return p.files.Unsynced()
