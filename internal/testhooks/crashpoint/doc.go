@@ -8,6 +8,10 @@
 //   - A partition's leader proposes a command (see Proposal). The step has a name such as ProposeDepart.
 //   - Any other durable write names its protocol and itself (see Hook.BeforeStep).
 //
+// For example, a coordinator passes Prepare and then Finalize once for each participant, whose leader passes ProposePrepare
+// and ProposeFinalize. The oracle's leader passes Depart, Arrive, FinishBatch and CleanUpMove during a move. commandProtocol
+// and otherSteps list all names.
+//
 // A protocol may be built from others, as a restore is from bulk loads. Within makes their steps count for both.
 //
 // In a server that was built with the tag fault, the environment variable FAULT_STEP names a control file. It has the

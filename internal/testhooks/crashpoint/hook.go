@@ -48,7 +48,7 @@ func (h Hook) After(ctx context.Context, command any) {
 	}
 }
 
-// BeforeStep marks the point just before a step that is not a command. The step's name must be one word.
+// BeforeStep marks the point just before a step that is not a command. The step's name must be in otherSteps.
 func (h Hook) BeforeStep(p Protocol, step string) {
 	if h != nil {
 		h(Point{"before", step, []Protocol{p}})
@@ -82,6 +82,18 @@ type Selector struct {
 //	after Depart    the next such point; "before" also works
 //	at move 7       the 7th point of that protocol; the points before and after a step count separately
 func Select(text string) Selector { return Selector{words: strings.Fields(text)} }
+
+// Valid reports whether the text of a new Selector names a known point.
+func (s *Selector) Valid() bool {
+	switch w := s.words; len(w) {
+	case 2:
+		return (w[0] == "before" || w[0] == "after") && isStep(w[1])
+	case 3:
+		number, _ := strconv.Atoi(w[2])
+		return w[0] == "at" && slices.Contains(Protocols(), Protocol(w[1])) && number > 0
+	}
+	return false
+}
 
 // Pass counts a point, and reports whether it is the chosen one. It returns true at most once.
 func (s *Selector) Pass(p Point) (chosen bool) {

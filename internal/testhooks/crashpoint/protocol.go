@@ -1,5 +1,10 @@
 package crashpoint
 
+import (
+	"slices"
+	"strings"
+)
+
 // Protocol names an operation that consists of several durable steps.
 type Protocol string
 
@@ -59,4 +64,15 @@ func commandProtocol(typeName string) Protocol {
 		return ChangeLog
 	}
 	return ""
+}
+
+// otherSteps lists the steps that are not commands.
+var otherSteps = []string{
+	"ChangeMembers", "CloseFile", "CreateLog", "DeleteOrigin", "EraseReplica", "ListChild", "ListReplica", "PlaceRows",
+	"ProposeSplit", "PublishCatalog", "PutFile", "RecordSnapshot", "RecordVersion", "ReplaceIdentity", "ReplaceState",
+	"RequireVersion", "SplitState",
+}
+
+func isStep(name string) bool {
+	return commandProtocol(strings.TrimPrefix(name, "Propose")) != "" || slices.Contains(otherSteps, name)
 }

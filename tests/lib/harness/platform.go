@@ -4,8 +4,12 @@ import (
 	"context"
 	"net"
 	"os"
+	"slices"
+	"strings"
 	"syscall"
 	"time"
+
+	"github.com/ssmr/ssmr/internal/testhooks/crashpoint"
 )
 
 // Platform runs the nodes of a cluster. This package runs them as processes of the operating system, and package
@@ -53,4 +57,28 @@ type Process interface {
 	Exited() <-chan struct{}
 	// ExitCode returns the code of a process that has exited, or -1 if a signal has ended it.
 	ExitCode() int
+}
+
+// SetDisk calls Faults.SetDisk. It fails the test if the mode is unknown, which would inject nothing.
+func (n *Node) SetDisk(mode string) {
+	n.t.Helper()
+	delay, slow := strings.CutPrefix(mode, "slow ")
+	_, err := time.ParseDuration(delay)
+	known := slow && err == nil || slices.Contains([]string{"", "full", "fsync", "stall", "power"}, mode)
+	if !known {
+		n.t.Fatalf("unknown disk mode %q; see harness.Faults", mode)
+	}
+	n.Machine.SetDisk(mode)
+}
+
+// SetCrashPoint calls Faults.SetCrashPoint. It fails the test if the crash point is unknown.
+func (n *Node) SetCrashPoint(text string) {
+	n.t.Helper()
+	action, point, _ := strings.Cut(text, " ")
+	selector := crashpoint.Select(point)
+	known := (action == "kill" || action == "stop") && selector.Valid()
+	if text != "" && !known {
+		n.t.Fatalf(`unknown crash point %q; want a text such as "kill after Depart", with a step of package crashpoint`, text)
+	}
+	n.Machine.SetCrashPoint(text)
 }

@@ -39,7 +39,11 @@ func Start(t harness.Reporter, n int, args ...string) *Cluster {
 // Prepare configures a cluster like Start, but starts no node.
 func Prepare(t harness.Reporter, n int, args ...string) *Cluster {
 	t.Helper()
-	c := &Cluster{t: t, Network: newNetwork()}
+	if oneBubble.TryLock() {
+		oneBubble.Unlock()
+		t.Fatalf("a cluster in virtual time must be created inside testcluster.Run")
+	}
+	c := &Cluster{t: t, Network: newNetwork(t)}
 	dir := t.TempDir()
 	t.Cleanup(func() { // runs after the nodes are killed, and before their files are removed
 		c.Network.clients.Close()

@@ -153,6 +153,35 @@ func TestSettleWaitsForSecondPhase(t *testing.T) {
 	})
 }
 
+// fatalCounter is a harness.Reporter that survives Fatalf.
+type fatalCounter struct {
+	*testing.T
+	calls int
+}
+
+func (f *fatalCounter) Fatalf(string, ...any) { f.calls++ }
+
+func TestMisspelledFaultsFailTheTest(t *testing.T) {
+	Run(t, func(t *testing.T) {
+		r := &fatalCounter{T: t}
+		c := Prepare(r, 2)
+		for i, mistake := range []func(){
+			func() { c.Nodes[0].SetDisk("ful") },
+			func() { c.Nodes[0].SetDisk("slow") },
+			func() { c.Nodes[0].SetCrashPoint("kill after Wirte") },
+			func() { c.Nodes[0].SetCrashPoint("after Write") },
+			func() { c.PauseAt("at moves 1") },
+			func() { c.Network.Split("N1") },
+		} {
+			r.calls = 0
+			mistake()
+			if r.calls == 0 {
+				t.Errorf("mistake %d was accepted", i)
+			}
+		}
+	})
+}
+
 func TestStoppedClockIsRecognized(t *testing.T) {
 	var mu sync.Mutex
 	mu.Lock()

@@ -20,7 +20,8 @@
 // leaves the directory as it was at that instant. The dead node can still finish or remove a file elsewhere, such as one
 // of a backup. A stalled or failing disk affects the stores' durable commits (see storage.SyncGate).
 //
-// A suspended node neither communicates nor syncs, but its timers keep running. Plugins, memory limits, jumps of the
+// A suspended node neither communicates nor syncs, but its timers keep running, and it reacts to SIGTERM.
+// Plugins, memory limits, jumps of the
 // system clock, damaged table files and clients in other processes need package harness.
 //
 // # Rules

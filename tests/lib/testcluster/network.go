@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/testhooks/memnet"
+	"github.com/ssmr/ssmr/tests/lib/harness"
 )
 
 // The round trips of a healthy network.
@@ -16,7 +17,9 @@ const (
 )
 
 // Network connects the nodes of a cluster and their clients. Its methods take the names that the nodes were created with.
+// They affect only existing nodes, so a node that joins later has healthy links.
 type Network struct {
+	t       harness.Reporter
 	packets *memnet.Network
 	clients *memnet.Host
 
@@ -28,9 +31,9 @@ type Network struct {
 
 type link struct{ from, to string }
 
-func newNetwork() *Network {
+func newNetwork(t harness.Reporter) *Network {
 	packets := memnet.New()
-	n := &Network{packets: packets, clients: packets.Host("clients")}
+	n := &Network{t: t, packets: packets, clients: packets.Host("clients")}
 	n.SetClientRoundTrip(clientRoundTrip)
 	return n
 }
@@ -40,8 +43,8 @@ func (n *Network) addNode(name string) {
 	defer n.mu.Unlock()
 	n.names = append(n.names, name)
 	for _, other := range n.names {
-		n.Slow(name, other, 0)
-		n.Slow(other, name, 0)
+		n.packets.SetDelay(name, other, nodeRoundTrip/2)
+		n.packets.SetDelay(other, name, nodeRoundTrip/2)
 	}
 }
 
@@ -49,6 +52,14 @@ func (n *Network) nodeNames() []string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.names
+}
+
+func (n *Network) requireNodes(names ...string) {
+	for _, name := range names {
+		if known := n.nodeNames(); !slices.Contains(known, name) {
+			n.t.Fatalf("unknown node %q; the nodes are %v", name, known)
+		}
+	}
 }
 
 // Addresses returns addresses that no node has used.
@@ -65,6 +76,7 @@ func (n *Network) Addresses(count int) (addresses []string) {
 
 // Cut silently drops the packets from one node to another. They are retransmitted after Heal.
 func (n *Network) Cut(from, to string) {
+	n.requireNodes(from, to)
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.cut = append(n.cut, link{from, to})
@@ -102,6 +114,7 @@ func (n *Network) Heal(reset bool) {
 
 // Slow sets the delay from one node to another. It is never less than that of a healthy network.
 func (n *Network) Slow(from, to string, delay time.Duration) {
+	n.requireNodes(from, to)
 	n.packets.SetDelay(from, to, max(delay, nodeRoundTrip/2))
 }
 

@@ -22,6 +22,9 @@ type Pause struct {
 // is killed. Package crashpoint explains the names of the steps.
 func (c *Cluster) PauseAt(step string) *Pause {
 	p := &Pause{t: c.t, step: step, selector: crashpoint.Select(step), reached: make(chan struct{}), resumed: make(chan struct{})}
+	if !p.selector.Valid() {
+		c.t.Fatalf("unknown step %q; see package crashpoint", step)
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.pauses = append(c.pauses, p)
