@@ -80,7 +80,7 @@ func serve(cfg *configs.Config, stdout, stderr io.Writer) error {
 
 	stop := make(chan struct{})
 	go func() {
-		log.Info("received a signal", "signal", (<-signals).String())
+		<-signals
 		close(stop)
 		<-signals
 		os.Exit(exitFailure)
