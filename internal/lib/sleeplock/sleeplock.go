@@ -112,6 +112,9 @@ func (m *RWMutex) RLock() {
 func (m *RWMutex) RUnlock() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	if m.readers == 0 {
+		panic("sleeplock: RUnlock without RLock")
+	}
 	m.readers--
 	if m.readers == 0 {
 		m.changed.Broadcast()
