@@ -22,6 +22,7 @@ var gateTests = map[string][]string{
 		"TestRestartedTypeChangeAppliesUsingOnce", "TestOvertakenSchemaChange", "TestCopyDuringSchemaChange", "TestSchemaChangeWaitCycle",
 		"TestHotParent", "TestMigrationsAreAtomic", "TestSchemaLocks", "TestGroupsMoveUnderLoad", "TestLargeGroupMoves",
 		"TestMovesWaitForLocks", "TestPlacementChangesUnderLoad", "TestReadOnlyWithConcurrentWriters", "TestSchemaChangesUnderLoad",
+		"TestCrashAtCommitSteps",
 	},
 	"tests/cluster/placement": {
 		"TestAlterPlacementGroup", "TestReferenceApplicationStaysInOnePartition", "TestColocate", "TestConcurrentReparenting",

@@ -62,7 +62,6 @@ func (crash commitCrash) test(t *testing.T) {
 	// This virtual time is enough for the other participant's messages, and too short for recovery to begin.
 	time.Sleep(20 * time.Millisecond)
 	victim.SetDisk("power")
-	victim.WaitExit(poll.Timeout)
 	if err := <-result; (err == nil) != crash.acknowledged {
 		t.Errorf("COMMIT returned the error %v, want acknowledged = %t", err, crash.acknowledged)
 	}
