@@ -41,6 +41,8 @@ func (e *Execution) explain(ctx context.Context, x *plan.Explain) error {
 		stats.OmitLocations()
 		stats.Node = ""
 	}
+	stored := slices.DeleteFunc(slices.Clone(e.st.Plan.Tables), (*catalog.Table).IsView)
+	stats.TablesTogether = len(e.st.Catalog().PartitionsOf(stored...)) == 1
 	e.explainConstraints(stats, x.Plan.Root)
 	uncounted := waits.CountRoundTrips(ctx, 0)               // these calls must not make a delegated statement seem misplaced
 	if sizes, err := e.x.TableSizes(uncounted); err == nil { // without sizes the plan shows estimates

@@ -31,6 +31,8 @@ type ExecStats struct {
 	// ConcurrentPartitions is the number of partitions contacted in parallel in the last round of requests. It can
 	// be less than len(Partitions) if the statement needed several rounds to find its objects.
 	ConcurrentPartitions int
+	// TablesTogether means that one partition holds all tables of the plan.
+	TablesTogether bool
 	// Prefix means that a key prefix determines the home partition of all objects, so only that partition is
 	// contacted.
 	Prefix bool

@@ -107,7 +107,11 @@ func (p *Plan) describeTypes(add func(name string, value any)) {
 
 // atomicity describes how the statement's work in several partitions is made atomic.
 func (p *Plan) atomicity(f *ExecStats) string {
-	if !p.isMultiStep() && len(f.CrossPartitionConstraints) == 0 && (len(f.IndexPartitions) == 0 || len(f.Partitions) == 1) || f.Analyzed && len(f.Partitions) == 1 { // otherwise Prefix and ConcurrentPartitions cover only one step
+	_, moves := p.Root.(*Move)
+	// Prefix and ConcurrentPartitions describe only one step, so no other step may reach another partition.
+	oneStep := !p.isMultiStep() && (len(f.IndexPartitions) == 0 || len(f.Partitions) == 1)
+	staysLocal := (oneStep || f.TablesTogether && !moves && !f.Analyzed) && len(f.CrossPartitionConstraints) == 0
+	if staysLocal || f.Analyzed && len(f.Partitions) == 1 {
 		if f.Prefix {
 			return "one partition, determined by the key prefix"
 		}
