@@ -3,6 +3,8 @@ package main
 import (
 	"fmt"
 	"strings"
+
+	"github.com/ssmr/ssmr/tests/lib/harness"
 )
 
 // ledgerAction is a part of a transaction. It sets exactly one of the two functions. To test a new kind of statement in
@@ -184,8 +186,7 @@ func (s *ledgerSession) copyEntries() error {
 	}
 	load := statement("COPY ledger_entry (id, line, currency, amount) FROM STDIN").adding("entries", s.receipt, count*amount)
 	s.record(load)
-	_, err := s.conn.PgConn().CopyFrom(s.ctx, strings.NewReader(data.String()), load.sql)
-	return err
+	return harness.CopyFrom(s.ctx, s.conn.PgConn(), strings.NewReader(data.String()), load.sql)
 }
 
 // writeMany writes enough to spill, if the threshold is lowered. It changes rows that other transactions use, and rewrites some

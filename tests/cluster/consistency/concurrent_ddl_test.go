@@ -127,7 +127,7 @@ func testCopyDuringSchemaChange(t *testing.T) {
 		r, w := io.Pipe()
 		copied := make(chan error, 1)
 		go func() {
-			_, err := copier.PgConn().CopyFrom(t.Context(), r, "COPY t FROM STDIN")
+			err := harness.CopyFrom(t.Context(), copier.PgConn(), r, "COPY t FROM STDIN")
 			r.Close()
 			copied <- err
 		}()

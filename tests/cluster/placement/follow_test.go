@@ -124,7 +124,7 @@ func TestCopyOfFollowingTable(t *testing.T) { testcluster.Run(t, testCopyOfFollo
 
 func testCopyOfFollowingTable(t *testing.T) {
 	_, conn := startFollowingTables(t)
-	if _, err := conn.PgConn().CopyFrom(t.Context(), strings.NewReader("5,3,7\n"), "COPY note FROM STDIN (FORMAT csv)"); err != nil {
+	if err := harness.CopyFrom(t.Context(), conn.PgConn(), strings.NewReader("5,3,7\n"), "COPY note FROM STDIN (FORMAT csv)"); err != nil {
 		t.Fatal(err)
 	}
 	if got := transcript(conn, "SELECT _partition FROM note WHERE id = 5"); got != "3\n" {

@@ -246,7 +246,7 @@ func testKeysOfManyRows(s keySession) {
 		fmt.Fprintf(&input, "%d\t%s\n", i%100, strings.Repeat("x", 5000))
 	}
 	local := s.increase("generated_keys_local", func() {
-		if _, err := s.conn.PgConn().CopyFrom(harness.StepContext(s), strings.NewReader(input.String()), "COPY wide (tenant, body) FROM STDIN"); err != nil {
+		if err := harness.CopyFrom(harness.StepContext(s), s.conn.PgConn(), strings.NewReader(input.String()), "COPY wide (tenant, body) FROM STDIN"); err != nil {
 			s.Fatal(err)
 		}
 	})

@@ -119,7 +119,7 @@ func beginCopy(t *testing.T, conn *pgx.Conn) (finish func() error) {
 	r, w := io.Pipe()
 	done := make(chan error, 1)
 	go func() {
-		_, err := conn.PgConn().CopyFrom(t.Context(), r, "COPY receipt FROM STDIN; COMMIT")
+		err := harness.CopyFrom(t.Context(), conn.PgConn(), r, "COPY receipt FROM STDIN; COMMIT")
 		r.Close()
 		done <- err
 	}()

@@ -3,6 +3,7 @@
 package scaleout
 
 import (
+	"bytes"
 	"context"
 	"flag"
 	"fmt"
@@ -150,8 +151,11 @@ func (l *ledger) updatePinned(ctx context.Context, conn *pgx.Conn) error {
 func (l *ledger) load(ctx context.Context, conn *pgx.Conn) error {
 	const rows = 3000
 	batch, filler := l.nextEvent.Add(1), strings.Repeat("x", 1500)
-	_, err := conn.CopyFrom(ctx, pgx.Identifier{"loaded"}, []string{"batch", "n", "account", "filler"},
-		pgx.CopyFromSlice(rows, func(n int) ([]any, error) { return []any{batch, n, 1 + n%10, filler}, nil }))
+	var data bytes.Buffer
+	for n := range rows {
+		fmt.Fprintf(&data, "%d\t%d\t%d\t%s\n", batch, n, 1+n%10, filler)
+	}
+	err := harness.CopyFrom(ctx, conn.PgConn(), &data, "COPY loaded FROM STDIN")
 	if err != nil {
 		return err
 	}

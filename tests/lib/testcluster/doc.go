@@ -28,5 +28,6 @@
 //
 // The order of goroutines stays random, so a test that fails only sometimes has found a race. Inside Run, a test cannot
 // call t.Run, t.Parallel or synctest.Wait. A goroutine that waits for a sync.Mutex
-// stops the clock, which Run reports. Use package sleeplock for a lock whose holder waits.
+// stops the clock, which Run reports. Use package sleeplock for a lock whose holder waits, and harness.CopyFrom
+// instead of the driver's.
 package testcluster

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/testhooks/testrand"
+	"github.com/ssmr/ssmr/tests/lib/harness"
 	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
@@ -239,7 +240,7 @@ func testOwnWritesAfterBulkLoad(t *testing.T) {
 	for _, level := range isolationLevels {
 		s.exec("BEGIN ISOLATION LEVEL " + level + "; SAVEPOINT empty")
 		for range 2 {
-			if _, err := s.conn.CopyFrom(t.Context(), strings.NewReader(rows.String()), "COPY loaded FROM STDIN"); err != nil {
+			if err := harness.CopyFrom(t.Context(), s.conn, strings.NewReader(rows.String()), "COPY loaded FROM STDIN"); err != nil {
 				t.Fatal(err)
 			}
 			s.want("SAVEPOINT s; "+first, "9000,8999")
