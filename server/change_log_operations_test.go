@@ -220,7 +220,7 @@ func testAcceptedDataLossInvalidatesConsumers(t *testing.T) {
 	n.createSlot("old").Release(t.Context())
 	n.exec(fmt.Sprintf(insertMegabytes, 1))
 	n.member.Terminate()
-	if err := recovery.AcceptDataLoss(n.Settings(), io.Discard); err != nil {
+	if err := recovery.AcceptDataLoss(n.SettingsFor(n.member.Dir), io.Discard); err != nil {
 		t.Fatal(err)
 	}
 	n.start()
@@ -255,7 +255,7 @@ func testRecoveryInvalidatesConsumers(t *testing.T) {
 		n.member.Terminate()
 	}
 	var out strings.Builder
-	if err := recovery.Recover(t.Context(), n.Settings(), recovery.Options{SequenceGap: 1000, Confirm: func() error { return nil }}, &out); err != nil {
+	if err := recovery.Recover(t.Context(), n.SettingsFor(n.member.Dir), recovery.Options{SequenceGap: 1000, Confirm: func() error { return nil }}, &out); err != nil {
 		t.Fatal(err)
 	}
 	if got := out.String(); !strings.Contains(got, `replication slot "valid" is invalidated`) || strings.Contains(got, `"old"`) {

@@ -18,4 +18,9 @@ func (n *Node) View() *clusterview.View { return n.view }
 
 func (n *Node) Peers() *rpc.Peers { return n.peers }
 
-func (n *Node) Settings() *configs.Config { return &n.cfg.Config }
+// SettingsFor returns the node's settings with another path to its data directory.
+func (n *Node) SettingsFor(dir string) *configs.Config {
+	cfg := n.cfg.Config
+	cfg.DataDir = dir
+	return &cfg
+}
