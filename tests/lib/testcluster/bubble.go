@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"runtime"
+	"runtime/debug"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -18,6 +19,8 @@ import (
 )
 
 const (
+	// gcPercent replaces GOGC, as a server does. The heap is small, so the default would add a fifth to the CPU time.
+	gcPercent = 400
 	// timeLimit ends a test that waits forever, in virtual time.
 	timeLimit = 2 * time.Hour
 	// watchInterval is the real time between two checks for a stopped clock.
@@ -39,6 +42,7 @@ func Run(t *testing.T, test func(t *testing.T)) {
 	oneBubble.Lock()
 	defer oneBubble.Unlock()
 	defer emptyPools()
+	defer debug.SetGCPercent(debug.SetGCPercent(gcPercent))
 	ended := make(chan struct{})
 	defer close(ended)
 	var ticks atomic.Int64
