@@ -46,6 +46,7 @@ func (m Migration) Start(args ...string) *Node {
 		log: &logFile{path: filepath.Join(m.T.TempDir(), "output")},
 		env: []string{"SSMR_MIGRATE_SOURCE=" + m.Source, "SSMR_MIGRATE_TARGET=" + m.Target},
 	}
+	n.Machine = osMachine{n}
 	n.Start()
 	m.T.Cleanup(n.Kill)
 	return n
