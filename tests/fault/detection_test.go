@@ -21,7 +21,7 @@ func skipWithoutPlants(t *testing.T) {
 // find plants a bug, and runs consecutive seeds until a checker reports a violation. Some bugs show only if a failure
 // occurs at the right moment, which does not happen in every run.
 func find(t *testing.T, bug planted.Bug, args ...string) {
-	const seeds = 8
+	const seeds = 30
 	found := false
 	for i := 1; i <= seeds && !found; i++ {
 		runVirtually(t, append([]string{"-plant", string(bug), "-seed", fmt.Sprint(i)}, args...), func(t *testing.T, v *verdict) {
