@@ -9,6 +9,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/sql/session"
 	"github.com/ssmr/ssmr/internal/testhooks/bubble"
+	"github.com/ssmr/ssmr/internal/testhooks/effort"
 	"github.com/ssmr/ssmr/planner/dialect/lexer"
 	"github.com/ssmr/ssmr/tests/lib/memcluster"
 )
@@ -17,10 +18,8 @@ import (
 // statements, on two backends. One shares a plan among statements with the same fingerprint, and the other plans
 // each statement. The clients must see identical output.
 func TestSharedPlansGiveSameResults(t *testing.T) {
-	compareSharedPlans(t, 1, 500)
-}
-
-func compareSharedPlans(t *testing.T, seeds uint64, fingerprints int) {
+	seeds := effort.Pick[uint64](1, 3)
+	fingerprints := effort.Pick(500, 1500)
 	for seed := range seeds {
 		bubble.Run(t, fmt.Sprint(seed), func(t *testing.T) {
 			worlds := []*memcluster.Cluster{memcluster.NewDistributed(t, 4), memcluster.NewDistributed(t, 4)}

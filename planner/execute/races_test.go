@@ -11,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/testhooks/bubble"
+	"github.com/ssmr/ssmr/internal/testhooks/effort"
 	"github.com/ssmr/ssmr/planner/execute/txn"
 )
 
@@ -138,19 +139,11 @@ func (b *bank) transfer(from, to int) {
 	b.do(fmt.Sprintf("UPDATE a SET n = n + CASE WHEN id = %d THEN -10 ELSE 10 END WHERE id IN (%d, %d)", from, from, to))
 }
 
-// coverage selects the placements with which sweep runs each event.
-type coverage int
-
-const (
-	onePlacement coverage = iota // the events take turns
-	allPlacements
-)
-
 // sweep calls run and then check for every combination of an event and a step at which the event is injected.
-func sweep(t *testing.T, cover coverage, run func(b *bank) error, check func(t *testing.T, b *bank, e event, k int, err error)) {
+func sweep(t *testing.T, run func(b *bank) error, check func(t *testing.T, b *bank, e event, k int, err error)) {
 	for i, placement := range placements {
 		for j, e := range events {
-			if cover != allPlacements && j%len(placements) != i {
+			if effort.Pick(j%len(placements) != i, false) { // in a quick run, each event gets one placement
 				continue
 			}
 			bubble.Run(t, placement+"/"+e.name, func(t *testing.T) {
@@ -191,16 +184,14 @@ func sum(t *testing.T, b *bank) {
 }
 
 // TestReadRaces injects events into multi-partition reads. Each read must see one consistent state.
-func TestReadRaces(t *testing.T) { testReadRaces(t, onePlacement) }
-
-func testReadRaces(t *testing.T, cover coverage) {
+func TestReadRaces(t *testing.T) {
 	for _, sql := range []string{
 		"SELECT sum(n) FROM a",
 		"SELECT sum(n) FROM a WHERE id IN (1, 2, 3, 4, 5, 6)",
 		"SELECT sum(n) FROM a WHERE id IN (1, 2, 3, 4, 5, 6, 60)",
 	} {
 		var got string
-		sweep(t, cover, func(b *bank) error { got = b.must(nil, sql); return nil }, func(t *testing.T, b *bank, e event, k int, _ error) {
+		sweep(t, func(b *bank) error { got = b.must(nil, sql); return nil }, func(t *testing.T, b *bank, e event, k int, _ error) {
 			if got != "600" {
 				t.Errorf("%s: %s", sql, got)
 			}
@@ -210,9 +201,7 @@ func testReadRaces(t *testing.T, cover coverage) {
 
 // TestWriteRaces injects events into multi-partition writes. Each write must be atomic, and must not return an
 // error that an internal retry could have avoided.
-func TestWriteRaces(t *testing.T) { testWriteRaces(t, onePlacement) }
-
-func testWriteRaces(t *testing.T, cover coverage) {
+func TestWriteRaces(t *testing.T) {
 	for _, sql := range []string{
 		"UPDATE a SET n = n + CASE WHEN id < 3 THEN 5 ELSE -5 END WHERE id IN (1, 2, 3, 4)",
 		"UPDATE a SET n = n + CASE WHEN id < 3 THEN 5 ELSE -5 END WHERE id < 5",
@@ -220,7 +209,7 @@ func testWriteRaces(t *testing.T, cover coverage) {
 		"INSERT INTO a VALUES (70, 5), (71, -5), (72, 5), (73, -5)",
 		"UPDATE a SET n = n + CASE WHEN id < 3 THEN 5 ELSE -5 END WHERE id IN (1, 2, 3, 4, 90)",
 	} {
-		sweep(t, cover, func(b *bank) error {
+		sweep(t, func(b *bank) error {
 			_, tag, err := b.in(nil, sql)
 			if err == nil && !strings.HasSuffix(tag, " 4") {
 				err = errors.New(tag)
@@ -236,11 +225,9 @@ func testWriteRaces(t *testing.T, cover coverage) {
 }
 
 // TestDeleteRaces injects events into a DELETE, which must still remove all matching rows.
-func TestDeleteRaces(t *testing.T) { testDeleteRaces(t, onePlacement) }
-
-func testDeleteRaces(t *testing.T, cover coverage) {
+func TestDeleteRaces(t *testing.T) {
 	for _, sql := range []string{"DELETE FROM a WHERE id IN (1, 4, 5, 6)", "DELETE FROM a WHERE id = 1 OR id > 3"} {
-		sweep(t, cover, func(b *bank) error { _, _, err := b.in(nil, sql); return err }, func(t *testing.T, b *bank, e event, k int, err error) {
+		sweep(t, func(b *bank) error { _, _, err := b.in(nil, sql); return err }, func(t *testing.T, b *bank, e event, k int, err error) {
 			if got := b.must(nil, "SELECT count(*), sum(n) FROM a"); err != nil || got != "2,200" {
 				t.Errorf("%s: %s, %v", sql, got, err)
 			}
@@ -251,9 +238,7 @@ func testDeleteRaces(t *testing.T, cover coverage) {
 // TestTransactionRaces injects events into transactions. Each transaction must either commit, or fail with 40001
 // because of a real conflict and leave no effects. In the scripts, "->" introduces a statement's expected result,
 // which includes the transaction's own writes.
-func TestTransactionRaces(t *testing.T) { testTransactionRaces(t, onePlacement) }
-
-func testTransactionRaces(t *testing.T, cover coverage) {
+func TestTransactionRaces(t *testing.T) {
 	for i, script := range []string{
 		"SELECT n FROM a WHERE id = 1; SELECT n FROM a WHERE id = 2; UPDATE a SET n = n - 7 WHERE id = 1; UPDATE a SET n = n + 7 WHERE id = 2",
 		"SELECT sum(n) FROM a -> 600; UPDATE a SET n = n + CASE WHEN id < 3 THEN 7 ELSE -7 END WHERE id IN (1, 2, 3, 4); SELECT sum(n) FROM a -> 600",
@@ -268,7 +253,7 @@ func testTransactionRaces(t *testing.T, cover coverage) {
 		if testing.Short() && i%4 != 0 {
 			continue
 		}
-		sweep(t, cover, func(b *bank) error {
+		sweep(t, func(b *bank) error {
 			tx := b.x.Begin(txn.Options{})
 			defer tx.Rollback()
 			for _, step := range strings.Split(script, "; ") {

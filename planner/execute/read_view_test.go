@@ -16,6 +16,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/testhooks/bubble"
+	"github.com/ssmr/ssmr/internal/testhooks/effort"
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/txn"
@@ -113,10 +114,11 @@ func (c *changing) seen(since int, reads map[int]string) bool {
 // TestReadsMatchOneCommittedState checks that, after each statement, everything that a transaction has read matches a
 // single committed state, even if rows change and change back concurrently.
 func TestReadsMatchOneCommittedState(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) { checkReadsMatchOneState(t, 24) })
+	bubble.Test(t, testReadsMatchOneCommittedState)
 }
 
-func checkReadsMatchOneState(t *testing.T, seeds uint64) {
+func testReadsMatchOneCommittedState(t *testing.T) {
+	seeds := effort.Pick[uint64](24, 150)
 	whole := 0
 	for _, placement := range []string{"hash", "chosen"} {
 		b := newBank(t, placement)
