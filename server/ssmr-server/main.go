@@ -80,7 +80,8 @@ func serve(cfg *configs.Config, stdout, stderr io.Writer) error {
 
 	stop := make(chan struct{})
 	go func() {
-		<-signals
+		received := <-signals
+		log.Info("received a signal", "signal", received.String())
 		close(stop)
 		<-signals
 		os.Exit(exitFailure)
