@@ -194,11 +194,11 @@ func testLocksAreReleasedWithSession(t *testing.T) {
 	}
 	others[1].client.Unlock(other)
 	// The session's node is cut off from the network.
-	others[0].transport.SetFilter(func(object.NodeID) bool { return false })
+	others[0].transport.SetStalled(true)
 	if r, err := leader.client.Write(testContext(t), 1, addTo(1001, 1)); err != nil || r.Affected != 1 {
 		t.Fatalf("%v %+v", err, r)
 	}
-	others[0].transport.SetFilter(nil)
+	others[0].transport.SetStalled(false)
 	checkNoLeftovers(t, []*node{leader}, 1)
 }
 
@@ -255,7 +255,7 @@ func testCoordinatorNodeFailure(t *testing.T) {
 		})
 	}
 	poll.Until(t, "some transactions", func() bool { return dying.client.counters.severalPartitions.Load() > 200 })
-	dying.transport.SetFilter(func(object.NodeID) bool { return false })
+	dying.transport.SetStalled(true)
 	close(stop)
 	clients.Wait()
 	poll.Until(t, "all to be decided", func() bool {
@@ -271,7 +271,7 @@ func testCoordinatorNodeFailure(t *testing.T) {
 	if !sumOf(t, nodes[0].client, 2) {
 		t.Error("no snapshot")
 	}
-	dying.transport.SetFilter(nil)
+	dying.transport.SetStalled(false)
 	checkNoLeftovers(t, nodes[:3], 2)
 }
 

@@ -164,9 +164,9 @@ func testAtMostOnceThroughLeaderChanges(t *testing.T) {
 				cancel()
 				continue
 			}
-			leader.transport.SetFilter(func(object.NodeID) bool { return false })
+			leader.transport.SetStalled(true)
 			time.Sleep(300 * time.Millisecond)
-			leader.transport.SetFilter(nil)
+			leader.transport.SetStalled(false)
 		}
 	})
 	wg.Wait()
@@ -192,7 +192,7 @@ func testErrorsDistinguishUnknownOutcome(t *testing.T) {
 	mustWrite(t, nodes[0].client, createOf(10, 1))
 	leader := leaderOf(t, nodes)
 	for _, n := range nodes {
-		n.transport.SetFilter(func(object.NodeID) bool { return false })
+		n.transport.SetStalled(true)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 300*time.Millisecond)
 	defer cancel()
@@ -211,7 +211,7 @@ func testErrorsDistinguishUnknownOutcome(t *testing.T) {
 		t.Errorf("without a leader: %v", err)
 	}
 	for _, n := range nodes {
-		n.transport.SetFilter(nil)
+		n.transport.SetStalled(false)
 	}
 	mustWrite(t, nodes[0].client, incrementOf(1))
 }

@@ -118,7 +118,7 @@ func TestStateTransferDuringSlotSplit(t *testing.T) {
 			s.client = leader.client
 			s.step(command.SplitBegin)
 			s.step(command.SplitCopy) // the replica has an outdated part of the new partition
-			behind.transport.SetFilter(func(object.NodeID) bool { return false })
+			behind.transport.SetStalled(true)
 			s.advance(command.SplitCaughtUp)
 			for id := range updated { // more log entries than one message holds, and rows that remain to be copied
 				mustWrite(t, s.client, incrementOf(id))
@@ -132,7 +132,7 @@ func TestStateTransferDuringSlotSplit(t *testing.T) {
 					}
 				}
 			}
-			behind.transport.SetFilter(nil)
+			behind.transport.SetStalled(false)
 			poll.Until(t, "the new leader", func() bool {
 				for _, n := range s.nodes {
 					if g := n.host.RaftGroup(1); n != behind && g.IsLeader() && behind.host.RaftGroup(1).AppliedIndex() >= g.AppliedIndex() {

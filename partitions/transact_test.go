@@ -234,9 +234,9 @@ func disturb(t *testing.T, nodes []*node, stop chan struct{}) {
 			cancel()
 			continue
 		}
-		n.transport.SetFilter(func(object.NodeID) bool { return false })
+		n.transport.SetStalled(true)
 		time.Sleep(300 * time.Millisecond)
-		n.transport.SetFilter(nil)
+		n.transport.SetStalled(false)
 	}
 }
 

@@ -116,7 +116,6 @@ func (t *Transport) acceptHandshake(raw net.Conn) (net.Conn, handshakeRequest, S
 	if epoch != t.epoch {
 		stream = nil
 	}
-	allowed := t.allow == nil || t.allow(h.from)
 	address, stalled := t.addresses[h.from], t.stalled
 	t.mu.RUnlock()
 	visit := h.purpose == purposeVisit
@@ -136,8 +135,6 @@ func (t *Transport) acceptHandshake(raw net.Conn) (net.Conn, handshakeRequest, S
 	case address == "" && !visit:
 		rejection = notMemberRejection
 		level = slog.LevelDebug // one of the member lists is stale, and a visit will update it
-	case !allowed:
-		return nil, h, nil
 	case stalled && visit: // a joining node takes a rejection as final, but should try another member
 		return nil, h, nil
 	case stalled:

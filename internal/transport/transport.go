@@ -64,7 +64,6 @@ type Transport struct {
 	open      map[net.Conn]object.NodeID
 	// handshaking lists the accepted connections that have not completed the handshake, oldest first.
 	handshaking []net.Conn
-	allow       func(object.NodeID) bool
 	epoch       string
 	closed      bool
 	stalled     bool         // see SetStalled
@@ -241,15 +240,13 @@ func (t *Transport) dial(ctx context.Context, to object.NodeID, purpose string) 
 // connect opens a connection and performs the handshakes. If to is empty, any node of the cluster may answer.
 func (t *Transport) connect(ctx context.Context, to object.NodeID, address, purpose string) (net.Conn, error) {
 	t.mu.RLock()
-	allowed, closed, stalled := t.allow == nil || t.allow(to), t.closed, t.stalled
+	closed, stalled := t.closed, t.stalled
 	t.mu.RUnlock()
 	switch {
 	case closed:
 		return nil, ErrClosed
 	case stalled:
 		return nil, errors.New("the disk of this node has stalled")
-	case !allowed:
-		return nil, errors.New("cut off by a netsplit")
 	}
 	dialCtx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
@@ -271,12 +268,12 @@ func (t *Transport) connect(ctx context.Context, to object.NodeID, address, purp
 	return conn, nil
 }
 
-// track registers an open connection, so that Close, SetStalled and SetFilter can close it.
+// track registers an open connection, so that Close and SetStalled can close it.
 func (t *Transport) track(conn net.Conn, node object.NodeID) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.open[conn] = node
-	if t.closed || t.stalled || (node != "" && t.allow != nil && !t.allow(node)) {
+	if t.closed || t.stalled {
 		_ = conn.Close()
 	}
 }
@@ -285,22 +282,6 @@ func (t *Transport) untrack(conn net.Conn) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	delete(t.open, conn)
-}
-
-// SetFilter simulates a network partition for tests. It closes the connections to the peers for which allow returns
-// false, and prevents new ones. Passing nil ends the network partition.
-func (t *Transport) SetFilter(allow func(object.NodeID) bool) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.allow = allow
-	if allow == nil {
-		return
-	}
-	for conn, node := range t.open {
-		if node != "" && !allow(node) {
-			_ = conn.Close()
-		}
-	}
 }
 
 // Close closes all connections and waits for the handlers. It is idempotent.

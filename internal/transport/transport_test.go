@@ -190,14 +190,14 @@ func TestNetsplitInterruptsAndHeals(t *testing.T) {
 		result <- err
 	}()
 	<-entered
-	a.SetFilter(func(object.NodeID) bool { return false })
+	a.SetStalled(true)
 	if err := <-result; !errors.Is(err, ErrInterrupted) {
 		t.Errorf("an in-flight call: %v, want ErrInterrupted", err)
 	}
 	if _, err := a.Call(context.Background(), "b", 2, nil); !errors.Is(err, ErrUnreachable) {
 		t.Errorf("a call during the netsplit: %v, want ErrUnreachable", err)
 	}
-	a.SetFilter(nil)
+	a.SetStalled(false)
 	poll.NoError(t, "a call succeeds after the netsplit", func() error {
 		_, err := a.Call(context.Background(), "b", 2, nil)
 		return err
