@@ -6,7 +6,7 @@ var gateTests = map[string][]string{
 	// The SQL corpus.
 	"tests/sql/pgcompare": {
 		"TestMatchesPostgres", "TestSerializableMatchesPostgres", "TestPsqlCommands", "TestPLpgSQL", "TestTriggers",
-		"TestPrivileges", "TestRowSecurity", "TestTinyConfigurationSpills",
+		"TestPrivileges", "TestRowSecurity", "TestTinyConfigurationSpills", "TestLargeWritesWithCachedLocationsOfAbsentRows",
 	},
 	"tests/sql/drivers": {
 		"TestPgxModes", "TestPgxValues", "TestPgxTransactions", "TestPqStatements", "TestPqValues", "TestPqTransactions",

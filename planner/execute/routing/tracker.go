@@ -2,6 +2,7 @@ package routing
 
 import (
 	"context"
+	"slices"
 	"strconv"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -272,8 +273,7 @@ func (tr *Tracker) Pick(count int, which func(*Item) bool) (ids []object.ID, at 
 	return ids, at
 }
 
-// HandleRedirects applies a partition's redirects for objects that it does not own. The other objects of the batch
-// keep their presumed location.
+// HandleRedirects applies a partition's redirects for objects that it does not own.
 func (tr *Tracker) HandleRedirects(batch Batch, redirects []command.Redirect) {
 	tr.router.directory.Learn(redirects)
 	tr.Stats.redirected(len(redirects))
@@ -298,6 +298,9 @@ func (tr *Tracker) HandleRedirects(batch Batch, redirects []command.Redirect) {
 		}
 		where = func(id object.ID) (object.Location, bool) { l, ok := byID[id]; return l, ok }
 	}
+	if slices.ContainsFunc(redirects, func(r command.Redirect) bool { return r.Location.Partition == 0 }) {
+		tr.confirmCached()
+	}
 	for _, i := range batch.Items {
 		it := &tr.Items[i]
 		l, ok := where(it.ID)
@@ -312,6 +315,24 @@ func (tr *Tracker) HandleRedirects(batch Batch, redirects []command.Redirect) {
 			it.SetLocation(l, plan.FromCache, true)
 		}
 	}
+}
+
+// confirmCached makes the next call to the oracle confirm all locations that came from the cache. A large write stops at
+// its first rejected command, so it would otherwise need a round for each command that has such a location.
+func (tr *Tracker) confirmCached() {
+	for i := range tr.Items {
+		if it := &tr.Items[i]; it.From == plan.FromCache && !it.Done && !it.OwnWrite && !it.redirected {
+			it.NeedsConfirm = true
+			tr.newRedirects = true
+		}
+	}
+}
+
+// TakeProgress reports whether some object was redirected for the first time since the previous call.
+func (tr *Tracker) TakeProgress() bool {
+	progress := tr.newRedirects
+	tr.newRedirects = false
+	return progress
 }
 
 // HandleAbsent processes a partition's report that some items of a batch do not exist. absent holds indexes into the
@@ -409,8 +430,7 @@ const FreeRoundsFactor = 16
 // during every round. A round therefore does not count if it redirected objects that had not been redirected
 // before.
 func (tr *Tracker) NextRound(ctx context.Context) error {
-	if tr.newRedirects && len(tr.Items) > 1 && tr.freeRounds < FreeRoundsFactor*tr.router.cfg.MaxRounds {
-		tr.newRedirects = false
+	if tr.TakeProgress() && len(tr.Items) > 1 && tr.freeRounds < FreeRoundsFactor*tr.router.cfg.MaxRounds {
 		tr.freeRounds++
 		return context.Cause(ctx)
 	}

@@ -209,7 +209,9 @@ func (p *rwsetRouter) processVotes(ctx context.Context, parts []command.Particip
 		p.wait.ShouldWait = false
 		return false, context.Cause(ctx)
 	}
-	if others && waits && p.freeRounds < routing.FreeRoundsFactor*p.mgr.cfg.MaxRounds { // the second commit phase of a large transaction may take a minute
+	// A large part reveals the redirects of only one command in each round. And the second commit phase of a large
+	// transaction may take a minute.
+	if free := p.takeProgress() || others && waits; free && p.freeRounds < routing.FreeRoundsFactor*p.mgr.cfg.MaxRounds {
 		p.freeRounds++
 		return false, p.wait.Pause(ctx, "it is waiting for an object")
 	}
@@ -271,6 +273,14 @@ func (p *rwsetRouter) installMissing(ctx context.Context, parts []command.Partic
 	}
 	installing.Wait()
 	return cmp.Or(errs...)
+}
+
+// takeProgress is routing.Tracker.TakeProgress for all tables.
+func (p *rwsetRouter) takeProgress() (progress bool) {
+	for _, b := range p.tables {
+		progress = b.TakeProgress() || progress
+	}
+	return progress
 }
 
 // awaitsSplit returns and clears routing.Tracker.AwaitsSplit of all tables.
