@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"log/slog"
 	"math/rand/v2"
 	"sync"
@@ -41,7 +42,6 @@ type Client struct {
 
 	mu             sync.RWMutex // guards the fields below
 	clientSessions map[object.PartitionID]*clientSession
-	peerMonitors   map[object.NodeID]*peerMonitor
 	finalizers     map[object.PartitionID]*txnFinalizer
 	closed         bool
 
@@ -89,8 +89,8 @@ func NewClient(cfg ClientConfig, network Network, service *Service) (*Client, er
 		cfg: cfg.withDefaults(), network: waitReportingNetwork{network}, service: service, node: network.Node(),
 		delays:         transport.RoundTripsOf(network),
 		clock:          transport.ClockOf(network),
-		clientSessions: make(map[object.PartitionID]*clientSession), peerMonitors: make(map[object.NodeID]*peerMonitor),
-		finalizers: make(map[object.PartitionID]*txnFinalizer), bulkLoadSlot: make(chan struct{}, 1),
+		clientSessions: make(map[object.PartitionID]*clientSession),
+		finalizers:     make(map[object.PartitionID]*txnFinalizer), bulkLoadSlot: make(chan struct{}, 1),
 		cursors:    heldCursors{lastRead: make(map[command.Cursor]time.Time)},
 		lockOwners: lockOwnerRegistry{locked: make(map[uint64]map[object.PartitionID]struct{})},
 	}
@@ -386,4 +386,30 @@ func errPartialWrite(cause *pgerror.Error, changed int64) *pgerror.Error {
 		e.Detail += " "
 	}
 	return e.WithDetail("%s%d objects of the partition were changed before the error; those changes were not rolled back.", e.Detail, changed)
+}
+
+// call is like Network.Call, but Close interrupts it. The error is transport.ErrInterrupted if the node may have executed the
+// request.
+func (c *Client) call(ctx context.Context, node object.NodeID, method uint16, request []byte) ([]byte, error) {
+	if err := ctx.Err(); err != nil { // encoding stops early if ctx ends, so request may be incomplete
+		return nil, err
+	}
+	if node == "" {
+		return nil, &transport.NotLeader{}
+	}
+	if err := c.delegations.revokeBefore(ctx, node, method); err != nil {
+		return nil, err
+	}
+	if node == c.node || c.closingContext.Err() != nil && ctx.Value(shutdownFlushKey{}) != nil {
+		return c.network.Call(ctx, node, method, request)
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	stop := context.AfterFunc(c.closingContext, cancel)
+	defer stop()
+	answer, err := c.network.Call(ctx, node, method, request)
+	if err != nil && c.closingContext.Err() != nil {
+		return nil, fmt.Errorf("the client was closed during a call to node %s: %w", node, transport.ErrInterrupted)
+	}
+	return answer, err
 }

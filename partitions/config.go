@@ -23,7 +23,7 @@ const (
 	methodNext    uint16 = 0x0103
 	methodClose   uint16 = 0x0104
 	methodStatus  uint16 = 0x0105
-	methodPing    uint16 = 0x0106
+	methodPing    uint16 = 0x0106 // only release 0.1.0 sends it
 
 	methodEvaluate            uint16 = 0x0107
 	methodValidate            uint16 = 0x0108

@@ -27,9 +27,6 @@ func (scriptedNetwork) Node() object.NodeID { return "a" }
 func (scriptedNetwork) Handle(uint16, func(context.Context, object.NodeID, []byte) ([]byte, error)) {}
 
 func (n scriptedNetwork) Call(ctx context.Context, _ object.NodeID, method uint16, req []byte) ([]byte, error) {
-	if method == methodPing {
-		return nil, nil
-	}
 	select {
 	case reply := <-n.reply:
 		n.calls <- fmt.Sprintf("method %#04x %s", method, formattest.Escape(req))

@@ -33,6 +33,7 @@ type peerClient struct {
 	rejection atomic.Pointer[RejectedError] // from the last handshake; nil if it succeeded
 	stalled   atomic.Bool                   // see Transport.IsStalled
 	roundTrip roundTripMeter
+	silence   silenceDetector
 
 	resultChannels sync.Pool // empty values of type chan callResult
 }
@@ -66,10 +67,21 @@ func (p *peerClient) call(ctx context.Context, method uint16, req []byte) ([]byt
 	if len(req) > maxFrameBytes/2 {
 		return nil, fmt.Errorf("request of %d bytes exceeds the maximum size", len(req))
 	}
+	if p.silence.silent.Load() {
+		return nil, fmt.Errorf("%s: %w: %w", p.node, ErrUnreachable, errSilent)
+	}
+	p.silence.start.Do(func() { p.t.spawn(p.watchSilence) })
+	p.silence.started.Add(1)
+	defer p.silence.ended.Add(1)
 	member, slot := fanout.From(ctx), &p.conn[0] // the requests of a round must share a connection
 	if member == nil {
 		slot = &p.conn[p.next.Add(1)%connectionsPerPeer]
 	}
+	return p.callOn(ctx, slot, member, method, req)
+}
+
+// callOn makes a call on the connection of a slot. member may be nil.
+func (p *peerClient) callOn(ctx context.Context, slot *connSlot, member *fanout.Member, method uint16, req []byte) ([]byte, error) {
 	c, err := p.connection(ctx, slot)
 	if err != nil {
 		return nil, err
@@ -159,7 +171,7 @@ func (p *peerClient) dialSlot(slot *connSlot, done chan struct{}) {
 		c = &callConn{out: newFrameWriter(conn, &p.t.clock), node: p.node, waiting: make(map[uint64]chan callResult)}
 		if !p.t.spawn(c.out.run) || !p.t.spawn(func() {
 			defer p.t.untrack(conn)
-			c.receive(conn)
+			c.receive(conn, &p.silence.responses)
 		}) {
 			c.out.close()
 			c, err = nil, ErrClosed
@@ -226,7 +238,8 @@ func (c *callConn) unregister(id uint64) bool {
 	return ok
 }
 
-func (c *callConn) receive(conn net.Conn) {
+// receive delivers and counts the responses until the connection fails.
+func (c *callConn) receive(conn net.Conn, responses *atomic.Uint64) {
 	r := bufio.NewReaderSize(conn, 64<<10)
 	for {
 		kind, id, body, err := readFrame(r)
@@ -238,6 +251,7 @@ func (c *callConn) receive(conn net.Conn) {
 			c.out.clock.Observe(hlc.Timestamp(id))
 			continue
 		}
+		responses.Add(1)
 		a := callResult{body: body}
 		if kind == frameError {
 			a = callResult{err: decodeError(c.node, body)}

@@ -13,6 +13,9 @@
 // that are queued during a write are sent together in the next write. Calls whose contexts belong to one fanout.Round
 // share a message in each direction.
 //
+// If a peer responds to nothing for about three seconds, its calls in flight fail with ErrInterrupted. New calls fail at once
+// with ErrUnreachable until it responds again. Streams need their own deadlines.
+//
 // Transport.SetPeers changes the member list at run time. A node that is not in the list of the node that it calls
 // can only use Transport.Visit.
 //
