@@ -76,6 +76,14 @@ func (s *leader) lockIfLeader() error {
 	return nil
 }
 
+// noticeTerm starts a new leader's wait for the leases of unreachable nodes. Otherwise the first request of the term would start
+// it, however late that comes.
+func (s *leader) noticeTerm() {
+	if s.lockIfLeader() == nil {
+		s.mu.Unlock()
+	}
+}
+
 // recordContact notes that a message from node has arrived. It also drops the sessions of nodes that have restarted
 // or whose lease has expired. The caller must hold mu.
 func (s *leader) recordContact(node object.NodeID, incarnation uint64) *peer {

@@ -70,6 +70,7 @@ func (c *Config) reportInterval() time.Duration { return c.Lease / 7 }
 // Manager manages the advisory locks of one node's sessions.
 type Manager struct {
 	cfg       Config
+	leader    *leader
 	ctx       context.Context
 	stop      context.CancelFunc
 	running   sync.WaitGroup
@@ -99,7 +100,7 @@ func New(cfg Config) (*Manager, error) {
 	}
 	l := &Manager{cfg: cfg, reportNow: make(chan struct{}, 1), holders: make(map[object.TransactionID]*Holder), opened: 1 << 63}
 	l.ctx, l.stop = context.WithCancel(context.Background())
-	newLeader(cfg)
+	l.leader = newLeader(cfg)
 	cfg.Transport.Handle(methodCollect, l.handleCollect)
 	l.running.Go(l.reportLoop)
 	return l, nil
@@ -181,6 +182,7 @@ func (l *Manager) reportLoop() {
 	for {
 		select {
 		case <-ticker.C:
+			l.leader.noticeTerm()
 		case <-l.reportNow:
 			select { // wait briefly, to batch further changes
 			case <-time.After(reportDelay):
