@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/lib/backoff"
+	"github.com/ssmr/ssmr/internal/object"
 )
 
 // A frozen machine, or a network that drops packets, reports no error. Calls would wait for their deadlines, and after a long
@@ -32,6 +33,14 @@ type silenceDetector struct {
 	responses      atomic.Uint64
 	// conn carries only probes, which must not queue behind large messages.
 	conn connSlot
+}
+
+// IsSilent reports whether calls to a node fail at once, because it has stopped responding.
+func (t *Transport) IsSilent(node object.NodeID) bool {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	p := t.peers[node]
+	return p != nil && p.silence.silent.Load() && !p.stalled.Load()
 }
 
 // watchSilence runs until the transport is closed or the peer is replaced.

@@ -41,6 +41,9 @@ func (m *Monitor) Nodes(ctx context.Context) (map[object.NodeID]status.Node, err
 	var mu sync.Mutex // guards out
 	var calls sync.WaitGroup
 	for _, node := range m.deps.Peers.Members.Peers() {
+		if m.deps.Peers.Transport.IsSilent(node) { // an introduction would wait for a connection of its own
+			continue
+		}
 		calls.Go(func() {
 			if s, err := m.peerStatus(ctx, node); err == nil {
 				mu.Lock()
