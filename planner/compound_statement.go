@@ -100,16 +100,19 @@ func (r *statementRun) runSubstatements(ctx context.Context) error {
 	return nil
 }
 
-// refreshInPlace replaces the rows of a materialized view by DELETE and INSERT, which do not block readers.
+// refreshInPlace replaces the rows of a materialized view by DELETE and INSERT, which do not block readers. Both run
+// as the owner, because DELETE evaluates the expressions of unique indexes.
 func (r *statementRun) refreshInPlace(ctx context.Context, view *catalog.Table) error {
 	snap := r.s.catalog.current()
 	target := ast.Table{Name: ast.TableName{Schema: snap.SchemaName(view.Schema), Name: view.Name}}
 	return r.s.tx.txn.WithSavepoint(func() error {
-		_, err := r.runSubstatement(ctx, &ast.Delete{Table: target, Refresh: true})
-		if err == nil {
-			_, err = r.insertRows(ctx, &ast.Insert{Table: target, Fills: true}, snap.Entry(view.OID, catalog.TableClass).Owner)
-		}
-		return err
+		return r.s.runAs(snap.Entry(view.OID, catalog.TableClass).Owner, securityRestricted, func() error {
+			_, err := r.runSubstatement(ctx, &ast.Delete{Table: target, Refresh: true})
+			if err == nil {
+				_, err = r.runSubstatement(ctx, &ast.Insert{Table: target, Fills: true})
+			}
+			return err
+		})
 	})
 }
 
