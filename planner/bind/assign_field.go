@@ -92,7 +92,12 @@ func (b *ExprBinder) partAssignment(c *catalog.Column, name ast.Ident, part []as
 			WithHint("You will need to rewrite or cast the expression.").At(name.Position())
 	}
 	fields[position] = x
-	x, err = b.NewComposite(fields, c.Type, expr.Assignment)
+	x, err = b.changeComposite(whole, fields, func(i int, kept, checked expr.Expr) (expr.Expr, error) {
+		if i == position {
+			return checked, nil
+		}
+		return kept, nil
+	})
 	return x, At(err, value)
 }
 

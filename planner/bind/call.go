@@ -299,15 +299,25 @@ func castTo(x expr.Expr, t datum.Type, n, operand ast.Expr) (expr.Expr, error) {
 	return x, withErrorPosition(err, n, []ast.Expr{operand})
 }
 
-// applyDomainChecks wraps x in an expression that enforces the domain's constraints.
+// applyDomainChecks wraps x in an expression that enforces the domain's constraints. See knownDomain for those that it
+// skips.
 func (b *ExprBinder) applyDomainChecks(x expr.Expr, domain *catalog.ColumnDomain) (expr.Expr, error) {
+	known := b.columns.domains[x]
+	domain, err := known.remainingChecks(domain, x.Type())
+	if err != nil {
+		return nil, err
+	}
 	if err := b.budget.reserveMemory(checksBytes(domain.Checks)); err != nil {
 		return nil, err
 	}
 	if err := b.useCalls(catalog.CheckRoutines(domain.Checks)); err != nil {
 		return nil, err
 	}
-	return domain.WithChecks(x)
+	if x, err = domain.WithChecks(x); err != nil {
+		return nil, err
+	}
+	b.columns.noteDomain(x, known)
+	return x, nil
 }
 
 // declaredDomain returns the domain of a cast or column reference, which the bound expression does not retain. It

@@ -16,6 +16,39 @@ func (b *ExprBinder) FieldsOf(t datum.Type) *datum.RowType { return b.rowTypes.f
 // NewComposite builds a value of the composite type to. It converts the values to the types of the fields and applies
 // their domains.
 func (b *ExprBinder) NewComposite(values []expr.Expr, to datum.Type, ctx expr.CoercionContext) (expr.Expr, error) {
+	return b.buildComposite(values, to, ctx, func(_ int, _, checked expr.Expr) (expr.Expr, error) { return checked, nil })
+}
+
+// changeComposite is like NewComposite for a changed copy of the row base. The fields that keep their values do not run the
+// functions of their domains again, unless base is NULL. The callback selects one of two expressions, depending on
+// whether a field keeps its value.
+func (b *ExprBinder) changeComposite(base expr.Expr, values []expr.Expr, ifKept fieldChoice) (expr.Expr, error) {
+	fields, _ := b.config.Catalog.Fields(base.Type())
+	return b.buildComposite(values, base.Type(), expr.Assignment, func(i int, unchecked, checked expr.Expr) (expr.Expr, error) {
+		if !domainCallsRoutines(fields[i].Domain) {
+			return checked, nil
+		}
+		old, err := expr.NewField(base, i, fields[i].Name, unchecked.Type())
+		if err != nil {
+			return nil, err
+		}
+		if _, built := base.(*expr.RowExpr); built {
+			return ifKept(i, old, checked)
+		}
+		if err := firstError(b.budget.countCopies(base, 2), b.budget.countCopies(checked, 2)); err != nil {
+			return nil, err
+		}
+		if old, err = ifNullValue(base, checked, old); err != nil {
+			return nil, err
+		}
+		return ifKept(i, old, checked)
+	})
+}
+
+// fieldChoice returns the expression for a field that has a domain, given one without and one with the domain's checks.
+type fieldChoice func(field int, unchecked, checked expr.Expr) (expr.Expr, error)
+
+func (b *ExprBinder) buildComposite(values []expr.Expr, to datum.Type, ctx expr.CoercionContext, choose fieldChoice) (expr.Expr, error) {
 	row := b.rowTypes.fields(to)
 	if row == nil {
 		return nil, pgerror.New(pgerror.UndefinedObject, "type with OID %d does not exist", to.OID)
@@ -28,7 +61,11 @@ func (b *ExprBinder) NewComposite(values []expr.Expr, to datum.Type, ctx expr.Co
 	for i := range fields {
 		cast, _ := values[i].(*expr.Domain) // a restored dump has the cast already
 		if d := fields[i].Domain; d != nil && (cast == nil || cast.OID != d.Type().OID) {
-			if values[i], err = b.applyDomainChecks(values[i], b.names.useDomain(b.config.Catalog.Definitions.Get(d.OID), d.Array)); err != nil {
+			checked, err := b.applyDomainChecks(values[i], b.names.useDomain(b.config.Catalog.Definitions.Get(d.OID), d.Array))
+			if err != nil {
+				return nil, err
+			}
+			if values[i], err = choose(i, values[i], checked); err != nil {
 				return nil, err
 			}
 		}

@@ -171,6 +171,7 @@ func (b *queryBinder) fromTable(f *fromClause, e *ast.Table) (logical.Relation, 
 	if err != nil {
 		return nil, err
 	}
+	r.noteCheckedRows()
 	table := &logical.Table{Base: first, Table: t.Table, Alias: e.Alias}
 	if table.RowSecurityFilter, err = b.security.visibilityCondition(t.Table, catalog.SelectRows); err != nil {
 		return nil, err
@@ -240,7 +241,7 @@ func (b *queryBinder) queryRelation(name string, q *boundQuery) (*scopeRelation,
 	r := &scopeRelation{name: name}
 	first := b.optimizer.NewColumnIDs(len(q.columns) + 1) // the extra column is for isNullExtended
 	for i, c := range q.columns {
-		r.columns = append(r.columns, scopeColumn{name: c.Name, typ: c.Type, index: first + i, derived: true,
+		r.columns = append(r.columns, scopeColumn{name: c.Name, typ: c.Type, index: first + i, derived: true, known: q.domainAt(i),
 			table: object.OID(c.Table), attr: c.Attribute, collation: derivationAt(q.collations, i).asColumn()})
 	}
 	return r, first
@@ -277,6 +278,7 @@ func (b *queryBinder) fromView(f *fromClause, t *catalog.Table, e *ast.Table) (l
 	}
 	for i := range r.columns {
 		r.columns[i].collation = derivationAt(q.collations, r.columns[i].index-first).asColumn()
+		r.columns[i].known = q.domainAt(r.columns[i].index - first)
 	}
 	rows := &logical.Subquery{Base: first, Query: q.logical}
 	if b.viewLocks == nil {

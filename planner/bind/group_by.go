@@ -17,7 +17,7 @@ func (b *queryBinder) groupBy(s *ast.Select, sel *selectBuilder) error {
 	if len(s.GroupBy) > maxResultColumns {
 		return errTooManyColumns()
 	}
-	if slices.ContainsFunc(s.GroupBy, func(e ast.Expr) bool { _, ok := e.(*ast.GroupingSet); return ok }) {
+	if hasGroupingSets(s) {
 		sel.ownKeys = make(map[int]int)
 	}
 	if err := b.groupingSets(s, sel); err != nil {
@@ -334,4 +334,8 @@ func (r *groupByRewriter) ungroupedColumnError(c *expr.Column) error {
 	}
 	return pgerror.New(pgerror.GroupingError, "column %q must appear in the GROUP BY clause or be used in an aggregate function", name).
 		At(r.binder.columns.positions[c])
+}
+
+func hasGroupingSets(s *ast.Select) bool {
+	return slices.ContainsFunc(s.GroupBy, func(e ast.Expr) bool { _, ok := e.(*ast.GroupingSet); return ok })
 }

@@ -64,7 +64,7 @@ func (b *dmlBinder) insert(s *ast.Insert) (*plan.Plan, error) {
 	if !s.Fills {
 		target.requirePrivilege(privilege.Insert, ins.targets...)
 	}
-	if err := n.DecodeRules(); err != nil {
+	if err := ins.decodeRules(n); err != nil {
 		return nil, err
 	}
 	if ins.callsRoutines, err = b.useRowRoutines(t); err != nil {
@@ -496,7 +496,9 @@ func (n *insertBinder) query(p *plan.Insert) error {
 		if err != nil {
 			return err
 		}
-		x, err := n.assign(i, expr.NewColumn(i, q.columns[i].Type, q.columns[i].Name), out, q.at[i], &ClauseContext{Name: "INSERT"})
+		source := expr.NewColumn(i, q.columns[i].Type, q.columns[i].Name)
+		n.binder.exprs.columns.noteDomain(source, q.domainAt(i))
+		x, err := n.assign(i, source, out, q.at[i], &ClauseContext{Name: "INSERT"})
 		if err != nil {
 			return err
 		}
@@ -530,6 +532,8 @@ func (n *insertBinder) conflict(p *plan.Insert) error {
 	}
 	excluded := new.relation
 	excluded.originalName = ""
+	excluded.noteCheckedRows() // a row is checked before its conflict is detected
+	n.target.relation.noteCheckedRows()
 	for i := range excluded.columns {
 		excluded.columns[i].label = "excluded." + excluded.columns[i].name
 	}
@@ -567,5 +571,5 @@ func (n *insertBinder) conflict(p *plan.Insert) error {
 	}
 	p.Updates = &plan.Upsert{Assign: a.allAssignments(), Where: where,
 		ModifyRows: plan.ModifyRows{Kind: command.Update, Table: n.table, OldRow: base}}
-	return firstError(p.Updates.DecodeRules(), a.assignFromNewRow(&p.Updates.ModifyRows, p.Updates.Assign))
+	return firstError(a.decodeRules(&p.Updates.ModifyRows), a.assignFromNewRow(&p.Updates.ModifyRows, p.Updates.Assign))
 }

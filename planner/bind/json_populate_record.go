@@ -72,7 +72,13 @@ func (b *ExprBinder) populate(call *ast.Call, base, object expr.Expr, fields []j
 	}
 	var row expr.Expr
 	if base.Type().IsComposite() {
-		row, err = b.NewComposite(values, base.Type(), expr.Assignment)
+		row, err = b.changeComposite(base, values, func(i int, kept, checked expr.Expr) (expr.Expr, error) {
+			given, err := fields[i].valueIn(record)
+			if err != nil {
+				return nil, err
+			}
+			return ifNull(given, kept, checked)
+		})
 	} else {
 		row, err = b.newRow(names, values, call)
 	}
@@ -109,6 +115,11 @@ func errNoRow(call *ast.Call) error {
 	return pgerror.New(pgerror.DatatypeMismatch, "first argument of %s must be a row type", call.Name).At(call.Position())
 }
 
+// valueIn returns the JSON value of f in record, which is NULL if the record has no such key.
+func (f *jsonRecordField) valueIn(record expr.Expr) (expr.Expr, error) {
+	return expr.NewOperator("->", record, expr.NewConst(datum.NewText(f.name), datum.Text))
+}
+
 // extractOrBase returns an expression for field f of the JSON record. It falls back to field i of base if the
 // record has no such key.
 func (f *jsonRecordField) extractOrBase(b *ExprBinder, call *ast.Call, base expr.Expr, i int, record expr.Expr) (expr.Expr, error) {
@@ -116,7 +127,7 @@ func (f *jsonRecordField) extractOrBase(b *ExprBinder, call *ast.Call, base expr
 	if err != nil {
 		return nil, err
 	}
-	given, err := expr.NewOperator("->", record, expr.NewConst(datum.NewText(f.name), datum.Text))
+	given, err := f.valueIn(record)
 	if err != nil {
 		return nil, err
 	}

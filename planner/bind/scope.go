@@ -61,6 +61,7 @@ type scopeColumn struct {
 	qualifier string // relation name to display, if the query has several relations
 	typ       datum.Type
 	collation *derivation
+	known     knownDomain
 	index     logical.ColumnID
 	x         expr.Expr // the expression of a computed column; nil to use index
 	hidden    bool      // omitted from the expansion of *
@@ -91,6 +92,8 @@ type columnBinder struct {
 
 	// positions maps column references to their positions in the statement text, for errors that are detected later.
 	positions map[*expr.Column]int
+	// domains holds the expressions whose values have passed the constraints of a domain. See noteDomain.
+	domains map[expr.Expr]knownDomain
 }
 
 // tableRelation returns the scope entry for a table or view whose columns are numbered from base.
@@ -290,6 +293,7 @@ func (b *columnBinder) reference(c scopeColumn, at ast.Node) expr.Expr {
 		plain, ok := c.x.(*expr.Column)
 		if !ok {
 			b.budget.countMemory(expr.Size(c.x) * nodeBytes)
+			b.noteDomain(c.x, c.known)
 			return c.x
 		}
 		index, name = plain.Index, plain.Name
@@ -297,6 +301,7 @@ func (b *columnBinder) reference(c scopeColumn, at ast.Node) expr.Expr {
 	e := expr.NewColumn(index, c.typ, name)
 	e.Relation = c.qualifier
 	b.positions[e] = at.Position()
+	b.noteDomain(e, c.known)
 	return e
 }
 

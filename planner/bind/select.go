@@ -47,6 +47,7 @@ type boundQuery struct {
 	columns    []session.Column
 	at         []ast.Node    // the syntax node of each column, for error positions
 	collations []*derivation // of each column; may be nil
+	domains    []knownDomain // of each column; may be nil
 }
 
 // outputColumn is a bound item of a select list or RETURNING list.
@@ -55,6 +56,7 @@ type outputColumn struct {
 	name      string
 	table     object.OID // the source table, if the item is a plain column reference
 	attr      uint16
+	known     knownDomain
 	collation *derivation
 	at        ast.Node
 }
@@ -128,6 +130,9 @@ func (b *queryBinder) buildSelect(s *ast.Select, l *queryLevel) (*selectBuilder,
 		err = b.valuesSource(s, sel, l)
 	default:
 		err = b.selectParts(s, sel, l)
+		for i := range sel.items {
+			sel.items[i].known = b.columns.domains[sel.items[i].x]
+		}
 	}
 	if err != nil {
 		return nil, err
@@ -161,6 +166,12 @@ func (sel *selectBuilder) query() boundQuery {
 	q := boundQuery{logical: sel.toLogical(), columns: resultColumns(sel.items)}
 	for i := range sel.items {
 		q.at, q.collations = append(q.at, sel.items[i].at), append(q.collations, sel.items[i].collation)
+		if known := sel.items[i].known; known.domain != nil {
+			if q.domains == nil {
+				q.domains = make([]knownDomain, len(sel.items))
+			}
+			q.domains[i] = known
+		}
 	}
 	return q
 }
@@ -192,6 +203,9 @@ func (b *queryBinder) selectParts(s *ast.Select, sel *selectBuilder, l *queryLev
 	var err error
 	if sel.from, err = b.from(s.From, l); err != nil {
 		return err
+	}
+	if hasGroupingSets(s) {
+		noteNullExtended(sel.from.scope.relations)
 	}
 	if s.Distinct || len(s.GroupBy) > 0 {
 		sel.from.scope.subqueries = map[string]*expr.Subquery{}

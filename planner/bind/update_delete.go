@@ -91,6 +91,7 @@ func (b *dmlBinder) newModifyBinder(kind command.WriteKind, verb string, with *a
 		return nil, err
 	}
 	m := &modifyBinder{binder: b, kind: kind, target: target, table: &logical.Table{Table: target.table, Base: target.base}}
+	target.relation.noteCheckedRows()
 	m.scope = &Scope{relations: []*scopeRelation{target.relation}}
 	if len(from) == 0 {
 		return m, nil

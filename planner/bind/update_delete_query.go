@@ -46,7 +46,7 @@ func (m *modifyBinder) planWithQuery(a *setClauseBinder, checks []command.RowChe
 			q.Output = append(q.Output, logical.Column{Expr: expr.NewColumn(m.table.Base+i, c.Type, c.Name), Name: c.Name})
 		}
 	}
-	if err := out.DecodeRules(); err != nil {
+	if err := a.decodeRules(out); err != nil {
 		return nil, err
 	}
 	if err := a.assignFromNewRow(out, set); err != nil {

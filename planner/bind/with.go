@@ -296,6 +296,7 @@ func (q *withQuery) markRecursive() error {
 		return err
 	}
 	base := q.base.query()
+	base.domains = nil // the recursive term may add any value
 	q.Base, q.inRecursiveTerm = base.logical, true
 	return q.setColumns(base)
 }

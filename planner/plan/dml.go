@@ -43,6 +43,8 @@ type Insert struct {
 	Updates *Upsert
 	// Returning means that PushdownExpr.Project produces the result rows.
 	Returning bool
+	// Domains is optional, and must be set before DecodeRules.
+	Domains RemainingDomains
 
 	rules   rowRules
 	newKeys bool

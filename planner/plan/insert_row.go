@@ -17,7 +17,19 @@ type rowRules struct {
 	constraints command.RowConstraints
 }
 
-func rowRulesOf(t *catalog.Table) (r rowRules, err error) {
+// RemainingDomains replaces the domains of some columns of a table, by column index. The replacements lack constraints
+// that the values of a write have passed already.
+type RemainingDomains map[int]*catalog.ColumnDomain
+
+func rowRulesOf(t *catalog.Table, domains RemainingDomains) (r rowRules, err error) {
+	if len(domains) > 0 {
+		copied := *t
+		copied.Columns = slices.Clone(t.Columns)
+		for i, d := range domains {
+			copied.Columns[i].Domain = d
+		}
+		t = &copied
+	}
 	if r.constraints, err = command.NewRowConstraints(t); err == nil {
 		r.generated, err = generatedOf(t)
 	}
@@ -57,7 +69,7 @@ func (n *Insert) DecodeRules() (err error) {
 			return expr.GeneratesUniqueValue(row[c]) && (n.Table.Columns[c].Hidden || !n.Table.HasRowTriggers(catalog.BeforeTrigger, catalog.InsertEvent))
 		})
 	})
-	n.rules, err = rowRulesOf(n.Table)
+	n.rules, err = rowRulesOf(n.Table, n.Domains)
 	return err
 }
 

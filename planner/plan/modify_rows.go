@@ -36,13 +36,15 @@ type ModifyRows struct {
 	Serial []int
 	// Returning holds the RETURNING expressions, which refer to the Source row. It is nil if no rows are returned.
 	Returning []expr.Expr
+	// Domains is optional, and must be set before DecodeRules.
+	Domains RemainingDomains
 
 	rules rowRules
 }
 
 // DecodeRules decodes the table's generated columns and row constraints for NewRow. Call it once for each plan.
 func (m *ModifyRows) DecodeRules() (err error) {
-	m.rules, err = rowRulesOf(m.Table)
+	m.rules, err = rowRulesOf(m.Table, m.Domains)
 	return err
 }
 
