@@ -7,6 +7,7 @@ var gateTests = map[string][]string{
 	"tests/sql/pgcompare": {
 		"TestMatchesPostgres", "TestSerializableMatchesPostgres", "TestPsqlCommands", "TestPLpgSQL", "TestTriggers",
 		"TestPrivileges", "TestRowSecurity", "TestTinyConfigurationSpills", "TestLargeWritesWithCachedLocationsOfAbsentRows",
+		"TestDomainsAreCheckedOnce", "TestStatementsAreClassified", "TestPlacesForCodeAreClassified",
 	},
 	"tests/sql/drivers": {
 		"TestPgxModes", "TestPgxValues", "TestPgxTransactions", "TestPqStatements", "TestPqValues", "TestPqTransactions",

@@ -51,6 +51,7 @@ var codePlaces = []codePlace{
 	{"index predicate", "CREATE INDEX ON t (n) WHERE spy(n) > 0", true},
 	{"unique key", "CREATE UNIQUE INDEX ON t (spy(n))", true},
 	{"unique predicate", "CREATE UNIQUE INDEX ON t (n) WHERE spy(n) > 0", true},
+	{"materialized view index", "CREATE INDEX ON m (spy(n)); CREATE UNIQUE INDEX ON m (spy(n)) WHERE spy(n) > 0", true},
 	{"default", "ALTER TABLE t ALTER n SET DEFAULT spy(1)", false},
 	{"domain default", "ALTER DOMAIN d SET DEFAULT spy(1)", false},
 	{"view default", "ALTER VIEW v ALTER n SET DEFAULT spy(1)", false},
@@ -63,10 +64,13 @@ var codePlaces = []codePlace{
 	{"before when", "CREATE TRIGGER g BEFORE UPDATE OR DELETE ON t FOR EACH ROW WHEN (spy(OLD.id) > 0) EXECUTE FUNCTION pass()", false},
 	{"after when", "CREATE TRIGGER g AFTER UPDATE OR DELETE ON t FOR EACH ROW WHEN (spy(OLD.id) > 0) EXECUTE FUNCTION pass()", false},
 	{"policy", "ALTER TABLE t ENABLE ROW LEVEL SECURITY; CREATE POLICY p ON t USING (spy(id) > 0)", false},
+	{"policy check", "ALTER TABLE t ENABLE ROW LEVEL SECURITY; CREATE POLICY p ON t USING (true) WITH CHECK (spy(id) > 0)", false},
 	{"view", "CREATE OR REPLACE VIEW v AS SELECT id, n FROM t WHERE spy(id) > 0 WITH CHECK OPTION", false},
 	{"invoker view", "CREATE OR REPLACE VIEW q WITH (security_invoker) AS SELECT spy(id) AS n FROM parent", false},
 	{"operator", "CREATE OPERATOR ## (RIGHTARG = int, FUNCTION = spy); CREATE OR REPLACE VIEW q AS SELECT ## id AS n FROM parent", false},
 	{"aggregate", "CREATE AGGREGATE a(int) (SFUNC = step, STYPE = int); CREATE OR REPLACE VIEW q AS SELECT a(id) AS n FROM parent", false},
+	{"final function", `CREATE FUNCTION latest(int, int) RETURNS int RETURN $2; CREATE AGGREGATE a(int) (SFUNC = latest, STYPE = int, FINALFUNC = spy);
+		CREATE OR REPLACE VIEW q AS SELECT a(id) AS n FROM parent`, false},
 	{"cast", "CREATE DOMAIN c AS int CHECK (spy(VALUE) > 0); CREATE OR REPLACE VIEW q AS SELECT id::c::int AS n FROM parent", false},
 	{"argument default", `CREATE FUNCTION f(n int = spy(1)) RETURNS int SECURITY DEFINER RETURN n;
 		CREATE OR REPLACE VIEW q AS SELECT f() AS n`, false},
@@ -110,6 +114,13 @@ var codeOperations = []codeOperation{
 	{sql: "CREATE TABLE copy AS SELECT q.n FROM q, t"},
 	{sql: "CREATE MATERIALIZED VIEW copy AS SELECT q.n FROM q, t"},
 	{sql: "RESET ROLE; REFRESH MATERIALIZED VIEW m"},
+	{sql: "RESET ROLE; REFRESH MATERIALIZED VIEW m WITH NO DATA"},
+	{"CREATE UNIQUE INDEX ON m (n)", "RESET ROLE; REFRESH MATERIALIZED VIEW CONCURRENTLY m", "author"},
+	{sql: "CREATE TABLE copy AS SELECT * FROM t"},
+	{sql: "CREATE TABLE copy (LIKE t); INSERT INTO copy SELECT * FROM t; UPDATE copy SET other = 3"},
+	{sql: "CREATE VIEW copy AS SELECT v.id, q.n FROM v, q"},
+	{sql: "DEALLOCATE ALL; PREPARE p AS SELECT * FROM v, q; EXECUTE p"},
+	{"CREATE PROCEDURE run() LANGUAGE sql AS 'INSERT INTO t (id) VALUES (2)'", "CALL run()", ""},
 	{sql: "INSERT INTO t (id) VALUES (2)"},
 	{sql: "INSERT INTO v (id) VALUES (2)"},
 	{sql: "INSERT INTO t (id) VALUES (2); RESET ROLE"},
@@ -137,6 +148,7 @@ var codeOperations = []codeOperation{
 	{definer(polymorphic, "plpgsql", "BEGIN RETURN x; END"), passPair, ""},
 	{definer(polymorphic, "plpgsql", "DECLARE y record := x; BEGIN y.m := 2; x := y; RETURN x; END"), passPair, ""},
 	{definer(polymorphic, "plpgsql", "DECLARE y record := x; BEGIN y.n := 2; RETURN y; END"), passPair, ""},
+	{definer(polymorphic, "plpgsql", `BEGIN RETURN jsonb_populate_record(x, '{"m": 2}'); END`), passPair, ""},
 	{definer(polymorphic, "sql", "SELECT x"), passPair, ""},
 	{definer(polymorphic, "sql", "SELECT (x).*"), passPair + ", run(NULL::pair)", ""},
 	{definer("(x anyarray) RETURNS SETOF anyelement", "plpgsql", "BEGIN RETURN QUERY SELECT * FROM unnest(x); END"), "SELECT run(ARRAY[ROW(1, 1)::pair])", ""},
@@ -145,6 +157,11 @@ var codeOperations = []codeOperation{
 
 	maintenance("ANALYZE t"),
 	maintenance("REINDEX TABLE t"),
+	maintenance("ANALYZE m; REINDEX TABLE m"),
+	maintenance("CLUSTER t USING t_pkey"),
+	maintenance("ALTER TABLE t DROP other"),
+	maintenance("ALTER TABLE t DROP CONSTRAINT t_pkey"),
+	maintenance(foreignKey("NOT VALID") + "; ALTER TABLE t VALIDATE CONSTRAINT fk"),
 	maintenance("CREATE UNIQUE INDEX ON t (other)"),
 	maintenance("DROP VIEW v; ALTER TABLE t ALTER n TYPE d USING n + 1"),
 	maintenance("ALTER TABLE t ALTER other TYPE d"),
@@ -221,6 +238,7 @@ func (s *spiedSession) observe(t *testing.T, op codeOperation, revoke string) (s
 
 // TestRolesOfStoredCode crosses the places that can hold user code with the operations that can evaluate it, and
 // compares current_user with PostgreSQL's. If code runs as an ordinary role, it also compares the effect of revoking EXECUTE.
+// TestStatementsAreClassified and TestPlacesForCodeAreClassified keep both lists complete.
 func TestRolesOfStoredCode(t *testing.T) {
 	t.Parallel()
 	onConfigurations(t, nightly, compareRolesOfStoredCode)
@@ -239,7 +257,7 @@ func compareRolesOfStoredCode(t *testing.T, s *servers) {
 				}
 			}
 			for _, op := range codeOperations {
-				if place.name == "policy" && (strings.HasPrefix(op.sql, "MERGE") || strings.HasSuffix(op.sql, "STDIN")) {
+				if strings.HasPrefix(place.name, "policy") && (strings.HasPrefix(op.sql, "MERGE") || strings.HasSuffix(op.sql, "STDIN")) {
 					continue // only one of the systems supports each with row security
 				}
 				got, failure := ours.observe(t, op, "")
