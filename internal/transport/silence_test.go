@@ -55,6 +55,7 @@ func testSilentPeer(t *testing.T) {
 	for range connectionsPerPeer {
 		call("a slow call to a live peer", slow, nil, time.Minute)
 	}
+	time.Sleep(time.Second) // a response during a probe would postpone the verdict to the next probe
 	outage.Store(true)
 	call("the first call of an outage", quick, ErrInterrupted, 3*time.Second)
 	for range 100 {
