@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/coordination/rowlocks"
 	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/hlc"
 	"github.com/ssmr/ssmr/internal/object"
@@ -92,11 +93,12 @@ func NewClient(cfg ClientConfig, network Network, service *Service) (*Client, er
 		clientSessions: make(map[object.PartitionID]*clientSession),
 		finalizers:     make(map[object.PartitionID]*txnFinalizer), bulkLoadSlot: make(chan struct{}, 1),
 		cursors:    heldCursors{lastRead: make(map[command.Cursor]time.Time)},
-		lockOwners: lockOwnerRegistry{locked: make(map[uint64]map[object.PartitionID]struct{})},
+		lockOwners: lockOwnerRegistry{locked: make(map[uint64]map[object.PartitionID]struct{}), reclaimers: make(map[uint64]rowlocks.Reclaimer)},
 	}
 	c.closingContext, c.stop = context.WithCancel(context.Background())
 	c.closing = c.closingContext.Done()
 	network.Handle(methodCoordinatorStatus, c.handleCoordinatorStatus)
+	network.Handle(methodReclaimLocks, c.handleReclaimLocks)
 	c.delegations.init(c)
 	if service != nil {
 		service.client.Store(c)

@@ -47,6 +47,8 @@ const (
 	methodReportReads     uint16 = 0x0123
 	methodInstallation    uint16 = 0x0124
 	methodReadChanges     uint16 = 0x0125
+
+	methodReclaimLocks uint16 = 0x0140
 )
 
 // Network is the subset of transport.Transport that this package uses.
@@ -100,7 +102,8 @@ type Config struct {
 	CheckAssign func(command []byte) error
 	// DisableLeaderLocality keeps leadership from moving to the node that sends most commands.
 	DisableLeaderLocality bool
-	// Cluster returns the current cluster record. If it is nil, no Raft group has a preferred leader and no node drains.
+	// Cluster returns the current cluster record. If it is nil, no Raft group has a preferred leader, no node drains, and no
+	// locks are reclaimed.
 	Cluster func() *catalog.Cluster
 	Logger  *slog.Logger // nil discards the log
 	Clock   Clock        // nil selects the system clock

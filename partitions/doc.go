@@ -101,9 +101,8 @@
 // Always call Unlock, whatever the outcome of the other calls.
 //
 // The leader of a Raft group keeps the row locks of all its partitions in memory (package internal/coordination/rowlocks). They
-// need no replication. A leadership transfer or a split hands them to the new leader (lock_handover.go), and any other
-// election loses them. Correctness does not depend on them: it comes from the
-// validation at COMMIT. A transaction that does depend on its locks (FOR UPDATE) names them in ParticipantPart.Grant. Its
+// need no replication. A leadership transfer or a split hands them to the new leader (lock_handover.go), and after any other
+// election the transactions reclaim them (lock_reclaim.go). A transaction names its locks in ParticipantPart.Grant. Its
 // commit is then rejected with command.LocksLost if the locks were lost, even if that happens while the commit is
 // being proposed. After a split, it must first complete its grants with rowlocks.Verify.
 //

@@ -52,6 +52,7 @@ func testFormats(t *testing.T) {
 		"pin together": methodPinTogether, "undecided tables": methodUndecidedTables,
 		"follower read": methodFollowerRead, "report reads": methodReportReads, "installation": methodInstallation, "read changes": methodReadChanges,
 	})
+	g.Constants("partition methods of version 13", formattest.Names{"reclaim locks": methodReclaimLocks})
 	g.Constants("what a coordinator knows of a transaction", formattest.Names{
 		"nothing": coordinatorUnaware, "undecided": coordinatorDeciding, "session": coordinatorSessionOpen,
 	})
@@ -103,6 +104,12 @@ func testFormats(t *testing.T) {
 		IDs: []object.ID{object.NewID(1, []byte("k"))}, Spans: []command.Span{command.TableSpan(2)},
 	}}
 	check("hand over locks", appendLocks(nil, carried), carried, func() (any, error) { return fetchLocks(ctx, network, "b", 9, 5) })
+	check("reclaim locks", appendLocks(nil, carried), carried, func() (any, error) {
+		checkpoint := &rowlocks.Checkpoint{
+			Last: command.LockGrant{Term: 2, Number: 9}, Held: map[object.TransactionID]command.LockGrant{owner: {Term: 1, Number: 8}},
+		}
+		return fetchReclaimedLocks(ctx, network, "b", command.LockGrant{Term: 3, Number: 7}, encodeCheckpoint(checkpoint))
+	})
 	check("next", command.AppendChunk(nil, chunk), chunk, func() (any, error) { return c.Next(ctx, p, cursor) })
 	check("close", nil, nil, func() (any, error) { c.CloseCursor(p, cursor); return nil, nil })
 	check("renew cursors", nil, nil, func() (any, error) { return nil, c.renewCursorsAt(ctx, "b", []uint64{6, 7}) })

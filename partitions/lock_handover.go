@@ -50,7 +50,8 @@ func (g *raftGroupLocks) begin(term uint64) {
 	}
 }
 
-// predecessorLocks returns the locks of the leader before the given term. It returns nil after an ordinary election.
+// predecessorLocks returns the locks of the leader before the given term. If that leader cannot hand them over, the
+// transactions reclaim them.
 func (g *raftGroupLocks) predecessorLocks(term uint64) []*rowlocks.Request {
 	if parent := g.parent.Swap(nil); parent != nil && parent.term+1 == term {
 		// The transactions that took their first lock after the split have none on the child's rows.
@@ -60,15 +61,18 @@ func (g *raftGroupLocks) predecessorLocks(term uint64) []*rowlocks.Request {
 	if group == nil {
 		return nil
 	}
+	checkpoint, _ := group.LeaderNote() // an error of the store stops the node
+	g.inheritedCheckpoint.Store(len(checkpoint) > 0)
 	from := group.TransferredBy(term)
 	if from == "" {
-		return nil
+		return g.reclaimLocks(checkpoint, term)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), handoverTimeout+2*g.service.roundTrip())
 	defer cancel()
 	list, err := fetchLocks(ctx, g.service.network, from, group.ID(), term-1)
 	if err != nil {
-		g.service.cfg.Logger.Warn("could not get the row locks of the previous leader; their transactions will fail", "group", group.ID(), "peer", from, "error", err)
+		g.service.cfg.Logger.Warn("could not get the row locks of the previous leader", "group", group.ID(), "peer", from, "error", err)
+		return g.reclaimLocks(checkpoint, term)
 	}
 	return list
 }
@@ -80,8 +84,12 @@ func (g *raftGroupLocks) followLeadership(group *replication.RaftGroup) {
 	for {
 		select {
 		case role := <-roles:
-			if role.Leading {
-				g.begin(role.Term)
+			if !role.Leading {
+				continue
+			}
+			g.begin(role.Term)
+			if len(g.Holders()) > 0 { // their new grants must survive the next failure too
+				_ = g.awaitCheckpoint(g.service.closing) // the next request tries again
 			}
 		case <-group.Done():
 			return
@@ -135,7 +143,7 @@ func (g *raftGroupLocks) leads(term uint64) bool {
 func appendLocks(dst []byte, list []*rowlocks.Request) []byte {
 	for _, q := range list {
 		dst = appendTransaction(binary.AppendUvarint(dst, uint64(q.Partition)), q.Owner)
-		dst = binary.AppendUvarint(binary.AppendUvarint(dst, q.Grant.Term), q.Grant.Number)
+		dst = appendGrant(dst, q.Grant)
 		dst = wire.AppendBytes(dst, command.AppendRowLocks(nil, []command.RowLocks{{Mode: q.Mode, IDs: q.IDs, Spans: q.Spans}}))
 	}
 	return dst
@@ -143,7 +151,7 @@ func appendLocks(dst []byte, list []*rowlocks.Request) []byte {
 
 func decodeLocks(b []byte) (list []*rowlocks.Request, err error) {
 	for in := newWireDecoder(b); in.Len() > 0; {
-		q := &rowlocks.Request{Partition: in.partition(), Owner: in.transaction(), Grant: command.LockGrant{Term: in.Uvarint(), Number: in.Uvarint()}}
+		q := &rowlocks.Request{Partition: in.partition(), Owner: in.transaction(), Grant: in.grant()}
 		locks, err := command.DecodeRowLocks(in.Bytes())
 		if in.Err() != nil || err != nil || len(locks) != 1 || q.Owner.IsZero() {
 			return nil, errMalformed
@@ -155,7 +163,10 @@ func decodeLocks(b []byte) (list []*rowlocks.Request, err error) {
 }
 
 // checkLocksUsable must be called after q was granted. It fails if a successor may have copied the lock table before.
-func (r *replica) checkLocksUsable(q *rowlocks.Request) error {
+func (r *replica) checkLocksUsable(ctx context.Context, q *rowlocks.Request) error {
+	if err := r.locks.awaitCheckpoint(ctx); err != nil {
+		return err
+	}
 	if !r.locks.leads(q.Term()) {
 		return r.notLeader()
 	}

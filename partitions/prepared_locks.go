@@ -27,6 +27,10 @@ type raftGroupLocks struct {
 	localMoves atomic.Int64                // moves in flight that ignore row locks, because they stay in the Raft group
 	moveWaits  moveWaits
 
+	checkpointing       chan struct{} // semaphore of size one, held while a checkpoint is replicated
+	checkpointed        atomic.Uint64 // the value of Revocations in the last replicated checkpoint
+	inheritedCheckpoint atomic.Bool   // an earlier leader has left a checkpoint
+
 	mu       sync.Mutex
 	replicas []*replica // the Raft group's replicas on this node; guarded by mu
 }
@@ -120,10 +124,15 @@ func (r *replica) withDependentLocks(body command.Body) command.Body {
 	return &with
 }
 
-// releaseOrphanedLocks releases the locks of a transaction whose session appears to be gone. It keeps them and
+// releaseOrphanedLocks releases the locks of a transaction whose session has ended it. It keeps them and
 // returns false if the transaction may still commit.
 func (r *replica) releaseOrphanedLocks(owner object.TransactionID) bool {
 	return r.locks.Abandon(owner, func() bool { return r.locks.isUndecided(r.admission, owner) })
+}
+
+// revokeLocks is like releaseOrphanedLocks, for a transaction whose node is unreachable.
+func (r *replica) revokeLocks(owner object.TransactionID) bool {
+	return r.locks.Revoke(owner, func() bool { return r.locks.isUndecided(r.admission, owner) })
 }
 
 // isUndecided reports whether a commit that depends on the locks of owner is in flight or prepared.

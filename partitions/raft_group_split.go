@@ -33,6 +33,9 @@ func (s *Service) SplitRaftGroup(ctx context.Context, g *replication.RaftGroup, 
 	if !locks.awaitEarlierCommands(ctx, s.admissionOf(g.ID()), committing) {
 		return errSplitPostponed
 	}
+	if err := locks.awaitCheckpoint(ctx); err != nil { // copied locks must not be reclaimed
+		return err
+	}
 	s.locksOf(child).parent.Store(&parentLocks{&locks.Table, role.Term})
 	split := replication.Split{Child: child}
 	for _, p := range moving {

@@ -223,7 +223,11 @@ func (c *Client) handleOverdue(t *overdueTxn, asked time.Time, knows byte, silen
 		if silent && now.Sub(quiet) < t.r.cfg.RecoverAfter {
 			return
 		}
-		if t.r.releaseOrphanedLocks(t.info.ID) {
+		release := t.r.releaseOrphanedLocks
+		if silent {
+			release = t.r.revokeLocks
+		}
+		if release(t.info.ID) {
 			c.counters.sessionsEnded.Add(1)
 			c.cfg.Logger.Info("released locks of an orphaned session", "partition", t.r.id, "transaction", t.info.ID)
 		}

@@ -137,6 +137,9 @@ func (r *replica) execute(ctx context.Context, from object.NodeID, encoded []byt
 	}
 	committed := false
 	defer func() { r.releaseCommandLocks(pass, committed) }()
+	if err := r.locks.awaitCheckpoint(ctx); err != nil {
+		return nil, err
+	}
 	if leaving != nil && len(pass.IDs)+len(pass.Spans) < len(leaving.Objects)+len(leaving.Spans) {
 		body = excludeLockedObjects(*leaving, pass)
 		encoded = command.WithBody(encoded, body)

@@ -121,7 +121,7 @@ func (r *replica) acquireSessionLocks(ctx context.Context, l *command.LockReques
 	} else if len(answer.Skipped) > 0 && l.Wait == command.LockFails {
 		return &command.LockResponse{Err: pgerror.New(pgerror.LockNotAvailable, "could not obtain lock on row")}, nil
 	}
-	if err := r.checkLocksUsable(q); err != nil {
+	if err := r.checkLocksUsable(ctx, q); err != nil {
 		return nil, err
 	}
 	if len(l.IDs)+len(l.Spans) > 0 {

@@ -189,7 +189,7 @@ func (s *Service) locksOf(g object.RaftGroupID) *raftGroupLocks {
 	defer s.mu.Unlock()
 	t := s.rowLocks[g]
 	if t == nil {
-		t = &raftGroupLocks{Table: rowlocks.Table{Base: uint64(g) << 40}, service: s}
+		t = &raftGroupLocks{Table: rowlocks.Table{Base: uint64(g) << rowlocks.BaseShift}, service: s, checkpointing: make(chan struct{}, 1)}
 		s.rowLocks[g] = t
 	}
 	return t

@@ -27,8 +27,9 @@ const yieldingDeadlockDelay = 5 * time.Millisecond
 // lockOwnerRegistry tracks the open transactions of this node's sessions, and the partitions in which each may hold
 // row locks.
 type lockOwnerRegistry struct {
-	mu     sync.Mutex // guards the fields below
-	locked map[uint64]map[object.PartitionID]struct{}
+	mu         sync.Mutex // guards the fields below
+	locked     map[uint64]map[object.PartitionID]struct{}
+	reclaimers map[uint64]rowlocks.Reclaimer
 }
 
 func (c *Client) nextTransaction() object.TransactionID {
@@ -63,6 +64,7 @@ func (c *Client) Unlock(owner object.TransactionID) {
 	locked := c.lockOwners.take(owner)
 	c.lockOwners.mu.Lock()
 	delete(c.lockOwners.locked, owner.Sequence)
+	delete(c.lockOwners.reclaimers, owner.Sequence)
 	c.lockOwners.mu.Unlock()
 	for p := range locked {
 		if c.service == nil || c.service.unlock(p, owner, nil) != nil {

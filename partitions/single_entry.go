@@ -335,6 +335,9 @@ func (s *Service) executeSingleEntry(ctx context.Context, from object.NodeID, as
 	}
 	committed := false
 	defer func() { replicas[0].releaseCommandLocks(pass, committed) }()
+	if err := replicas[0].locks.awaitCheckpoint(ctx); err != nil {
+		return nil, err
+	}
 	for i, c := range commands {
 		if with := withCurrentGrant(c.body, pass); with != nil {
 			commands = slices.Clone(commands) // a local client may send the slice again

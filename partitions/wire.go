@@ -68,3 +68,11 @@ func appendTransaction(dst []byte, t object.TransactionID) []byte {
 	dst = binary.AppendUvarint(dst, t.Incarnation)
 	return binary.AppendUvarint(dst, t.Sequence)
 }
+
+func appendGrant(dst []byte, g command.LockGrant) []byte {
+	return binary.AppendUvarint(binary.AppendUvarint(dst, g.Term), g.Number)
+}
+
+func (p *wireDecoder) grant() command.LockGrant {
+	return command.LockGrant{Term: p.Uvarint(), Number: p.Uvarint()}
+}

@@ -99,7 +99,7 @@ func TableRangeID(table object.TableID, mode RowLockMode) object.ID {
 }
 
 // LockRequest asks a partition's leader for row locks. The leader keeps them in memory until the transaction Owner
-// ends. Correctness does not rest on these locks alone, but on the validation at COMMIT.
+// ends. The commit fails if they were lost (see LockGrant).
 type LockRequest struct {
 	Owner object.TransactionID
 	Mode  RowLockMode

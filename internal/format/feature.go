@@ -12,6 +12,9 @@ var (
 	ColocatedKeys  = Feature{12} // catalog.ForeignKey.Colocated
 )
 
+// LockReclaim lets transactions reclaim their row locks from a new leader. It adds the leader's note to the Raft log.
+var LockReclaim = Feature{13}
+
 // AllOf returns the Feature that stands for everything in a version that is known only at run time, such as a backup's.
 func AllOf(version int) Feature { return Feature{version} }
 

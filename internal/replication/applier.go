@@ -220,6 +220,8 @@ func (a *applier) applyEntry(l *raft.Log) (out []any, err error) {
 		return out, nil
 	case kind == entrySplit:
 		return a.applySplit(l)
+	case kind == entryLeaderNote:
+		return a.applyLeaderNote(l)
 	}
 	return a.execute(l)
 }

@@ -29,6 +29,8 @@ const (
 	// entryStamped is followed by the leader's timestamp (8 bytes), and then by an entryCommands or entryCompressed entry. If
 	// nothing follows, the entry only advances the clock.
 	entryStamped byte = 6
+	// entryLeaderNote is followed by the proposer's term (8 bytes) and the note.
+	entryLeaderNote byte = 7
 )
 
 const stampBytes = 1 + 8

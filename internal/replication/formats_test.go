@@ -33,6 +33,8 @@ func TestFormatOfTheLog(t *testing.T) {
 	g.Bytes("entry that advances the clock", encodeEntry([]*proposal{{kind: entryStamped}}, 0x0108))
 	g.Bytes("key of the term history", keyTerms)
 	g.Bytes("key of the received index", keyReceived)
+	g.Bytes("key of the leader's note", keyLeaderNote)
+	g.Constants("log entry kinds of version 13", formattest.Names{"leader note": entryLeaderNote})
 	g.Bytes("key of the splits", keySplits)
 	g.Bytes("key of a child's origin", keyOrigin)
 	g.Bytes("member id", []byte(NewMemberID("node", 2, "DIRECTORY", 7)))
@@ -165,6 +167,7 @@ func TestFormatOfRaftMessages(t *testing.T) {
 func TestFormatOfStateTransfer(t *testing.T) {
 	g := formattest.Open(t, "raft-state")
 	g.Constants("frames of a state transfer", formattest.Names{"state": frameState, "keys": frameKeys, "end": frameEnd, "rejected": frameRejected})
+	g.Constants("frames of a state transfer of version 13", formattest.Names{"leader note": frameLeaderNote})
 	store, err := storage.Open("state", storage.Options{FS: storage.NewMemFS()})
 	if err != nil {
 		t.Fatal(err)

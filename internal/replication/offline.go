@@ -132,6 +132,7 @@ func (r OfflineReplica) Restart(at Entry, voter MemberID, others []MemberID) err
 	defer b.Close()
 	b.SetMeta(keyApplied, appendU64(nil, at.Index, at.Term))
 	b.DeleteMeta(keyTerms)
+	b.DeleteMeta(keyLeaderNote)
 	b.DeleteMeta(keyReceived)
 	if err := b.Commit(storage.Sync); err != nil {
 		return err

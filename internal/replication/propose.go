@@ -204,7 +204,7 @@ func (g *RaftGroup) EnqueueSingleEntry(commands []AddressedCommand, cost time.Du
 	return g.enqueue(p)
 }
 
-// propose replicates a command, a checksum request or a split, and returns the result.
+// propose replicates a command, or an entry of another kind, and returns the result.
 func (g *RaftGroup) propose(ctx context.Context, c AddressedCommand, kind byte) (any, error) {
 	p, err := g.enqueueOne(c, time.Duration(len(c.Command))*byteCost, kind)
 	if err != nil {
@@ -372,7 +372,7 @@ func encodeEntry(batch []*proposal, now hlc.Timestamp) []byte {
 	switch kind := batch[0].kind; kind {
 	case entryChecksum, entryBackgroundChecksum:
 		return appendChecksumEntry(nil, kind, batch[0].commands[0].To)
-	case entrySplit:
+	case entrySplit, entryLeaderNote:
 		return append([]byte{kind}, batch[0].commands[0].Command...)
 	case entryStamped:
 		return appendStamp(nil, now)

@@ -26,14 +26,16 @@ import (
 //
 //   - frameState, which comes first: the applied index, the applied term, and the term history and the list of splits,
 //     each with a length prefix. The last timestamp follows, unless it is 0.
+//   - frameLeaderNote, if there is a note (see SetLeaderNote).
 //   - frameKeys: pairs of a key and a value, each with a 4-byte length prefix.
 //   - frameEnd, which ends a successful transfer: the number of keys.
 //   - frameRejected, which ends a failed transfer: an error message.
 const (
-	frameState    byte = 1
-	frameKeys     byte = 2
-	frameEnd      byte = 3
-	frameRejected byte = 4
+	frameState      byte = 1
+	frameKeys       byte = 2
+	frameEnd        byte = 3
+	frameRejected   byte = 4
+	frameLeaderNote byte = 5
 
 	frameHead      = 4 + 4 + 1
 	frameKeysBytes = 256 << 10 // a frameKeys frame is sent when it reaches this size
@@ -101,6 +103,8 @@ func receiveState(conn net.Conn, atLeast uint64, into *storage.Replacement) (ind
 			into.SetMeta(keyTerms, terms)
 			into.SetMeta(keySplits, splits)
 			into.SetMeta(keyReceived, appendU64(nil, index))
+		case kind == frameLeaderNote:
+			into.SetMeta(keyLeaderNote, slices.Clone(body))
 		case kind == frameKeys:
 			m := newMessageReader(body)
 			for m.Len() > 0 {
@@ -249,6 +253,13 @@ func sendSnapshot(w *streamWriter, snap *storage.Snapshot) error {
 		head = appendU64(head, uint64(clock))
 	}
 	if err := w.write(frameState, head); err != nil {
+		return err
+	}
+	note, found, err := snap.Meta(keyLeaderNote)
+	if err == nil && found {
+		err = w.write(frameLeaderNote, note)
+	}
+	if err != nil {
 		return err
 	}
 	keys := uint64(0)

@@ -33,7 +33,7 @@ func (t *Table) EndCommit(r *Request) {
 	r.commitOf.commits--
 }
 
-// Abandon releases the locks of a transaction whose session appears to be gone. If the transaction may still commit,
+// Abandon releases the locks of a transaction whose session has ended it. If the transaction may still commit,
 // Abandon keeps the locks and returns false.
 //
 // Between BeginCommit and EndCommit, the locks are always kept. After EndCommit, or if Inherit restored the locks,
@@ -45,6 +45,19 @@ func (t *Table) Abandon(id object.TransactionID, undecided func() bool) bool {
 	if o.isCommitting(undecided) {
 		return false
 	}
+	t.release(o)
+	return true
+}
+
+// Revoke is like Abandon, for a transaction that may still be open because its node is unreachable.
+func (t *Table) Revoke(id object.TransactionID, undecided func() bool) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	o := t.owners[id]
+	if o.isCommitting(undecided) {
+		return false
+	}
+	t.revocations.Add(1)
 	t.release(o)
 	return true
 }

@@ -29,7 +29,7 @@
 //
 // # Lost locks
 //
-// A transaction that depends on a lock commits only if it has held the lock without interruption, wherever the row has
+// A transaction commits only if it has held each lock without interruption, wherever the row has
 // gone. The transaction does not know where its rows are, so these rules track lock tables instead:
 //
 //  1. A locked row changes its partition only within a Raft group, and thus within one table.
@@ -37,4 +37,14 @@
 //  3. A split copies the table, and both copies record how to reach the other (BeginSplit).
 //  4. A commit presents its grant to every copy (Verify). A table rejects a grant that predates a copy (BeginCommit), and
 //     is not copied while a commit that it has accepted with such a grant is undecided.
+//
+// # Reclaiming
+//
+// If a leader fails, the transactions give their own records of their locks to its successor before that grants any, as in the
+// grace period of NFS (RFC 7530, section 9.6). Two more rules keep a transaction from reclaiming a lock that was interrupted:
+//
+//  1. After a revocation or a change of term, the leader replicates a Checkpoint before any request that it grants takes effect.
+//     The successor admits only the grants of the last checkpoint.
+//  2. Reclaimed locks get a new grant. A late response of the old leader names a lock that was not reclaimed, and its old grant
+//     reveals that.
 package rowlocks

@@ -94,6 +94,7 @@ func (t *Table) Seize(r *Request) {
 		})
 	}
 	for o, ids := range lost {
+		t.revocations.Add(1)
 		t.tickets++
 		o.number, o.carried = t.tickets, command.LockGrant{}
 		if !o.lockDependent {

@@ -27,6 +27,7 @@ func (t *Table) BeginSplit(sides []object.PartitionID) (committing []object.Tran
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.splitSides = sides
+	t.revocations.Add(1)
 	for id, o := range t.owners {
 		if o.holds() {
 			o.addCopies(sides...)

@@ -27,6 +27,7 @@ type Table struct {
 	tickets         uint64
 	term            uint64
 	atomicTerm      atomic.Uint64 // copy of term that Begin can read without mu
+	revocations     atomic.Uint64 // changes only under mu
 	freeObjectLocks []*objectLock // free list
 	freeTableLocks  []*tableLocks // free list
 
@@ -156,6 +157,7 @@ func (t *Table) Begin(term uint64, inherited func() []*Request) {
 	}
 	defer t.atomicTerm.Store(term)
 	t.term = term
+	t.revocations.Add(1)
 	for _, r := range t.waiting {
 		r.end(isOver)
 	}
@@ -526,6 +528,11 @@ func (t *Table) grantOf(o *lockOwner) command.LockGrant {
 	if o == nil || !o.holds() {
 		return command.LockGrant{}
 	}
+	return t.nextGrantOf(o)
+}
+
+// nextGrantOf returns the grant that would come with the next lock of o.
+func (t *Table) nextGrantOf(o *lockOwner) command.LockGrant {
 	g := cmp.Or(o.carried, command.LockGrant{Term: t.term, Number: t.Base + o.number})
 	if n := uint64(len(o.copiedTo)); n > 0 {
 		g.Number = g.Number&^copyCountMask | copiedBit | n<<copyCountShift&copyCountMask

@@ -55,6 +55,8 @@ const (
 	// UnnoticedLockLoss verifies a transaction's row locks only in the partitions that granted them, although a split has
 	// copied them to another Raft group.
 	UnnoticedLockLoss Bug = "unnoticed-lock-loss"
+	// LostWriteLock lets a transaction commit although the locks of its writes vanished with their leader.
+	LostWriteLock Bug = "lost-write-lock"
 	// PhantomReplica makes a leader record that replicas were added to its Raft group, although it is the only voter.
 	PhantomReplica Bug = "phantom-replica"
 	// BlockedStart makes a starting node wait for committing schema changes before it serves its partitions, which hold
