@@ -11,7 +11,6 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/testhooks/bubble"
-	"github.com/ssmr/ssmr/internal/testhooks/poll"
 )
 
 // TestSchemaChangeWaitsForForeignKeys checks that a transaction that locked rows of a table through a foreign key
@@ -176,8 +175,8 @@ func testRefreshInTransactionDoesNotWaitForCommit(t *testing.T) {
 	x.do(t, "ROLLBACK")
 }
 
-// TestCommitThatLostLocksDoesNotBlockSchemaChanges changes the schema in a transaction whose row lock the commit of another
-// schema change is waiting for.
+// TestCommitThatLostLocksDoesNotBlockSchemaChanges changes the schema in a transaction that has taken the lost row lock of
+// another schema change.
 func TestCommitThatLostLocksDoesNotBlockSchemaChanges(t *testing.T) {
 	bubble.Test(t, testCommitThatLostLocksDoesNotBlockSchemaChanges)
 }
@@ -188,14 +187,11 @@ func testCommitThatLostLocksDoesNotBlockSchemaChanges(t *testing.T) {
 	changer.do(t, "CREATE TABLE made (id int); UPDATE job SET n = 1 WHERE id = 1")
 	j.world.LoseLocks(j.world.Held()[0].Transaction)
 	x.do(t, "SELECT FROM job WHERE id = 1 FOR UPDATE")
-	committed := make(chan error, 1)
-	go func() { committed <- changer.query(t.Context(), "COMMIT") }()
-	poll.Until(t, "the commit waits for the row lock", j.world.HasWaiter)
+	if err := changer.query(t.Context(), "COMMIT"); sqlState(err) != pgerror.SerializationFailure {
+		t.Errorf("COMMIT returns %v, want 40001", err)
+	}
 	x.do(t, "SET statement_timeout = '30s'")
 	x.do(t, "ALTER TABLE queue ADD more int; COMMIT")
-	if err := <-committed; err != nil {
-		t.Errorf("the first schema change does not commit: %v", err)
-	}
 }
 
 // TestPreparedSchemaChangeDoesNotWaitForLostLocks loses the row lock after the catalog was prepared. The row's new holder may

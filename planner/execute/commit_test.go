@@ -26,7 +26,7 @@ func testParentWithLostLock(t *testing.T) {
 			b.w.LoseLocks(tx.ID())
 			b.must(nil, "INSERT INTO child VALUES (1, 1)")
 			if goesOn { // take another lock in the same partition
-				b.must(tx, "UPDATE a SET n = 0 WHERE id = 4")
+				b.fails(tx, "UPDATE a SET n = 0 WHERE id = 4", pgerror.SerializationFailure)
 			}
 			if err := tx.Commit(context.Background()); code(err) != pgerror.SerializationFailure {
 				t.Errorf("%q, %v: COMMIT leaves an orphan: %v", key, goesOn, err)

@@ -243,7 +243,7 @@ func TestRollbackToSavepointReleasesLocks(t *testing.T) {
 }
 
 // TestLostLocksFailTheTransaction drops a transaction's locks, as happens when its node is unresponsive. The
-// transaction must fail if it used FOR UPDATE. A transaction that only wrote rows can commit without its locks.
+// transaction must fail, whether it used FOR UPDATE or only wrote rows.
 func TestLostLocksFailTheTransaction(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
 		lose := func() {
@@ -268,7 +268,7 @@ func TestLostLocksFailTheTransaction(t *testing.T) {
 		tx = b.x.Begin(txn.Options{})
 		b.must(tx, "UPDATE a SET n = 1 WHERE id = 3")
 		lose()
-		b.commit(tx)
+		b.commitFails(tx, pgerror.SerializationFailure)
 	})
 }
 

@@ -444,19 +444,19 @@ func testScanSnapshotMustMatchEarlierReads(t *testing.T) {
 	}
 }
 
-// TestRowIsRevalidatedAfterLostLock checks that a row is validated again after its lock was lost, even if the transaction
-// has since acquired other locks in the same partition.
-func TestRowIsRevalidatedAfterLostLock(t *testing.T) {
-	bubble.Test(t, testRowIsRevalidatedAfterLostLock)
+// TestNewLockDoesNotHideLostLock checks that a transaction cannot continue after a lost lock, although it can acquire other
+// locks in the same partition.
+func TestNewLockDoesNotHideLostLock(t *testing.T) {
+	bubble.Test(t, testNewLockDoesNotHideLostLock)
 }
 
-func testRowIsRevalidatedAfterLostLock(t *testing.T) {
+func testNewLockDoesNotHideLostLock(t *testing.T) {
 	b := newBank(t, "chosen") // row n is in partition n % 3 + 1
 	tx := b.x.Begin(txn.Options{})
 	defer tx.Rollback()
 	b.must(tx, "UPDATE a SET n = n WHERE id = 3 RETURNING n")
 	b.w.LoseLocks(tx.ID())
-	b.must(tx, "UPDATE a SET n = n WHERE id = 6")
+	b.fails(tx, "UPDATE a SET n = n WHERE id = 6", pgerror.SerializationFailure)
 	b.run("UPDATE a SET n = 1 WHERE id IN (3, 4)")
 	b.fails(tx, "UPDATE a SET n = n WHERE id = 4 RETURNING n", pgerror.SerializationFailure)
 }

@@ -102,6 +102,7 @@ var sections = []struct {
 		{"ssmr_lock_waits_total", counter, "", "Requests that waited for a row lock in a partition that this node leads.", fromCounter("commands_queued")},
 		{"ssmr_table_lock_waits_total", counter, "", "Requests of this node's sessions that waited for a lock on a table or a sequence.", fromCounter("table_lock_waits")},
 		{"ssmr_transaction_lost_locks_total", counter, "", "Transactions that failed because they had lost their locks, as in a failover.", fromCounter("transactions_locks_lost")},
+		{"ssmr_transaction_lock_reclaims_total", counter, "", "Times that an open transaction gave its locks to a new leader after a failover.", fromCounter("transactions_locks_reclaimed")},
 		{"ssmr_concurrency_errors_total", counter, "condition", "Statements that failed with serialization_failure (40001), deadlock_detected (40P01) or lock_not_available (55P03). Conflicts that a restart or a replay resolved are not included.",
 			serving(func(s *Serving, out series) {
 				for condition, n := range s.Workload.ConcurrencyErrors {

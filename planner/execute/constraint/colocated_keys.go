@@ -78,9 +78,6 @@ func watchedReference(t *catalog.Table, k *catalog.ForeignKey, c RowChange) scan
 }
 
 func (ce *Enforcer) noteSeparation(ctx context.Context, r catalog.ReferencingKey, key scans.ForeignKeyValue) error {
-	if key.FromParent { // the lock on the old row keeps new children out of its placement group
-		ce.Tx.Locks.RelyForForeignKey()
-	}
 	c, err := SeparationOf(ctx, r.Table, key)
 	if err == nil {
 		ce.Tx.NoteSeparation(r, c, ce.writer.DeferredChecker)

@@ -82,9 +82,6 @@ func (ce *Enforcer) lockParents(ctx context.Context, t *catalog.Table, k *catalo
 			wanted = append(wanted, ids[i])
 		}
 	}
-	if len(wanted) > 0 {
-		ce.Tx.Locks.RelyForForeignKey()
-	}
 	existing, err := ce.scanner.LockParentObjects(ctx, p, wanted)
 	if err != nil {
 		return nil, err

@@ -155,7 +155,6 @@ type Action struct {
 
 // planSearch returns the scan that finds the child rows of a batch of keys. It locks their table in the given mode.
 func (ce *Enforcer) planSearch(ctx context.Context, b keyBatch, mode lockmode.Mode) (*plan.Scan, error) {
-	ce.Tx.Locks.RelyForForeignKey()
 	if err := ce.Tx.UseRelatedTable(ctx, b.Table, mode); err != nil {
 		return nil, err
 	}

@@ -285,9 +285,6 @@ func (ce *Enforcer) ParentGroups(ctx context.Context, t *catalog.Table, n int, k
 		if ce.Purpose == stmt.TableRewrite && tx.OwnedTable(p.Table.ID) != nil {
 			return sub.ReadHeldParents(ctx, p, wanted)
 		}
-		if len(wanted) > 0 {
-			tx.Locks.RelyForForeignKey()
-		}
 		since := tx.Locks.Count()
 		if parents, err = sub.LockParentObjects(ctx, p, wanted); err == nil {
 			err = ce.unlockMissingParents(ctx, since, wanted, parents)

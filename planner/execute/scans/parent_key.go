@@ -140,7 +140,6 @@ func (sc *Scanner) lockStoredParents(ctx context.Context, p *ParentKeyResolver, 
 	mark := reads.Mark()
 	parents, err := sc.lockLatestParents(ctx, p, ids)
 	if err == nil && sc.Tx.ValidatesReads() && reads.Bytes() > sc.svc.deps.Txns.BatchBytes() { // reads cannot spill, and the locks protect the keys
-		sc.Tx.Locks.RelyForForeignKey()
 		reads.ForgetObjects(mark, func(id object.ID) bool { return !reads.Existed(id) })
 	}
 	return parents, err

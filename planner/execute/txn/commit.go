@@ -84,7 +84,7 @@ func (t *Transaction) commitWithLockTimeout(ctx context.Context, commit func(con
 }
 
 func (t *Transaction) commit(ctx context.Context) error {
-	if t.Locks.foreignKeyRelies && t.Locks.lost {
+	if t.Locks.lost {
 		return t.FailWithLostLocks()
 	}
 	t.Locks.awaitUnlocked()

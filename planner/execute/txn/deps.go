@@ -6,6 +6,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/coordination/rowlocks"
 	"github.com/ssmr/ssmr/internal/hlc"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/observe/workload"
@@ -88,6 +89,8 @@ type Partitions interface {
 	NewTransaction() object.TransactionID
 	// NewRestartableTransaction is like NewTransaction, for the preferred victim of a deadlock.
 	NewRestartableTransaction() object.TransactionID
+	// SetReclaimer lets a transaction keep its locks if a leader fails. r is not called after Unlock has returned.
+	SetReclaimer(owner object.TransactionID, r rowlocks.Reclaimer)
 	// Lock locks objects or key ranges for a transaction. It waits for them until ctx ends.
 	Lock(ctx context.Context, p object.PartitionID, l *command.LockRequest) (*command.LockResponse, error)
 	// UnlockObjects releases some locks of a running transaction. It waits until they are released, or at least

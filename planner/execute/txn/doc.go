@@ -33,7 +33,7 @@
 // A write locks its objects in the call that evaluates it (StateView.Lock): it waits for the current holder and then
 // sees the latest row. The locks last until the transaction ends or rolls back to an earlier savepoint. Rows found
 // by a range search are locked and then read again. FOR UPDATE and the other locking clauses lock the rows that
-// they return (see package scans). If these locks are lost, because the leader changed or this
+// they return (see package scans). A new leader gets the locks from RowLocks.Reclaim. If any are lost, because this
 // node was unreachable, the transaction fails with 40001.
 //
 // DDL in a transaction is buffered in a CatalogTxn, which commits atomically with the writes. The transaction

@@ -82,22 +82,27 @@ func (l *RowLocks) export(state *delegation.TxnState) {
 		}
 		state.Locks = append(state.Locks, delegation.Lock{ID: lock.id, Mode: held.mode, Partition: held.in})
 	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	for p, grant := range l.grants {
 		state.Grants = append(state.Grants, delegation.Grant{Partition: p, Grant: grant})
 	}
-	state.ClientRelies, state.ForeignKeyRelies, state.LocksLost = l.clientRelies, l.foreignKeyRelies, l.lost
+	state.ClientRelies, state.LocksLost = l.clientRelies, l.lost
+	state.ForeignKeyRelies = true // makes a node of release 0.1.0 present the grants at commit
 }
 
 func (l *RowLocks) adopt(state *delegation.TxnState) {
 	for _, lock := range state.Locks {
 		l.note(lock.ID, lock.Mode, lock.Partition)
 	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	// The state lacks the grants of the entries that were reserved while the statement ran.
 	maps.DeleteFunc(l.grants, func(p object.PartitionID, _ command.LockGrant) bool { return !l.hasIn(p) })
 	for _, g := range state.Grants {
 		l.grants[g.Partition] = g.Grant
 	}
-	l.clientRelies, l.foreignKeyRelies, l.lost = state.ClientRelies, state.ForeignKeyRelies, l.lost || state.LocksLost
+	l.clientRelies, l.lost = state.ClientRelies, l.lost || state.LocksLost
 }
 
 // AnyPending reports whether some constraint has pending checks.

@@ -41,6 +41,8 @@ func (l *RowLocks) markInserted(id object.ID) {
 	if u := &l.tx.upserts; u.keepsLocks && u.has(id.Table()) {
 		return
 	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	if held, ok := l.objects[id]; ok {
 		held.inserted = true
 		l.objects[id] = held
@@ -49,6 +51,8 @@ func (l *RowLocks) markInserted(id object.ID) {
 
 // unmarkInserted makes Escalate treat the locks of inserted objects like any others.
 func (l *RowLocks) unmarkInserted() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	for id, held := range l.objects {
 		held.inserted = false
 		l.objects[id] = held

@@ -32,6 +32,7 @@ type Manager struct {
 	announced  atomic.Uint64 // a catalog version that all reachable nodes have
 
 	locksLost        atomic.Int64 // transactions that failed because they lost their locks
+	locksReclaimed   atomic.Int64 // times that a transaction gave its locks to a new leader
 	spills           atomic.Int64 // evictions from read/write sets
 	bulkCommits      atomic.Int64 // transactions that have committed spilled writes
 	lockEscalations  atomic.Int64 // calls of RowLocks.Escalate that found too many locks
@@ -48,6 +49,7 @@ func NewManager(cfg Config, router *routing.Router, deps Dependencies) *Manager 
 func (mgr *Manager) Counters() []status.Counter {
 	return []status.Counter{
 		{Name: "transactions_locks_lost", Value: mgr.locksLost.Load()},
+		{Name: "transactions_locks_reclaimed", Value: mgr.locksReclaimed.Load()},
 		{Name: "transaction_spills", Value: mgr.spills.Load()},
 		{Name: "bulk_commits", Value: mgr.bulkCommits.Load()},
 		{Name: "lock_escalations", Value: mgr.lockEscalations.Load()},

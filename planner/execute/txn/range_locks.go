@@ -42,7 +42,26 @@ func (l *RowLocks) lockRangesIn(ctx context.Context, p object.PartitionID, spans
 	if err != nil {
 		return err
 	}
+	l.noteSpans(spans, mode, p)
 	return l.recordGrant(p, answer.Grant)
+}
+
+func (l *RowLocks) noteSpans(spans []command.Span, mode command.RowLockMode, in object.PartitionID) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.spans == nil {
+		l.spans = make(map[heldSpan]struct{})
+	}
+	for _, s := range spans {
+		l.spans[heldSpan{s, mode, in}] = struct{}{}
+	}
+}
+
+func (l *RowLocks) forgetTableRange(r tableRange) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.countIn[r.in]--
+	delete(l.spans, heldSpan{command.TableSpan(r.table), r.mode, r.in})
 }
 
 // checkLeaders fails if a partition of the tables has no leader that can grant locks. It does not wait for any lock.
@@ -127,7 +146,7 @@ func (tl *TableLocks) unlockRows(epoch int, stays func(object.TableID) bool) {
 	for r, taken := range tl.ranges {
 		if taken >= epoch && !stays(r.table.Original()) {
 			byPartition[r.in] = append(byPartition[r.in], command.TableRangeID(r.table, r.mode))
-			tl.tx.Locks.countIn[r.in]--
+			tl.tx.Locks.forgetTableRange(r)
 			delete(tl.ranges, r)
 		}
 	}

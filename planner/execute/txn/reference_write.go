@@ -224,7 +224,7 @@ func CopiesIn(p object.PartitionID, ids []object.ID) (copies []object.ID) {
 // All checks use the same partition. A delete locks the copies one partition after another, so it would deadlock with a
 // transaction that has locked a row in one partition and then needs it in another.
 func (r *ReferenceWrites) CheckedIn(choose func() object.PartitionID) object.PartitionID {
-	if _, holdsLocks := r.tx.Locks.grants[r.checkedIn]; !holdsLocks {
+	if _, holdsLocks := r.tx.Locks.grantIn(r.checkedIn); !holdsLocks {
 		r.checkedIn = choose()
 	}
 	return r.checkedIn

@@ -5,6 +5,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -12,6 +13,7 @@ import (
 	"github.com/ssmr/ssmr/internal/coordination/rowlocks"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/planted"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -26,6 +28,9 @@ const (
 // RowLocks tracks the locks that a transaction holds. The locks themselves are in the memory of the partition
 // leaders.
 type RowLocks struct {
+	// mu excludes Reclaim. It is held to use grants, and to change objects, alsoIn and spans.
+	mu sync.Mutex
+
 	tx         *Transaction
 	timeout    time.Duration        // lock_timeout of the latest statement
 	owner      object.TransactionID // zero until the transaction first needs an id
@@ -46,14 +51,11 @@ type RowLocks struct {
 	kept map[object.ID]bool
 	// ranges holds the partitions in which key ranges are locked. Range locks are held until the transaction ends.
 	ranges map[object.PartitionID]bool
+	spans  map[heldSpan]struct{} // all locked key ranges, including those of table locks
 	// grants identifies the transaction's locks in each partition. clientRelies is true if the client requested
-	// locks (FOR UPDATE), and must therefore get an error if they are lost.
+	// locks (FOR UPDATE), which matter even if the transaction writes nothing.
 	grants       map[object.PartitionID]command.LockGrant
 	clientRelies bool
-	// foreignKeyRelies is true if a foreign key depends on the locks, so that COMMIT must fail if they were lost.
-	// For example, the lock on a deleted parent row is all that keeps a READ COMMITTED transaction from finding the row
-	// and committing a child later. That holds at any isolation level of the delete, whose validation misses such a child.
-	foreignKeyRelies bool
 	// lost is true if some of the locks in objects may have been lost.
 	lost bool
 	// unlocking is closed when a background unlock, left behind by a canceled statement, has finished. It is nil if
@@ -65,6 +67,12 @@ type heldLock struct {
 	mode     command.RowLockMode
 	inserted bool // see markInserted
 	in       object.PartitionID
+}
+
+type heldSpan struct {
+	span command.Span
+	mode command.RowLockMode
+	in   object.PartitionID
 }
 
 type orderedLock struct {
@@ -89,7 +97,7 @@ func (l *RowLocks) unlockAll() {
 		l.tx.mgr.deps.Partitions.Unlock(l.owner)
 		l.tx.Tables.unlockAll()
 		*l = RowLocks{tx: l.tx, timeout: l.timeout, savepoints: make([]int, len(l.savepoints)),
-			clientRelies: l.clientRelies, foreignKeyRelies: l.foreignKeyRelies, lost: true}
+			clientRelies: l.clientRelies, lost: true}
 	}
 }
 
@@ -153,6 +161,8 @@ func (l *RowLocks) addByPartition(id object.ID, byPartition map[object.Partition
 
 // forget removes the record of an object's lock, except from l.order.
 func (l *RowLocks) forget(id object.ID) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	if held, ok := l.objects[id]; ok {
 		l.countIn[held.in]--
 	}
@@ -173,7 +183,7 @@ func (l *RowLocks) unlockIn(ctx context.Context, byPartition map[object.Partitio
 	owner, count := l.ownerID(), 0
 	for p, ids := range byPartition {
 		count += len(ids)
-		l.dropGrant(l.grants[p])
+		l.dropGrant(p)
 	}
 	unlock := func() {
 		for p, ids := range byPartition {
@@ -199,11 +209,14 @@ func (l *RowLocks) unlockIn(ctx context.Context, byPartition map[object.Partitio
 	}
 }
 
-// dropGrant removes the given grant from l.grants for each partition in which the transaction no longer holds locks.
+// dropGrant removes the grant of a partition from l.grants for each partition in which the transaction no longer holds locks.
 // The next lock in such a partition may come with a different grant, which would otherwise look like a loss of
 // locks. Several partitions can have the same grant, because an object that has moved may have been locked in each
 // of them.
-func (l *RowLocks) dropGrant(grant command.LockGrant) {
+func (l *RowLocks) dropGrant(of object.PartitionID) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	grant := l.grants[of]
 	maps.DeleteFunc(l.grants, func(p object.PartitionID, g command.LockGrant) bool {
 		return rowlocks.SameGrant(g, grant) && !l.hasIn(p)
 	})
@@ -213,6 +226,8 @@ func (l *RowLocks) hasIn(p object.PartitionID) bool { return l.ranges[p] || l.co
 
 // note records an acquired lock.
 func (l *RowLocks) note(id object.ID, mode command.RowLockMode, in object.PartitionID) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	held, known := l.objects[id]
 	switch i := slices.Index(l.alsoIn[id], in); {
 	case !known:
@@ -254,6 +269,7 @@ func (l *RowLocks) ownerID() object.TransactionID {
 		} else {
 			l.setOwner(l.tx.mgr.deps.Partitions.NewTransaction())
 		}
+		l.tx.mgr.deps.Partitions.SetReclaimer(l.owner, l)
 	}
 	return l.owner
 }
@@ -283,6 +299,8 @@ func (l *RowLocks) fullyLockedPartitions(validGrant command.LockGrant) (parts []
 	if validGrant == (command.LockGrant{}) || l.lost || rowlocks.IsCopied(validGrant) {
 		return nil
 	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	for p, grant := range l.grants {
 		if grant == validGrant && l.tx.readWriteSet.AllReadsLocked(p, func(id object.ID) bool { return l.has(id, command.ForShare) }) {
 			parts = append(parts, p)
@@ -294,20 +312,22 @@ func (l *RowLocks) fullyLockedPartitions(validGrant command.LockGrant) (parts []
 // recordGrant records a partition's lock grant. A grant that differs from the previous one means that the earlier
 // locks were lost.
 func (l *RowLocks) recordGrant(p object.PartitionID, grant command.LockGrant) error {
+	l.mu.Lock()
 	before := l.grants[p]
 	l.grants[p] = grant
+	l.mu.Unlock()
 	if before == (command.LockGrant{}) || rowlocks.SameGrant(before, grant) {
 		return nil
 	}
-	if l.lost = true; l.clientRelies {
-		return l.tx.FailWithLostLocks()
+	if planted.Is(planted.LostWriteLock) && !l.clientRelies {
+		return nil
 	}
-	return nil
+	l.lost = true
+	return l.tx.FailWithLostLocks()
 }
 
-// RelyOn records that the transaction must fail if the given lock is lost. It normally ignores a lock that the
-// client did not request (plan.Lock.Implied), because COMMIT validates the written row anyway. Under READ COMMITTED,
-// losing such a lock fails the transaction too.
+// RelyOn records that the transaction must not be replayed, and must verify its locks even if it writes nothing. A serializable
+// transaction ignores a lock that the client did not request (plan.Lock.Implied), because it validates the row anyway.
 func (l *RowLocks) RelyOn(lock *plan.Lock) {
 	l.clientRelies = l.clientRelies || !lock.Implied || l.tx.BelowSerializable()
 }
@@ -316,10 +336,13 @@ func (l *RowLocks) RelyOn(lock *plan.Lock) {
 // database, so the client must get an error if they are lost, even briefly.
 func (t *Transaction) ReliesOnLocks() bool { return t.Locks.clientRelies }
 
-// attachGrants adds the lock grants that the client or a foreign key relies on to the parts of a commit. It
+// LostLocks reports whether the transaction has failed because a leader no longer had its locks.
+func (t *Transaction) LostLocks() bool { return t.lostLocks }
+
+// attachGrants adds the lock grants to the parts of a commit, which then fails if any lock was lost. It
 // adds parts for partitions that would otherwise not participate.
 func (l *RowLocks) attachGrants(ctx context.Context, parts []command.ParticipantPart) ([]command.ParticipantPart, error) {
-	if !l.clientRelies && !l.foreignKeyRelies {
+	if planted.Is(planted.LostWriteLock) && !l.clientRelies {
 		return parts, nil
 	}
 	if l.hasCopiedGrant() {
@@ -327,6 +350,8 @@ func (l *RowLocks) attachGrants(ctx context.Context, parts []command.Participant
 			return nil, err
 		}
 	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	for p, grant := range l.grants {
 		if grant == (command.LockGrant{}) {
 			continue
@@ -341,6 +366,8 @@ func (l *RowLocks) attachGrants(ctx context.Context, parts []command.Participant
 }
 
 func (l *RowLocks) hasCopiedGrant() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	for _, grant := range l.grants {
 		if rowlocks.IsCopied(grant) {
 			return true
@@ -368,12 +395,19 @@ func (l *RowLocks) verify(ctx context.Context) error {
 
 // stillHeld asks the leaders whether the transaction has all its locks. If so, it completes l.grants (see rowlocks.Verify).
 func (l *RowLocks) stillHeld(ctx context.Context) (bool, error) {
-	return rowlocks.Verify(l.grants, func(p object.PartitionID) (*command.LockResponse, error) {
+	ask := func(p object.PartitionID) (*command.LockResponse, error) {
 		if err := l.tx.mgr.router.AwaitLayout(ctx, p); err != nil {
 			return nil, err
 		}
 		return l.lockIn(ctx, p, l.Request(command.ForKeyShare, command.LockWaits))
-	})
+	}
+	for { // only another change of leader repeats the loop
+		old := l.currentGrants()
+		grants := maps.Clone(old)
+		if held, err := rowlocks.Verify(grants, ask); err != nil || l.swapGrants(old, grants) {
+			return held, err
+		}
+	}
 }
 
 // has reports whether an object is locked in the given mode or a stronger one.
@@ -383,7 +417,9 @@ func (l *RowLocks) has(id object.ID, mode command.RowLockMode) bool {
 }
 
 // bytes returns the approximate memory of the locks beyond MaxLocks, on this node and on the leaders.
-func (l *RowLocks) bytes() int64 { return lockBytes * int64(max(0, len(l.objects)-MaxLocks)) }
+func (l *RowLocks) bytes() int64 {
+	return lockBytes * int64(max(0, len(l.objects)+len(l.spans)-MaxLocks))
+}
 
 // LockBatches locks items at their presumed locations, in ascending partition order. Call it before reading the
 // items from a snapshot. With the wait policy LockSkips, it does not wait for objects that other transactions have
@@ -529,9 +565,6 @@ func (l *RowLocks) HoldsIn(p object.PartitionID, id object.ID, mode command.RowL
 func (l *RowLocks) WithTimeout(ctx context.Context) (_ context.Context, stop func()) {
 	return routing.WithLockTimeout(ctx, l.timeout)
 }
-
-// RelyForForeignKey records that a foreign key depends on the locks, so that COMMIT fails if they were lost.
-func (l *RowLocks) RelyForForeignKey() { l.foreignKeyRelies = true }
 
 // SetTimeout limits later lock waits, until the next statement begins. 0 means no limit.
 func (l *RowLocks) SetTimeout(d time.Duration) { l.timeout = d }

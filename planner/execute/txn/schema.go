@@ -148,8 +148,6 @@ func (ts *SchemaChanges) commit(ctx context.Context) error {
 		if err := t.Locks.confirm(ctx); err != nil {
 			return err
 		}
-	} else if err := t.Locks.relockWrites(ctx); err != nil {
-		return err
 	}
 	decision, err := ts.catalogTxn.Prepare(ctx, alone)
 	switch {

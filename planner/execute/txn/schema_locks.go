@@ -2,12 +2,10 @@ package txn
 
 import (
 	"context"
-	"maps"
 	"slices"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/lockmode"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -182,43 +180,4 @@ func (tl *TableLocks) lockOriginalsOrYield(ctx context.Context, parts []object.P
 		}
 	}
 	return 0, nil
-}
-
-// relockWrites locks the written rows again if locks were lost, and makes the commit fail if they are lost later. The commit of
-// a schema change must not wait for them after it has prepared the catalog: their holder may then be waiting for the catalog,
-// and nothing detects that deadlock.
-func (l *RowLocks) relockWrites(ctx context.Context) error {
-	if len(l.objects) == 0 || l.clientRelies || l.foreignKeyRelies { // a lock-dependent commit fails instead of waiting
-		return nil
-	}
-	l.clientRelies = true
-	if held, err := l.stillHeld(ctx); err != nil || held && !l.lost {
-		return err
-	}
-	if l.escalation.lastRange > 0 { // the locked rows are no longer known
-		return errLocksLost()
-	}
-	clear(l.grants)
-	byPartition := make(map[object.PartitionID][]object.ID)
-	set := l.tx.readWriteSet
-	for _, lock := range l.order {
-		if set.Spilled(lock.id.Table()) || set.LastWrite(lock.id) != 0 {
-			in := l.objects[lock.id].in
-			byPartition[in] = append(byPartition[in], lock.id)
-		}
-	}
-	for _, p := range slices.Sorted(maps.Keys(byPartition)) {
-		for ids := range slices.Chunk(byPartition[p], routing.MaxLockTargets()) {
-			request := l.Request(command.ForNoKeyUpdate, command.LockWaits)
-			request.IDs = ids
-			answer, err := l.lockIn(ctx, p, request)
-			if err == nil {
-				err = l.recordGrant(p, answer.Grant)
-			}
-			if err != nil {
-				return err
-			}
-		}
-	}
-	return nil
 }

@@ -96,6 +96,7 @@ type Transaction struct {
 	ended  bool
 	// conflicted is true if the transaction failed because data that it read has changed.
 	conflicted  bool
+	lostLocks   bool          // see LostLocks
 	committedAt hlc.Timestamp // of its rows, unless the commit was delegated
 	// The parts of the transaction. They are valid only through the Transaction that Begin returned.
 	Reads    ReadView
@@ -189,7 +190,7 @@ func (t *Transaction) end() {
 
 // Empty reports whether the transaction has not read, written or locked anything yet.
 func (t *Transaction) Empty() bool {
-	return t.readWriteSet.Empty() && len(t.Locks.grants) == 0 && t.Reads.snapshot == nil && t.Schema.catalogTxn == nil
+	return t.readWriteSet.Empty() && len(t.Locks.currentGrants()) == 0 && t.Reads.snapshot == nil && t.Schema.catalogTxn == nil
 }
 
 // SetReadOnly sets whether the transaction is read-only from now on. If there is a savepoint, a rollback to it may
@@ -364,6 +365,7 @@ func (t *Transaction) Failed() bool { return t.failed != nil }
 func (t *Transaction) FailWithLostLocks() error {
 	if t.failed == nil {
 		t.mgr.locksLost.Add(1)
+		t.lostLocks = t.Locks.lost
 	}
 	return t.fail(errLocksLost())
 }
