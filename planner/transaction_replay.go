@@ -32,6 +32,10 @@ type replayLog struct {
 	bytes    int                // approximate size of the steps as the client sent them
 	held     memory.Reservation // memory for steps
 	disabled bool
+	// results counts the statements that have ended since the transaction first used data or took a snapshot.
+	results     int
+	explicit    bool // they ran in an explicit block
+	hasSnapshot bool // they read one snapshot
 
 	attempts        int                 // number of replays so far
 	delay           backoff.Exponential // pause before each replay
@@ -65,6 +69,11 @@ const (
 // recordStatement records an executed statement as a replay step of the transaction. A failed statement is recorded
 // only if the transaction has a savepoint to roll back to and the error is not a conflict.
 func (tx *transaction) recordStatement(r *statementRun, tag string, err error) {
+	if tx.txn != nil && (tx.replay.results > 0 || !tx.txn.Empty()) {
+		tx.replay.results++
+		tx.replay.explicit = tx.state == explicitBlock
+		tx.replay.hasSnapshot = tx.txn.Snapshot() != nil
+	}
 	if !r.joined || tx.replay.disabled || err != nil && (len(tx.savepoints) == 0 || isConflict(err)) {
 		return
 	}
@@ -200,7 +209,17 @@ func (s *Session) replayable(err error) bool {
 		return false
 	}
 	return s.tx.txn != nil && !s.tx.inRoutine && !s.tx.replay.disabled && !s.tx.txn.ReliesOnLocks() && !s.tx.txn.MetConcurrentUpdate() &&
-		s.tx.replay.attempts < maxReplays && isConflict(err)
+		s.tx.replay.attempts < maxReplays && isConflict(err) && !s.tx.replayWouldShow()
+}
+
+// replayWouldShow reports whether the client could notice a replay even if all results were the same. A client that has seen
+// a result may rely on the instant of its snapshot, and on having excluded other transactions since its write.
+func (tx *transaction) replayWouldShow() bool {
+	onlyStatement := tx.state == committing && tx.replay.results == 1 && !tx.replay.explicit
+	if tx.replay.results == 0 || onlyStatement {
+		return false
+	}
+	return tx.replay.hasSnapshot || tx.txn.BelowSerializable() && tx.txn.LostLocks()
 }
 
 // replay re-executes the recorded steps in a new transaction. conflict is the error that caused the replay. If the
