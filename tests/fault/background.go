@@ -48,6 +48,9 @@ type backgroundState struct {
 
 func newBackgroundState(rnd *rand.Rand, tables []table) *backgroundState {
 	alterable := slices.DeleteFunc(slices.Clone(tables), func(t table) bool { return t.longLocks })
+	if len(alterable) == 0 { // the workload invoices runs alone, and its locks last only for seconds
+		alterable = tables
+	}
 	return &backgroundState{rnd: rnd, tables: tables, alterable: alterable, columns: make(map[string][]string)}
 }
 

@@ -60,6 +60,7 @@ func TestCombinationsFindPlantedBugs(t *testing.T) {
 			"nodes=1,foreign-keys,deferred-keys,serializable,action:row-lock,action:parents,errors-per-mille=30,error:read-failed"},
 		{planted.BlockedStart, "crash-in-schema-commit,restart,crash-in-schema-commit,restart", "nodes=1,action:create-table"},
 		{planted.UnnoticedLockLoss, "spread,kill,kill", "nodes=4,long-transactions"},
+		{planted.LostWriteLock, "kill,kill,kill,kill,kill,kill", "nodes=3,traffic:invoices"},
 		{planted.IgnoredStall, "stall", "nodes=3"},
 	} {
 		t.Run(string(c.bug), func(t *testing.T) {

@@ -156,6 +156,7 @@ var trafficKinds = []trafficKind{
 	{"orders", "customers with unique e-mail addresses, orders, order lines and indexes; every read is consistent", func() traffic { return newOrders() }, true},
 	{"reference", "writes of replicated tables, reads of their copies and foreign keys to them; no copy is stale", func() traffic { return newReference() }, true},
 	{"triggers", "writes whose triggers keep a counter and an audit table; both agree with the rows in every read", func() traffic { return newTriggers() }, true},
+	{"invoices", "slow transactions that close invoices while others add lines; the lock of an UPDATE excludes them", func() traffic { return invoiceTraffic{} }, true},
 	{"queue", "SELECT FOR UPDATE SKIP LOCKED, DELETE; each item is taken once", func() traffic { return newQueue() }, true},
 }
 
