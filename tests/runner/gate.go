@@ -23,7 +23,8 @@ var gateTests = map[string][]string{
 		"TestRestartedTypeChangeAppliesUsingOnce", "TestOvertakenSchemaChange", "TestCopyDuringSchemaChange", "TestSchemaChangeWaitCycle",
 		"TestHotParent", "TestMigrationsAreAtomic", "TestSchemaLocks", "TestGroupsMoveUnderLoad", "TestLargeGroupMoves",
 		"TestMovesWaitForLocks", "TestPlacementChangesUnderLoad", "TestReadOnlyWithConcurrentWriters", "TestSchemaChangesUnderLoad",
-		"TestCrashAtCommitSteps",
+		"TestCrashAtCommitSteps", "TestLocksSurviveTheirLeader", "TestInterruptedLockIsNotReclaimed", "TestOpenTransactionsSurviveFailover",
+		"TestSilentNodeDelaysNothing", "TestSnapshotDoesNotMove",
 	},
 	"tests/cluster/placement": {
 		"TestAlterPlacementGroup", "TestReferenceApplicationStaysInOnePartition", "TestColocate", "TestConcurrentReparenting",
