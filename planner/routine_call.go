@@ -24,7 +24,8 @@ type callStack struct {
 	cache routineCache
 	env   expr.Env // evaluates the expressions that need no execution
 
-	unnamedCursors int // the number of cursor names that were generated
+	confinement    confinement // of the running statement
+	unnamedCursors int         // the number of cursor names that were generated
 	// contacted covers the statements that routines have run for the client's current statement.
 	contacted contacts
 }
@@ -100,6 +101,9 @@ func skipsCall(c *routine.Call) bool {
 // call passes a routine's program to body, with the routine's role and settings in effect.
 func (cs *callStack) call(ctx context.Context, c *routine.Call, body func(program, *routineHost) error) error {
 	s, r := cs.s, c.Routine.Routine
+	if s.confinesCode() {
+		return s.confineRoutine(c, func() error { return cs.call(ctx, c, body) })
+	}
 	h := &routineHost{s: s, plans: &cs.cache, arguments: checkedArguments{call: c}, trigger: c.Trigger, collation: c.Collation, readOnly: r.Volatility != catalog.VolatileRoutine}
 	h.nonAtomic = c.NonAtomic && r.Language == "plpgsql" && !r.SecurityDefiner && len(r.Settings) == 0
 	if c.Trigger != nil {

@@ -88,7 +88,7 @@ func newSession(b *Backend, start session.Startup) (*Session, error) {
 	}
 	s.temporary = temporaryObjects{executor: s, tx: &s.tx, catalog: &s.catalog, identity: &s.identity, names: &s.names, values: &s.settings.values}
 	s.cluster = clusterAccess{backend: b, conn: &s.conn, frame: &s.frame, tx: &s.tx, catalog: &s.catalog, identity: &s.identity}
-	s.functions = s.newFunctions()
+	s.functions = s.confineFunctions(s.newFunctions())
 	return s, s.settings.loadDefaults()
 }
 

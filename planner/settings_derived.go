@@ -26,6 +26,7 @@ type derivedSettings struct {
 	plan              plancache.Settings // without the search path; see statementPlanner.planSettings
 	noRowSecurity     bool               // row_security is off, so queries that it would filter are rejected
 	noBodyChecks      bool               // check_function_bodies is off
+	confineCode       bool               // ssmr.confine_code is on, and a superuser has logged in
 	schemaPlacement   string             // ssmr.schema_placement
 	modes             transactionModes   // defaults for new transactions
 	encoded           encodedSession     // zero until it is needed
@@ -79,6 +80,7 @@ func (ss *sessionSettings) derive(names datum.CatalogNames, x *stmt.Settings) {
 	// from the startup packet or from ALTER ROLE may not have passed a privilege check.
 	x.NoTriggers = get(settings.ReplicationRole) == "replica" && ss.identity.loginIsSuperuser()
 	n.plan.Replica = x.NoTriggers
+	n.confineCode = get(settings.ConfineCode) == "on" && ss.identity.loginIsSuperuser()
 	x.Delegation = delegationModes[get("ssmr.delegation")]
 	x.OrderedSequences = get("ssmr.ordered_sequences") == "on"
 	if get("ssmr.read_consistency") == "stale" {

@@ -87,7 +87,8 @@ type statementRun struct {
 	replayed    bool                // this run is part of a transaction replay
 	checksum    rowChecksum         // covers the returned rows if joined is true
 
-	openedAt txn.KeyHistoryMark // for the query of a cursor; see cursorKey
+	confinement confinement
+	openedAt    txn.KeyHistoryMark // for the query of a cursor; see cursorKey
 
 	peeked    bool // peek has fetched the first row (or the end), and next has not returned it yet
 	peekedRow []datum.Datum
@@ -205,6 +206,12 @@ func (r *statementRun) startOnce(ctx context.Context) error {
 	r.chooseTransaction(isDo || p.AltersDatabases || p.Routines.Any() || ddlRunsRoutines(p))
 	if u, ok := p.Root.(*plan.Utility); ok {
 		return r.utility(ctx, u)
+	}
+	if s.confinesCode() {
+		if r.confinement, err = s.confinementOf(p); err != nil {
+			return err
+		}
+		defer s.routines.useConfinement(r.confinement)()
 	}
 	s.tx.queried = true
 	params := r.params
@@ -387,7 +394,9 @@ func (r *statementRun) pull(ctx context.Context) ([]datum.Datum, bool, error) {
 		}
 		outer := r.s.frame.effects
 		r.s.frame.effects = &r.effects
+		restore := r.s.routines.useConfinement(r.confinement)
 		row, ok, err := r.result.Next(ctx)
+		restore()
 		r.s.frame.effects = outer
 		if err == nil {
 			r.returnedRow = r.returnedRow || ok

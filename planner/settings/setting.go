@@ -19,6 +19,9 @@ const NoRole = "none"
 // ReplicationRole is the parameter that turns triggers off.
 const ReplicationRole = catalog.ReplicationSetting
 
+// ConfineCode is the parameter that keeps a superuser's privileges from the code of tables.
+const ConfineCode = "ssmr.confine_code"
+
 // LogMinDuration is the parameter that controls the slow statement log.
 const LogMinDuration = "log_min_duration_statement"
 
@@ -130,6 +133,7 @@ var byKey = index([]Setting{
 	{Name: "shared_preload_libraries", context: internalContext, Boot: catalog.StatementsExtension, Description: "Shows the extensions that are loaded at server start."},
 	{Name: "ssl", kind: boolSetting, context: serverContext, Boot: "off", Description: "Whether the node offers TLS to clients."},
 	{Name: catalog.QuotaSetting, kind: intSetting, context: roleContext, Boot: "50", max: 100, Description: "Sets the percentage of the catalog's capacity that the role may use."},
+	{Name: ConfineCode, kind: boolSetting, Boot: "off", Description: "Makes a superuser's statements call functions as the owner of their table."},
 	{Name: "ssmr.delegation", kind: enumSetting, Boot: "auto", options: []string{"auto", "off", "always"}, Description: "Whether a statement runs on the node that has its rows."},
 	{Name: "ssmr.hint", Description: "Sets a text that is passed to placement policies."},
 	{Name: "ssmr.max_staleness", kind: intSetting, Boot: "10000", unit: "ms", min: 1, max: maxInt, Description: "Sets the maximum age of the data that a stale read may return."},
@@ -390,7 +394,7 @@ func (s *Setting) Show(value string) string {
 // SuperuserOnly reports whether only a superuser may set the parameter, as in PostgreSQL.
 func (s *Setting) SuperuserOnly() bool {
 	switch s.Key {
-	case ReplicationRole, "commit_delay", "deadlock_timeout", "lc_messages", "temp_file_limit":
+	case ReplicationRole, ConfineCode, "commit_delay", "deadlock_timeout", "lc_messages", "temp_file_limit":
 		return true
 	}
 	return strings.HasPrefix(s.Key, "log_") || strings.HasPrefix(s.Key, "track_")
