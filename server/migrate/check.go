@@ -1,6 +1,7 @@
 package migrate
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -36,6 +37,9 @@ func (m *Migration) Check(ctx context.Context) error {
 	if m.state.phase != notStarted {
 		return failf("this migration has already started\nHINT: Continue it with \"ssmr-server migrate run\", or use \"ssmr-server migrate abort\".")
 	}
+	if err := m.checkConfinement(ctx); err != nil {
+		return err
+	}
 	_, err := m.check(ctx)
 	return err
 }
@@ -65,7 +69,7 @@ func (m *Migration) check(ctx context.Context) ([]object, error) {
 		return nil, err
 	}
 	for _, part := range []func(context.Context) ([]finding, error){
-		m.checkSource, m.checkTables, m.checkRowSizes, m.checkCollation,
+		m.checkSource, m.checkRoles, m.checkTables, m.checkRowSizes, m.checkCollation,
 		func(ctx context.Context) ([]finding, error) { return m.checkTarget(ctx, objects) },
 	} {
 		found, err := part(ctx)
@@ -90,6 +94,15 @@ func (m *Migration) check(ctx context.Context) ([]object, error) {
 	}
 	m.observer.Log(fmt.Sprintf("checked %s and %s: ready to migrate", count(len(m.tables), "table"), count(len(objects), "schema object")))
 	return objects, nil
+}
+
+// checkConfinement fails if the target has taken ssmr.confine_code for a custom parameter, which has no effect.
+func (m *Migration) checkConfinement(ctx context.Context) error {
+	known, err := queryValue[bool](ctx, m.target, "SELECT EXISTS (SELECT FROM pg_settings WHERE name = 'ssmr.confine_code' AND vartype = 'bool')")
+	if err == nil && !known {
+		return failf("the target would run the source's functions as a superuser\nHINT: Upgrade it to this command's version of ssmr.")
+	}
+	return err
 }
 
 // checkTargetExists fails if the target's name is only an alias of ssmr's initial database, whose OID is 5. A session
@@ -163,7 +176,7 @@ func (m *Migration) checkSource(ctx context.Context) ([]finding, error) {
 
 // tableChecks returns findings about the tables in $1. c is such a table or one of its partitions.
 const tableChecks = `
-SELECT 'TABLE ' || nspname || '.' || root.relname, problem, advice, warning
+SELECT DISTINCT 'TABLE ' || nspname || '.' || root.relname, problem, advice, warning
 FROM pg_class root JOIN pg_namespace n ON n.oid = root.relnamespace
 JOIN pg_class c ON coalesce(pg_partition_root(c.oid), c.oid) = root.oid, LATERAL (VALUES
 	(c.relkind = 'r' AND c.relreplident <> 'f' AND (c.relreplident = 'n' OR c.oid <> root.oid AND (c.relreplident <> 'd' OR root.relreplident <> 'd')
@@ -175,7 +188,7 @@ JOIN pg_class c ON coalesce(pg_partition_root(c.oid), c.oid) = root.oid, LATERAL
 	(c.relkind = 'r' AND c.relpersistence = 'u', 'it is unlogged, so its changes cannot be followed',
 		format('Run "ALTER TABLE %s SET LOGGED", or leave it out with --skip %L.', c.oid::regclass, 'TABLE ' || nspname || '.' || root.relname), false),
 	(c.relkind = 'f', format('its partition %s is a foreign table', c.oid::regclass), 'Detach the partition.', false),
-	(c.oid = root.oid AND (NOT pg_has_role(c.relowner, 'USAGE') OR row_security_active(c.oid)),
+	(NOT pg_has_role(c.relowner, 'USAGE') OR row_security_active(c.oid),
 		format('role %I does not own it, or is subject to its row security', current_user),
 		format('Connect as a superuser, or as a member of %s with BYPASSRLS.', c.relowner::regrole), false),
 	(EXISTS (SELECT FROM pg_trigger WHERE tgrelid = c.oid AND tgenabled IN ('A', 'R')),
@@ -197,10 +210,36 @@ func (m *Migration) checkTables(ctx context.Context) ([]finding, error) {
 // maxRowBytes is the size of the largest row that ssmr stores.
 const maxRowBytes = 8 << 20
 
+// largeRows counts the rows above maxRowBytes. Each call of Write must pass one row of COPY, as pgconn does.
+type largeRows struct {
+	columns []column
+	count   int64
+}
+
+func (l *largeRows) Write(row []byte) (int, error) {
+	if len(row) <= maxRowBytes {
+		return len(row), nil
+	}
+	size := 0
+	for i, field := range bytes.SplitN(row, []byte{'\t'}, len(l.columns)) {
+		if l.columns[i].Type == "bytea" {
+			size += len(field) / 2
+		} else {
+			escapes := bytes.Count(field, []byte(`\`)) - bytes.Count(field, []byte(`\\`))
+			size += len(field) - escapes
+		}
+	}
+	if size > maxRowBytes {
+		l.count++
+	}
+	return len(row), nil
+}
+
 // checkRowSizes scans the tables that have TOAST values for rows that are too large.
 func (m *Migration) checkRowSizes(ctx context.Context) (findings []finding, err error) {
 	toasted, err := queryList[uint32](ctx, m.source, `SELECT coalesce(pg_partition_root(oid), oid)::oid FROM pg_class
-		WHERE relkind = 'r' AND reltoastrelid <> 0 AND pg_relation_size(reltoastrelid) > 0 AND pg_has_role(relowner, 'USAGE') AND NOT row_security_active(oid)`)
+		WHERE relkind = 'r' GROUP BY 1
+		HAVING bool_or(pg_relation_size(nullif(reltoastrelid, 0)) > 0) AND bool_and(pg_has_role(relowner, 'USAGE') AND NOT row_security_active(oid))`)
 	if err != nil {
 		return nil, err
 	}
@@ -209,19 +248,10 @@ func (m *Migration) checkRowSizes(ctx context.Context) (findings []finding, err 
 			continue
 		}
 		m.observer.Progress("checking the rows of "+t.Name, 0, 0, "")
-		size := "0::bigint"
-		for _, c := range t.columns {
-			value := c.Quoted + "::text"
-			if c.Type == "bytea" {
-				value = c.Quoted
-			}
-			// No compression method makes a value below 4 kB out of one near the limit.
-			size += fmt.Sprintf(" + CASE WHEN pg_column_size(%s) > 4096 THEN octet_length(%s) ELSE 0 END", c.Quoted, value)
-		}
-		n, err := queryValue[int64](ctx, m.source, fmt.Sprintf("SELECT count(*) FROM %s WHERE %s > %d", t.only(), size, maxRowBytes))
-		if err != nil {
+		large := largeRows{columns: t.columns}
+		if err := m.source.readRows(ctx, t, t.columns, &large); err != nil {
 			return nil, err
-		} else if n > 0 {
+		} else if n := large.count; n > 0 {
 			findings = append(findings, finding{Subject: t.Label, Problem: fmt.Sprintf("it has %s above ssmr's limit of 8 MB", count(n, "row")),
 				Advice: "Split, shorten or delete the large values."})
 		}

@@ -41,7 +41,7 @@ func TestStepsOnCluster(t *testing.T) {
 	defer m.Close()
 	must(t, m.connect(ctx))
 	const schema = "CREATE TABLE public.item (id serial PRIMARY KEY); GRANT ALL ON public.item, public.item_id_seq TO app;"
-	must(t, m.source.run(ctx, schema))
+	must(t, m.source.write(ctx, schema))
 	must(t, m.target.run(ctx, schema+stateSchema))
 
 	t.Run("a table is split into several COPY statements", func(t *testing.T) {
@@ -91,6 +91,10 @@ func TestStepsOnCluster(t *testing.T) {
 		}
 		_, err := copySequences(ctx, m.target, m.source)
 		must(t, err)
+		if err := m.source.run(ctx, "DELETE FROM public.item"); sqlState(err) != "25006" {
+			t.Errorf("an undeclared write to the source returned %v, want 25006", err)
+		}
+		must(t, m.source.run(ctx, unprotectSource))
 		if next, err := queryValue[int](ctx, m.source, "SELECT nextval('public.item_id_seq')"); next <= highest {
 			t.Errorf("the copy of the sequence continues at %d, but %d is in use: %v", next, highest, err)
 		}

@@ -122,7 +122,7 @@ func (m *Migration) copyTable(ctx context.Context, t *table, step string) (rows 
 	w := &copyWriter{ctx: ctx, conn: m.target.PgConn(), sql: "COPY " + t.withColumns() + " FROM STDIN", limit: copyBytes,
 		report: func(rows int64) { m.observer.Progress(step, rows, max(t.Rows, rows), "rows") }}
 	w.report(0)
-	_, err = m.source.PgConn().CopyTo(ctx, w, "COPY (SELECT "+t.columnList()+" FROM "+t.only()+") TO STDOUT")
+	err = m.source.readRows(ctx, t, t.columns, w)
 	if err := w.finish(err); err != nil {
 		return 0, err
 	}

@@ -42,6 +42,11 @@ func (m *Migration) Cutover(ctx context.Context, o CutoverOptions) error {
 	if o.FailBack && !m.source.superuser {
 		return failf("only a superuser can subscribe the source to the target\nHINT: Connect as a superuser, or omit --fail-back.")
 	}
+	if o.FailBack {
+		if err := m.warnOfSubscriber(ctx); err != nil {
+			return err
+		}
+	}
 	objects, err := m.loadSchema(ctx)
 	if err != nil {
 		return err
@@ -112,7 +117,7 @@ func (m *Migration) reverseStream(ctx context.Context) error {
 	if err := m.source.unpublish(ctx, m.state.slot); err != nil || !m.state.failBack {
 		return err
 	}
-	return m.source.run(ctx, "ALTER SUBSCRIPTION "+ownName+" ENABLE")
+	return m.source.write(ctx, "ALTER SUBSCRIPTION "+ownName+" ENABLE")
 }
 
 // handover moves the writers from one database to the other. It describes a cutover or a fail-back.

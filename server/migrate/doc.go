@@ -5,7 +5,7 @@
 // method of [Migration] can be interrupted and called again.
 //
 //	phase      entered by  work
-//	creating   Run         create the tables and their primary keys from pg_dump's output
+//	creating   Run         create the tables, their primary keys and the privileges from pg_dump's output
 //	copying    Run         copy each table from a snapshot, and apply changes until all tables are at one LSN
 //	building   Run         create the other indexes, the constraints and the triggers
 //	following  Run         apply the source's changes
@@ -20,4 +20,9 @@
 //
 // A snapshot does not survive a failure, so tables may be copied from different ones. Each table records the LSN of
 // its snapshot, and ignores the transactions that committed before it.
+//
+// # Untrusted owners
+//
+// The source's ordinary roles must not gain the privileges of either session. Read the source's tables only with
+// readRows, and change the source only with write. In the target, ssmr.confine_code runs a table's code as its owner.
 package migrate

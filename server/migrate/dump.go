@@ -48,7 +48,7 @@ func (m *Migration) dumpSchema(ctx context.Context) ([]object, error) {
 	cmd := exec.CommandContext(ctx, "pg_dump", args...)
 	cmd.Stderr = &stderr
 	cmd.Env = append(os.Environ(), "PGPASSWORD="+m.source.config.Password, "PGAPPNAME="+ownName,
-		"PGOPTIONS=-c standard_conforming_strings=on -c TimeZone=UTC -c quote_all_identifiers=off")
+		"PGOPTIONS=-c standard_conforming_strings=on -c role=none -c TimeZone=UTC -c quote_all_identifiers=off")
 	script, err := cmd.Output()
 	if err != nil {
 		if err := m.source.Ping(ctx); err != nil {
@@ -108,18 +108,26 @@ func parseDump(script string) []object {
 	var number, parent int // pg_dump's numbers of the next entry, and of the entry that it describes
 	var id catalogID       // of the next entry
 	ids := make(map[int]catalogID)
+	late := make(map[catalogID]bool) // the objects that are created after the rows
 	finish := func() {
 		current.SQL, current.Phase = strings.TrimSpace(sql.String()), section
 		sql.Reset()
 		switch {
 		case kind == "CONSTRAINT" && primaryKey.MatchString(current.SQL):
 			current.Phase = creating // adding a primary key rewrites the table
+		case (kind == "ACL" || kind == "ROW SECURITY") && !late[current.id]:
+			current.Phase = creating // the copy runs the owners' code, which must have the same privileges as in the source
+		case kind == "CHECK CONSTRAINT" && strings.HasPrefix(current.SQL, "ALTER DOMAIN ") && !strings.Contains(current.SQL, " NOT VALID;"):
+			current.Phase = creating // under ssmr.confine_code, ALTER DOMAIN cannot call functions to validate rows
 		case kind == "MATERIALIZED VIEW DATA":
 			current.Phase = following
 		case kind == "INDEX":
 			if table := indexTable.FindStringSubmatch(current.SQL); table != nil {
 				current.Name += " on " + table[1]
 			}
+		}
+		if current.ownsID && current.Phase != creating {
+			late[current.id] = true
 		}
 		if kind != "" && current.SQL != "" {
 			objects = append(objects, current)

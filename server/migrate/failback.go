@@ -106,6 +106,17 @@ func (m *Migration) completeFailBack(ctx context.Context) error {
 	return nil
 }
 
+// warnOfSubscriber logs a warning if the source would run the code of ordinary roles as the subscription's owner.
+func (m *Migration) warnOfSubscriber(ctx context.Context) error {
+	exposed, err := queryValue[bool](ctx, m.source, `SELECT current_setting('server_version_num')::int < 160000
+		AND EXISTS (SELECT FROM pg_class JOIN pg_roles r ON r.oid = relowner WHERE relkind = 'r' AND NOT rolsuper)`)
+	if exposed {
+		m.observer.Log("warning: before version 16, PostgreSQL applies the subscription's changes as a superuser; " +
+			"omit --fail-back unless you trust the owners of the tables")
+	}
+	return err
+}
+
 // publishTarget publishes the migrated tables. FOR ALL TABLES would include the state, which the source does not have.
 func (m *Migration) publishTarget(ctx context.Context) error {
 	tables := make([]*table, len(m.tables))
@@ -137,7 +148,7 @@ func (m *Migration) subscribe(ctx context.Context, publisher string, dryRun bool
 	if dryRun {
 		sql = "BEGIN; " + sql + "; ROLLBACK"
 	}
-	err := m.source.run(ctx, sql)
+	err := m.source.write(ctx, sql)
 	if sqlState(err) == "42601" { // the message may quote a part of the password
 		return failf("the connection string of --publisher is invalid")
 	} else if err != nil {
@@ -195,7 +206,7 @@ func (d *database) dropSubscription(ctx context.Context) error {
 	if !exists || err != nil {
 		return err
 	}
-	return d.run(ctx, fmt.Sprintf("ALTER SUBSCRIPTION %[1]s DISABLE; ALTER SUBSCRIPTION %[1]s SET (slot_name = NONE); DROP SUBSCRIPTION %[1]s", ownName))
+	return d.write(ctx, fmt.Sprintf("ALTER SUBSCRIPTION %[1]s DISABLE; ALTER SUBSCRIPTION %[1]s SET (slot_name = NONE); DROP SUBSCRIPTION %[1]s", ownName))
 }
 
 // unpublish drops the migration's slot and publication if they exist.
@@ -203,5 +214,5 @@ func (d *database) unpublish(ctx context.Context, slot string) error {
 	if err := d.dropSlot(ctx, slot); err != nil {
 		return fmt.Errorf("could not drop the replication slot %s of %s: %w", slot, d.label, err)
 	}
-	return d.run(ctx, "DROP PUBLICATION IF EXISTS "+ownName)
+	return d.write(ctx, "DROP PUBLICATION IF EXISTS "+ownName)
 }

@@ -1,6 +1,7 @@
 package migrate
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -65,6 +66,7 @@ func New(cfg Config, observer Observer) (*Migration, error) {
 	if m.source, err = newDatabase("the source", cfg.Source); err != nil {
 		return nil, err
 	}
+	m.source.isSource = true
 	if m.target, err = newDatabase("the target", cfg.Target); err != nil {
 		return nil, err
 	}
@@ -168,7 +170,7 @@ func Describe(err error) string {
 // sessionSettings override the defaults of the role and the database. They give values the same text in both
 // databases, and keep queries from finding the functions of other roles.
 var sessionSettings = map[string]string{
-	"application_name": ownName, "search_path": "pg_catalog", "row_security": "off", "check_function_bodies": "off",
+	"application_name": ownName, "search_path": "", "role": "none", "row_security": "off", "check_function_bodies": "off",
 	"client_encoding": "UTF8", "standard_conforming_strings": "on", "DateStyle": "ISO", "IntervalStyle": "postgres",
 	"TimeZone": "UTC", "extra_float_digits": "3", "bytea_output": "hex", "synchronous_commit": "on",
 	"statement_timeout": "0", "lock_timeout": "0", "idle_in_transaction_session_timeout": "0",
@@ -182,6 +184,7 @@ type database struct {
 	config    *pgx.ConnConfig // nil if there is no connection string
 	name      string          // as a quoted identifier
 	superuser bool
+	isSource  bool // the session is read-only, except within write
 }
 
 func newDatabase(label, connString string) (*database, error) {
@@ -212,7 +215,36 @@ func (d *database) connect(ctx context.Context) error {
 		return fmt.Errorf("could not connect to %s: %w", d.label, connectCause(err))
 	}
 	d.Conn = conn
-	return d.QueryRow(ctx, "SELECT quote_ident(current_database()), current_setting('is_superuser') = 'on'").Scan(&d.name, &d.superuser)
+	if err := d.QueryRow(ctx, "SELECT quote_ident(current_database()), current_setting('is_superuser') = 'on'").Scan(&d.name, &d.superuser); err != nil {
+		return err
+	}
+	if d.isSource {
+		return d.run(ctx, protectSource)
+	} else if d.superuser {
+		return d.run(ctx, "SET ssmr.confine_code = on")
+	}
+	return nil
+}
+
+// Like pg_dump, the source's session rejects views if the server can, because an owner could replace a sequence with one.
+// Read-only mode is no startup parameter, because target_session_attrs=read-write would then reject the server.
+const (
+	protectSource = `SET default_transaction_read_only = on;
+		SELECT set_config(name, 'view, foreign-table', false) FROM pg_settings WHERE name = 'restrict_nonsystem_relation_kind'`
+	unprotectSource = `SET default_transaction_read_only = off;
+		SELECT set_config(name, '', false) FROM pg_settings WHERE name = 'restrict_nonsystem_relation_kind'`
+)
+
+// write is like run, for statements that may have to change the source. No transaction may be open.
+func (d *database) write(ctx context.Context, sql string) error {
+	if !d.isSource {
+		return d.run(ctx, sql)
+	}
+	if err := d.run(ctx, unprotectSource); err != nil {
+		return err
+	}
+	err := d.run(ctx, sql)
+	return cmp.Or(err, d.run(ctx, protectSource))
 }
 
 // connectForReplication opens a connection for the replication protocol. The server does not time it out, because

@@ -73,7 +73,12 @@ func (m *Migration) loadState(ctx context.Context) error {
 	var s state
 	var version int
 	var lsn int64
-	exists, err := queryValue[bool](ctx, m.target, "SELECT to_regclass('ssmr_migration.state') IS NOT NULL")
+	var exists, trusted bool
+	err := m.target.QueryRow(ctx, `SELECT to_regclass('ssmr_migration.state') IS NOT NULL,
+		EXISTS (SELECT FROM pg_namespace JOIN pg_roles r ON r.oid = nspowner WHERE nspname = 'ssmr_migration' AND rolsuper)`).Scan(&exists, &trusted)
+	if exists && !trusted { // the state contains statements that a superuser executes
+		return failf("the schema ssmr_migration of the target does not belong to a superuser\nHINT: Drop it.")
+	}
 	if err == nil && exists {
 		err = m.target.QueryRow(ctx, `SELECT version, source, slot, skip, phase, step, lsn, reopen_source, reopen_target, fail_back
 			FROM ssmr_migration.state`).Scan(&version, &s.source, &s.slot, &s.skip, &s.phase, &s.step, &lsn, &s.reopenSource, &s.reopenTarget, &s.failBack)
@@ -154,5 +159,8 @@ func (m *Migration) open(ctx context.Context, key int64) error {
 	if err := m.lock(ctx, key); err != nil {
 		return err
 	}
-	return m.loadState(ctx)
+	if err := m.loadState(ctx); err != nil {
+		return err
+	}
+	return m.checkConfinement(ctx)
 }

@@ -3,6 +3,7 @@ package migrate
 import (
 	"context"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 
@@ -52,7 +53,7 @@ WHERE relkind IN ('r', 'p') AND NOT relispartition AND ` + isUserRelation + ` OR
 const isIdentityIndex = `i.indrelid = c.oid AND indimmediate AND CASE relreplident WHEN 'i' THEN indisreplident ELSE indisprimary END`
 
 const columnsQuery = `SELECT c.oid, attname::text, quote_ident(attname), format_type(atttypid, atttypmod), atttypid, atttypmod,
-	CASE WHEN typname = 'citext' THEN format('OPERATOR(%s.=)', typnamespace::regnamespace) ELSE '=' END,
+	CASE WHEN typname = 'citext' AND typtype = 'b' THEN format('OPERATOR(%s.=)', typnamespace::regnamespace) ELSE '=' END,
 	attgenerated <> '', attidentity = 'a', coalesce(attnum = ANY ((indkey::int2[])[0:indnkeyatts - 1]), false)
 FROM pg_class c JOIN pg_attribute ON attrelid = c.oid JOIN pg_type t ON t.oid = atttypid LEFT JOIN pg_index i ON ` + isIdentityIndex + `
 WHERE c.oid = ANY ($1) AND attnum > 0 AND NOT attisdropped ORDER BY c.oid, attnum`
@@ -99,12 +100,23 @@ func (m *Migration) loadTables(ctx context.Context, d *database) ([]*table, erro
 	return sorted, nil
 }
 
-// only returns the table for a FROM clause, without the tables that inherit from it.
-func (t *table) only() string {
+// readRows passes each row of t to w, in the text format of COPY. It copies tables and never a query, because
+// PostgreSQL's planner would run the functions of indexes and statistics, and would accept a view in place of the table.
+func (d *database) readRows(ctx context.Context, t *table, columns []column, w io.Writer) (err error) {
+	names := []string{t.Name}
 	if t.Partitioned {
-		return t.Name
+		names, err = queryList[string](ctx, d, "SELECT relid::text FROM pg_partition_tree($1::oid) JOIN pg_class c ON c.oid = relid WHERE relkind = 'r'", t.OID)
+		if err != nil {
+			return err
+		}
 	}
-	return "ONLY " + t.Name
+	for _, name := range names {
+		leaf := table{Name: name, columns: columns}
+		if _, err := d.PgConn().CopyTo(ctx, w, "COPY "+leaf.withColumns()+" TO STDOUT"); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // columnList returns the quoted names of the columns, separated by commas.
@@ -112,7 +124,7 @@ func (t *table) columnList() string {
 	return joinMapped(t.columns, func(c column) string { return c.Quoted })
 }
 
-// withColumns returns the table as the destination of COPY or INSERT.
+// withColumns returns the table and its columns, for COPY or INSERT.
 func (t *table) withColumns() string {
 	if len(t.columns) == 0 {
 		return t.Name
@@ -138,7 +150,7 @@ func joinMapped[T any](items []T, text func(T) string) string {
 
 // publish replaces the migration's publication in d with one for the given tables.
 func publish(ctx context.Context, d *database, tables []*table) error {
-	if err := d.run(ctx, "DROP PUBLICATION IF EXISTS "+ownName); err != nil {
+	if err := d.write(ctx, "DROP PUBLICATION IF EXISTS "+ownName); err != nil {
 		return err
 	}
 	sql := "CREATE PUBLICATION " + ownName
@@ -148,7 +160,7 @@ func publish(ctx context.Context, d *database, tables []*table) error {
 	if slices.ContainsFunc(tables, func(t *table) bool { return t.Partitioned }) {
 		sql += " WITH (publish_via_partition_root = true)"
 	}
-	if err := d.run(ctx, sql); err != nil {
+	if err := d.write(ctx, sql); err != nil {
 		return fmt.Errorf("could not create a publication in %s: %w", d.label, err)
 	}
 	return nil

@@ -60,8 +60,8 @@ func (c *checksum) Write(row []byte) (int, error) {
 }
 
 // checksum hashes the output of COPY, which is several times quicker than hashing the rows in SQL.
-func (d *database) checksum(ctx context.Context, t *table, columns string) (c checksum, err error) {
-	if _, err := d.PgConn().CopyTo(ctx, &c, "COPY (SELECT "+columns+" FROM "+t.only()+") TO STDOUT"); err != nil {
+func (d *database) checksum(ctx context.Context, t *table, columns []column) (c checksum, err error) {
+	if err := d.readRows(ctx, t, columns, &c); err != nil {
 		return c, fmt.Errorf("could not compute the checksum of table %s in %s: %w", t.Name, d.label, err)
 	}
 	return c, nil
@@ -76,7 +76,7 @@ func (m *Migration) compareRows(ctx context.Context, from, to *database, pairs [
 		var errs [2]error
 		var both sync.WaitGroup
 		for side, d := range []*database{from, to} {
-			both.Go(func() { sums[side], errs[side] = d.checksum(ctx, pair[side], pair[0].columnList()) })
+			both.Go(func() { sums[side], errs[side] = d.checksum(ctx, pair[side], pair[0].columns) })
 		}
 		both.Wait()
 		if err := errors.Join(errs[:]...); err != nil {
@@ -117,7 +117,7 @@ func copySequences(ctx context.Context, from, to *database) (copied int, err err
 		}
 		calls, err := queryList[string](ctx, from, strings.Join(reads, " UNION ALL "))
 		if err == nil {
-			err = to.run(ctx, "SELECT "+strings.Join(calls, ", "))
+			err = to.write(ctx, "SELECT "+strings.Join(calls, ", "))
 		}
 		if err != nil {
 			return 0, fmt.Errorf("could not copy the sequences: %w", err)
@@ -130,7 +130,7 @@ func copySequences(ctx context.Context, from, to *database) (copied int, err err
 func (m *Migration) refreshViews(ctx context.Context, d *database, objects []object) error {
 	for _, o := range inPhase(objects, following) {
 		m.observer.Progress("refreshing materialized views", 0, 0, "")
-		if err := d.run(ctx, o.SQL); err != nil {
+		if err := d.write(ctx, o.SQL); err != nil {
 			return fmt.Errorf("could not refresh %s: %w", o.Name, err)
 		}
 	}

@@ -14,9 +14,11 @@ import (
 
 const thisDatabase = "(SELECT oid FROM pg_database WHERE datname = current_database())"
 
-// otherSessions selects the database's sessions, except those of migrations.
+// otherSessions selects the database's sessions, except those of migrations. Any client can claim their name,
+// so the role counts too.
 const otherSessions = "pg_stat_activity WHERE datid = " + thisDatabase +
-	" AND coalesce(backend_type, 'client backend') = 'client backend' AND usesysid IS NOT NULL AND application_name <> '" + ownName + "'"
+	" AND coalesce(backend_type, 'client backend') = 'client backend' AND usesysid IS NOT NULL AND NOT (application_name = '" + ownName + "'" +
+	" AND usesysid IN (SELECT oid FROM pg_roles WHERE rolsuper OR rolreplication OR rolname = session_user))"
 
 // isClosed reports whether the database is read-only by default.
 func (d *database) isClosed(ctx context.Context) (bool, error) {
@@ -70,7 +72,7 @@ func (m *Migration) stopWriters(ctx context.Context, d *database, stateColumn st
 			return err
 		}
 		*reopening = undo
-		if err := d.run(ctx, closing); err != nil {
+		if err := d.write(ctx, closing); err != nil {
 			return fmt.Errorf("could not close %s: %w", d.label, err)
 		}
 	}
@@ -119,7 +121,7 @@ func (d *database) reopen(ctx context.Context, statements string) error {
 	if err != nil {
 		return err
 	}
-	if err := d.run(ctx, statements); err != nil {
+	if err := d.write(ctx, statements); err != nil {
 		return err
 	}
 	// A role that is not a superuser cannot end every session, but the database is open nevertheless.

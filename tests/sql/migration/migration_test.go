@@ -170,6 +170,8 @@ func TestMigrate(t *testing.T) {
 		{"fail_back", schema, testFailBack},
 		{"repaired_fail_back", smallSchema, testRepairedFailBack},
 		{"lost_slot", smallSchema, testLostSlot},
+		{"hostile_code", `\i testdata/hostile.sql`, testHostileCode},
+		{"role_conflict", smallSchema, testRoleConflict},
 		{"ordinary_role", smallSchema, testOrdinaryRole},
 	} {
 		t.Run(test.name, func(t *testing.T) { test.run(t, newPair(t, postgres.Address, cluster.Nodes[1].SQL, test.schema)) })
@@ -393,7 +395,7 @@ func testSnapshots(t *testing.T, p pair) {
 	run.WaitLog("copied public.item")
 	run.Kill()
 	p.source.run("INSERT INTO item (n) VALUES (3); INSERT INTO part VALUES (3); DELETE FROM part WHERE item = 1; DELETE FROM item WHERE id = 1")
-	const snapshots = "SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND query LIKE 'COPY (SELECT item %'"
+	const snapshots = "SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND query LIKE 'COPY public.part %'"
 	p.source.await(snapshots, "0")
 	run = p.Start("run")
 	p.source.await(snapshots, "1")
