@@ -44,7 +44,7 @@ func (r *statementRun) audit(p *plan.Plan, err error) {
 		message = "restore"
 	}
 	text := lexer.Redact(cmp.Or(st.text, st.partOf), secret)
-	about := []any{"user", s.conn.User, "role", s.identity.acting.name, "database", s.conn.Database, "client", s.conn.Remote}
+	about := []any{"user", s.conn.User, "role", s.identity.acting.name, "database", s.conn.auditedDatabase(), "client", s.conn.Remote}
 	if p != nil {
 		about = append(about, "command", p.Tag)
 	}
@@ -56,7 +56,7 @@ func (r *statementRun) audit(p *plan.Plan, err error) {
 func (ident *identity) audit(parameter, value string, err error) {
 	if log := ident.backend.cfg.Audit; log != nil {
 		logOutcome(log, "change of "+parameter, err, []any{"user", ident.conn.User, "role", ident.acting.name, "to", value,
-			"database", ident.conn.Database, "client", ident.conn.Remote})
+			"database", ident.conn.auditedDatabase(), "client", ident.conn.Remote})
 	}
 }
 

@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"cmp"
 	"context"
 	"strings"
 	"time"
@@ -15,6 +16,8 @@ import (
 // connection describes the client of a session and sends notices to it.
 type connection struct {
 	session.Startup
+	realDatabase string // like Database, but never an alias; empty without a login
+
 	disk     *spill.Account  // temporary files for data that exceeds work_mem
 	activity *activity.Entry // the session's row in pg_stat_activity
 	replay   *replayLog      // notices are suppressed while it is being replayed
@@ -26,6 +29,8 @@ type connection struct {
 	meter       cancellationMeter // meter of output
 	closed      bool
 }
+
+func (c *connection) auditedDatabase() string { return cmp.Or(c.realDatabase, c.Database) }
 
 // outputFormat returns a copy of f whose conversions can be canceled. The copy is valid until the next call.
 func (c *connection) outputFormat(f *datum.Format, timeout time.Duration) *datum.Format {

@@ -54,6 +54,15 @@ func (ident *identity) logIn(ctx context.Context) error {
 	if err := ident.catalog.findDatabase(ctx, ident.conn.Database); err != nil {
 		return err
 	}
+	ident.conn.realDatabase = ident.conn.Database
+	if ident.catalog.database == 0 {
+		ident.conn.realDatabase = ident.backend.firstDatabase()
+	}
+	if check := ident.conn.CheckDatabase; check != nil {
+		if err := check(ident.conn.realDatabase); err != nil {
+			return err
+		}
+	}
 	if c := ident.catalog.current().DefaultCollation(); c.Tag != "" && !c.ICU {
 		ident.values.SetInitial("lc_collate", c.Locale)
 	}

@@ -42,8 +42,8 @@ func (c *Console) logIn(r *request) (any, error) {
 	if given.User == "" || len(given.User) > maxNameBytes || len(given.Database) > maxNameBytes || strings.ContainsRune(given.User+given.Database, 0) {
 		return nil, pgerror.New(pgerror.ProtocolViolation, "user and database must be names of 1 to %d bytes", maxNameBytes)
 	}
-	attrs := []any{"user", given.User, "database", given.Database, "client", r.RemoteAddr, "encrypted", r.TLS != nil, "console", true}
 	l, token, err := c.admit(r, given)
+	attrs := []any{"user", given.User, "database", c.realDatabase(given.Database), "client", r.RemoteAddr, "encrypted", r.TLS != nil, "console", true}
 	if err != nil {
 		e := c.clientError(err)
 		if attrs = append(attrs, "sqlstate", e.Code, "reason", e.Message); c.cfg.Audit != nil {
@@ -57,6 +57,13 @@ func (c *Console) logIn(r *request) (any, error) {
 		c.cfg.Audit.Info("login", append(attrs, "proved", l.method != auth.Trust)...)
 	}
 	return map[string]string{"token": token, "user": l.user, "database": l.database}, nil
+}
+
+// realDatabase returns the name of the database that a login to name opens.
+func (c *Console) realDatabase(name string) string {
+	client := auth.Client{Database: name}
+	_, _ = c.deps.Access.Rule(&client) // replaces an alias
+	return client.Database
 }
 
 // admit authenticates a user and records the login.

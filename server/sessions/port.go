@@ -34,8 +34,10 @@ type Config struct {
 	// Protocol configures the server. Listen sets its fields Access and ForwardCancel.
 	Protocol pgwire.Config
 	Rules    auth.Rules
-	Fail     func(error) // stops the node
-	Logger   *slog.Logger
+	// AcceptsAliases is true if unknown names lead to the first database, whose name is then postgres.
+	AcceptsAliases bool
+	Fail           func(error) // stops the node
+	Logger         *slog.Logger
 }
 
 // Backend contains the parts of a node that logins and sessions need.
@@ -131,9 +133,14 @@ func (c Connectionless) Open(ctx context.Context, start session.Startup) (sessio
 }
 
 // Rule returns the access rule that matches a client. During startup the roles are unknown, so it fails if the
-// answer depends on a role's memberships.
+// answer depends on a role's memberships. It replaces an alias in c.Database with the real name.
 func (p *Port) Rule(c *auth.Client) (rule *auth.Rule, err error) {
-	if snap := p.Catalog(); snap == nil {
+	snap := p.Catalog()
+	isTemplate := c.Database == catalog.TemplateDatabase || c.Database == catalog.EmptyDatabase
+	if p.cfg.AcceptsAliases && snap != nil && !isTemplate && snap.DatabaseNamed(c.Database) == nil {
+		c.Database = catalog.MaintenanceDatabase
+	}
+	if snap == nil {
 		c.Member = func(string) bool {
 			err = errStartingUp()
 			return false

@@ -23,14 +23,14 @@ func TestLogins(t *testing.T) { testcluster.Run(t, testLogins) }
 
 func testLogins(t *testing.T) {
 	dir := harness.Certificates(t, []string{"n1", "n2", "n3"}, []string{"ada", "eve"})
-	rules := "host test all localhost trust; hostssl sealed all all cert; hostssl all all all scram-sha-256; host plain ada all scram-sha-256; host plain all all reject"
+	rules := "host postgres test localhost trust; hostssl sealed all all cert; hostssl all all all scram-sha-256; host plain ada all scram-sha-256; host plain all all reject"
 	cluster := testcluster.Start(t, 3, "--tls-dir", dir, "--access", rules)
 	admin, err := cluster.Nodes[0].Connect(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer admin.Close(t.Context())
-	for _, sql := range []string{"CREATE USER ada PASSWORD 'lovelace'", "CREATE ROLE eve PASSWORD 'apple'"} {
+	for _, sql := range []string{"CREATE USER ada PASSWORD 'lovelace'", "CREATE ROLE eve PASSWORD 'apple'", "CREATE DATABASE sealed", "CREATE DATABASE plain"} {
 		if _, err := admin.Exec(t.Context(), sql); err != nil {
 			t.Fatalf("%s: %v", sql, err)
 		}

@@ -89,7 +89,7 @@ func testPasswordsNeverAppearInOutput(t *testing.T) {
 		}
 	}
 	for _, line := range []string{
-		`msg="schema change" node=n1 part=audit user=test role=test database=test`, `statement="CREATE TABLE accounts (id int PRIMARY KEY)"`,
+		`msg="schema change" node=n1 part=audit user=test role=test database=postgres`, `statement="CREATE TABLE accounts (id int PRIMARY KEY)"`,
 		`msg="role change" node=n1`, `statement="CREATE ROLE ada LOGIN PASSWORD '...'"`, "msg=login ", `msg="login refused"`,
 	} {
 		if !strings.Contains(outputs["audit log"], line) {

@@ -44,6 +44,7 @@ func shows(user string) string {
 var accessRules = []string{
 	"hostssl sealed all 127.0.0.1/32 cert",
 	"hostssl strict all 127.0.0.1/32 scram-sha-256 clientcert=verify-full",
+	"host postgres ada 127.0.0.1/32 reject",
 	"hostssl all all 127.0.0.1/32 scram-sha-256",
 	"host barred all 127.0.0.1/32 reject",
 }
@@ -66,6 +67,7 @@ var logins = []login{
 	{name: "user who may not log in", url: "eve:apple@HOST/app" + verified, rejection: `28000 role "eve" is not permitted to log in`},
 	{name: "without encryption", url: "ada:lovelace@HOST/app?sslmode=disable", rejection: noRule + ", no encryption"},
 	{name: "barred", url: "ada:lovelace@HOST/barred?sslmode=disable", rejection: `28000 (access rules reject|pg_hba\.conf rejects) connection for host`},
+	{name: "alias of a barred database", url: "ada:lovelace@HOST/anything" + verified, ssmr: true, rejection: `28000 access rules reject connection .* database "postgres"`},
 	{name: "certificate", url: "ada@HOST/sealed" + shows("ada")},
 	{name: "another user's certificate", url: "ada@HOST/sealed" + shows("eve"), rejection: `28000 certificate authentication failed for user "ada"`},
 	{name: "no certificate", url: "ada@HOST/sealed" + verified, rejection: `28000 connection requires a valid client certificate`},
@@ -298,7 +300,7 @@ func secured(t *testing.T, dir string) (address string, show func(name string)) 
 		show = func(name string) { harness.SecurePostgres(t, address, dir, name, accessRules...) }
 		admin = "postgres://postgres@" + address + "/postgres?sslmode=disable"
 	} else {
-		node := harness.Start(t, 1, "--tls-dir", dir, "--access", "host test all localhost trust; "+strings.Join(accessRules, "; ")).Nodes[0]
+		node := harness.Start(t, 1, "--tls-dir", dir, "--access", "host postgres test localhost trust; "+strings.Join(accessRules, "; ")).Nodes[0]
 		address, admin = node.SQL, node.DSN()
 		show = func(name string) {
 			for _, ending := range []string{".crt", ".key"} {
@@ -319,10 +321,10 @@ func secured(t *testing.T, dir string) (address string, show func(name string)) 
 	statements := []string{
 		"CREATE USER ada PASSWORD 'lovelace'", "CREATE USER grace PASSWORD 'höpper\u2009ª'", "CREATE ROLE eve PASSWORD 'apple'", "CREATE USER blank",
 		"CREATE USER late PASSWORD 'past' VALID UNTIL '2020-01-01'",
+		"CREATE DATABASE app", "CREATE DATABASE sealed", "CREATE DATABASE strict", "CREATE DATABASE barred",
 	}
 	if *postgres {
 		show("n1")
-		statements = append(statements, "CREATE DATABASE app", "CREATE DATABASE sealed", "CREATE DATABASE strict", "CREATE DATABASE barred")
 	}
 	for _, sql := range statements {
 		if _, err := conn.Exec(limited(t), sql); err != nil {
