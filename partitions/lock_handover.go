@@ -125,6 +125,8 @@ func (s *Service) handleHandOverLocks(ctx context.Context, _ object.NodeID, req 
 			return nil, ctx.Err()
 		}
 	}
+	locks.beginning.Lock() // this node may still be collecting the locks of its own predecessor
+	defer locks.beginning.Unlock()
 	answer := appendLocks(nil, locks.Export(term))
 	locks.handedOver.Store(term)
 	return answer, nil

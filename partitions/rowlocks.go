@@ -178,15 +178,16 @@ func (r *replica) resultIfUnmatched(ctx context.Context, body command.Body) *com
 }
 
 // currentGrant returns the transaction's current lock grant. Call it after a read, and pass the grant from before
-// the read as granted. If the transaction has lost all its locks during the read, the result differs from granted.
+// the read as granted. If the grant has changed during the read, the result is one that no lock table honors.
 func (r *replica) currentGrant(owner object.TransactionID, granted command.LockGrant) (command.LockGrant, error) {
 	table, err := r.rowLocks()
 	if err != nil {
 		return command.LockGrant{}, err
 	}
 	now := table.GrantOf(owner)
-	if now == (command.LockGrant{}) {
-		now.Term = granted.Term
+	if granted != (command.LockGrant{}) && !rowlocks.SameGrant(now, granted) {
+		// Even reclaimed locks lack the lock of this read, which the transaction does not know yet.
+		return command.LockGrant{Number: 1}, nil
 	}
 	return now, nil
 }
