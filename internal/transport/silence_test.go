@@ -55,7 +55,8 @@ func testSilentPeer(t *testing.T) {
 	for range connectionsPerPeer {
 		call("a slow call to a live peer", slow, nil, time.Minute)
 	}
-	time.Sleep(time.Second) // a response during a probe would postpone the verdict to the next probe
+	call("a quick call", quick, nil, 0) // the timeout of a probe grows with the duration of the fastest call
+	time.Sleep(time.Second)             // a response during a probe would postpone the verdict to the next probe
 	outage.Store(true)
 	call("the first call of an outage", quick, ErrInterrupted, 3*time.Second)
 	for range 100 {
