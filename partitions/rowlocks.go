@@ -187,10 +187,13 @@ func (r *replica) currentGrant(owner object.TransactionID, granted command.LockG
 	now := table.GrantOf(owner)
 	if granted != (command.LockGrant{}) && !rowlocks.SameGrant(now, granted) {
 		// Even reclaimed locks lack the lock of this read, which the transaction does not know yet.
-		return command.LockGrant{Number: 1}, nil
+		return unmatchableGrant, nil
 	}
 	return now, nil
 }
+
+// unmatchableGrant is neither zero nor equal to any real grant, because no leader has the term 0.
+var unmatchableGrant = command.LockGrant{Number: 1}
 
 // lockRequestPool recycles the lock requests of commands.
 var lockRequestPool = sync.Pool{New: func() any { return new(rowlocks.Request) }}

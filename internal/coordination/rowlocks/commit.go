@@ -39,25 +39,24 @@ func (t *Table) EndCommit(r *Request) {
 // Between BeginCommit and EndCommit, the locks are always kept. After EndCommit, or if Inherit restored the locks,
 // they are kept if the undecided callback returns true. The callback must not use the lock table.
 func (t *Table) Abandon(id object.TransactionID, undecided func() bool) bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	o := t.owners[id]
-	if o.isCommitting(undecided) {
-		return false
-	}
-	t.release(o)
-	return true
+	return t.releaseUnlessCommitting(id, undecided, false)
 }
 
 // Revoke is like Abandon, for a transaction that may still be open because its node is unreachable.
 func (t *Table) Revoke(id object.TransactionID, undecided func() bool) bool {
+	return t.releaseUnlessCommitting(id, undecided, true)
+}
+
+func (t *Table) releaseUnlessCommitting(id object.TransactionID, undecided func() bool, revokes bool) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	o := t.owners[id]
 	if o.isCommitting(undecided) {
 		return false
 	}
-	t.revocations.Add(1)
+	if revokes {
+		t.revocations.Add(1)
+	}
 	t.release(o)
 	return true
 }

@@ -68,6 +68,12 @@ func (l *RowLocks) grantIn(p object.PartitionID) (grant command.LockGrant, ok bo
 	return grant, ok
 }
 
+func (l *RowLocks) hasGrants() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return len(l.grants) > 0
+}
+
 // currentGrants returns a copy of l.grants.
 func (l *RowLocks) currentGrants() map[object.PartitionID]command.LockGrant {
 	l.mu.Lock()

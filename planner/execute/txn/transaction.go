@@ -190,7 +190,7 @@ func (t *Transaction) end() {
 
 // Empty reports whether the transaction has not read, written or locked anything yet.
 func (t *Transaction) Empty() bool {
-	return t.readWriteSet.Empty() && len(t.Locks.currentGrants()) == 0 && t.Reads.snapshot == nil && t.Schema.catalogTxn == nil
+	return t.readWriteSet.Empty() && !t.Locks.hasGrants() && t.Reads.snapshot == nil && t.Schema.catalogTxn == nil
 }
 
 // SetReadOnly sets whether the transaction is read-only from now on. If there is a savepoint, a rollback to it may
