@@ -34,6 +34,9 @@ type Options struct {
 	ForLog bool
 	// MustExist makes Open report a missing store as damage instead of creating it.
 	MustExist bool
+	// AwaitSpace is called when a write of the given size finds the disk full. It makes room or pauses, and returns true to have
+	// the write repeated. Default: the write fails.
+	AwaitSpace func(bytes int) (retry bool)
 	// Logger receives messages about changes in the store's state. Default: no logging.
 	Logger *slog.Logger
 }

@@ -86,6 +86,9 @@ func Open(dir string, opts Options) (*Store, error) {
 	}
 	s := &Store{opts: opts, dir: dir, failed: make(chan struct{}), stuck: make(chan struct{}), spaces: make(map[object.RaftGroupID]*Space)}
 	s.gate, _ = opts.FS.(SyncGate)
+	if opts.AwaitSpace != nil {
+		s.opts.FS = retryingFS{opts.FS, opts.AwaitSpace}
+	}
 	s.syncs = newSyncQueue(s.syncNow)
 	if err := opts.FS.MkdirAll(dir, 0o755); err != nil {
 		return nil, fmt.Errorf("storage: %w", err)
