@@ -73,7 +73,9 @@ func (u *BuildResumer) Resume(ctx context.Context) {
 func (b *Backend) finishBuild(ctx context.Context, t *catalog.Table, id object.OID) error {
 	return b.withInternalSession(b.deps.Catalog.Catalog().ForDatabase(0).DatabaseOf(t.Schema), 0, func(s *Session) error {
 		return s.executeUnchecked(ctx, &plan.Plan{Tag: "ALTER TABLE", Tables: []*catalog.Table{t}, Root: &plan.AlterTable{
-			Spec: catalog.TableChange{Base: catalog.TableRef{ID: t.ID, Version: t.Version, Name: t.Name}}, NoOp: true, Validate: []object.OID{id}}})
+			Spec: catalog.TableChange{Base: catalog.TableRef{ID: t.ID, Version: t.Version, Name: t.Name}}, NoOp: true, Validate: []object.OID{id},
+			Concurrently: t.ForeignKeyByOID(id) == nil,
+		}})
 	})
 }
 

@@ -16,6 +16,12 @@ func (s *Session) statementIsAlone() bool {
 	return s.frame.alone && s.tx.txn == nil && !s.tx.explicit()
 }
 
+// runsConcurrently reports whether p is an index command that must stay outside the session's transaction, in which it would
+// block writers. That transaction then serves only the functions that the index calls. See also stmt.Settings.WaitsAs.
+func (s *Session) runsConcurrently(p *plan.Plan) bool {
+	return p.ChangesIndexesConcurrently() && s.frame.alone && !s.tx.explicit() && (s.tx.txn == nil || s.tx.txn.Empty())
+}
+
 // execute starts a plan. The joined result reports whether the plan runs as part of the session's transaction. A
 // statement that is alone in its implicit transaction does not: it runs as a single command that is retried after
 // conflicts, so it needs none of the state of a multi-statement transaction.
@@ -32,7 +38,7 @@ func (s *Session) execute(ctx context.Context, p *plan.Plan, params []datum.Datu
 	case mode == plan.Standalone:
 		e, err = s.executeStandalone(ctx, p, params, settings)
 		return e, false, err
-	case alone:
+	case alone, s.runsConcurrently(p):
 		e, err = x.Start(ctx, p, params, settings, nil)
 		return e, false, err
 	case mode == plan.NoTransaction && s.tx.txn != nil && s.tx.txn.ChangesSchema(): // it may read uncommitted catalog changes

@@ -150,6 +150,7 @@ func (s *Session) refreshSettings() {
 		Session: &s.functions, Actor: s.identity.actor, Catalog: s.names.queriedSource, TableRows: s.backend.tableRows,
 		Memory: s.conn.Memory, Reserve: s.frame.reserve, Values: &s.frame.valueMemory, Disk: s.conn.disk, TimeSlices: s.backend.cfg.TimeSlices,
 		Generated: s.sequences.note, Sequences: &s.sequences, BuildProgress: s.conn.activity.SetBuildProgress, Statement: s.startingStatement,
+		WaitsAs:  s.advisory.setTransaction,
 		Describe: s.describeForDelegate, Untracked: s.conn.Untracked, Counters: s.databaseCounters(),
 		Database: s.catalog.database, Routines: &s.routines, Roles: sessionRoles{s}, OpenTransition: s.routines.openTransition,
 		Notice: func(m plan.Notice) {

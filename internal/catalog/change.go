@@ -43,6 +43,8 @@ type TableChange struct {
 	Empty []int `json:"empty"`
 	// Keeps is the access that remains to statements that were planned with Base.
 	Keeps Access `json:"keeps,omitempty"`
+	// OldestWriter takes write access away from earlier versions, if Keeps is WriteAccess.
+	OldestWriter object.SchemaVersion `json:"oldest_writer,omitempty"`
 }
 
 // NeedsValidation reports whether the existing rows must be checked before the descriptor is published.

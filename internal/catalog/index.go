@@ -68,7 +68,32 @@ type Index struct {
 	ReplicaIdentity bool `json:"replica_identity,omitempty"`
 	// CollationVersion is the collatefn.Version of the sort keys in a companion. It is empty for a declared index.
 	CollationVersion string `json:"collation_version,omitempty"`
+	// Phase is set for a global index that is being created or dropped concurrently. It has no meaning without Building.
+	Phase IndexPhase `json:"phase,omitempty"`
+	// CompatibleRevision is the last EntriesRevision that still accepts the plans of the revision before it, or 0.
+	CompatibleRevision object.SchemaVersion `json:"compatible_revision,omitempty"`
 }
+
+// IndexPhase says how writers treat the entries of a global index that queries do not use. Writers of two adjacent phases can run
+// together. See Rae et al., "Online, Asynchronous Schema Change in F1" (VLDB 2013).
+type IndexPhase string
+
+// The phases, in the order of a drop. A new index begins as DeleteOnly, and is backfilled once it has no phase. The values are
+// stored.
+const (
+	WriteOnly    IndexPhase = "write_only"   // writers keep the entries complete, because older plans read them
+	DeleteOnly   IndexPhase = "delete_only"  // writers delete entries, but create none
+	Unmaintained IndexPhase = "unmaintained" // writers ignore the index, so it can never become valid
+)
+
+// IsIn reports whether x is in the given phase.
+func (x *Index) IsIn(phase IndexPhase) bool { return x.Building && x.Phase == phase }
+
+// DeletesEntries reports whether writers must delete the global entries of the rows that they replace.
+func (x *Index) DeletesEntries() bool { return x.Entries != 0 && !x.IsIn(Unmaintained) }
+
+// CreatesEntries reports whether writers must create global entries for new rows.
+func (x *Index) CreatesEntries() bool { return x.DeletesEntries() && !x.IsIn(DeleteOnly) }
 
 // IndexScope specifies where the entries of an index are stored.
 type IndexScope string
@@ -186,11 +211,14 @@ func (t *Table) EntryColumns(x *Index) []IndexKey {
 // of all columns, and entries with equal index keys are placed in the same partition.
 //
 // The descriptor is derived from x on each call. The fields that partitions use change only if the entries are stored
-// in placement groups that stop being static. The oracle then increments x.EntriesRevision.
+// in placement groups that stop being static. The oracle then increments x.EntriesRevision. So does a concurrent drop.
 func (t *Table) EntryTable(x *Index) *Table {
 	e := &Table{
 		ID: x.Entries, OID: object.OID(x.Entries), Schema: t.Schema, Version: 1 + x.EntriesRevision, IndexEntries: true,
 		Name: "index entries " + strconv.Itoa(int(x.Entries)), Placement: t.entryPlacement(x),
+	}
+	if x.CompatibleRevision == x.EntriesRevision {
+		e.Compatible = Compatibility{Reads: x.EntriesRevision, Writes: x.EntriesRevision}
 	}
 	if e.KeyName = e.Name; x.InGroup {
 		e.Rules = t.Rules

@@ -457,6 +457,8 @@ type Transaction struct {
 	BulkLoad *BulkLoad
 	// ReportsRowLocks makes the coordinator return a RowLocked vote, instead of waiting for the locks. It is not sent.
 	ReportsRowLocks bool
+	// UsesReserve lets the transaction commit on a full disk, because it only decides a schema change. It is not sent.
+	UsesReserve bool
 }
 
 // BulkLoad is a stream of writes that may be too large for memory. Partitions stage the objects in batches

@@ -15,6 +15,12 @@ var (
 // LockReclaim lets transactions reclaim their row locks from a new leader. It adds the leader's note to the Raft log.
 var LockReclaim = Feature{13}
 
+// ConcurrentIndexes lets an index be created and dropped while transactions write its table. See catalog.IndexPhase.
+var ConcurrentIndexes = Feature{13}
+
+// DiskNotices lets a node tell the others that its disk is full.
+var DiskNotices = Feature{13}
+
 // AllOf returns the Feature that stands for everything in a version that is known only at run time, such as a backup's.
 func AllOf(version int) Feature { return Feature{version} }
 

@@ -267,8 +267,17 @@ func (t *applyContext) currentTable(ref catalog.TableRef) (*catalog.Table, *pger
 
 // fence stores a fenced copy of d with a new version, so that no new statement can use the table.
 func (t *applyContext) fence(d *catalog.Table, keeps catalog.Access) *catalog.Table {
+	return t.fenceForChange(d, &catalog.TableChange{Keeps: keeps})
+}
+
+// fenceForChange is like fence, and leaves older plans the access that a change specifies.
+func (t *applyContext) fenceForChange(d *catalog.Table, change *catalog.TableChange) *catalog.Table {
+	keeps := change.Keeps
 	f, old := *d, t.Tables.Get(d.ID)
 	f.Version, f.Fenced, f.Compatible = object.SchemaVersion(t.tick()), true, old.Successor(keeps)
+	if keeps == catalog.WriteAccess {
+		f.Compatible.Writes = max(f.Compatible.Writes, change.OldestWriter)
+	}
 	if keeps != catalog.NoAccess && len(f.Columns) > len(old.Columns) {
 		f.Compatible.Widenings = append(f.Compatible.Widenings, catalog.Widening{Version: f.Version, ColumnsBefore: len(old.Columns)})
 	}
@@ -348,7 +357,7 @@ func (t *applyContext) alterTable(c *alterTable) SchemaChangeResult {
 		fenced.Name, fenced.Schema = base.Name, base.Schema
 		j.Table, j.Base = &next, base
 		j.Change = &catalog.TableChange{Base: c.Change.Base, NotNull: c.Change.NotNull, Checks: c.Change.Checks, Empty: c.Change.Empty}
-		t.fence(&fenced, c.Change.Keeps)
+		t.fenceForChange(&fenced, &c.Change)
 		t.saveJob(j)
 		r.Job, r.Table = j.ID, base.ID
 		return false

@@ -45,6 +45,12 @@ func (p *Plan) TransactionMode() TransactionMode {
 	return p.Root.TransactionMode()
 }
 
+// ChangesIndexesConcurrently reports whether p is an index command with CONCURRENTLY.
+func (p *Plan) ChangesIndexesConcurrently() bool {
+	a, ok := p.Root.(*AlterTable)
+	return ok && a.Concurrently
+}
+
 func (*Utility) TransactionMode() TransactionMode               { return NoTransaction }
 func (*Insert) TransactionMode() TransactionMode                { return JoinsTransaction }
 func (*Modify) TransactionMode() TransactionMode                { return JoinsTransaction }

@@ -15,13 +15,8 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/txn"
 )
 
-const (
-	// A job waits firstLockWait for its table locks before it catches up again. Each later wait is twice as long, up to maxLockWait.
-	firstLockWait = 2 * time.Second
-	maxLockWait   = 2 * time.Minute
-	// blockedCallTimeout limits each wait for the partitions while the job blocks clients.
-	blockedCallTimeout = 10 * time.Second
-)
+// blockedCallTimeout limits each wait for the partitions while the job blocks clients.
+const blockedCallTimeout = 10 * time.Second
 
 // attempt is one set of shadow tables, from their creation until they are published or dropped.
 type attempt struct {
@@ -92,18 +87,17 @@ func (a *attempt) lockWhenCaughtUp(ctx context.Context) (unlock func(), err erro
 	for _, t := range a.change.currentTables() {
 		locks = append(locks, txn.TableLock{Table: t, Mode: lockmode.AccessExclusive})
 	}
-	accepted, wait, waitLeft := batchRows(), firstLockWait, cmp.Or(a.session.Settings.LockTimeout, math.MaxInt64)
-	for {
-		if err := a.catchUp(ctx); err != nil {
+	prepare := func() error {
+		defer a.beginPhase("waiting for transactions", 0)
+		return a.catchUp(ctx)
+	}
+	wait := txn.LockWait{Timeout: a.session.Settings.LockTimeout, Concurrently: true, Meanwhile: prepare, WaitsAs: a.session.Settings.WaitsAs}
+	for accepted := batchRows(); ; accepted *= 2 {
+		if err := prepare(); err != nil {
 			return nil, err
 		}
-		a.beginPhase("waiting for transactions", 0)
-		unlock, err := a.Executor.Transactions().LockForSchemaChange(ctx, nil, txn.LockWait{Timeout: min(wait, waitLeft), Concurrently: true},
-			locks, a.change.otherObjects()...)
-		if pgerror.HasCode(err, pgerror.LockNotAvailable) && waitLeft > wait {
-			wait, waitLeft = min(2*wait, maxLockWait), waitLeft-wait
-			continue
-		} else if err != nil {
+		unlock, err := a.Executor.Transactions().LockForSchemaChange(ctx, nil, wait, locks, a.change.otherObjects()...)
+		if err != nil {
 			return nil, err
 		}
 		if err = a.briefly(ctx, a.copier.endWindow); err == nil && a.copier.backlog() <= accepted {
@@ -112,7 +106,6 @@ func (a *attempt) lockWhenCaughtUp(ctx context.Context) (unlock func(), err erro
 		if unlock(); err != nil {
 			return nil, err
 		}
-		accepted *= 2
 	}
 }
 

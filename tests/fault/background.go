@@ -94,15 +94,17 @@ func changePolicy(s *backgroundState) string {
 // index only on a table whose whole primary key is the id column, and includes that column in the index. The index
 // therefore never rejects a workload's writes.
 func changeIndexes(s *backgroundState) string {
+	how := pick(s.rnd, "", "CONCURRENTLY ")
 	if len(s.indexes) > 3 || len(s.indexes) > 0 && s.rnd.IntN(3) == 0 {
 		name := s.indexes[0]
 		s.indexes = s.indexes[1:]
-		return "DROP INDEX IF EXISTS " + name
+		return "DROP INDEX " + how + "IF EXISTS " + name
 	}
 	t := pick(s.rnd, s.alterable...)
 	s.number++
 	name := fmt.Sprintf("made%d", s.number)
 	s.indexes = append(s.indexes, name)
+	name = how + name
 	column := t.indexed
 	if column == "" {
 		column = "id"
@@ -112,6 +114,9 @@ func changeIndexes(s *backgroundState) string {
 	}
 	if s.rnd.IntN(3) == 0 {
 		return fmt.Sprintf("CREATE INDEX %s ON %s (%s) WITH (scope = 'global')", name, t.name, column)
+	}
+	if s.rnd.IntN(3) == 0 { // this needs a value column
+		return fmt.Sprintf("CREATE INDEX %s ON %s (md5(%s::text))", name, t.name, column)
 	}
 	return fmt.Sprintf("CREATE INDEX %s ON %s (%s, id)", name, t.name, column)
 }

@@ -70,7 +70,7 @@ func (ce *Enforcer) AffectedBy(t *catalog.Table, kind command.WriteKind, set []c
 	}
 	c := &Set{Table: t}
 	for i := range t.Indexes {
-		if x := &t.Indexes[i]; x.Entries != 0 && touches(x.Reads, rekeys) {
+		if x := &t.Indexes[i]; x.DeletesEntries() && touches(x.Reads, rekeys) {
 			c.Indexes = append(c.Indexes, x)
 		}
 	}

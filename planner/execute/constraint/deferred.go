@@ -132,7 +132,7 @@ func (ce *Enforcer) createMissingEntries(ctx context.Context, n *globalindex.Ind
 			changes = append(changes, RowChange{New: projection.Expand(n.Table, n.Def.Reads, existing[id])})
 		}
 	}
-	missing, taken, err := ce.RowsWithoutEntries(ctx, n.Table, n.Def, changes)
+	missing, taken, err := ce.RowsWithoutEntries(ctx, n.Table, n.Def, changes, 0)
 	if taken != nil {
 		return taken
 	} else if err != nil {

@@ -84,7 +84,7 @@ func (ce *Enforcer) maintainEntries(ctx context.Context, t *catalog.Table, x *ca
 		if old != "" {
 			gone = append(gone, removedIndexEntry{old, before})
 		}
-		if id == "" {
+		if id == "" || x.IsIn(catalog.DeleteOnly) {
 			continue
 		}
 		if made[id] != nil {
@@ -199,8 +199,8 @@ func IsUniqueViolation(err error) bool {
 }
 
 // RowsWithoutEntries returns the rows that have no entry in an index yet. If the entry that a row needs belongs to
-// another row, it returns no rows, and its second result is the unique violation.
-func (ce *Enforcer) RowsWithoutEntries(ctx context.Context, t *catalog.Table, x *catalog.Index, rows []RowChange) (missing []RowChange, taken *pgerror.Error, err error) {
+// another row, it returns no rows, and its second result is the unique violation. Unless lock is 0, it locks the entries.
+func (ce *Enforcer) RowsWithoutEntries(ctx context.Context, t *catalog.Table, x *catalog.Index, rows []RowChange, lock command.RowLockMode) (missing []RowChange, taken *pgerror.Error, err error) {
 	n, err := globalindex.New(t, x)
 	if err != nil {
 		return nil, nil, err
@@ -215,7 +215,7 @@ func (ce *Enforcer) RowsWithoutEntries(ctx context.Context, t *catalog.Table, x 
 			wanted = append(wanted, ids[i])
 		}
 	}
-	existing, err := ce.scanner.ReadByIDs(ctx, n.EntryTable, n.RowColumns(), wanted, 0)
+	existing, err := ce.scanner.ReadByIDs(ctx, n.EntryTable, n.RowColumns(), wanted, lock)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -59,15 +59,27 @@ func (dx *executor) replaceDescriptor(ctx context.Context, a *plan.AlterTable, o
 	if dx.Tx != nil && old != nil {
 		defer dx.Tx.Schema.Altering(old)()
 	}
+	if dx.isConcurrent() {
+		if old == nil || old.Version != a.Spec.Base.Version {
+			return routing.ErrReplan
+		}
+		return dx.alterConcurrently(ctx, a, old)
+	}
 	if done, err := dx.alterEmptyTable(ctx, a); done || err != nil {
 		return err
 	}
-	return dx.alterAndComplete(ctx, a)
+	change := changeDuringRewrite(a)
+	change.Table = editIndexes(change.Table, func(x *catalog.Index) {
+		if x.Entries == 0 { // this statement rebuilds the index, and thereby overtakes a concurrent change
+			x.Phase = ""
+		}
+	})
+	return dx.alterAndComplete(ctx, a, change, dx.lockModeOf(a))
 }
 
 // alterAndComplete replaces a table's descriptor, and then brings the existing rows and the indexes up to date.
-func (dx *executor) alterAndComplete(ctx context.Context, a *plan.AlterTable) error {
-	t, err := dx.alter(ctx, changeDuringRewrite(a), dx.lockModeOf(a))
+func (dx *executor) alterAndComplete(ctx context.Context, a *plan.AlterTable, change catalog.TableChange, mode lockmode.Mode) error {
+	t, err := dx.alter(ctx, change, mode)
 	if err != nil {
 		return err
 	}

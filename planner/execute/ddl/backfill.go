@@ -33,10 +33,11 @@ import (
 // Several goroutines share it.
 type constraintBuilder struct {
 	*constraint.Set
-	values   plan.IndexValues
-	local    []*index.Index // the local indexes that partitions maintain while values are filled
-	progress *buildProgress
-	columns  []int // columns that the constraints depend on, ascending
+	values     plan.IndexValues
+	local      []*index.Index // the local indexes that partitions maintain while values are filled
+	progress   *buildProgress
+	columns    []int // columns that the constraints depend on, ascending
+	concurrent bool  // the build must not block writers; see batchLockTimeout
 
 	reading   sleeplock.Mutex // guards rows, peeked and exhausted
 	rows      operator.Rows
@@ -63,7 +64,7 @@ func (dx *executor) buildRows(ctx context.Context, c *constraint.Set, values pla
 	if len(c.Indexes)+len(c.Keys)+len(values) == 0 {
 		return nil
 	}
-	t, b := c.Table, &constraintBuilder{Set: new(*c), values: values, progress: progress, columns: c.Reads()}
+	t, b := c.Table, &constraintBuilder{Set: new(*c), values: values, progress: progress, columns: c.Reads(), concurrent: dx.isConcurrent()}
 	workers := buildWorkers
 	if len(values) > 0 || t.IndexRoutines() != nil {
 		workers = 1 // an expression may call a function in the session
@@ -207,9 +208,19 @@ func (b *constraintBuilder) begin(ctx context.Context, dx *executor, lockTimeout
 	return dx.step(ctx, dx.StepSpec(tx, stmt.AsTableOwner))
 }
 
+// batchLockTimeout returns how long a build transaction waits for row locks. Writers of a batch's other rows would queue behind
+// it, so a concurrent build locks its rows before the commit, and waits long only for a single row.
+func (b *constraintBuilder) batchLockTimeout(dx *executor, rows int) time.Duration {
+	if !b.concurrent || rows == 1 {
+		return dx.Settings.LockTimeout
+	}
+	return entryLockTimeout + 4*dx.svc.deps.Txns.RoundTrip()
+}
+
 // commit commits a build transaction, and then pauses for foreground work. The caller holds b.writing.
 func (b *constraintBuilder) commit(ctx context.Context, dx *executor) error {
 	began := time.Now()
+	dx.Tx.Locks.SetTimeout(dx.Settings.LockTimeout) // it limits the whole commit
 	err := dx.Tx.Commit(ctx)
 	dx.svc.pauseAfterBackfill(ctx, began)
 	return err
@@ -222,7 +233,9 @@ func (b *constraintBuilder) buildOptimistically(ctx context.Context, dx *executo
 	if dx.Tx != nil || len(b.Keys)+len(b.values) > 0 {
 		return false, nil
 	}
-	sub := b.begin(ctx, dx, dx.Settings.LockTimeout)
+	b.writing.Lock()
+	defer b.writing.Unlock()
+	sub := b.begin(ctx, dx, b.batchLockTimeout(dx, len(rows)))
 	defer sub.Close()
 	defer sub.Tx.Rollback()
 	set := sub.Tx.ReadWriteSet()
@@ -259,14 +272,18 @@ func (b *constraintBuilder) buildOptimistically(ctx context.Context, dx *executo
 				places[id] = rwset.Place{Location: rows[i].at}
 			}
 		}
-		for _, id := range slices.Sorted(maps.Keys(made)) { // partitions look up sorted ids faster
+		ids := slices.Sorted(maps.Keys(made)) // partitions look up sorted ids faster
+		if b.concurrent {
+			if existing, err := sub.scanner.ReadByIDs(ctx, n.EntryTable, nil, ids, command.ForUpdate); err != nil || len(existing) > 0 {
+				return false, nil
+			}
+		}
+		for _, id := range ids {
 			set.Read(id, places[id], 0, command.UsedColumns{})
 			set.Write(id, command.EffectPut, datum.AppendRow(nil, made[id]))
 		}
 	}
 	if err = sub.Tx.ChargeMemory(ctx); err == nil {
-		b.writing.Lock()
-		defer b.writing.Unlock()
 		err = b.commit(ctx, sub)
 	}
 	if routing.Restartable(err) {
@@ -283,6 +300,8 @@ func (b *constraintBuilder) buildByRereading(ctx context.Context, dx *executor, 
 		switch {
 		case err == nil:
 			rows, some, tries = rows[some:], 2*some, 0
+		case b.concurrent && some > 1 && pgerror.HasCode(err, pgerror.LockNotAvailable):
+			some, tries = max(1, some/8), 0
 		case !routing.Restartable(err) || tries >= dx.svc.cfg.MaxRounds:
 			return err
 		case dx.Tx == nil && isReplaced(dx.Catalog(), b.Table): // the descriptor may still allow reads, but no commit
@@ -304,7 +323,7 @@ func isReplaced(snap *catalog.Snapshot, t *catalog.Table) bool {
 func (b *constraintBuilder) buildBatch(ctx context.Context, dx *executor, rows []scannedRow) error {
 	b.writing.Lock()
 	defer b.writing.Unlock()
-	sub := b.begin(ctx, dx, dx.Settings.LockTimeout)
+	sub := b.begin(ctx, dx, b.batchLockTimeout(dx, len(rows)))
 	defer sub.Close()
 	if dx.Tx == nil {
 		defer sub.Tx.Rollback()
@@ -345,8 +364,12 @@ func (b *constraintBuilder) addMissingEntries(ctx context.Context, dx *executor,
 			changes = append(changes, constraint.RowChange{New: projection.Expand(b.Table, b.columns, read)})
 		}
 	}
+	var lock command.RowLockMode
+	if b.concurrent {
+		lock = command.ForUpdate
+	}
 	for _, x := range b.Indexes {
-		missing, taken, err := dx.constraints.RowsWithoutEntries(ctx, b.Table, x, changes)
+		missing, taken, err := dx.constraints.RowsWithoutEntries(ctx, b.Table, x, changes, lock)
 		if taken != nil {
 			return errDuplicated(taken)
 		}

@@ -1,6 +1,7 @@
 package ddl
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -30,11 +31,7 @@ func (dx *executor) buildConstraints(ctx context.Context, a *plan.AlterTable, t 
 	if !a.NoOp {
 		adds.made = newConstraintOIDs(a.Spec.Table, t)
 	}
-	own := make(map[object.OID]bool)
-	maps.Copy(own, adds.made)
-	for _, id := range a.Validate {
-		own[id] = true
-	}
+	own := adds.all()
 	if len(own) == 0 {
 		return nil
 	}
@@ -156,7 +153,14 @@ func newConstraintOIDs(wanted, t *catalog.Table) map[object.OID]bool {
 	return own
 }
 
-func (dx *executor) buildOnce(ctx context.Context, t *catalog.Table, own map[object.OID]bool, progress *buildProgress) error {
+func (dx *executor) buildOnce(ctx context.Context, t *catalog.Table, own map[object.OID]bool, progress *buildProgress) (err error) {
+	if dx.isConcurrent() {
+		if t, err = dx.enlistWriters(ctx, t, own); err != nil {
+			return err
+		}
+	} else if anyIndex(t, own, func(x *catalog.Index) bool { return x.Phase != "" }) { // another session is dropping it
+		return routing.ErrSchemaChanged()
+	}
 	c := &constraint.Set{Table: t}
 	var local []catalog.Index
 	for i := range t.Indexes {
@@ -193,7 +197,7 @@ func (dx *executor) buildOnce(ctx context.Context, t *catalog.Table, own map[obj
 		return err
 	}
 	valid := markValid(t, own)
-	mode := catalog.LockModeOfChange(t, valid)
+	mode := dx.lockModeOfStep(t, valid)
 	for _, k := range c.Keys {
 		if k.Colocated {
 			if valid.ForeignKeyByOID(k.OID).Colocated, err = dx.rowsAreColocated(ctx, t, k); err != nil {
@@ -212,11 +216,12 @@ func (dx *executor) buildOnce(ctx context.Context, t *catalog.Table, own map[obj
 
 // markValid returns a copy of t in which the given indexes and foreign keys are marked as valid.
 func markValid(t *catalog.Table, own map[object.OID]bool) *catalog.Table {
-	next := *t
-	next.Indexes, next.ForeignKeys = slices.Clone(t.Indexes), slices.Clone(t.ForeignKeys)
-	for i := range next.Indexes {
-		next.Indexes[i].Building = next.Indexes[i].Building && !own[next.Indexes[i].OID]
-	}
+	next := *editIndexes(t, func(x *catalog.Index) {
+		if own[x.OID] {
+			x.Building, x.Phase = false, ""
+		}
+	})
+	next.ForeignKeys = slices.Clone(t.ForeignKeys)
 	for i := range next.ForeignKeys {
 		if k := &next.ForeignKeys[i]; own[k.OID] {
 			k.Building, k.NotValid = false, false
@@ -249,11 +254,11 @@ func (dx *executor) buildLocalIndexes(ctx context.Context, wanted, t *catalog.Ta
 	}
 	for _, id := range slices.Sorted(maps.Keys(own)) {
 		progress := dx.startProgress(ctx, t, id)
-		dx.svc.deps.Txns.BuildLocalIndex(ctx, parts, t, id, progress.addRows)
+		err = cmp.Or(err, dx.svc.deps.Txns.BuildLocalIndex(ctx, parts, t, id, progress.addRows))
 		progress.end()
 	}
-	if ctx.Err() == nil {
+	if err = cmp.Or(context.Cause(ctx), err); err == nil {
 		return nil
 	}
-	return dx.rollBackBuild(ctx, &addedConstraints{table: t.OID, made: own}, context.Cause(ctx))
+	return dx.rollBackBuild(ctx, &addedConstraints{table: t.OID, made: own}, err)
 }

@@ -3,11 +3,13 @@ package ddl
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/lockmode"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/execute/routing"
@@ -16,9 +18,20 @@ import (
 
 // addedConstraints lists the indexes and foreign keys that a statement has added to a table or is validating.
 type addedConstraints struct {
-	table   object.OID
-	made    map[object.OID]bool // indexes and foreign keys that the statement created
-	checked []object.OID        // existing ones that the statement validates
+	table      object.OID
+	made       map[object.OID]bool // indexes and foreign keys that the statement created
+	checked    []object.OID        // existing ones that the statement validates
+	concurrent bool                // the removal must let transactions with older plans continue
+}
+
+// all returns the OIDs of both kinds.
+func (a *addedConstraints) all() map[object.OID]bool {
+	own := make(map[object.OID]bool)
+	maps.Copy(own, a.made)
+	for _, id := range a.checked {
+		own[id] = true
+	}
+	return own
 }
 
 // removeFrom returns a copy of t without the added constraints, or nil if there is nothing to remove. A constraint
@@ -59,10 +72,13 @@ const rollbackGrace = 2 * time.Second
 // that has no session, and may do so before this node reaches the oracle again.
 func (dx *executor) rollBackBuild(ctx context.Context, a *addedConstraints, failure error) error {
 	svc := dx.svc
+	a.concurrent = dx.isConcurrent()
 	if t := dx.Catalog().TableByOID(a.table); t != nil && a.removeFrom(t) != nil && !errors.Is(failure, routing.ErrLockTimeout) {
 		waiting, stop := interrupt.WithGracePeriod(ctx, rollbackGrace)
 		defer stop()
-		if release, err := dx.lock(waiting, inMode(catalog.LockModeOfChange(t, a.removeFrom(t)), t)); err == nil {
+		if a.concurrent {
+			_ = dx.retireIndexes(waiting, t, a.all()) // after an error, they are removed at once
+		} else if release, err := dx.lock(waiting, inMode(catalog.LockModeOfChange(t, a.removeFrom(t)), t)); err == nil {
 			defer release()
 		}
 	}
@@ -128,7 +144,11 @@ func (svc *Service) tryRollBackBuild(ctx context.Context, a *addedConstraints) e
 	case !t.Holder.IsZero():
 		return routing.ErrSchemaChanged()
 	}
-	_, err := svc.deps.Schema.AlterTable(ctx, underLock(descriptorChange(t, next), catalog.LockModeOfChange(t, next)))
+	mode := catalog.LockModeOfChange(t, next)
+	if a.concurrent { // only the transactions that have written global entries fail
+		mode = lockmode.ShareUpdateExclusive
+	}
+	_, err := svc.deps.Schema.AlterTable(ctx, underLock(descriptorChange(t, next), mode))
 	return err
 }
 

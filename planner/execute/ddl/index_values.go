@@ -22,7 +22,7 @@ func (b *constraintBuilder) fillValueColumns(ctx context.Context, dx *executor, 
 	}
 	slices.Sort(ids)
 	var lock command.RowLockMode
-	if len(ids) == 1 { // conflicts have shrunk the batch
+	if b.concurrent || len(ids) == 1 { // conflicts may have shrunk the batch
 		lock = command.ForNoKeyUpdate
 	}
 	dx.scanner.ReadOriginals()

@@ -13,9 +13,11 @@ import (
 
 // lock calls txn.Manager.LockForSchemaChange for the statement.
 func (dx *executor) lock(ctx context.Context, tables []txn.TableLock, objects ...object.OID) (release func(), err error) {
-	a, _ := dx.Plan.Root.(*plan.AlterTable)
-	wait := txn.LockWait{Timeout: dx.Settings.LockTimeout, Concurrently: a != nil && a.Concurrently}
-	return dx.svc.deps.Txns.LockForSchemaChange(ctx, dx.Tx, wait, tables, objects...)
+	return dx.svc.deps.Txns.LockForSchemaChange(ctx, dx.Tx, dx.lockWait(), tables, objects...)
+}
+
+func (dx *executor) lockWait() txn.LockWait {
+	return txn.LockWait{Timeout: dx.Settings.LockTimeout, Concurrently: dx.Plan.ChangesIndexesConcurrently(), WaitsAs: dx.Settings.WaitsAs}
 }
 
 func (dx *executor) lockExclusive(ctx context.Context, tables []*catalog.Table, objects ...object.OID) (release func(), err error) {
@@ -65,6 +67,14 @@ func (dx *executor) lockModeOf(a *plan.AlterTable) lockmode.Mode {
 		return lockmode.AccessExclusive
 	}
 	return catalog.LockModeOfChange(dx.Plan.Tables[i], a.Spec.Table)
+}
+
+// lockModeOfStep returns the lock for the change that completes a build.
+func (dx *executor) lockModeOfStep(t, next *catalog.Table) lockmode.Mode {
+	if dx.isConcurrent() {
+		return lockmode.ShareUpdateExclusive
+	}
+	return catalog.LockModeOfChange(t, next)
 }
 
 // underLock returns a change that leaves other transactions the access that a lock mode permits.

@@ -180,7 +180,7 @@ func (a *conflictArbiter) lockAbsentEntries(ctx context.Context, in *insertExecu
 // arbiters looks up the entries that the new rows would have in the arbiter indexes of ON CONFLICT.
 func (in *insertExecution) arbiters(ctx context.Context, c *constraint.Set) (list []*conflictArbiter, err error) {
 	for _, x := range c.Indexes {
-		if !in.n.IsArbiter(x) {
+		if !in.n.IsArbiter(x) || !x.CreatesEntries() {
 			continue
 		}
 		a := &conflictArbiter{ids: make([]object.ID, len(in.newRows))}

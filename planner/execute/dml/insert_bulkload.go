@@ -109,7 +109,7 @@ func (l *bulkLoader) begin() error {
 	}
 	l.loads = []*txn.BulkLoad{wr.Tx.BeginBulkLoad(t, nil)}
 	for i := range t.Indexes {
-		if x := &t.Indexes[i]; x.Entries != 0 {
+		if x := &t.Indexes[i]; x.CreatesEntries() {
 			n, err := globalindex.New(t, x)
 			if err != nil {
 				return err

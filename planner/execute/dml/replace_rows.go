@@ -36,7 +36,7 @@ func (wr *Writer) ReplaceRows(ctx context.Context, t *catalog.Table, deleted, cr
 	in := &insertExecution{wr: wr, n: &plan.Insert{Table: t}, newRows: rows}
 	err = in.create(ctx, nil)
 	for i := range t.Indexes {
-		if x := &t.Indexes[i]; x.Entries != 0 && err == nil {
+		if x := &t.Indexes[i]; x.DeletesEntries() && err == nil {
 			err = wr.Constraints.MaintainIndexEntries(ctx, t, x, changes)
 		}
 	}

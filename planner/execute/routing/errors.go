@@ -110,7 +110,8 @@ func ReadError(ctx context.Context, err error) error {
 // WriteError converts the error of a call that may have taken effect. The result is 40003 unless err proves that it
 // did not.
 func WriteError(ctx context.Context, err error) error {
-	if NotExecuted(err) || Restartable(err) || unavailable(err) { // lock waits happen before anything is proposed to Raft
+	// Lock waits and the check for disk space happen before anything is proposed to Raft.
+	if NotExecuted(err) || Restartable(err) || unavailable(err) || pgerror.HasCode(err, pgerror.DiskFull) {
 		return interrupt.Cause(ctx, err)
 	}
 	return ErrUnknownOutcome(ctx, err)

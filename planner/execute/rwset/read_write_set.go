@@ -122,10 +122,11 @@ func set[K comparable, V any](m *map[K]V, k K, v V) {
 }
 
 // UseTable records that the transaction reads or writes a table. It returns false if the transaction has already
-// used a version of the descriptor that is not equivalent for writes.
+// used a version of the descriptor that is not equivalent for writes. Of two equivalent versions, the set keeps the older one,
+// because a later change may take write access away from that one alone.
 func (f *ReadWriteSet) UseTable(t *catalog.Table) bool {
 	old := f.tables[t.ID]
-	if old == nil {
+	if old == nil || t.Version < old.Version && old.Allows(t.Version) == catalog.WriteAccess {
 		set(&f.tables, t.ID, t)
 		return true
 	}
@@ -147,14 +148,23 @@ func (f *ReadWriteSet) CanUseTable(t *catalog.Table, access catalog.Access) bool
 
 // UpgradeTable switches to a newer descriptor if the transaction has only read the table, and the reads remain valid.
 func (f *ReadWriteSet) UpgradeTable(t *catalog.Table) {
-	old := f.tables[t.ID]
-	if old != nil && t.Allows(old.Version) == catalog.ReadAccess && !f.Spilled(t.ID) &&
-		!slices.ContainsFunc(f.Written(), func(o *TrackedObject) bool { return o.ID.Table() == t.ID }) {
+	if old := f.tables[t.ID]; old != nil && old.Version < t.Version && f.canUpgrade(old, t) {
 		f.tables[t.ID] = t
 	}
 	if t.Placement.Replicated && f.tables[t.ID.Copies()] != nil {
 		f.UpgradeTable(t.CopyTable())
 	}
+}
+
+func (f *ReadWriteSet) canUpgrade(old, t *catalog.Table) bool {
+	missesPartitions := len(f.ranges) > 0 && old.Version < t.Compatible.Ranges
+	switch access := t.Allows(old.Version); {
+	case access == catalog.NoAccess, missesPartitions, f.Spilled(t.ID):
+		return false
+	case access == catalog.WriteAccess:
+		return f.written[t.ID] == nil
+	}
+	return !slices.ContainsFunc(f.Written(), func(o *TrackedObject) bool { return o.ID.Table() == t.ID }) // writes may be undone
 }
 
 // AdoptDescriptors switches to newer descriptors for the tables that the transaction itself has altered. newest

@@ -105,6 +105,9 @@ type Settings struct {
 	// BuildProgress is called with the progress of an index build or constraint validation, and with nil at the
 	// end. Its argument is immutable. It may be called concurrently, and may be nil.
 	BuildProgress func(*pgcatalog.BuildProgress)
+	// WaitsAs tells the deadlock detector which transaction stands for a session that has none, and so holds its advisory
+	// locks. The zero ID ends that. It may be nil.
+	WaitsAs func(object.TransactionID)
 	// Delegation says whether the statement may run on another node. Unless it is Off, Describe and Session are required.
 	Delegation delegation.Mode
 	// Describe completes the description of the starting statement, or of COMMIT if there is none. The caller sets Params.

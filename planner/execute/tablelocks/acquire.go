@@ -63,6 +63,7 @@ func (a *acquisition) withdraw() { a.announce(context.Background(), Claim{By: a.
 
 func (a *acquisition) run(ctx context.Context) (err error) {
 	check := time.Now().Add(deadlockCheckDelay)
+	worked := time.Now()
 	for n, pause := 1, time.Millisecond; ; n, pause = n+1, min(2*pause, maxRetryPause) {
 		var holders []object.TransactionID
 		blocker := a.u.findBlocker(a.r)
@@ -84,6 +85,10 @@ func (a *acquisition) run(ctx context.Context) (err error) {
 			return ErrNotAvailable
 		case len(holders) > 0 && time.Now().After(check):
 			check, err = time.Now().Add(claimRenewInterval*3/4), a.r.Waiter.Await(ctx, holders[rand.N(len(holders))])
+		case a.r.Meanwhile != nil && !a.concurrent.blocks() && time.Since(worked) > meanwhileInterval:
+			a.withdraw() // the last claim may have been a blocking one
+			err = a.r.Meanwhile()
+			worked = time.Now()
 		case blocker != nil && !a.r.NoWait:
 			err = blocker.awaitChange(ctx, pause)
 		default:

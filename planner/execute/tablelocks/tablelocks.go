@@ -87,6 +87,8 @@ type Request struct {
 	Explicit bool
 	// Concurrently makes Acquire block later requests as briefly as possible while it waits. See concurrentSchedule.
 	Concurrently bool
+	// Meanwhile, if not nil, is called periodically while such a request waits without blocking. An error ends the wait.
+	Meanwhile func() error
 
 	since   int64 // as in Claim; 0 until the request waits
 	counted bool  // see countWait

@@ -151,6 +151,33 @@ func TestConcurrentRequestBlocksOnlyBriefly(t *testing.T) {
 	})
 }
 
+func TestConcurrentRequestOutlastsLongOverlappingHolders(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const length = 40 * time.Second
+		var u Locks
+		var running sync.WaitGroup
+		defer running.Wait()
+		for n := range uint64(100) {
+			running.Go(func() {
+				time.Sleep(time.Duration(n) * length / 4)
+				r := request(n+3, 7, lockmode.RowExclusive)
+				u.Use(t.Context(), *r)
+				time.Sleep(length)
+				u.Release(r.By)
+			})
+		}
+		time.Sleep(length)
+		start, r := time.Now(), request(2, 7, lockmode.AccessExclusive)
+		r.Concurrently = true
+		withdraw, err := u.Acquire(t.Context(), *r, func(_ context.Context, c Claim) []object.TransactionID { return u.Claim(c) },
+			func(context.Context) error { return nil })
+		if took := time.Since(start); err != nil || took > 4*length {
+			t.Fatalf("the request ends after %v with %v, want it granted within %v", took, err, 4*length)
+		}
+		withdraw()
+	})
+}
+
 // TestQueryBlocksOnlyExplicitClaims also checks that a query keeps no lock while its session waits.
 func TestQueryBlocksOnlyExplicitClaims(t *testing.T) {
 	var u Locks

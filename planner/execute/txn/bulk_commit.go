@@ -217,7 +217,7 @@ func (c *bulkCommit) finish(ctx context.Context) {
 				c.await(ctx)
 				awaited = true
 			}
-			mgr.BuildLocalIndex(ctx, mgr.latestPartitions(t), t, t.Indexes[i].OID, nil)
+			_ = mgr.BuildLocalIndex(ctx, mgr.latestPartitions(t), t, t.Indexes[i].OID, nil) // the leaders continue later
 		}
 	}
 }

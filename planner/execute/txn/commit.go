@@ -119,6 +119,7 @@ func (t *Transaction) commit(ctx context.Context) error {
 			return err
 		}
 		whole := &command.Transaction{Parts: parts, Owner: t.Locks.owner}
+		whole.UsesReserve = t.ChangesSchema() && t.readWriteSet.Writes() == 1 && t.bulk == nil
 		var failed error
 		if t.bulk != nil {
 			t.bulk.attach(ctx, whole, &failed)

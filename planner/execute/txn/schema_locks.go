@@ -22,8 +22,19 @@ type TableLock struct {
 
 // LockWait says how a schema change waits for its locks.
 type LockWait struct {
-	Timeout      time.Duration // 0 means no limit
-	Concurrently bool          // as in tablelocks.Request; ignored in a transaction
+	Timeout      time.Duration              // 0 means no limit
+	Concurrently bool                       // as in tablelocks.Request; ignored in a transaction
+	Meanwhile    func() error               // likewise
+	WaitsAs      func(object.TransactionID) // as in stmt.Settings; ignored in a transaction
+}
+
+// identify makes waiter stand for the session in deadlock detection, until end is called.
+func (w LockWait) identify(waiter *Transaction) (end func()) {
+	if w.WaitsAs == nil {
+		return func() {}
+	}
+	w.WaitsAs(waiter.ID())
+	return func() { w.WaitsAs(object.TransactionID{}) }
 }
 
 // LockForSchemaChange locks tables, and locks the sequences and schemas among objects exclusively. It waits for the transactions
@@ -53,11 +64,23 @@ func (mgr *Manager) LockForSchemaChange(ctx context.Context, tx *Transaction, wa
 		return release, err
 	}
 	for tries := 1; ; tries++ { // on a deadlock, release and retry; no work is lost
-		release, err = mgr.lockWithoutTxn(ctx, locks, wanted, wait.Concurrently)
+		release, err = mgr.lockWithoutTxn(ctx, locks, wanted, wait)
 		if failed := pgerror.As(err); failed == nil || failed.Code != pgerror.DeadlockDetected || tries >= mgr.cfg.MaxRounds {
 			return release, err
 		}
 	}
+}
+
+// Outwait makes all reachable nodes refresh their catalogs, and then waits for the transactions whose locks conflict with l at
+// that time. Transactions that lock the table later therefore use a descriptor at least as new as l.Table. It blocks nobody.
+func (mgr *Manager) Outwait(ctx context.Context, wait LockWait, l TableLock) error {
+	mgr.announceClaim(ctx, tablelocks.Claim{})
+	ctx, stop := routing.WithLockTimeout(ctx, wait.Timeout)
+	defer stop()
+	waiter := mgr.Begin(Options{})
+	defer waiter.Rollback()
+	defer wait.identify(waiter)()
+	return mgr.tableLocks.Outwait(ctx, waiter.lockRequest(tablelocks.Lock{Table: l.Table.ID, Mode: l.Mode}), mgr.announceClaim)
 }
 
 // LockSchema locks a schema until tx ends. If tx is nil, the lock lasts until the caller calls release.
@@ -123,10 +146,11 @@ func (mgr *Manager) awaitInstalled(ctx context.Context, tables []TableLock) erro
 }
 
 // lockWithoutTxn is one attempt of LockForSchemaChange outside a transaction.
-func (mgr *Manager) lockWithoutTxn(ctx context.Context, locks []tablelocks.Lock, tables []TableLock, concurrently bool) (release func(), err error) {
+func (mgr *Manager) lockWithoutTxn(ctx context.Context, locks []tablelocks.Lock, tables []TableLock, wait LockWait) (release func(), err error) {
 	claims := mgr.Begin(Options{})
+	defer wait.identify(claims)()
 	r := claims.lockRequest(locks...)
-	r.Concurrently = concurrently
+	r.Concurrently, r.Meanwhile = wait.Concurrently, wait.Meanwhile
 	var tx *Transaction
 	var parts []object.PartitionID // in the order of locking
 	withdraw, err := claims.Tables.acquire(ctx, r, tables, func(ctx context.Context, tables []TableLock) error {

@@ -158,9 +158,14 @@ func (t *Transaction) checkDescriptor(table *catalog.Table, access catalog.Acces
 	return nil
 }
 
+// isOutdated reports whether a statement must be planned again. During a build, a writer needs the latest descriptor, because
+// the build's next step waits only for the transactions that had locked the table before this node learned of that descriptor.
 func isOutdated(snap *catalog.Snapshot, table *catalog.Table, access catalog.Access) bool {
 	now := snap.Tables.Get(table.ID)
-	return now == nil || now.Version > table.Version && now.Allows(table.Version) < access
+	if now == nil || now.Version <= table.Version {
+		return now == nil
+	}
+	return now.Allows(table.Version) < access || access == catalog.WriteAccess && now.BuildsInProgress() != nil
 }
 
 const (
