@@ -172,6 +172,8 @@ type Storage struct {
 	// CacheBytes and MemtableBytes are 0 if the server derives them from the memory limit.
 	CacheBytes    int64
 	MemtableBytes int64
+	// ReserveBytes is the free space below which the disk counts as full, or 0 if the server derives it from the disk's size.
+	ReserveBytes int64
 	// CompareInterval is the pause between background comparisons of the replicas' checksums.
 	CompareInterval time.Duration
 	// PurgeInterval is the time between two purges of deleted data, in a cluster whose nodes have regions.

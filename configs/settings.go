@@ -125,8 +125,10 @@ var sections = []section{
 	{"Storage", []setting{
 		{"storage.cache", "auto", "size of the block cache; auto is a sixteenth of limits.memory, but at least 128MiB; in addition, the object cache gets half this size, and the column cache gets a quarter of it plus an eighth of limits.memory above 1GiB",
 			autoSizeValue(func(c *Config) *int64 { return &c.Storage.CacheBytes }, 8<<20, 1<<40)},
-		{"storage.memtable", "auto", "size of each memtable, which buffers writes until they are flushed to a table file; a node has several memtables; auto is 32MiB, 64MiB from a limits.memory of 16GiB, and 128MiB from 32GiB",
+		{"storage.memtable", "auto", "size of each memtable, which buffers writes until they are flushed to a table file; a node has several memtables; auto is 32MiB, 64MiB from a limits.memory of 16GiB, and 128MiB from 32GiB; never more than 1/64 of the disk",
 			autoSizeValue(func(c *Config) *int64 { return &c.Storage.MemtableBytes }, 1<<20, 1<<30)},
+		{"storage.reserve", "auto", "free disk space below which writes to the node's replicas are rejected; auto is 1% of the disk, but at least 512MiB, or a quarter of a disk below 2GiB",
+			autoSizeValue(func(c *Config) *int64 { return &c.Storage.ReserveBytes }, 1<<20, 1<<50)},
 		{"storage.compare-interval", "10m", "pause between background comparisons of the replicas' checksums; extended if a comparison takes more than a tenth of it",
 			durationValue(func(c *Config) *time.Duration { return &c.Storage.CompareInterval }, 100*time.Millisecond, 8760*time.Hour)},
 		{"storage.purge-interval", "24h", "time between purges of deleted and moved rows from the node's files, if nodes have regions; a purge may rewrite all of the node's data",

@@ -36,6 +36,7 @@ limits:
 storage:
   cache: auto                 # block cache; a sixteenth of limits.memory
   memtable: auto              # buffers writes until they are flushed to a table file
+  reserve: auto               # free disk space below which writes are rejected
   compare-interval: 10m       # pause between background comparisons of the replicas
 
 timing:

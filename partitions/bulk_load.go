@@ -99,6 +99,9 @@ func (x *txnCoordinator) stageBulkLoad(parts []command.ParticipantPart) ([]*comm
 	case <-x.ctx.Done():
 		return nil, x.c.notExecuted(x.ctx, x.participants[0])
 	}
+	if err := x.c.cfg.CheckSpace.admitParts(parts); err != nil {
+		return nil, err
+	}
 	votes := make([]*command.Vote, len(parts))
 	var sending sync.WaitGroup
 	for i := range parts {

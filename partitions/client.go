@@ -284,6 +284,9 @@ func (c *Client) sendToNode(ctx context.Context, node object.NodeID, k *commandC
 // command.Busy or command.Expired are retried. A table descriptor that could not be installed is returned as an
 // error.
 func (c *Client) Execute(ctx context.Context, p object.PartitionID, body command.Body) (any, error) {
+	if err := c.cfg.CheckSpace.admitStep(p, body); err != nil {
+		return nil, err
+	}
 	r := leaderRouter{c: c, p: p, l: c.session(p)}
 	for began := c.cfg.Clock.Now(); ; {
 		outcome, err := c.send(ctx, p, body)

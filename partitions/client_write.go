@@ -50,6 +50,9 @@ func (c *Client) WriteEach(ctx context.Context, p object.PartitionID, w *command
 	if len(w.Targets) > 1 && !fitsOneEntry(parts) {
 		return c.writeLarge(ctx, parts, each)
 	}
+	if err := c.cfg.CheckSpace.admitParts(parts); err != nil {
+		return err
+	}
 	var changed int64
 	c.counters.onePartition.Add(1)
 	stale := retryState{c: c}

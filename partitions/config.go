@@ -79,6 +79,8 @@ type Config struct {
 	Memory *memory.Budget
 	// Disk holds the temporary files of index builds. If it is nil, they sort only as much as fits into memory.
 	Disk *spill.Store
+	// CheckSpace stops the work that the leader divides into many commands.
+	CheckSpace SpaceCheck
 	// Throttle tells index builds whether to pause.
 	Throttle *throttle.Throttle
 	// CursorIdle is how long a cursor stays open if its reader's node neither uses nor renews it. Default: 5 minutes.
@@ -127,6 +129,8 @@ type ClientConfig struct {
 	// Partitions lists all partitions, for deadlock detection. If it is nil, only the partitions that this node has
 	// contacted are checked.
 	Partitions func() []object.PartitionID
+	// CheckSpace rejects writes before they are sent.
+	CheckSpace SpaceCheck
 	// LeaderTimeout is how long a partition may be without a responsive leader before calls to it fail. Calls that
 	// had no effect fail with 57P03. It should be longer than an election takes. Default: 10 s.
 	LeaderTimeout time.Duration

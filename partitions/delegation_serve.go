@@ -192,6 +192,9 @@ func (ds *Delegations) Commit(ctx context.Context, t *command.Transaction, recei
 		len(t.Parts[0].Part.Writes) > 0 || !validPart(&t.Parts[0].Part) || !fitsOneEntry(t.Parts) || len(receipt) > maxReceiptBytes {
 		return pgerror.NotSupported("this commit of a delegated statement")
 	}
+	if err := c.cfg.CheckSpace.admitParts(t.Parts); err != nil {
+		return err
+	}
 	body := &command.Prepare{
 		Transaction: c.nextTransaction(), Participants: []object.PartitionID{d.Partition},
 		Owner: t.Owner, Grant: t.Parts[0].Grant, Part: t.Parts[0].Part, Receipt: receipt,

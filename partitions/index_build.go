@@ -23,6 +23,9 @@ func (c *Client) indexLoop() {
 			return
 		}
 		for p, list := range c.service.unbuiltIndexes() {
+			if c.cfg.CheckSpace.admit(p, true) != nil {
+				continue
+			}
 			for i := range list {
 				if r, err := c.service.replica(p); err != nil || c.service.startIndexLoad(r, list[i]) == nil && !c.buildIndex(p, &list[i]) {
 					break

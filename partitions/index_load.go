@@ -181,6 +181,9 @@ func (l *indexLoader) propose(ctx context.Context) error {
 	if _, err := l.await(ctx); err != nil {
 		return err
 	}
+	if err := l.r.cfg.CheckSpace.admit(l.r.id, true); err != nil {
+		return err
+	}
 	body := l.batch
 	e, err := l.r.propose(ctx, command.AppendCommand(nil, &command.Command{Body: &body}), &body)
 	if err != nil {

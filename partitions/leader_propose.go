@@ -179,6 +179,9 @@ func (v *leaderEvaluation) stageRest(ctx context.Context, term uint64, first *co
 			}
 		}
 		body, last = v.next(term)
+		if err := v.r.cfg.CheckSpace.admitPart(v.r.id, &body.Part); err != nil {
+			return v.abort(ctx, &command.Vote{Err: pgerror.As(err)}), nil
+		}
 		e, err := v.r.propose(ctx, encodeNext(encoded, body, last), body)
 		if err != nil {
 			return v.abort(ctx, nil), nil

@@ -66,6 +66,9 @@ func (c *Client) AssignAndCreate(ctx context.Context, t *command.Transaction, as
 			return 0, nil, ErrNotSingleEntry
 		}
 	}
+	if err := c.cfg.CheckSpace.admitParts(t.Parts); err != nil {
+		return 0, nil, err
+	}
 	x := c.newCoordinator(ctx, participants, t.Parts)
 	assigned, votes, err := x.commitSingleEntry(ctx, assign)
 	if err != nil {

@@ -43,6 +43,9 @@ func (c *Client) Transact(ctx context.Context, t *command.Transaction) ([]*comma
 			return nil, pgerror.New(pgerror.InternalError, "malformed transaction")
 		}
 	}
+	if err := c.cfg.CheckSpace.admitParts(t.Parts); err != nil && !t.UsesReserve {
+		return nil, err
+	}
 	switch len(t.Parts) {
 	case 0:
 		return nil, nil

@@ -18,7 +18,7 @@ import (
 // oracleConfig returns the configuration of the oracle's service, and starts to report this node's free space.
 func (n *Node) oracleConfig() oracle.ServiceConfig {
 	rpc.Provide(n.peers, rpc.MethodFreeSpace, func() []int64 {
-		if disk := n.dir.LastSpace(); disk.Size > 0 {
+		if disk := n.stores.disk.Status(); disk.Size > 0 {
 			return []int64{disk.Available}
 		}
 		return nil

@@ -7,6 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/storage"
 	"github.com/ssmr/ssmr/internal/testhooks/crashpoint"
 	"github.com/ssmr/ssmr/server/clocksync"
+	"github.com/ssmr/ssmr/server/diskspace"
 )
 
 // Environment replaces the operating system's network, disk and clocks, and lets a test stop the node at chosen steps. The
@@ -17,6 +18,8 @@ type Environment struct {
 	Dial   func(ctx context.Context, network, address string) (net.Conn, error)
 	// FS holds the two stores. It must show the files of the data directory. The default is the operating system's.
 	FS storage.FS
+	// DiskSpace measures the file system of the data directory. The default asks the operating system.
+	DiskSpace func() (diskspace.Space, error)
 	// ClockSkew returns the current error of the node's clocks.
 	ClockSkew func() clocksync.Skew
 	// CrashPoints is called before and after each durable step of a protocol.

@@ -19,6 +19,7 @@ import (
 	"github.com/ssmr/ssmr/server/checksums"
 	"github.com/ssmr/ssmr/server/clusterview"
 	"github.com/ssmr/ssmr/server/datadir"
+	"github.com/ssmr/ssmr/server/diskspace"
 	"github.com/ssmr/ssmr/server/formation"
 	"github.com/ssmr/ssmr/server/history"
 	"github.com/ssmr/ssmr/server/monitor"
@@ -38,6 +39,8 @@ func TestFormats(t *testing.T) {
 	g.Constants("clock methods", formattest.Names{"wall clock": rpc.MethodWallClock})
 	g.Constants("usage methods", formattest.Names{"usage": rpc.MethodUsage})
 	g.Constants("disk methods", formattest.Names{"free space": rpc.MethodFreeSpace})
+	g.Constants("disk notices", formattest.Names{"method": rpc.MethodDiskLevel, "full": diskspace.Full, "exhausted": diskspace.Exhausted})
+	formattest.JSON[diskspace.Notice](g, "level of a disk")
 	formattest.JSON[[]int64](g, "free space of a node")
 	g.Constants("statistics methods", formattest.Names{"statistics": rpc.MethodStatistics})
 	formattest.JSON[counters.Request](g, "request for cumulative statistics")

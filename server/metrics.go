@@ -7,6 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage"
 	"github.com/ssmr/ssmr/planner/status"
+	"github.com/ssmr/ssmr/server/diskspace"
 	"github.com/ssmr/ssmr/server/health"
 	"github.com/ssmr/ssmr/server/limits"
 	"github.com/ssmr/ssmr/server/metrics"
@@ -33,11 +34,8 @@ func (n *Node) readProcessMetrics(s *metrics.Snapshot) {
 			s.Process.CertificateExpiry["ca"] = authority
 		}
 	}
-	if s.Process.DiskStalled {
-		return
-	}
-	if disk, err := n.dir.Space(); err == nil {
-		s.Disk = new(metrics.Disk(disk))
+	if disk := n.stores.disk.Status(); disk.Size > 0 {
+		s.Disk = &metrics.Disk{Size: disk.Size, Available: disk.Available, Reserve: disk.Reserve, Full: disk.Level >= diskspace.Full}
 	}
 }
 

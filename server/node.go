@@ -27,6 +27,7 @@ import (
 	"github.com/ssmr/ssmr/server/clocksync"
 	"github.com/ssmr/ssmr/server/clusterview"
 	"github.com/ssmr/ssmr/server/datadir"
+	"github.com/ssmr/ssmr/server/diskspace"
 	"github.com/ssmr/ssmr/server/drain"
 	"github.com/ssmr/ssmr/server/formation"
 	"github.com/ssmr/ssmr/server/health"
@@ -97,6 +98,8 @@ type reportParts struct {
 type storeParts struct {
 	state, log *storage.Store
 	temporary  *spill.Store
+	disk       *diskspace.Monitor
+	allDisks   *diskspace.Cluster
 }
 
 // replicaParts run the node's replicas, and reach those of other nodes.
@@ -139,10 +142,10 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	}()
 	for _, step := range []func(context.Context) error{
 		// start_member.go
-		n.openAudit, n.openClientPort, n.openDataDir, n.openHTTPPorts, n.openClusterPort, n.openFormation,
+		n.openAudit, n.openClientPort, n.openDataDir, n.watchDiskSpace, n.openHTTPPorts, n.openClusterPort, n.openFormation,
 		n.openState, n.openLog, n.watchDiskStalls, n.formCluster, n.checkHistory,
 		// start_replicas.go
-		n.openHost, n.openPartitions, n.startReplicas, n.openMonitor, n.openChangeLog, n.followMembers,
+		n.openHost, n.openPartitions, n.handleFullDisks, n.startReplicas, n.openMonitor, n.openChangeLog, n.followMembers,
 		// start_sql.go
 		n.openUpgrades, n.openPlacementPolicies, n.openLocks, n.openNotifications, n.startExecutor, n.startPlanner,
 		n.startAllocator, n.serveClients, n.startBackgroundWork,
@@ -181,6 +184,7 @@ func (n *Node) Shutdown(ctx context.Context) error {
 
 func (n *Node) stop(ctx context.Context) error {
 	n.reports.probes.Draining.Store(true)
+	n.stores.disk.StopWaiting()
 	drained := n.clients.Shutdown(ctx)
 	_ = n.reports.leadership.Close() // leadership changes during shutdown are expected
 	n.replicas.service.StopLeaderTransfers()

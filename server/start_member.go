@@ -11,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/pgwire"
 	"github.com/ssmr/ssmr/server/console"
 	"github.com/ssmr/ssmr/server/datadir"
+	"github.com/ssmr/ssmr/server/diskspace"
 	"github.com/ssmr/ssmr/server/formation"
 	"github.com/ssmr/ssmr/server/history"
 	"github.com/ssmr/ssmr/server/httpport"
@@ -104,7 +105,7 @@ func (n *Node) openClusterPort(context.Context) error {
 	members.Watch(func() { t.SetPeers(members.Addresses()) })
 	n.peers = &rpc.Peers{Transport: t, Members: members}
 	n.life.onClose("cluster port", t.Close)
-	n.life.run("disk space watcher", func(ctx context.Context) { n.dir.WatchSpace(ctx, n.log) })
+	n.stores.allDisks = diskspace.NewCluster(n.stores.disk, n.peers)
 	return nil
 }
 
@@ -134,6 +135,7 @@ func (n *Node) openLog(context.Context) (err error) {
 func (n *Node) openStore(what, dir string, opts storage.Options) (*storage.Store, error) {
 	opts.MemTableBytes, opts.MaxOpenFiles, opts.Logger = int(n.cfg.Storage.MemtableBytes), n.resources.MaxStoreFiles, n.log.With("part", what)
 	opts.FS = n.cfg.Env.FS
+	opts.AwaitSpace = n.stores.disk.AwaitSpace
 	opts.MustExist = n.dir.Identity().Formed // the stores are created before the cluster is formed
 	store, err := storage.Open(n.dir.File(dir), opts)
 	if err != nil {

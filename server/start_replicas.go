@@ -30,7 +30,8 @@ func (n *Node) openHost(context.Context) error {
 	if err != nil {
 		return err
 	}
-	if n.stores.temporary, err = spill.Open(spill.Config{Dir: n.dir.File(datadir.TemporaryDir), Bytes: n.cfg.Limits.TemporaryBytes}); err != nil {
+	temporary := spill.Config{Dir: n.dir.File(datadir.TemporaryDir), Bytes: n.cfg.Limits.TemporaryBytes, CheckSpace: n.stores.disk.CheckTemporary}
+	if n.stores.temporary, err = spill.Open(temporary); err != nil {
 		return err
 	}
 	// A new leader asks its voters for the time, so this node must answer before it votes.
@@ -38,7 +39,7 @@ func (n *Node) openHost(context.Context) error {
 		Peers: n.peers, Now: time.Now, Skew: n.cfg.Env.ClockSkew, Logger: n.log.With("part", "clock"),
 	})
 	n.replicas.host, err = replication.NewHost(replication.Config{
-		Network: n.peers.Transport, State: n.stores.state, Log: n.stores.log, Attempts: attempts,
+		Network: n.peers.Transport, State: n.stores.state, Log: n.stores.log, Attempts: attempts, CheckSpace: n.stores.disk.CheckTransfer,
 		Admit: n.history.Admit, SplitApplied: func() { n.replicas.manager.Wake() }, AwaitClock: n.replicas.clock.Await,
 		ReplicaFailed: func(err error) {
 			// A conflict means that the replica has a committed entry that the leader lacks. If a replica stops for any
@@ -67,7 +68,7 @@ func (n *Node) openPartitions(context.Context) (err error) {
 	})
 	n.replicas.service, err = partitions.NewService(partitions.Config{
 		State: state.Limits{Memory: n.resources.Budget, TimeSlices: n.resources.TimeSlices}, DisableLeaderLocality: n.cfg.Cluster.Leadership == "stay", CheckAssign: oraclestate.CheckSingleEntryAssignment, Memory: n.resources.Budget,
-		ObjectCacheBytes: int(n.cfg.Storage.CacheBytes) / 2, ColumnCacheBytes: int(limits.ColumnBytes(&n.cfg.Config)),
+		ObjectCacheBytes: int(n.cfg.Storage.CacheBytes) / 2, ColumnCacheBytes: int(limits.ColumnBytes(&n.cfg.Config)), CheckSpace: n.checkSpace,
 		Disk: n.stores.temporary, Throttle: n.resources.Throttle, Cluster: n.view.Cluster, Logger: n.log.With("part", "partitions"), CrashPoints: n.cfg.Env.CrashPoints,
 	}, n.peers.Transport)
 	if err != nil {
@@ -77,7 +78,7 @@ func (n *Node) openPartitions(context.Context) (err error) {
 	n.replicas.client, err = partitions.NewClient(partitions.ClientConfig{
 		Incarnation: n.dir.Identity().Incarnation, Replicas: n.view.Replicas, RaftGroup: n.view.RaftGroupOf, Partitions: n.view.PartitionIDs,
 		LeaderTimeout: leaderWait(n.cfg.Timing), CurrentLeaderTimeout: n.view.PartitionLeaderWait, CursorAge: n.cfg.Limits.SnapshotAge,
-		Logger: n.log.With("part", "partitions"), CrashPoints: n.cfg.Env.CrashPoints,
+		CheckSpace: n.checkSpace, Logger: n.log.With("part", "partitions"), CrashPoints: n.cfg.Env.CrashPoints,
 	}, n.peers.Transport, n.replicas.service)
 	if err != nil {
 		return err
@@ -146,7 +147,7 @@ func (n *Node) openMonitor(context.Context) error {
 	replacer := formation.NewReplacer(n.formation, n.peers, n.view.Cache, n.replicas.host)
 	n.monitor = monitor.New(monitor.Dependencies{
 		Peers: n.peers, Host: n.replicas.host, View: n.view, Catalog: n.view.Cache, Oracle: n.view.Oracle, Partitions: n.replicas.client,
-		Introducer: n.formation, Replacements: replacer, Started: n.life.started,
+		Introducer: n.formation, Replacements: replacer, Disks: n.stores.allDisks, Started: n.life.started,
 	})
 	n.life.onClose("monitor", n.monitor.Close)
 	return nil

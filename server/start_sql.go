@@ -156,7 +156,8 @@ func (n *Node) startExecutor(context.Context) error {
 	n.life.run("workload sampler", n.sql.samples.Own.Run)
 	// The rebalancer exists before it runs, so that its status and counters can be read.
 	n.sql.rebalancer = rebalance.New(rebalance.Dependencies{
-		Oracle: n.view.Cache, Policies: n.sql.policies, Monitor: n.monitor, Samples: n.sql.samples, Active: n.view.LeadsOracle, Logger: n.log.With("part", "rebalancer"),
+		Oracle: n.view.Cache, Policies: n.sql.policies, Monitor: n.monitor, Samples: n.sql.samples, Logger: n.log.With("part", "rebalancer"),
+		Active: func() bool { return n.view.LeadsOracle() && !n.stores.allDisks.AnyFull() },
 	})
 	rpc.Provide(n.peers, rpc.MethodRebalancing, n.sql.rebalancer.Statuses)
 	trials := &policyTrials{policies: n.sql.policies, cache: n.view.Cache}

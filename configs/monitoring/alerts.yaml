@@ -116,11 +116,11 @@ groups:
           runbook: docs/guides/monitoring.md#ssmrpluginfailing
 
       - alert: SsmrDiskAlmostFull
-        expr: ssmr_disk_available_bytes / ssmr_disk_size_bytes < 0.1
+        expr: (ssmr_disk_available_bytes - ssmr_disk_reserve_bytes) / ssmr_disk_size_bytes < 0.1
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} has {{ $value | humanizePercentage }} of its disk left"
+          summary: "{{ $labels.instance }} has {{ $value | humanizePercentage }} of its disk left before it rejects writes"
           runbook: docs/guides/monitoring.md#ssmrdiskalmostfull
 
       - alert: SsmrDiskFillingUp

@@ -62,11 +62,29 @@ func fetchState(g *RaftGroup, t snapshotToken, into *storage.Replacement) (uint6
 	}
 	g.log.Info("receiving state transfer", "from", t.node, "index", t.index)
 	started := time.Now()
-	index, keys, err := receiveState(conn, t.index, into)
+	index, keys, err := receiveState(&spaceCheckedConn{Conn: conn, check: g.host.cfg.CheckSpace}, t.index, into)
 	if err == nil {
 		g.log.Info("state transfer complete", "from", t.node, "index", index, "keys", keys, "took", time.Since(started))
 	}
 	return index, err
+}
+
+// spaceCheckedConn ends a state transfer that would fill the disk. The leader offers its snapshot again later.
+type spaceCheckedConn struct {
+	net.Conn
+	check    func(received int64) error
+	received int64
+}
+
+func (c *spaceCheckedConn) Read(p []byte) (int, error) {
+	if c.check != nil {
+		if err := c.check(c.received); err != nil {
+			return 0, err
+		}
+	}
+	n, err := c.Conn.Read(p)
+	c.received += int64(n)
+	return n, err
 }
 
 func receiveState(conn net.Conn, atLeast uint64, into *storage.Replacement) (index, keys uint64, err error) {

@@ -75,7 +75,7 @@ var virtualTables = map[string]*VirtualTable{
 		{Name: "min_version", Type: datum.Int4}, // cluster versions that its binary supports
 		{Name: "max_version", Type: datum.Int4},
 		{Name: "joined", Type: datum.TimestampTZ},
-		{Name: "disk_stalled", Type: datum.Bool},
+		{Name: "disk_stalled", Type: datum.Bool}, {Name: "disk_full", Type: datum.Bool},
 	}},
 	"raft_groups": {Kind: RaftGroupsTable, Schema: VirtualSchema, Name: "raft_groups", Columns: []VirtualColumn{
 		{Name: "raft_group", Type: datum.Int4},    // 0 has the oracle

@@ -18,6 +18,8 @@ type Node struct {
 	Leads map[object.RaftGroupID]uint64
 	// DiskStalled means that the node's disk does not answer. Such a node tells other nodes nothing else.
 	DiskStalled bool
+	// DiskFull means that writes to the node's replicas are rejected.
+	DiskFull bool
 }
 
 // raftLeaders returns the leader of each Raft group that has one. A deposed leader may not have noticed yet, so the
@@ -61,7 +63,7 @@ func nodeRows(ctx context.Context, in Source, snap *catalog.Snapshot) ([][]datum
 			integer(partitions), integer(ledPartitions), datum.NewBool(leaders[object.OracleRaftGroup] == n.Name),
 			textOrNull(s.Version), datum.TimestampTZOf(s.Started),
 			text(n.State), textOrNull(catalog.FormatLabels(n.Labels)), integer(groups), integer(ledGroups),
-			integer(n.MinVersion), integer(n.MaxVersion), timestampOrNull(n.Joined), datum.NewBool(s.DiskStalled),
+			integer(n.MinVersion), integer(n.MaxVersion), timestampOrNull(n.Joined), datum.NewBool(s.DiskStalled), datum.NewBool(s.DiskFull),
 		}
 	}
 	return out, nil

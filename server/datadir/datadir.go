@@ -9,14 +9,15 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"sync/atomic"
 	"syscall"
 
 	"github.com/ssmr/ssmr/configs"
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/lib/sleeplock"
+	"github.com/ssmr/ssmr/internal/storage"
 	"github.com/ssmr/ssmr/internal/testhooks/crashpoint"
+	"github.com/ssmr/ssmr/server/diskspace"
 )
 
 // Names in a data directory.
@@ -32,6 +33,7 @@ const (
 	LogDir           = "log"
 	StatisticsDir    = "statistics"
 	TemporaryDir     = "temporary"
+	BallastFile      = "ballast"
 	// RecoveryDir holds the stores that a recovery prepares.
 	RecoveryDir = "recovery"
 )
@@ -66,7 +68,7 @@ type Dir struct {
 	// IdentityDamage is the error that forced the identity to be read from IdentityCopyFile. It is nil if
 	// IdentityFile was intact.
 	IdentityDamage error
-	space          atomic.Pointer[Space]
+	Ballast        *diskspace.Ballast // nil in the directory of another node
 
 	mu sleeplock.Mutex // guards id, and serializes writes of the identity file
 	id Identity
@@ -109,7 +111,7 @@ func Open(cfg *configs.Config, crashPoints crashpoint.Hook) (*Dir, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := &Dir{Path: path, lock: lock, crashPoints: crashPoints}
+	d := &Dir{Path: path, lock: lock, crashPoints: crashPoints, Ballast: diskspace.OpenBallast(filepath.Join(path, BallastFile))}
 	if err := d.readIdentity(cfg); err != nil {
 		d.Close()
 		return nil, err
@@ -227,7 +229,11 @@ func (d *Dir) writeIdentity() error {
 	}
 	for _, name := range []string{IdentityFile, IdentityCopyFile} {
 		name = d.File(name)
-		if err := writeSynced(name+unfinishedSuffix, text); err != nil {
+		err := writeSynced(name+unfinishedSuffix, text)
+		for storage.IsDiskFull(err) && d.Ballast != nil && d.Ballast.Release(len(text)) {
+			err = writeSynced(name+unfinishedSuffix, text)
+		}
+		if err != nil {
 			return fmt.Errorf("data directory: %w", err)
 		}
 		d.crashPoints.BeforeStep(crashpoint.Membership, "ReplaceIdentity")
@@ -284,7 +290,7 @@ func (d *Dir) EraseIfRemoved() (err error) {
 	if n := id.Record.Node(id.Node); n == nil || n.State != catalog.NodeRemoved || n.DataDirID != id.DataDirID || id.Fault != nil {
 		return nil
 	}
-	for _, name := range []string{StateDir, LogDir, AttemptsFile, StatisticsDir} {
+	for _, name := range []string{StateDir, LogDir, AttemptsFile, StatisticsDir, BallastFile} {
 		err = errors.Join(err, os.RemoveAll(d.File(name)))
 	}
 	return err

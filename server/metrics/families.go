@@ -207,7 +207,9 @@ var sections = []struct {
 	}},
 	{"Storage", []family{
 		{"ssmr_disk_size_bytes", gauge, "", "Size of the file system that holds the data directory.", disk(func(d *Disk) int64 { return d.Size })},
-		{"ssmr_disk_available_bytes", gauge, "", "Free space in that file system.", disk(func(d *Disk) int64 { return d.Available })},
+		{"ssmr_disk_available_bytes", gauge, "", "Free space in that file system, including the node's ballast file.", disk(func(d *Disk) int64 { return d.Available })},
+		{"ssmr_disk_reserve_bytes", gauge, "", "Free space below which the disk counts as full.", disk(func(d *Disk) int64 { return d.Reserve })},
+		{"ssmr_disk_full", gauge, "", "1 while writes to the node's replicas are rejected for lack of space.", disk(func(d *Disk) int64 { return oneIf(d.Full) })},
 		{"ssmr_disk_stalled", gauge, "", "1 while the node is out of service because its disk does not answer. It then reports only the metrics of its process.",
 			process(func(p *Process) int64 { return oneIf(p.DiskStalled) })},
 		{"ssmr_storage_size_bytes", gauge, "store", "Disk space that a store uses. The store is state or log.", stores(func(s storage.Stats) int64 { return s.DiskBytes })},

@@ -39,7 +39,10 @@ type Process struct {
 }
 
 // Disk describes the file system of the data directory, in bytes.
-type Disk struct{ Size, Available int64 }
+type Disk struct {
+	Size, Available, Reserve int64
+	Full                     bool
+}
 
 // Clock holds the results of clocksync.Synchronizer's methods.
 type Clock struct{ Offset, Lead time.Duration }

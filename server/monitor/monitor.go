@@ -15,6 +15,7 @@ import (
 	"github.com/ssmr/ssmr/partitions"
 	"github.com/ssmr/ssmr/planner/status"
 	"github.com/ssmr/ssmr/plugins/placement"
+	"github.com/ssmr/ssmr/server/diskspace"
 	"github.com/ssmr/ssmr/server/formation"
 	"github.com/ssmr/ssmr/server/rpc"
 )
@@ -36,6 +37,7 @@ type Dependencies struct {
 	Partitions   Partitions
 	Introducer   Introducer
 	Replacements Replacements
+	Disks        *diskspace.Cluster
 	Started      time.Time // of this node
 }
 

@@ -36,7 +36,7 @@ type Dependencies struct {
 	Policies Policies
 	Monitor  Monitor
 	Samples  workload.Source
-	// Active reports whether this node leads the oracle.
+	// Active reports whether this node leads the oracle, and no disk is full.
 	Active func() bool
 	Logger *slog.Logger
 }

@@ -32,6 +32,9 @@ const MethodWallClock uint16 = 0x0343
 // MethodFreeSpace requests the free bytes on a node's disk, as a list that is empty if they are unknown.
 const MethodFreeSpace uint16 = 0x0348
 
+// MethodDiskLevel announces that the caller's disk is full, or is so no longer.
+const MethodDiskLevel uint16 = 0x0349
+
 // MethodStatistics reads or resets a node's cumulative statistics.
 const MethodStatistics uint16 = 0x0321
 

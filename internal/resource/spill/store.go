@@ -11,12 +11,14 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 )
 
-// Config configures a Store. Both fields are required.
+// Config configures a Store. Dir and Bytes are required.
 type Config struct {
 	// Dir is a directory for the exclusive use of the store. Open deletes its contents.
 	Dir string
 	// Bytes limits the total size of all sessions' temporary files.
 	Bytes int64
+	// CheckSpace, if not nil, is called before a file grows. Its error fails the write.
+	CheckSpace func() error
 }
 
 // Store manages the temporary files of a node. It is safe for concurrent use.
@@ -140,6 +142,11 @@ func (s *TempFile) write(block []byte) (int64, error) {
 		}
 	}
 	if len(s.free) == 0 {
+		if check := s.account.store.cfg.CheckSpace; check != nil {
+			if err := check(); err != nil {
+				return 0, err
+			}
+		}
 		if err := s.account.take(BufferBytes); err != nil {
 			return 0, err
 		}

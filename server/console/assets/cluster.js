@@ -23,6 +23,11 @@ function health(nodes, groups, archive) {
     return ['bad', `${unreachable}, and the majority is lost`,
       `This node cannot read or write the data in ${names(lost)}. Restart the missing nodes, or repair the network. If their disks are lost, see "ssmr-server help recover".`];
   }
+  const full = nodes.filter(n => n.disk_full).map(n => n.node);
+  if (full.length > 0) {
+    return ['bad', `The disk is full on ${format.list(full)}`,
+      'The data with a replica there can be read, but not inserted or updated. Drop or truncate tables, or free disk space. Writes then resume by themselves.'];
+  }
   if (electing.length > 0) {
     return ['warn', down.length > 0 ? unreachable : 'An election is in progress', `Statements wait until a leader is elected for ${names(electing)}. This usually takes a second or two.`];
   }

@@ -58,6 +58,7 @@ function roleOf(group, node) {
 
 function nodeBadge(node, now) {
   if (node.disk_stalled) return badge('bad', 'disk stalled');
+  if (node.disk_full) return badge('bad', 'disk full');
   if (!node.alive) return badge('bad', node.state === 'active' ? 'unreachable' : `${node.state}, unreachable`);
   return node.state === 'active' ? badge('good', `up ${format.duration(node.started && now - node.started)}`) : badge('warn', node.state);
 }

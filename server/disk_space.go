@@ -1,0 +1,50 @@
+package server
+
+import (
+	"context"
+
+	"github.com/ssmr/ssmr/internal/format"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/server/diskspace"
+)
+
+// A store keeps up to six write-ahead logs of the size of a memtable, so a memtable is at most this fraction of a small disk.
+const (
+	memtablesPerDisk = 64
+	minMemtableBytes = 1 << 20
+)
+
+// watchDiskSpace starts to measure the disk, before the stores write to it.
+func (n *Node) watchDiskSpace(ctx context.Context) error {
+	measure := n.cfg.Env.DiskSpace
+	if measure == nil {
+		measure = func() (diskspace.Space, error) { return diskspace.Measure(n.dir.Path) }
+	}
+	disk := diskspace.NewMonitor(diskspace.Config{
+		Measure: measure, Reserve: n.cfg.Storage.ReserveBytes, Ballast: n.dir.Ballast, Logger: n.log.With("dir", n.dir.Path),
+	})
+	if size := disk.Status().Size; size > 0 {
+		n.cfg.Storage.MemtableBytes = min(n.cfg.Storage.MemtableBytes, max(size/memtablesPerDisk, minMemtableBytes))
+	}
+	n.stores.disk = disk
+	context.AfterFunc(ctx, disk.StopWaiting) // the node is told to stop, or has failed
+	n.life.run("disk space monitor", disk.Run)
+	return nil
+}
+
+// handleFullDisks starts to tell the other nodes when this node's disk is full, and to free space then.
+func (n *Node) handleFullDisks(context.Context) error {
+	n.life.run("disk space announcer", func(ctx context.Context) {
+		n.stores.allDisks.Announce(ctx, func() bool { return n.view.Cluster().Has(format.DiskNotices) })
+	})
+	n.life.run("disk space reclaimer", func(ctx context.Context) { n.stores.disk.Reclaim(ctx, n.stores.state, n.stores.log) })
+	return nil
+}
+
+// checkSpace implements partitions.SpaceCheck.
+func (n *Node) checkSpace(p object.PartitionID, grows bool) error {
+	if !n.stores.allDisks.AnyFull() {
+		return nil
+	}
+	return n.stores.allDisks.CheckWrite(n.view.Replicas(p), grows)
+}
