@@ -40,6 +40,7 @@ var failures = []failure{
 	{name: "skew", help: "the nodes' commit timestamps differ by seconds, and one wall clock by years", inject: skewClocks, needsHooks: true},
 	{name: "oracle", help: "kill or pause the leader of the oracle while objects move", inject: oracleLost},
 	{name: "step", help: "kill or pause the leader of the oracle at a step of a move or of a schema change", inject: failAtCrashPoint, needsHooks: true},
+	{name: "disk-reserve", help: "some or all disks fill up to their reserve (only in virtual time)", inject: diskAtReserve, needsHooks: true},
 	{name: "disk-full", help: "no space left on a node's disk", inject: diskFull, needsHooks: true},
 	{name: "fsync", help: "fsync fails and drops the unsynced data", inject: fsyncFails, needsHooks: true},
 	{name: "slow-disk", help: "fsync takes up to 200 ms", inject: slowDisk, needsHooks: true},

@@ -7,8 +7,21 @@ import (
 	"time"
 )
 
-// diskFull makes a node's disk full for a while. The node may survive, or it may exit because a write to its
-// write-ahead log was cut short.
+// diskAtReserve makes writes fail with 53100 for a while. Such writes must have no effect, and no node may exit.
+func diskAtReserve(s *injector) {
+	nodes := pick(s.rnd, s.nodes, s.randomNodes())
+	s.announce("only the reserve is left on %s", namesOf(nodes))
+	for _, n := range nodes {
+		n.SetDisk("reserve")
+	}
+	s.wait(2*time.Second, 5*time.Second)
+	for _, n := range nodes {
+		n.SetDisk("")
+	}
+	time.Sleep(time.Second) // the nodes notice it, and tell the others
+}
+
+// diskFull leaves no byte on a node's disk for a while. Its writes wait, but it exits if a sync fails.
 func diskFull(s *injector) {
 	n := s.randomNode()
 	s.announce("the disk of %s is full", n.Name)

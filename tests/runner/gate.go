@@ -24,7 +24,8 @@ var gateTests = map[string][]string{
 		"TestHotParent", "TestMigrationsAreAtomic", "TestSchemaLocks", "TestGroupsMoveUnderLoad", "TestLargeGroupMoves",
 		"TestMovesWaitForLocks", "TestPlacementChangesUnderLoad", "TestReadOnlyWithConcurrentWriters", "TestSchemaChangesUnderLoad",
 		"TestCrashAtCommitSteps", "TestLocksSurviveTheirLeader", "TestInterruptedLockIsNotReclaimed", "TestOpenTransactionsSurviveFailover",
-		"TestSilentNodeDelaysNothing", "TestSnapshotDoesNotMove",
+		"TestSilentNodeDelaysNothing", "TestSnapshotDoesNotMove", "TestFullDisks", "TestOnlineChangesAmongOpenTransactions",
+		"TestConcurrentBuildFencesUnreachableWriter", "TestInterruptedConcurrentDrop",
 	},
 	"tests/cluster/placement": {
 		"TestAlterPlacementGroup", "TestReferenceApplicationStaysInOnePartition", "TestColocate", "TestConcurrentReparenting",

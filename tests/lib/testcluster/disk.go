@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/storage"
+	"github.com/ssmr/ssmr/server/diskspace"
 )
 
 // syncTime is the duration of a sync on a healthy disk.
@@ -37,6 +38,16 @@ func (d disk) AwaitSync() error {
 		return syscall.ENOSPC
 	}
 	return nil
+}
+
+// diskSpace describes a disk of 100 GiB, whose reserve is 1 GiB.
+func (m *machine) diskSpace() (diskspace.Space, error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.disk == "reserve" {
+		return diskspace.Space{Size: 100 << 30, Available: 512 << 20}, nil
+	}
+	return diskspace.Space{Size: 100 << 30, Available: 80 << 30}, nil
 }
 
 func (m *machine) syncTime() time.Duration {

@@ -1,0 +1,88 @@
+//go:build cluster
+
+package consistency
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/ssmr/ssmr/tests/lib/harness"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
+)
+
+func wantSQLState(t *testing.T, conn *pgx.Conn, code, sql string) {
+	t.Helper()
+	if _, err := conn.Exec(t.Context(), sql); harness.SQLState(err) != code {
+		t.Errorf("%s: %v, want %s", sql, err, code)
+	}
+	if conn.PgConn().TxStatus() != 'I' {
+		harness.MustExec(t, conn, "ROLLBACK")
+	}
+}
+
+func TestFullDisks(t *testing.T) { testcluster.Run(t, testFullDisks) }
+
+func testFullDisks(t *testing.T) {
+	c := testcluster.Start(t, 6)
+	c.Settle()
+	setDisks := func(mode string, nodes ...*harness.Node) {
+		for _, n := range nodes {
+			n.SetDisk(mode)
+		}
+		time.Sleep(3 * time.Second)
+	}
+	conn := harness.Connect(t, c.Nodes[5])
+	harness.MustExec(t, conn, `CREATE TABLE plain (id int PRIMARY KEY, n int); CREATE TABLE keyed (id int PRIMARY KEY, n int UNIQUE);
+		CREATE TABLE spread (id int PRIMARY KEY, n int) WITH (placement = 'hash'); CREATE TABLE junk AS SELECT 1`)
+	tables := []string{"plain", "keyed", "spread"}
+	for _, table := range tables {
+		harness.MustExec(t, conn, "INSERT INTO "+table+" SELECT g, g FROM generate_series(1, 200) g")
+	}
+
+	// One full replica stops the clients of all nodes, but not after it has been stopped.
+	full := c.Leader(1)
+	setDisks("reserve", full)
+	for _, n := range c.Nodes {
+		wantSQLState(t, harness.Connect(t, n), "53100", "UPDATE spread SET n = 0")
+		if count(t, n, "SELECT count(*) FROM ssmr.nodes WHERE disk_full") != 1 {
+			t.Errorf("%s does not report one full disk", n.Name)
+		}
+	}
+	full.Kill()
+	time.Sleep(6 * time.Second)
+	harness.MustExec(t, harness.Connect(t, c.Others(full)[0]), "UPDATE spread SET n = n")
+	full.Start()
+	c.Settle()
+
+	setDisks("reserve", c.Nodes...)
+	for i, n := range c.Nodes {
+		conn = harness.Connect(t, n)
+		table := tables[i%len(tables)]
+		for _, sql := range []string{
+			"INSERT INTO %s VALUES (0, 0)", "UPDATE %s SET n = 0 WHERE id = 100", "UPDATE %s SET n = -n",
+			"BEGIN; INSERT INTO %s VALUES (0, 0); COMMIT", "CREATE TABLE copy AS TABLE %s", "CREATE INDEX built ON %s (n, id)",
+			"CREATE UNIQUE INDEX CONCURRENTLY built ON %s (n, id)", "ALTER TABLE %s ALTER n TYPE text",
+		} {
+			wantSQLState(t, conn, "53100", fmt.Sprintf(sql, table))
+		}
+		harness.MustExec(t, conn, fmt.Sprintf("DELETE FROM %s WHERE id = %d", table, i+1))
+	}
+	wantSQLState(t, conn, "53100", "SET work_mem = '64kB'; SELECT md5(g::text) FROM generate_series(1, 50000) g ORDER BY 1")
+	for _, table := range tables {
+		if got := count(t, full, "SELECT sum((id = n)::int * 2 - 1) FROM "+table); got != 198 {
+			t.Errorf("%s has the checksum %d, want 198", table, got)
+		}
+	}
+	if count(t, full, "SELECT count(*) FROM pg_class WHERE relname IN ('built', 'copy')") > 0 {
+		t.Error("a rejected statement has left a relation")
+	}
+	for _, sql := range []string{"TRUNCATE spread", "DROP TABLE junk", "BEGIN ISOLATION LEVEL SERIALIZABLE; TABLE plain; DROP TABLE keyed; COMMIT"} {
+		harness.MustExec(t, conn, sql)
+	}
+
+	setDisks("", c.Nodes...)
+	harness.MustExec(t, conn, "INSERT INTO spread TABLE plain")
+}
