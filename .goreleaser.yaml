@@ -41,7 +41,7 @@ nfpms:
     recommends: [ca-certificates, postgresql-client]
     contents:
       - {src: configs/systemd/ssmr.service, dst: /lib/systemd/system/ssmr.service}
-      - {src: configs/debian/ssmr.yaml, dst: /etc/ssmr/ssmr.yaml, type: config|noreplace}
+      - {src: configs/debian/ssmr.yaml, dst: /usr/share/ssmr/ssmr.yaml}  # postinst copies it to /etc/ssmr
       - {src: configs/systemd/ssmr.yaml, dst: /usr/share/doc/ssmr/examples/cluster.yaml}
       - {src: LICENSE, dst: /usr/share/doc/ssmr/copyright}
       - {src: THIRD_PARTY_NOTICES, dst: /usr/share/doc/ssmr/THIRD_PARTY_NOTICES}

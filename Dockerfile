@@ -7,7 +7,7 @@ COPY . .
 RUN go build -trimpath -o /usr/local/bin/ssmr-server ./server/ssmr-server
 
 FROM debian:bookworm-slim
-# psql sets the first password, curl runs health checks, and ca-certificates verifies backup destinations.
+# psql is for administration, curl runs health checks, and ca-certificates verifies backup destinations.
 RUN apt-get update \
  && apt-get install -y --no-install-recommends ca-certificates curl postgresql-client \
  && rm -rf /var/lib/apt/lists/* \
@@ -20,6 +20,8 @@ WORKDIR /var/lib/ssmr
 VOLUME /var/lib/ssmr
 # PostgreSQL clients, other nodes, and HTTP.
 EXPOSE 5433 5441 8433
+# Mount the first password here. Every client then needs a password, even if arguments replace CMD.
+ENV SSMR_PASSWORD_FILE=/etc/ssmr/secret/password
 ENTRYPOINT ["ssmr-server"]
 # A single node. These are not environment variables, because those would override a configuration file.
 CMD ["--data-dir=/var/lib/ssmr/data", "--listen=:5433", "--http-listen=:8433"]

@@ -43,6 +43,10 @@ type Config struct {
 	TLS     TLS
 	// Access holds the client authentication rules.
 	Access auth.Rules
+	// AccessIsDefault is true if the operator did not choose Access.
+	AccessIsDefault bool
+	// PasswordFile is the path of the file with the bootstrap role's first password, or empty.
+	PasswordFile string
 	// Insecure lets the node start even if other machines could connect without authentication. It also lets the
 	// console accept passwords without TLS.
 	Insecure bool

@@ -118,6 +118,12 @@ func parseSettings(v *viper.Viper, maps map[string]*yaml.Node, sources map[strin
 		}
 	}
 	c.HTTPListenIsDefault, c.PartitionsIsDefault = sources[httpListen] == "", sources["partitions"] == ""
+	c.AccessIsDefault = sources["access"] == ""
+	if c.AccessIsDefault && c.PasswordFile != "" {
+		if err := setAccess(c, passwordRule); err != nil {
+			return nil, err
+		}
+	}
 	if sources["labels"] == "" {
 		c.Labels = nil
 	}

@@ -20,7 +20,8 @@ func (c *Config) Write(w io.Writer) error {
 			}
 			indent, name = "  ", inner
 		}
-		if s.name == httpListen && c.HTTPListenIsDefault || s.name == "partitions" && c.PartitionsIsDefault || s.name == "labels" && c.Labels == nil {
+		if s.name == httpListen && c.HTTPListenIsDefault || s.name == "partitions" && c.PartitionsIsDefault || s.name == "labels" && c.Labels == nil ||
+			s.name == "access" && c.AccessIsDefault {
 			name = "# " + name
 		}
 		if _, err := fmt.Fprintf(w, "%s# %s (%s)\n%s%s: %s\n", indent, s.help, s.allowed, indent, name, s.format(c)); err != nil {

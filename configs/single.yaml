@@ -13,9 +13,10 @@ isolation: read committed     # use serializable if your applications retry afte
 # partitions: 4
 raft-groups: 0                # 0 selects the minimum for the number of nodes
 
-access:                       # authentication rules as in pg_hba.conf; the first match applies
-  - host all all localhost trust
-  - host all all all scram-sha-256
+password-file: ""             # holds the first password of postgres, and removes the default trust rule
+# access:                     # authentication rules as in pg_hba.conf; the first match applies
+#   - host all all localhost trust
+#   - host all all all scram-sha-256
 
 log:
   format: text                # text or json

@@ -217,6 +217,12 @@ func setAccess(c *Config, raw any) (err error) {
 	return err
 }
 
+// The default access rules. LocalTrustRule applies only if there is no password file.
+const (
+	LocalTrustRule = "host all all localhost trust"
+	passwordRule   = "host all all all scram-sha-256"
+)
+
 func formatAccess(c *Config) string {
 	lines := make([]string, len(c.Access))
 	for i := range c.Access {

@@ -142,13 +142,14 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	}()
 	for _, step := range []func(context.Context) error{
 		// start_member.go
-		n.openAudit, n.openClientPort, n.openDataDir, n.watchDiskSpace, n.openHTTPPorts, n.openClusterPort, n.openFormation,
+		n.openAudit, n.checkPasswordFile, n.openClientPort, n.openDataDir, n.markDataDir, n.watchDiskSpace,
+		n.openHTTPPorts, n.openClusterPort, n.openFormation,
 		n.openState, n.openLog, n.watchDiskStalls, n.formCluster, n.checkHistory,
 		// start_replicas.go
 		n.openHost, n.openPartitions, n.handleFullDisks, n.startReplicas, n.openMonitor, n.openChangeLog, n.followMembers,
 		// start_sql.go
 		n.openUpgrades, n.openPlacementPolicies, n.openLocks, n.openNotifications, n.startExecutor, n.startPlanner,
-		n.startAllocator, n.serveClients, n.startBackgroundWork,
+		n.startAllocator, n.setFirstPassword, n.serveClients, n.startBackgroundWork,
 	} {
 		if err := n.stores.runStep(func() error { return step(ctx) }); err != nil {
 			n.life.fail(cmp.Or(storeFailure(n.stores.state), storeFailure(n.stores.log), err))
@@ -203,18 +204,22 @@ func (n *Node) Greeting() string {
 	if leads := n.ledPartitions(); len(leads) > 0 {
 		which = strings.ReplaceAll(strings.Trim(fmt.Sprint(leads), "[]"), " ", ", ")
 	}
+	user := "me"
+	if n.cfg.PasswordFile != "" {
+		user = n.Catalog().RoleByID(catalog.BootstrapRole).Name
+	}
 	join := ""
 	if address := n.cfg.ClusterAddress(); address != "" {
 		join = "  cluster     " + address + " (for --join)\n"
 	}
 	return fmt.Sprintf(`ssmr %s, node %s of %d
 
-  connect     psql "host=%s port=%s user=me dbname=%s"
+  connect     psql "host=%s port=%s user=%s dbname=%s"
   web         %s
 %s  data        %s
   partitions  %d; this node leads: %s
 
-`, version.String(), n.cfg.Node, len(n.peers.Members.Names()), host, port, cmp.Or(n.cfg.Database, catalog.MaintenanceDatabase), cmp.Or(n.HTTPURL(), "off"), join, n.dir.Path, len(n.Catalog().Partitions), which)
+`, version.String(), n.cfg.Node, len(n.peers.Members.Names()), host, port, user, cmp.Or(n.cfg.Database, catalog.MaintenanceDatabase), cmp.Or(n.HTTPURL(), "off"), join, n.dir.Path, len(n.Catalog().Partitions), which)
 }
 
 // LogGreeting logs the information in Greeting. Use it if all output must be log records.

@@ -2,7 +2,7 @@
 # For a cluster, start from /usr/share/doc/ssmr/examples/cluster.yaml.
 data-dir: /var/lib/ssmr/data
 
+# The superuser postgres gets this password if it has none.
+password-file: /etc/ssmr/password
 access:
-  # This rule makes every user of the machine a superuser. Delete it after you have set the first password.
-  - host all all localhost trust
-  - host all all all       scram-sha-256
+  - host all all all scram-sha-256

@@ -19,8 +19,8 @@ x-node: &node
     SSMR_CLUSTER_LISTEN: ":5441"
     SSMR_CLUSTER_NODES: n1=n1:5441,n2=n2:5441,n3=n3:5441
     SSMR_TLS_DIR: /etc/ssmr/certs
-    # Only "docker compose exec" arrives through loopback. All other clients need TLS and a password.
-    SSMR_ACCESS: host all postgres localhost trust; hostssl all all all scram-sha-256
+    SSMR_PASSWORD_FILE: /etc/ssmr/certs/password
+    SSMR_ACCESS: hostssl all all all scram-sha-256
   healthcheck:
     test: [CMD, curl, --fail, --silent, --cacert, /etc/ssmr/certs/ca.crt, "https://localhost:8433/readyz"]
     interval: 5s
@@ -28,7 +28,7 @@ x-node: &node
     start_period: 1m
 
 services:
-  # Creates the certificates that are missing, and exits. The authority's key stays in the volume "ca".
+  # Creates the certificates and the first password if they are missing, and exits. The authority's key stays in the volume "ca".
   certs:
     image: ssmr
     build: ../..
@@ -41,6 +41,8 @@ services:
           test -e certs/$$node.crt || ssmr-server cert node $$node
         done
         cp certs/ca.crt certs/n?.crt certs/n?.key /etc/ssmr/certs
+        umask 077
+        test -s /etc/ssmr/certs/password || od -An -N16 -tx1 /dev/urandom | tr -d " " >/etc/ssmr/certs/password
     volumes: ["ca:/var/lib/ssmr", "certs:/etc/ssmr/certs"]
 
   n1:

@@ -1,4 +1,4 @@
-# Three ssmr nodes. Create the Secret ssmr-certs and set the image first; see docs/guides/deployment.md.
+# Three ssmr nodes. Create the Secrets ssmr-certs and ssmr-password, and set the image first; see docs/guides/deployment.md.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -17,9 +17,7 @@ data:
     tls:
       dir: /etc/ssmr/certs
     access:
-      # For setting the first password with "kubectl exec". Delete this rule afterwards.
-      - host    all postgres localhost trust
-      - hostssl all all      all       scram-sha-256
+      - hostssl all all all scram-sha-256
     limits:
       memory: 60%  # of the container's limit
     log:
@@ -133,12 +131,16 @@ spec:
             - {name: data, mountPath: /var/lib/ssmr}
             - {name: config, mountPath: /etc/ssmr/config, readOnly: true}
             - {name: certs, mountPath: /etc/ssmr/certs, readOnly: true}
+            - {name: password, mountPath: /etc/ssmr/secret, readOnly: true}  # see SSMR_PASSWORD_FILE in the image
             - {name: tmp, mountPath: /tmp}  # for the sockets of plugins
       volumes:
         - name: config
           configMap: {name: ssmr}
         - name: certs
           secret: {secretName: ssmr-certs, defaultMode: 288}  # 0440
+        # A cluster that has a password does not need this Secret. A new cluster admits no client until it exists.
+        - name: password
+          secret: {secretName: ssmr-password, defaultMode: 288, optional: true}
         - name: tmp
           emptyDir: {}
   volumeClaimTemplates:

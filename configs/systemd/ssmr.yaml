@@ -14,7 +14,7 @@ cluster:
 tls:
   dir: /etc/ssmr/certs
 
+# The superuser postgres gets this password if it has none.
+password-file: /etc/ssmr/password
 access:
-  # This rule makes every user of the machine a superuser. Delete it after you have set the first password.
-  - host    all postgres localhost trust
-  - hostssl all all      all       scram-sha-256
+  - hostssl all all all scram-sha-256

@@ -36,6 +36,9 @@ const (
 	BallastFile      = "ballast"
 	// RecoveryDir holds the stores that a recovery prepares.
 	RecoveryDir = "recovery"
+	// passwordMarkFile is empty. It exists if the node has ever started with a password file. It is not part of the
+	// identity, so that an older release can still open the directory.
+	passwordMarkFile = "password-required"
 )
 
 // readIdentityFile reads and verifies one of the two copies of the identity.
@@ -127,9 +130,32 @@ func Open(cfg *configs.Config, crashPoints crashpoint.Hook) (*Dir, error) {
 	return d, nil
 }
 
+// Exists reports whether a node has used the directory at path.
+func Exists(path string) bool {
+	entries, _ := filepath.Glob(filepath.Join(path, IdentityFile+"*"))
+	return len(entries) > 0
+}
+
+// RequirePassword durably records that the node has started with a password file.
+func (d *Dir) RequirePassword() error {
+	if RequiresPassword(d.Path) {
+		return nil
+	}
+	if err := writeSynced(d.File(passwordMarkFile), nil); err != nil {
+		return err
+	}
+	return SyncDir(d.Path)
+}
+
+// RequiresPassword reports whether RequirePassword may have been called for the directory at path.
+func RequiresPassword(path string) bool {
+	_, err := os.Stat(filepath.Join(path, passwordMarkFile))
+	return !errors.Is(err, fs.ErrNotExist)
+}
+
 // OpenExisting is like Open, but does not create a data directory.
 func OpenExisting(cfg *configs.Config) (*Dir, error) {
-	if entries, _ := filepath.Glob(filepath.Join(cfg.DataDir, IdentityFile+"*")); len(entries) == 0 {
+	if !Exists(cfg.DataDir) {
 		return nil, fmt.Errorf("%s is not the data directory of a node, because it has no %s; give the node's --config or --data-dir", cfg.DataDir, IdentityFile)
 	}
 	return Open(cfg, nil)

@@ -83,6 +83,19 @@ func TestRemoteClientsNeedPassword(t *testing.T) {
 	})
 }
 
+func wantAuthentication(t *testing.T, cfg *configs.Config) {
+	t.Helper()
+	if cfg.PasswordFile == "" || slices.ContainsFunc(cfg.Access, func(r auth.Rule) bool { return r.Method == auth.Trust }) {
+		t.Errorf("%s has the password file %q and the rules %v, want a file and no trust rule", cfg.Node, cfg.PasswordFile, cfg.Access)
+	}
+}
+
+func TestNoClientIsTrusted(t *testing.T) {
+	forEachNode(t, func(t *testing.T, _ node, cfg *configs.Config, _ string) { wantAuthentication(t, cfg) })
+	_, _, cfg := node{env: imageEnvironment(t)}.install(t, t.TempDir()) // a container whose arguments replace CMD
+	wantAuthentication(t, cfg)
+}
+
 func TestImageHasTheModulesGoVersion(t *testing.T) {
 	image, module := find(t, readFile(t, "Dockerfile"), `^FROM golang:([\d.]+)`), find(t, readFile(t, "go.mod"), `^go (\d+\.\d+)`)
 	if image != module {

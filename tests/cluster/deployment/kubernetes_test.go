@@ -130,13 +130,16 @@ func readKubernetes(t *testing.T) (d deployment) {
 			files[c.mountPath(v.Name)+"/"+name] = text
 		}
 		if v.Secret.SecretName == find(t, section, `create secret generic (\S+)`) {
-			d.makeCerts = certCommands + "cp " + strings.Join(findAll(t, section, `--from-file=(\S+)`), " ") + " " + c.mountPath(v.Name)
+			d.makeCerts = certCommands + "cp " + strings.Join(findAll(t, section, `--from-file=(certs/\S+)`), " ") + " " + c.mountPath(v.Name)
+		} else if v.Secret.SecretName != "" {
+			key := find(t, section, `create secret generic `+v.Secret.SecretName+` --from-file=(\w+)=`)
+			files[c.mountPath(v.Name)+"/"+key] = operatorPassword
 		}
 	}
 	for i := range set.Replicas {
 		name := fmt.Sprintf("ssmr-%d", i)
 		n := node{
-			host: name + "." + set.ServiceName, args: c.Args, files: files,
+			host: name + "." + set.ServiceName, args: c.Args, env: imageEnvironment(t), files: files,
 			volume: c.mountPath(set.VolumeClaimTemplates[0].Metadata.Name),
 			live:   c.probeURL(c.LivenessProbe), ready: c.probeURL(c.ReadinessProbe),
 			stopTimeout: time.Duration(pod.TerminationGracePeriodSeconds) * time.Second,

@@ -92,9 +92,17 @@ func parseDuration(t *testing.T, text string) time.Duration {
 	return d
 }
 
+// operatorPassword stands for the password file that the guide tells the operator to create.
+const operatorPassword = "0123456789abcdef\n"
+
+func imageEnvironment(t *testing.T) []string {
+	return findAll(t, readFile(t, "Dockerfile"), `^ENV (.*)`)
+}
+
 func readDockerfile(t *testing.T) deployment {
 	text := readFile(t, "Dockerfile")
-	n := node{volume: find(t, text, `^VOLUME (.*)`)}
+	mounted := find(t, readFile(t, "docs/guides/deployment.md"), `^docker run .*/password:(\S+):ro`)
+	n := node{volume: find(t, text, `^VOLUME (.*)`), env: imageEnvironment(t), files: map[string]string{mounted: operatorPassword}}
 	check(t, json.Unmarshal([]byte(find(t, text, `^CMD (.*)`)), &n.args))
 	return deployment{nodes: []node{n}}
 }
@@ -142,9 +150,12 @@ func readSystemd(t *testing.T) (d deployment) {
 	d.makeCerts = certCommands + "cp certs/ca.crt certs/n?.* " + find(t, section, `^install .* -t (\S+) certs/`)
 	for _, i := range []string{"1", "2", "3"} {
 		d.nodes = append(d.nodes, node{
-			host:        "db" + i + ".example.com",
-			args:        strings.Fields(find(t, unit, `^ExecStart=ssmr-server (.*)`)),
-			files:       map[string]string{"/etc/ssmr/ssmr.yaml": strings.Replace(settings, "\nnode: n1\n", "\nnode: n"+i+"\n", 1)},
+			host: "db" + i + ".example.com",
+			args: strings.Fields(find(t, unit, `^ExecStart=ssmr-server (.*)`)),
+			files: map[string]string{
+				"/etc/ssmr/ssmr.yaml":                                strings.Replace(settings, "\nnode: n1\n", "\nnode: n"+i+"\n", 1),
+				find(t, section, `^install .* certs/password (\S+)`): operatorPassword,
+			},
 			volume:      "/var/lib/" + find(t, unit, `^StateDirectory=(.*)`),
 			stopTimeout: parseDuration(t, find(t, unit, `^TimeoutStopSec=(.*)`)),
 		})

@@ -95,7 +95,7 @@ func probeStatus(probe *url.URL, server *harness.Node, cfg *configs.Config, want
 	return nil
 }
 
-// TestServersStart follows the deployment guide: it starts the nodes, sets the first password and logs in with it.
+// TestServersStart follows the deployment guide: it starts the nodes, and logs in with the first password.
 func TestServersStart(t *testing.T) {
 	forEachPlatform(t, func(t *testing.T, d deployment) {
 		cluster, cfgs := prepare(t, d)
@@ -127,13 +127,19 @@ func TestServersStart(t *testing.T) {
 			_, err = conn.Exec(ctx, sql)
 			return err
 		}
+		password, err := os.ReadFile(cfgs[0].PasswordFile)
+		check(t, err)
+		superuser := "user=postgres password=" + strings.TrimSpace(string(password))
 		for _, server := range cluster.Nodes {
-			poll.NoError(t, "a client can log in", func() error { return run(dsn(server, "user=postgres"), "SELECT 1") })
+			poll.NoError(t, "a client can log in", func() error { return run(dsn(server, superuser), "SELECT 1") })
+			if err := run(dsn(server, "user=postgres"), "SELECT 1"); harness.SQLState(err) != "28P01" {
+				t.Errorf("local login without a password: %v", err)
+			}
 		}
-		check(t, run(dsn(first, "user=postgres"), "CREATE USER app PASSWORD 'secret'"))
+		check(t, run(dsn(first, superuser), "CREATE USER app PASSWORD 'secret'"))
 		last := cluster.Nodes[len(cluster.Nodes)-1]
 		check(t, run(dsn(last, "user=app password=secret"), "SELECT 1"))
-		if err := run(dsn(last, "user=app password=wrong"), "SELECT 1"); last != first && harness.SQLState(err) != "28P01" {
+		if err := run(dsn(last, "user=app password=wrong"), "SELECT 1"); harness.SQLState(err) != "28P01" {
 			t.Errorf("login with a wrong password: %v", err)
 		}
 		if code := last.Terminate(); code != 0 {
