@@ -5,6 +5,8 @@ import (
 	"context"
 	"slices"
 	"strconv"
+	"strings"
+	"sync"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -117,7 +119,9 @@ func (s *Session) currentLSN(ctx context.Context) (publication.LSN, error) {
 }
 
 // callSlotFunction implements the functions that change replication slots.
-func (s *Session) callSlotFunction(ctx context.Context, function string, args []datum.Datum) (datum.Datum, error) {
+func (s *Session) callSlotFunction(ctx context.Context, function string, args []datum.Datum) (_ datum.Datum, err error) {
+	sqlName, _, _ := strings.Cut(function, ".")
+	defer func() { s.auditReplication(&publication.Command{Name: sqlName, Slot: args[0].Text()}, err) }()
 	slots, err := s.slots()
 	if err = cmp.Or(err, s.checkReplication(ctx, s.identity.role(), "use replication slots")); err != nil {
 		return datum.Null, err
@@ -156,18 +160,25 @@ func (s *Session) runReplicationCommand(ctx context.Context, query string, sink 
 	s.frame.ctx = ctx
 	s.setActive(query)
 	c, err := publication.Parse(query)
+	if c == nil {
+		c = &publication.Command{Name: publication.CommandName(query)}
+	}
+	var once sync.Once
+	audit := func(err error) { once.Do(func() { s.auditReplication(c, err) }) }
 	if err == nil {
-		err = s.executeReplicationCommand(ctx, c, sink)
+		err = s.executeReplicationCommand(ctx, c, sink, func() { audit(nil) })
 	}
 	if err != nil {
 		err = s.clientError(ctx, err)
+		audit(err)
 		s.abortOnError()
 		return session.Completion{}, err
 	}
+	audit(nil)
 	return session.Completion{Tag: c.Name}, nil
 }
 
-func (s *Session) executeReplicationCommand(ctx context.Context, c *publication.Command, sink session.RowSink) error {
+func (s *Session) executeReplicationCommand(ctx context.Context, c *publication.Command, sink session.RowSink, streamStarted func()) error {
 	if s.tx.aborted() {
 		return errAborted
 	}
@@ -181,7 +192,7 @@ func (s *Session) executeReplicationCommand(ctx context.Context, c *publication.
 	case publication.DropSlot:
 		return slots.Drop(ctx, c.Slot, c.Wait)
 	case publication.StartReplication:
-		return s.stream(ctx, slots, c)
+		return s.stream(ctx, slots, c, streamStarted)
 	}
 	lsn, err := slots.Current(ctx)
 	if err != nil {
@@ -264,7 +275,7 @@ func (s *Session) createSlot(ctx context.Context, slots *publication.Slots, c *p
 }
 
 // stream executes START_REPLICATION.
-func (s *Session) stream(ctx context.Context, slots *publication.Slots, c *publication.Command) error {
+func (s *Session) stream(ctx context.Context, slots *publication.Slots, c *publication.Command, started func()) error {
 	client, ok := s.conn.Client.(session.Streamer)
 	if !ok {
 		return pgerror.NotSupported("%s by this client", c.Name)
@@ -274,7 +285,7 @@ func (s *Session) stream(ctx context.Context, slots *publication.Slots, c *publi
 	}
 	timeout, _ := strconv.ParseInt(s.settings.values.Get("wal_sender_timeout"), 10, 64)
 	return slots.Stream(ctx, c, publication.StreamConfig{
-		Client: client, Catalog: s.backend.deps.Catalog, Format: s.settings.derived.format, Timeout: time.Duration(timeout) * time.Millisecond,
+		Client: auditedStreamer{client, started}, Catalog: s.backend.deps.Catalog, Format: s.settings.derived.format, Timeout: time.Duration(timeout) * time.Millisecond,
 		Memory: s.conn.Memory, Disk: s.conn.disk, WorkMem: s.settings.derived.execution.WorkMem, Progress: s.conn.activity.SetStreamProgress,
 	})
 }

@@ -46,11 +46,17 @@ type Command struct {
 }
 
 // IsCommand reports whether a query is a replication command instead of SQL.
-func IsCommand(query string) bool {
+func IsCommand(query string) bool { return CommandName(query) != "" }
+
+// CommandName returns the name of the replication command with which a query starts, or "" if there is none.
+func CommandName(query string) string {
 	query = strings.TrimLeft(query, spaces)
-	return slices.ContainsFunc(commandNames, func(name string) bool {
-		return len(query) >= len(name) && strings.EqualFold(query[:len(name)], name)
-	})
+	for _, name := range commandNames {
+		if len(query) >= len(name) && strings.EqualFold(query[:len(name)], name) {
+			return name
+		}
+	}
+	return ""
 }
 
 const (
