@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"strings"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -63,7 +64,8 @@ type Config struct {
 	Logger   *slog.Logger // nil discards log output
 	// Audit logs changes to the schema and to roles. If it is nil, auditing is off.
 	Audit *slog.Logger
-	// SlowStatements receives the statements that exceed log_min_duration_statement. The default is Logger.
+	// SlowStatements receives the statements that log_min_duration_statement or log_statement selects. The default
+	// is Logger.
 	SlowStatements *slog.Logger
 	// TimeSlices schedules the time slices of CPU-intensive statements. If it is nil, statements never wait for a time
 	// slice.
@@ -203,7 +205,7 @@ func (b *Backend) Open(ctx context.Context, start session.Startup) (session.Sess
 		}
 	}
 	s.register()
-	for name, value := range b.deps.Catalog.Catalog().SettingsOf(s.identity.login, start.Database) {
+	for name, value := range s.storedSettings() {
 		if name == catalog.QuotaSetting {
 			s.settings.values.SetInitial(name, value) // only for display
 			continue
@@ -214,7 +216,7 @@ func (b *Backend) Open(ctx context.Context, start session.Startup) (session.Sess
 	}
 	for name, value := range start.Options {
 		err := s.settings.applyStartupOption(name, value)
-		if name == settings.LogMinDuration && !s.identity.loginIsSuperuser() {
+		if known, _ := settings.Find(name); known != nil && known.SuperuserOnly() && !s.identity.loginIsSuperuser() {
 			err = pgerror.New(pgerror.InsufficientPrivilege, "permission denied to set parameter \"%s\"", name)
 		}
 		if err != nil {
@@ -226,4 +228,24 @@ func (b *Backend) Open(ctx context.Context, start session.Startup) (session.Sess
 	s.refreshSettings()
 	s.count(counters.Sessions)
 	return s, nil
+}
+
+// storedSettings returns the values that ALTER ROLE and ALTER DATABASE have stored for a new session. A client cannot
+// escape them by opening the first database under an alias: the values of the real name apply too, and so do the
+// logging parameters of all other aliases.
+func (s *Session) storedSettings() map[string]string {
+	snap := s.backend.deps.Catalog.Catalog()
+	if s.catalog.database != 0 || s.backend.cfg.Database != "" {
+		return snap.SettingsOf(s.identity.login, s.conn.Database)
+	}
+	var inherited []catalog.Setting
+	for _, set := range snap.Settings {
+		isAlias := set.Database != "" && snap.DatabaseNamed(set.Database) == nil
+		if set.Database == s.conn.realDatabase || isAlias && strings.HasPrefix(set.Name, "log_") {
+			set.Database = s.conn.Database
+			inherited = append(inherited, set)
+		}
+	}
+	merged := catalog.Snapshot{Settings: append(inherited, snap.Settings...)} // a later value overrides an earlier one
+	return merged.SettingsOf(s.identity.login, s.conn.Database)
 }

@@ -162,6 +162,7 @@ func (s *Session) Execute(ctx context.Context, name string, maxRows int64, last 
 	}
 	text := p.run.st.text
 	s.setActive(text)
+	s.logStatement(ctx, p.run.st, p.run.params)
 	s.frame.alone, s.portals.active = last, p
 	done, err := p.execute(ctx, maxRows, sink)
 	s.portals.active = nil

@@ -233,6 +233,9 @@ func (ss *sessionSettings) reset(name string, local bool) error {
 	if err := ss.identity.checkRoleChange(known); err != nil {
 		return err
 	}
+	if known.SuperuserOnly() && !ss.identity.actor().Superuser {
+		return pgerror.New(pgerror.InsufficientPrivilege, "permission denied to set parameter \"%s\"", key)
+	}
 	if known.TransactionMode {
 		return nil
 	}

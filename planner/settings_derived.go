@@ -23,6 +23,7 @@ type derivedSettings struct {
 	idle              time.Duration      // idle_session_timeout
 	idleInTransaction time.Duration      // idle_in_transaction_session_timeout
 	logMinDuration    time.Duration      // log_min_duration_statement; negative if the log is off
+	logStatement      statementLevel     // log_statement
 	plan              plancache.Settings // without the search path; see statementPlanner.planSettings
 	noRowSecurity     bool               // row_security is off, so queries that it would filter are rejected
 	noBodyChecks      bool               // check_function_bodies is off
@@ -62,6 +63,7 @@ func (ss *sessionSettings) derive(names datum.CatalogNames, x *stmt.Settings) {
 		idle:              milliseconds("idle_session_timeout"),
 		idleInTransaction: milliseconds("idle_in_transaction_session_timeout"),
 		logMinDuration:    milliseconds(settings.LogMinDuration),
+		logStatement:      statementLevels[get("log_statement")],
 		modes: transactionModes{
 			isolation:  get("default_transaction_isolation"),
 			readOnly:   get("default_transaction_read_only") == "on",

@@ -104,7 +104,9 @@ func (s *Session) query(ctx context.Context, st *statement, sink session.RowSink
 	if err := s.tx.rejectIfAborted(ctx, st); err != nil {
 		return session.Completion{}, shiftErrorPosition(err, st.offset)
 	}
-	if err := s.planner.analyze(ctx, st); err != nil {
+	err := s.planner.analyze(ctx, st)
+	s.logStatement(ctx, st, nil)
+	if err != nil {
 		return session.Completion{}, shiftErrorPosition(err, st.offset)
 	}
 	if st.tree == nil && st.plan == nil {

@@ -53,7 +53,6 @@ var ignoredSettings = []Setting{
 	{Name: "log_lock_waits", kind: boolSetting, Boot: "off"},
 	{Name: "log_min_error_statement", kind: enumSetting, Boot: "error", options: []string{"debug5", "debug4", "debug3", "debug2", "debug1", "info", "notice", "warning", "error", "log", "fatal", "panic"}},
 	{Name: "log_min_messages", kind: enumSetting, Boot: "warning", options: []string{"debug5", "debug4", "debug3", "debug2", "debug1", "info", "notice", "warning", "error", "log", "fatal", "panic"}},
-	{Name: "log_statement", kind: enumSetting, Boot: "none", options: []string{"none", "ddl", "mod", "all"}},
 	{Name: "log_temp_files", kind: intSetting, Boot: "-1", unit: "kB", min: -1, max: maxInt},
 	{Name: "maintenance_io_concurrency", kind: intSetting, Boot: "10", max: 1000},
 	{Name: "max_parallel_maintenance_workers", kind: intSetting, Boot: "2", max: 1024},

@@ -112,6 +112,7 @@ var byKey = index([]Setting{
 	{Name: "lc_time", Boot: "C", Description: noEffect},
 	{Name: "lock_timeout", kind: intSetting, Boot: "0", unit: "ms", max: maxInt, Description: "Fails a statement that waits this long for one lock; 0 means no limit."},
 	{Name: LogMinDuration, kind: intSetting, Boot: "-1", unit: "ms", min: -1, max: maxInt, Description: "Sets the duration from which statements are logged with their waits; -1 turns this off."},
+	{Name: "log_statement", kind: enumSetting, Boot: "none", options: []string{"none", "ddl", "mod", "all"}, Description: "Which kinds of statements are logged before they run."},
 	{Name: "maintenance_work_mem", kind: intSetting, Boot: "65536", unit: "kB", min: 1024, max: maxInt, Description: noEffect},
 	{Name: "max_connections", kind: intSetting, context: serverContext, Boot: "1000", min: 1, max: maxInt, Description: "Shows how many clients a node serves at a time."},
 	{Name: "max_identifier_length", kind: intSetting, context: internalContext, Boot: "63", Description: "The number of bytes to which longer names are cut."},

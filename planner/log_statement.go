@@ -1,0 +1,151 @@
+package planner
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/sqlquote"
+	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/dialect"
+	"github.com/ssmr/ssmr/planner/dialect/lexer"
+)
+
+// statementLevel is a value of log_statement. Each level includes the statements of the lower ones.
+type statementLevel uint8
+
+const (
+	logNone statementLevel = iota
+	logDDL
+	logMod
+	logAll
+)
+
+var statementLevels = map[string]statementLevel{"none": logNone, "ddl": logDDL, "mod": logMod, "all": logAll}
+
+// maxLoggedParameterBytes is the size above which the value of a parameter is omitted from the log.
+const maxLoggedParameterBytes = 64 << 10
+
+// logStatement implements log_statement for a client's statement that is about to run. It does not truncate the text,
+// because padding could then hide a part of the statement.
+func (s *Session) logStatement(ctx context.Context, st *statement, params []datum.Datum) {
+	level := s.settings.derived.logStatement
+	if level == logNone {
+		return
+	}
+	if _, unparsed := st.tree.(*ast.Unsupported); unparsed || st.tree == nil && st.plan == nil {
+		return // the text may have a secret outside a string constant
+	}
+	prepared := s.executedStatement(st.tree)
+	if !st.isLoggedAt(ctx, level, prepared) {
+		return
+	}
+	about := append(s.logAttrs(), "pid", s.conn.PID)
+	text, source, values := lexer.Redact(st.text, "password"), "", s.formatParameters(st, params)
+	if prepared != nil {
+		source = lexer.Redact(prepared.text, "password")
+	}
+	if st.subject() == ast.PlacementPolicySubject || slices.ContainsFunc([]string{text, source, values}, mentionsSecret) {
+		text, source, values = lexer.Redact(st.text, ""), lexer.Redact(source, ""), ""
+	}
+	about = append(about, "statement", text)
+	if source != "" {
+		about = append(about, "prepared", source)
+	}
+	if values != "" {
+		about = append(about, "parameters", values)
+	}
+	// Calling the handler bypasses log.level, which must not silence a log that a superuser has turned on.
+	record := slog.NewRecord(s.frame.began, slog.LevelInfo, "statement", 0)
+	record.Add(about...)
+	_ = s.backend.cfg.SlowStatements.Handler().Handle(ctx, record) // like slog.Logger, ignore a failed write
+}
+
+// mentionsSecret reports whether the strings of a statement may include a password. One can appear anywhere, for example
+// in the body of a DO block or in an argument of crypt.
+func mentionsSecret(text string) bool {
+	text = strings.ToLower(text)
+	return lexer.MayHoldCredentials(text) ||
+		slices.ContainsFunc([]string{"passw", "secret", "crypt", "scram-sha-256"}, func(word string) bool { return strings.Contains(text, word) })
+}
+
+func (s *Session) formatParameters(st *statement, params []datum.Datum) string {
+	list := make([]string, min(len(params), len(st.description.Params)))
+	for i := range list {
+		value := "..."
+		if params[i].IsNull() {
+			value = "NULL"
+		} else if params[i].MemoryBytes() <= maxLoggedParameterBytes {
+			value = sqlquote.Literal(string(datum.AppendText(nil, params[i], st.description.Params[i], s.settings.derived.format)))
+		}
+		list[i] = "$" + strconv.Itoa(i+1) + " = " + value
+	}
+	return strings.Join(list, ", ")
+}
+
+// executedStatement returns the prepared statement that tree names, or nil if there is none.
+func (s *Session) executedStatement(tree ast.Statement) *statement {
+	switch tree := tree.(type) {
+	case *ast.Execute:
+		return s.statements.get(tree.Name)
+	case *ast.Explain:
+		return s.executedStatement(tree.Statement)
+	case *ast.CreateTableAs:
+		if tree.Execute != nil {
+			return s.executedStatement(tree.Execute)
+		}
+	}
+	return nil
+}
+
+// isLoggedAt reports whether a level includes st. prepared is the result of executedStatement.
+func (st *statement) isLoggedAt(ctx context.Context, level statementLevel, prepared *statement) bool {
+	if level == logAll {
+		return true
+	}
+	tree := st.tree
+	if tree == nil && st.plan != nil {
+		if st.plan.Subject == ast.DataSubject && (level == logDDL || st.plan.ReadOnly) {
+			return false
+		}
+		var err error
+		if tree, err = dialect.Parse(ctx, st.text); err != nil {
+			return true
+		}
+	}
+	if explain, ok := tree.(*ast.Explain); ok && !explain.Analyze {
+		return false
+	}
+	return levelOf(tree) <= level || prepared != nil && prepared.isLoggedAt(ctx, level, nil)
+}
+
+// levelOf returns the lowest level that includes a statement. A new kind of statement gets the level of its subject.
+func levelOf(tree ast.Statement) statementLevel {
+	switch tree := tree.(type) {
+	case *ast.Insert, *ast.Update, *ast.Delete, *ast.Merge, *ast.Truncate, *ast.Move:
+		return logMod
+	case *ast.Cluster:
+		return logDDL
+	case *ast.Prepare:
+		return levelOf(tree.Statement)
+	case *ast.Explain:
+		return levelOf(tree.Statement)
+	case *ast.Copy:
+		if tree.From {
+			return logMod
+		}
+		return levelOf(tree.Query)
+	case *ast.Select:
+		if tree.With != nil && slices.ContainsFunc(tree.With.Tables, func(c ast.CTE) bool { return levelOf(c.Query) == logMod }) {
+			return logMod
+		}
+	}
+	switch ast.ClassOf(tree).Subject {
+	case ast.DataSubject, ast.SessionSubject, ast.TransactionSubject, ast.MaintenanceSubject:
+		return logAll
+	}
+	return logDDL
+}
