@@ -6,6 +6,7 @@ import (
 	"errors"
 	"log/slog"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -137,6 +138,8 @@ type Backend struct {
 	sizes      tableSizeCache
 	proxies    proxyPool
 	started    time.Time
+
+	lastNumbered atomic.Int64 // the time in the latest result of Session.transactionNumber
 }
 
 type systemClock struct{}

@@ -190,6 +190,9 @@ func (s *Session) endCall() { s.frame.ctx = nil }
 // setActive records that the client's next statement is starting.
 func (s *Session) setActive(query string) {
 	s.conn.query, s.routines.contacted, s.batch.tookEffect = query, contacts{}, false
+	if s.settings.derived.hideQuery {
+		query = ""
+	}
 	s.conn.activity.SetActive(query, s.functions.StatementTime, s.functions.TransactionTime)
 }
 

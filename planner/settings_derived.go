@@ -26,6 +26,7 @@ type derivedSettings struct {
 	logStatement      statementLevel     // log_statement
 	plan              plancache.Settings // without the search path; see statementPlanner.planSettings
 	noRowSecurity     bool               // row_security is off, so queries that it would filter are rejected
+	hideQuery         bool               // track_activities is off
 	noBodyChecks      bool               // check_function_bodies is off
 	confineCode       bool               // ssmr.confine_code is on, and a superuser has logged in
 	schemaPlacement   string             // ssmr.schema_placement
@@ -69,6 +70,7 @@ func (ss *sessionSettings) derive(names datum.CatalogNames, x *stmt.Settings) {
 			readOnly:   get("default_transaction_read_only") == "on",
 			deferrable: get("default_transaction_deferrable") == "on",
 		},
+		hideQuery:       get("track_activities") == "off",
 		noBodyChecks:    get("check_function_bodies") == "off",
 		schemaPlacement: get("ssmr.schema_placement"),
 		noRowSecurity:   get("row_security") == "off",

@@ -128,11 +128,19 @@ func (s *Session) callCatalog(function string, args []datum.Datum) (datum.Datum,
 	return lookUpName(&s.catalog, func() (datum.Datum, error) { return s.names.source().Call(function, args) })
 }
 
-// transactionNumber returns the result of txid_current. The number increases with the transaction's start time and
-// includes part of the process ID, so it is unique in practice.
+// transactionNumber returns the result of txid_current, and assigns it on the first call in a transaction. Audit tables
+// use it as a key, so it must be unique in the cluster. It consists of a time that the node uses only once, and the high
+// bits of the process ID, which identify the node.
 func (s *Session) transactionNumber() int64 {
-	const sessions = 1 << 12
-	return s.functions.TransactionTime*sessions + int64(s.conn.PID)%sessions
+	const pidBits, nodeBits = 31, 12
+	for s.tx.number == 0 {
+		last := s.backend.lastNumbered.Load()
+		next := max(last+1, datum.Micros(s.backend.deps.Clock.Now()))
+		if s.backend.lastNumbered.CompareAndSwap(last, next) {
+			s.tx.number = next<<nodeBits | int64(s.conn.PID>>(pidBits-nodeBits))
+		}
+	}
+	return s.tx.number
 }
 
 // newFunctions returns the callbacks and the constant values that session-dependent SQL functions use.

@@ -22,7 +22,8 @@ type transaction struct {
 
 	txnMachine
 	modes   transactionModes
-	queried bool // a query has run, so the modes are fixed
+	queried bool  // a query has run, so the modes are fixed
+	number  int64 // see Session.transactionNumber; 0 until it is needed
 
 	// txn tracks the reads and writes of the transaction's statements. It is nil until a statement needs it, and
 	// stays nil for a statement that runs as its own transaction.

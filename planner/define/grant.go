@@ -1,6 +1,7 @@
 package define
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -143,6 +144,11 @@ func (g *grantBinder) bindAllInSchema(schema *catalog.Schema) error {
 	}
 	if g.stmt.On != ast.OnTablesOfSchema {
 		return g.bindAllSequences(schema)
+	}
+	// Only PUBLIC has privileges on system relations, so there is nothing to revoke from another role.
+	fromPublic := g.stmt.Revoke && slices.ContainsFunc(g.stmt.Roles, func(r ast.RoleName) bool { return r.Name == "public" })
+	if fromPublic && isSystemSchema(schema.ID) {
+		return pgerror.NotSupported("REVOKE on tables of schema %s", schema.Name)
 	}
 	for _, t := range g.binder.Config.Catalog.TablesIn(schema.ID) {
 		if err := g.bindTable(t); err != nil {

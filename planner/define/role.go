@@ -159,7 +159,8 @@ func (b *binder) applyRoleOption(r *catalog.Role, o *ast.RoleOption) (err error)
 			return err
 		}
 		if r.ValidUntil = (time.Time{}); v.Int() != math.MaxInt64 { // infinity is stored as the zero time
-			r.ValidUntil = time.UnixMicro(v.Int() + microsTo2000).UTC()
+			earliest := time.Time{}.UnixMicro() + 1 // an expired password must not get the zero time
+			r.ValidUntil = time.UnixMicro(max(v.Int()+microsTo2000, earliest)).UTC()
 		}
 	default:
 		return pgerror.New(pgerror.SyntaxError, "option is not valid for ALTER ROLE").At(o.Position())

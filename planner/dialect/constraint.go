@@ -1,6 +1,8 @@
 package dialect
 
 import (
+	"cmp"
+
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 )
@@ -137,7 +139,8 @@ func (p *parser) indexClauses(c *ast.Constraint) error {
 	}
 	if p.atWord("with") && p.peek(1).IsSymbol("(") {
 		p.i++
-		if _, err := p.options(); err != nil { // index storage parameters, which ssmr ignores
+		options, err := p.options()
+		if err = cmp.Or(err, p.checkIndexOptions(options)); err != nil {
 			return err
 		}
 	}

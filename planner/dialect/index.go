@@ -1,6 +1,8 @@
 package dialect
 
 import (
+	"cmp"
+
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/dialect/lexer"
@@ -115,6 +117,9 @@ func (p *parser) indexTail(c *ast.CreateIndex) (err error) {
 		if err != nil {
 			return err
 		}
+		if err := p.checkIndexOptions(options); err != nil {
+			return err
+		}
 		for _, o := range options {
 			if o.Name != "scope" {
 				continue
@@ -141,6 +146,20 @@ func (p *parser) indexTail(c *ast.CreateIndex) (err error) {
 	c.Where, err = p.expr()
 	c.WhereText = p.textSince(start)
 	return err
+}
+
+// checkIndexOptions accepts scope, and PostgreSQL's parameters that only tune the storage of an index. Ignoring another
+// option, such as require, would promise something that the index does not do.
+func (p *parser) checkIndexOptions(options []ast.Option) error {
+	for _, o := range options {
+		switch o.Name {
+		case "scope", "autosummarize", "buffering", "deduplicate_items", "fastupdate", "fillfactor", "gin_pending_list_limit",
+			"pages_per_range", "vacuum_cleanup_index_scale_factor":
+		default:
+			return p.unsupported(o.Pos, "index parameter \"%s\"", o.Name)
+		}
+	}
+	return nil
 }
 
 // dropIndex parses DROP INDEX.
@@ -176,7 +195,7 @@ func (p *parser) alterIndex() (ast.Statement, error) {
 				return nil, p.unsupported(o.Pos, "changing the scope of an index")
 			}
 		}
-		return r, err
+		return r, cmp.Or(err, p.checkIndexOptions(options))
 	case p.atWords("set", "tablespace") && p.peek(2).Text == defaultTablespace:
 		p.i += 3
 		return r, nil

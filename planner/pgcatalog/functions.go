@@ -102,7 +102,6 @@ var catalogFunctions = map[string]catalogFunction{
 	"pg_ts_dict_is_visible":                textSearchVisible(datum.RegDictionary),
 	"pg_ts_parser_is_visible":              isBuiltin("pg_ts_parser"),
 	"pg_ts_template_is_visible":            isBuiltin("pg_ts_template"),
-	"pg_trigger_depth":                     constantFunction(datum.NewInt(0)),
 	"pg_type_is_visible":                   typeIsVisible,
 	"row_security_active":                  rowSecurityActive,
 	"shobj_description":                    sharedDescription,

@@ -236,3 +236,13 @@ func checkTextSearchConfig(s *Setting, value string) (string, error) {
 	}
 	return "pg_catalog." + datum.TextSearchName(datum.RegConfig, oid), nil
 }
+
+// checkNumericLocale accepts only the locales that are known to write 1,234.5. With another one, to_number would mistake
+// a decimal comma for a group separator.
+func checkNumericLocale(s *Setting, value string) (string, error) {
+	switch locale, _, _ := strings.Cut(strings.ReplaceAll(value, "-", "_"), "."); locale {
+	case "", "C", "POSIX", "en_AU", "en_CA", "en_GB", "en_IE", "en_IN", "en_NZ", "en_US", "ja_JP", "ko_KR", "zh_CN", "zh_TW":
+		return value, nil
+	}
+	return "", pgerror.NotSupported("%s = %s", s.Name, value).WithDetail("Numbers always have a decimal point, and commas between groups.")
+}

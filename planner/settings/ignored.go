@@ -75,7 +75,6 @@ var ignoredSettings = []Setting{
 	{Name: "temp_buffers", kind: intSetting, Boot: "8192", unit: "kB", min: 800, max: maxInt},
 	{Name: "temp_file_limit", kind: intSetting, Boot: "-1", unit: "kB", min: -1, max: maxInt},
 	{Name: "temp_tablespaces"},
-	{Name: "track_activities", kind: boolSetting, Boot: "on"},
 	{Name: "track_counts", kind: boolSetting, Boot: "on"},
 	{Name: "track_functions", kind: enumSetting, Boot: "none", options: []string{"none", "pl", "all"}},
 	{Name: "track_io_timing", kind: boolSetting, Boot: "off"},

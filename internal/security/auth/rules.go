@@ -69,6 +69,9 @@ func (r *Rule) matches(c *Client) bool {
 	address := c.Address.Unmap()
 	return (r.addresses == nil || slices.ContainsFunc(r.addresses, func(p netip.Prefix) bool { return p.Contains(address) })) &&
 		slices.ContainsFunc(r.databases, func(n ruleToken) bool {
+			if n.is("samerole") || n.is("samegroup") {
+				return c.Member != nil && c.Member(c.Database)
+			}
 			return n.is("all") || n.is("sameuser") && c.User == c.Database || n.text == c.Database
 		}) &&
 		slices.ContainsFunc(r.users, func(n ruleToken) bool {
@@ -132,6 +135,11 @@ func (r *Rule) parse(fields [][]ruleToken) (err error) {
 		return fmt.Errorf("%q is not host, hostssl or hostnossl", kind.text)
 	}
 	r.databases, r.users = fields[1], fields[2]
+	for _, name := range slices.Concat(r.databases, r.users) {
+		if !name.quoted && strings.IndexAny(name.text, "@/") == 0 {
+			return fmt.Errorf("%q: files of names and regular expressions are not supported; list the names", name.text)
+		}
+	}
 	if r.addresses, err = parseAddresses(fields[3]); err != nil {
 		return err
 	}

@@ -87,3 +87,19 @@ func TestInvalidRuleErrors(t *testing.T) {
 		}
 	}
 }
+
+// A rule that rejects clients would protect nothing if its keyword were taken for a name.
+func TestKeywordsAreNotNames(t *testing.T) {
+	for _, rule := range []string{"host all @admins all reject", "host /^prod all all reject"} {
+		if _, err := Parse([]string{rule}); err == nil {
+			t.Errorf("%q was accepted", rule)
+		}
+	}
+	rules, err := Parse([]string{"host samerole all all reject"})
+	for database, want := range map[string]bool{"staff": true, "samerole": false} {
+		c := &Client{User: "bob", Database: database, Member: func(role string) bool { return role == "staff" }}
+		if got := rules.Match(c) != nil; got != want {
+			t.Errorf("samerole matches database %s: %v (%v), want %v", database, got, err, want)
+		}
+	}
+}
