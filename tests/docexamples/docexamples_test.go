@@ -81,6 +81,7 @@ func TestDocuments(t *testing.T) {
 		"guides/schema-per-tenant.md",
 		"guides/security.md",
 		"guides/text-search.md",
+		"reference/imitations.md",
 		"reference/sql.md",
 		"reference/system-views.md",
 	} {
