@@ -30,7 +30,6 @@ func setsOnlyOptions(tree ast.Statement) bool {
 // false.
 func (r *statementRun) rewriteOnline(ctx context.Context, p *plan.Plan) (done bool, err error) {
 	s, engine := r.s, r.s.backend.deps.Rewrites
-	// The deadlock detector could not see that a transaction waits for an advisory lock of the job's session.
 	if !setsOnlyOptions(r.st.tree) || engine == nil || !s.statementIsAlone() || s.tx.inRoutine || s.tx.modes.readOnly {
 		return false, nil
 	}
