@@ -35,6 +35,7 @@ type txnCoordinator struct {
 	c            *Client
 	id           object.TransactionID
 	owner        object.TransactionID
+	revision     object.Revision // see command.Transaction
 	participants []object.PartitionID
 	states       []participantState // in the order of participants; nil during recovery
 	// forget reports whether the participants may forget the transaction. If it is nil, they may.
@@ -280,6 +281,7 @@ func (x *txnCoordinator) sendChunks(ctx context.Context, s *participantState, wa
 // completePrepare sets the fields of a participant's next command that follow from the attempt.
 func (x *txnCoordinator) completePrepare(s *participantState, b *command.Prepare) {
 	b.Transaction, b.Participants, b.Owner, b.Grant, b.Continues = x.id, x.participants, x.owner, s.grant, s.sent > 0
+	b.Revision = x.revision
 	if len(b.BulkLoadSpans) > 0 {
 		b.Sparse = x.bulkLoad.Sparse
 	} else {

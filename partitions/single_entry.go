@@ -91,7 +91,7 @@ func (x *txnCoordinator) commitSingleEntry(ctx context.Context, assign []byte) (
 	for i := range x.states {
 		s := &x.states[i]
 		if err := j.add(ctx, s.partition, &command.Prepare{
-			Transaction: x.id, Participants: x.participants, Owner: x.owner, Grant: s.grant, Placed: assign != nil, Part: *s.part,
+			Transaction: x.id, Participants: x.participants, Owner: x.owner, Revision: x.revision, Grant: s.grant, Placed: assign != nil, Part: *s.part,
 		}); err != nil {
 			return nil, nil, err
 		}

@@ -77,6 +77,7 @@ func (c *Client) Transact(ctx context.Context, t *command.Transaction) ([]*comma
 	for {
 		x := c.newCoordinator(ctx, participants, t.Parts)
 		x.owner = held.owner
+		x.revision = t.Revision
 		wait := len(participants) == 1 || r.n >= r.noWaitLimit
 		var votes []*command.Vote
 		switch {
@@ -366,7 +367,7 @@ func (x *txnCoordinator) commitSinglePartition(ctx context.Context, wait bool) (
 	}
 	s.chunks = []prepareChunk{{part: *s.part}}
 	outcome, err := x.c.send(ctx, s.partition, &command.Prepare{
-		Transaction: x.id, Participants: x.participants, Wait: wait, Owner: x.owner, Grant: s.grant, Part: s.chunks[0].part,
+		Transaction: x.id, Participants: x.participants, Wait: wait, Owner: x.owner, Revision: x.revision, Grant: s.grant, Part: s.chunks[0].part,
 	})
 	if err != nil {
 		return nil, err

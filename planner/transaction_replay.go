@@ -256,8 +256,10 @@ func (s *Session) replay(ctx context.Context, conflict error) error {
 // replayOnce makes one attempt to replay the steps. An error means that there was another conflict or that a result
 // differed from the original.
 func (s *Session) replayOnce(ctx context.Context) error {
+	earlier := s.tx.txn
 	s.tx.txn = nil
 	work := s.tx.ensure() // even without steps, because later statements need a transaction
+	work.InheritRevision(earlier)
 	if err := pauseBeforeRetry(ctx, s.tx.replay.delay.Next(time.Millisecond, maxReplayDelay)); err != nil {
 		return err
 	}

@@ -153,11 +153,17 @@ func (r *reader) spans() []Span {
 // colocatedKeyTag is encoded in place of EvalContext.Format if EvalContext.ColocatedKey and the real format follow.
 const colocatedKeyTag = "\x00"
 
+// ownRevisionTag is like colocatedKeyTag for EvalContext.OwnRevision, which comes second.
+const ownRevisionTag = "\x01"
+
 // appendContext encodes an EvalContext. stop may be nil. If stop reports an error, the result is invalid.
 func appendContext(stop timeslice.Stopper, dst []byte, c *EvalContext) []byte {
 	dst, _ = datum.AppendTupleCancelable(stop, dst, c.Params)
 	if c.ColocatedKey != 0 {
 		dst = appendUint(wire.AppendBytes(dst, colocatedKeyTag), uint64(c.ColocatedKey))
+	}
+	if c.OwnRevision != 0 {
+		dst = appendUint(wire.AppendBytes(dst, ownRevisionTag), uint64(c.OwnRevision))
 	}
 	dst = wire.AppendBytes(dst, c.Format)
 	return appendUint(dst, c.Seed)
@@ -187,8 +193,23 @@ func (r *reader) context(params []datum.Datum) EvalContext {
 		}
 		c.Format = r.internedString()
 	}
+	if c.Format == ownRevisionTag {
+		c.OwnRevision = r.chosenRevision()
+		c.Format = r.internedString()
+	}
+	if c.Format == colocatedKeyTag || c.Format == ownRevisionTag {
+		r.Reject("context tags are out of order")
+	}
 	c.Seed = r.Uvarint()
 	return c
+}
+
+func (r *reader) chosenRevision() object.Revision {
+	revision := object.Revision(r.Uvarint())
+	if revision == 0 {
+		r.Reject("chosen revision is zero")
+	}
+	return revision
 }
 
 func (r *reader) ids() []object.ID {

@@ -79,11 +79,13 @@ const (
 	optionLocksTables
 	optionUnlimited
 	optionReceipt
+	optionRevision
 )
 
 func appendPrepareKind(dst []byte, p *Prepare) []byte {
 	options := flag(p.DefersIndexes, optionDefersIndexes) | flag(p.Sparse, optionSparse) |
-		flag(p.LocksTables, optionLocksTables) | flag(p.Unlimited, optionUnlimited) | flag(len(p.Receipt) > 0, optionReceipt)
+		flag(p.LocksTables, optionLocksTables) | flag(p.Unlimited, optionUnlimited) | flag(len(p.Receipt) > 0, optionReceipt) |
+		flag(p.Revision != 0, optionRevision)
 	switch options {
 	case 0:
 		return append(dst, kindPrepare)
@@ -93,12 +95,15 @@ func appendPrepareKind(dst []byte, p *Prepare) []byte {
 	if dst = append(dst, kindPrepareOptions, options); len(p.Receipt) > 0 {
 		dst = wire.AppendBytes(dst, p.Receipt)
 	}
+	if p.Revision != 0 {
+		dst = appendUint(dst, uint64(p.Revision))
+	}
 	return dst
 }
 
 func (r *reader) prepareWithOptions() *Prepare {
 	options := r.Byte()
-	if options <= optionDefersIndexes || options > optionDefersIndexes|optionSparse|optionLocksTables|optionUnlimited|optionReceipt {
+	if options <= optionDefersIndexes || options > optionDefersIndexes|optionSparse|optionLocksTables|optionUnlimited|optionReceipt|optionRevision {
 		r.Reject("invalid prepare options")
 	}
 	var receipt []byte
@@ -107,8 +112,13 @@ func (r *reader) prepareWithOptions() *Prepare {
 			r.Reject("empty receipt")
 		}
 	}
+	var revision object.Revision
+	if options&optionRevision != 0 {
+		revision = r.chosenRevision()
+	}
 	p := r.prepare()
 	p.Receipt = receipt
+	p.Revision = revision
 	p.DefersIndexes, p.Sparse = options&optionDefersIndexes != 0, options&optionSparse != 0
 	p.LocksTables, p.Unlimited = options&optionLocksTables != 0, options&optionUnlimited != 0
 	return p

@@ -54,6 +54,9 @@ type EvalContext struct {
 	// ColocatedKey is the foreign key by which the sender has restricted a search to one placement group, or 0. A partition
 	// rejects the request, and fails its validation, unless its descriptor still allows that (catalog.ForeignKey.RoutesSearches).
 	ColocatedKey object.OID
+	// OwnRevision, if not 0, is the Transaction.Revision with which the sender will commit. Expressions see it as the revision
+	// of the overlay's rows, and of the rows that an evaluated Write changes. The read set still has the stored revisions.
+	OwnRevision object.Revision
 }
 
 // Reseed derives an independent seed for the nth piece of an operation that was split up. Seeds stay independent if

@@ -25,7 +25,7 @@ func openFormats(t *testing.T, name string) *formattest.File {
 	// Only an effect that writes nothing encodes the columns that were used.
 	formattest.Use(g, func(int) EffectKind { return EffectNone })
 	formattest.Skip(g, func(l *IndexLookup) []any { return []any{&l.Terms} })
-	formattest.Skip(g, func(c *EvalContext) []any { return []any{&c.ColocatedKey} })
+	formattest.Skip(g, func(c *EvalContext) []any { return []any{&c.ColocatedKey, &c.OwnRevision} })
 	return g
 }
 
@@ -79,6 +79,12 @@ func TestFormatOfCommands(t *testing.T) {
 	formattest.Binary[Body](g, "command: finalize with timestamps", &Finalize{Commit: []object.TransactionID{{Node: "a"}}, Timestamps: []hlc.Timestamp{800}},
 		formattest.Appender(AppendBody), DecodeBody)
 	formattest.Skip(g, func(c *Finalize) []any { return []any{&c.Timestamps} })
+
+	g.Constants("prepare options of version 13", formattest.Names{"revision": optionRevision})
+	logged(g, "prepare with a chosen revision", func(p *Prepare) {
+		*p = Prepare{Transaction: p.Transaction, Participants: []object.PartitionID{1}, Revision: 1<<62 + 5}
+	})
+	formattest.Skip(g, func(p *Prepare) []any { return []any{&p.Revision} })
 
 	g.Constants("prepare options of version 12", formattest.Names{"receipt": optionReceipt})
 	logged(g, "prepare with a receipt", func(p *Prepare) {
@@ -197,6 +203,7 @@ func TestFormatOfReads(t *testing.T) {
 	})
 	formattest.Binary(g, "read with trimmed rows", &Read{Trim: ReadTrim{After: 1001, Columns: 2}}, formattest.Appender(uninterrupted(AppendRead)), DecodeRead)
 	formattest.Binary(g, "read by a colocated key", &Read{Context: EvalContext{ColocatedKey: 300}}, formattest.Appender(uninterrupted(AppendRead)), DecodeRead)
+	formattest.Binary(g, "read with a chosen revision", &Read{Context: EvalContext{OwnRevision: 1<<62 + 5}}, formattest.Appender(uninterrupted(AppendRead)), DecodeRead)
 	message(g, "chunk", AppendChunk, DecodeChunk)
 	message(g, "plain chunk", AppendChunk, DecodeChunk, func(c *ReadChunk) { *c = ReadChunk{Rows: c.Rows} })
 	message(g, "evaluate", uninterrupted(AppendEvaluateRequest), DecodeEvaluateRequest)

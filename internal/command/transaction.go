@@ -64,6 +64,8 @@ type Prepare struct {
 	// Receipt is returned as the only row of the vote's only result, if this command commits the transaction by itself. It
 	// thereby becomes part of the saved outcome. Part must have no Writes.
 	Receipt []byte
+	// Revision is the same as in Transaction.
+	Revision object.Revision
 	// Evaluated is set by the partition's leader if it evaluated TransactionPart.Ranges and TransactionPart.Writes before proposing the
 	// command.
 	Evaluated *LeaderEvaluation
@@ -455,6 +457,8 @@ type Transaction struct {
 	// BulkLoad holds additional writes, or is nil. Every partition that may receive some of them must be
 	// listed in Parts.
 	BulkLoad *BulkLoad
+	// Revision, if not 0, is the revision of all written objects. See ChosenRevision. It needs format.ChosenRevisions.
+	Revision object.Revision
 	// ReportsRowLocks makes the coordinator return a RowLocked vote, instead of waiting for the locks. It is not sent.
 	ReportsRowLocks bool
 	// UsesReserve lets the transaction commit on a full disk, because it only decides a schema change. It is not sent.

@@ -20,6 +20,8 @@ var ConcurrentIndexes = Feature{13}
 
 // DiskNotices lets a node tell the others that its disk is full.
 var DiskNotices = Feature{13}
+// ChosenRevisions lets a transaction choose the revision of its writes, so that it knows their xmin before it commits.
+var ChosenRevisions = Feature{13}
 
 // AllOf returns the Feature that stands for everything in a version that is known only at run time, such as a backup's.
 func AllOf(version int) Feature { return Feature{version} }

@@ -72,8 +72,8 @@ const NumHashSlots = 4096
 type LocationVersion uint64
 
 // Revision identifies one written value of an object. Every write creates a new revision, a move preserves it, and
-// it never repeats for the same ID. It encodes the partition and log index of the write (see NewRevision). 0 means
-// no revision.
+// it never repeats for the same ID. It encodes the partition and log index of the write (see NewRevision), unless the
+// transaction has chosen it (see command.ChosenRevision). 0 means no revision.
 type Revision uint64
 
 // AnyRevision takes the place of the revision that a transaction has read, if it writes an object without reading it.

@@ -217,7 +217,7 @@ func (p *prepareExecution) checkBulkLoadObjects() ([]stored.Effect, *command.Vot
 		}
 	}
 	effects := make([]stored.Effect, len(part.Effects))
-	c := bulkLoadCheck{x: x, sparse: p.b.Sparse}
+	c := bulkLoadCheck{x: x, sparse: p.b.Sparse, revision: p.stagedRevision()}
 	for i := range part.Effects {
 		e := &part.Effects[i]
 		if !p.allowsInBulkLoad(e) {
@@ -245,6 +245,7 @@ func (p *prepareExecution) allowsInBulkLoad(e *command.Effect) bool {
 type bulkLoadCheck struct {
 	x         *applyContext
 	sparse    bool
+	revision  object.Revision     // of the staged rows
 	table     *schema.Table       // of the previous effect
 	markers   schema.MarkerSource // for table
 	rejection *command.Rejection  // lists the ids that the partition does not own
@@ -264,7 +265,7 @@ func (c *bulkLoadCheck) check(e *command.Effect, staged *stored.Effect) (changed
 		return false, err
 	}
 	staged.Present = e.Kind == command.EffectPut
-	staged.Record = objects.Record{Version: old.Version, Revision: object.NewRevision(x.m.partition, x.index, true), Row: e.Row}
+	staged.Record = objects.Record{Version: old.Version, Revision: c.revision, Row: e.Row}
 	if found {
 		staged.Vacant = !staged.Present && old.Version > 0 && !c.table.Desc.Grouped() && !live.IsHome(c.table, e.ID)
 		return !c.sparse || e.Revision != old.Revision && e.Revision != object.AnyRevision, nil

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 
@@ -484,7 +485,12 @@ func failedVote(err error) (*command.Vote, error) {
 // revision returns the revision for objects that the Prepare writes.
 func (p *prepareExecution) revision() object.Revision {
 	staged := !p.singleEntry && (len(p.b.Participants) > 1 || p.b.More || p.b.Continues)
-	return object.NewRevision(p.x.m.partition, p.x.index, staged)
+	return cmp.Or(p.b.Revision, object.NewRevision(p.x.m.partition, p.x.index, staged))
+}
+
+// stagedRevision returns the revision for objects that the Prepare stages.
+func (p *prepareExecution) stagedRevision() object.Revision {
+	return cmp.Or(p.b.Revision, object.NewRevision(p.x.m.partition, p.x.index, true))
 }
 
 // commitOnePhase applies the part directly to the partition's state. It is used if this is the only participant, or
@@ -557,7 +563,7 @@ func (p *prepareExecution) stage() (*command.Vote, error) {
 	t.overwrites = t.overwrites || slices.ContainsFunc(p.buffer.changed, func(c *stagingObject) bool { return c.base != 0 })
 	x.m.transactions.mu.Unlock()
 	x.acquire(t, &x.lockSet) // the lock set was computed by checkLocks
-	revision := object.NewRevision(x.m.partition, x.index, true)
+	revision := p.stagedRevision()
 	stager := p.newStager(t)
 	for _, c := range p.buffer.changed {
 		if err := stager.stage(c.ID, c.effect(revision), c.stagedBefore, c.base != 0); err != nil {

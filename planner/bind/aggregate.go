@@ -60,6 +60,9 @@ func (b *ExprBinder) aggregate(e *ast.Call, p *ClauseContext) (expr.Expr, error)
 		if x, err = expr.ResolveUnknown(x); err != nil {
 			return nil, At(err, o.Expr)
 		}
+		if err := b.columns.system.checkSortKey(x, o.Expr); err != nil {
+			return nil, err
+		}
 		inputs = append(inputs, x)
 		key, err := b.collations.sortKey(collation, x)
 		if err != nil {

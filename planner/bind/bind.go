@@ -269,6 +269,8 @@ func (b *Binder) finish(p *plan.Plan) error {
 	b.security.addDependencies(p)
 	b.dml.finishCascades(p)
 	p.RequiredPrivileges, p.CallsVolatile = b.Privileges.required, b.Exprs.callsVolatile
+	p.ReadsXmin = b.columns.system.readsXmin
+	p.ExecutedPlan().ReadsXmin = p.ReadsXmin
 	switch executed := p.ExecutedPlan(); executed.Root.(type) {
 	case *plan.Query, *plan.Insert, *plan.Modify, *plan.ModifyRows, *plan.Truncate:
 		executed.Routines |= b.Exprs.routines

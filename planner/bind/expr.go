@@ -94,6 +94,7 @@ func (b *ExprBinder) Expr(e ast.Expr, p *ClauseContext) (expr.Expr, error) {
 	var err error
 	outer := b.collations.inputs
 	b.collations.inputs = nil
+	outerXmin := b.columns.system.enter()
 	if b.bindings != nil {
 		x, err = b.bindings.expr(e, p)
 	} else {
@@ -104,6 +105,9 @@ func (b *ExprBinder) Expr(e ast.Expr, p *ClauseContext) (expr.Expr, error) {
 		return x, err
 	}
 	if x, err = b.collations.finish(e, x, outer); err != nil {
+		return nil, At(err, e)
+	}
+	if err := b.columns.system.leave(e, x, outerXmin); err != nil {
 		return nil, At(err, e)
 	}
 	return x, b.checkVersion(x, e)

@@ -242,7 +242,7 @@ func (b *queryBinder) queryRelation(name string, q *boundQuery) (*scopeRelation,
 	first := b.optimizer.NewColumnIDs(len(q.columns) + 1) // the extra column is for isNullExtended
 	for i, c := range q.columns {
 		r.columns = append(r.columns, scopeColumn{name: c.Name, typ: c.Type, index: first + i, derived: true, known: q.domainAt(i),
-			table: object.OID(c.Table), attr: c.Attribute, collation: derivationAt(q.collations, i).asColumn()})
+			table: object.OID(c.Table), attr: c.Attribute, collation: derivationAt(q.collations, i).asColumn(), fromXmin: slices.Contains(q.fromXmin, i)})
 	}
 	return r, first
 }
@@ -279,6 +279,7 @@ func (b *queryBinder) fromView(f *fromClause, t *catalog.Table, e *ast.Table) (l
 	for i := range r.columns {
 		r.columns[i].collation = derivationAt(q.collations, r.columns[i].index-first).asColumn()
 		r.columns[i].known = q.domainAt(r.columns[i].index - first)
+		r.columns[i].fromXmin = slices.Contains(q.fromXmin, r.columns[i].index-first)
 	}
 	rows := &logical.Subquery{Base: first, Query: q.logical}
 	if b.viewLocks == nil {

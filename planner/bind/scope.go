@@ -77,8 +77,9 @@ type scopeColumn struct {
 	computedFrom *tableRowRef
 	// derived is true for an output column of a subquery. Reading the column requires no privileges, even if the
 	// table field is set.
-	derived bool
-	field   *namedField // set in stored text for a column of a function that returns a named type
+	derived  bool
+	fromXmin bool        // the column of a subquery or view is computed from xmin
+	field    *namedField // set in stored text for a column of a function that returns a named type
 }
 
 // columnBinder resolves references to columns and relations in a Scope and in the scopes that enclose it.
@@ -94,6 +95,7 @@ type columnBinder struct {
 	positions map[*expr.Column]int
 	// domains holds the expressions whose values have passed the constraints of a domain. See noteDomain.
 	domains map[expr.Expr]knownDomain
+	system  systemColumnUse
 }
 
 // tableRelation returns the scope entry for a table or view whose columns are numbered from base.
@@ -285,6 +287,7 @@ func (b *columnBinder) reference(c scopeColumn, at ast.Node) expr.Expr {
 		c.relation.read = true
 		c.relation.readsCTID = c.relation.readsCTID || c.computedFrom != nil && c.name == "ctid"
 	}
+	b.system.noteReference(&c)
 	if c.computedFrom != nil && c.x == nil {
 		return c.computedFrom.column(&c)
 	}
@@ -301,6 +304,9 @@ func (b *columnBinder) reference(c scopeColumn, at ast.Node) expr.Expr {
 	e := expr.NewColumn(index, c.typ, name)
 	e.Relation = c.qualifier
 	b.positions[e] = at.Position()
+	if c.fromXmin {
+		b.system.noteXminValue(e)
+	}
 	b.noteDomain(e, c.known)
 	return e
 }

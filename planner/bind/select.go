@@ -48,6 +48,7 @@ type boundQuery struct {
 	at         []ast.Node    // the syntax node of each column, for error positions
 	collations []*derivation // of each column; may be nil
 	domains    []knownDomain // of each column; may be nil
+	fromXmin   []int         // the columns that are computed from xmin
 }
 
 // outputColumn is a bound item of a select list or RETURNING list.
@@ -57,6 +58,7 @@ type outputColumn struct {
 	table     object.OID // the source table, if the item is a plain column reference
 	attr      uint16
 	known     knownDomain
+	fromXmin  bool // see scopeColumn
 	collation *derivation
 	at        ast.Node
 }
@@ -113,6 +115,7 @@ func (b *queryBinder) buildSelect(s *ast.Select, l *queryLevel) (*selectBuilder,
 	if err := b.budget.countNode(); err != nil {
 		return nil, err
 	}
+	outerXmin := b.columns.system.enter()
 	if s.With != nil {
 		defer b.ctes.restoreScope(b.ctes.scope)
 		if err := b.ctes.withClause(s.With, l); err != nil {
@@ -138,6 +141,9 @@ func (b *queryBinder) buildSelect(s *ast.Select, l *queryLevel) (*selectBuilder,
 		return nil, err
 	}
 	if err := b.orderBy(s.OrderBy, sel); err != nil {
+		return nil, err
+	}
+	if err := b.columns.system.leaveQuery(sel, outerXmin); err != nil {
 		return nil, err
 	}
 	if err := b.distinctClause(s, sel); err != nil {
@@ -166,6 +172,9 @@ func (sel *selectBuilder) query() boundQuery {
 	q := boundQuery{logical: sel.toLogical(), columns: resultColumns(sel.items)}
 	for i := range sel.items {
 		q.at, q.collations = append(q.at, sel.items[i].at), append(q.collations, sel.items[i].collation)
+		if sel.items[i].fromXmin {
+			q.fromXmin = append(q.fromXmin, i)
+		}
 		if known := sel.items[i].known; known.domain != nil {
 			if q.domains == nil {
 				q.domains = make([]knownDomain, len(sel.items))

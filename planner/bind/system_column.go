@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/logical"
@@ -45,10 +46,12 @@ func (t *tableRowRef) column(c *scopeColumn) expr.Expr {
 	return expr.NewConst(datum.NewInt(0), c.typ)
 }
 
-// xmin returns the expression that computes xmin from the row's revision.
+// xmin returns the expression that computes command.XID of the row's revision.
 func (t *tableRowRef) xmin() expr.Expr {
 	revision := &catalog.SystemColumns[catalog.RevisionColumn]
-	return mustFunction("row_version", expr.NewColumn(t.base+len(t.Columns)+catalog.RevisionColumn, revision.Type, revision.Name))
+	column := expr.NewColumn(t.base+len(t.Columns)+catalog.RevisionColumn, revision.Type, revision.Name)
+	remainder := mustFunction("int8mod", column, expr.NewConst(datum.NewInt(command.XIDModulus), datum.Int8))
+	return mustFunction("row_version", mustFunction("int8pl", remainder, expr.NewConst(datum.NewInt(command.FirstXID), datum.Int8)))
 }
 
 // upsertXmax returns the expression for xmax in the RETURNING list of an upsert. It is 0 if the row was inserted

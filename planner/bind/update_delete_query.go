@@ -3,6 +3,7 @@ package bind
 import (
 	"slices"
 
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/logical"
@@ -106,6 +107,9 @@ func (m *modifyBinder) mapReturning(q *logical.Select, out *plan.ModifyRows) err
 			return err
 		}
 		out.Returning = append(out.Returning, x)
+	}
+	if m.kind == command.Update {
+		out.NewRevision = places[m.table.Base+len(m.table.Table.Columns)+catalog.RevisionColumn]
 	}
 	return nil
 }

@@ -278,7 +278,7 @@ func (b *ExprBinder) defineWindow(w *ast.Window, call *windowCall, p *ClauseCont
 		if err != nil {
 			return err
 		}
-		if err := checkOrderable(x.Type(), o.Expr); err != nil {
+		if err := firstError(checkOrderable(x.Type(), o.Expr), b.columns.system.checkSortKey(x, o.Expr)); err != nil {
 			return err
 		}
 		if x, err = b.collations.sortKey(b.collations.last, x); err != nil {

@@ -209,6 +209,9 @@ func (e *Execution) planDelegation(ctx context.Context) *outgoing {
 		st.Tx == nil && e.situation.stale && !writesRows(p) || !always && !e.needsSeveralRounds() {
 		return nil
 	}
+	if p.ReadsXmin && (writesRows(p) || e.readsOwnWrites()) { // the other node does not know the transaction's revision
+		return nil
+	}
 	partition, locality := e.writer.Scanner.SolePartition(ctx)
 	if partition == 0 && always {
 		partition = st.Catalog().SlotPartition(0)

@@ -62,9 +62,9 @@ func chooseMode(p *plan.Plan, s situation) mode {
 		return inTxnWithSavepoint
 	case s.inTxn:
 		return inTxn
-	case s.readCommitted && (p.ReadsAndWrites() || severalWrites && upsertsQuery(root)):
+	case s.readCommitted && (p.ReadsAndWrites() || severalWrites && upsertsQuery(root) || mayReturnNewXmin(p)):
 		return ownReadCommittedTxn
-	case p.ReadsAndWrites() || severalWrites || p.ByGlobalIndex() && !s.stale && !s.guessesOneKey, s.delegated && writesRows(p):
+	case p.ReadsAndWrites() || severalWrites || p.ByGlobalIndex() && !s.stale && !s.guessesOneKey, s.delegated && writesRows(p), mayReturnNewXmin(p):
 		return ownTxn
 	}
 	return asCommand
@@ -76,7 +76,7 @@ func DependsOnIsolation(p *plan.Plan) bool {
 	if n, inserts := root.(*plan.Insert); inserts && n.Source == nil && n.Table.Grouped() { // see delegateWithEntries
 		return true
 	}
-	return p.ReadsAndWrites() || upsertsQuery(root)
+	return p.ReadsAndWrites() || upsertsQuery(root) || mayReturnNewXmin(p)
 }
 
 // upsertsQuery reports whether a statement is an INSERT ... SELECT ... ON CONFLICT. It may meet more existing rows than a
@@ -112,3 +112,7 @@ func writesReferenceTable(root plan.Root) bool {
 	}
 	return false
 }
+
+// mayReturnNewXmin reports whether a statement needs a transaction to choose the revision of its writes. A single command
+// would not do: the leader may evaluate it before it has a log index, and the commands of a log entry share a revision.
+func mayReturnNewXmin(p *plan.Plan) bool { return p.ReadsXmin && p.Columns != nil && writesRows(p) }

@@ -36,6 +36,8 @@ type ModifyRows struct {
 	Serial []int
 	// Returning holds the RETURNING expressions, which refer to the Source row. It is nil if no rows are returned.
 	Returning []expr.Expr
+	// NewRevision is the position in a Source row at which Returning expects the revision of the updated row, or 0.
+	NewRevision int
 	// Domains is optional, and must be set before DecodeRules.
 	Domains RemainingDomains
 

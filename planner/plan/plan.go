@@ -71,6 +71,8 @@ type Plan struct {
 	ReadsGlobalIndex bool
 	// CallsVolatile means that the statement calls a volatile function, such as nextval or random.
 	CallsVolatile bool
+	// ReadsXmin means that the statement reads the system column xmin. See "Row versions" in planner/execute/DESIGN.md.
+	ReadsXmin bool
 	// Routines says which user-defined routines the statement may run, including the functions of the triggers that
 	// it or its referential actions may fire. It is empty for DDL.
 	Routines RoutineUse

@@ -50,7 +50,8 @@ type Overload struct {
 	// fails with "not supported" instead of "does not exist".
 	Supported bool
 
-	impl any // an sqlfn.Implementation
+	impl  any  // an sqlfn.Implementation
+	byRow bool // see EvaluateByRow
 }
 
 // Call is a function applied to arguments, or an operator to its operands.

@@ -54,5 +54,5 @@
 //   - Text is ordered bytewise, but upper, lower, initcap and ILIKE use Unicode case mapping.
 //   - nextval also accepts text, so a literal sequence name is looked up at evaluation time.
 //   - Floating-point functions may differ in the last digit.
-//   - In a pushed-down expression, clock_timestamp() is read only once per statement.
+//   - In a pushed-down expression, clock_timestamp() is read only once per statement. See EvaluateByRow.
 package expr

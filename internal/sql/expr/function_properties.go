@@ -54,7 +54,8 @@ func IsInternal(name string) bool {
 	return isColumn && (function == "unnest" || function == "ts_debug" || function == "ts_token_type")
 }
 
-// oncePerStatement reports whether a volatile session function may be evaluated just once per statement.
+// oncePerStatement reports whether a volatile session function may be evaluated just once per statement,
+// unless EvaluateByRow has marked the call.
 func oncePerStatement(id uint32) bool {
 	switch id {
 	case 2649, 274, 1575, 90011, 2559: // clock_timestamp, timeofday, currval, lastval
@@ -66,4 +67,34 @@ func oncePerStatement(id uint32) bool {
 // TakesSequence reports whether the first argument of a function names a sequence.
 func TakesSequence(function string) bool {
 	return function == "nextval" || function == "currval" || function == "setval"
+}
+
+// EvaluateByRow marks the calls of the named session functions in e, which may be nil. The session must then evaluate them for
+// each row, like nextval, instead of once before the statement. The mark is not encoded.
+func EvaluateByRow(stop Interrupter, e Expr, functions ...string) (Expr, error) {
+	if !CallsSessionFunction(e, functions...) {
+		return e, nil
+	}
+	return RewriteInterruptible(stop, e, func(e Expr) (Expr, error) {
+		c, ok := e.(*Call)
+		if !ok || !slices.Contains(functions, c.Fn.Name) {
+			return e, nil
+		}
+		fn := *c.Fn
+		fn.byRow = true
+		return newCall(&fn, c.Args, c.Typ, c.Op)
+	})
+}
+
+// CallsSessionFunction reports whether e, which may be nil, calls one of the named session functions outside its subqueries.
+func CallsSessionFunction(e Expr, functions ...string) (found bool) {
+	if !NeedsSession(e) {
+		return false
+	}
+	Walk(e, func(e Expr) bool {
+		c, ok := e.(*Call)
+		found = found || ok && slices.Contains(functions, c.Fn.Name)
+		return !found && NeedsSession(e)
+	})
+	return found
 }

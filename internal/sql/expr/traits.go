@@ -69,6 +69,8 @@ func traitsOf(e Expr) traits {
 			t = hasSession
 		}
 		switch {
+		case e.Fn.byRow:
+			t |= hasPerRow | hasSessionCall
 		case e.Fn.Volatility != Volatile:
 		case !ofSession:
 			t |= hasPerRow

@@ -158,6 +158,7 @@ func (q *WriteEvaluation) run(ctx context.Context, w *compute.Evaluator, answer 
 		answer.Rejection, answer.Err = rejection, failure
 		return nil
 	}
+	o.Revision = write.Context.OwnRevision
 	w.Env.LimitWork(0) // no work limit: ctx cancels the evaluation
 	w.Env.Interrupt = ctx
 	if err := indexes.RestrictScan(&w.Env, &on.visibleState.LayeredView, t, write.Lookup, o.Prog, nil, q.m.Config.WorkMemBytes); err != nil {

@@ -1,6 +1,7 @@
 package reads
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -145,9 +146,9 @@ func (q *Query) processMerged(w *objects.Iterator, o *command.OverlayObject, bef
 		}
 		return object.ID(w.ID), err
 	}
-	own := objects.Record{Version: o.Version, Row: o.Row}
+	own := objects.Record{Version: o.Version, Revision: q.read.Context.OwnRevision, Row: o.Row}
 	if before == 0 {
-		own.Revision = w.Record.Revision
+		own.Revision = cmp.Or(own.Revision, w.Record.Revision)
 		beyond, err := q.beyondScannedSpans(w)
 		if err != nil {
 			return o.ID, err

@@ -1,6 +1,7 @@
 package reads
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -116,7 +117,8 @@ func (q *Query) resolveFromOverlay(i int, r objects.Record) bool {
 	case own.Row == nil:
 		q.absent = append(q.absent, i)
 	default:
-		q.targets = append(q.targets, resolvedTarget{id, objects.Record{Version: own.Version, Revision: r.Revision, Row: own.Row}, true})
+		revision := cmp.Or(q.read.Context.OwnRevision, r.Revision)
+		q.targets = append(q.targets, resolvedTarget{id, objects.Record{Version: own.Version, Revision: revision, Row: own.Row}, true})
 	}
 	return true
 }

@@ -1,6 +1,7 @@
 package reads
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -69,7 +70,7 @@ func (s *scratchBuffer) Object(id object.ID) (*writes.BufferedObject, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := newScratchObject(id, found, r, s.overlay.find(id))
+	c := s.newObject(id, found, r, s.overlay.find(id))
 	s.buffered[id] = c
 	return &c.BufferedObject, nil
 }
@@ -77,12 +78,12 @@ func (s *scratchBuffer) Object(id object.ID) (*writes.BufferedObject, error) {
 // Load implements writes.Store. It does nothing, because rows in this buffer are always complete.
 func (s *scratchBuffer) Load(*writes.BufferedObject) error { return nil }
 
-// newScratchObject combines a stored object with the transaction's uncommitted version of it. The parameter own
+// newObject combines a stored object with the transaction's uncommitted version of it. The parameter own
 // holds that version, or is nil if the overlay has none.
-func newScratchObject(id object.ID, found bool, r objects.Record, own *command.OverlayObject) *scratchObject {
+func (s *scratchBuffer) newObject(id object.ID, found bool, r objects.Record, own *command.OverlayObject) *scratchObject {
 	c := &scratchObject{base: r.Revision}
 	if own != nil {
-		found, r = own.Row != nil, objects.Record{Version: own.Version, Revision: r.Revision, Row: own.Row}
+		found, r = own.Row != nil, objects.Record{Version: own.Version, Revision: cmp.Or(s.o.Revision, r.Revision), Row: own.Row}
 	}
 	c.version, c.BufferedObject = r.Version, writes.BufferedObject{ID: id, Present: found, Record: r}
 	return c
@@ -152,11 +153,11 @@ func (s *scratchBuffer) visit(w *objects.Iterator, own *command.OverlayObject, o
 	var c *scratchObject
 	switch {
 	case order < 0:
-		c = newScratchObject(object.ID(w.ID), true, w.Record, nil)
+		c = s.newObject(object.ID(w.ID), true, w.Record, nil)
 	case order > 0:
-		c = newScratchObject(own.ID, false, objects.Record{}, own)
+		c = s.newObject(own.ID, false, objects.Record{}, own)
 	default:
-		c = newScratchObject(own.ID, true, w.Record, own)
+		c = s.newObject(own.ID, true, w.Record, own)
 	}
 	if c.Present {
 		if more, err = each(&c.BufferedObject, len(c.ID)+len(c.Record.Row)); err == nil && !more {

@@ -42,6 +42,7 @@ func (in *insertExecution) upsert(ctx context.Context) error {
 	}
 	wr.lockWait = command.LockWaits // triggers and volatile functions must not run twice
 	m := n.Updates.ModifyRows
+	m.NewRevision = len(t.Columns) + catalog.RevisionColumn
 	if n.Returning {
 		m.Returning = n.Program.Project
 	}
@@ -61,6 +62,11 @@ func (in *insertExecution) upsert(ctx context.Context) error {
 		was := make([]datum.Datum, m.OldRow)
 		for n, i := range columns {
 			was[i] = have[len(t.PrimaryKey)+n]
+		}
+		if revision := wr.OwnRevision(); revision != 0 {
+			if _, own := wr.Tx.ReadWriteSet().OwnWrite(row.ID); own {
+				was[m.NewRevision] = datum.NewInt(int64(revision))
+			}
 		}
 		end := wr.Tx.ReadWriteSet().ReadStatementSnapshot() // subqueries in SET do not see the statement's own writes
 		updated, err := n.UpsertRow(&wr.Env, was, row.Values)

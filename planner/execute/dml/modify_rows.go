@@ -258,6 +258,9 @@ func (f *rowsToModify) addReturned(ctx context.Context, row []datum.Datum) (err 
 	if f.m.Returning == nil {
 		return nil
 	}
+	if revision := f.wr.OwnRevision(); revision != 0 && f.m.NewRevision != 0 {
+		row[f.m.NewRevision] = datum.NewInt(int64(revision))
+	}
 	values := make([]datum.Datum, len(f.m.Returning))
 	f.wr.Env.Row = row
 	for i, x := range f.m.Returning {

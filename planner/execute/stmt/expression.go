@@ -42,7 +42,7 @@ func (st *Statement) ComputeHiddenParams() error {
 
 // EvalContext returns the parameters, format and random seed that a pushed-down expression needs.
 func (st *Statement) EvalContext(p *plan.PushdownExpr) command.EvalContext {
-	c := command.EvalContext{Format: st.Settings.FormatText}
+	c := command.EvalContext{Format: st.Settings.FormatText, OwnRevision: st.OwnRevision()}
 	if p.UsesParams {
 		c.Params = st.Env.Params
 	}
@@ -55,6 +55,15 @@ func (st *Statement) EvalContext(p *plan.PushdownExpr) command.EvalContext {
 		st.seed += 2
 	}
 	return c
+}
+
+// OwnRevision returns the revision that the statement must show for the rows that its transaction writes. It is 0 if the
+// statement does not need one.
+func (st *Statement) OwnRevision() object.Revision {
+	if st.Plan == nil || !st.Plan.ReadsXmin {
+		return 0
+	}
+	return st.Tx.ChooseRevision()
 }
 
 // longEntryBytes is the length from which an entry's memory is charged separately from its row. An expression can

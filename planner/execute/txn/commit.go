@@ -118,7 +118,7 @@ func (t *Transaction) commit(ctx context.Context) error {
 		if parts, err = t.Copies.attach(ctx, parts); err != nil {
 			return err
 		}
-		whole := &command.Transaction{Parts: parts, Owner: t.Locks.owner}
+		whole := &command.Transaction{Parts: parts, Owner: t.Locks.owner, Revision: t.revision}
 		whole.UsesReserve = t.ChangesSchema() && t.readWriteSet.Writes() == 1 && t.bulk == nil
 		var failed error
 		if t.bulk != nil {

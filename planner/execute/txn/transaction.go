@@ -96,8 +96,9 @@ type Transaction struct {
 	ended  bool
 	// conflicted is true if the transaction failed because data that it read has changed.
 	conflicted  bool
-	lostLocks   bool          // see LostLocks
-	committedAt hlc.Timestamp // of its rows, unless the commit was delegated
+	lostLocks   bool            // see LostLocks
+	committedAt hlc.Timestamp   // of its rows, unless the commit was delegated
+	revision    object.Revision // see ChooseRevision
 	// The parts of the transaction. They are valid only through the Transaction that Begin returned.
 	Reads    ReadView
 	Locks    RowLocks

@@ -127,7 +127,7 @@ func rowKeyParts(env *sqlfn.Env, c sqlfn.Call, a []datum.Datum) (datum.Datum, er
 	return datum.NewArray(datum.TID, list), err
 }
 
-// rowVersion computes xmin, a number that changes with each write of the row. It avoids 0 to 2, which have special
+// rowVersion converts a number that is derived from a row's revision to xmin. It avoids 0 to 2, which have special
 // meanings in PostgreSQL.
 func rowVersion(revision datum.Datum) (datum.Datum, error) {
 	return datum.NewInt(max(int64(uint32(revision.Int())), 3)), nil

@@ -8,8 +8,6 @@ SELECT count(t) FROM s.t;
 SELECT count(ctid) FROM s.t;
 SELECT count(xmin) FROM s.t;
 SELECT count(xmax) FROM s.t;
-SELECT count(cmin) FROM s.t;
-SELECT count(cmax) FROM s.t;
 SELECT count(tableoid) FROM s.t;
 SELECT count(ctid) FROM s.heap;
 SELECT count(xmin) FROM s.heap;
