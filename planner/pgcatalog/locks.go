@@ -5,12 +5,13 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/coordination/advisory"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 )
 
-// TableLock is a lock that a transaction holds or waits for, on a table or on one of its rows.
+// TableLock is a lock that a transaction holds or waits for, on a table, on one of its rows or on a transaction.
 type TableLock struct {
 	Table object.TableID
 	// Row is true for a lock on a row of the table.
@@ -19,10 +20,16 @@ type TableLock struct {
 	Transaction object.TransactionID
 	PID         int32 // the session, or 0 if only LockState.PIDs can tell
 	Granted     bool
+	// Target is set instead of Table for a lock on a transaction. As in PostgreSQL, a transaction with row locks holds this
+	// lock on itself, and a session that waits for one of the rows requests it.
+	Target object.TransactionID
 }
 
 func (l TableLock) lockType() string {
-	if l.Row {
+	switch {
+	case !l.Target.IsZero():
+		return "transactionid"
+	case l.Row:
 		return "tuple"
 	}
 	return "relation"
@@ -91,6 +98,13 @@ func pgLocks(r *rowEmitter) {
 		}
 	}
 	for _, l := range c.Locks {
+		if !l.Target.IsZero() {
+			r.set("transactionid", integer(command.XID(command.ChosenRevision(l.Target))))
+			if !r.emitLock(l, cmp.Or(l.PID, c.PIDs[l.Transaction])) {
+				return
+			}
+			continue
+		}
 		relation := object.OID(l.Table)
 		if t := r.Tables.Get(l.Table); t != nil {
 			relation = t.OID
@@ -128,9 +142,14 @@ func (r *rowEmitter) tableLock(relation object.OID, l TableLock, pid int32) bool
 	if r.class(uint32(relation)) == nil {
 		return true
 	}
-	r.set("locktype", text(l.lockType()))
 	r.set("database", integer(r.DatabaseOID()))
 	r.set("relation", integer(relation))
+	return r.emitLock(l, pid)
+}
+
+// emitLock completes and emits a row whose columns already identify the locked object.
+func (r *rowEmitter) emitLock(l TableLock, pid int32) bool {
+	r.set("locktype", text(l.lockType()))
 	if !l.Transaction.IsZero() {
 		r.set("virtualtransaction", text(l.Transaction.String()))
 	}

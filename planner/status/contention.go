@@ -26,7 +26,7 @@ func (l *Lock) tableMode() (lockmode.Mode, bool) {
 	return lockmode.Parse(l.Mode)
 }
 
-// Contention returns the table locks and the awaited row locks for pg_locks. The caller must fill in the PIDs field.
+// Contention returns the locks on tables, transactions and awaited rows for pg_locks. The caller must fill in the PIDs field.
 func Contention(ctx context.Context, in Source) (pgcatalog.LockState, error) {
 	locks, err := in.Locks(ctx)
 	if err != nil {
@@ -34,6 +34,12 @@ func Contention(ctx context.Context, in Source) (pgcatalog.LockState, error) {
 	}
 	findTableBlockers(locks)
 	c := pgcatalog.LockState{WaitsFor: make(map[object.TransactionID][]object.TransactionID), SessionWaitsFor: make(map[int32][]object.TransactionID)}
+	holders := make(map[object.TransactionID]bool)
+	for _, l := range locks {
+		if l.Granted && l.Partition != 0 {
+			holders[l.Transaction] = true
+		}
+	}
 	seen := make(map[pgcatalog.TableLock]bool)
 	for _, l := range locks {
 		if pid := int32(l.Session); pid != 0 {
@@ -41,14 +47,11 @@ func Contention(ctx context.Context, in Source) (pgcatalog.LockState, error) {
 		} else if len(l.WaitsFor) > 0 {
 			c.WaitsFor[l.Transaction] = append(c.WaitsFor[l.Transaction], l.WaitsFor...)
 		}
-		mode, shown := l.tableMode()
-		if !shown && !l.Granted {
-			mode, shown = tupleModes[l.Mode]
-		}
-		lock := pgcatalog.TableLock{Table: l.Table.Original(), Row: l.Partition != 0, Mode: mode.ViewName(),
-			Transaction: l.Transaction, PID: int32(l.Session), Granted: l.Granted}
-		if shown && !seen[lock] {
-			c.Locks, seen[lock] = append(c.Locks, lock), true
+		for _, lock := range l.asInPostgres(holders) {
+			if !seen[lock] {
+				seen[lock] = true
+				c.Locks = append(c.Locks, lock)
+			}
 		}
 	}
 	transactions, err := in.Transactions(ctx)
@@ -58,6 +61,36 @@ func Contention(ctx context.Context, in Source) (pgcatalog.LockState, error) {
 		}
 	}
 	return c, err
+}
+
+// asInPostgres returns the rows of pg_locks that stand for l. A session that waits for a row holds a lock on the tuple, and waits
+// for one transaction at a time. That is preferably one of the holders of row locks, and not another waiter.
+func (l *Lock) asInPostgres(holders map[object.TransactionID]bool) (list []pgcatalog.TableLock) {
+	heldBy := func(id object.TransactionID) pgcatalog.TableLock {
+		return pgcatalog.TableLock{Target: id, Transaction: id, Mode: lockmode.Exclusive.ViewName(), Granted: true}
+	}
+	lock := pgcatalog.TableLock{Table: l.Table.Original(), Row: l.Partition != 0, Transaction: l.Transaction, PID: int32(l.Session), Granted: l.Granted}
+	if mode, ok := l.tableMode(); ok {
+		lock.Mode = mode.ViewName()
+		return append(list, lock)
+	}
+	if l.Granted {
+		if !l.Transaction.IsZero() {
+			list = append(list, heldBy(l.Transaction))
+		}
+		return list
+	}
+	at := slices.IndexFunc(l.WaitsFor, func(id object.TransactionID) bool { return holders[id] })
+	if at = max(at, 0); at < len(l.WaitsFor) && !l.WaitsFor[at].IsZero() {
+		awaited := pgcatalog.TableLock{Target: l.WaitsFor[at], Transaction: l.Transaction, PID: lock.PID, Mode: lockmode.Share.ViewName()}
+		list = append(list, awaited, heldBy(awaited.Target)) // the holder's own locks may have been cut from the list
+		lock.Granted = true
+	}
+	if mode, ok := tupleModes[l.Mode]; ok {
+		lock.Mode = mode.ViewName()
+		list = append(list, lock)
+	}
+	return list
 }
 
 // findTableBlockers sets WaitsFor in the table locks that are not granted. The blockers are the conflicting holders or, if

@@ -114,7 +114,8 @@ func activity(s *sqlSession) (response, error) {
 			FROM pg_stat_activity WHERE pid <> pg_backend_pid() ORDER BY state = 'idle', state_change, pid LIMIT 100`),
 		"waits": s.query(`SELECT w.*, pg_blocking_pids(w.pid) AS blockers FROM (
 				SELECT l.pid, l.locktype, l.mode, l.virtualtransaction AS transaction, c.relname AS table_name
-				FROM pg_locks l LEFT JOIN pg_class c ON c.oid = l.relation WHERE NOT l.granted ORDER BY l.pid LIMIT 50) w`),
+				FROM pg_locks l LEFT JOIN pg_class c ON c.oid = l.relation
+				WHERE l.locktype = 'tuple' OR NOT l.granted AND l.locktype <> 'transactionid' ORDER BY l.pid LIMIT 50) w`),
 		// A statement outside a transaction block has no PID in pg_locks, so its blockers are found by the key.
 		"awaited_keys": s.query(`SELECT DISTINCT w.transaction, w.table_name, w.key, p.pid AS holder
 			FROM (SELECT * FROM ssmr.locks WHERE NOT granted AND key IS NOT NULL LIMIT 200) w

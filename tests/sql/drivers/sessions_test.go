@@ -4,7 +4,6 @@ package drivers
 
 import (
 	"errors"
-	"strings"
 	"testing"
 
 	"github.com/jackc/pgx/v5"
@@ -140,7 +139,7 @@ func TestLockViewsReportWaits(t *testing.T) {
 	must(t, watcher, "CREATE TABLE waited (id int PRIMARY KEY, n int)")
 	must(t, watcher, "INSERT INTO waited VALUES (1, 0), (2, 0)")
 	const locks = `SELECT coalesce(string_agg(concat_ws(' ', locktype, mode, granted), ', '), '') FROM pg_locks
-		WHERE relation = 'waited'::regclass AND pid = $1 AND granted = $2`
+		WHERE (relation = 'waited'::regclass OR NOT granted) AND pid = $1 AND granted = $2`
 	hasLocks := func(conn *pgx.Conn, granted bool, want string) {
 		t.Helper()
 		var got string
@@ -149,7 +148,7 @@ func TestLockViewsReportWaits(t *testing.T) {
 		}
 	}
 	for _, c := range []struct{ holds, held, wants, wanted string }{
-		{"UPDATE waited SET n = 1", "relation RowExclusiveLock t", "SELECT n FROM waited WHERE id = 1 FOR SHARE", "tuple RowShareLock f"},
+		{"UPDATE waited SET n = 1", "relation RowExclusiveLock t", "SELECT n FROM waited WHERE id = 1 FOR SHARE", "transactionid ShareLock f"},
 		{"LOCK waited IN SHARE MODE", "relation ShareLock t", "LOCK waited IN EXCLUSIVE MODE", "relation ExclusiveLock f"},
 		{"SELECT n FROM waited", "relation AccessShareLock t", "ALTER TABLE waited DROP n", "relation AccessExclusiveLock f"},
 	} {
@@ -168,9 +167,7 @@ func TestLockViewsReportWaits(t *testing.T) {
 			}
 		}
 		hasLocks(holder, true, c.held)
-		if !*postgres || !strings.HasPrefix(c.wanted, "tuple") { // PostgreSQL reports a transaction ID lock instead
-			hasLocks(waiter, false, c.wanted)
-		}
+		hasLocks(waiter, false, c.wanted)
 		must(t, holder, "ROLLBACK")
 		if err := <-done; err != nil {
 			t.Fatal(err)

@@ -219,7 +219,7 @@ func testReferenceTableLockOrder(t *testing.T) {
 				t.Errorf("%s: %v", c.waiting, err)
 			}
 		})
-		watcher.await("SELECT count(*) > 0 FROM pg_locks WHERE relation = 'status'::regclass AND NOT granted AND pid = "+pid, "t")
+		watcher.await("SELECT count(*) > 0 FROM pg_locks WHERE relation = 'status'::regclass AND (locktype = 'tuple' OR NOT granted) AND pid = "+pid, "t")
 		s.want(c.then+"COMMIT", "")
 		s.exec("ROLLBACK")
 		waiting.Wait()
