@@ -288,7 +288,7 @@ func testTimestampTriggerIsInlined(t *testing.T) {
 		"NEW.at := now()":                             true,
 		"NEW.at = CURRENT_TIMESTAMP":                  true,
 		"NEW.at := timezone('utc', now())":            true,
-		"NEW.at := clock_timestamp()":                 true,
+		"NEW.at := clock_timestamp()":                 false, // it must follow the lock wait
 		"NEW.at := OLD.at":                            false,
 		"IF NEW.n > 0 THEN NEW.at := now(); END IF":   false,
 		"NEW.at := now(); NEW.n := 1":                 false,

@@ -82,6 +82,9 @@ func (b *ExprBinder) call(e *ast.Call, p *ClauseContext) (expr.Expr, error) {
 		}
 		call, err := expr.NewFunction(builtinName(e), x...)
 		b.callsVolatile = b.callsVolatile || err == nil && (expr.HasVolatileSessionCall(call) || expr.VolatilityOf(call) == expr.Volatile)
+		if err == nil && slices.Contains(stateWriters, e.Name) {
+			b.noteStateChanges(call)
+		}
 		return call, err
 	})
 }

@@ -44,7 +44,7 @@ func (f *planFolder) root(root plan.Root) error {
 				return err
 			}
 		}
-		return f.stage(r.Source)
+		return firstError(f.list(r.AfterRow), f.stage(r.Source))
 	case *plan.ModifyRows:
 		return firstError(f.list(r.Returning), f.stage(r.Source))
 	case *plan.Move:

@@ -92,11 +92,16 @@ func (b *dmlBinder) defaultOf(c *catalog.Column) (expr.Expr, error) {
 	value := b.config.Catalog.DefaultOf(c)
 	switch {
 	case c.Serial:
+		b.exprs.changesSequences = true
 		return nil, nil
 	case value == nil:
 		return expr.NewConst(datum.Null, c.Type), nil
 	}
-	return b.exprs.decodeStored(value.Expr)
+	x, err := b.exprs.decodeStored(value.Expr)
+	if err == nil {
+		b.exprs.noteStateChanges(x)
+	}
+	return x, err
 }
 
 // requireSequencePrivilege records the privilege needed to use a serial column's default, which calls nextval.

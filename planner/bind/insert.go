@@ -85,7 +85,12 @@ func (b *dmlBinder) insert(s *ast.Insert) (*plan.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	asks := slices.ContainsFunc(project, func(x expr.Expr) bool { return !optimize.CanPushDown(x) })
+	if err := b.exprs.markReturning(project); err != nil {
+		return nil, err
+	}
+	asks := slices.ContainsFunc(project, func(x expr.Expr) bool {
+		return !optimize.CanPushDown(x) || b.exprs.callsVolatile && expr.HasSubquery(x) // the subquery may call currval
+	})
 	if n.Program.Project, n.Returning = project, columns != nil; asks {
 		n.Program.Project = columnsIn(project)
 	}
@@ -136,22 +141,37 @@ func columnsIn(list []expr.Expr) (columns []expr.Expr) {
 
 // returningAsQuery plans a RETURNING list that partitions cannot evaluate, such as one with correlated subqueries.
 // The INSERT is treated as a data-modifying WITH query that returns the referenced columns, and an outer query
-// computes the list.
+// computes the list. The INSERT itself computes the items that cannot wait for its last row.
 func (b *dmlBinder) returningAsQuery(n *plan.Insert, project []expr.Expr) (plan.Root, error) {
-	with := &logical.CTE{Change: n, Columns: len(n.Program.Project), References: 1}
-	b.ctes.hasModifying = true
-	b.optimizer.AddModifyingCTE(with)
-	base := b.optimizer.NewColumnIDs(with.Columns)
+	if len(n.Program.Project) == 0 { // a partition returns no rows for an empty list
+		n.Program.Project = []expr.Expr{expr.NewConst(datum.NewBool(true), datum.Bool)}
+	}
+	returned := n.Program.Project
+	with := &logical.CTE{Change: n, References: 1}
+	base := b.optimizer.NewColumnIDs(len(returned) + len(project))
 	q := &logical.Select{From: &logical.CTEReference{Base: base, With: with}}
 	for _, x := range project {
+		first := base
+		interleaves := b.exprs.interleavesWithInsert(x) && !expr.HasSubquery(x)
+		if interleaves {
+			first = 0
+		}
 		x, err := expr.MapColumnsInterruptible(b.ctx, x, func(i int) int {
-			return base + slices.IndexFunc(n.Program.Project, func(e expr.Expr) bool { return e.(*expr.Column).Index == i })
+			return first + slices.IndexFunc(returned, func(e expr.Expr) bool { return e.(*expr.Column).Index == i })
 		})
 		if err != nil {
 			return nil, err
 		}
+		if interleaves {
+			n.RowByRow = true
+			n.AfterRow = append(n.AfterRow, x)
+			x = expr.NewColumn(base+len(returned)+len(n.AfterRow)-1, x.Type(), expr.ColumnLabel(x))
+		}
 		q.Output = append(q.Output, logical.Column{Expr: x, Name: expr.ColumnLabel(x)})
 	}
+	with.Columns = len(returned) + len(n.AfterRow)
+	b.ctes.hasModifying = true
+	b.optimizer.AddModifyingCTE(with)
 	root := &plan.Query{}
 	b.builder.deferPlanning(&root.Stage, q)
 	return root, nil
@@ -341,6 +361,9 @@ func (n *insertBinder) values(p *plan.Insert) error {
 		if err := n.row(p, row); err != nil {
 			return err
 		}
+	}
+	if len(list) > 1 {
+		p.Order = n.evaluationOrder()
 	}
 	return nil
 }
@@ -548,6 +571,11 @@ func (n *insertBinder) conflict(p *plan.Insert) error {
 			return err
 		}
 	}
+	exprs := n.binder.exprs
+	if err := exprs.markWrite(a.set, &where, nil); err != nil {
+		return err
+	}
+	p.RowByRow = exprs.interleavesWithUpsert(where) || slices.ContainsFunc(a.set, func(s boundAssignment) bool { return exprs.interleavesWithUpsert(s.Value) })
 	arbiter := n.table.PrimaryKey
 	if p.Arbiters != nil {
 		arbiter = p.Arbiters[0].Columns()

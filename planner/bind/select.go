@@ -164,6 +164,9 @@ func (b *queryBinder) buildSelect(s *ast.Select, l *queryLevel) (*selectBuilder,
 	if err := checkLockingAllowed(s, sel); err != nil {
 		return nil, err
 	}
+	if err := b.exprs.markQuery(s, sel); err != nil {
+		return nil, err
+	}
 	return sel, b.locking(s.Locking, sel.from)
 }
 

@@ -87,9 +87,10 @@ func (b *ExprBinder) timestampAssignments(t *catalog.Table, g *catalog.Trigger) 
 	return list
 }
 
-// isClockExpr reports whether x computes a timestamp from constants, parameters and the clock alone.
+// isClockExpr reports whether x computes a timestamp from constants, parameters and the start time of the
+// transaction or statement alone.
 func isClockExpr(x expr.Expr) bool {
-	ok := true
+	ok := !expr.CallsSessionFunction(x, clockFunctions...)
 	expr.Walk(x, func(x expr.Expr) bool {
 		switch x.(type) {
 		case *expr.Const, *expr.Param:

@@ -146,6 +146,9 @@ func (m *modifyBinder) plan(a *setClauseBinder) (*plan.Plan, error) {
 // root returns the root node of the statement's plan. If the statement can be pushed down, it fills in the node
 // passed as out and returns that node. Otherwise it returns a plan that finds the rows with a query.
 func (m *modifyBinder) root(a *setClauseBinder, out *plan.Modify, secure expr.Expr) (root plan.Root, err error) {
+	if err := m.binder.exprs.markWrite(a.set, &m.where, m.project); err != nil {
+		return nil, err
+	}
 	volatile, err := a.generatedFromVolatile()
 	if err != nil {
 		return nil, err

@@ -20,6 +20,8 @@ type Insert struct {
 	// Rows is the VALUES list. Each row has one expression over parameters for each column of the table. A nil
 	// expression means the next sequence value for a serial column and NULL for any other column.
 	Rows [][]expr.Expr
+	// Order lists all columns in the order in which a row's values are computed. If it is nil, that is the table's order.
+	Order []int
 	// Source produces the rows of INSERT ... SELECT. Rows then has one element, whose expressions refer to the
 	// source row.
 	Source Stage
@@ -43,6 +45,11 @@ type Insert struct {
 	Updates *Upsert
 	// Returning means that PushdownExpr.Project produces the result rows.
 	Returning bool
+	// RowByRow means that each row must be written before the next one is computed, because ON CONFLICT or RETURNING uses
+	// session state such as currval. The plan must then run in a transaction.
+	RowByRow bool
+	// AfterRow needs RowByRow. Its expressions read a result row, and their values are appended to that row.
+	AfterRow []expr.Expr
 	// Domains is optional, and must be set before DecodeRules.
 	Domains RemainingDomains
 

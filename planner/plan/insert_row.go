@@ -101,9 +101,12 @@ func (n *Insert) Values(env *expr.Env, i int, input, values []datum.Datum, seria
 	if clear(values); values == nil {
 		values = make([]datum.Datum, len(n.Table.Columns))
 	}
-	for c, x := range n.Rows[i] {
+	for c := range n.Rows[i] {
+		if n.Order != nil {
+			c = n.Order[c]
+		}
 		var err error
-		if x != nil {
+		if x := n.Rows[i][c]; x != nil {
 			err = expr.EvalTo(&values[c], x, env)
 		} else {
 			values[c], err = n.serialValue(c, serial)

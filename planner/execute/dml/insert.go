@@ -59,7 +59,7 @@ type insertExecution struct {
 
 // insert executes INSERT.
 func (wr *Writer) insert(ctx context.Context, n *plan.Insert) error {
-	if len(n.Table.Triggers) > 0 || wr.Plan.Routines.MayWrite() {
+	if len(n.Table.Triggers) > 0 || wr.Plan.Routines.MayWrite() || n.RowByRow {
 		return wr.insertWithTriggers(ctx, n)
 	}
 	return (&insertExecution{wr: wr, n: n}).execute(ctx)

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/sql/expr"
 )
 
 // reservedSequenceValues holds the values of a column's sequence that a statement has allocated but not used yet.
@@ -34,9 +35,13 @@ func (in *insertExecution) nextSerial(ctx context.Context, column int) (int64, e
 	return d.Next(), nil
 }
 
-// remainingSerials counts the rows, from the current one on, that need a value from a column's sequence.
+// remainingSerials counts the rows, from the current one on, that need a value from a column's sequence. It stops at
+// a row that may call nextval itself, so that the values are drawn in the order of the rows.
 func (in *insertExecution) remainingSerials(column int) (n int) {
 	for _, row := range in.n.Rows[in.row:] {
+		if in.n.RowByRow || slices.ContainsFunc(row, expr.HasVolatileSessionCall) {
+			return max(n, 1)
+		}
 		if row[column] == nil {
 			n++
 		}

@@ -2,10 +2,13 @@ package dml
 
 import (
 	"context"
+	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/execute/constraint"
+	"github.com/ssmr/ssmr/planner/execute/operator"
 	"github.com/ssmr/ssmr/planner/execute/trigger"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -38,6 +41,9 @@ func (wr *Writer) insertWithTriggers(ctx context.Context, n *plan.Insert) error 
 func (wr *Writer) insertTriggered(ctx context.Context, n *plan.Insert, triggers insertTriggers) error {
 	in, snap := &insertExecution{wr: wr, n: n, triggers: triggers}, wr.Catalog()
 	switch {
+	case n.RowByRow:
+		defer wr.hideOwnWrites()()
+		return in.executeOneByOne(ctx)
 	case n.Source == nil && len(n.Rows) == 1:
 	case triggers.insert.SeesEarlierRows(ctx, snap), triggers.update.SeesEarlierRows(ctx, snap), wr.writesRowByRow(ctx):
 		return in.executeOneByOne(ctx)
@@ -51,13 +57,51 @@ func (in *insertExecution) executeOneByOne(ctx context.Context) error {
 	var batches writeBatches
 	err := wr.eachInputRow(ctx, n, func(row inputRow) error {
 		*in = insertExecution{wr: wr, n: n, triggers: triggers, only: &row, reserved: in.reserved, notice: in.notice}
-		return batches.write(ctx, wr, func() error { return in.insertRows(ctx) })
+		return batches.write(ctx, wr, func() error {
+			if err := in.insertRows(ctx); err != nil {
+				return err
+			}
+			return wr.completeReturning(ctx, n)
+		})
 	})
 	batches.finish(wr)
 	if err == nil && in.notice != "" {
 		wr.WarnOfFallback(n.Table, in.notice)
 	}
 	return err
+}
+
+// completeReturning applies plan.Insert.AfterRow to the result of inserting one row.
+func (wr *Writer) completeReturning(ctx context.Context, n *plan.Insert) error {
+	if n.AfterRow == nil || wr.Rows == nil {
+		return nil
+	}
+	row, ok, err := wr.Rows.Next(ctx)
+	if ok {
+		row, err = wr.appendValues(row, n.AfterRow)
+	}
+	wr.Rows.Close()
+	wr.Rows = operator.EmptyRows{}
+	if ok && err == nil {
+		wr.Rows = &operator.BufferedRows{Rows: [][]datum.Datum{row}}
+	}
+	return err
+}
+
+// appendValues returns a copy of row, followed by the values of expressions that read it.
+func (wr *Writer) appendValues(row []datum.Datum, list []expr.Expr) ([]datum.Datum, error) {
+	outer := wr.Env.Row
+	defer func() { wr.Env.Row = outer }()
+	wr.Env.Row = row
+	row = slices.Clone(row)
+	for _, x := range list {
+		v, err := x.Eval(&wr.Env)
+		if err != nil {
+			return nil, err
+		}
+		row = append(row, v)
+	}
+	return row, nil
 }
 
 // eachInputRow calls fn for each row of an INSERT's VALUES list or query.

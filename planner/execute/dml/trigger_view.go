@@ -31,7 +31,12 @@ func (wr *Writer) insertIntoView(ctx context.Context, n *plan.Insert, triggers *
 		if err != nil {
 			return err
 		}
-		return v.add(ctx, nil, values, values)
+		next := len(v.returned)
+		if err := v.add(ctx, nil, values, values); err != nil || n.AfterRow == nil || len(v.returned) == next {
+			return err
+		}
+		v.returned[next], err = wr.appendValues(v.returned[next], n.AfterRow)
+		return err
 	})
 	v.finish(n.Returning)
 	return err
