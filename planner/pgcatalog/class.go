@@ -59,6 +59,7 @@ func pgClass(r *rowEmitter) {
 		case indexKind:
 			r.set("relam", integer(accessMethodOIDs[indexOf(c).Method]))
 			r.set("relfilenode", integer(c.oid))
+			r.tableStatistics(c)
 		case sequenceKind:
 			r.set("relfilenode", integer(c.oid))
 			r.set("relpages", integer(1))

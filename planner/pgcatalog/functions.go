@@ -129,10 +129,10 @@ var catalogFunctions = map[string]catalogFunction{
 
 	"pg_database_size":       databaseSize,
 	"pg_tablespace_size":     tablespaceSize,
-	"pg_indexes_size":        constantFunction(datum.NewInt(0)), // rows are stored in key order
+	"pg_indexes_size":        sizeFunction(indexBytes),
 	"pg_relation_size":       relationSize,
-	"pg_table_size":          relationSize,
-	"pg_total_relation_size": relationSize,
+	"pg_table_size":          sizeFunction(ownBytes),
+	"pg_total_relation_size": sizeFunction(ownBytes | indexBytes),
 }
 
 func oidOf(a datum.Datum) uint32 { return uint32(a.Int()) }
@@ -277,17 +277,6 @@ func constraintDefinition(s *Source, a []datum.Datum) (datum.Datum, error) {
 	return datum.Null, nil
 }
 
-func relationSize(s *Source, a []datum.Datum) (datum.Datum, error) {
-	c := s.class(oidOf(a[0]))
-	switch {
-	case c == nil:
-		return datum.Null, nil
-	case c.table == nil || c.kind != tableKind && c.kind != matviewKind:
-		return integer(0), nil
-	}
-	return s.totalSize([]*catalog.Table{c.table})
-}
-
 // databaseSize implements pg_database_size.
 func databaseSize(s *Source, a []datum.Datum) (datum.Datum, error) {
 	var in *catalog.Snapshot
@@ -334,21 +323,6 @@ func currentLogfile(s *Source, _ []datum.Datum) (datum.Datum, error) {
 }
 
 func (s *Source) allTables() []*catalog.Table { return slices.Collect(s.Tables.Values()) }
-
-func (s *Source) totalSize(tables []*catalog.Table) (datum.Datum, error) {
-	sum := int64(0)
-	for _, t := range tables {
-		if s.Size == nil {
-			break
-		}
-		_, bytes, err := s.Size(t.ID)
-		if err != nil {
-			return datum.Null, err
-		}
-		sum += bytes
-	}
-	return datum.NewInt(sum), nil
-}
 
 // function holds the pg_proc columns that are needed to resolve and describe a function.
 type function struct {

@@ -67,12 +67,12 @@ func arrayText(t datum.Type, values []datum.Datum) datum.Datum {
 	return datum.NewText(string(datum.AppendText(nil, datum.NewArray(t.WithMod(-1), values), array, nil)))
 }
 
-// tableStatistics sets reltuples to the table's row count at the time it was last sampled.
+// tableStatistics sets the size of a table or an index at the time that the table was last sampled.
 func (r *rowEmitter) tableStatistics(c *classRow) {
 	if r.Statistics == nil {
 		return
 	}
 	if known := r.Statistics(c.table); known != nil {
-		r.set("reltuples", datum.NewFloat(float64(float32(known.Count))))
+		r.setPages(c, known)
 	}
 }

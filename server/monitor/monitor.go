@@ -1,6 +1,7 @@
 package monitor
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -171,20 +172,27 @@ func (m *Monitor) Partitions(ctx context.Context) ([]status.Partition, error) {
 }
 
 // TableSizes returns the size of each table, summed over its partitions. It omits a table if one of them does not respond,
-// because a partial sum would be misleading.
+// because a partial sum would be misleading. The hidden tables of global indexes are included.
 func (m *Monitor) TableSizes(ctx context.Context) (map[object.TableID]status.Size, error) {
 	snap := m.deps.Catalog.Catalog()
 	tables := slices.Collect(snap.Tables.Values())
 	used := snap.PartitionsOf(tables...)
 	asked := slices.DeleteFunc(slices.Clone(snap.Partitions), func(p catalog.Partition) bool { return !slices.Contains(used, p.ID) })
 	out := make(map[object.TableID]status.Size, len(tables))
+	owners := make(map[object.TableID]*catalog.Table) // of the hidden tables
 	for _, t := range tables {
 		out[t.ID] = status.Size{}
+		for i := range t.Indexes {
+			if id := t.Indexes[i].Entries; id != 0 {
+				out[id] = status.Size{}
+				owners[id] = t
+			}
+		}
 	}
 	for i, s := range m.partitionStatuses(ctx, asked) {
 		if s == nil {
 			maps.DeleteFunc(out, func(id object.TableID, _ status.Size) bool {
-				return slices.Contains(snap.PartitionsOf(snap.Tables.Get(id)), asked[i].ID)
+				return slices.Contains(snap.PartitionsOf(cmp.Or(owners[id], snap.Tables.Get(id))), asked[i].ID)
 			})
 			continue
 		}
