@@ -215,7 +215,7 @@ func (t *Table) EntryColumns(x *Index) []IndexKey {
 func (t *Table) EntryTable(x *Index) *Table {
 	e := &Table{
 		ID: x.Entries, OID: object.OID(x.Entries), Schema: t.Schema, Version: 1 + x.EntriesRevision, IndexEntries: true,
-		Name: "index entries " + strconv.Itoa(int(x.Entries)), Placement: t.entryPlacement(x),
+		Name: "index entries " + strconv.Itoa(int(x.Entries)), Placement: t.entryPlacement(x), Database: t.Database,
 	}
 	if x.CompatibleRevision == x.EntriesRevision {
 		e.Compatible = Compatibility{Reads: x.EntriesRevision, Writes: x.EntriesRevision}

@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"cmp"
+
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 )
@@ -65,6 +66,9 @@ type Table struct {
 	Spread AutoSpread `json:"spread,omitzero"`
 	// Shadow marks the hidden copy that an online rewrite is building. It does not keep the objects that it uses from being dropped.
 	Shadow bool `json:"shadow,omitempty"`
+	// Database tells partitions, which know no schemas, whose resources the table uses. It is a result of DatabaseOrInitial, or 0 if
+	// the descriptor predates format.DatabaseIsolation. The oracle sets it. A staged table names the database that will receive it.
+	Database object.OID `json:"database,omitempty"`
 }
 
 // Column describes one column.

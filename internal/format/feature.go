@@ -22,6 +22,9 @@ var ConcurrentIndexes = Feature{13}
 var DiskNotices = Feature{13}
 // ChosenRevisions lets a transaction choose the revision of its writes, so that it knows their xmin before it commits.
 var ChosenRevisions = Feature{13}
+// DatabaseIsolation adds catalog.Table.Database, and divides the change log, its consumers and the queues of notifications among
+// the databases.
+var DatabaseIsolation = Feature{13}
 
 // AllOf returns the Feature that stands for everything in a version that is known only at run time, such as a backup's.
 func AllOf(version int) Feature { return Feature{version} }

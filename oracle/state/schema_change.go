@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/privilege"
@@ -31,6 +32,8 @@ type SchemaChangeResult struct {
 	// Busy means that a conflicting change is in progress. The request was not recorded, and must be proposed again
 	// after that change ends.
 	Busy bool
+	// BehindCommit means that this change is the commit of a catalog transaction.
+	BehindCommit bool
 	// Holder is the catalog transaction that blocks a claim, if any.
 	Holder object.TransactionID
 }
@@ -43,7 +46,7 @@ func (t *applyContext) schemaChange(id RequestID, fn func(r *RequestRecord) (bus
 	}
 	r := &RequestRecord{ID: id}
 	if !t.hasJobCapacity() || t.inDoubt() || t.spreadingSlots() || fn(r) {
-		return SchemaChangeResult{Busy: true}
+		return SchemaChangeResult{Busy: true, BehindCommit: t.inDoubt()}
 	}
 	r.Done, r.Voided = r.Job == 0, t.invalidated
 	r.Sequence = t.NextRequest
@@ -119,11 +122,23 @@ func (t *applyContext) setFenceState(old *catalog.Table, fenced bool, holder obj
 	return &d
 }
 
+// assignDatabase sets d.Database. It keeps the sender's value if the schema is staged, or is published by the same command.
+func (s *state) assignDatabase(d *catalog.Table) {
+	schema := s.schemaByID(d.Schema)
+	if !s.cluster.Has(format.DatabaseIsolation) || schema == nil || schema.Database != 0 && s.Definitions.Get(schema.Database) == nil {
+		return
+	}
+	if database := catalog.DatabaseOrInitial(schema.Database); d.Database != database {
+		d.Database = database
+	}
+}
+
 // setTable stores d as the table's current descriptor.
 func (t *applyContext) setTable(d *catalog.Table) {
 	if old := t.Tables.Get(d.ID); old != nil && old.OID != d.OID { // a staged table takes the place of another
 		t.setDescriptorSize(old.OID, 0)
 	}
+	t.assignDatabase(d)
 	t.PutTable(d)
 	t.store.delete(fenceStateKey(d.ID))
 	t.setDescriptorSize(d.OID, t.store.setJSON(tableKey(d.ID), d))

@@ -66,7 +66,7 @@ func TestRenumberingIsComplete(t *testing.T) {
 			if filepath.Ext(path) == ".Type" {
 				n = enum(n).OID
 			}
-			return reflect.ValueOf(n).Convert(v.Type()).Interface(), true
+			return reflect.ValueOf(n).Convert(v.Type()).Interface(), path != "image.Tables.Database" // see target.assignDatabases
 		case datum.Type:
 			return enum(n), filepath.Ext(path[:len(path)-len(".Type")]) != ".Sequence" // a sequence has an integer type
 		case []byte:

@@ -391,6 +391,7 @@ const stageBytes = 256 << 10
 // databases do not exist.
 func (r *restoreRun) stage(ctx context.Context, txn RestoreTxn) error {
 	err := txn.Stage(ctx, func(snap *catalog.Snapshot) (*catalog.StagingStep, error) {
+		r.assignDatabases(snap)
 		step := &catalog.StagingStep{Schemas: snap.Schemas}
 		for _, s := range r.img.Schemas {
 			step.Schemas, step.Entries = catalog.WithSchema(step.Schemas, s), append(step.Entries, r.img.Entries[s.ID])

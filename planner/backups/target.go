@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 )
@@ -37,6 +38,29 @@ func (t *target) existing(snap *catalog.Snapshot, db *catalog.Definition) object
 		return d.OID
 	}
 	return 0
+}
+
+// finalDatabases maps each schema of the renumbered image to the catalog.Table.Database of its tables.
+func (t *target) finalDatabases(snap *catalog.Snapshot) map[object.OID]object.OID {
+	if !snap.Cluster.Has(format.DatabaseIsolation) {
+		return nil
+	}
+	databases, schemas := make(map[object.OID]object.OID), make(map[object.OID]object.OID)
+	for _, db := range t.img.Databases {
+		databases[db.OID] = cmp.Or(t.existing(snap, db), db.OID)
+	}
+	for _, s := range t.img.Schemas {
+		schemas[s.ID] = databases[s.Database]
+	}
+	return schemas
+}
+
+// assignDatabases sets catalog.Table.Database, which the oracle cannot derive from a staged schema.
+func (t *target) assignDatabases(snap *catalog.Snapshot) {
+	final := t.finalDatabases(snap)
+	for _, table := range t.img.Tables {
+		table.Database = final[table.Schema]
+	}
 }
 
 // checkDatabases fails unless each database that the restore fills is absent or empty. Restoring a whole cluster
@@ -240,7 +264,11 @@ func (t *target) commitStep(snap *catalog.Snapshot, newRoles map[object.RoleID]b
 			step.Policies, step.Entries = append(step.Policies, p), append(step.Entries, t.img.Entries[p.OID])
 		}
 	}
+	final := t.finalDatabases(snap)
 	for _, table := range t.img.Tables {
+		if table.Database != 0 && table.Database != final[table.Schema] {
+			return nil, pgerror.New(pgerror.SerializationFailure, "the target database was created, dropped or renamed during the restore")
+		}
 		p := &table.Placement
 		if p.IsPlugin && !hasPolicy(snap, p.Policy) && !slices.ContainsFunc(step.Policies, func(added catalog.PlacementPolicy) bool { return added.Name == p.Policy }) {
 			return nil, pgerror.New(pgerror.SerializationFailure, "placement policy \"%s\" was dropped during the restore", p.Policy)

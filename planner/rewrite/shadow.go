@@ -43,7 +43,7 @@ func (c *change) stageShadows(snap *catalog.Snapshot, oids []object.OID, version
 func (c *change) shadowOf(t *catalog.Table) *catalog.Table {
 	shadow := &catalog.Table{
 		ID: t.ID, OID: object.OID(t.ID), Name: t.Name, Columns: slices.Clone(t.Columns), PrimaryKey: t.PrimaryKey, KeyName: t.KeyName,
-		Indexes: t.Indexes, Placement: t.Placement, Rules: t.Rules, Shadow: true,
+		Indexes: t.Indexes, Placement: t.Placement, Rules: t.Rules, Shadow: true, Database: t.Database,
 	}
 	for i := range shadow.Columns {
 		column := &shadow.Columns[i]
