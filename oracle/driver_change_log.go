@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -12,6 +13,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/changelog"
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/hlc"
 	"github.com/ssmr/ssmr/internal/lib/backoff"
 	"github.com/ssmr/ssmr/internal/object"
@@ -61,18 +63,22 @@ func (d *driver) maintainChangeLog() {
 	defer d.retention.limits.Store(nil)
 	defer d.retention.bytes.Store(0)
 	for {
-		// A consumer that is created after this timestamp has a later position.
-		now, capture := d.group.Timestamp(), d.machine.Capture()
+		capture := d.machine.Capture()
 		d.dropOrphanedConsumers()
 		if capture.Phase == state.CaptureOff {
 			return
 		}
 		limits := fitLimits(d.cfg.ChangeLogLimits(), d.cfg.FreeSpace(d.ctx))
 		d.retention.limits.Store(&limits)
-		round := retentionRound{driver: d, capture: capture, limits: limits, consumers: d.machine.Consumers(), backstops: &backstops}
+		due := d.retention.trimWanted.Swap(false) || time.Since(trimmed) >= inject.Shrink(inject.VersionFloor, trimInterval, 0) || d.retention.bytes.Load() > limits.Bytes/4
+		if due && d.retention.bytes.Load() > 0 { // an idle oracle would keep the records of databases without a consumer
+			_ = d.group.AdvanceClock(d.ctx, transport.ClockOf(d.cfg.Transport).Now()) // after a failure, the round trims less
+		}
+		// This must precede the list of consumers. A consumer that is created afterwards has a later position.
+		now := d.group.Timestamp()
+		round := retentionRound{driver: d, now: now, capture: capture, limits: limits, consumers: d.machine.Consumers(), backstops: &backstops}
 		round.consumers = slices.DeleteFunc(round.consumers, func(c changelog.Consumer) bool { return c.Lost != "" || c.Start == 0 })
 		slices.SortFunc(round.consumers, func(a, b changelog.Consumer) int { return cmp.Compare(a.Position, b.Position) })
-		due := d.retention.trimWanted.Swap(false) || time.Since(trimmed) >= inject.Shrink(inject.VersionFloor, trimInterval, 0) || d.retention.bytes.Load() > limits.Bytes/4
 		if capture.Phase == state.CaptureOn && due && len(round.consumers) > 0 {
 			round.trim, trimmed = min(now, round.consumers[0].Position), time.Now()
 		}
@@ -110,11 +116,12 @@ func (d *driver) awaitCaptureChange(was state.Capture, limit time.Duration) bool
 // retentionRound visits every partition once. An unavailable partition is left for the next round.
 type retentionRound struct {
 	*driver
+	now       hlc.Timestamp // not after the position of any consumer that the round does not know
 	capture   state.Capture
 	limits    changelog.Limits
 	consumers []changelog.Consumer // those that need changes, by position
 	trim      hlc.Timestamp        // 0 if the round trims nothing
-	backstops *sync.Map            // object.PartitionID -> the last RetainChanges.MaxBytes that this leader has sent
+	backstops *sync.Map            // object.PartitionID -> the last *command.RetainChanges that this leader has sent
 }
 
 func (r *retentionRound) run() {
@@ -147,14 +154,65 @@ func (r *retentionRound) run() {
 		_, _ = r.propose(r.ctx, advance) // the next round tries again
 	}
 	history := r.machine.Capture()
-	bytes, floor := history.End-history.Start, hlc.Timestamp(0)
-	for _, s := range statuses {
-		if s != nil && s.Capturing {
-			bytes, floor = bytes+s.Bytes, max(floor, s.Floor)
-		}
+	usage := sumChangeLogs(history.End-history.Start, statuses)
+	var bytes int64
+	for _, u := range usage {
+		bytes += u.Bytes
 	}
 	r.retention.bytes.Store(bytes)
-	r.enforceLimits(bytes, floor)
+	r.enforceLimits(usage)
+}
+
+// changeLogUsage has the total size and the highest floor of each database's records. Database 0 stands for those that all
+// consumers share.
+type changeLogUsage map[object.OID]command.DatabaseChanges
+
+func sumChangeLogs(catalogBytes int64, statuses []*command.ChangeLogStatus) changeLogUsage {
+	usage := changeLogUsage{0: {Bytes: catalogBytes}}
+	add := func(d command.DatabaseChanges) {
+		sum := usage[d.Database]
+		sum.Bytes += d.Bytes
+		if d.Floor > sum.Floor {
+			sum.Floor, sum.EntryTooLarge = d.Floor, d.EntryTooLarge
+		}
+		usage[d.Database] = sum
+	}
+	for _, s := range statuses {
+		if s == nil || !s.Capturing {
+			continue
+		}
+		shared := command.DatabaseChanges{DatabaseFloor: command.DatabaseFloor{Floor: s.Floor}, Bytes: s.Bytes}
+		for _, d := range s.Databases {
+			add(d)
+			shared.Bytes -= d.Bytes
+		}
+		add(shared)
+	}
+	return usage
+}
+
+// slowest returns the consumer with the lowest position among those that cover a database, or nil.
+func (r *retentionRound) slowest(database object.OID) *changelog.Consumer {
+	for i := range r.consumers {
+		if r.consumers[i].Covers(database) {
+			return &r.consumers[i]
+		}
+	}
+	return nil
+}
+
+// databaseFloors returns the databases of a partition whose records can be trimmed further than the shared ones.
+func (r *retentionRound) databaseFloors(s *command.ChangeLogStatus) (floors []command.DatabaseFloor) {
+	for _, d := range s.Databases {
+		floor := r.now
+		if c := r.slowest(d.Database); c != nil {
+			floor = min(floor, c.Position)
+		}
+		if r.trim != 0 && d.Bytes > 0 && floor > max(d.Floor, r.trim) {
+			floors = append(floors, command.DatabaseFloor{Database: d.Database, Floor: floor})
+		}
+	}
+	return floors
 }
 
 // visit brings the change log of a partition up to date, and returns its status. The result is nil after a failure.
@@ -167,14 +225,19 @@ func (r *retentionRound) visit(ctx context.Context, p object.PartitionID) *comma
 	if r.capture.Recording() {
 		retain.MaxBytes = partitionLimitFactor * r.limits.Bytes
 	}
+	if r.machine.Snapshot().Cluster.Has(format.DatabaseIsolation) {
+		retain.ByDatabase, retain.Databases = true, r.databaseFloors(&page.ChangeLogStatus)
+	}
 	// The free space changes all the time, and a small change is not worth a log entry.
-	sent, known := r.backstops.Load(p)
-	similar := known && max(sent.(int64)-retain.MaxBytes, retain.MaxBytes-sent.(int64)) <= retain.MaxBytes/8
-	if similar && page.Generation == r.capture.Generation && page.Capturing == r.capture.Recording() && (page.Bytes == 0 || page.Floor >= r.trim) {
+	last, _ := r.backstops.Load(p)
+	sent, known := last.(*command.RetainChanges)
+	similar := known && sent.ByDatabase == retain.ByDatabase && max(sent.MaxBytes-retain.MaxBytes, retain.MaxBytes-sent.MaxBytes) <= retain.MaxBytes/8
+	trimmed := page.Bytes == 0 || page.Floor >= r.trim && len(retain.Databases) == 0
+	if similar && trimmed && page.Generation == r.capture.Generation && page.Capturing == r.capture.Recording() {
 		return &page.ChangeLogStatus
 	}
 	if _, err = r.partitions.Execute(ctx, p, retain); err == nil {
-		r.backstops.Store(p, retain.MaxBytes)
+		r.backstops.Store(p, retain)
 		page, err = r.partitions.ReadChanges(ctx, p, new(command.ChangeRequest))
 	}
 	if err != nil {
@@ -183,17 +246,63 @@ func (r *retentionRound) visit(ctx context.Context, p object.PartitionID) *comma
 	return &page.ChangeLogStatus
 }
 
-// enforceLimits invalidates the consumers that cannot continue, or that keep too much. bytes is the size of the change log, and floor
-// is the highest floor of any partition.
-func (r *retentionRound) enforceLimits(bytes int64, floor hlc.Timestamp) {
+// largestDatabase returns the database for which consumers retain the most, and the size of all that they retain.
+func (r *retentionRound) largestDatabase(usage changeLogUsage) (largest object.OID, retained int64) {
+	for database, u := range usage {
+		if r.slowest(database) == nil {
+			continue // the next round trims it
+		}
+		retained += u.Bytes
+		if u.Bytes > usage[largest].Bytes {
+			largest = database
+		}
+	}
+	return largest, retained
+}
+
+// discardedFor returns a database of which a partition has discarded records that the consumer needs.
+func (usage changeLogUsage) discardedFor(c *changelog.Consumer) (database object.OID, found bool) {
+	for _, database := range slices.Sorted(maps.Keys(usage)) {
+		if c.Covers(database) && c.Position < usage[database].Floor {
+			return database, true
+		}
+	}
+	return 0, false
+}
+
+// describeChanges names the records of a database in a message.
+func (r *retentionRound) describeChanges(database object.OID) string {
+	switch d := r.machine.Snapshot().Definitions.Get(database); {
+	case database == 0:
+		return "changes that all consumers share"
+	case database == catalog.Database:
+		return "changes of the initial database"
+	case d != nil:
+		return fmt.Sprintf("changes of database %q", d.Name)
+	}
+	return fmt.Sprintf("changes of database %d", database)
+}
+
+func (r *retentionRound) sizeReason(database object.OID) string {
+	reason := fmt.Sprintf("unconfirmed %s filled the change log beyond its size limit (%d MiB)", r.describeChanges(database), r.limits.Bytes>>20)
+	if node := r.limits.FullestNode; node != "" {
+		reason += fmt.Sprintf(", which was lowered because node %s is short of disk space", node)
+	}
+	return reason
+}
+
+// enforceLimits invalidates the consumers that cannot continue, or that keep too much.
+func (r *retentionRound) enforceLimits(usage changeLogUsage) {
 	now := transport.ClockOf(r.cfg.Transport).Now()
+	largest, retained := r.largestDatabase(usage)
 	for i, c := range r.consumers {
-		switch {
-		case c.Position < floor, i == 0 && r.trim != 0 && bytes > r.limits.Bytes:
-			c.Lost = fmt.Sprintf("the consumer fell behind by more than the size limit of the change log (%d MiB)", r.limits.Bytes>>20)
-			if node := r.limits.FullestNode; node != "" {
-				c.Lost += fmt.Sprintf(", which was lowered because node %s is short of disk space", node)
-			}
+		switch database, discarded := usage.discardedFor(&c); {
+		case discarded && usage[database].EntryTooLarge:
+			c.Lost = fmt.Sprintf("one log entry had more %s than a partition can record at once", r.describeChanges(database))
+		case discarded:
+			c.Lost = r.sizeReason(database)
+		case r.trim != 0 && retained > r.limits.Bytes && r.slowest(largest) == &r.consumers[i]:
+			c.Lost = r.sizeReason(largest)
 		case now.Sub(c.Position) > r.limits.Age:
 			c.Lost = fmt.Sprintf("the consumer fell behind by more than the age limit of the change log (%s)", r.limits.Age)
 		default:

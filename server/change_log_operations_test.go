@@ -12,6 +12,8 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/jackc/pgx/v5"
+
 	"github.com/ssmr/ssmr/internal/changelog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
@@ -113,11 +115,14 @@ func (n *operatedNode) createSlot(name string) *changelog.Lease {
 }
 
 // checkNewSlot checks that a new consumer gets exactly the rows that are inserted into all partitions.
-func (n *operatedNode) checkNewSlot() {
+func (n *operatedNode) checkNewSlot(beforeReading ...func()) {
 	n.t.Helper()
 	lease := n.createSlot("new")
 	defer lease.Drop(n.t.Context())
 	n.exec("INSERT INTO item (body) SELECT 'x' FROM generate_series(1, 100)")
+	for _, step := range beforeReading {
+		step()
+	}
 	ctx, cancel := context.WithTimeout(n.t.Context(), poll.Timeout)
 	defer cancel()
 	end, err := n.ChangeLog().Now(ctx)
@@ -171,7 +176,7 @@ func testChangeLogSizeLimit(t *testing.T) {
 	n.awaitMetric(`ssmr_change_log_consumers{state="inactive"} 1`)
 
 	n.exec(fmt.Sprintf(insertMegabytes, 2))
-	n.awaitLoss("stalled", "the consumer fell behind by more than the size limit of the change log (2 MiB)")
+	n.awaitLoss("stalled", "unconfirmed changes of the initial database filled the change log beyond its size limit (2 MiB)")
 	n.awaitMetric(`ssmr_change_log_consumers{state="lost"} 1`)
 	n.awaitMetric("ssmr_change_log_bytes 0")
 }
@@ -208,7 +213,7 @@ func testChangeLogFollowsFreeSpace(t *testing.T) {
 			t.Errorf("partition %d keeps %d bytes", p, bytes)
 		}
 	}
-	n.awaitLoss("stalled", fmt.Sprintf("the consumer fell behind by more than the size limit of the change log (1 MiB), which was lowered because node %s is short of disk space", full.member.Name))
+	n.awaitLoss("stalled", fmt.Sprintf("unconfirmed changes of the initial database filled the change log beyond its size limit (1 MiB), which was lowered because node %s is short of disk space", full.member.Name))
 }
 
 func TestAcceptedDataLossInvalidatesConsumers(t *testing.T) {
@@ -320,4 +325,16 @@ func testChangesKeepPartitionInItsRegion(t *testing.T) {
 	if floor := n.partitionLog(1).Floor; floor < vacant {
 		t.Errorf("the partition has left its region with the records after %s", floor)
 	}
+}
+
+func TestSlotReadsPastDiscardedDatabase(t *testing.T) {
+	testcluster.Run(t, testSlotReadsPastDiscardedDatabase)
+}
+
+func testSlotReadsPastDiscardedDatabase(t *testing.T) {
+	n := startWithItems(t, 3, "--limits-change-log", "1MiB")[1]
+	n.exec("CREATE DATABASE other")
+	other := harness.Connect(t, n.member, func(c *pgx.ConnConfig) { c.Database = "other" })
+	harness.MustExec(t, other, "CREATE TABLE item (id serial PRIMARY KEY, body text) WITH (placement = 'hash')")
+	n.checkNewSlot(func() { harness.MustExec(t, other, "INSERT INTO item (body) VALUES (repeat('x', 3000000)), ('x')") })
 }

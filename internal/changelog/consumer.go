@@ -3,6 +3,7 @@ package changelog
 import (
 	"time"
 
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/hlc"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -65,6 +66,11 @@ type Holder struct {
 // Active reports whether the consumer has a holder whose lease is valid at the given time.
 func (c *Consumer) Active(now hlc.Timestamp) bool {
 	return c.Holder.Token != 0 && now.Sub(c.Renewed) < LeaseTime
+}
+
+// Covers reports whether the consumer reads the changes of the tables that have the given catalog.Table.Database.
+func (c *Consumer) Covers(database object.OID) bool {
+	return database == 0 || c.Kind == Archive || catalog.DatabaseOrInitial(c.Database) == database
 }
 
 // Lag returns how far the consumer's position is behind the given time. ok is false if it is starting or lost.

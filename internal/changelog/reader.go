@@ -10,6 +10,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/hlc"
 	"github.com/ssmr/ssmr/internal/lib/backoff"
 	"github.com/ssmr/ssmr/internal/object"
@@ -50,8 +51,8 @@ type Change struct {
 	Partition object.PartitionID
 }
 
-// Reader merges the change logs of all partitions and the history of the catalog. It waits out elections and outages. It is not
-// safe for concurrent use.
+// Reader merges the change logs of all partitions and the history of the catalog. It waits out elections and outages. It may omit
+// the rows of databases that its consumer does not cover. It is not safe for concurrent use.
 type Reader struct {
 	log   *Log
 	lease *Lease
@@ -212,9 +213,13 @@ func (r *Reader) poll(ctx context.Context) error {
 		r.heartbeat, r.target = r.lastPoll, max(r.target, r.log.clock.Now())
 	}
 	pageBytes := inject.Shrink(inject.ReadChunks, min(max(bufferBytes/max(len(r.cursors), 1), minPageBytes), maxPageBytes), 256)
+	request := command.ChangeRequest{MaxBytes: pageBytes, Advance: r.target}
+	if c := r.lease.Consumer(); c.Kind != Archive && r.log.oracle.Catalog().Cluster.Has(format.DatabaseIsolation) {
+		request.Database = catalog.DatabaseOrInitial(c.Database)
+	}
 	inRound(ctx, len(empty)+1, func(ctx context.Context, i int) {
 		if i < len(empty) {
-			empty[i].err = empty[i].fetch(ctx, r.log.partitions, pageBytes, r.target)
+			empty[i].err = empty[i].fetch(ctx, r.log.partitions, request)
 		} else if len(r.catalogs.changes) == 0 {
 			r.catalogs.err = r.catalogs.fetch(ctx, r.log.oracle, r.position, r.target)
 		}
@@ -245,8 +250,9 @@ func (c *catalogCursor) fetch(ctx context.Context, oracle Oracle, start, advance
 	return err
 }
 
-func (c *partitionCursor) fetch(ctx context.Context, from Partitions, bytes int, advance hlc.Timestamp) error {
-	page, err := from.ReadChanges(ctx, c.id, &command.ChangeRequest{After: c.after, AfterID: c.afterID, MaxBytes: bytes, Advance: advance})
+func (c *partitionCursor) fetch(ctx context.Context, from Partitions, q command.ChangeRequest) error {
+	q.After, q.AfterID = c.after, c.afterID
+	page, err := from.ReadChanges(ctx, c.id, &q)
 	switch {
 	case err != nil:
 		return err

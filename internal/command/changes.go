@@ -12,10 +12,58 @@ import (
 type RetainChanges struct {
 	// Generation grows whenever the oracle starts or stops the change log. A command with a lower one has no effect.
 	Generation uint64
-	// MaxBytes is the size at which the partition discards all its records. 0 stops the change log and deletes it.
+	// MaxBytes is the size at which the partition discards records. 0 stops the change log and deletes it.
 	MaxBytes int64
 	// After lets the partition delete the records up to this timestamp.
 	After hlc.Timestamp
+	// ByDatabase makes the partition keep the new records of each database separately. It needs format.DatabaseIsolation.
+	ByDatabase bool
+	// Databases lists the databases whose records can be trimmed further than After. It needs ByDatabase.
+	Databases []DatabaseFloor
+}
+
+// DatabaseFloor is the timestamp after which a partition keeps all records of a database.
+type DatabaseFloor struct {
+	Database object.OID
+	Floor    hlc.Timestamp
+}
+
+// DatabaseChanges describes the records of one database in a partition. ChangeLogStatus.Floor applies to them too.
+type DatabaseChanges struct {
+	DatabaseFloor
+	Bytes int64
+	// EntryTooLarge means that the records up to Floor were discarded because those of one log entry did not fit into memory.
+	EntryTooLarge bool
+}
+
+func appendRetainChanges(dst []byte, b *RetainChanges) []byte {
+	if b.ByDatabase {
+		dst = appendUint(append(dst, kindRetainByDatabase), uint64(len(b.Databases)))
+		for _, d := range b.Databases {
+			dst = appendDatabaseFloor(dst, d)
+		}
+	} else {
+		dst = append(dst, kindRetainChanges)
+	}
+	return appendUint(binary.AppendVarint(appendUint(dst, b.Generation), b.MaxBytes), uint64(b.After))
+}
+
+func (r *reader) retainChanges(byDatabase bool) *RetainChanges {
+	var databases []DatabaseFloor
+	if byDatabase {
+		for range r.Count(2) {
+			databases = append(databases, r.databaseFloor())
+		}
+	}
+	return &RetainChanges{Generation: r.Uvarint(), MaxBytes: r.Varint(), After: r.timestamp(), ByDatabase: byDatabase, Databases: databases}
+}
+
+func appendDatabaseFloor(dst []byte, d DatabaseFloor) []byte {
+	return appendUint(appendUint(dst, uint64(d.Database)), uint64(d.Floor))
+}
+
+func (r *reader) databaseFloor() DatabaseFloor {
+	return DatabaseFloor{Database: object.OID(r.Uvarint32()), Floor: r.timestamp()}
 }
 
 func (*RetainChanges) body() {}
@@ -39,17 +87,21 @@ type ChangeRequest struct {
 	Advance hlc.Timestamp
 	// Unresolved also requests the records after ChangePage.Resolved, between which others may still appear.
 	Unresolved bool
+	// Database, if not 0, omits the records that are known to belong to other databases. It needs format.DatabaseIsolation.
+	Database object.OID
 }
 
 // ChangeLogStatus describes a partition's change log.
 type ChangeLogStatus struct {
 	Generation uint64
 	Capturing  bool
-	// Floor is the timestamp after which the partition has all records, if it is capturing.
+	// Floor is the timestamp after which the partition has all requested records, if it is capturing.
 	Floor hlc.Timestamp
 	Bytes int64 // approximate size of the records
 	// BulkLoading means that a bulk load which began before the capture has not ended. Its commit raises Floor.
 	BulkLoading bool
+	// Databases is set if only the status was requested. Their floors may be higher than Floor. Bytes includes them.
+	Databases []DatabaseChanges
 }
 
 // ChangePage is the response to a ChangeRequest.
@@ -67,13 +119,23 @@ type ChangePage struct {
 // AppendChangeRequest encodes a request.
 func AppendChangeRequest(dst []byte, q *ChangeRequest) []byte {
 	dst = wire.AppendBytes(appendUint(dst, uint64(q.After)), q.AfterID)
-	return wire.AppendBool(appendUint(appendUint(dst, uint64(q.MaxBytes)), uint64(q.Advance)), q.Unresolved)
+	dst = wire.AppendBool(appendUint(appendUint(dst, uint64(q.MaxBytes)), uint64(q.Advance)), q.Unresolved)
+	if q.Database != 0 {
+		dst = appendUint(dst, uint64(q.Database))
+	}
+	return dst
 }
 
 // DecodeChangeRequest is the inverse of AppendChangeRequest.
 func DecodeChangeRequest(b []byte) (*ChangeRequest, error) {
 	r := newReader(b)
 	q := &ChangeRequest{After: r.timestamp(), AfterID: object.ID(r.Text()), MaxBytes: r.int(), Advance: r.timestamp(), Unresolved: r.Bool()}
+	if r.Len() > 0 {
+		q.Database = object.OID(r.Uvarint32())
+		if q.Database == 0 {
+			r.Reject("database is zero")
+		}
+	}
 	return q, r.Done()
 }
 
@@ -86,6 +148,9 @@ func AppendChangePage(dst []byte, p *ChangePage) []byte {
 	for i := range p.Changes {
 		c := &p.Changes[i]
 		dst = appendNullableBytes(appendNullableBytes(wire.AppendBytes(appendUint(dst, uint64(c.Timestamp)), c.ID), c.Old), c.New)
+	}
+	for _, d := range p.Databases {
+		dst = wire.AppendBool(binary.AppendVarint(appendDatabaseFloor(dst, d.DatabaseFloor), d.Bytes), d.EntryTooLarge)
 	}
 	return dst
 }
@@ -102,6 +167,9 @@ func DecodeChangePage(b []byte) (*ChangePage, error) {
 	}
 	for i := range p.Changes {
 		p.Changes[i] = Change{Timestamp: r.timestamp(), ID: object.ID(r.Text()), Old: r.nullableBytes(), New: r.nullableBytes()}
+	}
+	for r.Len() > 0 && r.Err() == nil {
+		p.Databases = append(p.Databases, DatabaseChanges{DatabaseFloor: r.databaseFloor(), Bytes: r.Varint(), EntryTooLarge: r.Bool()})
 	}
 	return p, r.Done()
 }

@@ -1,7 +1,6 @@
 package command
 
 import (
-	"encoding/binary"
 	"encoding/json"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -42,6 +41,7 @@ const (
 	kindInstallAndBuild      // InstallTable with BuildsIfEmpty set
 	kindPrepareOptions       // Prepare with a second byte of flags, which is encoded first
 	kindRetainChanges
+	kindRetainByDatabase
 )
 
 // AppendCommand encodes a command.
@@ -158,7 +158,7 @@ func AppendBody(dst []byte, body Body) []byte {
 	case *ForgetResults:
 		return append(dst, kindForgetResults)
 	case *RetainChanges:
-		return appendUint(binary.AppendVarint(appendUint(append(dst, kindRetainChanges), b.Generation), b.MaxBytes), uint64(b.After))
+		return appendRetainChanges(dst, b)
 	case *Discard:
 		return wire.AppendStrings(appendUint(append(dst, kindDiscard), uint64(b.Move)), b.Groups)
 	case *BuildIndex:
@@ -241,7 +241,9 @@ func (r *reader) body() Body {
 	case kindForgetResults:
 		return &ForgetResults{}
 	case kindRetainChanges:
-		return &RetainChanges{Generation: r.Uvarint(), MaxBytes: r.Varint(), After: r.timestamp()}
+		return r.retainChanges(false)
+	case kindRetainByDatabase:
+		return r.retainChanges(true)
 	case kindBuildIndex:
 		return &BuildIndex{Table: object.TableID(r.Uvarint32()), Index: object.OID(r.Uvarint32())}
 	case kindLoadIndex:

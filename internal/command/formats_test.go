@@ -75,6 +75,9 @@ func TestFormatOfCommands(t *testing.T) {
 	g.Constants("row locks of version 11", formattest.Names{"for unique check": ForUniqueCheck, "block writes": BlockWrites, "lock only": LockOnly, "waits if exists": LockWaitsIfExists})
 
 	g.Constants("command kinds of version 12", formattest.Names{"retain changes": kindRetainChanges})
+	g.Constants("change log of version 13", formattest.Names{"retain by database": kindRetainByDatabase})
+	logged[RetainChanges](g, "retain changes by database")
+	formattest.Skip(g, func(c *RetainChanges) []any { return []any{&c.ByDatabase, &c.Databases} })
 	logged[RetainChanges](g, "retain changes")
 	formattest.Binary[Body](g, "command: finalize with timestamps", &Finalize{Commit: []object.TransactionID{{Node: "a"}}, Timestamps: []hlc.Timestamp{800}},
 		formattest.Appender(AppendBody), DecodeBody)
@@ -190,6 +193,10 @@ func TestFormatOfReads(t *testing.T) {
 	formattest.Skip(g, func(c *ReadChunk) []any { return []any{&c.Matches} })
 	formattest.Skip(g, func(v *StateView) []any { return []any{&v.MaxMatches, &v.Resume} })
 	formattest.Skip(g, func(v *Vote) []any { return []any{&v.Timestamp} })
+	message(g, "change request for a database", AppendChangeRequest, DecodeChangeRequest)
+	message(g, "change page with databases", AppendChangePage, DecodeChangePage)
+	formattest.Skip(g, func(q *ChangeRequest) []any { return []any{&q.Database} })
+	formattest.Skip(g, func(s *ChangeLogStatus) []any { return []any{&s.Databases} })
 	message(g, "change request", AppendChangeRequest, DecodeChangeRequest)
 	message(g, "change page", AppendChangePage, DecodeChangePage)
 	message(g, "read", uninterrupted(AppendRead), DecodeRead)

@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/hlc"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/resource/quota"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 )
 
@@ -123,6 +124,9 @@ func (t *applyContext) createConsumer(key string, ask *changelog.Consumer, now h
 		return ConsumerResult{Err: pgerror.New(pgerror.ConfigurationLimitExceeded, "all replication slots are in use").
 			WithHint("A cluster can have %d. Drop one that is no longer needed.", changelog.MaxConsumers)}
 	}
+	if err := t.checkConsumerQuota(ask); err != nil {
+		return ConsumerResult{Err: err}
+	}
 	c := changelog.Consumer{Kind: ask.Kind, Name: ask.Name, Database: ask.Database, Plugin: ask.Plugin, Temporary: ask.Temporary, Holder: ask.Holder, Renewed: now}
 	switch {
 	case t.capture.Phase == CaptureOn:
@@ -132,6 +136,26 @@ func (t *applyContext) createConsumer(key string, ask *changelog.Consumer, now h
 	}
 	t.saveConsumer(c)
 	return ConsumerResult{Consumer: c}
+}
+
+// checkConsumerQuota fails if the database of a new consumer has too many.
+func (s *state) checkConsumerQuota(ask *changelog.Consumer) *pgerror.Error {
+	if ask.Kind == changelog.Archive || !s.cluster.Has(format.DatabaseIsolation) {
+		return nil
+	}
+	var own int64
+	for _, c := range s.consumers {
+		if c.Kind != changelog.Archive && c.Database == ask.Database {
+			own++
+		}
+	}
+	allowed := quota.Limit{Capacity: changelog.MaxConsumers, ReserveDivisor: 4}.Quota(int64(len(s.consumers)) - own)
+	if own < allowed {
+		return nil
+	}
+	return pgerror.New(pgerror.ConfigurationLimitExceeded, "all replication slots of this database are in use").
+		WithDetail("The database can have %d replication slots and online rewrites, which is three quarters of those that other databases do not use.", allowed).
+		WithHint("Drop a slot that is no longer needed.")
 }
 
 func (t *applyContext) saveConsumer(c changelog.Consumer) {

@@ -25,7 +25,7 @@ type applyContext struct {
 	clock *hlc.Counter
 	// commitTime is the timestamp of the transaction whose changes are being applied.
 	commitTime  hlc.Timestamp
-	changeBytes int64 // size of the entry's records in the change log
+	changeBytes map[object.OID]int64 // size of the entry's records in each stream of the change log that it has changed
 
 	objects map[object.ID]*writes.BufferedObject
 	markers map[object.ID]*bufferedMarker
@@ -55,7 +55,6 @@ type applyContext struct {
 	// indexesUnaffected is true if the current command changes no column that a local index reads.
 	indexesUnaffected bool
 	splitChanged      bool // Machine.split must be stored
-	changeLogChanged  bool // Machine.changeLog must be stored
 }
 
 type bufferedMarker struct {
@@ -84,7 +83,8 @@ func (x *applyContext) reset(m *Machine, batch *storage.Batch, e replication.Ent
 		x.rows = nil
 	}
 	x.m, x.batch, x.index, x.term = m, batch, e.Index, e.Term
-	x.clock, x.changeBytes = e.Clock, 0
+	x.clock = e.Clock
+	clear(x.changeBytes)
 	x.written, x.marked = x.written[:0], x.marked[:0]
 	x.command = 0
 	x.granted, x.blocked, x.queuedCount, x.lockErr = false, false, 0, nil

@@ -173,6 +173,9 @@ func (m *Machine) targetsCost(v *schema.Schema, w *command.Write) int {
 		keys += len(w.Targets[i].ID)
 	}
 	cost := m.writeCost(v, w.Table, n, bytes, keys)
+	for i := range replaced {
+		cost += m.largeCaptureCost(w.Targets[i].ID)
+	}
 	if t != nil && w.Kind != command.Delete { // a Write above these limits is evaluated on the leader
 		cost += min(n*(t.Columns/valuesPerCost), maxValues/valuesPerCost) + min(n*(t.Nodes/nodesPerCost), maxNodes/nodesPerCost)
 	}
@@ -192,6 +195,8 @@ func (m *Machine) partCost(v *schema.Schema, part *command.TransactionPart) (wri
 			replaced := len(part.Effects)
 			if e.Revision == 0 { // the object did not exist
 				replaced = 0
+			} else {
+				cost += m.largeCaptureCost(e.ID)
 			}
 			n, bytes, keys = n+1, bytes+m.largerRowSize(v.Tables.Get(table), replaced, e.ID, e.Row), keys+len(e.ID)
 		}

@@ -1,21 +1,22 @@
 package state
 
 import (
-	"errors"
+	"cmp"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/hlc"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage"
+	"github.com/ssmr/ssmr/partitions/state/indexes"
 	"github.com/ssmr/ssmr/partitions/state/objects"
 	"github.com/ssmr/ssmr/partitions/state/stored"
 )
 
 // See DESIGN.md, "The change log".
 
-// maxEntryChangeBytes limits the records of one log entry, whose batch is in memory. The leader keeps entries far smaller, but
-// knows only the average size of the rows that they replace. At the limit, the partition discards its change log.
+// maxEntryChangeBytes limits the records of one stream in one log entry, whose batch is in memory. The leader keeps entries far
+// smaller, unless the rows grow between its estimate and the entry. At the limit, the partition discards the stream.
 const maxEntryChangeBytes = 256 << 20
 
 // maxChangePageBytes limits ChangeRequest.MaxBytes.
@@ -34,6 +35,10 @@ func (x *applyContext) capture(id object.ID, old objects.Record, row []byte) (er
 	if !l.Capturing() || x.commitTime <= l.Floor || id.Table().HoldsCopies() || old.Row == nil && row == nil {
 		return nil
 	}
+	s := x.streamOf(id.Table())
+	if x.commitTime <= s.Floor {
+		return nil
+	}
 	if old.OmittedBytes > 0 {
 		var found bool
 		if old, found, err = x.read(id); err != nil {
@@ -42,12 +47,18 @@ func (x *applyContext) capture(id object.ID, old objects.Record, row []byte) (er
 			return stored.Corrupt("object")
 		}
 	}
-	x.key, x.value = stored.AppendChangeKey(x.key[:0], x.commitTime, id), stored.AppendChangeHeader(x.value[:0], l.End, old.Row)
+	x.key, x.value = s.AppendKey(x.key[:0], x.commitTime, id), stored.AppendChangeHeader(x.value[:0], s.End, old.Row)
 	x.batch.SetParts(x.key, x.value, row)
 	size := int64(len(x.key) + len(x.value) + len(row))
-	l.End, x.changeBytes, x.changeLogChanged = l.End+size, x.changeBytes+size, true
-	if l.End-l.Start > l.MaxBytes || x.changeBytes > maxEntryChangeBytes {
-		x.discardChanges()
+	s.End += size
+	x.m.changeStreams.bytes += size
+	x.changeBytes[s.Database] += size
+	if x.changeBytes[s.Database] > maxEntryChangeBytes {
+		x.discardStream(s)
+		s.EntryTooLarge = s.Database != 0
+	}
+	if x.m.changeStreams.bytes > l.MaxBytes {
+		x.discardStream(slices.MaxFunc(x.m.allStreams(), func(a, b *stored.ChangeStream) int { return cmp.Compare(a.Bytes(), b.Bytes()) }))
 	}
 	return nil
 }
@@ -81,40 +92,6 @@ func (x *applyContext) captureEffect(id object.ID, old objects.Record, e stored.
 	return x.capture(id, old, e.Record.Row)
 }
 
-// discardChanges deletes all records, and raises the floor above them. Every reader that still needs one of them fails.
-func (x *applyContext) discardChanges() {
-	l := &x.m.changeLog
-	if l.End > l.Start {
-		x.batch.DeleteRange([]byte{stored.PrefixChanges}, []byte{stored.PrefixChanges + 1})
-	}
-	l.Floor, l.Start, x.changeLogChanged = x.clock.Last(), l.End, true
-}
-
-// trimChanges raises the floor, and deletes the records up to it.
-func (x *applyContext) trimChanges(floor hlc.Timestamp) error {
-	l := &x.m.changeLog
-	if !l.Capturing() || floor <= l.Floor {
-		return nil
-	}
-	l.Floor, x.changeLogChanged = floor, true
-	if l.End == l.Start {
-		return nil
-	}
-	kept := stored.AppendChangeKey(nil, floor+hlc.Tick, "")
-	l.Start = l.End
-	err := stored.ScanRange(x.batch, kept, []byte{stored.PrefixChanges + 1}, func(key, value []byte) (err error) {
-		if _, l.Start, err = stored.DecodeChange(key, value); err != nil {
-			return err
-		}
-		return errBudgetExhausted
-	})
-	x.batch.DeleteRange([]byte{stored.PrefixChanges}, kept)
-	if errors.Is(err, errBudgetExhausted) {
-		return nil
-	}
-	return err
-}
-
 // retainChanges starts, trims or stops the change log.
 func (x *applyContext) retainChanges(b *command.RetainChanges) (*command.Result, error) {
 	l := &x.m.changeLog
@@ -126,24 +103,18 @@ func (x *applyContext) retainChanges(b *command.RetainChanges) (*command.Result,
 	case !l.Capturing() || b.MaxBytes <= 0:
 		x.discardChanges()
 	}
-	l.Generation, l.MaxBytes, x.changeLogChanged = b.Generation, max(b.MaxBytes, 0), true
+	l.Generation, l.MaxBytes, l.ByDatabase = b.Generation, max(b.MaxBytes, 0), b.ByDatabase
+	x.touchStream(&l.ChangeStream)
 	x.m.inFlightChanged = true // publishes the oldest unfinished transaction
-	return &command.Result{}, x.trimChanges(min(b.After, hlc.Max))
+	return &command.Result{}, x.trimChanges(b)
 }
 
 // inheritChangeLog makes the new partition of a slot split capture changes if its source does.
 func (x *applyContext) inheritChangeLog(source stored.ChangeLog) {
 	if source.Start, source.End = 0, 0; source != x.m.changeLog {
-		x.m.changeLog, x.changeLogChanged = source, true
-	}
-}
-
-func (x *applyContext) saveChangeLog() {
-	if x.changeLogChanged {
-		x.changeLogChanged = false
-		x.value = x.m.changeLog.Append(x.value[:0])
-		x.batch.Set([]byte{stored.PrefixChangeLog}, x.value)
-		x.m.capturing.Store(x.m.changeLog.Capturing())
+		x.m.changeStreams.bytes -= x.m.changeLog.Bytes()
+		x.m.changeLog = source
+		x.touchStream(&x.m.changeLog.ChangeStream)
 	}
 }
 
@@ -182,40 +153,25 @@ func (m *Machine) ReadChanges(q *command.ChangeRequest, applied hlc.Timestamp) (
 	if err != nil {
 		return nil, err
 	}
-	page.ChangeLogStatus = command.ChangeLogStatus{Generation: l.Generation, Capturing: l.Capturing(), Floor: l.Floor, Bytes: l.End - l.Start}
+	page.ChangeLogStatus = command.ChangeLogStatus{Generation: l.Generation, Capturing: l.Capturing(), Floor: l.Floor, Bytes: l.Bytes()}
+	streams, err := stored.ReadChangeStreams(snap, q.Database)
+	if err != nil {
+		return nil, err
+	}
+	for _, s := range streams {
+		page.Bytes += s.Bytes()
+		if q.MaxBytes == 0 {
+			floor := command.DatabaseFloor{Database: s.Database, Floor: s.Floor}
+			page.Databases = append(page.Databases, command.DatabaseChanges{DatabaseFloor: floor, Bytes: s.Bytes(), EntryTooLarge: s.EntryTooLarge})
+		} else {
+			page.Floor = max(page.Floor, s.Floor)
+		}
+	}
 	if q.MaxBytes == 0 {
 		page.BulkLoading = m.transactions.hasInPlaceLoads()
 		return page, nil
 	}
-	return page, readChangePage(snap, q, page)
-}
-
-// readChangePage adds the requested records to page.
-func readChangePage(r storage.Reader, q *command.ChangeRequest, page *command.ChangePage) error {
-	lower, upper := stored.AppendChangeKey(nil, q.After+hlc.Tick, ""), []byte{stored.PrefixChanges + 1}
-	if q.AfterID != "" {
-		lower = append(stored.AppendChangeKey(nil, q.After, q.AfterID), 0)
-	}
-	if !q.Unresolved {
-		upper = stored.AppendChangeKey(nil, page.Resolved+hlc.Tick, "")
-	}
-	if string(lower) >= string(upper) {
-		return nil
-	}
-	left := min(q.MaxBytes, maxChangePageBytes)
-	err := stored.ScanRange(r, lower, upper, func(key, value []byte) error {
-		if left <= 0 {
-			return errBudgetExhausted
-		}
-		left -= len(key) + len(value)
-		c, _, err := stored.DecodeChange(key, slices.Clone(value))
-		page.Changes = append(page.Changes, c)
-		return err
-	})
-	if page.More = errors.Is(err, errBudgetExhausted); page.More {
-		return nil
-	}
-	return err
+	return page, readChangePage(snap, append(streams, l.ChangeStream), q, page)
 }
 
 // hasInPlaceLoads reports whether any transaction has uncommitted rows under their final keys.
@@ -236,4 +192,23 @@ func (m *Machine) captureCost(id object.TableID) int {
 		return 0
 	}
 	return 1 + m.AverageRowBytes(id)/readBytesPerCost
+}
+
+// largeCaptureCost returns the cost that captureCost omits if an object's row is large and exceeds the average of its table.
+func (m *Machine) largeCaptureCost(id object.ID) int {
+	space := m.ReadSpace.Load()
+	if !m.capturing.Load() || space == nil {
+		return 0
+	}
+	bytes := m.Cache.RowBytes(id)
+	if bytes == 0 { // errors are left to the apply goroutine
+		if b, found, _ := space.Get(nil, stored.AppendObjectKey(nil, stored.PrefixRowSummaries, id)); found {
+			summary, _ := indexes.DecodeRowSummary(b)
+			bytes = summary.Record.RowBytes()
+		}
+	}
+	if bytes < indexes.MinSummarizedRowBytes {
+		return 0
+	}
+	return max(bytes-m.AverageRowBytes(id.Table()), 0) / readBytesPerCost
 }

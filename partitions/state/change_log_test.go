@@ -216,3 +216,65 @@ func TestChangeLogBoundsDeletesOfLargeRows(t *testing.T) {
 		t.Errorf("got %d records, want %d", got, rows)
 	}
 }
+
+func TestChangeLogFindsLargeRowsAmongSmallOnes(t *testing.T) {
+	f := newFixture(t, 1).allSlots(1)
+	var deletes []command.Effect
+	for id := range 200 {
+		w := create(staticTable, id, 0, 0)
+		if id < 12 {
+			w.Targets[0].Row = rowOf(id, 0, strings.Repeat("x", 1<<20))
+		}
+		f.write(w)
+		deletes = append(deletes, f.deletes(staticTable, id))
+	}
+	f.startCapture(1 << 30)
+	for _, cache := range []string{"warm", "cold"} {
+		large, small := f.m.ExceedsEntryBudget(effects(tx(1), two, deletes[:12]...)), f.m.ExceedsEntryBudget(effects(tx(1), two, deletes[12:24]...))
+		if !large || small {
+			t.Errorf("with a %s cache, deletes exceed the budget of an entry: %t for large rows, %t for small ones", cache, large, small)
+		}
+		f.reopen()
+	}
+}
+
+const quietDatabase, loudDatabase = 20000, 20001
+
+// newTwoDatabases returns a partition that has directoryTable in quietDatabase, and staticTable in loudDatabase.
+func newTwoDatabases(t *testing.T) *fixture {
+	quiet, loud := testTable(t, directoryTable), testTable(t, staticTable)
+	quiet.Database, loud.Database = quietDatabase, loudDatabase
+	return fixtureOf(t, 1, quiet, loud).allSlots(1)
+}
+
+func TestChangeLogSeparatesDatabases(t *testing.T) {
+	f := newTwoDatabases(t).startCapture(1000)
+	f.write(create(staticTable, 1, 10, 0)) // into the shared stream
+	retain := &command.RetainChanges{Generation: 1, MaxBytes: 1000, ByDatabase: true}
+	f.do(retain)
+	f.write(create(directoryTable, 2, 20, 10))
+	f.write(increment(staticTable, 1, 0))
+	f.write(increment(directoryTable, 2, 10))
+	f.expect("records", f.changes(), "1:1 >10, 2:2 >20, 3:1 10>11, 4:2 20>21")
+
+	retain.Databases = []command.DatabaseFloor{{Database: loudDatabase, Floor: f.clock.Last()}}
+	f.do(retain)
+	f.reopen()
+	f.expect("records after trimming one database", f.changes(), "1:1 >10, 2:2 >20, 4:2 20>21")
+
+	for range 100 {
+		f.write(increment(staticTable, 1, 0))
+	}
+	if page := f.changePage(command.ChangeRequest{MaxBytes: 1000, Database: quietDatabase}); len(page.Changes) != 3 || page.Floor != captureStart {
+		t.Errorf("the quiet database has %d records and the status %+v", len(page.Changes), page.ChangeLogStatus)
+	}
+	for _, database := range []object.OID{loudDatabase, 0} {
+		if page := f.changePage(command.ChangeRequest{MaxBytes: 1, Database: database}); page.Floor <= retain.Databases[0].Floor || page.Bytes > 1000 {
+			t.Errorf("after the overflow, a request for database %d gets the status %+v", database, page.ChangeLogStatus)
+		}
+	}
+	f.do(&command.RetainChanges{Generation: 2, ByDatabase: true})
+	if page := f.changePage(command.ChangeRequest{}); page.Bytes != 0 || page.Databases != nil || f.m.changeStreams.bytes != 0 {
+		t.Errorf("after stopping, the status is %+v", page.ChangeLogStatus)
+	}
+}

@@ -110,7 +110,11 @@ func TestFormatOfTheState(t *testing.T) {
 	f.startCapture(1 << 20)
 	step("capture changes", create(staticTable, 1, 10, 0), increment(staticTable, 1, 0), remove(staticTable, 1, 0))
 
-	for prefix := stored.PrefixSlots; prefix <= stored.PrefixChanges; prefix++ {
+	f = newTwoDatabases(t).startCapture(1 << 20)
+	before = content(t, f.space)
+	step("capture changes by database", &command.RetainChanges{Generation: 1, MaxBytes: 1 << 20, ByDatabase: true}, create(staticTable, 1, 10, 0))
+
+	for prefix := stored.PrefixSlots; prefix <= stored.PrefixDatabaseChanges; prefix++ {
 		if !prefixes[prefix] {
 			t.Errorf("no step writes a key with prefix %d", prefix)
 		}

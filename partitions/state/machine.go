@@ -69,6 +69,7 @@ type Machine struct {
 	hidden         objects.HiddenSpans         // spans hidden by copies, bulk loads and the slot split
 	split          *stored.SlotSplit           // the slot split whose source is this partition, or nil
 	changeLog      stored.ChangeLog
+	changeStreams  changeStreams
 
 	capturing  atomic.Bool                      // a copy of changeLog.Capturing
 	unfinished atomic.Pointer[oldestUnfinished] // nil if there is none, or if the partition is not capturing
@@ -99,7 +100,7 @@ func New(partition object.PartitionID, limits Limits, events Events) *Machine {
 	m.locks.HasStaged = m.applyCtx.hasStaged
 	m.applyCtx = applyContext{
 		objects: make(map[object.ID]*writes.BufferedObject), markers: make(map[object.ID]*bufferedMarker),
-		sizeDelta: make(map[object.TableID]stored.Size),
+		sizeDelta: make(map[object.TableID]stored.Size), changeBytes: make(map[object.OID]int64),
 	}
 	return m
 }

@@ -31,7 +31,7 @@ func (m *Machine) load(r storage.Reader) error {
 	if m.split, err = stored.ReadSlotSplit(r); err != nil {
 		return err
 	}
-	if m.changeLog, err = stored.ReadChangeLog(r); err != nil {
+	if err = m.loadChangeLog(r); err != nil {
 		return err
 	}
 	m.capturing.Store(m.changeLog.Capturing())

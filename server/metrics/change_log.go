@@ -9,7 +9,7 @@ import (
 var changeLogFamilies = []family{
 	{"ssmr_change_log_bytes", gauge, "", "Size of one copy of the retained changes. Only the oracle's leader reports the metrics of the change log.",
 		changeLog(func(l *changelog.Status, out series) { out.add(float64(l.Bytes)) })},
-	{"ssmr_change_log_limit_bytes", gauge, "", "Size at which the slowest consumer is invalidated. It is below limits.change-log if a node is short of disk space.",
+	{"ssmr_change_log_limit_bytes", gauge, "", "Size at which a consumer is invalidated. It is below limits.change-log if a node is short of disk space.",
 		changeLog(func(l *changelog.Status, out series) { out.add(float64(l.Limits.Bytes)) })},
 	{"ssmr_change_log_consumers", gauge, "state", "Consumers that are active, inactive or lost.", changeLog(consumerStates)},
 	{"ssmr_change_log_consumer_lag_seconds", gauge, "kind name", "Age of a valid consumer's confirmed position. Temporary replication slots and online rewrites share the name (temporary), with their highest lag.",

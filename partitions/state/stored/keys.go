@@ -40,6 +40,8 @@ import (
 //	the same + index, keys, object key       -> length of the object key
 //	change log                               -> ChangeLog
 //	changes + timestamp + object id          -> ChangeLog.End before the record, old row, new row
+//	change log + database                    -> ChangeStream
+//	database changes + database + the same   -> as for changes
 //
 // A transaction id in a key is encoded as len(node), node, incarnation, sequence.
 const (
@@ -72,6 +74,7 @@ const (
 	PrefixStagedEntries
 	PrefixChangeLog
 	PrefixChanges
+	PrefixDatabaseChanges
 )
 
 // AppendObjectKey appends the key made of prefix and an object id.

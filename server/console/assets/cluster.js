@@ -108,7 +108,7 @@ export function clusterView() {
   const throughput = new Panel('throughput', 'Throughput', 'Statements per second, by the node that received them');
   const latency = new Panel('latency', 'Latency', 'Duration of statements on all nodes, on a logarithmic scale');
   const load = new Panel('partitions', 'Partitions', 'Commands per second, and size');
-  const changeLog = new Panel('change-log', 'Change log', 'The slowest consumer is lost if the retained changes reach their limit.');
+  const changeLog = new Panel('change-log', 'Change log', 'A consumer is lost if the retained changes reach their limit.');
   changeLog.element.hidden = true;
 
   function showChart(panel, chart) {
