@@ -3,7 +3,6 @@ package oracle
 import (
 	"cmp"
 	"context"
-	"reflect"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -31,6 +30,7 @@ type CatalogTxn struct {
 	// published is the committed catalog that the steps are based on. snapshot is that catalog with the steps
 	// applied.
 	published, snapshot *catalog.Snapshot
+	merged              bool // snapshot has changes of other transactions that the steps were not replayed on
 	// failed is set if the transaction can no longer commit, for example after a conflicting catalog change.
 	failed   error
 	database object.OID // see SetDatabase
@@ -60,7 +60,7 @@ func (c *Cache) BeginCatalogTxn(id object.TransactionID, role object.RoleID) *Ca
 
 // Catalog returns the node's latest catalog with the transaction's changes applied.
 func (d *CatalogTxn) Catalog() *catalog.Snapshot {
-	if public := d.c.Catalog(); public != d.published && !d.adoptHeldTables(public) {
+	if public := d.c.Catalog(); public != d.published && !d.merge(public) {
 		d.rebase(public)
 	}
 	return d.snapshot
@@ -101,34 +101,6 @@ func (d *CatalogTxn) current() (*catalog.Snapshot, error) {
 	return now, d.failed
 }
 
-// adoptHeldTables moves the transaction to a newer published catalog without replaying its steps, if the only difference is
-// that the transaction has claimed more tables. No step has changed those tables yet. Without this, a transaction that
-// alters many tables would replay all of its steps for each one.
-func (d *CatalogTxn) adoptHeldTables(public *catalog.Snapshot) bool {
-	if d.published == nil || d.failed != nil {
-		return false
-	}
-	delta := state.DiffCatalogs(d.published, public)
-	held := delta.Tables
-	if delta.Tables = nil; !delta.IsEmpty() {
-		return false
-	}
-	next := *d.snapshot
-	next.Version = public.Version
-	for _, t := range held {
-		old := d.published.Tables.Get(t.ID)
-		if old == nil || t.Holder != d.id || t.Grouped() || old != next.Tables.Get(t.ID) || !reflect.DeepEqual(unfenced(old, t), unfenced(t, t)) {
-			return false
-		}
-		next.PutTableVersion(unfenced(t, t))
-	}
-	for _, t := range held {
-		d.ownTables[t.ID] = next.Tables.Get(t.ID)
-	}
-	d.published, d.snapshot = public, &next
-	return true
-}
-
 // unfenced returns a copy of t that has the version of held and is not fenced.
 func unfenced(t, held *catalog.Table) *catalog.Table {
 	open := *t
@@ -158,54 +130,13 @@ func (d *CatalogTxn) rebase(public *catalog.Snapshot) {
 	if d.published != nil && d.conflictsWithEnumRename(public, next) {
 		d.fail(errConcurrentSchemaChange())
 	}
-	d.published = public
+	d.published, d.merged = public, false
 	d.setSnapshot(next)
 }
 
 func errConcurrentSchemaChange() error {
 	return pgerror.New(pgerror.SerializationFailure, "could not serialize access due to a concurrent schema change").
 		WithDetail("The transaction did not take effect.")
-}
-
-// conflictsWithEnumRename reports whether a table or domain could be left with an enum label that no longer exists.
-// Renaming a label rewrites only the tables and domains that the renaming transaction can see.
-//
-// There is therefore a conflict in two cases: another transaction renamed a label while this one had uncommitted
-// changes, or this transaction renames a label and another one may have used it in a table or domain in the meantime.
-func (d *CatalogTxn) conflictsWithEnumRename(public, next *catalog.Snapshot) bool {
-	if public.Relabelled(d.published) {
-		return len(d.steps) > 0
-	}
-	if !next.Relabelled(public) {
-		return false
-	}
-	users := make(map[object.OID]bool)
-	for old := range persistent.Diff(public.Definitions, next.Definitions) {
-		if old != nil {
-			for _, t := range public.TablesUsing(old.OID) {
-				users[t.OID] = true
-			}
-		}
-	}
-	for old, t := range persistent.Diff(d.published.TablesByOID, public.TablesByOID) {
-		if t == nil || t.Shadow || t.Holder == d.id || old != nil && old.Version == t.Version {
-			continue
-		}
-		if old == nil || users[t.OID] || !sameQueries(old, t) {
-			return true
-		}
-	}
-	for id, x := range public.Definitions.All() {
-		if old := d.published.Definitions.Get(id); x.Domain != nil && (old == nil || old.Version != x.Version) {
-			return true
-		}
-	}
-	return false
-}
-
-// sameQueries compares the parts of two descriptors that may have SQL text, which can use an enum label without naming its type.
-func sameQueries(a, b *catalog.Table) bool {
-	return reflect.DeepEqual(a.View, b.View) && reflect.DeepEqual(a.Security, b.Security) && reflect.DeepEqual(a.Triggers, b.Triggers)
 }
 
 func (d *CatalogTxn) fail(err error) {

@@ -27,8 +27,9 @@ const (
 	// finalizeTimeout limits the call that commits or aborts a catalog transaction. If the call fails, the oracle
 	// resolves the transaction itself.
 	finalizeTimeout = 10 * time.Second
-	// maxPrepares limits the retries caused by concurrent catalog changes.
-	maxPrepares = 100
+	// maxPrepares limits the retries caused by concurrent catalog changes. The commit queue lets only the changes that
+	// are already in flight cause more than two.
+	maxPrepares = 1000
 )
 
 // Prepare logs the transaction's catalog changes at the oracle, which guarantees that they can be published.
@@ -48,7 +49,7 @@ func (d *CatalogTxn) Prepare(ctx context.Context, alone bool) (decision *catalog
 		d.decision = object.TableID(d.next.OID)
 	}
 	for range maxPrepares {
-		now, err := d.current()
+		now, err := d.replayed()
 		if err != nil {
 			return nil, err
 		}

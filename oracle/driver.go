@@ -161,8 +161,8 @@ func (d *driver) startTasks() {
 	for from, moves := range w.Cleanups {
 		d.start("clean up", fmt.Sprintf("settle %d", from), parallelCleanups, func() { d.cleanUpSource(from, moves) })
 	}
-	for _, j := range w.Jobs { // jobs that wait for a partition must not delay those of other partitions
-		d.start(fmt.Sprint("job in ", j.Partitions(d.machine.Snapshot())), fmt.Sprintf("job %d", j.ID), parallelJobs, func() { d.runJobPhase(&j) })
+	for _, j := range w.Jobs { // jobs that wait for a partition must not delay those of other partitions or databases
+		d.start(fmt.Sprint("job of ", j.Database(), " in ", j.Partitions(d.machine.Snapshot())), fmt.Sprintf("job %d", j.ID), parallelJobs, func() { d.runJobPhase(&j) })
 	}
 	if d.strays.pending() {
 		d.start("strays", "strays", 1, d.dropStrayDescriptors)

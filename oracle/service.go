@@ -101,6 +101,7 @@ type Service struct {
 	requestLiveness livenessTracker[state.RequestID]
 	txnLiveness     livenessTracker[object.TransactionID] // heartbeats of catalog transactions
 	fences          fenceWaitGraph
+	commits         commitQueue
 	retention       retentionState
 
 	ctx     context.Context
@@ -469,6 +470,11 @@ func (s *Service) handleSchema(ctx context.Context, req []byte) ([]byte, error) 
 	if m.Claim != nil {
 		s.txnLiveness.recordContact(m.Claim.Txn)
 	}
+	if timedOut, err := s.awaitCommitQueue(ctx, m, deadline.C); err != nil {
+		return nil, err
+	} else if timedOut {
+		return json.Marshal(schemaReply{Pending: true})
+	}
 	for logged := false; ; {
 		changed := s.machine.Changed()
 		r, known := s.machine.Request(m.Request)
@@ -483,12 +489,10 @@ func (s *Service) handleSchema(ctx context.Context, req []byte) ([]byte, error) 
 				return nil, err
 			}
 			answer := state.SchemaChangeResult{Busy: true}
-			if ready {
-				result, err := s.propose(ctx, c)
-				if err != nil {
+			if ready && s.machine.HasJobQuota(m) {
+				if answer, err = s.proposeSchemaChange(ctx, m, c); err != nil {
 					return nil, err
 				}
-				answer = result.(state.SchemaChangeResult)
 			}
 			r, known = answer.Request, !answer.Busy
 			logged = logged || known

@@ -3,10 +3,8 @@ package oracle
 import (
 	"context"
 	"encoding/binary"
-	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/lib/backoff"
 	"github.com/ssmr/ssmr/internal/lib/wire"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -80,12 +78,7 @@ func (r *Staging) Commit(ctx context.Context, build func(*catalog.Snapshot) (*ca
 
 func (r *Staging) apply(ctx context.Context, phase state.RestorePhase, build func(*catalog.Snapshot) (*catalog.StagingStep, error)) error {
 	c := r.txn.c
-	var delay backoff.Exponential
-	for attempt := range maxPrepares {
-		// Of the steps that are built from one catalog, only one succeeds, so many concurrent transactions must spread out.
-		if attempt > 1 && !backoff.Sleep(ctx, delay.Next(time.Millisecond, 200*time.Millisecond)) {
-			return context.Cause(ctx)
-		}
+	for range maxPrepares {
 		if err := c.Refresh(ctx); err != nil {
 			return err
 		}

@@ -80,6 +80,33 @@ func (s *state) hasJobCapacity() bool {
 	return spread < maxJobs && len(s.jobs) < maxJobsWithAuto
 }
 
+// Database returns the catalog.Table.Database of the job's tables, or 0 if it is unknown.
+func (j *SchemaJob) Database() object.OID {
+	for _, d := range j.descriptors() {
+		if d.Database != 0 {
+			return d.Database
+		}
+	}
+	return 0
+}
+
+// HasJobQuota reports whether a request may be proposed now. An ALTER TABLE may verify rows for as long as its client likes, so
+// those of one database must leave jobs for the others.
+func (m *Machine) HasJobQuota(r *SchemaRequest) bool {
+	if r.Alter == nil {
+		return true
+	}
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	own := 0
+	for _, j := range m.st.jobs {
+		if j.Kind == JobAlter && j.Database() == r.Alter.Table.Database {
+			own++
+		}
+	}
+	return own < maxJobs/2 || r.Alter.Table.Database == 0
+}
+
 // JobPartitions returns the partitions that a job needs, or nil if it has ended.
 func (m *Machine) JobPartitions(job uint64) []object.PartitionID {
 	snap := m.Snapshot()

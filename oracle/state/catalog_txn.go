@@ -298,8 +298,8 @@ func (t *applyContext) prepare(c *prepareCatalogTxn) SchemaChangeResult {
 			r.Stale = true
 			return false
 		}
-		for _, j := range t.jobs { // wait for jobs that will change names, or the placement groups that a new table may join
-			if j.Phase < PhaseInstall && (len(j.Schemas) > 0 || j.Kind == JobPlacementGroup || j.Kind == JobAlter && j.Table.FullName() != j.Base.FullName()) {
+		for _, j := range t.jobs {
+			if t.blocksPrepare(j, p.Delta) {
 				return true
 			}
 		}
@@ -315,6 +315,30 @@ func (t *applyContext) prepare(c *prepareCatalogTxn) SchemaChangeResult {
 		t.saveClaims(&catalogTxnRecord{Txn: known.Txn, Number: known.Number, Prepared: p, PreparedAt: t.timestamps.Next()})
 		return false
 	})
+}
+
+// blocksPrepare reports whether a job will change names that a delta may use, or placement groups that its tables may join.
+func (s *state) blocksPrepare(j *SchemaJob, d *CatalogDelta) bool {
+	renames := j.Phase < PhaseInstall && j.Kind == JobAlter && j.Table.FullName() != j.Base.FullName()
+	switch {
+	case j.Phase >= PhaseInstall, len(j.Schemas) == 0 && j.Kind != JobPlacementGroup && !renames:
+		return false
+	case len(j.Schemas) > 0, !s.cluster.Has(format.DatabaseIsolation):
+		return true
+	}
+	return slices.ContainsFunc(j.descriptors(), func(changing *catalog.Table) bool {
+		id := changing.Schema
+		return slices.ContainsFunc(d.Tables, func(t *catalog.Table) bool { return t.Schema == id }) ||
+			slices.ContainsFunc(d.Definitions, func(x *catalog.Definition) bool { return x.Schema == id }) ||
+			d.Schemas != nil && (s.schemaByID(id) == nil || !slices.Contains(d.Schemas, *s.schemaByID(id)))
+	})
+}
+
+// HasCatalogTxn reports whether a catalog transaction is open.
+func (m *Machine) HasCatalogTxn(id object.TransactionID) bool {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return m.st.catalogTxns[id] != nil
 }
 
 // finalize commits a catalog transaction by publishing its prepared changes, or aborts it by restoring the tables
