@@ -46,6 +46,8 @@ type Config struct {
 	Nodes []object.NodeID
 	// Informed lists the nodes that are known to have had this node in their member lists when it started.
 	Informed []object.NodeID
+	// Has reports whether the cluster has a feature. If it is nil, the cluster has none.
+	Has func(format.Feature) bool
 	// Terminate terminates a local session that has missed notifications.
 	Terminate func(pid uint32, reason *pgerror.Error)
 	Logger    *slog.Logger // if nil, log output is discarded
@@ -109,7 +111,7 @@ func (c *Broker) SetNodes(nodes []object.NodeID) {
 		if node == c.cfg.Transport.Node() || slices.ContainsFunc(peers, func(p *peer) bool { return p.node == node }) {
 			continue
 		}
-		p := &peer{node: node, last: c.sent, late: c.sent > 0}
+		p := &peer{node: node, last: c.sent, late: c.sent > 0, dropped: make(map[object.OID]uint64)}
 		if peers = append(peers, p); p.late {
 			p.add(c, nil)
 		}
@@ -193,14 +195,14 @@ type channelBatch struct {
 	bytes int
 }
 
-// numberedNotification is a notification with its position in this node's delivery order.
+// numberedNotification is a notification with its position in the order in which this node delivers or sends them.
 type numberedNotification struct {
 	Notification
 	number uint64
 }
 
-// handleDeliver receives notifications from another node. It skips duplicates, and terminates all listeners if it
-// detects a gap.
+// handleDeliver receives notifications from another node. It skips duplicates, and terminates the affected
+// listeners if it detects a gap.
 func (c *Broker) handleDeliver(_ context.Context, from object.NodeID, req []byte) ([]byte, error) {
 	var d delivery
 	if err := format.Unmarshal(req, &d); err != nil {
@@ -215,7 +217,7 @@ func (c *Broker) handleDeliver(_ context.Context, from object.NodeID, req []byte
 	next := streamPosition{d.Incarnation, d.First + uint64(len(d.List)) - 1}
 	if known && last.Incarnation == d.Incarnation {
 		if d.First > last.Number+1 {
-			c.terminateListeners()
+			c.terminateListeners(d.Overflowed...)
 		}
 		d.List = d.List[min(uint64(len(d.List)), max(last.Number+1, d.First)-d.First):]
 		next.Number = max(next.Number, last.Number)
@@ -235,10 +237,11 @@ var (
 			WithHint("Notifications are only delivered while the session is outside a transaction.")
 )
 
-// terminateListeners terminates every session that listens on a channel. The caller must hold mu.
-func (c *Broker) terminateListeners() {
+// terminateListeners terminates every session that listens on a channel in the given databases, or in any if none is
+// given. The caller must hold mu.
+func (c *Broker) terminateListeners(databases ...object.OID) {
 	for l := range c.listeners {
-		if len(l.listening) > 0 {
+		if len(l.listening) > 0 && (len(databases) == 0 || slices.Contains(databases, l.database)) {
 			l.end(errMissed)
 		}
 	}

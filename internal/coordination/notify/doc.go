@@ -10,5 +10,5 @@
 //	listener.Take(sendToClient)
 //
 // A listening session either receives each notification exactly once or is terminated. It is terminated if too many
-// notifications are queued for it, or if its node was unreachable for so long that the sender dropped some.
+// notifications are queued for it, or if its node was unreachable for so long that the sender dropped some of its database.
 package notify

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/resource/memory"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -317,4 +318,38 @@ func TestNodeJoinsAndLeaves(t *testing.T) {
 			sender.running.Wait() // it stops retrying
 		})
 	}
+}
+
+func TestOverflowSparesOtherDatabases(t *testing.T) {
+	const quiet, loud = 0, 20000
+	n, all := start(t, "n1", "n2")
+	sender := all["n1"]
+	sender.queueLimit = 1 << 20
+	sender.cfg.Has = func(format.Feature) bool { return true }
+	spared, flooded := all["n2"].Open(1, quiet, nil, func() {}), all["n2"].Open(2, loud, nil, func() {})
+	for _, l := range []*Listener{spared, flooded} {
+		defer l.Close()
+		l.Listen("c")
+	}
+	cut := func(on bool) {
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		n.cut["n2"] = on
+	}
+	for i := range 4 {
+		sender.Send([]Notification{{Channel: "c", Payload: fmt.Sprint(i), Database: quiet}})
+		cut(true)
+		for range 100 {
+			sender.Send([]Notification{{Channel: "c", Payload: strings.Repeat("x", 8000), Database: loud}})
+		}
+	}
+	cut(false)
+	if got := strings.Join(take(t, spared, 4), " "); got != "0 1 2 3" {
+		t.Errorf("the quiet database got %q", got)
+	}
+	poll.Until(t, "only the session of the loud database is terminated", func() bool {
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		return n.ended[2] && !n.ended[1]
+	})
 }

@@ -3,9 +3,12 @@ package notify
 import (
 	"context"
 	"encoding/json"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/lib/backoff"
 	"github.com/ssmr/ssmr/internal/lib/broadcast"
 	"github.com/ssmr/ssmr/internal/object"
@@ -23,6 +26,8 @@ type delivery struct {
 	// Late means that the sender had sent notifications before it learned that the receiver is a member. List may then
 	// be empty.
 	Late bool `json:"late,omitempty"`
+	// Overflowed lists the databases whose notifications may be missing before First. If it is empty, a gap concerns all.
+	Overflowed []object.OID `json:"overflowed,omitempty"`
 }
 
 const (
@@ -39,7 +44,8 @@ type peer struct {
 	node object.NodeID
 
 	mu           sync.Mutex // guards the fields below
-	queue        []Notification
+	queue        []numberedNotification
+	dropped      map[object.OID]uint64 // the last dropped number of each database, until the node has acknowledged a later one
 	bytes        int
 	last         uint64           // sequence number of the last queued notification
 	acknowledged broadcast.Signal // woken after each delivery attempt
@@ -51,22 +57,71 @@ type peer struct {
 
 func size(n *Notification) int { return eventBytes + len(n.Channel) + len(n.Payload) }
 
-// add queues notifications. If the queue overflows, add drops all of it. The receiver detects that from the gap in the
-// sequence numbers.
+// add queues notifications. If the queue overflows, add drops those of the database that has filled it. The receiver
+// detects that from the gap in the sequence numbers.
 func (p *peer) add(c *Broker, list []Notification) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for i := range list {
 		p.bytes += size(&list[i])
+		p.last++
+		p.queue = append(p.queue, numberedNotification{list[i], p.last})
 	}
-	p.queue, p.last = append(p.queue, list...), p.last+uint64(len(list))
-	if p.bytes > c.queueLimit {
-		p.queue, p.bytes = nil, 0
+	for p.bytes > c.queueLimit {
+		p.dropLargestDatabase()
 	}
 	if !p.running && c.ctx.Err() == nil {
 		p.running = true
 		c.running.Go(func() { p.run(c) })
 	}
+}
+
+// dropLargestDatabase removes the notifications of the database that has the most bytes in the queue. The caller must hold mu.
+func (p *peer) dropLargestDatabase() {
+	bytes, largest := make(map[object.OID]int), object.OID(0)
+	for _, n := range p.queue {
+		bytes[n.Database] += size(&n.Notification)
+		if bytes[n.Database] > bytes[largest] {
+			largest = n.Database
+		}
+	}
+	p.queue = slices.DeleteFunc(p.queue, func(n numberedNotification) bool { return n.Database == largest })
+	p.bytes -= bytes[largest]
+	p.dropped[largest] = p.last
+}
+
+// first returns the number of the next notification to deliver. The caller must hold mu.
+func (p *peer) first() uint64 {
+	if len(p.queue) == 0 {
+		return p.last + 1
+	}
+	return p.queue[0].number
+}
+
+// nextDelivery returns the first consecutive notifications of the queue. The caller must hold mu.
+func (p *peer) nextDelivery(c *Broker) delivery {
+	d, bytes := delivery{Incarnation: c.cfg.Incarnation, First: p.first(), Late: p.late}, 0
+	for i, n := range p.queue {
+		if n.number != d.First+uint64(i) || bytes >= maxDeliveryBytes {
+			break
+		}
+		d.List = append(d.List, n.Notification)
+		bytes += size(&n.Notification)
+	}
+	if len(p.dropped) > 0 && !p.late && c.cfg.Has != nil && c.cfg.Has(format.DatabaseIsolation) {
+		d.Overflowed = slices.Sorted(maps.Keys(p.dropped))
+	}
+	return d
+}
+
+// acknowledge removes a delivery from the queue, which may have overflowed in the meantime. The caller must hold mu.
+func (p *peer) acknowledge(d *delivery) {
+	end := d.First + uint64(len(d.List))
+	for p.first() < end {
+		p.bytes -= size(&p.queue[0].Notification)
+		p.queue = p.queue[1:]
+	}
+	maps.DeleteFunc(p.dropped, func(_ object.OID, last uint64) bool { return last < end })
 }
 
 // remove stops the deliveries to a node that has left the cluster.
@@ -86,19 +141,14 @@ func (p *peer) run(c *Broker) {
 			p.mu.Unlock()
 			return
 		}
-		n, bytes := 0, 0
-		for n < len(p.queue) && (n == 0 || bytes < maxDeliveryBytes) {
-			bytes += size(&p.queue[n])
-			n++
-		}
-		d := delivery{Incarnation: c.cfg.Incarnation, First: p.last - uint64(len(p.queue)) + 1, List: p.queue[:n:n], Late: p.late}
+		d := p.nextDelivery(c)
 		p.mu.Unlock()
 
 		err := p.deliver(c, &d)
 		p.mu.Lock()
 		p.unreachable, p.late = err != nil, p.late && err != nil
-		if first := p.last - uint64(len(p.queue)) + 1; err == nil && first == d.First { // otherwise the queue has overflowed in the meantime
-			p.queue, p.bytes = p.queue[n:], p.bytes-bytes
+		if err == nil {
+			p.acknowledge(&d)
 		}
 		p.acknowledged.Wake()
 		p.mu.Unlock()
@@ -123,7 +173,7 @@ func (p *peer) deliver(c *Broker, d *delivery) error {
 func (p *peer) wait(ctx context.Context, number uint64) {
 	for {
 		p.mu.Lock()
-		done := p.unreachable || p.removed || p.last-uint64(len(p.queue)) >= number
+		done := p.unreachable || p.removed || p.first() > number
 		next := p.acknowledged.Wait()
 		p.mu.Unlock()
 		if done {
