@@ -170,7 +170,7 @@ func (c Config) withDefaults() Config {
 	c.ParkedTime = cmp.Or(c.ParkedTime, time.Second)
 	c.MaxCursors = cmp.Or(c.MaxCursors, 1<<17)
 	c.CursorIdle = cmp.Or(c.CursorIdle, 5*time.Minute)
-	c.MaxPins = cmp.Or(c.MaxPins, 4096)
+	c.MaxPins = cmp.Or(c.MaxPins, DefaultMaxPins)
 	c.PinIdle = cmp.Or(c.PinIdle, time.Minute)
 	c.HoldTime = cmp.Or(c.HoldTime, defaultHoldTime)
 	if c.State.ExprCache == nil {
@@ -183,3 +183,6 @@ func (c Config) withDefaults() Config {
 	}
 	return c
 }
+
+// DefaultMaxPins is the default of Config.MaxPins.
+const DefaultMaxPins = 4096

@@ -3,12 +3,14 @@ package partitions
 import (
 	"context"
 	"errors"
+	"runtime"
 	"sync/atomic"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/lib/backoff"
 	"github.com/ssmr/ssmr/internal/resource/extsort"
+	"github.com/ssmr/ssmr/internal/resource/quota"
 	"github.com/ssmr/ssmr/internal/testhooks/inject"
 	"github.com/ssmr/ssmr/partitions/state/indexes"
 )
@@ -74,14 +76,18 @@ func (s *Service) startIndexLoad(r *replica, b command.BuildIndex) *indexLoader 
 	return l
 }
 
+// newIndexLoadSlots lets one database use all processors, without making the others wait for its loads.
+func newIndexLoadSlots() *quota.Semaphore {
+	processors := min(runtime.GOMAXPROCS(0), runtime.NumCPU())
+	return quota.NewSemaphore(processors, 2*processors)
+}
+
 func (s *Service) runIndexLoad(l *indexLoader) {
-	select {
-	case s.indexLoadSlots <- struct{}{}:
-	case <-s.closing.Done():
-		return
+	var database quota.Owner
+	if v := l.r.machine.PublishedSchema.Load(); v != nil && v.Tables.Get(l.Table) != nil {
+		database = quota.Owner(v.Tables.Get(l.Table).Desc.Database)
 	}
-	err := l.run(s.closing)
-	<-s.indexLoadSlots
+	err := s.indexLoadSlots.Run(s.closing, database, func() error { return l.run(s.closing) })
 	if err != nil && !errors.Is(err, indexes.ErrNotLoading) && s.closing.Err() == nil && l.mayContinue() {
 		s.cfg.Logger.Warn("could not build an index; retrying", "partition", l.r.id, "table", l.Table, "index", l.Index, "error", err)
 		backoff.Sleep(s.closing, indexRetryDelay)

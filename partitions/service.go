@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"runtime"
 	"slices"
 	"sort"
 	"sync"
@@ -18,6 +17,7 @@ import (
 	"github.com/ssmr/ssmr/internal/lib/fanout"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
+	"github.com/ssmr/ssmr/internal/resource/quota"
 	"github.com/ssmr/ssmr/internal/transport"
 	"github.com/ssmr/ssmr/partitions/locality"
 	"github.com/ssmr/ssmr/partitions/state"
@@ -42,7 +42,7 @@ type Service struct {
 	indexLoads map[indexLoadID]*indexLoader
 	closed     bool
 
-	indexLoadSlots chan struct{} // limits the index loads that run at a time
+	indexLoadSlots *quota.Semaphore // limits the index loads that run at a time
 
 	closing context.Context // ends at Close
 	stop    context.CancelFunc
@@ -62,7 +62,7 @@ func NewService(cfg Config, network Network) (*Service, error) {
 		pins:       newPinRegistry(network.Node(), &cfg),
 		replicas:   make(map[object.PartitionID]*replica),
 		admissions: make(map[object.RaftGroupID]*logAdmission), rowLocks: make(map[object.RaftGroupID]*raftGroupLocks),
-		indexLoads: make(map[indexLoadID]*indexLoader), indexLoadSlots: make(chan struct{}, min(runtime.GOMAXPROCS(0), runtime.NumCPU())),
+		indexLoads: make(map[indexLoadID]*indexLoader), indexLoadSlots: newIndexLoadSlots(),
 	}
 	s.closing, s.stop = context.WithCancel(context.Background())
 	s.balancer = locality.NewBalancer(locality.Config{Self: s.node, IgnoreTraffic: cfg.DisableLeaderLocality, Cluster: cfg.Cluster, Logger: cfg.Logger})

@@ -5,10 +5,12 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/resource/quota"
 	"github.com/ssmr/ssmr/planner/advisor"
 	"github.com/ssmr/ssmr/planner/rewrite"
 )
@@ -21,11 +23,13 @@ const (
 )
 
 // Spreader spreads the auto tables of databases that have outgrown their partition. See "Spreading without a statement" in
-// advisor/DESIGN.md. It is not safe for concurrent use.
+// advisor/DESIGN.md.
 type Spreader struct {
 	backend  *Backend
 	sessions BackgroundSessions
-	retries  map[tableOwner]spreadRetry
+
+	mu      sync.Mutex // guards retries
+	retries map[tableOwner]spreadRetry
 }
 
 // tableOwner identifies the tables that one job may spread. Placement groups would tie together the tables of different owners.
@@ -41,28 +45,45 @@ type spreadRetry struct {
 
 // NewSpreader returns a Spreader. Only one node at a time should use one.
 func (b *Backend) NewSpreader(sessions BackgroundSessions) *Spreader {
-	return &Spreader{b, sessions, make(map[tableOwner]spreadRetry)}
+	return &Spreader{backend: b, sessions: sessions, retries: make(map[tableOwner]spreadRetry)}
 }
 
-// Spread makes at most one attempt, and waits for its jobs.
-func (sp *Spreader) Spread(ctx context.Context) {
+// Spread starts at most one attempt, in a database that has no online rewrite.
+func (sp *Spreader) Spread(ctx context.Context, jobs *quota.Jobs) {
 	b := sp.backend
-	snap, now := b.deps.Catalog.Catalog(), b.deps.Clock.Now()
+	if len(dueForSpreading(b.deps.Catalog.Catalog(), b.deps.Clock.Now())) == 0 {
+		return
+	}
+	rewriting, err := b.deps.Rewrites.Databases(ctx)
+	if err != nil {
+		return // the next call tries again
+	}
+	sp.mu.Lock()
+	defer sp.mu.Unlock()
+	snap, now := b.deps.Catalog.Catalog(), b.deps.Clock.Now() // a job may have ended in the meantime
 	due := slices.Collect(maps.Keys(dueForSpreading(snap, now)))
 	maps.DeleteFunc(sp.retries, func(_ tableOwner, r spreadRetry) bool { return now.Sub(r.at) > maxSpreadDelay })
+	due = slices.DeleteFunc(due, func(o tableOwner) bool {
+		return rewriting[o.database] || jobs.Running(quota.Owner(o.database)) || now.Before(sp.retries[o].at)
+	})
 	if len(due) == 0 {
 		return
 	}
 	owner := slices.MinFunc(due, func(x, y tableOwner) int { return sp.retries[x].at.Compare(sp.retries[y].at) })
-	if now.Before(sp.retries[owner].at) || !b.deps.Rewrites.Idle(ctx) {
-		return
-	}
-	delay := snap.Cluster.Settings.AutoSplitDelay
+	lastDelay := sp.retries[owner].delay
+	jobs.Start(quota.Owner(owner.database), func() { sp.attempt(ctx, owner, snap.Cluster.Settings.AutoSplitDelay, lastDelay) })
+}
+
+// attempt spreads the tables of an owner. The next attempt follows after delay, or later if this one fails.
+func (sp *Spreader) attempt(ctx context.Context, owner tableOwner, delay, lastDelay time.Duration) {
+	b := sp.backend
 	err := b.runJob(ctx, sp.sessions, owner.database, func(ctx context.Context, s *Session) error { return s.spreadTables(ctx, owner.role) })
 	if err != nil && ctx.Err() == nil {
-		delay = min(2*max(delay, sp.retries[owner].delay, time.Second), maxSpreadDelay)
+		delay = min(2*max(delay, lastDelay, time.Second), maxSpreadDelay)
 		b.cfg.Logger.Warn("could not spread tables", "database", catalog.DatabaseOrInitial(owner.database), "reason", err, "retry", delay)
 	}
+	sp.mu.Lock()
+	defer sp.mu.Unlock()
 	sp.retries[owner] = spreadRetry{b.deps.Clock.Now().Add(delay), delay}
 }
 

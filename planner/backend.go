@@ -14,6 +14,7 @@ import (
 	"github.com/ssmr/ssmr/internal/coordination/notify"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/resource/memory"
+	"github.com/ssmr/ssmr/internal/resource/quota"
 	"github.com/ssmr/ssmr/internal/resource/spill"
 	"github.com/ssmr/ssmr/internal/resource/timeslice"
 	"github.com/ssmr/ssmr/internal/security/auth"
@@ -53,6 +54,9 @@ type Config struct {
 	Statements int
 	// Portals is the maximum number of portals per session. The default is 1024. Exceeding it fails with 53400.
 	Portals int
+	// Connections is the node's limit of client connections, and Snapshots is a partition's limit of open snapshots. The roles'
+	// quotas of connections and of cursors derive from them. Zero means no quota.
+	Connections, Snapshots int
 	// MaxWorkMem caps the effective work_mem of every session, in bytes. Zero means no cap.
 	MaxWorkMem int64
 	// Disk stores temporary files for data that does not fit in work_mem. If it is nil, statements that exceed
@@ -124,10 +128,11 @@ type Dependencies struct {
 
 // Backend opens sessions. It implements session.Backend.
 type Backend struct {
-	cfg    Config
-	deps   Dependencies
-	plans  *plancache.Cache
-	logins loginCounts
+	cfg     Config
+	deps    Dependencies
+	plans   *plancache.Cache
+	logins  loginCounts
+	cursors quota.Pool // see portalSet.takeQuota
 
 	activities activity.Registry
 	usage      usage.StatementStats

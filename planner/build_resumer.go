@@ -6,6 +6,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/resource/quota"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -26,9 +27,9 @@ type BuildResumer struct {
 // NewBuildResumer returns a BuildResumer, which is not safe for concurrent use.
 func (b *Backend) NewBuildResumer() *BuildResumer { return &BuildResumer{backend: b} }
 
-// Resume completes the builds that the previous call found orphaned and that are still orphaned. If existing rows
+// Resume starts jobs for the builds that the previous call found orphaned and that are still orphaned. If existing rows
 // violate the index or constraint, the build is rolled back.
-func (u *BuildResumer) Resume(ctx context.Context) {
+func (u *BuildResumer) Resume(ctx context.Context, jobs *quota.Jobs) {
 	b, seen := u.backend, u.candidates
 	u.candidates = make(map[object.OID]object.SchemaVersion)
 	var left []*catalog.Table
@@ -50,28 +51,32 @@ func (u *BuildResumer) Resume(ctx context.Context) {
 			built[object.OID(s.Building.Table)] = true
 		}
 	}
+	var orphaned []*catalog.Table
 	for _, t := range left {
 		switch version, known := seen[t.OID]; {
 		case built[t.OID]:
 		case !known || version != t.Version:
 			u.candidates[t.OID] = t.Version
 		default:
-			for _, id := range t.BuildsInProgress() {
-				b.cfg.Logger.Info("resuming orphaned index or constraint build", "table", t.Name, "oid", id)
-				if err := b.finishBuild(ctx, t, id); err != nil {
-					if e := pgerror.As(err); e != nil && t.Rules.RequiresRegion() {
-						err = pgerror.New(e.Code, "message omitted, because it may quote a row")
-					}
-					b.cfg.Logger.Warn("could not complete index or constraint build", "table", t.Name, "oid", id, "reason", err)
-				}
-			}
+			orphaned = append(orphaned, t)
 		}
 	}
+	startByDatabase(jobs, orphaned, b.databaseOfTable, func(t *catalog.Table) {
+		for _, id := range t.BuildsInProgress() {
+			b.cfg.Logger.Info("resuming orphaned index or constraint build", "table", t.Name, "oid", id)
+			if err := b.finishBuild(ctx, t, id); err != nil {
+				if e := pgerror.As(err); e != nil && t.Rules.RequiresRegion() {
+					err = pgerror.New(e.Code, "message omitted, because it may quote a row")
+				}
+				b.cfg.Logger.Warn("could not complete index or constraint build", "table", t.Name, "oid", id, "reason", err)
+			}
+		}
+	})
 }
 
 // finishBuild builds an index or a foreign key of a table in an internal session.
 func (b *Backend) finishBuild(ctx context.Context, t *catalog.Table, id object.OID) error {
-	return b.withInternalSession(b.deps.Catalog.Catalog().ForDatabase(0).DatabaseOf(t.Schema), 0, func(s *Session) error {
+	return b.withInternalSession(b.databaseOfTable(t), 0, func(s *Session) error {
 		return s.executeUnchecked(ctx, &plan.Plan{Tag: "ALTER TABLE", Tables: []*catalog.Table{t}, Root: &plan.AlterTable{
 			Spec: catalog.TableChange{Base: catalog.TableRef{ID: t.ID, Version: t.Version, Name: t.Name}}, NoOp: true, Validate: []object.OID{id},
 			Concurrently: t.ForeignKeyByOID(id) == nil,

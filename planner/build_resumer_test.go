@@ -8,6 +8,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/resource/quota"
 	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/tests/lib/memcluster"
 )
@@ -41,11 +42,11 @@ func testOrphanedBuildsAreResumed(t *testing.T) {
 		t.Fatal(err)
 	}
 	builds := b.NewBuildResumer()
-	builds.Resume(ctx)
+	resumeAndWait(ctx, builds)
 	if n := len(table().BuildsInProgress()); n != 3 {
 		t.Fatalf("%d builds are unfinished; none should be resumed while its session may just have started", n)
 	}
-	builds.Resume(ctx)
+	resumeAndWait(ctx, builds)
 	if x := table().Indexes; len(table().BuildsInProgress()) != 0 || len(x) != 1 || x[0].Name != "good" || len(table().ForeignKeys) != 1 {
 		t.Errorf("indexes are %+v, foreign keys %+v", x, table().ForeignKeys)
 	}
@@ -81,7 +82,7 @@ func testOrphanedBuildsResumeAfterTruncate(t *testing.T) {
 	})
 	builds := j.backend.NewBuildResumer()
 	for range 4 {
-		builds.Resume(ctx)
+		resumeAndWait(ctx, builds)
 	}
 	if keys := table().ForeignKeys; !emptied.Load() || len(keys) != 2 || len(table().BuildsInProgress()) != 0 {
 		t.Errorf("truncated: %v, foreign keys: %+v", emptied.Load(), keys)
@@ -156,4 +157,10 @@ func testResumedBuildRunsAsOwner(t *testing.T) {
 	if x := w.Catalog().Relation("public", "t").Indexes; len(x) != 2 || x[1].Building {
 		t.Errorf("indexes are %+v", x)
 	}
+}
+
+func resumeAndWait(ctx context.Context, builds *BuildResumer) {
+	var jobs quota.Jobs
+	builds.Resume(ctx, &jobs)
+	jobs.Wait()
 }

@@ -6,6 +6,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/resource/memory"
+	"github.com/ssmr/ssmr/internal/resource/quota"
 	"github.com/ssmr/ssmr/internal/resource/spill"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -18,6 +21,7 @@ type connection struct {
 	session.Startup
 	realDatabase string // like Database, but never an alias; empty without a login
 
+	owner    quota.Owner     // the role whose quotas apply
 	disk     *spill.Account  // temporary files for data that exceeds work_mem
 	activity *activity.Entry // the session's row in pg_stat_activity
 	replay   *replayLog      // notices are suppressed while it is being replayed
@@ -123,4 +127,11 @@ func (c *connection) copier() (session.Copier, error) {
 		return nil, pgerror.NotSupported("COPY by this client")
 	}
 	return copier, nil
+}
+
+// chargeTo makes the session use the quotas of a role, or none if role is 0.
+func (c *connection) chargeTo(role object.RoleID) {
+	c.owner = quota.Owner(role)
+	c.Memory.SetOwner(memory.Owner(role))
+	c.disk.SetOwner(c.owner)
 }

@@ -53,7 +53,7 @@ func (r *statementRun) attachCopyInput(c *plan.Copy, settings *stmt.Settings) er
 		}
 		empty := memory.Reservation{Account: r.s.conn.Memory}
 		r.input = &copyInput{client: client, reportProgress: r.s.conn.activity.SetCopyProgress, held: empty, row: empty}
-		r.input.space = r.s.conn.disk.NewTempFile(&r.input.held)
+		r.input.space = r.s.conn.disk.NewWriteFile(&r.input.held)
 	}
 	if r.input.requested && !slices.Equal(r.input.copy.Columns, c.Columns) {
 		r.s.tx.replay.disable() // a replay would fail in the same way

@@ -8,7 +8,6 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/resource/memory"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr/sqlfn"
 	"github.com/ssmr/ssmr/internal/sql/session"
@@ -193,7 +192,7 @@ func (s *proxySession) run(ctx context.Context, request *delegation.Request) (_ 
 		s.frame.releaseMemory()
 		s.conn.Memory.Close()
 	}()
-	s.conn.Memory.SetOwner(memory.Owner(s.identity.quotaRole())) // the role may have been altered while the proxy was idle
+	s.conn.chargeTo(s.identity.quotaRole()) // the role may have been altered while the proxy was idle
 	f := &s.functions
 	f.PID, f.TransactionTime, f.StatementTime, f.LastUUIDTime = request.PID, request.TransactionTime, request.StatementTime, request.LastUUIDTime
 	s.frame.ctx, s.catalog.caughtUp, s.settings.derived.format.Now = ctx, false, request.TransactionTime

@@ -6,6 +6,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/resource/quota"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/define"
@@ -85,12 +86,12 @@ type BackgroundSessions interface {
 	RunInBackground(ctx context.Context, work func(ctx context.Context, pid uint32) error) error
 }
 
-// ResumeRewrites runs the online rewrites whose nodes have failed, one after another and with the roles of their clients. If ctx
-// ends, the running job is left for the next call on any node.
-func (b *Backend) ResumeRewrites(ctx context.Context, sessions BackgroundSessions) {
+// ResumeRewrites runs the online rewrites whose nodes have failed, one at a time in each database, and with the roles of their
+// clients. If ctx ends, a running job is left for the next call on any node.
+func (b *Backend) ResumeRewrites(ctx context.Context, sessions BackgroundSessions, jobs *quota.Jobs) {
 	orphans, _ := b.deps.Rewrites.Orphans(ctx) // the next call tries again
 	stopping := func() bool { return ctx.Err() != nil }
-	for _, o := range orphans {
+	startByDatabase(jobs, orphans, func(o rewrite.Orphan) object.OID { return o.Database }, func(o rewrite.Orphan) {
 		b.cfg.Logger.Info("resuming orphaned online rewrite", "command", o.Command)
 		err := b.runJob(ctx, sessions, o.Database, func(ctx context.Context, s *Session) error {
 			s.settings.override("search_path", o.SearchPath)
@@ -99,7 +100,28 @@ func (b *Backend) ResumeRewrites(ctx context.Context, sessions BackgroundSession
 		if err != nil && !stopping() {
 			b.cfg.Logger.Warn("could not complete online rewrite", "command", o.Command, "reason", err)
 		}
+	})
+}
+
+// startByDatabase starts a job for each database that has none. The job calls work for that database's items.
+func startByDatabase[T any](jobs *quota.Jobs, items []T, databaseOf func(T) object.OID, work func(T)) {
+	lists := make(map[quota.Owner][]T)
+	for _, item := range items {
+		database := quota.Owner(databaseOf(item))
+		lists[database] = append(lists[database], item)
 	}
+	for database, list := range lists {
+		jobs.Start(database, func() {
+			for _, item := range list {
+				work(item)
+			}
+		})
+	}
+}
+
+// databaseOfTable returns the table's catalog.Schema.Database.
+func (b *Backend) databaseOfTable(t *catalog.Table) object.OID {
+	return b.deps.Catalog.Catalog().ForDatabase(0).DatabaseOf(t.Schema)
 }
 
 // runJob calls work in an internal session that other sessions can cancel. The error is suitable for the log.

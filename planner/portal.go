@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/resource/memory"
+	"github.com/ssmr/ssmr/internal/resource/quota"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/session"
@@ -35,6 +36,8 @@ type portal struct {
 	detached bool          // the cursor has outlived its transaction and belongs to the session
 
 	held memory.Reservation // memory for the name, parameter values and buffered rows
+
+	owner quota.Owner // see portalSet.takeQuota
 }
 
 // Bind creates a portal from a prepared statement and parameter values.

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/resource/memory"
+	"github.com/ssmr/ssmr/internal/resource/quota"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/session"
 	"github.com/ssmr/ssmr/planner/pgcatalog"
@@ -12,6 +13,8 @@ import (
 
 // portalSet owns the portals of a session, which include its cursors.
 type portalSet struct {
+	backend    *Backend
+	conn       *connection
 	frame      *statementFrame
 	tx         *transaction
 	statements *statementSet
@@ -35,20 +38,48 @@ func (set *portalSet) create(name string) (*portal, error) {
 	if len(set.byName) >= set.limit {
 		return nil, pgerror.New(pgerror.ConfigurationLimitExceeded, "a session can have at most %d portals", set.limit)
 	}
+	owner, err := set.takeQuota(name)
+	if err != nil {
+		return nil, err
+	}
 	p := set.spare
 	if set.spare = nil; p == nil {
 		p = &portal{}
 	}
 	set.created++
 	*p = portal{
-		name: name, serial: set.created, createdAt: set.frame.statementTime(), savepointDepth: len(set.tx.savepoints),
+		name: name, owner: owner, serial: set.created, createdAt: set.frame.statementTime(), savepointDepth: len(set.tx.savepoints),
 		description: session.Portal{Formats: p.description.Formats}, held: memory.Reservation{Account: set.account},
 	}
 	set.byName[name] = p
 	return p, nil
 }
 
+// freePortals is the number of portals that a session can have whatever its role's quota.
+const freePortals = 2
+
+// takeQuota charges a new portal to the session's role if necessary, and returns the owner that it has charged. Each portal may hold
+// a snapshot of any partition. Partitions do not know roles, so each node divides an equal part of their limit.
+func (set *portalSet) takeQuota(name string) (quota.Owner, error) {
+	b, owner := set.backend, set.conn.owner
+	if name == "" || len(set.byName) < freePortals || owner == quota.Exempt || b.cfg.Snapshots == 0 {
+		return quota.Exempt, nil
+	}
+	nodes := max(len(b.deps.Catalog.Catalog().Cluster.Members()), 1)
+	allowed, ok := b.cursors.Take(quota.Limit{Capacity: int64(b.cfg.Snapshots / nodes), ReserveDivisor: 2}, owner, 1)
+	if !ok {
+		return quota.Exempt, pgerror.New(pgerror.ConfigurationLimitExceeded, "too many open cursors for role \"%s\"", set.conn.User).
+			WithDetail("The role can have %d on this node, in addition to %d in each session.", allowed, freePortals).
+			WithHint("Close the cursors that are no longer needed.")
+	}
+	return owner, nil
+}
+
 func (set *portalSet) drop(p *portal) {
+	if p.owner != quota.Exempt {
+		set.backend.cursors.Release(p.owner, 1)
+		p.owner = quota.Exempt
+	}
 	delete(set.byName, p.name)
 	p.run.close()
 	if p.run.st != nil {

@@ -6,7 +6,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/resource/memory"
+	"github.com/ssmr/ssmr/internal/resource/quota"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/privilege"
 	"github.com/ssmr/ssmr/planner/settings"
@@ -16,6 +16,25 @@ import (
 type loginCounts struct {
 	mu       sync.Mutex
 	sessions map[object.RoleID]int // guarded by mu
+}
+
+// checkQuota fails if another session of a role would leave too few connections for other roles. The reserve is small, because many
+// clusters have only one ordinary role. The caller must hold mu.
+func (e *loginCounts) checkQuota(role *catalog.Role, capacity int) error {
+	if role.Superuser || capacity == 0 {
+		return nil
+	}
+	own, total := e.sessions[role.ID], 0
+	for _, n := range e.sessions {
+		total += n
+	}
+	allowed := quota.Limit{Capacity: int64(capacity), ReserveDivisor: 20}.Quota(int64(total - own))
+	if int64(own) < allowed || total >= capacity { // the client port enforces the capacity itself
+		return nil
+	}
+	return pgerror.New(pgerror.TooManyConnections, "too many connections for role \"%s\"", role.Name).
+		WithDetail("The role can have %d connections to this node. The remaining ones are reserved for other roles.", allowed).
+		WithHint("Use a connection pool, or raise limits.connections in the server's configuration.")
 }
 
 // identity owns the roles of a session: the role that logged in, the session user and the current role.
@@ -84,13 +103,16 @@ func (ident *identity) logIn(ctx context.Context) error {
 	if role.ConnectionLimit >= 0 && !role.Superuser && e.sessions[role.ID] >= role.ConnectionLimit {
 		return pgerror.New(pgerror.TooManyConnections, "too many connections for role \"%s\"", ident.conn.User)
 	}
+	if err := e.checkQuota(role, ident.backend.cfg.Connections); err != nil {
+		return err
+	}
 	if e.sessions == nil {
 		e.sessions = make(map[object.RoleID]int)
 	}
 	e.sessions[role.ID]++
 	ident.login = role.ID
 	if !role.Superuser {
-		ident.conn.Memory.SetOwner(memory.Owner(role.ID))
+		ident.conn.chargeTo(role.ID)
 	}
 	return nil
 }

@@ -76,7 +76,7 @@ func newSession(b *Backend, start session.Startup) (*Session, error) {
 	s.routines = callStack{s: s, cache: newRoutineCache(start.Memory)}
 	s.statements = statementSet{frame: &s.frame, limit: b.cfg.Statements, byName: make(map[string]*statement), memory: empty}
 	s.portals = portalSet{
-		frame: &s.frame, tx: &s.tx, statements: &s.statements,
+		backend: b, conn: &s.conn, frame: &s.frame, tx: &s.tx, statements: &s.statements,
 		limit: b.cfg.Portals, account: start.Memory, byName: make(map[string]*portal),
 	}
 	s.advisory = advisoryLocks{

@@ -92,6 +92,7 @@ func (ss *sessionSettings) derive(names datum.CatalogNames, x *stmt.Settings) {
 	}
 	n.execution = x
 	ss.derived = n
+	ss.conn.disk.SetLimit(number(settings.TempFileLimit) << 10)
 	ss.conn.minSeverity = severities[strings.ToUpper(get("client_min_messages"))]
 	ss.conn.activity.SetApplication(get("application_name"))
 }

@@ -19,7 +19,9 @@ import (
 	"github.com/ssmr/ssmr/internal/observe/loglimit"
 	"github.com/ssmr/ssmr/internal/observe/trace"
 	"github.com/ssmr/ssmr/internal/observe/workload"
+	"github.com/ssmr/ssmr/internal/resource/quota"
 	"github.com/ssmr/ssmr/internal/transport"
+	"github.com/ssmr/ssmr/partitions"
 	"github.com/ssmr/ssmr/planner"
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/execute/txn"
@@ -117,6 +119,7 @@ func (n *Node) openNotifications(context.Context) error {
 	n.sql.channels, err = notify.New(notify.Config{
 		Transport: n.peers.Transport, Incarnation: n.dir.Identity().Incarnation, Informed: n.formation.Informed(), Terminate: n.clients.EndSession,
 		Logger: n.log.With("part", "notifications"),
+		Has:    func(f format.Feature) bool { return n.view.Cache.Catalog().Cluster.Has(f) },
 	})
 	if err == nil {
 		n.peers.Members.Watch(func() { n.sql.channels.SetNodes(n.peers.Members.Names()) })
@@ -195,6 +198,8 @@ func (n *Node) startPlanner(context.Context) (err error) {
 		SlowStatements: slog.New(loglimit.Unlimited(n.log.Handler())), Settings: n.settings(), Access: n.cfg.Access,
 		Memory:           n.resources.Budget,
 		DefaultPlacement: n.cfg.DefaultPlacement,
+		Connections:      n.cfg.Limits.Connections,
+		Snapshots:        partitions.DefaultMaxPins,
 	}, planner.Dependencies{
 		Executor: n.sql.executor, Backups: n.newBackupEngine(), Catalog: n.view.Cache, Policies: n.sql.policies, Locks: n.sql.locks.Advisory, Channels: n.sql.channels, Peers: cluster,
 		Admin: &admin.Admin{Finalize: n.sql.upgrades.Finalize, Record: n.view.Cache, Ping: n.ping}, Replication: n.newReplication(), Rewrites: n.sql.rewrites,
@@ -301,6 +306,16 @@ const spreadInterval = 5 * time.Second
 // orphanMarkInterval is how often the oracle's leader checks whether following tables still have rows without a parent.
 const orphanMarkInterval = 10 * time.Second
 
+// runDatabaseJobs calls start periodically on the oracle's leader. start must leave all work that can wait for a client to the job of
+// that client's database.
+func (n *Node) runDatabaseJobs(name string, interval time.Duration, start func(context.Context, *quota.Jobs)) {
+	n.life.run(name, func(ctx context.Context) {
+		var jobs quota.Jobs
+		defer jobs.Wait()
+		n.view.RunOnOracleLeader(ctx, interval, func(ctx context.Context) { start(ctx, &jobs) })
+	})
+}
+
 // startBackgroundWork starts the loops that clients do not wait for.
 func (n *Node) startBackgroundWork(ctx context.Context) error {
 	n.life.run("statistics sweeper", n.sweepStatistics)
@@ -309,16 +324,14 @@ func (n *Node) startBackgroundWork(ctx context.Context) error {
 	n.reports.leadership = health.WatchLeadership(ctx, n.cfg.Node, n.replicas.host, n.view.PartitionsOf, n.log)
 	n.life.onClose("leadership logger", n.reports.leadership.Close)
 	n.life.run("placement group rebalancer", n.sql.rebalancer.Run)
-	builds := n.sql.planner.NewBuildResumer()
-	n.life.run("orphaned build watcher", func(ctx context.Context) { n.view.RunOnOracleLeader(ctx, orphanedBuildInterval, builds.Resume) })
-	n.life.run("orphaned rewrite watcher", func(ctx context.Context) {
-		n.view.RunOnOracleLeader(ctx, orphanedBuildInterval, func(ctx context.Context) { n.sql.planner.ResumeRewrites(ctx, n.clients) })
+	n.runDatabaseJobs("orphaned build watcher", orphanedBuildInterval, n.sql.planner.NewBuildResumer().Resume)
+	n.runDatabaseJobs("orphaned rewrite watcher", orphanedBuildInterval, func(ctx context.Context, jobs *quota.Jobs) {
+		n.sql.planner.ResumeRewrites(ctx, n.clients, jobs)
 	})
-	n.life.run("orphaned row watcher", func(ctx context.Context) {
-		n.view.RunOnOracleLeader(ctx, orphanMarkInterval, func(ctx context.Context) { n.sql.planner.UnmarkOrphans(ctx, n.clients) })
+	n.runDatabaseJobs("orphaned row watcher", orphanMarkInterval, func(ctx context.Context, jobs *quota.Jobs) {
+		n.sql.planner.UnmarkOrphans(ctx, n.clients, jobs)
 	})
-	spreader := n.sql.planner.NewSpreader(n.clients)
-	n.life.run("table spreader", func(ctx context.Context) { n.view.RunOnOracleLeader(ctx, spreadInterval, spreader.Spread) })
+	n.runDatabaseJobs("table spreader", spreadInterval, n.sql.planner.NewSpreader(n.clients).Spread)
 	n.life.run("replica comparison", func(ctx context.Context) { n.replicas.comparer.Run(ctx, n.cfg.Storage.CompareInterval, n.view.Cache) })
 	purges := purge.Config{
 		Interval: n.cfg.Storage.PurgeInterval, State: n.stores.state, LogStore: n.stores.log, PurgeFiles: n.sql.executor.PurgeStatistics, Logger: n.log.With("part", "purge"),

@@ -160,15 +160,16 @@ func (e *Engine) Run(ctx context.Context, s Session, task Task) error {
 	return j.end(ctx, err)
 }
 
-// Idle reports whether the cluster is known to have no job.
-func (e *Engine) Idle(ctx context.Context) bool {
+// Databases returns the databases that have a job on any node.
+func (e *Engine) Databases(ctx context.Context) (map[object.OID]bool, error) {
 	log, err := e.Changes.Status(ctx)
+	databases := make(map[object.OID]bool)
 	for _, c := range log.Consumers {
 		if c.Kind == changelog.Rewrite {
-			return false
+			databases[c.Database] = true
 		}
 	}
-	return err == nil
+	return databases, err
 }
 
 // Orphan is a job whose node has failed.

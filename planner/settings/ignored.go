@@ -73,7 +73,6 @@ var ignoredSettings = []Setting{
 	{Name: "tcp_keepalives_interval", kind: intSetting, Boot: "0", max: maxInt},
 	{Name: "tcp_user_timeout", kind: intSetting, Boot: "0", unit: "ms", max: maxInt},
 	{Name: "temp_buffers", kind: intSetting, Boot: "8192", unit: "kB", min: 800, max: maxInt},
-	{Name: "temp_file_limit", kind: intSetting, Boot: "-1", unit: "kB", min: -1, max: maxInt},
 	{Name: "temp_tablespaces"},
 	{Name: "track_counts", kind: boolSetting, Boot: "on"},
 	{Name: "track_functions", kind: enumSetting, Boot: "none", options: []string{"none", "pl", "all"}},

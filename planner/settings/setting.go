@@ -147,6 +147,7 @@ var byKey = index([]Setting{
 	{Name: "statement_timeout", kind: intSetting, Boot: "0", unit: "ms", max: maxInt, Description: "Cancels a statement that runs for this long; 0 means no limit."},
 	{Name: "synchronize_seqscans", kind: boolSetting, Boot: "on", Description: noEffect},
 	{Name: "synchronous_commit", kind: enumSetting, Boot: "on", options: []string{"local", "remote_write", "remote_apply", "on", "off"}, Description: "Has no effect, because every commit waits until it is durable."},
+	{Name: TempFileLimit, kind: intSetting, Boot: "-1", unit: "kB", min: -1, max: maxInt, Description: "Limits the total size of a session's temporary files; -1 means no limit."},
 	{Name: "TimeZone", Report: true, Boot: "UTC", check: checkTimeZone, Description: "The zone in which timestamptz values are written, and read if they name none."},
 	{Name: "track_activities", kind: boolSetting, Boot: "on", Description: "Whether pg_stat_activity shows the text of the session's statements."},
 	{Name: "transaction_deferrable", kind: boolSetting, TransactionMode: true, Description: "Whether the open transaction was declared DEFERRABLE."},
@@ -392,6 +393,9 @@ func (s *Setting) Show(value string) string {
 	}
 	return value
 }
+
+// TempFileLimit names the parameter that limits a session's temporary files.
+const TempFileLimit = "temp_file_limit"
 
 // SuperuserOnly reports whether only a superuser may set the parameter, as in PostgreSQL.
 func (s *Setting) SuperuserOnly() bool {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/resource/quota"
 )
 
 const (
@@ -24,6 +25,8 @@ const (
 	// maxStatisticsBytes limits the memory of all cached statistics. The least recently used are evicted first.
 	maxStatisticsBytes = 32 << 20
 	maxCachedTables    = 4096
+	// maxSamples limits the concurrent samples of different databases.
+	maxSamples = 3
 )
 
 // Sampler samples a table that has approximately the given number of rows. stale is true for background samples,
@@ -54,8 +57,8 @@ type Cache struct {
 	backgroundCtx context.Context
 	stop          context.CancelFunc
 	wait          sync.WaitGroup
-	version       atomic.Uint64 // incremented after each sample
-	sampleSlot    chan struct{} // semaphore that allows only one sample in memory at a time
+	version       atomic.Uint64    // incremented after each sample
+	samplers      *quota.Semaphore // limits the samples in memory
 
 	mu         sync.Mutex // guards the fields below
 	closed     bool
@@ -89,7 +92,7 @@ func (a *cacheEntry) forDescriptor(t *catalog.Table) *Table {
 
 // NewCache creates a cache and loads the saved statistics. The caller must close it.
 func NewCache(cfg Config) *Cache {
-	c := &Cache{cfg: cfg, files: statsDirectory(cfg.Dir), tables: make(map[object.OID]*cacheEntry), sampleSlot: make(chan struct{}, 1)}
+	c := &Cache{cfg: cfg, files: statsDirectory(cfg.Dir), tables: make(map[object.OID]*cacheEntry), samplers: quota.NewSemaphore(1, maxSamples)}
 	c.backgroundCtx, c.stop = context.WithCancel(context.Background())
 	c.version.Store(1)
 	for table, s := range c.files.read() {
@@ -172,14 +175,12 @@ func (c *Cache) Peek(t *catalog.Table) *Table {
 	return c.tables[t.OID].forDescriptor(t)
 }
 
-// Refresh samples a table immediately and stores the result. Only one table is sampled at a time.
+// Refresh samples a table immediately and stores the result. Only one table of a database is sampled at a time.
 func (c *Cache) Refresh(ctx context.Context, t *catalog.Table, rows float64, stale bool) error {
-	select {
-	case c.sampleSlot <- struct{}{}:
-		defer func() { <-c.sampleSlot }()
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
+	return c.samplers.Run(ctx, quota.Owner(t.Database), func() error { return c.refresh(ctx, t, rows, stale) })
+}
+
+func (c *Cache) refresh(ctx context.Context, t *catalog.Table, rows float64, stale bool) error {
 	s, err := c.cfg.Sample(ctx, t, rows, stale)
 	if err != nil {
 		return err

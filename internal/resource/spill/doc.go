@@ -15,6 +15,6 @@
 // cannot read them. The blocks are encrypted with a key that is never stored, because a statement may process rows that
 // must not be stored in this node's region.
 //
-// A write fails with 53400 if it would exceed the store's limit, or if one session would use more than half of that
-// limit. It fails with 53100 if the disk is full.
+// A write fails with 53400 if it would exceed the store's limit, the quota of the session's role, the session's
+// temp_file_limit, or half of the store's limit in one session. It fails with 53100 if the disk is full.
 package spill

@@ -8,6 +8,7 @@ import (
 	"syscall"
 
 	"github.com/ssmr/ssmr/internal/resource/memory"
+	"github.com/ssmr/ssmr/internal/resource/quota"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 )
 
@@ -24,7 +25,7 @@ type Config struct {
 // Store manages the temporary files of a node. It is safe for concurrent use.
 type Store struct {
 	cfg     Config
-	used    atomic.Int64
+	used    quota.Pool
 	written atomic.Int64
 	cipher  *blockCipher
 }
@@ -45,15 +46,18 @@ func Open(cfg Config) (*Store, error) {
 }
 
 // Used returns the total size of all temporary files in bytes.
-func (s *Store) Used() int64 { return s.used.Load() }
+func (s *Store) Used() int64 { return s.used.Total() }
 
 // Written returns the number of bytes that have been written to temporary files since Open.
 func (s *Store) Written() int64 { return s.written.Load() }
 
 // Account tracks the disk usage of one session. It is safe for concurrent use.
 type Account struct {
-	store *Store
-	used  atomic.Int64
+	store   *Store
+	used    atomic.Int64
+	owner   atomic.Uint32 // a quota.Owner
+	limit   atomic.Int64  // negative for none
+	limited atomic.Int64  // the part of used that counts against limit
 }
 
 // Account returns a new, empty account. It returns nil if s is nil, which means that spilling is disabled.
@@ -61,24 +65,63 @@ func (s *Store) Account() *Account {
 	if s == nil {
 		return nil
 	}
-	return &Account{store: s}
+	a := &Account{store: s}
+	a.limit.Store(-1)
+	return a
 }
 
-// take charges bytes to the account before they are written, or releases them if bytes is negative.
-func (a *Account) take(bytes int64) error {
-	own, all := a.used.Add(bytes), a.store.used.Add(bytes)
-	if bytes <= 0 || own <= a.store.cfg.Bytes/2 && all <= a.store.cfg.Bytes {
+// SetOwner charges the account's future files to a role. a may be nil.
+func (a *Account) SetOwner(owner quota.Owner) {
+	if a != nil {
+		a.owner.Store(uint32(owner))
+	}
+}
+
+// SetLimit sets the session's temp_file_limit in bytes. A negative value means no limit. a may be nil.
+func (a *Account) SetLimit(bytes int64) {
+	if a != nil {
+		a.limit.Store(bytes)
+	}
+}
+
+// take charges one more block to the session and its role, before the block is written.
+func (s *TempFile) take() (err error) {
+	a, capacity := s.account, s.account.store.cfg.Bytes
+	used := a.used.Add(BufferBytes)
+	limited := a.limited.Add(s.limitedBytes(1))
+	defer func() {
+		if err != nil {
+			a.used.Add(-BufferBytes)
+			a.limited.Add(-s.limitedBytes(1))
+		}
+	}()
+	if limit := a.limit.Load(); !s.holdsWrites && limit >= 0 && limited > limit {
+		return pgerror.New(pgerror.ConfigurationLimitExceeded, "temporary file size exceeds temp_file_limit (%dkB)", limit>>10)
+	}
+	if used > capacity/2 {
+		return errTooLarge("The session has %d MB on disk; one session can have at most half of limits.temporary-files.", used-BufferBytes)
+	}
+	switch allowed, ok := a.store.used.Take(quota.Limit{Capacity: capacity, ReserveDivisor: 4}, s.owner, BufferBytes); {
+	case ok:
 		return nil
+	case s.owner == quota.Exempt:
+		return errTooLarge("Sessions have %d MB on disk together, which is the maximum that limits.temporary-files allows.", capacity)
+	default:
+		return errTooLarge("The role can have %d MB on disk, which is three quarters of the space that other roles do not use.", allowed)
 	}
-	a.used.Add(-bytes)
-	a.store.used.Add(-bytes)
-	detail := "Sessions have %d MB on disk together, which is the maximum that limits.temporary-files allows."
-	if own > a.store.cfg.Bytes/2 {
-		detail = "The session has %d MB on disk; one session can have at most half of limits.temporary-files."
-		all = own
+}
+
+// limitedBytes returns how much a number of the file's blocks count against temp_file_limit.
+func (s *TempFile) limitedBytes(blocks int64) int64 {
+	if s.holdsWrites {
+		return 0
 	}
+	return blocks * BufferBytes
+}
+
+func errTooLarge(detail string, bytes int64) error {
 	return pgerror.New(pgerror.ConfigurationLimitExceeded, "temporary files would be too large").
-		WithDetail(detail, (all-bytes)>>20).
+		WithDetail(detail, bytes>>20).
 		WithHint("Reduce the amount of data that the statement processes, or raise limits.temporary-files in the server's configuration.")
 }
 
@@ -88,12 +131,14 @@ type TempFile struct {
 	// is checked per block because one record can span thousands of blocks.
 	Interrupt func() error
 
-	account *Account
-	held    *memory.Reservation // the reservation that buffers are charged to
-	file    *os.File            // nil until the first write
-	blocks  int64               // size of the file in blocks
-	free    []int64             // blocks that belong to no run
-	nonces  []uint64            // for each block of the file
+	account     *Account
+	owner       quota.Owner
+	holdsWrites bool                // see NewWriteFile
+	held        *memory.Reservation // the reservation that buffers are charged to
+	file        *os.File            // nil until the first write
+	blocks      int64               // size of the file in blocks
+	free        []int64             // blocks that belong to no run
+	nonces      []uint64            // for each block of the file
 }
 
 // NewTempFile returns an empty TempFile, or nil if the Account is nil. The memory of the file's buffers is charged
@@ -102,7 +147,17 @@ func (a *Account) NewTempFile(held *memory.Reservation) *TempFile {
 	if a == nil {
 		return nil
 	}
-	return &TempFile{account: a, held: held}
+	return &TempFile{account: a, owner: quota.Owner(a.owner.Load()), held: held}
+}
+
+// NewWriteFile is like NewTempFile, for uncommitted writes and their pending checks. They do not count against temp_file_limit,
+// because PostgreSQL needs no temporary file for them.
+func (a *Account) NewWriteFile(held *memory.Reservation) *TempFile {
+	file := a.NewTempFile(held)
+	if file != nil {
+		file.holdsWrites = true
+	}
+	return file
 }
 
 // asyncCloseBlocks is the minimum size, in blocks, of a file that Close closes in the background. The kernel needs
@@ -119,7 +174,9 @@ func (s *TempFile) Close() {
 	} else {
 		go s.file.Close()
 	}
-	_ = s.account.take(-s.blocks * BufferBytes)
+	s.account.used.Add(-s.blocks * BufferBytes)
+	s.account.limited.Add(-s.limitedBytes(s.blocks))
+	s.account.store.used.Release(s.owner, s.blocks*BufferBytes)
 	s.file, s.blocks, s.free, s.nonces = nil, 0, nil, nil
 }
 
@@ -147,7 +204,7 @@ func (s *TempFile) write(block []byte) (int64, error) {
 				return 0, err
 			}
 		}
-		if err := s.account.take(BufferBytes); err != nil {
+		if err := s.take(); err != nil {
 			return 0, err
 		}
 		s.free, s.nonces = append(s.free, s.blocks), append(s.nonces, 0)

@@ -21,7 +21,7 @@ type Store struct {
 // NewStore returns a store that keeps at most maxBytes of items in memory. If disk is nil, only the account limits them.
 func NewStore(account *memory.Account, disk *spill.Account, maxBytes int64) *Store {
 	return &Store{
-		held: memory.Reservation{Account: account}, file: disk.NewTempFile(nil),
+		held: memory.Reservation{Account: account}, file: disk.NewWriteFile(nil),
 		available: inject.Shrink(inject.WorkMem, min(maxBytes, maxStoreBytes), 512),
 	}
 }

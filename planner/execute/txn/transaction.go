@@ -348,7 +348,7 @@ func (t *Transaction) Memory() *memory.Account { return t.opts.Memory }
 // account for the buffers of its runs and readers.
 func (t *Transaction) TempFile() *spill.TempFile {
 	if t.tempFile == nil {
-		t.tempFile = t.opts.Disk.NewTempFile(nil)
+		t.tempFile = t.opts.Disk.NewWriteFile(nil)
 	}
 	return t.tempFile
 }
