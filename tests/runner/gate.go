@@ -27,6 +27,10 @@ var gateTests = map[string][]string{
 		"TestSilentNodeDelaysNothing", "TestSnapshotDoesNotMove", "TestFullDisks", "TestOnlineChangesAmongOpenTransactions",
 		"TestConcurrentBuildFencesUnreachableWriter", "TestInterruptedConcurrentDrop",
 	},
+	"tests/cluster/neighbours": {
+		"TestUnrelatedSchemaChangesStarveNoMigration", "TestSchemaChangesConflictOnlyOverSharedObjects", "TestFullChangeLogSparesOtherDatabases",
+		"TestSlotQuota", "TestTempFileLimit", "TestTemporaryFileQuota", "TestConnectionQuota", "TestCursorQuota", "TestWaitingJobStallsNoOtherDatabase",
+	},
 	"tests/cluster/placement": {
 		"TestAlterPlacementGroup", "TestReferenceApplicationStaysInOnePartition", "TestColocate", "TestConcurrentReparenting",
 		"TestFollowScript", "TestOnlineRewriteOutlivesItsNode", "TestOneRoundTripPerStatement",
