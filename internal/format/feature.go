@@ -20,8 +20,10 @@ var ConcurrentIndexes = Feature{13}
 
 // DiskNotices lets a node tell the others that its disk is full.
 var DiskNotices = Feature{13}
+
 // ChosenRevisions lets a transaction choose the revision of its writes, so that it knows their xmin before it commits.
 var ChosenRevisions = Feature{13}
+
 // DatabaseIsolation adds catalog.Table.Database, and divides the change log, its consumers and the queues of notifications among
 // the databases.
 var DatabaseIsolation = Feature{13}
