@@ -31,6 +31,16 @@ func (s *Session) confinesCode() bool {
 	return s.settings.derived.confineCode && !s.identity.security.restricted()
 }
 
+// confinesRoutine is like confinesCode for a call. A restricted operation does not suffice if it runs an ordinary role's
+// routine as a superuser, as the build of a superuser's index does.
+func (s *Session) confinesRoutine(c *routine.Call) bool {
+	if !s.settings.derived.confineCode || s.confinesCode() {
+		return s.confinesCode()
+	}
+	owner, _ := s.catalog.current().OwnerOf(c.Routine.OID, catalog.RoutineClass)
+	return s.identity.roleOf(s.identity.acting.id).Superuser && !s.identity.roleOf(owner).Superuser
+}
+
 func errConfined(action string) error {
 	return pgerror.New(pgerror.InsufficientPrivilege, "cannot %s while %s is on", action, settings.ConfineCode)
 }

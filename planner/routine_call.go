@@ -101,7 +101,7 @@ func skipsCall(c *routine.Call) bool {
 // call passes a routine's program to body, with the routine's role and settings in effect.
 func (cs *callStack) call(ctx context.Context, c *routine.Call, body func(program, *routineHost) error) error {
 	s, r := cs.s, c.Routine.Routine
-	if s.confinesCode() {
+	if s.confinesRoutine(c) {
 		return s.confineRoutine(c, func() error { return cs.call(ctx, c, body) })
 	}
 	h := &routineHost{s: s, plans: &cs.cache, arguments: checkedArguments{call: c}, trigger: c.Trigger, collation: c.Collation, readOnly: r.Volatility != catalog.VolatileRoutine}

@@ -70,6 +70,7 @@ func (m *Migration) check(ctx context.Context) ([]object, error) {
 	}
 	for _, part := range []func(context.Context) ([]finding, error){
 		m.checkSource, m.checkRoles, m.checkTables, m.checkRowSizes, m.checkCollation,
+		func(ctx context.Context) ([]finding, error) { return m.checkUntrustedCode(ctx, objects) },
 		func(ctx context.Context) ([]finding, error) { return m.checkTarget(ctx, objects) },
 	} {
 		found, err := part(ctx)

@@ -20,6 +20,8 @@ const (
 type CutoverOptions struct {
 	// FailBack subscribes the source to the target, so that Migration.FailBack can return to it.
 	FailBack bool
+	// TrustOwners allows FailBack although the source would run the code of the tables' owners as a superuser.
+	TrustOwners bool
 	// Publisher is the connection string with which the source reaches the target. If it is empty, it is derived from
 	// Config.Target.
 	Publisher string
@@ -42,14 +44,14 @@ func (m *Migration) Cutover(ctx context.Context, o CutoverOptions) error {
 	if o.FailBack && !m.source.superuser {
 		return failf("only a superuser can subscribe the source to the target\nHINT: Connect as a superuser, or omit --fail-back.")
 	}
-	if o.FailBack {
-		if err := m.warnOfSubscriber(ctx); err != nil {
-			return err
-		}
-	}
 	objects, err := m.loadSchema(ctx)
 	if err != nil {
 		return err
+	}
+	if o.FailBack && !o.TrustOwners {
+		if err := m.checkSubscriber(ctx); err != nil {
+			return err
+		}
 	}
 	return m.handOver(ctx, handover{
 		from: m.source, to: m.target, objects: objects, next: moved,

@@ -176,7 +176,7 @@ func parseDump(script string) []object {
 
 // storedObjects returns the objects that the source had when the migration started.
 func (m *Migration) storedObjects(ctx context.Context) ([]object, error) {
-	return queryStructs[object](ctx, m.target, "SELECT name, phase, sql FROM ssmr_migration.objects ORDER BY n")
+	return queryStructs[object](ctx, m.target, "SELECT name, phase, sql FROM ssmr_migration.objects WHERE phase NOT LIKE $1 ORDER BY n", string(after("%")))
 }
 
 func inPhase(objects []object, p phase) []object {

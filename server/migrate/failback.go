@@ -106,17 +106,6 @@ func (m *Migration) completeFailBack(ctx context.Context) error {
 	return nil
 }
 
-// warnOfSubscriber logs a warning if the source would run the code of ordinary roles as the subscription's owner.
-func (m *Migration) warnOfSubscriber(ctx context.Context) error {
-	exposed, err := queryValue[bool](ctx, m.source, `SELECT current_setting('server_version_num')::int < 160000
-		AND EXISTS (SELECT FROM pg_class JOIN pg_roles r ON r.oid = relowner WHERE relkind = 'r' AND NOT rolsuper)`)
-	if exposed {
-		m.observer.Log("warning: before version 16, PostgreSQL applies the subscription's changes as a superuser; " +
-			"omit --fail-back unless you trust the owners of the tables")
-	}
-	return err
-}
-
 // publishTarget publishes the migrated tables. FOR ALL TABLES would include the state, which the source does not have.
 func (m *Migration) publishTarget(ctx context.Context) error {
 	tables := make([]*table, len(m.tables))

@@ -51,6 +51,9 @@ func (m *Migration) resume(ctx context.Context) error {
 		return err
 	}
 	if m.state.phase == creating {
+		if err := m.target.endOrdinarySessions(ctx); err != nil {
+			return err
+		}
 		if err := m.createObjects(ctx, objects, "creating tables", copying); err != nil {
 			return err
 		}
@@ -116,8 +119,12 @@ func (m *Migration) start(ctx context.Context) error {
 			return fmt.Errorf("could not create %s: %w", o.Name, err)
 		}
 	}
+	admissions, err := m.target.lockOut(ctx)
+	if err != nil {
+		return err
+	}
 	var names, phases, statements []string
-	for _, o := range objects {
+	for _, o := range slices.Concat(objects, admissions) {
 		names, phases, statements = append(names, o.Name), append(phases, string(o.Phase)), append(statements, o.SQL)
 	}
 	if err := m.target.run(ctx, `INSERT INTO ssmr_migration.objects

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/jackc/pglogrepl"
 )
@@ -134,7 +135,11 @@ func (m *Migration) advance(ctx context.Context, next position, sql string) erro
 
 // enter starts the next phase.
 func (m *Migration) enter(ctx context.Context, next phase) error {
-	return m.advance(ctx, position{phase: next, lsn: m.state.lsn}, "")
+	statements, err := queryList[string](ctx, m.target, "SELECT sql FROM ssmr_migration.objects WHERE phase = $1 ORDER BY n", string(after(m.state.phase)))
+	if err != nil {
+		return err
+	}
+	return m.advance(ctx, position{phase: next, lsn: m.state.lsn}, strings.Join(statements, ";"))
 }
 
 func (m *Migration) tryLock(ctx context.Context, key int64) (bool, error) {

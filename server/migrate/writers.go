@@ -26,8 +26,8 @@ func (d *database) isClosed(ctx context.Context) (bool, error) {
 		WHERE setdatabase = `+thisDatabase+` AND setrole = 0 AND 'default_transaction_read_only=on' = ANY (setconfig))`)
 }
 
-// closingStatements returns the statements that close the database, and those that undo them.
-func (d *database) closingStatements(ctx context.Context) (closing, reopening string, err error) {
+// connectStatements returns the statements that revoke CONNECT from all roles, and those that undo them.
+func (d *database) connectStatements(ctx context.Context) (closing, reopening string, err error) {
 	grants, err := queryStructs[struct {
 		Role      string
 		Grantable bool
@@ -36,8 +36,6 @@ func (d *database) closingStatements(ctx context.Context) (closing, reopening st
 	if err != nil {
 		return "", "", err
 	}
-	closing = fmt.Sprintf("ALTER DATABASE %s SET default_transaction_read_only = on;", d.name)
-	reopening = fmt.Sprintf("ALTER DATABASE %s RESET default_transaction_read_only;", d.name)
 	for _, g := range grants {
 		closing += fmt.Sprintf(" REVOKE CONNECT ON DATABASE %s FROM %s CASCADE;", d.name, g.Role)
 		reopening += fmt.Sprintf(" GRANT CONNECT ON DATABASE %s TO %s", d.name, g.Role)
@@ -46,6 +44,17 @@ func (d *database) closingStatements(ctx context.Context) (closing, reopening st
 		}
 		reopening += ";"
 	}
+	return closing, reopening, nil
+}
+
+// closingStatements returns the statements that close the database, and those that undo them.
+func (d *database) closingStatements(ctx context.Context) (closing, reopening string, err error) {
+	revoke, grant, err := d.connectStatements(ctx)
+	if err != nil {
+		return "", "", err
+	}
+	closing = fmt.Sprintf("ALTER DATABASE %s SET default_transaction_read_only = on;%s", d.name, revoke)
+	reopening = fmt.Sprintf("ALTER DATABASE %s RESET default_transaction_read_only;%s", d.name, grant)
 	if !d.superuser {
 		closing += fmt.Sprintf(" GRANT CONNECT ON DATABASE %s TO CURRENT_USER;", d.name)
 	}

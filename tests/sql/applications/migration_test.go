@@ -119,7 +119,7 @@ func TestMigration(t *testing.T) {
 			grows(migration.Target)
 
 			// The application is still writing when the cutover begins.
-			contains(t, migration.Run(0, "cutover", "--yes", "--fail-back"), "are equal", "the cutover is complete")
+			contains(t, migration.Run(0, "cutover", "--yes", "--fail-back", "--trust-owners"), "are equal", "the cutover is complete")
 			if code := job.WaitExit(time.Minute); code != 0 {
 				t.Errorf("migrate run exited with %d", code)
 			}

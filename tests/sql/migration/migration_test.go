@@ -171,6 +171,8 @@ func TestMigrate(t *testing.T) {
 		{"repaired_fail_back", smallSchema, testRepairedFailBack},
 		{"lost_slot", smallSchema, testLostSlot},
 		{"hostile_code", `\i testdata/hostile.sql`, testHostileCode},
+		{"untrusted_code", untrustedSchema, testUntrustedCode},
+		{"lock_out", lockOutSchema, testLockOut},
 		{"role_conflict", smallSchema, testRoleConflict},
 		{"ordinary_role", smallSchema, testOrdinaryRole},
 	} {
@@ -258,7 +260,7 @@ func testSkip(t *testing.T, p pair) {
 func testRepairedFailBack(t *testing.T, p pair) {
 	const ddl, write = "ALTER TABLE item ADD note text; CREATE TABLE extra (id int PRIMARY KEY);", "SET default_transaction_read_only = off"
 	p.follow()
-	p.Run(0, "cutover", "--yes", "--fail-back")
+	p.Run(0, "cutover", "--yes", "--fail-back", "--trust-owners")
 	p.target.as("app", ddl+"INSERT INTO extra VALUES (1)")
 	contains(t, p.Run(1, "failback", "--yes"), "is missing in the source", write, "the fail-back did not happen")
 	p.source.run(write + "; SET ROLE app;" + ddl)
@@ -496,13 +498,13 @@ func testOrdinaryRole(t *testing.T, p pair) {
 func testFailBack(t *testing.T, p pair) {
 	p.source.run("ALTER DATABASE fail_back SET log_statement = 'ddl'")
 	run := p.follow()
-	out := p.Run(1, "cutover", "--yes", "--fail-back", "--publisher", "host=127.0.0.1 port=1 password="+password)
+	out := p.Run(1, "cutover", "--yes", "--fail-back", "--trust-owners", "--publisher", "host=127.0.0.1 port=1 password="+password)
 	contains(t, out, "could not subscribe", "Correct --publisher", "the source is open")
 	if strings.Contains(out, "closed the source") {
 		t.Errorf("the writers were stopped although the publisher is unreachable:\n%s", out)
 	}
 	p.target.expectNoReplication()
-	p.Run(0, "cutover", "--yes", "--fail-back")
+	p.Run(0, "cutover", "--yes", "--fail-back", "--trust-owners")
 	p.expectExit(run, 0)
 	p.source.expectClosed()
 

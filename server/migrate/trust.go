@@ -1,0 +1,103 @@
+package migrate
+
+import (
+	"context"
+	"fmt"
+	"strings"
+)
+
+// untrustedCodeQuery finds the tables and materialized views of superusers that use the code of other roles. It follows
+// their parts and dependencies until it reaches another role's object. A domain or a composite type counts as code, because
+// its owner can add some at any time. $1 lists the relations that are migrated.
+const untrustedCodeQuery = `WITH RECURSIVE code (class, id, owner) AS (
+	SELECT tableoid, oid, proowner FROM pg_proc
+	UNION ALL SELECT tableoid, oid, oprowner FROM pg_operator
+	UNION ALL SELECT tableoid, oid, CASE WHEN typtype IN ('c', 'd') THEN typowner END FROM pg_type
+	UNION ALL SELECT tableoid, oid, relowner FROM pg_class WHERE relkind = 'v'
+), edge (class, id, to_class, to_id, owner) AS MATERIALIZED (
+	SELECT classid, objid, refclassid, refobjid, r.oid
+	FROM pg_depend JOIN code ON class = refclassid AND id = refobjid LEFT JOIN pg_roles r ON r.oid = owner AND NOT rolsuper
+	UNION
+	SELECT refclassid, refobjid, classid, objid, NULL FROM pg_depend WHERE deptype IN ('a', 'i')
+		AND (classid IN ('pg_attrdef'::regclass, 'pg_constraint'::regclass, 'pg_rewrite'::regclass)
+			OR classid = 'pg_class'::regclass AND objid IN (SELECT oid FROM pg_class WHERE relkind IN ('i', 'I', 'c')))
+), used (root, class, id, owner) AS (
+	SELECT c.oid, c.tableoid, c.oid, NULL::oid FROM pg_class c JOIN pg_roles r ON r.oid = relowner
+	WHERE rolsuper AND relkind IN ('r', 'p', 'm') AND c.oid = ANY ($1)
+	UNION
+	SELECT root, to_class, to_id, edge.owner FROM used JOIN edge USING (class, id) WHERE used.owner IS NULL
+)
+SELECT root::regclass::text, string_agg(format('%s of role %s', pg_describe_object(class, id, 0), owner::regrole), ', ' ORDER BY class, id)
+FROM used WHERE owner IS NOT NULL GROUP BY 1 ORDER BY 1`
+
+// checkUntrustedCode reports the code of ordinary roles that would run as a superuser, because code runs as its table's owner.
+func (m *Migration) checkUntrustedCode(ctx context.Context, objects []object) (findings []finding, err error) {
+	relations := []uint32{}
+	for _, o := range objects {
+		if o.id.Class == pgClass {
+			relations = append(relations, o.id.OID)
+		}
+	}
+	uses, err := queryStructs[struct{ Table, Code string }](ctx, m.source, untrustedCodeQuery, relations)
+	for _, use := range uses {
+		name := "UNTRUSTED CODE in " + use.Table
+		findings = append(findings, finding{Subject: name,
+			Problem: fmt.Sprintf("it belongs to a superuser but uses %s, whose code could run as a superuser", use.Code),
+			Advice:  "Give the objects one owner, or trust that role with " + skipFlag(name) + "."})
+	}
+	return findings, err
+}
+
+// checkSubscriber fails if the source would run the code of ordinary roles as the subscription's owner. The owner of a table
+// can add code to it at any time.
+func (m *Migration) checkSubscriber(ctx context.Context) error {
+	tables := []uint32{}
+	for _, t := range m.tables {
+		tables = append(tables, t.OID)
+	}
+	owners, err := queryList[string](ctx, m.source, `SELECT DISTINCT quote_ident(rolname) FROM pg_class c JOIN pg_roles r ON r.oid = relowner
+		WHERE current_setting('server_version_num')::int < 160000 AND NOT rolsuper AND coalesce(pg_partition_root(c.oid), c.oid)::oid = ANY ($1)
+		ORDER BY 1`, tables)
+	if err != nil || len(owners) == 0 {
+		return err
+	}
+	return failf("--fail-back would let the owners of the tables become superusers of PostgreSQL: %s\n"+
+		"DETAIL: Before version 16, PostgreSQL applies the subscription's changes as a superuser, and so runs the functions of the tables.\n"+
+		"HINT: Add --trust-owners if you trust these roles, or omit --fail-back.", strings.Join(owners, ", "))
+}
+
+// after marks a stored object that is not part of the source's schema. It is created in the transaction that ends p.
+func after(p phase) phase { return "after " + p }
+
+// lockOut keeps ordinary roles out of the target, and returns the objects that admit them again. Until the schema is
+// complete, it lacks some of the source's REVOKEs, row security policies and triggers.
+//
+// The database's owner could grant itself CONNECT, so it loses the database too. It gets it back before rows are copied,
+// because its code may need the privileges of pg_database_owner.
+func (d *database) lockOut(ctx context.Context) ([]object, error) {
+	revoke, grant, err := d.connectStatements(ctx)
+	if err != nil {
+		return nil, err
+	}
+	owner, err := queryValue[string](ctx, d, "SELECT quote_ident(pg_get_userbyid(datdba)) FROM pg_database WHERE datname = current_database()")
+	if err != nil {
+		return nil, err
+	}
+	setOwner := "ALTER DATABASE " + d.name + " OWNER TO "
+	return []object{
+		{Name: "DATABASE OWNER", Phase: after(creating), SQL: setOwner + owner},
+		{Name: "DATABASE ACL", Phase: after(building), SQL: grant},
+	}, d.run(ctx, revoke+setOwner+"CURRENT_USER")
+}
+
+// endOrdinarySessions ends the sessions that ordinary roles have opened before lockOut.
+func (d *database) endOrdinarySessions(ctx context.Context) error {
+	return await(ctx, func() (bool, error) {
+		pids, err := queryList[int32](ctx, d, "SELECT pid FROM pg_stat_activity WHERE datid = "+thisDatabase+
+			" AND usesysid IN (SELECT oid FROM pg_roles WHERE NOT rolsuper)")
+		if err != nil || len(pids) == 0 {
+			return true, err
+		}
+		return false, d.run(ctx, "SELECT pg_terminate_backend(pid) FROM unnest($1::int[]) pid", pids)
+	})
+}
