@@ -72,6 +72,7 @@ type statementRun struct {
 	// statistics.
 	execution   *execute.Execution
 	restarts    int
+	rejections  int // consecutive attempts that ended with a routing.RejectedChange
 	timer       restartTimer
 	txnSerial   uint64              // identifies the transaction in which the statement started
 	delay       backoff.Exponential // pause before each restart except the first
@@ -310,6 +311,9 @@ func (r *statementRun) prepareRestart(ctx context.Context, err error) error {
 	if !replan && !errors.Is(err, routing.ErrRestart) {
 		return r.replayAfterConflict(ctx, err)
 	}
+	if err := r.countRejection(err); err != nil {
+		return err
+	}
 	old := r.timer.elapsed(ctx, r.s.backend.deps.Clock.Now()) > restartTime
 	if !replan && (old || r.restarts >= maxDeadlockRestarts && deadlocked(err)) {
 		return err
@@ -334,6 +338,21 @@ func (r *statementRun) prepareRestart(ctx context.Context, err error) error {
 		return r.s.catalog.refresh(ctx)
 	}
 	return nil
+}
+
+// countRejection fails if the catalog keeps rejecting a change that the planner accepts. No other session is the cause then,
+// so the client must not be told to try again.
+func (r *statementRun) countRejection(err error) error {
+	rejection, ok := errors.AsType[routing.RejectedChange](err)
+	if !ok {
+		r.rejections = 0
+		return nil
+	}
+	if r.rejections++; r.rejections < maxRestarts {
+		return nil
+	}
+	return pgerror.New(pgerror.InternalError, "could not apply the schema change to the catalog").
+		WithDetail("The last of %d attempts was rejected with: %s.", r.rejections, rejection.Reason)
 }
 
 func pauseBeforeRetry(ctx context.Context, d time.Duration) error {

@@ -98,7 +98,7 @@ func (t *applyContext) checkColumnDependents(base, next *catalog.Table) *pgerror
 			changed = append(changed, i)
 		}
 	}
-	rekeyed := !slices.Equal(base.PrimaryKey, next.PrimaryKey) && !slices.Equal(base.DeclaredKey(), next.DeclaredKey())
+	rekeyed := !slices.Equal(base.PrimaryKey, next.PrimaryKey) && !slices.Equal(base.DeclaredKey(), keyAfterRewrite(next))
 	if len(changed) == 0 && !rekeyed {
 		return nil
 	}
@@ -117,6 +117,15 @@ func (t *applyContext) checkColumnDependents(base, next *catalog.Table) *pgerror
 		}
 	}
 	return nil
+}
+
+// keyAfterRewrite is like DeclaredKey for a table whose storage key changes. The same transaction rebuilds the index of
+// its primary key.
+func keyAfterRewrite(t *catalog.Table) []int {
+	if x := t.PrimaryKeyIndex(); x != nil {
+		return x.Columns()
+	}
+	return t.DeclaredKey()
 }
 
 func errConcurrentDependent(d *catalog.Table) *pgerror.Error {

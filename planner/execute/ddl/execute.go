@@ -2,12 +2,14 @@ package ddl
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/lockmode"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/execute/constraint"
 	"github.com/ssmr/ssmr/planner/execute/dml"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
@@ -184,7 +186,20 @@ func (dx *executor) alter(ctx context.Context, change catalog.TableChange, mode 
 		defer stop()
 	}
 	t, err := dx.schema().AlterTable(callCtx, underLock(change, mode))
-	return t, dx.finish(ctx, err)
+	return t, dx.finishAlter(ctx, change.Base, err)
+}
+
+// finishAlter is like finish, but tells a routing.RejectedChange from an outdated descriptor.
+func (dx *executor) finishAlter(ctx context.Context, base catalog.TableRef, cause error) error {
+	err := dx.finish(ctx, cause)
+	if dx.Tx == nil || !errors.Is(err, routing.ErrReplan) || !routing.IsSerializationFailure(cause) {
+		return err
+	}
+	snap := dx.Catalog()
+	if t := snap.Tables.Get(base.ID); t == nil || t.Version != base.Version || snap.FencedTables.Len() > 0 {
+		return err
+	}
+	return routing.RejectedChange{Reason: pgerror.As(cause).Message}
 }
 
 func (dx *executor) alterAll(ctx context.Context, changes []catalog.TableChange) error {

@@ -50,6 +50,15 @@ func ErrExpired() *pgerror.Error {
 		WithDetail("The statement was resent to a partition that no longer remembers whether it executed it.")
 }
 
+// RejectedChange is an ErrReplan for a schema change that was rejected although its table's descriptor is current. A
+// concurrent change of another object can cause it once, because the next plan sees that object.
+type RejectedChange struct{ Reason string }
+
+func (e RejectedChange) Error() string { return e.Reason }
+
+// Is reports whether target is ErrReplan.
+func (e RejectedChange) Is(target error) bool { return target == ErrReplan }
+
 // ErrSchemaChanged returns the error for a statement whose table was altered when it could no longer be replanned.
 func ErrSchemaChanged() *pgerror.Error {
 	return pgerror.New(pgerror.SerializationFailure, "a table was altered while its rows were being read").

@@ -4,7 +4,9 @@ package restore
 
 import (
 	"bytes"
+	"fmt"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -93,4 +95,31 @@ func testRestoreCallsNoFunctions(t *testing.T) {
 	query(t, conn, function, "RAISE division_by_zero")
 	query(t, conn, "BACKUP TO '%s'", url)
 	query(t, conn, "RESTORE DATABASE postgres AS copy FROM '%s'", url)
+}
+
+// TestDumpOfPlacedTables checks that the objects that depend on a table neither block a change of its placement, nor the one
+// that a dump makes when it adds the foreign keys.
+func TestDumpOfPlacedTables(t *testing.T) {
+	node := harness.Start(t, 1).Nodes[0]
+	admin := connect(t, node, "postgres")
+	dsn := func(name string) string { return strings.Replace(node.DSN(), "/test?", "/"+name+"?", 1) }
+	query(t, admin, "CREATE DATABASE original")
+	conn := connect(t, node, "original")
+	runScript(t, conn, "dependents.sql")
+	for i, change := range []string{
+		"ALTER TABLE task SET ('placement.follow' = 'task_tenant_id_fkey')",
+		"ALTER TABLE note SET ('placement.follow' = 'note_task_id_fkey')",
+		"ALTER TABLE note RESET ('placement.follow'); ALTER TABLE task RESET ('placement.follow')",
+		"ALTER TABLE task SET ('placement.group' = 'tenant_id')",
+		"ALTER TABLE label SET ('placement.group' = 'task_id')",
+		"ALTER TABLE task RESET ('placement.group')",
+		"ALTER TABLE task SET (placement = 'replicated')",
+	} {
+		harness.MustExec(t, conn, change)
+		name, file := fmt.Sprint("copy", i), filepath.Join(t.TempDir(), "dump.sql")
+		query(t, admin, "CREATE DATABASE %s", name)
+		dump(t, "pg_dump", "--dbname", dsn("original"), "--file", file)
+		dump(t, "psql", "-Xq", "--set", "ON_ERROR_STOP=1", "--dbname", dsn(name), "--file", file)
+		sameDump(t, "the dump after "+change, dump(t, "pg_dump", "--dbname", dsn(name)), dump(t, "pg_dump", "--dbname", dsn("original")))
+	}
 }
