@@ -11,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/planner/checked"
 	"github.com/ssmr/ssmr/planner/dialect/lexer"
 	"github.com/ssmr/ssmr/planner/plpgsql"
 	"github.com/ssmr/ssmr/planner/routine"
@@ -53,12 +54,14 @@ type cachedStatement struct {
 	*statement
 	transitions []string
 	rowType     *datum.RowType // the columns of the transition tables
+	domains     checked.Row    // of those columns
 }
 
 func newCachedStatement(st *statement, trigger *routine.TriggerEvent) *cachedStatement {
 	c := &cachedStatement{statement: st}
 	if trigger != nil {
 		c.rowType = trigger.RowType
+		c.domains = checked.OfTable(trigger.Table)
 		for _, t := range trigger.Transitions {
 			c.transitions = append(c.transitions, t.Name)
 		}
@@ -71,7 +74,7 @@ func (c *cachedStatement) suits(trigger *routine.TriggerEvent) bool {
 	if trigger == nil || len(trigger.Transitions) == 0 {
 		return c.transitions == nil
 	}
-	return routine.SameFields(c.rowType, trigger.RowType) &&
+	return routine.SameFields(c.rowType, trigger.RowType) && slices.EqualFunc(c.domains, checked.OfTable(trigger.Table), checked.Domain.Equal) &&
 		slices.EqualFunc(c.transitions, trigger.Transitions, func(name string, t routine.TransitionTable) bool { return name == t.Name })
 }
 

@@ -93,6 +93,9 @@ func (h *routineHost) Fetch(ctx context.Context, f *ast.Fetch) (*routine.Result,
 		rows.rows = [][]datum.Datum{row}
 	}
 	result := &routine.Result{Rows: rows, Columns: rowTypeOf(r.columns)}
+	if p := h.s.portals.get(f.Cursor); p != nil && p.run.plan != nil {
+		result.Domains = p.run.plan.Domains
+	}
 	result.Tag, result.RowCount = splitTag(r.result.Tag(int64(len(rows.rows))), 0)
 	return result, h.note(err)
 }

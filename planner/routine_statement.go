@@ -55,8 +55,9 @@ func (h *routineHost) evaluate(ctx context.Context, src *routine.Statement, vars
 		if err != nil {
 			return v, false, err
 		}
+		domain := st.plan.Domains.At(0)
 		d, err := h.s.routines.evaluate(ctx, x, params)
-		return routine.ValueOf(d, x.Type()), st.plan.ReturnsSuffix, err
+		return routine.ValueOf(d, x.Type()).WithDomain(domain), st.plan.ReturnsSuffix, err
 	}
 	result, err := h.run(ctx, st, scope, 2)
 	if err != nil {
@@ -68,9 +69,9 @@ func (h *routineHost) evaluate(ctx context.Context, src *routine.Statement, vars
 	}
 	row, ok, err := result.Next(ctx)
 	if !ok {
-		return routine.ValueOf(datum.Null, result.Columns.Types[0]), result.IsSuffix, err
+		return routine.ValueOf(datum.Null, result.Columns.Types[0]).WithDomain(result.Domains.At(0)), result.IsSuffix, err
 	}
-	return routine.ValueOf(row[0], result.Columns.Types[0]), result.IsSuffix, nil
+	return routine.ValueOf(row[0], result.Columns.Types[0]).WithDomain(result.Domains.At(0)), result.IsSuffix, nil
 }
 
 // simpleExpression returns the expression that a query of one column computes, if it can be evaluated without an
@@ -278,6 +279,7 @@ func (h *routineHost) run(ctx context.Context, prepared *statement, scope *bind.
 	}
 	if result.Columns = rowTypeOf(r.columns); r.plan != nil {
 		result.Outputs, result.IsSuffix = r.plan.OutputArgs, r.plan.ReturnsSuffix
+		result.Domains = r.plan.Domains
 	}
 	result.Tag, result.RowCount = splitTag(r.result.Tag(r.rowCount), r.rowCount)
 	return result, nil

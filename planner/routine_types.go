@@ -2,13 +2,13 @@ package planner
 
 import (
 	"context"
-	"slices"
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/bind"
+	"github.com/ssmr/ssmr/planner/checked"
 	"github.com/ssmr/ssmr/planner/dialect"
 	"github.com/ssmr/ssmr/planner/routine"
 )
@@ -51,14 +51,7 @@ func (h *routineHost) Fields(t datum.Type) *datum.RowType { return fieldsIn(h.s.
 
 // FieldDomain implements routine.Host.
 func (h *routineHost) FieldDomain(t datum.Type, name string) *catalog.ColumnDomain {
-	if d := h.s.catalog.current().Type(t); d != nil && d.Composite != nil {
-		for i := range d.Composite.Attributes {
-			if a := &d.Composite.Attributes[i]; a.HasName(name) {
-				return a.Domain
-			}
-		}
-	}
-	return nil
+	return checked.OfField(h.s.catalog.current(), t, name)
 }
 
 func fieldsIn(snap *catalog.Snapshot, t datum.Type) *datum.RowType {
@@ -89,11 +82,12 @@ func (h *routineHost) assign(ctx context.Context, v routine.Value, to routine.Ty
 		return d, err
 	}
 	checks := catalog.ChainOf(to.Domain, h.s.catalog.current().Definitions).Checks()
+	known := v.Domain()
 	if h.s.identity.security.active() && catalog.CheckRoutines(checks) != nil && h.arguments.contain(h.s.catalog.current(), to.Domain, d) {
-		checks = slices.DeleteFunc(slices.Clone(checks), func(c catalog.CheckConstraint) bool { return expr.StoredRoutines(c.Expr) != nil })
+		known = checked.OfType(to.TypeRef)
 	}
 	domain := catalog.ColumnDomain{OID: to.Domain, Checks: checks, Array: to.DomainArray}
-	x, err := domain.WithChecks(expr.NewParam(0, to.Type))
+	x, err := known.Remaining(&domain).WithChecks(expr.NewParam(0, to.Type))
 	if err != nil {
 		return d, err
 	}
@@ -114,7 +108,7 @@ func (h *routineHost) convert(ctx context.Context, v routine.Value, to routine.T
 		d, _, err := h.s.catalog.refreshValue(ctx, v.Datum, from)
 		return d, err
 	case row != nil && to.Type.Kind() == datum.KindRecord:
-		return h.convertRow(ctx, v.Datum, to)
+		return h.convertRow(ctx, v, to)
 	case from == to.Type:
 		return v.Datum, nil
 	case expr.CanCoerce(from, to.Type, expr.Assignment):
@@ -135,14 +129,14 @@ func (h *routineHost) convert(ctx context.Context, v routine.Value, to routine.T
 }
 
 // convertRow converts the fields of a row by position. Missing fields become NULL, and extra fields are dropped.
-func (h *routineHost) convertRow(ctx context.Context, d datum.Datum, to routine.Type) (datum.Datum, error) {
-	from, values := d.Record()
+func (h *routineHost) convertRow(ctx context.Context, row routine.Value, to routine.Type) (datum.Datum, error) {
+	from, values := row.Datum.Record()
 	want := h.s.catalog.current().Composite(to.Type)
 	if want == nil && to.Fields != nil {
 		want = &datum.Composite{RowType: *to.Fields}
 	}
-	if want == nil || want.Check == nil && routine.SameFields(from, &want.RowType) {
-		return d, nil
+	if want == nil || want.Check == nil && to.FieldDomains == nil && routine.SameFields(from, &want.RowType) {
+		return row.Datum, nil
 	}
 	var columns []catalog.Column
 	if want.Check != nil { // assign applies the domains instead, because their constraints may call routines
@@ -150,13 +144,18 @@ func (h *routineHost) convertRow(ctx context.Context, d datum.Datum, to routine.
 	}
 	fields := make([]datum.Datum, len(want.Types))
 	for i, t := range want.Types {
-		v, field := routine.ValueOf(datum.Null, t), routine.Type{TypeRef: catalog.TypeRef{Type: t}}
+		v, domain := routine.ValueOf(datum.Null, t), to.FieldDomains.At(i)
+		if i < len(columns) {
+			domain = checked.OfColumn(columns[i].Domain)
+		}
 		if i < len(values) {
-			v = routine.ValueOf(values[i], from.Types[i])
+			known := row.Type.FieldDomains.At(i)
+			if domain.OID != 0 && row.Type.Type.IsComposite() {
+				known = checked.OfColumn(h.FieldDomain(row.Type.Type, from.Names[i]))
+			}
+			v = routine.ValueOf(values[i], from.Types[i]).WithDomain(known)
 		}
-		if i < len(columns) && columns[i].Domain != nil {
-			field.Domain, field.DomainArray = columns[i].Domain.OID, columns[i].Domain.Array
-		}
+		field := routine.Type{TypeRef: catalog.TypeRef{Type: t, Domain: domain.OID, DomainArray: domain.Array}}
 		var err error
 		if fields[i], err = h.assign(ctx, v, field); err != nil {
 			return datum.Null, err

@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/checked"
 )
 
 // firstStep splits the path of an assignment target after its first step, which is one field or a run of subscripts.
@@ -84,6 +85,7 @@ func (b *ExprBinder) partAssignment(c *catalog.Column, name ast.Ident, part []as
 	}
 	switch {
 	case len(rest) > 0:
+		b.columns.noteDomain(fields[position], b.names.fieldDomain(c.Type, checked.Domain{}, position, row.Names[position]))
 		if x, err = b.partAssignment(inner, name, rest, fields[position], x, value, place); err != nil {
 			return nil, err
 		}

@@ -29,6 +29,7 @@ func (a *setClauseBinder) assignSubscript(name ast.Ident, part []ast.Index, valu
 	}
 	whole := expr.Expr(expr.NewColumn(a.target.base+i, c.Type, c.Name))
 	at := slices.IndexFunc(a.set, func(s boundAssignment) bool { return s.Column == i })
+	a.binder.columns.noteDomain(whole, followedDomain(c.Domain))
 	if at >= 0 {
 		if whole = a.set[at].Value; !a.set[at].subscripted {
 			return pgerror.New(pgerror.SyntaxError, "multiple assignments to same column %q", name.Name)
@@ -81,6 +82,7 @@ func (b *ExprBinder) subscriptAssignment(c *catalog.Column, name ast.Ident, part
 		return nil, pgerror.New(pgerror.DatatypeMismatch, "subscripted assignment to %q requires type %s but expression is of type %s",
 			c.Name, elem.WithMod(-1), x.Type().WithMod(-1)).WithHint("You will need to rewrite or cast the expression.").At(startPosition(value))
 	}
+	known := b.names.arrayDomain(b.columns.domains.of(x)).Or(b.columns.domains.of(whole))
 	if x, err = expr.Coerce(x, elem, expr.Assignment); err != nil {
 		return nil, At(err, value)
 	}
@@ -94,5 +96,6 @@ func (b *ExprBinder) subscriptAssignment(c *catalog.Column, name ast.Ident, part
 	} else {
 		x, err = expr.NewElementAssignment(whole, x, indexes)
 	}
+	b.columns.noteDomain(x, known)
 	return x, At(err, name)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/checked"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -269,9 +270,14 @@ func (b *ExprBinder) cast(e *ast.Cast, p *ClauseContext) (expr.Expr, error) {
 	if domain != nil {
 		expr.MarkDomainParam(x)
 	}
-	if x, err = castTo(x, t, e, e.X); err != nil || domain == nil {
-		return x, err
+	if x, err = castTo(x, t, e, e.X); err != nil {
+		return nil, err
 	}
+	if domain == nil {
+		b.columns.noteDomain(x, checked.Domain{}) // x may be the operand itself
+		return x, nil
+	}
+	b.columns.noteDomain(x, b.castOperandDomain(e.X).Or(checked.OfColumn(domain)))
 	if p.KeepsDomains && len(domain.Checks) == 0 {
 		return domain.Cast(x)
 	}
@@ -321,24 +327,22 @@ func castTo(x expr.Expr, t datum.Type, n, operand ast.Expr) (expr.Expr, error) {
 	return x, withErrorPosition(err, n, []ast.Expr{operand})
 }
 
-// applyDomainChecks wraps x in an expression that enforces the domain's constraints. See knownDomain for those that it
-// skips.
+// applyDomainChecks wraps x in an expression that enforces the domain's constraints. It calls no function of the
+// domain if x has it already.
 func (b *ExprBinder) applyDomainChecks(x expr.Expr, domain *catalog.ColumnDomain) (expr.Expr, error) {
-	known := b.columns.domains[x]
-	domain, err := known.remainingChecks(domain, x.Type())
-	if err != nil {
-		return nil, err
-	}
+	result := followedDomain(domain)
+	domain = b.columns.domains.ofConverted(x).Remaining(domain)
 	if err := b.budget.reserveMemory(checksBytes(domain.Checks)); err != nil {
 		return nil, err
 	}
 	if err := b.useCalls(catalog.CheckRoutines(domain.Checks)); err != nil {
 		return nil, err
 	}
-	if x, err = domain.WithChecks(x); err != nil {
+	x, err := domain.WithChecks(x)
+	if err != nil {
 		return nil, err
 	}
-	b.columns.noteDomain(x, known)
+	b.columns.noteDomain(x, result)
 	return x, nil
 }
 

@@ -6,6 +6,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/session"
 	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/checked"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -19,6 +20,7 @@ func (b *Binder) callStatement(s *ast.CallStatement) (*plan.Plan, error) {
 	args := &plan.Values{Rows: [][]expr.Expr{slices.Clone(bound.Call.Args)}, Columns: len(bound.Call.Args)}
 	p := &plan.Plan{Tag: plan.CallTag, ReadOnly: true, Cacheable: true, Procedure: bound.Call, Root: &plan.Query{Stage: args}}
 	if row := bound.Call.Columns; row != nil {
+		p.Domains = checked.OfResult(bound.Procedure.Routine).Fields
 		for i, name := range row.Names {
 			p.Columns = append(p.Columns, session.Column{Name: name, Type: row.Types[i]})
 			p.OutputArgs = append(p.OutputArgs, slices.Index(s.Call.Args, bound.Outputs[i]))

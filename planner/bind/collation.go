@@ -12,6 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/session"
 	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/checked"
 )
 
 // Bound expressions do not carry a collation. The binder derives one for each expression by PostgreSQL's rules. If a
@@ -523,6 +524,7 @@ func (c *collationBinder) arrayKeys(operands []expr.Expr) error {
 type QueryColumn struct {
 	session.Column
 	collation *derivation
+	Domain    checked.Domain // set only for a domain that calls user-defined functions
 }
 
 // SetCollation gives c the collation of the query's column.

@@ -115,3 +115,12 @@ func (b *ExprBinder) relationRow(r *scopeRelation, names []string, fields []expr
 	}
 	return b.newRow(names, fields, at)
 }
+
+// ifNullValue is like ifNull, but a row whose fields are all NULL does not count as NULL.
+func ifNullValue(x, then, otherwise expr.Expr) (expr.Expr, error) {
+	nulls, err := expr.NewFunction("num_nulls", x)
+	if err != nil {
+		return nil, err
+	}
+	return expr.NewCase(nulls, []expr.When{{Cond: expr.NewConst(datum.NewInt(1), datum.Int4), Then: then}}, otherwise)
+}

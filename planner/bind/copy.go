@@ -10,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/privilege"
 	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/checked"
 	"github.com/ssmr/ssmr/planner/copydata"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -158,6 +159,9 @@ func (b *dmlBinder) copyWhere(s *ast.Copy, t *catalog.Table, row []expr.Expr) (e
 	r, err := b.columns.tableRelation(t, &ast.Table{Pos: s.Table.Pos, Name: s.Table}, 0)
 	if err != nil {
 		return nil, err
+	}
+	for i := range r.columns {
+		r.columns[i].known = checked.Domain{} // the condition precedes the checks
 	}
 	cond, err := b.exprs.Condition(s.Where, "WHERE", &ClauseContext{
 		Name: "COPY FROM WHERE conditions", Scope: &Scope{relations: []*scopeRelation{r}},

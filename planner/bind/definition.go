@@ -65,7 +65,7 @@ func (b *Binder) BindDefiningQuery(t *catalog.Table, s *ast.Select, text string,
 	}
 	columns := make([]QueryColumn, len(q.columns))
 	for i, c := range q.columns {
-		columns[i] = QueryColumn{c, derivationAt(q.collations, i).asColumn()}
+		columns[i] = QueryColumn{c, derivationAt(q.collations, i).asColumn(), q.domains.At(i)}
 	}
 	v := t.View
 	if v == nil {

@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/session"
 	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/checked"
 	"github.com/ssmr/ssmr/planner/optimize"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -51,20 +52,20 @@ func (b *dmlBinder) selectStatement(s *ast.Select) (*plan.Plan, error) {
 	}
 	isSuffix := b.exprs.avoidArrayCopies(s, q.logical)
 	b.builder.deferPlanning(&root.Stage, q.logical)
-	return &plan.Plan{Tag: "SELECT", Columns: q.columns, ReturnsSuffix: isSuffix, ReadOnly: !b.ctes.hasModifying, Cacheable: true, Root: root}, nil
+	return &plan.Plan{Tag: "SELECT", Columns: q.columns, Domains: q.domains, ReturnsSuffix: isSuffix, ReadOnly: !b.ctes.hasModifying, Cacheable: true, Root: root}, nil
 }
 
 // returning binds a RETURNING list. The returned columns are nil if the list is empty.
-func (b *dmlBinder) returning(list []ast.SelectItem, sc *Scope) ([]session.Column, []expr.Expr, error) {
+func (b *dmlBinder) returning(list []ast.SelectItem, sc *Scope) ([]session.Column, checked.Row, []expr.Expr, error) {
 	if len(list) == 0 {
-		return nil, nil, nil
+		return nil, nil, nil, nil
 	}
 	p := &ClauseContext{Name: "RETURNING", Scope: sc}
 	var items []outputColumn
 	for _, it := range list {
 		columns, expanded, err := b.exprs.expandStar(it.Expr, p)
 		if err != nil {
-			return nil, nil, err
+			return nil, nil, nil, err
 		}
 		if expanded {
 			items = append(items, columns...)
@@ -72,10 +73,10 @@ func (b *dmlBinder) returning(list []ast.SelectItem, sc *Scope) ([]session.Colum
 		}
 		bound, err := b.queries.item(it, p)
 		if err != nil {
-			return nil, nil, err
+			return nil, nil, nil, err
 		}
 		if bound.x, err = expr.ResolveUnknown(bound.x); err != nil {
-			return nil, nil, At(err, it)
+			return nil, nil, nil, At(err, it)
 		}
 		items = append(items, bound)
 	}
@@ -83,7 +84,7 @@ func (b *dmlBinder) returning(list []ast.SelectItem, sc *Scope) ([]session.Colum
 	for i := range items {
 		project[i] = items[i].x
 	}
-	return resultColumns(items), project, nil
+	return resultColumns(items), resultDomains(items), project, nil
 }
 
 // defaultOf returns the default expression of a column. It returns nil for a serial column, whose value comes from

@@ -112,6 +112,7 @@ func (b *ExprBinder) Expr(e ast.Expr, p *ClauseContext) (expr.Expr, error) {
 	if err := b.columns.system.leave(e, x, outerXmin); err != nil {
 		return nil, At(err, e)
 	}
+	b.finishDomain(e, x)
 	return x, b.checkVersion(x, e)
 }
 
@@ -260,7 +261,9 @@ func (b *ExprBinder) literal(l *ast.Literal) (expr.Expr, error) {
 
 func (b *ExprBinder) param(e *ast.Param, p *ClauseContext) (expr.Expr, error) {
 	if 1 <= e.Number && e.Number <= len(p.arguments) {
-		b.collations.inputs = p.Scope.relations[0].columns[e.Number-1].collation
+		c := &p.Scope.relations[0].columns[e.Number-1]
+		b.collations.inputs = c.collation
+		b.columns.noteDomain(p.arguments[e.Number-1], c.known)
 		return p.arguments[e.Number-1], nil
 	}
 	if p.NoParams != nil {

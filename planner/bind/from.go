@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/privilege"
 	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/checked"
 	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -142,7 +143,7 @@ func (b *queryBinder) fromTable(f *fromClause, e *ast.Table) (logical.Relation, 
 		return r, err
 	}
 	if t := b.names.transitionTable(e.Name); t != nil {
-		return b.fromVirtual(f, t, e)
+		return b.fromTransitionTable(f, t, e)
 	}
 	t, err := b.names.Lookup(e.Name)
 	if err != nil {
@@ -171,7 +172,6 @@ func (b *queryBinder) fromTable(f *fromClause, e *ast.Table) (logical.Relation, 
 	if err != nil {
 		return nil, err
 	}
-	r.noteCheckedRows()
 	table := &logical.Table{Base: first, Table: t.Table, Alias: e.Alias}
 	if table.RowSecurityFilter, err = b.security.visibilityCondition(t.Table, catalog.SelectRows); err != nil {
 		return nil, err
@@ -215,6 +215,19 @@ func (b *queryBinder) fromVirtual(f *fromClause, t *plan.VirtualTable, e *ast.Ta
 	return f.add(r, &logical.ComputedRows{Base: first, Stage: &plan.VirtualScan{Table: t}}), nil
 }
 
+// fromTransitionTable is fromVirtual for a transition table, whose columns have the domains of the trigger's table.
+func (b *queryBinder) fromTransitionTable(f *fromClause, t *plan.VirtualTable, e *ast.Table) (logical.Relation, error) {
+	rows, err := b.fromVirtual(f, t, e)
+	if err != nil {
+		return nil, err
+	}
+	r := f.scope.relations[len(f.scope.relations)-1]
+	for i, d := range checked.OfTable(b.config.Routine.Trigger.Table) {
+		r.columns[i].known = b.names.followed(d)
+	}
+	return rows, nil
+}
+
 // fromQuery binds a subquery in FROM.
 func (b *queryBinder) fromQuery(f *fromClause, e *ast.DerivedTable) (logical.Relation, error) {
 	l := f.nonLateralLevel()
@@ -241,7 +254,7 @@ func (b *queryBinder) queryRelation(name string, q *boundQuery) (*scopeRelation,
 	r := &scopeRelation{name: name}
 	first := b.optimizer.NewColumnIDs(len(q.columns) + 1) // the extra column is for isNullExtended
 	for i, c := range q.columns {
-		r.columns = append(r.columns, scopeColumn{name: c.Name, typ: c.Type, index: first + i, derived: true, known: q.domainAt(i),
+		r.columns = append(r.columns, scopeColumn{name: c.Name, typ: c.Type, index: first + i, derived: true, known: q.domains.At(i),
 			table: object.OID(c.Table), attr: c.Attribute, collation: derivationAt(q.collations, i).asColumn(), fromXmin: slices.Contains(q.fromXmin, i)})
 	}
 	return r, first
@@ -278,7 +291,7 @@ func (b *queryBinder) fromView(f *fromClause, t *catalog.Table, e *ast.Table) (l
 	}
 	for i := range r.columns {
 		r.columns[i].collation = derivationAt(q.collations, r.columns[i].index-first).asColumn()
-		r.columns[i].known = q.domainAt(r.columns[i].index - first)
+		r.columns[i].known = q.domains.At(r.columns[i].index - first)
 		r.columns[i].fromXmin = slices.Contains(q.fromXmin, r.columns[i].index-first)
 	}
 	rows := &logical.Subquery{Base: first, Query: q.logical}

@@ -68,6 +68,7 @@ func (b *queryBinder) fromFunction(f *fromClause, e *ast.TableFunc) (logical.Rel
 			if err != nil {
 				return nil, At(err, fn)
 			}
+			b.exprs.noteResultDomains(columns, fn, series[0])
 			b.collateResult(columns, series[0].Type, collations[i])
 			b.names.addFields(r, columns, series[0].Type)
 			at = ends[i]
@@ -78,6 +79,7 @@ func (b *queryBinder) fromFunction(f *fromClause, e *ast.TableFunc) (logical.Rel
 			if err != nil {
 				return nil, err
 			}
+			b.exprs.noteResultDomains(columns, fn, series[0])
 			b.collateResult(columns, series[0].Type, collations[i])
 			b.names.addFields(r, columns, series[0].Type)
 			at = ends[i]
@@ -97,7 +99,7 @@ func (b *queryBinder) fromFunction(f *fromClause, e *ast.TableFunc) (logical.Rel
 		}
 		b.names.addFields(r, columns, b.exprs.populatedType(fn))
 		for n := 0; n < len(series) && fields == nil; n++ {
-			c := scopeColumn{name: name, typ: series[n].Type, index: first + at + n, collation: collations[i]}
+			c := scopeColumn{name: name, typ: series[n].Type, index: first + at + n, collation: collations[i], known: b.exprs.seriesDomain(fn, series[n])}
 			if fields := seriesColumnNames(fn.Call, series); fields != nil {
 				c.name = fields[n]
 			} else if len(rows.Series) > 1 { // the alias names the relation, not a single column

@@ -81,7 +81,7 @@ func (b *dmlBinder) insert(s *ast.Insert) (*plan.Plan, error) {
 			r.columns[i].x = upsertXmax(n.Table)
 		}
 	}
-	columns, project, err := b.returning(s.Returning, &Scope{relations: []*scopeRelation{r}})
+	columns, domains, project, err := b.returning(s.Returning, &Scope{relations: []*scopeRelation{r}})
 	if err != nil {
 		return nil, err
 	}
@@ -119,7 +119,7 @@ func (b *dmlBinder) insert(s *ast.Insert) (*plan.Plan, error) {
 		n.Updates.Program.Checks = n.Program.Checks
 		b.builder.registerPushdown(&n.Updates.Program)
 	}
-	p := &plan.Plan{Tag: "INSERT", Columns: columns, Cacheable: true, Root: n}
+	p := &plan.Plan{Tag: "INSERT", Columns: columns, Domains: domains, Cacheable: true, Root: n}
 	if asks {
 		p.Root, err = b.returningAsQuery(n, project)
 	}
@@ -314,6 +314,7 @@ func (n *insertBinder) assign(target int, x expr.Expr, row []expr.Expr, value as
 	whole := row[col]
 	if whole == nil {
 		whole = expr.NewConst(datum.Null, c.Type)
+		n.binder.columns.noteDomain(whole, followedDomain(c.Domain))
 	}
 	return n.binder.exprs.partAssignment(c, n.stmt.Columns[target], part, whole, x, value, place)
 }
@@ -520,7 +521,7 @@ func (n *insertBinder) query(p *plan.Insert) error {
 			return err
 		}
 		source := expr.NewColumn(i, q.columns[i].Type, q.columns[i].Name)
-		n.binder.exprs.columns.noteDomain(source, q.domainAt(i))
+		n.binder.exprs.columns.noteDomain(source, q.domains.At(i))
 		x, err := n.assign(i, source, out, q.at[i], &ClauseContext{Name: "INSERT"})
 		if err != nil {
 			return err
@@ -555,8 +556,6 @@ func (n *insertBinder) conflict(p *plan.Insert) error {
 	}
 	excluded := new.relation
 	excluded.originalName = ""
-	excluded.noteCheckedRows() // a row is checked before its conflict is detected
-	n.target.relation.noteCheckedRows()
 	for i := range excluded.columns {
 		excluded.columns[i].label = "excluded." + excluded.columns[i].name
 	}

@@ -43,13 +43,10 @@ func (b *queryBinder) join(f *fromClause, e *ast.Join) (logical.Relation, error)
 	switch e.Kind {
 	case ast.LeftJoin:
 		out.Kind = plan.LeftJoin
-		noteNullExtended(f.scope.relations[middle:])
 	case ast.RightJoin:
 		out.Kind, out.Left, out.Right = plan.LeftJoin, right, left
-		noteNullExtended(f.scope.relations[first:middle])
 	case ast.FullJoin:
 		out.Kind = plan.FullJoin
-		noteNullExtended(f.scope.relations[first:])
 	}
 	u := usingBinder{binder: b, source: f, join: e, left: f.scope.relations[first:middle], right: f.scope.relations[middle:]}
 	switch {
@@ -199,11 +196,8 @@ func (u *usingBinder) merge(l, r *scopeColumn, lx, rx expr.Expr) error {
 			return At(err, u.join)
 		}
 		c.table, c.attr = 0, 0
-		c.known = l.known.either(r.known)
 	}
-	if x.Type() != c.typ { // the conversion may change the value
-		c.known = knownDomain{}
-	}
+	c.known = l.known.Or(r.known)
 	c.x, c.typ, c.label = x, x.Type(), ""
 	l.merged, r.merged = true, true
 	u.merged.columns = append(u.merged.columns, c)

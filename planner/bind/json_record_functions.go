@@ -148,6 +148,7 @@ func (f *jsonRecordField) extract(b *ExprBinder, record expr.Expr) (c scopeColum
 	c.x, err = expr.NewJSONField(record, f.name, f.typ)
 	if err == nil && f.domain != nil {
 		c.x, err = b.applyDomainChecks(c.x, f.domain)
+		c.known = followedDomain(f.domain)
 	}
 	return c, At(err, f.at)
 }

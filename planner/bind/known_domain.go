@@ -4,168 +4,290 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/checked"
+	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// A value that already has a domain must not be checked again: a role that only copies the value would run the
-// functions of the domain's owner with its own privileges. Bound expressions have base types, so the binder follows such
-// values from the table columns that store them. Any value that it cannot follow is checked.
-//
-// Only constraints that call user-defined functions are skipped. The others are harmless, and partitions repeat them.
+// Bound expressions have base types, so the binder keeps their domains separately (see package checked). It follows only
+// the domains that call user-defined functions. An expression that no rule covers has no domain, and is checked.
 
-// knownDomain says that a value has passed the constraints of a domain. The zero value says nothing.
-type knownDomain struct {
-	domain *catalog.ColumnDomain
-	// nullExtended means that a NULL may come from an outer join or a grouping set, and has then not been checked.
-	nullExtended bool
+// knownDomains holds the domains of a statement's expressions. The maps are nil until an expression has one.
+type knownDomains struct {
+	// byExpr serves the conversions. A bound node can stand for several expressions, as in n and n::text, and has the
+	// domain of the one that was bound last.
+	byExpr map[expr.Expr]checked.Domain
+	// bySyntax serves deriveDomain, which must not depend on the form that an operand was bound to.
+	bySyntax map[ast.Expr]checked.Domain
+	// userCalls has the calls that were resolved to a user-defined routine.
+	userCalls map[*ast.Call]*catalog.Routine
 }
 
-// storedDomain returns the knownDomain of the values that are stored in c.
-func storedDomain(c *catalog.Column) knownDomain {
-	if !domainCallsRoutines(c.Domain) {
-		return knownDomain{}
+// noteDomain records the domain of x. No expression over x inherits it.
+func (b *columnBinder) noteDomain(x expr.Expr, d checked.Domain) {
+	if b.domains.byExpr == nil {
+		if d.IsZero() || b.bindings != nil { // a query that is bound for display keeps its casts
+			return
+		}
+		b.domains.byExpr = make(map[expr.Expr]checked.Domain)
+		b.domains.bySyntax = make(map[ast.Expr]checked.Domain)
 	}
-	return knownDomain{domain: c.Domain}
+	b.domains.byExpr[x] = d
+}
+
+func (k *knownDomains) noteUserCall(e *ast.Call, r *catalog.Routine) {
+	if k.userCalls == nil {
+		k.userCalls = make(map[*ast.Call]*catalog.Routine)
+	}
+	k.userCalls[e] = r
+}
+
+// of returns the domain of a bound expression.
+func (k *knownDomains) of(x expr.Expr) checked.Domain { return k.byExpr[x] }
+
+// ofConverted is like of, after x has been converted to the base type of a domain. Restoring the type modifier does not
+// change a value that has this domain.
+func (k *knownDomains) ofConverted(x expr.Expr) checked.Domain {
+	d, noted := k.byExpr[x]
+	if c, ok := x.(*expr.Cast); ok && !noted && c.Typ.Is(c.Arg.Type()) {
+		return k.byExpr[c.Arg]
+	}
+	return d
+}
+
+// common returns the domain that all the expressions have.
+func (k *knownDomains) common(list ...ast.Expr) checked.Domain {
+	return commonDomain(list, func(e ast.Expr) checked.Domain { return k.bySyntax[e] })
+}
+
+func commonDomain[T any](list []T, domainOf func(T) checked.Domain) (d checked.Domain) {
+	if len(list) > 0 {
+		d = domainOf(list[0])
+	}
+	for i := 1; i < len(list) && !d.IsZero(); i++ {
+		d = d.Or(domainOf(list[i]))
+	}
+	return d
 }
 
 func domainCallsRoutines(d *catalog.ColumnDomain) bool {
 	return d != nil && catalog.CheckRoutines(d.Checks) != nil
 }
 
-func (k knownDomain) is(d *catalog.ColumnDomain) bool {
-	return k.domain != nil && d != nil && k.domain.Type() == d.Type() && catalog.SameChecks(k.domain.Checks, d.Checks)
+// followedDomain returns d if the binder follows it. d may be nil.
+func followedDomain(d *catalog.ColumnDomain) checked.Domain {
+	if !domainCallsRoutines(d) {
+		return checked.Domain{}
+	}
+	return checked.OfColumn(d)
 }
 
-// either returns the knownDomain of a value that comes from one of two sources.
-func (k knownDomain) either(other knownDomain) knownDomain {
-	if !k.is(other.domain) {
-		return knownDomain{}
+// followed is like followedDomain for a domain whose constraints are only in the catalog. The plan depends on them, because a
+// routine may pass its result on.
+func (r *Resolver) followed(d checked.Domain) checked.Domain {
+	if d.OID == 0 {
+		return d
 	}
-	return knownDomain{k.domain, k.nullExtended || other.nullExtended}
+	if def := r.config.Catalog.Definitions.Get(d.OID); def != nil {
+		return followedDomain(r.useDomain(def, d.Array))
+	}
+	return checked.Domain{}
 }
 
-// remainingChecks returns d with only the constraints that the value must still pass.
-func (k knownDomain) remainingChecks(d *catalog.ColumnDomain, t datum.Type) (*catalog.ColumnDomain, error) {
-	if !k.is(d) {
-		return d, nil
+// fieldDomain returns the domain of field i of a row that has the type t and the domain row.
+func (r *Resolver) fieldDomain(t datum.Type, row checked.Domain, i int, name string) checked.Domain {
+	if t.IsComposite() {
+		return r.followed(checked.OfColumn(checked.OfField(r.config.Catalog, t, name)))
 	}
-	rest := &catalog.ColumnDomain{OID: d.OID, Array: d.Array}
-	for _, check := range d.Checks {
-		if expr.StoredRoutines(check.Expr) != nil {
-			if !k.nullExtended || d.Array { // a NULL array has no elements to check
-				continue
+	return r.followed(row.Fields.At(i))
+}
+
+// arrayDomain returns the domain of an array that is built from elements, or from arrays, with the domain d.
+func (r *Resolver) arrayDomain(d checked.Domain) checked.Domain {
+	if d.OID == 0 {
+		return d
+	}
+	if def := r.config.Catalog.Definitions.Get(d.OID); def == nil || def.Domain.Base.IsArray() { // the array has another dimension instead
+		return checked.Domain{}
+	}
+	return checked.Domain{OID: d.OID, Array: true}
+}
+
+// finishDomain records the domain of e, which has been bound to x.
+func (b *ExprBinder) finishDomain(e ast.Expr, x expr.Expr) {
+	d := b.deriveDomain(e, x)
+	b.columns.noteDomain(x, d)
+	if k := &b.columns.domains; k.bySyntax != nil {
+		k.bySyntax[e] = d
+	}
+}
+
+// deriveDomain applies PostgreSQL's type rules. If an expression chooses among values, they must all have the domain. Even
+// an untyped NULL reduces the result to the base type.
+func (b *ExprBinder) deriveDomain(e ast.Expr, x expr.Expr) checked.Domain {
+	k := &b.columns.domains
+	if call, ok := x.(*expr.RoutineCall); ok {
+		switch e.(type) {
+		case *ast.Unary, *ast.Binary:
+			if d, err := b.routineByOID(object.OID(call.OID)); err == nil {
+				return b.names.followed(checked.OfResult(d.Routine))
 			}
-			var err error
-			if check.Expr, err = checkOnlyNull(check.Expr, t); err != nil {
-				return nil, err
-			}
-		}
-		rest.Checks = append(rest.Checks, check)
-	}
-	return rest, nil
-}
-
-// checkOnlyNull changes an encoded constraint of a domain over t, so that it is evaluated only for NULL.
-func checkOnlyNull(encoded []byte, t datum.Type) ([]byte, error) {
-	cond, err := expr.Decode(encoded)
-	if err != nil {
-		return nil, err
-	}
-	cond, err = ifNullValue(expr.NewColumn(0, t, expr.DomainValue), cond, expr.NewConst(datum.NewBool(true), datum.Bool))
-	if err != nil {
-		return nil, err
-	}
-	return EncodeStoredExpr(cond)
-}
-
-// ifNullValue is like ifNull, but a row whose fields are all NULL does not count as NULL.
-func ifNullValue(x, then, otherwise expr.Expr) (expr.Expr, error) {
-	nulls, err := expr.NewFunction("num_nulls", x)
-	if err != nil {
-		return nil, err
-	}
-	return expr.NewCase(nulls, []expr.When{{Cond: expr.NewConst(datum.NewInt(1), datum.Int4), Then: then}}, otherwise)
-}
-
-// noteDomain records the knownDomain of x. The record belongs to that node, so no expression over x inherits it.
-func (b *columnBinder) noteDomain(x expr.Expr, k knownDomain) {
-	if k.domain == nil || b.bindings != nil { // a query that is bound for display keeps its casts
-		return
-	}
-	if b.domains == nil {
-		b.domains = make(map[expr.Expr]knownDomain)
-	}
-	b.domains[x] = k
-}
-
-// noteCheckedRows records that the rows of r have passed the domain constraints of its table. It does nothing for a
-// view, whose declared domains are not enforced.
-func (r *scopeRelation) noteCheckedRows() {
-	if r.table == nil || r.table.IsView() {
-		return
-	}
-	for i := range r.columns {
-		if c := &r.columns[i]; c.table == r.table.OID && c.attr > 0 && c.x == nil && !c.hidden {
-			c.known = storedDomain(&r.table.Columns[c.attr-1])
 		}
 	}
+	if k.byExpr == nil && k.userCalls == nil {
+		return checked.Domain{}
+	}
+	switch e := e.(type) {
+	case *ast.ColumnRef, *ast.Param, *ast.Field, *ast.Cast, *ast.Row, *ast.Subquery, *ast.ArraySubquery:
+		return k.of(x) // noted by the function that binds it
+	case *ast.Collate:
+		return k.common(e.X)
+	case *ast.Coalesce:
+		return k.common(e.Args...)
+	case *ast.MinMax:
+		return k.common(e.Args...)
+	case *ast.Case:
+		d := k.common(e.Else)
+		for _, w := range e.Whens {
+			d = d.Or(k.common(w.Result))
+		}
+		return d
+	case *ast.Array:
+		return b.names.arrayDomain(k.common(e.Elems...))
+	case *ast.Subscript:
+		d := k.common(e.X).Element()
+		if isSlice(e.Indexes) {
+			return b.names.arrayDomain(d)
+		}
+		return d
+	case *ast.Binary:
+		if call, ok := x.(*expr.Call); ok && e.Op.Name == "||" && x.Type().IsArray() && call.Op == "||" {
+			return commonDomain(call.Args, func(arg expr.Expr) checked.Domain { return b.names.arrayDomain(k.of(arg)) })
+		}
+	case *ast.Call:
+		return b.callDomain(e)
+	}
+	return checked.Domain{}
 }
 
-func noteNullExtended(relations []*scopeRelation) {
-	for _, r := range relations {
-		for i := range r.columns {
-			r.columns[i].known.nullExtended = true
+// callDomain returns the domain of the result of a call whose arguments have been bound.
+func (b *ExprBinder) callDomain(e *ast.Call) checked.Domain {
+	k := &b.columns.domains
+	if r := k.userCalls[e]; r != nil {
+		if r.Kind == catalog.AggregateRoutine { // its initial state is not checked
+			return checked.Domain{}
+		}
+		return b.names.followed(checked.OfResult(r))
+	}
+	if k.bySyntax == nil || b.config.withoutVoidParams(e) != e { // userCalls has the copy
+		return checked.Domain{}
+	}
+	first := k.common(e.Args[:min(1, len(e.Args))]...)
+	switch e.Name { // the polymorphic functions that return their arguments, or parts of them
+	case "first_value", "last_value", "nth_value", "lag", "lead":
+		if len(e.Args) == 3 {
+			return first.Or(k.common(e.Args[2]))
+		}
+		return first
+	case "unnest":
+		return first.Element()
+	case "array_agg", "array_fill":
+		return b.names.arrayDomain(first)
+	case "min", "max", "trim_array":
+		return b.names.arrayDomain(first.Element())
+	case "array_append", "array_prepend", "array_cat", "array_remove", "array_replace":
+		return commonDomain(e.Args, func(arg ast.Expr) checked.Domain { return b.names.arrayDomain(k.common(arg)) })
+	case "mode", "percentile_disc":
+		if len(e.OrderBy) == 1 && (len(e.Args) == 0 || isNumber(e.Args[0])) { // an array of fractions yields an array
+			return k.common(e.OrderBy[0].Expr)
+		}
+	}
+	return checked.Domain{}
+}
+
+func isNumber(e ast.Expr) bool {
+	l, ok := e.(*ast.Literal)
+	return ok && (l.Kind == ast.Integer || l.Kind == ast.Numeric)
+}
+
+// castOperandDomain returns the domain of an expression that castOperand has bound.
+func (b *ExprBinder) castOperandDomain(e ast.Expr) checked.Domain {
+	if a, ok := e.(*ast.Array); ok {
+		return b.names.arrayDomain(commonDomain(a.Elems, b.castOperandDomain))
+	}
+	return b.columns.domains.common(e)
+}
+
+// seriesDomain returns the domain of the values that a function in FROM produces through s.
+func (b *ExprBinder) seriesDomain(fn *ast.TableFunc, s *plan.Series) checked.Domain {
+	k := &b.columns.domains
+	switch call, _ := fn.Call.(*ast.Call); {
+	case k.userCalls[call] != nil:
+		return b.callDomain(call)
+	case s.Kind == plan.Unnest:
+		return k.of(s.Args[0]).Element()
+	case s.Kind == plan.SingleValue:
+		return k.common(fn.Call)
+	}
+	return checked.Domain{}
+}
+
+// noteResultDomains sets the domains of the columns that a function in FROM produces through s.
+func (b *ExprBinder) noteResultDomains(columns []scopeColumn, fn *ast.TableFunc, s *plan.Series) {
+	d := b.seriesDomain(fn, s)
+	for i := range columns {
+		columns[i].known = d
+		if s.Type.Kind() == datum.KindRecord {
+			columns[i].known = b.names.fieldDomain(s.Type, d, i, columns[i].name)
 		}
 	}
 }
 
-func (q *boundQuery) domainAt(column int) knownDomain {
-	if column >= len(q.domains) {
-		return knownDomain{}
+func resultDomains(items []outputColumn) (row checked.Row) {
+	for i := range items {
+		row.Set(i, items[i].known)
 	}
-	return q.domains[column]
+	return row
 }
 
-// remainingDomains returns the domain constraints that a write must check in the new rows of t. The callback describes
-// the new value of a column.
-func remainingDomains(t *catalog.Table, event catalog.TriggerEvents, known func(column int) knownDomain) (rest plan.RemainingDomains, err error) {
-	if t.HasRowTriggers(catalog.BeforeTrigger, event) { // a trigger assigns to NEW without checks
-		return nil, nil
-	}
-	for i := range t.Columns {
-		c := &t.Columns[i]
-		if c.Generated != nil || c.Hidden || !domainCallsRoutines(c.Domain) {
+// checkRecursiveTerm converts the output of a recursive term to the domains of the non-recursive term, on which the
+// recursive reference has relied. PostgreSQL rejects a query that needs this.
+func (b *ExprBinder) checkRecursiveTerm(q *logical.Select, has, want checked.Row) (err error) {
+	for i, d := range want {
+		if d.OID == 0 || d.Equal(has.At(i)) {
 			continue
 		}
-		if rest == nil {
-			rest = make(plan.RemainingDomains)
-		}
-		if rest[i], err = known(i).remainingChecks(c.Domain, c.Type); err != nil {
-			return nil, err
+		domain := b.names.useDomain(b.config.Catalog.Definitions.Get(d.OID), d.Array)
+		if q.Output[i].Expr, err = b.applyDomainChecks(q.Output[i].Expr, domain); err != nil {
+			return err
 		}
 	}
-	return rest, nil
+	return nil
 }
 
 // decodeRules calls DecodeRules for an INSERT whose rows have been bound.
-func (n *insertBinder) decodeRules(p *plan.Insert) (err error) {
-	if len(p.Rows) == 1 {
-		p.Domains, err = remainingDomains(n.table, catalog.InsertEvent, func(column int) knownDomain {
-			return n.binder.exprs.columns.domains[p.Rows[0][column]]
-		})
+func (n *insertBinder) decodeRules(p *plan.Insert) error {
+	for i := range n.table.Columns {
+		p.Domains.Set(i, commonDomain(p.Rows, func(row []expr.Expr) checked.Domain { return n.binder.columns.domains.ofConverted(row[i]) }))
 	}
-	return firstError(err, p.DecodeRules())
+	return p.DecodeRules()
 }
 
 // decodeRules calls DecodeRules for the write that applies the assignments.
-func (a *setClauseBinder) decodeRules(m *plan.ModifyRows) (err error) {
-	m.Domains, err = remainingDomains(a.table, catalog.UpdateEvent, func(column int) knownDomain {
-		if at := slices.IndexFunc(a.set, func(s boundAssignment) bool { return s.Column == column }); at >= 0 {
-			return a.binder.exprs.columns.domains[a.set[at].Value]
+func (a *setClauseBinder) decodeRules(m *plan.ModifyRows) error {
+	for i := range a.table.Columns {
+		d := followedDomain(a.table.Columns[i].Domain)
+		if d.IsZero() {
+			continue
 		}
-		return storedDomain(&a.table.Columns[column])
-	})
-	return firstError(err, m.DecodeRules())
+		if at := slices.IndexFunc(a.set, func(s boundAssignment) bool { return s.Column == i }); at >= 0 {
+			d = a.binder.columns.domains.ofConverted(a.set[at].Value)
+		}
+		m.Domains.Set(i, d)
+	}
+	return m.DecodeRules()
 }

@@ -87,7 +87,11 @@ func (b *columnBinder) correlate(x expr.Expr, from, to *Scope) (expr.Expr, error
 	if err != nil {
 		return nil, err
 	}
-	return b.capture(to.level.refs, x)
+	captured, err := b.capture(to.level.refs, x)
+	if err == nil {
+		b.noteDomain(captured, b.domains.of(x))
+	}
+	return captured, err
 }
 
 // capture rewrites x, an expression of the enclosing query, for use in a subquery. Each column or correlation

@@ -132,6 +132,7 @@ func (b *ExprBinder) functionCall(e *ast.Call, m *routineMatch, args []expr.Expr
 // noteReference records the routine that the name in e refers to.
 func (b *ExprBinder) noteReference(e *ast.Call, d *catalog.Definition) {
 	b.names.stored.noteName(e, catalog.NameReference{Routine: d.OID})
+	b.columns.domains.noteUserCall(e, d.Routine)
 	if b.bindings != nil {
 		b.bindings.Routines[e] = d.OID
 	}
@@ -216,6 +217,7 @@ func (b *ExprBinder) argument(values []expr.Expr, to catalog.TypeRef, collect bo
 		if x, err = expr.NewArrayOf(b.ctx, to.Type, values...); err != nil {
 			return nil, err
 		}
+		b.columns.noteDomain(x, b.names.arrayDomain(commonDomain(values, b.columns.domains.ofConverted)))
 	}
 	if d := b.config.Catalog.Definitions.Get(to.Domain); d != nil {
 		return b.applyDomainChecks(x, b.names.useDomain(d, to.DomainArray))

@@ -10,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/checked"
 )
 
 // A call of an SQL function whose body is one expression is replaced by that expression. The result usually consists of
@@ -119,6 +120,7 @@ func (b *ExprBinder) bindBody(r *catalog.Routine, call *expr.RoutineCall) (*Bind
 		if i := len(p.arguments); a.Mode.IsInput() {
 			params.columns = append(params.columns, scopeColumn{name: a.Name, typ: call.Args[i].Type(), index: i, collation: implicitCollation(call.Collation)})
 			p.arguments = append(p.arguments, expr.NewColumn(i, call.Args[i].Type(), a.Name))
+			params.columns[i].known = inner.Names.followed(checked.OfType(a.Type))
 		}
 	}
 	inner.Exprs.inliner = b.inliner

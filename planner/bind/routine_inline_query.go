@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/checked"
 	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/sqlroutine"
@@ -126,21 +127,26 @@ func (b *queryBinder) functionQuery(r *catalog.Routine, call *expr.RoutineCall, 
 	} else if l.uses() > 0 && b.exprs.callsVolatile { // a correlated WITH query is computed again for each reference
 		return nil, errNotInlined()
 	}
-	if len(q.columns) != len(fields.Types) || !b.satisfiesDomains(&q, call.Typ) {
+	if len(q.columns) != len(fields.Types) || !b.satisfiesDomains(&q, r, call.Typ) {
 		return nil, errNotInlined()
 	}
 	return b.convertResult(&q, fields, call.Typ)
 }
 
-// satisfiesDomains reports whether each field of the type t that has a domain comes from a table column of that domain.
-func (b *queryBinder) satisfiesDomains(q *boundQuery, t datum.Type) bool {
+// satisfiesDomains reports whether the columns of q have the domains of the fields of r's result, whose type is t.
+func (b *queryBinder) satisfiesDomains(q *boundQuery, r *catalog.Routine, t datum.Type) bool {
+	want := checked.OfResult(r).Fields
 	fields, _ := b.config.Catalog.Fields(t)
 	for i := range fields {
-		if c := &q.columns[i]; fields[i].Domain != nil {
-			table := b.config.Catalog.TableByOID(object.OID(c.Table))
-			if table == nil || c.Attribute == 0 || table.Columns[c.Attribute-1].DeclaredType() != fields[i].DeclaredType() {
-				return false
-			}
+		want.Set(i, checked.OfColumn(fields[i].Domain))
+	}
+	for i, d := range want {
+		if d.IsZero() || d.Equal(q.domains.At(i)) {
+			continue
+		}
+		source := b.config.Catalog.ColumnOf(object.OID(q.columns[i].Table), int(q.columns[i].Attribute))
+		if source == nil || !d.Equal(checked.OfColumn(source.Domain)) {
+			return false
 		}
 	}
 	return true

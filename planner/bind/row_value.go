@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/checked"
 )
 
 // A composite value has a named composite type, whose fields are in the catalog, or type record. During binding, the
@@ -93,6 +94,11 @@ func (b *ExprBinder) newRow(names []string, fields []expr.Expr, n ast.Node) (exp
 			return b.convertRow(untyped, fields, to, ctx)
 		}
 		b.rowTypes.constructors = append(b.rowTypes.constructors, row)
+		var domains checked.Row
+		for i, field := range fields {
+			domains.Set(i, b.columns.domains.of(field))
+		}
+		b.columns.noteDomain(row, domains.Record())
 	}
 	return x, At(err, n)
 }
@@ -190,7 +196,9 @@ func (b *ExprBinder) expandStar(e ast.Expr, p *ClauseContext) (items []outputCol
 			if err != nil {
 				return nil, true, At(err, e)
 			}
-			items = append(items, outputColumn{x: field, name: name, at: e, collation: derivationAt(collations, i).asColumn()})
+			known := b.names.fieldDomain(x.Type(), b.columns.domains.of(x), i, name)
+			b.columns.noteDomain(field, known)
+			items = append(items, outputColumn{x: field, name: name, at: e, known: known, collation: derivationAt(collations, i).asColumn()})
 		}
 		return items, true, nil
 	}
@@ -230,7 +238,9 @@ func (b *ExprBinder) field(e *ast.Field, p *ClauseContext) (expr.Expr, error) {
 	}
 	i := slices.Index(row.Names, e.Name)
 	b.collations.inputs = b.fieldCollation(x.Type(), b.collations.last, e.Name)
+	known := b.names.fieldDomain(x.Type(), b.columns.domains.of(x), i, e.Name)
 	x, err = expr.NewField(x, i, e.Name, row.Types[i])
+	b.columns.noteDomain(x, known)
 	return x, At(err, e)
 }
 
@@ -293,6 +303,7 @@ func (b *ExprBinder) wholeRow(ref *ast.ColumnRef, s *Scope) (expr.Expr, error) {
 		return nil, err
 	}
 	if len(in.relations) > 1 {
+		known := b.columns.domains.of(x)
 		missing, err := b.columns.isNullExtended(r, fields, ref)
 		if err != nil {
 			return nil, At(err, ref)
@@ -300,6 +311,7 @@ func (b *ExprBinder) wholeRow(ref *ast.ColumnRef, s *Scope) (expr.Expr, error) {
 		if x, err = expr.NewCase(nil, []expr.When{{Cond: missing, Then: expr.NewConst(datum.Null, x.Type())}}, x); err != nil {
 			return nil, At(err, ref)
 		}
+		b.columns.noteDomain(x, known)
 	}
 	return b.columns.correlate(x, in, s)
 }

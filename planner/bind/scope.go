@@ -12,6 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/privilege"
 	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/checked"
 	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/optimize"
 )
@@ -61,7 +62,7 @@ type scopeColumn struct {
 	qualifier string // relation name to display, if the query has several relations
 	typ       datum.Type
 	collation *derivation
-	known     knownDomain
+	known     checked.Domain
 	index     logical.ColumnID
 	x         expr.Expr // the expression of a computed column; nil to use index
 	hidden    bool      // omitted from the expansion of *
@@ -93,9 +94,8 @@ type columnBinder struct {
 
 	// positions maps column references to their positions in the statement text, for errors that are detected later.
 	positions map[*expr.Column]int
-	// domains holds the expressions whose values have passed the constraints of a domain. See noteDomain.
-	domains map[expr.Expr]knownDomain
-	system  systemColumnUse
+	domains   knownDomains
+	system    systemColumnUse
 }
 
 // tableRelation returns the scope entry for a table or view whose columns are numbered from base.
@@ -108,7 +108,11 @@ func (b *columnBinder) tableRelation(t *catalog.Table, ref *ast.Table, base logi
 		r.columns = viewColumns(t, base)
 	}
 	for i := range r.columns {
-		r.columns[i].relation = r
+		c := &r.columns[i]
+		c.relation = r
+		if c.attr > 0 && !c.hidden {
+			c.known = followedDomain(t.Columns[c.attr-1].Domain)
+		}
 	}
 	if stored := b.names.stored; stored != nil {
 		if !stored.recording && !t.IsView() && len(ref.Columns) == 0 {
@@ -296,6 +300,9 @@ func (b *columnBinder) reference(c scopeColumn, at ast.Node) expr.Expr {
 		plain, ok := c.x.(*expr.Column)
 		if !ok {
 			b.budget.countMemory(expr.Size(c.x) * nodeBytes)
+			if field, ok := c.x.(*expr.Field); ok && !c.known.IsZero() { // another reference may be cast to the base type
+				c.x = new(*field)
+			}
 			b.noteDomain(c.x, c.known)
 			return c.x
 		}
@@ -349,7 +356,7 @@ func (b *columnBinder) star(ref *ast.ColumnRef, s *Scope) ([]outputColumn, error
 				return nil, err
 			}
 			b.bindings.noteColumn(ref, r, c, len(out))
-			out = append(out, outputColumn{x: x, name: c.name, table: c.table, attr: c.attr, at: ref, collation: c.collation})
+			out = append(out, outputColumn{x: x, name: c.name, table: c.table, attr: c.attr, at: ref, collation: c.collation, known: c.known})
 			from = append(from, r)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/session"
 	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/checked"
 	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/optimize"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -47,8 +48,8 @@ type boundQuery struct {
 	columns    []session.Column
 	at         []ast.Node    // the syntax node of each column, for error positions
 	collations []*derivation // of each column; may be nil
-	domains    []knownDomain // of each column; may be nil
-	fromXmin   []int         // the columns that are computed from xmin
+	domains    checked.Row
+	fromXmin   []int // the columns that are computed from xmin
 }
 
 // outputColumn is a bound item of a select list or RETURNING list.
@@ -57,7 +58,7 @@ type outputColumn struct {
 	name      string
 	table     object.OID // the source table, if the item is a plain column reference
 	attr      uint16
-	known     knownDomain
+	known     checked.Domain
 	fromXmin  bool // see scopeColumn
 	collation *derivation
 	at        ast.Node
@@ -133,9 +134,6 @@ func (b *queryBinder) buildSelect(s *ast.Select, l *queryLevel) (*selectBuilder,
 		err = b.valuesSource(s, sel, l)
 	default:
 		err = b.selectParts(s, sel, l)
-		for i := range sel.items {
-			sel.items[i].known = b.columns.domains[sel.items[i].x]
-		}
 	}
 	if err != nil {
 		return nil, err
@@ -172,17 +170,11 @@ func (b *queryBinder) buildSelect(s *ast.Select, l *queryLevel) (*selectBuilder,
 
 // query returns the finished query. All clauses must be bound.
 func (sel *selectBuilder) query() boundQuery {
-	q := boundQuery{logical: sel.toLogical(), columns: resultColumns(sel.items)}
+	q := boundQuery{logical: sel.toLogical(), columns: resultColumns(sel.items), domains: resultDomains(sel.items)}
 	for i := range sel.items {
 		q.at, q.collations = append(q.at, sel.items[i].at), append(q.collations, sel.items[i].collation)
 		if sel.items[i].fromXmin {
 			q.fromXmin = append(q.fromXmin, i)
-		}
-		if known := sel.items[i].known; known.domain != nil {
-			if q.domains == nil {
-				q.domains = make([]knownDomain, len(sel.items))
-			}
-			q.domains[i] = known
 		}
 	}
 	return q
@@ -215,9 +207,6 @@ func (b *queryBinder) selectParts(s *ast.Select, sel *selectBuilder, l *queryLev
 	var err error
 	if sel.from, err = b.from(s.From, l); err != nil {
 		return err
-	}
-	if hasGroupingSets(s) {
-		noteNullExtended(sel.from.scope.relations)
 	}
 	if s.Distinct || len(s.GroupBy) > 0 {
 		sel.from.scope.subqueries = map[string]*expr.Subquery{}
@@ -287,7 +276,7 @@ func (b *queryBinder) item(it ast.SelectItem, p *ClauseContext) (outputColumn, e
 	if err != nil {
 		return outputColumn{}, err
 	}
-	out := outputColumn{x: x, name: it.Name(), at: it.Expr, collation: b.exprs.collations.last}
+	out := outputColumn{x: x, name: it.Name(), at: it.Expr, collation: b.exprs.collations.last, known: b.columns.domains.of(x)}
 	if ref, ok := it.Expr.(*ast.ColumnRef); ok && p.Scope != nil {
 		if c, _, err := b.columns.findColumn(p.Scope, ref); err == nil {
 			out.table, out.attr = c.table, c.attr
@@ -368,8 +357,9 @@ func (b *queryBinder) valuesSource(s *ast.Select, sel *selectBuilder, l *queryLe
 			return At(b.exprs.collations.mismatch(d), s)
 		}
 		c := scopeColumn{name: "column" + strconv.Itoa(i+1), typ: t, index: first + i, collation: collations[i].asColumn()}
+		c.known = commonDomain(rows, func(row []expr.Expr) checked.Domain { return b.columns.domains.of(row[i]) })
 		r.columns = append(r.columns, c)
-		sel.items = append(sel.items, outputColumn{x: expr.NewColumn(c.index, t, c.name), name: c.name, at: s, collation: c.collation})
+		sel.items = append(sel.items, outputColumn{x: expr.NewColumn(c.index, t, c.name), name: c.name, at: s, collation: c.collation, known: c.known})
 	}
 	sel.from = &fromClause{scope: &Scope{relations: []*scopeRelation{r}, level: l}, rows: &logical.ComputedRows{Base: first, Stage: &plan.Values{Rows: rows, Columns: len(types)}}}
 	return nil

@@ -79,7 +79,7 @@ func (b *queryBinder) combineSetOperands(s *ast.Select, sel, left, right *select
 		c.collation = both.asColumn()
 		r.columns = append(r.columns, c)
 		sel.items = append(sel.items, outputColumn{x: expr.NewColumn(c.index, t, c.name), name: c.name, at: left.items[i].at, collation: c.collation,
-			known: left.items[i].known.either(right.items[i].known), fromXmin: left.items[i].fromXmin || right.items[i].fromXmin})
+			known: left.items[i].known.Or(right.items[i].known), fromXmin: left.items[i].fromXmin || right.items[i].fromXmin})
 	}
 	sel.from, sel.isSetOperation = &fromClause{scope: &Scope{relations: []*scopeRelation{r}, level: l}, rows: from}, true
 	return nil

@@ -67,6 +67,7 @@ func (b *subqueryBinder) scalarQuery(e *ast.Subquery, p *ClauseContext) (expr.Ex
 		return nil, err
 	}
 	x, err := b.subqueryExpr(logical.SubqueryExpr{Kind: plan.ScalarSubquery, Query: q.logical}, q.columns[0].Type, known, nil)
+	b.exprs.columns.noteDomain(x, q.domains.At(0))
 	return x, At(err, e)
 }
 
@@ -96,6 +97,7 @@ func (b *subqueryBinder) arrayQuery(e *ast.ArraySubquery, p *ClauseContext) (exp
 		return nil, At(err, e)
 	}
 	x, err := b.subqueryExpr(logical.SubqueryExpr{Kind: plan.ArraySubquery, Query: q.logical}, t, known, nil)
+	b.exprs.columns.noteDomain(x, b.exprs.names.arrayDomain(q.domains.At(0)))
 	return x, At(err, e)
 }
 
@@ -276,6 +278,7 @@ func (b *subqueryBinder) fieldsOfQuery(q *boundQuery, known *outerRefs) ([]expr.
 		if values[i], err = expr.NewField(row, i, c.Name, c.Type); err != nil {
 			return nil, err
 		}
+		b.exprs.columns.noteDomain(values[i], q.domains.At(i))
 	}
 	return values, nil
 }
@@ -310,6 +313,7 @@ func (b *subqueryBinder) multiColumnSubquery(e *ast.Subquery, count int, p *Clau
 		if values[i], err = b.subqueryExpr(logical.SubqueryExpr{Kind: plan.ScalarSubquery, Query: one}, c.Type, known, nil); err != nil {
 			return nil, At(err, e)
 		}
+		b.exprs.columns.noteDomain(values[i], q.domains.At(i))
 	}
 	return values, nil
 }

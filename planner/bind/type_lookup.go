@@ -217,7 +217,9 @@ func (r *Resolver) dependOnType(t datum.Type) {
 func (r *Resolver) useDomain(d *catalog.Definition, array bool) *catalog.ColumnDomain {
 	chain := catalog.ChainOf(d.OID, r.config.Catalog.Definitions)
 	for _, one := range chain {
-		r.dependOnDefinition(one)
+		if !slices.Contains(r.definitions, one.Ref()) {
+			r.dependOnDefinition(one)
+		}
 	}
 	return &catalog.ColumnDomain{OID: d.OID, Checks: chain.Checks(), Array: array}
 }

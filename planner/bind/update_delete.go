@@ -14,6 +14,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/privilege"
 	"github.com/ssmr/ssmr/internal/sql/session"
 	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/checked"
 	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/optimize"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -70,6 +71,7 @@ type modifyBinder struct {
 	// columns and project describe the RETURNING list. Both are nil if there is none.
 	columns []session.Column
 	project []expr.Expr
+	domains checked.Row // of columns
 	// isRewrite means that ALTER TABLE runs the statement. See PlanTableRewrite.
 	isRewrite bool
 	// beforeTriggers means that the statement fires triggers before it writes. See hasBeforeTriggers.
@@ -91,7 +93,6 @@ func (b *dmlBinder) newModifyBinder(kind command.WriteKind, verb string, with *a
 		return nil, err
 	}
 	m := &modifyBinder{binder: b, kind: kind, target: target, table: &logical.Table{Table: target.table, Base: target.base}}
-	target.relation.noteCheckedRows()
 	m.scope = &Scope{relations: []*scopeRelation{target.relation}}
 	if len(from) == 0 {
 		return m, nil
@@ -118,7 +119,7 @@ func (m *modifyBinder) bind(where ast.Expr, returning []ast.SelectItem) (err err
 	if m.where, err = m.target.restrictToView(m.where); err != nil {
 		return err
 	}
-	m.columns, m.project, err = m.binder.returning(returning, m.scope)
+	m.columns, m.domains, m.project, err = m.binder.returning(returning, m.scope)
 	return err
 }
 
@@ -138,7 +139,7 @@ func (m *modifyBinder) plan(a *setClauseBinder) (*plan.Plan, error) {
 	if m.kind == command.Update && !m.target.correlatedChecks {
 		out.Program.Checks = append(out.Program.Checks, m.target.checks...)
 	}
-	p := &plan.Plan{Tag: m.kind.String(), Columns: m.columns, Cacheable: true}
+	p := &plan.Plan{Tag: m.kind.String(), Columns: m.columns, Domains: m.domains, Cacheable: true}
 	p.Root, err = m.root(a, out, secure)
 	return p, err
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/checked"
 	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/routine"
 )
@@ -48,19 +49,24 @@ func (s *RoutineScope) collationOf(v *plan.Variable) expr.Collation {
 	return expr.Collation{}
 }
 
-// Values appends the current values of a plan's variables to dst. ok is false if a variable no longer has the type
-// and the collation that it had when the plan was built.
+// Values appends the current values of a plan's variables to dst. ok is false if a variable no longer has the type,
+// the domain and the collation that it had when the plan was built.
 func (s *RoutineScope) Values(dst []datum.Datum, p *plan.Plan) (values []datum.Datum, ok bool) {
 	for i := range p.Variables {
 		want := &p.Variables[i]
 		v := s.valueFor(want)
+		var parent datum.Type
 		for _, name := range want.Path {
+			parent = v.Type.Type
 			if v, ok = v.Field(name); !ok {
 				return dst, false
 			}
 		}
 		if variableType(v.Type.Type) != want.Type || !routine.SameFields(v.Row(), want.Fields) ||
 			want.Collation != nil && *want.Collation != s.collationOf(want) {
+			return dst, false
+		}
+		if !v.Domain().Equal(want.Domain) || want.FieldOf.OID != 0 && want.FieldOf != parent {
 			return dst, false
 		}
 		dst = append(dst, v.Datum)
@@ -102,6 +108,7 @@ type variableMatch struct {
 	plan.Variable
 	err        *pgerror.Error // set if the name starts with a record variable that lacks the field
 	derivation *derivation
+	known      checked.Domain
 }
 
 // findVariable returns the variable that a dotted name refers to, or nil if there is none.
@@ -116,7 +123,9 @@ func (b *ExprBinder) findVariable(name []string) *variableMatch {
 	}
 	m := &variableMatch{Variable: plan.Variable{Slot: slot, Name: name[used-1], Path: slices.Clone(name[used:])}}
 	v := s.borrow(slot)
+	var parent datum.Type
 	for i, field := range m.Path {
+		parent = v.Type.Type
 		record := name[used+i-1]
 		switch {
 		case v.Row() != nil:
@@ -135,6 +144,15 @@ func (b *ExprBinder) findVariable(name []string) *variableMatch {
 		}
 	}
 	m.Type, m.Fields = variableType(v.Type.Type), v.Row()
+	m.Domain = v.Domain()
+	m.known = b.names.followed(m.Domain)
+	if parent.IsComposite() {
+		m.known = b.names.fieldDomain(parent, checked.Domain{}, 0, m.Path[len(m.Path)-1])
+		if !m.known.IsZero() {
+			m.FieldOf = parent
+			b.names.dependOnType(parent)
+		}
+	}
 	if m.Type.IsCollatable() {
 		m.Collation = new(s.collationOf(&m.Variable))
 		m.derivation = cmp.Or(implicitCollation(*m.Collation), m.derivation)
@@ -155,7 +173,7 @@ func (b *ExprBinder) variable(e *ast.ColumnRef, s *Scope) (expr.Expr, error) {
 	}
 	b.names.stored.noteArgument(e, &m.Variable)
 	b.collations.inputs = m.derivation
-	return b.variableValue(&m.Variable, s)
+	return b.variableValue(m, s)
 }
 
 // chooseVariable decides between a variable and a column or relation with the same name. It returns nil unless the
@@ -200,7 +218,7 @@ func (b *ExprBinder) numberedVariable(e *ast.Param, s *Scope) (expr.Expr, error)
 		return nil, pgerror.New(pgerror.UndefinedParameter, "there is no parameter $%d", e.Number).At(e.Position())
 	}
 	b.collations.inputs = m.derivation
-	return b.variableValue(&m.Variable, s)
+	return b.variableValue(m, s)
 }
 
 // variableFields expands variable.* into the variable's fields. expanded is false if e does not refer to a variable.
@@ -223,21 +241,24 @@ func (b *ExprBinder) variableFields(e *ast.ColumnRef, s *Scope) (items []outputC
 		if field == nil || field.err != nil {
 			return nil, true, pgerror.New(pgerror.UndefinedColumn, "record \"%s\" has no field \"%s\"", m.Name, name)
 		}
-		x, err := b.variableValue(&field.Variable, s)
+		x, err := b.variableValue(field, s)
 		if err != nil {
 			return nil, true, err
 		}
-		items = append(items, outputColumn{x: x, name: name, at: e, collation: field.derivation})
+		items = append(items, outputColumn{x: x, name: name, at: e, collation: field.derivation, known: field.known})
 	}
 	return items, true, nil
 }
 
 // variableValue returns the expression that reads a variable in the scope s.
-func (b *ExprBinder) variableValue(v *plan.Variable, s *Scope) (expr.Expr, error) {
-	if args := b.config.Routine.inlined; args != nil {
-		return b.inlinedArgument(args, v, s)
+func (b *ExprBinder) variableValue(m *variableMatch, s *Scope) (x expr.Expr, err error) {
+	if args := b.config.Routine.inlined; args == nil {
+		x = b.variableParam(&m.Variable)
+	} else if x, err = b.inlinedArgument(args, &m.Variable, s); err != nil {
+		return nil, err
 	}
-	return b.variableParam(v), nil
+	b.columns.noteDomain(x, m.known)
+	return x, nil
 }
 
 // variableParam returns the parameter that stands for a variable. A field of a record gets a parameter of its own,

@@ -164,7 +164,7 @@ func (b *cteBinder) bindModifyingCTE(q *withQuery) error {
 		return err
 	}
 	q.Change, q.Hint = p.Root, ast.MaterializedDefault
-	if err := q.setColumns(boundQuery{columns: p.Columns}); err != nil {
+	if err := q.setColumns(boundQuery{columns: p.Columns, domains: p.Domains}); err != nil {
 		return err
 	}
 	b.optimizer.AddModifyingCTE(q.CTE)
@@ -282,8 +282,10 @@ func (b *cteBinder) bindRecursiveUnion(q *withQuery, s *ast.Select, l *queryLeve
 		return err
 	}
 	q.All = s.All
-	q.Step, err = b.queries.coerceOutput(step, types, "UNION")
-	return err
+	if q.Step, err = b.queries.coerceOutput(step, types, "UNION"); err != nil {
+		return err
+	}
+	return b.queries.exprs.checkRecursiveTerm(q.Step, resultDomains(step.items), q.columns.domains)
 }
 
 // markRecursive is called at the first self-reference of q. It takes q's column names and types from the
@@ -296,7 +298,7 @@ func (q *withQuery) markRecursive() error {
 		return err
 	}
 	base := q.base.query()
-	base.domains = nil // the recursive term may add any value
+	base.domains = base.domains.Record().Fields // checkRecursiveTerm does not cover the fields of records
 	q.Base, q.inRecursiveTerm = base.logical, true
 	return q.setColumns(base)
 }

@@ -268,6 +268,7 @@ func (w *writeTarget) exposeViewColumns(sel *selectBuilder, needs [][]catalog.Re
 			return pgerror.New(pgerror.InternalError, "columns of view \"%s\" do not match its query", level.view.Name)
 		}
 		c.x, c.relation, c.requirements = sel.items[i].x, r, needs[i]
+		c.known = sel.items[i].known
 		b.subqueries.markRepeated(c.x) // evaluated wherever the statement references the column
 		level.columns[c.attr-1] = -1
 		if column, ok := c.x.(*expr.Column); ok && column.Index-w.base < len(w.table.Columns) {

@@ -207,15 +207,19 @@ func (d *tableBuilder) addQueryColumn(c bind.QueryColumn) error {
 	return d.inheritDomainAndCollation(len(d.table.Columns)-1, c)
 }
 
-// inheritDomainAndCollation gives column i the collation of a query's column, and the domain of the table column that
-// the query reads it from.
+// inheritDomainAndCollation gives column i the collation and the domain of a query's column.
 func (d *tableBuilder) inheritDomainAndCollation(i int, of bind.QueryColumn) error {
 	c, snap := &d.table.Columns[i], d.binder.Config.Catalog
 	c.Domain = nil
 	if from := snap.ColumnOf(object.OID(of.Table), int(of.Attribute)); from != nil && from.Type == c.Type {
 		c.Domain = from.Domain
 	}
-	if !d.table.IsView() && c.CheckDomain(d.binder.Env(), datum.Null) != nil { // the domain would reject the NULLs of an outer join
+	if def := snap.Definitions.Get(of.Domain.OID); def != nil && c.Domain == nil && !d.table.IsView() {
+		c.Domain = &catalog.ColumnDomain{OID: def.OID, Array: of.Domain.Array, Checks: catalog.ChainOf(def.OID, snap.Definitions).Checks()}
+		c.Type.Mod = def.Domain.Base.Mod
+	}
+	copied := catalog.Column{Type: c.Type, Domain: of.Domain.Remaining(c.Domain)}
+	if !d.table.IsView() && copied.CheckDomain(d.binder.Env(), datum.Null) != nil { // the domain would reject the NULLs of an outer join
 		c.Domain = nil
 	}
 	return of.SetCollation(c)

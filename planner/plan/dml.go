@@ -11,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/planner/checked"
 )
 
 // Insert creates objects. The coordinator computes and checks the rows (see Build), because each row's key
@@ -50,8 +51,8 @@ type Insert struct {
 	RowByRow bool
 	// AfterRow needs RowByRow. Its expressions read a result row, and their values are appended to that row.
 	AfterRow []expr.Expr
-	// Domains is optional, and must be set before DecodeRules.
-	Domains RemainingDomains
+	// Domains has the domains that the new values have already. It is optional, and must be set before DecodeRules.
+	Domains checked.Row
 
 	rules   rowRules
 	newKeys bool

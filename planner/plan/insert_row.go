@@ -9,26 +9,39 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/privilege"
+	"github.com/ssmr/ssmr/planner/checked"
 )
 
 // rowRules holds a table's generated columns and row constraints, decoded once for each plan.
 type rowRules struct {
 	generated   []command.Assignment
 	constraints command.RowConstraints
+	// beforeTriggers has the constraints of domains if triggers see the new row before it is written. They may then rely
+	// on the domains of its fields, and they check the values that they assign.
+	beforeTriggers command.RowConstraints
 }
 
-// RemainingDomains replaces the domains of some columns of a table, by column index. The replacements lack constraints
-// that the values of a write have passed already.
-type RemainingDomains map[int]*catalog.ColumnDomain
-
-func rowRulesOf(t *catalog.Table, domains RemainingDomains) (r rowRules, err error) {
-	if len(domains) > 0 {
-		copied := *t
-		copied.Columns = slices.Clone(t.Columns)
-		for i, d := range domains {
-			copied.Columns[i].Domain = d
+// rowRulesOf decodes the rules for a write. known has the domains that the new values have already.
+func rowRulesOf(t *catalog.Table, event catalog.TriggerEvents, known checked.Row) (r rowRules, err error) {
+	triggers := t.IsView() || t.HasRowTriggers(catalog.BeforeTrigger, event)
+	if known != nil || triggers && slices.ContainsFunc(t.Columns, func(c catalog.Column) bool { return c.Domain != nil }) {
+		early := &catalog.Table{OID: t.OID, Columns: make([]catalog.Column, len(t.Columns))}
+		t = new(*t)
+		t.Columns = slices.Clone(t.Columns)
+		for i := range t.Columns {
+			c := &t.Columns[i]
+			if c.Generated != nil || c.Hidden || c.Dropped {
+				continue
+			}
+			c.Domain = known.At(i).Remaining(c.Domain)
+			if triggers {
+				early.Columns[i] = catalog.Column{Name: c.Name, Type: c.Type, Domain: c.Domain}
+				c.Domain = checked.OfColumn(c.Domain).Remaining(c.Domain)
+			}
 		}
-		t = &copied
+		if r.beforeTriggers, err = command.NewRowConstraints(early); err != nil {
+			return r, err
+		}
 	}
 	if r.constraints, err = command.NewRowConstraints(t); err == nil {
 		r.generated, err = generatedOf(t)
@@ -59,7 +72,9 @@ func (r *rowRules) skipUnaffectedRoutines(changed []command.Assignment) {
 		}
 	}
 	r.generated = generated
-	r.constraints.Omit(func(x expr.Expr) bool { return expr.HasRoutine(x) && !readsAny(x, changed) })
+	unaffected := func(x expr.Expr) bool { return expr.HasRoutine(x) && !readsAny(x, changed) }
+	r.constraints.Omit(unaffected)
+	r.beforeTriggers.Omit(unaffected)
 }
 
 // DecodeRules decodes the table's generated columns and row constraints for Build. Call it once for each plan.
@@ -69,7 +84,7 @@ func (n *Insert) DecodeRules() (err error) {
 			return expr.GeneratesUniqueValue(row[c]) && (n.Table.Columns[c].Hidden || !n.Table.HasRowTriggers(catalog.BeforeTrigger, catalog.InsertEvent))
 		})
 	})
-	n.rules, err = rowRulesOf(n.Table, n.Domains)
+	n.rules, err = rowRulesOf(n.Table, catalog.InsertEvent, n.Domains)
 	return err
 }
 
@@ -93,7 +108,7 @@ func (n *Insert) Build(env *expr.Env, i int, input, values []datum.Datum, serial
 	return row, err
 }
 
-// Values is the first half of Build. It returns the supplied values and the defaults.
+// Values is the first half of Build. It returns the supplied values and the defaults, which triggers may then change.
 func (n *Insert) Values(env *expr.Env, i int, input, values []datum.Datum, serial NextSerialFunc) ([]datum.Datum, error) {
 	outer := env.Row
 	defer func() { env.Row = outer }()
@@ -115,7 +130,8 @@ func (n *Insert) Values(env *expr.Env, i int, input, values []datum.Datum, seria
 			return nil, err
 		}
 	}
-	return values, nil
+	env.Row = values
+	return values, n.rules.beforeTriggers.Test(env)
 }
 
 // Complete is the second half of Build. It computes the generated columns in values, checks the row and encodes it. Call

@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/planner/checked"
 )
 
 // ModifyRows updates or deletes the objects that a query returns. It implements UPDATE ... FROM, DELETE ... USING,
@@ -38,15 +39,15 @@ type ModifyRows struct {
 	Returning []expr.Expr
 	// NewRevision is the position in a Source row at which Returning expects the revision of the updated row, or 0.
 	NewRevision int
-	// Domains is optional, and must be set before DecodeRules.
-	Domains RemainingDomains
+	// Domains has the domains that the new values have already. It is optional, and must be set before DecodeRules.
+	Domains checked.Row
 
 	rules rowRules
 }
 
 // DecodeRules decodes the table's generated columns and row constraints for NewRow. Call it once for each plan.
 func (m *ModifyRows) DecodeRules() (err error) {
-	m.rules, err = rowRulesOf(m.Table, m.Domains)
+	m.rules, err = rowRulesOf(m.Table, catalog.UpdateEvent, m.Domains)
 	return err
 }
 
@@ -113,6 +114,17 @@ func IDOf(t *catalog.Table, row []datum.Datum) (object.ID, error) {
 		key = append(key, row[c])
 	}
 	return KeyOf(t, key)
+}
+
+// CheckBeforeTriggers checks the domains of a Source row if triggers may see it. Call it before NewRow, even if none fires.
+func (m *ModifyRows) CheckBeforeTriggers(env *expr.Env, row []datum.Datum) error {
+	if m.Kind == command.Delete {
+		return nil
+	}
+	outer := env.Row
+	defer func() { env.Row = outer }()
+	env.Row = row
+	return m.rules.beforeTriggers.Test(env)
 }
 
 // NewRow checks and encodes the new row of an object.

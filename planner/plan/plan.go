@@ -11,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/lockmode"
 	"github.com/ssmr/ssmr/internal/sql/session"
 	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/checked"
 )
 
 // Plan is a statement that is ready to be executed.
@@ -21,6 +22,8 @@ type Plan struct {
 	Subject ast.Subject
 	// Columns describes the result. It is nil if the statement returns no rows.
 	Columns []session.Column
+	// Domains has the domains of Columns.
+	Domains checked.Row
 	// Params are the types of the client's parameters $1, $2, ...
 	Params []datum.Type
 	// ParamContextTypes is like Params, but each type includes the type modifier of the context in which the

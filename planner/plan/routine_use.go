@@ -3,6 +3,7 @@ package plan
 import (
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/planner/checked"
 )
 
 // RoutineUse is the set of the volatility categories of the user-defined routines that a statement may run, through
@@ -43,6 +44,10 @@ type Variable struct {
 	// Fields describes the value if it is a row with known fields.
 	Fields *datum.RowType
 	Use    VariableUse
+	// Domain is the value's routine.Value.Domain.
+	Domain checked.Domain
+	// FieldOf is the composite type that the value is a field of, if the plan relies on that field's domain.
+	FieldOf datum.Type
 }
 
 // VariableUse says how long a statement needs the value of a variable.

@@ -3,6 +3,7 @@ package plpgsql
 import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/planner/checked"
 	"github.com/ssmr/ssmr/planner/routine"
 )
 
@@ -83,6 +84,7 @@ func (f *frame) storeArguments(c *routine.Call) error {
 	f.result.typ = f.withFields(returns)
 	if f.prog.outputsAreRow() {
 		f.result.typ.Fields = f.outputColumns(r)
+		f.result.typ.FieldDomains = checked.OfResult(r).Fields
 	}
 	if f.prog.implicit >= 0 {
 		return f.define(f.prog.implicit, routine.Value{Type: f.result.typ})

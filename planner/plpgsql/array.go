@@ -59,7 +59,7 @@ func (f *frame) assignElement(t target, v routine.Value) error {
 		return err
 	}
 	if at, ok := position(whole.Datum.Array().Dims, indexes); ok {
-		list := routine.ValueOf(datum.NewArray(element.Typ, []datum.Datum{element.Value}), whole.Type.Type)
+		list := routine.ValueOf(datum.NewArray(element.Typ, []datum.Datum{element.Value}), whole.Type.Type).WithDomain(partDomain(whole, true))
 		if done, err := f.putElements(t.slot, at, list); done || err != nil {
 			return err
 		}
@@ -92,11 +92,8 @@ func (f *frame) putElements(slot, at int, list routine.Value) (done bool, err er
 	}
 	old, values, added := s.value.Datum.Array(), list.Datum.Array().Elems, list.Datum.MemoryBytes()
 	length := max(len(old.Elems), at+len(values))
-	switch {
-	case length > datum.MaxElements, int(old.Dims[0].Lower)+length > math.MaxInt32,
-		s.bytes-int64(len(old.Elems))*datum.SlotBytes+added > sqlfn.MaxValueBytes:
-		return false, nil
-	case at > len(old.Elems) && s.declared.Domain != 0: // the domain may reject the NULLs in the gap
+	if length > datum.MaxElements || int(old.Dims[0].Lower)+length > math.MaxInt32 ||
+		s.bytes-int64(len(old.Elems))*datum.SlotBytes+added > sqlfn.MaxValueBytes {
 		return false, nil
 	}
 	buffer := s.buffer

@@ -7,6 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/planner/checked"
 	"github.com/ssmr/ssmr/planner/routine"
 )
 
@@ -135,16 +136,16 @@ func (f *frame) isRowTarget(targets []target) bool {
 
 // assignRow assigns a row to a row variable, or its columns to a list of targets. A nil row stands for NULLs. Surplus
 // columns are ignored, and surplus targets are set to NULL.
-func (f *frame) assignRow(targets []target, columns *datum.RowType, row []datum.Datum) error {
+func (f *frame) assignRow(targets []target, r *routine.Result, row []datum.Datum) error {
 	if f.isRowTarget(targets) {
-		v, err := rowValue(columns, row)
+		v, err := rowValue(r, row)
 		if err != nil {
 			return err
 		}
 		return f.assignVariable(targets[0].slot, v)
 	}
 	for i, t := range targets {
-		if err := f.assign(t, column(columns, row, i)); err != nil {
+		if err := f.assign(t, column(r, row, i)); err != nil {
 			return err
 		}
 	}
@@ -152,19 +153,19 @@ func (f *frame) assignRow(targets []target, columns *datum.RowType, row []datum.
 }
 
 // rowValue copies a row into a row value. A nil row stands for NULLs.
-func rowValue(columns *datum.RowType, row []datum.Datum) (routine.Value, error) {
-	fields := make([]datum.Datum, len(columns.Types))
+func rowValue(r *routine.Result, row []datum.Datum) (routine.Value, error) {
+	fields := make([]datum.Datum, len(r.Columns.Types))
 	copy(fields, row)
-	d, err := datum.NewRecord(columns, fields)
-	return routine.ValueOf(d, datum.Record), err
+	d, err := datum.NewRecord(r.Columns, fields)
+	return routine.ValueOf(d, datum.Record).WithDomain(r.Domains.Record()), err
 }
 
 // column returns a column of a row, or NULL if the row is too short.
-func column(columns *datum.RowType, row []datum.Datum, i int) routine.Value {
+func column(r *routine.Result, row []datum.Datum, i int) routine.Value {
 	if i >= len(row) {
 		return routine.Value{Type: typeOf(datum.Unknown)}
 	}
-	return routine.ValueOf(row[i], columns.Types[i])
+	return routine.ValueOf(row[i], r.Columns.Types[i]).WithDomain(r.Domains.At(i))
 }
 
 // convert converts a value for assignment to a variable of the given type.
@@ -181,7 +182,7 @@ func (f *frame) convert(v routine.Value, to routine.Type) (routine.Value, error)
 	case v.Datum.IsNull() && to.Domain == 0:
 		return routine.Value{Type: to}, nil
 	case columns == nil && to.Domain == 0 && (v.Type.Type == to.Type || v.Type.Type.WithMod(-1) == to.Type && !to.Type.Is(datum.Char)),
-		columns != nil && columns == to.Fields && f.prog.kind == triggerFunction && columns == f.result.typ.Fields: // NEW is checked when it is written
+		columns != nil && columns == to.Fields && f.prog.kind == triggerFunction && columns == f.result.typ.Fields && v.Type.TypeRef == to.TypeRef:
 		return routine.Value{Datum: v.Datum, Type: to}, nil
 	}
 	d, err := f.host.Assign(f.ctx, v, to)
@@ -215,12 +216,7 @@ func (f *frame) replacePart(name string, whole routine.Value, path []selector, v
 	_, old := whole.Datum.Record()
 	fields := make([]datum.Datum, len(columns.Names))
 	copy(fields, old)
-	v, err := f.replacePart(field, routine.ValueOf(fields[i], columns.Types[i]), path[1:], v)
-	if domain := f.host.FieldDomain(whole.Type.Type, field); err == nil && domain != nil {
-		to := v.Type
-		to.Domain, to.DomainArray = domain.OID, domain.Array
-		v, err = f.convert(v, to)
-	}
+	v, err := f.replaceWithin(field, routine.ValueOf(fields[i], columns.Types[i]).WithDomain(f.fieldDomain(whole, i)), path[1:], v)
 	if err != nil {
 		return v, err
 	}
@@ -228,6 +224,34 @@ func (f *frame) replacePart(name string, whole routine.Value, path []selector, v
 	whole.Datum, err = datum.NewRecord(columns, fields)
 	whole.Type.Domain = 0
 	return whole, err
+}
+
+// replaceWithin is replacePart for a field or an element, which must still satisfy its domain afterwards.
+func (f *frame) replaceWithin(name string, part routine.Value, path []selector, v routine.Value) (routine.Value, error) {
+	v, err := f.replacePart(name, part, path, v)
+	if err != nil || len(path) == 0 || part.Type.Domain == 0 {
+		return v, err
+	}
+	return f.convert(v, part.Type)
+}
+
+// fieldDomain returns the domain of a field of a row whose Type.Fields is set.
+func (f *frame) fieldDomain(row routine.Value, i int) checked.Domain {
+	if !row.Type.Type.IsComposite() {
+		return row.Type.FieldDomains.At(i)
+	}
+	return checked.OfColumn(f.host.FieldDomain(row.Type.Type, row.Type.Fields.Names[i]))
+}
+
+// partDomain returns the domain of an element or a slice of an array.
+func partDomain(array routine.Value, isSlice bool) checked.Domain {
+	switch {
+	case !array.Type.DomainArray:
+		return checked.Domain{}
+	case isSlice:
+		return array.Domain()
+	}
+	return array.Domain().Element()
 }
 
 // replaceElements is replacePart for a path that starts with subscripts.
@@ -261,7 +285,7 @@ func (f *frame) newElements(name string, whole routine.Value, path []selector, v
 		}
 		part = routine.ValueOf(d, partType)
 	}
-	v, err = f.replacePart(name, part, path[1:], v)
+	v, err = f.replaceWithin(name, part.WithDomain(partDomain(whole, isSlice)), path[1:], v)
 	return expr.NewConst(v.Datum, partType), indexes, err
 }
 
@@ -272,7 +296,7 @@ func (f *frame) withElements(whole routine.Value, part expr.Expr, indexes []expr
 		build = expr.NewSliceAssignment
 	}
 	d, err := f.compute(build(expr.NewConst(whole.Datum, t), part, indexes))
-	return routine.ValueOf(d, t), err
+	return routine.ValueOf(d, t).WithDomain(partDomain(whole, true)), err
 }
 
 // indexes evaluates subscripts. For a slice it returns pairs of bounds, in which an omitted bound is nil.

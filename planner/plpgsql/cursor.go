@@ -260,7 +260,7 @@ func (s *fetch) execute(f *frame) (_ *jump, err error) {
 	if err != nil {
 		return nil, err
 	}
-	return nil, f.assignRow(s.targets, r.Columns, row)
+	return nil, f.assignRow(s.targets, r, row)
 }
 
 // closeCursor is CLOSE, with the slot of the cursor variable.

@@ -204,7 +204,7 @@ func (l *loop) overRows(f *frame, targets []target, source func() (*routine.Resu
 		}
 		row, ok, err := r.Next(f.ctx)
 		if err == nil && (ok || first) {
-			err = f.assignRow(targets, r.Columns, row)
+			err = f.assignRow(targets, r, row)
 		}
 		first = false
 		return ok, err
@@ -261,6 +261,7 @@ func (l *foreachLoop) execute(f *frame) (*jump, error) {
 		if l.slice > 0 {
 			item = routine.ValueOf(datum.NewArrayDims(a.Elem, dims, slices.Clone(rest[:size])), v.Type.Type)
 		}
+		item = item.WithDomain(partDomain(v, l.slice > 0))
 		rest = rest[size:]
 		if len(l.targets) == 1 {
 			return true, f.assign(l.targets[0], item)
@@ -269,7 +270,11 @@ func (l *foreachLoop) execute(f *frame) (*jump, error) {
 		if columns == nil && !item.Datum.IsNull() {
 			return false, pgerror.New(pgerror.DatatypeMismatch, "cannot assign non-composite value to a row variable")
 		}
-		return true, f.assignRow(l.targets, columns, row)
+		fields := routine.Result{Columns: columns}
+		for i := range row {
+			fields.Domains.Set(i, f.fieldDomain(item, i))
+		}
+		return true, f.assignRow(l.targets, &fields, row)
 	})
 }
 

@@ -141,7 +141,7 @@ func (f *frame) resultDatum(v routine.Value, mismatch string) (datum.Datum, erro
 	case !isRow(to) || v.Datum.IsNull():
 	case columns == nil:
 		return datum.Datum{}, pgerror.New(pgerror.DatatypeMismatch, "cannot return non-composite value from function returning composite type")
-	case columns == to.Fields && to.Domain == 0:
+	case columns == to.Fields && to.Domain == 0 && v.Type.Type.Is(to.Type):
 		return v.Datum, nil
 	case to.Fields != nil:
 		if err := checkColumns(columns.Types, to.Fields.Types, mismatch); err != nil {
@@ -190,7 +190,7 @@ func (s *returnQuery) execute(f *frame) (*jump, error) {
 		if !ok {
 			break
 		}
-		if err := f.emitRow(r.Columns, row); err != nil {
+		if err := f.emitRow(r, row); err != nil {
 			return nil, err
 		}
 	}
@@ -199,10 +199,10 @@ func (s *returnQuery) execute(f *frame) (*jump, error) {
 	return nil, nil
 }
 
-func (f *frame) emitRow(columns *datum.RowType, row []datum.Datum) (err error) {
-	v := column(columns, row, 0)
+func (f *frame) emitRow(r *routine.Result, row []datum.Datum) (err error) {
+	v := column(r, row, 0)
 	if isRow(f.result.typ) {
-		v, err = rowValue(columns, row)
+		v, err = rowValue(r, row)
 	}
 	if err == nil {
 		v, err = f.convert(v, f.result.typ)

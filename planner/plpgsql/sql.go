@@ -122,7 +122,7 @@ func (s *sqlStatement) execute(f *frame) (*jump, error) {
 	if !ok && s.into.strict {
 		return nil, pgerror.New(noDataFound, "query returned no rows")
 	}
-	return nil, f.assignRow(s.into.targets, r.Columns, row)
+	return nil, f.assignRow(s.into.targets, r, row)
 }
 
 // open runs a query. The caller must close the result.
@@ -257,7 +257,7 @@ func (s *callStatement) execute(f *frame) (*jump, error) {
 		if v := f.prog.variables[s.args[arg].slot]; v.constant {
 			return nil, errConstant(v)
 		}
-		if err := f.assign(*s.args[arg], column(r.Columns, row, i)); err != nil {
+		if err := f.assign(*s.args[arg], column(r, row, i)); err != nil {
 			return nil, err
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/checked"
 )
 
 // Host gives one running routine or DO block access to its session.
@@ -110,6 +111,8 @@ type Type struct {
 	catalog.TypeRef
 	// Fields describes a row type. It is nil for other types, and for a record variable that has no value yet.
 	Fields *datum.RowType
+	// FieldDomains has the domains of the fields of a record. See Host.FieldDomain for composite types.
+	FieldDomains checked.Row
 }
 
 // Value is a datum with its type.
@@ -122,6 +125,7 @@ type Value struct {
 type Result struct {
 	Rows
 	Columns  *datum.RowType // nil if the statement cannot return rows
+	Domains  checked.Row    // of Columns
 	Tag      string         // the command, such as SELECT or UPDATE
 	RowCount int64          // the rows that were returned or changed
 	// Outputs is set for CALL. For each column, it holds the index of the argument, as written, that receives it.

@@ -5,6 +5,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/planner/checked"
 )
 
 // ValueOf returns a value of a type that is not a domain.
@@ -14,6 +15,17 @@ func ValueOf(d datum.Datum, t datum.Type) Value {
 	}
 	fields, _ := d.Record()
 	return Value{Datum: d, Type: Type{TypeRef: catalog.TypeRef{Type: t}, Fields: fields}}
+}
+
+// Domain returns the domain that v has.
+func (v Value) Domain() checked.Domain {
+	return checked.Domain{OID: v.Type.Domain, Array: v.Type.DomainArray, Fields: v.Type.FieldDomains}
+}
+
+// WithDomain returns v as a value that has the domain d. It checks no constraint.
+func (v Value) WithDomain(d checked.Domain) Value {
+	v.Type.Domain, v.Type.DomainArray, v.Type.FieldDomains = d.OID, d.Array, d.Fields
+	return v
 }
 
 // Row returns the fields of a row value. It returns nil if v is not a row, or is a NULL whose fields are unknown.
@@ -34,10 +46,11 @@ func (v Value) Field(name string) (field Value, ok bool) {
 	if i < 0 {
 		return field, false
 	}
+	d := datum.Null
 	if _, values := v.Datum.Record(); values != nil {
-		return ValueOf(values[i], row.Types[i]), true
+		d = values[i]
 	}
-	return ValueOf(datum.Null, row.Types[i]), true
+	return ValueOf(d, row.Types[i]).WithDomain(v.Type.FieldDomains.At(i)), true
 }
 
 // SameFields reports whether two row types, which may be nil, have the same field names and types.

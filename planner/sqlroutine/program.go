@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/planner/checked"
 	"github.com/ssmr/ssmr/planner/dialect/lexer"
 	"github.com/ssmr/ssmr/planner/routine"
 )
@@ -124,7 +125,7 @@ func (p *Program) emitRows(ctx context.Context, host routine.Host, c *routine.Ca
 		if !ok {
 			return err
 		}
-		v, err := shape.convert(ctx, host, row)
+		v, err := shape.convert(ctx, host, row, result.Domains)
 		if err == nil {
 			err = emit(v)
 		}
@@ -181,7 +182,7 @@ func (a *arguments) Value(slot int) routine.Value {
 	if catalog.IsPolymorphic(t) {
 		t = a.call.ArgTypes[slot].WithMod(-1)
 	}
-	v := routine.ValueOf(a.call.Args[slot], t)
+	v := routine.ValueOf(a.call.Args[slot], t).WithDomain(checked.OfType(a.program.inputs[slot].Type))
 	if v.Datum.IsNull() {
 		v.Type.Fields = a.fields(t)
 	}

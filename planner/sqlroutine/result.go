@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/planner/checked"
 	"github.com/ssmr/ssmr/planner/routine"
 )
 
@@ -32,7 +33,7 @@ func (p *Program) shapeOf(c *routine.Call, columns *datum.RowType, fields func(d
 	if columns == nil {
 		return mismatch("Function's final statement must be SELECT or INSERT/UPDATE/DELETE RETURNING.")
 	}
-	shape := &resultShape{columns: columns, returns: routine.Type{TypeRef: p.routine.Returns}}
+	shape := &resultShape{columns: columns, returns: routine.Type{TypeRef: p.routine.Returns, FieldDomains: checked.OfResult(p.routine).Fields}}
 	shape.returns.Type = routine.ValueOf(datum.Null, c.Returns).Type.Type
 	if c.Returns.Kind() != datum.KindRecord {
 		switch {
@@ -86,13 +87,13 @@ func (p *Program) outputFields() *datum.RowType {
 }
 
 // convert returns the value for a row of the last statement.
-func (s *resultShape) convert(ctx context.Context, host routine.Host, row []datum.Datum) (datum.Datum, error) {
+func (s *resultShape) convert(ctx context.Context, host routine.Host, row []datum.Datum, domains checked.Row) (datum.Datum, error) {
 	if !s.wrapsRow {
-		return host.Assign(ctx, routine.ValueOf(row[0], s.columns.Types[0]), s.returns)
+		return host.Assign(ctx, routine.ValueOf(row[0], s.columns.Types[0]).WithDomain(domains.At(0)), s.returns)
 	}
 	record, err := datum.NewRecord(s.columns, append([]datum.Datum(nil), row...))
 	if err != nil {
 		return record, err
 	}
-	return host.Assign(ctx, routine.ValueOf(record, datum.Record), s.returns)
+	return host.Assign(ctx, routine.ValueOf(record, datum.Record).WithDomain(domains.Record()), s.returns)
 }

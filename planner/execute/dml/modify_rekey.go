@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/planner/checked"
 	"github.com/ssmr/ssmr/planner/execute/constraint"
 	"github.com/ssmr/ssmr/planner/execute/operator"
 	"github.com/ssmr/ssmr/planner/execute/projection"
@@ -174,6 +175,11 @@ func (wr *Writer) updateOnNode(ctx context.Context, m *plan.Modify, serial []int
 		rows.Program.Set = append(rows.Program.Set, s)
 	}
 	scan.Program.Encoded, rows.Program.Encoded = command.EncodePushdownExpr(&scan.Program.PushdownExpr), command.EncodePushdownExpr(&rows.Program.PushdownExpr)
+	for i := range t.Columns {
+		if !slices.ContainsFunc(m.Program.Set, func(s command.Assignment) bool { return s.Column == i }) {
+			rows.Domains.Set(i, checked.OfColumn(t.Columns[i].Domain))
+		}
+	}
 	if err := rows.DecodeRules(); err != nil {
 		return err
 	}

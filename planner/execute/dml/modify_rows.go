@@ -217,6 +217,9 @@ func (f *rowsToModify) add(ctx context.Context, row []datum.Datum) error {
 		f.wr.Settings.NoteGenerated(f.m.Table.Columns[c].Sequence, v.First)
 		row[c] = datum.NewInt(v.First)
 	}
+	if err := f.m.CheckBeforeTriggers(&f.wr.Env, row); err != nil {
+		return err
+	}
 	if f.triggers.HasBeforeRow() {
 		return f.postpone(ctx, id, row)
 	}

@@ -46,6 +46,9 @@ func (wr *Writer) modifyView(ctx context.Context, m *plan.ModifyRows, triggers *
 	v := &viewWrite{wr: wr, view: m.Table, triggers: triggers, checks: slices.Concat(m.Checks, m.Program.Checks), returning: m.Returning}
 	err := wr.eachRow(ctx, m.Source, func(row []datum.Datum) error {
 		row = operator.Clone(row)
+		if err := m.CheckBeforeTriggers(&wr.Env, row); err != nil {
+			return err
+		}
 		oldRow, newRow := m.OldAndNew(row)
 		return v.add(ctx, oldRow, newRow, row)
 	})

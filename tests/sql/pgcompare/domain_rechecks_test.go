@@ -23,6 +23,16 @@ CREATE TABLE lax_dst (n lax);
 CREATE VIEW plain AS SELECT id, n FROM src;
 CREATE VIEW extended AS SELECT b.n FROM src a LEFT JOIN src b ON false;
 CREATE FUNCTION take(d) RETURNS int LANGUAGE plpgsql AS 'BEGIN RETURN 1; END';
+CREATE FUNCTION give() RETURNS d LANGUAGE sql AS 'SELECT n FROM src';
+CREATE FUNCTION pass(v d) RETURNS d LANGUAGE plpgsql AS 'BEGIN RETURN coalesce(v, v); END';
+CREATE FUNCTION forward(v d) RETURNS int LANGUAGE sql AS 'SELECT take(v) + take($1)';
+CREATE FUNCTION strip(v varchar) RETURNS varchar LANGUAGE sql AS 'SELECT v';
+CREATE FUNCTION each_value() RETURNS TABLE (n d) LANGUAGE plpgsql AS 'BEGIN RETURN QUERY SELECT src.n FROM src; END';
+CREATE FUNCTION each_row() RETURNS TABLE (id int, n d) LANGUAGE sql STABLE AS 'SELECT id, n FROM src';
+CREATE FUNCTION each_pair() RETURNS SETOF pair LANGUAGE plpgsql AS 'BEGIN RETURN QUERY SELECT n, id FROM src; END';
+CREATE FUNCTION bad_rows() RETURNS TABLE (id int, n d) LANGUAGE sql STABLE AS 'SELECT id, bad FROM src';
+CREATE PROCEDURE keep(INOUT v d) LANGUAGE plpgsql AS 'BEGIN END';
+CREATE OPERATOR !! (RIGHTARG = d, FUNCTION = pass);
 CREATE FUNCTION spoil() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN NEW.n := 'bad'; RETURN NEW; END $$`
 
 // copiesOfDomainValues must not call the function of a domain.
@@ -46,6 +56,109 @@ var copiesOfDomainValues = []string{
 	"UPDATE dst SET n = src.n, list = src.list FROM src",
 	"SELECT n::d, list::d[], take(n), ROW(n, 1)::pair FROM src",
 	`SELECT jsonb_populate_record(p, '{"m": 2}'), json_populate_record(empty, '{"m": 2}') FROM src`,
+	"INSERT INTO dst SELECT 2, n FROM extended",
+	"INSERT INTO dst SELECT 2, a.n::d FROM src a RIGHT JOIN src b ON false",
+	"INSERT INTO dst SELECT coalesce(a.id, 3), a.n FROM src a FULL JOIN dst b USING (id)",
+	"INSERT INTO dst SELECT 2 + grouping(n), n FROM src GROUP BY ROLLUP (n)",
+	"UPDATE dst SET n = e.n FROM extended e",
+	"INSERT INTO dst VALUES (2, give()), (3, (SELECT n FROM src))",
+	"INSERT INTO dst SELECT * FROM (VALUES (2, give()), (3, give())) v",
+	"INSERT INTO dst (n, id) SELECT (p).* FROM src ON CONFLICT DO NOTHING",
+	"INSERT INTO dst (id, n, list[1]) SELECT id, n, n FROM src",
+	"INSERT INTO dst SELECT * FROM each_row()",
+	"UPDATE dst SET (id, n) = (SELECT id, n FROM src), list[2] = n, p.n = n",
+	"UPDATE dst SET (id, n) = (SELECT id, n FROM src LIMIT 1)",
+	"UPDATE plain SET n = n",
+	"WITH RECURSIVE q AS (SELECT id, n FROM src UNION SELECT 3, n FROM q) INSERT INTO dst TABLE q",
+	"WITH q AS (DELETE FROM src RETURNING id, n) INSERT INTO dst TABLE q",
+	"WITH q AS (UPDATE src SET id = 3 RETURNING *) INSERT INTO dst SELECT id, n FROM q",
+	"WITH q AS (INSERT INTO dst SELECT id, n FROM src RETURNING n) SELECT take(n) FROM q",
+	"CREATE TABLE copy AS SELECT id, give() AS n, list[1:1] FROM src; INSERT INTO dst TABLE copy",
+	"CREATE TABLE copy AS TABLE extended; INSERT INTO dst SELECT 2, n FROM copy",
+	"SELECT forward(n), ARRAY[n]::d[], (SELECT take(n)) FROM src",
+	"ALTER TABLE dst ADD r int DEFAULT 2 REFERENCES src ON DELETE SET NULL; DELETE FROM src",
+	"DO 'DECLARE r record; BEGIN FOR r IN SELECT * FROM src LOOP r.n := r.n; INSERT INTO dst VALUES (r.id, r.n); END LOOP; END'",
+	"DO 'DECLARE r src; BEGIN SELECT * INTO r FROM src; INSERT INTO dst VALUES (r.id, r.n, r.list); END'",
+	"DO 'DECLARE v d := give(); c CURSOR FOR SELECT n FROM src; BEGIN OPEN c; FETCH c INTO v; CALL keep(v); END'",
+	"DO 'DECLARE v d := give(); a d[] := ARRAY[v]; BEGIN a[2] := v; a := a || v; FOREACH v IN ARRAY a LOOP END LOOP; END'",
+	"DO $$ BEGIN EXECUTE 'INSERT INTO dst VALUES (2, $1)' USING give(); END $$",
+	withTrigger(beforeRow, "NEW.id := NEW.id + 10") + "INSERT INTO dst SELECT id, n, list FROM src; UPDATE dst SET n = n",
+	withTrigger(beforeRow, "NEW.n := OLD.n; PERFORM take(NEW.n)") + "UPDATE dst SET id = 3",
+	withTrigger(insteadOfRow, "INSERT INTO dst VALUES (NEW.id, NEW.n)") + "INSERT INTO plain SELECT 5, n FROM src; UPDATE plain SET id = 6",
+	withTrigger("AFTER DELETE ON src REFERENCING OLD TABLE gone", "INSERT INTO dst SELECT id, n FROM gone") + "DELETE FROM src",
+}
+
+// valuesWithDomain are expressions over src that have the domain d.
+var valuesWithDomain = []string{
+	"CASE WHEN id = 2 THEN n ELSE (p).n END",
+	"coalesce(n, give())",
+	"greatest(n, list[1])",
+	`least(n COLLATE "C", n)`,
+	"pass(n)",
+	"!! n",
+	"each_value()",
+	"(each_row()).n",
+	"(SELECT n FROM src WHERE false)",
+	"(SELECT n)",
+	"(SELECT v FROM each_value() v)",
+	"(SELECT v.n FROM each_pair() v)",
+	"(SELECT v FROM unnest(list) v)",
+	"(SELECT v.n FROM unnest(ARRAY[p]) v)",
+	"(SELECT (r).n FROM (SELECT q AS r FROM (SELECT n) q) w)",
+	"(ROW(n, 1)).f1",
+	"(list[1:1])[5]",
+	"(ARRAY[n, n])[1]",
+	"(ARRAY(SELECT n))[1]",
+	"(list || n)[1]",
+	"(array_prepend(n, list))[1]",
+	"unnest(list)",
+	"(array_agg(n))[1]",
+	"(max(list))[1]",
+	"mode() WITHIN GROUP (ORDER BY n)",
+	"lag(n) OVER ()",
+	"lead(n, 1, n) OVER ()",
+}
+
+// valuesWithoutDomain are valid values of d that have its base type.
+var valuesWithoutDomain = []string{
+	"n::varchar",
+	"n::varchar(5)",
+	"n::varchar(1)",
+	"(SELECT n::varchar)",
+	"n || ''",
+	"strip(n)",
+	"CASE WHEN id = 2 THEN n END",
+	"coalesce(n, NULL)",
+	"coalesce(n, bad)",
+	"nullif(n, 'x')",
+	"max(n)",
+	"(ARRAY[n, bad])[1]",
+	"(list || bad)[1]",
+	"(list::varchar[])[1]",
+	"lead(bad, 1, n) OVER ()",
+	"(SELECT n UNION ALL SELECT bad LIMIT 1)",
+}
+
+// conversionsOf returns statements that convert each value to d in several ways.
+func conversionsOf(values []string) (statements []string) {
+	for _, v := range values {
+		statements = append(statements,
+			"INSERT INTO dst SELECT 2, "+v+" FROM src",
+			"SELECT take("+v+") FROM src",
+			"SELECT ("+v+")::d FROM src",
+			"DO $$ DECLARE target d := give(); BEGIN SELECT "+v+" INTO target FROM src; UPDATE dst SET n = target; END $$")
+	}
+	return statements
+}
+
+const (
+	beforeRow    = "BEFORE INSERT OR UPDATE ON dst FOR EACH ROW"
+	insteadOfRow = "INSTEAD OF INSERT OR UPDATE ON plain FOR EACH ROW"
+)
+
+func withTrigger(event, body string) string {
+	return "CREATE FUNCTION fire() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN " + body + "; RETURN NEW; END $$;" +
+		"CREATE TRIGGER g " + event + " EXECUTE FUNCTION fire();"
 }
 
 const spoilRows = "CREATE TRIGGER g BEFORE INSERT OR UPDATE ON dst FOR EACH ROW EXECUTE FUNCTION spoil();"
@@ -74,17 +187,28 @@ var violationsOfDomains = []string{
 	`SELECT jsonb_populate_record(p, '{"n": "bad"}') FROM src`,
 	`SELECT jsonb_populate_record(p, '{"n": null}') FROM src`,
 	`SELECT jsonb_populate_record(CASE WHEN id = 0 THEN p END, '{"m": 1}') FROM src`,
+	"SELECT * FROM bad_rows()",
+	"DO 'DECLARE v d := give(); BEGIN SELECT n INTO v FROM src WHERE false; END'",
+	"INSERT INTO dst VALUES (2, give()), (3, 'bad')",
+	"CREATE FUNCTION lag(d) RETURNS varchar LANGUAGE sql RETURN 'bad'; SELECT take(lag(n)) FROM src",
+	"DO $$ DECLARE r record; BEGIN SELECT n INTO r FROM src; r.n := 'bad'; END $$",
+	"DO $$ DECLARE r src; BEGIN SELECT * INTO r FROM src; r.list[1] := 'bad'; END $$",
+	"DO $$ DECLARE a d[] := array_fill(give(), '{20}'); BEGIN a[1] := 'bad'; END $$",
+	withTrigger(beforeRow, "NEW.n := give()") + "INSERT INTO dst VALUES (2, 'bad')",
+	withTrigger(beforeRow, "NEW.n := give()") + "UPDATE dst SET n = 'bad'",
+	withTrigger(beforeRow, "SELECT 5, bad INTO NEW.id, NEW.n FROM src") + "UPDATE dst SET id = 3",
+	withTrigger(beforeRow, "NULL") + "SET LOCAL session_replication_role = replica; INSERT INTO dst VALUES (2, 'bad')",
+	withTrigger(beforeRow, "NULL") + "SET LOCAL session_replication_role = replica; UPDATE dst SET n = 'bad'",
+	withTrigger(beforeRow, "NULL") + "INSERT INTO dst VALUES (1, 'ok') ON CONFLICT (id) DO UPDATE SET n = 'bad'",
+	withTrigger(insteadOfRow, "NULL") + "INSERT INTO plain VALUES (3, 'bad')",
+	withTrigger(insteadOfRow, "NULL") + "UPDATE plain SET n = 'bad'",
 }
 
-// ownViolationsOfDomains are like violationsOfDomains, but PostgreSQL stores the NULLs, and rejects the recursive query
-// for its types.
+// ownViolationsOfDomains are like violationsOfDomains, but PostgreSQL rejects them for their types.
 var ownViolationsOfDomains = []string{
-	"INSERT INTO dst SELECT 2, n FROM extended",
-	"INSERT INTO dst SELECT 2, a.n::d FROM src a RIGHT JOIN src b ON false",
-	"INSERT INTO dst SELECT coalesce(a.id, 3), a.n FROM src a FULL JOIN dst b USING (id)",
-	"INSERT INTO dst SELECT 2 + grouping(n), n FROM src GROUP BY ROLLUP (n)",
-	"INSERT INTO dst SELECT 2, (SELECT n FROM src WHERE false)",
-	"UPDATE dst SET n = e.n FROM extended e",
+	withTrigger(beforeRow, "RETURN ROW(1, 'bad'::varchar(5), NEW.list, NEW.p)") + "UPDATE dst SET id = 3",
+	"DO 'DECLARE r record; BEGIN SELECT n INTO r FROM src; FOR i IN 1..2 LOOP PERFORM take(r.n); SELECT bad AS n INTO r FROM src; END LOOP; END'",
+	"DO $$ DECLARE r record := (SELECT p FROM src); BEGIN FOR i IN 1..2 LOOP PERFORM take(r.n); r := ROW('bad')::lax_row; END LOOP; END $$",
 	"WITH RECURSIVE q AS (SELECT id, n FROM src UNION SELECT 3, bad FROM q, src) INSERT INTO dst TABLE q",
 }
 
@@ -105,6 +229,9 @@ func TestDomainsAreCheckedOnce(t *testing.T) {
 				}
 			}
 			expect(copiesOfDomainValues, "")
+			expect(conversionsOf(valuesWithDomain), "")
+			superuser, _ := session.observe(t, codeOperation{sql: "RESET ROLE; SELECT valid('ok')"}, "")
+			expect(conversionsOf(valuesWithoutDomain), superuser)
 			expect(violationsOfDomains, "23514")
 			if session == ours {
 				expect(ownViolationsOfDomains, "23514")
