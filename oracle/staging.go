@@ -3,8 +3,11 @@ package oracle
 import (
 	"context"
 	"encoding/binary"
+	"reflect"
+	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/lib/wire"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -17,12 +20,19 @@ import (
 // those schemas if the transaction is aborted or its node stops sending heartbeats.
 //
 // A Staging is used by one goroutine, which must call Close.
-type Staging struct{ txn *CatalogTxn }
+type Staging struct {
+	txn     *CatalogTxn
+	pieces  []*state.PreparedChanges // the pieces of the commit that the oracle has
+	timeout *time.Timer              // ends Commit
+}
 
 // BeginStaging starts a staging transaction. It does not contact the oracle.
 func (c *Cache) BeginStaging(id object.TransactionID) *Staging {
-	return &Staging{c.BeginCatalogTxn(id, 0)}
+	return &Staging{txn: c.BeginCatalogTxn(id, 0)}
 }
+
+// WaiveQuotas exempts the transaction from the catalog quotas of roles. It must be the first call.
+func (r *Staging) WaiveQuotas() { r.txn.role = catalog.BootstrapRole }
 
 // Reserve returns n unused OIDs in ascending order, and a version for new descriptors.
 func (r *Staging) Reserve(ctx context.Context, n int) (oids []object.OID, version uint64, err error) {
@@ -66,8 +76,10 @@ func (r *Staging) Hold(ctx context.Context, tables []*catalog.Table) (object.Sch
 // Commit atomically applies the last step and ends the transaction, so that the staged objects stay. Any error other
 // than 40003 means that the transaction is not committed.
 func (r *Staging) Commit(ctx context.Context, build func(*catalog.Snapshot) (*catalog.StagingStep, error)) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), finalizeTimeout)
-	defer cancel()
+	ctx, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
+	defer cancel(nil)
+	r.timeout = time.AfterFunc(finalizeTimeout, func() { cancel(context.DeadlineExceeded) })
+	defer r.timeout.Stop()
 	if err := r.apply(ctx, state.RestoreCommit, build); err != nil {
 		return err
 	}
@@ -87,14 +99,35 @@ func (r *Staging) apply(ctx context.Context, phase state.RestorePhase, build fun
 		if err != nil {
 			return err
 		}
+		changes := state.RestoreChanges(r.txn.id, phase, base, step)
+		if phase == state.RestoreCommit && base.Cluster.Has(format.RestorePieces) {
+			if err := r.sendPieces(ctx, changes.SplitCommit()); err != nil {
+				return err
+			}
+		}
 		r.txn.c.cfg.CrashPoints.BeforeStep(crashpoint.Restore, "PublishCatalog")
-		reply, err := c.client.schema(ctx, &state.SchemaRequest{Prepare: state.RestoreChanges(r.txn.id, phase, base, step)})
+		reply, err := c.client.schema(ctx, &state.SchemaRequest{Prepare: changes})
 		r.txn.c.cfg.CrashPoints.AfterStep(crashpoint.Restore, "PublishCatalog")
 		if err != nil || !reply.Stale {
 			return err
 		}
 	}
 	return pgerror.New(pgerror.SerializationFailure, "could not serialize access due to repeated concurrent schema changes")
+}
+
+// sendPieces sends the pieces that have changed since the last attempt to commit.
+func (r *Staging) sendPieces(ctx context.Context, pieces []*state.PreparedChanges) error {
+	for i, p := range pieces {
+		if i < len(r.pieces) && reflect.DeepEqual(p, r.pieces[i]) {
+			continue
+		}
+		r.timeout.Reset(finalizeTimeout + time.Duration(len(pieces))*time.Second) // the commit applies all of them
+		if _, err := r.txn.c.client.schema(ctx, &state.SchemaRequest{Prepare: p}); err != nil {
+			return err
+		}
+	}
+	r.pieces = pieces
+	return nil
 }
 
 // Close drops the staged objects, unless the transaction has committed. It works even if ctx is done. If the oracle is

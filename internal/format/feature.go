@@ -28,6 +28,9 @@ var ChosenRevisions = Feature{13}
 // the databases.
 var DatabaseIsolation = Feature{13}
 
+// RestorePieces lets a restore send a large commit to the oracle in several log entries.
+var RestorePieces = Feature{13}
+
 // AllOf returns the Feature that stands for everything in a version that is known only at run time, such as a backup's.
 func AllOf(version int) Feature { return Feature{version} }
 

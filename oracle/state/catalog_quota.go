@@ -29,6 +29,9 @@ const (
 	MaxNewSequences       = 250
 	// defaultQuotaPercent is a role's quota if catalog.QuotaSetting is not set.
 	defaultQuotaPercent = 50
+	// restoreQuotaPercent replaces every quota in a RESTORE. The original may have had higher quotas, and its copy may need
+	// more than the whole capacity: OIDs can be longer, and an empty database keeps its schema until the commit.
+	restoreQuotaPercent = 125
 )
 
 // catalogUsage is the amount of catalog capacity that a role uses, by kind of resource.
@@ -239,7 +242,9 @@ func (g *usageDelta) addRequest(m *SchemaRequest) {
 	case m.Claim != nil && m.Claim.First:
 		g.forRole(m.Claim.Role)[usageCatalogTxns]++
 	case m.Prepare != nil:
-		g.delta(m.Prepare.Delta)
+		if p := g.catalogTxns[m.Prepare.Txn].withPieces(m.Prepare); p != nil {
+			g.delta(p.Delta)
+		}
 	}
 }
 
@@ -289,6 +294,9 @@ func (m *Machine) CheckCatalogLimits(r *SchemaRequest) *pgerror.Error {
 			continue
 		}
 		has, percent := s.usageOf(id), s.quotaPercent(&s.roles[i])
+		if s.isPrivilegedRestore(r) {
+			percent = restoreQuotaPercent
+		}
 		for kind, n := range more {
 			if limit := catalogLimits[kind].limit * percent / 100; n > 0 && has[kind]+n > limit {
 				return errQuotaExceeded(&s.roles[i], kind, limit, percent)
@@ -298,9 +306,19 @@ func (m *Machine) CheckCatalogLimits(r *SchemaRequest) *pgerror.Error {
 	return nil
 }
 
+// isPrivilegedRestore reports whether r is a step of a RESTORE. Other staging transactions, which ordinary roles can start,
+// have no role.
+func (s *state) isPrivilegedRestore(r *SchemaRequest) bool {
+	if r.Prepare == nil || r.Prepare.Restore == NoRestore {
+		return false
+	}
+	txn := s.catalogTxns[r.Prepare.Txn]
+	return txn != nil && txn.Role == catalog.BootstrapRole
+}
+
 func errQuotaExceeded(role *catalog.Role, kind, limit, percent int) *pgerror.Error {
 	quota := &catalogLimits[kind]
-	if role.Superuser {
+	if role.Superuser || percent == restoreQuotaPercent {
 		return pgerror.New(pgerror.ProgramLimitExceeded, "catalog cannot hold more than %d %s", quota.limit, quota.what)
 	}
 	return pgerror.New(pgerror.ConfigurationLimitExceeded, "role \"%s\" cannot have more than %d %s", role.Name, limit, quota.what).

@@ -38,6 +38,8 @@ type catalogTxnRecord struct {
 	PreparedAt hlc.Timestamp    `json:"prepared_at,omitempty"`
 	// Staged means that the transaction is a restore that has published staged schemas.
 	Staged bool `json:"staged,omitempty"`
+	// Pieces holds the parts of a restore's commit that were sent ahead, by their position.
+	Pieces map[int]*CatalogDelta `json:"pieces,omitempty"`
 
 	parts int `json:"-"` // number of stored parts; each claim adds one
 }
@@ -93,6 +95,8 @@ type PreparedChanges struct {
 	// Slot is set if the decision table and all tables that the transaction has created or changed have catalog.AutoPolicy
 	// with this slot.
 	Slot *object.HashSlot `json:"slot,omitempty"`
+	// Pieces is the number of pieces that precede a RestorePiece or a RestoreCommit. It needs format.RestorePieces.
+	Pieces int `json:"pieces,omitempty"`
 }
 
 // SequenceStart is the position at which a private sequence continues after the commit.
@@ -134,6 +138,7 @@ func (s *state) addClaims(part *catalogTxnRecord) {
 	}
 	c.parts++
 	c.Staged = c.Staged || part.Staged
+	c.addPieces(part.Pieces)
 	c.Held = append(c.Held, part.Held...)
 	c.Names = append(c.Names, part.Names...)
 	for _, name := range part.Names {
@@ -289,10 +294,14 @@ func (t *applyContext) holdTables(claim *ClaimRequest, tables []*catalog.Table, 
 // until the transaction commits or aborts.
 func (t *applyContext) prepare(c *prepareCatalogTxn) SchemaChangeResult {
 	return t.schemaChange(c.Request, func(r *RequestRecord) (busy bool) {
-		known, p := t.catalogTxns[c.Preparation.Txn], &c.Preparation
+		known := t.catalogTxns[c.Preparation.Txn]
+		p := known.withPieces(&c.Preparation)
 		switch {
-		case known == nil:
+		case known == nil || p == nil:
 			r.Err = ErrCatalogTxnExpired()
+			return false
+		case p.Restore == RestorePiece:
+			t.saveClaims(&catalogTxnRecord{Txn: known.Txn, Number: known.Number, Pieces: map[int]*CatalogDelta{p.Pieces: p.Delta}})
 			return false
 		case t.catalogChanged || p.Delta.Base != t.Catalog:
 			r.Stale = true

@@ -21,6 +21,7 @@ const (
 	NoRestore     RestorePhase = iota
 	RestoreStage               // publishes staged objects, and leaves the transaction open
 	RestoreCommit              // commits, and may also change placement policies and partition limits
+	RestorePiece               // stores a part of the commit, and publishes nothing
 )
 
 // RestoreChanges returns the changes that apply a step of a restore to the catalog base.

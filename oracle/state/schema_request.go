@@ -104,8 +104,8 @@ func checkCommand(c Command) error {
 // them, and should take no more than tens of milliseconds to apply.
 const maxPublishedBytes = 1 << 20
 
-// maxRestoreStepBytes replaces maxPublishedBytes for a restore. A restore publishes all schemas in one step and all
-// roles in another, and must succeed for a catalog that has the maximum number of each.
+// maxRestoreStepBytes replaces maxPublishedBytes for a restore. A step must hold the lists of all schemas and
+// settings. The other objects are spread over several steps or pieces.
 const maxRestoreStepBytes = 16 << 20
 
 // CheckSize rejects a request whose encoded size is too large for one log entry. A request that changes only one
@@ -120,7 +120,7 @@ func (m *SchemaRequest) CheckSize(bytes int) error {
 			return nil
 		}
 		return pgerror.New(pgerror.ProgramLimitExceeded, "too many schemas, roles and settings for one restore: %d bytes", bytes).
-			WithDetail("The limit is %d bytes.", maxRestoreStepBytes).WithHint("Restore the databases one by one.")
+			WithDetail("The limit is %d bytes.", maxRestoreStepBytes).WithHint("Finalize the upgrade of the cluster, or restore the databases one by one.")
 	case m.Prepare != nil:
 		return pgerror.New(pgerror.ProgramLimitExceeded, "too many schema changes in one transaction: %d bytes of descriptors", bytes).
 			WithDetail("A transaction can commit at most %d bytes of descriptors, which is enough for a thousand tables or more.", maxPublishedBytes).
@@ -183,7 +183,7 @@ func checkPreparation(p *PreparedChanges) error {
 	switch {
 	case p.Delta.Cluster != nil, slices.Contains(p.Delta.Entries, nil), slices.Contains(p.Delta.Definitions, nil), p.Restore != NoRestore && p.Decision != 0:
 		return codec.ErrMalformed
-	case p.Restore == RestoreCommit:
+	case p.Restore == RestoreCommit, p.Restore == RestorePiece:
 		return checkRestoreCommit(p.Delta)
 	case len(p.Delta.Slots) > 0 || p.Delta.Policies != nil:
 		return codec.ErrMalformed

@@ -305,12 +305,21 @@ func scanRows(ctx context.Context, export *scans.Export, t *catalog.Table, parti
 	return nil
 }
 
+// writeJSONFile rejects a value that readJSONFile would reject.
 func writeJSONFile(ctx context.Context, w *backup.Writer, name string, value any) error {
+	text, err := json.Marshal(value)
+	if err != nil {
+		return err
+	}
+	if len(text) >= maxPayloadBytes {
+		return pgerror.New(pgerror.ProgramLimitExceeded, "catalog is too large for a backup: %d bytes, maximum is %d", len(text), maxPayloadBytes).
+			WithHint("Back up the databases one by one.")
+	}
 	file, err := w.Create(ctx, name)
 	if err != nil {
 		return err
 	}
-	if err := json.NewEncoder(file).Encode(value); err != nil {
+	if _, err := file.Write(append(text, '\n')); err != nil {
 		return err
 	}
 	return file.Close()

@@ -76,6 +76,8 @@ type Policies interface {
 // RestoreTxn is the catalog transaction of a restore. Each step is built from the latest catalog, and is built again if
 // that catalog changes before the step is applied.
 type RestoreTxn interface {
+	// WaiveQuotas exempts the transaction from the catalog quotas of roles. It must be the first call.
+	WaiveQuotas()
 	// Reserve returns n unused OIDs in ascending order, and a version for new descriptors.
 	Reserve(ctx context.Context, n int) (oids []object.OID, version uint64, err error)
 	// ReserveName keeps other transactions from using a name. It waits for a transaction that has reserved it.

@@ -58,6 +58,7 @@ func (e *Engine) Restore(ctx context.Context, s Session, req RestoreRequest) (Re
 	result := r.img.result(r.reader.Manifest)
 	txn := e.deps.BeginStaging()
 	defer txn.Close(ctx)
+	txn.WaiveQuotas()
 	if err := r.fill(ctx, txn, result.Rows); err != nil {
 		return Result{}, clientError(ctx, "RESTORE", err)
 	}
@@ -387,14 +388,14 @@ func (r *restoreRun) renumber(ctx context.Context, txn RestoreTxn) error {
 // stageBytes is the approximate size of the descriptors that one entry of the oracle's log stages.
 const stageBytes = 256 << 10
 
-// stage adds the schemas to the catalog, and then their contents in batches. No session sees them, because their
-// databases do not exist.
+// stage adds the schemas to the catalog, and then their entries and contents in batches. No session sees them, because
+// their databases do not exist.
 func (r *restoreRun) stage(ctx context.Context, txn RestoreTxn) error {
 	err := txn.Stage(ctx, func(snap *catalog.Snapshot) (*catalog.StagingStep, error) {
 		r.assignDatabases(snap)
 		step := &catalog.StagingStep{Schemas: snap.Schemas}
 		for _, s := range r.img.Schemas {
-			step.Schemas, step.Entries = catalog.WithSchema(step.Schemas, s), append(step.Entries, r.img.Entries[s.ID])
+			step.Schemas = catalog.WithSchema(step.Schemas, s)
 		}
 		return step, nil
 	})
@@ -411,6 +412,9 @@ func (r *restoreRun) stage(ctx context.Context, txn RestoreTxn) error {
 		if bytes += len(text); bytes >= stageBytes {
 			flush()
 		}
+	}
+	for _, s := range r.img.Schemas {
+		added(s.ID, nil)
 	}
 	for _, d := range r.img.Definitions {
 		if !isSystemSchema(d.Schema) && d.Publication == nil { // the others are in no staged schema

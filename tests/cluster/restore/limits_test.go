@@ -1,0 +1,55 @@
+//go:build cluster
+
+package restore
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/ssmr/ssmr/tests/lib/harness"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
+)
+
+// TestRestoreOfLargeObjects restores more objects of each kind than one entry of the oracle's log can hold.
+func TestRestoreOfLargeObjects(t *testing.T) {
+	const objects = 48
+	comment := strings.Repeat("<", 60000) // each takes six bytes in JSON
+	for _, kind := range []string{"SCHEMA", "DATABASE", "PUBLICATION", "ROLE"} {
+		t.Run(kind, func(t *testing.T) {
+			testcluster.Run(t, func(t *testing.T) {
+				source, url := connect(t, testcluster.Start(t, 1).Nodes[0], "postgres"), "file://"+t.TempDir()
+				for i := range objects {
+					query(t, source, "CREATE %s o%d", kind, i)
+				}
+				for i := range objects {
+					query(t, source, "COMMENT ON %s o%d IS '%s'", kind, i, comment)
+				}
+				query(t, source, "BACKUP TO '%s'", url)
+				target := connect(t, testcluster.Start(t, 1, "--limits-memory", "2GiB").Nodes[0], "postgres")
+				query(t, target, "RESTORE FROM '%s'", url)
+				expect(t, target, `SELECT count(*) FROM (SELECT description FROM pg_description UNION ALL SELECT description FROM pg_shdescription) d
+					WHERE length(description) = 60000`, fmt.Sprintf("[%d]", objects))
+			})
+		})
+	}
+}
+
+// TestRestoreIgnoresQuotas checks that an owner's quota limits the copy of a template, but not a restore.
+func TestRestoreIgnoresQuotas(t *testing.T) { testcluster.Run(t, testRestoreIgnoresQuotas) }
+
+func testRestoreIgnoresQuotas(t *testing.T) {
+	nodes, url := testcluster.Start(t, 3).Nodes, "file://"+t.TempDir()
+	admin := connect(t, nodes[0], "postgres")
+	query(t, admin, "CREATE USER tenant; ALTER ROLE tenant SET ssmr.catalog_share = 1")
+	query(t, admin, "CREATE DATABASE shop")
+	shop := connect(t, nodes[1], "shop")
+	for i := range 60 { // the quota is 100
+		query(t, shop, "CREATE SCHEMA s%d AUTHORIZATION tenant", i)
+	}
+	if _, err := admin.Exec(harness.StepContext(t), "CREATE DATABASE clone TEMPLATE shop"); harness.SQLState(err) != "53400" {
+		t.Errorf("copying the template returned %v, want 53400", err)
+	}
+	query(t, admin, "BACKUP TO '%s'", url)
+	query(t, admin, "RESTORE DATABASE shop AS copy FROM '%s'", url)
+}
