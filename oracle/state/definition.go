@@ -226,7 +226,8 @@ func (t *applyContext) checkDropDependencies(c *catalog.DropRequest) *pgerror.Er
 	}
 	for table := range tables {
 		if !gone[table.OID] && slices.ContainsFunc(table.Columns, func(c catalog.Column) bool {
-			return !c.Dropped && (c.Serial && gone[c.Sequence] || gone[catalog.UserTypeOID(c.Type)])
+			losesDomain := c.Domain != nil && gone[c.Domain.OID] && t.cluster.Has(format.DatabaseIsolation)
+			return !c.Dropped && (losesDomain || c.Serial && gone[c.Sequence] || gone[catalog.UserTypeOID(c.Type)])
 		}) {
 			return ErrDefinitionChanged()
 		}
