@@ -34,7 +34,7 @@ func (d *CatalogTxn) merge(public *catalog.Snapshot) bool {
 		others.PutTableVersion(old)
 	}
 	delta := state.DiffCatalogs(d.published, &others)
-	if !delta.IsEmpty() && !scopeOf(d.published, d.snapshot).isUnaffectedBy(scopeOf(d.published, &others)) {
+	if !delta.IsEmpty() && areRelated(scopeOf(d.published, d.snapshot), scopeOf(d.published, &others)) {
 		return false
 	}
 	next, err := delta.Apply(d.snapshot)
@@ -61,87 +61,107 @@ func (d *CatalogTxn) replayed() (*catalog.Snapshot, error) {
 
 // changeScope summarizes the difference between two catalogs.
 type changeScope struct {
-	global     bool                // it includes an object outside all schemas, such as a role
-	schemaList bool                // it includes a schema's descriptor
-	schemas    map[object.OID]bool // of the changed objects
-	// databases has the databases of those schemas. The value is true if a permanent object that existed was changed or dropped.
-	databases map[object.OID]bool
-	drops     bool // an object was dropped, or a definition was replaced
+	after      *catalog.Snapshot
+	global     bool // it includes an object outside the users' schemas, such as a role
+	schemaList bool // it includes a schema's descriptor
+	names      map[catalog.QualifiedName]bool
+	// changed has the changed objects. A schema also stands for its placement groups, and a database for the definitions whose users
+	// are not all recorded, such as enums and extensions.
+	changed map[object.OID]bool
+	// needed has the schemas, the databases and the parent tables of the changed objects.
+	needed map[object.OID]bool
 }
 
 func scopeOf(before, after *catalog.Snapshot) *changeScope {
 	d := state.DiffCatalogs(before, after)
 	c := &changeScope{
-		global:     d.Slots != nil || d.Cluster != nil || d.Policies != nil || d.Roles != nil || d.Settings != nil,
-		schemaList: d.Schemas != nil, schemas: make(map[object.OID]bool), databases: make(map[object.OID]bool),
-		drops: len(d.Removed)+len(d.RemovedDefinitions)+len(d.RemovedEntries) > 0,
+		after: after, schemaList: d.Schemas != nil,
+		global: d.Slots != nil || d.Cluster != nil || d.Policies != nil || d.Roles != nil || d.Settings != nil,
+		names:  make(map[catalog.QualifiedName]bool), changed: make(map[object.OID]bool), needed: make(map[object.OID]bool),
 	}
-	for _, side := range [][2]*catalog.Snapshot{{before, after}, {after, before}} {
-		snap := side[0]
-		for id := range schemasThatDiffer(snap, side[1]) {
-			s := snap.SchemaByID(id)
-			if s == nil || id == catalog.CatalogSchema {
-				c.global = true
-				continue
-			}
-			c.schemas[id] = true
-			c.databases[s.Database] = c.databases[s.Database] || snap == before && !snap.TemporarySchema(id)
+	c.addDifferences(before, after)
+	c.addDifferences(after, before)
+	for old := range persistent.Diff(before.Definitions, after.Definitions) {
+		if old != nil && old.Sequence == nil && !c.global {
+			c.changed[catalog.DatabaseOrInitial(before.SchemaByID(old.Schema).Database)] = true
 		}
-	}
-	for _, x := range d.Definitions {
-		c.drops = c.drops || before.Definitions.Get(x.OID) != nil
 	}
 	return c
 }
 
-// schemasThatDiffer returns the schemas of the objects of snap that are absent or different in other. 0 stands for no schema.
-func schemasThatDiffer(snap, other *catalog.Snapshot) map[object.OID]bool {
-	ids := make(map[object.OID]bool)
+// addDifferences adds the objects of snap that are absent or different in other.
+func (c *changeScope) addDifferences(snap, other *catalog.Snapshot) {
 	for t := range persistent.Diff(snap.Tables, other.Tables) {
-		if t != nil {
-			ids[t.Schema] = true
+		if t == nil {
+			continue
+		}
+		c.addObject(snap, t.OID, t.Schema)
+		c.names[t.FullName()] = true
+		for i := range t.ForeignKeys {
+			c.needed[t.ForeignKeys[i].Parent] = true
+		}
+		if t.Grouped() {
+			c.changed[t.Schema] = true
 		}
 	}
 	for x := range persistent.Diff(snap.Definitions, other.Definitions) {
 		if x != nil {
-			ids[x.Schema] = true
+			c.addObject(snap, x.OID, x.Schema)
+			c.names[x.FullName()] = true
 		}
 	}
 	for e := range persistent.Diff(snap.Entries, other.Entries) {
-		if e != nil {
-			ids[snap.SchemaOf(e)] = true
+		if e != nil && !c.changed[e.OID] {
+			c.addObject(snap, e.OID, snap.SchemaOf(e))
 		}
 	}
-	if !slices.Equal(snap.Schemas, other.Schemas) {
-		same := make(map[catalog.Schema]bool, len(other.Schemas))
-		for _, s := range other.Schemas {
-			same[s] = true
-		}
-		for _, s := range snap.Schemas {
-			if !same[s] {
-				ids[s.ID] = true
-			}
+	if !c.schemaList {
+		return
+	}
+	same := make(map[catalog.Schema]bool, len(other.Schemas))
+	for _, s := range other.Schemas {
+		same[s] = true
+	}
+	for _, s := range snap.Schemas {
+		if !same[s] {
+			c.addObject(snap, s.ID, s.ID)
 		}
 	}
-	return ids
 }
 
-// isUnaffectedBy reports whether the committed changes of others can neither replace an object that c uses, nor use one that c drops.
-func (c *changeScope) isUnaffectedBy(others *changeScope) bool {
-	if c.global || others.global || c.schemaList && others.schemaList {
-		return false
+func (c *changeScope) addObject(snap *catalog.Snapshot, id, schema object.OID) {
+	c.changed[id] = true
+	if schema != 0 && c.needed[schema] {
+		return
 	}
-	for id := range others.schemas {
-		if c.schemas[id] {
-			return false
+	if s := snap.SchemaByID(schema); s == nil || schema == catalog.CatalogSchema {
+		c.global = true
+	} else {
+		c.needed[schema] = true
+		c.needed[catalog.DatabaseOrInitial(s.Database)] = true
+	}
+}
+
+// areRelated reports whether the combination of two changes of the same catalog may be inconsistent.
+func areRelated(a, b *changeScope) bool {
+	for name := range b.names {
+		if a.names[name] {
+			return true
 		}
 	}
-	for database, replaces := range others.databases {
-		if _, shared := c.databases[database]; shared && (replaces || c.drops) {
-			return false
+	return a.global || b.global || a.schemaList && b.schemaList || a.dependsOn(b) || b.dependsOn(a)
+}
+
+// dependsOn reports whether c changes or uses an object that other changes.
+func (c *changeScope) dependsOn(other *changeScope) bool {
+	for id := range other.changed {
+		if c.changed[id] || c.needed[id] ||
+			slices.ContainsFunc(c.after.TablesUsing(id), func(t *catalog.Table) bool { return c.changed[t.OID] }) ||
+			slices.ContainsFunc(c.after.DefinitionsUsing(id), func(x *catalog.Definition) bool { return c.changed[x.OID] }) {
+			return true
 		}
 	}
-	return true
+	return false
 }
 
 // conflictsWithEnumRename reports whether a table or domain could be left with an enum label that no longer exists. Renaming a

@@ -43,6 +43,19 @@ func TestUnrelatedSchemaChangesStarveNoMigration(t *testing.T) {
 		for i := range 5 {
 			migration.exec(fmt.Sprintf("CREATE TABLE t%d (id int PRIMARY KEY REFERENCES t%d, n int UNIQUE); INSERT INTO t%[2]d VALUES (1)", i+1, i))
 		}
+		stop()
+		noise.Wait()
+
+		// Unlike the earlier statements, these never wait for the distant node.
+		ctx, stop = context.WithCancel(t.Context())
+		defer stop()
+		fast := c.connect(near, "loud")
+		fast.exec("CREATE TEMP TABLE first ()")
+		noise.Go(func() {
+			for i := 0; ctx.Err() == nil && fast.try(fmt.Sprintf("CREATE TEMP TABLE t%d ()", i)) == nil; i++ {
+				time.Sleep(10 * time.Millisecond)
+			}
+		})
 		c.Network.Slow(c.Nodes[far].Name, leader, 50*time.Millisecond)
 		migration.exec("COMMIT")
 		stop()
@@ -67,8 +80,24 @@ func TestSchemaChangesConflictOnlyOverSharedObjects(t *testing.T) {
 			own.exec("COMMIT")
 			s.exec("INSERT INTO s.v (m) VALUES ('blue'); CREATE DOMAIN d AS mood")
 		}
+		// A dependency in either direction keeps one of two changes from committing.
+		for i, pair := range [][2]string{
+			{"CREATE TABLE u%[1]d (n d%[1]d)", "DROP DOMAIN d%d"}, {"DROP DOMAIN d%d", "CREATE TABLE u%[1]d (n d%[1]d)"},
+			{"CREATE TABLE s%d.u ()", "DROP SCHEMA s%d"}, {"DROP SCHEMA s%d", "CREATE TABLE s%d.u ()"},
+		} {
+			same.exec(fmt.Sprintf("CREATE DOMAIN d%d AS int; CREATE SCHEMA s%[1]d; SET lock_timeout = '2s'", i))
+			own.exec("BEGIN;" + fmt.Sprintf(pair[0], i))
+			if second, first := same.try(fmt.Sprintf(pair[1], i)), own.try("COMMIT"); (first == nil) == (second == nil) {
+				t.Errorf("%v: got %v and %v, want one error", pair, first, second)
+			}
+		}
 		own.exec("BEGIN; CREATE TABLE diary (m d DEFAULT 'blue')")
 		same.exec("ALTER TYPE mood RENAME VALUE 'blue' TO 'sad'")
 		own.fails("COMMIT", "40001")
+		for _, drop := range []string{"DROP DOMAIN x.inner_d CASCADE", "DROP SCHEMA x CASCADE", "DROP OWNED BY quiet CASCADE"} {
+			own.exec(`CREATE SCHEMA IF NOT EXISTS x; CREATE DOMAIN x.inner_d AS int; CREATE DOMAIN outer_d AS x.inner_d;
+				ALTER TABLE kept ADD a x.inner_d, ADD b outer_d; CREATE VIEW v AS SELECT 1::x.inner_d`)
+			own.exec(drop)
+		}
 	})
 }
