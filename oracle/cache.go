@@ -401,6 +401,9 @@ func (c *Cache) subscribe() {
 		if c.ctx.Err() != nil {
 			return
 		}
+		if errors.Is(err, codec.ErrMalformed) { // the catalog may be too large for the stream
+			err = errors.Join(err, c.Refresh(c.ctx))
+		}
 		if !errors.Is(err, errNotLeader) && c.client.Leader() != "" && time.Since(began) > c.cfg.Silence {
 			c.cfg.Logger.Debug("lost connection to oracle update stream", "error", err)
 		}

@@ -129,7 +129,7 @@ func (c *Cache) fetchCatalog(ctx context.Context, noWait bool) error {
 		if noWait {
 			req = wire.AppendBool(req, true)
 		}
-		b, err := c.client.call(ctx, methodCatalog, req)
+		b, err := c.client.callForLargeReply(ctx, methodCatalog, req)
 		if err != nil || len(b) == 0 {
 			return err
 		}

@@ -32,7 +32,7 @@ type historyReply struct {
 func callJSON[Reply any](ctx context.Context, c *Client, method uint16, request any) (reply Reply, err error) {
 	b, err := json.Marshal(request)
 	if err == nil {
-		b, err = c.call(ctx, method, b)
+		b, err = c.callForLargeReply(ctx, method, b)
 	}
 	if err == nil && format.Unmarshal(b, &reply) != nil {
 		err = codec.ErrMalformed
@@ -158,5 +158,5 @@ func (s *Service) serveHistory(ctx context.Context, req []byte, read func(after,
 	if reply.Discarded = errors.Is(err, changelog.ErrDiscarded); err != nil && !reply.Discarded {
 		return nil, err
 	}
-	return json.Marshal(&reply)
+	return s.largeReplies.shorten(json.Marshal(&reply))
 }

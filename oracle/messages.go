@@ -39,6 +39,7 @@ const (
 	methodCatalogHistory
 	methodCatalogAt
 	methodSequenceHistory
+	methodReplyPage
 )
 
 // streamUpdates names the stream on which nodes receive location and catalog updates.

@@ -94,6 +94,7 @@ type Service struct {
 	group           RaftGroup
 	partitions      Partitions
 	sizes           rowSizes
+	largeReplies    largeReplies
 	budgets         moveBudgets
 	copyThrottle    copyThrottle
 	unavailable     unavailablePartitions
@@ -147,7 +148,7 @@ func (s *Service) handlers() map[uint16]func(context.Context, []byte) ([]byte, e
 		methodBackupStatus: s.handleBackupStatus, methodSwapCluster: s.handleSwapCluster,
 		methodReturnSequenceValues: s.handleReturnSequenceValues,
 		methodChangeConsumer:       s.handleChangeConsumer, methodChangeLogStatus: s.handleChangeLogStatus, methodCatalogHistory: s.handleCatalogHistory,
-		methodCatalogAt: s.handleCatalogAt, methodSequenceHistory: s.handleSequenceHistory,
+		methodCatalogAt: s.handleCatalogAt, methodSequenceHistory: s.handleSequenceHistory, methodReplyPage: s.handleReplyPage,
 	}
 }
 
@@ -366,7 +367,7 @@ func (s *Service) handleCatalog(ctx context.Context, req []byte) ([]byte, error)
 		case err != nil || decided && snap.Version == has:
 			return nil, err
 		case decided:
-			return json.Marshal(state.DiffCatalogs(s.machine.OldSnapshot(has), snap))
+			return s.largeReplies.shorten(json.Marshal(state.DiffCatalogs(s.machine.OldSnapshot(has), snap)))
 		}
 		if done, err := s.await(ctx, changed, deadline.C); err != nil || done {
 			return askAgain, err
