@@ -240,7 +240,7 @@ func (b *Backend) Open(ctx context.Context, start session.Startup) (session.Sess
 
 // storedSettings returns the values that ALTER ROLE and ALTER DATABASE have stored for a new session. A client cannot
 // escape them by opening the first database under an alias: the values of the real name apply too, and so do the
-// logging parameters of all other aliases.
+// logging parameters and temp_file_limit of all other aliases.
 func (s *Session) storedSettings() map[string]string {
 	snap := s.backend.deps.Catalog.Catalog()
 	if s.catalog.database != 0 || s.backend.cfg.Database != "" {
@@ -249,7 +249,7 @@ func (s *Session) storedSettings() map[string]string {
 	var inherited []catalog.Setting
 	for _, set := range snap.Settings {
 		isAlias := set.Database != "" && snap.DatabaseNamed(set.Database) == nil
-		if set.Database == s.conn.realDatabase || isAlias && strings.HasPrefix(set.Name, "log_") {
+		if set.Database == s.conn.realDatabase || isAlias && (strings.HasPrefix(set.Name, "log_") || set.Name == settings.TempFileLimit) {
 			set.Database = s.conn.Database
 			inherited = append(inherited, set)
 		}

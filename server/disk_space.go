@@ -3,8 +3,11 @@ package server
 import (
 	"context"
 
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/partitions"
+	"github.com/ssmr/ssmr/planner/execute/move"
 	"github.com/ssmr/ssmr/server/diskspace"
 )
 
@@ -27,7 +30,7 @@ func (n *Node) watchDiskSpace(ctx context.Context) error {
 		n.cfg.Storage.MemtableBytes = min(n.cfg.Storage.MemtableBytes, max(size/memtablesPerDisk, minMemtableBytes))
 	}
 	n.stores.disk = disk
-	context.AfterFunc(ctx, disk.StopWaiting) // the node is told to stop, or has failed
+	context.AfterFunc(ctx, disk.StopWaiting) // after a failure, or a signal during startup
 	n.life.run("disk space monitor", disk.Run)
 	return nil
 }
@@ -47,4 +50,17 @@ func (n *Node) checkSpace(p object.PartitionID, grows bool) error {
 		return nil
 	}
 	return n.stores.allDisks.CheckWrite(n.view.Replicas(p), grows)
+}
+
+// spaceCheckedMover rejects a move to a full disk before it begins, because its later steps must not fail.
+type spaceCheckedMover struct {
+	mover move.Mover
+	check partitions.SpaceCheck
+}
+
+func (m spaceCheckedMover) Move(ctx context.Context, request catalog.MoveRequest) ([]catalog.MoveResult, error) {
+	if err := m.check(request.To, true); err != nil {
+		return nil, err
+	}
+	return m.mover.Move(ctx, request)
 }

@@ -168,7 +168,7 @@ func (n *Node) startExecutor(context.Context) error {
 		TransactionBytes: n.cfg.Limits.TransactionBytes, SnapshotAge: n.cfg.Limits.SnapshotAge, Logger: n.log.With("part", "execute"),
 		ReferenceRows: n.cfg.Limits.ReferenceRows, ReferenceBytes: n.cfg.Limits.ReferenceBytes, StatisticsDir: n.dir.File(datadir.StatisticsDir),
 	}, execute.Dependencies{
-		Catalog: n.view.Cache, Directory: n.view.Cache, Schema: n.view.Cache, Mover: n.view.Cache, Sequences: n.view.Cache,
+		Catalog: n.view.Cache, Directory: n.view.Cache, Schema: n.view.Cache, Mover: spaceCheckedMover{n.view.Cache, n.checkSpace}, Sequences: n.view.Cache,
 		Partitions: adapters.Partitions{Client: n.replicas.client}, AtomicCreator: adapters.AtomicCreator{Cache: n.view.Cache, Client: n.replicas.client},
 		Policies: n.sql.policies, Status: n.monitor, Leader: n.monitor.Leader,
 		Trace: tracer, BeginCatalogTxn: func(id object.TransactionID, role object.RoleID) txn.CatalogTxn {

@@ -142,7 +142,7 @@ func retired(t *catalog.Table, own indexSet) *catalog.Table {
 }
 
 // takeStep waits for the transactions that may use descriptors older than t. It then publishes an edited descriptor that rejects
-// their writes, in case that one has been missed. It returns ErrReplan if another session has changed the indexes meanwhile.
+// their writes, because a node may not have answered. It returns ErrReplan if another session has changed the indexes.
 func (dx *executor) takeStep(ctx context.Context, t *catalog.Table, own indexSet, edit func(*catalog.Table) *catalog.Table) (*catalog.Table, error) {
 	mode := lockmode.Share
 	if anyIndex(t, own, func(x *catalog.Index) bool { return x.IsIn(catalog.WriteOnly) }) {

@@ -70,6 +70,7 @@ func testFullDisks(t *testing.T) {
 		}
 		harness.MustExec(t, conn, fmt.Sprintf("DELETE FROM %s WHERE id = %d", table, i+1))
 	}
+	wantSQLState(t, conn, "53100", "MOVE spread TO PARTITION 2")
 	wantSQLState(t, conn, "53100", "SET work_mem = '64kB'; SELECT md5(g::text) FROM generate_series(1, 50000) g ORDER BY 1")
 	for _, table := range tables {
 		if got := count(t, full, "SELECT sum((id = n)::int * 2 - 1) FROM "+table); got != 198 {
