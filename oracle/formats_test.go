@@ -2,7 +2,6 @@ package oracle
 
 import (
 	"context"
-	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"net"
@@ -82,7 +81,7 @@ func testFormatOfMessages(t *testing.T) {
 	formattest.Binary(g, "placement history", formattest.Fill[[]catalog.PlacementEvent](g), formattest.Appender(codec.AppendPlacements), codec.DecodePlacements)
 	formattest.Binary(g, "explicit placements", formattest.Fill[explicitPlacementsReply](g), formattest.Appender(appendExplicitPlacements), decodeExplicitPlacements)
 	g.Bytes("catalog reply: ask again", askAgain)
-	g.Bytes("large reply: mark and method of its pages", binary.AppendUvarint([]byte{largeReplyMark}, uint64(methodReplyPage)))
+	g.Constants("large replies", formattest.Names{"mark": largeReplyMark, "page method": methodReplyPage})
 
 	// These requests have no separate encoder, so capture the bytes that a client sends.
 	transport := newTransport()

@@ -39,7 +39,7 @@ func TestFormats(t *testing.T) {
 	g.Constants("clock methods", formattest.Names{"wall clock": rpc.MethodWallClock})
 	g.Constants("usage methods", formattest.Names{"usage": rpc.MethodUsage})
 	g.Constants("disk methods", formattest.Names{"free space": rpc.MethodFreeSpace})
-	g.Constants("disk notices", formattest.Names{"method": rpc.MethodDiskLevel, "full": diskspace.Full, "exhausted": diskspace.Exhausted})
+	g.Constants("disk notices", formattest.Names{"method": rpc.MethodDiskLevel, "enough": diskspace.Enough, "low": diskspace.Low, "full": diskspace.Full, "exhausted": diskspace.Exhausted})
 	formattest.JSON[diskspace.Notice](g, "level of a disk")
 	formattest.JSON[[]int64](g, "free space of a node")
 	g.Constants("statistics methods", formattest.Names{"statistics": rpc.MethodStatistics})

@@ -83,6 +83,7 @@ func TestFormats(t *testing.T) {
 
 	decodeTransaction := func(b []byte) (*Transaction, error) { return DecodeTransaction(AppendTransactionID(nil, id), b) }
 	g.Constants("change log of version 12", formattest.Names{"state": PrefixChangeLog, "records": PrefixChanges, "transaction has a timestamp": recordTimestamp})
+	g.Constants("change log of version 13", formattest.Names{"records of a database": PrefixDatabaseChanges})
 	formattest.Binary(g, "transaction with a timestamp", &Transaction{ID: id, Timestamp: 800, Participants: []object.PartitionID{1}, Locks: []byte("locks")},
 		formattest.Appender(AppendTransaction), decodeTransaction)
 	formattest.Skip(g, func(t *Transaction) []any { return []any{&t.Timestamp} })
