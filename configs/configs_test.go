@@ -244,3 +244,10 @@ func TestHTTPListenIsDefault(t *testing.T) {
 		}
 	}
 }
+
+func TestRepeatedAccessFlagIsRejected(t *testing.T) {
+	_, err := Load([]string{"--access", "host all eve all reject", "--access", "host all all all scram-sha-256"}, nil)
+	if err == nil || !strings.Contains(err.Error(), "repeated") {
+		t.Errorf("got %v, want an error about the repetition", err)
+	}
+}

@@ -22,7 +22,7 @@ func AddFlags(flags *pflag.FlagSet) {
 	flags.String("config", "", "YAML `file` to read settings from")
 	for _, section := range sections {
 		for _, s := range section.settings {
-			f := flags.VarPF(&flagValue{text: s.defaultValue, typeName: s.typeName}, flagName(s.name), "", s.help)
+			f := flags.VarPF(&flagValue{text: s.defaultValue, typeName: s.typeName, once: s.name == "access"}, flagName(s.name), "", s.help)
 			f.Annotations = map[string][]string{SectionAnnotation: {section.title}}
 			if s.choices != nil {
 				f.Usage += ": " + s.allowed
@@ -37,13 +37,20 @@ func AddFlags(flags *pflag.FlagSet) {
 
 // flagValue stores a flag's text unparsed. FromFlags parses it later, so that an invalid value
 // produces the same error whether it comes from a flag, the environment or the file.
-type flagValue struct{ text, typeName string }
+type flagValue struct {
+	text, typeName string
+	once           bool // a repetition is an error, because it would silently discard rules
+	set            bool
+}
 
 func (v *flagValue) String() string { return v.text }
 func (v *flagValue) Type() string   { return v.typeName }
 
 func (v *flagValue) Set(text string) error {
-	v.text = text
+	if v.once && v.set {
+		return errors.New("the flag is repeated; separate the rules with semicolons instead")
+	}
+	v.text, v.set = text, true
 	return nil
 }
 
