@@ -110,7 +110,7 @@ func (w *messageWriter) dataRow(ctx context.Context, values []datum.Datum, cols 
 	if f != nil {
 		meter = f.Meter
 	}
-	if err := w.reserveRow(ctx, values, meter); err != nil {
+	if err := w.reserveRow(ctx, values, cols, meter); err != nil {
 		return err
 	}
 	start := len(w.buf)
@@ -144,10 +144,10 @@ func (w *messageWriter) dataRow(ctx context.Context, values []datum.Datum, cols 
 
 // reserveRow reserves memory and grows the buffer before a large row is encoded. The wait for memory is limited by
 // the statement's deadline.
-func (w *messageWriter) reserveRow(ctx context.Context, values []datum.Datum, meter datum.WorkMeter) error {
+func (w *messageWriter) reserveRow(ctx context.Context, values []datum.Datum, cols []session.Column, meter datum.WorkMeter) error {
 	size := int64(7 + 4*len(values))
 	for i := range values {
-		size += values[i].MinOutputBytes()
+		size += values[i].MinOutputBytesAs(cols[i].Type)
 	}
 	if size <= maxRetainedOutputBytes {
 		return nil

@@ -3,6 +3,7 @@ package pgwire
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 
@@ -46,5 +47,20 @@ func TestCancelEndsRowMemoryWait(t *testing.T) {
 	err := w.dataRow(t.Context(), row, []session.Column{{Type: datum.Text}}, nil, &datum.Format{Meter: statementMeter{ended}})
 	if !errors.Is(err, context.Canceled) {
 		t.Errorf("error: %v", err)
+	}
+}
+
+func TestPaddingTakesMemoryFromTheBudget(t *testing.T) {
+	wide, empty := datum.CharOf(7_000_000), datum.NewText("")
+	record, err := datum.NewRecord(&datum.RowType{Names: []string{"c"}, Types: []datum.Type{wide}}, []datum.Datum{empty})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for typ, value := range map[datum.Type]datum.Datum{wide: empty, datum.Record: record} {
+		w := messageWriter{memory: memory.Reservation{Account: memory.New(memory.Config{Bytes: 16 << 20}).Open()}}
+		err := w.dataRow(t.Context(), slices.Repeat([]datum.Datum{value}, 4), slices.Repeat([]session.Column{{Type: typ}}, 4), nil, nil)
+		if err == nil || cap(w.buf) > 0 {
+			t.Errorf("type %d: the buffer has %d bytes; error: %v", typ.OID, cap(w.buf), err)
+		}
 	}
 }

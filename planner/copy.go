@@ -279,7 +279,7 @@ func (r *statementRun) copyOut(ctx context.Context) (session.Completion, error) 
 		}
 		minBytes := int64(0)
 		for i := range row {
-			if minBytes += row[i].MinOutputBytes(); row[i].IsNull() {
+			if minBytes += row[i].MinOutputBytesAs(c.Columns[i].Type); row[i].IsNull() {
 				minBytes += int64(len(c.Options.Null))
 			}
 		}

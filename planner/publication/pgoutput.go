@@ -135,10 +135,10 @@ func (e rowEncoder) appendTuple(dst []byte, kind byte, r *relation, row []datum.
 func (r *relation) minBytes(before, after []datum.Datum) (size int64) {
 	for _, i := range r.columns {
 		if after != nil {
-			size += after[i].MinOutputBytes()
+			size += after[i].MinOutputBytesAs(r.table.Columns[i].Type)
 		}
 		if before != nil && r.identity == catalog.FullIdentity {
-			size += before[i].MinOutputBytes()
+			size += before[i].MinOutputBytesAs(r.table.Columns[i].Type)
 		}
 	}
 	return size

@@ -20,3 +20,33 @@ func (d *Datum) MinOutputBytes() int64 {
 	}
 	return 1
 }
+
+// MinOutputBytesAs is like MinOutputBytes, but includes the padding that the type modifiers of character(n) add to the output.
+func (d *Datum) MinOutputBytesAs(t Type) int64 {
+	if d.kind != KindArray && d.kind != KindRecord && t.OID != Char.OID {
+		return d.MinOutputBytes()
+	}
+	return max(d.MinOutputBytes(), d.paddedBytes(t))
+}
+
+// paddedBytes returns the total declared length of the character(n) values in d.
+func (d *Datum) paddedBytes(t Type) (sum int64) {
+	switch d.kind {
+	case KindText:
+		if n, ok := t.MaxLen(); ok && t.OID == Char.OID {
+			return int64(n)
+		}
+	case KindArray:
+		if elem, _ := t.Elem(); elem.OID == Char.OID || elem.Kind() == KindRecord {
+			for i := range d.x.arr.Elems {
+				sum += d.x.arr.Elems[i].paddedBytes(elem)
+			}
+		}
+	case KindRecord:
+		row, fields := d.Record()
+		for i := range fields {
+			sum += fields[i].paddedBytes(row.Types[i])
+		}
+	}
+	return sum
+}
