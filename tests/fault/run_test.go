@@ -68,7 +68,7 @@ func testFailures(t *testing.T, check func(t *testing.T, args ...string)) {
 	for _, c := range []struct{ name, failures string }{
 		{"processes", "kill,pause,terminate,restart,oracle,step,clock,skew"},
 		{"network", "netsplit,slow-net,pause,kill"},
-		{"disks", "disk-full,fsync,slow-disk,power,torn"},
+		{"disks", "disk-reserve,disk-full,fsync,slow-disk,power,torn"},
 		{"damage", "flip,truncate,missing,rollback"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
