@@ -16,6 +16,7 @@ const (
 	readCheckIndexes
 	readLayout // Read.Layout follows
 	readTrim   // Read.Trim follows
+	readDescriptor
 )
 
 // AppendRead encodes a Read. stop may be nil. If stop reports an error, the result is invalid.
@@ -25,7 +26,10 @@ func AppendRead(stop timeslice.Stopper, dst []byte, q *Read) []byte {
 	dst = appendTargets(dst, q.Targets)
 	dst = appendSpans(dst, q.Spans)
 	flags := flag(q.Reverse, readReverse) | flag(q.Home, readHome) | flag(q.Lookup != nil, readLookup) | flag(q.CheckIndexes, readCheckIndexes)
-	dst = append(dst, flags|flag(q.Layout != 0, readLayout)|flag(q.Trim != ReadTrim{}, readTrim))
+	dst = append(dst, flags|flag(q.Layout != 0, readLayout)|flag(q.Trim != ReadTrim{}, readTrim)|flag(len(q.Descriptor) > 0, readDescriptor))
+	if len(q.Descriptor) > 0 {
+		dst = wire.AppendBytes(dst, q.Descriptor)
+	}
 	if q.Layout != 0 {
 		dst = appendUint(dst, uint64(q.Layout))
 	}
@@ -56,8 +60,13 @@ func DecodeRead(b []byte) (*Read, error) {
 		Spans:   r.spans(),
 	}
 	flags := r.Byte()
-	if flags > readReverse|readHome|readLookup|readCheckIndexes|readLayout|readTrim {
+	if flags > readReverse|readHome|readLookup|readCheckIndexes|readLayout|readTrim|readDescriptor {
 		r.Reject("unknown read flags")
+	}
+	if flags&readDescriptor != 0 {
+		if q.Descriptor = r.Bytes(); len(q.Descriptor) == 0 {
+			r.Reject("descriptor is empty")
+		}
 	}
 	if flags&readLayout != 0 {
 		q.Layout = object.PartitionID(r.Uvarint32())

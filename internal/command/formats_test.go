@@ -188,7 +188,9 @@ func TestFormatOfOutcomes(t *testing.T) {
 
 func TestFormatOfReads(t *testing.T) {
 	g := openFormats(t, "read")
-	formattest.Skip(g, func(r *Read) []any { return []any{&r.ReceivedBytes, &r.Trim} })
+	formattest.Skip(g, func(r *Read) []any { return []any{&r.ReceivedBytes, &r.Trim, &r.Descriptor} })
+	g.Constants("read flags of version 13", formattest.Names{"descriptor": readDescriptor})
+	message(g, "read with a descriptor", uninterrupted(AppendRead), DecodeRead, func(r *Read) { *r = Read{Table: 1, Descriptor: []byte("{}")} })
 	formattest.Skip(g, func(e *EvaluateResult) []any { return []any{&e.KeyBytes, &e.Matches} })
 	formattest.Skip(g, func(c *ReadChunk) []any { return []any{&c.Matches} })
 	formattest.Skip(g, func(v *StateView) []any { return []any{&v.MaxMatches, &v.Resume} })

@@ -31,6 +31,9 @@ var DatabaseIsolation = Feature{13}
 // RestorePieces lets a restore send a large commit to the oracle in several log entries.
 var RestorePieces = Feature{13}
 
+// ReadsOfHeldTables lets a backup read a table that has an uncommitted schema change. See command.Read.Descriptor.
+var ReadsOfHeldTables = Feature{13}
+
 // AllOf returns the Feature that stands for everything in a version that is known only at run time, such as a backup's.
 func AllOf(version int) Feature { return Feature{version} }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/backup"
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/lib/backoff"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/resource/memory"
@@ -56,9 +57,10 @@ func (e *Engine) Backup(ctx context.Context, s Session, url, database string) (R
 // backupRun is one BACKUP statement.
 type backupRun struct {
 	*Engine
-	session  Session
-	database string
-	progress progress
+	session    Session
+	database   string
+	progress   progress
+	isTemplate bool // the run is the first half of CREATE DATABASE ... TEMPLATE
 
 	// base is nil unless the backup is the base of an archive.
 	base *backup.Base
@@ -140,7 +142,7 @@ func (b *backupRun) latestImage(ctx context.Context) (*image, error) {
 }
 
 // pin takes a snapshot of the partitions and returns it with the catalog of the same instant. The oracle is not part of
-// a snapshot, so pin retries until the catalog is the same before and after, and no table is being changed.
+// a snapshot, so pin retries until the catalog is the same before and after, and no table must be awaited.
 func (b *backupRun) pin(ctx context.Context) (*image, *scans.Export, error) {
 	b.progress.begin("waiting for schema changes", "", 0)
 	ctx, stop := routing.WithLockTimeout(ctx, b.session.Settings.LockTimeout)
@@ -159,7 +161,7 @@ func (b *backupRun) pin(ctx context.Context) (*image, *scans.Export, error) {
 // tryPin is one attempt of pin. It returns only nils if a schema change has interfered.
 func (b *backupRun) tryPin(ctx context.Context) (*image, *scans.Export, error) {
 	before, err := b.latestImage(ctx)
-	if err != nil || slices.ContainsFunc(b.tables, func(t *catalog.Table) bool { return t.Fenced }) {
+	if err != nil || slices.ContainsFunc(b.tables, b.mustAwait) {
 		return nil, nil, err
 	}
 	tables := b.tables
@@ -172,7 +174,25 @@ func (b *backupRun) tryPin(ctx context.Context) (*image, *scans.Export, error) {
 		export.Close()
 		return nil, nil, err
 	}
+	for i, t := range b.tables {
+		if t.Fenced {
+			export.IgnoreUncommitted(t)
+			b.tables[i] = unfenced(t)
+		}
+	}
+	for i, t := range after.Tables {
+		if t.Fenced {
+			after.Tables[i] = unfenced(t)
+		}
+	}
 	return after, export, nil
+}
+
+// mustAwait reports whether a schema change keeps t from being copied. A transaction may hold a table for as long as its client
+// likes, so a backup does not wait for it: the published descriptor and the stored rows are still the committed ones. The copy
+// of a template does wait, because it concerns only one database.
+func (b *backupRun) mustAwait(t *catalog.Table) bool {
+	return t.Fenced && (t.Holder.IsZero() || b.isTemplate || !b.catalog.Cluster.Has(format.ReadsOfHeldTables))
 }
 
 // readSequences records the positions of the sequences. They are read after the snapshot, so no restored sequence

@@ -64,7 +64,7 @@ func (r *restoreRun) fillFromTemplate(ctx context.Context, txn RestoreTxn, req C
 	if err := checkCopy(snap, req.Template, req.Database.Name); err != nil {
 		return err
 	}
-	b := &backupRun{Engine: r.Engine, session: r.session, database: r.session.InitialDatabase, progress: r.progress}
+	b := &backupRun{Engine: r.Engine, session: r.session, database: r.session.InitialDatabase, progress: r.progress, isTemplate: true}
 	if d := snap.Definitions.Get(req.Template); d != nil {
 		b.database = d.Name
 	}

@@ -35,7 +35,9 @@ var gateTests = map[string][]string{
 		"TestAlterPlacementGroup", "TestReferenceApplicationStaysInOnePartition", "TestColocate", "TestConcurrentReparenting",
 		"TestFollowScript", "TestOnlineRewriteOutlivesItsNode", "TestOneRoundTripPerStatement",
 	},
-	"tests/cluster/restore": {"TestRestorePlugin", "TestRestoreCluster", "TestCraftedCatalog", "TestFailedCopyLeavesNothing"},
+	"tests/cluster/restore": {
+		"TestRestorePlugin", "TestRestoreCluster", "TestCraftedCatalog", "TestFailedCopyLeavesNothing", "TestBackupIgnoresUncommittedSchemaChanges",
+	},
 	"tests/cluster/scaleout": {
 		"TestRollingUpgrade", "TestGrowFromOneNodeToFive", "TestDeadNodeIsRepaired", "TestSixNodesSurviveTheLossOfAZone", "TestMoveDatabase",
 		"TestRestartAfterCrashDuringSchemaCommit", "TestStalledDisk", "TestJoinInterrupted", "TestOracleMovesAway",

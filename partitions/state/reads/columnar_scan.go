@@ -49,7 +49,7 @@ func (q *Query) startColumns(presorted int) error {
 		return 2*needed <= q.t.Columns || p.Filter != nil && needed < q.t.Columns
 	}
 	switch {
-	case q.t.Columns < len(q.t.Desc.Columns), // cached chunks have the descriptor's width
+	case q.t.Columns < len(q.t.Desc.Columns), len(q.read.Descriptor) > 0, // cached chunks follow the partition's descriptor
 		p.NeededEnd > q.t.Columns || q.joins != nil || !q.isPlainFullScan() || q.m.ObjectCount(q.read.Table) < inject.Shrink(inject.ColumnCache, minColumnarObjects, int64(8)),
 		first && presorted > 0,
 		!first && !aggregates && (q.read.Limit >= 0 && !p.Distinct || !few()):

@@ -134,13 +134,34 @@ func (p *PinnedState) TablesOf(transactions []object.TransactionID, moves []obje
 // The query never waits. A rejection with command.NotArrived means that an object had not arrived when the state was
 // pinned. Its value is then in another partition's outgoing moves, or in a later snapshot.
 func (p *PinnedState) Begin(r *command.Read) (*Query, error) {
+	t, rejection, err := p.tableFor(r)
+	if err != nil {
+		return nil, err
+	}
 	if err := p.retain(); err != nil {
 		return nil, err
 	}
 	q := queryPool.Get().(*Query)
 	q.readView, q.read = p.newReadView(), r
-	q.t, q.rejection = p.schema.TableAtVersion(r.Table, r.Schema, catalog.ReadAccess)
+	q.t, q.rejection = t, rejection
 	return q, nil
+}
+
+// tableFor returns the descriptor with which a read decodes its rows.
+func (p *PinnedState) tableFor(r *command.Read) (*schema.Table, *command.Rejection, error) {
+	t, rejection := p.schema.TableAtVersion(r.Table, r.Schema, catalog.ReadAccess)
+	if hasOtherVersion := rejection != nil && rejection.Schema != 0; !hasOtherVersion || len(r.Descriptor) == 0 {
+		return t, rejection, nil
+	}
+	desc, err := command.DecodeTable(r.Descriptor)
+	if err != nil {
+		return nil, nil, err
+	}
+	if t, err = schema.NewTable(desc); err != nil {
+		return nil, nil, err
+	}
+	t.Partition = p.schema.Partition
+	return t, nil, nil
 }
 
 // newReadView returns a read view of the pinned state. The caller must first call p.retain. The view takes over that

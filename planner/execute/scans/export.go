@@ -21,6 +21,7 @@ const ExportChunkBytes = 512 << 10
 type Export struct {
 	svc      *Service
 	snapshot *txn.Snapshot
+	held     map[object.TableID]bool // see IgnoreUncommitted
 }
 
 // BeginExport takes a snapshot of the tables, which lasts until Close but no longer than txn.Config.SnapshotAge.
@@ -33,7 +34,16 @@ func (svc *Service) BeginExport(ctx context.Context, tables ...*catalog.Table) (
 }
 
 // ExportOf returns an export of a snapshot. Close is then the same as releasing the snapshot.
-func (svc *Service) ExportOf(s *txn.Snapshot) *Export { return &Export{svc, s} }
+func (svc *Service) ExportOf(s *txn.Snapshot) *Export { return &Export{svc: svc, snapshot: s} }
+
+// IgnoreUncommitted lets Scan read t although the snapshot may have the private descriptor of the transaction that holds it.
+// The caller must have seen the same holder before and after it took the snapshot. Call it before the first Scan.
+func (e *Export) IgnoreUncommitted(t *catalog.Table) {
+	if e.held == nil {
+		e.held = make(map[object.TableID]bool)
+	}
+	e.held[t.ID] = true
+}
 
 // Close releases the snapshot.
 func (e *Export) Close() { e.snapshot.Release() }
@@ -56,9 +66,15 @@ func (e *Export) Scan(ctx context.Context, t *catalog.Table, p object.PartitionI
 			program.Project = append(program.Project, expr.NewColumn(i, c.Type, c.Name))
 		}
 	}
+	var descriptor []byte
+	if e.held[t.ID] {
+		if descriptor, err = command.EncodeTable(t); err != nil {
+			return err
+		}
+	}
 	return e.svc.readChunks(ctx, e.snapshot, p, t, &command.Read{
 		Table: t.ID, Schema: t.Version, Spans: []command.Span{{Start: object.NewID(t.ID, nil), End: object.NewID(t.ID+1, nil)}},
-		PushdownExpr: command.EncodePushdownExpr(&program), Limit: -1, ChunkBytes: ExportChunkBytes,
+		PushdownExpr: command.EncodePushdownExpr(&program), Limit: -1, ChunkBytes: ExportChunkBytes, Descriptor: descriptor,
 	}, func(chunk *command.ReadChunk) (bool, error) {
 		if chunk.Rejection != nil {
 			return false, fmt.Errorf("scans: partition %d rejected a scan of a snapshot with reason %d", p, chunk.Rejection.Reason)

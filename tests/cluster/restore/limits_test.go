@@ -53,3 +53,29 @@ func testRestoreIgnoresQuotas(t *testing.T) {
 	query(t, admin, "BACKUP TO '%s'", url)
 	query(t, admin, "RESTORE DATABASE shop AS copy FROM '%s'", url)
 }
+
+func TestBackupIgnoresUncommittedSchemaChanges(t *testing.T) {
+	testcluster.Run(t, testBackupIgnoresUncommittedSchemaChanges)
+}
+
+func testBackupIgnoresUncommittedSchemaChanges(t *testing.T) {
+	nodes, url := testcluster.Start(t, 3).Nodes, "file://"+t.TempDir()
+	admin := connect(t, nodes[0], "postgres")
+	changes := []string{
+		"CREATE INDEX ON t%d (md5(n::text))", "ALTER TABLE t%d ADD more int DEFAULT 1", "ALTER TABLE t%[1]d DROP n; DELETE FROM t%[1]d",
+		"ALTER TABLE t%d ALTER n TYPE text USING 'x'", "ALTER TABLE t%d ALTER id TYPE text", "TRUNCATE t%d", "DROP TABLE t%d",
+	}
+	for i, change := range changes {
+		query(t, admin, "CREATE TABLE t%d (id int PRIMARY KEY) WITH (placement = '%s')", i, []string{"auto", "hash"}[i%2])
+		query(t, admin, "INSERT INTO t%d SELECT generate_series(1, 100)", i)
+		query(t, admin, "ALTER TABLE t%d ADD n int DEFAULT 7", i) // only the descriptor has this value
+		query(t, connect(t, nodes[i%3], "postgres"), "BEGIN; "+change, i)
+	}
+	query(t, admin, "SET lock_timeout = '5s'")
+	query(t, admin, "BACKUP TO '%s'", url)
+	target := connect(t, testcluster.Start(t, 1).Nodes[0], "postgres")
+	query(t, target, "RESTORE FROM '%s'", url)
+	for i := range changes {
+		expect(t, target, fmt.Sprintf("SELECT count(*) FROM t%d t WHERE t::text = '(' || id || ',7)'", i), "[100]")
+	}
+}
