@@ -354,7 +354,11 @@ func (b *constraintBuilder) addMissingEntries(ctx context.Context, dx *executor,
 	for i := range rows {
 		ids[i] = rows[i].id
 	}
-	found, err := dx.scanner.ReadByIDs(ctx, b.Table, b.columns, ids, 0)
+	var rowLock command.RowLockMode
+	if b.concurrent && len(ids) == 1 { // a busy row would change again during each wait for its entry
+		rowLock = command.ForShare
+	}
+	found, err := dx.scanner.ReadByIDs(ctx, b.Table, b.columns, ids, rowLock)
 	if err != nil {
 		return err
 	}
