@@ -2,10 +2,12 @@ package server
 
 import (
 	"context"
+	"errors"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/replication"
 	"github.com/ssmr/ssmr/partitions"
 	"github.com/ssmr/ssmr/planner/execute/move"
 	"github.com/ssmr/ssmr/server/diskspace"
@@ -40,8 +42,20 @@ func (n *Node) handleFullDisks(context.Context) error {
 	n.life.run("disk space announcer", func(ctx context.Context) {
 		n.stores.allDisks.Announce(ctx, func() bool { return n.view.Cluster().Has(format.DiskNotices) })
 	})
-	n.life.run("disk space reclaimer", func(ctx context.Context) { n.stores.disk.Reclaim(ctx, n.stores.state, n.stores.log) })
+	n.life.run("disk space reclaimer", func(ctx context.Context) {
+		n.stores.disk.Reclaim(ctx, raftLogs{n.replicas.host}, n.stores.state, n.stores.log)
+	})
 	return nil
+}
+
+// raftLogs truncates the Raft logs early. It keeps their trailing entries, because a state transfer needs far more space.
+type raftLogs struct{ host *replication.Host }
+
+func (l raftLogs) Reclaim(ctx context.Context, _ int64) (err error) {
+	for _, g := range l.host.RaftGroups() {
+		err = errors.Join(err, g.Compact(ctx))
+	}
+	return err
 }
 
 // checkSpace implements partitions.SpaceCheck.
@@ -49,7 +63,8 @@ func (n *Node) checkSpace(p object.PartitionID, grows bool) error {
 	if !n.stores.allDisks.AnyFull() {
 		return nil
 	}
-	return n.stores.allDisks.CheckWrite(n.view.Replicas(p), grows)
+	group, _ := n.view.RaftGroupOf(p) // an unknown partition has no replicas
+	return n.stores.allDisks.CheckWrite(group, n.view.Replicas(p), grows)
 }
 
 // spaceCheckedMover rejects a move to a full disk before it begins, because its later steps must not fail.

@@ -39,7 +39,7 @@ func (n *Node) openHost(context.Context) error {
 		Peers: n.peers, Now: time.Now, Skew: n.cfg.Env.ClockSkew, Logger: n.log.With("part", "clock"),
 	})
 	n.replicas.host, err = replication.NewHost(replication.Config{
-		Network: n.peers.Transport, State: n.stores.state, Log: n.stores.log, Attempts: attempts, CheckSpace: n.stores.disk.CheckTransfer,
+		Network: n.peers.Transport, State: n.stores.state, Log: n.stores.log, Attempts: attempts, Space: n.stores.disk,
 		Admit: n.history.Admit, SplitApplied: func() { n.replicas.manager.Wake() }, AwaitClock: n.replicas.clock.Await,
 		ReplicaFailed: func(err error) {
 			// A conflict means that the replica has a committed entry that the leader lacks. If a replica stops for any

@@ -288,7 +288,7 @@ func (n *Node) serveClients(context.Context) error {
 	n.life.run("throttle", func(ctx context.Context) { n.resources.Throttle.Run(ctx, n.monitor.CountStatements) })
 
 	n.clients.Admit(sessions.Backend{Planner: n.sql.planner, Catalog: n.view.Cache, Peers: n.peers, Secret: n.dir.Identity().ClusterID()})
-	n.reports.probes.SetServing(health.Readiness{Node: n.cfg.Node, Catalog: n.view.Cache, Partitions: n.replicas.client, State: n.stores.state, Log: n.stores.log}.Check)
+	n.reports.probes.SetServing(health.Readiness{Node: n.cfg.Node, Catalog: n.view.Cache, Partitions: n.replicas.client, State: n.stores.state, Log: n.stores.log, Disk: n.stores.disk}.Check)
 	n.reports.probes.Leaders.Store(&health.LeaderCheck{
 		Node: n.cfg.Node, Directory: n.view.Cache, LeaderOf: n.replicas.service.Leader, FirstDatabase: n.cfg.Database, Secret: n.dir.Identity().ClusterID(),
 	})

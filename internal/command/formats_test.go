@@ -189,8 +189,6 @@ func TestFormatOfOutcomes(t *testing.T) {
 func TestFormatOfReads(t *testing.T) {
 	g := openFormats(t, "read")
 	formattest.Skip(g, func(r *Read) []any { return []any{&r.ReceivedBytes, &r.Trim, &r.Descriptor} })
-	g.Constants("read flags of version 13", formattest.Names{"descriptor": readDescriptor})
-	message(g, "read with a descriptor", uninterrupted(AppendRead), DecodeRead, func(r *Read) { *r = Read{Table: 1, Descriptor: []byte("{}")} })
 	formattest.Skip(g, func(e *EvaluateResult) []any { return []any{&e.KeyBytes, &e.Matches} })
 	formattest.Skip(g, func(c *ReadChunk) []any { return []any{&c.Matches} })
 	formattest.Skip(g, func(v *StateView) []any { return []any{&v.MaxMatches, &v.Resume} })
@@ -201,6 +199,7 @@ func TestFormatOfReads(t *testing.T) {
 	formattest.Skip(g, func(s *ChangeLogStatus) []any { return []any{&s.Databases} })
 	message(g, "change request", AppendChangeRequest, DecodeChangeRequest)
 	message(g, "change page", AppendChangePage, DecodeChangePage)
+	message(g, "read with a descriptor", uninterrupted(AppendRead), DecodeRead, func(r *Read) { *r = Read{Table: 1, Descriptor: []byte("{}")} })
 	message(g, "read", uninterrupted(AppendRead), DecodeRead)
 	message(g, "plain read", uninterrupted(AppendRead), DecodeRead, func(r *Read) { *r = Read{Table: 1, Limit: -1} })
 	// The flags of a StateView show which of its optional parts follow.

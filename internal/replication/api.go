@@ -133,10 +133,10 @@ type Config struct {
 	// AwaitClock, if not nil, is called before a leader stamps a log entry while the node's hybrid logical clock has timestamps
 	// but no physical time, as it does after a restart. It may block briefly, but must not wait for a log entry.
 	AwaitClock func()
-	// CheckSpace, if not nil, is called during a state transfer with the bytes received so far. An error aborts the transfer.
-	CheckSpace func(received int64) error
-	Clock      Clock        // nil means the system clock
-	Logger     *slog.Logger // nil disables logging
+	// Space, if not nil, keeps state transfers from filling the disk.
+	Space  TransferSpace
+	Clock  Clock        // nil means the system clock
+	Logger *slog.Logger // nil disables logging
 	// CrashPoints is nil except in tests.
 	CrashPoints crashpoint.Hook
 }

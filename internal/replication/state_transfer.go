@@ -49,6 +49,9 @@ const (
 
 // fetchState receives the state that a snapshot token refers to, and returns its applied index.
 func fetchState(g *RaftGroup, t snapshotToken, into *storage.Replacement) (uint64, error) {
+	if err := g.checkSpace(0); err != nil {
+		return 0, err
+	}
 	conn, err := g.host.cfg.Network.DialStream(g.ctx, t.node, streamState)
 	if err != nil {
 		return 0, err
@@ -62,25 +65,40 @@ func fetchState(g *RaftGroup, t snapshotToken, into *storage.Replacement) (uint6
 	}
 	g.log.Info("receiving state transfer", "from", t.node, "index", t.index)
 	started := time.Now()
-	index, keys, err := receiveState(&spaceCheckedConn{Conn: conn, check: g.host.cfg.CheckSpace}, t.index, into)
+	index, keys, err := receiveState(&spaceCheckedConn{Conn: conn, g: g}, t.index, into)
 	if err == nil {
 		g.log.Info("state transfer complete", "from", t.node, "index", index, "keys", keys, "took", time.Since(started))
+		if space := g.host.cfg.Space; space != nil {
+			space.TransferComplete(g.id)
+		}
 	}
 	return index, err
+}
+
+// TransferSpace decides whether the disk has room for incoming state transfers.
+type TransferSpace interface {
+	// CheckTransfer is called before and during a transfer, with the bytes received so far. An error aborts the transfer.
+	CheckTransfer(group object.RaftGroupID, received int64) error
+	TransferComplete(group object.RaftGroupID)
+}
+
+func (g *RaftGroup) checkSpace(received int64) error {
+	if g.host.cfg.Space == nil {
+		return nil
+	}
+	return g.host.cfg.Space.CheckTransfer(g.id, received)
 }
 
 // spaceCheckedConn ends a state transfer that would fill the disk. The leader offers its snapshot again later.
 type spaceCheckedConn struct {
 	net.Conn
-	check    func(received int64) error
+	g        *RaftGroup
 	received int64
 }
 
 func (c *spaceCheckedConn) Read(p []byte) (int, error) {
-	if c.check != nil {
-		if err := c.check(c.received); err != nil {
-			return 0, err
-		}
+	if err := c.g.checkSpace(c.received); err != nil {
+		return 0, err
 	}
 	n, err := c.Conn.Read(p)
 	c.received += int64(n)

@@ -41,7 +41,7 @@ func (s *Store) eventListener() pebble.EventListener {
 				time.Sleep(time.Second) // Pebble retries without a pause until the process ends
 				return
 			}
-			s.opts.Logger.Warn("flush or compaction failed; retrying", "dir", s.dir, "error", err)
+			s.opts.Logger.Warn("flush or compaction failed; retrying", "dir", s.dir, "error", err.Error()) // without its stack
 		},
 		DataCorruption: func(info pebble.DataCorruptionInfo) {
 			damage := &DamageError{info.Path, -1, info.Details.Error()}

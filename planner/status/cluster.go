@@ -18,7 +18,7 @@ type Node struct {
 	Leads map[object.RaftGroupID]uint64
 	// DiskStalled means that the node's disk does not answer. Such a node tells other nodes nothing else.
 	DiskStalled bool
-	// DiskFull means that writes to the node's replicas are rejected.
+	// DiskFull means that writes to the node's replicas are rejected, or that one of them cannot catch up.
 	DiskFull bool
 }
 

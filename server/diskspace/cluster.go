@@ -3,6 +3,7 @@ package diskspace
 import (
 	"context"
 	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -22,10 +23,15 @@ const (
 type Notice struct {
 	Node  object.NodeID `json:"node"`
 	Level Level         `json:"level"`
+	// Starved is the result of Monitor.Starved. Those replicas receive no writes, so they must not cause any to be rejected.
+	Starved []object.RaftGroupID `json:"starved,omitempty"`
 }
 
+// LacksSpace reports whether the node needs the operator's attention.
+func (n Notice) LacksSpace() bool { return n.Level >= Full || len(n.Starved) > 0 }
+
 type receivedNotice struct {
-	level Level
+	Notice
 	until time.Time
 }
 
@@ -46,8 +52,8 @@ func NewCluster(own *Monitor, peers *rpc.Peers) *Cluster {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		now, full := time.Now(), maps.Clone(*c.full.Load())
-		full[n.Node] = receivedNotice{n.Level, now.Add(noticeLease)}
-		maps.DeleteFunc(full, func(_ object.NodeID, r receivedNotice) bool { return r.level < Full || now.After(r.until) })
+		full[n.Node] = receivedNotice{n, now.Add(noticeLease)}
+		maps.DeleteFunc(full, func(_ object.NodeID, r receivedNotice) bool { return !r.LacksSpace() || now.After(r.until) })
 		c.full.Store(&full)
 		return nil, nil
 	})
@@ -57,12 +63,12 @@ func NewCluster(own *Monitor, peers *rpc.Peers) *Cluster {
 // Announce sends this node's notices until ctx ends. enabled reports whether all nodes understand them.
 func (c *Cluster) Announce(ctx context.Context, enabled func() bool) {
 	for wasFull := false; ctx.Err() == nil; {
-		level := c.own.Status().Level
-		if (wasFull || level >= Full) && enabled() {
-			rpc.CallAll(ctx, c.peers, rpc.MethodDiskLevel, Notice{c.peers.Self(), level}, func() []struct{} { return nil }, nil)
+		own := c.Of(c.peers.Self())
+		if (wasFull || own.LacksSpace()) && enabled() {
+			rpc.CallAll(ctx, c.peers, rpc.MethodDiskLevel, own, func() []struct{} { return nil }, nil)
 		}
 		var repeat <-chan time.Time
-		if wasFull = level >= Full; wasFull {
+		if wasFull = own.LacksSpace(); wasFull {
 			repeat = time.After(noticeInterval)
 		}
 		select {
@@ -73,31 +79,32 @@ func (c *Cluster) Announce(ctx context.Context, enabled func() bool) {
 	}
 }
 
-// Level returns the level of a node. For another node, it does not distinguish Low from Enough.
-func (c *Cluster) Level(node object.NodeID) Level {
+// Of returns the latest notice of a node. For another node, the level Low may appear as Enough.
+func (c *Cluster) Of(node object.NodeID) Notice {
 	if node == c.peers.Self() {
-		return c.own.Status().Level
+		return Notice{node, c.own.Status().Level, c.own.Starved()}
 	}
 	if r, ok := (*c.full.Load())[node]; ok && time.Now().Before(r.until) {
-		return r.level
+		return r.Notice
 	}
-	return Enough
+	return Notice{Node: node}
 }
 
 // AnyFull reports whether some node's disk is full. It is cheap enough to call for every write.
 func (c *Cluster) AnyFull() bool {
 	for node := range *c.full.Load() {
-		if c.Level(node) >= Full {
+		if c.Of(node).Level >= Full {
 			return true
 		}
 	}
 	return c.own.Status().Level >= Full
 }
 
-// CheckWrite fails with 53100 if one of the nodes lacks the space for a write. grows is false if the write only deletes rows.
-func (c *Cluster) CheckWrite(nodes []object.NodeID, grows bool) error {
+// CheckWrite fails with 53100 if a node of a Raft group lacks the space for a write. grows is false if the write only deletes rows.
+func (c *Cluster) CheckWrite(group object.RaftGroupID, nodes []object.NodeID, grows bool) error {
 	for _, node := range nodes {
-		if level := c.Level(node); level >= Exhausted || level == Full && grows {
+		n := c.Of(node)
+		if rejects := n.Level >= Exhausted || n.Level == Full && grows; rejects && !slices.Contains(n.Starved, group) {
 			return pgerror.New(pgerror.DiskFull, "could not write rows: the disk of node %s is full", node).
 				WithDetail("The node has less free space than its storage.reserve.").
 				WithHint("Drop or truncate tables, or free disk space on that node. Writes resume by themselves.")

@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/lib/backoff"
+	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 )
 
@@ -39,16 +41,20 @@ type Config struct {
 type Monitor struct {
 	cfg      Config
 	status   atomic.Pointer[Status]
-	changed  chan struct{} // signals a new level to the Cluster
+	changed  chan struct{} // wakes Cluster.Announce
 	stopping atomic.Bool
 	waiting  atomic.Bool // AwaitSpace has logged its message
 	warnings diskSpaceLog
+
+	transfers   atomic.Pointer[map[object.RaftGroupID]abortedTransfer]
+	transfersMu sync.Mutex // serializes the replacement of transfers
 }
 
 // NewMonitor takes the first measurement.
 func NewMonitor(cfg Config) *Monitor {
 	m := &Monitor{cfg: cfg, changed: make(chan struct{}, 1), warnings: diskSpaceLog{log: cfg.Logger}}
 	m.status.Store(new(Status))
+	m.transfers.Store(&map[object.RaftGroupID]abortedTransfer{})
 	m.measure()
 	return m
 }
@@ -84,10 +90,7 @@ func (m *Monitor) measure() Status {
 	s.Level = s.levelAfter(previous.Level)
 	m.status.Store(&s)
 	if s.Level != previous.Level {
-		select {
-		case m.changed <- struct{}{}:
-		default:
-		}
+		m.signalChange()
 	}
 	m.warnings.observe(time.Now(), s)
 	if full := s.Level >= Full; full && previous.Level < Full {
@@ -97,6 +100,13 @@ func (m *Monitor) measure() Status {
 		m.waiting.Store(false)
 	}
 	return s
+}
+
+func (m *Monitor) signalChange() {
+	select {
+	case m.changed <- struct{}{}:
+	default:
+	}
 }
 
 // AwaitSpace implements storage.Options.AwaitSpace.
@@ -114,22 +124,14 @@ func (m *Monitor) AwaitSpace(bytes int) bool {
 // StopWaiting makes writes fail instead of waiting for space, so that the node can stop.
 func (m *Monitor) StopWaiting() { m.stopping.Store(true) }
 
-// CheckTemporary fails with 53100 if temporary files must not grow.
-func (m *Monitor) CheckTemporary() error {
-	if m.status.Load().Level < Low {
+// CheckTemporary fails with 53100 if temporary files must not grow. Uncommitted writes may use half of the reserve, because they
+// may be the deletions that make room.
+func (m *Monitor) CheckTemporary(holdsWrites bool) error {
+	if s := m.status.Load(); s.Level < Low || holdsWrites && s.Available >= s.Reserve/2 {
 		return nil
 	}
 	return pgerror.New(pgerror.DiskFull, "could not write temporary file: the disk is almost full").
 		WithHint("Reduce the amount of data that the statement processes, raise work_mem, or free disk space on this node.")
-}
-
-// CheckTransfer fails if a state transfer must end after it has received the given bytes. A small transfer may use the reserve,
-// because it may replace a large state, such as one from before a DROP TABLE.
-func (m *Monitor) CheckTransfer(received int64) error {
-	if s := m.Status(); s.Level == Exhausted || s.Level >= Low && received > s.Reserve/8 {
-		return pgerror.New(pgerror.DiskFull, "the disk is almost full")
-	}
-	return nil
 }
 
 // Store is a store that can free the space of deleted data, with the given scratch space in bytes.
@@ -143,7 +145,7 @@ func (m *Monitor) Reclaim(ctx context.Context, stores ...Store) {
 	for backoff.Sleep(ctx, reclaimInterval) {
 		for _, store := range stores {
 			if s := m.Status(); s.Level >= Low {
-				_ = store.Reclaim(ctx, (s.Available-m.cfg.Ballast.Bytes())/2) // the store logs its failures
+				_ = store.Reclaim(ctx, (s.Available-m.cfg.Ballast.Bytes())/2) // the next round tries again
 			}
 		}
 	}

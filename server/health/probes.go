@@ -16,6 +16,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage"
 	"github.com/ssmr/ssmr/partitions"
+	"github.com/ssmr/ssmr/server/diskspace"
 )
 
 const (
@@ -150,6 +151,7 @@ type Readiness struct {
 	Catalog    Catalog
 	Partitions Partitions
 	State, Log *storage.Store
+	Disk       *diskspace.Monitor
 }
 
 // Check fails if the node cannot serve reads and writes, or if an operator has taken it out of service.
@@ -159,6 +161,9 @@ func (r Readiness) Check(ctx context.Context) error {
 	}
 	if max(r.State.Stalled(), r.Log.Stalled()) >= maxWriteStall {
 		return errStalled
+	}
+	if len(r.Disk.Starved()) > 0 {
+		return diskspace.ErrStarved
 	}
 	return r.checkLeaders(ctx)
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/planner/status"
 	"github.com/ssmr/ssmr/server/allocator"
-	"github.com/ssmr/ssmr/server/diskspace"
 	"github.com/ssmr/ssmr/server/rpc"
 	"github.com/ssmr/ssmr/server/version"
 )
@@ -55,7 +54,7 @@ func (m *Monitor) Nodes(ctx context.Context) (map[object.NodeID]status.Node, err
 	}
 	calls.Wait()
 	for node, s := range out {
-		s.DiskFull = m.deps.Disks.Level(node) >= diskspace.Full
+		s.DiskFull = m.deps.Disks.Of(node).LacksSpace()
 		out[node] = s
 	}
 	return out, nil

@@ -77,6 +77,7 @@ func serve(cfg *configs.Config, stdout, stderr io.Writer) error {
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT)
 	defer signal.Stop(signals)
+	signal.Ignore(syscall.SIGHUP) // operators of PostgreSQL send it to reload, and do not expect a stop
 
 	stop := make(chan struct{})
 	go func() {

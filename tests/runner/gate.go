@@ -25,7 +25,7 @@ var gateTests = map[string][]string{
 		"TestMovesWaitForLocks", "TestPlacementChangesUnderLoad", "TestReadOnlyWithConcurrentWriters", "TestSchemaChangesUnderLoad",
 		"TestCrashAtCommitSteps", "TestLocksSurviveTheirLeader", "TestInterruptedLockIsNotReclaimed", "TestOpenTransactionsSurviveFailover",
 		"TestSilentNodeDelaysNothing", "TestSnapshotDoesNotMove", "TestFullDisks", "TestOnlineChangesAmongOpenTransactions",
-		"TestConcurrentBuildFencesUnreachableWriter", "TestInterruptedConcurrentDrop",
+		"TestConcurrentBuildFencesUnreachableWriter", "TestInterruptedConcurrentDrop", "TestStarvedReplicaRejectsNoWrite",
 	},
 	"tests/cluster/neighbours": {
 		"TestUnrelatedSchemaChangesStarveNoMigration", "TestSchemaChangesConflictOnlyOverSharedObjects", "TestFullChangeLogSparesOtherDatabases",

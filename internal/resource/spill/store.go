@@ -18,8 +18,8 @@ type Config struct {
 	Dir string
 	// Bytes limits the total size of all sessions' temporary files.
 	Bytes int64
-	// CheckSpace, if not nil, is called before a file grows. Its error fails the write.
-	CheckSpace func() error
+	// CheckSpace, if not nil, is called before a file grows. Its error fails the write. See NewWriteFile for holdsWrites.
+	CheckSpace func(holdsWrites bool) error
 }
 
 // Store manages the temporary files of a node. It is safe for concurrent use.
@@ -200,7 +200,7 @@ func (s *TempFile) write(block []byte) (int64, error) {
 	}
 	if len(s.free) == 0 {
 		if check := s.account.store.cfg.CheckSpace; check != nil {
-			if err := check(); err != nil {
+			if err := check(s.holdsWrites); err != nil {
 				return 0, err
 			}
 		}

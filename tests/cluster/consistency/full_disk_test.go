@@ -70,7 +70,7 @@ func testFullDisks(t *testing.T) {
 		}
 		harness.MustExec(t, conn, fmt.Sprintf("DELETE FROM %s WHERE id = %d", table, i+1))
 	}
-	wantSQLState(t, conn, "53100", "MOVE spread TO PARTITION 2")
+	wantSQLState(t, conn, "53100", "MOVE public.spread WHERE true TO PARTITION 2")
 	wantSQLState(t, conn, "53100", "SET work_mem = '64kB'; SELECT md5(g::text) FROM generate_series(1, 50000) g ORDER BY 1")
 	for _, table := range tables {
 		if got := count(t, full, "SELECT sum((id = n)::int * 2 - 1) FROM "+table); got != 198 {
@@ -86,4 +86,36 @@ func testFullDisks(t *testing.T) {
 
 	setDisks("", c.Nodes...)
 	harness.MustExec(t, conn, "INSERT INTO spread TABLE plain")
+}
+
+func TestStarvedReplicaRejectsNoWrite(t *testing.T) {
+	testcluster.Run(t, testStarvedReplicaRejectsNoWrite)
+}
+
+func testStarvedReplicaRejectsNoWrite(t *testing.T) {
+	c := testcluster.Start(t, 3)
+	c.Settle()
+	leader := c.Leader(1)
+	full, conn := c.Others(leader)[0], harness.Connect(t, leader)
+	harness.MustExec(t, conn, "CREATE TABLE file (body text)")
+	full.Kill()
+	for range 40 { // the leader truncates its log
+		harness.MustExec(t, conn, "INSERT INTO file VALUES (repeat('x', 1000000))")
+	}
+	time.Sleep(5 * time.Second)
+	full.SetDisk("exhausted")
+	full.Start()
+	time.Sleep(30 * time.Second)
+	const fullDisks = "SELECT count(*) FROM ssmr.nodes WHERE disk_full"
+	if count(t, leader, fullDisks) != 1 {
+		t.Error("the full disk is not reported")
+	}
+	harness.MustExec(t, conn, "TRUNCATE file; INSERT INTO file VALUES ('small')")
+
+	full.SetDisk("")
+	time.Sleep(30 * time.Second)
+	leader.Kill()
+	if count(t, full, "SELECT count(*) FROM file") != 1 || count(t, full, fullDisks) != 0 {
+		t.Error("the replica has not caught up")
+	}
 }

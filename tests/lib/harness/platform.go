@@ -35,6 +35,7 @@ type Faults interface {
 	// SetDisk sets the failure mode of the disk. An empty mode makes it healthy.
 	//
 	//	reserve          less than storage.reserve is free (ignored by real processes)
+	//	exhausted        the same, but almost nothing is free
 	//	full             writes fail with "no space left on device"
 	//	fsync            fsync fails
 	//	slow <duration>  every fsync is delayed
@@ -65,7 +66,7 @@ func (n *Node) SetDisk(mode string) {
 	n.t.Helper()
 	delay, slow := strings.CutPrefix(mode, "slow ")
 	_, err := time.ParseDuration(delay)
-	known := slow && err == nil || slices.Contains([]string{"", "reserve", "full", "fsync", "stall", "power"}, mode)
+	known := slow && err == nil || slices.Contains([]string{"", "reserve", "exhausted", "full", "fsync", "stall", "power"}, mode)
 	if !known {
 		n.t.Fatalf("unknown disk mode %q; see harness.Faults", mode)
 	}

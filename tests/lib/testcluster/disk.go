@@ -47,6 +47,9 @@ func (m *machine) diskSpace() (diskspace.Space, error) {
 	if m.disk == "reserve" {
 		return diskspace.Space{Size: 100 << 30, Available: 512 << 20}, nil
 	}
+	if m.disk == "exhausted" {
+		return diskspace.Space{Size: 100 << 30, Available: 1 << 20}, nil
+	}
 	return diskspace.Space{Size: 100 << 30, Available: 80 << 30}, nil
 }
 
