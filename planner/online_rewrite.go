@@ -119,6 +119,13 @@ func startByDatabase[T any](jobs *quota.Jobs, items []T, databaseOf func(T) obje
 	}
 }
 
+// isStaged reports whether a schema belongs to an unfinished restore or rewrite. Background jobs must not change its tables,
+// whose rows are incomplete.
+func isStaged(snap *catalog.Snapshot, schema object.OID) bool {
+	s := snap.SchemaByID(schema)
+	return s != nil && s.Database != 0 && snap.Definitions.Get(s.Database) == nil
+}
+
 // databaseOfTable returns the table's catalog.Schema.Database.
 func (b *Backend) databaseOfTable(t *catalog.Table) object.OID {
 	return b.deps.Catalog.Catalog().ForDatabase(0).DatabaseOf(t.Schema)

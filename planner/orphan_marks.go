@@ -16,7 +16,7 @@ const unmarkLockTimeout = 100 * time.Millisecond
 func (b *Backend) UnmarkOrphans(ctx context.Context, sessions BackgroundSessions, jobs *quota.Jobs) {
 	snap := b.deps.Catalog.Catalog()
 	marked := slices.DeleteFunc(slices.Collect(snap.GroupedTables.Values()), func(t *catalog.Table) bool {
-		return !t.HasOrphans() || t.Fenced || t.Shadow || snap.Temporary(t)
+		return !t.HasOrphans() || t.Fenced || t.Shadow || isStaged(snap, t.Schema) || snap.Temporary(t)
 	})
 	startByDatabase(jobs, marked, b.databaseOfTable, func(t *catalog.Table) {
 		err := b.runJob(ctx, sessions, snap.SchemaByID(t.Schema).Database, func(ctx context.Context, s *Session) error {

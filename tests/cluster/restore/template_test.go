@@ -94,3 +94,26 @@ func testFailedCopyLeavesNothing(t *testing.T) {
 	query(t, conn, create)
 	waitFor(t, admin, objects, "[202]")
 }
+
+// TestBackgroundJobsIgnoreStagedTables copies a table with an orphan so slowly that the periodic check finds the copy empty.
+func TestBackgroundJobsIgnoreStagedTables(t *testing.T) {
+	testcluster.Run(t, testBackgroundJobsIgnoreStagedTables)
+}
+
+func testBackgroundJobsIgnoreStagedTables(t *testing.T) {
+	n := testcluster.Start(t, 1).Nodes[0]
+	admin := connect(t, n, "postgres")
+	for i := range 20 {
+		query(t, admin, "CREATE TABLE early%d AS SELECT 1", i)
+	}
+	query(t, admin, "CREATE TABLE crate (id int PRIMARY KEY, cellar int NOT NULL) WITH ('placement.group' = 'cellar')")
+	query(t, admin, "CREATE TABLE bottle (id int PRIMARY KEY, crate int REFERENCES crate) WITH ('placement.follow' = 'bottle_crate_fkey')")
+	query(t, admin, "SET session_replication_role = replica")
+	query(t, admin, "INSERT INTO bottle VALUES (1, 1)")
+	n.SetDisk("slow 200ms")
+	if _, err := admin.Exec(t.Context(), "CREATE DATABASE copy TEMPLATE postgres"); err != nil {
+		t.Fatal(err)
+	}
+	n.SetDisk("")
+	expect(t, connect(t, n, "copy"), "SELECT count(*) FROM bottle", "[1]")
+}
