@@ -158,13 +158,16 @@ func (f *ReadWriteSet) UpgradeTable(t *catalog.Table) {
 
 func (f *ReadWriteSet) canUpgrade(old, t *catalog.Table) bool {
 	missesPartitions := len(f.ranges) > 0 && old.Version < t.Compatible.Ranges
-	switch access := t.Allows(old.Version); {
-	case access == catalog.NoAccess, missesPartitions, f.Spilled(t.ID):
+	if t.Allows(old.Version) == catalog.NoAccess || missesPartitions || f.Spilled(t.ID) {
 		return false
-	case access == catalog.WriteAccess:
-		return f.written[t.ID] == nil
 	}
-	return !slices.ContainsFunc(f.Written(), func(o *TrackedObject) bool { return o.ID.Table() == t.ID }) // writes may be undone
+	// Wrote would also count the writes that were undone, whose table lock may have been released.
+	for _, o := range f.objects {
+		if o.Kind != command.EffectNone && o.ID.Table() == t.ID {
+			return false
+		}
+	}
+	return true
 }
 
 // AdoptDescriptors switches to newer descriptors for the tables that the transaction itself has altered. newest

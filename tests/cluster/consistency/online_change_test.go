@@ -157,3 +157,24 @@ func testInterruptedConcurrentDrop(t *testing.T) {
 		wantConsistent(t, conn, "item")
 	}
 }
+
+// TestUndoneWritesKeepNoOldDescriptor lets a transaction lose its table lock with a savepoint, so that no step waits for it.
+func TestUndoneWritesKeepNoOldDescriptor(t *testing.T) {
+	testcluster.Run(t, testUndoneWritesKeepNoOldDescriptor)
+}
+
+func testUndoneWritesKeepNoOldDescriptor(t *testing.T) {
+	node := testcluster.Start(t, 1).Nodes[0]
+	builder, awaited, late := harness.Connect(t, node), harness.Connect(t, node), harness.Connect(t, node)
+	harness.MustExec(t, builder, "CREATE TABLE item (id int PRIMARY KEY, code int); INSERT INTO item VALUES (1, 1), (2, 2)")
+	harness.MustExec(t, late, "BEGIN; SAVEPOINT p; UPDATE item SET code = 3 WHERE id = 1; ROLLBACK TO p")
+	harness.MustExec(t, builder, "CREATE INDEX CONCURRENTLY plain ON item (code)")
+	harness.MustExec(t, awaited, "BEGIN; DELETE FROM item WHERE id = 2")
+	done := waiting(t, node, builder, "DROP INDEX CONCURRENTLY plain", "SELECT count(*) FROM pg_locks WHERE NOT granted")
+	harness.MustExec(t, late, "SELECT FROM item FOR UPDATE SKIP LOCKED; UPDATE item SET code = 4 WHERE id = 1")
+	harness.MustExec(t, awaited, "COMMIT")
+	if err := <-done; err != nil {
+		t.Fatal(err)
+	}
+	harness.MustExec(t, late, "COMMIT")
+}
