@@ -1,0 +1,66 @@
+package imports
+
+import (
+	"slices"
+	"strings"
+	"testing"
+)
+
+// layers lists the subdirectories of each root from the bottom up; "" is the root package itself. The packages of a
+// subdirectory may import each other and the packages of lower layers.
+var layers = map[string][][]string{
+	"planner/execute": {
+		{"interrupt", "grouphints", "traffic", "queue", "spilled", "delegation"},
+		{"globalindex", "projection", "tablelocks", "operator", "recording", "trigger"},
+		{"rwset"},
+		{"routing"},
+		{"txn", "move"},
+		{"stmt"},
+		{"scans"},
+		{"constraint"},
+		{"dml", "checktable"},
+		{"ddl"},
+		{""},
+	},
+}
+
+// subdirectory returns the first element of path below root.
+func subdirectory(root, path string) string {
+	name, _, _ := strings.Cut(strings.TrimPrefix(strings.TrimPrefix(path, root), "/"), "/")
+	return name
+}
+
+// layerOf returns the index of the layer that contains path, or -1.
+func layerOf(root, path string) int {
+	return slices.IndexFunc(layers[root], func(layer []string) bool { return slices.Contains(layer, subdirectory(root, path)) })
+}
+
+func TestPackagesImportOnlyLowerLayers(t *testing.T) {
+	for _, p := range packages(t) {
+		self := strings.TrimPrefix(p.ImportPath, module)
+		if strings.HasSuffix(self, "test") {
+			continue // Test support, such as bindtest, may use any layer.
+		}
+		for root := range layers {
+			if within(self, root) {
+				checkLayer(t, root, self, p.Imports)
+			}
+		}
+	}
+}
+
+func checkLayer(t *testing.T, root, self string, imports []string) {
+	t.Helper()
+	layer := layerOf(root, self)
+	if layer < 0 {
+		t.Errorf("%s is in no layer; add it to layers[%q]", self, root)
+		return
+	}
+	for _, imported := range imports {
+		other := strings.TrimPrefix(imported, module)
+		isSibling := within(other, root) && subdirectory(root, other) != subdirectory(root, self)
+		if isSibling && layerOf(root, other) >= layer {
+			t.Errorf("%s imports %s, which is not in a lower layer of %s", self, other, root)
+		}
+	}
+}
