@@ -47,7 +47,7 @@ test:
 # bug split-retry.
 faults:
 	$(RUN) -tags fault,planted -except ./tests/simulation
-	@FAULT_PLANT=split-retry $(GO) test -count=1 -vet=off -tags fault,planted -run LostReplyAcrossSplit ./partitions | grep -q 'the values are -2 and 2'
+	@FAULT_PLANT=split-retry $(GO) test -count=1 -vet=off -tags fault,planted -run LostReplyAcrossSplit ./partitions/service | grep -q 'the values are -2 and 2'
 
 # Runs the tests of concurrent code under the race detector, which makes computation about ten times slower. With -short,
 # tests use smaller counts and skip long computations on one goroutine. The build keeps the jobs from compiling the same
@@ -192,7 +192,7 @@ tenants:
 
 # Each fuzz target of FUZZPACKAGES whose name matches FUZZ runs for FUZZTIME, in processes that cannot get
 # more than FUZZMEMORY bytes: an input that takes more is a finding. The default is what strangers can reach, and the log.
-FUZZPACKAGES ?= ./pgwire ./planner/publication ./tests/sql/protocol ./internal/transport ./internal/replication ./internal/lib/wire ./internal/command ./partitions ./partitions/state ./oracle ./oracle/state ./internal/backup ./planner/execute/delegation
+FUZZPACKAGES ?= ./pgwire ./planner/publication ./tests/sql/protocol ./internal/transport ./internal/replication ./internal/lib/wire ./internal/command ./partitions/rpc ./partitions/service ./partitions/state ./oracle ./oracle/state ./internal/backup ./planner/execute/delegation
 FUZZ ?= Fuzz
 FUZZTIME ?= 1m
 FUZZMEMORY ?= 1073741824

@@ -8,7 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
-	"github.com/ssmr/ssmr/partitions"
+	"github.com/ssmr/ssmr/partitions/rpc"
 	"github.com/ssmr/ssmr/planner/execute/move"
 	"github.com/ssmr/ssmr/server/diskspace"
 )
@@ -58,7 +58,7 @@ func (l raftLogs) Reclaim(ctx context.Context, _ int64) (err error) {
 	return err
 }
 
-// checkSpace implements partitions.SpaceCheck.
+// checkSpace implements rpc.SpaceCheck.
 func (n *Node) checkSpace(p object.PartitionID, grows bool) error {
 	if !n.stores.allDisks.AnyFull() {
 		return nil
@@ -70,7 +70,7 @@ func (n *Node) checkSpace(p object.PartitionID, grows bool) error {
 // spaceCheckedMover rejects a move to a full disk before it begins, because its later steps must not fail.
 type spaceCheckedMover struct {
 	mover move.Mover
-	check partitions.SpaceCheck
+	check rpc.SpaceCheck
 }
 
 func (m spaceCheckedMover) Move(ctx context.Context, request catalog.MoveRequest) ([]catalog.MoveResult, error) {

@@ -19,6 +19,8 @@ import (
 	"github.com/ssmr/ssmr/internal/resource/spill"
 	"github.com/ssmr/ssmr/internal/storage"
 	"github.com/ssmr/ssmr/partitions"
+	partitionrpc "github.com/ssmr/ssmr/partitions/rpc"
+	"github.com/ssmr/ssmr/partitions/service"
 	"github.com/ssmr/ssmr/pgwire"
 	"github.com/ssmr/ssmr/planner"
 	"github.com/ssmr/ssmr/planner/execute"
@@ -107,7 +109,7 @@ type replicaParts struct {
 	host     *replication.Host
 	manager  *replicas.Manager
 	comparer *checksums.Comparer
-	service  *partitions.Service
+	service  *service.Service
 	client   *partitions.Client
 	clock    *clocksync.Synchronizer
 	changes  *changelog.Log
@@ -173,7 +175,7 @@ func (n *Node) HTTPURL() string { return n.http.URL }
 func (n *Node) Catalog() *catalog.Snapshot { return n.view.Cache.Catalog() }
 
 // Partitions returns the status of the node's replicas of partitions.
-func (n *Node) Partitions() []partitions.Status { return n.replicas.service.Status() }
+func (n *Node) Partitions() []partitionrpc.Status { return n.replicas.service.Status() }
 
 // Shutdown drains clients, transfers leadership and closes all components, in the reverse order of Start. When ctx
 // ends, open transactions are aborted. Repeated calls return the first result. If a store has failed, Shutdown

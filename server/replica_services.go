@@ -11,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/oracle"
 	oraclestate "github.com/ssmr/ssmr/oracle/state"
 	"github.com/ssmr/ssmr/partitions"
+	"github.com/ssmr/ssmr/partitions/service"
 	"github.com/ssmr/ssmr/server/replicas"
 )
 
@@ -19,7 +20,7 @@ import (
 type replicaServices struct {
 	host            *replication.Host
 	transport       oracle.Transport
-	partitions      *partitions.Service
+	partitions      *service.Service
 	partitionClient *partitions.Client
 	oracleClient    *oracle.Client
 	oracleConfig    oracle.ServiceConfig

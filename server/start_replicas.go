@@ -13,6 +13,8 @@ import (
 	"github.com/ssmr/ssmr/oracle"
 	oraclestate "github.com/ssmr/ssmr/oracle/state"
 	"github.com/ssmr/ssmr/partitions"
+	"github.com/ssmr/ssmr/partitions/client"
+	"github.com/ssmr/ssmr/partitions/service"
 	"github.com/ssmr/ssmr/partitions/state"
 	"github.com/ssmr/ssmr/server/checksums"
 	"github.com/ssmr/ssmr/server/clocksync"
@@ -66,7 +68,7 @@ func (n *Node) openPartitions(context.Context) (err error) {
 	n.view = clusterview.New(clusterview.Config{
 		Peers: n.peers, Host: n.replicas.host, Formation: n.formation, Startup: n.clients, LeaderWait: leaderWait(n.cfg.Timing), Logger: n.log,
 	})
-	n.replicas.service, err = partitions.NewService(partitions.Config{
+	n.replicas.service, err = service.New(service.Config{
 		State: state.Limits{Memory: n.resources.Budget, TimeSlices: n.resources.TimeSlices}, DisableLeaderLocality: n.cfg.Cluster.Leadership == "stay", CheckAssign: oraclestate.CheckSingleEntryAssignment, Memory: n.resources.Budget,
 		ObjectCacheBytes: int(n.cfg.Storage.CacheBytes) / 2, ColumnCacheBytes: int(limits.ColumnBytes(&n.cfg.Config)), CheckSpace: n.checkSpace,
 		Disk: n.stores.temporary, Throttle: n.resources.Throttle, Cluster: n.view.Cluster, Logger: n.log.With("part", "partitions"), CrashPoints: n.cfg.Env.CrashPoints,
@@ -75,7 +77,7 @@ func (n *Node) openPartitions(context.Context) (err error) {
 		return err
 	}
 	n.life.onClose("partitions", n.replicas.service.Close)
-	n.replicas.client, err = partitions.NewClient(partitions.ClientConfig{
+	n.replicas.client, err = partitions.NewClient(client.Config{
 		Incarnation: n.dir.Identity().Incarnation, Replicas: n.view.Replicas, RaftGroup: n.view.RaftGroupOf, Partitions: n.view.PartitionIDs,
 		LeaderTimeout: leaderWait(n.cfg.Timing), CurrentLeaderTimeout: n.view.PartitionLeaderWait, CursorAge: n.cfg.Limits.SnapshotAge,
 		CheckSpace: n.checkSpace, Logger: n.log.With("part", "partitions"), CrashPoints: n.cfg.Env.CrashPoints,

@@ -21,7 +21,7 @@ import (
 	"github.com/ssmr/ssmr/internal/observe/workload"
 	"github.com/ssmr/ssmr/internal/resource/quota"
 	"github.com/ssmr/ssmr/internal/transport"
-	"github.com/ssmr/ssmr/partitions"
+	"github.com/ssmr/ssmr/partitions/service"
 	"github.com/ssmr/ssmr/planner"
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/execute/txn"
@@ -199,7 +199,7 @@ func (n *Node) startPlanner(context.Context) (err error) {
 		Memory:           n.resources.Budget,
 		DefaultPlacement: n.cfg.DefaultPlacement,
 		Connections:      n.cfg.Limits.Connections,
-		Snapshots:        partitions.DefaultMaxPins,
+		Snapshots:        service.DefaultMaxPins,
 	}, planner.Dependencies{
 		Executor: n.sql.executor, Backups: n.newBackupEngine(), Catalog: n.view.Cache, Policies: n.sql.policies, Locks: n.sql.locks.Advisory, Channels: n.sql.channels, Peers: cluster,
 		Admin: &admin.Admin{Finalize: n.sql.upgrades.Finalize, Record: n.view.Cache, Ping: n.ping}, Replication: n.newReplication(), Rewrites: n.sql.rewrites,

@@ -2,9 +2,8 @@
 // messages to send to which partitions, and when the transaction is committed.
 //
 // An Attempt is a pure state machine without goroutines, clocks or I/O. The caller performs the steps that Steps
-// returns, concurrently and in any order. It reports each result and then calls Steps again. The Client in package
-// partitions drives an Attempt over the network, partition leaders drive one to recover orphaned transactions, and
-// tests drive one in simulation.
+// returns, concurrently and in any order. It reports each result and then calls Steps again. Package commit drives
+// an Attempt over the network, to commit a transaction or to recover an orphaned one. Tests drive one in simulation.
 //
 //	a := twophase.New(participants, false)
 //	for !a.Finished() {

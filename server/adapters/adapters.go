@@ -12,6 +12,7 @@ import (
 	"github.com/ssmr/ssmr/oracle"
 	oraclestate "github.com/ssmr/ssmr/oracle/state"
 	"github.com/ssmr/ssmr/partitions"
+	"github.com/ssmr/ssmr/partitions/commit"
 	"github.com/ssmr/ssmr/planner/execute/dml"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 )
@@ -48,7 +49,7 @@ type AtomicCreator struct {
 func (f AtomicCreator) AssignAndCreate(ctx context.Context, assignments []catalog.LocationAssignment, t *command.Transaction) (object.LocationVersion, []*command.Vote, error) {
 	assignments = f.Cache.Entries(assignments)
 	version, votes, err := f.Client.AssignAndCreate(ctx, t, oraclestate.SingleEntryAssignment(assignments, time.Now()))
-	if err == partitions.ErrNotSingleEntry {
+	if err == commit.ErrNotSingleEntry {
 		return 0, nil, dml.ErrNoSharedLog
 	}
 	if err == nil && version != 0 {

@@ -10,7 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/testhooks/inject"
 	"github.com/ssmr/ssmr/internal/transport"
-	"github.com/ssmr/ssmr/partitions"
+	"github.com/ssmr/ssmr/partitions/client"
 )
 
 // The methods in this file override those of the embedded client, to inject the results that concurrent sessions can
@@ -82,7 +82,7 @@ func (c Partitions) Transact(ctx context.Context, t *command.Transaction) ([]*co
 // injectedReadFailure returns a yes vote and no error if the read keeps its result.
 func injectedReadFailure(p object.PartitionID, schema object.SchemaVersion, targets []command.Target, view *command.StateView) (command.Vote, error) {
 	if inject.Now(inject.ReadFailed) {
-		return command.Vote{}, &partitions.NoResponseError{Partition: p, Cause: transport.ErrInterrupted}
+		return command.Vote{}, &client.NoResponseError{Partition: p, Cause: transport.ErrInterrupted}
 	}
 	if len(view.Overlay) > 0 { // a partition never redirects the transaction's own writes
 		targets = nil

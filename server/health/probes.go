@@ -15,7 +15,7 @@ import (
 	"github.com/ssmr/ssmr/internal/lib/sleeplock"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage"
-	"github.com/ssmr/ssmr/partitions"
+	"github.com/ssmr/ssmr/partitions/rpc"
 	"github.com/ssmr/ssmr/server/diskspace"
 )
 
@@ -142,7 +142,7 @@ type Catalog interface {
 
 // Partitions reaches the leaders of partitions. See partitions.Client.
 type Partitions interface {
-	Status(context.Context, object.PartitionID) (partitions.Status, error)
+	Status(context.Context, object.PartitionID) (rpc.Status, error)
 }
 
 // Readiness checks a node that serves clients.

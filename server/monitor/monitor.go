@@ -13,7 +13,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
 	"github.com/ssmr/ssmr/oracle/state"
-	"github.com/ssmr/ssmr/partitions"
+	partitionrpc "github.com/ssmr/ssmr/partitions/rpc"
 	"github.com/ssmr/ssmr/planner/status"
 	"github.com/ssmr/ssmr/plugins/placement"
 	"github.com/ssmr/ssmr/server/diskspace"
@@ -67,10 +67,10 @@ type Oracle interface {
 
 // Partitions asks the leaders of partitions. See partitions.Client.
 type Partitions interface {
-	Status(context.Context, object.PartitionID) (partitions.Status, error)
-	Transactions(context.Context, []object.PartitionID) []partitions.Transaction
-	Locks(context.Context, []object.PartitionID) []partitions.Lock
-	PlacementGroupSizes(context.Context, object.PartitionID, []object.ID) ([]*partitions.Size, error)
+	Status(context.Context, object.PartitionID) (partitionrpc.Status, error)
+	Transactions(context.Context, []object.PartitionID) []partitionrpc.Transaction
+	Locks(context.Context, []object.PartitionID) []partitionrpc.Lock
+	PlacementGroupSizes(context.Context, object.PartitionID, []object.ID) ([]*partitionrpc.Size, error)
 }
 
 // Introducer asks a peer to describe itself. See formation.Formation.
@@ -130,8 +130,8 @@ func (m *Monitor) ChangeLog(ctx context.Context) (changelog.Status, error) {
 
 // partitionStatuses requests the status of each partition in all from its leader. An element is nil if the leader does
 // not respond.
-func (m *Monitor) partitionStatuses(ctx context.Context, all []catalog.Partition) []*partitions.Status {
-	out := make([]*partitions.Status, len(all))
+func (m *Monitor) partitionStatuses(ctx context.Context, all []catalog.Partition) []*partitionrpc.Status {
+	out := make([]*partitionrpc.Status, len(all))
 	ctx, cancel := context.WithTimeout(ctx, rpc.QueryTimeout)
 	defer cancel()
 	var calls sync.WaitGroup

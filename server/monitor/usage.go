@@ -7,7 +7,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/partitions"
+	"github.com/ssmr/ssmr/partitions/service"
 	"github.com/ssmr/ssmr/server/rpc"
 )
 
@@ -19,7 +19,7 @@ type ReplicaUsage struct {
 
 // LocalUsage sums the usage of a node's replicas by database. It omits the usage that no split can divide: reference
 // tables, and the scans of spread tables.
-func LocalUsage(snap *catalog.Snapshot, replicas map[object.PartitionID]map[object.TableID]partitions.TableUsage) (list []ReplicaUsage) {
+func LocalUsage(snap *catalog.Snapshot, replicas map[object.PartitionID]map[object.TableID]service.TableUsage) (list []ReplicaUsage) {
 	placements := make(map[object.TableID]*catalog.Placement)
 	for t := range snap.Tables.Values() {
 		placements[t.ID] = &t.Placement
@@ -33,7 +33,7 @@ func LocalUsage(snap *catalog.Snapshot, replicas map[object.PartitionID]map[obje
 		w := catalog.Weights{Databases: make(map[object.HashSlot]catalog.Usage)}
 		for id, u := range tables {
 			switch p := placements[id]; {
-			case p == nil || p.Replicated || u == partitions.TableUsage{}:
+			case p == nil || p.Replicated || u == service.TableUsage{}:
 			case p.IsAuto():
 				w.Databases[p.Slot] = w.Databases[p.Slot].Plus(catalog.Usage{Bytes: u.Bytes, Load: int64(math.Round(u.Load))})
 			default:

@@ -7,7 +7,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/partitions"
+	"github.com/ssmr/ssmr/partitions/service"
 )
 
 func TestUsageOmitsIndivisibleLoad(t *testing.T) {
@@ -16,8 +16,8 @@ func TestUsageOmitsIndivisibleLoad(t *testing.T) {
 	snap.Tables.Set(auto, &catalog.Table{ID: auto, Placement: catalog.AutoPlacement(7), Indexes: []catalog.Index{{Entries: entries}}})
 	snap.Tables.Set(hashed, &catalog.Table{ID: hashed})
 	snap.Tables.Set(reference, &catalog.Table{ID: reference, Placement: catalog.Placement{Replicated: true}})
-	u := partitions.TableUsage{Bytes: 100, Load: 10, ScanLoad: 4}
-	node := LocalUsage(snap, map[object.PartitionID]map[object.TableID]partitions.TableUsage{
+	u := service.TableUsage{Bytes: 100, Load: 10, ScanLoad: 4}
+	node := LocalUsage(snap, map[object.PartitionID]map[object.TableID]service.TableUsage{
 		1: {auto: u, entries: u, hashed: u, reference: u, dropped: u},
 		2: {hashed: {Bytes: 100, Load: 5000}}, // a hot key
 	})

@@ -9,6 +9,12 @@ import (
 // layers lists the subdirectories of each root from the bottom up; "" is the root package itself. The packages of a
 // subdirectory may import each other and the packages of lower layers.
 var layers = map[string][][]string{
+	"partitions": {
+		{"state", "twophase", "locality", "rpc"},
+		{"client", "service"},
+		{"commit", "snapshot"},
+		{""},
+	},
 	"planner/execute": {
 		{"interrupt", "grouphints", "traffic", "queue", "spilled", "delegation"},
 		{"globalindex", "projection", "tablelocks", "operator", "recording", "trigger"},
@@ -61,6 +67,14 @@ func checkLayer(t *testing.T, root, self string, imports []string) {
 		isSibling := within(other, root) && subdirectory(root, other) != subdirectory(root, self)
 		if isSibling && layerOf(root, other) >= layer {
 			t.Errorf("%s imports %s, which is not in a lower layer of %s", self, other, root)
+		}
+	}
+}
+
+func TestPartitionClientReachesServiceThroughInterfaces(t *testing.T) {
+	for _, p := range packages(t) {
+		if within(p.ImportPath, module+"partitions") && slices.Contains(p.Imports, module+"partitions/service") {
+			t.Errorf("%s imports partitions/service; use rpc.Service", p.ImportPath)
 		}
 	}
 }

@@ -269,3 +269,12 @@ func (p *PinnedState) note(t InFlightTransaction) {
 		p.partial = append(p.partial, t.ID)
 	}
 }
+
+// Describe returns the pending transactions and the outgoing moves in the state. The result has no Pin.
+func (p *PinnedState) Describe() (pinned *command.PinnedSnapshot, err error) {
+	pinned = &command.PinnedSnapshot{Index: p.Index(), Layout: p.Layout()}
+	if pinned.Transactions, err = p.Transactions(); err == nil {
+		pinned.Outgoing, err = p.Outgoing()
+	}
+	return pinned, err
+}

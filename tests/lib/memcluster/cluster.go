@@ -28,6 +28,8 @@ import (
 	"github.com/ssmr/ssmr/oracle"
 	"github.com/ssmr/ssmr/oracle/state"
 	"github.com/ssmr/ssmr/partitions"
+	"github.com/ssmr/ssmr/partitions/client"
+	"github.com/ssmr/ssmr/partitions/service"
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/execute/txn"
 )
@@ -50,7 +52,7 @@ type Cluster struct {
 	t            testing.TB
 	oracle       *state.Machine
 	log          *replication.Machine // the oracle's replica
-	service      *partitions.Service
+	service      *service.Service
 	partitionIDs []object.PartitionID
 	network      loopback
 	stop         []func()
@@ -91,7 +93,7 @@ func (w *Cluster) start(count int) (err error) {
 		w.partitionIDs, layout = append(w.partitionIDs, p), append(layout, catalog.Partition{ID: p, Replicas: nodes})
 	}
 	// A request for a paused move is rejected at once, so that the executor's retry reaches the test's hook.
-	if w.service, err = partitions.NewService(partitions.Config{ParkedTime: time.Nanosecond}, &w.network); err != nil {
+	if w.service, err = service.New(service.Config{ParkedTime: time.Nanosecond}, &w.network); err != nil {
 		return err
 	}
 	group, err := w.startRaftGroup()
@@ -104,7 +106,7 @@ func (w *Cluster) start(count int) (err error) {
 			return err
 		}
 	}
-	w.Client, err = partitions.NewClient(partitions.ClientConfig{
+	w.Client, err = partitions.NewClient(client.Config{
 		Incarnation: 1,
 		Replicas:    func(object.PartitionID) []object.NodeID { return nodes },
 		RaftGroup:   func(object.PartitionID) (object.RaftGroupID, bool) { return object.OracleRaftGroup, true },

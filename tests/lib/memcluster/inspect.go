@@ -13,7 +13,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
-	"github.com/ssmr/ssmr/partitions"
+	"github.com/ssmr/ssmr/partitions/rpc"
 	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/status"
 )
@@ -104,25 +104,25 @@ func (w *Cluster) Pinned(id object.ID) bool {
 func (w *Cluster) Cursors() int { return w.service.Status()[0].Cursors }
 
 // Held lists the row locks that are held or awaited. It omits those of two-phase commits, which end in the background.
-func (w *Cluster) Held() []partitions.Lock {
+func (w *Cluster) Held() []rpc.Lock {
 	held, _ := w.locks()
 	return held
 }
 
 // locks returns the result of Held, and whether a two-phase commit is in flight.
-func (w *Cluster) locks() (held []partitions.Lock, committing bool) {
+func (w *Cluster) locks() (held []rpc.Lock, committing bool) {
 	prepared := make(map[object.TransactionID]bool)
 	for _, t := range w.Client.Transactions(context.Background(), w.partitionIDs) {
 		prepared[t.ID] = prepared[t.ID] || len(t.Participants) > 0 && !t.Waiting
 	}
 	all := w.Client.Locks(context.Background(), w.partitionIDs)
-	held = slices.DeleteFunc(all, func(l partitions.Lock) bool { return prepared[l.Transaction] })
+	held = slices.DeleteFunc(all, func(l rpc.Lock) bool { return prepared[l.Transaction] })
 	return held, len(held) < len(all)
 }
 
 // settledStatus returns the status of the partitions after the two-phase commits in flight have ended, so that sizes,
 // and the plans that depend on them, are reproducible.
-func (w *Cluster) settledStatus() []partitions.Status {
+func (w *Cluster) settledStatus() []rpc.Status {
 	w.await(w.pendingCommit)
 	return w.service.Status()
 }
@@ -132,7 +132,7 @@ func (w *Cluster) Locks() int { return len(w.Held()) }
 
 // HasWaiter reports whether a request is waiting for a row lock.
 func (w *Cluster) HasWaiter() bool {
-	return slices.ContainsFunc(w.Held(), func(l partitions.Lock) bool { return l.Waiting })
+	return slices.ContainsFunc(w.Held(), func(l rpc.Lock) bool { return l.Waiting })
 }
 
 // LoseLocks releases a transaction's row locks without telling it, as the failure of a leader would.

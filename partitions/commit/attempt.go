@@ -1,0 +1,449 @@
+package commit
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/hlc"
+	"github.com/ssmr/ssmr/internal/lib/backoff"
+	"github.com/ssmr/ssmr/internal/lib/fanout"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/crashpoint"
+	"github.com/ssmr/ssmr/internal/testhooks/planted"
+	"github.com/ssmr/ssmr/internal/transport"
+	"github.com/ssmr/ssmr/partitions/client"
+	"github.com/ssmr/ssmr/partitions/rpc"
+	"github.com/ssmr/ssmr/partitions/twophase"
+)
+
+// attempt is one attempt to commit a transaction, under its own ID. It performs the I/O for the steps that a twophase.Attempt returns.
+type attempt struct {
+	c            *Coordinator
+	id           object.TransactionID
+	owner        object.TransactionID
+	revision     object.Revision // see command.Transaction
+	participants []object.PartitionID
+	states       []participantState // in the order of participants; nil during recovery
+	// keepsRecords means that the participants must remember the outcome, because the original coordinator may still ask.
+	keepsRecords bool
+	ctx          context.Context // the statement's context, used for Prepare commands
+	// committedInOneEntry means that the transaction committed in a single log entry. The leader has then already
+	// released the session's row locks.
+	committedInOneEntry bool
+	// abandoned means that staging failed, so no participant may be prepared. bulkLoad is zero if the transaction has
+	// none. If another transaction's locks have stopped it, blocked holds the ids of its last batch.
+	bulkLoad  command.BulkLoad
+	abandoned bool
+	blocked   map[object.PartitionID][]object.ID
+
+	mu           sync.Mutex        // guards the fields below, and vote and err in states
+	protocol     *twophase.Attempt // nil until begin is called
+	decided      chan struct{}     // closed once the transaction has committed, or has aborted and released its locks
+	stuck        chan struct{}     // closed if a participant's state stays unknown for too long
+	releaseTimer *time.Timer       // limits the wait for an abort to release its locks; nil until needed
+	timestamp    hlc.Timestamp     // the latest among the participants' answers; final once the transaction is committed
+	isDecided    bool
+	isStuck      bool
+	registered   bool
+}
+
+// newAttempt creates an attempt with a new ID. The parts may be in any order.
+func (c *Coordinator) newAttempt(ctx context.Context, participants []object.PartitionID, parts []command.ParticipantPart) *attempt {
+	x := &attempt{c: c, id: c.client.Active.NextID(), participants: participants, ctx: ctx, states: make([]participantState, len(parts))}
+	for i := range parts {
+		at := 0
+		for participants[at] != parts[i].Partition {
+			at++
+		}
+		x.states[at] = participantState{partition: parts[i].Partition, part: &parts[i].Part, grant: parts[i].Grant, index: i}
+	}
+	return x
+}
+
+// register marks the transaction as being decided by this node, so that recovery on the partition leaders leaves it
+// alone.
+func (x *attempt) register() {
+	x.registered = true
+	x.c.client.Active.BeginDeciding(x.id)
+}
+
+// unregister undoes register. The caller holds x.mu, or has not called begin yet.
+func (x *attempt) unregister() {
+	if x.registered {
+		x.registered = false
+		x.c.client.Active.EndDeciding(x.id)
+	}
+}
+
+// begin starts performing the steps of a.
+func (x *attempt) begin(a *twophase.Attempt) {
+	x.decided, x.stuck = make(chan struct{}), make(chan struct{})
+	x.mu.Lock()
+	x.protocol = a
+	x.mu.Unlock()
+	x.report(func(*twophase.Attempt) {})
+}
+
+// report passes an event to the twophase.Attempt by calling f with x.mu held. It then starts the steps that result
+// from the event.
+func (x *attempt) report(f func(*twophase.Attempt)) {
+	var buf [8]twophase.Step
+	x.mu.Lock()
+	f(x.protocol)
+	steps := x.protocol.AppendSteps(buf[:0])
+	if d := x.protocol.Decision(); d != twophase.Undecided {
+		x.unregister()
+		switch {
+		case x.isDecided:
+		case d == twophase.Committed || x.protocol.Released() || x.ctx != nil && x.ctx.Err() != nil:
+			x.isDecided = true
+			close(x.decided)
+		case x.releaseTimer == nil:
+			x.releaseTimer = time.AfterFunc(x.c.cfg.GracePeriod+6*x.c.client.RoundTrip(), x.giveUp)
+		}
+		if x.isDecided && x.releaseTimer != nil {
+			x.releaseTimer.Stop()
+		}
+	}
+	x.mu.Unlock()
+	var round *fanout.Round
+	if len(steps) > 1 && steps[0].Kind == twophase.Prepare {
+		round = new(fanout.Round)
+		defer round.Seal()
+	}
+	for _, s := range steps {
+		var member *fanout.Member
+		if round != nil {
+			member = round.Join()
+		}
+		x.perform(s, member)
+	}
+}
+
+// perform starts a step without blocking. member is nil unless the step is one of several concurrent prepares.
+func (x *attempt) perform(s twophase.Step, member *fanout.Member) {
+	p := s.Partition
+	switch s.Kind {
+	case twophase.Prepare:
+		if !x.c.client.Tasks.Go(func() { x.prepare(member.Attach(x.ctx), p, s.Wait) }) {
+			x.voted(p, twophase.No, nil, &client.NoResponseError{Partition: p, Cause: transport.ErrClosed})
+		}
+	case twophase.Resolve:
+		if !x.c.client.Tasks.Go(func() { x.resolve(p) }) {
+			x.giveUp()
+		}
+	case twophase.Commit:
+		x.mu.Lock()
+		at := x.timestamp
+		x.mu.Unlock()
+		x.c.finalizer(p).add(finalizeRequest{id: x.id, commit: true, timestamp: at, attempt: x})
+	case twophase.Abort:
+		x.c.finalizer(p).add(finalizeRequest{id: x.id, attempt: x})
+	case twophase.Forget:
+		if !x.keepsRecords {
+			x.c.finalizer(p).forget(x.id)
+		}
+		x.report(func(a *twophase.Attempt) { a.Forgotten(p) })
+	}
+}
+
+// finalized is called by a finalizer after partition p has executed the commit or abort.
+func (x *attempt) finalized(p object.PartitionID) {
+	if len(x.bulkLoad.Spans) > 0 {
+		x.c.cfg.CrashPoints.AfterStep(crashpoint.BulkLoad, "Finalize")
+	}
+	x.report(func(a *twophase.Attempt) { a.Finalized(p) })
+}
+
+func (x *attempt) stateOf(p object.PartitionID) *participantState {
+	for i := range x.states {
+		if x.states[i].partition == p {
+			return &x.states[i]
+		}
+	}
+	return nil
+}
+
+// prepare sends a participant the rest of its part, and reports the vote.
+func (x *attempt) prepare(ctx context.Context, p object.PartitionID, wait bool) {
+	s := x.stateOf(p)
+	var r chunksResult
+	switch {
+	case s.stagingFailure != nil:
+		r = *s.stagingFailure
+	case x.abandoned:
+		r = chunksResult{verdict: twophase.NoWithLocks, vote: s.vote, err: s.err}
+	default:
+		if s.chunks == nil && s.sent == 0 {
+			s.chunks = splitIntoChunks(s.part)
+		}
+		r = x.sendChunks(ctx, s, wait, 0)
+	}
+	if r.lost {
+		x.lost(p, r.err)
+	} else {
+		x.voted(p, r.verdict, r.vote, r.err)
+	}
+}
+
+// stageParts stages the parts of a large transaction without preparing any participant. Otherwise the readers of the
+// participant that finishes first would wait until all others have staged their parts. If wait is set, the participants
+// take their locks in ascending order.
+func (x *attempt) stageParts(wait bool) {
+	var sending sync.WaitGroup
+	var failed atomic.Bool
+	for i := range x.states {
+		s := &x.states[i]
+		s.chunks = append(splitIntoChunks(s.part), prepareChunk{})
+		stage := func() {
+			if r := x.sendChunks(x.ctx, s, wait, 1); r.lost || r.verdict != twophase.Yes {
+				s.stagingFailure = &r
+				failed.Store(true)
+			}
+		}
+		if !wait {
+			sending.Go(stage)
+		} else if !failed.Load() {
+			stage()
+		}
+	}
+	sending.Wait()
+	x.abandoned = failed.Load()
+}
+
+// chunksResult is the result of sending chunks to a participant.
+type chunksResult struct {
+	verdict twophase.Vote
+	vote    *command.Vote
+	err     error
+	lost    bool // the outcome of a command is unknown, and only err is set
+}
+
+// sendChunks sends a participant its chunks until only keep of them are left, or one is not accepted.
+func (x *attempt) sendChunks(ctx context.Context, s *participantState, wait bool, keep int) chunksResult {
+	p := s.partition
+	for len(s.chunks) > keep {
+		no := twophase.No
+		if s.sent > 0 {
+			no = twophase.NoWithLocks
+		}
+		if x.ctx.Err() != nil {
+			return chunksResult{verdict: no, err: client.NotExecuted(x.ctx, p)}
+		}
+		b := &command.Prepare{Wait: wait, More: len(s.chunks) > 1, Part: s.chunks[0].part, BulkLoadSpans: x.bulkLoad.Spans}
+		x.completePrepare(s, b)
+		lockTimeout := time.Duration(0)
+		if b.Sparse {
+			b.Wait, lockTimeout = true, bulkLoadLockTimeout
+		} else if wait && (p != x.participants[0] || b.LocksTables && b.Continues) {
+			lockTimeout = rpc.LockHolderTimeout // avoid a deadlock with a session that waits for this attempt's locks
+		}
+		outcome, err := x.c.client.SendWithLockTimeout(ctx, p, lockTimeout, b)
+		var vote *command.Vote
+		if err == nil {
+			vote, err = rpc.AsVote(p, outcome)
+		}
+		switch {
+		case err != nil && !knownNotExecuted(err):
+			return chunksResult{lost: true, err: err}
+		case err != nil:
+			return chunksResult{verdict: no, err: err}
+		case vote.Rejection != nil && vote.Rejection.Reason == command.Expired:
+			return chunksResult{lost: true, err: &client.NoResponseError{Partition: p, Unknown: true, Cause: client.ErrOutcomeExpired}}
+		case !vote.Yes() && planted.Is(planted.MissingPrepare) && p != x.participants[0]:
+			return chunksResult{verdict: twophase.Yes, vote: &command.Vote{Results: fakeResults(s.part)}}
+		case !vote.Yes():
+			if vote.Rejection != nil && vote.Rejection.Reason == command.EvaluationStale {
+				no = twophase.NoWithLocks // the leader may have staged part of it
+			}
+			return chunksResult{verdict: no, vote: vote}
+		case s.recordYes(vote) && s.returningBytes > rpc.MaxReturningBytes:
+			return chunksResult{verdict: twophase.NoWithLocks, vote: rpc.ReturningTooLargeVote()}
+		}
+	}
+	return chunksResult{verdict: twophase.Yes, vote: s.mergedVote}
+}
+
+// completePrepare sets the fields of a participant's next command that follow from the attempt.
+func (x *attempt) completePrepare(s *participantState, b *command.Prepare) {
+	b.Transaction, b.Participants, b.Owner, b.Grant, b.Continues = x.id, x.participants, x.owner, s.grant, s.sent > 0
+	b.Revision = x.revision
+	if len(b.BulkLoadSpans) > 0 {
+		b.Sparse = x.bulkLoad.Sparse
+	} else {
+		b.Unlimited, b.LocksTables = true, needsTableLocks(s.part)
+	}
+}
+
+// fakeResults invents successful results for a part's Writes. Only the injected bug planted.MissingPrepare uses it.
+func fakeResults(part *command.TransactionPart) []*command.Result {
+	list := make([]*command.Result, len(part.Writes))
+	for i, w := range part.Writes {
+		list[i] = &command.Result{Affected: int64(len(w.Targets))}
+	}
+	return list
+}
+
+// knownNotExecuted reports whether err guarantees that the command was not executed and never will be.
+func knownNotExecuted(err error) bool {
+	if u, ok := errors.AsType[*client.NoResponseError](err); ok {
+		return !u.Unknown
+	}
+	e := pgerror.As(err)
+	return e != nil && (e.Code == pgerror.SerializationFailure || e.Code == pgerror.LockNotAvailable)
+}
+
+func (x *attempt) voted(p object.PartitionID, v twophase.Vote, vote *command.Vote, err error) {
+	x.report(func(a *twophase.Attempt) {
+		s := x.stateOf(p)
+		if s.vote, s.err = vote, err; vote != nil {
+			x.timestamp = max(x.timestamp, vote.Timestamp)
+		}
+		a.Voted(p, v)
+	})
+}
+
+func (x *attempt) lost(p object.PartitionID, err error) {
+	x.report(func(a *twophase.Attempt) {
+		x.stateOf(p).err = err
+		a.Lost(p)
+	})
+}
+
+const resolveRetryDelay = 200 * time.Millisecond
+
+// resolve asks a participant for the transaction's state, and retries until it responds or ResolveTimeout passes.
+func (x *attempt) resolve(p object.PartitionID) {
+	ctx, cancel := context.WithTimeout(x.c.client.Tasks.Context(), rpc.ResolveTimeout)
+	defer cancel()
+	late := time.AfterFunc(x.c.cfg.GracePeriod, x.giveUp)
+	defer late.Stop()
+	for {
+		outcome, err := x.c.client.Execute(ctx, p, &command.Resolve{Transaction: x.id})
+		if resolution, ok := outcome.(*command.ResolveResult); ok && err == nil {
+			if resolution.State == command.TransactionAborted { // it may hold more locks than one log entry can release
+				x.c.finalizer(p).add(finalizeRequest{id: x.id})
+			}
+			x.report(func(a *twophase.Attempt) {
+				x.timestamp = max(x.timestamp, resolution.Timestamp)
+				a.Resolved(p, resolution.State)
+			})
+			return
+		}
+		if ctx.Err() != nil {
+			x.giveUp()
+			x.mu.Lock()
+			x.unregister() // recovery may decide the transaction from now on
+			x.mu.Unlock()
+			return
+		}
+		backoff.Sleep(ctx, resolveRetryDelay)
+	}
+}
+
+// giveUp makes x.await return, even though the transaction is undecided or still holds locks.
+func (x *attempt) giveUp() {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if !x.isStuck {
+		x.isStuck = true
+		close(x.stuck)
+	}
+}
+
+// await waits for the decision and returns the votes in the order of the parts. After an abort it also waits a
+// limited time for the locks to be released, unless the statement was canceled. An error means that the votes are
+// not available.
+func (x *attempt) await(ctx context.Context) ([]*command.Vote, error) {
+	select {
+	case <-x.decided:
+	case <-x.stuck:
+	}
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	switch x.protocol.Decision() {
+	case twophase.Committed:
+		votes, failure := x.votes(func(s *participantState) error { return errResultLost(s.partition, s.err) })
+		if failure != nil {
+			return nil, failure
+		}
+		return votes, nil
+	case twophase.NotCommitted:
+		votes, failure := x.votes(func(s *participantState) error {
+			if s.err == nil {
+				return nil
+			}
+			return x.notCommittedError(ctx, s.partition, s.err)
+		})
+		if failure != nil && !hasFinalFailure(votes) {
+			return nil, failure
+		}
+		return votes, nil
+	}
+	err := error(&client.NoResponseError{Partition: x.participants[0], Unknown: true, Cause: client.ErrOutcomeExpired})
+	for i := range x.states {
+		if x.states[i].err != nil {
+			err = x.states[i].err
+		}
+	}
+	x.c.Counters.Unknown.Add(1)
+	return nil, err
+}
+
+// votes returns the votes in the order of the parts. For a participant that has not voted, it substitutes a
+// command.Aborted rejection and calls the missing callback. It also returns the first error from that callback. The
+// caller holds x.mu.
+func (x *attempt) votes(missing func(*participantState) error) (votes []*command.Vote, failure error) {
+	votes = make([]*command.Vote, len(x.states))
+	for i := range x.states {
+		s := &x.states[i]
+		if s.vote != nil {
+			votes[s.index] = s.vote
+			continue
+		}
+		votes[s.index] = &command.Vote{Rejection: &command.Rejection{Reason: command.Aborted}}
+		if failure == nil {
+			failure = missing(s)
+		}
+	}
+	return votes, failure
+}
+
+// hasFinalFailure reports whether any vote is an error or conflict that a retry would not fix.
+func hasFinalFailure(votes []*command.Vote) bool {
+	for _, v := range votes {
+		if v.Err != nil || v.Conflict != nil && v.Rejection == nil {
+			return true
+		}
+	}
+	return false
+}
+
+// notCommittedError converts a participant's error into one that reports no effect. It is used once the transaction
+// is known to have aborted.
+func (x *attempt) notCommittedError(ctx context.Context, p object.PartitionID, err error) error {
+	if ctx.Err() != nil {
+		return client.NotExecuted(ctx, p)
+	}
+	return markNoEffect(err)
+}
+
+// errResultLost returns the error for a committed transaction whose result from one partition was lost together
+// with that partition's leader.
+func errResultLost(p object.PartitionID, cause error) error {
+	return errors.Join(pgerror.New(pgerror.StatementCompletionUnknown,
+		"transaction was committed, but its result from partition %d was lost", p), cause)
+}
+
+// markNoEffect marks a NoResponseError in err as having had no effect, and returns err.
+func markNoEffect(err error) error {
+	if u, ok := errors.AsType[*client.NoResponseError](err); ok {
+		u.Unknown = false
+	}
+	return err
+}

@@ -1,0 +1,102 @@
+package service
+
+import (
+	"context"
+	"time"
+
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/partitions/rpc"
+)
+
+// maxListedLocks limits the number of locks that a partition lists.
+const maxListedLocks = 4096
+
+func (r *replica) inspect(now time.Time, locks bool) rpc.Inspection {
+	var out rpc.Inspection
+	for _, t := range append(r.machine.Transactions(), r.lockingTransactions()...) {
+		out.Transactions = append(out.Transactions, rpc.Transaction{
+			ID: t.ID, Partition: r.id, State: t.State, Owner: t.Owner, Participants: t.Participants,
+			Waiting: t.Waiting, WaitsFor: t.WaitsFor, Age: r.age(t.ID, now),
+		})
+	}
+	if !locks {
+		return out
+	}
+	for _, l := range r.machine.Locks(maxListedLocks) {
+		out.Locks = append(out.Locks, rpc.WireLock{
+			Lock:  rpc.Lock{Partition: r.id, Mode: l.Mode.String(), Transaction: l.Transaction, Waiting: l.Waiting},
+			Start: []byte(l.Span.Start), End: []byte(l.Span.End), Object: []byte(l.Object),
+		})
+	}
+	for _, l := range r.locks.List(maxListedLocks) {
+		if l.Partition == r.id {
+			out.Locks = append(out.Locks, rpc.WireLock{
+				Lock:  rpc.Lock{Partition: r.id, Mode: l.Mode.String(), Transaction: l.Owner, Waiting: l.Waiting, Session: l.Session, WaitsFor: l.WaitsFor},
+				Start: []byte(l.Span.Start), End: []byte(l.Span.End), Object: []byte(l.ID),
+			})
+		}
+	}
+	return out
+}
+
+// LeaderStatus implements rpc.Service.
+func (s *Service) LeaderStatus(_ context.Context, p object.PartitionID) (rpc.Status, error) {
+	r, err := s.leadingReplica(p)
+	if err != nil {
+		return rpc.Status{}, err
+	}
+	return s.statusOf(r), nil
+}
+
+// Inspect implements rpc.Service.
+func (s *Service) Inspect(_ context.Context, p object.PartitionID, locks bool) (rpc.Inspection, error) {
+	r, err := s.leadingReplica(p)
+	if err != nil {
+		return rpc.Inspection{}, err
+	}
+	return r.inspect(s.cfg.Clock.Now(), locks), nil
+}
+
+// Installation implements rpc.Service.
+func (s *Service) Installation(_ context.Context, p object.PartitionID, tables []object.TableID) (rpc.Installation, error) {
+	r, err := s.leadingReplica(p)
+	if err != nil {
+		return rpc.Installation{}, err
+	}
+	var spans []command.Span
+	for _, table := range tables {
+		spans = append(spans, command.TableSpan(table))
+	}
+	id, committed := r.machine.LargeCommitIn(spans)
+	return rpc.Installation{Transaction: id, Committed: committed}, nil
+}
+
+// Limits on the work for one PlacementGroupSizes request. Once a limit is reached, the remaining sizes are reported
+// as unknown.
+const (
+	maxSizeCountRows = 1 << 20
+	maxSizeCountTime = 250 * time.Millisecond
+)
+
+// PlacementGroupSizes implements rpc.Service.
+func (s *Service) PlacementGroupSizes(ctx context.Context, p object.PartitionID, groups []object.ID) ([]*rpc.Size, error) {
+	r, err := s.leadingReplica(p)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, maxSizeCountTime)
+	defer cancel()
+	sizes := make([]*rpc.Size, len(groups))
+	budget := maxSizeCountRows
+	for i, id := range groups {
+		size, known, err := r.machine.PlacementGroupSize(ctx, id, &budget)
+		if err != nil {
+			return nil, err
+		}
+		if known {
+			sizes[i] = &rpc.Size{Objects: size.Objects, Bytes: size.Bytes}
+		}
+	}
+	return sizes, nil
+}
