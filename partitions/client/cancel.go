@@ -28,6 +28,7 @@ func resolveAmbiguous[T any](ctx context.Context, c *Client, k *rpc.Command, una
 	defer context.AfterFunc(c.Tasks.Context(), cancel)()
 	var interval backoff.Exponential
 	for {
+		// Cancel first. The resent command would otherwise wait for the same locks as the original.
 		if _, err := c.Send(grace, k.Partition, &command.CancelCommand{Command: k.ID}); err != nil {
 			return unknown, unanswered
 		}

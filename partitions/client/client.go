@@ -114,7 +114,8 @@ func (c *Client) session(p object.PartitionID) *clientSession {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if l = c.clientSessions[p]; l == nil {
+	l = c.clientSessions[p]
+	if l == nil {
 		l = newClientSession(c.cfg.Outstanding)
 		c.clientSessions[p] = l
 	}

@@ -24,6 +24,8 @@ func (c *Client) SendWithLockTimeout(ctx context.Context, p object.PartitionID, 
 	if err != nil {
 		return nil, &NoResponseError{Partition: p, Cause: err}
 	}
+	// Ending the command acknowledges it, which lets the partition forget its outcome. That must wait until the last
+	// resend, which relies on the recorded outcome.
 	defer l.end(sequence)
 
 	k := rpc.NewCommand(p, object.CommandID{Node: c.node, Incarnation: c.cfg.Incarnation, Sequence: sequence}, acknowledged, body)
@@ -46,6 +48,7 @@ func (c *Client) deliver(ctx context.Context, r *Router, k *rpc.Command) (any, e
 	if err == nil || !r.outcomeUnknown || ctx.Err() == nil {
 		return outcome, err
 	}
+	// The caller has given up, but the command may be in a lock queue, where it would execute at any later time.
 	switch k.Body.(type) {
 	case *command.Write, *command.Prepare:
 		outcome, err = resolveAmbiguous(ctx, c, k, err, func(ctx context.Context) (any, error) { return c.sendToLeader(ctx, r, k) })

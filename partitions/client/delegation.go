@@ -71,6 +71,8 @@ func (ds *Delegations) Run(ctx context.Context, node object.NodeID, p object.Par
 		}
 	}
 	if commits {
+		// The receiver commits under a command ID of this node. If the receiver crashes, this node can therefore look up
+		// the outcome in the partition's log.
 		l := c.session(p)
 		if d.Command, d.Acknowledged, err = l.begin(ctx); err != nil {
 			return nil, err

@@ -74,7 +74,8 @@ func (rd *receivedDelegations) admit(d *receivedDelegation) func(context.Context
 	if rd.run == nil || d.Owner != 0 && !d.ID.After(rd.revoked[d.from]) {
 		return nil
 	}
-	if rd.running[d] = struct{}{}; d.Owner != 0 {
+	rd.running[d] = struct{}{}
+	if d.Owner != 0 {
 		rd.owners[d.owner()] = struct{}{}
 	}
 	return rd.run
@@ -192,13 +193,15 @@ func (ds *Delegations) Commit(ctx context.Context, t *command.Transaction, recei
 	d.Command = 0
 	// An unknown outcome leaves the locks to the leader's recovery, so the command follows a change of leader.
 	outcome, err := c.deliver(ctx, &Router{c: c, p: d.Partition, l: c.session(d.Partition)}, &k)
-	if d.outcomeUnknown = MayStillCommit(err); d.outcomeUnknown && d.Owner == 0 && rpc.IsLockDependent(t.Parts[0]) {
+	d.outcomeUnknown = MayStillCommit(err)
+	if d.outcomeUnknown && d.Owner == 0 && rpc.IsLockDependent(t.Parts[0]) {
 		c.Active.TakeLocks(t.Owner) // as in Transact
 	}
 	if err != nil {
 		return err
 	}
-	if d.committed = rpc.Commits(body, outcome); !d.committed {
+	d.committed = rpc.Commits(body, outcome)
+	if !d.committed {
 		return errNotCommitted
 	}
 	return nil

@@ -138,7 +138,8 @@ func (r *Router) HandleError(ctx context.Context, node object.NodeID, err error)
 		return err
 	default:
 		r.outcomeUnknown = true
-		if r.unexpectedErrors++; r.unexpectedErrors >= maxUnexpectedErrors || ctx.Err() != nil {
+		r.unexpectedErrors++
+		if r.unexpectedErrors >= maxUnexpectedErrors || ctx.Err() != nil {
 			return r.noResponse(ctx, err)
 		}
 		r.l.setLeader("")

@@ -109,7 +109,8 @@ func (s *cleanupQueues) pop(node object.NodeID) (cleanupRequest, bool) {
 	defer s.mu.Unlock()
 	q := s.byNode[node]
 	if len(q.waiting) == 0 {
-		if q.senders--; q.senders == 0 {
+		q.senders--
+		if q.senders == 0 {
 			delete(s.byNode, node)
 		}
 		return cleanupRequest{}, false

@@ -98,7 +98,8 @@ func (l *clientSession) advance() {
 		return
 	}
 	l.base += uint64(n)
-	if l.answered = l.answered[n:]; len(l.answered) == 0 {
+	l.answered = l.answered[n:]
+	if len(l.answered) == 0 {
 		l.answered = nil
 	}
 	if l.windowMoved != nil {

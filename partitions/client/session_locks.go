@@ -39,6 +39,8 @@ func (c *Client) newOwner(bits uint64) object.TransactionID {
 
 // Unlock releases all row locks of a session's transaction. It does not block.
 func (c *Client) Unlock(owner object.TransactionID) {
+	// Forget the transaction before any release. A new leader could otherwise reclaim a lock that its predecessor had
+	// already given to another transaction. A leader that misses the release learns of the end by asking this node.
 	locked := c.Active.TakeLocks(owner)
 	c.Active.mu.Lock()
 	delete(c.Active.locked, owner.Sequence)
@@ -133,6 +135,8 @@ func (c *Client) Lock(ctx context.Context, p object.PartitionID, l *command.Lock
 
 // LockOrYield is like Lock. If yields is set, the transaction makes itself the victim of any deadlock that it finds.
 func (c *Client) LockOrYield(ctx context.Context, p object.PartitionID, l *command.LockRequest, yields bool) (*command.LockResponse, error) {
+	// Record the partition before the request. The lock may be granted although the reply is lost, and Unlock must
+	// then release it.
 	if err := c.TrackLocks(l.Owner, p); err != nil {
 		return nil, err
 	}

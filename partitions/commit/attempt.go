@@ -97,9 +97,13 @@ func (x *attempt) report(f func(*twophase.Attempt)) {
 	f(x.protocol)
 	steps := x.protocol.AppendSteps(buf[:0])
 	if d := x.protocol.Decision(); d != twophase.Undecided {
+		// The decision follows from the participants' logs, so recovery can only reach the same one. From now on it may
+		// finish the second phase if the finalizer does not.
 		x.unregister()
 		switch {
 		case x.isDecided:
+			// A commit is durable now, so the caller need not wait for the second phase. After an abort it waits for the
+			// release of the locks, which would otherwise block its next attempt.
 		case d == twophase.Committed || x.protocol.Released() || x.ctx != nil && x.ctx.Err() != nil:
 			x.isDecided = true
 			close(x.decided)
@@ -111,6 +115,7 @@ func (x *attempt) report(f func(*twophase.Attempt)) {
 		}
 	}
 	x.mu.Unlock()
+	// The steps start after the unlock, because a step may report its result at once.
 	var round *fanout.Round
 	if len(steps) > 1 && steps[0].Kind == twophase.Prepare {
 		round = new(fanout.Round)
@@ -138,6 +143,8 @@ func (x *attempt) perform(s twophase.Step, member *fanout.Member) {
 			x.giveUp()
 		}
 	case twophase.Commit:
+		// The request is queued only in memory. If this node crashes, the participant stays prepared and keeps its locks
+		// until its leader recovers the transaction.
 		x.mu.Lock()
 		at := x.timestamp
 		x.mu.Unlock()
@@ -145,6 +152,8 @@ func (x *attempt) perform(s twophase.Step, member *fanout.Member) {
 	case twophase.Abort:
 		x.c.finalizer(p).add(finalizeRequest{id: x.id, attempt: x})
 	case twophase.Forget:
+		// This step comes only after every participant has committed. A participant that forgot earlier would answer a
+		// Resolve with "aborted", and recovery would abort those that are still prepared.
 		if !x.keepsRecords {
 			x.c.finalizer(p).forget(x.id)
 		}
@@ -235,6 +244,8 @@ func (x *attempt) sendChunks(ctx context.Context, s *participantState, wait bool
 		if x.ctx.Err() != nil {
 			return chunksResult{verdict: no, err: client.NotExecuted(x.ctx, p)}
 		}
+		// Only the last chunk, which lacks More, prepares the participant. After a crash before it, recovery finds the
+		// participant unprepared and discards the staged chunks.
 		b := &command.Prepare{Wait: wait, More: len(s.chunks) > 1, Part: s.chunks[0].part, BulkLoadSpans: x.bulkLoad.Spans}
 		x.completePrepare(s, b)
 		lockTimeout := time.Duration(0)
@@ -250,6 +261,8 @@ func (x *attempt) sendChunks(ctx context.Context, s *participantState, wait bool
 		}
 		switch {
 		case err != nil && !knownNotExecuted(err):
+			// A lost reply is not a no. The vote may be in the log, and recovery would then commit a transaction that this
+			// node had aborted. The attempt must ask the participant with Resolve.
 			return chunksResult{lost: true, err: err}
 		case err != nil:
 			return chunksResult{verdict: no, err: err}
@@ -271,7 +284,11 @@ func (x *attempt) sendChunks(ctx context.Context, s *participantState, wait bool
 
 // completePrepare sets the fields of a participant's next command that follow from the attempt.
 func (x *attempt) completePrepare(s *participantState, b *command.Prepare) {
-	b.Transaction, b.Participants, b.Owner, b.Grant, b.Continues = x.id, x.participants, x.owner, s.grant, s.sent > 0
+	// Every participant logs the whole list, so that any one of them is enough to start a recovery.
+	b.Participants = x.participants
+	b.Transaction = x.id
+	b.Owner, b.Grant = x.owner, s.grant
+	b.Continues = s.sent > 0
 	b.Revision = x.revision
 	if len(b.BulkLoadSpans) > 0 {
 		b.Sparse = x.bulkLoad.Sparse
@@ -301,7 +318,8 @@ func knownNotExecuted(err error) bool {
 func (x *attempt) voted(p object.PartitionID, v twophase.Vote, vote *command.Vote, err error) {
 	x.report(func(a *twophase.Attempt) {
 		s := x.stateOf(p)
-		if s.vote, s.err = vote, err; vote != nil {
+		s.vote, s.err = vote, err
+		if vote != nil {
 			x.timestamp = max(x.timestamp, vote.Timestamp)
 		}
 		a.Voted(p, v)
@@ -324,6 +342,8 @@ func (x *attempt) resolve(p object.PartitionID) {
 	late := time.AfterFunc(x.c.cfg.GracePeriod, x.giveUp)
 	defer late.Stop()
 	for {
+		// Resolve goes through the log, so it is ordered with a Prepare that is still in flight. Either it sees that vote,
+		// or it makes the participant reject the Prepare. A plain read could be overtaken.
 		outcome, err := x.c.client.Execute(ctx, p, &command.Resolve{Transaction: x.id})
 		if resolution, ok := outcome.(*command.ResolveResult); ok && err == nil {
 			if resolution.State == command.TransactionAborted { // it may hold more locks than one log entry can release
@@ -385,6 +405,7 @@ func (x *attempt) await(ctx context.Context) ([]*command.Vote, error) {
 		}
 		return votes, nil
 	}
+	// A participant's vote is still unknown. The transaction may commit later, so the error must be 40003.
 	err := error(&client.NoResponseError{Partition: x.participants[0], Unknown: true, Cause: client.ErrOutcomeExpired})
 	for i := range x.states {
 		if x.states[i].err != nil {

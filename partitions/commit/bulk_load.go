@@ -39,6 +39,7 @@ func (x *attempt) runBulkLoad(ctx context.Context, l *command.BulkLoad) ([]*comm
 	if err == nil && l.Sparse {
 		err = x.awaitSharedRanges()
 	}
+	// The protocol runs even after an error, because its abort discards the staged rows.
 	x.abandoned = err != nil
 	for i := range x.states {
 		x.states[i].chunks = []prepareChunk{{}}
@@ -86,7 +87,8 @@ func (x *attempt) awaitSharedRanges() error {
 			}
 		})
 	}
-	if sending.Wait(); failed.Load() {
+	sending.Wait()
+	if failed.Load() {
 		return errNotStaged
 	}
 	return nil
@@ -117,7 +119,8 @@ func (x *attempt) stageBulkLoad(parts []command.ParticipantPart) ([]*command.Vot
 			votes[i] = x.sendNonFinal(s, b, bulkLoadLockTimeout)
 		})
 	}
-	if sending.Wait(); slices.Contains(votes, nil) {
+	sending.Wait()
+	if slices.Contains(votes, nil) {
 		return nil, errNotStaged
 	}
 	if !x.bulkLoad.Sparse || !slices.ContainsFunc(votes, rowLockedVote) && !slices.ContainsFunc(votes, canceledVote) {

@@ -67,7 +67,8 @@ func (c *Coordinator) finalizer(p object.PartitionID) *finalizer {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if d = c.finalizers[p]; d == nil {
+	d = c.finalizers[p]
+	if d == nil {
 		d = &finalizer{c: c, p: p, wake: make(chan struct{}, 1)}
 		c.finalizers[p] = d
 	}
@@ -78,6 +79,7 @@ func (c *Coordinator) finalizer(p object.PartitionID) *finalizer {
 func (d *finalizer) add(t finalizeRequest) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	// Dropping a decision is safe: the partition's leader recovers the transaction.
 	if len(d.list) >= maxFinalizeQueue {
 		return
 	}
@@ -202,7 +204,8 @@ func (d *finalizer) nextBatch(closing bool) (body *command.Finalize, list []fina
 	body = &command.Finalize{Objects: inject.Shrink(inject.CommitChunks, maxFinalizeChanges, 8)}
 	n := min(len(d.list), maxFinalizeBatch)
 	list = d.list[:n:n]
-	if d.list = d.list[n:]; len(d.list) == 0 {
+	d.list = d.list[n:]
+	if len(d.list) == 0 {
 		d.list = nil
 	}
 	for i := range list {
@@ -219,7 +222,8 @@ func (d *finalizer) nextBatch(closing bool) (body *command.Finalize, list []fina
 	}
 	n = min(len(d.forgets), maxFinalizeBatch)
 	body.Forget = d.forgets[:n:n]
-	if d.forgets = d.forgets[n:]; len(d.forgets) == 0 {
+	d.forgets = d.forgets[n:]
+	if len(d.forgets) == 0 {
 		d.forgets = nil
 	}
 	return body, list
@@ -230,6 +234,7 @@ func (d *finalizer) nextBatch(closing bool) (body *command.Finalize, list []fina
 func (d *finalizer) send(ctx context.Context, body *command.Finalize, list []finalizeRequest) (responded bool) {
 	outcome, err := d.c.client.Send(ctx, d.p, body)
 	result, ok := outcome.(*command.FinalizeResult)
+	// Finalize is idempotent, so the batch is repeated even if it may have been executed.
 	if err != nil || !ok {
 		d.mu.Lock()
 		d.list = append(list, d.list...)
@@ -244,6 +249,8 @@ func (d *finalizer) send(ctx context.Context, body *command.Finalize, list []fin
 	for i := range list {
 		t := &list[i]
 		switch {
+		// A large transaction takes several log entries. Its attempt must not learn of the commit before the last one,
+		// because it would let the other participants forget the transaction.
 		case rest[t.id]:
 			d.mu.Lock()
 			d.list = append([]finalizeRequest{*t}, d.list...)

@@ -58,7 +58,8 @@ func splitIntoChunks(part *command.TransactionPart) []prepareChunk {
 		e := &part.Effects[i]
 		s.reserve(len(e.ID) + len(e.Row) + 32)
 		s.current.part.Effects = append(s.current.part.Effects, *e)
-		if s.targets++; e.Kind != command.EffectNone && e.Revision != 0 { // overwriting an existing object costs more
+		s.targets++
+		if e.Kind != command.EffectNone && e.Revision != 0 { // overwriting an existing object costs more
 			s.targets += chunkTargets/rpc.MaxStagedChanges - 1
 		}
 	}
@@ -136,7 +137,8 @@ func (s *chunkSplitter) write(index int, w *command.Write) {
 			s.add(index, from, &some)
 			s.bytes += bytes
 		}
-		if from = to; from < len(w.Targets) {
+		from = to
+		if from < len(w.Targets) {
 			s.end()
 			s.bytes = head
 		}

@@ -24,6 +24,9 @@ func (c *Coordinator) Recover(t rpc.Orphan) {
 	default:
 		return // retry at the next check
 	}
+	// The coordinator may only seem to be lost, and the leaders of all participants may recover at once. They need no
+	// agreement, because each derives the decision from votes that cannot change. If this node crashes too, the next
+	// leader finds the transaction in the replicated state and starts again.
 	x := &attempt{
 		c: c, id: t.ID, participants: t.Participants, ctx: c.client.Tasks.Context(), timestamp: t.Timestamp,
 		keepsRecords: !t.MayForget,
@@ -32,6 +35,7 @@ func (c *Coordinator) Recover(t rpc.Orphan) {
 	if !c.client.Tasks.Go(func() {
 		defer func() { <-c.recoverySlots }()
 		if finishing {
+			// One participant's commit proves that all were prepared.
 			x.begin(twophase.Finish(t.Participants))
 		} else {
 			x.begin(twophase.Recover(t.Participants))

@@ -69,6 +69,7 @@ func (x *attempt) commitSingleEntry(ctx context.Context, assign []byte) (*comman
 			return nil, nil, err
 		}
 	}
+	// The entry is either in the log or not, so a crash of this node leaves nothing to recover.
 	outcomes, err := j.Send(ctx)
 	if err != nil {
 		return nil, nil, err
@@ -93,7 +94,8 @@ func (x *attempt) commitSingleEntry(ctx context.Context, assign []byte) (*comman
 		}
 		votes[s.index], committed = vote, committed && vote.Yes()
 	}
-	if x.committedInOneEntry = committed; committed {
+	x.committedInOneEntry = committed
+	if committed {
 		x.c.Counters.OneEntry.Add(1)
 	}
 	return assigned, votes, nil
@@ -119,7 +121,8 @@ func (x *attempt) commitSinglePartition(ctx context.Context, wait bool) (*comman
 	}
 	switch {
 	case canceledVote(vote): // too large for one log entry
-		if s.chunks = splitIntoChunks(s.part); len(s.chunks) == 1 { // add an empty final chunk, which casts the vote
+		s.chunks = splitIntoChunks(s.part)
+		if len(s.chunks) == 1 { // add an empty final chunk, which casts the vote
 			s.chunks = append(s.chunks, prepareChunk{part: command.TransactionPart{Tables: s.part.Tables}})
 		}
 		return nil, nil

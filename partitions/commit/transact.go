@@ -70,6 +70,8 @@ func (c *Coordinator) Transact(ctx context.Context, t *command.Transaction) ([]*
 	held := commitLocks{c: c, owner: t.Owner}
 	defer held.end()
 	for {
+		// Each attempt has a new ID. A participant that has aborted the previous one rejects that ID, and a delayed abort
+		// must not hit this attempt.
 		x := c.newAttempt(ctx, participants, t.Parts)
 		x.owner = held.owner
 		x.revision = t.Revision
@@ -90,9 +92,12 @@ func (c *Coordinator) Transact(ctx context.Context, t *command.Transaction) ([]*
 			}
 		}
 		if err != nil {
+			// A Prepare may still be on its way to a log. If the row locks were released now, another transaction could take
+			// them, and both could commit.
 			if client.MayStillCommit(err) && slices.ContainsFunc(t.Parts, rpc.IsLockDependent) {
 				c.client.Active.TakeLocks(t.Owner) // keep Unlock from releasing them; the leaders do so after the decision
 			}
+			// Only an attempt that can never commit is repeated. Otherwise the writes could be applied twice.
 			if !c.isRetryable(ctx, err) || c.cfg.Clock.Now().Sub(began) > client.RetryTimeout || !r.pause(ctx) {
 				return nil, err
 			}
@@ -104,8 +109,11 @@ func (c *Coordinator) Transact(ctx context.Context, t *command.Transaction) ([]*
 		case x.committedInOneEntry:
 			c.client.UntrackLocks(t.Owner, participants)
 		default:
+			// The second phase may not have run yet. The row locks can still go, because every participant is prepared, and
+			// the next holder waits for the staged writes when it reads them.
 			c.client.ReleaseLocks(t.Owner)
 		}
+		// The attempt has been aborted, so the transaction can now wait for the row locks without blocking their holder.
 		if slices.ContainsFunc(votes, rowLockedVote) {
 			if t.ReportsRowLocks {
 				return votes, nil
@@ -241,6 +249,9 @@ func (x *attempt) run(ctx context.Context, wait, large bool) ([]*command.Vote, e
 			return []*command.Vote{vote}, err
 		}
 	}
+	// Register before the first Prepare. Otherwise a leader could ask about a slow attempt, learn that this node does
+	// not know it, and abort it. Nothing is written to disk here: after a crash, the participants decide (see
+	// Recover).
 	x.register()
 	if large {
 		x.stageParts(wait)

@@ -100,7 +100,8 @@ var errEvaluationStale = errors.New("the leader's evaluation of the command was 
 // again, and backs off first unless this is the first rejection.
 func (r *retryState) beforeReevaluation(ctx context.Context, p object.PartitionID) error {
 	now := r.c.cfg.Clock.Now()
-	if r.n++; r.n == 1 {
+	r.n++
+	if r.n == 1 {
 		r.since = now
 	}
 	if r.n > minReevaluations && now.Sub(r.since) > client.RetryTimeout {

@@ -42,7 +42,8 @@ func (r Remote) Pin(ctx context.Context, list []object.PartitionID, when PinTime
 	answers := make([]PinResponse, len(list))
 	for i := range answers {
 		a := &answers[i]
-		if a.Leads = in.flag(); a.Leads {
+		a.Leads = in.flag()
+		if a.Leads {
 			a.Pin = in.pin()
 		} else {
 			a.Leader = object.NodeID(in.Bytes())
@@ -67,7 +68,8 @@ func (s handlers) handlePin(ctx context.Context, _ object.NodeID, req []byte) ([
 	}
 	var out []byte
 	for i := range answers {
-		if out = wire.AppendBool(out, answers[i].Leads); answers[i].Leads {
+		out = wire.AppendBool(out, answers[i].Leads)
+		if answers[i].Leads {
 			out = appendPin(out, answers[i].Pin)
 		} else {
 			out = wire.AppendBytes(out, answers[i].Leader)
@@ -112,7 +114,8 @@ func (s handlers) handleRelease(ctx context.Context, _ object.NodeID, req []byte
 	pinned, err := s.Release(ctx, parts, pins)
 	var out []byte
 	for _, p := range pinned {
-		if out = wire.AppendBool(out, p != nil); p != nil {
+		out = wire.AppendBool(out, p != nil)
+		if p != nil {
 			out = wire.AppendBytes(out, command.AppendPinnedSnapshot(nil, p))
 		}
 	}

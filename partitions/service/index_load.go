@@ -161,7 +161,8 @@ func (l *indexLoader) scan(ctx context.Context, sorter *extsort.Sorter) error {
 	}
 	l.batch.Since = source.Since
 	return source.Scan(func(key, value []byte) error {
-		if l.units++; sorter.Add(key, value) || sorter.Spill(ctx) == nil {
+		l.units++
+		if sorter.Add(key, value) || sorter.Spill(ctx) == nil {
 			return nil
 		}
 		return l.send(ctx, sorter)
@@ -175,7 +176,8 @@ func (l *indexLoader) scan(ctx context.Context, sorter *extsort.Sorter) error {
 func (l *indexLoader) send(ctx context.Context, sorter *extsort.Sorter) error {
 	return sorter.Drain(ctx, func(key, value []byte) error {
 		l.batch.Entries = command.AppendIndexEntry(l.batch.Entries, key, value)
-		if l.entries++; l.entries < inject.Shrink(inject.BuildSteps, indexBatchEntries, 16) && len(l.batch.Entries) < indexBatchBytes {
+		l.entries++
+		if l.entries < inject.Shrink(inject.BuildSteps, indexBatchEntries, 16) && len(l.batch.Entries) < indexBatchBytes {
 			return nil
 		}
 		return l.propose(ctx)
@@ -203,7 +205,8 @@ func (l *indexLoader) propose(ctx context.Context) error {
 // await waits for the result of the command in flight, and reports whether that command must be repeated.
 func (l *indexLoader) await(ctx context.Context) (more bool, err error) {
 	e := l.inFlight
-	if l.inFlight = nil; e == nil {
+	l.inFlight = nil
+	if e == nil {
 		return false, nil
 	}
 	outcome, err := e.result(ctx)
@@ -223,13 +226,15 @@ func (l *indexLoader) await(ctx context.Context) (more bool, err error) {
 // pace accounts for a scanned object of the given size. From time to time it pauses for foreground work, and checks
 // that the load is still wanted.
 func (l *indexLoader) pace(ctx context.Context, bytes int) error {
-	if l.units += 1 + bytes/indexUnitBytes; l.units < indexPaceUnits {
+	l.units += 1 + bytes/indexUnitBytes
+	if l.units < indexPaceUnits {
 		return nil
 	}
 	if pause := l.r.cfg.Throttle.Pause(min(command.BuildPause*time.Since(l.resumed), maxStepDelay)); pause > 0 {
 		backoff.Sleep(ctx, pause)
 	}
-	if l.units, l.resumed = 0, time.Now(); !l.mayContinue() {
+	l.units, l.resumed = 0, time.Now()
+	if !l.mayContinue() {
 		return indexes.ErrNotLoading
 	}
 	return ctx.Err()

@@ -410,7 +410,8 @@ func (v *leaderEvaluation) next(term uint64) (body *command.Prepare, last bool) 
 // spansFrom returns the portions of spans at or after id.
 func spansFrom(spans []command.Span, id object.ID) (rest []command.Span) {
 	for _, s := range spans {
-		if s.Start = max(s.Start, id); s.Start < s.End {
+		s.Start = max(s.Start, id)
+		if s.Start < s.End {
 			rest = append(rest, s)
 		}
 	}

@@ -111,6 +111,8 @@ evaluating:
 			all = all && last
 			ready[i] = rpc.Command{Partition: commands[i].Partition, Encoded: encodeNext(commands[i].Encoded, body, last), Body: body}
 		}
+		// The check of the read sets and the proposal are one step, so no conflicting write can enter the log between
+		// them. The commands carry the term, because this node does not see the writes of another leader.
 		e, entered, err := a.proposeEvaluated(ctx, g, ready, costOf(replicas, ready), reads)
 		switch {
 		case errors.Is(err, replication.ErrTooLarge):

@@ -49,7 +49,8 @@ func (b *lockQueueBacklog) add(ctx context.Context, table object.TableID, cost t
 
 func (b *lockQueueBacklog) remove(table object.TableID, cost time.Duration) {
 	b.mu.Lock()
-	if b.tables[table] -= cost; b.tables[table] == 0 {
+	b.tables[table] -= cost
+	if b.tables[table] == 0 {
 		delete(b.tables, table)
 	}
 	b.mu.Unlock()

@@ -33,6 +33,8 @@ func (g *raftGroupLocks) begin(term uint64) {
 	g.beginning.Lock()
 	defer g.beginning.Unlock()
 	if g.Term() < term {
+		// Requests wait on the mutex until the old locks are in the table. A request that was served earlier could get a
+		// lock that a transaction still holds.
 		carried := g.predecessorLocks(term)
 		g.Begin(term, func() []*rowlocks.Request { return append(carried, g.collect((*replica).loggedLocks)...) })
 	}
@@ -95,6 +97,7 @@ func (s *Service) HandOverLocks(ctx context.Context, group object.RaftGroupID, t
 	if locks == nil {
 		return nil, nil
 	}
+	// An export during the term would miss the locks that are granted afterwards.
 	for locks.leads(term) { // this node has yet to notice its successor
 		if !backoff.Sleep(ctx, handoverPollInterval) {
 			return nil, ctx.Err()

@@ -60,6 +60,8 @@ func (g *raftGroupLocks) awaitCheckpoint(ctx context.Context) error {
 	if g.group.Load().SetLeaderNote(ctx, checkpoint.Last.Term, rpc.EncodeCheckpoint(checkpoint)) != nil {
 		return cmp.Or[error](ctx.Err(), &transport.NotLeader{}) // the caller's request was not executed
 	}
+	// Only now may requests act on the revocations. After a crash before this point, the old holders can reclaim their
+	// locks, which is safe because no other transaction has used them.
 	g.checkpointed.Store(revocations)
 	return nil
 }

@@ -38,6 +38,7 @@ func (s *Service) pinRaftGroup(ctx context.Context, replicas []*replica, when rp
 		}
 	case when.Hold > 0:
 		read = func(ctx context.Context, pin func() error) (err error) {
+			// The hold has a time limit, so writers resume even if the snapshot's node crashes before it calls Release.
 			hold, err = group.Hold(ctx, max(when.Hold, s.cfg.HoldTime), pin)
 			return err
 		}
@@ -71,6 +72,7 @@ func pinReplicas(ctx context.Context, replicas []*replica, read func(context.Con
 	err = read(ctx, func() (err error) {
 		reads.CloseAll(pinned)
 		pinned, err = reads.PinTogether(parts)
+		// Check after pinning. A partition that a split has taken away may have newer writes in its new Raft group.
 		return cmp.Or(checkOwned(replicas), err)
 	})
 	if err != nil {
@@ -200,7 +202,8 @@ func (s *Service) Pin(ctx context.Context, list []object.PartitionID, when rpc.P
 	at := make(map[*replica]int, len(list)) // index in list
 	for i, p := range list {
 		r, err := s.replica(p)
-		if errs[i] = err; err != nil {
+		errs[i] = err
+		if err != nil {
 			continue
 		}
 		at[r] = i
@@ -215,7 +218,8 @@ func (s *Service) Pin(ctx context.Context, list []object.PartitionID, when rpc.P
 		one := func() {
 			pins, err := s.pinRaftGroup(ctx, group, when)
 			for i, r := range group {
-				if errs[at[r]] = err; err == nil {
+				errs[at[r]] = err
+				if err == nil {
 					answers[at[r]] = rpc.PinResponse{Leads: true, Pin: pins[i]}
 				}
 			}
@@ -251,6 +255,7 @@ func (s *Service) Pin(ctx context.Context, list []object.PartitionID, when rpc.P
 // Release implements rpc.Service.
 func (s *Service) Release(ctx context.Context, parts []object.PartitionID, pins []command.SnapshotPin) ([]*command.PinnedSnapshot, error) {
 	out := make([]*command.PinnedSnapshot, len(pins))
+	// Release all holds before describing any state, because writers are waiting.
 	valid := make([]bool, len(pins))
 	for i := range pins {
 		valid[i] = s.release(ctx, parts[i], pins[i])

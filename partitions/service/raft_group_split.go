@@ -28,6 +28,8 @@ func (s *Service) SplitRaftGroup(ctx context.Context, g *replication.RaftGroup, 
 	locks := s.locksOf(g.ID())
 	locks.begin(role.Term)
 	defer s.PauseLocks(ctx, g.ID())()
+	// From here on, a commit verifies its locks on both sides of the split. The commits that began earlier do not, so
+	// they must be decided before the split is logged.
 	committing, end := locks.BeginSplit(locks.sidesOfSplit(moving))
 	defer end()
 	if !locks.awaitEarlierCommands(ctx, s.admissionOf(g.ID()), committing) {
@@ -36,6 +38,8 @@ func (s *Service) SplitRaftGroup(ctx context.Context, g *replication.RaftGroup, 
 	if err := locks.awaitCheckpoint(ctx); err != nil { // copied locks must not be reclaimed
 		return err
 	}
+	// The child may start as soon as the entry is applied, so it needs the table first. If this node crashes or loses
+	// the child's first election, the child has no copy, and the holders fail at commit.
 	s.locksOf(child).parent.Store(&parentLocks{&locks.Table, role.Term})
 	split := replication.Split{Child: child}
 	for _, p := range moving {

@@ -102,6 +102,7 @@ func (r *replica) readLocked(ctx context.Context, q *command.Read) (*command.Rea
 	if locked.Err != nil {
 		return &command.ReadChunk{Err: locked.Err}, nil, nil
 	}
+	// Read after locking, so that the rows include the writes of the previous holder.
 	chunk, query, err := r.read(ctx, q, false)
 	if err == nil {
 		chunk.Grant = locked.Grant

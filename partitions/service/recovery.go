@@ -102,6 +102,7 @@ func (r *replica) overdueTxns(due []overdueTxn, now time.Time) []overdueTxn {
 	r.observationsMu.Lock()
 	defer r.observationsMu.Unlock()
 	if !r.group.IsLeader() {
+		// The observations only schedule the checks. A new leader finds the same transactions in its replica.
 		clear(r.observations)
 		return due
 	}
@@ -161,7 +162,8 @@ func (s *Service) queryCoordinators(ctx context.Context, suspects []overdueTxn) 
 			answers, err := s.queryCoordinator(ctx, node, list)
 			mu.Lock()
 			defer mu.Unlock()
-			if silent[node] = err != nil; err != nil {
+			silent[node] = err != nil
+			if err != nil {
 				return
 			}
 			for i, id := range list {
@@ -203,6 +205,8 @@ func (s *Service) handleOverdue(t *overdueTxn, asked time.Time, knows byte, sile
 		if silent && now.Sub(quiet) < t.r.cfg.RecoverAfter {
 			return
 		}
+		// A silent node may still believe in its locks. They are therefore revoked, which also keeps it from reclaiming
+		// them.
 		release := t.r.releaseOrphanedLocks
 		if silent {
 			release = t.r.revokeLocks
@@ -213,6 +217,8 @@ func (s *Service) handleOverdue(t *overdueTxn, asked time.Time, knows byte, sile
 		}
 		return
 	}
+	// Deciding is safe even if a silent coordinator is alive, but forgetting is not. That coordinator may still ask
+	// for a lost vote, would take a forgotten commit for an abort, and would execute the transaction again.
 	longCommitted := t.info.State == command.TransactionCommitted && now.Sub(since) > forgetCommittedAfter
 	decide(rpc.Orphan{
 		ID: t.info.ID, Partition: t.r.id, State: t.info.State, Participants: t.info.Participants, Timestamp: t.info.Timestamp,

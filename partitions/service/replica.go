@@ -103,6 +103,7 @@ func (r *replica) execute(ctx context.Context, from object.NodeID, encoded []byt
 		return rpc.RejectedOutcome(body, &command.Rejection{Reason: command.Locked}), nil
 	}
 	r.origins.Record(from)
+	// The waits for moves and large writes come before the row locks, so that they block no other request.
 	if ready, err := r.awaitMovingObjects(ctx, body); err != nil {
 		return nil, err
 	} else if !ready && !resent {
@@ -134,8 +135,12 @@ func (r *replica) execute(ctx context.Context, from object.NodeID, encoded []byt
 	case err != nil && why == 0:
 		return nil, err
 	}
+	// The locks are held until the command is applied. A session that gets one of them next therefore reads its
+	// writes.
 	committed := false
 	defer func() { r.releaseCommandLocks(pass, committed) }()
+	// The command may use a lock that was revoked from another transaction. The revocation must be replicated first,
+	// or that transaction could reclaim the lock from the next leader and commit too.
 	if err := r.locks.awaitCheckpoint(ctx); err != nil {
 		return nil, err
 	}
@@ -143,6 +148,8 @@ func (r *replica) execute(ctx context.Context, from object.NodeID, encoded []byt
 		body = excludeLockedObjects(*leaving, pass)
 		encoded = command.WithBody(encoded, body)
 	}
+	// The lock table is only in this leader's memory. The command names the term in which its locks were checked, so
+	// that the state machine rejects it in the entry of any other term.
 	if with := withCurrentGrant(body, pass); with != nil {
 		encoded, body = command.WithBody(encoded, with), with
 	}
@@ -159,7 +166,9 @@ func (r *replica) execute(ctx context.Context, from object.NodeID, encoded []byt
 			}
 			return outcome, err
 		}
-		encoded, body = rpc.OutcomeProbes(sent)[0].Encoded, rpc.OutcomeProbes(sent)[0].Body
+		// An earlier attempt may have been applied, and a new evaluation would see its writes. Only ask for its outcome.
+		probe := rpc.OutcomeProbes(sent)[0]
+		encoded, body = probe.Encoded, probe.Body
 	}
 	if less := r.machine.LimitCost(body); less != nil {
 		encoded, body = command.WithBody(encoded, less), less
@@ -183,6 +192,7 @@ func (r *replica) execute(ctx context.Context, from object.NodeID, encoded []byt
 	if pending, ok := outcome.(*state.PendingCommand); ok && err == nil {
 		defer e.finishAfter(pending)
 		if outcome, err = r.awaitQueued(ctx, pending); err != nil {
+			// The command stays in the queue and may still execute, so it needs locks that outlast this call.
 			r.locks.Inherit(r.queuedLocks(pending))
 		}
 	}

@@ -39,7 +39,8 @@ func (r *replica) awaitLock(ctx context.Context, table *rowlocks.Table, q *rowlo
 	if !q.Owner.IsZero() && q.Owner.Sequence%5 == 0 && len(q.IDs)+len(q.Spans) > 0 && inject.Now(inject.Deadlock) {
 		return rpc.DeadlockError(nil)
 	}
-	if q.Session = waits.Session(ctx); table.Acquire(q) {
+	q.Session = waits.Session(ctx)
+	if table.Acquire(q) {
 		return nil
 	}
 	r.lockWaits.Add(1)
@@ -109,6 +110,7 @@ func (r *replica) acquireSessionLocks(ctx context.Context, l *command.LockReques
 	} else if len(answer.Skipped) > 0 && l.Wait == command.LockFails {
 		return &command.LockResponse{Err: pgerror.New(pgerror.LockNotAvailable, "could not obtain lock on row")}, nil
 	}
+	// Check after the grant, not before. If this node still leads now, a successor's copy of the table has the lock.
 	if err := r.checkLocksUsable(ctx, q); err != nil {
 		return nil, err
 	}
@@ -243,6 +245,8 @@ func (r *replica) acquireCommandLocks(ctx context.Context, resent bool, commands
 		q.Grant = command.LockGrant{}
 		return q, rejectionError(command.Cancelled)
 	}
+	// BeginCommit checks the grant and protects the locks in one step, so they cannot be revoked between the check and
+	// the proposal.
 	if q.Grant != (command.LockGrant{}) && !(sameGrant && table.BeginCommit(q)) {
 		q.Grant = command.LockGrant{}
 		return q, rejectionError(command.LocksLost)

@@ -66,7 +66,8 @@ func (m *tableLoadMeter) record(table object.TableID, scan bool) {
 		m.current = make(map[object.TableID]requestCounts)
 	}
 	c := m.current[table]
-	if c.all++; scan {
+	c.all++
+	if scan {
 		c.scans++
 	}
 	m.current[table] = c

@@ -62,6 +62,7 @@ func (r *snapshotBatcher) share(ctx context.Context, src *Source, list []object.
 				r.end(key, mine, nil, errAbandoned)
 				return nil, client.NotExecuted(ctx, list[0])
 			}
+			// Close the batch before pinning. A request that joined later could miss a write that was acknowledged before it.
 			r.begin(key, mine)
 			parts, err := take()
 			if err != nil && ctx.Err() != nil {

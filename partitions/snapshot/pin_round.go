@@ -70,12 +70,16 @@ func (src *Source) newPinRound(wanted []object.PartitionID, routes map[object.Pa
 
 // run pins and releases the partitions. If it returns neither a snapshot nor an error, the caller must retry.
 func (g *pinRound) run(ctx context.Context, routes map[object.PartitionID]*client.Router) (*sharedSnapshot, error) {
+	// No hold is released until all partitions are pinned. Otherwise a client could write to a released partition and
+	// then to one that is not pinned yet, and the snapshot would have only the second write. If this node crashes
+	// between the two steps, the holds and the pins expire.
 	failed := g.pin(ctx, routes)
 	pinned, valid := g.release(ctx, len(failed) == 0)
 	s := &sharedSnapshot{parts: make(map[object.PartitionID]*snapshotPartition, len(pinned))}
 	for _, p := range pinned {
 		s.parts[p.partition] = &snapshotPartition{pinned: p.PinnedSnapshot}
 	}
+	// A hold that has expired, or whose leader has changed, may have let such writes through. Only its release tells.
 	if valid && s.resolve(ctx, g.src) {
 		return s, nil
 	}

@@ -105,6 +105,7 @@ func (src *Source) snapshot(ctx context.Context, parts []object.PartitionID, tab
 		if len(more) == 0 {
 			return s, nil
 		}
+		// The missing partitions cannot be added, because they would be pinned at a later instant.
 		s.Close()
 		src.Counters.Retries.Add(1)
 		parts = append(more, wanted...)

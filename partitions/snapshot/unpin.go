@@ -50,7 +50,8 @@ func (src *Source) unpinLater(pin command.SnapshotPin) {
 			}
 		})
 	}
-	if u.byNode[pin.Node] = append(u.byNode[pin.Node], pin); len(u.byNode[pin.Node]) == maxUnpinBatch {
+	u.byNode[pin.Node] = append(u.byNode[pin.Node], pin)
+	if len(u.byNode[pin.Node]) == maxUnpinBatch {
 		src.unpin(pin.Node, u.byNode[pin.Node])
 		delete(u.byNode, pin.Node)
 	}

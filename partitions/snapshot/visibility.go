@@ -46,6 +46,8 @@ func (s *sharedSnapshot) resolvePrepared(part *snapshotPartition) {
 		if t.State != command.TransactionPrepared {
 			continue
 		}
+		// This is the rule that decides the commit, applied to the snapshot's instant. The client may already have been
+		// answered, so the snapshot cannot ignore a transaction just because its second phase has not run.
 		committed, decided := true, true
 		for _, p := range t.Participants {
 			if other := s.parts[p]; other == nil {
