@@ -61,6 +61,14 @@ type acquisition struct {
 
 func (a *acquisition) withdraw() { a.announce(context.Background(), Claim{By: a.r.By}) }
 
+// yield lets those transactions pass that may be part of a deadlock. The request keeps its place ahead of the others.
+func (a *acquisition) yield(ctx context.Context) {
+	claim := a.claim
+	claim.Shuts = false
+	claim.Since = a.r.since
+	a.announce(ctx, claim)
+}
+
 func (a *acquisition) run(ctx context.Context) (err error) {
 	check := time.Now().Add(deadlockCheckDelay)
 	worked := time.Now()
@@ -73,7 +81,7 @@ func (a *acquisition) run(ctx context.Context) (err error) {
 		if len(holders) == 0 && blocker == nil {
 			switch granted, err := a.attempt(ctx); {
 			case errors.Is(err, errYield):
-				a.withdraw()
+				a.yield(ctx)
 				a.period, pause, n = min(2*a.period, rowlocks.MaxYieldPeriod), maxRetryPause, max(n, noWaitAttempts)
 			case granted || err != nil:
 				return err

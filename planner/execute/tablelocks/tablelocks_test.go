@@ -61,6 +61,37 @@ func TestExistingUserBypassesClaim(t *testing.T) {
 	}
 }
 
+// The row locks of an ended transaction stay for a second or more if their release is lost.
+func TestLockTableKeepsItsPlaceWhileRowLocksLinger(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var u Locks
+		announce := func(_ context.Context, c Claim) []object.TransactionID {
+			holders := u.Claim(c)
+			if u.findBlocker(request(2, 7, lockmode.RowExclusive)) == nil {
+				t.Errorf("a later writer may pass after the claim %+v", c)
+			}
+			return holders
+		}
+		attempts := 0
+		lockRows := func(ctx context.Context) error {
+			if attempts++; attempts < 3 {
+				<-ctx.Done()
+			}
+			return context.Cause(ctx)
+		}
+		r := request(1, 7, lockmode.AccessExclusive)
+		r.Explicit = true
+		withdraw, err := u.Acquire(t.Context(), *r, announce, lockRows)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var retained Retained
+		retained.Set(r.By, r.Locks, announce)
+		withdraw()
+		retained.Set(r.By, nil, func(context.Context, Claim) []object.TransactionID { return nil })
+	})
+}
+
 func TestExplicitClaimYieldsOnlyToLockHolders(t *testing.T) {
 	var u Locks
 	u.tryUse(request(1, 8, lockmode.AccessShare))
