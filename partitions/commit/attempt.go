@@ -335,7 +335,7 @@ func (x *attempt) lost(p object.PartitionID, err error) {
 
 const resolveRetryDelay = 200 * time.Millisecond
 
-// resolve asks a participant for the transaction's state, and retries until it responds or ResolveTimeout passes.
+// resolve asks a participant for the transaction's state, and retries until it is known or ResolveTimeout passes.
 func (x *attempt) resolve(p object.PartitionID) {
 	ctx, cancel := context.WithTimeout(x.c.client.Tasks.Context(), rpc.ResolveTimeout)
 	defer cancel()
@@ -345,7 +345,7 @@ func (x *attempt) resolve(p object.PartitionID) {
 		// Resolve goes through the log, so it is ordered with a Prepare that is still in flight. Either it sees that vote,
 		// or it makes the participant reject the Prepare. A plain read could be overtaken.
 		outcome, err := x.c.client.Execute(ctx, p, &command.Resolve{Transaction: x.id})
-		if resolution, ok := outcome.(*command.ResolveResult); ok && err == nil {
+		if resolution, ok := outcome.(*command.ResolveResult); ok && err == nil && resolution.State != command.TransactionUnknown {
 			if resolution.State == command.TransactionAborted { // it may hold more locks than one log entry can release
 				x.c.finalizer(p).add(finalizeRequest{id: x.id})
 			}
