@@ -12,7 +12,7 @@ import (
 	"github.com/ssmr/ssmr/partitions/service"
 )
 
-// A cursor outlives Config.CursorIdle while its reader holds it, but not ClientConfig.CursorAge.
+// A cursor outlives service.Config.CursorIdle while its reader holds it, but not Config.CursorAge.
 func TestHeldCursorsAreRenewed(t *testing.T) { bubble.Test(t, testHeldCursorsAreRenewed) }
 
 func testHeldCursorsAreRenewed(t *testing.T) {

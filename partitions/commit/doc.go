@@ -46,8 +46,8 @@
 // Coordinator.Recover, which sends command.Resolve to each participant. The result depends on when the coordinator was lost:
 //
 //   - Before all votes were logged: Resolve aborts the transaction in a participant that is not prepared, which then rejects a
-//     late Prepare. The others are told to abort. No client was told of a commit.
-//   - After all votes were logged: every participant answers that it is prepared or has committed, and all are told to commit.
+//     late Prepare. The others then abort too. No commit was acknowledged.
+//   - After all votes were logged: every participant answers that it is prepared or has committed, and all then commit.
 //     The client may have been answered.
 //   - After all participants have committed: only their records of the outcome remain, and are removed.
 //

@@ -16,6 +16,7 @@ import (
 	"github.com/ssmr/ssmr/partitions/snapshot"
 )
 
+// Must returns v, and panics after an error.
 func Must[T any](v T, err error) T {
 	if err != nil {
 		panic(err)
@@ -23,6 +24,7 @@ func Must[T any](v T, err error) T {
 	return v
 }
 
+// TestContext returns a context that ends with the test, or after two minutes.
 func TestContext(t testing.TB) context.Context {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 	t.Cleanup(cancel)
@@ -42,6 +44,7 @@ func Number(t testing.TB, rows [][]byte) int64 {
 	return list[0].Int()
 }
 
+// MustWrite executes w in TestPartition.
 func MustWrite(t testing.TB, c *partitions.Client, w *command.Write) *command.Result {
 	t.Helper()
 	r, err := c.Write(TestContext(t), TestPartition, w)
@@ -68,6 +71,7 @@ func Fill(t testing.TB, c *partitions.Client, partitions, n int) {
 	}
 }
 
+// MustTransact commits x.
 func MustTransact(t testing.TB, c *partitions.Client, x *command.Transaction) []*command.Vote {
 	t.Helper()
 	votes, err := c.Transact(TestContext(t), x)
@@ -82,6 +86,7 @@ func MustTransact(t testing.TB, c *partitions.Client, x *command.Transaction) []
 	return votes
 }
 
+// MustLock locks a row FOR UPDATE.
 func MustLock(t testing.TB, c *partitions.Client, owner object.TransactionID, p object.PartitionID, id int) {
 	t.Helper()
 	g, err := c.Lock(TestContext(t), p, LockOf(owner, id))
@@ -90,6 +95,7 @@ func MustLock(t testing.TB, c *partitions.Client, owner object.TransactionID, p 
 	}
 }
 
+// MustSnapshot takes a snapshot that is closed at the end of the test.
 func MustSnapshot(t testing.TB, c *partitions.Client, parts ...object.PartitionID) *snapshot.Snapshot {
 	t.Helper()
 	s, err := c.Snapshot(TestContext(t), parts)
@@ -100,6 +106,7 @@ func MustSnapshot(t testing.TB, c *partitions.Client, parts ...object.PartitionI
 	return s
 }
 
+// ValueOf reads column n of a row, once no prepared transaction changes it.
 func ValueOf(t testing.TB, c *partitions.Client, p object.PartitionID, id int) int64 {
 	t.Helper()
 	for {
@@ -135,6 +142,7 @@ func ValuesIn(t testing.TB, s *snapshot.Snapshot, p object.PartitionID) map[int6
 	return values
 }
 
+// ScanAll reads all chunks of q in TestPartition, and returns their first column.
 func ScanAll(t testing.TB, c *partitions.Client, q *command.Read) (ids []int64, chunks int) {
 	t.Helper()
 	ctx := TestContext(t)

@@ -64,6 +64,7 @@ func Apart(p object.PartitionID) object.RaftGroupID {
 	return object.RaftGroupID(p)
 }
 
+// Together puts all partitions into Raft group 1.
 func Together(object.PartitionID) object.RaftGroupID { return 1 }
 
 // EachLayout runs a test twice: with the partitions in separate Raft groups, and with all of them in one.
@@ -78,6 +79,7 @@ func NewClusterOf[C any, S Replicas](t testing.TB, create func(C, rpc.Network) (
 	return NewClusterIn(t, create, n, partitions, Apart, config)
 }
 
+// NewClusterIn starts n nodes that each have all partitions, and installs Table. config may be nil.
 func NewClusterIn[C any, S Replicas](t testing.TB, create func(C, rpc.Network) (S, error), n, partitions int, groups Layout, config func(*C)) []*Node[S] {
 	t.Helper()
 	ids := make([]object.NodeID, n)

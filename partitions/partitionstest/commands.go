@@ -14,6 +14,7 @@ const (
 	SchemaVersion                    = 1
 )
 
+// Table returns the descriptor of t (id int PRIMARY KEY, n int).
 func Table() *catalog.Table {
 	return &catalog.Table{
 		ID: TestTable, Version: SchemaVersion, Name: "t",
@@ -22,6 +23,7 @@ func Table() *catalog.Table {
 	}
 }
 
+// IDOf returns the object ID of a row.
 func IDOf(i int) object.ID {
 	key, err := datum.AppendKey(nil, datum.NewInt(int64(i)), datum.Int4)
 	if err != nil {
@@ -30,6 +32,7 @@ func IDOf(i int) object.ID {
 	return object.NewID(TestTable, key)
 }
 
+// CreateOf inserts rows in which n is 0.
 func CreateOf(version object.LocationVersion, ids ...int) *command.Write {
 	w := &command.Write{Kind: command.Create, Table: TestTable, Schema: SchemaVersion}
 	for _, i := range ids {
@@ -44,6 +47,7 @@ var (
 	ColumnN  = expr.NewColumn(1, datum.Int4, "n")
 )
 
+// IncrementOf adds 1 to n, and returns the sum.
 func IncrementOf(id int) *command.Write {
 	sum, err := expr.NewOperator("+", ColumnN, expr.NewConst(datum.NewInt(1), datum.Int4))
 	if err != nil {
@@ -81,10 +85,12 @@ func TransactionOf(writes ...*command.Write) *command.Transaction {
 	return x
 }
 
+// LockOf requests a row FOR UPDATE.
 func LockOf(owner object.TransactionID, id int) *command.LockRequest {
 	return &command.LockRequest{Owner: owner, Mode: command.ForUpdate, IDs: []object.ID{IDOf(id)}}
 }
 
+// PointRead reads column n of a row.
 func PointRead(id int) *command.Read {
 	return &command.Read{
 		Table: TestTable, Schema: SchemaVersion, Targets: []command.Target{{ID: IDOf(id), Version: 10}},
@@ -92,6 +98,7 @@ func PointRead(id int) *command.Read {
 	}
 }
 
+// ScanRead reads all IDs in order, in small chunks.
 func ScanRead() *command.Read {
 	return &command.Read{
 		Table: TestTable, Schema: SchemaVersion,
@@ -101,6 +108,7 @@ func ScanRead() *command.Read {
 	}
 }
 
+// RangeOf returns the numbers from 0 to n-1.
 func RangeOf(n int) []int {
 	list := make([]int, n)
 	for i := range list {

@@ -51,6 +51,7 @@ func (d *directory) Decide(commit bool, _ []any) (any, error) {
 
 func (d *directory) FinishEntry() {}
 
+// AssignmentOf returns the command with which the stand-in for the oracle assigns locations.
 func AssignmentOf(ids ...int) []byte {
 	var b []byte
 	for _, id := range ids {

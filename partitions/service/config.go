@@ -55,7 +55,7 @@ type Config struct {
 	RecoverAfter time.Duration
 	// CheckAssign returns an error unless its argument is an encoded oracle command that assigns locations to IDs.
 	// Such a command may share a log entry with commands for partitions in the oracle's Raft group (see
-	// Client.AssignAndCreate). If CheckAssign is nil, requests from other nodes that contain an oracle command are
+	// Coordinator.AssignAndCreate). If CheckAssign is nil, requests from other nodes that contain an oracle command are
 	// rejected.
 	CheckAssign func(command []byte) error
 	// DisableLeaderLocality keeps leadership from moving to the node that sends most commands.

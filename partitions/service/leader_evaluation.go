@@ -326,7 +326,7 @@ func (v *leaderEvaluation) evaluate(ctx context.Context, locked bool) (*command.
 }
 
 // rejectsLarge reports whether a Write over spans has turned out to be so large that the other participants should not be
-// prepared while it is staged. A coordinator that sets Unlimited then retries with attempt.stageParts.
+// prepared while it is staged. A coordinator that sets Unlimited then retries, and stages all parts first.
 func (v *leaderEvaluation) rejectsLarge() bool {
 	b, ok := v.body.(*command.Prepare)
 	return ok && b.Unlimited && len(b.Participants) > 1 && !b.More && len(v.write.Spans) > 0 &&

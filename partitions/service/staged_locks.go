@@ -18,7 +18,7 @@ import (
 // them sees the other.
 //
 // The deadlock detector need not know of the session's wait. A transaction with staged effects never waits for a row lock,
-// but discards them first (see commitLocks).
+// but discards them first (see commit/locks.go).
 
 // awaitStaged waits until state.Machine.BlocksRowLocks is false.
 func (r *replica) awaitStaged(ctx context.Context, l command.RowLocks, onlySparse bool) error {
