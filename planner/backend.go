@@ -137,7 +137,6 @@ type Backend struct {
 	activities activity.Registry
 	usage      usage.StatementStats
 	workload   usage.Workload
-	snapshots  exportedSnapshots
 	indexes    pgcatalog.SnapshotIndexCache
 	databases  databaseCatalogCache
 	sizes      tableSizeCache

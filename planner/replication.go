@@ -17,7 +17,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/session"
 	"github.com/ssmr/ssmr/planner/execute/routing"
-	"github.com/ssmr/ssmr/planner/execute/txn"
+	"github.com/ssmr/ssmr/planner/execute/txn/snapshots"
 	"github.com/ssmr/ssmr/planner/pgcatalog"
 	"github.com/ssmr/ssmr/planner/publication"
 )
@@ -30,8 +30,7 @@ type Replication struct {
 	SystemID uint64
 	// TimestampSnapshot is partitions.Client.TimestampSnapshot.
 	TimestampSnapshot func(ctx context.Context, parts []object.PartitionID) (routing.Snapshot, hlc.Timestamp, error)
-	// BorrowSnapshot calls Backend.LendSnapshot on another node.
-	BorrowSnapshot func(ctx context.Context, node object.NodeID, id string) (*txn.SharedSnapshot, error)
+	LeaseSnapshot     snapshots.LeaseFunc
 }
 
 // replicationState owns a session's temporary slots, and the snapshot that its last command has exported.
@@ -249,7 +248,7 @@ func (s *Session) createSlot(ctx context.Context, slots *publication.Slots, c *p
 	var takeSnapshot func() (hlc.Timestamp, error)
 	if c.Snapshot != publication.NoSnapshot {
 		takeSnapshot = func() (at hlc.Timestamp, err error) {
-			snapshot, err := s.backend.deps.Executor.Transactions().SnapshotWith(ctx, s.catalog.database,
+			snapshot, err := s.backend.deps.Executor.Transactions().Snapshots.TakeWith(ctx, s.catalog.database,
 				func(ctx context.Context, parts []object.PartitionID) (pinned routing.Snapshot, err error) {
 					pinned, at, err = deps.TimestampSnapshot(ctx, parts)
 					return pinned, err
@@ -258,9 +257,9 @@ func (s *Session) createSlot(ctx context.Context, slots *publication.Slots, c *p
 			case err != nil:
 			case c.Snapshot == publication.UseSnapshot:
 				s.tx.useSnapshot(snapshot)
-				snapshot.Release()
 			default:
-				id, end := s.backend.snapshots.exportToCluster(deps.Node, s.catalog.database, snapshot)
+				// The consumer may open each connection through a load balancer, so any node must be able to import it.
+				id, end := s.backend.deps.Executor.Transactions().Snapshots.Export(snapshot, s.catalog.database, deps.Node)
 				exported, s.replication.endExport = datum.NewText(id), end
 			}
 			return at, err

@@ -57,7 +57,7 @@ func newSession(b *Backend, start session.Startup) (*Session, error) {
 	empty := memory.Reservation{Account: start.Memory}
 	s.conn = connection{Startup: start, disk: b.cfg.Disk.Account(), replay: &s.tx.replay}
 	s.frame = statementFrame{planningMemory: empty, planGrowthMemory: empty, valueMemory: empty}
-	s.tx = transaction{begin: s.beginTxn, snapshots: &b.snapshots, replay: replayLog{held: empty}}
+	s.tx = transaction{begin: s.beginTxn, replay: replayLog{held: empty}}
 	s.catalog = catalogView{backend: b, tx: &s.tx, frame: &s.frame}
 	s.identity = identity{backend: b, conn: &s.conn, frame: &s.frame, catalog: &s.catalog, values: &s.settings.values}
 	s.names = nameResolver{

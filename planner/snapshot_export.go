@@ -2,23 +2,14 @@ package planner
 
 import (
 	"context"
-	"crypto/rand"
-	"sync"
 
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
-	"github.com/ssmr/ssmr/planner/execute/txn"
+	"github.com/ssmr/ssmr/planner/execute/txn/snapshots"
 )
 
-// exportedSnapshots holds the snapshots that this node's transactions have exported, keyed by the identifiers that
-// pg_export_snapshot returned. A snapshot can be imported until the exporting transaction ends.
-type exportedSnapshots struct {
-	mu    sync.Mutex // guards the maps and keeps the exporting transactions from ending
-	byID  map[string]*txn.Snapshot
-	loans map[string]*snapshotLoan // the snapshots of new replication slots
-}
-
 // exportSnapshot implements pg_export_snapshot.
-func (tx *transaction) exportSnapshot(ctx context.Context) (string, error) {
+func (s *Session) exportSnapshot(ctx context.Context) (string, error) {
+	tx := &s.tx
 	if len(tx.savepoints) > 0 {
 		return "", pgerror.New(pgerror.ActiveSQLTransaction, "cannot export a snapshot from a subtransaction")
 	}
@@ -32,14 +23,8 @@ func (tx *transaction) exportSnapshot(ctx context.Context) (string, error) {
 	case kept == nil:
 		return "", pgerror.NotSupported("pg_export_snapshot in a transaction that is not READ ONLY and REPEATABLE READ or SERIALIZABLE")
 	}
-	id, all := rand.Text(), tx.snapshots
-	all.mu.Lock()
-	defer all.mu.Unlock()
-	if all.byID == nil {
-		all.byID = make(map[string]*txn.Snapshot)
-	}
-	all.byID[id] = kept
-	tx.exported = append(tx.exported, id)
+	id, end := s.backend.deps.Executor.Transactions().Snapshots.Export(kept, s.catalog.database, "")
+	tx.endExports = append(tx.endExports, end)
 	return id, nil
 }
 
@@ -54,31 +39,21 @@ func (s *Session) importSnapshot(ctx context.Context, id string) error {
 	case !tx.modes.readOnly:
 		return pgerror.NotSupported("SET TRANSACTION SNAPSHOT in a transaction that is not READ ONLY")
 	}
-	if tx.importLocalSnapshot(id) {
-		return nil
+	var lease snapshots.LeaseFunc
+	if r := s.backend.deps.Replication; r != nil {
+		lease = r.LeaseSnapshot
 	}
-	tx.replay.disable()
-	tx.queried = true
-	return s.borrowSnapshot(ctx, id)
+	snapshot, err := s.backend.deps.Executor.Transactions().Snapshots.Import(ctx, id, s.catalog.database, lease)
+	if err != nil {
+		tx.replay.disable()
+		return err
+	}
+	tx.useSnapshot(snapshot)
+	return nil
 }
 
-// importLocalSnapshot reports whether this node has exported the snapshot, and if so makes the transaction read it.
-func (tx *transaction) importLocalSnapshot(id string) bool {
-	all := tx.snapshots
-	all.mu.Lock()
-	defer all.mu.Unlock()
-	kept := all.byID[id]
-	if loan := all.loans[id]; loan != nil {
-		kept = loan.snapshot
-	}
-	if kept != nil {
-		tx.useSnapshot(kept)
-	}
-	return kept != nil
-}
-
-// useSnapshot makes a transaction that has not read anything yet read the given snapshot.
-func (tx *transaction) useSnapshot(s *txn.Snapshot) {
+// useSnapshot makes a transaction that has not read anything yet read the given snapshot. It takes over the caller's reference.
+func (tx *transaction) useSnapshot(s *snapshots.Snapshot) {
 	tx.replay.disable()
 	tx.queried = true
 	tx.ensure().ImportSnapshot(s)
@@ -86,14 +61,8 @@ func (tx *transaction) useSnapshot(s *txn.Snapshot) {
 
 // forgetExported unregisters the transaction's exported snapshots, so that they can no longer be imported.
 func (tx *transaction) forgetExported() {
-	if len(tx.exported) == 0 {
-		return
+	for _, end := range tx.endExports {
+		end()
 	}
-	all := tx.snapshots
-	all.mu.Lock()
-	defer all.mu.Unlock()
-	for _, id := range tx.exported {
-		delete(all.byID, id)
-	}
-	tx.exported = nil
+	tx.endExports = nil
 }

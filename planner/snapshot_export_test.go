@@ -45,7 +45,7 @@ func testExportedSnapshot(t *testing.T) {
 		other.take()
 	}
 	y.do(t, "COMMIT")
-	if n := w.Snapshots(); n != 0 || len(b.snapshots.byID) != 0 {
-		t.Errorf("%d snapshots and %d identifiers are left", n, len(b.snapshots.byID))
+	if n := w.Snapshots(); n != 0 {
+		t.Errorf("%d snapshots are left", n)
 	}
 }

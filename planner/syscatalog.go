@@ -164,7 +164,7 @@ func (s *Session) newFunctions() sqlfn.Session {
 		Channels:         s.channels.list,
 		Signal:           s.cluster.signal,
 		Leader:           s.leader,
-		ExportSnapshot:   func() (string, error) { return s.tx.exportSnapshot(s.frame.ctx) },
+		ExportSnapshot:   func() (string, error) { return s.exportSnapshot(s.frame.ctx) },
 		CheckTable: func(table uint32) ([]string, error) {
 			return b.deps.Executor.CheckTable(s.frame.ctx, object.OID(table), s.settings.derived.execution)
 		},

@@ -17,8 +17,7 @@ import (
 // transaction owns the state of a session's current transaction. Session.commit and Session.rollback end it, because
 // that also affects settings, portals and locks.
 type transaction struct {
-	begin     func(txn.Options) *txn.Transaction // creates txn
-	snapshots *exportedSnapshots
+	begin func(txn.Options) *txn.Transaction // creates txn
 
 	txnMachine
 	modes   transactionModes
@@ -31,13 +30,13 @@ type transaction struct {
 	savepoints []savepoint   // oldest first
 	undo       settings.Undo // old values of the parameters set outside any savepoint
 	replay     replayLog
-	exported   []string // IDs of the exported snapshots
+	endExports []func() // for the snapshots of pg_export_snapshot
 }
 
 // reset releases the transaction's memory and clears everything but the state machine.
 func (tx *transaction) reset() {
 	tx.replay.reset()
-	*tx = transaction{begin: tx.begin, snapshots: tx.snapshots, txnMachine: tx.txnMachine, replay: tx.replay}
+	*tx = transaction{begin: tx.begin, txnMachine: tx.txnMachine, replay: tx.replay}
 }
 
 // ensure returns the txn.Transaction, and creates it on first use.

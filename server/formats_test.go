@@ -12,7 +12,7 @@ import (
 	"github.com/ssmr/ssmr/planner/counters"
 	"github.com/ssmr/ssmr/planner/execute/tablelocks"
 	"github.com/ssmr/ssmr/planner/execute/traffic"
-	"github.com/ssmr/ssmr/planner/execute/txn"
+	"github.com/ssmr/ssmr/planner/execute/txn/snapshots"
 	"github.com/ssmr/ssmr/planner/pgcatalog"
 	"github.com/ssmr/ssmr/planner/status"
 	"github.com/ssmr/ssmr/server/allocator"
@@ -90,7 +90,7 @@ func TestFormats(t *testing.T) {
 	formattest.JSON[workload.Size](g, "size of the samples")
 	formattest.JSON[workload.PageRequest](g, "request for a page of samples")
 	formattest.JSON[workload.Page](g, "page of samples")
-	formattest.JSON[txn.SharedSnapshot](g, "shared snapshot")
+	formattest.JSON[snapshots.Handle](g, "shared snapshot")
 	g.Lines("encoded sample", fmt.Sprintf("%x", workload.AppendSample(nil, &workload.Sample{
 		At: time.UnixMicro(1), Weight: 2, Truncated: true, Partitions: []object.PartitionID{3, 4},
 		Accesses: []workload.Access{{

@@ -9,7 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/planner"
 	"github.com/ssmr/ssmr/planner/execute/routing"
-	"github.com/ssmr/ssmr/planner/execute/txn"
+	"github.com/ssmr/ssmr/planner/execute/txn/snapshots"
 	"github.com/ssmr/ssmr/server/rpc"
 )
 
@@ -19,8 +19,11 @@ func (n *Node) newReplication() *planner.Replication {
 	return &planner.Replication{
 		Log: n.replicas.changes, Node: n.cfg.Node, SystemID: binary.BigEndian.Uint64(id[:]) >> 1, // some clients parse a signed number
 		TimestampSnapshot: n.timestampSnapshot,
-		BorrowSnapshot: func(ctx context.Context, node object.NodeID, id string) (*txn.SharedSnapshot, error) {
-			return rpc.Call[*txn.SharedSnapshot](ctx, n.peers, node, rpc.MethodLendSnapshot, id)
+		LeaseSnapshot: func(ctx context.Context, node object.NodeID, id string) (*snapshots.Handle, error) {
+			if node == n.cfg.Node { // Import has already searched this node's exports
+				return nil, nil
+			}
+			return rpc.Call[*snapshots.Handle](ctx, n.peers, node, rpc.MethodLendSnapshot, id)
 		},
 	}
 }
@@ -35,7 +38,7 @@ func (n *Node) timestampSnapshot(ctx context.Context, parts []object.PartitionID
 
 // serveSnapshots lets other nodes import the snapshots of this node's new replication slots.
 func (n *Node) serveSnapshots() {
-	rpc.Serve(n.peers, rpc.MethodLendSnapshot, func(_ context.Context, id string) (*txn.SharedSnapshot, error) {
-		return n.sql.planner.LendSnapshot(id), nil
+	rpc.Serve(n.peers, rpc.MethodLendSnapshot, func(_ context.Context, id string) (*snapshots.Handle, error) {
+		return n.sql.executor.Transactions().Snapshots.Lease(id), nil
 	})
 }

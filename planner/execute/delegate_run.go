@@ -92,7 +92,7 @@ func (in *incoming) borrow(ctx context.Context) (err error) {
 		opts.Isolation = txn.RepeatableRead
 	}
 	if in.tx, err = in.x.txns.Borrow(ctx, opts, cmp.Or(request.Txn, &delegation.TxnState{}), in.x.dml.Checkers(s)); err == nil && request.Snapshot != nil {
-		in.tx.BorrowSnapshot(snap, request.Partition, request.Snapshot)
+		in.tx.ImportSnapshot(in.x.txns.Snapshots.OpenPart(snap, request.Partition, request.Snapshot))
 	}
 	return err
 }

@@ -76,10 +76,11 @@ func (x *Executor) address(out *outgoing, settings *stmt.Settings, tx *txn.Trans
 	out.node = x.deps.Delegations.NodeFor(out.Partition, out.needsLeader)
 	version := x.deps.Catalog.Catalog().Version
 	if s := tx.Snapshot(); s != nil {
-		if out.Snapshot = s.Lend(out.Partition, version); out.Snapshot == nil || out.needsLeader && out.Snapshot.Pin.Node != out.node {
+		out.Snapshot = s.PartFor(out.Partition, version)
+		if out.Snapshot == nil || out.needsLeader && out.Snapshot.Node != out.node {
 			return false
 		}
-		out.node = out.Snapshot.Pin.Node
+		out.node = out.Snapshot.Node
 	}
 	if out.node == "" || out.node == x.deps.Delegations.Self() && !always {
 		return false

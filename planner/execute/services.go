@@ -117,7 +117,7 @@ func (x *Executor) CheckTable(ctx context.Context, table object.OID, settings *s
 		}
 	}
 	var err error
-	if sc.Snapshot, err = x.txns.StatementSnapshot(ctx, tables...); err != nil {
+	if sc.Snapshot, err = x.txns.Snapshots.ForStatement(ctx, tables...); err != nil {
 		return nil, err
 	}
 	return checktable.Run(ctx, sc, t)

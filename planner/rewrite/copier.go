@@ -15,7 +15,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/execute/routing"
-	"github.com/ssmr/ssmr/planner/execute/txn"
+	"github.com/ssmr/ssmr/planner/execute/txn/snapshots"
 )
 
 // collectInterval is how often a copier reads the change log while it writes. The change log also records those writes, and would
@@ -31,7 +31,7 @@ type copier struct {
 	checked   uint64                 // a catalog version that has them
 
 	// The shadow tables match the snapshot start. The window has the later changes. end is nil unless they lead exactly to it.
-	start, end *txn.Snapshot
+	start, end *snapshots.Snapshot
 	window     *window
 
 	reader    *changelog.Reader
@@ -105,7 +105,7 @@ func (c *copier) close() {
 	}
 }
 
-func release(s **txn.Snapshot) {
+func release(s **snapshots.Snapshot) {
 	if *s != nil {
 		(*s).Release()
 		*s = nil
@@ -113,8 +113,8 @@ func release(s **txn.Snapshot) {
 }
 
 // takeSnapshot returns a snapshot that has exactly the transactions up to a timestamp.
-func (c *copier) takeSnapshot(ctx context.Context) (s *txn.Snapshot, at hlc.Timestamp, err error) {
-	s, err = c.Executor.Transactions().SnapshotWith(ctx, c.session.Settings.Database,
+func (c *copier) takeSnapshot(ctx context.Context) (s *snapshots.Snapshot, at hlc.Timestamp, err error) {
+	s, err = c.Executor.Transactions().Snapshots.TakeWith(ctx, c.session.Settings.Database,
 		func(ctx context.Context, parts []object.PartitionID) (pinned routing.Snapshot, err error) {
 			pinned, at, err = c.TimestampSnapshot(ctx, parts)
 			return pinned, err

@@ -18,6 +18,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/scans"
 	"github.com/ssmr/ssmr/planner/execute/stmt"
 	"github.com/ssmr/ssmr/planner/execute/txn"
+	"github.com/ssmr/ssmr/planner/execute/txn/snapshots"
 )
 
 // maxBatchAttempts limits how often a transaction on the shadow tables is repeated.
@@ -103,7 +104,7 @@ func (c *copier) openWriter(ctx context.Context, tx *txn.Transaction) *dml.Write
 }
 
 // insert adds rows of the source to the shadow table. They must be those of the snapshot.
-func (c *copier) insert(ctx context.Context, t *table, at *txn.Snapshot, rows [][]datum.Datum) error {
+func (c *copier) insert(ctx context.Context, t *table, at *snapshots.Snapshot, rows [][]datum.Datum) error {
 	if err := t.noteArrived(ctx, rows); err != nil || t.shadow == nil {
 		return err
 	}
@@ -118,7 +119,7 @@ func (c *copier) insert(ctx context.Context, t *table, at *txn.Snapshot, rows []
 }
 
 // delete is the reverse of insert.
-func (c *copier) delete(ctx context.Context, t *table, at *txn.Snapshot, rows [][]datum.Datum) error {
+func (c *copier) delete(ctx context.Context, t *table, at *snapshots.Snapshot, rows [][]datum.Datum) error {
 	if t.shadow == nil {
 		return t.noteDeparted(ctx, rows)
 	}
@@ -136,7 +137,7 @@ func (c *copier) delete(ctx context.Context, t *table, at *txn.Snapshot, rows []
 }
 
 // convert returns the rows of the shadow table for rows of the source, or for its own rows. It does not modify its argument.
-func (t *table) convert(ctx context.Context, wr *dml.Writer, at *txn.Snapshot, rows [][]datum.Datum) ([][]datum.Datum, error) {
+func (t *table) convert(ctx context.Context, wr *dml.Writer, at *snapshots.Snapshot, rows [][]datum.Datum) ([][]datum.Datum, error) {
 	converted := make([][]datum.Datum, len(rows))
 	for n, row := range rows {
 		converted[n] = make([]datum.Datum, len(t.shadow.Columns))
@@ -169,7 +170,7 @@ func (t *table) convert(ctx context.Context, wr *dml.Writer, at *txn.Snapshot, r
 
 // parentGroups returns the placement group of each key's parent, or nil if there is no parent. It reads the parent's shadow table if
 // there is one, and otherwise the snapshot.
-func (t *table) parentGroups(ctx context.Context, wr *dml.Writer, at *txn.Snapshot, keys []scans.ForeignKeyValue) ([][]datum.Datum, error) {
+func (t *table) parentGroups(ctx context.Context, wr *dml.Writer, at *snapshots.Snapshot, keys []scans.ForeignKeyValue) ([][]datum.Datum, error) {
 	if t.parent.shadow != nil {
 		at = nil
 	}
@@ -212,7 +213,7 @@ func (t *table) noteStrays(ctx context.Context, group, parent []datum.Datum) err
 }
 
 // regroup moves the rows of a following table whose parents are now in another placement group. The parents must be in place.
-func (c *copier) regroup(ctx context.Context, t *table, at *txn.Snapshot) error {
+func (c *copier) regroup(ctx context.Context, t *table, at *snapshots.Snapshot) error {
 	b := c.newBatch(func(pairs [][]datum.Datum) error {
 		width := t.shadow.Placement.Group.Columns
 		var keys []scans.ForeignKeyValue
@@ -242,7 +243,7 @@ func (c *copier) regroup(ctx context.Context, t *table, at *txn.Snapshot) error 
 	}))
 }
 
-func (c *copier) regroupWhere(ctx context.Context, t *table, at *txn.Snapshot, where expr.Expr) error {
+func (c *copier) regroupWhere(ctx context.Context, t *table, at *snapshots.Snapshot, where expr.Expr) error {
 	reader := c.openWriter(ctx, nil)
 	defer reader.Close()
 	found, err := reader.RowsWhere(ctx, t.shadow, where, nil)

@@ -28,6 +28,7 @@ var layers = map[string][][]string{
 		{"ddl"},
 		{""},
 	},
+	"planner/execute/txn": {{"txnstate"}, {"snapshots"}, {""}},
 }
 
 // subdirectory returns the first element of path below root.

@@ -168,9 +168,9 @@ func requestFields(c *codec, r *Request) {
 	optional(c, &r.Snapshot, snapshotFields)
 }
 
-func snapshotFields(c *codec, s *Snapshot) {
-	text(c, &s.Pin.Node)
-	number(c, &s.Pin.ID)
+func snapshotFields(c *codec, s *PinnedState) {
+	text(c, &s.Node)
+	number(c, &s.Pin)
 	list(c, &s.Include, transactionFields)
 	list(c, &s.Outgoing, number)
 }

@@ -1,6 +1,7 @@
 package delegation
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/command"
@@ -20,6 +21,12 @@ func TestFormats(t *testing.T) {
 		return workload.Sample{Truncated: true, Partitions: []object.PartitionID{1}, Accesses: []workload.Access{{Table: 2, Partition: 1}}}
 	})
 	formattest.Use(g, func(int) ReadsAndWrites { return sampleData() })
+	formattest.Use(g, func(n int) PinnedState { // the released sample has ascending values, not those of the JSON keys
+		return PinnedState{
+			object.NodeID(fmt.Sprintf("s%03d", n-200)), uint64(n + 1), formattest.Fill[[]object.TransactionID](g),
+			[]object.LocationVersion{object.LocationVersion(n + 2), object.LocationVersion(n + 3)},
+		}
+	})
 	formattest.Binary(g, "session of a delegated statement", formattest.Fill[*Session](g), formattest.Appender(AppendSession), DecodeSession)
 	formattest.Binary(g, "delegated statement", formattest.Fill[*Request](g), formattest.Appender(AppendRequest), DecodeRequest)
 	formattest.Binary(g, "reply of a delegate", formattest.Fill[*Reply](g), formattest.Appender(AppendReply), DecodeReply)

@@ -82,15 +82,16 @@ type Request struct {
 	Serials    []Serials
 	// Reserved lists the index entries that the sender locks in the meantime. It discards the reply unless all are absent.
 	Reserved []object.ID
-	Txn      *TxnState // nil if the statement runs outside the session's transaction
-	Snapshot *Snapshot // nil unless the session's transaction has a snapshot
+	Txn      *TxnState    // nil if the statement runs outside the session's transaction
+	Snapshot *PinnedState // of Partition; nil unless the session's transaction has a snapshot
 }
 
-// Snapshot is the part of a transaction's snapshot that is in Request.Partition. The fields are those of command.StateView.
-type Snapshot struct {
-	Pin      command.SnapshotPin
-	Include  []object.TransactionID
-	Outgoing []object.LocationVersion
+// PinnedState names the part of a snapshot that is in one partition. See command.StateView and snapshots.Handle.
+type PinnedState struct {
+	Node     object.NodeID            `json:"node"`
+	Pin      uint64                   `json:"pin"`
+	Include  []object.TransactionID   `json:"include,omitempty"`
+	Outgoing []object.LocationVersion `json:"outgoing,omitempty"`
 }
 
 // Serials are values of a sequence.

@@ -16,6 +16,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/stmt"
 	"github.com/ssmr/ssmr/planner/execute/txn"
+	"github.com/ssmr/ssmr/planner/execute/txn/txnstate"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -402,7 +403,7 @@ func (in *insertExecution) add(ctx context.Context, i int, input []datum.Datum) 
 		return txn.ErrTooManyReferenceRows(t, limit)
 	}
 	if in.size > in.wr.svc.cfg.TransactionBytes {
-		return txn.ErrTooLarge("the statement", in.wr.svc.cfg.TransactionBytes)
+		return txnstate.ErrTooLarge("the statement", in.wr.svc.cfg.TransactionBytes)
 	}
 	if err := in.wr.Held.Add(ctx, size); err != nil || in.only != nil || in.n.Source == nil || !in.wr.fillsBatch(in.n.Table, in.size) {
 		return err

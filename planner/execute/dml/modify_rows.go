@@ -14,6 +14,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/stmt"
 	"github.com/ssmr/ssmr/planner/execute/trigger"
 	"github.com/ssmr/ssmr/planner/execute/txn"
+	"github.com/ssmr/ssmr/planner/execute/txn/txnstate"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -277,7 +278,7 @@ func (f *rowsToModify) addReturned(ctx context.Context, row []datum.Datum) (err 
 
 func (f *rowsToModify) charge(ctx context.Context, size int64) error {
 	if f.size += size; f.size > f.wr.svc.cfg.TransactionBytes {
-		return txn.ErrTooLarge("the statement", f.wr.svc.cfg.TransactionBytes)
+		return txnstate.ErrTooLarge("the statement", f.wr.svc.cfg.TransactionBytes)
 	}
 	return f.wr.Held.Add(ctx, size)
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/operator"
 	"github.com/ssmr/ssmr/planner/execute/projection"
 	"github.com/ssmr/ssmr/planner/execute/routing"
-	"github.com/ssmr/ssmr/planner/execute/txn"
+	"github.com/ssmr/ssmr/planner/execute/txn/txnstate"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -78,7 +78,7 @@ func (w *writeOperation) collectOutput(ctx context.Context, batch routing.Batch,
 		return nil
 	}
 	if o.bytes += size; o.bytes > w.svc.cfg.TransactionBytes {
-		return txn.ErrTooLarge("the result of RETURNING", w.svc.cfg.TransactionBytes)
+		return txnstate.ErrTooLarge("the result of RETURNING", w.svc.cfg.TransactionBytes)
 	}
 	return o.held.Add(ctx, size+arrays)
 }

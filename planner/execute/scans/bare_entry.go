@@ -12,7 +12,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/globalindex"
 	"github.com/ssmr/ssmr/planner/execute/projection"
 	"github.com/ssmr/ssmr/planner/execute/stmt"
-	"github.com/ssmr/ssmr/planner/execute/txn"
+	"github.com/ssmr/ssmr/planner/execute/txn/snapshots"
 	"github.com/ssmr/ssmr/planner/optimize"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -117,7 +117,7 @@ func (sc *Scanner) SearchEntries(ctx context.Context, n *globalindex.Index, want
 }
 
 // searchEntriesIn is like SearchEntries, but reads a snapshot unless that is nil.
-func (sc *Scanner) searchEntriesIn(ctx context.Context, from *txn.Snapshot, n *globalindex.Index, wanted map[object.ID][]datum.Datum, use func(object.ID, []datum.Datum) error) error {
+func (sc *Scanner) searchEntriesIn(ctx context.Context, from *snapshots.Snapshot, n *globalindex.Index, wanted map[object.ID][]datum.Datum, use func(object.ID, []datum.Datum) error) error {
 	if len(wanted) == 0 {
 		return nil
 	}
@@ -175,7 +175,7 @@ func (sc *Scanner) ReadParents(ctx context.Context, p *ParentKeyResolver, ids []
 
 // lockBareParents is LockParentObjects for bare IDs. It keeps no lock in a placement group that lacks the parent.
 func (sc *Scanner) lockBareParents(ctx context.Context, p *ParentKeyResolver, bare []object.ID) (map[object.ID][]datum.Datum, error) {
-	var from *txn.Snapshot
+	var from *snapshots.Snapshot
 	if sc.ChecksConcurrentUpdates(p.Table) {
 		from = sc.Tx.Snapshot()
 	}
@@ -203,7 +203,7 @@ func (sc *Scanner) lockBareParents(ctx context.Context, p *ParentKeyResolver, ba
 
 // findBareParents reads entries in the placement groups in which they belong, and searches all partitions for the others. The
 // result is keyed by bare ID. complete is false if the last search has found a row whose entry could not be read.
-func (sc *Scanner) findBareParents(ctx context.Context, from *txn.Snapshot, p *ParentKeyResolver, bare []object.ID, read entryReader) (found map[object.ID][]datum.Datum, complete bool, err error) {
+func (sc *Scanner) findBareParents(ctx context.Context, from *snapshots.Snapshot, p *ParentKeyResolver, bare []object.ID, read entryReader) (found map[object.ID][]datum.Datum, complete bool, err error) {
 	found = make(map[object.ID][]datum.Datum)
 	groups, err := sc.GroupsOfEntries(ctx, p.Table, p.Index, bare)
 	for searches := 0; err == nil && searches <= maxParentSearches; searches++ {
@@ -237,7 +237,7 @@ func (sc *Scanner) findBareParents(ctx context.Context, from *txn.Snapshot, p *P
 }
 
 // searchGroups returns the placement group of the row with each bare entry, or "" if there is no such row.
-func (sc *Scanner) searchGroups(ctx context.Context, from *txn.Snapshot, p *ParentKeyResolver, bare []object.ID) ([]object.ID, error) {
+func (sc *Scanner) searchGroups(ctx context.Context, from *snapshots.Snapshot, p *ParentKeyResolver, bare []object.ID) ([]object.ID, error) {
 	n, err := globalindex.New(p.Table, p.Table.BareIndex(p.Index))
 	if err != nil {
 		return nil, err

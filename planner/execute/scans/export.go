@@ -10,7 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
-	"github.com/ssmr/ssmr/planner/execute/txn"
+	"github.com/ssmr/ssmr/planner/execute/txn/snapshots"
 )
 
 // ExportChunkBytes is the approximate size of the rows that Export.Scan passes to one call of its callback.
@@ -20,13 +20,13 @@ const ExportChunkBytes = 512 << 10
 // safe for concurrent use.
 type Export struct {
 	svc      *Service
-	snapshot *txn.Snapshot
+	snapshot *snapshots.Snapshot
 	held     map[object.TableID]bool // see IgnoreUncommitted
 }
 
 // BeginExport takes a snapshot of the tables, which lasts until Close but no longer than txn.Config.SnapshotAge.
 func (svc *Service) BeginExport(ctx context.Context, tables ...*catalog.Table) (*Export, error) {
-	s, err := svc.deps.Txns.StatementSnapshot(ctx, tables...)
+	s, err := svc.deps.Txns.Snapshots.ForStatement(ctx, tables...)
 	if err != nil {
 		return nil, err
 	}
@@ -34,7 +34,7 @@ func (svc *Service) BeginExport(ctx context.Context, tables ...*catalog.Table) (
 }
 
 // ExportOf returns an export of a snapshot. Close is then the same as releasing the snapshot.
-func (svc *Service) ExportOf(s *txn.Snapshot) *Export { return &Export{svc: svc, snapshot: s} }
+func (svc *Service) ExportOf(s *snapshots.Snapshot) *Export { return &Export{svc: svc, snapshot: s} }
 
 // IgnoreUncommitted lets Scan read t although the snapshot may have the private descriptor of the transaction that holds it.
 // The caller must have seen the same holder before and after it took the snapshot. Call it before the first Scan.

@@ -10,7 +10,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/stmt"
-	"github.com/ssmr/ssmr/planner/execute/txn"
+	"github.com/ssmr/ssmr/planner/execute/txn/snapshots"
 )
 
 // FollowedKeyResolver returns the resolver for the followed key of t. The error is routing.ErrReplan if the catalog is newer than t.
@@ -55,7 +55,7 @@ func (p *ParentKeyResolver) Groups(ctx context.Context, n int, key func(int) For
 
 // ReadParentGroups calls Groups for the followed key of t, and takes no locks. It reads the given snapshot. If that is nil, it
 // reads the latest state in the statement's transaction, and no other transaction may write the parent table.
-func (sc *Scanner) ReadParentGroups(ctx context.Context, t *catalog.Table, from *txn.Snapshot, keys []ForeignKeyValue) ([][]datum.Datum, error) {
+func (sc *Scanner) ReadParentGroups(ctx context.Context, t *catalog.Table, from *snapshots.Snapshot, keys []ForeignKeyValue) ([][]datum.Datum, error) {
 	sub := sc.Step(ctx, stmt.Ordinary)
 	defer sub.Close()
 	p, err := sub.FollowedKeyResolver(t)

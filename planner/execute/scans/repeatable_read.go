@@ -14,6 +14,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/operator"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/txn"
+	"github.com/ssmr/ssmr/planner/execute/txn/txnstate"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -218,7 +219,7 @@ func (sc *Scanner) lockVisibleParents(ctx context.Context, p *ParentKeyResolver,
 	}
 	absent := func(id object.ID) bool { return visible[id] == nil }
 	if p.Index != nil && slices.ContainsFunc(ids, absent) && sc.Tx.Snapshot().MayLackIndex(p.Table, p.Index) {
-		return nil, txn.ErrTableChanged(p.Table.Name)
+		return nil, txnstate.ErrTableChanged(p.Table.Name)
 	}
 	ids = slices.DeleteFunc(slices.Clone(ids), absent)
 	locked, err := sc.lockLatestParents(ctx, p, ids)

@@ -16,6 +16,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/projection"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/txn"
+	"github.com/ssmr/ssmr/planner/execute/txn/snapshots"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -39,10 +40,10 @@ type lockingScan struct {
 	tx      *txn.Transaction
 	s       *plan.Scan
 	objects plan.ResolvedKeys
-	named   []object.ID   // the objects that the statement addresses by key, even if objects has them as ranges
-	read    command.Read  // also projects the primary key, and the revision if it must be unchanged
-	find    []byte        // pushed-down expression for search, without volatile conditions
-	from    *txn.Snapshot // the snapshot to search; nil for the latest state
+	named   []object.ID         // the objects that the statement addresses by key, even if objects has them as ranges
+	read    command.Read        // also projects the primary key, and the revision if it must be unchanged
+	find    []byte              // pushed-down expression for search, without volatile conditions
+	from    *snapshots.Snapshot // the snapshot to search; nil for the latest state
 	width   int
 	key     int   // position of the primary key in the rows of read
 	first   int64 // number of rows needed; -1 means all

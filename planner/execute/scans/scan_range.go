@@ -19,6 +19,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/rwset"
 	"github.com/ssmr/ssmr/planner/execute/txn"
+	"github.com/ssmr/ssmr/planner/execute/txn/snapshots"
 )
 
 // fetchResult is the result of fetching one chunk of a partitionStream.
@@ -70,7 +71,7 @@ type scanRows struct {
 	// replaces the stream with one stream per partition.
 	home             func(context.Context) (at object.PartitionID, nowhere bool)
 	useAllPartitions func() error
-	homeConfirmed    bool // the scan reads a snapshot that knows the table's partition; see txn.Snapshot.OwnerOf
+	homeConfirmed    bool // the scan reads a snapshot that knows the table's partition; see snapshots.Snapshot.OwnerOf
 	// short points to plan.Scan.RecentlyShort, a hint that the previous execution of this scan examined few objects.
 	// It may be nil.
 	short    *atomic.Bool
@@ -118,7 +119,7 @@ func (r *scanRows) addStream(p object.PartitionID, read command.Read) {
 }
 
 // useSnapshot makes the scan read a snapshot of its statement or transaction. If s is nil, the scan takes its own.
-func (r *scanRows) useSnapshot(s *txn.Snapshot) {
+func (r *scanRows) useSnapshot(s *snapshots.Snapshot) {
 	if s != nil {
 		r.pinned, r.txnSnapshot = s.ForTable(r.table), !s.PerStatement
 		r.homeConfirmed = s.OwnerOf(r.table) != 0

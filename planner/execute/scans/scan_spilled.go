@@ -85,7 +85,7 @@ func (w *windowedScan) run(ctx context.Context) error {
 	}
 	stopsEarly := w.read.Limit >= 0 && (p.KeyOrder || len(p.OrderBy) == 0) && !p.Distinct && len(p.Aggregates)+len(p.GroupBy) == 0
 	if r.pinned == nil && r.tx.BelowSerializable() { // validation keeps the windows of a serializable transaction consistent
-		s, err := r.svc.deps.Txns.StatementSnapshot(ctx, r.tx.TablesToPin(r.table)...)
+		s, err := r.svc.deps.Txns.Snapshots.ForStatement(ctx, r.tx.TablesToPin(r.table)...)
 		if err != nil {
 			return err
 		}

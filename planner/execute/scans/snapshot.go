@@ -10,7 +10,8 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/execute/routing"
-	"github.com/ssmr/ssmr/planner/execute/txn"
+	"github.com/ssmr/ssmr/planner/execute/txn/snapshots"
+	"github.com/ssmr/ssmr/planner/execute/txn/txnstate"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -48,7 +49,7 @@ func (sc *Scanner) defersSnapshot() bool {
 
 // takeHomeSnapshot makes the statement read a snapshot of one partition. A scan fails with errNotAtHome if it needs more.
 func (sc *Scanner) takeHomeSnapshot(ctx context.Context, home object.PartitionID) error {
-	s, err := sc.svc.deps.Txns.HomeSnapshot(ctx, home)
+	s, err := sc.svc.deps.Txns.Snapshots.ForHome(ctx, home)
 	if err == nil {
 		sc.Snapshot = s
 	}
@@ -69,16 +70,16 @@ func (sc *Scanner) TakeStatementSnapshot(ctx context.Context) (err error) {
 		return sc.takeHomeSnapshot(ctx, sc.localPartition())
 	}
 	if !sc.Tx.ChangesSchema() {
-		if sc.Snapshot, err = sc.svc.deps.Txns.SchemaGroupSnapshot(ctx, sc.Plan.Tables); sc.Snapshot != nil || err != nil {
+		if sc.Snapshot, err = sc.svc.deps.Txns.Snapshots.ForSchemaGroups(ctx, sc.Plan.Tables); sc.Snapshot != nil || err != nil {
 			return err
 		}
 	}
-	sc.Snapshot, err = sc.svc.deps.Txns.StatementSnapshot(ctx, sc.Plan.Tables...)
+	sc.Snapshot, err = sc.svc.deps.Txns.Snapshots.ForStatement(ctx, sc.Plan.Tables...)
 	return err
 }
 
 // SnapshotOf returns the snapshot that scans of a table read, or nil for the latest state.
-func (sc *Scanner) SnapshotOf(t *catalog.Table) *txn.Snapshot {
+func (sc *Scanner) SnapshotOf(t *catalog.Table) *snapshots.Snapshot {
 	if sc.Snapshot == nil || !sc.Snapshot.PerStatement && sc.Tx != nil && sc.Tx.BypassesSnapshot(t) {
 		return nil
 	}
@@ -120,7 +121,7 @@ func (r *scanRows) lostSnapshot(ctx context.Context, p object.PartitionID, err e
 	var again *routing.RestartError
 	switch {
 	case errors.Is(err, routing.ErrSnapshotTooOld):
-		return txn.ErrTableChanged(r.table.Name)
+		return txnstate.ErrTableChanged(r.table.Name)
 	case errors.As(err, &again):
 		another, err := r.svc.router.Snapshot(ctx, []object.PartitionID{p})
 		if err == nil {
@@ -129,7 +130,7 @@ func (r *scanRows) lostSnapshot(ctx context.Context, p object.PartitionID, err e
 			return err
 		}
 		return pgerror.New(pgerror.SerializationFailure, "the snapshot of the transaction was lost").
-			WithDetail("A node that held part of the snapshot has stopped or is unreachable.").WithHint(txn.RetryHint)
+			WithDetail("A node that held part of the snapshot has stopped or is unreachable.").WithHint(txnstate.RetryHint)
 	}
 	return err
 }

@@ -156,7 +156,7 @@ func (sc *Scanner) suitsUnpinnedReads() bool {
 // because inconsistent reads may have caused it.
 func (sc *Scanner) beginUnpinned(ctx context.Context, r Runner) error {
 	reads := &unpinnedReads{partitions: sc.svc.deps.Partitions}
-	sc.Snapshot = sc.svc.deps.Txns.SnapshotOf(reads)
+	sc.Snapshot = sc.svc.deps.Txns.Snapshots.Wrap(reads)
 	err := sc.beginLocally(ctx, r)
 	if !errors.Is(err, errNotAtHome) && !reads.unchanged(ctx) {
 		return cmp.Or(context.Cause(ctx), errNotAtHome)

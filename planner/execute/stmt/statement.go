@@ -16,6 +16,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/recording"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/txn"
+	"github.com/ssmr/ssmr/planner/execute/txn/snapshots"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -55,7 +56,7 @@ type Statement struct {
 	Stats *routing.Stats
 	// Snapshot is the snapshot that all scans read. It belongs to the transaction, or to a statement with several
 	// scans. If it is nil, each scan reads the latest state.
-	Snapshot *txn.Snapshot
+	Snapshot *snapshots.Snapshot
 
 	Rows     operator.Rows // the result; nil if the statement returns no rows
 	Affected int64         // the row count for the command tag

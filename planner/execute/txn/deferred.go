@@ -14,6 +14,7 @@ import (
 	"github.com/ssmr/ssmr/internal/testhooks/planted"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/execute/routing"
+	"github.com/ssmr/ssmr/planner/execute/txn/txnstate"
 )
 
 // A deferred constraint is checked at commit. Until then the transaction keeps records for it: the keys that were
@@ -187,7 +188,7 @@ func (dc *DeferredChecks) Check(ctx context.Context, all bool, only ...object.OI
 			return err
 		}
 		if round >= t.mgr.cfg.MaxRounds {
-			return t.fail(ErrTableChanged(table.Name))
+			return t.fail(txnstate.ErrTableChanged(table.Name))
 		}
 		if err := t.mgr.RefreshCatalog(ctx); err != nil {
 			return err

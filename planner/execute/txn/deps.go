@@ -2,7 +2,6 @@ package txn
 
 import (
 	"context"
-	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
@@ -13,6 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/resource/throttle"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/tablelocks"
+	"github.com/ssmr/ssmr/planner/execute/txn/snapshots"
 	"github.com/ssmr/ssmr/planner/status"
 )
 
@@ -53,12 +53,7 @@ type Catalog interface {
 // Partitions sends commands to partition leaders. The rules of routing.Partitions apply to all of its methods.
 type Partitions interface {
 	routing.Partitions
-	// Next continues a read. It fails with SQLSTATE 40001 if the cursor was lost because its node failed or it was
-	// idle for too long. The statement must then be restarted.
-	Next(ctx context.Context, p object.PartitionID, c command.Cursor) (*command.ReadChunk, error)
-	// CloseCursor ends a read early, without waiting for an answer. Cursors that are not closed expire after an
-	// idle timeout.
-	CloseCursor(p object.PartitionID, c command.Cursor)
+	snapshots.Partitions
 
 	// Transact executes the parts of a transaction atomically, and returns one vote per part, in order. The
 	// transaction is committed if all votes are yes. Otherwise it has no effect in any partition, now or later.
@@ -72,16 +67,11 @@ type Partitions interface {
 	Transact(ctx context.Context, t *command.Transaction) ([]*command.Vote, error)
 	// AwaitInstallations waits while one of the partitions is applying a large commit to one of the tables, or until ctx ends.
 	AwaitInstallations(ctx context.Context, parts []object.PartitionID, tables []object.TableID)
-	// RoundTrip returns the network's round trip to the most distant node.
-	RoundTrip() time.Duration
 	// LeadsLocally reports whether this node is believed to serve the partition itself. If so, a short request is
 	// faster inline than on another goroutine.
 	LeadsLocally(p object.PartitionID) bool
 	// FollowsLocally reports whether a follower on this node will probably serve the next read of the partition.
 	FollowsLocally(p object.PartitionID) bool
-	// ReadPinned and EvaluatePinned serve requests whose View names a pinned state of another node's snapshot.
-	ReadPinned(ctx context.Context, p object.PartitionID, r *command.Read) (*command.ReadChunk, error)
-	EvaluatePinned(ctx context.Context, p object.PartitionID, e *command.EvaluateRequest) (*command.EvaluateResult, error)
 	// Validate compares a transaction's read set with the latest state. It neither changes nor locks anything.
 	Validate(ctx context.Context, p object.PartitionID, v *command.ValidateRequest) (*command.ValidateResult, error)
 	// NewTransaction returns a new id under which a session's transaction takes locks, through Lock or through Read

@@ -4,42 +4,27 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/planner/execute/txn/txnstate"
 	"github.com/ssmr/ssmr/planner/plan"
 )
-
-// RetryHint is the hint of a serialization failure.
-const RetryHint = "The transaction might succeed if retried."
 
 // ErrConflict returns the serialization failure for a transaction whose reads were changed concurrently.
 func ErrConflict(t *catalog.Table, c *command.Conflict) *pgerror.Error {
 	if t == nil {
 		return pgerror.New(pgerror.SerializationFailure, "could not serialize access due to a concurrent change").
-			WithDetail("The transaction did not take effect.").WithHint(RetryHint)
+			WithDetail("The transaction did not take effect.").WithHint(txnstate.RetryHint)
 	}
 	if c.ID == "" {
 		return pgerror.New(pgerror.SerializationFailure, "could not serialize access due to a concurrent change of rows of table %q", t.Name).
-			WithDetail("Rows that the transaction read or searched for have changed. The transaction did not take effect.").WithHint(RetryHint)
+			WithDetail("Rows that the transaction read or searched for have changed. The transaction did not take effect.").WithHint(txnstate.RetryHint)
 	}
 	return pgerror.New(pgerror.SerializationFailure, "could not serialize access due to a concurrent change of key (%s) of table %q", plan.KeyOrHex(t, c.ID), t.Name).
-		WithDetail("The transaction did not take effect.").WithHint(RetryHint)
-}
-
-// ErrTableChanged returns the serialization failure for a transaction whose table was altered concurrently.
-func ErrTableChanged(name string) *pgerror.Error {
-	return pgerror.New(pgerror.SerializationFailure, "could not serialize access due to a concurrent change of the definition of table %q", name).
-		WithDetail("The transaction did not take effect.").WithHint(RetryHint)
+		WithDetail("The transaction did not take effect.").WithHint(txnstate.RetryHint)
 }
 
 // ErrReadOnly returns the error for a statement that would write in a read-only transaction.
 func ErrReadOnly(what string) *pgerror.Error {
 	return pgerror.New(pgerror.ReadOnlySQLTransaction, "cannot execute %s in a read-only transaction", what)
-}
-
-// ErrTooLarge returns the 54000 error for data that exceeds a limit, which is given in bytes.
-func ErrTooLarge(what string, limit int64) *pgerror.Error {
-	return pgerror.New(pgerror.ProgramLimitExceeded, "%s is too large", what).
-		WithDetail("The data that a transaction must keep in memory is limited to %d kB.", limit/1024).
-		WithHint("Split the work into smaller transactions, or raise limits.transaction in the server's configuration.")
 }
 
 // MayRead reports whether an actor may read columns of every row of a table.

@@ -29,7 +29,7 @@ type loan struct {
 }
 
 // CanDelegate reports whether another node sees the same catalog as t, which may be nil. If t has a snapshot, that node
-// also needs Snapshot.Lend.
+// also needs snapshots.Snapshot.PartFor.
 func (t *Transaction) CanDelegate() bool {
 	return t == nil || t.failed == nil && !t.ended && t.Schema.catalogTxn == nil && !t.Reads.suspended && !t.opts.Replay
 }

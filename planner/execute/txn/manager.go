@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/tablelocks"
+	"github.com/ssmr/ssmr/planner/execute/txn/snapshots"
 	"github.com/ssmr/ssmr/planner/status"
 )
 
@@ -24,7 +25,8 @@ type Config struct {
 
 // Manager begins the transactions of a node, and holds the state that they share. It is safe for concurrent use.
 type Manager struct {
-	databases  databasePartitions
+	Snapshots *snapshots.Manager
+
 	cfg        Config
 	deps       Dependencies
 	router     *routing.Router
@@ -42,7 +44,7 @@ type Manager struct {
 
 // NewManager returns a manager that sends its requests through router.
 func NewManager(cfg Config, router *routing.Router, deps Dependencies) *Manager {
-	return &Manager{cfg: cfg, deps: deps, router: router}
+	return &Manager{cfg: cfg, deps: deps, router: router, Snapshots: snapshots.NewManager(cfg.SnapshotAge, router, deps.Catalog, deps.Partitions)}
 }
 
 // Counters returns the manager's counters since it was created.

@@ -3,6 +3,7 @@ package txn
 import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/planner/execute/txn/snapshots"
 )
 
 // The methods in this file accept a nil receiver, which stands for a statement outside a transaction.
@@ -33,7 +34,7 @@ func (t *Transaction) OfClient() bool { return t != nil && !t.opts.Autocommit }
 func (t *Transaction) SingleStatement() bool { return t.ValidatesReads() && t.opts.Autocommit }
 
 // Snapshot returns the snapshot that all statements of t read, or nil if they read the latest state.
-func (t *Transaction) Snapshot() *Snapshot {
+func (t *Transaction) Snapshot() *snapshots.Snapshot {
 	if t == nil || t.Reads.suspended {
 		return nil
 	}

@@ -2,6 +2,7 @@ package txn
 
 import (
 	"context"
+	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
@@ -151,4 +152,24 @@ func (tl *TableLocks) unlockRows(epoch int, stays func(object.TableID) bool) {
 		}
 	}
 	_ = tl.tx.Locks.unlockIn(context.Background(), byPartition) // fails only if the context ends
+}
+
+// latestPartitions returns the partitions of the tables, including those that were added since the tables were planned.
+func (mgr *Manager) latestPartitions(tables ...*catalog.Table) []object.PartitionID {
+	snap, versions := mgr.deps.Catalog.Catalog(), slices.Clone(tables)
+	for _, t := range tables {
+		if now := snap.Tables.Get(t.ID); now != nil {
+			versions = append(versions, now)
+		}
+	}
+	return snap.PartitionsOf(versions...)
+}
+
+// lockedPartitions returns the partitions in which table locks need range locks.
+func (mgr *Manager) lockedPartitions(locks []TableLock) []object.PartitionID {
+	tables := make([]*catalog.Table, len(locks))
+	for i, l := range locks {
+		tables[i] = l.Table
+	}
+	return mgr.latestPartitions(tables...)
 }

@@ -10,6 +10,8 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/rwset"
+	"github.com/ssmr/ssmr/planner/execute/txn/snapshots"
+	"github.com/ssmr/ssmr/planner/execute/txn/txnstate"
 )
 
 // ReadView keeps all reads of a transaction on one consistent state. It either holds a snapshot, or records the
@@ -21,7 +23,7 @@ type ReadView struct {
 	// neverWrites is true if the transaction is read-only and cannot become writable again. If it is set before the
 	// first statement, all statements read the snapshot below.
 	neverWrites bool
-	snapshot    *Snapshot
+	snapshot    *snapshots.Snapshot
 	// beganWritable is true once a statement has started while neverWrites was false, after which a serializable
 	// transaction must not take a snapshot. An empty read set does not prove that no statement has started, because a cursor
 	// may not have read anything yet.
@@ -74,7 +76,7 @@ func (rv *ReadView) NoteRead(table *catalog.Table, it *routing.Item, revision ob
 		return nil
 	}
 	if !t.trackRead(table) {
-		return t.fail(ErrTableChanged(table.Name))
+		return t.fail(txnstate.ErrTableChanged(table.Name))
 	}
 	if t.BelowSerializable() {
 		t.readWriteSet.Reread(it.ID, it.Place(), revision)

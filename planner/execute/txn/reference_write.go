@@ -15,6 +15,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/rwset"
+	"github.com/ssmr/ssmr/planner/execute/txn/txnstate"
 )
 
 // ReferenceWrites extends a transaction's writes and locks of reference tables to their copies. Statements write only
@@ -126,13 +127,13 @@ func (r *ReferenceWrites) prepare(ctx context.Context, objects []*rwset.TrackedO
 	for id, c := range changes {
 		t := set.Table(id)
 		if !set.UseTable(t.CopyTable()) {
-			return r.tx.fail(ErrTableChanged(t.Name))
+			return r.tx.fail(txnstate.ErrTableChanged(t.Name))
 		}
 		if t.IndexEntries || r.tx.opts.UnlimitedReference {
 			continue
 		}
 		if err := r.checkLimits(ctx, t, c); errors.Is(err, routing.ErrReplan) {
-			return r.tx.fail(ErrTableChanged(t.Name))
+			return r.tx.fail(txnstate.ErrTableChanged(t.Name))
 		} else if err != nil {
 			return err
 		}
@@ -155,7 +156,7 @@ func (r *ReferenceWrites) attach(ctx context.Context, parts []command.Participan
 	snap := t.mgr.deps.Catalog.Catalog()
 	if r.lockedLayout != 0 && r.lockedLayout != snap.Layout() {
 		return nil, t.fail(pgerror.New(pgerror.SerializationFailure, "could not serialize access due to the addition of a partition").
-			WithDetail("The transaction has deleted or locked rows of a replicated table, and has not locked the new partition's copy.").WithHint(RetryHint))
+			WithDetail("The transaction has deleted or locked rows of a replicated table, and has not locked the new partition's copy.").WithHint(txnstate.RetryHint))
 	}
 	if len(r.changed) == 0 {
 		return parts, nil

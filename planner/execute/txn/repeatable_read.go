@@ -4,12 +4,10 @@ import (
 	"context"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/lockmode"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
-	"github.com/ssmr/ssmr/planner/execute/interrupt"
-	"github.com/ssmr/ssmr/planner/execute/routing"
+	"github.com/ssmr/ssmr/planner/execute/txn/txnstate"
 )
 
 // A REPEATABLE READ transaction locks and commits like a READ COMMITTED one, but keeps one snapshot. Package scans compares
@@ -32,10 +30,10 @@ func (t *Transaction) BeginQuery(ctx context.Context) error {
 	return t.Reads.takeSnapshot(ctx, true)
 }
 
-// takeWritableSnapshot takes a snapshot without its catalog, which would cost a call to the oracle.
+// takeWritableSnapshot takes the snapshot of a REPEATABLE READ transaction that may write.
 func (rv *ReadView) takeWritableSnapshot(ctx context.Context) error {
 	t := rv.tx
-	s, err := t.mgr.pinScope(ctx, t.databaseScope, t.mgr.router.WritableSnapshot)
+	s, err := t.mgr.Snapshots.ForWriter(ctx, t.databaseScope)
 	if err != nil {
 		return err
 	}
@@ -58,7 +56,7 @@ func (t *Transaction) SuspendSnapshot() (resume func()) {
 func (t *Transaction) RejectConcurrentUpdate(table *catalog.Table) error {
 	t.Reads.metConcurrentUpdate = true
 	return pgerror.New(pgerror.SerializationFailure, "could not serialize access due to concurrent update").
-		WithDetail("A row of table %q has changed since the transaction took its snapshot.", table.Name).WithHint(RetryHint)
+		WithDetail("A row of table %q has changed since the transaction took its snapshot.", table.Name).WithHint(txnstate.RetryHint)
 }
 
 // MetConcurrentUpdate reports whether RejectConcurrentUpdate was called.
@@ -91,15 +89,15 @@ func (t *Transaction) CheckAlteredTables(ctx context.Context, tables []*catalog.
 				return err
 			}
 		}
-		before, err := t.mgr.fingerprint(ctx, t.Reads.snapshot, table.ID)
+		before, err := t.mgr.Snapshots.Fingerprint(ctx, t.Reads.snapshot, table.ID)
 		if err != nil {
 			return err
 		}
-		latest, err := t.mgr.StatementSnapshot(ctx, table)
+		latest, err := t.mgr.Snapshots.ForStatement(ctx, table)
 		if err != nil {
 			return err
 		}
-		after, err := t.mgr.fingerprint(ctx, latest, table.ID)
+		after, err := t.mgr.Snapshots.Fingerprint(ctx, latest, table.ID)
 		latest.Release()
 		if err != nil {
 			return err
@@ -110,36 +108,4 @@ func (t *Transaction) CheckAlteredTables(ctx context.Context, tables []*catalog.
 		t.Reads.unchanged[table.ID] = true
 	}
 	return nil
-}
-
-// fingerprint summarizes the ids and revisions of a table's rows in a snapshot. It reads no column, so it can use whichever
-// descriptor version each partition has. Its errors do not restart the statement, which would read the same snapshot again.
-func (mgr *Manager) fingerprint(ctx context.Context, s *Snapshot, table object.TableID) (total command.Fingerprint, _ error) {
-	for _, p := range s.Partitions {
-		read := command.Read{Table: table, Spans: []command.Span{command.TableSpan(table)}, Limit: -1, View: command.StateView{Track: true}}
-		chunk, err := s.Read(ctx, p, &read)
-		if err == nil && chunk.Rejection != nil {
-			if read.Schema = chunk.Rejection.Schema; read.Schema == 0 { // the partition does not know the table
-				continue
-			}
-			chunk, err = s.Read(ctx, p, &read)
-		}
-		for err == nil && !chunk.Cursor.IsZero() {
-			cursor := chunk.Cursor
-			if chunk, err = mgr.deps.Partitions.Next(ctx, p, cursor); err != nil {
-				mgr.deps.Partitions.CloseCursor(p, cursor)
-			}
-		}
-		switch {
-		case err != nil:
-			return total, interrupt.Cause(ctx, err)
-		case chunk.Err != nil:
-			return total, chunk.Err
-		case chunk.Rejection != nil:
-			return total, routing.ErrSchemaChanged()
-		}
-		total.Count += chunk.Fingerprint.Count
-		total.Sum += chunk.Fingerprint.Sum
-	}
-	return total, nil
 }

@@ -1,6 +1,10 @@
 package txn
 
-import "context"
+import (
+	"context"
+
+	"github.com/ssmr/ssmr/planner/execute/txn/snapshots"
+)
 
 // routineState determines which state the statements of a running routine see. Each statement of a volatile routine
 // sees the latest state. The statements of any other routine see the same state as the statement that called it.
@@ -14,7 +18,7 @@ type routineState struct {
 
 // sharedView holds the snapshot that a READ COMMITTED statement shares with its non-volatile routines.
 type sharedView struct {
-	snapshot *Snapshot // nil until one of them reads a table
+	snapshot *snapshots.Snapshot // nil until one of them reads a table
 }
 
 // EnterRoutine must be called before a routine runs statements in the transaction. Call leave when the routine has
@@ -49,14 +53,13 @@ func (t *Transaction) ShareView() (end func()) {
 // t may be nil.
 func (t *Transaction) InheritsView() bool { return t != nil && t.routines.inherits }
 
-// CallerSnapshot is like Manager.StatementSnapshot, but returns the snapshot that the latest call of ShareView shares.
-func (t *Transaction) CallerSnapshot(ctx context.Context) (_ *Snapshot, err error) {
+// CallerSnapshot is like snapshots.Manager.ForStatement, but returns the snapshot that the latest call of ShareView shares.
+func (t *Transaction) CallerSnapshot(ctx context.Context) (_ *snapshots.Snapshot, err error) {
 	view := t.routines.caller
 	if view.snapshot == nil {
-		if view.snapshot, err = t.mgr.statementSnapshot(ctx, t.databaseScope); err != nil {
+		if view.snapshot, err = t.mgr.Snapshots.ForStatementIn(ctx, t.databaseScope); err != nil {
 			return nil, err
 		}
 	}
-	view.snapshot.users.Add(1)
-	return view.snapshot, nil
+	return view.snapshot.Retain(), nil
 }

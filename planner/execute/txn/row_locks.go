@@ -16,6 +16,7 @@ import (
 	"github.com/ssmr/ssmr/internal/testhooks/planted"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/execute/routing"
+	"github.com/ssmr/ssmr/planner/execute/txn/txnstate"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -546,7 +547,7 @@ func (l *RowLocks) LockIDs(ctx context.Context, stats *routing.Stats, table *cat
 func errLocksLost() *pgerror.Error {
 	return pgerror.New(pgerror.SerializationFailure, "the locks of this transaction were lost").
 		WithDetail("The node that held the locks, or this node, was unreachable for too long. The transaction did not take effect.").
-		WithHint(RetryHint)
+		WithHint(txnstate.RetryHint)
 }
 
 // Count returns a positive number that grows with each new lock. It marks the point from which UnlockExcept and

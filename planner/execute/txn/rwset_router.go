@@ -13,6 +13,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/rwset"
+	"github.com/ssmr/ssmr/planner/execute/txn/txnstate"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -144,7 +145,7 @@ func (b *tableRouter) assignments() (out []catalog.LocationAssignment, at []int,
 // unchanged.
 func (p *rwsetRouter) failed(err error) error {
 	if err == routing.ErrReplan {
-		return p.t.fail(ErrTableChanged(p.tables[0].Table.Name))
+		return p.t.fail(txnstate.ErrTableChanged(p.tables[0].Table.Name))
 	}
 	return err
 }
@@ -313,7 +314,7 @@ func (p *rwsetRouter) handleRejection(ctx context.Context, s *command.Participan
 		p.handleRedirects(s, r.Objects)
 		return nil
 	case command.SchemaOld:
-		return p.t.fail(ErrTableChanged(p.name(s)))
+		return p.t.fail(txnstate.ErrTableChanged(p.name(s)))
 	case command.SchemaNew: // see installMissing
 		p.wait.ShouldWait = true
 		return nil

@@ -15,6 +15,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/rwset"
+	"github.com/ssmr/ssmr/planner/execute/txn/txnstate"
 )
 
 // SchemaChanges buffers a transaction's schema changes until it commits, just as the read/write set buffers its writes.
@@ -250,7 +251,7 @@ func (ts *SchemaChanges) Finish(ctx context.Context, err error) error {
 	t.readWriteSet.AdoptDescriptors(ts.catalogTxn.Own)
 	for _, fence := range ts.catalogTxn.TakeFences() {
 		if ts.install(ctx, fence) != nil { // a restarted statement would not send it again
-			return cmp.Or(context.Cause(ctx), t.fail(ErrTableChanged(fence.Name)))
+			return cmp.Or(context.Cause(ctx), t.fail(txnstate.ErrTableChanged(fence.Name)))
 		}
 	}
 	switch failed := ts.catalogTxn.Failed(); {

@@ -10,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/resource/memory"
 	"github.com/ssmr/ssmr/internal/testhooks/inject"
 	"github.com/ssmr/ssmr/planner/execute/rwset"
+	"github.com/ssmr/ssmr/planner/execute/txn/txnstate"
 )
 
 // A transaction spills once its read/write set has grown by maxBufferBytes, or by a quarter of Options.MaxBytes. If the session
@@ -83,7 +84,7 @@ func (t *Transaction) mustEvict() bool {
 func (t *Transaction) checkIntact() error {
 	err := t.readWriteSet.Err()
 	if errors.Is(err, rwset.ErrTooManyReads) {
-		err = ErrTooLarge("the transaction", t.readWriteSet.Max()).
+		err = txnstate.ErrTooLarge("the transaction", t.readWriteSet.Max()).
 			WithDetail("A serializable transaction must remember the rows whose writes it has rolled back to a savepoint.")
 	}
 	if err != nil {

@@ -16,6 +16,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/tablelocks"
+	"github.com/ssmr/ssmr/planner/execute/txn/txnstate"
 	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/status"
 )
@@ -146,14 +147,14 @@ func (t *Transaction) checkDescriptor(table *catalog.Table, access catalog.Acces
 		return routing.ErrReplan
 	}
 	if used := t.readWriteSet.Table(table.ID); used != nil && len(used.Columns) != len(table.Columns) && t.ValidatesReads() && t.OwnedTable(table.ID) == nil {
-		return t.fail(ErrTableChanged(table.Name)) // the filters in the read set must all number the columns in the same way
+		return t.fail(txnstate.ErrTableChanged(table.Name)) // the filters in the read set must all number the columns in the same way
 	}
 	if access < catalog.WriteAccess {
 		return nil
 	}
 	t.readWriteSet.UpgradeTable(table)
 	if !t.readWriteSet.CanUseTable(table, access) {
-		return t.fail(ErrTableChanged(table.Name))
+		return t.fail(txnstate.ErrTableChanged(table.Name))
 	}
 	return nil
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/rwset"
 	"github.com/ssmr/ssmr/planner/execute/trigger"
+	"github.com/ssmr/ssmr/planner/execute/txn/txnstate"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -222,7 +223,7 @@ func (t *Transaction) BeginStatement(ctx context.Context, p *plan.Plan, lockTime
 	t.Locks.timeout, t.Locks.keptFromLastAttempt, t.Locks.keptForRestart = lockTimeout, t.Locks.keptForRestart, 0
 	for _, table := range p.Tables {
 		if !t.readWriteSet.CanUseTable(table, catalog.ReadAccess) {
-			return t.fail(ErrTableChanged(table.Name))
+			return t.fail(txnstate.ErrTableChanged(table.Name))
 		}
 	}
 	if _, locks := p.Root.(*plan.LockTable); locks { // LOCK TABLE takes no snapshot
@@ -299,7 +300,7 @@ func (t *Transaction) checkSize() error {
 	if t.bytes() <= limit {
 		return t.checkIntact()
 	}
-	err := ErrTooLarge("the transaction", limit)
+	err := txnstate.ErrTooLarge("the transaction", limit)
 	switch {
 	case t.keys.bytes > limit/2:
 		err.Detail += " This includes the old keys of rows that change while a cursor is open."
@@ -320,7 +321,7 @@ func (t *Transaction) ReadWriteSet() *rwset.ReadWriteSet {
 // TrackTable adds a table to the read/write set. It fails the transaction if the set has another version of the table.
 func (t *Transaction) TrackTable(table *catalog.Table) error {
 	if !t.readWriteSet.UseTable(table) {
-		return t.fail(ErrTableChanged(table.Name))
+		return t.fail(txnstate.ErrTableChanged(table.Name))
 	}
 	return nil
 }

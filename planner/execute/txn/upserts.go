@@ -6,6 +6,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/planner/execute/txn/txnstate"
 )
 
 // upserts records where a transaction has used ON CONFLICT. A large transaction releases the locks on its new rows, so another one
@@ -36,5 +37,5 @@ func (u *upserts) has(table object.TableID) bool { return slices.Contains(u.tabl
 func errUpsertOvertaken(t *catalog.Table) error {
 	return pgerror.New(pgerror.SerializationFailure, "could not serialize access due to a concurrent insert into table %q", t.Name).
 		WithDetail("Another transaction has committed a key that this large transaction has inserted. The transaction did not take effect.").
-		WithHint(RetryHint)
+		WithHint(txnstate.RetryHint)
 }

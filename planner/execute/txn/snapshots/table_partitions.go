@@ -1,4 +1,4 @@
-package txn
+package snapshots
 
 import (
 	"cmp"
@@ -8,10 +8,11 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/planner/execute/routing"
+	"github.com/ssmr/ssmr/planner/execute/txn/txnstate"
 )
 
-// snapshotScope returns the partitions that a snapshot must include, according to the node's catalog.
-type snapshotScope func(*catalog.Snapshot) []object.PartitionID
+// Scope returns the partitions that a snapshot must include, according to the node's catalog.
+type Scope func(*catalog.Snapshot) []object.PartitionID
 
 // partitionsOfRows returns the partitions of those tables that store rows, or all partitions if none does.
 func partitionsOfRows(snap *catalog.Snapshot, tables []*catalog.Table) []object.PartitionID {
@@ -22,16 +23,6 @@ func partitionsOfRows(snap *catalog.Snapshot, tables []*catalog.Table) []object.
 		return snap.PartitionIDs()
 	}
 	return snap.PartitionsOf(tables...)
-}
-
-// databaseScope is the snapshotScope of reads that may use any table of the transaction's database.
-func (t *Transaction) databaseScope(snap *catalog.Snapshot) []object.PartitionID {
-	parts := t.mgr.databases.partitions(snap, t.opts.Database)
-	if !t.ChangesSchema() {
-		return parts
-	}
-	own := partitionsOfRows(snap, tablesOfDatabase(t.Catalog(), t.opts.Database))
-	return slices.Compact(slices.Sorted(slices.Values(append(own, parts...))))
 }
 
 func tablesOfDatabase(snap *catalog.Snapshot, database object.OID) (tables []*catalog.Table) {
@@ -79,25 +70,16 @@ func (s *Snapshot) PartitionsOf(t *catalog.Table) (parts []object.PartitionID, l
 	case s.PerStatement:
 		return nil, 0, routing.MarkRestartable(routing.ErrSchemaChanged())
 	}
-	return nil, 0, ErrTableChanged(t.Name)
+	return nil, 0, txnstate.ErrTableChanged(t.Name)
 }
 
-// latestPartitions returns the partitions of the tables, including those that were added since the tables were planned.
-func (mgr *Manager) latestPartitions(tables ...*catalog.Table) []object.PartitionID {
-	snap, versions := mgr.deps.Catalog.Catalog(), slices.Clone(tables)
-	for _, t := range tables {
-		if now := snap.Tables.Get(t.ID); now != nil {
-			versions = append(versions, now)
-		}
+// PartitionsOfDatabase returns the partitions that store the tables of a database in snap. If uncommitted is not nil, it includes
+// the tables of that catalog. The caller must not modify the result.
+func (mgr *Manager) PartitionsOfDatabase(snap, uncommitted *catalog.Snapshot, database object.OID) []object.PartitionID {
+	parts := mgr.databases.partitions(snap, database)
+	if uncommitted == nil {
+		return parts
 	}
-	return snap.PartitionsOf(versions...)
-}
-
-// lockedPartitions returns the partitions in which table locks need range locks.
-func (mgr *Manager) lockedPartitions(locks []TableLock) []object.PartitionID {
-	tables := make([]*catalog.Table, len(locks))
-	for i, l := range locks {
-		tables[i] = l.Table
-	}
-	return mgr.latestPartitions(tables...)
+	own := partitionsOfRows(snap, tablesOfDatabase(uncommitted, database))
+	return slices.Compact(slices.Sorted(slices.Values(append(own, parts...))))
 }

@@ -1,4 +1,4 @@
-package txn
+package snapshots
 
 import (
 	"context"
@@ -10,10 +10,10 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// SchemaGroupSnapshot is like StatementSnapshot, but pins only one partition for each schema group. It confirms that the pinned
+// ForSchemaGroups is like ForStatement, but pins only one partition for each schema group. It confirms that the pinned
 // states own those placement groups, so the statement never has to start again. It returns nil if they do not, or if the
 // tables need all partitions anyway.
-func (mgr *Manager) SchemaGroupSnapshot(ctx context.Context, tables []*catalog.Table) (*Snapshot, error) {
+func (mgr *Manager) ForSchemaGroups(ctx context.Context, tables []*catalog.Table) (*Snapshot, error) {
 	if !slices.ContainsFunc(tables, (*catalog.Table).InSchemaGroup) {
 		return nil, nil
 	}
@@ -25,7 +25,7 @@ func (mgr *Manager) SchemaGroupSnapshot(ctx context.Context, tables []*catalog.T
 		case !t.InSchemaGroup():
 			others = append(others, t)
 		default:
-			if owners[group], _ = mgr.router.LocatePlacementGroup(ctx, t, object.NewID(t.ID, nil)); mgr.deps.Catalog.Catalog().Partition(owners[group]) == nil {
+			if owners[group], _ = mgr.router.LocatePlacementGroup(ctx, t, object.NewID(t.ID, nil)); mgr.catalog.Catalog().Partition(owners[group]) == nil {
 				return nil, nil
 			}
 			members = append(members, t)
@@ -36,10 +36,10 @@ func (mgr *Manager) SchemaGroupSnapshot(ctx context.Context, tables []*catalog.T
 		slices.Sort(parts)
 		return slices.Compact(parts)
 	}
-	if snap := mgr.deps.Catalog.Catalog(); len(scope(snap)) == len(snap.Partitions) {
+	if snap := mgr.catalog.Catalog(); len(scope(snap)) == len(snap.Partitions) {
 		return nil, nil
 	}
-	s, err := mgr.statementSnapshot(ctx, scope, tables...)
+	s, err := mgr.ForStatementIn(ctx, scope, tables...)
 	if err != nil {
 		return nil, err
 	}
@@ -63,7 +63,7 @@ func (mgr *Manager) ownsSchemaGroup(ctx context.Context, s *Snapshot, p object.P
 	return err == nil && chunk.Rejection == nil && chunk.Err == nil
 }
 
-// OwnerOf returns the partition that has all rows of t, if SchemaGroupSnapshot has confirmed one. Otherwise it returns 0. s
+// OwnerOf returns the partition that has all rows of t, if ForSchemaGroups has confirmed one. Otherwise it returns 0. s
 // may be nil.
 func (s *Snapshot) OwnerOf(t *catalog.Table) object.PartitionID {
 	if s == nil {
