@@ -122,7 +122,7 @@ func (l *advisoryLocks) acquire(lock advisory.Lock, try bool) (granted bool, err
 	ctx, stop := l.settings.withLockTimeout(l.frame.ctx)
 	defer stop()
 	defer waits.Begin(ctx, waits.AdvisoryLock).End()
-	l.backend.deps.Executor.Transactions().EndQuery(l.conn.PID)
+	l.backend.deps.Executor.Transactions().Locks.EndQuery(l.conn.PID)
 	err = l.holder.Lock(ctx, lock)
 	return err == nil, err
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
-	"github.com/ssmr/ssmr/planner/execute/txn"
+	"github.com/ssmr/ssmr/planner/execute/txn/keyhistory"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -370,7 +370,7 @@ func (set *portalSet) cursorKey(name, table string, oid uint32, column int) (dat
 		return reject("is not positioned on a row")
 	}
 	t := p.run.plan.Tables[slices.IndexFunc(p.run.plan.Tables, func(t *catalog.Table) bool { return t.OID == at.Table })]
-	key, err := set.tx.ensure().KeyHistory().Follow(t, row[at.Column:][:len(t.OwnKey())], p.run.openedAt)
+	key, err := set.tx.ensure().Keys.Follow(t, row[at.Column:][:len(t.OwnKey())], p.run.openedAt)
 	if key == nil {
 		return datum.Null, err
 	}
@@ -379,10 +379,10 @@ func (set *portalSet) cursorKey(name, table string, oid uint32, column int) (dat
 
 // trackCursorKeys makes the transaction record what becomes of the rows that can be updated through a cursor with the
 // given plan. It returns the point in that record at which the cursor reads its rows.
-func (tx *transaction) trackCursorKeys(p *plan.Plan) (now txn.KeyHistoryMark) {
+func (tx *transaction) trackCursorKeys(p *plan.Plan) (now keyhistory.Mark) {
 	if q, ok := p.Root.(*plan.Query); ok && (tx.txn != nil || !tx.outsideBlock()) {
 		for _, at := range q.Positions {
-			now = tx.ensure().KeyHistory().Track(at.Table)
+			now = tx.ensure().Keys.Track(at.Table)
 		}
 	}
 	return now

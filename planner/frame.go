@@ -218,7 +218,7 @@ func (r *statementRun) undoEffects() error {
 		s.sequences.restore(done.sequences)
 	}
 	if done.notified {
-		s.tx.ensure().Events().Truncate(done.events)
+		s.tx.ensure().Events.Truncate(done.events)
 		s.tx.replay.truncate(done.steps)
 	}
 	return nil

@@ -42,7 +42,7 @@ func (c *channels) execute(ctx context.Context, st *ast.Channel) (string, error)
 	if err := checkNotification(event); err != nil && st.Verb == "NOTIFY" {
 		return "", err
 	}
-	return st.Verb, c.tx.performAndRecord(func(t *txn.Transaction) error { return t.Events().Add(ctx, event) })
+	return st.Verb, c.tx.performAndRecord(func(t *txn.Transaction) error { return t.Events.Add(ctx, event) })
 }
 
 func checkNotification(e notify.Event) error {
@@ -68,8 +68,8 @@ func (c *channels) notify(channel, payload string) error {
 	if err := checkNotification(event); err != nil {
 		return err
 	}
-	c.frame.effects.notify(c.tx.ensure().Events().Len(), len(c.tx.replay.steps))
-	add := func(t *txn.Transaction) error { return t.Events().Add(c.frame.ctx, event) }
+	c.frame.effects.notify(c.tx.ensure().Events.Len(), len(c.tx.replay.steps))
+	add := func(t *txn.Transaction) error { return t.Events.Add(c.frame.ctx, event) }
 	if c.frame.inStep {
 		return add(c.tx.ensure())
 	}

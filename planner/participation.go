@@ -46,7 +46,7 @@ func (s *Session) execute(ctx context.Context, p *plan.Plan, params []datum.Datu
 		return e, false, err
 	case mode == plan.NoTransaction && (readsCommitted(s.tx.modes.isolation) || !p.ReadsCatalog()):
 		if s.tx.modes.isolation == levelRepeatableRead && s.tx.explicit() {
-			if err := s.tx.ensure().BeginQuery(ctx); err != nil {
+			if err := s.tx.ensure().Reads.BeginQuery(ctx); err != nil {
 				return nil, false, err
 			}
 		}

@@ -260,7 +260,7 @@ func (pl *statementPlanner) waitForSchemaChange(ctx context.Context, p *plan.Pla
 	defer waits.Begin(ctx, waits.TableLock).End()
 	ctx, stop := pl.settings.withLockTimeout(ctx)
 	defer stop()
-	if err := pl.backend.deps.Executor.Transactions().AwaitFenceHolder(ctx, pl.tx.txn, p); err != nil {
+	if err := pl.backend.deps.Executor.Transactions().Locks.AwaitFenceHolder(ctx, pl.tx.txn.Tables(), p); err != nil {
 		return err
 	}
 	var delay backoff.Exponential
@@ -269,7 +269,7 @@ func (pl *statementPlanner) waitForSchemaChange(ctx context.Context, p *plan.Pla
 			return err
 		}
 		if n%8 == 0 { // check for deadlock after 0.1 s, then about once per second
-			if err := pl.tx.txn.Await(ctx, p.FencedTable().Holder); err != nil {
+			if err := pl.tx.txn.Tables().Await(ctx, p.FencedTable().Holder); err != nil {
 				return err
 			}
 		}

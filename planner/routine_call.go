@@ -183,7 +183,7 @@ func (cs *callStack) enter(ctx context.Context, h *routineHost, body func() erro
 		s.settings.reportPostponed()
 	}()
 	if s.tx.txn != nil {
-		defer s.tx.txn.EnterRoutine(!h.readOnly)()
+		defer s.tx.txn.Reads.EnterRoutine(!h.readOnly)()
 	}
 	err := h.exitError(body())
 	if h.fatal == nil {

@@ -10,7 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/session"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/execute/stmt"
-	"github.com/ssmr/ssmr/planner/execute/txn"
+	"github.com/ssmr/ssmr/planner/execute/txn/keyhistory"
 	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/routine"
 )
@@ -24,7 +24,7 @@ type cursorRows struct {
 	text     string
 	plan     *plan.Plan // nil for a utility statement
 	columns  []session.Column
-	openedAt txn.KeyHistoryMark
+	openedAt keyhistory.Mark
 }
 
 // OpenCursor implements routine.Cursors.

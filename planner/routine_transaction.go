@@ -30,7 +30,7 @@ func (r *statementRun) chooseTransaction(needsTxn bool) {
 // conflict becomes a request to restart the statement.
 func (r *statementRun) finishOwnTxn(ctx context.Context, err error) error {
 	s, txn := r.s, r.s.tx.ensure() // a procedure may have ended the original one
-	if errors.Is(err, routing.ErrRestart) && !txn.Failed() {
+	if errors.Is(err, routing.ErrRestart) && txn.Err() == nil {
 		return err // keep the transaction, which may have kept locks for the next attempt
 	}
 	if err == nil {

@@ -65,7 +65,7 @@ func (r *nameResolver) queriedSource() *pgcatalog.Source {
 	if txn == nil {
 		return latest
 	}
-	pinned := txn.QueriedCatalog()
+	pinned := txn.Reads.QueriedCatalog()
 	if pinned == nil || pinned == r.catalog.whole {
 		return latest
 	}

@@ -16,7 +16,7 @@ func (s *Session) exportSnapshot(ctx context.Context) (string, error) {
 	if err := tx.replay.guardSideEffect(); err != nil {
 		return "", err
 	}
-	kept, err := tx.ensure().ExportSnapshot(ctx)
+	kept, err := tx.ensure().Reads.ExportSnapshot(ctx)
 	switch {
 	case err != nil:
 		return "", err
@@ -56,7 +56,7 @@ func (s *Session) importSnapshot(ctx context.Context, id string) error {
 func (tx *transaction) useSnapshot(s *snapshots.Snapshot) {
 	tx.replay.disable()
 	tx.queried = true
-	tx.ensure().ImportSnapshot(s)
+	tx.ensure().Reads.ImportSnapshot(s)
 }
 
 // forgetExported unregisters the transaction's exported snapshots, so that they can no longer be imported.

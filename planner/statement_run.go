@@ -18,7 +18,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/stmt"
-	"github.com/ssmr/ssmr/planner/execute/txn"
+	"github.com/ssmr/ssmr/planner/execute/txn/keyhistory"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -89,7 +89,7 @@ type statementRun struct {
 	checksum    rowChecksum         // covers the returned rows if joined is true
 
 	confinement confinement
-	openedAt    txn.KeyHistoryMark // for the query of a cursor; see cursorKey
+	openedAt    keyhistory.Mark // for the query of a cursor; see cursorKey
 
 	peeked    bool // peek has fetched the first row (or the end), and next has not returned it yet
 	peekedRow []datum.Datum

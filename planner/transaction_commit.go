@@ -52,13 +52,13 @@ func (s *Session) commitWrites(ctx context.Context) error {
 		return err
 	}
 	if s.advisory.lost() {
-		return s.tx.txn.FailWithLostLocks()
+		return s.tx.txn.Locks.FailAsLost()
 	}
 	s.tx.txn.Locks.SetTimeout(s.settings.derived.execution.LockTimeout)
 	if err := s.backend.deps.Executor.Commit(ctx, s.tx.txn, s.settings.derived.execution); err != nil {
 		return err
 	}
-	s.channels.apply(s.tx.txn.Events().Take())
+	s.channels.apply(s.tx.txn.Events.Take())
 	s.tx.txn = nil
 	return nil
 }

@@ -208,7 +208,7 @@ func (s *Session) replayable(err error) bool {
 	if s.identity.security.active() { // earlier statements would run as the wrong role; the top-level statement replays them
 		return false
 	}
-	return s.tx.txn != nil && !s.tx.inRoutine && !s.tx.replay.disabled && !s.tx.txn.ReliesOnLocks() && !s.tx.txn.MetConcurrentUpdate() &&
+	return s.tx.txn != nil && !s.tx.inRoutine && !s.tx.replay.disabled && !s.tx.txn.Locks.ClientRelies() && !s.tx.txn.Reads.MetConcurrentUpdate() &&
 		s.tx.replay.attempts < maxReplays && isConflict(err) && !s.tx.replayWouldShow()
 }
 
@@ -219,7 +219,7 @@ func (tx *transaction) replayWouldShow() bool {
 	if tx.replay.results == 0 || onlyStatement {
 		return false
 	}
-	return tx.replay.hasSnapshot || tx.txn.BelowSerializable() && tx.txn.LostLocks()
+	return tx.replay.hasSnapshot || tx.txn.BelowSerializable() && tx.txn.Locks.WereLost()
 }
 
 // replay re-executes the recorded steps in a new transaction. conflict is the error that caused the replay. If the

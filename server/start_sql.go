@@ -187,7 +187,7 @@ func (n *Node) startExecutor(context.Context) error {
 	rpc.Provide(n.peers, rpc.MethodCounters, n.counters)
 	rpc.Provide(n.peers, rpc.MethodGroupTraffic, executor.Scans().GroupTraffic)
 	rpc.Provide(n.peers, rpc.MethodLeadership, n.monitor.Leadership)
-	n.sql.locks.ServeTables(executor.Transactions())
+	n.sql.locks.ServeTables(executor.Transactions().Locks)
 	return nil
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/planner/execute/txn"
+	"github.com/ssmr/ssmr/planner/execute/txn/locking"
 )
 
 // TestParentWithLostLock checks that a READ COMMITTED transaction cannot commit the deletion of a parent row if it
@@ -55,7 +56,7 @@ func testSerializableParentWithLostLock(t *testing.T) {
 }
 
 // TestParentIsLockedBeyondLockLimit checks that a serializable transaction locks a parent row that it deletes, although it
-// already holds txn.MaxLocks locks.
+// already holds locking.MaxLocks locks.
 func TestParentIsLockedBeyondLockLimit(t *testing.T) {
 	bubble.Test(t, testParentIsLockedBeyondLockLimit)
 }
@@ -66,7 +67,7 @@ func testParentIsLockedBeyondLockLimit(t *testing.T) {
 	b.run("CREATE TABLE large (id int PRIMARY KEY)")
 	tx := b.x.Begin(txn.Options{})
 	defer tx.Rollback()
-	b.must(tx, fmt.Sprintf("INSERT INTO large SELECT generate_series(1, %d)", txn.MaxLocks))
+	b.must(tx, fmt.Sprintf("INSERT INTO large SELECT generate_series(1, %d)", locking.MaxLocks))
 	for id, where := range map[int]string{1: "id = 1", 2: "id > 1 AND id < 3"} {
 		b.must(tx, "DELETE FROM a WHERE "+where)
 		b.fails(nil, fmt.Sprintf("SELECT n FROM a WHERE id = %d FOR KEY SHARE NOWAIT", id), pgerror.LockNotAvailable)
@@ -158,7 +159,7 @@ func testReadColumnsAreValidatedAfterRangeUpdate(t *testing.T) {
 	b.run("ALTER TABLE a ADD COLUMN x int")
 	tx := b.x.Begin(txn.Options{})
 	defer tx.Rollback()
-	b.must(tx, fmt.Sprintf("INSERT INTO large SELECT 3 * g FROM generate_series(1, %d) AS g", txn.MaxLocks))
+	b.must(tx, fmt.Sprintf("INSERT INTO large SELECT 3 * g FROM generate_series(1, %d) AS g", locking.MaxLocks))
 	b.want(tx, "SELECT n FROM a WHERE id = 1", "100")
 	b.must(tx, "SELECT n FROM a WHERE id > 50")
 	b.run("UPDATE a SET n = n + 10 WHERE id = 1")

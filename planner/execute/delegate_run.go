@@ -28,7 +28,7 @@ type incoming struct {
 	x         *Executor
 	request   *delegation.Request
 	settings  stmt.Settings
-	tx        *txn.Transaction       // the borrowed transaction; nil if the request has none
+	tx        txn.Borrowed           // its Transaction is nil if the request has none
 	recording *recording.Transaction // nil unless the request is sampled
 	reply     delegation.Reply
 	held      memory.Reservation // for the rows of reply
@@ -52,7 +52,7 @@ func (x *Executor) RunDelegated(ctx context.Context, request *delegation.Request
 	if in.borrow(ctx) != nil {
 		return &delegation.Reply{Verdict: delegation.Interrupted}
 	}
-	if in.tx != nil {
+	if in.tx.Transaction != nil {
 		defer in.tx.Rollback()
 	}
 	err := in.run(ctx, p, params)
@@ -92,7 +92,7 @@ func (in *incoming) borrow(ctx context.Context) (err error) {
 		opts.Isolation = txn.RepeatableRead
 	}
 	if in.tx, err = in.x.txns.Borrow(ctx, opts, cmp.Or(request.Txn, &delegation.TxnState{}), in.x.dml.Checkers(s)); err == nil && request.Snapshot != nil {
-		in.tx.ImportSnapshot(in.x.txns.Snapshots.OpenPart(snap, request.Partition, request.Snapshot))
+		in.tx.Reads.ImportSnapshot(in.x.txns.Snapshots.OpenPart(snap, request.Partition, request.Snapshot))
 	}
 	return err
 }
@@ -120,7 +120,7 @@ func (in *incoming) attempt(ctx context.Context, p *plan.Plan, params []datum.Da
 	in.reply, in.rowBytes = delegation.Reply{}, 0
 	in.held.Release()
 	e := &Execution{x: in.x, startCatalog: in.x.deps.Catalog.Catalog(), incoming: in}
-	e.init(ctx, p, params, &in.settings, in.tx)
+	e.init(ctx, p, params, &in.settings, in.tx.Transaction)
 	defer e.Close()
 	e.st.Serials = slices.Clone(in.request.Serials)
 	e.st.Reserved = in.request.Reserved

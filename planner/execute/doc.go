@@ -33,7 +33,7 @@
 //   - dml executes INSERT, UPDATE and DELETE, and fires their triggers.
 //   - ddl changes the catalog and builds indexes, and checktable verifies a table.
 //
-// If a layer must call upward, it declares a small interface: txn.Checker for deferred constraints, scans.Runner for the
+// If a layer must call upward, it declares a small interface: deferred.Checker for deferred constraints, scans.Runner for the
 // attempts in a guessed placement group, and constraint.Writer for index entries and referential actions.
 //
 // The other subpackages serve the layers. For example, operator has the relational operators, move executes MOVE, and

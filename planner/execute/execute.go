@@ -19,6 +19,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/scans"
 	"github.com/ssmr/ssmr/planner/execute/txn"
+	"github.com/ssmr/ssmr/planner/execute/txn/locking"
 	"github.com/ssmr/ssmr/planner/statistics"
 	"github.com/ssmr/ssmr/planner/status"
 )
@@ -74,7 +75,7 @@ func (c Config) withDefaults() (Config, error) {
 	c.ChunkBytes = cmp.Or(c.ChunkBytes, inject.Shrink(inject.ReadChunks, 128<<10, 256))
 	c.RelocateQueue = cmp.Or(c.RelocateQueue, 16384)
 	c.LookUpRows = cmp.Or(c.LookUpRows, 10_000)
-	c.RowLocks = cmp.Or(c.RowLocks, inject.Shrink(inject.LockCounts, txn.MaxLocks, 64))
+	c.RowLocks = cmp.Or(c.RowLocks, inject.Shrink(inject.LockCounts, locking.MaxLocks, 64))
 	c.ReferenceRows = cmp.Or(c.ReferenceRows, 200_000)
 	c.ReferenceBytes = cmp.Or(c.ReferenceBytes, 128<<20)
 	c.HintLoadBytes = cmp.Or(c.HintLoadBytes, 4<<20)

@@ -29,7 +29,7 @@ type Execution struct {
 	rowsReturned int64
 	hints        scans.ResultHints
 	ended        bool
-	querySession uint32 // the result of txn.Manager.AwaitTables; 0 after unlockTables
+	querySession uint32 // the result of locking.Manager.AwaitTables; 0 after unlockTables
 
 	incoming       *incoming // nil unless the statement belongs to a session of another node
 	lendsOwnTxn    bool      // the statement may be delegated although it has begun its own transaction
@@ -72,12 +72,12 @@ func (e *Execution) init(ctx context.Context, p *plan.Plan, params []datum.Datum
 func (e *Execution) start(ctx context.Context) (err error) {
 	st := e.st
 	if st.Tx.RepeatableRead() && ignoresSnapshot(st.Plan.Root) {
-		defer st.Tx.SuspendSnapshot()()
+		defer st.Tx.Reads.SuspendSnapshot()()
 	}
 	if st.Tx != nil {
 		err = st.Tx.BeginStatement(ctx, st.Plan, st.Settings.LockTimeout)
 	} else if e.incoming == nil {
-		e.querySession, err = e.x.txns.AwaitTables(ctx, st.Plan, st.Settings.LockTimeout)
+		e.querySession, err = e.x.txns.Locks.AwaitTables(ctx, st.Plan, st.Settings.LockTimeout)
 	}
 	if err != nil {
 		return err
@@ -91,7 +91,7 @@ func (e *Execution) start(ctx context.Context) (err error) {
 	case m == ownReadCommittedTxn: // run calls start again, within that transaction
 	case st.Tx.InheritsView(): // a failed local attempt would run the routines twice
 	case st.RunsRoutines():
-		defer st.Tx.ShareView()()
+		defer st.Tx.Reads.ShareView()()
 	default:
 		if done, err := e.writer.Scanner.TryLocally(ctx, attemptRunner{e}); done {
 			return err
@@ -145,7 +145,7 @@ func (e *Execution) runInOwnTxn(ctx context.Context) (err error) {
 		err = routing.RestartOnDeadlock(err)
 	}()
 	if p := e.st.Plan; !p.ReadOnly && !p.Root.TransactionMode().ChangesSchema() { // it will hold row locks
-		if err := e.st.Tx.Tables.Use(ctx, p); err != nil {
+		if err := e.st.Tx.Tables().Use(ctx, p); err != nil {
 			return err
 		}
 	}
@@ -174,7 +174,7 @@ func (e *Execution) runInOwnReadCommittedTxn(ctx context.Context) error {
 	if err == nil {
 		err = e.commitOwnTxn(ctx)
 	}
-	if e.st.Tx.Failed() || e.st.Tx.RepeatableRead() && routing.IsSerializationFailure(err) {
+	if e.st.Tx.Err() != nil || e.st.Tx.RepeatableRead() && routing.IsSerializationFailure(err) {
 		err = routing.MarkRestartable(err)
 	}
 	return routing.RestartOnDeadlock(err)
@@ -213,7 +213,7 @@ func (e *Execution) root(ctx context.Context, root plan.Root) error {
 	case *plan.Explain:
 		return e.explain(ctx, r)
 	case *plan.LockTable:
-		return e.st.Tx.LockTables(ctx, r)
+		return e.st.Tx.Tables().LockTables(ctx, r)
 	}
 	return e.x.ddl.Execute(ctx, &e.writer, e.startCatalog, root)
 }
@@ -294,7 +294,7 @@ func (e *Execution) Close() {
 // unlockTables releases the table locks of a query outside a transaction.
 func (e *Execution) unlockTables() {
 	if e.querySession != 0 {
-		e.x.txns.EndQuery(e.querySession)
+		e.x.txns.Locks.EndQuery(e.querySession)
 		e.querySession = 0
 	}
 }

@@ -275,7 +275,7 @@ func TestConflicts(t *testing.T) {
 				} else {
 					e = b.fails(tx, c.then, pgerror.SerializationFailure)
 					b.fails(tx, "SELECT 1", pgerror.SerializationFailure)
-					if !tx.Failed() {
+					if tx.Err() == nil {
 						t.Error("the query continued")
 					}
 					b.commitFails(tx, pgerror.SerializationFailure)

@@ -62,7 +62,7 @@ func rowText(row []datum.Datum) string {
 }
 
 func (f *triggerFixture) Call(ctx context.Context, c *routine.Call) (datum.Datum, error) {
-	defer f.tx.EnterRoutine(true)()
+	defer f.tx.Reads.EnterRoutine(true)()
 	ev := c.Trigger
 	line := ev.Name + " " + ev.Operation
 	for _, row := range []datum.Datum{ev.Old, ev.New} {

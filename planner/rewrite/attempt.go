@@ -12,7 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/execute/routing"
-	"github.com/ssmr/ssmr/planner/execute/txn"
+	"github.com/ssmr/ssmr/planner/execute/txn/locking"
 )
 
 // blockedCallTimeout limits each wait for the partitions while the job blocks clients.
@@ -83,20 +83,20 @@ func (a *attempt) stage(ctx context.Context) error {
 // lockWhenCaughtUp returns with all tables locked, and with their last changes collected. It gives the locks up again if those
 // changes are too many. It accepts twice as many each time, so the job ends even if the writers are faster.
 func (a *attempt) lockWhenCaughtUp(ctx context.Context) (unlock func(), err error) {
-	var locks []txn.TableLock
+	var locks []locking.TableLock
 	for _, t := range a.change.currentTables() {
-		locks = append(locks, txn.TableLock{Table: t, Mode: lockmode.AccessExclusive})
+		locks = append(locks, locking.TableLock{Table: t, Mode: lockmode.AccessExclusive})
 	}
 	prepare := func() error {
 		defer a.beginPhase("waiting for transactions", 0)
 		return a.catchUp(ctx)
 	}
-	wait := txn.LockWait{Timeout: a.session.Settings.LockTimeout, Concurrently: true, Meanwhile: prepare, WaitsAs: a.session.Settings.WaitsAs}
+	wait := locking.LockWait{Timeout: a.session.Settings.LockTimeout, Concurrently: true, Meanwhile: prepare, WaitsAs: a.session.Settings.WaitsAs}
 	for accepted := batchRows(); ; accepted *= 2 {
 		if err := prepare(); err != nil {
 			return nil, err
 		}
-		unlock, err := a.Executor.Transactions().LockForSchemaChange(ctx, nil, wait, locks, a.change.otherObjects()...)
+		unlock, err := a.Executor.Transactions().Locks.LockForSchemaChange(ctx, nil, wait, locks, a.change.otherObjects()...)
 		if err != nil {
 			return nil, err
 		}

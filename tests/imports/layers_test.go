@@ -28,7 +28,7 @@ var layers = map[string][][]string{
 		{"ddl"},
 		{""},
 	},
-	"planner/execute/txn": {{"txnstate"}, {"snapshots"}, {""}},
+	"planner/execute/txn": {{"txnstate", "keyhistory"}, {"snapshots", "locking", "deferred"}, {""}},
 }
 
 // subdirectory returns the first element of path below root.

@@ -10,7 +10,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/scans"
-	"github.com/ssmr/ssmr/planner/execute/txn"
+	"github.com/ssmr/ssmr/planner/execute/txn/deferred"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -49,7 +49,7 @@ func (ce *Enforcer) watchColocatedKeys(ctx context.Context, c *Set, changes []Ro
 			case !whole:
 			case !change.hadValues(w.columns(), values):
 				if w.unchecked {
-					ce.Tx.AssumeSeparation(w.ReferencingKey)
+					ce.Tx.Separations.Assume(w.ReferencingKey)
 				}
 			case !SameGroup(GroupValues(c.Table, change.Old), GroupValues(c.Table, change.New)):
 				key := scans.ForeignKeyValue{Values: values, FromParent: w.fromParent, Group: GroupValues(c.Table, change.New)}
@@ -80,19 +80,19 @@ func watchedReference(t *catalog.Table, k *catalog.ForeignKey, c RowChange) scan
 func (ce *Enforcer) noteSeparation(ctx context.Context, r catalog.ReferencingKey, key scans.ForeignKeyValue) error {
 	c, err := SeparationOf(ctx, r.Table, key)
 	if err == nil {
-		ce.Tx.NoteSeparation(r, c, ce.writer.DeferredChecker)
+		ce.Tx.Separations.Note(r, c, ce.writer.DeferredChecker)
 	}
 	return err
 }
 
 // SeparationOf encodes a value of a foreign key of t, which must have a Group.
-func SeparationOf(ctx context.Context, t *catalog.Table, key scans.ForeignKeyValue) (txn.Separation, error) {
+func SeparationOf(ctx context.Context, t *catalog.Table, key scans.ForeignKeyValue) (deferred.Separation, error) {
 	tuple, err := datum.AppendTupleCancelable(ctx, nil, key.Values)
 	if err != nil {
-		return txn.Separation{}, interrupt.Cause(ctx, err)
+		return deferred.Separation{}, interrupt.Cause(ctx, err)
 	}
 	group, err := plan.PlacementGroupID(t, key.Group)
-	return txn.Separation{Values: string(tuple), FromParent: key.FromParent, Group: group}, err
+	return deferred.Separation{Values: string(tuple), FromParent: key.FromParent, Group: group}, err
 }
 
 // decodeGroup is the inverse of plan.PlacementGroupID. It returns nil if id is not a placement group of t, as after a rewrite.
@@ -105,7 +105,7 @@ func decodeGroup(t *catalog.Table, id object.ID) ([]datum.Datum, error) {
 
 // AnySeparated reports whether one of a batch of separations has rows in the latest state, and no parent in the same placement group.
 // It takes no locks.
-func (ce *Enforcer) AnySeparated(ctx context.Context, r catalog.ReferencingKey, list []txn.Separation) (bool, error) {
+func (ce *Enforcer) AnySeparated(ctx context.Context, r catalog.ReferencingKey, list []deferred.Separation) (bool, error) {
 	p, err := ce.scanner.NewParentKeyResolver(r.Table, r.Key)
 	if err != nil {
 		return false, err
@@ -131,7 +131,7 @@ func (ce *Enforcer) AnySeparated(ctx context.Context, r catalog.ReferencingKey, 
 	if err != nil {
 		return false, err
 	}
-	apart := make(map[txn.Separation][]removedParentKey) // by kind and placement group
+	apart := make(map[deferred.Separation][]removedParentKey) // by kind and placement group
 	for i, c := range list {
 		if parent := parents[ids[i]]; parent == nil || !SameGroup(keys[i].group, p.GroupOf(parent)) {
 			c.Values = ""

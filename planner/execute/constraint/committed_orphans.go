@@ -7,7 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/execute/scans"
-	"github.com/ssmr/ssmr/planner/execute/txn"
+	"github.com/ssmr/ssmr/planner/execute/txn/deferred"
 )
 
 // If triggers are disabled, rows of following tables can be committed without their parents. See "Disabled triggers" in ../DESIGN.md.
@@ -30,7 +30,7 @@ func (ce *Enforcer) adoptOrphans(ctx context.Context, c *Set, changes []RowChang
 
 // PlaceOrphans moves rows that DeferOrphans has recorded as unchecked to their parents. If gather is true, it moves the others into
 // the default placement group, which requires txn.SchemaChanges.MarkOrphans. Otherwise it reports whether there are others.
-func (ce *Enforcer) PlaceOrphans(ctx context.Context, t *catalog.Table, keys []txn.DeferredKey, gather bool) (remain bool, err error) {
+func (ce *Enforcer) PlaceOrphans(ctx context.Context, t *catalog.Table, keys []deferred.Key, gather bool) (remain bool, err error) {
 	return ce.regroupOrphans(ctx, strayRows{table: t, unchecked: true, gathered: gather}, keys)
 }
 

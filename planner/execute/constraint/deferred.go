@@ -14,7 +14,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/execute/projection"
 	"github.com/ssmr/ssmr/planner/execute/scans"
-	"github.com/ssmr/ssmr/planner/execute/txn"
+	"github.com/ssmr/ssmr/planner/execute/txn/deferred"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -52,10 +52,10 @@ func (ce *Enforcer) deferEntries(ctx context.Context, t *catalog.Table, x *catal
 			continue
 		}
 		if old != "" {
-			err = ce.deferCheck(ctx, t, x.OID, txn.DeferredKey{Row: before, Entry: old})
+			err = ce.deferCheck(ctx, t, x.OID, deferred.Key{Row: before, Entry: old})
 		}
 		if now != "" && err == nil {
-			err = ce.deferCheck(ctx, t, x.OID, txn.DeferredKey{Row: after})
+			err = ce.deferCheck(ctx, t, x.OID, deferred.Key{Row: after})
 		}
 		if err != nil {
 			return err
@@ -78,13 +78,13 @@ func rowID(t *catalog.Table, row []datum.Datum) (object.ID, error) {
 
 // CheckDeferredRows checks a deferred unique constraint by updating the index entries of the changed rows. It deletes all
 // stale entries before it creates new ones.
-func (ce *Enforcer) CheckDeferredRows(ctx context.Context, table *catalog.Table, x *catalog.Index, keys *txn.DeferredKeys) error {
+func (ce *Enforcer) CheckDeferredRows(ctx context.Context, table *catalog.Table, x *catalog.Index, keys *deferred.Keys) error {
 	n, err := globalindex.New(table, x)
 	if err != nil {
 		return err
 	}
-	for _, phase := range []func(context.Context, *globalindex.Index, []txn.DeferredKey) error{ce.dropOldEntries, ce.createMissingEntries} {
-		err := keys.EachBatch(ctx, scans.RowsPerBatch(table), func(some []txn.DeferredKey) error {
+	for _, phase := range []func(context.Context, *globalindex.Index, []deferred.Key) error{ce.dropOldEntries, ce.createMissingEntries} {
+		err := keys.EachBatch(ctx, scans.RowsPerBatch(table), func(some []deferred.Key) error {
 			return ce.InBatch(ctx, func() error { return phase(ctx, n, some) })
 		})
 		if err != nil {
@@ -102,7 +102,7 @@ func (ce *Enforcer) wroteRow(t *catalog.Table, id object.ID) bool {
 }
 
 // dropOldEntries deletes the previous index entries of changed rows, unless they are still needed.
-func (ce *Enforcer) dropOldEntries(ctx context.Context, n *globalindex.Index, keys []txn.DeferredKey) error {
+func (ce *Enforcer) dropOldEntries(ctx context.Context, n *globalindex.Index, keys []deferred.Key) error {
 	var old []object.ID
 	for _, k := range keys {
 		if k.Entry != "" && k.Entry.Table() == n.EntryTable.ID && ce.wroteRow(n.Table, k.Row) {
@@ -113,7 +113,7 @@ func (ce *Enforcer) dropOldEntries(ctx context.Context, n *globalindex.Index, ke
 }
 
 // createMissingEntries creates the index entries that changed rows lack, and fails if another row has one of them.
-func (ce *Enforcer) createMissingEntries(ctx context.Context, n *globalindex.Index, keys []txn.DeferredKey) error {
+func (ce *Enforcer) createMissingEntries(ctx context.Context, n *globalindex.Index, keys []deferred.Key) error {
 	var ids []object.ID
 	for _, k := range keys {
 		if ce.wroteRow(n.Table, k.Row) {
@@ -180,7 +180,7 @@ func (ce *Enforcer) deferKey(ctx context.Context, child *catalog.Table, k *catal
 	if err != nil {
 		return interrupt.Cause(ctx, err)
 	}
-	deferred := txn.DeferredKey{Values: string(tuple), Lost: key.FromParent}
+	deferred := deferred.Key{Values: string(tuple), Lost: key.FromParent}
 	if key.Group != nil {
 		if deferred.Entry, err = plan.PlacementGroupID(child, key.Group); err != nil {
 			return err
@@ -191,7 +191,7 @@ func (ce *Enforcer) deferKey(ctx context.Context, child *catalog.Table, k *catal
 
 // CheckDeferredKeys checks one batch of deferred foreign key values. Usually all have a parent row. For values without one, it
 // searches for rows that still reference them. The rows of a following table then join the parents that they have gained.
-func (ce *Enforcer) CheckDeferredKeys(ctx context.Context, child *catalog.Table, k *catalog.ForeignKey, keys []txn.DeferredKey) error {
+func (ce *Enforcer) CheckDeferredKeys(ctx context.Context, child *catalog.Table, k *catalog.ForeignKey, keys []deferred.Key) error {
 	if err := ce.Held.Add(ctx, int64(len(keys)*len(k.Columns))*datum.SlotBytes); err != nil {
 		return err
 	}
@@ -219,7 +219,7 @@ func (ce *Enforcer) CheckDeferredKeys(ctx context.Context, child *catalog.Table,
 	return err
 }
 
-func decodeKey(ctx context.Context, k *catalog.ForeignKey, key txn.DeferredKey) ([]datum.Datum, error) {
+func decodeKey(ctx context.Context, k *catalog.ForeignKey, key deferred.Key) ([]datum.Datum, error) {
 	values, err := datum.DecodeTupleCancelable(ctx, []byte(key.Values), nil)
 	if err != nil || len(values) != len(k.Columns) {
 		return nil, interrupt.Cause(ctx, fmt.Errorf("constraint: invalid deferred key: %v", err))
@@ -227,6 +227,6 @@ func decodeKey(ctx context.Context, k *catalog.ForeignKey, key txn.DeferredKey) 
 	return values, nil
 }
 
-func (ce *Enforcer) deferCheck(ctx context.Context, t *catalog.Table, constraint object.OID, key txn.DeferredKey) error {
+func (ce *Enforcer) deferCheck(ctx context.Context, t *catalog.Table, constraint object.OID, key deferred.Key) error {
 	return ce.Tx.Deferred.Add(ctx, t, constraint, key, ce.writer.DeferredChecker)
 }

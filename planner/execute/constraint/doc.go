@@ -9,5 +9,5 @@
 //
 // The Enforcer reads and locks rows through a scans.Scanner. It changes them through the Writer interface, because the write
 // of a referential action can affect constraints and fire triggers in turn. The checks of a deferred constraint are kept in
-// txn.DeferredChecks until they are due. See ../DESIGN.md for following tables.
+// deferred.Checks until they are due. See ../DESIGN.md for following tables.
 package constraint

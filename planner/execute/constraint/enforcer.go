@@ -13,7 +13,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/execute/scans"
 	"github.com/ssmr/ssmr/planner/execute/stmt"
-	"github.com/ssmr/ssmr/planner/execute/txn"
+	"github.com/ssmr/ssmr/planner/execute/txn/deferred"
 )
 
 // Writer is the upper layer that executes the writes which constraints cause. The methods that change rows must do
@@ -26,7 +26,7 @@ type Writer interface {
 	// Regroup moves the rows of a following table that match a condition into the placement groups of their parents.
 	Regroup(ctx context.Context, s *Step, t *catalog.Table, where expr.Expr) error
 	// DeferredChecker returns a checker that remains valid after the statement has ended.
-	DeferredChecker() txn.Checker
+	DeferredChecker() deferred.Checker
 }
 
 // Enforcer maintains global indexes and enforces foreign keys after a statement's writes.
@@ -188,7 +188,7 @@ func (ce *Enforcer) enforceForeignKeys(ctx context.Context) error {
 	}
 	if ce.regrouping {
 		ce.regrouping = false
-		ce.Tx.EndRegrouping()
+		ce.Tx.Deferred.EndRegrouping()
 	}
 	if changed && ce.Tx.SingleStatement() {
 		return ce.Tx.Deferred.Check(ctx, false)

@@ -63,7 +63,7 @@ func (ce *Enforcer) lockParents(ctx context.Context, t *catalog.Table, k *catalo
 	if p == nil || err != nil {
 		return nil, err
 	}
-	if err := ce.Tx.UseRelatedTable(ctx, p.Table, lockmode.RowShare); err != nil {
+	if err := ce.Tx.Tables().UseRelatedTable(ctx, p.Table, lockmode.RowShare); err != nil {
 		return nil, err
 	}
 	ids, wanted := make([]object.ID, n), make([]object.ID, 0, n)

@@ -53,7 +53,7 @@ func (ce *Enforcer) InBatch(ctx context.Context, process func() error) error {
 		return err
 	}
 	_ = ce.Held.Set(ctx, min(before, ce.Held.Bytes())) // releasing memory cannot fail
-	return ce.Tx.SpillIfLarge(ctx)
+	return ce.Tx.Buffer.SpillIfLarge(ctx)
 }
 
 // pendingCodec implements queue.Codec.

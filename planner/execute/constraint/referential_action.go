@@ -155,7 +155,7 @@ type Action struct {
 
 // planSearch returns the scan that finds the child rows of a batch of keys. It locks their table in the given mode.
 func (ce *Enforcer) planSearch(ctx context.Context, b keyBatch, mode lockmode.Mode) (*plan.Scan, error) {
-	if err := ce.Tx.UseRelatedTable(ctx, b.Table, mode); err != nil {
+	if err := ce.Tx.Tables().UseRelatedTable(ctx, b.Table, mode); err != nil {
 		return nil, err
 	}
 	if ce.staysInGroup(b) {
@@ -224,7 +224,7 @@ func (ce *Enforcer) applyReferentialAction(ctx context.Context, b keyBatch, acti
 	if err := ce.writer.ApplyAction(ctx, step, &Action{Modify: m, Params: b.params(), Serial: serial}); err != nil {
 		return ce.NoteError(child, err)
 	}
-	if err := ce.Tx.SpillIfLarge(ctx); err != nil || !stays {
+	if err := ce.Tx.Buffer.SpillIfLarge(ctx); err != nil || !stays {
 		return err
 	}
 	return ce.rejectReferencingRows(ctx, b, catalog.NoAction)

@@ -59,7 +59,7 @@ func (ce *Enforcer) announceStrays(ctx context.Context, w pending) error {
 	}
 	strays, err := straysOf(ctx, w)
 	if ce.regrouping = len(strays) > 0; ce.regrouping {
-		ce.Tx.BeginRegrouping()
+		ce.Tx.Deferred.BeginRegrouping()
 	}
 	return err
 }
@@ -153,7 +153,7 @@ func (g *regrouper) run(ctx context.Context) error {
 func (g *regrouper) regroup(ctx context.Context, s strayRows) (orphans []int, err error) {
 	ce, k := g.ce, s.table.FollowedKey()
 	defer ce.Stats.Recording().ForForeignKey(k)()
-	if err := ce.Tx.UseRelatedTable(ctx, s.table, lockmode.RowExclusive); err != nil {
+	if err := ce.Tx.Tables().UseRelatedTable(ctx, s.table, lockmode.RowExclusive); err != nil {
 		return nil, err
 	}
 	wanted, err := ce.ParentGroups(ctx, s.table, len(s.keys), func(i int) scans.ForeignKeyValue { return s.keys[i] })
@@ -278,7 +278,7 @@ func (ce *Enforcer) ParentGroups(ctx context.Context, t *catalog.Table, n int, k
 	if err != nil {
 		return nil, err
 	}
-	if err := tx.UseRelatedTable(ctx, p.Table, lockmode.RowShare); err != nil {
+	if err := tx.Tables().UseRelatedTable(ctx, p.Table, lockmode.RowShare); err != nil {
 		return nil, err
 	}
 	return p.Groups(ctx, n, key, func(wanted []object.ID) (parents map[object.ID][]datum.Datum, err error) {

@@ -11,7 +11,8 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/globalindex"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/execute/scans"
-	"github.com/ssmr/ssmr/planner/execute/txn"
+	"github.com/ssmr/ssmr/planner/execute/txn/deferred"
+	"github.com/ssmr/ssmr/planner/execute/txn/locking"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -33,7 +34,7 @@ func (ce *Enforcer) DeferOrphans(ctx context.Context, t *catalog.Table, key scan
 	if unchecked {
 		check = t.OID
 	}
-	return ce.deferCheck(ctx, t, check, txn.DeferredKey{Values: string(tuple), Lost: key.FromParent, Row: id})
+	return ce.deferCheck(ctx, t, check, deferred.Key{Values: string(tuple), Lost: key.FromParent, Row: id})
 }
 
 // findOrphans returns the indexes of the keys of s that have no parent, as shown by the result of ParentGroups, and may have rows.
@@ -100,7 +101,7 @@ func (ce *Enforcer) rejectOrphanDuplicates(ctx context.Context, t *catalog.Table
 // unlockMissingParents releases the new locks on those of the wanted parents that do not exist, so that another transaction
 // can insert them.
 func (ce *Enforcer) unlockMissingParents(ctx context.Context, since int, wanted []object.ID, parents map[object.ID][]datum.Datum) error {
-	missing, err := txn.IDSet(ctx, slices.DeleteFunc(wanted, func(id object.ID) bool { return parents[id] != nil }))
+	missing, err := locking.IDSet(ctx, slices.DeleteFunc(wanted, func(id object.ID) bool { return parents[id] != nil }))
 	if err != nil || len(missing) == 0 {
 		return err
 	}
@@ -109,7 +110,7 @@ func (ce *Enforcer) unlockMissingParents(ctx context.Context, since int, wanted 
 
 // regroupOrphans moves the rows that DeferOrphans has recorded in keys. kind has their table and flags, and no keys. The result is
 // true if they are unchecked, and some remain without a parent.
-func (ce *Enforcer) regroupOrphans(ctx context.Context, kind strayRows, keys []txn.DeferredKey) (remain bool, err error) {
+func (ce *Enforcer) regroupOrphans(ctx context.Context, kind strayRows, keys []deferred.Key) (remain bool, err error) {
 	t, assigned, lost := kind.table, kind, kind
 	for _, key := range keys {
 		if key.Row == "" || key.Row.Table() != t.Placement.Group.ID { // a table rewrite has placed all rows since

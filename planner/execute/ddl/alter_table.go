@@ -208,7 +208,7 @@ func (dx *executor) recheck(ctx context.Context, t *catalog.Table, keys []object
 		if r.Key.NotValid || !slices.Contains(keys, r.Key.OID) {
 			continue
 		}
-		if err := dx.Tx.UseRelatedTable(ctx, r.Table, lockmode.RowShare); err != nil {
+		if err := dx.Tx.Tables().UseRelatedTable(ctx, r.Table, lockmode.RowShare); err != nil {
 			return err
 		}
 		if err := dx.Tx.Schema.InstallDescriptors(ctx, []*catalog.Table{t, r.Table}); err != nil {

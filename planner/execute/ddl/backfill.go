@@ -283,7 +283,7 @@ func (b *constraintBuilder) buildOptimistically(ctx context.Context, dx *executo
 			set.Write(id, command.EffectPut, datum.AppendRow(nil, made[id]))
 		}
 	}
-	if err = sub.Tx.ChargeMemory(ctx); err == nil {
+	if err = sub.Tx.Memory.Charge(ctx); err == nil {
 		err = b.commit(ctx, sub)
 	}
 	if routing.Restartable(err) {
@@ -340,7 +340,7 @@ func (b *constraintBuilder) buildBatch(ctx context.Context, dx *executor, rows [
 		}
 	}
 	if dx.Tx != nil {
-		return dx.Tx.SpillIfLarge(ctx)
+		return dx.Tx.Buffer.SpillIfLarge(ctx)
 	}
 	return b.commit(ctx, sub)
 }

@@ -119,7 +119,7 @@ func (b *constraintBuilder) bulkLoadIndex(ctx context.Context, dx *executor, x *
 // index has entries already.
 func (b *constraintBuilder) sortEntries(ctx context.Context, dx *executor, x *catalog.Index, pauses bool) (done bool, err error) {
 	n, err := globalindex.New(b.Table, x)
-	if err != nil || !dx.Tx.CanSpill() || dx.Tx.Wrote(n.EntryTable) {
+	if err != nil || !dx.Tx.Memory.CanSpill() || dx.Tx.Wrote(n.EntryTable) {
 		return false, err
 	}
 	if empty, err := dx.scanner.IsEmpty(ctx, n.EntryTable); err != nil || !empty {
@@ -127,7 +127,7 @@ func (b *constraintBuilder) sortEntries(ctx context.Context, dx *executor, x *ca
 	}
 	held := memory.Reservation{Account: dx.Settings.Memory}
 	defer held.Release()
-	load := dx.Tx.BeginBulkLoad(b.Table, n)
+	load := dx.Tx.Buffer.BeginBulkLoad(b.Table, n)
 	defer load.Rows.Release()
 	var buffer []spilled.Row
 	buffered := int64(0)
@@ -168,10 +168,10 @@ func (b *constraintBuilder) sortEntries(ctx context.Context, dx *executor, x *ca
 	if err != nil {
 		return false, err
 	}
-	if err := dx.Tx.TrackTable(b.Table); err != nil {
+	if err := dx.Tx.Buffer.TrackTable(b.Table); err != nil {
 		return false, err
 	}
-	return true, dx.Tx.Adopt(load)
+	return true, dx.Tx.Buffer.Adopt(load)
 }
 
 // joinParents validates a foreign key by an anti-join. It sorts the distinct values of the key by their parents' ids, and

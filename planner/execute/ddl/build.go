@@ -15,7 +15,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/constraint"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/execute/routing"
-	"github.com/ssmr/ssmr/planner/execute/txn"
+	"github.com/ssmr/ssmr/planner/execute/txn/locking"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -96,7 +96,7 @@ func (dx *executor) buildWithRetry(ctx context.Context, t *catalog.Table, own ma
 func (dx *executor) awaitUnfenced(ctx context.Context, id object.OID) (*catalog.Table, error) {
 	defer waits.Begin(ctx, waits.TableLock).End()
 	for since := time.Now(); ; {
-		if err := interrupt.Sleep(ctx, txn.SchemaPollInterval); err != nil {
+		if err := interrupt.Sleep(ctx, locking.SchemaPollInterval); err != nil {
 			return nil, err
 		}
 		if err := dx.svc.deps.Txns.RefreshCatalog(ctx); err != nil {

@@ -13,7 +13,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/execute/routing"
-	"github.com/ssmr/ssmr/planner/execute/txn"
+	"github.com/ssmr/ssmr/planner/execute/txn/locking"
 )
 
 // addedConstraints lists the indexes and foreign keys that a statement has added to a table or is validating.
@@ -100,7 +100,7 @@ func (dx *executor) rollBackBuild(ctx context.Context, a *addedConstraints, fail
 	svc.deps.Background(func(ctx context.Context) {
 		var lost error
 		defer svc.router.RecoverPanic(&lost)
-		for deadline := time.Now().Add(maxRollbackTime); interrupt.Sleep(ctx, txn.SchemaPollInterval) == nil; {
+		for deadline := time.Now().Add(maxRollbackTime); interrupt.Sleep(ctx, locking.SchemaPollInterval) == nil; {
 			err := svc.tryRollBackBuild(ctx, a)
 			if err == nil {
 				return

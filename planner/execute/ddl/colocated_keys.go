@@ -15,6 +15,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/scans"
 	"github.com/ssmr/ssmr/planner/execute/stmt"
 	"github.com/ssmr/ssmr/planner/execute/txn"
+	"github.com/ssmr/ssmr/planner/execute/txn/deferred"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -128,8 +129,8 @@ func (dx *executor) rowsAreColocated(ctx context.Context, t *catalog.Table, k *c
 	}
 	c := &constraint.Set{Table: t, Keys: []*catalog.ForeignKey{k}}
 	b := &constraintBuilder{Set: c, progress: &buildProgress{}, columns: c.Reads()}
-	var batch []txn.Separation
-	listed, bytes := make(map[txn.Separation]bool), 0
+	var batch []deferred.Separation
+	listed, bytes := make(map[deferred.Separation]bool), 0
 	check := func() error {
 		err := b.rejectSeparations(ctx, dx, batch)
 		clear(listed)
@@ -162,7 +163,7 @@ func (dx *executor) rowsAreColocated(ctx context.Context, t *catalog.Table, k *c
 }
 
 // rejectSeparations returns errSeparated unless the rows of a batch are with the parents of the builder's only key.
-func (b *constraintBuilder) rejectSeparations(ctx context.Context, dx *executor, batch []txn.Separation) error {
+func (b *constraintBuilder) rejectSeparations(ctx context.Context, dx *executor, batch []deferred.Separation) error {
 	tx := dx.Tx
 	if tx == nil {
 		tx = dx.svc.deps.Txns.Begin(txn.Options{Isolation: txn.ReadCommitted, Memory: dx.Settings.Memory})
@@ -179,5 +180,5 @@ func (b *constraintBuilder) rejectSeparations(ctx context.Context, dx *executor,
 	case separated:
 		return errSeparated
 	}
-	return tx.SpillIfLarge(ctx)
+	return tx.Buffer.SpillIfLarge(ctx)
 }

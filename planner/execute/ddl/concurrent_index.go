@@ -13,7 +13,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/execute/routing"
-	"github.com/ssmr/ssmr/planner/execute/txn"
+	"github.com/ssmr/ssmr/planner/execute/txn/locking"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -164,7 +164,7 @@ func (dx *executor) takeStep(ctx context.Context, t *catalog.Table, own indexSet
 }
 
 func (dx *executor) outwait(ctx context.Context, t *catalog.Table, mode lockmode.Mode) error {
-	return dx.svc.deps.Txns.Outwait(ctx, dx.lockWait(), txn.TableLock{Table: t, Mode: mode})
+	return dx.svc.deps.Txns.Locks.Outwait(ctx, dx.lockWait(), locking.TableLock{Table: t, Mode: mode})
 }
 
 // editIndexes returns a copy of t whose indexes have been passed to edit.

@@ -23,7 +23,7 @@ func (dx *executor) alterEmptyTable(ctx context.Context, a *plan.AlterTable) (do
 	case old == nil || old.BuildsInProgress() != nil || !concernsOnlyOwnRows(a):
 		return false, nil
 	case dx.Tx != nil:
-		if !dx.Tx.IsUnusedNewTable(old.ID) {
+		if !dx.Tx.Buffer.IsUnusedNewTable(old.ID) {
 			return false, nil
 		}
 		t, err := dx.alter(ctx, plan.WithoutBuilds(a.Spec), lockmode.AccessExclusive)
@@ -50,7 +50,7 @@ func (dx *executor) alterEmptyTable(ctx context.Context, a *plan.AlterTable) (do
 // dump. The transaction then has no rows to commit. done is false if the replaced table has rows.
 func (dx *executor) completeEmptyReplacement(ctx context.Context, a *plan.AlterTable, t *catalog.Table) (done bool, err error) {
 	old := dx.Tx.OwnedTable(a.Spec.Base.ID)
-	if !a.Spec.Rekeyed || old == nil || dx.Tx.HasUsed(old.ID) || !concernsOnlyOwnRows(a) || waivesChecks(a) {
+	if !a.Spec.Rekeyed || old == nil || dx.Tx.Buffer.HasUsed(old.ID) || !concernsOnlyOwnRows(a) || waivesChecks(a) {
 		return false, nil
 	}
 	if published := dx.svc.deps.Catalog.Catalog().Tables.Get(old.ID); published == nil || published.Version != old.Version {

@@ -17,6 +17,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/scans"
 	"github.com/ssmr/ssmr/planner/execute/stmt"
 	"github.com/ssmr/ssmr/planner/execute/txn"
+	"github.com/ssmr/ssmr/planner/execute/txn/locking"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -113,7 +114,7 @@ func (dx *executor) createTable(ctx context.Context, c *plan.CreateTable) error 
 		dx.Settings.Notify(plan.ExistsNotice(c.Spec.Table.Name))
 		return nil
 	}
-	release, err := dx.lockWithParents(ctx, c.Spec.Table, txn.TableLock{})
+	release, err := dx.lockWithParents(ctx, c.Spec.Table, locking.TableLock{})
 	if err != nil {
 		return err
 	}
@@ -132,7 +133,7 @@ func (dx *executor) createTable(ctx context.Context, c *plan.CreateTable) error 
 // the new foreign keys in the requested descriptor, wanted, because their descriptors change too. It returns
 // ErrReplan if a parent table has changed since planning. It also does so if an enum label was renamed, because the
 // descriptor may contain the old label.
-func (dx *executor) lockWithParents(ctx context.Context, wanted *catalog.Table, own txn.TableLock) (release func(), err error) {
+func (dx *executor) lockWithParents(ctx context.Context, wanted *catalog.Table, own locking.TableLock) (release func(), err error) {
 	var parents []*catalog.Table
 	for _, p := range dx.Plan.Tables {
 		if slices.ContainsFunc(wanted.ForeignKeys, func(k catalog.ForeignKey) bool { return k.OID == 0 && k.Parent == p.OID }) && p.OID != wanted.OID {
@@ -174,7 +175,7 @@ func (dx *executor) tablesOf(refs []catalog.TableRef) []*catalog.Table {
 
 // alter replaces a table's descriptor, under a lock in the given mode.
 func (dx *executor) alter(ctx context.Context, change catalog.TableChange, mode lockmode.Mode) (*catalog.Table, error) {
-	release, err := dx.lockWithParents(ctx, change.Table, txn.TableLock{Table: dx.Catalog().Tables.Get(change.Base.ID), Mode: mode})
+	release, err := dx.lockWithParents(ctx, change.Table, locking.TableLock{Table: dx.Catalog().Tables.Get(change.Base.ID), Mode: mode})
 	if err != nil {
 		return nil, err
 	}

@@ -59,5 +59,5 @@ func (b *constraintBuilder) fillValueColumns(ctx context.Context, dx *executor, 
 	for i, id := range changed {
 		dx.Tx.ReadWriteSet().Write(id, command.EffectPut, encoded[i])
 	}
-	return dx.Tx.ChargeMemory(ctx)
+	return dx.Tx.Memory.Charge(ctx)
 }

@@ -7,17 +7,17 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/lockmode"
-	"github.com/ssmr/ssmr/planner/execute/txn"
+	"github.com/ssmr/ssmr/planner/execute/txn/locking"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// lock calls txn.Manager.LockForSchemaChange for the statement.
-func (dx *executor) lock(ctx context.Context, tables []txn.TableLock, objects ...object.OID) (release func(), err error) {
-	return dx.svc.deps.Txns.LockForSchemaChange(ctx, dx.Tx, dx.lockWait(), tables, objects...)
+// lock calls locking.Manager.LockForSchemaChange for the statement.
+func (dx *executor) lock(ctx context.Context, tables []locking.TableLock, objects ...object.OID) (release func(), err error) {
+	return dx.svc.deps.Txns.Locks.LockForSchemaChange(ctx, dx.Tx.Tables(), dx.lockWait(), tables, objects...)
 }
 
-func (dx *executor) lockWait() txn.LockWait {
-	return txn.LockWait{Timeout: dx.Settings.LockTimeout, Concurrently: dx.Plan.ChangesIndexesConcurrently(), WaitsAs: dx.Settings.WaitsAs}
+func (dx *executor) lockWait() locking.LockWait {
+	return locking.LockWait{Timeout: dx.Settings.LockTimeout, Concurrently: dx.Plan.ChangesIndexesConcurrently(), WaitsAs: dx.Settings.WaitsAs}
 }
 
 func (dx *executor) lockExclusive(ctx context.Context, tables []*catalog.Table, objects ...object.OID) (release func(), err error) {
@@ -29,7 +29,7 @@ func (dx *executor) lockExclusive(ctx context.Context, tables []*catalog.Table, 
 func (dx *executor) useTables(ctx context.Context, oids ...object.OID) error {
 	for _, oid := range oids {
 		if t := dx.Catalog().TableByOID(oid); t != nil && dx.Tx.OwnedTable(t.ID) == nil {
-			if err := dx.Tx.UseRelatedTable(ctx, t, lockmode.AccessShare); err != nil {
+			if err := dx.Tx.Tables().UseRelatedTable(ctx, t, lockmode.AccessShare); err != nil {
 				return err
 			}
 		}
@@ -52,10 +52,10 @@ func tablesReadBy(t *catalog.Table) (oids []object.OID) {
 	return slices.DeleteFunc(oids, func(oid object.OID) bool { return oid == t.OID })
 }
 
-func inMode(mode lockmode.Mode, tables ...*catalog.Table) []txn.TableLock {
-	locks := make([]txn.TableLock, len(tables))
+func inMode(mode lockmode.Mode, tables ...*catalog.Table) []locking.TableLock {
+	locks := make([]locking.TableLock, len(tables))
 	for i, t := range tables {
-		locks[i] = txn.TableLock{Table: t, Mode: mode}
+		locks[i] = locking.TableLock{Table: t, Mode: mode}
 	}
 	return locks
 }

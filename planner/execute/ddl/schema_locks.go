@@ -15,7 +15,7 @@ import (
 // oracle/DESIGN.md, "Schema groups".
 
 func (dx *executor) lockSchema(ctx context.Context, schema object.OID, mode lockmode.Mode) (release func(), err error) {
-	return dx.svc.deps.Txns.LockSchema(ctx, dx.Tx, dx.Settings.LockTimeout, schema, mode)
+	return dx.svc.deps.Txns.Locks.LockSchema(ctx, dx.Tx.Tables(), dx.Settings.LockTimeout, schema, mode)
 }
 
 // lockSchemas takes the locks on schemas that a statement needs before it locks any table.

@@ -72,7 +72,7 @@ func (svc *Service) Execute(ctx context.Context, wr *dml.Writer, start *catalog.
 		err = dx.markRewrittenKeys(ctx)
 	}
 	if err == nil && wr.Tx == nil {
-		svc.deps.Txns.AnnounceSchemaChange(ctx, start)
+		svc.deps.Txns.Locks.AnnounceSchemaChange(ctx, start)
 	}
 	return err
 }

@@ -139,9 +139,9 @@ type TxnState struct {
 	Data   ReadsAndWrites
 	Locks  []Lock // in the order of acquisition
 	Grants []Grant
-	// The flags are those of txn.RowLocks.
+	// The flags are those of locking.Rows.
 	ClientRelies, ForeignKeyRelies, LocksLost bool
-	CheckedIn                                 object.PartitionID // see txn.ReferenceWrites.CheckedIn
+	CheckedIn                                 object.PartitionID // see locking.Rows.CheckedIn
 	Checks                                    []Check
 	Modes                                     []ConstraintMode
 	// Related has the locks that foreign keys need on tables. Only the session's node can take them.
@@ -174,7 +174,7 @@ type Grant struct {
 	Grant     command.LockGrant
 }
 
-// Check is a pending check of a deferred constraint. The last four fields are those of txn.DeferredKey.
+// Check is a pending check of a deferred constraint. The last four fields are those of deferred.Key.
 type Check struct {
 	Table, Constraint object.OID
 	Values            string

@@ -33,7 +33,7 @@ func (b *writeBatches) write(ctx context.Context, wr *Writer, write func() error
 		return err
 	}
 	wr.release(used)
-	return wr.Tx.SpillIfLarge(ctx)
+	return wr.Tx.Buffer.SpillIfLarge(ctx)
 }
 
 func (b *writeBatches) keepReturned(ctx context.Context, wr *Writer) error {
@@ -70,7 +70,7 @@ func (wr *Writer) release(bytes int64) {
 
 // canSpill reports whether the statement's writes to t can go to disk.
 func (wr *Writer) canSpill(t *catalog.Table) bool {
-	return !t.Placement.Replicated && wr.Settings.Disk != nil && (wr.Tx == nil || wr.Tx.CanSpill())
+	return !t.Placement.Replicated && wr.Settings.Disk != nil && (wr.Tx == nil || wr.Tx.Memory.CanSpill())
 }
 
 // fillsBatch reports whether rows of t with the given size must be written before more are computed.
@@ -95,12 +95,12 @@ func (wr *Writer) beginAtomic(ctx context.Context) (end func(error) error, _ err
 		if err == nil {
 			err = wr.Tx.Commit(ctx)
 		}
-		if wr.Tx.Failed() && routing.IsSerializationFailure(err) {
+		if wr.Tx.Err() != nil && routing.IsSerializationFailure(err) {
 			err = routing.MarkRestartable(err)
 		}
 		return routing.RestartOnDeadlock(err)
 	}
-	if err := wr.Tx.Tables.Use(ctx, wr.Plan); err != nil {
+	if err := wr.Tx.Tables().Use(ctx, wr.Plan); err != nil {
 		return nil, end(err)
 	}
 	return end, nil

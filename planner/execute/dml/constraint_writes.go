@@ -16,6 +16,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/scans"
 	"github.com/ssmr/ssmr/planner/execute/stmt"
 	"github.com/ssmr/ssmr/planner/execute/txn"
+	"github.com/ssmr/ssmr/planner/execute/txn/deferred"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -109,43 +110,43 @@ func (cw constraintWrites) applyAction(ctx context.Context, sub *Writer, a *cons
 	return err
 }
 
-func (cw constraintWrites) DeferredChecker() txn.Checker {
+func (cw constraintWrites) DeferredChecker() deferred.Checker {
 	return cw.wr.svc.Checkers(cw.wr.Settings)(cw.wr.Tx)
 }
 
 // Checkers returns a function that creates the checker of a transaction's deferred constraints.
-func (svc *Service) Checkers(settings *stmt.Settings) func(*txn.Transaction) txn.Checker {
-	return func(tx *txn.Transaction) txn.Checker { return &checker{svc: svc, tx: tx, settings: *settings} }
+func (svc *Service) Checkers(settings *stmt.Settings) func(*txn.Transaction) deferred.Checker {
+	return func(tx *txn.Transaction) deferred.Checker { return &checker{svc: svc, tx: tx, settings: *settings} }
 }
 
-// checker implements txn.Checker.
+// checker implements deferred.Checker.
 type checker struct {
 	svc      *Service
 	tx       *txn.Transaction
 	settings stmt.Settings // a copy, because a statement's settings are valid only until it is closed
 }
 
-func (c *checker) CheckUnique(ctx context.Context, t *catalog.Table, x *catalog.Index, keys *txn.DeferredKeys) error {
+func (c *checker) CheckUnique(ctx context.Context, t *catalog.Table, x *catalog.Index, keys *deferred.Keys) error {
 	return c.run(ctx, []*catalog.Table{t}, func(ce *constraint.Enforcer) error { return ce.CheckDeferredRows(ctx, t, x, keys) })
 }
 
-func (c *checker) CheckForeignKey(ctx context.Context, t *catalog.Table, k *catalog.ForeignKey, keys *txn.DeferredKeys) error {
-	return c.eachBatch(ctx, t, k, keys, func(ce *constraint.Enforcer, some []txn.DeferredKey) error {
+func (c *checker) CheckForeignKey(ctx context.Context, t *catalog.Table, k *catalog.ForeignKey, keys *deferred.Keys) error {
+	return c.eachBatch(ctx, t, k, keys, func(ce *constraint.Enforcer, some []deferred.Key) error {
 		return ce.CheckDeferredKeys(ctx, t, k, some)
 	})
 }
 
-func (c *checker) eachBatch(ctx context.Context, t *catalog.Table, k *catalog.ForeignKey, keys *txn.DeferredKeys, check func(*constraint.Enforcer, []txn.DeferredKey) error) error {
-	return keys.EachBatch(ctx, scans.BatchRows, func(some []txn.DeferredKey) error {
+func (c *checker) eachBatch(ctx context.Context, t *catalog.Table, k *catalog.ForeignKey, keys *deferred.Keys, check func(*constraint.Enforcer, []deferred.Key) error) error {
+	return keys.EachBatch(ctx, scans.BatchRows, func(some []deferred.Key) error {
 		tables := []*catalog.Table{t, c.tx.Catalog().TableByOID(k.Parent)}
 		if err := c.run(ctx, tables, func(ce *constraint.Enforcer) error { return check(ce, some) }); err != nil {
 			return err
 		}
-		return c.tx.SpillIfLarge(ctx)
+		return c.tx.Buffer.SpillIfLarge(ctx)
 	})
 }
 
-func (c *checker) CheckSeparations(ctx context.Context, t *catalog.Table, k *catalog.ForeignKey, list []txn.Separation) (separated bool, err error) {
+func (c *checker) CheckSeparations(ctx context.Context, t *catalog.Table, k *catalog.ForeignKey, list []deferred.Separation) (separated bool, err error) {
 	for some := range slices.Chunk(list, scans.BatchRows) {
 		err = c.run(ctx, []*catalog.Table{t}, func(ce *constraint.Enforcer) (err error) {
 			separated, err = ce.AnySeparated(ctx, catalog.ReferencingKey{Table: t, Key: k}, some)

@@ -272,7 +272,7 @@ func (in *insertExecution) createNew(ctx context.Context) error {
 	if _, err := in.tx.Locks.LockBatches(ctx, in.Items, batches, in.cmd.Kind.WriteLock(), command.LockWaits); err != nil {
 		return err
 	}
-	if err := in.tx.TrackTable(in.Table); err != nil {
+	if err := in.tx.Buffer.TrackTable(in.Table); err != nil {
 		return err
 	}
 	for i := range in.Items {
@@ -282,7 +282,7 @@ func (in *insertExecution) createNew(ctx context.Context) error {
 		in.tx.ReadWriteSet().Create(in.Items[i].ID, in.Items[i].Place(), in.Items[i].Row)
 	}
 	in.affected = int64(len(in.Items))
-	return in.tx.ChargeMemory(ctx)
+	return in.tx.Memory.Charge(ctx)
 }
 
 // findGroups loads the locations of the rows' placement groups into the cache, so that the policy is asked only

@@ -107,14 +107,14 @@ func (l *bulkLoader) begin() error {
 	if l.ownTxn = wr.Tx == nil; l.ownTxn {
 		wr.BeginOwnTxn(txn.Serializable)
 	}
-	l.loads = []*txn.BulkLoad{wr.Tx.BeginBulkLoad(t, nil)}
+	l.loads = []*txn.BulkLoad{wr.Tx.Buffer.BeginBulkLoad(t, nil)}
 	for i := range t.Indexes {
 		if x := &t.Indexes[i]; x.CreatesEntries() {
 			n, err := globalindex.New(t, x)
 			if err != nil {
 				return err
 			}
-			l.loads = append(l.loads, wr.Tx.BeginBulkLoad(t, n))
+			l.loads = append(l.loads, wr.Tx.Buffer.BeginBulkLoad(t, n))
 		}
 	}
 	return nil
@@ -224,7 +224,7 @@ func (l *bulkLoader) findParents(ctx context.Context) error {
 	if err := sub.Constraints.CheckInserted(ctx, l.in.constraints, changes); err != nil {
 		return err
 	}
-	return sub.Tx.SpillIfLarge(ctx)
+	return sub.Tx.Buffer.SpillIfLarge(ctx)
 }
 
 // finish checks for duplicate keys and hands the bulk loads to the transaction. It commits the transaction if the
@@ -246,7 +246,7 @@ func (l *bulkLoader) finish(ctx context.Context) error {
 			}
 		}
 		l.disk.Release()
-		return wr.Tx.Adopt(l.loads...)
+		return wr.Tx.Buffer.Adopt(l.loads...)
 	})
 	if err == nil && l.ownTxn {
 		err = routing.RestartOnDeadlock(wr.Tx.Commit(ctx))
@@ -292,7 +292,7 @@ func (l *bulkLoader) check(ctx context.Context, i int) error {
 		if err := l.createConflicting(ctx, i, rows, occupied); err != nil {
 			return err
 		}
-		return tx.SpillIfLarge(ctx)
+		return tx.Buffer.SpillIfLarge(ctx)
 	})
 }
 

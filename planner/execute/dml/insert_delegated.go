@@ -81,7 +81,7 @@ func (wr *Writer) createReserved(ctx context.Context, t *catalog.Table, ids []ob
 	if err := w.place(ctx); err != nil {
 		return nil, err
 	}
-	if err := wr.Tx.TrackTable(t); err != nil {
+	if err := wr.Tx.Buffer.TrackTable(t); err != nil {
 		return nil, err
 	}
 	for i := range w.Items {
@@ -90,5 +90,5 @@ func (wr *Writer) createReserved(ctx context.Context, t *catalog.Table, ids []ob
 		wr.Tx.ReadWriteSet().Create(it.ID, it.Place(), it.Row)
 	}
 	w.record()
-	return others, wr.Tx.ChargeMemory(ctx)
+	return others, wr.Tx.Memory.Charge(ctx)
 }

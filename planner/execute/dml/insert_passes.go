@@ -13,7 +13,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/delegation"
 	"github.com/ssmr/ssmr/planner/execute/operator"
 	"github.com/ssmr/ssmr/planner/execute/projection"
-	"github.com/ssmr/ssmr/planner/execute/txn"
+	"github.com/ssmr/ssmr/planner/execute/txn/locking"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -36,7 +36,7 @@ func (in *insertExecution) writeInPasses(ctx context.Context, c *constraint.Set)
 		return err
 	}
 	if in.n.Conflict != command.ConflictFails || in.n.Updates != nil {
-		in.wr.Tx.NoteUpsert(in.n.Table, in.wr.Settings.Restarts > 0)
+		in.wr.Tx.Buffer.NoteUpsert(in.n.Table, in.wr.Settings.Restarts > 0)
 	}
 	rows := in.newRows
 	waits := len(rows) == 1 && in.n.Conflict == command.ConflictUpdates // any other pass needs more reads if it may wait
@@ -104,7 +104,7 @@ func (in *insertExecution) tryPass(ctx context.Context, c *constraint.Set, p ins
 	if err == nil {
 		return done, in.unlockSkipped(ctx, locked)
 	}
-	if blocked := wr.lockWait == command.LockFails && txn.WouldWait(err); !blocked && !errors.Is(err, errRetryPass) {
+	if blocked := wr.lockWait == command.LockFails && locking.WouldWait(err); !blocked && !errors.Is(err, errRetryPass) {
 		return 0, err
 	}
 	tx.ReadWriteSet().Forget(read)

@@ -177,7 +177,7 @@ func (p *pushedDownWrite) modifyInOwnTxn(ctx context.Context, objects plan.Resol
 	if err = p.modifyObjects(ctx, objects); err == nil {
 		err = wr.Tx.Commit(ctx)
 	}
-	return routing.IsSerializationFailure(err) && wr.Tx.Conflicted(), err
+	return routing.IsSerializationFailure(err) && wr.Tx.Buffer.Conflicted(), err
 }
 
 // exceedsLimit reports whether an error, which may be nil, says that a write needs too much memory.

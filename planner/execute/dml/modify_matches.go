@@ -71,7 +71,7 @@ func (p pushedDownWrite) modifyMatches(ctx context.Context, objects plan.Resolve
 func (w *matchedWrite) match(ctx context.Context, objects plan.ResolvedKeys, since uint64) error {
 	wr := w.wr
 	err := wr.Scanner.EachMatch(ctx, w.m, objects, func(id object.ID, revision object.Revision) error {
-		if written, err := wr.Tx.WrittenSince(ctx, since, id); written || err != nil {
+		if written, err := wr.Tx.Buffer.WrittenSince(ctx, since, id); written || err != nil {
 			return err
 		}
 		size := matchOverhead + int64(len(id))
@@ -96,7 +96,7 @@ func (w *matchedWrite) match(ctx context.Context, objects plan.ResolvedKeys, sin
 
 func (w *matchedWrite) spillMatches(ctx context.Context) error {
 	if w.sorted == nil {
-		w.sorted = spilled.New(w.wr.Tx.TempFile())
+		w.sorted = spilled.New(w.wr.Tx.Memory.TempFile())
 	}
 	err := w.sorted.Add(ctx, w.matches)
 	w.wr.release(w.bytes)

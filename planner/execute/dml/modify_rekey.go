@@ -85,7 +85,7 @@ func (wr *Writer) rekey(ctx context.Context, t *catalog.Table, r *rekeyedRows) e
 			if o := wr.Tx.ReadWriteSet().Object(id); o != nil {
 				in.former[i].part = o.Partition
 			}
-			wr.Tx.NoteRekeyed(r.made[i].ID)
+			wr.Tx.Buffer.NoteRekeyed(r.made[i].ID)
 		}
 	}
 	return in.create(ctx, nil)
@@ -95,7 +95,7 @@ func (wr *Writer) removeOldKeys(ctx context.Context, t *catalog.Table, r *rekeye
 	if r.removed {
 		return nil
 	}
-	defer wr.Tx.KeyHistory().NoteRekeyed(t, r.gone, r.made)()
+	defer wr.Tx.Keys.NoteRekeyed(t, r.gone, r.made)()
 	return wr.DeleteByIDs(ctx, t, r.gone)
 }
 

@@ -55,7 +55,7 @@ func (w *writeOperation) bufferEffects(ctx context.Context, batches []routing.Ba
 				}
 			}
 			if e.Kind == command.EffectDelete {
-				w.tx.KeyHistory().NoteDeleted(w.Table, e.ID)
+				w.tx.Keys.NoteDeleted(w.Table, e.ID)
 			}
 			w.tx.ReadWriteSet().Write(e.ID, e.Kind, e.Row)
 		}
@@ -73,7 +73,7 @@ func (w *writeOperation) bufferEffects(ctx context.Context, batches []routing.Ba
 	for i := range w.Items {
 		w.Items[i].Done = true
 	}
-	return w.tx.TakeOver(ctx, &w.evaluation.held)
+	return w.tx.Memory.TakeOver(ctx, &w.evaluation.held)
 }
 
 // noteAnswer adds the objects and ranges that a partition read to the transaction's read set.
@@ -117,7 +117,7 @@ func (w *writeOperation) noteAnswer(ctx context.Context, a *partitionEvaluation,
 	}}
 	r.Context.Reseed(uint64(a.batch.Partition))
 	if !w.tx.Reads.NoteRange(w.Table, r, true) {
-		return w.tx.FailWithConflict(&command.Conflict{Table: w.Table.ID})
+		return w.tx.Buffer.FailWithConflict(&command.Conflict{Table: w.Table.ID})
 	}
 	return nil
 }

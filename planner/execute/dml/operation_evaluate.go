@@ -71,7 +71,7 @@ func (w *writeOperation) evaluateInTxn(ctx context.Context) error {
 		return err
 	}
 	locked := w.tx.Locks.Count()
-	w.evaluation.held.Account, w.evaluation.overlay = w.tx.Memory(), nil
+	w.evaluation.held.Account, w.evaluation.overlay = w.tx.Memory.Account(), nil
 	defer w.evaluation.held.Release()
 	for {
 		batches, answers, again, err := w.evaluateOnce(ctx)
@@ -192,7 +192,7 @@ func (w *writeOperation) evaluateOnce(ctx context.Context) (batches []routing.Ba
 		case i > 0 && ctx.Err() != nil:
 			return nil, nil, false, context.Cause(ctx)
 		case a.got.Conflict != nil:
-			return nil, nil, false, w.tx.FailWithConflict(a.got.Conflict)
+			return nil, nil, false, w.tx.Buffer.FailWithConflict(a.got.Conflict)
 		case a.got.Rejection != nil:
 			if !w.handleHomeRejection(ctx, a.got.Rejection) {
 				w.HandleRejection(a.batch, a.got.Rejection)
@@ -441,7 +441,7 @@ func (w *writeOperation) evaluateWithOverlay(ctx context.Context, batches []rout
 	}
 	if state.overlay == nil && w.ranges.spans != nil {
 		read := command.Read{Spans: w.ranges.spans, Lookup: w.cmd.Lookup, PushdownExpr: w.cmd.PushdownExpr, Limit: -1}
-		if state.overlay, err = w.tx.OverlayFor(ctx, w.Table, &read); err != nil {
+		if state.overlay, err = w.tx.ReadWriteSet().OverlayFor(ctx, w.Table, &read); err != nil {
 			return nil, err
 		}
 	}
@@ -482,5 +482,5 @@ func (w *writeOperation) lockDeletedCopies(ctx context.Context, answers []partit
 		}
 	}
 	slices.Sort(ids)
-	return w.tx.Copies.LockCopies(ctx, w.Table, ids, since, w.Round)
+	return w.tx.Locks.LockCopies(ctx, w.Table, ids, since, w.Round)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/scans"
 	"github.com/ssmr/ssmr/planner/execute/txn"
+	"github.com/ssmr/ssmr/planner/execute/txn/locking"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -33,7 +34,7 @@ func (w *writeOperation) lockChangedKeys(ctx context.Context, answers []partitio
 	if restarts {
 		since = locks.CountAtSavepoint() // a statement that writes index entries has a savepoint
 	}
-	released, err := txn.IDSet(ctx, shared)
+	released, err := locking.IDSet(ctx, shared)
 	if err == nil {
 		err = locks.UnlockExcept(ctx, since, func(id object.ID) bool { return !released[id] })
 	}
@@ -48,7 +49,7 @@ func (w *writeOperation) lockChangedKeys(ctx context.Context, answers []partitio
 }
 
 // rowsWithChangedKeys returns the rows that lockChangedKeys has yet to lock.
-func (w *writeOperation) rowsWithChangedKeys(ctx context.Context, answers []partitionEvaluation) (ids []object.ID, found txn.ObjectPartitions, _ error) {
+func (w *writeOperation) rowsWithChangedKeys(ctx context.Context, answers []partitionEvaluation) (ids []object.ID, found locking.ObjectPartitions, _ error) {
 	c := w.output.constraints
 	if c == nil || w.cmd.Kind != command.Update && w.cmd.Conflict != command.ConflictUpdates {
 		return nil, nil, nil
@@ -60,7 +61,7 @@ func (w *writeOperation) rowsWithChangedKeys(ctx context.Context, answers []part
 	if len(columns) == 0 {
 		return nil, nil, nil
 	}
-	found = txn.ObjectPartitions{}
+	found = locking.ObjectPartitions{}
 	for _, a := range answers {
 		for i, row := range a.got.Result.Rows {
 			if err := interrupt.Poll(ctx, i); err != nil {

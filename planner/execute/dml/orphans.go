@@ -10,13 +10,14 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/stmt"
 	"github.com/ssmr/ssmr/planner/execute/txn"
+	"github.com/ssmr/ssmr/planner/execute/txn/deferred"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
 var errOrphansRemain = errors.New("dml: rows of a following table have no parent")
 
-// PlaceOrphans implements txn.Checker. It changes no descriptor if all rows have found their parents.
-func (c *checker) PlaceOrphans(ctx context.Context, t *catalog.Table, keys *txn.DeferredKeys) error {
+// PlaceOrphans implements deferred.Checker. It changes no descriptor if all rows have found their parents.
+func (c *checker) PlaceOrphans(ctx context.Context, t *catalog.Table, keys *deferred.Keys) error {
 	if err := c.placeOrphans(ctx, t.OID, keys, false); !errors.Is(err, errOrphansRemain) {
 		return err
 	}
@@ -26,12 +27,12 @@ func (c *checker) PlaceOrphans(ctx context.Context, t *catalog.Table, keys *txn.
 	return c.placeOrphans(ctx, t.OID, keys, true)
 }
 
-func (c *checker) placeOrphans(ctx context.Context, table object.OID, keys *txn.DeferredKeys, gather bool) error {
+func (c *checker) placeOrphans(ctx context.Context, table object.OID, keys *deferred.Keys, gather bool) error {
 	t, err := c.followingTable(table)
 	if err != nil {
 		return err
 	}
-	return c.eachBatch(ctx, t, t.FollowedKey(), keys, func(ce *constraint.Enforcer, some []txn.DeferredKey) error {
+	return c.eachBatch(ctx, t, t.FollowedKey(), keys, func(ce *constraint.Enforcer, some []deferred.Key) error {
 		return rejectRemaining(ce.PlaceOrphans(ctx, t, some, gather))
 	})
 }

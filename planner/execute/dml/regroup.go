@@ -112,7 +112,7 @@ func (wr *Writer) rekeyUnchanged(ctx context.Context, t *catalog.Table, r *rekey
 	if !slices.ContainsFunc(r.made, violates) {
 		return wr.rekey(ctx, t, r)
 	}
-	defer wr.Tx.KeyHistory().NoteRekeyed(t, r.gone, r.made)()
+	defer wr.Tx.Keys.NoteRekeyed(t, r.gone, r.made)()
 	ids := slices.Clone(r.gone)
 	for i := range r.made {
 		ids = append(ids, r.made[i].ID)
@@ -132,7 +132,7 @@ func (wr *Writer) rekeyUnchanged(ctx context.Context, t *catalog.Table, r *rekey
 		}
 		wr.Tx.ReadWriteSet().Write(row.ID, command.EffectPut, row.Row)
 	}
-	return wr.Tx.ChargeMemory(ctx)
+	return wr.Tx.Memory.Charge(ctx)
 }
 
 // RowsWhere returns the rows that match a condition, and locks them unless lock is nil. The scan has ended when it returns.

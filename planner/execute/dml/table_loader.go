@@ -166,9 +166,9 @@ func (l *TableLoader) buffer(i int, id object.ID, row []byte, p object.Partition
 func (l *TableLoader) spill(ctx context.Context) error {
 	if l.tx == nil {
 		l.tx = l.svc.deps.Txns.Begin(txn.Options{Memory: l.settings.Memory, Disk: l.settings.Disk, UnlimitedReference: true})
-		l.loads = []*txn.BulkLoad{l.tx.BeginBulkLoad(l.table, nil)}
+		l.loads = []*txn.BulkLoad{l.tx.Buffer.BeginBulkLoad(l.table, nil)}
 		for _, n := range l.indexes {
-			l.loads = append(l.loads, l.tx.BeginBulkLoad(l.table, n))
+			l.loads = append(l.loads, l.tx.Buffer.BeginBulkLoad(l.table, n))
 		}
 	}
 	used := int64(loaderBufferBytes)
@@ -227,7 +227,7 @@ func (l *TableLoader) Commit(ctx context.Context) error {
 		}
 	}
 	l.held.Release() // the transaction takes over the charge for the bulk loads
-	if err := l.tx.ChargeMemory(ctx); err != nil {
+	if err := l.tx.Memory.Charge(ctx); err != nil {
 		return err
 	}
 	return l.tx.Commit(ctx)
@@ -236,13 +236,13 @@ func (l *TableLoader) Commit(ctx context.Context) error {
 // adopt adds a bulk load to the transaction. The writes of a reference table must be in memory.
 func (l *TableLoader) adopt(ctx context.Context, one *txn.BulkLoad) error {
 	if !l.table.Placement.Replicated {
-		return l.tx.Adopt(one)
+		return l.tx.Buffer.Adopt(one)
 	}
 	return one.Rows.Each(ctx, func(rows []spilled.Row) error {
 		for _, r := range rows {
 			l.tx.ReadWriteSet().Create(r.ID, rwset.Place{Location: r.At}, r.Row)
 		}
-		return l.tx.TrackTable(one.ObjectTable)
+		return l.tx.Buffer.TrackTable(one.ObjectTable)
 	})
 }
 

@@ -12,7 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
-	"github.com/ssmr/ssmr/planner/execute/txn"
+	"github.com/ssmr/ssmr/planner/execute/txn/locking"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -169,7 +169,7 @@ func (sc *Scanner) lockLatestParents(ctx context.Context, p *ParentKeyResolver, 
 func (sc *Scanner) lockIndexedParents(ctx context.Context, p *ParentKeyResolver, ids []object.ID) error {
 	local := func(t *catalog.Table, ids []object.ID) (*catalog.Table, []object.ID) {
 		if sc.hasCurrentCopies(t) {
-			return t.CopyTable(), txn.CopiesIn(sc.Tx.Copies.CheckedIn(sc.localPartition), ids)
+			return t.CopyTable(), locking.CopiesIn(sc.Tx.Locks.CheckedIn(sc.localPartition), ids)
 		}
 		return t, ids
 	}
@@ -202,7 +202,7 @@ func (sc *Scanner) shareKeys(ctx context.Context, t *catalog.Table, columns []in
 	if slices.ContainsFunc(ids, func(id object.ID) bool { return id != ids[0] }) {
 		locks := &sc.Tx.Locks
 		locked, read := locks.Count(), sc.Tx.ReadWriteSet().Mark()
-		if existing, err := sc.LockAndRead(ctx, t, columns, ids, command.ForKeyShare, command.LockFails); !txn.WouldWait(err) {
+		if existing, err := sc.LockAndRead(ctx, t, columns, ids, command.ForKeyShare, command.LockFails); !locking.WouldWait(err) {
 			return existing, err
 		}
 		sc.Tx.ReadWriteSet().Forget(read)

@@ -14,13 +14,14 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/operator"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/txn"
+	"github.com/ssmr/ssmr/planner/execute/txn/locking"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
 // readLocked locks objects in order, using the scan's lock mode, and returns their rows as read under the lock. The
 // width argument is the number of columns in each row, and key is the position of the first primary key column. locations
 // may be nil.
-func (sc *Scanner) readLocked(ctx context.Context, tx *txn.Transaction, s *plan.Scan, ids []object.ID, locations txn.ObjectPartitions, read command.Read, width, key int) (map[object.ID][]datum.Datum, error) {
+func (sc *Scanner) readLocked(ctx context.Context, tx *txn.Transaction, s *plan.Scan, ids []object.ID, locations locking.ObjectPartitions, read command.Read, width, key int) (map[object.ID][]datum.Datum, error) {
 	defer sc.releaseReads(sc.Held.Bytes())
 	lock := s.Lock
 	if lock != nil {
@@ -41,7 +42,7 @@ func (sc *Scanner) readLocked(ctx context.Context, tx *txn.Transaction, s *plan.
 		if err != nil {
 			return nil, err
 		}
-		others, err := txn.IDSet(ctx, skipped)
+		others, err := locking.IDSet(ctx, skipped)
 		if err != nil {
 			return nil, err
 		}

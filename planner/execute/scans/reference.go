@@ -7,11 +7,11 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
-	"github.com/ssmr/ssmr/planner/execute/txn"
+	"github.com/ssmr/ssmr/planner/execute/txn/locking"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// This file sends reads of reference tables to a local copy, and txn.ReferenceWrites maintains the copies. See ../DESIGN.md,
+// This file sends reads of reference tables to a local copy, and locking.Rows maintains the copies. See ../DESIGN.md,
 // "Reference tables".
 
 // hasCurrentCopies reports whether a table has copies that the statement may read. They lack the transaction's own
@@ -75,7 +75,7 @@ func (sc *Scanner) localPartition() object.PartitionID {
 func (sc *Scanner) inLocalCopy(t *catalog.Table, o plan.ResolvedKeys) (*catalog.Table, plan.ResolvedKeys) {
 	sc.svc.referenceReads.Add(1)
 	p := sc.localPartition()
-	copies := plan.ResolvedKeys{IDs: txn.CopiesIn(p, o.IDs), Home: len(o.Spans) > 0}
+	copies := plan.ResolvedKeys{IDs: locking.CopiesIn(p, o.IDs), Home: len(o.Spans) > 0}
 	for _, s := range o.Spans {
 		copies.Spans = append(copies.Spans, s.CopyIn(p))
 	}
@@ -84,7 +84,7 @@ func (sc *Scanner) inLocalCopy(t *catalog.Table, o plan.ResolvedKeys) (*catalog.
 
 // lockParentCopies locks one copy of each of the given objects FOR KEY SHARE, and returns the objects that exist.
 func (sc *Scanner) lockParentCopies(ctx context.Context, t *catalog.Table, ids []object.ID) (map[object.ID][]datum.Datum, error) {
-	p := sc.Tx.Copies.CheckedIn(sc.localPartition)
+	p := sc.Tx.Locks.CheckedIn(sc.localPartition)
 	sc.svc.referenceReads.Add(1)
-	return sc.shareKeys(ctx, t.CopyTable(), nil, txn.CopiesIn(p, ids))
+	return sc.shareKeys(ctx, t.CopyTable(), nil, locking.CopiesIn(p, ids))
 }

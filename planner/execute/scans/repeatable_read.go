@@ -14,6 +14,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/operator"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/txn"
+	"github.com/ssmr/ssmr/planner/execute/txn/locking"
 	"github.com/ssmr/ssmr/planner/execute/txn/txnstate"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -23,7 +24,7 @@ import (
 // ChecksConcurrentUpdates reports whether the rows of t that the statement writes or locks must be unchanged since the
 // transaction's snapshot.
 func (sc *Scanner) ChecksConcurrentUpdates(t *catalog.Table) bool {
-	return sc.Tx.RepeatableRead() && sc.Tx.Snapshot() != nil && !sc.Tx.BypassesSnapshot(t)
+	return sc.Tx.RepeatableRead() && sc.Tx.Snapshot() != nil && !sc.Tx.Reads.BypassesSnapshot(t)
 }
 
 // searchesTxnSnapshot reports whether the statement also finds those rows in the snapshot. Internal steps, such as
@@ -68,7 +69,7 @@ func (sc *Scanner) RequireRevisions(ctx context.Context, t *catalog.Table, lates
 		case !known:
 			unknown = append(unknown, id)
 		case before != revision:
-			return sc.Tx.RejectConcurrentUpdate(t)
+			return sc.Tx.Reads.RejectConcurrentUpdate(t)
 		}
 	}
 	rows, err := sc.readInTxnSnapshot(ctx, t, revisionColumn(t), unknown)
@@ -80,7 +81,7 @@ func (sc *Scanner) RequireRevisions(ctx context.Context, t *catalog.Table, lates
 			return err
 		}
 		if revisionOf(rows[id]) != latest[id] {
-			return sc.Tx.RejectConcurrentUpdate(t)
+			return sc.Tx.Reads.RejectConcurrentUpdate(t)
 		}
 		sc.rememberRevision(id, rows[id])
 	}
@@ -141,9 +142,9 @@ func (sc *Scanner) failBeforeWaiting(ctx context.Context, t *catalog.Table, ids 
 	return sc.requireSameRevisions(ctx, t, ids, plan.Lock{})
 }
 
-// lockInOrderStep locks objects for txn.RowLocks.InOrder. If an awaited row has changed, a REPEATABLE READ statement fails before it
+// lockInOrderStep locks objects for locking.Rows.InOrder. If an awaited row has changed, a REPEATABLE READ statement fails before it
 // waits for the next row.
-func (sc *Scanner) lockInOrderStep(ctx context.Context, tx *txn.Transaction, t *catalog.Table, ids []object.ID, found txn.ObjectPartitions, lock plan.Lock) (skipped []object.ID, err error) {
+func (sc *Scanner) lockInOrderStep(ctx context.Context, tx *txn.Transaction, t *catalog.Table, ids []object.ID, found locking.ObjectPartitions, lock plan.Lock) (skipped []object.ID, err error) {
 	skipped, err = tx.Locks.LockIDs(ctx, sc.Stats, t, ids, found, lock.Mode, lock.Wait)
 	if err == nil && lock.Wait == command.LockWaits {
 		err = sc.failBeforeWaiting(ctx, t, ids, lock.Mode)
@@ -177,7 +178,7 @@ func (sc *Scanner) requireSameKeys(ctx context.Context, t *catalog.Table, ids []
 	}
 	before, err := sc.readInTxnSnapshot(ctx, t, keys, ids)
 	if err == nil && !maps.EqualFunc(before, latest, sameValues) {
-		return sc.Tx.RejectConcurrentUpdate(t)
+		return sc.Tx.Reads.RejectConcurrentUpdate(t)
 	}
 	return err
 }
@@ -227,7 +228,7 @@ func (sc *Scanner) lockVisibleParents(ctx context.Context, p *ParentKeyResolver,
 		return nil, err
 	}
 	if len(locked) < len(visible) {
-		return nil, sc.Tx.RejectConcurrentUpdate(p.Table)
+		return nil, sc.Tx.Reads.RejectConcurrentUpdate(p.Table)
 	}
 	if !slices.ContainsFunc(p.Table.Indexes, func(x catalog.Index) bool { return x.Unique }) {
 		return locked, nil

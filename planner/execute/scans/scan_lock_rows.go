@@ -49,7 +49,7 @@ func (sc *Scanner) BeginLocking(ctx context.Context, begin func(context.Context)
 			err = sc.MaterializeRows(ctx)
 		}
 		switch restarts := sc.Settings.Restarts; {
-		case !routing.IsSerializationFailure(err) || !sc.outdated && (!sc.Tx.Conflicted() || restarts >= maxOptimisticAttempts):
+		case !routing.IsSerializationFailure(err) || !sc.outdated && (!sc.Tx.Buffer.Conflicted() || restarts >= maxOptimisticAttempts):
 			return txn.NoRetry, err
 		case sc.restartLocksOtherRows || restarts+1 >= maxOptimisticAttempts && !sc.locksInOrder:
 			return txn.RetryWithoutLocks, err
@@ -321,7 +321,7 @@ func (sc *Scanner) recordProvisionalReads(ctx context.Context, err error) error 
 	sc.provisionalReads = nil
 	for _, d := range reads {
 		if !sc.Tx.Reads.NoteRange(d.table, d.stream.readRange, true) {
-			return sc.Tx.FailWithConflict(&command.Conflict{Table: d.table.ID})
+			return sc.Tx.Buffer.FailWithConflict(&command.Conflict{Table: d.table.ID})
 		}
 	}
 	if conflict := sc.Tx.Reads.FinishRead(ctx, sc.Stats, nil); conflict != nil {

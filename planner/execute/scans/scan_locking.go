@@ -16,6 +16,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/projection"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/txn"
+	"github.com/ssmr/ssmr/planner/execute/txn/locking"
 	"github.com/ssmr/ssmr/planner/execute/txn/snapshots"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -50,7 +51,7 @@ type lockingScan struct {
 
 	result    lockedResult
 	rows      operator.Rows    // returns the result; nil until the first call of Next
-	since     int              // the result of RowLocks.Count before the latest batch
+	since     int              // the result of locking.Rows.Count before the latest batch
 	writeSeq  uint64           // the transaction's write counter when the rows were read
 	lockCalls uint64           // number of lockCandidates calls so far
 	examined  counters.Counter // counts the rows that are read under their locks
@@ -225,7 +226,7 @@ func (r *lockingScan) lockByIDs(ctx context.Context) error {
 // lockCandidates tries to lock the candidates. Each row that it locks is read again under the lock and added to the
 // result.
 func (r *lockingScan) lockCandidates(ctx context.Context, list []lockCandidate) error {
-	ids, locations := make([]object.ID, len(list)), txn.ObjectPartitions{}
+	ids, locations := make([]object.ID, len(list)), locking.ObjectPartitions{}
 	remembers := r.sc.searchesTxnSnapshot(r.s.Table) // saves reading the snapshot again
 	for i, c := range list {
 		if ids[i] = c.id; c.row == nil {

@@ -17,7 +17,7 @@ const matchChunkBytes = 64
 // setView prepares a stream for a read in a transaction. parts lists the partitions of the scan, unless it reads only the home.
 func (r *scanRows) setView(ctx context.Context, s *partitionStream, parts []object.PartitionID) (err error) {
 	if r.overlay == nil {
-		if r.overlay, err = r.tx.OverlayFor(ctx, r.table, &s.read); err != nil {
+		if r.overlay, err = r.tx.ReadWriteSet().OverlayFor(ctx, r.table, &s.read); err != nil {
 			return err
 		}
 	}

@@ -112,7 +112,7 @@ func (r *pointReadRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 // fetch repeats the read until all responses are final and from the same instant.
 func (r *pointReadRows) fetch(ctx context.Context) error {
 	if r.tx.Spilled(r.Table) {
-		if err := r.tx.EvictIfLarge(ctx); err != nil {
+		if err := r.tx.Buffer.EvictIfLarge(ctx); err != nil {
 			return err
 		}
 	}
@@ -189,7 +189,7 @@ func (r *pointReadRows) readRound(ctx context.Context) (again bool, err error) {
 		case i > 0 && ctx.Err() != nil:
 			return false, context.Cause(ctx)
 		case a.chunk.Conflict != nil:
-			return false, r.tx.FailWithConflict(a.chunk.Conflict)
+			return false, r.tx.Buffer.FailWithConflict(a.chunk.Conflict)
 		case a.chunk.Rejection != nil:
 			r.HandleRejection(a.batch, a.chunk.Rejection)
 			again = true

@@ -48,7 +48,7 @@ func (r *scanRows) note(ctx context.Context, s *partitionStream, chunk *command.
 func (r *scanRows) noteChunk(ctx context.Context, s *partitionStream, chunk *command.ReadChunk) error {
 	switch {
 	case chunk.Conflict != nil:
-		return r.tx.FailWithConflict(chunk.Conflict)
+		return r.tx.Buffer.FailWithConflict(chunk.Conflict)
 	case chunk.Rejection != nil && chunk.Rejection.Reason == command.GroupsMoving:
 		return errNotColocated
 	case chunk.Rejection != nil: // the rejection concerns objects that are being validated
@@ -71,7 +71,7 @@ func (r *scanRows) noteChunk(ctx context.Context, s *partitionStream, chunk *com
 	if s.readRange == nil {
 		s.readRange = r.rangeOf(s, chunk)
 		if !r.tx.Reads.NoteRange(r.table, s.readRange, chunk.Cursor.IsZero()) {
-			return r.tx.FailWithConflict(&command.Conflict{Table: r.table.ID})
+			return r.tx.Buffer.FailWithConflict(&command.Conflict{Table: r.table.ID})
 		}
 	} else {
 		r.tx.ReadWriteSet().Extend(s.readRange, SpansBefore(s.read.Spans, chunk.StoppedAt, s.read.Reverse), chunk.Fingerprint)
@@ -82,7 +82,7 @@ func (r *scanRows) noteChunk(ctx context.Context, s *partitionStream, chunk *com
 		}
 	}
 	r.reads = r.tx.ReadWriteSet().Reads()
-	return r.tx.ChargeMemory(ctx)
+	return r.tx.Memory.Charge(ctx)
 }
 
 // rangeOf returns the range that a stream has read up to and including chunk.
@@ -111,10 +111,10 @@ func (r *scanRows) addToReadSet(ctx context.Context, last bool) error {
 	}
 	for _, read := range ranges {
 		if read != nil && !r.tx.Reads.NoteRange(r.table, read, true) {
-			return r.tx.FailWithConflict(&command.Conflict{Table: r.table.ID})
+			return r.tx.Buffer.FailWithConflict(&command.Conflict{Table: r.table.ID})
 		}
 	}
-	if err := r.tx.ChargeMemory(ctx); err != nil {
+	if err := r.tx.Memory.Charge(ctx); err != nil {
 		return err
 	}
 	return r.tx.Reads.FinishRead(ctx, r.stats, parts)

@@ -68,7 +68,7 @@ func (r *scanRows) windowBytes() int64 { return r.svc.deps.Txns.BatchBytes() / 2
 // load loads the spilled writes of the next window.
 func (w *windowedScan) load(ctx context.Context) (err error) {
 	r := w.scan
-	if err := r.tx.EvictIfLarge(ctx); err != nil {
+	if err := r.tx.Buffer.EvictIfLarge(ctx); err != nil {
 		return err
 	}
 	w.toLoad, err = r.tx.ReadWriteSet().LoadWindow(ctx, r.table.ID, w.toLoad, w.bytes, w.read.Reverse)

@@ -10,7 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/stmt"
-	"github.com/ssmr/ssmr/planner/execute/txn"
+	"github.com/ssmr/ssmr/planner/execute/txn/locking"
 )
 
 // MaxSearches limits how often a statement repeats its search for rows that appeared while it was locking the
@@ -36,7 +36,7 @@ func (r *lockingScan) searchUntilLocked(ctx context.Context) error {
 		if round > r.sc.svc.cfg.MaxRounds {
 			return routing.ErrRetryBudgetExhausted(rowsKeepChanging)
 		}
-		found := txn.ObjectPartitions{}
+		found := locking.ObjectPartitions{}
 		missing, err := r.searchForUnlocked(ctx, found)
 		if errors.Is(err, errManyRows) {
 			return r.searchInBatches(ctx)
@@ -75,7 +75,7 @@ func (r *lockingScan) searchUntilLocked(ctx context.Context) error {
 
 // lockFound locks objects in the partitions in which a search has found them. A write locks them in partition order, like
 // other writes, because its search returns them in any order.
-func (r *lockingScan) lockFound(ctx context.Context, ids []object.ID, found txn.ObjectPartitions) (err error) {
+func (r *lockingScan) lockFound(ctx context.Context, ids []object.ID, found locking.ObjectPartitions) (err error) {
 	if lock, mode := r.s.Lock, r.tx.Locks.ModeOf(r.s.Lock); lock.Wait == command.LockWaits && len(ids) > 1 && !lock.Implied {
 		err = r.tx.Locks.LockInOrder(ctx, r.sc.Stats, r.s.Table, ids, found, mode)
 	} else {
@@ -86,7 +86,7 @@ func (r *lockingScan) lockFound(ctx context.Context, ids []object.ID, found txn.
 
 // searchForUnlocked runs one search, returns the matching objects that are not locked yet, and records their
 // partitions in found. If there are none, the rows of this search are the result.
-func (r *lockingScan) searchForUnlocked(ctx context.Context, found txn.ObjectPartitions) (missing []object.ID, err error) {
+func (r *lockingScan) searchForUnlocked(ctx context.Context, found locking.ObjectPartitions) (missing []object.ID, err error) {
 	mode := r.tx.Locks.ModeOf(r.s.Lock)
 	batches := r.first < 0 || r.ignoresNewRows() // with a limit, two searches need not find the same rows
 	err = r.collect(ctx, func(id object.ID, in object.PartitionID) error {
@@ -183,7 +183,7 @@ func (r *lockingScan) searchInBatches(ctx context.Context) error {
 
 // lockMatches locks the rows of one search in batches, without keeping them.
 func (r *lockingScan) lockMatches(ctx context.Context) (rowDigest, error) {
-	locked, found := rowDigest{seed: maphash.MakeSeed()}, txn.ObjectPartitions{}
+	locked, found := rowDigest{seed: maphash.MakeSeed()}, locking.ObjectPartitions{}
 	lockBatch := func() error {
 		defer clear(found)
 		defer r.result.discard()

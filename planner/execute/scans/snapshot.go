@@ -24,10 +24,10 @@ var errNotAtHome = errors.New("scans: the rows are not in the presumed placement
 func (sc *Scanner) TakeSnapshot(ctx context.Context) (err error) {
 	if s := sc.Tx.Snapshot(); s != nil {
 		sc.Snapshot = s
-		return sc.Tx.CheckAlteredTables(ctx, sc.Plan.Tables)
+		return sc.Tx.Reads.CheckAlteredTables(ctx, sc.Plan.Tables)
 	}
 	if sc.sharesSnapshot() {
-		sc.Snapshot, err = sc.Tx.CallerSnapshot(ctx)
+		sc.Snapshot, err = sc.Tx.Reads.CallerSnapshot(ctx)
 		return err
 	}
 	if !sc.Plan.HasMultipleReads() && !sc.readsByIndex() && !sc.Settings.SnapshotAtStart || sc.defersSnapshot() {
@@ -80,7 +80,7 @@ func (sc *Scanner) TakeStatementSnapshot(ctx context.Context) (err error) {
 
 // SnapshotOf returns the snapshot that scans of a table read, or nil for the latest state.
 func (sc *Scanner) SnapshotOf(t *catalog.Table) *snapshots.Snapshot {
-	if sc.Snapshot == nil || !sc.Snapshot.PerStatement && sc.Tx != nil && sc.Tx.BypassesSnapshot(t) {
+	if sc.Snapshot == nil || !sc.Snapshot.PerStatement && sc.Tx != nil && sc.Tx.Reads.BypassesSnapshot(t) {
 		return nil
 	}
 	return sc.Snapshot

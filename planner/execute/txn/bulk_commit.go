@@ -9,17 +9,13 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/index"
-	"github.com/ssmr/ssmr/internal/sql/lockmode"
-	"github.com/ssmr/ssmr/internal/sql/pgerror"
-	"github.com/ssmr/ssmr/planner/execute/globalindex"
-	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/rwset"
 	"github.com/ssmr/ssmr/planner/execute/spilled"
 )
 
 // bulkCommit commits the spilled writes of a transaction as a command.BulkLoad.
 type bulkCommit struct {
-	tx *Transaction
+	buffer *Buffer
 	// spans has one key range for each table to write, in ascending order.
 	spans []command.Span
 	// concernsOracle is true if a write must be reported to the oracle after the commit.
@@ -30,14 +26,14 @@ type bulkCommit struct {
 }
 
 // newBulkCommit returns nil if the transaction has no spilled writes, except to tables that it has dropped or replaced.
-func (t *Transaction) newBulkCommit() *bulkCommit {
-	if !t.readWriteSet.AnySpilled() {
+func (buf *Buffer) newBulkCommit() *bulkCommit {
+	if !buf.state.Set.AnySpilled() {
 		return nil
 	}
-	c := &bulkCommit{tx: t}
-	for _, s := range t.readWriteSet.SpilledSpans() {
+	c := &bulkCommit{buffer: buf}
+	for _, s := range buf.state.Set.SpilledSpans() {
 		table := c.tableOf(s)
-		if t.OwnedTable(table.ID) != nil && t.Catalog().Tables.Get(table.ID) == nil && !table.IndexEntries {
+		if buf.catalogs.OwnedTable(table.ID) != nil && buf.catalogs.Visible().Tables.Get(table.ID) == nil && !table.IndexEntries {
 			continue
 		}
 		if table.Grouped() && table.Rules.RequiresRegion() { // all partitions log the span, and only group keys may leave the region
@@ -52,23 +48,22 @@ func (t *Transaction) newBulkCommit() *bulkCommit {
 }
 
 func (c *bulkCommit) tableOf(s command.Span) *catalog.Table {
-	return c.tx.readWriteSet.Table(s.Start.Table())
+	return c.buffer.state.Set.Table(s.Start.Table())
 }
 
-// lock reserves the memory for sending the writes. A transaction that changes the schema also locks all its writes,
+// lockSpilled reserves the memory for sending the writes. A transaction that changes the schema also locks all its writes,
 // because it must not wait for row locks during its commit.
-func (c *bulkCommit) lock(ctx context.Context) (err error) {
-	t := c.tx
-	if err := t.held.Add(ctx, StreamBytes); err != nil {
+func (c *committer) lockSpilled(ctx context.Context) (err error) {
+	if err := c.memory.Reserve(ctx, StreamBytes); err != nil {
 		return err
 	}
-	if !t.ChangesSchema() || t.Schema.catalogTxn.CancelsOut() {
+	if !c.catalogs.Changed() || c.schema.catalogTxn.CancelsOut() {
 		return nil
 	}
-	t.Locks.unmarkInserted()
-	for i, table := range c.tables {
-		if t.hasSoleAccess(table) {
-			err = t.Locks.LockEverywhere(ctx, c.spans[i:i+1], command.ForUpdate, table)
+	c.locks.UnmarkInserted()
+	for i, table := range c.bulk.tables {
+		if c.tables.HasSoleAccess(table) {
+			err = c.locks.LockEverywhere(ctx, c.bulk.spans[i:i+1], command.ForUpdate, table)
 		} else {
 			err = c.lockInserted(ctx, table)
 		}
@@ -79,31 +74,23 @@ func (c *bulkCommit) lock(ctx context.Context) (err error) {
 	return nil
 }
 
-// hasSoleAccess reports whether no other transaction can lock the objects of a user table or an entry table.
-func (t *Transaction) hasSoleAccess(objects *catalog.Table) bool {
-	published := t.mgr.deps.Catalog.Catalog()
-	table := published.RowTable(objects.ID)
-	return table == nil || published.Temporary(table) || !t.Tables.lacks(TableLock{table, lockmode.Exclusive})
-}
-
 // lockInserted locks the new objects of a spilled table. The transaction holds the locks on its other writes already. A lock
 // on their key range would be quicker, but could deadlock with a transaction that holds an unrelated row in it.
-func (c *bulkCommit) lockInserted(ctx context.Context, table *catalog.Table) error {
-	t := c.tx
+func (c *committer) lockInserted(ctx context.Context, table *catalog.Table) error {
 	lock := func(rows []spilled.Row) error {
 		rows = slices.DeleteFunc(rows, func(r spilled.Row) bool { return r.Revision != 0 })
-		for some := range slices.Chunk(rows, t.Locks.BatchSize()) {
-			if err := t.Locks.lockSpilled(ctx, table, some); err != nil {
+		for some := range slices.Chunk(rows, c.locks.BatchSize()) {
+			if err := c.locks.LockSpilled(ctx, table, some); err != nil {
 				return err
 			}
-			if err := t.Locks.Escalate(ctx); err != nil {
+			if err := c.locks.Escalate(ctx); err != nil {
 				return err
 			}
 		}
 		return nil
 	}
 	var inMemory []spilled.Row // some may have been spilled and released before
-	for _, o := range t.readWriteSet.InMemory(t.readWriteSet.Written()) {
+	for _, o := range c.state.Set.InMemory(c.state.Set.Written()) {
 		if o.ID.Table() == table.ID {
 			inMemory = append(inMemory, spilled.Row{ID: o.ID, At: o.Location, Revision: o.Revision})
 		}
@@ -111,30 +98,7 @@ func (c *bulkCommit) lockInserted(ctx context.Context, table *catalog.Table) err
 	if err := lock(inMemory); err != nil {
 		return err
 	}
-	return t.readWriteSet.EachSpilled(ctx, table.ID, lock)
-}
-
-// lockSpilled is like LockIDs, but does not load the writes into the read/write set.
-func (l *RowLocks) lockSpilled(ctx context.Context, table *catalog.Table, rows []spilled.Row) error {
-	ids := make([]object.ID, len(rows))
-	for i := range rows {
-		ids[i] = rows[i].ID
-	}
-	var tr routing.Tracker
-	if err := tr.Begin(ctx, l.tx.mgr.router, nil, nil, table, ids); err != nil {
-		return err
-	}
-	for i := range rows {
-		tr.Items[i].Partition = rows[i].At.Partition
-	}
-	if err := tr.Locate(ctx); err != nil {
-		return err
-	}
-	batches, err := tr.Batches(ctx, nil, routing.MaxLockTargets())
-	if err == nil {
-		_, err = l.LockBatches(ctx, tr.Items, batches, command.ForNoKeyUpdate, command.LockWaits)
-	}
-	return err
+	return c.state.Set.EachSpilled(ctx, table.ID, lock)
 }
 
 // errParticipantsChanged ends an attempt to commit a bulk load whose rows belong to a partition that is not a participant,
@@ -145,8 +109,8 @@ var errParticipantsChanged = errors.New("txn: the participants changed during a 
 // later, during the commit. If that fails, the error is stored in *failed, unless it came from the call to the
 // partitions, for example because one did not respond.
 func (c *bulkCommit) attach(ctx context.Context, whole *command.Transaction, failed *error) {
-	snap := c.tx.mgr.deps.Catalog.Catalog()
-	participants := append(c.tx.mgr.latestPartitions(c.tables...), c.redirectedTo...)
+	snap := c.buffer.mgr.deps.Catalog.Catalog()
+	participants := append(c.buffer.mgr.Locks.LatestPartitions(c.tables...), c.redirectedTo...)
 	for _, p := range participants {
 		if !slices.ContainsFunc(whole.Parts, func(s command.ParticipantPart) bool { return s.Partition == p }) {
 			whole.Parts = append(whole.Parts, command.ParticipantPart{Partition: p})
@@ -179,7 +143,7 @@ func (c *bulkCommit) attach(ctx context.Context, whole *command.Transaction, fai
 		}
 		return err
 	}}
-	whole.BulkLoad.LockTimeout = c.tx.Locks.timeout
+	whole.BulkLoad.LockTimeout = c.buffer.locks.Timeout()
 }
 
 // await waits until the partitions know of the commit. It probes each partition with a read, and gives up if a
@@ -189,20 +153,19 @@ func (c *bulkCommit) await(ctx context.Context) {
 		return
 	}
 	for _, span := range c.spans {
-		for _, p := range c.tx.mgr.latestPartitions(c.tableOf(span)) {
-			if _, err := c.tx.mgr.readFirstKey(ctx, p, c.tableOf(span), span, nil); err != nil {
+		for _, p := range c.buffer.mgr.Locks.LatestPartitions(c.tableOf(span)) {
+			if _, err := c.buffer.mgr.readFirstKey(ctx, p, c.tableOf(span), span, nil); err != nil {
 				return
 			}
 		}
 	}
 }
 
-// finish is called after the commit. It releases the transaction's locks, and waits for the local indexes that partitions have
+// finish is called after the commit and the release of the locks. It waits for the local indexes that partitions have
 // not maintained (see command.Prepare.DefersIndexes).
 func (c *bulkCommit) finish(ctx context.Context) {
-	mgr := c.tx.mgr
+	mgr := c.buffer.mgr
 	mgr.bulkCommits.Add(1)
-	c.tx.Unlock()
 	awaited := false
 	for _, span := range c.spans {
 		t := c.tableOf(span)
@@ -217,7 +180,7 @@ func (c *bulkCommit) finish(ctx context.Context) {
 				c.await(ctx)
 				awaited = true
 			}
-			_ = mgr.BuildLocalIndex(ctx, mgr.latestPartitions(t), t, t.Indexes[i].OID, nil) // the leaders continue later
+			_ = mgr.BuildLocalIndex(ctx, mgr.Locks.LatestPartitions(t), t, t.Indexes[i].OID, nil) // the leaders continue later
 		}
 	}
 }
@@ -231,8 +194,8 @@ func needsRelocation(r *spilled.Row) bool { return r.Row != nil && r.Flags&rwset
 
 // notifyOracle reports the deleted objects of a table, and those whose placement policy must be asked again. Both are only hints.
 func (c *bulkCommit) notifyOracle(ctx context.Context, t *catalog.Table) {
-	deps := &c.tx.mgr.deps
-	_ = c.tx.readWriteSet.EachSpilled(ctx, t.ID, func(rows []spilled.Row) error {
+	deps := &c.buffer.mgr.deps
+	_ = c.buffer.state.Set.EachSpilled(ctx, t.ID, func(rows []spilled.Row) error {
 		var deleted, updated []object.ID
 		for i := range rows {
 			if r := &rows[i]; freesDirectoryEntry(t, r) {
@@ -247,40 +210,4 @@ func (c *bulkCommit) notifyOracle(ctx context.Context, t *catalog.Table) {
 		deps.Relocate(updated)
 		return nil
 	})
-}
-
-// errVoteConflict returns the error for a conflict of an object in memory. A large transaction may have inserted that object
-// without keeping it locked.
-func (t *Transaction) errVoteConflict(c *command.Conflict) error {
-	set := t.readWriteSet
-	if !t.BelowSerializable() || !set.Creates(c.ID) || !set.Spilled(c.ID.Table()) {
-		return t.FailWithConflict(c)
-	}
-	return t.fail(t.errStreamConflict(set.Table(c.ID.Table()), new(set.Object(c.ID).Effect(command.Target{ID: c.ID}, true))))
-}
-
-// errStreamConflict returns the error for a spilled write whose object another transaction has changed. New objects are not locked,
-// so their conflicts are unique violations, unless ON CONFLICT would have resolved them.
-func (t *Transaction) errStreamConflict(objects *catalog.Table, e *command.Effect) (err error) {
-	table := t.Catalog().RowTable(objects.ID)
-	if e.Revision != 0 || e.Kind != command.EffectPut || table == nil {
-		return t.FailWithConflict(&command.Conflict{ID: e.ID, Table: objects.ID})
-	}
-	if t.upserts.has(objects.ID) {
-		return t.fail(errUpsertOvertaken(table))
-	}
-	var n *globalindex.Index
-	if i := slices.IndexFunc(table.Indexes, func(x catalog.Index) bool { return x.Entries == objects.ID }); i >= 0 {
-		if n, err = globalindex.New(table, &table.Indexes[i]); err != nil {
-			return err
-		}
-	}
-	err = errDuplicate(objects, n, e.Row, nil)
-	if failed := pgerror.As(err); failed != nil {
-		failed.Schema = t.Catalog().SchemaName(table.Schema)
-		if !MayRead(t.opts.Actor, table, ShownColumns(table, failed)) {
-			failed.Detail = ""
-		}
-	}
-	return err
 }

@@ -40,7 +40,7 @@ func (c *bulkCommit) stream(ctx context.Context, stage command.StageFunc) error 
 
 // streamTable stages the writes of one table. It prepares the next batch while the previous one is being staged.
 func (c *bulkCommit) streamTable(ctx context.Context, table *catalog.Table, stage command.StageFunc) error {
-	next, sent := &bulkLoadBatch{t: c.tx, table: table}, &bulkLoadBatch{t: c.tx, table: table}
+	next, sent := &bulkLoadBatch{buffer: c.buffer, table: table}, &bulkLoadBatch{buffer: c.buffer, table: table}
 	defer func() { sent.staging.Wait() }()
 	inPlace := false
 	flush := func() (err error) {
@@ -50,7 +50,7 @@ func (c *bulkCommit) streamTable(ctx context.Context, table *catalog.Table, stag
 		}
 		return err
 	}
-	err := c.tx.readWriteSet.EachSpilled(ctx, table.ID, func(rows []spilled.Row) error {
+	err := c.buffer.state.Set.EachSpilled(ctx, table.ID, func(rows []spilled.Row) error {
 		for i := range rows {
 			c.concernsOracle = c.concernsOracle || freesDirectoryEntry(table, &rows[i]) || needsRelocation(&rows[i])
 		}
@@ -71,8 +71,8 @@ func (c *bulkCommit) streamTable(ctx context.Context, table *catalog.Table, stag
 // bulkLoadBatch is a batch of writes of one table that is being sent to the partitions. It is reused for later
 // batches.
 type bulkLoadBatch struct {
-	t     *Transaction
-	table *catalog.Table
+	buffer *Buffer
+	table  *catalog.Table
 	// direct holds the objects of a table with static placement, keyed by the partition in which they
 	// were written. The field pieces counts the calls of b.add that have added objects to that map.
 	direct map[object.PartitionID]*partitionEffects
@@ -145,7 +145,7 @@ func (b *bulkLoadBatch) route(ctx context.Context, rows []spilled.Row) (err erro
 		storage[i] = rwset.ObjectOf(&rows[i])
 		objects[i] = &storage[i]
 	}
-	if b.rwsetRouter, err = b.t.newRouter(ctx, nil, objects, nil, true); err != nil {
+	if b.rwsetRouter, err = b.buffer.newRouter(ctx, nil, objects, nil, true); err != nil {
 		return err
 	}
 	return b.buildRoutedParts(ctx)
@@ -165,7 +165,7 @@ func (b *bulkLoadBatch) send(stage command.StageFunc) {
 	}
 	if len(b.parts) > 0 {
 		b.staging.Go(func() {
-			defer b.t.mgr.router.RecoverPanic(&b.err)
+			defer b.buffer.mgr.router.RecoverPanic(&b.err)
 			b.votes, b.err = stage(b.parts)
 		})
 	}
@@ -199,11 +199,11 @@ func (b *bulkLoadBatch) requeueRejected(ctx context.Context) error {
 			continue
 		}
 		if v.Rejection != nil && v.Rejection.Reason == command.LocksLost { // only a new attempt can present other grants
-			return cmp.Or(b.t.Locks.verify(ctx), errParticipantsChanged)
+			return cmp.Or(b.buffer.locks.Verify(ctx), errParticipantsChanged)
 		}
 		for _, e := range part.Part.Effects {
 			if v.Rejection == nil && v.Conflict != nil && v.Conflict.ID == e.ID {
-				return b.t.errStreamConflict(b.table, &e)
+				return b.buffer.errStreamConflict(b.table, &e)
 			}
 			rows = append(rows, spilled.Row{ID: e.ID, At: object.Location{Partition: part.Partition, Version: e.Version}, Row: e.Row, Revision: e.Revision})
 		}

@@ -20,17 +20,17 @@ type BulkLoad struct {
 	Index       *globalindex.Index // the index whose entries are loaded; nil for table rows
 	Rows        *spilled.Rows      // use Add to add rows
 
-	tx  *Transaction
+	mgr *Manager
 	seq uint64
 }
 
 // BeginBulkLoad returns an empty bulk load for the entries of index n of a table, or for the table's rows if n is nil. CanSpill
 // must be true. The caller must release its Rows.
-func (t *Transaction) BeginBulkLoad(table *catalog.Table, n *globalindex.Index) *BulkLoad {
+func (buf *Buffer) BeginBulkLoad(table *catalog.Table, n *globalindex.Index) *BulkLoad {
 	if n != nil {
 		table = n.EntryTable
 	}
-	return &BulkLoad{ObjectTable: table, Index: n, Rows: spilled.New(t.TempFile()), tx: t, seq: t.readWriteSet.NextWriteSeq()}
+	return &BulkLoad{ObjectTable: table, Index: n, Rows: spilled.New(buf.memory.TempFile()), mgr: buf.mgr, seq: buf.state.Set.NextWriteSeq()}
 }
 
 // Add adds objects, of which only ID, At and Row must be set. It modifies the slice.
@@ -77,12 +77,12 @@ func (l *BulkLoad) Finish(ctx context.Context, f *datum.Format) error {
 
 // MayOverlapStored reports whether committed objects may exist in the key range of the bulk load.
 func (l *BulkLoad) MayOverlapStored(ctx context.Context, stats *routing.Stats) (bool, error) {
-	parts, _, err := l.tx.mgr.router.TablePartitions(l.ObjectTable, stats)
+	parts, _, err := l.mgr.router.TablePartitions(l.ObjectTable, stats)
 	if err != nil {
 		return false, err
 	}
 	for _, p := range parts {
-		chunk, err := l.tx.mgr.readFirstKey(ctx, p, l.ObjectTable, l.Rows.Span(), stats)
+		chunk, err := l.mgr.readFirstKey(ctx, p, l.ObjectTable, l.Rows.Span(), stats)
 		if err != nil {
 			return false, err
 		}
@@ -107,21 +107,16 @@ func (mgr *Manager) readFirstKey(ctx context.Context, p object.PartitionID, t *c
 
 // Adopt moves the rows of finished bulk loads to the transaction's spilled writes. After an error it has moved none. If the
 // transaction has written one of the objects before, the caller must have written it again since BeginBulkLoad.
-func (t *Transaction) Adopt(loads ...*BulkLoad) error {
+func (buf *Buffer) Adopt(loads ...*BulkLoad) error {
 	for _, l := range loads {
-		if err := t.TrackTable(l.ObjectTable); err != nil {
+		if err := buf.TrackTable(l.ObjectTable); err != nil {
 			return err
 		}
 	}
 	for _, l := range loads {
 		if l.Rows.Count() > 0 {
-			t.readWriteSet.AdoptBulkLoad(t.TempFile(), l.Rows)
+			buf.state.Set.AdoptBulkLoad(buf.memory.TempFile(), l.Rows)
 		}
 	}
 	return nil
-}
-
-// HasBulkLoad reports whether the transaction has adopted a bulk load for a table. t may be nil.
-func (t *Transaction) HasBulkLoad(table object.TableID) bool {
-	return t != nil && t.readWriteSet.BulkLoaded(table)
 }

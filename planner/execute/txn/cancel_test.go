@@ -11,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/rwset"
+	"github.com/ssmr/ssmr/planner/execute/txn/txnstate"
 )
 
 // A COMMIT of many rows must check for cancellation while it prepares its requests.
@@ -22,16 +23,13 @@ func TestCommitIsCancelable(t *testing.T) {
 	for i := range objects {
 		objects[i] = &rwset.TrackedObject{ID: object.NewID(1, []byte{byte(i)})}
 	}
-	if _, err := (&Transaction{mgr: &Manager{router: &routing.Router{}}}).newRouter(ctx, nil, objects, nil, true); !errors.Is(err, cause) {
+	if _, err := (&Buffer{mgr: &Manager{router: &routing.Router{}}}).newRouter(ctx, nil, objects, nil, true); !errors.Is(err, cause) {
 		t.Errorf("building a proposal: %v", err)
 	}
-	p := &rwsetRouter{t: &Transaction{readWriteSet: rwset.New(0)}, tables: []*tableRouter{{objects: objects}}}
+	p := &rwsetRouter{buffer: &Buffer{state: &txnstate.State{Set: rwset.New(0)}}, tables: []*tableRouter{{objects: objects}}}
 	p.tables[0].Items = make([]routing.Item, len(objects))
 	if _, err := p.buildParts(ctx); !errors.Is(err, cause) {
 		t.Errorf("building the participants' parts: %v", err)
-	}
-	if _, err := (&Transaction{}).Locks.lockIn(ctx, 1, nil); !errors.Is(err, cause) {
-		t.Errorf("locking rows: %v", err)
 	}
 	if _, err := interrupt.Sorted(ctx, slices.Values(objects), func(a, b *rwset.TrackedObject) int { return cmp.Compare(a.ID, b.ID) }); !errors.Is(err, cause) {
 		t.Errorf("sorting: %v", err)

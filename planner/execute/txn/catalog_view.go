@@ -12,11 +12,11 @@ import (
 
 // QueriedCatalog returns the catalog that the system relations show to the transaction. It returns nil if they show
 // the result of Catalog: under READ COMMITTED, before the first read, and once the transaction has changed the schema.
-func (t *Transaction) QueriedCatalog() *catalog.Snapshot {
-	if t.Schema.catalogTxn != nil {
+func (rv *ReadView) QueriedCatalog() *catalog.Snapshot {
+	if rv.catalogs.Changes != nil {
 		return nil
 	}
-	return t.Reads.catalog
+	return rv.catalog
 }
 
 // readTables is called when a statement is about to read tables. It takes the transaction's snapshot if that is due, and
@@ -27,7 +27,7 @@ func (rv *ReadView) readTables(ctx context.Context, tables []*catalog.Table) err
 	}
 	for _, t := range tables { // the node may have learned of a table only after the transaction began
 		if rv.catalog == nil || rv.catalog.TableByOID(t.OID) == nil {
-			rv.catalog = rv.tx.mgr.deps.Catalog.Catalog()
+			rv.catalog = rv.mgr.deps.Catalog.Catalog()
 		}
 	}
 	return nil
@@ -36,14 +36,13 @@ func (rv *ReadView) readTables(ctx context.Context, tables []*catalog.Table) err
 // QueryCatalog is called when a statement is about to read a system relation. Unless the transaction has pinned a
 // catalog, the statement must see the schema changes that other nodes have acknowledged.
 func (rv *ReadView) QueryCatalog(ctx context.Context) error {
-	t := rv.tx
 	if rv.catalog == nil && rv.neverWrites && rv.snapshot == nil { // this refreshes the catalog if it pins one
 		if err := rv.takeSnapshot(ctx, true); err != nil {
 			return err
 		}
 	}
 	if rv.catalog == nil {
-		t.mgr.deps.Catalog.TryRefresh(ctx)
+		rv.mgr.deps.Catalog.TryRefresh(ctx)
 	}
 	if !rv.pinsCatalog() {
 		return nil
@@ -52,12 +51,12 @@ func (rv *ReadView) QueryCatalog(ctx context.Context) error {
 		return routing.ErrSchemaChanged()
 	}
 	if rv.catalogQueried = true; rv.catalog == nil {
-		rv.catalog = t.mgr.deps.Catalog.Catalog()
+		rv.catalog = rv.mgr.deps.Catalog.Catalog()
 	}
 	return nil
 }
 
-func (rv *ReadView) pinsCatalog() bool { return rv.tx.ValidatesReads() || rv.tx.RepeatableRead() }
+func (rv *ReadView) pinsCatalog() bool { return rv.state.Serializable || rv.isRepeatableRead() }
 
 // hasReadOnlySnapshot reports whether the system relations must show the catalog of the snapshot's instant.
 func (rv *ReadView) hasReadOnlySnapshot() bool { return rv.snapshot != nil && !rv.beganWritable }

@@ -5,8 +5,12 @@ import (
 	"errors"
 
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/hlc"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/planner/execute/routing"
+	"github.com/ssmr/ssmr/planner/execute/rwset"
+	"github.com/ssmr/ssmr/planner/execute/txn/locking"
+	"github.com/ssmr/ssmr/planner/execute/txn/txnstate"
 )
 
 // Commit applies the transaction's writes atomically, provided that the data it read is unchanged at that instant.
@@ -18,26 +22,27 @@ import (
 //   - 23503: a deferred foreign key is violated.
 //   - The cause of ctx, if ctx ended before anything was sent.
 func (t *Transaction) Commit(ctx context.Context) error {
-	if t.ended {
+	if t.state.Ended {
 		return errors.New("txn: cannot commit a transaction that has ended")
 	}
 	defer t.end()
 	if err := t.RunDeferred(ctx); err != nil {
 		return err
 	}
-	err := t.checkIntact()
-	switch t.bulk = t.newBulkCommit(); {
+	err := t.state.CheckIntact()
+	c := t.newCommitter()
+	switch {
 	case err != nil:
 	case t.ChangesSchema():
 		before := t.mgr.deps.Catalog.Catalog()
-		if err = t.commitWithLockTimeout(ctx, t.Schema.commit); err == nil {
+		if err = c.withLockTimeout(ctx, c.commitSchema); err == nil {
 			t.Unlock() // withdrawing a claim also announces the change
-			t.mgr.AnnounceSchemaChange(ctx, before)
+			t.mgr.Locks.AnnounceSchemaChange(ctx, before)
 		}
-	case t.hasWrites():
-		err = t.commitWithLockTimeout(ctx, t.commit)
+	case c.hasWrites():
+		err = c.withLockTimeout(ctx, c.commitRows)
 	default: // its reads are already known to be consistent
-		err = t.Locks.confirm(ctx)
+		err = t.Locks.Confirm(ctx)
 	}
 	if err != nil {
 		return err
@@ -45,8 +50,9 @@ func (t *Transaction) Commit(ctx context.Context) error {
 	if t.sampled && t.recording != nil { // a statement's own transaction leaves this to the statement
 		t.recording.Commit()
 	}
-	if t.bulk != nil {
-		t.bulk.finish(ctx)
+	if c.bulk != nil {
+		t.Unlock()
+		c.bulk.finish(ctx)
 	}
 	return nil
 }
@@ -54,54 +60,80 @@ func (t *Transaction) Commit(ctx context.Context) error {
 // RunDeferred fires the deferred triggers, and checks the deferred constraints and the colocated keys. It is the first step of
 // Commit. After an error the transaction must be rolled back.
 func (t *Transaction) RunDeferred(ctx context.Context) error {
-	if t.failed != nil {
-		return t.failed
+	if t.state.Err() != nil {
+		return t.state.Err()
 	}
-	if err := t.Triggers.fireDeferred(ctx, true); err != nil {
+	if err := t.Triggers.FireDeferred(ctx, true); err != nil {
 		return err
 	}
 	if err := t.Deferred.Check(ctx, true); err != nil {
 		return err
 	}
-	return t.resolveSeparations(ctx)
+	return t.Separations.resolve(ctx)
+}
+
+// committer runs one commit.
+type committer struct {
+	mgr      *Manager
+	opts     *Options
+	state    *txnstate.State
+	catalogs *txnstate.Catalogs
+	memory   *txnstate.Memory
+	locks    *locking.Rows
+	tables   *locking.Tables
+	buffer   *Buffer
+	schema   *SchemaChanges
+	revision object.Revision // see Transaction.ChooseRevision
+
+	bulk        *bulkCommit            // nil if there are no spilled writes
+	originals   []*rwset.TrackedObject // the changed objects of reference tables; set by prepareCopies
+	committedAt hlc.Timestamp          // of the rows, unless the commit was delegated
+}
+
+func (t *Transaction) newCommitter() committer {
+	return committer{
+		mgr: t.mgr, opts: &t.opts, state: &t.state, catalogs: &t.catalogs, memory: &t.Memory, locks: &t.Locks, tables: &t.tables,
+		buffer: &t.Buffer, schema: &t.Schema, revision: t.revision, bulk: t.Buffer.newBulkCommit(),
+	}
 }
 
 // hasWrites reports whether the commit has rows to write, in memory or on disk.
-func (t *Transaction) hasWrites() bool { return t.readWriteSet.Writes() > 0 || t.bulk != nil }
+func (c *committer) hasWrites() bool { return c.state.Set.Writes() > 0 || c.bulk != nil }
 
-// commitWithLockTimeout calls commit under lock_timeout. A bulk load can take long without waiting for any lock, so
+// withLockTimeout calls commit under lock_timeout. A bulk load can take long without waiting for any lock, so
 // with bulk loads the timeout applies only to acquiring their locks.
-func (t *Transaction) commitWithLockTimeout(ctx context.Context, commit func(context.Context) error) error {
-	if t.bulk == nil {
-		ctx, stop := routing.WithLockTimeout(ctx, t.Locks.timeout)
+func (c *committer) withLockTimeout(ctx context.Context, commit func(context.Context) error) error {
+	if c.bulk == nil {
+		ctx, stop := routing.WithLockTimeout(ctx, c.locks.Timeout())
 		defer stop()
 		return commit(ctx)
 	}
-	if err := t.bulk.lock(ctx); err != nil {
+	if err := c.lockSpilled(ctx); err != nil {
 		return err
 	}
 	return commit(ctx)
 }
 
-func (t *Transaction) commit(ctx context.Context) error {
-	if t.Locks.lost {
-		return t.FailWithLostLocks()
-	}
-	t.Locks.awaitUnlocked()
-	objects := t.readWriteSet.Objects()
-	if t.BelowSerializable() {
-		objects = t.readWriteSet.Written()
-	}
-	if err := t.Copies.prepare(ctx, objects); err != nil {
+// commitRows sends the read/write set to the partitions, until they commit it or reject it for good.
+func (c *committer) commitRows(ctx context.Context) error {
+	owner, err := c.locks.BeginCommit()
+	if err != nil {
 		return err
 	}
-	p, err := t.newRouter(ctx, nil, t.readWriteSet.InMemory(objects), t.readWriteSet.Ranges(), true)
+	objects := c.state.Set.Objects()
+	if !c.state.Serializable {
+		objects = c.state.Set.Written()
+	}
+	if err := c.prepareCopies(ctx, objects); err != nil {
+		return err
+	}
+	p, err := c.buffer.newRouter(ctx, nil, c.state.Set.InMemory(objects), c.state.Set.Ranges(), true)
 	if err != nil {
 		return err
 	}
 	defer func() {
 		if len(p.assigned) > 0 { // release the temporary locations
-			t.mgr.deps.Directory.Release(p.assigned)
+			c.mgr.deps.Directory.Release(p.assigned)
 		}
 	}()
 	for {
@@ -112,19 +144,19 @@ func (t *Transaction) commit(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if parts, err = t.Locks.attachGrants(ctx, parts); err != nil {
+		if parts, err = c.locks.AttachGrants(ctx, parts); err != nil {
 			return err
 		}
-		if parts, err = t.Copies.attach(ctx, parts); err != nil {
+		if parts, err = c.attachCopies(ctx, parts); err != nil {
 			return err
 		}
-		whole := &command.Transaction{Parts: parts, Owner: t.Locks.owner, Revision: t.revision}
-		whole.UsesReserve = t.ChangesSchema() && t.readWriteSet.Writes() == 1 && t.bulk == nil
+		whole := &command.Transaction{Parts: parts, Owner: owner, Revision: c.revision}
+		whole.UsesReserve = c.catalogs.Changed() && c.state.Set.Writes() == 1 && c.bulk == nil
 		var failed error
-		if t.bulk != nil {
-			t.bulk.attach(ctx, whole, &failed)
+		if c.bulk != nil {
+			c.bulk.attach(ctx, whole, &failed)
 		}
-		votes, err := t.transact(ctx, whole)
+		votes, err := c.transact(ctx, whole)
 		if errors.Is(failed, errParticipantsChanged) {
 			continue
 		}
@@ -140,24 +172,24 @@ func (t *Transaction) commit(ctx context.Context) error {
 		}
 		if done {
 			for _, v := range votes {
-				t.committedAt = max(t.committedAt, v.Timestamp)
+				c.committedAt = max(c.committedAt, v.Timestamp)
 			}
 			p.release()
-			if len(t.Copies.changed) > 0 {
-				t.mgr.referenceCommits.Add(1)
+			if len(c.originals) > 0 {
+				c.mgr.referenceCommits.Add(1)
 			}
-			t.mgr.deps.Relocate(t.readWriteSet.RelocationCandidates())
+			c.mgr.deps.Relocate(c.state.Set.RelocationCandidates())
 			return nil
 		}
 	}
 }
 
 // transact makes one attempt to commit, and returns the votes.
-func (t *Transaction) transact(ctx context.Context, whole *command.Transaction) ([]*command.Vote, error) {
-	if commit := t.opts.DelegatedCommit; commit != nil {
+func (c *committer) transact(ctx context.Context, whole *command.Transaction) ([]*command.Vote, error) {
+	if commit := c.opts.DelegatedCommit; commit != nil {
 		return []*command.Vote{{}}, commit(ctx, whole)
 	}
-	votes, err := t.mgr.deps.Partitions.Transact(ctx, whole)
+	votes, err := c.mgr.deps.Partitions.Transact(ctx, whole)
 	if err != nil {
 		return nil, routing.WriteError(ctx, err)
 	}

@@ -5,13 +5,13 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/coordination/rowlocks"
 	"github.com/ssmr/ssmr/internal/hlc"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/observe/workload"
 	"github.com/ssmr/ssmr/internal/resource/throttle"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/tablelocks"
+	"github.com/ssmr/ssmr/planner/execute/txn/locking"
 	"github.com/ssmr/ssmr/planner/execute/txn/snapshots"
 	"github.com/ssmr/ssmr/planner/status"
 )
@@ -54,6 +54,7 @@ type Catalog interface {
 type Partitions interface {
 	routing.Partitions
 	snapshots.Partitions
+	locking.Partitions
 
 	// Transact executes the parts of a transaction atomically, and returns one vote per part, in order. The
 	// transaction is committed if all votes are yes. Otherwise it has no effect in any partition, now or later.
@@ -65,8 +66,6 @@ type Partitions interface {
 	// Errors are the same as for Write. If ctx ends with a cause of SQLSTATE 55P03, such as ErrLockTimeout, the
 	// error is 55P03 and the transaction was not executed.
 	Transact(ctx context.Context, t *command.Transaction) ([]*command.Vote, error)
-	// AwaitInstallations waits while one of the partitions is applying a large commit to one of the tables, or until ctx ends.
-	AwaitInstallations(ctx context.Context, parts []object.PartitionID, tables []object.TableID)
 	// LeadsLocally reports whether this node is believed to serve the partition itself. If so, a short request is
 	// faster inline than on another goroutine.
 	LeadsLocally(p object.PartitionID) bool
@@ -74,20 +73,6 @@ type Partitions interface {
 	FollowsLocally(p object.PartitionID) bool
 	// Validate compares a transaction's read set with the latest state. It neither changes nor locks anything.
 	Validate(ctx context.Context, p object.PartitionID, v *command.ValidateRequest) (*command.ValidateResult, error)
-	// NewTransaction returns a new id under which a session's transaction takes locks, through Lock or through Read
-	// and Evaluate with StateView.Lock. The locks are kept in the memory of the partition leaders.
-	NewTransaction() object.TransactionID
-	// NewRestartableTransaction is like NewTransaction, for the preferred victim of a deadlock.
-	NewRestartableTransaction() object.TransactionID
-	// SetReclaimer lets a transaction keep its locks if a leader fails. r is not called after Unlock has returned.
-	SetReclaimer(owner object.TransactionID, r rowlocks.Reclaimer)
-	// Lock locks objects or key ranges for a transaction. It waits for them until ctx ends.
-	Lock(ctx context.Context, p object.PartitionID, l *command.LockRequest) (*command.LockResponse, error)
-	// UnlockObjects releases some locks of a running transaction. It waits until they are released, or at least
-	// until the release cannot affect locks that the transaction takes afterwards.
-	UnlockObjects(p object.PartitionID, owner object.TransactionID, ids []object.ID)
-	// Unlock releases all locks of a transaction. It does not wait.
-	Unlock(owner object.TransactionID)
 }
 
 // CatalogTxn holds the uncommitted catalog changes of a transaction. Its DDL methods return the same errors as

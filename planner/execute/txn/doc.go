@@ -6,7 +6,21 @@
 //	err = t.Commit(ctx)                             // or t.Rollback()
 //
 // The upper layers send the reads and writes themselves, and report them to the parts of the Transaction. For example, they
-// lock rows through RowLocks, and record what they have read through ReadView.
+// lock rows through locking.Rows, and record what they have read through ReadView.
+//
+// # Parts
+//
+// The parts are layers, which this list gives from the bottom up. None points to the Transaction. The Transaction does the
+// work that involves all of them: it begins statements, sets savepoints, lends its state to a delegate, and commits.
+//
+//	txnstate       the read/write set, the first failure, the visible catalog and the memory charge
+//	keyhistory     the changes of primary keys, for updatable cursors
+//	locking        row, range and table locks
+//	deferred       constraint checks and trigger events that wait for the commit
+//	Buffer         spills the read/write set, and routes it to the partitions
+//	ReadView       keeps reads consistent, by validation or with a snapshot (package snapshots)
+//	SchemaChanges  the uncommitted catalog changes
+//	Separations    the rows that may have left the placement group of their parent
 //
 // # Reads, writes and locks
 //
@@ -33,7 +47,7 @@
 // A write locks its objects in the call that evaluates it (StateView.Lock): it waits for the current holder and then
 // sees the latest row. The locks last until the transaction ends or rolls back to an earlier savepoint. Rows found
 // by a range search are locked and then read again. FOR UPDATE and the other locking clauses lock the rows that
-// they return (see package scans). A new leader gets the locks from RowLocks.Reclaim. If any are lost, because this
+// they return (see package scans). A new leader gets the locks from locking.Rows.Reclaim. If any are lost, because this
 // node was unreachable, the transaction fails with 40001.
 //
 // DDL in a transaction is buffered in a CatalogTxn, which commits atomically with the writes. The transaction
@@ -46,10 +60,10 @@
 // # Reference tables
 //
 // A write to a table with catalog.Placement.Replicated always runs in a transaction, whose commit writes all copies
-// (ReferenceWrites). ../DESIGN.md has the invariants.
+// (reference_write.go). ../DESIGN.md has the invariants.
 //
 // # Large transactions
 //
-// SpillIfLarge moves buffered writes to temporary files, and a BulkLoad writes new rows there directly. Commit streams the
+// Buffer.SpillIfLarge moves buffered writes to temporary files, and a BulkLoad writes new rows there directly. Commit streams the
 // spilled writes to the partitions. ../DESIGN.md has the invariants.
 package txn

@@ -11,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
+	"github.com/ssmr/ssmr/planner/execute/txn/locking"
 )
 
 // BuildLocalIndex builds an index in the given partitions concurrently. It calls progress, which may be
@@ -45,7 +46,7 @@ func (mgr *Manager) buildInPartition(ctx context.Context, p object.PartitionID, 
 		if ok && progress != nil {
 			progress(result.Affected)
 		}
-		if err != nil || !ok || len(result.Rest) == 0 || interrupt.Sleep(ctx, mgr.deps.Throttle.Pause(min(command.BuildPause*time.Since(began), SchemaPollInterval))) != nil {
+		if err != nil || !ok || len(result.Rest) == 0 || interrupt.Sleep(ctx, mgr.deps.Throttle.Pause(min(command.BuildPause*time.Since(began), locking.SchemaPollInterval))) != nil {
 			return nil
 		}
 	}

@@ -1,11 +1,8 @@
 package txn
 
 import (
-	"cmp"
 	"context"
 
-	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 )
 
@@ -25,24 +22,19 @@ const (
 // asks for a retry, its reads are removed from the read set, because the client has not seen them, and the error
 // matches routing.ErrRestart.
 func (t *Transaction) AttemptLocking(ctx context.Context, stats *routing.Stats, attempt func() (Retry, error)) error {
-	mark, since, retry := t.readWriteSet.Mark(), cmp.Or(t.Locks.keptFromLastAttempt, t.Locks.Count()), NoRetry
-	if kept := t.Locks.takenSince(since); len(kept) > 0 {
-		t.Locks.kept = make(map[object.ID]bool)
-		defer func() { t.Locks.kept = nil }()
-		for i, lock := range kept {
-			if err := interrupt.Poll(ctx, i); err != nil {
-				return err
-			}
-			t.Locks.kept[lock.id] = true
-		}
+	mark, retry := t.state.Set.Mark(), NoRetry
+	since, end, err := t.Locks.BeginAttempt(ctx)
+	if err != nil {
+		return err
 	}
-	err := t.WithSavepoint(func() (err error) {
+	defer end()
+	err = t.WithSavepoint(func() (err error) {
 		if retry, err = attempt(); retry != NoRetry {
 			t.Locks.KeepPastSavepoint()
 		}
 		return err
 	})
-	if retry == NoRetry || t.failed != nil && !t.conflicted {
+	if retry == NoRetry || t.state.Err() != nil && !t.state.Conflicted() {
 		return err
 	}
 	if retry == RetryWithoutLocks {
@@ -50,17 +42,14 @@ func (t *Transaction) AttemptLocking(ctx context.Context, stats *routing.Stats, 
 			return err
 		}
 	}
-	t.Locks.keptForRestart = since
-	t.failed, t.conflicted = nil, false
-	t.readWriteSet.Forget(mark)
+	t.Locks.KeepForRestart(since)
+	t.state.Recover()
+	t.state.Set.Forget(mark)
 	if conflict := t.Reads.FinishRead(ctx, stats, nil); conflict != nil { // a conflict in the reads of earlier statements
 		return conflict
 	}
 	return routing.MarkRestartable(err)
 }
-
-// Retained returns the number of locks from the statement's previous attempt that this attempt has not requested yet.
-func (l *RowLocks) Retained() int { return len(l.kept) }
 
 // maxLostDeadlocks is the number of restarts after which a statement competes like a transaction block, so that it cannot starve.
 const maxLostDeadlocks = 4

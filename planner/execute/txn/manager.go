@@ -7,7 +7,8 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/planner/execute/routing"
-	"github.com/ssmr/ssmr/planner/execute/tablelocks"
+	"github.com/ssmr/ssmr/planner/execute/txn/deferred"
+	"github.com/ssmr/ssmr/planner/execute/txn/locking"
 	"github.com/ssmr/ssmr/planner/execute/txn/snapshots"
 	"github.com/ssmr/ssmr/planner/status"
 )
@@ -25,38 +26,40 @@ type Config struct {
 
 // Manager begins the transactions of a node, and holds the state that they share. It is safe for concurrent use.
 type Manager struct {
+	Locks     *locking.Manager
 	Snapshots *snapshots.Manager
 
-	cfg        Config
-	deps       Dependencies
-	router     *routing.Router
-	tableLocks tablelocks.Locks
-	announced  atomic.Uint64 // a catalog version that all reachable nodes have
+	cfg      Config
+	deps     Dependencies
+	router   *routing.Router
+	deferred deferred.Node
 
-	locksLost        atomic.Int64 // transactions that failed because they lost their locks
-	locksReclaimed   atomic.Int64 // times that a transaction gave its locks to a new leader
 	spills           atomic.Int64 // evictions from read/write sets
 	bulkCommits      atomic.Int64 // transactions that have committed spilled writes
-	lockEscalations  atomic.Int64 // calls of RowLocks.Escalate that found too many locks
-	triggerCalls     atomic.Int64 // calls of trigger functions
 	referenceCommits atomic.Int64 // transactions that have written the copies of reference tables
 }
 
 // NewManager returns a manager that sends its requests through router.
 func NewManager(cfg Config, router *routing.Router, deps Dependencies) *Manager {
-	return &Manager{cfg: cfg, deps: deps, router: router, Snapshots: snapshots.NewManager(cfg.SnapshotAge, router, deps.Catalog, deps.Partitions)}
+	mgr := &Manager{cfg: cfg, deps: deps, router: router}
+	mgr.Locks = locking.NewManager(locking.Config{MaxRounds: cfg.MaxRounds, RowLocks: cfg.RowLocks}, router, locking.Dependencies{
+		Catalog: deps.Catalog, RefreshCatalog: mgr.RefreshCatalog, Partitions: deps.Partitions, Await: deps.Await, ClaimTables: deps.ClaimTables,
+	})
+	mgr.Snapshots = snapshots.NewManager(cfg.SnapshotAge, router, deps.Catalog, deps.Partitions)
+	mgr.deferred = deferred.Node{MaxRounds: cfg.MaxRounds, RefreshCatalog: mgr.RefreshCatalog}
+	return mgr
 }
 
 // Counters returns the manager's counters since it was created.
 func (mgr *Manager) Counters() []status.Counter {
 	return []status.Counter{
-		{Name: "transactions_locks_lost", Value: mgr.locksLost.Load()},
-		{Name: "transactions_locks_reclaimed", Value: mgr.locksReclaimed.Load()},
+		{Name: "transactions_locks_lost", Value: mgr.Locks.Lost.Load()},
+		{Name: "transactions_locks_reclaimed", Value: mgr.Locks.Reclaimed.Load()},
 		{Name: "transaction_spills", Value: mgr.spills.Load()},
 		{Name: "bulk_commits", Value: mgr.bulkCommits.Load()},
-		{Name: "lock_escalations", Value: mgr.lockEscalations.Load()},
-		{Name: "table_lock_waits", Value: mgr.tableLocks.Waits()},
-		{Name: "trigger_calls", Value: mgr.triggerCalls.Load()},
+		{Name: "lock_escalations", Value: mgr.Locks.Escalations.Load()},
+		{Name: "table_lock_waits", Value: mgr.Locks.TableWaits()},
+		{Name: "trigger_calls", Value: mgr.deferred.TriggerCalls.Load()},
 		{Name: "reference_commits", Value: mgr.referenceCommits.Load()},
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/lockmode"
 	"github.com/ssmr/ssmr/planner/execute/delegation"
 	"github.com/ssmr/ssmr/planner/execute/routing"
+	"github.com/ssmr/ssmr/planner/execute/txn/locking"
 )
 
 // This file changes catalog.ForeignKey.Orphans. See "Disabled triggers" in ../DESIGN.md.
@@ -15,13 +16,13 @@ import (
 // MarkOrphans allows the transaction to commit rows of a following table without their parents. No other transaction can
 // write the parent table afterwards. The caller must hold the following table in ROW EXCLUSIVE mode.
 func (ts *SchemaChanges) MarkOrphans(ctx context.Context, t *catalog.Table) error {
-	if ts.tx.opts.DelegatedCommit != nil {
+	if ts.state.Delegated {
 		return delegation.ErrUnsuitable
 	}
 	if err := ts.replace(ctx, t.FollowedKey().Parent, lockmode.ShareRowExclusive, unchanged); err != nil {
 		return err
 	}
-	if t = ts.tx.Catalog().TableByOID(t.OID); t == nil || t.HasOrphans() {
+	if t = ts.catalogs.Visible().TableByOID(t.OID); t == nil || t.HasOrphans() {
 		return nil
 	}
 	if err := ts.expireSearchesThrough(ctx, t); err != nil {
@@ -37,7 +38,7 @@ func (ts *SchemaChanges) UnmarkOrphans(ctx context.Context, t *catalog.Table) er
 
 // expireSearchesThrough invalidates the plans of the tables whose searches find a placement group through the followed key of t.
 func (ts *SchemaChanges) expireSearchesThrough(ctx context.Context, t *catalog.Table) error {
-	for _, r := range ts.tx.Catalog().ReferencingKeys(t) {
+	for _, r := range ts.catalogs.Visible().ReferencingKeys(t) {
 		if x, _ := t.UniqueKey(r.Key.ParentColumns); !t.PlacedByParent(x) || !r.Table.Grouped() {
 			continue
 		}
@@ -57,20 +58,19 @@ func unchanged(t *catalog.Table) *catalog.Table { return t }
 // replace locks a table and gives it a new descriptor version. The error is routing.ErrReplan if the table is rewritten or
 // dropped during the wait for the lock.
 func (ts *SchemaChanges) replace(ctx context.Context, table object.OID, mode lockmode.Mode, change func(*catalog.Table) *catalog.Table) error {
-	tx := ts.tx
-	t := tx.Catalog().TableByOID(table)
+	t := ts.catalogs.Visible().TableByOID(table)
 	if t == nil {
 		return routing.ErrReplan
 	}
-	release, err := tx.mgr.LockForSchemaChange(ctx, tx, LockWait{Timeout: tx.Locks.timeout}, []TableLock{{Table: t, Mode: mode}})
+	release, err := ts.mgr.Locks.LockForSchemaChange(ctx, ts.tables, locking.LockWait{Timeout: ts.locks.Timeout()}, []locking.TableLock{{Table: t, Mode: mode}})
 	if err != nil {
 		return err
 	}
 	defer release()
-	if err := tx.mgr.RefreshCatalog(ctx); err != nil {
+	if err := ts.mgr.RefreshCatalog(ctx); err != nil {
 		return err
 	}
-	if t = tx.Catalog().Tables.Get(t.ID); t == nil {
+	if t = ts.catalogs.Visible().Tables.Get(t.ID); t == nil {
 		return routing.ErrReplan
 	}
 	t, err = ts.Begin().AlterTable(ctx, catalog.TableChange{

@@ -10,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/rwset"
+	"github.com/ssmr/ssmr/planner/execute/txn/locking"
 	"github.com/ssmr/ssmr/planner/execute/txn/snapshots"
 	"github.com/ssmr/ssmr/planner/execute/txn/txnstate"
 )
@@ -17,7 +18,15 @@ import (
 // ReadView keeps all reads of a transaction on one consistent state. It either holds a snapshot, or records the
 // reads in the read/write set and validates them.
 type ReadView struct {
-	tx *Transaction
+	mgr      *Manager
+	opts     *Options
+	state    *txnstate.State
+	catalogs *txnstate.Catalogs
+	memory   *txnstate.Memory
+	locks    *locking.Rows
+	tables   *locking.Tables
+	buffer   *Buffer
+
 	// catalogVersion is the version of the node's catalog when the latest statement began.
 	catalogVersion uint64
 	// neverWrites is true if the transaction is read-only and cannot become writable again. If it is set before the
@@ -29,6 +38,7 @@ type ReadView struct {
 	// may not have read anything yet.
 	beganWritable bool
 	snapshotIsolation
+	routines routineState
 	// catalog is the state that the system relations show, or nil before the first read. It no longer changes once
 	// catalogQueried is true.
 	catalog        *catalog.Snapshot
@@ -38,14 +48,13 @@ type ReadView struct {
 // ViewOf returns the View for reading a batch: the transaction's own writes and the earlier reads to validate. All
 // batches of a partition are read from one snapshot, so only the last one carries the validation.
 func (rv *ReadView) ViewOf(ctx context.Context, batch routing.Batch, targets []command.Target) (v command.StateView, err error) {
-	t := rv.tx
-	v = command.StateView{Overlay: t.readWriteSet.OverlayOf(targets), Track: t.ValidatesReads()}
-	switch err = t.checkIntact(); {
+	v = command.StateView{Overlay: rv.state.Set.OverlayOf(targets), Track: rv.state.Serializable}
+	switch err = rv.state.CheckIntact(); {
 	case err != nil, !v.Track:
 	case batch.More:
-		t.readWriteSet.MarkPending(batch.Partition, targets)
+		rv.state.Set.MarkPending(batch.Partition, targets)
 	default:
-		v.Checks, v.Since, err = t.readWriteSet.ChecksForObjects(ctx, batch.Partition, targets)
+		v.Checks, v.Since, err = rv.state.Set.ChecksForObjects(ctx, batch.Partition, targets)
 	}
 	return v, err
 }
@@ -54,9 +63,9 @@ func (rv *ReadView) ViewOf(ctx context.Context, batch routing.Batch, targets []c
 // without the overlay. The argument objects must be true if the caller will call NoteRead for each object found in the
 // ranges.
 func (rv *ReadView) RangeView(ctx context.Context, p object.PartitionID, objects bool) (v command.StateView, err error) {
-	if rv.tx.ValidatesReads() {
+	if rv.state.Serializable {
 		v.Track = true
-		v.Checks, v.Since, err = rv.tx.readWriteSet.ChecksForRanges(ctx, p, objects)
+		v.Checks, v.Since, err = rv.state.Set.ChecksForRanges(ctx, p, objects)
 	}
 	return v, err
 }
@@ -64,31 +73,30 @@ func (rv *ReadView) RangeView(ctx context.Context, p object.PartitionID, objects
 // RecordChanges processes a partition's report of the changes that may affect the transaction's earlier reads
 // there.
 func (rv *ReadView) RecordChanges(p object.PartitionID, changes *command.ChangeList) {
-	if rv.tx.ValidatesReads() {
-		rv.tx.readWriteSet.RecordChanges(p, changes)
+	if rv.state.Serializable {
+		rv.state.Set.RecordChanges(p, changes)
 	}
 }
 
 // NoteRead adds an object, and the columns of it that were used, to the read set.
 func (rv *ReadView) NoteRead(table *catalog.Table, it *routing.Item, revision object.Revision, used command.UsedColumns) error {
-	t := rv.tx
 	if it.OwnWrite {
 		return nil
 	}
-	if !t.trackRead(table) {
-		return t.fail(txnstate.ErrTableChanged(table.Name))
+	if !rv.buffer.trackRead(table) {
+		return rv.state.Fail(txnstate.ErrTableChanged(table.Name))
 	}
-	if t.BelowSerializable() {
-		t.readWriteSet.Reread(it.ID, it.Place(), revision)
-	} else if !t.readWriteSet.Read(it.ID, it.Place(), revision, used) {
-		return t.FailWithConflict(&command.Conflict{ID: it.ID, Table: table.ID})
+	if !rv.state.Serializable {
+		rv.state.Set.Reread(it.ID, it.Place(), revision)
+	} else if !rv.state.Set.Read(it.ID, it.Place(), revision, used) {
+		return rv.buffer.FailWithConflict(&command.Conflict{ID: it.ID, Table: table.ID})
 	}
-	return t.checkSize()
+	return rv.memory.CheckSize()
 }
 
 // NoteRange adds key ranges to the read set. It returns false if they were read before and have changed.
 func (rv *ReadView) NoteRange(table *catalog.Table, r *rwset.TrackedRange, whole bool) bool {
-	return rv.tx.BelowSerializable() || rv.tx.trackRead(table) && rv.tx.readWriteSet.AddRange(r, whole)
+	return !rv.state.Serializable || rv.buffer.trackRead(table) && rv.state.Set.AddRange(r, whole)
 }
 
 // FinishRead validates, after a read, that all reads of the transaction are from one consistent state. parts lists
@@ -103,22 +111,20 @@ func (rv *ReadView) FinishRead(ctx context.Context, stats *routing.Stats, parts 
 // boolean result is true if the read set could be validated only at a later instant. The earlier reads are then not
 // proven to have been valid at the caller's instant.
 func (rv *ReadView) Advance(ctx context.Context, stats *routing.Stats, parts []object.PartitionID) (later bool, err error) {
-	t := rv.tx
-	if err := t.ChargeMemory(ctx); err != nil || t.BelowSerializable() {
+	if err := rv.memory.Charge(ctx); err != nil || !rv.state.Serializable {
 		return false, err
 	}
-	t.readWriteSet.AdvanceReadView()
+	rv.state.Set.AdvanceReadView()
 	if later, err = rv.validate(ctx, stats, parts); err == nil {
-		t.readWriteSet.MarkConsistent(rv.catalogVersion)
+		rv.state.Set.MarkConsistent(rv.catalogVersion)
 	}
 	return later, err
 }
 
 // FinishPointRead is like FinishRead, for objects that were read by id. It also adds the ids without a location to
 // the read set. Other partitions are not contacted if a single partition answered and its data is no newer than the
-// transaction's read view. For validGrant, see fullyLockedPartitions.
+// transaction's read view. For validGrant, see FullyLockedPartitions.
 func (rv *ReadView) FinishPointRead(ctx context.Context, tr *routing.Tracker, batches []routing.Batch, validGrant command.LockGrant) error {
-	t := rv.tx
 	for i := range tr.Items {
 		if err := interrupt.Poll(ctx, i); err != nil {
 			return err
@@ -129,10 +135,10 @@ func (rv *ReadView) FinishPointRead(ctx context.Context, tr *routing.Tracker, ba
 			}
 		}
 	}
-	if len(batches) == 1 && t.readWriteSet.IsConsistent(t.mgr.deps.Catalog.Catalog().Version) {
-		return t.ChargeMemory(ctx)
+	if len(batches) == 1 && rv.state.Set.IsConsistent(rv.mgr.deps.Catalog.Catalog().Version) {
+		return rv.memory.Charge(ctx)
 	}
-	return rv.FinishRead(ctx, tr.Stats, append(routing.PartitionsOf(batches), t.Locks.fullyLockedPartitions(validGrant)...))
+	return rv.FinishRead(ctx, tr.Stats, append(routing.PartitionsOf(batches), rv.locks.FullyLockedPartitions(validGrant)...))
 }
 
 // maxValidations limits the rounds of validation before falling back to a snapshot.
@@ -153,12 +159,12 @@ const maxValidations = 5
 //
 // The boolean result is true if the accepted instant is later than the first candidate.
 func (rv *ReadView) validate(ctx context.Context, stats *routing.Stats, held []object.PartitionID) (later bool, err error) {
-	inDoubt := rv.tx.readWriteSet.InDoubt()
+	inDoubt := rv.state.Set.InDoubt()
 	if inDoubt {
 		held, later = nil, true
 	}
 	for range maxValidations {
-		u := rv.tx.readWriteSet.PendingValidation(held, inDoubt)
+		u := rv.state.Set.PendingValidation(held, inDoubt)
 		if len(u.Objects)+len(u.Partitions) == 0 {
 			return later, nil
 		}
@@ -166,7 +172,7 @@ func (rv *ReadView) validate(ctx context.Context, stats *routing.Stats, held []o
 			return false, err
 		}
 		later = later || len(u.MayHaveReverted) > 0
-		switch nowInDoubt := rv.tx.readWriteSet.InDoubt(); {
+		switch nowInDoubt := rv.state.Set.InDoubt(); {
 		case len(u.MayHaveReverted) == 0:
 			held, inDoubt = slices.Concat(held, u.Partitions), false
 		case len(u.MayHaveReverted) == 1 && !nowInDoubt:
@@ -181,7 +187,7 @@ func (rv *ReadView) validate(ctx context.Context, stats *routing.Stats, held []o
 // compare asks partitions which objects have changed, and checks that the reads that those changes may affect are
 // still valid.
 func (rv *ReadView) compare(ctx context.Context, stats *routing.Stats, u *rwset.PendingValidation) error {
-	p, err := rv.tx.newRouter(ctx, stats, u.Objects, u.Ranges, false)
+	p, err := rv.buffer.newRouter(ctx, stats, u.Objects, u.Ranges, false)
 	if err != nil {
 		return err
 	}
@@ -206,7 +212,7 @@ func (rv *ReadView) compare(ctx context.Context, stats *routing.Stats, u *rwset.
 			at[n], questions[i].Since = i, u.Since[n]
 		}
 		answers, err := rv.validateParts(ctx, parts, func(ctx context.Context, i int) (*command.ValidateResult, error) {
-			return rv.tx.mgr.deps.Partitions.Validate(ctx, parts[i].Partition, &questions[i])
+			return rv.mgr.deps.Partitions.Validate(ctx, parts[i].Partition, &questions[i])
 		})
 		if err != nil {
 			return err
@@ -217,7 +223,7 @@ func (rv *ReadView) compare(ctx context.Context, stats *routing.Stats, u *rwset.
 			continue
 		}
 		for n, p := range u.Partitions {
-			rv.tx.readWriteSet.RecordChanges(p, &answers[at[n]].Changes)
+			rv.state.Set.RecordChanges(p, &answers[at[n]].Changes)
 		}
 		return nil
 	}
@@ -225,8 +231,7 @@ func (rv *ReadView) compare(ctx context.Context, stats *routing.Stats, u *rwset.
 
 // compareInSnapshot compares the whole read set with one snapshot.
 func (rv *ReadView) compareInSnapshot(ctx context.Context, stats *routing.Stats) error {
-	t := rv.tx
-	p, err := t.newRouter(ctx, stats, t.readWriteSet.Objects(), t.readWriteSet.Ranges(), false)
+	p, err := rv.buffer.newRouter(ctx, stats, rv.state.Set.Objects(), rv.state.Set.Ranges(), false)
 	if err != nil {
 		return err
 	}
@@ -242,7 +247,7 @@ func (rv *ReadView) compareInSnapshot(ctx context.Context, stats *routing.Stats)
 		for i := range participants {
 			parts[i] = participants[i].Partition
 		}
-		snapshot, err := t.mgr.deps.Partitions.Snapshot(ctx, parts)
+		snapshot, err := rv.mgr.deps.Partitions.Snapshot(ctx, parts)
 		if err != nil {
 			return routing.ReadError(ctx, err)
 		}
@@ -259,7 +264,7 @@ func (rv *ReadView) compareInSnapshot(ctx context.Context, stats *routing.Stats)
 			continue
 		}
 		for i, p := range parts {
-			t.readWriteSet.RecordChanges(p, &answers[i].Changes)
+			rv.state.Set.RecordChanges(p, &answers[i].Changes)
 		}
 		return nil
 	}
@@ -297,7 +302,7 @@ const maxInlineObjects = 16
 func (rv *ReadView) validateParts(ctx context.Context, parts []command.ParticipantPart, compare func(context.Context, int) (*command.ValidateResult, error)) ([]*command.ValidateResult, error) {
 	answers, errs := make([]*command.ValidateResult, len(parts)), make([]error, len(parts))
 	one := func(ctx context.Context, i int) {
-		defer rv.tx.mgr.router.RecoverPanic(&errs[i])
+		defer rv.mgr.router.RecoverPanic(&errs[i])
 		answers[i], errs[i] = compare(ctx, i)
 	}
 	var others *routing.Parallel
@@ -305,11 +310,11 @@ func (rv *ReadView) validateParts(ctx context.Context, parts []command.Participa
 		switch s := &parts[i]; {
 		case i == len(parts)-1:
 			others.Last(ctx, func(ctx context.Context) { one(ctx, i) })
-		case len(s.Part.Effects) <= maxInlineObjects && len(s.Part.Ranges) == 0 && rv.tx.mgr.deps.Partitions.LeadsLocally(s.Partition):
+		case len(s.Part.Effects) <= maxInlineObjects && len(s.Part.Ranges) == 0 && rv.mgr.deps.Partitions.LeadsLocally(s.Partition):
 			one(ctx, i)
 		default:
 			if others == nil {
-				others = routing.NewParallel(rv.tx.mgr.cfg.Parallelism)
+				others = routing.NewParallel(rv.mgr.cfg.Parallelism)
 			}
 			others.Go(ctx, func(ctx context.Context) { one(ctx, i) })
 		}
@@ -320,20 +325,4 @@ func (rv *ReadView) validateParts(ctx context.Context, parts []command.Participa
 		}
 	}
 	return answers, nil
-}
-
-// TablesToPin returns the tables argument of routing.Router.Snapshot for a read of one table. t may be nil.
-func (t *Transaction) TablesToPin(table *catalog.Table) []*catalog.Table {
-	if t.ValidatesReads() { // the read also validates earlier reads of any table
-		return nil
-	}
-	return []*catalog.Table{table}
-}
-
-// OverlayFor returns the buffered writes that a read of key ranges must see.
-func (t *Transaction) OverlayFor(ctx context.Context, table *catalog.Table, read *command.Read) (*rwset.RangeOverlay, error) {
-	if !t.readWriteSet.Wrote(table.ID) {
-		return nil, nil
-	}
-	return t.readWriteSet.OverlayFor(ctx, table, read)
 }

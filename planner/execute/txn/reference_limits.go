@@ -32,15 +32,15 @@ func (c *sizeChange) add(o *rwset.TrackedObject) {
 // checkLimits fails if a change makes a reference table grow beyond execute.Config.ReferenceRows or
 // execute.Config.ReferenceBytes. The transaction does not know the sizes of the removed rows, so they count as average
 // rows.
-func (r *ReferenceWrites) checkLimits(ctx context.Context, t *catalog.Table, c *sizeChange) error {
-	mgr := r.tx.mgr
+func (c *committer) checkLimits(ctx context.Context, t *catalog.Table, change *sizeChange) error {
+	mgr := c.mgr
 	maxRows, maxBytes := int64(mgr.cfg.ReferenceRows), mgr.cfg.ReferenceBytes
-	added := c.written - c.removed
-	smallRows := c.writtenBytes <= c.written*(maxBytes/maxRows) // a table of such rows reaches maxRows first
+	added := change.written - change.removed
+	smallRows := change.writtenBytes <= change.written*(maxBytes/maxRows) // a table of such rows reaches maxRows first
 	if added <= 0 && smallRows {
 		return nil
 	}
-	rows, err := r.countRows(ctx, t)
+	rows, err := c.countRows(ctx, t)
 	switch {
 	case err != nil:
 		return err
@@ -54,7 +54,7 @@ func (r *ReferenceWrites) checkLimits(ctx context.Context, t *catalog.Table, c *
 		return err
 	}
 	average := sizes[t.ID].Bytes / max(sizes[t.ID].Objects, 1)
-	if growth := c.writtenBytes - c.removed*average; growth > c.removed && rows*average+growth > maxBytes { // average is rounded down
+	if growth := change.writtenBytes - change.removed*average; growth > change.removed && rows*average+growth > maxBytes { // average is rounded down
 		return errReferenceLimit("limits.reference-size", "replicated table %q cannot be larger than %d bytes", t.Name, maxBytes)
 	}
 	return nil
@@ -72,13 +72,13 @@ func errReferenceLimit(setting, format string, args ...any) error {
 }
 
 // countRows returns the number of committed rows of a reference table. A partition knows that without a scan.
-func (r *ReferenceWrites) countRows(ctx context.Context, t *catalog.Table) (int64, error) {
+func (c *committer) countRows(ctx context.Context, t *catalog.Table) (int64, error) {
 	count, err := expr.NewAggregate("count", true, nil, nil, false, nil)
 	if err != nil {
 		return 0, err
 	}
-	mgr, copyTable := r.tx.mgr, t.CopyTable()
-	p := cmp.Or(r.tx.UsedPartition(), mgr.deps.Catalog.Catalog().Layout())
+	mgr, copyTable := c.mgr, t.CopyTable()
+	p := cmp.Or(c.locks.UsedPartition(), mgr.deps.Catalog.Catalog().Layout())
 	read := command.Read{
 		Table: copyTable.ID, Schema: copyTable.Version, Spans: []command.Span{command.TableSpan(copyTable.ID)}, Limit: -1,
 		PushdownExpr: command.EncodePushdownExpr(&command.PushdownExpr{Aggregates: []*expr.Aggregate{count}}),

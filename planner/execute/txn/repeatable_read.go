@@ -21,91 +21,94 @@ type snapshotIsolation struct {
 	unchanged map[object.TableID]bool
 }
 
+func (rv *ReadView) isRepeatableRead() bool {
+	return rv.opts.Isolation == RepeatableRead && !rv.suspended
+}
+
 // BeginQuery is called for a statement that reads no table. As in PostgreSQL, even such a statement takes the snapshot of a
 // REPEATABLE READ transaction.
-func (t *Transaction) BeginQuery(ctx context.Context) error {
-	if !t.RepeatableRead() {
+func (rv *ReadView) BeginQuery(ctx context.Context) error {
+	if !rv.isRepeatableRead() {
 		return nil
 	}
-	return t.Reads.takeSnapshot(ctx, true)
+	return rv.takeSnapshot(ctx, true)
 }
 
 // takeWritableSnapshot takes the snapshot of a REPEATABLE READ transaction that may write.
 func (rv *ReadView) takeWritableSnapshot(ctx context.Context) error {
-	t := rv.tx
-	s, err := t.mgr.Snapshots.ForWriter(ctx, t.databaseScope)
+	s, err := rv.mgr.Snapshots.ForWriter(ctx, rv.databaseScope)
 	if err != nil {
 		return err
 	}
-	t.ImportSnapshot(s)
+	rv.ImportSnapshot(s)
 	rv.unchanged = make(map[object.TableID]bool)
-	for table := range t.mgr.deps.Catalog.Catalog().FencedTables.Values() {
-		rv.unchanged[table.ID] = t.OwnedTable(table.ID) != nil && table.Blocks(catalog.WriteAccess)
+	for table := range rv.mgr.deps.Catalog.Catalog().FencedTables.Values() {
+		rv.unchanged[table.ID] = rv.catalogs.OwnedTable(table.ID) != nil && table.Blocks(catalog.WriteAccess)
 	}
 	return nil
 }
 
 // SuspendSnapshot makes a REPEATABLE READ transaction run as READ COMMITTED until resume is called.
-func (t *Transaction) SuspendSnapshot() (resume func()) {
-	t.Reads.suspended = true
-	return func() { t.Reads.suspended = false }
+func (rv *ReadView) SuspendSnapshot() (resume func()) {
+	rv.suspended = true
+	return func() { rv.suspended = false }
 }
 
 // RejectConcurrentUpdate returns the error for a row that has changed since the snapshot. As in PostgreSQL, the transaction
 // can continue after a rollback to a savepoint.
-func (t *Transaction) RejectConcurrentUpdate(table *catalog.Table) error {
-	t.Reads.metConcurrentUpdate = true
+func (rv *ReadView) RejectConcurrentUpdate(table *catalog.Table) error {
+	rv.metConcurrentUpdate = true
 	return pgerror.New(pgerror.SerializationFailure, "could not serialize access due to concurrent update").
 		WithDetail("A row of table %q has changed since the transaction took its snapshot.", table.Name).WithHint(txnstate.RetryHint)
 }
 
 // MetConcurrentUpdate reports whether RejectConcurrentUpdate was called.
-func (t *Transaction) MetConcurrentUpdate() bool { return t.Reads.metConcurrentUpdate }
+func (rv *ReadView) MetConcurrentUpdate() bool { return rv.metConcurrentUpdate }
 
 // BypassesSnapshot reports whether a table, or the entry table of an index, is read in its latest state although the
 // transaction has a snapshot. That applies to temporary tables and to the tables that the transaction has created or
 // altered. The snapshot may lack their descriptors, and no other session can write them.
-func (t *Transaction) BypassesSnapshot(table *catalog.Table) bool {
-	snap := t.Catalog()
+func (rv *ReadView) BypassesSnapshot(table *catalog.Table) bool {
+	snap := rv.catalogs.Visible()
 	if rows := snap.RowTable(table.ID); rows != nil {
 		table = rows
 	}
-	return snap.Temporary(table) || t.OwnedTable(table.ID) != nil
+	return snap.Temporary(table) || rv.catalogs.OwnedTable(table.ID) != nil
 }
 
 // CheckAlteredTables fails if the transaction has altered one of the tables, and another transaction wrote that table between
 // the snapshot and the schema change. Its latest state cannot stand in for the snapshot then. If the schema change admits
 // writers, as VALIDATE CONSTRAINT does, they are blocked from now on.
-func (t *Transaction) CheckAlteredTables(ctx context.Context, tables []*catalog.Table) error {
+func (rv *ReadView) CheckAlteredTables(ctx context.Context, tables []*catalog.Table) error {
 	for _, table := range tables {
-		if t.OwnedTable(table.ID) == nil || !t.Reads.beganWritable || t.Reads.unchanged[table.ID] {
+		if rv.catalogs.OwnedTable(table.ID) == nil || !rv.beganWritable || rv.unchanged[table.ID] {
 			continue
 		}
-		switch published := t.mgr.deps.Catalog.Catalog().Tables.Get(table.ID); {
+		switch published := rv.mgr.deps.Catalog.Catalog().Tables.Get(table.ID); {
 		case published == nil:
 			continue
 		case !published.Blocks(catalog.WriteAccess):
-			if err := t.Tables.lockExplicitly(ctx, table, lockmode.Share, false); err != nil {
+			if err := rv.tables.LockExplicitly(ctx, table, lockmode.Share, false); err != nil {
 				return err
 			}
 		}
-		before, err := t.mgr.Snapshots.Fingerprint(ctx, t.Reads.snapshot, table.ID)
+		before, err := rv.mgr.Snapshots.Fingerprint(ctx, rv.snapshot, table.ID)
 		if err != nil {
 			return err
 		}
-		latest, err := t.mgr.Snapshots.ForStatement(ctx, table)
+		latest, err := rv.mgr.Snapshots.ForStatement(ctx, table)
 		if err != nil {
 			return err
 		}
-		after, err := t.mgr.Snapshots.Fingerprint(ctx, latest, table.ID)
+		after, err := rv.mgr.Snapshots.Fingerprint(ctx, latest, table.ID)
 		latest.Release()
 		if err != nil {
 			return err
 		}
 		if before != after {
-			return t.RejectConcurrentUpdate(table)
+			return rv.RejectConcurrentUpdate(table)
 		}
-		t.Reads.unchanged[table.ID] = true
+		rv.unchanged[table.ID] = true
 	}
 	return nil
 }

@@ -32,7 +32,7 @@ func (ts *SchemaChanges) noteRows(table object.OID, changes rowChanges) {
 // noteWrites attributes the writes to t since the last schema change to ordinary statements.
 func (ts *SchemaChanges) noteWrites(t *catalog.Table) {
 	changes := rowsKept
-	if ts.tx.readWriteSet.TakeWrote(t.ID) {
+	if ts.state.Set.TakeWrote(t.ID) {
 		changes = rowsWritten
 	}
 	ts.noteRows(t.OID, changes)
@@ -42,8 +42,8 @@ func (ts *SchemaChanges) noteWrites(t *catalog.Table) {
 func (ts *SchemaChanges) Altering(t *catalog.Table) (done func()) {
 	ts.noteWrites(t)
 	return func() {
-		if now := ts.tx.Catalog().TableByOID(t.OID); now != nil {
-			ts.tx.readWriteSet.TakeWrote(now.ID)
+		if now := ts.catalogs.Visible().TableByOID(t.OID); now != nil {
+			ts.state.Set.TakeWrote(now.ID)
 		}
 	}
 }
@@ -54,8 +54,8 @@ func (ts *SchemaChanges) NoteTruncated(table object.OID) { ts.noteRows(table, ro
 // revealRewrites resets Table.Rewrites for the rewritten tables whose rows the transaction has also changed.
 func (ts *SchemaChanges) revealRewrites(ctx context.Context) error {
 	for _, id := range slices.Sorted(maps.Keys(ts.rows)) {
-		snap := ts.tx.Catalog()
-		old, now := ts.tx.mgr.deps.Catalog.Catalog().TableByOID(id), snap.TableByOID(id)
+		snap := ts.catalogs.Visible()
+		old, now := ts.mgr.deps.Catalog.Catalog().TableByOID(id), snap.TableByOID(id)
 		if old == nil || now == nil || old.Rewrites == now.Rewrites {
 			continue
 		}
@@ -63,7 +63,7 @@ func (ts *SchemaChanges) revealRewrites(ctx context.Context) error {
 			continue
 		}
 		if now.ID != old.ID && ts.rows[id] == rowsWritten {
-			if err := checkReload(snap.ForDatabase(ts.tx.opts.Database), now); err != nil {
+			if err := checkReload(snap.ForDatabase(ts.opts.Database), now); err != nil {
 				return err
 			}
 		}

@@ -23,41 +23,37 @@ type sharedView struct {
 
 // EnterRoutine must be called before a routine runs statements in the transaction. Call leave when the routine has
 // ended and its statements are closed.
-func (t *Transaction) EnterRoutine(volatile bool) (leave func()) {
-	routines := t.routines
+func (rv *ReadView) EnterRoutine(volatile bool) (leave func()) {
+	routines := rv.routines
 	if !volatile {
-		t.routines.inherits = routines.caller != nil
-		return func() { t.routines = routines }
+		rv.routines.inherits = routines.caller != nil
+		return func() { rv.routines = routines }
 	}
-	t.routines = routineState{}
-	t.Locks.kept = nil // the routine may come to rely on these locks, so the calling statement must not release them
-	resume := t.readWriteSet.SuspendStatementSnapshot()
+	rv.routines = routineState{}
+	rv.locks.KeepRetained() // the routine may come to rely on these locks, so the calling statement must not release them
+	resume := rv.state.Set.SuspendStatementSnapshot()
 	return func() {
 		resume()
-		t.routines = routines
+		rv.routines = routines
 	}
 }
 
 // ShareView makes the starting statement the one whose view non-volatile routines inherit, until end is called.
-func (t *Transaction) ShareView() (end func()) {
-	outer, view := t.routines, &sharedView{}
-	t.routines = routineState{caller: view}
+func (rv *ReadView) ShareView() (end func()) {
+	outer, view := rv.routines, &sharedView{}
+	rv.routines = routineState{caller: view}
 	return func() {
-		if t.routines = outer; view.snapshot != nil {
+		if rv.routines = outer; view.snapshot != nil {
 			view.snapshot.Release()
 		}
 	}
 }
 
-// InheritsView reports whether the running statement belongs to a non-volatile routine, and must see its caller's state.
-// t may be nil.
-func (t *Transaction) InheritsView() bool { return t != nil && t.routines.inherits }
-
 // CallerSnapshot is like snapshots.Manager.ForStatement, but returns the snapshot that the latest call of ShareView shares.
-func (t *Transaction) CallerSnapshot(ctx context.Context) (_ *snapshots.Snapshot, err error) {
-	view := t.routines.caller
+func (rv *ReadView) CallerSnapshot(ctx context.Context) (_ *snapshots.Snapshot, err error) {
+	view := rv.routines.caller
 	if view.snapshot == nil {
-		if view.snapshot, err = t.mgr.Snapshots.ForStatementIn(ctx, t.databaseScope); err != nil {
+		if view.snapshot, err = rv.mgr.Snapshots.ForStatementIn(ctx, rv.databaseScope); err != nil {
 			return nil, err
 		}
 	}

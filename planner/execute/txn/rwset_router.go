@@ -22,7 +22,7 @@ import (
 type rwsetRouter struct {
 	mgr    *Manager
 	stats  *routing.Stats
-	t      *Transaction
+	buffer *Buffer
 	write  bool
 	ranges []*rwset.TrackedRange
 
@@ -43,9 +43,9 @@ type tableRouter struct {
 }
 
 // newRouter returns a rwsetRouter for the given objects and ranges.
-func (t *Transaction) newRouter(ctx context.Context, stats *routing.Stats, objects []*rwset.TrackedObject, ranges []*rwset.TrackedRange, write bool) (*rwsetRouter, error) {
-	p := &rwsetRouter{mgr: t.mgr, stats: stats, t: t, write: write, ranges: ranges}
-	p.wait = t.mgr.router.NewBackoff()
+func (buf *Buffer) newRouter(ctx context.Context, stats *routing.Stats, objects []*rwset.TrackedObject, ranges []*rwset.TrackedRange, write bool) (*rwsetRouter, error) {
+	p := &rwsetRouter{mgr: buf.mgr, stats: stats, buffer: buf, write: write, ranges: ranges}
+	p.wait = buf.mgr.router.NewBackoff()
 	byTable := make(map[object.TableID]*tableRouter)
 	for i, o := range objects {
 		if err := interrupt.Poll(ctx, i); err != nil {
@@ -60,7 +60,7 @@ func (t *Transaction) newRouter(ctx context.Context, stats *routing.Stats, objec
 		b.objects = append(b.objects, o)
 	}
 	for _, b := range p.tables {
-		if err := b.Begin(ctx, t.mgr.router, stats, nil, t.readWriteSet.Table(b.objects[0].ID.Table()), nil); err != nil {
+		if err := b.Begin(ctx, buf.mgr.router, stats, nil, buf.state.Set.Table(b.objects[0].ID.Table()), nil); err != nil {
 			return nil, err
 		}
 		if err := b.MakeItems(ctx, len(b.objects)); err != nil {
@@ -71,7 +71,7 @@ func (t *Transaction) newRouter(ctx context.Context, stats *routing.Stats, objec
 				return nil, err
 			}
 			b.Items[i] = routing.Item{Target: command.Target{ID: o.ID}, Rank: i}
-			b.initLocation(t.mgr.deps.Directory, &b.Items[i], o)
+			b.initLocation(buf.mgr.deps.Directory, &b.Items[i], o)
 		}
 	}
 	return p, nil
@@ -105,7 +105,7 @@ func (p *rwsetRouter) place(ctx context.Context) error {
 		}
 		for i := range b.Items {
 			if o := b.objects[i]; b.Items[i].NoLocation && (o.Revision != 0 || p.write) {
-				return p.t.FailWithConflict(&command.Conflict{ID: o.ID, Table: b.Table.ID})
+				return p.buffer.FailWithConflict(&command.Conflict{ID: o.ID, Table: b.Table.ID})
 			}
 		}
 	}
@@ -114,7 +114,7 @@ func (p *rwsetRouter) place(ctx context.Context) error {
 
 // assign gives locations to objects that did not exist when they were read.
 func (p *rwsetRouter) assign(ctx context.Context, b *tableRouter) error {
-	at, rejected, err := b.Assign(ctx, p.t.OwnedTable(b.Table.ID), func(int) ([]catalog.LocationAssignment, []int, error) { return b.assignments() })
+	at, rejected, err := b.Assign(ctx, p.buffer.catalogs.OwnedTable(b.Table.ID), func(int) ([]catalog.LocationAssignment, []int, error) { return b.assignments() })
 	p.wait.ShouldWait = p.wait.ShouldWait || rejected
 	for _, i := range at {
 		if b.objects[i].Kind != command.EffectPut {
@@ -145,14 +145,14 @@ func (b *tableRouter) assignments() (out []catalog.LocationAssignment, at []int,
 // unchanged.
 func (p *rwsetRouter) failed(err error) error {
 	if err == routing.ErrReplan {
-		return p.t.fail(txnstate.ErrTableChanged(p.tables[0].Table.Name))
+		return p.buffer.state.Fail(txnstate.ErrTableChanged(p.tables[0].Table.Name))
 	}
 	return err
 }
 
 // buildParts builds the request for each participating partition in this round.
 func (p *rwsetRouter) buildParts(ctx context.Context) ([]command.ParticipantPart, error) {
-	parts := p.t.readWriteSet.Parts(p.ranges)
+	parts := p.buffer.state.Set.Parts(p.ranges)
 	for _, b := range p.tables {
 		for i := range b.Items {
 			if err := interrupt.Poll(ctx, i); err != nil {
@@ -187,9 +187,9 @@ func (p *rwsetRouter) processVotes(ctx context.Context, parts []command.Particip
 			done = false // usually caused by another partition's vote
 			continue
 		case v.Rejection == nil && v.Conflict != nil:
-			return false, p.t.errVoteConflict(v.Conflict)
+			return false, p.buffer.errVoteConflict(v.Conflict)
 		case v.Rejection == nil:
-			return false, p.t.fail(v.Err)
+			return false, p.buffer.state.Fail(v.Err)
 		}
 		done, others = false, true
 		waits = waits && v.Rejection.Reason == command.NotArrived
@@ -221,7 +221,7 @@ func (p *rwsetRouter) processVotes(ctx context.Context, parts []command.Particip
 		return false, p.wait.Pause(ctx, "it is being split")
 	}
 	if p.round++; p.round > p.mgr.cfg.MaxRounds {
-		return false, p.t.fail(routing.ErrCannotLocate("an object of the transaction"))
+		return false, p.buffer.state.Fail(routing.ErrCannotLocate("an object of the transaction"))
 	}
 	if p.round > 3 {
 		p.wait.ShouldWait = true
@@ -266,7 +266,7 @@ func (p *rwsetRouter) installMissing(ctx context.Context, parts []command.Partic
 			defer func() { <-slots }()
 			defer p.mgr.router.RecoverPanic(&errs[i])
 			for _, tv := range parts[i].Part.Tables {
-				if t := p.t.readWriteSet.Table(tv.Table); t != nil && errs[i] == nil {
+				if t := p.buffer.state.Set.Table(tv.Table); t != nil && errs[i] == nil {
 					errs[i] = p.mgr.router.InstallDescriptor(ctx, parts[i].Partition, t)
 				}
 			}
@@ -299,9 +299,9 @@ func (p *rwsetRouter) rememberLocations() {
 	for _, b := range p.tables {
 		for i, o := range b.objects {
 			if it := &b.Items[i]; it.NoLocation {
-				p.t.readWriteSet.MarkInDoubt(o)
+				p.buffer.state.Set.MarkInDoubt(o)
 			} else {
-				p.t.readWriteSet.ConfirmLocation(o, it.Place())
+				p.buffer.state.Set.ConfirmLocation(o, it.Place())
 			}
 		}
 	}
@@ -314,7 +314,7 @@ func (p *rwsetRouter) handleRejection(ctx context.Context, s *command.Participan
 		p.handleRedirects(s, r.Objects)
 		return nil
 	case command.SchemaOld:
-		return p.t.fail(txnstate.ErrTableChanged(p.name(s)))
+		return p.buffer.state.Fail(txnstate.ErrTableChanged(p.name(s)))
 	case command.SchemaNew: // see installMissing
 		p.wait.ShouldWait = true
 		return nil
@@ -323,7 +323,7 @@ func (p *rwsetRouter) handleRejection(ctx context.Context, s *command.Participan
 	case command.Expired:
 		return routing.ErrExpired()
 	case command.LocksLost: // a split or a leadership transfer may only have outdated the grant
-		return p.t.Locks.verify(ctx)
+		return p.buffer.locks.Verify(ctx)
 	case command.Locked, command.RowLocked:
 		p.wait.ShouldWait = true
 		return nil
@@ -348,7 +348,7 @@ func (p *rwsetRouter) name(s *command.ParticipantPart) string {
 	snap := p.mgr.deps.Catalog.Catalog()
 	name := ""
 	for _, tv := range s.Part.Tables {
-		mine := p.t.readWriteSet.Table(tv.Table)
+		mine := p.buffer.state.Set.Table(tv.Table)
 		if mine == nil {
 			continue
 		}
@@ -362,7 +362,7 @@ func (p *rwsetRouter) name(s *command.ParticipantPart) string {
 
 // handleRedirects applies a partition's redirects for objects that it does not own.
 func (p *rwsetRouter) handleRedirects(s *command.ParticipantPart, redirects []command.Redirect) {
-	p.t.readWriteSet.Learn(redirects)
+	p.buffer.state.Set.Learn(redirects)
 	for _, b := range p.tables {
 		batch := routing.Batch{Partition: s.Partition}
 		for i := range b.Items {

@@ -8,7 +8,7 @@ const maxSavepoints = 10000
 // Savepoint creates a savepoint, which hides any earlier one with the same name. It fails with 54000 if there are
 // too many.
 func (t *Transaction) Savepoint(name string) error {
-	if t.readWriteSet.Savepoints() >= maxSavepoints {
+	if t.state.Set.Savepoints() >= maxSavepoints {
 		return pgerror.New(pgerror.ProgramLimitExceeded, "a transaction can have at most %d savepoints", maxSavepoints)
 	}
 	t.mark(name)
@@ -16,14 +16,14 @@ func (t *Transaction) Savepoint(name string) error {
 }
 
 func (t *Transaction) mark(name string) {
-	t.readWriteSet.Savepoint(name)
-	t.Locks.savepoint()
-	t.Tables.savepoint()
-	t.Deferred.savepoint()
-	t.Triggers.deferred.Savepoint()
+	t.state.Set.Savepoint(name)
+	t.Locks.Savepoint()
+	t.tables.Savepoint()
+	t.Deferred.Savepoint()
+	t.Triggers.Queue.Savepoint()
 	t.Schema.savepoint()
-	t.events.Savepoint()
-	t.keys.savepoint()
+	t.Events.Savepoint()
+	t.Keys.Savepoint()
 }
 
 // WithSavepoint calls write and rolls back its changes if it fails, so that a restarted statement does not see its
@@ -52,34 +52,34 @@ func (t *Transaction) EndAtomic(err error) error {
 // removes later savepoints. The savepoint itself remains, and so does the read set. It fails with 3B001 if the
 // savepoint does not exist.
 func (t *Transaction) RollbackTo(name string) error {
-	if !t.readWriteSet.RollbackTo(name) {
+	if !t.state.Set.RollbackTo(name) {
 		return errNoSavepoint(name)
 	}
-	savepoints := t.readWriteSet.Savepoints()
-	t.Locks.rollbackTo(savepoints)
-	t.Deferred.rollbackTo(savepoints)
-	t.Triggers.deferred.RollbackTo(savepoints)
+	savepoints := t.state.Set.Savepoints()
+	t.Locks.RollbackTo(savepoints)
+	t.Deferred.RollbackTo(savepoints)
+	t.Triggers.Queue.RollbackTo(savepoints)
 	t.Schema.rollbackTo(savepoints)
-	t.Tables.rollbackTo(savepoints)
-	t.events.RollbackTo(savepoints)
-	t.keys.rollbackTo(savepoints)
+	t.tables.RollbackTo(savepoints)
+	t.Events.RollbackTo(savepoints)
+	t.Keys.RollbackTo(savepoints)
 	return nil
 }
 
 // ReleaseSavepoint removes the latest savepoint with the given name and all later ones, keeping their writes. It fails
 // with 3B001 if the savepoint does not exist.
 func (t *Transaction) ReleaseSavepoint(name string) error {
-	if !t.readWriteSet.Release(name) {
+	if !t.state.Set.Release(name) {
 		return errNoSavepoint(name)
 	}
-	savepoints := t.readWriteSet.Savepoints()
-	t.Locks.release(savepoints)
-	t.Tables.release(savepoints)
-	t.Deferred.release(savepoints)
-	t.Triggers.deferred.Release(savepoints)
+	savepoints := t.state.Set.Savepoints()
+	t.Locks.Release(savepoints)
+	t.tables.Release(savepoints)
+	t.Deferred.Release(savepoints)
+	t.Triggers.Queue.Release(savepoints)
 	t.Schema.release(savepoints)
-	t.events.Release(savepoints)
-	t.keys.release(savepoints)
+	t.Events.Release(savepoints)
+	t.Keys.Release(savepoints)
 	return nil
 }
 

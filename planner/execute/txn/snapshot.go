@@ -14,8 +14,7 @@ import (
 
 // ExportSnapshot returns the transaction's snapshot, taking it first if necessary. It returns nil if the transaction
 // is writable or has no snapshot. The caller must release the result.
-func (t *Transaction) ExportSnapshot(ctx context.Context) (*snapshots.Snapshot, error) {
-	rv := &t.Reads
+func (rv *ReadView) ExportSnapshot(ctx context.Context) (*snapshots.Snapshot, error) {
 	if err := rv.QueryCatalog(ctx); err != nil || rv.beganWritable || rv.snapshot == nil {
 		return nil, err
 	}
@@ -23,36 +22,35 @@ func (t *Transaction) ExportSnapshot(ctx context.Context) (*snapshots.Snapshot, 
 }
 
 // ImportSnapshot makes a transaction that has not read anything yet use the given snapshot. It takes over the caller's reference.
-func (t *Transaction) ImportSnapshot(s *snapshots.Snapshot) {
-	t.Reads.snapshot = s
+func (rv *ReadView) ImportSnapshot(s *snapshots.Snapshot) {
+	rv.snapshot = s
 	if s.Catalog != nil {
-		t.Reads.catalog, t.Reads.catalogQueried = s.Catalog, true
+		rv.catalog, rv.catalogQueried = s.Catalog, true
 	}
 }
 
 // takeSnapshot takes the transaction's snapshot if that is due.
 func (rv *ReadView) takeSnapshot(ctx context.Context, needsCatalog bool) error {
-	t := rv.tx
 	rv.beganWritable = rv.beganWritable || !rv.neverWrites
 	switch {
 	case rv.snapshot != nil:
-	case t.RepeatableRead() && rv.beganWritable:
+	case rv.isRepeatableRead() && rv.beganWritable:
 		return rv.takeWritableSnapshot(ctx)
-	case t.RepeatableRead(), t.ValidatesReads() && !rv.beganWritable && t.Empty():
-		s, err := t.mgr.Snapshots.ForReader(ctx, t.databaseScope, t.opts.Database, needsCatalog)
+	case rv.isRepeatableRead(), rv.state.Serializable && !rv.beganWritable && rv.buffer.isUnused():
+		s, err := rv.mgr.Snapshots.ForReader(ctx, rv.databaseScope, rv.opts.Database, needsCatalog)
 		if err != nil {
 			return err
 		}
-		t.ImportSnapshot(s)
+		rv.ImportSnapshot(s)
 	}
 	return nil
 }
 
 // databaseScope is the snapshots.Scope of reads that may use any table of the transaction's database.
-func (t *Transaction) databaseScope(snap *catalog.Snapshot) []object.PartitionID {
+func (rv *ReadView) databaseScope(snap *catalog.Snapshot) []object.PartitionID {
 	var uncommitted *catalog.Snapshot
-	if t.ChangesSchema() {
-		uncommitted = t.Catalog()
+	if rv.catalogs.Changed() {
+		uncommitted = rv.catalogs.Visible()
 	}
-	return t.mgr.Snapshots.PartitionsOfDatabase(snap, uncommitted, t.opts.Database)
+	return rv.mgr.Snapshots.PartitionsOfDatabase(snap, uncommitted, rv.opts.Database)
 }

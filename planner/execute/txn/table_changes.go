@@ -25,7 +25,7 @@ func (rv *ReadView) TableUnchanged(ctx context.Context, t *catalog.Table, since 
 	}
 	answers, err := rv.validateParts(ctx, parts, func(ctx context.Context, i int) (*command.ValidateResult, error) {
 		p := parts[i].Partition
-		return rv.tx.mgr.deps.Partitions.Validate(ctx, p, &command.ValidateRequest{Since: command.ChangeQuery{Index: since[p], MaxObjects: maxListedChanges}})
+		return rv.mgr.deps.Partitions.Validate(ctx, p, &command.ValidateRequest{Since: command.ChangeQuery{Index: since[p], MaxObjects: maxListedChanges}})
 	})
 	inTable := func(id object.ID) bool {
 		return id.Table() == t.ID || t.Grouped() && id.Table() == t.Placement.Group.ID

@@ -9,16 +9,17 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/coordination/notify"
-	"github.com/ssmr/ssmr/internal/hlc"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/resource/memory"
 	"github.com/ssmr/ssmr/internal/resource/spill"
 	"github.com/ssmr/ssmr/planner/execute/delegation"
-	"github.com/ssmr/ssmr/planner/execute/queue"
 	"github.com/ssmr/ssmr/planner/execute/recording"
-	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/rwset"
 	"github.com/ssmr/ssmr/planner/execute/trigger"
+	"github.com/ssmr/ssmr/planner/execute/txn/deferred"
+	"github.com/ssmr/ssmr/planner/execute/txn/keyhistory"
+	"github.com/ssmr/ssmr/planner/execute/txn/locking"
 	"github.com/ssmr/ssmr/planner/execute/txn/txnstate"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -88,118 +89,112 @@ type Options struct {
 //
 // Upper layers represent the absence of a transaction by nil. The methods that accept a nil receiver say so.
 type Transaction struct {
-	mgr          *Manager
-	opts         Options
-	readWriteSet *rwset.ReadWriteSet
-	// failed is the error that prevents the transaction from continuing, or nil. ended is true after commit or
-	// rollback.
-	failed error
-	ended  bool
-	// conflicted is true if the transaction failed because data that it read has changed.
-	conflicted  bool
-	lostLocks   bool            // see LostLocks
-	committedAt hlc.Timestamp   // of its rows, unless the commit was delegated
-	revision    object.Revision // see ChooseRevision
-	// The parts of the transaction. They are valid only through the Transaction that Begin returned.
-	Reads    ReadView
-	Locks    RowLocks
-	Tables   TableLocks
-	Schema   SchemaChanges
-	Deferred DeferredChecks
-	Triggers Triggers
-	Copies   ReferenceWrites
-	Locality Locality
+	mgr  *Manager
+	opts Options
 
-	events      notify.EventBuffer
-	routines    routineState
-	keys        KeyHistory
-	upserts     upserts
-	separations separations
-	queues      *queue.Store // nil until queueStore is called
-	loan        *loan        // nil unless the transaction is borrowed
+	// The parts are listed from the bottom up. Each one may point to the parts before it, and none points to the Transaction.
+	// They must not be copied.
+	state       txnstate.State
+	catalogs    txnstate.Catalogs
+	Locality    Locality
+	Events      notify.EventBuffer // the LISTEN and NOTIFY actions that take effect at commit
+	Keys        keyhistory.History
+	Locks       locking.Rows
+	tables      locking.Tables
+	Memory      txnstate.Memory
+	Deferred    deferred.Checks
+	Triggers    deferred.Triggers
+	Buffer      Buffer
+	Reads       ReadView
+	Schema      SchemaChanges
+	Separations Separations
 
-	// rekeyedIDs holds the new ids of rows whose primary key changed, including changes that were rolled back to a
-	// savepoint. A new id may have inherited a pin, and thus a directory entry. When the transaction ends, the
-	// oracle is asked to drop the entries of the ids that have no row.
-	rekeyedIDs   []object.ID
-	rekeyedBytes int64
-
+	revision  object.Revision        // see ChooseRevision
 	recording *recording.Transaction // nil if the transaction is not recorded
 	sampled   bool                   // true once a session's transaction has been offered to the sampler
-	held      memory.Reservation     // memory charged for readWriteSet
-	tempFile  *spill.TempFile        // nil until TempFile is called
-	// residentBytes is the size of readWriteSet that the latest eviction has left.
-	residentBytes int64
-	bulk          *bulkCommit // set by Commit; nil if there are no spilled writes
 }
-
-// Events returns the LISTEN and NOTIFY actions that take effect when the transaction commits.
-func (t *Transaction) Events() *notify.EventBuffer { return &t.events }
 
 // Begin starts a transaction. It sends no requests.
 func (mgr *Manager) Begin(opts Options) *Transaction {
 	if opts.MaxBytes = cmp.Or(opts.MaxBytes, mgr.cfg.TransactionBytes); opts.DelegatedCommit != nil {
 		opts.MaxBytes = min(opts.MaxBytes, delegation.MaxResultBytes)
 	}
-	t := &Transaction{mgr: mgr, opts: opts, readWriteSet: rwset.New(opts.MaxBytes), recording: opts.Recording,
-		held: memory.Reservation{Account: opts.Memory}, events: notify.EventBuffer{Memory: memory.Reservation{Account: opts.Memory}}}
-	t.Reads = ReadView{tx: t, neverWrites: opts.ReadOnly, catalogVersion: mgr.deps.Catalog.Catalog().Version}
-	t.Locks.timeout, t.Tables.tx = opts.LockTimeout, t
-	t.Locks.tx, t.Schema.tx, t.Deferred.tx, t.Copies.tx, t.Triggers.tx = t, t, t, t, t
+	t := &Transaction{mgr: mgr, opts: opts, recording: opts.Recording}
+	state, catalogs, memory, locks, tables := &t.state, &t.catalogs, &t.Memory, &t.Locks, &t.tables
+	t.state = txnstate.State{
+		Serializable: opts.Isolation == Serializable, Autocommit: opts.Autocommit, Delegated: opts.DelegatedCommit != nil,
+		Set: rwset.New(opts.MaxBytes),
+	}
+	t.catalogs.Node = mgr.deps.Catalog
+	t.Events.Memory.Account = opts.Memory
+	t.Locks = mgr.Locks.NewRows(state, opts.LockTimeout, opts.LosesDeadlocks)
+	t.tables = locking.NewTables(locks, catalogs, opts.HoldsAdvisoryLocks)
+	t.Memory = txnstate.NewMemory(opts.Memory, opts.Disk, state, catalogs, locks, &t.Keys)
+	t.Deferred = deferred.NewChecks(&mgr.deferred, state, catalogs, memory)
+	t.Triggers = deferred.NewTriggers(&t.Deferred)
+	t.Buffer = Buffer{mgr: mgr, state: state, catalogs: catalogs, memory: memory, locks: locks, actor: opts.Actor}
+	t.Reads = ReadView{
+		mgr: mgr, opts: &t.opts, state: state, catalogs: catalogs, memory: memory, locks: locks, tables: tables, buffer: &t.Buffer,
+		neverWrites: opts.ReadOnly, catalogVersion: mgr.deps.Catalog.Catalog().Version,
+	}
+	t.Schema = SchemaChanges{mgr: mgr, opts: &t.opts, state: state, catalogs: catalogs, memory: memory, locks: locks, tables: tables}
+	t.Separations = Separations{mgr: mgr, opts: &t.opts, state: state, catalogs: catalogs, memory: memory, tables: tables, schema: &t.Schema}
 	return t
 }
+
+// Catalog returns the node's latest catalog, overlaid with the transaction's uncommitted changes.
+func (t *Transaction) Catalog() *catalog.Snapshot { return t.catalogs.Visible() }
 
 // Rollback ends the transaction without effect. It waits only to release the table locks that other nodes know of.
 // Calling it again, or after Commit, is harmless.
 func (t *Transaction) Rollback() {
-	if !t.ended {
+	if !t.state.Ended {
 		t.end()
 	}
 }
 
 // ID returns the id by which waiting transactions refer to this one.
-func (t *Transaction) ID() object.TransactionID { return t.Locks.ownerID() }
+func (t *Transaction) ID() object.TransactionID { return t.Locks.Owner() }
 
 // Unlock releases the locks of a transaction that cannot continue.
-func (t *Transaction) Unlock() { t.Locks.unlockAll() }
+func (t *Transaction) Unlock() { t.tables.UnlockAll() }
 
 // end releases all resources of the transaction.
 func (t *Transaction) end() {
-	t.ended = true
+	t.state.Ended = true
 	if t.Schema.catalogTxn != nil {
 		t.Schema.catalogTxn.Rollback()
-		t.Schema.catalogTxn = nil
+		t.Schema.catalogTxn, t.catalogs.Changes = nil, nil
 	}
 	if t.Reads.snapshot != nil {
 		t.Reads.snapshot.Release()
 		t.Reads.snapshot = nil
 	}
 	t.Unlock()
-	if len(t.rekeyedIDs) > 0 { // the oracle keeps the entries of objects that exist
-		t.mgr.deps.Directory.Release(t.rekeyedIDs)
-		t.rekeyedIDs, t.rekeyedBytes = nil, 0
+	if len(t.Buffer.rekeyedIDs) > 0 { // the oracle keeps the entries of objects that exist
+		t.mgr.deps.Directory.Release(t.Buffer.rekeyedIDs)
+		t.Buffer.rekeyedIDs = nil
 	}
-	t.readWriteSet, t.recording, t.sampled = rwset.New(t.opts.MaxBytes), nil, false
-	t.queues.Close()
-	t.queues = nil
-	t.Deferred.pending, t.Deferred.checked, t.Deferred.bytes, t.Deferred.orphans = nil, nil, 0, false
-	t.Triggers.deferred = trigger.Deferred{}
-	t.tempFile.Close()
-	t.Copies.changed, t.keys, t.separations = nil, KeyHistory{}, separations{}
-	t.held.Release()
-	t.events.Memory.Release()
+	t.state.Set = rwset.New(t.opts.MaxBytes)
+	t.recording, t.sampled = nil, false
+	t.Deferred.Clear()
+	t.Triggers.Queue = trigger.Deferred{}
+	t.Keys = keyhistory.History{}
+	t.Separations.byKey = nil
+	t.Memory.Close()
+	t.Events.Memory.Release()
 }
 
 // Empty reports whether the transaction has not read, written or locked anything yet.
 func (t *Transaction) Empty() bool {
-	return t.readWriteSet.Empty() && !t.Locks.hasGrants() && t.Reads.snapshot == nil && t.Schema.catalogTxn == nil
+	return t.Buffer.isUnused() && t.Reads.snapshot == nil
 }
 
 // SetReadOnly sets whether the transaction is read-only from now on. If there is a savepoint, a rollback to it may
 // undo the change, so the transaction is not treated as permanently read-only.
 func (t *Transaction) SetReadOnly(on bool) {
 	t.opts.ReadOnly = on
-	if t.readWriteSet.Savepoints() == 0 {
+	if t.state.Set.Savepoints() == 0 {
 		t.Reads.neverWrites = on
 	}
 }
@@ -208,34 +203,34 @@ func (t *Transaction) SetReadOnly(on bool) {
 // transaction's snapshot if that is due, and sends partitions the descriptors that the transaction has changed.
 func (t *Transaction) BeginStatement(ctx context.Context, p *plan.Plan, lockTimeout time.Duration) error {
 	switch {
-	case t.failed != nil:
-		return t.failed
-	case t.ended:
+	case t.state.Err() != nil:
+		return t.state.Err()
+	case t.state.Ended:
 		return errors.New("txn: cannot execute a statement in a transaction that has ended")
 	}
 	if t.Schema.catalogTxn != nil && t.Schema.catalogTxn.Failed() != nil {
-		return t.fail(t.Schema.catalogTxn.Failed())
+		return t.state.Fail(t.Schema.catalogTxn.Failed())
 	}
-	if err := t.SpillIfLarge(ctx); err != nil {
+	if err := t.Buffer.SpillIfLarge(ctx); err != nil {
 		return err
 	}
 	t.Reads.catalogVersion = t.mgr.deps.Catalog.Catalog().Version
-	t.Locks.timeout, t.Locks.keptFromLastAttempt, t.Locks.keptForRestart = lockTimeout, t.Locks.keptForRestart, 0
+	t.Locks.BeginStatement(lockTimeout)
 	for _, table := range p.Tables {
-		if !t.readWriteSet.CanUseTable(table, catalog.ReadAccess) {
-			return t.fail(txnstate.ErrTableChanged(table.Name))
+		if !t.state.Set.CanUseTable(table, catalog.ReadAccess) {
+			return t.state.Fail(txnstate.ErrTableChanged(table.Name))
 		}
 	}
 	if _, locks := p.Root.(*plan.LockTable); locks { // LOCK TABLE takes no snapshot
 		return nil
 	}
 	if len(p.Tables) == 0 {
-		return t.BeginQuery(ctx)
+		return t.Reads.BeginQuery(ctx)
 	}
 	if p.Root.TransactionMode().ChangesSchema() { // it locks its tables itself
 		return t.Reads.readTables(ctx, p.Tables)
 	}
-	if err := t.Tables.Use(ctx, p); err != nil {
+	if err := t.tables.Use(ctx, p); err != nil {
 		return err
 	}
 	if err := t.Reads.readTables(ctx, p.Tables); err != nil {
@@ -244,136 +239,8 @@ func (t *Transaction) BeginStatement(ctx context.Context, p *plan.Plan, lockTime
 	return t.Schema.InstallDescriptors(ctx, p.Tables)
 }
 
-// fail marks the transaction as failed and returns its first failure. Its locks are held until it is rolled back.
-func (t *Transaction) fail(err error) error {
-	if t.failed == nil {
-		t.failed = err
-		if t.SingleStatement() {
-			t.failed = routing.MarkRestartable(err)
-		}
-	}
-	return t.failed
-}
-
-// FailWithConflict fails the transaction because of a concurrent change. A READ COMMITTED transaction validates only
-// rows that it has locked and written, so its conflicts are reported as lost locks.
-func (t *Transaction) FailWithConflict(c *command.Conflict) error {
-	if t.BelowSerializable() {
-		return t.FailWithLostLocks()
-	}
-	table := t.readWriteSet.Table(c.Table)
-	if table == nil && c.ID != "" {
-		table = t.readWriteSet.Table(c.ID.Table())
-	}
-	if table != nil && !MayRead(t.opts.Actor, table, table.PrimaryKey) {
-		c = &command.Conflict{Table: c.Table}
-	}
-	t.conflicted = t.conflicted || t.failed == nil
-	return t.fail(ErrConflict(table, c))
-}
-
-// ChargeMemory updates the memory charged for the transaction's state. It fails if a limit is exceeded.
-func (t *Transaction) ChargeMemory(ctx context.Context) error {
-	if err := t.checkSize(); err != nil {
-		return err
-	}
-	needed, indexes := t.bytes()+t.Locks.bytes()+t.separations.bytes+t.readWriteSet.SpillMemory(), t.readWriteSet.IndexBytes()
-	err := t.held.Set(ctx, needed+indexes)
-	if err != nil && indexes > 0 && ctx.Err() == nil { // the transaction can do without them
-		t.readWriteSet.DisableIndexes()
-		err = t.held.Set(ctx, needed)
-	}
-	return err
-}
-
-// bytes returns the approximate memory size of the transaction's state.
-func (t *Transaction) bytes() int64 {
-	bytes := t.readWriteSet.Bytes() + t.Deferred.bytes + t.rekeyedBytes + t.keys.bytes
-	if t.Schema.catalogTxn != nil {
-		bytes += t.Schema.catalogTxn.Bytes()
-	}
-	return bytes
-}
-
-func (t *Transaction) checkSize() error {
-	limit := t.readWriteSet.Max()
-	if t.bytes() <= limit {
-		return t.checkIntact()
-	}
-	err := txnstate.ErrTooLarge("the transaction", limit)
-	switch {
-	case t.keys.bytes > limit/2:
-		err.Detail += " This includes the old keys of rows that change while a cursor is open."
-	case t.ValidatesReads() && t.OfClient():
-		err.Detail += " A serializable transaction must remember what it has read."
-	}
-	return err
-}
-
-// ReadWriteSet returns the transaction's reads and buffered writes. It returns nil if t is nil.
-func (t *Transaction) ReadWriteSet() *rwset.ReadWriteSet {
-	if t == nil {
-		return nil
-	}
-	return t.readWriteSet
-}
-
-// TrackTable adds a table to the read/write set. It fails the transaction if the set has another version of the table.
-func (t *Transaction) TrackTable(table *catalog.Table) error {
-	if !t.readWriteSet.UseTable(table) {
-		return t.fail(txnstate.ErrTableChanged(table.Name))
-	}
-	return nil
-}
-
-// trackRead adds a table that is being read to the read/write set. It returns false if the set has an incompatible version.
-func (t *Transaction) trackRead(table *catalog.Table) bool {
-	return t.readWriteSet.UseTable(table) || !t.SingleStatement() && t.readWriteSet.CanUseTable(table, catalog.ReadAccess)
-}
-
-// rekeyedIDOverhead is the memory that a transaction needs to remember a row's new id, excluding the id itself.
-const rekeyedIDOverhead = 32
-
-// NoteRekeyed records the new id of a row that has its own directory entry and has changed its primary key.
-func (t *Transaction) NoteRekeyed(id object.ID) {
-	t.rekeyedIDs, t.rekeyedBytes = append(t.rekeyedIDs, id), t.rekeyedBytes+rekeyedIDOverhead+int64(len(id))
-}
-
 // EffectBytes is the approximate memory overhead of an effect, excluding its id and row.
 const EffectBytes = 100
-
-// Memory returns the account that is charged for the transaction's state.
-func (t *Transaction) Memory() *memory.Account { return t.opts.Memory }
-
-// TempFile returns a temporary file that lasts until the transaction ends, or nil if Options.Disk is nil. The caller must
-// account for the buffers of its runs and readers.
-func (t *Transaction) TempFile() *spill.TempFile {
-	if t.tempFile == nil {
-		t.tempFile = t.opts.Disk.NewWriteFile(nil)
-	}
-	return t.tempFile
-}
-
-// TakeOver is like ChargeMemory, for new state that has been charged to held so far. It empties held.
-func (t *Transaction) TakeOver(ctx context.Context, held *memory.Reservation) error {
-	t.held.TakeOver(held)
-	return t.ChargeMemory(ctx)
-}
-
-// Failed reports whether the transaction can only be rolled back.
-func (t *Transaction) Failed() bool { return t.failed != nil }
-
-// FailWithLostLocks fails the transaction because its locks were lost.
-func (t *Transaction) FailWithLostLocks() error {
-	if t.failed == nil {
-		t.mgr.locksLost.Add(1)
-		t.lostLocks = t.Locks.lost
-	}
-	return t.fail(errLocksLost())
-}
-
-// Conflicted reports whether the transaction has failed because data that it read has changed.
-func (t *Transaction) Conflicted() bool { return t.conflicted }
 
 // BeginRecording offers a new transaction to the sampler and the trace. It returns nil if neither wants it.
 func (mgr *Manager) BeginRecording() *recording.Transaction {
@@ -391,3 +258,33 @@ func (t *Transaction) BeginRecording() *recording.Transaction {
 
 // Recording returns the record of the transaction's accesses, or nil if it is neither sampled nor traced.
 func (t *Transaction) Recording() *recording.Transaction { return t.recording }
+
+// SetConstraints implements SET CONSTRAINTS for the given constraints, or for all if keys is nil. Constraints that
+// become immediate are checked now. After an error their checks and trigger events are pending again.
+func (t *Transaction) SetConstraints(ctx context.Context, keys []object.OID, defers bool) error {
+	if t.state.Err() != nil {
+		return t.state.Err()
+	}
+	return t.WithSavepoint(func() error {
+		t.Deferred.SetModes(keys, defers)
+		if err := t.Triggers.FireDeferred(ctx, false); err != nil {
+			return err
+		}
+		return t.Deferred.Check(ctx, false)
+	})
+}
+
+// ChooseRevision fixes the revision of all rows that the transaction writes, including those that it has written already. It
+// returns 0 if t is nil, or if the cluster lacks format.ChosenRevisions. The partitions then assign revisions at commit.
+func (t *Transaction) ChooseRevision() object.Revision {
+	if t == nil {
+		return 0
+	}
+	if t.revision == 0 && t.mgr.deps.Catalog.Catalog().Cluster.Has(format.ChosenRevisions) {
+		t.revision = command.ChosenRevision(t.ID())
+	}
+	return t.revision
+}
+
+// InheritRevision lets a replay return the values of xmin that the client has seen. The earlier attempt must never commit.
+func (t *Transaction) InheritRevision(earlier *Transaction) { t.revision = earlier.revision }

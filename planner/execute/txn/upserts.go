@@ -19,8 +19,8 @@ type upserts struct {
 
 // NoteUpsert must be called before an INSERT with ON CONFLICT writes rows. restarted is true if the statement or the transaction
 // has failed before.
-func (t *Transaction) NoteUpsert(table *catalog.Table, restarted bool) {
-	u := &t.upserts
+func (buf *Buffer) NoteUpsert(table *catalog.Table, restarted bool) {
+	u := &buf.upserts
 	if u.keepsLocks = u.keepsLocks || restarted; u.has(table.ID) {
 		return
 	}
@@ -29,6 +29,13 @@ func (t *Transaction) NoteUpsert(table *catalog.Table, restarted bool) {
 		if entries := table.Indexes[i].Entries; entries != 0 {
 			u.tables = append(u.tables, entries)
 		}
+	}
+}
+
+// noteEvictedInsert lets the next escalation release the lock of a new row that has spilled.
+func (buf *Buffer) noteEvictedInsert(id object.ID) {
+	if !buf.upserts.keepsLocks || !buf.upserts.has(id.Table()) {
+		buf.locks.MarkInserted(id)
 	}
 }
 

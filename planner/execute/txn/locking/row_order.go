@@ -1,4 +1,4 @@
-package txn
+package locking
 
 import (
 	"context"
@@ -14,14 +14,14 @@ import (
 // LockInOrder is like LockIDs, but behaves as if it locked the objects one by one: while it waits for an object, it
 // holds none of the later ones. Applications rely on this to avoid deadlocks. Uncontended objects are still locked
 // in batches.
-func (l *RowLocks) LockInOrder(ctx context.Context, stats *routing.Stats, table *catalog.Table, ids []object.ID, found ObjectPartitions, mode command.RowLockMode) error {
+func (l *Rows) LockInOrder(ctx context.Context, stats *routing.Stats, table *catalog.Table, ids []object.ID, found ObjectPartitions, mode command.RowLockMode) error {
 	return l.InOrder(ctx, ids, func(ids []object.ID, wait command.LockWaitPolicy) ([]object.ID, error) {
 		return l.LockIDs(ctx, stats, table, ids, found, mode, wait)
 	})
 }
 
 // InOrder is LockInOrder for objects of several tables. The function lock must behave like LockIDs.
-func (l *RowLocks) InOrder(ctx context.Context, ids []object.ID, lock func([]object.ID, command.LockWaitPolicy) (skipped []object.ID, _ error)) error {
+func (l *Rows) InOrder(ctx context.Context, ids []object.ID, lock func([]object.ID, command.LockWaitPolicy) (skipped []object.ID, _ error)) error {
 	const afterWaiting = 64 // batch size after a wait; small, to avoid releasing many locks repeatedly
 	all, kept := ids, maps.Clone(l.kept)
 	for limit := len(ids); len(ids) > 0; {
@@ -61,7 +61,7 @@ func (l *RowLocks) InOrder(ctx context.Context, ids []object.ID, lock func([]obj
 }
 
 // unlockKept releases locks that a statement kept from its previous attempt.
-func (l *RowLocks) unlockKept(ctx context.Context, ids map[object.ID]bool) error {
+func (l *Rows) unlockKept(ctx context.Context, ids map[object.ID]bool) error {
 	byPartition := make(map[object.PartitionID][]object.ID)
 	for id := range ids {
 		l.addByPartition(id, byPartition)

@@ -1,4 +1,4 @@
-package txn
+package locking
 
 import (
 	"errors"
@@ -10,9 +10,9 @@ import (
 )
 
 // ModeOf returns the mode to request for a scan's lock. A transaction that validates its reads does not use
-// command.LockOnly, because it assumes that a locked key cannot be inserted (see fullyLockedPartitions).
-func (l *RowLocks) ModeOf(lock *plan.Lock) command.RowLockMode {
-	if lock.Implied || lock.Mode == command.ForKeyShare || l.tx.ValidatesReads() {
+// command.LockOnly, because it assumes that a locked key cannot be inserted (see FullyLockedPartitions).
+func (l *Rows) ModeOf(lock *plan.Lock) command.RowLockMode {
+	if lock.Implied || lock.Mode == command.ForKeyShare || l.state.Serializable {
 		return lock.Mode
 	}
 	return lock.Mode | command.LockOnly
@@ -20,8 +20,8 @@ func (l *RowLocks) ModeOf(lock *plan.Lock) command.RowLockMode {
 
 // IfExists adapts the wait policy of a statement that ignores absent rows, so that it does not wait for an uncommitted
 // write of a row that does not match. A serializable transaction block does wait, because that write would otherwise make it fail.
-func (l *RowLocks) IfExists(wait command.LockWaitPolicy) command.LockWaitPolicy {
-	if wait == command.LockWaits && (l.tx.BelowSerializable() || l.tx.SingleStatement()) {
+func (l *Rows) IfExists(wait command.LockWaitPolicy) command.LockWaitPolicy {
+	if wait == command.LockWaits && (!l.state.Serializable || l.state.SingleStatement()) {
 		return command.LockWaitsIfExists
 	}
 	return wait

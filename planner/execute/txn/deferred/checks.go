@@ -1,4 +1,4 @@
-package txn
+package deferred
 
 import (
 	"cmp"
@@ -6,6 +6,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -17,23 +18,22 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/txn/txnstate"
 )
 
-// A deferred constraint is checked at commit. Until then the transaction keeps records for it: the keys that were
-// referenced or removed (for a foreign key), or the rows that were written (for a unique constraint).
-//
-// The check looks only at the final state. A key is valid if it has a parent row or if no row references it. A row
-// is valid if it owns its index entry. It is therefore harmless to keep the record of a write that was rolled back
-// to a savepoint. A record that passes its check while a savepoint exists must be kept, because a rollback may undo
-// the write that made it valid.
-//
-// The records under the OID of a following table belong to no constraint. They name rows that may lack their parents even after
-// the commit, and SET CONSTRAINTS ignores them.
+// Node holds the settings and counters that the transactions of a node share.
+type Node struct {
+	MaxRounds      int // limits the attempts of a check whose tables keep changing
+	RefreshCatalog func(context.Context) error
+	TriggerCalls   atomic.Int64
+}
 
-// DeferredChecks holds the constraint checks that a transaction has deferred.
-type DeferredChecks struct {
-	tx          *Transaction
+// Checks holds the constraint checks that a transaction has deferred.
+type Checks struct {
+	node     *Node
+	state    *txnstate.State
+	catalogs *txnstate.Catalogs
+	memory   *txnstate.Memory
+
 	pending     map[object.OID]*deferredConstraint // checks pending until COMMIT
 	checked     []checkedConstraint                // checks that passed after a savepoint, oldest first
-	bytes       int64                              // memory size of their recent keys
 	checker     Checker                            // from the first statement that deferred a check
 	modes       constraintModes
 	savedModes  []constraintModes // value of modes at each savepoint
@@ -41,10 +41,18 @@ type DeferredChecks struct {
 	regroupings int               // see BeginRegrouping
 }
 
+// NewChecks returns the empty checks of a transaction.
+func NewChecks(node *Node, state *txnstate.State, catalogs *txnstate.Catalogs, memory *txnstate.Memory) Checks {
+	return Checks{node: node, state: state, catalogs: catalogs, memory: memory}
+}
+
+// Clear drops the checks of a transaction that has ended.
+func (dc *Checks) Clear() { dc.pending, dc.checked, dc.orphans = nil, nil, false }
+
 // deferredConstraint holds the pending checks of one deferred constraint.
 type deferredConstraint struct {
 	table object.OID
-	keys  DeferredKeys
+	keys  Keys
 }
 
 // checkedConstraint is a deferred constraint that has passed its check. The field savepoints is the number of
@@ -63,8 +71,8 @@ type constraintModes struct {
 }
 
 // Defers reports whether a constraint is currently deferred beyond the end of the statement.
-func (dc *DeferredChecks) Defers(constraint object.OID, deferrable, deferred bool) bool {
-	if dc.tx.SingleStatement() || !deferrable {
+func (dc *Checks) Defers(constraint object.OID, deferrable, deferred bool) bool {
+	if dc.state.SingleStatement() || !deferrable {
 		return false
 	}
 	if now, ok := dc.modes.named[constraint]; ok {
@@ -79,18 +87,18 @@ func (dc *DeferredChecks) Defers(constraint object.OID, deferrable, deferred boo
 // Checker runs the pending checks of a constraint in the transaction that has deferred them.
 type Checker interface {
 	// CheckUnique checks a unique constraint, and updates its index.
-	CheckUnique(ctx context.Context, t *catalog.Table, x *catalog.Index, keys *DeferredKeys) error
+	CheckUnique(ctx context.Context, t *catalog.Table, x *catalog.Index, keys *Keys) error
 	// CheckForeignKey checks foreign key k of table t.
-	CheckForeignKey(ctx context.Context, t *catalog.Table, k *catalog.ForeignKey, keys *DeferredKeys) error
+	CheckForeignKey(ctx context.Context, t *catalog.Table, k *catalog.ForeignKey, keys *Keys) error
 	// PlaceOrphans moves the recorded rows of a following table to their parents, or else to the default placement group.
-	PlaceOrphans(ctx context.Context, t *catalog.Table, keys *DeferredKeys) error
+	PlaceOrphans(ctx context.Context, t *catalog.Table, keys *Keys) error
 	// CheckSeparations reports whether one of the separations of foreign key k has rows whose parent is not in their placement group.
 	CheckSeparations(ctx context.Context, t *catalog.Table, k *catalog.ForeignKey, list []Separation) (bool, error)
 }
 
 // Add records a pending check of a deferred constraint. It calls newChecker if no other check is pending. It charges the
 // memory immediately, because each of many constraints keeps its own copy of the key.
-func (dc *DeferredChecks) Add(ctx context.Context, table *catalog.Table, constraint object.OID, key DeferredKey, newChecker func() Checker) error {
+func (dc *Checks) Add(ctx context.Context, table *catalog.Table, constraint object.OID, key Key, newChecker func() Checker) error {
 	if len(dc.pending) == 0 {
 		dc.pending, dc.checker = make(map[object.OID]*deferredConstraint), newChecker()
 	}
@@ -105,63 +113,52 @@ func (dc *DeferredChecks) Add(ctx context.Context, table *catalog.Table, constra
 		return nil
 	}
 	if ks.recent == nil {
-		ks.recent = make(map[DeferredKey]struct{})
+		ks.recent = make(map[Key]struct{})
 	}
 	ks.recent[key] = struct{}{}
 	ks.bytes += key.size()
-	if dc.bytes += key.size(); dc.bytes > dc.tx.maxDeferredBytes() {
+	dc.memory.DeferredBytes += key.size()
+	if dc.memory.DeferredBytes > dc.memory.MaxDeferredBytes() {
 		if err := dc.flush(ctx); err != nil {
 			return err
 		}
 	}
-	return dc.tx.ChargeMemory(ctx)
+	return dc.memory.Charge(ctx)
 }
 
 // Pending reports whether a constraint has pending checks.
-func (dc *DeferredChecks) Pending(constraint object.OID) bool { return dc.pending[constraint] != nil }
+func (dc *Checks) Pending(constraint object.OID) bool { return dc.pending[constraint] != nil }
 
-// HasOrphans reports whether the transaction may see rows of following tables outside the placement groups of their parents.
-// It remains true after the rows have moved, because a cursor or a rollback to a savepoint may bring back the earlier state.
-func (t *Transaction) HasOrphans() bool { return t != nil && t.Deferred.orphans }
+// AnyPending reports whether some constraint has pending checks.
+func (dc *Checks) AnyPending() bool { return len(dc.pending) > 0 }
 
-// HasStrays is like HasOrphans, but is also true between BeginRegrouping and EndRegrouping.
-func (t *Transaction) HasStrays() bool {
-	return t != nil && (t.Deferred.orphans || t.Deferred.regroupings > 0)
-}
+// HasOrphans reports whether a check was ever recorded for rows outside the placement group of their parent.
+func (dc *Checks) HasOrphans() bool { return dc.orphans }
+
+// IsRegrouping is true between BeginRegrouping and EndRegrouping.
+func (dc *Checks) IsRegrouping() bool { return dc.regroupings > 0 }
 
 // BeginRegrouping records that a running statement may have separated rows from their parents. A statement that fails need not
-// call EndRegrouping, because HasStrays only makes the transaction slower.
-func (t *Transaction) BeginRegrouping() { t.Deferred.regroupings++ }
+// call EndRegrouping, because IsRegrouping only makes the transaction slower.
+func (dc *Checks) BeginRegrouping() { dc.regroupings++ }
 
 // EndRegrouping records that the rows have joined their parents.
-func (t *Transaction) EndRegrouping() { t.Deferred.regroupings-- }
+func (dc *Checks) EndRegrouping() { dc.regroupings-- }
 
-// SetConstraints implements SET CONSTRAINTS for the given constraints, or for all if keys is nil. Constraints that
-// become immediate are checked now. After an error their checks and trigger events are pending again.
-func (t *Transaction) SetConstraints(ctx context.Context, keys []object.OID, deferred bool) error {
-	if t.failed != nil {
-		return t.failed
-	}
-	return t.WithSavepoint(func() error { return t.setConstraints(ctx, keys, deferred) })
-}
-
-func (t *Transaction) setConstraints(ctx context.Context, keys []object.OID, deferred bool) error {
+// SetModes defers the given constraints, or all if keys is nil, or makes them immediate. It checks nothing.
+func (dc *Checks) SetModes(keys []object.OID, deferred bool) {
 	if keys == nil {
-		t.Deferred.modes = constraintModes{all: &deferred}
+		dc.modes = constraintModes{all: &deferred}
 	} else {
-		named := maps.Clone(t.Deferred.modes.named)
+		named := maps.Clone(dc.modes.named)
 		if named == nil {
 			named = make(map[object.OID]bool)
 		}
 		for _, k := range keys {
 			named[k] = deferred
 		}
-		t.Deferred.modes.named = named
+		dc.modes.named = named
 	}
-	if err := t.Triggers.fireDeferred(ctx, false); err != nil {
-		return err
-	}
-	return t.Deferred.Check(ctx, false)
 }
 
 // Limits on repeating a deferred check whose read was interrupted.
@@ -173,12 +170,11 @@ const (
 // Check runs the pending checks of deferred constraints. If all is false, it runs only the checks of constraints
 // that are no longer deferred. It retries if a read was interrupted, or if the table at the other end of a foreign key
 // has been altered, because COMMIT cannot be restarted. If only is not empty, all other constraints are skipped.
-func (dc *DeferredChecks) Check(ctx context.Context, all bool, only ...object.OID) error {
-	t := dc.tx
+func (dc *Checks) Check(ctx context.Context, all bool, only ...object.OID) error {
 	var delay backoff.Exponential
 	for round := 1; ; round++ {
 		table, err := dc.checkOnce(ctx, all, only)
-		if errors.Is(err, routing.ErrRestart) && t.failed == nil && round <= maxCheckRestarts && !planted.Is(planted.RestartedCommit) {
+		if errors.Is(err, routing.ErrRestart) && dc.state.Err() == nil && round <= maxCheckRestarts && !planted.Is(planted.RestartedCommit) {
 			if err := interrupt.Sleep(ctx, delay.Next(time.Millisecond, maxCheckRestartDelay)); err != nil {
 				return err
 			}
@@ -187,17 +183,17 @@ func (dc *DeferredChecks) Check(ctx context.Context, all bool, only ...object.OI
 		if !errors.Is(err, routing.ErrReplan) {
 			return err
 		}
-		if round >= t.mgr.cfg.MaxRounds {
-			return t.fail(txnstate.ErrTableChanged(table.Name))
+		if round >= dc.node.MaxRounds {
+			return dc.state.Fail(txnstate.ErrTableChanged(table.Name))
 		}
-		if err := t.mgr.RefreshCatalog(ctx); err != nil {
+		if err := dc.node.RefreshCatalog(ctx); err != nil {
 			return err
 		}
 	}
 }
 
-// checkOnce makes one attempt for dc.check. On error it also returns the table of the failing constraint.
-func (dc *DeferredChecks) checkOnce(ctx context.Context, all bool, only []object.OID) (*catalog.Table, error) {
+// checkOnce makes one attempt for Check. On error it also returns the table of the failing constraint.
+func (dc *Checks) checkOnce(ctx context.Context, all bool, only []object.OID) (*catalog.Table, error) {
 	again := false
 	for _, id := range slices.Sorted(maps.Keys(dc.pending)) {
 		d := dc.pending[id]
@@ -231,11 +227,11 @@ func (dc *DeferredChecks) checkOnce(ctx context.Context, all bool, only []object
 // because the recorded key values would be meaningless afterwards. It marks each foreign key as checked even if
 // nothing was pending for it. That mark makes a ROLLBACK TO an earlier savepoint discard the key values that are
 // recorded after the rewrite, which have the new types.
-func (dc *DeferredChecks) CheckBeforeRewrite(ctx context.Context, keys []object.OID) error {
+func (dc *Checks) CheckBeforeRewrite(ctx context.Context, keys []object.OID) error {
 	if len(keys) == 0 {
 		return nil
 	}
-	for t := range dc.tx.Catalog().GroupedTables.Values() {
+	for t := range dc.catalogs.Visible().GroupedTables.Values() {
 		if slices.Contains(keys, t.Placement.Follow) { // the rewrite places all of its rows
 			dc.noteChecked(t.OID, cmp.Or(dc.pending[t.OID], &deferredConstraint{}))
 		}
@@ -253,22 +249,22 @@ func (dc *DeferredChecks) CheckBeforeRewrite(ctx context.Context, keys []object.
 }
 
 // noteChecked records that the pending checks of a constraint have passed.
-func (dc *DeferredChecks) noteChecked(id object.OID, d *deferredConstraint) {
+func (dc *Checks) noteChecked(id object.OID, d *deferredConstraint) {
 	delete(dc.pending, id)
-	dc.checked = append(dc.checked, checkedConstraint{d, id, dc.tx.readWriteSet.Savepoints()})
-	dc.releaseChecked(dc.tx.readWriteSet.Savepoints())
+	dc.checked = append(dc.checked, checkedConstraint{d, id, dc.state.Set.Savepoints()})
+	dc.releaseChecked(dc.state.Set.Savepoints())
 }
 
 // forget releases the memory and disk space of checks that are no longer needed.
-func (dc *DeferredChecks) forget(d *deferredConstraint) {
-	dc.bytes -= d.keys.bytes
+func (dc *Checks) forget(d *deferredConstraint) {
+	dc.memory.DeferredBytes -= d.keys.bytes
 	d.keys.older.Clear()
 }
 
 // releaseChecked updates dc.checked after savepoints were released, so that no entry counts more savepoints than
 // remain. It discards the entries that no rollback can restore: all of them if no savepoint remains, and otherwise all but
 // the first of each constraint since the latest savepoint.
-func (dc *DeferredChecks) releaseChecked(savepoints int) {
+func (dc *Checks) releaseChecked(savepoints int) {
 	first := len(dc.checked)
 	for first > 0 && dc.checked[first-1].savepoints >= savepoints {
 		first--
@@ -287,20 +283,20 @@ func (dc *DeferredChecks) releaseChecked(savepoints int) {
 	dc.checked = kept
 }
 
-// savepoint records the constraint modes for a new savepoint.
-func (dc *DeferredChecks) savepoint() { dc.savedModes = append(dc.savedModes, dc.modes) }
+// Savepoint records the constraint modes for a new savepoint.
+func (dc *Checks) Savepoint() { dc.savedModes = append(dc.savedModes, dc.modes) }
 
-// release is called after RELEASE SAVEPOINT, with the number of savepoints that remain. It discards the state that
+// Release is called after RELEASE SAVEPOINT, with the number of savepoints that remain. It discards the state that
 // was kept for the released savepoints.
-func (dc *DeferredChecks) release(savepoints int) {
+func (dc *Checks) Release(savepoints int) {
 	dc.releaseChecked(savepoints)
 	dc.savedModes = dc.savedModes[:savepoints]
 }
 
-// rollbackTo handles a rollback to the savepoint with the given number, counting from 1. Checks that passed after
+// RollbackTo handles a rollback to the savepoint with the given number, counting from 1. Checks that passed after
 // the savepoint become pending again. If the same constraint has collected new pending checks since it passed, the
 // new ones are discarded, because the writes that caused them were rolled back.
-func (dc *DeferredChecks) rollbackTo(savepoints int) {
+func (dc *Checks) RollbackTo(savepoints int) {
 	dc.savedModes = dc.savedModes[:savepoints]
 	dc.modes = dc.savedModes[savepoints-1]
 	for n := len(dc.checked); n > 0 && dc.checked[n-1].savepoints >= savepoints; n-- {
@@ -317,8 +313,8 @@ func (dc *DeferredChecks) rollbackTo(savepoints int) {
 }
 
 // constraint looks up a deferred constraint by OID. Both x and k are nil if it has been dropped.
-func (dc *DeferredChecks) constraint(id, table object.OID) (_ *catalog.Table, x *catalog.Index, k *catalog.ForeignKey) {
-	in := dc.tx.Catalog().TableByOID(table)
+func (dc *Checks) constraint(id, table object.OID) (_ *catalog.Table, x *catalog.Index, k *catalog.ForeignKey) {
+	in := dc.catalogs.Visible().TableByOID(table)
 	if in == nil {
 		return nil, nil, nil
 	}
@@ -333,4 +329,12 @@ func (dc *DeferredChecks) constraint(id, table object.OID) (_ *catalog.Table, x 
 		}
 	}
 	return in, nil, nil
+}
+
+// Separation names rows that may be in another placement group than their parent: those in one placement group that have one
+// value of a foreign key.
+type Separation struct {
+	Values     string    // an encoded tuple, in the order of the foreign key's columns
+	FromParent bool      // the values have the parent's column types
+	Group      object.ID // the directory ID of the placement group
 }

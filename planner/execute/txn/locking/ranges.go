@@ -1,4 +1,4 @@
-package txn
+package locking
 
 import (
 	"context"
@@ -12,15 +12,16 @@ import (
 )
 
 // LockRanges locks key ranges in each of the given partitions, until the transaction ends.
-func (l *RowLocks) LockRanges(ctx context.Context, parts []object.PartitionID, spans []command.Span, mode command.RowLockMode) error {
-	if l.tx.loan != nil {
+func (l *Rows) LockRanges(ctx context.Context, parts []object.PartitionID, spans []command.Span, mode command.RowLockMode) error {
+	if l.state.Borrowed {
 		return delegation.ErrUnsuitable
 	}
 	if l.ranges == nil {
-		l.ranges, l.tx.Tables.writtenByRange = make(map[object.PartitionID]bool), make(map[object.TableID]bool)
+		l.ranges = make(map[object.PartitionID]bool)
+		l.writtenByRange = make(map[object.TableID]bool)
 	}
 	for _, s := range spans {
-		l.tx.Tables.writtenByRange[s.Start.Table().Original()] = true
+		l.writtenByRange[s.Start.Table().Original()] = true
 	}
 	for _, p := range parts {
 		if err := l.lockRangesIn(ctx, p, spans, mode); err != nil {
@@ -32,11 +33,11 @@ func (l *RowLocks) LockRanges(ctx context.Context, parts []object.PartitionID, s
 }
 
 // LockEverywhere is LockRanges for all partitions of the given tables.
-func (l *RowLocks) LockEverywhere(ctx context.Context, spans []command.Span, mode command.RowLockMode, tables ...*catalog.Table) error {
-	return l.LockRanges(ctx, l.tx.mgr.latestPartitions(tables...), spans, mode)
+func (l *Rows) LockEverywhere(ctx context.Context, spans []command.Span, mode command.RowLockMode, tables ...*catalog.Table) error {
+	return l.LockRanges(ctx, l.mgr.LatestPartitions(tables...), spans, mode)
 }
 
-func (l *RowLocks) lockRangesIn(ctx context.Context, p object.PartitionID, spans []command.Span, mode command.RowLockMode) error {
+func (l *Rows) lockRangesIn(ctx context.Context, p object.PartitionID, spans []command.Span, mode command.RowLockMode) error {
 	request := l.Request(mode, command.LockWaits)
 	request.Spans = spans
 	answer, err := l.lockIn(ctx, p, request)
@@ -47,27 +48,9 @@ func (l *RowLocks) lockRangesIn(ctx context.Context, p object.PartitionID, spans
 	return l.recordGrant(p, answer.Grant)
 }
 
-func (l *RowLocks) noteSpans(spans []command.Span, mode command.RowLockMode, in object.PartitionID) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.spans == nil {
-		l.spans = make(map[heldSpan]struct{})
-	}
-	for _, s := range spans {
-		l.spans[heldSpan{s, mode, in}] = struct{}{}
-	}
-}
-
-func (l *RowLocks) forgetTableRange(r tableRange) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.countIn[r.in]--
-	delete(l.spans, heldSpan{command.TableSpan(r.table), r.mode, r.in})
-}
-
 // checkLeaders fails if a partition of the tables has no leader that can grant locks. It does not wait for any lock.
-func (l *RowLocks) checkLeaders(ctx context.Context, tables []TableLock) error {
-	for _, p := range l.tx.mgr.lockedPartitions(tables) {
+func (l *Rows) checkLeaders(ctx context.Context, tables []TableLock) error {
+	for _, p := range l.mgr.lockedPartitions(tables) {
 		if _, err := l.lockIn(ctx, p, l.Request(command.ForUpdate, command.LockSkips)); err != nil {
 			return err
 		}
@@ -94,8 +77,8 @@ func rangeMode(mode lockmode.Mode) command.RowLockMode {
 }
 
 // lockRows takes the range locks for table locks in all partitions of the tables.
-func (tl *TableLocks) lockRows(ctx context.Context, tables []TableLock) error {
-	parts := tl.tx.mgr.lockedPartitions(tables)
+func (tl *Tables) lockRows(ctx context.Context, tables []TableLock) error {
+	parts := tl.mgr.lockedPartitions(tables)
 	if err := tl.lockRanges(ctx, parts, tables); err != nil {
 		return err
 	}
@@ -114,7 +97,7 @@ func copiesOf(tables []TableLock) (copies []TableLock) {
 	return copies
 }
 
-func (tl *TableLocks) lockRanges(ctx context.Context, parts []object.PartitionID, tables []TableLock) error {
+func (tl *Tables) lockRanges(ctx context.Context, parts []object.PartitionID, tables []TableLock) error {
 	spans := make(map[command.RowLockMode][]command.Span)
 	for _, l := range tables {
 		if mode := rangeMode(l.Mode); mode != 0 {
@@ -126,14 +109,14 @@ func (tl *TableLocks) lockRanges(ctx context.Context, parts []object.PartitionID
 	}
 	for _, p := range parts {
 		for mode, list := range spans {
-			if err := tl.tx.Locks.lockRangesIn(ctx, p, list, mode); err != nil {
+			if err := tl.rows.lockRangesIn(ctx, p, list, mode); err != nil {
 				return err
 			}
 			for _, s := range list {
 				r := tableRange{s.Start.Table(), p, mode}
 				if _, held := tl.ranges[r]; !held {
 					tl.ranges[r] = tl.epoch
-					tl.tx.Locks.countIn[p]++
+					tl.rows.countIn[p]++
 				}
 			}
 		}
@@ -142,20 +125,20 @@ func (tl *TableLocks) lockRanges(ctx context.Context, parts []object.PartitionID
 }
 
 // unlockRows releases the range locks that were taken in the given epoch or later, except on the tables that stay locked.
-func (tl *TableLocks) unlockRows(epoch int, stays func(object.TableID) bool) {
+func (tl *Tables) unlockRows(epoch int, stays func(object.TableID) bool) {
 	byPartition := make(map[object.PartitionID][]object.ID)
 	for r, taken := range tl.ranges {
 		if taken >= epoch && !stays(r.table.Original()) {
 			byPartition[r.in] = append(byPartition[r.in], command.TableRangeID(r.table, r.mode))
-			tl.tx.Locks.forgetTableRange(r)
+			tl.rows.forgetTableRange(r)
 			delete(tl.ranges, r)
 		}
 	}
-	_ = tl.tx.Locks.unlockIn(context.Background(), byPartition) // fails only if the context ends
+	_ = tl.rows.unlockIn(context.Background(), byPartition) // fails only if the context ends
 }
 
-// latestPartitions returns the partitions of the tables, including those that were added since the tables were planned.
-func (mgr *Manager) latestPartitions(tables ...*catalog.Table) []object.PartitionID {
+// LatestPartitions returns the partitions of the tables, including those that were added since the tables were planned.
+func (mgr *Manager) LatestPartitions(tables ...*catalog.Table) []object.PartitionID {
 	snap, versions := mgr.deps.Catalog.Catalog(), slices.Clone(tables)
 	for _, t := range tables {
 		if now := snap.Tables.Get(t.ID); now != nil {
@@ -171,5 +154,5 @@ func (mgr *Manager) lockedPartitions(locks []TableLock) []object.PartitionID {
 	for i, l := range locks {
 		tables[i] = l.Table
 	}
-	return mgr.latestPartitions(tables...)
+	return mgr.LatestPartitions(tables...)
 }

@@ -1,4 +1,4 @@
-package txn
+package locking
 
 import (
 	"cmp"
@@ -13,13 +13,13 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/routing"
 )
 
-// RowLocks tracks an escalated range like an object, under its rowlocks.RangeName. The range has the mark of the earliest lock
-// that it replaces, so it is never released before one of them would have been. See ../DESIGN.md, "Lock escalation".
+// Rows tracks an escalated range like an object, under its rowlocks.RangeName. The range has the mark of the earliest lock
+// that it replaces, so it is never released before one of them would have been. See ../../DESIGN.md, "Lock escalation".
 
 // maxSeparateSavepoints is the number of innermost savepoints whose locks get ranges of their own.
 const maxSeparateSavepoints = 8
 
-// escalationState is the part of RowLocks that only Escalate changes.
+// escalationState is the part of Rows that only Escalate changes.
 type escalationState struct {
 	lastRange uint64 // the number in the latest range's name
 	remaining int    // the number of locks after the latest escalation
@@ -34,45 +34,22 @@ type lockClass struct {
 }
 
 // BatchSize returns the number of rows that a large statement should lock between calls of Escalate.
-func (l *RowLocks) BatchSize() int { return min(routing.MaxReadTargets(), l.tx.mgr.cfg.RowLocks) }
-
-// markInserted records that the transaction has created an object. Call it before the object leaves the read/write set.
-func (l *RowLocks) markInserted(id object.ID) {
-	if u := &l.tx.upserts; u.keepsLocks && u.has(id.Table()) {
-		return
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if held, ok := l.objects[id]; ok {
-		held.inserted = true
-		l.objects[id] = held
-	}
-}
-
-// unmarkInserted makes Escalate treat the locks of inserted objects like any others.
-func (l *RowLocks) unmarkInserted() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for id, held := range l.objects {
-		held.inserted = false
-		l.objects[id] = held
-	}
-}
+func (l *Rows) BatchSize() int { return min(routing.MaxReadTargets(), l.mgr.cfg.RowLocks) }
 
 // Escalate bounds the memory of the transaction's locks, on this node and on the leaders. It does nothing unless there are
 // more than Config.RowLocks. It then halves their number, starting with the tables that have the most: it releases the locks
 // on inserted rows that have spilled, and replaces those on other rows by range locks. It never waits for another transaction.
 //
 // Savepoints and the results of Count remain valid. HoldsIn is false for the replaced locks, which can be requested again.
-func (l *RowLocks) Escalate(ctx context.Context) error {
-	limit := l.tx.mgr.cfg.RowLocks
+func (l *Rows) Escalate(ctx context.Context) error {
+	limit := l.mgr.cfg.RowLocks
 	if len(l.objects) <= max(limit, l.escalation.remaining+limit/2) {
 		return nil
 	}
-	if l.tx.opts.DelegatedCommit != nil {
+	if l.state.Delegated {
 		return delegation.ErrUnsuitable
 	}
-	l.tx.mgr.lockEscalations.Add(1)
+	l.mgr.Escalations.Add(1)
 	defer func() {
 		l.compactOrder()
 		slices.SortFunc(l.order, func(a, b orderedLock) int { return cmp.Compare(a.mark, b.mark) })
@@ -94,7 +71,7 @@ func (l *RowLocks) Escalate(ctx context.Context) error {
 }
 
 // classify returns the locks of each class in the order of acquisition. They include the ranges of earlier escalations.
-func (l *RowLocks) classify() map[lockClass][]orderedLock {
+func (l *Rows) classify() map[lockClass][]orderedLock {
 	savepoints := slices.Compact(slices.Clone(l.savepoints))
 	savepoints = savepoints[max(0, len(savepoints)-maxSeparateSavepoints):]
 	classes, passed := make(map[lockClass][]orderedLock), 0
@@ -103,7 +80,7 @@ func (l *RowLocks) classify() map[lockClass][]orderedLock {
 			passed++
 		}
 		held := l.objects[lock.id]
-		if !held.inserted && l.tx.readWriteSet.Creates(lock.id) { // only bulkCommit.lockInserted could take the lock again
+		if !held.inserted && l.state.Set.Creates(lock.id) { // only LockSpilled could take the lock again
 			continue
 		}
 		class := lockClass{rowlocks.TableOf(lock.id), held.mode, passed, held.inserted}
@@ -113,7 +90,7 @@ func (l *RowLocks) classify() map[lockClass][]orderedLock {
 }
 
 // escalateClass replaces or releases locks. After an error, all rows that the transaction has not inserted are still locked.
-func (l *RowLocks) escalateClass(ctx context.Context, class lockClass, locks []orderedLock) error {
+func (l *Rows) escalateClass(ctx context.Context, class lockClass, locks []orderedLock) error {
 	byPartition := make(map[object.PartitionID][]object.ID)
 	for _, lock := range locks {
 		l.addByPartition(lock.id, byPartition)
@@ -138,7 +115,7 @@ func (l *RowLocks) escalateClass(ctx context.Context, class lockClass, locks []o
 }
 
 // replaceByRange asks the leader of p to replace locks by a new range. It adds the objects that keep their own locks to kept.
-func (l *RowLocks) replaceByRange(ctx context.Context, p object.PartitionID, class lockClass, mark int, ids []object.ID, kept map[object.ID]bool) error {
+func (l *Rows) replaceByRange(ctx context.Context, p object.PartitionID, class lockClass, mark int, ids []object.ID, kept map[object.ID]bool) error {
 	l.escalation.lastRange++
 	name := rowlocks.RangeName(class.table, l.escalation.lastRange)
 	l.note(name, class.mode, p) // first, because a request that fails may have taken effect

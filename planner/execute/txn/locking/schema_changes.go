@@ -1,4 +1,4 @@
-package txn
+package locking
 
 import (
 	"context"
@@ -29,22 +29,22 @@ type LockWait struct {
 }
 
 // identify makes waiter stand for the session in deadlock detection, until end is called.
-func (w LockWait) identify(waiter *Transaction) (end func()) {
+func (w LockWait) identify(waiter *Tables) (end func()) {
 	if w.WaitsAs == nil {
 		return func() {}
 	}
-	w.WaitsAs(waiter.ID())
+	w.WaitsAs(waiter.rows.Owner())
 	return func() { w.WaitsAs(object.TransactionID{}) }
 }
 
 // LockForSchemaChange locks tables, and locks the sequences and schemas among objects exclusively. It waits for the transactions
-// that hold conflicting locks, and lets them continue and commit. The caller must call release after the change. If tx is not
-// nil, the locks last until it ends. Nil tables are ignored.
-func (mgr *Manager) LockForSchemaChange(ctx context.Context, tx *Transaction, wait LockWait, tables []TableLock, objects ...object.OID) (release func(), err error) {
-	locks := append(mgr.sequencesToLock(tx, objects...), mgr.schemasToLock(tx, lockmode.AccessExclusive, objects...)...)
+// that hold conflicting locks, and lets them continue and commit. The caller must call release after the change. If tl is not
+// nil, the locks last until its transaction ends. Nil tables are ignored.
+func (mgr *Manager) LockForSchemaChange(ctx context.Context, tl *Tables, wait LockWait, tables []TableLock, objects ...object.OID) (release func(), err error) {
+	locks := append(mgr.sequencesToLock(tl, objects...), mgr.schemasToLock(tl, lockmode.AccessExclusive, objects...)...)
 	var wanted []TableLock
 	for _, l := range tables {
-		if l.Table != nil && (tx == nil || tx.Tables.lacks(l)) {
+		if l.Table != nil && (tl == nil || tl.lacks(l)) {
 			wanted, locks = append(wanted, l), append(locks, tablelocks.Lock{Table: l.Table.ID, Mode: l.Mode})
 		}
 	}
@@ -56,10 +56,10 @@ func (mgr *Manager) LockForSchemaChange(ctx context.Context, tx *Transaction, wa
 	}
 	ctx, stop := routing.WithLockTimeout(ctx, wait.Timeout)
 	defer stop()
-	if tx != nil {
-		release, err = tx.Tables.acquire(ctx, tx.lockRequest(locks...), wanted, tx.Tables.lockRows)
+	if tl != nil {
+		release, err = tl.acquire(ctx, tl.lockRequest(locks...), wanted, tl.lockRows)
 		if err == nil {
-			tx.Tables.retain(locks)
+			tl.retain(locks)
 		}
 		return release, err
 	}
@@ -71,35 +71,37 @@ func (mgr *Manager) LockForSchemaChange(ctx context.Context, tx *Transaction, wa
 	}
 }
 
-// Outwait makes all reachable nodes refresh their catalogs, and then waits for the transactions whose locks conflict with l at
-// that time. Transactions that lock the table later therefore use a descriptor at least as new as l.Table. It blocks nobody.
+// Outwait waits until every transaction whose lock conflicts with l uses l.Table or a newer descriptor. It takes no lock, so it
+// does not block other sessions.
 func (mgr *Manager) Outwait(ctx context.Context, wait LockWait, l TableLock) error {
+	// The reachable nodes refresh their catalogs first. A transaction that locks the table afterwards gets the new descriptor,
+	// so only the current holders need to be awaited.
 	mgr.announceClaim(ctx, tablelocks.Claim{})
 	ctx, stop := routing.WithLockTimeout(ctx, wait.Timeout)
 	defer stop()
-	waiter := mgr.Begin(Options{})
-	defer waiter.Rollback()
+	waiter := mgr.newHolder()
+	defer waiter.UnlockAll()
 	defer wait.identify(waiter)()
 	return mgr.tableLocks.Outwait(ctx, waiter.lockRequest(tablelocks.Lock{Table: l.Table.ID, Mode: l.Mode}), mgr.announceClaim)
 }
 
-// LockSchema locks a schema until tx ends. If tx is nil, the lock lasts until the caller calls release.
-func (mgr *Manager) LockSchema(ctx context.Context, tx *Transaction, timeout time.Duration, schema object.OID, mode lockmode.Mode) (release func(), err error) {
+// LockSchema locks a schema until the transaction of tl ends. If tl is nil, the lock lasts until the caller calls release.
+func (mgr *Manager) LockSchema(ctx context.Context, tl *Tables, timeout time.Duration, schema object.OID, mode lockmode.Mode) (release func(), err error) {
 	release = func() {}
-	locks := mgr.schemasToLock(tx, mode, schema)
+	locks := mgr.schemasToLock(tl, mode, schema)
 	if len(locks) == 0 {
 		return release, nil
 	}
-	if tx == nil {
-		tx = mgr.Begin(Options{})
-		release = tx.Rollback
+	if tl == nil {
+		tl = mgr.newHolder()
+		release = tl.UnlockAll
 	}
 	ctx, stop := routing.WithLockTimeout(ctx, timeout)
 	defer stop()
-	if r := tx.lockRequest(locks...); mode.IsWeak() {
+	if r := tl.lockRequest(locks...); mode.IsWeak() {
 		err = mgr.tableLocks.Use(ctx, r)
 	} else {
-		err = tx.Tables.acquireAndRetain(ctx, r, nil)
+		err = tl.acquireAndRetain(ctx, r, nil)
 	}
 	if err != nil {
 		release()
@@ -109,10 +111,10 @@ func (mgr *Manager) LockSchema(ctx context.Context, tx *Transaction, timeout tim
 }
 
 // schemasToLock returns the missing locks for those objects that are schemas which other sessions can use at present.
-func (mgr *Manager) schemasToLock(tx *Transaction, mode lockmode.Mode, objects ...object.OID) (locks []tablelocks.Lock) {
+func (mgr *Manager) schemasToLock(tl *Tables, mode lockmode.Mode, objects ...object.OID) (locks []tablelocks.Lock) {
 	snap := mgr.deps.Catalog.Catalog()
 	for _, oid := range objects {
-		if l := tablelocks.OnObject(oid, mode); snap.SchemaByID(oid) != nil && !snap.TemporarySchema(oid) && (tx == nil || !tx.Tables.holds(l)) {
+		if l := tablelocks.OnObject(oid, mode); snap.SchemaByID(oid) != nil && !snap.TemporarySchema(oid) && (tl == nil || !tl.holds(l)) {
 			locks = append(locks, l)
 		}
 	}
@@ -120,9 +122,9 @@ func (mgr *Manager) schemasToLock(tx *Transaction, mode lockmode.Mode, objects .
 }
 
 // lacks reports whether a schema change must acquire l. A table that the transaction has created needs no lock.
-func (tl *TableLocks) lacks(l TableLock) bool {
+func (tl *Tables) lacks(l TableLock) bool {
 	id := l.Table.ID
-	if tl.tx.OwnedTable(id) != nil && tl.tx.mgr.deps.Catalog.Catalog().Tables.Get(id) == nil {
+	if tl.catalogs.IsNewTable(id) {
 		return false
 	}
 	for mode := max(l.Mode, lockmode.ShareRowExclusive); mode < lockmode.Count; mode++ { // these include all weaker modes
@@ -147,26 +149,26 @@ func (mgr *Manager) awaitInstalled(ctx context.Context, tables []TableLock) erro
 
 // lockWithoutTxn is one attempt of LockForSchemaChange outside a transaction.
 func (mgr *Manager) lockWithoutTxn(ctx context.Context, locks []tablelocks.Lock, tables []TableLock, wait LockWait) (release func(), err error) {
-	claims := mgr.Begin(Options{})
+	claims := mgr.newHolder()
 	defer wait.identify(claims)()
 	r := claims.lockRequest(locks...)
 	r.Concurrently, r.Meanwhile = wait.Concurrently, wait.Meanwhile
-	var tx *Transaction
+	var ranges *Tables
 	var parts []object.PartitionID // in the order of locking
-	withdraw, err := claims.Tables.acquire(ctx, r, tables, func(ctx context.Context, tables []TableLock) error {
+	withdraw, err := claims.acquire(ctx, r, tables, func(ctx context.Context, tables []TableLock) error {
 		if now := mgr.lockedPartitions(tables); !slices.Equal(now, slices.Sorted(slices.Values(parts))) {
 			parts = now
 		}
 		for {
-			tx = mgr.Begin(Options{})
-			n, err := tx.Tables.lockOriginalsOrYield(ctx, parts, tables)
+			ranges = mgr.newHolder()
+			n, err := ranges.lockOriginalsOrYield(ctx, parts, tables)
 			if err == nil {
-				err = tx.Tables.lockRanges(ctx, parts, copiesOf(tables))
+				err = ranges.lockRanges(ctx, parts, copiesOf(tables))
 			}
 			if err == nil {
 				return nil
 			}
-			tx.Rollback()
+			ranges.UnlockAll()
 			parts = append([]object.PartitionID{parts[n]}, slices.Delete(slices.Clone(parts), n, n+1)...)
 			if n == 0 || ctx.Err() != nil {
 				return interrupt.Cause(ctx, err)
@@ -174,13 +176,13 @@ func (mgr *Manager) lockWithoutTxn(ctx context.Context, locks []tablelocks.Lock,
 		}
 	})
 	if err != nil {
-		claims.Rollback()
+		claims.UnlockAll()
 		return nil, err
 	}
 	return func() {
-		tx.Rollback()
+		ranges.UnlockAll()
 		withdraw()
-		claims.Rollback()
+		claims.UnlockAll()
 	}, nil
 }
 
@@ -191,11 +193,11 @@ const partialLockTimeout = time.Second
 // first partition, but at most partialLockTimeout for the others, because waiting while it holds locks could
 // deadlock. After such a timeout, n is the index of the partition that it was waiting for, and the caller should
 // retry with that partition first.
-func (tl *TableLocks) lockOriginalsOrYield(ctx context.Context, parts []object.PartitionID, tables []TableLock) (n int, err error) {
+func (tl *Tables) lockOriginalsOrYield(ctx context.Context, parts []object.PartitionID, tables []TableLock) (n int, err error) {
 	if err := tl.lockRanges(ctx, parts[:min(1, len(parts))], tables); err != nil {
 		return 0, err
 	}
-	calls := time.Duration(3*len(parts)) * tl.tx.mgr.RoundTrip()
+	calls := time.Duration(3*len(parts)) * tl.mgr.deps.Partitions.RoundTrip()
 	ctx, stop := context.WithTimeoutCause(ctx, partialLockTimeout+calls, routing.ErrLockTimeout)
 	defer stop()
 	for n := 1; n < len(parts); n++ {
@@ -204,4 +206,11 @@ func (tl *TableLocks) lockOriginalsOrYield(ctx context.Context, parts []object.P
 		}
 	}
 	return 0, nil
+}
+
+// HasSoleAccess reports whether no other transaction can lock the objects of a user table or an entry table.
+func (tl *Tables) HasSoleAccess(objects *catalog.Table) bool {
+	published := tl.mgr.deps.Catalog.Catalog()
+	table := published.RowTable(objects.ID)
+	return table == nil || published.Temporary(table) || !tl.lacks(TableLock{table, lockmode.Exclusive})
 }

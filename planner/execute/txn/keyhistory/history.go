@@ -1,4 +1,8 @@
-package txn
+// Package keyhistory records the rows that a transaction deletes or gives another primary key, for WHERE CURRENT OF. A row has no
+// identity other than its key, so without this record a cursor could not tell its row from another one that has taken the key.
+//
+// An updatable cursor calls Track when it is opened, and Follow to find its current row. Writes call NoteDeleted and NoteRekeyed.
+package keyhistory
 
 import (
 	"slices"
@@ -10,21 +14,19 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// KeyHistory records the rows that a transaction deletes or gives another primary key, for WHERE CURRENT OF. A row has no
-// identity other than its key, so without this record a cursor could not tell its row from another one that has taken
-// the key. Only the tables of updatable cursors are recorded.
-type KeyHistory struct {
+// History is the record of one transaction. The zero value records no table.
+type History struct {
 	tables     []object.OID
 	departures map[rowKey][]departure // in order of time
 	log        []rowKey               // the key of each departure, in order of time
 	savepoints []int                  // positions in log
-	now        KeyHistoryMark
+	now        Mark
 	rekeying   bool // deletions are part of a change of key
 	bytes      int64
 }
 
-// KeyHistoryMark is a point in a KeyHistory.
-type KeyHistoryMark uint64
+// Mark is a point in a History.
+type Mark uint64
 
 // rowKey is the encoding of catalog.Table.OwnKey, which does not change when a following table changes its placement group.
 type rowKey struct {
@@ -34,18 +36,15 @@ type rowKey struct {
 
 // departure says that a row has left its key. to is its new key, or "" if it was deleted.
 type departure struct {
-	at KeyHistoryMark
+	at Mark
 	to string
 }
 
 // departureBytes is the approximate memory of a departure, excluding its keys.
 const departureBytes = 128
 
-// KeyHistory returns the transaction's history of keys.
-func (t *Transaction) KeyHistory() *KeyHistory { return &t.keys }
-
 // Track starts recording a table, unless it is recorded already, and returns the current point in the history.
-func (h *KeyHistory) Track(table object.OID) KeyHistoryMark {
+func (h *History) Track(table object.OID) Mark {
 	if !slices.Contains(h.tables, table) {
 		h.tables = append(h.tables, table)
 	}
@@ -54,7 +53,7 @@ func (h *KeyHistory) Track(table object.OID) KeyHistoryMark {
 
 // Follow returns the current values of t.OwnKey for the row that had the given ones at a point in the history. It
 // returns nil if the transaction has deleted that row.
-func (h *KeyHistory) Follow(t *catalog.Table, values []datum.Datum, since KeyHistoryMark) ([]datum.Datum, error) {
+func (h *History) Follow(t *catalog.Table, values []datum.Datum, since Mark) ([]datum.Datum, error) {
 	types := t.KeyTypes()[len(t.PrimaryKey)-len(values):]
 	var encoded []byte
 	for i, v := range values {
@@ -79,7 +78,7 @@ func (h *KeyHistory) Follow(t *catalog.Table, values []datum.Datum, since KeyHis
 }
 
 // NoteDeleted records the deletion of a row.
-func (h *KeyHistory) NoteDeleted(t *catalog.Table, id object.ID) {
+func (h *History) NoteDeleted(t *catalog.Table, id object.ID) {
 	if !h.rekeying && slices.Contains(h.tables, t.OID) {
 		h.now++
 		h.add(t, ownKeyOf(t, id), "")
@@ -87,7 +86,7 @@ func (h *KeyHistory) NoteDeleted(t *catalog.Table, id object.ID) {
 }
 
 // NoteRekeyed records that rows change their keys, all at the same time. It ignores deletions until the caller calls done.
-func (h *KeyHistory) NoteRekeyed(t *catalog.Table, from []object.ID, to []plan.InsertedRow) (done func()) {
+func (h *History) NoteRekeyed(t *catalog.Table, from []object.ID, to []plan.InsertedRow) (done func()) {
 	if slices.Contains(h.tables, t.OID) {
 		h.now++
 		for i, id := range from {
@@ -100,7 +99,7 @@ func (h *KeyHistory) NoteRekeyed(t *catalog.Table, from []object.ID, to []plan.I
 	return func() { h.rekeying = false }
 }
 
-func (h *KeyHistory) add(t *catalog.Table, from, to string) {
+func (h *History) add(t *catalog.Table, from, to string) {
 	if h.departures == nil {
 		h.departures = map[rowKey][]departure{}
 	}
@@ -118,14 +117,15 @@ func ownKeyOf(t *catalog.Table, id object.ID) string {
 	return string(key)
 }
 
-func (h *KeyHistory) savepoint() { h.savepoints = append(h.savepoints, len(h.log)) }
+// Savepoint marks the position of a new savepoint.
+func (h *History) Savepoint() { h.savepoints = append(h.savepoints, len(h.log)) }
 
-// release keeps only the given number of savepoints.
-func (h *KeyHistory) release(savepoints int) { h.savepoints = h.savepoints[:savepoints] }
+// Release keeps only the given number of savepoints.
+func (h *History) Release(savepoints int) { h.savepoints = h.savepoints[:savepoints] }
 
-// rollbackTo keeps only the given number of savepoints, and forgets the departures since the last of them.
-func (h *KeyHistory) rollbackTo(savepoints int) {
-	h.release(savepoints)
+// RollbackTo keeps only the given number of savepoints, and forgets the departures since the last of them.
+func (h *History) RollbackTo(savepoints int) {
+	h.Release(savepoints)
 	at := h.savepoints[savepoints-1]
 	for _, key := range h.log[at:] {
 		list := h.departures[key]
@@ -136,3 +136,9 @@ func (h *KeyHistory) rollbackTo(savepoints int) {
 	}
 	h.log = h.log[:at]
 }
+
+// Bytes returns the approximate memory size of the history.
+func (h *History) Bytes() int64 { return h.bytes }
+
+// IsTracking reports whether any table is recorded.
+func (h *History) IsTracking() bool { return len(h.tables) > 0 }
