@@ -180,7 +180,7 @@ func (f *ReadWriteSet) evictEntries(inserted func(object.ID)) {
 	for _, o := range f.order {
 		if f.objects[o.ID] = o; o.listed && intact[o.ID.Table()] == nil {
 			o.listed = false
-			f.addToWritten(o)
+			f.addToWritten(o, count(o.Kind))
 		}
 	}
 }

@@ -162,12 +162,8 @@ func (f *ReadWriteSet) canUpgrade(old, t *catalog.Table) bool {
 		return false
 	}
 	// Wrote would also count the writes that were undone, whose table lock may have been released.
-	for _, o := range f.objects {
-		if o.Kind != command.EffectNone && o.ID.Table() == t.ID {
-			return false
-		}
-	}
-	return true
+	w := f.written[t.ID]
+	return w == nil || w.writes == 0
 }
 
 // AdoptDescriptors switches to newer descriptors for the tables that the transaction itself has altered. newest
@@ -336,10 +332,11 @@ func (f *ReadWriteSet) WrittenSince(seq uint64, id object.ID) bool {
 }
 
 func (f *ReadWriteSet) set(o *TrackedObject, v version) {
-	f.writes += count(v.Kind) - count(o.Kind)
+	added := count(v.Kind) - count(o.Kind)
+	f.writes += added
 	f.bytes += int64(len(v.Row)) - int64(len(o.Row))
 	o.version = v
-	f.addToWritten(o)
+	f.addToWritten(o, added)
 }
 
 func count(k command.EffectKind) int {

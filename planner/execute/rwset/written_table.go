@@ -18,6 +18,7 @@ import (
 // and the next range read that needs an order does the rest.
 type writtenTable struct {
 	count    int
+	writes   int              // the number of objects whose write has not been undone
 	prefix   object.ID        // the longest common prefix of the ids
 	byID     orderedObjects   // keyed by object.ID.Key
 	unsorted []*TrackedObject // not yet in byID
@@ -49,13 +50,14 @@ const (
 // errNoIndex means that the buffered writes cannot be searched by an index, so a read must be sent all of them.
 var errNoIndex = errors.New("rwset: the buffered writes have no such index")
 
-// addToWritten must be called whenever the buffered write of o changes.
-func (f *ReadWriteSet) addToWritten(o *TrackedObject) {
+// addToWritten must be called whenever the buffered write of o changes. added is the change in the number of writes.
+func (f *ReadWriteSet) addToWritten(o *TrackedObject, added int) {
 	w := f.written[o.ID.Table()]
 	if w == nil {
 		w = &writtenTable{prefix: o.ID}
 		set(&f.written, o.ID.Table(), w)
 	}
+	w.writes += added
 	if !o.listed {
 		o.listed, w.unsorted = true, append(w.unsorted, o)
 		w.count++
