@@ -69,6 +69,8 @@ type Tracker struct {
 	// rounds.
 	newRedirects bool
 	freeRounds   int
+	// confirmsCached is true between a call of confirmCached and the next call of Locate.
+	confirmsCached bool
 	// AwaitsSplit is true if the round was sent to the source of a slot split, although the source had rejected the
 	// objects before. It has probably given up their slots, so only Config.RetryBudget limits such rounds.
 	AwaitsSplit bool
@@ -132,6 +134,7 @@ func (tr *Tracker) home(it *Item) error {
 // Locate finds the locations of the unfinished items that lack one. Items without a directory entry are marked
 // done.
 func (tr *Tracker) Locate(ctx context.Context) error {
+	tr.confirmsCached = false
 	misses, unconfirmed := 0, 0
 	for i := range tr.Items {
 		if err := interrupt.Poll(ctx, i); err != nil {
@@ -320,6 +323,10 @@ func (tr *Tracker) HandleRedirects(batch Batch, redirects []command.Redirect) {
 // confirmCached makes the next call to the oracle confirm all locations that came from the cache. A large write stops at
 // its first rejected command, so it would otherwise need a round for each command that has such a location.
 func (tr *Tracker) confirmCached() {
+	if tr.confirmsCached {
+		return
+	}
+	tr.confirmsCached = true
 	for i := range tr.Items {
 		if it := &tr.Items[i]; it.From == plan.FromCache && !it.Done && !it.OwnWrite && !it.redirected {
 			it.NeedsConfirm = true
