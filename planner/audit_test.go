@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ssmr/ssmr/planner/sqllog"
 	"github.com/ssmr/ssmr/tests/lib/memcluster"
 )
 
@@ -17,7 +18,7 @@ func TestAuditRecordsDeniedStatements(t *testing.T) {
 	eve := connectAs(t, b, "eve", nil)
 	for _, c := range []struct{ sql, want string }{
 		{"GRANT SELECT ON t TO eve", `msg="privilege change refused" user=eve role=eve`},
-		{"/* " + strings.Repeat("x", 2*maxAuditedBytes) + " */ REVOKE ALL ON t FROM tester", `statement="REVOKE ALL ON t FROM tester"`},
+		{"/* " + strings.Repeat("x", 2*sqllog.MaxAuditedBytes) + " */ REVOKE ALL ON t FROM tester", `statement="REVOKE ALL ON t FROM tester"`},
 		{"ALTER TABLE t ADD b int", `msg="schema change refused" user=eve role=eve`},
 		{"DROP TABLE t\n, nothing", `statement="DROP TABLE t , nothing"`},
 		{"ALTER ROLE eve SUPERUSER PASSWORD 'very secret'", `statement="ALTER ROLE eve SUPERUSER PASSWORD '...'"`},

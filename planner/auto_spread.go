@@ -13,6 +13,7 @@ import (
 	"github.com/ssmr/ssmr/internal/resource/quota"
 	"github.com/ssmr/ssmr/planner/advisor"
 	"github.com/ssmr/ssmr/planner/rewrite"
+	"github.com/ssmr/ssmr/planner/sessionenv"
 )
 
 const (
@@ -122,15 +123,15 @@ func canSpread(t *catalog.Table) bool {
 
 // spreadTables applies the result of advisor.Spread to the tables of one owner.
 func (s *Session) spreadTables(ctx context.Context, owner object.RoleID) error {
-	snap := s.catalog.current()
+	snap := s.catalog.Current()
 	fixed := func(t *catalog.Table) bool {
 		return !canSpread(t) || snap.Entry(t.OID, catalog.TableClass).Owner != owner
 	}
-	advice, err := s.runAdvisor(ctx, advisor.Spread, advisor.Input{Catalog: snap, Fixed: fixed})
+	advice, err := s.admin().RunAdvisor(ctx, advisor.Spread, advisor.Input{Catalog: snap, Fixed: fixed})
 	if err != nil {
 		return err
 	}
-	log := s.backend.cfg.Logger.With("database", catalog.DatabaseOrInitial(s.catalog.database), "reason", advice.Summary)
+	log := s.backend.cfg.Logger.With("database", catalog.DatabaseOrInitial(s.catalog.Database), "reason", advice.Summary)
 	if len(advice.Changes) == 0 {
 		log.Info("not spreading tables")
 		return nil
@@ -143,7 +144,7 @@ func (s *Session) spreadTables(ctx context.Context, owner object.RoleID) error {
 	for _, statements := range advice.Jobs() {
 		log.Info("spreading tables", "statements", statements)
 		task := rewrite.Task{Command: "AUTO SPREAD", Statements: statements, SpreadReason: advice.Summary}
-		err := s.runAs(role, securityDefiner, func() error { return s.runRewrite(ctx, task) })
+		err := s.roles.RunAs(role, sessionenv.SecurityDefiner, func() error { return s.runRewrite(ctx, task) })
 		if failed = cmp.Or(failed, err); ctx.Err() != nil {
 			break
 		}

@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -18,9 +20,9 @@ import (
 	"github.com/ssmr/ssmr/internal/resource/spill"
 	"github.com/ssmr/ssmr/internal/resource/timeslice"
 	"github.com/ssmr/ssmr/internal/security/auth"
-	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/session"
 	"github.com/ssmr/ssmr/planner/activity"
+	"github.com/ssmr/ssmr/planner/admin"
 	"github.com/ssmr/ssmr/planner/backups"
 	"github.com/ssmr/ssmr/planner/bind"
 	"github.com/ssmr/ssmr/planner/counters"
@@ -28,7 +30,10 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/txn"
 	"github.com/ssmr/ssmr/planner/pgcatalog"
 	"github.com/ssmr/ssmr/planner/plancache"
+	"github.com/ssmr/ssmr/planner/planning"
+	"github.com/ssmr/ssmr/planner/publication"
 	"github.com/ssmr/ssmr/planner/rewrite"
+	"github.com/ssmr/ssmr/planner/sessionenv"
 	"github.com/ssmr/ssmr/planner/settings"
 	"github.com/ssmr/ssmr/planner/usage"
 )
@@ -91,14 +96,6 @@ func (c Config) withDefaults() (Config, error) {
 	return c, nil
 }
 
-// capWorkMem limits a session's work_mem to MaxWorkMem.
-func (c Config) capWorkMem(bytes int64) int64 {
-	if c.MaxWorkMem > 0 {
-		return min(bytes, c.MaxWorkMem)
-	}
-	return bytes
-}
-
 // Dependencies holds the components that sessions use.
 type Dependencies struct {
 	Executor *execute.Executor
@@ -112,7 +109,7 @@ type Dependencies struct {
 	Channels *notify.Broker
 	// Peers provides access to the sessions of all nodes. If it is nil, only this node's sessions are visible, and
 	// no session can be signaled.
-	Peers ClusterSessions
+	Peers admin.ClusterSessions
 	// Counters sends a request to all nodes, and returns the reports of those that respond. If it is nil, the statistics
 	// views show only this node.
 	Counters func(context.Context, counters.Request) []counters.Report
@@ -121,9 +118,9 @@ type Dependencies struct {
 	// Rewrites changes the placement of tables online. If it is nil, such changes block their tables.
 	Rewrites *rewrite.Engine
 	// Admin executes ALTER CLUSTER and ALTER NODE. If it is nil, those statements are rejected.
-	Admin ClusterAdmin
+	Admin admin.ClusterControl
 	// Replication provides replication slots. If it is nil, they are rejected.
-	Replication *Replication
+	Replication *publication.Services
 }
 
 // Backend opens sessions. It implements session.Backend.
@@ -132,14 +129,14 @@ type Backend struct {
 	deps    Dependencies
 	plans   *plancache.Cache
 	logins  loginCounts
-	cursors quota.Pool // see portalSet.takeQuota
+	cursors quota.Pool // see portals.Set.takeQuota
 
 	activities activity.Registry
 	usage      usage.StatementStats
 	workload   usage.Workload
 	indexes    pgcatalog.SnapshotIndexCache
-	databases  databaseCatalogCache
-	sizes      tableSizeCache
+	databases  sessionenv.CatalogCache
+	sizes      planning.TableSizes
 	proxies    proxyPool
 	started    time.Time
 
@@ -164,6 +161,7 @@ func New(cfg Config, deps Dependencies) (*Backend, error) {
 		deps.Clock = systemClock{}
 	}
 	b := &Backend{cfg: cfg, deps: deps, plans: plancache.New(cfg.Plans, cfg.PlanBytes), started: deps.Clock.Now()}
+	b.sizes = planning.TableSizes{Executor: deps.Executor, Catalog: deps.Catalog, Clock: deps.Clock}
 	b.usage.Reset(usage.Key{}, b.started)
 	for name, value := range cfg.Settings {
 		s, _ := settings.Find(name)
@@ -191,68 +189,46 @@ func (b *Backend) openInternal(database object.OID, pid uint32) (*Session, error
 	if err != nil {
 		return nil, err
 	}
-	s.catalog.database, s.frame.alone = database, true
+	s.catalog.Database, s.frame.Alone = database, true
 	s.register()
 	return s, nil
 }
 
-// Open starts a session.
-func (b *Backend) Open(ctx context.Context, start session.Startup) (session.Session, error) {
-	s, err := newSession(b, start)
-	if err != nil {
-		return nil, err
-	}
-	if err := s.identity.logIn(ctx); err != nil {
-		return nil, err
-	}
-	if start.Replication {
-		if err := s.checkReplicationLogin(ctx); err != nil {
-			s.identity.logOut()
-			return nil, err
-		}
-	}
-	s.register()
-	for name, value := range s.storedSettings() {
-		if name == catalog.QuotaSetting {
-			s.settings.values.SetInitial(name, value) // only for display
+// temporarySchema returns the name of a session's temporary schema. The name includes the node's start time,
+// because process IDs are reused after a restart.
+func (b *Backend) temporarySchema(pid uint32) string {
+	return fmt.Sprint(catalog.TemporaryPrefix, pid, "_", b.incarnation())
+}
+
+func (b *Backend) incarnation() string { return strconv.FormatInt(b.started.UnixMilli(), 36) }
+
+// DropTemporary drops orphaned temporary tables. A table is orphaned if its node crashed while the session was open,
+// or if the session could not drop it in time when closing. The callback reports whether a process ID belongs to
+// this node. A schema that cannot be dropped does not keep the others from being dropped.
+func (b *Backend) DropTemporary(ctx context.Context, own func(pid uint32) bool) error {
+	schemas := b.deps.Catalog.Catalog().Schemas
+	open := b.activities.PIDs() // read after schemas, so a schema's session is listed unless it has ended
+	var failures []error
+	for _, schema := range schemas {
+		number, found := strings.CutPrefix(schema.Name, catalog.TemporaryPrefix)
+		number, since, _ := strings.Cut(number, "_")
+		if pid, err := strconv.ParseUint(number, 10, 32); !found || err != nil || !own(uint32(pid)) || since == b.incarnation() && open[uint32(pid)] {
 			continue
 		}
-		// Ignore a stored setting that is no longer valid. An error here would prevent the login that is needed to
-		// fix it.
-		_ = s.settings.applyStartupOption(name, value)
-	}
-	for name, value := range start.Options {
-		err := s.settings.applyStartupOption(name, value)
-		if known, _ := settings.Find(name); known != nil && known.SuperuserOnly() && !s.identity.loginIsSuperuser() {
-			err = pgerror.New(pgerror.InsufficientPrivilege, "permission denied to set parameter \"%s\"", name)
-		}
-		if err != nil {
-			s.identity.logOut()
-			b.activities.Unregister(s.conn.activity)
-			return nil, err
+		if err := b.withInternalSession(schema.Database, 0, func(s *Session) error { return s.temporary.DropSchema(ctx, schema.Name) }); err != nil {
+			failures = append(failures, fmt.Errorf("schema %s: %w", schema.Name, err))
 		}
 	}
-	s.refreshSettings()
-	s.count(counters.Sessions)
-	return s, nil
+	return errors.Join(failures...)
 }
 
-// storedSettings returns the values that ALTER ROLE and ALTER DATABASE have stored for a new session. A client cannot
-// escape them by opening the first database under an alias: the values of the real name apply too, and so do the
-// logging parameters and temp_file_limit of all other aliases.
-func (s *Session) storedSettings() map[string]string {
-	snap := s.backend.deps.Catalog.Catalog()
-	if s.catalog.database != 0 || s.backend.cfg.Database != "" {
-		return snap.SettingsOf(s.identity.login, s.conn.Database)
+// Activity returns the current activity of this node's sessions, with passwords redacted from the queries.
+func (b *Backend) Activity() []pgcatalog.Activity { return b.activities.List() }
+
+// allActivity returns the activity of the sessions on all nodes.
+func (b *Backend) allActivity(ctx context.Context) ([]pgcatalog.Activity, error) {
+	if b.deps.Peers == nil {
+		return b.Activity(), nil
 	}
-	var inherited []catalog.Setting
-	for _, set := range snap.Settings {
-		isAlias := set.Database != "" && snap.DatabaseNamed(set.Database) == nil
-		if set.Database == s.conn.realDatabase || isAlias && (strings.HasPrefix(set.Name, "log_") || set.Name == settings.TempFileLimit) {
-			set.Database = s.conn.Database
-			inherited = append(inherited, set)
-		}
-	}
-	merged := catalog.Snapshot{Settings: append(inherited, snap.Settings...)} // a later value overrides an earlier one
-	return merged.SettingsOf(s.identity.login, s.conn.Database)
+	return b.deps.Peers.Activity(ctx)
 }

@@ -13,6 +13,8 @@ import (
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/backups"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/portals"
+	"github.com/ssmr/ssmr/planner/txnblock"
 )
 
 // backupColumns returns the result columns of BACKUP and RESTORE.
@@ -35,8 +37,8 @@ func (r *statementRun) backup(ctx context.Context, st *ast.Backup) error {
 // restore executes RESTORE.
 func (r *statementRun) restore(ctx context.Context, st *ast.Restore) error {
 	return r.runBackupEngine(ctx, "RESTORE", func(e *backups.Engine, s backups.Session) (backups.Result, error) {
-		if r.s.tx.modes.readOnly {
-			return backups.Result{}, errReadOnly(&plan.Plan{Tag: "RESTORE"}, nil)
+		if r.s.tx.Modes.ReadOnly {
+			return backups.Result{}, txnblock.ErrReadOnly(&plan.Plan{Tag: "RESTORE"}, nil)
 		}
 		req := backups.RestoreRequest{URL: st.URL, ID: st.ID, Database: st.Database, NewName: st.NewName}
 		if st.AsOf != nil {
@@ -69,12 +71,12 @@ func parseInstant(text string, f *datum.Format) (hlc.Timestamp, error) {
 // runBackupEngine checks that the session may run BACKUP or RESTORE, calls run and sets the statement's result.
 func (r *statementRun) runBackupEngine(ctx context.Context, tag string, run func(*backups.Engine, backups.Session) (backups.Result, error)) (err error) {
 	s := r.s
-	defer func() { r.audit(&plan.Plan{Tag: tag}, err) }()
+	defer func() { r.s.log.Audit(r.st, &plan.Plan{Tag: tag}, err) }()
 	engine := s.backend.deps.Backups
 	if engine == nil {
 		return pgerror.NotSupported("%s here", tag)
 	}
-	if err := s.beginSuperuserStatement(ctx, tag); err != nil {
+	if err := s.admin().BeginSuperuserStatement(ctx, tag); err != nil {
 		return err
 	}
 	result, err := run(engine, s.backupSession())
@@ -83,18 +85,18 @@ func (r *statementRun) runBackupEngine(ctx context.Context, tag string, run func
 	}
 	s.batch.committed = s.batch.executed + 1
 	row := []datum.Datum{datum.NewText(result.ID), datum.NewInt(result.Tables), datum.NewInt(result.Rows), datum.NewInt(result.Bytes)}
-	r.result, r.columns = &staticResult{tag: tag, rows: [][]datum.Datum{row}}, backupColumns()
+	r.result, r.columns = &portals.StaticResult{CommandTag: tag, Rows: [][]datum.Datum{row}}, backupColumns()
 	return nil
 }
 
 func (s *Session) backupSession() backups.Session {
 	var alias string
-	if s.catalog.database == 0 {
+	if s.catalog.Database == 0 {
 		alias = s.conn.Database
 	}
 	return backups.Session{
-		User: s.identity.acting.name, InitialDatabase: s.backend.firstDatabase(), Alias: alias,
-		Settings: s.settings.derived.execution, Progress: s.conn.activity.SetJobProgress,
+		User: s.identity.Acting.Name, InitialDatabase: s.backend.firstDatabase(), Alias: alias,
+		Settings: s.settings.Derived.Execution, Progress: s.conn.Activity.SetJobProgress,
 	}
 }
 

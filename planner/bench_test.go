@@ -38,8 +38,8 @@ type discard struct{}
 func (discard) Columns([]session.Column) error { return nil }
 func (discard) Row([]datum.Datum) error        { return nil }
 
-// prepared opens a session with a prepared statement over canned partitions.
-func prepared(b testing.TB, sql string) (session.Session, []datum.Datum) {
+// preparedSession opens a session with a prepared statement over canned partitions.
+func preparedSession(b testing.TB, sql string) (session.Session, []datum.Datum) {
 	return preparedWithSampler(b, sql, nil)
 }
 
@@ -87,7 +87,7 @@ func runPrepared(b testing.TB, s session.Session, params []datum.Datum) {
 }
 
 func BenchmarkPointRead(b *testing.B) {
-	s, params := prepared(b, "SELECT n FROM t WHERE id = $1")
+	s, params := preparedSession(b, "SELECT n FROM t WHERE id = $1")
 	b.ReportAllocs()
 	for b.Loop() {
 		runPrepared(b, s, params)
@@ -95,7 +95,7 @@ func BenchmarkPointRead(b *testing.B) {
 }
 
 func BenchmarkPointUpdate(b *testing.B) {
-	s, params := prepared(b, "UPDATE t SET n = n + 1 WHERE id = $1")
+	s, params := preparedSession(b, "UPDATE t SET n = n + 1 WHERE id = $1")
 	b.ReportAllocs()
 	for b.Loop() {
 		runPrepared(b, s, params)
@@ -108,7 +108,7 @@ func TestHotPathAllocations(t *testing.T) {
 		"SELECT n FROM t WHERE id = $1":        12,
 		"UPDATE t SET n = n + 1 WHERE id = $1": 12,
 	} {
-		s, params := prepared(t, sql)
+		s, params := preparedSession(t, sql)
 		if got := testing.AllocsPerRun(100, func() { runPrepared(t, s, params) }); got > maximum {
 			t.Errorf("%s allocates %v times, want at most %v", sql, got, maximum)
 		}

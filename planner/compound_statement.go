@@ -10,6 +10,10 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/portals"
+	"github.com/ssmr/ssmr/planner/prepared"
+	"github.com/ssmr/ssmr/planner/sessionenv"
+	"github.com/ssmr/ssmr/planner/txnblock"
 )
 
 // CREATE TABLE AS, CREATE MATERIALIZED VIEW and REFRESH are compound statements. They run two substatements in one
@@ -33,18 +37,18 @@ func isCompound(tree ast.Statement) bool {
 func (r *statementRun) runCompound(ctx context.Context, substatements func(context.Context) error) error {
 	s := r.s
 	r.chooseTransaction(true)
-	s.tx.ensure()
-	if err := s.tx.replay.guardSideEffect(); err != nil {
+	s.tx.Ensure()
+	if err := s.tx.Replay.GuardSideEffect(); err != nil {
 		return err
 	}
-	return asConflict(substatements(ctx))
+	return txnblock.AsConflict(substatements(ctx))
 }
 
 // runSubstatements executes the substatements of a statement for which isCompound is true.
 func (r *statementRun) runSubstatements(ctx context.Context) error {
 	into := &ast.Insert{Fills: true}
-	tag, filled, owner := "", true, r.s.identity.role()
-	switch st := r.st.tree.(type) {
+	tag, filled, owner := "", true, r.s.identity.Role()
+	switch st := r.st.Tree.(type) {
 	case *ast.CreateSchema:
 		return r.makeSchema(ctx, st)
 	case *ast.CreateTableAs:
@@ -68,7 +72,7 @@ func (r *statementRun) runSubstatements(ctx context.Context) error {
 			}
 		}
 		if into.Table.Name = st.Name; filled { // qualify the name, or the search path might find another table
-			into.Table.Name.Schema = r.s.catalog.current().SchemaName(create.Spec.Table.Schema)
+			into.Table.Name.Schema = r.s.catalog.Current().SchemaName(create.Spec.Table.Schema)
 		}
 	case *ast.RefreshView:
 		made, err := r.runSubstatement(ctx, st)
@@ -76,7 +80,7 @@ func (r *statementRun) runSubstatements(ctx context.Context) error {
 			return err
 		}
 		if st.Concurrently {
-			r.result, r.columns = &staticResult{tag: made.plan.Tag}, nil
+			r.result, r.columns = &portals.StaticResult{CommandTag: made.plan.Tag}, nil
 			return r.refreshInPlace(ctx, made.plan.Tables[0])
 		}
 		emptied, err := r.runSubstatement(ctx, &ast.Truncate{Tables: []ast.Table{{Name: st.Name}}, Refresh: true})
@@ -84,29 +88,29 @@ func (r *statementRun) runSubstatements(ctx context.Context) error {
 			return err
 		}
 		view := emptied.plan.Tables[0]
-		into.Table.Name = ast.TableName{Schema: r.s.catalog.current().SchemaName(view.Schema), Name: view.Name}
-		tag, filled, owner = made.plan.Tag, !st.Empty, r.s.catalog.current().Entry(view.OID, catalog.TableClass).Owner
+		into.Table.Name = ast.TableName{Schema: r.s.catalog.Current().SchemaName(view.Schema), Name: view.Name}
+		tag, filled, owner = made.plan.Tag, !st.Empty, r.s.catalog.Current().Entry(view.OID, catalog.TableClass).Owner
 	}
 	if filled {
 		in, err := r.insertRows(ctx, into, owner)
 		if err != nil {
 			return err
 		}
-		if _, create := r.st.tree.(*ast.CreateTableAs); create {
+		if _, create := r.st.Tree.(*ast.CreateTableAs); create {
 			tag = "SELECT " + in.tag[strings.LastIndexByte(in.tag, ' ')+1:]
 		}
 	}
-	r.result, r.columns = &staticResult{tag: tag}, nil
+	r.result, r.columns = &portals.StaticResult{CommandTag: tag}, nil
 	return nil
 }
 
 // refreshInPlace replaces the rows of a materialized view by DELETE and INSERT, which do not block readers. Both run
 // as the owner, because DELETE evaluates the expressions of unique indexes.
 func (r *statementRun) refreshInPlace(ctx context.Context, view *catalog.Table) error {
-	snap := r.s.catalog.current()
+	snap := r.s.catalog.Current()
 	target := ast.Table{Name: ast.TableName{Schema: snap.SchemaName(view.Schema), Name: view.Name}}
-	return r.s.tx.txn.WithSavepoint(func() error {
-		return r.s.runAs(snap.Entry(view.OID, catalog.TableClass).Owner, securityRestricted, func() error {
+	return r.s.tx.Txn.WithSavepoint(func() error {
+		return r.s.roles.RunAs(snap.Entry(view.OID, catalog.TableClass).Owner, sessionenv.SecurityRestricted, func() error {
 			_, err := r.runSubstatement(ctx, &ast.Delete{Table: target, Refresh: true})
 			if err == nil {
 				_, err = r.runSubstatement(ctx, &ast.Insert{Table: target, Fills: true})
@@ -122,7 +126,7 @@ func (r *statementRun) insertRows(ctx context.Context, into *ast.Insert, owner o
 	if into.Source != nil { // CREATE TABLE AS
 		return r.runSubstatement(ctx, into)
 	}
-	err = r.s.runAs(owner, securityRestricted, func() (err error) {
+	err = r.s.roles.RunAs(owner, sessionenv.SecurityRestricted, func() (err error) {
 		in, err = r.runSubstatement(ctx, into)
 		return err
 	})
@@ -131,9 +135,9 @@ func (r *statementRun) insertRows(ctx context.Context, into *ast.Insert, owner o
 
 // runSubstatement executes one substatement of a compound statement.
 func (r *statementRun) runSubstatement(ctx context.Context, tree ast.Statement) (*substatementResult, error) {
-	in := statementRun{s: r.s, st: &statement{tree: tree, partOf: r.st.text, deferred: true, offset: r.st.offset, declared: r.types, scope: r.st.scope}, params: r.params, isSubstatement: true}
+	in := statementRun{s: r.s, st: &prepared.Statement{Tree: tree, PartOf: r.st.Text, Deferred: true, Offset: r.st.Offset, Declared: r.types, Scope: r.st.Scope}, params: r.params, isSubstatement: true}
 	defer in.close()
-	defer r.effects.merge(&in.effects)
+	defer r.effects.Merge(&in.effects)
 	if err := in.start(ctx); err != nil {
 		return nil, err
 	}
@@ -160,10 +164,10 @@ func (r *statementRun) makeSchema(ctx context.Context, create *ast.CreateSchema)
 		return err
 	}
 	schema := made.plan.Root.(*plan.ChangeSchema).Change
-	path, _ := s.settings.value("search_path")
-	before := s.settings.override("search_path", expr.QuoteIdent(schema.Schema.Name)+", "+path)
-	defer s.settings.restore(&before)
-	return s.runAs(schema.Owner, securityDefiner, func() error {
+	path, _ := s.settings.Value("search_path")
+	before := s.settings.Override("search_path", expr.QuoteIdent(schema.Schema.Name)+", "+path)
+	defer s.settings.Restore(&before)
+	return s.roles.RunAs(schema.Owner, sessionenv.SecurityDefiner, func() error {
 		for _, element := range create.Elements {
 			if err := qualifyElement(schema.Schema.Name, element); err != nil {
 				return err
@@ -172,7 +176,7 @@ func (r *statementRun) makeSchema(ctx context.Context, create *ast.CreateSchema)
 				return err
 			}
 		}
-		r.result, r.columns = &staticResult{tag: made.tag}, nil
+		r.result, r.columns = &portals.StaticResult{CommandTag: made.tag}, nil
 		return nil
 	})
 }

@@ -9,21 +9,23 @@ import (
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/backups"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/portals"
+	"github.com/ssmr/ssmr/planner/txnblock"
 )
 
 // copyDatabase executes a CREATE DATABASE that has a template to copy. c is the root of p.
 func (r *statementRun) copyDatabase(ctx context.Context, p *plan.Plan, c *plan.ChangeDefinitions) (err error) {
 	s, engine := r.s, r.s.backend.deps.Backups
-	defer func() { r.audit(p, err) }()
+	defer func() { r.s.log.Audit(r.st, p, err) }()
 	switch {
 	case engine == nil:
 		return pgerror.NotSupported("copying a database here")
-	case s.tx.modes.readOnly:
-		return errReadOnly(p, nil)
-	case !s.tx.outsideBlock():
-		return errNotInTransaction(p.Tag)
+	case s.tx.Modes.ReadOnly:
+		return txnblock.ErrReadOnly(p, nil)
+	case !s.tx.OutsideBlock():
+		return txnblock.ErrNotInTransaction(p.Tag)
 	}
-	if err := s.backend.deps.Executor.CheckPrivileges(ctx, p, s.settings.derived.execution); err != nil {
+	if err := s.backend.deps.Executor.CheckPrivileges(ctx, p, s.settings.Derived.Execution); err != nil {
 		return err
 	}
 	if err := s.commitEarly(ctx); err != nil {
@@ -33,7 +35,7 @@ func (r *statementRun) copyDatabase(ctx context.Context, p *plan.Plan, c *plan.C
 		return err
 	}
 	s.batch.committed = s.batch.executed + 1
-	r.result, r.columns = &staticResult{tag: p.Tag}, nil
+	r.result, r.columns = &portals.StaticResult{CommandTag: p.Tag}, nil
 	return nil
 }
 
@@ -52,13 +54,13 @@ func (r *statementRun) alterDatabases(ctx context.Context) error {
 				return err
 			}
 		}
-		r.result = &staticResult{tag: fmt.Sprint("UPDATE ", len(changes))}
+		r.result = &portals.StaticResult{CommandTag: fmt.Sprint("UPDATE ", len(changes))}
 		return nil
 	})
 }
 
 func (r *statementRun) readDatabaseChanges(ctx context.Context) (changes []*ast.AlterDatabase, _ error) {
-	if !r.s.identity.actor().Superuser {
+	if !r.s.identity.Actor().Superuser {
 		return nil, pgerror.New(pgerror.InsufficientPrivilege, "permission denied for table pg_database")
 	}
 	for {

@@ -16,26 +16,25 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/delegation"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/prepared"
+	"github.com/ssmr/ssmr/planner/sessionenv"
 	"github.com/ssmr/ssmr/planner/settings"
 )
 
-// delegationModes maps the values of ssmr.delegation.
-var delegationModes = map[string]delegation.Mode{"off": delegation.Off, "auto": delegation.Auto, "always": delegation.Always}
-
 // describeForDelegate implements stmt.Settings.Describe.
 func (s *Session) describeForDelegate(out *delegation.Statement) (key uint64, ok bool) {
-	if s.frame.outer != nil || s.identity.security.active() { // the statements of routines have variables
+	if s.frame.Outer != nil || s.identity.Security.Active() { // the statements of routines have variables
 		return 0, false
 	}
-	snap := s.catalog.current()
-	if st := s.frame.starting; st != nil {
-		if st.deferred || st.cursor || st.scope != nil || st.snap != snap || len(st.text) > delegation.MaxStatementBytes {
+	snap := s.catalog.Current()
+	if st := s.frame.Starting; st != nil {
+		if st.Deferred || st.Cursor || st.Scope != nil || st.Snap != snap || len(st.Text) > delegation.MaxStatementBytes {
 			return 0, false
 		}
-		if out.Text, out.Types = st.text, st.declared; st.literals != nil {
+		if out.Text, out.Types = st.Text, st.Declared; st.Literals != nil {
 			out.Types, out.Params = nil, nil
 		}
-		key = uint64(st.normalized(cmp.Or(s.frame.ctx, context.Background())).ID) + uint64(s.catalog.database)
+		key = uint64(st.Normalized(cmp.Or(s.frame.Ctx, context.Background())).ID) + uint64(s.catalog.Database)
 	}
 	f := &s.functions
 	out.Session, out.CatalogVersion, out.PID = s.encodeForDelegate(snap), snap.Version, f.PID
@@ -43,40 +42,34 @@ func (s *Session) describeForDelegate(out *delegation.Statement) (key uint64, ok
 	return key, out.Session != ""
 }
 
-// encodedSession caches the result of encodeForDelegate.
-type encodedSession struct {
-	text          string
-	hasTempSchema bool
-}
-
 // encodeForDelegate returns the encoded delegation.Session, or "" if a proxy cannot stand in for the session.
 func (s *Session) encodeForDelegate(snap *catalog.Snapshot) string {
-	cached, hasTempSchema := &s.settings.derived.encoded, snap.Schema(s.names.tempSchema) != nil
-	if s.settings.values.Reserved() > delegation.MaxSessionBytes {
+	cached, hasTempSchema := &s.settings.Derived.Encoded, snap.Schema(s.names.TempSchema) != nil
+	if s.settings.Values.Reserved() > delegation.MaxSessionBytes {
 		return ""
 	}
-	if cached.text != "" && cached.hasTempSchema == hasTempSchema {
-		return cached.text
+	if cached.Text != "" && cached.HasTempSchema == hasTempSchema {
+		return cached.Text
 	}
 	ident := &s.identity
 	d := delegation.Session{
-		Database: s.conn.Database, DatabaseOID: s.catalog.database,
-		Login:   delegation.Role{ID: ident.login, Name: s.conn.User},
-		User:    delegation.Role{ID: ident.owner.id, Name: ident.owner.name},
-		Current: delegation.Role{ID: ident.acting.id, Name: ident.acting.name},
+		Database: s.conn.Database, DatabaseOID: s.catalog.Database,
+		Login:   delegation.Role{ID: ident.Login, Name: s.conn.User},
+		User:    delegation.Role{ID: ident.Owner.ID, Name: ident.Owner.Name},
+		Current: delegation.Role{ID: ident.Acting.ID, Name: ident.Acting.Name},
 	}
 	if hasTempSchema {
-		d.TempSchema = s.names.tempSchema
+		d.TempSchema = s.names.TempSchema
 	}
-	for _, key := range s.settings.values.ExplicitKeys() {
-		value, _ := s.settings.values.Explicit(key)
+	for _, key := range s.settings.Values.ExplicitKeys() {
+		value, _ := s.settings.Values.Explicit(key)
 		if key == settings.ReplicationRole && value == "replica" { // its effect depends on the privileges at the time of SET
 			return ""
 		}
 		d.Settings = append(d.Settings, delegation.Setting{Key: key, Value: value})
 	}
-	*cached = encodedSession{string(delegation.AppendSession(nil, &d)), hasTempSchema}
-	return cached.text
+	*cached = sessionenv.EncodedSession{Text: string(delegation.AppendSession(nil, &d)), HasTempSchema: hasTempSchema}
+	return cached.Text
 }
 
 // proxySession stands in for the sessions of other nodes that have the same delegation.Session. It runs one statement at a
@@ -128,11 +121,11 @@ func (b *Backend) openProxy(encoded string) (*proxySession, error) {
 	if s.Session, err = newSession(b, session.Startup{User: d.Login.Name, Database: d.Database, Memory: b.cfg.Memory.Open()}); err != nil {
 		return nil, err
 	}
-	s.conn.activity, s.catalog.database, s.names.tempSchema = new(activity.Entry), d.DatabaseOID, cmp.Or(d.TempSchema, s.names.tempSchema)
-	s.identity.login, s.identity.assumedRoles = d.Login.ID, map[string]object.RoleID{d.User.Name: d.User.ID, d.Current.Name: d.Current.ID}
-	s.settings.values = settings.NewValues(s.conn.Memory) // without this node's defaults
+	s.conn.Activity, s.catalog.Database, s.names.TempSchema = new(activity.Entry), d.DatabaseOID, cmp.Or(d.TempSchema, s.names.TempSchema)
+	s.identity.Login, s.identity.AssumedRoles = d.Login.ID, map[string]object.RoleID{d.User.Name: d.User.ID, d.Current.Name: d.Current.ID}
+	s.settings.Values = settings.NewValues(s.conn.Memory) // without this node's defaults
 	for _, v := range d.Settings {
-		s.settings.values.SetInitial(v.Key, v.Value)
+		s.settings.Values.SetInitial(v.Key, v.Value)
 	}
 	s.restrictFunctions()
 	s.refreshSettings()
@@ -189,13 +182,13 @@ func (s *proxySession) run(ctx context.Context, request *delegation.Request) (_ 
 	defer func() {
 		s.cancel(nil)
 		s.endCall()
-		s.frame.releaseMemory()
+		s.frame.ReleaseMemory()
 		s.conn.Memory.Close()
 	}()
-	s.conn.chargeTo(s.identity.quotaRole()) // the role may have been altered while the proxy was idle
+	s.conn.ChargeTo(s.identity.QuotaRole()) // the role may have been altered while the proxy was idle
 	f := &s.functions
 	f.PID, f.TransactionTime, f.StatementTime, f.LastUUIDTime = request.PID, request.TransactionTime, request.StatementTime, request.LastUUIDTime
-	s.frame.ctx, s.catalog.caughtUp, s.settings.derived.format.Now = ctx, false, request.TransactionTime
+	s.frame.Ctx, s.catalog.CaughtUp, s.settings.Derived.Format.Now = ctx, false, request.TransactionTime
 	var p *plan.Plan
 	params := request.Params
 	if request.Text != "" {
@@ -203,27 +196,27 @@ func (s *proxySession) run(ctx context.Context, request *delegation.Request) (_ 
 			return nil, err
 		}
 	}
-	return s.backend.deps.Executor.RunDelegated(ctx, request, p, params, s.settings.derived.execution), nil
+	return s.backend.deps.Executor.RunDelegated(ctx, request, p, params, s.settings.Derived.Execution), nil
 }
 
 // plan returns the plan of a delegated statement, and the values of its parameters.
 func (s *proxySession) plan(ctx context.Context, d *delegation.Statement) (p *plan.Plan, params []datum.Datum, err error) {
-	st := &statement{text: d.Text, declared: d.Types}
-	if err := s.frame.planningMemory.Set(ctx, lexer.EstimateMemory(ctx, st.text)); err != nil {
+	st := &prepared.Statement{Text: d.Text, Declared: d.Types}
+	if err := s.frame.PlanningMemory.Set(ctx, lexer.EstimateMemory(ctx, st.Text)); err != nil {
 		return nil, nil, err
 	}
-	if err := s.planner.analyze(ctx, st); err != nil {
+	if err := s.planner.Analyze(ctx, st); err != nil {
 		return nil, nil, err
 	}
-	if p, params = st.plan, d.Params; st.literals != nil {
-		params = st.literals
+	if p, params = st.Plan, d.Params; st.Literals != nil {
+		params = st.Literals
 	}
-	if p == nil || st.snap.Version != d.CatalogVersion || len(params) != len(p.Params) {
+	if p == nil || st.Snap.Version != d.CatalogVersion || len(params) != len(p.Params) {
 		return nil, nil, routing.ErrReplan
 	}
-	s.settings.derived.execution.Planning = st.planningTime
+	s.settings.Derived.Execution.Planning = st.PlanningTime
 	if len(p.Assumptions) > 0 {
-		p, err = s.planner.variantFor(ctx, st, params, true)
+		p, err = s.planner.VariantFor(ctx, st, params, true)
 	}
 	return p, params, err
 }

@@ -13,32 +13,33 @@
 // All sessions of a node share a plancache.Cache for SELECT, INSERT, UPDATE, DELETE and MOVE. The cache key is the
 // statement text, the parameter types and the settings that affect how literals are parsed. Statements that have no
 // parameters and differ only in their literals share one plan, in which parameters replace the literals (see
-// parameterize.go).
+// prepared.Fingerprinted).
 //
 // A plan stays valid as long as the descriptor versions of its tables do not change. If a partition knows a newer
 // version, the statement is replanned and restarted, which the client does not notice.
 //
 // # Parts of a session
 //
-// Session implements the protocol's calls, and statementRun executes one statement. The state is divided among
-// these types, which newSession connects:
+// This package has the session and the life of a statement. Session implements the protocol's calls and ends
+// transactions, and statementRun executes and restarts one statement. The rest is in the packages below, whose types
+// newSession connects. Each package imports only those in later groups, and none of them sees the Session.
 //
-//	connection        the client's startup data, its notices and its row in pg_stat_activity
-//	statementFrame    the context, side effects and memory of the executing statement
-//	transaction       the transaction block, its modes and savepoints, and its replayLog
-//	catalogView       the catalog of the session's database, with uncommitted changes
-//	identity          the login role, the session user and the current role
-//	nameResolver      the search path
-//	sessionSettings   run-time parameters and the values derived from them
-//	statementPlanner  planning and lookups in the plan cache
-//	statementSet      prepared statements
-//	portalSet         portals and cursors
-//	callStack         the running routines and DO blocks, and the plans of their statements (see DESIGN.md)
-//	advisoryLocks     advisory locks
-//	channels          LISTEN and NOTIFY
-//	sequences         nextval, currval and the related functions
-//	temporaryObjects  the temporary schema and ON COMMIT actions
-//	clusterAccess     the sessions, locks and table sizes of all nodes
+//	calls        running routines and DO blocks
+//	admin        administrative statements, and the monitoring of the cluster
+//
+//	planning     planning, and lookups in the plan cache
+//	sqllog       the audit log and the statement logs
+//
+//	portals      portals and cursors
+//	sessionobj   advisory locks, LISTEN and NOTIFY, sequences and temporary tables
+//	copyio       the data of COPY
+//	publication  replication commands
+//
+//	sessionenv   the client, the catalog, the roles, the search path and the settings
+//
+//	txnblock     the transaction block, with its modes, savepoints and replay log
+//
+//	prepared     parsed and prepared statements
 //
 // # Prepared statements and portals
 //
@@ -88,7 +89,7 @@
 // 10,000 rows.
 //
 // DDL, TRUNCATE, GRANT and role changes are transactional. The session sees its own uncommitted catalog changes
-// (catalogView.current), and other sessions see them after the commit. A transaction with catalog changes is not
+// (sessionenv.Catalog.Current), and other sessions see them after the commit. A transaction with catalog changes is not
 // replayed.
 //
 // MOVE and changes to placement policies and partitions always run as standalone transactions, because the oracle

@@ -14,6 +14,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/session"
 	"github.com/ssmr/ssmr/internal/testhooks/bubble"
+	"github.com/ssmr/ssmr/planner/sessionenv"
 	"github.com/ssmr/ssmr/tests/lib/memcluster"
 )
 
@@ -146,7 +147,7 @@ func testParameterDecodingHonorsTimeout(t *testing.T) {
 	meter := c.s.Format().Meter
 	_ = meter.Spend(1)
 	time.Sleep(2 * time.Millisecond)
-	if err := meter.Spend(1); err != errTimeout {
+	if err := meter.Spend(1); err != sessionenv.ErrTimeout {
 		t.Errorf("got %v", err)
 	}
 }

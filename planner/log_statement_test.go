@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/session"
 	"github.com/ssmr/ssmr/planner/settings"
+	"github.com/ssmr/ssmr/planner/sqllog"
 	"github.com/ssmr/ssmr/tests/lib/memcluster"
 )
 
@@ -18,11 +19,12 @@ func newLoggingBackend(t *testing.T) (*Backend, *strings.Builder) {
 }
 
 func TestLogStatementLevels(t *testing.T) {
-	for name, level := range statementLevels {
+	const logNone, logDDL, logMod, logAll = 0, 1, 2, 3
+	for level, name := range []string{logNone: "none", logDDL: "ddl", logMod: "mod", logAll: "all"} {
 		b, log := newLoggingBackend(t)
 		c := connect(t, b, map[string]string{"log_statement": name})
 		c.do(t, "CREATE TABLE t (a int); PREPARE w AS DELETE FROM t; PREPARE r AS TABLE t")
-		for from, statements := range map[statementLevel][]string{
+		for from, statements := range map[int][]string{
 			logDDL: {"CREATE TABLE IF NOT EXISTS u (a int)", "SELECT 1 INTO v", "GRANT SELECT ON t TO PUBLIC", "CREATE ROLE r", "DROP TABLE missing"},
 			logMod: {
 				"INSERT INTO t VALUES (1)", "UPDATE t SET a = 2", "TRUNCATE t", "COPY t FROM STDIN", "EXECUTE w", "EXPLAIN ANALYZE EXECUTE w",
@@ -60,7 +62,7 @@ func TestLogStatementHidesPasswords(t *testing.T) {
 		"DO $$ BEGIN ALTER ROLE r PASSWORD 'hunter2'; END $$", "SELECT format('ALTER ROLE r PASSWORD %L', 'hunter2')",
 		"SELECT crypt('hunter2', 'x')", "BACKUP TO 's3://key:hunter2@host/bucket'", `CREATE USER MAPPING FOR r SERVER s OPTIONS (password "hunter2")`,
 		"PREPARE p AS SELECT $1::text AS password", "EXECUTE p('hunter2')", "CREATE TABLE t AS EXECUTE p('hunter2')",
-		"SELECT '" + strings.Repeat("x", 2*maxLoggedBytes) + "' AS after_padding",
+		"SELECT '" + strings.Repeat("x", 2*sqllog.MaxLoggedBytes) + "' AS after_padding",
 	} {
 		c.query(t.Context(), sql)
 	}

@@ -12,7 +12,10 @@ import (
 	"github.com/ssmr/ssmr/planner/define"
 	"github.com/ssmr/ssmr/planner/dialect"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/portals"
+	"github.com/ssmr/ssmr/planner/prepared"
 	"github.com/ssmr/ssmr/planner/rewrite"
+	"github.com/ssmr/ssmr/planner/sessionenv"
 )
 
 // setsOnlyOptions reports whether a statement can change nothing but the placement of tables.
@@ -31,26 +34,26 @@ func setsOnlyOptions(tree ast.Statement) bool {
 // false.
 func (r *statementRun) rewriteOnline(ctx context.Context, p *plan.Plan) (done bool, err error) {
 	s, engine := r.s, r.s.backend.deps.Rewrites
-	if !setsOnlyOptions(r.st.tree) || engine == nil || !s.statementIsAlone() || s.tx.inRoutine || s.tx.modes.readOnly {
+	if !setsOnlyOptions(r.st.Tree) || engine == nil || !s.statementIsAlone() || s.tx.InRoutine || s.tx.Modes.ReadOnly {
 		return false, nil
 	}
-	online, err := engine.Suits(ctx, p, s.settings.derived.execution)
+	online, err := engine.Suits(ctx, p, s.settings.Derived.Execution)
 	if err == nil && !online {
 		return false, nil
 	}
 	if err == nil {
-		err = s.runRewrite(ctx, rewrite.Task{Command: p.Tag, Statements: []string{r.st.text}})
+		err = s.runRewrite(ctx, rewrite.Task{Command: p.Tag, Statements: []string{r.st.Text}})
 	}
-	if r.audit(p, err); err == nil {
-		r.result, r.columns = &staticResult{tag: p.Tag}, nil
+	if r.s.log.Audit(r.st, p, err); err == nil {
+		r.result, r.columns = &portals.StaticResult{CommandTag: p.Tag}, nil
 	}
 	return true, err
 }
 
 // runRewrite runs a task with the session's role and search path. The session must have no transaction.
 func (s *Session) runRewrite(ctx context.Context, task rewrite.Task) error {
-	task.Role = s.identity.role()
-	task.SearchPath, _ = s.settings.value("search_path")
+	task.Role = s.identity.Role()
+	task.SearchPath, _ = s.settings.Value("search_path")
 	if err := s.backend.deps.Rewrites.Run(ctx, s.rewriteSession(), task); err != nil {
 		return err
 	}
@@ -59,17 +62,17 @@ func (s *Session) runRewrite(ctx context.Context, task rewrite.Task) error {
 }
 
 func (s *Session) rewriteSession() rewrite.Session {
-	settings := s.settings.derived.execution
+	settings := s.settings.Derived.Execution
 	return rewrite.Session{
-		PID: int32(s.conn.PID), Settings: settings, Progress: s.conn.activity.SetJobProgress,
+		PID: int32(s.conn.PID), Settings: settings, Progress: s.conn.Activity.SetJobProgress,
 		Plan: func(ctx context.Context, snap *catalog.Snapshot, text string) (*plan.Plan, error) {
 			tree, err := dialect.Parse(ctx, text)
 			if err != nil {
 				return nil, err
 			}
-			s.names.snapshot() // resolves the search path
-			s.frame.planGrowthMemory.Release()
-			config := s.planner.bindConfig(ctx, &statement{}, snap.ForDatabase(s.catalog.database))
+			s.names.Snapshot() // resolves the search path
+			s.frame.PlanGrowthMemory.Release()
+			config := s.planner.BindConfig(ctx, &prepared.Statement{}, snap.ForDatabase(s.catalog.Database))
 			config.Notice = func(plan.Notice) {} // a job plans its statements several times
 			p, err := define.Statement(ctx, tree, config)
 			if err != nil {
@@ -94,8 +97,8 @@ func (b *Backend) ResumeRewrites(ctx context.Context, sessions BackgroundSession
 	startByDatabase(jobs, orphans, func(o rewrite.Orphan) object.OID { return o.Database }, func(o rewrite.Orphan) {
 		b.cfg.Logger.Info("resuming orphaned online rewrite", "command", o.Command)
 		err := b.runJob(ctx, sessions, o.Database, func(ctx context.Context, s *Session) error {
-			s.settings.override("search_path", o.SearchPath)
-			return s.runAs(o.Role, securityDefiner, func() error { return b.deps.Rewrites.Resume(ctx, s.rewriteSession(), o, stopping) })
+			s.settings.Override("search_path", o.SearchPath)
+			return s.roles.RunAs(o.Role, sessionenv.SecurityDefiner, func() error { return b.deps.Rewrites.Resume(ctx, s.rewriteSession(), o, stopping) })
 		})
 		if err != nil && !stopping() {
 			b.cfg.Logger.Warn("could not complete online rewrite", "command", o.Command, "reason", err)

@@ -20,7 +20,7 @@ func (b *Backend) UnmarkOrphans(ctx context.Context, sessions BackgroundSessions
 	})
 	startByDatabase(jobs, marked, b.databaseOfTable, func(t *catalog.Table) {
 		err := b.runJob(ctx, sessions, snap.SchemaByID(t.Schema).Database, func(ctx context.Context, s *Session) error {
-			settings := *s.settings.derived.execution
+			settings := *s.settings.Derived.Execution
 			settings.LockTimeout = unmarkLockTimeout
 			return b.deps.Executor.DML().UnmarkOrphans(ctx, t, &settings)
 		})

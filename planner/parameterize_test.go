@@ -11,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/internal/testhooks/effort"
 	"github.com/ssmr/ssmr/planner/dialect/lexer"
+	"github.com/ssmr/ssmr/planner/planning"
 	"github.com/ssmr/ssmr/tests/lib/memcluster"
 )
 
@@ -295,7 +296,7 @@ func testLargeScansHaveTheirOwnPlans(t *testing.T) {
 			}
 		}
 	}
-	load := fmt.Sprintf("CREATE TABLE t (id int PRIMARY KEY, n numeric); INSERT INTO t SELECT g, g FROM generate_series(1, %d) g", largeTableRows)
+	load := fmt.Sprintf("CREATE TABLE t (id int PRIMARY KEY, n numeric); INSERT INTO t SELECT g, g FROM generate_series(1, %d) g", planning.LargeTableRows)
 	if err := c.query(context.Background(), load); err != nil {
 		t.Fatal(err)
 	}

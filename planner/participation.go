@@ -2,38 +2,42 @@ package planner
 
 import (
 	"context"
+	"errors"
 
 	"github.com/ssmr/ssmr/internal/sql/datum"
-	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/dialect"
 	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/stmt"
+	"github.com/ssmr/ssmr/planner/execute/txn"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/prepared"
+	"github.com/ssmr/ssmr/planner/txnblock"
 )
 
 // statementIsAlone reports whether the current statement is all that its transaction has to commit.
 func (s *Session) statementIsAlone() bool {
-	return s.frame.alone && s.tx.txn == nil && !s.tx.explicit()
+	return s.frame.Alone && s.tx.Txn == nil && !s.tx.Explicit()
 }
 
 // runsConcurrently reports whether p is an index command that must stay outside the session's transaction, in which it would
 // block writers. That transaction then serves only the functions that the index calls. See also stmt.Settings.WaitsAs.
 func (s *Session) runsConcurrently(p *plan.Plan) bool {
-	return p.ChangesIndexesConcurrently() && s.frame.alone && !s.tx.explicit() && (s.tx.txn == nil || s.tx.txn.Empty())
+	return p.ChangesIndexesConcurrently() && s.frame.Alone && !s.tx.Explicit() && (s.tx.Txn == nil || s.tx.Txn.Empty())
 }
 
 // execute starts a plan. The joined result reports whether the plan runs as part of the session's transaction. A
 // statement that is alone in its implicit transaction does not: it runs as a single command that is retried after
 // conflicts, so it needs none of the state of a multi-statement transaction.
 func (s *Session) execute(ctx context.Context, p *plan.Plan, params []datum.Datum, settings *stmt.Settings) (e *execute.Execution, joined bool, err error) {
-	x, lock := s.backend.deps.Executor, lockOf(p)
-	if s.tx.modes.readOnly && (!p.ReadOnly || lock != nil) && !s.temporary.writesOnlyTempTables(p) {
-		return nil, false, errReadOnly(p, lock)
+	x, lock := s.backend.deps.Executor, p.RowLock()
+	if s.tx.Modes.ReadOnly && (!p.ReadOnly || lock != nil) && !s.temporary.WritesOnlyTempTables(p) {
+		return nil, false, txnblock.ErrReadOnly(p, lock)
 	}
 	// A session that holds advisory locks always uses a transaction. Other sessions may be waiting for those locks,
 	// so if this session waits in turn, deadlock detection needs a transaction ID to identify it.
-	alone := s.statementIsAlone() && !s.advisory.holdsAny() && !s.temporary.causesOnCommitAction(p)
-	s.frame.inStep = false
+	alone := s.statementIsAlone() && !s.advisory.HoldsAny() && !s.temporary.CausesOnCommitAction(p)
+	s.frame.InStep = false
 	switch mode := p.TransactionMode(); {
 	case mode == plan.Standalone:
 		e, err = s.executeStandalone(ctx, p, params, settings)
@@ -41,12 +45,12 @@ func (s *Session) execute(ctx context.Context, p *plan.Plan, params []datum.Datu
 	case alone, s.runsConcurrently(p):
 		e, err = x.Start(ctx, p, params, settings, nil)
 		return e, false, err
-	case mode == plan.NoTransaction && s.tx.txn != nil && s.tx.txn.ChangesSchema(): // it may read uncommitted catalog changes
-		e, err = x.Start(ctx, p, params, settings, s.tx.txn)
+	case mode == plan.NoTransaction && s.tx.Txn != nil && s.tx.Txn.ChangesSchema(): // it may read uncommitted catalog changes
+		e, err = x.Start(ctx, p, params, settings, s.tx.Txn)
 		return e, false, err
-	case mode == plan.NoTransaction && (readsCommitted(s.tx.modes.isolation) || !p.ReadsCatalog()):
-		if s.tx.modes.isolation == levelRepeatableRead && s.tx.explicit() {
-			if err := s.tx.ensure().Reads.BeginQuery(ctx); err != nil {
+	case mode == plan.NoTransaction && (txnblock.ReadsCommitted(s.tx.Modes.Isolation) || !p.ReadsCatalog()):
+		if s.tx.Modes.Isolation == txnblock.LevelRepeatableRead && s.tx.Explicit() {
+			if err := s.tx.Ensure().Reads.BeginQuery(ctx); err != nil {
 				return nil, false, err
 			}
 		}
@@ -54,20 +58,20 @@ func (s *Session) execute(ctx context.Context, p *plan.Plan, params []datum.Datu
 		return e, false, err
 	}
 	if p.Root.TransactionMode().ChangesSchema() {
-		if err := s.tx.replay.guardSideEffect(); err != nil { // the objects that it claims stay locked until the transaction ends
+		if err := s.tx.Replay.GuardSideEffect(); err != nil { // the objects that it claims stay locked until the transaction ends
 			return nil, false, err
 		}
 	}
-	s.frame.inStep = true
-	e, err = x.Start(ctx, p, params, settings, s.tx.ensure())
+	s.frame.InStep = true
+	e, err = x.Start(ctx, p, params, settings, s.tx.Ensure())
 	return e, true, err
 }
 
 // executeStandalone starts a plan that always runs as its own transaction. It fails in an explicit transaction. In
 // an implicit transaction, it first commits the preceding statements.
 func (s *Session) executeStandalone(ctx context.Context, p *plan.Plan, params []datum.Datum, settings *stmt.Settings) (*execute.Execution, error) {
-	if s.tx.explicit() {
-		return nil, errNotInTransaction(p.Tag).WithHint("It is always a transaction of its own.")
+	if s.tx.Explicit() {
+		return nil, txnblock.ErrNotInTransaction(p.Tag).WithHint("It is always a transaction of its own.")
 	}
 	if err := s.commitEarly(ctx); err != nil {
 		return nil, err
@@ -77,15 +81,6 @@ func (s *Session) executeStandalone(ctx context.Context, p *plan.Plan, params []
 		s.batch.committed = s.batch.executed + 1
 	}
 	return e, err
-}
-
-// lockOf returns the row lock that a query takes on the rows it reads, or nil if it takes none.
-func lockOf(p *plan.Plan) *plan.Lock {
-	q, ok := p.Root.(*plan.Query)
-	if !ok {
-		return nil
-	}
-	return p.LockOf(q.Stage)
 }
 
 // hasOrderedOutput reports whether a plan returns its rows in an order that the query requested.
@@ -113,21 +108,10 @@ func hasOrderedOutput(p *plan.Plan) bool {
 	}
 }
 
-func errReadOnly(p *plan.Plan, lock *plan.Lock) error {
-	what := p.Tag
-	switch {
-	case p.Copy != nil && p.Copy.From:
-		what += " FROM"
-	case lock != nil && p.Columns != nil:
-		what += " " + lock.Mode.String()
-	}
-	return pgerror.New(pgerror.ReadOnlySQLTransaction, "cannot execute %s in a read-only transaction", what)
-}
-
 // executeUnchecked executes a plan without checking privileges or firing triggers.
 func (s *Session) executeUnchecked(ctx context.Context, p *plan.Plan) error {
 	p.RequiredPrivileges = nil
-	settings := *s.settings.derived.execution
+	settings := *s.settings.Derived.Execution
 	settings.Internal = true
 	e, _, err := s.execute(ctx, p, nil, &settings)
 	if err != nil {
@@ -141,18 +125,27 @@ func (s *Session) executeUnchecked(ctx context.Context, p *plan.Plan) error {
 	}
 }
 
-// executeInternal executes an internal statement that drops or empties temporary objects. This is allowed in a READ
+// internalStatements implements sessionobj.InternalExecutor.
+type internalStatements struct{ s *Session }
+
+// ExecutePlan implements sessionobj.InternalExecutor.
+func (x internalStatements) ExecutePlan(ctx context.Context, p *plan.Plan) error {
+	return x.s.executeUnchecked(ctx, p)
+}
+
+// ExecuteText executes an internal statement that drops or empties temporary objects. This is allowed in a READ
 // ONLY transaction, but a transaction that has started reading from a snapshot cannot drop anything.
-func (s *Session) executeInternal(ctx context.Context, text string) error {
-	if s.tx.modes.readOnly {
-		s.tx.modes.readOnly = false
-		defer s.tx.setReadOnly(true)
+func (x internalStatements) ExecuteText(ctx context.Context, text string) error {
+	s := x.s
+	if s.tx.Modes.ReadOnly {
+		s.tx.Modes.ReadOnly = false
+		defer s.tx.SetReadOnly(true)
 	}
 	tree, err := dialect.Parse(ctx, text)
 	if err != nil {
 		return err
 	}
-	p, err := s.planner.bindTo(ctx, &statement{tree: tree}, s.names.snapshot())
+	p, err := s.planner.BindTo(ctx, &prepared.Statement{Tree: tree}, s.names.Snapshot())
 	if err != nil {
 		return err
 	}
@@ -160,4 +153,51 @@ func (s *Session) executeInternal(ctx context.Context, text string) error {
 		drop.Notices = nil // the client did not issue this statement
 	}
 	return s.executeUnchecked(ctx, p)
+}
+
+// A statement that runs routines needs a transaction that the session can see, because the statements of the routines
+// join it. If the statement is alone in its implicit transaction, it owns that transaction: it commits before it
+// returns a row, so after a conflict it can always be restarted. The same applies to a compound statement.
+
+// chooseTransaction is called before each attempt. It begins the statement's own transaction if it needs one.
+func (r *statementRun) chooseTransaction(needsTxn bool) {
+	s := r.s
+	switch {
+	case r.ownsTxn && !needsTxn:
+		r.endOwnTxn()
+	case needsTxn && s.statementIsAlone():
+		opts := s.tx.Options(r.restarts > 0)
+		opts.LosesDeadlocks = txn.ShouldLoseDeadlocks(r.restarts)
+		s.tx.Txn, r.ownsTxn = s.tx.Begin(opts), true
+	}
+}
+
+// finishOwnTxn commits the statement's own transaction if the attempt has succeeded. err is the attempt's error. A
+// conflict becomes a request to restart the statement.
+func (r *statementRun) finishOwnTxn(ctx context.Context, err error) error {
+	s, txn := r.s, r.s.tx.Ensure() // a procedure may have ended the original one
+	if errors.Is(err, routing.ErrRestart) && txn.Err() == nil {
+		return err // keep the transaction, which may have kept locks for the next attempt
+	}
+	if err == nil {
+		err = r.trackEffects(func() error { return s.commitWrites(ctx) }) // deferred triggers have effects
+	}
+	if err != nil {
+		r.stop()
+	} else if r.execution != nil {
+		r.execution.MarkCommitted()
+	}
+	r.endOwnTxn()
+	if txnblock.IsConflict(err) && !s.advisory.Lost() {
+		return routing.RestartOnDeadlock(routing.MarkRestartable(err))
+	}
+	return err
+}
+
+func (r *statementRun) endOwnTxn() {
+	if r.s.tx.Txn != nil {
+		r.s.tx.Txn.Rollback()
+	}
+	r.s.tx.Txn, r.ownsTxn, r.joined = nil, false, false
+	r.effects.Notified = false // the notifications ended with the transaction
 }

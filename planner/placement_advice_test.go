@@ -8,6 +8,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/testhooks/bubble"
+	"github.com/ssmr/ssmr/planner/admin"
 )
 
 // newAdvisedDatabase runs a script in a schema of its own, and discards its samples.
@@ -37,12 +38,12 @@ func (d *sampledDatabase) followAdvice(sql string) (outline string, rows [][]str
 	var lines []string
 	rows = d.rows(sql)
 	for _, row := range rows {
-		switch row[adviceKind] {
+		switch row[admin.AdviceKind] {
 		case "change":
-			d.run(row[adviceStatement])
-			lines = append(lines, strings.TrimSuffix(strings.Join(row[adviceTable:], " "), " NULL"))
+			d.run(row[admin.AdviceStatement])
+			lines = append(lines, strings.TrimSuffix(strings.Join(row[admin.AdviceTable:], " "), " NULL"))
 		case "prerequisite":
-			lines = append(lines, row[adviceDetail])
+			lines = append(lines, row[admin.AdviceDetail])
 		}
 	}
 	return strings.ReplaceAll(strings.Join(lines, "\n"), "app.", ""), rows
@@ -119,9 +120,9 @@ func TestAdviceForTenantTable(t *testing.T) {
 				}
 				var changes [][]string
 				for _, row := range rows {
-					if row[adviceKind] == "prerequisite" {
-						d.run(row[adviceDetail])
-					} else if row[adviceKind] == "change" {
+					if row[admin.AdviceKind] == "prerequisite" {
+						d.run(row[admin.AdviceDetail])
+					} else if row[admin.AdviceKind] == "change" {
 						changes = append(changes, row[:1])
 					}
 				}
@@ -199,9 +200,9 @@ func TestAdviceFindsTenantColumns(t *testing.T) {
 			after := work()
 			var current, predicted []string
 			for _, row := range rows {
-				if row[adviceKind] == "reads" || row[adviceKind] == "writes" {
-					current = append(current, row[adviceCurrentShare], row[adviceCurrentRoundTrips])
-					predicted = append(predicted, row[advicePredictedShare], row[advicePredictedRoundTrips])
+				if row[admin.AdviceKind] == "reads" || row[admin.AdviceKind] == "writes" {
+					current = append(current, row[admin.AdviceCurrentShare], row[admin.AdviceCurrentRoundTrips])
+					predicted = append(predicted, row[admin.AdvicePredictedShare], row[admin.AdvicePredictedRoundTrips])
 				}
 			}
 			if want := []string{"0", "2", "1", "2"}; !slices.Equal(current, want) || !slices.Equal(before, want) {

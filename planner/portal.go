@@ -4,102 +4,100 @@ import (
 	"context"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/resource/memory"
-	"github.com/ssmr/ssmr/internal/resource/quota"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/session"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/portals"
+	"github.com/ssmr/ssmr/planner/prepared"
+	"github.com/ssmr/ssmr/planner/sqllog"
+	"github.com/ssmr/ssmr/planner/txnblock"
 )
 
-// portal is a statement with bound parameter values. Once started, it also holds the statement's execution state.
+// portal is a portals.Portal together with its execution. It implements portals.Run.
 type portal struct {
-	name        string
-	description session.Portal
-	run         statementRun
-	begun       bool
-	starting    bool // the statement is being started, so its routines may be running
-	done        bool
-	tag         string        // command tag, set when the portal is done
-	elapsed     time.Duration // total time spent in Execute
+	portals.Portal
+	run     statementRun
+	elapsed time.Duration // total time spent in Execute
+}
 
-	createdAt         int64  // creation time, for pg_cursors
-	serial            uint64 // distinguishes the portal from earlier ones with the same name
-	savepointDepth    int    // number of savepoints when the portal was created
-	binary            bool   // true for a BINARY cursor
-	closeAfterExecute bool   // its own statement ended the portal's transaction or savepoint
+// newPortal implements portals.Set.New.
+func (s *Session) newPortal() *portals.Portal {
+	p := &portal{run: statementRun{s: s}}
+	p.Run = p
+	return &p.Portal
+}
 
-	scroll   *scrollBuffer // nil unless the cursor is scrollable
-	hold     bool          // true for a cursor WITH HOLD
-	pinned   bool          // see routine.Cursor
-	detached bool          // the cursor has outlived its transaction and belongs to the session
+// portalOf returns the portal that newPortal has created around p.
+func portalOf(p *portals.Portal) *portal { return p.Run.(*portal) }
 
-	held memory.Reservation // memory for the name, parameter values and buffered rows
-
-	owner quota.Owner // see portalSet.takeQuota
+// bind gives a new portal its statement and parameter values.
+func (p *portal) bind(st *prepared.Statement, params []datum.Datum) {
+	p.Statement = st
+	p.run = statementRun{s: p.run.s, st: st, params: params, columns: st.Description.Columns}
 }
 
 // Bind creates a portal from a prepared statement and parameter values.
 func (s *Session) Bind(ctx context.Context, name, statement string, params []datum.Datum, formats []int16) error {
-	if st := s.statements.get(statement); st != nil && s.settings.derived.logMinDuration >= 0 { // Bind can wait for a schema change
-		var timer statementTimer
-		ctx, timer = s.startTimer(ctx)
-		timer.began = s.backend.deps.Clock.Now()
-		defer timer.logStep("bind", st.text)
+	if st := s.statements.Get(statement); st != nil && s.settings.Derived.LogMinDuration >= 0 { // Bind can wait for a schema change
+		var timer sqllog.Timer
+		ctx, timer = s.log.StartTimer(ctx)
+		timer.Began = s.backend.deps.Clock.Now()
+		defer timer.LogStep("bind", st.Text)
 	}
 	err := s.bindPortal(ctx, name, statement, params, formats)
 	if err != nil {
 		err = s.clientError(ctx, err)
-		s.countFailure(0, err)
+		s.log.CountFailure(0, err)
 		s.abortOnError()
 	}
 	return err
 }
 
 func (s *Session) bindPortal(ctx context.Context, name, statement string, params []datum.Datum, formats []int16) error {
-	st := s.statements.get(statement)
+	st := s.statements.Get(statement)
 	if st == nil {
-		return errNoStatement(statement)
+		return prepared.ErrNotFound(statement)
 	}
-	if s.tx.aborted() && (!ast.ClassOf(st.tree).EndsAbort || len(params) > 0) {
-		return errAborted
+	if s.tx.Aborted() && (!ast.ClassOf(st.Tree).EndsAbort || len(params) > 0) {
+		return txnblock.ErrAborted
 	}
-	if len(params) != len(st.description.Params) {
+	if len(params) != len(st.Description.Params) {
 		return pgerror.New(pgerror.ProtocolViolation, "bind message supplies %d parameters, but prepared statement \"%s\" requires %d",
-			len(params), statement, len(st.description.Params))
+			len(params), statement, len(st.Description.Params))
 	}
-	if st.plan != nil && st.snap != s.catalog.current() {
-		if _, err := s.planner.planFor(ctx, st); err != nil {
+	if st.Plan != nil && st.Snap != s.catalog.Current() {
+		if _, err := s.planner.PlanFor(ctx, st); err != nil {
 			return err
 		}
 	}
-	s.planner.refreshColumns(st)
-	if old := s.portals.get(name); old != nil {
+	s.refreshColumns(st)
+	if old := s.portals.Get(name); old != nil {
 		if name != "" {
-			return errPortalExists(name)
+			return portals.ErrExists(name)
 		}
-		s.portals.drop(old)
+		s.portals.Drop(old)
 	}
-	p, err := s.portals.create(name)
+	p, err := s.portals.Create(name)
 	if err != nil {
 		return err
 	}
-	p.description = session.Portal{Columns: st.description.Columns, Formats: append(p.description.Formats[:0], formats...)}
-	if err := p.held.Add(ctx, int64(len(name)+2*len(formats))+parameterBytes(params)); err != nil {
-		s.portals.drop(p)
+	p.Description = session.Portal{Columns: st.Description.Columns, Formats: append(p.Description.Formats[:0], formats...)}
+	if err := p.Held.Add(ctx, int64(len(name)+2*len(formats))+parameterBytes(params)); err != nil {
+		s.portals.Drop(p)
 		return err
 	}
-	p.run = statementRun{s: s, st: st, params: params, columns: st.description.Columns}
-	st.refCount++
-	if st.plan == nil {
+	portalOf(p).bind(st, params)
+	st.RefCount++
+	if st.Plan == nil {
 		return nil
 	}
-	if lock := lockOf(st.plan); lock != nil && s.tx.modes.readOnly && !s.temporary.writesOnlyTempTables(st.plan) {
-		return errReadOnly(st.plan, lock)
+	if lock := st.Plan.RowLock(); lock != nil && s.tx.Modes.ReadOnly && !s.temporary.WritesOnlyTempTables(st.Plan) {
+		return txnblock.ErrReadOnly(st.Plan, lock)
 	}
-	if isConstantQuery(st.plan) {
-		return p.evaluateConstants(ctx)
+	if isConstantQuery(st.Plan) {
+		return portalOf(p).evaluateConstants(ctx)
 	}
 	return nil
 }
@@ -109,46 +107,46 @@ func (s *Session) bindPortal(ctx context.Context, name, statement string, params
 func (p *portal) evaluateConstants(ctx context.Context) error {
 	ctx, end := p.run.s.beginCall(ctx)
 	defer end()
-	if err := p.start(ctx); err != nil {
+	if err := p.Start(ctx); err != nil {
 		return err
 	}
 	return p.run.peek(ctx)
 }
 
-// start starts executing the portal's statement.
-func (p *portal) start(ctx context.Context) error {
-	p.begun, p.run.startedAt = true, p.run.s.frame.began
+// Start starts executing the portal's statement.
+func (p *portal) Start(ctx context.Context) error {
+	p.Begun, p.run.startedAt = true, p.run.s.frame.Began
 	if err := p.startRun(ctx); err != nil {
 		return err
 	}
-	if !sameResult(p.description.Columns, p.run.columns) {
-		return errResultChanged()
+	if !prepared.SameResult(p.Description.Columns, p.run.columns) {
+		return prepared.ErrResultChanged()
 	}
 	return nil
 }
 
 func (p *portal) startRun(ctx context.Context) error {
-	p.starting = true
-	defer func() { p.starting = false }()
+	p.Starting = true
+	defer func() { p.Starting = false }()
 	return p.run.start(ctx)
 }
 
 // Portal describes a portal.
 func (s *Session) Portal(name string) (*session.Portal, error) {
-	p := s.portals.get(name)
+	p := s.portals.Get(name)
 	if p == nil {
-		return nil, s.clientError(context.Background(), errNoPortal(name))
+		return nil, s.clientError(context.Background(), portals.ErrNotFound(name))
 	}
-	if s.tx.aborted() && p.description.Columns != nil {
-		return nil, errAborted
+	if s.tx.Aborted() && p.Description.Columns != nil {
+		return nil, txnblock.ErrAborted
 	}
-	return &p.description, nil
+	return &p.Description, nil
 }
 
 // ClosePortal closes the named portal, if it exists.
 func (s *Session) ClosePortal(name string) {
-	if p := s.portals.get(name); p != nil {
-		s.portals.drop(p)
+	if p := s.portals.Get(name); p != nil {
+		s.portals.Drop(p)
 	}
 }
 
@@ -156,67 +154,67 @@ func (s *Session) ClosePortal(name string) {
 func (s *Session) Execute(ctx context.Context, name string, maxRows int64, last bool, sink session.RowSink) (session.Completion, error) {
 	ctx, timer, end := s.beginStatement(ctx)
 	defer end()
-	p := s.portals.get(name)
+	p := s.portals.Get(name)
 	if p == nil {
-		err := s.clientError(ctx, errNoPortal(name))
-		timer.failed("", err)
+		err := s.clientError(ctx, portals.ErrNotFound(name))
+		timer.Failed("", err)
 		s.abortOnError()
 		return session.Completion{}, err
 	}
-	text := p.run.st.text
+	text := p.Statement.Text
 	s.setActive(text)
-	s.logStatement(ctx, p.run.st, p.run.params)
-	s.frame.alone, s.portals.active = last, p
-	done, err := p.execute(ctx, maxRows, sink)
-	s.portals.active = nil
+	s.log.Statement(ctx, p.Statement, portalOf(p).run.params)
+	s.frame.Alone, s.portals.Active = last, p
+	done, err := portalOf(p).execute(ctx, maxRows, sink)
+	s.portals.Active = nil
 	if err == nil {
-		timer.succeeded(text, done)
+		timer.Succeeded(text, done)
 		if !done.Suspended {
 			s.batch.executed++
 		}
-		if p.closeAfterExecute {
-			s.portals.drop(p)
+		if p.CloseAfterExecute {
+			s.portals.Drop(p)
 		}
 		return done, nil
 	}
-	p.done = true
-	p.run.close()
+	p.Done = true
+	portalOf(p).run.close()
 	err = s.clientError(ctx, err)
-	timer.failed(text, err)
+	timer.Failed(text, err)
 	s.abortOnError()
 	return session.Completion{}, err
 }
 
 func (p *portal) execute(ctx context.Context, maxRows int64, sink session.RowSink) (session.Completion, error) {
 	switch {
-	case p.run.st.text == "" && p.run.st.tree == nil:
+	case p.run.st.Text == "" && p.run.st.Tree == nil:
 		return session.Completion{}, nil
-	case p.run.s.tx.aborted() && (p.done || !ast.ClassOf(p.run.st.tree).EndsAbort):
-		return session.Completion{}, errAborted
-	case p.done:
+	case p.run.s.tx.Aborted() && (p.Done || !ast.ClassOf(p.run.st.Tree).EndsAbort):
+		return session.Completion{}, txnblock.ErrAborted
+	case p.Done:
 		return p.executeCompleted()
-	case !p.begun:
+	case !p.Begun:
 		p.run.hasRowLimit = maxRows > 0
-		if err := p.start(ctx); err != nil {
-			p.run.s.tx.recordStatement(&p.run, "", err)
+		if err := p.Start(ctx); err != nil {
+			p.run.record("", err)
 			return session.Completion{}, err
 		}
 	}
 	before := p.run.rowCount
 	done, err := p.run.drain(ctx, maxRows, sink)
-	p.elapsed += p.run.s.backend.deps.Clock.Now().Sub(p.run.s.frame.began)
+	p.elapsed += p.run.s.backend.deps.Clock.Now().Sub(p.run.s.frame.Began)
 	switch {
 	case err != nil:
-		p.run.s.tx.recordStatement(&p.run, "", err)
+		p.run.record("", err)
 	case done.Suspended:
-		p.run.s.tx.replay.disable() // a partly fetched portal cannot be replayed
+		p.run.s.tx.Replay.Disable() // a partly fetched portal cannot be replayed
 	default:
-		p.run.s.tx.recordStatement(&p.run, done.Tag, nil)
+		p.run.record(done.Tag, nil)
 		p.run.recordUsage(ctx, done.Tag, p.elapsed)
 		if before > 0 {
 			done.Tag = p.tagOf(p.run.rowCount-before, done.Tag)
 		}
-		p.done, p.tag = true, done.Tag
+		p.Done, p.CommandTag = true, done.Tag
 		p.run.close()
 	}
 	return done, err
@@ -225,10 +223,10 @@ func (p *portal) execute(ctx context.Context, maxRows int64, sink session.RowSin
 // executeCompleted handles Execute on a portal that has already run to completion. If the statement returns rows,
 // the result is empty. Otherwise it is an error.
 func (p *portal) executeCompleted() (session.Completion, error) {
-	if p.description.Columns == nil || p.tag == "" {
-		return session.Completion{}, pgerror.New(pgerror.ObjectNotInPrerequisiteState, "portal \"%s\" cannot be run", p.name)
+	if p.Description.Columns == nil || p.CommandTag == "" {
+		return session.Completion{}, pgerror.New(pgerror.ObjectNotInPrerequisiteState, "portal \"%s\" cannot be run", p.Name)
 	}
-	return session.Completion{Tag: p.tagOf(0, p.tag)}, nil
+	return session.Completion{Tag: p.tagOf(0, p.CommandTag)}, nil
 }
 
 // tagOf returns the command tag for an Execute call that returned only part of the portal's rows. The tag counts
@@ -247,12 +245,6 @@ func (p *portal) tagOf(rows int64, tag string) string {
 		return p.run.plan.CountTag(rows)
 	}
 	return tag
-}
-
-func errResultChanged() error {
-	e := pgerror.New(pgerror.FeatureNotSupported, "cached plan must not change result type")
-	e.Routine = "RevalidateCachedQuery"
-	return e
 }
 
 func parameterBytes(params []datum.Datum) (size int64) {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/portals"
 )
 
 // maxPrefetchBytes limits the size of the rows that a prefetchResult buffers.
@@ -15,7 +16,7 @@ const maxPrefetchBytes = 64 << 10
 // needs further reads for each row, for example for a subquery. In a transaction, each of those reads may detect a
 // conflict, and a statement can be restarted only if it has not returned a row yet.
 type prefetchResult struct {
-	statementResult
+	portals.Result
 	begun, ended bool
 	rows         [][]datum.Datum
 }
@@ -25,7 +26,7 @@ func (p *prefetchResult) Next(ctx context.Context) ([]datum.Datum, bool, error) 
 	if !p.begun {
 		p.begun = true
 		for size := int64(0); size < maxPrefetchBytes && !p.ended; {
-			row, ok, err := p.statementResult.Next(ctx)
+			row, ok, err := p.Result.Next(ctx)
 			if err != nil {
 				return nil, false, err
 			}
@@ -45,7 +46,7 @@ func (p *prefetchResult) Next(ctx context.Context) ([]datum.Datum, bool, error) 
 	if p.ended {
 		return nil, false, nil
 	}
-	return p.statementResult.Next(ctx)
+	return p.Result.Next(ctx)
 }
 
 // projectsAfterLimit reports whether a query computes output columns after applying its LIMIT.

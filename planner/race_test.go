@@ -401,7 +401,7 @@ func TestCancelPlacement(t *testing.T) { bubble.Test(t, testCancelPlacement) }
 
 func testCancelPlacement(t *testing.T) {
 	r := newRace(t, "hash", true)
-	r.b.deps.Policies = hangingPolicies{r.b.deps.Policies}
+	r.main.s.(*Session).planner.Policies = hangingPolicies{r.b.deps.Policies}
 	for _, sql := range []string{"CREATE TABLE other (id int PRIMARY KEY) WITH (placement = 'hash')", "ALTER TABLE t SET (placement = 'hash')"} {
 		ctx, cancel := context.WithCancelCause(context.Background())
 		cause := pgerror.New(pgerror.QueryCanceled, "canceling statement due to user request")

@@ -46,10 +46,10 @@ func testInitialSettingPrecedence(t *testing.T) {
 		}
 		s := opened.(*Session)
 		role := map[string]string{"ada": "none", "eve": "staff"}[tt.user]
-		if got, _ := s.settings.displayed("lock_timeout"); got != tt.want || s.Parameters()["is_superuser"] != "off" {
+		if got, _ := s.settings.Displayed("lock_timeout"); got != tt.want || s.Parameters()["is_superuser"] != "off" {
 			t.Errorf("%+v: %s", tt, got)
 		}
-		if got, _ := s.settings.displayed("role"); got != role || s.functions.SessionUser != tt.user {
+		if got, _ := s.settings.Displayed("role"); got != role || s.functions.SessionUser != tt.user {
 			t.Errorf("%+v: role %s, session of %s", tt, got, s.functions.SessionUser)
 		}
 		if tt.user == "ada" {
@@ -59,7 +59,7 @@ func testInitialSettingPrecedence(t *testing.T) {
 		}
 		s.Close()
 	}
-	for _, known := range admin.(*Session).settings.list() {
+	for _, known := range admin.(*Session).settings.List() {
 		if (known.Context == "superuser") != (known.Name == catalog.QuotaSetting) {
 			t.Errorf("%s is set by %q", known.Name, known.Context)
 		}

@@ -12,6 +12,8 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/session"
 	"github.com/ssmr/ssmr/internal/testhooks/bubble"
+	"github.com/ssmr/ssmr/planner/sessionenv"
+	"github.com/ssmr/ssmr/planner/txnblock"
 	"github.com/ssmr/ssmr/tests/lib/memcluster"
 )
 
@@ -49,7 +51,7 @@ func TestRoutineTakesEffectOnce(t *testing.T) {
 	} {
 		bubble.Run(t, c.name, func(t *testing.T) {
 			w := memcluster.NewDistributed(t, 3)
-			options := map[string]string{"my.runs": "", "my.count": onOff(c.runs != "")} // set_config rules out a replay
+			options := map[string]string{"my.runs": "", "my.count": txnblock.OnOff(c.runs != "")} // set_config rules out a replay
 			main, other := connect(t, newBackend(t, w, serializable), options), connect(t, newBackend(t, w, serializable), nil)
 			other.do(t, "CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 0), (2, 0)")
 			other.do(t, "CREATE FUNCTION f() RETURNS int LANGUAGE plpgsql AS $$BEGIN "+body+"; RETURN 1; END$$; CREATE PROCEDURE p() LANGUAGE plpgsql AS $$"+body+"$$")
@@ -236,7 +238,7 @@ func TestRoutinesAreCounted(t *testing.T) {
 	if calls := b.workload.Totals().Calls; calls != 1 { // triggers have their own counter
 		t.Errorf("%d calls", calls)
 	}
-	if got := c.s.(*Session).routines.contacted; got.partitions != 1 || got.rounds < 2 {
+	if got := c.s.(*Session).contacted; got.partitions != 1 || got.rounds < 2 {
 		t.Errorf("%+v", got)
 	}
 }
@@ -244,14 +246,14 @@ func TestRoutinesAreCounted(t *testing.T) {
 // TestRoutineMayReleaseItsOwnLock checks that a statement stays restartable if one statement of its routine takes an
 // advisory lock and another releases it.
 func TestRoutineMayReleaseItsOwnLock(t *testing.T) {
-	var outer, takes, releases statementEffects
-	takes.lock(advisory.Lock{})
-	releases.unlock(advisory.Lock{}, 1)
-	outer.merge(&takes)
-	if outer.merge(&releases); len(outer.locked)+len(outer.unlocked) != 0 {
+	var outer, takes, releases sessionenv.Effects
+	takes.Lock(advisory.Lock{})
+	releases.Unlock(advisory.Lock{}, 1)
+	outer.Merge(&takes)
+	if outer.Merge(&releases); len(outer.Locked)+len(outer.Unlocked) != 0 {
 		t.Errorf("after releasing its own lock: %+v", outer)
 	}
-	if outer.merge(&releases); len(outer.unlocked) != 1 {
+	if outer.Merge(&releases); len(outer.Unlocked) != 1 {
 		t.Errorf("after releasing an earlier lock: %+v", outer)
 	}
 }

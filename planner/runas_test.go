@@ -13,6 +13,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/stmt"
 	"github.com/ssmr/ssmr/planner/routine"
+	"github.com/ssmr/ssmr/planner/sessionenv"
 	"github.com/ssmr/ssmr/tests/lib/memcluster"
 )
 
@@ -49,33 +50,33 @@ func (s runAsSession) must(statements ...string) {
 	}
 }
 
-func (s runAsSession) as(role string, mode securityMode, fn func() error) error {
-	return s.runAs(s.catalog.current().Role(role).ID, mode, fn)
+func (s runAsSession) as(role string, mode sessionenv.SecurityMode, fn func() error) error {
+	return s.roles.RunAs(s.catalog.Current().Role(role).ID, mode, fn)
 }
 
 // expect checks the current role and the value of lock_timeout.
 func (s runAsSession) expect(role, lockTimeout string) {
 	s.t.Helper()
-	shown, _ := s.settings.displayed("lock_timeout")
-	if s.identity.actor().Name != role || s.functions.User != role || s.functions.SessionUser != "postgres" || shown != lockTimeout {
+	shown, _ := s.settings.Displayed("lock_timeout")
+	if s.identity.Actor().Name != role || s.functions.User != role || s.functions.SessionUser != "postgres" || shown != lockTimeout {
 		s.t.Errorf("role %s, current_user %s, session_user %s, lock_timeout %s; want %s and %s",
-			s.identity.actor().Name, s.functions.User, s.functions.SessionUser, shown, role, lockTimeout)
+			s.identity.Actor().Name, s.functions.User, s.functions.SessionUser, shown, role, lockTimeout)
 	}
 }
 
 func TestRunAsNests(t *testing.T) {
 	s := newRunAsSession(t)
-	_ = s.as("ada", securityDefiner, func() error {
+	_ = s.as("ada", sessionenv.SecurityDefiner, func() error {
 		s.must("SET lock_timeout = 1")
-		_ = s.as("bob", securityRestricted, func() error {
+		_ = s.as("bob", sessionenv.SecurityRestricted, func() error {
 			s.must("SET LOCAL lock_timeout = 2", "SET transaction_read_only = on")
-			_ = s.as("ada", securityRestricted, func() error {
+			_ = s.as("ada", sessionenv.SecurityRestricted, func() error {
 				s.must("RESET ALL")
 				s.expect("ada", "0")
 				return nil
 			})
 			s.expect("bob", "2ms")
-			_ = s.as("ada", securityDefiner, func() error { s.must("SET lock_timeout = 3"); return nil })
+			_ = s.as("ada", sessionenv.SecurityDefiner, func() error { s.must("SET lock_timeout = 3"); return nil })
 			s.expect("bob", "3ms")
 			return nil
 		})
@@ -83,7 +84,7 @@ func TestRunAsNests(t *testing.T) {
 		return nil
 	})
 	s.expect("postgres", "1ms")
-	if s.tx.modes.readOnly {
+	if s.tx.Modes.ReadOnly {
 		t.Error("the transaction stayed read-only")
 	}
 	s.must("ROLLBACK")
@@ -92,13 +93,13 @@ func TestRunAsNests(t *testing.T) {
 
 func TestRunAsRestoresAfterFailure(t *testing.T) {
 	s := newRunAsSession(t)
-	if err := s.as("ada", securityRestricted, func() error { s.must("SET lock_timeout = 1"); return errCanceled }); !errors.Is(err, errCanceled) {
+	if err := s.as("ada", sessionenv.SecurityRestricted, func() error { s.must("SET lock_timeout = 1"); return errCanceled }); !errors.Is(err, errCanceled) {
 		t.Errorf("got %v", err)
 	}
 	s.expect("postgres", "0")
 	func() {
 		defer func() { _ = recover() }()
-		_ = s.as("ada", securityRestricted, func() error { s.must("SET lock_timeout = 1"); panic("bug") })
+		_ = s.as("ada", sessionenv.SecurityRestricted, func() error { s.must("SET lock_timeout = 1"); panic("bug") })
 	}()
 	s.expect("postgres", "0")
 }
@@ -113,8 +114,8 @@ func TestRunAsRejects(t *testing.T) {
 		"PREPARE p AS SELECT 1": true, "DEALLOCATE ALL": true, "DISCARD PLANS": true, "UNLISTEN *": true,
 		"DECLARE c CURSOR WITH HOLD FOR SELECT 1": true, "CLOSE ALL": true,
 	} {
-		definer := func() error { return s.as("ada", securityDefiner, func() error { return s.try(sql) }) }
-		if e := pgerror.As(s.as("bob", securityRestricted, definer)); e == nil || e.Code != pgerror.InsufficientPrivilege {
+		definer := func() error { return s.as("ada", sessionenv.SecurityDefiner, func() error { return s.try(sql) }) }
+		if e := pgerror.As(s.as("bob", sessionenv.SecurityRestricted, definer)); e == nil || e.Code != pgerror.InsufficientPrivilege {
 			t.Errorf("%s in a restricted operation: %v", sql, e)
 		}
 		s.must("ROLLBACK", "BEGIN")
@@ -130,17 +131,17 @@ func TestRunAsRejects(t *testing.T) {
 func TestOwnerOfDroppedObject(t *testing.T) {
 	s := newRunAsSession(t)
 	s.must("CREATE TABLE secret (n int)", "CREATE VIEW v AS TABLE secret", "CREATE FUNCTION f() RETURNS int SECURITY DEFINER RETURN 1")
-	snap := s.catalog.current()
+	snap := s.catalog.Current()
 	public := snap.Schema("public").ID
 	oidOf := func(name string) object.OID {
 		return snap.TablesByName.Get(catalog.QualifiedName{Schema: public, Name: name}).OID
 	}
 	s.must("DROP VIEW v", "DROP FUNCTION f", "SET ROLE ada")
 	need := catalog.RequiredPrivilege{OID: oidOf("secret"), Class: catalog.TableClass, Rights: privilege.Select, View: oidOf("v")}
-	if s.identity.actor().CheckPrivilege(&need) == nil {
+	if s.identity.Actor().CheckPrivilege(&need) == nil {
 		t.Error("a dropped view gives access to its table")
 	}
-	if err := (sessionRoles{s.Session}).AsOwner(oidOf("v"), stmt.ReferentialUpdate, func() error { return nil }); !errors.Is(err, routing.ErrReplan) {
+	if err := (s.roles).AsOwner(oidOf("v"), stmt.ReferentialUpdate, func() error { return nil }); !errors.Is(err, routing.ErrReplan) {
 		t.Errorf("acting as the owner of a dropped relation: %v, want ErrReplan", err)
 	}
 	call := &routine.Call{Routine: snap.Routines(public, "f")[0], Returns: datum.Int4}

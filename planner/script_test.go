@@ -26,6 +26,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/plancache"
+	"github.com/ssmr/ssmr/planner/prepared"
 	"github.com/ssmr/ssmr/tests/lib/memcluster"
 )
 
@@ -365,14 +366,14 @@ func buildSharedPlan(ctx context.Context, s *Session, text string) bool {
 	if err != nil || tree == nil || !ast.ClassOf(tree).BindsEarly {
 		return false
 	}
-	st := &statement{text: text, snap: pl.names.snapshot(), plan: &plan.Plan{Cacheable: true}}
-	st.settings = pl.planSettings()
-	pl.sharedPlan(st, st.snap) // takes the fingerprint
-	pl.learnFingerprint(st, tree)
+	st := &prepared.Statement{Text: text, Snap: pl.Names.Snapshot(), Plan: &plan.Plan{Cacheable: true}}
+	st.Settings = pl.PlanSettings()
+	pl.SharedPlan(st, st.Snap) // takes the fingerprint
+	pl.LearnFingerprint(st, tree)
 	for range 2 {
-		pl.cacheSharedPlan(ctx, st)
+		pl.CacheSharedPlan(ctx, st)
 	}
-	return pl.useSharedPlan(st, st.snap)
+	return pl.UseSharedPlan(st, st.Snap)
 }
 
 // sharedPlanCount counts the cached plans that are keyed by statement fingerprint.

@@ -13,10 +13,20 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr/sqlfn"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/session"
+	"github.com/ssmr/ssmr/planner/admin"
+	"github.com/ssmr/ssmr/planner/calls"
 	"github.com/ssmr/ssmr/planner/execute/stmt"
 	"github.com/ssmr/ssmr/planner/pgcatalog"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/planning"
+	"github.com/ssmr/ssmr/planner/portals"
+	"github.com/ssmr/ssmr/planner/prepared"
+	"github.com/ssmr/ssmr/planner/publication"
+	"github.com/ssmr/ssmr/planner/sessionenv"
+	"github.com/ssmr/ssmr/planner/sessionobj"
 	"github.com/ssmr/ssmr/planner/settings"
+	"github.com/ssmr/ssmr/planner/sqllog"
+	"github.com/ssmr/ssmr/planner/txnblock"
 )
 
 // Session is one client's SQL session. It implements session.Session and must be used by only one goroutine at a
@@ -27,77 +37,126 @@ import (
 // and coordinates the work that involves many components, such as a commit.
 type Session struct {
 	backend *Backend
-	conn    connection
-	frame   statementFrame
+	conn    sessionenv.Connection
+	frame   sessionenv.Frame
 	batch   batch
-	tx      transaction
+	tx      txnblock.Block
 
-	catalog  catalogView
-	identity identity
-	names    nameResolver
-	settings sessionSettings
+	catalog  sessionenv.Catalog
+	identity sessionenv.Identity
+	names    sessionenv.Names
+	settings sessionenv.Settings
+	roles    sessionenv.Roles
+	log      sqllog.Log
 
-	planner    statementPlanner
-	statements statementSet
-	portals    portalSet
-	routines   callStack
+	planner    planning.Planner
+	statements prepared.Set
+	portals    portals.Set
+	routines   calls.Stack
 
-	advisory    advisoryLocks
-	channels    channels
-	sequences   sequences
-	temporary   temporaryObjects
-	cluster     clusterAccess
-	replication replicationState
+	advisory    sessionobj.AdvisoryLocks
+	channels    sessionobj.Channels
+	sequences   sessionobj.Sequences
+	temporary   sessionobj.Temporary
+	cluster     admin.Monitor
+	replication publication.Session
 	functions   sqlfn.Session // values and callbacks for session-dependent SQL functions
+
+	contacted contacts // covers the statements that routines have run for the client's current statement
 }
 
 // newSession creates a session that is not logged in yet, and connects its parts.
 func newSession(b *Backend, start session.Startup) (*Session, error) {
 	s := &Session{backend: b}
+	s.connectEnvironment(start)
+	s.connectStatements()
+	s.connectServices()
+	s.functions = s.routines.ConfineFunctions(s.newFunctions())
+	return s, s.settings.LoadDefaults(b.cfg.Settings)
+}
+
+// connectEnvironment connects the transaction block and the parts of package sessionenv.
+func (s *Session) connectEnvironment(start session.Startup) {
+	b := s.backend
 	empty := memory.Reservation{Account: start.Memory}
-	s.conn = connection{Startup: start, disk: b.cfg.Disk.Account(), replay: &s.tx.replay}
-	s.frame = statementFrame{planningMemory: empty, planGrowthMemory: empty, valueMemory: empty}
-	s.tx = transaction{begin: s.beginTxn, replay: replayLog{held: empty}}
-	s.catalog = catalogView{backend: b, tx: &s.tx, frame: &s.frame}
-	s.identity = identity{backend: b, conn: &s.conn, frame: &s.frame, catalog: &s.catalog, values: &s.settings.values}
-	s.names = nameResolver{
-		catalog: &s.catalog, identity: &s.identity, values: &s.settings.values, functions: &s.functions,
-		newSource: s.newCatalogSource, tempSchema: b.temporarySchema(start.PID),
+	s.conn = sessionenv.Connection{Startup: start, Disk: b.cfg.Disk.Account(), Replay: &s.tx.Replay}
+	s.frame = sessionenv.Frame{PlanningMemory: empty, PlanGrowthMemory: empty, ValueMemory: empty}
+	s.tx = txnblock.New(s.beginTxn, start.Memory)
+	s.catalog = sessionenv.Catalog{Node: b.deps.Catalog, Databases: &b.databases, Logger: b.cfg.Logger, Tx: &s.tx, Frame: &s.frame}
+	s.identity = sessionenv.Identity{Audit: s.log.AuditRoleChange, Conn: &s.conn, Frame: &s.frame, Catalog: &s.catalog, Values: &s.settings.Values}
+	s.names = sessionenv.Names{
+		Catalog: &s.catalog, Identity: &s.identity, Values: &s.settings.Values, Functions: &s.functions,
+		NewSource: s.newCatalogSource, TempSchema: b.temporarySchema(start.PID),
 	}
-	s.settings = sessionSettings{
-		backend: b, conn: &s.conn, frame: &s.frame, tx: &s.tx, identity: &s.identity,
-		changed: s.refreshSettings, values: settings.NewValues(start.Memory),
+	s.settings = sessionenv.Settings{
+		MaxWorkMem: b.cfg.MaxWorkMem, Conn: &s.conn, Frame: &s.frame, Tx: &s.tx, Identity: &s.identity,
+		Changed: s.refreshSettings, Values: settings.NewValues(start.Memory),
 	}
-	s.planner = statementPlanner{
-		backend: b, conn: &s.conn, frame: &s.frame, tx: &s.tx, catalog: &s.catalog, identity: &s.identity,
-		names: &s.names, settings: &s.settings, statements: &s.statements, portals: &s.portals, temporary: &s.temporary, functions: &s.functions,
-		checkRoutine: s.checkRoutine,
+	s.roles = sessionenv.Roles{Tx: &s.tx, Catalog: &s.catalog, Identity: &s.identity, Names: &s.names, Settings: &s.settings, Functions: &s.functions}
+}
+
+// connectStatements connects the parts that plan, run and log statements.
+func (s *Session) connectStatements() {
+	b := s.backend
+	s.planner = planning.Planner{
+		Node: planning.Node{
+			Plans: b.plans, Sizes: &b.sizes, Executor: b.deps.Executor, Policies: b.deps.Policies, Clock: b.deps.Clock, TimeSlices: b.cfg.TimeSlices,
+			DefaultPlacement: b.cfg.DefaultPlacement, InitialDatabase: b.firstDatabase(),
+		},
+		Conn: &s.conn, Frame: &s.frame, Tx: &s.tx, Catalog: &s.catalog, Identity: &s.identity,
+		Names: &s.names, Settings: &s.settings, Statements: &s.statements, Temporary: &s.temporary, Functions: &s.functions,
+		CheckRoutine: s.routines.CheckRoutine, UtilityColumns: s.utilityColumns,
 	}
-	s.routines = callStack{s: s, cache: newRoutineCache(start.Memory)}
-	s.statements = statementSet{frame: &s.frame, limit: b.cfg.Statements, byName: make(map[string]*statement), memory: empty}
-	s.portals = portalSet{
-		backend: b, conn: &s.conn, frame: &s.frame, tx: &s.tx, statements: &s.statements,
-		limit: b.cfg.Portals, account: start.Memory, byName: make(map[string]*portal),
+	s.routines = calls.NewStack(calls.Dependencies{
+		Executor: b.deps.Executor, Workload: &b.workload, TimeSlices: b.cfg.TimeSlices, Runner: routineStatements{s},
+		Conn: &s.conn, Frame: &s.frame, Tx: &s.tx, Catalog: &s.catalog, Identity: &s.identity, Roles: &s.roles,
+		Names: &s.names, Settings: &s.settings, Planner: &s.planner, Portals: &s.portals,
+	})
+	s.statements = prepared.NewSet(b.cfg.Statements, s.conn.Memory, s.frame.StatementTime)
+	s.portals = portals.Set{
+		New: s.newPortal, Conn: &s.conn, Frame: &s.frame, Tx: &s.tx, Statements: &s.statements,
+		Limit: b.cfg.Portals, Catalog: b.deps.Catalog, Quotas: &b.cursors, Snapshots: b.cfg.Snapshots,
 	}
-	s.advisory = advisoryLocks{
-		backend: b, manager: b.deps.Locks, conn: &s.conn, frame: &s.frame, tx: &s.tx, catalog: &s.catalog, identity: &s.identity, settings: &s.settings,
+	s.log = sqllog.Log{
+		AuditLogger: b.cfg.Audit, StatementLogger: b.cfg.SlowStatements, Workload: &b.workload, Clock: b.deps.Clock,
+		Conn: &s.conn, Frame: &s.frame, Identity: &s.identity, Settings: &s.settings, Statements: &s.statements,
 	}
-	s.channels = channels{broker: b.deps.Channels, conn: &s.conn, frame: &s.frame, tx: &s.tx, catalog: &s.catalog}
-	s.sequences = sequences{
-		backend: b, frame: &s.frame, tx: &s.tx, catalog: &s.catalog, identity: &s.identity, names: &s.names, settings: &s.settings, advisory: &s.advisory,
+}
+
+// connectServices connects the parts through which the session uses the services of the cluster.
+func (s *Session) connectServices() {
+	b := s.backend
+	s.advisory = sessionobj.AdvisoryLocks{
+		Executor: b.deps.Executor, Manager: b.deps.Locks,
+		Conn: &s.conn, Frame: &s.frame, Tx: &s.tx, Catalog: &s.catalog, Identity: &s.identity, Settings: &s.settings,
 	}
-	s.temporary = temporaryObjects{executor: s, tx: &s.tx, catalog: &s.catalog, identity: &s.identity, names: &s.names, values: &s.settings.values}
-	s.cluster = clusterAccess{backend: b, conn: &s.conn, frame: &s.frame, tx: &s.tx, catalog: &s.catalog, identity: &s.identity}
-	s.functions = s.confineFunctions(s.newFunctions())
-	return s, s.settings.loadDefaults()
+	s.channels = sessionobj.Channels{Broker: b.deps.Channels, Conn: &s.conn, Frame: &s.frame, Tx: &s.tx, Catalog: &s.catalog}
+	s.sequences = sessionobj.Sequences{
+		Executor: b.deps.Executor,
+		Frame:    &s.frame, Tx: &s.tx, Catalog: &s.catalog, Identity: &s.identity, Names: &s.names, Settings: &s.settings, Advisory: &s.advisory,
+	}
+	s.temporary = sessionobj.Temporary{
+		Executor: internalStatements{s}, Tx: &s.tx, Catalog: &s.catalog, Identity: &s.identity, Names: &s.names, Values: &s.settings.Values,
+	}
+	s.cluster = admin.Monitor{
+		Sources: admin.Sources{
+			Executor: b.deps.Executor, Clock: b.deps.Clock, Usage: &b.usage, Locks: b.deps.Locks, Peers: b.deps.Peers, Replication: b.deps.Replication,
+			AllActivity: b.allActivity, CallCounters: b.callCounters,
+		},
+		Conn: &s.conn, Frame: &s.frame, Tx: &s.tx, Catalog: &s.catalog, Identity: &s.identity,
+	}
+	s.replication = publication.Session{
+		Services: b.deps.Replication, Executor: b.deps.Executor, Audit: s.log.AuditReplication,
+		Conn: &s.conn, Frame: &s.frame, Tx: &s.tx, Catalog: &s.catalog, Identity: &s.identity, Settings: &s.settings,
+	}
 }
 
 // register makes the session visible to other sessions and computes its initial settings. The session's database
 // must be known.
 func (s *Session) register() {
 	c := &s.conn
-	c.activity = s.backend.activities.Register(pgcatalog.Activity{
-		PID: int32(c.PID), User: c.User, Database: c.Database, DatabaseOID: s.catalog.database,
+	c.Activity = s.backend.activities.Register(pgcatalog.Activity{
+		PID: int32(c.PID), User: c.User, Database: c.Database, DatabaseOID: s.catalog.Database,
 		Client: c.Remote, TLS: c.TLS, Cipher: c.Cipher, Began: datum.Micros(s.backend.deps.Clock.Now()), Replication: c.Replication,
 	})
 	s.refreshSettings()
@@ -105,15 +164,15 @@ func (s *Session) register() {
 
 // Format returns the session's current settings for converting values to and from text.
 func (s *Session) Format() *datum.Format {
-	return s.conn.outputFormat(s.settings.derived.format, s.settings.derived.timeout)
+	return s.conn.OutputFormat(s.settings.Derived.Format, s.settings.Derived.Timeout)
 }
 
 // IdleLimit returns how long the client may stay idle, and the error to send if it exceeds that time.
 func (s *Session) IdleLimit() (time.Duration, *pgerror.Error) {
-	if s.tx.explicit() {
-		return s.settings.derived.idleInTransaction, errIdleInTransaction
+	if s.tx.Explicit() {
+		return s.settings.Derived.IdleInTransaction, errIdleInTransaction
 	}
-	return s.settings.derived.idle, errIdle
+	return s.settings.Derived.Idle, errIdle
 }
 
 var (
@@ -123,81 +182,70 @@ var (
 
 // Close ends the session.
 func (s *Session) Close() {
-	if s.conn.closed {
+	if s.conn.Closed {
 		return
 	}
-	s.conn.closed, s.conn.Client = true, nil // send nothing more to the client
+	s.conn.Closed, s.conn.Client = true, nil // send nothing more to the client
 	s.rollback()
-	s.portals.closeAll()
-	s.frame.alone = true
-	if err := s.temporary.close(); err != nil {
-		s.backend.cfg.Logger.Warn("could not drop temporary tables", "schema", s.names.tempSchema, "reason", err)
+	s.portals.CloseAll()
+	s.frame.Alone = true
+	if err := s.temporary.Close(); err != nil {
+		s.backend.cfg.Logger.Warn("could not drop temporary tables", "schema", s.names.TempSchema, "reason", err)
 	}
-	s.advisory.close()
-	s.channels.close()
-	s.replication.close()
-	s.identity.logOut()
-	s.backend.activities.Unregister(s.conn.activity)
-	s.statements.close()
-	s.routines.cache.clear()
-	s.settings.values.Close()
-	s.frame.releaseMemory()
+	s.advisory.Close()
+	s.channels.Close()
+	s.replication.Close()
+	s.logOut()
+	s.backend.activities.Unregister(s.conn.Activity)
+	s.statements.Close()
+	s.routines.ClearCache()
+	s.settings.Values.Close()
+	s.frame.ReleaseMemory()
 }
 
 // refreshSettings recomputes everything that depends on the session's parameters.
 func (s *Session) refreshSettings() {
-	s.settings.derive(catalogNames{&s.names}, &stmt.Settings{
-		Session: &s.functions, Actor: s.identity.actor, Catalog: s.names.queriedSource, TableRows: s.backend.tableRows,
-		Memory: s.conn.Memory, Reserve: s.frame.reserve, Values: &s.frame.valueMemory, Disk: s.conn.disk, TimeSlices: s.backend.cfg.TimeSlices,
-		Generated: s.sequences.note, Sequences: &s.sequences, BuildProgress: s.conn.activity.SetBuildProgress, Statement: s.startingStatement,
-		WaitsAs:  s.advisory.setTransaction,
+	s.settings.Derive(sessionenv.CatalogNames{Names: &s.names}, &stmt.Settings{
+		Session: &s.functions, Actor: s.identity.Actor, Catalog: s.names.QueriedSource, TableRows: s.backend.sizes.Rows,
+		Memory: s.conn.Memory, Reserve: s.frame.Reserve, Values: &s.frame.ValueMemory, Disk: s.conn.Disk, TimeSlices: s.backend.cfg.TimeSlices,
+		Generated: s.sequences.Note, Sequences: &s.sequences, BuildProgress: s.conn.Activity.SetBuildProgress, Statement: s.startingStatement,
+		WaitsAs:  s.advisory.SetTransaction,
 		Describe: s.describeForDelegate, Untracked: s.conn.Untracked, Counters: s.databaseCounters(),
-		Database: s.catalog.database, Routines: &s.routines, Roles: sessionRoles{s}, OpenTransition: s.routines.openTransition,
+		Database: s.catalog.Database, Routines: &s.routines, Roles: &s.roles, OpenTransition: s.routines.OpenTransition,
 		Notice: func(m plan.Notice) {
-			s.conn.sendNotice(severityOf(m.Code), pgerror.Error{Code: m.Code, Message: m.Message, Detail: m.Detail, Hint: m.Hint})
+			s.conn.SendNotice(sessionenv.SeverityOf(m.Code), pgerror.Error{Code: m.Code, Message: m.Message, Detail: m.Detail, Hint: m.Hint})
 		},
 	})
-	s.refreshRoles()
-}
-
-// refreshRoles recomputes the current role and the search path. A change applies immediately, even within the
-// statement that made it.
-func (s *Session) refreshRoles() {
-	s.identity.refresh()
-	s.functions.User, s.functions.SessionUser = s.identity.acting.name, s.identity.owner.name
-	s.names.refresh()
+	s.roles.Refresh()
 }
 
 // beginCall prepares the session for a call that executes a statement. The returned context expires at the
 // statement timeout. The caller must call the returned function when it is done.
 func (s *Session) beginCall(ctx context.Context) (context.Context, func()) {
-	s.frame.began = s.backend.deps.Clock.Now()
-	s.functions.StatementTime = datum.Micros(s.frame.began)
+	s.frame.Began = s.backend.deps.Clock.Now()
+	s.functions.StatementTime = datum.Micros(s.frame.Began)
 	s.enterBlock()
-	s.settings.derived.format.Now = s.functions.TransactionTime
+	s.settings.Derived.Format.Now = s.functions.TransactionTime
 	ctx = waits.WithSession(ctx, s.conn.PID)
-	if s.settings.derived.timeout <= 0 {
-		s.frame.ctx = ctx
+	if s.settings.Derived.Timeout <= 0 {
+		s.frame.Ctx = ctx
 		return ctx, s.endCall
 	}
-	limited, cancel := s.settings.withStatementTimeout(ctx)
-	s.frame.ctx = limited
+	limited, cancel := s.settings.WithStatementTimeout(ctx)
+	s.frame.Ctx = limited
 	return limited, func() { cancel(); s.endCall() }
 }
 
-func (s *Session) endCall() { s.frame.ctx = nil }
+func (s *Session) endCall() { s.frame.Ctx = nil }
 
 // setActive records that the client's next statement is starting.
 func (s *Session) setActive(query string) {
-	s.conn.query, s.routines.contacted, s.batch.tookEffect = query, contacts{}, false
-	if s.settings.derived.hideQuery {
+	s.conn.Query, s.contacted, s.batch.tookEffect = query, contacts{}, false
+	if s.settings.Derived.HideQuery {
 		query = ""
 	}
-	s.conn.activity.SetActive(query, s.functions.StatementTime, s.functions.TransactionTime)
+	s.conn.Activity.SetActive(query, s.functions.StatementTime, s.functions.TransactionTime)
 }
-
-// errTimeout is the error for a statement that exceeds statement_timeout.
-var errTimeout = pgerror.New(pgerror.QueryCanceled, "canceling statement due to statement timeout")
 
 var errCanceled = pgerror.New(pgerror.QueryCanceled, "canceling statement due to user request")
 
@@ -238,19 +286,19 @@ func (s *Session) Parameters() map[string]string {
 	out := make(map[string]string)
 	for _, known := range settings.All {
 		if known.Report {
-			out[known.Name], _ = s.settings.displayed(known.Key)
+			out[known.Name], _ = s.settings.Displayed(known.Key)
 		}
 	}
 	return out
 }
 
 // Notifications passes every notification that has arrived since the previous call to the callback.
-func (s *Session) Notifications(each func(notify.Notification)) { s.channels.take(each) }
+func (s *Session) Notifications(each func(notify.Notification)) { s.channels.Take(each) }
 
 // batch tracks the statements that the client has sent together: the statements of a simple query, or those up to a
 // Sync.
 type batch struct {
-	preparsed []*statement // parsed statements of the current simple query
+	preparsed []*prepared.Statement // parsed statements of the current simple query
 	// executed counts the statements that have completed. committed counts those among them that have already taken
 	// effect, because a standalone statement such as MOVE forced an early commit.
 	executed, committed int
@@ -269,4 +317,12 @@ func (b *batch) committedDetail() string {
 		return "The statement before it, which was sent together with it, has taken effect."
 	}
 	return fmt.Sprintf("The %d statements before it, which were sent together with it, have taken effect.", b.committed)
+}
+
+// beginStatement is like beginCall, and also starts a timer.
+func (s *Session) beginStatement(ctx context.Context) (context.Context, sqllog.Timer, func()) {
+	ctx, t := s.log.StartTimer(ctx)
+	ctx, end := s.beginCall(ctx)
+	t.Began = s.frame.Began
+	return ctx, t, end
 }

@@ -3,12 +3,15 @@ package planner
 import (
 	"cmp"
 	"context"
+	"sync"
 
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/session"
 	"github.com/ssmr/ssmr/planner/dialect/lexer"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/prepared"
 	"github.com/ssmr/ssmr/planner/publication"
+	"github.com/ssmr/ssmr/planner/txnblock"
 )
 
 // Split splits a simple query into statements. If there are several, it parses all of them first, so that a syntax
@@ -16,21 +19,21 @@ import (
 func (s *Session) Split(ctx context.Context, query string) ([]session.StatementText, error) {
 	texts, err := s.split(ctx, query)
 	if err != nil {
-		s.countFailure(0, err)
+		s.log.CountFailure(0, err)
 	}
 	return texts, err
 }
 
 func (s *Session) split(ctx context.Context, query string) ([]session.StatementText, error) {
-	s.statements.drop("")
+	s.statements.Drop("")
 	s.ClosePortal("")
 	s.batch.preparsed = s.batch.preparsed[:0]
-	if s.replication.forgetExport(); s.conn.Replication && publication.IsCommand(query) {
+	if s.replication.ForgetExport(); s.conn.Replication && publication.IsCommand(query) {
 		return []session.StatementText{{SQL: query}}, nil
 	}
-	ctx, cancel := s.settings.withStatementTimeout(ctx)
+	ctx, cancel := s.settings.WithStatementTimeout(ctx)
 	defer cancel()
-	if err := s.frame.planningMemory.Set(ctx, lexer.EstimateMemory(ctx, query)); err != nil {
+	if err := s.frame.PlanningMemory.Set(ctx, lexer.EstimateMemory(ctx, query)); err != nil {
 		return nil, s.clientError(ctx, err)
 	}
 	texts, err := lexer.Split(ctx, query)
@@ -44,9 +47,9 @@ func (s *Session) split(ctx context.Context, query string) ([]session.StatementT
 		if ctx.Err() != nil {
 			return nil, s.clientError(ctx, ctx.Err())
 		}
-		st := &statement{text: t.SQL, offset: t.Offset}
-		if err := s.planner.preparse(ctx, st); err != nil {
-			return nil, s.clientError(ctx, shiftErrorPosition(err, t.Offset))
+		st := &prepared.Statement{Text: t.SQL, Offset: t.Offset}
+		if err := s.planner.Preparse(ctx, st); err != nil {
+			return nil, s.clientError(ctx, prepared.ShiftErrorPosition(err, t.Offset))
 		}
 		if len(texts) <= maxPreparsedStatements {
 			s.batch.preparsed = append(s.batch.preparsed, st)
@@ -67,16 +70,16 @@ func (s *Session) Query(ctx context.Context, text session.StatementText, index, 
 	ctx, timer, end := s.beginStatement(ctx)
 	defer end()
 	s.setActive(text.SQL)
-	if count > 1 && s.tx.state == implicitBlock {
-		s.tx.step(onMultiStatementQuery)
+	if count > 1 && s.tx.State == txnblock.ImplicitBlock {
+		s.tx.Step(txnblock.OnMultiStatementQuery)
 	}
-	s.frame.alone = count == 1
-	var st *statement
+	s.frame.Alone = count == 1
+	var st *prepared.Statement
 	if index < len(s.batch.preparsed) {
 		st, s.batch.preparsed[index] = s.batch.preparsed[index], nil
 	}
 	if st == nil {
-		st = &statement{text: text.SQL, offset: text.Offset}
+		st = &prepared.Statement{Text: text.SQL, Offset: text.Offset}
 	}
 	var done session.Completion
 	var err error
@@ -86,40 +89,40 @@ func (s *Session) Query(ctx context.Context, text session.StatementText, index, 
 	if err == nil {
 		done, err = s.query(ctx, st, sink)
 	}
-	if err == nil && index == count-1 && s.tx.implicit() {
+	if err == nil && index == count-1 && s.tx.Implicit() {
 		err = s.commit(ctx)
 	}
 	if err == nil {
 		s.batch.executed++
-		timer.succeeded(text.SQL, done)
+		timer.Succeeded(text.SQL, done)
 		return done, nil
 	}
 	err = s.clientError(ctx, err)
-	timer.failed(text.SQL, err)
+	timer.Failed(text.SQL, err)
 	s.abortOnError()
 	return session.Completion{}, err
 }
 
-func (s *Session) query(ctx context.Context, st *statement, sink session.RowSink) (session.Completion, error) {
-	if err := s.tx.rejectIfAborted(ctx, st); err != nil {
-		return session.Completion{}, shiftErrorPosition(err, st.offset)
+func (s *Session) query(ctx context.Context, st *prepared.Statement, sink session.RowSink) (session.Completion, error) {
+	if err := s.tx.RejectIfAborted(ctx, st); err != nil {
+		return session.Completion{}, prepared.ShiftErrorPosition(err, st.Offset)
 	}
-	err := s.planner.analyze(ctx, st)
-	s.logStatement(ctx, st, nil)
+	err := s.planner.Analyze(ctx, st)
+	s.log.Statement(ctx, st, nil)
 	if err != nil {
-		return session.Completion{}, shiftErrorPosition(err, st.offset)
+		return session.Completion{}, prepared.ShiftErrorPosition(err, st.Offset)
 	}
-	if st.tree == nil && st.plan == nil {
+	if st.Tree == nil && st.Plan == nil {
 		return session.Completion{}, nil
 	}
-	if len(st.description.Params) > 0 {
-		return session.Completion{}, shiftErrorPosition(s.planner.rejectParams(ctx, st), st.offset)
+	if len(st.Description.Params) > 0 {
+		return session.Completion{}, prepared.ShiftErrorPosition(s.planner.RejectParams(ctx, st), st.Offset)
 	}
-	st.simple = true
+	st.Simple = true
 	r := &statementRun{s: s, st: st}
 	defer r.close()
 	done, err := r.executeAndSend(ctx, sink)
-	s.tx.recordStatement(r, done.Tag, err)
+	r.record(done.Tag, err)
 	if err == nil {
 		r.recordUsage(ctx, done.Tag, s.backend.deps.Clock.Now().Sub(r.startedAt))
 	}
@@ -173,4 +176,29 @@ func constantStage(s plan.Stage) bool {
 		}
 	}
 	return true
+}
+
+// runReplicationCommand executes a query for which publication.IsCommand is true. statement_timeout does not apply.
+func (s *Session) runReplicationCommand(ctx context.Context, query string, sink session.RowSink) (session.Completion, error) {
+	_, end := s.beginCall(ctx)
+	defer end()
+	s.frame.Ctx = ctx
+	s.setActive(query)
+	c, err := publication.Parse(query)
+	if c == nil {
+		c = &publication.Command{Name: publication.CommandName(query)}
+	}
+	var once sync.Once
+	audit := func(err error) { once.Do(func() { s.log.AuditReplication(c, err) }) }
+	if err == nil {
+		err = s.replication.Execute(ctx, c, sink, func() { audit(nil) })
+	}
+	if err != nil {
+		err = s.clientError(ctx, err)
+		audit(err)
+		s.abortOnError()
+		return session.Completion{}, err
+	}
+	audit(nil)
+	return session.Completion{Tag: c.Name}, nil
 }

@@ -10,16 +10,20 @@ import (
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/bind"
 	"github.com/ssmr/ssmr/planner/dialect"
+	"github.com/ssmr/ssmr/planner/portals"
+	"github.com/ssmr/ssmr/planner/prepared"
+	"github.com/ssmr/ssmr/planner/sessionenv"
+	"github.com/ssmr/ssmr/planner/txnblock"
 )
 
 // prepare executes the SQL statement PREPARE.
 func (r *statementRun) prepare(ctx context.Context, p *ast.Prepare) error {
 	s := r.s
-	if s.statements.get(p.Name) != nil {
-		return errStatementExists(p.Name)
+	if s.statements.Get(p.Name) != nil {
+		return prepared.ErrExists(p.Name)
 	}
-	st := &statement{name: p.Name, text: p.Text, fromSQL: true}
-	types := bind.New(ctx, s.planner.bindConfig(ctx, st, s.names.snapshot()))
+	st := &prepared.Statement{Name: p.Name, Text: p.Text, FromSQL: true}
+	types := bind.New(ctx, s.planner.BindConfig(ctx, st, s.names.Snapshot()))
 	for _, n := range p.Types {
 		t, domain, err := types.Names.TypeOrDomain(n)
 		if err = cmp.Or(types.Privileges.ErrorOr(err), types.Budget.Interrupted()); err != nil {
@@ -30,36 +34,36 @@ func (r *statementRun) prepare(ctx context.Context, p *ast.Prepare) error {
 		} else {
 			t = domain.Type()
 		}
-		st.declared = append(st.declared, t)
+		st.Declared = append(st.Declared, t)
 	}
 	// Analyze the existing tree, whose positions are relative to the PREPARE. Parsing the inner text again would
 	// make error positions relative to that text.
-	if err := s.planner.analyzeTree(ctx, st, p.Statement); err != nil {
+	if err := s.planner.AnalyzeTree(ctx, st, p.Statement); err != nil {
 		return err
 	}
-	if st.deferred {
+	if st.Deferred {
 		return pgerror.NotSupported("PREPARE of this statement").At(p.Position())
 	}
-	st.tree = nil // replanning parses the statement's own text
-	return s.statements.store(ctx, st, r.st.text)
+	st.Tree = nil // replanning parses the statement's own text
+	return s.statements.Store(ctx, st, r.st.Text)
 }
 
 // resolvePrepared returns the prepared statement that an EXECUTE names, and the values of its parameters.
-func (r *statementRun) resolvePrepared(ctx context.Context, x *ast.Execute) (*statement, []datum.Datum, error) {
-	st := r.s.statements.get(x.Name)
+func (r *statementRun) resolvePrepared(ctx context.Context, x *ast.Execute) (*prepared.Statement, []datum.Datum, error) {
+	st := r.s.statements.Get(x.Name)
 	if st == nil {
-		return nil, nil, errNoStatement(x.Name)
+		return nil, nil, prepared.ErrNotFound(x.Name)
 	}
-	if _, nested := st.tree.(*ast.Execute); nested {
+	if _, nested := st.Tree.(*ast.Execute); nested {
 		// Reject a prepared EXECUTE, because it could name itself and recurse forever.
 		return nil, nil, pgerror.NotSupported("EXECUTE of a statement that is an EXECUTE itself").At(x.Position())
 	}
-	if len(x.Args) != len(st.description.Params) {
+	if len(x.Args) != len(st.Description.Params) {
 		return nil, nil, pgerror.New(pgerror.SyntaxError, "wrong number of parameters for prepared statement \"%s\"", x.Name).
-			WithDetail("Expected %d parameters but got %d.", len(st.description.Params), len(x.Args))
+			WithDetail("Expected %d parameters but got %d.", len(st.Description.Params), len(x.Args))
 	}
-	params, err := r.s.evaluateArguments(ctx, x.Args, st.description.Params)
-	return st, params, shiftErrorPosition(asConflict(err), r.st.offset) // a restart would repeat the writes of functions
+	params, err := r.s.evaluateArguments(ctx, x.Args, st.Description.Params)
+	return st, params, prepared.ShiftErrorPosition(txnblock.AsConflict(err), r.st.Offset) // a restart would repeat the writes of functions
 }
 
 // preparedQuery is like resolvePrepared, but requires the statement to be a SELECT and returns a freshly parsed
@@ -69,7 +73,7 @@ func (r *statementRun) preparedQuery(ctx context.Context, x *ast.Execute) (*ast.
 	if err != nil {
 		return nil, nil, nil, err
 	}
-	tree, err := dialect.Parse(ctx, st.text)
+	tree, err := dialect.Parse(ctx, st.Text)
 	if err != nil {
 		return nil, nil, nil, err
 	}
@@ -77,7 +81,7 @@ func (r *statementRun) preparedQuery(ctx context.Context, x *ast.Execute) (*ast.
 	if !ok {
 		return nil, nil, nil, pgerror.New(pgerror.WrongObjectType, "prepared statement is not a SELECT")
 	}
-	return query, st.description.Params, params, nil
+	return query, st.Description.Params, params, nil
 }
 
 // executePrepared executes the SQL statement EXECUTE. It starts the named statement and adopts its result.
@@ -87,18 +91,18 @@ func (r *statementRun) executePrepared(ctx context.Context, x *ast.Execute) erro
 	if err != nil {
 		return err
 	}
-	if st.tree == nil && st.text == "" {
-		r.result, r.columns = &staticResult{}, nil
+	if st.Tree == nil && st.Text == "" {
+		r.result, r.columns = &portals.StaticResult{}, nil
 		return nil
 	}
 	inner := *st
-	inner.offset = 0
+	inner.Offset = 0
 	in := statementRun{s: s, st: &inner, params: params}
 	if err := in.start(ctx); err != nil {
 		return err
 	}
-	if s.statements.adjustPlanMemory(ctx, st, inner.plan) == nil { // without memory for the new plan, replan next time
-		st.plan, st.snap, st.settings, st.literals = inner.plan, inner.snap, inner.settings, inner.literals
+	if s.statements.AdjustPlanMemory(ctx, st, inner.Plan) == nil { // without memory for the new plan, replan next time
+		st.Plan, st.Snap, st.Settings, st.Literals = inner.Plan, inner.Snap, inner.Settings, inner.Literals
 	}
 	r.result, r.columns, r.plan = &nestedResult{in}, in.columns, in.plan
 	return nil
@@ -124,8 +128,8 @@ func (s *Session) evaluateArguments(ctx context.Context, args []ast.Expr, types 
 	query := &ast.Select{}
 	for i, a := range args {
 		if text, ok := a.(*ast.Literal); ok && text.Kind == ast.String && types[i].Mod >= 0 { // a domain's type modifier affects how the text is parsed
-			format := *s.settings.derived.format
-			format.Meter = &cancellationMeter{ctx: ctx}
+			format := *s.settings.Derived.Format
+			format.Meter = &sessionenv.CancellationMeter{Ctx: ctx}
 			value, err := datum.ParseText(text.Text, types[i], &format)
 			if err != nil {
 				return nil, bind.At(err, a)
@@ -136,13 +140,13 @@ func (s *Session) evaluateArguments(ctx context.Context, args []ast.Expr, types 
 			}
 			a = &ast.Literal{Pos: text.Pos, Kind: ast.String, Text: string(written)}
 		}
-		query.Items = append(query.Items, ast.SelectItem{Expr: &ast.Cast{X: a, Type: astTypeName(s.names.snapshot(), types[i])}})
+		query.Items = append(query.Items, ast.SelectItem{Expr: &ast.Cast{X: a, Type: astTypeName(s.names.Snapshot(), types[i])}})
 	}
-	p, err := s.planner.bindTo(ctx, &statement{tree: query}, s.names.snapshot())
+	p, err := s.planner.BindTo(ctx, &prepared.Statement{Tree: query}, s.names.Snapshot())
 	if err != nil {
 		return nil, err
 	}
-	x, err := s.backend.deps.Executor.Start(ctx, p, nil, s.settings.derived.execution, nil)
+	x, err := s.backend.deps.Executor.Start(ctx, p, nil, s.settings.Derived.Execution, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -182,18 +186,18 @@ func (r *statementRun) explainPrepared(ctx context.Context, x *ast.Execute) erro
 	if err != nil {
 		return err
 	}
-	explain := *r.st.tree.(*ast.Explain)
-	if explain.Statement, err = dialect.Parse(ctx, st.text); err != nil {
+	explain := *r.st.Tree.(*ast.Explain)
+	if explain.Statement, err = dialect.Parse(ctx, st.Text); err != nil {
 		return err
 	}
 	if _, nested := explain.Statement.(*ast.Explain); nested || explain.Statement == nil {
 		return pgerror.NotSupported("EXPLAIN of this statement").At(x.Position())
 	}
-	in := statementRun{s: r.s, st: &statement{text: r.st.text, tree: &explain, deferred: true, declared: st.description.Params}, params: params}
+	in := statementRun{s: r.s, st: &prepared.Statement{Text: r.st.Text, Tree: &explain, Deferred: true, Declared: st.Description.Params}, params: params}
 	if err := in.start(ctx); err != nil {
 		return err
 	}
-	r.s.tx.replay.disable() // as with EXECUTE, the name may later refer to another statement
+	r.s.tx.Replay.Disable() // as with EXECUTE, the name may later refer to another statement
 	r.result, r.columns, r.plan = &nestedResult{in}, in.columns, in.plan
 	return nil
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/planner/pgcatalog"
+	"github.com/ssmr/ssmr/planner/txnblock"
 	"github.com/ssmr/ssmr/tests/lib/memcluster"
 )
 
@@ -56,12 +57,8 @@ func withAdvisoryLocks(t *testing.T, w *memcluster.Cluster) (main, other *client
 
 // advisoryHeld lists the keys of a session's advisory locks. A session-level lock appears once per acquisition.
 func advisoryHeld(c *client) string {
-	l := &c.s.(*Session).advisory
 	var keys []uint32
-	for lock, n := range l.session {
-		keys = append(keys, slices.Repeat([]uint32{lock.Key.Object}, n)...)
-	}
-	for lock := range l.transaction {
+	for _, lock := range c.s.(*Session).advisory.Held() {
 		keys = append(keys, lock.Key.Object)
 	}
 	slices.Sort(keys)
@@ -90,7 +87,7 @@ func TestReplayAdvisoryLocks(t *testing.T) {
 			main.do(t, "BEGIN; "+c.before)
 			other.do(t, c.other)
 			err := main.query(t.Context(), "SELECT n FROM t WHERE id = 2; "+c.after)
-			if held := advisoryHeld(main); (err != nil) != c.fails || err != nil && !isConflict(err) || held != c.held {
+			if held := advisoryHeld(main); (err != nil) != c.fails || err != nil && !txnblock.IsConflict(err) || held != c.held {
 				t.Errorf("the session holds %s: %v", held, err)
 			}
 		})
@@ -164,7 +161,7 @@ func testRestartNotifies(t *testing.T) {
 		b := newBackend(t, w, serializable)
 		b.deps.Channels = channels
 		main, other := connect(t, b, nil), connect(t, b, nil)
-		listener := channels.Open(1, main.s.(*Session).catalog.database, nil, func() {})
+		listener := channels.Open(1, main.s.(*Session).catalog.Database, nil, func() {})
 		listener.Listen("c")
 		other.do(t, "CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 0)")
 		left, busy := changes, false

@@ -7,6 +7,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/session"
+	"github.com/ssmr/ssmr/planner/sqllog"
 	"github.com/ssmr/ssmr/planner/usage"
 	"github.com/ssmr/ssmr/tests/lib/memcluster"
 )
@@ -24,7 +25,7 @@ func TestSlowStatementLog(t *testing.T) {
 		{"SELECT /* secret */ 'secret' -- secret", `statement="SELECT $1" user=tester`},
 		{"CREATE ROLE r PASSWORD 'secret'", `statement="CREATE ROLE r PASSWORD $1"`},
 		{"ALTER ROLE r PASSWORD $$secret$$", `statement="ALTER ROLE r PASSWORD $1"`},
-		{"SELECT '" + strings.Repeat("secret", 3*maxLoggedBytes) + "'", `statement=SELECT `},
+		{"SELECT '" + strings.Repeat("secret", 3*sqllog.MaxLoggedBytes) + "'", `statement=SELECT `},
 		{"SELECT 'secret'::int", "sqlstate=22P02"},
 		{"SELECT s3://key:secret@host", ""},
 		{`SELECT "s3://key:secret@host"`, "sqlstate=42703"},

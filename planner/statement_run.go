@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/lib/backoff"
-	"github.com/ssmr/ssmr/internal/observe/waits"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/expr/sqlfn"
@@ -14,59 +13,27 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/session"
 	"github.com/ssmr/ssmr/internal/testhooks/planted"
 	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/calls"
+	"github.com/ssmr/ssmr/planner/copyio"
 	"github.com/ssmr/ssmr/planner/execute"
-	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/stmt"
 	"github.com/ssmr/ssmr/planner/execute/txn/keyhistory"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/portals"
+	"github.com/ssmr/ssmr/planner/prepared"
+	"github.com/ssmr/ssmr/planner/sessionenv"
+	"github.com/ssmr/ssmr/planner/txnblock"
 )
-
-// statementResult is the row stream of an executing statement.
-type statementResult interface {
-	Next(ctx context.Context) (row []datum.Datum, ok bool, err error)
-	// Tag returns the command tag and is called after the last row. rows is the number of rows returned since the
-	// client last requested rows.
-	Tag(rows int64) string
-	Close()
-}
-
-// staticResult is a result that is held entirely in memory. It is used for statements that the session executes
-// itself.
-type staticResult struct {
-	tag  string
-	rows [][]datum.Datum
-	// width is the number of leading columns to return. Zero means all columns.
-	width int
-}
-
-// Next returns the next row.
-func (k *staticResult) Next(context.Context) ([]datum.Datum, bool, error) {
-	if len(k.rows) == 0 {
-		return nil, false, nil
-	}
-	row := k.rows[0]
-	k.rows = k.rows[1:]
-	if k.width > 0 {
-		row = row[:k.width]
-	}
-	return row, true, nil
-}
-
-// Tag returns the command tag.
-func (k *staticResult) Tag(int64) string { return k.tag }
-
-// Close discards the rows.
-func (k *staticResult) Close() { k.rows = nil }
 
 // statementRun is one execution of a statement. It replans and restarts the statement if necessary, as long as no
 // row has been returned.
 type statementRun struct {
 	s       *Session
-	st      *statement
+	st      *prepared.Statement
 	params  []datum.Datum
 	columns []session.Column
-	result  statementResult
+	result  portals.Result
 	plan    *plan.Plan // nil for a statement that the session executes itself
 	// execution is the most recent execution of a plan. It supplies the partition and round counts for statement
 	// statistics.
@@ -74,51 +41,32 @@ type statementRun struct {
 	restarts    int
 	rejections  int // consecutive attempts that ended with a routing.RejectedChange
 	timer       restartTimer
-	txnSerial   uint64              // identifies the transaction in which the statement started
-	delay       backoff.Exponential // pause before each restart except the first
-	startedAt   time.Time           // start time of the first attempt
-	effects     statementEffects    // side effects of the current attempt
-	returnedRow bool                // true once a row has been returned
-	rowCount    int64               // number of rows that next has returned
-	currentRow  []datum.Datum       // the row that next returned last; nil if not positioned on a row
-	joined      bool                // the statement is part of a multi-statement transaction
-	ownsTxn     bool                // the session's transaction belongs to this statement alone; see chooseTransaction
-	nonAtomic   bool                // a routine that may end the transaction runs the statement directly
-	hasRowLimit bool                // see stmt.Settings.HasRowLimit
-	replayed    bool                // this run is part of a transaction replay
-	checksum    rowChecksum         // covers the returned rows if joined is true
+	txnSerial   uint64               // identifies the transaction in which the statement started
+	delay       backoff.Exponential  // pause before each restart except the first
+	startedAt   time.Time            // start time of the first attempt
+	effects     sessionenv.Effects   // side effects of the current attempt
+	returnedRow bool                 // true once a row has been returned
+	rowCount    int64                // number of rows that next has returned
+	currentRow  []datum.Datum        // the row that next returned last; nil if not positioned on a row
+	joined      bool                 // the statement is part of a multi-statement transaction
+	ownsTxn     bool                 // the session's transaction belongs to this statement alone; see chooseTransaction
+	nonAtomic   bool                 // a routine that may end the transaction runs the statement directly
+	hasRowLimit bool                 // see stmt.Settings.HasRowLimit
+	replayed    bool                 // this run is part of a transaction replay
+	checksum    txnblock.RowChecksum // covers the returned rows if joined is true
 
-	confinement confinement
-	openedAt    keyhistory.Mark // for the query of a cursor; see cursorKey
+	confinement calls.Confinement
+	openedAt    keyhistory.Mark // for the query of a cursor; see CursorKey
 
 	peeked    bool // peek has fetched the first row (or the end), and next has not returned it yet
 	peekedRow []datum.Datum
 	peekedOK  bool
 
-	input *copyInput // input of COPY FROM; nil for other statements
+	input *copyio.Input // input of COPY FROM; nil for other statements
 	// isSubstatement is true if the statement is part of a compound statement (see runCompound). types holds the
 	// types of params for substatements.
 	isSubstatement bool
 	types          []datum.Type
-}
-
-// Limits on statement restarts. A statement is restarted as often as necessary until its restartTimer shows restartTime.
-// After that, only a schema change restarts it, and only until it has been restarted maxRestarts times in total.
-//
-// A deadlock is reported to the client sooner, after maxDeadlockRestarts restarts. Restarting may never resolve it,
-// because other sessions may be waiting for something that a restart does not release, such as an advisory lock.
-const (
-	maxRestarts         = 16
-	maxDeadlockRestarts = 8
-	restartTime         = time.Minute
-)
-
-// maxRetryDelay is the longest pause before a restart, or between two checks for the end of a schema change.
-const maxRetryDelay = 100 * time.Millisecond
-
-func errRepeatedSchemaChanges() error {
-	return pgerror.New(pgerror.SerializationFailure, "could not complete the statement due to repeated concurrent schema changes").
-		WithDetail("The statement did not take effect.").WithHint("Try again.")
 }
 
 // start starts executing the statement, restarting it if necessary. All of the statement's writes have been made
@@ -127,10 +75,10 @@ func (r *statementRun) start(ctx context.Context) error {
 	if r.startedAt.IsZero() {
 		r.startedAt = r.s.backend.deps.Clock.Now()
 	}
-	r.txnSerial = r.s.tx.serial
-	notices := &r.s.conn.notices
+	r.txnSerial = r.s.tx.Serial
+	notices := &r.s.conn.Notices
 	before := *notices
-	defer notices.finish(before)
+	defer notices.Finish(before)
 	for {
 		ctx = r.timer.watch(ctx)
 		err := r.startOnce(ctx)
@@ -138,7 +86,7 @@ func (r *statementRun) start(ctx context.Context) error {
 			err = r.finishOwnTxn(ctx, err)
 		}
 		if err == nil {
-			if r.s.tx.outsideBlock() && r.s.frame.alone && r.execution != nil && r.execution.TookEffect() {
+			if r.s.tx.OutsideBlock() && r.s.frame.Alone && r.execution != nil && r.execution.TookEffect() {
 				r.s.batch.tookEffect = true
 			}
 			return nil
@@ -146,7 +94,7 @@ func (r *statementRun) start(ctx context.Context) error {
 		if err = r.prepareRestart(ctx, err); err != nil {
 			return err
 		}
-		notices.rewind(before)
+		notices.Rewind(before)
 	}
 }
 
@@ -167,34 +115,34 @@ func (s *statementSettings) edit() *stmt.Settings {
 
 func (r *statementRun) startOnce(ctx context.Context) error {
 	s := r.s
-	s.catalog.caughtUp = false
-	if u, ok := r.st.tree.(*ast.Unsupported); ok { // PREPARE TRANSACTION, which ends a failed transaction
+	s.catalog.CaughtUp = false
+	if u, ok := r.st.Tree.(*ast.Unsupported); ok { // PREPARE TRANSACTION, which ends a failed transaction
 		return r.utility(ctx, &plan.Utility{Statement: u})
 	}
-	if x := explainedExecute(r.st.tree); x != nil {
+	if x := explainedExecute(r.st.Tree); x != nil {
 		return r.explainPrepared(ctx, x)
 	}
-	if isCompound(r.st.tree) && !r.isSubstatement {
+	if isCompound(r.st.Tree) && !r.isSubstatement {
 		return r.runCompound(ctx, r.runSubstatements)
 	}
-	if r.st.subject().NeedsLatestCatalog() {
-		if err := s.catalog.refreshForStatement(ctx); err != nil {
-			r.audit(nil, err)
+	if r.st.Subject().NeedsLatestCatalog() {
+		if err := s.catalog.RefreshForStatement(ctx); err != nil {
+			r.s.log.Audit(r.st, nil, err)
 			return err
 		}
 	}
-	_, explains := r.st.tree.(*ast.Explain)
+	_, explains := r.st.Tree.(*ast.Explain)
 	var began time.Time
 	if explains {
 		began = s.backend.deps.Clock.Now()
 	}
-	prepared := r.st.plan != nil // otherwise its plan is used only once
-	p, err := s.planner.planFor(ctx, r.st)
+	reused := r.st.Plan != nil // otherwise its plan is used only once
+	p, err := s.planner.PlanFor(ctx, r.st)
 	if err != nil {
-		r.audit(nil, err)
+		r.s.log.Audit(r.st, nil, err)
 		return err
 	}
-	if err := s.routines.checkStatement(r.st, p); err != nil {
+	if err := s.routines.CheckStatement(r.st, p); err != nil {
 		return err
 	}
 	if done, err := r.rewriteOnline(ctx, p); done {
@@ -203,41 +151,41 @@ func (r *statementRun) startOnce(ctx context.Context) error {
 	if c, ok := p.Root.(*plan.ChangeDefinitions); ok && c.Template != 0 {
 		return r.copyDatabase(ctx, p, c)
 	}
-	_, isDo := r.st.tree.(*ast.Do)
-	r.chooseTransaction(isDo || p.AltersDatabases || p.Routines.Any() || ddlRunsRoutines(p))
+	_, isDo := r.st.Tree.(*ast.Do)
+	r.chooseTransaction(isDo || p.AltersDatabases || p.Routines.Any() || calls.MayRunInDDL(p))
 	if u, ok := p.Root.(*plan.Utility); ok {
 		return r.utility(ctx, u)
 	}
-	if s.confinesCode() {
-		if r.confinement, err = s.confinementOf(p); err != nil {
+	if s.routines.ConfinesCode() {
+		if r.confinement, err = s.routines.ConfinementOf(p); err != nil {
 			return err
 		}
-		defer s.routines.useConfinement(r.confinement)()
+		defer s.routines.UseConfinement(r.confinement)()
 	}
-	s.tx.queried = true
+	s.tx.Queried = true
 	params := r.params
-	if r.st.literals != nil {
-		params = r.st.literals
+	if r.st.Literals != nil {
+		params = r.st.Literals
 	}
 	if p.Variables != nil {
-		if params, err = r.st.variableValues(p); err != nil {
+		if params, err = r.st.VariableValues(p); err != nil {
 			return err
 		}
 	}
-	if params, err = s.catalog.refreshValues(ctx, params, p.Params); err != nil {
+	if params, err = s.catalog.RefreshValues(ctx, params, p.Params); err != nil {
 		return err
 	}
 	if len(p.Assumptions) > 0 && len(params) == len(p.Params) {
-		if p, err = s.planner.variantFor(ctx, r.st, params, prepared); err != nil {
+		if p, err = s.planner.VariantFor(ctx, r.st, params, reused); err != nil {
 			return err
 		}
 	}
-	settings := statementSettings{current: s.settings.derived.execution}
+	settings := statementSettings{current: s.settings.Derived.Execution}
 	if explains {
-		settings.edit().Planning = r.st.planningTime + s.backend.deps.Clock.Now().Sub(began)
+		settings.edit().Planning = r.st.PlanningTime + s.backend.deps.Clock.Now().Sub(began)
 	}
-	if r.restarts+s.tx.replay.attempts > 0 {
-		settings.edit().Restarts = r.restarts + s.tx.replay.attempts
+	if r.restarts+s.tx.Replay.Attempts > 0 {
+		settings.edit().Restarts = r.restarts + s.tx.Replay.Attempts
 	}
 	if p.Copy != nil && p.Copy.From {
 		if err := r.attachCopyInput(p.Copy, settings.edit()); err != nil {
@@ -245,43 +193,43 @@ func (r *statementRun) startOnce(ctx context.Context) error {
 		}
 	}
 	if !p.ReadOnly {
-		if err := s.cluster.checkDatabaseUnused(p, r.st.tree); err != nil {
+		if err := s.cluster.CheckDatabaseUnused(p, r.st.Tree); err != nil {
 			return err
 		}
-		if err := s.portals.checkNoCursor(p, r.st.tree); err != nil {
+		if err := s.portals.CheckNoCursor(p, r.st.Tree); err != nil {
 			return err
 		}
-		if err := s.portals.bufferBeforeWrite(ctx, p); err != nil {
+		if err := s.portals.BufferBeforeWrite(ctx, p); err != nil {
 			return s.clientError(ctx, err) // a cursor's error must not restart this statement
 		}
 	}
-	if s.tx.modes.isolation != levelSerializable && execute.DependsOnIsolation(p) {
-		settings.edit().Isolation = s.tx.isolation()
+	if s.tx.Modes.Isolation != txnblock.LevelSerializable && execute.DependsOnIsolation(p) {
+		settings.edit().Isolation = s.tx.Isolation()
 	}
-	if r.st.isDeclared() {
+	if r.st.IsDeclared() {
 		settings.edit().Cursor = true
-		settings.edit().SnapshotAtStart = len(p.Tables) > 0 && p.ReadsAfterFirstRow() && lockOf(p) == nil
+		settings.edit().SnapshotAtStart = len(p.Tables) > 0 && p.ReadsAfterFirstRow() && p.RowLock() == nil
 	}
 	if r.hasRowLimit && p.ReadOnly {
 		settings.edit().HasRowLimit = true
 	}
-	if r.st.cursor {
-		r.openedAt = s.tx.trackCursorKeys(p)
+	if r.st.Cursor {
+		r.openedAt = portals.TrackCursorKeys(&s.tx, p)
 	}
-	outer := s.frame.effects
-	s.frame.effects, s.frame.starting = &r.effects, r.st
+	outer := s.frame.Effects
+	s.frame.Effects, s.frame.Starting = &r.effects, r.st
 	x, joined, err := s.execute(ctx, p, params, settings.current)
-	s.frame.effects, s.frame.starting = outer, nil
-	r.audit(p, err)
+	s.frame.Effects, s.frame.Starting = outer, nil
+	r.s.log.Audit(r.st, p, err)
 	if r.joined = joined; r.joined {
-		r.checksum.sorted = hasOrderedOutput(p)
+		r.checksum.Sorted = hasOrderedOutput(p)
 	}
 	if err == nil {
-		s.temporary.noteStatement(p, r.st.tree)
+		s.temporary.NoteStatement(p, r.st.Tree)
 	}
 	if err != nil {
-		env := &expr.Env{Env: sqlfn.Env{Format: s.settings.derived.format, Interrupt: ctx, Reserve: s.frame.reserve, TimeSlices: s.backend.cfg.TimeSlices}}
-		return r.input.addErrorContext(env, shiftErrorPosition(err, r.st.offset))
+		env := &expr.Env{Env: sqlfn.Env{Format: s.settings.Derived.Format, Interrupt: ctx, Reserve: s.frame.Reserve, TimeSlices: s.backend.cfg.TimeSlices}}
+		return r.input.AddErrorContext(env, prepared.ShiftErrorPosition(err, r.st.Offset))
 	}
 	r.result, r.execution, r.plan, r.columns = x, x, p, p.Columns
 	if p.Procedure != nil {
@@ -291,7 +239,7 @@ func (r *statementRun) startOnce(ctx context.Context) error {
 		return r.alterDatabases(ctx)
 	}
 	if joined && projectsAfterLimit(p) {
-		r.result = &prefetchResult{statementResult: x}
+		r.result = &prefetchResult{Result: x}
 	}
 	return nil
 }
@@ -299,12 +247,12 @@ func (r *statementRun) startOnce(ctx context.Context) error {
 // prepareRestart decides whether the statement is restarted after err. If so, it prepares the next attempt and
 // returns nil. Otherwise it returns the error to report to the client.
 func (r *statementRun) prepareRestart(ctx context.Context, err error) error {
-	if planted.Is(planted.RestartedCommit) && r.s.tx.state == noBlock {
+	if planted.Is(planted.RestartedCommit) && r.s.tx.State == txnblock.NoBlock {
 		r.s.enterBlock()
-	} else if r.txnSerial != r.s.tx.serial || r.s.batch.tookEffect { // a restart would lose or repeat the transaction's writes
+	} else if r.txnSerial != r.s.tx.Serial || r.s.batch.tookEffect { // a restart would lose or repeat the transaction's writes
 		return r.errAfterTransactionEnd(err)
 	}
-	if r.s.routines.readOnly() { // another attempt would read the same snapshot, so the calling statement is restarted
+	if r.s.routines.ReadOnly() { // another attempt would read the same snapshot, so the calling statement is restarted
 		return err
 	}
 	replan := errors.Is(err, routing.ErrReplan)
@@ -314,28 +262,28 @@ func (r *statementRun) prepareRestart(ctx context.Context, err error) error {
 	if err := r.countRejection(err); err != nil {
 		return err
 	}
-	old := r.timer.elapsed(ctx, r.s.backend.deps.Clock.Now()) > restartTime
-	if !replan && (old || r.restarts >= maxDeadlockRestarts && deadlocked(err)) {
+	old := r.timer.elapsed(ctx, r.s.backend.deps.Clock.Now()) > txnblock.RestartTime
+	if !replan && (old || r.restarts >= txnblock.MaxDeadlockRestarts && deadlocked(err)) {
 		return err
 	}
 	if r.result != nil {
 		r.result.Close()
 		r.result = nil
 	}
-	if r.restarts++; r.restarts > maxRestarts && old {
-		return errRepeatedSchemaChanges()
+	if r.restarts++; r.restarts > txnblock.MaxRestarts && old {
+		return txnblock.ErrRepeatedSchemaChanges()
 	}
 	if err := r.undoEffects(); err != nil {
 		return err
 	}
 	r.s.backend.workload.CountRestart()
 	if r.restarts > 1 {
-		if err := pauseBeforeRetry(ctx, r.delay.Next(time.Millisecond, maxRetryDelay)); err != nil {
+		if err := txnblock.PauseBeforeRetry(ctx, r.delay.Next(time.Millisecond, txnblock.MaxRetryDelay)); err != nil {
 			return err
 		}
 	}
 	if replan {
-		return r.s.catalog.refresh(ctx)
+		return r.s.catalog.Refresh(ctx)
 	}
 	return nil
 }
@@ -348,16 +296,11 @@ func (r *statementRun) countRejection(err error) error {
 		r.rejections = 0
 		return nil
 	}
-	if r.rejections++; r.rejections < maxRestarts {
+	if r.rejections++; r.rejections < txnblock.MaxRestarts {
 		return nil
 	}
 	return pgerror.New(pgerror.InternalError, "could not apply the schema change to the catalog").
 		WithDetail("The last of %d attempts was rejected with: %s.", r.rejections, rejection.Reason)
-}
-
-func pauseBeforeRetry(ctx context.Context, d time.Duration) error {
-	defer waits.Begin(ctx, waits.Retry).End()
-	return interrupt.Sleep(ctx, d)
 }
 
 func deadlocked(err error) bool {
@@ -394,8 +337,8 @@ func (r *statementRun) next(ctx context.Context) (row []datum.Datum, ok bool, er
 		row, ok, err = r.pull(ctx)
 	}
 	if r.currentRow = nil; ok {
-		if r.joined && !r.s.tx.replay.disabled {
-			if err := r.checksum.add(ctx, row); err != nil {
+		if r.joined && !r.s.tx.Replay.Disabled {
+			if err := r.checksum.Add(ctx, row); err != nil {
 				return nil, false, err
 			}
 		}
@@ -411,27 +354,27 @@ func (r *statementRun) pull(ctx context.Context) ([]datum.Datum, bool, error) {
 		if !r.returnedRow {
 			ctx = r.timer.watch(ctx)
 		}
-		outer := r.s.frame.effects
-		r.s.frame.effects = &r.effects
-		restore := r.s.routines.useConfinement(r.confinement)
+		outer := r.s.frame.Effects
+		r.s.frame.Effects = &r.effects
+		restore := r.s.routines.UseConfinement(r.confinement)
 		row, ok, err := r.result.Next(ctx)
 		restore()
-		r.s.frame.effects = outer
+		r.s.frame.Effects = outer
 		if err == nil {
 			r.returnedRow = r.returnedRow || ok
 			return row, ok, nil
 		}
 		if r.returnedRow {
-			return nil, false, shiftErrorPosition(err, r.st.offset)
+			return nil, false, prepared.ShiftErrorPosition(err, r.st.Offset)
 		}
-		if err = r.prepareRestart(ctx, shiftErrorPosition(err, r.st.offset)); err != nil {
+		if err = r.prepareRestart(ctx, prepared.ShiftErrorPosition(err, r.st.Offset)); err != nil {
 			return nil, false, err
 		}
 		columns := r.columns
 		if err := r.start(ctx); err != nil {
 			return nil, false, err
 		}
-		if !r.st.simple && !sameResult(columns, r.columns) {
+		if !r.st.Simple && !prepared.SameResult(columns, r.columns) {
 			return nil, false, pgerror.New(pgerror.SerializationFailure, "a table was altered while its rows were being read").
 				WithDetail("The statement changed nothing.").WithHint("Try again.")
 		}
@@ -441,7 +384,7 @@ func (r *statementRun) pull(ctx context.Context) ([]datum.Datum, bool, error) {
 func (r *statementRun) close() {
 	r.stop()
 	r.execution = nil // it may still reference large values
-	r.input.release()
+	r.input.Release()
 	r.input = nil
 }
 
@@ -458,7 +401,7 @@ func (r *statementRun) drain(ctx context.Context, limit int64, sink session.RowS
 	if r.plan != nil && r.plan.Copy != nil && !r.plan.Copy.From {
 		return r.copyOut(ctx)
 	}
-	r.s.conn.meter.ctx = r.outputContext(ctx)
+	r.s.conn.Meter.Ctx = r.outputContext(ctx)
 	for n := int64(0); ; n++ {
 		if limit > 0 && n == limit && r.columns != nil {
 			return session.Completion{Suspended: true}, nil
@@ -486,8 +429,71 @@ func (r *statementRun) outputContext(ctx context.Context) context.Context {
 	if inner, ok := r.result.(*nestedResult); ok {
 		r = &inner.statementRun
 	}
-	if r.s.tx.explicit() || r.plan == nil || r.plan.ReadOnly && !r.plan.Routines.MayWrite() {
+	if r.s.tx.Explicit() || r.plan == nil || r.plan.ReadOnly && !r.plan.Routines.MayWrite() {
 		return ctx
 	}
 	return context.Background()
+}
+
+// trackEffects calls work, and records the side effects of the functions that it calls as those of the statement.
+func (r *statementRun) trackEffects(work func() error) error {
+	frame := &r.s.frame
+	outer := frame.Effects
+	frame.Effects = &r.effects
+	defer func() { frame.Effects = outer }()
+	return work()
+}
+
+// undoEffects undoes the statement's side effects before a restart. It fails if the statement cannot be restarted
+// safely.
+func (r *statementRun) undoEffects() error {
+	s, done := r.s, r.effects
+	r.effects = sessionenv.Effects{Signalled: done.Signalled}
+	if done.Unlocked != nil { // another session may have held the lock in the meantime
+		return pgerror.New(pgerror.SerializationFailure, "cannot restart a statement that has released an advisory lock").
+			WithDetail("The statement did not change any rows.")
+	}
+	if err := s.portals.Undo(done.Cursors); err != nil {
+		return err
+	}
+	for lock, times := range done.Locked {
+		for range times {
+			s.advisory.Unlock(lock)
+		}
+	}
+	if r.st.IsDeclared() { // other statements may have run since DECLARE
+		return nil
+	}
+	s.settings.Restore(&done.Parameters)
+	if done.Sequences.Current != nil {
+		s.sequences.Restore(done.Sequences)
+	}
+	if done.Notified {
+		s.tx.Ensure().Events.Truncate(done.Events)
+		s.tx.Replay.Truncate(done.Steps)
+	}
+	return nil
+}
+
+// attachCopyInput makes settings read the input rows of a COPY FROM from the client.
+func (r *statementRun) attachCopyInput(c *plan.Copy, settings *stmt.Settings) (err error) {
+	if r.input == nil {
+		if r.input, err = copyio.NewInput(&r.s.conn); err != nil {
+			return err
+		}
+	}
+	if err = r.input.Attach(c, settings); err != nil {
+		r.s.tx.Replay.Disable() // a replay would fail in the same way
+	}
+	return err
+}
+
+// copyOut sends all rows to the client as the data of COPY TO.
+func (r *statementRun) copyOut(ctx context.Context) (session.Completion, error) {
+	next := func() ([]datum.Datum, bool, error) { return r.next(ctx) }
+	rows, err := copyio.Send(r.outputContext(ctx), &r.s.conn, r.plan.Copy, r.s.settings.Derived.Format, next)
+	if err != nil {
+		return session.Completion{}, err
+	}
+	return session.Completion{Tag: r.result.Tag(rows)}, nil
 }

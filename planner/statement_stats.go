@@ -8,27 +8,12 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/observe/workload"
-	"github.com/ssmr/ssmr/internal/sql/datum"
-	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
-	"github.com/ssmr/ssmr/planner/dialect/lexer"
-	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/counters"
+	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/usage"
 )
-
-// normalized returns the normalized form under which the statement appears in statement statistics. It is computed
-// at most once, and is taken from the plan if that was cached.
-func (st *statement) normalized(ctx context.Context) plan.NormalizedStatement {
-	if st.normal.ID == 0 && st.plan != nil {
-		st.normal = st.plan.Normalized
-	}
-	if st.normal.ID == 0 {
-		st.normal.Text, st.normal.ID = lexer.Normalize(ctx, st.text, usage.MaxText)
-	}
-	return st.normal
-}
 
 // recordUsage adds a successful statement to the statistics in ssmr.statements. EXECUTE is counted as the prepared
 // statement that it runs.
@@ -37,7 +22,7 @@ func (r *statementRun) recordUsage(ctx context.Context, tag string, took time.Du
 	if s.conn.Untracked {
 		return
 	}
-	switch r.st.tree.(type) {
+	switch r.st.Tree.(type) {
 	case *ast.Prepare, *ast.Deallocate: // applications generate an unbounded number of statement names
 		return
 	}
@@ -48,22 +33,22 @@ func (r *statementRun) recordUsage(ctx context.Context, tag string, took time.Du
 	if inner, ok := r.result.(*nestedResult); ok {
 		r = &inner.statementRun
 	}
-	contacted := s.routines.contacted
+	contacted := s.contacted
 	contacted.add(r.execution)
 	call.Partitions, call.Rounds = contacted.partitions, contacted.rounds
-	normal := r.st.normalized(ctx)
+	normal := r.st.Normalized(ctx)
 	if normal.ID == 0 {
 		return
 	}
-	key := usage.Key{Role: s.identity.role(), Database: catalog.DatabaseOrInitial(s.catalog.database), Query: normal.ID}
+	key := usage.Key{Role: s.identity.Role(), Database: catalog.DatabaseOrInitial(s.catalog.Database), Query: normal.ID}
 	s.backend.usage.Count(key, normal.Text, s.conn.PID, call)
 }
 
 // startingStatement identifies the statement that is being started, for the samples of the workload.
 func (s *Session) startingStatement() workload.Statement {
-	out := workload.Statement{Role: s.identity.role(), Database: catalog.DatabaseOrInitial(s.catalog.database)}
-	if st := s.frame.starting; st != nil {
-		out.Text = st.normalized(cmp.Or(s.frame.ctx, context.Background())).Text
+	out := workload.Statement{Role: s.identity.Role(), Database: catalog.DatabaseOrInitial(s.catalog.Database)}
+	if st := s.frame.Starting; st != nil {
+		out.Text = st.Normalized(cmp.Or(s.frame.Ctx, context.Background())).Text
 	}
 	return out
 }
@@ -78,24 +63,35 @@ func rowsOf(tag string) int64 {
 	return rows
 }
 
-// resetUsage implements pg_stat_statements_reset. Its optional arguments select a role, a database and a query.
-// Zero matches everything. A complete reset also discards the samples of all nodes.
-func (s *Session) resetUsage(args []datum.Datum) (datum.Datum, error) {
-	if !s.identity.actor().Superuser {
-		return datum.Null, pgerror.New(pgerror.InsufficientPrivilege, "permission denied for function pg_stat_statements_reset")
+// contacts describes the communication of several statements with partitions, for statement statistics.
+type contacts struct {
+	partitions int64 // the maximum of any statement
+	rounds     int64 // the sum
+}
+
+func (c *contacts) add(e *execute.Execution) {
+	if e != nil {
+		partitions, rounds := e.PartitionsAndRounds()
+		c.partitions, c.rounds = max(c.partitions, partitions), c.rounds+rounds
 	}
-	if err := s.tx.replay.guardSideEffect(); err != nil {
-		return datum.Null, err
+}
+
+// databaseCounters returns this node's counters of the session's database, or nil if the session is not tracked.
+func (s *Session) databaseCounters() *counters.Set {
+	if s.conn.Untracked {
+		return nil
 	}
-	var only [3]int64
-	for i := range args {
-		only[i] = args[i].Int()
+	return s.backend.deps.Executor.CumulativeStatistics().Child(catalog.DatabaseOrInitial(s.catalog.Database))
+}
+
+// count counts an event of the session's database.
+func (s *Session) count(k counters.Kind) { s.settings.Derived.Execution.Counters.Add(k, 1) }
+
+// callCounters sends a request to all nodes, or only to this one if Dependencies.Counters is nil.
+func (b *Backend) callCounters(ctx context.Context, req counters.Request) ([]counters.Report, error) {
+	if b.deps.Counters == nil {
+		return b.deps.Executor.CumulativeStatistics().Handle(req), nil
 	}
-	s.backend.usage.Reset(usage.Key{Role: object.RoleID(only[0]), Database: object.OID(only[1]), Query: only[2]}, s.backend.deps.Clock.Now())
-	if only == [3]int64{} {
-		if err := s.backend.deps.Executor.ResetSamples(cmp.Or(s.frame.ctx, context.Background())); err != nil {
-			return datum.Null, err
-		}
-	}
-	return datum.NewText(""), nil
+	reports := b.deps.Counters(ctx, req)
+	return reports, context.Cause(ctx)
 }

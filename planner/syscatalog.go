@@ -13,6 +13,7 @@ import (
 	"github.com/ssmr/ssmr/planner/dialect"
 	"github.com/ssmr/ssmr/planner/pgcatalog"
 	"github.com/ssmr/ssmr/planner/privileges"
+	"github.com/ssmr/ssmr/planner/sessionenv"
 	"github.com/ssmr/ssmr/planner/settings"
 )
 
@@ -22,16 +23,16 @@ func (s *Session) newCatalogSource(snap *catalog.Snapshot) *pgcatalog.Source {
 	source := &pgcatalog.Source{
 		SnapshotIndex: s.backend.indexes.Of(snap),
 		Session: pgcatalog.Session{
-			Actor: s.names.path.actor, User: s.identity.acting.name, Path: s.names.path.schemas,
+			Actor: s.names.Path.Actor, User: s.identity.Acting.Name, Path: s.names.Path.Schemas,
 			Database: s.conn.Database, FirstDatabase: s.backend.firstDatabase(),
-			Settings: s.settings.list, Cursors: s.portals.listCursors, Prepared: s.statements.list, LastValue: s.sequences.lastValue,
-			Size: s.cluster.tableSize, Sessions: s.cluster.listActivity, AdvisoryLocks: s.cluster.listLocks, LockState: s.cluster.listContention,
-			Statistics: s.backend.deps.Executor.Statistics().Peek, Deparse: s.deparse, Placements: s.settings.shownPlacements,
-			Now: s.backend.deps.Clock.Now, Usage: &s.backend.usage, Access: s.backend.cfg.Access, AvailableLocks: s.cluster.listAvailableLocks,
-			ReplicationSlots: s.listSlots, Counters: s.cluster.readCounters, Started: datum.Micros(s.backend.started),
+			Settings: s.settings.List, Cursors: s.portals.ListCursors, Prepared: s.statements.List, LastValue: s.sequences.LastValue,
+			Size: s.cluster.TableSize, Sessions: s.cluster.ListActivity, AdvisoryLocks: s.cluster.ListLocks, LockState: s.cluster.ListContention,
+			Statistics: s.backend.deps.Executor.Statistics().Peek, Deparse: s.deparse, Placements: s.settings.ShownPlacements,
+			Now: s.backend.deps.Clock.Now, Usage: &s.backend.usage, Access: s.backend.cfg.Access, AvailableLocks: s.cluster.ListAvailableLocks,
+			ReplicationSlots: s.replication.ListSlots, Counters: s.cluster.ReadCounters, Started: datum.Micros(s.backend.started),
 		},
 	}
-	if s.identity.login == 0 {
+	if s.identity.Login == 0 {
 		source.Guest = s.conn.User
 	}
 	return source
@@ -41,47 +42,11 @@ func (s *Session) newCatalogSource(snap *catalog.Snapshot) *pgcatalog.Source {
 func (s *Session) deparse(view *catalog.Table) (string, bool) {
 	held := memory.Reservation{Account: s.conn.Memory}
 	defer held.Release()
-	take, source := func(bytes int64) error { return held.Add(s.frame.ctx, bytes) }, s.names.source()
-	return deparse.View(s.frame.ctx, view, bind.Config{
-		Catalog: source.Snapshot, Format: s.settings.derived.format, Database: s.conn.Database, Role: s.identity.role(), SearchPath: s.names.path.schemas,
-		TempSchema: s.names.tempSchema, Parse: dialect.Parse, Reserve: take, ReservePlanMemory: take, TimeSlices: s.backend.cfg.TimeSlices,
+	take, source := func(bytes int64) error { return held.Add(s.frame.Ctx, bytes) }, s.names.Source()
+	return deparse.View(s.frame.Ctx, view, bind.Config{
+		Catalog: source.Snapshot, Format: s.settings.Derived.Format, Database: s.conn.Database, Role: s.identity.Role(), SearchPath: s.names.Path.Schemas,
+		TempSchema: s.names.TempSchema, Parse: dialect.Parse, Reserve: take, ReservePlanMemory: take, TimeSlices: s.backend.cfg.TimeSlices,
 	}, source)
-}
-
-// catalogNames implements datum.CatalogNames with the session's catalog. It is used to convert reg* and enum values to and
-// from text.
-type catalogNames struct{ names *nameResolver }
-
-// NameOf implements datum.CatalogNames.
-func (n catalogNames) NameOf(t datum.Type, oid uint32) string {
-	return n.names.source().NameOf(t, oid)
-}
-
-// OIDOf implements datum.CatalogNames.
-func (n catalogNames) OIDOf(t datum.Type, name string) (uint32, error) {
-	return lookUpName(n.names.catalog, func() (uint32, error) { return n.names.source().OIDOf(t, name) })
-}
-
-// Stored returns the name resolver for the text of a stored view or row security policy. Privileges on those names
-// were checked when the object was created.
-func (n catalogNames) Stored() datum.CatalogNames { return uncheckedNames{n} }
-
-// uncheckedNames resolves names without checking the privileges on their schemas.
-type uncheckedNames struct{ catalogNames }
-
-// OIDOf implements datum.CatalogNames.
-func (n uncheckedNames) OIDOf(t datum.Type, name string) (uint32, error) {
-	return n.names.source().UncheckedOIDOf(t, name)
-}
-
-// EnumValues implements datum.CatalogNames.
-func (n catalogNames) EnumValues(t datum.Type) (name string, values []datum.Datum) {
-	return n.names.snapshot().EnumValues(t)
-}
-
-// Composite implements datum.CatalogNames.
-func (n catalogNames) Composite(t datum.Type) *datum.Composite {
-	return n.names.snapshot().Composite(t)
 }
 
 // callCatalog implements system information functions such as pg_get_expr.
@@ -100,32 +65,32 @@ func (s *Session) callCatalog(function string, args []datum.Datum) (datum.Datum,
 		}
 		return addr, nil
 	case "pg_stat_statements_reset":
-		return s.resetUsage(args)
+		return s.cluster.ResetUsage(args)
 	case "pg_stat_reset", "pg_stat_reset_single_table_counters":
-		return datum.NewText(""), s.cluster.resetCounters(function, args)
+		return datum.NewText(""), s.cluster.ResetCounters(function, args)
 	case "pg_stat_clear_snapshot", "pg_stat_force_next_flush":
-		s.cluster.forgetCounters()
+		s.cluster.ForgetCounters()
 		return datum.NewText(""), nil
 	case "pg_current_wal_lsn", "pg_current_wal_flush_lsn", "pg_current_wal_insert_lsn":
-		lsn, err := s.currentLSN(s.frame.ctx)
+		lsn, err := s.replication.CurrentLSN(s.frame.Ctx)
 		return lsn.Datum(), err
 	case "pg_create_logical_replication_slot.lsn", "pg_replication_slot_advance.end_lsn", "pg_drop_replication_slot":
-		return s.callSlotFunction(s.frame.ctx, function, args)
+		return s.replication.CallSlotFunction(s.frame.Ctx, function, args)
 	case "current_query":
-		return datum.NewText(s.conn.query), nil
+		return datum.NewText(s.conn.Query), nil
 	case "pg_trigger_depth":
-		return datum.NewInt(int64(s.tx.txn.TriggerDepth())), nil
+		return datum.NewInt(int64(s.tx.Txn.TriggerDepth())), nil
 	case "txid_current", "txid_current_if_assigned":
 		return datum.NewInt(s.transactionNumber()), nil
 	}
 	if strings.HasPrefix(function, "to_reg") { // applications test with these functions whether an object exists
-		s.catalog.catchUpOnce()
-	} else if queried := s.names.queriedSource(); queried != s.names.source() { // describe an object as the system relations list it
+		s.catalog.CatchUpOnce()
+	} else if queried := s.names.QueriedSource(); queried != s.names.Source() { // describe an object as the system relations list it
 		if v, err := queried.Call(function, args); err == nil && !v.IsNull() {
 			return v, nil
 		}
 	}
-	return lookUpName(&s.catalog, func() (datum.Datum, error) { return s.names.source().Call(function, args) })
+	return sessionenv.LookUpName(&s.catalog, func() (datum.Datum, error) { return s.names.Source().Call(function, args) })
 }
 
 // transactionNumber returns the result of txid_current, and assigns it on the first call in a transaction. Audit tables
@@ -133,14 +98,14 @@ func (s *Session) callCatalog(function string, args []datum.Datum) (datum.Datum,
 // bits of the process ID, which identify the node.
 func (s *Session) transactionNumber() int64 {
 	const pidBits, nodeBits = 31, 12
-	for s.tx.number == 0 {
+	for s.tx.Number == 0 {
 		last := s.backend.lastNumbered.Load()
 		next := max(last+1, datum.Micros(s.backend.deps.Clock.Now()))
 		if s.backend.lastNumbered.CompareAndSwap(last, next) {
-			s.tx.number = next<<nodeBits | int64(s.conn.PID>>(pidBits-nodeBits))
+			s.tx.Number = next<<nodeBits | int64(s.conn.PID>>(pidBits-nodeBits))
 		}
 	}
-	return s.tx.number
+	return s.tx.Number
 }
 
 // newFunctions returns the callbacks and the constant values that session-dependent SQL functions use.
@@ -151,28 +116,30 @@ func (s *Session) newFunctions() sqlfn.Session {
 		Version:          "PostgreSQL " + settings.ServerVersion + " (ssmr " + b.cfg.Version + ")",
 		PID:              int32(s.conn.PID),
 		Clock:            func() int64 { return datum.Micros(b.deps.Clock.Now()) },
-		Setting:          s.settings.currentSetting,
-		SetSetting:       s.settings.setConfig,
-		Sequence:         s.sequences.call,
-		SetSequence:      s.sequences.setVal,
-		CheckSchemaUsage: s.sequences.checkSchemaUsage,
-		Sleep:            s.frame.sleep,
-		CursorKey:        s.portals.cursorKey,
+		Setting:          s.settings.CurrentSetting,
+		SetSetting:       s.settings.SetConfig,
+		Sequence:         s.sequences.Call,
+		SetSequence:      s.sequences.SetVal,
+		CheckSchemaUsage: s.sequences.CheckSchemaUsage,
+		Sleep:            s.frame.Sleep,
+		CursorKey:        s.portals.CursorKey,
 		Catalog:          s.callCatalog,
-		AdvisoryLock:     s.advisory.call,
-		Notify:           s.channels.notify,
-		Channels:         s.channels.list,
-		Signal:           s.cluster.signal,
-		Leader:           s.leader,
-		ExportSnapshot:   func() (string, error) { return s.exportSnapshot(s.frame.ctx) },
+		AdvisoryLock:     s.advisory.Call,
+		Notify:           s.channels.Notify,
+		Channels:         s.channels.List,
+		Signal:           s.cluster.Signal,
+		Leader:           s.cluster.Leader,
+		ExportSnapshot: func() (string, error) {
+			return s.tx.ExportSnapshot(s.frame.Ctx, b.deps.Executor.Transactions().Snapshots, s.catalog.Database)
+		},
 		CheckTable: func(table uint32) ([]string, error) {
-			return b.deps.Executor.CheckTable(s.frame.ctx, object.OID(table), s.settings.derived.execution)
+			return b.deps.Executor.CheckTable(s.frame.Ctx, object.OID(table), s.settings.Derived.Execution)
 		},
 		SerialSequence: func(table, column string) (string, error) {
-			return lookUpName(&s.catalog, func() (string, error) { return s.sequences.serialSequence(table, column) })
+			return sessionenv.LookUpName(&s.catalog, func() (string, error) { return s.sequences.SerialSequence(table, column) })
 		},
 		Privilege: func(function string, args []datum.Datum) (datum.Datum, error) {
-			return lookUpName(&s.catalog, func() (datum.Datum, error) { return privileges.Has(s.names.source(), &s.names, function, args) })
+			return sessionenv.LookUpName(&s.catalog, func() (datum.Datum, error) { return privileges.Has(s.names.Source(), &s.names, function, args) })
 		},
 	}
 }

@@ -48,7 +48,7 @@ func TestTemporaryTablesOfFailedNode(t *testing.T) {
 	if err := next.query(ctx, "SELECT n FROM own"); err != nil {
 		t.Error(err)
 	}
-	b.activities.Unregister(next.s.(*Session).conn.activity) // simulate a session that ended without dropping its tables
+	b.activities.Unregister(next.s.(*Session).conn.Activity) // simulate a session that ended without dropping its tables
 	if err := b.DropTemporary(ctx, func(uint32) bool { return true }); err != nil || temporary() != 0 {
 		t.Errorf("for a closed session: %v, %d schemas are left", err, temporary())
 	}
@@ -89,7 +89,7 @@ func TestTemporaryTableCleanupNeedsNoLogin(t *testing.T) {
 	if err := lost.query(t.Context(), "CREATE TEMP TABLE mine (); ALTER ROLE postgres NOLOGIN"); err != nil {
 		t.Fatal(err)
 	}
-	b.activities.Unregister(lost.s.(*Session).conn.activity)
+	b.activities.Unregister(lost.s.(*Session).conn.Activity)
 	if err := b.DropTemporary(t.Context(), func(uint32) bool { return true }); err != nil || w.Catalog().Tables.Len() != 0 {
 		t.Errorf("%v, %d tables are left", err, w.Catalog().Tables.Len())
 	}

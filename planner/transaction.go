@@ -9,125 +9,60 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/session"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/counters"
-	"github.com/ssmr/ssmr/planner/dialect"
 	"github.com/ssmr/ssmr/planner/execute/txn"
-	"github.com/ssmr/ssmr/planner/settings"
+	"github.com/ssmr/ssmr/planner/execute/txn/snapshots"
+	"github.com/ssmr/ssmr/planner/txnblock"
 )
-
-// transaction owns the state of a session's current transaction. Session.commit and Session.rollback end it, because
-// that also affects settings, portals and locks.
-type transaction struct {
-	begin func(txn.Options) *txn.Transaction // creates txn
-
-	txnMachine
-	modes   transactionModes
-	queried bool  // a query has run, so the modes are fixed
-	number  int64 // see Session.transactionNumber; 0 until it is needed
-
-	// txn tracks the reads and writes of the transaction's statements. It is nil until a statement needs it, and
-	// stays nil for a statement that runs as its own transaction.
-	txn        *txn.Transaction
-	savepoints []savepoint   // oldest first
-	undo       settings.Undo // old values of the parameters set outside any savepoint
-	replay     replayLog
-	endExports []func() // for the snapshots of pg_export_snapshot
-}
-
-// reset releases the transaction's memory and clears everything but the state machine.
-func (tx *transaction) reset() {
-	tx.replay.reset()
-	*tx = transaction{begin: tx.begin, txnMachine: tx.txnMachine, replay: tx.replay}
-}
-
-// ensure returns the txn.Transaction, and creates it on first use.
-func (tx *transaction) ensure() *txn.Transaction {
-	if tx.txn == nil {
-		tx.txn = tx.begin(tx.options(tx.replay.running))
-	}
-	return tx.txn
-}
-
-// rejectInBlock fails if the session is in an explicit transaction or a multi-statement simple query. It
-// is for statements that must run as their own transaction.
-func (tx *transaction) rejectInBlock(what string) error {
-	if !tx.outsideBlock() {
-		return errNotInTransaction(what)
-	}
-	return nil
-}
-
-// rejectIfAborted fails if the transaction is aborted, unless the statement is allowed in an aborted transaction.
-func (tx *transaction) rejectIfAborted(ctx context.Context, st *statement) (err error) {
-	if !tx.aborted() {
-		return nil
-	}
-	if st.tree == nil {
-		if st.tree, err = dialect.Parse(ctx, st.text); err != nil {
-			return err
-		}
-	}
-	if st.tree != nil && !ast.ClassOf(st.tree).EndsAbort {
-		return errAborted
-	}
-	return nil
-}
-
-// savepoint is the session-level state of a savepoint. txn.Transaction holds the rest.
-type savepoint struct {
-	name     string
-	readOnly bool
-	undo     settings.Undo // old values of the parameters set since the savepoint
-}
 
 // enterBlock starts an implicit transaction unless one is in progress. The transaction's start time is the start time of the
 // current statement.
 func (s *Session) enterBlock() {
-	if s.tx.state != noBlock {
+	if s.tx.State != txnblock.NoBlock {
 		return
 	}
-	s.tx.reset()
-	s.tx.step(onFirstStatement)
-	s.tx.modes, s.frame.inStep = s.settings.derived.modes, false
+	s.tx.Reset()
+	s.tx.Step(txnblock.OnFirstStatement)
+	s.tx.Modes, s.frame.InStep = s.settings.Derived.Modes, false
 	s.functions.TransactionTime = s.functions.StatementTime
-	s.temporary.forgetDropped()
+	s.temporary.ForgetDropped()
 }
 
 // beginTxn creates a txn.Transaction for the session and publishes its ID.
 func (s *Session) beginTxn(options txn.Options) *txn.Transaction {
-	options.Memory, options.Actor, options.Database = s.conn.Memory, s.identity.actor, s.catalog.database
-	options.Disk, options.HoldsAdvisoryLocks = s.conn.disk, s.advisory.holdsAny
+	options.Memory, options.Actor, options.Database = s.conn.Memory, s.identity.Actor, s.catalog.Database
+	options.Disk, options.HoldsAdvisoryLocks = s.conn.Disk, s.advisory.HoldsAny
 	txn := s.backend.deps.Executor.Begin(options)
-	s.advisory.setTransaction(txn.ID())
-	s.conn.activity.SetTransaction(txn.ID())
+	s.advisory.SetTransaction(txn.ID())
+	s.conn.Activity.SetTransaction(txn.ID())
 	return txn
 }
 
 // leaveTransaction releases transaction-scoped state after a commit or a rollback.
-func (s *Session) leaveTransaction(outcome txnEvent) {
-	if outcome == onCommitted {
+func (s *Session) leaveTransaction(outcome txnblock.Event) {
+	if outcome == txnblock.OnCommitted {
 		s.count(counters.Commits)
-	} else if s.tx.state != noBlock {
+	} else if s.tx.State != txnblock.NoBlock {
 		s.count(counters.Rollbacks)
 	}
-	s.tx.step(outcome)
-	s.tx.reset()
-	s.settings.endTransaction()
-	s.advisory.unlockTransaction(0)
-	s.advisory.setTransaction(object.TransactionID{})
+	s.tx.Step(outcome)
+	s.tx.Reset()
+	s.settings.EndTransaction()
+	s.advisory.UnlockTransaction(0)
+	s.advisory.SetTransaction(object.TransactionID{})
 }
 
 // rollback rolls back the transaction.
 func (s *Session) rollback() {
-	s.portals.closeTransactional()
-	s.tx.forgetExported()
-	if s.tx.txn != nil {
-		s.tx.txn.Rollback()
+	s.portals.CloseTransactional()
+	s.tx.ForgetExported()
+	if s.tx.Txn != nil {
+		s.tx.Txn.Rollback()
 	}
-	for i := len(s.tx.savepoints) - 1; i >= 0; i-- {
-		s.settings.restore(&s.tx.savepoints[i].undo)
+	for i := len(s.tx.Savepoints) - 1; i >= 0; i-- {
+		s.settings.Restore(&s.tx.Savepoints[i].Undo)
 	}
-	s.settings.restore(&s.tx.undo)
-	s.leaveTransaction(onRollback)
+	s.settings.Restore(&s.tx.Undo)
+	s.leaveTransaction(txnblock.OnRollback)
 }
 
 // abortOnError is called after any error. It rolls back an implicit transaction. An explicit transaction becomes
@@ -135,29 +70,29 @@ func (s *Session) rollback() {
 // discarded immediately. If there is no savepoint, locks are released too.
 func (s *Session) abortOnError() {
 	switch {
-	case s.tx.state == noBlock || s.tx.aborted():
+	case s.tx.State == txnblock.NoBlock || s.tx.Aborted():
 		return
-	case !s.tx.explicit():
+	case !s.tx.Explicit():
 		s.rollback()
 		return
 	}
-	s.tx.step(onError)
-	s.portals.stop(len(s.tx.savepoints))
-	s.advisory.unlockTransaction(len(s.tx.savepoints))
-	if n := len(s.tx.savepoints); n > 0 {
-		last := &s.tx.savepoints[n-1]
-		if s.tx.txn != nil {
-			_ = s.tx.performAndRecord(func(t *txn.Transaction) error { return t.RollbackTo(last.name) })
+	s.tx.Step(txnblock.OnError)
+	s.portals.Stop(len(s.tx.Savepoints))
+	s.advisory.UnlockTransaction(len(s.tx.Savepoints))
+	if n := len(s.tx.Savepoints); n > 0 {
+		last := &s.tx.Savepoints[n-1]
+		if s.tx.Txn != nil {
+			_ = s.tx.PerformAndRecord(func(t *txn.Transaction) error { return t.RollbackTo(last.Name) })
 		}
-		s.settings.restore(&last.undo)
+		s.settings.Restore(&last.Undo)
 		return
 	}
-	s.tx.forgetExported()
-	s.tx.replay.disable()
-	if s.tx.txn != nil {
-		s.tx.txn.Rollback()
+	s.tx.ForgetExported()
+	s.tx.Replay.Disable()
+	if s.tx.Txn != nil {
+		s.tx.Txn.Rollback()
 	}
-	s.settings.restore(&s.tx.undo)
+	s.settings.Restore(&s.tx.Undo)
 }
 
 // Sync ends the implicit transaction that covers the messages since the previous Sync.
@@ -165,34 +100,31 @@ func (s *Session) Sync(ctx context.Context, failed bool) (err error) {
 	switch {
 	case failed:
 		s.abortOnError()
-	case s.tx.implicit():
+	case s.tx.Implicit():
 		err = s.commitImplicit(ctx)
 	}
-	if !s.tx.explicit() {
-		s.portals.closeTransactional()
+	if !s.tx.Explicit() {
+		s.portals.CloseTransactional()
 	}
 	s.batch.executed, s.batch.committed, s.batch.tookEffect = 0, 0, false
-	s.frame.releaseMemory()
-	s.cluster.forgetLocks()
-	s.cluster.forgetCounters()
-	s.conn.query = ""
-	s.conn.activity.SetIdle(s.Status(), datum.Micros(s.backend.deps.Clock.Now()))
+	s.frame.ReleaseMemory()
+	s.cluster.ForgetLocks()
+	s.cluster.ForgetCounters()
+	s.conn.Query = ""
+	s.conn.Activity.SetIdle(s.Status(), datum.Micros(s.backend.deps.Clock.Now()))
 	return err
 }
 
 // Status returns the session's transaction status.
 func (s *Session) Status() session.TransactionStatus {
 	switch {
-	case !s.tx.explicit():
+	case !s.tx.Explicit():
 		return session.Idle
-	case s.tx.aborted():
+	case s.tx.Aborted():
 		return session.Failed
 	}
 	return session.Active
 }
-
-// errAborted is returned for statements that are not allowed in an aborted transaction.
-var errAborted = pgerror.New(pgerror.InFailedSQLTransaction, "current transaction is aborted, commands ignored until end of transaction block")
 
 // executeTransactionControl executes transaction control statements such as BEGIN, COMMIT and SAVEPOINT.
 func (s *Session) executeTransactionControl(ctx context.Context, tree ast.Statement) (tag string, err error) {
@@ -204,13 +136,13 @@ func (s *Session) executeTransactionControl(ctx context.Context, tree ast.Statem
 	case *ast.Rollback:
 		return s.endBlock(ctx, false, st.Chain)
 	case *ast.Savepoint:
-		return "SAVEPOINT", s.tx.savepoint(st.Name.Name)
+		return "SAVEPOINT", s.tx.Savepoint(st.Name.Name)
 	case *ast.Release:
 		return "RELEASE", s.releaseSavepoint(st.Name.Name)
 	case *ast.RollbackTo:
 		return "ROLLBACK", s.rollbackTo(st.Name.Name)
 	case *ast.Unsupported:
-		if s.tx.aborted() && st.What == ast.PrepareTransaction {
+		if s.tx.Aborted() && st.What == ast.PrepareTransaction {
 			return s.endBlock(ctx, false, false)
 		}
 		return "", pgerror.NotSupported("%s", st.What).At(st.Position())
@@ -225,30 +157,30 @@ func (s *Session) beginBlock(st *ast.Begin) (string, error) {
 	if st.Start {
 		tag = "START TRANSACTION"
 	}
-	if s.tx.explicit() {
-		s.conn.notice("WARNING", pgerror.ActiveSQLTransaction, "there is already a transaction in progress")
+	if s.tx.Explicit() {
+		s.conn.Notice("WARNING", pgerror.ActiveSQLTransaction, "there is already a transaction in progress")
 	}
-	if err := s.tx.setModes(&st.Modes); err != nil {
+	if err := s.tx.SetModes(&st.Modes); err != nil {
 		return "", err
 	}
-	s.tx.step(onBegin)
+	s.tx.Step(txnblock.OnBegin)
 	return tag, nil
 }
 
 // endBlock executes COMMIT or ROLLBACK. COMMIT of an aborted transaction rolls it back.
 func (s *Session) endBlock(ctx context.Context, commit, chain bool) (tag string, err error) {
 	switch {
-	case s.tx.explicit():
+	case s.tx.Explicit():
 	case chain && commit:
-		return "", errOnlyInTransaction("COMMIT AND CHAIN")
+		return "", txnblock.ErrOnlyInTransaction("COMMIT AND CHAIN")
 	case chain:
-		return "", errOnlyInTransaction("ROLLBACK AND CHAIN")
+		return "", txnblock.ErrOnlyInTransaction("ROLLBACK AND CHAIN")
 	default:
-		s.conn.notice("WARNING", pgerror.NoActiveSQLTransaction, "there is no transaction in progress")
+		s.conn.Notice("WARNING", pgerror.NoActiveSQLTransaction, "there is no transaction in progress")
 	}
-	modes := s.tx.modes
-	s.portals.closeActiveLater()
-	if commit && !s.tx.aborted() {
+	modes := s.tx.Modes
+	s.portals.CloseActiveLater()
+	if commit && !s.tx.Aborted() {
 		if err := s.commit(ctx); err != nil {
 			return "", err
 		}
@@ -259,16 +191,26 @@ func (s *Session) endBlock(ctx context.Context, commit, chain bool) (tag string,
 	}
 	if chain {
 		s.enterBlock()
-		s.tx.step(onBegin)
-		s.tx.modes = modes
+		s.tx.Step(txnblock.OnBegin)
+		s.tx.Modes = modes
 	}
 	return tag, nil
 }
 
-func errOnlyInTransaction(what string) error {
-	return pgerror.New(pgerror.NoActiveSQLTransaction, "%s can only be used in transaction blocks", what)
-}
-
-func errNotInTransaction(what string) *pgerror.Error {
-	return pgerror.New(pgerror.ActiveSQLTransaction, "%s cannot run inside a transaction block", what)
+// setTransaction executes SET TRANSACTION or SET SESSION CHARACTERISTICS.
+func (s *Session) setTransaction(ctx context.Context, st *ast.SetTransaction) error {
+	if st.Session {
+		return s.settings.SetDefaults(&st.Modes)
+	}
+	if s.tx.OutsideBlock() {
+		s.conn.Notice("WARNING", pgerror.NoActiveSQLTransaction, "SET TRANSACTION can only be used in transaction blocks")
+	}
+	if st.Snapshot != "" {
+		var lease snapshots.LeaseFunc
+		if r := s.backend.deps.Replication; r != nil {
+			lease = r.LeaseSnapshot
+		}
+		return s.tx.ImportSnapshot(ctx, s.backend.deps.Executor.Transactions().Snapshots, st.Snapshot, s.catalog.Database, lease)
+	}
+	return s.tx.SetModes(&st.Modes)
 }

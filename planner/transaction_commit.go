@@ -6,40 +6,41 @@ import (
 	"errors"
 
 	"github.com/ssmr/ssmr/planner/execute/routing"
+	"github.com/ssmr/ssmr/planner/txnblock"
 )
 
 // commit commits the transaction, replaying it after a conflict if possible. The transaction is over in any case. After
 // 40003 its outcome is unknown, and after any other error it did not take effect.
 func (s *Session) commit(ctx context.Context) error {
-	s.tx.step(onCommitRequest)
-	s.portals.closeUnnamed() // usually the only portal, so the calls below see an empty map
-	err := s.portals.prepareCommit(ctx, s.settings.derived.execution)
+	s.tx.Step(txnblock.OnCommitRequest)
+	s.portals.CloseUnnamed() // usually the only portal, so the calls below see an empty map
+	err := s.portals.PrepareCommit(ctx, s.settings.Derived.Execution)
 	if err == nil {
-		s.tx.forgetExported()
+		s.tx.ForgetExported()
 		err = s.commitOrReplay(ctx)
 	}
 	if err != nil {
 		s.rollback()
 		return err
 	}
-	s.portals.detachHeld()
-	s.leaveTransaction(onCommitted)
+	s.portals.DetachHeld()
+	s.leaveTransaction(txnblock.OnCommitted)
 	return nil
 }
 
 func (s *Session) commitOrReplay(ctx context.Context) error {
-	notices := s.conn.notices // a replay fires the deferred triggers again
-	defer s.conn.notices.finish(notices)
+	notices := s.conn.Notices // a replay fires the deferred triggers again
+	defer s.conn.Notices.Finish(notices)
 	for { // replayable limits the number of attempts
 		err := s.commitWrites(ctx)
 		if errors.Is(err, routing.ErrReplan) {
-			err = cmp.Or(s.catalog.refresh(ctx), asConflict(err))
+			err = cmp.Or(s.catalog.Refresh(ctx), txnblock.AsConflict(err))
 		}
-		if err == nil || !s.replayable(err) || s.advisory.lost() {
+		if err == nil || !s.replayable(err) || s.advisory.Lost() {
 			return err
 		}
 		err = s.replay(ctx, err)
-		if s.conn.notices.rewind(notices); err != nil {
+		if s.conn.Notices.Rewind(notices); err != nil {
 			return err
 		}
 	}
@@ -48,34 +49,34 @@ func (s *Session) commitOrReplay(ctx context.Context) error {
 // commitWrites makes one attempt to commit the session's txn.Transaction, and is the only function that commits it.
 // After an error the caller must roll it back.
 func (s *Session) commitWrites(ctx context.Context) error {
-	if err := s.temporary.runOnCommitActions(ctx); err != nil || s.tx.txn == nil {
+	if err := s.temporary.RunOnCommitActions(ctx); err != nil || s.tx.Txn == nil {
 		return err
 	}
-	if s.advisory.lost() {
-		return s.tx.txn.Locks.FailAsLost()
+	if s.advisory.Lost() {
+		return s.tx.Txn.Locks.FailAsLost()
 	}
-	s.tx.txn.Locks.SetTimeout(s.settings.derived.execution.LockTimeout)
-	if err := s.backend.deps.Executor.Commit(ctx, s.tx.txn, s.settings.derived.execution); err != nil {
+	s.tx.Txn.Locks.SetTimeout(s.settings.Derived.Execution.LockTimeout)
+	if err := s.backend.deps.Executor.Commit(ctx, s.tx.Txn, s.settings.Derived.Execution); err != nil {
 		return err
 	}
-	s.channels.apply(s.tx.txn.Events.Take())
-	s.tx.txn = nil
+	s.channels.Apply(s.tx.Txn.Events.Take())
+	s.tx.Txn = nil
 	return nil
 }
 
 // commitImplicit commits an implicit transaction. Usually there is nothing to commit, because its only statement
 // ran as a single command.
 func (s *Session) commitImplicit(ctx context.Context) error {
-	if s.tx.txn == nil {
+	if s.tx.Txn == nil {
 		return s.clientError(ctx, s.commit(ctx))
 	}
 	ctx, timer, end := s.beginStatement(ctx)
 	defer end()
 	err := s.clientError(ctx, s.commit(ctx))
 	if err != nil {
-		timer.failed("COMMIT", err)
+		timer.Failed("COMMIT", err)
 	} else {
-		timer.logStep("sync", "COMMIT")
+		timer.LogStep("sync", "COMMIT")
 	}
 	return err
 }
@@ -83,18 +84,18 @@ func (s *Session) commitImplicit(ctx context.Context) error {
 // commitEarly commits the current implicit transaction and starts a new one. It is called before a statement that
 // always runs as its own transaction.
 func (s *Session) commitEarly(ctx context.Context) error {
-	if s.tx.txn == nil && len(s.tx.undo) == 0 {
+	if s.tx.Txn == nil && len(s.tx.Undo) == 0 {
 		return nil
 	}
-	before := s.tx.txnMachine
+	before := s.tx.Machine
 	if err := s.commit(ctx); err != nil {
 		return err
 	}
 	s.batch.committed = s.batch.executed
 	s.enterBlock()
-	if before.state == multiStatementBlock {
-		s.tx.step(onMultiStatementQuery)
+	if before.State == txnblock.MultiStatementBlock {
+		s.tx.Step(txnblock.OnMultiStatementQuery)
 	}
-	s.tx.serial = before.serial // the current statement belongs wholly to the new transaction, so it can be restarted
+	s.tx.Serial = before.Serial // the current statement belongs wholly to the new transaction, so it can be restarted
 	return nil
 }

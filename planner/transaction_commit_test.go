@@ -250,22 +250,12 @@ func TestCompoundStatementNotifies(t *testing.T) {
 	b := newBackend(t, memcluster.New(t, 1), Config{})
 	b.deps.Channels = channels
 	c := connect(t, b, nil)
-	listener := channels.Open(1, c.s.(*Session).catalog.database, nil, func() {})
+	listener := channels.Open(1, c.s.(*Session).catalog.Database, nil, func() {})
 	defer listener.Close()
 	listener.Listen("c")
 	c.do(t, "CREATE TABLE t AS SELECT pg_notify('c', '')::text")
 	heard := 0
 	if listener.Take(func(notify.Notification) { heard++ }); heard != 1 {
 		t.Errorf("got %d notifications, want 1", heard)
-	}
-}
-
-func TestLostTransactionCannotCommit(t *testing.T) {
-	for _, state := range []txnState{noBlock, abortedBlock} {
-		for _, event := range []txnEvent{onBegin, onCommitRequest, onCommitted} {
-			if _, legal := state.after(event); legal {
-				t.Errorf("event %d is legal in state %d", event, state)
-			}
-		}
 	}
 }

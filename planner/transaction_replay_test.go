@@ -216,7 +216,7 @@ func testReplayNotifies(t *testing.T) {
 	b := newBackend(t, memcluster.NewDistributed(t, 3), serializable)
 	b.deps.Channels = channels
 	main, other := connect(t, b, nil), connect(t, b, nil)
-	listener := channels.Open(1, main.s.(*Session).catalog.database, nil, func() {})
+	listener := channels.Open(1, main.s.(*Session).catalog.Database, nil, func() {})
 	defer listener.Close()
 	listener.Listen("c")
 	other.do(t, "CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 0), (2, 0)")

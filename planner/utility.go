@@ -3,33 +3,38 @@ package planner
 import (
 	"context"
 
+	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/session"
+	"github.com/ssmr/ssmr/planner/admin"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/bind"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/portals"
+	"github.com/ssmr/ssmr/planner/prepared"
+	"github.com/ssmr/ssmr/planner/sessionenv"
 	"github.com/ssmr/ssmr/planner/settings"
 )
 
 // utilityColumns returns the result columns of a utility statement, or nil if it returns no rows.
-func (pl *statementPlanner) utilityColumns(tree ast.Statement) []session.Column {
+func (s *Session) utilityColumns(tree ast.Statement) []session.Column {
 	switch u := tree.(type) {
 	case *ast.Show:
 		return showColumns(u.Name)
 	case *ast.ShowPlacementAdvice:
-		return adviceColumns(u)
+		return admin.AdviceColumns(u)
 	case *ast.Backup, *ast.Restore:
 		return backupColumns()
 	case *ast.Execute:
-		if st := pl.statements.get(u.Name); st != nil {
-			return st.description.Columns
+		if st := s.statements.Get(u.Name); st != nil {
+			return st.Description.Columns
 		}
 	case *ast.Explain:
 		return bind.ExplainColumns(u)
 	case *ast.Fetch:
-		if p := pl.portals.get(u.Cursor); p != nil && !u.Move {
-			return p.description.Columns
+		if p := s.portals.Get(u.Cursor); p != nil && !u.Move {
+			return p.Description.Columns
 		}
 	}
 	return nil
@@ -37,32 +42,32 @@ func (pl *statementPlanner) utilityColumns(tree ast.Statement) []session.Column 
 
 // refreshColumns describes a prepared FETCH or EXECUTE again, because its name may refer to another cursor or statement
 // by now.
-func (pl *statementPlanner) refreshColumns(st *statement) {
-	switch st.tree.(type) {
+func (s *Session) refreshColumns(st *prepared.Statement) {
+	switch st.Tree.(type) {
 	case *ast.Fetch, *ast.Execute:
-		st.description.Columns = pl.utilityColumns(st.tree)
+		st.Description.Columns = s.utilityColumns(st.Tree)
 	}
 }
 
 // utility executes a utility statement, which the session handles itself instead of passing it to the executor.
 func (r *statementRun) utility(ctx context.Context, u *plan.Utility) error {
 	s := r.s
-	tag, err := "", s.identity.checkRestricted(u.Statement)
+	tag, err := "", s.identity.CheckRestricted(u.Statement)
 	if err != nil {
 		return err
 	}
 	class := ast.ClassOf(u.Statement)
 	if class.CountsAsQuery {
-		s.tx.queried = true
+		s.tx.Queried = true
 	}
-	if class.Replay == ast.ReplayNever || class.Replay == ast.ReplayIfFirst && s.tx.txn != nil {
-		if err := s.tx.replay.guardSideEffect(); err != nil {
+	if class.Replay == ast.ReplayNever || class.Replay == ast.ReplayIfFirst && s.tx.Txn != nil {
+		if err := s.tx.Replay.GuardSideEffect(); err != nil {
 			return err
 		}
 	}
 	switch st := u.Statement.(type) {
 	case *ast.Set:
-		tag, err = "SET", s.settings.setStatement(st)
+		tag, err = "SET", s.settings.SetStatement(st)
 	case *ast.SetTransaction:
 		tag, err = "SET", s.setTransaction(ctx, st)
 	case *ast.SetConstraints:
@@ -70,77 +75,67 @@ func (r *statementRun) utility(ctx context.Context, u *plan.Utility) error {
 	case *ast.Reset:
 		tag = "RESET"
 		if st.Name == "all" {
-			s.settings.resetAll()
+			s.settings.ResetAll()
 		} else {
-			err = s.settings.reset(st.Name, false)
+			err = s.settings.Reset(st.Name, false)
 		}
 	case *ast.Show:
 		return r.show(st.Name)
 	case *ast.ShowPlacementAdvice:
 		return r.showPlacementAdvice(ctx, st)
 	case *ast.ApplyPlacementAdvice:
-		tag, err = applyAdviceTag, r.applyPlacementAdvice(ctx, st)
+		tag, err = admin.ApplyAdviceTag, r.applyPlacementAdvice(ctx, st)
 	case *ast.Prepare:
 		tag, err = "PREPARE", r.prepare(ctx, st)
 	case *ast.Execute:
 		return r.executePrepared(ctx, st)
 	case *ast.Deallocate:
-		tag, err = s.statements.deallocate(st)
+		tag, err = s.statements.Deallocate(st)
 	case *ast.Discard:
 		tag, err = s.discard(ctx, st.What)
 	case *ast.Vacuum: // ssmr has nothing to vacuum
 		if tag = "ANALYZE"; !st.Analyze {
-			tag, err = "VACUUM", s.tx.rejectInBlock("VACUUM")
+			tag, err = "VACUUM", s.tx.RejectInBlock("VACUUM")
 		}
 		if err == nil {
-			err = newMaintenance(s).sampleTables(ctx, st)
+			err = s.admin().SampleTables(ctx, st)
 		}
 	case *ast.Reindex:
 		tag, err = "REINDEX", r.reindex(ctx, st)
 	case *ast.Cluster:
-		tag, err = "CLUSTER", newMaintenance(s).cluster(st)
+		tag, err = "CLUSTER", s.admin().Cluster(st)
 	case *ast.Backup:
 		return r.backup(ctx, st)
 	case *ast.Restore:
 		return r.restore(ctx, st)
-	case *ast.AlterCluster:
-		tag, err = "ALTER CLUSTER", r.alterCluster(ctx, st)
-	case *ast.FinalizeUpgrade:
-		tag, err = "ALTER CLUSTER", r.finalizeUpgrade(ctx)
+	case *ast.AlterCluster, *ast.FinalizeUpgrade:
+		tag, err = "ALTER CLUSTER", r.changeCluster(ctx, "ALTER CLUSTER", st)
 	case *ast.AlterNode:
-		tag, err = "ALTER NODE", r.alterNode(ctx, st)
+		tag, err = "ALTER NODE", r.changeCluster(ctx, "ALTER NODE", st)
 	case *ast.MoveDatabase:
-		tag, err = "MOVE 1", r.moveDatabase(ctx, st) // libpq expects a count after MOVE
+		tag, err = "MOVE 1", r.changeCluster(ctx, "MOVE DATABASE", st) // libpq expects a count after MOVE
 	case *ast.Do:
 		tag, err = "DO", r.do(ctx, st)
 	case *ast.DeclareCursor:
 		tag, err = "DECLARE CURSOR", r.declare(ctx, st)
 	case *ast.Fetch:
-		return r.fetch(ctx, st)
+		result, columns, err := s.portals.Fetch(ctx, st)
+		if err == nil {
+			r.result, r.columns = result, columns
+		}
+		return err
 	case *ast.CloseCursor:
-		tag, err = s.portals.closeCursor(st)
+		tag, err = s.portals.CloseCursor(st)
 	case *ast.Channel:
-		tag, err = s.channels.execute(ctx, st)
+		tag, err = s.channels.Execute(ctx, st)
 	default:
 		tag, err = s.executeTransactionControl(ctx, u.Statement)
 	}
 	if err != nil {
-		return shiftErrorPosition(err, r.st.offset)
+		return prepared.ShiftErrorPosition(err, r.st.Offset)
 	}
-	r.result, r.columns = &staticResult{tag: tag}, nil
+	r.result, r.columns = &portals.StaticResult{CommandTag: tag}, nil
 	return nil
-}
-
-// beginSuperuserStatement prepares for a statement that only a superuser may run, and only outside a transaction block.
-// It commits the preceding statements of an implicit transaction.
-func (s *Session) beginSuperuserStatement(ctx context.Context, tag string) error {
-	if err := s.tx.rejectInBlock(tag); err != nil {
-		return err
-	}
-	if !s.identity.actor().Superuser {
-		return pgerror.New(pgerror.InsufficientPrivilege, "must be superuser to run %s", tag)
-	}
-	return s.commitEarly(ctx)
 }
 
 func showColumns(name string) []session.Column {
@@ -156,19 +151,19 @@ func showColumns(name string) []session.Column {
 // show executes SHOW.
 func (r *statementRun) show(name string) error {
 	s := r.s
-	k := &staticResult{tag: "SHOW"}
+	k := &portals.StaticResult{CommandTag: "SHOW"}
 	if name == "all" {
 		for _, known := range settings.All {
-			value, _ := s.settings.displayed(known.Key)
-			k.rows = append(k.rows, []datum.Datum{datum.NewText(known.Name), datum.NewText(value), datum.NewText(known.Description)})
+			value, _ := s.settings.Displayed(known.Key)
+			k.Rows = append(k.Rows, []datum.Datum{datum.NewText(known.Name), datum.NewText(value), datum.NewText(known.Description)})
 		}
 	} else {
 		_, key := settings.Find(name)
-		value, ok := s.settings.displayed(key)
+		value, ok := s.settings.Displayed(key)
 		if !ok {
 			return settings.ErrUnknown(name)
 		}
-		k.rows = [][]datum.Datum{{datum.NewText(value)}}
+		k.Rows = [][]datum.Datum{{datum.NewText(value)}}
 	}
 	r.result, r.columns = k, showColumns(name)
 	return nil
@@ -178,27 +173,53 @@ func (r *statementRun) show(name string) error {
 func (s *Session) discard(ctx context.Context, what ast.DiscardTarget) (string, error) {
 	switch what {
 	case ast.DiscardPlans:
-		s.statements.invalidatePlans()
-		s.routines.cache.clear()
+		s.statements.InvalidatePlans()
+		s.routines.ClearCache()
 		return "DISCARD PLANS", nil
 	case ast.DiscardSequences:
-		s.sequences.restore(sequenceValues{})
+		s.sequences.Restore(sessionenv.SequenceValues{})
 		return "DISCARD SEQUENCES", nil
 	case ast.DiscardTemp:
-		return "DISCARD TEMP", s.temporary.discard(ctx)
+		return "DISCARD TEMP", s.temporary.Discard(ctx)
 	}
-	if err := s.tx.rejectInBlock("DISCARD ALL"); err != nil {
+	if err := s.tx.RejectInBlock("DISCARD ALL"); err != nil {
 		return "", err
 	}
-	if err := s.settings.reset("session_authorization", false); err != nil {
+	if err := s.settings.Reset("session_authorization", false); err != nil {
 		return "", err
 	}
-	s.settings.resetAll()
-	s.sequences.restore(sequenceValues{})
-	s.statements.dropNamed()
-	s.statements.drop("")
-	s.portals.closeAll()
-	s.channels.unlistenAll()
-	s.advisory.unlockSession()
-	return "DISCARD ALL", s.temporary.discard(ctx)
+	s.settings.ResetAll()
+	s.sequences.Restore(sessionenv.SequenceValues{})
+	s.statements.DropNamed()
+	s.statements.Drop("")
+	s.portals.CloseAll()
+	s.channels.UnlistenAll()
+	s.advisory.UnlockSession()
+	return "DISCARD ALL", s.temporary.Discard(ctx)
+}
+
+// setConstraints executes SET CONSTRAINTS.
+func (r *statementRun) setConstraints(ctx context.Context, st *ast.SetConstraints) error {
+	s := r.s
+	alone := s.tx.OutsideBlock()
+	if alone {
+		s.conn.Notice("WARNING", pgerror.NoActiveSQLTransaction, "SET CONSTRAINTS can only be used in transaction blocks")
+	}
+	var keys []object.OID
+	for _, n := range st.Names {
+		found, err := s.names.ConstraintsNamed(n)
+		if err != nil {
+			return err
+		}
+		for _, k := range found {
+			if !k.Deferrable && st.Deferred {
+				return pgerror.New(pgerror.WrongObjectType, "constraint \"%s\" is not deferrable", n.Name)
+			}
+			keys = append(keys, k.OID)
+		}
+	}
+	if alone {
+		return nil
+	}
+	return r.trackEffects(func() error { return s.tx.Ensure().SetConstraints(ctx, keys, st.Deferred) })
 }

@@ -7,16 +7,16 @@ import (
 
 	"github.com/ssmr/ssmr/internal/hlc"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/planner"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/txn/snapshots"
+	"github.com/ssmr/ssmr/planner/publication"
 	"github.com/ssmr/ssmr/server/rpc"
 )
 
 // newReplication connects replication slots to the change log, the partitions and the other nodes.
-func (n *Node) newReplication() *planner.Replication {
+func (n *Node) newReplication() *publication.Services {
 	id := sha256.Sum256(n.dir.Identity().ClusterID())
-	return &planner.Replication{
+	return &publication.Services{
 		Log: n.replicas.changes, Node: n.cfg.Node, SystemID: binary.BigEndian.Uint64(id[:]) >> 1, // some clients parse a signed number
 		TimestampSnapshot: n.timestampSnapshot,
 		LeaseSnapshot: func(ctx context.Context, node object.NodeID, id string) (*snapshots.Handle, error) {

@@ -232,3 +232,12 @@ func (p *Plan) LockOf(query Stage) *Lock {
 	})
 	return lock
 }
+
+// RowLock returns the row lock that a query takes on the rows it reads, or nil if it takes none.
+func (p *Plan) RowLock() *Lock {
+	q, ok := p.Root.(*Query)
+	if !ok {
+		return nil
+	}
+	return p.LockOf(q.Stage)
+}

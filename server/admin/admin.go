@@ -17,7 +17,7 @@ type Record interface {
 	UpdateCluster(ctx context.Context, edit func(snap *catalog.Snapshot, next *catalog.Cluster) error) error
 }
 
-// Admin implements planner.ClusterAdmin.
+// Admin implements ClusterControl of package planner/admin.
 type Admin struct {
 	Record Record
 	// Finalize raises the cluster's version as far as all nodes support, and returns the old and the new version.

@@ -21,7 +21,7 @@ type Signal struct {
 	Key *uint32 `json:"key,omitempty"`
 }
 
-// Cluster implements planner.ClusterSessions, which provides access to the sessions of all nodes.
+// Cluster implements admin.ClusterSessions, which provides access to the sessions of all nodes.
 type Cluster struct {
 	Port  *Port
 	Peers *rpc.Peers

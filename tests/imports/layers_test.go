@@ -15,6 +15,23 @@ var layers = map[string][][]string{
 		{"commit", "snapshot"},
 		{""},
 	},
+	"planner": {
+		{"ast", "checked", "counters", "statistics", "usage"},
+		{"dialect", "copydata"},
+		{"plan", "routine"},
+		{"logical", "pgcatalog", "plpgsql", "sqlroutine"},
+		{"optimize", "activity", "privileges", "settings", "status"},
+		{"bind", "plancache", "execute", "advisor"},
+		{"define", "deparse", "backups", "rewrite"},
+		// The parts of a session.
+		{"prepared"},
+		{"txnblock"},
+		{"sessionenv"},
+		{"sessionobj", "portals", "copyio", "publication"},
+		{"planning", "sqllog"},
+		{"calls", "admin"},
+		{""},
+	},
 	"planner/execute": {
 		{"interrupt", "grouphints", "traffic", "queue", "spilled", "delegation"},
 		{"globalindex", "projection", "tablelocks", "operator", "recording", "trigger"},

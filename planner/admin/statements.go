@@ -1,0 +1,39 @@
+package admin
+
+import (
+	"context"
+
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/planner/planning"
+	"github.com/ssmr/ssmr/planner/sessionenv"
+	"github.com/ssmr/ssmr/planner/txnblock"
+)
+
+// Statements executes the administrative statements of a session. It has no state of its own.
+type Statements struct {
+	Executor        *execute.Executor
+	Sizes           *planning.TableSizes
+	Control         ClusterControl // nil if the cluster cannot be changed
+	InitialDatabase string         // the name of the cluster's first database
+
+	Conn        *sessionenv.Connection
+	Tx          *txnblock.Block
+	Catalog     *sessionenv.Catalog
+	Identity    *sessionenv.Identity
+	Names       *sessionenv.Names
+	Settings    *sessionenv.Settings
+	CommitEarly func(context.Context) error // commits the preceding statements of an implicit transaction
+}
+
+// BeginSuperuserStatement prepares for a statement that only a superuser may run, and only outside a transaction block.
+// It commits the preceding statements of an implicit transaction.
+func (s *Statements) BeginSuperuserStatement(ctx context.Context, tag string) error {
+	if err := s.Tx.RejectInBlock(tag); err != nil {
+		return err
+	}
+	if !s.Identity.Actor().Superuser {
+		return pgerror.New(pgerror.InsufficientPrivilege, "must be superuser to run %s", tag)
+	}
+	return s.CommitEarly(ctx)
+}

@@ -1,0 +1,55 @@
+package calls
+
+import (
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// MayRunInDDL reports whether a schema change may call user-defined functions for existing rows, while it validates,
+// rewrites or indexes them. Like any statement that runs routines, it then needs a transaction that the session can see.
+func MayRunInDDL(p *plan.Plan) bool {
+	switch r := p.Root.(type) {
+	case *plan.AlterTable:
+		if r.InTransaction != nil && readsNoRows(r) { // a transaction would force a rewrite
+			return false
+		}
+		return altersTableWithRoutines(r) || r.PlanRewrite != nil && (requiresExecute(p) || domainDefaultsMayCall(r))
+	case *plan.ChangeSchema:
+		return slices.ContainsFunc(r.Tables, altersTableWithRoutines)
+	case *plan.Drop:
+		return slices.ContainsFunc(r.Reduced, altersTableWithRoutines)
+	case *plan.ChangeDefinitions:
+		if r.TypeRewrite != nil {
+			return slices.ContainsFunc(r.TypeRewrite.Tables, altersTableWithRoutines)
+		}
+		return slices.ContainsFunc(r.Altered, func(t plan.AlteredTable) bool {
+			return slices.ContainsFunc(t.Violations, func(v command.ViolationQuery) bool { return expr.HasRoutine(v.Filter) })
+		})
+	}
+	return false
+}
+
+// readsNoRows reports whether a change is one step that neither validates nor indexes rows.
+func readsNoRows(a *plan.AlterTable) bool {
+	return a.TransactionMode() == plan.SingleStepDDL && !a.Spec.NeedsValidation() &&
+		!slices.ContainsFunc(a.Spec.Table.Indexes, func(x catalog.Index) bool { return x.OID == 0 || x.Building })
+}
+
+func altersTableWithRoutines(a *plan.AlterTable) bool {
+	t := a.Spec.Table
+	return t != nil && (t.RowRoutines() != nil || t.IndexRoutines() != nil) || slices.ContainsFunc(a.Following, altersTableWithRoutines)
+}
+
+// domainDefaultsMayCall reports whether a rewrite may evaluate the default of a domain, which may call a function.
+func domainDefaultsMayCall(a *plan.AlterTable) bool {
+	return slices.ContainsFunc(a.Spec.Table.Columns, func(c catalog.Column) bool { return c.Domain != nil })
+}
+
+// requiresExecute reports whether the statement names a function, for example in USING or in the default of a new column.
+func requiresExecute(p *plan.Plan) bool {
+	return slices.ContainsFunc(p.RequiredPrivileges, func(n catalog.RequiredPrivilege) bool { return n.Class == catalog.RoutineClass })
+}

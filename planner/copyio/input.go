@@ -1,0 +1,230 @@
+package copyio
+
+import (
+	"context"
+	"errors"
+	"io"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/resource/memory"
+	"github.com/ssmr/ssmr/internal/resource/spill"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/session"
+	"github.com/ssmr/ssmr/internal/testhooks/inject"
+	"github.com/ssmr/ssmr/planner/copydata"
+	"github.com/ssmr/ssmr/planner/execute/operator"
+	"github.com/ssmr/ssmr/planner/execute/routing"
+	"github.com/ssmr/ssmr/planner/execute/stmt"
+	"github.com/ssmr/ssmr/planner/pgcatalog"
+	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/sessionenv"
+	"github.com/ssmr/ssmr/planner/txnblock"
+)
+
+// Input buffers the data that the client sends for COPY FROM. The data is retained until the statement ends,
+// because the statement may have to be restarted.
+type Input struct {
+	client         session.Copier
+	reportProgress func(pgcatalog.CopyProgress) // publishes the progress of the COPY
+	copy           *plan.Copy
+	held           memory.Reservation
+	blocks         [][]byte        // the beginning of the data, held in memory
+	space          *spill.TempFile // nil if spilling to disk is not configured
+	spilled        *spill.Run      // the data after blocks, on disk; nil if there is none
+	requested      bool            // true once the client has been asked to send data
+	ended          bool
+	reader         *copydata.Reader   // reader of the current attempt
+	format         datum.Format       // format that reader uses
+	row            memory.Reservation // memory for the values of the current row
+}
+
+// COPY data is buffered in memory in blocks of copyBlockBytes. Data beyond maxCopyBlocks blocks spills to disk.
+const (
+	copyBlockBytes = 64 << 10
+	maxCopyBlocks  = 16
+)
+
+// NewInput returns an empty buffer for the client's data. It fails if the client does not support COPY.
+func NewInput(conn *sessionenv.Connection) (*Input, error) {
+	client, err := conn.Copier()
+	if err != nil {
+		return nil, err
+	}
+	empty := memory.Reservation{Account: conn.Memory}
+	in := &Input{client: client, reportProgress: conn.Activity.SetCopyProgress, held: empty, row: empty}
+	in.space = conn.Disk.NewWriteFile(&in.held)
+	return in, nil
+}
+
+// Attach makes an attempt with the given settings read its rows from in. It fails if the client is already sending other columns.
+func (in *Input) Attach(c *plan.Copy, settings *stmt.Settings) error {
+	if in.requested && !slices.Equal(in.copy.Columns, c.Columns) {
+		return pgerror.New(pgerror.SerializationFailure, "a table was altered while its rows were being sent").
+			WithDetail("The statement changed nothing.").WithHint("Try again.")
+	}
+	in.copy = c
+	settings.Input = func() operator.Rows { return in.open(settings.Format) }
+	return nil
+}
+
+// open returns an iterator over the rows that starts at the first row.
+func (in *Input) open(f *datum.Format) operator.Rows {
+	rows := &copyRows{in: in, blocks: in.blocks, progress: pgcatalog.CopyProgress{Command: "COPY FROM", Table: uint32(in.copy.OID)}}
+	if in.spilled != nil {
+		rows.spilled = in.spilled.Reader()
+	}
+	in.format = *f
+	in.format.Meter = rows
+	in.format.Reserve = func(bytes int64) error { return in.row.Add(rows.ctx, bytes) }
+	in.reader = &copydata.Reader{Options: &in.copy.Options, Columns: in.copy.Columns, Format: &in.format, More: rows.nextChunkWithProgress, Reserve: in.held.Add}
+	return rows
+}
+
+// copyRows iterates over the rows of a COPY FROM. It reads the buffered data first and then receives more from the
+// client.
+type copyRows struct {
+	ctx      context.Context // context of the current call of Next
+	in       *Input
+	blocks   [][]byte      // in-memory blocks that have not been read yet
+	spilled  *spill.Reader // nil if no spilled data remains to be read
+	progress pgcatalog.CopyProgress
+}
+
+// Next returns the next row.
+func (r *copyRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
+	r.in.row.Release()
+	r.ctx = ctx
+	row, ok, err := r.in.reader.Next(ctx)
+	if ok {
+		r.progress.Rows++
+	} else {
+		r.in.reportProgress(r.progress)
+	}
+	return row, ok, err
+}
+
+// Spend implements datum.WorkMeter.
+func (r *copyRows) Spend(int64) error { return context.Cause(r.ctx) }
+
+// Close closes the iterator but retains the buffered data for a restart.
+func (r *copyRows) Close() {
+	r.in.row.Release()
+	if r.spilled != nil {
+		r.spilled.Close()
+	}
+}
+
+// nextChunkWithProgress publishes the progress so far and then calls nextChunk.
+func (r *copyRows) nextChunkWithProgress(ctx context.Context) ([]byte, error) {
+	r.in.reportProgress(r.progress)
+	b, err := r.nextChunk(ctx)
+	r.progress.Bytes += int64(len(b))
+	return b, err
+}
+
+// nextChunk returns the next chunk of data. It returns the data that earlier attempts buffered before it reads from
+// the client.
+func (r *copyRows) nextChunk(ctx context.Context) ([]byte, error) {
+	if len(r.blocks) > 0 {
+		b := r.blocks[0]
+		r.blocks = r.blocks[1:]
+		return b, nil
+	}
+	if r.spilled != nil {
+		if b, ok, err := r.spilled.Next(); ok || err != nil {
+			return b, err
+		}
+		r.spilled.Close()
+		r.spilled = nil
+	}
+	return r.in.receive(ctx)
+}
+
+// receive reads the next chunk from the client, buffers it and returns it. It returns io.EOF after the last chunk.
+func (in *Input) receive(ctx context.Context) ([]byte, error) {
+	if in.ended {
+		return nil, io.EOF
+	}
+	if !in.requested {
+		in.requested = true
+		if err := in.client.CopyIn(len(in.copy.Columns), in.copy.Options.Binary); err != nil {
+			return nil, err
+		}
+	}
+	b, err := in.client.ReadCopy(ctx)
+	if err != nil {
+		in.ended = errors.Is(err, io.EOF)
+		return nil, err
+	}
+	return b, in.buffer(ctx, b)
+}
+
+func (in *Input) buffer(ctx context.Context, b []byte) error {
+	if in.spilled != nil {
+		return in.spilled.Append(b)
+	}
+	last := len(in.blocks) - 1
+	if last < 0 || len(in.blocks[last])+len(b) > cap(in.blocks[last]) {
+		if in.space != nil && (len(in.blocks) == inject.Shrink(inject.WorkMem, maxCopyBlocks, 0) || len(b) > copyBlockBytes*maxCopyBlocks) {
+			in.spilled = in.space.Run()
+			return in.spilled.Append(b)
+		}
+		size := max(copyBlockBytes, len(b))
+		if err := in.held.Add(ctx, int64(size)); err != nil {
+			return err
+		}
+		in.blocks = append(in.blocks, make([]byte, 0, size))
+		last++
+	}
+	in.blocks[last] = append(in.blocks[last], b...)
+	return nil
+}
+
+// AddErrorContext adds the line and column of the COPY data to an error.
+func (in *Input) AddErrorContext(env *expr.Env, err error) error {
+	e := pgerror.As(err)
+	if in == nil || in.reader == nil || e == nil ||
+		errors.Is(err, routing.ErrReplan) || errors.Is(err, routing.ErrRestart) || txnblock.IsConflict(err) {
+		return err
+	}
+	located := *e
+	switch {
+	case e.Where != "" && in.reader.Ended(): // an AFTER trigger
+		return err
+	case e.Where != "": // a routine that was called for the current row
+		located.Where += "\n" + in.reader.ErrorContext(in.copy.Table)
+		return &located
+	case e.Code == pgerror.ForeignKeyViolation: // detected only at the end of the statement
+		return err
+	case e.Code == pgerror.UniqueViolation:
+		located.Where = in.reader.LineContext(in.copy.Table)
+		return &located
+	case e.DataType != "":
+		in.findDomainViolation(env)
+	}
+	located.Where = in.reader.ErrorContext(in.copy.Table)
+	return &located
+}
+
+// findDomainViolation finds the column whose domain rejected the current row, and selects it for the error context.
+// The column is not known otherwise, because domain constraints are checked together with the table's constraints.
+func (in *Input) findDomainViolation(env *expr.Env) {
+	for i, v := range in.reader.Row() {
+		if in.copy.Targets[i].CheckDomain(env, v) != nil {
+			in.reader.SetErrorColumn(i)
+			return
+		}
+	}
+}
+
+// Release frees the buffered data. in may be nil.
+func (in *Input) Release() {
+	if in != nil {
+		in.blocks, in.spilled, in.reader = nil, nil, nil
+		in.reportProgress(pgcatalog.CopyProgress{})
+		in.space.Close()
+		in.held.Release()
+	}
+}

@@ -1,0 +1,70 @@
+package planning
+
+import (
+	"context"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/planner/dialect"
+	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/plancache"
+	"github.com/ssmr/ssmr/planner/prepared"
+)
+
+// maxVariantDepth limits the cache lookups for one execution.
+const maxVariantDepth = 4
+
+// VariantFor returns the variant of st's generic plan that suits the parameter values (see plan.Assumption). If there is
+// none in the plan cache, it plans one, and caches it if keep is true.
+func (pl *Planner) VariantFor(ctx context.Context, st *prepared.Statement, params []datum.Datum, keep bool) (*plan.Plan, error) {
+	generic := st.Plan
+	var key plancache.Key
+	// A variant may have assumptions that the generic plan lacks. If they fail, their outcomes select another variant.
+	for p, depth := generic, 0; depth < maxVariantDepth; depth++ {
+		key = plancache.Key{VariantOf: p, Variant: p.VariantKey(params)}
+		if p = pl.Plans.Get(key, st.Snap); p == nil || !pl.canReusePlan(p) {
+			break
+		}
+		if p.Suits(params) {
+			return p, nil
+		}
+	}
+	p, err := pl.planVariant(ctx, st, params)
+	sameVariable := func(a, b plan.Variable) bool { return a.Slot == b.Slot && slices.Equal(a.Path, b.Path) }
+	if err != nil || p == generic || !slices.Equal(p.Params, generic.Params) || !slices.EqualFunc(p.Variables, generic.Variables, sameVariable) ||
+		!prepared.SameResult(p.Columns, generic.Columns) {
+		return generic, context.Cause(ctx) // the generic plan is correct too
+	}
+	if p.Normalized = generic.Normalized; keep {
+		pl.Plans.PutVariant(key, st.Text, p)
+	}
+	return p, nil
+}
+
+func (pl *Planner) planVariant(ctx context.Context, st *prepared.Statement, params []datum.Datum) (_ *plan.Plan, err error) {
+	variant := new(*st)
+	switch {
+	case st.Literals != nil:
+		if variant.Fingerprinted == nil { // a prepared statement does not keep its fingerprint
+			pl.SharedPlan(variant, st.Snap)
+		}
+		if !variant.SharesPlan() {
+			return st.Plan, nil
+		}
+		variant, err = variant.Fingerprinted.ParseTemplate(ctx, st.Text)
+	case st.Tree == nil:
+		variant.Tree, err = dialect.Parse(ctx, st.Text)
+	}
+	if err != nil {
+		return nil, err
+	}
+	variant.Values = params
+	variant.Peek = func(p *expr.Param) (datum.Datum, bool) {
+		if p.Index >= len(params) {
+			return datum.Null, false
+		}
+		return params[p.Index], true
+	}
+	return pl.BindTo(ctx, variant, st.Snap)
+}

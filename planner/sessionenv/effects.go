@@ -1,0 +1,142 @@
+package sessionenv
+
+import (
+	"cmp"
+	"maps"
+
+	"github.com/ssmr/ssmr/internal/coordination/advisory"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/planner/settings"
+)
+
+// Effects records the side effects that function calls have had on the session since a statement started.
+// They are undone before the statement is restarted, because it will call the functions again. Its methods do
+// nothing on a nil receiver.
+type Effects struct {
+	Locked   map[advisory.Lock]int // session-level advisory locks acquired, with their counts
+	Unlocked map[advisory.Lock]int // locks that the statement released without having acquired them itself
+	// Notified is true if the statement called pg_notify. The Events and Steps fields then record how many
+	// notification events and replay steps the transaction had before the first call.
+	Notified      bool
+	Events, Steps int
+	Parameters    settings.Undo // previous values of the parameters that set_config changed
+	// Sequences is a copy of the session's sequence values, taken when the statement first called currval or
+	// lastval. Its map is nil if the statement called neither function.
+	Sequences SequenceValues
+	// Signalled holds the signals that the statement sent to other sessions. They cannot be undone, so a restart
+	// does not send them again.
+	Signalled map[SentSignal]bool
+	Cursors   CursorEffects
+}
+
+// SentSignal is a call of pg_cancel_backend or, if End is true, of pg_terminate_backend.
+type SentSignal struct {
+	PID int32
+	End bool
+}
+
+func (e *Effects) setConfig(key string, was settings.Saved) {
+	if e != nil {
+		e.Parameters.Add(key, was)
+	}
+}
+
+// ReadSequences records the values that the statement's first call of currval or lastval sees.
+func (e *Effects) ReadSequences(v SequenceValues) {
+	if e != nil && e.Sequences.Current == nil {
+		e.Sequences = SequenceValues{Current: maps.Clone(v.Current), Last: v.Last}
+	}
+}
+
+// Signal records a signal that was sent to another session.
+func (e *Effects) Signal(sent SentSignal) {
+	if e == nil {
+		return
+	}
+	if e.Signalled == nil {
+		e.Signalled = make(map[SentSignal]bool)
+	}
+	e.Signalled[sent] = true
+}
+
+// Lock records one acquisition of a session-level advisory lock.
+func (e *Effects) Lock(lock advisory.Lock) {
+	if e == nil {
+		return
+	}
+	if e.Locked == nil {
+		e.Locked = make(map[advisory.Lock]int)
+	}
+	e.Locked[lock]++
+}
+
+// Unlock records that a session-level advisory lock was released the given number of times.
+func (e *Effects) Unlock(lock advisory.Lock, times int) {
+	switch {
+	case e == nil:
+	case e.Locked[lock] < times:
+		if e.Unlocked == nil {
+			e.Unlocked = make(map[advisory.Lock]int)
+		}
+		e.Unlocked[lock] += times - e.Locked[lock]
+		delete(e.Locked, lock)
+	case e.Locked[lock] == times:
+		delete(e.Locked, lock)
+	default:
+		e.Locked[lock] -= times
+	}
+}
+
+// Notify records the transaction's numbers of events and replay steps before a call of pg_notify.
+func (e *Effects) Notify(events, steps int) {
+	if e != nil && !e.Notified {
+		e.Notified, e.Events, e.Steps = true, events, steps
+	}
+}
+
+// Merge adds the effects of a statement that one of e's routines has run.
+func (e *Effects) Merge(inner *Effects) {
+	if e == nil {
+		return
+	}
+	for lock, times := range inner.Unlocked { // an earlier statement of the routine may have acquired it
+		e.Unlock(lock, times)
+	}
+	for lock, times := range inner.Locked {
+		for range times {
+			e.Lock(lock)
+		}
+	}
+	e.NoteCursors(inner.Cursors)
+	if inner.Notified {
+		e.Notify(inner.Events, inner.Steps)
+	}
+	e.Parameters.Merge(inner.Parameters)
+	if e.Sequences.Current == nil {
+		e.Sequences = inner.Sequences
+	}
+	for sent := range inner.Signalled {
+		e.Signal(sent)
+	}
+}
+
+// SequenceValues holds the results of currval and lastval.
+type SequenceValues struct {
+	Current map[object.OID]int64
+	Last    object.OID // the sequence that most recently generated a value
+}
+
+// CursorEffects records what the routines of a statement have done to cursors. Its fields are serial numbers of portals,
+// or 0 if there is no such cursor.
+type CursorEffects struct {
+	FirstOpened uint64
+	OldestUsed  uint64 // the oldest cursor that was moved or closed
+}
+
+// NoteCursors records that a cursor was opened, moved or closed.
+func (e *Effects) NoteCursors(c CursorEffects) {
+	if e != nil {
+		earlier := func(a, b uint64) uint64 { return min(cmp.Or(a, b), cmp.Or(b, a)) }
+		e.Cursors = CursorEffects{earlier(e.Cursors.FirstOpened, c.FirstOpened), earlier(e.Cursors.OldestUsed, c.OldestUsed)}
+	}
+}
