@@ -181,7 +181,8 @@ func (s *Session) logOut() {
 	e := &s.backend.logins
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.sessions[s.identity.Login]--; e.sessions[s.identity.Login] == 0 {
+	e.sessions[s.identity.Login]--
+	if e.sessions[s.identity.Login] == 0 {
 		delete(e.sessions, s.identity.Login)
 	}
 	s.identity.Login = 0

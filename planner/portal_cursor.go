@@ -110,7 +110,8 @@ func (p *portal) Materialize(ctx context.Context, settings *stmt.Settings) (err 
 	}
 	for more := !r.peeked || r.peekedOK; more && err == nil; {
 		var row []datum.Datum
-		if row, more, err = r.pull(ctx); more {
+		row, more, err = r.pull(ctx)
+		if more {
 			err = rest.Add(ctx, row)
 		}
 	}
@@ -119,7 +120,9 @@ func (p *portal) Materialize(ctx context.Context, settings *stmt.Settings) (err 
 		return err
 	}
 	r.stop()
-	r.result, r.peeked, r.joined = &bufferedResult{Result: &portals.StaticResult{CommandTag: "SELECT"}, rows: rest}, false, false
+	r.result = &bufferedResult{Result: &portals.StaticResult{CommandTag: "SELECT"}, rows: rest}
+	r.peeked = false
+	r.joined = false
 	return nil
 }
 

@@ -30,7 +30,8 @@ func (x routineStatements) Run(ctx context.Context, st *prepared.Statement, nonA
 	var rows *stmt.RowBuffer
 	if r.columns != nil {
 		rows = stmt.NewRowBuffer(ctx, s.settings.Derived.Execution)
-		if result.Rows = rows; st.Cursor {
+		result.Rows = rows
+		if st.Cursor {
 			result.Rows = &portals.CursorRows{RowBuffer: rows, Text: st.Text, Plan: r.plan, Columns: r.columns, OpenedAt: r.openedAt}
 		}
 	}
@@ -50,8 +51,10 @@ func (x routineStatements) Run(ctx context.Context, st *prepared.Statement, nonA
 			break
 		}
 	}
-	if result.Columns = calls.RowTypeOf(r.columns); r.plan != nil {
-		result.Outputs, result.IsSuffix = r.plan.OutputArgs, r.plan.ReturnsSuffix
+	result.Columns = calls.RowTypeOf(r.columns)
+	if r.plan != nil {
+		result.Outputs = r.plan.OutputArgs
+		result.IsSuffix = r.plan.ReturnsSuffix
 		result.Domains = r.plan.Domains
 	}
 	result.Tag, result.RowCount = calls.SplitTag(r.result.Tag(r.rowCount), r.rowCount)

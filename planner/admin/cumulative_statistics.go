@@ -46,7 +46,8 @@ func (m *Monitor) ResetCounters(function string, args []datum.Datum) error {
 	}
 	req := counters.Request{Database: catalog.DatabaseOrInitial(m.Catalog.Database), ResetAt: datum.Micros(m.Clock.Now())}
 	if len(args) > 0 {
-		if req.Only = object.OID(args[0].Int()); req.Only == 0 {
+		req.Only = object.OID(args[0].Int())
+		if req.Only == 0 {
 			return nil
 		}
 	}

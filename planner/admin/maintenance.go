@@ -103,7 +103,8 @@ func (s *Statements) analyzeTable(ctx context.Context, t *catalog.Table) error {
 		if err := s.Catalog.Refresh(ctx); err != nil {
 			return err
 		}
-		if t = s.Catalog.Current().Tables.Get(t.ID); t == nil { // dropped concurrently
+		t = s.Catalog.Current().Tables.Get(t.ID)
+		if t == nil { // dropped concurrently
 			return nil
 		}
 	}

@@ -74,7 +74,8 @@ func (s *Statements) ShowPlacementAdvice(ctx context.Context, st *ast.ShowPlacem
 	}
 	result := &portals.StaticResult{CommandTag: "SHOW", Rows: adviceRows(advice, s.Catalog.Current())}
 	if st.StatementsOnly {
-		result.Rows, result.Width = result.Rows[1:1+len(advice.Changes)], 1
+		result.Rows = result.Rows[1 : 1+len(advice.Changes)]
+		result.Width = 1
 	}
 	return result, nil
 }
@@ -107,7 +108,8 @@ func (s *Statements) ApplyPlacementAdvice(ctx context.Context, st *ast.ApplyPlac
 		if err := runRewrite(ctx, rewrite.Task{Command: p.Tag, Statements: statements}); err != nil {
 			return err
 		}
-		notice.Message, notice.Detail = "applied the placement advice", strings.Join(statements, "\n")
+		notice.Message = "applied the placement advice"
+		notice.Detail = strings.Join(statements, "\n")
 	}
 	s.Settings.Derived.Execution.Notify(notice)
 	return nil
@@ -140,7 +142,10 @@ func (s *Statements) RunAdvisor(ctx context.Context, advise func(context.Context
 	if err != nil {
 		return nil, err
 	}
-	in.Sizes, in.ReferenceRows, in.Samples, in.Reserve = sizes, executor.ReferenceRows(), samples, reserve
+	in.Sizes = sizes
+	in.ReferenceRows = executor.ReferenceRows()
+	in.Samples = samples
+	in.Reserve = reserve
 	in.LookUp = func(ctx context.Context, t *catalog.Table, key []int, values [][]datum.Datum, columns []int) ([][]datum.Datum, error) {
 		return executor.Scans().LookUpRows(ctx, t, key, values, columns, settings)
 	}
@@ -200,13 +205,16 @@ func (s *Statements) requireTableSizes(ctx context.Context) (map[object.TableID]
 func adviceRows(advice *advisor.Advice, snap *catalog.Snapshot) (rows [][]datum.Datum) {
 	add := func(kind, detail string) []datum.Datum {
 		row := make([]datum.Datum, adviceWidth)
-		row[AdviceKind], row[AdviceDetail] = datum.NewText(kind), datum.NewText(detail)
+		row[AdviceKind] = datum.NewText(kind)
+		row[AdviceDetail] = datum.NewText(detail)
 		rows = append(rows, row)
 		return row
 	}
 	compare := func(row []datum.Datum, current, predicted workload.Totals) {
-		row[AdviceCurrentShare], row[AdvicePredictedShare] = status.Ratio(current.Share()), status.Ratio(predicted.Share())
-		row[AdviceCurrentRoundTrips], row[AdvicePredictedRoundTrips] = status.Ratio(current.MeanRoundTrips()), status.Ratio(predicted.MeanRoundTrips())
+		row[AdviceCurrentShare] = status.Ratio(current.Share())
+		row[AdvicePredictedShare] = status.Ratio(predicted.Share())
+		row[AdviceCurrentRoundTrips] = status.Ratio(current.MeanRoundTrips())
+		row[AdvicePredictedRoundTrips] = status.Ratio(predicted.MeanRoundTrips())
 	}
 	name := func(t *catalog.Table) datum.Datum {
 		if t == nil {
@@ -217,14 +225,18 @@ func adviceRows(advice *advisor.Advice, snap *catalog.Snapshot) (rows [][]datum.
 	summary, bytes := add("summary", advice.Summary), int64(0)
 	for _, c := range advice.Changes {
 		row := add("change", c.Reason)
-		row[AdviceStatement], row[AdviceRewriteBytes] = datum.NewText(c.Statement), datum.NewInt(c.RewriteBytes)
-		row[AdviceTable], row[AdvicePlacement], row[AdviceParent] = name(c.Table), datum.NewText(string(c.Kind)), name(c.Parent)
+		row[AdviceStatement] = datum.NewText(c.Statement)
+		row[AdviceRewriteBytes] = datum.NewInt(c.RewriteBytes)
+		row[AdviceTable] = name(c.Table)
+		row[AdvicePlacement] = datum.NewText(string(c.Kind))
+		row[AdviceParent] = name(c.Parent)
 		bytes += c.RewriteBytes
 	}
 	summary[AdviceRewriteBytes] = datum.NewInt(bytes)
 	if p := advice.Prediction; p != nil {
 		compare(summary, p.Current.All, p.Predicted.All)
-		summary[AdviceCurrentSkew], summary[AdviceSkew] = status.Ratio(p.Current.Skew), status.Ratio(p.Predicted.Skew)
+		summary[AdviceCurrentSkew] = status.Ratio(p.Current.Skew)
+		summary[AdviceSkew] = status.Ratio(p.Predicted.Skew)
 		compare(add("reads", "Transactions that write nothing."), p.Current.Reads, p.Predicted.Reads)
 		compare(add("writes", "Transactions that insert, update or delete."), p.Current.Writes, p.Predicted.Writes)
 	}

@@ -104,7 +104,8 @@ func (m *Monitor) CheckDatabaseUnused(p *plan.Plan, tree ast.Statement) error {
 	if name == "" {
 		return nil
 	}
-	of, denied := m.Catalog.Current().DatabaseNamed(name), func(n catalog.RequiredPrivilege) bool { return m.Identity.Actor().CheckPrivilege(&n) != nil }
+	of := m.Catalog.Current().DatabaseNamed(name)
+	denied := func(n catalog.RequiredPrivilege) bool { return m.Identity.Actor().CheckPrivilege(&n) != nil }
 	if of == nil || m.Tx.Modes.ReadOnly || slices.ContainsFunc(p.RequiredPrivileges, denied) { // do not terminate sessions for a statement that will be rejected
 		return nil
 	}

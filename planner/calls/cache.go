@@ -93,12 +93,14 @@ func (c *routineCache) clear() {
 func (c *routineCache) reserve(bytes int64) bool {
 	fits := func() bool { return c.held.Bytes()+bytes <= maxRoutineCacheBytes && c.held.TrySpillable(bytes) }
 	if !fits() {
-		if c.clear(); !fits() {
+		c.clear()
+		if !fits() {
 			return false
 		}
 	}
 	if c.programs == nil {
-		c.programs, c.statements = make(map[object.OID]cachedProgram), make(map[*routine.Statement][]*cachedStatement)
+		c.programs = make(map[object.OID]cachedProgram)
+		c.statements = make(map[*routine.Statement][]*cachedStatement)
 	}
 	return true
 }

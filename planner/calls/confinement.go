@@ -67,7 +67,8 @@ func (cs *Stack) ConfinementOf(p *plan.Plan) (Confinement, error) {
 		}
 	}
 	c := Confinement{storedCode: len(p.Tables) > 0 || p.Routines.Any()}
-	if owners = slices.Compact(owners); len(owners) == 1 {
+	owners = slices.Compact(owners)
+	if len(owners) == 1 {
 		c.owner = owners[0]
 	}
 	return c, nil

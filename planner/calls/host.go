@@ -96,7 +96,8 @@ func (h *routineHost) Protect(ctx context.Context, body func() error) (caught *p
 		started = true
 		return body()
 	})
-	if caught = pgerror.As(err); caught == nil || !started || h.fatal != nil || ctx.Err() != nil {
+	caught = pgerror.As(err)
+	if caught == nil || !started || h.fatal != nil || ctx.Err() != nil {
 		return nil, err
 	}
 	return caught, nil

@@ -144,7 +144,10 @@ func (cs *Stack) call(ctx context.Context, c *routine.Call, body func(program, *
 	if cs.confinesRoutine(c) {
 		return cs.confineRoutine(c, func() error { return cs.call(ctx, c, body) })
 	}
-	h := &routineHost{stack: cs, plans: &cs.cache, arguments: checkedArguments{call: c}, trigger: c.Trigger, collation: c.Collation, readOnly: r.Volatility != catalog.VolatileRoutine}
+	h := &routineHost{
+		stack: cs, plans: &cs.cache, arguments: checkedArguments{call: c},
+		trigger: c.Trigger, collation: c.Collation, readOnly: r.Volatility != catalog.VolatileRoutine,
+	}
 	h.nonAtomic = c.NonAtomic && r.Language == "plpgsql" && !r.SecurityDefiner && len(r.Settings) == 0
 	if c.Trigger != nil {
 		c.Trigger.Schema = cs.Catalog.Current().SchemaName(c.Trigger.Table.Schema)
@@ -201,22 +204,27 @@ func (cs *Stack) Do(ctx context.Context, d *ast.Do, nonAtomic bool) error {
 // enter runs body as a new level of the stack, in a frame of its own. Its statements run as they would in an explicit
 // transaction, so none of them can commit.
 func (cs *Stack) enter(ctx context.Context, h *routineHost, body func() error) error {
-	if h.caller = cs.top; h.caller != nil {
+	h.caller = cs.top
+	if h.caller != nil {
 		h.depth = h.caller.depth + 1
 	}
 	if err := checkStackDepth(h.depth); err != nil {
 		return err
 	}
-	h.held.Account, h.steps.Interrupt, h.steps.TimeSlices = cs.Conn.Memory, ctx, cs.TimeSlices
+	h.held.Account = cs.Conn.Memory
+	h.steps.Interrupt = ctx
+	h.steps.TimeSlices = cs.TimeSlices
 	if err := h.held.Add(ctx, callBytes); err != nil {
 		return err
 	}
 	inRoutine := cs.Tx.InRoutine
-	cs.top, cs.Tx.InRoutine = h, true
+	cs.top = h
+	cs.Tx.InRoutine = true
 	cs.Frame.Push(ctx)
 	defer func() {
 		cs.Frame.Pop()
-		cs.top, cs.Tx.InRoutine = h.caller, inRoutine
+		cs.top = h.caller
+		cs.Tx.InRoutine = inRoutine
 		h.steps.Yield()
 		h.held.Release()
 		cs.Settings.ReportPostponed()
@@ -282,14 +290,17 @@ func (cs *Stack) evaluate(ctx context.Context, x expr.Expr, params []datum.Datum
 		}
 	}
 	interrupt, outer := env.Interrupt, env.Params
-	env.Interrupt, env.Params, env.Format = ctx, params, cs.Settings.Derived.Format
+	env.Interrupt = ctx
+	env.Params = params
+	env.Format = cs.Settings.Derived.Format
 	v, err := x.Eval(env)
 	if err == nil {
 		err = env.Spend(1) // an interrupted comparison returns no error itself
 	}
 	env.Yield()
 	env.LimitWork(0) // drops cached values
-	env.Interrupt, env.Params = interrupt, outer
+	env.Interrupt = interrupt
+	env.Params = outer
 	return v, cs.Catalog.Current().ResolveTypeNames(err)
 }
 

@@ -39,7 +39,8 @@ func (h *routineHost) EvaluateSuffix(ctx context.Context, src *routine.Statement
 
 func (h *routineHost) evaluate(ctx context.Context, src *routine.Statement, vars routine.Variables, suffixOf *int) (v routine.Value, isSuffix bool, err error) {
 	scope := h.scope(src, vars)
-	scope.IsExpression, scope.SuffixOf = true, suffixOf
+	scope.IsExpression = true
+	scope.SuffixOf = suffixOf
 	st, err := h.prepare(ctx, src, expressionPrefix, scope)
 	if err != nil {
 		return v, false, err
@@ -206,7 +207,8 @@ func scopeFor(tree ast.Statement, scope *bind.RoutineScope) *bind.RoutineScope {
 // the types of the variables.
 func (h *routineHost) prepare(ctx context.Context, src *routine.Statement, prefix string, scope *bind.RoutineScope) (*prepared.Statement, error) {
 	cached := h.plans.statement(src, func(c *cachedStatement) (ok bool) {
-		if ok = c.suits(h.trigger); ok && c.Plan != nil {
+		ok = c.suits(h.trigger)
+		if ok && c.Plan != nil {
 			h.params, ok = scope.Values(h.params[:0], c.Plan)
 		}
 		return ok
@@ -226,7 +228,8 @@ func (h *routineHost) prepare(ctx context.Context, src *routine.Statement, prefi
 	if ast.ClassOf(cached.Tree).BindsEarly {
 		cached.Scope = scope
 		_, err := h.stack.Planner.PlanFor(ctx, cached.Statement)
-		if cached.Scope = nil; err != nil {
+		cached.Scope = nil
+		if err != nil {
 			return nil, err
 		}
 	}

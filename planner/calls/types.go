@@ -119,7 +119,8 @@ func (h *routineHost) convert(ctx context.Context, v routine.Value, to routine.T
 		return datum.Null, err
 	}
 	format := *h.stack.Settings.Derived.Format
-	format.Meter, format.Reserve = &h.steps, h.stack.Frame.Reserve
+	format.Meter = &h.steps
+	format.Reserve = h.stack.Frame.Reserve
 	d, err := datum.ParseText(text, to.Type, &format)
 	return d, h.stack.Catalog.Current().ResolveTypeNames(err)
 }

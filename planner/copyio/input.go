@@ -222,7 +222,9 @@ func (in *Input) findDomainViolation(env *expr.Env) {
 // Release frees the buffered data. in may be nil.
 func (in *Input) Release() {
 	if in != nil {
-		in.blocks, in.spilled, in.reader = nil, nil, nil
+		in.blocks = nil
+		in.spilled = nil
+		in.reader = nil
 		in.reportProgress(pgcatalog.CopyProgress{})
 		in.space.Close()
 		in.held.Release()

@@ -46,7 +46,8 @@ func Send(ctx context.Context, conn *sessionenv.Connection, c *plan.Copy, format
 	}
 	for n, reported := int64(0), int64(-copyBlockBytes); ; n++ {
 		if done.Bytes-reported >= copyBlockBytes {
-			done.Rows, reported = n, done.Bytes
+			done.Rows = n
+			reported = done.Bytes
 			conn.Activity.SetCopyProgress(done)
 		}
 		var ok bool
@@ -63,7 +64,8 @@ func Send(ctx context.Context, conn *sessionenv.Connection, c *plan.Copy, format
 		}
 		minBytes := int64(0)
 		for i := range row {
-			if minBytes += row[i].MinOutputBytesAs(c.Columns[i].Type); row[i].IsNull() {
+			minBytes += row[i].MinOutputBytesAs(c.Columns[i].Type)
+			if row[i].IsNull() {
 				minBytes += int64(len(c.Options.Null))
 			}
 		}

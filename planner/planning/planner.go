@@ -110,7 +110,8 @@ func (pl *Planner) AnalyzeTree(ctx context.Context, st *prepared.Statement, tree
 	}
 	st.Settings = pl.PlanSettings()
 	class := ast.ClassOf(tree)
-	if st.Deferred = !class.BindsEarly; st.Deferred {
+	st.Deferred = !class.BindsEarly
+	if st.Deferred {
 		if u, ok := tree.(*ast.Unsupported); ok && !(pl.Tx.Aborted() && class.EndsAbort) {
 			return pgerror.NotSupported("%s", u.What).At(u.Position())
 		}
@@ -152,7 +153,8 @@ func (pl *Planner) lookUpPlan(key plancache.Key, snap *catalog.Snapshot) *plan.P
 		return p
 	}
 	key.Security = pl.Identity.Actor().SecurityKey(p.RowSecurityTables)
-	if p = pl.Plans.Get(key, snap); p == nil || !pl.canReusePlan(p) {
+	p = pl.Plans.Get(key, snap)
+	if p == nil || !pl.canReusePlan(p) {
 		return nil
 	}
 	return p
@@ -302,7 +304,8 @@ func (pl *Planner) PlanFor(ctx context.Context, st *prepared.Statement) (*plan.P
 			return st.Plan, nil
 		}
 	}
-	st.Settings, st.Literals = pl.PlanSettings(), nil
+	st.Settings = pl.PlanSettings()
+	st.Literals = nil
 	p := pl.cachedPlan(st, snap)
 	if p == nil {
 		var err error
@@ -355,6 +358,7 @@ func (pl *Planner) DescribeCursorParameters(ctx context.Context, st *prepared.St
 	}
 	query := &prepared.Statement{Text: d.Text, Declared: st.Declared, Cursor: true}
 	err := pl.AnalyzeTree(ctx, query, d.Query)
-	st.Declared, st.Description.Params = query.Declared, query.Description.Params
+	st.Declared = query.Declared
+	st.Description.Params = query.Description.Params
 	return err
 }

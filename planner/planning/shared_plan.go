@@ -32,7 +32,8 @@ func (pl *Planner) SharedPlan(st *prepared.Statement, snap *catalog.Snapshot) *p
 		st.Fingerprinted = &prepared.Fingerprinted{Fingerprint: fingerprint}
 	}
 	f := st.Fingerprinted
-	if f.Parameters = plans.Parameters(f.Fingerprint.Text); len(f.Parameters) == 0 {
+	f.Parameters = plans.Parameters(f.Fingerprint.Text)
+	if len(f.Parameters) == 0 {
 		return nil
 	}
 	return pl.lookUpPlan(f.Key(st.Settings), snap)
@@ -47,7 +48,9 @@ func (pl *Planner) UseSharedPlan(st *prepared.Statement, snap *catalog.Snapshot)
 	}
 	values, ok := st.Fingerprinted.Values(p.ParamContextTypes, pl.inputFormat())
 	if ok {
-		st.Plan, st.Snap, st.Literals = p, snap, values
+		st.Plan = p
+		st.Snap = snap
+		st.Literals = values
 		st.Description = session.Statement{Params: []datum.Type{}, Columns: p.Columns}
 	}
 	return ok

@@ -23,7 +23,8 @@ func (pl *Planner) VariantFor(ctx context.Context, st *prepared.Statement, param
 	// A variant may have assumptions that the generic plan lacks. If they fail, their outcomes select another variant.
 	for p, depth := generic, 0; depth < maxVariantDepth; depth++ {
 		key = plancache.Key{VariantOf: p, Variant: p.VariantKey(params)}
-		if p = pl.Plans.Get(key, st.Snap); p == nil || !pl.canReusePlan(p) {
+		p = pl.Plans.Get(key, st.Snap)
+		if p == nil || !pl.canReusePlan(p) {
 			break
 		}
 		if p.Suits(params) {
@@ -31,12 +32,11 @@ func (pl *Planner) VariantFor(ctx context.Context, st *prepared.Statement, param
 		}
 	}
 	p, err := pl.planVariant(ctx, st, params)
-	sameVariable := func(a, b plan.Variable) bool { return a.Slot == b.Slot && slices.Equal(a.Path, b.Path) }
-	if err != nil || p == generic || !slices.Equal(p.Params, generic.Params) || !slices.EqualFunc(p.Variables, generic.Variables, sameVariable) ||
-		!prepared.SameResult(p.Columns, generic.Columns) {
+	if err != nil || p == generic || !sameSignature(p, generic) {
 		return generic, context.Cause(ctx) // the generic plan is correct too
 	}
-	if p.Normalized = generic.Normalized; keep {
+	p.Normalized = generic.Normalized
+	if keep {
 		pl.Plans.PutVariant(key, st.Text, p)
 	}
 	return p, nil
@@ -67,4 +67,10 @@ func (pl *Planner) planVariant(ctx context.Context, st *prepared.Statement, para
 		return params[p.Index], true
 	}
 	return pl.BindTo(ctx, variant, st.Snap)
+}
+
+// sameSignature reports whether two plans take the same parameters and variables, and return the same columns.
+func sameSignature(a, b *plan.Plan) bool {
+	sameVariable := func(x, y plan.Variable) bool { return x.Slot == y.Slot && slices.Equal(x.Path, y.Path) }
+	return slices.Equal(a.Params, b.Params) && slices.EqualFunc(a.Variables, b.Variables, sameVariable) && prepared.SameResult(a.Columns, b.Columns)
 }

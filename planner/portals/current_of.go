@@ -41,7 +41,8 @@ func (set *Set) CursorKey(name, table string, oid uint32, column int) (datum.Dat
 	}
 	row := position.Row
 	if c := p.scroll; c != nil {
-		if row = nil; c.onRow() {
+		row = nil
+		if c.onRow() {
 			row = c.rows[c.position-1]
 		}
 	}

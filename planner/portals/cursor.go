@@ -56,7 +56,8 @@ func (set *Set) Fetch(ctx context.Context, f *ast.Fetch) (Result, []session.Colu
 	if p == nil {
 		return nil, nil, errNoCursor(f.Cursor)
 	}
-	if set.isRunning(p) || p.Description.Columns == nil || p.Done && p.CommandTag == "" && p.scroll == nil {
+	failed := p.Done && p.CommandTag == "" && p.scroll == nil
+	if set.isRunning(p) || p.Description.Columns == nil || failed {
 		return nil, nil, pgerror.New(pgerror.ObjectNotInPrerequisiteState, "portal \"%s\" cannot be run", f.Cursor)
 	}
 	set.Frame.Effects.NoteCursors(sessionenv.CursorEffects{OldestUsed: p.serial})

@@ -33,8 +33,10 @@ func (set *Set) OpenCursor(ctx context.Context, c routine.Cursor, rows *CursorRo
 		rows.Close()
 		return "", err
 	}
-	p.Begun, p.pinned = true, c.Pinned
-	p.Description.Columns, p.Description.Formats = rows.Columns, nil
+	p.Begun = true
+	p.pinned = c.Pinned
+	p.Description.Columns = rows.Columns
+	p.Description.Formats = nil
 	p.Run.Adopt(rows)
 	if c.Scroll {
 		p.scroll = &scrollBuffer{p: p}

@@ -109,7 +109,8 @@ func (c *scrollBuffer) fetchBackward(n int64) [][]datum.Datum {
 	to := max(0, c.position-1-n) // index of the earliest row to return
 	list := slices.Clone(c.rows[to:max(0, c.position-1)])
 	slices.Reverse(list)
-	if c.position--; c.position < n {
+	c.position--
+	if c.position < n {
 		c.position = 0
 	} else {
 		c.position = to + 1

@@ -50,7 +50,8 @@ func (set *Set) Create(name string) (*Portal, error) {
 		return nil, err
 	}
 	p := set.spare
-	if set.spare = nil; p == nil {
+	set.spare = nil
+	if p == nil {
 		p = set.New()
 	}
 	set.created++
@@ -96,7 +97,10 @@ func (set *Set) Drop(p *Portal) {
 	if p.Statement != nil {
 		set.Statements.Release(p.Statement)
 	}
-	p.Name, p.Description.Columns, p.Statement, p.scroll = "", nil, nil, nil
+	p.Name = ""
+	p.Description.Columns = nil
+	p.Statement = nil
+	p.scroll = nil
 	p.Held.Release()
 	set.spare = p
 }
@@ -126,7 +130,9 @@ func (set *Set) Stop(level int) {
 	for _, p := range set.byName {
 		if p.savepointDepth >= level && p != set.Active && !p.detached {
 			p.Run.Close()
-			p.Done, p.CommandTag, p.scroll = true, "", nil
+			p.Done = true
+			p.CommandTag = ""
+			p.scroll = nil
 		}
 	}
 }

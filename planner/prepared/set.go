@@ -96,7 +96,8 @@ func (set *Set) Deallocate(d *ast.Deallocate) (string, error) {
 // Retain reserves memory for a statement that was parsed from source, and adds the first reference to it.
 func (set *Set) Retain(ctx context.Context, st *Statement, source string) error {
 	st.preparedAt = set.now()
-	if st.memoryBytes = lexer.EstimateMemory(ctx, source); ctx.Err() != nil { // cancellation may have left the estimate incomplete
+	st.memoryBytes = lexer.EstimateMemory(ctx, source)
+	if ctx.Err() != nil { // cancellation may have left the estimate incomplete
 		return context.Cause(ctx)
 	}
 	if st.FromSQL {
@@ -126,14 +127,16 @@ func (set *Set) AdjustPlanMemory(ctx context.Context, st *Statement, p *plan.Pla
 	}
 	err := set.memory.Add(ctx, more)
 	if err == nil {
-		st.memoryBytes, st.planBytes = st.memoryBytes+more, st.planBytes+more
+		st.memoryBytes = st.memoryBytes + more
+		st.planBytes = st.planBytes + more
 	}
 	return err
 }
 
 // Release drops a reference to a statement, and releases its memory if that was the last reference.
 func (set *Set) Release(st *Statement) {
-	if st.RefCount--; st.RefCount == 0 {
+	st.RefCount--
+	if st.RefCount == 0 {
 		_ = set.memory.Add(context.Background(), -st.memoryBytes) // releasing memory cannot fail
 	}
 }

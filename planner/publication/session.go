@@ -60,7 +60,8 @@ func (s *Session) ForgetExport() {
 
 // Close releases the exported snapshot and the temporary slots.
 func (s *Session) Close() {
-	if s.ForgetExport(); s.slots != nil {
+	s.ForgetExport()
+	if s.slots != nil {
 		s.slots.Close()
 	}
 }
@@ -249,7 +250,8 @@ func (s *Session) createSlot(ctx context.Context, slots *Slots, c *Command, sink
 			default:
 				// The consumer may open each connection through a load balancer, so any node must be able to import it.
 				id, end := s.Executor.Transactions().Snapshots.Export(snapshot, s.Catalog.Database, deps.Node)
-				exported, s.endExport = datum.NewText(id), end
+				exported = datum.NewText(id)
+				s.endExport = end
 			}
 			return at, err
 		}

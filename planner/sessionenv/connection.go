@@ -40,7 +40,8 @@ func (c *Connection) AuditedDatabase() string { return cmp.Or(c.RealDatabase, c.
 
 // OutputFormat returns a copy of f whose conversions can be canceled. The copy is valid until the next call.
 func (c *Connection) OutputFormat(f *datum.Format, timeout time.Duration) *datum.Format {
-	c.output, c.Meter = *f, CancellationMeter{timeout: timeout}
+	c.output = *f
+	c.Meter = CancellationMeter{timeout: timeout}
 	c.output.Meter = &c.Meter
 	return &c.output
 }
@@ -97,7 +98,8 @@ type NoticeCounter struct{ raised, sent int64 }
 
 // next counts a notice and reports whether it must be sent.
 func (n *NoticeCounter) next() bool {
-	if n.raised++; n.raised <= n.sent {
+	n.raised++
+	if n.raised <= n.sent {
 		return false
 	}
 	n.sent = n.raised

@@ -90,7 +90,9 @@ func (e *Effects) Unlock(lock advisory.Lock, times int) {
 // Notify records the transaction's numbers of events and replay steps before a call of pg_notify.
 func (e *Effects) Notify(events, steps int) {
 	if e != nil && !e.Notified {
-		e.Notified, e.Events, e.Steps = true, events, steps
+		e.Notified = true
+		e.Events = events
+		e.Steps = steps
 	}
 }
 

@@ -96,11 +96,15 @@ func newSearchPath(snap *catalog.Snapshot, actor *catalog.Actor, names []string,
 			name = temporary
 		}
 		schema := snap.Schema(name)
-		if schema == nil || slices.Contains(p.Schemas, schema.ID) || catalog.IsOtherTempSchema(name, temporary) ||
-			name != temporary && actor.CheckPrivilege(&catalog.RequiredPrivilege{OID: schema.ID, Class: catalog.SchemaClass, Rights: privilege.Usage}) != nil {
+		if schema == nil || slices.Contains(p.Schemas, schema.ID) || catalog.IsOtherTempSchema(name, temporary) {
 			continue
 		}
-		p.Schemas, p.names = append(p.Schemas, schema.ID), append(p.names, name)
+		usage := catalog.RequiredPrivilege{OID: schema.ID, Class: catalog.SchemaClass, Rights: privilege.Usage}
+		if name != temporary && actor.CheckPrivilege(&usage) != nil {
+			continue
+		}
+		p.Schemas = append(p.Schemas, schema.ID)
+		p.names = append(p.names, name)
 	}
 	if len(p.Schemas) > 0 {
 		p.Target = p.Schemas[0]
@@ -138,7 +142,8 @@ func (r *Names) resolveRelationUnchecked(text string, find func(catalog.Qualifie
 		if !ok || after != "" && after[0] != '.' {
 			return pgerror.New(pgerror.InvalidName, "invalid name syntax")
 		}
-		if parts = append(parts, name); after == "" {
+		parts = append(parts, name)
+		if after == "" {
 			break
 		}
 		rest = strings.TrimSpace(after[1:])
@@ -177,7 +182,8 @@ func (r *Names) FindTable(text string) (t *catalog.Table, err error) {
 func (r *Names) FindSequence(text string) (seq *catalog.Definition, err error) {
 	snap, table := r.Snapshot(), ""
 	err = r.resolveRelationUnchecked(text, func(n catalog.QualifiedName) bool {
-		if seq = snap.Definition(n); seq == nil && snap.TablesByName.Get(n) != nil {
+		seq = snap.Definition(n)
+		if seq == nil && snap.TablesByName.Get(n) != nil {
 			table = n.Name
 		}
 		return seq != nil || table != ""

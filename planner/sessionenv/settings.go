@@ -208,7 +208,8 @@ func (ss *Settings) ParseStored(st *ast.Set) (name, value string, err error) {
 	}
 	if value, err = settings.TextOf(known, st, bind.BuiltinType); err == nil && known != nil {
 		written := value
-		if value, err = ss.parse(known, value); known.HasUnit() { // values with units are displayed as they were written
+		value, err = ss.parse(known, value)
+		if known.HasUnit() { // values with units are displayed as they were written
 			value = written
 		}
 	}

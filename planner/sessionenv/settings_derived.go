@@ -85,7 +85,9 @@ func (ss *Settings) Derive(names datum.CatalogNames, x *stmt.Settings) {
 	if ss.MaxWorkMem > 0 {
 		x.WorkMem = min(x.WorkMem, ss.MaxWorkMem)
 	}
-	x.LockTimeout, x.MoveRate, x.Hint = milliseconds("lock_timeout"), number("ssmr.move_rate"), get("ssmr.hint")
+	x.LockTimeout = milliseconds("lock_timeout")
+	x.MoveRate = number("ssmr.move_rate")
+	x.Hint = get("ssmr.hint")
 	// session_replication_role = replica takes effect only for a superuser. That is checked here, because a value
 	// from the startup packet or from ALTER ROLE may not have passed a privilege check.
 	x.NoTriggers = get(settings.ReplicationRole) == "replica" && ss.Identity.LoginIsSuperuser()

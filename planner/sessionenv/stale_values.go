@@ -160,7 +160,8 @@ func rearrangeFields(def *catalog.Definition, values []datum.Datum, from, to *da
 		if at < 0 || at >= len(values) {
 			continue
 		}
-		if matched++; values[at].IsNull() {
+		matched++
+		if values[at].IsNull() {
 			continue
 		}
 		if !from.Types[at].Is(t) {

@@ -171,7 +171,8 @@ func (l *AdvisoryLocks) Unlock(lock advisory.Lock) bool {
 		return false
 	}
 	l.Frame.Effects.Unlock(lock, 1)
-	if l.session[lock]--; l.session[lock] == 0 {
+	l.session[lock]--
+	if l.session[lock] == 0 {
 		delete(l.session, lock)
 		if !l.has(lock) {
 			l.holder.Unlock(lock)
@@ -185,7 +186,8 @@ func (l *AdvisoryLocks) UnlockSession() {
 	var left []advisory.Lock
 	for lock, times := range l.session {
 		l.Frame.Effects.Unlock(lock, times)
-		if delete(l.session, lock); !l.has(lock) {
+		delete(l.session, lock)
+		if !l.has(lock) {
 			left = append(left, lock)
 		}
 	}
@@ -205,7 +207,8 @@ func (l *AdvisoryLocks) UnlockTransaction(savepoints int) {
 		if level < savepoints {
 			continue
 		}
-		if delete(l.transaction, lock); !l.has(lock) {
+		delete(l.transaction, lock)
+		if !l.has(lock) {
 			left = append(left, lock)
 		}
 	}

@@ -74,7 +74,8 @@ func (sq *Sequences) SetStatementTxn(tx *txn.Transaction) { sq.statementTxn = tx
 // lockingTxn returns the transaction that locks a sequence for nextval or setval. It is nil for a standalone statement
 // that holds no other locks.
 func (sq *Sequences) lockingTxn() *txn.Transaction {
-	if sq.Tx.Txn != nil || sq.statementTxn == nil && (!sq.Tx.OutsideBlock() || sq.Advisory.HoldsAny()) {
+	needsSessionTxn := !sq.Tx.OutsideBlock() || sq.Advisory.HoldsAny()
+	if sq.Tx.Txn != nil || sq.statementTxn == nil && needsSessionTxn {
 		return sq.Tx.Ensure()
 	}
 	return sq.statementTxn

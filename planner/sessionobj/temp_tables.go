@@ -96,7 +96,8 @@ func (tmp *Temporary) NoteStatement(p *plan.Plan, tree ast.Statement) {
 			if tmp.onCommit == nil {
 				tmp.onCommit, tmp.dirty = make(map[object.OID]ast.OnCommit), make(map[object.OID]bool)
 			}
-			tmp.onCommit[t.OID], tmp.dirty[t.OID] = does, does == ast.DropAtCommit
+			tmp.onCommit[t.OID] = does
+			tmp.dirty[t.OID] = does == ast.DropAtCommit
 		}
 	}
 	if p.ReadOnly || len(tmp.onCommit) == 0 {

@@ -73,7 +73,8 @@ func (tx *Block) RecordStatement(st *prepared.Statement, o Outcome, err error) {
 		tx.Replay.explicit = tx.State == ExplicitBlock
 		tx.Replay.hasSnapshot = tx.Txn.Snapshot() != nil
 	}
-	if !o.Joined || tx.Replay.Disabled || err != nil && (len(tx.Savepoints) == 0 || IsConflict(err)) {
+	endsAttempt := err != nil && (len(tx.Savepoints) == 0 || IsConflict(err))
+	if !o.Joined || tx.Replay.Disabled || endsAttempt {
 		return
 	}
 	if o.Rows > maxStepRows || o.HadInput { // the input of COPY is not retained
@@ -92,7 +93,10 @@ func (tx *Block) RecordStatement(st *prepared.Statement, o Outcome, err error) {
 	if size <= maxStepBytes && !tx.Replay.sharesPlanWithRecentStep(st) {
 		weight += lexer.EstimateMemory(context.Background(), st.Text) + st.Plan.ExtraBytes()
 	}
-	tx.Replay.add(&ReplayStep{Statement: *st, Params: o.Params, RowChecksum: o.Checksum, Tag: o.Tag, ErrorText: ClientErrorText(err), InSavepoint: len(tx.Savepoints) > 0}, size, weight)
+	tx.Replay.add(&ReplayStep{
+		Statement: *st, Params: o.Params, RowChecksum: o.Checksum, Tag: o.Tag,
+		ErrorText: ClientErrorText(err), InSavepoint: len(tx.Savepoints) > 0,
+	}, size, weight)
 }
 
 // recentSteps is the number of steps that are searched for an earlier execution of the same statement.
@@ -124,7 +128,8 @@ func (tx *Block) PerformAndRecord(do func(*txn.Transaction) error) error {
 // bytes that the client sent for the step. The weight argument is the size of the memory that the step keeps alive.
 func (l *ReplayLog) add(one *ReplayStep, size int, weight int64) {
 	l.bytes += size
-	if len(l.Steps) >= inject.Shrink(inject.ReplayLog, maxSteps, 3) || l.bytes > maxStepBytes || !l.reserve(weight+int64(unsafe.Sizeof(*one))+int64(len(one.ErrorText))) {
+	full := len(l.Steps) >= inject.Shrink(inject.ReplayLog, maxSteps, 3) || l.bytes > maxStepBytes
+	if full || !l.reserve(weight+int64(unsafe.Sizeof(*one))+int64(len(one.ErrorText))) {
 		l.Disable()
 		return
 	}
@@ -166,7 +171,9 @@ func (l *ReplayLog) Truncate(n int) {
 
 // Disable marks the transaction as not replayable and discards its steps.
 func (l *ReplayLog) Disable() {
-	l.Disabled, l.Steps, l.pooled = true, nil, nil
+	l.Disabled = true
+	l.Steps = nil
+	l.pooled = nil
 	l.held.Release()
 }
 

@@ -33,8 +33,10 @@ func (c *RowChecksum) Add(ctx context.Context, row []datum.Datum) error {
 			c.encoded = binary.LittleEndian.AppendUint64(c.encoded, one)
 			continue
 		}
-		if c.encoded = datum.AppendDatum(c.encoded, row[i]); len(c.encoded) > piece { // a row may contain the same large value many times
-			sum, c.encoded = (sum+maphash.Bytes(rowSeed, c.encoded))*prime, c.encoded[:0]
+		c.encoded = datum.AppendDatum(c.encoded, row[i])
+		if len(c.encoded) > piece { // a row may contain the same large value many times
+			sum = (sum + maphash.Bytes(rowSeed, c.encoded)) * prime
+			c.encoded = c.encoded[:0]
 			if ctx.Err() != nil {
 				return context.Cause(ctx)
 			}

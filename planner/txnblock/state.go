@@ -78,7 +78,8 @@ func (m *Machine) Step(e Event) {
 	if !legal {
 		panic(fmt.Sprintf("planner: transaction event %d is illegal in state %d", e, m.State))
 	}
-	if m.State = next; next == NoBlock {
+	m.State = next
+	if next == NoBlock {
 		m.Serial++
 	}
 }
