@@ -46,7 +46,8 @@ type Monitor struct {
 	waiting  atomic.Bool // AwaitSpace has logged its message
 	warnings diskSpaceLog
 
-	transfers   atomic.Pointer[map[object.RaftGroupID]abortedTransfer]
+	// transfers has the time of each Raft group's last aborted state transfer.
+	transfers   atomic.Pointer[map[object.RaftGroupID]time.Time]
 	transfersMu sync.Mutex // serializes the replacement of transfers
 }
 
@@ -54,7 +55,7 @@ type Monitor struct {
 func NewMonitor(cfg Config) *Monitor {
 	m := &Monitor{cfg: cfg, changed: make(chan struct{}, 1), warnings: diskSpaceLog{log: cfg.Logger}}
 	m.status.Store(new(Status))
-	m.transfers.Store(&map[object.RaftGroupID]abortedTransfer{})
+	m.transfers.Store(&map[object.RaftGroupID]time.Time{})
 	m.measure()
 	return m
 }
