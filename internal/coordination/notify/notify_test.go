@@ -30,6 +30,18 @@ type network struct {
 	ended    map[uint32]bool
 }
 
+func (n *network) setCut(node object.NodeID, cut bool) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.cut[node] = cut
+}
+
+func (n *network) hasEnded(pid uint32) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.ended[pid]
+}
+
 type testTransport struct {
 	n    *network
 	node object.NodeID
@@ -118,31 +130,22 @@ func TestDisconnectedNodeCatchesUp(t *testing.T) {
 	l := all["n2"].Open(2, 0, nil, func() {})
 	defer l.Close()
 	l.Listen("c")
-	cut := func(on bool) {
-		n.mu.Lock()
-		defer n.mu.Unlock()
-		n.cut["n2"] = on
-	}
 	all["n1"].Send([]Notification{{Channel: "c", Payload: "before"}})
-	cut(true)
+	n.setCut("n2", true)
 	all["n1"].Send([]Notification{{Channel: "c", Payload: "meanwhile"}})
-	cut(false)
+	n.setCut("n2", false)
 	if got := take(t, l, 2); strings.Join(got, " ") != "before meanwhile" {
 		t.Errorf("got %v", got)
 	}
-	cut(true)
+	n.setCut("n2", true)
 	large := Notification{Channel: "c", Payload: strings.Repeat("x", 8000)}
 	all["n1"].queueLimit = 1 << 20
 	for range all["n1"].queueLimit/8000 + 2 {
 		all["n1"].Send([]Notification{large})
 	}
-	cut(false)
+	n.setCut("n2", false)
 	all["n1"].Send([]Notification{{Channel: "c", Payload: "after"}})
-	poll.Until(t, "the session that missed notifications is terminated", func() bool {
-		n.mu.Lock()
-		defer n.mu.Unlock()
-		return n.ended[2]
-	})
+	poll.Until(t, "the session that missed notifications is terminated", func() bool { return n.hasEnded(2) })
 }
 
 // Concurrent senders that together exceed the queue limit wait for each other, so that no listener misses a
@@ -178,13 +181,8 @@ func TestSendersGetBackpressure(t *testing.T) {
 func TestChannelMemoryAccounting(t *testing.T) {
 	n, all := start(t, "n1")
 	budget := memory.New(memory.Config{Bytes: 2 << 20})
-	ended := func(pid uint32) bool {
-		n.mu.Lock()
-		defer n.mu.Unlock()
-		return n.ended[pid]
-	}
 	greedy := all["n1"].Open(1, 0, budget.Open(), func() {})
-	for i := 0; !ended(1); i++ {
+	for i := 0; !n.hasEnded(1); i++ {
 		if greedy.Listen(fmt.Sprint(i)); i > 1<<20 {
 			t.Fatal("a session listens to a million channels")
 		}
@@ -197,7 +195,7 @@ func TestChannelMemoryAccounting(t *testing.T) {
 		t.Errorf("channels: %v", got)
 	}
 	all["n1"].Send([]Notification{{Channel: "c", Payload: "quiet"}})
-	if take(t, l, 1); ended(2) {
+	if take(t, l, 1); n.hasEnded(2) {
 		t.Error("a session that listens on two channels was terminated")
 	}
 	greedy.Close()
@@ -331,25 +329,16 @@ func TestOverflowSparesOtherDatabases(t *testing.T) {
 		defer l.Close()
 		l.Listen("c")
 	}
-	cut := func(on bool) {
-		n.mu.Lock()
-		defer n.mu.Unlock()
-		n.cut["n2"] = on
-	}
 	for i := range 4 {
 		sender.Send([]Notification{{Channel: "c", Payload: fmt.Sprint(i), Database: quiet}})
-		cut(true)
+		n.setCut("n2", true)
 		for range 100 {
 			sender.Send([]Notification{{Channel: "c", Payload: strings.Repeat("x", 8000), Database: loud}})
 		}
 	}
-	cut(false)
+	n.setCut("n2", false)
 	if got := strings.Join(take(t, spared, 4), " "); got != "0 1 2 3" {
 		t.Errorf("the quiet database got %q", got)
 	}
-	poll.Until(t, "only the session of the loud database is terminated", func() bool {
-		n.mu.Lock()
-		defer n.mu.Unlock()
-		return n.ended[2] && !n.ended[1]
-	})
+	poll.Until(t, "only the session of the loud database is terminated", func() bool { return n.hasEnded(2) && !n.hasEnded(1) })
 }
