@@ -16,6 +16,7 @@ func TestHarmfulImitationsAreRejected(t *testing.T) {
 		{"SET default_table_access_method = ?", "tde_heap", "heap"},
 		{"SELECT age(xmin) FROM ?", "t", "pg_class"},
 		{"SELECT age(x) FROM (SELECT ? AS x FROM t) s", "xmin", "now()"},
+		{"SELECT age(relfrozenxid) FROM (SELECT ? FROM t, pg_class) s", "t.xmin AS relfrozenxid", "relfrozenxid"},
 		{"INSERT INTO t SELECT ?", "mxid_age(xmax) FROM t", "age(datfrozenxid) FROM pg_database"},
 		{"REVOKE ALL ON ALL TABLES IN SCHEMA pg_catalog FROM ?", "PUBLIC", "r"},
 		{"REVOKE SELECT ON ALL TABLES IN SCHEMA ? FROM PUBLIC", "information_schema", "public"},

@@ -77,9 +77,8 @@ func (b *ExprBinder) call(e *ast.Call, p *ClauseContext) (expr.Expr, error) {
 				return expr.NewConst(datum.NewInt(int64(domain.Type().OID)), datum.RegType), nil
 			}
 		}
-		if len(b.names.tables) > 0 && isAgeOfRow(e, x) {
-			return nil, pgerror.NotSupported("%s(xid) in a statement that uses a table", e.Name).
-				WithDetail("The values of xmin are not ordered by time.").WithHint("Use a timestamp column or logical replication to find recent changes.")
+		if len(b.names.tables) > 0 && b.columns.system.asksAgeOfRow(e, x) {
+			return nil, errXminAsTransactionID()
 		}
 		call, err := expr.NewFunction(builtinName(e), x...)
 		b.callsVolatile = b.callsVolatile || err == nil && (expr.HasVolatileSessionCall(call) || expr.VolatilityOf(call) == expr.Volatile)
@@ -88,21 +87,6 @@ func (b *ExprBinder) call(e *ast.Call, p *ClauseContext) (expr.Expr, error) {
 		}
 		return call, err
 	})
-}
-
-// isAgeOfRow reports whether a call may ask for the age of a row's xmin or xmax. The functions return 0, which is right
-// only for the catalog columns that tools watch for wraparound.
-func isAgeOfRow(e *ast.Call, args []expr.Expr) bool {
-	if e.Name != "age" && e.Name != "mxid_age" || len(args) != 1 || !args[0].Type().Is(datum.XID) {
-		return false
-	}
-	if column, ok := e.Args[0].(*ast.ColumnRef); ok && !column.Star {
-		switch column.Parts[len(column.Parts)-1] {
-		case "datfrozenxid", "datminmxid", "relfrozenxid", "relminmxid", "backend_xid", "backend_xmin", "catalog_xmin":
-			return false
-		}
-	}
-	return true
 }
 
 // builtinName returns the name under which package expr knows a scalar function. That of ssmr's own includes the schema.

@@ -10,7 +10,7 @@ import (
 )
 
 // systemColumnUse rejects the uses of PostgreSQL's system columns that would silently give wrong results: ranges of ctid,
-// the order of xmin, and any use of cmin or cmax.
+// the order or the age of xmin, and any use of cmin or cmax.
 type systemColumnUse struct {
 	readsXmin bool
 	// fromXmin is true if an operand of the expression that is being bound is computed from xmin. xminValues holds all such
@@ -105,6 +105,21 @@ func (u *systemColumnUse) checkSortKey(x expr.Expr, at ast.Node) error {
 	return nil
 }
 
+// asksAgeOfRow reports whether a call, whose arguments have just been bound, may ask for the age of a row's xmin or xmax. The
+// functions return 0, which is right only for the catalog columns that tools watch for wraparound.
+func (u *systemColumnUse) asksAgeOfRow(e *ast.Call, args []expr.Expr) bool {
+	if e.Name != "age" && e.Name != "mxid_age" || len(args) != 1 || !args[0].Type().Is(datum.XID) {
+		return false
+	}
+	if column, ok := e.Args[0].(*ast.ColumnRef); ok && !column.Star {
+		switch column.Parts[len(column.Parts)-1] {
+		case "datfrozenxid", "datminmxid", "relfrozenxid", "relminmxid", "backend_xid", "backend_xmin", "catalog_xmin":
+			return u.fromXmin // the name may be an alias
+		}
+	}
+	return true
+}
+
 func errXminAsTransactionID() error {
 	return pgerror.NotSupported("using xmin as a transaction ID").
 		WithDetail("xmin changes with each write of a row, but its values have no order.").
@@ -129,7 +144,7 @@ func dependsOnOrder(e ast.Expr) bool {
 	case *ast.AnyAll:
 		return isOrderOperator(e.Op.Name)
 	case *ast.Call:
-		return e.Name == "min" || e.Name == "max" || e.Name == "age" || isTIDOrderFunction(e.Name)
+		return e.Name == "min" || e.Name == "max" || isTIDOrderFunction(e.Name)
 	}
 	return false
 }
