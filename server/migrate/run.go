@@ -119,7 +119,7 @@ func (m *Migration) start(ctx context.Context) error {
 			return fmt.Errorf("could not create %s: %w", o.Name, err)
 		}
 	}
-	admissions, err := m.target.lockOut(ctx)
+	admissions, err := m.lockOut(ctx, objects)
 	if err != nil {
 		return err
 	}
@@ -168,7 +168,12 @@ func (m *Migration) loadSchema(ctx context.Context) ([]object, error) {
 func (m *Migration) createObjects(ctx context.Context, all []object, step string, next phase) error {
 	objects, done := inPhase(all, m.state.phase), "created the tables"
 	if m.state.phase == building {
-		objects, done = append(objects, inPhase(all, following)...), "built the indexes, constraints and triggers"
+		owner, err := queryStructs[object](ctx, m.target, "SELECT name, phase, sql FROM ssmr_migration.objects WHERE phase = $1", string(schemaComplete))
+		if err != nil {
+			return err
+		}
+		objects = slices.Concat(objects, owner, inPhase(all, following))
+		done = "built the indexes, constraints and triggers"
 	}
 	for i := m.state.step; i < len(objects); i++ {
 		m.observer.Progress(step, int64(i), int64(len(objects)), "objects")

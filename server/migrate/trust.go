@@ -69,12 +69,28 @@ func (m *Migration) checkSubscriber(ctx context.Context) error {
 // after marks a stored object that is not part of the source's schema. It is created in the transaction that ends p.
 func after(p phase) phase { return "after " + p }
 
+// schemaComplete marks a stored object that is created after the schema, but before the materialized views are refreshed.
+const schemaComplete phase = "after schema"
+
+// ownerPrivilegesQuery returns the privileges for reading that the role $1 has only through pg_database_owner. $2 lists the
+// objects that are migrated.
+const ownerPrivilegesQuery = `SELECT DISTINCT format('%s ON %s', privilege, name) FROM (
+	SELECT 'USAGE', format('SCHEMA %I', nspname), coalesce(nspacl, acldefault('n', nspowner)) FROM pg_namespace WHERE oid = ANY ($2) OR nspname = 'public'
+	UNION ALL SELECT 'SELECT', oid::regclass::text, coalesce(relacl, acldefault('r', relowner)) FROM pg_class
+		WHERE oid = ANY ($2) AND relkind IN ('r', 'p', 'v', 'm')
+	UNION ALL SELECT 'EXECUTE', format('ROUTINE %s', oid::regprocedure), proacl FROM pg_proc WHERE oid = ANY ($2)
+) objects (privilege, name, acl), aclexplode(acl)
+WHERE privilege_type = privilege AND grantee = to_regrole('pg_database_owner')
+	AND NOT EXISTS (SELECT FROM aclexplode(acl) WHERE privilege_type = privilege AND grantee IN (0, to_regrole($1)))`
+
 // lockOut keeps ordinary roles out of the target, and returns the objects that admit them again. Until the schema is
 // complete, it lacks some of the source's REVOKEs, row security policies and triggers.
 //
-// The database's owner could grant itself CONNECT, so it loses the database too. It gets it back before rows are copied,
-// because its code may need the privileges of pg_database_owner.
-func (d *database) lockOut(ctx context.Context) ([]object, error) {
+// The database's owner could grant itself CONNECT, so it loses the database too. Meanwhile its functions run in constraints
+// and indexes, so it borrows the privileges of pg_database_owner. It gets the database back before the materialized views
+// are refreshed, because their queries may depend on the membership itself.
+func (m *Migration) lockOut(ctx context.Context, objects []object) ([]object, error) {
+	d := m.target
 	revoke, grant, err := d.connectStatements(ctx)
 	if err != nil {
 		return nil, err
@@ -83,9 +99,25 @@ func (d *database) lockOut(ctx context.Context) ([]object, error) {
 	if err != nil {
 		return nil, err
 	}
+	migrated := []uint32{}
+	for _, o := range objects {
+		if o.ownsID && o.Phase == creating {
+			migrated = append(migrated, o.id.OID)
+		}
+	}
+	privileges, err := queryList[string](ctx, m.source, ownerPrivilegesQuery, owner, migrated)
+	if err != nil {
+		return nil, err
+	}
+	var lend, reclaim strings.Builder
+	for _, p := range privileges {
+		fmt.Fprintf(&lend, "GRANT %s TO %s;", p, owner)
+		fmt.Fprintf(&reclaim, "REVOKE %s FROM %s;", p, owner)
+	}
 	setOwner := "ALTER DATABASE " + d.name + " OWNER TO "
 	return []object{
-		{Name: "DATABASE OWNER", Phase: after(creating), SQL: setOwner + owner},
+		{Name: "ACL of the database's owner", Phase: after(creating), SQL: lend.String()},
+		{Name: "DATABASE OWNER", Phase: schemaComplete, SQL: reclaim.String() + setOwner + owner},
 		{Name: "DATABASE ACL", Phase: after(building), SQL: grant},
 	}, d.run(ctx, revoke+setOwner+"CURRENT_USER")
 }

@@ -72,9 +72,16 @@ func testUntrustedCode(t *testing.T, p pair) {
 	p.expectExit(run, 0)
 }
 
-// lockOutSchema stops a migration while it builds the indexes, until the role go_on exists.
-const lockOutSchema = `SET ROLE app;
+// lockOutSchema stops a migration while it builds the indexes, until the role go_on exists. The function needs the
+// privileges of pg_database_owner.
+const lockOutSchema = `REVOKE ALL ON SCHEMA public FROM PUBLIC;
+	CREATE TABLE secret (id int PRIMARY KEY); INSERT INTO secret VALUES (1), (2); GRANT SELECT ON secret TO pg_database_owner;
+	CREATE FUNCTION private() RETURNS int LANGUAGE sql AS 'SELECT 1';
+	REVOKE ALL ON FUNCTION private FROM PUBLIC; GRANT ALL ON FUNCTION private TO pg_database_owner;
+	SET ROLE app;
+	CREATE MATERIALIZED VIEW visible AS SELECT count(*), pg_has_role('pg_database_owner', 'USAGE') FROM secret;
 	CREATE FUNCTION gate(int) RETURNS int LANGUAGE plpgsql IMMUTABLE AS $$ BEGIN
+		PERFORM public.private(), (SELECT count(*) FROM public.secret);
 		IF current_setting('application_name') = 'ssmr_migration' AND to_regrole('go_on') IS NULL THEN RAISE 'not yet'; END IF;
 		RETURN $1; END $$;
 	CREATE TABLE item (id int PRIMARY KEY); CREATE INDEX ON item (gate(id)); INSERT INTO item VALUES (1)`
@@ -90,6 +97,7 @@ func testLockOut(t *testing.T, p pair) {
 	if early.Ping(harness.StepContext(t)) == nil {
 		t.Error("an ordinary role's session survived the start of the migration")
 	}
+	db{t, p.target.address, "postgres"}.try("app", "GRANT CONNECT ON DATABASE "+p.target.name+" TO app")
 	roles := []string{"app", "ann", "early"}
 	for _, role := range roles {
 		out, _ := p.target.try(role, "SELECT 1")
@@ -100,6 +108,9 @@ func testLockOut(t *testing.T, p pair) {
 	for _, role := range roles {
 		p.target.expect(role, "SELECT pg_get_userbyid(datdba) FROM pg_database WHERE datname = current_database()", "app")
 	}
+	p.target.expect("app", "TABLE visible", "2|t")
+	const privileges = `SELECT nspacl, relacl, proacl FROM pg_namespace, pg_class, pg_proc WHERE nspname = 'public' AND relname = 'secret' AND proname = 'private'`
+	p.target.expect("postgres", privileges, p.source.run(privileges))
 	p.Run(0, "cutover", "--yes")
 	p.expectExit(run, 0)
 }
