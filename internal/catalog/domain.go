@@ -91,6 +91,15 @@ func (d *ColumnDomain) Type() datum.Type {
 	return t
 }
 
+// CheckedOnce reports whether a domain's constraint must not be repeated for a value that has the domain. It would run the
+// functions of the domain's owner, or reject a value that is older than the constraint.
+func (c CheckConstraint) CheckedOnce() bool { return c.Untested || expr.StoredRoutines(c.Expr) != nil }
+
+// CheckedOnce reports whether CheckConstraint.CheckedOnce is true for one of the constraints. d may be nil.
+func (d *ColumnDomain) CheckedOnce() bool {
+	return d != nil && slices.ContainsFunc(d.Checks, CheckConstraint.CheckedOnce)
+}
+
 // ColumnOf returns the column with the given table OID and attribute number, or nil if there is none.
 func (s *Snapshot) ColumnOf(table object.OID, attribute int) *Column {
 	if t := s.TableByOID(table); t != nil && attribute > 0 && attribute <= len(t.Columns) {

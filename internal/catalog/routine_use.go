@@ -7,8 +7,14 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 )
 
+// RowsNeedNode reports whether a node must compute every new row of the table, because partitions skip one of its constraints
+// or generated columns. They cannot call user-defined functions, and do not know which values have their domain already.
+func (t *Table) RowsNeedNode() bool {
+	return t.RowRoutines() != nil || slices.ContainsFunc(t.Columns, func(c Column) bool { return !c.Dropped && c.Domain.CheckedOnce() })
+}
+
 // RowRoutines returns the calls of user-defined functions in the table's check constraints, domain constraints and
-// generated columns. Partitions skip these expressions, so a node must compute every new row of a table that has any.
+// generated columns.
 func (t *Table) RowRoutines() []*expr.RoutineCall {
 	calls := CheckRoutines(t.Checks)
 	for i := range t.Columns {

@@ -117,6 +117,8 @@ type DefaultExpr struct {
 	// Dependencies lists the tables, sequences and types that the expression referred to when it was created. See
 	// Table.Dependencies.
 	Dependencies []object.OID `json:"needs,omitempty"`
+	// HasDomain means that the expression of a generated column has the column's domain, so its value is not checked again.
+	HasDomain bool `json:"hasDomain,omitempty"`
 }
 
 // Dependencies returns the objects that the table's collations, column defaults and row security policies
@@ -168,6 +170,9 @@ type CheckConstraint struct {
 	NotValid bool `json:"notValid,omitempty"`
 	// NoInherit is only stored for display, because ssmr has no table inheritance.
 	NoInherit bool `json:"noInherit,omitempty"`
+	// Untested marks a domain's NOT VALID constraint that stored values may violate. Before format.DomainsCheckedOnce, they
+	// had to satisfy even such a constraint.
+	Untested bool `json:"untested,omitempty"`
 }
 
 // Placement specifies the placement policy that chooses the partition for a table's new rows.

@@ -29,14 +29,24 @@ type DecodedCheck struct {
 }
 
 // NewRowConstraints decodes the constraints of a table.
-func NewRowConstraints(t *catalog.Table) (RowConstraints, error) {
+func NewRowConstraints(t *catalog.Table) (RowConstraints, error) { return decodeConstraints(t, false) }
+
+// NewPartitionConstraints is like NewRowConstraints, but omits the constraints that only nodes check. See
+// catalog.Table.RowsNeedNode.
+func NewPartitionConstraints(t *catalog.Table) (RowConstraints, error) {
+	c, err := decodeConstraints(t, true)
+	c.Omit(expr.HasRoutine)
+	return c, err
+}
+
+func decodeConstraints(t *catalog.Table, forPartition bool) (RowConstraints, error) {
 	c := RowConstraints{table: t}
 	for i := range t.Columns {
 		col := &t.Columns[i]
 		if col.NotNull && !col.Dropped {
 			c.notNull = append(c.notNull, i)
 		}
-		if col.Domain == nil || len(col.Domain.Checks) == 0 || col.Dropped {
+		if col.Domain == nil || len(col.Domain.Checks) == 0 || col.Dropped || forPartition && col.Domain.CheckedOnce() {
 			continue
 		}
 		value, err := col.Domain.WithChecks(expr.NewColumn(i, col.Type, col.Name))
@@ -166,10 +176,6 @@ func (c *RowConstraints) Conditions() []expr.Expr {
 	}
 	return list
 }
-
-// OmitRoutines removes the constraints that call user-defined functions, which partitions cannot evaluate. A node has
-// checked them for every row that it sends. See catalog.Table.RowRoutines.
-func (c *RowConstraints) OmitRoutines() { c.Omit(expr.HasRoutine) }
 
 // Omit removes the check constraints and domain constraints whose expressions match.
 func (c *RowConstraints) Omit(matches func(expr.Expr) bool) {

@@ -28,6 +28,9 @@ var ChosenRevisions = Feature{13}
 // the databases.
 var DatabaseIsolation = Feature{13}
 
+// DomainsCheckedOnce adds catalog.CheckConstraint.Untested, catalog.DefaultExpr.HasDomain and expr.RoutineCall.Domains.
+var DomainsCheckedOnce = Feature{13}
+
 // RestorePieces lets a restore send a large commit to the oracle in several log entries.
 var RestorePieces = Feature{13}
 

@@ -20,7 +20,7 @@ func (b *Binder) callStatement(s *ast.CallStatement) (*plan.Plan, error) {
 	args := &plan.Values{Rows: [][]expr.Expr{slices.Clone(bound.Call.Args)}, Columns: len(bound.Call.Args)}
 	p := &plan.Plan{Tag: plan.CallTag, ReadOnly: true, Cacheable: true, Procedure: bound.Call, Root: &plan.Query{Stage: args}}
 	if row := bound.Call.Columns; row != nil {
-		p.Domains = checked.OfResult(bound.Procedure.Routine).Fields
+		p.Domains = checked.DecodeCall(bound.Call.Domains).Result(bound.Procedure.Routine).Fields
 		for i, name := range row.Names {
 			p.Columns = append(p.Columns, session.Column{Name: name, Type: row.Types[i]})
 			p.OutputArgs = append(p.OutputArgs, slices.Index(s.Call.Args, bound.Outputs[i]))

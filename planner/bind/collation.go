@@ -524,7 +524,7 @@ func (c *collationBinder) arrayKeys(operands []expr.Expr) error {
 type QueryColumn struct {
 	session.Column
 	collation *derivation
-	Domain    checked.Domain // set only for a domain that calls user-defined functions
+	Domain    checked.Domain // set only for a domain that is catalog.ColumnDomain.CheckedOnce
 }
 
 // SetCollation gives c the collation of the query's column.

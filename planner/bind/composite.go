@@ -25,7 +25,7 @@ func (b *ExprBinder) NewComposite(values []expr.Expr, to datum.Type, ctx expr.Co
 func (b *ExprBinder) changeComposite(base expr.Expr, values []expr.Expr, ifKept fieldChoice) (expr.Expr, error) {
 	fields, _ := b.config.Catalog.Fields(base.Type())
 	return b.buildComposite(values, base.Type(), expr.Assignment, func(i int, unchecked, checked expr.Expr) (expr.Expr, error) {
-		if !domainCallsRoutines(fields[i].Domain) {
+		if !fields[i].Domain.CheckedOnce() {
 			return checked, nil
 		}
 		old, err := expr.NewField(base, i, fields[i].Name, unchecked.Type())

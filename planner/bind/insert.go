@@ -67,7 +67,7 @@ func (b *dmlBinder) insert(s *ast.Insert) (*plan.Plan, error) {
 	if err := ins.decodeRules(n); err != nil {
 		return nil, err
 	}
-	if ins.callsRoutines, err = b.useRowRoutines(t); err != nil {
+	if ins.rowsNeedNode, err = b.useRowRoutines(t); err != nil {
 		return nil, err
 	}
 	if err := ins.conflict(n); err != nil {
@@ -136,9 +136,8 @@ type insertBinder struct {
 	reads   bool         // ON CONFLICT reads columns, because it has a conflict target
 	// viewChecks holds the WHERE conditions of the views that the INSERT writes through. ON CONFLICT DO UPDATE
 	// checks the existing row against them.
-	viewChecks []command.RowCheck
-	// callsRoutines is true if the table's constraints or generated columns call user-defined functions.
-	callsRoutines bool
+	viewChecks   []command.RowCheck
+	rowsNeedNode bool // see catalog.Table.RowsNeedNode
 	// defaults caches the decoded default expressions by column index.
 	defaults map[int]expr.Expr
 }

@@ -69,7 +69,7 @@ func (n *insertBinder) conflict(p *plan.Insert) error {
 	}
 	n.binder.noteWrite(n.table, catalog.UpdateEvent, a.allAssignments())
 	inPlace = inPlace && !n.table.HasTriggers(catalog.InsertEvent|catalog.UpdateEvent)
-	if inPlace && !a.needsCoordinator(where) && !n.target.correlatedChecks && !n.callsRoutines && !policiesCallRoutines(n.table) {
+	if inPlace && !a.needsCoordinator(where) && !n.target.correlatedChecks && !n.rowsNeedNode && !policiesCallRoutines(n.table) {
 		p.Program.ConflictFilter = where
 		p.Program.Set, err = plan.WithGenerated(n.table, a.nonKeyAssignments())
 		return err

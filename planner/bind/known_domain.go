@@ -14,7 +14,7 @@ import (
 )
 
 // Bound expressions have base types, so the binder keeps their domains separately (see package checked). It follows only
-// the domains that call user-defined functions. An expression that no rule covers has no domain, and is checked.
+// the domains that are catalog.ColumnDomain.CheckedOnce. An expression that no rule covers has no domain, and is checked.
 
 // knownDomains holds the domains of a statement's expressions. The maps are nil until an expression has one.
 type knownDomains struct {
@@ -23,8 +23,8 @@ type knownDomains struct {
 	byExpr map[expr.Expr]checked.Domain
 	// bySyntax serves deriveDomain, which must not depend on the form that an operand was bound to.
 	bySyntax map[ast.Expr]checked.Domain
-	// userCalls has the calls that were resolved to a user-defined routine.
-	userCalls map[*ast.Call]*catalog.Routine
+	// userCalls has the results of the calls that were resolved to a user-defined routine.
+	userCalls map[*ast.Call]checked.Domain
 }
 
 // noteDomain records the domain of x. No expression over x inherits it.
@@ -39,11 +39,11 @@ func (b *columnBinder) noteDomain(x expr.Expr, d checked.Domain) {
 	b.domains.byExpr[x] = d
 }
 
-func (k *knownDomains) noteUserCall(e *ast.Call, r *catalog.Routine) {
+func (k *knownDomains) noteUserCall(e *ast.Call, result checked.Domain) {
 	if k.userCalls == nil {
-		k.userCalls = make(map[*ast.Call]*catalog.Routine)
+		k.userCalls = make(map[*ast.Call]checked.Domain)
 	}
-	k.userCalls[e] = r
+	k.userCalls[e] = result
 }
 
 // of returns the domain of a bound expression.
@@ -57,6 +57,23 @@ func (k *knownDomains) ofConverted(x expr.Expr) checked.Domain {
 		return k.byExpr[c.Arg]
 	}
 	return d
+}
+
+// IsChecked reports whether x, which has been converted to the base type of d, has that domain already. d may be nil.
+func (b *ExprBinder) IsChecked(x expr.Expr, d *catalog.ColumnDomain) bool {
+	return d != nil && b.columns.domains.ofConverted(x).Equal(checked.OfColumn(d))
+}
+
+// RowScopeWithDomains is like RowScope, for an expression that computes a column from the values of the others. It
+// follows all their domains, which may gain constraints after the expression is stored.
+func RowScopeWithDomains(t *catalog.Table) *Scope {
+	s := RowScope(t)
+	for i := range s.relations[0].columns {
+		if c := &s.relations[0].columns[i]; c.attr > 0 && !c.hidden {
+			c.known = checked.OfColumn(t.Columns[c.attr-1].Domain)
+		}
+	}
+	return s
 }
 
 // common returns the domain that all the expressions have.
@@ -74,13 +91,9 @@ func commonDomain[T any](list []T, domainOf func(T) checked.Domain) (d checked.D
 	return d
 }
 
-func domainCallsRoutines(d *catalog.ColumnDomain) bool {
-	return d != nil && catalog.CheckRoutines(d.Checks) != nil
-}
-
 // followedDomain returns d if the binder follows it. d may be nil.
 func followedDomain(d *catalog.ColumnDomain) checked.Domain {
-	if !domainCallsRoutines(d) {
+	if !d.CheckedOnce() {
 		return checked.Domain{}
 	}
 	return checked.OfColumn(d)
@@ -134,7 +147,7 @@ func (b *ExprBinder) deriveDomain(e ast.Expr, x expr.Expr) checked.Domain {
 		switch e.(type) {
 		case *ast.Unary, *ast.Binary:
 			if d, err := b.routineByOID(object.OID(call.OID)); err == nil {
-				return b.names.followed(checked.OfResult(d.Routine))
+				return b.resultDomain(d.Routine, call)
 			}
 		}
 	}
@@ -166,7 +179,7 @@ func (b *ExprBinder) deriveDomain(e ast.Expr, x expr.Expr) checked.Domain {
 		return d
 	case *ast.Binary:
 		if call, ok := x.(*expr.Call); ok && e.Op.Name == "||" && x.Type().IsArray() && call.Op == "||" {
-			return commonDomain(call.Args, func(arg expr.Expr) checked.Domain { return b.names.arrayDomain(k.of(arg)) })
+			return b.combinedArrayDomain(call)
 		}
 	case *ast.Call:
 		return b.callDomain(e)
@@ -177,14 +190,14 @@ func (b *ExprBinder) deriveDomain(e ast.Expr, x expr.Expr) checked.Domain {
 // callDomain returns the domain of the result of a call whose arguments have been bound.
 func (b *ExprBinder) callDomain(e *ast.Call) checked.Domain {
 	k := &b.columns.domains
-	if r := k.userCalls[e]; r != nil {
-		if r.Kind == catalog.AggregateRoutine { // its initial state is not checked
-			return checked.Domain{}
-		}
-		return b.names.followed(checked.OfResult(r))
+	if d, ok := k.userCalls[e]; ok {
+		return d
 	}
 	if k.bySyntax == nil || b.config.withoutVoidParams(e) != e { // userCalls has the copy
 		return checked.Domain{}
+	}
+	if combinesArrays(e.Name) {
+		return commonDomain(e.Args, func(arg ast.Expr) checked.Domain { return b.names.arrayDomain(k.common(arg)) })
 	}
 	first := k.common(e.Args[:min(1, len(e.Args))]...)
 	switch e.Name { // the polymorphic functions that return their arguments, or parts of them
@@ -199,14 +212,21 @@ func (b *ExprBinder) callDomain(e *ast.Call) checked.Domain {
 		return b.names.arrayDomain(first)
 	case "min", "max", "trim_array":
 		return b.names.arrayDomain(first.Element())
-	case "array_append", "array_prepend", "array_cat", "array_remove", "array_replace":
-		return commonDomain(e.Args, func(arg ast.Expr) checked.Domain { return b.names.arrayDomain(k.common(arg)) })
 	case "mode", "percentile_disc":
 		if len(e.OrderBy) == 1 && (len(e.Args) == 0 || isNumber(e.Args[0])) { // an array of fractions yields an array
 			return k.common(e.OrderBy[0].Expr)
 		}
 	}
 	return checked.Domain{}
+}
+
+// combinesArrays reports whether a built-in function returns an array of its arguments and their elements.
+func combinesArrays(name string) bool {
+	return slices.Contains([]string{"array_append", "array_prepend", "array_cat", "array_remove", "array_replace"}, name)
+}
+
+func (b *ExprBinder) combinedArrayDomain(call *expr.Call) checked.Domain {
+	return commonDomain(call.Args, func(arg expr.Expr) checked.Domain { return b.names.arrayDomain(b.columns.domains.of(arg)) })
 }
 
 func isNumber(e ast.Expr) bool {
@@ -225,9 +245,10 @@ func (b *ExprBinder) castOperandDomain(e ast.Expr) checked.Domain {
 // seriesDomain returns the domain of the values that a function in FROM produces through s.
 func (b *ExprBinder) seriesDomain(fn *ast.TableFunc, s *plan.Series) checked.Domain {
 	k := &b.columns.domains
-	switch call, _ := fn.Call.(*ast.Call); {
-	case k.userCalls[call] != nil:
-		return b.callDomain(call)
+	call, _ := fn.Call.(*ast.Call)
+	switch d, isUserCall := k.userCalls[call]; {
+	case isUserCall:
+		return d
 	case s.Kind == plan.Unnest:
 		return k.of(s.Args[0]).Element()
 	case s.Kind == plan.SingleValue:
@@ -289,5 +310,5 @@ func (a *setClauseBinder) decodeRules(m *plan.ModifyRows) error {
 		}
 		m.Domains.Set(i, d)
 	}
-	return m.DecodeRules()
+	return m.DecodeRules(a.allAssignments())
 }

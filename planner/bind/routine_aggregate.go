@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/checked"
 )
 
 func (b *ExprBinder) aggregateOrWindow(e *ast.Call, p *ClauseContext) (expr.Expr, error) {
@@ -45,21 +46,21 @@ func (b *ExprBinder) resolveAggregate(e *ast.Call, args []expr.Expr, order []exp
 	if err != nil {
 		return nil, err
 	}
-	def, err := b.userAggregate(m, typesOf(call.Args))
+	def, err := b.userAggregate(e, m, call.Args)
 	if err != nil {
 		return nil, err
 	}
 	return expr.NewUserAggregate(def, call.Args, filter, e.Distinct, order)
 }
 
-// userAggregate builds the expressions that compute an aggregate over arguments of the given types.
-func (b *ExprBinder) userAggregate(m *routineMatch, args []datum.Type) (*expr.UserAggregate, error) {
+// userAggregate builds the expressions that compute an aggregate, and notes the domain of its call e.
+func (b *ExprBinder) userAggregate(e *ast.Call, m *routineMatch, args []expr.Expr) (*expr.UserAggregate, error) {
 	r := m.def.Routine
 	var declared []datum.Type
 	for _, t := range r.InputTypes() {
 		declared = append(declared, t.Type)
 	}
-	types, err := expr.ActualTypes(args, declared, []datum.Type{r.Aggregate.State.Type})
+	types, err := expr.ActualTypes(typesOf(args), declared, []datum.Type{r.Aggregate.State.Type})
 	if err != nil {
 		return nil, err
 	}
@@ -71,17 +72,37 @@ func (b *ExprBinder) userAggregate(m *routineMatch, args []datum.Type) (*expr.Us
 		}
 	}
 	step, final := []expr.Expr{state}, []expr.Expr{state}
-	for i, t := range args {
-		if step = append(step, expr.NewColumn(1+i, t, "input")); r.Aggregate.FinalExtra {
-			final = append(final, expr.NewConst(datum.Null, t))
+	known := &b.columns.domains
+	for i, arg := range args {
+		input, extra := expr.NewColumn(1+i, arg.Type(), "input"), expr.NewConst(datum.Null, arg.Type())
+		b.columns.noteDomain(input, known.ofConverted(arg))
+		b.columns.noteDomain(extra, known.ofConverted(arg))
+		step = append(step, input)
+		if r.Aggregate.FinalExtra {
+			final = append(final, extra)
 		}
 	}
-	if def.Step, def.Strict, err = b.supportCall(r.Aggregate.Transition, step); err != nil {
-		return nil, err
+	// Assume that the state keeps its initial domain. If a step may lose it, bind the step again without the domain.
+	domain := b.stateDomain(r, args, def.Initial)
+	for {
+		b.columns.noteDomain(state, domain)
+		if def.Step, def.Strict, err = b.supportCall(r.Aggregate.Transition, step); err != nil {
+			return nil, err
+		}
+		next := b.supportDomain(r.Aggregate.Transition, def.Step)
+		if def.Strict && def.Initial.IsNull() && len(args) > 0 { // the first input becomes the state
+			next = next.Or(known.ofConverted(args[0]))
+		}
+		if domain.IsZero() || domain.Equal(next) {
+			break
+		}
+		domain = checked.Domain{}
 	}
 	if r.Aggregate.Final != (catalog.FunctionRef{}) {
 		def.Final, _, err = b.supportCall(r.Aggregate.Final, final)
+		domain = b.supportDomain(r.Aggregate.Final, def.Final)
 	}
+	known.noteUserCall(e, domain)
 	return def, err
 }
 

@@ -126,13 +126,16 @@ func (b *ExprBinder) functionCall(e *ast.Call, m *routineMatch, args []expr.Expr
 	}
 	b.noteReference(e, m.def)
 	call, err := b.routineCall(m, args)
-	return call, withErrorPosition(err, e, e.Args)
+	if err != nil {
+		return nil, withErrorPosition(err, e, e.Args)
+	}
+	b.columns.domains.noteUserCall(e, b.resultDomain(r, call))
+	return call, nil
 }
 
 // noteReference records the routine that the name in e refers to.
 func (b *ExprBinder) noteReference(e *ast.Call, d *catalog.Definition) {
 	b.names.stored.noteName(e, catalog.NameReference{Routine: d.OID})
-	b.columns.domains.noteUserCall(e, d.Routine)
 	if b.bindings != nil {
 		b.bindings.Routines[e] = d.OID
 	}
@@ -195,6 +198,7 @@ func (b *ExprBinder) routineCall(m *routineMatch, args []expr.Expr) (*expr.Routi
 	if call.Columns != nil {
 		call.Typ = b.recordType(call.Columns)
 	}
+	call.Domains = b.domainsOfCall(m.def, inputs).Encode()
 	b.useRoutine(m.def)
 	return expr.NewRoutineCall(call, inputs...)
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/checked"
 	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -59,10 +60,11 @@ func (b *ExprBinder) routineInFrom(fn *ast.TableFunc, p *ClauseContext, alone bo
 		return nil, err
 	}
 	rows := &routineRows{}
-	if rows.fields, err = b.resultFields(fn, call); err != nil {
+	if rows.fields, err = b.resultFields(fn, m.def, call); err != nil {
 		return nil, err
 	}
 	r := m.def.Routine
+	b.columns.domains.noteUserCall(e, b.resultDomain(r, call))
 	if i := slices.IndexFunc(r.Args, func(a catalog.RoutineArg) bool { return a.Mode.IsOutput() }); i >= 0 {
 		rows.output = r.Args[i].Name
 	}
@@ -84,7 +86,7 @@ func (b *ExprBinder) routineInFrom(fn *ast.TableFunc, p *ClauseContext, alone bo
 
 // resultFields returns the fields of the rows that a function in FROM returns, or nil for a scalar result. If they come
 // from a column definition list, it stores them in call.
-func (b *ExprBinder) resultFields(fn *ast.TableFunc, call *expr.RoutineCall) (*datum.RowType, error) {
+func (b *ExprBinder) resultFields(fn *ast.TableFunc, d *catalog.Definition, call *expr.RoutineCall) (*datum.RowType, error) {
 	known := b.rowTypes.fields(call.Typ)
 	anonymous := known == nil && call.Typ.Is(datum.Record)
 	switch {
@@ -100,8 +102,9 @@ func (b *ExprBinder) resultFields(fn *ast.TableFunc, call *expr.RoutineCall) (*d
 		return nil, errDefinitionList(fn)
 	}
 	row := &datum.RowType{}
-	for _, def := range fn.ColumnDefs {
-		t, err := b.names.TypeName(def.Type)
+	domains := checked.DecodeCall(call.Domains)
+	for i, def := range fn.ColumnDefs {
+		t, domain, err := b.names.TypeOrDomain(def.Type)
 		if err != nil {
 			return nil, err
 		}
@@ -109,6 +112,11 @@ func (b *ExprBinder) resultFields(fn *ast.TableFunc, call *expr.RoutineCall) (*d
 			return nil, pgerror.New(pgerror.DuplicateColumn, "column name %q specified more than once", def.Name)
 		}
 		row.Names, row.Types = append(row.Names, def.Name), append(row.Types, t)
+		domains.Returns.Fields.Set(i, followedDomain(domain))
+	}
+	hasOutput := slices.ContainsFunc(d.Routine.Args, func(a catalog.RoutineArg) bool { return a.Mode.IsOutput() })
+	if d.Routine.Returns.Type.Is(datum.Record) && !hasOutput && b.passesDomains(d) { // RETURN converts the fields
+		call.Domains = domains.Encode()
 	}
 	call.Columns, call.Typ = row, b.recordType(row)
 	return row, nil

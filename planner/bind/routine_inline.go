@@ -45,6 +45,11 @@ func (b *ExprBinder) inlineOrCall(d *catalog.Definition, call *expr.RoutineCall)
 	return call
 }
 
+// mayMatchIndex reports whether an index calls the function d. The statement's calls must then keep their stored form.
+func (b *ExprBinder) mayMatchIndex(d *catalog.Definition) bool {
+	return slices.ContainsFunc(b.names.tables, func(t *catalog.Table) bool { return t.IndexesCall(d.OID) })
+}
+
 // mayInline makes the checks that do not need the function's body.
 func (b *ExprBinder) mayInline(d *catalog.Definition, call *expr.RoutineCall) bool {
 	r, in := d.Routine, b.inliner
@@ -52,13 +57,15 @@ func (b *ExprBinder) mayInline(d *catalog.Definition, call *expr.RoutineCall) bo
 	switch {
 	case in == nil || b.bindings != nil || b.names.stored != nil && b.names.stored.recording:
 		return false
-	case r.Language != "sql" || r.SecurityDefiner || len(r.Settings) > 0 || r.Returns.Domain != 0 || isRow(call.Typ) || call.Typ.Is(datum.Void):
+	case r.Language != "sql" || r.SecurityDefiner || len(r.Settings) > 0:
+		return false
+	case r.Returns.Domain != 0 || call.Domains != "" || isRow(call.Typ) || call.Typ.Is(datum.Void):
 		return false
 	case in.calls >= maxInlinedCalls || len(in.active) >= maxInlinedDepth || len(r.Source) > maxInlinedSource || slices.Contains(in.active, d.OID):
 		return false
 	case r.Body != nil && (len(r.Body.Statements) != 1 || len(r.Body.Statements[0].AsWritten()) > maxInlinedSource):
 		return false
-	case slices.ContainsFunc(b.names.tables, func(t *catalog.Table) bool { return t.IndexesCall(d.OID) }): // the call must match the index
+	case b.mayMatchIndex(d):
 		return false
 	}
 	return !slices.ContainsFunc(call.Args, func(x expr.Expr) bool { return isRow(x.Type()) || expr.VolatilityOf(x) == expr.Volatile })

@@ -68,7 +68,7 @@ func (b *queryBinder) mayInlineQuery(d *catalog.Definition, call *expr.RoutineCa
 		return false
 	case r.Language != "sql" || r.Strict || r.SecurityDefiner || len(r.Settings) > 0 || call.Volatility == expr.Volatile:
 		return false
-	case r.Returns.Domain != 0 || call.Typ.Is(datum.Void) || slices.ContainsFunc(fields.Types, isRecord):
+	case r.Returns.Domain != 0 || call.Domains != "" || call.Typ.Is(datum.Void) || slices.ContainsFunc(fields.Types, isRecord):
 		return false
 	case in.calls >= maxInlinedCalls || len(in.active) >= maxInlinedDepth || slices.Contains(in.active, d.OID):
 		return false
@@ -135,7 +135,7 @@ func (b *queryBinder) functionQuery(r *catalog.Routine, call *expr.RoutineCall, 
 
 // satisfiesDomains reports whether the columns of q have the domains of the fields of r's result, whose type is t.
 func (b *queryBinder) satisfiesDomains(q *boundQuery, r *catalog.Routine, t datum.Type) bool {
-	want := checked.OfResult(r).Fields
+	want := checked.Call{}.Result(r).Fields
 	fields, _ := b.config.Catalog.Fields(t)
 	for i := range fields {
 		want.Set(i, checked.OfColumn(fields[i].Domain))

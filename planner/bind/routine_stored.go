@@ -50,10 +50,9 @@ func (b *ExprBinder) useCalls(calls []*expr.RoutineCall) error {
 }
 
 // useRowRoutines records the calls that the constraints, generated columns and indexes of t make for each new row. It
-// reports whether the coordinator must therefore compute the rows.
-func (b *dmlBinder) useRowRoutines(t *catalog.Table) (found bool, err error) {
-	calls := t.RowRoutines()
-	return len(calls) > 0, b.exprs.useCalls(append(calls, t.IndexRoutines()...))
+// reports whether the coordinator must compute the rows.
+func (b *dmlBinder) useRowRoutines(t *catalog.Table) (needNode bool, err error) {
+	return t.RowsNeedNode(), b.exprs.useCalls(append(t.RowRoutines(), t.IndexRoutines()...))
 }
 
 // noteDependentRoutines records the calls that may follow from deleting or changing a row of t: those that compute its old

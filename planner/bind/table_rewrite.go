@@ -15,8 +15,9 @@ import (
 // ColumnRewrite describes the new value of a column during a table rewrite: either an expression over the old row
 // or the next value of the column's sequence.
 type ColumnRewrite struct {
-	Column int
-	Value  expr.Expr // nil to use the column's sequence
+	Column    int
+	Value     expr.Expr // nil to use the column's sequence
+	HasDomain bool      // Value has the column's domain already
 }
 
 // PlanTableRewrite plans the UPDATE that rewrites the rows of an altered table. It covers the rows that satisfy the
@@ -38,6 +39,9 @@ func PlanTableRewrite(ctx context.Context, c Config, t *catalog.Table, set []Col
 			s.Value = expr.NewConst(expr.NewNull().Value, t.Columns[n.Column].Type)
 		} else if s.Value, err = expr.MapColumns(n.Value, own); err != nil {
 			return nil, err
+		}
+		if n.HasDomain {
+			b.dml.columns.noteDomain(s.Value, followedDomain(t.Columns[n.Column].Domain))
 		}
 		row.set = append(row.set, s)
 	}
@@ -85,6 +89,11 @@ func PlanReinsert(ctx context.Context, c Config, t, old *catalog.Table, set []Co
 		}
 	}
 	n := &plan.Insert{Table: t, Rows: [][]expr.Expr{row}}
+	for i := range t.Columns {
+		if slices.ContainsFunc(set, func(s ColumnRewrite) bool { return s.Column == i && s.HasDomain }) {
+			n.Domains.Set(i, followedDomain(t.Columns[i].Domain))
+		}
+	}
 	b.builder.deferPlanning(&n.Source, q)
 	if err := n.DecodeRules(); err != nil {
 		return nil, err

@@ -298,7 +298,7 @@ func (q *withQuery) markRecursive() error {
 		return err
 	}
 	base := q.base.query()
-	base.domains = base.domains.Record().Fields // checkRecursiveTerm does not cover the fields of records
+	base.domains = base.domains.Flat() // checkRecursiveTerm does not cover the fields of records
 	q.Base, q.inRecursiveTerm = base.logical, true
 	return q.setColumns(base)
 }

@@ -11,8 +11,8 @@ import (
 
 // checkedArguments knows the domain values within the arguments of a call. They have passed their checks already.
 //
-// A polymorphic argument loses its domain, and a record argument loses those of its fields. A routine that takes a row apart
-// and reassembles it may therefore check them again. With SECURITY DEFINER, that would run the caller's functions as the owner.
+// A SECURITY DEFINER routine does not learn the domains of its polymorphic and record arguments. If it takes a row apart
+// and reassembles it, it may therefore check them again. That would run the caller's functions as the owner.
 type checkedArguments struct {
 	call   *routine.Call        // nil for a DO block
 	values map[domainValue]bool // nil until it is needed

@@ -73,7 +73,13 @@ func (h *routineHost) Assign(ctx context.Context, v routine.Value, to routine.Ty
 }
 
 func (h *routineHost) assign(ctx context.Context, v routine.Value, to routine.Type) (datum.Datum, error) {
-	d, err := h.convert(ctx, v, to)
+	exact := to
+	if to.Domain != 0 && to.Type.Mod == -1 { // arguments and results lack the modifier, which must apply before the constraints
+		if def := h.stack.Catalog.Current().Definitions.Get(to.Domain); def != nil {
+			exact.Type.Mod = def.Domain.Base.Mod
+		}
+	}
+	d, err := h.convert(ctx, v, exact)
 	if err != nil || to.Domain == 0 || v.Type.TypeRef == to.TypeRef && !d.IsNull() { // a variable starts as NULL without a check
 		return d, err
 	}

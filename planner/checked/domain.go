@@ -1,8 +1,9 @@
 // Package checked describes the domains that values have already.
 //
 // Values are computed and stored as their base types. But a value that has a domain must not be checked again, because a
-// role that only copies it would run the functions of the domain's owner. The binder therefore derives a [Domain] for each
-// expression by PostgreSQL's type rules. Plans pass it to routines, and variables pass it back to the binder.
+// role that only copies it would run the functions of the domain's owner, and because it may be older than a NOT VALID
+// constraint. The binder therefore derives a [Domain] for each expression by PostgreSQL's type rules. Plans pass it to
+// routines, and variables pass it back to the binder.
 package checked
 
 import (
@@ -11,7 +12,6 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
-	"github.com/ssmr/ssmr/internal/sql/expr"
 )
 
 // Domain identifies the domain of a value. The zero value means none. As in PostgreSQL, a NULL can have a domain that
@@ -34,22 +34,6 @@ func OfColumn(d *catalog.ColumnDomain) Domain {
 // OfType returns the Domain of a declared type.
 func OfType(t catalog.TypeRef) Domain { return Domain{OID: t.Domain, Array: t.DomainArray} }
 
-// OfResult returns the Domain of a routine's result, which may be the record of its output arguments.
-func OfResult(r *catalog.Routine) Domain {
-	var fields Row
-	outputs := 0
-	for i := range r.Args {
-		if r.Args[i].Mode.IsOutput() {
-			fields.Set(outputs, OfType(r.Args[i].Type))
-			outputs++
-		}
-	}
-	if outputs > 1 || r.Kind == catalog.ProcedureRoutine {
-		return Domain{Fields: fields}
-	}
-	return OfType(r.Returns)
-}
-
 // IsZero reports whether neither the value nor one of its fields has a domain.
 func (d Domain) IsZero() bool { return d.OID == 0 && d.Fields == nil }
 
@@ -66,6 +50,18 @@ func (d Domain) Or(other Domain) Domain {
 	return d
 }
 
+// WithoutFields returns d without the domains of its fields.
+func (d Domain) WithoutFields() Domain { return Domain{OID: d.OID, Array: d.Array} }
+
+// size returns the number of fields at all levels.
+func (d Domain) size() int {
+	n := len(d.Fields)
+	for _, field := range d.Fields {
+		n += field.size()
+	}
+	return n
+}
+
 // Element returns the Domain of an array's elements.
 func (d Domain) Element() Domain {
 	if !d.Array {
@@ -74,14 +70,14 @@ func (d Domain) Element() Domain {
 	return Domain{OID: d.OID}
 }
 
-// Remaining returns target with the constraints that a value of d must still pass. It omits only constraints that call
-// user-defined functions. The others are harmless, and partitions repeat them.
+// Remaining returns target with the constraints that a value of d must still pass. It omits only those that are
+// catalog.CheckConstraint.CheckedOnce. The others are harmless.
 func (d Domain) Remaining(target *catalog.ColumnDomain) *catalog.ColumnDomain {
 	if target == nil || d.OID != target.OID || d.Array != target.Array {
 		return target
 	}
 	rest := *target
-	rest.Checks = slices.DeleteFunc(slices.Clone(rest.Checks), func(c catalog.CheckConstraint) bool { return expr.StoredRoutines(c.Expr) != nil })
+	rest.Checks = slices.DeleteFunc(slices.Clone(rest.Checks), catalog.CheckConstraint.CheckedOnce)
 	return &rest
 }
 
@@ -127,11 +123,25 @@ func (r *Row) Set(i int, d Domain) {
 	}
 }
 
-// Record returns the Domain of a record with these fields. It omits the fields of nested records, whose number can grow
-// exponentially.
-func (r Row) Record() (d Domain) {
-	for i, field := range r {
-		d.Fields.Set(i, Domain{OID: field.OID, Array: field.Array})
+// Flat returns r without the domains of the fields of its records.
+func (r Row) Flat() (flat Row) {
+	for i, d := range r {
+		flat.Set(i, d.WithoutFields())
 	}
-	return d
+	return flat
+}
+
+// maxNestedFields limits the fields of the records within a record, whose number can grow exponentially.
+const maxNestedFields = 2048
+
+// Record returns the Domain of a record with these fields.
+func (r Row) Record() Domain {
+	nested := 0
+	for _, d := range r {
+		nested += d.size()
+		if nested > maxNestedFields {
+			return Domain{Fields: r.Flat()}
+		}
+	}
+	return Domain{Fields: r}
 }

@@ -50,12 +50,10 @@ func (a *tableAlterer) promoteIndexToKey(i int) {
 	t.Indexes = slices.Delete(t.Indexes, i, i+1)
 }
 
-// hasNotValidChecks reports whether t has a NOT VALID check constraint, directly or through a domain. Existing rows
-// may violate it, so reinserting them could fail.
+// hasNotValidChecks reports whether t has a NOT VALID check constraint. Existing rows may violate it, so reinserting them
+// could fail.
 func hasNotValidChecks(t *catalog.Table) bool {
-	notValid := func(c catalog.CheckConstraint) bool { return c.NotValid }
-	return slices.ContainsFunc(t.Checks, notValid) ||
-		slices.ContainsFunc(t.Columns, func(c catalog.Column) bool { return c.Domain != nil && slices.ContainsFunc(c.Domain.Checks, notValid) })
+	return slices.ContainsFunc(t.Checks, func(c catalog.CheckConstraint) bool { return c.NotValid })
 }
 
 // addConstraintUsingIndex handles ADD CONSTRAINT ... USING INDEX, which turns an existing unique index into a

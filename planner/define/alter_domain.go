@@ -6,6 +6,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
@@ -20,11 +21,9 @@ import (
 type domainAlterer struct {
 	*binder
 	old, next *catalog.Definition
-	// addedCheck is the new constraint that existing values must satisfy, or nil.
-	addedCheck *catalog.CheckConstraint
-	// addedNotValid is true if addedCheck is declared NOT VALID.
-	addedNotValid bool
-	notices       []plan.Notice
+	// validated is the constraint that existing values must satisfy, or nil.
+	validated *catalog.CheckConstraint
+	notices   []plan.Notice
 }
 
 // alterDomain binds the forms of ALTER DOMAIN that change constraints or the default.
@@ -69,8 +68,12 @@ func (a *domainAlterer) applyAction(action ast.AlterAction) error {
 		if err != nil {
 			return err
 		}
-		a.addedNotValid, added.NotValid = x.Constraint.NotValid, x.Constraint.NotValid
-		d.Checks, a.addedCheck = append(d.Checks, added), &added
+		added.NotValid = x.Constraint.NotValid
+		added.Untested = added.NotValid && a.Config.Catalog.Cluster.Has(format.DomainsCheckedOnce)
+		d.Checks = append(d.Checks, added)
+		if !added.Untested {
+			a.validated = &added
+		}
 	case *ast.DropConstraint:
 		i := a.findCheck(x.Name)
 		if i < 0 && x.IfExists {
@@ -81,12 +84,16 @@ func (a *domainAlterer) applyAction(action ast.AlterAction) error {
 			return a.errNoConstraint(x.Name)
 		}
 		d.Checks = slices.Delete(d.Checks, i, i+1)
-	case *ast.ValidateConstraint: // the values were already checked when the constraint was added
+	case *ast.ValidateConstraint:
 		i := a.findCheck(x.Name)
 		if i < 0 {
 			return a.errNoConstraint(x.Name)
 		}
-		d.Checks[i].NotValid = false
+		c := &d.Checks[i]
+		if c.Untested {
+			a.validated = c
+		}
+		c.NotValid, c.Untested = false, false
 	case *ast.RenameConstraint:
 		i := a.findCheck(x.From)
 		if i < 0 {
@@ -110,8 +117,8 @@ func (a *domainAlterer) alterDefaultOrNotNull(x *ast.AlterColumn) (err error) {
 		d.Default = nil
 	case ast.SetNotNull:
 		if !d.NotNull() {
-			a.addedCheck = &catalog.CheckConstraint{}
-			d.Checks = slices.Insert(d.Checks, 0, *a.addedCheck)
+			a.validated = &catalog.CheckConstraint{}
+			d.Checks = slices.Insert(d.Checks, 0, *a.validated)
 		}
 	case ast.DropNotNull:
 		if d.NotNull() {
@@ -171,10 +178,10 @@ func (a *domainAlterer) tableChanges() (changes []plan.AlteredTable, err error) 
 			if t.IsView() { // a view stores no rows
 				continue
 			}
-			if c.Domain.Array && a.addedCheck != nil {
+			if c.Domain.Array && a.validated != nil {
 				return nil, pgerror.New(pgerror.FeatureNotSupported, "cannot alter type \"%s\" because column \"%s.%s\" uses it", a.old.Name, t.Name, c.Name)
 			}
-			if a.addedCheck != nil {
+			if a.validated != nil {
 				columns = append(columns, i)
 			}
 		}
@@ -197,21 +204,21 @@ func (a *domainAlterer) tableChanges() (changes []plan.AlteredTable, err error) 
 	return changes, nil
 }
 
-// violation returns a filter that finds rows whose column i violates the added constraint, with the error to report
+// violation returns a filter that finds rows whose column i violates a.validated, with the error to report
 // for them.
 func (a *domainAlterer) violation(t *catalog.Table, i int) (v command.ViolationQuery, err error) {
 	c := &t.Columns[i]
 	column := expr.NewColumn(i, c.Type, c.Name)
-	if a.addedCheck.Name == "" {
+	if a.validated.Name == "" {
 		v.Err = command.ConstraintError(pgerror.NotNullViolation, t, "", "column \"%s\" of table \"%s\" contains null values", c.Name, t.Name)
 		v.Filter, err = expr.NewIsNull(column, false)
 		return v, err
 	}
 	v.Err = command.ConstraintError(pgerror.CheckViolation, t, "", "column \"%s\" of table \"%s\" contains values that violate the new constraint", c.Name, t.Name)
-	if a.addedNotValid { // an UPDATE checks every column of the row, even unchanged ones
-		v.Err = pgerror.NotSupported("adding a NOT VALID domain constraint that existing values in column \"%s\" of table \"%s\" violate", c.Name, t.Name)
+	if a.validated.NotValid { // an older node checks every column of an updated row, even unchanged ones
+		v.Err = a.Config.Catalog.Cluster.Require(format.DomainsCheckedOnce, "a NOT VALID constraint that values in column \"%s\" of table \"%s\" violate", c.Name, t.Name)
 	}
-	holds, err := expr.Decode(a.addedCheck.Expr)
+	holds, err := expr.Decode(a.validated.Expr)
 	if err == nil {
 		holds, err = expr.MapColumns(holds, func(int) int { return i })
 	}

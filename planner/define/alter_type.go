@@ -60,6 +60,10 @@ func (a *tableAlterer) setType(x *ast.AlterColumn, i int) error {
 	if err != nil {
 		return err
 	}
+	hasDomain := x.Expr == nil && sameDomain(c.Domain, domain) || a.binder.Exprs.IsChecked(value, domain)
+	if value, err = expr.Fold(value); err != nil {
+		return err
+	}
 	keepsValues := (x.Expr == nil || a.isColumnOrCast(x.Expr, c.Name, to)) && (c.Type == to || isTextWidening(c.Type, to) || isNumericWidening(c.Type, to))
 	a.resetCompanions(func(x *catalog.Index) bool {
 		return slices.Contains(x.Reads, i) && (recollated || !keepsValues || x.Expressions() != nil)
@@ -74,7 +78,7 @@ func (a *tableAlterer) setType(x *ast.AlterColumn, i int) error {
 		if err := a.prepareColumnRewrite(i, to, x.Expr == nil && (c.Type == to || c.Type.IsInteger() && to.IsInteger())); err != nil {
 			return err
 		}
-		a.rewriteColumn(i, value)
+		a.rewriteValues = append(a.rewriteValues, bind.ColumnRewrite{Column: i, Value: value, HasDomain: hasDomain})
 	}
 	if err := a.binder.retypeDefault(c, to); err != nil {
 		return err
@@ -222,7 +226,7 @@ func (a *tableAlterer) conversionExpr(x *ast.AlterColumn, i int, to datum.Type) 
 	if x.Expr != nil {
 		failure = pgerror.New(pgerror.DatatypeMismatch, "result of USING clause for column %q cannot be cast automatically to type %s", old.Name, to.WithMod(-1)).
 			WithHint("You might need to add an explicit cast.")
-		value, err = b.Exprs.Expr(x.Expr, &bind.ClauseContext{Name: "transform expressions", Scope: bind.RowScope(a.base),
+		value, err = b.Exprs.Expr(x.Expr, &bind.ClauseContext{Name: "transform expressions", Scope: bind.RowScopeWithDomains(a.base),
 			NoSubqueries: pgerror.New(pgerror.FeatureNotSupported, "cannot use subquery in transform expression"),
 			NoParams:     pgerror.New(pgerror.UndefinedParameter, "there is no parameter in a transform expression")})
 		if err != nil {
@@ -235,7 +239,7 @@ func (a *tableAlterer) conversionExpr(x *ast.AlterColumn, i int, to datum.Type) 
 	if value, err = expr.Coerce(value, to, expr.Assignment); err != nil {
 		return nil, bind.At(err, x)
 	}
-	return expr.Fold(value)
+	return value, nil
 }
 
 // prepareColumnRewrite prepares for rewriting the values of column i. The caller sets the equal argument if the new

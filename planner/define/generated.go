@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -21,7 +22,7 @@ type pendingGeneratedColumn struct {
 func (d *tableBuilder) bindPendingGenerated() error {
 	for _, g := range d.pendingGenerated {
 		c := &d.table.Columns[g.column]
-		x, err := d.binder.Exprs.Expr(g.con.Expr, &bind.ClauseContext{Name: "column generation expressions", Scope: bind.RowScope(d.table),
+		x, err := d.binder.Exprs.Expr(g.con.Expr, &bind.ClauseContext{Name: "column generation expressions", Scope: bind.RowScopeWithDomains(d.table),
 			NoSubqueries: pgerror.New(pgerror.FeatureNotSupported, "cannot use subquery in column generation expression"),
 			NoParams:     pgerror.New(pgerror.UndefinedParameter, "there is no parameter in a column generation expression")})
 		if err != nil {
@@ -31,16 +32,17 @@ func (d *tableBuilder) bindPendingGenerated() error {
 			return pgerror.New(pgerror.DatatypeMismatch, "column %q is of type %s but default expression is of type %s",
 				c.Name, c.Type.WithMod(-1), x.Type().WithMod(-1)).WithHint("You will need to rewrite or cast the expression.")
 		}
-		if x, err = expr.Coerce(x, c.Type, expr.Assignment); err == nil {
-			x, err = d.binder.fold(x)
+		if x, err = expr.Coerce(x, c.Type, expr.Assignment); err != nil {
+			return bind.At(err, g.con.Expr)
 		}
-		if err != nil {
+		hasDomain := d.binder.Exprs.IsChecked(x, c.Domain) && d.binder.Config.Catalog.Cluster.Has(format.DomainsCheckedOnce)
+		if x, err = d.binder.fold(x); err != nil {
 			return bind.At(err, g.con.Expr)
 		}
 		if err := d.checkGenerationExpr(x, g.con); err != nil {
 			return err
 		}
-		c.Generated = &catalog.DefaultExpr{Text: strings.TrimSpace(g.con.Text), Expr: expr.Append(nil, x)}
+		c.Generated = &catalog.DefaultExpr{Text: strings.TrimSpace(g.con.Text), Expr: expr.Append(nil, x), HasDomain: hasDomain}
 	}
 	d.pendingGenerated = nil
 	return nil

@@ -21,10 +21,14 @@ type rowRules struct {
 	beforeTriggers command.RowConstraints
 }
 
-// rowRulesOf decodes the rules for a write. known has the domains that the new values have already.
-func rowRulesOf(t *catalog.Table, event catalog.TriggerEvents, known checked.Row) (r rowRules, err error) {
+// rowRulesOf decodes the rules for a write. known has the domains that the new values have already, and set has the
+// assignments of an update.
+func rowRulesOf(t *catalog.Table, event catalog.TriggerEvents, known checked.Row, set []command.Assignment) (r rowRules, err error) {
+	if r.generated, err = generatedOf(t); err != nil {
+		return r, err
+	}
 	triggers := t.IsView() || t.HasRowTriggers(catalog.BeforeTrigger, event)
-	if known != nil || triggers && slices.ContainsFunc(t.Columns, func(c catalog.Column) bool { return c.Domain != nil }) {
+	if slices.ContainsFunc(t.Columns, func(c catalog.Column) bool { return c.Domain.CheckedOnce() || triggers && c.Domain != nil }) {
 		early := &catalog.Table{OID: t.OID, Columns: make([]catalog.Column, len(t.Columns))}
 		t = new(*t)
 		t.Columns = slices.Clone(t.Columns)
@@ -39,18 +43,28 @@ func rowRulesOf(t *catalog.Table, event catalog.TriggerEvents, known checked.Row
 				c.Domain = checked.OfColumn(c.Domain).Remaining(c.Domain)
 			}
 		}
+		for _, g := range r.generated {
+			keepsValue := event == catalog.UpdateEvent && !triggers && !expr.HasRoutine(g.Value) && !isAffected(g, set)
+			if c := &t.Columns[g.Column]; keepsValue || c.Generated.HasDomain {
+				c.Domain = checked.OfColumn(c.Domain).Remaining(c.Domain)
+			}
+		}
 		if r.beforeTriggers, err = command.NewRowConstraints(early); err != nil {
 			return r, err
 		}
 	}
-	if r.constraints, err = command.NewRowConstraints(t); err == nil {
-		r.generated, err = generatedOf(t)
-	}
+	r.constraints, err = command.NewRowConstraints(t)
 	return r, err
 }
 
+// isAffected reports whether set assigns a generated column or one of its inputs.
+func isAffected(generated command.Assignment, set []command.Assignment) bool {
+	return readsAny(generated.Value, set) || slices.ContainsFunc(set, func(s command.Assignment) bool { return s.Column == generated.Column })
+}
+
 // SkipUnaffectedRoutines makes a table rewrite call user-defined functions only for the generated columns and the
-// constraints that the changed columns affect. Rewriting a row as it is must not depend on user code.
+// constraints that the changed columns affect. Rewriting a row as it is must not depend on user code, nor check
+// its domains again.
 func SkipUnaffectedRoutines(rewrite Root, changed []command.Assignment) {
 	switch r := rewrite.(type) {
 	case *Insert:
@@ -63,7 +77,7 @@ func SkipUnaffectedRoutines(rewrite Root, changed []command.Assignment) {
 func (r *rowRules) skipUnaffectedRoutines(changed []command.Assignment) {
 	var generated []command.Assignment
 	for _, g := range r.generated {
-		affected := readsAny(g.Value, changed) || slices.ContainsFunc(changed, func(s command.Assignment) bool { return s.Column == g.Column })
+		affected := isAffected(g, changed)
 		if affected {
 			changed = append(slices.Clip(changed), g)
 		}
@@ -72,7 +86,10 @@ func (r *rowRules) skipUnaffectedRoutines(changed []command.Assignment) {
 		}
 	}
 	r.generated = generated
-	unaffected := func(x expr.Expr) bool { return expr.HasRoutine(x) && !readsAny(x, changed) }
+	unaffected := func(x expr.Expr) bool {
+		_, isDomain := x.(*expr.Domain)
+		return (isDomain || expr.HasRoutine(x)) && !readsAny(x, changed)
+	}
 	r.constraints.Omit(unaffected)
 	r.beforeTriggers.Omit(unaffected)
 }
@@ -84,7 +101,7 @@ func (n *Insert) DecodeRules() (err error) {
 			return expr.GeneratesUniqueValue(row[c]) && (n.Table.Columns[c].Hidden || !n.Table.HasRowTriggers(catalog.BeforeTrigger, catalog.InsertEvent))
 		})
 	})
-	n.rules, err = rowRulesOf(n.Table, catalog.InsertEvent, n.Domains)
+	n.rules, err = rowRulesOf(n.Table, catalog.InsertEvent, n.Domains, nil)
 	return err
 }
 

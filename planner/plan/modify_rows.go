@@ -45,9 +45,10 @@ type ModifyRows struct {
 	rules rowRules
 }
 
-// DecodeRules decodes the table's generated columns and row constraints for NewRow. Call it once for each plan.
-func (m *ModifyRows) DecodeRules() (err error) {
-	m.rules, err = rowRulesOf(m.Table, catalog.UpdateEvent, m.Domains)
+// DecodeRules decodes the table's generated columns and row constraints for NewRow. Call it once for each plan,
+// with the statement's assignments.
+func (m *ModifyRows) DecodeRules(set []command.Assignment) (err error) {
+	m.rules, err = rowRulesOf(m.Table, catalog.UpdateEvent, m.Domains, set)
 	return err
 }
 

@@ -3,7 +3,6 @@ package plpgsql
 import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/sql/datum"
-	"github.com/ssmr/ssmr/planner/checked"
 	"github.com/ssmr/ssmr/planner/routine"
 )
 
@@ -63,7 +62,7 @@ func (f *frame) storeArguments(c *routine.Call) error {
 	}
 	r, input := c.Routine.Routine, 0
 	for i, arg := range r.Args {
-		v := routine.Value{Type: routine.Type{TypeRef: arg.Type}}
+		v := routine.Value{Type: routine.Type{TypeRef: arg.Type}}.WithDomain(c.Domains.Arg(r, i))
 		if arg.Mode.IsInput() {
 			v.Datum, v.Type.Type = c.Args[input], c.ArgTypes[input].WithMod(-1)
 			v.Type.Fields = v.Row()
@@ -76,15 +75,14 @@ func (f *frame) storeArguments(c *routine.Call) error {
 			return err
 		}
 		if v.Type.Type.Is(datum.Record) {
-			f.vars.slots[i].declared.Fields = nil
+			f.vars.slots[i].declared.Fields, f.vars.slots[i].declared.FieldDomains = nil, nil
 		}
 	}
-	returns := routine.Type{TypeRef: r.Returns, Fields: c.Columns}
+	returns := routine.Type{TypeRef: r.Returns, Fields: c.Columns}.WithDomain(c.Domains.Result(r))
 	returns.Type = c.Returns
 	f.result.typ = f.withFields(returns)
 	if f.prog.outputsAreRow() {
 		f.result.typ.Fields = f.outputColumns(r)
-		f.result.typ.FieldDomains = checked.OfResult(r).Fields
 	}
 	if f.prog.implicit >= 0 {
 		return f.define(f.prog.implicit, routine.Value{Type: f.result.typ})

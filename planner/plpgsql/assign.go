@@ -213,6 +213,9 @@ func (f *frame) replacePart(name string, whole routine.Value, path []selector, v
 	if i < 0 {
 		return v, pgerror.New(pgerror.UndefinedColumn, "record %q has no field %q", name, field)
 	}
+	if whole.Type.FieldDomains.At(i).Fields != nil { // a nested record accepts any row
+		whole.Type.FieldDomains = whole.Type.FieldDomains.Flat()
+	}
 	_, old := whole.Datum.Record()
 	fields := make([]datum.Datum, len(columns.Names))
 	copy(fields, old)

@@ -11,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/planner/checked"
 )
 
 // Call is one invocation of a function, a procedure or a trigger function.
@@ -22,6 +23,7 @@ type Call struct {
 	ArgTypes  []datum.Type
 	Returns   datum.Type
 	Collation expr.Collation // of the arguments
+	Domains   checked.Call
 	// Columns describes the result if it is a row value and the caller expects certain fields. It is nil otherwise.
 	Columns *datum.RowType
 	Trigger *TriggerEvent // nil unless a trigger makes the call

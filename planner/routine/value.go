@@ -24,8 +24,14 @@ func (v Value) Domain() checked.Domain {
 
 // WithDomain returns v as a value that has the domain d. It checks no constraint.
 func (v Value) WithDomain(d checked.Domain) Value {
-	v.Type.Domain, v.Type.DomainArray, v.Type.FieldDomains = d.OID, d.Array, d.Fields
+	v.Type = v.Type.WithDomain(d)
 	return v
+}
+
+// WithDomain returns t with the domain d.
+func (t Type) WithDomain(d checked.Domain) Type {
+	t.Domain, t.DomainArray, t.FieldDomains = d.OID, d.Array, d.Fields
+	return t
 }
 
 // Row returns the fields of a row value. It returns nil if v is not a row, or is a NULL whose fields are unknown.

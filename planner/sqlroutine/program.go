@@ -9,7 +9,6 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
-	"github.com/ssmr/ssmr/planner/checked"
 	"github.com/ssmr/ssmr/planner/dialect/lexer"
 	"github.com/ssmr/ssmr/planner/routine"
 )
@@ -20,6 +19,7 @@ type Program struct {
 	label      string // the name that qualifies the arguments
 	statements []*routine.Statement
 	inputs     []catalog.RoutineArg
+	positions  []int // of the inputs in routine.Args
 }
 
 // Parse splits the body of a routine into statements.
@@ -39,9 +39,10 @@ func Parse(ctx context.Context, r *catalog.Routine) (*Program, error) {
 	if n := len(p.statements); n > 0 && !r.ReturnsSet && !r.Returns.Type.Is(datum.Void) {
 		p.statements[n-1].MaxRows = 1
 	}
-	for _, a := range r.Args {
+	for i, a := range r.Args {
 		if a.Mode.IsInput() {
 			p.inputs = append(p.inputs, a)
+			p.positions = append(p.positions, i)
 		}
 	}
 	return p, nil
@@ -182,7 +183,7 @@ func (a *arguments) Value(slot int) routine.Value {
 	if catalog.IsPolymorphic(t) {
 		t = a.call.ArgTypes[slot].WithMod(-1)
 	}
-	v := routine.ValueOf(a.call.Args[slot], t).WithDomain(checked.OfType(a.program.inputs[slot].Type))
+	v := routine.ValueOf(a.call.Args[slot], t).WithDomain(a.call.Domains.Arg(a.program.routine, a.program.positions[slot]))
 	if v.Datum.IsNull() {
 		v.Type.Fields = a.fields(t)
 	}

@@ -33,7 +33,7 @@ func (p *Program) shapeOf(c *routine.Call, columns *datum.RowType, fields func(d
 	if columns == nil {
 		return mismatch("Function's final statement must be SELECT or INSERT/UPDATE/DELETE RETURNING.")
 	}
-	shape := &resultShape{columns: columns, returns: routine.Type{TypeRef: p.routine.Returns, FieldDomains: checked.OfResult(p.routine).Fields}}
+	shape := &resultShape{columns: columns, returns: routine.Type{TypeRef: p.routine.Returns}.WithDomain(c.Domains.Result(p.routine))}
 	shape.returns.Type = routine.ValueOf(datum.Null, c.Returns).Type.Type
 	if c.Returns.Kind() != datum.KindRecord {
 		switch {

@@ -251,6 +251,9 @@ func AppendAggregate(ctx context.Context, dst []byte, a *Aggregate) []byte {
 		dst = wire.AppendBool(wire.AppendBool(dst, o.Descending), o.NullsFirst)
 		dst = AppendInterruptible(ctx, dst, o.Expr)
 	}
+	if def := a.Fn.user; def != nil { // it is encoded only to find identical calls, and its steps may enforce different domains
+		dst = AppendInterruptible(ctx, AppendInterruptible(ctx, dst, def.Step), def.Final)
+	}
 	return AppendInterruptible(ctx, dst, a.Filter)
 }
 

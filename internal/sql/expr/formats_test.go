@@ -51,7 +51,8 @@ func TestFormats(t *testing.T) {
 		"row not in": must(makeRowIn(ctx, []Expr{n, n}, []Expr{one, two, two, one}, true)),
 		"domain":     must(NewDomain(n, 16384, []DomainCheck{{Name: "positive", Cond: positive}})),
 		"row":        row, "field": must(NewField(NewColumn(5, datum.Record, "r"), 1, "y", s.Type())),
-		"routine": must(NewRoutineCall(RoutineCall{OID: 16390, Typ: datum.Int4, Volatility: Stable, Omitted: 1}, n, one)),
+		"routine":              must(NewRoutineCall(RoutineCall{OID: 16390, Typ: datum.Int4, Volatility: Stable, Omitted: 1}, n, one)),
+		"routine with domains": must(NewRoutineCall(RoutineCall{OID: 16390, Typ: datum.Int4, Variadic: true, Domains: "opaque"}, n)),
 	}
 	tags := map[byte]bool{tagSubquery: true, tagCaseTest: true} // subqueries are never stored; tagCaseTest occurs only inside CASE
 	for _, name := range slices.Sorted(maps.Keys(expressions)) {

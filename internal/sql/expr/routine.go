@@ -24,6 +24,9 @@ type RoutineCall struct {
 	Collation  Collation // of the arguments; the variables of the function inherit it
 	// Columns describes the result if it is a record whose fields the caller knows. It is not encoded.
 	Columns *datum.RowType
+	// Domains holds the domains of polymorphic and record arguments and results, as package planner/checked encodes them.
+	// It is empty in a stored expression.
+	Domains string
 	// Omitted is the number of trailing Args that are defaults, and Variadic means that the last of Args is the array
 	// of a variadic argument. Both only affect printing.
 	Omitted  int
@@ -114,12 +117,28 @@ func (e *RoutineCall) withChildren(_ Interrupter, args []Expr) (Expr, error) {
 func (e *RoutineCall) appendHead(dst []byte) []byte {
 	dst = appendType(binary.AppendUvarint(append(dst, tagRoutine), uint64(e.OID)), e.Typ)
 	dst = binary.AppendUvarint(wire.AppendBytes(dst, e.Collation.Name), uint64(e.Collation.OID))
-	return wire.AppendBool(append(dst, byte(e.Volatility), byte(e.Omitted)), e.Variadic)
+	dst = wire.AppendBool(append(dst, byte(e.Volatility), byte(e.Omitted)), e.Variadic)
+	if e.Domains != "" {
+		dst[len(dst)-1] |= routineHasDomains
+		dst = wire.AppendBytes(dst, e.Domains)
+	}
+	return dst
 }
+
+// Flags of an encoded RoutineCall.
+const (
+	routineIsVariadic = 1 << iota
+	routineHasDomains
+)
 
 func (r *decoder) routineHead() func([]Expr) (Expr, error) {
 	call := RoutineCall{OID: r.oids.oid(r.Uvarint32()), Typ: r.typ(), Collation: Collation{r.Text(), r.oids.oid(r.Uvarint32())},
-		Volatility: Volatility(r.Byte()), Omitted: int(r.Byte()), Variadic: r.Byte() == 1}
+		Volatility: Volatility(r.Byte()), Omitted: int(r.Byte())}
+	flags := r.Byte()
+	call.Variadic = flags&routineIsVariadic != 0
+	if flags&routineHasDomains != 0 {
+		call.Domains = r.Text()
+	}
 	return func(k []Expr) (Expr, error) {
 		if call.Volatility > Volatile || call.Omitted > len(k) {
 			return nil, malformed()

@@ -63,10 +63,9 @@ func NewTable(desc *catalog.Table) (*Table, error) {
 		Bounded: true,
 	}
 	var err error
-	if t.Rules, err = command.NewRowConstraints(desc); err != nil {
+	if t.Rules, err = command.NewPartitionConstraints(desc); err != nil {
 		return nil, err
 	}
-	t.Rules.OmitRoutines()
 	for i := range desc.Columns {
 		c := &desc.Columns[i]
 		if c.Missing != nil && !c.Dropped {

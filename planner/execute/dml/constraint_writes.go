@@ -87,7 +87,7 @@ func (cw constraintWrites) applyAction(ctx context.Context, sub *Writer, a *cons
 	sub.Env.Params = a.Params
 	usesSession := len(a.Serial) > 0 || slices.ContainsFunc(m.Program.Set, func(s command.Assignment) bool { return needsNode(s.Value) })
 	write := func() error {
-		if usesSession || child.HasRowTriggers(catalog.BeforeTrigger, event) || m.Kind == command.Update && child.RowRoutines() != nil ||
+		if usesSession || child.HasRowTriggers(catalog.BeforeTrigger, event) || m.Kind == command.Update && child.RowsNeedNode() ||
 			slices.ContainsFunc(m.Program.Set, func(s command.Assignment) bool { return slices.Contains(child.PrimaryKey, s.Column) }) {
 			return sub.updateOnNode(ctx, m, a.Serial)
 		}

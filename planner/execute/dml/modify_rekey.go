@@ -180,7 +180,7 @@ func (wr *Writer) updateOnNode(ctx context.Context, m *plan.Modify, serial []int
 			rows.Domains.Set(i, checked.OfColumn(t.Columns[i].Domain))
 		}
 	}
-	if err := rows.DecodeRules(); err != nil {
+	if err := rows.DecodeRules(m.Program.Set); err != nil {
 		return err
 	}
 	return wr.modifyRows(ctx, rows)

@@ -103,11 +103,10 @@ func (wr *Writer) regroupRows(ctx context.Context, s *constraint.Step, t *catalo
 // rekeyUnchanged is like rekey, for rows whose values do not change. Such a row may violate a NOT VALID constraint, and
 // a partition would reject its creation. The new ids are then only claimed, and the rows are buffered directly.
 func (wr *Writer) rekeyUnchanged(ctx context.Context, t *catalog.Table, r *rekeyedRows) error {
-	constraints, err := command.NewRowConstraints(t)
+	constraints, err := command.NewPartitionConstraints(t)
 	if err != nil {
 		return err
 	}
-	constraints.OmitRoutines() // as a partition does
 	violates := func(row plan.InsertedRow) bool { wr.Env.Row = row.Values; return constraints.Test(&wr.Env) != nil }
 	if !slices.ContainsFunc(r.made, violates) {
 		return wr.rekey(ctx, t, r)

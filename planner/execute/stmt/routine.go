@@ -6,6 +6,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/planner/checked"
 	"github.com/ssmr/ssmr/planner/routine"
 )
 
@@ -43,6 +44,7 @@ func NewCall(env *expr.Env, snap *catalog.Snapshot, x *expr.RoutineCall, args []
 	if c.Routine == nil || c.Routine.Routine == nil {
 		return nil, pgerror.New(pgerror.UndefinedFunction, "function with OID %d does not exist", x.OID)
 	}
+	c.Domains = checked.DecodeCall(x.Domains)
 	c.ArgTypes = make([]datum.Type, len(x.Args))
 	for i, arg := range x.Args {
 		c.ArgTypes[i] = arg.Type().WithMod(-1)

@@ -25,7 +25,9 @@ import (
 
 // gatedStatements need a later format version than that of the last release. They run in order, and may use the table
 // "ledger".
-var gatedStatements = []string{}
+var gatedStatements = []string{
+	"CREATE DOMAIN grade AS int; CREATE TABLE exam (g grade); INSERT INTO exam VALUES (0); ALTER DOMAIN grade ADD CHECK (VALUE > 0) NOT VALID",
+}
 
 // releasedStatements use features of the last release, so they must work in a mixed cluster.
 var releasedStatements = []string{

@@ -19,6 +19,8 @@ CREATE TABLE src (id int PRIMARY KEY, n d, list d[], p pair, bad lax, nothing la
 INSERT INTO src VALUES (2, 'ok', '{ok}', ROW('ok', 1), 'bad', NULL, ROW(NULL));
 CREATE TABLE dst (id int PRIMARY KEY, n d, list d[], p pair);
 INSERT INTO dst SELECT 1, n, list, p FROM src;
+CREATE TABLE derived (v text, g d GENERATED ALWAYS AS (v) STORED, other int);
+INSERT INTO derived VALUES ('ok');
 CREATE TABLE lax_dst (n lax);
 CREATE VIEW plain AS SELECT id, n FROM src;
 CREATE VIEW extended AS SELECT b.n FROM src a LEFT JOIN src b ON false;
@@ -33,6 +35,24 @@ CREATE FUNCTION each_pair() RETURNS SETOF pair LANGUAGE plpgsql AS 'BEGIN RETURN
 CREATE FUNCTION bad_rows() RETURNS TABLE (id int, n d) LANGUAGE sql STABLE AS 'SELECT id, bad FROM src';
 CREATE PROCEDURE keep(INOUT v d) LANGUAGE plpgsql AS 'BEGIN END';
 CREATE OPERATOR !! (RIGHTARG = d, FUNCTION = pass);
+CREATE FUNCTION same(v anyelement) RETURNS anyelement LANGUAGE plpgsql AS 'BEGIN RETURN v; END';
+CREATE FUNCTION head(anyarray) RETURNS anyelement LANGUAGE sql AS 'SELECT $1[1]';
+CREATE FUNCTION either(anycompatible, anycompatible) RETURNS anycompatible LANGUAGE sql AS 'SELECT coalesce($1, $2)';
+CREATE FUNCTION twins(OUT a anyelement, v anyelement, OUT b anyarray) LANGUAGE sql AS 'SELECT v, ARRAY[v]';
+CREATE FUNCTION each_of(anyarray) RETURNS SETOF anyelement LANGUAGE sql STABLE AS 'SELECT unnest($1)';
+CREATE FUNCTION take_any(v anyelement) RETURNS int LANGUAGE plpgsql AS 'BEGIN RETURN take(v); END';
+CREATE FUNCTION take_field(r record) RETURNS int LANGUAGE plpgsql AS 'BEGIN RETURN take(r.f1); END';
+CREATE FUNCTION records() RETURNS SETOF record LANGUAGE plpgsql AS 'BEGIN RETURN QUERY SELECT id, n FROM src; END';
+CREATE FUNCTION bad_records() RETURNS SETOF record LANGUAGE sql STABLE AS 'SELECT id, bad FROM src';
+CREATE FUNCTION forge(anyelement, anyelement) RETURNS anyelement LANGUAGE plpgsql IMMUTABLE AS $$ BEGIN RETURN 'bad'; END $$;
+CREATE FUNCTION forge_sql(anyelement) RETURNS anyelement LANGUAGE sql AS $$ SELECT 'bad'::varchar $$;
+CREATE FUNCTION forge_output(INOUT v anyelement) LANGUAGE plpgsql AS $$ BEGIN v := 'bad'; END $$;
+CREATE FUNCTION later(d, d) RETURNS d LANGUAGE sql AS 'SELECT $2';
+CREATE AGGREGATE last_of(d) (SFUNC = later, STYPE = d, FINALFUNC = pass);
+CREATE AGGREGATE first_of(anycompatible) (SFUNC = either, STYPE = anycompatible);
+CREATE AGGREGATE all_of(anycompatible) (SFUNC = array_append, STYPE = anycompatiblearray, INITCOND = '{}');
+CREATE AGGREGATE bad_first(anycompatible) (SFUNC = either, STYPE = anycompatible, INITCOND = 'bad');
+CREATE AGGREGATE forged(anyelement) (SFUNC = forge, STYPE = anyelement);
 CREATE FUNCTION spoil() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN NEW.n := 'bad'; RETURN NEW; END $$`
 
 // copiesOfDomainValues must not call the function of a domain.
@@ -69,6 +89,12 @@ var copiesOfDomainValues = []string{
 	"UPDATE dst SET (id, n) = (SELECT id, n FROM src), list[2] = n, p.n = n",
 	"UPDATE dst SET (id, n) = (SELECT id, n FROM src LIMIT 1)",
 	"UPDATE plain SET n = n",
+	"SELECT take_any(n), take_field(ROW(n)), take_field((ROW(ROW(n), 1)).f1) FROM src",
+	"ALTER TABLE dst ADD g d GENERATED ALWAYS AS (coalesce(n, list[1])) STORED; INSERT INTO dst SELECT id, n FROM src; UPDATE dst SET n = n",
+	"UPDATE derived SET other = 1",
+	"ALTER TABLE dst ALTER list TYPE d USING n, ALTER n TYPE d USING coalesce(n, (p).n)",
+	"ALTER TABLE dst ALTER id TYPE d USING n",
+	"DO 'DECLARE r record; BEGIN SELECT ROW(n) AS nested INTO r FROM src; PERFORM take_field(r.nested); END'",
 	"WITH RECURSIVE q AS (SELECT id, n FROM src UNION SELECT 3, n FROM q) INSERT INTO dst TABLE q",
 	"WITH q AS (DELETE FROM src RETURNING id, n) INSERT INTO dst TABLE q",
 	"WITH q AS (UPDATE src SET id = 3 RETURNING *) INSERT INTO dst SELECT id, n FROM q",
@@ -106,6 +132,18 @@ var valuesWithDomain = []string{
 	"(SELECT v.n FROM unnest(ARRAY[p]) v)",
 	"(SELECT (r).n FROM (SELECT q AS r FROM (SELECT n) q) w)",
 	"(ROW(n, 1)).f1",
+	"same(n)",
+	"(same(list))[1]",
+	"head(list)",
+	"either(n, n)",
+	"(twins(n)).a",
+	"(twins(n)).b[1]",
+	"(SELECT v FROM each_of(list) v)",
+	"(SELECT v FROM records() r (i int, v d))",
+	"last_of(n)",
+	"last_of(n) OVER ()",
+	"first_of(n)",
+	"(all_of(n))[1]",
 	"(list[1:1])[5]",
 	"(ARRAY[n, n])[1]",
 	"(ARRAY(SELECT n))[1]",
@@ -127,6 +165,9 @@ var valuesWithoutDomain = []string{
 	"(SELECT n::varchar)",
 	"n || ''",
 	"strip(n)",
+	"same(n::varchar)",
+	"either(n, bad)",
+	"first_of(n::varchar)",
 	"CASE WHEN id = 2 THEN n END",
 	"coalesce(n, NULL)",
 	"coalesce(n, bad)",
@@ -188,6 +229,17 @@ var violationsOfDomains = []string{
 	`SELECT jsonb_populate_record(p, '{"n": null}') FROM src`,
 	`SELECT jsonb_populate_record(CASE WHEN id = 0 THEN p END, '{"m": 1}') FROM src`,
 	"SELECT * FROM bad_rows()",
+	"SELECT * FROM bad_records() r (i int, v d)",
+	"SELECT forge(n, n) FROM src",
+	"SELECT forge_sql(n) FROM src",
+	"SELECT forge_output(n) FROM src",
+	"SELECT take(bad_first(n)) FROM src",
+	"SELECT forged(n::varchar(5)), forged(n) FROM src",
+	"SELECT max(forge(n::varchar(5), n::varchar(5))), max(forge(n, n)) FROM src",
+	"SELECT take_any(n), take_any(bad) FROM src",
+	"ALTER TABLE dst ADD g d GENERATED ALWAYS AS (forge(n, n)) STORED",
+	"ALTER TABLE dst ALTER n TYPE d USING forge(n, n)",
+	"UPDATE derived SET v = 'bad'",
 	"DO 'DECLARE v d := give(); BEGIN SELECT n INTO v FROM src WHERE false; END'",
 	"INSERT INTO dst VALUES (2, give()), (3, 'bad')",
 	"CREATE FUNCTION lag(d) RETURNS varchar LANGUAGE sql RETURN 'bad'; SELECT take(lag(n)) FROM src",
@@ -206,6 +258,8 @@ var violationsOfDomains = []string{
 
 // ownViolationsOfDomains are like violationsOfDomains, but PostgreSQL rejects them for their types.
 var ownViolationsOfDomains = []string{
+	"DO $$ DECLARE r record; BEGIN SELECT ROW(n) AS nested INTO r FROM src; r.nested := ROW('bad'::varchar); PERFORM take_field(r.nested); END $$",
+	"WITH RECURSIVE q AS (SELECT id, ROW(n) AS r FROM src UNION ALL SELECT 3, ROW(bad) FROM q, src WHERE q.id = 2) SELECT take_field(r) FROM q",
 	withTrigger(beforeRow, "RETURN ROW(1, 'bad'::varchar(5), NEW.list, NEW.p)") + "UPDATE dst SET id = 3",
 	"DO 'DECLARE r record; BEGIN SELECT n INTO r FROM src; FOR i IN 1..2 LOOP PERFORM take(r.n); SELECT bad AS n INTO r FROM src; END LOOP; END'",
 	"DO $$ DECLARE r record := (SELECT p FROM src); BEGIN FOR i IN 1..2 LOOP PERFORM take(r.n); r := ROW('bad')::lax_row; END LOOP; END $$",
