@@ -7,10 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"google.golang.org/grpc/mem"
-	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/reflect/protoreflect"
-	"google.golang.org/protobuf/reflect/protoregistry"
 
 	"github.com/ssmr/ssmr/internal/format/formattest"
 	"github.com/ssmr/ssmr/plugins/placement/placementpb"
@@ -86,27 +83,4 @@ func TestFormatOfThePluginProtocol(t *testing.T) {
 	default:
 		t.Errorf("%s lacks these additions; run \"make formats\":\n%s", path, added)
 	}
-}
-
-func TestUnknownFieldsAreIgnored(t *testing.T) {
-	unknown := protowire.AppendString(protowire.AppendTag(nil, 1000, protowire.BytesType), "from a newer version")
-	eachMessage(placementpb.File_placement_proto.Messages(), func(m protoreflect.MessageDescriptor) {
-		if m.IsMapEntry() {
-			return
-		}
-		// The unknown field is in the message itself and in each message that it contains.
-		b := slices.Clone(unknown)
-		for i := range m.Fields().Len() {
-			if f := m.Fields().Get(i); f.Message() != nil {
-				b = protowire.AppendBytes(protowire.AppendTag(b, f.Number(), protowire.BytesType), unknown)
-			}
-		}
-		typ, err := protoregistry.GlobalTypes.FindMessageByName(m.FullName())
-		if err == nil {
-			err = newCodec().Unmarshal(mem.BufferSlice{mem.SliceBuffer(b)}, typ.New().Interface())
-		}
-		if err != nil {
-			t.Errorf("%s: %v", m.Name(), err)
-		}
-	})
 }
