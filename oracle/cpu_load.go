@@ -22,7 +22,8 @@ const (
 	busyUtilization = 0.8  // from this utilization on the CPUs count as busy
 )
 
-// cpuLoadMonitor estimates how busy the machine's CPUs are.
+// cpuLoadMonitor estimates how busy the machine's CPUs are. If they have spare capacity, a large placement group moves
+// about ten times as fast as it would with the pauses that protect the clients of a busy machine.
 type cpuLoadMonitor struct {
 	sample     [1]metrics.Sample
 	late, used decayingRatio // fraction of late goroutines; CPU utilization

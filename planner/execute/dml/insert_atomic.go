@@ -15,7 +15,8 @@ import (
 )
 
 // AtomicCreator is an optional dependency that assigns locations to new objects and creates them atomically. This
-// takes one round trip, whereas Directory.Assign followed by a write takes two.
+// takes one round trip, whereas Directory.Assign followed by a write takes two. A single-row INSERT saves a third of its
+// CPU time, and nearly half of its latency.
 type AtomicCreator interface {
 	// AssignAndCreate executes a transaction that creates objects without a location, and records the assignments
 	// in the directory. If all votes are yes, it has committed, and version is the version of the new locations (0

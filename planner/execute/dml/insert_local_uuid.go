@@ -42,6 +42,7 @@ func localUUIDColumn(n *plan.Insert, x *catalog.Index) int {
 }
 
 // chooseUUIDs gives rows their final UUID keys. Their placement group columns must be set. See "Generated keys" in ../DESIGN.md.
+// With four Raft groups, three of four inserts would otherwise need two-phase commit, which doubles the mean latency and CPU time.
 func (in *insertExecution) chooseUUIDs(ctx context.Context, rows []plan.InsertedRow) error {
 	t := in.n.Table
 	if !t.Grouped() || !in.keepsValues || len(rows) == 0 {

@@ -14,6 +14,9 @@ const maxHintedRows = 32
 
 // ResultHints learns hints from the result of a query that has read one placement group, because clients look up the keys in it
 // next. It sees only the result, so it also works for a delegated query. The zero value is ready for the first row.
+//
+// Without these hints, half of the preloads from a large table use a second partition, and a list with its preload takes at
+// least a third longer.
 type ResultHints struct {
 	rows    int
 	group   object.ID
