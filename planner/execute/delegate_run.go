@@ -43,13 +43,18 @@ func (x *Executor) RunDelegated(ctx context.Context, request *delegation.Request
 	in := &incoming{x: x, request: request, settings: *settings, held: memory.Reservation{Account: settings.Memory}}
 	defer in.held.Release()
 	s := &in.settings
-	s.Delegation, s.DelegatedCommit, s.Generated, s.Sequences = delegation.Off, in.commit, in.noteGenerated, nil
-	s.Isolation, s.MaxStaleness, s.Disk = txn.Isolation(request.Isolation), 0, nil
+	s.Delegation = delegation.Off
+	s.DelegatedCommit = in.commit
+	s.Generated = in.noteGenerated
+	s.Sequences = nil
+	s.Isolation = txn.Isolation(request.Isolation)
+	s.MaxStaleness = 0
+	s.Disk = nil
 	if request.Sampled {
 		in.recording = recording.BeginDelegated()
 	}
 	ctx = waits.CountRoundTrips(ctx, int(request.RoundTrips))
-	if in.borrow(ctx) != nil {
+	if err := in.borrow(ctx); err != nil {
 		return &delegation.Reply{Verdict: delegation.Interrupted}
 	}
 	if in.tx.Transaction != nil {
@@ -57,12 +62,16 @@ func (x *Executor) RunDelegated(ctx context.Context, request *delegation.Request
 	}
 	err := in.run(ctx, p, params)
 	verdict := in.verdictAfter(ctx, err)
-	if verdict == delegation.Executed && request.Txn != nil && p != nil {
-		if in.reply.Txn = in.tx.Changes(); in.reply.Txn == nil {
+	sessionContinuesTxn := request.Txn != nil && p != nil
+	if verdict == delegation.Executed && sessionContinuesTxn {
+		in.reply.Txn = in.tx.Changes()
+		if in.reply.Txn == nil {
 			verdict = delegation.Unsuitable
 		}
 	}
-	if request.Txn != nil && in.reply.Txn == nil && !in.committed && !isUnknownOutcome(err) {
+	sessionAdoptsLocks := in.reply.Txn != nil
+	mayHaveCommitted := in.committed || isUnknownOutcome(err)
+	if request.Txn != nil && !sessionAdoptsLocks && !mayHaveCommitted {
 		in.tx.ReleaseNewLocks()
 	}
 	if verdict != delegation.Executed {
@@ -72,7 +81,8 @@ func (x *Executor) RunDelegated(ctx context.Context, request *delegation.Request
 		in.reply.Result = command.Result{Err: pgerror.As(err)}
 	}
 	in.reply.Misplaced = in.usesOthers && waits.RoundTripsOf(ctx).Count() > int(request.RoundTrips)
-	in.reply.Accesses, in.reply.LastUUIDTime = in.recording.Accesses(), s.Session.LastUUIDTime
+	in.reply.Accesses = in.recording.Accesses()
+	in.reply.LastUUIDTime = s.Session.LastUUIDTime
 	return &in.reply
 }
 
@@ -91,7 +101,8 @@ func (in *incoming) borrow(ctx context.Context) (err error) {
 	case request.Snapshot != nil: // a serializable transaction has one only if it is read-only
 		opts.Isolation = txn.RepeatableRead
 	}
-	if in.tx, err = in.x.txns.Borrow(ctx, opts, cmp.Or(request.Txn, &delegation.TxnState{}), in.x.dml.Checkers(s)); err == nil && request.Snapshot != nil {
+	in.tx, err = in.x.txns.Borrow(ctx, opts, cmp.Or(request.Txn, &delegation.TxnState{}), in.x.dml.Checkers(s))
+	if err == nil && request.Snapshot != nil {
 		in.tx.Reads.ImportSnapshot(in.x.txns.Snapshots.OpenPart(snap, request.Partition, request.Snapshot))
 	}
 	return err
@@ -150,14 +161,19 @@ func (in *incoming) collect(ctx context.Context, st *stmt.Statement) error {
 		default:
 			encoded := datum.AppendTuple(make([]byte, 0, 64), row)
 			size := int64(len(encoded) + encodedRowOverhead)
-			if result.Rows, in.rowBytes = append(result.Rows, encoded), in.rowBytes+size; !in.held.Try(size) {
+			result.Rows = append(result.Rows, encoded)
+			in.rowBytes = in.rowBytes + size
+			if !in.held.Try(size) {
 				return delegation.ErrUnsuitable
 			}
 		}
 	}
 	partitions, rounds := st.Stats.PartitionsAndRounds()
-	in.reply.Result.Affected, in.reply.Partitions, in.reply.Rounds = st.Affected, uint32(partitions), uint32(rounds)
-	in.reply.Locality, in.usesOthers = st.Locality().ID(), st.Stats.UsedOtherThan(in.request.Partition)
+	in.reply.Result.Affected = st.Affected
+	in.reply.Partitions = uint32(partitions)
+	in.reply.Rounds = uint32(rounds)
+	in.reply.Locality = st.Locality().ID()
+	in.usesOthers = st.Stats.UsedOtherThan(in.request.Partition)
 	return nil
 }
 

@@ -39,7 +39,8 @@ func (buf *Buffer) newBulkCommit() *bulkCommit {
 		if table.Grouped() && table.Rules.RequiresRegion() { // all partitions log the span, and only group keys may leave the region
 			s = command.Span{Start: table.GroupPrefix(s.Start), End: command.GroupSpan(table.ID, table.GroupPrefix(s.End)).End}
 		}
-		c.spans, c.tables = append(c.spans, s), append(c.tables, table)
+		c.spans = append(c.spans, s)
+		c.tables = append(c.tables, table)
 	}
 	if c.spans == nil {
 		return nil

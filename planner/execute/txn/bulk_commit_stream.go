@@ -96,7 +96,8 @@ func (b *bulkLoadBatch) add(ctx context.Context, rows []spilled.Row) error {
 	if !b.table.Placement.Static {
 		return b.route(ctx, rows)
 	}
-	if b.pieces++; b.direct == nil {
+	b.pieces++
+	if b.direct == nil {
 		b.direct = make(map[object.PartitionID]*partitionEffects)
 	}
 	for i := range rows {
@@ -175,7 +176,8 @@ func (b *bulkLoadBatch) send(stage command.StageFunc) {
 // batch was written in place.
 func (b *bulkLoadBatch) finish(ctx context.Context, stage command.StageFunc) (inPlace bool, err error) {
 	for len(b.parts) > 0 {
-		if b.staging.Wait(); b.err != nil || !slices.ContainsFunc(b.votes, func(v *command.Vote) bool { return !v.Yes() }) {
+		b.staging.Wait()
+		if b.err != nil || !slices.ContainsFunc(b.votes, func(v *command.Vote) bool { return !v.Yes() }) {
 			b.parts, b.rwsetRouter = nil, nil
 			return !slices.ContainsFunc(b.votes, func(v *command.Vote) bool { return !v.InPlace }), b.err
 		}

@@ -22,8 +22,12 @@ func (rv *ReadView) QueriedCatalog() *catalog.Snapshot {
 // readTables is called when a statement is about to read tables. It takes the transaction's snapshot if that is due, and
 // pins a catalog.
 func (rv *ReadView) readTables(ctx context.Context, tables []*catalog.Table) error {
-	if err := rv.takeSnapshot(ctx, false); err != nil || !rv.pinsCatalog() || rv.catalogQueried || rv.hasReadOnlySnapshot() {
+	if err := rv.takeSnapshot(ctx, false); err != nil {
 		return err
+	}
+	catalogIsFinal := rv.catalogQueried || rv.hasReadOnlySnapshot()
+	if !rv.pinsCatalog() || catalogIsFinal {
+		return nil
 	}
 	for _, t := range tables { // the node may have learned of a table only after the transaction began
 		if rv.catalog == nil || rv.catalog.TableByOID(t.OID) == nil {
@@ -50,7 +54,8 @@ func (rv *ReadView) QueryCatalog(ctx context.Context) error {
 	if rv.catalog == nil && rv.hasReadOnlySnapshot() {
 		return routing.ErrSchemaChanged()
 	}
-	if rv.catalogQueried = true; rv.catalog == nil {
+	rv.catalogQueried = true
+	if rv.catalog == nil {
 		rv.catalog = rv.mgr.deps.Catalog.Catalog()
 	}
 	return nil

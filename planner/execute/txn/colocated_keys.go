@@ -150,7 +150,8 @@ func (cs *Separations) clearColocated(ctx context.Context, tableOID, key object.
 		if err := cs.tryClearing(ctx, table, key); err == nil || cs.state.Err() != nil || !routing.Interrupted(err) {
 			return err
 		}
-		if failures++; failures >= cs.mgr.cfg.MaxRounds {
+		failures++
+		if failures >= cs.mgr.cfg.MaxRounds {
 			return routing.ErrSchemaChanged()
 		}
 		if err := interrupt.Sleep(ctx, delay.Next(2*time.Millisecond, locking.SchemaPollInterval)); err != nil {

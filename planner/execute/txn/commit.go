@@ -151,7 +151,8 @@ func (c *committer) commitRows(ctx context.Context) error {
 			return err
 		}
 		whole := &command.Transaction{Parts: parts, Owner: owner, Revision: c.revision}
-		whole.UsesReserve = c.catalogs.Changed() && c.state.Set.Writes() == 1 && c.bulk == nil
+		writesOnlyDecision := c.catalogs.Changed() && c.state.Set.Writes() == 1 && c.bulk == nil
+		whole.UsesReserve = writesOnlyDecision
 		var failed error
 		if c.bulk != nil {
 			c.bulk.attach(ctx, whole, &failed)
@@ -204,7 +205,9 @@ func (p *rwsetRouter) release() {
 			continue
 		}
 		for i, o := range b.objects {
-			if o.Kind == command.EffectDelete && o.Revision != 0 && (b.Items[i].Version != 0 || !b.Table.Placement.Static) {
+			deletesStored := o.Kind == command.EffectDelete && o.Revision != 0
+			hasDirectoryEntry := b.Items[i].Version != 0 || !b.Table.Placement.Static
+			if deletesStored && hasDirectoryEntry {
 				ids = append(ids, o.ID)
 			}
 		}

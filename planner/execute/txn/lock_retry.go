@@ -29,12 +29,14 @@ func (t *Transaction) AttemptLocking(ctx context.Context, stats *routing.Stats, 
 	}
 	defer end()
 	err = t.WithSavepoint(func() (err error) {
-		if retry, err = attempt(); retry != NoRetry {
+		retry, err = attempt()
+		if retry != NoRetry {
 			t.Locks.KeepPastSavepoint()
 		}
 		return err
 	})
-	if retry == NoRetry || t.state.Err() != nil && !t.state.Conflicted() {
+	failedForGood := t.state.Err() != nil && !t.state.Conflicted()
+	if retry == NoRetry || failedForGood {
 		return err
 	}
 	if retry == RetryWithoutLocks {

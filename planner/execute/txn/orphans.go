@@ -22,7 +22,8 @@ func (ts *SchemaChanges) MarkOrphans(ctx context.Context, t *catalog.Table) erro
 	if err := ts.replace(ctx, t.FollowedKey().Parent, lockmode.ShareRowExclusive, unchanged); err != nil {
 		return err
 	}
-	if t = ts.catalogs.Visible().TableByOID(t.OID); t == nil || t.HasOrphans() {
+	t = ts.catalogs.Visible().TableByOID(t.OID)
+	if t == nil || t.HasOrphans() {
 		return nil
 	}
 	if err := ts.expireSearchesThrough(ctx, t); err != nil {
@@ -70,7 +71,8 @@ func (ts *SchemaChanges) replace(ctx context.Context, table object.OID, mode loc
 	if err := ts.mgr.RefreshCatalog(ctx); err != nil {
 		return err
 	}
-	if t = ts.catalogs.Visible().Tables.Get(t.ID); t == nil {
+	t = ts.catalogs.Visible().Tables.Get(t.ID)
+	if t == nil {
 		return routing.ErrReplan
 	}
 	t, err = ts.Begin().AlterTable(ctx, catalog.TableChange{

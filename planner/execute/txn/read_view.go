@@ -207,9 +207,12 @@ func (rv *ReadView) compare(ctx context.Context, stats *routing.Stats, u *rwset.
 		for n, p := range u.Partitions {
 			i := slices.IndexFunc(parts, func(s command.ParticipantPart) bool { return s.Partition == p })
 			if i < 0 {
-				i, parts, questions = len(parts), append(parts, command.ParticipantPart{Partition: p}), append(questions, command.ValidateRequest{})
+				i = len(parts)
+				parts = append(parts, command.ParticipantPart{Partition: p})
+				questions = append(questions, command.ValidateRequest{})
 			}
-			at[n], questions[i].Since = i, u.Since[n]
+			at[n] = i
+			questions[i].Since = u.Since[n]
 		}
 		answers, err := rv.validateParts(ctx, parts, func(ctx context.Context, i int) (*command.ValidateResult, error) {
 			return rv.mgr.deps.Partitions.Validate(ctx, parts[i].Partition, &questions[i])

@@ -85,7 +85,8 @@ func (c *committer) attachCopies(ctx context.Context, parts []command.Participan
 		p := snap.Partitions[n].ID
 		i := slices.IndexFunc(parts, func(s command.ParticipantPart) bool { return s.Partition == p })
 		if i < 0 {
-			i, parts = len(parts), append(parts, command.ParticipantPart{Partition: p})
+			i = len(parts)
+			parts = append(parts, command.ParticipantPart{Partition: p})
 		}
 		if err := c.addCopies(ctx, &parts[i].Part, p); err != nil {
 			return nil, err

@@ -59,7 +59,8 @@ func (ts *SchemaChanges) revealRewrites(ctx context.Context) error {
 		if old == nil || now == nil || old.Rewrites == now.Rewrites {
 			continue
 		}
-		if ts.noteWrites(now); ts.rows[id] == rowsKept {
+		ts.noteWrites(now)
+		if ts.rows[id] == rowsKept {
 			continue
 		}
 		if now.ID != old.ID && ts.rows[id] == rowsWritten {

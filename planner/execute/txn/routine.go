@@ -43,7 +43,8 @@ func (rv *ReadView) ShareView() (end func()) {
 	outer, view := rv.routines, &sharedView{}
 	rv.routines = routineState{caller: view}
 	return func() {
-		if rv.routines = outer; view.snapshot != nil {
+		rv.routines = outer
+		if view.snapshot != nil {
 			view.snapshot.Release()
 		}
 	}

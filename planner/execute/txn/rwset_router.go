@@ -220,7 +220,8 @@ func (p *rwsetRouter) processVotes(ctx context.Context, parts []command.Particip
 		p.wait.ShouldWait = true
 		return false, p.wait.Pause(ctx, "it is being split")
 	}
-	if p.round++; p.round > p.mgr.cfg.MaxRounds {
+	p.round++
+	if p.round > p.mgr.cfg.MaxRounds {
 		return false, p.buffer.state.Fail(routing.ErrCannotLocate("an object of the transaction"))
 	}
 	if p.round > 3 {
@@ -287,7 +288,8 @@ func (p *rwsetRouter) takeProgress() (progress bool) {
 // awaitsSplit returns and clears routing.Tracker.AwaitsSplit of all tables.
 func (p *rwsetRouter) awaitsSplit() (awaits bool) {
 	for _, b := range p.tables {
-		awaits, b.AwaitsSplit = awaits || b.AwaitsSplit, false
+		awaits = awaits || b.AwaitsSplit
+		b.AwaitsSplit = false
 	}
 	return awaits
 }
@@ -328,7 +330,8 @@ func (p *rwsetRouter) handleRejection(ctx context.Context, s *command.Participan
 		p.wait.ShouldWait = true
 		return nil
 	case command.NotArrived:
-		if p.awaited++; p.awaited > routing.MaxArrivalWaits {
+		p.awaited++
+		if p.awaited > routing.MaxArrivalWaits {
 			p.awaited = 0
 			p.handleRedirects(s, nil)
 		}

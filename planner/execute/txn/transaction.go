@@ -116,7 +116,8 @@ type Transaction struct {
 
 // Begin starts a transaction. It sends no requests.
 func (mgr *Manager) Begin(opts Options) *Transaction {
-	if opts.MaxBytes = cmp.Or(opts.MaxBytes, mgr.cfg.TransactionBytes); opts.DelegatedCommit != nil {
+	opts.MaxBytes = cmp.Or(opts.MaxBytes, mgr.cfg.TransactionBytes)
+	if opts.DelegatedCommit != nil {
 		opts.MaxBytes = min(opts.MaxBytes, delegation.MaxResultBytes)
 	}
 	t := &Transaction{mgr: mgr, opts: opts, recording: opts.Recording}

@@ -21,7 +21,8 @@ type upserts struct {
 // has failed before.
 func (buf *Buffer) NoteUpsert(table *catalog.Table, restarted bool) {
 	u := &buf.upserts
-	if u.keepsLocks = u.keepsLocks || restarted; u.has(table.ID) {
+	u.keepsLocks = u.keepsLocks || restarted
+	if u.has(table.ID) {
 		return
 	}
 	u.tables = append(u.tables, table.ID)

@@ -100,7 +100,8 @@ type Checker interface {
 // memory immediately, because each of many constraints keeps its own copy of the key.
 func (dc *Checks) Add(ctx context.Context, table *catalog.Table, constraint object.OID, key Key, newChecker func() Checker) error {
 	if len(dc.pending) == 0 {
-		dc.pending, dc.checker = make(map[object.OID]*deferredConstraint), newChecker()
+		dc.pending = make(map[object.OID]*deferredConstraint)
+		dc.checker = newChecker()
 	}
 	d := dc.pending[constraint]
 	if d == nil {

@@ -104,7 +104,8 @@ func (h *History) add(t *catalog.Table, from, to string) {
 		h.departures = map[rowKey][]departure{}
 	}
 	key := rowKey{t.OID, from}
-	h.departures[key], h.log = append(h.departures[key], departure{h.now, to}), append(h.log, key)
+	h.departures[key] = append(h.departures[key], departure{h.now, to})
+	h.log = append(h.log, key)
 	h.bytes += departureBytes + int64(len(from)+len(to))
 }
 
@@ -130,7 +131,8 @@ func (h *History) RollbackTo(savepoints int) {
 	for _, key := range h.log[at:] {
 		list := h.departures[key]
 		h.bytes -= departureBytes + int64(len(key.key)+len(list[len(list)-1].to))
-		if h.departures[key] = list[:len(list)-1]; len(list) == 1 {
+		h.departures[key] = list[:len(list)-1]
+		if len(list) == 1 {
 			delete(h.departures, key)
 		}
 	}

@@ -62,7 +62,8 @@ func (l *Rows) Escalate(ctx context.Context) error {
 		if err := l.escalateClass(ctx, class, classes[class]); err != nil {
 			return err
 		}
-		if left -= len(classes[class]); left <= limit/2 {
+		left -= len(classes[class])
+		if left <= limit/2 {
 			break
 		}
 	}

@@ -85,7 +85,8 @@ func (l *Rows) AttachGrants(ctx context.Context, parts []command.ParticipantPart
 		}
 		i := slices.IndexFunc(parts, func(s command.ParticipantPart) bool { return s.Partition == p })
 		if i < 0 {
-			i, parts = len(parts), append(parts, command.ParticipantPart{Partition: p})
+			i = len(parts)
+			parts = append(parts, command.ParticipantPart{Partition: p})
 		}
 		parts[i].Grant = grant
 	}

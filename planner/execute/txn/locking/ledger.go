@@ -52,8 +52,10 @@ type orderedLock struct {
 }
 
 func (l *ledger) setOwner(owner object.TransactionID) {
-	l.owner, l.grants = owner, make(map[object.PartitionID]command.LockGrant)
-	l.objects, l.countIn = make(map[object.ID]heldLock), make(map[object.PartitionID]int)
+	l.owner = owner
+	l.grants = make(map[object.PartitionID]command.LockGrant)
+	l.objects = make(map[object.ID]heldLock)
+	l.countIn = make(map[object.PartitionID]int)
 }
 
 // Count returns a positive number that grows with each new lock. It marks the point from which UnlockExcept and

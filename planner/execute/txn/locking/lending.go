@@ -83,7 +83,8 @@ func (tl *Tables) Related() []delegation.TableLock { return tl.related }
 // Adopt takes the locks that Related has returned on another node. It fails with delegation.ErrUnsuitable instead of waiting.
 func (tl *Tables) Adopt(ctx context.Context, snap *catalog.Snapshot, related []delegation.TableLock) error {
 	for _, l := range related {
-		r, table := tl.lockRequest(tablelocks.Lock{Table: l.Table, Mode: l.Mode}), snap.Tables.Get(l.Table)
+		table := snap.Tables.Get(l.Table)
+		r := tl.lockRequest(tablelocks.Lock{Table: l.Table, Mode: l.Mode})
 		r.NoWait = true // a table must not be awaited while its rows are locked
 		if table == nil || tl.mgr.tableLocks.Use(ctx, r) != nil || tl.checkDescriptor(table, plan.AccessOf(l.Mode)) != nil {
 			return cmp.Or[error](tl.state.Err(), delegation.ErrUnsuitable)

@@ -45,7 +45,8 @@ func (mgr *Manager) LockForSchemaChange(ctx context.Context, tl *Tables, wait Lo
 	var wanted []TableLock
 	for _, l := range tables {
 		if l.Table != nil && (tl == nil || tl.lacks(l)) {
-			wanted, locks = append(wanted, l), append(locks, tablelocks.Lock{Table: l.Table.ID, Mode: l.Mode})
+			wanted = append(wanted, l)
+			locks = append(locks, tablelocks.Lock{Table: l.Table.ID, Mode: l.Mode})
 		}
 	}
 	if len(locks) == 0 {

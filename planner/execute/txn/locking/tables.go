@@ -85,8 +85,10 @@ func weakLocksOf(p *plan.Plan) []tablelocks.Lock {
 // AwaitTables waits for the table locks that conflict with a query or DML statement outside a transaction. A plain query also
 // locks its tables. session is then not 0, even after an error, and the caller must pass it to EndQuery.
 func (mgr *Manager) AwaitTables(ctx context.Context, p *plan.Plan, timeout time.Duration) (session uint32, err error) {
-	if p.ReadOnly && len(p.LockModes) == 0 && len(p.Tables) > 0 && p.TransactionMode() == plan.JoinsTransaction {
-		if session = waits.Session(ctx); session != 0 {
+	isPlainQuery := p.ReadOnly && len(p.LockModes) == 0 && len(p.Tables) > 0
+	if isPlainQuery && p.TransactionMode() == plan.JoinsTransaction {
+		session = waits.Session(ctx)
+		if session != 0 {
 			mgr.tableLocks.BeginQuery(session, p.Tables)
 		}
 	}
@@ -116,7 +118,8 @@ func (mgr *Manager) AwaitFenceHolder(ctx context.Context, tl *Tables, p *plan.Pl
 	table := p.FencedTable()
 	r := tl.lockRequest(tablelocks.Lock{Table: table.ID, Mode: p.LockModes[table.ID]})
 	if l, ok := p.Root.(*plan.LockTable); ok {
-		r.Locks[0].Mode, r.NoWait = l.Mode, l.NoWait
+		r.Locks[0].Mode = l.Mode
+		r.NoWait = l.NoWait
 	} else if p.Root.TransactionMode().ChangesSchema() {
 		r.Locks[0].Mode = lockmode.ShareUpdateExclusive // the weakest mode that conflicts with every schema change
 	}
@@ -164,7 +167,9 @@ func (tl *Tables) checkDescriptor(table *catalog.Table, access catalog.Access) e
 	if isOutdated(tl.catalogs.Visible(), table, access) && tl.catalogs.OwnedTable(table.ID) == nil {
 		return routing.ErrReplan
 	}
-	if used := tl.state.Set.Table(table.ID); used != nil && len(used.Columns) != len(table.Columns) && tl.state.Serializable && tl.catalogs.OwnedTable(table.ID) == nil {
+	used := tl.state.Set.Table(table.ID)
+	columnsChanged := used != nil && len(used.Columns) != len(table.Columns)
+	if columnsChanged && tl.state.Serializable && tl.catalogs.OwnedTable(table.ID) == nil {
 		return tl.state.Fail(txnstate.ErrTableChanged(table.Name)) // the filters in the read set must all number the columns in the same way
 	}
 	if access < catalog.WriteAccess {
@@ -273,7 +278,8 @@ func (tl *Tables) LockExplicitly(ctx context.Context, table *catalog.Table, mode
 	ctx, stop := tl.rows.WithTimeout(ctx)
 	defer stop()
 	r, wanted := tl.lockRequest(tablelocks.Lock{Table: table.ID, Mode: mode}), []TableLock{{table, mode}}
-	r.NoWait, r.Explicit = noWait, true
+	r.NoWait = noWait
+	r.Explicit = true
 	if mode.IsWeak() {
 		return tl.mgr.tableLocks.Use(ctx, r)
 	}

@@ -16,7 +16,8 @@ func (mgr *Manager) Fingerprint(ctx context.Context, s *Snapshot, table object.T
 		read := command.Read{Table: table, Spans: []command.Span{command.TableSpan(table)}, Limit: -1, View: command.StateView{Track: true}}
 		chunk, err := s.Read(ctx, p, &read)
 		if err == nil && chunk.Rejection != nil {
-			if read.Schema = chunk.Rejection.Schema; read.Schema == 0 { // the partition does not know the table
+			read.Schema = chunk.Rejection.Schema
+			if read.Schema == 0 { // the partition does not know the table
 				continue
 			}
 			chunk, err = s.Read(ctx, p, &read)

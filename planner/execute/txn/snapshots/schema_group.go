@@ -25,7 +25,8 @@ func (mgr *Manager) ForSchemaGroups(ctx context.Context, tables []*catalog.Table
 		case !t.InSchemaGroup():
 			others = append(others, t)
 		default:
-			if owners[group], _ = mgr.router.LocatePlacementGroup(ctx, t, object.NewID(t.ID, nil)); mgr.catalog.Catalog().Partition(owners[group]) == nil {
+			owners[group], _ = mgr.router.LocatePlacementGroup(ctx, t, object.NewID(t.ID, nil))
+			if mgr.catalog.Catalog().Partition(owners[group]) == nil {
 				return nil, nil
 			}
 			members = append(members, t)
