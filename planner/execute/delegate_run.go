@@ -69,6 +69,8 @@ func (x *Executor) RunDelegated(ctx context.Context, request *delegation.Request
 			verdict = delegation.Unsuitable
 		}
 	}
+	// The session's node learns of the new locks only from reply.Txn. Without it, that node could not release them at a
+	// rollback to a savepoint. A commit with an unknown outcome keeps them, because it may still depend on them.
 	sessionAdoptsLocks := in.reply.Txn != nil
 	mayHaveCommitted := in.committed || isUnknownOutcome(err)
 	if request.Txn != nil && !sessionAdoptsLocks && !mayHaveCommitted {
@@ -190,6 +192,8 @@ func (in *incoming) commit(ctx context.Context, t *command.Transaction) error {
 	if in.usesOthers && len(in.reply.Result.Rows) > 0 && in.x.deps.Catalog.Catalog().Cluster.HasRegions() {
 		return delegation.ErrUnsuitable // the rows may belong to another region
 	}
+	// The reply is encoded before the commit, and is logged with it. If this node crashes before it answers, the session's
+	// node gets the result from the partition instead of running the statement again.
 	in.reply.LastUUIDTime = in.settings.Session.LastUUIDTime
 	err := in.x.deps.Delegations.Commit(ctx, t, delegation.AppendReply(nil, &in.reply))
 	in.committed = err == nil

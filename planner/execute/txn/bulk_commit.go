@@ -61,6 +61,7 @@ func (c *committer) lockSpilled(ctx context.Context) (err error) {
 	if !c.catalogs.Changed() || c.schema.catalogTxn.CancelsOut() {
 		return nil
 	}
+	// Otherwise the escalations below would release the locks of new rows instead of replacing them by ranges.
 	c.locks.UnmarkInserted()
 	for i, table := range c.bulk.tables {
 		if c.tables.HasSoleAccess(table) {
@@ -111,6 +112,8 @@ var errParticipantsChanged = errors.New("txn: the participants changed during a 
 // partitions, for example because one did not respond.
 func (c *bulkCommit) attach(ctx context.Context, whole *command.Transaction, failed *error) {
 	snap := c.buffer.mgr.deps.Catalog.Catalog()
+	// The participants are fixed before the first row is staged, and the rows' partitions are known only as they are read
+	// from disk. If a row belongs elsewhere, the attempt is aborted and the next one includes that partition.
 	participants := append(c.buffer.mgr.Locks.LatestPartitions(c.tables...), c.redirectedTo...)
 	for _, p := range participants {
 		if !slices.ContainsFunc(whole.Parts, func(s command.ParticipantPart) bool { return s.Partition == p }) {

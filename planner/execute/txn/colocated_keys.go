@@ -181,6 +181,8 @@ func (cs *Separations) tryClearing(ctx context.Context, table *catalog.Table, ke
 // clearSeparately clears a mark in a transaction of its own. Unlike a schema change outside a transaction, it blocks no
 // statement, and the catalog keeps the mark until all partitions have lost it.
 func (cs *Separations) clearSeparately(ctx context.Context, table *catalog.Table, key object.OID) error {
+	// The mark is cleared before the separated rows commit, or a search that relies on it would miss them. A crash between
+	// the two commits leaves a key without its mark, which only makes searches slower.
 	other := cs.mgr.Begin(Options{Database: cs.opts.Database})
 	defer other.Rollback()
 	if err := other.Schema.clearColocated(ctx, table, key); err != nil {

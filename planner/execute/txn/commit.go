@@ -25,7 +25,10 @@ func (t *Transaction) Commit(ctx context.Context) error {
 	if t.state.Ended {
 		return errors.New("txn: cannot commit a transaction that has ended")
 	}
+	// The locks are released last, because the partitions check at commit that they are still held.
 	defer t.end()
+	// Deferred work may write rows, spill them and change the schema, so the kind of commit is chosen only afterwards. The
+	// writes are still buffered. If this node crashes now, the leaders merely revoke its locks.
 	if err := t.RunDeferred(ctx); err != nil {
 		return err
 	}
@@ -47,6 +50,8 @@ func (t *Transaction) Commit(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	// The transaction is committed, so no later step may return an error. After a crash here, the oracle misses some
+	// hints, and the leaders finish the index builds of a bulk load themselves.
 	if t.sampled && t.recording != nil { // a statement's own transaction leaves this to the statement
 		t.recording.Commit()
 	}
@@ -63,6 +68,8 @@ func (t *Transaction) RunDeferred(ctx context.Context) error {
 	if t.state.Err() != nil {
 		return t.state.Err()
 	}
+	// Triggers come first, because their writes add checks. Separations come last, because the checks move orphans to their
+	// parents.
 	if err := t.Triggers.FireDeferred(ctx, true); err != nil {
 		return err
 	}
@@ -122,6 +129,7 @@ func (c *committer) commitRows(ctx context.Context) error {
 	}
 	objects := c.state.Set.Objects()
 	if !c.state.Serializable {
+		// The other reads need no validation. The lock grants cover those that the transaction relies on.
 		objects = c.state.Set.Written()
 	}
 	if err := c.prepareCopies(ctx, objects); err != nil {
@@ -136,7 +144,11 @@ func (c *committer) commitRows(ctx context.Context) error {
 			c.mgr.deps.Directory.Release(p.assigned)
 		}
 	}()
+	// Each round is a new atomic attempt. One that is rejected has no effect in any partition, now or later, so the next one
+	// can send the same writes to other locations.
 	for {
+		// Unless placement is static, the oracle must know a new object's location before the object exists, or no reader
+		// could find it. A crash after this step leaves a directory entry without an object, which reads as an absent row.
 		if err := p.place(ctx); err != nil {
 			return err
 		}
@@ -144,6 +156,8 @@ func (c *committer) commitRows(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+		// The grants travel with the writes. After a separate check, a lock could be lost before the commit. They are read
+		// again in each round, because a new leader may have replaced them.
 		if parts, err = c.locks.AttachGrants(ctx, parts); err != nil {
 			return err
 		}
@@ -157,10 +171,14 @@ func (c *committer) commitRows(ctx context.Context) error {
 		if c.bulk != nil {
 			c.bulk.attach(ctx, whole, &failed)
 		}
+		// The commit point is inside this call. If this node crashes during it, the participants' logs determine the outcome
+		// (see package partitions/commit).
 		votes, err := c.transact(ctx, whole)
 		if errors.Is(failed, errParticipantsChanged) {
 			continue
 		}
+		// An error ends the commit. Unlike a rejection, it may leave the outcome unknown, and another round would then
+		// conflict with this transaction's own writes.
 		if failed != nil {
 			return failed
 		}
@@ -175,6 +193,8 @@ func (c *committer) commitRows(ctx context.Context) error {
 			for _, v := range votes {
 				c.committedAt = max(c.committedAt, v.Timestamp)
 			}
+			// The oracle keeps the entries of objects that exist, so an earlier release would do nothing. A crash before
+			// this step leaves directory entries without objects.
 			p.release()
 			if len(c.originals) > 0 {
 				c.mgr.referenceCommits.Add(1)

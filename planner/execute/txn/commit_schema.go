@@ -25,6 +25,7 @@ func (c *committer) commitSchema(ctx context.Context) error {
 	if c.schema.catalogTxn.CancelsOut() {
 		return c.commitRowsOnly(ctx)
 	}
+	// This step changes descriptors, so it precedes Prepare, which logs the final changes.
 	if err := c.schema.revealRewrites(ctx); err != nil {
 		return err
 	}
@@ -34,6 +35,8 @@ func (c *committer) commitSchema(ctx context.Context) error {
 			return err
 		}
 	}
+	// The oracle prepares first, because committed rows cannot be undone if it then rejects the catalog changes. If this
+	// node crashes afterwards, the oracle's leader tries to create the decision object with the value "not committed".
 	decision, err := c.schema.catalogTxn.Prepare(ctx, alone)
 	switch {
 	case routing.IsSerializationFailure(err): // a statement that is its own transaction is restarted
@@ -45,6 +48,7 @@ func (c *committer) commitSchema(ctx context.Context) error {
 	case err != nil || alone:
 		return err
 	}
+	// Reading the decision object as absent makes the commit conflict with that attempt. Only one of the two can create it.
 	id, row := catalog.Decision(decision.ID, true)
 	c.state.Set.UseTable(decision)
 	c.state.Set.Read(id, rwset.Place{}, 0, command.UsedColumns{})
@@ -53,9 +57,11 @@ func (c *committer) commitSchema(ctx context.Context) error {
 	var answered *pgerror.Error
 	switch {
 	case err == nil:
+		// The transaction is committed. After a crash here, the oracle finds the decision object and publishes the changes.
 		c.schema.catalogTxn.Commit(ctx, c.committedAt)
 		c.bulk.await(ctx)
 	case !errors.As(err, &answered) || answered.Code == pgerror.StatementCompletionUnknown:
+		// The rows may have committed, so the rollback in Transaction.end must not discard the catalog changes.
 		c.schema.catalogTxn.Abandon()
 	}
 	return err

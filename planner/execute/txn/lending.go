@@ -103,6 +103,8 @@ func storedTable(snap *catalog.Snapshot, id object.TableID) *catalog.Table {
 // the statement has had no effect. If that error is delegation.ErrUnsuitable, the statement must run on this node.
 func (t *Transaction) AdoptChanges(ctx context.Context, snap *catalog.Snapshot, state *delegation.TxnState, newChecker func(*Transaction) deferred.Checker) error {
 	return t.WithSavepoint(func() error {
+		// The leaders already hold these locks. They are recorded first, so that the rollback releases them if a later step
+		// fails.
 		t.Locks.Adopt(state)
 		if err := t.tables.Adopt(ctx, snap, state.Related); err != nil {
 			return err
@@ -137,6 +139,7 @@ func (mgr *Manager) Borrow(ctx context.Context, opts Options, state *delegation.
 		t.Rollback()
 		return Borrowed{}, err
 	}
+	// The marks are taken last, so that Changes and ReleaseNewLocks leave out the borrowed writes and locks.
 	return Borrowed{t, t.state.Set.TransferMark(), t.Locks.Count()}, nil
 }
 

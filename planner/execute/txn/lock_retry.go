@@ -45,6 +45,8 @@ func (t *Transaction) AttemptLocking(ctx context.Context, stats *routing.Stats, 
 		}
 	}
 	t.Locks.KeepForRestart(since)
+	// The conflict may lie in this attempt's reads or in those of earlier statements. Validating again without the former
+	// tells them apart, and fails the transaction again in the second case.
 	t.state.Recover()
 	t.state.Set.Forget(mark)
 	if conflict := t.Reads.FinishRead(ctx, stats, nil); conflict != nil { // a conflict in the reads of earlier statements

@@ -226,6 +226,8 @@ func (rv *ReadView) compare(ctx context.Context, stats *routing.Stats, u *rwset.
 			continue
 		}
 		for n, p := range u.Partitions {
+			// The changes are recorded only after all partitions have agreed. After a redirect, the next round asks for the
+			// same ones.
 			rv.state.Set.RecordChanges(p, &answers[at[n]].Changes)
 		}
 		return nil

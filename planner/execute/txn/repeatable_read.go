@@ -88,6 +88,7 @@ func (rv *ReadView) CheckAlteredTables(ctx context.Context, tables []*catalog.Ta
 		case published == nil:
 			continue
 		case !published.Blocks(catalog.WriteAccess):
+			// Writers are blocked before the comparison, so that its result stays true until the transaction ends.
 			if err := rv.tables.LockExplicitly(ctx, table, lockmode.Share, false); err != nil {
 				return err
 			}

@@ -366,6 +366,7 @@ func (p *rwsetRouter) name(s *command.ParticipantPart) string {
 // handleRedirects applies a partition's redirects for objects that it does not own.
 func (p *rwsetRouter) handleRedirects(s *command.ParticipantPart, redirects []command.Redirect) {
 	p.buffer.state.Set.Learn(redirects)
+	// Only the locations change. A move preserves revisions, so the new owner validates the same reads.
 	for _, b := range p.tables {
 		batch := routing.Batch{Partition: s.Partition}
 		for i := range b.Items {

@@ -231,6 +231,7 @@ func (t *Transaction) BeginStatement(ctx context.Context, p *plan.Plan, lockTime
 	if p.Root.TransactionMode().ChangesSchema() { // it locks its tables itself
 		return t.Reads.readTables(ctx, p.Tables)
 	}
+	// The table locks precede the snapshot. They may wait for a schema change, and an earlier snapshot would predate it.
 	if err := t.tables.Use(ctx, p); err != nil {
 		return err
 	}

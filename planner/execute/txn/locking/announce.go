@@ -22,6 +22,7 @@ func (mgr *Manager) announceClaim(ctx context.Context, c tablelocks.Claim) []obj
 	if mgr.deps.ClaimTables == nil {
 		return mgr.ClaimTables(c)
 	}
+	// The version is read before the call, because the other nodes' refreshes may miss a later one.
 	version := mgr.deps.Catalog.Catalog().Version
 	holders := mgr.deps.ClaimTables(ctx, c)
 	if len(c.Tables) == 0 {

@@ -58,6 +58,7 @@ func (l *Rows) lockEachCopy(ctx context.Context, t *catalog.Table, ids []object.
 		return nil, nil
 	}
 	snap, copyTable := l.mgr.deps.Catalog.Catalog(), t.CopyTable()
+	// A partition that is added later has an unlocked copy. The commit detects that by comparing the layouts.
 	l.lockedLayout = cmp.Or(l.lockedLayout, snap.Layout())
 	for i := range snap.Partitions {
 		p := snap.Partitions[i].ID

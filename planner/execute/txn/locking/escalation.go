@@ -96,6 +96,7 @@ func (l *Rows) escalateClass(ctx context.Context, class lockClass, locks []order
 	for _, lock := range locks {
 		l.addByPartition(lock.id, byPartition)
 	}
+	// Every range is granted before any lock is forgotten. If a leader fails in between, Reclaim lists both.
 	kept := make(map[object.ID]bool)
 	if !class.inserted {
 		for p, ids := range byPartition {

@@ -62,6 +62,7 @@ func (l *Rows) BeginCommit() (object.TransactionID, error) {
 	if l.lost {
 		return l.owner, l.FailAsLost()
 	}
+	// A release that is still in flight could otherwise remove a lock that the commit has taken again.
 	l.awaitUnlocked()
 	return l.owner, nil
 }
@@ -72,6 +73,7 @@ func (l *Rows) AttachGrants(ctx context.Context, parts []command.ParticipantPart
 	if planted.Is(planted.LostWriteLock) && !l.clientRelies {
 		return parts, nil
 	}
+	// A split has copied locks to a Raft group that l.grants may not list. Verify adds it, so that it checks its copy too.
 	if l.hasCopiedGrant() {
 		if err := l.Verify(ctx); err != nil {
 			return nil, err
@@ -119,6 +121,8 @@ func (l *Rows) stillHeld(ctx context.Context) (bool, error) {
 		return l.lockIn(ctx, p, l.Request(command.ForKeyShare, command.LockWaits))
 	}
 	for { // only another change of leader repeats the loop
+		// The mutex is not held during the calls, because a new leader calls Reclaim before it answers. If Reclaim has
+		// replaced a grant meanwhile, the answers were compared with an outdated one and prove nothing.
 		old := l.currentGrants()
 		grants := maps.Clone(old)
 		if held, err := rowlocks.Verify(grants, ask); err != nil || l.swapGrants(old, grants) {
@@ -150,6 +154,8 @@ func errLocksLost() *pgerror.Error {
 func (l *Rows) Reclaim(c *rowlocks.Checkpoint, grant command.LockGrant) (list []*rowlocks.Request) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	// The grants are replaced and the locks are listed in one critical section. A late answer of the old leader then still
+	// has the old grant, and recordGrant fails the transaction instead of relying on a lock that was not reclaimed.
 	admitted := make(map[object.PartitionID]bool)
 	for p, old := range l.grants {
 		if c.Admits(l.owner, old) {

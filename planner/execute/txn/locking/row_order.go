@@ -39,6 +39,7 @@ func (l *Rows) InOrder(ctx context.Context, ids []object.ID, lock func([]object.
 			return err
 		}
 		first := slices.IndexFunc(tried, func(id object.ID) bool { return others[id] })
+		// The later objects are released before the wait, because the holder may need one of them next.
 		if err := l.UnlockOthers(ctx, since, tried[:first]); err != nil {
 			return err
 		}

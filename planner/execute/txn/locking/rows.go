@@ -119,6 +119,7 @@ func (l *Rows) unlockIn(ctx context.Context, byPartition map[object.PartitionID]
 	if len(byPartition) == 0 {
 		return nil
 	}
+	// The caller has already forgotten the locks. If a leader fails during the release, they are therefore not reclaimed.
 	owner, count := l.Owner(), 0
 	for p, ids := range byPartition {
 		count += len(ids)
@@ -163,6 +164,7 @@ func (l *Rows) awaitUnlocked() {
 
 // Owner returns the id under which the transaction holds locks, allocating it on first use.
 func (l *Rows) Owner() object.TransactionID {
+	// Every request gets the ID here, so none can overtake the release of the same lock.
 	l.awaitUnlocked()
 	if l.owner.IsZero() {
 		if l.losesDeadlocks {
@@ -170,6 +172,7 @@ func (l *Rows) Owner() object.TransactionID {
 		} else {
 			l.setOwner(l.mgr.deps.Partitions.NewTransaction())
 		}
+		// This precedes the first request, because the leader may fail as soon as it has granted a lock.
 		l.mgr.deps.Partitions.SetReclaimer(l.owner, l)
 	}
 	return l.owner
@@ -186,6 +189,7 @@ func (l *Rows) Record(batch routing.Batch, items []routing.Item, mode command.Ro
 		}
 		l.note(items[i].ID, mode, batch.Partition)
 	}
+	// The grant comes after its locks. Otherwise Reclaim could run in between, and renew the grant without listing them.
 	return l.recordGrant(batch.Partition, grant)
 }
 
@@ -193,6 +197,7 @@ func (l *Rows) Record(batch routing.Batch, items []routing.Item, mode command.Ro
 // items from a snapshot. With the wait policy LockSkips, it does not wait for objects that other transactions have
 // locked, and returns them instead.
 func (l *Rows) LockBatches(ctx context.Context, items []routing.Item, batches []routing.Batch, mode command.RowLockMode, wait command.LockWaitPolicy) (skipped []object.ID, err error) {
+	// All transactions visit the partitions in the same order, so that two such calls do not deadlock across partitions.
 	batches = slices.Clone(batches)
 	slices.SortStableFunc(batches, func(a, b routing.Batch) int { return int(a.Partition) - int(b.Partition) })
 	for _, batch := range batches {

@@ -154,6 +154,7 @@ func (mgr *Manager) lockWithoutTxn(ctx context.Context, locks []tablelocks.Lock,
 	defer wait.identify(claims)()
 	r := claims.lockRequest(locks...)
 	r.Concurrently, r.Meanwhile = wait.Concurrently, wait.Meanwhile
+	// The range locks have an owner of their own, so that they can be released and retried while the claims stay.
 	var ranges *Tables
 	var parts []object.PartitionID // in the order of locking
 	withdraw, err := claims.acquire(ctx, r, tables, func(ctx context.Context, tables []TableLock) error {

@@ -85,6 +85,7 @@ func weakLocksOf(p *plan.Plan) []tablelocks.Lock {
 // AwaitTables waits for the table locks that conflict with a query or DML statement outside a transaction. A plain query also
 // locks its tables. session is then not 0, even after an error, and the caller must pass it to EndQuery.
 func (mgr *Manager) AwaitTables(ctx context.Context, p *plan.Plan, timeout time.Duration) (session uint32, err error) {
+	// A query registers before it looks for claims. A concurrent LOCK TABLE either sees the query, or is seen by it.
 	isPlainQuery := p.ReadOnly && len(p.LockModes) == 0 && len(p.Tables) > 0
 	if isPlainQuery && p.TransactionMode() == plan.JoinsTransaction {
 		session = waits.Session(ctx)
@@ -154,6 +155,7 @@ func (tl *Tables) Use(ctx context.Context, p *plan.Plan) error {
 				return err
 			}
 		}
+		// The descriptor is checked under the lock, because the statement may have waited for a schema change.
 		if err := tl.checkDescriptor(table, plan.AccessOf(mode)); err != nil {
 			return err
 		}
@@ -294,6 +296,8 @@ func (tl *Tables) LockExplicitly(ctx context.Context, table *catalog.Table, mode
 func (tl *Tables) acquireAndRetain(ctx context.Context, r tablelocks.Request, tables []TableLock) error {
 	withdraw, err := tl.acquire(ctx, r, tables, tl.lockRows)
 	if err == nil {
+		// The lasting claim is announced before the temporary one is withdrawn, so no request can pass in between. If this
+		// node crashes, it stops renewing both, and they expire.
 		tl.retain(r.Locks)
 		withdraw()
 	}

@@ -44,6 +44,7 @@ func (mgr *Manager) ForSchemaGroups(ctx context.Context, tables []*catalog.Table
 	if err != nil {
 		return nil, err
 	}
+	// Ownership is checked in the pinned states, because a placement group may have moved since it was located.
 	for _, t := range members {
 		if !mgr.ownsSchemaGroup(ctx, s, owners[t.Placement.Group.ID], t) {
 			s.Release()

@@ -66,6 +66,8 @@ func (mgr *Manager) ForReader(ctx context.Context, scope Scope, database object.
 			refreshing, cancel = context.WithTimeout(ctx, optionalCatalogTimeout+4*mgr.partitions.RoundTrip())
 			defer cancel()
 		}
+		// A schema change commits its rows before the oracle publishes it. Only a refresh after the snapshot is certain to
+		// reveal every change whose rows the snapshot has.
 		err = mgr.catalog.Refresh(refreshing)
 		switch after := mgr.catalog.Catalog(); {
 		case err != nil && needsCatalog:
@@ -117,8 +119,11 @@ func (mgr *Manager) pinScope(ctx context.Context, scope Scope, pin func(context.
 		if err != nil {
 			return nil, err
 		}
+		// The scope came from this node's catalog, which may lag. Only the pinned states show whether a slot split had
+		// already moved rows to a partition outside it.
 		layout := s.Layout()
 		if layout <= snap.Layout() {
+			// If this node crashes, the renewals stop and the partitions release the pinned states.
 			s.KeepAlive(mgr.maxAge)
 			kept.Snapshot = s
 			return kept, nil
@@ -166,6 +171,7 @@ func (mgr *Manager) ForHome(ctx context.Context, home object.PartitionID) (_ *Sn
 func (mgr *Manager) TakeWith(ctx context.Context, database object.OID, pin func(context.Context, []object.PartitionID) (routing.Snapshot, error)) (*Snapshot, error) {
 	for range maxCatalogSnapshotAttempts {
 		before := mgr.catalog.Catalog()
+		// A descriptor cannot be installed in a pinned state, so the partitions must have theirs first.
 		mgr.catalog.AwaitInstalled(ctx)
 		s, err := mgr.pinScope(ctx, (*catalog.Snapshot).PartitionIDs, pin)
 		if err != nil {
