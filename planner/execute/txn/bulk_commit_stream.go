@@ -41,7 +41,7 @@ func (c *bulkCommit) stream(ctx context.Context, stage command.StageFunc) error 
 // streamTable stages the writes of one table. It prepares the next batch while the previous one is being staged.
 func (c *bulkCommit) streamTable(ctx context.Context, table *catalog.Table, stage command.StageFunc) error {
 	next, sent := &bulkLoadBatch{buffer: c.buffer, table: table}, &bulkLoadBatch{buffer: c.buffer, table: table}
-	// Even after an error, no batch may be in flight when the caller goes on to commit or abort.
+	// Even after an error, no batch may be in flight when the caller commits or aborts.
 	defer func() { sent.staging.Wait() }()
 	inPlace := false
 	flush := func() (err error) {
