@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/coordination/notify"
 	"github.com/ssmr/ssmr/internal/observe/waits"
 	"github.com/ssmr/ssmr/internal/resource/memory"
+	"github.com/ssmr/ssmr/internal/resource/retry"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr/sqlfn"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -41,6 +42,7 @@ type Session struct {
 	frame   sessionenv.Frame
 	batch   batch
 	tx      txnblock.Block
+	endCall func() // the result of beginCall; stored so that it is allocated only once
 
 	catalog  sessionenv.Catalog
 	identity sessionenv.Identity
@@ -68,6 +70,7 @@ type Session struct {
 // newSession creates a session that is not logged in yet, and connects its parts.
 func newSession(b *Backend, start session.Startup) (*Session, error) {
 	s := &Session{backend: b}
+	s.endCall = func() { s.frame.Ctx = nil }
 	s.connectEnvironment(start)
 	s.connectStatements()
 	s.connectServices()
@@ -219,14 +222,14 @@ func (s *Session) refreshSettings() {
 	s.roles.Refresh()
 }
 
-// beginCall prepares the session for a call that executes a statement. The returned context expires at the
-// statement timeout. The caller must call the returned function when it is done.
+// beginCall prepares the session for a call that executes a statement. The returned context has a new retry budget,
+// and expires at the statement timeout. The caller must call the returned function when it is done.
 func (s *Session) beginCall(ctx context.Context) (context.Context, func()) {
 	s.frame.Began = s.backend.deps.Clock.Now()
 	s.functions.StatementTime = datum.Micros(s.frame.Began)
 	s.enterBlock()
 	s.settings.Derived.Format.Now = s.functions.TransactionTime
-	ctx = waits.WithSession(ctx, s.conn.PID)
+	ctx = retry.WithBudget(waits.WithSession(ctx, s.conn.PID))
 	if s.settings.Derived.Timeout <= 0 {
 		s.frame.Ctx = ctx
 		return ctx, s.endCall
@@ -235,8 +238,6 @@ func (s *Session) beginCall(ctx context.Context) (context.Context, func()) {
 	s.frame.Ctx = limited
 	return limited, func() { cancel(); s.endCall() }
 }
-
-func (s *Session) endCall() { s.frame.Ctx = nil }
 
 // setActive records that the client's next statement is starting.
 func (s *Session) setActive(query string) {

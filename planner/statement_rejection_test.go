@@ -3,18 +3,18 @@ package planner
 import (
 	"testing"
 
+	"github.com/ssmr/ssmr/internal/resource/retry"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/execute/routing"
-	"github.com/ssmr/ssmr/planner/txnblock"
 )
 
 // A schema change that is rejected on every attempt is not reported as a conflict.
 func TestRepeatedRejection(t *testing.T) {
 	var r statementRun
 	rejection := routing.RejectedChange{Reason: "a view needs the key"}
-	for i := 1; i < 2*txnblock.MaxRestarts; i++ {
+	for i := 1; i < 2*retry.Rounds; i++ {
 		cause := error(rejection)
-		if i == txnblock.MaxRestarts {
+		if i == retry.Rounds {
 			cause = routing.ErrReplan
 		}
 		if err := r.countRejection(cause); err != nil {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/lib/backoff"
+	"github.com/ssmr/ssmr/internal/resource/retry"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/expr/sqlfn"
@@ -40,7 +41,7 @@ type statementRun struct {
 	execution   *execute.Execution
 	restarts    int
 	rejections  int // consecutive attempts that ended with a routing.RejectedChange
-	timer       restartTimer
+	retries     retry.Loop
 	txnSerial   uint64               // identifies the transaction in which the statement started
 	delay       backoff.Exponential  // pause before each restart except the first
 	startedAt   time.Time            // start time of the first attempt
@@ -80,7 +81,7 @@ func (r *statementRun) start(ctx context.Context) error {
 	before := *notices
 	defer notices.Finish(before)
 	for {
-		ctx = r.timer.watch(ctx)
+		ctx := r.retries.Attempt(ctx)
 		err := r.startOnce(ctx)
 		if r.ownsTxn {
 			err = r.finishOwnTxn(ctx, err)
@@ -262,17 +263,14 @@ func (r *statementRun) prepareRestart(ctx context.Context, err error) error {
 	if err := r.countRejection(err); err != nil {
 		return err
 	}
-	old := r.timer.elapsed(ctx, r.s.backend.deps.Clock.Now()) > txnblock.RestartTime
-	if !replan && (old || r.restarts >= txnblock.MaxDeadlockRestarts && deadlocked(err)) {
+	if !r.retries.Retry(ctx, reasonForRestart(err)) {
+		if replan {
+			return txnblock.ErrRepeatedSchemaChanges()
+		}
 		return err
 	}
-	if r.result != nil {
-		r.result.Close()
-		r.result = nil
-	}
-	if r.restarts++; r.restarts > txnblock.MaxRestarts && old {
-		return txnblock.ErrRepeatedSchemaChanges()
-	}
+	r.stop()
+	r.restarts++
 	if err := r.undoEffects(); err != nil {
 		return err
 	}
@@ -296,16 +294,21 @@ func (r *statementRun) countRejection(err error) error {
 		r.rejections = 0
 		return nil
 	}
-	if r.rejections++; r.rejections < txnblock.MaxRestarts {
+	if r.rejections++; r.rejections < retry.Rounds {
 		return nil
 	}
 	return pgerror.New(pgerror.InternalError, "could not apply the schema change to the catalog").
 		WithDetail("The last of %d attempts was rejected with: %s.", r.rejections, rejection.Reason)
 }
 
-func deadlocked(err error) bool {
-	e := pgerror.As(err)
-	return e != nil && e.Code == pgerror.DeadlockDetected
+func reasonForRestart(err error) retry.Reason {
+	switch {
+	case errors.Is(err, routing.ErrReplan):
+		return retry.Transient
+	case pgerror.HasCode(err, pgerror.DeadlockDetected): // the cycle may include a lock that a restart does not release
+		return retry.Doubtful
+	}
+	return retry.Conflict
 }
 
 // replayAfterConflict replays the transaction's earlier statements if this statement failed with a conflict. If it
@@ -318,7 +321,7 @@ func (r *statementRun) replayAfterConflict(ctx context.Context, err error) error
 	if err := r.undoEffects(); err != nil {
 		return err
 	}
-	return r.s.replay(ctx, err)
+	return r.s.replay(ctx, &r.retries, err)
 }
 
 // peek computes the first row and saves it for next.
@@ -351,8 +354,9 @@ func (r *statementRun) next(ctx context.Context) (row []datum.Datum, ok bool, er
 // pull computes the next row. If no row has been returned yet, it restarts the statement when necessary.
 func (r *statementRun) pull(ctx context.Context) ([]datum.Datum, bool, error) {
 	for {
+		ctx := ctx
 		if !r.returnedRow {
-			ctx = r.timer.watch(ctx)
+			ctx = r.retries.Attempt(ctx)
 		}
 		outer := r.s.frame.Effects
 		r.s.frame.Effects = &r.effects

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/ssmr/ssmr/internal/resource/retry"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/txnblock"
 )
@@ -31,15 +32,16 @@ func (s *Session) commit(ctx context.Context) error {
 func (s *Session) commitOrReplay(ctx context.Context) error {
 	notices := s.conn.Notices // a replay fires the deferred triggers again
 	defer s.conn.Notices.Finish(notices)
-	for { // replayable limits the number of attempts
-		err := s.commitWrites(ctx)
+	var retries retry.Loop
+	for {
+		err := s.commitWrites(retries.Attempt(ctx))
 		if errors.Is(err, routing.ErrReplan) {
 			err = cmp.Or(s.catalog.Refresh(ctx), txnblock.AsConflict(err))
 		}
 		if err == nil || !s.replayable(err) || s.advisory.Lost() {
 			return err
 		}
-		err = s.replay(ctx, err)
+		err = s.replay(ctx, &retries, err)
 		if s.conn.Notices.Rewind(notices); err != nil {
 			return err
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/resource/retry"
 	"github.com/ssmr/ssmr/planner/txnblock"
 )
 
@@ -12,12 +13,12 @@ import (
 // therefore continues only if the replay produces the same results, row for row, as it does for plain writes and for
 // reads of unchanged data. The effect is as if the transaction had started later.
 
-// Limits on the attempts to replay a transaction.
-const (
-	maxReplays     = 16
-	maxReplayTime  = 5 * time.Second
-	maxReplayDelay = 16 * time.Millisecond
-)
+// maxReplayDelay is the longest pause before a replay.
+const maxReplayDelay = 16 * time.Millisecond
+
+// replayTimeout interrupts a replay, which the retry budget cannot do. A replay may wait for a lock whose holder continues
+// only after this session's client has received the error.
+const replayTimeout = 5 * time.Second
 
 // record adds the statement to the transaction's replay log, with the tag or error that the client receives.
 func (r *statementRun) record(tag string, err error) {
@@ -32,22 +33,25 @@ func (s *Session) replayable(err error) bool {
 		return false
 	}
 	return s.tx.Txn != nil && !s.tx.InRoutine && !s.tx.Replay.Disabled && !s.tx.Txn.Locks.ClientRelies() && !s.tx.Txn.Reads.MetConcurrentUpdate() &&
-		s.tx.Replay.Attempts < maxReplays && txnblock.IsConflict(err) && !s.tx.ReplayWouldShow()
+		txnblock.IsConflict(err) && !s.tx.ReplayWouldShow()
 }
 
 // replay re-executes the recorded steps in a new transaction. conflict is the error that caused the replay. If the
 // steps produce different results, replay restores the original transaction and returns conflict.
-func (s *Session) replay(ctx context.Context, conflict error) error {
+func (s *Session) replay(ctx context.Context, retries *retry.Loop, conflict error) error {
+	if !retries.Retry(ctx, retry.Doubtful) {
+		return conflict
+	}
 	was := s.tx.Txn
 	was.Unlock()
 	s.tx.Replay.Running = true
 	defer func() { s.tx.Replay.Running = false }()
-	ctx, cancel := context.WithTimeoutCause(ctx, maxReplayTime, conflict)
+	ctx, cancel := context.WithTimeoutCause(ctx, replayTimeout, conflict)
 	defer cancel()
 	for {
 		s.tx.Replay.Attempts++
 		s.backend.workload.CountReplay()
-		err := s.replayOnce(ctx)
+		err := s.replayOnce(retries.Attempt(ctx))
 		if err == nil {
 			was.Rollback()
 			return nil
@@ -57,7 +61,7 @@ func (s *Session) replay(ctx context.Context, conflict error) error {
 		switch {
 		case ctx.Err() != nil:
 			conflict = context.Cause(ctx)
-		case again:
+		case again && retries.Retry(ctx, retry.Doubtful):
 			continue
 		}
 		s.tx.Txn = was

@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/observe/waits"
+	"github.com/ssmr/ssmr/internal/resource/retry"
 	"github.com/ssmr/ssmr/partitions/rpc"
 )
 
@@ -107,7 +108,9 @@ func (c *Client) Execute(ctx context.Context, p object.PartitionID, body command
 		return nil, err
 	}
 	r := Router{c: c, p: p, l: c.session(p)}
-	for began := c.cfg.Clock.Now(); ; {
+	var loop retry.Loop
+	for {
+		ctx := loop.Attempt(ctx)
 		outcome, err := c.Send(ctx, p, body)
 		if err != nil {
 			return nil, err
@@ -117,7 +120,7 @@ func (c *Client) Execute(ctx context.Context, p object.PartitionID, body command
 		case rejection.Reason == command.Busy || rejection.Reason == command.Expired:
 			r.tried++
 			err := r.wait(ctx)
-			if _, has := ctx.Deadline(); !has && c.cfg.Clock.Now().Sub(began) > RetryTimeout {
+			if !loop.Retry(ctx, retry.Transient) {
 				err = errBusy
 			}
 			if err != nil {
@@ -132,8 +135,5 @@ func (c *Client) Execute(ctx context.Context, p object.PartitionID, body command
 	}
 }
 
-// errBusy ends the retries of a call whose context has no deadline.
+// errBusy ends the retries of a call that has used up its retry budget.
 var errBusy = errors.New("the partition was busy for too long")
-
-// RetryTimeout limits the retries of an operation that has no deadline of its own.
-const RetryTimeout = time.Minute

@@ -7,8 +7,6 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-const MinReevaluations = minReevaluations
-
 var ErrEvaluationStale = errEvaluationStale
 
 // AttemptWithStagedPart makes an attempt whose second participant counts as holding locks. It reports whether the attempt has

@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"time"
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/lib/backoff"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/resource/retry"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/partitions/client"
 	"github.com/ssmr/ssmr/partitions/rpc"
@@ -24,8 +24,6 @@ const (
 	// victim, even if it is not the youngest transaction in the cycle. After that it counts as older than the other
 	// transactions and wins, because a steady stream of new transactions would otherwise starve it.
 	maxYields = 4
-	// busyRetryTimeout is how long a transaction is retried after it is rejected with command.Busy.
-	busyRetryTimeout = time.Second
 )
 
 // Transact executes the parts of t atomically, and waits for the locks of other transactions. It returns one vote
@@ -54,7 +52,6 @@ func (c *Coordinator) Transact(ctx context.Context, t *command.Transaction) ([]*
 		return nil, err
 	}
 	r := retryState{c: c, noWaitLimit: noWaitAttempts}
-	began := c.cfg.Clock.Now()
 	together := t.BulkLoad == nil && c.client.SameRaftGroup(participants) && rpc.FitsOneEntry(t.Parts)
 	if together {
 		r.noWaitLimit = singleEntryAttempts
@@ -72,6 +69,7 @@ func (c *Coordinator) Transact(ctx context.Context, t *command.Transaction) ([]*
 	for {
 		// Each attempt has a new ID. A participant that has aborted the previous one rejects that ID, and a delayed abort
 		// must not hit this attempt.
+		ctx := r.Attempt(ctx)
 		x := c.newAttempt(ctx, participants, t.Parts)
 		x.owner = held.owner
 		x.revision = t.Revision
@@ -98,7 +96,7 @@ func (c *Coordinator) Transact(ctx context.Context, t *command.Transaction) ([]*
 				c.client.Active.TakeLocks(t.Owner) // keep Unlock from releasing them; the leaders do so after the decision
 			}
 			// Only an attempt that can never commit is repeated. Otherwise the writes could be applied twice.
-			if !c.isRetryable(ctx, err) || c.cfg.Clock.Now().Sub(began) > client.RetryTimeout || !r.pause(ctx) {
+			if !c.isRetryable(ctx, err) || !r.Retry(ctx, retry.Transient) || !r.pause(ctx) {
 				return nil, err
 			}
 			c.Counters.Retries.Add(1)
@@ -125,7 +123,7 @@ func (c *Coordinator) Transact(ctx context.Context, t *command.Transaction) ([]*
 			c.Counters.Retries.Add(1)
 			continue
 		}
-		again, wait := r.shouldRetry(votes)
+		again, wait := r.shouldRetry(ctx, votes)
 		if !again {
 			return votes, nil
 		}
@@ -177,15 +175,15 @@ func participantsOf(t *command.Transaction) ([]object.PartitionID, error) {
 
 // retryState decides whether and when a transaction is retried.
 type retryState struct {
+	retry.Loop
 	c           *Coordinator
 	noWaitLimit int // number of initial attempts that do not wait for locks
 	n           int // number of attempts so far
-	since       time.Time
 	delay       backoff.Exponential
 }
 
 // shouldRetry examines the votes of an attempt. again reports whether to retry, and wait whether to back off first.
-func (r *retryState) shouldRetry(votes []*command.Vote) (again, wait bool) {
+func (r *retryState) shouldRetry(ctx context.Context, votes []*command.Vote) (again, wait bool) {
 	locked, busy, committed := false, false, true
 	for _, v := range votes {
 		committed = committed && v.Yes()
@@ -216,10 +214,7 @@ func (r *retryState) shouldRetry(votes []*command.Vote) (again, wait bool) {
 	if locked {
 		r.c.Counters.Locked.Add(1)
 	}
-	if r.since.IsZero() {
-		r.since = r.c.cfg.Clock.Now()
-	}
-	if busy && r.c.cfg.Clock.Now().Sub(r.since) > busyRetryTimeout {
+	if busy && !r.Retry(ctx, retry.Transient) { // the other rejections are part of a wait for locks
 		return false, false
 	}
 	// Do not back off before the first attempt that waits in the lock queues. The sooner it joins them, the better.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/resource/retry"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/partitions/client"
 	"github.com/ssmr/ssmr/partitions/rpc"
@@ -56,7 +57,7 @@ func (c *Coordinator) WriteEach(ctx context.Context, p object.PartitionID, w *co
 	c.Counters.OnePartition.Add(1)
 	stale := retryState{c: c}
 	for {
-		outcome, err := c.client.Send(ctx, p, w)
+		outcome, err := c.client.Send(stale.Attempt(ctx), p, w)
 		if err != nil {
 			return noResponseAfterPartialWrite(err, changed)
 		}
@@ -90,21 +91,13 @@ func (c *Coordinator) WriteEach(ctx context.Context, p object.PartitionID, w *co
 	}
 }
 
-// minReevaluations is the number of times that a batch may be resent regardless of RetryTimeout. The timeout alone
-// is not enough, because a single attempt can exceed it while waiting for locks.
-const minReevaluations = 16
-
 var errEvaluationStale = errors.New("the leader's evaluation of the command was repeatedly stale")
 
 // beforeReevaluation records a rejection with command.EvaluationStale. It returns nil if the batch should be sent
 // again, and backs off first unless this is the first rejection.
 func (r *retryState) beforeReevaluation(ctx context.Context, p object.PartitionID) error {
-	now := r.c.cfg.Clock.Now()
 	r.n++
-	if r.n == 1 {
-		r.since = now
-	}
-	if r.n > minReevaluations && now.Sub(r.since) > client.RetryTimeout {
+	if !r.Retry(ctx, retry.Transient) {
 		return &client.NoResponseError{Partition: p, Cause: errEvaluationStale}
 	}
 	if ctx.Err() != nil || r.n > 1 && !r.pause(ctx) {

@@ -4,12 +4,12 @@ import (
 	"context"
 	"slices"
 	"sync/atomic"
-	"time"
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/hlc"
 	"github.com/ssmr/ssmr/internal/lib/backoff"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/resource/retry"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/transport"
 	"github.com/ssmr/ssmr/partitions/client"
@@ -48,9 +48,6 @@ type Counters struct {
 func NewSource(c *client.Client, local Local, clock *hlc.Clock, delays transport.RoundTrips) *Source {
 	return &Source{client: c, cfg: c.Config(), local: local, clock: clock, delays: delays}
 }
-
-// snapshotTimeout is how long taking a snapshot is retried.
-const snapshotTimeout = 10 * time.Second
 
 // Snapshot pins the state of the partitions at one instant during the call. The snapshot includes every write that
 // was acknowledged before the call. The caller must close it. If no consistent instant is found within 10 s, the
@@ -122,6 +119,7 @@ func (src *Source) pinWithHolds(ctx context.Context, wanted []object.PartitionID
 func (src *Source) runPinRounds(ctx context.Context, wanted []object.PartitionID, adjust func(g *pinRound, attempt int)) (*sharedSnapshot, error) {
 	since := src.cfg.Clock.Now()
 	var delay backoff.Exponential
+	var loop retry.Loop
 	routes := make(map[object.PartitionID]*client.Router)
 	for attempt, expired := 0, 0; ; attempt++ {
 		round := src.newPinRound(wanted, routes, expired)
@@ -133,9 +131,10 @@ func (src *Source) runPinRounds(ctx context.Context, wanted []object.PartitionID
 			expired++
 		}
 		src.Counters.Retries.Add(1)
-		if src.cfg.Clock.Now().Sub(since) > max(snapshotTimeout, src.cfg.LeaderTimeout) {
+		awaitsLeader := len(round.failed) > 0 && src.cfg.Clock.Now().Sub(since) <= src.cfg.LeaderTimeout
+		if !awaitsLeader && !loop.Retry(ctx, retry.Transient) {
 			for _, r := range routes {
-				if err := r.CheckLeader(ctx, snapshotTimeout/2); err != nil {
+				if err := r.CheckLeader(ctx, src.cfg.LeaderTimeout/2); err != nil {
 					return nil, err
 				}
 			}

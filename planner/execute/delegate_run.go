@@ -10,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/observe/waits"
 	"github.com/ssmr/ssmr/internal/resource/memory"
+	"github.com/ssmr/ssmr/internal/resource/retry"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/execute/delegation"
@@ -23,8 +24,12 @@ import (
 // maxDelegatedRestarts limits the restarts of a statement on its delegate. The session's node makes any further attempts.
 const maxDelegatedRestarts = 4
 
+// delegatedBudget is small because it adds to the retry budget of the session's node. Only a first attempt is delegated.
+const delegatedBudget = retry.Limit / 6
+
 // incoming is a statement that another node has delegated to this one.
 type incoming struct {
+	budget    retry.Budget
 	x         *Executor
 	request   *delegation.Request
 	settings  stmt.Settings
@@ -53,7 +58,7 @@ func (x *Executor) RunDelegated(ctx context.Context, request *delegation.Request
 	if request.Sampled {
 		in.recording = recording.BeginDelegated()
 	}
-	ctx = waits.CountRoundTrips(ctx, int(request.RoundTrips))
+	ctx = waits.CountRoundTrips(in.budget.Init(ctx, delegatedBudget), int(request.RoundTrips))
 	if err := in.borrow(ctx); err != nil {
 		return &delegation.Reply{Verdict: delegation.Interrupted}
 	}
@@ -120,9 +125,11 @@ func (in *incoming) run(ctx context.Context, p *plan.Plan, params []datum.Datum)
 	case missingPrivilege(p, in.settings.Actor()) != nil: // the session's node has checked its own plan, not this one
 		return delegation.ErrUnsuitable
 	}
+	var loop retry.Loop
 	for ; ; in.settings.Restarts++ {
-		err := in.attempt(ctx, p, params)
-		if !errors.Is(err, routing.ErrRestart) || in.committed || in.tx.Err() != nil || in.settings.Restarts == maxDelegatedRestarts {
+		err := in.attempt(loop.Attempt(ctx), p, params)
+		restartable := errors.Is(err, routing.ErrRestart) && !in.committed && in.tx.Err() == nil
+		if !restartable || in.settings.Restarts == maxDelegatedRestarts || !loop.Retry(ctx, retry.Conflict) {
 			return err
 		}
 	}

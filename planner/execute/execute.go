@@ -26,11 +26,6 @@ import (
 
 // Config holds the executor's limits. Zero values select the defaults.
 type Config struct {
-	// MaxRounds limits how often a command is resent because an object has moved. Default 12.
-	MaxRounds int
-	// RetryBudget limits the total time that a command waits for an object that is being moved or for a busy
-	// partition. Default 10 s.
-	RetryBudget time.Duration
 	// Parallelism limits the number of partitions that a statement calls concurrently. Default 16.
 	Parallelism int
 	// ChunkBytes limits the size of a chunk of rows from a partition. Default 128 KiB.
@@ -65,12 +60,10 @@ type Config struct {
 }
 
 func (c Config) withDefaults() (Config, error) {
-	if c.MaxRounds < 0 || c.RetryBudget < 0 || c.Parallelism < 0 || c.ChunkBytes < 0 || c.RowLocks < 0 ||
+	if c.Parallelism < 0 || c.ChunkBytes < 0 || c.RowLocks < 0 ||
 		c.RelocateQueue < 0 || c.LookUpRows < 0 || c.SnapshotAge < 0 || c.TransactionBytes < 0 || c.ReferenceRows < 0 || c.ReferenceBytes < 0 {
 		return c, errors.New("execute: a limit is negative")
 	}
-	c.MaxRounds = cmp.Or(c.MaxRounds, 12)
-	c.RetryBudget = cmp.Or(c.RetryBudget, 10*time.Second)
 	c.Parallelism = cmp.Or(c.Parallelism, 16)
 	c.ChunkBytes = cmp.Or(c.ChunkBytes, inject.Shrink(inject.ReadChunks, 128<<10, 256))
 	c.RelocateQueue = cmp.Or(c.RelocateQueue, 16384)
@@ -120,10 +113,10 @@ func New(cfg Config, deps Dependencies) (*Executor, error) {
 		deps.Clock = systemClock{}
 	}
 	x := &Executor{cfg: cfg, deps: deps}
-	x.router = routing.New(routing.Config{MaxRounds: cfg.MaxRounds, RetryBudget: cfg.RetryBudget, Logger: cfg.Logger, Rand: cfg.Rand},
+	x.router = routing.New(routing.Config{Logger: cfg.Logger, Rand: cfg.Rand},
 		deps.Catalog, deps.Directory, deps.Partitions)
 	x.txns = txn.NewManager(txn.Config{
-		MaxRounds: cfg.MaxRounds, Parallelism: cfg.Parallelism, TransactionBytes: cfg.TransactionBytes,
+		Parallelism: cfg.Parallelism, TransactionBytes: cfg.TransactionBytes,
 		ReferenceRows: cfg.ReferenceRows, ReferenceBytes: cfg.ReferenceBytes, SnapshotAge: cfg.SnapshotAge, RowLocks: cfg.RowLocks,
 	}, x.router, txn.Dependencies{
 		Catalog: deps.Catalog, Directory: deps.Directory, Partitions: deps.Partitions, Sequences: deps.Sequences,
@@ -131,7 +124,7 @@ func New(cfg Config, deps Dependencies) (*Executor, error) {
 		Throttle: deps.Throttle, TableSizes: x.TableSizes, Relocate: func(ids []object.ID) { x.moves.Relocate(ids) },
 	})
 	x.scans = scans.NewService(scans.Config{
-		MaxRounds: cfg.MaxRounds, Parallelism: cfg.Parallelism, ChunkBytes: cfg.ChunkBytes, LookUpRows: cfg.LookUpRows,
+		Parallelism: cfg.Parallelism, ChunkBytes: cfg.ChunkBytes, LookUpRows: cfg.LookUpRows,
 		HintLoadBytes: cfg.HintLoadBytes, Logger: cfg.Logger, Rand: cfg.Rand,
 	}, x.router, scans.Dependencies{
 		Txns: x.txns, Catalog: deps.Catalog, Directory: deps.Directory, Partitions: deps.Partitions,
@@ -146,7 +139,7 @@ func New(cfg Config, deps Dependencies) (*Executor, error) {
 			Txns: x.txns, Scans: x.scans, Moves: x.moves, Catalog: deps.Catalog, Directory: deps.Directory, Partitions: deps.Partitions,
 			Policies: deps.Policies, AtomicCreator: deps.AtomicCreator, TableSizes: x.TableSizes,
 		})
-	x.ddl = ddl.NewService(ddl.Config{MaxRounds: cfg.MaxRounds, Logger: cfg.Logger}, x.router, ddl.Dependencies{
+	x.ddl = ddl.NewService(ddl.Config{Logger: cfg.Logger}, x.router, ddl.Dependencies{
 		Txns: x.txns, Scans: x.scans, DML: x.dml, Catalog: deps.Catalog, Schema: deps.Schema, CheckPolicy: deps.Policies.Check,
 		Throttle: deps.Throttle, TableSizes: x.TableSizes, Background: x.background.start,
 	})

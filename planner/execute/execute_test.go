@@ -39,7 +39,7 @@ type fixture struct {
 
 func newFixture(t *testing.T, edit ...func(*execute.Config, *execute.Dependencies)) *fixture {
 	w := memcluster.NewDistributed(t, 4)
-	cfg := execute.Config{RetryBudget: 100 * time.Millisecond, MaxRounds: 5}
+	cfg := execute.Config{}
 	deps := w.Dependencies()
 	for _, f := range edit {
 		f(&cfg, &deps)

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/resource/retry"
 	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/execute/txn"
@@ -32,22 +33,21 @@ func (r *rejectingPartitions) Transact(ctx context.Context, t *command.Transacti
 }
 
 // TestTransientRejectionsAreRetried checks that transient rejections are retried. A rejection that only waits for another
-// transaction to commit or abort is not limited by MaxRounds.
+// transaction to commit or abort is not limited by retry.Rounds.
 func TestTransientRejectionsAreRetried(t *testing.T) {
 	bubble.Test(t, testTransientRejectionsAreRetried)
 }
 
 func testTransientRejectionsAreRetried(t *testing.T) {
-	const rounds = 3
 	for reason, times := range map[command.RejectionReason]int{
 		command.Busy: 1, command.Locked: 1, command.RowLocked: 1, command.Aborted: 1, command.Cancelled: 1, command.EvaluationStale: 1,
-		command.NotArrived: 5 * rounds,
+		command.NotArrived: 5 * retry.Rounds,
 	} {
 		b := newBank(t, "chosen")
 		deps := b.w.Dependencies()
 		partitions := &rejectingPartitions{Partitions: deps.Partitions}
 		deps.Partitions = partitions
-		x, err := execute.New(execute.Config{MaxRounds: rounds}, deps)
+		x, err := execute.New(execute.Config{}, deps)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -69,6 +69,7 @@ func testTransientRejectionsAreRetried(t *testing.T) {
 type orderedRejections struct {
 	txn.Partitions
 	rejected int
+	wasted   int // earlier attempts, which all participants abort
 }
 
 func (r *orderedRejections) Transact(ctx context.Context, t *command.Transaction) ([]*command.Vote, error) {
@@ -78,6 +79,10 @@ func (r *orderedRejections) Transact(ctx context.Context, t *command.Transaction
 	votes := make([]*command.Vote, len(t.Parts))
 	for i := range votes {
 		votes[i] = &command.Vote{Rejection: &command.Rejection{Reason: command.Aborted}}
+	}
+	if r.wasted < retry.Rounds {
+		r.wasted++
+		return votes, nil
 	}
 	votes[r.rejected].Rejection.Reason = command.Busy
 	r.rejected++
@@ -94,7 +99,7 @@ func testEachParticipantMayRejectARound(t *testing.T) {
 	partitions := &orderedRejections{Partitions: deps.Partitions}
 	deps.Partitions = partitions
 	var err error
-	if b.x, err = execute.New(execute.Config{MaxRounds: 1}, deps); err != nil {
+	if b.x, err = execute.New(execute.Config{}, deps); err != nil {
 		t.Fatal(err)
 	}
 	tx := b.x.Begin(txn.Options{})

@@ -9,7 +9,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
@@ -38,7 +37,6 @@ func newCountry(t *testing.T, cfg execute.Config, edit ...func(*memcluster.Clust
 	for _, f := range edit {
 		f(w, &deps)
 	}
-	cfg.RetryBudget, cfg.MaxRounds = 300*time.Millisecond, 8
 	x, err := execute.New(cfg, deps)
 	if err != nil {
 		t.Fatal(err)

@@ -37,7 +37,7 @@ func newBank(t *testing.T, placement string) *bank {
 	if placement == "founded" {
 		deps.AtomicCreator, placement = w, "chosen"
 	}
-	x, err := execute.New(execute.Config{RetryBudget: 300 * time.Millisecond, MaxRounds: 8}, deps)
+	x, err := execute.New(execute.Config{}, deps)
 	if err != nil {
 		t.Fatal(err)
 	}

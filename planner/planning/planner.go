@@ -171,7 +171,7 @@ func (pl *Planner) canReusePlan(p *plan.Plan) bool {
 }
 
 // bind plans a statement against the node's catalog. If that fails and the oracle has a newer catalog, it tries once
-// more. If a schema change is in progress, it waits and binds again, within the same limits as a restart.
+// more. If a schema change is in progress, it waits as for a lock, and binds again.
 func (pl *Planner) bind(ctx context.Context, st *prepared.Statement) (*plan.Plan, error) {
 	if st.Tree == nil {
 		tree, err := dialect.Parse(ctx, st.Text)
@@ -186,18 +186,12 @@ func (pl *Planner) bind(ctx context.Context, st *prepared.Statement) (*plan.Plan
 	if err := pl.Temporary.Prepare(ctx, ast.ClassOf(st.Tree)); err != nil {
 		return nil, err
 	}
-	var firstWait time.Time
 	for attempt := 0; ; attempt++ {
 		snap := pl.Names.Snapshot()
 		st.Settings = pl.PlanSettings()
 		p, err := pl.BindTo(ctx, st, snap)
 		if err == nil {
 			if p.FencedTable() != nil {
-				if now := pl.Clock.Now(); firstWait.IsZero() {
-					firstWait = now
-				} else if attempt > txnblock.MaxRestarts && now.Sub(firstWait) > txnblock.RestartTime {
-					return nil, txnblock.ErrRepeatedSchemaChanges()
-				}
 				if err := pl.waitForSchemaChange(ctx, p, snap); err != nil {
 					return nil, err
 				}

@@ -47,14 +47,3 @@ func ErrRepeatedSchemaChanges() error {
 	return pgerror.New(pgerror.SerializationFailure, "could not complete the statement due to repeated concurrent schema changes").
 		WithDetail("The statement did not take effect.").WithHint("Try again.")
 }
-
-// Limits on statement restarts. A statement is restarted as often as necessary until its restartTimer shows RestartTime.
-// After that, only a schema change restarts it, and only until it has been restarted MaxRestarts times in total.
-//
-// A deadlock is reported to the client sooner, after MaxDeadlockRestarts restarts. Restarting may never resolve it,
-// because other sessions may be waiting for something that a restart does not release, such as an advisory lock.
-const (
-	MaxRestarts         = 16
-	MaxDeadlockRestarts = 8
-	RestartTime         = time.Minute
-)

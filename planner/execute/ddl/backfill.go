@@ -12,6 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/lib/sleeplock"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/resource/retry"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/index"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -294,15 +295,18 @@ func (b *constraintBuilder) buildOptimistically(ctx context.Context, dx *executo
 
 // buildByRereading processes rows in their current state, retrying on conflicts.
 func (b *constraintBuilder) buildByRereading(ctx context.Context, dx *executor, rows []scannedRow) error {
-	for tries, some := 1, len(rows); len(rows) > 0; tries++ {
+	var loop retry.Loop
+	for some := len(rows); len(rows) > 0; {
 		some = min(some, len(rows))
-		err := b.buildBatch(ctx, dx, rows[:some])
+		err := b.buildBatch(loop.Attempt(ctx), dx, rows[:some])
 		switch {
 		case err == nil:
-			rows, some, tries = rows[some:], 2*some, 0
+			rows, some = rows[some:], 2*some
+			loop = retry.Loop{}
 		case b.concurrent && some > 1 && pgerror.HasCode(err, pgerror.LockNotAvailable):
-			some, tries = max(1, some/8), 0
-		case !routing.Restartable(err) || tries >= dx.svc.cfg.MaxRounds:
+			some = max(1, some/8)
+			loop = retry.Loop{}
+		case !routing.Restartable(err) || !loop.Retry(ctx, retry.Doubtful):
 			return err
 		case dx.Tx == nil && isReplaced(dx.Catalog(), b.Table): // the descriptor may still allow reads, but no commit
 			return routing.ErrReplan

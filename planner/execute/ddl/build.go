@@ -11,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/observe/waits"
+	"github.com/ssmr/ssmr/internal/resource/retry"
 	"github.com/ssmr/ssmr/internal/sql/index"
 	"github.com/ssmr/ssmr/planner/execute/constraint"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
@@ -70,12 +71,14 @@ func (dx *executor) buildIndexesThenKeys(ctx context.Context, t *catalog.Table, 
 // buildWithRetry builds the given indexes and foreign keys and marks them valid. It restarts if the table is
 // altered concurrently.
 func (dx *executor) buildWithRetry(ctx context.Context, t *catalog.Table, own map[object.OID]bool, progress *buildProgress) error {
-	for tries := 1; ; tries++ {
+	var loop retry.Loop
+	for {
+		ctx := loop.Attempt(ctx)
 		err := dx.buildOnce(ctx, t, own, progress)
 		if !errors.Is(err, routing.ErrReplan) {
 			return err
 		}
-		if dx.Tx != nil || tries >= dx.svc.cfg.MaxRounds {
+		if dx.Tx != nil || !loop.Retry(ctx, retry.Doubtful) {
 			return routing.ErrSchemaChanged()
 		}
 		if t, err = dx.awaitUnfenced(ctx, t.OID); err != nil {

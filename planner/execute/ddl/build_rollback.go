@@ -9,6 +9,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/resource/retry"
 	"github.com/ssmr/ssmr/internal/sql/lockmode"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
@@ -82,8 +83,10 @@ func (dx *executor) rollBackBuild(ctx context.Context, a *addedConstraints, fail
 			defer release()
 		}
 	}
-	for range svc.cfg.MaxRounds {
-		err := svc.tryRollBackBuild(context.WithoutCancel(ctx), a)
+	ctx = retry.WithBudget(context.WithoutCancel(ctx)) // the build may have used up both the time and the budget
+	var loop retry.Loop
+	for again := true; again; again = loop.Retry(ctx, retry.Doubtful) {
+		err := svc.tryRollBackBuild(loop.Attempt(ctx), a)
 		if err == nil && a.remainsIn(dx.Catalog().TableByOID(a.table)) {
 			return errBuildNotRolledBack(failure)
 		}

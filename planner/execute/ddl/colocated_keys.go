@@ -7,6 +7,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/resource/retry"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/lockmode"
 	"github.com/ssmr/ssmr/planner/execute/constraint"
@@ -91,7 +92,9 @@ func (dx *executor) markRewrittenKey(ctx context.Context, ref keyRef) error {
 // It blocks neither readers nor writers.
 func (svc *Service) VerifyColocatedKeys(ctx context.Context, wr *dml.Writer, table object.OID) error {
 	dx := svc.executorOf(wr)
-	for range svc.cfg.MaxRounds {
+	var loop retry.Loop
+	for again := true; again; again = loop.Retry(ctx, retry.Doubtful) {
+		ctx := loop.Attempt(ctx)
 		t, err := dx.awaitUnfenced(ctx, table)
 		if err == nil {
 			dx.startCatalog = svc.deps.Catalog.Catalog()

@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/resource/retry"
 	"github.com/ssmr/ssmr/internal/sql/lockmode"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
@@ -99,13 +100,17 @@ func (dx *executor) dropConcurrently(ctx context.Context, t *catalog.Table, own 
 
 // retireIndexes takes indexes through their remaining phases, and removes them. It stops if a global one has become valid.
 func (dx *executor) retireIndexes(ctx context.Context, t *catalog.Table, own indexSet) error {
-	for conflicts := 0; len(indexesOf(t, own)) > 0; {
-		if conflicts == dx.svc.cfg.MaxRounds || anyIndex(t, own, func(x *catalog.Index) bool { return x.Global() && !x.Building }) {
+	var loop retry.Loop
+	for len(indexesOf(t, own)) > 0 {
+		ctx := loop.Attempt(ctx)
+		if anyIndex(t, own, func(x *catalog.Index) bool { return x.Global() && !x.Building }) {
 			return routing.ErrSchemaChanged()
 		}
 		next, err := dx.takeStep(ctx, t, own, func(t *catalog.Table) *catalog.Table { return retired(t, own) })
 		if errors.Is(err, routing.ErrReplan) {
-			conflicts++
+			if !loop.Retry(ctx, retry.Doubtful) {
+				return routing.ErrSchemaChanged()
+			}
 			next, err = dx.awaitUnfenced(ctx, t.OID)
 		}
 		if err != nil {

@@ -15,10 +15,9 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// Config holds the limits of schema changes. All fields are required. execute.Config describes them.
+// Config configures a Service. All fields are required. execute.Config describes them.
 type Config struct {
-	MaxRounds int
-	Logger    *slog.Logger
+	Logger *slog.Logger
 }
 
 // Dependencies are the services that schema changes call. execute.Dependencies describes them.

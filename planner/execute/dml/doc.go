@@ -15,7 +15,7 @@
 // A statement is atomic: it is a single command
 // if its objects are in one partition, and otherwise a distributed transaction (Partitions.Transact). A target with
 // a cached location is marked MaybeStale, so that the other targets are not written if it has moved. Retryable failures
-// are retried here until routing.Config.RetryBudget is exhausted or the context ends.
+// are retried here until the retry budget is exhausted or the context ends.
 //
 // A write that also reads other rows (INSERT ... SELECT from a table, subqueries) runs in its own transaction, and
 // is restarted if those rows change. Under READ COMMITTED it is restarted only if it loses its locks or

@@ -151,6 +151,7 @@ func (w *writeOperation) writeByIDs(ctx context.Context) error {
 	}
 	var batches []routing.Batch
 	for {
+		ctx := w.Backoff.Attempt(ctx)
 		if err := w.place(ctx); err != nil {
 			return err
 		}

@@ -74,6 +74,7 @@ func (w *writeOperation) evaluateInTxn(ctx context.Context) error {
 	w.evaluation.held.Account, w.evaluation.overlay = w.tx.Memory.Account(), nil
 	defer w.evaluation.held.Release()
 	for {
+		ctx := w.Backoff.Attempt(ctx)
 		batches, answers, again, err := w.evaluateOnce(ctx)
 		if err != nil && !errors.Is(err, routing.ErrSnapshotTooOld) {
 			return err

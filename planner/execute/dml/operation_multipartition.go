@@ -23,7 +23,7 @@ func (w *writeOperation) transact(ctx context.Context, batches []routing.Batch) 
 	wait := w.svc.router.NewBackoff()
 	for tries := 1; ; tries++ {
 		wait.PauseLimit = 0
-		votes, err := w.svc.deps.Partitions.Transact(ctx, t)
+		votes, err := w.svc.deps.Partitions.Transact(wait.Attempt(ctx), t)
 		if err != nil {
 			return routing.WriteError(ctx, err)
 		}

@@ -101,7 +101,7 @@ func (tr *Tracker) refreshPlacement(ctx context.Context, own *catalog.Table, tri
 	}
 	tr.Catalog = snap
 	tr.Backoff.ShouldWait = tries > 1
-	return tr.Backoff.Pause(ctx, "the partitions that accept the objects keep changing")
+	return tr.Backoff.Sleep(ctx)
 }
 
 // IsClosed reports whether a partition accepts no objects. It asks the oracle before it answers yes, because the

@@ -33,8 +33,8 @@
 //
 // # Retries and errors
 //
-// Config.MaxRounds limits the redirects, and Config.RetryBudget limits the time spent waiting. Exceeding either
-// gives SQLSTATE 40001.
+// Redirects and rejections draw on the statement's budget (see package retry). A request that may not be retried any more
+// fails with SQLSTATE 40001.
 //
 // The SQLSTATE of an error shows whether the statement took effect. It had no effect after its own failure (22012,
 // 23505, ...), after 40001 (retryable) and after 57P03 (no leader is available). After 40003 the outcome is unknown.

@@ -32,13 +32,13 @@ func ErrNotFormed() *pgerror.Error {
 		WithHint("The cluster forms once its nodes have connected to each other. Try again.")
 }
 
-// ErrCannotLocate returns the error for objects that were not found within Config.MaxRounds rounds.
+// ErrCannotLocate returns the error for objects that were redirected too often.
 func ErrCannotLocate(what string) *pgerror.Error {
 	return pgerror.New(pgerror.SerializationFailure, "could not locate %s", what).
 		WithDetail("The statement did not take effect.").WithHint("The object is being moved; try again.")
 }
 
-// ErrRetryBudgetExhausted returns the error for a request that has waited for longer than Config.RetryBudget.
+// ErrRetryBudgetExhausted returns the error for a request that may not be retried any more.
 func ErrRetryBudgetExhausted(why string) *pgerror.Error {
 	return pgerror.New(pgerror.SerializationFailure, "a partition could not execute the statement in time: %s", why).
 		WithDetail("The statement did not take effect.").WithHint("Try again.")

@@ -4,21 +4,17 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
-	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/resource/retry"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 )
 
-// Config holds the limits of a Router. All fields are required.
+// Config configures a Router. All fields are required.
 type Config struct {
-	// MaxRounds limits how often a command is resent because an object has moved.
-	MaxRounds int
-	// RetryBudget limits the total time that a command waits for a moving object or a busy partition.
-	RetryBudget time.Duration
-	Logger      *slog.Logger
+	Logger *slog.Logger
 	// Rand is the source of backoff jitter. It must be safe for concurrent use.
 	Rand func() uint64
 }
@@ -51,15 +47,15 @@ func (rt *Router) HandleRejection(ctx context.Context, p object.PartitionID, t *
 		if err := rt.InstallDescriptor(ctx, p, t); err != nil {
 			return err
 		}
-		w.ShouldWait = true // the first retry needs no pause, but the loop must not spin
 		return w.Pause(ctx, "it has not received the table's descriptor")
 	case command.Expired:
 		return ErrExpired()
 	case command.Locked, command.RowLocked, command.Aborted, command.Cancelled, command.EvaluationStale:
-		w.ShouldWait = true
 		return w.Pause(ctx, "it is blocked by another transaction")
-	case command.Busy, command.NotArrived:
+	case command.NotArrived:
 		w.ShouldWait = true
+		return w.Next(ctx, retry.Progress, "it is busy")
+	case command.Busy:
 		return w.Pause(ctx, "it is busy")
 	}
 	return internalError("partition %d rejected the request with unexpected reason %d", p, r.Reason)
@@ -68,9 +64,12 @@ func (rt *Router) HandleRejection(ctx context.Context, p object.PartitionID, t *
 // AwaitLayout waits until the node's catalog has the given partition. The source of a slot split knows the new partition
 // slightly before the oracle does.
 func (rt *Router) AwaitLayout(ctx context.Context, layout object.PartitionID) error {
-	for w := rt.NewBackoff(); rt.catalog.Catalog().Layout() < layout; w.ShouldWait = true {
-		if err := w.Pause(ctx, "it is being split"); err != nil {
-			return err
+	w := rt.NewBackoff()
+	for first := true; rt.catalog.Catalog().Layout() < layout; first = false {
+		if !first {
+			if err := w.Pause(ctx, "it is being split"); err != nil {
+				return err
+			}
 		}
 		if err := rt.catalog.RefreshPlaces(ctx); err != nil {
 			return rt.OracleError(ctx, err)
@@ -110,6 +109,7 @@ func (rt *Router) Read(ctx context.Context, from Snapshot, p object.PartitionID,
 	defer rt.RecoverPanic(&err)
 	w := rt.NewBackoff()
 	for tries := 1; ; tries++ {
+		ctx := w.Attempt(ctx)
 		var chunk *command.ReadChunk
 		var err error
 		if from == nil {
@@ -140,6 +140,7 @@ func (rt *Router) Evaluate(ctx context.Context, from Snapshot, p object.Partitio
 	defer rt.RecoverPanic(&err)
 	w := rt.NewBackoff()
 	for tries := 1; ; tries++ {
+		ctx := w.Attempt(ctx)
 		var got *command.EvaluateResult
 		var err error
 		if from == nil {
@@ -212,7 +213,7 @@ func (rt *Router) WritableSnapshot(ctx context.Context, parts []object.Partition
 func (rt *Router) Write(ctx context.Context, p object.PartitionID, t *catalog.Table, w *command.Write, stats *Stats) (*command.Result, error) {
 	wait := rt.NewBackoff()
 	for tries := 1; ; tries++ {
-		result, err := rt.partitions.Write(ctx, p, w)
+		result, err := rt.partitions.Write(wait.Attempt(ctx), p, w)
 		switch {
 		case err != nil:
 			return nil, WriteError(ctx, err)

@@ -6,12 +6,13 @@ import (
 	"log/slog"
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/resource/retry"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 )
 
@@ -43,13 +44,11 @@ func (emptyCatalog) Catalog() *catalog.Snapshot          { return &catalog.Snaps
 func (emptyCatalog) RefreshPlaces(context.Context) error { return nil }
 func (emptyCatalog) AwaitInstalled(context.Context)      {}
 
-const maxRounds = 3
-
 var table = &catalog.Table{ID: 1, Name: "t"}
 
 func (c *cluster) router() *routing.Router {
 	return routing.New(routing.Config{
-		MaxRounds: maxRounds, RetryBudget: 5 * time.Millisecond, Logger: slog.New(slog.DiscardHandler), Rand: func() uint64 { return 0 },
+		Logger: slog.New(slog.DiscardHandler), Rand: func() uint64 { return 0 },
 	}, emptyCatalog{}, c, c)
 }
 
@@ -61,6 +60,10 @@ func sqlState(err error) string {
 }
 
 func TestTrackerFollowsRedirectsUntilMaxRounds(t *testing.T) {
+	bubble.Test(t, testTrackerFollowsRedirectsUntilMaxRounds)
+}
+
+func testTrackerFollowsRedirectsUntilMaxRounds(t *testing.T) {
 	ctx, id := t.Context(), object.NewID(table.ID, []byte{1})
 	c := &cluster{location: object.Location{Partition: 1, Version: 1}}
 	var tr routing.Tracker
@@ -78,7 +81,7 @@ func TestTrackerFollowsRedirectsUntilMaxRounds(t *testing.T) {
 		at = object.Location{Partition: at.Partition + 1, Version: at.Version + 1}
 		tr.HandleRejection(batches[0], &command.Rejection{Reason: command.WrongPartition, Objects: []command.Redirect{{ID: id, Location: at}}})
 		err = tr.NextRound(ctx)
-		if round > maxRounds {
+		if round > retry.Rounds {
 			if !routing.IsSerializationFailure(err) {
 				t.Fatalf("round %d: got %v, want SQLSTATE 40001", round, err)
 			}
@@ -91,6 +94,10 @@ func TestTrackerFollowsRedirectsUntilMaxRounds(t *testing.T) {
 }
 
 func TestWriteErrorsShowWhetherTheWriteTookEffect(t *testing.T) {
+	bubble.Test(t, testWriteErrorsShowWhetherTheWriteTookEffect)
+}
+
+func testWriteErrorsShowWhetherTheWriteTookEffect(t *testing.T) {
 	rejected := func(reason command.RejectionReason) *command.Result {
 		return &command.Result{Rejection: &command.Rejection{Reason: reason}}
 	}
@@ -151,10 +158,14 @@ func (*splittingCluster) Confirm(_ context.Context, ids []object.ID) ([]catalog.
 
 // Between the switch of a slot split and its publication, requests wait for up to the retry budget.
 func TestRequestsWaitForNewPartition(t *testing.T) {
+	bubble.Test(t, testRequestsWaitForNewPartition)
+}
+
+func testRequestsWaitForNewPartition(t *testing.T) {
 	ctx, static := t.Context(), &catalog.Table{ID: 1, Name: "t", Placement: catalog.Placement{Static: true}}
-	for refreshes, state := range map[int]string{2 * maxRounds: "", 1000: "40001"} {
+	for refreshes, state := range map[int]string{2 * retry.Rounds: "", 10_000: "40001"} {
 		c := &splittingCluster{refreshesLeft: refreshes}
-		router := routing.New(routing.Config{MaxRounds: maxRounds, RetryBudget: 100 * time.Millisecond, Rand: func() uint64 { return 0 }}, c, c, nil)
+		router := routing.New(routing.Config{Rand: func() uint64 { return 0 }}, c, c, nil)
 		var tr routing.Tracker
 		err := tr.Begin(ctx, router, nil, nil, static, []object.ID{object.NewID(static.ID, []byte{1})})
 		for err == nil {

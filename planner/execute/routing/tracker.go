@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/resource/retry"
 	"github.com/ssmr/ssmr/internal/resource/timeslice"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
@@ -64,15 +65,13 @@ type Tracker struct {
 	Catalog *catalog.Snapshot // the node's catalog, from which home partitions are computed
 	Items   []Item
 	Backoff Backoff
-	Round   int // number of rounds that count towards Config.MaxRounds
-	// newRedirects is true if the last round redirected an object for the first time. freeRounds counts such
-	// rounds.
+	Round   int // number of rounds that have made no progress
+	// newRedirects is true if the last round redirected an object for the first time.
 	newRedirects bool
-	freeRounds   int
 	// confirmsCached is true between a call of confirmCached and the next call of Locate.
 	confirmsCached bool
 	// AwaitsSplit is true if the round was sent to the source of a slot split, although the source had rejected the
-	// objects before. It has probably given up their slots, so only Config.RetryBudget limits such rounds.
+	// objects before. It has probably given up their slots, so the rejection is transient.
 	AwaitsSplit bool
 	one         [1]Item // backing array for items, to avoid an allocation for a single object
 }
@@ -430,29 +429,25 @@ func (tr *Tracker) RecheckUnlocated(ctx context.Context) (changed bool, err erro
 	return changed, nil
 }
 
-// FreeRoundsFactor limits the rounds that do not count towards Config.MaxRounds, as a multiple of MaxRounds.
-const FreeRoundsFactor = 16
-
 // NextRound starts another round, or fails if there have been too many. Among thousands of objects, some may move
-// during every round. A round therefore does not count if it redirected objects that had not been redirected
+// during every round. A round therefore counts as progress if it redirected objects that had not been redirected
 // before.
 func (tr *Tracker) NextRound(ctx context.Context) error {
-	if tr.TakeProgress() && len(tr.Items) > 1 && tr.freeRounds < FreeRoundsFactor*tr.router.cfg.MaxRounds {
-		tr.freeRounds++
+	if tr.TakeProgress() && len(tr.Items) > 1 && tr.Backoff.Retry(ctx, retry.Progress) {
 		return context.Cause(ctx)
 	}
 	if tr.AwaitsSplit {
-		tr.AwaitsSplit, tr.Backoff.ShouldWait = false, true
+		tr.AwaitsSplit = false
 		return tr.Backoff.Pause(ctx, "it is being split")
 	}
 	tr.Round++
-	if tr.Round > tr.router.cfg.MaxRounds {
+	if !tr.Backoff.Retry(ctx, retry.Doubtful) {
 		return ErrCannotLocate(tr.describeObjects())
 	}
 	if tr.Round > 3 {
 		tr.Backoff.ShouldWait = true // an object is moving as fast as it is followed
 	}
-	return tr.Backoff.Pause(ctx, "it is waiting for an object")
+	return tr.Backoff.Sleep(ctx)
 }
 
 // describeObjects describes the unfinished objects for an error message.

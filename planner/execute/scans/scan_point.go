@@ -117,7 +117,7 @@ func (r *pointReadRows) fetch(ctx context.Context) error {
 		}
 	}
 	for {
-		again, err := r.readRound(ctx)
+		again, err := r.readRound(r.Backoff.Attempt(ctx))
 		if err != nil && !errors.Is(err, routing.ErrSnapshotTooOld) {
 			return err
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/resource/retry"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/stmt"
 	"github.com/ssmr/ssmr/planner/execute/txn/locking"
@@ -33,9 +34,7 @@ func (r *lockingScan) ignoresNewRows() bool {
 func (r *lockingScan) searchUntilLocked(ctx context.Context) error {
 	wait := r.sc.svc.router.NewBackoff()
 	for round := 0; ; round++ {
-		if round > r.sc.svc.cfg.MaxRounds {
-			return routing.ErrRetryBudgetExhausted(rowsKeepChanging)
-		}
+		ctx := wait.Attempt(ctx)
 		found := locking.ObjectPartitions{}
 		missing, err := r.searchForUnlocked(ctx, found)
 		if errors.Is(err, errManyRows) {
@@ -67,7 +66,7 @@ func (r *lockingScan) searchUntilLocked(ctx context.Context) error {
 			return err
 		}
 		wait.ShouldWait = round > 3
-		if err := wait.Pause(ctx, rowsKeepChanging); err != nil {
+		if err := wait.Next(ctx, retry.Doubtful, rowsKeepChanging); err != nil {
 			return err
 		}
 	}
@@ -162,7 +161,9 @@ func (r *lockingScan) searchInBatches(ctx context.Context) error {
 	if r.ignoresNewRows() {
 		return r.search(ctx)
 	}
-	for round := range r.sc.svc.cfg.MaxRounds {
+	var loop retry.Loop
+	for round := 0; round == 0 || loop.Retry(ctx, retry.Doubtful); round++ {
+		ctx := loop.Attempt(ctx)
 		locked, err := r.lockMatches(ctx)
 		if err != nil {
 			return err

@@ -19,7 +19,6 @@ import (
 
 // Config holds the limits of a node's reads. All fields are required. execute.Config describes them.
 type Config struct {
-	MaxRounds     int
 	Parallelism   int
 	ChunkBytes    int
 	LookUpRows    int

@@ -11,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/lib/backoff"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/resource/retry"
 	"github.com/ssmr/ssmr/planner/execute/delegation"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/execute/routing"
@@ -133,7 +134,9 @@ func (cs *Separations) clearColocated(ctx context.Context, tableOID, key object.
 		return delegation.ErrUnsuitable
 	}
 	var delay backoff.Exponential
-	for failures := 0; ; {
+	var loop retry.Loop
+	for {
+		ctx := loop.Attempt(ctx)
 		if err := cs.mgr.RefreshCatalog(ctx); err != nil {
 			return err
 		}
@@ -150,8 +153,7 @@ func (cs *Separations) clearColocated(ctx context.Context, tableOID, key object.
 		if err := cs.tryClearing(ctx, table, key); err == nil || cs.state.Err() != nil || !routing.Interrupted(err) {
 			return err
 		}
-		failures++
-		if failures >= cs.mgr.cfg.MaxRounds {
+		if !loop.Retry(ctx, retry.Doubtful) {
 			return routing.ErrSchemaChanged()
 		}
 		if err := interrupt.Sleep(ctx, delay.Next(2*time.Millisecond, locking.SchemaPollInterval)); err != nil {

@@ -147,6 +147,7 @@ func (c *committer) commitRows(ctx context.Context) error {
 	// Each round is a new atomic attempt. One that is rejected has no effect in any partition, now or later, so the next one
 	// can send the same writes to other locations.
 	for {
+		ctx := p.wait.Attempt(ctx)
 		// Unless placement is static, the oracle must know a new object's location before the object exists, or no reader
 		// could find it. A crash after this step leaves a directory entry without an object, which reads as an absent row.
 		if err := p.place(ctx); err != nil {

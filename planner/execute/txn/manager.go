@@ -15,7 +15,6 @@ import (
 
 // Config holds the limits of a node's transactions. All fields are required. execute.Config describes them.
 type Config struct {
-	MaxRounds        int
 	Parallelism      int
 	TransactionBytes int64
 	RowLocks         int
@@ -42,11 +41,11 @@ type Manager struct {
 // NewManager returns a manager that sends its requests through router.
 func NewManager(cfg Config, router *routing.Router, deps Dependencies) *Manager {
 	mgr := &Manager{cfg: cfg, deps: deps, router: router}
-	mgr.Locks = locking.NewManager(locking.Config{MaxRounds: cfg.MaxRounds, RowLocks: cfg.RowLocks}, router, locking.Dependencies{
+	mgr.Locks = locking.NewManager(locking.Config{RowLocks: cfg.RowLocks}, router, locking.Dependencies{
 		Catalog: deps.Catalog, RefreshCatalog: mgr.RefreshCatalog, Partitions: deps.Partitions, Await: deps.Await, ClaimTables: deps.ClaimTables,
 	})
 	mgr.Snapshots = snapshots.NewManager(cfg.SnapshotAge, router, deps.Catalog, deps.Partitions)
-	mgr.deferred = deferred.Node{MaxRounds: cfg.MaxRounds, RefreshCatalog: mgr.RefreshCatalog}
+	mgr.deferred = deferred.Node{NewBackoff: router.NewBackoff, RefreshCatalog: mgr.RefreshCatalog}
 	return mgr
 }
 

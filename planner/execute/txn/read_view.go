@@ -192,6 +192,7 @@ func (rv *ReadView) compare(ctx context.Context, stats *routing.Stats, u *rwset.
 		return err
 	}
 	for {
+		ctx := p.wait.Attempt(ctx)
 		if err := p.place(ctx); err != nil {
 			return err
 		}
@@ -241,6 +242,7 @@ func (rv *ReadView) compareInSnapshot(ctx context.Context, stats *routing.Stats)
 		return err
 	}
 	for {
+		ctx := p.wait.Attempt(ctx)
 		if err := p.place(ctx); err != nil {
 			return err
 		}

@@ -86,9 +86,8 @@ func (c *committer) countRows(ctx context.Context, t *catalog.Table) (int64, err
 	rows := int64(0)
 	chunk, err := mgr.router.Read(ctx, nil, p, copyTable, &read, nil)
 	for wait := mgr.router.NewBackoff(); err == nil && chunk.Rejection != nil; { // another write is committing
-		wait.ShouldWait = true
 		if err = wait.Pause(ctx, "it is blocked by another transaction"); err == nil {
-			chunk, err = mgr.router.Read(ctx, nil, p, copyTable, &read, nil)
+			chunk, err = mgr.router.Read(wait.Attempt(ctx), nil, p, copyTable, &read, nil)
 		}
 	}
 	for ; err == nil; chunk, err = mgr.deps.Partitions.Next(ctx, p, chunk.Cursor) {

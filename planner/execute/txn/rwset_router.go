@@ -10,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/resource/retry"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/rwset"
@@ -26,12 +27,11 @@ type rwsetRouter struct {
 	write  bool
 	ranges []*rwset.TrackedRange
 
-	tables     []*tableRouter
-	wait       routing.Backoff
-	round      int
-	awaited    int
-	freeRounds int         // rounds that do not count towards execute.Config.MaxRounds
-	assigned   []object.ID // ids given a temporary location so that their absence can be checked
+	tables   []*tableRouter
+	wait     routing.Backoff
+	round    int
+	awaited  int
+	assigned []object.ID // ids given a temporary location so that their absence can be checked
 	// stoppedAt lists the partitions whose rejections have ended a round before all participants were asked.
 	stoppedAt []object.PartitionID
 }
@@ -206,28 +206,26 @@ func (p *rwsetRouter) processVotes(ctx context.Context, parts []command.Particip
 	}
 	p.wait.ShouldWait = p.wait.ShouldWait || !others
 	p.stats.RecordRetry()
-	if p.advanced(parts, votes) {
+	if p.advanced(parts, votes) && p.wait.Retry(ctx, retry.Progress) {
 		p.wait.ShouldWait = false
 		return false, context.Cause(ctx)
 	}
 	// A large part reveals the redirects of only one command in each round. And the second commit phase of a large
 	// transaction may take a minute.
-	if free := p.takeProgress() || others && waits; free && p.freeRounds < routing.FreeRoundsFactor*p.mgr.cfg.MaxRounds {
-		p.freeRounds++
-		return false, p.wait.Pause(ctx, "it is waiting for an object")
+	if p.takeProgress() || others && waits {
+		return false, p.wait.Next(ctx, retry.Progress, "it is waiting for an object")
 	}
 	if p.awaitsSplit() {
-		p.wait.ShouldWait = true
 		return false, p.wait.Pause(ctx, "it is being split")
 	}
 	p.round++
-	if p.round > p.mgr.cfg.MaxRounds {
+	if !p.wait.Retry(ctx, retry.Doubtful) {
 		return false, p.buffer.state.Fail(routing.ErrCannotLocate("an object of the transaction"))
 	}
 	if p.round > 3 {
 		p.wait.ShouldWait = true
 	}
-	return false, p.wait.Pause(ctx, "it is waiting for an object")
+	return false, p.wait.Sleep(ctx)
 }
 
 func rejectedFor(v *command.Vote, reason command.RejectionReason) bool {

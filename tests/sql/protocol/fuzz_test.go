@@ -103,7 +103,7 @@ func encode(t testing.TB, m pgproto3.FrontendMessage) []byte {
 // inMemory returns a planner over an empty in-memory database, with a statement timeout of 200 ms.
 func inMemory(t *testing.T, log *slog.Logger) *planner.Backend {
 	world := memcluster.New(t, 2)
-	executor, err := execute.New(execute.Config{RetryBudget: 100 * time.Millisecond}, world.Dependencies())
+	executor, err := execute.New(execute.Config{}, world.Dependencies())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -7,20 +7,18 @@ import (
 	"maps"
 	"slices"
 	"sync/atomic"
-	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/lib/backoff"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/resource/retry"
 	"github.com/ssmr/ssmr/internal/testhooks/planted"
-	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/txn/txnstate"
 )
 
 // Node holds the settings and counters that the transactions of a node share.
 type Node struct {
-	MaxRounds      int // limits the attempts of a check whose tables keep changing
+	NewBackoff     func() routing.Backoff
 	RefreshCatalog func(context.Context) error
 	TriggerCalls   atomic.Int64
 }
@@ -162,21 +160,16 @@ func (dc *Checks) SetModes(keys []object.OID, deferred bool) {
 	}
 }
 
-// Limits on repeating a deferred check whose read was interrupted.
-const (
-	maxCheckRestarts     = 16
-	maxCheckRestartDelay = 100 * time.Millisecond
-)
-
 // Check runs the pending checks of deferred constraints. If all is false, it runs only the checks of constraints
 // that are no longer deferred. It retries if a read was interrupted, or if the table at the other end of a foreign key
 // has been altered, because COMMIT cannot be restarted. If only is not empty, all other constraints are skipped.
 func (dc *Checks) Check(ctx context.Context, all bool, only ...object.OID) error {
-	var delay backoff.Exponential
-	for round := 1; ; round++ {
-		table, err := dc.checkOnce(ctx, all, only)
-		if errors.Is(err, routing.ErrRestart) && dc.state.Err() == nil && round <= maxCheckRestarts && !planted.Is(planted.RestartedCommit) {
-			if err := interrupt.Sleep(ctx, delay.Next(time.Millisecond, maxCheckRestartDelay)); err != nil {
+	wait := dc.node.NewBackoff()
+	for {
+		table, err := dc.checkOnce(wait.Attempt(ctx), all, only)
+		if errors.Is(err, routing.ErrRestart) && dc.state.Err() == nil && !planted.Is(planted.RestartedCommit) && wait.Retry(ctx, retry.Doubtful) {
+			wait.ShouldWait = true
+			if err := wait.Sleep(ctx); err != nil {
 				return err
 			}
 			continue
@@ -184,7 +177,7 @@ func (dc *Checks) Check(ctx context.Context, all bool, only ...object.OID) error
 		if !errors.Is(err, routing.ErrReplan) {
 			return err
 		}
-		if round >= dc.node.MaxRounds {
+		if !wait.Retry(ctx, retry.Doubtful) {
 			return dc.state.Fail(txnstate.ErrTableChanged(table.Name))
 		}
 		if err := dc.node.RefreshCatalog(ctx); err != nil {

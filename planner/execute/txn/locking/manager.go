@@ -33,8 +33,7 @@ import (
 
 // Config holds the limits of a node's locks. All fields are required. execute.Config describes them.
 type Config struct {
-	MaxRounds int
-	RowLocks  int
+	RowLocks int
 }
 
 // Dependencies are the services that locks need. execute.Dependencies describes them.

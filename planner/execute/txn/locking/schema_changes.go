@@ -7,6 +7,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/resource/retry"
 	"github.com/ssmr/ssmr/internal/sql/lockmode"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
@@ -64,9 +65,10 @@ func (mgr *Manager) LockForSchemaChange(ctx context.Context, tl *Tables, wait Lo
 		}
 		return release, err
 	}
-	for tries := 1; ; tries++ { // on a deadlock, release and retry; no work is lost
-		release, err = mgr.lockWithoutTxn(ctx, locks, wanted, wait)
-		if failed := pgerror.As(err); failed == nil || failed.Code != pgerror.DeadlockDetected || tries >= mgr.cfg.MaxRounds {
+	var loop retry.Loop
+	for { // on a deadlock, release and retry; no work is lost
+		release, err = mgr.lockWithoutTxn(loop.Attempt(ctx), locks, wanted, wait)
+		if !pgerror.HasCode(err, pgerror.DeadlockDetected) || !loop.Retry(ctx, retry.Doubtful) {
 			return release, err
 		}
 	}
