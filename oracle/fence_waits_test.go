@@ -1,11 +1,10 @@
 package oracle
 
 import (
-	"sync"
-	"sync/atomic"
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/coordination/deadlock"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 )
@@ -40,35 +39,11 @@ func testCatalogTransactionDeadlock(t *testing.T) {
 	}
 }
 
-// If both transactions in a deadlock report their waits repeatedly and concurrently, exactly one of them gets the
-// error.
-func TestDeadlockHasOneVictim(t *testing.T) {
-	for range 2000 {
-		var waits fenceWaitGraph
-		var reported atomic.Int32
-		var both sync.WaitGroup
-		for i := range uint64(2) {
-			both.Go(func() {
-				for range 20 {
-					if waits.addUnlessDeadlock(FenceWait{transaction(1 + i), transaction(2 - i)}) != nil {
-						reported.Add(1)
-						return
-					}
-				}
-			})
-		}
-		if both.Wait(); reported.Load() != 1 {
-			t.Fatalf("%d transactions got the deadlock error", reported.Load())
-		}
-	}
-}
-
 // A transaction that has stopped waiting is no longer part of a wait cycle.
 func TestFormerWaiterIsNotInCycle(t *testing.T) {
-	var waits fenceWaitGraph
-	waits.report(FenceWait{transaction(1), transaction(2)})
-	waits.report(FenceWait{Waiter: transaction(1)})
-	if err := waits.addUnlessDeadlock(FenceWait{transaction(2), transaction(1)}); err != nil {
-		t.Error(err)
+	var waits fenceWaits
+	waits.report(deadlock.Wait{Waiter: transaction(1), Holder: transaction(2)})
+	if left := waits.report(deadlock.Wait{Waiter: transaction(1)}); len(left) > 0 {
+		t.Errorf("got waits %v, want none", left)
 	}
 }

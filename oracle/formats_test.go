@@ -11,6 +11,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/changelog"
+	"github.com/ssmr/ssmr/internal/coordination/deadlock"
 	"github.com/ssmr/ssmr/internal/format/formattest"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -67,7 +68,7 @@ func testFormatOfMessages(t *testing.T) {
 	formattest.Use(g, func(n int) state.CatalogDelta { return state.CatalogDelta{Version: uint64(n)} })
 	formattest.JSON[state.SchemaRequest](g, "schema change request")
 	formattest.JSON[schemaReply](g, "schema change reply")
-	formattest.JSON[FenceWait](g, "wait for a fenced table")
+	formattest.JSON[deadlock.Wait](g, "wait for a fenced table")
 
 	formattest.Binary(g, "locate request", new(formattest.Fill[locateRequest](g)), func(m *locateRequest) []byte { return m.append(nil) }, decodeLocateRequest)
 	formattest.Binary(g, "locate reply", new(formattest.Fill[locateAnswer](g)), func(m *locateAnswer) []byte { return m.append(nil) }, decodeLocateAnswer)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/changelog"
+	"github.com/ssmr/ssmr/internal/coordination/deadlock"
 	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/resource/throttle"
@@ -51,6 +52,8 @@ type ServiceConfig struct {
 	ChangeLogLimits func() changelog.Limits
 	// FreeSpace returns the free bytes on the disk of each node that answers in time. It is called only while the change log is on.
 	FreeSpace func(context.Context) map[object.NodeID]int64
+	// OtherWaits returns the sources of the waits for row locks and advisory locks. It may be nil.
+	OtherWaits func() []deadlock.Source
 	// CrashPoints is nil except in tests.
 	CrashPoints crashpoint.Hook
 	// CPULoad returns the machine's CPU load, from 0 (idle) to 1 (busy). If it is nil, the service measures the load.
@@ -101,7 +104,7 @@ type Service struct {
 	dropping        droppingJobs
 	requestLiveness livenessTracker[state.RequestID]
 	txnLiveness     livenessTracker[object.TransactionID] // heartbeats of catalog transactions
-	fences          fenceWaitGraph
+	fences          fenceWaits
 	commits         commitQueue
 	retention       retentionState
 
@@ -476,7 +479,14 @@ func (s *Service) handleSchema(ctx context.Context, req []byte) ([]byte, error) 
 	} else if timedOut {
 		return json.Marshal(schemaReply{Pending: true})
 	}
+	var watched context.Context
+	var watch *deadlock.Watch
+	if m.Claim != nil {
+		watched, watch = s.watchClaim(ctx, m.Claim.Txn)
+		defer func() { _ = watch.Stop() }()
+	}
 	for logged := false; ; {
+		waiting := ctx
 		changed := s.machine.Changed()
 		r, known := s.machine.Request(m.Request)
 		if !known {
@@ -497,16 +507,21 @@ func (s *Service) handleSchema(ctx context.Context, req []byte) ([]byte, error) 
 			}
 			r, known = answer.Request, !answer.Busy
 			logged = logged || known
-			if !answer.Holder.IsZero() {
-				if cycle := s.fences.addUnlessDeadlock(FenceWait{m.Claim.Txn, answer.Holder}); cycle != nil {
-					return json.Marshal(schemaReply{Err: cycle})
-				}
+			if m.Claim != nil {
+				s.fences.report(deadlock.Wait{Waiter: m.Claim.Txn, Holder: answer.Holder})
+			}
+			if !answer.Holder.IsZero() { // only a claim that is not recorded may be interrupted
+				waiting = watched
 			}
 		}
 		if known && r.Done {
 			return json.Marshal(schemaReply{Created: r.Created, Table: r.Table, Reserved: r.Reserved, Stale: r.Stale, Voided: r.Voided, Err: r.Err})
 		}
-		if done, err := s.await(ctx, changed, deadline.C); err != nil {
+		if done, err := s.await(waiting, changed, deadline.C); err != nil {
+			if waiting.Err() != nil && ctx.Err() == nil { // the claim is the victim of a deadlock
+				s.fences.report(deadlock.Wait{Waiter: m.Claim.Txn})
+				return json.Marshal(schemaReply{Err: watch.Stop()})
+			}
 			return nil, afterLogging(err, logged)
 		} else if done {
 			if err := s.unavailable.blockedError("schema change", known, s.machine.AwaitedPartitions(r.Job, m)); err != nil {

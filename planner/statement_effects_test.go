@@ -41,7 +41,6 @@ func withAdvisoryLocks(t *testing.T, w *memcluster.Cluster) (main, other *client
 		AskLeader: func(ctx context.Context, method uint16, req []byte) ([]byte, error) {
 			return node.Call(ctx, "one", method, req)
 		},
-		Deadlock:  func(context.Context, object.TransactionID, []advisory.Wait) error { return nil },
 		Terminate: func(uint32, *pgerror.Error) {},
 	})
 	if err != nil {

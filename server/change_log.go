@@ -6,10 +6,12 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/changelog"
+	"github.com/ssmr/ssmr/internal/coordination/deadlock"
 	"github.com/ssmr/ssmr/internal/lib/backoff"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/oracle"
 	"github.com/ssmr/ssmr/server/datadir"
+	"github.com/ssmr/ssmr/server/locks"
 	"github.com/ssmr/ssmr/server/membership"
 	"github.com/ssmr/ssmr/server/metrics"
 	"github.com/ssmr/ssmr/server/rpc"
@@ -26,6 +28,7 @@ func (n *Node) oracleConfig() oracle.ServiceConfig {
 	return oracle.ServiceConfig{
 		Transport: n.peers.Transport, Logger: n.log.With("part", "oracle"), Throttle: n.resources.Throttle,
 		CPULoad: n.cfg.Env.CPULoad, CrashPoints: n.cfg.Env.CrashPoints,
+		OtherWaits: func() []deadlock.Source { return locks.OtherWaits(n.replicas.client, n.view.Oracle) },
 		ChangeLogLimits: func() changelog.Limits {
 			return changelog.Limits{Bytes: n.cfg.Limits.ChangeLogBytes, Age: n.cfg.Limits.ChangeLogAge}
 		},

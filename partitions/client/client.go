@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/coordination/deadlock"
 	"github.com/ssmr/ssmr/internal/coordination/rowlocks"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/transport"
@@ -30,6 +31,8 @@ type Client struct {
 	cleanups    cleanupQueues
 	cursors     heldCursors
 	delegations Delegations
+	// watchedWaits is waitsAcrossRaftGroups, stored so that a lock request need not allocate it.
+	watchedWaits func() []deadlock.Source
 
 	mu             sync.RWMutex // guards the fields below
 	clientSessions map[object.PartitionID]*clientSession
@@ -69,6 +72,7 @@ func New(cfg Config, network rpc.Network, local Local) (*Client, error) {
 	}
 	c.Tasks.ctx, c.Tasks.stop = context.WithCancel(context.Background())
 	c.delegations.init(c)
+	c.watchedWaits = c.waitsAcrossRaftGroups
 	rpc.RegisterClient(network, struct {
 		*TransactionTable
 		*Delegations

@@ -27,10 +27,9 @@ func (c *Client) evaluateLocked(ctx context.Context, p object.PartitionID, e *co
 	if err := c.TrackLocks(owner, p); err != nil {
 		return nil, err
 	}
-	ctx, stop := c.watchDeadlock(ctx, owner, false)
-	defer stop()
+	ctx, watch := c.watchDeadlock(ctx, owner, false)
 	answer, err := c.evaluate(ctx, p, e)
-	if d := deadlockOf(ctx, err); d != nil {
+	if d := watch.Stop(); d != nil && err != nil {
 		return &command.EvaluateResult{Err: d}, nil
 	}
 	return answer, err

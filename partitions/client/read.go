@@ -47,10 +47,9 @@ func (c *Client) readLocked(ctx context.Context, p object.PartitionID, q *comman
 	if err := c.TrackLocks(owner, p); err != nil {
 		return nil, err
 	}
-	ctx, stop := c.watchDeadlock(ctx, owner, false)
-	defer stop()
+	ctx, watch := c.watchDeadlock(ctx, owner, false)
 	chunk, err := c.readWithRouting(ctx, p, q)
-	if d := deadlockOf(ctx, err); d != nil {
+	if d := watch.Stop(); d != nil && err != nil {
 		return &command.ReadChunk{Err: d}, nil
 	}
 	return chunk, err

@@ -5,6 +5,7 @@ import (
 	"maps"
 
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/coordination/deadlock"
 	"github.com/ssmr/ssmr/internal/coordination/rowlocks"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -18,15 +19,11 @@ func (c *Client) NewTransaction() object.TransactionID { return c.newOwner(0) }
 // NewRestartableTransaction is like NewTransaction, for a transaction that loses deadlocks against the others. It counts as
 // younger than all of them.
 func (c *Client) NewRestartableTransaction() object.TransactionID {
-	return c.newOwner(rowlocks.RestartableBit)
+	return c.newOwner(deadlock.RestartableBit)
 }
 
-// seniorBit, if set in a transaction's sequence number, makes it count as older than all transactions without the
-// bit. It therefore wins deadlocks against them.
-const seniorBit = 1 << 63
-
 // NewSeniorTransaction is like NewTransaction, for a transaction that wins deadlocks against the others.
-func (c *Client) NewSeniorTransaction() object.TransactionID { return c.newOwner(seniorBit) }
+func (c *Client) NewSeniorTransaction() object.TransactionID { return c.newOwner(deadlock.SeniorBit) }
 
 func (c *Client) newOwner(bits uint64) object.TransactionID {
 	id := c.Active.NextID()
@@ -140,10 +137,9 @@ func (c *Client) LockOrYield(ctx context.Context, p object.PartitionID, l *comma
 	if err := c.TrackLocks(l.Owner, p); err != nil {
 		return nil, err
 	}
-	ctx, stop := c.watchDeadlock(ctx, l.Owner, yields)
-	defer stop()
+	ctx, watch := c.watchDeadlock(ctx, l.Owner, yields)
 	a, err := askReplica(ctx, c, p, true, func(s rpc.Service, _ bool) (*command.LockResponse, error) { return s.Lock(ctx, p, l) })
-	if e := deadlockOf(ctx, err); e != nil {
+	if e := watch.Stop(); e != nil && err != nil {
 		return &command.LockResponse{Err: e}, nil
 	}
 	return a, err

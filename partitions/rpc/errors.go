@@ -2,10 +2,7 @@ package rpc
 
 import (
 	"errors"
-	"fmt"
-	"strings"
 
-	"github.com/ssmr/ssmr/internal/coordination/rowlocks"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 )
 
@@ -27,13 +24,4 @@ func CursorLostError() *pgerror.Error {
 func PinLostError() *pgerror.Error {
 	return pgerror.New(pgerror.SerializationFailure, "multi-partition snapshot is no longer available").
 		WithHint("The statement changed nothing and can be retried.")
-}
-
-// DeadlockError returns the error for the victim of a wait cycle.
-func DeadlockError(cycle []rowlocks.Wait) *pgerror.Error {
-	lines := make([]string, len(cycle))
-	for i, w := range cycle {
-		lines[i] = fmt.Sprintf("Transaction %s waits for a row lock; blocked by transaction %s.", w.Waiter, w.Holder)
-	}
-	return pgerror.New(pgerror.DeadlockDetected, "deadlock detected").WithDetail("%s", strings.Join(lines, "\n"))
 }

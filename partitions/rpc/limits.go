@@ -26,8 +26,6 @@ const (
 	DefaultHoldTime = 50 * time.Millisecond
 	// ReadReportLifetime is how long a call of ReportReads and its answer count.
 	ReadReportLifetime = 2 * time.Second
-	// MaxDeadlockCheckDelay is the longest interval between the deadlock checks of a waiting request.
-	MaxDeadlockCheckDelay = time.Second
 )
 
 // ResolveTimeout is how long the coordinator keeps asking participants about an undecided attempt, even after the

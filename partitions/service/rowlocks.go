@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/coordination/deadlock"
 	"github.com/ssmr/ssmr/internal/coordination/rowlocks"
 	"github.com/ssmr/ssmr/internal/lib/backoff"
 	"github.com/ssmr/ssmr/internal/object"
@@ -18,8 +19,11 @@ import (
 )
 
 // deadlockCheckDelay is how long a lock request waits before the first deadlock check. The delay doubles after each
-// check, up to MaxDeadlockCheckDelay.
-const deadlockCheckDelay = 50 * time.Millisecond
+// check, up to maxDeadlockCheckDelay.
+const (
+	deadlockCheckDelay    = 50 * time.Millisecond
+	maxDeadlockCheckDelay = time.Second
+)
 
 // rowLocks returns the lock table of the partition's Raft group, or an error if this node is not the leader. The
 // partitions of a Raft group share one table, so that a request that spans them can wait for all its locks at once.
@@ -37,7 +41,7 @@ func (r *replica) rowLocks() (*rowlocks.Table, error) {
 func (r *replica) awaitLock(ctx context.Context, table *rowlocks.Table, q *rowlocks.Request) error {
 	// Most transactions are spared. Otherwise every restart of a statement with hundreds of requests would be a victim.
 	if !q.Owner.IsZero() && q.Owner.Sequence%5 == 0 && len(q.IDs)+len(q.Spans) > 0 && inject.Now(inject.Deadlock) {
-		return rpc.DeadlockError(nil)
+		return deadlock.Error(nil)
 	}
 	q.Session = waits.Session(ctx)
 	if table.Acquire(q) {
@@ -48,7 +52,7 @@ func (r *replica) awaitLock(ctx context.Context, table *rowlocks.Table, q *rowlo
 	roles, stop := r.group.Roles()
 	defer stop()
 	var delay backoff.Exponential
-	timer := time.NewTimer(delay.Next(deadlockCheckDelay, rpc.MaxDeadlockCheckDelay))
+	timer := time.NewTimer(delay.Next(deadlockCheckDelay, maxDeadlockCheckDelay))
 	defer timer.Stop()
 	var schedule rowlocks.YieldSchedule
 	yield := schedule.ShouldYield()
@@ -59,7 +63,7 @@ func (r *replica) awaitLock(ctx context.Context, table *rowlocks.Table, q *rowlo
 				return nil
 			}
 			if cycle := q.Deadlock(); cycle != nil {
-				return rpc.DeadlockError(cycle)
+				return deadlock.Error(cycle)
 			}
 			return r.notLeader()
 		case <-timer.C:
@@ -67,13 +71,13 @@ func (r *replica) awaitLock(ctx context.Context, table *rowlocks.Table, q *rowlo
 				return err
 			}
 			if cycle := table.DetectDeadlock(q); cycle != nil {
-				return rpc.DeadlockError(cycle)
+				return deadlock.Error(cycle)
 			}
 			if now := schedule.ShouldYield(); now != yield && len(q.Spans) > 0 && !q.Owner.IsZero() {
 				yield = now
 				table.SetYielding(q, yield)
 			}
-			timer.Reset(delay.Next(deadlockCheckDelay, rpc.MaxDeadlockCheckDelay))
+			timer.Reset(delay.Next(deadlockCheckDelay, maxDeadlockCheckDelay))
 		case <-ctx.Done():
 			if !table.Cancel(q) && table.Granted(q) {
 				return nil

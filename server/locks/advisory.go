@@ -1,5 +1,5 @@
 // Package locks connects the locks that no partition manages: advisory locks, and the table locks of schema changes. It
-// finds the deadlocks in which these locks and row locks take part.
+// gives their waiters the sources that package deadlock needs.
 package locks
 
 import (
@@ -7,6 +7,7 @@ import (
 	"log/slog"
 
 	"github.com/ssmr/ssmr/internal/coordination/advisory"
+	"github.com/ssmr/ssmr/internal/coordination/deadlock"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -18,12 +19,12 @@ import (
 // Oracle records which transactions wait for schema changes. See oracle.Cache.
 type Oracle interface {
 	RefreshPlaces(context.Context) error
-	ReportFenceWait(ctx context.Context, waiter, holder object.TransactionID) ([]oracle.FenceWait, error)
+	ReportFenceWait(ctx context.Context, waiter, holder object.TransactionID) ([]deadlock.Wait, error)
 }
 
 // Partitions knows the waits for row locks. See partitions.Client.
 type Partitions interface {
-	CheckDeadlockWith(ctx context.Context, waiter object.TransactionID, others map[object.TransactionID][]object.TransactionID) *pgerror.Error
+	WaitSources() []deadlock.Source
 }
 
 // Leader reaches the oracle's leader. See oracle.Client.
@@ -75,12 +76,11 @@ func New(cfg Config) (_ *Service, err error) {
 			return &transport.NotLeader{}
 		},
 		AskLeader: cfg.Leader.Call,
-		Deadlock: func(ctx context.Context, waiter object.TransactionID, waits []advisory.Wait) error {
-			fences, err := cfg.Oracle.ReportFenceWait(ctx, object.TransactionID{}, object.TransactionID{})
-			if err != nil {
-				return err
-			}
-			return s.checkDeadlock(ctx, waiter, fences, waits)
+		OtherWaits: func() []deadlock.Source {
+			return append(cfg.Partitions.WaitSources(), deadlock.Source{Kind: deadlock.TableLock, Read: func(ctx context.Context) []deadlock.Wait {
+				waits, _ := cfg.Oracle.ReportFenceWait(ctx, object.TransactionID{}, object.TransactionID{})
+				return waits
+			}})
 		},
 		Terminate: cfg.Terminate, Logger: cfg.Logger,
 	})

@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/ssmr/ssmr/internal/coordination/advisory"
+	"github.com/ssmr/ssmr/internal/coordination/deadlock"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/oracle"
 	"github.com/ssmr/ssmr/planner/execute/tablelocks"
 	"github.com/ssmr/ssmr/planner/status"
 	"github.com/ssmr/ssmr/server/rpc"
@@ -44,36 +44,21 @@ func (s *Service) RecordSchemaWait(ctx context.Context, waiter, holder object.Tr
 	if err != nil {
 		return err
 	}
-	waits, err := s.Advisory.Waits(ctx)
-	if err != nil {
+	// A victim ends its wait in the same call that confirms the cycle. The wait would otherwise outlast the error by seconds,
+	// and an oracle of release 0.1.0 would also abort the next claim in the cycle. If the cycle is gone, the next call
+	// reports the wait again.
+	confirm := func(ctx context.Context) []deadlock.Wait {
+		others, _ := s.cfg.Oracle.ReportFenceWait(ctx, waiter, object.TransactionID{})
+		return append(others, deadlock.Wait{Waiter: waiter, Holder: holder})
+	}
+	sources := append(OtherWaits(s.cfg.Partitions, s.cfg.Leader), deadlock.Source{Kind: deadlock.TableLock, Known: fences, Read: confirm})
+	if err := deadlock.Check(ctx, deadlock.Waiter{ID: waiter, Kind: deadlock.TableLock}, sources); err != nil {
 		return err
 	}
-	cycle := s.checkDeadlock(ctx, waiter, fences, waits)
-	if cycle == nil {
-		return nil
-	}
-	// This transaction was chosen as the victim. It must remove its wait edge before it aborts, or another
-	// transaction in the cycle would abort as well. Then check for the cycle again: if another transaction removed
-	// its own edge first, the cycle is gone and this one need not abort.
-	if fences, err = s.cfg.Oracle.ReportFenceWait(ctx, waiter, object.TransactionID{}); err != nil {
-		return cycle
-	}
-	return s.checkDeadlock(ctx, waiter, append(fences, oracle.FenceWait{Waiter: waiter, Holder: holder}), waits)
+	return nil
 }
 
-// checkDeadlock returns SQLSTATE 40P01 if waiter is in a wait cycle and is chosen as the victim. It combines the
-// wait edges from three sources: the partitions for row locks, the oracle for schema changes, and the advisory lock
-// service.
-func (s *Service) checkDeadlock(ctx context.Context, waiter object.TransactionID, fences []oracle.FenceWait, locks []advisory.Wait) error {
-	waits := make(map[object.TransactionID][]object.TransactionID, len(fences)+len(locks))
-	for _, w := range fences {
-		waits[w.Waiter] = append(waits[w.Waiter], w.Holder)
-	}
-	for _, w := range locks {
-		waits[w.Waiter] = append(waits[w.Waiter], w.Holder)
-	}
-	if cycle := s.cfg.Partitions.CheckDeadlockWith(ctx, waiter, waits); cycle != nil {
-		return cycle
-	}
-	return nil
+// OtherWaits returns the sources of all waits except those for table locks and schema changes.
+func OtherWaits(p Partitions, l Leader) []deadlock.Source {
+	return append(p.WaitSources(), advisory.WaitSource(l.Call))
 }

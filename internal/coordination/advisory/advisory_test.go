@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/coordination/deadlock"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/testhooks/bubble"
@@ -170,7 +171,7 @@ func TestQueuedWaiterReportsHolder(t *testing.T) {
 		t.Fatal("a shared request overtook a queued exclusive request")
 	}
 	all.enqueue(next, Lock{key(1), Shared}, time.Now())
-	if got, want := all.waits(), []Wait{{writer.ID, reader.ID}, {next.ID, reader.ID}}; !slices.Equal(got, want) {
+	if got, want := all.waits(), []deadlock.Wait{{Waiter: writer.ID, Holder: reader.ID}, {Waiter: next.ID, Holder: reader.ID}}; !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 }

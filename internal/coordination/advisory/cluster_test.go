@@ -98,21 +98,6 @@ func (t testTransport) askLeader(ctx context.Context, method uint16, req []byte)
 	}
 }
 
-// deadlock is a deadlock detector that considers only waits for advisory locks.
-func deadlock(_ context.Context, waiter object.TransactionID, waits []Wait) error {
-	next := make(map[object.TransactionID]object.TransactionID)
-	for _, w := range waits {
-		next[w.Waiter] = w.Holder
-	}
-	at := waiter
-	for range next {
-		if at = next[at]; at == waiter {
-			return pgerror.New(pgerror.DeadlockDetected, "deadlock detected")
-		}
-	}
-	return nil
-}
-
 func startCluster(t *testing.T, lease time.Duration, nodes ...object.NodeID) *testCluster {
 	t.Helper()
 	c := &testCluster{
@@ -130,7 +115,7 @@ func startCluster(t *testing.T, lease time.Duration, nodes ...object.NodeID) *te
 				}
 				return nil
 			},
-			AskLeader: network.askLeader, Deadlock: deadlock, Lease: lease, MaxLocks: maxTestLocks,
+			AskLeader: network.askLeader, Lease: lease, MaxLocks: maxTestLocks,
 			Terminate: func(pid uint32, _ *pgerror.Error) {
 				c.mu.Lock()
 				defer c.mu.Unlock()

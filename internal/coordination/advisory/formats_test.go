@@ -3,6 +3,7 @@ package advisory
 import (
 	"testing"
 
+	"github.com/ssmr/ssmr/internal/coordination/deadlock"
 	"github.com/ssmr/ssmr/internal/format/formattest"
 	"github.com/ssmr/ssmr/internal/object"
 )
@@ -21,5 +22,5 @@ func TestFormats(t *testing.T) {
 	formattest.JSON[nodeReport](g, "advisory lock report")
 	formattest.JSON[[]object.TransactionID](g, "sessions that lost advisory locks")
 	formattest.JSON[[]LockInfo](g, "advisory lock list")
-	formattest.JSON[[]Wait](g, "advisory lock waits")
+	formattest.JSON[[]deadlock.Wait](g, "advisory lock waits")
 }

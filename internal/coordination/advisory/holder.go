@@ -5,10 +5,10 @@ import (
 	"encoding/json"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/coordination/deadlock"
 	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/lib/backoff"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/sql/pgerror"
 )
 
 // Holder manages the advisory locks of one session. It is not safe for concurrent use.
@@ -84,7 +84,6 @@ func (h *Holder) Try(ctx context.Context, lock Lock) (granted bool, err error) {
 // or with an error if there is no leader.
 func (h *Holder) Lock(ctx context.Context, lock Lock) error {
 	var timeout backoff.Exponential
-	cycles := 0 // consecutive deadlocks seen; the wait graph is not a consistent snapshot, so two are required
 	for {
 		a, err := h.ask(ctx, lockRequest{Lock: lock, Action: actionLock, Timeout: timeout.Next(firstWait, maxRequestWait)})
 		if err == nil && a.Granted {
@@ -93,13 +92,7 @@ func (h *Holder) Lock(ctx context.Context, lock Lock) error {
 		if a.Retry {
 			backoff.Sleep(ctx, retryPause)
 		} else if err == nil {
-			err = h.locks.cfg.Deadlock(ctx, h.waitGraphID(), a.Waits)
-			if pgerror.HasCode(err, pgerror.DeadlockDetected) && cycles == 0 {
-				cycles, err = 1, nil
-				timeout.Reset()
-			} else if err == nil {
-				cycles = 0
-			}
+			err = h.checkDeadlock(ctx, a.Waits)
 		}
 		if err != nil {
 			h.release(lock)
@@ -108,10 +101,21 @@ func (h *Holder) Lock(ctx context.Context, lock Lock) error {
 	}
 }
 
-func (h *Holder) waitGraphID() object.TransactionID {
-	h.locks.mu.Lock()
-	defer h.locks.mu.Unlock()
-	return h.session.waitGraphID()
+// checkDeadlock fails if the session is the victim of a deadlock. waits lists the current waits for advisory locks.
+func (h *Holder) checkDeadlock(ctx context.Context, waits []deadlock.Wait) error {
+	l := h.locks
+	l.mu.Lock()
+	waiter := deadlock.Waiter{ID: h.session.waitGraphID(), Kind: deadlock.AdvisoryLock}
+	l.mu.Unlock()
+	sources := []deadlock.Source{WaitSource(l.cfg.AskLeader)}
+	sources[0].Known = waits
+	if l.cfg.OtherWaits != nil {
+		sources = append(sources, l.cfg.OtherWaits()...)
+	}
+	if err := deadlock.Check(ctx, waiter, sources); err != nil {
+		return err
+	}
+	return nil
 }
 
 // LocksIntact reports whether the session has held all its locks without interruption since it acquired them. If it

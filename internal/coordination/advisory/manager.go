@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/coordination/deadlock"
 	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -34,7 +35,7 @@ type Transport interface {
 	Call(ctx context.Context, to object.NodeID, method uint16, req []byte) ([]byte, error)
 }
 
-// Config configures a Manager. All fields except Lease, MaxLocks and Logger are required.
+// Config configures a Manager. All fields except OtherWaits, Lease, MaxLocks and Logger are required.
 type Config struct {
 	Transport   Transport
 	Incarnation uint64 // increases with each restart of the node
@@ -45,10 +46,8 @@ type Config struct {
 	Confirm func(ctx context.Context) error
 	// AskLeader calls a method on the leader, and retries until it gets a response or ctx is done.
 	AskLeader func(ctx context.Context, method uint16, req []byte) ([]byte, error)
-	// Deadlock runs deadlock detection for a transaction that waits for an advisory lock. It returns a 40P01 error
-	// if that transaction is in a wait cycle and is chosen as the victim. The last argument lists all current waits
-	// for advisory locks.
-	Deadlock func(ctx context.Context, waiter object.TransactionID, waits []Wait) error
+	// OtherWaits returns the sources of the waits for all other kinds of locks.
+	OtherWaits func() []deadlock.Source
 	// Terminate terminates a local session that can no longer rely on its locks, because the leader may grant them
 	// to other sessions.
 	Terminate func(pid uint32, reason *pgerror.Error)
@@ -88,7 +87,7 @@ type Manager struct {
 // New returns a Manager. It registers the RPC handlers and starts sending periodic reports to the leader, until
 // Close is called.
 func New(cfg Config) (*Manager, error) {
-	if cfg.Transport == nil || cfg.Nodes == nil || cfg.Leads == nil || cfg.Confirm == nil || cfg.AskLeader == nil || cfg.Deadlock == nil || cfg.Terminate == nil {
+	if cfg.Transport == nil || cfg.Nodes == nil || cfg.Leads == nil || cfg.Confirm == nil || cfg.AskLeader == nil || cfg.Terminate == nil {
 		return nil, errors.New("advisory: a required configuration field is missing")
 	}
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
@@ -127,22 +126,22 @@ func (l *Manager) Leave(ctx context.Context) error {
 
 // List returns the held and awaited advisory locks of the whole cluster.
 func (l *Manager) List(ctx context.Context) (list []LockInfo, err error) {
-	err = l.ask(ctx, methodList, &list)
-	return list, err
-}
-
-// Waits returns the wait-for edges of all sessions that wait for an advisory lock.
-func (l *Manager) Waits(ctx context.Context) (list []Wait, err error) {
-	err = l.ask(ctx, methodWaits, &list)
-	return list, err
-}
-
-func (l *Manager) ask(ctx context.Context, method uint16, into any) error {
-	b, err := l.cfg.AskLeader(ctx, method, nil)
-	if err != nil {
-		return err
+	b, err := l.cfg.AskLeader(ctx, methodList, nil)
+	if err == nil {
+		err = format.Unmarshal(b, &list)
 	}
-	return format.Unmarshal(b, into)
+	return list, err
+}
+
+// WaitSource returns the source of all waits for advisory locks. askLeader is as in Config.
+func WaitSource(askLeader func(context.Context, uint16, []byte) ([]byte, error)) deadlock.Source {
+	return deadlock.Source{Kind: deadlock.AdvisoryLock, Read: func(ctx context.Context) (list []deadlock.Wait) {
+		b, err := askLeader(ctx, methodWaits, nil)
+		if err != nil || format.Unmarshal(b, &list) != nil {
+			return nil
+		}
+		return list
+	}}
 }
 
 // handleCollect answers a new leader's request for a report. From then on, the node ignores any lock grant that

@@ -3,6 +3,7 @@ package advisory
 import (
 	"time"
 
+	"github.com/ssmr/ssmr/internal/coordination/deadlock"
 	"github.com/ssmr/ssmr/internal/object"
 )
 
@@ -55,7 +56,7 @@ type lockResponse struct {
 	// deadlock detection.
 	Retry bool `json:"again"`
 	// Waits lists all current waits, for deadlock detection. It is set if the request timed out.
-	Waits []Wait `json:"waits"`
+	Waits []deadlock.Wait `json:"waits"`
 }
 
 // nodeReport lists the locks that all sessions of one node hold.

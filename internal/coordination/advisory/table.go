@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/coordination/deadlock"
 	"github.com/ssmr/ssmr/internal/object"
 )
 
@@ -242,19 +243,12 @@ func (t *lockTable) reconcile(s *sessionLocks) bool {
 	return true
 }
 
-// Wait records that one transaction waits for another. A session that is not in a transaction is identified by its
-// session ID.
-type Wait struct {
-	Waiter object.TransactionID `json:"waiter"`
-	Holder object.TransactionID `json:"holder"`
-}
-
 // maxWaits limits the number of waits that are returned for deadlock detection.
 const maxWaits = 1 << 14
 
 // waits returns the wait-for edges. A session that is queued behind another waiter is listed as waiting for the
 // holders that block that waiter. This keeps the list short if many sessions wait for the same lock.
-func (t *lockTable) waits() (list []Wait) {
+func (t *lockTable) waits() (list []deadlock.Wait) {
 	for key, l := range t.locks {
 		var before Mode // modes requested by earlier waiters
 		for _, r := range l.waiting {
@@ -267,7 +261,7 @@ func (t *lockTable) waits() (list []Wait) {
 				if h == r.by || !h.held[key].conflicts(mode) {
 					continue
 				}
-				if list = append(list, Wait{r.by.waitGraphID(), h.waitGraphID()}); len(list) == maxWaits {
+				if list = append(list, deadlock.Wait{Waiter: r.by.waitGraphID(), Holder: h.waitGraphID()}); len(list) == maxWaits {
 					return list
 				}
 			}

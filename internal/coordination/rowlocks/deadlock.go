@@ -4,15 +4,9 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/coordination/deadlock"
 	"github.com/ssmr/ssmr/internal/object"
 )
-
-// Wait records that one transaction waits for another.
-type Wait struct {
-	Waiter object.TransactionID
-	Mode   command.RowLockMode // the mode that Waiter requested
-	Holder object.TransactionID
-}
 
 // waitEdge is an edge e in the wait-for graph, between the waiting requests e.from and e.to. If e.by is set, e.from
 // waits for a lock that the transaction e.by holds, and e.to is a request of that transaction. Otherwise e.from is
@@ -23,17 +17,13 @@ type waitEdge struct {
 	to   *Request
 }
 
-// RestartableBit, if set in a transaction's sequence number, means that the transaction can be restarted without its client
-// noticing. It is then the preferred victim of a deadlock.
-const RestartableBit = 1 << 61
-
 // Deadlock returns the wait cycle for which r was canceled, or nil. Call it after r.Ready is closed.
-func (r *Request) Deadlock() []Wait { return r.deadlock }
+func (r *Request) Deadlock() []deadlock.Wait { return r.deadlock }
 
 // DetectDeadlock checks whether the waiting request r is part of a wait cycle. It first tries to break the cycle by
-// letting a request skip ahead of earlier waiters. If that is impossible, it cancels a request with RestartableBit,
+// letting a request skip ahead of earlier waiters. If that is impossible, it cancels a request with deadlock.RestartableBit,
 // or else r. It returns the cycle if r was canceled, and otherwise nil.
-func (t *Table) DetectDeadlock(r *Request) []Wait {
+func (t *Table) DetectDeadlock(r *Request) []deadlock.Wait {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for r.state == isWaiting && t.mayHaveCycle(r) {
@@ -44,11 +34,11 @@ func (t *Table) DetectDeadlock(r *Request) []Wait {
 		if t.breakCycleByReordering(cycle) {
 			continue
 		}
-		out := make([]Wait, len(cycle))
+		out := make([]deadlock.Wait, len(cycle))
 		for i, e := range cycle {
-			out[i] = Wait{Waiter: e.from.Owner, Mode: e.from.Mode, Holder: e.by.id}
+			out[i] = deadlock.Wait{Waiter: e.from.Owner, Holder: e.by.id}
 		}
-		victim := cycle[max(0, slices.IndexFunc(out, func(w Wait) bool { return w.Waiter.Sequence&RestartableBit != 0 }))].from
+		victim := cycle[max(0, slices.IndexFunc(out, func(w deadlock.Wait) bool { return w.Waiter.Sequence&deadlock.RestartableBit != 0 }))].from
 		victim.deadlock = out
 		t.cancel(victim)
 	}
@@ -114,16 +104,16 @@ func (t *Table) findCycle(r *Request) []waitEdge {
 
 // Waits returns the edges of the wait-for graph between transactions. It includes waits behind transactions that
 // are themselves only queued.
-func (t *Table) Waits() []Wait {
+func (t *Table) Waits() []deadlock.Wait {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	var out []Wait
+	var out []deadlock.Wait
 	for _, r := range t.waiting {
 		if r.by == nil {
 			continue
 		}
 		for _, id := range t.waitsOf(r) {
-			out = append(out, Wait{Waiter: r.Owner, Mode: r.Mode, Holder: id})
+			out = append(out, deadlock.Wait{Waiter: r.Owner, Holder: id})
 		}
 	}
 	return out

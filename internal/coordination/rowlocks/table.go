@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/coordination/deadlock"
 	"github.com/ssmr/ssmr/internal/object"
 )
 
@@ -113,7 +114,7 @@ type Request struct {
 	passes     int // see maxPasses
 	// yielding lets later requests pass this one while it waits. See SetYielding.
 	yielding    bool
-	deadlock    []Wait // see Deadlock
+	deadlock    []deadlock.Wait // see Deadlock
 	issuedGrant command.LockGrant
 	ready       chan struct{} // closed when the request stops waiting
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/coordination/deadlock"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 )
@@ -396,7 +397,7 @@ func TestHeldRangesAreSkipped(t *testing.T) {
 }
 
 func TestRestartableTransactionLosesDeadlock(t *testing.T) {
-	const restartable = RestartableBit | 2
+	const restartable = deadlock.RestartableBit | 2
 	var table Table
 	list := ask(&table, want(1, command.ForUpdate, 1), want(restartable, command.ForUpdate, 2),
 		want(restartable, command.ForUpdate, 1), want(1, command.ForUpdate, 2))
