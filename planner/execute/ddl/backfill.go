@@ -234,8 +234,10 @@ func (b *constraintBuilder) buildOptimistically(ctx context.Context, dx *executo
 	if dx.Tx != nil || len(b.Keys)+len(b.values) > 0 {
 		return false, nil
 	}
-	b.writing.Lock()
-	defer b.writing.Unlock()
+	if b.concurrent { // it locks the entries while it computes them
+		b.writing.Lock()
+		defer b.writing.Unlock()
+	}
 	sub := b.begin(ctx, dx, b.batchLockTimeout(dx, len(rows)))
 	defer sub.Close()
 	defer sub.Tx.Rollback()
@@ -283,6 +285,10 @@ func (b *constraintBuilder) buildOptimistically(ctx context.Context, dx *executo
 			set.Read(id, places[id], 0, command.UsedColumns{})
 			set.Write(id, command.EffectPut, datum.AppendRow(nil, made[id]))
 		}
+	}
+	if !b.concurrent {
+		b.writing.Lock()
+		defer b.writing.Unlock()
 	}
 	if err = sub.Tx.Memory.Charge(ctx); err == nil {
 		err = b.commit(ctx, sub)
