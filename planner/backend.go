@@ -28,6 +28,7 @@ import (
 	"github.com/ssmr/ssmr/planner/counters"
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/execute/txn"
+	"github.com/ssmr/ssmr/planner/jobs"
 	"github.com/ssmr/ssmr/planner/pgcatalog"
 	"github.com/ssmr/ssmr/planner/plancache"
 	"github.com/ssmr/ssmr/planner/planning"
@@ -117,6 +118,8 @@ type Dependencies struct {
 	Backups *backups.Engine
 	// Rewrites changes the placement of tables online. If it is nil, such changes block their tables.
 	Rewrites *rewrite.Engine
+	// JobKinds lists the kinds of job that other components provide.
+	JobKinds []jobs.Kind
 	// Admin executes ALTER CLUSTER and ALTER NODE. If it is nil, those statements are rejected.
 	Admin admin.ClusterControl
 	// Replication provides replication slots. If it is nil, they are rejected.
@@ -128,6 +131,7 @@ type Backend struct {
 	cfg     Config
 	deps    Dependencies
 	plans   *plancache.Cache
+	jobs    *jobs.Registry
 	logins  loginCounts
 	cursors quota.Pool // see portals.Set.takeQuota
 
@@ -162,6 +166,7 @@ func New(cfg Config, deps Dependencies) (*Backend, error) {
 	}
 	b := &Backend{cfg: cfg, deps: deps, plans: plancache.New(cfg.Plans, cfg.PlanBytes), started: deps.Clock.Now()}
 	b.sizes = planning.TableSizes{Executor: deps.Executor, Catalog: deps.Catalog, Clock: deps.Clock}
+	b.jobs = b.newJobRegistry()
 	b.usage.Reset(usage.Key{}, b.started)
 	for name, value := range cfg.Settings {
 		s, _ := settings.Find(name)

@@ -9,7 +9,6 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/session"
-	"github.com/ssmr/ssmr/internal/sql/sqlquote"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/backups"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -96,21 +95,6 @@ func (s *Session) backupSession() backups.Session {
 	}
 	return backups.Session{
 		User: s.identity.Acting.Name, InitialDatabase: s.backend.firstDatabase(), Alias: alias,
-		Settings: s.settings.Derived.Execution, Progress: s.conn.Activity.SetJobProgress,
+		Settings: s.settings.Derived.Execution,
 	}
 }
-
-// BackUpCluster runs BACKUP in an internal session. Like a client's statement, it is audited and appears in ssmr.jobs.
-func (b *Backend) BackUpCluster(ctx context.Context, url string) error {
-	return b.withInternalSession(0, 0, func(s *Session) error {
-		text := session.StatementText{SQL: "BACKUP TO " + sqlquote.Literal(url)}
-		_, err := s.Query(ctx, text, 0, 1, ignoredRows{})
-		return err
-	})
-}
-
-// ignoredRows is a session.RowSink that discards a result.
-type ignoredRows struct{}
-
-func (ignoredRows) Columns([]session.Column) error { return nil }
-func (ignoredRows) Row([]datum.Datum) error        { return nil }

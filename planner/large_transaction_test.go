@@ -16,8 +16,8 @@ import (
 )
 
 // newSpillingJobs returns a cluster in which the rows of evenRows spill and exceed the limit on row locks.
-func newSpillingJobs(t *testing.T, placement string) *jobs {
-	j := &jobs{T: t, world: memcluster.NewDistributed(t, 2), begin: "BEGIN"}
+func newSpillingJobs(t *testing.T, placement string) *jobQueue {
+	j := &jobQueue{T: t, world: memcluster.NewDistributed(t, 2), begin: "BEGIN"}
 	disk, err := spill.Open(spill.Config{Dir: t.TempDir(), Bytes: 1 << 30})
 	if err != nil {
 		t.Fatal(err)

@@ -18,8 +18,8 @@ import (
 	"github.com/ssmr/ssmr/tests/lib/memcluster"
 )
 
-// jobs is a test database with six jobs in two queues. The even-numbered jobs are in the open queue.
-type jobs struct {
+// jobQueue is a test database with six jobs in two queues. The even-numbered jobs are in the open queue.
+type jobQueue struct {
 	*testing.T
 	world   *memcluster.Cluster
 	backend *Backend
@@ -27,7 +27,7 @@ type jobs struct {
 }
 
 // withJobs runs a test at SERIALIZABLE and at READ COMMITTED, with each default placement.
-func withJobs(t *testing.T, test func(j *jobs)) {
+func withJobs(t *testing.T, test func(j *jobQueue)) {
 	for _, level := range []string{"SERIALIZABLE", "READ COMMITTED"} {
 		for placement, start := range memcluster.Placements {
 			t.Run(level+"/"+placement, func(t *testing.T) { test(newJobsIn(t, start(t, 3), level)) })
@@ -35,12 +35,12 @@ func withJobs(t *testing.T, test func(j *jobs)) {
 	}
 }
 
-func newJobs(t *testing.T, level string) *jobs {
+func newJobs(t *testing.T, level string) *jobQueue {
 	return newJobsIn(t, memcluster.NewDistributed(t, 3), level)
 }
 
-func newJobsIn(t *testing.T, w *memcluster.Cluster, level string) *jobs {
-	j := &jobs{T: t, world: w, begin: "BEGIN ISOLATION LEVEL " + level}
+func newJobsIn(t *testing.T, w *memcluster.Cluster, level string) *jobQueue {
+	j := &jobQueue{T: t, world: w, begin: "BEGIN ISOLATION LEVEL " + level}
 	j.backend = newBackend(t, j.world, atLevel(level))
 	j.connect().do(t, `CREATE TABLE queue (id int PRIMARY KEY, open bool); INSERT INTO queue VALUES (0, true), (1, false);
 		CREATE TABLE job (id int PRIMARY KEY, queue int, n int);`+insertJobs)
@@ -49,10 +49,10 @@ func newJobsIn(t *testing.T, w *memcluster.Cluster, level string) *jobs {
 
 const insertJobs = "INSERT INTO job SELECT g, g % 2, 0 FROM generate_series(1, 6) g"
 
-func (j *jobs) connect() *client { return connect(j, j.backend, nil) }
+func (j *jobQueue) connect() *client { return connect(j, j.backend, nil) }
 
 // started returns a new session that has begun a transaction.
-func (j *jobs) started() *client {
+func (j *jobQueue) started() *client {
 	c := j.connect()
 	c.do(j, j.begin)
 	return c
@@ -61,12 +61,12 @@ func (j *jobs) started() *client {
 var marked = regexp.MustCompile(`<[^>]*>`)
 
 // values runs a query and returns the concatenation of the result values that are enclosed in angle brackets.
-func (j *jobs) values(c *client, query string) string {
+func (j *jobQueue) values(c *client, query string) string {
 	j.Helper()
 	return strings.Join(marked.FindAllString(c.do(j, query), -1), "")
 }
 
-func (j *jobs) want(c *client, query, want string) {
+func (j *jobQueue) want(c *client, query, want string) {
 	j.Helper()
 	if got := j.values(c, query); got != want {
 		j.Errorf("%s: %q, want %q", query, got, want)
@@ -74,7 +74,7 @@ func (j *jobs) want(c *client, query, want string) {
 }
 
 // locked returns the ids of the table's rows that are currently locked.
-func (j *jobs) locked(table string) (ids string) {
+func (j *jobQueue) locked(table string) (ids string) {
 	j.Helper()
 	c, all := j.connect(), "SELECT '<' || id || '>' FROM "+table+" ORDER BY id"
 	free := j.values(c, all+" FOR UPDATE SKIP LOCKED")
@@ -91,7 +91,7 @@ const openJobs = "SELECT '<' || j.id || '>' FROM job j JOIN queue q ON q.id = j.
 // TestJoinLocksOnlyReturnedRows checks that a query neither locks nor waits for rows that a join, filter or LIMIT
 // discards.
 func TestJoinLocksOnlyReturnedRows(t *testing.T) {
-	withJobs(t, func(j *jobs) {
+	withJobs(t, func(j *jobQueue) {
 		for _, c := range []struct{ statement, jobs, queues string }{
 			{openJobs + "FOR UPDATE OF j", "<2><4><6>", ""},
 			{openJobs + "FOR KEY SHARE NOWAIT", "<2><4><6>", "<0>"},
@@ -126,7 +126,7 @@ func TestJoinLocksOnlyReturnedRows(t *testing.T) {
 func TestFilteredQueue(t *testing.T) {
 	const next = `SELECT '<' || id || '>' FROM job WHERE n = 0 AND (queue IS NULL OR queue IN (SELECT id FROM queue WHERE open FOR UPDATE SKIP LOCKED))
 		ORDER BY id LIMIT 1 FOR UPDATE SKIP LOCKED`
-	withJobs(t, func(j *jobs) {
+	withJobs(t, func(j *jobQueue) {
 		j.connect().do(j, "INSERT INTO job SELECT g, CASE WHEN g < 100 THEN 1 END, 0 FROM generate_series(7, 200) g")
 		x, y, z := j.started(), j.started(), j.started()
 		j.want(x, next, "<2>")
@@ -142,7 +142,7 @@ func TestFilteredQueue(t *testing.T) {
 
 // TestJoinWithNoWaitAndSkipLocked checks how NOWAIT and SKIP LOCKED in a join treat rows that other transactions have locked.
 func TestJoinWithNoWaitAndSkipLocked(t *testing.T) {
-	withJobs(t, func(j *jobs) {
+	withJobs(t, func(j *jobQueue) {
 		x, y, z := j.started(), j.started(), j.started()
 		j.want(x, openJobs+"ORDER BY j.id LIMIT 1 FOR UPDATE OF j SKIP LOCKED", "<2>")
 		j.want(y, openJobs+"ORDER BY j.id LIMIT 1 FOR SHARE OF j SKIP LOCKED", "<4>")
@@ -261,7 +261,7 @@ func testJoinIsNotStarved(t *testing.T) {
 // TestDisjointJoinUpdatesSucceed checks that concurrent transactions succeed if they update disjoint rows through
 // joins that read all rows. At SERIALIZABLE these reads do conflict with the other writers. Replay must hide that.
 func TestDisjointJoinUpdatesSucceed(t *testing.T) {
-	withJobs(t, func(j *jobs) {
+	withJobs(t, func(j *jobQueue) {
 		var wait sync.WaitGroup
 		for n := range 6 {
 			c := j.connect()
@@ -285,7 +285,7 @@ func TestDisjointJoinUpdatesSucceed(t *testing.T) {
 func TestWorkersTakeEachJobOnce(t *testing.T) {
 	const next = "SELECT j.id FROM job j JOIN queue q ON q.id = j.queue JOIN payload p ON p.job = j.id WHERE q.open AND n = 0 " +
 		"ORDER BY j.id LIMIT 1 FOR UPDATE OF j SKIP LOCKED"
-	withJobs(t, func(j *jobs) {
+	withJobs(t, func(j *jobQueue) {
 		setup := j.connect()
 		setup.do(j, `INSERT INTO job SELECT g, g % 2, 0 FROM generate_series(7, 200) g;
 			CREATE TABLE payload (job int PRIMARY KEY); INSERT INTO payload SELECT id FROM job`)
@@ -326,7 +326,7 @@ func TestWorkersTakeEachJobOnce(t *testing.T) {
 // sort order and on none of the following ones. Sessions that use the same order therefore cannot deadlock.
 func TestRowsAreLockedInOrder(t *testing.T) {
 	const joined = "SELECT FROM job j JOIN queue q ON q.id = j.queue ORDER BY "
-	withJobs(t, func(j *jobs) {
+	withJobs(t, func(j *jobQueue) {
 		for _, c := range []struct{ statement, locked, behind string }{
 			{"SELECT FROM job ORDER BY id FOR UPDATE", "<1><2><3>", "4, 5, 6"},
 			{"SELECT FROM job ORDER BY id DESC FOR UPDATE", "<3><4><5><6>", "1, 2"},
@@ -383,7 +383,7 @@ func testMergeCanBeReplayed(t *testing.T) {
 // TestRestartedJoinLocksInOrder checks that a restarted statement that finds a new, earlier row does not hold locks
 // on later rows while it waits for that row.
 func TestRestartedJoinLocksInOrder(t *testing.T) {
-	withJobs(t, func(j *jobs) {
+	withJobs(t, func(j *jobQueue) {
 		x, y := j.started(), j.connect()
 		var changed atomic.Bool
 		met := make(chan struct{})

@@ -5,9 +5,6 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/resource/quota"
-	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/define"
 	"github.com/ssmr/ssmr/planner/dialect"
@@ -15,7 +12,6 @@ import (
 	"github.com/ssmr/ssmr/planner/portals"
 	"github.com/ssmr/ssmr/planner/prepared"
 	"github.com/ssmr/ssmr/planner/rewrite"
-	"github.com/ssmr/ssmr/planner/sessionenv"
 )
 
 // setsOnlyOptions reports whether a statement can change nothing but the placement of tables.
@@ -64,7 +60,7 @@ func (s *Session) runRewrite(ctx context.Context, task rewrite.Task) error {
 func (s *Session) rewriteSession() rewrite.Session {
 	settings := s.settings.Derived.Execution
 	return rewrite.Session{
-		PID: int32(s.conn.PID), Settings: settings, Progress: s.conn.Activity.SetJobProgress,
+		PID: int32(s.conn.PID), Settings: settings,
 		Plan: func(ctx context.Context, snap *catalog.Snapshot, text string) (*plan.Plan, error) {
 			tree, err := dialect.Parse(ctx, text)
 			if err != nil {
@@ -81,70 +77,4 @@ func (s *Session) rewriteSession() rewrite.Session {
 			return p, s.backend.deps.Executor.CheckPrivileges(ctx, p, settings)
 		},
 	}
-}
-
-// BackgroundSessions assigns process IDs to sessions without a client.
-type BackgroundSessions interface {
-	// RunInBackground calls work with a new process ID, and with a context that ends if that process is signaled.
-	RunInBackground(ctx context.Context, work func(ctx context.Context, pid uint32) error) error
-}
-
-// ResumeRewrites runs the online rewrites whose nodes have failed, one at a time in each database, and with the roles of their
-// clients. If ctx ends, a running job is left for the next call on any node.
-func (b *Backend) ResumeRewrites(ctx context.Context, sessions BackgroundSessions, jobs *quota.Jobs) {
-	orphans, _ := b.deps.Rewrites.Orphans(ctx) // the next call tries again
-	stopping := func() bool { return ctx.Err() != nil }
-	startByDatabase(jobs, orphans, func(o rewrite.Orphan) object.OID { return o.Database }, func(o rewrite.Orphan) {
-		b.cfg.Logger.Info("resuming orphaned online rewrite", "command", o.Command)
-		err := b.runJob(ctx, sessions, o.Database, func(ctx context.Context, s *Session) error {
-			s.settings.Override("search_path", o.SearchPath)
-			return s.roles.RunAs(o.Role, sessionenv.SecurityDefiner, func() error { return b.deps.Rewrites.Resume(ctx, s.rewriteSession(), o, stopping) })
-		})
-		if err != nil && !stopping() {
-			b.cfg.Logger.Warn("could not complete online rewrite", "command", o.Command, "reason", err)
-		}
-	})
-}
-
-// startByDatabase starts a job for each database that has none. The job calls work for that database's items.
-func startByDatabase[T any](jobs *quota.Jobs, items []T, databaseOf func(T) object.OID, work func(T)) {
-	lists := make(map[quota.Owner][]T)
-	for _, item := range items {
-		database := quota.Owner(databaseOf(item))
-		lists[database] = append(lists[database], item)
-	}
-	for database, list := range lists {
-		jobs.Start(database, func() {
-			for _, item := range list {
-				work(item)
-			}
-		})
-	}
-}
-
-// isStaged reports whether a schema belongs to an unfinished restore or rewrite. Background jobs must not change its tables,
-// whose rows are incomplete.
-func isStaged(snap *catalog.Snapshot, schema object.OID) bool {
-	s := snap.SchemaByID(schema)
-	return s != nil && s.Database != 0 && snap.Definitions.Get(s.Database) == nil
-}
-
-// databaseOfTable returns the table's catalog.Schema.Database.
-func (b *Backend) databaseOfTable(t *catalog.Table) object.OID {
-	return b.deps.Catalog.Catalog().ForDatabase(0).DatabaseOf(t.Schema)
-}
-
-// runJob calls work in an internal session that other sessions can cancel. The error is suitable for the log.
-func (b *Backend) runJob(ctx context.Context, sessions BackgroundSessions, database object.OID, work func(context.Context, *Session) error) error {
-	err := sessions.RunInBackground(ctx, func(ctx context.Context, pid uint32) error {
-		return b.withInternalSession(database, pid, func(s *Session) error {
-			ctx, end := s.beginCall(ctx)
-			defer end()
-			return work(ctx, s)
-		})
-	})
-	if e := pgerror.As(err); e != nil {
-		return pgerror.New(e.Code, "%s", e.Message) // the detail may quote a row
-	}
-	return err
 }

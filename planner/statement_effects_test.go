@@ -189,6 +189,12 @@ func (*signalCount) Activity(context.Context) ([]pgcatalog.Activity, error) {
 	return []pgcatalog.Activity{{PID: 9}}, nil
 }
 
+func (*signalCount) CancelStatement(context.Context, *pgcatalog.Activity) error { return nil }
+
+func (*signalCount) RunInBackground(ctx context.Context, work func(context.Context, uint32) error) error {
+	return work(ctx, 0)
+}
+
 func (n *signalCount) Signal(context.Context, uint32, bool) (bool, error) {
 	*n++
 	return true, nil

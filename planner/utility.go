@@ -114,6 +114,8 @@ func (r *statementRun) utility(ctx context.Context, u *plan.Utility) error {
 		tag, err = "ALTER NODE", r.changeCluster(ctx, "ALTER NODE", st)
 	case *ast.MoveDatabase:
 		tag, err = "MOVE 1", r.changeCluster(ctx, "MOVE DATABASE", st) // libpq expects a count after MOVE
+	case *ast.CancelJob:
+		tag, err = "CANCEL JOB", r.endStandalone("CANCEL JOB", s.admin().CancelJob(ctx, st))
 	case *ast.Do:
 		tag, err = "DO", r.do(ctx, st)
 	case *ast.DeclareCursor:

@@ -13,15 +13,19 @@ import (
 func (s *Session) admin() *admin.Statements {
 	b := s.backend
 	return &admin.Statements{
-		Executor: b.deps.Executor, Sizes: &b.sizes, Control: b.deps.Admin, InitialDatabase: b.firstDatabase(),
+		Executor: b.deps.Executor, Sizes: &b.sizes, Jobs: b.jobs, Control: b.deps.Admin, InitialDatabase: b.firstDatabase(),
 		Conn: &s.conn, Tx: &s.tx, Catalog: &s.catalog, Identity: &s.identity, Names: &s.names, Settings: &s.settings, CommitEarly: s.commitEarly,
 	}
 }
 
 // changeCluster executes ALTER CLUSTER, ALTER NODE or MOVE DATABASE, whose name is command.
 func (r *statementRun) changeCluster(ctx context.Context, command string, tree ast.Statement) error {
+	return r.endStandalone(command, r.s.admin().ChangeCluster(ctx, command, tree))
+}
+
+// endStandalone records and audits the outcome of a statement that is a transaction of its own. It returns err.
+func (r *statementRun) endStandalone(command string, err error) error {
 	s := r.s
-	err := s.admin().ChangeCluster(ctx, command, tree)
 	if err == nil {
 		s.batch.committed = s.batch.executed + 1
 	}

@@ -7,12 +7,11 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/backup"
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/oracle"
 	"github.com/ssmr/ssmr/partitions/state/schema"
-	"github.com/ssmr/ssmr/planner"
 	"github.com/ssmr/ssmr/planner/backups"
+	"github.com/ssmr/ssmr/planner/jobs"
 	"github.com/ssmr/ssmr/server/autobackup"
 	"github.com/ssmr/ssmr/server/datadir"
 )
@@ -43,20 +42,26 @@ func (n *Node) newBackupEngine() *backups.Engine {
 	})
 }
 
-// startBackups starts the schedule, if this node has one, and the archiver.
-func (n *Node) startBackups() {
-	b, logger := n.cfg.Backup, n.log.With("part", "backup")
-	source := backupSource{backupClusterID(n.dir.Identity()), n.view.Cache, n.sql.planner}
+// scheduledBackups returns the kind of job that follows the node's backup schedule.
+func (n *Node) scheduledBackups() jobs.Kind {
+	b := n.cfg.Backup
+	cfg := autobackup.Config{Node: n.cfg.Node, URL: b.URL, Retention: b.Retention, Logger: n.log.With("part", "backup")}
 	if !b.URL.IsZero() {
-		scheduler := autobackup.New(autobackup.Config{Node: n.cfg.Node, URL: b.URL, Next: b.Schedule.Next, Retention: b.Retention, Logger: logger}, source, n.view.Oracle)
-		n.life.run("backup scheduler", scheduler.Run)
+		cfg.Next = b.Schedule.Next
 	}
+	return autobackup.Schedule(cfg, backupSource{backupClusterID(n.dir.Identity()), n.view.Cache}, n.view.Oracle)
+}
+
+func (n *Node) startArchiver() {
+	b, logger := n.cfg.Backup, n.log.With("part", "backup")
+	source := backupSource{backupClusterID(n.dir.Identity()), n.view.Cache}
 	cfg := autobackup.ArchiverConfig{Node: n.cfg.Node, Memory: n.resources.Budget, Logger: logger}
 	if b.Archive {
 		cfg.URL = b.URL
 	}
 	n.life.run("archiver", autobackup.NewArchiver(cfg, autobackup.ArchiverDependencies{
 		Cluster: source, Oracle: n.view.Oracle, Record: n.view.Cluster, Changes: n.replicas.changes, Engine: n.newBackupEngine(),
+		Sessions: n.sql.planner.Jobs().Sessions,
 	}).Run)
 }
 
@@ -68,15 +73,10 @@ func backupClusterID(id datadir.Identity) string {
 
 // backupSource implements autobackup.Cluster.
 type backupSource struct {
-	id      string
-	cache   *oracle.Cache
-	planner *planner.Backend
+	id    string
+	cache *oracle.Cache
 }
 
 func (s backupSource) ID() string { return s.id }
 
 func (s backupSource) IsEmpty() bool { return !backups.HasTables(s.cache.Catalog()) }
-
-func (s backupSource) Backup(ctx context.Context, to backup.URL) error {
-	return s.planner.BackUpCluster(ctx, to.WithCredentials())
-}

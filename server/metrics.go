@@ -92,5 +92,6 @@ func (n *Node) counters() []status.Counter {
 	}
 	out = append(out, status.Counter{Name: "memory_taken", Value: n.resources.Budget.Taken()}, status.Counter{Name: "temporary_bytes_written", Value: n.stores.temporary.Written()},
 		status.Counter{Name: "temporary_bytes", Value: n.stores.temporary.Used()})
-	return slices.Concat(out, n.sql.policies.Counters(), n.sql.rebalancer.Counters(), n.sql.executor.Counters(), n.sql.samples.Counters(), n.sql.rewrites.Counters())
+	return slices.Concat(out, n.sql.policies.Counters(), n.sql.rebalancer.Counters(), n.sql.executor.Counters(), n.sql.samples.Counters(), n.sql.rewrites.Counters(),
+		n.sql.planner.Jobs().Counters())
 }

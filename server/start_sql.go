@@ -19,12 +19,13 @@ import (
 	"github.com/ssmr/ssmr/internal/observe/loglimit"
 	"github.com/ssmr/ssmr/internal/observe/trace"
 	"github.com/ssmr/ssmr/internal/observe/workload"
-	"github.com/ssmr/ssmr/internal/resource/quota"
 	"github.com/ssmr/ssmr/internal/transport"
 	"github.com/ssmr/ssmr/partitions/service"
 	"github.com/ssmr/ssmr/planner"
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/execute/txn"
+	"github.com/ssmr/ssmr/planner/jobs"
+	"github.com/ssmr/ssmr/planner/pgcatalog"
 	"github.com/ssmr/ssmr/planner/usage"
 	"github.com/ssmr/ssmr/plugins/builtin"
 	"github.com/ssmr/ssmr/plugins/host"
@@ -184,7 +185,6 @@ func (n *Node) startExecutor(context.Context) error {
 	n.life.onClose("executor", func() error { executor.Close(); return nil })
 	n.sql.executor, trials.executor = executor, executor
 	n.sql.rewrites = n.newRewriteEngine()
-	rpc.Provide(n.peers, rpc.MethodCounters, n.counters)
 	rpc.Provide(n.peers, rpc.MethodGroupTraffic, executor.Scans().GroupTraffic)
 	rpc.Provide(n.peers, rpc.MethodLeadership, n.monitor.Leadership)
 	n.sql.locks.ServeTables(executor.Transactions().Locks)
@@ -192,7 +192,7 @@ func (n *Node) startExecutor(context.Context) error {
 }
 
 func (n *Node) startPlanner(context.Context) (err error) {
-	cluster := sessions.Cluster{Port: n.clients, Peers: n.peers}
+	cluster := sessions.Cluster{Port: n.clients, Peers: n.peers, Local: func() []pgcatalog.Activity { return n.sql.planner.Activity() }}
 	n.sql.planner, err = planner.New(planner.Config{
 		Version: version.String(), Database: n.cfg.Database, TimeSlices: n.resources.TimeSlices, Logger: n.log.With("part", "planner"), Audit: n.audit, MaxWorkMem: n.cfg.Limits.SortBytes, Disk: n.stores.temporary,
 		SlowStatements: slog.New(loglimit.Unlimited(n.log.Handler())), Settings: n.settings(), Access: n.cfg.Access,
@@ -203,11 +203,12 @@ func (n *Node) startPlanner(context.Context) (err error) {
 	}, planner.Dependencies{
 		Executor: n.sql.executor, Backups: n.newBackupEngine(), Catalog: n.view.Cache, Policies: n.sql.policies, Locks: n.sql.locks.Advisory, Channels: n.sql.channels, Peers: cluster,
 		Admin: &admin.Admin{Finalize: n.sql.upgrades.Finalize, Record: n.view.Cache, Ping: n.ping}, Replication: n.newReplication(), Rewrites: n.sql.rewrites,
-		Counters: n.callStatistics,
+		Counters: n.callStatistics, JobKinds: []jobs.Kind{n.scheduledBackups()},
 	})
 	if err == nil {
 		n.serveStatistics()
-		cluster.Serve(n.sql.planner.Activity)
+		cluster.Serve()
+		rpc.Provide(n.peers, rpc.MethodCounters, n.counters)
 		n.serveSnapshots()
 		stop := n.replicas.client.Delegations().Serve(n.sql.planner.RunDelegated)
 		n.life.onClose("delegated statements", func() error { stop(); return nil })
@@ -296,26 +297,6 @@ func (n *Node) serveClients(context.Context) error {
 	return nil
 }
 
-// orphanedBuildInterval is how often the oracle's leader looks for orphaned builds of unique indexes and foreign
-// keys.
-const orphanedBuildInterval = 5 * time.Second
-
-// spreadInterval is how often the oracle's leader looks for databases that have outgrown their partition.
-const spreadInterval = 5 * time.Second
-
-// orphanMarkInterval is how often the oracle's leader checks whether following tables still have rows without a parent.
-const orphanMarkInterval = 10 * time.Second
-
-// runDatabaseJobs calls start periodically on the oracle's leader. start must leave all work that can wait for a client to the job of
-// that client's database.
-func (n *Node) runDatabaseJobs(name string, interval time.Duration, start func(context.Context, *quota.Jobs)) {
-	n.life.run(name, func(ctx context.Context) {
-		var jobs quota.Jobs
-		defer jobs.Wait()
-		n.view.RunOnOracleLeader(ctx, interval, func(ctx context.Context) { start(ctx, &jobs) })
-	})
-}
-
 // startBackgroundWork starts the loops that clients do not wait for.
 func (n *Node) startBackgroundWork(ctx context.Context) error {
 	n.life.run("statistics sweeper", n.sweepStatistics)
@@ -324,14 +305,7 @@ func (n *Node) startBackgroundWork(ctx context.Context) error {
 	n.reports.leadership = health.WatchLeadership(ctx, n.cfg.Node, n.replicas.host, n.view.PartitionsOf, n.log)
 	n.life.onClose("leadership logger", n.reports.leadership.Close)
 	n.life.run("placement group rebalancer", n.sql.rebalancer.Run)
-	n.runDatabaseJobs("orphaned build watcher", orphanedBuildInterval, n.sql.planner.NewBuildResumer().Resume)
-	n.runDatabaseJobs("orphaned rewrite watcher", orphanedBuildInterval, func(ctx context.Context, jobs *quota.Jobs) {
-		n.sql.planner.ResumeRewrites(ctx, n.clients, jobs)
-	})
-	n.runDatabaseJobs("orphaned row watcher", orphanMarkInterval, func(ctx context.Context, jobs *quota.Jobs) {
-		n.sql.planner.UnmarkOrphans(ctx, n.clients, jobs)
-	})
-	n.runDatabaseJobs("table spreader", spreadInterval, n.sql.planner.NewSpreader(n.clients).Spread)
+	n.life.run("jobs", func(ctx context.Context) { n.sql.planner.Jobs().Run(ctx, n.view.LeadsOracle) })
 	n.life.run("replica comparison", func(ctx context.Context) { n.replicas.comparer.Run(ctx, n.cfg.Storage.CompareInterval, n.view.Cache) })
 	purges := purge.Config{
 		Interval: n.cfg.Storage.PurgeInterval, State: n.stores.state, LogStore: n.stores.log, PurgeFiles: n.sql.executor.PurgeStatistics, Logger: n.log.With("part", "purge"),
@@ -344,7 +318,7 @@ func (n *Node) startBackgroundWork(ctx context.Context) error {
 		},
 	}
 	n.life.run("purger", func(ctx context.Context) { purge.Run(ctx, purges) })
-	n.startBackups()
+	n.startArchiver()
 	n.drainer = &drain.Drainer{
 		Node: n.cfg.Node, Grace: n.cfg.Timing.Drain, Members: n.peers.Members, Host: n.replicas.host, Clients: n.clients, Partitions: n.replicas.service,
 		Locks: n.sql.locks.Advisory, Catalog: n.view.Cache, Failed: n.reports.probes.Failed.Load, Logger: n.log,

@@ -37,6 +37,9 @@ var RestorePieces = Feature{13}
 // ReadsOfHeldTables lets a backup read a table that has an uncommitted schema change. See command.Read.Descriptor.
 var ReadsOfHeldTables = Feature{13}
 
+// Jobs lets a session report all builds of its statement, and lets CANCEL JOB address one statement of a session.
+var Jobs = Feature{13}
+
 // AllOf returns the Feature that stands for everything in a version that is known only at run time, such as a backup's.
 func AllOf(version int) Feature { return Feature{version} }
 

@@ -23,6 +23,10 @@ type ClusterSessions interface {
 	// Signal cancels the current statement of a session, or terminates the session if end is true. It reports
 	// whether the session exists.
 	Signal(ctx context.Context, pid uint32, end bool) (exists bool, err error)
+	// CancelStatement cancels the statement that Activity has reported, unless its session has begun another one.
+	CancelStatement(ctx context.Context, of *pgcatalog.Activity) error
+	// RunInBackground calls work with a new process ID, and with a context that ends if that process is signaled.
+	RunInBackground(ctx context.Context, work func(ctx context.Context, pid uint32) error) error
 }
 
 // Sources holds the node's sources of information about the cluster.
@@ -85,17 +89,7 @@ func (m *Monitor) ListContention() (pgcatalog.LockState, error) {
 	if err != nil {
 		return c, err
 	}
-	c.PIDs = make(map[object.TransactionID]int32)
-	for _, a := range sessions {
-		if !a.Transaction.IsZero() {
-			c.PIDs[a.Transaction] = a.PID
-		}
-	}
-	for _, l := range c.Locks {
-		if l.PID != 0 && !l.Transaction.IsZero() {
-			c.PIDs[l.Transaction] = l.PID
-		}
-	}
+	c.FindSessions(sessions)
 	m.contention = cachedLockState{m.Frame.StatementTime(), c}
 	return c, nil
 }

@@ -4,7 +4,10 @@ import (
 	"context"
 
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/planner/jobs"
+	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/planning"
 	"github.com/ssmr/ssmr/planner/sessionenv"
 	"github.com/ssmr/ssmr/planner/txnblock"
@@ -14,6 +17,7 @@ import (
 type Statements struct {
 	Executor        *execute.Executor
 	Sizes           *planning.TableSizes
+	Jobs            *jobs.Registry
 	Control         ClusterControl // nil if the cluster cannot be changed
 	InitialDatabase string         // the name of the cluster's first database
 
@@ -36,4 +40,19 @@ func (s *Statements) BeginSuperuserStatement(ctx context.Context, tag string) er
 		return pgerror.New(pgerror.InsufficientPrivilege, "must be superuser to run %s", tag)
 	}
 	return s.CommitEarly(ctx)
+}
+
+// CancelJob executes CANCEL JOB. It runs outside transactions, because the job's cleanup could wait for their locks.
+func (s *Statements) CancelJob(ctx context.Context, st *ast.CancelJob) error {
+	const tag = "CANCEL JOB"
+	if s.Tx.Modes.ReadOnly {
+		return txnblock.ErrReadOnly(&plan.Plan{Tag: tag}, nil)
+	}
+	if err := s.Tx.RejectInBlock(tag); err != nil {
+		return err
+	}
+	if err := s.CommitEarly(ctx); err != nil {
+		return err
+	}
+	return s.Jobs.Cancel(ctx, s.Identity.Actor(), st.ID)
 }

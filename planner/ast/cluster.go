@@ -24,6 +24,13 @@ type MoveDatabase struct {
 	Node *Ident // nil for TO POLICY
 }
 
+// CancelJob is CANCEL JOB <id>.
+type CancelJob struct {
+	Pos
+	ID int64
+}
+
+func (*CancelJob) class() Class       { return Class{Subject: ClusterSubject} }
 func (*MoveDatabase) class() Class    { return Class{Subject: ClusterSubject} }
 func (*AlterCluster) class() Class    { return Class{Subject: ClusterSubject} }
 func (*FinalizeUpgrade) class() Class { return Class{Subject: ClusterSubject} }

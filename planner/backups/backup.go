@@ -36,7 +36,7 @@ func (e *Engine) Backup(ctx context.Context, s Session, url, database string) (R
 	if err := held.Add(ctx, backup.FileMemory+2*scans.ExportChunkBytes); err != nil {
 		return Result{}, err
 	}
-	b := &backupRun{Engine: e, session: s, database: database, progress: progress{s.Progress, pgcatalog.JobProgress{Command: "BACKUP"}}}
+	b := &backupRun{Engine: e, session: s, database: database, progress: progress{s.Settings.JobProgress, pgcatalog.JobProgress{Command: "BACKUP"}}}
 	defer b.progress.end()
 	for attempt := 1; ; attempt++ {
 		result, err := b.attempt(ctx, dest)

@@ -107,10 +107,8 @@ type Session struct {
 	// Alias is the name under which the client reached the initial database, or "" if it is in another database. An
 	// initial database without a configured name accepts any name.
 	Alias string
-	// Settings provides the memory account, the temporary files and the channel for notices.
+	// Settings provides the memory account, the temporary files and the channels for notices and progress.
 	Settings *stmt.Settings
-	// Progress is called whenever the statement advances, and with the zero value at the end.
-	Progress func(pgcatalog.JobProgress)
 }
 
 // Result summarizes a backup that was written or restored.

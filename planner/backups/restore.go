@@ -41,7 +41,7 @@ func (e *Engine) Restore(ctx context.Context, s Session, req RestoreRequest) (Re
 	defer dest.Close()
 	r := &restoreRun{
 		Engine: e, session: s, held: memory.Reservation{Account: s.Settings.Memory},
-		progress: progress{s.Progress, pgcatalog.JobProgress{Command: "RESTORE"}},
+		progress: progress{s.Settings.JobProgress, pgcatalog.JobProgress{Command: "RESTORE"}},
 	}
 	defer r.close()
 	defer r.progress.end()

@@ -42,7 +42,7 @@ func (e *Engine) Copy(ctx context.Context, s Session, req CopyRequest) error {
 func (e *Engine) tryCopy(ctx context.Context, s Session, req CopyRequest) (retry bool, err error) {
 	r := &restoreRun{
 		Engine: e, target: target{template: req.Template}, session: s, held: memory.Reservation{Account: s.Settings.Memory},
-		progress: progress{s.Progress, pgcatalog.JobProgress{Command: copyCommand, ID: req.Database.Name}},
+		progress: progress{s.Settings.JobProgress, pgcatalog.JobProgress{Command: copyCommand, ID: req.Database.Name}},
 	}
 	defer r.close()
 	defer r.progress.end()

@@ -1,6 +1,8 @@
 package dialect
 
 import (
+	"strconv"
+
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/dialect/lexer"
 )
@@ -40,4 +42,17 @@ func (p *parser) alterNode() (_ ast.Statement, err error) {
 		}
 	}
 	return nil, p.syntaxError()
+}
+
+// cancelJob parses CANCEL JOB.
+func (p *parser) cancelJob() (_ ast.Statement, err error) {
+	c := &ast.CancelJob{Pos: at(p.advance())}
+	if !p.acceptSoftKeyword("job") {
+		return nil, p.syntaxError()
+	}
+	if c.ID, err = strconv.ParseInt(p.src[p.tok().Start:p.tok().End], 10, 64); err != nil {
+		return nil, p.syntaxError()
+	}
+	p.i++
+	return c, nil
 }

@@ -50,6 +50,9 @@ func (p *parser) statement() (ast.Statement, error) {
 	if p.isSoftKeyword(p.tok(), "backup") || p.isSoftKeyword(p.tok(), "restore") {
 		return p.backupOrRestore()
 	}
+	if p.isSoftKeyword(p.tok(), "cancel") {
+		return p.cancelJob()
+	}
 	if p.isSoftKeyword(p.tok(), "apply") {
 		return p.applyPlacementAdvice()
 	}

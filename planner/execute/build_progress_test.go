@@ -13,8 +13,13 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
+	"github.com/ssmr/ssmr/planner/jobs"
 	"github.com/ssmr/ssmr/planner/pgcatalog"
 )
+
+type noSessions struct{ jobs.Sessions }
+
+func (noSessions) Activity(context.Context) ([]pgcatalog.Activity, error) { return nil, nil }
 
 // TestBuildReportsProgress checks that a unique index build reports its progress, and that ssmr.jobs lists the build until
 // it finishes.
@@ -22,12 +27,13 @@ func TestBuildReportsProgress(t *testing.T) { bubble.Test(t, testBuildReportsPro
 
 func testBuildReportsProgress(t *testing.T) {
 	f := newFixture(t)
-	const jobs = "SELECT count(*), sum(partitions), count(partitions_done) FROM ssmr.jobs WHERE job = 'CREATE INDEX' AND name = 'made' AND table_name = 't'"
+	f.s.Jobs = jobs.New(jobs.Dependencies{Executor: f.x, Catalog: f.w, Sessions: noSessions{}})
+	const query = "SELECT count(*), sum(partitions), count(partitions_done) FROM ssmr.jobs WHERE job = 'CREATE INDEX' AND name = 'made' AND table_name = 't'"
 	var reported []*pgcatalog.BuildProgress
 	var listed []string
 	f.s.BuildProgress = func(b *pgcatalog.BuildProgress) {
 		if reported = append(reported, b); len(reported) == 1 {
-			listed = f.run(jobs)
+			listed = f.run(query)
 		}
 	}
 	f.run("CREATE UNIQUE INDEX made ON t (a, id)")

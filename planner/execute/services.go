@@ -38,6 +38,13 @@ func (x *Executor) VerifyColocatedKeys(ctx context.Context, table object.OID, se
 	return x.ddl.VerifyColocatedKeys(ctx, wr, table)
 }
 
+// AbortBuild calls ddl.Service.AbortBuild.
+func (x *Executor) AbortBuild(ctx context.Context, p *plan.Plan, settings *stmt.Settings) error {
+	wr := x.dml.Open(ctx, stmt.Spec{Plan: p, Settings: settings, Role: stmt.NoUserCode})
+	defer wr.Close()
+	return x.ddl.AbortBuild(ctx, wr)
+}
+
 // Begin starts a transaction. It sends no requests.
 func (x *Executor) Begin(opts txn.Options) *txn.Transaction { return x.txns.Begin(opts) }
 
@@ -56,6 +63,14 @@ func (x *Executor) TableSizes(ctx context.Context) (map[object.TableID]status.Si
 		return nil, nil
 	}
 	return x.deps.Status.TableSizes(ctx)
+}
+
+// Partitions returns the status of every partition.
+func (x *Executor) Partitions(ctx context.Context) ([]status.Partition, error) {
+	if x.deps.Status == nil {
+		return nil, nil
+	}
+	return x.deps.Status.Partitions(ctx)
 }
 
 // RoundTrip returns the network's round trip to the most distant node.

@@ -45,6 +45,38 @@ type LockState struct {
 	PIDs map[object.TransactionID]int32
 }
 
+// FindSessions fills in c.PIDs.
+func (c *LockState) FindSessions(sessions []Activity) {
+	c.PIDs = make(map[object.TransactionID]int32)
+	for _, a := range sessions {
+		if !a.Transaction.IsZero() {
+			c.PIDs[a.Transaction] = a.PID
+		}
+	}
+	for _, l := range c.Locks {
+		if l.PID != 0 && !l.Transaction.IsZero() {
+			c.PIDs[l.Transaction] = l.PID
+		}
+	}
+}
+
+// Blockers returns the sessions whose table or row locks block the session pid, in ascending order.
+func (c *LockState) Blockers(pid int32) (pids []int32) {
+	others := slices.Clone(c.SessionWaitsFor[pid])
+	for waiter, holders := range c.WaitsFor {
+		if of, known := c.PIDs[waiter]; known && of == pid {
+			others = append(others, holders...)
+		}
+	}
+	for _, other := range others {
+		if of, known := c.PIDs[other]; known && of != pid {
+			pids = append(pids, of)
+		}
+	}
+	slices.Sort(pids)
+	return slices.Compact(pids)
+}
+
 // locks returns the advisory, table and row locks of all nodes. If the session's AdvisoryLocks or LockState callback
 // is nil, the corresponding result is empty.
 func (s *Source) locks() (entries []advisory.LockInfo, c LockState, err error) {
@@ -184,18 +216,7 @@ func isBlockedBy(s *Source, a []datum.Datum) (datum.Datum, error) {
 // blockers returns the sessions that block the session pid, in ascending order.
 func (s *Source) blockers(pid int32) ([]int32, error) {
 	entries, c, err := s.locks()
-	others := slices.Clone(c.SessionWaitsFor[pid])
-	for waiter, holders := range c.WaitsFor {
-		if of, known := c.PIDs[waiter]; known && of == pid {
-			others = append(others, holders...)
-		}
-	}
-	pids := advisoryBlockers(entries, pid)
-	for _, other := range others {
-		if of, known := c.PIDs[other]; known && of != pid {
-			pids = append(pids, of)
-		}
-	}
+	pids := append(advisoryBlockers(entries, pid), c.Blockers(pid)...)
 	slices.Sort(pids)
 	return slices.Compact(pids), err
 }

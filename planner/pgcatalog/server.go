@@ -268,7 +268,7 @@ type Activity struct {
 	Building *BuildProgress `json:"building"`
 	// Copying is the progress of the session's COPY, or the zero value if none is running.
 	Copying CopyProgress `json:"copying,omitzero"`
-	// Job is the progress of the session's backup, restore or online rewrite, or the zero value if none is running.
+	// Job is the progress of the session's job, or the zero value if none is running.
 	Job JobProgress `json:"backup,omitzero"`
 	// Replication is true for a replication connection. Stream is its state during START_REPLICATION, and otherwise the zero value.
 	Replication bool           `json:"replication,omitempty"`
@@ -294,6 +294,8 @@ type BuildProgress struct {
 	Command  string `json:"command"` // for example, CREATE INDEX
 	Rows     int64  `json:"rows"`
 	RowsDone int64  `json:"rows_done"` // Rows is an estimate of the total, or 0 if unknown
+	// Others lists the indexes and constraints that the statement builds together with Index. It needs format.Jobs.
+	Others []object.OID `json:"others,omitempty"`
 }
 
 // CopyProgress is the progress of a COPY.

@@ -187,10 +187,12 @@ var virtualTables = map[string]*VirtualTable{
 		{Name: "partitions", Type: datum.Int4},
 		{Name: "partitions_done", Type: datum.Int4}, // NULL if the job does not run partition by partition
 		{Name: "pid", Type: datum.Int4},             // the session that waits for the job; NULL if none
-		{Name: "phase", Type: datum.Text},           // NULL except for BACKUP and RESTORE
+		{Name: "phase", Type: datum.Text},           // NULL if the job has no owner
 		{Name: "done", Type: datum.Int8},            // work of the phase so far; NULL if it is not measured
 		{Name: "total", Type: datum.Int8},           // estimate of all work of the phase
 		{Name: "unit", Type: datum.Text},            // rows or bytes
+		{Name: "id", Type: datum.Int8}, {Name: "kind", Type: datum.Text}, {Name: "database", Type: datum.Text}, {Name: "role", Type: datum.Text},
+		{Name: "waits_for", Type: datum.Text}, {Name: "blocked_by", Type: datum.Int4Array},
 	}},
 	"archive": {Kind: ArchiveTable, Schema: VirtualSchema, Name: "archive", MonitorOnly: true, Columns: []VirtualColumn{
 		{Name: "node", Type: datum.Text},

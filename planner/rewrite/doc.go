@@ -7,6 +7,6 @@
 //		err = engine.Run(ctx, session, task)
 //	}
 //
-// The oracle stores the task. If its node fails, Engine.Orphans lists the job, and Engine.Resume runs it again. DESIGN.md has
+// The oracle stores the task. If its node fails, package jobs finds it in Engine.Records, and calls Engine.Resume. DESIGN.md has
 // the invariants.
 package rewrite

@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/json"
-	"errors"
 	"log/slog"
 	"slices"
 	"strings"
@@ -97,16 +96,10 @@ type Session struct {
 	Settings *stmt.Settings
 	// Plan plans a statement against a catalog of all databases, and checks its privileges.
 	Plan func(ctx context.Context, snap *catalog.Snapshot, statement string) (*plan.Plan, error)
-	// Progress is called whenever the job advances, and with the zero value at the end.
-	Progress func(pgcatalog.JobProgress)
 }
 
-const (
-	// orphanTime is how long the lease of a job must have been expired before the job is resumed.
-	orphanTime = changelog.LeaseTime
-	// endTimeout limits the wait for the oracle at the end of a job.
-	endTimeout = 10 * time.Second
-)
+// endTimeout limits the wait for the oracle at the end of a job.
+const endTimeout = 10 * time.Second
 
 // job is one execution of a Task.
 type job struct {
@@ -160,47 +153,50 @@ func (e *Engine) Run(ctx context.Context, s Session, task Task) error {
 	return j.end(ctx, err)
 }
 
-// Databases returns the databases that have a job on any node.
-func (e *Engine) Databases(ctx context.Context) (map[object.OID]bool, error) {
-	log, err := e.Changes.Status(ctx)
-	databases := make(map[object.OID]bool)
-	for _, c := range log.Consumers {
-		if c.Kind == changelog.Rewrite {
-			databases[c.Database] = true
-		}
-	}
-	return databases, err
-}
-
-// Orphan is a job whose node has failed.
-type Orphan struct {
-	Task
+// Record is the oracle's record of a job, which is a consumer of the change log.
+type Record struct {
+	Task     // zero until the change log has started
+	Name     string
 	Database object.OID
-	name     string
+	PID      int32 // the session that holds the consumer's lease, or 0
 }
 
-// Orphans lists the jobs that no node is running. It removes those that have no task.
-func (e *Engine) Orphans(ctx context.Context) (list []Orphan, err error) {
+// Records lists the unfinished jobs of all nodes.
+func (e *Engine) Records(ctx context.Context) (list []Record, err error) {
 	log, err := e.Changes.Status(ctx)
 	for _, c := range log.Consumers {
-		if c.Kind != changelog.Rewrite || c.Active(log.Now.Add(-orphanTime)) {
+		if c.Kind != changelog.Rewrite {
 			continue
 		}
-		if o := (Orphan{Database: c.Database, name: c.Name}); format.Unmarshal([]byte(c.Task), &o.Task) == nil {
-			list = append(list, o)
-		} else {
-			err = errors.Join(err, e.Changes.Drop(ctx, c.Kind, c.Name))
+		r := Record{Name: c.Name, Database: c.Database}
+		if format.Unmarshal([]byte(c.Task), &r.Task) != nil {
+			r.Task = Task{}
 		}
+		if c.Active(log.Now) {
+			r.PID = c.Holder.PID
+		}
+		list = append(list, r)
 	}
 	return list, err
 }
 
+// Abort removes the record of an orphaned job. The oracle drops its shadow tables. The error is 55006 if the job's node is alive.
+func (e *Engine) Abort(ctx context.Context, r Record) error {
+	if err := e.Changes.Drop(ctx, changelog.Rewrite, r.Name); !pgerror.HasCode(err, pgerror.UndefinedObject) {
+		return err
+	}
+	return nil
+}
+
 // Resume runs an orphaned job from its beginning. If the job fails while stopping returns true, it becomes an orphan again.
-func (e *Engine) Resume(ctx context.Context, s Session, o Orphan, stopping func() bool) (err error) {
-	j := e.newJob(s, o.Task)
+func (e *Engine) Resume(ctx context.Context, s Session, r Record, stopping func() bool) (err error) {
+	j := e.newJob(s, r.Task)
 	j.resumed = true
 	defer j.close()
-	if j.lease, err = j.Changes.Acquire(ctx, changelog.Rewrite, o.name, s.PID); err != nil {
+	j.lease, err = j.Changes.Acquire(ctx, changelog.Rewrite, r.Name, s.PID)
+	if pgerror.HasCode(err, pgerror.UndefinedObject, pgerror.ObjectInUse) { // the job has ended, or its node is alive
+		return nil
+	} else if err != nil {
 		return err
 	}
 	if err = j.run(ctx); err != nil && stopping() {
@@ -278,5 +274,5 @@ func (j *job) advance(rows int) {
 	left := max(j.progress.Total-j.progress.Done, 0)
 	j.Engine.rowsLeft.Add(left - j.rowsLeft)
 	j.rowsLeft = left
-	j.session.Progress(j.progress)
+	j.session.Settings.JobProgress(j.progress)
 }

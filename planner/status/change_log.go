@@ -27,7 +27,7 @@ func consumerRows(ctx context.Context, in Source, snap *catalog.Snapshot, viewer
 	for i, c := range s.Consumers {
 		database, node, pid, confirmed, lag, heldBack := datum.Null, datum.Null, datum.Null, datum.Null, datum.Null, datum.Null
 		if c.Kind != changelog.Archive {
-			database = textOrNull(databaseName(snap, c.Database, viewer.InitialDatabase))
+			database = textOrNull(DatabaseName(snap, c.Database, viewer.InitialDatabase))
 		}
 		active := c.Active(s.Now)
 		if active {

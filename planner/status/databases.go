@@ -2,7 +2,6 @@ package status
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -46,8 +45,8 @@ func InitialDatabase(session *pgcatalog.Source) string {
 	return session.FirstDatabase
 }
 
-// databaseName returns "" if the database has been dropped.
-func databaseName(snap *catalog.Snapshot, database object.OID, initial string) string {
+// DatabaseName returns "" if the database has been dropped.
+func DatabaseName(snap *catalog.Snapshot, database object.OID, initial string) string {
 	if database == 0 {
 		return initial
 	} else if d := snap.Definitions.Get(database); d != nil {
@@ -82,38 +81,10 @@ func databaseRows(ctx context.Context, in Source, snap *catalog.Snapshot, viewer
 			pinned = text(pin.Node)
 		}
 		out = append(out, []datum.Datum{
-			text(databaseName(snap, database, viewer.InitialDatabase)), integer(p.ID), integer(p.RaftGroup), textOrNull(leaders[p.RaftGroup]),
+			text(DatabaseName(snap, database, viewer.InitialDatabase)), integer(p.ID), integer(p.RaftGroup), textOrNull(leaders[p.RaftGroup]),
 			texts(slices.Sorted(slices.Values(p.Replicas))), size, load, auto, spread, pinned,
 		})
 	}
 	slices.SortFunc(out, func(a, b []datum.Datum) int { return strings.Compare(a[0].Text(), b[0].Text()) })
 	return out, nil
-}
-
-// databaseJobRows returns the rows of ssmr.jobs for the databases that are moving.
-func databaseJobRows(snap *catalog.Snapshot, initial string) (out [][]datum.Datum) {
-	for _, pin := range snap.Cluster.DatabasePins {
-		if name := databaseName(snap, pin.Database, initial); pin.Moving && name != "" {
-			out = append(out, []datum.Datum{
-				text("MOVE DATABASE"), text(fmt.Sprintf("%s to node %s", name, pin.Node)), datum.Null, datum.Null, datum.Null, datum.Null, datum.Null,
-				text(movePhase(snap, pin)), datum.Null, datum.Null, datum.Null,
-			})
-		}
-	}
-	return out
-}
-
-func movePhase(snap *catalog.Snapshot, pin catalog.DatabasePin) string {
-	c, slot := &snap.Cluster, snap.DatabaseSlot(pin.Database)
-	switch g := c.RaftGroup(snap.Partition(snap.SlotPartition(slot)).RaftGroup); {
-	case c.SlotRequest != nil && slices.Contains(c.SlotRequest.Slots, slot):
-		return "adding a partition"
-	case g.Split != nil:
-		return "splitting the Raft group"
-	case g.Busy():
-		return "moving a replica"
-	case g.LeaderPinned && g.PreferredLeader == pin.Node:
-		return "transferring leadership"
-	}
-	return "waiting"
 }

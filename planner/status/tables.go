@@ -14,7 +14,6 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
-	"github.com/ssmr/ssmr/planner/pgcatalog"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -24,8 +23,6 @@ type Viewer struct {
 	Actor *catalog.Actor
 	// InitialDatabase is the session's name for the initial database.
 	InitialDatabase string
-	// Sessions returns the sessions of all nodes.
-	Sessions func() ([]pgcatalog.Activity, error)
 }
 
 // Rows returns the rows of a table in schema ssmr. snap is the catalog of the session's database; tables in other
@@ -58,8 +55,6 @@ func Rows(ctx context.Context, t *plan.VirtualTable, in Source, snap *catalog.Sn
 		return placementGroupRows(ctx, in, snap, actor)
 	case plan.RebalancingTable:
 		return rebalancingRows(ctx, in, snap, actor)
-	case plan.JobsTable:
-		return jobRows(ctx, in, snap, viewer)
 	case plan.ArchiveTable:
 		return archiveRows(in.Archive()), nil
 	case plan.AllocatorTable:

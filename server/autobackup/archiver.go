@@ -22,6 +22,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/oracle/state"
 	"github.com/ssmr/ssmr/planner/backups"
+	"github.com/ssmr/ssmr/planner/jobs"
 )
 
 const (
@@ -53,9 +54,10 @@ type ArchiverDependencies struct {
 	Cluster Cluster
 	Oracle  Oracle
 	// Record returns the node's copy of the cluster record.
-	Record  func() *catalog.Cluster
-	Changes *changelog.Log
-	Engine  *backups.Engine
+	Record   func() *catalog.Cluster
+	Changes  *changelog.Log
+	Engine   *backups.Engine
+	Sessions jobs.Sessions
 }
 
 // Archiver archives the cluster's changes while its node holds the lease of the archive's consumer. Every node runs one, because a
@@ -295,7 +297,8 @@ func (r *archiveRun) ensureBase(ctx context.Context) error {
 		return err
 	}
 	r.cfg.Logger.Info("starting base backup of the archive", "url", r.cfg.URL, "archive", r.id)
-	if err := r.Cluster.Backup(ctx, r.cfg.URL); err != nil {
+	run := func(ctx context.Context, s jobs.Session) error { return backUpCluster(ctx, s, r.cfg.URL) }
+	if err := r.Sessions.RunInternal(ctx, 0, "ssmr archiver", run); err != nil {
 		return err
 	}
 	if found, err := r.findBase(ctx); found || err != nil {

@@ -1,9 +1,9 @@
 package autobackup
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"sync"
 	"time"
@@ -11,24 +11,31 @@ import (
 	"github.com/ssmr/ssmr/internal/backup"
 	"github.com/ssmr/ssmr/internal/lib/backoff"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/sqlquote"
 	"github.com/ssmr/ssmr/oracle/state"
+	"github.com/ssmr/ssmr/planner/jobs"
+	"github.com/ssmr/ssmr/planner/pgcatalog"
 )
 
 const (
-	pollInterval  = time.Second
-	leaseDuration = time.Minute
-	renewInterval = 10 * time.Second
+	pollInterval = time.Second
+	// claimTime is how long other nodes leave a new runner alone, and takeoverGrace is how long they must then miss its session.
+	claimTime     = 20 * time.Second
+	takeoverGrace = 40 * time.Second
+	// A runner checks its claim after each checkInterval, and stops if it cannot for checkTimeout, which precedes a takeover.
+	checkInterval = 10 * time.Second
+	checkTimeout  = 30 * time.Second
 	firstRetry    = time.Minute
 	maxRetry      = time.Hour
 	// releaseTimeout limits the attempt to record the outcome of a backup, which also runs during shutdown.
 	releaseTimeout = 5 * time.Second
 )
 
-// Config configures a Scheduler.
+// Config configures a schedule.
 type Config struct {
 	Node object.NodeID
 	URL  backup.URL
-	// Next returns the first scheduled time after t.
+	// Next returns the first scheduled time after t. It is nil if this node takes no backups.
 	Next func(t time.Time) time.Time
 	// Retention is how long backups are kept. If it is 0, they are kept forever.
 	Retention time.Duration
@@ -41,114 +48,148 @@ type Cluster interface {
 	ID() string
 	// IsEmpty reports whether a backup of the cluster would contain no tables.
 	IsEmpty() bool
-	// Backup takes a backup of the whole cluster.
-	Backup(ctx context.Context, to backup.URL) error
 }
 
-// Scheduler runs the scheduled backups that fall to one node.
-type Scheduler struct {
+type scheduler struct {
 	cfg     Config
 	cluster Cluster
 	oracle  Oracle
 }
 
-// New returns a scheduler. It does nothing until Run is called.
-func New(cfg Config, cluster Cluster, oracle Oracle) *Scheduler {
-	return &Scheduler{cfg: cfg, cluster: cluster, oracle: oracle}
-}
-
-// Run takes backups as they become due, until ctx is done.
-func (s *Scheduler) Run(ctx context.Context) {
-	for backoff.Sleep(ctx, pollInterval) {
-		if err := s.poll(ctx); err != nil && ctx.Err() == nil {
-			s.cfg.Logger.Debug("could not check the backup schedule", "reason", err)
-		}
+// Schedule returns the kind of job that takes scheduled backups. A node without a schedule can still list and cancel them.
+func Schedule(cfg Config, cluster Cluster, oracle Oracle) jobs.Kind {
+	s := &scheduler{cfg, cluster, oracle}
+	kind := jobs.Kind{Name: "scheduled backup", List: s.list, AnyNode: true}
+	if cfg.Next != nil {
+		kind.Interval = pollInterval
 	}
+	return kind
 }
 
-// poll runs a backup if one is due and this node gets the lease.
-func (s *Scheduler) poll(ctx context.Context) error {
+// list returns the backup that is due or has begun, if there is one.
+func (s *scheduler) list(ctx context.Context) ([]jobs.Job, error) {
 	now, seen := time.Now(), s.oracle.BackupStatus()
-	next := seen
-	next.Version++
-	if seen.CoveredUntil == 0 { // the schedule is new
-		next.CoveredUntil = now.UnixMicro()
-		_, err := s.oracle.SwapBackupStatus(ctx, next)
-		return err
+	var due time.Time
+	switch {
+	case s.cfg.Next == nil:
+	case seen.CoveredUntil == 0: // the schedule is new
+		return nil, s.skip(ctx, seen)
+	default:
+		due = s.cfg.Next(time.UnixMicro(seen.CoveredUntil))
 	}
-	due := s.cfg.Next(time.UnixMicro(seen.CoveredUntil))
-	if due.IsZero() || now.Before(due) || now.UnixMicro() < seen.NotBefore {
+	isDue := !due.IsZero() && !now.Before(due)
+	if !isDue && seen.Runner == "" && seen.Failures == 0 {
+		return nil, nil
+	}
+	j := jobs.Job{Key: seen.CoveredUntil, Progress: pgcatalog.JobProgress{Command: "BACKUP"}}
+	j.Abort = func(ctx context.Context, _ jobs.Session) error { return s.skip(ctx, seen) }
+	if seen.Runner != "" {
+		j.Grace = takeoverGrace
+		j.OwnedBy = func(a *pgcatalog.Activity) bool { return a.PID == 0 && a.Job.Command == "BACKUP" } // on release 0.1.0
+	} else if seen.Failures > 0 {
+		j.Progress.Phase = "waiting for the next attempt"
+	}
+	if isDue && now.UnixMicro() >= seen.NotBefore {
+		j.Run = func(ctx context.Context, session jobs.Session) error { return s.claimAndRun(ctx, session, seen, due) }
+	}
+	return []jobs.Job{j}, nil
+}
+
+// skip declares the schedule satisfied up to now, unless it has advanced since seen was read.
+func (s *scheduler) skip(ctx context.Context, seen state.BackupStatus) error {
+	return update(ctx, s.oracle, func(status *state.BackupStatus) error {
+		if status.CoveredUntil == seen.CoveredUntil {
+			cover(status, time.Now())
+		}
+		return nil
+	})
+}
+
+// cover ends the current job.
+func cover(status *state.BackupStatus, until time.Time) {
+	status.CoveredUntil = until.UnixMicro()
+	status.Runner, status.NotBefore, status.Failures = "", 0, 0
+}
+
+var errClaimLost = errors.New("another node has taken over or canceled the backup")
+
+// claimAndRun takes the backup that became due at due, unless another node has claimed it since seen was read.
+func (s *scheduler) claimAndRun(ctx context.Context, session jobs.Session, seen state.BackupStatus, due time.Time) error {
+	err := update(ctx, s.oracle, func(status *state.BackupStatus) error {
+		unchanged := status.Runner == seen.Runner && status.NotBefore == seen.NotBefore
+		if status.CoveredUntil != seen.CoveredUntil || !unchanged && status.Runner != s.cfg.Node {
+			return errClaimLost
+		}
+		status.Runner, status.NotBefore = s.cfg.Node, time.Now().Add(claimTime).UnixMicro()
+		return nil
+	})
+	if err != nil {
+		s.cfg.Logger.Debug("could not claim the scheduled backup", "reason", err)
 		return nil
 	}
-	next.Runner, next.NotBefore = s.cfg.Node, now.Add(leaseDuration).UnixMicro()
-	current, err := s.oracle.SwapBackupStatus(ctx, next)
-	if err != nil || current.Runner != next.Runner || current.NotBefore != next.NotBefore {
-		return err
+	work, stop := context.WithCancelCause(ctx)
+	var watcher sync.WaitGroup
+	defer watcher.Wait()
+	defer stop(nil)
+	watcher.Go(func() { stop(s.watchClaim(work)) })
+	covered, err := s.backUp(work, session, due)
+	if err != nil {
+		err = cmp.Or(context.Cause(work), err)
 	}
-	return s.runWithLease(ctx, now, due)
+	if errors.Is(err, errClaimLost) {
+		return nil
+	}
+	return cmp.Or(err, s.release(ctx, covered, err))
 }
 
-// runWithLease runs the backup that became due at due, under a lease that was requested at leased.
-func (s *Scheduler) runWithLease(ctx context.Context, leased, due time.Time) error {
-	work, stop := context.WithCancelCause(ctx)
-	var renewer sync.WaitGroup
-	renewer.Go(func() { stop(s.renewLease(work, leased)) })
-	covered, err := s.backUp(work, due)
-	if err != nil && work.Err() != nil {
-		err = context.Cause(work)
-	}
-	stop(nil)
-	renewer.Wait()
-
-	shuttingDown := ctx.Err() != nil
-	if err != nil && !shuttingDown {
-		s.cfg.Logger.Error("scheduled backup failed and will be retried", "url", s.cfg.URL, "error", err)
+// release records the result of a backup, if this node still has the claim.
+func (s *scheduler) release(ctx context.Context, covered time.Time, result error) error {
+	canceled, interrupted := jobs.Canceled(ctx), ctx.Err() != nil
+	if result != nil && !interrupted {
+		s.cfg.Logger.Error("scheduled backup failed and will be retried", "url", s.cfg.URL, "error", result)
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
 	defer cancel()
-	return s.updateLease(ctx, func(status *state.BackupStatus) {
-		status.Runner, status.NotBefore = "", 0
-		if err == nil {
-			status.CoveredUntil, status.Failures = covered.UnixMicro(), 0
-		} else if !shuttingDown {
-			status.NotBefore = time.Now().Add(min(firstRetry<<min(status.Failures, 10), maxRetry)).UnixMicro()
+	return update(ctx, s.oracle, func(status *state.BackupStatus) error {
+		switch {
+		case status.Runner != s.cfg.Node:
+		case result == nil:
+			cover(status, covered)
+		case canceled:
+			cover(status, time.Now())
+		case interrupted: // the node is stopping, so another one starts at once
+			status.Runner, status.NotBefore = "", 0
+		default:
+			status.Runner, status.NotBefore = "", time.Now().Add(min(firstRetry<<min(status.Failures, 10), maxRetry)).UnixMicro()
 			status.Failures++
 		}
-	})
-}
-
-var errLeaseLost = errors.New("another node has taken over the backup")
-
-// updateLease changes the status if this node still holds the lease.
-func (s *Scheduler) updateLease(ctx context.Context, change func(*state.BackupStatus)) error {
-	return update(ctx, s.oracle, func(status *state.BackupStatus) error {
-		if status.Runner != s.cfg.Node {
-			return errLeaseLost
-		}
-		change(status)
 		return nil
 	})
 }
 
-// renewLease keeps the lease that was requested at renewed. It returns when ctx is done or the lease is in danger.
-func (s *Scheduler) renewLease(ctx context.Context, renewed time.Time) error {
-	for {
-		safe, cancel := context.WithDeadline(ctx, renewed.Add(leaseDuration/2))
-		err := context.DeadlineExceeded
-		for err != nil && !errors.Is(err, errLeaseLost) && backoff.Sleep(safe, renewInterval) {
-			renewed = time.Now()
-			err = s.updateLease(safe, func(status *state.BackupStatus) { status.NotBefore = renewed.Add(leaseDuration).UnixMicro() })
-		}
+// watchClaim returns when ctx ends, or when this node may no longer be the runner.
+func (s *scheduler) watchClaim(ctx context.Context) error {
+	for deadline := time.Now().Add(checkTimeout); time.Now().Before(deadline) && backoff.Sleep(ctx, checkInterval); {
+		limited, cancel := context.WithDeadline(ctx, deadline)
+		status, err := readStatus(limited, s.oracle)
 		cancel()
-		if err != nil {
-			return fmt.Errorf("could not renew the lease on the backup: %w", err)
+		if err == nil && status.Runner != s.cfg.Node {
+			return errClaimLost
+		} else if err == nil {
+			deadline = time.Now().Add(checkTimeout)
 		}
 	}
+	return errors.New("could not reach the oracle during the backup")
+}
+
+// backUpCluster runs BACKUP. Like a client's statement, it is audited and reports its progress.
+func backUpCluster(ctx context.Context, s jobs.Session, to backup.URL) error {
+	return s.Query(ctx, "BACKUP TO "+sqlquote.Literal(to.WithCredentials()))
 }
 
 // backUp makes sure that the destination has a backup that started at due or later, and removes expired backups.
 // It returns the time up to which the schedule is now satisfied.
-func (s *Scheduler) backUp(ctx context.Context, due time.Time) (covered time.Time, err error) {
+func (s *scheduler) backUp(ctx context.Context, session jobs.Session, due time.Time) (covered time.Time, err error) {
 	dest, err := backup.Open(s.cfg.URL)
 	if err != nil {
 		return covered, err
@@ -171,7 +212,7 @@ func (s *Scheduler) backUp(ctx context.Context, due time.Time) (covered time.Tim
 		}
 	} else {
 		s.cfg.Logger.Info("starting scheduled backup", "url", s.cfg.URL, "due", due)
-		if err := s.cluster.Backup(ctx, s.cfg.URL); err != nil {
+		if err := backUpCluster(ctx, session, s.cfg.URL); err != nil {
 			return covered, err
 		}
 	}

@@ -13,9 +13,12 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/backup"
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/lib/backoff"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/oracle/state"
+	"github.com/ssmr/ssmr/planner/jobs"
+	"github.com/ssmr/ssmr/planner/pgcatalog"
 )
 
 // world is a cluster whose nodes have an hourly schedule. The time of a synctest bubble starts at a full hour.
@@ -33,6 +36,7 @@ type world struct {
 	failure  error
 	cut      map[object.NodeID]bool // nodes that cannot reach the oracle
 	cutAfter bool                   // the next node that completes a backup is cut off
+	sessions sync.Map               // node -> application_name
 	running  int
 	starts   []time.Duration // since began, in whole minutes
 }
@@ -58,7 +62,9 @@ func (w *world) start(names ...object.NodeID) (stop func()) {
 	for _, name := range names {
 		hourly := func(t time.Time) time.Time { return t.Truncate(time.Hour).Add(time.Hour) }
 		cfg := Config{Node: name, URL: w.url, Next: hourly, Retention: w.retention, Logger: slog.New(slog.DiscardHandler)}
-		running.Go(func() { New(cfg, node{w, name}, node{w, name}).Run(ctx) })
+		n := node{world: w, name: name}
+		runner := &jobs.Runner{Kinds: []jobs.Kind{Schedule(cfg, n, n)}, Sessions: n, Logger: cfg.Logger}
+		running.Go(func() { runner.Run(ctx, nil) })
 	}
 	stop = func() { cancel(); running.Wait() }
 	w.t.Cleanup(stop)
@@ -82,8 +88,9 @@ func (w *world) want(stored int, starts ...time.Duration) {
 	}
 }
 
-// node implements Cluster and Oracle.
+// node implements Cluster, Oracle and the sessions of jobs.
 type node struct {
+	jobs.Session
 	*world
 	name object.NodeID
 }
@@ -91,7 +98,25 @@ type node struct {
 func (n node) ID() string    { return n.id }
 func (n node) IsEmpty() bool { return n.empty }
 
-func (n node) Backup(ctx context.Context, to backup.URL) (err error) {
+func (n node) RunInternal(ctx context.Context, _ object.OID, application string, work func(context.Context, jobs.Session) error) error {
+	n.sessions.Store(n.name, application)
+	defer n.sessions.Delete(n.name)
+	return work(ctx, n)
+}
+
+func (n node) Activity(context.Context) (list []pgcatalog.Activity, _ error) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for other, application := range n.sessions.Range {
+		if !n.cut[other.(object.NodeID)] && !n.cut[n.name] {
+			list = append(list, pgcatalog.Activity{User: catalog.Bootstrap().Name, Application: application.(string)})
+		}
+	}
+	return list, nil
+}
+
+// Query takes a backup.
+func (n node) Query(ctx context.Context, _ string) (err error) {
 	n.locked(func() {
 		n.starts, err = append(n.starts, time.Since(n.began)/time.Minute), n.failure
 		if n.running++; n.running > 1 {
@@ -102,7 +127,7 @@ func (n node) Backup(ctx context.Context, to backup.URL) (err error) {
 	if err != nil {
 		return err
 	}
-	dest, _ := backup.Open(to)
+	dest, _ := backup.Open(n.url)
 	w, err := dest.Create(ctx, backup.Source{Cluster: n.id}, time.Now)
 	if err != nil {
 		return err

@@ -64,23 +64,6 @@ func (v *View) LeadsOracle() bool {
 	return g != nil && g.IsLeader()
 }
 
-// RunOnOracleLeader calls f once per interval until ctx ends, skipping the call whenever this node does not lead the
-// oracle.
-func (v *View) RunOnOracleLeader(ctx context.Context, interval time.Duration, f func(context.Context)) {
-	ticker := time.NewTicker(interval)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ticker.C:
-		case <-ctx.Done():
-			return
-		}
-		if v.LeadsOracle() {
-			f(ctx)
-		}
-	}
-}
-
 // leaderWaitFor returns how long a call waits for the leader of a Raft group. After an outage has lasted longer than an
 // election takes, a majority is down and statements need not wait for it.
 func (v *View) leaderWaitFor(group object.RaftGroupID) time.Duration {

@@ -2,8 +2,10 @@ package sessions
 
 import (
 	"context"
+	"slices"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/lib/backoff"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -19,18 +21,22 @@ type Signal struct {
 	End bool   `json:"end"`
 	// Key is the secret key of a client's cancel request. It is nil if the sender has checked the privileges.
 	Key *uint32 `json:"key,omitempty"`
+	// QueryBegan, if not 0, restricts the signal to the statement that began at that time. It needs format.Jobs.
+	QueryBegan int64 `json:"query_began,omitempty"`
 }
 
 // Cluster implements admin.ClusterSessions, which provides access to the sessions of all nodes.
 type Cluster struct {
 	Port  *Port
 	Peers *rpc.Peers
+	// Local lists this node's sessions.
+	Local func() []pgcatalog.Activity
 }
 
-// Serve starts answering other nodes. activity lists this node's sessions.
-func (c Cluster) Serve(activity func() []pgcatalog.Activity) {
-	rpc.Provide(c.Peers, rpc.MethodActivity, activity)
-	rpc.Serve(c.Peers, rpc.MethodSignal, func(_ context.Context, s Signal) (bool, error) { return c.Port.signal(s), nil })
+// Serve starts answering other nodes.
+func (c Cluster) Serve() {
+	rpc.Provide(c.Peers, rpc.MethodActivity, c.Local)
+	rpc.Serve(c.Peers, rpc.MethodSignal, func(_ context.Context, s Signal) (bool, error) { return c.deliver(s), nil })
 }
 
 // Activity returns the activity of the sessions on all nodes.
@@ -44,12 +50,31 @@ func (c Cluster) Signal(ctx context.Context, pid uint32, end bool) (exists bool,
 	return c.send(ctx, Signal{PID: pid, End: end})
 }
 
+// CancelStatement cancels the statement that Activity has reported, unless its session has begun another one.
+func (c Cluster) CancelStatement(ctx context.Context, of *pgcatalog.Activity) error {
+	s := Signal{PID: uint32(of.PID)}
+	hasClient := of.Client != "" // all statements of an internal session belong to one job
+	if hasClient && c.Port.Catalog().Cluster.Has(format.Jobs) {
+		s.QueryBegan = of.QueryBegan
+	}
+	_, err := c.send(ctx, s)
+	return err
+}
+
+func (c Cluster) deliver(s Signal) (exists bool) {
+	isTarget := func(a pgcatalog.Activity) bool { return uint32(a.PID) == s.PID && a.QueryBegan == s.QueryBegan }
+	if s.QueryBegan != 0 && !slices.ContainsFunc(c.Local(), isTarget) {
+		return false
+	}
+	return c.Port.signal(s)
+}
+
 func (c Cluster) send(ctx context.Context, s Signal) (exists bool, err error) {
 	node := membership.MemberWithNumber(c.Peers.Members.Record(), pgwire.NodeOfPID(s.PID))
 	if node == nil {
 		return false, nil
 	} else if node.Name == c.Peers.Self() {
-		return c.Port.signal(s), nil
+		return c.deliver(s), nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, rpc.QueryTimeout)
 	defer cancel()
@@ -59,17 +84,17 @@ func (c Cluster) send(ctx context.Context, s Signal) (exists bool, err error) {
 // forwardCancel passes a client's cancel request to the session's node.
 func (p *Port) forwardCancel(ctx context.Context, pid, key uint32) {
 	if b := p.backend.Load(); b != nil {
-		_, _ = Cluster{p, b.Peers}.send(ctx, Signal{PID: pid, Key: &key})
+		_, _ = Cluster{Port: p, Peers: b.Peers}.send(ctx, Signal{PID: pid, Key: &key})
 	}
 }
 
-// RunInBackground implements planner.BackgroundSessions.
-func (p *Port) RunInBackground(ctx context.Context, work func(ctx context.Context, pid uint32) error) error {
+// RunInBackground calls work with a new process ID, and with a context that ends if that process is signaled.
+func (c Cluster) RunInBackground(ctx context.Context, work func(ctx context.Context, pid uint32) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	pid := p.NewPID()
-	p.background.Store(pid, cancel)
-	defer p.background.Delete(pid)
+	pid := c.Port.NewPID()
+	c.Port.background.Store(pid, cancel)
+	defer c.Port.background.Delete(pid)
 	return work(ctx, pid)
 }
 

@@ -23,6 +23,7 @@ var layers = map[string][][]string{
 		{"optimize", "activity", "privileges", "settings", "status"},
 		{"bind", "plancache", "execute", "advisor"},
 		{"define", "deparse", "backups", "rewrite"},
+		{"jobs"},
 		// The parts of a session.
 		{"prepared"},
 		{"txnblock"},

@@ -41,7 +41,7 @@ var classified = map[string]struct {
 	"limits.change-log-age":                        {1, "Change log"},
 	"oracle/state/consumers.go":                    {2, "Replication slots"},
 	"oracle/state/catalog_quota.go":                {1, "Catalog"},
-	"server/start_sql.go":                          {1, "Background jobs"},
+	"planner/jobs/runner.go":                       {1, "Background jobs"},
 	"partitions/service/index_load.go":             {1, "Index builds"},
 	"planner/statistics/cache.go":                  {1, "Statistics"},
 	"limits.transfer-rate":                         {1, "Moves and splits"},
@@ -77,7 +77,7 @@ var (
 		regexp.MustCompile(`pgerror\.New\(pgerror\.(OutOfMemory|TooManyConnections|ConfigurationLimitExceeded|InsufficientResources)\b`),
 		regexp.MustCompile(`make\(chan struct\{\}, ([^1]|1\d)`), // a semaphore
 		regexp.MustCompile(`quota\.NewSemaphore\(`),
-		regexp.MustCompile(`\.RunOnOracleLeader\(`), // one loop for all databases
+		regexp.MustCompile(`quota\.Jobs\b`), // one loop for all databases
 	}
 )
 

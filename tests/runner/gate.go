@@ -17,6 +17,7 @@ var gateTests = map[string][]string{
 	"tests/cluster/operations": {
 		"TestAcknowledgedWritesSurviveKill", "TestClusterOfThree", "TestMajorityLostUnderTransactions", "TestDamagedNodeDoesNotVote",
 		"TestTornFinalRecords", "TestLogins", "TestKeysDoNotLeakThroughSideChannels", "TestPrivilegesOfPlacementStatements",
+		"TestJobSurvivesItsOwner", "TestJobPrivileges",
 	},
 	"tests/cluster/policies": {"TestPluginCleanup"},
 	"tests/cluster/consistency": {

@@ -14,6 +14,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/constraint"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/stmt"
+	"github.com/ssmr/ssmr/planner/pgcatalog"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -58,6 +59,10 @@ func (dx *executor) alterTable(ctx context.Context, a *plan.AlterTable) error {
 func (dx *executor) replaceDescriptor(ctx context.Context, a *plan.AlterTable, old *catalog.Table) error {
 	if dx.Tx != nil && old != nil {
 		defer dx.Tx.Schema.Altering(old)()
+	}
+	if a.PlanRewrite != nil || addsBuild(a.Spec.Table) { // the wait for the table's lock is part of the job
+		dx.reportJob(pgcatalog.JobProgress{Command: dx.Plan.Tag, ID: a.Spec.Base.Name, Phase: "changing the schema"})
+		defer dx.reportJob(pgcatalog.JobProgress{})
 	}
 	if dx.isConcurrent() {
 		if old == nil || old.Version != a.Spec.Base.Version {
@@ -235,6 +240,7 @@ func (dx *executor) rewriteTable(ctx context.Context, a *plan.AlterTable, t *cat
 	spec.Plan, spec.Purpose = p, stmt.TableRewrite
 	sub := dx.svc.deps.DML.Open(ctx, spec)
 	defer sub.Close()
+	sub.WroteBatch = dx.startRewriteProgress(ctx, a.Spec.Base)
 	if err := dx.Tx.BeginStatement(ctx, p, dx.Settings.LockTimeout); err != nil {
 		return err
 	}

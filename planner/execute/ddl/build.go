@@ -36,15 +36,17 @@ func (dx *executor) buildConstraints(ctx context.Context, a *plan.AlterTable, t 
 	if len(own) == 0 {
 		return nil
 	}
-	progress := dx.startProgress(ctx, t, slices.Min(slices.Collect(maps.Keys(own))))
+	progress := dx.startProgress(ctx, t, slices.Min(slices.Collect(maps.Keys(own))), own)
 	defer progress.end()
 	if dx.Tx != nil {
 		return dx.buildIndexesThenKeys(ctx, t, own, progress)
 	}
-	if err := dx.buildWithRetry(ctx, t, own, progress); err != nil {
-		return dx.rollBackBuild(ctx, adds, err)
+	err := dx.buildWithRetry(ctx, t, own, progress)
+	nodeStops := dx.Settings.Internal && errors.Is(context.Cause(ctx), context.Canceled) // another node resumes the build again
+	if err == nil || nodeStops {
+		return err
 	}
-	return nil
+	return dx.rollBackBuild(ctx, adds, err)
 }
 
 // buildIndexesThenKeys builds the indexes before the foreign keys, which may reference them.
@@ -256,7 +258,7 @@ func (dx *executor) buildLocalIndexes(ctx context.Context, wanted, t *catalog.Ta
 		return err
 	}
 	for _, id := range slices.Sorted(maps.Keys(own)) {
-		progress := dx.startProgress(ctx, t, id)
+		progress := dx.startProgress(ctx, t, id, own)
 		err = cmp.Or(err, dx.svc.deps.Txns.BuildLocalIndex(ctx, parts, t, id, progress.addRows))
 		progress.end()
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/lib/sleeplock"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/planner/pgcatalog"
@@ -19,19 +20,45 @@ type buildProgress struct {
 	countRows func() int64
 }
 
-// startProgress begins progress reporting for an index or constraint. The caller must call end.
-func (dx *executor) startProgress(ctx context.Context, t *catalog.Table, id object.OID) *buildProgress {
-	p := &buildProgress{report: dx.Settings.BuildProgress}
+// startProgress begins progress reporting for an index or constraint, and makes the session the owner of all builds in own. The
+// caller must call end.
+func (dx *executor) startProgress(ctx context.Context, t *catalog.Table, id object.OID, own indexSet) *buildProgress {
+	p := &buildProgress{report: dx.Settings.BuildProgress, countRows: dx.rowCounter(ctx, t.ID)}
 	if p.report == nil {
 		return p
 	}
 	p.now = pgcatalog.BuildProgress{Table: uint32(t.OID), Index: uint32(id), Command: dx.Plan.Tag}
-	p.countRows = func() int64 {
-		sizes, _ := dx.svc.deps.TableSizes(ctx) // only an estimate
-		return sizes[t.ID].Objects
+	for other := range own {
+		if other != id && dx.Catalog().Cluster.Has(format.Jobs) {
+			p.now.Others = append(p.now.Others, other)
+		}
 	}
 	p.addRows(0)
 	return p
+}
+
+// rowCounter returns a function that estimates the number of rows in a table.
+func (dx *executor) rowCounter(ctx context.Context, table object.TableID) func() int64 {
+	return func() int64 {
+		sizes, _ := dx.svc.deps.TableSizes(ctx)
+		return sizes[table].Objects
+	}
+}
+
+// reportJob lists the statement in ssmr.jobs, or removes it if p is zero.
+func (dx *executor) reportJob(p pgcatalog.JobProgress) {
+	if dx.Settings.JobProgress != nil {
+		dx.Settings.JobProgress(p)
+	}
+}
+
+// startRewriteProgress returns the function that counts the rows of a blocking rewrite.
+func (dx *executor) startRewriteProgress(ctx context.Context, of catalog.TableRef) (addRows func(int64)) {
+	p := &buildProgress{countRows: dx.rowCounter(ctx, of.ID), report: func(b *pgcatalog.BuildProgress) {
+		dx.reportJob(pgcatalog.JobProgress{Command: dx.Plan.Tag, ID: of.Name, Phase: "rewriting rows", Unit: "rows", Done: b.RowsDone, Total: b.Rows})
+	}}
+	p.addRows(0)
+	return p.addRows
 }
 
 // addRows adds to the number of processed rows and reports the new total.

@@ -12,9 +12,11 @@ import (
 	"github.com/ssmr/ssmr/internal/resource/retry"
 	"github.com/ssmr/ssmr/internal/sql/lockmode"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/planner/execute/dml"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/txn/locking"
+	"github.com/ssmr/ssmr/planner/plan"
 )
 
 // addedConstraints lists the indexes and foreign keys that a statement has added to a table or is validating.
@@ -115,6 +117,30 @@ func (dx *executor) rollBackBuild(ctx context.Context, a *addedConstraints, fail
 		}
 	})
 	return failure
+}
+
+// AbortBuild removes the unfinished indexes or foreign keys that the plan of wr would validate, as if their statement had been
+// canceled. wr must have no transaction.
+func (svc *Service) AbortBuild(ctx context.Context, wr *dml.Writer) error {
+	dx := svc.executorOf(wr)
+	a := &addedConstraints{table: wr.Plan.Tables[0].OID, checked: wr.Plan.Root.(*plan.AlterTable).Validate}
+	canceled, cancel := context.WithCancel(ctx)
+	cancel()
+	for started := false; ; started = true {
+		t, err := dx.awaitUnfenced(ctx, a.table)
+		if dx.Catalog().TableByOID(a.table) == nil {
+			return nil
+		} else if err != nil {
+			return err
+		}
+		if left, _ := unfinishedConstraints(t, a.all()); len(left) == 0 {
+			return nil
+		}
+		if !started { // after a failure, the rollback continues in the background
+			dx.startCatalog = svc.deps.Catalog.Catalog()
+			_ = dx.rollBackBuild(canceled, a, nil)
+		}
+	}
 }
 
 // errBuildNotRolledBack returns the 40003 error for a failed build whose index or constraint may stay.

@@ -77,7 +77,7 @@ func (dx *executor) enlistWriters(ctx context.Context, t *catalog.Table, own ind
 // dropConcurrently executes DROP INDEX CONCURRENTLY. Until the second step, a failure leaves the indexes as they were.
 func (dx *executor) dropConcurrently(ctx context.Context, t *catalog.Table, own indexSet) error {
 	before := indexesOf(t, own)
-	defer dx.startProgress(ctx, t, before[0].OID).end() // otherwise another node would take the index for an orphaned build
+	defer dx.startProgress(ctx, t, before[0].OID, own).end() // otherwise another node would take the index for an orphaned build
 	first, err := dx.takeStep(ctx, t, own, func(t *catalog.Table) *catalog.Table { return retired(t, own) })
 	if err != nil {
 		return err

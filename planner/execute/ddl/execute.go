@@ -181,13 +181,18 @@ func (dx *executor) alter(ctx context.Context, change catalog.TableChange, mode 
 	}
 	defer release()
 	callCtx := ctx
-	if dx.Tx == nil && (plan.NeedsBuild(change.Table) || slices.ContainsFunc(change.Table.Indexes, func(x catalog.Index) bool { return x.OID == 0 })) {
+	if dx.Tx == nil && addsBuild(change.Table) {
 		var stop context.CancelFunc // wait for the answer even if canceled, so that the change can be rolled back
 		callCtx, stop = interrupt.WithGracePeriod(ctx, answerGrace)
 		defer stop()
 	}
 	t, err := dx.schema().AlterTable(callCtx, underLock(change, mode))
 	return t, dx.finishAlter(ctx, change.Base, err)
+}
+
+// addsBuild reports whether a requested descriptor has a new index, or a new foreign key that must be validated.
+func addsBuild(wanted *catalog.Table) bool {
+	return plan.NeedsBuild(wanted) || slices.ContainsFunc(wanted.Indexes, func(x catalog.Index) bool { return x.OID == 0 })
 }
 
 // finishAlter is like finish, but tells a routing.RejectedChange from an outdated descriptor.

@@ -27,6 +27,7 @@ func (b *writeBatches) write(ctx context.Context, wr *Writer, write func() error
 	if err := write(); err != nil {
 		return err
 	}
+	wr.reportBatch(wr.Affected)
 	used := max(wr.Held.Bytes()-held, 0)
 	b.affected, b.lastBytes = b.affected+wr.Affected, used+max(wr.Tx.ReadWriteSet().Bytes()-buffered, 0)
 	if err := b.keepReturned(ctx, wr); err != nil {
@@ -60,6 +61,12 @@ func (b *writeBatches) keepReturned(ctx context.Context, wr *Writer) error {
 func (b *writeBatches) finish(wr *Writer) {
 	if wr.Affected = b.affected; b.returned != nil {
 		wr.Rows = b.returned
+	}
+}
+
+func (wr *Writer) reportBatch(rows int64) {
+	if wr.WroteBatch != nil {
+		wr.WroteBatch(rows)
 	}
 }
 

@@ -145,6 +145,7 @@ func (l *bulkLoader) spill(ctx context.Context) error {
 		return err
 	}
 	in.affected += int64(len(in.newRows))
+	in.wr.reportBatch(int64(len(in.newRows)))
 	clear(l.rows[:cap(l.rows)])
 	in.forgetRows()
 	l.held.Release()

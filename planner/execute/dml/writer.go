@@ -23,6 +23,8 @@ type Writer struct {
 	*stmt.Statement // points into Scanner
 	Scanner         scans.Scanner
 	Constraints     constraint.Enforcer
+	// WroteBatch, if not nil, receives the size of each batch of a large statement.
+	WroteBatch func(rows int64)
 
 	svc      *Service
 	triggers *trigger.Statement // nil until a write has triggers

@@ -12,7 +12,6 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/execute/operator"
-	"github.com/ssmr/ssmr/planner/pgcatalog"
 	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/status"
 )
@@ -56,7 +55,7 @@ func (sc *Scanner) virtual(ctx context.Context, t *plan.VirtualTable) ([][]datum
 	if sc.svc.deps.Status == nil {
 		return nil, nil
 	}
-	snap, viewer := sc.Catalog(), status.Viewer{Actor: sc.Actor(), Sessions: sc.sessions}
+	snap, viewer := sc.Catalog(), status.Viewer{Actor: sc.Actor()}
 	if sc.Settings.Catalog != nil {
 		viewer.InitialDatabase = status.InitialDatabase(sc.Settings.Catalog())
 		snap = snap.ForDatabase(sc.Settings.Catalog().Snapshot.Database)
@@ -64,15 +63,10 @@ func (sc *Scanner) virtual(ctx context.Context, t *plan.VirtualTable) ([][]datum
 	if t.Kind == plan.CrossingsTable || t.Kind == plan.LocalityTable {
 		return sc.sampledRows(ctx, t, snap)
 	}
-	return status.Rows(ctx, t, sc.svc.deps.Status, snap, viewer)
-}
-
-// sessions returns the sessions of all nodes that respond.
-func (sc *Scanner) sessions() ([]pgcatalog.Activity, error) {
-	if sc.Settings.Catalog == nil || sc.Settings.Catalog().Sessions == nil {
-		return nil, nil
+	if t.Kind == plan.JobsTable && sc.Settings.Jobs != nil {
+		return sc.Settings.Jobs.Rows(ctx, viewer)
 	}
-	return sc.Settings.Catalog().Sessions()
+	return status.Rows(ctx, t, sc.svc.deps.Status, snap, viewer)
 }
 
 // sequenceRow returns the single row of SELECT ... FROM a sequence.

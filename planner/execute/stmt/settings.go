@@ -20,6 +20,7 @@ import (
 	"github.com/ssmr/ssmr/planner/pgcatalog"
 	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/routine"
+	"github.com/ssmr/ssmr/planner/status"
 )
 
 // Settings are the session settings that a statement depends on. They must not change while it runs.
@@ -105,6 +106,10 @@ type Settings struct {
 	// BuildProgress is called with the progress of an index build or constraint validation, and with nil at the
 	// end. Its argument is immutable. It may be called concurrently, and may be nil.
 	BuildProgress func(*pgcatalog.BuildProgress)
+	// JobProgress lists the statement in ssmr.jobs, until it is called with the zero value. It is nil without a session.
+	JobProgress func(pgcatalog.JobProgress)
+	// Jobs is nil without a session.
+	Jobs JobLister
 	// WaitsAs tells the deadlock detector which transaction stands for a session that has none, and so holds its advisory
 	// locks. The zero ID ends that. It may be nil.
 	WaitsAs func(object.TransactionID)
@@ -184,3 +189,8 @@ func (s *Settings) DescribeCommit() workload.Statement {
 
 // IsDelegated reports whether the statement belongs to a session of another node.
 func (s *Settings) IsDelegated() bool { return s.DelegatedCommit != nil }
+
+// JobLister computes ssmr.jobs.
+type JobLister interface {
+	Rows(context.Context, status.Viewer) ([][]datum.Datum, error)
+}

@@ -43,9 +43,10 @@ function progress(job) {
 }
 
 export const jobColumns = [
-  ['Job', j => [h('strong', j.job), ' ', j.name]],
+  ['Job', j => [h('strong', j.job), ' ', j.name, h('div', h('small', `ID ${j.id} in ${j.database}`))]],
   ['Table', j => format.qualified(j.schema, j.table_name) ?? '–'],
   ['Progress', progress],
+  ['Waits for', j => [j.waits_for ?? '–', j.blocked_by.length > 0 && h('div', h('small', `blocked by ${j.blocked_by.join(', ')}`))]],
   ['PID', j => j.pid ?? '–', 'number'],
 ];
 

@@ -154,7 +154,7 @@ func TestCanceledTypeChangeKeepsIndex(t *testing.T) {
 	c := harness.Connect(t, node)
 	harness.MustExec(t, c, "CREATE TABLE item (id int PRIMARY KEY, n int); CREATE INDEX next ON item ((n + 1)) WITH (scope = 'global')")
 	harness.MustExec(t, c, "INSERT INTO item SELECT n, n FROM generate_series(1, 20000) AS n")
-	done := waiting(t, node, c, "ALTER TABLE item ALTER n TYPE bigint", "SELECT count(pid) FROM ssmr.jobs")
+	done := waiting(t, node, c, "ALTER TABLE item ALTER n TYPE bigint", "SELECT count(pid) FROM ssmr.jobs WHERE phase = 'building'")
 	count(t, node, fmt.Sprintf("SELECT pg_cancel_backend(%d)::int", c.PgConn().PID()))
 	err := <-done
 	poll.Until(t, "all builds are finished or rolled back", func() bool { return count(t, node, "SELECT count(*) FROM ssmr.jobs") == 0 })

@@ -49,7 +49,9 @@ func testBuildsSurviveNodeFailure(t *testing.T) {
 			}
 			done <- err
 		}()
-		poll.Until(t, "something is being built", func() bool { return count(t, cluster.Nodes[1], "SELECT count(*) FROM ssmr.jobs") > 0 || len(done) > 0 })
+		poll.Until(t, "something is being built", func() bool {
+			return count(t, cluster.Nodes[1], "SELECT count(*) FROM ssmr.jobs WHERE table_name IS NOT NULL") > 0 || len(done) > 0
+		})
 		time.Sleep(time.Duration(i) * 50 * time.Millisecond)
 		lost.Kill()
 		err := <-done
@@ -116,7 +118,7 @@ func testBuildWaitsForConcurrentAlter(t *testing.T) {
 			}
 			done <- failed.Code
 		}()
-		poll.Until(t, "the index is being built", func() bool { return count(t, node, "SELECT count(*) FROM ssmr.jobs") > 0 })
+		poll.Until(t, "the index is being built", func() bool { return count(t, node, "SELECT count(*) FROM ssmr.jobs WHERE table_name IS NOT NULL") > 0 })
 		harness.MustExec(t, holder, fmt.Sprintf("BEGIN; ALTER TABLE item ADD c%d int", i))
 		if c.code == "" {
 			time.Sleep(3 * time.Second)
@@ -146,7 +148,7 @@ func testCanceledBuildKeepsIndexWithDependents(t *testing.T) {
 	harness.MustExec(t, holder, "CREATE TABLE item (id int PRIMARY KEY, code int); CREATE TABLE line (code int)")
 	harness.MustExec(t, holder, "INSERT INTO item SELECT n, n FROM generate_series(1, 30000) AS n")
 	node.SetDisk(slowDisk)
-	done := waiting(t, node, builder, "CREATE UNIQUE INDEX CONCURRENTLY built ON item (code)", "SELECT count(pid) FROM ssmr.jobs")
+	done := waiting(t, node, builder, "CREATE UNIQUE INDEX CONCURRENTLY built ON item (code)", "SELECT count(pid) FROM ssmr.jobs WHERE phase = 'building'")
 	harness.MustExec(t, holder, "BEGIN; ALTER TABLE item ALTER code TYPE numeric; ALTER TABLE line ADD FOREIGN KEY (code) REFERENCES item (code)")
 	count(t, node, fmt.Sprintf("SELECT pg_cancel_backend(%d)::int", builder.PgConn().PID()))
 	t.Log(<-done)

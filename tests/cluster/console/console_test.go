@@ -268,18 +268,19 @@ func TestJobProgress(t *testing.T) {
 	b.see("#health", "healthy")
 	b.evaluate(`import('./activity.js').then(({activityView}) => {
 		const view = activityView(), none = {rows: []};
-		const job = {schema: null, table_name: null, partitions: null, partitions_done: null, pid: 7, phase: null, done: null, total: null, unit: null};
+		const job = {id: 12, database: 'd', waits_for: null, blocked_by: [], schema: null, table_name: null, partitions: null, partitions_done: null, pid: 7, phase: null, done: null, total: null, unit: null};
 		view.update({statements: none, sessions: none, waits: none, archive: {rows: [
 			{node: 'n2', restorable_from: 1773453600000, restorable_until: 1773480413000, lag: 125000, failures: 3, error: 'access denied'},
 		]}, jobs: {rows: [
 			{...job, job: 'BACKUP', name: 'b1', phase: 'copying rows', done: 500, total: 2000, unit: 'rows'},
 			{...job, job: 'CREATE INDEX', name: 'i', schema: 'public', table_name: 't', partitions: 4, partitions_done: 2},
-			{...job, job: 'ADD CONSTRAINT', name: 'k', schema: 's', table_name: 't', partitions: 4},
+			{...job, job: 'ADD CONSTRAINT', name: 'k', schema: 's', table_name: 't', partitions: 4, waits_for: 'a row lock', blocked_by: [8]},
 		]}});
 		document.body.append(...view.elements);
 	})`)
 	b.see("#archive", `failing access denied .*2026.* 2 min n2`)
-	b.see("#jobs", `BACKUP b1 – 25% copying rows: 500 rows 7 CREATE INDEX i t 50% 2 partitions 7 ADD CONSTRAINT k s\.t running 7`)
+	b.see("#jobs", `BACKUP b1 ID 12 in d – 25% copying rows: 500 rows – 7 CREATE INDEX i ID 12 in d t 50% 2 partitions – 7 `+
+		`ADD CONSTRAINT k ID 12 in d s\.t running a row lock blocked by 8 7`)
 }
 
 // TestSpreadingAndFailingArchive adds rows to the responses of a real node, and passes them to the views.

@@ -32,7 +32,7 @@ var uncrossedStatements = map[string]string{
 	"may rewrite tables like ALTER TABLE ... SET":   "AlterSchema SetSchema AlterPlacementGroup ApplyPlacementAdvice",
 	"copies rows as they are stored":                "Backup Restore CreateDatabase MoveDatabase",
 	"manages the cluster or its placement": `
-		AlterCluster FinalizeUpgrade AlterNode AlterPartition CreatePlacementPolicy AlterPlacementPolicy DropPlacementPolicy
+		CancelJob AlterCluster FinalizeUpgrade AlterNode AlterPartition CreatePlacementPolicy AlterPlacementPolicy DropPlacementPolicy
 		ShowPlacementAdvice ShowPlacementHistory`,
 	"controls the session or its transaction": `
 		Set Show SetTransaction Begin Rollback Savepoint Release RollbackTo Discard Channel LockTable`,

@@ -3,13 +3,16 @@ package planner
 import (
 	"context"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/resource/quota"
 	"github.com/ssmr/ssmr/internal/testhooks/bubble"
+	"github.com/ssmr/ssmr/planner/jobs"
+	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/tests/lib/memcluster"
 )
 
@@ -41,12 +44,21 @@ func testOrphanedBuildsAreResumed(t *testing.T) {
 	if _, err := w.AlterTable(ctx, catalog.TableChange{Base: catalog.TableRef{ID: next.ID, Version: next.Version, Name: "t"}, Table: &next}); err != nil {
 		t.Fatal(err)
 	}
-	builds := b.NewBuildResumer()
-	resumeAndWait(ctx, builds)
+	stopping, stop := context.WithCancel(ctx) // the first node that resumes the builds stops, and must leave them to the next
+	defer stop()
+	w.SetHook(func(step string, _ object.PartitionID) error {
+		if step == "snapshot" {
+			stop()
+		}
+		return nil
+	})
+	b.jobs.Run(stopping, func() bool { return true })
+	defer runJobs(b)()
+	time.Sleep(9 * time.Second)
 	if n := len(table().BuildsInProgress()); n != 3 {
 		t.Fatalf("%d builds are unfinished; none should be resumed while its session may just have started", n)
 	}
-	resumeAndWait(ctx, builds)
+	time.Sleep(5 * time.Second)
 	if x := table().Indexes; len(table().BuildsInProgress()) != 0 || len(x) != 1 || x[0].Name != "good" || len(table().ForeignKeys) != 1 {
 		t.Errorf("indexes are %+v, foreign keys %+v", x, table().ForeignKeys)
 	}
@@ -80,10 +92,8 @@ func testOrphanedBuildsResumeAfterTruncate(t *testing.T) {
 		}
 		return nil
 	})
-	builds := j.backend.NewBuildResumer()
-	for range 4 {
-		resumeAndWait(ctx, builds)
-	}
+	defer runJobs(j.backend)()
+	time.Sleep(24 * time.Second)
 	if keys := table().ForeignKeys; !emptied.Load() || len(keys) != 2 || len(table().BuildsInProgress()) != 0 {
 		t.Errorf("truncated: %v, foreign keys: %+v", emptied.Load(), keys)
 	}
@@ -105,7 +115,12 @@ func testPanicInResumedBuild(t *testing.T) {
 		}
 		return nil
 	})
-	if err := j.backend.finishBuild(ctx, table, table.ForeignKeys[0].OID); sqlState(err) != "XX000" {
+	build := func(ctx context.Context, s jobs.Session) error {
+		return s.Execute(ctx, &plan.Plan{Tag: "ALTER TABLE", Tables: []*catalog.Table{table}, Root: &plan.AlterTable{
+			Spec: catalog.TableChange{Base: catalog.TableRef{ID: table.ID, Version: table.Version}}, NoOp: true, Validate: []object.OID{table.ForeignKeys[0].OID},
+		}})
+	}
+	if err := j.backend.jobs.Sessions.RunInternal(ctx, 0, "", build); sqlState(err) != "XX000" {
 		t.Errorf("the error is %v", err)
 	}
 }
@@ -150,17 +165,17 @@ func testResumedBuildRunsAsOwner(t *testing.T) {
 	if _, err := w.AlterTable(ctx, catalog.TableChange{Base: catalog.TableRef{ID: next.ID, Version: next.Version, Name: "t"}, Table: &next}); err != nil {
 		t.Fatal(err)
 	}
-	table := w.Catalog().Relation("public", "t")
-	if err := s.backend.finishBuild(ctx, table, table.BuildsInProgress()[0]); err != nil {
-		t.Fatal(err)
-	}
+	defer runJobs(s.backend)()
+	time.Sleep(14 * time.Second)
 	if x := w.Catalog().Relation("public", "t").Indexes; len(x) != 2 || x[1].Building {
 		t.Errorf("indexes are %+v", x)
 	}
 }
 
-func resumeAndWait(ctx context.Context, builds *BuildResumer) {
-	var jobs quota.Jobs
-	builds.Resume(ctx, &jobs)
-	jobs.Wait()
+// runJobs runs the registry of a backend until stop is called.
+func runJobs(b *Backend) (stop func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	running.Go(func() { b.jobs.Run(ctx, func() bool { return true }) })
+	return func() { cancel(); running.Wait() }
 }

@@ -1,4 +1,4 @@
-package planner
+package jobs
 
 import (
 	"cmp"
@@ -10,10 +10,9 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/resource/quota"
 	"github.com/ssmr/ssmr/planner/advisor"
 	"github.com/ssmr/ssmr/planner/rewrite"
-	"github.com/ssmr/ssmr/planner/sessionenv"
+	"github.com/ssmr/ssmr/planner/settings"
 )
 
 const (
@@ -23,14 +22,14 @@ const (
 	maxSpreadDelay = 24 * time.Hour
 )
 
-// Spreader spreads the auto tables of databases that have outgrown their partition. See "Spreading without a statement" in
-// advisor/DESIGN.md.
-type Spreader struct {
-	backend  *Backend
-	sessions BackgroundSessions
+// spreader spreads the auto tables of databases that have outgrown their partition. See "Spreading without a statement" in
+// ../advisor/DESIGN.md.
+type spreader struct {
+	*Dependencies
 
-	mu      sync.Mutex // guards retries
+	mu      sync.Mutex // guards the fields below
 	retries map[tableOwner]spreadRetry
+	running map[object.OID]bool // by database
 }
 
 // tableOwner identifies the tables that one job may spread. Placement groups would tie together the tables of different owners.
@@ -44,48 +43,55 @@ type spreadRetry struct {
 	delay time.Duration
 }
 
-// NewSpreader returns a Spreader. Only one node at a time should use one.
-func (b *Backend) NewSpreader(sessions BackgroundSessions) *Spreader {
-	return &Spreader{backend: b, sessions: sessions, retries: make(map[tableOwner]spreadRetry)}
+func newSpreader(d *Dependencies) *spreader {
+	return &spreader{Dependencies: d, retries: make(map[tableOwner]spreadRetry), running: make(map[object.OID]bool)}
 }
 
-// Spread starts at most one attempt, in a database that has no online rewrite.
-func (sp *Spreader) Spread(ctx context.Context, jobs *quota.Jobs) {
-	b := sp.backend
-	if len(dueForSpreading(b.deps.Catalog.Catalog(), b.deps.Clock.Now())) == 0 {
-		return
+// next lists at most one attempt, in a database that has no online rewrite.
+func (sp *spreader) next(ctx context.Context) ([]Job, error) {
+	if len(dueForSpreading(sp.Catalog.Catalog(), time.Now())) == 0 {
+		return nil, nil
 	}
-	rewriting, err := b.deps.Rewrites.Databases(ctx)
+	rewrites, err := sp.Rewrites.Records(ctx)
 	if err != nil {
-		return // the next call tries again
+		return nil, err
 	}
 	sp.mu.Lock()
 	defer sp.mu.Unlock()
-	snap, now := b.deps.Catalog.Catalog(), b.deps.Clock.Now() // a job may have ended in the meantime
+	snap, now := sp.Catalog.Catalog(), time.Now() // a job may have ended in the meantime
 	due := slices.Collect(maps.Keys(dueForSpreading(snap, now)))
 	maps.DeleteFunc(sp.retries, func(_ tableOwner, r spreadRetry) bool { return now.Sub(r.at) > maxSpreadDelay })
 	due = slices.DeleteFunc(due, func(o tableOwner) bool {
-		return rewriting[o.database] || jobs.Running(quota.Owner(o.database)) || now.Before(sp.retries[o].at)
+		rewriting := slices.ContainsFunc(rewrites, func(r rewrite.Record) bool { return r.Database == o.database })
+		return rewriting || sp.running[o.database] || now.Before(sp.retries[o].at)
 	})
 	if len(due) == 0 {
-		return
+		return nil, nil
 	}
 	owner := slices.MinFunc(due, func(x, y tableOwner) int { return sp.retries[x].at.Compare(sp.retries[y].at) })
-	lastDelay := sp.retries[owner].delay
-	jobs.Start(quota.Owner(owner.database), func() { sp.attempt(ctx, owner, snap.Cluster.Settings.AutoSplitDelay, lastDelay) })
+	run := func(ctx context.Context, s Session) error {
+		return sp.attempt(ctx, s, owner, snap.Cluster.Settings.AutoSplitDelay)
+	}
+	return []Job{{Key: owner, Database: owner.database, Run: run}}, nil
 }
 
 // attempt spreads the tables of an owner. The next attempt follows after delay, or later if this one fails.
-func (sp *Spreader) attempt(ctx context.Context, owner tableOwner, delay, lastDelay time.Duration) {
-	b := sp.backend
-	err := b.runJob(ctx, sp.sessions, owner.database, func(ctx context.Context, s *Session) error { return s.spreadTables(ctx, owner.role) })
-	if err != nil && ctx.Err() == nil {
-		delay = min(2*max(delay, lastDelay, time.Second), maxSpreadDelay)
-		b.cfg.Logger.Warn("could not spread tables", "database", catalog.DatabaseOrInitial(owner.database), "reason", err, "retry", delay)
-	}
+func (sp *spreader) attempt(ctx context.Context, s Session, owner tableOwner, delay time.Duration) error {
 	sp.mu.Lock()
-	defer sp.mu.Unlock()
-	sp.retries[owner] = spreadRetry{b.deps.Clock.Now().Add(delay), delay}
+	sp.running[owner.database] = true
+	next := min(2*max(delay, sp.retries[owner].delay, time.Second), maxSpreadDelay)
+	sp.mu.Unlock()
+	defer func() {
+		sp.mu.Lock()
+		defer sp.mu.Unlock()
+		delete(sp.running, owner.database)
+		sp.retries[owner] = spreadRetry{time.Now().Add(next), next}
+	}()
+	err := sp.spreadTables(ctx, s, owner)
+	if err == nil {
+		next = delay
+	}
+	return err
 }
 
 // dueForSpreading returns the owners of the tables that may be spread now.
@@ -122,29 +128,29 @@ func canSpread(t *catalog.Table) bool {
 }
 
 // spreadTables applies the result of advisor.Spread to the tables of one owner.
-func (s *Session) spreadTables(ctx context.Context, owner object.RoleID) error {
-	snap := s.catalog.Current()
+func (sp *spreader) spreadTables(ctx context.Context, s Session, owner tableOwner) error {
+	snap := sp.Catalog.Catalog().ForDatabase(owner.database)
 	fixed := func(t *catalog.Table) bool {
-		return !canSpread(t) || snap.Entry(t.OID, catalog.TableClass).Owner != owner
+		return !canSpread(t) || snap.Entry(t.OID, catalog.TableClass).Owner != owner.role
 	}
-	advice, err := s.admin().RunAdvisor(ctx, advisor.Spread, advisor.Input{Catalog: snap, Fixed: fixed})
+	advice, err := s.Advise(ctx, advisor.Spread, advisor.Input{Catalog: snap, Fixed: fixed})
 	if err != nil {
 		return err
 	}
-	log := s.backend.cfg.Logger.With("database", catalog.DatabaseOrInitial(s.catalog.Database), "reason", advice.Summary)
+	log := sp.Logger.With("database", catalog.DatabaseOrInitial(owner.database), "reason", advice.Summary)
 	if len(advice.Changes) == 0 {
 		log.Info("not spreading tables")
 		return nil
 	}
-	role := owner
+	role := owner.role
 	if advice.Changes[0].Kind == advisor.Schema { // the schemas may have other owners than their tables
 		role = catalog.BootstrapRole
 	}
 	var failed error
 	for _, statements := range advice.Jobs() {
 		log.Info("spreading tables", "statements", statements)
-		task := rewrite.Task{Command: "AUTO SPREAD", Statements: statements, SpreadReason: advice.Summary}
-		err := s.roles.RunAs(role, sessionenv.SecurityDefiner, func() error { return s.runRewrite(ctx, task) })
+		task := rewrite.Task{Command: "AUTO SPREAD", Statements: statements, Role: role, SearchPath: settings.ByKey("search_path").Boot, SpreadReason: advice.Summary}
+		err := s.ForRewrite(task, func(as rewrite.Session) error { return sp.Rewrites.Run(ctx, as, task) })
 		if failed = cmp.Or(failed, err); ctx.Err() != nil {
 			break
 		}

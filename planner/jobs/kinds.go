@@ -1,0 +1,42 @@
+package jobs
+
+import (
+	"time"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/planner/pgcatalog"
+)
+
+func builtinKinds(d *Dependencies) []Kind {
+	kinds := []Kind{
+		{Name: "build", List: d.builds, Interval: 5 * time.Second},
+		{Name: "build", List: d.localBuilds}, // the same name lets an index keep its job's ID
+		{Name: "database move", List: d.databaseMoves},
+		{Name: "partition split", List: d.partitionSplits},
+		{Name: "parent check", List: d.parentChecks, Interval: 10 * time.Second, Periodic: true},
+	}
+	if d.Rewrites == nil {
+		return kinds
+	}
+	return append(kinds,
+		Kind{Name: "rewrite", List: d.rewrites, Interval: 5 * time.Second},
+		Kind{Name: "auto spread", List: newSpreader(d).next, Interval: 5 * time.Second, Periodic: true},
+	)
+}
+
+// tableJob returns a job that belongs to the owner of a table.
+func tableJob(snap *catalog.Snapshot, t *catalog.Table, key object.OID, command, name string) Job {
+	j := Job{Key: key, Role: snap.Entry(t.OID, catalog.TableClass).Owner, Table: t, Progress: pgcatalog.JobProgress{Command: command, ID: name}}
+	if s := snap.SchemaByID(t.Schema); s != nil {
+		j.Database = s.Database
+	}
+	return j
+}
+
+// isStaged reports whether a schema belongs to an unfinished restore or rewrite. Jobs must not change its tables, whose rows are
+// incomplete.
+func isStaged(snap *catalog.Snapshot, schema object.OID) bool {
+	s := snap.SchemaByID(schema)
+	return s != nil && s.Database != 0 && snap.Definitions.Get(s.Database) == nil
+}

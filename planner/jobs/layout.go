@@ -1,0 +1,63 @@
+package jobs
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/planner/pgcatalog"
+	"github.com/ssmr/ssmr/planner/status"
+)
+
+// The allocator and the oracle's driver change the layout of the cluster without a session, so these jobs have no owner.
+
+// databaseMoves lists the unfinished requests of MOVE DATABASE.
+func (d *Dependencies) databaseMoves(context.Context) (list []Job, _ error) {
+	snap := d.Catalog.Catalog()
+	for _, pin := range snap.Cluster.DatabasePins {
+		name := status.DatabaseName(snap, pin.Database, d.InitialDatabase)
+		if !pin.Moving || name == "" {
+			continue
+		}
+		list = append(list, Job{
+			Key: fmt.Sprint(pin.Database, " ", pin.Node), Database: pin.Database, Role: catalog.Admin,
+			Progress: pgcatalog.JobProgress{Command: "MOVE DATABASE", ID: fmt.Sprintf("%s to node %s", name, pin.Node), Phase: movePhase(snap, pin)},
+			Abort: func(ctx context.Context, s Session) error {
+				return s.Query(ctx, "MOVE DATABASE "+expr.QuoteIdent(name)+" TO POLICY")
+			},
+		})
+	}
+	return list, nil
+}
+
+func movePhase(snap *catalog.Snapshot, pin catalog.DatabasePin) string {
+	c, slot := &snap.Cluster, snap.DatabaseSlot(pin.Database)
+	switch g := c.RaftGroup(snap.Partition(snap.SlotPartition(slot)).RaftGroup); {
+	case c.SlotRequest != nil && slices.Contains(c.SlotRequest.Slots, slot):
+		return "adding a partition"
+	case g.Split != nil:
+		return "splitting the Raft group"
+	case g.Busy():
+		return "moving a replica"
+	case g.LeaderPinned && g.PreferredLeader == pin.Node:
+		return "transferring leadership"
+	}
+	return "waiting"
+}
+
+// partitionSplits lists one job if partitions are being added. A split that has begun is completed even if the job is canceled.
+func (d *Dependencies) partitionSplits(context.Context) ([]Job, error) {
+	snap := d.Catalog.Catalog()
+	has, wants := len(snap.Partitions), snap.Cluster.Settings.Partitions
+	progress := pgcatalog.JobProgress{Command: "ADD PARTITIONS", Phase: "waiting"}
+	if s := snap.Cluster.SlotSplit; s != nil {
+		progress.ID = fmt.Sprintf("partition %d from partition %d", s.New, s.Source)
+		progress.Phase = string(s.Phase)
+	} else if has >= wants {
+		return nil, nil
+	}
+	abort := func(ctx context.Context, s Session) error { return s.Query(ctx, "ALTER CLUSTER RESET (partitions)") }
+	return []Job{{Key: wants, Progress: progress, Partitions: wants, PartitionsDone: &has, Abort: abort}}, nil
+}
