@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
@@ -16,7 +17,7 @@ import (
 type backgroundTask struct {
 	name string
 	help string
-	// statement returns the next statement.
+	// statement returns the next statement, or "" if there is nothing to do.
 	statement func(*backgroundState) string
 	// minPause and maxPause bound the random pause between two statements.
 	minPause, maxPause time.Duration
@@ -30,10 +31,12 @@ var backgroundTasks = []backgroundTask{
 	{"policies", "ALTER TABLE, SCHEMA or PLACEMENT GROUP ... SET (placement = ...), MOVE ... TO POLICY UNPIN", changePolicy, 300 * time.Millisecond, 2 * time.Second, 0},
 	{"indexes", "CREATE INDEX, CREATE UNIQUE INDEX, DROP INDEX", changeIndexes, 300 * time.Millisecond, 2 * time.Second, 0},
 	{"schema", "ALTER TABLE ... ADD COLUMN, DROP COLUMN", changeSchema, 300 * time.Millisecond, 2 * time.Second, 0},
+	{"cancels", "CANCEL JOB of index builds and rewrites", cancelJob, 50 * time.Millisecond, 400 * time.Millisecond, time.Second},
 }
 
 // backgroundState holds the state from which a background task generates its statements.
 type backgroundState struct {
+	client *client
 	rnd    *rand.Rand
 	tables []table
 	// alterable omits the tables whose rows stay locked for a long time.
@@ -133,11 +136,21 @@ func changeSchema(s *backgroundState) string {
 	return fmt.Sprintf("ALTER TABLE %s ADD COLUMN %s text DEFAULT 'x%d'", name, column, s.number)
 }
 
+// cancelJob spares half of the jobs, so that long ones can also finish.
+func cancelJob(s *backgroundState) (sql string) {
+	s.client.run("choose a job", func(ctx context.Context, o *operation) error {
+		return o.conn.QueryRow(ctx, `SELECT coalesce('CANCEL JOB ' || min(id), '') FROM ssmr.jobs
+			WHERE id % 2 = 0 AND job IN ('CREATE INDEX', 'ALTER TABLE', 'ALTER SCHEMA')`).Scan(&sql)
+	})
+	return sql
+}
+
 // run executes statements one after another until stop is cancelled.
 func (b backgroundTask) run(stop context.Context, c *client, tables []table, auto bool) {
 	defer c.close()
 	state := newBackgroundState(c.rnd, tables)
 	state.auto = auto
+	state.client = c
 	for stop.Err() == nil {
 		if c.ensureConnected(stop) {
 			b.runOne(c, state)
@@ -148,6 +161,9 @@ func (b backgroundTask) run(stop context.Context, c *client, tables []table, aut
 
 func (b backgroundTask) runOne(c *client, state *backgroundState) {
 	sql := b.statement(state)
+	if sql == "" {
+		return
+	}
 	c.run(sql, func(ctx context.Context, o *operation) error {
 		if b.maxCancelDelay > 0 && c.rnd.IntN(4) == 0 {
 			var cancel context.CancelFunc
@@ -156,6 +172,9 @@ func (b backgroundTask) runOne(c *client, state *backgroundState) {
 		}
 		tag, err := o.conn.Exec(ctx, sql)
 		o.note("%s", tag)
+		if strings.HasPrefix(sql, "CANCEL JOB") && codeOf(err) == "42704" {
+			return abandonedError("the job has ended")
+		}
 		return tolerateDDLError(err)
 	})
 }

@@ -114,7 +114,7 @@ func (cfg *config) drawTraffic(c *choices) {
 		cfg.traffic = append(cfg.traffic, trafficKind{name: "orchards", make: func() traffic { return new(orchardTraffic) }})
 	}
 	for _, b := range backgroundTasks {
-		if c.enabled("background:"+b.name, 0.4) {
+		if c.enabled("background:"+b.name, when(b.name != "cancels" || cfg.oldProgram == "", 0.4)) {
 			cfg.background = append(cfg.background, b)
 		}
 	}
