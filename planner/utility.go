@@ -25,7 +25,7 @@ func (s *Session) utilityColumns(tree ast.Statement) []session.Column {
 	case *ast.ShowPlacementAdvice:
 		return admin.AdviceColumns(u)
 	case *ast.Backup, *ast.Restore:
-		return backupColumns()
+		return admin.BackupColumns()
 	case *ast.Execute:
 		if st := s.statements.Get(u.Name); st != nil {
 			return st.Description.Columns
@@ -105,9 +105,11 @@ func (r *statementRun) utility(ctx context.Context, u *plan.Utility) error {
 	case *ast.Cluster:
 		tag, err = "CLUSTER", s.admin().Cluster(st)
 	case *ast.Backup:
-		return r.backup(ctx, st)
+		result, err := s.admin().Backup(ctx, st)
+		return r.endBackup("BACKUP", result, err)
 	case *ast.Restore:
-		return r.restore(ctx, st)
+		result, err := s.admin().Restore(ctx, st)
+		return r.endBackup("RESTORE", result, err)
 	case *ast.AlterCluster, *ast.FinalizeUpgrade:
 		tag, err = "ALTER CLUSTER", r.changeCluster(ctx, "ALTER CLUSTER", st)
 	case *ast.AlterNode:

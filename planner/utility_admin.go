@@ -7,13 +7,14 @@ import (
 	"github.com/ssmr/ssmr/planner/admin"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/portals"
 )
 
 // admin returns the executor of the session's administrative statements.
 func (s *Session) admin() *admin.Statements {
 	b := s.backend
 	return &admin.Statements{
-		Executor: b.deps.Executor, Sizes: &b.sizes, Jobs: b.jobs, Control: b.deps.Admin, InitialDatabase: b.firstDatabase(),
+		Executor: b.deps.Executor, Sizes: &b.sizes, Jobs: b.jobs, Backups: b.deps.Backups, Control: b.deps.Admin, InitialDatabase: b.firstDatabase(),
 		Conn: &s.conn, Tx: &s.tx, Catalog: &s.catalog, Identity: &s.identity, Names: &s.names, Settings: &s.settings, CommitEarly: s.commitEarly,
 	}
 }
@@ -31,6 +32,23 @@ func (r *statementRun) endStandalone(command string, err error) error {
 	}
 	s.log.Audit(r.st, &plan.Plan{Tag: command}, err)
 	return err
+}
+
+// endBackup is endStandalone for BACKUP and RESTORE, which have a result.
+func (r *statementRun) endBackup(command string, result *portals.StaticResult, err error) error {
+	if err == nil {
+		r.result, r.columns = result, admin.BackupColumns()
+	}
+	return r.endStandalone(command, err)
+}
+
+// copyDatabase executes a CREATE DATABASE that has a template to copy. c is the root of p.
+func (r *statementRun) copyDatabase(ctx context.Context, p *plan.Plan, c *plan.ChangeDefinitions) error {
+	err := r.s.admin().CopyDatabase(ctx, p, c)
+	if err == nil {
+		r.result, r.columns = &portals.StaticResult{CommandTag: p.Tag}, nil
+	}
+	return r.endStandalone(p.Tag, err)
 }
 
 // reindex executes REINDEX. It is a compound statement if any index must be rebuilt.

@@ -34,7 +34,7 @@ func (s *Statements) ChangeCluster(ctx context.Context, command string, tree ast
 	if s.Tx.Modes.ReadOnly {
 		return txnblock.ErrReadOnly(&plan.Plan{Tag: command}, nil)
 	}
-	begin := s.BeginSuperuserStatement
+	begin := s.beginSuperuserStatement
 	if _, moves := tree.(*ast.MoveDatabase); moves {
 		begin = s.beginMoveDatabase
 	}

@@ -32,7 +32,7 @@ func (s *Statements) moveDatabase(ctx context.Context, st *ast.MoveDatabase) (no
 	return notices, s.Control.MoveDatabase(ctx, database, object.NodeID(st.Node.Name))
 }
 
-// beginMoveDatabase is like BeginSuperuserStatement, but also admits ssmr_admin. Owning the database does not suffice,
+// beginMoveDatabase is like beginSuperuserStatement, but also admits ssmr_admin. Owning the database does not suffice,
 // because the splits of a move cannot be undone and affect all databases.
 func (s *Statements) beginMoveDatabase(ctx context.Context, tag string) error {
 	if err := s.Tx.RejectInBlock(tag); err != nil {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/backups"
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/jobs"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -18,8 +19,9 @@ type Statements struct {
 	Executor        *execute.Executor
 	Sizes           *planning.TableSizes
 	Jobs            *jobs.Registry
-	Control         ClusterControl // nil if the cluster cannot be changed
-	InitialDatabase string         // the name of the cluster's first database
+	Backups         *backups.Engine // nil if the node cannot take backups
+	Control         ClusterControl  // nil if the cluster cannot be changed
+	InitialDatabase string          // the name of the cluster's first database
 
 	Conn        *sessionenv.Connection
 	Tx          *txnblock.Block
@@ -30,9 +32,9 @@ type Statements struct {
 	CommitEarly func(context.Context) error // commits the preceding statements of an implicit transaction
 }
 
-// BeginSuperuserStatement prepares for a statement that only a superuser may run, and only outside a transaction block.
+// beginSuperuserStatement prepares for a statement that only a superuser may run, and only outside a transaction block.
 // It commits the preceding statements of an implicit transaction.
-func (s *Statements) BeginSuperuserStatement(ctx context.Context, tag string) error {
+func (s *Statements) beginSuperuserStatement(ctx context.Context, tag string) error {
 	if err := s.Tx.RejectInBlock(tag); err != nil {
 		return err
 	}

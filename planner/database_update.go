@@ -7,37 +7,8 @@ import (
 
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
-	"github.com/ssmr/ssmr/planner/backups"
-	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/portals"
-	"github.com/ssmr/ssmr/planner/txnblock"
 )
-
-// copyDatabase executes a CREATE DATABASE that has a template to copy. c is the root of p.
-func (r *statementRun) copyDatabase(ctx context.Context, p *plan.Plan, c *plan.ChangeDefinitions) (err error) {
-	s, engine := r.s, r.s.backend.deps.Backups
-	defer func() { r.s.log.Audit(r.st, p, err) }()
-	switch {
-	case engine == nil:
-		return pgerror.NotSupported("copying a database here")
-	case s.tx.Modes.ReadOnly:
-		return txnblock.ErrReadOnly(p, nil)
-	case !s.tx.OutsideBlock():
-		return txnblock.ErrNotInTransaction(p.Tag)
-	}
-	if err := s.backend.deps.Executor.CheckPrivileges(ctx, p, s.settings.Derived.Execution); err != nil {
-		return err
-	}
-	if err := s.commitEarly(ctx); err != nil {
-		return err
-	}
-	if err := engine.Copy(ctx, s.backupSession(), backups.CopyRequest{Template: c.Template, Database: c.Change.Set[0], Owner: c.Change.Owner}); err != nil {
-		return err
-	}
-	s.batch.committed = s.batch.executed + 1
-	r.result, r.columns = &portals.StaticResult{CommandTag: p.Tag}, nil
-	return nil
-}
 
 // alterDatabases completes an UPDATE of pg_database, by running ALTER DATABASE for each row of its execution.
 func (r *statementRun) alterDatabases(ctx context.Context) error {
