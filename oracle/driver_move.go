@@ -57,7 +57,10 @@ func (d *driver) departAndArrive(name string, b *state.MoveBatch) (departed *com
 	if !d.retry(name+", departure", live, func() (err error) {
 		departed, reason, err = d.depart(b)
 		return err
-	}) || !d.retry(name+", arrival", live, func() error { return d.arrive(b, departed) }) {
+	}) {
+		return nil, ""
+	}
+	if !d.retry(name+", arrival", live, func() error { return d.arrive(b, departed) }) {
 		return nil, ""
 	}
 	return departed, reason
@@ -135,7 +138,9 @@ func (d *driver) transfer(b *state.MoveBatch) *command.DepartResult {
 func (d *driver) departCommand(b *state.MoveBatch) *command.Depart {
 	depart := &command.Depart{Move: b.Move, To: b.To, Objects: b.IDs, Spans: d.machine.GroupSpans(b)}
 	if len(depart.Spans) > 0 && b.To != 0 {
-		if depart.Rows, depart.CopyOnly = stepRows, b.Step == state.CopyStep; depart.CopyOnly {
+		depart.Rows = stepRows
+		depart.CopyOnly = b.Step == state.CopyStep
+		if depart.CopyOnly {
 			depart.Rows = d.copyThrottle.copyRows()
 		}
 	}

@@ -107,7 +107,8 @@ func (l *leaderLease) beginVote(term uint64) {
 func (l *leaderLease) endVote(term uint64, voted bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.voting[term]--; l.voting[term] == 0 {
+	l.voting[term]--
+	if l.voting[term] == 0 {
 		delete(l.voting, term)
 	}
 	if voted {

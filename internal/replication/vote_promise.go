@@ -103,7 +103,8 @@ func (p *votePromises) beginVote(candidate MemberID, term uint64, transfer bool)
 func (p *votePromises) endVote(term uint64, granted bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.pending[term]--; p.pending[term] == 0 {
+	p.pending[term]--
+	if p.pending[term] == 0 {
 		delete(p.pending, term)
 	}
 	if granted {

@@ -22,7 +22,9 @@ func (x *applyContext) finalize(b *command.Finalize, by object.CommandID) (*comm
 	}
 	for i, id := range b.Commit {
 		t := l.byID[id]
-		if t == nil || t.State != command.TransactionPrepared && (t.uncommitted() || t.finished()) {
+		isPrepared := t != nil && t.State == command.TransactionPrepared
+		isPartlyApplied := t != nil && !t.uncommitted() && !t.finished()
+		if !isPrepared && !isPartlyApplied {
 			continue
 		}
 		undecided := t.uncommitted()
@@ -235,7 +237,8 @@ func (x *applyContext) applyUnbufferedEffect(id object.ID, e stored.Effect, budg
 		return x.applyCreateEffect(id, e, budget, false)
 	}
 	budget.charge(x.m.live.Tables.Get(id.Table()), len(e.Record.Row), len(old.Row))
-	if budget.cost -= readCost(len(old.Row)); !found {
+	budget.cost -= readCost(len(old.Row))
+	if !found {
 		return nil
 	}
 	if err := x.captureEffect(id, old, e, budget); err != nil {
@@ -244,7 +247,8 @@ func (x *applyContext) applyUnbufferedEffect(id object.ID, e stored.Effect, budg
 	c := writes.BufferedObject{ID: id, Present: true, Record: old}
 	c.OldIndexEntries = x.Clone(x.indexEntriesOf(&c))
 	growth := stored.Size{Objects: -1, Bytes: -old.Size(id)}
-	if c.Present, c.Record = e.Present, e.Record; e.Present {
+	c.Present, c.Record = e.Present, e.Record
+	if e.Present {
 		growth = stored.Size{Bytes: e.Record.Size(id) - old.Size(id)}
 	}
 	x.adjustSize(id.Table(), growth)

@@ -49,7 +49,8 @@ func (x *applyContext) depart(b *command.Depart, atOnce bool) (*command.DepartRe
 		var d command.DepartedObject
 		switch {
 		case locked[id]:
-			if d.Locked = true; x.m.copies[id] != nil && !x.m.copies[id].Hidden {
+			d.Locked = true
+			if x.m.copies[id] != nil && !x.m.copies[id].Hidden {
 				d.Copy = command.Copying
 			}
 		case len(b.Spans) > 0 || b.CopyOnly:

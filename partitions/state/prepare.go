@@ -45,7 +45,9 @@ func (x *applyContext) prepare(b *command.Prepare) (*command.Vote, error) {
 	if vote, err := p.evaluate(); vote != nil || err != nil {
 		return vote, err
 	}
-	if len(b.Participants) == 1 && !b.More && !b.Continues && !p.incomplete && (p.t == nil || p.t.Staged == 0) {
+	fitsOneEntry := !b.More && !b.Continues && !p.incomplete
+	hasStaged := p.t != nil && p.t.Staged != 0
+	if len(b.Participants) == 1 && fitsOneEntry && !hasStaged {
 		return p.commitOnePhase(x.clock.Next())
 	}
 	return p.stage()
@@ -282,13 +284,13 @@ func (p *prepareExecution) checkMovesInTransit() (*command.Vote, error) {
 		}
 	}
 	for s := range spans {
-		if left, err := p.x.hasObjectsInTransit(s); err != nil || !left {
-			if err != nil {
-				return nil, err
-			}
-			continue
+		left, err := p.x.hasObjectsInTransit(s)
+		if err != nil {
+			return nil, err
 		}
-		return rejectionVote(command.NotArrived), nil
+		if left {
+			return rejectionVote(command.NotArrived), nil
+		}
 	}
 	return nil, nil
 }
@@ -358,7 +360,8 @@ func (p *prepareExecution) validateReads() (*command.Vote, error) {
 		}
 		same := c.base == e.Revision || e.Revision == object.AnyRevision || planted.Is(planted.Duplicate) && e.Revision == 0
 		if !same && e.Kind == command.EffectNone && e.Used.Sum != 0 && c.base != 0 && !c.stagedBefore {
-			if left -= c.Record.RowBytes(); left >= 0 {
+			left -= c.Record.RowBytes()
+			if left >= 0 {
 				if err := p.buffer.Load(&c.BufferedObject); err != nil {
 					return nil, err
 				}

@@ -58,7 +58,8 @@ func (m *Machine) Consider(encoded []byte, earlier []any) (vote any, agreed bool
 	if err != nil {
 		return nil, false, x.wrapError(err)
 	}
-	if m.singleEntry.answer = answer; answer != nil {
+	m.singleEntry.answer = answer
+	if answer != nil {
 		// The command is a duplicate or was rejected, so report agreed = false. Even a saved yes vote does not prove
 		// that this part was applied, so it must not let the other partitions apply their parts.
 		return answer, false, nil
@@ -74,7 +75,8 @@ func (m *Machine) Consider(encoded []byte, earlier []any) (vote any, agreed bool
 	b := c.Body.(*command.Prepare)
 	p := &prepareExecution{x: x, b: b, t: m.transactions.byID[b.Transaction], buffer: &x.staging, singleEntry: true}
 	if b.Placed {
-		if p.assignedVersion = assignLocationVersion(b, earlier); p.assignedVersion == 0 {
+		p.assignedVersion = assignLocationVersion(b, earlier)
+		if p.assignedVersion == 0 {
 			m.singleEntry.answer = rejectionVote(command.Aborted)
 			return m.singleEntry.answer, false, nil
 		}
@@ -89,7 +91,8 @@ func (m *Machine) Consider(encoded []byte, earlier []any) (vote any, agreed bool
 	case v == nil && p.incomplete:
 		v = rejectionVote(command.Cancelled) // the part needs more than one log entry
 	case v == nil:
-		v, m.singleEntry.p = &command.Vote{Results: p.results, Timestamp: x.clock.Last()}, p
+		v = &command.Vote{Results: p.results, Timestamp: x.clock.Last()}
+		m.singleEntry.p = p
 	}
 	m.singleEntry.answer = v
 	return v, m.singleEntry.p != nil, nil

@@ -103,7 +103,8 @@ func (x *applyContext) stage(t *transaction, id object.ID, e stored.Effect, agai
 		t.Staged++
 	}
 	t.Bytes += len(e.Record.Row)
-	t.maxStagedID, t.weight = max(t.maxStagedID, id), max(t.weight, costMultiplier(x.m.live.Tables.Get(id.Table()), id))
+	t.maxStagedID = max(t.maxStagedID, id)
+	t.weight = max(t.weight, costMultiplier(x.m.live.Tables.Get(id.Table()), id))
 	l.cacheEffect(t, id, e)
 }
 
@@ -151,7 +152,9 @@ func (x *applyContext) saveTransaction(t *transaction) {
 func (x *applyContext) setTransactionState(t *transaction, s command.TransactionState) {
 	x.m.transactions.mu.Lock()
 	defer x.m.transactions.mu.Unlock()
-	t.State, t.Since, t.LockDependencies = s, x.index, nil
+	t.State = s
+	t.Since = x.index
+	t.LockDependencies = nil
 }
 
 // setTimestamp raises the timestamp of t. All later commands get later timestamps.
@@ -332,7 +335,8 @@ func (m *Machine) loadTransaction(r storage.Reader, record *stored.Transaction) 
 	}
 	m.locks.ReleaseObjects(&t.held, t.Released)
 	m.publishPhase(t)
-	if t.mayHaveEntries = !t.finished(); t.Staged == 0 {
+	t.mayHaveEntries = !t.finished()
+	if t.Staged == 0 {
 		return nil
 	}
 	t.overwrites, t.restored = true, true

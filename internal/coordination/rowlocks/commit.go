@@ -19,7 +19,9 @@ func (t *Table) BeginCommit(r *Request) bool {
 		return false
 	}
 	o.commits++
-	o.lockDependent, r.commitOf, r.commitTerm = true, o, t.term
+	o.lockDependent = true
+	r.commitOf = o
+	r.commitTerm = t.term
 	return true
 }
 
@@ -160,7 +162,8 @@ func (o *lockOwner) tableSpans() (spans []command.Span) {
 	seen := make(map[object.TableID]bool)
 	add := func(table object.TableID) {
 		if !seen[table] {
-			seen[table], spans = true, append(spans, command.TableSpan(table))
+			seen[table] = true
+			spans = append(spans, command.TableSpan(table))
 		}
 	}
 	for i, id := range o.objects {

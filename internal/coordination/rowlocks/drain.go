@@ -15,7 +15,8 @@ import (
 func (t *Table) Drain() <-chan struct{} {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.drains++; t.drained == nil {
+	t.drains++
+	if t.drained == nil {
 		t.drained = make(chan struct{})
 	}
 	drained := t.drained
@@ -27,7 +28,8 @@ func (t *Table) Drain() <-chan struct{} {
 func (t *Table) Resume() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.drains--; t.drains == 0 {
+	t.drains--
+	if t.drains == 0 {
 		t.drained = nil
 		t.wake(nil, true)
 	}

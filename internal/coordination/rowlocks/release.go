@@ -49,7 +49,8 @@ func (t *Table) dropInBatches(o *lockOwner, term uint64) {
 	for more := true; more; {
 		leave := t.throttleBulk(releaseBatchSize)
 		t.mu.Lock()
-		if more = t.term == term && len(o.objects) > 0; more {
+		more = t.term == term && len(o.objects) > 0
+		if more {
 			first := max(0, len(o.objects)-releaseBatchSize)
 			t.drop(o, o.objects[first:])
 			o.objects = o.objects[:first:first]

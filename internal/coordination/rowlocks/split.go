@@ -88,7 +88,8 @@ func Verify(grants map[object.PartitionID]command.LockGrant, ask func(object.Par
 		}
 		for _, p := range answer.CopiedTo() {
 			if known, ok := found[p]; !ok {
-				found[p], queue = answer.Grant, append(queue, p)
+				found[p] = answer.Grant
+				queue = append(queue, p)
 			} else if !SameGrant(known, answer.Grant) {
 				return false, nil
 			}

@@ -194,13 +194,15 @@ func (t *Table) Try(r *Request, skip bool) (taken []int) {
 	t.enter(r)
 	free, ids := make([]object.ID, 0, len(r.IDs)), r.IDs
 	for i := range ids {
-		if r.IDs = ids[i : i+1]; t.blocked(r) {
+		r.IDs = ids[i : i+1]
+		if t.blocked(r) {
 			taken = append(taken, i)
 		} else {
 			free = append(free, ids[i])
 		}
 	}
-	if r.IDs = free; len(taken) == 0 || skip {
+	r.IDs = free
+	if len(taken) == 0 || skip {
 		t.grant(r)
 	} else {
 		t.forget(r.by)
@@ -239,12 +241,15 @@ func (t *Table) HeldByOther(owner object.TransactionID, id object.ID) bool {
 // owner.
 func (t *Table) enter(r *Request) {
 	t.tickets++
-	r.ticket, r.term, r.state = t.tickets, t.term, isNew
+	r.ticket = t.tickets
+	r.term = t.term
+	r.state = isNew
 	r.ranges = command.NewSpanSet(r.Spans)
 	if r.Owner.IsZero() {
 		return
 	}
-	if r.by = t.owners[r.Owner]; r.by == nil {
+	r.by = t.owners[r.Owner]
+	if r.by == nil {
 		r.by = &lockOwner{id: r.Owner, number: t.tickets}
 		if t.owners == nil {
 			t.owners = make(map[object.TransactionID]*lockOwner)
@@ -345,7 +350,8 @@ func (t *Table) grant(r *Request) {
 	}
 	for _, id := range objects {
 		l := t.lock(id)
-		if l.countPass(r); r.by == nil {
+		l.countPass(r)
+		if r.by == nil {
 			l.commands[r.Mode]++
 			continue
 		}
@@ -464,7 +470,8 @@ func (t *Table) cancel(r *Request) {
 func (t *Table) SetYielding(r *Request, yielding bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if r.yielding = yielding; yielding && r.state == isWaiting {
+	r.yielding = yielding
+	if yielding && r.state == isWaiting {
 		t.wake(r.IDs, len(r.Spans) > 0)
 	}
 }
