@@ -20,12 +20,16 @@ func (d *driver) move(b state.MoveBatch) {
 	d.setActive(b.Move, true)
 	defer d.setActive(b.Move, false)
 	name, began := fmt.Sprintf("move %d", b.Move), time.Now()
+	// The batch is in the oracle's log before any partition hears of it, and the driver records no progress until finish.
+	// After a crash at any step, the next leader therefore starts again from here.
 	if departed := d.transfer(&b); departed != nil {
 		d.throttleAfter(departed, time.Since(began))
 		d.finish(name, &b, departed, missingReason(departed))
 		d.countMoved(departed)
 		return
 	}
+	// The single entry may have taken effect although transfer returned nil. Both partitions then treat the two steps as
+	// retries.
 	inTransit := b.Step != state.CopyStep // a copy-only step puts no object in transit
 	if inTransit && !d.gate.enter(d.ctx) {
 		return
@@ -39,12 +43,16 @@ func (d *driver) move(b state.MoveBatch) {
 		wg.Go(func() {
 			defer d.gate.leave()
 			if departed != nil {
+				// This may overtake finish, because the source keeps its record of the departure. It must not precede the
+				// arrival, or a range scan could find the objects in neither partition.
 				d.notifyArrival(b.From, b.Move)
 			}
 		})
 	}
 	if departed != nil {
 		d.throttleAfter(departed, step)
+		// The batch ends only after the arrival, because no leader repeats a finished batch. After a crash just before this
+		// step, the objects are at the destination, and the source redirects requests there.
 		d.finish(name, &b, departed, reason)
 		d.countMoved(departed)
 	}
@@ -54,12 +62,15 @@ func (d *driver) move(b state.MoveBatch) {
 // stopped.
 func (d *driver) departAndArrive(name string, b *state.MoveBatch) (departed *command.DepartResult, reason string) {
 	live := d.liveBatch(b.Move)
+	// The departure comes first, so that two partitions never accept writes to the same object.
 	if !d.retry(name+", departure", live, func() (err error) {
 		departed, reason, err = d.depart(b)
 		return err
 	}) {
 		return nil, ""
 	}
+	// The objects are now in transit, and no partition owns them. A crash loses nothing, because the source has stored
+	// their rows and returns them to a repeated Depart.
 	if !d.retry(name+", arrival", live, func() error { return d.arrive(b, departed) }) {
 		return nil, ""
 	}
@@ -114,6 +125,7 @@ func (d *driver) discard(b state.MoveBatch) {
 			}
 		}
 	}
+	// The batch ends last. After a crash, it is the only reminder that copies are left.
 	d.retry(name, live, func() error {
 		_, err := d.propose(d.ctx, state.NewFinishDiscard(b.Move, len(b.IDs)))
 		return err
@@ -249,6 +261,9 @@ func (d *driver) finish(name string, b *state.MoveBatch, departed *command.Depar
 // again.
 func (d *driver) release(b state.MoveBatch) {
 	name := fmt.Sprintf("release %d", b.Move)
+	// Only the source can tell, in the order of its log, that an id has no object. It must give the id up before the home
+	// partition or the oracle hears of that, or the same id could be created in two partitions. After a crash between the
+	// steps, the id may have no owner until the next leader repeats the batch.
 	var departed *command.DepartResult
 	if !d.retry(name+", departure", d.liveBatch(b.Move), func() (err error) {
 		departed, _, err = d.depart(&b)
@@ -277,12 +292,14 @@ func (d *driver) release(b state.MoveBatch) {
 // cleanUpSource lets a source partition clean up after finished moves, and then removes those moves from the
 // oracle's state.
 func (d *driver) cleanUpSource(from object.PartitionID, moves []object.LocationVersion) {
+	// The source rejects a repeated Depart from now on. That is safe only because the finish is in the oracle's log.
 	if !d.retry(fmt.Sprintf("clean up moves, partition %d", from), nil, func() error {
 		_, err := d.execute(from, 0, &command.CleanUpMove{Moves: moves})
 		return err
 	}) {
 		return
 	}
+	// The oracle forgets the moves last. A crash before this step only repeats the cleanup, which is idempotent.
 	d.retry("settled", nil, func() error {
 		_, err := d.propose(d.ctx, &state.RemoveCleanedUpMoves{Moves: moves})
 		return err

@@ -38,9 +38,12 @@ func (g *visibilityGate) grantFollowerLease() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	now := g.clock.Now()
+	// A pending batch may already have passed its wait in beginCommit, and would then become visible during the lease.
 	if g.batchPending || now.Sub(g.lastCommit) < followerLeaseIdleTime {
 		return false
 	}
+	// The follower counts from before its request, so its lease ends first. The lease is not logged. If this node crashes,
+	// the next leader waits one out (see assumeFollowerLease).
 	g.leaseUntil = now.Add(followerLeaseOnLeader)
 	return true
 }

@@ -57,6 +57,8 @@ func (g *RaftGroup) ReadOnFollower(ctx context.Context, fn func() error) error {
 	}
 	if grant := g.readLease.Load(); grant != nil && clock.Now().Before(grant.until) {
 		err := g.readAt(grant.index, fn)
+		// The clock is read again, because the lease vouches for the leader's state only until it expires, and fn may be
+		// slow.
 		if !errors.Is(err, ErrBehind) && clock.Now().Before(grant.until) {
 			return err
 		}
@@ -104,6 +106,8 @@ func (g *RaftGroup) readAt(index uint64, fn func() error) error {
 		return ErrBehind
 	}
 	err := fn()
+	// publishedIndex advances before a batch becomes readable, and AppliedIndex after it. Checking them in the opposite
+	// order detects every batch that fn may have seen.
 	if g.publishedIndex.Load() != index {
 		return ErrBehind
 	}
@@ -122,6 +126,9 @@ func (g *RaftGroup) leaderReadIndex(granting bool) (index uint64, given bool) {
 	}
 	index = g.AppliedIndex()
 	given = granting && g.gate.grantFollowerLease()
+	// These checks follow the grant. A batch or a split that began before it is detected here, and a later one waits for the
+	// follower lease. The leader lease proves that any successor collects its votes after the grant, so the successor's wait
+	// covers it too.
 	if g.leaving.Load() != nil || g.publishedIndex.Load() != index || !g.lease.isValid(role.Term) {
 		return 0, false
 	}
@@ -292,6 +299,8 @@ func (a *readIndexClient) run() {
 		// Yield so that runnable readers can still join this request.
 		runtime.Gosched()
 		a.mu.Lock()
+		// The request is closed to new reads before it is sent. A later read could otherwise get an index that lacks a write
+		// that was acknowledged before the read began.
 		q := a.next
 		a.next = nil
 		a.running = q != nil

@@ -111,6 +111,7 @@ func (l *leaderLease) endVote(term uint64, voted bool) {
 	if l.voting[term] == 0 {
 		delete(l.voting, term)
 	}
+	// The revocation and the end of the suspension are published together, so the lease never looks valid in between.
 	if voted {
 		l.revokedBelow = max(l.revokedBelow, term)
 	}
@@ -138,6 +139,9 @@ func (l *leaderLease) recordAck(member MemberID, term uint64, sent time.Time, pr
 	if sent.After(c.sent) {
 		c.sent = sent
 	}
+	// The follower's promise began after the message was sent, so a lease that counts from the send time ends first, however
+	// late the answer is. A follower that crashes forgets its promise, and makes up for that by not voting for a whole
+	// promise after its restart.
 	if until := sent.Add(time.Duration(float64(promise) * leaseFraction)); promise > 0 && until.After(c.until) {
 		c.until = until
 	}
@@ -173,12 +177,16 @@ func (l *leaderLease) update() {
 	case others == 0:
 		s.soleVoter = true
 	default:
+		// Every election needs a vote from this quorum, so the lease lasts until the first of its promises ends. This
+		// replica's own vote is covered by beginVote.
 		latest := func(a, b time.Time) int { return b.Compare(a) }
 		slices.SortFunc(sent, latest)
 		slices.SortFunc(until, latest)
 		s.sent, s.until = sent[others-1], until[others-1]
 	}
 	if l.disabled || l.transferredTerm >= l.term {
+		// The votes of a leadership transfer ignore promises. Its request may be delayed, so even a transfer that seems to
+		// have failed ends the lease for the whole term.
 		s.until = time.Time{}
 	}
 	l.state.Store(s)
@@ -204,6 +212,7 @@ func (l *leaderLease) remaining() time.Duration {
 // replica is no longer the leader of the given term.
 func (l *leaderLease) waitForQuorum(ctx context.Context, term uint64, after time.Time, ask func()) (bool, error) {
 	for {
+		// The channel is taken before the state is loaded, so that an acknowledgement in between is not missed.
 		changed := l.changed.Wait()
 		switch s := l.state.Load(); {
 		case s.term != term:

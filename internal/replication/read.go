@@ -24,6 +24,8 @@ func (g *RaftGroup) Read(ctx context.Context, fn func() error) error {
 	}
 	arrived := g.host.cfg.Clock.Now()
 	fnErr := fn()
+	// The lease is checked after the read. If it is valid now, no other leader existed while fn ran, even if this process
+	// was paused in between.
 	if g.lease.isValid(role.Term) {
 		return fnErr
 	}

@@ -266,6 +266,7 @@ func (t *raftTransport) TimeoutNow(id raft.ServerID, _ raft.ServerAddress, _ *ra
 		return ErrStopped
 	}
 	term := r.CurrentTerm()
+	// The follower may be elected, and commit writes, before this replica hears of it.
 	t.lease.beginTransfer(term)
 	if r.State() != raft.Leader || r.CurrentTerm() != term {
 		return raft.ErrNotLeader

@@ -95,6 +95,8 @@ func (p *votePromises) beginVote(candidate MemberID, term uint64, transfer bool)
 	if !p.mayVote(candidate, term, transfer) {
 		return false
 	}
+	// Both steps precede Raft's decision. Afterwards it would be too late, because a concurrent heartbeat or read could
+	// already have relied on this replica not voting.
 	p.pending[term]++
 	p.lease.beginVote(term)
 	return true

@@ -22,6 +22,7 @@ func (x *applyContext) finalize(b *command.Finalize, by object.CommandID) (*comm
 	}
 	for i, id := range b.Commit {
 		t := l.byID[id]
+		// The coordinator and a recovering node may both send the decision, so a repetition must do nothing.
 		isPrepared := t != nil && t.State == command.TransactionPrepared
 		isPartlyApplied := t != nil && !t.uncommitted() && !t.finished()
 		if !isPrepared && !isPartlyApplied {
@@ -29,6 +30,8 @@ func (x *applyContext) finalize(b *command.Finalize, by object.CommandID) (*comm
 		}
 		undecided := t.uncommitted()
 		if undecided && len(b.Timestamps) > 0 && left.hasCapacity() {
+			// The commit timestamp replaces that of the vote before the first effect is applied, so that all participants
+			// log their changes under the same one.
 			x.setTimestamp(t, b.Timestamps[i])
 		}
 		done, err := x.commit(t, &left)
@@ -55,6 +58,7 @@ func (x *applyContext) finalize(b *command.Finalize, by object.CommandID) (*comm
 		for _, id := range b.Abort {
 			gone[id] = true
 		}
+		// A Prepare that still waits for a lock would otherwise run later, and take locks for an aborted transaction.
 		x.rejectWaiting(func(id object.TransactionID) bool { return gone[id] })
 	}
 	for _, id := range b.Forget {
@@ -76,6 +80,8 @@ type finalizeBudget struct {
 // commit applies a transaction's staged effects as far as the budget allows, and reports whether it finished. After
 // that, only the transaction's record remains, to answer status requests.
 func (x *applyContext) commit(t *transaction, budget *finalizeBudget) (done bool, err error) {
+	// The state changes in the log entry that applies the first effect. If the sender crashes before the last one, the
+	// record shows that the rest must be applied, and only the unapplied effects are still staged.
 	if t.State == command.TransactionPrepared && budget.hasCapacity() {
 		x.setTransactionState(t, command.TransactionCommitted)
 		x.m.counters.committed.Add(1)
@@ -91,6 +97,8 @@ func (x *applyContext) commit(t *transaction, budget *finalizeBudget) (done bool
 		x.saveTransaction(t)
 		return false, err
 	}
+	// The locks are released only after the last effect, so no command sees half of the transaction. The record stays until
+	// Forget. Another participant may still be prepared, and its recovery would take a missing record for an abort.
 	x.dropStaged(t)
 	done = !x.releaseSome(t, &budget.locks)
 	x.saveTransaction(t)
@@ -270,6 +278,8 @@ func (x *applyContext) abort(t *transaction, locks *int) (done bool) {
 		x.saveTransaction(t)
 		return false
 	}
+	// Unlike a commit, an abort needs no record. The participant that caused it never votes yes, so recovery reaches the
+	// same decision even if a late Prepare succeeds here.
 	x.dropTransaction(t)
 	return true
 }
@@ -329,6 +339,8 @@ func (x *applyContext) resolve(b *command.Resolve) *command.ResolveResult {
 	if t != nil && (t.State == command.TransactionPrepared || t.State == command.TransactionCommitted) {
 		return &command.ResolveResult{State: t.State, Timestamp: t.Timestamp}
 	}
+	// The Prepare may still be in flight. Recovery aborts the other participants on this answer, so the answer must be made
+	// permanent first. The log orders the two commands, and admit rejects a Prepare that comes second.
 	if !x.recordAbort(b.Transaction) {
 		return &command.ResolveResult{State: command.TransactionUnknown}
 	}

@@ -18,6 +18,7 @@ import (
 // same answer. The result is kept until the move is cleaned up or the version floor passes the move's version.
 // atOnce is true if the objects arrive at their destination in the same log entry.
 func (x *applyContext) depart(b *command.Depart, atOnce bool) (*command.DepartResult, error) {
+	// The records below the floor are gone, so a late command from an old oracle leader would look like a new move.
 	if b.Move < x.m.live.Floor {
 		return rejectCommand(b, command.Superseded).(*command.DepartResult), nil
 	}
@@ -26,6 +27,8 @@ func (x *applyContext) depart(b *command.Depart, atOnce bool) (*command.DepartRe
 	if err != nil {
 		return nil, err
 	}
+	// A retry must get the first answer, whatever has been locked or altered since. Executing it again would find the
+	// objects absent, and their rows would never arrive.
 	if found {
 		if kind, _, err := stored.DecodeMove(state); err != nil || kind == stored.MoveCleanedUp {
 			return rejectCommand(b, command.Superseded).(*command.DepartResult), err
@@ -62,6 +65,8 @@ func (x *applyContext) depart(b *command.Depart, atOnce bool) (*command.DepartRe
 			return nil, err
 		}
 		answer.Objects[i] = d
+		// The row is saved in the same storage batch that removes the object, so no crash can separate the two. Until the
+		// arrival, this is its only copy.
 		x.key = stored.AppendVersionKey(x.key[:0], stored.PrefixOutgoing, b.Move, id)
 		x.value = stored.AppendDepartureHeader(x.value[:0], &d)
 		x.batch.SetParts(x.key, x.value, d.Row)
@@ -158,9 +163,11 @@ func (x *applyContext) departOne(b *command.Depart, id object.ID, budget *writeB
 		row = append([]byte(nil), row...)
 	}
 	budget.charge(t, len(row), 0)
+	// The revision moves with the row, so that a transaction that read it here can validate it at the destination.
 	gone := command.DepartedObject{Gone: true, Row: row, Revision: c.Record.Revision}
 	x.removeMovedObject(c)
 	if x.m.live.IsHome(t, id) {
+		// A node without a cached location always asks the home partition, so this marker must not expire.
 		return gone, x.Mark(id, stored.Marker{Kind: stored.Forwarding, Version: b.Move, To: b.To, DepartedAt: x.index})
 	}
 	return gone, x.setExpiringMarker(id, stored.Marker{Kind: stored.Departed, Version: b.Move, To: b.To, DepartedAt: x.index})
@@ -211,12 +218,14 @@ func (x *applyContext) arrive(b *command.Arrive) (*command.Result, error) {
 	if b.Move < live.Floor {
 		return rejectCommand(b, command.Superseded).(*command.Result), nil
 	}
+	// All tables are checked before the first write, because a rejected command must have no effect.
 	for i := range b.Objects {
 		if !live.Knows(b.Objects[i].ID.Table()) {
 			return rejectCommand(b, command.SchemaNew).(*command.Result), nil
 		}
 	}
 	result := &command.Result{}
+	// A new oracle leader repeats the command. Storing the rows again would bring back those that were deleted since.
 	if came, err := x.Arrived(b.Move, ""); err != nil || came {
 		return result, err
 	}
@@ -237,6 +246,7 @@ func (x *applyContext) arrive(b *command.Arrive) (*command.Result, error) {
 		}
 	}
 	x.updateCopiesAfterArrival(b)
+	// This record also ends the wait of requests for ids that the oracle had planned to move, but that did not depart.
 	x.key = stored.AppendVersionKey(x.key[:0], stored.PrefixArrivals, b.Move, "")
 	x.batch.Set(x.key, nil)
 	x.m.arrivals = true
@@ -302,6 +312,8 @@ func (x *applyContext) cleanUpMoves(b *command.CleanUpMove) (*command.Result, er
 			continue
 		}
 		delete(x.m.movesInTransit, move)
+		// The oracle may not have logged the finish yet. If its leader crashes now, the next one repeats the Depart and
+		// needs the stored answer.
 		if b.Arrived {
 			if kind == stored.MoveDeparted {
 				x.value = binary.AppendUvarint(append(x.value[:0], stored.MoveArrived), uint64(to))
@@ -309,6 +321,7 @@ func (x *applyContext) cleanUpMoves(b *command.CleanUpMove) (*command.Result, er
 			}
 			continue
 		}
+		// A tombstone stays until the floor passes it, so that a late Depart is not executed as a new one.
 		x.batch.Set(x.key, []byte{stored.MoveCleanedUp})
 		lower, upper := stored.MoveRange(stored.PrefixOutgoing, move)
 		x.batch.DeleteRange(lower, upper)
@@ -365,6 +378,7 @@ func (x *applyContext) purgeExpiredMarkers() (int, error) {
 		if err != nil {
 			return 0, err
 		}
+		// A later move may have replaced the marker for which the expiry was recorded.
 		if marked && m.Expired(x.m.live.Floor) {
 			if err := x.Unmark(id); err != nil {
 				return 0, err

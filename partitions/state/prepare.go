@@ -42,12 +42,16 @@ func (x *applyContext) prepare(b *command.Prepare) (*command.Vote, error) {
 	if len(b.BulkLoadSpans) > 0 {
 		return p.prepareBulkLoad()
 	}
+	// Every check precedes the first change of state, so a no vote needs no rollback. It also precedes the yes vote, because
+	// the second phase cannot reject the transaction.
 	if vote, err := p.evaluate(); vote != nil || err != nil {
 		return vote, err
 	}
 	fitsOneEntry := !b.More && !b.Continues && !p.incomplete
 	hasStaged := p.t != nil && p.t.Staged != 0
 	if len(b.Participants) == 1 && fitsOneEntry && !hasStaged {
+		// This vote is the only one, so the log entry is the decision. No transaction record remains. A coordinator that
+		// misses the answer must resend the command, because Resolve would report an abort.
 		return p.commitOnePhase(x.clock.Next())
 	}
 	return p.stage()
@@ -69,6 +73,9 @@ func voteToAnswer(b *command.Prepare, v *command.Vote) any {
 // It returns a nil vote if the part can be executed.
 func (p *prepareExecution) evaluate() (*command.Vote, error) {
 	p.buffer.reset(p.x, p.t)
+	// The schema is checked early, because the later steps use the descriptors. Ownership precedes validation, or an object
+	// that has moved would look deleted and cause a conflict instead of a redirect. Locks precede validation too, because
+	// validation does not see the staged writes of a prepared transaction, which may already count as committed.
 	for _, step := range [...]func() (*command.Vote, error){
 		p.admit, p.checkSchema, p.checkCopies, p.checkOwnership, p.checkLocks, p.validateReads, p.bufferEffects, p.runWrites,
 	} {
@@ -114,6 +121,7 @@ func (p *prepareExecution) admit() (*command.Vote, error) {
 	case b.Evaluated != nil && (b.Evaluated.Term != p.x.term || len(b.Part.Writes) > 0):
 		return rejectionVote(command.EvaluationStale), nil
 	case b.Grant.Term != 0 && b.Grant.Term != p.x.term:
+		// The row locks were checked in the memory of another term's leader, and may not have survived it.
 		return rejectionVote(command.LocksLost), nil
 	}
 	state := command.TransactionUnknown
@@ -126,6 +134,7 @@ func (p *prepareExecution) admit() (*command.Vote, error) {
 	case b.Continues && state != command.TransactionPreparing, // aborted since its previous command
 		!b.Continues && state == command.TransactionPreparing, state == command.TransactionAborted,
 		p.x.m.aborted.has(b.Transaction):
+		// Recovery may have told the other participants to abort. A late Prepare must not complete the set of yes votes.
 		return rejectionVote(command.Aborted), nil
 	case p.t == nil && len(b.Participants) > 1 && !p.singleEntry && len(p.x.m.transactions.byID) >= maxTransactions:
 		return rejectionVote(command.Busy), nil
@@ -547,6 +556,9 @@ func (p *prepareExecution) stage() (*command.Vote, error) {
 	t := x.openTransaction(b.Transaction, command.TransactionPreparing)
 	state := command.TransactionPreparing
 	if !b.More && !p.incomplete {
+		// This is the yes vote. The transaction is committed once every participant has logged one, whether or not the
+		// coordinator survives to count them. This partition cannot see the other votes, so from now on it never aborts by
+		// itself. Before the last command, Resolve can still abort the transaction.
 		state = command.TransactionPrepared
 		x.m.counters.prepared.Add(1)
 		x.setTimestamp(t, x.clock.Next())
@@ -556,15 +568,18 @@ func (p *prepareExecution) stage() (*command.Vote, error) {
 		x.m.publishPhase(t)
 	}
 	x.m.transactions.mu.Lock()
+	// The coordinator logs nothing. If it is lost, this list tells recovery whose votes to ask for.
 	t.Participants = slices.Clone(b.Participants)
 	if !b.Owner.IsZero() {
 		t.Owner = b.Owner
 	}
 	if state == command.TransactionPrepared {
+		// Row locks are only in the leader's memory. The next leader restores them from this list.
 		t.LockDependencies = b.DependentLocks
 	}
 	t.overwrites = t.overwrites || slices.ContainsFunc(p.buffer.changed, func(c *stagingObject) bool { return c.base != 0 })
 	x.m.transactions.mu.Unlock()
+	// The locks keep the validated reads true until the second phase, which therefore checks nothing again.
 	x.acquire(t, &x.lockSet) // the lock set was computed by checkLocks
 	revision := p.stagedRevision()
 	stager := p.newStager(t)
@@ -574,6 +589,8 @@ func (p *prepareExecution) stage() (*command.Vote, error) {
 		}
 	}
 	stager.finish()
+	// The record, the locks and the effects are in one storage batch with the applied index. After a crash, the replica
+	// either finds all of them (see loadLocks) or applies this log entry again.
 	x.saveTransaction(t)
 	return &command.Vote{Results: p.results, Timestamp: t.Timestamp}, nil
 }

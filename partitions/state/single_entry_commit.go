@@ -84,6 +84,8 @@ func (m *Machine) Consider(encoded []byte, earlier []any) (vote any, agreed bool
 	if err := x.installNeeded(b); err != nil {
 		return nil, false, x.wrapError(err)
 	}
+	// The part takes no locks, because no other command runs before Decide. A replica that crashes in between applies the
+	// whole log entry again, and reaches the same votes.
 	v, err := p.evaluate()
 	switch err = cmp.Or(err, x.lockErr); {
 	case err != nil:
@@ -144,6 +146,7 @@ func (m *Machine) Decide(commit bool, earlier []any) (vote any, err error) {
 			return nil, x.wrapError(err)
 		}
 	}
+	// The outcome is saved only now. A retry must not get a yes vote for a part that was discarded.
 	x.saveOutcome(j.c.ID, outcomeToSave(j.c.Body, j.answer))
 	m.applied.Add(1)
 	if err := x.runUnblockedCommands(); err != nil {

@@ -18,6 +18,9 @@ func (t *Table) BeginCommit(r *Request) bool {
 	if t.grantOf(o) != r.Grant {
 		return false
 	}
+	// The check and these marks share one critical section, so no revocation falls between them. The count protects the
+	// locks while the command is on its way through the log. After that, the partition's state shows whether the transaction
+	// is undecided.
 	o.commits++
 	o.lockDependent = true
 	r.commitOf = o
@@ -53,10 +56,13 @@ func (t *Table) releaseUnlessCommitting(id object.TransactionID, undecided func(
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	o := t.owners[id]
+	// A prepared transaction can commit after its node has crashed, so the loss of that node is no reason to release.
 	if o.isCommitting(undecided) {
 		return false
 	}
 	if revokes {
+		// This outdates the checkpoint before any waiter gets the locks. If this leader then crashes, either the waiter's
+		// lock has had no effect, or a new checkpoint keeps the former holder from reclaiming it.
 		t.revocations.Add(1)
 	}
 	t.release(o)

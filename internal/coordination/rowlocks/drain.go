@@ -98,6 +98,7 @@ func (t *Table) Seize(r *Request) {
 	for o, ids := range lost {
 		t.revocations.Add(1)
 		t.tickets++
+		// The owner is not told. It learns of the loss from the changed grant, at its next request or at its commit.
 		o.number, o.carried = t.tickets, command.LockGrant{}
 		if !o.lockDependent {
 			o.removeObjects(ids, len(o.objects))

@@ -47,6 +47,8 @@ func (t *Table) Escalate(r *Request) (kept []int) {
 	ids, earlier := r.IDs, t.dropNamedRanges(o, r.IDs)
 	r.ranges = command.NewSpanSet(append(t.withoutOthersRanges(r, bounds(ids, earlier)), earlier...))
 	r.IDs, r.Spans = []object.ID{ids[0]}, r.ranges
+	// The range replaces the locks within one critical section, and covers every lock that is dropped. No waiter needs to be
+	// woken, and the transaction keeps its grant.
 	t.grant(r)
 	replaced := make([]object.ID, 0, len(ids))
 	for i, id := range ids {

@@ -34,7 +34,7 @@ func (t *Table) Export(term uint64) (list []*Request) {
 		first := len(list)
 		if bytes := o.exportBytes(); bytes <= capacity {
 			list = append(list, t.requestsOf(o)...)
-			capacity = capacity - bytes
+			capacity -= bytes
 		} else {
 			list = append(list, &Request{Mode: command.ForUpdate, Spans: o.tableSpans(), Partition: o.asked[0]})
 		}

@@ -27,6 +27,7 @@ func (t *Table) release(o *lockOwner) {
 	o.number, o.carried = t.tickets, command.LockGrant{} // invalidates the transaction's lock grant
 	o.released = true
 	delete(t.owners, o.id)
+	// Its requests are canceled before its locks are dropped, or the wake-up below could grant one to an owner that is gone.
 	for len(o.waiting) > 0 {
 		t.cancel(o.waiting[0])
 	}

@@ -28,6 +28,8 @@ func (t *Table) BeginSplit(sides []object.PartitionID) (committing []object.Tran
 	defer t.mu.Unlock()
 	t.splitSides = sides
 	t.revocations.Add(1)
+	// The grants change before the table is copied. From now on BeginCommit rejects an older grant, which makes its owner
+	// call Verify and find the copy. If the split then fails, that costs only the extra calls.
 	for id, o := range t.owners {
 		if o.holds() {
 			o.addCopies(sides...)
@@ -86,6 +88,7 @@ func Verify(grants map[object.PartitionID]command.LockGrant, ask func(object.Par
 		if planted.Is(planted.UnnoticedLockLoss) {
 			continue
 		}
+		// A copy may have been split again, and only that copy knows of it.
 		for _, p := range answer.CopiedTo() {
 			if known, ok := found[p]; !ok {
 				found[p] = answer.Grant

@@ -156,12 +156,15 @@ func (t *Table) Begin(term uint64, inherited func() []*Request) {
 	if t.term >= term {
 		return
 	}
+	// The term is published last. A concurrent Begin therefore waits for the mutex until the inherited locks are in place.
 	defer t.atomicTerm.Store(term)
 	t.term = term
 	t.revocations.Add(1)
 	for _, r := range t.waiting {
 		r.end(isOver)
 	}
+	// Another leader may have granted the same locks since this node's last term. A grant includes its term, so the owners
+	// of the discarded locks fail at BeginCommit unless their locks are inherited.
 	t.tables, t.owners, t.waiting, t.rangeWaiters = nil, nil, nil, nil
 	t.inherit(inherited())
 	t.noteDrained()
@@ -250,6 +253,7 @@ func (t *Table) enter(r *Request) {
 	}
 	r.by = t.owners[r.Owner]
 	if r.by == nil {
+		// A transaction whose locks were revoked gets a new number here, and thus a grant that reveals the loss.
 		r.by = &lockOwner{id: r.Owner, number: t.tickets}
 		if t.owners == nil {
 			t.owners = make(map[object.TransactionID]*lockOwner)
@@ -366,6 +370,7 @@ func (t *Table) grant(r *Request) {
 		t.grantRanges(r)
 	}
 	if r.by != nil && r.by.holds() {
+		// A split in progress may still copy this lock, and the grant below must show that.
 		r.by.addCopies(t.splitSides...)
 	}
 	r.issuedGrant = t.grantOf(r.by)
@@ -463,6 +468,7 @@ func (t *Table) cancel(r *Request) {
 	t.dequeue(r)
 	r.end(isOver)
 	t.forget(r.by)
+	// r held nothing, but later requests may have been queued behind it.
 	t.wake(r.IDs, len(r.Spans) > 0)
 }
 
@@ -518,6 +524,7 @@ func (t *Table) wake(ids []object.ID, ranges bool) {
 	}
 	for _, r := range list {
 		if r.state == isWaiting && !t.blockedByDrain(r) && !t.blocked(r) {
+			// The lock is granted before the waiter wakes up, so a new request cannot take it in between.
 			t.dequeue(r)
 			t.grant(r)
 			r.end(isGranted)
