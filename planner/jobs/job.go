@@ -121,7 +121,9 @@ func (e *entry) findOwner(sessions []pgcatalog.Activity) {
 	name := applicationName(e.id)
 	for i := range sessions {
 		s := &sessions[i]
-		owns := s.Application == name && isInternal(s) || e.OwnedBy != nil && e.OwnedBy(s)
+		// User code in a job can change application_name, so the name counts only within the job's database.
+		runsIt := s.Application == name && isInternal(s) && s.DatabaseOID == e.Database
+		owns := runsIt || e.OwnedBy != nil && e.OwnedBy(s)
 		if owns && (e.owner == nil || s.QueryBegan < e.owner.QueryBegan) {
 			e.owner = s
 		}
