@@ -28,7 +28,7 @@
 //
 // If a participant does not respond, the coordinator asks for the
 // transaction's state through the participant's log. If the participant is not prepared at that point, it never
-// will be. An attempt that had no effect is retried for up to a minute. If the outcome cannot be determined, the
+// will be. An attempt that had no effect is retried within the retry budget. If the outcome cannot be determined, the
 // error is 40003.
 //
 // A transaction with a bulk load prepares its participants last. First the participants stage their parts and lock

@@ -6,7 +6,7 @@
 //
 // Across Raft groups, each leader withholds newer writes until all leaders have pinned their state (two RPCs per node).
 // The limit of these holds follows the measured round trip. If a leader cannot confirm that it withheld writes for the
-// whole time, the snapshot is retried with a longer limit, for up to 10 s.
+// whole time, the snapshot is retried with a longer limit, within the retry budget.
 //
 // A prepared transaction is visible in the snapshot if all its participants have prepared or committed it at that
 // instant. A moving object is visible in its source partition until it appears in the pinned state of its destination.

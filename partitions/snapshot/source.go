@@ -50,7 +50,7 @@ func NewSource(c *client.Client, local Local, clock *hlc.Clock, delays transport
 }
 
 // Snapshot pins the state of the partitions at one instant during the call. The snapshot includes every write that
-// was acknowledged before the call. The caller must close it. If no consistent instant is found within 10 s, the
+// was acknowledged before the call. The caller must close it. If the retry budget is used up first, the
 // error is 40001. If a partition has no leader, it is 57P03.
 //
 // If tables are given, only those and the copies of reference tables may be read. Transactions and moves on other tables
