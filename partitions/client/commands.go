@@ -100,7 +100,8 @@ func checkBody(body command.Body, encoded []byte) error {
 }
 
 // Execute executes a command other than a Write, at most once. The outcome is a *command.DepartResult for a
-// command.Depart and a *command.Result for other commands. Because these commands are idempotent, rejections with
+// command.Depart, and likewise for each command with its own type of result. For the others it is a *command.Result.
+// Because these commands are idempotent, rejections with
 // command.Busy or command.Expired are retried. A table descriptor that could not be installed is returned as an
 // error.
 func (c *Client) Execute(ctx context.Context, p object.PartitionID, body command.Body) (any, error) {

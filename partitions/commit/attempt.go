@@ -108,7 +108,7 @@ func (x *attempt) report(f func(*twophase.Attempt)) {
 			x.isDecided = true
 			close(x.decided)
 		case x.releaseTimer == nil:
-			x.releaseTimer = time.AfterFunc(x.c.cfg.GracePeriod+6*x.c.client.RoundTrip(), x.giveUp)
+			x.releaseTimer = time.AfterFunc(x.c.cfg.GracePeriod+6*x.c.client.RoundTrip(), x.releaseCaller)
 		}
 		if x.isDecided && x.releaseTimer != nil {
 			x.releaseTimer.Stop()
@@ -140,7 +140,7 @@ func (x *attempt) perform(s twophase.Step, member *fanout.Member) {
 		}
 	case twophase.Resolve:
 		if !x.c.client.Tasks.Go(func() { x.resolve(p) }) {
-			x.giveUp()
+			x.releaseCaller()
 		}
 	case twophase.Commit:
 		// The request is queued only in memory. If this node crashes, the participant stays prepared and keeps its locks
@@ -254,6 +254,9 @@ func (x *attempt) sendChunks(ctx context.Context, s *participantState, wait bool
 		} else if wait && (p != x.participants[0] || b.LocksTables && b.Continues) {
 			lockTimeout = rpc.LockHolderTimeout // avoid a deadlock with a session that waits for this attempt's locks
 		}
+		if !b.More {
+			s.askedToVote = x.c.cfg.Clock.Now()
+		}
 		outcome, err := x.c.client.SendWithLockTimeout(ctx, p, lockTimeout, b)
 		var vote *command.Vote
 		if err == nil {
@@ -333,41 +336,55 @@ func (x *attempt) lost(p object.PartitionID, err error) {
 	})
 }
 
+// resolveTimeout is how long the coordinator keeps asking participants about an undecided attempt, even after the
+// caller has returned. After that, recovery on the participants' leaders takes over.
+const resolveTimeout = time.Minute
+
 const resolveRetryDelay = 200 * time.Millisecond
 
-// resolve asks a participant for the transaction's state, and retries until it is known or ResolveTimeout passes.
+// resolve asks a participant for the transaction's state, and retries until it is known or resolveTimeout passes.
 func (x *attempt) resolve(p object.PartitionID) {
-	ctx, cancel := context.WithTimeout(x.c.client.Tasks.Context(), rpc.ResolveTimeout)
+	ctx, cancel := context.WithTimeout(x.c.client.Tasks.Context(), resolveTimeout)
 	defer cancel()
-	late := time.AfterFunc(x.c.cfg.GracePeriod, x.giveUp)
+	late := time.AfterFunc(x.c.cfg.GracePeriod, x.releaseCaller)
 	defer late.Stop()
-	for {
+	for ctx.Err() == nil {
 		// Resolve goes through the log, so it is ordered with a Prepare that is still in flight. Either it sees that vote,
 		// or it makes the participant reject the Prepare. A plain read could be overtaken.
 		outcome, err := x.c.client.Execute(ctx, p, &command.Resolve{Transaction: x.id})
-		if resolution, ok := outcome.(*command.ResolveResult); ok && err == nil && resolution.State != command.TransactionUnknown {
-			if resolution.State == command.TransactionAborted { // it may hold more locks than one log entry can release
-				x.c.finalizer(p).add(finalizeRequest{id: x.id})
+		resolution, ok := outcome.(*command.ResolveResult)
+		if err != nil || !ok || resolution.State == command.TransactionUnknown {
+			backoff.Sleep(ctx, resolveRetryDelay)
+			continue
+		}
+		if resolution.State == command.TransactionAborted {
+			x.c.finalizer(p).add(finalizeRequest{id: x.id}) // it may hold more locks than one log entry can release
+			if x.mayBeForgotten(p) {
+				break
 			}
-			x.report(func(a *twophase.Attempt) {
-				x.timestamp = max(x.timestamp, resolution.Timestamp)
-				a.Resolved(p, resolution.State)
-			})
-			return
 		}
-		if ctx.Err() != nil {
-			x.giveUp()
-			x.mu.Lock()
-			x.unregister() // recovery may decide the transaction from now on
-			x.mu.Unlock()
-			return
-		}
-		backoff.Sleep(ctx, resolveRetryDelay)
+		x.report(func(a *twophase.Attempt) {
+			x.timestamp = max(x.timestamp, resolution.Timestamp)
+			a.Resolved(p, resolution.State)
+		})
+		return
 	}
+	x.releaseCaller()
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.unregister() // recovery may decide the transaction from now on
 }
 
-// giveUp makes x.await return, even though the transaction is undecided or still holds locks.
-func (x *attempt) giveUp() {
+// mayBeForgotten reports whether recovery has had the time to commit the transaction and to make participant p forget it, while
+// this node was paused or cut off. The answer "aborted" then proves nothing. A recovering node need not check this, because it
+// answers no client, and an abort has no effect after all participants have committed.
+func (x *attempt) mayBeForgotten(p object.PartitionID) bool {
+	s := x.stateOf(p)
+	return s != nil && !s.askedToVote.IsZero() && x.c.cfg.Clock.Now().Sub(s.askedToVote) > rpc.ForgetCommittedAfter*2/3
+}
+
+// releaseCaller makes x.await return, even though the transaction is undecided or still holds locks.
+func (x *attempt) releaseCaller() {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if !x.isStuck {

@@ -51,6 +51,7 @@
 //     The client may have been answered.
 //   - After all participants have committed: only their records of the outcome remain, and are removed.
 //
-// A participant keeps its record of a commit until all have committed, and until the coordinator can no longer ask. Otherwise its
-// answer would be that of a participant that was never prepared.
+// A participant keeps its record of a commit until all have committed, and for rpc.ForgetCommittedAfter if the coordinator is
+// silent. After that, its answer is that of a participant that was never prepared. A coordinator that asks so late therefore
+// reports an unknown outcome.
 package commit

@@ -2,6 +2,7 @@ package commit
 
 import (
 	"slices"
+	"time"
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
@@ -30,6 +31,7 @@ type participantState struct {
 	vote           *command.Vote
 	err            error
 	stagingFailure *chunksResult // set by stageParts
+	askedToVote    time.Time     // when the last chunk was sent; zero before
 }
 
 // prepareChunk is the piece of a participant's part that one Prepare carries. For each Write in the chunk, writes

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -11,7 +12,10 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
+	"github.com/ssmr/ssmr/partitions"
+	"github.com/ssmr/ssmr/partitions/client"
 	. "github.com/ssmr/ssmr/partitions/partitionstest"
+	"github.com/ssmr/ssmr/partitions/rpc"
 	"github.com/ssmr/ssmr/partitions/service"
 )
 
@@ -204,4 +208,40 @@ func testCloseSendsPendingDecisions(t *testing.T) {
 		t.Fatal(err)
 	}
 	CheckNoLeftovers(t, nodes[:2], 2)
+}
+
+// forgetfulLeader loses the first vote of partition 2 after a pause, and then does not know the transaction.
+type forgetfulLeader struct {
+	scriptedLeader
+	pause time.Duration
+	lost  atomic.Bool
+}
+
+func (l *forgetfulLeader) Call(_ context.Context, _ object.NodeID, _ uint16, req []byte) ([]byte, error) {
+	var outcome any = &command.FinalizeResult{}
+	switch Must(command.DecodeCommand(req[2:])).Body.(type) {
+	case *command.Resolve:
+		outcome = &command.ResolveResult{State: command.TransactionAborted}
+	case *command.Prepare:
+		outcome = &command.Vote{Results: []*command.Result{{Affected: 1}}}
+		if req[1] == 2 && !l.lost.Swap(true) {
+			time.Sleep(l.pause)
+			outcome = rpc.RejectionVote(command.Expired)
+		}
+	}
+	return command.AppendOutcome(nil, outcome), nil
+}
+
+func TestPausedCoordinatorDoesNotRepeatForgottenCommit(t *testing.T) {
+	for pause, wantUnknown := range map[time.Duration]bool{time.Second: false, rpc.ForgetCommittedAfter: true} {
+		bubble.Run(t, pause.String(), func(t *testing.T) {
+			replicas := func(object.PartitionID) []object.NodeID { return []object.NodeID{"leader"} }
+			c := Must(partitions.NewClient(client.Config{Incarnation: 1, Replicas: replicas}, &forgetfulLeader{pause: pause}, nil))
+			defer c.Close()
+			_, err := c.Transact(t.Context(), TransactionOf(AddTo(1000, 1), AddTo(2000, 1)))
+			if client.MayStillCommit(err) != wantUnknown || !wantUnknown && err != nil {
+				t.Errorf("got the error %v; want an unknown outcome: %v", err, wantUnknown)
+			}
+		})
+	}
 }

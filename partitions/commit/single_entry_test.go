@@ -150,7 +150,7 @@ func testLargeRowDeleteAcrossPartitions(t *testing.T) {
 			}
 		}
 		if together := c.Coordinator.Counters.OneEntry.Load() > before; together != (bytes < 1000) {
-			t.Errorf("rows of %d bytes: in one entry: %v", bytes, Together)
+			t.Errorf("rows of %d bytes: in one entry: %v", bytes, together)
 		}
 	}
 }

@@ -28,9 +28,9 @@ const (
 	ReadReportLifetime = 2 * time.Second
 )
 
-// ResolveTimeout is how long the coordinator keeps asking participants about an undecided attempt, even after the
-// caller has returned. After that, recovery on the participants' leaders takes over.
-const ResolveTimeout = time.Minute
+// ForgetCommittedAfter is how long the participants remember a commit whose coordinator is unreachable. A coordinator stops
+// trusting the answer "aborted" well before that.
+const ForgetCommittedAfter = 3 * time.Minute
 
 // LockHolderTimeout is how long an attempt that already holds locks waits for more. After that it releases its
 // locks and restarts.

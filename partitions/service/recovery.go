@@ -19,9 +19,6 @@ const (
 	maxRecoveryInterval = time.Minute
 	// coordinatorStatusTimeout limits the RPC that asks a node whether a transaction is still active.
 	coordinatorStatusTimeout = time.Second
-	// forgetCommittedAfter is how long a committed transaction is remembered if its coordinator is unreachable. By
-	// then the coordinator has stopped asking about it, because it asks for at most ResolveTimeout.
-	forgetCommittedAfter = 3 * rpc.ResolveTimeout
 )
 
 // txnRecoverySchedule is a leader's record of a pending transaction, used to schedule recovery. Its times come from the
@@ -219,7 +216,7 @@ func (s *Service) handleOverdue(t *overdueTxn, asked time.Time, knows byte, sile
 	}
 	// Deciding is safe even if a silent coordinator is alive, but forgetting is not. That coordinator may still ask
 	// for a lost vote, would take a forgotten commit for an abort, and would execute the transaction again.
-	longCommitted := t.info.State == command.TransactionCommitted && now.Sub(since) > forgetCommittedAfter
+	longCommitted := t.info.State == command.TransactionCommitted && now.Sub(since) > rpc.ForgetCommittedAfter
 	decide(rpc.Orphan{
 		ID: t.info.ID, Partition: t.r.id, State: t.info.State, Participants: t.info.Participants, Timestamp: t.info.Timestamp,
 		MayForget: !silent || longCommitted,

@@ -287,7 +287,7 @@ func (x *applyContext) abort(t *transaction, locks *int) (done bool) {
 // forgetTransaction drops the record of a transaction that all participants have committed. If the request comes
 // from the coordinator, the record is dropped at once. If it comes from a node that recovered the transaction, the
 // coordinator may merely have been paused, and must still be able to learn that the transaction committed. The
-// record is then kept until there are more than maxForgotten such records or the coordinator has restarted.
+// record is then kept until there are more than maxForgotten such records, unless the coordinator has already restarted.
 func (x *applyContext) forgetTransaction(id object.TransactionID, by object.CommandID) {
 	l := &x.m.transactions
 	t := l.byID[id]
