@@ -47,7 +47,7 @@ func newSpreader(d *Dependencies) *spreader {
 	return &spreader{Dependencies: d, retries: make(map[tableOwner]spreadRetry), running: make(map[object.OID]bool)}
 }
 
-// next lists at most one attempt, in a database that has no online rewrite.
+// next lists at most one attempt that has not begun, in a database that has no online rewrite.
 func (sp *spreader) next(ctx context.Context) ([]Job, error) {
 	if len(dueForSpreading(sp.Catalog.Catalog(), time.Now())) == 0 {
 		return nil, nil

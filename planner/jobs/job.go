@@ -27,8 +27,8 @@ type Kind struct {
 	Interval time.Duration
 	// AnyNode makes all nodes search, instead of the oracle's leader alone. Job.Run must then begin by claiming the record.
 	AnyNode bool
-	// Periodic means that List returns maintenance that is due. Only the search calls List. Such a
-	// job is visible, and can be canceled, once it has called stmt.Settings.JobProgress.
+	// Periodic means that List returns maintenance that is due. Such a job is visible, and can be canceled, only while
+	// it runs and has reported its progress to stmt.Settings.JobProgress.
 	Periodic bool
 }
 
@@ -90,6 +90,9 @@ const statementKind = "statement"
 
 // statementID returns the ID that a session's statement has until it creates a record.
 func statementID(s *pgcatalog.Activity) int64 {
+	if isInternal(s) { // all its statements belong to one job
+		return newID(statementKind, s.PID, s.Began)
+	}
 	return newID(statementKind, s.PID, s.Began, s.QueryBegan)
 }
 
@@ -103,15 +106,16 @@ func isInternal(s *pgcatalog.Activity) bool {
 // entry is a job with its owner.
 type entry struct {
 	Job
-	id    int64
-	kind  string
-	owner *pgcatalog.Activity // nil if no node has reported one
+	id       int64
+	kind     string
+	periodic bool
+	owner    *pgcatalog.Activity // nil if no node has reported one
 }
 
 func (k *Kind) entries(ctx context.Context) (list []entry, _ error) {
 	jobs, err := k.List(ctx)
 	for _, j := range jobs {
-		list = append(list, entry{Job: j, id: newID(k.Name, j.Key), kind: k.Name})
+		list = append(list, entry{Job: j, id: newID(k.Name, j.Key), kind: k.Name, periodic: k.Periodic})
 	}
 	return list, err
 }

@@ -54,20 +54,22 @@ func (r *Registry) records(ctx context.Context) ([]entry, error) {
 	lists, errs := make([][]entry, len(r.Kinds)), make([]error, len(r.Kinds))
 	var all sync.WaitGroup
 	for i, k := range r.Kinds {
-		if !k.Periodic {
-			all.Go(func() { lists[i], errs[i] = k.entries(ctx) })
-		}
+		all.Go(func() { lists[i], errs[i] = k.entries(ctx) })
 	}
 	all.Wait()
 	return slices.Concat(lists...), cmp.Or(errs...)
 }
 
 // withOwners finds the owners of records, and appends the statements that report progress but have no record.
-func withOwners(list []entry, sessions []pgcatalog.Activity, snap *catalog.Snapshot) []entry {
+func withOwners(records []entry, sessions []pgcatalog.Activity, snap *catalog.Snapshot) (list []entry) {
 	listed := make(map[*pgcatalog.Activity]bool)
-	for i := range list {
-		list[i].findOwner(sessions)
-		listed[list[i].owner] = true
+	for _, e := range records {
+		e.findOwner(sessions)
+		if e.periodic && (e.owner == nil || e.owner.Job.Command == "" || listed[e.owner]) {
+			continue
+		}
+		list = append(list, e)
+		listed[e.owner] = true
 	}
 	for i := range sessions {
 		s := &sessions[i]
