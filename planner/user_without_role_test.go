@@ -30,3 +30,12 @@ func TestClientWithoutRole(t *testing.T) {
 		}
 	}
 }
+
+func TestUserNamedLikeSystemSchema(t *testing.T) {
+	c := connectAs(t, newBackend(t, memcluster.New(t, 2), Config{}), "ssmr", nil)
+	for _, sql := range []string{"CREATE TABLE t (id int)", "SELECT FROM public.t"} {
+		if err := c.query(t.Context(), sql); err != nil {
+			t.Errorf("%s: %v", sql, err)
+		}
+	}
+}

@@ -91,6 +91,9 @@ func newSearchPath(snap *catalog.Snapshot, actor *catalog.Actor, names []string,
 	for _, name := range names {
 		switch name {
 		case "$user":
+			if user == plan.VirtualSchema { // PostgreSQL has no such schema, and tables cannot be created in it
+				continue
+			}
 			name = user
 		case "pg_temp":
 			name = temporary
