@@ -81,6 +81,10 @@ func withOwners(records []entry, sessions []pgcatalog.Activity, snap *catalog.Sn
 			e.Table = snap.TableByOID(object.OID(b.Table))
 			e.Progress.Command = b.Command
 		}
+		e.Progress.ID = s.Job.ID
+		if e.Table != nil {
+			e.Progress.ID = e.Table.Name
+		}
 		list = append(list, e)
 	}
 	return list
