@@ -212,12 +212,12 @@ func testCloseSendsPendingDecisions(t *testing.T) {
 
 // forgetfulLeader loses the first vote of partition 2 after a pause, and then does not know the transaction.
 type forgetfulLeader struct {
-	scriptedLeader
+	DroppingNetwork
 	pause time.Duration
 	lost  atomic.Bool
 }
 
-func (l *forgetfulLeader) Call(_ context.Context, _ object.NodeID, _ uint16, req []byte) ([]byte, error) {
+func (l *forgetfulLeader) Call(_ context.Context, _ object.NodeID, method uint16, req []byte) ([]byte, error) {
 	var outcome any = &command.FinalizeResult{}
 	switch Must(command.DecodeCommand(req[2:])).Body.(type) {
 	case *command.Resolve:
@@ -229,7 +229,11 @@ func (l *forgetfulLeader) Call(_ context.Context, _ object.NodeID, _ uint16, req
 			outcome = rpc.RejectionVote(command.Expired)
 		}
 	}
-	return command.AppendOutcome(nil, outcome), nil
+	answer := command.AppendOutcome(nil, outcome)
+	if method != rpc.MethodExecute { // a retry asks for a report of its waits
+		answer = append(answer, make([]byte, 16)...)
+	}
+	return answer, nil
 }
 
 func TestPausedCoordinatorDoesNotRepeatForgottenCommit(t *testing.T) {
