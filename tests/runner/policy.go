@@ -13,7 +13,7 @@ var allowedSkips = map[string]string{
 var slowest = []string{
 	"tests/fault", "tests/cluster/scaleout", "tests/cluster/operations", "tests/cluster/consistency",
 	"tests/sql/pgcompare", "tests/sql/drivers", "tests/docexamples", "tests/sql/applications",
-	"tests/sql/execution", "partitions",
+	"tests/sql/execution", "partitions/service",
 }
 
 // mostlySequential lists the packages whose tests mostly compute in one goroutine or session, which the race detector
