@@ -297,7 +297,8 @@ func TestSpreadingAndFailingArchive(t *testing.T) {
 		};
 		const cluster = await complete('cluster'), placement = await complete('placement');
 		cluster.archive.rows.push({failures: 2, error: 'access denied'});
-		placement.jobs.rows.push({job: 'AUTO SPREAD', name: 'c', pid: 7, phase: 'copying rows', done: 500, total: 2000, unit: 'rows'});
+		placement.jobs.rows.push({job: 'AUTO SPREAD', name: 'c', pid: 7, phase: 'copying rows', done: 500, total: 2000, unit: 'rows',
+			id: 12, database: 'shop', waits_for: 'a row lock', blocked_by: [9]});
 		for (const t of placement.tables.rows) t.options = {spread_reason: 'Too large.', spread_at: new Date(placement.now - 120000).toISOString()};
 		const views = [(await import('./cluster.js')).clusterView(), (await import('./placement.js')).placementView()];
 		views[0].update(cluster);
@@ -305,7 +306,7 @@ func TestSpreadingAndFailingArchive(t *testing.T) {
 		document.getElementById('view').replaceChildren(views[0].elements[0], ...views[1].elements);
 	})()`)
 	b.see("#health.warn", "Changes are not being archived.*access denied")
-	b.see("#placement-jobs", "AUTO SPREAD c 25% copying rows: 500 rows 7")
+	b.see("#placement-jobs", "AUTO SPREAD c ID 12 in shop 25% copying rows: 500 rows a row lock blocked by 9 7")
 	b.see("#spreads", `a, b Too large\. 2 min ago`)
 	b.screenshot("spreading")
 }
