@@ -115,3 +115,7 @@ ALTER DOMAIN nonzero ADD CHECK (VALUE <> 0) NOT VALID;
 CREATE FUNCTION tenth(anyelement) RETURNS anyelement LANGUAGE plpgsql AS 'BEGIN RETURN $1 / 10; END';
 SELECT tenth(26::nonzero)::text;
 SELECT tenth(2::nonzero)::text;
+DROP FUNCTION tenth;
+DROP TABLE enrolment, retake, course;
+DROP DOMAIN nonzero, subgrade;
+DROP DOMAIN grade;
