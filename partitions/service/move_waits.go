@@ -16,6 +16,9 @@ import (
 const (
 	firstMoveWait = 250 * time.Millisecond
 	maxMoveWait   = 4 * time.Second
+	// releaseWait is the wait of a release of IDs. It need only outlast the locks of the transaction that has deleted the rows.
+	// The oracle's sweeper tries the skipped IDs again.
+	releaseWait = 20 * time.Millisecond
 	// moveWaitMemory is how long a failed wait counts, and maxMoveWaits limits the number of remembered objects.
 	moveWaitMemory = 30 * time.Second
 	maxMoveWaits   = 4096

@@ -272,6 +272,11 @@ func (r *replica) acquireCommandLocks(ctx context.Context, resent bool, commands
 // a split, that may become true of any move. A move within the Raft group delays splits until end is called.
 func (r *replica) beginMove(body command.Body) (leaving *command.Depart, end func()) {
 	b, ok := body.(*command.Depart)
+	if ok && b.To == 0 && len(b.Spans) == 0 {
+		// A released ID may get its next location in any Raft group, and a transaction that inserts its row has locked it here.
+		// Placement groups are exempt, because the oracle also tries to release those that have rows and clients.
+		return b, func() {}
+	}
 	if !ok || b.To == 0 || b.CopyOnly {
 		return nil, func() {}
 	}
@@ -300,6 +305,9 @@ func (r *replica) acquireMoveLocks(ctx context.Context, b *command.Depart, resen
 	table.SkipSlow(q)
 	omitPartialGroups(q, b)
 	awaited, timeout := slices.Clone(q.IDs), r.locks.moveWaits.timeout(q.IDs, time.Now())
+	if b.To == 0 {
+		timeout = releaseWait
+	}
 	waiting, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	if err := r.awaitLock(waiting, table, q); err != nil {

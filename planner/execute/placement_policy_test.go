@@ -131,6 +131,7 @@ func origins(t *testing.T, b *bank) {
 	tx := b.x.Begin(txn.Options{})
 	b.must(tx, "INSERT INTO a VALUES (12, 1)")
 	b.must(tx, "INSERT INTO a VALUES (13, 1)")
+	b.w.LoseLocks(tx.ID()) // a locked ID is not released
 	b.w.Release([]object.ID{b.id(12)})
 	if b.w.Sweep() != 1 { // releases the uncommitted row's location; COMMIT assigns a new one
 		t.Fatal("the id was not released")
@@ -233,6 +234,7 @@ func testInsertAvoidsClosedPartitionWithStaleCatalog(t *testing.T) {
 			tx := b.x.Begin(txn.Options{})
 			b.must(tx, "INSERT INTO a VALUES (11, 1), (12, 1)")
 			closing()
+			b.w.LoseLocks(tx.ID()) // a locked ID is not released
 			b.w.Release([]object.ID{b.id(11)})
 			b.w.Sweep()
 			b.commit(tx)

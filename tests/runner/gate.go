@@ -27,7 +27,7 @@ var gateTests = map[string][]string{
 		"TestCrashAtCommitSteps", "TestLocksSurviveTheirLeader", "TestInterruptedLockIsNotReclaimed", "TestOpenTransactionsSurviveFailover",
 		"TestSilentNodeDelaysNothing", "TestSnapshotDoesNotMove", "TestFullDisks", "TestOnlineChangesAmongOpenTransactions",
 		"TestConcurrentBuildFencesUnreachableWriter", "TestInterruptedConcurrentDrop", "TestStarvedReplicaRejectsNoWrite",
-		"TestDeadlocksOfAllKinds", "TestUndoneWritesKeepNoOldDescriptor",
+		"TestDeadlocksOfAllKinds", "TestLockOfDeletedRowKeepsItsLocation", "TestUndoneWritesKeepNoOldDescriptor",
 	},
 	"tests/cluster/neighbours": {
 		"TestUnrelatedSchemaChangesStarveNoMigration", "TestSchemaChangesConflictOnlyOverSharedObjects", "TestFullChangeLogSparesOtherDatabases",
