@@ -34,7 +34,7 @@ type Dependencies struct {
 	BeginCatalogTxn func(object.TransactionID, object.RoleID) txn.CatalogTxn
 	// Await reports that waiter is waiting for holder, which holds a table exclusively. It returns 40P01 if that
 	// completes a deadlock. If it is nil, these deadlocks are not detected.
-	Await func(ctx context.Context, waiter, holder object.TransactionID) error
+	Await func(ctx context.Context, waiter object.TransactionID, holders []object.TransactionID) error
 	// ClaimTables calls locking.Manager.ClaimTables on all reachable nodes. If it is nil, this is the only node.
 	ClaimTables func(context.Context, tablelocks.Claim) []object.TransactionID
 	Partitions  txn.Partitions

@@ -2,6 +2,7 @@ package locks
 
 import (
 	"context"
+	"math/rand/v2"
 
 	"github.com/ssmr/ssmr/internal/coordination/advisory"
 	"github.com/ssmr/ssmr/internal/coordination/deadlock"
@@ -37,9 +38,30 @@ func (s *Service) ClaimTables(ctx context.Context, claim tablelocks.Claim) []obj
 	return rpc.CallAll(ctx, s.cfg.Peers, rpc.MethodClaimTables, claim, func() []object.TransactionID { return s.tables.ClaimTables(claim) }, nil)
 }
 
-// RecordSchemaWait records that the waiter transaction is waiting for the holder transaction, which is changing the
-// schema. It returns a deadlock error if the waiter must abort.
-func (s *Service) RecordSchemaWait(ctx context.Context, waiter, holder object.TransactionID) error {
+// RecordSchemaWait records that the waiter transaction is waiting for the holders of a table lock or a schema
+// change. It returns a deadlock error if the waiter must abort.
+func (s *Service) RecordSchemaWait(ctx context.Context, waiter object.TransactionID, holders []object.TransactionID) error {
+	if len(holders) == 1 {
+		return s.checkSchemaWait(ctx, waiter, holders[0])
+	}
+	// The oracle keeps one holder for each waiter. A random one lets other waiters with several holders find their cycles too.
+	fences, err := s.cfg.Oracle.ReportFenceWait(ctx, waiter, holders[rand.N(len(holders))])
+	if err != nil {
+		return err
+	}
+	for _, holder := range holders {
+		fences = append(fences, deadlock.Wait{Waiter: waiter, Holder: holder})
+	}
+	sources := append(OtherWaits(s.cfg.Partitions, s.cfg.Leader), deadlock.Source{Kind: deadlock.TableLock, Known: fences})
+	holder, found := deadlock.Suspect(ctx, deadlock.Waiter{ID: waiter, Kind: deadlock.TableLock}, sources)
+	if !found {
+		return nil
+	}
+	return s.checkSchemaWait(ctx, waiter, holder)
+}
+
+// checkSchemaWait is RecordSchemaWait for one holder.
+func (s *Service) checkSchemaWait(ctx context.Context, waiter, holder object.TransactionID) error {
 	fences, err := s.cfg.Oracle.ReportFenceWait(ctx, waiter, holder)
 	if err != nil {
 		return err

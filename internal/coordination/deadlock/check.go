@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/lib/backoff"
+	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 )
 
@@ -47,6 +48,15 @@ func Check(ctx context.Context, w Waiter, sources []Source) *pgerror.Error {
 		return nil
 	}
 	return Error(cycle)
+}
+
+// Suspect returns a holder through which w seems to wait for itself. The cycle is not confirmed, and w need not be its victim.
+func Suspect(ctx context.Context, w Waiter, sources []Source) (holder object.TransactionID, found bool) {
+	cycle := search(ctx, w, sources, func(wait Wait) bool { return wait.Waiter != w.ID || wait.Kind == w.Kind })
+	if cycle == nil {
+		return object.TransactionID{}, false
+	}
+	return cycle[0].Holder, true
 }
 
 // search reads the sources concurrently, until the waits that it includes form a cycle through w.

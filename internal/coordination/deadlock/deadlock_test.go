@@ -76,3 +76,15 @@ func TestSilentSourceDelaysNothing(t *testing.T) {
 		})
 	}
 }
+
+func TestSuspect(t *testing.T) {
+	w := Waiter{ID: txn(1), Kind: TableLock}
+	sources := sourcesOf(edge(1, 2, TableLock), edge(1, 3, TableLock), edge(1, 4, TableLock), edge(2, 5, RowLock))
+	if holder, found := Suspect(t.Context(), w, sources); found {
+		t.Errorf("without a cycle, got the suspect %v", holder)
+	}
+	sources = append(sources, sourcesOf(edge(3, 1, TableLock))...)
+	if holder, _ := Suspect(t.Context(), w, sources); holder != txn(3) {
+		t.Errorf("got the suspect %v, want %v", holder, txn(3))
+	}
+}

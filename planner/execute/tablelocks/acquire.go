@@ -62,11 +62,14 @@ type acquisition struct {
 func (a *acquisition) withdraw() { a.announce(context.Background(), Claim{By: a.r.By}) }
 
 // yield lets those transactions pass that may be part of a deadlock. The request keeps its place ahead of the others.
-func (a *acquisition) yield(ctx context.Context) {
+func (a *acquisition) yield(ctx context.Context) { a.announce(ctx, a.queuedClaim(false)) }
+
+// queuedClaim returns the claim of a request that waits. If blocks is true, later requests must wait too.
+func (a *acquisition) queuedClaim(blocks bool) Claim {
 	claim := a.claim
-	claim.Shuts = false
+	claim.Shuts = blocks
 	claim.Since = a.r.since
-	a.announce(ctx, claim)
+	return claim
 }
 
 func (a *acquisition) run(ctx context.Context) (err error) {
@@ -92,7 +95,8 @@ func (a *acquisition) run(ctx context.Context) (err error) {
 		case a.r.NoWait && n >= noWaitAttempts:
 			return ErrNotAvailable
 		case len(holders) > 0 && time.Now().After(check):
-			check, err = time.Now().Add(claimRenewInterval*3/4), a.r.Waiter.Await(ctx, holders[rand.N(len(holders))])
+			check = time.Now().Add(claimRenewInterval * 3 / 4)
+			err = a.r.Waiter.Await(ctx, holders...)
 		case a.r.Meanwhile != nil && !a.concurrent.blocks() && time.Since(worked) > meanwhileInterval:
 			a.withdraw() // the last claim may have been a blocking one
 			err = a.r.Meanwhile()
@@ -110,14 +114,10 @@ func (a *acquisition) run(ctx context.Context) (err error) {
 
 // queue announces that the request is waiting, and returns the holders of conflicting locks.
 func (a *acquisition) queue(ctx context.Context) []object.TransactionID {
-	claim := a.claim
-	claim.Shuts = !a.schedule.ShouldYield()
-	claim.Since = a.r.since
 	if !a.r.Concurrently {
-		return a.send(ctx, claim)
+		return a.send(ctx, a.queuedClaim(!a.schedule.ShouldYield()))
 	}
-	claim.Shuts = a.concurrent.blocks()
-	holders := a.send(ctx, claim)
+	holders := a.send(ctx, a.queuedClaim(a.concurrent.blocks()))
 	a.concurrent.observe(holders)
 	return holders
 }

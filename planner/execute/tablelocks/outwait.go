@@ -29,7 +29,7 @@ func (u *Locks) Outwait(ctx context.Context, r Request, announce AnnounceFunc) e
 		err := interrupt.Sleep(ctx, pause.Next(time.Millisecond, maxRetryPause))
 		if err == nil && time.Now().After(check) {
 			check = time.Now().Add(claimRenewInterval / 2)
-			err = r.Waiter.Await(ctx, awaited[0])
+			err = r.Waiter.Await(ctx, awaited...)
 		}
 		if err != nil {
 			return cmp.Or(context.Cause(ctx), err)

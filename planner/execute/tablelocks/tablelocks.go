@@ -63,8 +63,8 @@ type receivedClaim struct {
 
 // Waiter is the transaction that makes a request.
 type Waiter interface {
-	// Await is called periodically with the transaction that blocks the request. An error ends the wait.
-	Await(ctx context.Context, holder object.TransactionID) error
+	// Await is called periodically with the transactions that block the request. An error ends the wait.
+	Await(ctx context.Context, holders ...object.TransactionID) error
 	// HoldsAdvisoryLocks reports whether the transaction's session may hold an advisory lock.
 	HoldsAdvisoryLocks() bool
 }

@@ -17,8 +17,8 @@ import (
 
 type patientWaiter struct{}
 
-func (patientWaiter) Await(context.Context, object.TransactionID) error { return nil }
-func (patientWaiter) HoldsAdvisoryLocks() bool                          { return false }
+func (patientWaiter) Await(context.Context, ...object.TransactionID) error { return nil }
+func (patientWaiter) HoldsAdvisoryLocks() bool                             { return false }
 
 func request(sequence uint64, table object.TableID, mode lockmode.Mode) *Request {
 	return &Request{By: object.TransactionID{Node: "n", Sequence: sequence}, Waiter: patientWaiter{}, Locks: []Lock{{table, mode}}, Queues: true}

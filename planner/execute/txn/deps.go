@@ -23,7 +23,7 @@ type Dependencies struct {
 	Partitions      Partitions
 	Sequences       Sequences
 	BeginCatalogTxn func(object.TransactionID, object.RoleID) CatalogTxn
-	Await           func(ctx context.Context, waiter, holder object.TransactionID) error
+	Await           func(ctx context.Context, waiter object.TransactionID, holders []object.TransactionID) error
 	ClaimTables     func(context.Context, tablelocks.Claim) []object.TransactionID
 	Sampler         *workload.Sampler
 	Trace           workload.Tracer

@@ -41,7 +41,7 @@ type Dependencies struct {
 	Catalog        routing.Catalog
 	RefreshCatalog func(context.Context) error
 	Partitions     Partitions
-	Await          func(ctx context.Context, waiter, holder object.TransactionID) error
+	Await          func(ctx context.Context, waiter object.TransactionID, holders []object.TransactionID) error
 	ClaimTables    func(context.Context, tablelocks.Claim) []object.TransactionID
 }
 

@@ -53,13 +53,14 @@ func (tl *Tables) HoldsAdvisoryLocks() bool {
 	return tl != nil && tl.holdsAdvisoryLocks != nil && tl.holdsAdvisoryLocks()
 }
 
-// Await must be called repeatedly while a statement waits for a table that holder has locked. It
-// returns 40P01 if holder is in turn waiting for this transaction. tl may be nil.
-func (tl *Tables) Await(ctx context.Context, holder object.TransactionID) error {
-	if tl == nil || tl.rows.owner.IsZero() || holder.IsZero() || tl.mgr.deps.Await == nil {
+// Await must be called repeatedly while a statement waits for a table that the holders have locked. It
+// returns 40P01 if one of them is in turn waiting for this transaction. tl may be nil.
+func (tl *Tables) Await(ctx context.Context, holders ...object.TransactionID) error {
+	holders = slices.DeleteFunc(slices.Clone(holders), object.TransactionID.IsZero)
+	if tl == nil || tl.rows.owner.IsZero() || len(holders) == 0 || tl.mgr.deps.Await == nil {
 		return nil // a transaction that holds nothing cannot be part of a deadlock
 	}
-	return tl.mgr.deps.Await(ctx, tl.rows.owner, holder)
+	return tl.mgr.deps.Await(ctx, tl.rows.owner, holders)
 }
 
 // lockRequest returns a request for table locks. tl may be nil.
