@@ -40,7 +40,6 @@ type statementRun struct {
 	// statistics.
 	execution   *execute.Execution
 	restarts    int
-	deadlocks   int
 	rejections  int // consecutive attempts that ended with a routing.RejectedChange
 	retries     retry.Loop
 	txnSerial   uint64               // identifies the transaction in which the statement started
@@ -264,10 +263,7 @@ func (r *statementRun) prepareRestart(ctx context.Context, err error) error {
 	if err := r.countRejection(err); err != nil {
 		return err
 	}
-	if pgerror.HasCode(err, pgerror.DeadlockDetected) {
-		r.deadlocks++
-	}
-	if r.deadlocks > maxDeadlocks || !r.retries.Retry(ctx, reasonForRestart(err)) {
+	if !r.retries.Retry(ctx, reasonForRestart(err)) {
 		if replan {
 			return txnblock.ErrRepeatedSchemaChanges()
 		}
@@ -305,16 +301,12 @@ func (r *statementRun) countRejection(err error) error {
 		WithDetail("The last of %d attempts was rejected with: %s.", r.rejections, rejection.Reason)
 }
 
-// maxDeadlocks limits the restarts after a deadlock. The retry budget cannot, because the time that it takes to detect each one
-// is a lock wait.
-const maxDeadlocks = 8
-
 func reasonForRestart(err error) retry.Reason {
 	switch {
 	case errors.Is(err, routing.ErrReplan):
 		return retry.Transient
 	case pgerror.HasCode(err, pgerror.DeadlockDetected): // the cycle may include a lock that a restart does not release
-		return retry.Doubtful
+		return retry.Deadlock
 	}
 	return retry.Conflict
 }

@@ -50,6 +50,8 @@ const (
 	// Doubtful is like Transient, but repeating may never help. After Rounds such retries, the loop leaves the rest of the
 	// budget to the loops around it, which can release locks or take a newer snapshot.
 	Doubtful
+	// Deadlock counts as two Doubtful retries, because the time that it takes to detect is a lock wait, which is free.
+	Deadlock
 	// Progress means that the attempt has come closer to success, or has waited for an operation in flight. Its work costs
 	// at most Limit/Rounds².
 	Progress
@@ -156,6 +158,9 @@ func (l *Loop) Retry(ctx context.Context, why Reason) bool {
 	}
 	if why == Doubtful {
 		a.doubtful++
+	}
+	if why == Deadlock {
+		a.doubtful += 2
 	}
 	return a.doubtful <= Rounds
 }
