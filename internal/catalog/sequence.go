@@ -136,14 +136,6 @@ func (o *Objects) Sequences(t *Table) []*Definition {
 	return slices.DeleteFunc(o.DefinitionsUsing(t.OID), func(d *Definition) bool { return d.Sequence == nil })
 }
 
-// ValueCount returns the number of values in the sequence's whole range.
-func (s *Sequence) ValueCount() int64 {
-	if s.Increment > 0 {
-		return s.countAfter(s.Min) + 1
-	}
-	return s.countAfter(s.Max) + 1
-}
-
 // Exhausted returns the error that nextval reports when the sequence has no more values.
 func (d *Definition) Exhausted() *pgerror.Error {
 	what, end := "maximum", d.Sequence.Max
