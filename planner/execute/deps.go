@@ -32,7 +32,7 @@ type Dependencies struct {
 	// BeginCatalogTxn starts the catalog transaction that buffers a transaction's DDL. If it is nil, DDL is not
 	// allowed in transactions.
 	BeginCatalogTxn func(object.TransactionID, object.RoleID) txn.CatalogTxn
-	// Await reports that waiter is waiting for holder, which holds a table exclusively. It returns 40P01 if that
+	// Await reports that waiter is waiting for the holders of table locks. It returns 40P01 if that
 	// completes a deadlock. If it is nil, these deadlocks are not detected.
 	Await func(ctx context.Context, waiter object.TransactionID, holders []object.TransactionID) error
 	// ClaimTables calls locking.Manager.ClaimTables on all reachable nodes. If it is nil, this is the only node.
