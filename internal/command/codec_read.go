@@ -17,6 +17,7 @@ const (
 	readLayout // Read.Layout follows
 	readTrim   // Read.Trim follows
 	readDescriptor
+	readUnneeded // Read.Unneeded follows
 )
 
 // AppendRead encodes a Read. stop may be nil. If stop reports an error, the result is invalid.
@@ -26,7 +27,11 @@ func AppendRead(stop timeslice.Stopper, dst []byte, q *Read) []byte {
 	dst = appendTargets(dst, q.Targets)
 	dst = appendSpans(dst, q.Spans)
 	flags := flag(q.Reverse, readReverse) | flag(q.Home, readHome) | flag(q.Lookup != nil, readLookup) | flag(q.CheckIndexes, readCheckIndexes)
-	dst = append(dst, flags|flag(q.Layout != 0, readLayout)|flag(q.Trim != ReadTrim{}, readTrim)|flag(len(q.Descriptor) > 0, readDescriptor))
+	flags |= flag(q.Layout != 0, readLayout) | flag(q.Trim != ReadTrim{}, readTrim) | flag(len(q.Descriptor) > 0, readDescriptor)
+	dst = append(dst, flags|flag(q.Unneeded != UnneededRows{}, readUnneeded))
+	if q.Unneeded != (UnneededRows{}) {
+		dst = binary.AppendVarint(binary.AppendVarint(dst, q.Unneeded.Offset), q.Unneeded.AfterInSpan)
+	}
 	if len(q.Descriptor) > 0 {
 		dst = wire.AppendBytes(dst, q.Descriptor)
 	}
@@ -60,8 +65,11 @@ func DecodeRead(b []byte) (*Read, error) {
 		Spans:   r.spans(),
 	}
 	flags := r.Byte()
-	if flags > readReverse|readHome|readLookup|readCheckIndexes|readLayout|readTrim|readDescriptor {
-		r.Reject("unknown read flags")
+	if flags&readUnneeded != 0 {
+		q.Unneeded = UnneededRows{Offset: r.Varint(), AfterInSpan: r.Varint()}
+		if q.Unneeded == (UnneededRows{}) {
+			r.Reject("description of unneeded rows is empty")
+		}
 	}
 	if flags&readDescriptor != 0 {
 		if q.Descriptor = r.Bytes(); len(q.Descriptor) == 0 {
@@ -131,7 +139,10 @@ func (r *reader) lookup() *IndexLookup {
 
 // AppendChunk encodes a ReadChunk.
 func AppendChunk(dst []byte, c *ReadChunk) []byte {
-	dst = appendReadStatus(dst, c.Rejection, c.Err, &c.Matches)
+	dst = appendReadStatus(dst, flag(c.Skipped != 0, responseSkipped), c.Rejection, c.Err, &c.Matches)
+	if c.Skipped != 0 {
+		dst = binary.AppendVarint(dst, c.Skipped)
+	}
 	dst = appendRows(dst, c.Rows)
 	dst = wire.AppendUvarints(dst, c.Absent)
 	dst = AppendCursor(dst, c.Cursor)
@@ -153,7 +164,13 @@ func AppendChunk(dst []byte, c *ReadChunk) []byte {
 func DecodeChunk(b []byte) (*ReadChunk, error) {
 	r := newReader(b)
 	c := new(ReadChunk)
-	c.Rejection, c.Err, c.Matches = r.readStatus()
+	flags := r.Byte()
+	c.Rejection, c.Err, c.Matches = r.readStatus(flags &^ responseSkipped)
+	if flags&responseSkipped != 0 {
+		if c.Skipped = r.Varint(); c.Skipped == 0 {
+			r.Reject("no rows were skipped")
+		}
+	}
 	c.Rows = r.rows()
 	c.Absent = r.indexes()
 	c.Cursor = r.cursor()

@@ -113,17 +113,19 @@ func (r *reader) changes() ChangeList {
 // responseMatches is a flag of the responses to Read and EvaluateRequest. It means that a complete MatchList follows.
 const responseMatches byte = 1 << 7
 
+// responseSkipped is a flag of the response to Read. It means that ReadChunk.Skipped follows the status.
+const responseSkipped byte = 1 << 6
+
 // appendReadStatus encodes the start of the response to a Read or an EvaluateRequest.
-func appendReadStatus(dst []byte, rejection *Rejection, err *pgerror.Error, matches *MatchList) []byte {
-	dst = append(dst, responseFlags(rejection, err)|flag(matches.Complete, responseMatches))
+func appendReadStatus(dst []byte, flags byte, rejection *Rejection, err *pgerror.Error, matches *MatchList) []byte {
+	dst = append(dst, flags|responseFlags(rejection, err)|flag(matches.Complete, responseMatches))
 	if dst = appendError(appendRejection(dst, rejection), err); matches.Complete {
 		dst = appendResume(wire.AppendStrings(dst, matches.Objects), matches.Resume)
 	}
 	return dst
 }
 
-func (r *reader) readStatus() (rejection *Rejection, err *pgerror.Error, matches MatchList) {
-	flags := r.Byte()
+func (r *reader) readStatus(flags byte) (rejection *Rejection, err *pgerror.Error, matches MatchList) {
 	if rejection, err = r.statusAfter(flags &^ responseMatches); flags&responseMatches != 0 {
 		matches = MatchList{Complete: true, Objects: r.ids(), Resume: r.resume()}
 	}
@@ -198,7 +200,7 @@ func DecodeEvaluateRequest(b []byte) (*EvaluateRequest, error) {
 
 // AppendEvaluateResult encodes an EvaluateResult.
 func AppendEvaluateResult(dst []byte, e *EvaluateResult) []byte {
-	dst = appendReadStatus(dst, e.Rejection, e.Err, &e.Matches)
+	dst = appendReadStatus(dst, 0, e.Rejection, e.Err, &e.Matches)
 	dst = appendConflict(dst, e.Conflict)
 	dst = wire.AppendBool(dst, e.Result != nil)
 	if e.Result != nil {
@@ -213,7 +215,7 @@ func AppendEvaluateResult(dst []byte, e *EvaluateResult) []byte {
 func DecodeEvaluateResult(b []byte) (*EvaluateResult, error) {
 	r := newReader(b)
 	e := new(EvaluateResult)
-	e.Rejection, e.Err, e.Matches = r.readStatus()
+	e.Rejection, e.Err, e.Matches = r.readStatus(r.Byte())
 	e.Conflict = r.conflict()
 	if r.Bool() {
 		e.Result = r.result()

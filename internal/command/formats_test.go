@@ -188,9 +188,9 @@ func TestFormatOfOutcomes(t *testing.T) {
 
 func TestFormatOfReads(t *testing.T) {
 	g := openFormats(t, "read")
-	formattest.Skip(g, func(r *Read) []any { return []any{&r.ReceivedBytes, &r.Trim, &r.Descriptor} })
+	formattest.Skip(g, func(r *Read) []any { return []any{&r.ReceivedBytes, &r.Trim, &r.Descriptor, &r.Unneeded} })
 	formattest.Skip(g, func(e *EvaluateResult) []any { return []any{&e.KeyBytes, &e.Matches} })
-	formattest.Skip(g, func(c *ReadChunk) []any { return []any{&c.Matches} })
+	formattest.Skip(g, func(c *ReadChunk) []any { return []any{&c.Matches, &c.Skipped} })
 	formattest.Skip(g, func(v *StateView) []any { return []any{&v.MaxMatches, &v.Resume} })
 	formattest.Skip(g, func(v *Vote) []any { return []any{&v.Timestamp} })
 	message(g, "change request for a database", AppendChangeRequest, DecodeChangeRequest)
@@ -210,6 +210,8 @@ func TestFormatOfReads(t *testing.T) {
 		*r = Read{Lookup: &IndexLookup{Index: 3, Terms: []TermLookup{{Index: 3, Clauses: []TermClause{clause}}}}}
 	})
 	formattest.Binary(g, "read with trimmed rows", &Read{Trim: ReadTrim{After: 1001, Columns: 2}}, formattest.Appender(uninterrupted(AppendRead)), DecodeRead)
+	formattest.Binary(g, "read with unneeded rows", &Read{Unneeded: UnneededRows{Offset: 300, AfterInSpan: 2}}, formattest.Appender(uninterrupted(AppendRead)), DecodeRead)
+	formattest.Binary(g, "chunk with skipped rows", &ReadChunk{Skipped: 300}, formattest.Appender(AppendChunk), DecodeChunk)
 	formattest.Binary(g, "read by a colocated key", &Read{Context: EvalContext{ColocatedKey: 300}}, formattest.Appender(uninterrupted(AppendRead)), DecodeRead)
 	formattest.Binary(g, "read with a chosen revision", &Read{Context: EvalContext{OwnRevision: 1<<62 + 5}}, formattest.Appender(uninterrupted(AppendRead)), DecodeRead)
 	message(g, "chunk", AppendChunk, DecodeChunk)

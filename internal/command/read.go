@@ -41,6 +41,8 @@ type Read struct {
 	CheckIndexes bool
 	// Trim lets the partition omit columns that the caller needs only in the first rows.
 	Trim ReadTrim
+	// Unneeded describes rows that the partition may omit. It needs format.UnneededRows.
+	Unneeded UnneededRows
 	// Descriptor, if not empty, is a result of EncodeTable. A pinned state that has another version of the table decodes the
 	// rows with it. The sender must know that no schema change has committed in between. It needs format.ReadsOfHeldTables.
 	Descriptor []byte
@@ -53,6 +55,17 @@ type Read struct {
 // ReadTrim omits the last Columns columns of PushdownExpr.Project from the rows that follow the first After rows. It
 // does not apply to a read that sorts, aggregates, joins or removes duplicates.
 type ReadTrim struct{ After, Columns int }
+
+// UnneededRows describes the rows of a Read that the caller would discard. A partition omits them if that is cheap. Neither
+// field applies to a read that aggregates, joins or removes duplicates.
+type UnneededRows struct {
+	// Offset is a number of leading rows in the order of PushdownExpr.OrderBy. ReadChunk.Skipped reports how many of them
+	// were omitted. They count toward Read.Limit.
+	Offset int64
+	// AfterInSpan, if positive, is the number of rows that the caller needs from each span, in the order of
+	// PushdownExpr.OrderBy. It refers to the spans of Read.Lookup if there is one, and to Read.Spans otherwise.
+	AfterInSpan int64
+}
 
 // IndexMismatch is an inconsistency in a local index: either an object lacks its index entry, or an index entry has
 // no matching object.
@@ -115,6 +128,8 @@ type ReadChunk struct {
 	Cursor Cursor
 	// Scanned is the number of objects that were examined for this chunk.
 	Scanned int64
+	// Skipped is the result of UnneededRows.Offset. It is only set in the first chunk.
+	Skipped int64
 	// Conflict is set if the validation of StateView.Checks failed. The other fields are then empty.
 	Conflict *Conflict
 	// Revisions holds the revision of each of Read.Targets, or 0 for an object that does not exist. It is only set

@@ -40,6 +40,9 @@ var ReadsOfHeldTables = Feature{13}
 // Jobs lets a session report all builds of its statement, and lets CANCEL JOB address one statement of a session.
 var Jobs = Feature{13}
 
+// UnneededRows lets a partition skip the rows of an OFFSET, and apply a limit to each key of a read. See command.Read.Unneeded.
+var UnneededRows = Feature{13}
+
 // AllOf returns the Feature that stands for everything in a version that is known only at run time, such as a backup's.
 func AllOf(version int) Feature { return Feature{version} }
 

@@ -19,6 +19,8 @@ type ResultBuilder struct {
 	lastChunkRows int      // rows in the last chunk, used to preallocate the next
 	limit         int64    // rows still wanted; negative if unlimited
 	workMemBytes  int      // memory limit for aggregation, top-N and DISTINCT
+	skip          int64    // rows still to be skipped
+	Skipped       int64    // rows that were skipped
 
 	seen           map[string]struct{} // rows already sent, for DISTINCT
 	seenBytes      int
@@ -59,6 +61,14 @@ func (g *ResultBuilder) TrimAfter(rows int, trim func() *DecodedPushdownExpr) {
 	g.untrimmed, g.trim = rows, trim
 }
 
+// Skip makes the builder omit its first rows, which count toward the limit. It has no effect unless the objects arrive in the
+// order of the result.
+func (g *ResultBuilder) Skip(rows int64) {
+	if g.prog.KeyOrder && g.seen == nil && rows < g.limit {
+		g.skip = rows
+	}
+}
+
 // Add processes the object in Env.Row.
 func (g *ResultBuilder) Add() error {
 	switch {
@@ -66,6 +76,11 @@ func (g *ResultBuilder) Add() error {
 		return g.addToGroup()
 	case g.topN != nil:
 		return g.addToTopN()
+	case g.skip > 0:
+		g.skip--
+		g.limit--
+		g.Skipped++
+		return nil
 	}
 	row, err := g.project()
 	if err != nil {

@@ -23,8 +23,8 @@ import (
 // ties are scanned again in the direction of the next part.
 
 const (
-	// maxTopNSpans limits the spans of a lookup that may stop early. Validation compares each object with each span.
-	maxTopNSpans = 256
+	// MaxTopNSpans limits the spans of a lookup that may stop early. Validation compares each object with each span.
+	MaxTopNSpans = 256
 	// fewTies is the number of ties that cost less to collect than to scan again.
 	fewTies = 16
 	// maxPrefixBytes limits the length of the leading parts within which the next part is searched. Longer keys may be
@@ -34,6 +34,14 @@ const (
 
 // TopN describes how to find the first objects of a read through its index lookup.
 type TopN struct {
+	// PerSpan applies the limit to each span, even if the read has no order.
+	PerSpan bool
+	// Offset is the number of leading objects that may be skipped, and Skipped the number that were. Skipped objects count
+	// toward the limit. The caller must be sure that the index finds all objects of the read.
+	Offset, Skipped int64
+	// FilterColumns holds the columns that the callback needs in order to judge an object that may be skipped.
+	FilterColumns datum.ColumnSet
+
 	limit     int64
 	unordered bool         // any objects will do
 	types     []datum.Type // type of each part
@@ -55,7 +63,7 @@ type orderedSpan struct {
 // column, or is -1 for a computed value. The limit must be positive.
 func NewTopN(t *schema.Table, l *command.IndexLookup, order []command.SortKey, limit int64) *TopN {
 	at := slices.IndexFunc(t.Desc.Indexes, func(x catalog.Index) bool { return x.OID == l.Index })
-	if at < 0 || len(l.Terms) > 0 || len(l.Spans) == 0 || len(l.Spans) > maxTopNSpans {
+	if at < 0 || len(l.Terms) > 0 || len(l.Spans) == 0 {
 		return nil
 	}
 	keys := t.Desc.Indexes[at].Keys
@@ -178,6 +186,8 @@ type topNCollector struct {
 	looked  []command.Span
 	stopped bool // some entries of the lookup were not scanned
 	full    bool // the scanner's limits were exceeded
+	// filterRows builds rows with the FilterColumns from index entries. It is nil if the entries lack one of them.
+	filterRows *index.RowDecoder
 }
 
 // CollectTopN collects objects of each span in order, until the callback has accepted as many as the limit. If the index
@@ -189,17 +199,21 @@ type topNCollector struct {
 // lookup. The second result is false if the collected objects exceeded the scanner's limits.
 func (f *Scanner) CollectTopN(n *TopN, filters bool, judge func(object.ID, objects.Record) (Verdict, error)) (looked []command.Span, whole bool, err error) {
 	c := &topNCollector{Scanner: f, TopN: n, judge: judge, filters: filters, left: n.limit}
+	if n.Offset > 0 && filters {
+		c.filterRows = index.NewRowDecoder(f.table.Desc, f.index(), n.FilterColumns)
+	}
+	shared := n.unordered && !n.PerSpan                                                                 // the limit applies to all spans together
 	f.objectsLeft = max(f.objectsLeft, int(min(2*min(n.limit, maxMatches/2), int64(f.tableObjects/2)))) // they spare the read a sort
 	err = f.scanEntries(f.unknownKeySpan(), false, func(e indexEntry, id object.ID) (bool, error) {
 		c.full = !f.add(e, id)
 		return !c.full, nil
 	})
-	for i := 0; i < len(n.spans) && err == nil && !c.full && (c.left > 0 || !n.unordered); i++ {
+	for i := 0; i < len(n.spans) && err == nil && !c.full && (c.left > 0 || !shared); i++ {
 		short := false
-		if f.lookup.Order == 0 || len(n.spans) > 1 {
+		if (f.lookup.Order == 0 || len(n.spans) > 1) && !(n.PerSpan && n.unordered) {
 			short, err = c.collectIfShort(n.spans[i].Span)
 		}
-		if !n.unordered {
+		if !shared {
 			c.left = n.limit
 		}
 		if !short && err == nil && !c.full {
@@ -282,10 +296,14 @@ func (c *topNCollector) scanRun(s orderedSpan, reverse bool) error {
 		if rescan = ties > fewTies && len(s.order) > 0 && len(last) <= maxPrefixBytes; rescan {
 			return false, nil
 		}
+		inFinalOrder := s.complete && len(s.order) == 0 && len(entry) < index.MaxBytes
+		if inFinalOrder && c.Skipped < c.Offset && len(c.Matches) == 0 && c.left > 1 {
+			return true, c.skip(e, id)
+		}
 		if err := c.visit(e, id); err != nil || c.full {
 			return false, err
 		}
-		if c.left == 0 && s.complete && len(s.order) == 0 && len(entry) < index.MaxBytes {
+		if c.left == 0 && inFinalOrder {
 			last = entry
 			return false, nil
 		}
@@ -341,6 +359,28 @@ func (c *topNCollector) visit(e indexEntry, id object.ID) error {
 		if m := &c.Matches[at]; c.filters && c.keepsRows && m.Row == nil && len(r.Row) < c.bytesLeft/2 { // saves the scan a second lookup
 			m.Row, c.bytesLeft = bytes.Clone(r.Row), c.bytesLeft-len(r.Row)
 		}
+	}
+	return err
+}
+
+// skip counts the object of an entry as skipped, unless the callback rejects it. It reads the object only if the entry lacks
+// a column of the filter.
+func (c *topNCollector) skip(e indexEntry, id object.ID) (err error) {
+	c.Examined++
+	var r objects.Record
+	if c.filters {
+		match, found := objects.IndexMatch{ID: id}, false
+		if c.filterRows != nil {
+			match.Row = c.filterRows.Row(e.keys, []byte(id.Key()), e.included)
+		}
+		if r, found, err = c.object(&match); !found || err != nil {
+			return err
+		}
+	}
+	verdict, err := c.judge(id, r)
+	if verdict == Accepted {
+		c.Skipped++
+		c.left--
 	}
 	return err
 }

@@ -24,7 +24,12 @@ func (q *Query) countFromTableSize() error {
 // isPlainFullScan reports whether the read covers the whole table exactly as it is stored, and does not track a
 // read set.
 func (q *Query) isPlainFullScan() bool {
-	return !q.read.View.Track && len(q.overlay) == 0 && q.read.View.MaxMatches == 0 && q.read.Lookup == nil && q.visibleState.HasNoLayers() &&
+	return q.readsOnlyStoredObjects() && q.read.Lookup == nil &&
 		len(q.visibleState.Hidden.Overlapping(command.TableSpan(q.read.Table))) == 0 &&
 		slices.Equal(q.spans, command.NormalizeSpans([]command.Span{command.TableSpan(q.read.Table)}, q.read.Table))
+}
+
+// readsOnlyStoredObjects reports whether the read sees no staged or uncommitted objects, and does not track a read set.
+func (q *Query) readsOnlyStoredObjects() bool {
+	return !q.read.View.Track && len(q.overlay) == 0 && q.read.View.MaxMatches == 0 && q.visibleState.HasNoLayers()
 }

@@ -27,11 +27,15 @@ func (q *Query) applyIndexLookup() error {
 	if f == nil || err != nil {
 		return err
 	}
+	if len(l.Spans) == 1 && q.readsOnlyStoredObjects() {
+		first.Offset, first.FilterColumns = q.read.Unneeded.Offset, q.prog.Early
+	}
 	looked, whole, err := q.collectTopN(f, first)
+	q.discardedEntries = f.Examined - int64(len(f.Matches))
 	if err != nil || !whole {
 		return err
 	}
-	q.looked = looked
+	q.looked, q.results.Skipped = looked, first.Skipped
 	return f.Restrict()
 }
 
@@ -48,22 +52,42 @@ func (q *Query) collectTopN(f *indexes.Scanner, n *indexes.TopN) (looked []comma
 
 // topN returns how the lookup provides the first objects of a read with a limit, or nil if it does not.
 func (q *Query) topN() *indexes.TopN {
-	p := q.prog
-	if q.read.Limit <= 0 || p.Distinct || len(p.GroupBy)+len(p.Aggregates)+len(p.Joins) > 0 || p.VolatileFilter {
+	limit, perSpan := q.read.Limit, q.read.Unneeded.AfterInSpan > 0
+	if perSpan {
+		limit = q.read.Unneeded.AfterInSpan
+	}
+	tooManySpans := len(q.read.Lookup.Spans) > indexes.MaxTopNSpans && (!perSpan || q.read.View.Track)
+	if limit <= 0 || tooManySpans || !q.returnsObjects() || q.prog.VolatileFilter {
 		return nil
 	}
+	n := indexes.NewTopN(q.t, q.read.Lookup, q.orderOfColumns(), limit)
+	if n != nil {
+		n.PerSpan = perSpan
+	}
+	return n
+}
+
+// returnsObjects reports whether each object that passes the filter becomes one result row.
+func (q *Query) returnsObjects() bool {
+	p := q.prog
+	return !p.Distinct && len(p.GroupBy)+len(p.Aggregates)+len(p.Joins) == 0
+}
+
+// orderOfColumns returns the order of the result in the form that indexes.NewTopN takes.
+func (q *Query) orderOfColumns() []command.SortKey {
+	p := q.prog
 	var order []command.SortKey
 	if p.KeyOrder {
 		for _, c := range q.t.Desc.PrimaryKey {
 			order = append(order, command.SortKey{Column: c, Descending: q.read.Reverse, NullsFirst: q.read.Reverse})
 		}
-		return indexes.NewTopN(q.t, q.read.Lookup, order, q.read.Limit)
+		return order
 	}
 	for _, o := range p.OrderBy {
 		o.Column = indexes.SortColumn(q.t, q.read.Lookup, p.Project[o.Column])
 		order = append(order, o)
 	}
-	return indexes.NewTopN(q.t, q.read.Lookup, order, q.read.Limit)
+	return order
 }
 
 // judgeStored is like judge, for a stored version that may not be the visible one.

@@ -3,6 +3,7 @@ package reads
 import (
 	"cmp"
 	"context"
+	"slices"
 	"sync"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -44,6 +45,10 @@ type Query struct {
 	results       compute.ResultBuilder
 	joins         *colocatedJoin // nil if the read has no joins
 	*columnarScan                // nil if the column cache is not used
+
+	discardedEntries int64 // index entries that were examined, and whose objects the scan does not visit
+	limitsSpans      bool  // the scan applies command.UnneededRows.AfterInSpan
+	rowsOfSpan       int64 // rows that the current span has returned
 }
 
 // queryWorkspace holds the buffers that a query needs. Workspaces are pooled.
@@ -257,7 +262,8 @@ func (q *Query) next(ctx context.Context, chunk *command.ReadChunk) (err error) 
 			return err
 		}
 	}
-	chunk.Scanned = q.scanned
+	chunk.Scanned, chunk.Skipped = q.scanned+q.discardedEntries, q.results.Skipped
+	q.discardedEntries, q.results.Skipped = 0, 0
 	if q.read.View.Track {
 		q.reportReadSet(chunk)
 	}
@@ -359,6 +365,7 @@ func (q *Query) start(ctx context.Context, chunk *command.ReadChunk) error {
 	if err := q.countFromTableSize(); err != nil {
 		return err
 	}
+	q.omitUnneededRows()
 	presorted := q.presortedTerms()
 	q.results.SetPresorted(presorted)
 	if err := q.startColumns(presorted); err != nil {
@@ -371,6 +378,29 @@ func (q *Query) start(ctx context.Context, chunk *command.ReadChunk) error {
 		}
 	}
 	return nil
+}
+
+// omitUnneededRows applies command.Read.Unneeded to the scan of objects, as far as an index lookup has not.
+func (q *Query) omitUnneededRows() {
+	if !q.returnsObjects() || q.read.View.Track || q.read.View.MaxMatches > 0 {
+		return
+	}
+	q.results.Skip(q.read.Unneeded.Offset - q.results.Skipped)
+	inOrder := q.prog.KeyOrder || len(q.prog.OrderBy) == 0
+	if q.read.Unneeded.AfterInSpan > 0 && q.read.Lookup == nil && inOrder && areDisjointWithin(q.read.Spans, command.TableSpan(q.read.Table)) {
+		q.limitsSpans, q.spans = true, slices.Clone(q.read.Spans) // normalizing them has merged those of adjacent keys
+	}
+}
+
+// areDisjointWithin reports whether spans ascend without overlap, and lie within bounds.
+func areDisjointWithin(spans []command.Span, bounds command.Span) bool {
+	for _, s := range spans {
+		if s.Start < bounds.Start || s.End <= s.Start || s.End > bounds.End {
+			return false
+		}
+		bounds.Start = s.End
+	}
+	return true
 }
 
 // trim stops reading the columns that command.Read.Trim omits, and returns the remaining expressions.

@@ -164,6 +164,7 @@ func (q *Query) visitSpans() error {
 		if err := q.visitSpan(); err != nil {
 			return err
 		}
+		q.rowsOfSpan = 0
 		if q.read.Reverse {
 			q.spans = q.spans[:len(q.spans)-1]
 		} else {
@@ -194,7 +195,7 @@ func (q *Query) visitSpan() (err error) {
 	if over := q.overlay.in(*s); len(over) > 0 {
 		return q.visitOverlaid(s, w, over)
 	}
-	for {
+	for !q.limitsSpans || q.rowsOfSpan < q.read.Unneeded.AfterInSpan {
 		ok, err := w.Next()
 		if err != nil || !ok {
 			return err
@@ -215,6 +216,7 @@ func (q *Query) visitSpan() (err error) {
 		q.saveScanPosition(s, id, w, ok)
 		return err
 	}
+	return nil
 }
 
 // stopsScan reports whether err stops the scan just after the current object, because the chunk is full or the
@@ -268,6 +270,7 @@ func (q *Query) processCurrent(w *objects.Iterator) error {
 	if q.joins != nil {
 		return q.joins.joinRow(w.ID)
 	}
+	q.rowsOfSpan++
 	return q.results.Add()
 }
 
