@@ -60,6 +60,7 @@ type lookUpPath struct {
 	keySources   itemSet
 	cost         float64 // cost per key
 	fullScanCost float64 // lookups pay off only below this cost
+	moreRows     float64 // rows that a key finds after the first, before the item's own conditions apply
 }
 
 func newJoinSearch(j *joinPlanner, g *innerJoin, shortcuts []transitiveEquality) *joinSearch {
@@ -189,11 +190,17 @@ func (j *joinPlanner) lookUpPaths(t *logical.Table, l *relationLeaf, conds []con
 			if !known {
 				break
 			}
-			if by |= of; by != 0 && n == len(columns)-1 {
-				out = append(out, lookUpPath{by, cost, rows})
-			} else if by != 0 { // a key prefix
-				out = append(out, lookUpPath{by, prefixCost, rows})
+			if by |= of; by == 0 {
+				continue
 			}
+			path := lookUpPath{keySources: by, cost: cost, fullScanCost: rows}
+			if n < len(columns)-1 {
+				path.cost = prefixCost
+			}
+			if j.planner.statistics(t.Table) != nil {
+				path.moreRows = j.planner.tableRows(t.Table)/j.distinctValues(l, columns[:n+1]) - 1
+			}
+			out = append(out, path)
 		}
 		slices.Reverse(out[first:])
 	}
@@ -274,12 +281,15 @@ func (s *joinSearch) estimateRows(set itemSet) float64 {
 // joinCost returns the cost of joining one more item to a set of already joined items, using the method that the
 // planner will choose. The left argument is the row count of the set, and out is the row count of the result.
 func (s *joinSearch) joinCost(set itemSet, item int, left, out float64) float64 {
+	right, best := s.rows[item], math.Inf(1)
 	for _, k := range s.lookUps[item] {
 		if k.keySources&^set == 0 && left*k.cost < k.fullScanCost {
-			return left*k.cost + out*probeCost
+			best = min(best, left*(k.cost+k.moreRows*indexFetchCost)+out*probeCost)
 		}
 	}
-	right, best := s.rows[item], math.Inf(1)
+	if !math.IsInf(best, 1) {
+		return best
+	}
 	for _, option := range s.parameterized[item] {
 		if option.sources&^set != 0 {
 			continue

@@ -187,7 +187,7 @@ func (j *joinPlanner) pullUpSubquery(r *logical.Subquery, below bool) (joinNode,
 	shownOnce := func(i int) bool {
 		return j.onlyInSelectListOnce(r.Base+i) && j.planner.noVolatileSubquery(r.Query.Output[i].Expr)
 	}
-	if !canPullUp(r.Query, below, shownOnce) || len(r.Params) > 0 && !innerOnly(r.Query.From) {
+	if !canPullUp(r.Query, below, shownOnce) || len(r.Params) > 0 && !j.planner.correlatedOnlyInInnerJoins(r.Query.From) {
 		return j.addLeaf(r, r.Base)
 	}
 	for i, p := range r.Params {

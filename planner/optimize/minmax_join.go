@@ -162,5 +162,5 @@ func (j *joinPlanner) minMaxLookUpPaths(l *relationLeaf, g *innerJoin, sets func
 	for _, k := range keys {
 		by |= sets(j.condition(k.left).relations)
 	}
-	return []lookUpPath{{by, indexLookUpCost, j.planner.tableRows(q.From.(*logical.Table).Table)}}
+	return []lookUpPath{{keySources: by, cost: indexLookUpCost, fullScanCost: j.planner.tableRows(q.From.(*logical.Table).Table)}}
 }

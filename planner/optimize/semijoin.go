@@ -35,7 +35,7 @@ func (j *joinPlanner) semiJoin(c condition) (*outerJoin, error) {
 		return nil, err
 	}
 	// The subquery may refer to the outer row only in its conditions.
-	if len(e.Params) > 0 && !(canPullUp(&q, false, func(int) bool { return false }) && innerOnly(q.From)) {
+	if len(e.Params) > 0 && !(canPullUp(&q, false, func(int) bool { return false }) && j.planner.correlatedOnlyInInnerJoins(q.From)) {
 		return nil, nil
 	}
 	for i, p := range append(e.Params[:len(e.Params):len(e.Params)], e.Operands...) {
@@ -50,8 +50,19 @@ func (j *joinPlanner) semiJoin(c condition) (*outerJoin, error) {
 	return out, nil
 }
 
-// innerOnly reports whether r consists only of tables, uncorrelated WITH queries and inner joins. If so, conditions
-// in r that refer to the outer row can be pulled up above r.
+// correlatedOnlyInInnerJoins reports whether r refers to the outer row at most in the conditions of its inner joins, which can be
+// pulled up above r. Its views, subqueries and outer joins must have the same rows for each outer row.
+func (p *Planner) correlatedOnlyInInnerJoins(r logical.Relation) bool {
+	if join, ok := r.(*logical.Join); ok && join.Kind == plan.InnerJoin {
+		return p.correlatedOnlyInInnerJoins(join.Left) && p.correlatedOnlyInInnerJoins(join.Right)
+	}
+	if _, computed := r.(*logical.ComputedRows); computed { // it is cheap to run for each row
+		return false
+	}
+	return innerOnly(r) || len(outerOf(r).Params) == 0 && (&invariance{planner: p}).relation(r)
+}
+
+// innerOnly reports whether r consists only of tables, uncorrelated WITH queries and inner joins.
 func innerOnly(r logical.Relation) bool {
 	switch r := r.(type) {
 	case *logical.Join:
@@ -154,6 +165,9 @@ func (j *joinPlanner) reverseSemiJoin(n *outerJoin) (*subplan, error) {
 		return nil, nil
 	}
 	s := newJoinSearch(j, &innerJoin{items: []joinNode{n.left, n.right}, conds: n.on, all: n.all}, nil)
+	for i := range s.lookUps[1] {
+		s.lookUps[1][i].moreRows = 0 // the first match decides
+	}
 	if len(s.lookUps[0])+len(s.parameterized[0]) == 0 || s.bestOrder()[0] == 0 {
 		return nil, nil
 	}
