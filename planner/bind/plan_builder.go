@@ -62,6 +62,7 @@ func (b *planBuilder) build(p *plan.Plan, clientParams int) error {
 		return err
 	}
 	optimize.UseTableOrder(queried)
+	b.optimizer.BatchScans(queried)
 	queried.SetReadsGlobalIndex()
 	p.LocksRows, p.ReadsGlobalIndex = p.ExecutedPlan().LocksRows, p.ExecutedPlan().ReadsGlobalIndex
 	if len(b.optimizer.Programs) > 0 && b.ctx.Err() != nil { // cancellation may have cut the optimizer's search short

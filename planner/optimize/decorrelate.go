@@ -114,6 +114,9 @@ func (r *decorrelator) joinSubquery(x *expr.Subquery) (expr.Expr, error) {
 		return nil, err
 	}
 	e := r.planner.subqueries[x.Number]
+	if e.Kind == plan.ExistsSubquery && r.prefersProbes(e) {
+		return nil, nil
+	}
 	for i, p := range e.Params {
 		r.params[p] = x.Args[i]
 	}
@@ -135,6 +138,21 @@ func (r *decorrelator) joinSubquery(x *expr.Subquery) (expr.Expr, error) {
 	e.Joined = true
 	r.joins++
 	return r.resolve(value)
+}
+
+// prefersProbes reports whether an EXISTS should stay a subquery, which stops at the first match for each row. As a join it
+// would read all matches.
+func (r *decorrelator) prefersProbes(e *logical.SubqueryExpr) bool {
+	t, ok := e.Query.From.(*logical.Table)
+	if !ok || !CanPushDown(e.Query.Where) || callsRoutineByRow(t.RowSecurityFilter) {
+		return false
+	}
+	scan, err := r.scanOf(t, e.Query.Where)
+	if err != nil || (costModel{planner: r.planner}).scan(scan).keyed == 0 { // an error recurs when the join is built
+		return false
+	}
+	r.planner.UsesStatistics = true
+	return r.planner.preferLookUps(r.estimateRows(r.tree)*indexLookUpCost, r.planner.fullScanCost(t))
 }
 
 // leftJoin returns the left join of two join trees. The right tree must have at most one match for each left row.

@@ -22,8 +22,9 @@
 //
 // A comparison of the USING column of a full join with constants restricts both sides of the join (full_join.go).
 //
-// UseTableOrder is the last step. It makes scans return their first rows in primary key order, if the order is visible
-// in the result and the query requests none (table_order.go).
+// Two steps change the finished plan. UseTableOrder makes scans return their first rows in primary key order, if the order is
+// visible in the result and the query requests none (table_order.go). BatchScans lets the scans of correlated subqueries
+// read the rows of many outer rows at once (scan_batch.go).
 //
 // Joins are planned as follows:
 //

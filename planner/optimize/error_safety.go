@@ -52,6 +52,11 @@ func (p *Planner) cannotFail(x expr.Expr, outer []*expr.Param) bool {
 	return ok
 }
 
+// mayFailOrChange reports whether it could matter for which rows x is evaluated. x may be nil.
+func (p *Planner) mayFailOrChange(x expr.Expr) bool {
+	return x != nil && (p.exprMayChange(x) || !p.cannotFail(x, nil))
+}
+
 // orderTermsByCost sorts the terms of a conjunction: first the terms that cannot fail, then the rest by cost. SQL
 // guarantees no order, but PostgreSQL evaluates cheap terms first, and applications rely on that, as in
 // value::numeric = 5 AND field = 2.

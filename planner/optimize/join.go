@@ -46,7 +46,20 @@ func (j *joinPlanner) chooseJoinMethod(kind plan.JoinKind, left *subplan, n join
 	if err != nil {
 		return nil, err
 	}
+	if scan, ok := right.stage.(*plan.Scan); ok && scan.Lock == nil && kind.LeftOnly() && j.allRowsMatchAlike(n, left.relations, on) {
+		scan.Limit = &plan.Limit{Count: oneRow()}
+	}
 	return j.joinSubplans(kind, left, right, on)
+}
+
+// allRowsMatchAlike reports whether n is a table whose rows all match the same left rows, because its conditions fix each column
+// that the join compares.
+func (j *joinPlanner) allRowsMatchAlike(n joinNode, left relationSet, on []condition) bool {
+	return tableOf(n) != nil && !slices.ContainsFunc(on, func(c condition) bool {
+		_, key := j.equalSides(c, left, n.relations())
+		column := underlyingColumn(key)
+		return column == nil || !isConstantIn(n.(*relationLeaf), column.Index)
+	})
 }
 
 // tryLookUpJoins plans a join that reads only the right rows that match left rows. It returns nil if the right side

@@ -177,6 +177,9 @@ func (j *joinPlanner) joinWithArrayScan(kind plan.JoinKind, left *subplan, l *re
 	if err := j.projectScan(right, t, scan, here); err != nil {
 		return nil, err
 	}
+	if kind.LeftOnly() && len(here)+len(on) == 0 && scan.Lock == nil { // the first match decides
+		limitEachKey(scan, &plan.Limit{Count: oneRow()}, arrays...)
+	}
 	return j.joinBatches(kind, left, right, l, t, keys, arrays, on)
 }
 

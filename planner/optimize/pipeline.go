@@ -49,6 +49,7 @@ func (p *pipelineBuilder) build() plan.Stage {
 	default:
 		p.sort(order)
 		p.shareLimit()
+		p.skipOffset()
 	}
 	if q.Limit != nil {
 		q.Limit.Input, q.Limit.Order = p.stage, order
@@ -252,6 +253,19 @@ func (p *pipelineBuilder) sort(order []command.SortKey) {
 		}
 		s.Limit = nil
 		p.stage = &plan.Sort{Input: p.stage, Order: order, Limit: p.countLimit()}
+	}
+}
+
+// skipOffset lets an ordered scan skip the rows of the query's OFFSET. A Limit stage must follow. PostgreSQL computes the
+// output of those rows too, so it must have neither errors nor effects.
+func (p *pipelineBuilder) skipOffset() {
+	s, ok := p.stage.(*plan.Scan)
+	l := p.countLimit()
+	if !ok || l == nil || l.Offset == nil || s.Order == nil || s.Lock != nil || s.Joined != nil {
+		return
+	}
+	if canEvaluateTwice(l.Offset) && canEvaluateTwice(l.Count) && !slices.ContainsFunc(s.Program.Project, p.planner.mayFailOrChange) {
+		s.Offset = l
 	}
 }
 

@@ -50,7 +50,7 @@ type Planner struct {
 	outerParamCount int
 	applyStages     []applyParams
 	lookUps         []lookUpJoinParams
-	filters         []*expr.Param // parameters of semi-join filters
+	operatorParams  []*expr.Param // parameters of semi-join filters and of scan batches
 	shared          []plan.Stage
 	sharedNames     []string
 	sharedIndex     map[*logical.CTE]int // index in shared of each WITH query
@@ -160,7 +160,7 @@ func (p *Planner) NumberOuterParams(out *plan.Plan, others int) []plan.HiddenPar
 			l.stage.LookupParams = append(l.stage.LookupParams, number(x))
 		}
 	}
-	for _, x := range p.filters {
+	for _, x := range p.operatorParams {
 		number(x)
 	}
 	return hidden

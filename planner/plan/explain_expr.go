@@ -86,6 +86,8 @@ func columnLabel(s Stage, column int) string {
 		return expr.Excerpt(s.Exprs[column])
 	case *Filter:
 		return columnLabel(s.Input, column)
+	case *ReadAhead:
+		return columnLabel(s.Input, column)
 	case *Materialize:
 		return columnLabel(s.Input, column)
 	case *Distinct:

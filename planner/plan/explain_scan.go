@@ -16,6 +16,13 @@ func (x *explainer) scan(s *Scan) *explainNode {
 	if l := s.Access.Lookup; l != nil && l.Or == nil && s.Lock == nil && len(p.Joins) == 0 && index.Covers(s.Access.Table, l.Index, p.Reads()) {
 		n.kind, n.title = "Index Only Scan", "Index Only"+strings.TrimPrefix(n.title, "Index")
 	}
+	if s.Batch != nil {
+		project := s.Batch.Scan.Program.Project
+		n.addField("Batch Key", expr.Excerpt(project[len(project)-1]))
+	}
+	if s.KeyLimit != nil {
+		n.addField("Rows per Key", expr.Excerpt(s.KeyLimit.Count))
+	}
 	for i := range p.Joins {
 		n = x.pushedDownJoinNode(n, &Access{Table: s.Joined[i], Alias: s.Aliases[i], All: true}, &p.Joins[i])
 	}

@@ -127,6 +127,8 @@ func (x *explainer) nodeOf(s Stage) *explainNode {
 		n := x.stage(s.Input)
 		n.stage, n.width = s, widthOf(s.Exprs)
 		return n
+	case *ReadAhead: // the scan that uses it shows its batch key
+		return x.stage(s.Input)
 	case *TrimColumns:
 		n := x.stage(s.Input)
 		n.stage = s

@@ -13,8 +13,8 @@ import (
 
 // Stage is a node in a query's operator tree. *Scan, *VirtualScan, *PlacementHistory, *CopyInput, *Values, *Series,
 // *SharedScan and *WorkingTable are leaves. *ModifyingCTE, *Filter, *Aggregate, *Project, *Distinct, *Sort, *Limit,
-// *TrimColumns, *Window, *Materialize, *LockRows and *Colocated have one input. *Join, *Apply, *SetOperation
-// and *Recursive have two.
+// *TrimColumns, *Window, *Materialize, *ReadAhead, *LockRows and *Colocated have one input. *Join, *Apply,
+// *SetOperation and *Recursive have two.
 type Stage interface {
 	// Width returns the number of output columns.
 	Width() int
@@ -41,6 +41,14 @@ type Scan struct {
 	// Goal, if not nil, makes the scan fetch its rows in growing batches, the first of which has the size of the goal. No
 	// two rows may tie under Order, and Limit is nil.
 	Goal *RowGoal
+	// Offset, if not nil, is the Limit stage directly above this one. The scan may return rows of NULLs in place of the rows
+	// that it discards.
+	Offset *Limit
+	// KeyLimit, if not nil, means that only offset + count rows are needed for each key, in the order of Program. Each range
+	// of Access.Lookup, or of Access if there is no lookup, must belong to one key.
+	KeyLimit *Limit
+	// Batch, if not nil, lets one read serve several executions of a scan that depends on an outer row.
+	Batch *ScanBatch
 	// Lock, if not nil, locks the returned objects, as for FOR UPDATE or FOR SHARE. Program then has neither
 	// aggregates nor DISTINCT.
 	Lock *Lock
@@ -339,6 +347,8 @@ func inputs(s Stage) (first, second Stage) {
 	case *Window:
 		return s.Input, nil
 	case *Materialize:
+		return s.Input, nil
+	case *ReadAhead:
 		return s.Input, nil
 	case *LockRows:
 		return s.Input, nil

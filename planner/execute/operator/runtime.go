@@ -41,11 +41,13 @@ type Runtime struct {
 	filters    map[*expr.Param]datum.Datum // Bloom filters of the open joins
 	shared     []*materializedCTE
 	indexed    map[*plan.Materialize]*indexedRows
-	working    map[int][][]datum.Datum // rows of each WorkingTable stage, by number
-	space      *spill.TempFile         // allocated from Disk; nil until the first spill
-	encoded    []byte                  // buffer that encode reuses
-	widest     int64                   // size of the largest encoded row, if it exceeds a spill buffer
-	paramBytes int64                   // bytes reserved for encoded parameters
+	batches    map[*plan.Scan]*scanBatch
+	readAheads map[*plan.ReadAhead]*keySourceRows // those that are open
+	working    map[int][][]datum.Datum            // rows of each WorkingTable stage, by number
+	space      *spill.TempFile                    // allocated from Disk; nil until the first spill
+	encoded    []byte                             // buffer that encode reuses
+	widest     int64                              // size of the largest encoded row, if it exceeds a spill buffer
+	paramBytes int64                              // bytes reserved for encoded parameters
 }
 
 // Sources opens the leaves of a plan that read data.
@@ -84,7 +86,14 @@ func (r *Runtime) openSource(s plan.Stage) (Rows, error) {
 
 func (r *Runtime) open(s plan.Stage) (Rows, error) {
 	switch s := s.(type) {
-	case *plan.Scan, *plan.VirtualScan, *plan.PlacementHistory, *plan.CopyInput, *plan.ModifyingCTE, *plan.Colocated, *plan.LockRows:
+	case *plan.Scan:
+		if s.Batch != nil {
+			return &batchedScanRows{run: r, plan: s}, nil
+		}
+		return r.openSource(s)
+	case *plan.ReadAhead:
+		return r.openReadAhead(s)
+	case *plan.VirtualScan, *plan.PlacementHistory, *plan.CopyInput, *plan.ModifyingCTE, *plan.Colocated, *plan.LockRows:
 		return r.openSource(s)
 	case *plan.Values:
 		return &valuesRows{run: r, values: rowMemory{run: r}, rows: s.Rows}, nil

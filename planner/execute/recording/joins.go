@@ -115,7 +115,8 @@ func (a *joinAnalysis) origins(stage plan.Stage) []tableColumn {
 		return combine(left, s.Left.Width(), right)
 	case *plan.Apply:
 		return combine(a.origins(s.Left), s.Left.Width(), a.origins(s.Right))
-	case *plan.Filter, *plan.Sort, *plan.Limit, *plan.Distinct, *plan.TrimColumns, *plan.Window, *plan.Materialize, *plan.LockRows:
+	case *plan.Filter, *plan.Sort, *plan.Limit, *plan.Distinct, *plan.TrimColumns, *plan.Window, *plan.Materialize, *plan.ReadAhead,
+		*plan.LockRows:
 		return a.origins(plan.Inputs(s)[0])
 	}
 	for _, input := range plan.Inputs(stage) {

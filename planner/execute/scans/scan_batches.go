@@ -68,7 +68,7 @@ func shareOf(rows, partitions int64) int64 {
 func (sc *Scanner) hasOwnWrites(s *plan.Scan) bool { return sc.Tx.Wrote(s.Table) }
 
 func (r *batchedScan) open() error {
-	rows, err := r.sc.openFirstRows(r.plan, r.limit, r.examined)
+	rows, err := r.sc.openFirstRows(r.plan, r.limit, true, r.examined)
 	if err == nil {
 		_, locks := rows.(*lockingScan)
 		r.rows, r.spent, r.shared = rows, false, locks || r.sc.hasOwnWrites(r.plan)

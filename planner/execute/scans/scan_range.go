@@ -77,6 +77,7 @@ type scanRows struct {
 	short    *atomic.Bool
 	scanned  atomic.Int64     // number of objects that partitions have examined
 	examined counters.Counter // counts the same objects
+	skipped  int64            // see command.ReadChunk.Skipped
 
 	begun           bool
 	fetchCtx        context.Context // context of background fetches, from the first row until Close
@@ -403,6 +404,7 @@ func (r *scanRows) setChunk(ctx context.Context, s *partitionStream, chunk *comm
 	err := r.hold(ctx, size-s.size)
 	if err == nil {
 		s.chunk, s.at, s.size = chunk, 0, size
+		r.skipped += chunk.Skipped
 	}
 	return err
 }

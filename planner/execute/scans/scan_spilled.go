@@ -59,6 +59,7 @@ func (r *scanRows) readSpilled(ctx context.Context) error {
 	}
 	if !narrowed { // each window would search the whole index range
 		w.read.Lookup = nil
+		w.read.Unneeded.AfterInSpan = 0 // it referred to the spans of the lookup
 	}
 	return w.run(ctx)
 }

@@ -118,19 +118,19 @@ func (sc *Scanner) OpenScan(s *plan.Scan) (operator.Rows, error) {
 	for _, t := range s.Joined {
 		countIndexScan(sc.CountersOf(t), t, nil)
 	}
-	if s.Goal != nil {
+	if s.Goal != nil && (s.Offset == nil || sc.partitionsSharing(s) > 1) {
 		return sc.openBatched(s, examined)
 	}
-	first, err := s.Limit.RowsNeeded(&sc.Env)
+	first, err := cmp.Or(s.Limit, s.Offset).RowsNeeded(&sc.Env)
 	if err != nil {
 		return nil, err
 	}
-	return sc.openFirstRows(s, first, examined)
+	return sc.openFirstRows(s, first, false, examined)
 }
 
-// openFirstRows is OpenScan for a caller that needs the given number of rows, or all if first is -1. If the scan has a
-// goal and takes no locks, it returns that many rows of each partition, with the partition in an additional column.
-func (sc *Scanner) openFirstRows(s *plan.Scan, first int64, examined counters.Counter) (operator.Rows, error) {
+// openFirstRows is OpenScan for a caller that needs the given number of rows, or all if first is -1. If perPartition is
+// set and the scan takes no locks, it returns that many rows of each partition, with the partition in an additional column.
+func (sc *Scanner) openFirstRows(s *plan.Scan, first int64, perPartition bool, examined counters.Counter) (operator.Rows, error) {
 	later := s.LockedBy != nil && sc.locksLater(s.LockedBy)
 	locks, provisional := s.Lock != nil && !later, later && s.Provisional && !sc.Tx.BelowSerializable()
 	objects, err := sc.Resolve(s.Access, locks)
@@ -181,6 +181,9 @@ func (sc *Scanner) openFirstRows(s *plan.Scan, first int64, examined counters.Co
 		order = nil
 	}
 	read.Trim = sc.trimOf(s)
+	if read.Unneeded.AfterInSpan, err = sc.limitOfEachSpan(s, read.Lookup); err != nil {
+		return nil, err
+	}
 	ranges := objects // a copy, so that objects does not escape to the heap for lookups by key
 	scan, err := sc.scanHome(table, read, width, order, &ranges)
 	if err != nil {
@@ -194,11 +197,18 @@ func (sc *Scanner) openFirstRows(s *plan.Scan, first int64, examined counters.Co
 	if s.Joined == nil {
 		scan.short = &s.RecentlyShort
 	}
-	if scan.addsPartition = s.Goal != nil; scan.addsPartition {
+	if scan.addsPartition = perPartition; perPartition {
 		first = -1 // see batchedScan
 	}
-	if s.Order != nil && order == nil { // each partition returns its top rows, unsorted
-		return sc.Run.Sort(scan, s.Order, first), nil
+	if s.Order != nil {
+		var rows operator.Rows = scan
+		if order == nil { // each partition returns its top rows, unsorted
+			rows = sc.Run.Sort(scan, s.Order, first)
+		}
+		if s.Offset != nil && !perPartition {
+			return sc.skipOffset(s, scan, rows)
+		}
+		return rows, nil
 	}
 	merges := s.TableOrder != nil && s.TableOrder.Stored
 	if merges {

@@ -107,6 +107,14 @@ SELECT posts.* FROM posts WHERE posts.status = $1 ORDER BY posts.score DESC, pos
 -- args: published | 20
 SELECT posts.* FROM posts WHERE posts.status = $1 ORDER BY posts.created_at DESC, posts.id DESC LIMIT $2;
 
+-- name: rails/deep_offset
+-- args: 20 | 9000
+SELECT users.* FROM users ORDER BY users.created_at DESC LIMIT $1 OFFSET $2;
+
+-- name: rails/deep_offset_by_key
+-- args: 20 | 9000
+SELECT users.* FROM users ORDER BY users.id LIMIT $1 OFFSET $2;
+
 -- name: rails/offset
 -- args: 25 | 1000
 SELECT users.* FROM users ORDER BY users.created_at DESC LIMIT $1 OFFSET $2;
@@ -195,6 +203,25 @@ WHERE (t0.status = $2 AND (users.id) = (t0.author_id) AND t0.author_id IS NOT NU
 -- name: prisma/to_one_filter
 -- args: user42@example.com | 0
 SELECT posts.id FROM posts LEFT JOIN users AS j0 ON (j0.id) = (posts.author_id) WHERE (j0.email = $1 AND (j0.id IS NOT NULL)) OFFSET $2;
+
+-- name: prisma/lateral_nested
+-- args: 3 | 1 | 50
+SELECT u.id, user_posts.data FROM users AS u LEFT JOIN LATERAL (SELECT COALESCE(JSONB_AGG(data), '[]') AS data FROM
+  (SELECT JSONB_BUILD_OBJECT('slug', p.slug, 'comments', post_comments.data, 'editor', editor.data) AS data
+   FROM (SELECT * FROM posts WHERE posts.author_id = u.id ORDER BY posts.created_at DESC LIMIT $1) AS p
+   LEFT JOIN LATERAL (SELECT COALESCE(JSONB_AGG(data ORDER BY id), '[]') AS data FROM
+     (SELECT c.id, JSONB_BUILD_OBJECT('body', c.body) AS data FROM comments AS c WHERE c.post_id = p.id) AS list) AS post_comments ON true
+   LEFT JOIN LATERAL (SELECT JSONB_BUILD_OBJECT('name', e.name) AS data FROM users AS e WHERE e.id = p.editor_id LIMIT $2) AS editor ON true
+  ) AS list) AS user_posts ON true
+ORDER BY u.id LIMIT $3;
+
+-- name: postgrest/lateral_embedded
+-- args: 100
+SELECT json_agg(page) FROM (SELECT posts.id, posts.slug, COALESCE(embedded.list, '[]') AS comments, row_to_json(author.*) AS author FROM posts
+  LEFT JOIN LATERAL (SELECT json_agg(one) AS list FROM
+    (SELECT comments.id, comments.body FROM comments WHERE comments.post_id = posts.id ORDER BY comments.id LIMIT 10) AS one) AS embedded ON true
+  LEFT JOIN LATERAL (SELECT users.name FROM users WHERE users.id = posts.author_id LIMIT 1) AS author ON true
+  ORDER BY posts.id LIMIT $1) AS page;
 
 -- name: prisma/lateral_json
 -- args: 3 | 20

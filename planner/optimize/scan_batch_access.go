@@ -1,0 +1,181 @@
+package optimize
+
+import (
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// keyPaths returns an access path and the paths that it uses for its keys, the most selective last. It returns nil if a path is a
+// union or searches an inverted index.
+func keyPaths(a *plan.Access) []*plan.Access {
+	if a.Or != nil || a.Optional != nil || a.Lookup != nil && (a.Lookup.Or != nil || a.Lookup.Terms != nil) {
+		return nil
+	}
+	paths := []*plan.Access{a, a.ParentKeys, a.Entries, nil}
+	if a.Lookup != nil {
+		paths[3] = a.Lookup.Keys
+	}
+	return slices.DeleteFunc(paths, func(path *plan.Access) bool { return path == nil })
+}
+
+// outerKey returns the outer parameter that is the only value of a key column, or nil.
+func outerKey(v plan.KeyValues) *expr.Param {
+	if len(v.Exprs) != 1 {
+		return nil
+	}
+	if param, ok := withoutWidening(v.Exprs[0]).(*expr.Param); ok && param.Outer {
+		return param
+	}
+	return nil
+}
+
+// lastOuterKey returns the outer parameter that narrows an access path last, or nil if there is none. Earlier ones, such as the
+// tenant, tend to be the same for many outer rows.
+func lastOuterKey(a *plan.Access) (last *expr.Param) {
+	for _, path := range keyPaths(a) {
+		for _, alt := range path.Alternatives {
+			for _, v := range alt.Prefix {
+				if param := outerKey(v); param != nil {
+					last = param
+				}
+			}
+		}
+	}
+	return last
+}
+
+// keyReplacer turns a scan for one key into a scan for an array of keys.
+type keyReplacer struct {
+	key, keys *expr.Param
+	compared  []expr.Expr // the expressions over a row that must equal the key
+}
+
+// scan returns a scan without an order or a limit, which returns the key of each row in its last column. It returns nil unless
+// the key is compared with exactly one expression. The key may remain in other places.
+func (r *keyReplacer) scan(s *plan.Scan) *plan.Scan {
+	all := &plan.Scan{Table: s.Table, Access: r.access(s.Access, s.Table.PrimaryKey)}
+	if s.Program.Filter != nil {
+		terms := slices.Clone(conjuncts(s.Program.Filter))
+		for i, term := range terms {
+			terms[i] = r.term(term)
+		}
+		var err error
+		if all.Program.Filter, err = expr.NewAnd(terms...); err != nil {
+			return nil
+		}
+	}
+	differs := func(x expr.Expr) bool { return !expr.Same(x, r.compared[0]) }
+	if len(r.compared) == 0 || slices.ContainsFunc(r.compared, differs) || !hashAlike(r.compared[0].Type(), r.key.Typ) {
+		return nil
+	}
+	all.Program.Project = append(s.Program.Sent().Project, r.compared[0])
+	all.Columns = len(all.Program.Project)
+	return all
+}
+
+// term returns a condition for the array of keys if x is an equality with the key, and x otherwise.
+func (r *keyReplacer) term(x expr.Expr) expr.Expr {
+	call, ok := x.(*expr.Call)
+	if !ok || call.Op != "=" || len(call.Args) != 2 {
+		return x
+	}
+	for i, side := range call.Args {
+		if other := call.Args[1-i]; withoutWidening(side) == expr.Expr(r.key) && expr.HasColumns(other) && hashAlike(side.Type(), r.key.Typ) {
+			if among, err := expr.NewAnyAll(other, "=", r.keys, false); err == nil {
+				r.compared = append(r.compared, withoutWidening(other))
+				return among
+			}
+		}
+	}
+	return x
+}
+
+// access returns a copy of an access path, which may be nil. columns holds the table columns of its key, unless the filter
+// checks the same conditions.
+func (r *keyReplacer) access(a *plan.Access, columns []int) *plan.Access {
+	if a == nil {
+		return nil
+	}
+	out := *a
+	out.Alternatives = slices.Clone(a.Alternatives)
+	for i := range out.Alternatives {
+		alt := &out.Alternatives[i]
+		at := slices.IndexFunc(alt.Prefix, func(v plan.KeyValues) bool { return outerKey(v) == r.key && hashAlike(v.Type, r.key.Typ) })
+		if at < 0 || alt.Paired {
+			continue
+		}
+		alt.Prefix = slices.Clone(alt.Prefix)
+		alt.Prefix[at].Exprs, alt.Prefix[at].Array = nil, r.keys
+		if columns != nil {
+			c := &a.Table.Columns[columns[at]]
+			r.compared = append(r.compared, expr.NewColumn(columns[at], c.Type, c.Name))
+		}
+	}
+	out.Entries, out.ParentKeys = r.access(a.Entries, nil), r.access(a.ParentKeys, nil)
+	if a.Lookup != nil {
+		lookup := *a.Lookup
+		lookup.Keys = r.access(lookup.Keys, nil)
+		out.Lookup = &lookup
+	}
+	return &out
+}
+
+// limitEachKey sets plan.Scan.KeyLimit for a scan whose keys are the elements of the given arrays. It returns false if the
+// scan's ranges do not separate the keys.
+func limitEachKey(s *plan.Scan, limit *plan.Limit, arrays ...*expr.Param) bool {
+	ranges := s.Access
+	if keyPaths(ranges) == nil {
+		return false
+	}
+	if ranges.Lookup != nil {
+		ranges = ranges.Lookup.Keys
+	}
+	if ranges.All || ranges == s.Access && ranges.IsPointLookup() {
+		return false
+	}
+	for _, alt := range ranges.Alternatives {
+		for _, array := range arrays {
+			if !slices.ContainsFunc(alt.Prefix, func(v plan.KeyValues) bool { return v.Array == expr.Expr(array) }) {
+				return false
+			}
+		}
+	}
+	s.KeyLimit, ranges.SeparateRanges = limit, true
+	return true
+}
+
+// outerParamsOf returns the outer parameters on which the rows of a scan depend. Its access path must have keyPaths.
+func outerParamsOf(s *plan.Scan) (params []*expr.Param) {
+	exprs := append([]expr.Expr{s.Program.Filter}, s.Program.Project...)
+	addRange := func(r plan.Range) {
+		for _, b := range slices.Concat(r.Lower, r.Upper) {
+			exprs = append(exprs, b.Expr)
+		}
+	}
+	for _, path := range keyPaths(s.Access) {
+		for _, alt := range path.Alternatives {
+			addRange(alt.Range)
+			for _, v := range alt.Prefix {
+				exprs = append(append(exprs, v.Array), v.Exprs...)
+				addRange(v.Range)
+			}
+		}
+	}
+	if l := s.Access.Lookup; l != nil {
+		exprs = append(exprs, l.Preconditions...)
+	}
+	if l := s.KeyLimit; l != nil {
+		exprs = append(exprs, l.Count, l.Offset)
+	}
+	for _, x := range slices.DeleteFunc(exprs, func(x expr.Expr) bool { return x == nil }) {
+		expr.Walk(x, func(x expr.Expr) bool {
+			if param, ok := x.(*expr.Param); ok && param.Outer && !slices.Contains(params, param) {
+				params = append(params, param)
+			}
+			return true
+		})
+	}
+	return params
+}

@@ -1,0 +1,42 @@
+package plan
+
+import (
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+)
+
+// MaxBatchRows limits the rows of a ScanBatch. If a batch has more, its keys are read separately.
+const MaxBatchRows = 4096
+
+// ScanBatch reads the rows of a correlated Scan for the current outer row and for the next ones together. Later executions of
+// the scan return the buffered rows. The stages above the scan still run once for each outer row, so a batch changes no result.
+type ScanBatch struct {
+	// Key is the parameter that selects the rows of the scan. A batch is valid while the scan's other outer parameters, which
+	// Context lists, keep their values.
+	Key     *expr.Param
+	Context []*expr.Param
+	// Scan reads the rows of all keys in the array Keys, in any order. It cannot fail because of a row's values. Each row
+	// begins with the columns of the original scan, and ends with its key.
+	Scan *Scan
+	Keys *expr.Param
+	// Order, if not nil, is the order in which to return the rows of one key.
+	Order []command.SortKey
+	// Sources supply the values that Key is likely to have next.
+	Sources []KeySource
+}
+
+// KeySource is a column of the rows that a stage has buffered and not yet returned. The stage is a *ReadAhead, or a *Scan with
+// a Batch.
+type KeySource struct {
+	Stage  Stage
+	Column int
+}
+
+// ReadAhead returns the rows of its input, which it reads in growing batches so that it can be a KeySource. Reading the input
+// must have no side effects.
+type ReadAhead struct{ Input Stage }
+
+// Width implements Stage.
+func (s *ReadAhead) Width() int { return s.Input.Width() }
+
+func (*ReadAhead) stage() {}

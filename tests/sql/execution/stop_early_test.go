@@ -1,0 +1,135 @@
+package execution
+
+import (
+	"fmt"
+	"regexp"
+	"strconv"
+	"testing"
+
+	"github.com/ssmr/ssmr/tests/lib/harness"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
+)
+
+// startForum returns a session with 40 forums. Each has 100 topics, which an index finds, and 100 visits, which the primary key
+// finds. Each topic of the first forums has two replies.
+func startForum(t *testing.T, args ...string) session {
+	s := startNode(t, args...)
+	s.exec(`CREATE TABLE forum (id int PRIMARY KEY, name text);
+		CREATE TABLE topic (id int PRIMARY KEY, forum_id int, at int, title text); CREATE INDEX ON topic (forum_id, at); CREATE INDEX ON topic (at);
+		CREATE TABLE visit (forum_id int, no int, PRIMARY KEY (forum_id, no));
+		CREATE TABLE reply (id int PRIMARY KEY, topic_id int, forum_id int); CREATE INDEX ON reply (topic_id)`)
+	s.exec(`INSERT INTO forum SELECT g, 'forum' || g FROM generate_series(1, 41) g;
+		INSERT INTO topic SELECT g, 1 + g % 40, g, 'topic' || g FROM generate_series(1, 4000) g;
+		INSERT INTO visit SELECT forum_id, id FROM topic;
+		INSERT INTO reply SELECT g, 1 + (g - 1) / 2, 1 + g % 40 FROM generate_series(1, 8000) g`)
+	s.awaitIndexBuilds()
+	s.exec("ANALYZE")
+	return s
+}
+
+// wantAtMost checks a figure that EXPLAIN ANALYZE reports for a query.
+func (s session) wantAtMost(sql, figure string, limit int) {
+	s.Helper()
+	plan := s.exec("EXPLAIN ANALYZE " + sql)
+	m := regexp.MustCompile(`,` + figure + `: (\d+)`).FindStringSubmatch(plan)
+	if m == nil {
+		s.Fatalf("%s: the plan has no %s: %s", sql, figure, plan)
+	}
+	if n, _ := strconv.Atoi(m[1]); n > limit {
+		s.Errorf("%s: %s is %d, want at most %d: %s", sql, figure, n, limit, plan)
+	}
+}
+
+// forEachForum runs a test on tables in one partition, and on tables that are spread over two.
+func forEachForum(t *testing.T, test func(s session, partitions int)) {
+	for partitions, args := range map[int][]string{1: nil, 2: {harness.Hash, "--partitions", "2"}} {
+		t.Run(fmt.Sprint(partitions, " partitions"), func(t *testing.T) {
+			testcluster.Run(t, func(t *testing.T) { test(startForum(t, args...), partitions) })
+		})
+	}
+}
+
+func TestExistsStopsAtFirstMatch(t *testing.T) {
+	forEachForum(t, func(s session, partitions int) {
+		for _, child := range []string{"topic", "visit"} {
+			for _, c := range [][2]string{
+				{"SELECT count(*) FROM forum f WHERE id = 1 AND EXISTS (SELECT FROM %s WHERE forum_id = f.id)", "1"},
+				{"SELECT count(*) FROM forum f WHERE id = 1 AND id IN (SELECT forum_id FROM %s)", "1"},
+				{"SELECT count(*) FROM forum f WHERE id > 20 AND EXISTS (SELECT FROM %s WHERE forum_id = f.id)", "20"},
+				{"SELECT count(*) FROM forum f WHERE EXISTS (SELECT FROM (SELECT * FROM %s) v WHERE forum_id = f.id AND forum_id = 7)", "1"},
+				{"SELECT id FROM forum f WHERE NOT EXISTS (SELECT FROM %s WHERE forum_id = f.id)", "41"},
+				{"SELECT EXISTS (SELECT 1 FROM %s WHERE forum_id = f.id LIMIT 1) FROM forum f WHERE id > 38 ORDER BY id", "t,t,f"},
+				{"SELECT id FROM forum f WHERE name = 'forum3' OR NOT EXISTS (SELECT FROM %s WHERE forum_id = f.id) ORDER BY id", "3,41"},
+			} {
+				sql := fmt.Sprintf(c[0], child)
+				s.want(sql, c[1])
+				s.wantAtMost(sql, "Rows Scanned", 41+41*partitions)
+				s.wantAtMost(sql, "Round Trips", 5)
+			}
+		}
+	})
+}
+
+// The queries have the forms in which Prisma, PostgREST and Drizzle load related rows.
+func TestCorrelatedScansAreBatched(t *testing.T) {
+	const latest = `SELECT json_agg(t.id) AS list FROM (SELECT * FROM topic WHERE forum_id = f.id ORDER BY at DESC LIMIT 2) t`
+	const nested = `SELECT COALESCE(jsonb_agg(data), '[]') AS list FROM (SELECT jsonb_build_object('replies', r.list) AS data
+		FROM (SELECT * FROM topic WHERE forum_id = f.id ORDER BY at LIMIT 3) t
+		LEFT JOIN LATERAL (SELECT jsonb_agg(data) AS list FROM (SELECT jsonb_build_object('id', r.id, 'forum', p.data) AS data
+			FROM (SELECT * FROM reply WHERE topic_id = t.id) r
+			LEFT JOIN LATERAL (SELECT jsonb_build_object('name', name) AS data FROM forum WHERE id = r.forum_id LIMIT 1) p ON true) x) r ON true) y`
+	forEachForum(t, func(s session, partitions int) {
+		for _, c := range []struct {
+			sql, want    string
+			rows, rounds int
+		}{
+			{"SELECT max(length(list::text)) FROM forum f LEFT JOIN LATERAL (" + latest + ") l ON true", "12", 82, 4},
+			{"SELECT (" + latest + ") FROM forum f WHERE id > 39 ORDER BY id DESC LIMIT 2", ",3999, 3959", 2, 2},
+			{"SELECT sum((SELECT no FROM visit WHERE forum_id = f.id ORDER BY no DESC LIMIT 1 OFFSET 1)) FROM forum f", "157620", 82, 4},
+			{"SELECT sum(jsonb_array_length(list -> 2 -> 'replies')) FROM forum f LEFT JOIN LATERAL (" + nested + ") l ON true", "80", 600, 20},
+		} {
+			s.want(c.sql, c.want)
+			s.wantAtMost(c.sql, "Rows Scanned", 41+c.rows*partitions)
+			s.wantAtMost(c.sql, "Round Trips", c.rounds)
+		}
+	})
+}
+
+func TestBatchedScansSeeOwnWrites(t *testing.T) {
+	forEachForum(t, func(s session, _ int) {
+		for _, level := range []string{"READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"} {
+			s.exec("BEGIN ISOLATION LEVEL " + level)
+			s.exec(`DELETE FROM topic WHERE forum_id = 1 AND at > 40 OR forum_id = 2; INSERT INTO topic VALUES (5000, 41, 1), (5001, 3, 9000);
+				DELETE FROM visit WHERE forum_id = 1 AND no > 40 OR forum_id = 2; INSERT INTO visit VALUES (41, 5000), (3, 5001)`)
+			const forums = " FROM forum f WHERE id IN (1, 2, 3, 4, 41) ORDER BY f.id"
+			s.want("SELECT (SELECT id FROM topic WHERE forum_id = f.id ORDER BY at DESC LIMIT 1)"+forums, "40,,5001,3963,5000")
+			s.want("SELECT (SELECT no FROM visit WHERE forum_id = f.id ORDER BY no DESC LIMIT 1)"+forums, "40,,5001,3963,5000")
+			s.want("SELECT id FROM forum f WHERE id < 9 AND NOT EXISTS (SELECT FROM topic WHERE forum_id = f.id)", "2")
+			s.want("SELECT id FROM forum f WHERE id < 9 AND NOT EXISTS (SELECT FROM visit WHERE forum_id = f.id)", "2")
+			s.want("SELECT id FROM topic ORDER BY at LIMIT 2 OFFSET 40", "42,43")
+			s.exec("ROLLBACK")
+		}
+	})
+}
+
+func TestPartitionSkipsOffset(t *testing.T) {
+	forEachForum(t, func(s session, partitions int) {
+		for _, c := range [][2]string{
+			{"ORDER BY at LIMIT 2 OFFSET 3000", "topic3001,topic3002"},
+			{"ORDER BY at DESC LIMIT 2 OFFSET 3000", "topic1000,topic999"},
+			{"ORDER BY at LIMIT 2 OFFSET 3999", "topic4000"},
+			{"ORDER BY at LIMIT 2 OFFSET 4000", ""},
+			{"ORDER BY id LIMIT 2 OFFSET 3000", "topic3001,topic3002"},
+			{"ORDER BY id DESC LIMIT 2 OFFSET 30", "topic3970,topic3969"},
+			{"WHERE forum_id = 1 ORDER BY at LIMIT 2 OFFSET 90", "topic3640,topic3680"},
+			{"WHERE at > 100 AND title LIKE '%0' ORDER BY at LIMIT 2 OFFSET 100", "topic1110,topic1120"},
+		} {
+			sql := "SELECT title FROM topic " + c[0]
+			s.want(sql, c[1])
+			if partitions == 1 {
+				s.wantAtMost(sql, "Rows Sent By Partitions", 2)
+			}
+		}
+		s.want("SELECT 1 / (at - 5) FROM topic ORDER BY at LIMIT 1 OFFSET 10", "22012")
+	})
+}
