@@ -30,8 +30,8 @@ func (x *Executor) SweepCumulativeStatistics() {
 }
 
 // sample implements statistics.Sampler, and counts the sample as an analysis of the table.
-func (x *Executor) sample(ctx context.Context, t *catalog.Table, rows float64, automatic bool) (*statistics.Table, error) {
-	result, err := x.scans.Statistics(ctx, t, rows, automatic)
+func (x *Executor) sample(ctx context.Context, t *catalog.Table, _ float64, automatic bool) (*statistics.Table, error) {
+	result, err := x.scans.Statistics(ctx, t)
 	if schema := x.deps.Catalog.Catalog().SchemaByID(t.Schema); err == nil && schema != nil {
 		count, last := counters.Analyzes, counters.LastAnalyze
 		if automatic {

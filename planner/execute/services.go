@@ -10,7 +10,6 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/execute/checktable"
 	"github.com/ssmr/ssmr/planner/execute/dml"
-	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/execute/scans"
 	"github.com/ssmr/ssmr/planner/execute/stmt"
 	"github.com/ssmr/ssmr/planner/execute/txn"
@@ -93,13 +92,15 @@ func (x *Executor) ResetSamples(ctx context.Context) error {
 	return x.deps.ResetSamples(ctx)
 }
 
-// Analyze samples the current state of a table and returns its row count. It counts the rows itself, because
-// reported partition sizes may omit a large write that was just acknowledged.
+// Analyze samples the current state of a table and returns its row count.
 func (x *Executor) Analyze(ctx context.Context, t *catalog.Table) (rows int64, err error) {
-	if rows, err = x.scans.CountRows(ctx, t); err != nil {
-		return 0, interrupt.Cause(ctx, err)
+	if err := x.statistics.Refresh(ctx, t, 0, false); err != nil {
+		return 0, err
 	}
-	return rows, x.statistics.Refresh(ctx, t, float64(rows), false)
+	if s := x.statistics.Peek(t); s != nil {
+		rows = int64(s.Count)
+	}
+	return rows, nil
 }
 
 // Statistics returns this node's cache of table statistics.

@@ -85,7 +85,7 @@ func analyze(t *catalog.Table, rowCount string, distinctCounts []string) (*stati
 		}
 	}
 	size := min(count, sampleRows)
-	sample := statistics.Sample{Whole: size == count}
+	sample := statistics.Sample{Count: float64(count), Whole: size == count}
 	for i := range size {
 		row := make([]datum.Datum, len(t.Columns))
 		for k, c := range t.Columns {
@@ -102,9 +102,9 @@ func analyze(t *catalog.Table, rowCount string, distinctCounts []string) (*stati
 				row[k] = datum.Null
 			}
 		}
-		sample.Runs = append(sample.Runs, [][]datum.Datum{row})
+		sample.Rows = append(sample.Rows, row)
 	}
-	s, err := statistics.Compute(sample, float64(count), len(t.Columns), func() error { return nil })
+	s, err := statistics.Compute(sample, len(t.Columns), func() error { return nil })
 	if err != nil {
 		return nil, err
 	}

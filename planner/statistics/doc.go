@@ -3,6 +3,5 @@
 // optimizer uses the statistics to plan joins, and pg_stats displays them. They affect only the speed of a query,
 // never its result.
 //
-// A sample consists of runs of rows with adjacent keys. Compute distinguishes values that merely cluster within a
-// run from values that are common in the whole table.
+// A sample is uniform over rows, however the table is placed.
 package statistics

@@ -2,6 +2,8 @@ package statistics
 
 import (
 	"cmp"
+	"math"
+	"math/rand/v2"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/object"
@@ -66,67 +68,58 @@ const (
 	maxValueBytes = 256
 )
 
-// Sample holds sampled rows of a table, as runs of rows with adjacent keys.
+// Sample holds rows that were selected independently and with equal probability.
 type Sample struct {
-	Runs  [][][]datum.Datum
-	Whole bool // the sample contains every row of the table
+	Rows  [][]datum.Datum
+	Count float64 // number of rows in the table
+	Whole bool    // the sample contains every row of the table
 }
 
-// Compute computes a table's statistics from a sample. The count and columns arguments are the number of rows and of
-// columns in the whole table. Compute calls the alive callback periodically, and stops if the callback returns an
-// error.
-func Compute(s Sample, count float64, columns int, alive func() error) (*Table, error) {
-	t := &Table{Count: count, Columns: make([]Column, columns)}
-	total := 0
-	for _, run := range s.Runs {
-		total += len(run)
-	}
+// Compute computes the statistics of a table with the given number of columns. It calls the alive callback periodically, and
+// stops if the callback returns an error.
+func Compute(s Sample, columns int, alive func() error) (*Table, error) {
+	t := &Table{Count: s.Count, Columns: make([]Column, columns)}
 	if s.Whole {
-		t.Count = float64(total)
+		t.Count = float64(len(s.Rows))
 	}
-	if total == 0 {
+	if len(s.Rows) == 0 {
 		return t, nil
 	}
-	found := make([]occurrence, 0, total)
+	found := make([]datum.Datum, 0, len(s.Rows))
 	for c := range t.Columns {
 		if err := alive(); err != nil {
 			return nil, err
 		}
 		found = found[:0]
-		for n, run := range s.Runs {
-			for _, row := range run {
-				if !row[c].IsNull() {
-					found = append(found, occurrence{row[c], n})
-				}
+		for _, row := range s.Rows {
+			if !row[c].IsNull() {
+				found = append(found, row[c])
 			}
 		}
-		t.Columns[c] = columnOf(found, total, t.Count, s.Whole)
+		t.Columns[c] = columnOf(found, len(s.Rows), t.Count, s.Whole)
 		for _, v := range t.Columns[c].Common {
 			t.Bytes += memoryBytes(v.Value)
 		}
-		for _, v := range t.Columns[c].Bounds {
-			t.Bytes += memoryBytes(v)
-		}
+		t.Bytes += memoryBytes(t.Columns[c].Bounds...)
 	}
-	t.keepRows(s, total)
+	t.keepRows(s.Rows)
 	return t, nil
 }
 
-// keepRows keeps every n-th row of the sample.
-func (t *Table) keepRows(s Sample, total int) {
-	step, at, size := max(1, (total+maxRows-1)/maxRows), 0, int64(0)
-	for _, run := range s.Runs {
-		for _, row := range run {
-			if at++; at%step != 0 {
-				continue
-			}
-			bytes := int64(0)
-			for _, v := range row {
-				bytes += memoryBytes(v)
-			}
-			if size+bytes > maxRowBytes {
-				continue
-			}
+// keepRows divides the sample into equal intervals, and keeps one row of each. Its position is pseudorandom, because equal
+// distances would find the same values again and again in periodic data.
+func (t *Table) keepRows(sample [][]datum.Datum) {
+	total := int64(0)
+	for _, row := range sample {
+		total += min(memoryBytes(row...), maxRowBytes)
+	}
+	n := len(sample)
+	count := max(1, min(n, maxRows, int(int64(n)*maxRowBytes/total)))
+	random, size := rand.New(rand.NewPCG(1, 1)), int64(0)
+	for i := range count {
+		from, to := i*n/count, (i+1)*n/count
+		row := sample[from+random.IntN(to-from)]
+		if bytes := memoryBytes(row...); size+bytes <= maxRowBytes {
 			size += bytes
 			t.Rows = append(t.Rows, row)
 		}
@@ -134,67 +127,68 @@ func (t *Table) keepRows(s Sample, total int) {
 	t.Bytes += size
 }
 
-// occurrence is a sampled value and the index of the run that contains it.
-type occurrence struct {
-	value datum.Datum
-	run   int
-}
-
-// valueCount counts how often a value occurs in the sample, and in how many runs.
+// valueCount counts how often a value occurs in the sample.
 type valueCount struct {
-	value       datum.Datum
-	count, runs int
+	value datum.Datum
+	count int
 }
 
-func columnOf(found []occurrence, total int, rows float64, whole bool) Column {
+// columnOf computes the statistics of a column from its non-NULL values in total sampled rows. The table has the given rows.
+func columnOf(found []datum.Datum, total int, rows float64, whole bool) Column {
 	c := Column{Nulls: 1 - float64(len(found))/float64(total)}
 	if len(found) == 0 {
 		return c
 	}
-	slices.SortFunc(found, func(a, b occurrence) int {
-		return cmp.Or(datum.Compare(a.value, b.value), cmp.Compare(a.run, b.run))
-	})
+	slices.SortFunc(found, datum.Compare)
 	var groups []valueCount
-	width, appearances, once := int64(0), 0, 0
-	for i, o := range found {
-		width += valueBytes(o.value)
-		same := i > 0 && datum.Compare(found[i-1].value, o.value) == 0
-		if !same {
-			groups = append(groups, valueCount{value: o.value})
+	width := int64(0)
+	for i, v := range found {
+		width += valueBytes(v)
+		if i == 0 || datum.Compare(found[i-1], v) != 0 {
+			groups = append(groups, valueCount{value: v})
 		}
-		g := &groups[len(groups)-1]
-		g.count++
-		if !same || found[i-1].run != o.run {
-			g.runs++
-			appearances++
-		}
-	}
-	for _, g := range groups {
-		if g.runs == 1 {
-			once++
-		}
+		groups[len(groups)-1].count++
 	}
 	c.Width = float64(width) / float64(len(found))
 	c.Distinct = float64(len(groups))
 	if part := float64(total) / max(rows, 1); !whole && part < 1 {
-		// This is the estimator that PostgreSQL uses (Haas and Stokes, 1998), applied to runs instead of rows. A
-		// value that repeats within one run is no evidence that the table has few distinct values.
-		c.Distinct /= 1 - (1-part)*float64(once)/float64(appearances)
-		c.Distinct = min(c.Distinct, max(rows*(1-c.Nulls), 1))
+		c.Distinct = min(estimateDistinct(groups, part), max(rows*(1-c.Nulls), 1))
 	}
 	rest := c.takeCommon(groups, total, whole)
 	c.takeBounds(rest)
 	return c
 }
 
+// estimateDistinct estimates the distinct values of a table from those in a fraction of its rows. It applies the estimator that
+// PostgreSQL uses (Haas and Stokes, 1998) to the rare values only, because one dominant value would make the result far too low.
+func estimateDistinct(groups []valueCount, fraction float64) float64 {
+	const maxRareCount = 50
+	var frequent, rare, rareRows, once float64
+	for _, g := range groups {
+		if g.count > maxRareCount {
+			frequent++
+			continue
+		}
+		rare++
+		rareRows += float64(g.count)
+		if g.count == 1 {
+			once++
+		}
+	}
+	return frequent + rare/(1-(1-fraction)*once/max(rareRows, 1))
+}
+
 // takeCommon fills c.Common with the values that are clearly more frequent than average, or with all repeated
 // values if there are few distinct values. It returns the remaining values.
 func (c *Column) takeCommon(groups []valueCount, total int, whole bool) []valueCount {
-	all := len(groups) <= maxCommon && (whole || c.Distinct < float64(len(groups))*1.1)
+	all := len(groups) <= maxCommon
 	threshold := 1.25 * (1 - c.Nulls) * float64(total) / c.Distinct
+	if !whole { // among many equally frequent values, some exceed the average by chance
+		threshold += 4*math.Sqrt(threshold) + 3
+	}
 	var common []int
 	for i, g := range groups {
-		if valueBytes(g.value) <= maxValueBytes && g.count > 1 && (all || (g.runs > 1 || whole) && float64(g.count) > threshold) {
+		if valueBytes(g.value) <= maxValueBytes && g.count > 1 && (all || float64(g.count) > threshold) {
 			common = append(common, i)
 		}
 	}
@@ -274,5 +268,10 @@ func valueBytes(v datum.Datum) int64 {
 	return 8
 }
 
-// memoryBytes returns the approximate memory size of a value, including overhead.
-func memoryBytes(v datum.Datum) int64 { return 48 + valueBytes(v) }
+// memoryBytes returns the approximate memory size of values, including overhead.
+func memoryBytes(values ...datum.Datum) (bytes int64) {
+	for _, v := range values {
+		bytes += 48 + valueBytes(v)
+	}
+	return bytes
+}

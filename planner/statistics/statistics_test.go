@@ -3,14 +3,14 @@ package statistics
 import (
 	"math"
 	"math/rand/v2"
+	"strings"
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/sql/datum"
 )
 
-// TestSamplingAdjacentRowsIsUnbiased checks that sampling runs of adjacent rows does not bias the estimates, even if adjacent rows
-// are correlated. In the second column, every four consecutive rows share a value.
-func TestSamplingAdjacentRowsIsUnbiased(t *testing.T) {
+// TestCompute checks the estimates from a sample of 2.5 % of the rows. In the second column, four rows share each value.
+func TestCompute(t *testing.T) {
 	const rows = 400_000
 	r := rand.New(rand.NewPCG(1, 1))
 	row := func(i int) []datum.Datum {
@@ -24,15 +24,13 @@ func TestSamplingAdjacentRowsIsUnbiased(t *testing.T) {
 		}
 		return []datum.Datum{datum.NewInt(int64(i)), datum.NewInt(int64(i / 4)), datum.NewInt(int64(r.IntN(7))), skewed, null}
 	}
-	var s Sample
-	for run := range 250 {
-		var list [][]datum.Datum
-		for i := range 40 {
-			list = append(list, row(run*rows/250+i))
+	s := Sample{Count: rows}
+	for i := range rows {
+		if r.IntN(40) == 0 {
+			s.Rows = append(s.Rows, row(i))
 		}
-		s.Runs = append(s.Runs, list)
 	}
-	got, err := Compute(s, rows, 5, func() error { return nil })
+	got, err := Compute(s, 5, func() error { return nil })
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -43,6 +41,9 @@ func TestSamplingAdjacentRowsIsUnbiased(t *testing.T) {
 	}
 	if c := got.Columns[3].Common; len(c) == 0 || c[0].Value.Int() != 0 || math.Abs(c[0].Share-0.5) > 0.05 {
 		t.Errorf("the common values are %v, want 0 for half of the rows first", c)
+	}
+	if c := got.Columns[1].Common; len(c) > 1 {
+		t.Errorf("%v count as common, although all values are equally frequent", c)
 	}
 	if n := got.Columns[4].Nulls; math.Abs(n-0.75) > 0.01 {
 		t.Errorf("the fraction of NULLs is %v, want 0.75", n)
@@ -55,8 +56,29 @@ func TestSamplingAdjacentRowsIsUnbiased(t *testing.T) {
 	}
 }
 
+// TestKeptRowsAreUniform uses periodic rows that are too wide for maxRows of them to be kept.
+func TestKeptRowsAreUniform(t *testing.T) {
+	const rows = 10_000
+	s, wide := Sample{Whole: true}, datum.NewText(strings.Repeat("x", 2000))
+	for i := range rows {
+		s.Rows = append(s.Rows, []datum.Datum{datum.NewInt(int64(i)), wide})
+	}
+	got, err := Compute(s, 2, func() error { return nil })
+	if err != nil {
+		t.Fatal(err)
+	}
+	var late, even float64
+	for _, row := range got.Rows {
+		late += float64(row[0].Int() / (rows / 2))
+		even += float64(1 - row[0].Int()%2)
+	}
+	if n := float64(len(got.Rows)); math.Abs(late/n-0.5) > 0.1 || math.Abs(even/n-0.5) > 0.1 {
+		t.Errorf("of %v kept rows, %v are in the second half and %v are even", n, late, even)
+	}
+}
+
 func TestEmptySample(t *testing.T) {
-	got, err := Compute(Sample{Whole: true}, 0, 2, func() error { return nil })
+	got, err := Compute(Sample{Whole: true}, 2, func() error { return nil })
 	if err != nil || len(got.Columns) != 2 || got.Columns[0].NonCommonFrequency() != 0 {
 		t.Errorf("got %+v, %v", got, err)
 	}
