@@ -30,6 +30,7 @@ func (s *Session) newCatalogSource(snap *catalog.Snapshot) *pgcatalog.Source {
 			Statistics: s.backend.deps.Executor.Statistics().Peek, Deparse: s.deparse, Placements: s.settings.ShownPlacements,
 			Now: s.backend.deps.Clock.Now, Usage: &s.backend.usage, Access: s.backend.cfg.Access, AvailableLocks: s.cluster.ListAvailableLocks,
 			ReplicationSlots: s.replication.ListSlots, Counters: s.cluster.ReadCounters, Started: datum.Micros(s.backend.started),
+			StatisticsSummary: s.backend.deps.Executor.Statistics().Summary, UnanalyzedChanges: s.cluster.UnanalyzedChanges,
 		},
 	}
 	if s.identity.Login == 0 {

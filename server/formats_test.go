@@ -43,6 +43,7 @@ func TestFormats(t *testing.T) {
 	formattest.JSON[diskspace.Notice](g, "level of a disk")
 	formattest.JSON[[]int64](g, "free space of a node")
 	g.Constants("statistics methods", formattest.Names{"statistics": rpc.MethodStatistics})
+	g.Constants("table statistics methods", formattest.Names{"exchange": rpc.MethodTableStatistics})
 	formattest.JSON[counters.Request](g, "request for cumulative statistics")
 	formattest.JSON[[]counters.Report](g, "cumulative statistics of a node")
 	g.Constants("sampling methods", formattest.Names{"size": rpc.MethodSampleSize, "page": rpc.MethodSamplePage, "reset": rpc.MethodResetSamples})

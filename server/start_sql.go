@@ -176,8 +176,8 @@ func (n *Node) startExecutor(context.Context) error {
 			return n.view.Cache.BeginCatalogTxn(id, role)
 		},
 		Await: n.sql.locks.RecordSchemaWait, ClaimTables: n.sql.locks.ClaimTables, TryPolicy: trials.run,
-		Delegations: n.replicas.client.Delegations(),
-		Throttle:    n.resources.Throttle, Sampler: n.sql.samples.Own, Samples: n.sql.samples, ResetSamples: n.sql.samples.Reset,
+		Delegations: n.replicas.client.Delegations(), StatisticsPeers: statisticsPeers{n.peers},
+		Throttle: n.resources.Throttle, Sampler: n.sql.samples.Own, Samples: n.sql.samples, ResetSamples: n.sql.samples.Reset,
 	})
 	if err != nil {
 		return err
@@ -300,6 +300,7 @@ func (n *Node) serveClients(context.Context) error {
 // startBackgroundWork starts the loops that clients do not wait for.
 func (n *Node) startBackgroundWork(ctx context.Context) error {
 	n.life.run("statistics sweeper", n.sweepStatistics)
+	n.life.run("table statistics", n.sql.executor.Statistics().Run)
 	n.life.run("temporary table sweeper", func(ctx context.Context) { sessions.SweepTemporaryTables(ctx, n.cfg.Node, n.view.Cache, n.sql.planner) })
 	n.life.run("peer watchers", health.NewPeerWatcher(n.peers, n.dir, n.replicas.host, n.formation, n.log).Run)
 	n.reports.leadership = health.WatchLeadership(ctx, n.cfg.Node, n.replicas.host, n.view.PartitionsOf, n.log)
@@ -308,7 +309,7 @@ func (n *Node) startBackgroundWork(ctx context.Context) error {
 	n.life.run("jobs", func(ctx context.Context) { n.sql.planner.Jobs().Run(ctx, n.view.LeadsOracle) })
 	n.life.run("replica comparison", func(ctx context.Context) { n.replicas.comparer.Run(ctx, n.cfg.Storage.CompareInterval, n.view.Cache) })
 	purges := purge.Config{
-		Interval: n.cfg.Storage.PurgeInterval, State: n.stores.state, LogStore: n.stores.log, PurgeFiles: n.sql.executor.PurgeStatistics, Logger: n.log.With("part", "purge"),
+		Interval: n.cfg.Storage.PurgeInterval, State: n.stores.state, LogStore: n.stores.log, PurgeFiles: n.sql.executor.Statistics().Purge, Logger: n.log.With("part", "purge"),
 		Needed: func() bool { return n.view.Cache.Catalog().Cluster.HasRegions() },
 		Logs: func() (logs []purge.Log) {
 			for _, g := range n.replicas.host.RaftGroups() {

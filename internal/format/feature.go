@@ -43,6 +43,9 @@ var Jobs = Feature{13}
 // UnneededRows lets a partition skip the rows of an OFFSET, and apply a limit to each key of a read. See command.Read.Unneeded.
 var UnneededRows = Feature{13}
 
+// SharedStatistics lets nodes exchange table statistics, and lets a job renew them.
+var SharedStatistics = Feature{13}
+
 // AllOf returns the Feature that stands for everything in a version that is known only at run time, such as a backup's.
 func AllOf(version int) Feature { return Feature{version} }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/counters"
+	"github.com/ssmr/ssmr/planner/statistics"
 	"github.com/ssmr/ssmr/planner/usage"
 )
 
@@ -16,13 +17,27 @@ import (
 type statementCounters struct {
 	statementTime int64
 	byDatabase    map[object.OID]counters.Totals
+	changes       map[object.OID]statistics.Report
+}
+
+func (m *Monitor) expireCounters() {
+	if m.counters.byDatabase == nil || m.counters.statementTime != m.Frame.StatementTime() {
+		m.counters = statementCounters{statementTime: m.Frame.StatementTime(), byDatabase: make(map[object.OID]counters.Totals)}
+	}
+}
+
+// UnanalyzedChanges implements pgcatalog.Session.UnanalyzedChanges.
+func (m *Monitor) UnanalyzedChanges(table object.OID) int64 {
+	m.expireCounters()
+	if m.counters.changes == nil {
+		m.counters.changes = m.Executor.Statistics().Changes(m.Frame.Ctx)
+	}
+	return m.counters.changes[table].Changes
 }
 
 // ReadCounters implements pgcatalog.Session.Counters.
 func (m *Monitor) ReadCounters(database object.OID) (counters.Totals, error) {
-	if m.counters.byDatabase == nil || m.counters.statementTime != m.Frame.StatementTime() {
-		m.counters = statementCounters{m.Frame.StatementTime(), make(map[object.OID]counters.Totals)}
-	}
+	m.expireCounters()
 	if m.counters.byDatabase[database] == nil {
 		reports, err := m.CallCounters(m.Frame.Ctx, counters.Request{Database: database})
 		if err != nil {

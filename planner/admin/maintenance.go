@@ -17,8 +17,8 @@ import (
 	"github.com/ssmr/ssmr/planner/sessionenv"
 )
 
-// SampleTables samples the tables named by ANALYZE or VACUUM, or all tables of the database if none are named. This
-// node uses the resulting statistics to plan joins.
+// SampleTables samples the tables named by ANALYZE or VACUUM, or all tables of the database if none are named. All
+// nodes receive the resulting statistics.
 func (s *Statements) SampleTables(ctx context.Context, v *ast.Vacuum) error {
 	tables, err := s.tablesToAnalyze(v)
 	if err != nil || !v.Sample {
@@ -93,10 +93,7 @@ func (s *Statements) mayAnalyze(snap *catalog.Snapshot, t *catalog.Table) bool {
 // analyzeTable samples a table. If the table's descriptor is out of date, it retries with the latest one.
 func (s *Statements) analyzeTable(ctx context.Context, t *catalog.Table) error {
 	for range 3 {
-		rows, err := s.Executor.Analyze(ctx, t)
-		if err == nil {
-			s.Sizes.SetRowCount(t.ID, rows)
-		}
+		err := s.Executor.Statistics().Refresh(ctx, t, false)
 		if !errors.Is(err, routing.ErrReplan) {
 			return err
 		}

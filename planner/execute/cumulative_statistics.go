@@ -29,8 +29,8 @@ func (x *Executor) SweepCumulativeStatistics() {
 	x.cumulative.Sweep(exists)
 }
 
-// sample implements statistics.Sampler, and counts the sample as an analysis of the table.
-func (x *Executor) sample(ctx context.Context, t *catalog.Table, _ float64, automatic bool) (*statistics.Table, error) {
+// sample implements statistics.Config.Sample, and counts the sample as an analysis of the table.
+func (x *Executor) sample(ctx context.Context, t *catalog.Table, automatic bool) (*statistics.Table, error) {
 	result, err := x.scans.Statistics(ctx, t)
 	if schema := x.deps.Catalog.Catalog().SchemaByID(t.Schema); err == nil && schema != nil {
 		count, last := counters.Analyzes, counters.LastAnalyze

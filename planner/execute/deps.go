@@ -15,6 +15,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/tablelocks"
 	"github.com/ssmr/ssmr/planner/execute/txn"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/statistics"
 	"github.com/ssmr/ssmr/planner/status"
 )
 
@@ -52,6 +53,8 @@ type Dependencies struct {
 	// Samples provides the samples of all nodes, and ResetSamples discards them. Both may be nil.
 	Samples      workload.Source
 	ResetSamples func(context.Context) error
+	// StatisticsPeers exchanges table statistics with the other nodes. If it is nil, this is the only node.
+	StatisticsPeers statistics.Peers
 	// Status provides the tables of schema ssmr. Nil fields in its results become NULL.
 	Status status.Source
 	// Leader waits for the leader of a partition, and returns it. If it is nil, ssmr.leader returns NULL.

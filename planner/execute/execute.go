@@ -115,6 +115,9 @@ func New(cfg Config, deps Dependencies) (*Executor, error) {
 	x := &Executor{cfg: cfg, deps: deps}
 	x.router = routing.New(routing.Config{Logger: cfg.Logger, Rand: cfg.Rand},
 		deps.Catalog, deps.Directory, deps.Partitions)
+	x.statistics = statistics.NewCache(statistics.Config{
+		Sample: x.sample, Catalog: deps.Catalog.Catalog, Peers: deps.StatisticsPeers, Dir: cfg.StatisticsDir, Now: deps.Clock.Now, Logger: cfg.Logger,
+	})
 	x.txns = txn.NewManager(txn.Config{
 		Parallelism: cfg.Parallelism, TransactionBytes: cfg.TransactionBytes,
 		ReferenceRows: cfg.ReferenceRows, ReferenceBytes: cfg.ReferenceBytes, SnapshotAge: cfg.SnapshotAge, RowLocks: cfg.RowLocks,
@@ -122,6 +125,7 @@ func New(cfg Config, deps Dependencies) (*Executor, error) {
 		Catalog: deps.Catalog, Directory: deps.Directory, Partitions: deps.Partitions, Sequences: deps.Sequences,
 		BeginCatalogTxn: deps.BeginCatalogTxn, Await: deps.Await, ClaimTables: deps.ClaimTables, Sampler: deps.Sampler, Trace: deps.Trace,
 		Throttle: deps.Throttle, TableSizes: x.TableSizes, Relocate: func(ids []object.ID) { x.moves.Relocate(ids) },
+		CountChanges: x.statistics.CountChanges,
 	})
 	x.scans = scans.NewService(scans.Config{
 		Parallelism: cfg.Parallelism, ChunkBytes: cfg.ChunkBytes, LookUpRows: cfg.LookUpRows,
@@ -144,14 +148,6 @@ func New(cfg Config, deps Dependencies) (*Executor, error) {
 		Throttle: deps.Throttle, TableSizes: x.TableSizes, Background: x.background.start,
 	})
 	x.background.ctx, x.background.stop = context.WithCancel(context.Background())
-	x.statistics = statistics.NewCache(statistics.Config{
-		Sample: x.sample, Dir: cfg.StatisticsDir, Now: deps.Clock.Now, Logger: cfg.Logger,
-		Exists: func(table object.OID) bool { return deps.Catalog.Catalog().TableByOID(table) != nil },
-		MemoryOnly: func(table object.OID) bool {
-			t := deps.Catalog.Catalog().TableByOID(table)
-			return t != nil && t.Rules.RequiresRegion()
-		},
-	})
 	return x, nil
 }
 
@@ -185,7 +181,8 @@ func (b *backgroundTasks) close() {
 
 // Counters returns the counters of all layers since the executor was created. The caller fills in Node.
 func (x *Executor) Counters() []status.Counter {
-	return slices.Concat(x.txns.Counters(), x.scans.Counters(), x.dml.Counters(), x.moves.Counters(), x.delegated.counters())
+	own := []status.Counter{{Name: "statistics_renewed", Value: x.statistics.Renewals()}}
+	return slices.Concat(own, x.txns.Counters(), x.scans.Counters(), x.dml.Counters(), x.moves.Counters(), x.delegated.counters())
 }
 
 // Close stops the executor's background work and waits for it. Objects that are queued for relocation stay in

@@ -38,8 +38,8 @@ func testAnalyze(t *testing.T) {
 	} {
 		table := f.plan("SELECT * FROM " + c.table).Tables[0]
 		before := f.x.Statistics().Version()
-		if rows, err := f.x.Analyze(context.Background(), table); err != nil || float64(rows) != c.rows {
-			t.Fatalf("%d rows, want %v: %v", rows, c.rows, err)
+		if err := f.x.Statistics().Refresh(context.Background(), table, false); err != nil {
+			t.Fatal(err)
 		}
 		s := f.x.Statistics().Peek(table)
 		if s == nil || f.x.Statistics().Version() == before {
@@ -53,7 +53,7 @@ func testAnalyze(t *testing.T) {
 		}
 		ctx, cancel := context.WithCancel(context.Background())
 		cancel()
-		if _, err := f.x.Analyze(ctx, table); !errors.Is(err, context.Canceled) {
+		if err := f.x.Statistics().Refresh(ctx, table, false); !errors.Is(err, context.Canceled) {
 			t.Errorf("a canceled ANALYZE returned %v", err)
 		}
 	}

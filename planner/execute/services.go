@@ -92,18 +92,7 @@ func (x *Executor) ResetSamples(ctx context.Context) error {
 	return x.deps.ResetSamples(ctx)
 }
 
-// Analyze samples the current state of a table and returns its row count.
-func (x *Executor) Analyze(ctx context.Context, t *catalog.Table) (rows int64, err error) {
-	if err := x.statistics.Refresh(ctx, t, 0, false); err != nil {
-		return 0, err
-	}
-	if s := x.statistics.Peek(t); s != nil {
-		rows = int64(s.Count)
-	}
-	return rows, nil
-}
-
-// Statistics returns this node's cache of table statistics.
+// Statistics returns this node's copy of the table statistics.
 func (x *Executor) Statistics() *statistics.Cache { return x.statistics }
 
 // CheckTable verifies that a table is consistent with its indexes and with the tables that its foreign keys
@@ -138,9 +127,6 @@ func (x *Executor) CheckTable(ctx context.Context, table object.OID, settings *s
 	}
 	return checktable.Run(ctx, sc, t)
 }
-
-// PurgeStatistics removes the saved statistics of tables that were dropped or have come to require a region.
-func (x *Executor) PurgeStatistics() { x.statistics.Purge() }
 
 // ReferenceRows returns the number of rows that a reference table may have.
 func (x *Executor) ReferenceRows() int { return x.cfg.ReferenceRows }

@@ -15,6 +15,7 @@ func builtinKinds(d *Dependencies) []Kind {
 		{Name: "database move", List: d.databaseMoves},
 		{Name: "partition split", List: d.partitionSplits},
 		{Name: "parent check", List: d.parentChecks, Interval: 10 * time.Second, Periodic: true},
+		{Name: "analyze", List: d.analyses, Interval: 30 * time.Second, Periodic: true},
 	}
 	if d.Rewrites == nil {
 		return kinds

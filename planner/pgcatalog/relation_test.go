@@ -48,7 +48,7 @@ func testSource(t *testing.T) *Source {
 		Database: catalog.Database, Tables: []catalog.PublishedTable{{Table: account.OID, Columns: []int{0}}}, Schemas: []object.OID{catalog.PublicSchema},
 	}})
 	var indexes SnapshotIndexCache
-	return &Source{SnapshotIndex: indexes.Of(snap), Session: Session{Path: []object.OID{catalog.CatalogSchema, catalog.PublicSchema}, Database: "app", Statistics: testStatistics}}
+	return &Source{SnapshotIndex: indexes.Of(snap), Session: Session{Path: []object.OID{catalog.CatalogSchema, catalog.PublicSchema}, Database: "app", Statistics: testStatistics, StatisticsSummary: testStatistics}}
 }
 
 // addTestDefinitions adds routines, an operator, a composite type and a collation.

@@ -113,8 +113,8 @@ type tableSizer struct {
 func (s *Source) sizer(t *catalog.Table) *tableSizer {
 	z := &tableSizer{source: s, table: t}
 	z.rows, z.bytes, z.err = s.Size(t.ID)
-	if s.Statistics != nil {
-		z.known = s.Statistics(t)
+	if s.StatisticsSummary != nil {
+		z.known = s.StatisticsSummary(t)
 	}
 	return z
 }

@@ -49,6 +49,10 @@ type Session struct {
 	// Statistics returns the statistics of a table, or nil if the table has none. The function itself is nil if
 	// statistics are not available at all.
 	Statistics func(*catalog.Table) *statistics.Table
+	// StatisticsSummary is a cheaper Statistics whose result has no values.
+	StatisticsSummary func(*catalog.Table) *statistics.Table
+	// UnanalyzedChanges returns the number of rows that have changed since a table was sampled. It may be nil.
+	UnanalyzedChanges func(table object.OID) int64
 	// LastValue returns the last value that a sequence has generated, or NULL if it has generated none. The
 	// function is nil if these values are not available.
 	LastValue func(sequence object.OID) (datum.Datum, error)

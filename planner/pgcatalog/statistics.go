@@ -5,7 +5,7 @@ import (
 	"github.com/ssmr/ssmr/planner/statistics"
 )
 
-// pgStats computes the view pg_stats from this node's statistics, for the columns that the session may read.
+// pgStats computes the view pg_stats for the columns that the session may read.
 func pgStats(r *rowEmitter) {
 	for _, c := range r.candidates() {
 		if c.table == nil || c.kind != tableKind && c.kind != matviewKind || r.Statistics == nil || !r.Actor.MayRead(c.table) {
@@ -69,10 +69,10 @@ func arrayText(t datum.Type, values []datum.Datum) datum.Datum {
 
 // tableStatistics sets the size of a table or an index at the time that the table was last sampled.
 func (r *rowEmitter) tableStatistics(c *classRow) {
-	if r.Statistics == nil {
+	if r.StatisticsSummary == nil {
 		return
 	}
-	if known := r.Statistics(c.table); known != nil {
+	if known := r.StatisticsSummary(c.table); known != nil {
 		r.setPages(c, known)
 	}
 }

@@ -85,6 +85,9 @@ func (r *rowEmitter) setTableCounters(t *catalog.Table) error {
 	r.set("n_tup_ins", integer(v[counters.Inserted]))
 	r.set("n_tup_upd", integer(v[counters.Updated]))
 	r.set("n_tup_del", integer(v[counters.Deleted]))
+	if r.UnanalyzedChanges != nil {
+		r.set("n_mod_since_analyze", integer(r.UnanalyzedChanges(t.OID)))
+	}
 	r.set("analyze_count", integer(v[counters.Analyzes]))
 	r.set("autoanalyze_count", integer(v[counters.AutoAnalyzes]))
 	r.setEventTime("last_analyze", v[counters.LastAnalyze])

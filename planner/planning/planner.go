@@ -161,9 +161,9 @@ func (pl *Planner) lookUpPlan(key plancache.Key, snap *catalog.Snapshot) *plan.P
 }
 
 // canReusePlan reports whether planning for this session would produce the same plan. That requires that the same
-// row security policies apply and that no newer statistics are available for join planning.
+// row security policies apply and that its tables have no newer statistics.
 func (pl *Planner) canReusePlan(p *plan.Plan) bool {
-	if p.StatsVersion != 0 && p.StatsVersion != pl.Executor.Statistics().Version() {
+	if p.StatsVersion != 0 && pl.Executor.Statistics().ChangedSince(p.StatsVersion, p.Tables...) {
 		return false
 	}
 	return len(p.RowSecurityTables) == 0 || p.SecurityKey == pl.Identity.Actor().SecurityKey(p.RowSecurityTables) &&

@@ -30,10 +30,11 @@ type TableSizes struct {
 
 	mu        sync.Mutex // guards the fields below
 	fetchedAt time.Time
+	version   uint64 // of the statistics, before the sizes were fetched
 	size      map[object.TableID]status.Size
 }
 
-// statistics returns the node's statistics for a table, or nil if there are none.
+// statistics returns the statistics of a table, or nil if there are none.
 func (k *TableSizes) statistics(ctx context.Context, t *catalog.Table) *statistics.Table {
 	rows, known := k.Rows(ctx, t)
 	if !known {
@@ -44,6 +45,7 @@ func (k *TableSizes) statistics(ctx context.Context, t *catalog.Table) *statisti
 
 // Refresh fetches the sizes of all tables from the partitions immediately.
 func (k *TableSizes) Refresh(ctx context.Context) error {
+	version := k.Executor.Statistics().Version()
 	all, err := k.Executor.TableSizes(ctx)
 	if err != nil || all == nil {
 		return err
@@ -51,28 +53,19 @@ func (k *TableSizes) Refresh(ctx context.Context) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.fetchedAt = k.Clock.Now()
-	k.replace(all, k.Catalog.Catalog())
+	k.replace(all, version)
 	return nil
 }
 
 // replace stores new sizes. A table whose partition has not responded keeps its old size. The caller must hold mu.
-func (k *TableSizes) replace(sizes map[object.TableID]status.Size, snap *catalog.Snapshot) {
+func (k *TableSizes) replace(sizes map[object.TableID]status.Size, version uint64) {
+	snap := k.Catalog.Catalog()
 	for id, old := range k.size {
 		if _, reported := sizes[id]; !reported && snap.Tables.Get(id) != nil {
 			sizes[id] = old
 		}
 	}
-	k.size = sizes
-}
-
-// SetRowCount updates the cached row count of a table.
-func (k *TableSizes) SetRowCount(t object.TableID, rows int64) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if size, known := k.size[t]; known {
-		size.Objects = rows
-		k.size[t] = size
-	}
+	k.size, k.version = sizes, version
 }
 
 // Rows returns the approximate number of rows in a table. It reports false if the number is unknown.
@@ -80,6 +73,9 @@ func (k *TableSizes) Rows(ctx context.Context, t *catalog.Table) (int64, bool) {
 	now := k.Clock.Now()
 	k.mu.Lock()
 	size, known := k.size[t.ID]
+	if rows, counted := k.Executor.Statistics().CountedSince(k.version, t); counted {
+		size.Objects, known = rows, true
+	}
 	age := now.Sub(k.fetchedAt)
 	ask := age > maxSizeAge || size.Objects == 0 && age > maxEmptySizeAge // the table may have been created or filled since
 	if ask {
@@ -91,13 +87,14 @@ func (k *TableSizes) Rows(ctx context.Context, t *catalog.Table) (int64, bool) {
 	}
 	ctx, stop := context.WithTimeout(ctx, sizeFetchTimeout+3*k.Executor.RoundTrip())
 	defer stop()
+	version := k.Executor.Statistics().Version()
 	all, err := k.Executor.TableSizes(ctx)
 	if err != nil || all == nil {
 		return size.Objects, known
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.replace(all, k.Catalog.Catalog())
+	k.replace(all, version)
 	size, known = all[t.ID]
 	return size.Objects, known
 }

@@ -3,7 +3,8 @@ package statistics
 import (
 	"context"
 	"log/slog"
-	"math"
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -14,42 +15,27 @@ import (
 )
 
 const (
-	// minAutoSampleRows is the minimum number of rows for a table to be sampled automatically.
-	minAutoSampleRows = 10_000
-	// resampleFraction is the fraction by which a table must grow or shrink before it is sampled again.
-	resampleFraction = 0.2
-	// minSampleInterval is the minimum time between two automatic samples of the same table.
-	minSampleInterval = 30 * time.Second
-	// sampleTimeout limits the duration of an automatic sample.
-	sampleTimeout = time.Minute
-	// maxStatisticsBytes limits the memory of all cached statistics. The least recently used are evicted first.
+	// maxStatisticsBytes limits the memory of the sampled values. The least recently used are evicted first, and are read from
+	// their file again on demand.
 	maxStatisticsBytes = 32 << 20
-	maxCachedTables    = 4096
 	// maxSamples limits the concurrent samples of different databases.
 	maxSamples = 3
 )
 
-// Sampler samples a table that has approximately the given number of rows. stale is true for background samples,
-// which may read slightly out-of-date data.
-type Sampler func(ctx context.Context, t *catalog.Table, rows float64, stale bool) (*Table, error)
-
 // Config holds the dependencies and settings of a Cache.
 type Config struct {
-	Sample Sampler
-	// Exists reports whether a table still exists. The statistics of dropped tables are removed at startup and
-	// after each sample.
-	Exists func(object.OID) bool
-	// MemoryOnly reports whether the statistics of a table must not be saved, because they contain its values. If it is
-	// nil, all may be saved.
-	MemoryOnly func(object.OID) bool
+	// Sample computes the statistics of a table. automatic is false for ANALYZE.
+	Sample  func(ctx context.Context, t *catalog.Table, automatic bool) (*Table, error)
+	Catalog func() *catalog.Snapshot
+	// Peers is nil if this is the only node.
+	Peers Peers
 	// Dir is the directory in which statistics are saved across restarts. If it is empty, they are not saved.
 	Dir    string
 	Now    func() time.Time
 	Logger *slog.Logger
 }
 
-// Cache holds a node's table statistics. Each node samples the tables that its own clients join, so statistics are
-// not replicated.
+// Cache holds a node's copy of the cluster's table statistics. It is safe for concurrent use.
 type Cache struct {
 	cfg   Config
 	files statsDirectory
@@ -57,66 +43,47 @@ type Cache struct {
 	backgroundCtx context.Context
 	stop          context.CancelFunc
 	wait          sync.WaitGroup
-	version       atomic.Uint64    // incremented after each sample
+	version       atomic.Uint64    // incremented whenever statistics are installed
+	renewals      atomic.Int64     // automatic samples
 	samplers      *quota.Semaphore // limits the samples in memory
 
-	mu         sync.Mutex // guards the fields below
+	// filesMu is held while a file is read or written, and while an entry's statistics change, so that the two agree. It
+	// precedes mu. A lookup that finds its result in memory does not take it.
+	filesMu sync.Mutex
+
+	mu         sync.RWMutex // guards the fields below, and the entries
 	closed     bool
 	tables     map[object.OID]*cacheEntry
 	bytes      int64
 	useCounter int64
 }
 
-// cacheEntry is the cached state of one table. Table is nil until the first sample has finished.
+// cacheEntry is the state of one table, which need not have statistics.
 type cacheEntry struct {
-	*Table
-	adapted     *Table // Table adapted to the most recently requested descriptor, if that differs
-	lastUsed    int64
-	lastAttempt time.Time
-	sampling    bool
+	summary  *Table // nil if there are no statistics, or if the file has not been read yet
+	full     *Table // nil after an eviction
+	adapted  *Table // full, adapted to the most recently requested descriptor if that differs
+	saved    bool   // the statistics have a file
+	lastUsed int64
+	version  uint64 // Cache.version after the statistics were installed
+	recent   bool   // they had just been computed then
+	orphaned bool   // the previous Purge did not find the table
+	renewal
 }
 
-// forDescriptor returns the statistics adapted to descriptor t, or nil if there are none. The receiver may be nil.
-func (a *cacheEntry) forDescriptor(t *catalog.Table) *Table {
-	if a == nil {
-		return nil
-	}
-	if a.Table == nil || a.matchesDescriptor(t) {
-		return a.Table
-	}
-	if a.adapted == nil || !a.adapted.matchesDescriptor(t) {
-		a.adapted = a.adaptTo(t)
-	}
-	return a.adapted
-}
-
-// NewCache creates a cache and loads the saved statistics. The caller must close it.
+// NewCache creates a cache of the saved statistics, which it reads on first use. The caller must close it.
 func NewCache(cfg Config) *Cache {
 	c := &Cache{cfg: cfg, files: statsDirectory(cfg.Dir), tables: make(map[object.OID]*cacheEntry), samplers: quota.NewSemaphore(1, maxSamples)}
 	c.backgroundCtx, c.stop = context.WithCancel(context.Background())
 	c.version.Store(1)
-	for table, s := range c.files.read() {
-		if cfg.Exists(table) {
-			c.tables[table], c.bytes = &cacheEntry{Table: s}, c.bytes+s.Bytes
+	for _, table := range c.files.list() {
+		if maySave(cfg.Catalog().TableByOID(table)) {
+			c.tables[table] = &cacheEntry{saved: true}
 		} else {
 			c.files.remove(table)
 		}
 	}
-	c.Purge()
 	return c
-}
-
-// Purge removes the files of the tables that were dropped, or whose statistics may no longer be saved.
-func (c *Cache) Purge() {
-	for _, table := range c.files.list() {
-		if !c.cfg.Exists(table) || c.memoryOnly(table) {
-			c.files.remove(table)
-		}
-	}
-}
-
-func (c *Cache) memoryOnly(table object.OID) bool {
-	return c.cfg.MemoryOnly != nil && c.cfg.MemoryOnly(table)
 }
 
 // Close cancels background sampling and waits for it to stop.
@@ -128,120 +95,239 @@ func (c *Cache) Close() {
 	c.wait.Wait()
 }
 
-// Version returns a number that changes whenever new statistics are stored, so that plans based on older statistics
-// can be rebuilt. It is never 0.
+// Version returns a number that rises whenever a table gets new statistics. It is never 0.
 func (c *Cache) Version() uint64 { return c.version.Load() }
 
-// Get returns the statistics of a table, or nil if there are none. rows is the table's approximate current row
-// count. If the statistics of a large table are missing or out of date, Get starts sampling it in the background.
-func (c *Cache) Get(t *catalog.Table, rows float64) *Table {
+// ChangedSince reports whether one of the tables has got new statistics since Version returned the given number.
+func (c *Cache) ChangedSince(version uint64, tables ...*catalog.Table) bool {
+	if version == c.Version() {
+		return false
+	}
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	return slices.ContainsFunc(tables, func(t *catalog.Table) bool {
+		e := c.tables[t.OID]
+		return e != nil && e.version > version
+	})
+}
+
+// CountedSince returns the number of rows of t, if a sample has counted them since Version returned the given number.
+func (c *Cache) CountedSince(version uint64, t *catalog.Table) (rows int64, ok bool) {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	e := c.tables[t.OID]
+	if e == nil || e.summary == nil || !e.recent || e.version <= version || e.summary.ID != t.ID {
+		return 0, false
+	}
+	return int64(e.summary.Count), true
+}
+
+// Peek returns the statistics of a table, or nil if it has none. Unlike Get, it never starts sampling.
+func (c *Cache) Peek(t *catalog.Table) *Table {
+	s := c.lookUp(t.OID, true)
+	if s == nil || s.matchesDescriptor(t) {
+		return s
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	known := c.tables[t.OID]
-	if known == nil {
-		if rows < minAutoSampleRows {
-			return nil
-		}
-		known = &cacheEntry{}
-		c.tables[t.OID] = known
+	e := c.tables[t.OID]
+	if e == nil || e.full != s {
+		return s.adaptTo(t)
+	}
+	if e.adapted == nil || !e.adapted.matchesDescriptor(t) {
+		e.adapted = s.adaptTo(t)
+	}
+	return e.adapted
+}
+
+// Summary is like Peek, but omits all values. It is cheap for any number of tables, because summaries stay in memory.
+func (c *Cache) Summary(t *catalog.Table) *Table {
+	s := c.lookUp(t.OID, false)
+	if s == nil || s.matchesDescriptor(t) {
+		return s
+	}
+	return s.adaptTo(t)
+}
+
+// lookUp returns the statistics of a table as they were stored, or nil. If values is false, it returns their summary.
+func (c *Cache) lookUp(table object.OID, values bool) *Table {
+	if s, saved := c.inMemory(table, values); s != nil || !saved {
+		return s
+	}
+	c.filesMu.Lock()
+	defer c.filesMu.Unlock()
+	return c.load(table, values)
+}
+
+func (c *Cache) inMemory(table object.OID, values bool) (_ *Table, saved bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	e := c.tables[table]
+	switch {
+	case e == nil:
+		return nil, false
+	case !values:
+		return e.summary, e.saved
 	}
 	c.useCounter++
-	known.lastUsed = c.useCounter
-	resized := known.Table == nil || math.Abs(known.Count-rows) > resampleFraction*known.Count
-	old := resized || !known.matchesDescriptor(t)
-	if now := c.cfg.Now(); old && !known.sampling && !c.closed && rows >= minAutoSampleRows && now.Sub(known.lastAttempt) > minSampleInterval {
-		known.sampling, known.lastAttempt = true, now
-		c.wait.Go(func() {
-			ctx, stop := context.WithTimeout(c.backgroundCtx, sampleTimeout)
-			defer stop()
-			if err := c.Refresh(ctx, t, rows, true); err != nil && c.backgroundCtx.Err() == nil {
-				c.cfg.Logger.Debug("could not sample table", "table", t.Name, "error", err)
-			}
-			c.mu.Lock()
-			defer c.mu.Unlock()
-			known.sampling = false
-		})
+	e.lastUsed = c.useCounter
+	return e.full, e.saved
+}
+
+// load is lookUp for a caller that holds filesMu.
+func (c *Cache) load(table object.OID, values bool) *Table {
+	if s, saved := c.inMemory(table, values); s != nil || !saved {
+		return s
 	}
-	if known.Table == nil || resized && !known.matchesDescriptor(t) { // for example after TRUNCATE; a plan for an empty table would outlive the reload
+	s := c.files.read(table)
+	if s == nil { // catchUp replaces a damaged file
+		c.discard(table)
 		return nil
 	}
-	return known.forDescriptor(t)
-}
-
-// Peek returns the cached statistics of a table, or nil. Unlike Get, it never starts sampling.
-func (c *Cache) Peek(t *catalog.Table) *Table {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.tables[t.OID].forDescriptor(t)
+	e := c.entry(table)
+	e.summary = s.summary()
+	if !values {
+		return e.summary
+	}
+	c.setValues(e, s)
+	return s
 }
 
-// Refresh samples a table immediately and stores the result. Only one table of a database is sampled at a time.
-func (c *Cache) Refresh(ctx context.Context, t *catalog.Table, rows float64, stale bool) error {
-	return c.samplers.Run(ctx, quota.Owner(t.Database), func() error { return c.refresh(ctx, t, rows, stale) })
+// entry returns the entry of a table, and creates it if necessary. The caller holds mu.
+func (c *Cache) entry(table object.OID) *cacheEntry {
+	if c.tables[table] == nil {
+		c.tables[table] = new(cacheEntry)
+	}
+	return c.tables[table]
 }
 
-func (c *Cache) refresh(ctx context.Context, t *catalog.Table, rows float64, stale bool) error {
-	s, err := c.cfg.Sample(ctx, t, rows, stale)
-	if err != nil {
-		return err
-	}
-	s.setDescriptor(t)
-	for _, table := range c.store(t.OID, s) {
-		c.files.remove(table)
-	}
-	if t.Rules.RequiresRegion() || c.memoryOnly(t.OID) { // t may be uncommitted
-		c.files.remove(t.OID)
-	} else if err := c.files.write(t.OID, s); err != nil {
-		c.cfg.Logger.Warn("could not save statistics to disk", "table", t.Name, "error", err)
-	}
-	return nil
-}
-
-// store caches the statistics of a table. It returns the tables that it evicted.
-func (c *Cache) store(t object.OID, s *Table) (gone []object.OID) {
+// update calls change with the entry of a table, under mu.
+func (c *Cache) update(table object.OID, change func(*cacheEntry)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	known := c.tables[t]
-	if known == nil {
-		known = &cacheEntry{}
-		c.tables[t] = known
+	change(c.entry(table))
+}
+
+// knownTables returns the tables that have an entry, in ascending order.
+func (c *Cache) knownTables() []object.OID {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	return slices.Sorted(maps.Keys(c.tables))
+}
+
+// setValues sets e.full, which may be nil, and evicts the values of other tables to make room. The caller holds mu.
+func (c *Cache) setValues(e *cacheEntry, s *Table) {
+	if e.full != nil {
+		c.bytes -= e.full.Bytes
 	}
-	if known.Table != nil {
-		c.bytes -= known.Bytes
+	e.full, e.adapted = s, nil
+	if s == nil {
+		return
 	}
 	c.useCounter++
-	known.Table, known.adapted, known.lastUsed = s, nil, c.useCounter
-	c.bytes += s.Bytes
-	c.version.Add(1)
-	forget := func(table object.OID) {
-		if s := c.tables[table].Table; s != nil {
-			c.bytes -= s.Bytes
+	e.lastUsed = c.useCounter
+	for c.bytes += s.Bytes; c.bytes > max(maxStatisticsBytes, s.Bytes); {
+		oldest := e
+		for _, other := range c.tables {
+			if other.full != nil && other.lastUsed < oldest.lastUsed {
+				oldest = other
+			}
 		}
-		delete(c.tables, table)
-		gone = append(gone, table)
+		c.setValues(oldest, nil)
 	}
-	for table := range c.tables {
-		if table != t && !c.cfg.Exists(table) {
-			forget(table)
-		}
-	}
-	for c.bytes > maxStatisticsBytes || len(c.tables) > maxCachedTables {
-		table, found := c.leastRecentlyUsed(t)
-		if !found {
-			break
-		}
-		forget(table)
-	}
-	return gone
 }
 
-// leastRecentlyUsed returns the least recently used table. It skips the table whose OID is passed in, and any tables
-// that are being sampled. The caller holds mu.
-func (c *Cache) leastRecentlyUsed(but object.OID) (oldest object.OID, found bool) {
-	for id, known := range c.tables {
-		if id != but && !known.sampling && (!found || known.lastUsed < c.tables[oldest].lastUsed) {
-			oldest, found = id, true
+// install stores the statistics of a table, unless it has newer ones. recent is true if they have just been computed.
+func (c *Cache) install(table object.OID, s *Table, recent bool) {
+	c.filesMu.Lock()
+	defer c.filesMu.Unlock()
+	c.update(table, (*cacheEntry).endSample)
+	if old := c.load(table, false); old != nil && old.Taken > s.Taken {
+		return
+	}
+	if err := c.store(table, s); err != nil {
+		c.cfg.Logger.Warn("could not save statistics to disk", "table", table, "error", err)
+	}
+	c.update(table, func(e *cacheEntry) { e.version, e.recent = c.version.Add(1), recent })
+}
+
+// store replaces the statistics of a table, and saves them if that is allowed. It omits the values that a schema change has
+// removed from the table. After an error, they are in memory only. The caller holds filesMu.
+func (c *Cache) store(table object.OID, s *Table) (err error) {
+	t := c.cfg.Catalog().TableByOID(table)
+	if t != nil && s.hasStrayValues(t) {
+		s = s.adaptTo(t)
+	}
+	if s == nil {
+		c.discard(table)
+		c.update(table, func(e *cacheEntry) { e.emptied = true })
+		return nil
+	}
+	save := maySave(t) && !s.isAheadOf(t) // a descriptor that has not arrived yet may require a region
+	if save {
+		err = c.files.write(table, s)
+	}
+	if !save || err != nil {
+		c.files.remove(table)
+	}
+	c.update(table, func(e *cacheEntry) {
+		e.summary, e.saved = s.summary(), save && err == nil
+		c.setValues(e, s)
+	})
+	return err
+}
+
+// maySave reports whether the values of t, which is nil for a dropped table, may be written to this node's disk.
+func maySave(t *catalog.Table) bool { return t != nil && !t.Rules.RequiresRegion() }
+
+// discard removes the statistics of a table. The caller holds filesMu.
+func (c *Cache) discard(table object.OID) {
+	c.files.remove(table)
+	c.update(table, func(e *cacheEntry) {
+		e.summary, e.saved = nil, false
+		c.setValues(e, nil)
+	})
+}
+
+// Purge removes the values of dropped and truncated tables and of dropped columns, and the files of the tables that have come
+// to require a region. It also saves the statistics that could not be saved earlier.
+func (c *Cache) Purge() { c.purgeUntil(c.backgroundCtx) }
+
+func (c *Cache) purgeUntil(ctx context.Context) {
+	for _, table := range c.knownTables() {
+		if ctx.Err() == nil {
+			c.purge(table)
 		}
 	}
-	return oldest, found
+}
+
+func (c *Cache) purge(table object.OID) {
+	c.filesMu.Lock()
+	defer c.filesMu.Unlock()
+	t := c.cfg.Catalog().TableByOID(table)
+	var saved, gone bool
+	c.update(table, func(e *cacheEntry) {
+		gone = t == nil && (e.saved || e.orphaned) // otherwise the table may be uncommitted, or the catalog may lag
+		saved, e.orphaned = e.saved, t == nil
+	})
+	if gone {
+		c.discard(table)
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		delete(c.tables, table)
+		return
+	}
+	summary := c.load(table, false)
+	if t == nil || summary == nil {
+		return
+	}
+	if stray := summary.hasStrayValues(t); stray || saved != (maySave(t) && !summary.isAheadOf(t)) {
+		if s := c.load(table, true); s != nil {
+			_ = c.store(table, s) // the next purge tries again
+		} else if stray {
+			c.discard(table)
+		}
+	}
 }

@@ -26,7 +26,7 @@ func (f statsDirectory) write(table object.OID, t *Table) error {
 	if f == "" {
 		return nil
 	}
-	b, err := json.Marshal(t)
+	b, err := json.Marshal(t.pack())
 	if err := errors.Join(err, os.MkdirAll(string(f), 0o700)); err != nil {
 		return err
 	}
@@ -50,18 +50,13 @@ func (f statsDirectory) list() (tables []object.OID) {
 	return tables
 }
 
-// read returns the statistics from all valid files and removes the damaged files.
-func (f statsDirectory) read() map[object.OID]*Table {
-	all := make(map[object.OID]*Table)
-	for _, table := range f.list() {
-		t := new(Table)
-		b, _ := os.ReadFile(f.path(table))
-		end := len(b) - crc32.Size
-		if end < 0 || crc32.ChecksumIEEE(b[:end]) != binary.BigEndian.Uint32(b[end:]) || format.Unmarshal(b[:end], t) != nil {
-			f.remove(table)
-			continue
-		}
-		all[table] = t
+// read returns the statistics of a table, or nil if its file is missing or damaged.
+func (f statsDirectory) read(table object.OID) *Table {
+	t := new(Table)
+	b, _ := os.ReadFile(f.path(table))
+	end := len(b) - crc32.Size
+	if end < 0 || crc32.ChecksumIEEE(b[:end]) != binary.BigEndian.Uint32(b[end:]) || format.Unmarshal(b[:end], t) != nil || t.unpack() != nil {
+		return nil
 	}
-	return all
+	return t
 }

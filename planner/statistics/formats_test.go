@@ -24,7 +24,13 @@ func TestFormats(t *testing.T) {
 		t.Fatal(err)
 	}
 	g.Bytes("statistics file", file)
-	if got := dir.read()[oid]; got == nil || got.ID != 7 || got.Count != 3 {
+	if got := dir.read(oid); got == nil || got.ID != 7 || got.Count != 3 {
 		t.Errorf("read %+v from the file", got)
 	}
+
+	g.Constants("kinds of requests", formattest.Names{
+		"begin sample": BeginSample, "install": Install, "fetch": Fetch, "list statistics": ListStatistics, "list changes": ListChanges,
+	})
+	formattest.JSON[Request](g, "request")
+	formattest.JSON[[]Report](g, "reports")
 }

@@ -20,15 +20,58 @@ type Table struct {
 	Rows [][]datum.Datum `json:"rows"`
 	// Bytes is the approximate memory size of the statistics.
 	Bytes int64 `json:"bytes"`
+
+	// The remaining fields need format.SharedStatistics.
+
+	// Taken orders the samples of a table. It is about the start of the sample, in Unix microseconds.
+	Taken int64 `json:"taken,omitempty"`
+	// Rewrites is the catalog.Table.Rewrites of the descriptor.
+	Rewrites uint32 `json:"rewrites,omitempty"`
+	// PackedRows replaces Rows in files and messages, because it is much quicker to decode.
+	PackedRows [][]byte `json:"packed_rows,omitempty"`
+}
+
+// pack returns t in the form for files and messages.
+func (t *Table) pack() *Table {
+	if t.Taken == 0 {
+		return t
+	}
+	out := *t
+	out.Rows = nil
+	for _, row := range t.Rows {
+		out.PackedRows = append(out.PackedRows, datum.AppendTuple(nil, row))
+	}
+	return &out
+}
+
+// unpack reverses pack, in place.
+func (t *Table) unpack() error {
+	for _, b := range t.PackedRows {
+		row, err := datum.DecodeTuple(b, nil)
+		if err != nil {
+			return err
+		}
+		t.Rows = append(t.Rows, row)
+	}
+	t.PackedRows = nil
+	return nil
 }
 
 // WithoutValues returns a copy of t that keeps the counts but omits all actual values: the sampled rows, the common
 // values and the histogram bounds.
 func (t *Table) WithoutValues() *Table {
-	out := &Table{ID: t.ID, Schema: t.Schema, Count: t.Count, Columns: slices.Clone(t.Columns)}
+	out := t.summary()
 	for i := range out.Columns {
-		c := &out.Columns[i]
-		c.Unknown, c.Common, c.Bounds = true, nil, nil
+		out.Columns[i].Unknown = true
+	}
+	return out
+}
+
+// summary is like WithoutValues, but leaves Column.Unknown as it is.
+func (t *Table) summary() *Table {
+	out := &Table{ID: t.ID, Schema: t.Schema, Count: t.Count, Columns: slices.Clone(t.Columns), Taken: t.Taken, Rewrites: t.Rewrites}
+	for i := range out.Columns {
+		out.Columns[i].Common, out.Columns[i].Bounds = nil, nil
 	}
 	return out
 }

@@ -91,6 +91,7 @@ var sections = []struct {
 		{"ssmr_background_jobs_failed_total", counter, "", "Such jobs that have failed.", fromCounter("jobs_failed")},
 		{"ssmr_jobs_resumed_total", counter, "", "Jobs that this node has tried to resume after the loss of their owner.", fromCounter("jobs_resumed")},
 		{"ssmr_jobs_canceled_total", counter, "", "Successful CANCEL JOB statements on this node.", fromCounter("jobs_canceled")},
+		{"ssmr_statistics_renewals_total", counter, "", "Tables that this node has sampled automatically, to renew their statistics.", fromCounter("statistics_renewed")},
 		{"ssmr_online_rewrites_total", counter, "", "Online changes of placement that this node has completed.", fromCounter("online_rewrites")},
 		{"ssmr_online_rewrite_restarts_total", counter, "", "Times that such a change has started again after a failure or a migration.", fromCounter("online_rewrite_restarts")},
 		{"ssmr_online_rewrites_running", gauge, "", "Online changes of placement that this node is running.", fromCounter("online_rewrites_running")},

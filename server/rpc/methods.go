@@ -38,6 +38,9 @@ const MethodDiskLevel uint16 = 0x0349
 // MethodStatistics reads or resets a node's cumulative statistics.
 const MethodStatistics uint16 = 0x0321
 
+// MethodTableStatistics exchanges the statistics of tables, and the counts of their changed rows.
+const MethodTableStatistics uint16 = 0x0322
+
 // MethodLendSnapshot begins or renews the use of a snapshot that a node has exported.
 const MethodLendSnapshot uint16 = 0x0370
 

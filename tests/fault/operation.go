@@ -17,7 +17,7 @@ import (
 // operations lists the things that an operator does to a healthy cluster. Most only request a change, which the next
 // failure may then interrupt.
 var operations = []failure{
-	{name: "scatter", help: "move many rows of every table", inject: scatter},
+	{name: "scatter", help: "move many rows of every table, and then run ANALYZE", inject: scatter},
 	{name: "add-partitions", help: "split partitions", inject: addPartitions},
 	{name: "split-raft-groups", help: "set raft_groups so that each node can lead one", inject: splitRaftGroups, minNodes: replicationFactor + 1},
 	{name: "spread", help: "scatter, and then split-raft-groups", inject: spread, minNodes: replicationFactor + 1},
@@ -152,6 +152,8 @@ func scatter(s *injector) {
 				c.exec(t.moveWhere(c.rnd, fmt.Sprintf("%s %% 3 = %d", t.moveColumn(), c.rnd.IntN(3))))
 			}
 		}
+		c.timeout = operationTimeout
+		c.exec("ANALYZE")
 	})
 }
 

@@ -254,6 +254,7 @@ func (l *bulkLoader) finish(ctx context.Context) error {
 	}
 	if wr.Affected = l.in.affected; err == nil {
 		wr.CountersOf(l.in.n.Table).Add(counters.Inserted, wr.Affected)
+		wr.CountChanges(l.in.n.Table, wr.Affected)
 	}
 	return err
 }

@@ -102,6 +102,7 @@ func (w *writeOperation) finish(ctx context.Context, wr *Writer, c *constraint.S
 	}
 	wr.Affected = w.affected + int64(len(others))
 	w.count(wr.CountersOf(w.Table), wr.Affected)
+	wr.CountChanges(w.Table, wr.Affected)
 	wr.svc.deps.Moves.Relocate(w.updates.ids)
 	return nil
 }

@@ -174,6 +174,13 @@ func (st *Statement) CountersOf(t *catalog.Table) *counters.Set {
 	return st.Settings.Counters.Child(t.OID)
 }
 
+// CountChanges counts inserted, updated or deleted rows towards the renewal of a table's statistics.
+func (st *Statement) CountChanges(t *catalog.Table, rows int64) {
+	if !t.IndexEntries && st.Purpose != TableRewrite {
+		st.txns.CountChanges(st.Tx, t.OID, rows)
+	}
+}
+
 // CommandTag returns the command tag of the plan, or of the explained plan for EXPLAIN.
 func (st *Statement) CommandTag() string {
 	if x, ok := st.Plan.Root.(*plan.Explain); ok {

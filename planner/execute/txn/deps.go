@@ -31,6 +31,8 @@ type Dependencies struct {
 	TableSizes      TableSizes
 	// Relocate receives the updated objects of a commit whose placement policy must be asked again.
 	Relocate func([]object.ID)
+	// CountChanges receives the number of rows that were inserted, updated or deleted in a table, after their commit.
+	CountChanges func(table object.OID, rows int64)
 }
 
 // TableSizes returns the number of objects and bytes of each table, as reported by the partitions.

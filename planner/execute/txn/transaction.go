@@ -109,6 +109,7 @@ type Transaction struct {
 	Schema      SchemaChanges
 	Separations Separations
 
+	changed   changeCounts
 	revision  object.Revision        // see ChooseRevision
 	recording *recording.Transaction // nil if the transaction is not recorded
 	sampled   bool                   // true once a session's transaction has been offered to the sampler
@@ -181,6 +182,7 @@ func (t *Transaction) end() {
 	t.Deferred.Clear()
 	t.Triggers.Queue = trigger.Deferred{}
 	t.Keys = keyhistory.History{}
+	t.changed = changeCounts{}
 	t.Separations.byKey = nil
 	t.Memory.Close()
 	t.Events.Memory.Release()
