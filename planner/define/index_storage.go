@@ -33,14 +33,17 @@ func (d *tableBuilder) chooseIndexStorage(x *catalog.Index) error {
 		return nil
 	}
 	costly := d.indexCost() > index.MaxNodes // value columns cost the partitions nothing
-	if where != nil && (costly || x.WhereColumn != 0 || index.PredicateNeedsColumn(x)) {
+	if where != nil && (costly || x.WhereColumn != 0 || index.NeedsColumn(x.Where)) {
 		if err := d.setValueColumn(x, &x.WhereColumn, where, datum.Bool); err != nil {
 			return err
 		}
 	}
 	for i, value := range keys {
 		k := &x.Keys[i]
-		if value == nil || !costly && k.ValueColumn == 0 && !index.KeyNeedsColumn(x, k) {
+		if value == nil {
+			continue
+		}
+		if stored := costly || x.Inverted || k.ValueColumn != 0 || index.NeedsColumn(k.Value); !stored {
 			continue
 		}
 		if where != nil { // the key may fail for rows that are not in the index
@@ -147,10 +150,18 @@ func (a *tableAlterer) refreshIndexStorage(column int) error {
 }
 
 // MayBeOutdated reports whether REINDEX has work to do for an index of t. Index entries are written together with their
-// rows, so only a replaced function or another collation version can outdate them. An old index may also lack its companion.
+// rows, so only a replaced function or another collation version can outdate them. An old index may also lack its companion or
+// its value columns.
 func MayBeOutdated(snap *catalog.Snapshot, t *catalog.Table, x *catalog.Index) bool {
 	c := t.Companion(x.Name)
-	return hasUnfrozenExprs(x) || needsCompanion(snap, t, x) && (c == nil || c.Building || c.CollationVersion != collatefn.Version())
+	return hasUnfrozenExprs(x) || lacksValueColumn(t, x) ||
+		needsCompanion(snap, t, x) && (c == nil || c.Building || c.CollationVersion != collatefn.Version())
+}
+
+// lacksValueColumn reports whether partitions compute a key of x that a new index would store in a value column.
+func lacksValueColumn(t *catalog.Table, x *catalog.Index) bool {
+	lacks := func(k catalog.IndexKey) bool { return k.Value != nil && k.ValueColumn == 0 && index.NeedsColumn(k.Value) }
+	return !x.Global() && slices.ContainsFunc(x.Keys, lacks) && index.New(t, x) != nil
 }
 
 // hasUnfrozenExprs reports whether the expressions of x call a user-defined function or compare collated strings.
@@ -170,7 +181,17 @@ func (b *binder) rebuildIndexes(ctx context.Context, s *ast.RebuildIndexes) (*pl
 		return slices.Contains(s.Indexes, x.Name) && needsCompanion(b.Config.Catalog, base, x) && MayBeOutdated(b.Config.Catalog, base, x)
 	})
 	for i := range a.table.Indexes {
-		if x := &a.table.Indexes[i]; slices.Contains(s.Indexes, x.Name) && hasUnfrozenExprs(x) && (x.Global() || x.ValueColumns() != nil) {
+		x := &a.table.Indexes[i]
+		if !slices.Contains(s.Indexes, x.Name) {
+			continue
+		}
+		if lacksValueColumn(a.table, x) {
+			if err := a.chooseIndexStorage(x); err != nil {
+				return nil, err
+			}
+			a.changed = true
+		}
+		if hasUnfrozenExprs(x) && (x.Global() || x.ValueColumns() != nil) {
 			x.Entries, x.Building, a.changed = 0, true, true
 		}
 	}

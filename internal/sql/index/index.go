@@ -126,13 +126,8 @@ func MayHaveEntries(x *catalog.Index) bool {
 	return x.Inverted || (x.Method == "btree" || x.Method == "hash") && !slices.ContainsFunc(x.Keys, func(k catalog.IndexKey) bool { return !ordered(k.Type) })
 }
 
-// KeyNeedsColumn reports whether partitions cannot compute the expression key k of x, which then needs a value column.
-func KeyNeedsColumn(x *catalog.Index, k *catalog.IndexKey) bool {
-	return x.Inverted || new(Index).expressionKey(k.Value).Expr == nil
-}
-
-// PredicateNeedsColumn is like KeyNeedsColumn for the predicate of a partial index.
-func PredicateNeedsColumn(x *catalog.Index) bool { return new(Index).predicate(x.Where) == nil }
+// NeedsColumn reports whether a key or predicate needs a value column, because partitions cannot compute it for every row.
+func NeedsColumn(c *catalog.StoredExpr) bool { return new(Index).predicate(c) == nil }
 
 // predicate prepares the predicate of a partial index. It returns nil if the cost has no known bound.
 func (n *Index) predicate(c *catalog.StoredExpr) expr.Expr {
@@ -150,6 +145,9 @@ func ordered(t datum.Type) bool {
 
 // expressionKey prepares an index key that is an expression. The result has a nil Expr if the expression's cost has
 // no known bound.
+//
+// lower(), upper() and fields of jsonb are exceptions, at the price of Unknown entries for some rows. Only unique indexes and
+// the indexes of release 0.1.0 depend on that. Other indexes have value columns for them.
 func (n *Index) expressionKey(c *catalog.StoredExpr) keyExpr {
 	x, err := expr.Decode(c.Expr)
 	if err != nil {

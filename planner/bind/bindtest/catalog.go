@@ -83,6 +83,11 @@ func (c *Catalog) Run(sql string, params []datum.Type) ([]string, error) {
 		}
 		c.put(r.Spec.Table)
 		lines = append(lines, DescribeTable(r.Spec.Table)...)
+		for i := range r.Spec.Table.Indexes {
+			if x := &r.Spec.Table.Indexes[i]; !x.Global() { // there are no rows whose value columns must be filled
+				x.Building = false
+			}
+		}
 		if s := r.Spec; len(s.NotNull)+len(s.Checks)+len(s.Empty) > 0 {
 			lines = append(lines, fmt.Sprintf("verify: not null %v, checks %v, empty %v", s.NotNull, s.Checks, s.Empty))
 		}

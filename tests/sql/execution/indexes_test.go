@@ -219,10 +219,41 @@ func TestManyExpressionIndexes(t *testing.T) { testcluster.Run(t, testManyExpres
 func testManyExpressionIndexes(t *testing.T) {
 	s := startIndexTest(t)
 	s.exec("DELETE FROM t WHERE id > 100")
+	sum := strings.Repeat(" + k", 25)
 	for i := range 12 { // more than the partitions may compute themselves
-		s.exec(fmt.Sprintf("CREATE INDEX key%d ON t ((doc ->> 'key%[1]d'))", i))
+		s.exec(fmt.Sprintf("CREATE INDEX key%d ON t ((id + %[1]d%s))", i, sum))
 	}
-	s.wantLookup(selectIDs+"doc ->> 'key11' = '0'", "11", "key11", 1)
+	s.wantLookup(selectIDs+"id + 11"+sum+" = 21", "10", "key11", 1)
+}
+
+func TestExpressionIndexesServeAllRows(t *testing.T) {
+	testcluster.Run(t, testExpressionIndexesServeAllRows)
+}
+
+// Partitions can neither search a large document nor fold the case of non-ASCII text while they apply the log.
+func testExpressionIndexesServeAllRows(t *testing.T) {
+	s := startNode(t, harness.Hash, "--partitions", "2")
+	insert := func(from, to int) {
+		s.exec(fmt.Sprintf(`INSERT INTO t SELECT g, jsonb_build_object('name', 'n' || g, 'text', repeat('x', 17000)), 'Zoë ' || g
+			FROM generate_series(%d, %d) g`, from, to))
+	}
+	s.exec("CREATE TABLE t (id int PRIMARY KEY, doc jsonb, name text)")
+	insert(1, 100)
+	s.exec("CREATE INDEX field ON t ((doc ->> 'name'))")
+	s.exec("CREATE INDEX CONCURRENTLY folded ON t (lower(name))")
+	s.exec("BEGIN; CREATE INDEX partial ON t (upper(doc #>> '{name}')) WHERE doc ->> 'text' <> ''; COMMIT")
+	s.awaitIndexBuilds()
+	insert(101, 200)
+	s.exec(`UPDATE t SET doc = doc || '{"name": "changed"}', name = 'Zoë ' || random() WHERE id = 8`)
+	s.awaitIndexBuilds()
+	for _, id := range []string{"7", "107"} {
+		s.wantLookup(selectIDs+"doc ->> 'name' = 'n"+id+"'", id, "field", 1)
+		s.wantLookup(selectIDs+"lower(name) = 'zoë "+id+"'", id, "folded", 1)
+		s.wantLookup(selectIDs+"upper(doc #>> '{name}') = 'N"+id+"' AND doc ->> 'text' <> ''", id, "partial", 1)
+	}
+	s.wantLookup(selectIDs+"doc ->> 'name' > '' ORDER BY doc ->> 'name' LIMIT 2", "8,1", "field", 8)
+	s.wantLookup(selectIDs+"lower(name) = '"+s.exec("SELECT lower(name) FROM t WHERE id = 8")+"'", "8", "folded", 1)
+	s.want("SELECT * FROM ssmr.check_table('t')", "")
 }
 
 func TestReindexAfterReplacingFunction(t *testing.T) {

@@ -23,7 +23,10 @@ func (s *Snapshot) MayLackIndex(t *catalog.Table, x *catalog.Index) bool {
 		return false
 	}
 	old := s.earlier.Tables.Get(t.ID)
-	return old == nil || !slices.ContainsFunc(old.Indexes, func(o catalog.Index) bool { return o.OID == x.OID && o.Entries == x.Entries && !o.Building })
+	isComplete := func(o catalog.Index) bool {
+		return o.OID == x.OID && o.Entries == x.Entries && !o.Building && slices.Equal(o.ValueColumns(), x.ValueColumns())
+	}
+	return old == nil || !slices.ContainsFunc(old.Indexes, isComplete)
 }
 
 // Predates reports whether a transaction may have taken the snapshot before the commit of a change that keeps plans with t from
