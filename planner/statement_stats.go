@@ -36,6 +36,7 @@ func (r *statementRun) recordUsage(ctx context.Context, tag string, took time.Du
 	contacted := s.contacted
 	contacted.add(r.execution)
 	call.Partitions, call.Rounds = contacted.partitions, contacted.rounds
+	call.RowsRead = contacted.rowsRead
 	normal := r.st.Normalized(ctx)
 	if normal.ID == 0 {
 		return
@@ -67,12 +68,14 @@ func rowsOf(tag string) int64 {
 type contacts struct {
 	partitions int64 // the maximum of any statement
 	rounds     int64 // the sum
+	rowsRead   int64 // the sum
 }
 
 func (c *contacts) add(e *execute.Execution) {
 	if e != nil {
 		partitions, rounds := e.PartitionsAndRounds()
 		c.partitions, c.rounds = max(c.partitions, partitions), c.rounds+rounds
+		c.rowsRead += e.RowsRead()
 	}
 }
 

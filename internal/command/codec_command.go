@@ -332,6 +332,7 @@ func (r *reader) arrivals() []ArrivingObject {
 const (
 	writeHome   = 0x80
 	writeLayout = 0x40 // Write.Layout follows
+	writeCounts = 0x20 // Write.CountsFiltered
 )
 
 func appendWrite(stop timeslice.Stopper, dst []byte, w *Write) []byte {
@@ -339,7 +340,7 @@ func appendWrite(stop timeslice.Stopper, dst []byte, w *Write) []byte {
 	if w.Home {
 		conflict |= writeHome
 	}
-	dst = append(dst, byte(w.Kind), conflict|flag(w.Layout != 0, writeLayout))
+	dst = append(dst, byte(w.Kind), conflict|flag(w.Layout != 0, writeLayout)|flag(w.CountsFiltered, writeCounts))
 	if w.Layout != 0 {
 		dst = appendUint(dst, uint64(w.Layout))
 	}
@@ -360,7 +361,8 @@ func (r *reader) write() *Write {
 	targets, params := w.Targets, w.Context.Params
 	*w = Write{Kind: WriteKind(r.Byte())}
 	conflict := r.Byte()
-	w.Conflict, w.Home = OnConflict(conflict&^(writeHome|writeLayout)), conflict&writeHome != 0
+	w.Conflict, w.Home = OnConflict(conflict&^(writeHome|writeLayout|writeCounts)), conflict&writeHome != 0
+	w.CountsFiltered = conflict&writeCounts != 0
 	if conflict&writeLayout != 0 {
 		w.Layout = object.PartitionID(r.Uvarint32())
 	}

@@ -120,8 +120,11 @@ func AppendResult(dst []byte, res *Result) []byte {
 	dst = binary.AppendVarint(dst, res.Affected)
 	dst = appendRows(dst, res.Rows)
 	dst = wire.AppendUvarints(dst, res.Absent)
-	if len(res.Rest) > 0 {
+	if len(res.Rest) > 0 || res.Filtered != 0 {
 		dst = appendSpans(dst, res.Rest)
+	}
+	if res.Filtered != 0 {
+		dst = binary.AppendVarint(dst, res.Filtered)
 	}
 	return dst
 }
@@ -136,6 +139,9 @@ func DecodeResult(b []byte) (*Result, error) {
 	res.Absent = r.indexes()
 	if r.Len() > 0 {
 		res.Rest = r.spans()
+	}
+	if r.Len() > 0 {
+		res.Filtered = r.Varint()
 	}
 	if err := r.Done(); err != nil {
 		return nil, err

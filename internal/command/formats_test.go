@@ -26,6 +26,8 @@ func openFormats(t *testing.T, name string) *formattest.File {
 	formattest.Use(g, func(int) EffectKind { return EffectNone })
 	formattest.Skip(g, func(l *IndexLookup) []any { return []any{&l.Terms} })
 	formattest.Skip(g, func(c *EvalContext) []any { return []any{&c.ColocatedKey, &c.OwnRevision} })
+	formattest.Skip(g, func(w *Write) []any { return []any{&w.CountsFiltered} })
+	formattest.Skip(g, func(r *Result) []any { return []any{&r.Filtered} })
 	return g
 }
 
@@ -116,6 +118,7 @@ func TestFormatOfCommands(t *testing.T) {
 	formattest.Binary(g, "command header", header, formattest.Appender(AppendCommand), DecodeCommand)
 	logged[Write](g, "write")
 	logged(g, "plain write", func(w *Write) { *w = Write{Kind: Delete, Conflict: ConflictUpdates, Table: 1} })
+	logged(g, "write that counts filtered objects", func(w *Write) { *w = Write{Kind: Delete, Table: 1, CountsFiltered: true} })
 	logged[Depart](g, "depart")
 	logged(g, "depart without locks", func(d *Depart) { d.Locked, d.CopyOnly = nil, false })
 	logged(g, "depart without a row limit", func(d *Depart) { d.Locked, d.CopyOnly, d.Rows = nil, false, 0 })
@@ -173,6 +176,7 @@ func TestFormatOfOutcomes(t *testing.T) {
 	answered[Result](g, "result")
 	answered(g, "plain result", func(r *Result) { *r = Result{Affected: 1} })
 	answered(g, "failed result", func(r *Result) { *r = Result{Err: r.Err} })
+	answered(g, "result with filtered objects", func(r *Result) { *r = Result{Affected: 1, Filtered: 2} })
 	answered[DepartResult](g, "departed")
 	answered(g, "plain departed", func(d *DepartResult) { *d = DepartResult{Objects: []DepartedObject{{Gone: true}}} })
 	answered[Vote](g, "vote")

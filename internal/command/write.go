@@ -61,6 +61,8 @@ type Write struct {
 	Layout object.PartitionID
 	// Lookup has the same meaning as Read.Lookup.
 	Lookup *IndexLookup
+	// CountsFiltered asks for Result.Filtered. It needs format.RowsRead.
+	CountsFiltered bool
 }
 
 // Result is the response to a Write.
@@ -81,6 +83,8 @@ type Result struct {
 	// not processed, for which the sender issues another command. Each command is atomic, but the series as a whole
 	// is not.
 	Rest []Span
+	// Filtered counts the objects in Write.Spans that were examined but not changed. See Write.CountsFiltered.
+	Filtered int64
 }
 
 func (*Write) body() {}

@@ -46,6 +46,9 @@ var UnneededRows = Feature{13}
 // SharedStatistics lets nodes exchange table statistics, and lets a job renew them.
 var SharedStatistics = Feature{13}
 
+// RowsRead lets partitions and delegates report the rows that a statement has examined. See command.Write.CountsFiltered.
+var RowsRead = Feature{13}
+
 // AllOf returns the Feature that stands for everything in a version that is known only at run time, such as a backup's.
 func AllOf(version int) Feature { return Feature{version} }
 

@@ -188,6 +188,7 @@ func (s *participantState) merge(c *prepareChunk, i int, result *command.Result)
 	}
 	whole := s.mergedVote.Results[index]
 	whole.Affected += result.Affected
+	whole.Filtered += result.Filtered
 	whole.Rows = append(whole.Rows, result.Rows...)
 	for _, row := range result.Rows {
 		s.returningBytes += len(row)

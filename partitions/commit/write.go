@@ -24,6 +24,7 @@ func (c *Coordinator) Write(ctx context.Context, p object.PartitionID, w *comman
 		}
 		whole.Err, whole.Rejection, whole.Rest = part.Err, part.Rejection, part.Rest
 		whole.Affected += part.Affected
+		whole.Filtered += part.Filtered
 		whole.Rows = append(whole.Rows, part.Rows...)
 		for _, row := range part.Rows {
 			returned += len(row)

@@ -335,6 +335,7 @@ func (v *leaderEvaluation) rejectsLarge() bool {
 
 func (v *leaderEvaluation) add(got *command.EvaluateResult) {
 	v.result.Affected += got.Result.Affected
+	v.result.Filtered += got.Result.Filtered
 	v.result.Absent = got.Result.Absent
 	_, single := v.body.(*command.Write)
 	each := len(v.write.Spans) > 0 && len(got.Result.Rows) == len(got.Effects)

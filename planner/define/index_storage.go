@@ -160,7 +160,9 @@ func MayBeOutdated(snap *catalog.Snapshot, t *catalog.Table, x *catalog.Index) b
 
 // lacksValueColumn reports whether partitions compute a key of x that a new index would store in a value column.
 func lacksValueColumn(t *catalog.Table, x *catalog.Index) bool {
-	lacks := func(k catalog.IndexKey) bool { return k.Value != nil && k.ValueColumn == 0 && index.NeedsColumn(k.Value) }
+	lacks := func(k catalog.IndexKey) bool {
+		return k.Value != nil && k.ValueColumn == 0 && index.NeedsColumn(k.Value)
+	}
 	return !x.Global() && slices.ContainsFunc(x.Keys, lacks) && index.New(t, x) != nil
 }
 

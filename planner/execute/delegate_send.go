@@ -293,7 +293,7 @@ func (e *Execution) adoptResult(reply *delegation.Reply) error {
 	}
 	st.Settings.Session.LastUUIDTime = reply.LastUUIDTime
 	st.Locality().NoteID(e.startCatalog, reply.Locality)
-	st.Stats.RecordDelegated(int(reply.Partitions), int(reply.Rounds))
+	st.Stats.RecordDelegated(int(reply.Partitions), int(reply.Rounds), reply.RowsRead)
 	st.Stats.Recording().Add(&reply.Accesses)
 	if e.failedRemotely = reply.Result.Err != nil; e.failedRemotely {
 		return reply.Result.Err

@@ -285,6 +285,10 @@ func (e *Execution) PartitionsAndRounds() (partitions, rounds int64) {
 	return e.st.Stats.PartitionsAndRounds()
 }
 
+// RowsRead returns the number of rows that the execution has examined so far, which EXPLAIN ANALYZE calls Rows Scanned. It
+// may be called after Close.
+func (e *Execution) RowsRead() int64 { return e.st.Stats.RowsRead() }
+
 // Close ends the execution. It is idempotent.
 func (e *Execution) Close() {
 	e.unlockTables()

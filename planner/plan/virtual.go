@@ -302,7 +302,9 @@ var virtualTables = map[string]*VirtualTable{
 		{Name: "rounds", Type: datum.Int8},     // round trips, summed over all calls
 		{Name: "role", Type: datum.Text},       // NULL if the role has been dropped
 		{Name: "database", Type: datum.Text},
-		{Name: "queryid", Type: datum.Int8}, // the same on all nodes
+		{Name: "queryid", Type: datum.Int8},   // the same on all nodes
+		{Name: "rows_read", Type: datum.Int8}, // examined by all calls
+		{Name: "rows_read_per_row", Type: datum.Float8},
 	}},
 	"residency": {Kind: ResidencyTable, Schema: VirtualSchema, Name: "residency", Columns: []VirtualColumn{
 		{Name: "kind", Type: datum.Text},    // violation, unknown, global

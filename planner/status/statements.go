@@ -19,6 +19,7 @@ func StatementRows(in *pgcatalog.Source) (out [][]datum.Datum) {
 			query, datum.NewInt(st.Calls),
 			datum.NewFloat(milliseconds(st.Time)), datum.NewFloat(milliseconds(st.Mean())), datum.NewFloat(milliseconds(st.Slowest)),
 			datum.NewInt(st.Rows), datum.NewInt(st.Partitions), datum.NewInt(st.Rounds), role, textOrNull(databases[st.Database]), id,
+			datum.NewInt(st.RowsRead), datum.NewFloat(st.ReadPerRow()),
 		})
 	}
 	return out

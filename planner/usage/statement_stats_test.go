@@ -14,13 +14,13 @@ func TestSumsOfAllSessions(t *testing.T) {
 	for session, took := range []time.Duration{2, 4, 4, 4, 5, 5, 7, 9} {
 		sessions.Go(func() {
 			for range 100 {
-				table.Count(Key{Query: 1}, "q", uint32(2*session), Call{Time: took * time.Second, Rows: 3, Partitions: 2, Rounds: 1})
+				table.Count(Key{Query: 1}, "q", uint32(2*session), Call{Time: took * time.Second, Rows: 3, RowsRead: 5, Partitions: 2, Rounds: 1})
 			}
 		})
 	}
 	sessions.Wait()
 	s := table.Statements()[0]
-	if s.Calls != 800 || s.Call != (Call{4000 * time.Second, 2400, 1600, 800}) || s.Fastest != 2*time.Second || s.Slowest != 9*time.Second {
+	if s.Calls != 800 || s.Call != (Call{4000 * time.Second, 2400, 4000, 1600, 800}) || s.Fastest != 2*time.Second || s.Slowest != 9*time.Second {
 		t.Errorf("%+v", s)
 	}
 	if s.Mean() != 5*time.Second || s.Deviation().Round(time.Millisecond) != 2*time.Second {

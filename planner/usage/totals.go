@@ -9,6 +9,7 @@ import (
 type Call struct {
 	Time       time.Duration
 	Rows       int64 // rows returned or changed
+	RowsRead   int64 // rows examined
 	Partitions int64 // number of partitions contacted
 	Rounds     int64 // number of sequential rounds of commands
 }
@@ -35,6 +36,7 @@ func (s *Totals) add(o Totals) {
 	s.Calls += o.Calls
 	s.Time += o.Time
 	s.Rows += o.Rows
+	s.RowsRead += o.RowsRead
 	s.Partitions += o.Partitions
 	s.Rounds += o.Rounds
 	s.Fastest, s.Slowest = min(s.Fastest, o.Fastest), max(s.Slowest, o.Slowest)
@@ -43,6 +45,10 @@ func (s *Totals) add(o Totals) {
 
 // Mean returns the mean execution time.
 func (s *Totals) Mean() time.Duration { return s.Time / time.Duration(s.Calls) }
+
+// ReadPerRow returns the rows that were examined for each row that was returned or changed. If there were fewer such rows than
+// calls, it returns the rows examined for each call, so that searches without a result have a finite ratio.
+func (s *Totals) ReadPerRow() float64 { return float64(s.RowsRead) / float64(max(s.Rows, s.Calls)) }
 
 // Deviation returns the standard deviation of the execution times.
 func (s *Totals) Deviation() time.Duration {

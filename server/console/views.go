@@ -107,9 +107,11 @@ func advice(s *sqlSession) (response, error) {
 }
 
 func activity(s *sqlSession) (response, error) {
+	const statements = `SELECT query, role, calls, total_exec_time, mean_exec_time, max_exec_time, rows, rows_read_per_row, partitions
+		FROM ssmr.statements WHERE queryid IS NOT NULL`
 	return response{
-		"statements": s.query(`SELECT query, role, calls, total_exec_time, mean_exec_time, max_exec_time, rows, partitions
-			FROM ssmr.statements WHERE queryid IS NOT NULL ORDER BY total_exec_time DESC LIMIT 20`),
+		"statements":              s.query(statements + ` ORDER BY total_exec_time DESC LIMIT 20`),
+		"statements_by_rows_read": s.query(statements + ` ORDER BY rows_read_per_row DESC, total_exec_time DESC LIMIT 20`),
 		"sessions": s.query(`SELECT pid, usename, datname, application_name, host(client_addr) AS client, state, state_change, query
 			FROM pg_stat_activity WHERE pid <> pg_backend_pid() ORDER BY state = 'idle', state_change, pid LIMIT 100`),
 		"waits": s.query(`SELECT w.*, pg_blocking_pids(w.pid) AS blockers FROM (

@@ -30,9 +30,13 @@ func (o *Executor) runSpan(s command.Span) (stopped object.ID, err error) {
 		}
 		o.Usage.scanned++
 		o.Usage.scannedBytes += bytes
+		affected := o.Result.Affected
 		if err := o.updateOrDelete(c); err != nil {
 			stopped = c.ID + "\x00"
 			return false, err
+		}
+		if o.Write.CountsFiltered && o.Result.Affected == affected {
+			o.Result.Filtered++
 		}
 		return true, nil
 	})

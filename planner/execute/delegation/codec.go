@@ -199,6 +199,9 @@ func replyFields(c *codec, r *Reply) {
 		return &s, in.Done()
 	})
 	optional(c, &r.Txn, txnFields)
+	if r.RowsRead != 0 || c.decodes && c.in.Len() > 0 { // version 12 ends before this field
+		number(c, &r.RowsRead)
+	}
 }
 
 func txnFields(c *codec, t *TxnState) {

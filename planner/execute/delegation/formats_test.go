@@ -29,6 +29,8 @@ func TestFormats(t *testing.T) {
 	})
 	formattest.Binary(g, "session of a delegated statement", formattest.Fill[*Session](g), formattest.Appender(AppendSession), DecodeSession)
 	formattest.Binary(g, "delegated statement", formattest.Fill[*Request](g), formattest.Appender(AppendRequest), DecodeRequest)
+	formattest.Binary(g, "reply with the rows read", &Reply{RowsRead: 300}, formattest.Appender(AppendReply), DecodeReply)
+	formattest.Skip(g, func(r *Reply) []any { return []any{&r.RowsRead} })
 	formattest.Binary(g, "reply of a delegate", formattest.Fill[*Reply](g), formattest.Appender(AppendReply), DecodeReply)
 }
 

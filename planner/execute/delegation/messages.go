@@ -125,6 +125,7 @@ type Reply struct {
 	Generated          []Generated // in the order of their last use
 	Accesses           workload.Sample
 	Txn                *TxnState // nil unless the transaction continues
+	RowsRead           int64     // 0 without format.RowsRead
 }
 
 // Generated is the latest value that a statement has used of a sequence.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/counters"
@@ -121,6 +122,7 @@ func (p *pushedDownWrite) modifyObjects(ctx context.Context, objects plan.Resolv
 	}
 	if len(objects.Spans) > 0 {
 		w.cmd.Lookup = wr.Scanner.ResolveLookup(m.Access)
+		w.cmd.CountsFiltered = wr.Catalog().Cluster.Has(format.RowsRead)
 	}
 	if w.ranges.home = wr.Scanner.HomePartition(ctx, m.Table, &objects); w.ranges.home != 0 {
 		w.cmd.Home = true

@@ -195,39 +195,34 @@ func (s *Stats) RecordRetry() {
 
 // RecordChunk records a chunk received from a partition.
 func (s *Stats) RecordChunk(c *command.ReadChunk) {
-	if !s.explains() || c == nil {
-		return
+	if c != nil {
+		s.recordRows(c.Scanned, len(c.Rows))
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.explain.RowsReceived += int64(len(c.Rows))
-	s.explain.Scanned += c.Scanned
 }
 
 // RecordScanned records rows that the coordinator has examined itself.
-func (s *Stats) RecordScanned(rows int64) {
-	if !s.explains() {
-		return
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.explain.Scanned += rows
-}
+func (s *Stats) RecordScanned(rows int64) { s.recordRows(rows, 0) }
 
 // RecordWrite records a partition's write result. For a write by key, all existing target objects count as scanned.
-// For key ranges, only the number of changed objects is known.
 func (s *Stats) RecordWrite(batch Batch, r *command.Result) {
+	scanned := r.Affected + r.Filtered
+	if batch.Items != nil {
+		scanned = int64(len(batch.Items) - len(r.Absent))
+	}
+	s.recordRows(scanned, len(r.Rows))
+}
+
+func (s *Stats) recordRows(scanned int64, received int) {
+	if s != nil {
+		s.counter.scanned.Add(scanned)
+	}
 	if !s.explains() {
 		return
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.explain.RowsReceived += int64(len(r.Rows))
-	if batch.Items != nil {
-		s.explain.Scanned += int64(len(batch.Items) - len(r.Absent))
-	} else {
-		s.explain.Scanned += r.Affected
-	}
+	s.explain.Scanned += scanned
+	s.explain.RowsReceived += int64(received)
 }
 
 // RecordStage records one Next call of a plan stage.
@@ -274,9 +269,10 @@ func (s *Stats) RecordHomeOnly(home object.PartitionID) {
 	s.explain.Prefix = true
 }
 
-// roundCounter counts an execution's rounds of requests and the partitions that they address. It is cheap enough to
-// be always on.
+// roundCounter counts an execution's rounds of requests, the partitions that they address and the rows that they
+// examine. It is cheap enough to be always on.
 type roundCounter struct {
+	scanned atomic.Int64
 	rounds  atomic.Int32
 	widest  atomic.Int32  // largest number of partitions in one round
 	seen    atomic.Uint64 // bitmap of the addressed partitions, by id modulo 64
@@ -306,8 +302,12 @@ func (s *Stats) PartitionsAndRounds() (partitions, rounds int64) {
 	return max(int64(bits.OnesCount64(c.seen.Load())), int64(c.widest.Load())), int64(c.rounds.Load())
 }
 
-// RecordDelegated records the result that PartitionsAndRounds had on the statement's delegate.
-func (s *Stats) RecordDelegated(partitions, rounds int) {
+// RowsRead returns the number of rows that the statement has examined so far.
+func (s *Stats) RowsRead() int64 { return s.counter.scanned.Load() }
+
+// RecordDelegated records the results that PartitionsAndRounds and RowsRead had on the statement's delegate.
+func (s *Stats) RecordDelegated(partitions, rounds int, rowsRead int64) {
+	s.counter.scanned.Add(rowsRead)
 	s.counter.widest.Store(int32(partitions))
 	s.counter.rounds.Add(int32(rounds))
 }

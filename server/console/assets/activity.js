@@ -11,6 +11,7 @@ const statementColumns = longest => [
   ['Mean', s => format.latency(s.mean_exec_time), 'number'],
   ['Max', s => format.latency(s.max_exec_time), 'number'],
   ['Rows/call', s => format.count(s.rows / s.calls), 'number'],
+  ['Read/row', s => format.count(s.rows_read_per_row), 'number'],
   ['Partitions/call', s => format.count(s.partitions / s.calls), 'number'],
 ];
 
@@ -67,16 +68,23 @@ const archiveColumns = [
 ];
 
 export function activityView() {
-  const statements = new Panel('statements', 'Top statements', 'By total time on this node, since it started');
+  const statements = new Panel('statements', 'Top statements', 'On this node, since it started. Many rows read per row returned suggest a missing index.');
   const waits = new Panel('waits', 'Lock waits', 'Statements that are blocked right now');
   const jobs = new Panel('jobs', 'Jobs', 'Backups, restores, changes of placement, moves of databases, and builds of indexes and constraints');
   const archive = new Panel('archive', 'Archive', 'The times that a point-in-time restore can reach');
   const sessions = new Panel('sessions', 'Sessions', 'Up to 100 clients of all nodes, busy ones first');
 
+  // The value of an option names a section of the response.
+  const order = h('select', {'aria-label': 'Order of the statements'},
+    h('option', {value: 'statements'}, 'By total time'),
+    h('option', {value: 'statements_by_rows_read'}, 'By rows read per row'));
+  statements.aside.append(order);
+
   function update(data) {
-    statements.showSection(data.statements,
+    order.onchange = () => update(data);
+    statements.showSection(data[order.value],
       empty('No statements yet', 'Statements appear after a client runs them on this node. Those of other roles need ', h('code', 'pg_monitor'), '.'),
-      rows => table(statementColumns(rows[0].total_exec_time || 1), rows));
+      rows => table(statementColumns(Math.max(...rows.map(s => s.total_exec_time)) || 1), rows));
     waits.showSection(data.waits, empty('Nobody is waiting', 'A blocked statement appears here with the session that blocks it.'),
       rows => table(waitColumns(data), rows));
     jobs.showSection(data.jobs, empty('No jobs are running', h('code', 'BACKUP'), ' and ', h('code', 'CREATE INDEX'), ' show their progress here.'),

@@ -2,6 +2,7 @@ package execution
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/ssmr/ssmr/tests/lib/harness"
@@ -54,6 +55,36 @@ func testTableCounters(t *testing.T) {
 		s.exec(c.sql)
 		if got := s.exec(c.view); got != c.want {
 			t.Errorf("after %s:\n%s returned %q, want %q", c.sql, c.view, got, c.want)
+		}
+	}
+}
+
+func TestStatementsShowRowsRead(t *testing.T) { testcluster.Run(t, testStatementsShowRowsRead) }
+
+func testStatementsShowRowsRead(t *testing.T) {
+	s := startNode(t, harness.Hash, "--partitions", "2")
+	s.exec(`CREATE TABLE spread (id int PRIMARY KEY, kind int, name text); CREATE TABLE whole (LIKE spread INCLUDING ALL) WITH (placement = 'auto');
+		INSERT INTO spread SELECT i, i % 50, 'n' || i FROM generate_series(1, 100) i; INSERT INTO whole TABLE spread`)
+	for _, table := range []string{"spread", "whole"} {
+		s.exec("CREATE OR REPLACE FUNCTION search() RETURNS int LANGUAGE plpgsql AS 'BEGIN RETURN (SELECT sum(id) FROM " + table + " WHERE kind = 7); END'")
+		for _, c := range []struct{ sql, want string }{
+			{"SELECT * FROM item WHERE id = 7", "1 1"},
+			{"SELECT * FROM item WHERE kind = 7", "100 50"},
+			{"SELECT * FROM item WHERE kind = -1", "100 100"},
+			{"SELECT search() AS item", "100 100"},
+			{"UPDATE item SET kind = 7 WHERE kind = 7", "100 50"},
+			{"UPDATE item SET kind = 7 WHERE name LIKE '%n7'", "100 100"}, // evaluated on the leader
+			{"DELETE FROM item WHERE kind = -1", "100 100"},
+			{"BEGIN; DELETE FROM item WHERE kind = 7; ROLLBACK", "100 50"},
+			{"BEGIN; SET LOCAL ssmr.delegation = always; SELECT * FROM item WHERE kind = 7; ROLLBACK", "100 50"},
+		} {
+			s.exec("SELECT count(*) FROM " + table) // waits for the second phase of the previous commit
+			s.exec("SELECT pg_stat_statements_reset()")
+			sql := strings.ReplaceAll(c.sql, "item", table)
+			s.exec(sql)
+			if got := s.exec("SELECT rows_read, rows_read_per_row FROM ssmr.statements WHERE strpos(query, '" + table + "') > 0"); got != c.want {
+				t.Errorf("%s: got %q for the rows read in total and per row, want %q", sql, got, c.want)
+			}
 		}
 	}
 }
