@@ -76,15 +76,16 @@ func (app application) prepare(t *testing.T, nodes int, flags ...string) (*harne
 	if nodes > 1 {
 		arrangeNodes(t, cluster.Nodes)
 	}
-	config, err := pgx.ParseConfig(cluster.Nodes[0].DSN())
+	return cluster, newDatabase(t, urlsOf(cluster.Nodes)...)
+}
+
+// newDatabase returns a database that loses no node, and whose workload runs once.
+func newDatabase(t *testing.T, urls ...string) database {
+	config, err := pgx.ParseConfig(urls[0])
 	if err != nil {
 		t.Fatal(err)
 	}
-	db := database{ConnConfig: config, url: cluster.Nodes[0].DSN(), lose: func() {}, repeat: func(work func(int)) { work(1) }}
-	for _, node := range cluster.Nodes {
-		db.urls = append(db.urls, node.DSN())
-	}
-	return cluster, db
+	return database{ConnConfig: config, url: urls[0], urls: urls, lose: func() {}, repeat: func(work func(int)) { work(1) }}
 }
 
 // arrangeNodes moves the nodes that have a replica of the database to the end, so that the client's node has none and the

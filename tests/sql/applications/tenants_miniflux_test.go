@@ -39,14 +39,14 @@ func (token apiToken) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 func installMiniflux(t *testing.T, b balancer) tenantApplication {
-	f := &minifluxClients{balancer: b, t: t, addresses: harness.FreePorts(t, len(b.nodes))}
+	f := &minifluxClients{balancer: b, t: t, addresses: harness.FreePorts(t, len(b.urls))}
 	install := exec.CommandContext(t.Context(), minifluxProgram, "-migrate") // on a busy machine, it takes longer than a step
-	install.Env = append(os.Environ(), minifluxEnvironment(b.nodes[0].DSN())...)
+	install.Env = append(os.Environ(), minifluxEnvironment(b.urls[0])...)
 	if out, err := install.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	for i, node := range b.nodes {
-		startMiniflux(t, node.DSN(), f.addresses[i])
+	for i, url := range b.urls {
+		startMiniflux(t, url, f.addresses[i])
 	}
 	f.admin = f.newToken("admin")
 	return f
@@ -97,7 +97,7 @@ func (f *minifluxClients) visit(tenant int) {
 // migrate makes the kinds of changes that past releases of Miniflux made, each in a transaction. The installed release has no
 // pending migrations.
 func (f *minifluxClients) migrate() {
-	conn := harness.Connect(f.t, f.nodes[f.pick()])
+	conn := connect(f.t, f.urls[f.pick()])
 	for _, migration := range []string{
 		`ALTER TABLE feeds ADD COLUMN note text DEFAULT ''; ALTER TABLE users ADD COLUMN digest bool NOT NULL DEFAULT false`,
 		`ALTER TABLE feeds RENAME COLUMN note TO remark; UPDATE feeds SET remark = title; ALTER TABLE feeds ALTER COLUMN remark SET NOT NULL`,

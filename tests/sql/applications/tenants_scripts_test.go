@@ -110,8 +110,8 @@ func (a *scriptApplication) visit(tenant int) {
 func (a *scriptApplication) migrate() {
 	a.stop()
 	a.version++
-	for _, node := range a.nodes {
-		a.servers = append(a.servers, a.start(node.DSN()))
+	for _, url := range a.urls {
+		a.servers = append(a.servers, a.start(url))
 	}
 	a.send("migrate", "{}")
 }

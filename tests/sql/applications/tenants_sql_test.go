@@ -22,8 +22,8 @@ type sqlClient struct {
 
 func newSQLClient(t *testing.T, b balancer) *sqlClient {
 	c := &sqlClient{balancer: b, t: t}
-	for _, node := range b.nodes {
-		c.conns = append(c.conns, harness.Connect(t, node))
+	for _, url := range b.urls {
+		c.conns = append(c.conns, connect(t, url))
 	}
 	c.nextRequest()
 	return c
@@ -197,7 +197,7 @@ func (s *shops) request(tenant int) {
 
 func (s *shops) signUp(tenant int) {
 	schema := fmt.Sprint("shop", tenant)
-	s.conn = harness.Connect(s.t, s.nodes[s.pick()]) // only a new session has the current defaults of the database
+	s.conn = connect(s.t, s.urls[s.pick()]) // only a new session has the current defaults of the database
 	defer s.conn.Close(s.t.Context())
 	s.exec("INSERT INTO public.shops (domain, schema_name) VALUES ($1, $2)", schema+".example", schema)
 	s.exec("CREATE SCHEMA " + schema)

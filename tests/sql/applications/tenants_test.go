@@ -3,6 +3,7 @@
 package applications
 
 import (
+	"context"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -61,11 +62,29 @@ var tenantWorkloads = []struct {
 
 // balancer chooses the nodes of requests.
 type balancer struct {
-	nodes  []*harness.Node
+	urls   []string // by node
 	random *rand.Rand
 }
 
-func (b balancer) pick() int { return b.random.IntN(len(b.nodes)) }
+func (b balancer) pick() int { return b.random.IntN(len(b.urls)) }
+
+func urlsOf(nodes []*harness.Node) (urls []string) {
+	for _, node := range nodes {
+		urls = append(urls, node.DSN())
+	}
+	return urls
+}
+
+// connect opens a connection, and closes it when the test ends.
+func connect(t *testing.T, url string) *pgx.Conn {
+	t.Helper()
+	conn, err := pgx.Connect(harness.StepContext(t), url)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = conn.Close(context.Background()) })
+	return conn
+}
 
 // shares holds percentages of single-partition transactions.
 type shares struct{ reads, writes float64 }
@@ -86,7 +105,7 @@ func TestTenants(t *testing.T) {
 			conn := harness.Connect(t, cluster.Nodes[0], func(c *pgx.ConnConfig) {
 				c.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) { t.Logf("notice: %s: %s", n.Message, n.Detail) }
 			})
-			r := tenantRun{t: t, conn: conn, random: random, app: w.install(t, balancer{cluster.Nodes, random})}
+			r := tenantRun{t: t, conn: conn, random: random, app: w.install(t, balancer{urlsOf(cluster.Nodes), random})}
 			for range *tenants {
 				r.signUp()
 			}
