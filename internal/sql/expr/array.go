@@ -234,19 +234,14 @@ func (e *In) Eval(env *Env) (datum.Datum, error) {
 	if err != nil {
 		return datum.Datum{}, err
 	}
-	if e.set != nil {
-		if l.IsNull() {
-			return datum.Datum{}, nil
-		}
-		set, err := e.set.sorted(env)
-		if err != nil {
-			return datum.Datum{}, err
-		}
-		found := set.has(l)
-		if !found && set.null {
-			return datum.Datum{}, nil
-		}
-		return datum.NewBool(found != e.Not), nil
+	if e.set != nil && l.IsNull() {
+		return datum.Datum{}, nil
+	}
+	switch set, err := e.searchSet(env); {
+	case err != nil, set != nil && l.IsNull():
+		return datum.Datum{}, err
+	case set != nil:
+		return set.membership(l, e.Not), nil
 	}
 	env.Charge(int64(len(e.List)))
 	null := l.IsNull()
@@ -282,9 +277,18 @@ func (e *AnyAll) Eval(env *Env) (datum.Datum, error) {
 	if err != nil {
 		return datum.Datum{}, err
 	}
+	switch set, err := e.searchSet(env); {
+	case err != nil, set != nil && l.IsNull():
+		return datum.Datum{}, err
+	case set != nil:
+		return set.membership(l, e.All), nil
+	}
 	a, err := env.evalAfter(e.Left, &l, e.Array)
 	if err != nil || a.IsNull() {
 		return datum.Datum{}, err
+	}
+	if e.canUseSet && l.IsNull() && len(a.Array().Elems) > 0 && !env.WorkIsLimited() {
+		return datum.Datum{}, nil
 	}
 	if e.canUseSet && !l.IsNull() {
 		set, err := env.setOf(&a)
@@ -292,11 +296,7 @@ func (e *AnyAll) Eval(env *Env) (datum.Datum, error) {
 			return datum.Datum{}, err
 		}
 		if set != nil {
-			found := set.has(l)
-			if !found && set.null {
-				return datum.Datum{}, nil
-			}
-			return datum.NewBool(found != e.All), nil
+			return set.membership(l, e.All), nil
 		}
 	}
 	null := false

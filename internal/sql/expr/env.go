@@ -13,7 +13,9 @@ type Env struct {
 	// and memory.
 	sqlfn.Env
 
-	Row    []datum.Datum
+	Row []datum.Datum
+	// Params holds the parameters. Values that are computed from them are cached until Params is another slice. To reuse a
+	// slice for other values, call SetParams or LimitWork. Outer parameters may change at any time.
 	Params []datum.Datum
 	// Cache is charged for the memory that the Env retains across rows, such as the lookup sets built from arrays.
 	// That memory is held until LimitWork is called or the Env is discarded. If Cache is nil, the memory is not
@@ -31,18 +33,32 @@ type Env struct {
 	caseValue        datum.Datum   // operand value of the innermost CASE that has one
 	stack            []datum.Datum // arguments of the calls being evaluated
 	pending          pendingMemory
-	sets             []arraySet // cached sets of arrays; see setOf
-	substringPattern string     // cached LIKE pattern; see isSubstringPattern
+	sets             []arraySet                 // cached sets of arrays; see setOf
+	searches         map[searchable]*listSearch // see searchOf
+	substringPattern string                     // cached LIKE pattern; see isSubstringPattern
 }
 
 // LimitWork calls sqlfn.Env.LimitWork. It first drops the cached sets, so that the work charged does not depend on
 // earlier evaluations.
 func (e *Env) LimitWork(units int64) {
+	e.SetParams(e.Params)
 	for i := range e.sets {
 		e.dropSet(&e.sets[i])
 	}
 	e.sets = nil
 	e.Env.LimitWork(units)
+}
+
+// SetParams sets Params, and drops the values that were computed from the previous parameters.
+func (e *Env) SetParams(params []datum.Datum) {
+	e.Params = params
+	if e.searches == nil {
+		return
+	}
+	for _, s := range e.searches {
+		e.releaseSearch(s)
+	}
+	e.searches = nil
 }
 
 // MemoryHold accounts for memory, as a *memory.Reservation does. Add reserves bytes, or releases them if bytes is

@@ -135,7 +135,14 @@ func (*Not) Type() datum.Type { return datum.Bool }
 func (e *And) Eval(env *Env) (datum.Datum, error) { return evalConnective(env, &e.ext, e.Args, false) }
 
 // Eval returns the disjunction.
-func (e *Or) Eval(env *Env) (datum.Datum, error) { return evalConnective(env, &e.ext, e.Args, true) }
+func (e *Or) Eval(env *Env) (datum.Datum, error) {
+	if len(e.Args) >= minIndexedBranches {
+		if v, done, err := e.evalIndexed(env); done || err != nil {
+			return v, err
+		}
+	}
+	return evalConnective(env, &e.ext, e.Args, true)
+}
 
 // evalConnective evaluates AND or OR. The parameter decisive is the argument value that determines the result and
 // ends the evaluation: false for AND and true for OR.

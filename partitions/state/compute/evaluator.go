@@ -126,7 +126,8 @@ func (w *Evaluator) Start(c *ExprCache, ctx *command.EvalContext, width int) *pg
 	if err != nil {
 		return err
 	}
-	w.Env.Params, w.Env.Format, w.Env.Rand = ctx.Params, format, sqlfn.NewRand(ctx.Seed)
+	w.Env.SetParams(ctx.Params)
+	w.Env.Format, w.Env.Rand = format, sqlfn.NewRand(ctx.Seed)
 	w.ResetRow(width)
 	return nil
 }
