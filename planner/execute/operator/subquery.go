@@ -75,13 +75,14 @@ func (r *Runtime) Subquery(x *expr.Subquery, args []datum.Datum) (datum.Datum, e
 	if q.set == nil {
 		return q.value, nil
 	}
-	if err := r.Env.Spend(int64(len(r.Env.Params)) * datum.SlotBytes); err != nil {
-		return datum.Datum{}, err
+	if q.params == nil { // the test reads only its operands, so one copy serves all rows
+		q.params = slices.Clone(r.Env.Params)
 	}
-	q.params = append(q.params[:0], r.Env.Params...)
 	r.bind(q.params, s, args)
 	v, err := q.set.test(r, s)
-	clear(q.params) // do not keep the last row's values alive
+	for _, p := range s.Params { // do not keep the last row's values alive
+		q.params[p] = datum.Null
+	}
 	clear(q.set.key)
 	return v, err
 }
