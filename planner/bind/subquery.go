@@ -139,6 +139,11 @@ func (b *subqueryBinder) anyQuery(kind plan.SubqueryKind, op string, left ast.Ex
 			return x, At(err, n)
 		}
 	}
+	if op == "=" && kind == plan.AnySubquery && len(known.Params) == 0 {
+		if x := b.queryAsList(values, q.logical); x != nil {
+			return x, nil
+		}
+	}
 	single := len(values) == 1 && len(q.columns) == 1 && len(known.Params) == 0
 	few := op == "=" && kind == plan.AnySubquery && (q.logical.Limit != nil || len(s.Locking) > 0)
 	if single && isInequality(op) { // anyAsArray compares bytes

@@ -22,6 +22,10 @@ const (
 	defaultKeySelectivity = 1.0 / 20
 	// defaultBoundSelectivity is the assumed fraction of rows on one side of an unknown bound.
 	defaultBoundSelectivity = 1.0 / 3
+	// defaultPredicateSelectivity is the assumed fraction of rows in a partial index, if there are no statistics.
+	defaultPredicateSelectivity = 1.0 / 2
+	// maxWholeIndexShare is the fraction of rows up to which reading a whole partial index is cheaper than scanning the table.
+	maxWholeIndexShare = 1.0 / 8
 	// maxEstimatedValues is the length of the longest list whose values are estimated one by one.
 	maxEstimatedValues = 16
 )
@@ -75,13 +79,33 @@ func (e *accessEstimator) lookup(l *plan.IndexLookup) (found float64) {
 		return e.terms(l)
 	}
 	found = e.keys(l.Keys, l.Index)
-	if e.stats != nil && l.Index != nil && l.Index.Where != nil {
-		if where, err := decodeIndexExpr(l.Index.Where); err == nil {
-			selectivity, _ := e.sample(where)
-			found *= selectivity
-		}
+	if l.Index == nil || l.Index.Where == nil {
+		return found
 	}
-	return found
+	share := e.predicateSelectivity(l.Index)
+	if l.Keys.All && share > maxWholeIndexShare && e.knows(l.Index) {
+		return e.rows
+	}
+	return found * share
+}
+
+// predicateSelectivity estimates the fraction of rows that a partial index contains.
+func (e *accessEstimator) predicateSelectivity(x *catalog.Index) float64 {
+	where := e.planner.predicateOf(x)
+	if e.stats == nil || where == nil || expr.HasRoutine(where) {
+		return defaultPredicateSelectivity
+	}
+	return e.planner.sampleSelectivity(&logical.Table{Table: e.table}, e.stats, []condition{{Expr: where}})
+}
+
+// knows reports whether the sample shows how many rows a partial index contains.
+func (e *accessEstimator) knows(x *catalog.Index) bool {
+	where := e.planner.predicateOf(x)
+	if e.stats == nil || where == nil || expr.HasRoutine(where) {
+		return false
+	}
+	_, known, err := e.planner.bindToSample(e.stats, 0, where)
+	return known && err == nil
 }
 
 // terms estimates a lookup in an inverted index.
@@ -149,15 +173,20 @@ func keyCount(alt *plan.KeyCondition) float64 {
 	}
 	keys := 1.0
 	for _, v := range alt.Prefix {
-		if c, ok := v.Array.(*expr.Const); ok && !c.Value.IsNull() {
-			keys *= float64(len(c.Value.Array().Elems))
-		} else if v.Array != nil {
-			keys *= defaultArrayKeys
-		} else {
-			keys *= float64(len(v.Exprs))
-		}
+		keys *= valueEstimate(v.Exprs, v.Array)
 	}
 	return keys
+}
+
+// valueEstimate returns the number of values in a list or, if it is not nil, in an array.
+func valueEstimate(list []expr.Expr, array expr.Expr) float64 {
+	if array == nil {
+		return float64(len(list))
+	}
+	if c, ok := array.(*expr.Const); ok && c.Value.Kind() == datum.KindArray {
+		return float64(len(c.Value.Array().Elems))
+	}
+	return defaultArrayKeys
 }
 
 // expressionKeyValues estimates the number of distinct values of each key of x that is an expression, by evaluating it on
@@ -325,6 +354,9 @@ func (e *accessEstimator) reviseLookup(guess *plan.IndexLookup, a *plan.Access, 
 			return e.keys(a, nil)
 		}
 		return e.lookup(l)
+	}
+	if readsWholeIndex(guess) && rows(guess) >= rows(nil) {
+		guess = nil
 	}
 	if best := e.planner.bestLookup(e, a, terms); margin*rows(best) < rows(guess) {
 		return best

@@ -97,7 +97,7 @@ func (p *Planner) simplifyCondition(x expr.Expr) (expr.Expr, error) {
 		x, err = p.decideTerms(x, false)
 	}
 	if err == nil {
-		x, err = p.normalize(x)
+		x, err = p.foldAndNormalize(x)
 	}
 	if err == nil {
 		x, err = p.expandRowKeys(x)
@@ -351,6 +351,17 @@ func (p *Planner) chooseSortKeys(q *logical.Select) (*logical.Select, error) {
 	return &out, nil
 }
 
+// IsShortArray reports whether x is an array, not NULL, whose elements may all be looked up at once. If that depends on
+// parameters, so does the plan.
+func (p *Planner) IsShortArray(x expr.Expr) bool {
+	const maxElements = 1000
+	test, err := expr.NewFunction("cardinality", x)
+	if err == nil {
+		test, err = expr.NewOperator("<=", test, expr.NewConst(datum.NewInt(maxElements), datum.Int4))
+	}
+	return err == nil && p.decide(test) == plan.IsTrue
+}
+
 // assumeMagnitude makes the plan depend on whether x, the count or offset of a LIMIT, is small, moderate or large.
 func (p *Planner) assumeMagnitude(x expr.Expr) {
 	for _, bound := range []int64{100, 5000} {
@@ -372,14 +383,10 @@ func (p *Planner) assumeRange(c *statistics.Column, cond expr.Expr, side rangeSi
 	p.decideOperator(value, op, expr.NewConst(c.Bounds[at], column.Typ.WithMod(-1)))
 }
 
-// comparedColumn returns the operands of a binary operator if one is a column and the other has parameters.
+// comparedColumn returns the operands of x if it compares a column with one value that has parameters.
 func comparedColumn(x expr.Expr) (column *expr.Column, value expr.Expr) {
-	if call, ok := x.(*expr.Call); ok && len(call.Args) == 2 {
-		for i, side := range call.Args {
-			if column = underlyingColumn(side); column != nil && expr.HasParams(call.Args[1-i]) {
-				return column, call.Args[1-i]
-			}
-		}
+	if c, ok := asComparison(x); ok && expr.HasParams(c.value()) {
+		return underlyingColumn(c.operand), c.value()
 	}
 	return nil, nil
 }

@@ -206,7 +206,7 @@ func (j *joinPlanner) planTable(p *subplan, t *logical.Table, conds []condition)
 // useIndexOnCalls lets a scan of a whole table use an index whose expressions call user-defined functions. The conditions
 // with such calls are among kept, which the coordinator evaluates, so the scan's own access path has not seen them.
 func (j *joinPlanner) useIndexOnCalls(scan *plan.Scan, t *logical.Table, kept, pushed []condition) error {
-	if a := scan.Access; len(kept) == 0 || !a.All || a.Lookup != nil || a.Entries != nil || a.ParentKeys != nil || t.Table.IndexRoutines() == nil {
+	if a := scan.Access; len(kept) == 0 || !a.All || a.Lookup != nil && !readsWholeIndex(a.Lookup) || a.Entries != nil || a.ParentKeys != nil || t.Table.IndexRoutines() == nil {
 		return nil
 	}
 	kept = slices.DeleteFunc(slices.Clone(kept), func(c condition) bool {

@@ -8,48 +8,32 @@ import (
 // To compare values of different types, the binder may cast the column instead of the value. If that cast does not keep
 // the order of the key encoding (see keepsOrder), a weaker comparison on the column itself can still select a key range.
 
-// uncastComparison returns a comparison of an uncast column that is true whenever e is, or nil if there is none.
-func uncastComparison(e expr.Expr) expr.Expr {
-	var out expr.Expr
+// uncast returns a comparison of an uncast column that is true whenever c is, or false if there is none.
+func (c comparison) uncast() (weaker comparison, ok bool) {
+	column, as, ordered := castColumn(c.operand)
+	if column == nil || c.op != "=" && !(ordered && c.side() != 0) {
+		return weaker, false
+	}
+	weaker = comparison{operand: column, op: c.op}
+	if c.op == "<" || c.op == ">" { // the value may be rounded
+		weaker.op += "="
+	}
 	var err error
-	switch e := e.(type) {
-	case *expr.Call:
-		if len(e.Args) != 2 {
-			return nil
-		}
-		op, cast, value := e.Op, e.Args[0], e.Args[1]
-		if expr.HasColumns(value) {
-			op, cast, value = commuteOperator(op), value, cast
-		}
-		column, as, ordered := castColumn(cast)
-		switch {
-		case column == nil || !isRuntimeConstant(value):
-			return nil
-		case ordered && (op == "<" || op == ">"): // the value may be rounded
-			op += "="
-		case op != "=" && !(ordered && (op == "<=" || op == ">=")):
-			return nil
-		}
-		if value, err = expr.NewCast(value, cast.Type()); err == nil {
-			value, err = expr.NewCast(value, as)
-		}
-		if err == nil {
-			out, err = expr.NewOperator(op, column, value)
-		}
-	case *expr.AnyAll:
-		column, as, _ := castColumn(e.Left)
-		if column == nil || e.All || e.Op != "=" || !isRuntimeConstant(e.Array) {
-			return nil
-		}
+	if c.array != nil {
 		list, _ := as.Array()
-		if out, err = expr.NewCast(e.Array, list); err == nil {
-			out, err = expr.NewAnyAll(column, "=", out, false)
+		weaker.array, err = expr.NewCast(c.array, list)
+		return weaker, err == nil
+	}
+	for _, v := range c.values {
+		if v, err = expr.NewCast(v, c.operand.Type()); err == nil {
+			v, err = expr.NewCast(v, as)
 		}
+		if err != nil {
+			return weaker, false
+		}
+		weaker.values = append(weaker.values, v)
 	}
-	if err != nil {
-		return nil
-	}
-	return out
+	return weaker, true
 }
 
 // castColumn returns the column that x casts, and the type to which a value must be converted in order to be compared with

@@ -4,6 +4,9 @@
 // parameters (NewOuterParam) and subquery numbers (AddSubquery). Once all types are known it calls Query for each
 // query, then Finish, and finally NumberOuterParams.
 //
+// Conditions and index predicates are first brought into one normal form (normalize.go, comparison.go). Key spans
+// (key_access.go), selectivity and the proof that a partial index has all matching rows (implication.go) use only that form.
+//
 // For a single table, WHERE is split into conditions on the primary key, which become a plan.Access, and a filter
 // that the partitions evaluate. The select list, mergeable aggregates, DISTINCT, top-N sorts and LIMIT are pushed
 // down into the scan. HAVING, full sorts and other work that needs all rows run on the coordinator. If several

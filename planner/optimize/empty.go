@@ -24,20 +24,33 @@ func (p *Planner) contradictory(terms []expr.Expr) bool {
 		if column == nil {
 			continue
 		}
-		_, null := term.(*expr.IsNull)
+		c, _ := asComparison(term)
 		for k, other := range terms {
 			switch {
 			case k == i || !isSmallExpr(other):
-			case null:
+			case c.op == isNull:
 				if rejectsNulls(other, func(c int) bool { return c == column.Index }) {
 					return true
 				}
-			case !expr.Same(term, other) && p.isRuledOut(valueImplies(term, other)):
-				return true
+			case readsOnly(other, column) && !expr.Same(term, other):
+				if test := c.testOfValue(other); test != nil && p.isRuledOut(test(c.value())) {
+					return true
+				}
 			}
 		}
 	}
 	return false
+}
+
+// readsOnly reports whether x reads no column but the given one.
+func readsOnly(x expr.Expr, column *expr.Column) bool {
+	only := true
+	expr.Walk(x, func(x expr.Expr) bool {
+		c, ok := x.(*expr.Column)
+		only = only && (!ok || c.Index == column.Index)
+		return only
+	})
+	return only
 }
 
 // isRuledOut reports whether cond, which may be nil, is false or NULL for this plan's parameter values.

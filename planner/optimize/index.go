@@ -23,7 +23,8 @@ func (p *Planner) findLookup(a *plan.Access, terms []expr.Expr) (best *plan.Inde
 		guess.firstKeyOnly = true
 		first, _ = p.indexLookup(guess, terms, guess.keys(a, nil))
 	}
-	if guess.candidates == 0 || guess.candidates == 1 && a.All || first != nil && first.Index != nil && first.Index.Unique && guess.lookup(first) <= 1 {
+	onlyChoice := guess.candidates == 1 && a.All && !readsWholeIndex(first)
+	if guess.candidates == 0 || onlyChoice || first != nil && first.Index != nil && first.Index.Unique && guess.lookup(first) <= 1 {
 		return first
 	}
 	e := p.estimator(a.Table)
@@ -51,8 +52,8 @@ func (p *Planner) bestLookup(e *accessEstimator, a *plan.Access, terms []expr.Ex
 // indexLookup returns the best lookup through a single index and the rows that it finds. If none finds fewer than
 // bestRows rows, it returns nil and bestRows.
 //
-// An index key may match only for certain parameter values, and the whole table is scanned for others. If the current
-// values are unknown, such an index is therefore the last resort.
+// An index key or predicate may match only for certain parameter values, and the whole table is scanned for others. If the
+// current values are unknown, such an index is therefore the last resort.
 func (p *Planner) indexLookup(e *accessEstimator, terms []expr.Expr, bestRows float64) (best *plan.IndexLookup, _ float64) {
 	t := e.table
 	var lastResort *plan.IndexLookup
@@ -61,10 +62,12 @@ func (p *Planner) indexLookup(e *accessEstimator, terms []expr.Expr, bestRows fl
 		if p.checkCancelled() != nil || !servesLookups(t, x, terms) {
 			continue
 		}
-		l, assumed := p.lookupIn(t, x, terms), false
-		if l == nil {
-			l = p.lookupForParams(t, x, terms)
-			assumed = p.Peek == nil
+		l := p.lookupIn(t, x, terms)
+		assumed := l != nil && len(l.Preconditions) > 0
+		if l == nil || readsWholeIndex(l) {
+			if byKey := p.lookupForParams(t, x, terms); byKey != nil && !readsWholeIndex(byKey) {
+				l, assumed = byKey, assumed || p.Peek == nil
+			}
 		}
 		if l == nil {
 			continue
@@ -83,7 +86,8 @@ func (p *Planner) indexLookup(e *accessEstimator, terms []expr.Expr, bestRows fl
 	return best, bestRows
 }
 
-// lookupIn returns the lookup in the local index x, or nil if x serves none of the terms.
+// lookupIn returns the lookup in the local index x, or nil if x serves none of the terms. A partial index serves the terms
+// that imply its predicate, even if they do not restrict its keys.
 func (p *Planner) lookupIn(t *catalog.Table, x *catalog.Index, terms []expr.Expr) *plan.IndexLookup {
 	given, ok := p.indexCovers(x, terms)
 	if !ok {
@@ -99,10 +103,15 @@ func (p *Planner) lookupIn(t *catalog.Table, x *catalog.Index, terms []expr.Expr
 		return l
 	}
 	by, over := indexAsTable(p.Folder.Interrupt, t, x, terms)
-	if l.Keys, _ = p.findKeys(by, over, true); l.Keys.All {
+	if l.Keys, _ = p.findKeys(by, over, true); l.Keys.All && x.Where == nil {
 		return nil
 	}
 	return l
+}
+
+// readsWholeIndex reports whether l, which may be nil, reads all entries of an index.
+func readsWholeIndex(l *plan.IndexLookup) bool {
+	return l != nil && (l.Or == nil && l.Terms == nil && l.Keys.All || slices.ContainsFunc(l.Or, readsWholeIndex))
 }
 
 // maxOrBranches limits both the lookups that replace one OR and the number of ORs tried per condition. Each OR is
@@ -200,90 +209,6 @@ func decodeIndexExpr(e *catalog.StoredExpr) (expr.Expr, error) {
 	return expr.WithoutCollateClauses(x)
 }
 
-// predicateImplied reports whether terms imply the predicate of index x, so that the index contains every matching
-// row. The implication may hold only for some parameter values. The first result then lists the conditions that the
-// parameters must satisfy.
-func (p *Planner) predicateImplied(x *catalog.Index, terms []expr.Expr) (given []expr.Expr, ok bool) {
-	if x.Where == nil {
-		return nil, true
-	}
-	where, err := decodeIndexExpr(x.Where)
-	if err == nil {
-		where, err = p.normalize(where)
-	}
-	if err != nil {
-		return nil, false
-	}
-	for _, c := range conjuncts(where) {
-		var conditions []expr.Expr
-		implied := false
-		for _, term := range terms {
-			more, ok := implies(term, c)
-			if expr.HasRoutine(c) && slices.ContainsFunc(more, expr.HasRoutine) { // a reader must not run the index's functions
-				continue
-			}
-			if ok && len(more) == 1 && !expr.HasParams(more[0]) && isDecidable(more[0]) {
-				ok, more = plan.OutcomeOf(more[0], nil) == plan.IsTrue, nil
-			}
-			if ok && (!implied || len(more) == 0) {
-				implied, conditions = true, more
-			}
-		}
-		if !implied {
-			return nil, false
-		}
-		given = append(given, conditions...)
-	}
-	return given, true
-}
-
-// implies reports whether term implies c. The implication may hold only for some parameter values. The first result
-// then lists the conditions that the parameters must satisfy. It recognizes conditions on a compared column,
-// comparisons that differ only in a value, and tests of boolean expressions.
-func implies(term, c expr.Expr) (given []expr.Expr, ok bool) {
-	if equivalent(term, c) {
-		return nil, true
-	}
-	if _, nullTest := c.(*expr.IsNull); !nullTest {
-		if cond := valueImplies(term, c); cond != nil {
-			return []expr.Expr{cond}, true
-		}
-	}
-	switch c := c.(type) {
-	case *expr.IsNull:
-		column, isColumn := c.Arg.(*expr.Column)
-		return nil, c.Not && isColumn && rejectsNulls(term, func(i int) bool { return i == column.Index })
-	case *expr.Column:
-		value := comparedWith(term, c)
-		return []expr.Expr{value}, value != nil
-	case *expr.Not:
-		value := comparedWith(term, c.Arg)
-		if value == nil {
-			return nil, false
-		}
-		not, err := expr.NewNot(value)
-		return []expr.Expr{not}, err == nil
-	case *expr.Call:
-		call, same := term.(*expr.Call)
-		if !same || c.Op == "" || len(c.Args) != 2 || call.Fn.ID != c.Fn.ID || !equivalent(call.Args[0], c.Args[0]) ||
-			!isRuntimeConstant(call.Args[1]) || !isRuntimeConstant(c.Args[1]) {
-			return nil, false
-		}
-		equal, err := expr.NewIsDistinct(call.Args[1], c.Args[1], true)
-		return []expr.Expr{equal}, err == nil
-	}
-	return nil, false
-}
-
-// comparedWith returns the constant that term equates with e, or nil if there is none.
-func comparedWith(term, e expr.Expr) expr.Expr {
-	call, ok := term.(*expr.Call)
-	if !ok || call.Op != "=" || len(call.Args) != 2 || !equivalent(call.Args[0], e) || !isRuntimeConstant(call.Args[1]) {
-		return nil
-	}
-	return call.Args[1]
-}
-
 // IsArbiterIndex reports whether the unique index x matches an ON CONFLICT target. columns and values must be
 // exactly its keys, in any order, and where must imply its predicate. where is nil if the target has no WHERE
 // clause.
@@ -320,14 +245,14 @@ func IsArbiterIndex(x *catalog.Index, columns []int, values []expr.Expr, where e
 	p := &Planner{Folder: &expr.ConstantFolder{}}
 	var terms []expr.Expr
 	if where != nil {
-		plain, err := p.normalize(where)
+		plain, err := p.foldAndNormalize(where)
 		if err != nil {
 			return false
 		}
 		terms = conjuncts(plain)
 	}
-	given, ok := p.predicateImplied(x, terms)
-	return ok && !slices.ContainsFunc(given, func(e expr.Expr) bool {
+	implied := p.predicateImplied(x, terms)
+	return implied.holds && !slices.ContainsFunc(implied.given, func(e expr.Expr) bool {
 		e, err := expr.Fold(e)
 		c, isConst := e.(*expr.Const)
 		return err != nil || !isConst || c.Value.IsNull() || !c.Value.Bool()

@@ -24,6 +24,16 @@ func (p *Planner) orderLookup(s *plan.Scan, order []command.SortKey, wanted floa
 	if present != nil && present.Or == nil && present.Terms == nil {
 		best = matchIndexOrder(present, a.Table, keys, order)
 	}
+	if best == 0 && len(order) > 0 && readsWholeIndex(present) && (p.statistics(a.Table) == nil || p.preferOrderedIndex(s, wanted)) {
+		// The index may be large, so it is only the fallback for an access path that provides the order.
+		fallback := present
+		a.Lookup, present = nil, nil
+		defer func() {
+			if a.Lookup == nil && !s.Program.KeyOrder {
+				a.Lookup = fallback
+			}
+		}()
+	}
 	if best == len(order) || present == nil && s.Program.KeyOrder {
 		return
 	}
@@ -37,7 +47,7 @@ func (p *Planner) orderLookup(s *plan.Scan, order []command.SortKey, wanted floa
 		if terms == 0 || terms < best || losesPrefix(l, present) || terms == best && (a.Lookup == present || !isNarrower(l, a.Lookup, rows)) {
 			continue
 		}
-		if appliesSameConditions(l, a, present) || unordered && a.All && !s.Program.KeyOrder && p.preferOrderedIndex(s, wanted) {
+		if p.appliesSameConditions(l, a, present) || unordered && a.All && !s.Program.KeyOrder && p.preferOrderedIndex(s, wanted) {
 			a.Lookup, best = l, terms
 		}
 	}
@@ -49,15 +59,11 @@ func (p *Planner) orderedLookup(a *plan.Access, x *catalog.Index, keys []expr.Ex
 	if x.Inverted || !servesLookups(a.Table, x, keys) || p.checkCancelled() != nil {
 		return nil
 	}
-	if l := p.lookupIn(a.Table, x, a.Conditions); l != nil {
+	if l := p.lookupIn(a.Table, x, a.Conditions); l != nil || x.Where != nil {
 		return l
 	}
-	given, ok := p.indexCovers(x, a.Conditions)
-	if !ok {
-		return nil
-	}
 	by, _ := indexAsTable(nil, a.Table, x, nil)
-	return &plan.IndexLookup{Index: x, Keys: &plan.Access{Table: by, All: true}, Preconditions: given}
+	return &plan.IndexLookup{Index: x, Keys: &plan.Access{Table: by, All: true}}
 }
 
 // isNarrower reports whether lookup l is likely to scan fewer entries than another lookup in a table of the given size.
@@ -70,15 +76,15 @@ func isNarrower(l, other *plan.IndexLookup, rows float64) bool {
 
 // appliesSameConditions reports whether lookup l restricts every column that an access path and its lookup restrict, and as
 // narrowly. The present lookup may be nil.
-func appliesSameConditions(l *plan.IndexLookup, a *plan.Access, present *plan.IndexLookup) bool {
+func (p *Planner) appliesSameConditions(l *plan.IndexLookup, a *plan.Access, present *plan.IndexLookup) bool {
 	needed := keyRestrictions(a)
 	if present != nil {
 		if present.Or != nil || present.Terms != nil {
 			return false
 		}
-		needed = slices.Concat(needed, keyRestrictions(present.Keys), predicateRestrictions(a.Table, present.Index))
+		needed = slices.Concat(needed, keyRestrictions(present.Keys), p.predicateRestrictions(a.Table, present.Index))
 	}
-	own := append(keyRestrictions(l.Keys), predicateRestrictions(a.Table, l.Index)...)
+	own := append(keyRestrictions(l.Keys), p.predicateRestrictions(a.Table, l.Index)...)
 	return !slices.ContainsFunc(needed, func(n columnRestriction) bool {
 		return !slices.ContainsFunc(own, func(o columnRestriction) bool { return o.name == n.name && (o.listed || !n.listed) })
 	})
@@ -103,12 +109,12 @@ func keyRestrictions(a *plan.Access) (all []columnRestriction) {
 }
 
 // predicateRestrictions returns the columns in the predicate of an index, which may be nil.
-func predicateRestrictions(t *catalog.Table, x *catalog.Index) (all []columnRestriction) {
+func (p *Planner) predicateRestrictions(t *catalog.Table, x *catalog.Index) (all []columnRestriction) {
 	if x == nil || x.Where == nil {
 		return nil
 	}
-	where, err := decodeIndexExpr(x.Where)
-	if err != nil {
+	where := p.predicateOf(x)
+	if where == nil {
 		return nil
 	}
 	for _, term := range conjuncts(where) {

@@ -52,10 +52,6 @@ type binaryForm struct {
 // binaryForms returns the ways to read a condition as a binaryForm.
 func binaryForms(cond expr.Expr) []binaryForm {
 	switch c := cond.(type) {
-	case *expr.BoolTest:
-		if c.Truth == expr.IsTrue && !c.Not {
-			return binaryForms(c.Arg)
-		}
 	case *expr.AnyAll:
 		if !c.All {
 			return []binaryForm{{key: c.Left, operand: c.Array, function: c.Fn.Name, equality: c.Op == "=", any: true}}
@@ -70,11 +66,6 @@ func binaryForms(cond expr.Expr) []binaryForm {
 	case *expr.Call:
 		if len(c.Args) != 2 {
 			break
-		}
-		if c.Op == "=" && c.Args[1].Type().Is(datum.Bool) && alwaysTrue(c.Args[1]) && c.Args[0].Type().Is(datum.Bool) {
-			if inner := binaryForms(c.Args[0]); inner != nil {
-				return inner
-			}
 		}
 		return []binaryForm{
 			{key: c.Args[0], operand: c.Args[1], function: c.Fn.Name, equality: c.Op == "="},

@@ -44,7 +44,7 @@ func (p *Planner) ChooseAccess(to *plan.PushdownExpr, t *catalog.Table, secure, 
 		}
 	}
 	a.Lookup, a.Conditions = p.findLookup(a, all), all
-	if a.All && a.Lookup == nil && a.Entries == nil && p.contradictory(terms) {
+	if a.All && (a.Lookup == nil || readsWholeIndex(a.Lookup)) && a.Entries == nil && p.contradictory(terms) {
 		return p.ChooseAccess(to, t, secure, expr.NewBool(false))
 	}
 	addOneTimeFilters(a, all)
@@ -261,11 +261,8 @@ type keyFinder struct {
 // find converts e into a disjunction of key conditions. An empty result means that e is never true. ok is false if
 // e does not constrain the key.
 func (k *keyFinder) find(e expr.Expr, term int) (alts []keyConjunction, ok bool) {
-	if weaker := uncastComparison(e); weaker != nil {
-		if alts, ok = k.find(weaker, term); ok {
-			k.lossy[term] = true
-		}
-		return alts, ok
+	if c, ok := asComparison(e); ok {
+		return k.restrict(c, term)
 	}
 	switch e := e.(type) {
 	case *expr.Const:
@@ -276,24 +273,9 @@ func (k *keyFinder) find(e expr.Expr, term int) (alts []keyConjunction, ok bool)
 		if p := patternOf(e); p != plan.NoPattern {
 			return k.prefixMatch(p, e.Args[0], e.Args[1], term)
 		}
-		if e.Op != "" && len(e.Args) == 2 {
-			return k.comparison(e.Op, e.Args[0], e.Args[1], term)
-		}
-	case *expr.IsNull:
-		if column, ok := k.column(e.Arg); ok && k.nullsIndexed {
-			return k.nullTest(column, e.Not, term), true
-		}
 	case *expr.IsDistinct:
 		if e.Not && !k.nullable {
 			return k.comparison("=", e.Left, e.Right, term)
-		}
-	case *expr.In:
-		if !e.Not {
-			return k.in(e, term)
-		}
-	case *expr.AnyAll:
-		if !e.All && e.Op == "=" {
-			return k.anyOf(e, term)
 		}
 	case *expr.RowCompare:
 		return k.rowComparison(e, term)
@@ -352,25 +334,54 @@ func (k *keyFinder) comparison(op string, l, r expr.Expr, term int) ([]keyConjun
 	return nil, false
 }
 
-func commuteOperator(op string) string {
-	switch op {
-	case "<":
-		return ">"
-	case "<=":
-		return ">="
-	case ">":
-		return "<"
-	case ">=":
-		return "<="
+// restrict converts a comparison into key conditions.
+func (k *keyFinder) restrict(c comparison, term int) ([]keyConjunction, bool) {
+	column, ok := k.column(c.operand)
+	switch {
+	case c.volatile || c.op == "<>":
+		return nil, false
+	case !ok:
+		return k.restrictUncast(c, term)
+	case c.op == isNull || c.op == isNotNull:
+		if !k.nullsIndexed {
+			return nil, false
+		}
+		return k.nullTest(column, c.op == isNotNull, term), true
+	case c.op == "=" && k.isLookUpType(c.valueType(), column):
+		alt := make(keyConjunction, len(k.table.PrimaryKey))
+		alt[column] = columnCond{values: &plan.KeyValues{Exprs: c.values, Array: c.array, Type: c.valueType()}, valuesFrom: term}
+		return []keyConjunction{alt}, true
+	case c.array != nil || len(c.values) > maxAlternatives:
+		return nil, false
 	}
-	return op
+	var alts []keyConjunction
+	for _, v := range c.values {
+		more, ok := k.compareOrNear(column, c.op, v, term)
+		if !ok || k.planner.checkCancelled() != nil {
+			return nil, false
+		}
+		alts = append(alts, more...)
+	}
+	return alts, true
+}
+
+// restrictUncast is restrict for an operand that is no key column, but may be a cast of one.
+func (k *keyFinder) restrictUncast(c comparison, term int) (alts []keyConjunction, ok bool) {
+	if column := c.column(); column == nil || !slices.Contains(k.table.PrimaryKey, column.Index) {
+		return nil, false
+	}
+	if weaker, exists := c.uncast(); exists {
+		alts, ok = k.restrict(weaker, term)
+	}
+	k.lossy[term] = k.lossy[term] || ok
+	return alts, ok
 }
 
 // compareOrNear is like keyFinder.compare, but also accepts a date or time value whose type differs from the
 // column's. The range is then approximate, and the filter rechecks the condition.
 func (k *keyFinder) compareOrNear(column int, op string, value expr.Expr, term int) ([]keyConjunction, bool) {
 	switch {
-	case k.isLookUpValue(value, value.Type(), column):
+	case k.isLookUpValue(value, column):
 		return k.compare(column, op, value, term)
 	case !plan.MixedTimeTypes(k.table.Columns[k.table.PrimaryKey[column]].Type, value.Type()) || !isRuntimeConstant(value):
 		return nil, false
@@ -441,7 +452,7 @@ func patternOf(c *expr.Call) plan.PatternKind {
 // The filter rechecks the pattern.
 func (k *keyFinder) prefixMatch(p plan.PatternKind, text, pattern expr.Expr, term int) ([]keyConjunction, bool) {
 	column, ok := k.column(text)
-	if kind := text.Type().Kind(); !ok || !k.isLookUpValue(pattern, pattern.Type(), column) || kind != datum.KindText && kind != datum.KindBytes {
+	if kind := text.Type().Kind(); !ok || !k.isLookUpValue(pattern, column) || kind != datum.KindText && kind != datum.KindBytes {
 		return nil, false
 	}
 	if c, ok := pattern.(*expr.Const); ok && !c.Value.IsNull() && !p.HasLiteralPrefix(c.Value) {
@@ -457,35 +468,6 @@ func (k *keyFinder) prefixMatch(p plan.PatternKind, text, pattern expr.Expr, ter
 	return []keyConjunction{alt}, true
 }
 
-func (k *keyFinder) in(e *expr.In, term int) ([]keyConjunction, bool) {
-	column, ok := k.column(e.Left)
-	if !ok {
-		return nil, false
-	}
-	for i, x := range e.List {
-		if (i == 0 || x.Type() != e.List[i-1].Type()) && !k.isLookUpValue(x, x.Type(), column) || !isRuntimeConstant(x) || k.planner.checkCancelled() != nil {
-			return nil, false
-		}
-	}
-	alt := make(keyConjunction, len(k.table.PrimaryKey))
-	alt[column] = columnCond{values: &plan.KeyValues{Exprs: e.List, Type: e.List[0].Type()}, valuesFrom: term}
-	return []keyConjunction{alt}, true
-}
-
-func (k *keyFinder) anyOf(e *expr.AnyAll, term int) ([]keyConjunction, bool) {
-	column, ok := k.column(e.Left)
-	if !ok {
-		return nil, false
-	}
-	elem, ok := e.Array.Type().Elem()
-	if !ok || !k.isLookUpValue(e.Array, elem, column) {
-		return nil, false
-	}
-	alt := make(keyConjunction, len(k.table.PrimaryKey))
-	alt[column] = columnCond{values: &plan.KeyValues{Array: e.Array, Type: elem}, valuesFrom: term}
-	return []keyConjunction{alt}, true
-}
-
 // rowComparison handles row comparisons. For example, (a, b) < (x, y) becomes a < x OR a = x AND b < y.
 func (k *keyFinder) rowComparison(e *expr.RowCompare, term int) ([]keyConjunction, bool) {
 	op, left, right := e.Op, e.Left, e.Right
@@ -496,7 +478,7 @@ func (k *keyFinder) rowComparison(e *expr.RowCompare, term int) ([]keyConjunctio
 	equal := []keyConjunction{make(keyConjunction, len(k.table.PrimaryKey))}
 	for i := range left {
 		column, ok := k.column(left[i])
-		if !ok || !k.isLookUpValue(right[i], right[i].Type(), column) || equal[0][column].values != nil {
+		if !ok || !k.isLookUpValue(right[i], column) || equal[0][column].values != nil {
 			// This column cannot be looked up exactly. The key ranges therefore include rows that are equal in the
 			// preceding columns but may fail the comparison, so the filter must recheck it.
 			k.lossy[term] = true
@@ -575,13 +557,15 @@ func keepsOrder(from, to datum.Type) bool {
 	return (isText(from) || from.Is(datum.Name)) && isText(to)
 }
 
-// isLookUpValue reports whether e, of type t, can be looked up in a key column. It must be comparable with the
+// isLookUpValue reports whether e can be looked up in a key column. It must be comparable with the
 // column, independent of the row and not volatile.
-func (k *keyFinder) isLookUpValue(e expr.Expr, t datum.Type, column int) bool {
-	if key := k.table.Columns[k.table.PrimaryKey[column]].Type; !plan.Comparable(key, t) && !(key.IsFloat() && t.IsFloat()) {
-		return false
-	}
-	return isRuntimeConstant(e)
+func (k *keyFinder) isLookUpValue(e expr.Expr, column int) bool {
+	return k.isLookUpType(e.Type(), column) && isRuntimeConstant(e)
+}
+
+func (k *keyFinder) isLookUpType(t datum.Type, column int) bool {
+	key := k.table.Columns[k.table.PrimaryKey[column]].Type
+	return plan.Comparable(key, t) || key.IsFloat() && t.IsFloat()
 }
 
 // isRuntimeConstant reports whether e has a single value throughout one execution.

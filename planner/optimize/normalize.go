@@ -1,36 +1,225 @@
 package optimize
 
 import (
+	"context"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 )
 
-// negatedOperators maps each comparison to the one with the opposite result.
-var negatedOperators = map[string]string{"=": "<>", "<>": "=", "<": ">=", ">=": "<", ">": "<=", "<=": ">"}
+// Conditions of queries and predicates of indexes have one normal form, so that no later step depends on their spelling. It is a
+// tree of AND and OR, whose leaves are comparisons (see comparison) wherever possible:
+//
+//	NOT (a > 1 AND b IS NULL)               a <= 1 OR b IS NOT NULL
+//	x = true, x <> false, x IS TRUE         x
+//	x = false, x <> true, x IS FALSE        NOT x
+//	flag IS NOT TRUE                        NOT flag OR flag IS NULL
+//	a = 1 OR a = 2, a = ANY (ARRAY[1, 2])   a IN (1, 2)
+//	a IN (1)                                a = 1
+//	1 IN (a, b)                             1 = a OR 1 = b
+//	f(a) BETWEEN 1 AND 2                    f(a) >= 1 AND f(a) <= 2
+//	(f(a), b) IN ((1, 2), (3, 4))           f(a) = 1 AND b = 2 OR f(a) = 3 AND b = 4
 
-// normalize rewrites the terms of a condition in forms that keys and indexes can serve. For example,
-// NOT (a > 1 AND b IS NULL) becomes a <= 1 OR b IS NOT NULL. The result has the same value as x.
+// maxExpandedArray is the length of the longest constant array that becomes a list.
+const maxExpandedArray = 100
+
+// foldAndNormalize folds the constants of a condition and returns its normal form.
+func (p *Planner) foldAndNormalize(x expr.Expr) (expr.Expr, error) {
+	x, err := p.Folder.Fold(x)
+	if err != nil {
+		return nil, err
+	}
+	return p.normalize(x)
+}
+
+// normalize returns the normal form of a condition whose constants are folded. The result is true for the same rows as x, but
+// may be false where x is NULL, and the reverse.
 func (p *Planner) normalize(x expr.Expr) (expr.Expr, error) {
+	switch arg, want, ok := truthTest(x); {
+	case ok && want:
+		return p.normalize(arg)
+	case ok:
+		return p.normalizeNot(arg, x)
+	}
 	switch x := x.(type) {
 	case *expr.And:
 		return p.mapTerms(x, x.Args, p.normalize, expr.NewAndInterruptible)
 	case *expr.Or:
-		return p.mapTerms(x, x.Args, p.normalize, expr.NewOrInterruptible)
-	case *expr.Not:
-		if !expr.HasSubquery(x) && expr.HasColumns(x) {
-			return p.negate(x.Arg)
+		or, err := p.mapTerms(x, x.Args, p.normalize, expr.NewOrInterruptible)
+		if err != nil {
+			return nil, err
+		}
+		return p.mergeEqualities(or)
+	case *expr.BoolTest:
+		return normalizeNullableTest(x)
+	case *expr.AnyAll:
+		if list := p.arrayAsList(x); list != nil {
+			return p.normalize(list)
 		}
 	case *expr.In:
-		return expandColumnList(x)
+		return expandList(x)
+	case *expr.Between:
+		return expandBetween(x)
+	case *expr.RowIn:
+		return p.expandRowList(x)
 	}
 	return x, nil
 }
 
-// expandColumnList turns v IN (a, b) into v = a OR v = b if the list refers to columns, so that their indexes can be used.
-func expandColumnList(x *expr.In) (expr.Expr, error) {
-	if x.Not || len(x.List) > maxFactoredArgs || !slices.ContainsFunc(x.List, expr.HasColumns) || !expr.IsCopyable(x.Left) {
+// truthTest reports whether x is true exactly if another condition, arg, has the value want.
+func truthTest(x expr.Expr) (arg expr.Expr, want, ok bool) {
+	switch x := x.(type) {
+	case *expr.Not:
+		return x.Arg, false, true
+	case *expr.BoolTest:
+		return x.Arg, x.Truth == expr.IsTrue, !x.Not && x.Truth != expr.IsUnknown
+	case *expr.Call:
+		if len(x.Args) != 2 || x.Op != "=" && x.Op != "<>" {
+			break
+		}
+		for i, side := range x.Args {
+			if c, ok := side.(*expr.Const); ok && c.Value.Kind() == datum.KindBool && x.Args[1-i].Type().Is(datum.Bool) {
+				return x.Args[1-i], c.Value.Bool() == (x.Op == "="), true
+			}
+		}
+	}
+	return nil, false, false
+}
+
+// normalizeNot returns the normal form of NOT x, which was written as original.
+func (p *Planner) normalizeNot(x, original expr.Expr) (expr.Expr, error) {
+	if !expr.HasSubquery(x) && expr.HasColumns(x) {
+		opposite, err := p.negate(x)
+		if err != nil {
+			return nil, err
+		}
+		if opposite != nil {
+			return p.normalize(opposite)
+		}
+	}
+	if _, ok := original.(*expr.Not); ok {
+		return original, nil
+	}
+	return expr.NewNot(x)
+}
+
+// negate returns an expression with the value of NOT x in which the NOT is absorbed or moved one level inward. It returns nil if
+// there is none.
+func (p *Planner) negate(x expr.Expr) (expr.Expr, error) {
+	switch x := x.(type) {
+	case *expr.And:
+		return p.mapTerms(x, x.Args, expr.NewNot, expr.NewOrInterruptible)
+	case *expr.Or:
+		return p.mapTerms(x, x.Args, expr.NewNot, expr.NewAndInterruptible)
+	case *expr.Not:
+		return x.Arg, nil
+	case *expr.BoolTest:
+		return expr.NewBoolTest(x.Arg, x.Truth, !x.Not)
+	case *expr.IsNull:
+		if x.Arg.Type().Kind() != datum.KindRecord { // a record may be neither NULL nor NOT NULL
+			return expr.NewIsNull(x.Arg, !x.Not)
+		}
+	case *expr.In:
+		return p.membership(x.Left, x.List, !x.Not), nil
+	case *expr.AnyAll:
+		if isSafeComparison(x.Op, x.Left) {
+			if opposite, err := expr.NewAnyAll(x.Left, negatedOperators[x.Op], x.Array, !x.All); err == nil {
+				return opposite, nil
+			}
+		}
+	case *expr.Call:
+		if len(x.Args) == 2 && isSafeComparison(x.Op, x.Args[0]) && !expr.HasRoutine(x) {
+			if opposite, err := expr.NewOperator(negatedOperators[x.Op], x.Args[0], x.Args[1]); err == nil {
+				return opposite, nil
+			}
+		}
+	}
+	return nil, nil
+}
+
+// normalizeNullableTest handles the tests of a boolean column that do not reject NULL, or test only for it.
+func normalizeNullableTest(x *expr.BoolTest) (expr.Expr, error) {
+	flag := x.Arg
+	if _, ok := flag.(*expr.Column); !ok {
+		return x, nil
+	}
+	null, err := expr.NewIsNull(flag, x.Truth == expr.IsUnknown && x.Not)
+	if err != nil || x.Truth == expr.IsUnknown {
+		return null, err
+	}
+	if x.Truth == expr.IsTrue {
+		if flag, err = expr.NewNot(flag); err != nil {
+			return nil, err
+		}
+	}
+	return expr.NewOr(flag, null)
+}
+
+// membership returns operand [NOT] IN (values), for an operand and values that an equality has already coerced. It returns nil
+// if the list would compare them as other types.
+func (p *Planner) membership(operand expr.Expr, values []expr.Expr, not bool) expr.Expr {
+	t := operand.Type()
+	if t.IsArray() || t.Kind() == datum.KindRecord || t.Is(datum.TID) {
+		return nil
+	}
+	ctx, ok := p.Folder.Interrupt.(context.Context)
+	if !ok {
+		ctx = context.Background()
+	}
+	x, _ := expr.NewIn(ctx, operand, values, not) // if cancelled, the next planning step fails
+	in, ok := x.(*expr.In)
+	if !ok || in.Left != operand {
+		return nil
+	}
+	if was, is := values[0].Type(), in.List[0].Type(); !is.Is(was) && !(is.IsInteger() && was.IsInteger()) {
+		return nil
+	}
+	return in
+}
+
+// arrayAsList returns = ANY or <> ALL as a list if the elements of the array are visible, and otherwise nil.
+func (p *Planner) arrayAsList(x *expr.AnyAll) expr.Expr {
+	elem, ok := x.Array.Type().Elem()
+	if !ok || x.Op != choose(x.All, "<>", "=") || !expr.HasColumns(x) {
+		return nil
+	}
+	array := x.Array
+	if cast, ok := array.(*expr.Cast); ok {
+		if from, ok := cast.Arg.Type().Elem(); ok && cast.Typ.Mod < 0 && keepsOrder(from, elem) {
+			array = cast.Arg
+		}
+	}
+	var values []expr.Expr
+	switch array := array.(type) {
+	case *expr.Const:
+		if array == x.Array && !array.Value.IsNull() && len(array.Value.Array().Elems) <= maxExpandedArray {
+			for _, v := range array.Value.Array().Elems {
+				values = append(values, expr.NewConst(v, elem))
+			}
+		}
+	case *expr.ArrayExpr:
+		for _, v := range array.Elems {
+			if v.Type().IsArray() || expr.VolatilityOf(v) == expr.Volatile || p.checkCancelled() != nil {
+				return nil
+			}
+			v, err := expr.Coerce(v, elem.WithMod(-1), expr.Implicit)
+			if err != nil {
+				return nil
+			}
+			values = append(values, v)
+		}
+	}
+	if len(values) == 0 {
+		return nil
+	}
+	return p.membership(x.Left, values, x.All)
+}
+
+// expandList turns a list into comparisons if it has one element, or if it refers to columns, whose indexes can then be used.
+func expandList(x *expr.In) (expr.Expr, error) {
+	ofColumns := !x.Not && len(x.List) <= maxFactoredArgs && slices.ContainsFunc(x.List, expr.HasColumns) && expr.IsCopyable(x.Left)
+	if !ofColumns && (len(x.List) > 1 || !isSafeComparison("=", x.Left)) {
 		return x, nil
 	}
 	terms := make([]expr.Expr, len(x.List))
@@ -39,30 +228,117 @@ func expandColumnList(x *expr.In) (expr.Expr, error) {
 		if call, ok := term.(*expr.Call); err != nil || !ok || call.Fn != x.Eq {
 			return x, nil
 		}
+		if x.Not {
+			if term, err = expr.NewOperator("<>", x.Left, element); err != nil {
+				return x, nil
+			}
+		}
 		terms[i] = term
 	}
 	return expr.NewOr(terms...)
 }
 
-// negate returns NOT x, with the NOT moved as far inward as possible.
-func (p *Planner) negate(x expr.Expr) (expr.Expr, error) {
-	switch x := x.(type) {
-	case *expr.And:
-		return p.mapTerms(x, x.Args, p.negate, expr.NewOrInterruptible)
-	case *expr.Or:
-		return p.mapTerms(x, x.Args, p.negate, expr.NewAndInterruptible)
-	case *expr.Not:
-		return p.normalize(x.Arg)
-	case *expr.IsNull:
-		if x.Arg.Type().Kind() != datum.KindRecord { // a record may be neither NULL nor NOT NULL
-			return expr.NewIsNull(x.Arg, !x.Not)
+// isRepeatableOperand reports whether x may be evaluated several times instead of once.
+func isRepeatableOperand(x expr.Expr) bool {
+	return expr.HasColumns(x) && isSmallExpr(x) && expr.VolatilityOf(x) != expr.Volatile && !expr.HasRoutine(x)
+}
+
+func expandBetween(x *expr.Between) (expr.Expr, error) {
+	if x.Not || x.Symmetric || !isRepeatableOperand(x.Arg) {
+		return x, nil
+	}
+	above, err := expr.NewOperator(">=", x.Arg, x.Low)
+	if err != nil {
+		return nil, err
+	}
+	below, err := expr.NewOperator("<=", x.Arg, x.High)
+	if err != nil {
+		return nil, err
+	}
+	return expr.NewAnd(above, below)
+}
+
+func (p *Planner) expandRowList(x *expr.RowIn) (expr.Expr, error) {
+	const maxItems = 4096 // each repeats an operand
+	if x.Not || len(x.Items) > maxItems || slices.ContainsFunc(x.Left, func(x expr.Expr) bool { return !isRepeatableOperand(x) }) {
+		return x, nil
+	}
+	var branches []expr.Expr
+	for row := range slices.Chunk(x.Items, len(x.Left)) {
+		branch, err := expr.NewRowCompare("=", x.Left, row)
+		if err != nil {
+			return nil, err
 		}
-	case *expr.Call:
-		if op := negatedOperators[x.Op]; op != "" && len(x.Args) == 2 && isSafeComparison(op, x.Args[0]) && !expr.HasRoutine(x) {
-			if opposite, err := expr.NewOperator(op, x.Args[0], x.Args[1]); err == nil {
-				return opposite, nil
-			}
+		branches = append(branches, branch)
+	}
+	return expr.NewOrInterruptible(p.Folder.Interrupt, branches)
+}
+
+// equalityGroup collects the branches of an OR that compare one operand with values of one type.
+type equalityGroup struct {
+	operand  expr.Expr
+	values   []expr.Expr
+	branches []int
+}
+
+// mergeEqualities replaces the branches of an OR that equate the same operand with values by one list.
+func (p *Planner) mergeEqualities(x expr.Expr) (expr.Expr, error) {
+	or, ok := x.(*expr.Or)
+	if !ok {
+		return x, nil
+	}
+	var groups []equalityGroup
+	for i, branch := range or.Args {
+		if err := p.checkCancelled(); err != nil {
+			return nil, err
+		}
+		c, ok := asComparison(branch)
+		if !ok || c.op != "=" || c.array != nil || !isRepeatableOperand(c.operand) || slices.ContainsFunc(c.values, isUnmovableValue) {
+			continue
+		}
+		at := slices.IndexFunc(groups, func(g equalityGroup) bool {
+			a, b := g.values[0].Type(), c.valueType()
+			return (a.Is(b) || a.IsInteger() && b.IsInteger()) && expr.Same(g.operand, c.operand)
+		})
+		if at < 0 && len(groups) < maxOrBranches {
+			at, groups = len(groups), append(groups, equalityGroup{operand: c.operand})
+		}
+		if at >= 0 {
+			groups[at].values = append(groups[at].values, c.values...)
+			groups[at].branches = append(groups[at].branches, i)
 		}
 	}
-	return expr.NewNot(x)
+	var merged []expr.Expr
+	for _, g := range groups {
+		if len(g.branches) < 2 {
+			continue
+		}
+		list := p.membership(g.operand, g.values, false)
+		if list == nil {
+			continue
+		}
+		if merged == nil {
+			merged = slices.Clone(or.Args)
+		}
+		for _, i := range g.branches {
+			merged[i] = nil
+		}
+		merged[g.branches[0]] = list
+	}
+	if merged == nil {
+		return x, nil
+	}
+	return expr.NewOrInterruptible(p.Folder.Interrupt, slices.DeleteFunc(merged, func(x expr.Expr) bool { return x == nil }))
+}
+
+// isUnmovableValue reports whether x must stay in its branch of an OR. An earlier branch may guard it against an error. A branch
+// with a value of an outer row may stand for that row (see restriction.repeat).
+func isUnmovableValue(x expr.Expr) bool {
+	switch x := withoutWidening(x).(type) {
+	case *expr.Const:
+		return false
+	case *expr.Param:
+		return x.Outer
+	}
+	return true
 }

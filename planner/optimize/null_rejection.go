@@ -26,6 +26,8 @@ func rejectsNulls(e expr.Expr, pick func(column int) bool) bool {
 		if !e.All && e.Fn.Strict && propagatesNull(e.Left, pick) {
 			return true
 		}
+	case *expr.RowCompare:
+		return propagatesNull(e.Left[0], pick) || propagatesNull(e.Right[0], pick)
 	case *expr.Const:
 		return neverTrue(e)
 	}

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -151,22 +150,12 @@ func constantColumns(a *plan.Access) (columns []int) {
 
 // constantColumn returns the column that a condition restricts to one value, or nil.
 func constantColumn(cond expr.Expr) *expr.Column {
-	switch x := cond.(type) {
-	case *expr.Column:
-		return x
-	case *expr.Not:
-		c, _ := x.Arg.(*expr.Column)
-		return c
-	case *expr.IsNull:
-		if c := underlyingColumn(x.Arg); c != nil && !x.Not && c.Typ.Kind() != datum.KindRecord {
-			return c
-		}
-	case *expr.Call:
-		for i := 0; i < 2 && x.Op == "=" && len(x.Args) == 2; i++ {
-			if c, value := underlyingColumn(x.Args[i]), x.Args[1-i]; c != nil && isRuntimeConstant(value) && plan.Comparable(c.Typ, value.Type()) {
-				return c
-			}
-		}
+	c, ok := asComparison(cond)
+	if !ok || c.volatile || c.op != isNull && (c.op != "=" || c.value() == nil) {
+		return nil
+	}
+	if column := underlyingColumn(c.operand); column != nil && plan.Comparable(column.Typ, c.valueType()) {
+		return column
 	}
 	return nil
 }

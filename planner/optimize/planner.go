@@ -57,8 +57,9 @@ type Planner struct {
 	workingTables   map[*logical.CTE]int // number of each recursive query
 	recursions      int
 
-	cteRowCache  map[*logical.Select]float64 // see cteRows
-	decorrelated map[*logical.Select]bool    // queries created by decorrelateAggregate
+	cteRowCache  map[*logical.Select]float64       // see cteRows
+	decorrelated map[*logical.Select]bool          // queries created by decorrelateAggregate
+	predicates   map[*catalog.StoredExpr]expr.Expr // see predicateOf
 
 	steps     int  // see countStep
 	locksRows bool // a plan.LockRows stage was created

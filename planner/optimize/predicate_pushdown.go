@@ -411,36 +411,10 @@ func containsCondition(conds []condition, x expr.Expr) bool {
 
 // comparesWithConstants reports whether x compares the column with values that are the same for all rows.
 func comparesWithConstants(x expr.Expr, column int) bool {
-	var left expr.Expr
-	var values []expr.Expr
-	switch x := x.(type) {
-	case *expr.Call:
-		switch x.Op {
-		case "=", "<", "<=", ">", ">=":
-		default:
-			return false
-		}
-		left, values = x.Args[0], x.Args[1:]
-		if !expr.HasColumns(left) {
-			left, values = x.Args[1], x.Args[:1]
-		}
-	case *expr.In:
-		left, values = x.Left, x.List
-	case *expr.AnyAll:
-		if x.All || x.Op != "=" {
-			return false
-		}
-		left, values = x.Left, []expr.Expr{x.Array}
-	default:
+	c, ok := asComparison(x)
+	if own := underlyingColumn(c.operand); !ok || c.volatile || own == nil || own.Index != column {
 		return false
 	}
-	if c := underlyingColumn(left); c == nil || c.Index != column {
-		return false
-	}
-	for _, v := range values {
-		if !isRuntimeConstant(v) || expr.HasSubquery(v) && !CanPushDown(v) {
-			return false
-		}
-	}
-	return true
+	_, list := x.(*expr.In)
+	return (c.op == "=" || c.side() != 0 || list) && (!expr.HasSubquery(x) || CanPushDown(x))
 }

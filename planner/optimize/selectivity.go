@@ -38,6 +38,8 @@ func (p *Planner) sampleSelectivity(t *logical.Table, s *statistics.Table, conds
 			selectivity *= equalitySelectivity(env, s, column, values, x, known)
 		} else if known {
 			tried = append(tried, x)
+		} else if test, ok := asComparison(x); ok && test.op == isNull && test.column() != nil && uint(test.column().Index) < uint(len(s.Columns)) {
+			selectivity *= max(s.Columns[test.column().Index].Nulls, 1/max(s.Count, 1))
 		} else if column, side := boundedColumn(x); side != 0 && column >= 0 && column < len(s.Columns) && s.Columns[column].Unknown {
 			if bounds == nil {
 				bounds = make([]rangeSides, len(s.Columns))
@@ -92,27 +94,8 @@ const (
 // boundedColumn returns the column that x compares with a value, and the side on which the value bounds it. side is
 // 0 if x is not such an inequality.
 func boundedColumn(x expr.Expr) (column int, side rangeSides) {
-	call, ok := x.(*expr.Call)
-	if !ok || len(call.Args) != 2 {
-		return 0, 0
-	}
-	switch call.Op {
-	case ">", ">=":
-		side = lowerSide
-	case "<", "<=":
-		side = upperSide
-	default:
-		return 0, 0
-	}
-	left, right := call.Args[0], call.Args[1]
-	if !expr.HasColumns(left) {
-		left, right, side = right, left, bothSides&^side
-	}
-	if cast, ok := left.(*expr.Cast); ok {
-		left = cast.Arg
-	}
-	if c, ok := left.(*expr.Column); ok && !expr.HasColumns(right) {
-		return c.Index, side
+	if c, ok := asComparison(x); ok && c.column() != nil {
+		return c.column().Index, c.side()
 	}
 	return 0, 0
 }
@@ -142,42 +125,11 @@ func (p *Planner) bindToSample(s *statistics.Table, base logical.ColumnID, x exp
 // equalityColumn returns the column that x restricts to a list of values, and the number of values. column is -1 if
 // x is not such a condition.
 func equalityColumn(x expr.Expr) (column int, values float64) {
-	var left expr.Expr
-	switch x := x.(type) {
-	case *expr.Call:
-		if x.Op != "=" || len(x.Args) != 2 {
-			return -1, 0
-		}
-		other := x.Args[1]
-		if left, values = x.Args[0], 1; !expr.HasColumns(left) {
-			left, other = other, left
-		}
-		if expr.HasColumns(other) {
-			return -1, 0
-		}
-	case *expr.In:
-		if x.Not {
-			return -1, 0
-		}
-		left, values = x.Left, float64(len(x.List))
-	case *expr.AnyAll:
-		if x.All || x.Op != "=" || expr.HasColumns(x.Array) {
-			return -1, 0
-		}
-		left, values = x.Left, 10
-		if k, ok := x.Array.(*expr.Const); ok && k.Value.Kind() == datum.KindArray {
-			values = float64(len(k.Value.Array().Elems))
-		}
-	default:
+	c, ok := asComparison(x)
+	if !ok || c.op != "=" || c.column() == nil {
 		return -1, 0
 	}
-	if cast, ok := left.(*expr.Cast); ok {
-		left = cast.Arg
-	}
-	if c, ok := left.(*expr.Column); ok {
-		return c.Index, values
-	}
-	return -1, 0
+	return c.column().Index, valueEstimate(c.values, c.array)
 }
 
 // equalitySelectivity estimates the fraction of rows that satisfy x, which restricts a column to a list of values.

@@ -97,6 +97,9 @@ func (l *IndexLookup) resolveTerms(env *expr.Env) *command.IndexLookup {
 
 // condition formats the conditions of a lookup in one index.
 func (l *IndexLookup) condition() string {
+	if l.Terms == nil && l.Keys.All && l.Index != nil && l.Index.Where != nil {
+		return "(" + l.Index.Where.Text + ")"
+	}
 	if l.Terms == nil {
 		return l.Keys.condition()
 	}
