@@ -157,7 +157,7 @@ func (g *innerJoin) pushJoin(semi *outerJoin) bool {
 // reverseSemiJoin plans a semi-join by looking up the left rows with the distinct keys of the right side, or with its
 // only row. It returns nil if reading the left side first is cheaper.
 func (j *joinPlanner) reverseSemiJoin(n *outerJoin) (*subplan, error) {
-	if n.kind != plan.SemiJoin || len(n.on) == 0 {
+	if n.kind != plan.SemiJoin || len(n.on) == 0 || semiJoinDepth(n) > maxReversedDepth {
 		return nil, nil
 	}
 	keys := j.semiJoinKeys(n)
@@ -188,6 +188,20 @@ func (j *joinPlanner) reverseSemiJoin(n *outerJoin) (*subplan, error) {
 	right.stage = &plan.Distinct{Input: right.stage, Columns: len(keys)}
 	right.columns, right.positions = keys, nil
 	return j.planJoin(plan.InnerJoin, right, n.left, n.on)
+}
+
+// maxReversedDepth is the number of semi-joins of one relation that may be reversed. Each plans the ones below it on trial, so
+// the work is exponential in their number.
+const maxReversedDepth = 5
+
+// semiJoinDepth counts the semi-joins in the chain of joins that ends with n.
+func semiJoinDepth(n *outerJoin) (depth int) {
+	for ; n != nil && depth <= maxReversedDepth; n, _ = n.left.(*outerJoin) {
+		if n.kind == plan.SemiJoin {
+			depth++
+		}
+	}
+	return depth
 }
 
 // semiJoinKeys returns the right side's columns in the conditions of a semi-join, or nil unless all are equalities on such
