@@ -3,6 +3,7 @@ package reads
 import (
 	"bytes"
 	"context"
+	"math"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -18,8 +19,9 @@ import (
 )
 
 // colocatedJoin joins the objects of a read with objects of other tables in the same placement group (see
-// command.Join). In each placement group it starts with a few key lookups, and then builds a hash table of the
-// other table's rows. If the hash table does not fit in memory, it continues with lookups. The partition's copy of a
+// command.Join). In each placement group it starts with key lookups, and loads the other table's rows into a hash table
+// in proportion to their number. The lookups end when the hash table is complete, so a join of a few rows never reads a
+// large placement group. If the hash table does not fit in memory, the lookups continue. The partition's copy of a
 // reference table counts as part of every placement group, and has one hash table for the whole read.
 type colocatedJoin struct {
 	q           *Query
@@ -32,11 +34,12 @@ type colocatedJoin struct {
 	full        bool               // the result chunk is full
 }
 
-// maxJoinLookUps is the number of key lookups in one placement group after which the join builds a hash table.
-const maxJoinLookUps = 8
+// firstJoinLookUps is the number of key lookups in one placement group after which the join starts a hash table. It extends
+// the hash table whenever that number has doubled.
+const firstJoinLookUps = 8
 
-// rowsPerLookUp is the number of rows of a reference table that can be hashed in the time of one key lookup.
-const rowsPerLookUp = 8
+// rowsPerLookUp is the number of rows that each key lookup allows the join to read for its hash table.
+const rowsPerLookUp = 4
 
 // joinedTable holds the join state for one inner table.
 type joinedTable struct {
@@ -45,13 +48,14 @@ type joinedTable struct {
 	needed  datum.ColumnSet // needed columns, numbered within this table
 	columns []int           // needed columns, as positions in the joined row
 
-	key          []byte // encoded values of Left for the current row
-	lookupKeyLen int    // length of the prefix of key that a lookup uses
-	matched      bool   // the current row has found a match
-	maxLookUps   int    // lookups after which the hash table is built
-	hashed       bool   // the table's rows in this placement group are in the hash table
-	tooLarge     bool   // the hash table did not fit in memory
-	lookUps      int    // lookups done in the current placement group
+	key          []byte    // encoded values of Left for the current row
+	lookupKeyLen int       // length of the prefix of key that a lookup uses
+	matched      bool      // the current row has found a match
+	hashed       bool      // all of the table's rows in this placement group are in the hash table
+	tooLarge     bool      // the hash table did not fit in memory
+	lookUps      int       // lookups done in the current placement group
+	loaded       int       // rows read for the hash table
+	resume       object.ID // the first ID that the hash table does not cover; empty if it has not been started
 	first        map[string]int32
 	next         []int32 // next row with the same key, or -1
 	values       []datum.Datum
@@ -76,15 +80,7 @@ func (q *Query) startJoins() error {
 		if join.Base != width || !sameGroups && !join.Table.HoldsCopies() {
 			return pgerror.New(pgerror.InternalError, "malformed read: table %q cannot be joined", t.Desc.Name)
 		}
-		joined := newJoinedTable(join, t, q.prog.Needed)
-		if !sameGroups {
-			size, _, err := q.visibleState.Stored().Size(join.Table)
-			if err != nil {
-				return err
-			}
-			joined.maxLookUps += int(size.Objects) / rowsPerLookUp
-		}
-		j.tables, j.grouped = append(j.tables, joined), j.grouped || sameGroups
+		j.tables, j.grouped = append(j.tables, newJoinedTable(join, t, q.prog.Needed)), j.grouped || sameGroups
 		width += t.Width
 	}
 	if j.grouped {
@@ -100,7 +96,7 @@ func (q *Query) startJoins() error {
 }
 
 func newJoinedTable(join *command.Join, t *schema.Table, needed datum.ColumnSet) joinedTable {
-	out := joinedTable{Join: join, t: t, needed: datum.ColumnSet{}, maxLookUps: maxJoinLookUps}
+	out := joinedTable{Join: join, t: t, needed: datum.ColumnSet{}}
 	for c := range t.Width {
 		if needed.Has(join.Base + c) {
 			out.needed = out.needed.With(c)
@@ -260,13 +256,12 @@ func (j *colocatedJoin) add() error {
 func (j *colocatedJoin) find(i int) error {
 	t := &j.tables[i]
 	if !t.hashed && !t.tooLarge {
-		if t.Keys > 0 && t.lookUps < t.maxLookUps {
-			t.lookUps++
-		} else if err := j.buildHashTable(t); err != nil {
+		if err := j.extendHashTable(t); err != nil {
 			return err
 		}
 	}
 	if !t.hashed {
+		t.lookUps++
 		return j.lookUp(i)
 	}
 	at, found := t.first[string(t.key)]
@@ -303,7 +298,7 @@ func (j *colocatedJoin) tryMatch(i int) (more bool, err error) {
 func (j *colocatedJoin) lookUp(i int) error {
 	t := &j.tables[i]
 	wanted := slices.Clone(t.key) // t.key is overwritten for each object found
-	return j.walk(t, wanted[:t.lookupKeyLen], func(int) (bool, error) {
+	return j.walk(t, j.spanOf(t, wanted[:t.lookupKeyLen]), nil, func(int) (bool, error) {
 		whole, err := t.keyOf(j.q.evaluator, t.Right)
 		if err != nil || !whole || !bytes.Equal(t.key, wanted) {
 			return true, err
@@ -312,12 +307,34 @@ func (j *colocatedJoin) lookUp(i int) error {
 	})
 }
 
-// buildHashTable loads all of t's objects in the current placement group into a hash table, if they fit in memory.
-func (j *colocatedJoin) buildHashTable(t *joinedTable) error {
-	t.first, t.hashed = make(map[string]int32), true
-	wanted := slices.Clone(t.key)
+// extendHashTable loads as many of t's objects in the current placement group as the lookups so far allow. If t cannot be
+// looked up by key, it loads all that fit in memory.
+func (j *colocatedJoin) extendHashTable(t *joinedTable) error {
+	allowed := rowsPerLookUp * t.lookUps
+	if t.Keys == 0 {
+		allowed = math.MaxInt
+	} else if t.lookUps < firstJoinLookUps || allowed < 2*t.loaded {
+		return nil
+	}
+	span := j.spanOf(t, nil)
+	if t.resume == "" {
+		t.first = make(map[string]int32)
+	} else {
+		span.Start = t.resume
+	}
+	t.hashed = true
+	admit := func(id []byte) bool {
+		if t.loaded == allowed {
+			t.resume, t.hashed = object.ID(id), false
+			return false
+		}
+		t.loaded++
+		return true
+	}
+	wanted := slices.Clone(t.key) // keyOf overwrites the current row's key
+	wantedLen := t.lookupKeyLen
 	limit := int64(4 * j.q.m.Config.WorkMemBytes)
-	err := j.walk(t, nil, func(size int) (bool, error) {
+	err := j.walk(t, span, admit, func(size int) (bool, error) {
 		whole, err := t.keyOf(j.q.evaluator, t.Right)
 		if err != nil || !whole {
 			return true, err
@@ -330,7 +347,9 @@ func (j *colocatedJoin) buildHashTable(t *joinedTable) error {
 		t.bytes += kept
 		return true, nil
 	})
-	if t.key = append(t.key[:0], wanted...); t.tooLarge {
+	t.key = append(t.key[:0], wanted...)
+	t.lookupKeyLen = wantedLen
+	if t.tooLarge {
 		t.dropHashTable(&j.held)
 	}
 	return err
@@ -358,20 +377,26 @@ func (t *joinedTable) insert(row []datum.Datum) int64 {
 func (t *joinedTable) dropHashTable(held *memory.Reservation) {
 	_ = held.Add(context.Background(), -t.bytes) // releasing memory cannot fail
 	t.first, t.next, t.values, t.hashed, t.bytes = nil, nil, nil, false, 0
+	t.loaded, t.resume = 0, ""
 }
 
-// walk scans t's objects in the current placement group whose keys consist of the placement group's prefix, then
-// key, and then any remaining bytes. For each object that passes the filter, it decodes the object into the joined
-// row and calls visit with the object's size.
-func (j *colocatedJoin) walk(t *joinedTable, key []byte, visit func(size int) (more bool, err error)) (err error) {
-	if err := j.q.evaluator.Env.Spend(command.SeekWork); err != nil {
-		return err
-	}
+// spanOf returns the span of t's objects whose keys consist of the current placement group's prefix, then key, and then
+// any remaining bytes.
+func (j *colocatedJoin) spanOf(t *joinedTable, key []byte) command.Span {
 	if !t.Table.HoldsCopies() {
 		key = slices.Concat(j.groupPrefix, key)
 	}
 	start := t.t.ObjectID(key)
-	it, err := j.state.Walk(command.Span{Start: start, End: object.ID(datum.PrefixEnd([]byte(start)))}, false)
+	return command.Span{Start: start, End: object.ID(datum.PrefixEnd([]byte(start)))}
+}
+
+// walk scans t's objects in a span. It stops before an object that admit rejects, unless admit is nil. For each object
+// that passes the filter, it decodes the object into the joined row and calls visit with the object's size.
+func (j *colocatedJoin) walk(t *joinedTable, span command.Span, admit func(id []byte) bool, visit func(size int) (more bool, err error)) (err error) {
+	if err := j.q.evaluator.Env.Spend(command.SeekWork); err != nil {
+		return err
+	}
+	it, err := j.state.Walk(span, false)
 	if err != nil {
 		return err
 	}
@@ -383,7 +408,7 @@ func (j *colocatedJoin) walk(t *joinedTable, key []byte, visit func(size int) (m
 	w := j.q.evaluator
 	for {
 		ok, err := it.Next()
-		if err != nil || !ok {
+		if err != nil || !ok || admit != nil && !admit(it.ID) {
 			return err
 		}
 		j.q.scanned++
