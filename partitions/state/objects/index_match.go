@@ -31,6 +31,9 @@ func (s *LayeredView) RestrictTo(m datum.WorkMeter, list []IndexMatch, searched 
 	return nil
 }
 
+// Matches returns the list of RestrictTo in ID order. The caller must not change it.
+func (s *LayeredView) Matches() []IndexMatch { return s.matches }
+
 // IsRestricted reports whether RestrictTo is in effect.
 func (s *LayeredView) IsRestricted() bool { return s.restrictMeter != nil }
 

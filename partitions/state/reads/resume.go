@@ -28,7 +28,10 @@ func (q *Query) restrictScan() (err error) {
 		object.TableID(l.Index) != q.read.Table && (!q.read.View.Track || q.visitsAllMatches()):
 		return q.skipLeadingEntries()
 	}
-	return q.applyIndexLookup()
+	if err := q.applyIndexLookup(); err != nil {
+		return err
+	}
+	return q.keepFirstByOwnKey()
 }
 
 // visitsAllMatches reports whether the scan cannot stop before the end of its spans. Only then does its fingerprint
