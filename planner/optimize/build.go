@@ -206,7 +206,9 @@ func (j *joinPlanner) planTable(p *subplan, t *logical.Table, conds []condition)
 // useIndexOnCalls lets a scan of a whole table use an index whose expressions call user-defined functions. The conditions
 // with such calls are among kept, which the coordinator evaluates, so the scan's own access path has not seen them.
 func (j *joinPlanner) useIndexOnCalls(scan *plan.Scan, t *logical.Table, kept, pushed []condition) error {
-	if a := scan.Access; len(kept) == 0 || !a.All || a.Lookup != nil && !readsWholeIndex(a.Lookup) || a.Entries != nil || a.ParentKeys != nil || t.Table.IndexRoutines() == nil {
+	a := scan.Access
+	restricted := !a.All || a.Entries != nil || a.Lookup != nil && !readsWholeIndex(a.Lookup)
+	if len(kept) == 0 || restricted || t.Table.IndexRoutines() == nil {
 		return nil
 	}
 	kept = slices.DeleteFunc(slices.Clone(kept), func(c condition) bool {
@@ -219,9 +221,10 @@ func (j *joinPlanner) useIndexOnCalls(scan *plan.Scan, t *logical.Table, kept, p
 	if err != nil {
 		return err
 	}
-	a, err := j.planner.ChooseAccess(&plan.PushdownExpr{}, t.Table, nil, where)
+	a, err = j.planner.ChooseAccess(&plan.PushdownExpr{}, t.Table, nil, where)
 	if err == nil && a.All {
 		a.Alias, scan.Access = t.Alias, a
+		j.confine(t, a)
 	}
 	return err
 }
@@ -235,6 +238,9 @@ func (j *joinPlanner) scanOf(t *logical.Table, where expr.Expr) (*plan.Scan, err
 		}
 	}
 	scan, err := j.planner.scan(t, where)
+	if err == nil {
+		j.confine(t, scan.Access)
+	}
 	if j.scans != nil {
 		j.scans[t] = append(j.scans[t], scan)
 	}

@@ -15,7 +15,7 @@ import (
 // planColocated plans a query whose tables share placement groups (catalog.PlacementGroup) and are joined on the group
 // columns, or are reference tables. Each partition joins its own rows. It returns nil if the tables are not colocated in
 // this way, or if the query needs work that partitions cannot do.
-func (j *joinPlanner) planColocated(n joinNode, q *logical.Select) (plan.Stage, error) {
+func (j *joinPlanner) planColocated(n joinNode, q *logical.Select) (*pushedJoin, error) {
 	c := &colocatedJoin{joinPlanner: j}
 	if hasCoordinatorExpr(q) || hasSubqueryOrCoordinatorExpr(q) || !c.add(n) || len(c.tables) < 2 {
 		return nil, nil
@@ -25,30 +25,20 @@ func (j *joinPlanner) planColocated(n joinNode, q *logical.Select) (plan.Stage, 
 		return nil, err
 	}
 	scan, err := c.scan()
-	if err != nil || c.prefersIndexJoin(scan) || !c.referenceJoinsPay(scan, q) || c.prefersDriver(scan, q) {
+	if err != nil || !c.referenceJoinsPay(scan, q) {
 		return nil, err
 	}
-	programs := len(j.planner.Programs)
-	j.planner.Programs = append(j.planner.Programs, &scan.Program)
 	if q.Limit != nil {
 		limit := *q.Limit // the fallback plan needs its own Limit
 		q.Limit = &limit
 	}
+	rows := c.rowsRead(scan, n, q)
 	line := &pipelineBuilder{planner: j.planner, q: q, scan: scan, stage: scan}
 	stage := line.build()
 	if c.readsSystemColumnsOfCopy(scan) {
-		j.planner.Programs = slices.Delete(j.planner.Programs, programs, programs+1)
 		return nil, nil
 	}
-	return stage, nil
-}
-
-// prefersDriver reports whether reading the first rows of the driver is better than a pushed-down join that would have to
-// process a whole table.
-func (c *colocatedJoin) prefersDriver(scan *plan.Scan, q *logical.Select) bool {
-	a := scan.Access
-	return c.driver != nil && c.driver.topN.presorted && (len(c.driver.topN.order) > 0 || q.Grouped) &&
-		!a.SinglePartition() && !a.IsPointLookup() && a.Entries == nil && a.ParentKeys == nil
+	return &pushedJoin{stage: stage, scan: scan, rowsRead: rows}, nil
 }
 
 // colocatedJoin is a sequence of tables that a partition joins in order.
@@ -161,7 +151,8 @@ func (c *colocatedJoin) cheapestFirstTable(g *innerJoin) int {
 		if keys := scan.Access.ParentKeys; keys != nil && keys.IsSingleKey() {
 			return i // the join then reads a single placement group
 		}
-		looked[i], found[i] = scan.Access.EstimateRows(c.planner.tableRows(scan.Table)), c.planner.estimateScanRows(scan)
+		looked[i] = c.planner.rowsRead(scan.Access)
+		found[i] = min(c.leafRows(l), looked[i])
 		if a := scan.Access; a.All && a.Entries == nil && a.Lookup == nil && c.lookUpStaysInGroup(g.all, l, g.conds) {
 			avoided.addAll(l.self) // another table confines the join to one placement group
 		}

@@ -44,8 +44,10 @@
 //     max, one row per outer row is read if a key provides the order (minmax_join.go).
 //   - System catalogs are read through their access paths (catalog_scan.go). A computed relation that is searched for
 //     each outer row is hashed once (computed_lookup.go).
-//   - Tables that share placement groups are joined inside the partitions (colocated.go). Such a query also gets a
-//     fallback plan that reads the tables separately.
+//   - A table inherits the placement group of another table if the join matches only rows of the same one
+//     (joined_group.go). A tenant's query therefore stays in one partition in any join order.
+//   - Tables that share placement groups are joined inside the partitions (colocated.go), unless the ordinary plan reads
+//     far fewer rows (colocated_cost.go). That plan also serves as the fallback of a pushed-down join.
 //
 // Order is a property of a plan:
 //

@@ -165,6 +165,6 @@ func (j *joinPlanner) shouldReadRightFirst(s *plan.Join) bool {
 	if scan == nil || scan.Lock != nil || scan.Program.Filter == nil {
 		return false
 	}
-	costs := costModel{j.planner, outerParamBase}
+	costs := costModel{planner: j.planner, firstParam: outerParamBase}
 	return margin*costs.of(s.Right).total() < costs.of(scan).total()
 }

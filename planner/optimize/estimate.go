@@ -59,6 +59,15 @@ func (p *Planner) prefixLookUpCost(t *logical.Table) float64 {
 	return indexLookUpCost
 }
 
+// indexKeyLookUpCost returns the cost of finding the rows with one key of the index x, which may be nil. The declared primary key
+// of a table with placement groups costs the same as any other primary key.
+func indexKeyLookUpCost(t *catalog.Table, x *catalog.Index) float64 {
+	if plan.UsesGroupHints(t, x) {
+		return lookUpCost
+	}
+	return indexLookUpCost
+}
+
 // fullScanCost returns the cost of reading a whole table, in scanned rows.
 func (p *Planner) fullScanCost(t *logical.Table) float64 {
 	rows := p.tableRows(t.Table)

@@ -59,12 +59,16 @@ func joinsAlong(from *logical.Table, k *catalog.ForeignKey, parent *relationLeaf
 		return false
 	}
 	for i := range k.Columns {
-		a, b := from.Base+k.Columns[i], to.Base+k.ParentColumns[i]
-		if !slices.ContainsFunc(on, func(x condition) bool { return equatesKeys(x.Expr, a, b) || equatesKeys(x.Expr, b, a) }) {
+		if !equatesColumns(on, from.Base+k.Columns[i], to.Base+k.ParentColumns[i]) {
 			return false
 		}
 	}
 	return true
+}
+
+// equatesColumns reports whether one of the conditions satisfies equatesKeys, in either direction.
+func equatesColumns(on []condition, a, b logical.ColumnID) bool {
+	return slices.ContainsFunc(on, func(x condition) bool { return equatesKeys(x.Expr, a, b) || equatesKeys(x.Expr, b, a) })
 }
 
 // equatesKeys reports whether x is a = b, for two columns whose equal values have equal key encodings.
@@ -84,21 +88,6 @@ func equatesKeys(x expr.Expr, a, b logical.ColumnID) bool {
 func (c *colocatedJoin) followsOrLeads(l *relationLeaf, on []condition) bool {
 	return slices.ContainsFunc(c.tables, func(other colocatedTable) bool {
 		return joinsAlongFollowedKey(l, other.relationLeaf, on) || joinsAlongFollowedKey(other.relationLeaf, l, on)
-	})
-}
-
-// prefersIndexJoin reports whether the join should not be pushed down, because it needs only the children of a few
-// rows. A partition would read all rows of the following table in the placement group, whereas an index on the followed key
-// finds the children directly, and in the same partition.
-func (c *colocatedJoin) prefersIndexJoin(first *plan.Scan) bool {
-	if !first.Access.ByHintedKey() && first.Access.ParentKeys == nil {
-		return false
-	}
-	cost := c.planner.estimateScanRows(first) * indexLookUpCost
-	return slices.ContainsFunc(c.tables[1:], func(l colocatedTable) bool {
-		k := l.table.FollowedKey()
-		return k != nil && l.join.Keys == 0 && c.planner.preferLookUps(cost, c.planner.fullScanCost(l.rel.(*logical.Table))) &&
-			slices.ContainsFunc(l.table.Indexes, func(x catalog.Index) bool { return x.Where == nil && x.Keys[0].Column == k.Columns[0] })
 	})
 }
 
@@ -128,7 +117,7 @@ func (j *joinPlanner) lookUpStaysInGroup(left relationSet, l *relationLeaf, on [
 	}) && !j.readsOneGroup(l, group) && anyLeft(func(other *relationLeaf) bool { return j.readsOneGroup(other, group) })
 }
 
-// readsOneGroup reports whether l is a table with the given placement groups, whose own conditions restrict it to one.
+// readsOneGroup reports whether l is a table with the given placement groups, and is restricted to one of them.
 func (j *joinPlanner) readsOneGroup(l *relationLeaf, groups object.TableID) bool {
 	t, ok := l.rel.(*logical.Table)
 	if !ok || t.Table.Placement.Group.ID != groups {
@@ -143,7 +132,7 @@ func (j *joinPlanner) readsOneGroup(l *relationLeaf, groups object.TableID) bool
 		return false
 	}
 	a := scan.Access
-	return a.SinglePartition() || a.BySecondaryKey() || a.ByHintedKey() && a.Entries.IsSingleKey() || a.ParentKeys != nil && a.ParentKeys.IsSingleKey()
+	return a.SinglePartition() || a.InOneGroup() || a.BySecondaryKey() || a.ByHintedKey() && a.Entries.IsSingleKey()
 }
 
 // preferLookUpsInGroup makes the search look up an item by the keys of the other items, instead of scanning it.

@@ -24,17 +24,18 @@ func (p *Planner) orderLookup(s *plan.Scan, order []command.SortKey, wanted floa
 	if present != nil && present.Or == nil && present.Terms == nil {
 		best = matchIndexOrder(present, a.Table, keys, order)
 	}
+	inKeyOrder := s.Program.KeyOrder || a.All && a.InOneGroup() && startsWithKey(s, order)
 	if best == 0 && len(order) > 0 && readsWholeIndex(present) && (p.statistics(a.Table) == nil || p.preferOrderedIndex(s, wanted)) {
 		// The index may be large, so it is only the fallback for an access path that provides the order.
 		fallback := present
 		a.Lookup, present = nil, nil
 		defer func() {
-			if a.Lookup == nil && !s.Program.KeyOrder {
+			if a.Lookup == nil && !inKeyOrder {
 				a.Lookup = fallback
 			}
 		}()
 	}
-	if best == len(order) || present == nil && s.Program.KeyOrder {
+	if best == len(order) || present == nil && inKeyOrder {
 		return
 	}
 	rows, unordered := p.tableRows(a.Table), best == 0
@@ -47,7 +48,9 @@ func (p *Planner) orderLookup(s *plan.Scan, order []command.SortKey, wanted floa
 		if terms == 0 || terms < best || losesPrefix(l, present) || terms == best && (a.Lookup == present || !isNarrower(l, a.Lookup, rows)) {
 			continue
 		}
-		if p.appliesSameConditions(l, a, present) || unordered && a.All && !s.Program.KeyOrder && p.preferOrderedIndex(s, wanted) {
+		mayScanInOrder := unordered && readsWholeGroups(a) && !inKeyOrder
+		if p.appliesSameConditions(l, a, present) ||
+			mayScanInOrder && (p.preferOrderedIndex(s, wanted) || present == nil && p.preferDeclaredKey(s, l.Index, wanted)) {
 			a.Lookup, best = l, terms
 		}
 	}
@@ -132,13 +135,40 @@ func (p *Planner) predicateRestrictions(t *catalog.Table, x *catalog.Index) (all
 // passed the filter, than to examine all matching rows. The wanted argument is the number of rows needed. Every
 // partition has to search for that many.
 func (p *Planner) preferOrderedIndex(s *plan.Scan, wanted float64) bool {
-	known := p.statistics(s.Table)
-	if known == nil || s.Program.Filter == nil {
+	const margin = 4
+	entries, selectivity, known := p.entriesUntilFound(s, wanted)
+	return known && margin*entries < p.tableRows(s.Table)*selectivity
+}
+
+// preferDeclaredKey is like preferOrderedIndex for a scan that would otherwise read the whole table. It accepts only the index of
+// a declared primary key, because a table without placement groups is stored in that order, and always stops early.
+func (p *Planner) preferDeclaredKey(s *plan.Scan, x *catalog.Index, wanted float64) bool {
+	const rowsPerEntry = 8 // a partition abandons an index that costs more than a scan
+	if !x.Primary || !s.Access.All {
 		return false
 	}
-	const margin = 4
-	selectivity := p.sampleSelectivity(&logical.Table{Table: s.Table}, known, []condition{{Expr: s.Program.Filter}})
-	return margin*typicalPartitions*wanted/selectivity < p.tableRows(s.Table)*selectivity
+	entries, _, known := p.entriesUntilFound(s, wanted)
+	return known && rowsPerEntry*entries < p.tableRows(s.Table)
+}
+
+// entriesUntilFound estimates the entries that the partitions read from an index of all rows until each has found the wanted
+// number of rows, and the fraction of rows that match.
+func (p *Planner) entriesUntilFound(s *plan.Scan, wanted float64) (entries, selectivity float64, known bool) {
+	a, e := s.Access, p.estimator(s.Table)
+	if e.stats == nil || s.Program.Filter == nil && a.All {
+		return 0, 0, false
+	}
+	selectivity = 1
+	if s.Program.Filter != nil {
+		selectivity = p.sampleSelectivity(&logical.Table{Table: s.Table}, e.stats, []condition{{Expr: s.Program.Filter}})
+	}
+	if !a.All { // the index also has the entries of other placement groups
+		selectivity *= e.groupShare(a)
+	}
+	if !a.InOneGroup() {
+		wanted *= typicalPartitions
+	}
+	return wanted / selectivity, selectivity, true
 }
 
 // matchIndexOrder returns the number of leading sort keys that the entries of l's index provide, and records the match in
@@ -241,7 +271,7 @@ func (p *Planner) readInBatches(s *plan.Scan, order []command.SortKey, goal *pla
 	if s.Lock != nil && a.Entries != nil && !a.Index.Unique { // as in pipelineBuilder.sort
 		a.Entries, a.Index = nil, nil
 	}
-	if a.IsPointLookup() || a.Entries != nil || a.ParentKeys != nil {
+	if a.IsPointLookup() || a.Entries != nil {
 		return false
 	}
 	var indexed []int

@@ -213,7 +213,7 @@ func (j *joinPlanner) lookUpPaths(t *logical.Table, l *relationLeaf, conds []con
 		for _, k := range t.Table.Indexes[i].Keys {
 			columns = append(columns, k.Column)
 		}
-		add(indexLookUpCost, indexLookUpCost, columns...)
+		add(indexKeyLookUpCost(t.Table, &t.Table.Indexes[i]), indexLookUpCost, columns...)
 	}
 	return out
 }

@@ -61,6 +61,8 @@ type joinPlanner struct {
 	needed map[logical.ColumnID]*expr.Column // columns that are used above the scans
 	leaves []*relationLeaf
 	scans  map[*logical.Table][]*plan.Scan // scans created since build began
+	// joinedGroups holds the placement groups that tables inherit; see inheritGroups.
+	joinedGroups map[*logical.Table]*plan.JoinedGroup
 	// driver is the relation whose first rows are read (see chooseDriver), or nil.
 	driver *relationLeaf
 	// singleRow is a table whose only row supplies parameters to the driver (see bindSingleRow), or nil.

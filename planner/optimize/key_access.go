@@ -40,7 +40,8 @@ func (p *Planner) ChooseAccess(to *plan.PushdownExpr, t *catalog.Table, secure, 
 			}
 		}
 		if a.Entries == nil {
-			a.ParentKeys, a.ColocatedKey = p.findParentKeys(t, terms)
+			a.ParentKeys, a.ColocatedKey = p.findParentKeys(t, all)
+			a.KeysInGroup = p.findKeysInGroup(a, all)
 		}
 	}
 	a.Lookup, a.Conditions = p.findLookup(a, all), all

@@ -3,6 +3,7 @@ package optimize
 import (
 	"slices"
 
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -236,7 +237,10 @@ func (j *joinPlanner) indexJoin(kind plan.JoinKind, left *subplan, l *relationLe
 	if !ok || len(l.lateralParams) > 0 || len(t.Table.Indexes) == 0 {
 		return nil, nil
 	}
-	if !j.planner.preferLookUps(left.rows*indexLookUpCost, j.planner.fullScanCost(t)) && !j.lookUpStaysInGroup(left.relations, l, on) {
+	pays := func(x *catalog.Index) bool {
+		return j.planner.preferLookUps(left.rows*indexKeyLookUpCost(t.Table, x), j.planner.fullScanCost(t)) || j.lookUpStaysInGroup(left.relations, l, on)
+	}
+	if !pays(t.Table.PrimaryKeyIndex()) { // no index is cheaper
 		return nil, nil
 	}
 	for i, c := range on {
@@ -274,7 +278,7 @@ func (j *joinPlanner) indexJoin(kind plan.JoinKind, left *subplan, l *relationLe
 			}
 			scan.Access.Lookup = j.planner.findLookup(scan.Access, []expr.Expr{among})
 		}
-		if looksUpByArray(scan.Access, array) {
+		if looksUpByArray(scan.Access, array) && pays(scan.Access.Index) {
 			rest := append(on[:i:i], on[i+1:]...)
 			return j.joinWithArrayScan(kind, left, l, []lookUpKey{{cond: c, left: lx, right: rx}}, []*expr.Param{array}, rest, scan)
 		}

@@ -1,6 +1,8 @@
 package optimize
 
 import (
+	"slices"
+
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/logical"
@@ -12,19 +14,18 @@ import (
 func (p *pipelineBuilder) minMaxByIndex(value expr.Expr, order []command.SortKey) bool {
 	s := p.scan
 	exists, err := expr.NewIsNull(value, true)
-	if err != nil || !s.Access.All {
+	if err != nil || !readsWholeGroups(s.Access) {
 		return false
 	}
 	order[0].NullsFirst = order[0].Descending // NULLs are filtered out
-	was := s.Access.Lookup
-	if was == nil {
-		s.Access.Lookup = p.planner.findLookup(s.Access, []expr.Expr{exists})
+	a, was := s.Access, *s.Access
+	if a.Lookup == nil && a.All {
+		a.Lookup = p.planner.findLookup(a, []expr.Expr{exists})
 	}
-	if l := s.Access.Lookup; l != nil {
-		p.planner.orderLookup(s, order, 1)
-	}
-	if l := s.Access.Lookup; l == nil || l.Presorted == 0 {
-		s.Access.Lookup = was
+	a.Conditions = append(slices.Clip(a.Conditions), exists)
+	p.planner.orderLookup(s, order, 1)
+	if a.Lookup == nil || a.Lookup.Presorted == 0 {
+		*a = was
 		return false
 	}
 	if s.Program.Filter != nil {
@@ -48,7 +49,9 @@ func (p *pipelineBuilder) optimizeMinMax(stage *plan.Aggregate) bool {
 	order := []command.SortKey{{Descending: a.Fn.Name == "max"}}
 	s.Program.Project = a.Args
 	reverse, ok := matchesKeyOrder(s, order)
-	if !ok && !p.minMaxByIndex(a.Args[0], order) {
+	if !ok && s.Access.All && startsWithKey(s, order) {
+		reverse = order[0].Descending
+	} else if !ok && !p.minMaxByIndex(a.Args[0], order) {
 		s.Program.Project = nil
 		return false
 	}

@@ -177,7 +177,7 @@ func (p *pipelineBuilder) distinct(order []command.SortKey) {
 			return
 		}
 		p.scan.Program.Distinct = true
-		if a := p.scan.Access; len(order) == 0 && p.scan.Joined == nil && !a.IsPointLookup() && a.Entries == nil && a.ParentKeys == nil {
+		if a := p.scan.Access; len(order) == 0 && p.scan.Joined == nil && !a.IsPointLookup() && a.Entries == nil {
 			p.scan.Limit = p.countLimit() // of distinct rows in each partition
 		}
 		p.scan = nil
@@ -304,14 +304,31 @@ func matchesKeyOrder(s *plan.Scan, order []command.SortKey) (reverse, ok bool) {
 	return reverse, true
 }
 
-// startsWithReverseKey reports whether order begins with the first unfixed primary key column, descending. It is
-// used for orders that do not fully match the key order. A partition that scans backwards can then stop early.
+// startsWithKey reports whether order begins with the first primary key column that varies in a scan. It is used for orders
+// that do not fully match the key order. A partition that scans in the right direction can then stop early.
+func startsWithKey(s *plan.Scan, order []command.SortKey) bool {
+	return leadingKeyOrder(s, order) != nil
+}
+
+// startsWithReverseKey is like startsWithKey, and requires that column to be descending.
 func startsWithReverseKey(s *plan.Scan, order []command.SortKey) bool {
+	first := leadingKeyOrder(s, order)
+	return first != nil && first.Descending
+}
+
+// leadingKeyOrder returns the sort key that startsWithKey looks for, or nil.
+func leadingKeyOrder(s *plan.Scan, order []command.SortKey) *command.SortKey {
 	fixed := s.Access.FixedColumns()
-	for _, o := range order {
-		if at, isKey := keyColumn(s.Table, s.Program.Project[o.Column]); !isKey || at >= fixed {
-			return isKey && at == fixed && o.Descending
+	if s.Access.InOneGroup() { // the partition notices that from the key range
+		fixed = max(fixed, s.Table.Placement.Group.Columns)
+	}
+	for i, o := range order {
+		switch at, isKey := keyColumn(s.Table, s.Program.Project[o.Column]); {
+		case !isKey || at > fixed:
+			return nil
+		case at == fixed:
+			return &order[i]
 		}
 	}
-	return false
+	return nil
 }

@@ -75,6 +75,7 @@ func (p *Planner) Query(q *logical.Select) (plan.Stage, error) {
 	if tree, err = j.narrow(tree, q); err != nil {
 		return nil, err
 	}
+	j.inheritGroups(tree)
 	if onlyTable(tree) == nil || hasCoordinatorExpr(q) || needsDriver(q) {
 		if err := j.chooseDriver(tree, q); err != nil {
 			return nil, err
@@ -89,15 +90,7 @@ func (p *Planner) Query(q *logical.Select) (plan.Stage, error) {
 			return p.planSingleTable(q, t, cond)
 		}
 	}
-	joined, err := j.planColocated(tree, q)
-	if err != nil {
-		return nil, err
-	}
-	separate, err := j.planJoinQuery(tree, q)
-	if joined == nil || err != nil {
-		return separate, err
-	}
-	return &plan.Colocated{Joined: joined, Separate: separate}, nil
+	return j.planJoins(tree, q)
 }
 
 // planJoinQuery creates the stages of a query over a join tree whose tables are read separately.

@@ -414,7 +414,7 @@ func (j *joinPlanner) providesOrder(l *relationLeaf, order []logical.SortKey, go
 	case scan.Presorted():
 		return byIndex
 	}
-	if _, ok := matchesKeyOrder(scan, scan.Order[:1]); ok { // the partitions stop after the last tie
+	if _, ok := matchesKeyOrder(scan, scan.Order[:1]); ok || startsWithKey(scan, scan.Order) { // the partitions stop after the last tie
 		return byPrimaryKey
 	}
 	return noOrder

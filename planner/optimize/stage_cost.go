@@ -50,7 +50,7 @@ func (p *Planner) tryPlan(build func() (*subplan, error)) (t trial, err error) {
 	}
 	rows, err := build()
 	if err == nil {
-		t.stageCost = costModel{p, outerParamBase + saved.outerParamCount}.of(rows.stage)
+		t.stageCost = costModel{planner: p, firstParam: outerParamBase + saved.outerParamCount}.of(rows.stage)
 	}
 	for i, before := range t.joined {
 		t.joined[i], p.subqueries[i].Joined = p.subqueries[i].Joined, before
@@ -69,12 +69,16 @@ func (p *Planner) mayTryPlans() bool {
 // costModel estimates the cost of stages that have been built.
 type costModel struct {
 	planner    *Planner
-	firstParam int // index of the first outer parameter that counts for stageCost.keyed
+	firstParam int  // index of the first outer parameter that counts for stageCost.keyed
+	countsRows bool // the cost is the number of rows read, regardless of the requests and lookups that find them
 }
 
 func (m costModel) of(s plan.Stage) (c stageCost) {
 	switch s := s.(type) {
 	case *plan.Scan:
+		if m.countsRows {
+			return m.rowsOfScan(s)
+		}
 		return m.scan(s)
 	case *plan.VirtualScan:
 		c = m.catalogScan(s)
@@ -187,7 +191,7 @@ func (m costModel) keyCost(a *plan.Access) (cost float64) {
 	for _, one := range a.Or {
 		cost += m.keyCost(one)
 	}
-	return cost + m.keyCost(a.Entries) + m.keyCost(a.ParentKeys) + m.indexKeyCost(a.Lookup)
+	return cost + m.keyCost(a.Entries) + max(m.keyCost(a.ParentKeys), m.indexKeyCost(a.Lookup)) // both use the same keys
 }
 
 // indexKeyCost is keyCost for an index lookup, which may be nil.

@@ -37,6 +37,11 @@ type Access struct {
 	// ColocatedKey is the foreign key on whose mark the access relies (catalog.ForeignKey.Colocated), or 0. Without
 	// ParentKeys, the conditions already name the parents' placement group.
 	ColocatedKey object.OID
+	// JoinedGroup, if not nil, names the only placement group whose objects can take part in the statement's join. All is set.
+	JoinedGroup *JoinedGroup
+	// KeysInGroup, if not nil, narrows the placement group that ParentKeys or JoinedGroup leads to. Its Table describes the table
+	// as if the placement group columns were not part of the key. The filter checks the same conditions.
+	KeysInGroup *Access
 	// Lookup, if not nil, lets partitions find the objects through a local index.
 	Lookup *IndexLookup
 	// Optional lists conditions that narrow the key ranges for some parameter values. The filter checks the same

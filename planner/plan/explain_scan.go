@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -156,6 +157,9 @@ func (x *explainer) accessNode(a *Access, p *PushdownExpr, reverse bool) *explai
 	}
 	if a.ParentKeys != nil {
 		n.addField("Placement Group Of Parent", a.ParentKeys.condition())
+	}
+	if g := a.JoinedGroup; g != nil {
+		n.addField("Placement Group Of Join", g.Anchor.Table.Name+" "+cmp.Or(g.Anchor.ParentKeys, g.Anchor).condition())
 	}
 	n.addStructuredField("Relation Name", a.Table.Name)
 	if a.Alias != "" && a.Alias != a.Table.Name {

@@ -2,10 +2,58 @@ package plan
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 )
+
+// JoinedGroup is a placement group that a table inherits from another table of a join. The join discards the table's rows in
+// other placement groups anyway, so a scan may ignore the JoinedGroup. It must do so if rows can be apart from their parents.
+type JoinedGroup struct {
+	// Anchor is an access to the other table, which is never executed. It has either one value for each placement group
+	// column, or one value of the followed key in ParentKeys.
+	Anchor *Access
+	// ColocatedKey is the foreign key of the inheriting table on whose mark the join relies, or 0.
+	ColocatedKey object.OID
+}
+
+// InOneGroup reports whether the access normally reads a single placement group of a table with placement group columns. Unlike
+// SinglePartition, it includes placement groups that are determined during execution, which may fail.
+func (a *Access) InOneGroup() bool {
+	return a.Table.Placement.Group.Columns > 0 && (a.SinglePartition() || a.JoinedGroup != nil || a.ParentKeys != nil && a.ParentKeys.IsSingleKey())
+}
+
+// FindsGroupByParent reports whether the access may read parent rows to determine its placement group.
+func (a *Access) FindsGroupByParent() bool {
+	return a.ParentKeys != nil || a.JoinedGroup != nil && a.JoinedGroup.Anchor.ParentKeys != nil
+}
+
+// ResolveInGroup is like Resolve, for an access whose objects have turned out to be in the placement group with the given
+// directory ID. It leaves errors in expressions to the filter.
+func (a *Access) ResolveInGroup(env *expr.Env, group object.ID) ResolvedKeys {
+	whole := command.GroupSpan(a.Table.ID, group)
+	spans := []command.Span{whole}
+	if a.KeysInGroup != nil {
+		if keys, err := a.KeysInGroup.Resolve(env); err == nil {
+			table := string(object.NewID(a.Table.ID, nil))
+			inGroup := func(id object.ID) object.ID {
+				if key, ok := strings.CutPrefix(string(id), table); ok {
+					return whole.Start + object.ID(key)
+				}
+				return whole.End
+			}
+			spans = keys.asSpans()
+			for i, s := range spans {
+				spans[i] = command.Span{Start: inGroup(s.Start), End: inGroup(s.End)}
+			}
+		}
+	}
+	spans = a.narrow(env, spans)
+	return ResolvedKeys{Spans: spans, Home: len(spans) > 0}
+}
 
 // UsesGroupHints reports whether a row can be found without the global index x if its placement group is known. That
 // is the case if x enforces the declared primary key at all times, and the storage key consists of the placement group

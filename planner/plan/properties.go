@@ -217,7 +217,7 @@ func (p *Plan) ByGlobalIndex() bool {
 func (p *Plan) SetReadsGlobalIndex() {
 	if source, ok := p.source(); ok {
 		p.eachScan(source, func(s *Scan, _ bool) {
-			p.ReadsGlobalIndex = p.ReadsGlobalIndex || (s.Access.Entries != nil || s.Access.ParentKeys != nil) && s.Lock == nil
+			p.ReadsGlobalIndex = p.ReadsGlobalIndex || (s.Access.Entries != nil || s.Access.FindsGroupByParent()) && s.Lock == nil
 		})
 	}
 }

@@ -81,7 +81,10 @@ func (sc *Scanner) firstAttempt() (attempt localAttempt, ok bool) {
 // attemptWithoutHintedRead is firstAttempt for a statement that cannot simply read the row of a row hint.
 func (sc *Scanner) attemptWithoutHintedRead() (attempt localAttempt, ok bool) {
 	if !sc.guessesGroups() {
-		return localAttempt{unpinned: true}, sc.suitsUnpinnedReads()
+		if sc.suitsUnpinnedReads() {
+			return localAttempt{unpinned: true}, true
+		}
+		return localAttempt{homeSnapshot: true}, sc.readsNamedGroups() && sc.suitsHomeSnapshot()
 	}
 	_, isQuery := sc.Plan.ExecutedPlan().Root.(*plan.Query)
 	switch a, locks, filter := sc.Plan.OnlyAccess(); {
@@ -134,7 +137,8 @@ func (sc *Scanner) suitsHomeSnapshot() bool {
 	case *plan.ModifyRows: // it has a savepoint
 		suits = sc.Tx != nil
 	}
-	return suits && slices.ContainsFunc(p.Accesses(), func(a *plan.Access) bool { return a.ByHintedKey() || a.ParentKeys != nil || sc.usesRowHint(a) })
+	guesses := func(a *plan.Access) bool { return a.ByHintedKey() || a.FindsGroupByParent() || sc.usesRowHint(a) }
+	return suits && (slices.ContainsFunc(p.Accesses(), guesses) || sc.readsNamedGroups())
 }
 
 // makeAttempt executes or opens the statement. If it fails with errNotAtHome, the statement can begin again, and attempt
@@ -246,7 +250,7 @@ func (sc *Scanner) takeGuessedSnapshot(ctx context.Context) error {
 // guessPartition returns the partition that the statement's lookups will probably read, or 0 if there is no guess. The
 // guessed placement group becomes the current one.
 func (sc *Scanner) guessPartition(ctx context.Context) object.PartitionID {
-	if !sc.guessesGroups() {
+	if !sc.attempt.homeSnapshot && !sc.guessesGroups() {
 		return 0
 	}
 	subquery := sc.Env.Subquery
@@ -267,6 +271,8 @@ func (sc *Scanner) guessFirstObject(ctx context.Context, a *plan.Access) (*catal
 	var l idLookup
 	var keys []object.ID
 	switch {
+	case a.JoinedGroup != nil:
+		return sc.guessFirstObject(ctx, a.JoinedGroup.Anchor)
 	case a.ByHintedKey():
 		named, err := a.Entries.Resolve(&sc.Env)
 		if err != nil {
@@ -286,12 +292,8 @@ func (sc *Scanner) guessFirstObject(ctx context.Context, a *plan.Access) (*catal
 		}
 		l = idLookup{sc, p.Table, p.Index}
 	case a.Table.Grouped() && a.SinglePartition():
-		named, err := a.Resolve(&sc.Env)
-		if len(named.Spans) > 0 {
-			return a.Table, named.Spans[0].Start, err
-		} else if len(named.IDs) > 0 {
-			return a.Table, named.IDs[0], err
-		}
+		first, err := sc.firstNamedObject(a)
+		return a.Table, first, err
 	}
 	if len(keys) == 0 || !plan.UsesGroupHints(l.table, l.index) {
 		return nil, "", nil

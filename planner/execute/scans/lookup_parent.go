@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -25,18 +24,20 @@ func (sc *Scanner) childrenOf(ctx context.Context, a *plan.Access) (plan.Resolve
 	if err != nil {
 		return plan.ResolvedKeys{}, err
 	}
-	if group == "" || a.ColocatedKey != 0 && !sc.mayRelyOnColocatedKey(a, group) {
+	if group == "" || a.ColocatedKey != 0 && !sc.mayRelyOnColocatedKey(a.Table, a.ColocatedKey, group) {
 		return a.Resolve(&sc.Env)
 	}
-	return plan.ResolvedKeys{Spans: []command.Span{command.GroupSpan(a.Table.ID, group)}, Home: true, ColocatedKey: a.ColocatedKey}, nil
+	o := a.ResolveInGroup(&sc.Env, group)
+	o.ColocatedKey = a.ColocatedKey
+	return o, nil
 }
 
 // mayRelyOnColocatedKey reports whether the statement sees no children outside the placement group of their parents. The mark
 // says nothing about the transaction's own writes, and a transaction's snapshot may be older than the mark. The partitions of a
 // fenced table may have lost the mark already.
-func (sc *Scanner) mayRelyOnColocatedKey(a *plan.Access, group object.ID) bool {
-	parent := sc.Catalog().TableByOID(a.Table.ForeignKeyByOID(a.ColocatedKey).Parent)
-	return parent != nil && !a.Table.Fenced && sc.Tx.Snapshot() == nil && sc.Tx.WroteOnlyIn(group, a.Table, parent)
+func (sc *Scanner) mayRelyOnColocatedKey(t *catalog.Table, key object.OID, group object.ID) bool {
+	parent := sc.Catalog().TableByOID(t.ForeignKeyByOID(key).Parent)
+	return parent != nil && !t.Fenced && sc.Tx.Snapshot() == nil && sc.Tx.WroteOnlyIn(group, t, parent)
 }
 
 // groupOfParents returns the directory ID of the placement group that holds all parents of an access, or "" if there

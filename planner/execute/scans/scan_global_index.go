@@ -27,6 +27,11 @@ func (sc *Scanner) Resolve(a *plan.Access, locks bool) (plan.ResolvedKeys, error
 			return plan.ResolvedKeys{}, err
 		}
 	}
+	if a.JoinedGroup != nil && sc.attempt.access != a {
+		if o, confined, err := sc.inJoinedGroup(sc.Run.Context(), a); confined || err != nil {
+			return o, err
+		}
+	}
 	if a.ParentKeys != nil {
 		return sc.childrenOf(sc.Run.Context(), a)
 	}
