@@ -13,9 +13,9 @@ func keyPaths(a *plan.Access) []*plan.Access {
 	if a.Or != nil || a.Optional != nil || a.Lookup != nil && (a.Lookup.Or != nil || a.Lookup.Terms != nil) {
 		return nil
 	}
-	paths := []*plan.Access{a, a.ParentKeys, a.Entries, nil}
+	paths := []*plan.Access{a, a.ParentKeys, a.KeysInGroup, a.Entries}
 	if a.Lookup != nil {
-		paths[3] = a.Lookup.Keys
+		paths = append(paths, a.Lookup.Keys)
 	}
 	return slices.DeleteFunc(paths, func(path *plan.Access) bool { return path == nil })
 }
@@ -113,7 +113,9 @@ func (r *keyReplacer) access(a *plan.Access, columns []int) *plan.Access {
 			r.compared = append(r.compared, expr.NewColumn(columns[at], c.Type, c.Name))
 		}
 	}
-	out.Entries, out.ParentKeys = r.access(a.Entries, nil), r.access(a.ParentKeys, nil)
+	out.Entries = r.access(a.Entries, nil)
+	out.ParentKeys = r.access(a.ParentKeys, nil)
+	out.KeysInGroup = r.access(a.KeysInGroup, nil)
 	if a.Lookup != nil {
 		lookup := *a.Lookup
 		lookup.Keys = r.access(lookup.Keys, nil)
