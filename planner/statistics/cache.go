@@ -228,7 +228,8 @@ func (c *Cache) setValues(e *cacheEntry, s *Table) {
 	}
 	c.useCounter++
 	e.lastUsed = c.useCounter
-	for c.bytes += s.Bytes; c.bytes > max(maxStatisticsBytes, s.Bytes); {
+	c.bytes += s.Bytes
+	for c.bytes > max(maxStatisticsBytes, s.Bytes) {
 		oldest := e
 		for _, other := range c.tables {
 			if other.full != nil && other.lastUsed < oldest.lastUsed {

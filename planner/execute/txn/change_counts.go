@@ -27,13 +27,20 @@ func (c *changeCounts) add(table object.OID, rows int64) {
 }
 
 // CountChanges passes changed rows to Dependencies.CountChanges when t commits. It does so at once if t is nil or has
-// committed, or if another node may commit it.
+// committed. The rows of a borrowed transaction are counted by AdoptChanges instead.
 func (mgr *Manager) CountChanges(t *Transaction, table object.OID, rows int64) {
 	switch {
 	case rows == 0 || mgr.deps.CountChanges == nil:
-	case t == nil || t.state.Ended || t.state.Delegated:
+	case t == nil || t.state.Ended:
 		mgr.deps.CountChanges(table, rows)
 	default:
 		t.changed.add(table, rows)
+	}
+}
+
+// reportChanges must be called after the commit.
+func (t *Transaction) reportChanges() {
+	for _, n := range t.changed.tables {
+		t.mgr.deps.CountChanges(n.table, n.rows)
 	}
 }

@@ -59,9 +59,7 @@ func (t *Transaction) Commit(ctx context.Context) error {
 		t.Unlock()
 		c.bulk.finish(ctx)
 	}
-	for _, n := range t.changed.tables {
-		t.mgr.deps.CountChanges(n.table, n.rows)
-	}
+	t.reportChanges()
 	return nil
 }
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/planner/execute/delegation"
 	"github.com/ssmr/ssmr/planner/execute/rwset"
@@ -109,7 +110,16 @@ func (t *Transaction) AdoptChanges(ctx context.Context, snap *catalog.Snapshot, 
 		if err := t.tables.Adopt(ctx, snap, state.Related); err != nil {
 			return err
 		}
-		return t.adoptData(ctx, snap, state, newChecker)
+		if err := t.adoptData(ctx, snap, state, newChecker); err != nil {
+			return err
+		}
+		for i := range state.Data.Part.Effects {
+			e := &state.Data.Part.Effects[i]
+			if table := snap.Tables.Get(e.ID.Table()); table != nil && e.Kind != command.EffectNone {
+				t.mgr.CountChanges(t, table.OID, 1)
+			}
+		}
+		return nil
 	})
 }
 
@@ -118,6 +128,7 @@ func (t *Transaction) EndCommitted() {
 	if t.recording != nil {
 		t.recording.Commit()
 	}
+	t.reportChanges()
 	t.end()
 }
 

@@ -43,7 +43,7 @@ func testStatisticsBelongToCluster(t *testing.T) {
 	)
 	conn := harness.Connect(t, c.Nodes[0])
 	exec := func(sql string) { t.Helper(); harness.MustExec(t, conn, sql) }
-	exec("CREATE TABLE task (id int PRIMARY KEY, owner int, state text); CREATE INDEX ON task (state); CREATE INDEX ON task (owner)")
+	exec("CREATE TABLE task (id int PRIMARY KEY, owner int NOT NULL, state text); CREATE INDEX ON task (state); CREATE INDEX ON task (owner)")
 	exec("INSERT INTO task SELECT g, g % 100 FROM generate_series(1, 1000) g")
 	exec("ANALYZE task")
 
@@ -104,6 +104,8 @@ func testStatisticsBelongToCluster(t *testing.T) {
 	conn = harness.Connect(t, c.Nodes[0])
 	exec("ALTER TABLE task SET (placement = 'hash', 'placement.group' = 'owner')")
 	everywhere("after a change of placement", states, "{d}")
+	time.Sleep(round)
+	everywhere("after the table was rewritten", renewals, "1")
 	exec("TRUNCATE task")
 	time.Sleep(round)
 	everywhere("after TRUNCATE", states, "")
