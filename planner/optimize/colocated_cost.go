@@ -88,11 +88,23 @@ func (p *Planner) rowsRead(a *plan.Access) float64 {
 	if a.InOneGroup() {
 		rows *= e.groupShare(a)
 	}
+	if listsGroups(a) {
+		return rows * e.groupShare(nil) * keyCount(&a.Alternatives[0])
+	}
 	if a.Lookup != nil || a.Entries != nil || !readsWholeGroups(a) {
 		e.optimistic = e.stats == nil
 		rows = min(rows, e.access(a))
 	}
 	return max(rows, 1)
+}
+
+// listsGroups reports whether an access reads all rows of several placement groups, as a lookup join on their columns does.
+func listsGroups(a *plan.Access) bool {
+	if len(a.Alternatives) != 1 || a.Lookup != nil || a.InOneGroup() || a.IsPointLookup() {
+		return false
+	}
+	alt := &a.Alternatives[0]
+	return len(alt.Prefix) > 0 && len(alt.Prefix) == a.Table.Placement.Group.Columns && len(alt.Range.Lower)+len(alt.Range.Upper) == 0
 }
 
 // rowsOfScan is costModel.scan if only rows count. It assumes that a scan that can stop early finds its rows at once.

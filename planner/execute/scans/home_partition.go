@@ -7,6 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -43,6 +44,15 @@ func (sc *Scanner) HomePartition(ctx context.Context, t *catalog.Table, o *plan.
 // hasHome reports whether the objects share a home partition and the table is spread over several partitions.
 func (sc *Scanner) hasHome(t *catalog.Table, o *plan.ResolvedKeys) bool {
 	return o.Home && !t.Placement.IsAuto() && len(sc.svc.deps.Catalog.Catalog().Partitions) > 1
+}
+
+// withinOneGroup reports whether ascending spans lie in one placement group, as the keys of a tenant's lookup join do.
+func withinOneGroup(t *catalog.Table, spans []command.Span) bool {
+	if len(spans) == 0 || t.Placement.Group.Columns == 0 {
+		return false
+	}
+	prefix := t.GroupPrefix(spans[0].Start)
+	return prefix != "" && spans[len(spans)-1].End <= object.ID(datum.PrefixEnd([]byte(prefix)))
 }
 
 // scanHome returns a scan of the objects' home partition, if they share one. The scan falls back to all partitions

@@ -38,6 +38,7 @@ func (sc *Scanner) Resolve(a *plan.Access, locks bool) (plan.ResolvedKeys, error
 	locks = locks && !sc.searchesTxnSnapshot(a.Table) // the index is then read as for a query
 	o, err := sc.objectsByAll(a, locks)
 	o.ColocatedKey = a.ColocatedKey
+	o.Home = o.Home || withinOneGroup(a.Table, o.Spans)
 	return o, err
 }
 

@@ -126,7 +126,7 @@ func testPlacementKeepsPlans(t *testing.T) {
 		}
 		local := "Atomicity: one partition"
 		if strings.HasPrefix(sql, asTenant) { // EXPLAIN hides the partitions from this role
-			local = "Placement Group Of Parent: (tenant_id = "
+			local = "Placement Group Of "
 		}
 		if partitions == 1 && !strings.Contains(got.plan, local) {
 			t.Errorf("%s: want one partition: %s", sql, got.plan)
