@@ -136,17 +136,23 @@ func (*orderTraffic) audit(c *client, customer int64) {
 }
 
 // checkIndex counts the orders of a state or of a customer, once with the index and once with a full scan, and
-// compares the counts.
+// compares the counts. It does the same for the orders' last lines, which a correlated subquery reads in batches.
 func (*orderTraffic) checkIndex(c *client) error {
+	const query = `SELECT (SELECT count(*) FROM purchase WHERE %[1]s = $1), (SELECT count(*) FROM purchase WHERE %[1]s + 0 = $1),
+		(SELECT sum((SELECT n FROM line WHERE id = p.id ORDER BY n DESC LIMIT 1)) FROM purchase p WHERE %[1]s = $1) IS NOT DISTINCT FROM
+		(SELECT sum(n) FROM (SELECT id, max(n) AS n FROM line GROUP BY id) l JOIN purchase p ON p.id = l.id + 0 WHERE %[1]s = $1)`
 	column, value := "state", c.rnd.Int64N(orderStates)
 	if c.rnd.IntN(2) == 0 {
 		column, value = "customer", c.rnd.Int64N(orderCustomers)
 	}
 	return c.run(fmt.Sprintf("orders of %s %d", column, value), func(ctx context.Context, o *operation) error {
 		var found, all int
-		sql := fmt.Sprintf("SELECT (SELECT count(*) FROM purchase WHERE %[1]s = $1), (SELECT count(*) FROM purchase WHERE %[1]s + 0 = $1)", column)
-		if err := o.conn.QueryRow(ctx, sql, value).Scan(&found, &all); err != nil {
+		var sameLines bool
+		if err := o.conn.QueryRow(ctx, fmt.Sprintf(query, column), value).Scan(&found, &all, &sameLines); err != nil {
 			return err
+		}
+		if !sameLines {
+			return wrongResultError(fmt.Sprintf("a subquery and a join find different last lines for the orders with %s %d", column, value))
 		}
 		if found != all {
 			return wrongResultError(fmt.Sprintf("a full scan finds %d orders with %s %d, but the index finds %d", all, column, value, found))
