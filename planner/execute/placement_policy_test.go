@@ -122,6 +122,13 @@ func testInsertCallsPolicyOnce(t *testing.T, b *bank) {
 	}
 }
 
+// unlockRows makes a transaction give up its row locks, because the ID of a locked row is not released.
+func (b *bank) unlockRows(tx *txn.Transaction) {
+	if err := tx.Locks.UnlockOthers(context.Background(), 0, nil); err != nil {
+		b.t.Fatal(err)
+	}
+}
+
 // TestOrigins checks that the oracle records the user, placement policy and reason behind each location.
 func TestOrigins(t *testing.T) { chosen(t, origins) }
 
@@ -131,7 +138,7 @@ func origins(t *testing.T, b *bank) {
 	tx := b.x.Begin(txn.Options{})
 	b.must(tx, "INSERT INTO a VALUES (12, 1)")
 	b.must(tx, "INSERT INTO a VALUES (13, 1)")
-	b.w.LoseLocks(tx.ID()) // a locked ID is not released
+	b.unlockRows(tx)
 	b.w.Release([]object.ID{b.id(12)})
 	if b.w.Sweep() != 1 { // releases the uncommitted row's location; COMMIT assigns a new one
 		t.Fatal("the id was not released")
@@ -234,7 +241,7 @@ func testInsertAvoidsClosedPartitionWithStaleCatalog(t *testing.T) {
 			tx := b.x.Begin(txn.Options{})
 			b.must(tx, "INSERT INTO a VALUES (11, 1), (12, 1)")
 			closing()
-			b.w.LoseLocks(tx.ID()) // a locked ID is not released
+			b.unlockRows(tx)
 			b.w.Release([]object.ID{b.id(11)})
 			b.w.Sweep()
 			b.commit(tx)
