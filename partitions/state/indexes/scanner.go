@@ -50,7 +50,6 @@ type Scanner struct {
 	objectsLeft  int                  // number of objects that may still be collected
 	bytesLeft    int                  // bytes of ids and rows that may still be collected
 	Matches      []objects.IndexMatch // the objects collected so far
-	Examined     int64                // number of entries that were collected or judged
 	searched     []int                // positions of the Over layers whose matches are in Matches
 	verifier     *entryVerifier       // set by CollectVisibleTopN
 }
@@ -231,7 +230,6 @@ func (f *Scanner) add(e indexEntry, id object.ID) bool {
 	}
 	f.objectsLeft, f.bytesLeft = f.objectsLeft-1, f.bytesLeft-len(id)-len(n.Row)
 	f.Matches = append(f.Matches, n)
-	f.Examined++
 	return f.objectsLeft >= 0 && f.bytesLeft >= 0
 }
 

@@ -366,7 +366,6 @@ func (c *topNCollector) visit(e indexEntry, id object.ID) error {
 // skip counts the object of an entry as skipped, unless the callback rejects it. It reads the object only if the entry lacks
 // a column of the filter.
 func (c *topNCollector) skip(e indexEntry, id object.ID) (err error) {
-	c.Examined++
 	var r objects.Record
 	if c.filters {
 		match, found := objects.IndexMatch{ID: id}, false

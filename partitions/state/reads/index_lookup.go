@@ -31,7 +31,7 @@ func (q *Query) applyIndexLookup() error {
 		first.Offset, first.FilterColumns = q.read.Unneeded.Offset, q.prog.Early
 	}
 	looked, whole, err := q.collectTopN(f, first)
-	q.discardedEntries = f.Examined - int64(len(f.Matches))
+	q.discarded += first.Skipped
 	if err != nil || !whole {
 		return err
 	}
@@ -105,6 +105,7 @@ func (q *Query) judge(id object.ID, r objects.Record) (indexes.Verdict, error) {
 	}
 	if q.prog.Filter != nil {
 		if accepted, err := q.accepts(r); !conflicts.InReadSet(accepted, err) {
+			q.discarded++
 			return indexes.Rejected, err
 		}
 	}

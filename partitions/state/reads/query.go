@@ -46,9 +46,9 @@ type Query struct {
 	joins         *colocatedJoin // nil if the read has no joins
 	*columnarScan                // nil if the column cache is not used
 
-	discardedEntries int64 // index entries that were examined, and whose objects the scan does not visit
-	limitsSpans      bool  // the scan applies command.UnneededRows.AfterInSpan
-	rowsOfSpan       int64 // rows that the current span has returned
+	discarded   int64 // objects that the index lookup has rejected or skipped, so that the scan does not count them
+	limitsSpans bool  // the scan applies command.UnneededRows.AfterInSpan
+	rowsOfSpan  int64 // rows that the current span has returned
 }
 
 // queryWorkspace holds the buffers that a query needs. Workspaces are pooled.
@@ -262,8 +262,8 @@ func (q *Query) next(ctx context.Context, chunk *command.ReadChunk) (err error) 
 			return err
 		}
 	}
-	chunk.Scanned, chunk.Skipped = q.scanned+q.discardedEntries, q.results.Skipped
-	q.discardedEntries, q.results.Skipped = 0, 0
+	chunk.Scanned, chunk.Skipped = q.scanned+q.discarded, q.results.Skipped
+	q.discarded, q.results.Skipped = 0, 0
 	if q.read.View.Track {
 		q.reportReadSet(chunk)
 	}

@@ -75,7 +75,7 @@ var otherStatements = []string{
 	"SELECT id FROM task WHERE rank < 900 AND project_id <> 7 ORDER BY id DESC LIMIT 3",
 	"SELECT id FROM comment WHERE at BETWEEN 100 AND 400 ORDER BY id LIMIT 3",
 	"BEGIN; DELETE FROM comment WHERE id = 101; SELECT id FROM comment WHERE at BETWEEN 100 AND 400 ORDER BY id LIMIT 3",
-	"SELECT id FROM task WHERE due % 50 = 0 ORDER BY id LIMIT 10",
+	"SELECT id FROM task WHERE due % 5 = 0 ORDER BY id LIMIT 10",
 	"BEGIN; UPDATE task SET title = 'x' WHERE tenant_id = 0 AND due < 30",
 	"BEGIN; DELETE FROM comment c USING task t WHERE t.id = c.task_id AND t.tenant_id = 0 AND c.at BETWEEN 100 AND 120",
 }
