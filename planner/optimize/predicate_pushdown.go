@@ -223,8 +223,19 @@ func (j *joinPlanner) pushDownOuter(n *outerJoin) (joinNode, error) {
 		return nil, err
 	}
 	n.left = left
-	n.right, err = j.pushDownRight(n)
+	if n.right, err = j.pushDownRight(n); err == nil && n.kind == plan.SemiJoin {
+		j.addImpliedToLeft(n)
+	}
 	return n, err
+}
+
+// addImpliedToLeft adds the conditions to the left side of a semi-join that follow from those of its right side.
+func (j *joinPlanner) addImpliedToLeft(n *outerJoin) {
+	for _, c := range j.impliedConditions(n.on) {
+		if c.relations.subsetOf(n.left.relations()) {
+			n.left = j.withCondition(n.left, c)
+		}
+	}
 }
 
 // pushDownRight pushes the join conditions that concern only the right side into that side, and returns the new
