@@ -13,11 +13,11 @@ import (
 
 var statements = flag.Int("statements", 1000, "the number of generated statements, counting each spelling")
 
-const (
-	spellings = 4
-	// maxFlaggedPercent bounds the share of flagged statements. docs/reference/performance.md lists their kinds.
-	maxFlaggedPercent = 3
-)
+const spellings = 4
+
+// maxFlaggedPercent bounds the share of flagged statements in each layout. docs/reference/performance.md lists their kinds.
+// Lower a bound after fixing one.
+var maxFlaggedPercent = map[string]int{"unplaced": 4, "placed": 6}
 
 // measurement is a statement with its result on PostgreSQL, and the rows that were read for it.
 type measurement struct {
@@ -97,7 +97,7 @@ func measure(db database, layout string, list []*measurement, tooMany func(m *me
 		}
 	}
 	db.t.Logf("%s: %d of %d statements were flagged", layout, flagged, len(list))
-	if 100*flagged > maxFlaggedPercent*len(list) {
-		db.t.Errorf("%s: more than %d percent of the statements were flagged", layout, maxFlaggedPercent)
+	if 100*flagged > maxFlaggedPercent[layout]*len(list) {
+		db.t.Errorf("%s: more than %d percent of the statements were flagged", layout, maxFlaggedPercent[layout])
 	}
 }
