@@ -72,10 +72,10 @@ var growingStatements = []growingStatement{
 
 // knownGrowth gives the cause for each statement whose cost is known to grow too fast.
 var knownGrowth = map[string]string{
+	"UNION ALL":            "each set operation estimates the rows of all branches below it again",
 	"document subscripts":  "jsonb is stored as text, so each access reads the document",
 	"document lookups":     "jsonb is stored as text, so each access reads the document",
 	"document containment": "jsonb is stored as text, so each access reads the document",
-	"OR of ranges":         "the cost jumps between 1,000 and 2,000 terms, and is linear above",
 }
 
 var repetition = regexp.MustCompile(`«([^|]*)\|([^»]*)»`)
@@ -115,16 +115,16 @@ func TestGrowth(t *testing.T) {
 		t.Run(g.name, func(t *testing.T) {
 			m := costMeter{db: connect(t, node.DSN()), node: node}
 			size := g.maxSize / sizeRatio
-			large := m.cost(g.ofSize(size), 1)
+			large := m.cost(g, size, 1)
 			for large < minCost && size < g.maxSize {
 				size *= 2
-				large = m.cost(g.ofSize(size), 1)
+				large = m.cost(g, size, 1)
 			}
 			if large < minCost {
 				return
 			}
-			large = min(large, m.cost(g.ofSize(size), 1)) // background work may have added to one measurement
-			small := m.cost(g.ofSize(size/sizeRatio), sizeRatio)
+			large = min(large, m.cost(g, size-1, 1)) // background work may have added to one measurement
+			small := m.cost(g, size/sizeRatio+1, sizeRatio)
 			if cause, known := knownGrowth[g.name]; known {
 				t.Logf("size %d costs %v, and size %d costs %v: %s", size/sizeRatio, small, size, large, cause)
 			} else if large > maxCostRatio*small {
@@ -139,10 +139,12 @@ type costMeter struct {
 	node *harness.Node
 }
 
-// cost returns the mean CPU time that the server takes to plan and execute a statement.
-func (m costMeter) cost(s statement, executions int) time.Duration {
+// cost returns the mean CPU time that the server takes to plan and execute a statement. Each execution has one more item than
+// the previous one, because the server's caches would otherwise favour the small statements.
+func (m costMeter) cost(g growingStatement, size, executions int) time.Duration {
 	before := m.node.ProcessorTime()
-	for range executions {
+	for i := range executions {
+		s := g.ofSize(size + i)
 		m.db.exec(fmt.Sprintf("BEGIN; SET LOCAL search_path = public, absent%d", rand.Int())) // defeats the plan cache
 		if _, err := m.db.conn.ExecParams(m.db.t.Context(), s.sql, s.args, nil, nil, nil).Close(); err != nil {
 			m.db.t.Fatalf("%.200s (%d bytes): %v", s.sql, len(s.sql), err)
