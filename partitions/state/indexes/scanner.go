@@ -142,7 +142,7 @@ func (f *Scanner) Restrict() error { return f.state.RestrictTo(f.env, f.Matches,
 // collectMatches collects the objects that the lookup matches, and reports whether all of them fit within the
 // limits.
 func (f *Scanner) collectMatches() (whole bool, err error) {
-	partial := slices.ContainsFunc(f.table.Desc.Indexes, func(x catalog.Index) bool { return x.OID == f.lookup.Index && x.Where != nil })
+	partial := f.index().Where != nil
 	for i := range f.lookup.Spans {
 		if err := f.env.Spend(compute.RowWork); err != nil {
 			return false, err

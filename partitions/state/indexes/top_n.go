@@ -60,8 +60,9 @@ type orderedSpan struct {
 }
 
 // NewTopN returns nil if the lookup cannot provide the first objects in the given order. Each sort key names a table
-// column, or is -1 for a computed value. The limit must be positive.
-func NewTopN(t *schema.Table, l *command.IndexLookup, order []command.SortKey, limit int64) *TopN {
+// column, or is -1 for a computed value. The limit must be positive. keyPrefix holds the leading primary key columns that all
+// objects of the read share, such as their placement group, and may be empty.
+func NewTopN(t *schema.Table, l *command.IndexLookup, keyPrefix []byte, order []command.SortKey, limit int64) *TopN {
 	at := slices.IndexFunc(t.Desc.Indexes, func(x catalog.Index) bool { return x.OID == l.Index })
 	if at < 0 || len(l.Terms) > 0 || len(l.Spans) == 0 {
 		return nil
@@ -86,6 +87,13 @@ func NewTopN(t *schema.Table, l *command.IndexLookup, order []command.SortKey, l
 	}
 	for _, span := range l.Spans {
 		s := n.withSharedPrefix(span)
+		if len(keyPrefix) > 0 && s.fixed == n.indexKeys { // the entries are ordered by the primary key
+			table, prefix := span.Start.Table(), slices.Concat(s.prefix, keyPrefix)
+			within := command.Span{Start: max(s.Start, object.NewID(table, prefix)), End: min(s.End, object.NewID(table, datum.PrefixEnd(prefix)))}
+			if within.Start < within.End {
+				s = n.withSharedPrefix(within)
+			}
+		}
 		if object.OID(span.Start.Table()) != l.Index || len(s.prefix) > maxPrefixBytes {
 			return nil
 		}

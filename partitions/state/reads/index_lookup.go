@@ -60,11 +60,20 @@ func (q *Query) topN() *indexes.TopN {
 	if limit <= 0 || tooManySpans || !q.returnsObjects() || q.prog.VolatileFilter {
 		return nil
 	}
-	n := indexes.NewTopN(q.t, q.read.Lookup, q.orderOfColumns(), limit)
+	n := indexes.NewTopN(q.t, q.read.Lookup, q.groupPrefix(), q.orderOfColumns(), limit)
 	if n != nil {
 		n.PerSpan = perSpan
 	}
 	return n
+}
+
+// groupPrefix returns the key of the only placement group that the read covers, or nil.
+func (q *Query) groupPrefix() []byte {
+	n := q.t.Desc.Placement.Group.Columns
+	if n == 0 || len(q.spans) == 0 || q.fixedKeys() < n {
+		return nil
+	}
+	return datum.LeadingKeyParts([]byte(q.spans[0].Start.Key()), q.t.KeyTypes[:n])
 }
 
 // returnsObjects reports whether each object that passes the filter becomes one result row.

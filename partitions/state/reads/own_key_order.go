@@ -71,7 +71,7 @@ func (q *Query) sortsGroupsByOwnKey() bool {
 	if n == 0 || n == len(key) || q.read.Limit <= 0 || len(p.OrderBy) == 0 || p.KeyOrder || len(q.spans) == 0 {
 		return false
 	}
-	if p.Distinct || len(p.GroupBy)+len(p.Aggregates)+len(p.Joins) > 0 || q.read.View.Track || q.read.View.MaxMatches > 0 || !q.visibleState.HasNoLayers() {
+	if !q.returnsObjects() || q.read.View.Track || q.read.View.MaxMatches > 0 || !q.visibleState.HasNoLayers() {
 		return false
 	}
 	first, ok := p.Project[p.OrderBy[0].Column].(*expr.Column)

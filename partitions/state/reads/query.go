@@ -47,6 +47,7 @@ type Query struct {
 	*columnarScan                // nil if the column cache is not used
 
 	discarded   int64 // objects that the index lookup has rejected or skipped, so that the scan does not count them
+	unvisited   int64 // objects that the index lookup has found, less those that the scan has counted
 	limitsSpans bool  // the scan applies command.UnneededRows.AfterInSpan
 	rowsOfSpan  int64 // rows that the current span has returned
 }
@@ -269,6 +270,10 @@ func (q *Query) next(ctx context.Context, chunk *command.ReadChunk) (err error) 
 	}
 	chunk.Rows = q.results.Take()
 	q.done = q.results.Done()
+	q.unvisited -= q.scanned
+	if q.done && q.unvisited > 0 { // their index entries were read
+		chunk.Scanned += q.unvisited
+	}
 	return nil
 }
 

@@ -31,6 +31,7 @@ func (q *Query) restrictScan() (err error) {
 	if err := q.applyIndexLookup(); err != nil {
 		return err
 	}
+	q.unvisited = int64(len(q.visibleState.Matches()))
 	return q.keepFirstByOwnKey()
 }
 
