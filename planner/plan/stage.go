@@ -67,6 +67,8 @@ type Scan struct {
 	Filters []*expr.Param
 	// RecentlyShort is set if the last range scan examined few objects. It is a hint for the next execution.
 	RecentlyShort atomic.Bool
+	// RecentlySkipped is a similar hint. It is set if the last search for rows to lock found some that it did not return.
+	RecentlySkipped atomic.Bool
 }
 
 // Presorted reports whether the primary key or an index provides at least a prefix of Order.

@@ -166,6 +166,9 @@ func (*orderTraffic) checkInvariants(c *client) error {
 	return c.run("check invariants", func(ctx context.Context, o *operation) error {
 		for _, q := range []struct{ wrong, sql string }{
 			{"duplicate e-mail addresses", "SELECT email FROM customer GROUP BY email HAVING count(*) > 1"},
+			{"different first orders in the index and in the table", "SELECT a::text || b::text FROM (SELECT " +
+				"ARRAY(SELECT id FROM purchase ORDER BY state, total, id LIMIT 20) AS a, " +
+				"(SELECT (array_agg(id ORDER BY state, total, id))[:20] FROM purchase) AS b OFFSET 0) lists WHERE a <> b"},
 			{"orders without a customer", "SELECT p.id::text FROM purchase p LEFT JOIN customer c ON c.id = p.customer WHERE c.id IS NULL"},
 			{"orders whose total differs from their lines", "SELECT coalesce(p.id, l.id) || ': ' || coalesce(p.total::text, 'none') || ', ' || coalesce(l.total::text, 'none') FROM purchase p " +
 				"FULL JOIN (SELECT id, sum(amount) AS total FROM line GROUP BY id) l ON l.id = p.id WHERE p.total IS DISTINCT FROM l.total"},

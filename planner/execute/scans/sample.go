@@ -11,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
+	"github.com/ssmr/ssmr/planner/execute/operator"
 	"github.com/ssmr/ssmr/planner/execute/projection"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/statistics"
@@ -79,7 +80,7 @@ func (svc *Service) selectRows(ctx context.Context, t *catalog.Table, fraction f
 	program := &command.PushdownExpr{Filter: filter, Project: projection.AllColumns(t)}
 	err = svc.readTable(ctx, t, program, len(t.Columns), limit, func(row []datum.Datum) error {
 		rows = append(rows, row)
-		bytes += rowBytes(row)
+		bytes += operator.RowBytes(row)
 		if len(rows) >= limit || bytes > sampleBytes {
 			return errSampleTooLarge
 		}
@@ -120,13 +121,6 @@ func (svc *Service) readTable(ctx context.Context, t *catalog.Table, program *co
 	return nil
 }
 
-func rowBytes(row []datum.Datum) (bytes int64) {
-	for i := range row {
-		bytes += row[i].MemoryBytes()
-	}
-	return bytes
-}
-
 // RowSampler reads committed rows for a statement that shows them only to a placement policy, so it checks no
 // privileges. The rows count towards the statement's memory. It is safe for concurrent use.
 type RowSampler struct {
@@ -141,7 +135,7 @@ func (s *RowSampler) First(ctx context.Context, t *catalog.Table, p object.Parti
 	read := &command.Read{Table: t.ID, Schema: t.Version, Spans: []command.Span{span}, PushdownExpr: program, Limit: 1}
 	err = s.sc.svc.readPartition(ctx, p, t, read, len(t.Columns), func(row []datum.Datum) (bool, error) {
 		first = row
-		return false, s.Charge(ctx, rowBytes(row))
+		return false, s.Charge(ctx, operator.RowBytes(row))
 	})
 	return first, err
 }
@@ -154,7 +148,7 @@ func (s *RowSampler) Sample(ctx context.Context, t *catalog.Table, n int) ([][]d
 	}
 	bytes := int64(0)
 	for _, row := range sample.Rows {
-		bytes += rowBytes(row)
+		bytes += operator.RowBytes(row)
 	}
 	return sample.Rows, s.Charge(ctx, bytes)
 }

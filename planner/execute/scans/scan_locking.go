@@ -296,9 +296,13 @@ func (r *lockingScan) search(ctx context.Context) error {
 	limit, growth := r.firstLimit()
 	for ; ; limit.rows *= growth {
 		truncated, err := r.searchOnce(ctx, limit, tried)
-		if err != nil || r.needed() == 0 || !truncated {
-			return err
+		if err == nil && r.needed() != 0 && truncated {
+			continue
 		}
+		if skipped := int64(len(tried)) > r.result.count; r.s.RecentlySkipped.Load() != skipped {
+			r.s.RecentlySkipped.Store(skipped)
+		}
+		return err
 	}
 }
 
@@ -309,8 +313,9 @@ type searchLimit struct {
 	divided bool
 }
 
-// spareRows is the number of extra rows in the first search. They replace those that other workers of a queue have locked.
-const spareRows = 16
+// The first search asks for extra rows, which replace those that other workers of a queue have locked. Each may be costly to
+// find, so there are few unless the previous execution has skipped rows.
+const fewSpareRows, manySpareRows = 2, 16
 
 // maxLimitedRows is the largest limit that a search passes to the partitions. Such a search must remember the rows that it has
 // tried, because it may be repeated.
@@ -319,7 +324,10 @@ const maxLimitedRows = 1 << 18
 // firstLimit returns the limit of the first search, and the factor by which it grows. If another search is cheap because it
 // needs no full scan, the rows are divided among the partitions.
 func (r *lockingScan) firstLimit() (limit searchLimit, growth int64) {
-	partitions := r.sc.partitionsSharing(r.s)
+	partitions, spareRows := r.sc.partitionsSharing(r.s), int64(fewSpareRows)
+	if r.s.RecentlySkipped.Load() {
+		spareRows = manySpareRows
+	}
 	switch {
 	case r.first < 0 || r.first > inject.Shrink(inject.LockCounts, maxLimitedRows, int64(64)):
 		return searchLimit{rows: -1}, 1

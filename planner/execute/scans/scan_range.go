@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -66,6 +68,7 @@ type scanRows struct {
 	inPlace          bool               // see DecodeInPlace
 	// addsPartition appends a column with the source partition to each row.
 	addsPartition bool
+	only          []object.PartitionID // see partitionBatch
 	// The home and useAllPartitions callbacks are set if the objects may share a home partition. The scan then
 	// starts with a single stream, and calls home to find its partition. If that does not work, useAllPartitions
 	// replaces the stream with one stream per partition.
@@ -145,6 +148,12 @@ func (r *scanRows) begin(ctx context.Context) error {
 	if r.useAllPartitions != nil {
 		if err := r.atHome(ctx); err != nil || len(r.streams) <= 1 {
 			return err
+		}
+	}
+	if r.only != nil {
+		r.streams = slices.DeleteFunc(r.streams, func(s *partitionStream) bool { return !slices.Contains(r.only, s.part) })
+		if len(r.streams) != len(r.only) {
+			return fmt.Errorf("scans: the snapshot lacks one of the partitions %v", r.only)
 		}
 	}
 	parts := make([]object.PartitionID, len(r.streams))

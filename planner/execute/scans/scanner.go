@@ -125,12 +125,12 @@ func (sc *Scanner) OpenScan(s *plan.Scan) (operator.Rows, error) {
 	if err != nil {
 		return nil, err
 	}
-	return sc.openFirstRows(s, first, false, examined)
+	return sc.openFirstRows(s, first, nil, examined)
 }
 
-// openFirstRows is OpenScan for a caller that needs the given number of rows, or all if first is -1. If perPartition is
-// set and the scan takes no locks, it returns that many rows of each partition, with the partition in an additional column.
-func (sc *Scanner) openFirstRows(s *plan.Scan, first int64, perPartition bool, examined counters.Counter) (operator.Rows, error) {
+// openFirstRows is OpenScan for a caller that needs the given number of rows, or all if first is -1. The batch may be
+// nil, and does not apply to a scan that takes locks.
+func (sc *Scanner) openFirstRows(s *plan.Scan, first int64, batch *partitionBatch, examined counters.Counter) (operator.Rows, error) {
 	later := s.LockedBy != nil && sc.locksLater(s.LockedBy)
 	locks, provisional := s.Lock != nil && !later, later && s.Provisional && !sc.Tx.BelowSerializable()
 	objects, err := sc.Resolve(s.Access, locks)
@@ -197,7 +197,8 @@ func (sc *Scanner) openFirstRows(s *plan.Scan, first int64, perPartition bool, e
 	if s.Joined == nil {
 		scan.short = &s.RecentlyShort
 	}
-	if scan.addsPartition = perPartition; perPartition {
+	if batch != nil {
+		scan.addsPartition, scan.only = true, batch.only
 		first = -1 // see batchedScan
 	}
 	if s.Order != nil {
@@ -205,7 +206,7 @@ func (sc *Scanner) openFirstRows(s *plan.Scan, first int64, perPartition bool, e
 		if order == nil { // each partition returns its top rows, unsorted
 			rows = sc.Run.Sort(scan, s.Order, first)
 		}
-		if s.Offset != nil && !perPartition {
+		if s.Offset != nil && batch == nil {
 			return sc.skipOffset(s, scan, rows)
 		}
 		return rows, nil
