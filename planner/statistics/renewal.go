@@ -15,8 +15,11 @@ import (
 )
 
 const (
-	// minAutoSampleRows is the number of rows, or of changed rows, at which a table gets its first statistics automatically.
+	// minAutoSampleRows is the number of rows at which a query starts a sample of a table, without waiting for the job.
 	minAutoSampleRows = 10_000
+	// minFirstChanges is the number of changed rows after which the job takes the first sample. A smaller table is cheap to
+	// read with any plan.
+	minFirstChanges = 1_000
 	// Statistics are renewed after minRenewalChanges rows and renewalFraction of the table have changed, as in PostgreSQL.
 	minRenewalChanges = 50
 	renewalFraction   = 0.1
@@ -162,5 +165,5 @@ func isDue(t *catalog.Table, s *Table, r Report) bool {
 	case s != nil || r.Emptied:
 		return r.Changes > minRenewalChanges
 	}
-	return r.Changes >= minAutoSampleRows
+	return r.Changes >= minFirstChanges
 }

@@ -5,6 +5,7 @@ import (
 	"math"
 	"math/rand/v2"
 	"slices"
+	"sort"
 
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
@@ -58,11 +59,15 @@ func (t *Table) unpack() error {
 }
 
 // WithoutValues returns a copy of t that keeps the counts but omits all actual values: the sampled rows, the common
-// values and the histogram bounds.
+// values and the histogram bounds. The shares of true and false are counts, like the share of NULL.
 func (t *Table) WithoutValues() *Table {
 	out := t.summary()
-	for i := range out.Columns {
-		out.Columns[i].Unknown = true
+	for i, c := range t.Columns {
+		if c.Type == datum.Bool.OID {
+			out.Columns[i].Common = c.Common
+		} else {
+			out.Columns[i].Unknown = true
+		}
 	}
 	return out
 }
@@ -288,6 +293,43 @@ func (c *Column) NonCommonFrequency() float64 {
 		return 0
 	}
 	return c.NonCommonFraction() / max(others, 1)
+}
+
+// NarrowRangeFraction estimates the fraction of rows between two values that are close to each other, from the density of the
+// nearest histogram bucket. A range beyond the histogram therefore has rows too, such as those written since the sample. The
+// result is 1 if a value is NULL, or if the column's type has no measure of distance.
+func (c *Column) NarrowRangeFraction(low, high datum.Datum) float64 {
+	if len(c.Bounds) < 2 || !sameScale(low, c.Bounds[0]) || !sameScale(high, c.Bounds[0]) {
+		return 1
+	}
+	from, to := position(low), position(high)
+	last := len(c.Bounds) - 1
+	upper := 1 + sort.Search(last-1, func(i int) bool { return position(c.Bounds[i+1]) >= from })
+	width := position(c.Bounds[upper]) - position(c.Bounds[upper-1])
+	buckets := max(to-from, 0) / width
+	if !(buckets < float64(last)) { // also if the bucket has no width, or a value is not finite
+		return 1
+	}
+	return buckets/float64(last)*c.NonCommonFraction() + c.NonCommonFrequency()
+}
+
+// sameScale reports whether position measures two values in the same unit.
+func sameScale(a, b datum.Datum) bool {
+	switch a.Kind() {
+	case datum.KindInt, datum.KindFloat, datum.KindDate:
+		return b.Kind() == a.Kind()
+	case datum.KindTimestamp, datum.KindTimestampTZ:
+		return b.Kind() == datum.KindTimestamp || b.Kind() == datum.KindTimestampTZ
+	}
+	return false
+}
+
+// position returns the place of a number, date or timestamp on its scale.
+func position(v datum.Datum) float64 {
+	if v.Kind() == datum.KindFloat {
+		return v.Float()
+	}
+	return float64(v.Int())
 }
 
 // valueBytes returns the approximate size of a value's data.

@@ -83,3 +83,23 @@ func TestEmptySample(t *testing.T) {
 		t.Errorf("got %+v, %v", got, err)
 	}
 }
+
+func TestNarrowRangeFraction(t *testing.T) {
+	c := Column{Distinct: 1e6, Bounds: []datum.Datum{datum.NewInt(0), datum.NewInt(1000), datum.NewInt(11000)}}
+	for _, r := range []struct {
+		low, high datum.Datum
+		want      float64
+	}{
+		{datum.NewInt(10), datum.NewInt(20), 0.005},
+		{datum.NewInt(2000), datum.NewInt(2010), 0.0005},
+		{datum.NewInt(50000), datum.NewInt(50010), 0.0005},
+		{datum.NewInt(20), datum.NewInt(10), 0},
+		{datum.NewInt(0), datum.NewInt(1e9), 1},
+		{datum.Null, datum.NewInt(10), 1},
+		{datum.NewText("a"), datum.NewText("b"), 1},
+	} {
+		if got := c.NarrowRangeFraction(r.low, r.high); math.Abs(got-r.want) > 2e-6 {
+			t.Errorf("from %v to %v: got %g, want %g", r.low, r.high, got, r.want)
+		}
+	}
+}
