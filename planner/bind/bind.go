@@ -187,6 +187,9 @@ func New(ctx context.Context, c Config) *Binder {
 	*optimizer = optimize.Planner{Folder: folder, Rows: c.Rows, Statistics: security.statistics, Peek: c.Peek, Values: c.Values,
 		Disabled: c.Disabled, Grow: budget.reserveNodes, UsesFollowedKeys: true}
 
+	if c.Session != nil {
+		optimizer.Now = c.Session.Clock
+	}
 	if c.Format != nil {
 		exprs.format = *c.Format
 	}

@@ -110,6 +110,9 @@ func (e *accessEstimator) knows(x *catalog.Index) bool {
 
 // terms estimates a lookup in an inverted index.
 func (e *accessEstimator) terms(l *plan.IndexLookup) float64 {
+	if found, ok := e.equalTerms(l); ok {
+		return found
+	}
 	var conds []expr.Expr
 	for _, c := range l.Terms {
 		if hasOuterParam(c.Operand) {
@@ -121,6 +124,23 @@ func (e *accessEstimator) terms(l *plan.IndexLookup) float64 {
 		return e.rows * selectivity
 	}
 	return l.EstimateRows(e.rows)
+}
+
+// equalTerms estimates a lookup in an inverted index that only compares columns for equality, as btree_gin allows. An ordinary
+// index that finds the same rows must win, because it provides an order and can stop early.
+func (e *accessEstimator) equalTerms(l *plan.IndexLookup) (found float64, ok bool) {
+	const penalty = 1.5
+	found = e.rows
+	for _, term := range l.Terms {
+		c, ok := asComparison(term.Source)
+		column := l.Index.Keys[term.Key].Column
+		if !ok || c.op != "=" || column < 0 {
+			return 0, false
+		}
+		values := &plan.KeyValues{Exprs: c.values, Array: c.array, Type: e.table.Columns[column].Type}
+		found *= valueEstimate(c.values, c.array) * e.valueSelectivity(column, 0, values)
+	}
+	return min(penalty*max(found, 1), e.rows), true
 }
 
 // keys estimates the key conditions of a, which apply to the index x, or to the primary key if x is nil.
@@ -155,6 +175,33 @@ func (e *accessEstimator) keys(a *plan.Access, x *catalog.Index) (total float64)
 		total += max(found, 1)
 	}
 	return min(total, e.rows)
+}
+
+// rowsOfCommonestKey estimates the most rows that one element of an array of keys finds. It returns 0 if the statistics know no
+// common value.
+func (e *accessEstimator) rowsOfCommonestKey(a *plan.Access) float64 {
+	if a.Lookup != nil && a.Lookup.Keys != nil {
+		a = a.Lookup.Keys
+	}
+	if len(a.Alternatives) != 1 || a.IsPointLookup() {
+		return 0
+	}
+	found, listed := e.rows, false
+	for n, v := range a.Alternatives[0].Prefix {
+		column := a.Table.PrimaryKey[n]
+		switch {
+		case v.Array == nil:
+			found *= e.valueSelectivity(column, 0, &v)
+		case e.column(column) == nil || len(e.stats.Columns[column].Common) == 0:
+			return 0
+		default:
+			found, listed = found*e.stats.Columns[column].Common[0].Share, true
+		}
+	}
+	if !listed {
+		return 0
+	}
+	return found
 }
 
 // forAlternatives returns e, or an estimator without statistics if there are too many alternatives to test each one on

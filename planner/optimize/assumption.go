@@ -391,12 +391,13 @@ func comparedColumn(x expr.Expr) (column *expr.Column, value expr.Expr) {
 	return nil, nil
 }
 
-// assumeFrequency makes the plan depend on whether cond compares a column with one of its dominant values, if the
+// assumeFrequency makes the plan depend on whether the values of cond include a dominant one of its column, if the
 // frequencies of the column's values differ so much that no single estimate fits them all.
 func (p *Planner) assumeFrequency(c *statistics.Column, cond expr.Expr) {
 	const minShare, minSkew = 0.01, 10
-	column, value := comparedColumn(cond)
-	if column == nil || column.Typ.OID != c.Type || len(c.Common) == 0 {
+	equality, _ := asComparison(cond)
+	column := underlyingColumn(equality.operand)
+	if column == nil || !expr.HasParams(cond) || column.Typ.OID != c.Type || len(c.Common) == 0 || len(equality.values) > maxEstimatedValues {
 		return
 	}
 	highest, lowest := c.Common[0].Share, c.NonCommonFrequency()
@@ -412,7 +413,27 @@ func (p *Planner) assumeFrequency(c *statistics.Column, cond expr.Expr) {
 			dominant = append(dominant, expr.NewConst(v.Value, column.Typ.WithMod(-1)))
 		}
 	}
-	if test, err := expr.NewIn(context.Background(), value, dominant, false); err == nil {
+	if test, err := includesAny(equality, dominant); err == nil {
 		p.decide(test)
 	}
+}
+
+// includesAny returns the condition that the values of an equality include one of the given constants.
+func includesAny(equality comparison, constants []expr.Expr) (_ expr.Expr, err error) {
+	list := equality.values
+	test := func(x expr.Expr) (expr.Expr, error) { return expr.NewIn(context.Background(), x, constants, false) }
+	if equality.array != nil {
+		list = constants
+		test = func(x expr.Expr) (expr.Expr, error) { return expr.NewAnyAll(x, "=", equality.array, false) }
+	}
+	terms := make([]expr.Expr, len(list))
+	for i, x := range list {
+		if terms[i], err = test(x); err != nil {
+			return nil, err
+		}
+	}
+	if len(terms) == 1 {
+		return terms[0], nil
+	}
+	return expr.NewOr(terms...)
 }

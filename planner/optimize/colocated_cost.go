@@ -112,6 +112,8 @@ func (m costModel) rowsOfScan(s *plan.Scan) stageCost {
 	p := m.planner
 	read := p.rowsRead(s.Access)
 	switch stopsEarly := s.Order == nil || s.Presorted() || startsWithKey(s, s.Order); {
+	case s.KeyLimit != nil:
+		read = min(read, defaultArrayKeys*p.limitRows(s.KeyLimit))
 	case stopsEarly && s.Goal != nil:
 		read = min(read, p.goalRows(s.Goal))
 	case stopsEarly && s.Limit != nil && s.Limit.Count != nil:

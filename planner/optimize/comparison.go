@@ -1,6 +1,8 @@
 package optimize
 
 import (
+	"slices"
+
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 )
@@ -105,6 +107,15 @@ func (c comparison) value() expr.Expr {
 		return nil
 	}
 	return c.values[0]
+}
+
+// mayHaveSameValues is false if c and other visibly compare their operands with different values.
+func (c comparison) mayHaveSameValues(other comparison) bool {
+	return slices.EqualFunc(c.values, other.values, func(a, b expr.Expr) bool {
+		x, isConst := a.(*expr.Const)
+		y, bothConst := b.(*expr.Const)
+		return !isConst || !bothConst || x.Value.Kind() == y.Value.Kind() && datum.Compare(x.Value, y.Value) == 0
+	})
 }
 
 // valueType returns the type of the values. For a test of NULL it returns that of the operand.

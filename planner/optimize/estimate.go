@@ -97,8 +97,8 @@ func (p *Planner) recordEstimate(s plan.Stage, rows float64) {
 	}
 }
 
-// recordScanEstimate records the rows of a scan with the condition where, which may be nil, if its table has statistics.
-func (p *Planner) recordScanEstimate(scan *plan.Scan, where expr.Expr) {
+// recordScanEstimate records the rows of a scan of t with the condition where, which may be nil, if t has statistics.
+func (p *Planner) recordScanEstimate(scan *plan.Scan, t *logical.Table, where expr.Expr) {
 	if p.Estimates == nil {
 		return
 	}
@@ -106,7 +106,7 @@ func (p *Planner) recordScanEstimate(scan *plan.Scan, where expr.Expr) {
 	if e.stats == nil {
 		return
 	}
-	rows := e.rows
+	rows := p.visibleRows(t, e.stats)
 	if where != nil {
 		rows *= p.sampleSelectivity(&logical.Table{Table: scan.Table}, e.stats, []condition{{Expr: where}})
 	}
@@ -114,6 +114,20 @@ func (p *Planner) recordScanEstimate(scan *plan.Scan, where expr.Expr) {
 		rows = min(rows, e.access(scan.Access))
 	}
 	p.recordEstimate(scan, rows)
+}
+
+// visibleRows estimates the rows of t that pass its row security policies.
+func (p *Planner) visibleRows(t *logical.Table, s *statistics.Table) float64 {
+	return p.tableRows(t.Table) * p.sampleSelectivity(&logical.Table{Table: t.Table}, s, p.securityConditions(t))
+}
+
+// securityConditions returns the terms of the row security condition of t. They refer to columns by their position in the table.
+func (p *Planner) securityConditions(t *logical.Table) (conds []condition) {
+	terms, _ := p.foldedConjuncts(t.RowSecurityFilter) // an error recurs when the table is planned
+	for _, x := range terms {
+		conds = append(conds, condition{Expr: x})
+	}
+	return conds
 }
 
 // estimateScanRows estimates the rows that a scan returns, without using statistics.
@@ -168,7 +182,7 @@ func (j *joinPlanner) leafRows(l *relationLeaf) float64 {
 	// The statistics say little about values from an outer row, but an access path that uses them is selective.
 	correlated := slices.ContainsFunc(l.conds, func(c condition) bool { return hasOuterParam(c.Expr) })
 	if e.stats != nil {
-		if rows = max(e.rows*j.planner.sampleSelectivity(t, e.stats, l.conds), 1); !correlated {
+		if rows = max(j.planner.visibleRows(t, e.stats)*j.planner.sampleSelectivity(t, e.stats, l.conds), 1); !correlated {
 			return rows
 		}
 	}
@@ -249,17 +263,17 @@ func (j *joinPlanner) relationRows(r logical.Relation) float64 {
 	case *logical.Subquery:
 		return j.queryRows(r.Query)
 	case *logical.SetOperation:
-		return j.queryRows(r.Left) + j.queryRows(r.Right)
+		return j.memoizedRows(r.Left, j.branchRows) + j.memoizedRows(r.Right, j.branchRows)
 	case *logical.Windows:
 		return j.queryRows(r.Query)
 	case *logical.CTEReference:
 		switch w := r.With; {
 		case r.Working: // a low estimate is safer, because a full scan would be repeated in each iteration
-			return min(j.cteRows(w.Base), defaultArrayRows)
+			return min(j.memoizedRows(w.Base, j.queryRows), defaultArrayRows)
 		case w.Query != nil:
-			return j.cteRows(w.Query)
+			return j.memoizedRows(w.Query, j.queryRows)
 		case w.Base != nil:
-			return max(j.cteRows(w.Base), defaultArrayRows)
+			return max(j.memoizedRows(w.Base, j.queryRows), defaultArrayRows)
 		}
 	}
 	return defaultRelationRows
@@ -316,19 +330,37 @@ func (p *Planner) seriesRows(s *plan.Series) (rows float64, known bool) {
 	return max(math.Floor((args[1]-args[0])/args[2])+1, 1), args[2] != 0
 }
 
-// cteRows is queryRows for a WITH query. The result is memoized, because a chain of queries that each reference the
-// previous one twice would otherwise take exponential time.
-func (j *joinPlanner) cteRows(q *logical.Select) float64 {
+// memoizedRows caches the estimate of a WITH query or of an input of a set operation. Without the cache, a chain of WITH queries that
+// each reference the previous one twice would take exponential time, and a chain of set operations quadratic time.
+func (j *joinPlanner) memoizedRows(q *logical.Select, estimate func(*logical.Select) float64) float64 {
 	p := j.planner
-	rows, known := p.cteRowCache[q]
+	rows, known := p.rowEstimates[q]
 	if !known {
-		rows = min(j.queryRows(q), math.MaxInt64)
-		if p.cteRowCache == nil {
-			p.cteRowCache = make(map[*logical.Select]float64)
+		rows = min(estimate(q), math.MaxInt64)
+		if p.rowEstimates == nil {
+			p.rowEstimates = make(map[*logical.Select]float64)
 		}
-		p.cteRowCache[q] = rows
+		p.rowEstimates[q] = rows
 	}
 	return rows
+}
+
+// branchRows is queryRows for an input of a set operation. If the estimate may decide a join, and the input has joins of its own,
+// it is planned on trial.
+func (j *joinPlanner) branchRows(q *logical.Select) float64 {
+	_, joins := q.From.(*logical.Join)
+	joins = joins || expr.HasSubquery(q.Where)
+	if !joins || q.Grouped || q.Limit != nil || len(j.leaves) < 2 || !j.planner.mayTryPlans() {
+		return j.queryRows(q)
+	}
+	t, err := j.planner.tryPlan(func() (*subplan, error) {
+		stage, err := j.planner.Query(q)
+		return &subplan{stage: stage}, err
+	})
+	if err != nil { // the error recurs when the query is planned
+		return j.queryRows(q)
+	}
+	return max(t.rows, 1)
 }
 
 // queryRows estimates the number of rows that a query returns.
@@ -394,7 +426,7 @@ func (j *joinPlanner) joinSelectivity(on []condition) float64 {
 		equal[i].rightColumns = append(equal[i].rightColumns, e.rightColumns...)
 	}
 	for _, e := range equal {
-		selectivity /= max(j.distinctValues(e.left, e.leftColumns), j.distinctValues(e.right, e.rightColumns), 1)
+		selectivity *= j.equalityJoinSelectivity(e)
 	}
 	return selectivity * j.otherJoinSelectivity(others)
 }

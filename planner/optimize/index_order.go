@@ -1,6 +1,7 @@
 package optimize
 
 import (
+	"context"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -25,7 +26,8 @@ func (p *Planner) orderLookup(s *plan.Scan, order []command.SortKey, wanted floa
 		best = matchIndexOrder(present, a.Table, keys, order)
 	}
 	inKeyOrder := s.Program.KeyOrder || a.All && a.InOneGroup() && startsWithKey(s, order)
-	if best == 0 && len(order) > 0 && readsWholeIndex(present) && (p.statistics(a.Table) == nil || p.preferOrderedIndex(s, wanted)) {
+	unselective := readsWholeIndex(present) || inKeyOrder && p.looksUpFrequentValues(a.Table, present)
+	if best == 0 && len(order) > 0 && unselective && (p.statistics(a.Table) == nil || p.preferOrderedIndex(s, wanted)) {
 		// The index may be large, so it is only the fallback for an access path that provides the order.
 		fallback := present
 		a.Lookup, present = nil, nil
@@ -54,6 +56,33 @@ func (p *Planner) orderLookup(s *plan.Scan, order []command.SortKey, wanted floa
 			a.Lookup, best = l, terms
 		}
 	}
+}
+
+// looksUpFrequentValues reports whether a lookup, which may be nil, is known to find a large part of the table by equalities. A
+// scan in another order then costs only a few times more than the lookup, even if all matching rows come last.
+func (p *Planner) looksUpFrequentValues(t *catalog.Table, l *plan.IndexLookup) bool {
+	e := p.estimator(t)
+	if e.stats == nil || l == nil || l.Keys == nil || len(l.Keys.Alternatives) != 1 || len(l.Keys.Alternatives[0].Prefix) != 1 {
+		return false
+	}
+	alt := &l.Keys.Alternatives[0]
+	column, values := e.column(l.Keys.Table.PrimaryKey[0]), alt.Prefix[0]
+	if column == nil || values.Null || len(values.Exprs) > maxEstimatedValues || len(alt.Range.Lower)+len(alt.Range.Upper) > 0 {
+		return false
+	}
+	var equal expr.Expr
+	var err error
+	if values.Array != nil {
+		equal, err = expr.NewAnyAll(column, "=", values.Array, false)
+	} else {
+		equal, err = expr.NewIn(context.Background(), column, values.Exprs, false)
+	}
+	if err != nil {
+		return false
+	}
+	share, known := e.sample(equal)
+	p.UsesStatistics = true
+	return known && share > maxWholeIndexShare
 }
 
 // orderedLookup returns a lookup in x that finds all rows of an access path, even if it must scan the whole index. It

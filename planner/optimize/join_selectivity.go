@@ -9,6 +9,79 @@ import (
 	"github.com/ssmr/ssmr/planner/statistics"
 )
 
+// equalityJoinSelectivity estimates the fraction of row pairs that satisfy the equalities of e.
+func (j *joinPlanner) equalityJoinSelectivity(e columnEquality) float64 {
+	values := max(j.distinctValues(e.left, e.leftColumns), j.distinctValues(e.right, e.rightColumns))
+	return 1 / max(values*j.repeatedSelectivity(e), 1)
+}
+
+// repeatedSelectivity estimates the equalities with values that both tables of a join have, as in a.tenant = 5 AND b.tenant = 5.
+// Rows that match in the join satisfy either both or neither of these, so the estimate must count them only once. Two columns
+// are assumed to agree if the join equates them, or if they have the same name.
+func (j *joinPlanner) repeatedSelectivity(e columnEquality) float64 {
+	p, left, right := j.planner, tableOf(e.left), tableOf(e.right)
+	if left == nil || right == nil {
+		return 1
+	}
+	onLeft := j.valueEqualities(e.left)
+	if len(onLeft) == 0 {
+		return 1
+	}
+	selectivity := 1.0
+	for _, r := range j.valueEqualities(e.right) {
+		for _, l := range onLeft {
+			at := slices.Index(e.leftColumns, l.column)
+			joined := at >= 0 && e.rightColumns[at] == r.column
+			sameName := left.Table.Columns[l.column].Name == right.Table.Columns[r.column].Name
+			if !joined && !sameName || !l.mayHaveSameValues(r.comparison) {
+				continue
+			}
+			if joined {
+				selectivity *= min(l.selectivity(p), r.selectivity(p))
+			} else { // a guess, so prefer the smaller correction
+				selectivity *= max(l.selectivity(p), r.selectivity(p))
+			}
+			break
+		}
+	}
+	return selectivity
+}
+
+// valueEquality is a condition that restricts a column of a table with statistics to listed values.
+type valueEquality struct {
+	comparison
+	cond   condition
+	table  *logical.Table // its Base is that of the columns in cond
+	column int            // position in the table
+}
+
+// valueEqualities returns such conditions of the table l, including those of its row security policies.
+func (j *joinPlanner) valueEqualities(l *relationLeaf) (all []valueEquality) {
+	const maxEqualities = 16 // bounds the pairs to compare
+	t := tableOf(l)
+	if j.planner.statistics(t.Table) == nil {
+		return nil
+	}
+	add := func(conds []condition, of *logical.Table) {
+		for _, cond := range conds {
+			c, ok := asComparison(cond.Expr)
+			if !ok || c.op != "=" || c.column() == nil || len(all) == maxEqualities {
+				continue
+			}
+			if column := storedColumn(of, c.column()); column >= 0 {
+				all = append(all, valueEquality{c, cond, of, column})
+			}
+		}
+	}
+	add(j.planner.securityConditions(t), &logical.Table{Table: t.Table})
+	add(l.conds, t)
+	return all
+}
+
+func (v valueEquality) selectivity(p *Planner) float64 {
+	return p.sampleSelectivity(v.table, p.statistics(v.table.Table), []condition{v.cond})
+}
+
 // otherJoinSelectivity estimates the fraction of row pairs that satisfy join conditions other than plain equalities.
 func (j *joinPlanner) otherJoinSelectivity(conds []expr.Expr) float64 {
 	selectivity := 1.0
@@ -31,7 +104,7 @@ func (j *joinPlanner) matchSelectivity(x expr.Expr) (selectivity float64, known 
 	switch x := x.(type) {
 	case *expr.Call:
 		if e, ok := j.asColumnEquality(condition{Expr: x}); ok {
-			return 1 / max(j.distinctValues(e.left, e.leftColumns), j.distinctValues(e.right, e.rightColumns), 1), true
+			return j.equalityJoinSelectivity(e), true
 		}
 		if slices.Contains([]string{"@>", "<@", "&&", "@@", "?"}, x.Op) && len(x.Args) == 2 && expr.HasColumns(x.Args[0]) && expr.HasColumns(x.Args[1]) {
 			return 1.0 / statistics.DefaultDistinct, true

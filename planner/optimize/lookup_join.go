@@ -1,6 +1,8 @@
 package optimize
 
 import (
+	"cmp"
+	"math"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -50,9 +52,34 @@ func (j *joinPlanner) lookUpJoin(kind plan.JoinKind, left *subplan, l *relationL
 		if !j.worthLookUp(left, t, scan.Access) && !j.lookUpStaysInGroup(left.relations, l, on) || !canUseKeyArrays(scan.Access, keys) {
 			return nil, nil
 		}
+		if len(scan.Access.Alternatives[0].Prefix) <= t.Table.Placement.Group.Columns && !scan.Access.IsPointLookup() {
+			// The keys select whole placement groups. Without those, the table would be searched through an index.
+			if found, err := j.indexJoinOn(kind, left, l, on, j.moreSelective(on, keys)); found != nil || err != nil {
+				return found, err
+			}
+		}
 		return j.buildKeyLookUpJoin(kind, left, l, keys, rest, scan)
 	}
 	return nil, nil
+}
+
+// moreSelective returns the positions of the join conditions that match fewer rows than each of keys, the most selective first.
+func (j *joinPlanner) moreSelective(on []condition, keys []lookUpKey) (positions []int) {
+	if len(on) == 1 && keys == nil {
+		return []int{0}
+	}
+	limit := math.Inf(1)
+	for _, k := range keys {
+		limit = min(limit, j.joinSelectivity([]condition{k.cond}))
+	}
+	selectivity := make([]float64, len(on))
+	for i := range on {
+		if selectivity[i] = j.joinSelectivity(on[i : i+1]); selectivity[i] < limit {
+			positions = append(positions, i)
+		}
+	}
+	slices.SortStableFunc(positions, func(a, b int) int { return cmp.Compare(selectivity[a], selectivity[b]) })
+	return positions
 }
 
 // lookUpKeys splits the join conditions into equalities on key columns of t and the rest.
@@ -162,7 +189,46 @@ func (j *joinPlanner) buildKeyLookUpJoin(kind plan.JoinKind, left *subplan, l *r
 		v := &a.Alternatives[0].Prefix[k.prefixPosition(a)]
 		v.Exprs, v.Array = nil, arrays[i]
 	}
+	a.Lookup = lookupWithArrays(a.Lookup, keys, arrays)
 	return j.joinWithArrayScan(kind, left, l, keys, arrays, on, scan)
+}
+
+// lookupWithArrays replaces the placeholder of a key in an index lookup, which may be nil. It returns nil if the lookup has
+// several of them, because it would search for all combinations of their values.
+func lookupWithArrays(l *plan.IndexLookup, keys []lookUpKey, arrays []*expr.Param) *plan.IndexLookup {
+	if l == nil {
+		return nil
+	}
+	for _, branch := range l.Or {
+		if lookupWithArrays(branch, keys, arrays) == nil {
+			return nil
+		}
+	}
+	keyOf := func(x expr.Expr) int {
+		return slices.IndexFunc(keys, func(k lookUpKey) bool { return usesParams(x, []*expr.Param{k.value}) })
+	}
+	l.Terms = slices.DeleteFunc(l.Terms, func(c plan.TermCondition) bool { return keyOf(c.Operand) >= 0 })
+	if l.Terms != nil && len(l.Terms) == 0 {
+		return nil
+	}
+	if l.Keys == nil {
+		return l
+	}
+	for i := range l.Keys.Alternatives {
+		prefix, replaced := slices.Clone(l.Keys.Alternatives[i].Prefix), false
+		for n, v := range prefix {
+			if len(v.Exprs) != 1 || keyOf(v.Exprs[0]) < 0 {
+				continue
+			}
+			k := keyOf(v.Exprs[0])
+			if replaced || v.Exprs[0] != expr.Expr(keys[k].value) {
+				return nil
+			}
+			prefix[n].Exprs, prefix[n].Array, replaced = nil, arrays[k], true
+		}
+		l.Keys.Alternatives[i].Prefix = prefix
+	}
+	return l
 }
 
 // joinWithArrayScan joins the left side with a scan that finds rows by arrays of keys.
@@ -182,6 +248,20 @@ func (j *joinPlanner) joinWithArrayScan(kind plan.JoinKind, left *subplan, l *re
 		limitEachKey(scan, &plan.Limit{Count: oneRow()}, arrays...)
 	}
 	return j.joinBatches(kind, left, right, l, t, keys, arrays, on)
+}
+
+// limitMatches is called for a stage whose first rows, in any order, are the result of a query. If the stage is a lookup join
+// that returns all matches, no key needs more of them than the query's limit.
+func (p *Planner) limitMatches(stage plan.Stage, limit *plan.Limit) {
+	at := slices.IndexFunc(p.lookUps, func(l lookUpJoinParams) bool { return l.stage == stage })
+	if at < 0 || !canEvaluateTwice(limit.Count) || !canEvaluateTwice(limit.Offset) {
+		return
+	}
+	join := p.lookUps[at].stage
+	scan, ok := join.Right.(*plan.Scan)
+	if ok && join.Cond == nil && join.LookupValues == nil && !join.OneByOne && scan.Lock == nil && scan.Limit == nil && scan.KeyLimit == nil {
+		limitEachKey(scan, limit, p.lookUps[at].arrays...)
+	}
 }
 
 // joinBatches builds a join that runs the right side once per batch of a few hundred left rows, passing their keys
@@ -237,13 +317,20 @@ func (j *joinPlanner) indexJoin(kind plan.JoinKind, left *subplan, l *relationLe
 	if !ok || len(l.lateralParams) > 0 || len(t.Table.Indexes) == 0 {
 		return nil, nil
 	}
+	return j.indexJoinOn(kind, left, l, on, j.moreSelective(on, nil))
+}
+
+// indexJoinOn is indexJoin for a table, by the first of the conditions at the given positions that an index serves.
+func (j *joinPlanner) indexJoinOn(kind plan.JoinKind, left *subplan, l *relationLeaf, on []condition, positions []int) (*subplan, error) {
+	t := tableOf(l)
 	pays := func(x *catalog.Index) bool {
 		return j.planner.preferLookUps(left.rows*indexKeyLookUpCost(t.Table, x), j.planner.fullScanCost(t)) || j.lookUpStaysInGroup(left.relations, l, on)
 	}
 	if !pays(t.Table.PrimaryKeyIndex()) { // no index is cheaper
 		return nil, nil
 	}
-	for i, c := range on {
+	for _, i := range positions {
+		c := on[i]
 		lx, rx := j.equalSides(c, left.relations, l.self)
 		if rx == nil {
 			continue

@@ -221,21 +221,33 @@ func (j *joinPlanner) choosePath(kind plan.JoinKind, left *subplan, inner joinNo
 }
 
 // improveLookUpJoin returns the lookup join found, unless each of its keys matches many rows and a parameterized join
-// reads far fewer. That join may use further conditions for its lookups, or stop at the first match.
+// reads far fewer. That join may use further conditions for its lookups, or stop at the first match. A semi-join that cannot stop
+// there is charged for its most common key too.
 func (j *joinPlanner) improveLookUpJoin(found *subplan, kind plan.JoinKind, left *subplan, inner joinNode, on []condition) (*subplan, error) {
 	s, ok := found.stage.(*plan.Join)
 	if !ok || len(on) == 1 && !kind.LeftOnly() {
 		return found, nil
 	}
 	perKey := costModel{planner: j.planner}.of(s.Right).keyed / defaultArrayKeys
-	if perKey < 4*indexLookUpCost {
+	p, scan := j.planner, scanBelow(s.Right)
+	usual, skew := (left.rows+1)*perKey, 0.0
+	if kind.LeftOnly() && scan != nil && scan.KeyLimit == nil {
+		skew = p.estimator(scan.Table).rowsOfCommonestKey(scan.Access) * indexFetchCost
+	}
+	if usual+skew < (left.rows+1)*4*indexLookUpCost {
 		return found, nil
 	}
-	path, err := j.choosePath(kind, left, inner, on)
-	if path == nil || err != nil || 2*path.cost(left.rows+1) > (left.rows+1)*perKey {
+	paths, err := j.parameterizedPaths(kind, inner, on)
+	if len(paths) == 0 || err != nil {
 		return found, err
 	}
-	p, scan := j.planner, scanBelow(s.Right)
+	p.UsesStatistics = true
+	path := p.cheapestPath(paths, left.rows, j.estimateRows(inner))
+	if last := &paths[len(paths)-1]; skew > usual && last.batched < 0 && 2*last.cost(left.rows+1) < usual+skew {
+		path = last
+	} else if path == nil || 2*path.cost(left.rows+1) > usual {
+		return found, nil
+	}
 	p.lookUps = slices.DeleteFunc(p.lookUps, func(l lookUpJoinParams) bool { return l.stage == s })
 	p.Programs = slices.DeleteFunc(p.Programs, func(x *plan.PushdownExpr) bool { return x == &scan.Program })
 	return j.buildParameterizedJoin(kind, left, inner, on, path)

@@ -21,6 +21,8 @@ type Planner struct {
 	// Peek returns the current value of a parameter. The value is used only for estimates and may differ in later
 	// executions. Peek may be nil.
 	Peek func(*expr.Param) (datum.Datum, bool)
+	// Now returns the current time in microseconds since 2000-01-01 UTC. It is used only for estimates, and may be nil.
+	Now func() int64
 	// Values, if not nil, holds the client's parameters, and makes the plan a variant for values like them.
 	Values []datum.Datum
 	// Assumptions collects the conditions on parameters that the plan depends on.
@@ -57,9 +59,11 @@ type Planner struct {
 	workingTables   map[*logical.CTE]int // number of each recursive query
 	recursions      int
 
-	cteRowCache  map[*logical.Select]float64       // see cteRows
+	rowEstimates map[*logical.Select]float64       // see memoizedRows
 	decorrelated map[*logical.Select]bool          // queries created by decorrelateAggregate
 	predicates   map[*catalog.StoredExpr]expr.Expr // see predicateOf
+	sampled      []*sampledTerm                    // see sampledTerm
+	now          int64                             // the first result of Now
 
 	steps     int  // see countStep
 	locksRows bool // a plan.LockRows stage was created

@@ -111,6 +111,9 @@ func (j *joinPlanner) planJoinQuery(tree joinNode, q *logical.Select) (plan.Stag
 	if j.driver != nil {
 		keepOrder(rows.stage)
 	}
+	if d := demandOf(q); d != nil && d.exact && len(q.Order) == 0 && len(locked) == 0 {
+		j.planner.limitMatches(rows.stage, q.Limit)
+	}
 	if q, err = q.RenumberColumns(j.planner.Folder.Interrupt, rows.position); err != nil {
 		return nil, err
 	}
@@ -168,7 +171,7 @@ func (p *Planner) scan(t *logical.Table, where expr.Expr) (*plan.Scan, error) {
 	var err error
 	if scan.Access, err = p.ChooseAccess(&scan.Program, t.Table, t.RowSecurityFilter, where); err == nil {
 		scan.Access.Alias = t.Alias
-		p.recordScanEstimate(scan, where)
+		p.recordScanEstimate(scan, t, where)
 	}
 	return scan, err
 }

@@ -24,7 +24,8 @@ const (
 	// batchMargin and batchSlack enlarge the first batch beyond the estimate, because a lookup join reads ahead.
 	batchMargin, batchSlack = 2, 32
 	// minBatchedLimit is the smallest LIMIT for which each partition is first asked only for its share of the rows.
-	minBatchedLimit = 256
+	// minLimitAcrossGroups replaces it for a scan of all placement groups, which have many more partitions.
+	minBatchedLimit, minLimitAcrossGroups = 256, 8
 	// maxBlindFactor is the largest number of driver rows per result row that is accepted without statistics.
 	maxBlindFactor = 4
 )
@@ -448,15 +449,21 @@ func (p *subplan) applyTopN(t *logical.Table, first *topNLimit) (err error) {
 		}
 		p.columns = append(p.columns, &expr.Column{Index: -1}) // the joins need it to keep the order
 	}
+	width := scan.Columns
 	if first.goal == nil {
 		line := &pipelineBuilder{planner: p.planner, q: &logical.Select{Limit: first.limit}, scan: scan, stage: scan}
 		line.sort(order)
-		*stage = line.stage
-		return nil
+		if first.limit.Offset == nil {
+			line.shareLimit()
+		}
+		if *stage = line.stage; scan.Goal != nil {
+			*stage = &plan.Limit{Input: scan, Count: first.limit.Count}
+		}
+	} else {
+		p.planner.readInBatches(scan, order, first.goal)
 	}
-	width := scan.Columns
-	if p.planner.readInBatches(scan, order, first.goal); scan.Columns > width {
-		*stage = &plan.TrimColumns{Input: scan, Columns: width}
+	if scan.Columns > width {
+		*stage = &plan.TrimColumns{Input: *stage, Columns: width}
 	}
 	return nil
 }
@@ -468,13 +475,27 @@ func (p *pipelineBuilder) shareLimit() {
 	if !ok || s.Limit == nil || s.Lock != nil || s.Joined != nil || !s.Presorted() || s.Access.SinglePartition() {
 		return
 	}
-	if p.planner.limitRows(s.Limit) < minBatchedLimit || !canEvaluateTwice(s.Limit.Count) || !canEvaluateTwice(s.Limit.Offset) ||
+	minLimit := float64(minBatchedLimit)
+	if spansAllGroups(s.Access) {
+		minLimit = minLimitAcrossGroups
+	}
+	if p.planner.limitRows(s.Limit) < minLimit || !canEvaluateTwice(s.Limit.Count) || !canEvaluateTwice(s.Limit.Offset) ||
 		isVolatileQuery(p.q) || expr.VolatilityOf(s.Program.Filter) == expr.Volatile {
 		return
 	}
 	if p.planner.readInBatches(s, s.Order, &plan.RowGoal{Limit: s.Limit, Factor: 1}) {
 		s.Limit = nil
 	}
+}
+
+// spansAllGroups reports whether an access is likely to find rows in all placement groups of its table. The rows with one value of
+// an indexed column often belong to a single one.
+func spansAllGroups(a *plan.Access) bool {
+	if !a.Table.Grouped() || !a.All || a.ParentKeys != nil {
+		return false
+	}
+	l := a.Lookup
+	return l == nil || l.Keys != nil && !slices.ContainsFunc(keyRestrictions(l.Keys), func(r columnRestriction) bool { return r.listed })
 }
 
 // goalFor returns the goal of a relation whose column ids start at base, or nil if it has none.

@@ -1,6 +1,8 @@
 package optimize
 
 import (
+	"slices"
+
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/expr/sqlfn"
@@ -36,11 +38,17 @@ func (p *Planner) sampleSelectivity(t *logical.Table, s *statistics.Table, conds
 		if column, values := equalityColumn(x); column >= 0 && column < len(s.Columns) {
 			p.assumeFrequency(&s.Columns[column], c)
 			selectivity *= equalitySelectivity(env, s, column, values, x, known)
-		} else if known {
+		} else if known && len(s.Rows) > 0 {
 			tried = append(tried, x)
+		} else if or, ok := c.(*expr.Or); ok && len(or.Args) <= maxOrBranches {
+			sum := 0.0
+			for _, branch := range or.Args {
+				sum += p.sampleSelectivity(t, s, []condition{{Expr: branch}})
+			}
+			selectivity *= min(sum, 1)
 		} else if test, ok := asComparison(x); ok && test.op == isNull && test.column() != nil && uint(test.column().Index) < uint(len(s.Columns)) {
 			selectivity *= max(s.Columns[test.column().Index].Nulls, 1/max(s.Count, 1))
-		} else if column, side := boundedColumn(x); side != 0 && column >= 0 && column < len(s.Columns) && s.Columns[column].Unknown {
+		} else if column, side := boundedColumn(x); side != 0 && column >= 0 && column < len(s.Columns) {
 			if bounds == nil {
 				bounds = make([]rangeSides, len(s.Columns))
 			}
@@ -55,30 +63,111 @@ func (p *Planner) sampleSelectivity(t *logical.Table, s *statistics.Table, conds
 			selectivity *= plan.Selectivity(x)
 		}
 	}
-	if len(tried) == 0 || len(s.Rows) == 0 {
+	if len(tried) == 0 {
 		return selectivity
 	}
-	pass, rows := 0.5, 0.0 // no match in the sample does not mean no match in the table
-	for _, row := range s.Rows {
-		env.Row = row
-		all := true
-		for _, x := range tried {
-			ok, _, err := expr.EvalBool(x, env)
-			if err != nil && p.checkCancelled() != nil {
-				return selectivity
-			}
-			if all = ok && err == nil; !all {
-				break
-			}
+	terms := make([]*sampledTerm, len(tried))
+	for i, x := range tried {
+		terms[i] = p.sampledTerm(s, x)
+	}
+	matches := 0.0
+	for row := range s.Rows {
+		if p.checkCancelled() != nil {
+			return selectivity
 		}
-		if rows++; all {
-			pass++
+		if !slices.ContainsFunc(terms, func(term *sampledTerm) bool { return !term.holds(env, row) }) {
+			matches++
 		}
 	}
-	return selectivity * min(pass/rows, 1)
+	share := min((matches+0.5)/float64(len(s.Rows)), 1) // no match in the sample does not mean no match in the table
+	if matches == 0 {
+		share = min(share, max(rareSelectivity(env, s, tried), 1/max(s.Count, 1)))
+	}
+	return selectivity * share
 }
 
-// defaultRangeSelectivity is the assumed fraction of rows between a lower and an upper bound on a column whose
+// sampledTerm remembers the results of a condition for the rows of a sample. Planning estimates the same condition for every
+// index and every join order, and a pattern or a function may be costly to evaluate.
+type sampledTerm struct {
+	stats    *statistics.Table
+	cond     expr.Expr
+	branches []*sampledTerm // if cond is a short OR
+	results  []plan.Outcome // by row; Undecided until it has been evaluated
+}
+
+// maxSampledTerms limits the terms that a planner remembers.
+const maxSampledTerms = 64
+
+// sampledTerm returns the results of a condition from bindToSample.
+func (p *Planner) sampledTerm(s *statistics.Table, cond expr.Expr) *sampledTerm {
+	if at := slices.IndexFunc(p.sampled, func(t *sampledTerm) bool { return t.stats == s && expr.Same(t.cond, cond) }); at >= 0 {
+		return p.sampled[at]
+	}
+	t := &sampledTerm{stats: s, cond: cond, results: make([]plan.Outcome, len(s.Rows))}
+	if or, ok := cond.(*expr.Or); ok && len(or.Args) <= maxOrBranches {
+		for _, x := range or.Args {
+			t.branches = append(t.branches, p.sampledTerm(s, x))
+		}
+	}
+	if len(p.sampled) < maxSampledTerms {
+		p.sampled = append(p.sampled, t)
+	}
+	return t
+}
+
+// holds reports whether the condition is true for a row of the sample. An error counts as false.
+func (t *sampledTerm) holds(env *expr.Env, row int) bool {
+	if t.branches != nil {
+		return slices.ContainsFunc(t.branches, func(branch *sampledTerm) bool { return branch.holds(env, row) })
+	}
+	if t.results[row] == plan.Undecided {
+		env.Row, t.results[row] = t.stats.Rows[row], plan.IsFalse
+		if ok, _, err := expr.EvalBool(t.cond, env); ok && err == nil {
+			t.results[row] = plan.IsTrue
+		}
+	}
+	return t.results[row] == plan.IsTrue
+}
+
+// rareSelectivity estimates terms that are too selective for the sample rows, from the statistics of each column. It knows
+// equalities, ranges with two ends, and disjunctions of these. The terms must be results of bindToSample that are known.
+func rareSelectivity(env *expr.Env, s *statistics.Table, terms []expr.Expr) float64 {
+	selectivity := 1.0
+	ranges := map[int][bothSides]datum.Datum{} // the bounds of each column, indexed by side
+	for _, x := range terms {
+		if or, ok := x.(*expr.Or); ok {
+			sum := 0.0
+			for _, branch := range or.Args {
+				sum += rareSelectivity(env, s, conjuncts(branch))
+			}
+			selectivity *= min(sum, 1)
+			continue
+		}
+		if column, values := equalityColumn(x); column >= 0 {
+			selectivity *= equalitySelectivity(env, s, column, values, x, true)
+			continue
+		}
+		c, ok := asComparison(x)
+		if !ok || c.column() == nil || c.side() == 0 {
+			continue
+		}
+		bound, err := c.value().Eval(env)
+		if err != nil {
+			continue
+		}
+		column := c.column().Index
+		bounds := ranges[column]
+		bounds[c.side()] = bound
+		ranges[column] = bounds
+	}
+	narrowest := 1.0
+	for column, bounds := range ranges {
+		narrowest = min(narrowest, s.Columns[column].NarrowRangeFraction(bounds[lowerSide], bounds[upperSide]))
+	}
+	return selectivity * narrowest
+}
+
+// defaultRangeSelectivity is the assumed fraction of rows between a lower and an upper bound, if these or the column's
 // values are not available, as under row security. Such ranges tend to be narrow. PostgreSQL assumes the same.
 const defaultRangeSelectivity = 0.005
 
@@ -100,10 +189,13 @@ func boundedColumn(x expr.Expr) (column int, side rangeSides) {
 	return 0, 0
 }
 
-// bindToSample rewrites x to use table column positions and the current parameter values. known is true if the
-// result can be evaluated on a sample row.
+// bindToSample rewrites x to use table column positions, the current parameter values and the current time. known is true if
+// the result can be evaluated on a sample row.
+//
+// Other values of the session remain unknown, because sessions share plans. Stable functions use the default settings, which
+// is exact enough for an estimate.
 func (p *Planner) bindToSample(s *statistics.Table, base logical.ColumnID, x expr.Expr) (out expr.Expr, known bool, err error) {
-	known = expr.VolatilityOf(x) == expr.Immutable && !expr.HasSubquery(x)
+	known = !expr.HasSubquery(x)
 	out, err = expr.RewriteInterruptible(p.Folder.Interrupt, x, func(e expr.Expr) (expr.Expr, error) {
 		switch e := e.(type) {
 		case *expr.Column:
@@ -116,10 +208,36 @@ func (p *Planner) bindToSample(s *statistics.Table, base logical.ColumnID, x exp
 				}
 			}
 			known = false
+		case *expr.Call:
+			return p.withCurrentTime(e), nil
 		}
 		return e, nil
 	})
-	return out, known, err
+	if err != nil {
+		return nil, false, err
+	}
+	switch expr.VolatilityOf(out) {
+	case expr.Immutable:
+		return out, known, nil
+	case expr.Stable:
+		return out, known && !expr.NeedsSession(out) && !expr.HasRoutine(out), nil
+	}
+	return out, false, nil
+}
+
+// withCurrentTime returns the result of a call such as now() or current_date, and any other call as it is.
+func (p *Planner) withCurrentTime(call *expr.Call) expr.Expr {
+	if p.Now == nil || !call.Fn.Session || len(call.Args) > 0 || !call.Type().IsDateTime() {
+		return call
+	}
+	if p.now == 0 {
+		p.now = p.Now()
+	}
+	v, err := call.Eval(&expr.Env{Env: sqlfn.Env{Session: &sqlfn.Session{TransactionTime: p.now, StatementTime: p.now}}})
+	if err != nil {
+		return call
+	}
+	return expr.NewConst(v, call.Type())
 }
 
 // equalityColumn returns the column that x restricts to a list of values, and the number of values. column is -1 if

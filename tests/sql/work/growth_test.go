@@ -72,7 +72,6 @@ var growingStatements = []growingStatement{
 
 // knownGrowth gives the cause for each statement whose cost is known to grow too fast.
 var knownGrowth = map[string]string{
-	"UNION ALL":            "each set operation estimates the rows of all branches below it again",
 	"document subscripts":  "jsonb is stored as text, so each access reads the document",
 	"document lookups":     "jsonb is stored as text, so each access reads the document",
 	"document containment": "jsonb is stored as text, so each access reads the document",
