@@ -62,13 +62,14 @@ type Datum struct {
 	x    *outOfLineData
 }
 
-// outOfLineData is the heap-allocated part of a large numeric, an array or a row value. It is immutable except for
-// sum.
+// outOfLineData is the heap-allocated part of a large numeric, an array, a row value or a large jsonb. It is immutable
+// except for sum and the contents of json.
 type outOfLineData struct {
-	dec apd.Decimal
-	arr Array                        // elements of an array, or fields of a row value
-	row *RowType                     // type of a row value
-	sum atomic.Pointer[arraySummary] // cached summary of a long array; computed on first use
+	dec  apd.Decimal
+	arr  Array                        // elements of an array, or fields of a row value
+	row  *RowType                     // type of a row value
+	sum  atomic.Pointer[arraySummary] // cached summary of a long array; computed on first use
+	json *jsonIndex                   // index of a jsonb, whose text stays in Datum.s
 }
 
 // Null is the NULL value.
@@ -176,7 +177,13 @@ func NewInterval(v IntervalValue) Datum {
 func NewJSON(s string) Datum { return Datum{kind: KindJSON, s: s} }
 
 // NewJSONB returns a jsonb value. The text must be normalized, as returned by NormalizeJSON.
-func NewJSONB(normalised string) Datum { return Datum{kind: KindJSONB, s: normalised} }
+func NewJSONB(normalised string) Datum {
+	d := Datum{kind: KindJSONB, s: normalised}
+	if hasIndexedSize(normalised) {
+		d.x = &outOfLineData{json: new(jsonIndex)}
+	}
+	return d
+}
 
 // Dim is one dimension of an array: its length and the index of its first
 // element, usually 1.

@@ -43,7 +43,8 @@
 // represent infinity. A character(n) is stored without its trailing spaces, so comparison, length and the cast to
 // text need no special case. [AppendText] and [AppendBinary] pad it according to the type modifier. A json value
 // stores its input text unchanged. A jsonb value stores the text in PostgreSQL's output form, and its numbers
-// compare numerically. [ViewJSON] navigates both lazily, without building a tree.
+// compare numerically. [ViewJSON] navigates both lazily, without building a tree. [SearchJSON] also uses an index,
+// which a large jsonb value gets in memory if it is searched repeatedly.
 //
 //	d, err := datum.ParseText("12.50", datum.NumericOf(10, 2), nil)
 //	...

@@ -148,16 +148,7 @@ func (v JSONValue) Element(i int) (JSONValue, bool) {
 		}
 	}
 	w := v.walk()
-	for {
-		value, ok := w.skip()
-		if !ok {
-			return JSONValue{}, false
-		}
-		if i == 0 {
-			return value, true
-		}
-		i--
-	}
+	return w.nth(i)
 }
 
 // Elements iterates over an array.
@@ -237,6 +228,15 @@ func (w *jsonIterator) skip() (JSONValue, bool) {
 		return JSONValue{}, false
 	}
 	return v, true
+}
+
+// nth skips n members and returns the next one.
+func (w *jsonIterator) nth(n int) (JSONValue, bool) {
+	for ; ; n-- {
+		if value, ok := w.skip(); !ok || n == 0 {
+			return value, ok
+		}
+	}
 }
 
 func (w *jsonIterator) punctuation() {

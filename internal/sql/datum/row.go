@@ -232,7 +232,7 @@ func AppendTuple(dst []byte, values []Datum) []byte {
 // memory first. The estimate can exceed the memory that the values occupy, because values may share storage.
 func TupleBytes(values []Datum) (n int64) {
 	for i := range values {
-		if v := &values[i]; v.x == nil {
+		if v := &values[i]; v.x == nil || v.kind == KindJSONB {
 			n += int64(len(v.s))
 		} else {
 			n += v.extraEncoded()

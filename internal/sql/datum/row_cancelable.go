@@ -93,7 +93,7 @@ func (e *cancelableEncoder) long(v *Datum) {
 	case v.kind == KindEnum || v.kind == KindText && v.n > 0:
 		e.b = binary.AppendVarint(e.b, v.n)
 	}
-	if v.x != nil {
+	if v.kind == KindArray || v.kind == KindRecord {
 		e.values(v.x.arr.Elems)
 	} else {
 		e.b, e.err = timeslice.Append(e.stop, e.b, bytesOf(v.s))

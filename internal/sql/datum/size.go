@@ -5,11 +5,12 @@ import "unsafe"
 // SlotBytes is the size of a Datum itself, even a NULL one. Variable-length values use additional heap memory.
 const SlotBytes = int64(unsafe.Sizeof(Datum{}))
 
-const extraBytes = int64(unsafe.Sizeof(outOfLineData{}))
+// extraBytes is part of the work that log entries are charged for row values, so it must not change. It omits the field json.
+const extraBytes = int64(unsafe.Sizeof(outOfLineData{}) - unsafe.Sizeof(outOfLineData{}.json))
 
 // MemoryBytes estimates the memory that the value uses.
 func (d *Datum) MemoryBytes() int64 {
-	if d.x == nil {
+	if d.x == nil || d.kind == KindJSONB {
 		return SlotBytes + int64(len(d.s))
 	}
 	if d.kind == KindRecord {
@@ -27,7 +28,7 @@ func (d *Datum) MemoryBytes() int64 {
 
 // bytes returns the memory of x, including a numeric's digits but excluding an array's elements.
 func (x *outOfLineData) bytes() int64 {
-	if x == nil {
+	if x == nil || x.json != nil {
 		return 0
 	}
 	return extraBytes + int64(x.dec.Coeff.BitLen()/8)

@@ -64,17 +64,12 @@ var growingStatements = []growingStatement{
 	{"document records", `SELECT sum(n) FROM jsonb_to_recordset('[«{"id": #}|,»]') r (id int) JOIN item USING (id)`, 32000},
 	{"document subscripts", `SELECT count(d -> g) FROM (SELECT '[«#|,»]'::jsonb AS d OFFSET 0) s, generate_series(1, #) g`, 64000},
 	{"document lookups", `SELECT count('{«"#": #|,»}'::jsonb ->> code) FROM item WHERE id <= #`, 32000},
+	{"nested document lookups", `SELECT count(('{"a": [{«"#": #|,»}]}'::jsonb)['a'][0][code]) FROM item WHERE id <= #`, 32000},
 	{"document path", `SELECT count(*) FROM jsonb_path_query('[«{"n": #}|,»]', '$[*] ? (@.n > 0).n')`, 64000},
 	{"document containment", `SELECT '{«"k#": #|,»}'::jsonb @> '{«"k#": #|,»}'`, 64000},
+	{"nested document containment", `SELECT '{"a": [{«"k#": #|,»}]}'::jsonb @> '{"a": [{«"k#": #|,»}]}'`, 64000},
 	{"document aggregate", "SELECT jsonb_object_agg(code, n) IS NULL, json_agg(item) IS NULL FROM item WHERE id <= #", 32000},
 	{"array subscripts", "SELECT sum(a[g]) FROM (SELECT '{«#|,»}'::int[] AS a OFFSET 0) s, generate_series(1, #) g", 64000},
-}
-
-// knownGrowth gives the cause for each statement whose cost is known to grow too fast.
-var knownGrowth = map[string]string{
-	"document subscripts":  "jsonb is stored as text, so each access reads the document",
-	"document lookups":     "jsonb is stored as text, so each access reads the document",
-	"document containment": "jsonb is stored as text, so each access reads the document",
 }
 
 var repetition = regexp.MustCompile(`«([^|]*)\|([^»]*)»`)
@@ -124,9 +119,7 @@ func TestGrowth(t *testing.T) {
 			}
 			large = min(large, m.cost(g, size-1, 1)) // background work may have added to one measurement
 			small := m.cost(g, size/sizeRatio+1, sizeRatio)
-			if cause, known := knownGrowth[g.name]; known {
-				t.Logf("size %d costs %v, and size %d costs %v: %s", size/sizeRatio, small, size, large, cause)
-			} else if large > maxCostRatio*small {
+			if large > maxCostRatio*small {
 				t.Errorf("size %d costs %v, and size %d costs %v: %s", size/sizeRatio, small, size, large, g.sql)
 			}
 		})

@@ -27,6 +27,23 @@ func WriteDocument(w *sqlfn.TextBuilder, binary bool) (datum.Datum, error) {
 // viewJSON is like datum.ViewJSON, but reads through the view are charged to e.
 func viewJSON(e *sqlfn.Env, d datum.Datum) datum.JSONValue { return datum.ViewJSON(d).Metered(e) }
 
+// searchJSON is like viewJSON, for looking up members. It ignores the index of a large value if LimitWork is in effect, because the
+// work charged would then depend on earlier evaluations.
+func searchJSON(e *sqlfn.Env, d datum.Datum) datum.JSONDocument {
+	if e.WorkIsLimited() {
+		return datum.JSONDocument{JSONValue: viewJSON(e, d)}
+	}
+	return datum.SearchJSON(d, e)
+}
+
+// jsonMemberResult is like jsonLookupResult, but a jsonb result keeps its index for the next operator of a chain.
+func jsonMemberResult(v datum.JSONDocument, ok, asText bool, from datum.Datum) (datum.Datum, error) {
+	if ok && !asText && from.Kind() == datum.KindJSONB {
+		return v.JSONB(), nil
+	}
+	return jsonLookupResult(v.JSONValue, ok, asText, from)
+}
+
 // jsonDatumLike converts v to a datum of the same type as the second argument, which is either json or jsonb.
 func jsonDatumLike(v datum.JSONValue, like datum.Datum) datum.Datum {
 	if like.Kind() == datum.KindJSONB {
@@ -55,20 +72,20 @@ func jsonLookupResult(v datum.JSONValue, ok, asText bool, from datum.Datum) (dat
 // jsonField implements -> and ->> with a field name.
 func jsonField(asText bool) sqlfn.MeteredFn2 {
 	return func(env *sqlfn.Env, a, b datum.Datum) (datum.Datum, error) {
-		v, ok := viewJSON(env, a).Field(b.Text())
-		return jsonLookupResult(v, ok, asText, a)
+		v, ok := searchJSON(env, a).Field(b.Text())
+		return jsonMemberResult(v, ok, asText, a)
 	}
 }
 
 // jsonElement implements -> and ->> with an array index.
 func jsonElement(asText bool) sqlfn.MeteredFn2 {
 	return func(env *sqlfn.Env, a, b datum.Datum) (datum.Datum, error) {
-		v, at := viewJSON(env, a), int(b.Int())
-		if a.Kind() == datum.KindJSONB && isJSONScalar(v) { // PostgreSQL treats a jsonb scalar as a one-element array
-			return jsonLookupResult(v, at == 0 || at == -1, asText, a)
+		v, at := searchJSON(env, a), int(b.Int())
+		if a.Kind() == datum.KindJSONB && isJSONScalar(v.JSONValue) { // PostgreSQL treats a jsonb scalar as a one-element array
+			return jsonMemberResult(v, at == 0 || at == -1, asText, a)
 		}
 		v, ok := v.Element(at)
-		return jsonLookupResult(v, ok, asText, a)
+		return jsonMemberResult(v, ok, asText, a)
 	}
 }
 
@@ -79,12 +96,12 @@ func jsonExtractPath(asText bool) sqlfn.GeneralFn {
 		if len(path) == 1 && path[0].Kind() == datum.KindArray {
 			path = path[0].Array().Elems
 		}
-		v, ok := followJSONPath(viewJSON(env, a[0]), path)
-		return jsonLookupResult(v, ok, asText, a[0])
+		v, ok := followJSONPath(searchJSON(env, a[0]), path)
+		return jsonMemberResult(v, ok, asText, a[0])
 	}
 }
 
-func followJSONPath(v datum.JSONValue, path []datum.Datum) (datum.JSONValue, bool) {
+func followJSONPath(v datum.JSONDocument, path []datum.Datum) (datum.JSONDocument, bool) {
 	for _, p := range path {
 		if p.IsNull() {
 			return v, false
@@ -129,7 +146,7 @@ func ErrInvalidArgument(format string, args ...any) *pgerror.Error {
 }
 
 func jsonArrayLength(env *sqlfn.Env, a datum.Datum) (datum.Datum, error) {
-	v := viewJSON(env, a)
+	v := searchJSON(env, a)
 	switch v.Kind() {
 	case datum.JSONArrayKind:
 		return datum.NewInt(int64(v.Len())), nil
@@ -151,7 +168,7 @@ func sameScalar(a, b datum.JSONValue) bool {
 // jsonContains implements @>.
 func jsonContains(env *sqlfn.Env, a, b datum.Datum) (datum.Datum, error) {
 	c := containmentCheck{env}
-	found := c.containsTop(viewJSON(env, a), viewJSON(env, b))
+	found := c.containsTop(searchJSON(env, a), viewJSON(env, b))
 	return datum.NewBool(found), env.Spend(1)
 }
 
@@ -164,17 +181,14 @@ func jsonContained(env *sqlfn.Env, a, b datum.Datum) (datum.Datum, error) {
 type containmentCheck struct{ env *sqlfn.Env }
 
 // containsTop is like contains for top-level values. Only at the top level can an array contain a bare scalar.
-func (c *containmentCheck) containsTop(a, b datum.JSONValue) bool {
+func (c *containmentCheck) containsTop(a datum.JSONDocument, b datum.JSONValue) bool {
 	if a.Kind() == datum.JSONArrayKind && isJSONScalar(b) {
 		return c.hasElement(a, b)
-	}
-	if isJSONScalar(a) && isJSONScalar(b) {
-		return sameScalar(a, b)
 	}
 	return c.contains(a, b)
 }
 
-func (c *containmentCheck) contains(a, b datum.JSONValue) bool {
+func (c *containmentCheck) contains(a datum.JSONDocument, b datum.JSONValue) bool {
 	if a.Kind() != b.Kind() {
 		return false
 	}
@@ -195,22 +209,22 @@ func (c *containmentCheck) contains(a, b datum.JSONValue) bool {
 		}
 		return true
 	}
-	return sameScalar(a, b)
+	return sameScalar(a.JSONValue, b)
 }
 
-func (c *containmentCheck) hasElement(a, want datum.JSONValue) bool {
+func (c *containmentCheck) hasElement(a datum.JSONDocument, want datum.JSONValue) bool {
 	for have := range a.Elements() {
 		if c.env.Spend(sqlfn.CallWork+int64(len(have.Raw()))) != nil {
 			return false
 		}
-		if c.contains(have, want) {
+		if c.contains(a.Member(have), want) {
 			return true
 		}
 	}
 	return false
 }
 
-func hasKey(v datum.JSONValue, key string) bool {
+func hasKey(v datum.JSONDocument, key string) bool {
 	switch v.Kind() {
 	case datum.JSONObject:
 		_, ok := v.Field(key)
@@ -223,7 +237,7 @@ func hasKey(v datum.JSONValue, key string) bool {
 		}
 		return false
 	}
-	return hasText(v, key)
+	return hasText(v.JSONValue, key)
 }
 
 func hasText(v datum.JSONValue, key string) bool {
@@ -232,7 +246,7 @@ func hasText(v datum.JSONValue, key string) bool {
 }
 
 func jsonExists(env *sqlfn.Env, a, b datum.Datum) (datum.Datum, error) {
-	return datum.NewBool(hasKey(viewJSON(env, a), b.Text())), nil
+	return datum.NewBool(hasKey(searchJSON(env, a), b.Text())), nil
 }
 
 func jsonExistsAny(env *sqlfn.Env, a, b datum.Datum) (datum.Datum, error) {
@@ -240,7 +254,7 @@ func jsonExistsAny(env *sqlfn.Env, a, b datum.Datum) (datum.Datum, error) {
 		if env.Spend(sqlfn.CallWork) != nil {
 			break
 		}
-		if !k.IsNull() && hasKey(viewJSON(env, a), k.Text()) {
+		if !k.IsNull() && hasKey(searchJSON(env, a), k.Text()) {
 			return datum.NewBool(true), nil
 		}
 	}
@@ -252,7 +266,7 @@ func jsonExistsAll(env *sqlfn.Env, a, b datum.Datum) (datum.Datum, error) {
 		if env.Spend(sqlfn.CallWork) != nil {
 			break
 		}
-		if !k.IsNull() && !hasKey(viewJSON(env, a), k.Text()) {
+		if !k.IsNull() && !hasKey(searchJSON(env, a), k.Text()) {
 			return datum.NewBool(false), nil
 		}
 	}

@@ -29,3 +29,23 @@ func TestContainmentBounds(t *testing.T) {
 		t.Errorf("all with all: %v, want SQLSTATE 54000", err)
 	}
 }
+
+// Replicas must reach a work limit at the same point, although only some may have searched the value before.
+func TestLimitedWorkIgnoresIndex(t *testing.T) {
+	doc, last := datum.NewJSONB("["+strings.Repeat("1, ", 10_000)+"2]"), datum.NewInt(10_000)
+	remaining := func(limit int64) int64 {
+		env := &sqlfn.Env{}
+		env.LimitWork(limit)
+		if v, err := jsonElement(true)(env, doc, last); err != nil || v.Text() != "2" {
+			t.Fatalf("the last element is %q, %v", v.Text(), err)
+		}
+		return env.RemainingWork()
+	}
+	before := remaining(1 << 26)
+	for range 10 {
+		remaining(0)
+	}
+	if after := remaining(1 << 26); after != before {
+		t.Errorf("%d units remain after other searches, and %d before them", after, before)
+	}
+}
