@@ -39,7 +39,7 @@ type Config struct {
 	// Outstanding limits this node's in-flight commands per partition. Further commands wait. Default: 65536.
 	Outstanding int
 	Logger      *slog.Logger // nil discards the log
-	Clock       Clock        // nil selects the system clock
+	Clock       rpc.Clock    // nil selects the system clock
 	// CrashPoints is nil except in tests.
 	CrashPoints crashpoint.Hook
 }
@@ -51,14 +51,7 @@ func (c Config) withDefaults() Config {
 	c.Outstanding = cmp.Or(c.Outstanding, 1<<16)
 	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	if c.Clock == nil {
-		c.Clock = systemClock{}
+		c.Clock = rpc.SystemClock{}
 	}
 	return c
 }
-
-// Clock provides the current time.
-type Clock interface{ Now() time.Time }
-
-type systemClock struct{}
-
-func (systemClock) Now() time.Time { return time.Now() }

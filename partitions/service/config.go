@@ -64,17 +64,10 @@ type Config struct {
 	// locks are reclaimed.
 	Cluster func() *catalog.Cluster
 	Logger  *slog.Logger // nil discards the log
-	Clock   Clock        // nil selects the system clock
+	Clock   rpc.Clock    // nil selects the system clock
 	// CrashPoints is nil except in tests.
 	CrashPoints crashpoint.Hook
 }
-
-// Clock provides the current time.
-type Clock interface{ Now() time.Time }
-
-type systemClock struct{}
-
-func (systemClock) Now() time.Time { return time.Now() }
 
 // openMemoryHold opens an account in the node's memory budget. Close it with closeMemoryHold.
 func (c *Config) openMemoryHold() memory.Reservation {
@@ -100,7 +93,7 @@ func (c Config) withDefaults() Config {
 	c.RecoverAfter = cmp.Or(c.RecoverAfter, 3*time.Second)
 	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	if c.Clock == nil {
-		c.Clock = systemClock{}
+		c.Clock = rpc.SystemClock{}
 	}
 	return c
 }

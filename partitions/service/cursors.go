@@ -77,7 +77,7 @@ func (c *cursorRegistry) add(ctx context.Context, p object.PartitionID, q *reads
 }
 
 // next returns the next chunk of a cursor. It closes the cursor after the last chunk.
-func (c *cursorRegistry) next(ctx context.Context, p object.PartitionID, id command.Cursor, clock Clock) (*command.ReadChunk, error) {
+func (c *cursorRegistry) next(ctx context.Context, p object.PartitionID, id command.Cursor, clock rpc.Clock) (*command.ReadChunk, error) {
 	c.mu.Lock()
 	cur := c.open[id.ID]
 	if cur == nil || id.Node != c.node || cur.partition != p || cur.busy || cur.closePending {
