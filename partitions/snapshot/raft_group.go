@@ -2,7 +2,6 @@ package snapshot
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/command"
@@ -16,7 +15,7 @@ import (
 // caller must use holds instead, normally because the partitions do not share a Raft group.
 func (src *Source) snapshotOfRaftGroup(ctx context.Context, wanted []object.PartitionID, mayFollow bool) (_ *Snapshot, err error) {
 	s := src.pinOwnReplicas(ctx, wanted, mayFollow)
-	if s == nil && src.shareRaftGroup(wanted) {
+	if s == nil && (len(wanted) == 1 || src.client.SameRaftGroup(wanted)) {
 		s, err = src.pinAtLeader(ctx, wanted)
 	}
 	if s == nil {
@@ -28,18 +27,6 @@ func (src *Source) snapshotOfRaftGroup(ctx context.Context, wanted []object.Part
 	}
 	s.users.Store(1)
 	return &Snapshot{src: src, sharedSnapshot: s}, nil
-}
-
-// shareRaftGroup reports whether the partitions are in one Raft group, as far as this node knows.
-func (src *Source) shareRaftGroup(parts []object.PartitionID) bool {
-	if src.cfg.RaftGroup == nil {
-		return len(parts) == 1
-	}
-	first, _ := src.cfg.RaftGroup(parts[0])
-	return !slices.ContainsFunc(parts[1:], func(p object.PartitionID) bool {
-		group, known := src.cfg.RaftGroup(p)
-		return !known || group != first
-	})
 }
 
 // pinOwnReplicas pins this node's replicas if they lead or are up to date, and returns nil otherwise.
