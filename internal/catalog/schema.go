@@ -124,6 +124,12 @@ func (s *Snapshot) SchemaByID(id object.OID) *Schema {
 	return nil
 }
 
+// IsStaged reports whether a schema, which may be nil, belongs to an unfinished restore or rewrite. Its database does not exist yet.
+// The rows of its tables are incomplete, so jobs must not change these tables.
+func (o *Objects) IsStaged(schema *Schema) bool {
+	return schema != nil && schema.Database != 0 && o.Definitions.Get(schema.Database) == nil
+}
+
 // TemporaryPrefix is the name prefix of the schemas that hold sessions' temporary tables.
 const TemporaryPrefix = "pg_temp_"
 

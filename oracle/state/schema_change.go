@@ -125,7 +125,7 @@ func (t *applyContext) setFenceState(old *catalog.Table, fenced bool, holder obj
 // assignDatabase sets d.Database. It keeps the sender's value if the schema is staged, or is published by the same command.
 func (s *state) assignDatabase(d *catalog.Table) {
 	schema := s.schemaByID(d.Schema)
-	if !s.cluster.Has(format.DatabaseIsolation) || schema == nil || schema.Database != 0 && s.Definitions.Get(schema.Database) == nil {
+	if !s.cluster.Has(format.DatabaseIsolation) || schema == nil || s.IsStaged(schema) {
 		return
 	}
 	if database := catalog.DatabaseOrInitial(schema.Database); d.Database != database {

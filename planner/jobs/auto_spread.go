@@ -104,7 +104,7 @@ func dueForSpreading(snap *catalog.Snapshot, now time.Time) map[tableOwner]bool 
 	settled := now.Add(-max(2*c.Settings.AutoSplitDelay, minSettlingTime)).UnixMicro()
 	for i := range snap.Schemas {
 		s := &snap.Schemas[i]
-		if isStaged(snap, s.ID) {
+		if snap.IsStaged(s) {
 			continue
 		}
 		if c.Settings.Pressure(c.Weights.Databases[snap.DatabaseSlot(s.Database)]) < 1 || c.DatabasePin(s.Database) != nil || snap.TemporarySchema(s.ID) {

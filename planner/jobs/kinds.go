@@ -34,10 +34,3 @@ func tableJob(snap *catalog.Snapshot, t *catalog.Table, key object.OID, command,
 	}
 	return j
 }
-
-// isStaged reports whether a schema belongs to an unfinished restore or rewrite. Jobs must not change its tables, whose rows are
-// incomplete.
-func isStaged(snap *catalog.Snapshot, schema object.OID) bool {
-	s := snap.SchemaByID(schema)
-	return s != nil && s.Database != 0 && snap.Definitions.Get(s.Database) == nil
-}
