@@ -121,6 +121,9 @@ type IndexKey struct {
 	ValueColumn int `json:"value_column,omitempty"`
 	// SortKey means that Value is the sort key of a string. Only a companion has such keys.
 	SortKey bool `json:"sort_key,omitempty"`
+	// FoldsUnicode applies to a citext key, and to a call of lower() or upper() that has no value column. It means that partitions
+	// convert the case of all characters. Otherwise a row with a non-ASCII key has the local entry index.Unknown.
+	FoldsUnicode bool `json:"folds_unicode,omitempty"`
 }
 
 // Columns returns the key columns of the index, or nil if any key is an expression.

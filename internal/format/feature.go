@@ -49,6 +49,9 @@ var SharedStatistics = Feature{13}
 // RowsRead lets partitions and delegates report the rows that a statement has examined. See command.Write.CountsFiltered.
 var RowsRead = Feature{13}
 
+// UnicodeIndexKeys lets partitions convert the case of all characters in an index key. See catalog.IndexKey.FoldsUnicode.
+var UnicodeIndexKeys = Feature{13}
+
 // AllOf returns the Feature that stands for everything in a version that is known only at run time, such as a backup's.
 func AllOf(version int) Feature { return Feature{version} }
 

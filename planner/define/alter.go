@@ -264,6 +264,7 @@ type tableAlterer struct {
 	rewriteFilter expr.Expr
 	retyped       []typeChange // type changes waiting for propagateTypeChanges
 	recollated    []object.OID // see resetCompanions
+	refolded      []object.OID // see chooseCaseFolding
 	// changedSequences holds the sequences that change together with the table.
 	changedSequences []catalog.Definition
 }
@@ -347,6 +348,7 @@ func (a *tableAlterer) finish(ctx context.Context) error {
 	if err := a.addCompanions(a.recollated); err != nil {
 		return err
 	}
+	a.chooseCaseFolding(a.refolded)
 	a.placeIndexEntries(a.follow.parent)
 	if err := a.binder.checkTableSize(a.table); err != nil {
 		return err

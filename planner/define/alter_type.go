@@ -323,7 +323,7 @@ func (a *tableAlterer) retypeIndexKeys(i int, keepsValues bool) error {
 		if !slices.Contains(x.Reads, i) {
 			continue
 		}
-		x.Keys = slices.Clone(x.Keys)
+		x.Keys, a.refolded = slices.Clone(x.Keys), append(a.refolded, x.OID)
 		rebuild := !keepsValues
 		for k := range x.Keys {
 			key := &x.Keys[k]

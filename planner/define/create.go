@@ -104,6 +104,7 @@ func (b *binder) createTable(ctx context.Context, s *ast.CreateTable) (*plan.Pla
 	if err := d.addCompanions(nil); err != nil {
 		return nil, err
 	}
+	d.chooseCaseFolding(nil)
 	d.placeIndexEntries(nil)
 	p.Root = &plan.CreateTable{Spec: catalog.TableSpec{Table: d.table, IfNotExists: s.IfNotExists, Owner: b.Config.Role, Comments: d.comments}}
 	return p, b.checkTableSize(d.table)

@@ -6,6 +6,8 @@ import (
 	"strconv"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/format"
+	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/expr/collatefn"
@@ -56,6 +58,26 @@ func (d *tableBuilder) chooseIndexStorage(x *catalog.Index) error {
 		}
 	}
 	return nil
+}
+
+// foldedKeys returns the keys of x, with FoldsUnicode set as it would be in a new index.
+func foldedKeys(snap *catalog.Snapshot, t *catalog.Table, x *catalog.Index) []catalog.IndexKey {
+	allowed := snap.Cluster.Has(format.UnicodeIndexKeys) && !x.Inverted && localEntries(t, *x) != nil
+	keys := slices.Clone(x.Keys)
+	for i := range keys {
+		keys[i].FoldsUnicode = allowed && index.MayFoldUnicode(&keys[i])
+	}
+	return keys
+}
+
+// chooseCaseFolding sets FoldsUnicode in the new indexes, and in those with the given OIDs. Other indexes keep it, because a change
+// makes the partitions rebuild their entries.
+func (d *tableBuilder) chooseCaseFolding(changed []object.OID) {
+	for i := range d.table.Indexes {
+		if x := &d.table.Indexes[i]; x.OID == 0 || slices.Contains(changed, x.OID) {
+			x.Keys = foldedKeys(d.binder.Config.Catalog, d.table, x)
+		}
+	}
 }
 
 // indexCost returns the expression nodes that partitions would evaluate for the entries of one row.
@@ -150,11 +172,11 @@ func (a *tableAlterer) refreshIndexStorage(column int) error {
 }
 
 // MayBeOutdated reports whether REINDEX has work to do for an index of t. Index entries are written together with their
-// rows, so only a replaced function or another collation version can outdate them. An old index may also lack its companion or
-// its value columns.
+// rows, so only a replaced function or another collation version can outdate them. An old index may also lack its companion, its
+// value columns or the entries for non-ASCII keys.
 func MayBeOutdated(snap *catalog.Snapshot, t *catalog.Table, x *catalog.Index) bool {
 	c := t.Companion(x.Name)
-	return hasUnfrozenExprs(x) || lacksValueColumn(t, x) ||
+	return hasUnfrozenExprs(x) || lacksValueColumn(t, x) || !slices.Equal(x.Keys, foldedKeys(snap, t, x)) ||
 		needsCompanion(snap, t, x) && (c == nil || c.Building || c.CollationVersion != collatefn.Version())
 }
 
@@ -186,6 +208,9 @@ func (b *binder) rebuildIndexes(ctx context.Context, s *ast.RebuildIndexes) (*pl
 		x := &a.table.Indexes[i]
 		if !slices.Contains(s.Indexes, x.Name) {
 			continue
+		}
+		if !slices.Equal(x.Keys, foldedKeys(b.Config.Catalog, a.table, x)) {
+			a.refolded, a.changed = append(a.refolded, x.OID), true
 		}
 		if lacksValueColumn(a.table, x) {
 			if err := a.chooseIndexStorage(x); err != nil {

@@ -21,6 +21,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/expr/textfn"
 	"github.com/ssmr/ssmr/internal/sql/index/terms"
 )
 
@@ -54,11 +55,11 @@ type Index struct {
 }
 
 // keyExpr computes one index key: an expression, optionally wrapped in lower() or upper(). citext keys are stored
-// in lower case. Unicode case mappings differ between versions, so only ASCII text is folded, and other text gets
-// an Unknown entry.
+// in lower case.
 type keyExpr struct {
 	expr.Expr
-	fold     func(byte) byte // converts the case of a byte; nil for no conversion
+	fold     func(rune) rune // converts the case of a character; nil for no conversion
+	unicode  bool            // fold applies to non-ASCII text too, which otherwise gets an Unknown entry
 	document *expr.Column    // jsonb column that the key is extracted from; usually nil
 	sortKey  bool            // the value is empty if a node with another collation version wrote the row
 }
@@ -89,11 +90,12 @@ func New(t *catalog.Table, x *catalog.Index) *Index {
 			n.keys[i].Expr = expr.NewColumn(k.Column, k.Type, t.Columns[k.Column].Name)
 			n.keys[i].sortKey = k.SortKey
 			if k.Type.Is(datum.CIText) {
-				n.keys[i].fold = lower
+				n.keys[i].fold, n.keys[i].unicode = lower, true
 			}
 		} else if n.keys[i] = n.expressionKey(k.Value); n.keys[i].Expr == nil || x.Inverted {
 			return nil
 		}
+		n.keys[i].unicode = n.keys[i].unicode && k.FoldsUnicode
 	}
 	if x.WhereColumn != 0 {
 		n.where = expr.NewColumn(x.WhereColumn, datum.Bool, "")
@@ -129,6 +131,15 @@ func MayHaveEntries(x *catalog.Index) bool {
 // NeedsColumn reports whether a key or predicate needs a value column, because partitions cannot compute it for every row.
 func NeedsColumn(c *catalog.StoredExpr) bool { return new(Index).predicate(c) == nil }
 
+// MayFoldUnicode reports whether catalog.IndexKey.FoldsUnicode has an effect on a key of an index that is not inverted.
+func MayFoldUnicode(k *catalog.IndexKey) bool {
+	if k.Column >= 0 || k.ValueColumn != 0 {
+		return k.Type.Is(datum.CIText)
+	}
+	key := new(Index).expressionKey(k.Value)
+	return key.Expr != nil && key.unicode
+}
+
 // predicate prepares the predicate of a partial index. It returns nil if the cost has no known bound.
 func (n *Index) predicate(c *catalog.StoredExpr) expr.Expr {
 	x, err := expr.Decode(c.Expr)
@@ -146,30 +157,35 @@ func ordered(t datum.Type) bool {
 // expressionKey prepares an index key that is an expression. The result has a nil Expr if the expression's cost has
 // no known bound.
 //
-// lower(), upper() and fields of jsonb are exceptions, at the price of Unknown entries for some rows. Only unique indexes and
-// the indexes of release 0.1.0 depend on that. Other indexes have value columns for them.
+// lower() and upper() are exceptions, because only the first MaxBytes of their results are needed. So are the fields of a jsonb, at
+// the price of Unknown entries for large documents. Only unique indexes and the indexes of release 0.1.0 depend on these
+// exceptions. Other indexes have value columns.
 func (n *Index) expressionKey(c *catalog.StoredExpr) keyExpr {
 	x, err := expr.Decode(c.Expr)
 	if err != nil {
 		return keyExpr{}
 	}
 	if call, ok := x.(*expr.Call); ok && len(call.Args) == 1 && call.Args[0].Type().Kind() == datum.KindText {
+		unicode := call.Fn.ID < textfn.ASCIIOffset // the variants for the collation "C" have the same names
 		switch call.Fn.Name {
 		case "lower":
-			return n.key(call.Args[0], lower)
+			return n.key(keyExpr{Expr: call.Args[0], fold: lower, unicode: unicode})
 		case "upper":
-			return n.key(call.Args[0], upper)
+			return n.key(keyExpr{Expr: call.Args[0], fold: upper, unicode: unicode})
 		}
 	}
-	return n.key(x, nil)
+	return n.key(keyExpr{Expr: x})
 }
 
-func (n *Index) key(x expr.Expr, fold func(byte) byte) keyExpr {
-	if document, steps := jsonPathSteps(x); steps > 0 {
+// key completes k and adds its cost to n.Nodes. The result has a nil Expr if the cost has no known bound.
+func (n *Index) key(k keyExpr) keyExpr {
+	if document, steps := jsonPathSteps(k.Expr); steps > 0 {
 		n.Nodes += steps * stepNodes
-		return keyExpr{Expr: x, fold: fold, document: document}
+		k.document = document
+	} else {
+		k.Expr = n.bounded(k.Expr)
 	}
-	return keyExpr{Expr: n.bounded(x), fold: fold}
+	return k
 }
 
 // jsonPathSteps matches an expression that extracts a value from a jsonb column by a constant path (->, ->>, #>,
@@ -266,29 +282,18 @@ func (k *keyExpr) value(env *expr.Env) (v datum.Datum, known bool) {
 	case k.fold == nil || v.IsNull():
 		return truncateValue(v), true
 	}
-	short := truncateValue(v)
-	b := []byte(short.Text())
-	for i, c := range b {
-		if c >= utf8.RuneSelf {
+	var b strings.Builder
+	b.Grow(min(len(v.Text()), MaxBytes))
+	for _, r := range v.Text() {
+		if b.Len() >= MaxBytes { // truncate the result, because a character can become shorter
+			break
+		}
+		if r >= utf8.RuneSelf && !k.unicode {
 			return v, false
 		}
-		b[i] = k.fold(c)
+		b.WriteRune(k.fold(r))
 	}
-	return datum.NewText(string(b)), true
-}
-
-func lower(c byte) byte {
-	if 'A' <= c && c <= 'Z' {
-		return c + 'a' - 'A'
-	}
-	return c
-}
-
-func upper(c byte) byte {
-	if 'a' <= c && c <= 'z' {
-		return c + 'A' - 'a'
-	}
-	return c
+	return datum.NewText(b.String()), true
 }
 
 // truncateValue shortens a text or bytea value to MaxBytes.

@@ -68,8 +68,8 @@ func TestMaintainedIndexKinds(t *testing.T) {
 	}
 }
 
-// TestKeys checks the keys of index entries. A key is Unknown if it is too expensive to compute, or if it depends
-// on case mappings that may differ between versions.
+// TestKeys checks the keys of index entries. A key is Unknown if it is too expensive to compute, or if it needs
+// the case of a non-ASCII character and lacks FoldsUnicode.
 func TestKeys(t *testing.T) {
 	huge, _, err := apd.NewFromString(strings.Repeat("9", 5000))
 	if err != nil {

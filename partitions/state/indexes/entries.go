@@ -251,7 +251,7 @@ func sameKeys(a, b *catalog.Table, id object.OID) bool {
 		}
 	}
 	return slices.EqualFunc(a.Indexes[i].Keys, b.Indexes[j].Keys, func(k, l catalog.IndexKey) bool {
-		return k.Column == l.Column && sameKind(k.Type, l.Type)
+		return k.Column == l.Column && sameKind(k.Type, l.Type) && k.FoldsUnicode == l.FoldsUnicode
 	})
 }
 

@@ -230,7 +230,7 @@ func TestExpressionIndexesServeAllRows(t *testing.T) {
 	testcluster.Run(t, testExpressionIndexesServeAllRows)
 }
 
-// Partitions can neither search a large document nor fold the case of non-ASCII text while they apply the log.
+// Partitions cannot search a large document while they apply the log.
 func testExpressionIndexesServeAllRows(t *testing.T) {
 	s := startNode(t, harness.Hash, "--partitions", "2")
 	insert := func(from, to int) {
@@ -253,6 +253,35 @@ func testExpressionIndexesServeAllRows(t *testing.T) {
 	}
 	s.wantLookup(selectIDs+"doc ->> 'name' > '' ORDER BY doc ->> 'name' LIMIT 2", "8,1", "field", 8)
 	s.wantLookup(selectIDs+"lower(name) = '"+s.exec("SELECT lower(name) FROM t WHERE id = 8")+"'", "8", "folded", 1)
+	s.want("SELECT * FROM ssmr.check_table('t')", "")
+}
+
+func TestIndexesFoldNonASCIIKeys(t *testing.T) { testcluster.Run(t, testIndexesFoldNonASCIIKeys) }
+
+// Unique indexes and citext keys have no value columns, so partitions convert the case themselves.
+func testIndexesFoldNonASCIIKeys(t *testing.T) {
+	s := startNode(t, harness.Hash, "--partitions", "2")
+	s.exec("CREATE EXTENSION citext")
+	s.exec(`CREATE TABLE t (tenant int, id int, name text, nick citext, tag text, ascii text COLLATE "C", PRIMARY KEY (tenant, id),
+		CONSTRAINT nick UNIQUE (tenant, nick)) WITH ('placement.group' = 'tenant')`)
+	s.exec("CREATE INDEX tag ON t (tag)")
+	s.exec("INSERT INTO t SELECT g % 2, g, x, x, x, x FROM generate_series(1, 1000) g, concat('ZOË ', g) x")
+	s.exec("CREATE UNIQUE INDEX name ON t (tenant, lower(name))")
+	s.exec("CREATE UNIQUE INDEX ascii ON t (tenant, lower(ascii))")
+	s.exec("ALTER TABLE t ALTER tag TYPE citext")
+	s.exec("UPDATE t SET name = 'Åsa', nick = 'Åsa', tag = 'Åsa' WHERE id = 9")
+	s.awaitIndexBuilds()
+	s.wantLookup(selectIDs+"tenant = 1 AND lower(name) = 'zoë 7'", "7", "name", 1)
+	s.wantLookup(selectIDs+"tenant = 1 AND lower(name) LIKE 'ås%'", "9", "name", 1)
+	s.wantLookup(selectIDs+"tenant = 1 AND nick = 'åSA'", "9", "nick", 1)
+	s.wantLookup(selectIDs+"tag = 'zoë 7'", "7", "tag", 1)
+	s.wantLookup(selectIDs+"tag > '' ORDER BY tag DESC LIMIT 2", "9,999", "tag", 8)
+	s.want(selectIDs+"tenant = 1 AND lower(ascii) = 'zoË 7'", "7")
+
+	s.exec(`ALTER TABLE t ALTER name TYPE text COLLATE "C", ALTER ascii TYPE text COLLATE "default"`)
+	s.awaitIndexBuilds()
+	s.want(selectIDs+"tenant = 1 AND lower(name) = 'zoË 7'", "7")
+	s.wantLookup(selectIDs+"tenant = 1 AND lower(ascii) = 'zoë 7'", "7", "ascii", 1)
 	s.want("SELECT * FROM ssmr.check_table('t')", "")
 }
 
