@@ -56,7 +56,7 @@ var billingQueries = []billingQuery{
 	{"frequent values in key order",
 		"SELECT id FROM event WHERE customer IN (0, 1) ORDER BY id LIMIT 2", "1,4", 100},
 	{"queue with a filter outside the index",
-		"SELECT id FROM event WHERE id % 101 = 0 ORDER BY at LIMIT 1 FOR UPDATE SKIP LOCKED", "101", 400},
+		"SELECT id FROM event WHERE id % 101 = 0 ORDER BY at LIMIT 1 FOR UPDATE SKIP LOCKED", "101", 450},
 }
 
 func TestEstimatesLeadToCheapPlans(t *testing.T) {

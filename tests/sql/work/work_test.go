@@ -17,7 +17,7 @@ const spellings = 4
 
 // maxFlaggedPercent bounds the share of flagged statements in each layout. docs/reference/performance.md lists their kinds.
 // Lower a bound after fixing one.
-var maxFlaggedPercent = map[string]int{"unplaced": 4, "placed": 6}
+var maxFlaggedPercent = map[string]int{"unplaced": 3, "placed": 3}
 
 // measurement is a statement with its result on PostgreSQL, and the rows that were read for it.
 type measurement struct {
