@@ -10,6 +10,7 @@
 //	go run ./tests/bench -clients 16,64 -time 3s -only policyinserts,tenants
 //	go run ./tests/bench -clients 16,64 -raft-groups 4 -only rooms
 //	go run ./tests/bench -clients 16,64 -only read_only,read_write,tpcc  # sysbench OLTP and TPC-C transactions
+//	go run ./tests/bench -only requests -rounds 3  # CPU time per request of an application, on one server each
 //	go run ./tests/bench -only tpch -scale 0.1  # reporting queries modeled on TPC-H, on one server each
 //	go run ./tests/bench -only plans -rounds 9  # statements of ORMs and job queues, on one server each
 //	go run ./tests/bench -only schema           # creating and dumping 500 tables, and temporary tables, on one server each

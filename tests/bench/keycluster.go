@@ -35,7 +35,7 @@ type keyCluster struct {
 // loadKeys creates and fills the table in a running cluster.
 func loadKeys(r *reporter, cluster *harness.Cluster) *keyCluster {
 	c := &keyCluster{cluster, r, harness.Connect(r, cluster.Nodes[0])}
-	c.exec("CREATE TABLE bench (id bigint PRIMARY KEY, n bigint NOT NULL, payload text NOT NULL)")
+	c.exec("CREATE TABLE bench (id bigint PRIMARY KEY, n bigint NOT NULL, payload text NOT NULL) WITH (placement = 'hash')")
 	c.exec(fmt.Sprintf("INSERT INTO bench SELECT g, 0, repeat('x', 100) FROM generate_series(1, %d) g", rows))
 	return c
 }

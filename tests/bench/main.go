@@ -109,16 +109,16 @@ func main() {
 	flag.IntVar(&o.groups, "raft-groups", 0, "number of Raft groups that ssmr's partitions share; 0 uses as few as possible")
 	flag.StringVar(&o.protocol, "protocol", "prepared", "query protocol, as for pgbench -M: prepared, or simple (values are inlined in the statement text)")
 	flag.StringVar(&o.isolation, "isolation", "read committed", "isolation level of both systems: 'read committed' or 'serializable'")
-	flag.StringVar(&o.defaultPlacement, "default-placement", "hash", "placement of the tables for which a workload names none: hash or auto")
+	flag.StringVar(&o.defaultPlacement, "default-placement", "auto", "placement of the tables for which a workload names none: auto, which is the server's default, or hash")
 	flag.StringVar(&o.against, "against", "", "path of another ssmr-server binary to compare with instead of PostgreSQL")
 	flag.Float64Var(&o.scale, "scale", 0.1, "scale factor for -only tpch; scale 1 has 6,000,000 items")
 	flag.IntVar(&o.pgbenchScale, "pgbench-scale", 50, "scale factor for -only singlenode and migrate; scale 1 has 100,000 accounts")
 	flag.StringVar(&o.graph, "graph", "", "path of an edge list for -only colocate, with two numbers per line; the default is a generated graph with communities")
 	flag.IntVar(&o.query, "query", 0, "with -only tpch, run only this query; 0 runs all")
 	flag.StringVar(&clusterSizes, "cluster-sizes", "3,6,12", "comma-separated numbers of nodes for -only scaleout; ratios refer to the first")
-	flag.StringVar(&o.variants, "variants", "", "comma-separated variants for -only scaleout (default all): application, or read, update, multi1 or multi10, each optionally followed by -leader; for -only colocate: friends, shift, posts or random; for -only changelog: postgres, stream or archive; for -only plans: parts of the statements' names")
+	flag.StringVar(&o.variants, "variants", "", "comma-separated variants for -only scaleout (default all): application, or read, update, multi1 or multi10, each optionally followed by -leader; for -only colocate: friends, shift, posts or random; for -only changelog: postgres, stream or archive; for -only plans and requests: parts of the names")
 	flag.IntVar(&o.totalClients, "total-clients", 24, "clients of the variant application of -only scaleout, rounded up to a multiple of the nodes")
-	flag.StringVar(&o.profileDir, "profile-dir", "", "existing directory that receives a CPU profile of each node, for -only scaleout and for the transaction workloads")
+	flag.StringVar(&o.profileDir, "profile-dir", "", "existing directory that receives a CPU profile of each node, for -only scaleout and requests, and for the transaction workloads")
 	flag.StringVar(&o.chart, "chart", "", "path of an SVG file that receives a chart of the variant application of -only scaleout")
 	flag.Parse()
 	o.only = strings.Split(only, ",")
@@ -126,7 +126,7 @@ func main() {
 	switch only {
 	case "tpcb":
 		defaultClients = "1,8,64"
-	case "singlenode":
+	case "singlenode", "requests":
 		defaultClients = "8"
 	case "migrate":
 		defaultClients, defaultTime = "8", 30*time.Second
@@ -146,7 +146,7 @@ func main() {
 		fmt.Fprintf(os.Stderr, "bench: -isolation must be 'read committed' or 'serializable', not %q\n", o.isolation)
 		os.Exit(2)
 	}
-	fmt.Printf("# isolation level of all systems: %s\n", o.isolation)
+	fmt.Printf("# isolation level of all systems: %s; default placement of ssmr: %s\n", o.isolation, o.defaultPlacement)
 	r := &reporter{}
 	defer r.finish()
 	for _, w := range standaloneWorkloads {

@@ -14,7 +14,7 @@ var insertPlacements = []struct {
 	table, policy, with string
 	tenant              bool
 }{
-	{"insert_hash", "", "", false},
+	{"insert_hash", "", "placement = 'hash'", false},
 	{"insert_list", "", "placement = 'list', list.column = 'country', list.map = 'nowhere:1'", false},
 	{"insert_home", "home", "placement = 'home'", false},
 	{"insert_geo", "geo", "placement = 'geo', geo.map = 'de=eu, fr=eu, us=na, ca=na'", false},
@@ -29,11 +29,7 @@ func (p *placementBench) inserts() {
 	var tables []string
 	for _, t := range insertPlacements {
 		tables = append(tables, t.table)
-		with := ""
-		if t.with != "" {
-			with = " WITH (" + t.with + ")"
-		}
-		p.exec("CREATE TABLE " + t.table + " (id bigserial PRIMARY KEY, country text NOT NULL, payload text NOT NULL)" + with)
+		p.exec("CREATE TABLE " + t.table + " (id bigserial PRIMARY KEY, country text NOT NULL, payload text NOT NULL) WITH (" + t.with + ")")
 	}
 	fmt.Printf("\n# inserts by placement, one cluster of %d nodes, %s per measurement, mean of %d\n", p.options.nodes, p.options.time, p.options.rounds)
 	fmt.Printf("%8s %8s %-14s %10s %8s %10s %10s %12s %10s\n", "rows", "clients", "table", "tps", "vs hash", "ms", "extra ms", "policy ms", "calls")

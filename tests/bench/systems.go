@@ -31,6 +31,7 @@ func (s system) dsn() string {
 // result holds the measurements of one pgbench run.
 type result struct {
 	tps     float64 // transactions per second, excluding connection time
+	done    float64 // transactions that pgbench has completed
 	latency float64 // mean, milliseconds
 	retries float64 // mean serialization failures per transaction
 	failed  float64 // percentage of failed transactions, if retries are off
@@ -99,12 +100,14 @@ func pgbench(r *reporter, s system, sc script, clients int, length time.Duration
 		return result{}, fmt.Errorf("could not find results in pgbench output:\n%s", out)
 	}
 	var res result
+	if done := doneLine.FindSubmatch(out); done != nil {
+		res.done, _ = strconv.ParseFloat(string(done[1]), 64)
+	}
 	res.tps, _ = strconv.ParseFloat(string(tps[1]), 64)
 	res.latency, _ = strconv.ParseFloat(string(latency[1]), 64)
-	if retries, done := retriesLine.FindSubmatch(out), doneLine.FindSubmatch(out); retries != nil && done != nil {
+	if retries := retriesLine.FindSubmatch(out); retries != nil {
 		n, _ := strconv.ParseFloat(string(retries[1]), 64)
-		of, _ := strconv.ParseFloat(string(done[1]), 64)
-		res.retries, res.failed = n/max(of, 1), 100*failed/max(of+failed, 1)
+		res.retries, res.failed = n/max(res.done, 1), 100*failed/max(res.done+failed, 1)
 	}
 	return res, nil
 }

@@ -21,7 +21,7 @@ const (
 )
 
 var tenantPlacements = []struct{ table, with string }{
-	{"tenant_hash", ""},
+	{"tenant_hash", "placement = 'hash'"},
 	{"tenant_column", "placement = 'column', placement.columns = 'tenant'"},
 	{"tenant_plugin", "placement = 'tenant'"},
 }
@@ -66,12 +66,8 @@ func (p *placementBench) tenants(near bool) {
 
 func (p *placementBench) loadTenants() {
 	for _, t := range tenantPlacements {
-		with := ""
-		if t.with != "" {
-			with = " WITH (" + t.with + ")"
-		}
 		p.exec("DROP TABLE IF EXISTS " + t.table)
-		p.exec("CREATE TABLE " + t.table + " (tenant integer, id integer, n bigint NOT NULL, payload text NOT NULL, PRIMARY KEY (tenant, id))" + with)
+		p.exec("CREATE TABLE " + t.table + " (tenant integer, id integer, n bigint NOT NULL, payload text NOT NULL, PRIMARY KEY (tenant, id)) WITH (" + t.with + ")")
 		p.Logf("loading %s", t.table)
 		for tenant := 1; tenant <= tenantCount; tenant++ {
 			p.exec(fmt.Sprintf("INSERT INTO %s SELECT %d, g, 0, '%s' FROM generate_series(1, %d) AS s(g)",

@@ -34,7 +34,7 @@ type tpccRun struct {
 }
 
 // tpcc compares TPC-C transactions on the baseline and on ssmr with two placements: one placement group per
-// warehouse, and hash. With several Raft groups, it also compares the two placements with each warehouse's
+// warehouse, and the default. With several Raft groups, it also compares the two placements with each warehouse's
 // terminals connected to the node that leads the warehouse. If asFunction is true, the terminals execute only
 // New-Order, as one call of a function. Two versions of ssmr are compared only with placement groups.
 func (c *comparison) tpcc(asFunction bool) {
@@ -42,18 +42,18 @@ func (c *comparison) tpcc(asFunction bool) {
 	if asFunction {
 		next, workload, title = (*tpcc.Terminal).CallNewOrder, "neworder", "TPC-C's New-Order as one PL/pgSQL function"
 	}
-	hash := tpcc.Data{Warehouses: tpccWarehouses}
-	other := tpccRun{system: c.systems[0], data: hash, next: next}
+	plain := tpcc.Data{Warehouses: tpccWarehouses}
+	other := tpccRun{system: c.systems[0], data: plain, next: next}
 	grouped := tpccRun{system: c.systems[1], data: tpcc.Data{Warehouses: tpccWarehouses, Grouped: true}, next: next}
-	hashed := tpccRun{system: c.systems[1], data: hash, next: next}
-	grouped.name, hashed.name, hashed.database = "ssmr grouped", "ssmr hash", "hashed_"+workload
-	runs := []tpccRun{grouped, hashed, other}
+	ungrouped := tpccRun{system: c.systems[1], data: plain, next: next}
+	grouped.name, ungrouped.name, ungrouped.database = "ssmr grouped", "ssmr "+c.o.defaultPlacement, "ungrouped_"+workload
+	runs := []tpccRun{grouped, ungrouped, other}
 	if c.o.against != "" { // a second database would give only one of the two versions more data to cache and compact
 		other.data.Grouped = true
 		runs = []tpccRun{grouped, other}
 	} else {
 		c.once(grouped, func(ctx context.Context, conn *pgx.Conn) error {
-			_, err := conn.Exec(ctx, "CREATE DATABASE "+hashed.database)
+			_, err := conn.Exec(ctx, "CREATE DATABASE "+ungrouped.database)
 			return err
 		})
 	}
@@ -68,7 +68,7 @@ func (c *comparison) tpcc(asFunction bool) {
 	fmt.Printf("%-14s %8s %10s %12s %10s %10s %10s  %s\n", "system", "clients", "tps", "grouped/this", "ms", "CPU ms", "retries", "ms by transaction")
 	for _, n := range c.o.clients {
 		if n >= manyClients && c.pooled.host != "" {
-			c.measureAlternately(workload, n, append(runs, tpccRun{system: c.pooled, data: hash, next: next})...)
+			c.measureAlternately(workload, n, append(runs, tpccRun{system: c.pooled, data: plain, next: next})...)
 		} else {
 			c.measureAlternately(workload, n, runs...)
 		}
@@ -76,10 +76,10 @@ func (c *comparison) tpcc(asFunction bool) {
 	if c.o.groups > 1 && c.o.against == "" {
 		fmt.Println("# each warehouse's terminals connect to the node that leads its placement group")
 		c.once(grouped, grouped.assignNodes)
-		hashed.warehouseHosts = grouped.warehouseHosts
+		ungrouped.warehouseHosts = grouped.warehouseHosts
 		grouped.measure(16, 2*leaderMigrationTime)
 		for _, n := range c.o.clients {
-			c.measureAlternately(workload, n, grouped, hashed)
+			c.measureAlternately(workload, n, grouped, ungrouped)
 		}
 	}
 	for _, r := range runs {

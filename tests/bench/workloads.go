@@ -10,6 +10,7 @@ var standaloneWorkloads = []struct {
 	name, description string
 	run               func(*reporter, options)
 }{
+	{"requests", "CPU time and throughput of an application's requests, on one server each", runRequests},
 	{"tpch", "reporting queries modeled on TPC-H", runTPCH},
 	{"plans", "statements that ORMs and job queues send, on tables of 100,000 rows and more", runPlans},
 	{"queue", "taking 48,000 jobs from a queue, and importing 20,000 rows in one transaction", runQueue},
