@@ -80,7 +80,7 @@ func TestColumnCacheMatchesRows(t *testing.T) {
 	byColumns := 0
 	for range effort.Pick(6, 20) {
 		before := must(f.m.Pin())
-		for range rnd.IntN(6) {
+		for range rnd.IntN(6) * rnd.IntN(30) {
 			change()
 		}
 		byColumns += compare(f.m.Begin)

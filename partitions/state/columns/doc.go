@@ -1,5 +1,5 @@
-// Package columns is an in-memory columnar cache for tables that are scanned repeatedly and rarely change. It pays
-// off because reading an object from the store costs more than most statements spend computing on it.
+// Package columns is an in-memory columnar cache for tables that are scanned repeatedly. It pays off
+// because reading an object from the store costs more than most statements spend computing on it.
 //
 //	scan := cache.Read(id, version, desc, changed) // if nil, read from the store instead
 //	for {
@@ -9,5 +9,8 @@
 //
 // The cache adds no cost to writes. A table's contents are identified by its version, the index of the last log
 // entry that changed it. The cached chunks belong to one version. When a reader sees a later version, the cache
-// asks which objects have changed since and drops the affected chunks.
+// asks which objects have changed since, and marks them in their chunks. The scan looks them up in its snapshot and
+// patches the chunk. That needs the chunk's keys, which are cached only once the table has been written.
+//
+// A chunk's marks cover all changes since it was built. A scan of any version from then on can therefore patch it.
 package columns

@@ -263,6 +263,13 @@ func (q *Query) decodeRest() error {
 func (q *Query) nextChunk(s command.Span) error {
 	q.chunk = nil
 	old, next := q.reading.At(s.Start)
+	if old != nil && len(old.Stale) > 0 {
+		patched, err := q.patchChunk(old)
+		if err != nil || patched != nil && !q.reading.Add(patched) {
+			return err
+		}
+		old, next = patched, old.End
+	}
 	switch {
 	case old == nil:
 		old = &columns.Chunk{Start: s.Start, Columns: make([]*datum.ColumnVector, q.t.Columns+1)}
@@ -282,6 +289,41 @@ func (q *Query) nextChunk(s command.Span) error {
 	return err
 }
 
+// patchChunk calls columns.Chunk.Patched with the objects of the query's state.
+func (q *Query) patchChunk(k *columns.Chunk) (*columns.Chunk, error) {
+	cached := datum.ColumnSet{}
+	for c, v := range k.Columns[:q.t.Columns] {
+		if v != nil {
+			cached = cached.With(c)
+		}
+	}
+	if err := q.evaluator.Env.Spend(columnarWork * int64(k.Rows)); err != nil {
+		return nil, err
+	}
+	return k.Patched(func(id object.ID) ([]datum.Datum, error) {
+		r, found, err := q.visibleState.Object(id)
+		if err == nil {
+			err = q.evaluator.Env.Spend(command.SeekWork + int64(len(r.Row)))
+		}
+		if err != nil || !found {
+			return nil, err
+		}
+		if err := q.reader.Start(r.Row, datum.ColumnSet{}); err != nil {
+			return nil, err
+		}
+		row := make([]datum.Datum, len(k.Columns))
+		if err := q.reader.Read(row, cached.End(), cached, q.t.Missing); err != nil {
+			return nil, err
+		}
+		for c := range row { // the values must not keep large rows in memory
+			if row[c], err = q.evaluator.Env.Clone(row[c]); err != nil {
+				return nil, err
+			}
+		}
+		return row, nil
+	})
+}
+
 // makeChunk returns a copy of the column chunk old, and adds the columns that the query needs but that chunk lacks,
 // reading them from the store. If old has no rows, the new chunk takes as many rows as the limits allow. makeChunk
 // returns nil if the values do not fit into a vector.
@@ -294,8 +336,8 @@ func (q *Query) makeChunk(s command.Span, old *columns.Chunk) (*columns.Chunk, e
 	made := &columns.Chunk{Start: old.Start, End: s.End, Columns: slices.Clone(old.Columns)}
 	missing := datum.ColumnSet{}
 	var added []int
-	for c := range q.wanted.End() {
-		if q.wanted.Has(c) && old.Columns[c] == nil {
+	for c := range made.Columns {
+		if wanted := q.wanted.Has(c) || c == q.t.Columns && q.reading.NeedsKeys; wanted && old.Columns[c] == nil {
 			made.Columns[c], added = new(datum.ColumnVector), append(added, c)
 			if c < q.t.Columns {
 				missing = missing.With(c)
