@@ -33,7 +33,7 @@ func modelSeeds() (seeds []uint64) {
 
 // TestModel runs random commands from clients with stale location caches against three partitions. It interleaves
 // them with the steps of random moves and releases, repeats steps and commands, restarts partitions and raises
-// version floors.
+// version floors. Snapshots stay open meanwhile, and some partitions receive their state as if from a Raft snapshot.
 //
 // Every result must match that of a plain map (invariants 1 and 4 in ARCHITECTURE.md). At the end there must be
 // exactly one copy of each object, and a replica that applies the same log must store the same bytes (invariant 5).
@@ -63,6 +63,7 @@ type world struct {
 	caches     [2]map[object.ID]cached
 	model      map[object.ID]int
 	trace      []string
+	pinned     [4]*pinnedCheck
 }
 
 type cached struct {
@@ -109,6 +110,10 @@ func runModel(t *testing.T, seed uint64, steps int) {
 	}()
 	for range steps {
 		w.step()
+		w.checkSnapshot()
+	}
+	for _, p := range w.pinned {
+		p.close()
 	}
 	for len(w.jobs) > 0 {
 		w.advance(0)
@@ -148,9 +153,24 @@ func (w *world) step() {
 		w.partitions[p].build(directoryTable+object.TableID(w.rnd.IntN(2)), indexN+object.OID(w.rnd.IntN(int(lastIndex-indexN)+1)))
 	default:
 		p := object.PartitionID(w.rnd.IntN(modelPartitions)) + 1
-		w.note("restart p%d", p)
-		w.partitions[p].reopen()
+		if f := w.partitions[p]; w.rnd.IntN(2) == 0 {
+			w.note("p%d installs a snapshot", p)
+			f.become(f)
+		} else {
+			w.note("restart p%d", p)
+			f.reopen()
+		}
 	}
+}
+
+// checkSnapshot replaces or reads one of the open snapshots.
+func (w *world) checkSnapshot() {
+	p := &w.pinned[w.rnd.IntN(len(w.pinned))]
+	if *p == nil || w.rnd.IntN(20) == 0 {
+		(*p).close()
+		*p = w.partitions[object.PartitionID(w.rnd.IntN(modelPartitions))+1].pinForCheck()
+	}
+	(*p).compare(w.randomID())
 }
 
 func (w *world) randomID() object.ID {

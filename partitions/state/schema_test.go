@@ -38,10 +38,10 @@ func TestDropTableOfAnySize(t *testing.T) {
 			f.write(create(staticTable, id, 1, 1))
 		}
 		f.do(&command.DropTable{Table: staticTable})
-		if _, cached, _ := f.m.Cache.Get(idOf(directoryTable, 1)); cached != (rows <= maxPointDeletions) {
+		if _, cached, _ := f.m.Cache.Get(idOf(directoryTable, 1), objects.Latest); cached != (rows <= maxPointDeletions) {
 			t.Errorf("%d rows: another table's row is cached: %v", rows, cached)
 		}
-		if _, cached, _ := f.m.Cache.Get(idOf(staticTable, 0)); cached {
+		if _, cached, _ := f.m.Cache.Get(idOf(staticTable, 0), objects.Latest); cached {
 			t.Errorf("%d rows: a dropped row is cached", rows)
 		}
 		got := content(t, f.space)

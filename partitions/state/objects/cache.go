@@ -2,7 +2,9 @@ package objects
 
 import (
 	"hash/maphash"
+	"math"
 	"sync"
+	"sync/atomic"
 	"unsafe"
 
 	"github.com/ssmr/ssmr/internal/object"
@@ -23,7 +25,12 @@ const (
 //     between, readers use the store.
 //   - A value that a reader has read is inserted only if its shard has had no write since before the read. The
 //     ticket returned by Get checks this.
+//
+// A snapshot may use the cache too. Each cached object has the Instant at which it was inserted, and by the first rule its
+// value has not changed since. A reader calls Now before it takes its snapshot. It uses only the objects that were inserted
+// by then, and inserts only into shards that have had no write since then.
 type Cache struct {
+	clock           atomic.Uint64 // an Instant; only the apply goroutine changes it
 	seed            maphash.Seed
 	shards          [cacheShards]cacheShard
 	written         []object.ID // ids written since the last commit; owned by the apply goroutine
@@ -31,10 +38,35 @@ type Cache struct {
 	untrackedWrites bool        // see NoteUntrackedWrites; owned by the apply goroutine
 }
 
+// Instant is a point in the history of a Cache. It is odd from the first write of a batch until the batch has been committed.
+// Unlike a log index, it never goes back, also if the store's contents are replaced.
+type Instant uint64
+
+// Latest stands for the latest state of the store.
+const Latest Instant = math.MaxUint64
+
+// Now returns an instant whose writes are all in the store.
+func (c *Cache) Now() Instant { return c.instant() &^ 1 }
+
+func (c *Cache) instant() Instant { return Instant(c.clock.Load()) }
+
+// beginWrites makes the clock odd, and returns it.
+func (c *Cache) beginWrites() Instant {
+	now := c.instant()
+	if now%2 == 0 {
+		c.clock.Store(uint64(now + 1))
+	}
+	return now | 1
+}
+
+// endWrites makes the clock even.
+func (c *Cache) endWrites() { c.clock.Store(uint64(c.instant()+1) &^ 1) }
+
 type cacheShard struct {
 	mu      sync.Mutex // guards the fields below
 	writes  uint64
-	paused  bool // lookups miss and fills are ignored
+	written Instant // of the latest write
+	paused  bool    // lookups miss and fills are ignored
 	writing map[object.ID]pendingWrite
 	objects generationalCache
 }
@@ -52,11 +84,13 @@ func (c *Cache) Reset(limit int) {
 	if c.seed == (maphash.Seed{}) {
 		c.seed = maphash.MakeSeed()
 	}
+	now := c.beginWrites()
+	defer c.endWrites()
 	for i := range c.shards {
 		s := &c.shards[i]
 		s.mu.Lock()
 		s.objects, s.paused = newGenerationalCache(limit/cacheShards), false
-		s.writes++
+		s.noteWrite(now)
 		s.writing = make(map[object.ID]pendingWrite)
 		s.mu.Unlock()
 	}
@@ -74,21 +108,32 @@ func (c *Cache) Resize(limit int) {
 	}
 }
 
+// noteWrite invalidates the tickets of the shard.
+func (s *cacheShard) noteWrite(now Instant) {
+	s.writes++
+	s.written = now
+}
+
 func (c *Cache) shard(id object.ID) *cacheShard {
 	return &c.shards[maphash.String(c.seed, string(id))%cacheShards]
 }
 
-// Get returns a cached object. The caller must not modify its row. On a miss, the caller reads the object from the
-// store and passes it to put, along with the returned ticket. The ticket lets put detect a concurrent write.
-func (c *Cache) Get(id object.ID) (r Record, found bool, ticket uint64) {
+// Get returns a cached object for a reader of the latest state, or of a snapshot that was taken after Now returned asOf. The
+// caller must not modify its row. On a miss, the caller reads the object from its state and passes it to put, along with the
+// returned ticket. The ticket lets put detect a concurrent write.
+func (c *Cache) Get(id object.ID, asOf Instant) (r Record, found bool, ticket uint64) {
 	s := c.shard(id)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.paused {
 		return Record{}, false, noTicket
 	}
-	if r, found = s.objects.get(id); found && r.OmittedBytes == 0 {
-		return r, true, noTicket
+	cached, found := s.objects.get(id)
+	switch {
+	case found && cached.OmittedBytes == 0 && cached.since <= asOf:
+		return cached.Record, true, noTicket
+	case found && cached.OmittedBytes == 0, s.written > asOf: // the snapshot's value may be outdated
+		return Record{}, false, noTicket
 	}
 	if len(s.writing) > 0 {
 		if _, writes := s.writing[id]; writes {
@@ -125,7 +170,8 @@ func (c *Cache) put(id object.ID, r Record, ticket uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.writes == ticket && !s.paused {
-		s.objects.put(copyContiguous(id, s.objects.truncateIfLarge(id, r)))
+		id, r = copyContiguous(id, s.objects.truncateIfLarge(id, r))
+		s.objects.put(id, cachedRecord{r, c.instant()})
 	}
 }
 
@@ -144,7 +190,8 @@ func (c *Cache) GetUncommitted(id object.ID) (r Record, found bool) {
 	if s.paused {
 		return Record{}, false
 	}
-	return s.objects.get(id)
+	cached, found := s.objects.get(id)
+	return cached.Record, found
 }
 
 // Fill caches a record that was read from the batch after GetUncommitted missed. The cache takes ownership of the
@@ -156,21 +203,24 @@ func (c *Cache) Fill(id object.ID, r Record) {
 	if _, writes := s.writing[id]; writes {
 		s.writing[id] = pendingWrite{id, r, true, true}
 	} else if !s.paused && !c.untrackedWrites {
-		s.objects.put(id, r)
+		s.objects.put(id, cachedRecord{r, c.instant()})
 	}
 }
 
 // NoteUntrackedWrites declares that the current log entry creates objects without calling Write. The cache then
 // cannot tell which records are uncommitted, so Fill makes none visible to readers until Committed is called.
-func (c *Cache) NoteUntrackedWrites() { c.untrackedWrites = true }
+func (c *Cache) NoteUntrackedWrites() {
+	c.beginWrites()
+	c.untrackedWrites = true
+}
 
 // Write notifies the cache that the current log entry writes an object, or deletes it if the parameter present is
 // false. The caller sets the parameter kept if the object was already cached, and the new value is then always
 // cached. Otherwise the value is cached only if it fits without evicting anything. The row is copied.
 func (c *Cache) Write(id object.ID, r Record, present, kept bool) {
-	s := c.shard(id)
+	s, now := c.shard(id), c.beginWrites()
 	s.mu.Lock()
-	s.writes++
+	s.noteWrite(now)
 	s.objects.entries.Delete(id)
 	_, again := s.writing[id]
 	r = s.objects.truncateIfLarge(id, r)
@@ -189,11 +239,12 @@ func (c *Cache) Write(id object.ID, r Record, present, kept bool) {
 // entries that change objects without calling Write.
 func (c *Cache) Pause() {
 	c.paused = true
+	now := c.beginWrites()
 	for i := range c.shards {
 		s := &c.shards[i]
 		s.mu.Lock()
 		s.paused = true
-		s.writes++
+		s.noteWrite(now)
 		s.objects.entries.Clear()
 		for id := range s.writing {
 			s.writing[id] = pendingWrite{}
@@ -204,11 +255,13 @@ func (c *Cache) Pause() {
 
 // Committed notifies the cache that the batch was committed, and makes the pending writes visible to readers.
 func (c *Cache) Committed() {
+	now := c.instant()
+	defer c.endWrites()
 	for i, id := range c.written {
 		s := c.shard(id)
 		s.mu.Lock()
 		if w := s.writing[id]; w.known && w.present {
-			s.objects.put(w.id, w.record)
+			s.objects.put(w.id, cachedRecord{w.record, now})
 		}
 		delete(s.writing, id)
 		s.mu.Unlock()

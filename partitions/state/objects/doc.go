@@ -9,5 +9,5 @@
 //	r, found, err := v.Object(id)
 //	it, err := v.Walk(span, false) // it.Next, it.ID, it.Record, it.Close
 //
-// A Cache holds frequently used objects, and must be notified of every write.
+// A Cache holds frequently used objects, and must be notified of every write. It serves snapshots too.
 package objects

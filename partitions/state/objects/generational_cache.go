@@ -12,13 +12,19 @@ import (
 // row. It uses two generations to approximate LRU eviction.
 type generationalCache struct {
 	limit   int // maximum bytes per generation
-	entries generational.Map[object.ID, Record]
+	entries generational.Map[object.ID, cachedRecord]
+}
+
+// cachedRecord is a record that has been current at least since the given instant.
+type cachedRecord struct {
+	Record
+	since Instant
 }
 
 // cachedObjectOverhead is the memory in bytes that a cached object uses in addition to its id and row.
-const cachedObjectOverhead = 96
+const cachedObjectOverhead = 104
 
-func cachedObjectBytes(id object.ID, r Record) int {
+func cachedObjectBytes(id object.ID, r cachedRecord) int {
 	return len(id) + len(r.Row) + cachedObjectOverhead
 }
 
@@ -32,7 +38,7 @@ func (c *generationalCache) resize(limit int) {
 }
 
 // get returns an object and promotes it to the young generation. The caller must not modify its row.
-func (c *generationalCache) get(id object.ID) (Record, bool) {
+func (c *generationalCache) get(id object.ID) (cachedRecord, bool) {
 	r, found, old := c.entries.Get(id)
 	if old {
 		c.put(id, r)
@@ -42,12 +48,12 @@ func (c *generationalCache) get(id object.ID) (Record, bool) {
 
 // fitsWithoutEviction reports whether an object can be added without evicting another.
 func (c *generationalCache) fitsWithoutEviction(id object.ID, r Record) bool {
-	return c.smallEnough(id, r) && !c.entries.WouldEvict(id, r)
+	return c.smallEnough(id, r) && !c.entries.WouldEvict(id, cachedRecord{Record: r})
 }
 
 // smallEnough reports whether an object is small enough to be cached.
 func (c *generationalCache) smallEnough(id object.ID, r Record) bool {
-	return cachedObjectBytes(id, r) <= c.limit/8
+	return cachedObjectBytes(id, cachedRecord{Record: r}) <= c.limit/8
 }
 
 // cachedPrefixBytes is the number of leading row bytes that are cached for an oversized object.
@@ -63,8 +69,8 @@ func (c *generationalCache) truncateIfLarge(id object.ID, r Record) Record {
 }
 
 // put caches an object and takes ownership of its row.
-func (c *generationalCache) put(id object.ID, r Record) {
-	if r = c.truncateIfLarge(id, r); !c.smallEnough(id, r) {
+func (c *generationalCache) put(id object.ID, r cachedRecord) {
+	if r.Record = c.truncateIfLarge(id, r.Record); !c.smallEnough(id, r.Record) {
 		c.entries.Delete(id)
 		return
 	}

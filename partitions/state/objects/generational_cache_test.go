@@ -25,7 +25,7 @@ func TestRecent(t *testing.T) {
 		case found:
 			hits++
 		case truth[id] != nil:
-			c.put(id, Record{Row: truth[id]})
+			c.put(id, cachedRecord{Record: Record{Row: truth[id]}})
 		}
 		switch rnd.IntN(20) {
 		case 0:
@@ -43,7 +43,7 @@ func TestRecent(t *testing.T) {
 			}
 			truth[id] = bytes.Clone(row)
 			if _, found := c.get(id); found {
-				c.put(id, Record{Row: bytes.Clone(row)})
+				c.put(id, cachedRecord{Record: Record{Row: bytes.Clone(row)}})
 			}
 			clear(row) // the cache must have copied the row
 		}

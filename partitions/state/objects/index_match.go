@@ -52,12 +52,7 @@ func (s *LayeredView) matchesIn(span command.Span) []IndexMatch {
 // already supplies the row or w.view is set.
 func (w *Iterator) moveToNextMatch() bool {
 	for len(w.matches) > 0 {
-		var n IndexMatch
-		if last := len(w.matches) - 1; w.reverse {
-			n, w.matches = w.matches[last], w.matches[:last]
-		} else {
-			n, w.matches = w.matches[0], w.matches[1:]
-		}
+		n := w.takeMatch()
 		if w.hidden.Has(n.ID) {
 			continue
 		}
@@ -78,4 +73,14 @@ func (w *Iterator) moveToNextMatch() bool {
 		}
 	}
 	return false
+}
+
+// takeMatch removes the next index match from w.matches.
+func (w *Iterator) takeMatch() (n IndexMatch) {
+	if last := len(w.matches) - 1; w.reverse {
+		n, w.matches = w.matches[last], w.matches[:last]
+	} else {
+		n, w.matches = w.matches[0], w.matches[1:]
+	}
+	return n
 }

@@ -30,6 +30,10 @@ type Iterator struct {
 	fromIndex     bool // the current row was built from an index entry
 	seek          []byte
 	buf           []byte // backs ID
+	// If store has a cache, the objects in matches are looked up there first, and the iterator over span is opened on demand.
+	store Store
+	span  command.Span
+	only  [1]IndexMatch // backs matches for a span of one key
 
 	// ID and Record describe the current object. They are valid until the next call of Next or Close.
 	ID     []byte
@@ -37,14 +41,17 @@ type Iterator struct {
 }
 
 // Walk returns an iterator over the objects of a span, which must lie within one table.
-func (s *LayeredView) Walk(span command.Span, reverse bool) (*Iterator, error) {
-	it, err := s.Reader.NewIterator(AppendKey(nil, span.Start), AppendKey(nil, span.End))
-	if err != nil {
-		return nil, err
-	}
-	w := &Iterator{it: it, reverse: reverse, restrictMeter: s.restrictMeter, matches: s.matchesIn(span)}
+func (s *LayeredView) Walk(span command.Span, reverse bool) (_ *Iterator, err error) {
+	w := &Iterator{reverse: reverse, restrictMeter: s.restrictMeter, matches: s.matchesIn(span)}
 	if len(s.Hidden) > 0 {
 		w.hidden = s.Hidden.Overlapping(span)
+	}
+	if s.usesCache(w, span) {
+		w.store, w.span = s.Store, span
+		return w, nil
+	}
+	if w.it, err = newSpanIterator(s.Reader, span); err != nil {
+		return nil, err
 	}
 	if s.HasNoLayers() {
 		return w, nil
@@ -68,10 +75,17 @@ func (s *LayeredView) Walk(span command.Span, reverse bool) (*Iterator, error) {
 	return w, nil
 }
 
+func newSpanIterator(r storage.Reader, span command.Span) (*storage.Iterator, error) {
+	return r.NewIterator(AppendKey(nil, span.Start), AppendKey(nil, span.End))
+}
+
 // Next moves to the next object and reports whether there is one.
 func (w *Iterator) Next() (bool, error) {
 	if w.merging {
 		return w.nextMerged()
+	}
+	if w.store.Cache != nil {
+		return w.nextCached()
 	}
 	if !w.move() {
 		return false, w.err()
@@ -208,6 +222,9 @@ func (w *Iterator) skip() error {
 
 // Close releases the iterator.
 func (w *Iterator) Close() error {
+	if w.it == nil {
+		return nil
+	}
 	err := w.it.Close()
 	for _, s := range []*mergeIterator{&w.over, &w.under} {
 		if closeErr := s.close(); err == nil {

@@ -1,6 +1,7 @@
 package objects
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/ssmr/ssmr/internal/object"
@@ -20,10 +21,16 @@ var errCorrupt = fmt.Errorf("objects: %w", storage.ErrCorrupt)
 // Store looks up stored objects.
 type Store struct {
 	Reader storage.Reader
-	// Cache and Lookups may be set only if Reader reads the latest state. Cache is consulted before Reader, and
-	// Lookups counts the lookups.
-	Cache   *Cache
+	// Cache, if not nil, is consulted before Reader. If Reader is a snapshot, AsOf must be a result of Cache.Now from before the
+	// snapshot was taken. It is 0 for the latest state.
+	Cache *Cache
+	AsOf  Instant
+	// Lookups, if not nil, counts the lookups.
 	Lookups *int
+}
+
+func (s Store) cached(id object.ID) (r Record, found bool, ticket uint64) {
+	return s.Cache.Get(id, cmp.Or(s.AsOf, Latest))
 }
 
 // CountLookup increments Lookups if it is set.
@@ -39,7 +46,7 @@ func (s Store) Object(id object.ID) (Record, bool, error) {
 		return s.Read(id)
 	}
 	s.CountLookup()
-	r, found, ticket := s.Cache.Get(id)
+	r, found, ticket := s.cached(id)
 	if found {
 		return r, true, nil
 	}
@@ -53,7 +60,7 @@ func (s Store) Object(id object.ID) (Record, bool, error) {
 // Value looks up an arbitrary store key and caches its value under id. It is used for placement group markers. The
 // caller must not modify the value.
 func (s Store) Value(id object.ID, key func() []byte) (value []byte, found bool, err error) {
-	r, found, ticket := s.Cache.Get(id)
+	r, found, ticket := s.cached(id)
 	if found {
 		return r.Row, true, nil
 	}

@@ -196,7 +196,8 @@ const minSeekingTargets = 64
 func runWrite(o *writes.Executor, store *objects.Store) error {
 	list := o.Write.Targets
 	last := len(list) - 1
-	if len(list) < inject.Shrink(inject.RequestTargets, minSeekingTargets, 2) || o.Write.Kind == command.Create || store.Cache != nil || list[0].ID > list[last].ID {
+	isSnapshot := store.Cache == nil || store.AsOf != 0
+	if len(list) < inject.Shrink(inject.RequestTargets, minSeekingTargets, 2) || o.Write.Kind == command.Create || !isSnapshot || list[0].ID > list[last].ID {
 		return o.Run()
 	}
 	r, err := objects.NewSeekingReader(store.Reader, command.Span{Start: list[0].ID, End: list[last].ID + "\x00"})
@@ -204,7 +205,7 @@ func runWrite(o *writes.Executor, store *objects.Store) error {
 		return writes.StorageError(err)
 	}
 	defer r.Close()
-	store.Reader = r
-	defer func() { store.Reader = r.Reader }()
+	defer func(before objects.Store) { *store = before }(*store)
+	*store = objects.Store{Reader: r}
 	return o.Run()
 }

@@ -13,10 +13,11 @@ import (
 // hasIntents and snapshot in that order, under the leader's lease.
 type latestState struct {
 	m     *Partition
-	index uint64 // index of a log entry that the snapshot contains
-	added uint64 // WriteIntents.Added before the intents were checked
-	stale bool   // this is a stale read, which does not check intents
-	torn  bool   // the snapshot may contain a partly applied transaction
+	index uint64          // index of a log entry that the snapshot contains
+	asOf  objects.Instant // see objects.Store.AsOf
+	added uint64          // WriteIntents.Added before the intents were checked
+	stale bool            // this is a stale read, which does not check intents
+	torn  bool            // the snapshot may contain a partly applied transaction
 	// forWrite makes the read wait for all exclusive locks, because its result is meant for the log.
 	forWrite bool
 	// installing means that the read covers objects of a partly applied transaction.
@@ -68,7 +69,7 @@ func (n *latestState) mayBePartial() bool {
 
 // snapshot takes a snapshot and records whether it may contain a partly applied transaction.
 func (n *latestState) snapshot(space *storage.Space) (*storage.Snapshot, error) {
-	n.index = n.m.publishedIndex.Load()
+	n.index, n.asOf = n.m.publishedIndex.Load(), n.m.Cache.Now()
 	n.torn = n.mayBePartial()
 	snap, err := space.Snapshot()
 	n.torn = n.torn || n.mayBePartial()

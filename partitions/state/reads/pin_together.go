@@ -14,7 +14,7 @@ func PinTogether(partitions []*Partition) ([]*PinnedState, error) {
 		}
 		before[i].seq, before[i].added = m.publishSeq.Load(), m.inFlight.added.Load()
 		pinned[i] = &PinnedState{
-			m: m, users: 1, index: m.publishedIndex.Load(), hidden: m.hidden.Load(),
+			m: m, users: 1, index: m.publishedIndex.Load(), asOf: m.Cache.Now(), hidden: m.hidden.Load(),
 			inFlight: m.inFlight.published.Load(), idle: m.inFlight.none.Load(),
 		}
 	}

@@ -25,6 +25,7 @@ type PinnedState struct {
 	snap     *storage.Snapshot
 	schema   *schema.Schema
 	index    uint64
+	asOf     objects.Instant      // see objects.Store.AsOf
 	idle     bool                 // the state has no open transactions or moves
 	inFlight *InFlightSet         // open transactions and moves; nil if they must be read from snap
 	hidden   *objects.HiddenSpans // the partition's hidden spans before the snapshot was taken

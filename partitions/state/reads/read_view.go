@@ -140,14 +140,25 @@ func (c *readView) unpin() {
 func (c *readView) visibleStateOf(v *command.StateView) (stored.VisibleState, error) {
 	switch {
 	case c.pinned != nil:
-		return c.pinned.visibleState(v)
+		s, err := c.pinned.visibleState(v)
+		return c.withCache(s, c.pinned.asOf), err
 	case c.space != nil:
 		store := objects.Store{Reader: c.space, Cache: &c.m.Cache, Lookups: &c.lookups}
 		return stored.VisibleState{LayeredView: objects.LayeredView{Store: store, Hidden: *c.latest.hidden}, PlacementGroups: c.schema.Members}, nil
 	case c.snap != nil:
-		return c.latest.visibleState(c.snap)
+		s, err := c.latest.visibleState(c.snap)
+		return c.withCache(s, c.latest.asOf), err
 	}
 	return stored.VisibleState{}, storage.ErrClosed
+}
+
+// withCache lets the state of a snapshot use the object cache. A state with layers does not, because it may also show the
+// hidden rows of a bulk load or a move.
+func (c *readView) withCache(s stored.VisibleState, asOf objects.Instant) stored.VisibleState {
+	if s.HasNoLayers() {
+		s.Cache, s.AsOf = &c.m.Cache, asOf
+	}
+	return s
 }
 
 // newValidator returns a validator that checks read sets against s.
