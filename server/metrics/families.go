@@ -64,7 +64,7 @@ var sections = []struct {
 				addCounter(s, out, "commands_one_partition", "single")
 				addCounter(s, out, "commands_several_partitions", "multiple")
 			})},
-		{"ssmr_transaction_locality_total", counter, "scope", "Committed transactions of this node's clients, including read-only ones, by whether they used one partition (partition), several partitions of one Raft group (raft_group), or several Raft groups (cluster). Above 1,000 transactions per second, it is estimated from samples.",
+		{"ssmr_transaction_locality_total", counter, "scope", "Committed transactions of this node's clients, including read-only ones, by whether they used one partition (partition), several partitions of one Raft group (raft_group), or several Raft groups (cluster). Above 1,000 small transactions per second, it is estimated from samples.",
 			serving(func(s *Serving, out series) {
 				addCounter(s, out, "transactions_one_partition", "partition")
 				addCounter(s, out, "transactions_one_raft_group", "raft_group")

@@ -20,8 +20,8 @@ type Config struct {
 	// Catalog returns the current catalog, which maps partitions to Raft groups. If it is nil, all partitions count as
 	// one Raft group.
 	Catalog func() *catalog.Snapshot
-	// Rate is the number of transactions per second above which only some are selected. Default: 1,000. A transaction
-	// counts once more for each distinct statement beyond the fourth, because it costs more to record.
+	// Rate is the number of transactions per second above which only some are selected, if each has one statement and one
+	// access. Larger ones count more; see recordingCost. The default, 1,000, takes about 1 % of the time of two processors.
 	Rate int64
 	// MaxSamples and MaxBytes limit the samples that are kept. Defaults: 65,536 and 16 MiB.
 	MaxSamples, MaxBytes int
@@ -36,8 +36,14 @@ const (
 	defaultBytes   = 16 << 20
 )
 
-// ordinaryStatements is the number of statements up to which a transaction counts once toward Config.Rate.
-const ordinaryStatements = 4
+// minRecordingCost is the cost of a transaction with one statement and one access.
+const minRecordingCost = 3
+
+// recordingCost estimates the work of recording a transaction. The transaction itself, each distinct statement and each
+// access take about the same time.
+func recordingCost(s *Sample) int64 {
+	return max(int64(1+len(s.Statements)+len(s.Accesses)), minRecordingCost)
+}
 
 // maxSegments is the number of segments into which a sampler's capacity is divided.
 const maxSegments = 16
@@ -48,7 +54,7 @@ type Sampler struct {
 	cfg    Config
 	weight atomic.Int64 // a transaction is selected with a probability of 1/weight
 	// selected is the number of transactions that were selected since the last adjustment, and offered is the sum of
-	// their weights, counted as Config.Rate describes.
+	// their weights, each multiplied by its recordingCost.
 	selected, offered atomic.Int64
 	committed         [ClusterScope + 1]atomic.Int64 // estimated number of transactions, by scope
 
@@ -93,7 +99,7 @@ func (s *Sampler) Select() float64 {
 	if weight > 1 && rand.Int64N(weight) != 0 {
 		return 0
 	}
-	s.offered.Add(weight)
+	s.offered.Add(weight * minRecordingCost) // Add adds the rest
 	if s.selected.Add(1)%(2*s.cfg.Rate) == 0 { // a burst must not wait for the next adjustment
 		s.weight.CompareAndSwap(weight, 4*weight)
 	}
@@ -111,7 +117,8 @@ func (s *Sampler) Run(ctx context.Context) {
 		case <-ticker.C:
 		}
 		s.selected.Store(0)
-		s.weight.Store(max(1, (s.offered.Swap(0)+s.cfg.Rate-1)/s.cfg.Rate))
+		budget := s.cfg.Rate * minRecordingCost
+		s.weight.Store(max(1, (s.offered.Swap(0)+budget-1)/budget))
 		oldest := s.cfg.Now().Add(-s.cfg.MaxAge)
 		s.mu.Lock()
 		s.segments = slices.DeleteFunc(s.segments, func(g *segment) bool { return g.newest.Before(oldest) })
@@ -127,7 +134,7 @@ func (s *Sampler) Add(sample *Sample) {
 		snap = s.cfg.Catalog()
 	}
 	s.committed[ScopeOf(sample.Partitions, snap)].Add(int64(sample.Weight))
-	s.offered.Add(int64(sample.Weight) * int64(max(0, len(sample.Statements)-ordinaryStatements)))
+	s.offered.Add(int64(sample.Weight) * (recordingCost(sample) - minRecordingCost))
 
 	s.mu.Lock()
 	defer s.mu.Unlock()

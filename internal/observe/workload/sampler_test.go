@@ -100,6 +100,30 @@ func TestRateFollowsTraffic(t *testing.T) {
 	})
 }
 
+// The budget limits the recorded accesses, however they are divided into transactions.
+func TestLargeTransactionsAreSampledLess(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const transactions, accesses = 1000, 58
+		s := NewSampler(Config{})
+		go s.Run(t.Context())
+		time.Sleep(time.Second / 2)
+		for second := range 5 {
+			recorded := 0
+			for range transactions {
+				if sample := pointRead("q", nil, s.Select()); sample.Weight > 0 {
+					sample.Accesses = slices.Repeat(sample.Accesses, accesses)
+					s.Add(sample)
+					recorded += accesses
+				}
+			}
+			if second > 0 && (recorded < 1000 || recorded > 7000) {
+				t.Errorf("recorded %d accesses in a second, want about 3000", recorded)
+			}
+			time.Sleep(time.Second)
+		}
+	})
+}
+
 func TestMemoryIsBounded(t *testing.T) {
 	const maxSamples, maxBytes = 1600, 160 << 10
 	for name, sample := range map[string]func(i int) *Sample{
