@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"errors"
+	"runtime"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/storage"
@@ -122,7 +123,9 @@ func (n *Node) openFormation(ctx context.Context) (err error) {
 }
 
 func (n *Node) openState(context.Context) (err error) {
-	n.stores.state, err = n.openStore("state store", datadir.StateDir, storage.Options{CacheBytes: n.cfg.Storage.CacheBytes})
+	const minCompactions, maxCompactions = 2, 8
+	compactions := min(max(runtime.GOMAXPROCS(0)/2, minCompactions), maxCompactions) // leaves half of the processors to statements
+	n.stores.state, err = n.openStore("state store", datadir.StateDir, storage.Options{CacheBytes: n.cfg.Storage.CacheBytes, Compactions: compactions})
 	return err
 }
 
