@@ -99,7 +99,7 @@ func (s *Sampler) Select() float64 {
 	if weight > 1 && rand.Int64N(weight) != 0 {
 		return 0
 	}
-	s.offered.Add(weight * minRecordingCost) // Add adds the rest
+	s.offered.Add(weight * minRecordingCost)   // Add adds the rest
 	if s.selected.Add(1)%(2*s.cfg.Rate) == 0 { // a burst must not wait for the next adjustment
 		s.weight.CompareAndSwap(weight, 4*weight)
 	}
