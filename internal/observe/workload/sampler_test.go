@@ -100,30 +100,6 @@ func TestRateFollowsTraffic(t *testing.T) {
 	})
 }
 
-// The budget limits the recorded accesses, however they are divided into transactions.
-func TestLargeTransactionsAreSampledLess(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		const transactions, accesses = 1000, 58
-		s := NewSampler(Config{})
-		go s.Run(t.Context())
-		time.Sleep(time.Second / 2)
-		for second := range 5 {
-			recorded := 0
-			for range transactions {
-				if sample := pointRead("q", nil, s.Select()); sample.Weight > 0 {
-					sample.Accesses = slices.Repeat(sample.Accesses, accesses)
-					s.Add(sample)
-					recorded += accesses
-				}
-			}
-			if second > 0 && (recorded < 1000 || recorded > 7000) {
-				t.Errorf("recorded %d accesses in a second, want about 3000", recorded)
-			}
-			time.Sleep(time.Second)
-		}
-	})
-}
-
 func TestMemoryIsBounded(t *testing.T) {
 	const maxSamples, maxBytes = 1600, 160 << 10
 	for name, sample := range map[string]func(i int) *Sample{
@@ -248,17 +224,19 @@ func FuzzPage(f *testing.F) {
 }
 
 func TestLongTransactionsAreSampledLessOften(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := NewSampler(Config{})
-		go s.Run(t.Context())
-		for range 1000 {
-			sample := pointRead("q", nil, s.Select())
-			sample.Statements = make([]Statement, ordinaryStatements+4)
-			s.Add(sample)
-		}
-		time.Sleep(3 * time.Second / 2)
-		if got := s.weight.Load(); got != 5 {
-			t.Errorf("one in %d transactions is selected, want one in 5", got)
-		}
-	})
+	for _, c := range []struct{ statements, accesses, want int }{{1, 1, 1}, {8, 6, 5}, {1, 58, 20}} {
+		synctest.Test(t, func(t *testing.T) {
+			s := NewSampler(Config{})
+			go s.Run(t.Context())
+			for range 1000 {
+				sample := pointRead("q", nil, s.Select())
+				sample.Statements, sample.Accesses = make([]Statement, c.statements), slices.Repeat(sample.Accesses, c.accesses)
+				s.Add(sample)
+			}
+			time.Sleep(3 * time.Second / 2)
+			if got := s.weight.Load(); got != int64(c.want) {
+				t.Errorf("%d statements, %d accesses: one in %d transactions is selected, want one in %d", c.statements, c.accesses, got, c.want)
+			}
+		})
+	}
 }
