@@ -152,11 +152,22 @@ func (z *tableSizer) indexSize(x *catalog.Index) (bytes int64) {
 	if local == nil {
 		return bytes
 	}
-	width, sampled := z.sampledWidth(local)
+	width, sampled := z.withSampleFor(x).sampledWidth(local)
 	if !sampled {
 		width = z.entryWidth(x)
 	}
 	return bytes + int64(math.Ceil(float64(z.rows)*width))
+}
+
+// withSampleFor returns a sizer that has the sampled rows, unless the widths of the columns suffice for x. Those rows may have
+// to be read from a file.
+func (z *tableSizer) withSampleFor(x *catalog.Index) *tableSizer {
+	if z.source.Statistics == nil || x.Where == nil && !x.Inverted && x.Columns() != nil {
+		return z
+	}
+	out := *z
+	out.known = z.source.Statistics(z.table)
+	return &out
 }
 
 // sampledWidth returns the average size of the entries of a sampled row. It reports false if the sample lacks a column.
