@@ -60,10 +60,12 @@ func (d *driver) maintainChangeLog() {
 	var trimmed time.Time
 	var delay backoff.Exponential
 	var backstops sync.Map
+	var renewals map[uint64]seenRenewal
 	defer d.retention.limits.Store(nil)
 	defer d.retention.bytes.Store(0)
 	for {
 		capture := d.machine.Capture()
+		renewals = d.ageLeases(renewals)
 		d.dropOrphanedConsumers()
 		if capture.Phase == state.CaptureOff {
 			return
@@ -313,6 +315,32 @@ func (r *retentionRound) enforceLimits(usage changeLogUsage) {
 			r.logger.Warn("invalidated a consumer of the change log", "kind", c.Kind, "name", c.Name, "position", c.Position, "reason", c.Lost)
 		}
 	}
+}
+
+// seenRenewal is the latest renewal of a lease, and the time at which the leader first saw it.
+type seenRenewal struct {
+	renewed hlc.Timestamp
+	seenAt  time.Time
+}
+
+// ageLeases advances the clock until the leases that are no longer renewed have expired. That has an effect only if the physical
+// time has gone back, because the clock then stands still. The argument and the result hold the renewals by the holders' tokens.
+func (d *driver) ageLeases(before map[uint64]seenRenewal) map[uint64]seenRenewal {
+	seen := make(map[uint64]seenRenewal)
+	for _, c := range d.machine.Consumers() {
+		if c.Holder.Token == 0 {
+			continue
+		}
+		r := before[c.Holder.Token]
+		if r.renewed != c.Renewed {
+			r = seenRenewal{c.Renewed, time.Now()}
+		}
+		seen[c.Holder.Token] = r
+		if age := time.Since(r.seenAt); age > changelog.LeaseTime {
+			transport.ClockOf(d.cfg.Transport).Observe(c.Renewed.Add(min(age, changelog.TemporaryTime+time.Second)))
+		}
+	}
+	return seen
 }
 
 // dropOrphanedConsumers drops the temporary consumers whose holders are gone, and the consumers of dropped databases.
