@@ -48,7 +48,7 @@ func TestJoinMethods(t *testing.T) {
 			"SELECT count(*), count(n), sum(n) FROM part p LEFT JOIN " + uses + " ON u.part + 0 = p.id WHERE name = 'p7'"},
 		{"in_bloom(u.part", "SELECT count(*), sum(n) FROM part p JOIN " + uses + " ON u.part = p.id WHERE name = 'p7'",
 			"SELECT count(*), sum(n) FROM part p JOIN " + uses + " ON u.part + 0 = p.id WHERE name = 'p7'"},
-		{"(p.id = h.kind)", "SELECT count(*), sum(amount) FROM head h, line l, part p WHERE h.kind = l.part AND l.part = p.id AND p.name = 'p7' AND h.id < 300",
+		{"Hash Cond: (h.kind = p.id)", "SELECT count(*), sum(amount) FROM head h, line l, part p WHERE h.kind = l.part AND l.part = p.id AND p.name = 'p7' AND h.id < 300",
 			"SELECT count(*), sum(amount) FROM head h, line l, part p WHERE h.kind = l.part + 0 AND l.part = p.id + 0 AND p.name = 'p7' AND h.id < 300"},
 		{"Rows Before Switch To Hash Join", "SELECT count(*), count(note), max(note) FROM " + surprise + " LEFT JOIN head h ON h.id = g * 7", ""},
 		{"Rows Before Switch To Hash Join", "SELECT count(*) FROM " + surprise + " WHERE NOT EXISTS (SELECT FROM head WHERE id = g AND kind < 50)", ""},
