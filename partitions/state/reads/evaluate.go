@@ -9,7 +9,6 @@ import (
 	"github.com/ssmr/ssmr/internal/resource/memory"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/testhooks/inject"
-	"github.com/ssmr/ssmr/partitions/state/compute"
 	"github.com/ssmr/ssmr/partitions/state/indexes"
 	"github.com/ssmr/ssmr/partitions/state/objects"
 	"github.com/ssmr/ssmr/partitions/state/writes"
@@ -91,9 +90,11 @@ func (q *WriteEvaluation) runOnce(ctx context.Context) (*command.EvaluateResult,
 	d := q.m.getWorkspace()
 	defer func() {
 		d.evaluator.Release()
+		d.scratch = scratchBuffer{}
+		d.executor = writes.Executor{}
 		d.put()
 	}()
-	err := q.run(ctx, &d.evaluator, answer)
+	err := q.run(ctx, d, answer)
 	if err == nil {
 		return answer, nil
 	}
@@ -108,9 +109,10 @@ func (q *WriteEvaluation) runOnce(ctx context.Context) (*command.EvaluateResult,
 
 // run fills in answer. It returns statement errors as they are, and wraps all other errors in
 // writes.StorageFailure.
-func (q *WriteEvaluation) run(ctx context.Context, w *compute.Evaluator, answer *command.EvaluateResult) (err error) {
+func (q *WriteEvaluation) run(ctx context.Context, d *queryWorkspace, answer *command.EvaluateResult) (err error) {
 	defer q.m.recoverPanic(&err)
 	write, view := q.e.Write, &q.e.View
+	w, on, o := &d.evaluator, &d.scratch, &d.executor
 	t, rejection := q.schema.TableAtVersion(write.Table, write.Schema, catalog.WriteAccess)
 	if rejection != nil {
 		answer.Rejection = rejection
@@ -144,7 +146,7 @@ func (q *WriteEvaluation) run(ctx context.Context, w *compute.Evaluator, answer 
 	}
 	_ = q.held.Add(ctx, -q.taken) // release the memory of a discarded attempt
 	q.taken = 0
-	on := newScratchBuffer(ctx, s, view.Overlay, q.held)
+	*on = scratchBuffer{ctx: ctx, visibleState: s, overlay: view.Overlay, held: q.held}
 	on.matches.max = view.MaxMatches
 	defer func() { q.taken = on.chargedBytes() }()
 	loan, err := q.m.ExprCache.Borrow(ctx, write.PushdownExpr)
@@ -152,7 +154,6 @@ func (q *WriteEvaluation) run(ctx context.Context, w *compute.Evaluator, answer 
 		return err
 	}
 	defer loan.Return()
-	o := new(writes.Executor)
 	rejection, failure := o.Begin(write, on, q.schema, q.m.ExprCache, w)
 	if rejection != nil || failure != nil {
 		answer.Rejection, answer.Err = rejection, failure

@@ -17,6 +17,7 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/objects"
 	"github.com/ssmr/ssmr/partitions/state/schema"
 	"github.com/ssmr/ssmr/partitions/state/stored"
+	"github.com/ssmr/ssmr/partitions/state/writes"
 )
 
 // Query is a read in progress. It is not safe for concurrent use.
@@ -52,10 +53,12 @@ type Query struct {
 	rowsOfSpan  int64 // rows that the current span has returned
 }
 
-// queryWorkspace holds the buffers that a query needs. Workspaces are pooled.
+// queryWorkspace holds the buffers that a query or an evaluation needs. Workspaces are pooled.
 type queryWorkspace struct {
 	evaluator compute.Evaluator
 	scope     queryScope
+	scratch   scratchBuffer
+	executor  writes.Executor
 }
 
 // queryScope holds the state that a query sees and the read set that it reports along with its rows.

@@ -23,7 +23,8 @@ type scratchBuffer struct {
 	overlay       writeOverlay
 	matches       matchCollector
 	o             *writes.Executor
-	buffered      map[object.ID]*scratchObject
+	first         *scratchObject // the first target; most writes have no other
+	others        map[object.ID]*scratchObject
 	changed       []*scratchObject      // objects changed by a scan of spans, sorted by id
 	bytes         int                   // total size of the written rows
 	fingerprint   conflicts.Fingerprint // covers the objects read from the spans
@@ -54,13 +55,17 @@ const (
 	unchargedScratchBytes = 16 << 10
 )
 
-func newScratchBuffer(ctx context.Context, s stored.VisibleState, o writeOverlay, held *memory.Reservation) *scratchBuffer {
-	return &scratchBuffer{ctx: ctx, visibleState: s, overlay: o, buffered: make(map[object.ID]*scratchObject), held: held}
+// find returns an object that Object has returned before, or nil.
+func (s *scratchBuffer) find(id object.ID) *scratchObject {
+	if s.first != nil && s.first.ID == id {
+		return s.first
+	}
+	return s.others[id]
 }
 
 // Object implements writes.Store.
 func (s *scratchBuffer) Object(id object.ID) (*writes.BufferedObject, error) {
-	if c := s.buffered[id]; c != nil {
+	if c := s.find(id); c != nil {
 		return &c.BufferedObject, nil
 	}
 	r, found, err := s.visibleState.Object(id)
@@ -71,7 +76,14 @@ func (s *scratchBuffer) Object(id object.ID) (*writes.BufferedObject, error) {
 		return nil, err
 	}
 	c := s.newObject(id, found, r, s.overlay.find(id))
-	s.buffered[id] = c
+	switch {
+	case s.first == nil:
+		s.first = c
+	case s.others == nil:
+		s.others = map[object.ID]*scratchObject{id: c}
+	default:
+		s.others[id] = c
+	}
 	return &c.BufferedObject, nil
 }
 
@@ -251,7 +263,7 @@ func (s *scratchBuffer) effects() []command.Effect {
 	var effects []command.Effect
 	for i := range s.o.Write.Targets {
 		t := s.o.Write.Targets[i]
-		c := s.buffered[t.ID]
+		c := s.find(t.ID)
 		if c == nil || c.reported {
 			continue
 		}
