@@ -45,6 +45,7 @@ type Partition struct {
 	publishSeq      atomic.Uint64                       // seqlock counter, odd while applied changes await publication; see readView
 	hidden          atomic.Pointer[objects.HiddenSpans] // nil during a change, and a new pointer after each change
 	inFlight        inFlightTracker
+	marked          stored.MarkedTables
 
 	mu               sync.Mutex
 	sizes            map[object.TableID]stored.Size // guarded by mu
@@ -97,7 +98,10 @@ func (m *Partition) ResizeCaches(objectBytes, columnBytes int) {
 // changed a table.
 func (m *Partition) Start(space *storage.Space, s *schema.Schema, index uint64, sizes map[object.TableID]stored.Size, u *InFlightSet) {
 	m.mu.Lock()
-	m.sizes = maps.Clone(sizes)
+	m.sizes = make(map[object.TableID]stored.Size, len(sizes))
+	for t, size := range sizes {
+		m.setSize(t, size)
+	}
 	m.mu.Unlock()
 	m.publishedIndex.Store(index)
 	m.Departures.Reset(index)
@@ -127,16 +131,25 @@ func (m *Partition) Publish(index uint64, s *schema.Schema, u *InFlightSet) {
 }
 
 // PublishSizes publishes the sizes of the given tables. A table that is missing from sizes is empty or dropped.
+// It must be called before the batch is committed.
 func (m *Partition) PublishSizes(tables []object.TableID, sizes map[object.TableID]stored.Size) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, t := range tables {
 		if s, found := sizes[t]; found {
-			m.sizes[t] = s
+			m.setSize(t, s)
 		} else {
 			delete(m.sizes, t)
 			m.columns.Forget(t)
 		}
+	}
+}
+
+// setSize requires that the caller holds m.mu.
+func (m *Partition) setSize(t object.TableID, s stored.Size) {
+	m.sizes[t] = s
+	if s.Markers != 0 {
+		m.marked.Add(t)
 	}
 }
 

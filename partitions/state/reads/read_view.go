@@ -144,7 +144,7 @@ func (c *readView) visibleStateOf(v *command.StateView) (stored.VisibleState, er
 		return c.withCache(s, c.pinned.asOf), err
 	case c.space != nil:
 		store := objects.Store{Reader: c.space, Cache: &c.m.Cache, Lookups: &c.lookups}
-		return stored.VisibleState{LayeredView: objects.LayeredView{Store: store, Hidden: *c.latest.hidden}, PlacementGroups: c.schema.Members}, nil
+		return stored.VisibleState{LayeredView: objects.LayeredView{Store: store, Hidden: *c.latest.hidden}, PlacementGroups: c.schema.Members, Marked: &c.m.marked}, nil
 	case c.snap != nil:
 		s, err := c.latest.visibleState(c.snap)
 		return c.withCache(s, c.latest.asOf), err

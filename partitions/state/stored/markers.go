@@ -3,6 +3,7 @@ package stored
 import (
 	"encoding/binary"
 	"fmt"
+	"sync/atomic"
 
 	"github.com/ssmr/ssmr/internal/lib/wire"
 	"github.com/ssmr/ssmr/internal/object"
@@ -80,3 +81,15 @@ func (m Marker) Expired(floor object.LocationVersion) bool {
 
 // Corrupt returns the error for a malformed key or value. what names the kind of data.
 func Corrupt(what string) error { return fmt.Errorf("state: %s: %w", what, storage.ErrCorrupt) }
+
+// MarkedTables is a superset of the tables that have ever had a marker. A table must be added before its first marker becomes
+// visible. It is safe for concurrent use.
+type MarkedTables [64]atomic.Uint64
+
+// Add adds a table, and possibly others.
+func (m *MarkedTables) Add(t object.TableID) { m[t/64%64].Or(1 << (t % 64)) }
+
+// Excludes reports whether a table is known to have no markers. m may be nil.
+func (m *MarkedTables) Excludes(t object.TableID) bool {
+	return m != nil && m[t/64%64].Load()&(1<<(t%64)) == 0
+}

@@ -21,6 +21,8 @@ type VisibleState struct {
 	// VisibleState.Marker reads the marker through the Store's cache. The field must therefore be set only if the
 	// Store has a cache.
 	PlacementGroups map[object.TableID][]object.TableID
+	// Marked, if not nil, saves the lookups of markers in most tables. An insert then needs a single lookup, which cannot be torn.
+	Marked *MarkedTables
 }
 
 // NewVisibleState returns a state that also shows the staged effects of the transactions in include and the objects
@@ -85,6 +87,9 @@ func (s *VisibleState) Marker(id object.ID) (Marker, bool, error) {
 		case e.Unmark || e.Present:
 			return Marker{}, false, nil
 		}
+	}
+	if s.Marked.Excludes(id.Table()) {
+		return Marker{}, false, nil
 	}
 	if s.PlacementGroups[id.Table()] != nil {
 		return s.Stored().PlacementGroupMarker(id)
