@@ -45,6 +45,8 @@ type Local interface {
 	Leader(object.PartitionID) object.NodeID
 	Leads(object.PartitionID) bool
 	AdmitFollowerRead(object.PartitionID) (admitted, hasReplica bool)
+	ReadDirect(ctx context.Context, from object.NodeID, p object.PartitionID, d *command.DirectRead) bool
+	EvaluateDirect(context.Context, object.PartitionID, *command.EvaluateRequest) (*command.EvaluateResult, command.LockGrant)
 }
 
 // New creates the node's client and registers its RPC handlers. local is nil if the node holds no replicas.

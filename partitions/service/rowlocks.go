@@ -189,7 +189,7 @@ func (r *replica) currentGrant(owner object.TransactionID, granted command.LockG
 // unmatchableGrant is neither zero nor equal to any real grant, because no leader has the term 0.
 var unmatchableGrant = command.LockGrant{Number: 1}
 
-// lockRequestPool recycles the lock requests of commands.
+// lockRequestPool recycles the lock requests of commands and of direct requests.
 var lockRequestPool = sync.Pool{New: func() any { return new(rowlocks.Request) }}
 
 // rejectionError is an error that carries the reason why commands must not be proposed.
@@ -384,6 +384,10 @@ func (r *replica) releaseCommandLocks(q *rowlocks.Request, committed bool) {
 		return // do not recycle q: the lock table may still refer to it
 	}
 	r.locks.Done(q)
+	recycleLockRequest(q)
+}
+
+func recycleLockRequest(q *rowlocks.Request) {
 	clear(q.IDs)
 	clear(q.Spans)
 	lockRequestPool.Put(q)

@@ -188,6 +188,19 @@ func (t *Table) Acquire(r *Request) (granted bool) {
 	return true
 }
 
+// AcquireIfFree is like Acquire, but does not queue a blocked request. If r has no spans, the table keeps no reference to it.
+func (t *Table) AcquireIfFree(r *Request) (granted bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.enter(r)
+	if t.blockedByDrain(r) || t.blocked(r) {
+		t.forget(r.by)
+		return false
+	}
+	t.grant(r)
+	return true
+}
+
 // Try grants r without waiting if none of its objects is blocked. Otherwise it returns the indexes in r.IDs of the
 // blocked objects. It then locks the remaining objects if skip is true, and locks nothing if skip is false.
 func (t *Table) Try(r *Request, skip bool) (taken []int) {
