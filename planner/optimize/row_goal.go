@@ -28,6 +28,9 @@ const (
 	minBatchedLimit, minLimitAcrossGroups = 256, 8
 	// maxBlindFactor is the largest number of driver rows per result row that is accepted without statistics.
 	maxBlindFactor = 4
+	// maxTightFactor and maxTightRows limit the driver rows per result row, and the rows of the result, for a plan.RowGoal that
+	// is tight.
+	maxTightFactor, maxTightRows = 1.05, 512
 )
 
 // demand describes how many rows a query needs from its FROM clause, and in which order.
@@ -288,6 +291,11 @@ func (j *joinPlanner) batchesOf(l *relationLeaf, tree joinNode, q *logical.Selec
 		}
 		factor, unique = max(factor, rowsPerValue(columns)), coversUniqueKey(t.Table, columns)
 	}
+	if known && !alone && d.exact && complete && factor <= maxTightFactor {
+		if first, cost := j.pageOf(l, d, order, rows); first != nil {
+			return first, cost
+		}
+	}
 	goal := &plan.RowGoal{Limit: d.goal.Limit, Factor: batchMargin * factor * d.goal.Factor, Extra: factor*d.goal.Extra + batchSlack}
 	if len(order) > 0 && (!complete || !unique) { // the rows that tie with the last one are needed too
 		var columns []int
@@ -320,6 +328,21 @@ func (j *joinPlanner) batchesOf(l *relationLeaf, tree joinNode, q *logical.Selec
 		return nil, 0
 	}
 	return &topNLimit{order: order, goal: goal, rows: batch / batchMargin, presorted: source != noOrder}, lazy
+}
+
+// pageOf is batchesOf for a join that is expected to keep all rows of l, as a join to their parents does. If a key or an index
+// provides the order, the first batch has just the rows of the result. rows is the estimate for l.
+func (j *joinPlanner) pageOf(l *relationLeaf, d *demand, order []logical.SortKey, rows float64) (*topNLimit, float64) {
+	goal := &plan.RowGoal{Limit: d.goal.Limit, Factor: 1, Tight: true}
+	batch := j.planner.goalRows(goal)
+	if batch > maxTightRows || 2*batch > rows || len(order) == 0 {
+		return nil, 0
+	}
+	if source := j.providesOrder(l, order, goal); source != byPrimaryKey && source != byIndex {
+		return nil, 0
+	}
+	examined := j.rowsExamined(l.rel.(*logical.Table), l) * batch / rows
+	return &topNLimit{order: order, goal: goal, rows: batch, presorted: true}, batch*lookUpCost + examined
 }
 
 // storedColumn returns the position of a column in its table, or -1 for a system column or any other expression.

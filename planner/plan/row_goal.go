@@ -12,6 +12,9 @@ type RowGoal struct {
 	// takes to produce one of them, and Extra is added to the product.
 	Limit         *Limit
 	Factor, Extra float64
+	// Tight means that the goal has no margin, because the joins above the stage are expected to keep all rows. A lookup
+	// join must then not read ahead beyond the goal.
+	Tight bool
 }
 
 // Rows evaluates the goal. It returns -1 if all rows are needed.

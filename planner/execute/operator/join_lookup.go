@@ -106,13 +106,25 @@ func (c *fallbackCheck) due(ctx context.Context, r *Runtime, f *plan.FullScanFal
 	return false, nil
 }
 
+// nextSize returns the number of left rows in the next batch.
+func (l *lookupProbe) nextSize(r *hashJoinRows) int {
+	size := int64(max(firstBatch, 2*l.size))
+	if driver, ok := plan.FirstScan(r.plan.Left); ok && driver.Goal != nil && driver.Goal.Tight {
+		if rest := driver.Goal.Rows(r.run.Env) - l.returned; rest > 0 {
+			size = rest
+		}
+	}
+	if r.plan.OneByOne { // larger batches save nothing
+		return int(min(size, firstBatch))
+	}
+	return int(min(size, maxBatch))
+}
+
 // fill reads the next batch of left rows and loads the right rows that may match them.
 func (l *lookupProbe) fill(ctx context.Context, r *hashJoinRows) error {
 	r.right.clear()
-	l.rows, l.at, l.size = l.rows[:0], 0, min(max(firstBatch, 2*l.size), maxBatch)
-	if r.plan.OneByOne { // larger batches save nothing
-		l.size = firstBatch
-	}
+	l.rows, l.at = l.rows[:0], 0
+	l.size = l.nextSize(r)
 	keys, values := r.plan.LeftKeys, 0
 	if r.plan.LookupValues != nil {
 		keys = r.plan.LookupValues

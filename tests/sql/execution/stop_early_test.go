@@ -133,3 +133,16 @@ func TestPartitionSkipsOffset(t *testing.T) {
 		s.want("SELECT 1 / (at - 5) FROM topic ORDER BY at LIMIT 1 OFFSET 10", "22012")
 	})
 }
+
+func TestPageJoinsOnlyItsRows(t *testing.T) {
+	forEachForum(t, func(s session, partitions int) {
+		s.exec("CREATE INDEX ON reply (forum_id, id)")
+		s.awaitIndexBuilds()
+		const page = "SELECT r.id, t.title FROM reply r JOIN topic t ON t.id = r.topic_id WHERE r.forum_id = 2 ORDER BY r.id LIMIT 3"
+		s.want(page, "1 topic1,41 topic21,81 topic41")
+		s.wantAtMost(page, "Rows Scanned", 3*partitions+3)
+		s.wantAtMost(page, "Round Trips", 2)
+		s.exec("DELETE FROM topic WHERE id < 50") // the join no longer keeps all rows
+		s.want(page, "121 topic61,161 topic81,201 topic101")
+	})
+}
