@@ -126,6 +126,7 @@
 //	ssmr.move_rate         maximum objects per second for MOVE; 0 means no limit
 //	ssmr.ordered_sequences on treats every sequence as ordered
 //	ssmr.delegation        auto, off or always: whether statements run on the node that has their rows
+//	ssmr.direct_execution  whether statements on one key run directly at a leader on this node
 //	ssmr.confine_code      on makes a superuser's statements call functions as the owner of their table
 //	ssmr.hint              text that is passed to placement policies
 //	work_mem               memory for one sort, join, DISTINCT or GROUP BY (default 64 MB).

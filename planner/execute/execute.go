@@ -181,7 +181,7 @@ func (b *backgroundTasks) close() {
 
 // Counters returns the counters of all layers since the executor was created. The caller fills in Node.
 func (x *Executor) Counters() []status.Counter {
-	own := []status.Counter{{Name: "statistics_renewed", Value: x.statistics.Renewals()}}
+	own := []status.Counter{{Name: "statistics_renewed", Value: x.statistics.Renewals()}, {Name: "direct_requests", Value: x.router.DirectRequests()}}
 	return slices.Concat(own, x.txns.Counters(), x.scans.Counters(), x.dml.Counters(), x.moves.Counters(), x.delegated.counters())
 }
 

@@ -86,6 +86,9 @@ func (e *Execution) start(ctx context.Context) (err error) {
 	if done, err := e.delegate(ctx); done {
 		return err
 	}
+	if done, err := e.writer.Scanner.TryDirect(ctx); done {
+		return err
+	}
 	m := chooseMode(st.Plan, e.situation)
 	switch {
 	case m == ownReadCommittedTxn: // run calls start again, within that transaction

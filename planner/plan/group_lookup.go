@@ -120,3 +120,36 @@ func (p *Plan) OnlyAccess() (a *Access, locks bool, filter expr.Expr) {
 	}
 	return nil, false, nil
 }
+
+// SingleKeyScan returns the scan of a query that reads one row by a unique key and has no side effect other than its row lock.
+// It returns nil for any other statement.
+func (p *Plan) SingleKeyScan() *Scan {
+	query, ok := p.Root.(*Query)
+	if !ok || p.CallsVolatile || p.Routines.Any() || len(p.Subqueries)+len(p.Shared) > 0 {
+		return nil
+	}
+	for stage := query.Stage; ; stage, _ = inputs(stage) {
+		switch s := stage.(type) {
+		case *Limit, *Sort, *Project, *TrimColumns:
+		case *Scan:
+			aggregates := len(s.Program.Aggregates)+len(s.Program.GroupBy) > 0
+			if aggregates || s.Joined != nil || s.Program.Volatile || !s.Access.byOneUniqueKey() {
+				return nil
+			}
+			return s
+		default:
+			return nil
+		}
+	}
+}
+
+// byOneUniqueKey reports whether the access selects one value of the storage key, or of an index that is unique at all times.
+func (a *Access) byOneUniqueKey() bool {
+	switch {
+	case a.ColocatedKey != 0 || a.ParentKeys != nil || len(a.Or) > 0:
+		return false
+	case a.Entries == nil:
+		return a.IsSingleKey()
+	}
+	return a.Entries.IsSingleKey() && (a.ByHintedKey() || IsSecondaryKey(a.Table, a.Index))
+}

@@ -69,6 +69,8 @@ type Scan struct {
 	RecentlyShort atomic.Bool
 	// RecentlySkipped is a similar hint. It is set if the last search for rows to lock found some that it did not return.
 	RecentlySkipped atomic.Bool
+	// Direct holds the data that the executor derives from the scan for its first direct execution.
+	Direct atomic.Value
 }
 
 // Presorted reports whether the primary key or an index provides at least a prefix of Order.

@@ -94,6 +94,7 @@ func (ss *Settings) Derive(names datum.CatalogNames, x *stmt.Settings) {
 	n.Plan.Replica = x.NoTriggers
 	n.ConfineCode = get(settings.ConfineCode) == "on" && ss.Identity.LoginIsSuperuser()
 	x.Delegation = delegationModes[get("ssmr.delegation")]
+	x.NoDirect = get("ssmr.direct_execution") == "off"
 	x.OrderedSequences = get("ssmr.ordered_sequences") == "on"
 	if get("ssmr.read_consistency") == "stale" {
 		x.MaxStaleness = milliseconds("ssmr.max_staleness")

@@ -70,6 +70,7 @@ func (w *writeOperation) prepare(ctx context.Context, wr *Writer, t *catalog.Tab
 	w.cmd = command.Write{Kind: kind, Table: t.ID, Schema: t.Version, PushdownExpr: p.Encoded, Context: wr.EvalContext(p)}
 	w.svc, w.tx, w.evaluation.wait = wr.svc, wr.Tx, wr.lockWait
 	w.replaced = 0
+	w.evaluation.direct = !wr.Settings.NoDirect
 	if wr.Scanner.ChecksConcurrentUpdates(t) && wr.Catalog().Tables.Get(t.ID) != nil { // an index entry changes only with its row
 		w.snapshot.scanner = &wr.Scanner
 	}
@@ -150,7 +151,7 @@ func (w *writeOperation) writeByIDs(ctx context.Context) error {
 			return err
 		}
 	}
-	var batches []routing.Batch
+	batches := w.single.batch[:]
 	for {
 		ctx := w.Backoff.Attempt(ctx)
 		if err := w.place(ctx); err != nil {
@@ -160,13 +161,7 @@ func (w *writeOperation) writeByIDs(ctx context.Context) error {
 		if pinned, err = w.AssignTemporaryLocations(ctx, w.tx.OwnedTable(w.Table.ID), pinned); err != nil {
 			return err
 		}
-		if len(w.Items) == 1 {
-			if w.Items[0].Done {
-				return nil
-			}
-			w.single.batch[0] = routing.FirstItemBatch(w.Items[0].Partition)
-			batches = w.single.batch[:]
-		} else if batches, err = w.Batches(ctx, batches, len(w.Items)); len(batches) == 0 {
+		if batches, err = w.Batches(ctx, batches, len(w.Items)); len(batches) == 0 {
 			return err
 		}
 		w.Stats.RecordRound(w.Table, w.Items, batches)

@@ -28,7 +28,8 @@ type partitionEvaluation struct {
 
 // evaluationState is the state of a write while partitions evaluate it for a transaction.
 type evaluationState struct {
-	wait command.LockWaitPolicy // for the locks of a write by id
+	wait   command.LockWaitPolicy // for the locks of a write by id
+	direct bool                   // the write may use evaluateDirectly
 	// blocksCreates makes the write buffer a delete even for a target that does not exist. No other transaction can
 	// then create that object before this transaction ends.
 	blocksCreates bool
@@ -168,21 +169,16 @@ func (w *writeOperation) unlockUnmodified(ctx context.Context, since int) error 
 // evaluateOnce asks the partitions to compute the write's effects without applying them. again is true if a
 // partition rejected its batch or an object lives elsewhere, so that the caller must retry.
 func (w *writeOperation) evaluateOnce(ctx context.Context) (batches []routing.Batch, answers []partitionEvaluation, again bool, err error) {
-	if w.cmd.Home {
-		batches = []routing.Batch{{Partition: w.ranges.home}}
-	} else if w.ranges.spans != nil {
-		batches = w.allPartitionBatches()
-	} else {
-		if err := w.place(ctx); err != nil {
-			return nil, nil, false, err
-		}
-		if batches, err = w.Batches(ctx, nil, routing.MaxLockTargets()); err != nil {
-			return nil, nil, false, err
-		}
-		batches = w.splitOversized(batches)
-		w.Stats.RecordRound(w.Table, w.Items, batches)
+	if batches, err = w.evaluationBatches(ctx); err != nil {
+		return nil, nil, false, err
 	}
-	if answers, err = w.evaluateWithOverlay(ctx, batches); err != nil {
+	if w.evaluation.direct && len(w.Items) == 1 && len(batches) == 1 {
+		answers, err = w.evaluateDirectly(ctx, batches[0])
+	}
+	if answers == nil && err == nil {
+		answers, err = w.evaluateWithOverlay(ctx, batches)
+	}
+	if err != nil {
 		return nil, nil, false, err
 	}
 	for i := range answers {
@@ -212,12 +208,69 @@ func (w *writeOperation) evaluateOnce(ctx context.Context) (batches []routing.Ba
 	return batches, answers, again, nil
 }
 
+// evaluationBatches returns the requests of the next round.
+func (w *writeOperation) evaluationBatches(ctx context.Context) (batches []routing.Batch, err error) {
+	switch {
+	case w.cmd.Home:
+		return []routing.Batch{{Partition: w.ranges.home}}, nil
+	case w.ranges.spans != nil:
+		return w.allPartitionBatches(), nil
+	}
+	if err := w.place(ctx); err != nil {
+		return nil, err
+	}
+	if batches, err = w.Batches(ctx, w.single.batch[:], routing.MaxLockTargets()); err != nil {
+		return nil, err
+	}
+	batches = w.splitOversized(batches)
+	w.Stats.RecordRound(w.Table, w.Items, batches)
+	return batches, nil
+}
+
+// directEvaluation holds a direct request. The partition keeps no reference to it.
+type directEvaluation struct {
+	request command.EvaluateRequest
+	write   command.Write
+	lock    command.LockRequest
+}
+
+var directEvaluationPool = sync.Pool{New: func() any { return new(directEvaluation) }}
+
+// evaluateDirectly is evaluateLocking for one object whose leader is on this node. If both results are nil, the write needs an
+// ordinary request. See "Direct execution" in ../DESIGN.md.
+func (w *writeOperation) evaluateDirectly(ctx context.Context, batch routing.Batch) (_ []partitionEvaluation, err error) {
+	if ctx.Err() != nil || !w.svc.deps.Partitions.LeadsLocally(batch.Partition) {
+		return nil, nil
+	}
+	d := directEvaluationPool.Get().(*directEvaluation)
+	defer func() {
+		*d = directEvaluation{}
+		directEvaluationPool.Put(d)
+	}()
+	w.single.target[0] = w.target(0)
+	d.write = w.cmd
+	d.write.Targets = w.single.target[:]
+	d.lock = command.LockRequest{Owner: w.tx.Locks.Owner(), Mode: w.cmd.Kind.WriteLock()}
+	if d.request.View, err = w.tx.Reads.ViewOf(ctx, batch, d.write.Targets); err != nil {
+		return nil, err
+	}
+	d.request.Write = &d.write
+	d.request.View.Lock = &d.lock
+	got, grant := w.svc.router.EvaluateDirect(ctx, batch.Partition, &d.request)
+	if err := w.tx.Locks.Record(batch, w.Items, d.lock.Mode, grant); err != nil || got == nil {
+		return nil, err
+	}
+	w.evaluation.locks = grant
+	w.evaluation.bytes = 0
+	return []partitionEvaluation{{batch: batch, got: got}}, w.hold(ctx, got)
+}
+
 // maxComputeBytes limits the row bytes in one Evaluate request, so that it fits in a message.
 const maxComputeBytes = 4 << 20
 
 // splitOversized splits batches whose rows are too large for one message.
 func (w *writeOperation) splitOversized(batches []routing.Batch) []routing.Batch {
-	if w.cmd.Kind != command.Create {
+	if w.cmd.Kind != command.Create || len(w.Items) == 1 {
 		return batches
 	}
 	out := batches[:0:0]

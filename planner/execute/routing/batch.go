@@ -31,6 +31,9 @@ func MaxLockTargets() int { return inject.Shrink(inject.RequestTargets, 1024, 4)
 // the same partition keep their order.
 func (tr *Tracker) Batches(ctx context.Context, into []Batch, limit int) ([]Batch, error) {
 	into = into[:0]
+	if len(tr.Items) == 1 && !tr.Items[0].Done {
+		return append(into, FirstItemBatch(tr.Items[0].Partition)), nil
+	}
 	at, err := tr.byPartition(ctx)
 	for len(at) > 0 {
 		part := tr.Items[at[0]].Partition

@@ -66,6 +66,12 @@ type Partitions interface {
 	// Evaluate computes the effects that a Write would have on the latest state, or on the state given by its View.
 	// It waits for transactions that have staged changes to the same objects.
 	Evaluate(ctx context.Context, p object.PartitionID, e *command.EvaluateRequest) (*command.EvaluateResult, error)
+	// ReadDirect answers d if this node leads the partition and need not wait for another transaction. Otherwise it
+	// returns false.
+	ReadDirect(ctx context.Context, p object.PartitionID, d *command.DirectRead) bool
+	// EvaluateDirect is like ReadDirect, for a request that locks one target. The result is nil or has no rejection. The grant
+	// is not zero if the lock was granted, whatever the result.
+	EvaluateDirect(ctx context.Context, p object.PartitionID, e *command.EvaluateRequest) (*command.EvaluateResult, command.LockGrant)
 	// Execute executes a *command.InstallTable or *command.BuildIndex. A nil error means that the command was
 	// executed.
 	Execute(ctx context.Context, p object.PartitionID, body command.Body) (any, error)

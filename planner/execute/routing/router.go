@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"sync/atomic"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
@@ -25,6 +26,7 @@ type Router struct {
 	catalog    Catalog
 	directory  Directory
 	partitions Partitions
+	direct     atomic.Int64 // see DirectRequests
 }
 
 // New returns a Router.

@@ -200,6 +200,9 @@ func (s *Stats) RecordChunk(c *command.ReadChunk) {
 	}
 }
 
+// RecordRow records a row that was read directly.
+func (s *Stats) RecordRow() { s.recordRows(1, 1) }
+
 // RecordScanned records rows that the coordinator has examined itself.
 func (s *Stats) RecordScanned(rows int64) { s.recordRows(rows, 0) }
 

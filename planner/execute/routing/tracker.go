@@ -45,6 +45,40 @@ func (it *Item) SetLocation(l object.Location, from plan.LocationSource, arrivin
 	it.NoLocation, it.provesAbsence = false, false
 }
 
+// locateOwnWrite reports whether the transaction has written the object, and takes the location from that write. writes may
+// be nil.
+func (it *Item) locateOwnWrite(writes *rwset.ReadWriteSet) bool {
+	if writes == nil {
+		return false
+	}
+	if o, own := writes.OwnWrite(it.ID); own {
+		it.SetLocation(o.Location, plan.FromCache, o.Arriving)
+		it.OwnWrite = true
+	}
+	return it.OwnWrite
+}
+
+// locateInCache reports whether the directory cache has the object, and takes the location from there.
+func (it *Item) locateInCache(d Directory) bool {
+	l, ok := d.Lookup(it.ID)
+	if !ok || l.Partition == 0 {
+		return false
+	}
+	it.SetLocation(l.Location, plan.FromCache, l.Arriving)
+	return true
+}
+
+// AbsenceIsFinal reports whether an object that its presumed partition reports as absent cannot exist elsewhere.
+//
+// The object may have moved, because even a location from the oracle can be outdated by the time it is used.
+// The partition may then report the object as absent instead of redirecting: it forgets a departed object
+// once the object's location version is below the partition's floor (the oldest version that it remembers).
+// The answer is final if the partition is the home under static placement, which never forgets, or if it has
+// checked that it owns the object's placement group.
+func (it *Item) AbsenceIsFinal() bool {
+	return it.From == plan.FromHome || it.OwnWrite || it.provesAbsence
+}
+
 // markNoLocation records that the directory has no entry for the object.
 func (it *Item) markNoLocation() {
 	it.Done, it.NoLocation, it.NeedsConfirm, it.Partition = true, true, false, 0
@@ -89,12 +123,7 @@ func (tr *Tracker) Begin(stop expr.Interrupter, rt *Router, stats *Stats, writes
 			return stop.Err()
 		}
 		tr.Items[i] = Item{Target: command.Target{ID: id}, Rank: i}
-		if writes != nil {
-			if o, own := writes.OwnWrite(id); own {
-				tr.Items[i].SetLocation(o.Location, plan.FromCache, o.Arriving)
-				tr.Items[i].OwnWrite = true
-			}
-		}
+		tr.Items[i].locateOwnWrite(writes)
 	}
 	if writes != nil {
 		return writes.Err()
@@ -149,8 +178,7 @@ func (tr *Tracker) Locate(ctx context.Context) error {
 		case it.Partition != 0:
 			continue
 		}
-		if l, ok := tr.router.directory.Lookup(it.ID); ok && l.Partition != 0 {
-			it.SetLocation(l.Location, plan.FromCache, l.Arriving)
+		if it.locateInCache(tr.router.directory) {
 			continue
 		}
 		if !tr.Table.Placement.Static {
@@ -351,12 +379,7 @@ func (tr *Tracker) HandleAbsent(ctx context.Context, batch Batch, absent []int) 
 			return false, internalError("partition's answer refers to target %d of %d", n, len(batch.Items))
 		}
 		it := &tr.Items[batch.Items[n]]
-		// The object may have moved, because even a location from the oracle can be outdated by the time it is used.
-		// The partition may then report the object as absent instead of redirecting: it forgets a departed object
-		// once the object's location version is below the partition's floor (the oldest version that it remembers).
-		// The answer is final if the partition is the home under static placement, which never forgets, or if it has
-		// checked that it owns the object's placement group.
-		it.Done = it.From == plan.FromHome || it.OwnWrite || it.provesAbsence
+		it.Done = it.AbsenceIsFinal()
 		if !it.Done {
 			count++
 		}

@@ -3,6 +3,7 @@ package scans
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -35,6 +36,7 @@ type scanState struct {
 	readsOriginals, needsCopies bool
 
 	attempt localAttempt
+	direct  directRows // see TryDirect
 	// snapshotRevisions caches the revisions that rows have in the snapshot of a REPEATABLE READ transaction.
 	snapshotRevisions map[object.ID]object.Revision
 
@@ -77,6 +79,9 @@ func (sc *Scanner) NoteAccess(t *catalog.Table, objects *plan.ResolvedKeys) {
 func (sc *Scanner) OpenSource(s plan.Stage) (operator.Rows, error) {
 	switch s := s.(type) {
 	case *plan.Scan:
+		if s == sc.direct.scan {
+			return &sc.direct, nil
+		}
 		return sc.OpenScan(s)
 	case *plan.Colocated:
 		return sc.openColocated(s)
@@ -269,6 +274,11 @@ func (sc *Scanner) LockAndRead(ctx context.Context, t *catalog.Table, columns []
 func (sc *Scanner) readUnderLocks(ctx context.Context, t *catalog.Table, columns []int, ids []object.ID, mode command.RowLockMode, wait command.LockWaitPolicy) (map[object.ID][]datum.Datum, error) {
 	if len(ids) == 0 {
 		return map[object.ID][]datum.Datum{}, nil
+	}
+	if len(ids) == 1 && sc.mayReadDirectly(t) {
+		if found, err := sc.readOneDirectly(ctx, t, columns, ids[0], mode); !errors.Is(err, errDeclined) {
+			return found, err
+		}
 	}
 	ids, err := interrupt.Sorted(ctx, slices.Values(ids), cmp.Compare[object.ID])
 	if err != nil {

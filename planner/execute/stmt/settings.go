@@ -113,6 +113,8 @@ type Settings struct {
 	// WaitsAs tells the deadlock detector which transaction stands for a session that has none, and so holds its advisory
 	// locks. The zero ID ends that. It may be nil.
 	WaitsAs func(object.TransactionID)
+	// NoDirect turns off direct execution, which ../DESIGN.md describes.
+	NoDirect bool
 	// Delegation says whether the statement may run on another node. Unless it is Off, Describe and Session are required.
 	Delegation delegation.Mode
 	// Describe completes the description of the starting statement, or of COMMIT if there is none. The caller sets Params.

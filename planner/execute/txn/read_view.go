@@ -135,7 +135,7 @@ func (rv *ReadView) FinishPointRead(ctx context.Context, tr *routing.Tracker, ba
 			}
 		}
 	}
-	if len(batches) == 1 && rv.state.Set.IsConsistent(rv.mgr.deps.Catalog.Catalog().Version) {
+	if !rv.state.Serializable || len(batches) == 1 && rv.state.Set.IsConsistent(rv.mgr.deps.Catalog.Catalog().Version) {
 		return rv.memory.Charge(ctx)
 	}
 	return rv.FinishRead(ctx, tr.Stats, append(routing.PartitionsOf(batches), rv.locks.FullyLockedPartitions(validGrant)...))

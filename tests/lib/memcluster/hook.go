@@ -68,6 +68,27 @@ func (w *Cluster) Evaluate(ctx context.Context, p object.PartitionID, e *command
 	return w.evaluate(ctx, w.Client, w.withheld, p, e)
 }
 
+// ReadDirect declines if a test intervenes in calls, so that the read has the steps of Read.
+func (w *Cluster) ReadDirect(ctx context.Context, p object.PartitionID, d *command.DirectRead) bool {
+	w.reached.add(p)
+	return !w.hasHook() && w.withheld().reject(p, d.Table) == nil && w.Client.ReadDirect(ctx, p, d)
+}
+
+// EvaluateDirect declines in the same cases as ReadDirect.
+func (w *Cluster) EvaluateDirect(ctx context.Context, p object.PartitionID, e *command.EvaluateRequest) (*command.EvaluateResult, command.LockGrant) {
+	if w.hasHook() || w.withheld().reject(p, e.Write.Table) != nil {
+		return nil, command.LockGrant{}
+	}
+	w.reached.add(p)
+	w.countCompared(e.View.Checks)
+	return w.Client.EvaluateDirect(ctx, p, e)
+}
+
+func (w *Cluster) hasHook() bool {
+	h := w.stepHook.Load()
+	return h != nil && *h != nil
+}
+
 // reader is the latest state or a snapshot.
 type reader interface {
 	Read(context.Context, object.PartitionID, *command.Read) (*command.ReadChunk, error)
@@ -111,7 +132,7 @@ func (w *Cluster) evaluate(ctx context.Context, from reader, missing func() miss
 // lockAhead takes the row locks of a read or an evaluation in a separate call, so that a hook can intervene between the
 // two. It does nothing if there is no hook or l is nil.
 func (w *Cluster) lockAhead(ctx context.Context, p object.PartitionID, l *command.LockRequest, targets []command.Target) (*command.LockResponse, error) {
-	if h := w.stepHook.Load(); l == nil || h == nil || *h == nil {
+	if l == nil || !w.hasHook() {
 		return new(command.LockResponse), nil
 	}
 	named := *l

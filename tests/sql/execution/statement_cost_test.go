@@ -50,18 +50,18 @@ func testStatementCosts(t *testing.T) {
 		limit  cost
 	}{
 		{"SELECT $1::int", cost{0, 0, 30}},
-		{"SELECT * FROM account WHERE id = $1", cost{1, 0, 72}},
-		{"SELECT * FROM account WHERE email = $1", cost{2, 0, 190}},
+		{"SELECT * FROM account WHERE id = $1", cost{1, 0, 63}},
+		{"SELECT * FROM account WHERE email = $1", cost{2, 0, 95}},
 		{"SELECT * FROM item WHERE account = $1", cost{1, 0, 190}},
 		{"SELECT * FROM item WHERE id > $1 ORDER BY id LIMIT 10", cost{1, 0, 142}},
-		{"SELECT email, title FROM item i JOIN account a ON a.id = i.account WHERE i.id = $1", cost{2, 0, 255}},
+		{"SELECT email, title FROM item i JOIN account a ON a.id = i.account WHERE i.id = $1", cost{2, 0, 238}},
 		{"INSERT INTO event VALUES ($1, 0)", cost{1, 1, 112}},
 		{"INSERT INTO event VALUES ($1, 0) ON CONFLICT (id) DO UPDATE SET n = event.n + 1", cost{1, 1, 124}},
 		{"UPDATE event SET n = n + 1 WHERE id = $1", cost{1, 1, 116}},
 		{"DELETE FROM event WHERE id = $1", cost{1, 1, 104}},
-		{"INSERT INTO item VALUES ($1 + 2000, $1, 'title') RETURNING id", cost{3, 1, 390}},
-		{"BEGIN; UPDATE account SET balance = balance + 1 WHERE id = $1; INSERT INTO event VALUES ($1, 1); COMMIT", cost{3, 1, 355}},
-		{"SELECT deposit($1)", cost{3, 1, 365}},
+		{"INSERT INTO item VALUES ($1 + 2000, $1, 'title') RETURNING id", cost{3, 1, 370}},
+		{"BEGIN; UPDATE account SET balance = balance + 1 WHERE id = $1; INSERT INTO event VALUES ($1, 1); COMMIT", cost{3, 1, 302}},
+		{"SELECT deposit($1)", cost{3, 1, 300}},
 	} {
 		got := s.costOfScript(c.script)
 		t.Logf("%s: %+v", c.script, got)
