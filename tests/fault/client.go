@@ -75,7 +75,11 @@ func (c *client) ensureConnected(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
 	n := c.nodes[c.rnd.IntN(len(c.nodes))]
-	conn, err := n.Connect(ctx)
+	dsn := n.DSN()
+	if c.id%3 == 2 { // both paths must work on the same rows at the same time
+		dsn += "&ssmr.direct_execution=off"
+	}
+	conn, err := n.ConnectDSN(ctx, dsn)
 	if err != nil {
 		return false
 	}

@@ -30,7 +30,8 @@ type configuration struct {
 var (
 	single         = configuration{"single", func(t *testing.T) *harness.Node { return harness.Start(t, 1, harness.Hash).Nodes[0] }}
 	tiny           = configuration{"tiny", startTiny}
-	configurations = []configuration{single, {"cluster", startCluster}, {"auto", startAuto}, tiny}
+	indirect       = configuration{"indirect", single.start} // see servers.ours
+	configurations = []configuration{single, indirect, {"cluster", startCluster}, {"auto", startAuto}, tiny}
 )
 
 // startCluster starts four nodes with 16 partitions in four Raft groups, and returns a node that leads none of them.
@@ -128,7 +129,12 @@ func startServers(t *testing.T, c configuration) *servers {
 }
 
 // ours returns the connection string of ssmr.
-func (s *servers) ours() string { return s.node.DSN() }
+func (s *servers) ours() string {
+	if s.configuration == indirect.name {
+		return s.node.DSN() + "&options=-cssmr.direct_execution%3Doff"
+	}
+	return s.node.DSN()
+}
 
 // theirs returns the connection string of PostgreSQL.
 func (s *servers) theirs() string {
