@@ -75,9 +75,11 @@ type options struct {
 	defaultPlacement string
 	// against is the path of another ssmr-server binary to use as the baseline instead of PostgreSQL.
 	against string
-	scale   float64 // scale factor of package tpch
-	graph   string  // path of the edge list for colocate; empty generates a graph
-	query   int     // the only query of package tpch to run; 0 runs all
+	// leadsNothing drains the node to which clients connect.
+	leadsNothing bool
+	scale        float64 // scale factor of package tpch
+	graph        string  // path of the edge list for colocate; empty generates a graph
+	query        int     // the only query of package tpch to run; 0 runs all
 	// variants lists the parts of a workload to run, separated by commas. If it is empty, all parts run.
 	variants string
 
@@ -111,6 +113,7 @@ func main() {
 	flag.StringVar(&o.isolation, "isolation", "read committed", "isolation level of both systems: 'read committed' or 'serializable'")
 	flag.StringVar(&o.defaultPlacement, "default-placement", "auto", "placement of the tables for which a workload names none: auto, which is the server's default, or hash")
 	flag.StringVar(&o.against, "against", "", "path of another ssmr-server binary to compare with instead of PostgreSQL")
+	flag.BoolVar(&o.leadsNothing, "leads-nothing", false, "connect to a node that leads no Raft group; -only requests then uses -nodes servers instead of one")
 	flag.Float64Var(&o.scale, "scale", 0.1, "scale factor for -only tpch; scale 1 has 6,000,000 items")
 	flag.IntVar(&o.pgbenchScale, "pgbench-scale", 50, "scale factor for -only singlenode and migrate; scale 1 has 100,000 accounts")
 	flag.StringVar(&o.graph, "graph", "", "path of an edge list for -only colocate, with two numbers per line; the default is a generated graph with communities")
@@ -280,6 +283,9 @@ func startCluster(r *reporter, o options, program string, flags ...string) syste
 	for _, n := range cluster.Nodes {
 		n.WaitReady(time.Minute)
 		s.pids, s.hosts = append(s.pids, n.Pid()), append(s.hosts, n.SQL)
+	}
+	if o.leadsNothing {
+		connectTimed(r, s, queryTimeout)("ALTER NODE " + cluster.Nodes[0].Name + " DRAIN")
 	}
 	return s
 }

@@ -108,9 +108,11 @@ type requestBench struct {
 	copies  [2]int // the number of loads into each system so far
 }
 
-// runRequests prints the CPU time per request of one ssmr node and of PostgreSQL, or of another version of ssmr.
+// runRequests prints the CPU time per request of ssmr and of PostgreSQL, or of another version of ssmr.
 func runRequests(r *reporter, o options) {
-	o.nodes = 1
+	if !o.leadsNothing {
+		o.nodes = 1
+	}
 	b := &requestBench{r: r, o: o}
 	if o.against != "" {
 		b.systems[0] = startCluster(r, o, o.against)
@@ -125,7 +127,7 @@ func runRequests(r *reporter, o options) {
 		}
 		run("VACUUM ANALYZE")
 	}
-	fmt.Printf("# one server each, %d clients, %d alternating rounds of %s; a ratio above 1 is better for ssmr\n", o.clients[0], o.rounds, o.time)
+	fmt.Printf("# servers of each system: %d; %d clients, %d alternating rounds of %s; a ratio above 1 is better for ssmr\n", o.nodes, o.clients[0], o.rounds, o.time)
 	base := b.systems[0].name
 	fmt.Printf("%-14s %14s %12s %7s %12s %14s %12s\n", "request", base+" µs", "ssmr µs", "ratio", "ratio range", base+" per s", "ssmr per s")
 	var logs, count float64
