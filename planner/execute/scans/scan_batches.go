@@ -136,11 +136,10 @@ func partitionOfRow(row []datum.Datum, s *plan.Scan) object.PartitionID {
 
 func (r *batchedScan) nextBatch() error {
 	r.previous = r.limitOf(r.exhausted)
-	limit := r.previous * unsortedBatchGrowth
-	if r.plan.Presorted() {
-		limit = r.previous * batchGrowth
-	}
-	if r.previous < r.goal && r.plan.Presorted() { // the partition has more than its share, and may have all rows
+	limit := r.previous * batchGrowth
+	if !r.plan.Presorted() {
+		limit = r.previous * unsortedBatchGrowth
+	} else if r.previous < r.goal { // the partition has more than its share, and may have all rows
 		limit = min(r.previous*shareGrowth, r.goal)
 	}
 	if limit > maxBatchRows {
