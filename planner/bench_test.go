@@ -11,14 +11,13 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/session"
 	"github.com/ssmr/ssmr/planner/execute"
-	"github.com/ssmr/ssmr/planner/execute/txn"
 	"github.com/ssmr/ssmr/tests/lib/memcluster"
 )
 
 // canned returns a fixed result for every read and write, so that benchmarks measure only the session and the
 // executor.
 type canned struct {
-	txn.Partitions
+	memcluster.Indirect
 	chunk  command.ReadChunk
 	result command.Result
 }
@@ -30,6 +29,8 @@ func (c *canned) Read(context.Context, object.PartitionID, *command.Read) (*comm
 func (c *canned) Write(context.Context, object.PartitionID, *command.Write) (*command.Result, error) {
 	return &c.result, nil
 }
+
+func (c *canned) LeadsLocally(object.PartitionID) bool { return false }
 
 func (c *canned) RoundTrip() time.Duration { return 0 }
 

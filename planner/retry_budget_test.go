@@ -43,7 +43,7 @@ func TestNestedRetriesShareOneBudget(t *testing.T) { atEachLevel(t, testNestedRe
 func testNestedRetriesShareOneBudget(t *testing.T, cfg Config) {
 	w := memcluster.NewDistributed(t, 2)
 	deps := w.Dependencies()
-	busy := &busyPartitions{Partitions: deps.Partitions}
+	busy := &busyPartitions{Partitions: memcluster.Indirect{Partitions: deps.Partitions}}
 	deps.Partitions = busy
 	x, err := execute.New(execute.Config{}, deps)
 	if err != nil {

@@ -410,7 +410,7 @@ func testPolicyResultIsValidated(t *testing.T) {
 
 // alwaysWrongPartition rejects every request with WrongPartition while its on field is set.
 type alwaysWrongPartition struct {
-	txn.Partitions
+	memcluster.Indirect
 	on bool
 }
 
@@ -483,7 +483,7 @@ func TestStaleReads(t *testing.T) { bubble.Test(t, testStaleReads) }
 func testStaleReads(t *testing.T) {
 	var w *watched
 	f := newFixture(t, func(_ *execute.Config, d *execute.Dependencies) {
-		w = &watched{Partitions: d.Partitions}
+		w = &watched{Partitions: memcluster.Indirect{Partitions: d.Partitions}}
 		d.Partitions = w
 	})
 	f.run("SELECT a FROM t WHERE id = 1")

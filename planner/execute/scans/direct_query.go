@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
@@ -39,7 +40,7 @@ func prepareDirect(s *plan.Scan) (_ *directScan, err error) {
 // statement must still be executed.
 func (sc *Scanner) TryDirect(ctx context.Context) (done bool, err error) {
 	s := sc.Plan.SingleKeyScan()
-	if s == nil || !sc.suitsDirect(s) {
+	if s == nil || !sc.suitsDirect(s) || sc.isLedElsewhere(s.Table) {
 		return false, nil
 	}
 	d, err := prepareDirect(s)
@@ -82,6 +83,12 @@ func (sc *Scanner) suitsDirect(s *plan.Scan) bool {
 	default:
 		return s.Lock == nil || !tx.ReadOnly() && tx.Locks.Retained() == 0
 	}
+}
+
+// isLedElsewhere reports whether t has one home partition, which another node leads. The key then need not be computed.
+func (sc *Scanner) isLedElsewhere(t *catalog.Table) bool {
+	deps := &sc.svc.deps
+	return t.Placement.IsAuto() && !deps.Partitions.LeadsLocally(deps.Catalog.Catalog().SlotPartition(t.Placement.Slot))
 }
 
 // lockDirectly is readDirectly for a scan that locks its row. It keeps the lock only if it has a row to return.

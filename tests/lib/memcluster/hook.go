@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/planner/execute/routing"
+	"github.com/ssmr/ssmr/planner/execute/txn"
 	"github.com/ssmr/ssmr/server/adapters"
 )
 
@@ -82,6 +83,19 @@ func (w *Cluster) EvaluateDirect(ctx context.Context, p object.PartitionID, e *c
 	w.reached.add(p)
 	w.countCompared(e.View.Checks)
 	return w.Client.EvaluateDirect(ctx, p, e)
+}
+
+// Indirect declines all direct requests. A fake that overrides Read or Evaluate wraps it, so that it sees every request.
+type Indirect struct{ txn.Partitions }
+
+// ReadDirect implements routing.Partitions.
+func (Indirect) ReadDirect(context.Context, object.PartitionID, *command.DirectRead) bool {
+	return false
+}
+
+// EvaluateDirect implements routing.Partitions.
+func (Indirect) EvaluateDirect(context.Context, object.PartitionID, *command.EvaluateRequest) (*command.EvaluateResult, command.LockGrant) {
+	return nil, command.LockGrant{}
 }
 
 func (w *Cluster) hasHook() bool {
