@@ -80,12 +80,13 @@ const (
 	optionUnlimited
 	optionReceipt
 	optionRevision
+	optionReservesRange
 )
 
 func appendPrepareKind(dst []byte, p *Prepare) []byte {
 	options := flag(p.DefersIndexes, optionDefersIndexes) | flag(p.Sparse, optionSparse) |
 		flag(p.LocksTables, optionLocksTables) | flag(p.Unlimited, optionUnlimited) | flag(len(p.Receipt) > 0, optionReceipt) |
-		flag(p.Revision != 0, optionRevision)
+		flag(p.Revision != 0, optionRevision) | flag(p.ReservesRange, optionReservesRange)
 	switch options {
 	case 0:
 		return append(dst, kindPrepare)
@@ -103,7 +104,7 @@ func appendPrepareKind(dst []byte, p *Prepare) []byte {
 
 func (r *reader) prepareWithOptions() *Prepare {
 	options := r.Byte()
-	if options <= optionDefersIndexes || options > optionDefersIndexes|optionSparse|optionLocksTables|optionUnlimited|optionReceipt|optionRevision {
+	if options <= optionDefersIndexes || options >= optionReservesRange<<1 {
 		r.Reject("invalid prepare options")
 	}
 	var receipt []byte
@@ -119,6 +120,7 @@ func (r *reader) prepareWithOptions() *Prepare {
 	p := r.prepare()
 	p.Receipt = receipt
 	p.Revision = revision
+	p.ReservesRange = options&optionReservesRange != 0
 	p.DefersIndexes, p.Sparse = options&optionDefersIndexes != 0, options&optionSparse != 0
 	p.LocksTables, p.Unlimited = options&optionLocksTables != 0, options&optionUnlimited != 0
 	return p

@@ -85,6 +85,12 @@ func TestFormatOfCommands(t *testing.T) {
 		formattest.Appender(AppendBody), DecodeBody)
 	formattest.Skip(g, func(c *Finalize) []any { return []any{&c.Timestamps} })
 
+	g.Constants("bulk loads of version 13", formattest.Names{"reserves range": optionReservesRange})
+	logged(g, "prepare that reserves a range", func(p *Prepare) {
+		*p = Prepare{Transaction: p.Transaction, Participants: []object.PartitionID{1}, ReservesRange: true}
+	})
+	formattest.Skip(g, func(p *Prepare) []any { return []any{&p.ReservesRange} })
+
 	g.Constants("prepare options of version 13", formattest.Names{"revision": optionRevision})
 	logged(g, "prepare with a chosen revision", func(p *Prepare) {
 		*p = Prepare{Transaction: p.Transaction, Participants: []object.PartitionID{1}, Revision: 1<<62 + 5}

@@ -57,6 +57,10 @@ type Prepare struct {
 	// Sparse makes a bulk load lock its spans in the mode LockSparse. Its effects may then also update an object, delete
 	// it, or check that it is absent. Its first and last commands must have no effects.
 	Sparse bool
+	// ReservesRange asks the partition to write one span of a sparse bulk load in place. Part.Ranges holds only that span, and
+	// the leader checks that it is empty. Vote.InPlace reports success. Otherwise the command has no effect, and the bulk load
+	// may continue. It needs format.ReservedRanges.
+	ReservesRange bool
 	// LocksTables replaces the locks of Part with locks on their whole tables.
 	LocksTables bool
 	// Unlimited lifts the limits on the locks and the staged bytes of one transaction.
@@ -210,7 +214,8 @@ type Vote struct {
 	// of one log entry, its Result.Rest is set and the sender must continue with those ranges.
 	Results []*Result
 	// InPlace means that the objects of a bulk load were written directly to their final keys, and that further
-	// objects of this table will be as well. This is much cheaper than staging them.
+	// objects of this table will be as well. This is much cheaper than staging them, so the sender may enlarge its batches.
+	// It is false for a batch that also wrote index entries.
 	InPlace bool
 	// Timestamp is that of the command, in a yes vote. The commit timestamp of a transaction is the latest among its votes.
 	Timestamp hlc.Timestamp
@@ -473,6 +478,8 @@ type BulkLoad struct {
 	// DefersIndexes and Sparse are the same as in Prepare.
 	DefersIndexes bool
 	Sparse        bool
+	// ReservesRanges lets the coordinator send Prepare.ReservesRange.
+	ReservesRanges bool
 	// LockTimeout, if positive, limits each wait for the row locks of other transactions.
 	LockTimeout time.Duration
 	// Stream produces all objects of the bulk load. It passes them to the StageFunc as Effects, a few thousand at a

@@ -46,6 +46,9 @@ var UnneededRows = Feature{13}
 // SharedStatistics lets nodes exchange table statistics, and lets a job renew them.
 var SharedStatistics = Feature{13}
 
+// ReservedRanges lets a bulk load write in place into a table that has rows. See command.Prepare.ReservesRange.
+var ReservedRanges = Feature{13}
+
 // RowsRead lets partitions and delegates report the rows that a statement has examined. See command.Write.CountsFiltered.
 var RowsRead = Feature{13}
 

@@ -11,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/testhooks/crashpoint"
+	"github.com/ssmr/ssmr/internal/testhooks/inject"
 	"github.com/ssmr/ssmr/partitions/client"
 	"github.com/ssmr/ssmr/partitions/rpc"
 	"github.com/ssmr/ssmr/partitions/twophase"
@@ -106,6 +107,7 @@ func (x *attempt) stageBulkLoad(parts []command.ParticipantPart) ([]*command.Vot
 	if err := x.c.cfg.CheckSpace.AdmitParts(parts); err != nil {
 		return nil, err
 	}
+	reserves := x.bulkLoad.ReservesRanges && isLargeInsert(parts)
 	votes := make([]*command.Vote, len(parts))
 	var sending sync.WaitGroup
 	for i := range parts {
@@ -114,10 +116,7 @@ func (x *attempt) stageBulkLoad(parts []command.ParticipantPart) ([]*command.Vot
 			votes[i] = rpc.RejectionVote(command.Aborted)
 			continue
 		}
-		sending.Go(func() {
-			b := &command.Prepare{Part: parts[i].Part, BulkLoadSpans: x.bulkLoad.Spans, DefersIndexes: x.bulkLoad.DefersIndexes}
-			votes[i] = x.sendNonFinal(s, b, bulkLoadLockTimeout)
-		})
+		sending.Go(func() { votes[i] = x.sendBatch(s, parts[i].Part, reserves) })
 	}
 	sending.Wait()
 	if slices.Contains(votes, nil) {
@@ -135,6 +134,46 @@ func (x *attempt) stageBulkLoad(parts []command.ParticipantPart) ([]*command.Vot
 	return nil, errNotStaged
 }
 
+// minReservedBytes is the size of a table's first batch from which a reservation is worth its log entry.
+const minReservedBytes = 32 << 10
+
+// isLargeInsert reports whether a batch changes no existing object, and has at least minReservedBytes.
+func isLargeInsert(parts []command.ParticipantPart) bool {
+	bytes := 0
+	for i := range parts {
+		for _, e := range parts[i].Part.Effects {
+			if e.Revision != 0 {
+				return false
+			}
+			bytes += len(e.ID) + len(e.Row)
+		}
+	}
+	return bytes >= inject.Shrink(inject.BulkLoad, minReservedBytes, 1)
+}
+
+// sendBatch is like sendNonFinal for a participant's part of a batch. If reserves is set and the part is the first of its span,
+// sendBatch tries to reserve the span beforehand.
+func (x *attempt) sendBatch(s *participantState, part command.TransactionPart, reserves bool) *command.Vote {
+	spans := x.bulkLoad.Spans
+	at := slices.IndexFunc(spans, func(span command.Span) bool { return len(part.Effects) > 0 && span.Has(part.Effects[0].ID) })
+	if at >= 0 && spans[at] != s.loadedSpan {
+		s.loadedSpan = spans[at]
+		if reserves {
+			ranges := []command.ReadRange{{Table: spans[at].Start.Table(), Spans: []command.Span{spans[at]}}}
+			vote := x.sendNonFinal(s, &command.Prepare{ReservesRange: true, Part: command.TransactionPart{Tables: part.Tables, Ranges: ranges}}, 0)
+			if vote == nil {
+				return nil
+			}
+			s.reserved = s.reserved || vote.InPlace
+		}
+	}
+	vote := x.sendNonFinal(s, &command.Prepare{Part: part, BulkLoadSpans: spans, DefersIndexes: x.bulkLoad.DefersIndexes}, bulkLoadLockTimeout)
+	if s.reserved && vote != nil && vote.Rejection != nil && vote.Rejection.Reason == command.NotArrived {
+		return nil // the arrival may be waiting for the reservation, which only an abort ends
+	}
+	return vote
+}
+
 // sendNonFinal sends a participant a Prepare that is not the last one of the transaction, and returns the vote. It
 // returns nil if the attempt cannot continue. It waits for locks only up to lockTimeout, because others may be waiting
 // for the transaction.
@@ -143,7 +182,8 @@ func (x *attempt) sendNonFinal(s *participantState, b *command.Prepare, lockTime
 		s.err = client.NotExecuted(x.ctx, s.partition)
 		return nil
 	}
-	b.Wait, b.More = true, true
+	b.Wait = !b.ReservesRange
+	b.More = true
 	x.completePrepare(s, b)
 	outcome, err := x.c.client.SendWithLockTimeout(x.ctx, s.partition, lockTimeout, b)
 	var vote *command.Vote

@@ -32,6 +32,8 @@ type participantState struct {
 	err            error
 	stagingFailure *chunksResult // set by stageParts
 	askedToVote    time.Time     // when the last chunk was sent; zero before
+	loadedSpan     command.Span  // the span of the latest batch of a bulk load
+	reserved       bool          // the participant has reserved a range of the bulk load
 }
 
 // prepareChunk is the piece of a participant's part that one Prepare carries. For each Write in the chunk, writes

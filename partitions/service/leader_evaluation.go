@@ -228,6 +228,9 @@ func (v *leaderEvaluation) run(ctx context.Context, all bool) (*command.Vote, er
 // validate checks that the key ranges and objects that the transaction read are unchanged. If the sorted list of
 // changed IDs is not nil, it checks only the objects in that list and the ranges that contain one of them.
 func (v *leaderEvaluation) validate(ctx context.Context, changed []object.ID) (*command.Vote, error) {
+	if b, ok := v.body.(*command.Prepare); ok && b.ReservesRange {
+		return v.validateReservation(ctx, b)
+	}
 	part := command.TransactionPart{Tables: v.part.Tables, Effects: v.validated}
 	if changed != nil {
 		part.Effects = nil

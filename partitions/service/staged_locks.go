@@ -130,3 +130,20 @@ func (v *leaderEvaluation) awaitBulkLoads(ctx context.Context, next *command.Pre
 	}
 	return nil, r.awaitIntents(ctx, func() (bool, error) { return r.machine.InstallsBulkLoad(v.write.Spans), nil })
 }
+
+// validateReservation checks that the range of a Prepare with ReservesRange is empty. It waits for no transaction, because the
+// bulk load can be staged instead.
+func (v *leaderEvaluation) validateReservation(ctx context.Context, b *command.Prepare) (*command.Vote, error) {
+	// The replica must have applied the entries of earlier leaders, which the read set does not know.
+	if err := v.r.confirmLeadership(ctx, false); err != nil {
+		return nil, err
+	}
+	for _, r := range v.locks {
+		for _, span := range r.Spans {
+			if free, err := v.r.machine.IsSpanFree(b.Transaction, span); err != nil || !free {
+				return &command.Vote{Conflict: &command.Conflict{Table: r.Table}}, err
+			}
+		}
+	}
+	return &command.Vote{}, v.r.checkOpen()
+}

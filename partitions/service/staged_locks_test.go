@@ -218,3 +218,52 @@ func testEvaluatedChunksUnderTableLock(t *testing.T) {
 		}
 	}
 }
+
+func TestReservedRange(t *testing.T) { bubble.Test(t, testReservedRange) }
+
+func testReservedRange(t *testing.T) {
+	const rows = 4000
+	nodes := NewClusterOf(t, New, 1, 2, nil)
+	c, r := nodes[0].Client, Must(nodes[0].Service.replica(TestPartition))
+	MustWrite(t, c, CreateOf(10, 0))
+	// load creates every second object from first on, and calls sent before the commit.
+	load := func(first int, sent func() error) (staged int, err error) {
+		part := command.TransactionPart{Tables: []command.TableVersion{{Table: TestTable, Schema: SchemaVersion}}}
+		for i := range rows {
+			part.Effects = append(part.Effects, command.Effect{Target: CreateOf(10, first+2*i).Targets[0], Kind: command.EffectPut})
+		}
+		x := sparseLoad(nil)
+		x.BulkLoad.ReservesRanges = true
+		x.BulkLoad.Spans = []command.Span{{Start: IDOf(first), End: IDOf(first + 2*rows)}}
+		x.BulkLoad.Stream = func(stage command.StageFunc) error {
+			if votes, err := stage([]command.ParticipantPart{{Partition: TestPartition, Part: part}}); err != nil || !votes[0].Yes() {
+				t.Fatalf("the batch from %d got %+v, %v", first, votes, err)
+			}
+			staged = r.machine.Transactions(command.TransactionPreparing)[0].Staged
+			return sent()
+		}
+		_, err = c.Transact(TestContext(t), x)
+		return staged, err
+	}
+
+	var writer sync.WaitGroup
+	staged, err := load(100, func() error {
+		MustWrite(t, c, IncrementOf(0))
+		writer.Go(func() { MustWrite(t, c, CreateOf(10, 101)) })
+		poll.Until(t, "an insert into the range waits", func() bool { return r.lockWaits.Load() > 0 })
+		return pgerror.New(pgerror.QueryCanceled, "canceled")
+	})
+	if staged != 0 || err == nil {
+		t.Errorf("a canceled load of an empty range staged %d rows and returned %v", staged, err)
+	}
+	writer.Wait()
+	for first, want := range map[int]int{100: rows, 10_000: 0} { // the first range now has a row
+		if staged, err := load(first, func() error { return nil }); staged != want || err != nil {
+			t.Errorf("the load from %d staged %d rows (%v), want %d", first, staged, err, want)
+		}
+	}
+	CheckNoLeftovers(t, nodes, 2)
+	if n := r.machine.ObjectCount(TestTable); n != 2*rows+2 {
+		t.Errorf("the table has %d objects, want %d", n, 2*rows+2)
+	}
+}

@@ -102,7 +102,7 @@ const decisionObjects = 32
 func (m *Machine) LimitCost(body command.Body) command.Body {
 	switch b := body.(type) {
 	case *command.Finalize:
-		if s := m.transactions.estimateFinalize(b); (s.weight > 1 || s.decidesLarge) && b.Objects > 1 {
+		if s := m.estimateFinalize(b); (s.weight > 1 || s.decidesLarge) && b.Objects > 1 {
 			less := *b
 			if s.decidesLarge {
 				less.Objects = min(b.Objects, decisionObjects)
@@ -266,10 +266,13 @@ func (m *Machine) Cost(body command.Body) time.Duration {
 	case *command.Write:
 		cost = m.targetsCost(v, b) + m.updateCost(b)
 	case *command.Prepare:
-		if inPlace := m.transactions.writesInPlace(b); inPlace || b.Sparse { // it writes no index entries
+		if inPlace := m.transactions.writesInPlace(b); inPlace || b.Sparse {
 			each := objectCost
 			if inPlace {
 				each = inPlaceCost
+				if t := v.Tables.Get(b.Part.Effects[0].ID.Table()); t != nil {
+					each += indexEntryCost * len(t.Indexes)
+				}
 			}
 			for i := range b.Part.Effects {
 				cost += len(b.Part.Effects[i].ID) + len(b.Part.Effects[i].Row)
@@ -288,7 +291,7 @@ func (m *Machine) Cost(body command.Body) time.Duration {
 			}
 		}
 	case *command.Finalize:
-		s := m.transactions.estimateFinalize(b)
+		s := m.estimateFinalize(b)
 		cost = objectCost*s.objects*s.weight + cacheMissCost*s.cold + s.bytes/readBytesPerCost + s.locks/locksPerCost
 	case *command.InstallTable:
 		cost = len(command.AppendTable(nil, b.Table)) / descriptorBytesPerCost
@@ -338,7 +341,21 @@ type finalizeWork struct {
 	decidesLarge bool
 }
 
-func (l *transactionTable) estimateFinalize(b *command.Finalize) (s finalizeWork) {
+// addBulkLoads adds a visit of the rows in the reserved ranges of t, and returns their number.
+func (s *finalizeWork) addBulkLoads(t *transaction) (rows int) {
+	for _, l := range t.BulkLoads {
+		if l.Next != "" {
+			rows += int(l.Size.Objects)
+			s.bytes += int(l.Size.Bytes)
+			s.weight = max(s.weight, t.weight, 1)
+		}
+	}
+	s.objects += rows
+	return rows
+}
+
+func (m *Machine) estimateFinalize(b *command.Finalize) (s finalizeWork) {
+	l := &m.transactions
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	row := 0
@@ -347,7 +364,11 @@ func (l *transactionTable) estimateFinalize(b *command.Finalize) (s finalizeWork
 		if t == nil {
 			continue
 		}
-		if b.Objects == 0 || t.Staged <= b.Objects {
+		loaded := 0
+		if m.capturing.Load() {
+			loaded = s.addBulkLoads(t)
+		}
+		if b.Objects == 0 || t.Staged+loaded <= b.Objects {
 			s.locks += t.held.Count()
 		} else if t.State == command.TransactionPrepared {
 			s.decidesLarge = true
@@ -362,6 +383,7 @@ func (l *transactionTable) estimateFinalize(b *command.Finalize) (s finalizeWork
 	for _, id := range b.Abort {
 		if t := l.byID[id]; t != nil {
 			s.locks += t.held.Count()
+			s.addBulkLoads(t)
 		}
 	}
 	if b.Objects > 0 {

@@ -5,9 +5,6 @@ import (
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/storage"
-	"github.com/ssmr/ssmr/partitions/state/indexes"
-	"github.com/ssmr/ssmr/partitions/state/locks"
 	"github.com/ssmr/ssmr/partitions/state/objects"
 	"github.com/ssmr/ssmr/partitions/state/schema"
 	"github.com/ssmr/ssmr/partitions/state/stored"
@@ -33,7 +30,7 @@ func (p *prepareExecution) prepareBulkLoad() (*command.Vote, error) {
 	t, list := p.x.m.transactions.byID[p.b.Transaction], p.b.Part.Effects
 	if l := p.inPlaceBulkLoad(t); l != nil {
 		p.x.writeBulkLoadInPlace(t, l, list, effects)
-		vote.InPlace = true
+		vote.InPlace = len(p.x.m.live.Tables.Get(l.Start.Table()).Indexes) == 0 // otherwise larger batches would take too long
 	} else {
 		stager := p.newStager(t)
 		for i := range list {
@@ -48,160 +45,6 @@ func (p *prepareExecution) prepareBulkLoad() (*command.Vote, error) {
 	}
 	p.x.saveTransaction(t)
 	return vote, nil
-}
-
-// Limits on the number of in-place bulk loads in a transaction and on the size of their span keys. They keep the
-// transaction record small, because every command rewrites it.
-const (
-	maxBulkLoads         = 64
-	maxBulkLoadSpanBytes = 512
-)
-
-// inPlaceBulkLoad returns the record of the bulk load whose objects the command writes in place, directly under
-// their final keys. It returns nil if the objects must be staged instead.
-//
-// A new in-place bulk load starts only if the table is empty in this partition, has no placement groups, and need not
-// maintain local indexes. An abort can then roll it back with one range deletion. A slot split would not notice such
-// writes, so it rules them out for hash-placed tables. The change log rules them out for all tables.
-func (p *prepareExecution) inPlaceBulkLoad(t *transaction) *stored.BulkLoad {
-	x, list := p.x, p.b.Part.Effects
-	if len(list) == 0 {
-		return nil
-	}
-	id := list[0].ID
-	span := p.b.BulkLoadSpans[slices.IndexFunc(p.b.BulkLoadSpans, func(s command.Span) bool { return s.Has(id) })]
-	if slices.ContainsFunc(list, func(e command.Effect) bool { return !span.Has(e.ID) }) {
-		return nil
-	}
-	if i := slices.IndexFunc(t.BulkLoads, func(l stored.BulkLoad) bool { return l.Span == span }); i >= 0 {
-		return &t.BulkLoads[i]
-	}
-	table, all := x.m.live.Tables.Get(id.Table()), command.TableSpan(id.Table())
-	if x.m.sizes.byTable[id.Table()] != (stored.Size{}) || table.Desc.Grouped() || len(table.Indexes)+len(table.Unbuilt) > 0 && !p.b.DefersIndexes ||
-		x.m.split != nil && table.Desc.Placement.Static || x.m.changeLog.Capturing() ||
-		span.Start < all.Start || span.End > all.End || len(t.BulkLoads) == maxBulkLoads || len(span.Start)+len(span.End) > maxBulkLoadSpanBytes {
-		return nil
-	}
-	if p.b.Sparse && !x.tryLockWholeSpan(t, span) {
-		return nil
-	}
-	x.resetIndexes(table)
-	x.m.transactions.mu.Lock()
-	t.BulkLoads = append(t.BulkLoads, stored.BulkLoad{Span: span})
-	x.m.transactions.mu.Unlock()
-	x.rebuildHiddenSpans()
-	return &t.BulkLoads[len(t.BulkLoads)-1]
-}
-
-// tryLockWholeSpan keeps all other writers out of a span that is about to be hidden. It returns false if another
-// transaction has a lock there.
-func (x *applyContext) tryLockWholeSpan(t *transaction, span command.Span) bool {
-	whole := locks.LockSet{Ranges: []locks.Range{{Span: span, Mode: command.LockBulkLoad}}}
-	_, blocked := x.m.locks.FindBlocker(&whole, &command.Prepare{Transaction: t.ID})
-	if !blocked {
-		x.acquire(t, &whole)
-	}
-	return !blocked
-}
-
-// writeBulkLoadInPlace writes the new objects of a bulk load under their final keys. Their table has no
-// placement groups, and maintains no local indexes.
-//
-// After a crash, the store may already contain objects from log entries that must be applied again (see
-// storage.Ingestion). This is harmless, because those objects are hidden, and applying the entries rewrites them.
-func (x *applyContext) writeBulkLoadInPlace(t *transaction, l *stored.BulkLoad, list []command.Effect, effects []stored.Effect) {
-	if t.ingestions == nil {
-		t.ingestions = make(map[command.Span]*storage.Ingestion)
-	}
-	in := t.ingestions[l.Span]
-	if in == nil {
-		in = new(storage.Ingestion)
-		t.ingestions[l.Span] = in
-	}
-	var size stored.Size
-	for i := range list {
-		if !effects[i].Present {
-			continue
-		}
-		id, r := list[i].ID, effects[i].Record
-		size.Objects++
-		size.Bytes += r.Size(id)
-		x.key, x.value = objects.AppendKey(x.key[:0], id), objects.AppendRecordHeader(x.value[:0], r)
-		x.batch.Ingest(in, x.key, x.value, r.Row)
-		if len(r.Row) >= indexes.MinSummarizedRowBytes {
-			x.writeRowSummary(x.m.live.Tables.Get(id.Table()), id, r, nil)
-		}
-	}
-	x.m.transactions.mu.Lock()
-	l.Size = l.Size.Plus(size)
-	x.m.transactions.mu.Unlock()
-	x.adjustSize(l.Start.Table(), size)
-}
-
-// publishBulkLoads makes the rows that a transaction wrote in place visible. The caller must save the transaction
-// record.
-func (x *applyContext) publishBulkLoads(t *transaction) {
-	if len(t.BulkLoads) == 0 {
-		return
-	}
-	for _, l := range t.BulkLoads {
-		x.touchTable(l.Start.Table())
-	}
-	x.endBulkLoads(t)
-	x.m.Cache.NoteUntrackedWrites()
-	if x.m.changeLog.Capturing() { // it began during the bulk load, whose rows have no records
-		x.discardChanges()
-	}
-}
-
-// dropBulkLoads deletes the rows that a transaction wrote in place. The caller must save or drop the transaction
-// record.
-func (x *applyContext) dropBulkLoads(t *transaction) {
-	if len(t.BulkLoads) == 0 {
-		return
-	}
-	for _, l := range t.BulkLoads {
-		for _, prefix := range []byte{objects.Prefix, stored.PrefixRowSummaries} {
-			x.batch.DeleteRange(stored.AppendObjectKey(nil, prefix, l.Start), stored.AppendObjectKey(nil, prefix, l.End))
-		}
-		x.adjustSize(l.Start.Table(), stored.Size{}.Minus(l.Size))
-	}
-	x.endBulkLoads(t)
-	x.m.Cache.Pause() // a reader that did not yet know the hidden spans may have cached some rows
-}
-
-func (x *applyContext) endBulkLoads(t *transaction) {
-	x.m.transactions.mu.Lock()
-	t.BulkLoads, t.ingestions = nil, nil
-	x.m.transactions.mu.Unlock()
-	x.rebuildHiddenSpans()
-}
-
-// writesInPlace reports whether the command continues a bulk load that is being written in place.
-func (l *transactionTable) writesInPlace(b *command.Prepare) bool {
-	list := b.Part.Effects
-	return len(b.BulkLoadSpans) > 0 && len(list) > 0 && l.hidesInPlace(b.Transaction, list[0].ID, list[len(list)-1].ID)
-}
-
-// hidesInPlace reports whether a transaction has an in-place bulk load that covers both ids.
-func (l *transactionTable) hidesInPlace(by object.TransactionID, first, last object.ID) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	t := l.byID[by]
-	return t != nil && slices.ContainsFunc(t.BulkLoads, func(load stored.BulkLoad) bool { return load.Has(first) && load.Has(last) })
-}
-
-// loadsInPlace reports whether a table has uncommitted rows under their final keys. Its indexes cannot be built then,
-// because the bulk load does not maintain them.
-func (l *transactionTable) loadsInPlace(table object.TableID) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for _, t := range l.byID {
-		if slices.ContainsFunc(t.BulkLoads, func(load stored.BulkLoad) bool { return load.Start.Table() == table }) {
-			return true
-		}
-	}
-	return false
 }
 
 // checkBulkLoadObjects looks up the objects of a bulk load and returns the effects to stage. The vote is nil if the

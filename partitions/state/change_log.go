@@ -35,8 +35,7 @@ func (x *applyContext) capture(id object.ID, old objects.Record, row []byte) (er
 	if !l.Capturing() || x.commitTime <= l.Floor || id.Table().HoldsCopies() || old.Row == nil && row == nil {
 		return nil
 	}
-	s := x.streamOf(id.Table())
-	if x.commitTime <= s.Floor {
+	if x.commitTime <= x.streamOf(id.Table()).Floor {
 		return nil
 	}
 	if old.OmittedBytes > 0 {
@@ -47,7 +46,18 @@ func (x *applyContext) capture(id object.ID, old objects.Record, row []byte) (er
 			return stored.Corrupt("object")
 		}
 	}
-	x.key, x.value = s.AppendKey(x.key[:0], x.commitTime, id), stored.AppendChangeHeader(x.value[:0], s.End, old.Row)
+	x.captureLoadedRow(id, old)
+	x.recordChange(x.commitTime, id, old.Row, row)
+	return nil
+}
+
+// recordChange writes one record, unless its timestamp is at or below a floor.
+func (x *applyContext) recordChange(at hlc.Timestamp, id object.ID, old, row []byte) {
+	l, s := &x.m.changeLog, x.streamOf(id.Table())
+	if at <= max(l.Floor, s.Floor) {
+		return
+	}
+	x.key, x.value = s.AppendKey(x.key[:0], at, id), stored.AppendChangeHeader(x.value[:0], s.End, old)
 	x.batch.SetParts(x.key, x.value, row)
 	size := int64(len(x.key) + len(x.value) + len(row))
 	s.End += size
@@ -60,7 +70,6 @@ func (x *applyContext) capture(id object.ID, old objects.Record, row []byte) (er
 	if x.m.changeStreams.bytes > l.MaxBytes {
 		x.discardStream(slices.MaxFunc(x.m.allStreams(), func(a, b *stored.ChangeStream) int { return cmp.Compare(a.Bytes(), b.Bytes()) }))
 	}
-	return nil
 }
 
 // captureWrite records the changes of a Write that has just succeeded.
@@ -123,7 +132,8 @@ func (m *Machine) publishUnfinished() {
 	var oldest *oldestUnfinished
 	if m.changeLog.Capturing() {
 		for _, t := range m.transactions.byID {
-			unfinished := t.State == command.TransactionPrepared && t.Staged > 0 || t.PartlyApplied()
+			voted := t.State == command.TransactionPrepared || t.State == command.TransactionCommitted
+			unfinished := voted && t.Staged+len(t.BulkLoads) > 0
 			if unfinished && (oldest == nil || t.Timestamp < oldest.timestamp) {
 				oldest = &oldestUnfinished{t.ID, t.Timestamp}
 			}
@@ -168,18 +178,18 @@ func (m *Machine) ReadChanges(q *command.ChangeRequest, applied hlc.Timestamp) (
 		}
 	}
 	if q.MaxBytes == 0 {
-		page.BulkLoading = m.transactions.hasInPlaceLoads()
+		page.BulkLoading = m.transactions.hasUnrecordableLoads()
 		return page, nil
 	}
 	return page, readChangePage(snap, append(streams, l.ChangeStream), q, page)
 }
 
-// hasInPlaceLoads reports whether any transaction has uncommitted rows under their final keys.
-func (l *transactionTable) hasInPlaceLoads() bool {
+// hasUnrecordableLoads reports whether any transaction has uncommitted rows that the change log cannot record.
+func (l *transactionTable) hasUnrecordableLoads() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, t := range l.byID {
-		if len(t.BulkLoads) > 0 {
+		if slices.ContainsFunc(t.BulkLoads, isUnrecordable) {
 			return true
 		}
 	}

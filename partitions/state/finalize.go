@@ -49,7 +49,14 @@ func (x *applyContext) finalize(b *command.Finalize, by object.CommandID) (*comm
 		}
 	}
 	for _, id := range b.Abort {
-		if t := l.byID[id]; t != nil && t.uncommitted() && !x.abort(t, &left.locks) {
+		t := l.byID[id]
+		if t == nil || !t.uncommitted() {
+			continue
+		}
+		if err := x.deleteIndexedRows(t, &left.writeBudget); err != nil {
+			return nil, err
+		}
+		if !x.abort(t, &left.locks) {
 			answer.Rest = append(answer.Rest, id)
 		}
 	}
@@ -93,7 +100,10 @@ func (x *applyContext) commit(t *transaction, budget *finalizeBudget) (done bool
 	} else {
 		err = x.applyCachedEffects(t, &budget.writeBudget)
 	}
-	if err != nil || t.Staged > 0 || t.uncommitted() {
+	if err == nil && !t.uncommitted() {
+		err = x.captureBulkLoads(t, &budget.writeBudget)
+	}
+	if err != nil || t.Staged+len(t.BulkLoads) > 0 || t.uncommitted() {
 		x.saveTransaction(t)
 		return false, err
 	}
@@ -267,13 +277,20 @@ func (x *applyContext) applyUnbufferedEffect(id object.ID, e stored.Effect, budg
 }
 
 // abort aborts an uncommitted transaction and reports whether all its locks were released. A transaction with many
-// locks releases them over several log entries, and its record stays in the aborted state until then.
+// locks releases them over several log entries, and its record stays in the aborted state until then. The same holds
+// while deleteIndexedRows has work left.
 func (x *applyContext) abort(t *transaction, locks *int) (done bool) {
 	if t.State != command.TransactionAborted {
 		x.m.counters.aborted.Add(1)
 		x.dropStaged(t)
 		x.setTransactionState(t, command.TransactionAborted)
 	}
+	if slices.ContainsFunc(t.BulkLoads, x.hasIndexedRows) {
+		x.m.publishPhase(t)
+		x.saveTransaction(t)
+		return false
+	}
+	x.dropBulkLoads(t)
 	if x.releaseSome(t, locks) {
 		x.saveTransaction(t)
 		return false

@@ -98,6 +98,7 @@ func New(partition object.PartitionID, limits Limits, events Events) *Machine {
 	}, &m.locks.Intents)
 	m.transactions.maxEffectBytes = limits.StagedBytes
 	m.locks.HasStaged = m.applyCtx.hasStaged
+	m.locks.Hides = m.transactions.hides
 	m.applyCtx = applyContext{
 		objects: make(map[object.ID]*writes.BufferedObject), markers: make(map[object.ID]*bufferedMarker),
 		sizeDelta: make(map[object.TableID]stored.Size), changeBytes: make(map[object.OID]int64),

@@ -39,6 +39,9 @@ type prepareExecution struct {
 // sets x.blocked and the vote must be ignored.
 func (x *applyContext) prepare(b *command.Prepare) (*command.Vote, error) {
 	p := &prepareExecution{x: x, b: b, t: x.m.transactions.byID[b.Transaction], buffer: &x.staging}
+	if b.ReservesRange {
+		return p.reserveRange()
+	}
 	if len(b.BulkLoadSpans) > 0 {
 		return p.prepareBulkLoad()
 	}

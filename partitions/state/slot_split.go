@@ -54,7 +54,7 @@ func (m *Machine) LargeTransactions() (ids []object.TransactionID) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for id, t := range l.byID {
-		if t.State == command.TransactionPreparing && t.held.Count() > 0 || t.Staged > maxSwitchBacklog {
+		if t.State == command.TransactionPreparing && t.held.Count() > 0 || t.Staged > maxSwitchBacklog || len(t.BulkLoads) > 0 {
 			ids = append(ids, id)
 		}
 	}

@@ -174,8 +174,13 @@ func (m *Machine) publishPhase(t *transaction) {
 		m.locks.Intents.SetPhase(&t.held, locks.Deciding)
 	case command.TransactionCommitted:
 		m.locks.Intents.SetPhase(&t.held, locks.Installing)
-		if t.Staged > 0 && t.isSparse() {
+		if t.Staged+len(t.BulkLoads) > 0 && t.isSparse() {
 			m.transactions.installing = append(m.transactions.installing, t)
+		}
+	case command.TransactionAborted:
+		if len(t.BulkLoads) > 0 { // readers need not wait until the hidden rows are deleted
+			m.locks.Intents.SetPhase(&t.held, locks.Staging)
+			m.arrivals = true
 		}
 	}
 }
@@ -259,9 +264,8 @@ func (x *applyContext) deleteLockChunks(t *transaction) {
 	}
 }
 
-// dropStaged deletes a transaction's staged effects and in-place bulk loads.
+// dropStaged deletes a transaction's staged effects.
 func (x *applyContext) dropStaged(t *transaction) {
-	x.dropBulkLoads(t)
 	x.dropStagedEntries(t)
 	if t.large {
 		lower := stored.AppendStagedPrefix(nil, t.ID)

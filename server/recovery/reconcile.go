@@ -19,7 +19,7 @@ type transaction map[object.PartitionID]stored.Transaction
 // unfinished reports whether a participant still holds locks for the transaction.
 func (t transaction) unfinished() bool {
 	for _, record := range t {
-		if record.State != command.TransactionCommitted || record.Staged+record.Released > 0 {
+		if record.State != command.TransactionCommitted || record.Staged+record.Released+len(record.BulkLoads) > 0 {
 			return true
 		}
 	}

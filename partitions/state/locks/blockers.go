@@ -22,7 +22,8 @@ type requester struct {
 	fromOracle bool
 	// assumesStaged makes a sparse lock block all objects of its range.
 	assumesStaged bool
-	// arrives is true for an Arrive. Sparse locks do not block it: they cannot have staged its objects, but may need them.
+	// arrives is true for an Arrive. Sparse locks block it only in hidden ranges: they cannot have staged its objects, but may
+	// need them.
 	arrives bool
 	// validatedRanges is true if the leader has validated the command's shared ranges. It has then waited for prepared bulk
 	// loads and seen committed ones, so sparse locks do not block those ranges.
@@ -109,7 +110,10 @@ func (l *Table) visitObject(o Object, r *requester, each func(Blocker) bool) boo
 func (l *Table) blocksObject(h rangeHold, o Object, r *requester) bool {
 	switch h.Mode {
 	case command.LockSparse:
-		return !r.arrives && (r.assumesStaged || l.HasStaged(h.by.Transaction, o.ID))
+		if r.assumesStaged {
+			return !r.arrives
+		}
+		return l.Hides(h.by.Transaction, o.ID) || !r.arrives && l.HasStaged(h.by.Transaction, o.ID)
 	case command.LockShared:
 		return o.Mode != command.LockShared && !r.sparse
 	}

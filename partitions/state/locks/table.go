@@ -17,6 +17,8 @@ type Table struct {
 	// HasStaged reports whether an uncommitted transaction has staged an effect on an object. The table calls it on the
 	// apply goroutine, for objects in sparse locks.
 	HasStaged func(object.TransactionID, object.ID) bool
+	// Hides is like HasStaged, but reports whether the id is in a range that the transaction writes in place.
+	Hides func(object.TransactionID, object.ID) bool
 
 	mu      sync.Mutex
 	holders map[object.TransactionID]*Holder

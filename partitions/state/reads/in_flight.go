@@ -28,7 +28,7 @@ type InFlightTransaction struct {
 func NewInFlightTransaction(t *stored.Transaction) InFlightTransaction {
 	return InFlightTransaction{
 		PinnedTransaction: command.PinnedTransaction{ID: t.ID, State: t.State, Participants: t.Participants},
-		staged:            t.Staged > 0 || len(t.BulkLoads) > 0, partial: t.PartlyApplied(),
+		staged:            t.Staged > 0 || len(t.HiddenLoads()) > 0, partial: t.PartlyApplied(),
 	}
 }
 

@@ -87,6 +87,11 @@ func TestFormats(t *testing.T) {
 	formattest.Binary(g, "transaction with a timestamp", &Transaction{ID: id, Timestamp: 800, Participants: []object.PartitionID{1}, Locks: []byte("locks")},
 		formattest.Appender(AppendTransaction), decodeTransaction)
 	formattest.Skip(g, func(t *Transaction) []any { return []any{&t.Timestamp} })
+	g.Constants("bulk loads of version 13", formattest.Names{"transaction has reserved ranges": recordReservedRanges})
+	reserved := []BulkLoad{{Span: command.Span{Start: "a", End: "c"}, Revision: 900, Next: "b"}}
+	formattest.Binary(g, "transaction with a reserved range", &Transaction{ID: id, BulkLoads: reserved, Participants: []object.PartitionID{1}, Locks: []byte("locks")},
+		formattest.Appender(AppendTransaction), decodeTransaction)
+	formattest.Skip(g, func(l *BulkLoad) []any { return []any{&l.Revision, &l.Next} })
 	transaction := formattest.Fill(g, func(t *Transaction) {
 		t.ID = id
 		t.BulkLoads[0].Size.Markers, t.BulkLoads[1].Size.Markers = 0, 0 // a bulk load makes no markers

@@ -2,6 +2,7 @@ package stored
 
 import (
 	"encoding/binary"
+	"slices"
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/hlc"
@@ -33,7 +34,8 @@ type Transaction struct {
 	// record is then kept only in case the coordinator still asks for the outcome, and may be dropped when space is
 	// needed.
 	Forgotten bool
-	// BulkLoads lists the ranges that the transaction has written in place. It is cleared at commit.
+	// BulkLoads lists the ranges that the transaction has written in place. After the commit, it lists only those whose
+	// rows the change log still lacks.
 	BulkLoads []BulkLoad
 	// LockDependencies lists the Owner's row locks that must remain held while the transaction is prepared; see
 	// command.Prepare.
@@ -45,11 +47,25 @@ type Transaction struct {
 type BulkLoad struct {
 	command.Span
 	Size Size // size of the objects; included in the table's size
+	// Revision, if not 0, is the revision of all rows of the bulk load, and of no other row in the range. Without it, the change
+	// log cannot record the rows.
+	Revision object.Revision
+	// Next is the id at which a commit continues to record the rows, or an abort to delete them. It is empty unless the range was
+	// reserved by command.Prepare.ReservesRange.
+	Next object.ID
 }
 
-// AppendHidden appends the spans of t's bulk loads to h.
+// HiddenLoads returns the bulk loads whose rows are not committed.
+func (t *Transaction) HiddenLoads() []BulkLoad {
+	if t.State == command.TransactionCommitted {
+		return nil
+	}
+	return t.BulkLoads
+}
+
+// AppendHidden appends the spans of t's uncommitted bulk loads to h.
 func (t *Transaction) AppendHidden(h objects.HiddenSpans) objects.HiddenSpans {
-	for _, l := range t.BulkLoads {
+	for _, l := range t.HiddenLoads() {
 		h = append(h, objects.HiddenSpan{Span: l.Span, BulkLoadTxn: t.ID})
 	}
 	return h
@@ -68,6 +84,7 @@ const (
 	recordBulkLoads
 	recordLockDependencies
 	recordTimestamp
+	recordReservedRanges
 )
 
 // AppendTransaction encodes a transaction record without its id, which is in the key.
@@ -88,6 +105,9 @@ func AppendTransaction(dst []byte, t *Transaction) []byte {
 	if t.Timestamp != 0 {
 		flags |= recordTimestamp
 	}
+	if slices.ContainsFunc(t.BulkLoads, func(l BulkLoad) bool { return l.Next != "" }) {
+		flags |= recordReservedRanges
+	}
 	dst = append(dst, byte(t.State), flags)
 	dst = binary.AppendUvarint(dst, t.Since)
 	dst = wire.AppendUvarints(dst, t.Participants)
@@ -104,6 +124,9 @@ func AppendTransaction(dst []byte, t *Transaction) []byte {
 	for _, l := range t.BulkLoads {
 		dst = wire.AppendBytes(wire.AppendBytes(dst, l.Start), l.End)
 		dst = binary.AppendUvarint(binary.AppendUvarint(dst, uint64(l.Size.Objects)), uint64(l.Size.Bytes))
+		if flags&recordReservedRanges != 0 {
+			dst = wire.AppendBytes(binary.AppendUvarint(dst, uint64(l.Revision)), l.Next)
+		}
 	}
 	if len(t.LockDependencies) > 0 {
 		dst = wire.AppendBytes(dst, string(command.AppendRowLocks(nil, t.LockDependencies)))
@@ -121,7 +144,7 @@ func DecodeTransaction(key, b []byte) (*Transaction, error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(rest) > 0 || len(b) < 2 || b[0] > byte(command.TransactionAborted) || b[1] >= recordTimestamp<<1 {
+	if len(rest) > 0 || len(b) < 2 || b[0] > byte(command.TransactionAborted) || b[1] >= recordReservedRanges<<1 {
 		return nil, Corrupt("transaction")
 	}
 	t := &Transaction{ID: id, State: command.TransactionState(b[0]), Forgotten: b[1]&recordForgotten != 0}
@@ -138,7 +161,13 @@ func DecodeTransaction(key, b []byte) (*Transaction, error) {
 	}
 	if b[1]&recordBulkLoads != 0 {
 		for n := c.Uvarint(); n > 0 && c.Err() == nil; n-- {
-			t.BulkLoads = append(t.BulkLoads, BulkLoad{command.Span{Start: object.ID(c.Bytes()), End: object.ID(c.Bytes())}, Size{Objects: int64(c.Uvarint()), Bytes: int64(c.Uvarint())}})
+			l := BulkLoad{Span: command.Span{Start: object.ID(c.Bytes()), End: object.ID(c.Bytes())}}
+			l.Size = Size{Objects: int64(c.Uvarint()), Bytes: int64(c.Uvarint())}
+			if b[1]&recordReservedRanges != 0 {
+				l.Revision = object.Revision(c.Uvarint())
+				l.Next = object.ID(c.Bytes())
+			}
+			t.BulkLoads = append(t.BulkLoads, l)
 		}
 	}
 	if b[1]&recordLockDependencies != 0 {

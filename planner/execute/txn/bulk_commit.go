@@ -7,6 +7,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/index"
 	"github.com/ssmr/ssmr/planner/execute/rwset"
@@ -147,6 +148,7 @@ func (c *bulkCommit) attach(ctx context.Context, whole *command.Transaction, fai
 		}
 		return err
 	}}
+	whole.BulkLoad.ReservesRanges = snap.Cluster.Has(format.ReservedRanges)
 	whole.BulkLoad.LockTimeout = c.buffer.locks.Timeout()
 }
 
