@@ -1,4 +1,4 @@
-// Package throttle decides whether background work must leave capacity for clients. Index builds, backfills, slot
+// Package throttle decides whether background work must leave capacity for clients. Bulk loads, index builds, backfills, slot
 // splits, moves of placement groups and their cleanup all follow one rule: they pause between steps while the cluster has
 // foreground work, and otherwise run at full speed.
 //

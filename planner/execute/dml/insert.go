@@ -99,7 +99,7 @@ func (in *insertExecution) insertRows(ctx context.Context) error {
 		return in.endBatches(err)
 	case err != nil:
 		return err
-	case in.loader.used() || in.loader.fillsEmptyTable(ctx):
+	case in.loader.used() || in.loader.fillsEmptyRange(ctx):
 		return in.loader.finish(ctx)
 	}
 	return in.writeRows(ctx)

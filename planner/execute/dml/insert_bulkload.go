@@ -6,6 +6,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/observe/workload"
 	"github.com/ssmr/ssmr/internal/resource/memory"
@@ -63,13 +64,13 @@ func (in *insertExecution) enableBulkLoad(c *constraint.Set) {
 // used reports whether rows have spilled.
 func (l *bulkLoader) used() bool { return l != nil && l.loads != nil }
 
-// minFillRows is the number of rows from which a bulk load into an empty table is worth its fixed cost.
+// minFillRows is the number of rows from which a bulk load into an empty key range is worth its fixed cost.
 const minFillRows = 8192
 
-// fillsEmptyTable reports whether rows that fit into memory should become a bulk load anyway. Partitions write a bulk
-// load into an empty table in place, which is several times cheaper, and such a table rarely has other writers that the
+// fillsEmptyRange reports whether rows that fit into memory should become a bulk load anyway. Partitions write a bulk
+// load into an empty key range in place, which is several times cheaper, and such a range rarely has other writers that the
 // range lock would block. A transaction block is left alone, because its next statement may read the rows.
-func (l *bulkLoader) fillsEmptyTable(ctx context.Context) bool {
+func (l *bulkLoader) fillsEmptyRange(ctx context.Context) bool {
 	if l == nil || len(l.in.newRows) < inject.Shrink(inject.BulkLoad, minFillRows, 16) {
 		return false
 	}
@@ -79,7 +80,15 @@ func (l *bulkLoader) fillsEmptyTable(ctx context.Context) bool {
 	}
 	sizes, _ := wr.svc.deps.TableSizes(ctx)
 	size, known := sizes[t.ID] // a table that the transaction has created has no stored rows
-	return size.Objects == 0 && (known || sizes != nil && wr.Tx.OwnedTable(t.ID) != nil)
+	if size.Objects == 0 {
+		return known || sizes != nil && wr.Tx.OwnedTable(t.ID) != nil
+	}
+	rows := l.in.newRows
+	if l.in.ascending < len(rows) || !wr.svc.deps.Catalog.Catalog().Cluster.Has(format.ReservedRanges) {
+		return false
+	}
+	occupied, err := wr.svc.deps.Txns.MayHaveObjects(ctx, t, command.Span{Start: rows[0].ID, End: rows[len(rows)-1].ID + "\x00"}, wr.Stats)
+	return !occupied && err == nil
 }
 
 // defersDuplicateCheck reports whether the INSERT may leave the detection of duplicate keys to l.check. That is
@@ -247,6 +256,7 @@ func (l *bulkLoader) finish(ctx context.Context) error {
 			}
 		}
 		l.disk.Release()
+		wr.Tx.Buffer.YieldDuringCommit()
 		return wr.Tx.Buffer.Adopt(l.loads...)
 	})
 	if err == nil && l.ownTxn {

@@ -29,6 +29,7 @@ type Buffer struct {
 	rekeyedIDs []object.ID
 	// residentBytes is the size of the set that the latest eviction has left.
 	residentBytes int64
+	yields        bool // see YieldDuringCommit
 }
 
 // isUnused reports whether the transaction has recorded no read, write, row lock or schema change.

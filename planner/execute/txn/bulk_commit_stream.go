@@ -6,10 +6,13 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/lib/backoff"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/resource/throttle"
 	"github.com/ssmr/ssmr/planner/execute/rwset"
 	"github.com/ssmr/ssmr/planner/execute/spilled"
 )
@@ -30,12 +33,43 @@ const StreamBytes = 8 << 20
 
 // stream stages all spilled writes in the partitions.
 func (c *bulkCommit) stream(ctx context.Context, stage command.StageFunc) error {
+	if c.buffer.yields && !c.buffer.catalogs.Changed() { // a schema change blocks the clients of its tables
+		stage = withPauses(ctx, c.buffer.mgr.deps.Throttle, stage)
+	}
 	for _, span := range c.spans {
 		if err := c.streamTable(ctx, c.tableOf(span), stage); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// While the cluster has foreground work, a batch of new rows is followed by a pause of loadPause times its duration, but at most
+// maxLoadPause. The pause also covers the work of followers and compactions, for which the batch does not wait.
+const (
+	loadPause    = 3
+	maxLoadPause = time.Second
+)
+
+// withPauses adds pauses between the calls of stage. Batches that change existing rows cause none, because other clients may be
+// waiting for those rows.
+func withPauses(ctx context.Context, t *throttle.Throttle, stage command.StageFunc) command.StageFunc {
+	overwrites := func(p command.ParticipantPart) bool {
+		return slices.ContainsFunc(p.Part.Effects, func(e command.Effect) bool { return e.Revision != 0 })
+	}
+	var pause time.Duration
+	return func(parts []command.ParticipantPart) ([]*command.Vote, error) {
+		if d := t.Pause(pause); d > 0 {
+			backoff.Sleep(ctx, d) // stage reports a cancellation
+		}
+		began := time.Now()
+		votes, err := stage(parts)
+		pause = min(loadPause*time.Since(began), maxLoadPause)
+		if slices.ContainsFunc(parts, overwrites) {
+			pause = 0
+		}
+		return votes, err
+	}
 }
 
 // streamTable stages the writes of one table. It prepares the next batch while the previous one is being staged.

@@ -77,12 +77,17 @@ func (l *BulkLoad) Finish(ctx context.Context, f *datum.Format) error {
 
 // MayOverlapStored reports whether committed objects may exist in the key range of the bulk load.
 func (l *BulkLoad) MayOverlapStored(ctx context.Context, stats *routing.Stats) (bool, error) {
-	parts, _, err := l.mgr.router.TablePartitions(l.ObjectTable, stats)
+	return l.mgr.MayHaveObjects(ctx, l.ObjectTable, l.Rows.Span(), stats)
+}
+
+// MayHaveObjects reports whether committed objects may exist in a span of t.
+func (mgr *Manager) MayHaveObjects(ctx context.Context, t *catalog.Table, span command.Span, stats *routing.Stats) (bool, error) {
+	parts, _, err := mgr.router.TablePartitions(t, stats)
 	if err != nil {
 		return false, err
 	}
 	for _, p := range parts {
-		chunk, err := l.mgr.readFirstKey(ctx, p, l.ObjectTable, l.Rows.Span(), stats)
+		chunk, err := mgr.readFirstKey(ctx, p, t, span, stats)
 		if err != nil {
 			return false, err
 		}
@@ -120,3 +125,6 @@ func (buf *Buffer) Adopt(loads ...*BulkLoad) error {
 	}
 	return nil
 }
+
+// YieldDuringCommit makes the commit of spilled writes leave capacity for other clients.
+func (buf *Buffer) YieldDuringCommit() { buf.yields = true }
