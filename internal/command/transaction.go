@@ -478,7 +478,7 @@ type BulkLoad struct {
 	// DefersIndexes and Sparse are the same as in Prepare.
 	DefersIndexes bool
 	Sparse        bool
-	// ReservesRanges lets the coordinator send Prepare.ReservesRange.
+	// ReservesRanges lets the coordinator send Prepare.ReservesRange. The coordinator clears it after a failed attempt.
 	ReservesRanges bool
 	// LockTimeout, if positive, limits each wait for the row locks of other transactions.
 	LockTimeout time.Duration

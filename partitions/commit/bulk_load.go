@@ -44,6 +44,9 @@ func (x *attempt) runBulkLoad(ctx context.Context, l *command.BulkLoad) ([]*comm
 	x.abandoned = err != nil
 	for i := range x.states {
 		x.states[i].chunks = []prepareChunk{{}}
+		if x.abandoned && x.states[i].reserved { // the reservation may have caused the failure, and makes each abort slow
+			l.ReservesRanges = false
+		}
 	}
 	x.begin(twophase.New(x.participants, false))
 	votes, failure := x.await(ctx)
