@@ -58,3 +58,23 @@ func (c *keyCluster) await(query string) {
 		return done, err
 	})
 }
+
+// awaitBacklog waits until all transactions are installed, and flushes and compactions have ended. It infers the latter from
+// the nodes' CPU time, because the compaction debt of an idle store need not be zero.
+func (c *keyCluster) awaitBacklog() {
+	const interval, idleTime = 2 * time.Second, 150 * time.Millisecond
+	used := make([]time.Duration, len(c.Nodes))
+	for deadline := time.Now().Add(time.Hour); time.Now().Before(deadline); time.Sleep(interval) {
+		var idle bool
+		c.scan("SELECT count(*) = 0 FROM ssmr.transactions", &idle)
+		for i, n := range c.Nodes {
+			now := n.ProcessorTime()
+			idle = idle && now-used[i] < idleTime
+			used[i] = now
+		}
+		if idle {
+			return
+		}
+	}
+	c.r.Fatalf("the nodes are still busy an hour after a load")
+}

@@ -49,7 +49,7 @@ func runPauses(r *reporter, o options) {
 
 func printPauseHeader(rows, rowBytes int) {
 	fmt.Printf("# longest time between two successful updates of one client; %d rows of %d bytes, %d clients per node\n", rows, rowBytes, pauseClientsPerNode)
-	fmt.Printf("%-46s %9s %9s %7s %9s\n", "event", "seconds", "updates", "errors", "pause ms")
+	fmt.Printf("%-46s %9s %9s %7s %9s\n", "event", "seconds", "updates/s", "errors", "pause ms")
 }
 
 // printPause runs event while clients at the given nodes update random keys, and prints their longest pause.
@@ -58,7 +58,8 @@ func (c *keyCluster) printPause(name string, nodes []*harness.Node, event func()
 }
 
 // printPauseOf is printPause with another statement, whose parameter is the key.
-func (c *keyCluster) printPauseOf(update, name string, nodes []*harness.Node, event func()) {
+// It returns the updates per second during the event.
+func (c *keyCluster) printPauseOf(update, name string, nodes []*harness.Node, event func()) (rate float64) {
 	var conns []*pgx.Conn
 	for _, n := range nodes {
 		for range pauseClientsPerNode {
@@ -92,10 +93,13 @@ func (c *keyCluster) printPauseOf(update, name string, nodes []*harness.Node, ev
 	}
 	time.Sleep(pauseMargin)
 	begun := time.Now()
+	before := updates.Load()
 	event()
 	took := time.Since(begun)
+	rate = float64(updates.Load()-before) / took.Seconds()
 	time.Sleep(pauseMargin)
 	stop.Store(true)
 	running.Wait()
-	fmt.Printf("%-46s %9.1f %9d %7d %9.0f\n", name, took.Seconds(), updates.Load(), failures.Load(), ms(slices.Max(append(pauses, 0))))
+	fmt.Printf("%-46s %9.1f %9.0f %7d %9.0f\n", name, took.Seconds(), rate, failures.Load(), ms(slices.Max(append(pauses, 0))))
+	return rate
 }

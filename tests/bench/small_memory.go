@@ -40,6 +40,7 @@ func runSmallMemory(r *reporter, o options) {
 			found("INSERT INTO bench SELECT i, 0, i %% 9973, gen_random_bytes(1000) FROM generate_series(%d, %d) i", first, min(first+batchRows-1, count))
 		}
 	})
+	step("backlog of the load", nil, c.awaitBacklog)
 	step("traffic", c.Nodes, func() { time.Sleep(o.time) })
 	step("backup", c.Nodes, func() { found("BACKUP TO 'file://%s'", r.TempDir()) })
 	step("a fourth node replaces the third", c.Nodes[:2], func() {

@@ -28,6 +28,7 @@ var standaloneWorkloads = []struct {
 	{indexBuilds, "index builds on 1,000,000 rows under load (ssmr only)", runIndexBuilds},
 	{"scaleout", "CPU time per transaction on 3, 6 and 12 nodes (ssmr only)", runScaleOut},
 	{"pauses", "the longest client pause during a join, splits and an election (ssmr only)", runPauses},
+	{"loadtraffic", "the rate of point updates during bulk loads into their table (ssmr only)", runLoadTraffic},
 	{"smallmemory", "loading, backing up and moving 5 GB on nodes with 512 MiB (ssmr only)", runSmallMemory},
 	{"placement", "the latency of an ORM's transaction with and without placement, at several round-trip times (ssmr only)", runPlacementLatency},
 	{"colocate", "the policy colocate on a social graph, against hash and METIS (ssmr only)", runColocate},
