@@ -83,6 +83,15 @@ func TestCombinations(t *testing.T) {
 	}
 }
 
+// TestAppendsInPlace combines bulk loads into a table that has rows and a local index with aborts, crashes, a split and the
+// consumers of the change log.
+func TestAppendsInPlace(t *testing.T) {
+	holdVirtually(t, "-combination", "-seed", fmt.Sprint(testrand.Seed(t)), "-sequence", "crash-in-commit,kill,add-partitions,restart",
+		"-choose", "nodes=3,partitions=4,raft-groups=2,round-trip-ms=2,clients=6,local-indexes,archive,subscriber,read-committed,serializable,"+
+			"form:statement,action:copy,action:insert-select,action:delete,action:read,background:cancels,"+
+			"errors-per-mille=10,error:locks-lost,error:reply-lost,limit:bulk-load,limit:commit-chunks,others=0")
+}
+
 // TestGrowAndShrink takes a cluster from one node to three and to seven, from 4 to 16 partitions, and back to three
 // nodes. All kinds of traffic, moves, schema changes and kills run concurrently. No checker may report a violation.
 func TestGrowAndShrink(t *testing.T) {
