@@ -40,6 +40,21 @@ type switchGate struct {
 	mu       sync.Mutex             // guards the fields below
 	blockers []object.TransactionID // the large transactions that have postponed the switch
 	opensAt  time.Time
+	// lastBegin is the time of the latest attempt to begin a split. Reserved ranges make it fail, so overlapping bulk loads
+	// must be staged until a retry succeeds.
+	lastBegin time.Time
+}
+
+func (g *switchGate) noteBegin(now time.Time) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.lastBegin = now
+}
+
+func (g *switchGate) awaitsBegin(now time.Time) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return now.Sub(g.lastBegin) < maxSwitchHold
 }
 
 // observe records the large transactions that postpone the switch. It closes the gate if others have replaced all that
@@ -76,12 +91,18 @@ func (g *switchGate) isClosed(now time.Time) bool {
 func (r *replica) postponesForSplit(body command.Body) bool {
 	switch b := body.(type) {
 	case *command.SplitSlots:
+		if b.Step == command.SplitBegin {
+			r.switchGate.noteBegin(time.Now())
+		}
 		if b.Step == command.SplitSwitch && r.machine.AwaitsSwitch() {
 			large := r.machine.LargeTransactions()
 			r.switchGate.observe(large, time.Now())
 			return len(large) > 0
 		}
 	case *command.Prepare:
+		if b.ReservesRange {
+			return r.switchGate.awaitsBegin(time.Now())
+		}
 		return b.More && !b.Continues && r.machine.AwaitsSwitch() && r.switchGate.isClosed(time.Now())
 	}
 	return false

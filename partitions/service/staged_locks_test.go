@@ -266,4 +266,12 @@ func testReservedRange(t *testing.T) {
 	if n := r.machine.ObjectCount(TestTable); n != 2*rows+2 {
 		t.Errorf("the table has %d objects, want %d", n, 2*rows+2)
 	}
+
+	Must(load(20_000, func() error {
+		_, err := c.Send(TestContext(t), TestPartition, &command.SplitSlots{Step: command.SplitBegin, To: 3})
+		return err
+	}))
+	if staged := Must(load(30_000, func() error { return nil })); staged != rows || r.machine.SplitsInto() != 0 {
+		t.Errorf("after a split has failed to begin, a load staged %d rows, want %d", staged, rows)
+	}
 }
