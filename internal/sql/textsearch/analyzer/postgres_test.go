@@ -10,6 +10,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -205,11 +206,18 @@ func connect(t *testing.T) *pgconn.PgConn {
 	return conn
 }
 
+// endsInEscapedAttribute matches a document that ends just after an escaped character in a quoted attribute. PostgreSQL drops such
+// an unfinished tag, although it treats all others as text. ssmr makes no exception.
+var endsInEscapedAttribute = regexp.MustCompile(`(?s)<.*['"].*\\.$`)
+
 func (c comparison) run(t *testing.T, conn *pgconn.PgConn, count int) {
 	must(conn.Prepare(t.Context(), c.name, c.sql, nil))
 	var differences []string
 	for range count {
 		input := c.input()
+		for slices.ContainsFunc(input, endsInEscapedAttribute.MatchString) {
+			input = c.input()
+		}
 		var params [][]byte
 		for _, s := range input {
 			params = append(params, append([]byte{}, s...))
