@@ -166,7 +166,14 @@ func (p *Planner) predicateRestrictions(t *catalog.Table, x *catalog.Index) (all
 func (p *Planner) preferOrderedIndex(s *plan.Scan, wanted float64) bool {
 	const margin = 4
 	entries, selectivity, known := p.entriesUntilFound(s, wanted)
-	return known && margin*entries < p.tableRows(s.Table)*selectivity
+	if !known {
+		return false
+	}
+	examined := p.tableRows(s.Table) * selectivity
+	if l := s.Access.Lookup; l != nil && !readsWholeIndex(l) { // it also finds rows that the filter rejects
+		examined = max(examined, p.estimator(s.Table).access(s.Access))
+	}
+	return margin*entries < examined
 }
 
 // preferDeclaredKey is like preferOrderedIndex for a scan that would otherwise read the whole table. It accepts only the index of
