@@ -229,10 +229,13 @@ func (e *accessEstimator) isKnown(x expr.Expr) bool {
 // readsWholeGroups reports whether the key conditions of an access restrict at most its placement group. A table without placement
 // groups would have no key conditions then.
 func readsWholeGroups(a *plan.Access) bool {
+	return a.All || len(a.Alternatives) == 1 && a.SinglePartition() && listsOnlyGroups(a)
+}
+
+// listsOnlyGroups reports whether the key conditions of an access select some placement groups with all of their rows.
+func listsOnlyGroups(a *plan.Access) bool {
 	n := a.Table.Placement.Group.Columns
-	if a.All || n == 0 || len(a.Alternatives) != 1 || !a.SinglePartition() || a.IsPointLookup() {
-		return a.All
-	}
-	alt := &a.Alternatives[0]
-	return len(alt.Prefix) == n && len(alt.Range.Lower)+len(alt.Range.Upper) == 0
+	return !a.All && n > 0 && !a.IsPointLookup() && !slices.ContainsFunc(a.Alternatives, func(alt plan.KeyCondition) bool {
+		return len(alt.Prefix) != n || len(alt.Range.Lower)+len(alt.Range.Upper) > 0
+	})
 }

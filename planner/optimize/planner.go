@@ -32,6 +32,9 @@ type Planner struct {
 	// UsesFollowedKeys lets access paths assume that each row of a following table is in its parent's placement group. That is
 	// true between statements, but not while a statement enforces its constraints.
 	UsesFollowedKeys bool
+	// SearchesByKey means that the conditions select the rows with some values of a foreign or unique key. An index then beats a
+	// scan of their placement groups, although there are no statistics to show it.
+	SearchesByKey bool
 	// Estimates, if not nil, receives the estimated row count of each stage.
 	Estimates map[plan.Stage]float64
 	// Grow, if not nil, is called with the number of expression nodes that are about to be copied. An error aborts

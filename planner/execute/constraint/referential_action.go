@@ -174,7 +174,7 @@ func (ce *Enforcer) planSearch(ctx context.Context, b keyBatch, mode lockmode.Mo
 
 // searchFor returns a scan of the rows that match a condition. It does not assume that rows are with their parents.
 func searchFor(ctx context.Context, t *catalog.Table, where expr.Expr) (_ *plan.Scan, err error) {
-	planner := optimize.Planner{Folder: &expr.ConstantFolder{Interrupt: ctx}}
+	planner := optimize.Planner{Folder: &expr.ConstantFolder{Interrupt: ctx}, SearchesByKey: true}
 	s := &plan.Scan{Table: t, Program: plan.PushdownExpr{UsesParams: true}}
 	s.Access, err = planner.ChooseAccess(&s.Program, t, nil, where)
 	return s, err

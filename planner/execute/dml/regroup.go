@@ -137,7 +137,7 @@ func (wr *Writer) rekeyUnchanged(ctx context.Context, t *catalog.Table, r *rekey
 // RowsWhere returns the rows that match a condition, and locks them unless lock is nil. The scan has ended when it returns.
 func (wr *Writer) RowsWhere(ctx context.Context, t *catalog.Table, where expr.Expr, lock *plan.Lock) (_ operator.Rows, err error) {
 	scan := &plan.Scan{Table: t, Columns: len(t.Columns), Lock: lock}
-	planner := optimize.Planner{Folder: &expr.ConstantFolder{Interrupt: ctx}}
+	planner := optimize.Planner{Folder: &expr.ConstantFolder{Interrupt: ctx}, SearchesByKey: true}
 	if scan.Access, err = planner.ChooseAccess(&scan.Program, t, nil, where); err != nil {
 		return nil, err
 	}

@@ -126,7 +126,7 @@ func (sc *Scanner) searchEntriesIn(ctx context.Context, from *snapshots.Snapshot
 		return err
 	}
 	scan := &plan.Scan{Table: n.Table, Program: plan.PushdownExpr{PushdownExpr: projection.KeyAndColumns(n.Table, n.Def.Reads)}}
-	planner := optimize.Planner{Folder: &expr.ConstantFolder{Interrupt: ctx}}
+	planner := optimize.Planner{Folder: &expr.ConstantFolder{Interrupt: ctx}, SearchesByKey: true}
 	if scan.Access, err = planner.ChooseAccess(&scan.Program, n.Table, nil, where); err != nil {
 		return err
 	}

@@ -41,3 +41,29 @@ func testReferentialActionsWorkOnSets(t *testing.T) {
 		s.want("SELECT count(*), min(id) FROM child", c.want)
 	}
 }
+
+// The search for the children of a row has no statistics. It must use their index, and not scan their placement group.
+func TestChildrenInPlacementGroupAreFoundByIndex(t *testing.T) {
+	for _, action := range []string{"CASCADE", "SET NULL", "NO ACTION"} {
+		t.Run(action, func(t *testing.T) {
+			testcluster.Run(t, func(t *testing.T) {
+				s := startNode(t)
+				s.exec(`CREATE TABLE org (id int PRIMARY KEY) WITH ('placement.group' = 'id');
+					CREATE TABLE task (id int PRIMARY KEY, org int CONSTRAINT o REFERENCES org) WITH ('placement.follow' = 'o');
+					CREATE TABLE note (id int PRIMARY KEY, task int CONSTRAINT t REFERENCES task ON DELETE ` + action + `) WITH ('placement.follow' = 't');
+					CREATE INDEX ON note (task)`)
+				s.exec(`INSERT INTO org SELECT generate_series(0, 5); INSERT INTO task SELECT g, g % 6 FROM generate_series(1, 60) g;
+					INSERT INTO note SELECT g, 50 + g % 6 FROM generate_series(1, 1200) g; INSERT INTO note VALUES (0, 30)`)
+				s.awaitIndexBuilds()
+				for _, sql := range []string{
+					"DELETE FROM task WHERE id = 1",
+					"DELETE FROM task WHERE id IN (6, 12, 18)",
+					"DELETE FROM task WHERE id IN (20, 21, 22, 23, 24, 25)",
+					"UPDATE task SET org = 1 WHERE id = 30",
+				} {
+					s.wantAtMost(sql, "Rows Scanned", 50)
+				}
+			})
+		})
+	}
+}
