@@ -48,6 +48,10 @@ type constraintBuilder struct {
 	// writing lets one build transaction at a time lock rows and commit. The deadlock detector does not know this mutex,
 	// so a transaction must acquire it before its first row lock.
 	writing sleeplock.Mutex
+
+	// Only one goroutine fills value columns. It owns these fields.
+	reuse   scanReuse
+	encoded []byte
 }
 
 // scannedRow is a row as of the start of the build.
@@ -76,6 +80,7 @@ func (dx *executor) buildRows(ctx context.Context, c *constraint.Set, values pla
 				b.local = append(b.local, n)
 			}
 		}
+		b.reuse.allowed = dx.mayReuseScan(c)
 		b.columns = projection.LiveColumns(t) // whole rows are written, and the batch size must reflect that
 	}
 	if done, err := b.start(ctx, dx); done || err != nil {
@@ -231,7 +236,10 @@ func (b *constraintBuilder) commit(ctx context.Context, dx *executor) error {
 // verify that the rows are unchanged since the scan and that the entries do not exist. If either check fails, it
 // returns false and has had no effect.
 func (b *constraintBuilder) buildOptimistically(ctx context.Context, dx *executor, rows []scannedRow) (done bool, err error) {
-	if dx.Tx != nil || len(b.Keys)+len(b.values) > 0 {
+	if len(b.values) > 0 {
+		return b.fillFromScan(ctx, dx, rows)
+	}
+	if dx.Tx != nil || len(b.Keys) > 0 {
 		return false, nil
 	}
 	if b.concurrent { // it locks the entries while it computes them
