@@ -49,6 +49,9 @@ var SharedStatistics = Feature{13}
 // ReservedRanges lets a bulk load write in place into a table that has rows. See command.Prepare.ReservesRange.
 var ReservedRanges = Feature{13}
 
+// PackedSortKeys lets a collated index store shorter sort keys. See collatefn.PackedVersion.
+var PackedSortKeys = Feature{13}
+
 // RowsRead lets partitions and delegates report the rows that a statement has examined. See command.Write.CountsFiltered.
 var RowsRead = Feature{13}
 

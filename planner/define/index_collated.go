@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
@@ -20,6 +21,14 @@ func needsCompanion(snap *catalog.Snapshot, t *catalog.Table, x *catalog.Index) 
 		return false
 	}
 	return slices.ContainsFunc(x.Keys, func(k catalog.IndexKey) bool { return keyLocale(snap, t, &k) != "" })
+}
+
+// companionVersion returns the catalog.Index.CollationVersion of a new companion.
+func companionVersion(snap *catalog.Snapshot) string {
+	if snap.Cluster.Has(format.PackedSortKeys) {
+		return collatefn.PackedVersion()
+	}
+	return collatefn.Version()
 }
 
 // keyLocale returns the locale that orders an index key, or "" if it is ordered by bytes.
@@ -76,7 +85,8 @@ func (d *tableBuilder) addCompanions(reset []object.OID) error {
 		if err != nil {
 			return err
 		}
-		t.Indexes = append(t.Indexes, catalog.Index{Name: x.Name, Method: x.Method, Keys: keys, Where: x.Where, Reads: x.Reads, CollationVersion: collatefn.Version()})
+		t.Indexes = append(t.Indexes, catalog.Index{Name: x.Name, Method: x.Method, Keys: keys, Where: x.Where, Reads: x.Reads,
+			CollationVersion: companionVersion(d.binder.Config.Catalog)})
 		companion := &t.Indexes[len(t.Indexes)-1]
 		if err := d.chooseIndexStorage(companion); err != nil {
 			return err
@@ -102,7 +112,7 @@ func (d *tableBuilder) companionKeys(x *catalog.Index) ([]catalog.IndexKey, erro
 			value, err = expr.WithoutCollateClauses(value)
 		}
 		if err == nil {
-			value, err = expr.CollatedText{Text: value, Locale: locale}.IndexKey()
+			value, err = expr.CollatedText{Text: value, Locale: locale}.IndexKey(companionVersion(d.binder.Config.Catalog))
 		}
 		if err != nil {
 			return nil, err

@@ -10,7 +10,6 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
-	"github.com/ssmr/ssmr/internal/sql/expr/collatefn"
 	"github.com/ssmr/ssmr/internal/sql/index"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
@@ -177,7 +176,7 @@ func (a *tableAlterer) refreshIndexStorage(column int) error {
 func MayBeOutdated(snap *catalog.Snapshot, t *catalog.Table, x *catalog.Index) bool {
 	c := t.Companion(x.Name)
 	return hasUnfrozenExprs(x) || lacksValueColumn(t, x) || !slices.Equal(x.Keys, foldedKeys(snap, t, x)) ||
-		needsCompanion(snap, t, x) && (c == nil || c.Building || c.CollationVersion != collatefn.Version())
+		needsCompanion(snap, t, x) && (c == nil || c.Building || c.CollationVersion != companionVersion(snap))
 }
 
 // lacksValueColumn reports whether partitions compute a key of x that a new index would store in a value column.

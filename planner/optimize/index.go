@@ -177,7 +177,7 @@ func indexAsTable(stop expr.Interrupter, t *catalog.Table, x *catalog.Index, ter
 		by.Columns = append(by.Columns, catalog.Column{Name: k.Value.Text, Type: k.Type})
 		if text, ok := k.CollatedText(); ok {
 			by.Columns[column].Name = declaredKeyName(t, x, n)
-			terms = collatedKey{text, expr.NewColumn(column, k.Type, "")}.translateAll(stop, terms)
+			terms = collatedKey{text, expr.NewColumn(column, k.Type, ""), x.CollationVersion}.translateAll(stop, terms)
 			continue
 		}
 		value, err := decodeIndexExpr(k.Value)

@@ -15,7 +15,7 @@ import (
 // servesLookups reports whether x has local entries that are worth considering for the given conditions or sort keys. A
 // companion is used only for sort keys, and only if this node computes the same keys as the companion stores.
 func servesLookups(t *catalog.Table, x *catalog.Index, exprs []expr.Expr) bool {
-	if x.IsCompanion() && (x.CollationVersion != collatefn.Version() || !slices.ContainsFunc(exprs, expr.HasSortKey)) {
+	if x.IsCompanion() && (!collatefn.Computes(x.CollationVersion) || !slices.ContainsFunc(exprs, expr.HasSortKey)) {
 		return false
 	}
 	return index.New(t, x) != nil
@@ -43,7 +43,8 @@ func losesPrefix(l, present *plan.IndexLookup) bool {
 // stored sort key. The results only choose key ranges and orders, and are never evaluated for a row.
 type collatedKey struct {
 	expr.CollatedText
-	column expr.Expr
+	column  expr.Expr
+	version string // catalog.Index.CollationVersion
 }
 
 // declaredKeyName returns the name that indexAsTable gives to key i of the declared index of a companion.
@@ -129,7 +130,7 @@ func (k collatedKey) bound(op string, own, value expr.Expr) expr.Expr {
 	default:
 		return nil
 	}
-	key, err := other.IndexKey()
+	key, err := other.IndexKey(k.version)
 	if err != nil {
 		return nil
 	}

@@ -163,3 +163,31 @@ func run(t *testing.T, conn *pgx.Conn, script string) string {
 
 // statements splits a script after each line that ends with a semicolon.
 func statements(script string) []string { return strings.SplitAfter(strings.TrimSpace(script), ";\n") }
+
+// A collated index from before the finalization has unpacked sort keys. It keeps them until REINDEX.
+func TestCollatedIndexOfBaseline(t *testing.T) {
+	conn := connect(t, start(t, extract(t, fixture{format.MinVersion, format.MinVersion}.dataDir())))
+	mustExec(t, conn, `CREATE TABLE word (w text COLLATE "en-x-icu")`)
+	mustExec(t, conn, "INSERT INTO word SELECT unnest('{a,A,b,B,c}'::text[])")
+	mustExec(t, conn, "CREATE INDEX ON word (w)")
+	const revision, lookup = "SELECT _revision FROM word WHERE w = 'a';", "SELECT w FROM word WHERE w >= 'b' AND w <= 'B' ORDER BY w LIMIT 5;"
+	for _, step := range []struct {
+		sql      string
+		rewrites bool
+	}{
+		{"REINDEX TABLE word", false},
+		{"ALTER CLUSTER FINALIZE UPGRADE", false},
+		{"DELETE FROM word WHERE w = 'B'; INSERT INTO word VALUES ('B')", false},
+		{"REINDEX TABLE word", true},
+		{"REINDEX TABLE word", false},
+	} {
+		before := run(t, conn, revision)
+		mustExec(t, conn, step.sql)
+		if rewrote := run(t, conn, revision) != before; rewrote != step.rewrites {
+			t.Errorf("%s has rewritten the rows: %v, want %v", step.sql, rewrote, step.rewrites)
+		}
+		if got, plan := run(t, conn, lookup), run(t, conn, "EXPLAIN "+lookup); got != "b\nB\n" || !strings.Contains(plan, "word_w_idx") {
+			t.Errorf("after %s: got %q, want b and B from the index; the plan is\n%s", step.sql, got, plan)
+		}
+	}
+}

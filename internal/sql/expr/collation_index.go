@@ -11,9 +11,9 @@ type CollatedText struct {
 	Locale string
 }
 
-// IndexKey returns the sort key of the string in the form that indexes store, for this binary's collation version.
-func (c CollatedText) IndexKey() (Expr, error) {
-	return NewFunction("collation_index_key", c.Text, textConst(c.Locale), textConst(collatefn.Version()))
+// IndexKey returns the sort key of the string in the form that indexes store, for the given collation version.
+func (c CollatedText) IndexKey(version string) (Expr, error) {
+	return NewFunction("collation_index_key", c.Text, textConst(c.Locale), textConst(version))
 }
 
 // Column returns the column that the string consists of, ignoring a cast to text. It returns -1 for any other expression.

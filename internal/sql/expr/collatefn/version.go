@@ -1,6 +1,7 @@
 package collatefn
 
 import (
+	"strings"
 	"unicode"
 
 	"golang.org/x/text/collate"
@@ -20,21 +21,32 @@ var version = revision + "-" + collate.CLDRVersion + "-" + norm.Version + "-" + 
 // Version identifies the sort keys that this binary computes. Keys of different versions must not be compared.
 func Version() string { return version }
 
+// PackedVersion identifies index keys that have the order of Version, but are about half as long.
+func PackedVersion() string { return version + packedSuffix }
+
+const packedSuffix = "-packed"
+
+// Computes reports whether this binary computes the index keys of the given version.
+func Computes(wanted string) bool { return strings.TrimSuffix(wanted, packedSuffix) == version }
+
 // MaxIndexKeyBytes is the length at which collation_index_key truncates its result. It must be at least index.MaxBytes,
 // so that the entry of a truncated key is recognized as truncated.
 const MaxIndexKeyBytes = 1024
 
 // indexKey implements collation_index_key. Two zero bytes end the weights, because they sort before every weight.
 func (c *collators) indexKey(env *sqlfn.Env, v, locale, wanted datum.Datum) (datum.Datum, error) {
-	if wanted.Text() != version {
+	if !Computes(wanted.Text()) {
 		return datum.NewBytes([]byte{}), nil
 	}
 	var key []byte
 	err := c.withWeights(env, v, locale, func(weights []byte) {
-		key = make([]byte, min(len(weights)+2+len(v.Text()), MaxIndexKeyBytes))
-		if end := copy(key, weights) + 2; end < len(key) {
-			copy(key[end:], v.Text())
+		weights = append(weights, 0, 0)
+		if wanted.Text() != version {
+			weights = appendPacked(make([]byte, 0, 256), weights)
 		}
+		key = make([]byte, min(len(weights)+len(v.Text()), MaxIndexKeyBytes))
+		end := copy(key, weights)
+		copy(key[end:], v.Text())
 	})
 	return datum.NewBytes(key), err
 }

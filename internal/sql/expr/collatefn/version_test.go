@@ -26,7 +26,11 @@ var localesWithOptions = []string{"en-US", "fr-CA", "en-u-kn-true", "en-u-kb-tru
 	"en-u-ks-identic", "en-u-kc-true", "de-u-co-phonebk-kc-true-ks-level1"}
 
 func storedKey(t *testing.T, c *collators, s, locale string) []byte {
-	key, err := c.indexKey(&sqlfn.Env{}, datum.NewText(s), datum.NewText(locale), datum.NewText(Version()))
+	return keyOfVersion(t, c, s, locale, Version())
+}
+
+func keyOfVersion(t *testing.T, c *collators, s, locale, version string) []byte {
+	key, err := c.indexKey(&sqlfn.Env{}, datum.NewText(s), datum.NewText(locale), datum.NewText(version))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -83,9 +87,11 @@ func TestIndexKeysHaveOrderOfSortKeys(t *testing.T) {
 				key, _ := known.key(&sqlfn.Env{}, datum.NewText(texts[i]), datum.NewText(locale))
 				keys[i] = key.Text()
 			}
-			got := bytes.Compare(storedKey(t, known, texts[0], locale), storedKey(t, known, texts[1], locale))
-			if want := strings.Compare(keys[0], keys[1]); got != want {
-				t.Fatalf("seed %d, %s: the index keys of %q compare as %d, want %d", seed, locale, texts, got, want)
+			for _, v := range []string{Version(), PackedVersion()} {
+				got := bytes.Compare(keyOfVersion(t, known, texts[0], locale, v), keyOfVersion(t, known, texts[1], locale, v))
+				if want := strings.Compare(keys[0], keys[1]); got != want {
+					t.Fatalf("seed %d, %s, version %s: the index keys of %q compare as %d, want %d", seed, locale, v, texts, got, want)
+				}
 			}
 		}
 	}
