@@ -325,6 +325,13 @@ func (w *writeOperation) evaluateBatches(ctx context.Context, batches []routing.
 		return nil, err
 	}
 	defer from.Close()
+	if len(batches) == 1 {
+		answers := w.evaluate(ctx, from, batches[0], requests[0])
+		if errors.Is(answers[len(answers)-1].err, errLargeWrite) {
+			return nil, errLargeWrite
+		}
+		return answers, nil
+	}
 	answers := make([][]partitionEvaluation, len(batches))
 	evaluations := routing.NewParallel(w.svc.cfg.Parallelism)
 	ctx, stop := context.WithCancelCause(ctx)
@@ -401,7 +408,8 @@ func (w *writeOperation) lockFound(ctx context.Context, answers []partitionEvalu
 		_, err = w.tx.Locks.LockBatches(ctx, missing.Items, batches, mode, command.LockWaits)
 	}
 	few := len(missing.Items) < inject.Shrink(inject.RequestTargets, minConfirmedRows, 4)
-	return err != nil || few || !w.stillCurrent(ctx, answers), err
+	local := len(batches) == 1 && w.svc.deps.Partitions.LeadsLocally(batches[0].Partition)
+	return err != nil || few && !local || !w.stillCurrent(ctx, answers), err
 }
 
 // minConfirmedRows is the number of rows from which a search costs much more than the round trip of stillCurrent.
