@@ -14,6 +14,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/scans"
 	"github.com/ssmr/ssmr/planner/execute/stmt"
 	"github.com/ssmr/ssmr/planner/execute/txn/deferred"
+	"github.com/ssmr/ssmr/planner/plan"
 )
 
 // Writer is the upper layer that executes the writes which constraints cause. The methods that change rows must do
@@ -42,6 +43,9 @@ type Enforcer struct {
 	reassigned    bool         // true once a referential action has assigned values other than NULL
 	severalWrites bool         // see ExpectSeveralWrites
 	regrouping    bool         // see announceStrays
+
+	// searches holds the plans that find the children of a single key. A cascade along a chain repeats them for each row.
+	searches map[searchID]*plan.Scan
 }
 
 // New returns the enforcer for the statement of sc.

@@ -165,11 +165,31 @@ func (ce *Enforcer) planSearch(ctx context.Context, b keyBatch, mode lockmode.Mo
 		}
 		return s, err
 	}
-	where, err := b.condition(ctx, b.Followed() && b.keys[0].deleted != nil && ce.onlyDeletes())
+	first, id := &b.keys[0], searchID{b.parent, b.Table, b.Key.OID}
+	inParentGroups := b.Followed() && first.deleted != nil && ce.onlyDeletes()
+	reusable := len(b.keys) == 1 && !inParentGroups && !first.neverExisted && !hasNull(first.old) // the key is only in parameters
+	if s := ce.searches[id]; s != nil && reusable {
+		return &plan.Scan{Table: s.Table, Access: s.Access, Program: s.Program}, nil
+	}
+	where, err := b.condition(ctx, inParentGroups)
 	if err != nil {
 		return nil, err
 	}
-	return searchFor(ctx, b.Table, where)
+	s, err := searchFor(ctx, b.Table, where)
+	if err != nil || !reusable {
+		return s, err
+	}
+	if ce.searches == nil {
+		ce.searches = make(map[searchID]*plan.Scan)
+	}
+	ce.searches[id] = s
+	return &plan.Scan{Table: s.Table, Access: s.Access, Program: s.Program}, nil // the caller completes the copy
+}
+
+// searchID identifies a foreign key together with the descriptors of its tables.
+type searchID struct {
+	parent, child *catalog.Table
+	key           object.OID
 }
 
 // searchFor returns a scan of the rows that match a condition. It does not assume that rows are with their parents.
