@@ -37,10 +37,18 @@ func (n *commitNotices) isRedundant(to MemberID, req *raft.AppendEntriesRequest)
 	if len(req.Entries) > 0 || isHeartbeat(req) {
 		return false
 	}
+	sent := n.lastSent(to, req)
+	return !sent.IsZero() && n.clock.Now().Sub(sent) < n.maxInterval
+}
+
+// lastSent returns the send time of the last notice that the follower has acknowledged, or zero if it differs from req.
+func (n *commitNotices) lastSent(to MemberID, req *raft.AppendEntriesRequest) time.Time {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	last := n.lastAcked[to]
-	return last == noticeOf(req, last.sent) && n.clock.Now().Sub(last.sent) < n.maxInterval
+	if last := n.lastAcked[to]; last == noticeOf(req, last.sent) {
+		return last.sent
+	}
+	return time.Time{}
 }
 
 // recordAck records that a follower acknowledged a commit index message.

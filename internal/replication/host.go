@@ -29,6 +29,7 @@ type Host struct {
 	stop             context.CancelFunc
 	transferSlots    chan struct{} // semaphore for outgoing state transfers
 	transferPacer    transferPacer
+	idleRounds       idleRounds
 	readIndexClients sync.Map // object.NodeID -> *readIndexClient
 
 	creatingChild sleeplock.Mutex // keeps a replica from starting while a split creates it
@@ -86,6 +87,7 @@ func NewHost(cfg Config) (*Host, error) {
 		cfg:   cfg, self: cfg.Network.Node(), stored: stored, log: cfg.Logger, ctx: ctx, stop: stop,
 		transferSlots: make(chan struct{}, maxStateTransfers),
 		transferPacer: transferPacer{bytesPerSecond: cfg.Limits.TransferBytesPerSecond},
+		idleRounds:    idleRounds{origin: time.Now(), interval: cfg.Timing.Heartbeat / roundsPerTimeout},
 		groups:        make(map[object.RaftGroupID]*RaftGroup), starting: make(map[object.RaftGroupID]bool),
 		machines: make(map[object.StateMachineID]*Machine),
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/ssmr/ssmr/internal/lib/broadcast"
 	"github.com/ssmr/ssmr/internal/lib/wire"
 	"github.com/ssmr/ssmr/internal/storage"
 	"github.com/ssmr/ssmr/internal/testhooks/inject"
@@ -47,6 +48,7 @@ type logStore struct {
 	// canSyncAsync reports whether this replica is the leader of a Raft group that has other voters. If so, it may
 	// replicate a command entry while it is still syncing the entry to its own disk. See log_sync.go.
 	canSyncAsync func() bool
+	appended     broadcast.Signal // woken after last has grown
 
 	// configurations contains the indexes of the configuration entries that the log had when it was opened, in
 	// ascending order.
@@ -334,6 +336,7 @@ func (s *logStore) recordStored(logs []*raft.Log, sizes []uint32, early *storage
 	s.recent = s.recent[drop:]
 	full := s.bytesSinceSnapshot >= s.limits.SnapshotBytes || s.entriesSinceSnapshot >= s.limits.SnapshotEntries
 	s.mu.Unlock()
+	s.appended.Wake()
 	if full {
 		s.onFull()
 	}

@@ -219,7 +219,7 @@ func (g *RaftGroup) start(cfg RaftGroupConfig) (err error) {
 		promises: newVotePromises(h.cfg.Clock, h.cfg.Timing.Heartbeat, !exists || newChild, g.lease),
 		pace:     newFollowerPacer(h.cfg.Clock, g.id),
 		notices:  newCommitNotices(h.cfg.Clock, h.cfg.Timing.Heartbeat/4),
-		incoming: make(chan raft.RPC), ctx: g.ctx,
+		incoming: make(chan raft.RPC), ctx: g.ctx, rounds: &h.idleRounds, heartbeats: &g.heartbeats,
 	}
 	config := g.raftConfig()
 	if _, known := h.stored.get(g.id); !known && !exists && len(cfg.Peers) > 0 {

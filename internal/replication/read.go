@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/ssmr/ssmr/internal/lib/broadcast"
 	"github.com/ssmr/ssmr/internal/observe/waits"
 )
 
@@ -144,7 +145,8 @@ func (g *RaftGroup) currentAsOf() time.Time {
 
 // heartbeatTrigger makes the leader send heartbeats immediately. Concurrent calls share one round.
 type heartbeatTrigger struct {
-	g *RaftGroup
+	g       *RaftGroup
+	started broadcast.Signal // woken after running is set
 
 	mu      sync.Mutex // guards the fields below
 	running bool
@@ -162,7 +164,14 @@ func (p *heartbeatTrigger) trigger() {
 		return
 	}
 	p.running = true
+	p.started.Wake()
 	go p.run()
+}
+
+func (p *heartbeatTrigger) isRunning() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.running
 }
 
 func (p *heartbeatTrigger) run() {

@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/ssmr/ssmr/internal/lib/backoff"
+	"github.com/ssmr/ssmr/internal/lib/fanout"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/transport"
 )
@@ -48,6 +49,8 @@ type raftTransport struct {
 	promises       *votePromises
 	pace           *followerPacer
 	notices        *commitNotices
+	rounds         *idleRounds
+	heartbeats     *heartbeatTrigger
 	log            *logStore
 	snapshots      *snapshotStore
 	logger         *slog.Logger
@@ -95,10 +98,14 @@ func (t *raftTransport) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress)
 }
 
 func (t *raftTransport) call(to raft.ServerID, method uint16, timeout time.Duration, req []byte) ([]byte, error) {
+	return t.callInRound(nil, to, method, timeout, req)
+}
+
+func (t *raftTransport) callInRound(round *fanout.Member, to raft.ServerID, method uint16, timeout time.Duration, req []byte) ([]byte, error) {
 	if err := t.admit(MemberID(to).Node()); err != nil {
 		return nil, fmt.Errorf("%w: %w", transport.ErrUnreachable, err)
 	}
-	ctx, cancel := context.WithTimeout(t.ctx, timeout)
+	ctx, cancel := context.WithTimeout(round.Attach(t.ctx), timeout)
 	defer cancel()
 	return t.network.Call(ctx, MemberID(to).Node(), method, addMemberIDs(req, t.self, MemberID(to)))
 }
@@ -129,13 +136,17 @@ func (t *raftTransport) stillReplicatesTo(id raft.ServerID, term uint64) bool {
 }
 
 func (t *raftTransport) sendAppend(id raft.ServerID, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	round := t.awaitRound(MemberID(id), req)
+	defer round.Leave()
+	// A late heartbeat of a leader that has stepped down would postpone the election.
+	deposed := round != nil && !t.stillReplicatesTo(id, req.Term)
 	if err := t.checkHistory(MemberID(id), req.Term); err != nil {
 		return err
 	}
 	if err := t.checkFirstEntries(id, req); err != nil {
 		return err
 	}
-	if t.notices.isRedundant(MemberID(id), req) {
+	if deposed || round == nil && t.notices.isRedundant(MemberID(id), req) {
 		*resp = raft.AppendEntriesResponse{RPCHeader: rpcHeader(MemberID(id)), Term: req.Term, LastLog: req.PrevLogEntry, Success: true}
 		return nil
 	}
@@ -157,7 +168,7 @@ func (t *raftTransport) sendAppend(id raft.ServerID, req *raft.AppendEntriesRequ
 	if n > 0 {
 		t.pace.begin(MemberID(id), sent)
 	}
-	answer, err := t.call(id, methodAppend, timeout, b)
+	answer, err := t.callInRound(round, id, methodAppend, timeout, b)
 	if n > 0 {
 		t.pace.end(MemberID(id), sent, err)
 	} else if err != nil {
