@@ -12,6 +12,9 @@ import (
 const (
 	// sampleInterval is the interval between samples of the CPU load.
 	sampleInterval = 20 * time.Millisecond
+	// idleInterval replaces it after the process has used less than 1/idleShare of a processor for coolDown.
+	idleInterval = 100 * time.Millisecond
+	idleShare    = 4
 	// maxSchedulingDelay is the wakeup delay above which the processors count as saturated.
 	maxSchedulingDelay = 3 * time.Millisecond
 	// longRun is the threshold for detecting CPU-bound work: such work is assumed if goroutines run longer than
@@ -45,18 +48,24 @@ func shareProcessors(ctx context.Context) {
 	defer threads.set(0)
 	more, busy, writing := 0, time.Time{}, time.Time{}
 	work := newWorkMeter()
-	for ctx.Err() == nil {
-		asleep := time.Now()
-		time.Sleep(sampleInterval)
+	for active := time.Now(); ctx.Err() == nil; {
+		asleep, spent, interval := time.Now(), work.spent, sampleInterval
+		if asleep.Sub(active) > coolDown {
+			interval = idleInterval
+		}
+		time.Sleep(interval)
 		now := time.Now()
 		if work.long() {
 			busy = now
+		}
+		if work.spent-spent >= interval/idleShare {
+			active = now
 		}
 		if work.wrote {
 			writing = now
 		}
 		switch {
-		case busy == now && now.Sub(asleep) > sampleInterval+maxSchedulingDelay && more < maxExtraThreads:
+		case busy == now && now.Sub(asleep) > interval+maxSchedulingDelay && more < maxExtraThreads:
 			more += threadStep
 		case more > 0 && now.Sub(busy) > coolDown:
 			more = 0
