@@ -26,4 +26,18 @@ func runCascade(r *reporter, o options) {
 		theirs, ours := ms(medianDuration(took[0])), ms(medianDuration(took[1]))
 		fmt.Printf("%-14d %12.1f %12.1f %8.2f\n", children, theirs, ours, ours/theirs)
 	}
+
+	const chain = 2000
+	var took [2][]time.Duration
+	for range o.rounds {
+		for i := range took {
+			run(i, `DROP TABLE IF EXISTS revision;
+				CREATE TABLE revision (id int PRIMARY KEY, previous int REFERENCES revision ON DELETE CASCADE); CREATE INDEX ON revision (previous)`)
+			run(i, fmt.Sprintf("INSERT INTO revision SELECT g, nullif(g - 1, 0) FROM generate_series(1, %d) g", chain))
+			took[i] = append(took[i], run(i, "DELETE FROM revision WHERE id = 1"))
+		}
+	}
+	theirs, ours := ms(medianDuration(took[0])), ms(medianDuration(took[1]))
+	fmt.Printf("# a chain of %d rows, each the child of the one before it; the target for the ratio is at most 10\n", chain)
+	fmt.Printf("%-14d %12.1f %12.1f %8.2f\n", 1, theirs, ours, ours/theirs)
 }

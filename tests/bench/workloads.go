@@ -14,6 +14,7 @@ var standaloneWorkloads = []struct {
 	{"tpch", "reporting queries modeled on TPC-H", runTPCH},
 	{"plans", "statements that ORMs and job queues send, on tables of 100,000 rows and more", runPlans},
 	{"queue", "taking 48,000 jobs from a queue, and importing 20,000 rows in one transaction", runQueue},
+	{"textindexes", "CPU time of building indexes on collated text and on an expression, on one server each", runTextIndexes},
 	{"cascade", "deleting 10,000 parent rows, with and without children", runCascade},
 	{"largeupdate", "updating 10,000,000 rows in a transaction block, with concurrent reads", runLargeUpdate},
 	{"copy", "COPY of 1,000,000 rows, in and out", runCopy},
