@@ -28,6 +28,10 @@ func (a *tableAlterer) replaceHiddenKey() error {
 	i := slices.IndexFunc(t.Indexes, func(x catalog.Index) bool {
 		return x.Primary && !x.Deferrable && a.canBeStorageKey(x.Columns()) && (x.OID == 0 || a.plan.Spec.Rekeyed)
 	})
+	if i >= 0 && t.PrimaryKey == nil { // the statement has dropped the old key, and would add a hidden one
+		a.promoteIndexToKey(i)
+		return nil
+	}
 	if i < 0 || len(t.PrimaryKey) != 1 || !t.Columns[t.PrimaryKey[0]].Hidden || !a.plan.Spec.Rekeyed && hasNotValidChecks(t) {
 		return nil
 	}
@@ -91,7 +95,7 @@ func (a *tableAlterer) addConstraintUsingIndex(con *ast.Constraint) error {
 		if hasConstraint(t, con.Name) {
 			return pgerror.New(pgerror.DuplicateObject, "constraint %q for relation %q already exists", con.Name, t.Name)
 		}
-		if a.binder.relationExists(catalog.QualifiedName{Schema: t.Schema, Name: con.Name}) {
+		if a.relationExists(con.Name) {
 			return pgerror.New(pgerror.DuplicateTable, "relation %q already exists", con.Name)
 		}
 		a.plan.Notices = append(a.plan.Notices, plan.Notice{Code: pgerror.SuccessfulCompletion,
