@@ -26,11 +26,24 @@ func setsOnlyOptions(tree ast.Statement) bool {
 	})
 }
 
-// rewriteOnline runs a change of placement as a job, if it rewrites large tables and is a transaction of its own. Otherwise done is
-// false.
+// swapsPrimaryKey reports whether a statement only drops a constraint and makes an existing index the primary key. That index keeps
+// the new key unique while a job copies the rows.
+func swapsPrimaryKey(tree ast.Statement) bool {
+	st, ok := tree.(*ast.AlterTable)
+	if !ok || len(st.Actions) != 2 {
+		return false
+	}
+	drop, drops := st.Actions[0].(*ast.DropConstraint)
+	add, adds := st.Actions[1].(*ast.AddConstraint)
+	return drops && !drop.Cascade && adds && add.Constraint.Kind == ast.PrimaryKeyConstraint && add.Constraint.Index != ""
+}
+
+// rewriteOnline runs a change of placement or of the primary key as a job, if it rewrites large tables and is a transaction of its
+// own. Otherwise done is false.
 func (r *statementRun) rewriteOnline(ctx context.Context, p *plan.Plan) (done bool, err error) {
 	s, engine := r.s, r.s.backend.deps.Rewrites
-	if !setsOnlyOptions(r.st.Tree) || engine == nil || !s.statementIsAlone() || s.tx.InRoutine || s.tx.Modes.ReadOnly {
+	keepsValues := setsOnlyOptions(r.st.Tree) || swapsPrimaryKey(r.st.Tree)
+	if !keepsValues || engine == nil || !s.statementIsAlone() || s.tx.InRoutine || s.tx.Modes.ReadOnly {
 		return false, nil
 	}
 	online, err := engine.Suits(ctx, p, s.settings.Derived.Execution)

@@ -194,7 +194,7 @@ func obstacleTo(snap *catalog.Snapshot, a *plan.AlterTable) string {
 	return ""
 }
 
-// Suits reports whether a statement that only sets or resets options should run as a job. It should not if its tables are so
+// Suits reports whether a statement that is allowed in a Task should run as a job. It should not if its tables are so
 // small that rewriting them takes no longer than a job's last step. If large tables must be blocked, Suits sends a notice.
 func (e *Engine) Suits(ctx context.Context, p *plan.Plan, settings *stmt.Settings) (bool, error) {
 	snap := e.Executor.Transactions().Catalog(nil)

@@ -80,7 +80,7 @@ func (e *Engine) Counters() []status.Counter {
 // Task is everything that another node needs to repeat a job. The oracle stores it.
 type Task struct {
 	Command string `json:"command"` // the command tag
-	// Statements take effect together. They may only set and reset options.
+	// Statements take effect together. They may only set and reset options, or make a unique index the primary key.
 	Statements []string      `json:"statements"`
 	Role       object.RoleID `json:"role"`
 	SearchPath string        `json:"search_path"`

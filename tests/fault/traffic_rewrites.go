@@ -93,9 +93,27 @@ func (t *rewriteTraffic) changePlacement(c *client) {
 	}
 	defer func(timeout time.Duration) { c.timeout, t.next = timeout, time.Now().Add(2*time.Second) }(c.timeout)
 	c.timeout = scaleStallLimit
+	if c.rnd.IntN(5) == 0 {
+		t.swapKey(c)
+		return
+	}
 	const follow, reset = "bottle SET ('placement.follow' = 'bottle_crate_fkey')", "bottle RESET ('placement.follow'), SET (placement = "
 	t.exec(c, "ALTER TABLE "+pick(c.rnd, follow, follow, follow, reset+"'hash')", reset+"'auto')", reset+"'replicated')",
 		"crate SET (placement = 'hash')", "crate SET (placement = 'least_loaded')"))
+}
+
+// swapKey replaces the primary key with an equal one, which also rewrites the table.
+func (t *rewriteTraffic) swapKey(c *client) {
+	const swap = "ALTER TABLE bottle DROP CONSTRAINT bottle_pkey, ADD CONSTRAINT bottle_pkey PRIMARY KEY USING INDEX bottle_next"
+	t.exec(c, "CREATE UNIQUE INDEX IF NOT EXISTS bottle_next ON bottle (id)")
+	c.run(swap, func(ctx context.Context, o *operation) error {
+		o.usedTransaction = true
+		_, err := o.conn.Exec(ctx, swap)
+		if code := codeOf(err); code == "42704" || code == "55000" {
+			return abandonedError("the index has not been built")
+		}
+		return err
+	})
 }
 
 func (*rewriteTraffic) compare(c *client) error {
