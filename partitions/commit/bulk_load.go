@@ -51,7 +51,7 @@ func (x *attempt) runBulkLoad(ctx context.Context, l *command.BulkLoad) ([]*comm
 	x.begin(twophase.New(x.participants, false))
 	votes, failure := x.await(ctx)
 	if err != nil && !errors.Is(err, errNotStaged) {
-		return nil, err
+		return nil, x.notCommittedError(ctx, x.participants[0], err)
 	}
 	return votes, failure
 }

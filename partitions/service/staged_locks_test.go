@@ -1,6 +1,7 @@
 package service
 
 import (
+	"context"
 	"runtime"
 	"sync"
 	"sync/atomic"
@@ -274,4 +275,25 @@ func testReservedRange(t *testing.T) {
 	if staged := Must(load(30_000, func() error { return nil })); staged != rows || r.machine.SplitsInto() != 0 {
 		t.Errorf("after a split has failed to begin, a load staged %d rows, want %d", staged, rows)
 	}
+}
+
+// A load that is canceled while it reads its rows cannot commit, so its outcome must not be reported as unknown.
+func TestCanceledBulkLoadHasNoEffect(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := NewClusterOf(t, New, 1, 2, nil)[0].Client
+		ctx, cancel := context.WithCancel(TestContext(t))
+		defer cancel()
+		load := sparseLoad(func(int) { cancel() }, 1)
+		firstBatch := load.BulkLoad.Stream
+		load.BulkLoad.Stream = func(stage command.StageFunc) error {
+			if err := firstBatch(stage); err != nil {
+				t.Error(err)
+			}
+			return ctx.Err()
+		}
+		if _, err := c.Transact(ctx, load); !pgerror.HasCode(err, pgerror.SerializationFailure) {
+			t.Errorf("got %v, want an error that reports no effect", err)
+		}
+		MustWrite(t, c, CreateOf(10, 1))
+	})
 }
