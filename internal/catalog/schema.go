@@ -130,6 +130,9 @@ func (o *Objects) IsStaged(schema *Schema) bool {
 	return schema != nil && schema.Database != 0 && o.Definitions.Get(schema.Database) == nil
 }
 
+// InStagedSchema reports whether IsStaged holds for the schema of t.
+func (s *Snapshot) InStagedSchema(t *Table) bool { return s.IsStaged(s.SchemaByID(t.Schema)) }
+
 // TemporaryPrefix is the name prefix of the schemas that hold sessions' temporary tables.
 const TemporaryPrefix = "pg_temp_"
 

@@ -12,7 +12,7 @@ func (d *Dependencies) analyses(ctx context.Context) (list []Job, _ error) {
 	cache := d.Executor.Statistics()
 	version, snap := cache.Version(), d.Catalog.Catalog()
 	for _, t := range cache.Due(ctx) {
-		if t.IsView() || t.Shadow || snap.IsStaged(snap.SchemaByID(t.Schema)) || snap.Temporary(t) {
+		if t.IsView() || t.Shadow || snap.InStagedSchema(t) || snap.Temporary(t) {
 			continue
 		}
 		j := tableJob(snap, t, t.OID, "ANALYZE", t.Name)

@@ -121,7 +121,7 @@ func (d *Dependencies) localBuilds(ctx context.Context) (list []Job, _ error) {
 	for t := range snap.Tables.Values() {
 		isUnbuilt := func(x *catalog.Index) bool {
 			isListed := func(other catalog.Index) bool { return other.Building && other.Name == x.Name }
-			return unbuilt[x.OID] > 0 && index.New(t, x) != nil && !slices.ContainsFunc(t.Indexes, isListed) && !snap.IsStaged(snap.SchemaByID(t.Schema))
+			return unbuilt[x.OID] > 0 && index.New(t, x) != nil && !slices.ContainsFunc(t.Indexes, isListed) && !snap.InStagedSchema(t)
 		}
 		for _, b := range indexBuilds(t, isUnbuilt) {
 			j := b.job(snap)

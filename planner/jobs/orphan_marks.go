@@ -12,7 +12,7 @@ const unmarkLockTimeout = 100 * time.Millisecond
 func (d *Dependencies) parentChecks(context.Context) (list []Job, _ error) {
 	snap := d.Catalog.Catalog()
 	for t := range snap.GroupedTables.Values() {
-		if !t.HasOrphans() || t.Fenced || t.Shadow || snap.IsStaged(snap.SchemaByID(t.Schema)) || snap.Temporary(t) {
+		if !t.HasOrphans() || t.Fenced || t.Shadow || snap.InStagedSchema(t) || snap.Temporary(t) {
 			continue
 		}
 		j := tableJob(snap, t, t.OID, "CHECK PARENTS", t.Name)
