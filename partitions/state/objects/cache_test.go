@@ -68,7 +68,7 @@ func TestCacheIsBounded(t *testing.T) {
 	for i := range c.shards {
 		for id, r := range c.shards[i].objects.entries.All() {
 			kept++
-			bytes += len(id) + len(r.Row) + cachedObjectOverhead
+			bytes += len(id) + len(r.Row) + CachedObjectOverhead
 		}
 	}
 	if bytes > limit || kept < 100 {

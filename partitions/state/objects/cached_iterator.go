@@ -30,17 +30,12 @@ func (s *LayeredView) usesCache(w *Iterator, span command.Span) bool {
 
 // nextCached implements Next if usesCache is true.
 func (w *Iterator) nextCached() (found bool, err error) {
-	for len(w.matches) > 0 && !found && err == nil {
-		n := w.takeMatch()
-		if w.hidden.Has(n.ID) {
-			continue
+	for !found && err == nil {
+		n, ok := w.takeMatch()
+		if !ok || w.fromIndex {
+			return ok, nil
 		}
-		w.buf = append(w.buf[:0], n.ID...)
-		w.ID = w.buf
-		if n.Row != nil {
-			w.Record = Record{Row: n.Row}
-			return true, nil
-		}
+		w.setID(n.ID)
 		var ticket uint64
 		if w.Record, found, ticket = w.store.cached(n.ID); found {
 			break

@@ -21,11 +21,11 @@ type cachedRecord struct {
 	since Instant
 }
 
-// cachedObjectOverhead is the memory in bytes that a cached object uses in addition to its id and row.
-const cachedObjectOverhead = 104
+// CachedObjectOverhead is the memory in bytes that a cached object uses in addition to its id and row.
+const CachedObjectOverhead = 104
 
 func cachedObjectBytes(id object.ID, r cachedRecord) int {
-	return len(id) + len(r.Row) + cachedObjectOverhead
+	return len(id) + len(r.Row) + CachedObjectOverhead
 }
 
 func newGenerationalCache(limit int) generationalCache {

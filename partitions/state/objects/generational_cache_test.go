@@ -49,7 +49,7 @@ func TestRecent(t *testing.T) {
 		}
 		size := 0
 		for id, r := range c.entries.All() {
-			size += len(id) + len(r.Row) + cachedObjectOverhead
+			size += len(id) + len(r.Row) + CachedObjectOverhead
 		}
 		if i%100 == 0 && size > limit {
 			t.Fatalf("%d bytes are cached, the limit is %d", size, limit)

@@ -51,15 +51,10 @@ func (s *LayeredView) matchesIn(span command.Span) []IndexMatch {
 // moveToNextMatch advances to the next index match. It positions the storage iterator there, unless the index entry
 // already supplies the row or w.view is set.
 func (w *Iterator) moveToNextMatch() bool {
-	for len(w.matches) > 0 {
-		n := w.takeMatch()
-		if w.hidden.Has(n.ID) {
-			continue
-		}
-		if w.fromIndex = n.Row != nil; w.fromIndex {
-			w.buf = append(w.buf[:0], n.ID...)
-			w.ID, w.Record = w.buf, Record{Row: n.Row}
-			return true
+	for {
+		n, ok := w.takeMatch()
+		if !ok || w.fromIndex {
+			return ok
 		}
 		if w.seek = AppendKey(w.seek[:0], n.ID); w.view != nil {
 			w.meterErr = w.restrictMeter.Spend(command.SeekWork)
@@ -72,15 +67,31 @@ func (w *Iterator) moveToNextMatch() bool {
 			return false
 		}
 	}
-	return false
 }
 
-// takeMatch removes the next index match from w.matches.
-func (w *Iterator) takeMatch() (n IndexMatch) {
-	if last := len(w.matches) - 1; w.reverse {
-		n, w.matches = w.matches[last], w.matches[:last]
-	} else {
-		n, w.matches = w.matches[0], w.matches[1:]
+// takeMatch removes the next index match that is not hidden from w.matches. If its entry supplies the row, takeMatch sets
+// w.fromIndex and makes that row the current one.
+func (w *Iterator) takeMatch() (n IndexMatch, ok bool) {
+	for len(w.matches) > 0 {
+		if last := len(w.matches) - 1; w.reverse {
+			n, w.matches = w.matches[last], w.matches[:last]
+		} else {
+			n, w.matches = w.matches[0], w.matches[1:]
+		}
+		if w.hidden.Has(n.ID) {
+			continue
+		}
+		w.fromIndex = n.Row != nil
+		if w.fromIndex {
+			w.setID(n.ID)
+			w.Record = Record{Row: n.Row}
+		}
+		return n, true
 	}
-	return n
+	return IndexMatch{}, false
+}
+
+func (w *Iterator) setID(id object.ID) {
+	w.buf = append(w.buf[:0], id...)
+	w.ID = w.buf
 }

@@ -74,11 +74,11 @@ func (m *Partition) Reset() {
 // CacheDemand estimates the limit at which either cache could hold the whole partition. The object cache needs more than
 // the objects' size, because it has two generations and its shards fill unevenly.
 func (m *Partition) CacheDemand() (bytes int) {
-	const objectOverhead, headroom = 104, 3
+	const headroom = 3
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, s := range m.sizes {
-		bytes += int(s.Bytes + s.Objects*objectOverhead)
+		bytes += int(s.Bytes + s.Objects*objects.CachedObjectOverhead)
 	}
 	return headroom * bytes
 }
