@@ -220,6 +220,15 @@ func (j *joinPlanner) choosePath(kind plan.JoinKind, left *subplan, inner joinNo
 	return j.planner.cheapestPath(paths, left.rows, j.estimateRows(inner)), nil
 }
 
+// perRowPath returns the path that looks up each outer row alone, or nil. choosePath must have succeeded for the same arguments.
+func (j *joinPlanner) perRowPath(kind plan.JoinKind, inner joinNode, on []condition) *parameterizedPath {
+	paths, _ := j.parameterizedPaths(kind, inner, on)
+	if at := slices.IndexFunc(paths, func(p parameterizedPath) bool { return p.batched < 0 }); at >= 0 {
+		return &paths[at]
+	}
+	return nil
+}
+
 // improveLookUpJoin returns the lookup join found, unless each of its keys matches many rows and a parameterized join
 // reads far fewer. That join may use further conditions for its lookups, or stop at the first match. A semi-join that cannot stop
 // there is charged for its most common key too.
@@ -237,14 +246,13 @@ func (j *joinPlanner) improveLookUpJoin(found *subplan, kind plan.JoinKind, left
 	if usual+skew < (left.rows+1)*4*indexLookUpCost {
 		return found, nil
 	}
-	paths, err := j.parameterizedPaths(kind, inner, on)
-	if len(paths) == 0 || err != nil {
-		return found, err
+	path, err := j.choosePath(kind, left, inner, on)
+	if err != nil {
+		return nil, err
 	}
-	p.UsesStatistics = true
-	path := p.cheapestPath(paths, left.rows, j.estimateRows(inner))
-	if last := &paths[len(paths)-1]; skew > usual && last.batched < 0 && 2*last.cost(left.rows+1) < usual+skew {
-		path = last
+	perRow := j.perRowPath(kind, inner, on) // only this path stops at the first match, and so avoids the skew
+	if perRow != nil && skew > usual && 2*perRow.cost(left.rows+1) < usual+skew {
+		path = perRow
 	} else if path == nil || 2*path.cost(left.rows+1) > usual {
 		return found, nil
 	}

@@ -70,11 +70,11 @@ func (p *Planner) sampleSelectivity(t *logical.Table, s *statistics.Table, conds
 	for i, x := range tried {
 		terms[i] = p.sampledTerm(s, x)
 	}
+	if p.checkCancelled() != nil { // maxSampleWork bounds the loop
+		return selectivity
+	}
 	matches := 0.0
 	for row := range s.Rows {
-		if p.checkCancelled() != nil {
-			return selectivity
-		}
 		if !slices.ContainsFunc(terms, func(term *sampledTerm) bool { return !term.holds(env, row) }) {
 			matches++
 		}
