@@ -42,6 +42,7 @@ const (
 	kindPrepareOptions       // Prepare with a second byte of flags, which is encoded first
 	kindRetainChanges
 	kindRetainByDatabase
+	kindCountGroups
 )
 
 // AppendCommand encodes a command.
@@ -157,6 +158,8 @@ func AppendBody(dst []byte, body Body) []byte {
 		return appendUint(append(dst, kindRaiseVersionFloor), uint64(b.Floor))
 	case *ForgetResults:
 		return append(dst, kindForgetResults)
+	case *CountGroups:
+		return append(dst, kindCountGroups)
 	case *RetainChanges:
 		return appendRetainChanges(dst, b)
 	case *Discard:
@@ -240,6 +243,8 @@ func (r *reader) body() Body {
 		return &RaiseVersionFloor{Floor: r.version()}
 	case kindForgetResults:
 		return &ForgetResults{}
+	case kindCountGroups:
+		return &CountGroups{}
 	case kindRetainChanges:
 		return r.retainChanges(false)
 	case kindRetainByDatabase:

@@ -19,7 +19,7 @@ type Command struct {
 
 // Body is the operation that a command performs. It is one of *Write, *Depart, *Arrive, *CleanUpMove,
 // *InstallTable, *DropTable, *InstallSlots, *RaiseVersionFloor, *Prepare, *Finalize, *Resolve, *BuildIndex,
-// *LoadIndex, *Discard, *SplitSlots, *ForgetResults, *RetainChanges and *CancelCommand.
+// *LoadIndex, *CountGroups, *Discard, *SplitSlots, *ForgetResults, *RetainChanges and *CancelCommand.
 type Body interface{ body() }
 
 // ForgetResults makes the partition delete the results that it has saved for deduplication, because they may contain

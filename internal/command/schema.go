@@ -36,6 +36,10 @@ type BuildIndex struct {
 	Index object.OID     `json:"index"`
 }
 
+// CountGroups performs one step of storing the sizes of a partition's placement groups. Writes keep the sizes exact for all
+// rows that the steps have passed. The sender repeats the command until Result.Rest is empty. It needs format.GroupUsage.
+type CountGroups struct{}
+
 // BuildPause is the pause between two steps of an index build while there is foreground work, as a multiple of the last
 // step's duration. A step costs about twice its duration, because it causes as much work again in the storage engine's
 // background tasks. With this pause, other commands still keep more than half of their throughput.
@@ -45,3 +49,4 @@ func (*InstallTable) body() {}
 func (*DropTable) body()    {}
 func (*BuildIndex) body()   {}
 func (*LoadIndex) body()    {}
+func (*CountGroups) body()  {}

@@ -52,6 +52,10 @@ var ReservedRanges = Feature{13}
 // PackedSortKeys lets a collated index store shorter sort keys. See collatefn.PackedVersion.
 var PackedSortKeys = Feature{13}
 
+// GroupUsage lets partitions store and list the sizes of placement groups, and lets nodes report the work that they have done
+// for each. See command.CountGroups.
+var GroupUsage = Feature{13}
+
 // RowsRead lets partitions and delegates report the rows that a statement has examined. See command.Write.CountsFiltered.
 var RowsRead = Feature{13}
 

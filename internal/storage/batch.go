@@ -381,6 +381,9 @@ func (b *Batch) DeleteRange(lower, upper []byte) {
 	}
 }
 
+// Fail makes the commit of the batch fail with err. It is for a writer that cannot return the error of a read.
+func (b *Batch) Fail(err error) { b.recordError(err) }
+
 func (b *Batch) recordError(err error) {
 	if err != nil && b.err == nil {
 		b.err = translateError(err)

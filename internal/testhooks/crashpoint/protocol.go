@@ -52,7 +52,7 @@ func commandProtocol(typeName string) Protocol {
 		"changeEntries", "changeDefinitions", "changePartition", "changePlacementGroup", "restartSequence",
 		"InstallTable", "DropTable", "ForgetResults", "AdvanceJob", "BackfillDirectory", "PurgeDirectory":
 		return SchemaChange
-	case "BuildIndex", "LoadIndex":
+	case "BuildIndex", "LoadIndex", "CountGroups":
 		return IndexBuild
 	case "BeginSlotSplit", "AdvanceSlotSplit", "SplitSlots", "InstallSlots", "MovePinned":
 		return SlotSplit
