@@ -27,9 +27,13 @@ type Cluster struct {
 	SlotSplit *SlotSplit `json:"slot_split,omitempty"`
 
 	// SlotRequest is set by the allocator, together with a higher Settings.Partitions, until that slot split has ended.
-	SlotRequest  *SlotRequest  `json:"slot_request,omitempty"`
-	Weights      Weights       `json:"weights,omitzero"`
-	DatabasePins []DatabasePin `json:"database_pins,omitempty"`
+	SlotRequest  *SlotRequest `json:"slot_request,omitempty"`
+	Weights      Weights      `json:"weights,omitzero"`
+	DatabasePins []NodePin    `json:"database_pins,omitempty"`
+	GroupPins    []NodePin    `json:"group_pins,omitempty"`
+	// Dedicated lists the partitions that have no hash slots, and receive only the placement group of a pin. Those that no
+	// pin has are spare. Only the oracle changes the list.
+	Dedicated []object.PartitionID `json:"dedicated,omitempty"`
 }
 
 // ClusterSettings holds the parameters of ALTER CLUSTER.
@@ -51,6 +55,8 @@ type ClusterSettings struct {
 
 	// NoAutoSpread keeps auto tables in the partition of their database, even if they exceed SplitThreshold.
 	NoAutoSpread bool `json:"no_auto_spread,omitempty"`
+	// NoAutoBalance keeps the server from moving placement groups with the policy hash to even out the load.
+	NoAutoBalance bool `json:"no_auto_balance,omitempty"`
 	// RaftGroups is the requested number of Raft groups. They are split until there are at least this many.
 	RaftGroups int `json:"raft_groups,omitempty"`
 	// SplitSize and SplitLoad are 0 for their defaults. See SplitThreshold.
@@ -147,7 +153,7 @@ type RaftGroup struct {
 	// PreferredLeader is the node that leads the Raft group unless most of its commands come from another node. It
 	// may be empty.
 	PreferredLeader object.NodeID `json:"preferred_leader,omitempty"`
-	// LeaderPinned means that PreferredLeader follows from a DatabasePin, and leads wherever the commands come from.
+	// LeaderPinned means that PreferredLeader follows from a NodePin, and leads wherever the commands come from.
 	LeaderPinned bool `json:"leader_pinned,omitempty"`
 	// Parent is the Raft group from which this one was split, or nil if the cluster was created with it.
 	Parent *object.RaftGroupID `json:"parent,omitempty"`
@@ -218,8 +224,10 @@ func (c *Cluster) Clone() *Cluster {
 	next := *c
 	next.Nodes, next.RaftGroups = slices.Clone(c.Nodes), slices.Clone(c.RaftGroups)
 	next.Weights.Databases, next.DatabasePins = maps.Clone(c.Weights.Databases), slices.Clone(c.DatabasePins)
+	next.Weights.Partitions = maps.Clone(c.Weights.Partitions)
+	next.GroupPins, next.Dedicated = slices.Clone(c.GroupPins), slices.Clone(c.Dedicated)
 	if r := c.SlotRequest; r != nil {
-		next.SlotRequest = &SlotRequest{New: r.New, Slots: slices.Clone(r.Slots)}
+		next.SlotRequest = &SlotRequest{New: r.New, Slots: slices.Clone(r.Slots), Source: r.Source}
 	}
 	if c.SlotSplit != nil {
 		split := *c.SlotSplit

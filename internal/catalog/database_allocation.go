@@ -40,34 +40,17 @@ type Weights struct {
 	Spread Usage `json:"spread,omitzero"`
 	// Databases covers the auto tables, by their hash slot. It omits negligible usage.
 	Databases map[object.HashSlot]Usage `json:"databases,omitempty"`
+	// Partitions covers the spread tables in single partitions. The recorded weights omit a partition whose usage is about
+	// its share of Spread by hash slots.
+	Partitions map[object.PartitionID]Usage `json:"partitions,omitempty"`
 }
 
 // SlotRequest chooses the hash slots of the partition that is added next. They all belong to one partition.
 type SlotRequest struct {
 	New   object.PartitionID `json:"new"`
 	Slots []object.HashSlot  `json:"slots"`
-}
-
-// DatabasePin is the intent of MOVE DATABASE that a node leads the Raft group of a database.
-type DatabasePin struct {
-	// Database is 0 for the initial database.
-	Database object.OID    `json:"database"`
-	Node     object.NodeID `json:"node"`
-	// Moving is true until the node has first become the leader.
-	Moving bool `json:"moving,omitempty"`
-}
-
-// DatabasePin returns the pin of a database, or nil if it has none. Database 0 is the initial database.
-func (c *Cluster) DatabasePin(database object.OID) *DatabasePin {
-	if i := slices.IndexFunc(c.DatabasePins, func(p DatabasePin) bool { return p.Database == database }); i >= 0 {
-		return &c.DatabasePins[i]
-	}
-	return nil
-}
-
-// UnpinDatabase removes the pin of a database, if it has one.
-func (c *Cluster) UnpinDatabase(database object.OID) {
-	c.DatabasePins = slices.DeleteFunc(c.DatabasePins, func(p DatabasePin) bool { return p.Database == database })
+	// Source is set instead of Slots to request a dedicated partition, which inherits the limits of Source.
+	Source object.PartitionID `json:"source,omitempty"`
 }
 
 // DatabaseSlots returns the hash slots of all databases by OID. The initial database has the key 0.

@@ -164,6 +164,9 @@ func (c *Cluster) Allows(t *Table, id object.ID, p *Partition) (why string, ok b
 	if why, ok = t.Rules.Allows(p.ID, &p.PartitionLimits); !ok {
 		return why, false
 	}
+	if why, ok = c.allowsDedicated(t, id, p.ID); !ok {
+		return why, false
+	}
 	return c.AllowsRegion(t, id, p)
 }
 

@@ -15,6 +15,12 @@ var (
 // LockReclaim lets transactions reclaim their row locks from a new leader. It adds the leader's note to the Raft log.
 var LockReclaim = Feature{13}
 
+// LoadBalancing adds catalog.Weights.Partitions and the setting auto_balance.
+var LoadBalancing = Feature{13}
+
+// GroupPins lets MOVE GROUP give a placement group a node. See catalog.Cluster.GroupPins.
+var GroupPins = Feature{13}
+
 // ConcurrentIndexes lets an index be created and dropped while transactions write its table. See catalog.IndexPhase.
 var ConcurrentIndexes = Feature{13}
 

@@ -1,0 +1,140 @@
+package catalog
+
+import (
+	"encoding/hex"
+	"fmt"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/object"
+)
+
+// NodePin is the intent that a node leads the Raft group of a database or of a placement group. MOVE ... TO NODE records it.
+type NodePin struct {
+	// Database is 0 for the initial database, and for a placement group.
+	Database object.OID `json:"database"`
+	// Node is empty if the pin of a placement group has been withdrawn. The oracle removes such a pin once the placement
+	// group is neither in Partition nor moving there.
+	Node object.NodeID `json:"node"`
+	// Moving is true until the node has first become the leader.
+	Moving bool `json:"moving,omitempty"`
+
+	// Group is empty for a database, and so are the remaining fields.
+	Group PinnedGroup `json:"group,omitempty"`
+	// Partition is one of Cluster.Dedicated. It is 0 until the allocator has chosen it, and never changes afterwards.
+	Partition object.PartitionID `json:"partition,omitempty"`
+	// Arrived means that the directory has pinned the placement group in Partition. Only the oracle changes it.
+	Arrived bool `json:"arrived,omitempty"`
+}
+
+// DatabasePin is the NodePin of a database.
+type DatabasePin = NodePin
+
+// PinnedGroup is the ID of a placement group (see Table.DirectoryID). It is hexadecimal in JSON, because a key may have any bytes.
+type PinnedGroup object.ID
+
+// ID returns the ID of the placement group.
+func (g PinnedGroup) ID() object.ID { return object.ID(g) }
+
+// MarshalText implements encoding.TextMarshaler.
+func (g PinnedGroup) MarshalText() ([]byte, error) { return hex.AppendEncode(nil, []byte(g)), nil }
+
+// UnmarshalText implements encoding.TextUnmarshaler.
+func (g *PinnedGroup) UnmarshalText(text []byte) error {
+	id, err := hex.AppendDecode(nil, text)
+	*g = PinnedGroup(id)
+	return err
+}
+
+// Pending reports whether the move that p requests is incomplete.
+func (p NodePin) Pending() bool { return p.Moving || p.AwaitsRows() }
+
+// AwaitsRows reports whether the node leads the partition of a placement group, so that its rows can move there.
+func (p NodePin) AwaitsRows() bool { return p.Group != "" && p.Node != "" && !p.Moving && !p.Arrived }
+
+// NodePins returns a copy of the pins of all databases and placement groups.
+func (c *Cluster) NodePins() []NodePin { return slices.Concat(c.DatabasePins, c.GroupPins) }
+
+// DatabasePin returns the pin of a database, or nil if it has none. Database 0 is the initial database.
+func (c *Cluster) DatabasePin(database object.OID) *NodePin {
+	return c.CurrentPin(NodePin{Database: database})
+}
+
+// GroupPin returns the pin of a placement group, or nil if it has none.
+func (c *Cluster) GroupPin(group object.ID) *NodePin {
+	return findPin(c.GroupPins, func(p NodePin) bool { return p.Group.ID() == group })
+}
+
+// PartitionPin returns the pin that has a dedicated partition, or nil if the partition is spare or not dedicated.
+func (c *Cluster) PartitionPin(id object.PartitionID) *NodePin {
+	return findPin(c.GroupPins, func(p NodePin) bool { return p.Partition == id })
+}
+
+// CurrentPin returns the pin that has the same database or placement group as pin, or nil if there is none.
+func (c *Cluster) CurrentPin(pin NodePin) *NodePin {
+	if pin.Group != "" {
+		return c.GroupPin(pin.Group.ID())
+	}
+	return findPin(c.DatabasePins, func(p NodePin) bool { return p.Database == pin.Database })
+}
+
+func findPin(pins []NodePin, matches func(NodePin) bool) *NodePin {
+	if i := slices.IndexFunc(pins, matches); i >= 0 {
+		return &pins[i]
+	}
+	return nil
+}
+
+// SetPin gives the database or placement group of pin its fields Node and Moving. An empty node withdraws the pin.
+func (c *Cluster) SetPin(pin NodePin) {
+	switch current := c.CurrentPin(pin); {
+	case pin.Node == "" && pin.Group == "":
+		c.UnpinDatabase(pin.Database)
+	case current != nil:
+		current.Node = pin.Node
+		current.Moving = pin.Moving && pin.Node != ""
+	case pin.Node == "":
+	case pin.Group == "":
+		c.DatabasePins = append(c.DatabasePins, pin)
+	default:
+		c.GroupPins = append(c.GroupPins, NodePin{Group: pin.Group, Node: pin.Node, Moving: true})
+	}
+}
+
+// Unpin withdraws the pin that has the same database or placement group as pin, if there is one.
+func (c *Cluster) Unpin(pin NodePin) { c.SetPin(NodePin{Database: pin.Database, Group: pin.Group}) }
+
+// UnpinDatabase removes the pin of a database, if it has one.
+func (c *Cluster) UnpinDatabase(database object.OID) {
+	c.DatabasePins = slices.DeleteFunc(c.DatabasePins, func(p NodePin) bool { return p.Database == database })
+}
+
+// IsDedicated reports whether a partition is one of c.Dedicated.
+func (c *Cluster) IsDedicated(id object.PartitionID) bool { return slices.Contains(c.Dedicated, id) }
+
+// Reserves reports whether a placement group is pinned to a node. Such a node should lead nothing else.
+func (c *Cluster) Reserves(node object.NodeID) bool {
+	return node != "" && slices.ContainsFunc(c.GroupPins, func(p NodePin) bool { return p.Node == node })
+}
+
+// allowsDedicated is the part of Allows that concerns dedicated partitions.
+func (c *Cluster) allowsDedicated(t *Table, id object.ID, p object.PartitionID) (why string, ok bool) {
+	if !c.IsDedicated(p) {
+		return "", true
+	}
+	if pin := c.PartitionPin(p); pin != nil && id != "" && t.DirectoryID(id) == pin.Group.ID() {
+		return "", true
+	}
+	return fmt.Sprintf("partition %d is reserved for MOVE GROUP ... TO NODE", p), false
+}
+
+// CanDedicate reports whether a partition with the limits of p could be dedicated to the placement group of a pin: the
+// rules of its tables allow the partition, and the node has the labels that the partition requires.
+func (s *Snapshot) CanDedicate(pin NodePin, p *Partition) bool {
+	t, node := s.Groups[pin.Group.ID().Table()], s.Cluster.Node(pin.Node)
+	if t == nil || node == nil || !node.Satisfies(p.Require) {
+		return false
+	}
+	_, open := t.Rules.Allows(p.ID, &p.PartitionLimits)
+	_, inRegion := s.Cluster.AllowsRegion(t, pin.Group.ID(), p)
+	return open && inRegion
+}
