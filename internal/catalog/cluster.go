@@ -68,7 +68,7 @@ type ClusterSettings struct {
 func DefaultClusterSettings(partitions int) ClusterSettings {
 	return ClusterSettings{
 		ReplicationFactor: 3, Partitions: partitions, MaxReplicaMoves: 2,
-		DeadNodeTimeout: 5 * time.Minute, AutoSplit: true, AutoSplitDelay: 10 * time.Minute, NoAutoSpread: true,
+		DeadNodeTimeout: 5 * time.Minute, AutoSplit: true, AutoSplitDelay: 10 * time.Minute,
 	}
 }
 

@@ -328,7 +328,7 @@ type ForeignKey struct {
 	// Colocated means that every committed row whose key is not NULL has a parent row in its own placement group. Until the
 	// key is valid, that applies only to new rows. A transaction that would make the mark false clears it first.
 	Colocated bool `json:"colocated,omitempty"`
-	// Unverified means that Colocated applies only to the rows that were written after an online rewrite, even if the key is valid.
+	// Unverified means that Colocated applies only to the rows that were written after the mark was set, even if the key is valid.
 	Unverified bool `json:"unverified,omitempty"`
 	// Orphans applies to a followed key. It means that the default placement group may have committed rows whose parents do not
 	// exist, because triggers were disabled. A transaction that creates such a parent moves the rows.

@@ -201,6 +201,18 @@ func compareMembers(a, b *Table) int {
 	return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a.ID, b.ID))
 }
 
+// TenantTable returns the table that has one row for each placement group, given all tables that share the groups. If there are
+// several, it prefers the one that most tables refer to. It returns nil if there is none.
+func TenantTable(members []*Table) (tenant *Table) {
+	for _, t := range members {
+		onePerGroup := !t.Follows() && len(t.PrimaryKey) == t.Placement.Group.Columns
+		if onePerGroup && (tenant == nil || len(t.Referrers) > len(tenant.Referrers)) {
+			tenant = t
+		}
+	}
+	return tenant
+}
+
 // PolicyColumn returns the name of the column that the built-in policy list or range reads, or "" for other policies.
 func (p *Placement) PolicyColumn() string {
 	if p.IsPlugin || p.Policy != "list" && p.Policy != "range" {

@@ -197,6 +197,8 @@ type Placement struct {
 	// AwaitedKey is the name of a foreign key that the table will follow once that is possible. A schema change also uses
 	// it for a key that has no OID yet (see Table.ResolveFollowedKey).
 	AwaitedKey string `json:"awaited_key,omitempty"`
+	// AwaitedColumns holds the columns of the followed key that was dropped. A new key on these columns becomes the awaited one.
+	AwaitedColumns []int `json:"awaited_columns,omitempty"`
 	// Replicated means that every partition has a copy of the table's rows. See Table.CopyTable.
 	Replicated bool `json:"replicated,omitempty"`
 	// Slot is the hash slot of all rows of a table with AutoPolicy. MovedTo lists the partitions to which single rows of

@@ -62,6 +62,12 @@ var PackedSortKeys = Feature{13}
 // for each. See command.CountGroups.
 var GroupUsage = Feature{13}
 
+// ReviewedSpreading lets the server undo automatic spreading. See catalog.AutoSpread.Baseline.
+var ReviewedSpreading = Feature{13}
+
+// AwaitedColumns allows catalog.Placement.AwaitedColumns.
+var AwaitedColumns = Feature{13}
+
 // RowsRead lets partitions and delegates report the rows that a statement has examined. See command.Write.CountsFiltered.
 var RowsRead = Feature{13}
 
