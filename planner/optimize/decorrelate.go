@@ -333,8 +333,8 @@ func (p *Planner) hasDecorrelatableSubquery(x expr.Expr) bool {
 
 // lateConditions splits conds in two. The late result holds the conditions whose subqueries decorrelateSubqueries
 // will turn into joins, and which must be evaluated above those joins. Two kinds of condition stay in rest even
-// though they have a subquery: a bare EXISTS, which semiJoin handles, and a condition on an aggregate that is NULL
-// for empty input, which unnest handles.
+// though they have a subquery: a bare EXISTS, which semiJoin handles, and a condition that unnest can turn into an
+// inner join.
 func (j *joinPlanner) lateConditions(conds []condition) (rest, late []condition) {
 	if !slices.ContainsFunc(conds, func(c condition) bool { return expr.HasSubquery(c.Expr) }) {
 		return conds, nil
@@ -345,9 +345,9 @@ func (j *joinPlanner) lateConditions(conds []condition) (rest, late []condition)
 			x = not.Arg
 		}
 		_, alone := x.(*expr.Subquery)
-		if s := j.onlySubquery(x); s != nil && !alone {
-			q := j.planner.subqueries[s.Number].Query
-			alone = q.Grouped && !slices.ContainsFunc(q.Aggregates, isCountAggregate)
+		if !alone {
+			test, _, _ := j.conditionOnGroups(c.Expr) // an error recurs when the join is built
+			alone = test != nil
 		}
 		if !alone && j.planner.hasDecorrelatableSubquery(x) {
 			late = append(late, c)

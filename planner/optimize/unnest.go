@@ -16,31 +16,15 @@ import (
 // unnest adds the grouped relation to g and returns the conditions that replace c. It returns nil if c must stay as
 // it is.
 func (j *joinPlanner) unnest(g *innerJoin, c condition) ([]condition, error) {
+	if c.relations.empty() || !c.relations.subsetOf(g.all) {
+		return nil, nil
+	}
+	test, groups, err := j.conditionOnGroups(c.Expr)
+	if test == nil || err != nil {
+		return nil, err
+	}
 	value := j.onlySubquery(c.Expr)
-	if value == nil || c.relations.empty() || !c.relations.subsetOf(g.all) {
-		return nil, nil
-	}
 	e := j.planner.subqueries[value.Number]
-	if e.Repeated || e.Kind != plan.ScalarSubquery || !e.Query.Grouped {
-		return nil, nil
-	}
-	groups, err := j.planner.decorrelateAggregate(e.Query, e.Params)
-	if groups == nil || err != nil || slices.ContainsFunc(groups.Query.Aggregates, isCountAggregate) {
-		return nil, err
-	}
-	result, err := groups.rewriteOutput(e.Query.Output[0].Expr)
-	if err != nil {
-		return nil, err
-	}
-	test, err := expr.RewriteInterruptible(j.planner.Folder.Interrupt, c.Expr, func(x expr.Expr) (expr.Expr, error) {
-		if _, ok := x.(*expr.Subquery); ok {
-			return result, nil
-		}
-		return x, nil
-	})
-	if err != nil || !rejectsNulls(test, func(column int) bool { return column >= groups.Base }) {
-		return nil, err
-	}
 	conds, err := groups.joinConditions()
 	if err != nil {
 		return nil, err
@@ -64,6 +48,37 @@ func (j *joinPlanner) unnest(g *innerJoin, c condition) ([]condition, error) {
 		out[i] = j.condition(x)
 	}
 	return out, nil
+}
+
+// conditionOnGroups rewrites the only subquery of cond as a grouped relation, and returns cond as a condition on that relation.
+// test is nil unless an inner join with the relation loses no row that satisfies cond.
+func (j *joinPlanner) conditionOnGroups(cond expr.Expr) (test expr.Expr, groups *groupedSubquery, err error) {
+	value := j.onlySubquery(cond)
+	if value == nil {
+		return nil, nil, nil
+	}
+	e := j.planner.subqueries[value.Number]
+	if e.Repeated || e.Kind != plan.ScalarSubquery || !e.Query.Grouped {
+		return nil, nil, nil
+	}
+	groups, err = j.planner.decorrelateAggregate(e.Query, e.Params)
+	if groups == nil || err != nil || slices.ContainsFunc(groups.Query.Aggregates, isCountAggregate) {
+		return nil, nil, err
+	}
+	result, err := groups.rewriteOutput(e.Query.Output[0].Expr)
+	if err != nil {
+		return nil, nil, err
+	}
+	test, err = expr.RewriteInterruptible(j.planner.Folder.Interrupt, cond, func(x expr.Expr) (expr.Expr, error) {
+		if _, ok := x.(*expr.Subquery); ok {
+			return result, nil
+		}
+		return x, nil
+	})
+	if err != nil || !rejectsNulls(test, func(column int) bool { return column >= groups.Base }) {
+		return nil, nil, err
+	}
+	return test, groups, nil
 }
 
 // groupedSubquery is a decorrelated aggregate subquery, used as a relation in FROM. Its rows are grouped by the
