@@ -186,9 +186,13 @@ func scanOfColumn(stage plan.Stage, column int) (*plan.Scan, int) {
 func (p *Planner) batchFor(s *plan.Scan, key *expr.Param) *plan.ScanBatch {
 	program := &s.Program
 	plain := s.Lock == nil && s.LockedBy == nil && s.Joined == nil && s.Filters == nil && s.Goal == nil && s.KeyLimit == nil &&
-		!program.Distinct && len(program.GroupBy)+len(program.Aggregates) == 0
+		!program.Distinct && len(program.GroupBy) == 0
+	computed := append([]expr.Expr{program.Filter}, program.Project...)
+	for _, a := range program.Aggregates {
+		computed = append(computed, a.Exprs()...)
+	}
 	arrayType, hasArray := key.Typ.Array()
-	if !plain || !hasArray || key.Typ.IsArray() || p.mayFailOrChange(program.Filter) || slices.ContainsFunc(program.Project, p.mayFailOrChange) {
+	if !plain || !hasArray || key.Typ.IsArray() || slices.ContainsFunc(computed, p.mayFailOrChange) {
 		return nil
 	}
 	r := &keyReplacer{key: key, keys: p.NewOuterParam(arrayType)}

@@ -52,8 +52,8 @@ type keyReplacer struct {
 	compared  []expr.Expr // the expressions over a row that must equal the key
 }
 
-// scan returns a scan without an order or a limit, which returns the key of each row in its last column. It returns nil unless
-// the key is compared with exactly one expression. The key may remain in other places.
+// scan returns the plan.ScanBatch.Scan of s, without an order or a limit. It returns nil unless the key is compared with exactly one
+// expression. The key may remain in other places.
 func (r *keyReplacer) scan(s *plan.Scan) *plan.Scan {
 	all := &plan.Scan{Table: s.Table, Access: r.access(s.Access, s.Table.PrimaryKey)}
 	if s.Program.Filter != nil {
@@ -69,6 +69,11 @@ func (r *keyReplacer) scan(s *plan.Scan) *plan.Scan {
 	differs := func(x expr.Expr) bool { return !expr.Same(x, r.compared[0]) }
 	if len(r.compared) == 0 || slices.ContainsFunc(r.compared, differs) || !hashAlike(r.compared[0].Type(), r.key.Typ) {
 		return nil
+	}
+	if len(s.Program.Aggregates) > 0 {
+		all.Program.GroupBy, all.Program.Aggregates = r.compared[:1], s.Program.Aggregates
+		all.Columns = 1 + s.Columns
+		return all
 	}
 	all.Program.Project = append(s.Program.Sent().Project, r.compared[0])
 	all.Columns = len(all.Program.Project)
@@ -151,6 +156,9 @@ func limitEachKey(s *plan.Scan, limit *plan.Limit, arrays ...*expr.Param) bool {
 // outerParamsOf returns the outer parameters on which the rows of a scan depend. Its access path must have keyPaths.
 func outerParamsOf(s *plan.Scan) (params []*expr.Param) {
 	exprs := append([]expr.Expr{s.Program.Filter}, s.Program.Project...)
+	for _, a := range s.Program.Aggregates {
+		exprs = append(exprs, a.Exprs()...)
+	}
 	addRange := func(r plan.Range) {
 		for _, b := range slices.Concat(r.Lower, r.Upper) {
 			exprs = append(exprs, b.Expr)

@@ -18,8 +18,7 @@ func (x *explainer) scan(s *Scan) *explainNode {
 		n.kind, n.title = "Index Only Scan", "Index Only"+strings.TrimPrefix(n.title, "Index")
 	}
 	if s.Batch != nil {
-		project := s.Batch.Scan.Program.Project
-		n.addField("Batch Key", expr.Excerpt(project[len(project)-1]))
+		n.addField("Batch Key", expr.Excerpt(s.Batch.keyOfRow()))
 	}
 	if s.KeyLimit != nil {
 		n.addField("Rows per Key", expr.Excerpt(s.KeyLimit.Count))

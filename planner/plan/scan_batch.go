@@ -2,6 +2,7 @@ package plan
 
 import (
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 )
 
@@ -16,13 +17,30 @@ type ScanBatch struct {
 	Key     *expr.Param
 	Context []*expr.Param
 	// Scan reads the rows of all keys in the array Keys, in any order. It cannot fail because of a row's values. Each row
-	// begins with the columns of the original scan, and ends with its key.
+	// has its key and the columns of the original scan; see Split. If that scan aggregates, this one groups by the key.
 	Scan *Scan
 	Keys *expr.Param
 	// Order, if not nil, is the order in which to return the rows of one key.
 	Order []command.SortKey
 	// Sources supply the values that Key is likely to have next.
 	Sources []KeySource
+}
+
+// Split divides a row of b.Scan into its key and the rest, which begins with the columns of the original scan.
+func (b *ScanBatch) Split(row []datum.Datum) (key datum.Datum, rest []datum.Datum) {
+	if len(b.Scan.Program.Aggregates) > 0 {
+		return row[0], row[1:]
+	}
+	return row[len(row)-1], row[:len(row)-1]
+}
+
+// keyOfRow returns the expression that computes the key in a row of b.Scan.
+func (b *ScanBatch) keyOfRow() expr.Expr {
+	p := &b.Scan.Program
+	if len(p.Aggregates) > 0 {
+		return p.GroupBy[0]
+	}
+	return p.Project[len(p.Project)-1]
 }
 
 // KeySource is a column of the rows that a stage has buffered and not yet returned. The stage is a *ReadAhead, or a *Scan with

@@ -215,8 +215,9 @@ func (b *scanBatch) readRows(ctx context.Context) (complete bool, _ error) {
 		if err := b.memory.hold(ctx, size); err != nil {
 			return false, err
 		}
-		if at := b.find(row[len(row)-1]); at >= 0 {
-			b.keys[at].rows = append(b.keys[at].rows, arena.clone(row))
+		key, rest := b.plan.Split(row)
+		if at := b.find(key); at >= 0 {
+			b.keys[at].rows = append(b.keys[at].rows, arena.clone(rest))
 		}
 	}
 	return false, nil

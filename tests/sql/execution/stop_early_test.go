@@ -146,3 +146,19 @@ func TestPageJoinsOnlyItsRows(t *testing.T) {
 		s.want(page, "121 topic61,161 topic81,201 topic101")
 	})
 }
+
+func TestCorrelatedAggregatesAreBatched(t *testing.T) {
+	forEachForum(t, func(s session, _ int) {
+		const topics = "SELECT count(*) FROM (SELECT id FROM topic WHERE id <= 250 UNION ALL SELECT -1) t WHERE "
+		for condition, want := range map[string]string{
+			"1 > (SELECT coalesce(sum(id), 0) FROM reply WHERE topic_id = t.id)":                       "1",
+			"1 > coalesce((SELECT sum(id) FROM reply WHERE topic_id = t.id), 0)":                       "1",
+			"CASE WHEN id = 7 THEN 9 ELSE (SELECT count(*) FROM reply WHERE topic_id = t.id) END = 2":  "249",
+			"CASE WHEN id = 7 THEN 9 ELSE (SELECT count(*) FROM reply WHERE topic_id = t.id) END = 0":  "1",
+			"CASE WHEN id = 7 THEN 9 ELSE (SELECT avg(id) FROM reply WHERE topic_id = t.id) END = 3.5": "1",
+		} {
+			s.want(topics+condition, want)
+			s.wantAtMost(topics+condition, "Round Trips", 20)
+		}
+	})
+}

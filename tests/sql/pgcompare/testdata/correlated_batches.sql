@@ -12,6 +12,10 @@ INSERT INTO cb_child SELECT g, nullif(g * g % 53, 4), g % 3, 'c' || g % 6, g % 4
 INSERT INTO cb_line SELECT g % 45, g, g % 4 FROM generate_series(1, 300) g;
 ANALYZE cb_parent, cb_child, cb_line;
 SELECT id, ARRAY(SELECT id FROM cb_child WHERE parent = p.id ORDER BY at, id LIMIT 3) FROM cb_parent p ORDER BY id;
+SELECT id, CASE WHEN id % 9 > 0 THEN (SELECT (count(*), count(at), sum(amount), avg(at), max(note), bool_or(at > 50))::text FROM cb_child WHERE parent = p.id) END FROM cb_parent p ORDER BY id;
+SELECT id, CASE WHEN id % 9 > 0 THEN (SELECT count(*) FILTER (WHERE at > p.id) FROM cb_child WHERE parent = p.id AND grp = p.grp) END FROM cb_parent p ORDER BY id;
+SELECT id, (SELECT sum(qty) FROM cb_line WHERE parent = p.id HAVING count(*) < 7) FROM cb_parent p ORDER BY id;
+SELECT id FROM cb_parent p WHERE amount <> (SELECT coalesce(min(amount), 0) FROM cb_child WHERE parent = p.id) ORDER BY id;
 SELECT id, ARRAY(SELECT id FROM cb_child WHERE parent = p.id ORDER BY at DESC NULLS LAST, id LIMIT 2 OFFSET 1) FROM cb_parent p ORDER BY id;
 SELECT id, ARRAY(SELECT id FROM cb_child WHERE parent = p.id ORDER BY id DESC LIMIT 2) FROM cb_parent p ORDER BY id;
 SELECT id, ARRAY(SELECT id FROM cb_child WHERE parent = p.id ORDER BY note LIMIT NULL) FROM cb_parent p ORDER BY id;
