@@ -139,7 +139,8 @@ func (sc *Scanner) lockStoredParents(ctx context.Context, p *ParentKeyResolver, 
 	reads := sc.Tx.ReadWriteSet()
 	mark := reads.Mark()
 	parents, err := sc.lockLatestParents(ctx, p, ids)
-	if err == nil && sc.Tx.ValidatesReads() && reads.Bytes() > sc.svc.deps.Txns.BatchBytes() { // reads cannot spill, and the locks protect the keys
+	// The locks protect the keys. Reads cannot spill, and a commit blocks all updates of the rows that it validates.
+	if err == nil && sc.Tx.ValidatesReads() && (!sc.Tx.OfClient() || reads.Bytes() > sc.svc.deps.Txns.BatchBytes()) {
 		reads.ForgetObjects(mark, func(id object.ID) bool { return !reads.Existed(id) })
 	}
 	return parents, err

@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"strconv"
 	"testing"
+	"time"
 
 	"github.com/ssmr/ssmr/tests/lib/harness"
 	"github.com/ssmr/ssmr/tests/lib/testcluster"
@@ -66,4 +67,28 @@ func TestChildrenInPlacementGroupAreFoundByIndex(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestLargeInsertLetsParentsBeUpdated(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		s := startNode(t)
+		s.exec("CREATE TABLE account (id int PRIMARY KEY, n int); CREATE TABLE event (id int PRIMARY KEY, account int REFERENCES account)")
+		s.exec("INSERT INTO account VALUES (1, 0); INSERT INTO event VALUES (0, 1)")
+		s.slowDownSyncs()
+		loader, loaded := s.another(), make(chan error, 1)
+		go func() {
+			_, err := loader.query("INSERT INTO event SELECT generate_series(1, 30000), 1")
+			loaded <- err
+		}()
+		for len(loaded) == 0 {
+			began := time.Now()
+			s.exec("UPDATE account SET n = n + 1 WHERE id = 1")
+			if took := time.Since(began); took > 50*time.Millisecond { // ten log entries, in virtual time
+				t.Errorf("an update of the parent took %v", took)
+			}
+		}
+		if err := <-loaded; err != nil {
+			t.Error(err)
+		}
+	})
 }
