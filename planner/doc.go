@@ -128,6 +128,8 @@
 //	ssmr.delegation        auto, off or always: whether statements run on the node that has their rows
 //	ssmr.direct_execution  whether statements on one key run directly at a leader on this node
 //	ssmr.confine_code      on makes a superuser's statements call functions as the owner of their table
+//	ssmr.tenant            the key of the only tenant whose rows statements see and write
+//	ssmr.tenant_group      the name of the placement groups that are the tenants
 //	ssmr.hint              text that is passed to placement policies
 //	work_mem               memory for one sort, join, DISTINCT or GROUP BY (default 64 MB).
 //	                       Config.MaxWorkMem caps it, and SET warns if the cap applies.

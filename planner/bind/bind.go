@@ -69,6 +69,8 @@ type Config struct {
 	Role              object.RoleID
 	// NoRowSecurity makes the statement fail if row-level security would filter its rows (row_security = off).
 	NoRowSecurity bool
+	// Tenant says whether the statement sees and writes only the rows of one tenant.
+	Tenant plan.TenantScope
 	// Replica is true under session_replication_role = replica, which changes the triggers that fire.
 	Replica bool
 	// ForwardReferences lets the option placement.follow name a foreign key that does not exist yet. It is set by

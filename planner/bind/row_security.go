@@ -31,6 +31,9 @@ type rowSecurityBinder struct {
 	// plan must not be cached.
 	dependsOnOwner bool
 	conditions     map[policyConditionKey]expr.Expr // the conditions bound so far
+
+	tenantGroupsName string       // the result of tenantGroups
+	tenant           *plan.Tenant // set once the statement has used a table with a tenant's key
 }
 
 // addDependencies records in p which row security policies it was bound with, so that only roles subject to the same
@@ -40,6 +43,7 @@ func (b *rowSecurityBinder) addDependencies(p *plan.Plan) {
 		p.SecurityKey = b.config.Catalog.Actor(b.config.Role).SecurityKey(b.tables)
 	}
 	p.Cacheable = p.Cacheable && !b.dependsOnOwner
+	p.Tenant, p.ExecutedPlan().Tenant = b.tenant, b.tenant
 }
 
 // restrictedActor returns the effective role if row-level security on t applies to it, and nil otherwise.
@@ -108,14 +112,21 @@ func (b *rowSecurityBinder) secureInsert(n *plan.Insert, reads bool) (err error)
 	return err
 }
 
-// visibilityCondition returns the filter that the row security policies for the given commands impose on t's rows.
-// It returns nil if row-level security does not apply.
+// visibilityCondition returns the filter that the session's tenant and the row security policies for the given commands impose on
+// t's rows. It returns nil if neither applies.
 func (b *rowSecurityBinder) visibilityCondition(t *catalog.Table, commands ...catalog.RowSecurityCommand) (expr.Expr, error) {
-	actor, err := b.restrictedActor(t)
-	if actor == nil || err != nil {
+	ofTenant, err := b.tenantCondition(t)
+	if err != nil {
 		return nil, err
 	}
+	actor, err := b.restrictedActor(t)
+	if actor == nil || err != nil {
+		return ofTenant, err
+	}
 	var all []expr.Expr
+	if ofTenant != nil {
+		all = append(all, ofTenant)
+	}
 	for _, c := range commands {
 		permissive, restrictive := actor.RowSecurityPolicies(t, c)
 		either, err := b.combinePermissive(t, permissive, usingOf)
@@ -161,11 +172,14 @@ type rowCheckSpec struct {
 
 // writeChecks returns the row security checks for the rows that a statement writes to t.
 func (b *rowSecurityBinder) writeChecks(t *catalog.Table, which ...rowCheckSpec) ([]command.RowCheck, error) {
-	actor, err := b.restrictedActor(t)
-	if actor == nil || err != nil {
+	checks, err := b.tenantChecks(t, which)
+	if err != nil {
 		return nil, err
 	}
-	var checks []command.RowCheck
+	actor, err := b.restrictedActor(t)
+	if actor == nil || err != nil {
+		return checks, err
+	}
 	for _, w := range which {
 		condition := checkOf
 		if w.using {

@@ -23,6 +23,7 @@ type ColumnRewrite struct {
 // PlanTableRewrite plans the UPDATE that rewrites the rows of an altered table. It covers the rows that satisfy the
 // condition, or all rows if the condition is nil.
 func PlanTableRewrite(ctx context.Context, c Config, t *catalog.Table, set []ColumnRewrite, where expr.Expr) (*plan.Plan, error) {
+	c.Tenant = plan.TenantScope{}
 	b := New(ctx, c)
 	b.Names.DependOnTable(t)
 	m := &modifyBinder{binder: &b.dml, target: &writeTarget{}, kind: command.Update, table: &logical.Table{Table: t}, isRewrite: true}
@@ -57,6 +58,7 @@ func PlanTableRewrite(ctx context.Context, c Config, t *catalog.Table, set []Col
 // PlanReinsert plans an INSERT that copies all rows of old into its replacement t. It is needed after a primary key
 // change, because rows are identified by their primary key.
 func PlanReinsert(ctx context.Context, c Config, t, old *catalog.Table, set []ColumnRewrite) (*plan.Plan, error) {
+	c.Tenant = plan.TenantScope{}
 	b := New(ctx, c)
 	b.Names.DependOnTable(t)
 	b.Names.DependOnTable(old)

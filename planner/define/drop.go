@@ -75,6 +75,9 @@ func (b *binder) truncate(s *ast.Truncate) (*plan.Plan, error) {
 	}
 	for _, ref := range out.Spec.Tables {
 		t := b.Config.Catalog.Tables.Get(ref.ID)
+		if err := b.RejectForTenant(t, "truncate"); err != nil {
+			return nil, err
+		}
 		if t.HasTriggers(catalog.TruncateEvent) {
 			b.Exprs.NoteRoutine(expr.Volatile)
 		}

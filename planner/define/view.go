@@ -113,6 +113,11 @@ func (b *binder) createTableAs(ctx context.Context, s *ast.CreateTableAs) (*plan
 	if t.View != nil && b.readsTemporary(t.View) {
 		return nil, pgerror.New(pgerror.FeatureNotSupported, "materialized views must not use temporary tables or views")
 	}
+	if t.View != nil && !s.Empty {
+		if err := b.RejectForTenant(t, "fill"); err != nil {
+			return nil, err
+		}
+	}
 	b.Privileges.RequireSchema(t.Schema, privilege.Create)
 	p.Root, err = b.relationFromQuery(ctx, t, columns, s.Options)
 	return p, err
@@ -129,6 +134,9 @@ func (b *binder) refreshView(s *ast.RefreshView) (*plan.Plan, error) {
 		return nil, pgerror.New(pgerror.FeatureNotSupported, "\"%s\" is not a materialized view", t.Name)
 	case !t.View.Materialized:
 		return nil, pgerror.New(pgerror.WrongObjectType, "\"%s\" is not a table or materialized view", t.Name)
+	}
+	if err := b.RejectForTenant(t, "refresh"); err != nil {
+		return nil, err
 	}
 	b.Privileges.RequireOwnership(t.OID, catalog.TableClass)
 	if s.Concurrently {

@@ -63,6 +63,8 @@ type Plan struct {
 	// catalog.Actor.SecurityKey equals SecurityKey.
 	RowSecurityTables []*catalog.Table
 	SecurityKey       string
+	// Tenant is set if the statement is confined to a placement group that has a key.
+	Tenant *Tenant
 	// Copy is set for COPY, whose rows are sent to or received from the client as copy data.
 	Copy *Copy
 	// ReadOnly means that the statement changes nothing.

@@ -20,6 +20,7 @@ type Settings struct {
 	Path     string // the schemas of the search path, encoded
 	Disabled optimize.DisabledJoins
 	Replica  bool // see bind.Config.Replica
+	Tenant   plan.TenantScope
 }
 
 // Key is the key of the plan cache.

@@ -248,7 +248,7 @@ func (pl *Planner) BindConfig(ctx context.Context, st *prepared.Statement, snap 
 		User: pl.Identity.Acting.Name, SessionUser: pl.Identity.Owner.Name, Role: pl.Identity.Role(),
 		SearchPath: pl.Names.Path.Schemas, CreationSchema: pl.Names.Path.Target, TempSchema: pl.Names.TempSchema,
 		Format: derived.Format, Disabled: derived.Plan.Disabled, Replica: derived.Plan.Replica, NoRowSecurity: derived.NoRowSecurity, ForwardReferences: derived.NoBodyChecks,
-		Parse: dialect.Parse, ParseSetting: pl.Settings.ParseStored, Session: pl.Functions,
+		Tenant: derived.Plan.Tenant, Parse: dialect.Parse, ParseSetting: pl.Settings.ParseStored, Session: pl.Functions,
 		Notice: derived.Execution.Notice, Reserve: pl.Frame.Reserve, TimeSlices: pl.TimeSlices,
 		ReservePlanMemory: func(bytes int64) error { return pl.Frame.PlanGrowthMemory.Add(ctx, bytes) },
 		Rows:              func(t *catalog.Table) (int64, bool) { return pl.Sizes.Rows(ctx, t) },

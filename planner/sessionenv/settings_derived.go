@@ -12,6 +12,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/stmt"
 	"github.com/ssmr/ssmr/planner/optimize"
+	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/plancache"
 	"github.com/ssmr/ssmr/planner/settings"
 	"github.com/ssmr/ssmr/planner/txnblock"
@@ -80,6 +81,9 @@ func (ss *Settings) Derive(names datum.CatalogNames, x *stmt.Settings) {
 		Plan:            plancache.Settings{Format: f.Encode(zone), Database: ss.Conn.Database},
 	}
 	n.Plan.Disabled = optimize.DisabledJoins{HashJoin: get("enable_hashjoin") == "off", MergeJoin: get("enable_mergejoin") == "off", NestedLoop: get("enable_nestloop") == "off"}
+	if get(plan.TenantSetting) != "" {
+		n.Plan.Tenant = plan.TenantScope{Confined: true, Groups: get(plan.TenantGroupsSetting)}
+	}
 	x.Format, x.FormatText = f, n.Plan.Format
 	x.WorkMem = number("work_mem") << 10
 	if ss.MaxWorkMem > 0 {

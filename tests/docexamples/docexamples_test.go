@@ -80,6 +80,7 @@ func TestDocuments(t *testing.T) {
 		"guides/scaling.md",
 		"guides/schema-per-tenant.md",
 		"guides/security.md",
+		"guides/tenants.md",
 		"guides/text-search.md",
 		"reference/imitations.md",
 		"reference/sql.md",

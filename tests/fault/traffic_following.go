@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 
 	"github.com/jackc/pgx/v5"
 )
@@ -77,7 +78,7 @@ func (t *followingTraffic) step(c *client) {
 		team = noParent
 	}
 	card, cards := t.ledger.pickCard(c.rnd)
-	switch choice := c.rnd.IntN(23); {
+	switch choice := c.rnd.IntN(24); {
 	case choice == 0 && cards < followingCards:
 		t.insertRemarkBeforeCard(c, board)
 	case cards == 0 || choice < 3 && cards < followingCards:
@@ -97,6 +98,8 @@ func (t *followingTraffic) step(c *client) {
 		t.lookUp(c, card)
 	case choice < 20:
 		t.vote(c, card, c.rnd.Int64N(3))
+	case choice == 20:
+		t.readAsTenant(c, c.rnd.Int64N(followingTeams))
 	default:
 		_ = t.finish(c)
 	}
@@ -298,6 +301,27 @@ func (t *followingTraffic) lookUp(c *client, card int64) {
 			return err
 		}
 		return t.ledger.checkRead(began, found, func(id int64) bool { return id == card })
+	})
+}
+
+// readAsTenant checks that ssmr.tenant shows exactly the cards that a join finds for a team in the same snapshot.
+func (*followingTraffic) readAsTenant(c *client, team int64) {
+	c.run(fmt.Sprintf("read the cards as team %d", team), func(ctx context.Context, o *operation) error {
+		return o.transaction(ctx, "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY", func() error {
+			want, err := queryIDs(ctx, o.conn, "SELECT c.id FROM card c JOIN board b ON b.id = c.parent WHERE b.parent = $1 ORDER BY 1", team)
+			if err != nil {
+				return err
+			}
+			if _, err := o.conn.Exec(ctx, fmt.Sprintf("SET LOCAL ssmr.tenant_group = 'team'; SET LOCAL ssmr.tenant = '%d'", team)); err != nil {
+				return err
+			}
+			// A board that has lost its team stays in that team's placement group.
+			got, err := queryIDs(ctx, o.conn, "SELECT id FROM card WHERE parent NOT IN (SELECT id FROM board WHERE parent IS NULL) ORDER BY 1")
+			if err == nil && !slices.Equal(got, want) {
+				return wrongResultError(fmt.Sprintf("the team sees the cards %v, want %v", got, want))
+			}
+			return err
+		})
 	})
 }
 

@@ -160,6 +160,9 @@ func (g *regrouper) regroup(ctx context.Context, s strayRows) (orphans []int, er
 	if err != nil {
 		return nil, err
 	}
+	if err := ce.checkTenant(s.table, wanted); err != nil {
+		return nil, err
+	}
 	if s.gathered {
 		UseDefaultGroup(s.table, wanted)
 	} else if s.unchecked || !g.checked && ce.Tx.Deferred.Pending(k.OID) {
@@ -176,6 +179,15 @@ func (g *regrouper) regroup(ctx context.Context, s strayRows) (orphans []int, er
 	return orphans, FindStrays(ctx, s.table, ce.Catalog().TableByOID(k.Parent), s.keys, s.groups, misplaced, func(where expr.Expr) error {
 		return ce.writer.Regroup(ctx, &Step{parent: ce, written: g.note, GathersOrphans: s.gathered}, s.table, where)
 	})
+}
+
+// checkTenant fails if the statement is confined to a tenant, and rows of t would move to another one.
+func (ce *Enforcer) checkTenant(t *catalog.Table, groups [][]datum.Datum) error {
+	tenant, err := ce.Plan.TenantKey(t, &ce.Env)
+	for i := 0; i < len(groups) && err == nil; i++ {
+		err = plan.CheckTenant(t, tenant, groups[i])
+	}
+	return err
 }
 
 // DefaultGroup returns the values of the default placement group of t.

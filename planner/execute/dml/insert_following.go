@@ -1,6 +1,7 @@
 package dml
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -35,10 +36,17 @@ func (in *insertExecution) joinParents(ctx context.Context, c *constraint.Set, r
 	if err != nil {
 		return err
 	}
+	tenant, err := wr.Plan.TenantKey(t, &wr.Env)
+	if err != nil {
+		return err
+	}
 	orphans, grown := false, 0
 	for i, group := range groups {
-		if err := interrupt.Poll(ctx, i); err != nil {
+		if err := cmp.Or(interrupt.Poll(ctx, i), plan.CheckTenant(t, tenant, group)); err != nil {
 			return err
+		}
+		if group == nil && !tenant.IsNull() && key(i).Values == nil { // a row with a NULL key may be in any placement group
+			group = []datum.Datum{tenant}
 		}
 		if group == nil {
 			if missing := key(i); missing.Values != nil {

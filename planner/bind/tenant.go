@@ -1,0 +1,143 @@
+package bind
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// The parameter ssmr.tenant acts like a restrictive row security policy on each table of the tenants' placement groups. Unlike such
+// a policy, it applies to every role. If the catalog does not show which rows of a table belong to the tenant, the statement fails.
+
+// tenantCondition returns the condition that a row of t belongs to the session's tenant. It returns nil if the session is not
+// confined, or if all tenants share t.
+func (b *rowSecurityBinder) tenantCondition(t *catalog.Table) (expr.Expr, error) {
+	if !b.config.Tenant.Confined || t.IsView() || b.names.stored != nil && b.names.stored.recording {
+		return nil, nil
+	}
+	groups, err := b.tenantGroups()
+	if err != nil {
+		return nil, err
+	}
+	if groupsName(t) != groups {
+		return nil, b.checkShared(t, groups)
+	}
+	key, err := expr.NewFunction("current_setting", expr.NewConst(datum.NewText(plan.TenantSetting), datum.Text))
+	switch {
+	case err != nil:
+		return nil, err
+	case t.InSchemaGroup():
+		return expr.NewOperator("=", expr.NewConst(datum.NewText(b.config.Catalog.SchemaGroupKey(t)), datum.Text), key)
+	case t.Placement.Group.Columns > 1:
+		return nil, pgerror.NotSupported("%s for placement groups with several columns", plan.TenantSetting)
+	}
+	c := &t.Columns[t.PrimaryKey[0]]
+	if key, err = expr.NewCast(key, c.Type.WithMod(-1)); err != nil { // a modifier would truncate the key
+		return nil, err
+	}
+	b.tenant = &plan.Tenant{Groups: groups, Key: key}
+	return expr.NewOperator("=", expr.NewColumn(t.PrimaryKey[0], c.Type, c.Name), key)
+}
+
+// tenantChecks is like writeChecks, for the session's tenant.
+func (b *rowSecurityBinder) tenantChecks(t *catalog.Table, which []rowCheckSpec) (checks []command.RowCheck, _ error) {
+	cond, err := b.tenantCondition(t)
+	if cond == nil || err != nil {
+		return nil, err
+	}
+	if slices.ContainsFunc(which, func(w rowCheckSpec) bool { return w.existing }) {
+		checks = append(checks, command.RowCheck{Policy: plan.TenantSetting, Existing: true, Cond: cond})
+	}
+	if !t.Follows() { // see plan.Tenant
+		checks = append(checks, command.RowCheck{Policy: plan.TenantSetting, Cond: cond})
+	}
+	return checks, nil
+}
+
+// RejectForTenant fails if the session is confined to a tenant, and an operation would affect the rows of other tenants in t.
+func (b *Binder) RejectForTenant(t *catalog.Table, operation string) error {
+	cond, err := b.security.tenantCondition(t)
+	if cond == nil && (t.View == nil || !b.Config.Tenant.Confined) {
+		return err
+	}
+	return pgerror.New(pgerror.InsufficientPrivilege, "cannot %s %q while %s is set", operation, t.Name, plan.TenantSetting).
+		WithDetail("The statement would affect other tenants.").WithHint("Use RESET %s first.", plan.TenantSetting)
+}
+
+// groupsName returns the name of the placement groups of t, as ssmr.groups shows it. It returns "" if there are none.
+func groupsName(t *catalog.Table) string {
+	if t.InSchemaGroup() {
+		return catalog.SchemaColumn
+	}
+	return t.Placement.Group.Name
+}
+
+// tenantGroups returns the name of the placement groups that are the tenants.
+func (b *rowSecurityBinder) tenantGroups() (string, error) {
+	snap, wanted := b.config.Catalog, b.config.Tenant.Groups
+	if b.tenantGroupsName != "" {
+		return b.tenantGroupsName, nil
+	}
+	names := make(map[string]bool)
+	for _, g := range snap.Groups {
+		if name := groupsName(g); !names[name] && (wanted == "" || name == wanted) && snap.SchemaByID(g.Schema) != nil && !snap.Temporary(g) {
+			names[name] = true
+		}
+	}
+	list := slices.Sorted(maps.Keys(names))
+	failure := pgerror.New(pgerror.ObjectNotInPrerequisiteState, "cannot confine the statement to a tenant")
+	switch {
+	case len(list) > 1:
+		return "", failure.WithDetail("The database has several kinds of placement groups: %s.", strings.Join(list, ", ")).
+			WithHint("Set %s to the name of those that are the tenants.", plan.TenantGroupsSetting)
+	case len(list) == 0 && wanted != "":
+		return "", failure.WithDetail("The database has no placement groups named %q.", wanted).WithHint("Check %s.", plan.TenantGroupsSetting)
+	case len(list) == 0:
+		return "", failure.WithDetail("The database has no placement groups.").WithHint("Use APPLY PLACEMENT ADVICE FOR with the tenant table.")
+	}
+	b.tenantGroupsName = list[0]
+	return list[0], nil
+}
+
+// checkShared fails if t is outside the tenants' placement groups, but has rows that belong to single tenants. That is the case after
+// a migration has added the table or dropped its followed key.
+func (b *rowSecurityBinder) checkShared(t *catalog.Table, groups string) error {
+	if t.Placement.AwaitedKey == "" && !b.reachesTenants(t, groups, make(map[object.OID]bool)) {
+		return nil
+	}
+	failure := pgerror.New(pgerror.ObjectNotInPrerequisiteState, "cannot confine relation %q to a tenant", t.Name).
+		WithDetail("Its rows depend on tenants, but are not in placement groups %q.", groups)
+	if t.View != nil {
+		return failure.WithHint("Query its tables instead, or use RESET %s.", plan.TenantSetting)
+	}
+	return failure.WithHint("Use APPLY PLACEMENT ADVICE FOR with the tenant table. If all tenants may see the rows, set the option placement to 'auto'.")
+}
+
+// reachesTenants reports whether foreign keys or the queries of views lead from t into the tenants' placement groups. They do not
+// lead through a table whose placement a user has chosen.
+func (b *rowSecurityBinder) reachesTenants(t *catalog.Table, groups string, seen map[object.OID]bool) bool {
+	if t == nil || seen[t.OID] {
+		return false
+	}
+	seen[t.OID] = true
+	p, snap := &t.Placement, b.config.Catalog
+	reaches := func(table object.OID) bool { return b.reachesTenants(snap.TableByOID(table), groups, seen) }
+	hasDefaultPolicy := p.IsAuto() || p.Policy == catalog.HashPolicy && !p.Replicated
+	switch {
+	case groupsName(t) == groups || p.AwaitedKey != "" && !t.Follows():
+		return true
+	case t.View != nil:
+		return slices.ContainsFunc(t.View.Names, func(n catalog.ReferencedTable) bool { return reaches(n.Table) })
+	case t.Spread.Reason == "" && (t.Grouped() || p.OverridesDefault || !hasDefaultPolicy):
+		return false
+	}
+	return slices.ContainsFunc(t.ForeignKeys, func(k catalog.ForeignKey) bool { return reaches(k.Parent) })
+}

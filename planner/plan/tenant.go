@@ -1,0 +1,47 @@
+package plan
+
+import (
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+)
+
+// The parameters that confine a session to one tenant.
+const (
+	TenantSetting       = "ssmr.tenant"
+	TenantGroupsSetting = "ssmr.tenant_group"
+)
+
+// TenantScope holds the settings that decide which tables a plan confines to the session's tenant. The plan reads the tenant's key
+// when it is executed, so all tenants share it.
+type TenantScope struct {
+	Confined bool   // TenantSetting is not empty
+	Groups   string // the value of TenantGroupsSetting
+}
+
+// Tenant describes the placement group to which a statement is confined. Row security conditions enforce that, except for the
+// new placement group of a following table's row, which only the executor knows.
+type Tenant struct {
+	Groups string    // the name of the placement groups
+	Key    expr.Expr // computes the value of their only column
+}
+
+// TenantKey returns the value of the group column that the rows of t must have. It is NULL if the statement does not confine t. p
+// may be nil.
+func (p *Plan) TenantKey(t *catalog.Table, env *expr.Env) (datum.Datum, error) {
+	if p == nil || p.Tenant == nil || p.Tenant.Groups != t.Placement.Group.Name {
+		return datum.Null, nil
+	}
+	return p.Tenant.Key.Eval(env)
+}
+
+// CheckTenant fails if a row of t may not join a placement group. tenant is a result of Plan.TenantKey. group is nil if the row has no
+// parent.
+func CheckTenant(t *catalog.Table, tenant datum.Datum, group []datum.Datum) error {
+	if tenant.IsNull() || group == nil || !group[0].IsNull() && datum.Equal(group[0], tenant) {
+		return nil
+	}
+	return pgerror.New(pgerror.InsufficientPrivilege, "new row violates row-level security policy %q for table %q", TenantSetting, t.Name).
+		WithDetail("The row that foreign key %q references does not belong to the current tenant.", t.FollowOptionValue())
+}

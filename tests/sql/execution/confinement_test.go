@@ -1,0 +1,167 @@
+package execution
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/ssmr/ssmr/tests/lib/harness"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
+)
+
+// trackerSchema has 20 tenants. The tens of each ID are the row's tenant. The advice groups labels by their tenant column, and lets
+// the other tables follow.
+const trackerSchema = `
+CREATE TABLE tenant (id bigint PRIMARY KEY, name text);
+CREATE TABLE country (code text PRIMARY KEY);
+CREATE TABLE label (id bigint PRIMARY KEY, tenant_id bigint NOT NULL REFERENCES tenant, name text, UNIQUE (tenant_id, name));
+CREATE TABLE task (id bigint PRIMARY KEY, tenant_id bigint NOT NULL REFERENCES tenant, title text, blocker bigint REFERENCES task);
+CREATE TABLE comment (id bigint PRIMARY KEY, task_id bigint REFERENCES task, body text);
+CREATE INDEX ON task (blocker);
+INSERT INTO country VALUES ('de'), ('fr');
+INSERT INTO tenant SELECT generate_series(1, 20);
+INSERT INTO label SELECT 10 * id, id, 'bug' FROM tenant;
+INSERT INTO task SELECT 10 * id + g, id FROM tenant, generate_series(0, 2) g;
+INSERT INTO comment SELECT id, id FROM task`
+
+func startTracker(t *testing.T, nodes int) session {
+	s := session{T: t, node: testcluster.Start(t, nodes).Nodes[nodes-1]}.another()
+	s.exec(trackerSchema)
+	s.exec("APPLY PLACEMENT ADVICE FOR tenant")
+	return s
+}
+
+func TestSessionIsConfinedToTenant(t *testing.T) {
+	for _, c := range []struct {
+		name, setting string
+		nodes         int
+	}{
+		{"one node", "ssmr.direct_execution = on", 1},
+		{"six nodes", "ssmr.delegation = always", 6},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			testcluster.Run(t, func(t *testing.T) {
+				s := startTracker(t, c.nodes)
+				s.exec("SET " + c.setting)
+				testConfinedReads(s)
+				testConfinedWrites(s)
+			})
+		})
+	}
+}
+
+func testConfinedReads(s session) {
+	s.exec(`CREATE VIEW all_comments AS SELECT id FROM comment;
+		CREATE FUNCTION count_tasks() RETURNS bigint LANGUAGE plpgsql SECURITY DEFINER AS 'BEGIN RETURN (SELECT count(*) FROM task); END';
+		PREPARE labels AS SELECT count(*) FROM label`)
+	s.want("SELECT count_tasks()", "60")
+	s.want("EXECUTE labels", "20")
+	s.exec("SET ssmr.tenant = '7'; SET row_security = off")
+	s.want("SELECT count_tasks()", "3")
+	s.want("EXECUTE labels", "1")
+	s.want("SELECT id FROM tenant", "7")
+	s.want("SELECT id FROM all_comments ORDER BY id", "70,71,72")
+	s.want("SELECT count(*) FROM country", "2")
+	s.want("SELECT id FROM comment WHERE id = 71", "71")
+	s.want("SELECT id FROM comment WHERE id = 81", "")
+	s.want("SELECT id FROM task WHERE id IN (71, 81) FOR UPDATE", "71")
+	s.want("SELECT count(*) FROM comment c JOIN task t ON t.id = c.task_id, label", "3")
+	s.want("SELECT (SELECT max(id) FROM task), EXISTS (SELECT FROM label WHERE tenant_id = 8)", "72 f")
+	s.want("SELECT count(*) FROM task WHERE 1 / (id - 80) <= 0", "3") // no condition sees a row of another tenant
+	s.want("SELECT count(DISTINCT _partition) FROM comment", "1")
+	if plan := s.exec("EXPLAIN ANALYZE SELECT * FROM comment"); !strings.Contains(plan, "Rows Scanned: 3") {
+		s.Errorf("a scan read more than its tenant: %s", plan)
+	}
+	var copied strings.Builder
+	if _, err := s.conn.CopyTo(s.Context(), &copied, "COPY label (id) TO STDOUT"); err != nil || copied.String() != "70\n" {
+		s.Errorf("COPY TO returned %q and %v, want one label", copied.String(), err)
+	}
+	s.want("BEGIN; SET LOCAL ssmr.tenant = '8'; SELECT min(id) FROM comment", "80")
+	s.want("COMMIT; SELECT min(id) FROM comment", "70")
+	s.want("SET ssmr.tenant = '99'; SELECT count(*) FROM comment", "0")
+	s.exec("SET ssmr.tenant = 'acme'")
+	s.want("SELECT count(*) FROM comment", "22P02")
+	s.want("RESET ssmr.tenant; EXECUTE labels", "20")
+}
+
+func testConfinedWrites(s session) {
+	const others = `SELECT (SELECT md5(string_agg(t::text, '' ORDER BY id)) FROM task t WHERE tenant_id <> 7),
+		(SELECT md5(string_agg(l::text, '' ORDER BY id)) FROM label l WHERE tenant_id <> 7),
+		(SELECT md5(string_agg(c::text, '' ORDER BY c.id)) FROM comment c JOIN task t ON t.id = task_id WHERE tenant_id <> 7)`
+	before := s.exec(others)
+	s.exec("SET ssmr.tenant = '7'")
+	for _, sql := range []string{
+		"INSERT INTO tenant VALUES (21)",
+		"INSERT INTO label VALUES (1, 8, 'new')",
+		"INSERT INTO task VALUES (1, 8)",
+		"INSERT INTO comment VALUES (1, 70), (2, 80)",
+		"INSERT INTO comment VALUES (1, 80) ON CONFLICT (id) DO UPDATE SET body = 'x'",
+		"INSERT INTO comment VALUES (80, 70) ON CONFLICT (id) DO UPDATE SET body = 'x'",
+		"INSERT INTO comment VALUES (70, 70) ON CONFLICT (id) DO UPDATE SET task_id = 80",
+		"INSERT INTO label VALUES (80, 7, 'x') ON CONFLICT (id) DO UPDATE SET name = 'x'",
+		"UPDATE label SET tenant_id = 8, name = 'moved'",
+		"UPDATE task SET tenant_id = 8",
+		"UPDATE comment SET task_id = 80 WHERE id = 70",
+		"WITH moved AS (UPDATE comment SET task_id = 80 RETURNING id) SELECT count(*) FROM moved",
+		"WITH added AS (INSERT INTO comment VALUES (1, 80) RETURNING id) SELECT count(*) FROM added",
+		"EXPLAIN ANALYZE INSERT INTO comment VALUES (1, 80)",
+		"MERGE INTO comment c USING (VALUES (1)) v (id) ON c.id = v.id WHEN NOT MATCHED THEN INSERT VALUES (1, 80)",
+		"TRUNCATE comment",
+		"CREATE MATERIALIZED VIEW totals AS SELECT count(*) FROM task",
+	} {
+		s.want(sql, "42501")
+	}
+	for _, c := range []struct{ table, rows, code string }{
+		{"comment (id, task_id)", "1\t70\n2\t80\n", "42501"}, {"label (id, tenant_id)", "1\t8\n", "42501"}, {"comment (id, task_id)", "73\t70\n", ""},
+	} {
+		err := harness.CopyFrom(s.Context(), s.conn, strings.NewReader(c.rows), "COPY "+c.table+" FROM STDIN")
+		if (err == nil) != (c.code == "") || err != nil && !strings.Contains(err.Error(), c.code) {
+			s.Errorf("COPY of %q into %s: got %v, want the code %q", c.rows, c.table, err, c.code)
+		}
+	}
+	s.want("WITH u AS (UPDATE task SET title = 'x' RETURNING id) SELECT count(*) FROM u", "3")
+	s.exec("UPDATE label SET name = 'renamed'; UPDATE comment SET body = 'x' WHERE id = 80; DELETE FROM comment WHERE id IN (71, 81)")
+	s.exec("INSERT INTO comment VALUES (74, NULL); UPDATE comment SET task_id = 71 WHERE id = 70")
+	s.exec(`MERGE INTO comment c USING (VALUES (72), (75)) v (id) ON c.id = v.id
+		WHEN MATCHED THEN DELETE WHEN NOT MATCHED THEN INSERT VALUES (v.id, 70)`)
+	s.want("SELECT id FROM comment ORDER BY id", "70,73,74,75")
+	s.exec("ALTER TABLE task ADD rank int DEFAULT (random() * 0)::int; ALTER TABLE comment ALTER body TYPE varchar(9)") // rewrites see all rows
+	s.want("RESET ssmr.tenant; SELECT count(rank) FROM task", "60")
+	s.exec("ALTER TABLE task DROP rank")
+	s.want(others, before)
+	s.wantConsistent("comment")
+}
+
+// TestConfinementFailsIfRowsHaveNoTenant covers the tables whose rows belong to tenants, although the placement does not show it.
+func TestConfinementFailsIfRowsHaveNoTenant(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		s := startNode(t)
+		s.exec(trackerSchema)
+		confined := s.another()
+		confined.exec("SET ssmr.tenant = '7'")
+		confined.want("SELECT count(*) FROM task", "55000")
+
+		s.exec("APPLY PLACEMENT ADVICE FOR tenant")
+		s.exec("CREATE TABLE file (id int PRIMARY KEY, task_id bigint REFERENCES task); CREATE TABLE chunk (file_id int REFERENCES file)")
+		s.exec("CREATE MATERIALIZED VIEW totals AS SELECT count(*) FROM task; CREATE MATERIALIZED VIEW codes AS TABLE country")
+		for _, table := range []string{"file", "chunk", "totals"} {
+			confined.want("SELECT count(*) FROM "+table, "55000")
+		}
+		confined.want("SELECT count(*) FROM codes", "2")
+		confined.want("REFRESH MATERIALIZED VIEW totals", "42501")
+		s.exec("ALTER TABLE file SET (placement = 'auto')")
+		confined.want("SELECT count(*) FROM file, chunk", "0")
+
+		s.exec("CREATE TABLE room (name varchar(1) PRIMARY KEY) WITH ('placement.group' = 'name'); INSERT INTO room VALUES ('a'), ('b')")
+		confined.want("SELECT count(*) FROM label", "55000")
+		confined.want("SET ssmr.tenant_group = 'tenant'; SELECT count(*) FROM label, room", "2")
+		s.exec("ALTER TABLE task DROP CONSTRAINT task_tenant_id_fkey")
+		confined.want("SELECT count(*) FROM comment", "55000")
+		confined.want("SET ssmr.tenant_group = 'room'; SET ssmr.tenant = 'a'; TABLE room", "a")
+		confined.want("SET ssmr.tenant = 'ab'; TABLE room", "")
+
+		s.exec(`CREATE SCHEMA acme; CREATE SCHEMA zenith; ALTER SCHEMA acme SET (placement = 'hash'); ALTER SCHEMA zenith SET (placement = 'hash');
+			CREATE TABLE acme.note AS SELECT 1 AS id; CREATE TABLE zenith.note AS SELECT 2 AS id`)
+		confined.want("SET ssmr.tenant_group = 'schema'; SET ssmr.tenant = 'acme'; TABLE acme.note UNION TABLE zenith.note", "1")
+		confined.want("INSERT INTO zenith.note VALUES (3)", "42501")
+	})
+}
