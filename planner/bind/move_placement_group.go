@@ -20,22 +20,18 @@ func (b *dmlBinder) movePlacementGroups(s *ast.Move) (*plan.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	first := tables[0]
-	r, err := b.columns.tableRelation(first, &s.Table, 0)
+	first, tenant := tables[0], catalog.TenantTable(tables)
+	where, err := b.placementGroupCondition(first, s)
+	if err != nil && tenant != nil { // a restore may have created the tenant table last
+		if own, failure := b.placementGroupCondition(tenant, s); failure == nil {
+			first, where, err = tenant, own, nil
+		}
+	}
 	if err != nil {
 		return nil, err
 	}
-	if s.Table.Alias == "" {
-		r.name = s.Table.Name.Name
-	}
-	var where expr.Expr
-	if s.Where != nil {
-		if where, err = b.moveCondition(s.Where, &Scope{relations: []*scopeRelation{r}}); err != nil {
-			return nil, err
-		}
-		if err := checkPlacementGroupCondition(first, where, s); err != nil {
-			return nil, err
-		}
+	if tenant != nil && !tenant.LacksColumnOf(&tenant.Placement) { // the policy sees the first row that is found for a placement group
+		tables = slices.Insert(slices.DeleteFunc(tables, func(t *catalog.Table) bool { return t == tenant }), 0, tenant)
 	}
 	var root *plan.Move
 	for _, t := range tables {
@@ -71,6 +67,22 @@ func (b *dmlBinder) movePlacementGroups(s *ast.Move) (*plan.Plan, error) {
 		}
 	}
 	return &plan.Plan{Tag: "MOVE", Root: root}, nil
+}
+
+// placementGroupCondition binds the condition of MOVE GROUP, if there is one, to the columns of t.
+func (b *dmlBinder) placementGroupCondition(t *catalog.Table, s *ast.Move) (expr.Expr, error) {
+	r, err := b.columns.tableRelation(t, &s.Table, 0)
+	if err != nil || s.Where == nil {
+		return nil, err
+	}
+	if s.Table.Alias == "" {
+		r.name = s.Table.Name.Name
+	}
+	where, err := b.moveCondition(s.Where, &Scope{relations: []*scopeRelation{r}})
+	if err != nil {
+		return nil, err
+	}
+	return where, checkPlacementGroupCondition(t, where, s)
 }
 
 // moveSchema binds MOVE SCHEMA. Row security does not apply, because the statement has no condition and the placement policy
