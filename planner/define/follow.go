@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -293,11 +294,16 @@ func (a *tableAlterer) keyWillBeValid(k *catalog.ForeignKey) bool {
 func (a *tableAlterer) finishFollow() error {
 	t := a.table
 	if t.Follows() {
+		a.followEqualKey()
 		if k := t.FollowedKey(); k != nil && !slices.Contains(a.plan.Recheck, k.OID) {
 			return a.checkStillFollows()
 		}
 		a.stopFollowing() // the key is gone, or its values change
+		if old := a.base.FollowedKey(); old != nil && a.binder.Config.Catalog.Cluster.Has(format.AwaitedColumns) {
+			t.Placement.AwaitedColumns = old.Columns
+		}
 	}
+	a.awaitReplacement()
 	if t.Placement.AwaitedKey == "" || !a.follow.mayStart && !a.base.Follows() {
 		return nil
 	}
@@ -319,11 +325,40 @@ func (a *tableAlterer) finishFollow() error {
 		}
 		a.plan.Notices = append(a.plan.Notices, plan.Notice{Code: pgerror.SuccessfulCompletion, Detail: reason.Detail,
 			Message: fmt.Sprintf("table %q no longer follows foreign key %q", t.Name, t.Placement.AwaitedKey),
-			Hint:    fmt.Sprintf("It will follow a key of that name again as soon as it can. To prevent that, use RESET ('%s').", catalog.FollowOption)})
+			Hint:    fmt.Sprintf("It will follow a key of that name, or on the same columns, as soon as it can. To prevent that, use RESET ('%s').", catalog.FollowOption)})
 	case reason.Code != pgerror.UndefinedObject && !a.binder.Config.ForwardReferences:
 		a.plan.Notices = append(a.plan.Notices, plan.Notice{Code: pgerror.SuccessfulCompletion, Message: reason.Message + " yet", Detail: reason.Detail, Hint: reason.Hint})
 	}
 	return nil
+}
+
+// followEqualKey lets a table whose followed key was dropped follow a valid key to the same parent rows. No row moves.
+func (a *tableAlterer) followEqualKey() {
+	t, old := a.table, a.base.FollowedKey()
+	if old == nil || t.FollowedKey() != nil {
+		return
+	}
+	for i := range t.ForeignKeys {
+		k := &t.ForeignKeys[i]
+		sameParents := k.Parent == old.Parent && slices.Equal(k.Columns, old.Columns) && slices.Equal(k.ParentColumns, old.ParentColumns)
+		if sameParents && k.OID != 0 && k.Valid() {
+			t.Placement.Follow = k.OID
+			k.Colocated, k.Unverified, k.Orphans = false, false, old.Orphans
+			return
+		}
+	}
+}
+
+// awaitReplacement makes a table that lacks its awaited key await another key on the same columns. ORMs often give a key a new
+// name when they add it again.
+func (a *tableAlterer) awaitReplacement() {
+	t, p := a.table, &a.table.Placement
+	if p.AwaitedKey == "" || slices.ContainsFunc(t.ForeignKeys, func(k catalog.ForeignKey) bool { return k.Name == p.AwaitedKey }) {
+		return
+	}
+	if i := slices.IndexFunc(t.ForeignKeys, func(k catalog.ForeignKey) bool { return slices.Equal(k.Columns, p.AwaitedColumns) }); i >= 0 {
+		p.AwaitedKey, a.changed = t.ForeignKeys[i].Name, true
+	}
 }
 
 // checkStillFollows rejects changes of a following table's key or requirements that would have prevented it from following.

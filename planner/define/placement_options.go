@@ -202,7 +202,8 @@ func (b *binder) setPlacement(ctx context.Context, t *catalog.Table, policy stri
 	if t.Placement, err = b.resolvePlacement(ctx, t, policy, options); err != nil {
 		return err
 	}
-	t.Placement.AwaitedKey, t.Placement.OverridesDefault = old.AwaitedKey, old.OverridesDefault
+	t.Placement.AwaitedKey, t.Placement.AwaitedColumns = old.AwaitedKey, old.AwaitedColumns
+	t.Placement.OverridesDefault = old.OverridesDefault
 	if t.Rules.Restricts() { // the key's home may be a partition that the rules exclude
 		t.Placement.Static, t.Placement.Columns = false, nil
 	}
