@@ -92,10 +92,20 @@ func (b *binder) referencedThrough(t *catalog.Table, column int) []tableColumn {
 	return all
 }
 
-// isReferenced reports whether a foreign key references the column.
-func (b *binder) isReferenced(t *catalog.Table, column int) bool {
-	return slices.ContainsFunc(b.Config.Catalog.ReferencingKeys(t), func(r catalog.ReferencingKey) bool {
-		return slices.Contains(r.Key.ParentColumns, column)
+// identifiesRows reports whether foreign keys show that a column identifies the rows of some table, alone or with the other columns
+// of a placement group of the given width. Being part of a wider key, as a tenant column often is, shows nothing. chain is the result
+// of referencedThrough.
+func (b *binder) identifiesRows(t *catalog.Table, chain []tableColumn, width int) bool {
+	refersTo := func(k *catalog.ForeignKey, c tableColumn) bool {
+		return k.Parent == c.table && len(k.Columns) <= width && slices.Contains(k.ParentColumns, c.column)
+	}
+	return slices.ContainsFunc(chain, func(c tableColumn) bool {
+		parent := t
+		if c.table != t.OID {
+			parent = b.Config.Catalog.TableByOID(c.table)
+		}
+		return slices.ContainsFunc(t.ForeignKeys, func(k catalog.ForeignKey) bool { return refersTo(&k, c) }) ||
+			slices.ContainsFunc(b.Config.Catalog.ReferencingKeys(parent), func(r catalog.ReferencingKey) bool { return refersTo(r.Key, c) })
 	})
 }
 
@@ -115,10 +125,10 @@ func (b *binder) checkGroupMeaning(t *catalog.Table, g catalog.PlacementGroup) e
 				break
 			}
 			switch {
-			case conflict != nil:
-			case len(own) > 1 && (len(other) > 1 || b.isReferenced(m, m.PrimaryKey[i])):
+			case conflict != nil || !b.identifiesRows(t, own, g.Columns) || !b.identifiesRows(m, other, g.Columns):
+			case len(own) > 1:
 				conflict = b.errGroupMeaning(g, t, column, m, m.PrimaryKey[i])
-			case len(other) > 1 && b.isReferenced(t, column): // the table with the wrong column came first
+			case len(other) > 1: // the table with the wrong column came first
 				conflict = b.errGroupMeaning(g, m, m.PrimaryKey[i], t, column)
 			}
 		}
