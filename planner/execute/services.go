@@ -37,6 +37,13 @@ func (x *Executor) VerifyColocatedKeys(ctx context.Context, table object.OID, se
 	return x.ddl.VerifyColocatedKeys(ctx, wr, table)
 }
 
+// RestoreColocatedKey calls ddl.Service.RestoreColocatedKey.
+func (x *Executor) RestoreColocatedKey(ctx context.Context, table, key object.OID, settings *stmt.Settings) error {
+	wr := x.dml.Open(ctx, stmt.Spec{Plan: &plan.Plan{}, Settings: settings, Role: stmt.NoUserCode})
+	defer wr.Close()
+	return x.ddl.RestoreColocatedKey(ctx, wr, table, key)
+}
+
 // AbortBuild calls ddl.Service.AbortBuild.
 func (x *Executor) AbortBuild(ctx context.Context, p *plan.Plan, settings *stmt.Settings) error {
 	wr := x.dml.Open(ctx, stmt.Spec{Plan: p, Settings: settings, Role: stmt.NoUserCode})

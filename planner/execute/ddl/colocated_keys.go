@@ -107,6 +107,40 @@ func (svc *Service) VerifyColocatedKeys(ctx context.Context, wr *dml.Writer, tab
 	return routing.ErrSchemaChanged()
 }
 
+// RestoreColocatedKey marks a valid foreign key as colocated if all rows allow that. wr must have no transaction. If a first scan
+// finds no row in the way, it blocks the writers of both tables briefly, and waits for them for at most the lock timeout.
+func (svc *Service) RestoreColocatedKey(ctx context.Context, wr *dml.Writer, table, key object.OID) error {
+	dx := svc.executorOf(wr)
+	t, err := dx.awaitUnfenced(ctx, table)
+	k := t.ForeignKeyByOID(key)
+	if k == nil || k.RoutesSearches() {
+		return err
+	}
+	if !k.Colocated {
+		dx.startCatalog = svc.deps.Catalog.Catalog()
+		if colocated, err := dx.rowsAreColocated(ctx, t, k); !colocated {
+			return err
+		}
+		if err := dx.markUnverified(ctx, t, k); err != nil {
+			return err
+		}
+	}
+	return svc.VerifyColocatedKeys(ctx, wr, table)
+}
+
+func (dx *executor) markUnverified(ctx context.Context, t *catalog.Table, k *catalog.ForeignKey) error {
+	settings := dx.Settings
+	tx := dx.svc.deps.Txns.Begin(txn.Options{Isolation: txn.ReadCommitted, Memory: settings.Memory, Database: settings.Database, LosesDeadlocks: true})
+	defer tx.Rollback()
+	if err := tx.BeginStatement(ctx, &plan.Plan{}, settings.LockTimeout); err != nil {
+		return err
+	}
+	if err := tx.Schema.MarkUnverified(ctx, t, k); err != nil {
+		return err
+	}
+	return tx.Commit(ctx)
+}
+
 // verifyColocatedKeys fails with routing.ErrReplan if t changes during the check, as when a writer clears a mark.
 func (dx *executor) verifyColocatedKeys(ctx context.Context, t *catalog.Table) error {
 	next := t

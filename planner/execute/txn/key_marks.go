@@ -11,7 +11,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/txn/locking"
 )
 
-// This file changes catalog.ForeignKey.Orphans. See "Disabled triggers" in ../DESIGN.md.
+// This file changes the marks of foreign keys under table locks. See "Disabled triggers" and "Colocated foreign keys" in ../DESIGN.md.
 
 // MarkOrphans allows the transaction to commit rows of a following table without their parents. No other transaction can
 // write the parent table afterwards. The caller must hold the following table in ROW EXCLUSIVE mode.
@@ -35,6 +35,25 @@ func (ts *SchemaChanges) MarkOrphans(ctx context.Context, t *catalog.Table) erro
 // UnmarkOrphans clears the mark of a following table, and blocks its writers. The caller must then check that it has no orphans.
 func (ts *SchemaChanges) UnmarkOrphans(ctx context.Context, t *catalog.Table) error {
 	return ts.replace(ctx, t.OID, lockmode.ShareRowExclusive, func(t *catalog.Table) *catalog.Table { return t.WithOrphans(false) })
+}
+
+// MarkUnverified makes the writers of both tables maintain catalog.ForeignKey.Colocated for a key of t. It waits for earlier writers,
+// so the caller can check the existing rows after the commit.
+func (ts *SchemaChanges) MarkUnverified(ctx context.Context, t *catalog.Table, k *catalog.ForeignKey) error {
+	if k.Parent != t.OID {
+		if err := ts.replace(ctx, k.Parent, lockmode.ShareRowExclusive, unchanged); err != nil {
+			return err
+		}
+	}
+	return ts.replace(ctx, t.OID, lockmode.ShareRowExclusive, func(t *catalog.Table) *catalog.Table {
+		now := t.ForeignKeyByOID(k.OID)
+		if now == nil || now.Colocated || !t.CanColocate(now, ts.catalogs.Visible().TableByOID(now.Parent)) {
+			return t
+		}
+		t = t.WithColocated(k.OID, true)
+		t.ForeignKeyByOID(k.OID).Unverified = true
+		return t
+	})
 }
 
 // expireSearchesThrough invalidates the plans of the tables whose searches find a placement group through the followed key of t.
