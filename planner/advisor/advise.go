@@ -41,7 +41,9 @@ type Input struct {
 	// ReferenceRows is the number of rows that a reference table may have.
 	ReferenceRows int
 	Samples       []workload.Sample // oldest first
-	LookUp        LookUp
+	// RowsRead is the number of rows that the mean transaction examines, or 0 if it was not measured.
+	RowsRead float64
+	LookUp   LookUp
 	// Reserve charges memory to the statement. It may be nil.
 	Reserve func(bytes int64) error
 	// Tenant is a table of Catalog, or nil. If it is set, the advice places all tables under it, even without samples and
@@ -71,6 +73,8 @@ type Advice struct {
 	// Crossings lists why transactions will still use several partitions, most frequent first.
 	Crossings []Crossing
 	Notes     []string
+	// Baseline is set by Spread. See catalog.AutoSpread.
+	Baseline float64
 }
 
 // Statements returns the statements of the changes.
@@ -82,7 +86,12 @@ func (a *Advice) Statements() (list []string) {
 }
 
 // Prediction describes the sampled transactions as they ran, and as they would run after the changes.
-type Prediction struct{ Current, Predicted Figures }
+type Prediction struct {
+	Current, Predicted Figures
+	// CurrentWork and PredictedWork are the work of the busiest node for each statement, in requests. They are 0 if there is
+	// nothing to gain.
+	CurrentWork, PredictedWork float64
+}
 
 // Figures describes the cost of a workload, in the terms of ssmr.locality.
 type Figures struct {
@@ -96,7 +105,7 @@ type Change struct {
 	Statement string
 	Reason    string
 	Kind      ChangeKind
-	Table     *catalog.Table // nil if Kind is Schema
+	Table     *catalog.Table // nil if Kind is Schema or Auto
 	// Parent is the table above Table in its tree. It is nil for a root, and unless Kind is Group or Follow.
 	Parent       *catalog.Table
 	RewriteBytes int64
@@ -111,6 +120,7 @@ const (
 	Follow       ChangeKind = "follow"
 	Replicate    ChangeKind = "replicated"
 	Hash         ChangeKind = "hash"
+	Auto         ChangeKind = "auto"
 	Schema       ChangeKind = "schema"
 	LocalToGroup ChangeKind = "local_to_group"
 )

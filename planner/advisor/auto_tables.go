@@ -122,6 +122,9 @@ func (s *search) accessedByKey(t *table) bool {
 func (r *report) explainSpreading(a *Advice, l layout) {
 	a.Summary = fmt.Sprintf("These statements spread tables over the partitions, and %s of the transactions are then single-partition. "+
 		"Spreading by hash would give %s.", percent(a.Prediction.Predicted.All.Share()), percent(baseline(r.schema, r.history.transactions).All.Share()))
+	if c := &r.schema.catalog.Cluster; c.ActiveNodes() > c.Settings.ReplicationFactor {
+		a.Summary += fmt.Sprintf(" The busiest node would have about %s of its present work.", percent(a.Prediction.PredictedWork/a.Prediction.CurrentWork))
+	}
 	if left := slices.DeleteFunc(slices.Clone(r.schema.tables), func(t *table) bool { return !l[t.position].stays }); len(left) > 0 {
 		a.Notes = append(a.Notes, "These tables stay in the partition of the database: "+listNames(left)+". "+
 			"A transaction crosses partitions if it uses one of them and a spread table.")

@@ -76,8 +76,7 @@ func (r *report) describe(l layout) *Advice {
 	changes, altered := changesTo(s, l)
 	a := &Advice{Changes: changes, Notes: r.layoutNotes(l)}
 	if r.predicts() {
-		best := predict(s, l, r.history.transactions)
-		a.Prediction, a.Crossings = &Prediction{Current: r.observed.Figures, Predicted: best.Figures}, r.crossings(l, best)
+		r.addPrediction(a, l)
 	}
 	if slices.ContainsFunc(altered, l.relocates) {
 		a.Notes = append(a.Notes, applyNote)
@@ -102,6 +101,13 @@ func (r *report) describe(l layout) *Advice {
 		a.Notes = append(a.Notes, "Joining the placement groups of these tables needs the MOVE privilege on them: "+listNames(joined)+".")
 	}
 	return a
+}
+
+// addPrediction sets the prediction and the crossings of the advice that leads to a layout.
+func (r *report) addPrediction(a *Advice, l layout) {
+	after := predict(r.schema, l, r.history.transactions)
+	a.Prediction, a.Crossings = &Prediction{Current: r.observed.Figures, Predicted: after.Figures}, r.crossings(l, after)
+	r.compareWork(a.Prediction, l)
 }
 
 // layoutNotes returns the notes on the samples, and on the tables that a layout does not serve well.

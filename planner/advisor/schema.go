@@ -25,7 +25,8 @@ type schema struct {
 	unreadable map[object.OID]bool
 	// referenceRows is the number of rows that a reference table may have.
 	referenceRows int
-	transparent   bool // see Input.Transparent
+	transparent   bool    // see Input.Transparent
+	rowsRead      float64 // see Input.RowsRead
 }
 
 // table adds to a descriptor the facts that the search needs.
@@ -95,7 +96,7 @@ func newSchema(in *Input) *schema {
 	snap := in.Catalog
 	s := &schema{
 		catalog: snap, actor: in.Actor, byOID: make(map[object.OID]*table), unreadable: make(map[object.OID]bool),
-		referenceRows: in.ReferenceRows, transparent: in.Transparent,
+		referenceRows: in.ReferenceRows, transparent: in.Transparent, rowsRead: in.RowsRead,
 	}
 	names := make(map[object.OID]string)
 	for _, schema := range snap.Schemas {

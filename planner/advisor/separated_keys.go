@@ -9,7 +9,7 @@ func (s *schema) reportSeparatedKeys(a *Advice) {
 			if !r.Colocated && t.CanColocate(r.ForeignKey, r.parent.Table) {
 				a.Notes = append(a.Notes, fmt.Sprintf("Searches by foreign key %q of table %q visit all partitions. "+
 					"A row may have referred to another tenant, or was written while triggers were disabled. "+
-					"If all rows now stay within their tenants, drop the key and add it again.", r.Name, t.Name))
+					"The server checks the key again from time to time.", r.Name, t.Name))
 			}
 		}
 	}

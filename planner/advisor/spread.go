@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// minAutomaticShare is the single-partition share below which more leaders are unlikely to make up for distributed transactions.
-	minAutomaticShare = 0.6
+	// minRelief is the factor by which spreading must be predicted to lower the work of the busiest node.
+	minRelief = 1.5
 	// maxUnsampledSize is the size, as a multiple of split_size, up to which a database waits for samples. After an import, only
 	// the application's first transactions can show its tenants.
 	maxUnsampledSize = 2
@@ -46,21 +46,32 @@ func Spread(ctx context.Context, in Input) (*Advice, error) {
 		}
 	case p == nil:
 		verdict = "Several schemas have the same tables."
-	case len(a.Changes) == 0 || !tooLarge && p.Predicted.All.Share() < minAutomaticShare:
-		a.Changes, verdict = nil, "Too many transactions would cross partitions."
-	default:
+	case len(a.Changes) == 0:
+		verdict = "Too many transactions would cross partitions."
+	case tooLarge:
 		verdict = fmt.Sprintf("The advice keeps %s of the transactions single-partition.", percent(p.Predicted.All.Share()))
+	case slices.ContainsFunc(s.tables, func(t *table) bool { return t.Spread.Undone }):
+		a.Changes, verdict = nil, "An earlier attempt raised the work of the busiest node, and was undone."
+	case minRelief*p.PredictedWork > p.CurrentWork:
+		a.Changes, verdict = nil, fmt.Sprintf("The busiest node would still have %s of its work.", percent(p.PredictedWork/p.CurrentWork))
+	default:
+		a.Baseline = p.CurrentWork
+		verdict = fmt.Sprintf("The advice keeps %s of the transactions single-partition, and should leave the busiest node %s of its work.",
+			percent(p.Predicted.All.Share()), percent(p.PredictedWork/p.CurrentWork))
 	}
 	a.Summary = fmt.Sprintf("The auto tables had %s of split_size and %s of split_load. %s",
 		percent(float64(usage.Bytes)/float64(limit.Bytes)), percent(float64(usage.Load)/float64(limit.Load)), verdict)
 	return a, nil
 }
 
-// Jobs divides the statements of Spread into independent jobs, because a job starts again whenever one of its tables is altered
+// Jobs divides the statements of the advice into independent jobs, because a job starts again whenever one of its tables is altered
 // or truncated. Each tree of tables gets a job. The largest comes first, and includes the reference tables.
 func (a *Advice) Jobs() [][]string {
 	if len(a.Changes) == 0 || a.Changes[0].Kind == Schema {
 		return slices.Collect(slices.Chunk(a.Statements(), schemasPerJob))
+	}
+	if a.Changes[0].Kind == Auto { // the tables of a partly undone placement would be apart
+		return [][]string{a.Statements()}
 	}
 	var roots []*catalog.Table
 	rootOf, bytes := make(map[*catalog.Table]*catalog.Table), make(map[*catalog.Table]int64)

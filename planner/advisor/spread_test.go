@@ -64,3 +64,85 @@ func TestUnrelatedTablesGetTheirOwnJobs(t *testing.T) {
 		t.Errorf("got the jobs %s, want %s", got, want)
 	}
 }
+
+// withLoad makes the tables auto tables with a heavy load, on a cluster of six nodes.
+func (db *database) withLoad() {
+	db.useAuto()
+	db.snap.Cluster.Settings.ReplicationFactor = 3
+	db.snap.Cluster.Nodes = slices.Repeat([]catalog.Node{{State: catalog.NodeActive}}, 6)
+	db.snap.Cluster.Weights.Databases = map[object.HashSlot]catalog.Usage{0: {Load: 5000}}
+}
+
+func TestSpreadNeedsRelief(t *testing.T) {
+	reading := func(db *database) { // followers serve these reads already
+		tracker(db, 40)
+		db.run(1000, func() {
+			project := db.Int64N(projects)
+			db.read("project", project)
+			db.read("task", 10*project)
+		})
+	}
+	writing := func(db *database) {
+		tracker(db, 40)
+		db.run(1000, func() {
+			project := db.Int64N(projects)
+			db.update("project", project)
+			db.update("task", 10*project)
+		})
+	}
+	for _, c := range []struct {
+		name   string
+		record func(*database)
+		nodes  int
+		undone bool
+		reason string
+	}{
+		{"writes", writing, 6, false, "should leave the busiest node"},
+		{"reads", reading, 4, false, "would still have"},
+		{"a second attempt", writing, 6, true, "was undone"},
+	} {
+		db := newDatabase()
+		c.record(db)
+		db.withLoad()
+		db.snap.Cluster.Nodes = db.snap.Cluster.Nodes[:c.nodes]
+		db.table("task").Spread.Undone = c.undone
+		a, err := Spread(t.Context(), db.input())
+		if err != nil {
+			t.Fatal(err)
+		}
+		if spreads := c.name == "writes"; !strings.Contains(a.Summary, c.reason) || (len(a.Changes) > 0) != spreads || (a.Baseline > 0) != spreads {
+			t.Errorf("%s: got %q with the baseline %v and the reason %q, want %q", c.name, a.Statements(), a.Baseline, a.Summary, c.reason)
+		}
+	}
+}
+
+func TestReview(t *testing.T) {
+	undo := []string{"ALTER TABLE public.job RESET (placement);"}
+	for _, c := range []struct {
+		name       string
+		samples    int
+		rows       float64
+		bytes      int64
+		statements []string
+		reason     string
+	}{
+		{"a gain", 500, 0, 0, nil, "of its earlier work"},
+		{"many more rows", 500, 1000, 0, undo, "returned"},
+		{"a loss of large tables", 500, 1000, 20 << 30, nil, "exceed split_size"},
+		{"no traffic", 10, 1000, 0, nil, "too few"},
+	} {
+		db := newDatabase()
+		db.withLoad()
+		db.create("job", 1, "id")
+		db.run(c.samples, func() { db.update("job", db.Int64N(1000)) })
+		job := db.table("job")
+		job.Spread, db.sizes[job.ID] = catalog.AutoSpread{Reason: "load", Baseline: 2.7}, status.Size{Bytes: c.bytes}
+		in := db.input()
+		in.RowsRead = c.rows
+		if a, err := Review(t.Context(), in); err != nil {
+			t.Fatal(err)
+		} else if !slices.Equal(a.Statements(), c.statements) || !strings.Contains(a.Summary, c.reason) {
+			t.Errorf("%s: got %q with the reason %q, want %q with %q", c.name, a.Statements(), a.Summary, c.statements, c.reason)
+		}
+	}
+}

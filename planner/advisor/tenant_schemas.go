@@ -73,9 +73,7 @@ func (r *report) adviseSchemaGroups() *Advice {
 		if !continues && !s.gains(l, r.history.transactions) {
 			return nil
 		}
-		l = s.keepAutoTables(l)
-		after := predict(s, l, r.history.transactions)
-		a.Prediction, a.Crossings = &Prediction{Current: r.observed.Figures, Predicted: after.Figures}, r.crossings(l, after)
+		r.addPrediction(a, s.keepAutoTables(l))
 	}
 	a.Notes = append(r.sampleNotes(), applyNote,
 		"To place new schemas in the same way, use ALTER DATABASE ... SET "+catalog.SchemaPlacementSetting+" = 'hash'.")
