@@ -62,7 +62,6 @@ func TestAlterClusterAndNode(t *testing.T) {
 		{"tester", "ALTER CLUSTER SET (raft_groups = 6, split_size = '1MB', split_load = 50)", " 6 1048576 50}"},
 		{"tester", "ALTER CLUSTER RESET (raft_groups, split_size, split_load)", " 0 0 0}"},
 		{"tester", "ALTER CLUSTER SET (auto_spread = off)", " true 0 0 0}"},
-		{"tester", "ALTER CLUSTER RESET (auto_spread)", " true 0 0 0}"},
 		{"tester", "MOVE DATABASE postgres TO NODE 'db-1'", "MOVE 1\n"},
 		{"eve", "MOVE DATABASE postgres TO POLICY UNPIN", "MOVE 1\n"},
 

@@ -4,11 +4,13 @@ import (
 	"context"
 	"runtime/debug"
 
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/session"
 	"github.com/ssmr/ssmr/planner/advisor"
+	"github.com/ssmr/ssmr/planner/counters"
 	"github.com/ssmr/ssmr/planner/execute/stmt"
 	"github.com/ssmr/ssmr/planner/jobs"
 	"github.com/ssmr/ssmr/planner/pgcatalog"
@@ -92,6 +94,11 @@ func (j jobSession) Execute(ctx context.Context, p *plan.Plan) error {
 
 func (j jobSession) Advise(ctx context.Context, advise func(context.Context, advisor.Input) (*advisor.Advice, error), in advisor.Input) (*advisor.Advice, error) {
 	return j.s.admin().RunAdvisor(ctx, advise, in)
+}
+
+func (j jobSession) Counters(ctx context.Context) (counters.Values, error) {
+	reports, err := j.s.backend.callCounters(ctx, counters.Request{})
+	return counters.Sum(reports)[catalog.DatabaseOrInitial(j.s.catalog.Database)], err
 }
 
 func (j jobSession) ForRewrite(task rewrite.Task, run func(rewrite.Session) error) error {

@@ -9,8 +9,11 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/format"
+	"github.com/ssmr/ssmr/internal/lib/backoff"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/planner/advisor"
+	"github.com/ssmr/ssmr/planner/counters"
 	"github.com/ssmr/ssmr/planner/rewrite"
 	"github.com/ssmr/ssmr/planner/settings"
 )
@@ -18,8 +21,9 @@ import (
 const (
 	// minSettlingTime is the least time in which the allocator's weights reflect that tables have left their partition.
 	minSettlingTime = time.Minute
-	// maxSpreadDelay limits the time between attempts whose jobs fail.
-	maxSpreadDelay = 24 * time.Hour
+	// The rows that transactions read are counted for a tenth of auto_split_delay, within these limits.
+	minCountingTime = 5 * time.Second
+	maxCountingTime = time.Minute
 )
 
 // spreader spreads the auto tables of databases that have outgrown their partition. See "Spreading without a statement" in
@@ -28,7 +32,7 @@ type spreader struct {
 	*Dependencies
 
 	mu      sync.Mutex // guards the fields below
-	retries map[tableOwner]spreadRetry
+	retries map[tableOwner]attempt
 	running map[object.OID]bool // by database
 }
 
@@ -38,13 +42,17 @@ type tableOwner struct {
 	role     object.RoleID
 }
 
-type spreadRetry struct {
-	at    time.Time
-	delay time.Duration
+func ownerOf(snap *catalog.Snapshot, t *catalog.Table) object.RoleID {
+	return snap.Entry(t.OID, catalog.TableClass).Owner
+}
+
+// settlingTime returns how long the allocator may need to adapt to a change of placement.
+func settlingTime(c *catalog.Cluster) time.Duration {
+	return max(2*c.Settings.AutoSplitDelay, minSettlingTime)
 }
 
 func newSpreader(d *Dependencies) *spreader {
-	return &spreader{Dependencies: d, retries: make(map[tableOwner]spreadRetry), running: make(map[object.OID]bool)}
+	return &spreader{Dependencies: d, retries: make(map[tableOwner]attempt), running: make(map[object.OID]bool)}
 }
 
 // next lists at most one attempt that has not begun, in a database that has no online rewrite.
@@ -60,7 +68,7 @@ func (sp *spreader) next(ctx context.Context) ([]Job, error) {
 	defer sp.mu.Unlock()
 	snap, now := sp.Catalog.Catalog(), time.Now() // a job may have ended in the meantime
 	due := slices.Collect(maps.Keys(dueForSpreading(snap, now)))
-	maps.DeleteFunc(sp.retries, func(_ tableOwner, r spreadRetry) bool { return now.Sub(r.at) > maxSpreadDelay })
+	maps.DeleteFunc(sp.retries, func(_ tableOwner, r attempt) bool { return now.Sub(r.at) > maxDelay })
 	due = slices.DeleteFunc(due, func(o tableOwner) bool {
 		rewriting := slices.ContainsFunc(rewrites, func(r rewrite.Record) bool { return r.Database == o.database })
 		return rewriting || sp.running[o.database] || now.Before(sp.retries[o].at)
@@ -79,13 +87,13 @@ func (sp *spreader) next(ctx context.Context) ([]Job, error) {
 func (sp *spreader) attempt(ctx context.Context, s Session, owner tableOwner, delay time.Duration) error {
 	sp.mu.Lock()
 	sp.running[owner.database] = true
-	next := min(2*max(delay, sp.retries[owner].delay, time.Second), maxSpreadDelay)
+	next := min(2*max(delay, sp.retries[owner].delay, time.Second), maxDelay)
 	sp.mu.Unlock()
 	defer func() {
 		sp.mu.Lock()
 		defer sp.mu.Unlock()
 		delete(sp.running, owner.database)
-		sp.retries[owner] = spreadRetry{time.Now().Add(next), next}
+		sp.retries[owner] = attempt{time.Now().Add(next), next}
 	}()
 	err := sp.spreadTables(ctx, s, owner)
 	if err == nil {
@@ -101,7 +109,7 @@ func dueForSpreading(snap *catalog.Snapshot, now time.Time) map[tableOwner]bool 
 		return nil
 	}
 	due, unsettled := make(map[tableOwner]bool), make(map[object.OID]bool)
-	settled := now.Add(-max(2*c.Settings.AutoSplitDelay, minSettlingTime)).UnixMicro()
+	settled := now.Add(-settlingTime(c)).UnixMicro()
 	for i := range snap.Schemas {
 		s := &snap.Schemas[i]
 		if snap.IsStaged(s) {
@@ -114,7 +122,7 @@ func dueForSpreading(snap *catalog.Snapshot, now time.Time) map[tableOwner]bool 
 			if t.Spread.At > settled {
 				unsettled[s.Database] = true
 			} else if canSpread(t) {
-				due[tableOwner{s.Database, snap.Entry(t.OID, catalog.TableClass).Owner}] = true
+				due[tableOwner{s.Database, ownerOf(snap, t)}] = true
 			}
 		}
 	}
@@ -129,11 +137,10 @@ func canSpread(t *catalog.Table) bool {
 
 // spreadTables applies the result of advisor.Spread to the tables of one owner.
 func (sp *spreader) spreadTables(ctx context.Context, s Session, owner tableOwner) error {
-	snap := sp.Catalog.Catalog().ForDatabase(owner.database)
-	fixed := func(t *catalog.Table) bool {
-		return !canSpread(t) || snap.Entry(t.OID, catalog.TableClass).Owner != owner.role
+	fixed := func(snap *catalog.Snapshot, t *catalog.Table) bool {
+		return !canSpread(t) || ownerOf(snap, t) != owner.role
 	}
-	advice, err := s.Advise(ctx, advisor.Spread, advisor.Input{Catalog: snap, Fixed: fixed})
+	advice, err := sp.measure(ctx, s, owner.database, advisor.Spread, fixed)
 	if err != nil {
 		return err
 	}
@@ -142,15 +149,43 @@ func (sp *spreader) spreadTables(ctx context.Context, s Session, owner tableOwne
 		log.Info("not spreading tables")
 		return nil
 	}
-	role := owner.role
-	if advice.Changes[0].Kind == advisor.Schema { // the schemas may have other owners than their tables
-		role = catalog.BootstrapRole
+	log.Info("spreading tables", "statements", advice.Statements())
+	task := rewrite.Task{SpreadReason: advice.Summary}
+	if sp.Catalog.Catalog().Cluster.Has(format.ReviewedSpreading) {
+		task.SpreadBaseline = advice.Baseline
 	}
-	var failed error
-	for _, statements := range advice.Jobs() {
-		log.Info("spreading tables", "statements", statements)
-		task := rewrite.Task{Command: "AUTO SPREAD", Statements: statements, Role: role, SearchPath: settings.ByKey("search_path").Boot, SpreadReason: advice.Summary}
-		err := s.ForRewrite(task, func(as rewrite.Session) error { return sp.Rewrites.Run(ctx, as, task) })
+	return sp.runSpreading(ctx, s, owner, advice, task)
+}
+
+// measure counts the rows that the transactions of a database read for a while, and then calls advise.
+func (d *Dependencies) measure(ctx context.Context, s Session, database object.OID, advise func(context.Context, advisor.Input) (*advisor.Advice, error),
+	fixed func(*catalog.Snapshot, *catalog.Table) bool) (*advisor.Advice, error) {
+	before, err := s.Counters(ctx)
+	if err != nil {
+		return nil, err
+	}
+	backoff.Sleep(ctx, min(max(d.Catalog.Catalog().Cluster.Settings.AutoSplitDelay/10, minCountingTime), maxCountingTime))
+	after, err := s.Counters(ctx)
+	if err != nil {
+		return nil, err
+	}
+	snap := d.Catalog.Catalog().ForDatabase(database)
+	in := advisor.Input{Catalog: snap, Fixed: func(t *catalog.Table) bool { return fixed(snap, t) }}
+	growth := func(k counters.Kind) int64 { return after[k] - before[k] } // negative if a node has restarted
+	if rows, commits := growth(counters.SeqRows)+growth(counters.IndexRows), growth(counters.Commits); rows > 0 && commits > 0 {
+		in.RowsRead = float64(rows) / float64(commits)
+	}
+	return s.Advise(ctx, advise, in)
+}
+
+// runSpreading makes the changes of an advice by online rewrites. task needs only the fields about spreading.
+func (d *Dependencies) runSpreading(ctx context.Context, s Session, owner tableOwner, advice *advisor.Advice, task rewrite.Task) (failed error) {
+	task.Command, task.Role, task.SearchPath = "AUTO SPREAD", owner.role, settings.ByKey("search_path").Boot
+	if slices.ContainsFunc(advice.Changes, func(c advisor.Change) bool { return c.Kind == advisor.Schema }) {
+		task.Role = catalog.BootstrapRole // the schemas may have other owners than their tables
+	}
+	for _, task.Statements = range advice.Jobs() {
+		err := s.ForRewrite(task, func(as rewrite.Session) error { return d.Rewrites.Run(ctx, as, task) })
 		if failed = cmp.Or(failed, err); ctx.Err() != nil {
 			break
 		}

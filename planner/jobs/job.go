@@ -11,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/advisor"
+	"github.com/ssmr/ssmr/planner/counters"
 	"github.com/ssmr/ssmr/planner/execute/stmt"
 	"github.com/ssmr/ssmr/planner/pgcatalog"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -70,6 +71,8 @@ type Session interface {
 	Execute(ctx context.Context, p *plan.Plan) error
 	// Advise completes the input with the measurements of the database, and passes it to advise.
 	Advise(ctx context.Context, advise func(context.Context, advisor.Input) (*advisor.Advice, error), in advisor.Input) (*advisor.Advice, error)
+	// Counters returns the cumulative statistics of the database, summed over the nodes that respond.
+	Counters(ctx context.Context) (counters.Values, error)
 	// ForRewrite calls run with the role and the search path of a task.
 	ForRewrite(task rewrite.Task, run func(rewrite.Session) error) error
 }

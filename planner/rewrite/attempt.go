@@ -166,7 +166,7 @@ func (a *attempt) switchOver(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	spread := catalog.AutoSpread{Reason: a.task.SpreadReason}
+	spread := catalog.AutoSpread{Reason: a.task.SpreadReason, Baseline: a.task.SpreadBaseline, Undone: a.task.UndoesSpread}
 	if spread.Reason != "" {
 		spread.At = time.Now().UnixMicro()
 	}
@@ -181,7 +181,9 @@ func (a *attempt) switchOver(ctx context.Context) error {
 		return err
 	}
 	a.completed.Add(1)
-	if spread.Reason != "" {
+	if spread.Undone {
+		a.undoneSpreads.Add(1)
+	} else if spread.Reason != "" {
 		a.spreads.Add(1)
 	}
 	for _, n := range a.change.notices {

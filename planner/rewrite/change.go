@@ -112,8 +112,12 @@ func (j *job) checkSpread(snap *catalog.Snapshot, root plan.Root) error {
 	if snap.Cluster.Settings.NoAutoSpread || snap.Cluster.DatabasePin(j.session.Settings.Database) != nil {
 		return pgerror.New(pgerror.ObjectNotInPrerequisiteState, "auto_spread has been turned off, or the database has been pinned")
 	}
+	mayChange := (*catalog.Table).MaySpread
+	if j.task.UndoesSpread {
+		mayChange = func(t *catalog.Table) bool { return t.Spread.Reason != "" || t.InSchemaGroup() }
+	}
 	for _, a := range alterations(root) {
-		if t := snap.Tables.Get(a.Spec.Base.ID); t == nil || !t.MaySpread() {
+		if t := snap.Tables.Get(a.Spec.Base.ID); t == nil || !mayChange(t) {
 			return pgerror.New(pgerror.ObjectNotInPrerequisiteState, "a user has chosen the placement of table %q", a.Spec.Base.Name)
 		}
 	}

@@ -52,13 +52,13 @@ func (j *job) verifyMarks(ctx context.Context) {
 			settings.Notify(plan.Notice{
 				Code: pgerror.SuccessfulCompletion, Detail: err.Error(),
 				Message: fmt.Sprintf("could not check whether the foreign keys of table %q are colocated", t.Name),
-				Hint:    "Searches by these keys visit all partitions until the next online change of placement, or until the keys are added again.",
+				Hint:    "Searches by these keys visit all partitions until the server has checked them again.",
 			})
 		}
 	}
 }
 
-// verifyMarksOf verifies the marks of one table. It retries after transient errors, because only a later job would check them again.
+// verifyMarksOf verifies the marks of one table. It retries after transient errors.
 func (j *job) verifyMarksOf(ctx context.Context, table object.OID) error {
 	for retries := (retryBudget{}); ; retries.pause(ctx) {
 		err := j.Executor.VerifyColocatedKeys(ctx, table, j.session.Settings)

@@ -60,7 +60,7 @@ type Preview interface {
 // Engine runs the online rewrites of a node. It is safe for concurrent use.
 type Engine struct {
 	Dependencies
-	completed, restarts, spreads atomic.Int64
+	completed, restarts, spreads, undoneSpreads atomic.Int64
 	// running counts the jobs, and rowsLeft the rows that remain in their current phases.
 	running, rowsLeft atomic.Int64
 }
@@ -72,7 +72,7 @@ func New(deps Dependencies) *Engine { return &Engine{Dependencies: deps} }
 func (e *Engine) Counters() []status.Counter {
 	return []status.Counter{
 		{Name: "online_rewrites", Value: e.completed.Load()}, {Name: "online_rewrite_restarts", Value: e.restarts.Load()},
-		{Name: "auto_spreads", Value: e.spreads.Load()},
+		{Name: "auto_spreads", Value: e.spreads.Load()}, {Name: "auto_spreads_undone", Value: e.undoneSpreads.Load()},
 		{Name: "online_rewrites_running", Value: e.running.Load()}, {Name: "online_rewrite_rows_left", Value: e.rowsLeft.Load()},
 	}
 }
@@ -86,6 +86,9 @@ type Task struct {
 	SearchPath string        `json:"search_path"`
 	// SpreadReason is set if the server has started the job. See catalog.AutoSpread.
 	SpreadReason string `json:"spread_reason,omitempty"`
+	// SpreadBaseline and UndoesSpread need format.ReviewedSpreading.
+	SpreadBaseline float64 `json:"spread_baseline,omitempty"`
+	UndoesSpread   bool    `json:"undoes_spread,omitempty"`
 	// Tables lists the tables that are rewritten. Run sets it. A job is resumed only if it would rewrite the same ones.
 	Tables []object.TableID `json:"tables"`
 }

@@ -79,6 +79,9 @@ func (c *change) replaceTables(snap *catalog.Snapshot, shadows []*catalog.Table,
 		if next.Version, next.Compatible = version, (catalog.Compatibility{}); next.ID != t.before.ID {
 			next = *next.WithOrphans(hasOrphans(t.before.ID))
 			next.Indexes, next.Spread = slices.Clone(next.Indexes), spread
+			if spread.Undone { // no user has chosen the policy, so a dump omits it and the table may still be spread for space
+				next.Placement.OverridesDefault = false
+			}
 			for i := range next.Indexes { // an earlier snapshot has incomplete entry tables, and must reject reads of them
 				if x := &next.Indexes[i]; x.Entries != 0 {
 					x.EntriesRevision++

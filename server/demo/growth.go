@@ -31,19 +31,19 @@ func runGrowth(ctx context.Context, cfg Config, nodes []*node, running *sync.Wai
 	if err := startNodes(ctx, nodes[:1]); err != nil {
 		return err
 	}
-	enableSpreading := fmt.Sprintf("ALTER CLUSTER SET (auto_spread = on, split_load = %d, auto_split_delay = 0)", cfg.Rate/MinGrowthRate)
+	thresholds := fmt.Sprintf("ALTER CLUSTER SET (split_load = %d, auto_split_delay = 0)", cfg.Rate/MinGrowthRate)
 	err := loadData(ctx, first, loadTracker, func(ctx context.Context, conn *pgx.Conn) error {
-		_, err := conn.Exec(ctx, enableSpreading)
+		_, err := conn.Exec(ctx, thresholds)
 		return err
 	})
 	if err != nil {
 		return err
 	}
 	events.Printf(`%sA task tracker serves %d companies with %d requests per second. It was written for one server:
-it has no placement options, and it never retries. So that the server spreads even this light load, the demo ran
+it has no placement options, and it never retries. So that this light load counts as heavy, the demo ran
   %s;
 
-Open the console, and then press Enter to add %d nodes.`, addresses(first), trackerCompanies, cfg.Rate, enableSpreading, len(nodes)-1)
+Open the console, and then press Enter to add %d nodes.`, addresses(first), trackerCompanies, cfg.Rate, thresholds, len(nodes)-1)
 
 	app, ticks := new(tracker), time.Tick(time.Second/time.Duration(cfg.Rate))
 	serve := func(n *node) {

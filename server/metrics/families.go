@@ -97,6 +97,7 @@ var sections = []struct {
 		{"ssmr_online_rewrites_running", gauge, "", "Online changes of placement that this node is running.", fromCounter("online_rewrites_running")},
 		{"ssmr_online_rewrite_remaining_rows", gauge, "", "Estimated rows that those changes still have to process in their current phases.", fromCounter("online_rewrite_rows_left")},
 		{"ssmr_auto_spreads_total", counter, "", "Online changes of placement that the server has made without a statement.", fromCounter("auto_spreads")},
+		{"ssmr_auto_spreads_undone_total", counter, "", "Times that the server has undone such a change, because it raised the work.", fromCounter("auto_spreads_undone")},
 		{"ssmr_reference_reads_total", counter, "", "Scans and foreign key checks that this node has sent to a copy of a reference table. Joins that partitions compute are not included.", fromCounter("reference_reads")},
 		{"ssmr_reference_commits_total", counter, "", "Commits that have involved all partitions because they changed a reference table.", fromCounter("reference_commits")},
 		{"ssmr_transaction_spills_total", counter, "", "Times that a transaction of this node moved its buffered writes to temporary files.", fromCounter("transaction_spills")},

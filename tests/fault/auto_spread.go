@@ -33,7 +33,7 @@ func autoSpread(s *injector) {
 		})
 	}
 	s.announce("lower split_size")
-	c.execUntilDone("ALTER CLUSTER SET (auto_spread = on, split_size = '256kB', auto_split_delay = 0)")
+	c.execUntilDone("ALTER CLUSTER SET (split_size = '256kB', auto_split_delay = 0)")
 	if !await("SELECT coalesce(max(phase), (" + reason + ")) FROM ssmr.jobs WHERE job = 'AUTO SPREAD'") {
 		return
 	}
@@ -43,7 +43,7 @@ func autoSpread(s *injector) {
 		n.ensureServing()
 	}
 	if await(reason) {
-		c.execUntilDone("ALTER CLUSTER RESET (auto_spread, split_size, auto_split_delay)")
+		c.execUntilDone("ALTER CLUSTER RESET (split_size, auto_split_delay)")
 	}
 }
 

@@ -85,7 +85,7 @@ export function placementView() {
   const moves = new Panel('moves', 'Moves', 'Running moves, then the most recent ones');
   const plugins = new Panel('plugins', 'Plugins', 'Each node runs its own process for each plugin');
   const jobs = new Panel('placement-jobs', 'In progress', 'Changes of placement in all databases. Clients keep reading and writing.');
-  const spreads = new Panel('spreads', 'Spread by the server', 'These tables had outgrown the partition of their database.');
+  const spreads = new Panel('spreads', 'Placed by the server', 'The server has changed the placement of these tables without a statement.');
   jobs.element.hidden = spreads.element.hidden = true;
   const search = keySearch();
 

@@ -15,7 +15,7 @@ func TestWaitingJobStallsNoOtherDatabase(t *testing.T) {
 		loud, quiet := c.connect(1, "loud"), c.connect(2, "quiet")
 		loud.exec(create)
 		loud.exec("BEGIN; LOCK t IN ACCESS SHARE MODE")
-		c.admin.exec("ALTER CLUSTER SET (auto_spread = on, split_size = '64kB', auto_split_delay = 0)")
+		c.admin.exec("ALTER CLUSTER SET (split_size = '64kB', auto_split_delay = 0)")
 		c.admin.await("SELECT phase FROM ssmr.jobs WHERE job = 'AUTO SPREAD'", "waiting for transactions")
 
 		quiet.exec(create)
