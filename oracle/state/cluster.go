@@ -135,6 +135,9 @@ func (s *state) checkClusterChange(next *catalog.Cluster) *pgerror.Error {
 	if !reflect.DeepEqual(next.SlotSplit, s.cluster.SlotSplit) {
 		return errInvalidCluster("the slot split would change")
 	}
+	if !slices.Equal(next.Dedicated, s.cluster.Dedicated) {
+		return errInvalidCluster("the dedicated partitions would change")
+	}
 	for i := range s.cluster.RaftGroups {
 		old := &s.cluster.RaftGroups[i]
 		g := next.RaftGroup(old.ID)

@@ -117,6 +117,7 @@ func (m *Machine) Execute(encoded []byte) (any, error) {
 	}
 	result := t.execute(c)
 	t.deriveGroups()
+	t.updateGroupPins(c)
 	t.recordHistory(c)
 	t.directory.save()
 	m.keepOutcomes()

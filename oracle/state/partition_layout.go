@@ -8,7 +8,7 @@ import (
 // spreadSlotsIfEmpty assigns all hash slots again if the cluster has no tables. Splits cannot reach an even spread for
 // every number of partitions. oracle/DESIGN.md explains why no row can be misplaced.
 func (t *applyContext) spreadSlotsIfEmpty() {
-	if t.cluster.SlotRequest != nil || len(t.cluster.DatabasePins) > 0 { // databases must keep their partitions
+	if t.cluster.SlotRequest != nil || len(t.cluster.DatabasePins)+len(t.cluster.Dedicated) > 0 { // these partitions must keep their slots
 		return
 	}
 	if t.Tables.Len()+len(t.catalogTxns)+len(t.jobs) == 0 { // otherwise partitions may have tables that are not in the catalog

@@ -74,6 +74,9 @@ func (t *applyContext) advanceSlotSplit(c *AdvanceSlotSplit) {
 			slots[slot] = object.Location{Partition: next.New, Version: next.Version}
 		}
 		t.setLayout(append(slices.Clip(t.partitions), added), slots)
+		if r := t.cluster.SlotRequest; r != nil && r.New == next.New && r.Source != 0 && len(next.Slots) == 0 {
+			t.cluster.Dedicated = append(slices.Clip(t.cluster.Dedicated), next.New) // setSlotSplit stores it
+		}
 		next.Phase = catalog.SplitCleaningUp
 		t.setSlotSplit(&next)
 	default:

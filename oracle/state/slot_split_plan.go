@@ -33,18 +33,23 @@ func apportion(snap *catalog.Snapshot) []*splitShare {
 	return shares
 }
 
-// requestedSlots returns the slots that the allocator has chosen for the next new partition, or nil.
-func requestedSlots(snap *catalog.Snapshot) []object.HashSlot {
-	if r := snap.Cluster.SlotRequest; r != nil && r.New == snap.Layout()+1 {
-		return r.Slots
+// requestedSplit returns the source and the slots that the allocator has chosen for the next new partition. The source is 0
+// if it has not chosen any.
+func requestedSplit(snap *catalog.Snapshot) (source object.PartitionID, slots []object.HashSlot) {
+	switch r := snap.Cluster.SlotRequest; {
+	case r == nil || r.New != snap.Layout()+1:
+		return 0, nil
+	case len(r.Slots) == 0:
+		return r.Source, nil
+	default:
+		return snap.SlotPartition(r.Slots[0]), r.Slots
 	}
-	return nil
 }
 
 // SplitSources returns the partitions that have to be split to reach the requested number, the largest first.
 func SplitSources(snap *catalog.Snapshot) (sources []object.PartitionID) {
-	if slots := requestedSlots(snap); len(slots) > 0 {
-		return []object.PartitionID{snap.SlotPartition(slots[0])}
+	if source, _ := requestedSplit(snap); source != 0 {
+		return []object.PartitionID{source}
 	}
 	shares := apportion(snap)
 	slices.SortStableFunc(shares, func(a, b *splitShare) int { return len(b.slots) - len(a.slots) })
@@ -59,7 +64,7 @@ func SplitSources(snap *catalog.Snapshot) (sources []object.PartitionID) {
 // ChooseSlots returns the slots that source gives to the next new partition. It avoids the pinned slots if it can, because
 // their pinned objects would have to move back. It also avoids the slots of databases, which would be copied whole.
 func ChooseSlots(snap *catalog.Snapshot, pinned *catalog.SlotSet, source object.PartitionID) []object.HashSlot {
-	if slots := requestedSlots(snap); len(slots) > 0 && snap.SlotPartition(slots[0]) == source {
+	if requested, slots := requestedSplit(snap); requested == source {
 		return slots
 	}
 	avoided := *pinned

@@ -350,7 +350,7 @@ func (s *state) allowed(t *catalog.Table, id object.ID, p object.PartitionID) bo
 		return false
 	}
 	_, ok := s.cluster.Allows(t, id, described)
-	if ok || !s.isStaged(t.ID) {
+	if ok || !s.isStaged(t.ID) || s.cluster.IsDedicated(p) {
 		return ok
 	}
 	_, ok = s.cluster.AllowsRegion(t, id, described)

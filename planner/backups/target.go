@@ -198,7 +198,7 @@ func (t *target) partitionMaps(snap *catalog.Snapshot, table *catalog.Table) (ma
 		}
 		p.Replicas = nil // the restore waits until they have moved
 		reason, ok := snap.Cluster.Allows(table, "", &p)
-		if !ok && t.wholeCluster { // the partition had these rows, whatever its other options are
+		if !ok && t.wholeCluster && !snap.Cluster.IsDedicated(p.ID) { // the partition had these rows, whatever its other options are
 			if _, ok = snap.Cluster.AllowsRegion(table, "", &p); !ok && !snap.Cluster.HasRegions() && table.Rules.RegionKey == 0 {
 				region, ok = table.RegionOf(""), true
 			}
