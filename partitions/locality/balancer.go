@@ -165,7 +165,7 @@ func (l *Balancer) startTransfer(s *leadershipTracker, p transferCandidate, now 
 		select {
 		case <-s.locks.Drain():
 		case <-time.After(LockDrainTimeout):
-			if p.cause != evacuation && p.cause != databaseMove { // the new leader copies the remaining locks
+			if p.cause != evacuation && p.cause != pinnedMove { // the new leader copies the remaining locks
 				log.Info("leadership transfer skipped because transactions hold locks")
 				return
 			}
@@ -176,7 +176,7 @@ func (l *Balancer) startTransfer(s *leadershipTracker, p transferCandidate, now 
 		case traffic:
 			log.Info("transferring leadership to the node that sends most commands",
 				"share", math.Round(p.share*100)/100, "per_second", math.Round(p.perSecond))
-		case preference, databaseMove:
+		case preference, pinnedMove:
 			log.Info("transferring leadership to the preferred leader")
 		case evacuation:
 			log.Info("transferring leadership because this node is draining or being decommissioned")
@@ -254,7 +254,9 @@ func (s *leadershipTracker) transferInputs(cfg *Config, cluster *catalog.Cluster
 	if s.preferredReady++; !o.ready(o.preferred) {
 		s.preferredReady = 0
 	}
-	if p := s.window.busiestNode(); !cfg.IgnoreTraffic && p.dominates() && (p.node == o.self || o.ready(p.node)) {
+	p := s.window.busiestNode()
+	o.ignoreTraffic = o.ignoreTraffic || cluster.Reserves(p.node) // that node should lead only its own placement groups
+	if !o.ignoreTraffic && p.dominates() && (p.node == o.self || o.ready(p.node)) {
 		s.dominated = now
 	}
 	o.dominated, o.preferredReady = s.dominated, s.preferredReady
@@ -283,10 +285,10 @@ type transferInputs struct {
 type transferCause uint8
 
 const (
-	traffic      transferCause = iota // the other node sends most commands
-	preference                        // the other node is the preferred leader
-	evacuation                        // this node should not lead
-	databaseMove                      // MOVE DATABASE is waiting for the other node to lead
+	traffic    transferCause = iota // the other node sends most commands
+	preference                      // the other node is the preferred leader
+	evacuation                      // this node should not lead
+	pinnedMove                      // MOVE ... TO NODE is waiting for the other node to lead
 )
 
 // transferCandidate is a possible new leader, with its share and rate of the commands in a window.
@@ -305,8 +307,8 @@ func chooseTransfer(o transferInputs) (transferCandidate, bool) {
 		to := o.successor()
 		return transferCandidate{node: to, cause: evacuation}, to != "" && o.now.Sub(o.cooldown.last) >= evacuationInterval
 	}
-	if o.pinned && slices.ContainsFunc(o.cluster.DatabasePins, func(p catalog.DatabasePin) bool { return p.Moving && p.Node == o.preferred }) {
-		return transferCandidate{node: o.preferred, cause: databaseMove}, o.ready(o.preferred) && o.now.Sub(o.cooldown.last) >= evacuationInterval
+	if o.pinned && slices.ContainsFunc(o.cluster.NodePins(), func(p catalog.NodePin) bool { return p.Moving && p.Node == o.preferred }) {
+		return transferCandidate{node: o.preferred, cause: pinnedMove}, o.ready(o.preferred) && o.now.Sub(o.cooldown.last) >= evacuationInterval
 	}
 	if o.now.Sub(o.since) < minTenure || !o.cooldown.over(o.now) || o.window.took() < windowLength {
 		return transferCandidate{}, false

@@ -1,8 +1,9 @@
 // Package locality decides when the leader of a Raft group transfers its leadership. The first rule that applies wins:
 //
 //  1. A node that is draining or being decommissioned gives up its leadership, and never receives any.
-//  2. Leadership moves to the node to which MOVE DATABASE has pinned it.
-//  3. Leadership moves to a node that sends most of the commands, and stays there while that lasts.
+//  2. Leadership moves to the node to which MOVE ... TO NODE has pinned it.
+//  3. Leadership moves to a node that sends most of the commands, and stays there while that lasts. A node that is
+//     reserved for a placement group is exempt.
 //  4. Leadership returns to the preferred leader, which the allocator chooses to spread the load.
 //
 // If a Raft group's clients are on another node than its leader, every command needs an extra network hop. Raft

@@ -30,7 +30,14 @@ func clusterPreferring(preferred object.NodeID, draining ...object.NodeID) func(
 // clusterPinning is like clusterPreferring, but a database is pinned to the node.
 func clusterPinning(node object.NodeID, moving bool) func() *catalog.Cluster {
 	c := clusterPreferring(node)
-	c().RaftGroups[0].LeaderPinned, c().DatabasePins = true, []catalog.DatabasePin{{Node: node, Moving: moving}}
+	c().RaftGroups[0].LeaderPinned, c().DatabasePins = true, []catalog.NodePin{{Node: node, Moving: moving}}
+	return c
+}
+
+// clusterReserving is like clusterPreferring, but a placement group of another Raft group is pinned to the node reserved.
+func clusterReserving(preferred, reserved object.NodeID) func() *catalog.Cluster {
+	c := clusterPreferring(preferred)
+	c().GroupPins = []catalog.NodePin{{Node: reserved}}
 	return c
 }
 
@@ -49,6 +56,7 @@ func TestPreferredLeaderAndDraining(t *testing.T) {
 		"a third node dominates":         {clusterPreferring("c"), false, [3]int{0, 100, 0}, 1, 1},
 		"a pin overrides traffic":        {clusterPinning("c", false), false, [3]int{100, 0, 0}, 2, 1},
 		"a database is moving":           {clusterPinning("c", true), false, [3]int{0, 100, 0}, 2, 1},
+		"a reserved node dominates":      {clusterReserving("c", "a"), false, [3]int{100, 0, 0}, 2, 1},
 		"no preference":                  {clusterPreferring(""), false, [3]int{}, 0, 0},
 		"the leader is preferred":        {clusterPreferring("a"), false, [3]int{}, 0, 0},
 		"traffic is ignored":             {clusterPreferring("c"), true, [3]int{0, 100, 0}, 2, 1},

@@ -162,11 +162,16 @@ func (c *testCluster) splitPartitions() {
 			slots[s.Partition-1] = append(slots[s.Partition-1], object.HashSlot(i))
 		}
 		largest := slices.MaxFunc(slots, func(a, b []object.HashSlot) int { return cmp.Compare(len(a), len(b)) })
-		leaving := largest[len(largest)/2:]
+		leaving, source := largest[len(largest)/2:], object.PartitionID(0)
 		if r := c.Cluster.SlotRequest; r != nil && int(r.New) == len(c.Partitions)+1 {
-			leaving = r.Slots
+			leaving, source = r.Slots, r.Source
 		}
-		p := c.Partitions[c.Slots[leaving[0]].Partition-1]
+		if source == 0 {
+			source = c.Slots[leaving[0]].Partition
+		} else {
+			c.Cluster.Dedicated = append(c.Cluster.Dedicated, c.Cluster.SlotRequest.New)
+		}
+		p := c.Partitions[source-1]
 		p.ID = object.PartitionID(len(c.Partitions) + 1)
 		c.Partitions = append(c.Partitions, p)
 		for _, slot := range leaving {

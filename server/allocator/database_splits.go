@@ -48,7 +48,7 @@ func (d *decision) divideDatabases(g *raftGroup) *proposal {
 	}
 	heaviest := slices.MaxFunc(g.partitions, func(a, b partition) int { return cmp.Compare(ofPartition(a), ofPartition(b)) })
 	p.slots = lighterHalf(heaviest.databases, func(slot object.HashSlot) float64 { return d.settings.Pressure(d.plan.Next.Weights.Databases[slot]) })
-	if slices.Sort(p.slots); p.slots == nil || d.partitions >= maxAutomaticPartitions {
+	if slices.Sort(p.slots); p.slots == nil || d.partitions >= MaxAutomaticPartitions {
 		return nil
 	}
 	return p
@@ -82,14 +82,21 @@ func (d *decision) addingPartitions() bool {
 
 // requestSlots asks the oracle for a new partition with the slots of some databases, or reports why it cannot.
 func (d *decision) requestSlots(g *raftGroup, slots []object.HashSlot, reason string, o obstacle) {
+	step := g.step(AddPartitions, fmt.Sprintf("give %s a new partition", counted(len(slots), "database")), reason)
+	d.requestPartition(step, catalog.SlotRequest{Slots: slots}, o)
+}
+
+// requestPartition starts a step that adds one partition, or reports why it cannot. It sets request.New.
+func (d *decision) requestPartition(step Step, request catalog.SlotRequest, o obstacle) {
 	switch {
 	case d.addingPartitions():
 		o = cmp.Or(o, waiting("a partition is being added"))
-	case d.partitions >= maxAutomaticPartitions:
+	case d.partitions >= MaxAutomaticPartitions:
 		o = blocked("the cluster already has %d partitions", d.partitions)
 	}
-	if d.start(g.step(AddPartitions, fmt.Sprintf("give %s a new partition", counted(len(slots), "database")), reason), o) {
-		d.plan.Next.SlotRequest = &catalog.SlotRequest{New: d.lastPartition + 1, Slots: slots}
+	if d.start(step, o) {
+		request.New = d.lastPartition + 1
+		d.plan.Next.SlotRequest = &request
 		d.settings.Partitions = d.partitions + 1
 	}
 }

@@ -29,6 +29,17 @@ func (s *simulation) measure() {
 		u := s.usage.Databases[slot]
 		sample.Databases[slot] = catalog.Usage{Bytes: u.Bytes, Load: u.Load * (90 + noise.Int64N(21)) / 100}
 	}
+	sample.Partitions = make(map[object.PartitionID]catalog.Usage)
+	for _, partitions := range partitionsByRaftGroup(s.State) {
+		for _, p := range partitions {
+			share := float64(p.slots) / object.NumHashSlots
+			sample.Partitions[p.ID] = catalog.Usage{Bytes: int64(share * float64(s.usage.Spread.Bytes)), Load: int64(share * float64(s.usage.Spread.Load))}
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(s.extra)) {
+		u := catalog.Usage{Bytes: s.extra[id].Bytes, Load: s.extra[id].Load * (90 + noise.Int64N(21)) / 100}
+		sample.Partitions[id], sample.Spread = sample.Partitions[id].Plus(u), sample.Spread.Plus(u)
+	}
 	s.window.add(s.Now, sample)
 	s.Samples = s.window.samples
 }
@@ -47,7 +58,7 @@ func (c *testCluster) databaseLeaders() int {
 
 func (c *testCluster) move(database object.OID, node object.NodeID) {
 	c.Cluster.UnpinDatabase(database)
-	c.Cluster.DatabasePins = append(c.Cluster.DatabasePins, catalog.DatabasePin{Database: database, Node: node, Moving: true})
+	c.Cluster.DatabasePins = append(c.Cluster.DatabasePins, catalog.NodePin{Database: database, Node: node, Moving: true})
 }
 
 func TestGrowthFollowsUsage(t *testing.T) {

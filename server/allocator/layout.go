@@ -26,6 +26,8 @@ type node struct {
 	region, zone string
 	// dead means that the node has been silent for DeadNodeTimeout and is not draining.
 	dead bool
+	// reserved means that a placement group is pinned to the node. See resolvePins.
+	reserved bool
 	// stored is the total weight of the Raft groups that the node will hold after the operations in progress.
 	stored int
 	// led is the total weight of the Raft groups that prefer the node as their leader.
@@ -68,6 +70,7 @@ type partition struct {
 	// databases lists the slots that databases use, in ascending order, and usage is the sum of their weights.
 	databases []object.HashSlot
 	usage     catalog.Usage
+	dedicated bool // see catalog.Cluster.Dedicated
 }
 
 func newLayout(s State) *layout {
@@ -125,7 +128,7 @@ func partitionsByRaftGroup(s State) map[object.RaftGroupID][]partition {
 	}
 	partitions := make(map[object.RaftGroupID][]partition)
 	for i := range s.Partitions {
-		p := partition{Partition: &s.Partitions[i]}
+		p := partition{Partition: &s.Partitions[i], dedicated: s.Cluster.IsDedicated(s.Partitions[i].ID)}
 		p.slots, p.databases = max(slots[p.ID], 1), databases[p.ID]
 		for _, slot := range p.databases {
 			p.usage = p.usage.Plus(s.Cluster.Weights.Databases[slot])
@@ -155,9 +158,17 @@ func (l *layout) weigh(c *catalog.Cluster) {
 		}
 		g.pressure = c.Settings.Pressure(usage)
 		total += g.pressure
+		for _, p := range g.partitions {
+			total += c.Settings.Pressure(c.Weights.Partitions[p.ID])
+		}
 	}
 	for _, g := range l.groups {
 		weight := perSlot * float64(g.slots)
+		for _, p := range g.partitions {
+			if usage, measured := c.Weights.Partitions[p.ID]; measured { // it replaces the partition's share by slots
+				weight += c.Settings.Pressure(usage)*object.NumHashSlots - (perSlot-1)*float64(p.slots)
+			}
+		}
 		if g.hasHeavyDatabases() {
 			weight += g.pressure * object.NumHashSlots
 		}
@@ -166,11 +177,11 @@ func (l *layout) weigh(c *catalog.Cluster) {
 	}
 }
 
-// homeOf returns the Raft group and the partition of a database's slot, or nil if no database uses the slot.
-func (l *layout) homeOf(slot object.HashSlot) (*raftGroup, partition) {
+// findPartition returns the first partition that matches, and its Raft group. The Raft group is nil if there is none.
+func (l *layout) findPartition(matches func(partition) bool) (*raftGroup, partition) {
 	for _, g := range l.groups {
 		for _, p := range g.partitions {
-			if slices.Contains(p.databases, slot) {
+			if matches(p) {
 				return g, p
 			}
 		}

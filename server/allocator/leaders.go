@@ -12,6 +12,9 @@ import (
 // mayLead reports whether n may remain a preferred leader. A silent node may, so that a restart changes no preference.
 func (n *node) mayLead() bool { return n.State == catalog.NodeActive && !n.dead }
 
+// takesLeadership reports whether n can become the preferred leader of a Raft group that is not pinned to it.
+func (n *node) takesLeadership() bool { return n.available() && !n.reserved }
+
 // leaderAssignment computes the preferred leaders.
 type leaderAssignment struct {
 	*layout
@@ -43,14 +46,16 @@ func (d *decision) balanceLeaders() {
 		if slices.Contains(d.members(g), g.pinned) {
 			a.assign(g, g.pinned)
 		} else if n := d.byName[g.PreferredLeader]; n != nil && n.mayLead() && slices.Contains(d.members(g), n) {
-			a.assign(g, n)
+			if !n.reserved || !slices.ContainsFunc(d.members(g), (*node).takesLeadership) {
+				a.assign(g, n)
+			}
 		}
 	}
 	for _, g := range d.groups {
 		choices := slices.DeleteFunc(d.members(g), func(n *node) bool { return !n.available() })
 		if a.preferred[g] == nil && len(choices) > 0 && g.leader.Node != "" {
 			a.assign(g, slices.MinFunc(choices, func(x, y *node) int {
-				return cmp.Or(compareBool(x.Name != g.leader.Node, y.Name != g.leader.Node), cmp.Compare(x.led, y.led))
+				return cmp.Or(compareBool(x.reserved, y.reserved), compareBool(x.Name != g.leader.Node, y.Name != g.leader.Node), cmp.Compare(x.led, y.led))
 			}))
 		}
 	}
@@ -73,7 +78,7 @@ func (d *decision) prefer(g *raftGroup, n *node) {
 	}
 	pinned := n != nil && n == g.pinned
 	if pinned {
-		reason = "a database is pinned to the node"
+		reason = "a database or a placement group is pinned to the node"
 	}
 	if (name != g.PreferredLeader || pinned != g.LeaderPinned) && d.start(g.step(MoveLeader, description, reason)) {
 		g.PreferredLeader, g.LeaderPinned = name, pinned
@@ -93,7 +98,7 @@ func (d *decision) employIdleNode() {
 			continue
 		}
 		d.eachMove(g, func(m move) {
-			if m.diversity >= 0 && 2*m.to.led < g.weight && 4*(m.to.led+g.weight) < 3*leader.led && (best.group == nil || m.score() > best.score()) {
+			if m.diversity >= 0 && !m.to.reserved && 2*m.to.led < g.weight && 4*(m.to.led+g.weight) < 3*leader.led && (best.group == nil || m.score() > best.score()) {
 				best = m
 			}
 		})
@@ -132,7 +137,7 @@ func (a *leaderAssignment) relieve(source *node) bool {
 			for _, to := range members {
 				next := &handover{g, to, last, to.led + g.weight, gain}
 				switch {
-				case last.includes(to) || !to.available():
+				case last.includes(to) || !to.takesLeadership():
 				case next.led <= source.led && gain+to.led*to.led-next.led*next.led > g.weight*source.led/10: // for one handover, this is clearlyLess
 					for h := next; h.group != nil; h = h.previous {
 						a.assign(h.group, h.to)

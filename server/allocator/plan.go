@@ -16,6 +16,8 @@ type State struct {
 	Slots      []object.Location
 	// Databases has the key 0 for the initial database.
 	Databases map[object.OID]Database
+	// PinnedGroups describes the placement groups of Cluster.GroupPins that exist.
+	PinnedGroups map[catalog.PinnedGroup]PlacementGroup
 	// Samples holds the recent measurements of the usage, oldest first.
 	Samples []catalog.Weights
 	// Liveness describes the nodes. A node that is missing is neither live nor dead.
@@ -33,6 +35,14 @@ type State struct {
 type Database struct {
 	Description string // such as "database shop"
 	Slot        object.HashSlot
+}
+
+// PlacementGroup describes a placement group that has a pin.
+type PlacementGroup struct {
+	// Description is logged, so it must not quote the key.
+	Description string
+	// Suits reports whether a partition with the same limits could be dedicated to the placement group.
+	Suits func(*catalog.Partition) bool
 }
 
 // Replica identifies a node's replica of a Raft group.
@@ -93,6 +103,7 @@ const (
 	MoveLeader     = "move leader"
 	RemoveNode     = "remove node"
 	MoveDatabase   = "move database"
+	MoveGroup      = "move placement group"
 	RecordWeights  = "record weights"
 )
 
@@ -118,11 +129,12 @@ func blocked(format string, args ...any) obstacle {
 // decision holds the state of one call to Decide. Its layout points into plan.Next.
 type decision struct {
 	*layout
-	plan       Plan
-	settings   *catalog.ClusterSettings
-	partitions int
-	databases  map[object.OID]Database
-	now        time.Time
+	plan         Plan
+	settings     *catalog.ClusterSettings
+	partitions   int
+	databases    map[object.OID]Database
+	pinnedGroups map[catalog.PinnedGroup]PlacementGroup
+	now          time.Time
 }
 
 // Decide returns the next steps for a cluster. It is a pure function, and does not modify s.
@@ -130,7 +142,7 @@ func Decide(s State) Plan {
 	s.Cluster = s.Cluster.Clone()
 	d := &decision{
 		layout: newLayout(s), plan: Plan{Next: s.Cluster}, settings: &s.Cluster.Settings,
-		partitions: len(s.Partitions), databases: s.Databases, now: s.Now,
+		partitions: len(s.Partitions), databases: s.Databases, pinnedGroups: s.PinnedGroups, now: s.Now,
 	}
 	d.endSlotRequest()
 	pins := d.resolvePins()

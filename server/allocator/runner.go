@@ -87,7 +87,7 @@ type pendingStep struct {
 func NewRunner(cfg Config) *Runner {
 	r := &Runner{cfg: cfg, started: make(map[string]int64)}
 	for _, action := range []string{
-		AddReplica, RemoveReplica, MoveReplica, CancelMove, SplitRaftGroup, AddPartitions, MoveLeader, RemoveNode, MoveDatabase, RecordWeights,
+		AddReplica, RemoveReplica, MoveReplica, CancelMove, SplitRaftGroup, AddPartitions, MoveLeader, RemoveNode, MoveDatabase, MoveGroup, RecordWeights,
 	} {
 		r.started[action] = 0
 	}
@@ -149,7 +149,8 @@ func (r *Runner) round(ctx context.Context, term uint64) {
 	s := r.observe(ctx)
 	decide := func(snap *catalog.Snapshot) Plan {
 		s.Cluster, s.Partitions, s.Slots = &snap.Cluster, snap.Partitions, snap.Slots
-		s.Databases, s.Departing = databasesOf(snap), r.departing(s)
+		s.Databases, s.PinnedGroups = databasesOf(snap), pinnedGroupsOf(snap)
+		s.Departing = r.departing(s)
 		return Decide(s)
 	}
 	plan := decide(r.cfg.Catalog.Catalog())
@@ -180,6 +181,19 @@ func databasesOf(snap *catalog.Snapshot) map[object.OID]Database {
 		databases[d.OID] = Database{"database " + d.Name, snap.DatabaseSlot(d.OID)}
 	}
 	return databases
+}
+
+func pinnedGroupsOf(snap *catalog.Snapshot) map[catalog.PinnedGroup]PlacementGroup {
+	groups := make(map[catalog.PinnedGroup]PlacementGroup)
+	for _, pin := range snap.Cluster.GroupPins {
+		if t := snap.Groups[pin.Group.ID().Table()]; t != nil {
+			groups[pin.Group] = PlacementGroup{
+				Description: "a placement group of " + t.ForPolicy().Placement.Group.Name,
+				Suits:       func(p *catalog.Partition) bool { return snap.CanDedicate(pin, p) },
+			}
+		}
+	}
+	return groups
 }
 
 // sampleUsage adds a sample to the window if one is due.

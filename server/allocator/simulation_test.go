@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/testhooks/effort"
 )
@@ -25,12 +26,15 @@ type simulation struct {
 	rounds  int
 	slowest time.Duration   // the longest call to Decide
 	usage   catalog.Weights // the actual size and load
-	window  usageWindow
+	// extra is the usage of single partitions, in addition to their share of usage.Spread.
+	extra  map[object.PartitionID]catalog.Usage
+	window usageWindow
 }
 
 func newSimulation(t *testing.T, c *testCluster) *simulation {
 	usage := catalog.Weights{Spread: c.Cluster.Weights.Spread, Databases: make(map[object.HashSlot]catalog.Usage)}
-	return &simulation{testCluster: c, t: t, started: make(map[string]int), usage: usage}
+	c.Cluster.Version = format.Version
+	return &simulation{testCluster: c, t: t, started: make(map[string]int), usage: usage, extra: make(map[object.PartitionID]catalog.Usage)}
 }
 
 // overload gives the spread tables enough load for any number of nodes.
@@ -44,6 +48,7 @@ func (s *simulation) round(completes func() bool) Plan {
 	s.Now, s.rounds = s.Now.Add(time.Minute), s.rounds+1
 	s.elect()
 	s.measure()
+	s.updateGroupPins()
 	began := time.Now()
 	plan := Decide(s.State)
 	s.slowest = max(s.slowest, time.Since(began))
@@ -295,6 +300,12 @@ func TestRandomHistoriesConverge(t *testing.T) {
 					s.Cluster.UnpinDatabase(database)
 				case 13:
 					s.Cluster.Settings.RaftGroups = random.IntN(6)
+				case 14, 15:
+					s.extra[s.Partitions[random.IntN(len(s.Partitions))].ID] = catalog.Usage{Bytes: random.Int64N(20 << 30), Load: random.Int64N(5000)}
+				case 16:
+					s.Cluster.SetPin(tenantPin(random.IntN(4), name))
+				case 17:
+					s.Cluster.Unpin(tenantPin(random.IntN(4), name))
 				}
 				s.round(func() bool { return random.IntN(3) == 0 })
 			}
@@ -314,6 +325,7 @@ func TestRandomHistoriesConverge(t *testing.T) {
 				t.Errorf("steps remain:\n%s", summary(plan))
 			}
 			s.checkPins()
+			s.checkGroupPins()
 			for _, p := range s.Partitions {
 				g := s.Cluster.RaftGroup(p.RaftGroup)
 				if len(g.Replicas) != s.Cluster.Settings.ReplicationFactor || len(s.Cluster.RaftGroups) > 1 && g.Replica(g.PreferredLeader) == nil {

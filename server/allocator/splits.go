@@ -15,8 +15,8 @@ const (
 	// maxLeaderShare is how much a Raft group may weigh, as a multiple of one node's even share. A lower value
 	// balances leaders better, but needs more partitions and Raft groups.
 	maxLeaderShare = 4.0 / 3
-	// maxAutomaticPartitions limits the partitions that the allocator asks for.
-	maxAutomaticPartitions = 1024
+	// MaxAutomaticPartitions limits the partitions that the allocator asks for.
+	MaxAutomaticPartitions = 1024
 )
 
 func (g *raftGroup) splitStep(partitions []object.PartitionID, reason string) Step {
@@ -81,7 +81,7 @@ func (l *layout) nextGrowth(counts func(*node) bool, factor, limit int) (next gr
 	}
 	classes, total := make(map[string]*class), 0
 	for _, g := range l.groups {
-		if len(g.partitions) == 0 || len(g.requirements) > 1 {
+		if !slices.ContainsFunc(g.partitions, func(p partition) bool { return !p.dedicated }) || len(g.requirements) > 1 {
 			continue
 		}
 		key := labelText(g.requirements[0])
@@ -213,7 +213,7 @@ func (d *decision) partitionsNeeded(nodes int) int {
 		}
 	}
 	equal, needed := max((total+largest/2)/largest, 1), d.partitions
-	for wanted := partitionsFor(equal, nodes); equal < wanted && needed+equal <= maxAutomaticPartitions; equal *= 2 {
+	for wanted := partitionsFor(equal, nodes); equal < wanted && needed+equal <= MaxAutomaticPartitions; equal *= 2 {
 		needed += equal
 	}
 	return needed
@@ -222,7 +222,7 @@ func (d *decision) partitionsNeeded(nodes int) int {
 // partitionsFor doubles a number of equal partitions until they can be divided among the nodes within maxLeaderShare.
 // Doubling keeps them equal.
 func partitionsFor(partitions, nodes int) int {
-	for 2*partitions <= maxAutomaticPartitions {
+	for 2*partitions <= MaxAutomaticPartitions {
 		largest := (partitions + nodes - 1) / nodes
 		if partitions >= nodes && float64(largest*nodes) <= maxLeaderShare*float64(partitions) {
 			break

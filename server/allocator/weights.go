@@ -1,11 +1,13 @@
 package allocator
 
 import (
+	"maps"
 	"math/bits"
 	"slices"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 )
 
@@ -14,6 +16,8 @@ const (
 	windowSamples = 10
 	// negligibleShare divides the split threshold to give the smallest usage, and the smallest change, that is recorded.
 	negligibleShare = 256
+	// minPartitionPressure is the pressure below which a partition is weighed by its hash slots, whatever it measures.
+	minPartitionPressure = 1.0 / 64
 	// significantBits is the precision of the recorded weights.
 	significantBits = 4
 )
@@ -42,27 +46,57 @@ func (d *decision) reweigh(samples []catalog.Weights) {
 	if len(samples) < windowSamples || d.settings.AllocatorPaused {
 		return
 	}
-	old, threshold, changed := d.plan.Next.Weights, d.settings.SplitThreshold(), false
-	revise := func(of func(catalog.Weights) catalog.Usage) catalog.Usage {
-		var sizes, loads []int64
-		for _, s := range samples {
-			sizes, loads = append(sizes, of(s).Bytes), append(loads, of(s).Load)
-		}
-		u := catalog.Usage{Bytes: sustained(of(old).Bytes, sizes, threshold.Bytes), Load: sustained(of(old).Load, loads, threshold.Load)}
-		changed = changed || u != of(old)
-		return u
-	}
-	next := catalog.Weights{Databases: make(map[object.HashSlot]catalog.Usage)}
-	next.Spread = revise(func(w catalog.Weights) catalog.Usage { return w.Spread })
+	old := d.plan.Next.Weights
+	next := catalog.Weights{Databases: make(map[object.HashSlot]catalog.Usage), Partitions: old.Partitions}
+	next.Spread = d.sustainedUsage(old.Spread, samples, func(w catalog.Weights) catalog.Usage { return w.Spread })
 	for _, db := range d.databases {
-		if u := revise(func(w catalog.Weights) catalog.Usage { return w.Databases[db.Slot] }); u != (catalog.Usage{}) {
+		u := d.sustainedUsage(old.Databases[db.Slot], samples, func(w catalog.Weights) catalog.Usage { return w.Databases[db.Slot] })
+		if u != (catalog.Usage{}) {
 			next.Databases[db.Slot] = u
 		}
 	}
+	sameLayout := len(samples[0].Partitions) == d.partitions // a slot split makes the earlier samples of its source wrong
+	if sameLayout && d.plan.Next.Has(format.LoadBalancing) {
+		next.Partitions = d.unevenPartitions(samples, next.Spread)
+	}
+	changed := next.Spread != old.Spread || !maps.Equal(next.Databases, old.Databases) || !maps.Equal(next.Partitions, old.Partitions)
 	step := Step{Action: RecordWeights, Description: "record the size and load of the databases", Reason: "they have changed"}
-	if (changed || len(next.Databases) != len(old.Databases)) && d.start(step) {
+	if changed && d.start(step) {
 		d.plan.Next.Weights = next
 	}
+}
+
+// unevenPartitions returns the next value of catalog.Weights.Partitions, given that of Spread.
+func (d *decision) unevenPartitions(samples []catalog.Weights, spread catalog.Usage) (uneven map[object.PartitionID]catalog.Usage) {
+	for _, g := range d.groups {
+		for _, p := range g.partitions {
+			share := float64(p.slots) / object.NumHashSlots
+			estimate := catalog.Usage{Bytes: int64(share * float64(spread.Bytes)), Load: int64(share * float64(spread.Load))}
+			of := func(w catalog.Weights) catalog.Usage { return w.Partitions[p.ID] }
+			u, recorded := d.plan.Next.Weights.Partitions[p.ID]
+			if !recorded || d.sustainedUsage(u, samples, of) != u {
+				u = d.sustainedUsage(estimate, samples, of)
+			}
+			if u == estimate || max(d.settings.Pressure(u), d.settings.Pressure(estimate)) < minPartitionPressure {
+				continue
+			}
+			if uneven == nil {
+				uneven = make(map[object.PartitionID]catalog.Usage)
+			}
+			uneven[p.ID] = u
+		}
+	}
+	return uneven
+}
+
+// sustainedUsage applies sustained to the size and to the load that the function of selects from each sample.
+func (d *decision) sustainedUsage(recorded catalog.Usage, samples []catalog.Weights, of func(catalog.Weights) catalog.Usage) catalog.Usage {
+	sizes, loads := make([]int64, len(samples)), make([]int64, len(samples))
+	for i, s := range samples {
+		sizes[i], loads[i] = of(s).Bytes, of(s).Load
+	}
+	threshold := d.settings.SplitThreshold()
+	return catalog.Usage{Bytes: sustained(recorded.Bytes, sizes, threshold.Bytes), Load: sustained(recorded.Load, loads, threshold.Load)}
 }
 
 // sustained returns the rounded median of the samples if all but one are clearly above the recorded value, or clearly

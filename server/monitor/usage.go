@@ -51,8 +51,8 @@ func (m *Monitor) Usage(ctx context.Context) (catalog.Weights, error) {
 	return totalUsage(replicas), err
 }
 
-// totalUsage counts the size of each partition once, and the load of all its replicas. The busiest partition of the spread
-// tables counts only as much as the second, because no split divides a hot key.
+// totalUsage counts the size of each partition once, and the load of all its replicas. In the sum of the spread tables,
+// the busiest partition counts only as much as the second, because no split divides a hot key.
 func totalUsage(replicas []ReplicaUsage) catalog.Weights {
 	type location struct {
 		partition object.PartitionID
@@ -68,7 +68,7 @@ func totalUsage(replicas []ReplicaUsage) catalog.Weights {
 			databases[location{r.Partition, slot}] = merge(databases[location{r.Partition, slot}], u)
 		}
 	}
-	total := catalog.Weights{Databases: make(map[object.HashSlot]catalog.Usage)}
+	total := catalog.Weights{Databases: make(map[object.HashSlot]catalog.Usage), Partitions: spread}
 	for l, u := range databases {
 		total.Databases[l.slot] = total.Databases[l.slot].Plus(u)
 	}

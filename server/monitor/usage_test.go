@@ -22,6 +22,7 @@ func TestUsageOmitsIndivisibleLoad(t *testing.T) {
 		2: {hashed: {Bytes: 100, Load: 5000}}, // a hot key
 	})
 	want := catalog.Weights{Spread: catalog.Usage{Bytes: 200, Load: 24}, Databases: map[object.HashSlot]catalog.Usage{7: {Bytes: 200, Load: 40}}}
+	want.Partitions = map[object.PartitionID]catalog.Usage{1: {Bytes: 100, Load: 12}, 2: {Bytes: 100, Load: 10000}}
 	if got := totalUsage(slices.Concat(node, node)); !reflect.DeepEqual(got, want) {
 		t.Errorf("two equal nodes have the usage %+v, want %+v", got, want)
 	}
