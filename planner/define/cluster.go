@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 )
@@ -26,6 +27,9 @@ func ClusterSettings(snap *catalog.Snapshot, st *ast.AlterCluster) (catalog.Clus
 		}
 		if o.Name == "raft_groups" || o.Name == "split_size" || o.Name == "split_load" || o.Name == "auto_spread" {
 			return setSplitSetting(&s, o, &snap.Cluster)
+		}
+		if o.Name == "auto_balance" {
+			return setAutoBalance(&s, o, &snap.Cluster)
 		}
 		return setClusterSetting(&s, o, partitions)
 	})
@@ -85,6 +89,15 @@ func setSplitSetting(s *catalog.ClusterSettings, o *optionItem, c *catalog.Clust
 	return err
 }
 
+func setAutoBalance(s *catalog.ClusterSettings, o *optionItem, c *catalog.Cluster) error {
+	if err := c.Require(format.LoadBalancing, "option \"auto_balance\""); err != nil {
+		return err
+	}
+	on, err := o.bool()
+	s.NoAutoBalance = !on
+	return err
+}
+
 func resetClusterSetting(s *catalog.ClusterSettings, o *optionItem, defaults catalog.ClusterSettings) error {
 	switch o.Name {
 	case "replication_factor":
@@ -109,6 +122,8 @@ func resetClusterSetting(s *catalog.ClusterSettings, o *optionItem, defaults cat
 		s.SplitLoad = defaults.SplitLoad
 	case "auto_spread":
 		s.NoAutoSpread = defaults.NoAutoSpread
+	case "auto_balance":
+		s.NoAutoBalance = defaults.NoAutoBalance
 	default:
 		return unknownClusterOption(o)
 	}
@@ -117,5 +132,5 @@ func resetClusterSetting(s *catalog.ClusterSettings, o *optionItem, defaults cat
 
 func unknownClusterOption(o *optionItem) error {
 	return o.errUnknown().WithHint("Valid cluster options are replication_factor, partitions, raft_groups, allocator, max_replica_moves, " +
-		"dead_node_timeout, auto_split, auto_split_delay, auto_spread, split_size and split_load.")
+		"dead_node_timeout, auto_split, auto_split_delay, auto_spread, auto_balance, split_size and split_load.")
 }

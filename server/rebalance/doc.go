@@ -12,6 +12,9 @@
 //  2. It calls the policy, once for each region if the tables require regions.
 //  3. It executes the moves in batches by destination, at the pace of the move budget.
 //
+// Placement groups with the policy hash are leveled instead: once a minute, one plan for all of their names evens out the
+// load of the nodes that lead them. It needs only the traffic counters.
+//
 // The loop keeps its state only in memory. A new leader fetches the samples again, and an interrupted plan is not
 // resumed: the policy sees the placement as it is, and plans again. DESIGN.md has the invariants and the bounds.
 package rebalance

@@ -72,6 +72,9 @@ type Loop struct {
 	window sampleWindow
 	recent recentMoves
 	names  map[object.TableID]*groupName // by catalog.PlacementGroup.ID
+	// history and nextLevelBatch belong to all names that are leveled.
+	history        loadHistory
+	nextLevelBatch time.Time
 
 	rounds, failures, moved, dropped atomic.Int64
 
@@ -83,6 +86,7 @@ type Loop struct {
 type groupName struct {
 	table    *catalog.Table // the first member table
 	defaults placement.Budget
+	leveled  bool // see isLeveled; the policy is not called
 	sizes    sizeCache
 	// nextRound and nextBatch are the earliest times to plan again and to move more groups.
 	nextRound, nextBatch time.Time
@@ -98,7 +102,7 @@ func (l *Loop) Run(ctx context.Context) {
 	for backoff.Sleep(ctx, interval) {
 		snap := l.deps.Oracle.Catalog()
 		if l.updateNames(snap); len(l.names) == 0 {
-			l.window, l.recent = sampleWindow{}, nil
+			l.window, l.recent, l.history = sampleWindow{}, nil, loadHistory{}
 			continue
 		}
 		l.runRounds(ctx, snap)
@@ -114,9 +118,15 @@ func (l *Loop) updateNames(snap *catalog.Snapshot) {
 			if t == nil {
 				continue
 			}
-			if defaults, ok := l.deps.Policies.Rebalances(t); ok {
+			leveled := isLeveled(&snap.Cluster, t)
+			defaults, rebalances := l.deps.Policies.Rebalances(t)
+			if leveled {
+				defaults = hashBudget
+			}
+			if leveled || rebalances {
 				name := cmp.Or(l.names[id], new(groupName))
-				name.table, name.defaults, names[id] = t, defaults, name
+				name.table, name.defaults, name.leveled = t, defaults, leveled
+				names[id] = name
 			}
 		}
 	}
@@ -130,7 +140,11 @@ func (l *Loop) updateNames(snap *catalog.Snapshot) {
 func (l *Loop) runRounds(ctx context.Context, snap *catalog.Snapshot) {
 	fetching, cancel := context.WithTimeout(ctx, roundTimeout)
 	defer cancel()
-	if err := l.window.update(fetching, l.deps.Samples, snap, func(id object.TableID) bool { return l.names[id] != nil }); err != nil {
+	callsPolicy := func(id object.TableID) bool { return l.names[id] != nil && !l.names[id].leveled }
+	ids := slices.Sorted(maps.Keys(l.names))
+	if !slices.ContainsFunc(ids, callsPolicy) {
+		l.window = sampleWindow{}
+	} else if err := l.window.update(fetching, l.deps.Samples, snap, callsPolicy); err != nil {
 		l.log.Debug("could not fetch transaction samples", "reason", err)
 	}
 	l.recent.expire()
@@ -139,12 +153,17 @@ func (l *Loop) runRounds(ctx context.Context, snap *catalog.Snapshot) {
 		l.log.Debug("could not fetch the traffic of placement groups", "reason", err)
 		return
 	}
-	for _, id := range slices.Sorted(maps.Keys(l.names)) {
-		if name := l.names[id]; ctx.Err() == nil && !time.Now().Before(name.nextRound) {
-			r := &round{Loop: l, groupName: name, id: id, report: status.Rebalancing{Group: id, Policy: name.table.Placement.Policy, Started: time.Now()}}
-			r.run(ctx, busy)
+	for _, id := range ids {
+		if ctx.Err() == nil && callsPolicy(id) && !time.Now().Before(l.names[id].nextRound) {
+			l.newRound(id).run(ctx, busy)
 		}
 	}
+	l.level(ctx, busy)
+}
+
+func (l *Loop) newRound(id object.TableID) *round {
+	name := l.names[id]
+	return &round{Loop: l, groupName: name, id: id, report: status.Rebalancing{Group: id, Policy: name.table.Placement.Policy, Started: time.Now()}}
 }
 
 // Statuses describes the latest round for each name of placement groups. It is empty unless the loop is active.

@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/lib/backoff"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/planner/status"
 	"github.com/ssmr/ssmr/plugins/placement"
 )
 
@@ -128,6 +129,16 @@ func (m *recentMoves) add(group object.ID, move recentMove) {
 	}
 	move.at = time.Now()
 	(*m)[group] = move
+}
+
+// locate returns the partition that a plan should assume for a located group, and whether the group is in its cooldown.
+func (m recentMoves) locate(g *status.PlacementGroup, cooldown time.Duration) (_ object.PartitionID, inCooldown bool) {
+	cooling := func(movedAt time.Time) bool { return cooldown > 0 && time.Since(movedAt) < cooldown }
+	partition, last := g.Placed.To, m[g.ID]
+	if last.copying && cooling(last.at) && g.Placed.At.Before(last.at) { // otherwise its source would attract other groups
+		partition = last.to
+	}
+	return partition, cooling(last.at) || g.Placed.From != 0 && cooling(g.Placed.At)
 }
 
 // expire forgets the moves that are older than all samples and than any usual cooldown.

@@ -41,6 +41,11 @@ func (r *round) run(ctx context.Context, busy []status.PlacementGroup) {
 	r.rounds.Add(1)
 	moves, err := r.plan(ctx, busy)
 	r.nextRound = time.Now().Add(min(planningPauseFactor*time.Since(r.report.Started), maxPlanningPause))
+	r.finish(ctx, moves, err)
+}
+
+// finish executes the moves of a plan unless planning has failed with err, and completes the report.
+func (r *round) finish(ctx context.Context, moves []groupMove, err error) {
 	if err == nil && len(moves) > 0 {
 		r.report.Requested = len(moves)
 		err = r.execute(ctx, moves)
@@ -134,17 +139,13 @@ func (r *round) selectGroups(busy []status.PlacementGroup) []status.PlacementGro
 func (r *round) balanceOf(groups []status.PlacementGroup, cooldown time.Duration) *placement.Balance {
 	b := &placement.Balance{Groups: make([]placement.Group, len(groups))}
 	index := make(map[object.ID]int, len(groups))
-	cooling := func(movedAt time.Time) bool { return cooldown > 0 && time.Since(movedAt) < cooldown }
 	for i := range groups {
 		g := &groups[i]
 		index[g.ID] = i
-		partition, last := g.Placed.To, r.recent[g.ID]
-		if last.copying && cooling(last.at) && g.Placed.At.Before(last.at) { // otherwise its source would attract other groups
-			partition = last.to
-		}
+		partition, cooling := r.recent.locate(g, cooldown)
 		b.Groups[i] = placement.Group{
 			Key: status.PlacementGroupKey(r.deps.Oracle.Catalog(), r.table, g.ID), Partition: uint32(partition), Pinned: g.Placed.Pinned,
-			CommandsPerSecond: g.CommandsPerSecond, Regions: g.Regions, InCooldown: cooling(last.at) || g.Placed.From != 0 && cooling(g.Placed.At),
+			CommandsPerSecond: g.CommandsPerSecond, Regions: g.Regions, InCooldown: cooling,
 		}
 		if g.Size != nil {
 			b.Groups[i].Objects, b.Groups[i].Bytes = g.Size.Objects, g.Size.Bytes
@@ -154,11 +155,12 @@ func (r *round) balanceOf(groups []status.PlacementGroup, cooldown time.Duration
 	return b
 }
 
-// budget returns the current move budget. It reports false if the placement groups no longer exist, or if their
-// policy or its options have changed.
+// budget returns the current move budget. It reports false if the placement groups no longer exist, if their
+// policy or its options have changed, or if leveling has been turned off.
 func (r *round) budget() (placement.Budget, bool) {
-	g := r.deps.Oracle.Catalog().Groups[r.id]
-	if g == nil || g.Placement.Policy != r.report.Policy || !maps.Equal(g.Placement.Options, r.table.Placement.Options) {
+	snap := r.deps.Oracle.Catalog()
+	g := snap.Groups[r.id]
+	if g == nil || r.leveled && !isLeveled(&snap.Cluster, g) || g.Placement.Policy != r.report.Policy || !maps.Equal(g.Placement.Options, r.table.Placement.Options) {
 		return placement.Budget{}, false
 	}
 	own := g.Rules.Budget
