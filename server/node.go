@@ -25,6 +25,7 @@ import (
 	"github.com/ssmr/ssmr/planner"
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/rewrite"
+	"github.com/ssmr/ssmr/server/admin"
 	"github.com/ssmr/ssmr/server/checksums"
 	"github.com/ssmr/ssmr/server/clocksync"
 	"github.com/ssmr/ssmr/server/clusterview"
@@ -123,6 +124,7 @@ type sqlParts struct {
 	channels   *notify.Broker
 	samples    *sampling.Cluster
 	rebalancer *rebalance.Loop
+	admin      *admin.Admin
 	rewrites   *rewrite.Engine
 	executor   *execute.Executor
 	planner    *planner.Backend

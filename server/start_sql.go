@@ -164,6 +164,7 @@ func (n *Node) startExecutor(context.Context) error {
 		Active: func() bool { return n.view.LeadsOracle() && !n.stores.allDisks.AnyFull() },
 	})
 	rpc.Provide(n.peers, rpc.MethodRebalancing, n.sql.rebalancer.Statuses)
+	n.sql.admin = &admin.Admin{Finalize: n.sql.upgrades.Finalize, Record: n.view.Cache, Ping: n.ping}
 	trials := &policyTrials{policies: n.sql.policies, cache: n.view.Cache}
 	executor, err := execute.New(execute.Config{
 		TransactionBytes: n.cfg.Limits.TransactionBytes, SnapshotAge: n.cfg.Limits.SnapshotAge, Logger: n.log.With("part", "execute"),
@@ -171,7 +172,7 @@ func (n *Node) startExecutor(context.Context) error {
 	}, execute.Dependencies{
 		Catalog: n.view.Cache, Directory: n.view.Cache, Schema: n.view.Cache, Mover: spaceCheckedMover{n.view.Cache, n.checkSpace}, Sequences: n.view.Cache,
 		Partitions: adapters.Partitions{Client: n.replicas.client}, AtomicCreator: adapters.AtomicCreator{Cache: n.view.Cache, Client: n.replicas.client},
-		Policies: n.sql.policies, Status: n.monitor, Leader: n.monitor.Leader,
+		Policies: n.sql.policies, Status: n.monitor, Leader: n.monitor.Leader, MoveToNode: n.sql.admin.MoveGroup,
 		Trace: tracer, BeginCatalogTxn: func(id object.TransactionID, role object.RoleID) txn.CatalogTxn {
 			return n.view.Cache.BeginCatalogTxn(id, role)
 		},
@@ -202,8 +203,8 @@ func (n *Node) startPlanner(context.Context) (err error) {
 		Snapshots:        service.DefaultMaxPins,
 	}, planner.Dependencies{
 		Executor: n.sql.executor, Backups: n.newBackupEngine(), Catalog: n.view.Cache, Policies: n.sql.policies, Locks: n.sql.locks.Advisory, Channels: n.sql.channels, Peers: cluster,
-		Admin: &admin.Admin{Finalize: n.sql.upgrades.Finalize, Record: n.view.Cache, Ping: n.ping}, Replication: n.newReplication(), Rewrites: n.sql.rewrites,
-		Counters: n.callStatistics, JobKinds: []jobs.Kind{n.scheduledBackups()},
+		Admin: n.sql.admin, Replication: n.newReplication(), Rewrites: n.sql.rewrites,
+		Counters: n.callStatistics, JobKinds: []jobs.Kind{n.scheduledBackups(), jobs.GroupMoves(n.view.Cache.Catalog, n.sql.admin.CancelMove)},
 	})
 	if err == nil {
 		n.serveStatistics()
@@ -306,6 +307,9 @@ func (n *Node) startBackgroundWork(ctx context.Context) error {
 	n.reports.leadership = health.WatchLeadership(ctx, n.cfg.Node, n.replicas.host, n.view.PartitionsOf, n.log)
 	n.life.onClose("leadership logger", n.reports.leadership.Close)
 	n.life.run("placement group rebalancer", n.sql.rebalancer.Run)
+	n.life.run("pinned placement groups", func(ctx context.Context) {
+		n.sql.admin.MovePinnedGroups(ctx, spaceCheckedMover{n.view.Cache, n.checkSpace}, n.view.LeadsOracle, n.log.With("part", "allocator"))
+	})
 	n.life.run("jobs", func(ctx context.Context) { n.sql.planner.Jobs().Run(ctx, n.view.LeadsOracle) })
 	n.life.run("replica comparison", func(ctx context.Context) { n.replicas.comparer.Run(ctx, n.cfg.Storage.CompareInterval, n.view.Cache) })
 	purges := purge.Config{

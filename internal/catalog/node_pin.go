@@ -26,9 +26,6 @@ type NodePin struct {
 	Arrived bool `json:"arrived,omitempty"`
 }
 
-// DatabasePin is the NodePin of a database.
-type DatabasePin = NodePin
-
 // PinnedGroup is the ID of a placement group (see Table.DirectoryID). It is hexadecimal in JSON, because a key may have any bytes.
 type PinnedGroup object.ID
 

@@ -106,7 +106,9 @@ type Move struct {
 	// Partition is the destination partition's number, as an expression without column references. It is nil for TO
 	// POLICY.
 	Partition Expr
-	Pin       PinClause
+	// Node is set instead of Partition for TO NODE <node>, which needs Group.
+	Node *Ident
+	Pin  PinClause
 }
 
 func (*Insert) class() Class { return dml() }

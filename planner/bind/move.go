@@ -2,6 +2,7 @@ package bind
 
 import (
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/privilege"
@@ -91,13 +92,16 @@ func (b *dmlBinder) destination(s *ast.Move, m *plan.Move) (err error) {
 		m.Pin = catalog.Unpin
 	}
 	t := m.Table
-	if s.Partition == nil {
+	if s.Partition == nil && s.Node == nil {
 		for i, c := range t.Columns {
 			m.Program.Project = append(m.Program.Project, expr.NewColumn(i, c.Type, c.Name))
 		}
 		return nil
 	}
-	if m.Partition, err = b.partitionNumber(s.Partition); err != nil {
+	if s.Node != nil {
+		b.privileges.RequireRole(catalog.Admin) // the splits cannot be undone, and affect all databases
+		m.Node = object.NodeID(s.Node.Name)
+	} else if m.Partition, err = b.partitionNumber(s.Partition); err != nil {
 		return err
 	}
 	if s.Pin != ast.WithoutPin {

@@ -73,6 +73,9 @@ func (p *parser) move() (ast.Statement, error) {
 		}
 		return m, nil
 	}
+	if p.acceptSoftKeyword("node") {
+		return p.moveToNode(m)
+	}
 	if err := p.expectWord("partition"); err != nil {
 		return nil, err
 	}
@@ -97,6 +100,18 @@ func (p *parser) move() (ast.Statement, error) {
 		return nil, p.syntaxError()
 	}
 	return m, nil
+}
+
+// moveToNode parses the rest of MOVE ... TO NODE.
+func (p *parser) moveToNode(m *ast.Move) (ast.Statement, error) {
+	if !m.Group {
+		return nil, pgerror.NotSupported("moving rows of a table to a node").
+			WithHint("Use TO PARTITION. Only MOVE GROUP, MOVE SCHEMA and MOVE DATABASE accept TO NODE.")
+	}
+	node, err := p.nodeName()
+	m.Node = &node
+	p.acceptSoftKeyword("pin")
+	return m, err
 }
 
 func (p *parser) movesObjects() bool {

@@ -42,6 +42,8 @@ type Dependencies struct {
 	Policies    PlacementPolicies
 	// Delegations lets statements run on the node that has their rows. If it is nil, they all run on this node.
 	Delegations Delegations
+	// MoveToNode executes MOVE GROUP ... TO NODE; see move.Dependencies. If it is nil, the statement is rejected.
+	MoveToNode func(ctx context.Context, group object.ID, node object.NodeID) error
 	// TryPolicy compares a changed placement policy with the running one, for EXPLAIN. It may be nil.
 	TryPolicy func(context.Context, catalog.PlacementPolicy, *scans.RowSampler) (*plan.PolicyTrial, error)
 	// AtomicCreator assigns locations and creates objects in one round trip. If it is nil, that takes two.

@@ -136,7 +136,7 @@ func New(cfg Config, deps Dependencies) (*Executor, error) {
 	})
 	x.moves = move.New(move.Config{RelocateQueue: cfg.RelocateQueue, Logger: cfg.Logger, Now: deps.Clock.Now}, move.Dependencies{
 		Router: x.router, Catalog: deps.Catalog, Directory: deps.Directory, Mover: deps.Mover, Policies: deps.Policies,
-		Background: x.relocationStatement,
+		MoveToNode: deps.MoveToNode, Background: x.relocationStatement,
 	})
 	x.dml = dml.NewService(dml.Config{Parallelism: cfg.Parallelism, TransactionBytes: cfg.TransactionBytes, ReferenceRows: cfg.ReferenceRows},
 		x.router, dml.Dependencies{

@@ -180,6 +180,9 @@ func (e *Execution) explainWithoutRunning(ctx context.Context, root plan.Root) e
 	case *plan.ChangePlacementPolicy:
 		return e.explainPolicyChange(ctx, r)
 	case *plan.Move:
+		if r.Node != "" {
+			return e.writer.Scanner.ExplainAccess(ctx, r.Access, false, false)
+		}
 		if r.Partition == nil {
 			moves, err := e.x.moves.DryRun(ctx, moveStatement(&e.writer.Scanner), r)
 			e.st.Stats.Explained().Moves = moves

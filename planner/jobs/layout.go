@@ -32,11 +32,37 @@ func (d *Dependencies) databaseMoves(context.Context) (list []Job, _ error) {
 	return list, nil
 }
 
-func movePhase(snap *catalog.Snapshot, pin catalog.DatabasePin) string {
-	c, slot := &snap.Cluster, snap.DatabaseSlot(pin.Database)
-	switch g := c.RaftGroup(snap.Partition(snap.SlotPartition(slot)).RaftGroup); {
-	case c.SlotRequest != nil && slices.Contains(c.SlotRequest.Slots, slot):
+// GroupMoves returns the kind that lists the unfinished requests of MOVE GROUP ... TO NODE. cancel withdraws one.
+func GroupMoves(latest func() *catalog.Snapshot, cancel func(context.Context, catalog.NodePin) error) Kind {
+	return Kind{Name: "group move", List: func(context.Context) (list []Job, _ error) {
+		snap := latest()
+		for _, pin := range snap.Cluster.GroupPins {
+			t := snap.Groups[pin.Group.ID().Table()]
+			if t == nil || !pin.Pending() {
+				continue
+			}
+			j := tableJob(snap, t, 0, "MOVE GROUP", fmt.Sprintf("%s to node %s", t.ForPolicy().Placement.Group.Name, pin.Node))
+			j.Key = fmt.Sprintf("%x %s", pin.Group, pin.Node)
+			j.Role, j.Table = catalog.Admin, nil
+			j.Progress.Phase = movePhase(snap, pin)
+			j.Abort = func(ctx context.Context, _ Session) error { return cancel(ctx, pin) }
+			list = append(list, j)
+		}
+		return list, nil
+	}}
+}
+
+func movePhase(snap *catalog.Snapshot, pin catalog.NodePin) string {
+	c, slot, partition := &snap.Cluster, snap.DatabaseSlot(pin.Database), pin.Partition
+	if pin.Group == "" {
+		partition = snap.SlotPartition(slot)
+	}
+	if partition == 0 || pin.Group == "" && c.SlotRequest != nil && slices.Contains(c.SlotRequest.Slots, slot) {
 		return "adding a partition"
+	}
+	switch g := c.RaftGroup(snap.Partition(partition).RaftGroup); {
+	case pin.AwaitsRows():
+		return "moving rows"
 	case g.Split != nil:
 		return "splitting the Raft group"
 	case g.Busy():

@@ -93,6 +93,8 @@ type Move struct {
 	// Partition is the destination, as an integer expression over parameters. If it is nil, the table's placement
 	// policy chooses a destination for each object.
 	Partition expr.Expr
+	// Node is set instead of Partition to give one placement group a node. Program then projects the group's columns.
+	Node object.NodeID
 	// Pin is catalog.Pin or catalog.Unpin if Partition is set, and catalog.KeepPins or catalog.Unpin otherwise.
 	Pin catalog.PinMode
 	// Groups means that the placement groups of the matching rows are moved. If Partition is also set, Program

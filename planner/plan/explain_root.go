@@ -122,6 +122,8 @@ func (x *explainer) move(m *Move) *explainNode {
 	to := "the partitions chosen by placement policy " + m.Table.Placement.Policy
 	if m.Partition != nil {
 		to = "partition " + formatExpr(m.Partition)
+	} else if m.Node != "" {
+		to = "node " + string(m.Node)
 	}
 	switch m.Pin {
 	case catalog.Pin:
@@ -137,7 +139,7 @@ func (x *explainer) move(m *Move) *explainNode {
 		n.addField("Placement Group Name", m.Table.Placement.Group.Name)
 	}
 	n.addField("To", to)
-	if x.execStats == nil || m.Partition != nil {
+	if x.execStats == nil || m.Partition != nil || m.Node != "" {
 		return n
 	}
 	if len(x.execStats.Moves) == 0 && !x.execStats.Analyzed {

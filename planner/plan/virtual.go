@@ -106,6 +106,7 @@ var virtualTables = map[string]*VirtualTable{
 		{Name: "split_size", Type: datum.Int8},  // in bytes
 		{Name: "split_load", Type: datum.Int8},  // in commands per second
 		{Name: "auto_spread", Type: datum.Bool},
+		{Name: "auto_balance", Type: datum.Bool},
 	}},
 	"databases": {Kind: DatabasesTable, Schema: VirtualSchema, Name: "databases", Columns: []VirtualColumn{
 		{Name: "database", Type: datum.Text},
@@ -132,6 +133,8 @@ var virtualTables = map[string]*VirtualTable{
 		{Name: "capacity", Type: datum.Int8},  // in bytes; NULL if unlimited
 		{Name: "accepting", Type: datum.Bool}, // whether it accepts new or moved objects
 		{Name: "raft_group", Type: datum.Int4},
+		{Name: "dedicated", Type: datum.Bool},   // whether it is reserved for MOVE GROUP ... TO NODE
+		{Name: "pinned_node", Type: datum.Text}, // set by that statement
 	}},
 	"tables": {Kind: TablesTable, Schema: VirtualSchema, Name: "tables", Columns: []VirtualColumn{
 		{Name: "name", Type: datum.Text},

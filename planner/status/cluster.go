@@ -122,7 +122,7 @@ func clusterRow(ctx context.Context, in Source, snap *catalog.Snapshot) []datum.
 		integer(s.MaxReplicaMoves), interval(s.DeadNodeTimeout), datum.NewBool(s.AutoSplit), interval(s.AutoSplitDelay),
 		integer(len(snap.Partitions)), datum.NewBool(settled(snap) && !in.IsRebuilding(ctx, &snap.Cluster)),
 		integer(max(s.RaftGroups, len(snap.Cluster.RaftGroups))), datum.NewInt(s.SplitThreshold().Bytes), datum.NewInt(s.SplitThreshold().Load),
-		datum.NewBool(!s.NoAutoSpread),
+		datum.NewBool(!s.NoAutoSpread), datum.NewBool(!s.NoAutoBalance),
 	}
 }
 
@@ -131,7 +131,7 @@ func clusterRow(ctx context.Context, in Source, snap *catalog.Snapshot) []datum.
 func settled(snap *catalog.Snapshot) bool {
 	c := &snap.Cluster
 	if len(snap.Partitions) < c.Settings.Partitions || len(c.RaftGroups) < c.Settings.RaftGroups ||
-		slices.ContainsFunc(c.DatabasePins, func(p catalog.DatabasePin) bool { return p.Moving }) ||
+		slices.ContainsFunc(c.NodePins(), catalog.NodePin.Pending) ||
 		slices.ContainsFunc(c.Nodes, func(n catalog.Node) bool { return n.State == catalog.NodeDecommissioning }) {
 		return false
 	}

@@ -99,7 +99,7 @@ func TestSettled(t *testing.T) {
 	for name, change := range map[string]func(*catalog.Cluster){
 		"partitions":         func(c *catalog.Cluster) { c.Settings.Partitions++ },
 		"Raft groups":        func(c *catalog.Cluster) { c.Settings.RaftGroups = 9 },
-		"database":           func(c *catalog.Cluster) { c.DatabasePins = []catalog.DatabasePin{{Moving: true}} },
+		"database":           func(c *catalog.Cluster) { c.DatabasePins = []catalog.NodePin{{Moving: true}} },
 		"replication factor": func(c *catalog.Cluster) { c.Settings.ReplicationFactor, c.Nodes[4].State = 5, catalog.NodeActive },
 		"decommission":       func(c *catalog.Cluster) { c.Nodes[3].State = catalog.NodeDecommissioning },
 		"repair":             func(c *catalog.Cluster) { c.Nodes[0].Generation = 2 },

@@ -112,11 +112,15 @@ func partitionRows(ctx context.Context, in Source, snap *catalog.Snapshot) ([][]
 	}
 	out := make([][]datum.Datum, len(snap.Partitions))
 	for i, p := range snap.Partitions {
-		s := known[p.ID]
+		s, dedicated := known[p.ID], snap.Cluster.IsDedicated(p.ID)
 		row := []datum.Datum{
 			integer(p.ID), textOrNull(s.Leader), texts(p.Replicas), integer(slots[p.ID]),
 			datum.Null, datum.Null, datum.Null, datum.Null,
-			textOrNull(catalog.FormatLabels(p.AllLabels())), datum.Null, datum.NewBool(!p.Closed), integer(p.RaftGroup),
+			textOrNull(catalog.FormatLabels(p.AllLabels())), datum.Null, datum.NewBool(!p.Closed && !dedicated), integer(p.RaftGroup),
+			datum.NewBool(dedicated), datum.Null,
+		}
+		if pin := snap.Cluster.PartitionPin(p.ID); pin != nil {
+			row[13] = textOrNull(pin.Node)
 		}
 		if p.Capacity > 0 {
 			row[9] = datum.NewInt(p.Capacity)

@@ -1,7 +1,8 @@
-// Package admin executes ALTER CLUSTER, ALTER NODE and MOVE DATABASE.
+// Package admin executes ALTER CLUSTER, ALTER NODE, MOVE DATABASE and MOVE GROUP ... TO NODE.
 //
 // A statement only records the operator's intent in the cluster record. The allocator and the leaders of the Raft
-// groups then do the work, so it continues if the session or its node fails.
+// groups then do the work, so it continues if the session or its node fails. [Admin.MovePinnedGroups] moves the rows of
+// a placement group.
 //
 // Each statement checks and edits the record in one compare-and-swap. Two concurrent decommissions therefore cannot
 // both rely on the other's node. Every edit is idempotent, so a statement whose outcome is unknown can be repeated.

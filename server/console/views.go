@@ -72,7 +72,7 @@ func (c *Console) placement(s *sqlSession) (response, error) {
 		"tables": s.query(`SELECT schema, name, key, placement, options, objects, bytes, objects_by_partition
 			FROM ssmr.tables ORDER BY bytes DESC NULLS LAST, schema, name`),
 		"databases": s.query(`SELECT * FROM ssmr.databases ORDER BY bytes DESC NULLS LAST, database LIMIT 100`),
-		"jobs":      s.query(`SELECT * FROM ssmr.jobs WHERE kind IN ('rewrite', 'database move', 'partition split') LIMIT 100`),
+		"jobs":      s.query(`SELECT * FROM ssmr.jobs WHERE kind IN ('rewrite', 'database move', 'group move', 'partition split') LIMIT 100`),
 		"moves":     s.query(`SELECT * FROM ssmr.moves WHERE table_name IS NOT NULL ORDER BY finished IS NULL DESC, move DESC LIMIT 12`),
 		"plugins":   s.query(`SELECT * FROM ssmr.policies WHERE kind = 'plugin' ORDER BY name, node`),
 		"heat":      c.heatMap(s),

@@ -14,6 +14,7 @@ type Cluster struct {
 	Partitions, RequestedPartitions  int
 	RaftGroups                       int
 	PinnedDatabases, MovingDatabases int
+	PinnedGroups, MovingGroups       int
 	AllocatorPaused                  bool
 }
 
@@ -28,6 +29,10 @@ func NewCluster(snap *catalog.Snapshot, self object.NodeID) *Cluster {
 	}
 	for _, pin := range c.DatabasePins {
 		m.MovingDatabases += int(oneIf(pin.Moving))
+	}
+	for _, pin := range c.GroupPins {
+		m.PinnedGroups += int(oneIf(pin.Node != ""))
+		m.MovingGroups += int(oneIf(pin.Pending()))
 	}
 	for _, n := range c.Nodes {
 		if n.State != catalog.NodeRemoved {

@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/lib/backoff"
 )
 
@@ -22,6 +23,7 @@ var operations = []failure{
 	{name: "split-raft-groups", help: "set raft_groups so that each node can lead one", inject: splitRaftGroups, minNodes: replicationFactor + 1},
 	{name: "spread", help: "scatter, and then split-raft-groups", inject: spread, minNodes: replicationFactor + 1},
 	{name: "move-database", help: "move the database to a random node, and sometimes unpin it", inject: moveDatabase},
+	{name: "move-group", help: "give a placement group a random node, and sometimes take it back", inject: moveGroup},
 	{name: "join", help: "add a node", inject: join, addedNodes: 1},
 	{name: "decommission", help: "remove a node", inject: decommission, minNodes: replicationFactor + 1, removedNodes: 1},
 	{name: "drain", help: "drain a node and resume it", inject: drain, minNodes: replicationFactor},
@@ -192,6 +194,38 @@ func moveDatabase(s *injector) {
 		}
 		if c.exec("MOVE DATABASE "+name+" TO NODE "+n.Name).err == nil && c.rnd.IntN(2) == 0 {
 			c.execUntilDone("MOVE DATABASE " + name + " TO POLICY")
+		}
+	})
+}
+
+// moveGroup is like moveDatabase. The background tasks may cancel the move, or undo it.
+func moveGroup(s *injector) {
+	tables := slices.DeleteFunc(slices.Clone(s.tables), func(t table) bool {
+		return !t.grouped && t.schema == "" || t.groupName != "" || t.replicated || t.rebalanced || t.longLocks
+	})
+	if len(tables) == 0 || !s.settle() {
+		return
+	}
+	t, n := pick(s.rnd, tables...), s.randomNode()
+	s.announce("move a placement group of %s to %s", t.name, n.Name)
+	s.inBackground(func(c *client) {
+		var version int
+		var key int64
+		choose := fmt.Sprintf("SELECT version, coalesce((SELECT %s FROM %s ORDER BY random() LIMIT 1), 0) FROM ssmr.cluster", t.moveColumn(), t.name)
+		if !c.execUntilDone(choose, &version, &key) || version < format.GroupPins.Version() {
+			return
+		}
+		move := "MOVE " + t.moveTarget() + when(t.schema == "", fmt.Sprintf(" WHERE %s = %d", t.moveColumn(), key))
+		sql := move + " TO NODE " + n.Name
+		r := c.run(sql, func(ctx context.Context, o *operation) error {
+			_, err := o.conn.Exec(ctx, sql)
+			if codeOf(err) == "42704" {
+				return abandonedError("the placement group has no rows")
+			}
+			return err
+		})
+		if r.err == nil && c.rnd.IntN(2) == 0 {
+			c.exec(move + " TO POLICY UNPIN")
 		}
 	})
 }

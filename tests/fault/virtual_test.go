@@ -112,3 +112,10 @@ func TestPlacement(t *testing.T) {
 func TestReadCommitted(t *testing.T) {
 	holdVirtually(t, "-traffic", "bank,committed,register,set,triggers", "-clients", "3", "-raft-groups", "4", "-failure", "none", "-moves", "-policies", "-schema", "-indexes")
 }
+
+// TestNodesForPlacementGroups gives placement groups nodes while nodes fail, rows move and a backup is restored.
+func TestNodesForPlacementGroups(t *testing.T) {
+	holdVirtually(t, "-combination", "-seed", fmt.Sprint(testrand.Seed(t)), "-sequence", "move-group,kill,move-group,oracle,backup,restore,move-group,add-partitions,settle",
+		"-choose", "nodes=4,partitions=4,placement-groups,foreign-keys,following-tables,reference-tables,unique-indexes,subscriber,archive,background:moves,"+
+			"clients=3,read-committed,form:statement,others=0")
+}

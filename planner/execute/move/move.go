@@ -27,13 +27,15 @@ type Config struct {
 	Now           func() time.Time
 }
 
-// Dependencies are the components that a Service calls. All are required and must be safe for concurrent use.
+// Dependencies are the components that a Service calls. All but MoveToNode are required, and all must be safe for concurrent use.
 type Dependencies struct {
 	Router    *routing.Router
 	Catalog   Catalog
 	Directory routing.Directory
 	Mover     Mover
 	Policies  Policies
+	// MoveToNode gives a placement group a partition that a node leads, and waits until its rows are there.
+	MoveToNode func(ctx context.Context, group object.ID, node object.NodeID) error
 	// Background returns the statement under which one batch of updated objects is relocated.
 	Background func(context.Context) *Statement
 }
@@ -129,6 +131,9 @@ func (svc *Service) Move(ctx context.Context, st *Statement, m *plan.Move) (Resu
 		return Result{}, err
 	}
 	defer s.memory.Release()
+	if m.Node != "" {
+		return s.moveToNode(ctx)
+	}
 	sum := &summary{}
 	mv := newBatchMover(s, sum)
 	mv.waitsForLocks = true

@@ -177,7 +177,7 @@ func (s *searcher) candidate(row []datum.Datum) (moveCandidate, error) {
 	last := len(row) - 1
 	c := moveCandidate{from: object.PartitionID(row[last].Int())}
 	key := row[:last]
-	if s.to != 0 && s.m.Groups {
+	if s.to != 0 && s.m.Groups || s.m.Node != "" {
 		var err error
 		c.id, err = plan.PlacementGroupID(s.m.Table, key)
 		return c, err
@@ -218,7 +218,7 @@ func (s *searcher) consider(ctx context.Context, c moveCandidate) error {
 		s.groups[c.id] = struct{}{}
 	}
 	switch {
-	case s.to != 0:
+	case s.to != 0, s.m.Node != "":
 		return s.decided(ctx, c, s.to, s.manualOrigin())
 	case s.m.Table.Placement.Static:
 		by := catalog.PlacementOrigin{User: s.st.User, Policy: s.m.Table.Placement.Policy, Reason: HomeReason(s.m.Table)}

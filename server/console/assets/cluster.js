@@ -80,7 +80,7 @@ function partitionTiles(partitions) {
       h('.pair', h('span', partitionChip(p.partition), ' ', p.objects === null ? badge('bad', 'no answer') : h('small', `led by ${p.leader}`)),
         p.objects !== null && h('strong', `${format.count(p.commands_per_second)}/s`)),
       bar((p.commands_per_second ?? 0) / busiest),
-      h('small', [p.objects === null ? 'size unknown' : `${format.plural(p.objects, 'object')} · ${format.bytes(p.bytes)}`, p.labels, !p.accepting && 'closed'].filter(Boolean).join(' · '))),
+      h('small', [p.objects === null ? 'size unknown' : `${format.plural(p.objects, 'object')} · ${format.bytes(p.bytes)}`, p.labels, p.dedicated ? `dedicated${p.pinned_node ? ` on ${p.pinned_node}` : ''}` : !p.accepting && 'closed'].filter(Boolean).join(' · '))),
     () => `Partition ${p.partition} is in Raft group ${p.raft_group}, with replicas on ${format.list(p.replicas)}.`)));
 }
 
