@@ -142,6 +142,8 @@ func TestFormatOfCommands(t *testing.T) {
 	logged[RaiseVersionFloor](g, "raise floor")
 	logged[ForgetResults](g, "forget results")
 	logged[BuildIndex](g, "build index")
+	g.Constants("command kinds for the sizes of placement groups", formattest.Names{"count groups": kindCountGroups})
+	logged[CountGroups](g, "count groups")
 	logged(g, "prepare", func(p *Prepare) { p.Evaluated.SingleWrite = false })
 	logged(g, "evaluated write", func(p *Prepare) {
 		*p = Prepare{

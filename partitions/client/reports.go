@@ -63,8 +63,12 @@ func (c *Client) inspect(ctx context.Context, parts []object.PartitionID, locks 
 	return out
 }
 
-// PlacementGroupSizes asks a partition's leader for the sizes of placement groups stored there. List the most
-// important ones first: a size is nil if counting it would take too long.
+// PlacementGroupSizes calls rpc.Service.PlacementGroupSizes on a partition's leader.
 func (c *Client) PlacementGroupSizes(ctx context.Context, p object.PartitionID, groups []object.ID) ([]*rpc.Size, error) {
 	return AskLeader(ctx, c, p, func(s rpc.Service) ([]*rpc.Size, error) { return s.PlacementGroupSizes(ctx, p, groups) })
+}
+
+// ListPlacementGroups calls rpc.Service.ListPlacementGroups on a partition's leader.
+func (c *Client) ListPlacementGroups(ctx context.Context, p object.PartitionID, tables []object.TableID, from object.ID) (rpc.GroupPage, error) {
+	return AskLeader(ctx, c, p, func(s rpc.Service) (rpc.GroupPage, error) { return s.ListPlacementGroups(ctx, p, tables, from) })
 }

@@ -127,6 +127,10 @@ func TestFormats(t *testing.T) {
 	check("group sizes", []byte("\x02\x01\x03\x04\x00"), []*Size{{Objects: 3, Bytes: 4}, nil}, func() (any, error) {
 		return c.PlacementGroupSizes(ctx, p, []object.ID{"one", "two"})
 	})
+	g.Constants("methods for the sizes of placement groups", formattest.Names{"list groups": MethodListPlacementGroups})
+	check("list groups", []byte("\x04next\x01\x03one\x06\x08"), GroupPage{map[object.ID]Size{"one": {Objects: 3, Bytes: 4}}, "next"}, func() (any, error) {
+		return c.ListPlacementGroups(ctx, p, []object.TableID{3, 4}, "from")
+	})
 	granted := &command.LockResponse{Grant: command.LockGrant{Term: 1, Number: 2}}
 	check("lock", command.AppendLockResponse(nil, granted), granted, func() (any, error) {
 		return c.Lock(ctx, p, &command.LockRequest{Owner: owner, Mode: command.ForUpdate, IDs: []object.ID{"id"}})

@@ -87,8 +87,12 @@ type Reports interface {
 	Inspect(ctx context.Context, p object.PartitionID, locks bool) (Inspection, error)
 	// Installation returns a large commit that the partition is applying to one of the tables.
 	Installation(ctx context.Context, p object.PartitionID, tables []object.TableID) (Installation, error)
-	// PlacementGroupSizes returns one size for each placement group. A size is nil if counting it would take too long.
+	// PlacementGroupSizes returns one size for each placement group. A size is nil if it is not stored yet
+	// (see command.CountGroups), and counting it would take too long. List the most important placement groups first.
 	PlacementGroupSizes(ctx context.Context, p object.PartitionID, groups []object.ID) ([]*Size, error)
+	// ListPlacementGroups returns a page of the placement groups that have rows in the tables, which must be in ascending order.
+	// It omits schema groups. from is "" or GroupPage.Next. It needs format.GroupUsage.
+	ListPlacementGroups(ctx context.Context, p object.PartitionID, tables []object.TableID, from object.ID) (GroupPage, error)
 }
 
 // Client is the interface through which leaders and other clients reach the node that runs a session.

@@ -6,7 +6,8 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// RPC method numbers of this package. They are part of the wire format, so only append new ones.
+// RPC method numbers of this package. They are part of the wire format, so only append new ones. A new number must not equal
+// an existing one with reportWaitsFlag or sessionFlag.
 const (
 	MethodExecute uint16 = 0x0101
 	MethodRead    uint16 = 0x0102
@@ -37,6 +38,8 @@ const (
 	MethodReportReads     uint16 = 0x0123
 	MethodInstallation    uint16 = 0x0124
 	MethodReadChanges     uint16 = 0x0125
+
+	MethodListPlacementGroups uint16 = 0x0126
 
 	MethodDelegate uint16 = 0x0130
 	MethodRevoke   uint16 = 0x0131
@@ -92,6 +95,7 @@ func RegisterService(network Network, local Service, checkAssign func([]byte) er
 	network.Handle(MethodUnlock, s.handleUnlock)
 	network.Handle(MethodHandOverLocks, s.handleHandOverLocks)
 	network.Handle(MethodPlacementGroupSizes, s.handlePlacementGroupSizes)
+	network.Handle(MethodListPlacementGroups, s.handleListPlacementGroups)
 	network.Handle(MethodReadChanges, s.handleReadChanges)
 	network.Handle(MethodPing, func(context.Context, object.NodeID, []byte) ([]byte, error) { return nil, nil })
 }

@@ -204,3 +204,42 @@ func (s handlers) handlePlacementGroupSizes(ctx context.Context, _ object.NodeID
 	}
 	return answer, nil
 }
+
+// GroupPage is a result of Service.ListPlacementGroups.
+type GroupPage struct {
+	// Sizes is keyed by placement group. If one is on several pages, its size is the sum.
+	Sizes map[object.ID]Size
+	Next  object.ID // "" on the last page
+}
+
+// ListPlacementGroups implements Service.
+func (r Remote) ListPlacementGroups(ctx context.Context, p object.PartitionID, tables []object.TableID, from object.ID) (GroupPage, error) {
+	answer, err := r.Call(ctx, r.Node, MethodListPlacementGroups, wire.AppendBytes(wire.AppendUvarints(partitionRequest(p), tables), from))
+	if err != nil {
+		return GroupPage{}, err
+	}
+	in := newWireDecoder(answer)
+	page := GroupPage{Sizes: make(map[object.ID]Size), Next: object.ID(in.Text())}
+	for range in.Count(3) {
+		id := object.ID(in.Text())
+		page.Sizes[id] = Size{Objects: in.Varint(), Bytes: in.Varint()}
+	}
+	return page, in.Done()
+}
+
+func (s handlers) handleListPlacementGroups(ctx context.Context, _ object.NodeID, req []byte) ([]byte, error) {
+	in := newWireDecoder(req)
+	p, tables, from := in.partition(), in.tables(), object.ID(in.Text())
+	if err := in.Done(); err != nil {
+		return nil, err
+	}
+	page, err := s.ListPlacementGroups(ctx, p, tables, from)
+	if err != nil {
+		return nil, err
+	}
+	answer := binary.AppendUvarint(wire.AppendBytes(nil, page.Next), uint64(len(page.Sizes)))
+	for id, size := range page.Sizes {
+		answer = binary.AppendVarint(binary.AppendVarint(wire.AppendBytes(answer, id), size.Objects), size.Bytes)
+	}
+	return answer, nil
+}

@@ -248,8 +248,8 @@ const indexCheckInterval = time.Second
 // executeFunc is the type of client.Client.Execute.
 type executeFunc = func(context.Context, object.PartitionID, command.Body) (any, error)
 
-// ResumeIndexBuilds builds the unfinished indexes of the partitions that this node leads. It sends its commands with
-// execute, and runs until ctx ends.
+// ResumeIndexBuilds builds the unfinished indexes of the partitions that this node leads, and the missing sizes of their
+// placement groups. It sends its commands with execute, and runs until ctx ends.
 func (s *Service) ResumeIndexBuilds(ctx context.Context, execute executeFunc) {
 	ticker := time.NewTicker(indexCheckInterval)
 	defer ticker.Stop()
@@ -264,11 +264,12 @@ func (s *Service) ResumeIndexBuilds(ctx context.Context, execute executeFunc) {
 				continue
 			}
 			for i := range list {
-				if r, err := s.replica(p); err != nil || s.startIndexLoad(r, list[i]) == nil && !s.buildIndex(ctx, execute, p, &list[i]) {
+				if r, err := s.replica(p); err != nil || s.startIndexLoad(r, list[i]) == nil && !s.repeatStep(ctx, execute, p, &list[i], time.Time{}) {
 					break
 				}
 			}
 		}
+		s.countGroups(ctx, execute)
 	}
 }
 
@@ -288,9 +289,9 @@ func (s *Service) unbuiltIndexes() map[object.PartitionID][]command.BuildIndex {
 	return all
 }
 
-// buildIndex builds an index in one partition, one batch per log entry. It reports whether the partition
-// answered.
-func (s *Service) buildIndex(ctx context.Context, execute executeFunc, p object.PartitionID, b *command.BuildIndex) bool {
+// repeatStep sends a command to a partition until its result has no Rest, or until the deadline unless that is zero. It reports
+// whether the partition answered.
+func (s *Service) repeatStep(ctx context.Context, execute executeFunc, p object.PartitionID, b command.Body, deadline time.Time) bool {
 	for {
 		began := time.Now()
 		outcome, err := execute(ctx, p, b)
@@ -298,7 +299,7 @@ func (s *Service) buildIndex(ctx context.Context, execute executeFunc, p object.
 		if err != nil || !ok {
 			return false
 		}
-		if len(result.Rest) == 0 {
+		if len(result.Rest) == 0 || !deadline.IsZero() && began.After(deadline) {
 			return true
 		}
 		select {

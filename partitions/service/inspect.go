@@ -71,32 +71,3 @@ func (s *Service) Installation(_ context.Context, p object.PartitionID, tables [
 	id, committed := r.machine.LargeCommitIn(spans)
 	return rpc.Installation{Transaction: id, Committed: committed}, nil
 }
-
-// Limits on the work for one PlacementGroupSizes request. Once a limit is reached, the remaining sizes are reported
-// as unknown.
-const (
-	maxSizeCountRows = 1 << 20
-	maxSizeCountTime = 250 * time.Millisecond
-)
-
-// PlacementGroupSizes implements rpc.Service.
-func (s *Service) PlacementGroupSizes(ctx context.Context, p object.PartitionID, groups []object.ID) ([]*rpc.Size, error) {
-	r, err := s.leadingReplica(p)
-	if err != nil {
-		return nil, err
-	}
-	ctx, cancel := context.WithTimeout(ctx, maxSizeCountTime)
-	defer cancel()
-	sizes := make([]*rpc.Size, len(groups))
-	budget := maxSizeCountRows
-	for i, id := range groups {
-		size, known, err := r.machine.PlacementGroupSize(ctx, id, &budget)
-		if err != nil {
-			return nil, err
-		}
-		if known {
-			sizes[i] = &rpc.Size{Objects: size.Objects, Bytes: size.Bytes}
-		}
-	}
-	return sizes, nil
-}

@@ -232,6 +232,9 @@ func (x *applyContext) set(c *writes.BufferedObject, present bool, r objects.Rec
 	if !c.Dirty {
 		c.Dirty = true
 		x.written = append(x.written, c)
+		if c.Present {
+			c.OldSize = c.Record.Size(c.ID)
+		}
 		c.HadSummary, c.IndexesUnchanged = c.Present && c.Record.RowBytes() >= indexes.MinSummarizedRowBytes, true
 	}
 	if c.IndexesUnchanged && !x.indexesUnaffected {
@@ -427,7 +430,7 @@ func (x *applyContext) noteChanges() {
 }
 
 // writeObject writes an object to the batch and updates everything derived from it: index entries, the row summary,
-// and the mark that makes a running placement group copy or slot split send the row again.
+// the size of its placement group, and the mark that makes a running placement group copy or slot split send the row again.
 func (x *applyContext) writeObject(c *writes.BufferedObject) {
 	x.key = objects.AppendKey(x.key[:0], c.ID)
 	if c.Present {
@@ -439,6 +442,9 @@ func (x *applyContext) writeObject(c *writes.BufferedObject) {
 	x.noteRewritten(c.ID)
 	x.noteSplitChange(c)
 	t := x.m.live.Tables.Get(c.ID.Table())
+	if t != nil {
+		x.m.groupSizes.noteWrite(t.Desc, c)
+	}
 	headed := t != nil && c.Present && len(c.Record.Row) >= indexes.MinSummarizedRowBytes
 	var entries []byte
 	if x.m.live.Indexed > 0 && !c.IndexesUnchanged {
@@ -471,10 +477,11 @@ func clearedMap[V any](m map[object.ID]V) map[object.ID]V {
 // maxRetainedRowBytes limits the size of the row arena that is reused from one log entry to the next.
 const maxRetainedRowBytes = 1 << 20
 
-// finish completes the log entry by writing the buffered objects, the table sizes and the command outcomes to the
+// finish completes the log entry by writing the buffered objects, the sizes and the command outcomes to the
 // batch.
 func (x *applyContext) finish() {
 	x.flush()
+	x.saveGroupSizes()
 	x.saveSplit()
 	x.saveChangeLog()
 	for _, t := range x.m.sizes.changed {

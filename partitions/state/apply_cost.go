@@ -301,6 +301,8 @@ func (m *Machine) Cost(body command.Body) time.Duration {
 		if m.AverageRowBytes(b.Table) > 0 {
 			cost = maxBuildObjects * (objectCost + cacheMissCost)
 		}
+	case *command.CountGroups:
+		cost = maxBuildObjects * objectCost
 	case *command.LoadIndex:
 		if cost = len(b.Entries) / loadedBytesPerCost; b.Since == 0 && m.AverageRowBytes(b.Table) >= indexes.MinSummarizedRowBytes/2 {
 			cost = maxSummarizedBytes / readBytesPerCost

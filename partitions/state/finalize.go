@@ -262,7 +262,7 @@ func (x *applyContext) applyUnbufferedEffect(id object.ID, e stored.Effect, budg
 	if err := x.captureEffect(id, old, e, budget); err != nil {
 		return err
 	}
-	c := writes.BufferedObject{ID: id, Present: true, Record: old}
+	c := writes.BufferedObject{ID: id, Present: true, Record: old, OldSize: old.Size(id)}
 	c.OldIndexEntries = x.Clone(x.indexEntriesOf(&c))
 	growth := stored.Size{Objects: -1, Bytes: -old.Size(id)}
 	c.Present, c.Record = e.Present, e.Record

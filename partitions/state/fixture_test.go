@@ -90,6 +90,11 @@ func fixtureOf(t testing.TB, p object.PartitionID, tables ...*catalog.Table) *fi
 	for _, table := range tables {
 		f.do(&command.InstallTable{Table: table})
 	}
+	t.Cleanup(func() {
+		if _, isTest := t.(*testing.T); isTest && !t.Failed() && len(f.m.live.Members) > 0 {
+			f.checkGroupSizes()
+		}
+	})
 	return f
 }
 

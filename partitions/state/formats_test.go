@@ -73,7 +73,9 @@ func TestFormatOfTheState(t *testing.T) {
 	prefixes[stored.PrefixAbortFloors] = found
 	g.Changes("partition state after: many aborts", nil, map[string]string{key: floor})
 
-	f, _ = grouped(t, false)
+	f = newFixture(t, 1).allSlots(1)
+	f.do(&command.InstallTable{Table: baselineGroupedTable(t, groupTable, false)})
+	f.do(&command.InstallTable{Table: baselineGroupedTable(t, groupSibling, false)})
 	f.m.limits.PlacementGroupObjects = 1
 	for n := range 4 {
 		f.createMember(groupTable, 7, n, 10)
@@ -84,6 +86,7 @@ func TestFormatOfTheState(t *testing.T) {
 	step("copy a part of a placement group", depart)
 	f.write(&command.Write{Kind: command.Delete, Table: groupTable, Targets: []command.Target{{ID: memberID(t, groupTable, 7, 0), Version: 10}}})
 	record("write a row that was copied")
+	step("count placement groups", &command.CountGroups{})
 
 	s := newSplit(t, 8)
 	f = s.source
@@ -114,7 +117,7 @@ func TestFormatOfTheState(t *testing.T) {
 	before = content(t, f.space)
 	step("capture changes by database", &command.RetainChanges{Generation: 1, MaxBytes: 1 << 20, ByDatabase: true}, create(staticTable, 1, 10, 0))
 
-	for prefix := stored.PrefixSlots; prefix <= stored.PrefixDatabaseChanges; prefix++ {
+	for prefix := stored.PrefixSlots; prefix <= stored.PrefixGroupSizes; prefix++ {
 		if !prefixes[prefix] {
 			t.Errorf("no step writes a key with prefix %d", prefix)
 		}

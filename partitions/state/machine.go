@@ -50,6 +50,7 @@ type Machine struct {
 	// place.
 	ownTables       bool
 	sizes           tableSizes
+	groupSizes      groupSizes
 	outcomes        outcomes.DedupTable
 	decoder         command.Decoder
 	applyCtx        applyContext
@@ -71,10 +72,11 @@ type Machine struct {
 	changeLog      stored.ChangeLog
 	changeStreams  changeStreams
 
-	capturing  atomic.Bool                      // a copy of changeLog.Capturing
-	unfinished atomic.Pointer[oldestUnfinished] // nil if there is none, or if the partition is not capturing
-	outgoing   atomic.Int64
-	applied    atomic.Uint64 // commands executed since start
+	capturing     atomic.Bool                      // a copy of changeLog.Capturing
+	unfinished    atomic.Pointer[oldestUnfinished] // nil if there is none, or if the partition is not capturing
+	outgoing      atomic.Int64
+	groupsCounted atomic.Bool   // groupSizes.upto is stored.LastID
+	applied       atomic.Uint64 // commands executed since start
 
 	pendingCommands pendingCommandSet
 	counters        atomicCounters
@@ -347,6 +349,8 @@ func (x *applyContext) execute(body command.Body, by object.CommandID) (any, err
 		return x.buildIndex(b)
 	case *command.LoadIndex:
 		return x.loadIndex(b)
+	case *command.CountGroups:
+		return x.countGroups()
 	case *command.RetainChanges:
 		return x.retainChanges(b)
 	case *command.ForgetResults:

@@ -26,6 +26,7 @@ func (o *Offline) EndSlotSplit() (err error) {
 	err = o.edit(func(x *applyContext) error {
 		if o.m.split == nil {
 			x.batch.DeleteRange([]byte{stored.PrefixSlots}, []byte{stored.PrefixSplitChanges + 1})
+			x.batch.DeleteRange([]byte{stored.PrefixGroupSizes}, []byte{stored.PrefixGroupSizes + 1})
 			return nil
 		}
 		slots := *o.m.live.Slots

@@ -126,6 +126,7 @@ func (l *largeMoves) check() {
 		f.expect("a join", f.joinSiblings(command.LeftJoin, 1, 0), like.joinSiblings(command.LeftJoin, 1, 0))
 		f.expect("as the group's home", fmt.Sprint(f.ofGroup(groupTable, 7)), fmt.Sprint(like.ofGroup(groupTable, 7)))
 		f.checkIndexes()
+		f.checkGroupSizes()
 	}
 }
 

@@ -23,7 +23,7 @@ const (
 // groupedTable returns a table with the primary key (id, n), whose placement groups are keyed by id.
 func groupedTable(t testing.TB, id object.TableID, static bool) *catalog.Table {
 	d := testTable(t, id)
-	d.PrimaryKey = []int{0, 1}
+	d.PrimaryKey, d.Database = []int{0, 1}, catalog.Database
 	d.Placement = catalog.Placement{Static: static, Columns: []int{0}, Group: catalog.PlacementGroup{ID: groupNumber, Name: "g", Columns: 1}}
 	return d
 }

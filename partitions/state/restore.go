@@ -19,6 +19,11 @@ func (m *Machine) load(r storage.Reader) error {
 	if err := stored.Scan(r, stored.PrefixSizes, m.loadSize); err != nil {
 		return err
 	}
+	m.groupSizes = groupSizes{growth: make(map[object.ID]stored.Size)}
+	if m.groupSizes.upto, err = stored.ReadCountedUpto(r); err != nil {
+		return err
+	}
+	m.groupsCounted.Store(m.groupSizes.upto == stored.LastID)
 	if m.hasRowSummaries, err = indexes.TablesWithRowSummaries(r); err != nil {
 		return err
 	}

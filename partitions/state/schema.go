@@ -54,6 +54,7 @@ func (x *applyContext) installTable(b *command.InstallTable) (*command.Result, e
 		x.markIndexesBuilt(t)
 	}
 	x.m.mutableSchemaMaps().SetTable(desc.ID, t)
+	x.skipGroupCount(desc)
 	x.m.arrivals = true
 	x.m.Changes.ChangedTable(x.index, desc.ID)
 	if desc.Placement.Replicated {
@@ -95,6 +96,10 @@ func (x *applyContext) dropTable(b *command.DropTable) (*command.Result, error) 
 	prefixes := []byte{objects.Prefix, stored.PrefixMarkers}
 	if x.m.hasRowSummaries[b.Table] {
 		prefixes = append(prefixes, stored.PrefixRowSummaries)
+	}
+	if t := live.Tables.Get(b.Table); t != nil && stored.HasGroupSizes(t.Desc) && x.m.groupSizes.upto != "" {
+		x.saveGroupSizes()
+		prefixes = append(prefixes, stored.PrefixGroupSizes)
 	}
 	if t := live.Tables.Get(b.Table); t != nil && len(t.Indexes) > 0 {
 		prefixes = append(prefixes, stored.PrefixIndexEntries)

@@ -160,17 +160,17 @@ func (m *Partition) Sizes() map[object.TableID]stored.Size {
 	return maps.Clone(m.sizes)
 }
 
-// AverageRowBytes returns the average size of a table's rows.
-func (m *Partition) AverageRowBytes(id object.TableID) int {
+func (m *Partition) tableSize(id object.TableID) stored.Size {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	s := m.sizes[id]
+	return m.sizes[id]
+}
+
+// AverageRowBytes returns the average size of a table's rows.
+func (m *Partition) AverageRowBytes(id object.TableID) int {
+	s := m.tableSize(id)
 	return int(s.Bytes / max(s.Objects, 1))
 }
 
 // ObjectCount returns the number of objects in a table. The value may be slightly out of date.
-func (m *Partition) ObjectCount(id object.TableID) int64 {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.sizes[id].Objects
-}
+func (m *Partition) ObjectCount(id object.TableID) int64 { return m.tableSize(id).Objects }

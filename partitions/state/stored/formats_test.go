@@ -70,6 +70,9 @@ func TestFormats(t *testing.T) {
 			s.size, s.touched, err = DecodeSize(b)
 			return s, err
 		})
+	g.Constants("key prefix of the sizes of placement groups", formattest.Names{"group sizes": PrefixGroupSizes})
+	g.Bytes("key of the size of a placement group", GroupSizeKey(nil, "prefix"))
+	formattest.Binary(g, "size of a placement group", Size{Objects: 3, Bytes: 300}, formattest.Appender(AppendGroupSize), DecodeGroupSize)
 	type locked struct {
 		objects []locks.Object
 		ranges  []locks.Range

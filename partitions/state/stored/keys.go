@@ -42,6 +42,8 @@ import (
 //	changes + timestamp + object id          -> ChangeLog.End before the record, old row, new row
 //	change log + database                    -> ChangeStream
 //	database changes + database + the same   -> as for changes
+//	group sizes                              -> the first object id that the sizes omit; see ReadCountedUpto
+//	group sizes + table, placement group key -> objects, bytes
 //
 // A transaction id in a key is encoded as len(node), node, incarnation, sequence.
 const (
@@ -75,6 +77,7 @@ const (
 	PrefixChangeLog
 	PrefixChanges
 	PrefixDatabaseChanges
+	PrefixGroupSizes
 )
 
 // AppendObjectKey appends the key made of prefix and an object id.

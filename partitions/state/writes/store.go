@@ -47,6 +47,7 @@ type BufferedObject struct {
 	Cached           bool   // the object was read, so the cache should keep it
 	IndexesUnchanged bool   // if Dirty: no column that a local index reads has changed
 	OldIndexEntries  []byte // previous entries, saved on change or taken from the row summary; see indexes.Writer
+	OldSize          int64  // if Dirty: objects.Record.Size of the old row, or 0 if there was none
 	HadSummary       bool   // if Dirty: the old row had a summary
 }
 
