@@ -17,6 +17,7 @@ import (
 	"github.com/ssmr/ssmr/planner/admin"
 	"github.com/ssmr/ssmr/planner/calls"
 	"github.com/ssmr/ssmr/planner/execute/stmt"
+	"github.com/ssmr/ssmr/planner/execute/traffic"
 	"github.com/ssmr/ssmr/planner/pgcatalog"
 	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/planning"
@@ -65,6 +66,7 @@ type Session struct {
 	functions   sqlfn.Session // values and callbacks for session-dependent SQL functions
 
 	contacted contacts // covers the statements that routines have run for the client's current statement
+	metered   traffic.Session
 }
 
 // newSession creates a session that is not logged in yet, and connects its parts.
@@ -213,7 +215,7 @@ func (s *Session) refreshSettings() {
 		Memory: s.conn.Memory, Reserve: s.frame.Reserve, Values: &s.frame.ValueMemory, Disk: s.conn.Disk, TimeSlices: s.backend.cfg.TimeSlices,
 		Generated: s.sequences.Note, Sequences: &s.sequences, BuildProgress: s.conn.Activity.SetBuildProgress, Statement: s.startingStatement,
 		WaitsAs: s.advisory.SetTransaction, JobProgress: s.conn.Activity.SetJobProgress, Jobs: s.backend.jobs,
-		Describe: s.describeForDelegate, Untracked: s.conn.Untracked, Counters: s.databaseCounters(),
+		Describe: s.describeForDelegate, Untracked: s.conn.Untracked, Counters: s.databaseCounters(), Metered: &s.metered,
 		Database: s.catalog.Database, Routines: &s.routines, Roles: &s.roles, OpenTransition: s.routines.OpenTransition,
 		Notice: func(m plan.Notice) {
 			s.conn.SendNotice(sessionenv.SeverityOf(m.Code), pgerror.Error{Code: m.Code, Message: m.Message, Detail: m.Detail, Hint: m.Hint})

@@ -14,7 +14,8 @@ import (
 // CumulativeStatistics returns the root of this node's counters.
 func (x *Executor) CumulativeStatistics() *counters.Set { return &x.cumulative }
 
-// SweepCumulativeStatistics frees the counters of dropped databases, tables and indexes. See counters.Set.Sweep.
+// SweepCumulativeStatistics frees the counters of dropped databases, tables, indexes and placement groups. See
+// counters.Set.Sweep.
 func (x *Executor) SweepCumulativeStatistics() {
 	snap, exists := x.deps.Catalog.Catalog(), map[object.OID]bool{catalog.Database: true}
 	for _, d := range snap.Databases() {
@@ -27,6 +28,7 @@ func (x *Executor) SweepCumulativeStatistics() {
 		}
 	}
 	x.cumulative.Sweep(exists)
+	x.groupWork.Retain(func(id object.TableID) bool { return snap.Groups[id] != nil })
 }
 
 // sample implements statistics.Config.Sample, and counts the sample as an analysis of the table.

@@ -151,6 +151,9 @@ func (in *incoming) attempt(ctx context.Context, p *plan.Plan, params []datum.Da
 	if err == nil {
 		err = in.collect(ctx, e.st)
 	}
+	if err != nil {
+		e.st.Meter.DiscardWritten()
+	}
 	return e.st.ToClient(err)
 }
 

@@ -293,6 +293,7 @@ func (e *Execution) adoptResult(reply *delegation.Reply) error {
 	}
 	st.Settings.Session.LastUUIDTime = reply.LastUUIDTime
 	st.Locality().NoteID(e.startCatalog, reply.Locality)
+	st.Meter.Forget() // the delegate has charged the work
 	st.Stats.RecordDelegated(int(reply.Partitions), int(reply.Rounds), reply.RowsRead)
 	st.Stats.Recording().Add(&reply.Accesses)
 	if e.failedRemotely = reply.Result.Err != nil; e.failedRemotely {

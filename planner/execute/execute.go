@@ -18,6 +18,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/move"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/scans"
+	"github.com/ssmr/ssmr/planner/execute/traffic"
 	"github.com/ssmr/ssmr/planner/execute/txn"
 	"github.com/ssmr/ssmr/planner/execute/txn/locking"
 	"github.com/ssmr/ssmr/planner/statistics"
@@ -94,6 +95,7 @@ type Executor struct {
 
 	statistics *statistics.Cache // the planner's column statistics
 	cumulative counters.Set
+	groupWork  *traffic.Ledger
 	background backgroundTasks
 	delegated  delegationStats
 }
@@ -112,7 +114,7 @@ func New(cfg Config, deps Dependencies) (*Executor, error) {
 	if deps.Clock == nil {
 		deps.Clock = systemClock{}
 	}
-	x := &Executor{cfg: cfg, deps: deps}
+	x := &Executor{cfg: cfg, deps: deps, groupWork: traffic.NewLedger()}
 	x.router = routing.New(routing.Config{Logger: cfg.Logger, Rand: cfg.Rand},
 		deps.Catalog, deps.Directory, deps.Partitions)
 	x.statistics = statistics.NewCache(statistics.Config{
@@ -181,7 +183,10 @@ func (b *backgroundTasks) close() {
 
 // Counters returns the counters of all layers since the executor was created. The caller fills in Node.
 func (x *Executor) Counters() []status.Counter {
-	own := []status.Counter{{Name: "statistics_renewed", Value: x.statistics.Renewals()}, {Name: "direct_requests", Value: x.router.DirectRequests()}}
+	own := []status.Counter{
+		{Name: "statistics_renewed", Value: x.statistics.Renewals()}, {Name: "direct_requests", Value: x.router.DirectRequests()},
+		{Name: "group_work_evictions", Value: x.groupWork.Evicted()},
+	}
 	return slices.Concat(own, x.txns.Counters(), x.scans.Counters(), x.dml.Counters(), x.moves.Counters(), x.delegated.counters())
 }
 

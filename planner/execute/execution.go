@@ -53,12 +53,14 @@ func (x *Executor) Start(ctx context.Context, p *plan.Plan, params []datum.Datum
 	e.st.BeginRecording()
 	if err := e.start(ctx); err != nil {
 		e.st.DiscardRecording()
+		e.st.Meter.DiscardWritten()
 		e.Close()
 		if e.failedRemotely {
 			return nil, err
 		}
 		return nil, e.st.ToClient(err)
 	}
+	e.pauseMeter()
 	return e, nil
 }
 
@@ -66,6 +68,7 @@ func (e *Execution) init(ctx context.Context, p *plan.Plan, params []datum.Datum
 	e.writer.Init(ctx, e.x.dml, stmt.Spec{Plan: p, Settings: settings, Tx: tx, Role: codeRoleOf(p, settings)})
 	e.st = e.writer.Statement
 	e.st.Env.Params = params
+	e.startMeter()
 }
 
 // start enters the statement's transaction, if it has one, and executes or opens the statement.
@@ -112,7 +115,10 @@ func (r attemptRunner) Begin(ctx context.Context, oneCommand bool) error {
 	return r.e.run(ctx, chooseMode(r.e.st.Plan, s))
 }
 
-func (r attemptRunner) Reset() { r.e.writer.ResetConstraints() }
+func (r attemptRunner) Reset() {
+	r.e.writer.ResetConstraints()
+	r.e.st.Meter.Forget()
+}
 
 // run executes or opens the statement in the given mode.
 func (e *Execution) run(ctx context.Context, m mode) error {
@@ -230,6 +236,8 @@ func (e *Execution) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	if e.TookEffect() {
 		ctx = context.Background() // a committed statement must not be reported as canceled
 	}
+	e.st.Meter.Resume()
+	defer e.pauseMeter()
 	e.st.Env.Interrupt = ctx
 	row, ok, err := e.st.Run.Next(ctx, e.st.Rows)
 	if err == nil {
@@ -296,6 +304,7 @@ func (e *Execution) RowsRead() int64 { return e.st.Stats.RowsRead() }
 func (e *Execution) Close() {
 	e.unlockTables()
 	e.st.Close()
+	e.st.Meter.Charge(e.x.groupWork, e.RowsRead())
 }
 
 // unlockTables releases the table locks of a query outside a transaction.

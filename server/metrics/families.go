@@ -105,6 +105,7 @@ var sections = []struct {
 		{"ssmr_lock_escalations_total", counter, "", "Times that a transaction of this node had too many row locks, and replaced them by range locks.", fromCounter("lock_escalations")},
 		{"ssmr_statements_delegated_total", counter, "", "Statements of this node's sessions that ran on the node with their rows.", fromCounter("statements_delegated")},
 		{"ssmr_direct_requests_total", counter, "", "Reads and writes of one row that ran directly, because this node leads the row's partition.", fromCounter("direct_requests")},
+		{"ssmr_group_work_evictions_total", counter, "", "Placement groups whose cumulative work this node has forgotten, because it counts too many.", fromCounter("group_work_evictions")},
 		{"ssmr_delegation_fallbacks_total", counter, "", "Delegated statements that this node had to run itself.", fromCounter("delegation_fallbacks")},
 		{"ssmr_lock_waits_total", counter, "", "Requests that waited for a row lock in a partition that this node leads.", fromCounter("commands_queued")},
 		{"ssmr_table_lock_waits_total", counter, "", "Requests of this node's sessions that waited for a lock on a table or a sequence.", fromCounter("table_lock_waits")},

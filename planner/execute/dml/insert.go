@@ -246,7 +246,9 @@ func (in *insertExecution) prepareCreate(ctx context.Context) error {
 	if !n.Table.Placement.Static {
 		in.placer = in
 	}
-	wr.Scanner.NoteAccess(n.Table, &plan.ResolvedKeys{IDs: ids})
+	keys := plan.ResolvedKeys{IDs: ids}
+	wr.Scanner.NoteAccess(n.Table, &keys)
+	wr.Meter.NoteWrite(n.Table, &keys)
 	return in.findGroups(ctx, ids)
 }
 

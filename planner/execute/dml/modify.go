@@ -117,6 +117,7 @@ func (p *pushedDownWrite) modifyObjects(ctx context.Context, objects plan.Resolv
 	}
 	w.output.wanted = m.Returning || c != nil
 	wr.Scanner.NoteAccess(m.Table, &objects)
+	wr.Meter.NoteWrite(m.Table, &objects)
 	if len(objects.IDs) == 0 && len(objects.Spans) == 0 {
 		return wr.Scanner.ConfirmGuess(m.Access, 0)
 	}

@@ -147,6 +147,7 @@ func (found *rowsToModify) write(ctx context.Context) error {
 		w.requestColumns(c, program.PushdownExpr)
 	}
 	wr.Stats.Resolved(len(found.ids)+len(found.rekeyed.made), 0)
+	wr.Meter.NoteWrite(m.Table, &plan.ResolvedKeys{IDs: found.ids})
 	if len(found.ids) > 0 {
 		if err := w.run(ctx); err != nil {
 			return err

@@ -73,6 +73,7 @@ func (sc *Scanner) NoteAccess(t *catalog.Table, objects *plan.ResolvedKeys) {
 	sc.Locality().NoteKeys(t, objects)
 	sc.Stats.Resolved(len(objects.IDs), len(objects.Spans))
 	sc.svc.traffic.Record(t, objects)
+	sc.Meter.NoteAccess(t, objects)
 }
 
 // OpenSource implements operator.Sources. It opens a plan stage that reads from a data source.

@@ -16,6 +16,7 @@ import (
 	"github.com/ssmr/ssmr/planner/counters"
 	"github.com/ssmr/ssmr/planner/execute/delegation"
 	"github.com/ssmr/ssmr/planner/execute/operator"
+	"github.com/ssmr/ssmr/planner/execute/traffic"
 	"github.com/ssmr/ssmr/planner/execute/txn"
 	"github.com/ssmr/ssmr/planner/pgcatalog"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -81,10 +82,12 @@ type Settings struct {
 	// Statement identifies the statement that is starting. It is called only for sampled and traced statements, and may
 	// be nil.
 	Statement func() workload.Statement
-	// Untracked excludes the statement from the samples and the trace.
+	// Untracked excludes the statement from the samples, the trace and the work of placement groups.
 	Untracked bool
 	// Counters holds the cumulative statistics of the session's database. If it is nil, nothing is counted.
 	Counters *counters.Set
+	// Metered holds the time that the session has charged to placement groups. It may be nil if no statement runs routines.
+	Metered *traffic.Session
 	// Hint is passed to placement policies.
 	Hint string
 	// NoTriggers means session_replication_role = replica. It disables foreign key checks, referential actions and the

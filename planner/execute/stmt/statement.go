@@ -15,6 +15,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/queue"
 	"github.com/ssmr/ssmr/planner/execute/recording"
 	"github.com/ssmr/ssmr/planner/execute/routing"
+	"github.com/ssmr/ssmr/planner/execute/traffic"
 	"github.com/ssmr/ssmr/planner/execute/txn"
 	"github.com/ssmr/ssmr/planner/execute/txn/snapshots"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -40,6 +41,7 @@ type Spec struct {
 	Role     CodeRole
 	Purpose  Purpose
 	Stats    *routing.Stats // the parent's statistics; nil if the statement has its own
+	Meter    *traffic.Meter // the parent's
 }
 
 // Statement is the state of a running statement that all layers share. It is not safe for concurrent use. An internal
@@ -54,6 +56,7 @@ type Statement struct {
 	Run   operator.Runtime
 	Held  memory.Reservation // memory charged by all stages, released by Close
 	Stats *routing.Stats
+	Meter *traffic.Meter // nil unless the statement is charged to placement groups
 	// Snapshot is the snapshot that all scans read. It belongs to the transaction, or to a statement with several
 	// scans. If it is nil, each scan reads the latest state.
 	Snapshot *snapshots.Snapshot
@@ -86,6 +89,7 @@ func (st *Statement) Init(ctx context.Context, txns *txn.Manager, rand func() ui
 	}
 	st.Settings, st.Tx, st.Purpose, st.role = spec.Settings, spec.Tx, spec.Purpose, spec.Role
 	st.txns, st.rand, st.Stats, st.Held.Account = txns, rand, cmp.Or(spec.Stats, &st.ownStats), spec.Settings.Memory
+	st.Meter = spec.Meter
 	st.Settings.InitEnv(&st.Env, rand)
 	st.Env.Interrupt, st.Env.Cache = ctx, &st.Held
 	st.initRuntime(sources)
@@ -109,7 +113,7 @@ func (st *Statement) initRuntime(sources operator.Sources) {
 
 // StepSpec describes an internal step of the statement. tx may be nil.
 func (st *Statement) StepSpec(tx *txn.Transaction, role CodeRole) Spec {
-	return Spec{Settings: st.Settings, Tx: tx, Role: role, Stats: st.Stats}
+	return Spec{Settings: st.Settings, Tx: tx, Role: role, Stats: st.Stats, Meter: st.Meter}
 }
 
 // Reset discards the result and the snapshot of an attempt that has had no effect, so that the statement can begin again.
@@ -174,10 +178,12 @@ func (st *Statement) CountersOf(t *catalog.Table) *counters.Set {
 	return st.Settings.Counters.Child(t.OID)
 }
 
-// CountChanges counts inserted, updated or deleted rows towards the renewal of a table's statistics.
+// CountChanges counts inserted, updated or deleted rows towards the renewal of a table's statistics, and as work for
+// its placement groups.
 func (st *Statement) CountChanges(t *catalog.Table, rows int64) {
 	if !t.IndexEntries && st.Purpose != TableRewrite {
 		st.txns.CountChanges(st.Tx, t.OID, rows)
+		st.Meter.CountWritten(t, rows)
 	}
 }
 

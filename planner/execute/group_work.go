@@ -1,0 +1,33 @@
+package execute
+
+import (
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/planner/execute/traffic"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// GroupWork returns the cumulative work that this node has done for each placement group.
+func (x *Executor) GroupWork() []traffic.Report { return x.groupWork.Reports() }
+
+// startMeter begins to measure the execution if it is a client's query or DML on tables with placement groups.
+func (e *Execution) startMeter() {
+	st := e.st
+	p := st.Plan.ExecutedPlan()
+	switch p.Root.(type) {
+	case *plan.Query, *plan.Insert, *plan.Modify, *plan.ModifyRows:
+		if !st.Settings.Internal && !st.Settings.Untracked && slices.ContainsFunc(p.Tables, (*catalog.Table).Grouped) {
+			st.Meter = new(traffic.Meter)
+			st.Meter.Start(e.x.deps.Clock, st.Settings.Metered)
+		}
+	}
+}
+
+// pauseMeter stops the execution's time if the client may take any time to ask for the next row. Otherwise the time keeps
+// running, which saves reading the clock for each row.
+func (e *Execution) pauseMeter() {
+	if st := e.st; st.Meter != nil && (st.Settings.Cursor || st.Settings.HasRowLimit || st.Rows == nil || e.ended) {
+		st.Meter.Pause()
+	}
+}

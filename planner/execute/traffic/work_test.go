@@ -1,0 +1,121 @@
+package traffic
+
+import (
+	"fmt"
+	"maps"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/status"
+)
+
+// workOf returns the contents of a ledger by room.
+func workOf(t *testing.T, l *Ledger) map[string]Work {
+	sums, byRoom := make(map[object.ID]Work), make(map[string]Work)
+	for _, r := range l.Reports() {
+		if err := r.AddTo(sums); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for id, w := range sums {
+		byRoom[status.PlacementGroupKey(nil, messages(), id)[0]] = w
+	}
+	return byRoom
+}
+
+func keysOf(t *testing.T, rooms ...string) *plan.ResolvedKeys {
+	keys := new(plan.ResolvedKeys)
+	for i, room := range rooms {
+		keys.IDs = append(keys.IDs, messageID(t, room, i))
+	}
+	return keys
+}
+
+func TestMeterDividesWork(t *testing.T) {
+	table, clock, l := messages(), new(setClock), NewLedger()
+	var m Meter
+	m.Start(clock, nil)
+	m.NoteAccess(table, keysOf(t, "wrong guess"))
+	m.Forget()
+	m.NoteAccess(table, keysOf(t, "a", "b", "a"))
+	m.NoteAccess(table, &plan.ResolvedKeys{Spans: []command.Span{
+		command.GroupSpan(table.ID, table.DirectoryID(messageID(t, "c", 0))),
+		{Start: messageID(t, "d", 0), End: messageID(t, "e", 0)}, // it crosses placement groups
+		command.TableSpan(table.ID),
+	}})
+	m.NoteWrite(table, keysOf(t, "b"))
+	m.CountWritten(table, 1)
+	clock.now = clock.now.Add(4 * time.Second)
+	m.Pause()
+	clock.now = clock.now.Add(time.Hour)
+	m.Resume()
+	clock.now = clock.now.Add(time.Second)
+	m.Charge(l, 40)
+	m.Charge(l, 40)
+	want := map[string]Work{"a": {20, 0, 2 * time.Second}, "b": {10, 1, 2 * time.Second}, "c": {10, 0, time.Second}}
+	if got := workOf(t, l); !maps.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
+func TestNestedTimeIsChargedOnce(t *testing.T) {
+	clock, l, session := new(setClock), NewLedger(), new(Session)
+	var run func(rooms ...string)
+	run = func(rooms ...string) {
+		var m Meter
+		m.Start(clock, session)
+		if rooms[0] != "" {
+			m.NoteAccess(messages(), keysOf(t, rooms[0]))
+		}
+		clock.now = clock.now.Add(time.Second)
+		if len(rooms) > 1 {
+			run(rooms[1:]...)
+		}
+		m.Charge(l, 0)
+	}
+	run("outer", "", "inner")
+	want := map[string]Work{"outer": {Time: 2 * time.Second}, "inner": {Time: time.Second}}
+	if got := workOf(t, l); !maps.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
+func TestLedgerCapacity(t *testing.T) {
+	for _, test := range []struct{ groups, keyBytes int }{{100_000, 10}, {10_000, maxCountedKey}} {
+		l := NewLedger()
+		for n := range test.groups {
+			l.add(object.ID(fmt.Sprintf("%0*d", test.keyBytes, n)), Work{RowsRead: 1})
+		}
+		if l.Evicted() > 0 {
+			t.Errorf("%d of %d placement groups with ids of %d bytes were evicted", l.Evicted(), test.groups, test.keyBytes)
+		}
+	}
+}
+
+func TestLedgerKeepsTheHeaviest(t *testing.T) {
+	l := NewLedger()
+	add := func(room string, took time.Duration) {
+		l.add(messages().DirectoryID(messageID(t, room, 0)), Work{Time: took})
+	}
+	add("heavy", time.Second)
+	for n := range 30_000 {
+		add(fmt.Sprint(strings.Repeat("x", 900), n), time.Millisecond)
+	}
+	got := workOf(t, l)
+	if len(got)*900 > ledgerShards*maxShardBytes || int(l.Evicted())+len(got) != 30_001 || got["heavy"].Time != time.Second {
+		t.Errorf("%d placement groups remain, %d were evicted, and the heavy one has %v", len(got), l.Evicted(), got["heavy"])
+	}
+	l.Retain(func(object.TableID) bool { return false })
+	if len(l.Reports()) > 0 || l.shards[0].bytes != 0 {
+		t.Error("dropped placement groups remain")
+	}
+}
+
+func FuzzReport(f *testing.F) {
+	f.Add([]byte(Report(nil).Append("group", Work{1, 2, 3})))
+	f.Fuzz(func(_ *testing.T, b []byte) { _ = Report(b).AddTo(make(map[object.ID]Work)) })
+}
