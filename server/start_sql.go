@@ -187,6 +187,7 @@ func (n *Node) startExecutor(context.Context) error {
 	n.sql.executor, trials.executor = executor, executor
 	n.sql.rewrites = n.newRewriteEngine()
 	rpc.Provide(n.peers, rpc.MethodGroupTraffic, executor.Scans().GroupTraffic)
+	rpc.Provide(n.peers, rpc.MethodGroupWork, executor.GroupWork)
 	rpc.Provide(n.peers, rpc.MethodLeadership, n.monitor.Leadership)
 	n.sql.locks.ServeTables(executor.Transactions().Locks)
 	return nil

@@ -287,12 +287,15 @@ var virtualTables = map[string]*VirtualTable{
 		{Name: "key", Type: datum.Text},  // the values of the group's columns
 		{Name: "partition", Type: datum.Int4},
 		{Name: "since", Type: datum.TimestampTZ}, // NULL if it is in its home partition and was never moved
-		{Name: "objects", Type: datum.Int8},      // NULL if counting would take too long
+		{Name: "objects", Type: datum.Int8},      // NULL if unknown
 		{Name: "bytes", Type: datum.Int8},
 		{Name: "commands_per_second", Type: datum.Float8},
 		{Name: "pinned", Type: datum.Bool},
 		{Name: "reason", Type: datum.Text}, // the policy's reason for the placement
 		{Name: "schema", Type: datum.Text},
+		{Name: "rows_read", Type: datum.Int8}, // this and the following columns are NULL without format.GroupUsage
+		{Name: "rows_written", Type: datum.Int8},
+		{Name: "total_exec_time", Type: datum.Float8}, // in milliseconds
 	}},
 	"statements": {Kind: StatementsTable, Schema: VirtualSchema, Name: "statements", Columns: []VirtualColumn{
 		{Name: "query", Type: datum.Text},             // with $n for constants

@@ -9,22 +9,36 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/datum"
 )
 
-func placementGroupRows(ctx context.Context, in Source, snap *catalog.Snapshot, actor *catalog.Actor) ([][]datum.Datum, error) {
-	list, err := in.Groups(ctx)
+// groupRowBytes estimates the memory that a row of ssmr.groups needs while the view is computed, apart from its key.
+const groupRowBytes = 1 << 10
+
+func placementGroupRows(ctx context.Context, in Source, snap *catalog.Snapshot, viewer Viewer) ([][]datum.Datum, error) {
+	visible, readable := make(map[object.TableID]*catalog.Table), make(map[object.TableID]bool)
+	for id, g := range snap.Groups {
+		if isVisible(snap, g) {
+			visible[id], readable[id] = g, viewer.Actor.MayReadPlacement(g)
+		}
+	}
+	list, err := in.Groups(ctx, snap, visible, func(id object.ID) error {
+		if viewer.Reserve == nil {
+			return nil
+		}
+		return viewer.Reserve(groupRowBytes + 3*int64(len(id)))
+	})
 	if err != nil {
 		return nil, err
 	}
-	out := make([][]datum.Datum, 0, len(list))
+	out := make([][]datum.Datum, len(list))
 	for i := range list {
-		s := &list[i]
-		g, ok := DescribePlacementGroup(snap, actor, s.ID)
-		if !ok {
-			continue
+		if err := ctx.Err(); err != nil {
+			return nil, err
 		}
+		s := &list[i]
+		g := describeGroup(snap, visible[s.ID.Table()], s.ID, readable[s.ID.Table()])
 		row := []datum.Datum{
 			text(g.Name), datum.Null, integer(s.Placed.To), datum.TimestampTZOf(s.Placed.At),
 			datum.Null, datum.Null, datum.NewFloat(s.CommandsPerSecond), datum.NewBool(s.Placed.Pinned), datum.Null,
-			text(g.Schema),
+			text(g.Schema), datum.Null, datum.Null, datum.Null,
 		}
 		if g.Readable {
 			row[1], row[8] = text(g.Key), textOrNull(s.Placed.Reason)
@@ -32,7 +46,10 @@ func placementGroupRows(ctx context.Context, in Source, snap *catalog.Snapshot, 
 		if s.Size != nil {
 			row[4], row[5] = datum.NewInt(s.Size.Objects), datum.NewInt(s.Size.Bytes)
 		}
-		out = append(out, row)
+		if w := s.Work; w != nil {
+			row[10], row[11], row[12] = datum.NewInt(w.RowsRead), datum.NewInt(w.RowsWritten), datum.NewFloat(w.Time.Seconds()*1000)
+		}
+		out[i] = row
 	}
 	return out, nil
 }
@@ -52,11 +69,15 @@ func DescribePlacementGroup(snap *catalog.Snapshot, actor *catalog.Actor, id obj
 	if !isVisible(snap, g) {
 		return d, false
 	}
-	d = PlacementGroupDescription{Schema: snap.SchemaName(g.Schema), Name: g.ForPolicy().Placement.Group.Name, Readable: actor.MayReadPlacement(g)}
-	if d.Readable {
+	return describeGroup(snap, g, id, actor.MayReadPlacement(g)), true
+}
+
+func describeGroup(snap *catalog.Snapshot, g *catalog.Table, id object.ID, readable bool) PlacementGroupDescription {
+	d := PlacementGroupDescription{Schema: snap.SchemaName(g.Schema), Name: g.ForPolicy().Placement.Group.Name, Readable: readable}
+	if readable {
 		d.Key = strings.Join(PlacementGroupKey(snap, g, id), ", ")
 	}
-	return d, true
+	return d
 }
 
 // PlacementGroupKey returns the key columns of a placement group as text. t is one of the tables that use the

@@ -29,8 +29,9 @@ type Source interface {
 	Transactions(ctx context.Context) ([]Transaction, error)
 	// Locks returns the locks that are held or awaited, up to a few thousand per partition.
 	Locks(ctx context.Context) ([]Lock, error)
-	// Groups returns the few hundred placement groups that receive the most commands, busiest first.
-	Groups(ctx context.Context) ([]PlacementGroup, error)
+	// Groups returns the placement groups that have one of the given descriptors of snap.Groups, busiest first. It calls admit
+	// before it keeps a placement group in memory, and fails if admit does.
+	Groups(ctx context.Context, snap *catalog.Snapshot, descriptors map[object.TableID]*catalog.Table, admit func(object.ID) error) ([]PlacementGroup, error)
 	// Rebalancing returns the latest round of rebalancing for each name of placement groups.
 	Rebalancing(ctx context.Context) ([]Rebalancing, error)
 	// Counters returns the counters of all reachable nodes, accumulated since each node started.
@@ -144,7 +145,14 @@ type PlacementGroup struct {
 	CommandsPerSecond float64
 	Regions           map[string]float64     // CommandsPerSecond by the region of the clients' nodes
 	Placed            catalog.PlacementEvent // PlacementEvent.At is zero if it has never left its home partition
-	Size              *Size                  // nil if counting would take too long or the leader did not respond
+	Size              *Size                  // nil if it is unknown
+	Work              *Work                  // nil if it is unknown
+}
+
+// Work measures the statements of a placement group on all nodes, since each node started.
+type Work struct {
+	RowsRead, RowsWritten int64
+	Time                  time.Duration
 }
 
 // Counter is a row of ssmr.counters.

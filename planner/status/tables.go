@@ -23,6 +23,8 @@ type Viewer struct {
 	Actor *catalog.Actor
 	// InitialDatabase is the session's name for the initial database.
 	InitialDatabase string
+	// Reserve charges the session for the memory of a large result. It may be nil.
+	Reserve func(bytes int64) error
 }
 
 // Rows returns the rows of a table in schema ssmr. snap is the catalog of the session's database; tables in other
@@ -52,7 +54,7 @@ func Rows(ctx context.Context, t *plan.VirtualTable, in Source, snap *catalog.Sn
 	case plan.LocksTable:
 		return lockRows(ctx, in, snap, actor)
 	case plan.GroupsTable:
-		return placementGroupRows(ctx, in, snap, actor)
+		return placementGroupRows(ctx, in, snap, viewer)
 	case plan.RebalancingTable:
 		return rebalancingRows(ctx, in, snap, actor)
 	case plan.ArchiveTable:

@@ -35,9 +35,13 @@ type Group struct {
 	Key []string // values of the Table.Group columns, in PostgreSQL's text format
 	// Partition holds the group. For a group in cooldown that is still being copied, it is the destination.
 	Partition uint32
-	// Objects and Bytes are the group's size across all of its tables. Both are 0 if the group was too large to
-	// count.
+	// Objects and Bytes are the group's size across all of its tables. Both are 0 if the size is unknown, for
+	// example because the partition has no leader.
 	Objects, Bytes int64
+	// RowsRead, RowsWritten and ExecutionTime are the work of the group's statements, as in the view ssmr.groups. They
+	// are cumulative, but fall when a node restarts or is unreachable. A server of release 0.1.0 sends 0.
+	RowsRead, RowsWritten int64
+	ExecutionTime         time.Duration
 	// CommandsPerSecond is the group's traffic in the last ten seconds or so. Each node counts only its busiest few
 	// thousand groups, so the rate of a rarely used group may be 0.
 	CommandsPerSecond float64

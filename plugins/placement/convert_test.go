@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -137,6 +138,7 @@ func TestRebalanceRoundTrip(t *testing.T) {
 	b := &Balance{Table: &table, Partitions: sample(0, false).Partitions, Groups: []Group{
 		{Key: []string{"1"}, Partition: 7, Objects: 3, Bytes: 4, CommandsPerSecond: 1.5, Pinned: true},
 		{Key: []string{"2"}, Partition: 1, Regions: map[string]float64{"eu": 2}, InCooldown: true},
+		{Key: []string{"3"}, Partition: 1, RowsRead: 5, RowsWritten: 6, ExecutionTime: 7 * time.Millisecond},
 	}, Samples: []Sample{{Groups: []int{1, 0}, Weight: 1}, {Groups: []int{0}, OtherPartitions: []uint32{7}, Weight: 2.5}}}
 	if got := balanceOf(b.Message(Options{"a": "b"})); !reflect.DeepEqual(got, b) {
 		t.Errorf("%+v\nis not\n%+v", got, b)

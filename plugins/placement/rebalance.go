@@ -2,6 +2,7 @@ package placement
 
 import (
 	"context"
+	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -16,6 +17,7 @@ func (b *Balance) Message(options Options) *placementpb.RebalanceRequest {
 		m.Groups = append(m.Groups, &placementpb.Group{
 			Key: g.Key, Partition: g.Partition, Objects: g.Objects, Bytes: g.Bytes, CommandsPerSecond: g.CommandsPerSecond, Pinned: g.Pinned,
 			Regions: g.Regions, InCooldown: g.InCooldown,
+			RowsRead: g.RowsRead, RowsWritten: g.RowsWritten, ExecutionMicros: g.ExecutionTime.Microseconds(),
 		})
 	}
 	for _, s := range b.Samples {
@@ -36,6 +38,7 @@ func balanceOf(r *placementpb.RebalanceRequest) *Balance {
 		b.Groups[i] = Group{
 			Key: g.GetKey(), Partition: g.GetPartition(), Objects: g.GetObjects(), Bytes: g.GetBytes(),
 			CommandsPerSecond: g.GetCommandsPerSecond(), Pinned: g.GetPinned(), Regions: g.GetRegions(), InCooldown: g.GetInCooldown(),
+			RowsRead: g.GetRowsRead(), RowsWritten: g.GetRowsWritten(), ExecutionTime: time.Duration(g.GetExecutionMicros()) * time.Microsecond,
 		}
 	}
 	for _, s := range r.GetSamples() {

@@ -71,6 +71,7 @@ type Partitions interface {
 	Transactions(context.Context, []object.PartitionID) []partitionrpc.Transaction
 	Locks(context.Context, []object.PartitionID) []partitionrpc.Lock
 	PlacementGroupSizes(context.Context, object.PartitionID, []object.ID) ([]*partitionrpc.Size, error)
+	ListPlacementGroups(context.Context, object.PartitionID, []object.TableID, object.ID) (partitionrpc.GroupPage, error)
 }
 
 // Introducer asks a peer to describe itself. See formation.Formation.

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/planner/execute/move"
 	"github.com/ssmr/ssmr/planner/execute/traffic"
@@ -14,24 +15,8 @@ import (
 	"github.com/ssmr/ssmr/server/rpc"
 )
 
-// maxReportedGroups limits the number of placement groups that ssmr.groups shows.
-const maxReportedGroups = 512
-
 // maxLocatedGroups limits the number of placement groups in one call to the oracle.
 const maxLocatedGroups = 2048
-
-// Groups returns the placement groups that receive the most commands across all nodes, busiest first.
-func (m *Monitor) Groups(ctx context.Context) ([]status.PlacementGroup, error) {
-	groups, err := m.BusyGroups(ctx)
-	if err != nil {
-		return nil, err
-	}
-	if groups, err = m.LocateGroups(ctx, groups[:min(len(groups), maxReportedGroups)]); err != nil {
-		return nil, err
-	}
-	m.MeasureGroups(ctx, groups)
-	return groups, ctx.Err()
-}
 
 // BusyGroups returns the rates of all placement groups that the nodes have counted, busiest first.
 func (m *Monitor) BusyGroups(ctx context.Context) ([]status.PlacementGroup, error) {
@@ -58,6 +43,20 @@ func (m *Monitor) BusyGroups(ctx context.Context) ([]status.PlacementGroup, erro
 		return cmp.Or(cmp.Compare(b.CommandsPerSecond, a.CommandsPerSecond), cmp.Compare(a.ID, b.ID))
 	})
 	return groups, nil
+}
+
+// GroupWork returns the cumulative work of the reachable nodes for each placement group that has any. It returns nil until the
+// cluster has format.GroupUsage.
+func (m *Monitor) GroupWork(ctx context.Context) (map[object.ID]traffic.Work, error) {
+	if !m.deps.View.Cluster().Has(format.GroupUsage) {
+		return nil, nil
+	}
+	reports, err := rpc.Gather[traffic.Report](ctx, m.deps.Peers, rpc.MethodGroupWork, nil)
+	sums := make(map[object.ID]traffic.Work)
+	for i := 0; i < len(reports) && err == nil; i++ {
+		err = reports[i].AddTo(sums)
+	}
+	return sums, err
 }
 
 // LocateGroups sets the location of each placement group, and returns only the groups that exist. The input
@@ -92,14 +91,15 @@ func (m *Monitor) LocateGroups(ctx context.Context, groups []status.PlacementGro
 	return existing, nil
 }
 
-// MeasureGroups sets the size of each placement group whose partition responds in time.
+// MeasureGroups sets the size of each located placement group that has none, if its partition responds in time.
 func (m *Monitor) MeasureGroups(ctx context.Context, groups []status.PlacementGroup) {
 	ctx, cancel := context.WithTimeout(ctx, rpc.QueryTimeout)
 	defer cancel()
 	in := make(map[object.PartitionID][]int)
 	for i := range groups {
-		p := groups[i].Placed.To
-		in[p] = append(in[p], i)
+		if p := groups[i].Placed.To; groups[i].Size == nil {
+			in[p] = append(in[p], i)
+		}
 	}
 	var calls sync.WaitGroup
 	for p, at := range in {

@@ -14,6 +14,7 @@ import (
 	"github.com/ssmr/ssmr/internal/lib/backoff"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/observe/workload"
+	"github.com/ssmr/ssmr/planner/execute/traffic"
 	"github.com/ssmr/ssmr/planner/status"
 	"github.com/ssmr/ssmr/plugins/placement"
 )
@@ -59,8 +60,10 @@ type Monitor interface {
 	BusyGroups(ctx context.Context) ([]status.PlacementGroup, error)
 	// LocateGroups sets each group's location, and omits the groups that have none.
 	LocateGroups(ctx context.Context, groups []status.PlacementGroup) ([]status.PlacementGroup, error)
-	// MeasureGroups sets the sizes of as many located groups as each partition can count quickly, in order.
+	// MeasureGroups sets the sizes of located groups. It omits those that it cannot get quickly.
 	MeasureGroups(ctx context.Context, groups []status.PlacementGroup)
+	// GroupWork returns the cumulative work of the placement groups that have any.
+	GroupWork(ctx context.Context) (map[object.ID]traffic.Work, error)
 }
 
 // Loop periodically asks placement policies for moves and executes them.
@@ -87,7 +90,6 @@ type groupName struct {
 	table    *catalog.Table // the first member table
 	defaults placement.Budget
 	leveled  bool // see isLeveled; the policy is not called
-	sizes    sizeCache
 	// nextRound and nextBatch are the earliest times to plan again and to move more groups.
 	nextRound, nextBatch time.Time
 }
@@ -149,13 +151,19 @@ func (l *Loop) runRounds(ctx context.Context, snap *catalog.Snapshot) {
 	}
 	l.recent.expire()
 	busy, err := l.deps.Monitor.BusyGroups(fetching)
+	var work map[object.ID]traffic.Work
+	if err == nil && len(busy) > 0 && slices.ContainsFunc(ids, callsPolicy) {
+		work, err = l.deps.Monitor.GroupWork(fetching)
+	}
 	if err != nil {
 		l.log.Debug("could not fetch the traffic of placement groups", "reason", err)
 		return
 	}
 	for _, id := range ids {
 		if ctx.Err() == nil && callsPolicy(id) && !time.Now().Before(l.names[id].nextRound) {
-			l.newRound(id).run(ctx, busy)
+			r := l.newRound(id)
+			r.work = work
+			r.run(ctx, busy)
 		}
 	}
 	l.level(ctx, busy)

@@ -17,6 +17,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/observe/workload"
 	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/planner/execute/traffic"
 	"github.com/ssmr/ssmr/planner/status"
 	"github.com/ssmr/ssmr/plugins/builtin/colocate"
 	"github.com/ssmr/ssmr/plugins/placement"
@@ -157,6 +158,10 @@ func (c *fakeCluster) MeasureGroups(_ context.Context, groups []status.Placement
 	}
 }
 
+func (c *fakeCluster) GroupWork(context.Context) (map[object.ID]traffic.Work, error) {
+	return map[object.ID]traffic.Work{idOf(peopleGroups, "idle"): {RowsRead: 5, RowsWritten: 6, Time: time.Second}}, nil
+}
+
 func (c *fakeCluster) Samples(_ context.Context, q workload.Query) ([]workload.Sample, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -199,7 +204,7 @@ func TestPolicyReceivesSamples(t *testing.T) {
 		}, 3*interval)
 		groups := []placement.Group{
 			{Key: []string{"0000"}, Partition: 1, Objects: 1, Bytes: 1000, CommandsPerSecond: 1, Regions: map[string]float64{"eu": 1}},
-			{Key: []string{"idle"}, Partition: 3, Objects: 1, Bytes: 1000},
+			{Key: []string{"idle"}, Partition: 3, Objects: 1, Bytes: 1000, RowsRead: 5, RowsWritten: 6, ExecutionTime: time.Second},
 		}
 		samples := []placement.Sample{{Groups: []int{1, 0}, Weight: 2}, {Groups: []int{0}, OtherPartitions: []uint32{2, 4}, Weight: 2}}
 		if !reflect.DeepEqual(got.Groups, groups) || !reflect.DeepEqual(got.Samples, samples) {
@@ -387,25 +392,4 @@ func TestColocate(t *testing.T) {
 			}
 		}
 	})
-}
-
-// slowCounter counts sizes up to the first large group.
-type slowCounter struct {
-	Monitor
-	large object.ID
-}
-
-func (s slowCounter) MeasureGroups(_ context.Context, groups []status.PlacementGroup) {
-	for i := 0; i < len(groups) && groups[i].ID != s.large; i++ {
-		groups[i].Size = &status.Size{Objects: 1}
-	}
-}
-
-func TestLargeGroupDoesNotHideOtherSizes(t *testing.T) {
-	var sizes sizeCache
-	groups := []status.PlacementGroup{{ID: "a"}, {ID: "large"}, {ID: "b"}}
-	sizes.fill(context.Background(), slowCounter{large: "large"}, groups)
-	if groups[0].Size == nil || groups[1].Size != nil || groups[2].Size == nil {
-		t.Errorf("got %+v", groups)
-	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/planner/execute/traffic"
 	"github.com/ssmr/ssmr/planner/status"
 	"github.com/ssmr/ssmr/plugins/placement"
 )
@@ -26,6 +27,7 @@ type round struct {
 	*Loop
 	*groupName
 	id     object.TableID
+	work   map[object.ID]traffic.Work
 	report status.Rebalancing
 }
 
@@ -71,7 +73,7 @@ func (r *round) plan(ctx context.Context, busy []status.PlacementGroup) ([]group
 	if err != nil {
 		return nil, err
 	}
-	r.sizes.fill(ctx, r.deps.Monitor, groups)
+	r.deps.Monitor.MeasureGroups(ctx, groups)
 	budget, ok := r.budget()
 	if !ok {
 		return nil, nil
@@ -147,6 +149,8 @@ func (r *round) balanceOf(groups []status.PlacementGroup, cooldown time.Duration
 			Key: status.PlacementGroupKey(r.deps.Oracle.Catalog(), r.table, g.ID), Partition: uint32(partition), Pinned: g.Placed.Pinned,
 			CommandsPerSecond: g.CommandsPerSecond, Regions: g.Regions, InCooldown: cooling,
 		}
+		w := r.work[g.ID]
+		b.Groups[i].RowsRead, b.Groups[i].RowsWritten, b.Groups[i].ExecutionTime = w.RowsRead, w.RowsWritten, w.Time
 		if g.Size != nil {
 			b.Groups[i].Objects, b.Groups[i].Bytes = g.Size.Objects, g.Size.Bytes
 		}

@@ -51,3 +51,6 @@ const (
 	MethodResetSamples uint16 = 0x0362 // discards them
 	MethodRebalancing  uint16 = 0x0364 // requests the rows of ssmr.rebalancing
 )
+
+// MethodGroupWork requests the cumulative work that a node has done for each placement group.
+const MethodGroupWork uint16 = 0x0323

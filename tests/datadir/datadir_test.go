@@ -191,3 +191,18 @@ func TestCollatedIndexOfBaseline(t *testing.T) {
 		}
 	}
 }
+
+// Release 0.1.0 has stored no sizes of placement groups.
+func TestGroupSizesOfBaseline(t *testing.T) {
+	conn := connect(t, start(t, extract(t, fixture{format.MinVersion, format.MinVersion}.dataDir())))
+	const rooms = "SELECT key, objects, rows_written FROM ssmr.groups WHERE name = 'rooms' ORDER BY key;"
+	want := func(after, want string) {
+		if got := run(t, conn, rooms); got != want {
+			t.Errorf("after %s: got %q, want %q", after, got, want)
+		}
+	}
+	mustExec(t, conn, "INSERT INTO message SELECT 'a', generate_series(10, 3009)")
+	want("a write", "a|3004|NULL\n")
+	mustExec(t, conn, "ALTER CLUSTER FINALIZE UPGRADE")
+	want("the finalization", "a|3004|3000\nb|2|0\n")
+}

@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
+	"github.com/ssmr/ssmr/tests/lib/harness"
 )
 
 // finishLimit bounds how long a final read is retried after all failures have ended.
@@ -54,6 +55,7 @@ func (r *testRun) finish() {
 	r.subscriber.check()
 	r.checkDuplicateRows()
 	r.checkTables()
+	r.checkGroupSizes()
 	r.checkReplicas()
 }
 
@@ -230,6 +232,23 @@ func (r *testRun) checkTables() {
 		if len(found) > 0 {
 			r.verdict.add(violation{where: t.name, what: "the table's rows are inconsistent with its indexes or constraints", text: explain(found...)})
 		}
+	}
+}
+
+// checkGroupSizes compares the stored sizes of placement groups with their rows.
+func (r *testRun) checkGroupSizes() {
+	err := poll.Retry(finishLimit, func() error { // a policy may still be moving placement groups
+		ctx, cancel := context.WithTimeout(context.Background(), finishLimit)
+		defer cancel()
+		conn, err := r.cluster.nodes[0].Connect(ctx)
+		if err != nil {
+			return err
+		}
+		defer conn.Close(ctx)
+		return harness.CheckGroupSizes(ctx, conn)
+	})
+	if err != nil {
+		r.verdict.addf("placement groups", "%v", err)
 	}
 }
 

@@ -55,7 +55,7 @@ func (sc *Scanner) virtual(ctx context.Context, t *plan.VirtualTable) ([][]datum
 	if sc.svc.deps.Status == nil {
 		return nil, nil
 	}
-	snap, viewer := sc.Catalog(), status.Viewer{Actor: sc.Actor()}
+	snap, viewer := sc.Catalog(), status.Viewer{Actor: sc.Actor(), Reserve: func(bytes int64) error { return sc.Held.Add(ctx, bytes) }}
 	if sc.Settings.Catalog != nil {
 		viewer.InitialDatabase = status.InitialDatabase(sc.Settings.Catalog())
 		snap = snap.ForDatabase(sc.Settings.Catalog().Snapshot.Database)

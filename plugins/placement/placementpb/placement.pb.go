@@ -1203,15 +1203,19 @@ type Group struct {
 	state             protoimpl.MessageState `protogen:"open.v1"`
 	Key               []string               `protobuf:"bytes,1,rep,name=key,proto3" json:"key,omitempty"`              // values of the Table.group columns, in PostgreSQL's text format
 	Partition         uint32                 `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"` // the partition that currently holds the group
-	Objects           int64                  `protobuf:"varint,3,opt,name=objects,proto3" json:"objects,omitempty"`     // rows in all tables; objects and bytes are 0 if the group was too large to count
+	Objects           int64                  `protobuf:"varint,3,opt,name=objects,proto3" json:"objects,omitempty"`     // rows in all tables; objects and bytes are 0 if the size is unknown
 	Bytes             int64                  `protobuf:"varint,4,opt,name=bytes,proto3" json:"bytes,omitempty"`
 	CommandsPerSecond float64                `protobuf:"fixed64,5,opt,name=commands_per_second,json=commandsPerSecond,proto3" json:"commands_per_second,omitempty"`
 	Pinned            bool                   `protobuf:"varint,6,opt,name=pinned,proto3" json:"pinned,omitempty"` // a user moved the group manually, so the policy cannot move it
 	// commands_per_second by the region of the client's node; nodes without a region are omitted
-	Regions       map[string]float64 `protobuf:"bytes,7,rep,name=regions,proto3" json:"regions,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"fixed64,2,opt,name=value"`
-	InCooldown    bool               `protobuf:"varint,8,opt,name=in_cooldown,json=inCooldown,proto3" json:"in_cooldown,omitempty"` // the group moved too recently for the policy to move it again
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Regions    map[string]float64 `protobuf:"bytes,7,rep,name=regions,proto3" json:"regions,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"fixed64,2,opt,name=value"`
+	InCooldown bool               `protobuf:"varint,8,opt,name=in_cooldown,json=inCooldown,proto3" json:"in_cooldown,omitempty"` // the group moved too recently for the policy to move it again
+	// The cumulative work of the group's statements. It falls when a node restarts or is unreachable.
+	RowsRead        int64 `protobuf:"varint,9,opt,name=rows_read,json=rowsRead,proto3" json:"rows_read,omitempty"`
+	RowsWritten     int64 `protobuf:"varint,10,opt,name=rows_written,json=rowsWritten,proto3" json:"rows_written,omitempty"`
+	ExecutionMicros int64 `protobuf:"varint,11,opt,name=execution_micros,json=executionMicros,proto3" json:"execution_micros,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Group) Reset() {
@@ -1298,6 +1302,27 @@ func (x *Group) GetInCooldown() bool {
 		return x.InCooldown
 	}
 	return false
+}
+
+func (x *Group) GetRowsRead() int64 {
+	if x != nil {
+		return x.RowsRead
+	}
+	return 0
+}
+
+func (x *Group) GetRowsWritten() int64 {
+	if x != nil {
+		return x.RowsWritten
+	}
+	return 0
+}
+
+func (x *Group) GetExecutionMicros() int64 {
+	if x != nil {
+		return x.ExecutionMicros
+	}
+	return 0
 }
 
 type RebalanceResponse struct {
@@ -1528,7 +1553,7 @@ const file_placement_proto_rawDesc = "" +
 	"\x06Sample\x12\x16\n" +
 	"\x06groups\x18\x01 \x03(\rR\x06groups\x12)\n" +
 	"\x10other_partitions\x18\x02 \x03(\rR\x0fotherPartitions\x12\x16\n" +
-	"\x06weight\x18\x03 \x01(\x01R\x06weight\"\xcd\x02\n" +
+	"\x06weight\x18\x03 \x01(\x01R\x06weight\"\xb8\x03\n" +
 	"\x05Group\x12\x10\n" +
 	"\x03key\x18\x01 \x03(\tR\x03key\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\rR\tpartition\x12\x18\n" +
@@ -1538,7 +1563,11 @@ const file_placement_proto_rawDesc = "" +
 	"\x06pinned\x18\x06 \x01(\bR\x06pinned\x12?\n" +
 	"\aregions\x18\a \x03(\v2%.ssmr.placement.v1.Group.RegionsEntryR\aregions\x12\x1f\n" +
 	"\vin_cooldown\x18\b \x01(\bR\n" +
-	"inCooldown\x1a:\n" +
+	"inCooldown\x12\x1b\n" +
+	"\trows_read\x18\t \x01(\x03R\browsRead\x12!\n" +
+	"\frows_written\x18\n" +
+	" \x01(\x03R\vrowsWritten\x12)\n" +
+	"\x10execution_micros\x18\v \x01(\x03R\x0fexecutionMicros\x1a:\n" +
 	"\fRegionsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x01R\x05value:\x028\x01\"_\n" +

@@ -159,11 +159,13 @@ func (statusSource) ChangeLog(context.Context) (changelog.Status, error) {
 
 func (statusSource) AllocatorSteps(context.Context) ([]status.AllocatorStep, error) { return nil, nil }
 func (statusSource) Counters(context.Context) ([]status.Counter, error)             { return nil, nil }
-func (statusSource) Groups(context.Context) ([]status.PlacementGroup, error)        { return nil, nil }
-func (statusSource) Rebalancing(context.Context) ([]status.Rebalancing, error)      { return nil, nil }
-func (statusSource) Replicas(context.Context) ([]status.Replica, error)             { return nil, nil }
-func (statusSource) Transactions(context.Context) ([]status.Transaction, error)     { return nil, nil }
-func (statusSource) IsRebuilding(context.Context, *catalog.Cluster) bool            { return false }
+func (statusSource) Groups(context.Context, *catalog.Snapshot, map[object.TableID]*catalog.Table, func(object.ID) error) ([]status.PlacementGroup, error) {
+	return nil, nil
+}
+func (statusSource) Rebalancing(context.Context) ([]status.Rebalancing, error)  { return nil, nil }
+func (statusSource) Replicas(context.Context) ([]status.Replica, error)         { return nil, nil }
+func (statusSource) Transactions(context.Context) ([]status.Transaction, error) { return nil, nil }
+func (statusSource) IsRebuilding(context.Context, *catalog.Cluster) bool        { return false }
 
 func (statusSource) Nodes(context.Context) (map[object.NodeID]status.Node, error) {
 	return map[object.NodeID]status.Node{node: {Version: "test", Leads: map[object.RaftGroupID]uint64{object.OracleRaftGroup: 1}}}, nil
