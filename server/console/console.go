@@ -116,6 +116,7 @@ func New(cfg Config, deps Dependencies) *Console {
 	mux.Handle("DELETE /api/login", c.endpoint(c.logOut))
 	mux.Handle("GET /api/cluster", c.view(c.cluster))
 	mux.Handle("GET /api/placement", c.view(c.placement))
+	mux.Handle("POST /api/tenants", c.view(tenants))
 	mux.Handle("GET /api/locality", c.view(locality))
 	mux.Handle("POST /api/advice", c.view(advice))
 	mux.Handle("GET /api/activity", c.view(activity))

@@ -32,6 +32,7 @@
 //	DELETE /api/login      log out
 //	GET    /api/cluster    nodes, Raft groups, partitions, recent changes and the traffic history
 //	GET    /api/placement  tables, the heat map, moves and plugins
+//	POST   /api/tenants    the usage of the first placement groups in the requested order
 //	GET    /api/locality   the share of single-partition transactions, and the crossings
 //	POST   /api/advice     placement advice, which is too expensive for a periodic refresh
 //	GET    /api/activity   statements, sessions, lock waits, jobs and the archive

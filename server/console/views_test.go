@@ -41,6 +41,25 @@ func TestEveryQueryWorks(t *testing.T) {
 	}
 }
 
+func TestTenantsChecksItsRequest(t *testing.T) {
+	f := newFixture(t, Config{Loopback: true})
+	admin := f.as("postgres", "")
+	ask := func(who option, order, key string) reply {
+		return f.send("POST", "/api/tenants", map[string]string{"order": order, "key": key}, who)
+	}
+	for _, order := range tenantMeasures {
+		if s := member[section](t, ask(admin, order, `\'%s; --`), "tenants"); s.Error != nil || s.Rows == nil {
+			t.Errorf("sorted by %s: %+v", order, s)
+		}
+	}
+	if r := ask(admin, "1; DROP TABLE orders", ""); r.Code != http.StatusBadRequest {
+		t.Errorf("an unknown order: got %d %s", r.Code, r.Body)
+	}
+	if s := member[section](t, ask(f.as("ada", ""), "bytes", ""), "tenants"); s.Error == nil {
+		t.Errorf("a role without pg_monitor gets %+v", s)
+	}
+}
+
 func TestLocality(t *testing.T) {
 	f := newFixture(t, Config{Loopback: true})
 	f.exec(createOrders, "INSERT INTO orders VALUES ('acme', 1)", "SELECT count(*) FROM orders")

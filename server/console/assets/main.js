@@ -7,9 +7,13 @@ import {failure, h, moveTooltip} from './dom.js';
 import * as format from './format.js';
 import {localityView} from './locality.js';
 import {placementView} from './placement.js';
+import {tenantsView} from './tenants.js';
 
-// A view returns {elements, update}. update receives each response of the API path with the view's name.
-const views = new Map([['cluster', clusterView], ['placement', placementView], ['locality', localityView], ['activity', activityView]]);
+// A view returns {elements, update}. update receives each response of the API path with the view's name. If the view
+// also has a function request, its result is the body of each call.
+const views = new Map([
+  ['cluster', clusterView], ['placement', placementView], ['tenants', tenantsView], ['locality', localityView], ['activity', activityView],
+]);
 const refreshInterval = 2000;
 
 const byId = id => document.getElementById(id);
@@ -41,7 +45,7 @@ async function showView() {
   for (let updated; current === view; await new Promise(resolve => setTimeout(resolve, refreshInterval))) {
     // A refresh would clear the text that the user is selecting.
     if (updated && (document.hidden || !getSelection().isCollapsed)) continue;
-    const [data, error] = await call(name).then(data => [data], error => [null, error]);
+    const [data, error] = await call(name, view.request?.()).then(data => [data], error => [null, error]);
     if (current !== view) return;
     if (error?.status === 401) {
       await logOut();

@@ -106,6 +106,11 @@ func TestConsole(t *testing.T) {
 	time.Sleep(*warmUp / 4)
 	b.screenshot("placement")
 
+	b.open("tenants")
+	b.see("#usage", "12 tenants")
+	b.see("#tenants", fmt.Sprintf("acme tenants P%d pinned .* 350 ", to))
+	b.screenshot("tenants")
+
 	b.open("locality")
 	b.see("#share", `Most transactions stay in one partition .* one partition`)
 	harness.MustExec(t, harness.Connect(t, c.Nodes[1]), "SELECT count(*) FROM customers")
