@@ -289,7 +289,10 @@ func (g *generator) query(outer []genTable, depth int, kinds string) (*sqlNode, 
 	if groups != nil && g.IntN(4) == 0 {
 		sets := []string{"ROLLUP (", "CUBE (", "GROUPING SETS (", "GROUPING SETS ((), "}[g.IntN(4)]
 		q = append(q, list(" GROUP BY "+sets, ", ", 1, groups...), word(")"))
-	} else if groups != nil {
+		// PostgreSQL 15 drops a sort key that an equality fixes, although a grouping set can make it NULL. An outer query sorts correctly.
+		return row(word("SELECT * FROM ("), row(q...), word(") AS sets")), kinds
+	}
+	if groups != nil {
 		q = append(q, list(" GROUP BY ", ", ", 0, groups...))
 	}
 	return row(q...), kinds
