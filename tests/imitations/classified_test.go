@@ -32,7 +32,7 @@ var onlyValue = regexp.MustCompile(`Name: "(\w+)".*onlyValue:`)
 
 // A parameter counts as ignored unless the code of sessions or expressions names it.
 func TestIgnoredSettingsAreListed(t *testing.T) {
-	constants, used := parse(t, "planner/settings/*.go", "internal/catalog/*.go"), make(map[string]bool)
+	constants, used := parse(t, "planner/settings/*.go", "planner/plan/*.go", "internal/catalog/*.go"), make(map[string]bool)
 	for _, e := range find[ast.Expr](parse(t, "planner/*.go", "planner/session*/*.go", "planner/txnblock/*.go", "planner/publication/session.go",
 		"planner/bind/*.go", "internal/sql/expr/*.go", "internal/sql/expr/*/*.go").all()...) {
 		used[constants.text(e)] = true
