@@ -122,6 +122,7 @@ var codeFields = map[string]string{
 	"RoutineArg.DefaultExpr":  "argument default",
 	"RowSecurityPolicy.Check": "policy check",
 	"RowSecurityPolicy.Using": "policy",
+	"SlotRequest.Source":      neverRun,
 	"SlotSplit.Source":        neverRun,
 	"StandardBody.Statements": "definer",
 	"Table.Checks":            "check",

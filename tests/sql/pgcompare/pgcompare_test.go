@@ -253,8 +253,11 @@ func (s *servers) comparePsqlOutput(t *testing.T, files []string, fixedPart ...s
 
 func psql(t *testing.T, dsn, file string) string {
 	t.Helper()
+	if !strings.Contains(dsn, "&options=") {
+		dsn += "&options="
+	}
+	dsn = strings.Replace(dsn, "&options=", "&options=-cssmr.show_placement%3Doff%20", 1) // PostgreSQL has no such footer
 	cmd := exec.Command("psql", "-X", "-a", "-v", "VERBOSITY=sqlstate", "-f", file, dsn)
-	cmd.Env = append(os.Environ(), "PGOPTIONS=-c ssmr.show_placement=off") // PostgreSQL has no such footer
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		t.Fatalf("psql: %v\n%s", err, out)
