@@ -384,3 +384,45 @@ func looksUpByArray(a *plan.Access, array *expr.Param) bool {
 		return slices.ContainsFunc(a.Prefix, func(v plan.KeyValues) bool { return v.Array == expr.Expr(array) })
 	})
 }
+
+// filteredScanJoin joins a lazily read left side with a table that has no index on the join key. For each batch of left
+// rows, the partitions scan the table and send only the matches. That is cheaper than hashing the table, unless there are
+// many batches, and then the join switches. It returns nil if the table is small or the key is not selective.
+func (j *joinPlanner) filteredScanJoin(kind plan.JoinKind, left *subplan, l *relationLeaf, on []condition) (*subplan, error) {
+	const maxLeftRows, minKeyValues = 256, 1000
+	t, ok := l.rel.(*logical.Table)
+	if !ok || t.Lock != nil || len(l.lateralParams) > 0 || !j.leads(left.relations) || left.rows > maxLeftRows || j.estimateRows(l) < minBloomRows {
+		return nil, nil
+	}
+	for i, c := range on {
+		lx, rx := j.equalSides(c, left.relations, l.self)
+		if underlyingColumn(rx) == nil || j.planner.statistics(t.Table) != nil && j.joinSelectivity(on[i:i+1])*minKeyValues > 1 {
+			continue
+		}
+		list, ok := rx.Type().Array()
+		if !ok {
+			continue
+		}
+		array := j.planner.NewOuterParam(list)
+		among, err := expr.NewAnyAll(rx, "=", array, false)
+		if err != nil {
+			continue
+		}
+		where, err := j.planner.allOf(append(slices.DeleteFunc(slices.Clone(l.conds), func(c condition) bool { return !CanPushDown(c.Expr) }), condition{Expr: among}))
+		if err != nil {
+			return nil, err
+		}
+		scan, err := j.scanOf(t, where)
+		if err != nil {
+			return nil, err
+		}
+		both, err := j.joinWithArrayScan(kind, left, l, []lookUpKey{{cond: c, left: lx, right: rx}}, []*expr.Param{array}, append(on[:i:i], on[i+1:]...), scan)
+		if err == nil {
+			if whole := both.stage.(*plan.Join).Fallback; whole != nil {
+				whole.KeyCost = int64(j.planner.tableRows(t.Table)/maxLeftRows) + lookUpCost
+			}
+		}
+		return both, err
+	}
+	return nil, nil
+}

@@ -204,25 +204,28 @@ func (j *joinPlanner) planWhole(inner joinNode) (*subplan, error) {
 // parameterizedJoin plans a parameterized join. It returns nil if there is none, or if reading the whole inner side is
 // likely to be cheaper.
 func (j *joinPlanner) parameterizedJoin(kind plan.JoinKind, left *subplan, inner joinNode, on []condition) (*subplan, error) {
-	path, err := j.choosePath(kind, left, inner, on)
-	if path == nil || err != nil {
+	paths, err := j.parameterizedPaths(kind, inner, on)
+	if err != nil {
 		return nil, err
+	}
+	path := j.choosePath(paths, left, inner)
+	if path == nil {
+		return nil, nil
 	}
 	return j.buildParameterizedJoin(kind, left, inner, on, path)
 }
 
-func (j *joinPlanner) choosePath(kind plan.JoinKind, left *subplan, inner joinNode, on []condition) (*parameterizedPath, error) {
-	paths, err := j.parameterizedPaths(kind, inner, on)
-	if len(paths) == 0 || err != nil {
-		return nil, err
+// choosePath is cheapestPath for the estimates of a join's two sides.
+func (j *joinPlanner) choosePath(paths []parameterizedPath, left *subplan, inner joinNode) *parameterizedPath {
+	if len(paths) == 0 {
+		return nil
 	}
 	j.planner.UsesStatistics = true
-	return j.planner.cheapestPath(paths, left.rows, j.estimateRows(inner)), nil
+	return j.planner.cheapestPath(paths, left.rows, j.estimateRows(inner))
 }
 
-// perRowPath returns the path that looks up each outer row alone, or nil. choosePath must have succeeded for the same arguments.
-func (j *joinPlanner) perRowPath(kind plan.JoinKind, inner joinNode, on []condition) *parameterizedPath {
-	paths, _ := j.parameterizedPaths(kind, inner, on)
+// perRowPath returns the path that looks up each outer row alone, or nil.
+func perRowPath(paths []parameterizedPath) *parameterizedPath {
 	if at := slices.IndexFunc(paths, func(p parameterizedPath) bool { return p.batched < 0 }); at >= 0 {
 		return &paths[at]
 	}
@@ -246,11 +249,12 @@ func (j *joinPlanner) improveLookUpJoin(found *subplan, kind plan.JoinKind, left
 	if usual+skew < (left.rows+1)*4*indexLookUpCost {
 		return found, nil
 	}
-	path, err := j.choosePath(kind, left, inner, on)
+	paths, err := j.parameterizedPaths(kind, inner, on)
 	if err != nil {
 		return nil, err
 	}
-	perRow := j.perRowPath(kind, inner, on) // only this path stops at the first match, and so avoids the skew
+	path := j.choosePath(paths, left, inner)
+	perRow := perRowPath(paths) // only this path stops at the first match, and so avoids the skew
 	if perRow != nil && skew > usual && 2*perRow.cost(left.rows+1) < usual+skew {
 		path = perRow
 	} else if path == nil || 2*path.cost(left.rows+1) > usual {

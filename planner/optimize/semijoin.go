@@ -222,3 +222,13 @@ func (j *joinPlanner) semiJoinKeys(n *outerJoin) (keys []*expr.Column) {
 	}
 	return keys
 }
+
+// limitExists gives the query of an EXISTS the limit of one row.
+func limitExists(q *logical.Select) *logical.Select {
+	if q.Limit != nil || q.Grouped && len(q.Groups) == 0 {
+		return q
+	}
+	out := *q
+	out.Limit = &plan.Limit{Count: oneRow()}
+	return &out
+}
