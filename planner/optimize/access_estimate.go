@@ -131,11 +131,14 @@ func (e *accessEstimator) terms(l *plan.IndexLookup) float64 {
 func (e *accessEstimator) equalTerms(l *plan.IndexLookup) (found float64, ok bool) {
 	const penalty = 1.5
 	found = e.rows
-	for _, term := range l.Terms {
+	for i, term := range l.Terms {
 		c, ok := asComparison(term.Source)
 		column := l.Index.Keys[term.Key].Column
 		if !ok || c.op != "=" || column < 0 {
 			return 0, false
+		}
+		if slices.ContainsFunc(l.Terms[:i], func(earlier plan.TermCondition) bool { return earlier.Key == term.Key }) {
+			continue
 		}
 		values := &plan.KeyValues{Exprs: c.values, Array: c.array, Type: e.table.Columns[column].Type}
 		found *= valueEstimate(c.values, c.array) * e.valueSelectivity(column, 0, values)

@@ -106,24 +106,33 @@ func (p *Planner) recordScanEstimate(scan *plan.Scan, t *logical.Table, where ex
 	if e.stats == nil {
 		return
 	}
-	rows := p.visibleRows(t, e.stats)
+	var conds []condition
 	if where != nil {
-		rows *= p.sampleSelectivity(&logical.Table{Table: scan.Table}, e.stats, []condition{{Expr: where}})
+		conds = []condition{{Expr: where}}
 	}
+	rows := p.matchingRows(&logical.Table{Table: t.Table, RowSecurityFilter: t.RowSecurityFilter}, e.stats, conds)
 	if hasOuterParam(where) {
 		rows = min(rows, e.access(scan.Access))
 	}
 	p.recordEstimate(scan, rows)
 }
 
-// visibleRows estimates the rows of t that pass its row security policies.
-func (p *Planner) visibleRows(t *logical.Table, s *statistics.Table) float64 {
-	return p.tableRows(t.Table) * p.sampleSelectivity(&logical.Table{Table: t.Table}, s, p.securityConditions(t))
+// matchingRows estimates the rows of t that pass conds and its row security policies.
+func (p *Planner) matchingRows(t *logical.Table, s *statistics.Table, conds []condition) float64 {
+	return p.tableRows(t.Table) * p.sampleSelectivity(t, s, p.withSecurityConditions(t, conds))
 }
 
-// securityConditions returns the terms of the row security condition of t. They refer to columns by their position in the table.
-func (p *Planner) securityConditions(t *logical.Table) (conds []condition) {
-	terms, _ := p.foldedConjuncts(t.RowSecurityFilter) // an error recurs when the table is planned
+// withSecurityConditions returns conds, followed by the terms of the row security condition of t.
+func (p *Planner) withSecurityConditions(t *logical.Table, conds []condition) []condition {
+	if t.RowSecurityFilter == nil {
+		return conds
+	}
+	filter, err := expr.MapColumns(t.RowSecurityFilter, func(position int) int { return t.Base + position })
+	if err != nil {
+		return conds
+	}
+	terms, _ := p.foldedConjuncts(filter) // an error recurs when the table is planned
+	conds = slices.Clip(conds)
 	for _, x := range terms {
 		conds = append(conds, condition{Expr: x})
 	}
@@ -182,7 +191,7 @@ func (j *joinPlanner) leafRows(l *relationLeaf) float64 {
 	// The statistics say little about values from an outer row, but an access path that uses them is selective.
 	correlated := slices.ContainsFunc(l.conds, func(c condition) bool { return hasOuterParam(c.Expr) })
 	if e.stats != nil {
-		if rows = max(j.planner.visibleRows(t, e.stats)*j.planner.sampleSelectivity(t, e.stats, l.conds), 1); !correlated {
+		if rows = max(j.planner.matchingRows(t, e.stats, l.conds), 1); !correlated {
 			return rows
 		}
 	}

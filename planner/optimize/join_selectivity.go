@@ -15,71 +15,64 @@ func (j *joinPlanner) equalityJoinSelectivity(e columnEquality) float64 {
 	return 1 / max(values*j.repeatedSelectivity(e), 1)
 }
 
-// repeatedSelectivity estimates the equalities with values that both tables of a join have, as in a.tenant = 5 AND b.tenant = 5.
-// Rows that match in the join satisfy either both or neither of these, so the estimate must count them only once. Two columns
-// are assumed to agree if the join equates them, or if they have the same name.
+// repeatedSelectivity estimates the conditions that both tables of a join have, as in a.tenant = 5 AND b.tenant = 5. Rows that
+// match in the join satisfy either both or neither of these, so the estimate must count them only once. Two columns are assumed
+// to agree if the join equates them, or if they have the same name and are compared with the same values.
 func (j *joinPlanner) repeatedSelectivity(e columnEquality) float64 {
-	p, left, right := j.planner, tableOf(e.left), tableOf(e.right)
-	if left == nil || right == nil {
-		return 1
-	}
-	onLeft := j.valueEqualities(e.left)
+	onLeft := j.restrictedColumns(e.left)
 	if len(onLeft) == 0 {
 		return 1
 	}
 	selectivity := 1.0
-	for _, r := range j.valueEqualities(e.right) {
+	for _, r := range j.restrictedColumns(e.right) {
 		for _, l := range onLeft {
-			at := slices.Index(e.leftColumns, l.column)
-			joined := at >= 0 && e.rightColumns[at] == r.column
-			sameName := left.Table.Columns[l.column].Name == right.Table.Columns[r.column].Name
-			if !joined && !sameName || !l.mayHaveSameValues(r.comparison) {
-				continue
+			if at := slices.Index(e.leftColumns, l.position); at >= 0 && e.rightColumns[at] == r.position {
+				selectivity *= min(l.selectivity(j.planner), r.selectivity(j.planner))
+				break
 			}
-			if joined {
-				selectivity *= min(l.selectivity(p), r.selectivity(p))
-			} else { // a guess, so prefer the smaller correction
-				selectivity *= max(l.selectivity(p), r.selectivity(p))
+			if l.name() == r.name() && l.first.op == "=" && r.first.op == "=" && l.first.mayHaveSameValues(r.first) {
+				selectivity *= max(l.selectivity(j.planner), r.selectivity(j.planner)) // a guess, so prefer the smaller correction
+				break
 			}
-			break
 		}
 	}
 	return selectivity
 }
 
-// valueEquality is a condition that restricts a column of a table with statistics to listed values.
-type valueEquality struct {
-	comparison
-	cond   condition
-	table  *logical.Table // its Base is that of the columns in cond
-	column int            // position in the table
+// restrictedColumn holds the conditions that compare one column of a table with listed values or with bounds.
+type restrictedColumn struct {
+	table    *logical.Table
+	position int
+	conds    []condition
+	first    comparison // that of conds[0]
 }
 
-// valueEqualities returns such conditions of the table l, including those of its row security policies.
-func (j *joinPlanner) valueEqualities(l *relationLeaf) (all []valueEquality) {
-	const maxEqualities = 16 // bounds the pairs to compare
+// restrictedColumns returns such columns of l if it is a table with statistics. Its row security policies count too.
+func (j *joinPlanner) restrictedColumns(l *relationLeaf) (all []restrictedColumn) {
 	t := tableOf(l)
-	if j.planner.statistics(t.Table) == nil {
+	if t == nil || j.planner.statistics(t.Table) == nil {
 		return nil
 	}
-	add := func(conds []condition, of *logical.Table) {
-		for _, cond := range conds {
-			c, ok := asComparison(cond.Expr)
-			if !ok || c.op != "=" || c.column() == nil || len(all) == maxEqualities {
-				continue
-			}
-			if column := storedColumn(of, c.column()); column >= 0 {
-				all = append(all, valueEquality{c, cond, of, column})
-			}
+	for _, cond := range j.planner.withSecurityConditions(t, l.conds) {
+		c, ok := asComparison(cond.Expr)
+		if !ok || c.op != "=" && c.side() == 0 || c.column() == nil {
+			continue
+		}
+		position := storedColumn(t, c.column())
+		switch at := slices.IndexFunc(all, func(r restrictedColumn) bool { return r.position == position }); {
+		case at >= 0:
+			all[at].conds = append(all[at].conds, cond)
+		case position >= 0 && len(all) < maxComparedTerms:
+			all = append(all, restrictedColumn{t, position, []condition{cond}, c})
 		}
 	}
-	add(j.planner.securityConditions(t), &logical.Table{Table: t.Table})
-	add(l.conds, t)
 	return all
 }
 
-func (v valueEquality) selectivity(p *Planner) float64 {
-	return p.sampleSelectivity(v.table, p.statistics(v.table.Table), []condition{v.cond})
+func (r restrictedColumn) name() string { return r.table.Table.Columns[r.position].Name }
+
+func (r restrictedColumn) selectivity(p *Planner) float64 {
+	return p.sampleSelectivity(r.table, p.statistics(r.table.Table), r.conds)
 }
 
 // otherJoinSelectivity estimates the fraction of row pairs that satisfy join conditions other than plain equalities.

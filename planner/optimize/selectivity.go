@@ -27,7 +27,7 @@ func (p *Planner) sampleSelectivity(t *logical.Table, s *statistics.Table, conds
 	for _, c := range conds {
 		list = append(list, conjuncts(c.Expr)...)
 	}
-	for _, c := range list {
+	for _, c := range withoutRedundantTerms(list) {
 		x, known, err := p.bindToSample(s, t.Base, c)
 		if err != nil {
 			continue
@@ -84,6 +84,23 @@ func (p *Planner) sampleSelectivity(t *logical.Table, s *statistics.Table, conds
 		share = min(share, max(rareSelectivity(env, s, tried), 1/max(s.Count, 1)))
 	}
 	return selectivity * share
+}
+
+// withoutRedundantTerms removes the terms that test only a column that another term fixes to one value. They hold for all of that
+// term's rows or for none, so they must not lower its estimate. If several terms fix a column, the first one remains.
+func withoutRedundantTerms(terms []expr.Expr) []expr.Expr {
+	if len(terms) < 2 || len(terms) > maxComparedTerms {
+		return terms
+	}
+	for i, fixing := range terms {
+		column := constantColumn(fixing)
+		for k, other := range terms {
+			if column != nil && k != i && expr.HasColumns(other) && readsOnly(other, column) {
+				terms[k] = nil
+			}
+		}
+	}
+	return slices.DeleteFunc(terms, func(x expr.Expr) bool { return x == nil })
 }
 
 // sampledTerm remembers the results of a condition for the rows of a sample. Planning estimates the same condition for every
