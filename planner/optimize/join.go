@@ -57,8 +57,7 @@ func (j *joinPlanner) chooseJoinMethod(kind plan.JoinKind, left *subplan, n join
 func (j *joinPlanner) allRowsMatchAlike(n joinNode, left relationSet, on []condition) bool {
 	return tableOf(n) != nil && !slices.ContainsFunc(on, func(c condition) bool {
 		_, key := j.equalSides(c, left, n.relations())
-		column := underlyingColumn(key)
-		return column == nil || !isConstantIn(n.(*relationLeaf), column.Index)
+		return !isConstantKey(n.(*relationLeaf), key)
 	})
 }
 

@@ -178,7 +178,7 @@ func (j *joinPlanner) lookUpPaths(t *logical.Table, l *relationLeaf, conds []con
 		}
 	}
 	for _, c := range l.conds {
-		if column, values := equalityColumn(c.Expr); column >= 0 && values == 1 && given[column-t.Base] == 0 {
+		if column, values := equalityColumn(c.Expr); column >= 0 && values == 1 {
 			given[column-t.Base] = 0
 		}
 	}

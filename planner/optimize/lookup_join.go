@@ -307,7 +307,9 @@ func (j *joinPlanner) fullScanFallback(l *relationLeaf, t *logical.Table) (*plan
 	if err != nil {
 		return nil, err
 	}
-	return &plan.FullScanFallback{Stage: whole.stage, Table: t.Table, KeyCost: lookUpCost}, nil
+	hashedShare := min(whole.rows/j.planner.tableRows(t.Table), 1)
+	keyCost := lookUpCost / (1 + hashedShare*(transferCost+hashBuildCost))
+	return &plan.FullScanFallback{Stage: whole.stage, Table: t.Table, KeyCost: int64(math.Ceil(keyCost))}, nil
 }
 
 // indexJoin is lookUpJoin through an index. It fetches the rows whose indexed column equals one of a batch of left
@@ -332,7 +334,7 @@ func (j *joinPlanner) indexJoinOn(kind plan.JoinKind, left *subplan, l *relation
 	for _, i := range positions {
 		c := on[i]
 		lx, rx := j.equalSides(c, left.relations, l.self)
-		if rx == nil {
+		if rx == nil || isConstantKey(l, rx) {
 			continue
 		}
 		list, ok := rx.Type().Array()
@@ -363,7 +365,7 @@ func (j *joinPlanner) indexJoinOn(kind plan.JoinKind, left *subplan, l *relation
 			if err != nil {
 				return nil, err
 			}
-			scan.Access.Lookup = j.planner.findLookup(scan.Access, []expr.Expr{among})
+			j.planner.lookUpByArray(scan.Access, among, array)
 		}
 		if looksUpByArray(scan.Access, array) && pays(scan.Access.Index) {
 			rest := append(on[:i:i], on[i+1:]...)
@@ -371,6 +373,24 @@ func (j *joinPlanner) indexJoinOn(kind plan.JoinKind, left *subplan, l *relation
 		}
 	}
 	return nil, nil
+}
+
+// lookUpByArray makes an access path use the index that serves among, which compares a key with the elements of array. The other
+// conditions of the access path restrict the following keys of that index.
+func (p *Planner) lookUpByArray(a *plan.Access, among expr.Expr, array *expr.Param) {
+	byKey := p.findLookup(a, []expr.Expr{among})
+	if byKey != nil && byKey.Index != nil {
+		if a.Lookup = p.lookupIn(a.Table, byKey.Index, a.Conditions); looksUpByArray(a, array) {
+			return
+		}
+	}
+	a.Lookup = byKey
+}
+
+// isConstantKey reports whether the conditions of l fix the column that key reads. A lookup by that key finds no fewer rows than l has.
+func isConstantKey(l *relationLeaf, key expr.Expr) bool {
+	column := underlyingColumn(key)
+	return column != nil && isConstantIn(l, column.Index)
 }
 
 // looksUpByArray reports whether the access path looks up rows in a local or global index by the elements of the
