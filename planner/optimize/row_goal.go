@@ -28,6 +28,8 @@ const (
 	minBatchedLimit, minLimitAcrossGroups = 256, 8
 	// maxBlindFactor is the largest number of driver rows per result row that is accepted without statistics.
 	maxBlindFactor = 4
+	// maxLeadingFactor is the largest number of driver rows per result row at which no other relation is a better start.
+	maxLeadingFactor = 2
 	// maxTightFactor and maxTightRows limit the driver rows per result row, and the rows of the result, for a plan.RowGoal that
 	// is tight.
 	maxTightFactor, maxTightRows = 1.05, 512
@@ -291,7 +293,10 @@ func (j *joinPlanner) batchesOf(l *relationLeaf, tree joinNode, q *logical.Selec
 		}
 		factor, unique = max(factor, rowsPerValue(columns)), coversUniqueKey(t.Table, columns)
 	}
-	if known && !alone && d.exact && complete && factor <= maxTightFactor {
+	// If the joins keep most rows of l, every plan begins with l. Its order then costs nothing, and protects against an estimate
+	// that is too low, such as that for a large tenant under row security.
+	comesFirst := known && !alone && d.exact && complete && len(order) > 0 && joined > 1 && factor <= maxLeadingFactor
+	if comesFirst && factor <= maxTightFactor {
 		if first, cost := j.pageOf(l, d, order, rows); first != nil {
 			return first, cost
 		}
@@ -305,7 +310,8 @@ func (j *joinPlanner) batchesOf(l *relationLeaf, tree joinNode, q *logical.Selec
 		goal.Extra += rowsPerValue(columns)
 	}
 	batch := p.goalRows(goal)
-	if 2*batch > rows && !queue {
+	comesFirst = comesFirst && batch <= maxTightRows
+	if 2*batch > rows && !queue && !comesFirst {
 		return nil, 0
 	}
 	source := j.providesOrder(l, order, goal)
@@ -324,7 +330,8 @@ func (j *joinPlanner) batchesOf(l *relationLeaf, tree joinNode, q *logical.Selec
 	if source != noOrder {
 		examined *= min(typicalPartitions*batch/rows, 1)
 	}
-	if lazy += examined; lazy >= whole && !queue {
+	lazy += examined
+	if cheaper := lazy < whole && 2*batch <= rows; !cheaper && !queue && (!comesFirst || source == noOrder) {
 		return nil, 0
 	}
 	return &topNLimit{order: order, goal: goal, rows: batch / batchMargin, presorted: source != noOrder}, lazy
@@ -335,13 +342,13 @@ func (j *joinPlanner) batchesOf(l *relationLeaf, tree joinNode, q *logical.Selec
 func (j *joinPlanner) pageOf(l *relationLeaf, d *demand, order []logical.SortKey, rows float64) (*topNLimit, float64) {
 	goal := &plan.RowGoal{Limit: d.goal.Limit, Factor: 1, Tight: true}
 	batch := j.planner.goalRows(goal)
-	if batch > maxTightRows || 2*batch > rows || len(order) == 0 {
+	if batch > maxTightRows {
 		return nil, 0
 	}
 	if source := j.providesOrder(l, order, goal); source != byPrimaryKey && source != byIndex {
 		return nil, 0
 	}
-	examined := j.rowsExamined(l.rel.(*logical.Table), l) * batch / rows
+	examined := j.rowsExamined(l.rel.(*logical.Table), l) * min(batch/rows, 1)
 	return &topNLimit{order: order, goal: goal, rows: batch, presorted: true}, batch*lookUpCost + examined
 }
 
