@@ -14,8 +14,8 @@
 //
 // A subquery, view or set operation in FROM that cannot be merged into the enclosing query is narrowed to the rows
 // and columns that the enclosing query needs. It receives conditions (query_pushdown.go) and a limit
-// (limit_pushdown.go), and loses its unused columns. A left join on a unique key is removed if nothing uses its columns
-// (unused_columns.go).
+// (limit_pushdown.go), and loses its unused columns. If nothing uses the columns of a left join, it is removed if it joins
+// on a unique key, and becomes an anti-join if the query discards its matches (unused_columns.go).
 //
 // If the best plan depends on parameter values, as with "$1 IS NULL OR code = $1", the optimizer records the deciding
 // conditions in Planner.Assumptions. The caller then plans the statement again with Planner.Values (assumption.go).

@@ -145,13 +145,24 @@ func (g *innerJoin) pushJoin(semi *outerJoin) bool {
 	}
 	for i, item := range g.items {
 		if left.subsetOf(item.relations()) {
-			semi.left = item
-			semi.all.addAll(item.relations())
-			g.items[i] = semi
+			g.items[i] = semi.applyTo(item, left)
 			return true
 		}
 	}
 	return false
+}
+
+// applyTo makes input the left side of the semi-join n, and returns the resulting node. If input is a left join whose left side has all the
+// needed relations, the semi-join precedes it.
+func (n *outerJoin) applyTo(input joinNode, needed relationSet) joinNode {
+	if join, ok := input.(*outerJoin); ok && join.kind == plan.LeftJoin && needed.subsetOf(join.left.relations()) {
+		join.left = n.applyTo(join.left, needed)
+		join.all.addAll(n.all)
+		return join
+	}
+	n.left = input
+	n.all.addAll(input.relations())
+	return n
 }
 
 // reverseSemiJoin plans a semi-join by looking up the left rows with the distinct keys of the right side, or with its

@@ -81,10 +81,15 @@ func (r *unusedRemover) countTree(n joinNode, delta int) {
 			r.countTree(item, delta)
 		}
 	case *outerJoin:
-		r.countConditions(n.on, delta)
 		r.countTree(n.left, delta)
-		r.countTree(n.right, delta)
+		r.countJoin(n, delta)
 	}
+}
+
+// countJoin is countTree for the conditions and the right side of n.
+func (r *unusedRemover) countJoin(n *outerJoin, delta int) {
+	r.countConditions(n.on, delta)
+	r.countTree(n.right, delta)
 }
 
 // removeJoins returns n without the left joins that return each left row once and supply no used column. It visits later
@@ -95,26 +100,79 @@ func (r *unusedRemover) removeJoins(n joinNode) joinNode {
 		for i, item := range slices.Backward(n.items) {
 			n.items[i] = r.removeJoins(item)
 		}
-		rebuilt := &innerJoin{conds: n.conds}
+		rebuilt := &innerJoin{conds: slices.DeleteFunc(n.conds, func(c condition) bool { return r.makeAntiJoin(n, c) })}
 		for _, item := range n.items {
 			rebuilt.add(item)
+		}
+		if len(rebuilt.items) == 1 && len(rebuilt.conds) == 0 {
+			return rebuilt.items[0]
 		}
 		*n = *rebuilt
 	case *outerJoin:
 		n.right = r.removeJoins(n.right)
-		if l, ok := n.right.(*relationLeaf); ok && n.kind == plan.LeftJoin && r.matchesAtMostOnce(l, n) {
-			r.countConditions(n.on, -1)
-			if r.countTree(l, -1); r.byRelation[l] == 0 {
-				return r.removeJoins(n.left)
-			}
-			r.countConditions(n.on, 1)
-			r.countTree(l, 1)
+		if l, ok := n.right.(*relationLeaf); ok && n.kind == plan.LeftJoin && r.matchesAtMostOnce(l, n) && r.isRightSideUnused(n) {
+			r.countJoin(n, -1)
+			return r.removeJoins(n.left)
 		}
 		n.left, n.all = r.removeJoins(n.left), nil
 		n.all.addAll(n.left.relations())
 		n.all.addAll(n.right.relations())
 	}
 	return n
+}
+
+// makeAntiJoin turns a left join among the items of g into an anti-join if the condition c of g keeps just its unmatched rows, and
+// nothing else uses its right side. It reports whether it did, in which case c must be removed.
+func (r *unusedRemover) makeAntiJoin(g *innerJoin, c condition) bool {
+	test, ok := asComparison(c.Expr)
+	column, plain := test.operand.(*expr.Column)
+	if !ok || !plain || test.op != isNull {
+		return false
+	}
+	at := slices.IndexFunc(g.items, func(item joinNode) bool {
+		n, ok := item.(*outerJoin)
+		return ok && n.kind == plan.LeftJoin && c.relations.overlaps(n.right.relations())
+	})
+	if at < 0 {
+		return false
+	}
+	n := g.items[at].(*outerJoin)
+	if !r.isNotNullInMatches(n, column) {
+		return false
+	}
+	r.count(c.Expr, -1)
+	if !r.isRightSideUnused(n) {
+		r.count(c.Expr, 1)
+		return false
+	}
+	n.kind = plan.AntiJoin
+	return true
+}
+
+// isNotNullInMatches reports whether a column of the right side of n has a value in each row that matches.
+func (j *joinPlanner) isNotNullInMatches(n *outerJoin, column *expr.Column) bool {
+	if slices.ContainsFunc(n.on, func(c condition) bool { return rejectsNulls(c.Expr, func(id int) bool { return id == column.Index }) }) {
+		return true
+	}
+	l := j.leafOf(column.Index)
+	t := tableOf(l)
+	if t == nil || !nonNullableRelations(n.right).has(l.number) {
+		return false
+	}
+	position := storedColumn(t, column)
+	return position >= 0 && t.Table.Columns[position].NotNull
+}
+
+// isRightSideUnused reports whether only n itself refers to the columns of its right side.
+func (r *unusedRemover) isRightSideUnused(n *outerJoin) bool {
+	r.countJoin(n, -1)
+	defer r.countJoin(n, 1)
+	for number := range n.right.relations().each {
+		if r.byRelation[r.leaves[number]] > 0 {
+			return false
+		}
+	}
+	return true
 }
 
 // matchesAtMostOnce reports whether l, the right side of n, has at most one match for each left row and can be read

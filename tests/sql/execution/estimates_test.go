@@ -55,6 +55,18 @@ var billingQueries = []billingQuery{
 			UNION SELECT id FROM event WHERE org = 1 AND customer IN (SELECT id FROM customer WHERE name = 'name2'))`, "11", 50},
 	{"frequent values in key order",
 		"SELECT id FROM event WHERE customer IN (0, 1) ORDER BY id LIMIT 2", "1,4", 100},
+	{"range within an organization that a join fixes",
+		"SELECT count(*) FROM event e JOIN org o ON o.id = e.org WHERE o.id = 1 AND code BETWEEN 'code5990' AND 'code5999'", "5", 20},
+	{"range within organizations that a join finds",
+		"SELECT count(*) FROM event e JOIN org o ON o.id = e.org WHERE slug = 'org1' AND at > now() - interval '290 minutes 30 seconds' AND e.id < 5800", "45", 200},
+	{"range that repeats a constant",
+		`SELECT e.id FROM event e WHERE org = 1 AND org IN (SELECT id FROM org WHERE id BETWEEN 1 AND 3) AND NOT open
+			ORDER BY at DESC LIMIT 1`, "5998", 200},
+	{"anti-join that is written as an outer join",
+		`SELECT count(*) FROM customer c LEFT JOIN event e ON e.customer = c.id WHERE c.name IN ('name0', 'name4') AND e.id IS NULL`, "1", 10},
+	{"semi-join before an outer join",
+		`SELECT count(e.id) FROM customer c LEFT JOIN event e ON e.customer = c.id
+			WHERE c.id < 2 AND c.org IN (SELECT id FROM org WHERE slug = 'org3')`, "10", 50},
 	{"queue with a filter outside the index",
 		"SELECT id FROM event WHERE id % 101 = 0 ORDER BY at LIMIT 1 FOR UPDATE SKIP LOCKED", "101", 450},
 }
@@ -89,6 +101,14 @@ func TestEstimatesIncludeRowSecurity(t *testing.T) {
 		const sql = "SELECT count(*) FROM event e WHERE open AND customer IN (SELECT id FROM customer WHERE name LIKE 'name%')"
 		s.want(sql, "0")
 		s.wantAtMost(sql, "Rows Scanned", 100)
+
+		s.exec("SET app.org = 1") // 30 times larger than the estimate
+		for _, page := range []string{
+			"SELECT e.id FROM event e JOIN customer c ON c.id = e.customer WHERE e.org = 1 ORDER BY at DESC LIMIT 60",
+			"SELECT id FROM event e WHERE NOT EXISTS (SELECT FROM customer c WHERE c.id = e.customer AND name = 'name2') ORDER BY at DESC LIMIT 60",
+		} {
+			s.wantAtMost(page, "Rows Scanned", 1000)
+		}
 	})
 }
 

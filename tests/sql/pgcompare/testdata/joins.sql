@@ -96,4 +96,24 @@ SELECT c.id, o.id, (SELECT count(*) FROM jorder x WHERE x.customer = c.id) FROM 
 SELECT jcustomer.id, jorder.id FROM jcustomer JOIN public.jorder ON public.jorder.customer = jcustomer.id ORDER BY 2;
 SELECT x.a, y.b FROM (SELECT id AS a, NULL::int AS n FROM jitem) x JOIN LATERAL (SELECT max(c.id) AS b FROM jcustomer c WHERE x.n IS NULL) y ON true ORDER BY 1;
 SELECT i.id, y.b FROM jitem i LEFT JOIN LATERAL (SELECT count(*) AS b FROM jcustomer c WHERE c.id * 100 = i.id) y ON y.b > 0 ORDER BY 1;
+-- A left join whose matches are discarded is an anti-join only if the tested column cannot be NULL in a match.
+SELECT c.id FROM jcustomer c LEFT JOIN jorder o ON o.customer = c.id WHERE o.id IS NULL ORDER BY 1;
+SELECT c.id FROM jcustomer c LEFT JOIN jorder o ON o.customer = c.id WHERE o.customer IS NULL ORDER BY 1 LIMIT 2;
+SELECT c.id FROM jcustomer c LEFT JOIN jorder o ON o.customer = c.id WHERE o.total IS NULL ORDER BY 1;
+SELECT c.id FROM jcustomer c LEFT JOIN jorder o ON o.customer = c.id OR o.customer IS NULL WHERE o.customer IS NULL ORDER BY 1;
+SELECT c.id, o.total FROM jcustomer c LEFT JOIN jorder o ON o.customer = c.id WHERE o.id IS NULL ORDER BY 1;
+SELECT c.id FROM jcustomer c LEFT JOIN jorder o ON o.customer = c.id WHERE o.id IS NULL AND o.customer IS NULL ORDER BY 1;
+SELECT c.id FROM jcustomer c LEFT JOIN (jorder o LEFT JOIN jline l ON l.order_id = o.id AND l.n = 2) ON o.customer = c.id WHERE l.n IS NULL ORDER BY 1;
+SELECT c.id FROM jcustomer c LEFT JOIN (jorder o JOIN jline l ON l.order_id = o.id AND l.n = 2) ON o.customer = c.id WHERE l.n IS NULL ORDER BY 1;
+SELECT c.id, i.id FROM jcustomer c LEFT JOIN jorder o ON o.customer = c.id LEFT JOIN jitem i ON i.id = 97 + c.id WHERE o.id IS NULL ORDER BY 1;
+SELECT c.id, l.n FROM jcustomer c LEFT JOIN jorder o ON o.customer = c.id LEFT JOIN jline l ON l.order_id = o.id WHERE o.id IS NULL ORDER BY 1;
+SELECT c.id, (SELECT count(*) FROM jline WHERE order_id = o.id) FROM jcustomer c LEFT JOIN jorder o ON o.customer = c.id WHERE o.id IS NULL ORDER BY 1;
+SELECT c.id FROM jcustomer c LEFT JOIN LATERAL (SELECT id FROM jorder WHERE customer = c.id ORDER BY id LIMIT 1) o ON o.id > 10 WHERE o.id IS NULL ORDER BY 1;
+SELECT c.id FROM jcustomer c LEFT JOIN jorder o ON o.customer = c.id WHERE o.id IS NULL ORDER BY 1 FOR UPDATE OF c;
+SELECT i.id, s.id FROM jitem i LEFT JOIN (SELECT c.id FROM jcustomer c LEFT JOIN jorder o ON o.customer = c.id WHERE o.id IS NULL) s ON s.id = i.id - 98 ORDER BY 1;
+-- A semi-join may precede a left join unless it uses the right side.
+SELECT c.id, o.id FROM jcustomer c LEFT JOIN jorder o ON o.customer = c.id WHERE c.region IN (SELECT n FROM jline) ORDER BY 1, 2;
+SELECT c.id, o.id FROM jcustomer c LEFT JOIN jorder o ON o.customer = c.id WHERE NOT EXISTS (SELECT FROM jline WHERE n = c.region) ORDER BY 1, 2;
+SELECT c.id, o.id FROM jcustomer c LEFT JOIN jorder o ON o.customer = c.id WHERE NOT EXISTS (SELECT FROM jline WHERE n = c.region AND order_id = o.id) ORDER BY 1, 2;
+SELECT c.id, o.id FROM jcustomer c LEFT JOIN jorder o ON o.customer = c.id WHERE c.region IN (SELECT n FROM jline) AND o.total > 6 ORDER BY 1, 2;
 DROP TABLE jcustomer, jorder, jline, jitem;
