@@ -56,6 +56,9 @@ func UnbuiltIndexValues(t *catalog.Table, indexes []catalog.Index) (list IndexVa
 	return list, nil
 }
 
+// AllGeneratedValues returns all generated columns of t, which include the value columns of its indexes.
+func AllGeneratedValues(t *catalog.Table) (IndexValues, error) { return generatedOf(t) }
+
 // Compute sets the value columns in a row of t, and reports whether any of them had another value. It changes env.Row.
 func (list IndexValues) Compute(env *expr.Env, t *catalog.Table, values []datum.Datum) (changed bool, err error) {
 	encode := func() (b []byte) {

@@ -43,6 +43,7 @@ type Enforcer struct {
 	reassigned    bool         // true once a referential action has assigned values other than NULL
 	severalWrites bool         // see ExpectSeveralWrites
 	regrouping    bool         // see announceStrays
+	keepsGroups   bool         // no row has changed its placement group; see CheckReplaced
 
 	// searches holds the plans that find the children of a single key. A cascade along a chain repeats them for each row.
 	searches map[searchID]*plan.Scan

@@ -166,7 +166,7 @@ func (ce *Enforcer) planSearch(ctx context.Context, b keyBatch, mode lockmode.Mo
 		return s, err
 	}
 	first, id := &b.keys[0], searchID{b.parent, b.Table, b.Key.OID}
-	inParentGroups := b.Followed() && first.deleted != nil && ce.onlyDeletes()
+	inParentGroups := b.Followed() && first.deleted != nil && (ce.keepsGroups || ce.onlyDeletes())
 	reusable := len(b.keys) == 1 && !inParentGroups && !first.neverExisted && !hasNull(first.old) // the key is only in parameters
 	if s := ce.searches[id]; s != nil && reusable {
 		return &plan.Scan{Table: s.Table, Access: s.Access, Program: s.Program}, nil

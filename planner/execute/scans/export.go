@@ -54,6 +54,11 @@ func (e *Export) Close() { e.snapshot.Release() }
 // The error is routing.ErrReplan or routing.ErrSnapshotTooOld if the snapshot has another version of the descriptor. It
 // is routing.ErrRestart if the snapshot was lost.
 func (e *Export) Scan(ctx context.Context, t *catalog.Table, p object.PartitionID, use func(rows [][]byte) error) error {
+	return e.ScanSpan(ctx, t, p, command.TableSpan(t.ID), use)
+}
+
+// ScanSpan is Scan for the rows in a key range.
+func (e *Export) ScanSpan(ctx context.Context, t *catalog.Table, p object.PartitionID, span command.Span, use func(rows [][]byte) error) error {
 	parts, _, err := e.snapshot.PartitionsOf(t)
 	if err != nil || !slices.Contains(parts, p) {
 		return err
@@ -73,7 +78,7 @@ func (e *Export) Scan(ctx context.Context, t *catalog.Table, p object.PartitionI
 		}
 	}
 	return e.svc.readChunks(ctx, e.snapshot, p, t, &command.Read{
-		Table: t.ID, Schema: t.Version, Spans: []command.Span{{Start: object.NewID(t.ID, nil), End: object.NewID(t.ID+1, nil)}},
+		Table: t.ID, Schema: t.Version, Spans: []command.Span{span},
 		PushdownExpr: command.EncodePushdownExpr(&program), Limit: -1, ChunkBytes: ExportChunkBytes, Descriptor: descriptor,
 	}, func(chunk *command.ReadChunk) (bool, error) {
 		if chunk.Rejection != nil {

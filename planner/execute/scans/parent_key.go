@@ -46,11 +46,16 @@ func (sc *Scanner) NewParentKeyResolver(t *catalog.Table, k *catalog.ForeignKey)
 			return nil, nil
 		}
 	}
+	return ResolverOfKey(t, k, parent, &sc.Env)
+}
+
+// ResolverOfKey is like Scanner.NewParentKeyResolver, for descriptors that need not be in the catalog.
+func ResolverOfKey(t *catalog.Table, k *catalog.ForeignKey, parent *catalog.Table, env *expr.Env) (*ParentKeyResolver, error) {
 	x, ok := parent.UniqueKey(k.ParentColumns)
 	if !ok {
 		return nil, fmt.Errorf("scans: foreign key %q references columns that are not unique", k.Name)
 	}
-	p := &ParentKeyResolver{Key: k, Table: parent, Index: x, LookupTable: parent, columns: parent.PrimaryKey, casts: make([]expr.Expr, len(k.Columns)), env: &sc.Env}
+	p := &ParentKeyResolver{Key: k, Table: parent, Index: x, LookupTable: parent, columns: parent.PrimaryKey, casts: make([]expr.Expr, len(k.Columns)), env: env}
 	if x != nil {
 		p.LookupTable, p.columns = parent.EntryTable(parent.BareIndex(x)), parent.EntryKeys(x)
 		for i, at := range p.columns {
