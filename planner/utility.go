@@ -108,8 +108,7 @@ func (r *statementRun) utility(ctx context.Context, u *plan.Utility) error {
 		result, err := s.admin().Backup(ctx, st)
 		return r.endBackup("BACKUP", result, err)
 	case *ast.Restore:
-		result, err := s.admin().Restore(ctx, st)
-		return r.endBackup("RESTORE", result, err)
+		return r.restore(ctx, st)
 	case *ast.AlterCluster, *ast.FinalizeUpgrade:
 		tag, err = "ALTER CLUSTER", r.changeCluster(ctx, "ALTER CLUSTER", st)
 	case *ast.AlterNode:

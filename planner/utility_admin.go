@@ -42,6 +42,17 @@ func (r *statementRun) endBackup(command string, result *portals.StaticResult, e
 	return r.endStandalone(command, err)
 }
 
+// restore executes RESTORE. A restore in place may call user-defined functions.
+func (r *statementRun) restore(ctx context.Context, st *ast.Restore) error {
+	var result *portals.StaticResult
+	err := r.trackEffects(func() (err error) {
+		result, err = r.s.admin().Restore(ctx, st)
+		return err
+	})
+	r.s.batch.tookEffect = err == nil
+	return r.endBackup("RESTORE", result, err)
+}
+
 // copyDatabase executes a CREATE DATABASE that has a template to copy. c is the root of p.
 func (r *statementRun) copyDatabase(ctx context.Context, p *plan.Plan, c *plan.ChangeDefinitions) error {
 	err := r.s.admin().CopyDatabase(ctx, p, c)

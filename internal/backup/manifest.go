@@ -46,6 +46,8 @@ type Source struct {
 	Cluster string `json:"cluster"`
 	// Database is the name of the only database in the backup, or "" for the whole cluster.
 	Database string `json:"database"`
+	// Group describes the only placement group in the backup, or is "" if the backup has whole databases.
+	Group string `json:"group,omitempty"`
 }
 
 // Manifest describes a complete backup.

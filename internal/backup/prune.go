@@ -18,8 +18,8 @@ const abandonedAfter = 24 * time.Hour
 //
 // A complete backup expires if it is of the given cluster and finished more than retention before now.
 // A retention of 0 means that none expires. Prune always keeps the newest backup of the whole cluster
-// and of each database, ignoring backups whose files are missing or truncated. It never removes a backup
-// whose manifest it cannot read.
+// and of each database and placement group, ignoring backups whose files are missing or truncated. It never
+// removes a backup whose manifest it cannot read.
 //
 // It also keeps the backups and segments that restore any time within the retention period, and removes the cluster's earlier
 // segments.

@@ -21,6 +21,9 @@ var LoadBalancing = Feature{13}
 // GroupPins lets MOVE GROUP give a placement group a node. See catalog.Cluster.GroupPins.
 var GroupPins = Feature{13}
 
+// GroupBackups lets a backup hold one placement group. See backup.Source.Group.
+var GroupBackups = Feature{13}
+
 // ConcurrentIndexes lets an index be created and dropped while transactions write its table. See catalog.IndexPhase.
 var ConcurrentIndexes = Feature{13}
 

@@ -1,16 +1,19 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"strings"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/hlc"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/session"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/backups"
+	"github.com/ssmr/ssmr/planner/execute/txn"
 	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/portals"
 	"github.com/ssmr/ssmr/planner/txnblock"
@@ -29,7 +32,11 @@ func (s *Statements) Backup(ctx context.Context, st *ast.Backup) (*portals.Stati
 		if st.Database != "" && st.Database == as.Alias {
 			as.InitialDatabase = st.Database
 		}
-		return s.Backups.Backup(ctx, as, st.URL, st.Database)
+		req := backups.BackupRequest{URL: st.URL, Database: st.Database}
+		if st.Group != nil {
+			req.Database, req.Group = s.databaseName(), s.groupRequest(st.Group)
+		}
+		return s.Backups.Backup(ctx, as, req)
 	})
 }
 
@@ -47,8 +54,45 @@ func (s *Statements) Restore(ctx context.Context, st *ast.Restore) (*portals.Sta
 			}
 			req.AsOf = &at
 		}
+		if st.Group != nil {
+			req.Database, req.Group = cmp.Or(st.Database, s.databaseName()), s.groupRequest(st.Group)
+		}
+		as.Begin = s.beginRestoreTxn
+		defer func() { s.Tx.Txn = nil }()
 		return s.Backups.Restore(ctx, as, req)
 	})
+}
+
+// beginRestoreTxn implements backups.Session.Begin. The restore can start again unnoticed, so it loses all deadlocks.
+func (s *Statements) beginRestoreTxn() *txn.Transaction {
+	opts := s.Tx.Options(false)
+	opts.Isolation = txn.ReadCommitted
+	opts.LosesDeadlocks = true
+	s.Tx.Replay.Disable()
+	s.Tx.Txn = s.Tx.Begin(opts)
+	return s.Tx.Txn
+}
+
+// databaseName returns the name that the session's database has in a backup.
+func (s *Statements) databaseName() string {
+	if d := s.Catalog.Current().Definitions.Get(s.Catalog.Database); d != nil {
+		return d.Name
+	}
+	return s.InitialDatabase
+}
+
+// groupRequest qualifies the name of a placement group. If the search path has no such group, it may still be in the schema
+// public of a backup.
+func (s *Statements) groupRequest(key *ast.GroupKey) *backups.GroupRequest {
+	req := &backups.GroupRequest{Schema: key.Name.Schema, Name: key.Name.Name, Columns: key.Columns, Values: key.Values}
+	snap := s.Names.Snapshot()
+	for _, schema := range s.Names.Path.Schemas {
+		if req.Schema == "" && catalog.TablesByGroupName(snap.GroupedTables, schema, req.Name, 0) != nil {
+			req.Schema = snap.SchemaName(schema)
+		}
+	}
+	req.Schema = cmp.Or(req.Schema, "public")
+	return req
 }
 
 // parseInstant parses the argument of AS OF, which is a timestamptz or "latest".

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/backup"
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/lib/backoff"
 	"github.com/ssmr/ssmr/internal/object"
@@ -24,9 +25,16 @@ import (
 // maxBackupAttempts limits how often a backup starts, because a snapshot is lost with any node that holds a part of it.
 const maxBackupAttempts = 5
 
-// Backup writes a backup of one database, or of the whole cluster if database is empty.
-func (e *Engine) Backup(ctx context.Context, s Session, url, database string) (Result, error) {
-	dest, u, err := openDestination(url)
+// BackupRequest holds the clauses of a BACKUP statement.
+type BackupRequest struct {
+	URL      string
+	Database string        // empty for the whole cluster
+	Group    *GroupRequest // nil for the whole database
+}
+
+// Backup writes a backup of the cluster, of a database or of a placement group.
+func (e *Engine) Backup(ctx context.Context, s Session, req BackupRequest) (Result, error) {
+	dest, u, err := openDestination(req.URL)
 	if err != nil {
 		return Result{}, err
 	}
@@ -36,13 +44,13 @@ func (e *Engine) Backup(ctx context.Context, s Session, url, database string) (R
 	if err := held.Add(ctx, backup.FileMemory+2*scans.ExportChunkBytes); err != nil {
 		return Result{}, err
 	}
-	b := &backupRun{Engine: e, session: s, database: database, progress: progress{s.Settings.JobProgress, pgcatalog.JobProgress{Command: "BACKUP"}}}
+	b := &backupRun{Engine: e, session: s, database: req.Database, group: req.Group, progress: progress{s.Settings.JobProgress, pgcatalog.JobProgress{Command: "BACKUP"}}}
 	defer b.progress.end()
 	for attempt := 1; ; attempt++ {
 		result, err := b.attempt(ctx, dest)
 		if err == nil {
-			e.cfg.Logger.Info("backup complete", "id", result.ID, "url", u, "database", database, "rows", result.Rows, "bytes", result.Bytes)
-			if database == "" {
+			e.cfg.Logger.Info("backup complete", "id", result.ID, "url", u, "database", req.Database, "rows", result.Rows, "bytes", result.Bytes)
+			if req.Database == "" {
 				e.deps.ClusterBackedUp(ctx)
 			}
 			return result, nil
@@ -59,6 +67,7 @@ type backupRun struct {
 	*Engine
 	session    Session
 	database   string
+	group      *GroupRequest
 	progress   progress
 	isTemplate bool // the run is the first half of CREATE DATABASE ... TEMPLATE
 
@@ -70,11 +79,12 @@ type backupRun struct {
 }
 
 func (b *backupRun) attempt(ctx context.Context, dest *backup.Destination) (Result, error) {
-	if _, err := b.latestImage(ctx); err != nil { // reject an unknown database before anything is written
+	source, err := b.source(ctx) // reject unknown names before anything is written
+	if err != nil {
 		return Result{}, err
 	}
 	dest.CrashPoints = b.cfg.CrashPoints
-	w, err := dest.Create(ctx, backup.Source{Cluster: b.cfg.Cluster, Database: b.database}, b.cfg.Now)
+	w, err := dest.Create(ctx, source, b.cfg.Now)
 	if err != nil {
 		return Result{}, err
 	}
@@ -106,10 +116,12 @@ func (b *backupRun) attempt(ctx context.Context, dest *backup.Destination) (Resu
 	if err := b.readSequences(ctx, img); err != nil {
 		return Result{}, err
 	}
-	if err := b.writePlacements(ctx, w, img); err != nil {
-		return Result{}, err
+	if b.group != nil {
+		err = b.writeGroup(ctx, w, img, export)
+	} else if err = b.writePlacements(ctx, w, img); err == nil {
+		err = b.writeRows(ctx, w, img, export)
 	}
-	if err := b.writeRows(ctx, w, img, export); err != nil {
+	if err != nil {
 		return Result{}, err
 	}
 	manifest, err := commit(ctx, w, img, contents{Format: b.deps.Oracle.Catalog().Cluster.Version, Base: b.base})
@@ -117,6 +129,23 @@ func (b *backupRun) attempt(ctx context.Context, dest *backup.Destination) (Resu
 		return Result{}, err
 	}
 	return img.result(manifest), nil
+}
+
+// source describes the backup for its manifest.
+func (b *backupRun) source(ctx context.Context) (backup.Source, error) {
+	source := backup.Source{Cluster: b.cfg.Cluster, Database: b.database}
+	img, err := b.latestImage(ctx)
+	if err != nil || b.group == nil {
+		return source, err
+	}
+	if err := b.catalog.Cluster.Require(format.GroupBackups, "a backup of a placement group"); err != nil {
+		return source, err
+	}
+	g, err := img.group(b.group, b.session.Settings.Format)
+	if err == nil {
+		source.Group = g.label
+	}
+	return source, err
 }
 
 // latestImage returns the part of the oracle's current catalog that is being backed up. It sets b.catalog and b.tables.
@@ -299,17 +328,17 @@ func (b *backupRun) writeRows(ctx context.Context, w *backup.Writer, img *image,
 func (b *backupRun) writeTable(ctx context.Context, w *backup.Writer, img *image, export *scans.Export, t *catalog.Table, of object.OID, copied func(int)) error {
 	out := recordWriter{backup: w, name: rowsFile(of)}
 	write := func(p object.PartitionID, row []byte) error { return out.write(ctx, p, row) }
-	if err := scanRows(ctx, export, t, img.Partitions, write, copied); err != nil {
+	if err := scanRows(ctx, export, t, command.TableSpan(t.ID), img.Partitions, write, copied); err != nil {
 		return err
 	}
 	img.Rows[of] = out.count
 	return out.close()
 }
 
-// scanRows passes the rows of t to use, and the size of each batch to copied.
-func scanRows(ctx context.Context, export *scans.Export, t *catalog.Table, partitions []catalog.Partition, use useRecord, copied func(int)) error {
+// scanRows passes the rows of t in a key range to use, and the size of each batch to copied.
+func scanRows(ctx context.Context, export *scans.Export, t *catalog.Table, span command.Span, partitions []catalog.Partition, use useRecord, copied func(int)) error {
 	for _, p := range partitions {
-		err := export.Scan(ctx, t, p.ID, func(rows [][]byte) error {
+		err := export.ScanSpan(ctx, t, p.ID, span, func(rows [][]byte) error {
 			for _, row := range rows {
 				if err := use(p.ID, row); err != nil {
 					return err

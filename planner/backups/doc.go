@@ -2,8 +2,10 @@
 // in them. DESIGN.md explains the protocols.
 //
 //	engine := backups.New(backups.Config{Cluster: id}, backups.Dependencies{...})
-//	result, err := engine.Backup(ctx, session, url, "")
+//	result, err := engine.Backup(ctx, session, backups.BackupRequest{URL: url})
 //	result, err = engine.Restore(ctx, session, backups.RestoreRequest{URL: url, Database: "shop", NewName: "copy"})
+//
+// A [GroupRequest] restricts either statement to one placement group, which Restore can also replace in place.
 //
 // An [ArchiveWriter] stores the change log in the same destination, so that RestoreRequest.AsOf can choose any later instant.
 //

@@ -16,6 +16,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/stmt"
+	"github.com/ssmr/ssmr/planner/execute/txn"
 	"github.com/ssmr/ssmr/planner/pgcatalog"
 )
 
@@ -109,6 +110,8 @@ type Session struct {
 	Alias string
 	// Settings provides the memory account, the temporary files and the channels for notices and progress.
 	Settings *stmt.Settings
+	// Begin starts a READ COMMITTED transaction that the statements of user-defined functions join. The caller ends it.
+	Begin func() *txn.Transaction
 }
 
 // Result summarizes a backup that was written or restored.

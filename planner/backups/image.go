@@ -123,19 +123,24 @@ func (img *image) initialDatabase() *catalog.Definition {
 
 // describeDatabases returns the detail of an error about a database that the image lacks.
 func (img *image) describeDatabases() string {
-	const maxNames = 20
 	var names []string
 	for _, d := range img.Databases {
 		names = append(names, `"`+d.Name+`"`)
 	}
-	if slices.Sort(names); len(names) > maxNames {
-		names = append(names[:maxNames], "...")
-	}
-	text := "The databases are: " + strings.Join(names, ", ") + "."
+	text := "The databases are: " + listNames(names) + "."
 	if d := img.initialDatabase(); d != nil && d.Name == catalog.MaintenanceDatabase {
 		text += ` The initial database is called "postgres" here, even if clients reach it under other names.`
 	}
 	return text
+}
+
+// listNames sorts names, and joins the first ones for a message.
+func listNames(names []string) string {
+	const maxNames = 50
+	if slices.Sort(names); len(names) > maxNames {
+		names = append(names[:maxNames], "...")
+	}
+	return strings.Join(names, ", ")
 }
 
 // only returns the part of the image that belongs to one database. Of the roles it keeps only the names and the default

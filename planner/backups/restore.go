@@ -29,9 +29,13 @@ type RestoreRequest struct {
 	NewName  string // empty if the database keeps its name
 	// AsOf is the instant to restore from an archive, or Latest. It is nil for the instant of the backup.
 	AsOf *hlc.Timestamp
+	// Group selects one placement group of Database. Without NewName, it replaces that group in the session's database.
+	Group *GroupRequest
 }
 
-// Restore restores a backup, or one database of it. Other sessions see either all restored objects or none.
+func (req *RestoreRequest) inPlace() bool { return req.Group != nil && req.NewName == "" }
+
+// Restore restores a backup, or one database or placement group of it. Other sessions see either all restored objects or none.
 func (e *Engine) Restore(ctx context.Context, s Session, req RestoreRequest) (Result, error) {
 	ctx = crashpoint.Within(ctx, crashpoint.Restore)
 	dest, u, err := openDestination(req.URL)
@@ -45,31 +49,43 @@ func (e *Engine) Restore(ctx context.Context, s Session, req RestoreRequest) (Re
 	}
 	defer r.close()
 	defer r.progress.end()
-	if err := r.check(ctx, dest, req); err != nil {
+	if err := r.open(ctx, dest, req); err != nil {
 		return Result{}, clientError(ctx, "RESTORE", err)
 	}
-	if err := r.addPartitions(ctx); err != nil {
-		return Result{}, clientError(ctx, "RESTORE", err)
+	if req.inPlace() {
+		err = r.replaceGroup(ctx, req.Group)
+	} else {
+		err = r.createDatabases(ctx, req)
 	}
-	if err := r.placeReplicas(ctx); err != nil {
-		return Result{}, clientError(ctx, "RESTORE", err)
-	}
-	r.source = fileSource{r.reader, r.img, s.Settings.Memory}
-	result := r.img.result(r.reader.Manifest)
-	txn := e.deps.BeginStaging()
-	defer txn.Close(ctx)
-	txn.WaiveQuotas()
-	if err := r.fill(ctx, txn, result.Rows); err != nil {
-		return Result{}, clientError(ctx, "RESTORE", err)
-	}
-	if result.Rows = r.loadedRows; r.point != nil {
-		result.Bytes += r.point.storedSize(backup.Rows) + r.point.storedSize(backup.Schema)
-	}
-	if err := r.commit(ctx, txn); err != nil {
+	if err != nil {
 		return Result{}, err
+	}
+	result := Result{ID: r.reader.Manifest.ID, Tables: int64(len(r.tables)), Rows: r.loadedRows, Bytes: r.reader.Manifest.Files.StoredSize()}
+	if r.point != nil {
+		result.Bytes += r.point.storedSize(backup.Rows) + r.point.storedSize(backup.Schema)
 	}
 	e.cfg.Logger.Info("restore complete", "id", result.ID, "url", u, "database", req.Database, "rows", result.Rows)
 	return result, nil
+}
+
+// createDatabases restores the image as new objects. Its error is suitable for the client.
+func (r *restoreRun) createDatabases(ctx context.Context, req RestoreRequest) error {
+	if err := r.check(ctx, req); err != nil {
+		return clientError(ctx, "RESTORE", err)
+	}
+	if err := r.addPartitions(ctx); err != nil {
+		return clientError(ctx, "RESTORE", err)
+	}
+	if err := r.placeReplicas(ctx); err != nil {
+		return clientError(ctx, "RESTORE", err)
+	}
+	txn := r.deps.BeginStaging()
+	defer txn.Close(ctx)
+	txn.WaiveQuotas()
+	if err := r.fill(ctx, txn, r.img.result(r.reader.Manifest).Rows); err != nil {
+		return clientError(ctx, "RESTORE", err)
+	}
+	return r.commit(ctx, txn)
 }
 
 // commit makes the staged objects visible. Its error is suitable for the client.
@@ -91,9 +107,10 @@ type restoreRun struct {
 	held     memory.Reservation
 	source   recordSource
 	reader   *backup.Reader // nil for a template
-	// point and versions are nil without AS OF.
+	// point and versions are nil without AS OF. versions is also nil after it has filled the excerpt.
 	point    *restorePoint
 	versions *rowVersions
+	excerpt  *excerpt // nil unless one placement group is restored
 
 	numbers    renumbering
 	newRoles   map[object.RoleID]bool
@@ -102,11 +119,19 @@ type restoreRun struct {
 }
 
 func (r *restoreRun) close() {
+	r.closeVersions()
+	if r.excerpt != nil {
+		r.excerpt.close()
+	}
+	r.held.Release()
+}
+
+func (r *restoreRun) closeVersions() {
 	if r.versions != nil {
 		r.versions.sorter.Close()
 		r.versions.account.Close()
+		r.versions = nil
 	}
-	r.held.Release()
 }
 
 // restoredTable is a table that stores rows, with the names that it has in the backup's files.
@@ -118,17 +143,20 @@ type restoredTable struct {
 	versioned      []*versionedTable       // for each of oids; nil without AS OF
 }
 
-// check selects the backup and makes every check that is possible without changing the cluster.
-func (r *restoreRun) check(ctx context.Context, dest *backup.Destination, req RestoreRequest) error {
+// open selects the backup, and reads the image of the requested databases.
+func (r *restoreRun) open(ctx context.Context, dest *backup.Destination, req RestoreRequest) error {
 	r.progress.begin("checking", "", 0)
 	if err := r.held.Add(ctx, backup.FileMemory); err != nil {
 		return err
 	}
-	var err error
+	label, err := r.requestedGroup(req)
+	if err != nil {
+		return err
+	}
 	if req.AsOf != nil {
 		err = r.selectPoint(ctx, dest, req)
 	} else {
-		r.reader, err = selectBackup(ctx, dest, req)
+		r.reader, err = r.selectBackup(ctx, dest, req, label)
 	}
 	if err != nil {
 		return err
@@ -162,9 +190,13 @@ func (r *restoreRun) check(ctx context.Context, dest *backup.Destination, req Re
 	if err := r.selectDatabases(snap, req); err != nil {
 		return err
 	}
-	if err := r.checkDescriptors(); err != nil {
-		return err
-	}
+	r.source = fileSource{r.reader, r.img, r.session.Settings.Memory}
+	return r.checkDescriptors()
+}
+
+// check makes every check that is possible without changing the cluster.
+func (r *restoreRun) check(ctx context.Context, req RestoreRequest) error {
+	snap := r.deps.Oracle.Catalog()
 	if err := r.checkDatabases(snap); err != nil {
 		return err
 	}
@@ -177,6 +209,9 @@ func (r *restoreRun) check(ctx context.Context, dest *backup.Destination, req Re
 	}
 	if err := r.planTables(snap); err != nil {
 		return err
+	}
+	if req.Group != nil {
+		return r.reduceToGroup(ctx, req.Group)
 	}
 	r.progress.begin("verifying files", "bytes", r.reader.Manifest.Files.Size())
 	if err := r.reader.Verify(ctx, r.progress.set); err != nil || r.point == nil {
@@ -211,16 +246,29 @@ func (r *restoreRun) addPartitions(ctx context.Context) error {
 }
 
 // selectBackup opens the requested backup. Without an ID or a database, it prefers the latest backup of a whole
-// cluster to a later one of a single database.
-func selectBackup(ctx context.Context, dest *backup.Destination, req RestoreRequest) (*backup.Reader, error) {
+// cluster to a later one of a single database. It chooses the backup of a placement group only if that has the given label, and
+// never chooses the backup of another cluster for a restore in place.
+func (r *restoreRun) selectBackup(ctx context.Context, dest *backup.Destination, req RestoreRequest, label string) (*backup.Reader, error) {
 	if req.ID != "" {
 		return dest.Backup(ctx, req.ID)
 	}
-	reader, err := dest.Latest(ctx, func(m *backup.Manifest) bool { return m.Database == "" || m.Database == req.Database })
+	eligible := func(m *backup.Manifest) bool {
+		return (m.Group == "" || m.Group == label) && (m.Cluster == r.cfg.Cluster || !req.inPlace())
+	}
+	reader, err := dest.Latest(ctx, func(m *backup.Manifest) bool {
+		return eligible(m) && (m.Database == "" || r.namesDatabase(req, m.Database))
+	})
 	if req.Database == "" && errors.Is(err, backup.ErrNotFound) {
-		return dest.Latest(ctx, nil)
+		return dest.Latest(ctx, eligible)
 	}
 	return reader, err
+}
+
+// namesDatabase reports whether a request asks for the only database of a backup. A placement group is restored from the session's
+// database by default, which BACKUP DATABASE may have called by its alias.
+func (r *restoreRun) namesDatabase(req RestoreRequest, name string) bool {
+	isAlias := req.Group != nil && req.Database == r.session.InitialDatabase && name == r.session.Alias
+	return name != "" && (name == req.Database || isAlias)
 }
 
 // checkDescriptors fails unless the partitions can install the image's tables and their entry tables.
@@ -257,7 +305,10 @@ func (r *restoreRun) warnAboutOtherClusters(ctx context.Context, dest *backup.De
 // selectDatabases reduces the image to the requested databases, and gives them their names in this cluster.
 func (r *restoreRun) selectDatabases(snap *catalog.Snapshot, req RestoreRequest) error {
 	r.initialDatabase = r.session.InitialDatabase
-	name := cmp.Or(req.Database, r.reader.Manifest.Database)
+	name := req.Database
+	if only := r.reader.Manifest.Database; name == "" || r.namesDatabase(req, only) {
+		name = only
+	}
 	if r.wholeCluster = name == ""; r.wholeCluster {
 		// If a database of the backup has the name of this cluster's initial database, all databases keep their names.
 		if r.toInitial = cmp.Or(r.img.database(r.initialDatabase), r.img.initialDatabase()); r.toInitial != nil {
@@ -307,13 +358,17 @@ func (r *restoreRun) planTables(snap *catalog.Snapshot) error {
 		if err != nil {
 			return err
 		}
-		oids := []object.OID{t.OID}
-		for _, x := range dml.CopiedIndexes(t) {
-			oids = append(oids, x.OID)
-		}
-		r.tables = append(r.tables, restoredTable{Table: t, oids: oids, directoryTable: directoryTable(t), partitions: partitions})
+		r.tables = append(r.tables, newRestoredTable(t, partitions))
 	}
 	return nil
+}
+
+func newRestoredTable(t *catalog.Table, partitions map[string]partitionMap) restoredTable {
+	oids := []object.OID{t.OID}
+	for _, x := range dml.CopiedIndexes(t) {
+		oids = append(oids, x.OID)
+	}
+	return restoredTable{Table: t, oids: oids, directoryTable: directoryTable(t), partitions: partitions}
 }
 
 // fill stages the objects and loads their rows.
@@ -332,7 +387,7 @@ func (r *restoreRun) fill(ctx context.Context, txn RestoreTxn, rows int64) error
 			return err
 		}
 	}
-	if r.point != nil {
+	if r.versions != nil {
 		// No file is open meanwhile, and the sorter's merge needs the memory.
 		if err := cmp.Or(r.held.Add(ctx, -backup.FileMemory), r.loadChangedRows(ctx)); err != nil {
 			return err

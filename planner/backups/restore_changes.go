@@ -54,6 +54,9 @@ type versionedTable struct {
 	changed  bool
 }
 
+// oid returns the OID of the table or the index.
+func (t *versionedTable) oid() object.OID { return t.owner.oids[t.part] }
+
 func (v *rowVersions) filterBit(id object.ID) (b *byte, mask byte) {
 	h := maphash.String(v.seed, string(id))
 	return &v.filter[h>>3%uint64(len(v.filter))], 1 << (h & 7)
@@ -143,7 +146,7 @@ func (r *restoreRun) readChanges(ctx context.Context) error {
 			return s.Damaged(backup.Rows, "a record is invalid")
 		}
 		t := v.tables[id.Table()]
-		if t == nil {
+		if t == nil || r.excerpt != nil && !r.excerpt.mayNeed(t.oid(), id) {
 			return nil
 		}
 		t.changed = true
@@ -250,7 +253,11 @@ func (r *restoreRun) loadChangedRows(ctx context.Context) error {
 		loader.Close()
 	}
 	if errors.Is(err, errInvalidRow) {
-		return r.point.errDamaged("a change is not a row of table \"%s\"", current.owner.Name)
+		return r.point.errInvalidChange(current)
 	}
 	return err
+}
+
+func (p *restorePoint) errInvalidChange(t *versionedTable) error {
+	return p.errDamaged("a change is not a row of table \"%s\"", t.owner.Name)
 }

@@ -50,12 +50,7 @@ func (r *restoreRun) loadTable(ctx context.Context, t *restoredTable) error {
 	}
 	defer loader.Close()
 	for part := range t.oids {
-		if add := r.rowAdder(ctx, t, part, loader); r.point != nil {
-			err = r.readBaseRows(ctx, t.versioned[part], add)
-		} else {
-			err = r.readRows(ctx, t, part, add)
-		}
-		if err != nil {
+		if err := r.readRows(ctx, t, part, r.rowAdder(ctx, t, part, loader)); err != nil {
 			return err
 		}
 	}
@@ -103,8 +98,11 @@ func (r *restoreRun) rowAdder(ctx context.Context, t *restoredTable, part int, l
 	}
 }
 
-// readRows passes the rows in the file of t.oids[part] to add.
+// readRows passes the rows in the file of t.oids[part] to add, except those that it leaves to r.versions.
 func (r *restoreRun) readRows(ctx context.Context, t *restoredTable, part int, add addRow) error {
+	if r.versions != nil {
+		return r.readBaseRows(ctx, t.versioned[part], add)
+	}
 	var row []datum.Datum
 	file, count := rowsFile(t.oids[part]), 0
 	return r.source.rows(ctx, t.oids[part], func(p object.PartitionID, payload []byte) (err error) {
@@ -126,11 +124,12 @@ type rowAdapter struct {
 	withOIDs []int // the columns whose values hold OIDs
 }
 
+// newRowAdapter returns an adapter that keeps all OIDs if oids is nil.
 func newRowAdapter(t *catalog.Table, oids expr.OIDMap) *rowAdapter {
 	a := &rowAdapter{table: t, oids: oids}
 	for i := range t.Columns {
 		a.kinds = append(a.kinds, t.Columns[i].Type.Kind())
-		if expr.ValuesHoldOIDs(t.Columns[i].Type) {
+		if oids != nil && expr.ValuesHoldOIDs(t.Columns[i].Type) {
 			a.withOIDs = append(a.withOIDs, i)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/resource/memory"
@@ -151,7 +152,8 @@ func newTemplateSource(e *Engine, img *image, export *scans.Export) *templateSou
 }
 
 func (s *templateSource) rows(ctx context.Context, of object.OID, use useRecord) error {
-	return scanRows(ctx, s.export, s.stored[of], s.img.Partitions, use, func(int) {})
+	t := s.stored[of]
+	return scanRows(ctx, s.export, t, command.TableSpan(t.ID), s.img.Partitions, use, func(int) {})
 }
 
 func (s *templateSource) placements(ctx context.Context, use useRecord) error {

@@ -122,6 +122,9 @@ func printBackups(out io.Writer, list []backup.Summary) error {
 			if b.Database != "" {
 				contents = "database " + strconv.Quote(b.Database)
 			}
+			if b.Group != "" {
+				contents = strconv.Quote(b.Group) + " of " + contents
+			}
 			fmt.Fprintf(w, "%s\t%s\t%s\t%s\tcomplete\n", formatDuration(b.Finished.Sub(b.Started)), formatBytes(b.StoredSize),
 				strings.Trim(strconv.Quote(b.Cluster), `"`), contents)
 		case errors.Is(b.Err, backup.ErrIncomplete):

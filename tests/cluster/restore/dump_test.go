@@ -123,3 +123,21 @@ func TestDumpOfPlacedTables(t *testing.T) {
 		sameDump(t, "the dump after "+change, dump(t, "pg_dump", "--dbname", dsn(name)), dump(t, "pg_dump", "--dbname", dsn("original")))
 	}
 }
+
+// TestDumpOfTenant checks that the dump of a restored tenant has no other tenant's rows, and that its constraints hold.
+func TestDumpOfTenant(t *testing.T) {
+	node, url := harness.Start(t, 1).Nodes[0], "file://"+t.TempDir()
+	conn := connect(t, node, "postgres")
+	query(t, conn, `CREATE TABLE person (id int PRIMARY KEY, name text) WITH (placement = 'replicated');
+		CREATE TABLE tenant (id int PRIMARY KEY, name text) WITH ('placement.group' = 'id');
+		CREATE TABLE task (tenant int REFERENCES tenant, owner int REFERENCES person) WITH ('placement.follow' = 'task_tenant_fkey');
+		INSERT INTO person VALUES (1, 'Ann'), (2, 'Secret'); INSERT INTO tenant VALUES (7, 'Acme'), (8, 'Secret'); INSERT INTO task VALUES (7, 1), (8, 2)`)
+	query(t, conn, "BACKUP TO '%s'", url)
+	query(t, conn, "RESTORE GROUP tenant WHERE id = 7 AS acme FROM '%s'", url)
+	query(t, conn, "CREATE DATABASE imported")
+	dsn := func(name string) string { return strings.Replace(node.DSN(), "/test?", "/"+name+"?", 1) }
+	file := filepath.Join(t.TempDir(), "acme.dump")
+	dump(t, "pg_dump", "--format", "custom", "--file", file, "--dbname", dsn("acme"))
+	dump(t, "pg_restore", "--exit-on-error", "--dbname", dsn("imported"), file)
+	expect(t, connect(t, node, "imported"), "SELECT name FROM person UNION ALL SELECT name FROM tenant UNION ALL SELECT task::text FROM task ORDER BY 1", "[(7,1)]\n[Acme]\n[Ann]")
+}
