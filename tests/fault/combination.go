@@ -70,6 +70,9 @@ func (cfg *config) drawCombination(fixed, sequence string) error {
 		cfg.combination.sequence = append(cfg.combination.sequence, f)
 		cfg.spare += f.addedNodes
 	}
+	if slices.ContainsFunc(names, func(name string) bool { return strings.HasSuffix(name, "restore-group") }) {
+		cfg.traffic = append(cfg.traffic, trafficKind{name: "kiosks", make: func() traffic { return new(kioskTraffic) }})
+	}
 	return c.checkNames()
 }
 

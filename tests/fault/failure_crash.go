@@ -23,6 +23,7 @@ var crashes = []failure{
 	crashIn(crashpoint.Backup, 24, failure{inject: backUp}),
 	crashIn(crashpoint.Restore, 300, failure{inject: restore}),
 	crashIn(crashpoint.Restore, 300, failure{name: "copy", inject: copyDatabase}),
+	crashIn(crashpoint.Restore, 12, failure{name: "restore-group", inject: restoreGroup}),
 	crashIn(crashpoint.ChangeLog, 40, failure{inject: backgroundStatements(createTemporarySlot)}),
 }
 

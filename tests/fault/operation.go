@@ -30,6 +30,7 @@ var operations = []failure{
 	{name: "backup", help: "take a backup, which is later restored and audited", inject: backUp},
 	{name: "restore", help: "restore the latest backup as another database, which is later audited", inject: restore},
 	{name: "copy-database", help: "use the database as the template of another one, which is later audited", inject: copyDatabase},
+	{name: "restore-group", help: "back up a placement group that clients write, and restore it in place", inject: restoreGroup},
 	{name: "settle", help: "wait until the cluster has finished its operations", inject: func(s *injector) { s.settle() }},
 }
 

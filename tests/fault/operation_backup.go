@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"sync/atomic"
 )
 
 // takenBackup is a backup and the time span of its statement.
@@ -21,7 +22,8 @@ type restoredCopy struct {
 
 // backupLog records the backups and restores of a combination.
 type backupLog struct {
-	url string
+	url           string
+	restoresGroup atomic.Bool // restoreGroup is running
 
 	mu     sync.Mutex // guards the fields below
 	latest *takenBackup

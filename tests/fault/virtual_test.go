@@ -113,6 +113,13 @@ func TestReadCommitted(t *testing.T) {
 	holdVirtually(t, "-traffic", "bank,committed,register,set,triggers", "-clients", "3", "-raft-groups", "4", "-failure", "none", "-moves", "-policies", "-schema", "-indexes")
 }
 
+// TestRestoresOfPlacementGroups restores a placement group in place while clients write it, nodes fail and rows move.
+func TestRestoresOfPlacementGroups(t *testing.T) {
+	holdVirtually(t, "-combination", "-seed", fmt.Sprint(testrand.Seed(t)),
+		"-sequence", "spread,restore-group,crash-in-restore-group,restore-group,kill,crash-in-restore-group,restore-group,add-partitions,settle,restore-group",
+		"-choose", "nodes=4,partitions=4,subscriber,background:moves,clients=3,read-committed,form:statement,others=0")
+}
+
 // TestNodesForPlacementGroups gives placement groups nodes while nodes fail, rows move and a backup is restored.
 func TestNodesForPlacementGroups(t *testing.T) {
 	holdVirtually(t, "-combination", "-seed", fmt.Sprint(testrand.Seed(t)), "-sequence", "move-group,kill,move-group,oracle,backup,restore,move-group,add-partitions,settle",
