@@ -151,16 +151,17 @@ func (l *Loop) runRounds(ctx context.Context, snap *catalog.Snapshot) {
 	}
 	l.recent.expire()
 	busy, err := l.deps.Monitor.BusyGroups(fetching)
+	due := slices.DeleteFunc(ids, func(id object.TableID) bool { return !callsPolicy(id) || time.Now().Before(l.names[id].nextRound) })
 	var work map[object.ID]traffic.Work
-	if err == nil && len(busy) > 0 && slices.ContainsFunc(ids, callsPolicy) {
+	if err == nil && len(busy) > 0 && len(due) > 0 {
 		work, err = l.deps.Monitor.GroupWork(fetching)
 	}
 	if err != nil {
 		l.log.Debug("could not fetch the traffic of placement groups", "reason", err)
 		return
 	}
-	for _, id := range ids {
-		if ctx.Err() == nil && callsPolicy(id) && !time.Now().Before(l.names[id].nextRound) {
+	for _, id := range due {
+		if ctx.Err() == nil {
 			r := l.newRound(id)
 			r.work = work
 			r.run(ctx, busy)
