@@ -18,8 +18,7 @@ func (e *Execution) startMeter() {
 	switch p.Root.(type) {
 	case *plan.Query, *plan.Insert, *plan.Modify, *plan.ModifyRows:
 		if !st.Settings.Internal && !st.Settings.Untracked && slices.ContainsFunc(p.Tables, (*catalog.Table).Grouped) {
-			st.Meter = new(traffic.Meter)
-			st.Meter.Start(e.x.deps.Clock, st.Settings.Metered)
+			st.Meter = traffic.NewMeter(e.x.deps.Clock, st.Settings.Metered)
 		}
 	}
 }

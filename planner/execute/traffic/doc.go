@@ -3,7 +3,7 @@
 // A Counter finds the placement groups that have received the most commands in the last few seconds. A Ledger holds the
 // cumulative work of all placement groups. A statement collects its work in a Meter, and adds it to the Ledger when it ends:
 //
-//	meter.Start(clock, &session)
+//	meter := NewMeter(clock, &session)
 //	meter.NoteAccess(table, keys) // for each access; NoteWrite and CountWritten for writes
 //	meter.Pause()
 //	meter.Charge(ledger, rowsRead)

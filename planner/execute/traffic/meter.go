@@ -22,10 +22,10 @@ type Session struct{ charged time.Duration }
 // Clock is the source of a Meter's time.
 type Clock interface{ Now() time.Time }
 
-// Meter collects the work of one statement. Its methods do nothing if it is nil or has not been started. Only the methods
-// that note accesses and count rows are safe for concurrent use.
+// Meter collects the work of one statement. Its methods do nothing if it is nil. Only the methods that note accesses and
+// count rows are safe for concurrent use.
 type Meter struct {
-	clock   Clock // nil unless the meter is started
+	clock   Clock
 	session *Session
 
 	running        bool
@@ -53,27 +53,26 @@ type share struct{ named, written int64 }
 
 func (s share) plus(d share) share { return share{s.named + d.named, s.written + d.written} }
 
-// Start begins to measure a statement. session may be nil.
-func (m *Meter) Start(clock Clock, session *Session) {
-	m.clock, m.session = clock, session
+// NewMeter begins to measure a statement. session may be nil.
+func NewMeter(clock Clock, session *Session) *Meter {
 	if session == nil {
-		m.session = new(Session)
+		session = new(Session)
 	}
+	m := &Meter{clock: clock, session: session}
 	m.Resume()
+	return m
 }
-
-func (m *Meter) started() bool { return m != nil && m.clock != nil }
 
 // Resume lets the statement's time run.
 func (m *Meter) Resume() {
-	if m.started() && !m.running {
+	if m != nil && !m.running {
 		m.running, m.resumed, m.chargedAtStart = true, m.clock.Now(), m.session.charged
 	}
 }
 
 // Pause stops the statement's time.
 func (m *Meter) Pause() {
-	if !m.started() || !m.running {
+	if m == nil || !m.running {
 		return
 	}
 	m.running = false
@@ -95,7 +94,7 @@ func (m *Meter) NoteWrite(t *catalog.Table, objects *plan.ResolvedKeys) {
 }
 
 func (m *Meter) note(t *catalog.Table, objects *plan.ResolvedKeys, each share) {
-	if !m.started() || !t.Grouped() || t.IndexEntries {
+	if m == nil || !t.Grouped() || t.IndexEntries {
 		return
 	}
 	m.mu.Lock()
@@ -144,7 +143,7 @@ func (a *accesses) setAside() {
 
 // CountWritten counts the rows of t that the statement has inserted, updated or deleted.
 func (m *Meter) CountWritten(t *catalog.Table, rows int64) {
-	if !m.started() || !t.Grouped() {
+	if m == nil || !t.Grouped() {
 		return
 	}
 	m.mu.Lock()
@@ -154,25 +153,24 @@ func (m *Meter) CountWritten(t *catalog.Table, rows int64) {
 
 // DiscardWritten resets the count of written rows after a failed attempt, because the next attempt would count them again.
 func (m *Meter) DiscardWritten() {
-	if m.started() {
+	if m != nil {
 		m.written = 0
 	}
 }
 
 // Forget discards the accesses so far, because they were a wrong guess or another node has executed the statement.
 func (m *Meter) Forget() {
-	if m.started() {
+	if m != nil {
 		m.accesses = accesses{}
 	}
 }
 
-// Charge ends the measurement, and divides the statement's work among its placement groups.
+// Charge ends the measurement, and divides the statement's work among its placement groups. It is idempotent.
 func (m *Meter) Charge(l *Ledger, rowsRead int64) {
-	if !m.started() {
+	if m == nil {
 		return
 	}
 	m.Pause()
-	m.clock = nil
 	// Each placement group gets the difference of two running totals, so that rounding loses nothing.
 	var seen share
 	var charged Work

@@ -37,8 +37,7 @@ func keysOf(t *testing.T, rooms ...string) *plan.ResolvedKeys {
 
 func TestMeterDividesWork(t *testing.T) {
 	table, clock, l := messages(), new(setClock), NewLedger()
-	var m Meter
-	m.Start(clock, nil)
+	m := NewMeter(clock, nil)
 	m.NoteAccess(table, keysOf(t, "wrong guess"))
 	m.Forget()
 	m.NoteAccess(table, keysOf(t, "a", "b", "a"))
@@ -66,8 +65,7 @@ func TestNestedTimeIsChargedOnce(t *testing.T) {
 	clock, l, session := new(setClock), NewLedger(), new(Session)
 	var run func(rooms ...string)
 	run = func(rooms ...string) {
-		var m Meter
-		m.Start(clock, session)
+		m := NewMeter(clock, session)
 		if rooms[0] != "" {
 			m.NoteAccess(messages(), keysOf(t, rooms[0]))
 		}
