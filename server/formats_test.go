@@ -89,7 +89,7 @@ func TestFormats(t *testing.T) {
 	formattest.JSON[tablelocks.Claim](g, "table lock request")
 	formattest.JSON[[]traffic.Group](g, "traffic of placement groups")
 	g.Constants("methods for the work of placement groups", formattest.Names{"group work": rpc.MethodGroupWork})
-	g.Bytes("work of placement groups", traffic.Report(nil).Append("group", traffic.Work{RowsRead: 1, RowsWritten: 2, Time: 300}))
+	g.Bytes("work of placement groups", traffic.Report(nil).Append("group", status.Work{RowsRead: 1, RowsWritten: 2, Time: 300}))
 	formattest.JSON[workload.Filter](g, "request for the size of the samples")
 	formattest.JSON[workload.Size](g, "size of the samples")
 	formattest.JSON[workload.PageRequest](g, "request for a page of samples")

@@ -146,13 +146,18 @@ type PlacementGroup struct {
 	Regions           map[string]float64     // CommandsPerSecond by the region of the clients' nodes
 	Placed            catalog.PlacementEvent // PlacementEvent.At is zero if it has never left its home partition
 	Size              *Size                  // nil if it is unknown
-	Work              *Work                  // nil if it is unknown
+	Work              *Work                  // on all nodes, since each node started; nil if it is unknown
 }
 
-// Work measures the statements of a placement group on all nodes, since each node started.
+// Work measures the statements of a placement group.
 type Work struct {
 	RowsRead, RowsWritten int64
 	Time                  time.Duration
+}
+
+// Plus returns w + d.
+func (w Work) Plus(d Work) Work {
+	return Work{w.RowsRead + d.RowsRead, w.RowsWritten + d.RowsWritten, w.Time + d.Time}
 }
 
 // Counter is a row of ssmr.counters.

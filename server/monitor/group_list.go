@@ -55,8 +55,7 @@ func (m *Monitor) Groups(ctx context.Context, snap *catalog.Snapshot, descriptor
 			g.Size = nil
 		}
 		if work != nil {
-			w := status.Work(work[g.ID])
-			g.Work = &w
+			g.Work = new(work[g.ID])
 		}
 		groups = append(groups, g.PlacementGroup)
 	}

@@ -47,12 +47,12 @@ func (m *Monitor) BusyGroups(ctx context.Context) ([]status.PlacementGroup, erro
 
 // GroupWork returns the cumulative work of the reachable nodes for each placement group that has any. It returns nil until the
 // cluster has format.GroupUsage.
-func (m *Monitor) GroupWork(ctx context.Context) (map[object.ID]traffic.Work, error) {
+func (m *Monitor) GroupWork(ctx context.Context) (map[object.ID]status.Work, error) {
 	if !m.deps.View.Cluster().Has(format.GroupUsage) {
 		return nil, nil
 	}
 	reports, err := rpc.Gather[traffic.Report](ctx, m.deps.Peers, rpc.MethodGroupWork, nil)
-	sums := make(map[object.ID]traffic.Work)
+	sums := make(map[object.ID]status.Work)
 	for i := 0; i < len(reports) && err == nil; i++ {
 		err = reports[i].AddTo(sums)
 	}

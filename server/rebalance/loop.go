@@ -14,7 +14,6 @@ import (
 	"github.com/ssmr/ssmr/internal/lib/backoff"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/observe/workload"
-	"github.com/ssmr/ssmr/planner/execute/traffic"
 	"github.com/ssmr/ssmr/planner/status"
 	"github.com/ssmr/ssmr/plugins/placement"
 )
@@ -63,7 +62,7 @@ type Monitor interface {
 	// MeasureGroups sets the sizes of located groups. It omits those that it cannot get quickly.
 	MeasureGroups(ctx context.Context, groups []status.PlacementGroup)
 	// GroupWork returns the cumulative work of the placement groups that have any.
-	GroupWork(ctx context.Context) (map[object.ID]traffic.Work, error)
+	GroupWork(ctx context.Context) (map[object.ID]status.Work, error)
 }
 
 // Loop periodically asks placement policies for moves and executes them.
@@ -152,7 +151,7 @@ func (l *Loop) runRounds(ctx context.Context, snap *catalog.Snapshot) {
 	l.recent.expire()
 	busy, err := l.deps.Monitor.BusyGroups(fetching)
 	due := slices.DeleteFunc(ids, func(id object.TableID) bool { return !callsPolicy(id) || time.Now().Before(l.names[id].nextRound) })
-	var work map[object.ID]traffic.Work
+	var work map[object.ID]status.Work
 	if err == nil && len(busy) > 0 && len(due) > 0 {
 		work, err = l.deps.Monitor.GroupWork(fetching)
 	}

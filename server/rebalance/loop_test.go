@@ -17,7 +17,6 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/observe/workload"
 	"github.com/ssmr/ssmr/internal/sql/datum"
-	"github.com/ssmr/ssmr/planner/execute/traffic"
 	"github.com/ssmr/ssmr/planner/status"
 	"github.com/ssmr/ssmr/plugins/builtin/colocate"
 	"github.com/ssmr/ssmr/plugins/placement"
@@ -158,8 +157,8 @@ func (c *fakeCluster) MeasureGroups(_ context.Context, groups []status.Placement
 	}
 }
 
-func (c *fakeCluster) GroupWork(context.Context) (map[object.ID]traffic.Work, error) {
-	return map[object.ID]traffic.Work{idOf(peopleGroups, "idle"): {RowsRead: 5, RowsWritten: 6, Time: time.Second}}, nil
+func (c *fakeCluster) GroupWork(context.Context) (map[object.ID]status.Work, error) {
+	return map[object.ID]status.Work{idOf(peopleGroups, "idle"): {RowsRead: 5, RowsWritten: 6, Time: time.Second}}, nil
 }
 
 func (c *fakeCluster) Samples(_ context.Context, q workload.Query) ([]workload.Sample, error) {

@@ -11,7 +11,6 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/planner/execute/traffic"
 	"github.com/ssmr/ssmr/planner/status"
 	"github.com/ssmr/ssmr/plugins/placement"
 )
@@ -27,7 +26,7 @@ type round struct {
 	*Loop
 	*groupName
 	id     object.TableID
-	work   map[object.ID]traffic.Work
+	work   map[object.ID]status.Work
 	report status.Rebalancing
 }
 

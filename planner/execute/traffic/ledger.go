@@ -13,6 +13,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/lib/wire"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/planner/status"
 )
 
 const (
@@ -24,17 +25,6 @@ const (
 	entryOverhead = 128
 )
 
-// Work measures the statements of a placement group.
-type Work struct {
-	RowsRead, RowsWritten int64
-	Time                  time.Duration
-}
-
-// Plus returns w + d.
-func (w Work) Plus(d Work) Work {
-	return Work{w.RowsRead + d.RowsRead, w.RowsWritten + d.RowsWritten, w.Time + d.Time}
-}
-
 // Ledger holds the cumulative work of a node for each placement group. If it is full, it evicts the placement groups with the
 // least execution time. It is safe for concurrent use.
 type Ledger struct {
@@ -45,7 +35,7 @@ type Ledger struct {
 
 type ledgerShard struct {
 	mu    sync.Mutex // guards the fields below
-	work  map[object.ID]Work
+	work  map[object.ID]status.Work
 	bytes int
 }
 
@@ -53,12 +43,12 @@ type ledgerShard struct {
 func NewLedger() *Ledger {
 	l := &Ledger{seed: maphash.MakeSeed()}
 	for i := range l.shards {
-		l.shards[i].work = make(map[object.ID]Work)
+		l.shards[i].work = make(map[object.ID]status.Work)
 	}
 	return l
 }
 
-func (l *Ledger) add(group object.ID, w Work) {
+func (l *Ledger) add(group object.ID, w status.Work) {
 	s := &l.shards[maphash.String(l.seed, string(group))%ledgerShards]
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -129,7 +119,7 @@ func (l *Ledger) Reports() (reports []Report) {
 }
 
 // Append adds a placement group to the report.
-func (r Report) Append(group object.ID, w Work) Report {
+func (r Report) Append(group object.ID, w status.Work) Report {
 	r = wire.AppendBytes(r, group)
 	for _, n := range [...]int64{w.RowsRead, w.RowsWritten, int64(w.Time)} {
 		r = binary.AppendVarint(r, n)
@@ -140,10 +130,10 @@ func (r Report) Append(group object.ID, w Work) Report {
 var errMalformed = errors.New("traffic: malformed report")
 
 // AddTo adds the report's work to sums.
-func (r Report) AddTo(sums map[object.ID]Work) error {
+func (r Report) AddTo(sums map[object.ID]status.Work) error {
 	in := wire.NewReader(r, errMalformed)
 	for in.Len() > 0 {
-		group, w := object.ID(in.Text()), Work{in.Varint(), in.Varint(), time.Duration(in.Varint())}
+		group, w := object.ID(in.Text()), status.Work{RowsRead: in.Varint(), RowsWritten: in.Varint(), Time: time.Duration(in.Varint())}
 		if in.Err() != nil {
 			break
 		}

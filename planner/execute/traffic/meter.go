@@ -10,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/status"
 )
 
 // maxMeterBytes limits the memory for the placement groups of one statement. Further ones are not charged for their part.
@@ -173,15 +174,15 @@ func (m *Meter) Charge(l *Ledger, rowsRead int64) {
 	m.Pause()
 	// Each placement group gets the difference of two running totals, so that rounding loses nothing.
 	var seen share
-	var charged Work
+	var charged status.Work
 	charge := func(group object.ID, s share) {
 		seen = seen.plus(s)
-		upto := Work{
+		upto := status.Work{
 			RowsRead:    fraction(rowsRead, seen.named, m.total.named),
 			RowsWritten: fraction(m.written, seen.written, m.total.written),
 			Time:        time.Duration(fraction(int64(m.took), seen.named+seen.written, m.total.named+m.total.written)),
 		}
-		l.add(group, Work{upto.RowsRead - charged.RowsRead, upto.RowsWritten - charged.RowsWritten, upto.Time - charged.Time})
+		l.add(group, status.Work{RowsRead: upto.RowsRead - charged.RowsRead, RowsWritten: upto.RowsWritten - charged.RowsWritten, Time: upto.Time - charged.Time})
 		charged = upto
 	}
 	if m.others != nil {

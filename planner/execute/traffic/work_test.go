@@ -14,8 +14,8 @@ import (
 )
 
 // workOf returns the contents of a ledger by room.
-func workOf(t *testing.T, l *Ledger) map[string]Work {
-	sums, byRoom := make(map[object.ID]Work), make(map[string]Work)
+func workOf(t *testing.T, l *Ledger) map[string]status.Work {
+	sums, byRoom := make(map[object.ID]status.Work), make(map[string]status.Work)
 	for _, r := range l.Reports() {
 		if err := r.AddTo(sums); err != nil {
 			t.Fatal(err)
@@ -55,7 +55,9 @@ func TestMeterDividesWork(t *testing.T) {
 	clock.now = clock.now.Add(time.Second)
 	m.Charge(l, 40)
 	m.Charge(l, 40)
-	want := map[string]Work{"a": {20, 0, 2 * time.Second}, "b": {10, 1, 2 * time.Second}, "c": {10, 0, time.Second}}
+	want := map[string]status.Work{
+		"a": {RowsRead: 20, Time: 2 * time.Second}, "b": {RowsRead: 10, RowsWritten: 1, Time: 2 * time.Second}, "c": {RowsRead: 10, Time: time.Second},
+	}
 	if got := workOf(t, l); !maps.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
@@ -76,7 +78,7 @@ func TestNestedTimeIsChargedOnce(t *testing.T) {
 		m.Charge(l, 0)
 	}
 	run("outer", "", "inner")
-	want := map[string]Work{"outer": {Time: 2 * time.Second}, "inner": {Time: time.Second}}
+	want := map[string]status.Work{"outer": {Time: 2 * time.Second}, "inner": {Time: time.Second}}
 	if got := workOf(t, l); !maps.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
@@ -86,7 +88,7 @@ func TestLedgerCapacity(t *testing.T) {
 	for _, test := range []struct{ groups, keyBytes int }{{100_000, 10}, {10_000, maxCountedKey}} {
 		l := NewLedger()
 		for n := range test.groups {
-			l.add(object.ID(fmt.Sprintf("%0*d", test.keyBytes, n)), Work{RowsRead: 1})
+			l.add(object.ID(fmt.Sprintf("%0*d", test.keyBytes, n)), status.Work{RowsRead: 1})
 		}
 		if l.Evicted() > 0 {
 			t.Errorf("%d of %d placement groups with ids of %d bytes were evicted", l.Evicted(), test.groups, test.keyBytes)
@@ -97,7 +99,7 @@ func TestLedgerCapacity(t *testing.T) {
 func TestLedgerKeepsTheHeaviest(t *testing.T) {
 	l := NewLedger()
 	add := func(room string, took time.Duration) {
-		l.add(messages().DirectoryID(messageID(t, room, 0)), Work{Time: took})
+		l.add(messages().DirectoryID(messageID(t, room, 0)), status.Work{Time: took})
 	}
 	add("heavy", time.Second)
 	for n := range 30_000 {
@@ -114,6 +116,6 @@ func TestLedgerKeepsTheHeaviest(t *testing.T) {
 }
 
 func FuzzReport(f *testing.F) {
-	f.Add([]byte(Report(nil).Append("group", Work{1, 2, 3})))
-	f.Fuzz(func(_ *testing.T, b []byte) { _ = Report(b).AddTo(make(map[object.ID]Work)) })
+	f.Add([]byte(Report(nil).Append("group", status.Work{RowsRead: 1, RowsWritten: 2, Time: 3})))
+	f.Fuzz(func(_ *testing.T, b []byte) { _ = Report(b).AddTo(make(map[object.ID]status.Work)) })
 }
