@@ -98,12 +98,16 @@ func (m *Machine) uncountedTables() (tables []*catalog.Table) {
 }
 
 // skipGroupCount spares a partition without uncounted rows the command CountGroups. t is a descriptor that is being installed.
-// Only a cluster with format.GroupUsage sets its Database. The write buffer must have been flushed.
+// The write buffer must have been flushed.
 func (x *applyContext) skipGroupCount(t *catalog.Table) {
-	if t.Database != 0 && stored.HasGroupSizes(t) && x.m.groupSizes.upto != stored.LastID && len(x.m.uncountedTables()) == 0 {
+	if impliesGroupUsage(t) && stored.HasGroupSizes(t) && x.m.groupSizes.upto != stored.LastID && len(x.m.uncountedTables()) == 0 {
 		x.setCountedUpto(stored.LastID)
 	}
 }
+
+// impliesGroupUsage reports whether a descriptor proves that the cluster has format.GroupUsage. A partition does not know the
+// cluster's version, but format.DatabaseIsolation belongs to the same one.
+func impliesGroupUsage(t *catalog.Table) bool { return t.Database != 0 }
 
 // countGroups adds the next rows to the sizes of their placement groups. It has the limits of buildIndex.
 func (x *applyContext) countGroups() (*command.Result, error) {
