@@ -85,7 +85,7 @@ func findPin(pins []NodePin, matches func(NodePin) bool) *NodePin {
 func (c *Cluster) SetPin(pin NodePin) {
 	switch current := c.CurrentPin(pin); {
 	case pin.Node == "" && pin.Group == "":
-		c.UnpinDatabase(pin.Database)
+		c.DatabasePins = slices.DeleteFunc(c.DatabasePins, func(p NodePin) bool { return p.Database == pin.Database })
 	case current != nil:
 		current.Node = pin.Node
 		current.Moving = pin.Moving && pin.Node != ""
@@ -99,11 +99,6 @@ func (c *Cluster) SetPin(pin NodePin) {
 
 // Unpin withdraws the pin that has the same database or placement group as pin, if there is one.
 func (c *Cluster) Unpin(pin NodePin) { c.SetPin(NodePin{Database: pin.Database, Group: pin.Group}) }
-
-// UnpinDatabase removes the pin of a database, if it has one.
-func (c *Cluster) UnpinDatabase(database object.OID) {
-	c.DatabasePins = slices.DeleteFunc(c.DatabasePins, func(p NodePin) bool { return p.Database == database })
-}
 
 // IsDedicated reports whether a partition is one of c.Dedicated.
 func (c *Cluster) IsDedicated(id object.PartitionID) bool { return slices.Contains(c.Dedicated, id) }

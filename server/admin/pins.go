@@ -43,7 +43,7 @@ func (a *Admin) MoveGroup(ctx context.Context, group object.ID, node object.Node
 // UnpinDatabase returns a database to the allocator, and cancels its move if there is one.
 func (a *Admin) UnpinDatabase(ctx context.Context, database object.OID) error {
 	return a.update(ctx, func(_ *catalog.Snapshot, next *catalog.Cluster) error {
-		next.UnpinDatabase(database)
+		next.Unpin(catalog.NodePin{Database: database})
 		return nil
 	})
 }

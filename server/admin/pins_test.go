@@ -42,7 +42,7 @@ func TestMoveDatabase(t *testing.T) {
 		want, pins     string
 	}{
 		"arrival":  {node: "n2", during: func(s *catalog.Snapshot) { s.Cluster.DatabasePins[0].Moving = false }, pins: "[{0 n2 false}]"},
-		"failure":  {node: "n2", during: func(s *catalog.Snapshot) { s.Cluster.UnpinDatabase(0) }, want: "was canceled", pins: "[]"},
+		"failure":  {node: "n2", during: func(s *catalog.Snapshot) { s.Cluster.Unpin(catalog.NodePin{Database: 0}) }, want: "was canceled", pins: "[]"},
 		"cancel":   {node: "n2", interruption: pgerror.QueryCanceled, want: "57014", pins: unchanged},
 		"shutdown": {node: "n2", interruption: pgerror.AdminShutdown, want: "40003", pins: "[{0 n2 true}]"},
 		"unknown":  {node: "n9", want: "42704", pins: unchanged},

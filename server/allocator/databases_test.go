@@ -57,7 +57,7 @@ func (c *testCluster) databaseLeaders() int {
 }
 
 func (c *testCluster) move(database object.OID, node object.NodeID) {
-	c.Cluster.UnpinDatabase(database)
+	c.Cluster.Unpin(catalog.NodePin{Database: database})
 	c.Cluster.DatabasePins = append(c.Cluster.DatabasePins, catalog.NodePin{Database: database, Node: node, Moving: true})
 }
 

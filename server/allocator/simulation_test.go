@@ -297,7 +297,7 @@ func TestRandomHistoriesConverge(t *testing.T) {
 				case 11:
 					s.move(database, name)
 				case 12:
-					s.Cluster.UnpinDatabase(database)
+					s.Cluster.Unpin(catalog.NodePin{Database: database})
 				case 13:
 					s.Cluster.Settings.RaftGroups = random.IntN(6)
 				case 14, 15:
