@@ -7,6 +7,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/format"
+	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/oracle/codec"
 	"github.com/ssmr/ssmr/oracle/state"
 )
@@ -61,4 +62,13 @@ func (c *Client) swapCluster(ctx context.Context, next *catalog.Cluster) (result
 		err = format.Unmarshal(reply, &result)
 	}
 	return result, err
+}
+
+// PinnedGroup returns the ID of the placement group of a pin. It returns "" unless this node has a replica of the oracle that
+// knows the pin.
+func (c *Client) PinnedGroup(group catalog.PinnedGroup) object.ID {
+	if s := c.Local(); s != nil {
+		return s.machine.PinnedGroup(group)
+	}
+	return ""
 }

@@ -1,6 +1,7 @@
 package server_test
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 
@@ -38,6 +39,23 @@ func TestAuditRecordsReplication(t *testing.T) {
 		_, err := conn.ReceiveMessage(t.Context())
 		if log := n.Log(50) + "\n"; err != nil || !strings.Contains(log, "slot=s publications=p lsn=0/0\n") {
 			t.Errorf("the running stream (error %v) has no record in:\n%s", err, log)
+		}
+	})
+}
+
+func TestAuditRecordsTenantStatements(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		n := testcluster.Start(t, 1, "--audit", "log").Nodes[0]
+		conn := harness.Connect(t, n)
+		harness.MustExec(t, conn, "CREATE TABLE shop (name text PRIMARY KEY) WITH ('placement.group' = 'name'); INSERT INTO shop VALUES ('acme')")
+		for _, c := range []struct{ sql, want string }{
+			{"MOVE GROUP shop WHERE name = 'acme' TO NODE n1", `command=MOVE statement="MOVE GROUP shop .* TO NODE n1"`},
+			{"MOVE GROUP shop WHERE name = 'acme' TO NODE n9", `TO NODE n9" sqlstate=42704`},
+		} {
+			conn.Exec(t.Context(), c.sql)
+			if log := n.Log(50); !regexp.MustCompile(`(?m)`+c.want+`$`).MatchString(log) || strings.Contains(log, "acme") {
+				t.Errorf("%s: want a record with %s, and no key, in:\n%s", c.sql, c.want, log)
+			}
 		}
 	})
 }

@@ -164,7 +164,7 @@ func (n *Node) startExecutor(context.Context) error {
 		Active: func() bool { return n.view.LeadsOracle() && !n.stores.allDisks.AnyFull() },
 	})
 	rpc.Provide(n.peers, rpc.MethodRebalancing, n.sql.rebalancer.Statuses)
-	n.sql.admin = &admin.Admin{Finalize: n.sql.upgrades.Finalize, Record: n.view.Cache, Ping: n.ping}
+	n.sql.admin = &admin.Admin{Finalize: n.sql.upgrades.Finalize, Record: n.view.Cache, Ping: n.ping, PinnedGroup: n.view.Oracle.PinnedGroup}
 	trials := &policyTrials{policies: n.sql.policies, cache: n.view.Cache}
 	executor, err := execute.New(execute.Config{
 		TransactionBytes: n.cfg.Limits.TransactionBytes, SnapshotAge: n.cfg.Limits.SnapshotAge, Logger: n.log.With("part", "execute"),
@@ -246,6 +246,7 @@ func (n *Node) startAllocator(context.Context) error {
 	runner := allocator.NewRunner(allocator.Config{
 		Catalog: n.view.Cache, Logger: n.log.With("part", "allocator"),
 		DepartureTimeout: n.cfg.Timing.Drain + drain.RemovalTimeout, FollowsOracle: n.view.FollowsOracle, Usage: n.monitor.Usage,
+		PinnedGroup: n.view.Oracle.PinnedGroup,
 		Probe: func(ctx context.Context, node object.NodeID) (allocator.Report, error) {
 			return rpc.Call[allocator.Report](ctx, n.peers, node, rpc.MethodLedGroups, nil)
 		},

@@ -20,17 +20,38 @@ type NodePin struct {
 
 	// Group is empty for a database, and so are the remaining fields.
 	Group PinnedGroup `json:"group,omitempty"`
+	// Key is the placement group's key in hexadecimal. It is set only in a new pin on its way to the oracle, which stores it
+	// apart from the cluster record.
+	Key string `json:"key,omitempty"`
 	// Partition is one of Cluster.Dedicated. It is 0 until the allocator has chosen it, and never changes afterwards.
 	Partition object.PartitionID `json:"partition,omitempty"`
 	// Arrived means that the directory has pinned the placement group in Partition. Only the oracle changes it.
 	Arrived bool `json:"arrived,omitempty"`
 }
 
-// PinnedGroup is the ID of a placement group (see Table.DirectoryID). It is hexadecimal in JSON, because a key may have any bytes.
+// NewGroupPin returns the pin that moves a placement group to a node.
+func NewGroupPin(group object.ID, node object.NodeID) NodePin {
+	return NodePin{Group: PinnedGroupOf(group), Key: hex.EncodeToString([]byte(group.Key())), Node: node, Moving: true}
+}
+
+// GroupID returns the ID that was passed to NewGroupPin. ok is false if the pin does not have its Key.
+func (p NodePin) GroupID() (_ object.ID, ok bool) {
+	key, err := hex.DecodeString(p.Key)
+	id := object.NewID(p.Group.Kind(), key)
+	return id, err == nil && PinnedGroupOf(id) == p.Group
+}
+
+// PinnedGroup identifies a placement group without its key. It is an ID that has a KeyDigest in place of the key, and is
+// hexadecimal in JSON.
 type PinnedGroup object.ID
 
-// ID returns the ID of the placement group.
-func (g PinnedGroup) ID() object.ID { return object.ID(g) }
+// PinnedGroupOf returns the PinnedGroup for a result of Table.DirectoryID.
+func PinnedGroupOf(group object.ID) PinnedGroup {
+	return PinnedGroup(object.NewID(group.Table(), []byte(DigestOf(group))))
+}
+
+// Kind returns the PlacementGroup.ID.
+func (g PinnedGroup) Kind() object.TableID { return object.ID(g).Table() }
 
 // MarshalText implements encoding.TextMarshaler.
 func (g PinnedGroup) MarshalText() ([]byte, error) { return hex.AppendEncode(nil, []byte(g)), nil }
@@ -58,7 +79,7 @@ func (c *Cluster) DatabasePin(database object.OID) *NodePin {
 
 // GroupPin returns the pin of a placement group, or nil if it has none.
 func (c *Cluster) GroupPin(group object.ID) *NodePin {
-	return findPin(c.GroupPins, func(p NodePin) bool { return p.Group.ID() == group })
+	return c.CurrentPin(NodePin{Group: PinnedGroupOf(group)})
 }
 
 // PartitionPin returns the pin that has a dedicated partition, or nil if the partition is spare or not dedicated.
@@ -69,7 +90,7 @@ func (c *Cluster) PartitionPin(id object.PartitionID) *NodePin {
 // CurrentPin returns the pin that has the same database or placement group as pin, or nil if there is none.
 func (c *Cluster) CurrentPin(pin NodePin) *NodePin {
 	if pin.Group != "" {
-		return c.GroupPin(pin.Group.ID())
+		return findPin(c.GroupPins, func(p NodePin) bool { return p.Group == pin.Group })
 	}
 	return findPin(c.DatabasePins, func(p NodePin) bool { return p.Database == pin.Database })
 }
@@ -93,7 +114,7 @@ func (c *Cluster) SetPin(pin NodePin) {
 	case pin.Group == "":
 		c.DatabasePins = append(c.DatabasePins, pin)
 	default:
-		c.GroupPins = append(c.GroupPins, NodePin{Group: pin.Group, Node: pin.Node, Moving: true})
+		c.GroupPins = append(c.GroupPins, NodePin{Group: pin.Group, Key: pin.Key, Node: pin.Node, Moving: true})
 	}
 }
 
@@ -113,20 +134,20 @@ func (c *Cluster) allowsDedicated(t *Table, id object.ID, p object.PartitionID) 
 	if !c.IsDedicated(p) {
 		return "", true
 	}
-	if pin := c.PartitionPin(p); pin != nil && id != "" && t.DirectoryID(id) == pin.Group.ID() {
+	if pin := c.PartitionPin(p); pin != nil && id != "" && PinnedGroupOf(t.DirectoryID(id)) == pin.Group {
 		return "", true
 	}
 	return fmt.Sprintf("partition %d is reserved for MOVE GROUP ... TO NODE", p), false
 }
 
-// CanDedicate reports whether a partition with the limits of p could be dedicated to the placement group of a pin: the
+// CanDedicate reports whether a partition with the limits of p could be dedicated to a placement group on a node: the
 // rules of its tables allow the partition, and the node has the labels that the partition requires.
-func (s *Snapshot) CanDedicate(pin NodePin, p *Partition) bool {
-	t, node := s.Groups[pin.Group.ID().Table()], s.Cluster.Node(pin.Node)
+func (s *Snapshot) CanDedicate(group object.ID, name object.NodeID, p *Partition) bool {
+	t, node := s.Groups[group.Table()], s.Cluster.Node(name)
 	if t == nil || node == nil || !node.Satisfies(p.Require) {
 		return false
 	}
 	_, open := t.Rules.Allows(p.ID, &p.PartitionLimits)
-	_, inRegion := s.Cluster.AllowsRegion(t, pin.Group.ID(), p)
+	_, inRegion := s.Cluster.AllowsRegion(t, group, p)
 	return open && inRegion
 }

@@ -2,6 +2,8 @@ package catalog
 
 import (
 	"cmp"
+	"crypto/sha256"
+	"encoding/base64"
 	"maps"
 	"slices"
 	"strings"
@@ -19,6 +21,15 @@ type PlacementGroup struct {
 	ID      object.TableID `json:"id,omitempty"`
 	Name    string         `json:"name,omitempty"`
 	Columns int            `json:"columns,omitempty"` // number of leading primary key columns
+}
+
+// KeyDigest stands for the key of a placement group in the catalog. Every node stores the catalog, so it must not contain keys.
+type KeyDigest string
+
+// DigestOf returns the digest of a result of Table.DirectoryID. It ignores the PlacementGroup.ID, which a restore changes.
+func DigestOf(group object.ID) KeyDigest {
+	sum := sha256.Sum256([]byte(group.Key()))
+	return KeyDigest(base64.RawURLEncoding.EncodeToString(sum[:12]))
 }
 
 // The table options that define placement groups. They are not passed to the table's placement policy.

@@ -67,6 +67,7 @@ func (t *applyContext) setCluster(next catalog.Cluster) {
 	if changed {
 		t.setLayout(partitions, t.slots)
 	}
+	next.GroupPins = t.separateKeys(next.GroupPins)
 	t.cluster, t.catalogChanged, t.changed = next, true, true
 	t.store.setJSON([]byte{keyClusterRecord}, &next)
 }

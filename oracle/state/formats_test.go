@@ -73,6 +73,7 @@ func TestFormatOfCommands(t *testing.T) {
 		"release": changelog.ActionRelease, "drop": changelog.ActionDrop, "invalidate": changelog.ActionInvalidate, "reset": changelog.ActionReset,
 	})
 	g.Constants("key prefix of the sequence history", formattest.Names{"sequence history": keySequenceHistory})
+	g.Constants("key prefix of pinned placement groups", formattest.Names{"pinned group": keyPinnedGroup})
 	formattest.JSON[changelog.SequenceVersion](g, "sequence version")
 	g.Constants("phases of the change log", formattest.Names{"off": CaptureOff, "starting": CaptureStarting, "on": CaptureOn, "stopping": CaptureStopping})
 

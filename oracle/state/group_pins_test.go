@@ -20,10 +20,12 @@ func TestGroupPinsFollowTheDirectory(t *testing.T) {
 		t.Fatalf("the partitions have %v slots, and %v are dedicated", slots, snap.Cluster.Dedicated)
 	}
 
-	pin := catalog.NodePin{Group: catalog.PinnedGroup(ids[0]), Node: "a", Partition: dedicated}
+	pin := catalog.NodePin{Group: catalog.PinnedGroupOf(ids[0]), Node: "a", Partition: dedicated}
 	arrived, withdrawn := pin, pin
 	arrived.Arrived, withdrawn.Node = true, ""
-	record := func() { w.swap(func(c *catalog.Cluster) { c.GroupPins = []catalog.NodePin{pin} }) }
+	withKey := pin
+	withKey.Key = catalog.NewGroupPin(ids[0], "a").Key
+	record := func() { w.swap(func(c *catalog.Cluster) { c.GroupPins = []catalog.NodePin{withKey} }) }
 	begin := func(id object.ID, to object.PartitionID, mode catalog.PinMode) BeginMoveResult {
 		return w.group.apply(&BeginMoves{To: to, IDs: []object.ID{id}, Pin: mode})[0].([]BeginMoveResult)[0]
 	}
@@ -39,6 +41,9 @@ func TestGroupPinsFollowTheDirectory(t *testing.T) {
 		}
 		if got != want {
 			t.Fatalf("after %s, the pin is %+v, want %+v", step, got, want)
+		}
+		if id := w.group.machine.PinnedGroup(pin.Group); (id == ids[0]) != (want.Group != "") {
+			t.Fatalf("after %s, the oracle has the id %q for the pin %+v", step, id, got)
 		}
 	}
 

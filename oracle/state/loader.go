@@ -40,7 +40,7 @@ func loadState(space *storage.Space) (state, error) {
 		{keyMoveHistory, s.loadHistory}, {keyJob, s.loadJob}, {keyRequest, s.loadRequest},
 		{keyPolicy, s.loadPolicy}, {keyRole, s.loadRole}, {keySettings, s.loadSettings}, {keyEntry, s.loadEntry}, {keySchema, s.loadSchema}, {keyCatalogTxn, s.loadCatalogTxn},
 		{keyDefinition, s.loadDefinition}, {keyBackupStatus, s.loadBackupStatus}, {keyClusterRecord, s.loadCluster},
-		{keyCapture, s.loadCapture}, {keyConsumer, s.loadConsumer},
+		{keyCapture, s.loadCapture}, {keyConsumer, s.loadConsumer}, {keyPinnedGroup, s.loadPinnedGroup},
 	} {
 		if err := scanPrefix(space, l.kind, l.load); err != nil {
 			return s, fmt.Errorf("oracle: load state (%c): %w", l.kind, err)

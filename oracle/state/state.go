@@ -38,6 +38,7 @@ const (
 	keyFenceState       = 'w' // table id -> version and fence, overriding the stored descriptor
 	keyBackupStatus     = 'b' // BackupStatus
 	keyClusterRecord    = 'l' // catalog.Cluster
+	keyPinnedGroup      = 'G' // id of a placement group that has a catalog.NodePin -> nothing
 	keyCapture          = 'C' // Capture
 	keyConsumer         = 'N' // kind, 0, name -> changelog.Consumer
 	keyForwardDelta     = 'F' // timestamp, offset -> CatalogDelta
@@ -176,6 +177,7 @@ type state struct {
 	reservations map[catalog.QualifiedName]object.TransactionID // names reserved by catalog transactions
 	claimedOIDs  []claimedOIDRange                              // OID ranges of all catalog transactions, ascending
 	prepared     *catalogTxnRecord                              // the catalog transaction that is committing, or nil
+	pinnedGroups map[catalog.PinnedGroup]object.ID              // the placement groups of cluster.GroupPins; copy-on-write
 	backupStatus BackupStatus
 	capture      Capture
 	consumers    map[string]changelog.Consumer // by storage key
@@ -196,6 +198,7 @@ func newState() state {
 		requests:     make(map[RequestID]*RequestRecord),
 		catalogTxns:  make(map[object.TransactionID]*catalogTxnRecord),
 		reservations: make(map[catalog.QualifiedName]object.TransactionID),
+		pinnedGroups: make(map[catalog.PinnedGroup]object.ID),
 		consumers:    make(map[string]changelog.Consumer),
 	}
 }

@@ -24,6 +24,8 @@ type Admin struct {
 	Finalize func(context.Context) (from, to int, err error)
 	// Ping fails if a node does not respond.
 	Ping func(context.Context, object.NodeID) error
+	// PinnedGroup returns the ID of the placement group of a pin. It returns "" unless this node has a replica of the oracle.
+	PinnedGroup func(catalog.PinnedGroup) object.ID
 }
 
 // ChangeSettings stores the settings that derive returns for the latest catalog.

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -48,8 +49,12 @@ func (a *Admin) MovePinnedGroups(ctx context.Context, mover Mover, active func()
 
 // moveRows makes one attempt. It withdraws the pin if the placement group has no rows, or may not enter the partition.
 func (a *Admin) moveRows(ctx context.Context, mover Mover, pin catalog.NodePin) error {
+	group := a.PinnedGroup(pin.Group)
+	if group == "" {
+		return errors.New("this node's replica of the oracle does not have the pin")
+	}
 	results, err := mover.Move(ctx, catalog.MoveRequest{
-		To: pin.Partition, IDs: []object.ID{pin.Group.ID()}, Pin: catalog.Pin, Origin: catalog.PlacementOrigin{Reason: fmt.Sprintf("moved to node %s", pin.Node)},
+		To: pin.Partition, IDs: []object.ID{group}, Pin: catalog.Pin, Origin: catalog.PlacementOrigin{Reason: fmt.Sprintf("moved to node %s", pin.Node)},
 	})
 	if err != nil || !slices.Contains(results, catalog.NotFound) && !slices.Contains(results, catalog.Barred) {
 		return err

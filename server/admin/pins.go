@@ -19,7 +19,7 @@ const (
 	pingTimeout         = 5 * time.Second
 	// cancelTimeout limits how long a canceled move tries to restore the previous pin.
 	cancelTimeout = 5 * time.Second
-	// maxPinnedKey limits the key of a pinned placement group, which every copy of the cluster record contains.
+	// maxPinnedKey limits the key of a pinned placement group, which the oracle keeps in memory.
 	maxPinnedKey = 256
 )
 
@@ -37,7 +37,7 @@ func (a *Admin) MoveGroup(ctx context.Context, group object.ID, node object.Node
 	if err := a.Record.Catalog().Cluster.Require(format.GroupPins, "MOVE ... TO NODE"); err != nil {
 		return err
 	}
-	return a.move(ctx, catalog.NodePin{Group: catalog.PinnedGroup(group), Node: node, Moving: true})
+	return a.move(ctx, catalog.NewGroupPin(group, node))
 }
 
 // UnpinDatabase returns a database to the allocator, and cancels its move if there is one.
@@ -162,12 +162,14 @@ func checkDestination(snap *catalog.Snapshot, pin catalog.NodePin, responds bool
 }
 
 // checkGroupDestination fails unless a placement group has a dedicated partition that the node can lead, or can get one.
+// pin is a result of catalog.NewGroupPin.
 func checkGroupDestination(snap *catalog.Snapshot, pin catalog.NodePin, rejected *pgerror.Error) error {
 	c := &snap.Cluster
-	if snap.Groups[pin.Group.ID().Table()] == nil {
+	group, _ := pin.GroupID()
+	if snap.Groups[group.Table()] == nil {
 		return pgerror.New(pgerror.UndefinedObject, "the placement group no longer exists")
 	}
-	if len(pin.Group.ID().Key()) > maxPinnedKey {
+	if len(group.Key()) > maxPinnedKey {
 		return pgerror.New(pgerror.ProgramLimitExceeded, "cannot give a node to a placement group whose key exceeds %d bytes", maxPinnedKey)
 	}
 	if current := c.CurrentPin(pin); current != nil && current.Partition != 0 {
@@ -177,7 +179,9 @@ func checkGroupDestination(snap *catalog.Snapshot, pin catalog.NodePin, rejected
 		}
 		return nil
 	}
-	suits := func(p catalog.Partition) bool { return c.PartitionPin(p.ID) == nil && snap.CanDedicate(pin, &p) }
+	suits := func(p catalog.Partition) bool {
+		return c.PartitionPin(p.ID) == nil && snap.CanDedicate(group, pin.Node, &p)
+	}
 	if !slices.ContainsFunc(snap.Partitions, suits) {
 		return rejected.WithDetail("Each partition that may receive the placement group requires labels that the node lacks, or no partition may receive it.").
 			WithHint("Compare the region and the requirements of its tables with ssmr.partitions and ssmr.nodes.")

@@ -41,6 +41,8 @@ type Config struct {
 	Probe func(ctx context.Context, node object.NodeID) (Report, error)
 	// Usage measures the size and load of the whole cluster.
 	Usage func(context.Context) (catalog.Weights, error)
+	// PinnedGroup returns the ID of the placement group of a pin, or "" if this node does not know it.
+	PinnedGroup func(catalog.PinnedGroup) object.ID
 	// DepartureTimeout is how long a node may take to remove itself. See Removable.
 	DepartureTimeout time.Duration
 	Logger           *slog.Logger
@@ -149,7 +151,7 @@ func (r *Runner) round(ctx context.Context, term uint64) {
 	s := r.observe(ctx)
 	decide := func(snap *catalog.Snapshot) Plan {
 		s.Cluster, s.Partitions, s.Slots = &snap.Cluster, snap.Partitions, snap.Slots
-		s.Databases, s.PinnedGroups = databasesOf(snap), pinnedGroupsOf(snap)
+		s.Databases, s.PinnedGroups = databasesOf(snap), r.pinnedGroupsOf(snap)
 		s.Departing = r.departing(s)
 		return Decide(s)
 	}
@@ -183,13 +185,14 @@ func databasesOf(snap *catalog.Snapshot) map[object.OID]Database {
 	return databases
 }
 
-func pinnedGroupsOf(snap *catalog.Snapshot) map[catalog.PinnedGroup]PlacementGroup {
+func (r *Runner) pinnedGroupsOf(snap *catalog.Snapshot) map[catalog.PinnedGroup]PlacementGroup {
 	groups := make(map[catalog.PinnedGroup]PlacementGroup)
 	for _, pin := range snap.Cluster.GroupPins {
-		if t := snap.Groups[pin.Group.ID().Table()]; t != nil {
+		if t := snap.Groups[pin.Group.Kind()]; t != nil {
+			id := r.cfg.PinnedGroup(pin.Group)
 			groups[pin.Group] = PlacementGroup{
 				Description: "a placement group of " + t.ForPolicy().Placement.Group.Name,
-				Suits:       func(p *catalog.Partition) bool { return snap.CanDedicate(pin, p) },
+				Suits:       func(p *catalog.Partition) bool { return id != "" && snap.CanDedicate(id, pin.Node, p) },
 			}
 		}
 	}

@@ -5,6 +5,9 @@ package scaleout
 import (
 	"context"
 	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -163,6 +166,22 @@ func TestMoveGroupToNodeKeepsItsRegion(t *testing.T) {
 		harness.MustExec(t, conn, "INSERT INTO tenant SELECT generate_series(3, 20)")
 		harness.MustExec(t, conn, "MOVE GROUP tenant WHERE id = 1 TO POLICY UNPIN")
 		a.await(n1, dedicatedPartitions, "3 0")
+	})
+}
+
+func TestPinsHideKeys(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		const key = "ada@example.com"
+		c := testcluster.Start(t, 3)
+		conn := harness.Connect(t, c.Nodes[0])
+		harness.MustExec(t, conn, "CREATE TABLE tenant (id text PRIMARY KEY) WITH ('placement.group' = 'id'); INSERT INTO tenant VALUES ('"+key+"')")
+		harness.MustExec(t, conn, "MOVE GROUP tenant WHERE id = '"+key+"' TO NODE n3")
+		outside := c.Join()
+		outside.WaitReady(time.Minute)
+		record, err := os.ReadFile(filepath.Join(outside.Dir, "ssmr.json"))
+		if text := string(record); err != nil || !strings.Contains(text, "group_pins") || strings.Contains(text, key) || strings.Contains(text, fmt.Sprintf("%x", key)) {
+			t.Errorf("got error %v, and want a pin without its key in %s", err, record)
+		}
 	})
 }
 
