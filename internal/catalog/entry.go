@@ -24,6 +24,8 @@ type Entry struct {
 	Columns map[int]privilege.ACL `json:"columns,omitempty"`
 	// Comments holds the comments on the object and on its parts.
 	Comments []Comment `json:"comments,omitempty"`
+	// Limits holds the limits of placement groups. It needs format.GroupLimits.
+	Limits LimitSet `json:"limits,omitzero"`
 }
 
 // ObjectClass is the kind of a catalog object. It determines which type of descriptor the object has. The values

@@ -27,6 +27,8 @@ type NodePin struct {
 	Partition object.PartitionID `json:"partition,omitempty"`
 	// Arrived means that the directory has pinned the placement group in Partition. Only the oracle changes it.
 	Arrived bool `json:"arrived,omitempty"`
+	// ByPolicy means that a placement policy has asked for the pin, and may withdraw it.
+	ByPolicy bool `json:"by_policy,omitempty"`
 }
 
 // NewGroupPin returns the pin that moves a placement group to a node.
@@ -62,6 +64,9 @@ func (g *PinnedGroup) UnmarshalText(text []byte) error {
 	*g = PinnedGroup(id)
 	return err
 }
+
+// IsByUser reports whether a statement has set the pin, and it has not been withdrawn.
+func (p NodePin) IsByUser() bool { return p.Node != "" && !p.ByPolicy }
 
 // Pending reports whether the move that p requests is incomplete.
 func (p NodePin) Pending() bool { return p.Moving || p.AwaitsRows() }
@@ -102,7 +107,8 @@ func findPin(pins []NodePin, matches func(NodePin) bool) *NodePin {
 	return nil
 }
 
-// SetPin gives the database or placement group of pin its fields Node and Moving. An empty node withdraws the pin.
+// SetPin gives the database or placement group of pin its fields Node, Moving and ByPolicy. An empty node
+// withdraws the pin.
 func (c *Cluster) SetPin(pin NodePin) {
 	switch current := c.CurrentPin(pin); {
 	case pin.Node == "" && pin.Group == "":
@@ -110,11 +116,12 @@ func (c *Cluster) SetPin(pin NodePin) {
 	case current != nil:
 		current.Node = pin.Node
 		current.Moving = pin.Moving && pin.Node != ""
+		current.ByPolicy = pin.ByPolicy
 	case pin.Node == "":
 	case pin.Group == "":
 		c.DatabasePins = append(c.DatabasePins, pin)
 	default:
-		c.GroupPins = append(c.GroupPins, NodePin{Group: pin.Group, Key: pin.Key, Node: pin.Node, Moving: true})
+		c.GroupPins = append(c.GroupPins, NodePin{Group: pin.Group, Key: pin.Key, Node: pin.Node, Moving: true, ByPolicy: pin.ByPolicy})
 	}
 }
 

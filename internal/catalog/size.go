@@ -34,7 +34,7 @@ func (e *Entry) size() int {
 	if e == nil {
 		return 0
 	}
-	size := 16 * len(e.ACL)
+	size := 16*len(e.ACL) + 48*e.Limits.overrides()
 	for _, list := range e.Columns {
 		size += 16 * len(list)
 	}

@@ -335,9 +335,10 @@ func (r *reader) arrivals() []ArrivingObject {
 
 // Flag bits of an encoded Write. They share a byte with Write.Conflict.
 const (
-	writeHome   = 0x80
-	writeLayout = 0x40 // Write.Layout follows
-	writeCounts = 0x20 // Write.CountsFiltered
+	writeHome     = 0x80
+	writeLayout   = 0x40 // Write.Layout follows
+	writeCounts   = 0x20 // Write.CountsFiltered
+	writeNoGrowth = 0x10
 )
 
 func appendWrite(stop timeslice.Stopper, dst []byte, w *Write) []byte {
@@ -345,7 +346,7 @@ func appendWrite(stop timeslice.Stopper, dst []byte, w *Write) []byte {
 	if w.Home {
 		conflict |= writeHome
 	}
-	dst = append(dst, byte(w.Kind), conflict|flag(w.Layout != 0, writeLayout)|flag(w.CountsFiltered, writeCounts))
+	dst = append(dst, byte(w.Kind), conflict|flag(w.Layout != 0, writeLayout)|flag(w.CountsFiltered, writeCounts)|flag(w.NoGrowth, writeNoGrowth))
 	if w.Layout != 0 {
 		dst = appendUint(dst, uint64(w.Layout))
 	}
@@ -366,8 +367,9 @@ func (r *reader) write() *Write {
 	targets, params := w.Targets, w.Context.Params
 	*w = Write{Kind: WriteKind(r.Byte())}
 	conflict := r.Byte()
-	w.Conflict, w.Home = OnConflict(conflict&^(writeHome|writeLayout|writeCounts)), conflict&writeHome != 0
+	w.Conflict, w.Home = OnConflict(conflict&^(writeHome|writeLayout|writeCounts|writeNoGrowth)), conflict&writeHome != 0
 	w.CountsFiltered = conflict&writeCounts != 0
+	w.NoGrowth = conflict&writeNoGrowth != 0
 	if conflict&writeLayout != 0 {
 		w.Layout = object.PartitionID(r.Uvarint32())
 	}

@@ -26,7 +26,7 @@ func openFormats(t *testing.T, name string) *formattest.File {
 	formattest.Use(g, func(int) EffectKind { return EffectNone })
 	formattest.Skip(g, func(l *IndexLookup) []any { return []any{&l.Terms} })
 	formattest.Skip(g, func(c *EvalContext) []any { return []any{&c.ColocatedKey, &c.OwnRevision} })
-	formattest.Skip(g, func(w *Write) []any { return []any{&w.CountsFiltered} })
+	formattest.Skip(g, func(w *Write) []any { return []any{&w.CountsFiltered, &w.NoGrowth} })
 	formattest.Skip(g, func(r *Result) []any { return []any{&r.Filtered} })
 	return g
 }
@@ -125,6 +125,7 @@ func TestFormatOfCommands(t *testing.T) {
 	logged[Write](g, "write")
 	logged(g, "plain write", func(w *Write) { *w = Write{Kind: Delete, Conflict: ConflictUpdates, Table: 1} })
 	logged(g, "write that counts filtered objects", func(w *Write) { *w = Write{Kind: Delete, Table: 1, CountsFiltered: true} })
+	logged(g, "write that must not grow", func(w *Write) { *w = Write{Kind: Update, Table: 1, NoGrowth: true} })
 	logged[Depart](g, "depart")
 	logged(g, "depart without locks", func(d *Depart) { d.Locked, d.CopyOnly = nil, false })
 	logged(g, "depart without a row limit", func(d *Depart) { d.Locked, d.CopyOnly, d.Rows = nil, false, 0 })

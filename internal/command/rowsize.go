@@ -15,6 +15,13 @@ func RowTooBig(bytes int) *pgerror.Error {
 	return pgerror.New(pgerror.ProgramLimitExceeded, "row is too big: size %d, maximum size %d", bytes, MaxRowBytes)
 }
 
+// GroupFull returns the error for a write to a table that the size limit of a placement group forbids.
+func GroupFull(table string) *pgerror.Error {
+	return pgerror.New(pgerror.ConfigurationLimitExceeded, "size limit of the placement group exceeded").
+		WithDetail("The statement would add or enlarge a row of table %q.", table).
+		WithHint("Delete rows of the placement group, or raise its size_limit with LIMIT GROUP or LIMIT SCHEMA.")
+}
+
 // AppendRow encodes a row for storage with datum.AppendRowCancelable. It rejects a row that is far above MaxRowBytes
 // without encoding it.
 func AppendRow(stop timeslice.Stopper, dst []byte, values []datum.Datum) ([]byte, error) {

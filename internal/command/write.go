@@ -63,6 +63,8 @@ type Write struct {
 	Lookup *IndexLookup
 	// CountsFiltered asks for Result.Filtered. It needs format.RowsRead.
 	CountsFiltered bool
+	// NoGrowth makes the Write fail with GroupFull if it would create or enlarge a row. It needs format.GroupLimits.
+	NoGrowth bool
 }
 
 // Result is the response to a Write.

@@ -24,6 +24,9 @@ var GroupPins = Feature{13}
 // GroupBackups lets a backup hold one placement group. See backup.Source.Group.
 var GroupBackups = Feature{13}
 
+// GroupLimits adds catalog.Entry.Limits and command.Write.NoGrowth, and lets nodes report the work of limited placement groups.
+var GroupLimits = Feature{13}
+
 // ConcurrentIndexes lets an index be created and dropped while transactions write its table. See catalog.IndexPhase.
 var ConcurrentIndexes = Feature{13}
 

@@ -18,7 +18,7 @@ func (c *change) stageShadows(snap *catalog.Snapshot, oids []object.OID, version
 	step, database := &catalog.StagingStep{Schemas: snap.Schemas}, oids[0]
 	copyEntry := func(from, to object.OID, class catalog.ObjectClass) {
 		e := *snap.Entry(from, class)
-		e.OID, e.Comments = to, nil
+		e.OID, e.Comments, e.Limits = to, nil, catalog.LimitSet{}
 		step.Entries = append(step.Entries, &e)
 	}
 	schemas := make(map[object.OID]object.OID)

@@ -59,6 +59,7 @@ var classified = map[string]struct {
 	"limits.transaction":                           {1, private},
 	"limits.reference-rows":                        {1, private},
 	"limits.reference-size":                        {1, private},
+	"internal/command/rowsize.go":                  {1, "Limits of tenants"},
 	"planner/execute/operator/memory.go":           {1, private},
 	"planner/sessionenv/settings.go":               {1, private},
 	"planner/prepared/set.go":                      {1, private},

@@ -17,6 +17,7 @@ const (
 	TableLock    Event = iota // a table lock, or the end of a schema change
 	RowLock                   // a lock on a row or a key range
 	AdvisoryLock              // pg_advisory_lock and its variants
+	RateLimit                 // the rate limit of a placement group
 	Memory                    // memory that other sessions hold
 	Move                      // rows that are moving to their partition
 	Leader                    // the election of a partition's leader
@@ -33,7 +34,7 @@ const (
 // String returns the event's name in the log.
 func (e Event) String() string {
 	return [...]string{
-		"table lock", "row lock", "advisory lock", "memory", "move", "leader election", "retry backoff",
+		"table lock", "row lock", "advisory lock", "rate limit", "memory", "move", "leader election", "retry backoff",
 		"placement policy", "oracle", "replication", "other node", "client", "pg_sleep", "running",
 	}[e]
 }

@@ -180,8 +180,8 @@ func openAccount(ctx context.Context, outer *Budget) *account {
 // attempt could hide almost a whole budget.
 func (a *account) charge(why Reason) {
 	now := time.Now()
-	for _, lock := range []waits.Event{waits.TableLock, waits.RowLock, waits.AdvisoryLock} {
-		now = now.Add(-a.recorder.Total(lock))
+	for _, free := range []waits.Event{waits.TableLock, waits.RowLock, waits.AdvisoryLock, waits.RateLimit} {
+		now = now.Add(-a.recorder.Total(free))
 	}
 	paused := a.recorder.Total(waits.Retry)
 	if !a.failedAt.IsZero() {

@@ -335,6 +335,9 @@ func (o *Executor) putRow(c *BufferedObject, r objects.Record) error {
 	if len(r.Row) > command.MaxRowBytes {
 		return command.RowTooBig(len(r.Row))
 	}
+	if o.Write.NoGrowth && (!c.Present || len(r.Row) > c.Record.RowBytes()) {
+		return command.GroupFull(o.Table.Desc.Name)
+	}
 	o.countChange(c.ID, len(r.Row), c.Record.RowBytes())
 	o.buffer.Put(c, r)
 	o.Table.SetSystemColumns(o.Evaluator.Env.Row, r, o.Schema.Partition)
