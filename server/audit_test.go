@@ -51,6 +51,8 @@ func TestAuditRecordsTenantStatements(t *testing.T) {
 		for _, c := range []struct{ sql, want string }{
 			{"MOVE GROUP shop WHERE name = 'acme' TO NODE n1", `command=MOVE statement="MOVE GROUP shop .* TO NODE n1"`},
 			{"MOVE GROUP shop WHERE name = 'acme' TO NODE n9", `TO NODE n9" sqlstate=42704`},
+			{"LIMIT GROUP shop WHERE name = 'acme' SET (rate_limit = 500)", `command=LIMIT statement="LIMIT GROUP shop .*rate_limit = 500\)"`},
+			{"LIMIT ALL SCHEMAS RESET (size_limit)", `command=LIMIT statement="LIMIT ALL SCHEMAS RESET \(size_limit\)"`},
 		} {
 			conn.Exec(t.Context(), c.sql)
 			if log := n.Log(50); !regexp.MustCompile(`(?m)`+c.want+`$`).MatchString(log) || strings.Contains(log, "acme") {

@@ -23,6 +23,7 @@ import (
 	"github.com/ssmr/ssmr/partitions/service"
 	"github.com/ssmr/ssmr/planner"
 	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/planner/execute/traffic"
 	"github.com/ssmr/ssmr/planner/execute/txn"
 	"github.com/ssmr/ssmr/planner/jobs"
 	"github.com/ssmr/ssmr/planner/pgcatalog"
@@ -158,12 +159,6 @@ func (n *Node) startExecutor(context.Context) error {
 	}
 	n.sql.samples = sampling.New(n.peers, n.view.Cache.Catalog)
 	n.life.run("workload sampler", n.sql.samples.Own.Run)
-	// The rebalancer exists before it runs, so that its status and counters can be read.
-	n.sql.rebalancer = rebalance.New(rebalance.Dependencies{
-		Oracle: n.view.Cache, Policies: n.sql.policies, Monitor: n.monitor, Samples: n.sql.samples, Logger: n.log.With("part", "rebalancer"),
-		Active: func() bool { return n.view.LeadsOracle() && !n.stores.allDisks.AnyFull() },
-	})
-	rpc.Provide(n.peers, rpc.MethodRebalancing, n.sql.rebalancer.Statuses)
 	n.sql.admin = &admin.Admin{Finalize: n.sql.upgrades.Finalize, Record: n.view.Cache, Ping: n.ping, PinnedGroup: n.view.Oracle.PinnedGroup}
 	trials := &policyTrials{policies: n.sql.policies, cache: n.view.Cache}
 	executor, err := execute.New(execute.Config{
@@ -172,7 +167,7 @@ func (n *Node) startExecutor(context.Context) error {
 	}, execute.Dependencies{
 		Catalog: n.view.Cache, Directory: n.view.Cache, Schema: n.view.Cache, Mover: spaceCheckedMover{n.view.Cache, n.checkSpace}, Sequences: n.view.Cache,
 		Partitions: adapters.Partitions{Client: n.replicas.client}, AtomicCreator: adapters.AtomicCreator{Cache: n.view.Cache, Client: n.replicas.client},
-		Policies: n.sql.policies, Status: n.monitor, Leader: n.monitor.Leader, MoveToNode: n.sql.admin.MoveGroup,
+		Policies: n.sql.policies, Status: n.monitor, Leader: n.monitor.Leader, MoveToNode: n.sql.admin.MoveGroup, GroupSizes: n.monitor.GroupSizes,
 		Trace: tracer, BeginCatalogTxn: func(id object.TransactionID, role object.RoleID) txn.CatalogTxn {
 			return n.view.Cache.BeginCatalogTxn(id, role)
 		},
@@ -186,11 +181,28 @@ func (n *Node) startExecutor(context.Context) error {
 	n.life.onClose("executor", func() error { executor.Close(); return nil })
 	n.sql.executor, trials.executor = executor, executor
 	n.sql.rewrites = n.newRewriteEngine()
+	// The rebalancer exists before it runs, so that its status and counters can be read.
+	n.sql.rebalancer = rebalance.New(rebalance.Dependencies{
+		Oracle: n.view.Cache, Policies: n.sql.policies, Monitor: n.monitor, Samples: n.sql.samples, Logger: n.log.With("part", "rebalancer"),
+		Active: func() bool { return n.view.LeadsOracle() && !n.stores.allDisks.AnyFull() },
+	})
+	rpc.Provide(n.peers, rpc.MethodRebalancing, n.sql.rebalancer.Statuses)
 	rpc.Provide(n.peers, rpc.MethodGroupTraffic, executor.Scans().GroupTraffic)
 	rpc.Provide(n.peers, rpc.MethodGroupWork, executor.GroupWork)
+	n.shareLimitedWork(executor.Limiter())
 	rpc.Provide(n.peers, rpc.MethodLeadership, n.monitor.Leadership)
 	n.sql.locks.ServeTables(executor.Transactions().Locks)
 	return nil
+}
+
+// shareLimitedWork exchanges the work of placement groups that have a rate limit with the other nodes.
+func (n *Node) shareLimitedWork(l *traffic.Limiter) {
+	rpc.Serve(n.peers, rpc.MethodLimitedWork, func(_ context.Context, r traffic.Report) ([]struct{}, error) { return nil, l.Receive(r) })
+	n.life.run("rate limits", func(ctx context.Context) {
+		l.Run(ctx, func(ctx context.Context, r traffic.Report) {
+			rpc.CallAll(ctx, n.peers, rpc.MethodLimitedWork, r, func() []struct{} { return nil }, nil)
+		})
+	})
 }
 
 func (n *Node) startPlanner(context.Context) (err error) {

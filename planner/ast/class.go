@@ -37,6 +37,7 @@ const (
 	PrivilegeSubject                          // grants or revokes privileges on objects
 	ClusterSubject                            // changes the cluster or a node
 	MoveSubject
+	LimitSubject
 	BackupSubject
 	RestoreSubject
 )

@@ -33,6 +33,18 @@ type AlterPlacementGroup struct {
 	Options []Option // for RESET, the options have no values
 }
 
+// LimitGroups is LIMIT {GROUP <name> [WHERE ...] | SCHEMA <name> | ALL SCHEMAS} SET (...) | RESET (...).
+type LimitGroups struct {
+	Pos
+	Schema  bool
+	Name    TableName // empty for ALL SCHEMAS
+	Where   Expr      // nil if the statement changes the default, or a schema
+	Reset   bool
+	Options []Option // for RESET, the options have no values
+}
+
+func (s *LimitGroups) class() Class { return Class{Subject: LimitSubject, BindsEarly: s.Where != nil} }
+
 // AlterPartition is ALTER PARTITION <n> SET (...) | RESET (...).
 type AlterPartition struct {
 	Pos

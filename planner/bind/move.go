@@ -16,7 +16,7 @@ func (b *dmlBinder) move(s *ast.Move) (*plan.Plan, error) {
 		return b.moveSchema(s)
 	}
 	if s.Group {
-		return b.movePlacementGroups(s)
+		return b.searchPlacementGroups(s, "MOVE", b.destination)
 	}
 	t, err := b.names.lookupWritable(s.Table.Name)
 	if err != nil {
@@ -107,6 +107,13 @@ func (b *dmlBinder) destination(s *ast.Move, m *plan.Move) (err error) {
 	if s.Pin != ast.WithoutPin {
 		m.Pin = catalog.Pin
 	}
+	projectKey(m)
+	return nil
+}
+
+// projectKey makes m project the key of each row, or of each placement group.
+func projectKey(m *plan.Move) {
+	t := m.Table
 	key := t.PrimaryKey
 	if m.Groups {
 		key, m.Program.Distinct = key[:t.Placement.Group.Columns], true
@@ -114,5 +121,4 @@ func (b *dmlBinder) destination(s *ast.Move, m *plan.Move) (err error) {
 	for _, c := range key {
 		m.Program.Project = append(m.Program.Project, expr.NewColumn(c, t.Columns[c].Type, t.Columns[c].Name))
 	}
-	return nil
 }

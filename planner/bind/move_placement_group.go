@@ -13,9 +13,20 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// movePlacementGroups binds MOVE GROUP, which searches all tables that share the named placement groups. The plan is
-// not cacheable, because another table may be added to those placement groups later.
-func (b *dmlBinder) movePlacementGroups(s *ast.Move) (*plan.Plan, error) {
+// LimitPlacementGroups binds LIMIT GROUP ... WHERE, which finds its placement groups as MOVE GROUP does.
+func (b *Binder) LimitPlacementGroups(s *ast.LimitGroups, change catalog.LimitChange) (*plan.Plan, error) {
+	b.Exprs.inliner = &inliner{}
+	search := &ast.Move{Pos: s.Pos, Group: true, Table: ast.Table{Pos: s.Name.Pos, Name: s.Name}, Where: s.Where}
+	return b.dml.searchPlacementGroups(search, "LIMIT", func(_ *ast.Move, m *plan.Move) error {
+		m.Limits = &change
+		projectKey(m)
+		return nil
+	})
+}
+
+// searchPlacementGroups binds a statement that searches all tables that share the named placement groups. complete is called
+// with the search of each table. The plan is not cacheable, because another table may be added to those placement groups later.
+func (b *dmlBinder) searchPlacementGroups(s *ast.Move, tag string, complete func(*ast.Move, *plan.Move) error) (*plan.Plan, error) {
 	tables, err := b.names.PlacementGroupTables(s.Table.Name)
 	if err != nil {
 		return nil, err
@@ -56,7 +67,7 @@ func (b *dmlBinder) movePlacementGroups(s *ast.Move) (*plan.Plan, error) {
 		if m.Access, err = b.optimizer.ChooseAccess(&m.Program, t, secure, own); err != nil {
 			return nil, err
 		}
-		if err := b.destination(s, m); err != nil {
+		if err := complete(s, m); err != nil {
 			return nil, err
 		}
 		b.builder.registerPushdown(&m.Program)
@@ -66,7 +77,7 @@ func (b *dmlBinder) movePlacementGroups(s *ast.Move) (*plan.Plan, error) {
 			root.Others = append(root.Others, m)
 		}
 	}
-	return &plan.Plan{Tag: "MOVE", Root: root}, nil
+	return &plan.Plan{Tag: tag, Root: root}, nil
 }
 
 // placementGroupCondition binds the condition of MOVE GROUP, if there is one, to the columns of t.
@@ -89,13 +100,9 @@ func (b *dmlBinder) placementGroupCondition(t *catalog.Table, s *ast.Move) (expr
 // sees no row.
 func (b *dmlBinder) moveSchema(s *ast.Move) (*plan.Plan, error) {
 	name := s.Table.Name.Name
-	schema := b.names.LookupSchema(name)
-	if schema == nil {
-		return nil, UndefinedSchemaError(name)
-	}
-	if !schema.IsGroup() {
-		return nil, pgerror.New(pgerror.WrongObjectType, "schema %q is not a placement group", name).
-			WithHint("Use ALTER SCHEMA %s SET (placement = 'hash') first.", expr.QuoteIdent(name))
+	schema, err := b.names.SchemaGroup(name)
+	if err != nil {
+		return nil, err
 	}
 	var moves []*plan.Move
 	for _, t := range b.names.config.Catalog.StoredTablesIn(schema.ID) {
@@ -126,6 +133,19 @@ func (b *dmlBinder) requireConditionColumns(t *catalog.Table, where expr.Expr) {
 		}
 		b.privileges.RequireTable(t.OID, privilege.Select, c)
 	}
+}
+
+// SchemaGroup returns the named schema, which must be a placement group.
+func (r *Resolver) SchemaGroup(name string) (*catalog.Schema, error) {
+	schema := r.LookupSchema(name)
+	if schema == nil {
+		return nil, UndefinedSchemaError(name)
+	}
+	if !schema.IsGroup() {
+		return nil, pgerror.New(pgerror.WrongObjectType, "schema %q is not a placement group", name).
+			WithHint("Use ALTER SCHEMA %s SET (placement = 'hash') first.", expr.QuoteIdent(name))
+	}
+	return schema, nil
 }
 
 // PlacementGroupTables returns the tables that share the placement groups named n. It looks in n's schema or, if n

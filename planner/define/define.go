@@ -138,6 +138,8 @@ func (b *binder) statement(ctx context.Context, stmt ast.Statement) (*plan.Plan,
 		}
 	case *ast.AlterPlacementGroup:
 		return b.alterPlacementGroup(ctx, s)
+	case *ast.LimitGroups:
+		return b.limitGroups(s)
 	case *ast.DropPlacementPolicy:
 		return b.dropPolicy(s)
 	case *ast.CreateRowSecurityPolicy:

@@ -71,6 +71,8 @@ func (p *parser) statement() (ast.Statement, error) {
 		return p.truncate()
 	case "move":
 		return p.anyMove()
+	case "limit":
+		return p.limitGroups()
 	case "explain":
 		return p.explain()
 	case "set", "show", "reset":

@@ -117,6 +117,30 @@ func (p *parser) alterPlacementGroup() (_ ast.Statement, err error) {
 	return a, err
 }
 
+// limitGroups parses LIMIT GROUP, LIMIT SCHEMA and LIMIT ALL SCHEMAS.
+func (p *parser) limitGroups() (_ ast.Statement, err error) {
+	s, limit := &ast.LimitGroups{Pos: p.pos()}, p.advance()
+	switch {
+	case p.acceptWord("group"):
+		if s.Name, err = p.qualifiedName(); err == nil && p.acceptWord("where") {
+			s.Where, err = p.expr()
+		}
+	case p.acceptWord("schema"):
+		var name ast.Ident
+		name, err = p.colID()
+		s.Schema, s.Name = true, ast.TableName{Pos: name.Pos, Name: name.Name}
+	case p.acceptWords("all", "schemas"):
+		s.Schema = true
+	default: // as in PostgreSQL
+		err = p.syntaxErrorAt(limit)
+	}
+	if err != nil {
+		return nil, err
+	}
+	s.Reset, s.Options, err = p.setOrReset()
+	return s, err
+}
+
 // setOrReset parses SET (name = value, ...) or RESET (name, ...).
 func (p *parser) setOrReset() (reset bool, options []ast.Option, err error) {
 	if reset = p.acceptWord("reset"); !reset && !p.acceptWord("set") {

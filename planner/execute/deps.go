@@ -13,6 +13,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/move"
 	"github.com/ssmr/ssmr/planner/execute/scans"
 	"github.com/ssmr/ssmr/planner/execute/tablelocks"
+	"github.com/ssmr/ssmr/planner/execute/traffic"
 	"github.com/ssmr/ssmr/planner/execute/txn"
 	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/statistics"
@@ -44,6 +45,8 @@ type Dependencies struct {
 	Delegations Delegations
 	// MoveToNode executes MOVE GROUP ... TO NODE; see move.Dependencies. If it is nil, the statement is rejected.
 	MoveToNode func(ctx context.Context, group object.ID, node object.NodeID) error
+	// GroupSizes measures the placement groups that have a size limit. It may be nil.
+	GroupSizes traffic.Measurer
 	// TryPolicy compares a changed placement policy with the running one, for EXPLAIN. It may be nil.
 	TryPolicy func(context.Context, catalog.PlacementPolicy, *scans.RowSampler) (*plan.PolicyTrial, error)
 	// AtomicCreator assigns locations and creates objects in one round trip. If it is nil, that takes two.

@@ -96,6 +96,7 @@ type Executor struct {
 	statistics *statistics.Cache // the planner's column statistics
 	cumulative counters.Set
 	groupWork  *traffic.Ledger
+	limiter    *traffic.Limiter
 	background backgroundTasks
 	delegated  delegationStats
 }
@@ -114,7 +115,7 @@ func New(cfg Config, deps Dependencies) (*Executor, error) {
 	if deps.Clock == nil {
 		deps.Clock = systemClock{}
 	}
-	x := &Executor{cfg: cfg, deps: deps, groupWork: traffic.NewLedger()}
+	x := &Executor{cfg: cfg, deps: deps, groupWork: traffic.NewLedger(), limiter: traffic.NewLimiter(deps.Catalog.Catalog, deps.GroupSizes)}
 	x.router = routing.New(routing.Config{Logger: cfg.Logger, Rand: cfg.Rand},
 		deps.Catalog, deps.Directory, deps.Partitions)
 	x.statistics = statistics.NewCache(statistics.Config{
@@ -138,7 +139,7 @@ func New(cfg Config, deps Dependencies) (*Executor, error) {
 	})
 	x.moves = move.New(move.Config{RelocateQueue: cfg.RelocateQueue, Logger: cfg.Logger, Now: deps.Clock.Now}, move.Dependencies{
 		Router: x.router, Catalog: deps.Catalog, Directory: deps.Directory, Mover: deps.Mover, Policies: deps.Policies,
-		MoveToNode: deps.MoveToNode, Background: x.relocationStatement,
+		MoveToNode: deps.MoveToNode, ChangeEntries: deps.Schema.ChangeEntries, Background: x.relocationStatement,
 	})
 	x.dml = dml.NewService(dml.Config{Parallelism: cfg.Parallelism, TransactionBytes: cfg.TransactionBytes, ReferenceRows: cfg.ReferenceRows},
 		x.router, dml.Dependencies{
@@ -187,7 +188,7 @@ func (x *Executor) Counters() []status.Counter {
 		{Name: "statistics_renewed", Value: x.statistics.Renewals()}, {Name: "direct_requests", Value: x.router.DirectRequests()},
 		{Name: "group_work_evictions", Value: x.groupWork.Evicted()},
 	}
-	return slices.Concat(own, x.txns.Counters(), x.scans.Counters(), x.dml.Counters(), x.moves.Counters(), x.delegated.counters())
+	return slices.Concat(own, x.txns.Counters(), x.scans.Counters(), x.dml.Counters(), x.moves.Counters(), x.delegated.counters(), x.limiter.Counters())
 }
 
 // Close stops the executor's background work and waits for it. Objects that are queued for relocation stay in

@@ -54,6 +54,7 @@ func (x *Executor) Start(ctx context.Context, p *plan.Plan, params []datum.Datum
 	if err := e.start(ctx); err != nil {
 		e.st.DiscardRecording()
 		e.st.Meter.DiscardWritten()
+		e.st.Meter.NoteFailure(err)
 		e.Close()
 		if e.failedRemotely {
 			return nil, err

@@ -11,6 +11,9 @@ import (
 // GroupWork returns the cumulative work that this node has done for each placement group.
 func (x *Executor) GroupWork() []traffic.Report { return x.groupWork.Reports() }
 
+// Limiter returns the enforcer of the limits of placement groups on this node.
+func (x *Executor) Limiter() *traffic.Limiter { return x.limiter }
+
 // startMeter begins to measure the execution if it is a client's query or DML on tables with placement groups.
 func (e *Execution) startMeter() {
 	st := e.st
@@ -20,6 +23,13 @@ func (e *Execution) startMeter() {
 		if !st.Settings.Internal && !st.Settings.Untracked && slices.ContainsFunc(p.Tables, (*catalog.Table).Grouped) {
 			st.Meter = traffic.NewMeter(e.x.deps.Clock, st.Settings.Metered)
 		}
+	}
+	if st.Meter != nil && slices.ContainsFunc(p.Tables, e.x.limiter.Limits) {
+		s := traffic.Situation{Delegated: st.Settings.IsDelegated()}
+		if st.Tx != nil {
+			s.HoldsLocks, s.Committing = st.Tx.Locks.HasGrants(), st.Tx.Triggers.FiresForCommit()
+		}
+		st.Meter.Enforce(e.x.limiter, s)
 	}
 }
 

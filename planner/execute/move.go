@@ -12,7 +12,10 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// move executes MOVE.
+// Moves returns the service that moves and limits placement groups.
+func (x *Executor) Moves() *move.Service { return x.moves }
+
+// move executes MOVE and LIMIT GROUP.
 func (e *Execution) move(ctx context.Context, m *plan.Move) error {
 	st := moveStatement(&e.writer.Scanner)
 	st.SetMovedTo = func(ctx context.Context, t *catalog.Table, parts []object.PartitionID) error {

@@ -95,6 +95,8 @@ type Move struct {
 	Partition expr.Expr
 	// Node is set instead of Partition to give one placement group a node. Program then projects the group's columns.
 	Node object.NodeID
+	// Limits is set instead of both for LIMIT GROUP, which moves nothing. Program then projects the group's columns too.
+	Limits *catalog.LimitChange
 	// Pin is catalog.Pin or catalog.Unpin if Partition is set, and catalog.KeepPins or catalog.Unpin otherwise.
 	Pin catalog.PinMode
 	// Groups means that the placement groups of the matching rows are moved. If Partition is also set, Program

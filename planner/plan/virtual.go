@@ -296,6 +296,9 @@ var virtualTables = map[string]*VirtualTable{
 		{Name: "rows_read", Type: datum.Int8}, // this and the following columns are NULL without format.GroupUsage
 		{Name: "rows_written", Type: datum.Int8},
 		{Name: "total_exec_time", Type: datum.Float8}, // in milliseconds
+		{Name: "total_delay_time", Type: datum.Float8},
+		{Name: "size_limit", Type: datum.Int8}, // NULL if there is no limit
+		{Name: "rate_limit", Type: datum.Int8},
 	}},
 	"statements": {Kind: StatementsTable, Schema: VirtualSchema, Name: "statements", Columns: []VirtualColumn{
 		{Name: "query", Type: datum.Text},             // with $n for constants

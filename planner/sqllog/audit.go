@@ -18,7 +18,7 @@ import (
 // MaxAuditedBytes is the length at which statements are truncated in the audit log.
 const MaxAuditedBytes = 2000
 
-// Audit logs the outcome of MOVE, BACKUP, RESTORE, or a statement that changes the cluster, the schema, roles or
+// Audit logs the outcome of MOVE, LIMIT, BACKUP, RESTORE, or a statement that changes the cluster, the schema, roles or
 // privileges. It redacts passwords, S3 URLs and the options of placement policies, which may contain secrets. p is nil
 // if planning failed.
 func (l *Log) Audit(st *prepared.Statement, p *plan.Plan, err error) {
@@ -40,6 +40,8 @@ func (l *Log) Audit(st *prepared.Statement, p *plan.Plan, err error) {
 		message = "cluster change"
 	case ast.MoveSubject:
 		message, secret = "move", "" // redact all strings, which are row values
+	case ast.LimitSubject:
+		message, secret = "limit change", ""
 	case ast.BackupSubject:
 		message = "backup"
 	case ast.RestoreSubject:

@@ -14,9 +14,11 @@ const groupRowBytes = 1 << 10
 
 func placementGroupRows(ctx context.Context, in Source, snap *catalog.Snapshot, viewer Viewer) ([][]datum.Datum, error) {
 	visible, readable := make(map[object.TableID]*catalog.Table), make(map[object.TableID]bool)
+	limits := make(map[object.TableID]*catalog.LimitSet)
 	for id, g := range snap.Groups {
 		if isVisible(snap, g) {
 			visible[id], readable[id] = g, viewer.Actor.MayReadPlacement(g)
+			limits[id] = new(snap.LimitsOf(id))
 		}
 	}
 	list, err := in.Groups(ctx, snap, visible, func(id object.ID) error {
@@ -35,10 +37,11 @@ func placementGroupRows(ctx context.Context, in Source, snap *catalog.Snapshot, 
 		}
 		s := &list[i]
 		g := describeGroup(snap, visible[s.ID.Table()], s.ID, readable[s.ID.Table()])
+		limit := limits[s.ID.Table()].Of(s.ID)
 		row := []datum.Datum{
 			text(g.Name), datum.Null, integer(s.Placed.To), datum.TimestampTZOf(s.Placed.At),
 			datum.Null, datum.Null, datum.NewFloat(s.CommandsPerSecond), datum.NewBool(s.Placed.Pinned), datum.Null,
-			text(g.Schema), datum.Null, datum.Null, datum.Null,
+			text(g.Schema), datum.Null, datum.Null, datum.Null, datum.Null, limitOrNull(limit.Size), limitOrNull(limit.Rate),
 		}
 		if g.Readable {
 			row[1], row[8] = text(g.Key), textOrNull(s.Placed.Reason)
@@ -48,10 +51,18 @@ func placementGroupRows(ctx context.Context, in Source, snap *catalog.Snapshot, 
 		}
 		if w := s.Work; w != nil {
 			row[10], row[11], row[12] = datum.NewInt(w.RowsRead), datum.NewInt(w.RowsWritten), datum.NewFloat(w.Time.Seconds()*1000)
+			row[13] = datum.NewFloat(w.Delay.Seconds() * 1000)
 		}
 		out[i] = row
 	}
 	return out, nil
+}
+
+func limitOrNull(limit int64) datum.Datum {
+	if limit == 0 {
+		return datum.Null
+	}
+	return datum.NewInt(limit)
 }
 
 // PlacementGroupDescription identifies a placement group to one role.

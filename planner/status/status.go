@@ -153,11 +153,12 @@ type PlacementGroup struct {
 type Work struct {
 	RowsRead, RowsWritten int64
 	Time                  time.Duration
+	Delay                 time.Duration // the waits for the rate limit, which Time excludes
 }
 
 // Plus returns w + d.
 func (w Work) Plus(d Work) Work {
-	return Work{w.RowsRead + d.RowsRead, w.RowsWritten + d.RowsWritten, w.Time + d.Time}
+	return Work{w.RowsRead + d.RowsRead, w.RowsWritten + d.RowsWritten, w.Time + d.Time, w.Delay + d.Delay}
 }
 
 // Counter is a row of ssmr.counters.

@@ -106,6 +106,8 @@ var sections = []struct {
 		{"ssmr_statements_delegated_total", counter, "", "Statements of this node's sessions that ran on the node with their rows.", fromCounter("statements_delegated")},
 		{"ssmr_direct_requests_total", counter, "", "Reads and writes of one row that ran directly, because this node leads the row's partition.", fromCounter("direct_requests")},
 		{"ssmr_group_work_evictions_total", counter, "", "Placement groups whose cumulative work this node has forgotten, because it counts too many.", fromCounter("group_work_evictions")},
+		{"ssmr_group_limit_delays_total", counter, "", "Statements that waited on this node for the rate limit of a placement group.", fromCounter("group_limit_delays")},
+		{"ssmr_group_limit_rejections_total", counter, "", "Statements that failed on this node because of the size limit of a placement group.", fromCounter("group_limit_rejections")},
 		{"ssmr_delegation_fallbacks_total", counter, "", "Delegated statements that this node had to run itself.", fromCounter("delegation_fallbacks")},
 		{"ssmr_lock_waits_total", counter, "", "Requests that waited for a row lock in a partition that this node leads.", fromCounter("commands_queued")},
 		{"ssmr_table_lock_waits_total", counter, "", "Requests of this node's sessions that waited for a lock on a table or a sequence.", fromCounter("table_lock_waits")},

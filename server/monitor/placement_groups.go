@@ -120,6 +120,42 @@ func (m *Monitor) MeasureGroups(ctx context.Context, groups []status.PlacementGr
 	calls.Wait()
 }
 
+// GroupSizes implements traffic.Measurer. It asks the oracle only about the placement groups that have no rows at their cached
+// locations.
+func (m *Monitor) GroupSizes(ctx context.Context, ids []object.ID) map[object.ID]int64 {
+	ctx, cancel := context.WithTimeout(ctx, rpc.QueryTimeout)
+	defer cancel()
+	parts, err := m.PartitionsOfGroups(ctx, ids)
+	if err != nil {
+		return nil
+	}
+	sizes := make(map[object.ID]int64, len(ids))
+	var groups []status.PlacementGroup
+	for i, id := range ids {
+		if parts[i] == 0 {
+			sizes[id] = 0
+		} else {
+			groups = append(groups, status.PlacementGroup{ID: id, Placed: catalog.PlacementEvent{To: parts[i]}})
+		}
+	}
+	measure := func(groups []status.PlacementGroup) (notFound []status.PlacementGroup) {
+		m.MeasureGroups(ctx, groups)
+		for _, g := range groups {
+			if g.Size != nil {
+				sizes[g.ID] = g.Size.Bytes
+			}
+			if g.Size == nil || g.Size.Objects == 0 {
+				notFound = append(notFound, status.PlacementGroup{ID: g.ID})
+			}
+		}
+		return notFound
+	}
+	if relocated, err := m.LocateGroups(ctx, measure(groups)); err == nil {
+		measure(relocated)
+	}
+	return sizes
+}
+
 // PartitionsOfGroups returns the partition of each placement group, or 0 if the placement group does not exist.
 func (m *Monitor) PartitionsOfGroups(ctx context.Context, groups []object.ID) ([]object.PartitionID, error) {
 	located, err := m.deps.Catalog.Locate(ctx, groups)

@@ -54,3 +54,6 @@ const (
 
 // MethodGroupWork requests the cumulative work that a node has done for each placement group.
 const MethodGroupWork uint16 = 0x0323
+
+// MethodLimitedWork reports the work that the caller has done for placement groups with a rate limit.
+const MethodLimitedWork uint16 = 0x0324

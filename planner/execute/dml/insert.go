@@ -42,6 +42,9 @@ type insertExecution struct {
 	// arbitrated is true if ON CONFLICT uses unique indexes as arbiters. Rows may then share a primary key until it
 	// is known which ones are new.
 	arbitrated bool
+	// limited is false if the rows only get new keys, which no size limit forbids. counted is true once the size of newRows has
+	// been added to the statement's growth.
+	limited, counted bool
 	// former holds the previous id and partition of each row, indexed by rank, if the rows are being created again
 	// under a new primary key. It is nil if the rows are new.
 	former []previousRowLocation
@@ -76,6 +79,7 @@ func (in *insertExecution) execute(ctx context.Context) error {
 
 func (in *insertExecution) insertRows(ctx context.Context) error {
 	wr, n := in.wr, in.n
+	in.limited = true
 	in.serial = func(column int) (int64, error) {
 		v, err := in.nextSerial(ctx, column)
 		if err == nil {
@@ -126,6 +130,7 @@ func (in *insertExecution) writeBatch(ctx context.Context) error {
 // forgetRows empties newRows.
 func (in *insertExecution) forgetRows() {
 	clear(in.newRows)
+	in.counted = false
 	in.newRows, in.ascending, in.seen, in.size, in.chosen, in.groupFirstRow = in.newRows[:0], 0, nil, 0, nil, nil
 }
 
@@ -247,8 +252,10 @@ func (in *insertExecution) prepareCreate(ctx context.Context) error {
 		in.placer = in
 	}
 	keys := plan.ResolvedKeys{IDs: ids}
+	if err := in.admitRows(ctx, &keys); err != nil {
+		return err
+	}
 	wr.Scanner.NoteAccess(n.Table, &keys)
-	wr.Meter.NoteWrite(n.Table, &keys)
 	return in.findGroups(ctx, ids)
 }
 

@@ -116,8 +116,10 @@ func (p *pushedDownWrite) modifyObjects(ctx context.Context, objects plan.Resolv
 		w.requestColumns(c, m.Program.PushdownExpr)
 	}
 	w.output.wanted = m.Returning || c != nil
+	if err := w.admit(ctx, wr, &objects, nil); err != nil {
+		return err
+	}
 	wr.Scanner.NoteAccess(m.Table, &objects)
-	wr.Meter.NoteWrite(m.Table, &objects)
 	if len(objects.IDs) == 0 && len(objects.Spans) == 0 {
 		return wr.Scanner.ConfirmGuess(m.Access, 0)
 	}

@@ -147,7 +147,9 @@ func (found *rowsToModify) write(ctx context.Context) error {
 		w.requestColumns(c, program.PushdownExpr)
 	}
 	wr.Stats.Resolved(len(found.ids)+len(found.rekeyed.made), 0)
-	wr.Meter.NoteWrite(m.Table, &plan.ResolvedKeys{IDs: found.ids})
+	if err := w.admit(ctx, wr, &plan.ResolvedKeys{IDs: found.ids}, nil); err != nil {
+		return err
+	}
 	if len(found.ids) > 0 {
 		if err := w.run(ctx); err != nil {
 			return err

@@ -36,6 +36,8 @@ type Dependencies struct {
 	Policies  Policies
 	// MoveToNode gives a placement group a partition that a node leads, and waits until its rows are there.
 	MoveToNode func(ctx context.Context, group object.ID, node object.NodeID) error
+	// ChangeEntries atomically replaces catalog entries. It fails with 40001 if one of them has changed.
+	ChangeEntries func(context.Context, catalog.EntryChange) error
 	// Background returns the statement under which one batch of updated objects is relocated.
 	Background func(context.Context) *Statement
 }
@@ -102,7 +104,7 @@ type Source interface {
 
 // Result describes what a MOVE did.
 type Result struct {
-	Moved    int64  // objects that changed partition
+	Moved    int64  // objects that changed partition; for LIMIT GROUP, the selected placement groups
 	Pinned   int64  // objects that stayed because they are pinned
 	Fallback string // why the fallback policy was used; empty if it was not
 }
@@ -133,6 +135,9 @@ func (svc *Service) Move(ctx context.Context, st *Statement, m *plan.Move) (Resu
 	defer s.memory.Release()
 	if m.Node != "" {
 		return s.moveToNode(ctx)
+	}
+	if m.Limits != nil {
+		return s.limit(ctx, *m.Limits)
 	}
 	sum := &summary{}
 	mv := newBatchMover(s, sum)

@@ -27,6 +27,10 @@ type searcher struct {
 	policy  func(context.Context, routing.PlacementRequest) (routing.PlacementResult, error)
 	decided func(ctx context.Context, c moveCandidate, to object.PartitionID, by catalog.PlacementOrigin) error
 
+	// onlySelects means that the statement needs placement groups, but no destinations. With selectsAbsent, it also selects
+	// those that it names by their keys and that have no rows.
+	onlySelects, selectsAbsent bool
+
 	notice string // why the fallback policy was used; empty if it was not
 	// groups holds the placement groups found so far, if the statement moves whole groups.
 	groups       map[object.ID]struct{}
@@ -95,7 +99,7 @@ func (s *searcher) resolve(ctx context.Context) (objects plan.ResolvedKeys, all 
 		return objects, false, err
 	}
 	s.st.Stats.Resolved(len(objects.IDs), len(objects.Spans))
-	if s.to == 0 || s.m.Program.Filter != nil {
+	if s.to == 0 && !s.selectsAbsent || s.m.Program.Filter != nil {
 		return objects, false, nil
 	}
 	ids := objects.IDs
@@ -177,7 +181,7 @@ func (s *searcher) candidate(row []datum.Datum) (moveCandidate, error) {
 	last := len(row) - 1
 	c := moveCandidate{from: object.PartitionID(row[last].Int())}
 	key := row[:last]
-	if s.to != 0 && s.m.Groups || s.m.Node != "" {
+	if s.to != 0 && s.m.Groups || s.onlySelects {
 		var err error
 		c.id, err = plan.PlacementGroupID(s.m.Table, key)
 		return c, err
@@ -218,7 +222,7 @@ func (s *searcher) consider(ctx context.Context, c moveCandidate) error {
 		s.groups[c.id] = struct{}{}
 	}
 	switch {
-	case s.to != 0, s.m.Node != "":
+	case s.to != 0, s.onlySelects:
 		return s.decided(ctx, c, s.to, s.manualOrigin())
 	case s.m.Table.Placement.Static:
 		by := catalog.PlacementOrigin{User: s.st.User, Policy: s.m.Table.Placement.Policy, Reason: HomeReason(s.m.Table)}

@@ -149,6 +149,9 @@ func (sc *Scanner) readDirectly(ctx context.Context, d *directScan, mode command
 			return err
 		}
 	}
+	if err := sc.Meter.Admit(ctx, d.Table, &keys); err != nil {
+		return err
+	}
 	r := newDirectRead()
 	defer r.free()
 	if err := sc.computeDirectRow(ctx, d, r, keys.IDs[0], mode); err != nil {

@@ -143,6 +143,9 @@ func (sc *Scanner) openFirstRows(s *plan.Scan, first int64, batch *partitionBatc
 	if err != nil {
 		return nil, err
 	}
+	if err := sc.Meter.Admit(sc.Env.Context(), s.Table, &objects); err != nil {
+		return nil, err
+	}
 	sc.NoteAccess(s.Table, &objects)
 	table, from := s.Table, sc.SnapshotOf(s.Table)
 	if sc.readsCopy(s) {

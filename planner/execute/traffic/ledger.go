@@ -121,7 +121,7 @@ func (l *Ledger) Reports() (reports []Report) {
 // Append adds a placement group to the report.
 func (r Report) Append(group object.ID, w status.Work) Report {
 	r = wire.AppendBytes(r, group)
-	for _, n := range [...]int64{w.RowsRead, w.RowsWritten, int64(w.Time)} {
+	for _, n := range [...]int64{w.RowsRead, w.RowsWritten, int64(w.Time), int64(w.Delay)} {
 		r = binary.AppendVarint(r, n)
 	}
 	return r
@@ -133,7 +133,8 @@ var errMalformed = errors.New("traffic: malformed report")
 func (r Report) AddTo(sums map[object.ID]status.Work) error {
 	in := wire.NewReader(r, errMalformed)
 	for in.Len() > 0 {
-		group, w := object.ID(in.Text()), status.Work{RowsRead: in.Varint(), RowsWritten: in.Varint(), Time: time.Duration(in.Varint())}
+		group := object.ID(in.Text())
+		w := status.Work{RowsRead: in.Varint(), RowsWritten: in.Varint(), Time: time.Duration(in.Varint()), Delay: time.Duration(in.Varint())}
 		if in.Err() != nil {
 			break
 		}

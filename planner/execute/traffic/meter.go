@@ -1,12 +1,14 @@
 package traffic
 
 import (
+	"iter"
 	"math/bits"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -26,8 +28,10 @@ type Clock interface{ Now() time.Time }
 // Meter collects the work of one statement. Its methods do nothing if it is nil. Only the methods that note accesses and
 // count rows are safe for concurrent use.
 type Meter struct {
-	clock   Clock
-	session *Session
+	clock     Clock
+	session   *Session
+	limiter   *Limiter // nil unless a table of the statement has limits
+	situation Situation
 
 	running        bool
 	resumed        time.Time
@@ -36,6 +40,7 @@ type Meter struct {
 
 	mu sync.Mutex // guards the fields below
 	accesses
+	admission
 }
 
 // accesses describes the placement groups that a statement has named.
@@ -100,22 +105,42 @@ func (m *Meter) note(t *catalog.Table, objects *plan.ResolvedKeys, each share) {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for _, id := range objects.IDs {
+	for id := range namedKeys(t, objects) {
 		m.add(t, id, each)
 	}
-	for _, s := range objects.Spans {
-		if objects.Home {
-			m.add(t, s.Start, each)
-		} else if prefix := t.GroupPrefix(s.Start); prefix != "" && s.End <= object.ID(datum.PrefixEnd([]byte(prefix))) {
-			m.add(t, s.Start, each)
+}
+
+// namedKeys yields the ids in objects, and the start of each key range that lies within one placement group.
+func namedKeys(t *catalog.Table, objects *plan.ResolvedKeys) iter.Seq[object.ID] {
+	return func(yield func(object.ID) bool) {
+		for _, id := range objects.IDs {
+			if !yield(id) {
+				return
+			}
+		}
+		for _, s := range objects.Spans {
+			if (objects.Home || isInOneGroup(t, s)) && !yield(s.Start) {
+				return
+			}
 		}
 	}
 }
 
+func isInOneGroup(t *catalog.Table, s command.Span) bool {
+	prefix := t.GroupPrefix(s.Start)
+	return prefix != "" && s.End <= object.ID(datum.PrefixEnd([]byte(prefix)))
+}
+
+// groupOf returns the placement group of an id. ok is false if the id names none, or if its key is too long to be counted.
+func groupOf(t *catalog.Table, id object.ID) (group object.ID, ok bool) {
+	group = t.DirectoryID(id)
+	return group, group.Table() == t.Placement.Group.ID && len(group) <= maxCountedKey
+}
+
 func (a *accesses) add(t *catalog.Table, id object.ID, d share) {
 	if a.current == "" || a.current.Table() != t.Placement.Group.ID || !strings.HasPrefix(id.Key(), a.current.Key()) {
-		group := t.DirectoryID(id)
-		if group.Table() != t.Placement.Group.ID || len(group) > maxCountedKey {
+		group, ok := groupOf(t, id)
+		if !ok {
 			return
 		}
 		a.setAside()
@@ -163,6 +188,7 @@ func (m *Meter) DiscardWritten() {
 func (m *Meter) Forget() {
 	if m != nil {
 		m.accesses = accesses{}
+		m.admitted, m.growth = false, nil
 	}
 }
 
@@ -172,6 +198,7 @@ func (m *Meter) Charge(l *Ledger, rowsRead int64) {
 		return
 	}
 	m.Pause()
+	m.chargeDelay(l)
 	// Each placement group gets the difference of two running totals, so that rounding loses nothing.
 	var seen share
 	var charged status.Work
@@ -182,7 +209,11 @@ func (m *Meter) Charge(l *Ledger, rowsRead int64) {
 			RowsWritten: fraction(m.written, seen.written, m.total.written),
 			Time:        time.Duration(fraction(int64(m.took), seen.named+seen.written, m.total.named+m.total.written)),
 		}
-		l.add(group, status.Work{RowsRead: upto.RowsRead - charged.RowsRead, RowsWritten: upto.RowsWritten - charged.RowsWritten, Time: upto.Time - charged.Time})
+		own := status.Work{RowsRead: upto.RowsRead - charged.RowsRead, RowsWritten: upto.RowsWritten - charged.RowsWritten, Time: upto.Time - charged.Time}
+		l.add(group, own)
+		if m.limiter != nil {
+			m.limiter.charge(group, max(own.RowsRead+own.RowsWritten, 1))
+		}
 		charged = upto
 	}
 	if m.others != nil {

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -81,6 +82,22 @@ func TestNestedTimeIsChargedOnce(t *testing.T) {
 	want := map[string]status.Work{"outer": {Time: 2 * time.Second}, "inner": {Time: time.Second}}
 	if got := workOf(t, l); !maps.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
+func TestStatementsWithoutLimitsDoNotAllocate(t *testing.T) {
+	table, ids, snap := messages(), keysOf(t, "a").IDs, new(catalog.Snapshot)
+	m, l := NewMeter(new(setClock), nil), NewLimiter(func() *catalog.Snapshot { return snap }, nil)
+	allocations := testing.AllocsPerRun(100, func() {
+		keys := plan.ResolvedKeys{IDs: ids}
+		full, err := m.AdmitWrite(t.Context(), table, &keys, func(i int) int { return len(keys.IDs[i]) })
+		if full || err != nil || l.Limits(table) || m.Admit(t.Context(), table, &keys) != nil {
+			t.Error("the statement is limited")
+		}
+		m.NoteAccess(table, &keys)
+	})
+	if allocations > 0 {
+		t.Errorf("got %v allocations", allocations)
 	}
 }
 

@@ -28,6 +28,7 @@ import (
 var gatedStatements = []string{
 	"CREATE DOMAIN grade AS int; CREATE TABLE exam (g grade); INSERT INTO exam VALUES (0); ALTER DOMAIN grade ADD CHECK (VALUE > 0) NOT VALID",
 	"ALTER CLUSTER SET (auto_balance = off)",
+	"LIMIT ALL SCHEMAS SET (rate_limit = 1000000)",
 }
 
 // releasedStatements use features of the last release, so they must work in a mixed cluster.

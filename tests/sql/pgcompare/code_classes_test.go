@@ -38,7 +38,7 @@ var uncrossedStatements = map[string]string{
 		Set Show SetTransaction Begin Rollback Savepoint Release RollbackTo Discard Channel LockTable`,
 	"fires deferred triggers, which observe does after each operation": "SetConstraints Commit",
 	"is a part of REINDEX":                    "RebuildIndexes",
-	"finds its rows like SELECT":              "Move",
+	"finds its rows like SELECT":              "Move LimitGroups",
 	"runs its elements as the schema's owner": "CreateSchema",
 	"does nothing or fails":                   "DropAbsent Unsupported UnsupportedAction",
 }

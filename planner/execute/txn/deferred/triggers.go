@@ -16,9 +16,10 @@ import (
 type Triggers struct {
 	Queue trigger.Deferred // the deferred events
 
-	checks *Checks        // SET CONSTRAINTS applies to triggers too
-	caller routine.Caller // runs the deferred events, as the role that is current when they fire
-	depth  int            // see Depth
+	checks    *Checks        // SET CONSTRAINTS applies to triggers too
+	caller    routine.Caller // runs the deferred events, as the role that is current when they fire
+	depth     int            // see Depth
+	forCommit bool           // see FiresForCommit
 }
 
 // NewTriggers returns the triggers of the transaction that has the given checks.
@@ -26,6 +27,9 @@ func NewTriggers(checks *Checks) Triggers { return Triggers{checks: checks} }
 
 // Depth returns the number of trigger functions and referential actions that are running.
 func (tt *Triggers) Depth() int { return tt.depth }
+
+// FiresForCommit reports whether a commit is firing the deferred events.
+func (tt *Triggers) FiresForCommit() bool { return tt.forCommit }
 
 // Call calls the user-defined function of a trigger event.
 func (tt *Triggers) Call(ctx context.Context, caller routine.Caller, ev *trigger.Event) (datum.Datum, error) {
@@ -50,6 +54,8 @@ func (tt *Triggers) Defers(ev *trigger.Event) bool {
 // FireDeferred fires the deferred events. If all is false, it fires only those that are no longer deferred. The events of
 // dropped triggers are discarded.
 func (tt *Triggers) FireDeferred(ctx context.Context, all bool) error {
+	defer func(outer bool) { tt.forCommit = outer }(tt.forCommit)
+	tt.forCommit = tt.forCommit || all
 	return tt.Queue.Fire(ctx, func(ev *trigger.Event) bool { return all || !tt.Defers(ev) }, func(ev *trigger.Event) error {
 		t := tt.checks.catalogs.Visible().TableByOID(ev.Table.OID)
 		for i := 0; t != nil && i < len(t.Triggers); i++ {
