@@ -98,7 +98,7 @@ func (c *Console) heatMap(s *sqlSession) any {
 }
 
 // tenantMeasures lists the columns of ssmr.groups by which tenants can be sorted.
-var tenantMeasures = []string{"total_exec_time", "commands_per_second", "rows_read", "rows_written", "objects", "bytes"}
+var tenantMeasures = []string{"total_exec_time", "total_delay_time", "commands_per_second", "rows_read", "rows_written", "objects", "bytes"}
 
 // tenants gets its totals from window functions, because ssmr.groups is too expensive to compute twice.
 func tenants(s *sqlSession) (response, error) {
@@ -112,8 +112,8 @@ func tenants(s *sqlSession) (response, error) {
 	if !slices.Contains(tenantMeasures, search.Order) || strings.ContainsRune(search.Key, 0) {
 		return nil, pgerror.New(pgerror.ProtocolViolation, "order must be one of %s, and key must have no zero bytes", strings.Join(tenantMeasures, ", "))
 	}
-	rows := s.query(fmt.Sprintf(`SELECT schema, name, key, partition, pinned, %s, count(*) OVER () AS tenants, (sum(%s) OVER ())::float8 AS total,
-			(sum(objects) OVER ())::float8 AS all_objects, (sum(bytes) OVER ())::float8 AS all_bytes
+	rows := s.query(fmt.Sprintf(`SELECT schema, name, key, partition, pinned, size_limit, rate_limit, %s, count(*) OVER () AS tenants,
+			(sum(%s) OVER ())::float8 AS total, (sum(objects) OVER ())::float8 AS all_objects, (sum(bytes) OVER ())::float8 AS all_bytes
 		FROM ssmr.groups WHERE strpos(coalesce(key, ''), %s) > 0 ORDER BY %[2]s DESC NULLS LAST, bytes DESC, key LIMIT 100`,
 		strings.Join(tenantMeasures, ", "), search.Order, sqlquote.Literal(search.Key)))
 	return response{"tenants": rows, "order": search.Order, "key": search.Key}, nil

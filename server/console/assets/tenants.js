@@ -7,12 +7,20 @@ import * as format from './format.js';
 // A column of ssmr.groups, its title and its format.
 const measures = [
   ['total_exec_time', 'Execution time', format.latency],
+  ['total_delay_time', 'Delayed', format.latency],
   ['commands_per_second', 'Commands/s', format.count],
   ['rows_read', 'Rows read', format.count],
   ['rows_written', 'Rows written', format.count],
   ['objects', 'Rows', format.count],
   ['bytes', 'Size', format.bytes],
 ];
+
+function limitsOf(t) {
+  return [
+    t.size_limit !== null && h('small.block', format.bytes(t.size_limit)),
+    t.rate_limit !== null && h('small.block', `${format.count(t.rate_limit)} rows/s`),
+  ];
+}
 
 /** The column by which the rows are sorted also shows each tenant's share of the total. */
 function tenantColumns(order) {
@@ -22,6 +30,7 @@ function tenantColumns(order) {
     ['Partition', t => [partitionChip(t.partition), t.pinned && [' ', badge('plain', 'pinned')]]],
     ...measures.map(([column, title, show]) =>
       (column === order ? [title, t => withShare(t, show(t[column]))] : [title, t => show(t[column]), 'number'])),
+    ['Limits', limitsOf],
   ];
 }
 
