@@ -184,6 +184,7 @@ func (n *Node) startExecutor(context.Context) error {
 	// The rebalancer exists before it runs, so that its status and counters can be read.
 	n.sql.rebalancer = rebalance.New(rebalance.Dependencies{
 		Oracle: n.view.Cache, Policies: n.sql.policies, Monitor: n.monitor, Samples: n.sql.samples, Logger: n.log.With("part", "rebalancer"),
+		Tenants: executor.Moves(), GiveNode: n.sql.admin.GiveNode,
 		Active: func() bool { return n.view.LeadsOracle() && !n.stores.allDisks.AnyFull() },
 	})
 	rpc.Provide(n.peers, rpc.MethodRebalancing, n.sql.rebalancer.Statuses)

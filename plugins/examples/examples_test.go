@@ -77,6 +77,11 @@ func TestRooms(t *testing.T) {
 	}
 }
 
+func TestPlans(t *testing.T) {
+	t.Parallel()
+	passes(t, verify.Config{Program: build(t, "plans"), Table: messages(t)})
+}
+
 func TestNearby(t *testing.T) {
 	t.Parallel()
 	r := passes(t, verify.Config{Program: build(t, "nearby")}) // the verifier must add placement groups by itself

@@ -137,6 +137,8 @@ type TableCapabilities struct {
 	Objectwise bool
 	// Rebalances is true if the policy wants Rebalance to be called for the table's placement groups.
 	Rebalances bool
+	// Governs is true if Rebalance also returns the terms of placement groups.
+	Governs bool
 	// Near lists the related placement groups whose locations the policy needs.
 	Near []placement.Near
 	// Process is the plugin process that sent this response.
@@ -248,8 +250,8 @@ func (p *Plugin) Send(ctx context.Context, q PlaceRequest) (answer PlaceResponse
 	return answer, err
 }
 
-// Rebalance asks the policy which placement groups to move, and sets b.Status. No statement waits for this call, so
-// its deadline is the longer Config.StartTimeout.
+// Rebalance asks the policy which placement groups to move, and sets b.Status and b.Terms. No statement waits for this
+// call, so its deadline is the longer Config.StartTimeout.
 func (p *Plugin) Rebalance(ctx context.Context, options placement.Options, b *placement.Balance) (moves []placement.Move, version string, err error) {
 	err = p.call(ctx, p.host.cfg.StartTimeout, func(ctx context.Context, proc *pluginProcess) error {
 		resp, err := proc.policy.Rebalance(ctx, b.Message(options))
@@ -260,6 +262,10 @@ func (p *Plugin) Rebalance(ctx context.Context, options placement.Options, b *pl
 		moves, version = placement.MovesOf(resp, truncateReason), proc.description.GetVersion()
 		if slices.ContainsFunc(moves, func(m placement.Move) bool { return m.Group >= len(b.Groups) }) {
 			return &invalidResponseError{fmt.Sprintf("move refers to a group that is not among the %d in the request", len(b.Groups))}
+		}
+		b.Terms = placement.TermsOf(resp, truncateReason)
+		if slices.ContainsFunc(b.Terms, func(t placement.Terms) bool { return t.Group >= len(b.Groups) }) {
+			return &invalidResponseError{fmt.Sprintf("terms refer to a group that is not among the %d in the request", len(b.Groups))}
 		}
 		return nil
 	})

@@ -141,7 +141,10 @@ func (p *pluginProcess) configure(ctx context.Context, options placement.Options
 	if e := answer.GetError(); e != nil {
 		return TableCapabilities{}, &placement.OptionError{Option: TruncateText(e.GetOption(), maxText), Value: TruncateText(e.GetValue(), maxText), Allowed: TruncateText(e.GetAllowed(), maxText)}
 	}
-	accepted := TableCapabilities{ReplaceColumns: answer.GetReplaceColumns(), Objectwise: answer.GetObjectwise(), Rebalances: answer.GetRebalances(), Process: p.id}
+	accepted := TableCapabilities{
+		ReplaceColumns: answer.GetReplaceColumns(), Objectwise: answer.GetObjectwise(), Rebalances: answer.GetRebalances(), Governs: answer.GetGoverns(),
+		Process: p.id,
+	}
 	for _, near := range answer.GetNear() {
 		accepted.Near = append(accepted.Near, placement.Near{Group: near.GetGroup(), Columns: near.GetColumns()})
 	}

@@ -14,9 +14,36 @@ type Rebalancer interface {
 	Rebalance(ctx context.Context, balance *Balance) ([]Move, error)
 }
 
-// Balance is the input of one Rebalance call. It covers the placement groups that share one group name.
+// Governor is an optional interface of a Policy that decides the limits of placement groups, and gives them nodes.
+type Governor interface {
+	// Govern is called like Rebalancer.Rebalance. About once a minute, it also gets the placement groups that are not in
+	// use. It returns the terms that placement groups should have now, and the server changes what differs. A group
+	// without terms keeps the ones that it has. The server logs and ignores terms that it cannot meet.
+	Govern(ctx context.Context, balance *Balance) ([]Terms, error)
+}
+
+// Terms holds the limits and the node of one placement group. An operator's statements take precedence.
+type Terms struct {
+	Group int // index into Balance.Groups
+	// SizeLimit is in bytes, and RateLimit in rows read or written per second. 0 selects the default of LIMIT GROUP. Either
+	// may be NoLimit.
+	SizeLimit, RateLimit int64
+	// Node is the name of the node that the group gets for itself, or AnyNode. If it is empty, the group shares a partition.
+	Node string
+}
+
+const (
+	// NoLimit exempts a placement group from a default limit.
+	NoLimit = -1
+	// AnyNode lets the server choose a node that no other placement group has.
+	AnyNode = "*"
+)
+
+// Balance is the input of one Rebalance or Govern call. It covers the placement groups that share one group name.
 type Balance struct {
 	Table *Table // the first table that uses this group name
+	// TenantTable is the table that has one row for each placement group, or nil if there is none. Only plugins get it.
+	TenantTable *Table
 	// Partitions lists all partitions in ascending order of ID. It is never empty.
 	Partitions []Partition
 	// Groups lists the placement groups that receive the most commands and those that Samples refer to, busiest
@@ -28,11 +55,26 @@ type Balance struct {
 	// Status is empty when Rebalance is called. The policy may set it to a sentence that explains its decision,
 	// especially if it moves nothing. The view ssmr.rebalancing shows it.
 	Status string
+	// Terms carries the result of a plugin's Govern to the server. A policy does not use it.
+	Terms []Terms
+}
+
+// TenantValue returns a column of Groups[group].Row. It is NULL if there is no such row or column.
+func (b *Balance) TenantValue(group int, column string) Value {
+	if row := b.Groups[group].Row; b.TenantTable != nil {
+		if c := b.TenantTable.Column(column); c >= 0 && c < len(row) {
+			return row[c]
+		}
+	}
+	return Value{Null: true}
 }
 
 // Group describes the location, size and traffic of a placement group that is in use.
 type Group struct {
 	Key []string // values of the Table.Group columns, in PostgreSQL's text format
+	// Row is the group's row in Balance.TenantTable, like Object.Values. It is nil if there is none. It is also nil if the server
+	// could not read it, and the server then ignores the group's Terms.
+	Row []Value
 	// Partition holds the group. For a group in cooldown that is still being copied, it is the destination.
 	Partition uint32
 	// Objects and Bytes are the group's size across all of its tables. Both are 0 if the size is unknown, for

@@ -14,7 +14,7 @@ type Replacer interface {
 // Reader is an optional interface of a Policy that declares which columns the policy reads, so that the server
 // sends no others. With large rows, sending the values is most of the cost of a call.
 type Reader interface {
-	// ReadColumns names the columns that Place and Replace read. Primary key columns must be listed too if the
+	// ReadColumns names the columns that the policy reads. Primary key columns must be listed too if the
 	// policy reads them. All other columns are NULL in a Batch.
 	ReadColumns(table Table) []string
 }

@@ -135,8 +135,8 @@ func TestMismatchedResponses(t *testing.T) {
 func TestRebalanceRoundTrip(t *testing.T) {
 	table := people
 	table.Group, table.GroupName = []string{"id"}, "person"
-	b := &Balance{Table: &table, Partitions: sample(0, false).Partitions, Groups: []Group{
-		{Key: []string{"1"}, Partition: 7, Objects: 3, Bytes: 4, CommandsPerSecond: 1.5, Pinned: true},
+	b := &Balance{Table: &table, TenantTable: &table, Partitions: sample(0, false).Partitions, Groups: []Group{
+		{Key: []string{"1"}, Partition: 7, Objects: 3, Bytes: 4, CommandsPerSecond: 1.5, Pinned: true, Row: []Value{{Text: "1"}, {Null: true}}},
 		{Key: []string{"2"}, Partition: 1, Regions: map[string]float64{"eu": 2}, InCooldown: true},
 		{Key: []string{"3"}, Partition: 1, RowsRead: 5, RowsWritten: 6, ExecutionTime: 7 * time.Millisecond},
 	}, Samples: []Sample{{Groups: []int{1, 0}, Weight: 1}, {Groups: []int{0}, OtherPartitions: []uint32{7}, Weight: 2.5}}}
@@ -149,6 +149,9 @@ func TestRebalanceRoundTrip(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := MovesOf(answer, strings.ToUpper); !reflect.DeepEqual(got, []Move{{Group: 1, Partition: 7, Reason: "BUSY"}}) {
+		t.Errorf("%+v", got)
+	}
+	if got := TermsOf(answer, strings.ToUpper); !reflect.DeepEqual(got, []Terms{{Group: 2, SizeLimit: 3, RateLimit: NoLimit, Node: "N1"}}) {
 		t.Errorf("%+v", got)
 	}
 	if answer.Status != "2 samples" {
@@ -168,4 +171,11 @@ func (mover) Place(context.Context, *Batch) ([]Placement, error) { return nil, n
 func (mover) Rebalance(_ context.Context, b *Balance) ([]Move, error) {
 	b.Status = fmt.Sprint(len(b.Samples), " samples")
 	return []Move{{Group: 1, Partition: 7, Reason: "busy"}}, nil
+}
+
+func (mover) Govern(_ context.Context, b *Balance) ([]Terms, error) {
+	if len(b.Groups) == 0 {
+		return nil, nil
+	}
+	return []Terms{{Group: 2, SizeLimit: 3, RateLimit: NoLimit, Node: "n" + b.TenantValue(0, "id").Text}}, nil
 }

@@ -32,6 +32,7 @@
 //   - [Neighbor] asks for the locations of related placement groups.
 //   - [Rebalancer] moves placement groups according to their traffic, and to samples of the groups that are used
 //     together.
+//   - [Governor] decides the limits of placement groups, and gives them nodes.
 //   - [Throttled] gives a Rebalancer a default move budget (built-in policies only).
 //   - [Deterministic] declares that equal batches get equal placements.
 //   - [Static] declares that placement depends only on the primary key (built-in policies only).

@@ -151,7 +151,9 @@ func (s *policyServer) Configure(_ context.Context, r *placementpb.ConfigureRequ
 	if o, ok := policy.(Objectwise); ok {
 		answer.Objectwise = o.Objectwise()
 	}
-	_, answer.Rebalances = policy.(Rebalancer)
+	_, rebalances := policy.(Rebalancer)
+	_, answer.Governs = policy.(Governor)
+	answer.Rebalances = rebalances || answer.Governs
 	if n, ok := policy.(Neighbor); ok {
 		for _, near := range n.Near(table) {
 			answer.Near = append(answer.Near, &placementpb.Near{Group: near.Group, Columns: near.Columns})

@@ -71,10 +71,14 @@ func subjectOf(pin catalog.NodePin) string {
 	return "database"
 }
 
+func (a *Admin) responds(ctx context.Context, node object.NodeID) bool {
+	ctx, cancel := context.WithTimeout(ctx, pingTimeout)
+	defer cancel()
+	return a.Ping(ctx, node) == nil
+}
+
 func (a *Admin) move(ctx context.Context, wanted catalog.NodePin) error {
-	pingCtx, cancel := context.WithTimeout(ctx, pingTimeout)
-	responds := a.Ping(pingCtx, wanted.Node) == nil
-	cancel()
+	responds := a.responds(ctx, wanted.Node)
 	var previous *catalog.NodePin
 	attempted := false
 	err := a.update(ctx, func(snap *catalog.Snapshot, next *catalog.Cluster) error {
@@ -132,10 +136,14 @@ func (a *Admin) interruptMove(ctx context.Context, wanted catalog.NodePin, previ
 		WithHint("Repeat the statement to wait for the move, or undo it with MOVE ... TO POLICY UNPIN.")
 }
 
+func errCannotMove(pin catalog.NodePin) *pgerror.Error {
+	return pgerror.New(pgerror.ObjectNotInPrerequisiteState, "cannot move the %s to node %q", subjectOf(pin), pin.Node)
+}
+
 // checkDestination fails unless the allocator can follow a pin now.
 func checkDestination(snap *catalog.Snapshot, pin catalog.NodePin, responds bool) error {
 	node := snap.Cluster.Node(pin.Node)
-	rejected := pgerror.New(pgerror.ObjectNotInPrerequisiteState, "cannot move the %s to node %q", subjectOf(pin), pin.Node)
+	rejected := errCannotMove(pin)
 	switch {
 	case node == nil:
 		return errUnknownNode(pin.Node)

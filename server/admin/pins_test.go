@@ -118,3 +118,37 @@ func TestMoveGroup(t *testing.T) {
 		})
 	}
 }
+
+func TestGiveNode(t *testing.T) {
+	a, r := newAdmin(5)
+	c := &r.snap.Cluster
+	c.Version, r.snap.Groups = format.Version, map[object.TableID]*catalog.Table{1: {}}
+	c.Nodes[0].Labels = map[string]string{"region": "us"}
+	for i := 1; i < len(c.Nodes); i++ {
+		c.Nodes[i].Labels = map[string]string{"region": "eu"}
+	}
+	r.snap.Partitions[0].Require = c.Nodes[1].Labels
+	a.Ping = func(_ context.Context, node object.NodeID) error {
+		return map[object.NodeID]error{"n5": errors.New("silent")}[node]
+	}
+	c.SetPin(catalog.NewGroupPin(object.NewID(1, []byte("user's")), "n2"))
+	for _, step := range []struct {
+		group string
+		node  object.NodeID
+		want  string // a part of the error, or the placement group's node
+	}{
+		{"a", "n9", "42704"}, {"a", "n1", "labels that the node lacks"}, {"a", "n5", "does not respond"}, {"a", "n2", "has the node"},
+		{"user's", "n3", "n2"}, {"a", "", "n4"}, {"a", "n3", "n3"}, {"b", "", "n4"}, {"c", "", "no free node"}, {"c", "n5", "last free node"},
+	} {
+		group, before := object.NewID(1, []byte(step.group)), describePins(c.GroupPins)
+		got := outcome(nil, a.GiveNode(t.Context(), group, step.node))
+		if after := describePins(c.GroupPins); got == "" {
+			got = string(c.GroupPin(group).Node)
+		} else if after != before {
+			t.Errorf("%+v has failed, but has changed the pins from %s to %s", step, before, after)
+		}
+		if !strings.Contains(got, step.want) {
+			t.Errorf("%+v: got %q", step, got)
+		}
+	}
+}

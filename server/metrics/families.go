@@ -146,6 +146,7 @@ var sections = []struct {
 		{"ssmr_rebalance_failures_total", counter, "", "Rounds of rebalancing that failed. ssmr.rebalancing shows the error.", fromCounter("rebalance_failures")},
 		{"ssmr_rebalance_moves_total", counter, "", "Placement groups that rebalancing has moved.", fromCounter("rebalance_moves")},
 		{"ssmr_rebalance_dropped_moves_total", counter, "", "Requested moves that rebalancing did not execute, for example because of the move budget or a lock.", fromCounter("rebalance_dropped_moves")},
+		{"ssmr_rebalance_rejected_terms_total", counter, "", "Times that the limits or the node that a plugin wants for a placement group could not be applied.", fromCounter("rebalance_rejected_terms")},
 		{"ssmr_plugins", gauge, "state", "Plugins on this node, by their state in ssmr.policies.",
 			serving(func(s *Serving, out series) {
 				for state, n := range s.Plugins {

@@ -14,6 +14,7 @@ import (
 	"github.com/ssmr/ssmr/internal/lib/backoff"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/observe/workload"
+	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/planner/status"
 	"github.com/ssmr/ssmr/plugins/placement"
 )
@@ -35,6 +36,9 @@ type Dependencies struct {
 	Oracle   Oracle
 	Policies Policies
 	Monitor  Monitor
+	Tenants  Tenants
+	// GiveNode gives a placement group a node, or any free one if node is empty. See admin.Admin.GiveNode.
+	GiveNode func(ctx context.Context, group object.ID, node object.NodeID) error
 	Samples  workload.Source
 	// Active reports whether this node leads the oracle, and no disk is full.
 	Active func() bool
@@ -50,6 +54,8 @@ type Oracle interface {
 // Policies calls placement policies. registry.Registry implements it and documents the methods.
 type Policies interface {
 	Rebalances(t *catalog.Table) (defaults placement.Budget, ok bool)
+	Governs(t *catalog.Table) bool
+	Describe(t *catalog.Table) (table *placement.Table, reads []int, err error)
 	Rebalance(ctx context.Context, t *catalog.Table, region string, b *placement.Balance) (moves []placement.Move, version string, err error)
 }
 
@@ -57,12 +63,20 @@ type Policies interface {
 type Monitor interface {
 	// BusyGroups returns the placement groups that the nodes have counted commands for, with their rates.
 	BusyGroups(ctx context.Context) ([]status.PlacementGroup, error)
+	// Groups returns all placement groups that have the given descriptors; see status.Source.
+	Groups(ctx context.Context, snap *catalog.Snapshot, descriptors map[object.TableID]*catalog.Table, admit func(object.ID) error) ([]status.PlacementGroup, error)
 	// LocateGroups sets each group's location, and omits the groups that have none.
 	LocateGroups(ctx context.Context, groups []status.PlacementGroup) ([]status.PlacementGroup, error)
 	// MeasureGroups sets the sizes of located groups. It omits those that it cannot get quickly.
 	MeasureGroups(ctx context.Context, groups []status.PlacementGroup)
 	// GroupWork returns the cumulative work of the placement groups that have any.
 	GroupWork(ctx context.Context) (map[object.ID]status.Work, error)
+}
+
+// Tenants reads the rows of placement groups and stores their limits. move.Service implements it and documents the methods.
+type Tenants interface {
+	ReadTenants(ctx context.Context, t *catalog.Table, columns []int, groups []object.ID, visit func(object.ID, []datum.Datum) error) error
+	ChangeLimits(ctx context.Context, kind object.TableID, edit func(*catalog.LimitSet)) error
 }
 
 // Loop periodically asks placement policies for moves and executes them.
@@ -78,7 +92,7 @@ type Loop struct {
 	history        loadHistory
 	nextLevelBatch time.Time
 
-	rounds, failures, moved, dropped atomic.Int64
+	rounds, failures, moved, dropped, rejected atomic.Int64
 
 	mu       sync.Mutex
 	statuses map[object.TableID]status.Rebalancing // guarded by mu
@@ -91,6 +105,8 @@ type groupName struct {
 	leveled  bool // see isLeveled; the policy is not called
 	// nextRound and nextBatch are the earliest times to plan again and to move more groups.
 	nextRound, nextBatch time.Time
+	nextSweep            time.Time // see withIdleGroups
+	rejection            string    // the latest reason for rejecting terms that was logged
 }
 
 // New returns a Loop, which does nothing until Run is called.
@@ -191,5 +207,6 @@ func (l *Loop) Counters() []status.Counter {
 		{Name: "rebalance_failures", Value: l.failures.Load()},
 		{Name: "rebalance_moves", Value: l.moved.Load()},
 		{Name: "rebalance_dropped_moves", Value: l.dropped.Load()},
+		{Name: "rebalance_rejected_terms", Value: l.rejected.Load()},
 	}
 }

@@ -41,6 +41,7 @@ type fakeCluster struct {
 	stuck    map[object.ID]catalog.MoveResult // the results for groups that do not arrive
 	requests []catalog.MoveRequest
 	movedAt  []time.Time
+	fakeTenants
 }
 
 func testTable(id, groups object.TableID) *catalog.Table {
@@ -70,7 +71,7 @@ func start(t *testing.T, groups int) (*fakeCluster, *Loop) {
 		id := idOf(peopleGroups, fmt.Sprintf("%04d", i))
 		c.where[id], c.busy = object.PartitionID(1+i%4), append(c.busy, status.PlacementGroup{ID: id, CommandsPerSecond: 1})
 	}
-	loop := New(Dependencies{Oracle: c, Policies: c, Monitor: c, Samples: c, Active: func() bool {
+	loop := New(Dependencies{Oracle: c, Policies: c, Monitor: c, Tenants: c, GiveNode: c.giveNode, Samples: c, Logger: c.logger(), Active: func() bool {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		return !c.inactive

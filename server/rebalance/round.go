@@ -28,6 +28,8 @@ type round struct {
 	id     object.TableID
 	work   map[object.ID]status.Work
 	report status.Rebalancing
+	// answers holds the calls in which the policy has returned terms.
+	answers []answer
 }
 
 func (r *round) run(ctx context.Context, busy []status.PlacementGroup) {
@@ -35,13 +37,14 @@ func (r *round) run(ctx context.Context, busy []status.PlacementGroup) {
 	defer cancel()
 	defer r.publish()
 	busy = slices.DeleteFunc(slices.Clone(busy), func(g status.PlacementGroup) bool { return g.ID.Table() != r.id })
-	if len(busy) == 0 {
+	if busy = r.withIdleGroups(ctx, busy); len(busy) == 0 {
 		r.report.Status = "No moves: the placement groups are not in use."
 		return
 	}
 	r.rounds.Add(1)
 	moves, err := r.plan(ctx, busy)
 	r.nextRound = time.Now().Add(min(planningPauseFactor*time.Since(r.report.Started), maxPlanningPause))
+	r.applyTerms(ctx)
 	r.finish(ctx, moves, err)
 }
 
@@ -51,13 +54,16 @@ func (r *round) finish(ctx context.Context, moves []groupMove, err error) {
 		r.report.Requested = len(moves)
 		err = r.execute(ctx, moves)
 		r.dropped.Add(int64(r.report.Requested - r.report.Moved))
-		r.log.Info("rebalanced placement groups", "name", r.table.ForPolicy().Placement.Group.Name, "policy", r.report.Policy, "requested", len(moves), "moved", r.report.Moved)
+		r.log.Info("rebalanced placement groups", "name", r.name(), "policy", r.report.Policy, "requested", len(moves), "moved", r.report.Moved)
 	}
 	if err != nil { // the error may quote a key, so it is not logged
 		r.failures.Add(1)
 		r.report.Status = fmt.Sprintf("The round failed: %v.", err)
 	}
 }
+
+// name returns the name of the placement groups, for the log.
+func (r *round) name() string { return r.table.ForPolicy().Placement.Group.Name }
 
 // publish makes the round's progress visible in Loop.Statuses.
 func (r *round) publish() {
@@ -77,6 +83,7 @@ func (r *round) plan(ctx context.Context, busy []status.PlacementGroup) ([]group
 	if !ok {
 		return nil, nil
 	}
+	tenants := r.readTenants(ctx, groups)
 	regional := r.deps.Oracle.Catalog().RegionTable(r.table)
 	byRegion := make(map[string][]status.PlacementGroup)
 	for _, g := range groups {
@@ -88,10 +95,14 @@ func (r *round) plan(ctx context.Context, busy []status.PlacementGroup) ([]group
 	for _, region := range slices.Sorted(maps.Keys(byRegion)) {
 		groups := byRegion[region]
 		b := r.balanceOf(groups, budget.Cooldown)
+		tenants.addTo(b, groups)
 		r.report.Groups, r.report.Samples = r.report.Groups+len(b.Groups), r.report.Samples+len(b.Samples)
 		requested, version, err := r.deps.Policies.Rebalance(ctx, r.table, region, b)
 		if err != nil {
 			return nil, err
+		}
+		if b.Terms = tenants.informedTerms(b.Terms, groups); len(b.Terms) > 0 {
+			r.answers = append(r.answers, answer{b, groups, version})
 		}
 		for _, m := range requested {
 			moves = append(moves, groupMove{
@@ -149,6 +160,9 @@ func (r *round) balanceOf(groups []status.PlacementGroup, cooldown time.Duration
 			CommandsPerSecond: g.CommandsPerSecond, Regions: g.Regions, InCooldown: cooling,
 		}
 		w := r.work[g.ID]
+		if g.Work != nil {
+			w = *g.Work
+		}
 		b.Groups[i].RowsRead, b.Groups[i].RowsWritten, b.Groups[i].ExecutionTime = w.RowsRead, w.RowsWritten, w.Time
 		if g.Size != nil {
 			b.Groups[i].Objects, b.Groups[i].Bytes = g.Size.Objects, g.Size.Bytes

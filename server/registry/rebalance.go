@@ -35,6 +35,32 @@ func (r *Registry) Rebalances(t *catalog.Table) (defaults placement.Budget, ok b
 	return placement.Budget{MovesPerSecond: placement.DefaultMovesPerSecond}, a != nil && a.version == t.Version && a.rebalances
 }
 
+// Governs reports whether the table's policy decides the limits and nodes of placement groups. Call it after Rebalances.
+func (r *Registry) Governs(t *catalog.Table) bool {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	a := r.capabilities[t.ID]
+	return t.Placement.IsPlugin && a != nil && a.version == t.Version && a.governs
+}
+
+// Describe returns a table as its plugin sees it, and the indexes of the columns that the plugin reads.
+func (r *Registry) Describe(t *catalog.Table) (table *placement.Table, reads []int, _ error) {
+	d, err := r.tableInfoFor(t)
+	if err != nil {
+		return nil, nil, err
+	}
+	r.configureTable(t)
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	switch a := r.capabilities[t.ID]; {
+	case a == nil || a.version != t.Version || !a.failed.IsZero():
+		return nil, nil, fmt.Errorf("the plugin has not accepted table %q", t.Name)
+	case a.reads != nil:
+		return &d.table, a.reads, nil
+	}
+	return &d.table, slices.DeleteFunc(allIndexes(len(t.Columns)), func(c int) bool { return t.Columns[c].Dropped }), nil
+}
+
 // Rebalance sets b.Table and b.Partitions, and asks the table's policy which of b.Groups to move. It returns the
 // allowed moves, at most one for each group, and the policy's version. The caller executes the moves.
 //

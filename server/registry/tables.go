@@ -35,6 +35,7 @@ type tableCapabilities struct {
 	reads           []int          // sorted indexes of the columns to send; nil means all
 	objectwise      bool           // results of Place may be cached
 	rebalances      bool           // the plugin implements Rebalance
+	governs         bool           // Rebalance returns terms
 	near            []relatedGroup // placement groups whose locations the plugin needs
 	failed          time.Time      // when Configure failed; zero if it succeeded
 }
@@ -335,7 +336,7 @@ func (r *Registry) fetchCapabilities(ctx context.Context, plugin *host.Plugin, t
 	if err != nil {
 		return nil, err
 	}
-	out := &tableCapabilities{version: t.Version, process: resp.Process, objectwise: resp.Objectwise, rebalances: resp.Rebalances}
+	out := &tableCapabilities{version: t.Version, process: resp.Process, objectwise: resp.Objectwise, rebalances: resp.Rebalances, governs: resp.Governs}
 	if out.relocateColumns, err = columnsOf(t, resp.ReplaceColumns); err != nil {
 		return nil, err
 	}

@@ -16,13 +16,19 @@ import (
 // example builds an example plugin, starts a server that can load it, and runs the SQL in the example's README.
 func example(t *testing.T, name string, flags ...string) *harness.Cluster {
 	t.Helper()
+	return exampleOn(t, 1, name, flags...)
+}
+
+// exampleOn is example with any number of nodes.
+func exampleOn(t *testing.T, nodes int, name string, flags ...string) *harness.Cluster {
+	t.Helper()
 	dir := t.TempDir()
 	out, err := exec.Command("go", "build", "-o", filepath.Join(dir, name+"-policy"), "github.com/ssmr/ssmr/plugins/examples/"+name).CombinedOutput()
 	if err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	// The long timeout keeps a slow machine from triggering the fallback policy.
-	cluster := harness.Start(t, 1, append(flags, "--plugins-dir", dir, "--plugins-call-timeout", "10s")...)
+	cluster := harness.Start(t, nodes, append(flags, "--plugins-dir", dir, "--plugins-call-timeout", "10s")...)
 	paste(t, cluster, blocksOf(t, filepath.Join(root, "plugins/examples", name, "README.md"), "sql"))
 	return cluster
 }
@@ -78,6 +84,22 @@ func TestTenant(t *testing.T) {
 	becomes(t, cluster, "3 3", "SELECT min(_partition)::text || ' ' || max(_partition)::text FROM invoice WHERE tenant = 'acme'")
 	becomes(t, cluster, "3", "SELECT _partition::text FROM payment WHERE id = 1")
 	becomes(t, cluster, "1", "SELECT count(*)::text FROM invoice WHERE _partition <> 3")
+}
+
+// TestPlans follows the README of plugins/examples/plans, in which a tenant's plan decides its limits and its node.
+func TestPlans(t *testing.T) {
+	t.Parallel()
+	const terms = `SELECT string_agg(concat_ws(' ', key, pg_size_pretty(size_limit), rate_limit, pinned_node, nullif(leader = pinned_node, true)), ', ' ORDER BY key)
+		FROM ssmr.groups JOIN ssmr.partitions USING (partition)`
+	cluster := exampleOn(t, 2, "plans")
+	conn := harness.Connect(t, cluster.Nodes[0])
+	becomes(t, cluster, "7 1024 GB n2, 8 100 MB 10000", terms)
+	harness.MustExec(t, conn, "UPDATE tenant SET plan = 'enterprise' WHERE id = 8")
+	becomes(t, cluster, "Rejected terms: 1. The first: no free node can lead the placement group.", "SELECT coalesce(max(status), '') FROM ssmr.rebalancing")
+	becomes(t, cluster, "7 1024 GB n2, 8 1024 GB", terms)
+	harness.MustExec(t, conn, "UPDATE tenant SET plan = 'starter' WHERE id IN (7, 8)")
+	becomes(t, cluster, "7 100 MB 10000, 8 100 MB 10000", terms)
+	becomes(t, cluster, "0", "SELECT count(*)::text FROM ssmr.groups WHERE pinned")
 }
 
 // TestRooms follows the README of plugins/examples/rooms, in which busy rooms that share a partition are spread

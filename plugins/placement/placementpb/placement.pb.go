@@ -244,7 +244,10 @@ type ConfigureResponse struct {
 	// True if the server should call Rebalance for the table's placement groups.
 	Rebalances bool `protobuf:"varint,5,opt,name=rebalances,proto3" json:"rebalances,omitempty"`
 	// Related placement groups whose locations Place and Replace need.
-	Near          []*Near `protobuf:"bytes,6,rep,name=near,proto3" json:"near,omitempty"`
+	Near []*Near `protobuf:"bytes,6,rep,name=near,proto3" json:"near,omitempty"`
+	// True if the plugin returns RebalanceResponse.terms. It needs rebalances. About once a minute,
+	// the request then also lists the placement groups that are not in use.
+	Governs       bool `protobuf:"varint,7,opt,name=governs,proto3" json:"governs,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -319,6 +322,13 @@ func (x *ConfigureResponse) GetNear() []*Near {
 		return x.Near
 	}
 	return nil
+}
+
+func (x *ConfigureResponse) GetGoverns() bool {
+	if x != nil {
+		return x.Governs
+	}
+	return false
 }
 
 // Near describes how to find a placement group that is related to an object, much like a
@@ -1065,6 +1075,7 @@ type RebalanceRequest struct {
 	Partitions    []*Partition           `protobuf:"bytes,3,rep,name=partitions,proto3" json:"partitions,omitempty"`                                                                     // in ascending order of id; never empty
 	Groups        []*Group               `protobuf:"bytes,4,rep,name=groups,proto3" json:"groups,omitempty"`                                                                             // the busiest placement groups and those in samples, busiest first
 	Samples       []*Sample              `protobuf:"bytes,5,rep,name=samples,proto3" json:"samples,omitempty"`                                                                           // recent transactions that accessed these groups, oldest first
+	TenantTable   *Table                 `protobuf:"bytes,6,opt,name=tenant_table,json=tenantTable,proto3" json:"tenant_table,omitempty"`                                                // the table that has one row for each group, if there is one
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1130,6 +1141,13 @@ func (x *RebalanceRequest) GetGroups() []*Group {
 func (x *RebalanceRequest) GetSamples() []*Sample {
 	if x != nil {
 		return x.Samples
+	}
+	return nil
+}
+
+func (x *RebalanceRequest) GetTenantTable() *Table {
+	if x != nil {
+		return x.TenantTable
 	}
 	return nil
 }
@@ -1214,8 +1232,11 @@ type Group struct {
 	RowsRead        int64 `protobuf:"varint,9,opt,name=rows_read,json=rowsRead,proto3" json:"rows_read,omitempty"`
 	RowsWritten     int64 `protobuf:"varint,10,opt,name=rows_written,json=rowsWritten,proto3" json:"rows_written,omitempty"`
 	ExecutionMicros int64 `protobuf:"varint,11,opt,name=execution_micros,json=executionMicros,proto3" json:"execution_micros,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// The group's row in RebalanceRequest.tenant_table, with one element for each column. Columns
+	// outside that table's read_columns are NULL. It is empty if the row is missing or unavailable.
+	Row           []*Value `protobuf:"bytes,12,rep,name=row,proto3" json:"row,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Group) Reset() {
@@ -1325,20 +1346,81 @@ func (x *Group) GetExecutionMicros() int64 {
 	return 0
 }
 
+func (x *Group) GetRow() []*Value {
+	if x != nil {
+		return x.Row
+	}
+	return nil
+}
+
+type Value struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Text          string                 `protobuf:"bytes,1,opt,name=text,proto3" json:"text,omitempty"` // in PostgreSQL's text format
+	Null          bool                   `protobuf:"varint,2,opt,name=null,proto3" json:"null,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Value) Reset() {
+	*x = Value{}
+	mi := &file_placement_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Value) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Value) ProtoMessage() {}
+
+func (x *Value) ProtoReflect() protoreflect.Message {
+	mi := &file_placement_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Value.ProtoReflect.Descriptor instead.
+func (*Value) Descriptor() ([]byte, []int) {
+	return file_placement_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *Value) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
+func (x *Value) GetNull() bool {
+	if x != nil {
+		return x.Null
+	}
+	return false
+}
+
 type RebalanceResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The moves, most important first, because the table's move budget may not allow all of them.
 	Moves []*GroupMove `protobuf:"bytes,1,rep,name=moves,proto3" json:"moves,omitempty"`
 	// A sentence that explains the decision, especially if there are no moves. The view
 	// ssmr.rebalancing shows it.
-	Status        string `protobuf:"bytes,2,opt,name=status,proto3" json:"status,omitempty"`
+	Status string `protobuf:"bytes,2,opt,name=status,proto3" json:"status,omitempty"`
+	// The limits and the node that groups should have. A group that is not listed keeps its terms.
+	Terms         []*Terms `protobuf:"bytes,3,rep,name=terms,proto3" json:"terms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RebalanceResponse) Reset() {
 	*x = RebalanceResponse{}
-	mi := &file_placement_proto_msgTypes[18]
+	mi := &file_placement_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1350,7 +1432,7 @@ func (x *RebalanceResponse) String() string {
 func (*RebalanceResponse) ProtoMessage() {}
 
 func (x *RebalanceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_placement_proto_msgTypes[18]
+	mi := &file_placement_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1363,7 +1445,7 @@ func (x *RebalanceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebalanceResponse.ProtoReflect.Descriptor instead.
 func (*RebalanceResponse) Descriptor() ([]byte, []int) {
-	return file_placement_proto_rawDescGZIP(), []int{18}
+	return file_placement_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *RebalanceResponse) GetMoves() []*GroupMove {
@@ -1380,6 +1462,82 @@ func (x *RebalanceResponse) GetStatus() string {
 	return ""
 }
 
+func (x *RebalanceResponse) GetTerms() []*Terms {
+	if x != nil {
+		return x.Terms
+	}
+	return nil
+}
+
+type Terms struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Group uint32                 `protobuf:"varint,1,opt,name=group,proto3" json:"group,omitempty"` // 0-based index into RebalanceRequest.groups
+	// Bytes, and rows read or written per second. 0 selects the default, and -1 means no limit.
+	SizeLimit     int64  `protobuf:"varint,2,opt,name=size_limit,json=sizeLimit,proto3" json:"size_limit,omitempty"`
+	RateLimit     int64  `protobuf:"varint,3,opt,name=rate_limit,json=rateLimit,proto3" json:"rate_limit,omitempty"`
+	Node          string `protobuf:"bytes,4,opt,name=node,proto3" json:"node,omitempty"` // the node to give to the group, "*" for any free one, or empty for none
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Terms) Reset() {
+	*x = Terms{}
+	mi := &file_placement_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Terms) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Terms) ProtoMessage() {}
+
+func (x *Terms) ProtoReflect() protoreflect.Message {
+	mi := &file_placement_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Terms.ProtoReflect.Descriptor instead.
+func (*Terms) Descriptor() ([]byte, []int) {
+	return file_placement_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *Terms) GetGroup() uint32 {
+	if x != nil {
+		return x.Group
+	}
+	return 0
+}
+
+func (x *Terms) GetSizeLimit() int64 {
+	if x != nil {
+		return x.SizeLimit
+	}
+	return 0
+}
+
+func (x *Terms) GetRateLimit() int64 {
+	if x != nil {
+		return x.RateLimit
+	}
+	return 0
+}
+
+func (x *Terms) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
 type GroupMove struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Group         uint32                 `protobuf:"varint,1,opt,name=group,proto3" json:"group,omitempty"` // 0-based index into RebalanceRequest.groups
@@ -1391,7 +1549,7 @@ type GroupMove struct {
 
 func (x *GroupMove) Reset() {
 	*x = GroupMove{}
-	mi := &file_placement_proto_msgTypes[19]
+	mi := &file_placement_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1403,7 +1561,7 @@ func (x *GroupMove) String() string {
 func (*GroupMove) ProtoMessage() {}
 
 func (x *GroupMove) ProtoReflect() protoreflect.Message {
-	mi := &file_placement_proto_msgTypes[19]
+	mi := &file_placement_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1416,7 +1574,7 @@ func (x *GroupMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupMove.ProtoReflect.Descriptor instead.
 func (*GroupMove) Descriptor() ([]byte, []int) {
-	return file_placement_proto_rawDescGZIP(), []int{19}
+	return file_placement_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *GroupMove) GetGroup() uint32 {
@@ -1461,7 +1619,7 @@ const file_placement_proto_rawDesc = "" +
 	"\aoptions\x18\x02 \x03(\v20.ssmr.placement.v1.ConfigureRequest.OptionsEntryR\aoptions\x1a:\n" +
 	"\fOptionsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa2\x02\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xbc\x02\n" +
 	"\x11ConfigureResponse\x124\n" +
 	"\x05error\x18\x01 \x01(\v2\x1e.ssmr.placement.v1.OptionErrorR\x05error\x12'\n" +
 	"\x0freplace_columns\x18\x02 \x03(\tR\x0ereplaceColumns\x12A\n" +
@@ -1472,7 +1630,8 @@ const file_placement_proto_rawDesc = "" +
 	"\n" +
 	"rebalances\x18\x05 \x01(\bR\n" +
 	"rebalances\x12+\n" +
-	"\x04near\x18\x06 \x03(\v2\x17.ssmr.placement.v1.NearR\x04near\"6\n" +
+	"\x04near\x18\x06 \x03(\v2\x17.ssmr.placement.v1.NearR\x04near\x12\x18\n" +
+	"\agoverns\x18\a \x01(\bR\agoverns\"6\n" +
 	"\x04Near\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x18\n" +
 	"\acolumns\x18\x02 \x03(\tR\acolumns\"#\n" +
@@ -1538,7 +1697,7 @@ const file_placement_proto_rawDesc = "" +
 	"\bcapacity\x18\t \x01(\x03R\bcapacity\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xef\x02\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xac\x03\n" +
 	"\x10RebalanceRequest\x12.\n" +
 	"\x05table\x18\x01 \x01(\v2\x18.ssmr.placement.v1.TableR\x05table\x12J\n" +
 	"\aoptions\x18\x02 \x03(\v20.ssmr.placement.v1.RebalanceRequest.OptionsEntryR\aoptions\x12<\n" +
@@ -1546,14 +1705,15 @@ const file_placement_proto_rawDesc = "" +
 	"partitions\x18\x03 \x03(\v2\x1c.ssmr.placement.v1.PartitionR\n" +
 	"partitions\x120\n" +
 	"\x06groups\x18\x04 \x03(\v2\x18.ssmr.placement.v1.GroupR\x06groups\x123\n" +
-	"\asamples\x18\x05 \x03(\v2\x19.ssmr.placement.v1.SampleR\asamples\x1a:\n" +
+	"\asamples\x18\x05 \x03(\v2\x19.ssmr.placement.v1.SampleR\asamples\x12;\n" +
+	"\ftenant_table\x18\x06 \x01(\v2\x18.ssmr.placement.v1.TableR\vtenantTable\x1a:\n" +
 	"\fOptionsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"c\n" +
 	"\x06Sample\x12\x16\n" +
 	"\x06groups\x18\x01 \x03(\rR\x06groups\x12)\n" +
 	"\x10other_partitions\x18\x02 \x03(\rR\x0fotherPartitions\x12\x16\n" +
-	"\x06weight\x18\x03 \x01(\x01R\x06weight\"\xb8\x03\n" +
+	"\x06weight\x18\x03 \x01(\x01R\x06weight\"\xe4\x03\n" +
 	"\x05Group\x12\x10\n" +
 	"\x03key\x18\x01 \x03(\tR\x03key\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\rR\tpartition\x12\x18\n" +
@@ -1567,13 +1727,25 @@ const file_placement_proto_rawDesc = "" +
 	"\trows_read\x18\t \x01(\x03R\browsRead\x12!\n" +
 	"\frows_written\x18\n" +
 	" \x01(\x03R\vrowsWritten\x12)\n" +
-	"\x10execution_micros\x18\v \x01(\x03R\x0fexecutionMicros\x1a:\n" +
+	"\x10execution_micros\x18\v \x01(\x03R\x0fexecutionMicros\x12*\n" +
+	"\x03row\x18\f \x03(\v2\x18.ssmr.placement.v1.ValueR\x03row\x1a:\n" +
 	"\fRegionsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x01R\x05value:\x028\x01\"_\n" +
+	"\x05value\x18\x02 \x01(\x01R\x05value:\x028\x01\"/\n" +
+	"\x05Value\x12\x12\n" +
+	"\x04text\x18\x01 \x01(\tR\x04text\x12\x12\n" +
+	"\x04null\x18\x02 \x01(\bR\x04null\"\x8f\x01\n" +
 	"\x11RebalanceResponse\x122\n" +
 	"\x05moves\x18\x01 \x03(\v2\x1c.ssmr.placement.v1.GroupMoveR\x05moves\x12\x16\n" +
-	"\x06status\x18\x02 \x01(\tR\x06status\"W\n" +
+	"\x06status\x18\x02 \x01(\tR\x06status\x12.\n" +
+	"\x05terms\x18\x03 \x03(\v2\x18.ssmr.placement.v1.TermsR\x05terms\"o\n" +
+	"\x05Terms\x12\x14\n" +
+	"\x05group\x18\x01 \x01(\rR\x05group\x12\x1d\n" +
+	"\n" +
+	"size_limit\x18\x02 \x01(\x03R\tsizeLimit\x12\x1d\n" +
+	"\n" +
+	"rate_limit\x18\x03 \x01(\x03R\trateLimit\x12\x12\n" +
+	"\x04node\x18\x04 \x01(\tR\x04node\"W\n" +
 	"\tGroupMove\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\rR\x05group\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\rR\tpartition\x12\x16\n" +
@@ -1598,7 +1770,7 @@ func file_placement_proto_rawDescGZIP() []byte {
 	return file_placement_proto_rawDescData
 }
 
-var file_placement_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
+var file_placement_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
 var file_placement_proto_goTypes = []any{
 	(*DescribeRequest)(nil),   // 0: ssmr.placement.v1.DescribeRequest
 	(*DescribeResponse)(nil),  // 1: ssmr.placement.v1.DescribeResponse
@@ -1618,54 +1790,59 @@ var file_placement_proto_goTypes = []any{
 	(*RebalanceRequest)(nil),  // 15: ssmr.placement.v1.RebalanceRequest
 	(*Sample)(nil),            // 16: ssmr.placement.v1.Sample
 	(*Group)(nil),             // 17: ssmr.placement.v1.Group
-	(*RebalanceResponse)(nil), // 18: ssmr.placement.v1.RebalanceResponse
-	(*GroupMove)(nil),         // 19: ssmr.placement.v1.GroupMove
-	nil,                       // 20: ssmr.placement.v1.DescribeRequest.OptionsEntry
-	nil,                       // 21: ssmr.placement.v1.ConfigureRequest.OptionsEntry
-	nil,                       // 22: ssmr.placement.v1.PlaceRequest.OptionsEntry
-	nil,                       // 23: ssmr.placement.v1.Partition.LabelsEntry
-	nil,                       // 24: ssmr.placement.v1.RebalanceRequest.OptionsEntry
-	nil,                       // 25: ssmr.placement.v1.Group.RegionsEntry
+	(*Value)(nil),             // 18: ssmr.placement.v1.Value
+	(*RebalanceResponse)(nil), // 19: ssmr.placement.v1.RebalanceResponse
+	(*Terms)(nil),             // 20: ssmr.placement.v1.Terms
+	(*GroupMove)(nil),         // 21: ssmr.placement.v1.GroupMove
+	nil,                       // 22: ssmr.placement.v1.DescribeRequest.OptionsEntry
+	nil,                       // 23: ssmr.placement.v1.ConfigureRequest.OptionsEntry
+	nil,                       // 24: ssmr.placement.v1.PlaceRequest.OptionsEntry
+	nil,                       // 25: ssmr.placement.v1.Partition.LabelsEntry
+	nil,                       // 26: ssmr.placement.v1.RebalanceRequest.OptionsEntry
+	nil,                       // 27: ssmr.placement.v1.Group.RegionsEntry
 }
 var file_placement_proto_depIdxs = []int32{
-	20, // 0: ssmr.placement.v1.DescribeRequest.options:type_name -> ssmr.placement.v1.DescribeRequest.OptionsEntry
+	22, // 0: ssmr.placement.v1.DescribeRequest.options:type_name -> ssmr.placement.v1.DescribeRequest.OptionsEntry
 	9,  // 1: ssmr.placement.v1.ConfigureRequest.table:type_name -> ssmr.placement.v1.Table
-	21, // 2: ssmr.placement.v1.ConfigureRequest.options:type_name -> ssmr.placement.v1.ConfigureRequest.OptionsEntry
+	23, // 2: ssmr.placement.v1.ConfigureRequest.options:type_name -> ssmr.placement.v1.ConfigureRequest.OptionsEntry
 	6,  // 3: ssmr.placement.v1.ConfigureResponse.error:type_name -> ssmr.placement.v1.OptionError
 	5,  // 4: ssmr.placement.v1.ConfigureResponse.read_columns:type_name -> ssmr.placement.v1.ColumnNames
 	4,  // 5: ssmr.placement.v1.ConfigureResponse.near:type_name -> ssmr.placement.v1.Near
 	9,  // 6: ssmr.placement.v1.PlaceRequest.table:type_name -> ssmr.placement.v1.Table
-	22, // 7: ssmr.placement.v1.PlaceRequest.options:type_name -> ssmr.placement.v1.PlaceRequest.OptionsEntry
+	24, // 7: ssmr.placement.v1.PlaceRequest.options:type_name -> ssmr.placement.v1.PlaceRequest.OptionsEntry
 	11, // 8: ssmr.placement.v1.PlaceRequest.objects:type_name -> ssmr.placement.v1.Objects
 	14, // 9: ssmr.placement.v1.PlaceRequest.partitions:type_name -> ssmr.placement.v1.Partition
 	10, // 10: ssmr.placement.v1.Table.columns:type_name -> ssmr.placement.v1.Column
 	13, // 11: ssmr.placement.v1.Objects.values:type_name -> ssmr.placement.v1.Values
 	12, // 12: ssmr.placement.v1.Objects.near:type_name -> ssmr.placement.v1.Places
-	23, // 13: ssmr.placement.v1.Partition.labels:type_name -> ssmr.placement.v1.Partition.LabelsEntry
+	25, // 13: ssmr.placement.v1.Partition.labels:type_name -> ssmr.placement.v1.Partition.LabelsEntry
 	9,  // 14: ssmr.placement.v1.RebalanceRequest.table:type_name -> ssmr.placement.v1.Table
-	24, // 15: ssmr.placement.v1.RebalanceRequest.options:type_name -> ssmr.placement.v1.RebalanceRequest.OptionsEntry
+	26, // 15: ssmr.placement.v1.RebalanceRequest.options:type_name -> ssmr.placement.v1.RebalanceRequest.OptionsEntry
 	14, // 16: ssmr.placement.v1.RebalanceRequest.partitions:type_name -> ssmr.placement.v1.Partition
 	17, // 17: ssmr.placement.v1.RebalanceRequest.groups:type_name -> ssmr.placement.v1.Group
 	16, // 18: ssmr.placement.v1.RebalanceRequest.samples:type_name -> ssmr.placement.v1.Sample
-	25, // 19: ssmr.placement.v1.Group.regions:type_name -> ssmr.placement.v1.Group.RegionsEntry
-	19, // 20: ssmr.placement.v1.RebalanceResponse.moves:type_name -> ssmr.placement.v1.GroupMove
-	0,  // 21: ssmr.placement.v1.Policy.Describe:input_type -> ssmr.placement.v1.DescribeRequest
-	2,  // 22: ssmr.placement.v1.Policy.Configure:input_type -> ssmr.placement.v1.ConfigureRequest
-	7,  // 23: ssmr.placement.v1.Policy.Place:input_type -> ssmr.placement.v1.PlaceRequest
-	7,  // 24: ssmr.placement.v1.Policy.PlaceMany:input_type -> ssmr.placement.v1.PlaceRequest
-	7,  // 25: ssmr.placement.v1.Policy.Replace:input_type -> ssmr.placement.v1.PlaceRequest
-	15, // 26: ssmr.placement.v1.Policy.Rebalance:input_type -> ssmr.placement.v1.RebalanceRequest
-	1,  // 27: ssmr.placement.v1.Policy.Describe:output_type -> ssmr.placement.v1.DescribeResponse
-	3,  // 28: ssmr.placement.v1.Policy.Configure:output_type -> ssmr.placement.v1.ConfigureResponse
-	8,  // 29: ssmr.placement.v1.Policy.Place:output_type -> ssmr.placement.v1.PlaceResponse
-	8,  // 30: ssmr.placement.v1.Policy.PlaceMany:output_type -> ssmr.placement.v1.PlaceResponse
-	8,  // 31: ssmr.placement.v1.Policy.Replace:output_type -> ssmr.placement.v1.PlaceResponse
-	18, // 32: ssmr.placement.v1.Policy.Rebalance:output_type -> ssmr.placement.v1.RebalanceResponse
-	27, // [27:33] is the sub-list for method output_type
-	21, // [21:27] is the sub-list for method input_type
-	21, // [21:21] is the sub-list for extension type_name
-	21, // [21:21] is the sub-list for extension extendee
-	0,  // [0:21] is the sub-list for field type_name
+	9,  // 19: ssmr.placement.v1.RebalanceRequest.tenant_table:type_name -> ssmr.placement.v1.Table
+	27, // 20: ssmr.placement.v1.Group.regions:type_name -> ssmr.placement.v1.Group.RegionsEntry
+	18, // 21: ssmr.placement.v1.Group.row:type_name -> ssmr.placement.v1.Value
+	21, // 22: ssmr.placement.v1.RebalanceResponse.moves:type_name -> ssmr.placement.v1.GroupMove
+	20, // 23: ssmr.placement.v1.RebalanceResponse.terms:type_name -> ssmr.placement.v1.Terms
+	0,  // 24: ssmr.placement.v1.Policy.Describe:input_type -> ssmr.placement.v1.DescribeRequest
+	2,  // 25: ssmr.placement.v1.Policy.Configure:input_type -> ssmr.placement.v1.ConfigureRequest
+	7,  // 26: ssmr.placement.v1.Policy.Place:input_type -> ssmr.placement.v1.PlaceRequest
+	7,  // 27: ssmr.placement.v1.Policy.PlaceMany:input_type -> ssmr.placement.v1.PlaceRequest
+	7,  // 28: ssmr.placement.v1.Policy.Replace:input_type -> ssmr.placement.v1.PlaceRequest
+	15, // 29: ssmr.placement.v1.Policy.Rebalance:input_type -> ssmr.placement.v1.RebalanceRequest
+	1,  // 30: ssmr.placement.v1.Policy.Describe:output_type -> ssmr.placement.v1.DescribeResponse
+	3,  // 31: ssmr.placement.v1.Policy.Configure:output_type -> ssmr.placement.v1.ConfigureResponse
+	8,  // 32: ssmr.placement.v1.Policy.Place:output_type -> ssmr.placement.v1.PlaceResponse
+	8,  // 33: ssmr.placement.v1.Policy.PlaceMany:output_type -> ssmr.placement.v1.PlaceResponse
+	8,  // 34: ssmr.placement.v1.Policy.Replace:output_type -> ssmr.placement.v1.PlaceResponse
+	19, // 35: ssmr.placement.v1.Policy.Rebalance:output_type -> ssmr.placement.v1.RebalanceResponse
+	30, // [30:36] is the sub-list for method output_type
+	24, // [24:30] is the sub-list for method input_type
+	24, // [24:24] is the sub-list for extension type_name
+	24, // [24:24] is the sub-list for extension extendee
+	0,  // [0:24] is the sub-list for field type_name
 }
 
 func init() { file_placement_proto_init() }
@@ -1679,7 +1856,7 @@ func file_placement_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_placement_proto_rawDesc), len(file_placement_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   26,
+			NumMessages:   28,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
