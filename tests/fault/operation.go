@@ -24,6 +24,7 @@ var operations = []failure{
 	{name: "spread", help: "scatter, and then split-raft-groups", inject: spread, minNodes: replicationFactor + 1},
 	{name: "move-database", help: "move the database to a random node, and sometimes unpin it", inject: moveDatabase},
 	{name: "move-group", help: "give a placement group a random node, and sometimes take it back", inject: moveGroup},
+	{name: "limit-groups", help: "give placement groups low limits for a few seconds", inject: limitGroups},
 	{name: "join", help: "add a node", inject: join, addedNodes: 1},
 	{name: "decommission", help: "remove a node", inject: decommission, minNodes: replicationFactor + 1, removedNodes: 1},
 	{name: "drain", help: "drain a node and resume it", inject: drain, minNodes: replicationFactor},

@@ -120,6 +120,12 @@ func TestRestoresOfPlacementGroups(t *testing.T) {
 		"-choose", "nodes=4,partitions=4,subscriber,background:moves,clients=3,read-committed,form:statement,others=0")
 }
 
+// TestLimitsOfPlacementGroups limits placement groups while nodes fail, rows move and a backup is restored.
+func TestLimitsOfPlacementGroups(t *testing.T) {
+	holdVirtually(t, "-combination", "-seed", fmt.Sprint(testrand.Seed(t)), "-sequence", "limit-groups,kill,limit-groups,backup,limit-groups,oracle,restore,settle",
+		"-choose", "nodes=4,partitions=4,round-trip-ms=2,placement-groups,foreign-keys,following-tables,unique-indexes,background:moves,clients=3,read-committed,form:statement,others=0")
+}
+
 // TestNodesForPlacementGroups gives placement groups nodes while nodes fail, rows move and a backup is restored.
 func TestNodesForPlacementGroups(t *testing.T) {
 	holdVirtually(t, "-combination", "-seed", fmt.Sprint(testrand.Seed(t)), "-sequence", "move-group,kill,move-group,oracle,backup,restore,move-group,add-partitions,settle",
