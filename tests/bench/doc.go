@@ -26,6 +26,7 @@
 //	go run ./tests/bench -only scaleout         # CPU time per transaction on 3, 6 and 12 nodes
 //	go run ./tests/bench -only placement        # an ORM's transaction and writes to a reference table, with round trips of 0, 2 and 20 ms between nodes
 //	go run ./tests/bench -only pauses           # the longest client pause during a join, splits and an election
+//	go run ./tests/bench -only noisytenant -nodes 6  # the latency of tenants while another one scans, with and without a limit
 //	go run ./tests/bench -only loadtraffic      # point updates with and without bulk loads into their table
 //	go run ./tests/bench -only smallmemory      # times and peak memory with 5 GB on nodes of 512 MiB; needs 30 GB of disk
 //	go run ./tests/bench -only regroup -nodes 6 # the longest client pause while 1,000,000 rows are placed by tenant

@@ -100,7 +100,7 @@ func main() {
 	var clients, only, clusterSizes string
 	var o options
 	flag.StringVar(&clients, "clients", "", "comma-separated client counts (default 1,16,64,256; for tpcb 1,8,64); for scaleout, the clients per node (default 64)")
-	flag.DurationVar(&o.time, "time", 0, "duration of one measurement (default 5s; for scaleout and placement 3s; for changelog 20s; for migrate 30s)")
+	flag.DurationVar(&o.time, "time", 0, "duration of one measurement (default 5s; for scaleout and placement 3s; for changelog 20s; for migrate and noisytenant 30s)")
 	flag.IntVar(&o.rounds, "rounds", 2, "number of measurements per system; the systems alternate")
 	flag.IntVar(&o.backupMegabytes, "backup-megabytes", 1000, "size of the table in the backup benchmark")
 	flag.IntVar(&o.dataMegabytes, "data-megabytes", 5000, "size of the table for -only smallmemory")
@@ -139,6 +139,8 @@ func main() {
 		defaultClients, defaultTime = "64", 3*time.Second
 	case "changelog":
 		defaultClients, defaultTime = "8", 20*time.Second // several segments of the archive
+	case "noisytenant":
+		defaultTime = 30 * time.Second // the limited tenant starts with a burst
 	case "placement":
 		defaultTime = 3 * time.Second
 	}

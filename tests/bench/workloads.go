@@ -28,6 +28,7 @@ var standaloneWorkloads = []struct {
 	{"gin", "selective lookups in gin and expression indexes on 100,000 rows", runGIN},
 	{indexBuilds, "index builds on 1,000,000 rows under load (ssmr only)", runIndexBuilds},
 	{"scaleout", "CPU time per transaction on 3, 6 and 12 nodes (ssmr only)", runScaleOut},
+	{"noisytenant", "the latency of tenants while another one scans, with and without a rate limit (ssmr only)", runNoisyTenant},
 	{"pauses", "the longest client pause during a join, splits and an election (ssmr only)", runPauses},
 	{"loadtraffic", "the rate of point updates during bulk loads into their table (ssmr only)", runLoadTraffic},
 	{"smallmemory", "loading, backing up and moving 5 GB on nodes with 512 MiB (ssmr only)", runSmallMemory},
