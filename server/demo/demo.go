@@ -147,11 +147,14 @@ placement group. The help desk has an ORM's schema, and its rows are spread by h
        SHOW PLACEMENT ADVICE;
   4. Apply the advice, and watch the console's Locality view.
        APPLY PLACEMENT ADVICE;
-  5. Kill a node from another shell. Orders keep arriving, and the node restarts after %[5]s.
+  5. Find the tenant that reads the most rows, and limit it. The console's Tenants view shows its delay.
+       SELECT key, bytes, rows_read, total_delay_time, rate_limit FROM ssmr.groups ORDER BY 3 DESC LIMIT 5;
+       LIMIT GROUP tenants WHERE tenant = '%[7]s' SET (rate_limit = 1000);
+  6. Kill a node from another shell. Orders keep arriving, and the node restarts after %[5]s.
        kill -9 %[6]d
 
 To watch one node grow to six instead, run the demo with --grow.
 Press Ctrl-C to stop the demo and delete its data.`,
-		cfg.Rate, hotPartition, tenants[0], partitions, cfg.RestartAfter, last.process.pid())
+		cfg.Rate, hotPartition, tenants[0], partitions, cfg.RestartAfter, last.process.pid(), noisyTenant)
 	return b.String()
 }

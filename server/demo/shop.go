@@ -11,17 +11,21 @@ import (
 //go:embed shop.sql
 var schema string
 
-// tenants lists the shops, from the largest and busiest to the smallest.
+// tenants lists the shops, from the largest and busiest to the smallest, and then noisyTenant.
 var tenants = []string{
 	"acme", "bluebird", "copperleaf", "driftwood", "evergreen", "foxglove", "goldfinch", "harbor",
 	"ironwood", "juniper", "kestrel", "lantern", "marigold", "nutmeg", "orchard", "pinecone",
-	"quarry", "riverbend", "saffron", "thistle", "umber", "violet", "willow", "yarrow",
+	"quarry", "riverbend", "saffron", "thistle", "umber", "violet", "willow", noisyTenant,
 }
 
 const (
 	// The first hotTenants tenants start in hotPartition, which gives the user a reason to move one.
 	hotTenants   = 3
 	hotPartition = 1
+
+	// noisyTenant sends only reports, each of which reads its noisyOrders orders.
+	noisyTenant = "yarrow"
+	noisyOrders = 5000
 
 	productsPerShop  = 24
 	customersPerShop = 40
@@ -38,6 +42,7 @@ func loadShops(ctx context.Context, conn *pgx.Conn) error {
 	for rank := range tenants {
 		plans[rank], orders[rank] = planOf(rank), 20+400/(rank+1)
 	}
+	orders[len(tenants)-1] = noisyOrders
 	var batch pgx.Batch
 	batch.Queue(`INSERT INTO shop SELECT * FROM unnest($1::text[], $2::text[], $3::bigint[])`, tenants, plans, orders)
 	batch.Queue(`INSERT INTO product

@@ -11,6 +11,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/ssmr/ssmr/internal/lib/backoff"
 )
 
 const (
@@ -19,6 +21,7 @@ const (
 	requestTimeout = 15 * time.Second
 	// saleDuration is how long one of the smaller tenants is busy, before the next one takes its turn.
 	saleDuration = time.Minute
+	reportPause  = 500 * time.Millisecond
 )
 
 // sendTraffic sends up to rate requests per second until ctx ends. It drops requests if the cluster cannot keep up.
@@ -28,12 +31,10 @@ func sendTraffic(ctx context.Context, nodes []*node, rate int, events *log.Logge
 	defer ticker.Stop()
 	var reported sync.Map
 	var running sync.WaitGroup
+	running.Go(func() { sendReports(ctx, nodes) })
 	for range shopperCount {
 		running.Go(func() {
-			var s shopper
-			for _, n := range nodes {
-				s.sessions = append(s.sessions, &session{node: n, user: shopperRole})
-			}
+			s := newShopper(nodes)
 			defer s.close(ctx)
 			for {
 				select {
@@ -54,6 +55,18 @@ func sendTraffic(ctx context.Context, nodes []*node, rate int, events *log.Logge
 	running.Wait()
 }
 
+// sendReports makes noisyTenant read all of its orders twice per second, until ctx ends. It has its own client, so that a
+// rate limit delays no other request.
+func sendReports(ctx context.Context, nodes []*node) {
+	s := newShopper(nodes)
+	defer s.close(ctx)
+	for backoff.Sleep(ctx, reportPause) {
+		if conn, err := s.anyConnection(ctx); err == nil { // the other requests report failures
+			_, _ = conn.Exec(ctx, "SELECT status, sum(total) FROM orders WHERE tenant = $1 GROUP BY status", noisyTenant)
+		}
+	}
+}
+
 // isTransient reports whether err is a connection failure, a rollback or an operator intervention.
 func isTransient(err *pgconn.PgError) bool {
 	return slices.Contains([]string{"08", "40", "57"}, err.Code[:2])
@@ -62,7 +75,7 @@ func isTransient(err *pgconn.PgError) bool {
 // pickTenant chooses the tenant of a request. The hot tenants get most requests. One other tenant has a sale at any
 // time, so that the load changes while the user watches.
 func pickTenant(now time.Time) string {
-	others := tenants[hotTenants:]
+	others := tenants[hotTenants : len(tenants)-1] // without noisyTenant
 	switch percent := rand.IntN(100); {
 	case percent < 32:
 		return tenants[0]
@@ -79,6 +92,14 @@ func pickTenant(now time.Time) string {
 // shopper sends one request at a time. Like a client behind a load balancer, it uses any node that is up.
 type shopper struct {
 	sessions []*session // one per node
+}
+
+func newShopper(nodes []*node) *shopper {
+	s := new(shopper)
+	for _, n := range nodes {
+		s.sessions = append(s.sessions, &session{node: n, user: shopperRole})
+	}
+	return s
 }
 
 // sendRequest runs a random request of the given shop or, half of the time, of the help desk.

@@ -166,6 +166,12 @@ func TestDemo(t *testing.T) {
 	ordersArrive()
 	becomes("4", "SELECT DISTINCT _partition FROM orders WHERE tenant = 'acme'")
 
+	noisiest := "SELECT concat_ws(' ', key, rate_limit, total_delay_time > 0) FROM (" + find(t, out, `(SELECT .*rows_read.*) LIMIT \d+;`) + " LIMIT 1) noisiest"
+	becomes("yarrow f", noisiest)
+	harness.MustExec(t, conn, find(t, out, `(LIMIT GROUP .*;)`))
+	becomes("yarrow 1000 t", noisiest)
+	ordersArrive()
+
 	killNode(t, out)
 	d.await("n3 is down")
 	becomes("2", "SELECT count(*) FROM ssmr.nodes WHERE alive")
