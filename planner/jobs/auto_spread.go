@@ -30,10 +30,10 @@ const (
 // ../advisor/DESIGN.md.
 type spreader struct {
 	*Dependencies
+	retries schedule[tableOwner]
 
-	mu      sync.Mutex // guards the fields below
-	retries map[tableOwner]attempt
-	running map[object.OID]bool // by database
+	mu      sync.Mutex
+	running map[object.OID]bool // by database; guarded by mu
 }
 
 // tableOwner identifies the tables that one job may spread. Placement groups would tie together the tables of different owners.
@@ -52,7 +52,7 @@ func settlingTime(c *catalog.Cluster) time.Duration {
 }
 
 func newSpreader(d *Dependencies) *spreader {
-	return &spreader{Dependencies: d, retries: make(map[tableOwner]attempt), running: make(map[object.OID]bool)}
+	return &spreader{Dependencies: d, retries: schedule[tableOwner]{growth: 2}, running: make(map[object.OID]bool)}
 }
 
 // next lists at most one attempt that has not begun, in a database that has no online rewrite.
@@ -66,17 +66,16 @@ func (sp *spreader) next(ctx context.Context) ([]Job, error) {
 	}
 	sp.mu.Lock()
 	defer sp.mu.Unlock()
-	snap, now := sp.Catalog.Catalog(), time.Now() // a job may have ended in the meantime
-	due := slices.Collect(maps.Keys(dueForSpreading(snap, now)))
-	maps.DeleteFunc(sp.retries, func(_ tableOwner, r attempt) bool { return now.Sub(r.at) > maxDelay })
+	snap := sp.Catalog.Catalog() // a job may have ended in the meantime
+	due := slices.Collect(maps.Keys(dueForSpreading(snap, time.Now())))
 	due = slices.DeleteFunc(due, func(o tableOwner) bool {
 		rewriting := slices.ContainsFunc(rewrites, func(r rewrite.Record) bool { return r.Database == o.database })
-		return rewriting || sp.running[o.database] || now.Before(sp.retries[o].at)
+		return rewriting || sp.running[o.database] || !sp.retries.isDue(o, 0)
 	})
 	if len(due) == 0 {
 		return nil, nil
 	}
-	owner := slices.MinFunc(due, func(x, y tableOwner) int { return sp.retries[x].at.Compare(sp.retries[y].at) })
+	owner := slices.MinFunc(due, sp.retries.compare)
 	run := func(ctx context.Context, s Session) error {
 		return sp.attempt(ctx, s, owner, snap.Cluster.Settings.AutoSplitDelay)
 	}
@@ -87,18 +86,20 @@ func (sp *spreader) next(ctx context.Context) ([]Job, error) {
 func (sp *spreader) attempt(ctx context.Context, s Session, owner tableOwner, delay time.Duration) error {
 	sp.mu.Lock()
 	sp.running[owner.database] = true
-	next := min(2*max(delay, sp.retries[owner].delay, time.Second), maxDelay)
 	sp.mu.Unlock()
+	succeeded := false
 	defer func() {
+		if succeeded {
+			sp.retries.restart(owner, delay)
+		} else {
+			sp.retries.postpone(owner, min(2*max(delay, time.Second), maxDelay))
+		}
 		sp.mu.Lock()
 		defer sp.mu.Unlock()
 		delete(sp.running, owner.database)
-		sp.retries[owner] = attempt{time.Now().Add(next), next}
 	}()
 	err := sp.spreadTables(ctx, s, owner)
-	if err == nil {
-		next = delay
-	}
+	succeeded = err == nil
 	return err
 }
 

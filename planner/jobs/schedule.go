@@ -1,20 +1,23 @@
 package jobs
 
 import (
+	"cmp"
 	"maps"
 	"sync"
 	"time"
 )
 
 const (
-	// delayGrowth is the factor by which each pause of a schedule exceeds the previous one, up to maxDelay.
-	delayGrowth = 4
-	maxDelay    = 24 * time.Hour
+	defaultGrowth = 4
+	maxDelay      = 24 * time.Hour
 )
 
 // schedule spaces the attempts at periodic work that may be costly and futile. It is in the memory of the oracle's leader, so a new
 // leader makes each attempt once more. The zero value is ready to use, and is safe for concurrent use.
 type schedule[K comparable] struct {
+	// growth is the factor by which each pause exceeds the previous one, up to maxDelay. 0 means defaultGrowth.
+	growth time.Duration
+
 	mu   sync.Mutex
 	next map[K]attempt // guarded by mu
 }
@@ -43,6 +46,20 @@ func (s *schedule[K]) isDue(key K, first time.Duration) bool {
 func (s *schedule[K]) postpone(key K, minDelay time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	delay := max(min(delayGrowth*s.next[key].delay, maxDelay), minDelay)
+	delay := max(min(cmp.Or(s.growth, defaultGrowth)*s.next[key].delay, maxDelay), minDelay)
 	s.next[key] = attempt{time.Now().Add(delay), delay}
+}
+
+// restart records an attempt after which the pauses begin again with the given delay.
+func (s *schedule[K]) restart(key K, delay time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.next[key] = attempt{time.Now().Add(delay), delay}
+}
+
+// compare orders keys by the time of their next attempts.
+func (s *schedule[K]) compare(a, b K) int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.next[a].at.Compare(s.next[b].at)
 }
