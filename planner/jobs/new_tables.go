@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -19,17 +20,44 @@ const migrationPause = 30 * time.Second
 // tenantJoiner places the tables that a migration has added to a database with a tenant table.
 type tenantJoiner struct {
 	*Dependencies
-	attempts schedule[[sha256.Size]byte] // by the tenant table, and the versions of the new tables
+	attempts schedule[joinKey]
+	latest   atomic.Pointer[joinJobs]
+}
+
+// joinKey is a digest of a tenant table and the versions of its new tables.
+type joinKey [sha256.Size]byte
+
+// joinJobs holds the jobs that a catalog calls for, whether or not they are due.
+type joinJobs struct {
+	catalog *catalog.Snapshot
+	byKey   map[joinKey]Job
 }
 
 // list returns a job for each tenant table that has new tables to consider.
 func (tj *tenantJoiner) list(context.Context) (list []Job, _ error) {
-	snap := tj.Catalog.Catalog()
+	snap, jobs := tj.Catalog.Catalog(), tj.latest.Load()
 	if snap.Cluster.Settings.NoAutoSpread {
 		return nil, nil
 	}
+	if jobs == nil || jobs.catalog != snap {
+		jobs = &joinJobs{snap, tj.findJobs(snap)}
+		tj.latest.Store(jobs)
+	}
+	for key, j := range jobs.byKey {
+		if tj.attempts.isDue(key, migrationPause) {
+			list = append(list, j)
+		}
+	}
+	return list, nil
+}
+
+func (tj *tenantJoiner) findJobs(snap *catalog.Snapshot) map[joinKey]Job {
+	jobs := make(map[joinKey]Job)
 	for id, g := range snap.Groups {
 		if g.InSchemaGroup() || g.Rules.Restricts() || snap.InStagedSchema(g) || snap.Temporary(g) {
+			continue
+		}
+		if s := snap.SchemaByID(g.Schema); s == nil || snap.Cluster.DatabasePin(s.Database) != nil {
 			continue
 		}
 		tenant := catalog.TenantTable(catalog.GroupTables(snap.GroupedTables, id))
@@ -38,17 +66,17 @@ func (tj *tenantJoiner) list(context.Context) (list []Job, _ error) {
 		}
 		j := tableJob(snap, tenant, tenant.OID, "AUTO SPREAD", tenant.Name)
 		versions := tablesNewerThan(snap.ForDatabase(j.Database), tenant)
-		key := sha256.Sum256(fmt.Append(nil, tenant.OID, versions)) // fmt sorts the keys of a map
-		if len(versions) == 0 || snap.Cluster.DatabasePin(j.Database) != nil || !tj.attempts.isDue(key, migrationPause) {
+		if len(versions) == 0 {
 			continue
 		}
+		key := sha256.Sum256(fmt.Append(nil, tenant.OID, versions)) // fmt sorts the keys of a map
 		j.Run = func(ctx context.Context, s Session) error {
 			defer tj.attempts.postpone(key, 2*migrationPause)
 			return tj.join(ctx, s, tableOwner{j.Database, j.Role}, tenant.OID)
 		}
-		list = append(list, j)
+		jobs[key] = j
 	}
-	return list, nil
+	return jobs
 }
 
 // tablesNewerThan returns the versions of the tables that the server may place under a tenant table. A user who has left an older
