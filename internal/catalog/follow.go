@@ -1,6 +1,9 @@
 package catalog
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+)
 
 // FollowOption is the table option that names the foreign key of Placement.Follow.
 const FollowOption = "placement.follow"
@@ -54,9 +57,48 @@ func (t *Table) WithOrphans(orphans bool) *Table {
 // FollowOptionValue returns the value of FollowOption, or "" if the option is not set.
 func (t *Table) FollowOptionValue() string {
 	if k := t.FollowedKey(); k != nil {
-		return k.Name
+		return k.LastName()
 	}
 	return t.Placement.AwaitedKey
+}
+
+// Dropped reports whether the key remains only to place rows. See DroppedName.
+func (k *ForeignKey) Dropped() bool { return k.DroppedName != "" }
+
+// LastName returns the name that the key has, or had before it was dropped.
+func (k *ForeignKey) LastName() string { return cmp.Or(k.Name, k.DroppedName) }
+
+// ReferencesSameRows reports whether both keys give every row the same parent.
+func (k *ForeignKey) ReferencesSameRows(other *ForeignKey) bool {
+	return k.Parent == other.Parent && slices.Equal(k.Columns, other.Columns) && slices.Equal(k.ParentColumns, other.ParentColumns)
+}
+
+// FollowsDroppedKey reports whether the followed key is Dropped.
+func (t *Table) FollowsDroppedKey() bool {
+	k := t.FollowedKey()
+	return k != nil && k.Dropped()
+}
+
+// DeclaredForeignKeys returns the foreign keys that are not Dropped. The caller must not modify them.
+func (t *Table) DeclaredForeignKeys() []ForeignKey {
+	if !t.FollowsDroppedKey() {
+		return t.ForeignKeys
+	}
+	return slices.DeleteFunc(slices.Clone(t.ForeignKeys), func(k ForeignKey) bool { return k.Dropped() })
+}
+
+// FollowEqualKey lets a table whose followed key old was dropped follow a valid key to the same parent rows. It reports whether
+// there is such a key. No row needs to move.
+func (t *Table) FollowEqualKey(old *ForeignKey) bool {
+	keys := slices.Clone(t.DeclaredForeignKeys())
+	for i := range keys {
+		if k := &keys[i]; k.ReferencesSameRows(old) && k.OID != 0 && k.Valid() {
+			k.Colocated, k.Unverified, k.Orphans = false, false, old.Orphans
+			t.ForeignKeys, t.Placement.Follow = keys, k.OID
+			return true
+		}
+	}
+	return false
 }
 
 // Followed reports whether the rows of the referencing table follow their parents along this key.

@@ -73,6 +73,9 @@ type Index struct {
 	Phase IndexPhase `json:"phase,omitempty"`
 	// CompatibleRevision is the last EntriesRevision that still accepts the plans of the revision before it, or 0.
 	CompatibleRevision object.SchemaVersion `json:"compatible_revision,omitempty"`
+	// HashedKeys lists the positions of the keys whose values alone decide the hash slot of an entry of a unique index. Equal
+	// values then have the same slot in all such indexes. If it is empty, the whole ID of the entry is hashed.
+	HashedKeys []int `json:"hashed_keys,omitempty"`
 }
 
 // IndexPhase says how writers treat the entries of a global index that queries do not use. Writers of two adjacent phases can run
@@ -240,6 +243,8 @@ func (t *Table) EntryTable(x *Index) *Table {
 	}
 	if !x.Unique && !e.Placement.IsAuto() && !e.InSchemaGroup() {
 		e.Placement.Columns = slices.Clone(e.PrimaryKey[:len(x.Keys)])
+	} else if len(x.HashedKeys) > 0 {
+		e.Placement.Columns = x.HashedKeys
 	}
 	return e
 }
@@ -333,6 +338,9 @@ type ForeignKey struct {
 	// Orphans applies to a followed key. It means that the default placement group may have committed rows whose parents do not
 	// exist, because triggers were disabled. A transaction that creates such a parent moves the rows.
 	Orphans bool `json:"orphans,omitempty"`
+	// DroppedName is the former name of a followed key that a user has dropped. Such a key still places the rows, but is invisible
+	// and enforces nothing. It has no Name and no actions, and is NotValid.
+	DroppedName string `json:"dropped_name,omitempty"`
 }
 
 // Valid reports whether all rows are known to satisfy the constraint.

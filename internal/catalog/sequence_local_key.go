@@ -38,7 +38,39 @@ func (t *Table) FreeKeyColumns(x *Index) []int {
 	if slices.ContainsFunc(slices.Concat(key, group), func(c int) bool { return t.Columns[c].Generated != nil }) {
 		return nil
 	}
+	if len(x.HashedKeys) > 0 {
+		key = x.hashedColumns()
+	}
 	return slices.DeleteFunc(key, func(c int) bool { return slices.Contains(group, c) })
+}
+
+func (x *Index) hashedColumns() (columns []int) {
+	for _, k := range x.HashedKeys {
+		columns = append(columns, x.Keys[k].Column)
+	}
+	return columns
+}
+
+// PlacingIndex returns the index of the primary key if a row's entries in that index and in x always have the same hash slot.
+// Otherwise it returns x.
+func (t *Table) PlacingIndex(x *Index) *Index {
+	if primary := t.PrimaryKeyIndex(); primary != nil && len(x.HashedKeys) > 0 && slices.Equal(x.hashedColumns(), primary.hashedColumns()) {
+		return primary
+	}
+	return x
+}
+
+// GeneratedKey returns the column of a primary key that consists of one serial column, or of one UUID with a default. Otherwise it
+// returns -1.
+func (t *Table) GeneratedKey() int {
+	key := t.PrimaryKey
+	if x := t.PrimaryKeyIndex(); x != nil {
+		key = x.Columns()
+	}
+	if len(key) != 1 || !t.Columns[key[0]].Serial && !t.Columns[key[0]].HasUUIDDefault() {
+		return -1
+	}
+	return key[0]
 }
 
 // LocalKeyColumn returns the first of t.SerialKeyColumns whose sequence has LocalToGroup set, and that sequence.

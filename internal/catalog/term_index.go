@@ -88,8 +88,8 @@ func (t *Table) terms() []term {
 		named(hasConstraint, t.Checks[i].Name)
 		l.addExpr(t.Checks[i].Expr)
 	}
-	for i := range t.ForeignKeys {
-		named(hasConstraint, t.ForeignKeys[i].Name)
+	for _, k := range t.DeclaredForeignKeys() {
+		named(hasConstraint, k.Name)
 	}
 	for i := range t.Indexes {
 		x := &t.Indexes[i]

@@ -74,6 +74,12 @@ var ReviewedSpreading = Feature{13}
 // AwaitedColumns allows catalog.Placement.AwaitedColumns.
 var AwaitedColumns = Feature{13}
 
+// DroppedKeys lets a table keep following a foreign key that a user has dropped. See catalog.ForeignKey.DroppedName.
+var DroppedKeys = Feature{13}
+
+// HashedKeys allows catalog.Index.HashedKeys.
+var HashedKeys = Feature{13}
+
 // RowsRead lets partitions and delegates report the rows that a statement has examined. See command.Write.CountsFiltered.
 var RowsRead = Feature{13}
 

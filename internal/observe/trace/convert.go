@@ -194,7 +194,7 @@ func describeTable(snap *catalog.Snapshot, t *catalog.Table) *Table {
 		out.Placement.Group, out.Placement.GroupName = out.Key[:g.Columns], g.Name
 	}
 	if k := t.FollowedKey(); k != nil {
-		out.Placement.Follow = k.Name
+		out.Placement.Follow = k.LastName()
 	}
 	out.Placement.LocalToGroup = localToGroup(snap, t)
 	for i := range t.Indexes {
@@ -205,7 +205,7 @@ func describeTable(snap *catalog.Snapshot, t *catalog.Table) *Table {
 	for _, k := range t.ForeignKeys {
 		if parent := snap.TableByOID(k.Parent); parent != nil {
 			out.ForeignKeys = append(out.ForeignKeys, ForeignKey{
-				Name: k.Name, Columns: columnNames(t, k.Columns), Parent: uint32(k.Parent), ParentColumns: columnNames(parent, k.ParentColumns),
+				Name: k.LastName(), Columns: columnNames(t, k.Columns), Parent: uint32(k.Parent), ParentColumns: columnNames(parent, k.ParentColumns),
 			})
 		}
 	}

@@ -21,7 +21,7 @@ func (s *Sample) IsPortable(a *Access, snap *catalog.Snapshot) bool {
 	if i < 0 || a.Kind != Create {
 		return false
 	}
-	x := &t.Indexes[i]
+	x := t.PlacingIndex(&t.Indexes[i])
 	_, sequence := snap.LocalKeyColumn(t)
 	drawn := x.Primary && sequence != nil || slices.ContainsFunc(t.FreeKeyColumns(x), func(c int) bool { return t.Columns[c].HasUUIDDefault() })
 	// If no new row is in the entry's partition, the key was chosen otherwise, for example by the client.
