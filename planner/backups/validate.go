@@ -98,6 +98,9 @@ func validTable(t *catalog.Table) bool {
 			return false
 		}
 		columns = slices.Concat(columns, x.Include, x.Reads, x.ValueColumns())
+		if !allBelow(x.HashedKeys, len(x.Keys)) {
+			return false
+		}
 		for _, k := range x.Keys {
 			if k.Value == nil || k.Column >= 0 {
 				columns = append(columns, k.Column)

@@ -54,6 +54,7 @@ func ChoosesLocalKeys(snap *catalog.Snapshot, root plan.Root, x *catalog.Index) 
 	if !inserts {
 		return false
 	}
+	x = n.Table.PlacingIndex(x)
 	if drawn := localUUIDColumn(n, x) >= 0; drawn || !x.Primary {
 		return drawn
 	}

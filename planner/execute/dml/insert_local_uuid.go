@@ -34,7 +34,7 @@ func localUUIDColumn(n *plan.Insert, x *catalog.Index) int {
 	}
 	for _, c := range t.FreeKeyColumns(x) {
 		first := slices.IndexFunc(t.Indexes, func(o catalog.Index) bool { return slices.Contains(t.FreeKeyColumns(&o), c) })
-		if t.Indexes[first].OID == x.OID && !slices.ContainsFunc(n.Rows, func(row []expr.Expr) bool { return !generatesUUID(row[c]) }) {
+		if t.PlacingIndex(&t.Indexes[first]).OID == x.OID && !slices.ContainsFunc(n.Rows, func(row []expr.Expr) bool { return !generatesUUID(row[c]) }) {
 			return c
 		}
 	}
