@@ -77,8 +77,9 @@ func (a *tableAlterer) addConstraintUsingIndex(con *ast.Constraint) error {
 	if err := checkConstraintIndex(x, slices.Contains(a.base.BuildsInProgress(), x.OID)); err != nil {
 		return err.At(con.Position())
 	}
+	a.dropReferencingKeys(func(k *catalog.ForeignKey) bool { return con.Deferrable && k.Dropped() && a.needsIndex(k, x.OID) }, "")
 	for _, r := range a.binder.Config.Catalog.ReferencingKeys(a.base) {
-		if con.Deferrable && a.needsIndex(r.Key, x.OID) {
+		if con.Deferrable && !r.Key.Dropped() && a.needsIndex(r.Key, x.OID) {
 			return pgerror.NotSupported("using index %q, which foreign key %q depends on, for a deferrable constraint", x.Name, r.Key.Name).At(con.Position())
 		}
 	}

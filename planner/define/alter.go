@@ -443,7 +443,8 @@ func (a *tableAlterer) renameTable(x *ast.RenameTable) error {
 func (a *tableAlterer) setSystemTriggers(x *ast.SetTriggers) error {
 	snap := a.binder.Config.Catalog
 	if !snap.Actor(a.binder.Config.Role).Superuser {
-		if len(a.table.ForeignKeys)+len(snap.ReferencingKeys(a.base)) > 0 {
+		isDeclared := func(r catalog.ReferencingKey) bool { return !r.Key.Dropped() }
+		if slices.ContainsFunc(snap.KeysFromAndTo(a.table), isDeclared) {
 			return pgerror.New(pgerror.InsufficientPrivilege, "permission denied: foreign keys of table %q are enforced by system triggers", a.table.Name)
 		}
 		if x.Disable {

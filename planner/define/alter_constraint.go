@@ -40,8 +40,7 @@ func (a *tableAlterer) dropConstraint(x *ast.DropConstraint) error {
 	case unique >= 0:
 		return a.removeIndex(unique, x.Cascade, "constraint "+x.Name.Name+" on table "+a.binder.Names.DisplayTableName(a.base))
 	case key >= 0:
-		t.ForeignKeys = slices.Delete(t.ForeignKeys, key, key+1)
-		a.changed = true
+		a.dropForeignKey(key)
 		return nil
 	case i >= 0:
 		t.Checks = slices.Delete(t.Checks, i, i+1)

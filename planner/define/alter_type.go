@@ -352,23 +352,28 @@ func (a *tableAlterer) retypeIndexKeys(i int, keepsValues bool) error {
 // type change at the other end of the foreign key to restart.
 func (a *tableAlterer) checkForeignKeyTypes(of typeChange) error {
 	t, i := a.table, of.column
-	fits := func(name string, other *catalog.Table, parent, child *catalog.Column) error {
+	fits := func(k *catalog.ForeignKey, other *catalog.Table, parent, child *catalog.Column) error {
 		if of.baseTypeChanged && !of.noRewrite {
 			a.mutableTable(other)
 		}
-		return checkReferenceTypes(name, parent, child)
+		err := checkReferenceTypes(k.Name, parent, child)
+		if err != nil && k.Dropped() { // this makes its table await the key
+			a.plan.Recheck = append(a.plan.Recheck, k.OID)
+			return nil
+		}
+		return err
 	}
 	for _, k := range t.ForeignKeys {
 		if at := slices.Index(k.Columns, i); at >= 0 && k.Parent != t.OID {
 			parent := a.binder.Config.Catalog.TableByOID(k.Parent)
-			if err := fits(k.Name, parent, &parent.Columns[k.ParentColumns[at]], &t.Columns[i]); err != nil {
+			if err := fits(&k, parent, &parent.Columns[k.ParentColumns[at]], &t.Columns[i]); err != nil {
 				return err
 			}
 		}
 	}
 	for _, r := range a.binder.Config.Catalog.ReferencingKeys(a.base) {
 		if at := slices.Index(r.Key.ParentColumns, i); at >= 0 && r.Table.OID != t.OID && a.foreignKeyRemains(r) {
-			if err := fits(r.Key.Name, r.Table, &t.Columns[i], &r.Table.Columns[r.Key.Columns[at]]); err != nil {
+			if err := fits(r.Key, r.Table, &t.Columns[i], &r.Table.Columns[r.Key.Columns[at]]); err != nil {
 				return err
 			}
 		}

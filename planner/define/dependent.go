@@ -36,7 +36,8 @@ type dependentObject struct {
 	// containedIn lists the objects that this one is a part of, such as its table. If one of them is dropped, this
 	// object is dropped with it and is not mentioned in messages.
 	containedIn []dependentID
-	// from is the FROM table of a constraint trigger. Dropping it removes the trigger without CASCADE or a message.
+	// from is the FROM table of a constraint trigger, or the parent of a dropped key. Dropping it removes the object without CASCADE
+	// or a message.
 	from object.OID
 	// viaArrayType is true if the dependency is on the array type of a type. PostgreSQL lists such dependents
 	// first.

@@ -67,11 +67,15 @@ func (b *binder) indexDependent(t *catalog.Table, index *catalog.Index) dependen
 }
 
 func (b *binder) foreignKeyDependent(r catalog.ReferencingKey) dependentObject {
-	x := b.partDependent(r.Table, dependentID{oid: r.Key.OID}, "constraint "+r.Key.Name+" on table "+b.Names.DisplayTableName(r.Table), r.Key.Columns...)
+	x := b.partDependent(r.Table, dependentID{oid: r.Key.OID}, "constraint "+r.Key.LastName()+" on table "+b.Names.DisplayTableName(r.Table), r.Key.Columns...)
 	if r.Followed() { // the table must be rewritten without its placement groups
 		x.remove = func(a *tableAlterer) error {
-			return a.dropConstraint(&ast.DropConstraint{Name: ast.Ident{Name: r.Key.Name}, IfExists: true})
+			a.removeForeignKey(r.Key.OID)
+			return nil
 		}
+	}
+	if r.Key.Dropped() {
+		x.from = r.Key.Parent
 	}
 	return x
 }

@@ -73,6 +73,7 @@ func (b *binder) truncate(s *ast.Truncate) (*plan.Plan, error) {
 	if s.Cascade {
 		b.truncateReferrers(out)
 	}
+	var droppedKeys []catalog.ReferencingKey
 	for _, ref := range out.Spec.Tables {
 		t := b.Config.Catalog.Tables.Get(ref.ID)
 		if err := b.RejectForTenant(t, "truncate"); err != nil {
@@ -82,12 +83,20 @@ func (b *binder) truncate(s *ast.Truncate) (*plan.Plan, error) {
 			b.Exprs.NoteRoutine(expr.Volatile)
 		}
 		for _, r := range b.Config.Catalog.ReferencingKeys(t) {
-			if !slices.ContainsFunc(out.Spec.Tables, func(ref catalog.TableRef) bool { return ref.ID == r.Table.ID }) {
+			switch {
+			case slices.ContainsFunc(out.Spec.Tables, func(ref catalog.TableRef) bool { return ref.ID == r.Table.ID }):
+			case r.Key.Dropped():
+				droppedKeys = append(droppedKeys, r)
+			default:
 				return nil, pgerror.New(pgerror.FeatureNotSupported, "cannot truncate a table referenced in a foreign key constraint").
 					WithDetail("Table %q references %q.", r.Table.Name, t.Name).
 					WithHint("Truncate table %q at the same time, or use TRUNCATE ... CASCADE.", r.Table.Name)
 			}
 		}
+	}
+	var err error
+	if out.Released, err = b.releaseFollowers(droppedKeys, out.Spec.Tables); err != nil {
+		return nil, err
 	}
 	return &plan.Plan{Tag: "TRUNCATE TABLE", Root: out}, nil
 }
@@ -96,7 +105,7 @@ func (b *binder) truncate(s *ast.Truncate) (*plan.Plan, error) {
 func (b *binder) truncateReferrers(out *plan.Truncate) {
 	for i := 0; i < len(out.Spec.Tables); i++ {
 		for _, r := range b.Config.Catalog.ReferencingKeys(b.Config.Catalog.Tables.Get(out.Spec.Tables[i].ID)) {
-			if n := len(out.Spec.Tables); len(addRef(out.Spec.Tables, r.Table)) == n {
+			if n := len(out.Spec.Tables); r.Key.Dropped() || len(addRef(out.Spec.Tables, r.Table)) == n {
 				continue
 			}
 			out.Spec.Tables = addRef(out.Spec.Tables, r.Table)

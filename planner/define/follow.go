@@ -19,7 +19,7 @@ import (
 
 // A table with the option placement.follow either follows its foreign key or awaits it (catalog.Placement.AwaitedKey).
 // A table that awaits its key has no placement groups. It starts to follow in the statement that makes this possible.
-// pg_dump relies on that, because it adds foreign keys last. So do migrations that drop a foreign key and add it again.
+// pg_dump relies on that, because it adds foreign keys last. So do some migrations; see dropped_key.go.
 
 // followChange is the state of one ALTER TABLE with regard to placement.follow.
 type followChange struct {
@@ -87,7 +87,7 @@ func errCannotFollow(t *catalog.Table, key string) *pgerror.Error {
 // follow it. If altered is not nil, it replaces the catalog's descriptor of the parent.
 func (b *binder) followedParent(t, altered *catalog.Table, valid func(*catalog.ForeignKey) bool) (*catalog.Table, *pgerror.Error) {
 	name, snap := t.FollowOptionValue(), b.Config.Catalog
-	i := slices.IndexFunc(t.ForeignKeys, func(k catalog.ForeignKey) bool { return k.Name == name })
+	i := slices.IndexFunc(t.ForeignKeys, func(k catalog.ForeignKey) bool { return k.LastName() == name })
 	if i < 0 {
 		return nil, errNoFollowedKey(t, name)
 	}
@@ -98,7 +98,7 @@ func (b *binder) followedParent(t, altered *catalog.Table, valid func(*catalog.F
 		parent = altered
 	}
 	switch {
-	case !valid(k):
+	case !valid(k) && !k.Dropped():
 		return nil, errCannotFollow(t, name).WithDetail("The key is not valid, so a row might have no parent.").
 			WithHint("Use %s.", b.alterStatement(t, "VALIDATE CONSTRAINT "+expr.QuoteIdent(name)))
 	case parent == nil || b.followsTransitively(parent, t):
@@ -236,7 +236,8 @@ func (a *tableAlterer) setFollowOption(x *ast.SetOptions) error {
 		return nil
 	case found && x.Reset:
 		a.stopFollowing()
-		t.Placement.AwaitedKey, a.follow.declared, a.follow.reset = "", false, true
+		t.Placement.AwaitedKey, t.Placement.AwaitedColumns = "", nil
+		a.follow.declared, a.follow.reset = false, true
 		t.Spread = catalog.AutoSpread{}
 		return nil
 	case found:
@@ -244,8 +245,14 @@ func (a *tableAlterer) setFollowOption(x *ast.SetOptions) error {
 			return err
 		}
 	}
-	if err := checkFollowingOptions(t, x.Options); err != nil || !found || t.Follows() && key == t.FollowOptionValue() {
+	if err := checkFollowingOptions(t, x.Options); err != nil || !found {
 		return err
+	}
+	if t.Follows() && key == t.FollowOptionValue() {
+		if t.FollowsDroppedKey() {
+			a.stopFollowing()
+		}
+		return nil
 	}
 	if c := a.regionColumn(); c >= 0 && !t.Follows() {
 		return errCannotFollow(t, key).WithDetail("Column %q names the region of each row, but a follower has the region of its parent.", t.Columns[c].Name).
@@ -267,10 +274,15 @@ func (a *tableAlterer) stopFollowing() {
 	if key == "" { // the statement has dropped the key
 		key = a.base.FollowOptionValue()
 	}
+	t.ForeignKeys = t.DeclaredForeignKeys()
+	keyIsGone := t.FollowedKey() == nil
 	for _, i := range t.PrimaryKey[:t.Placement.Group.Columns] {
 		t.Columns[i] = catalog.Column{Name: catalog.DroppedColumnName(i), Type: t.Columns[i].Type, Dropped: true, Hidden: true, GroupCopy: true}
 	}
 	a.useDefaultPlacement(key)
+	if old := a.base.FollowedKey(); keyIsGone && old != nil && a.binder.Config.Catalog.Cluster.Has(format.AwaitedColumns) {
+		t.Placement.AwaitedColumns = old.Columns
+	}
 }
 
 // useDefaultPlacement removes the table's placement groups, its policy and all rules except "require".
@@ -294,14 +306,11 @@ func (a *tableAlterer) keyWillBeValid(k *catalog.ForeignKey) bool {
 func (a *tableAlterer) finishFollow() error {
 	t := a.table
 	if t.Follows() {
-		a.followEqualKey()
+		a.replaceDroppedKey()
 		if k := t.FollowedKey(); k != nil && !slices.Contains(a.plan.Recheck, k.OID) {
 			return a.checkStillFollows()
 		}
 		a.stopFollowing() // the key is gone, or its values change
-		if old := a.base.FollowedKey(); old != nil && a.binder.Config.Catalog.Cluster.Has(format.AwaitedColumns) {
-			t.Placement.AwaitedColumns = old.Columns
-		}
 	}
 	a.awaitReplacement()
 	if t.Placement.AwaitedKey == "" || !a.follow.mayStart && !a.base.Follows() {
@@ -330,23 +339,6 @@ func (a *tableAlterer) finishFollow() error {
 		a.plan.Notices = append(a.plan.Notices, plan.Notice{Code: pgerror.SuccessfulCompletion, Message: reason.Message + " yet", Detail: reason.Detail, Hint: reason.Hint})
 	}
 	return nil
-}
-
-// followEqualKey lets a table whose followed key was dropped follow a valid key to the same parent rows. No row moves.
-func (a *tableAlterer) followEqualKey() {
-	t, old := a.table, a.base.FollowedKey()
-	if old == nil || t.FollowedKey() != nil {
-		return
-	}
-	for i := range t.ForeignKeys {
-		k := &t.ForeignKeys[i]
-		sameParents := k.Parent == old.Parent && slices.Equal(k.Columns, old.Columns) && slices.Equal(k.ParentColumns, old.ParentColumns)
-		if sameParents && k.OID != 0 && k.Valid() {
-			t.Placement.Follow = k.OID
-			k.Colocated, k.Unverified, k.Orphans = false, false, old.Orphans
-			return
-		}
-	}
 }
 
 // awaitReplacement makes a table that lacks its awaited key await another key on the same columns. ORMs often give a key a new

@@ -26,7 +26,7 @@ func (a *tableAlterer) alterFollowingTables(ctx context.Context) error {
 		case !r.Followed():
 		case a.table.Placement.Group.Columns == 0 && (a.placementChanged || a.follow.reset) && a.table.Placement.AwaitedKey == "":
 			return pgerror.New(pgerror.DependentObjectsStillExist, "cannot remove the placement groups of table %q because other tables follow it", a.table.Name).
-				WithDetail("Table %q follows foreign key %q.", r.Table.Name, r.Key.Name).
+				WithDetail("Table %q follows foreign key %q.", r.Table.Name, r.Key.LastName()).
 				WithHint("Use %s first.", b.alterStatement(r.Table, resetFollow))
 		case a.plan.Spec.Rekeyed || slices.Contains(a.plan.Recheck, r.Key.OID) || !a.foreignKeyRemains(r):
 			f.stopFollowing()

@@ -15,9 +15,11 @@ func (a *tableAlterer) dropReferencingKeys(needs func(k *catalog.ForeignKey) boo
 		if !needs(r.Key) || !a.foreignKeyRemains(r) {
 			continue
 		}
-		x := a.binder.foreignKeyDependent(r)
-		x.dependsOn = on
-		list = append(list, x)
+		if !r.Key.Dropped() {
+			x := a.binder.foreignKeyDependent(r)
+			x.dependsOn = on
+			list = append(list, x)
+		}
 		child := a.mutableTable(r.Table)
 		child.ForeignKeys = slices.DeleteFunc(child.ForeignKeys, same)
 	}

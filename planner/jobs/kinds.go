@@ -14,7 +14,7 @@ func builtinKinds(d *Dependencies) []Kind {
 		{Name: "build", List: d.localBuilds}, // the same name lets an index keep its job's ID
 		{Name: "database move", List: d.databaseMoves},
 		{Name: "partition split", List: d.partitionSplits},
-		{Name: "parent check", List: d.parentChecks, Interval: 10 * time.Second, Periodic: true},
+		{Name: "parent check", List: (&parentChecker{Dependencies: d}).list, Interval: 10 * time.Second, Periodic: true},
 		{Name: "colocation check", List: (&colocationChecker{Dependencies: d}).list, Interval: 5 * time.Second, Periodic: true},
 		{Name: "analyze", List: d.analyses, Interval: 30 * time.Second, Periodic: true},
 	}

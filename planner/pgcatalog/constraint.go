@@ -144,7 +144,7 @@ func constraintsOf(s *catalog.Snapshot, t *catalog.Table) iter.Seq2[uint32, stri
 				return
 			}
 		}
-		for _, k := range t.ForeignKeys {
+		for _, k := range t.DeclaredForeignKeys() {
 			if !yield(uint32(k.OID), k.Name) {
 				return
 			}

@@ -293,7 +293,7 @@ func (s *Source) dependencies(t *catalog.Table) []dependency {
 			list = append(list, s.exprDependencies(classRelation, uint32(x.OID), e.Expr)...)
 		}
 	}
-	for _, k := range t.ForeignKeys {
+	for _, k := range t.DeclaredForeignKeys() {
 		for n, c := range k.Columns {
 			list = append(list, dependency{constraintRelation, uint32(k.OID), 0, classRelation, table, c + 1, "a"},
 				dependency{constraintRelation, uint32(k.OID), 0, classRelation, uint32(k.Parent), k.ParentColumns[n] + 1, "n"})

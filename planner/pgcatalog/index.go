@@ -266,7 +266,7 @@ func (s *Source) multiRowConstraintDefinition(oid uint32) datum.Datum {
 			return text(kind + deferrableClause(x.Deferrable, x.Deferred))
 		}
 	}
-	for _, k := range t.ForeignKeys {
+	for _, k := range t.DeclaredForeignKeys() {
 		if uint32(k.OID) == oid {
 			return text(s.foreignKeyDefinition(t, &k))
 		}
@@ -307,7 +307,7 @@ func (r *rowEmitter) emitMultiRowConstraints(t *catalog.Table) (more bool) {
 			return false
 		}
 	}
-	for _, k := range t.ForeignKeys {
+	for _, k := range t.DeclaredForeignKeys() {
 		r.setTableConstraint(t, 0, k.Name, "f", k.Columns)
 		parent := r.TableByOID(k.Parent)
 		r.set("oid", integer(k.OID))

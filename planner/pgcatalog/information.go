@@ -226,9 +226,8 @@ func (r *rowEmitter) constraints() (list []infoConstraint) {
 				list = append(list, infoConstraint{c, x.Name, constraintKind(x), x.Columns(), nil, nil, x})
 			}
 		}
-		for i := range c.table.ForeignKeys {
-			k := &c.table.ForeignKeys[i]
-			list = append(list, infoConstraint{c, k.Name, "FOREIGN KEY", k.Columns, nil, k, nil})
+		for _, k := range c.table.DeclaredForeignKeys() {
+			list = append(list, infoConstraint{c, k.Name, "FOREIGN KEY", k.Columns, nil, &k, nil})
 		}
 		for i := range c.table.Checks {
 			check := &c.table.Checks[i]

@@ -70,6 +70,8 @@ type LockTable struct {
 type Truncate struct {
 	Spec    catalog.TruncateRequest
 	Notices []Notice // report the tables that CASCADE adds
+	// Released holds the changes of the tables that must first stop following a dropped key to a truncated table.
+	Released []*AlterTable
 }
 
 // AlterTable replaces a table's descriptor.

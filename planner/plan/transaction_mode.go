@@ -59,7 +59,6 @@ func (*LockTable) TransactionMode() TransactionMode             { return JoinsTr
 func (*ChangePrivileges) TransactionMode() TransactionMode      { return SingleStepDDL }
 func (*ChangeRoles) TransactionMode() TransactionMode           { return SingleStepDDL }
 func (*Grant) TransactionMode() TransactionMode                 { return SingleStepDDL }
-func (*Truncate) TransactionMode() TransactionMode              { return SingleStepDDL }
 func (*Move) TransactionMode() TransactionMode                  { return Standalone }
 func (*ChangePlacementPolicy) TransactionMode() TransactionMode { return Standalone }
 func (*ChangePlacementGroup) TransactionMode() TransactionMode  { return Standalone }
@@ -84,6 +83,8 @@ func (c *CreateTable) TransactionMode() TransactionMode {
 }
 
 func (c *ChangeSchema) TransactionMode() TransactionMode { return ddlMode(c.ChangesPlacement) }
+
+func (t *Truncate) TransactionMode() TransactionMode { return ddlMode(len(t.Released) > 0) }
 
 func (d *Drop) TransactionMode() TransactionMode {
 	return ddlMode(len(d.Altered)+len(d.Reduced)+len(d.Referencing)+len(d.Settings) > 0)

@@ -78,7 +78,10 @@ func (c *change) replaceTables(snap *catalog.Snapshot, shadows []*catalog.Table,
 		next := *t.after
 		if next.Version, next.Compatible = version, (catalog.Compatibility{}); next.ID != t.before.ID {
 			next = *next.WithOrphans(hasOrphans(t.before.ID))
-			next.Indexes, next.Spread = slices.Clone(next.Indexes), spread
+			next.Indexes = slices.Clone(next.Indexes)
+			if next.Placement.AwaitedKey == "" { // otherwise the table keeps the option, whoever has chosen it
+				next.Spread = spread
+			}
 			if spread.Undone { // no user has chosen the policy, so a dump omits it and the table may still be spread for space
 				next.Placement.OverridesDefault = false
 			}

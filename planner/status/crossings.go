@@ -41,7 +41,7 @@ func CrossingRows(s *workload.Summary, snap *catalog.Snapshot, in *pgcatalog.Sou
 	foreignKeys := make(map[object.OID]string)
 	for t := range snap.Tables.Values() {
 		for i := range t.ForeignKeys {
-			foreignKeys[t.ForeignKeys[i].OID] = t.ForeignKeys[i].Name
+			foreignKeys[t.ForeignKeys[i].OID] = t.ForeignKeys[i].LastName()
 		}
 	}
 	for _, c := range s.Crossings {

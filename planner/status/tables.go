@@ -206,6 +206,10 @@ func shownOptions(t *catalog.Table) map[string]string {
 		options = maps.Clone(options)
 		options["orphans"] = "on"
 	}
+	if t.FollowsDroppedKey() {
+		options = maps.Clone(options)
+		options["dropped_key"] = t.FollowOptionValue()
+	}
 	if t.Spread.Reason == "" {
 		return options
 	}

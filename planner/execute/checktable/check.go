@@ -67,7 +67,7 @@ func (c *tableCheck) run(ctx context.Context) error {
 	}
 	for i := range c.table.ForeignKeys {
 		k := &c.table.ForeignKeys[i]
-		if !k.Valid() {
+		if !k.Valid() && !k.Dropped() {
 			continue
 		}
 		p, err := c.sc.NewParentKeyResolver(c.table, k)
@@ -229,8 +229,10 @@ func (c *tableCheck) compareRows(ctx context.Context, rows [][]datum.Datum) erro
 		}
 		for i, row := range rows {
 			if orphan[i] || ids[i] != "" && existing[ids[i]] == nil {
-				if err := c.addProblem("row %s breaks foreign key \"%s\": there is no such row in table \"%s\"", c.key(row), p.Key.Name, p.Table.Name); err != nil {
-					return err
+				if !p.Key.Dropped() {
+					if err := c.addProblem("row %s breaks foreign key \"%s\": there is no such row in table \"%s\"", c.key(row), p.Key.Name, p.Table.Name); err != nil {
+						return err
+					}
 				}
 				if p.Key.OID == c.table.Placement.Follow && !orphan[i] && (!p.Key.Orphans || !row[c.table.PrimaryKey[0]].IsNull()) {
 					if err := c.addProblem("row %s would not join a new parent", c.key(row)); err != nil {

@@ -29,6 +29,9 @@ type Set struct {
 	Columns []int
 }
 
+// Waives reports whether rows may lack the parents that k names. They are then only regrouped.
+func (c *Set) Waives(k *catalog.ForeignKey) bool { return c.Unchecked || k.Dropped() }
+
 // RowChange holds a row before and after a statement. Old is nil for an insert and New is nil for a delete. The
 // slices may end after the last column that the constraints need.
 type RowChange struct{ Old, New []datum.Datum }

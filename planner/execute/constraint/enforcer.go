@@ -226,7 +226,7 @@ func (ce *Enforcer) defersKey(k *catalog.ForeignKey) bool {
 func (ce *Enforcer) enforceForeignKey(ctx context.Context, rows pending, k *catalog.ForeignKey, changed bool) error {
 	t := rows.of.Table
 	switch {
-	case rows.of.Unchecked:
+	case rows.of.Waives(k):
 		return nil
 	case ce.defersKey(k):
 	case changed:

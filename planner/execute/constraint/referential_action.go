@@ -24,10 +24,10 @@ import (
 // true, it runs the NO ACTION and RESTRICT checks. Otherwise it runs the actions that modify rows, and adds their
 // changes to ce.unchecked.
 func (ce *Enforcer) applyReferentialActions(ctx context.Context, rows pending, restricting bool) error {
-	if rows.of.Unchecked {
-		return nil
-	}
 	for _, r := range rows.of.Referrers {
+		if rows.of.Waives(r.Key) {
+			continue
+		}
 		list := removedParentKeys(rows.of.Table, rows.changes, r.Key)
 		if !restricting && r.Key.OnUpdate == catalog.Cascade && len(list) > 1 {
 			var err error

@@ -37,7 +37,7 @@ type strayRows struct {
 	keys  []scans.ForeignKeyValue // values of the followed key, all with the same FromParent
 	// groups[i] is the placement group that has the rows with keys[i].
 	groups [][]datum.Datum
-	// unchecked is true if the rows need no parents, because triggers were disabled.
+	// unchecked is true if the rows need no parents, because triggers were disabled or the key was dropped.
 	unchecked bool
 	// gathered is true if the rows without a parent must move into the default placement group.
 	gathered bool
@@ -105,7 +105,7 @@ func keyLeftBehind(parent *catalog.Table, k *catalog.ForeignKey, c RowChange) sc
 // appendStrays appends rows of a following table. For each change, stray returns their key, if any, and a row of the changed
 // table that has their placement group.
 func appendStrays(ctx context.Context, strays []strayRows, following *catalog.Table, w pending, stray func(RowChange) (scans.ForeignKeyValue, []datum.Datum)) ([]strayRows, error) {
-	s := strayRows{table: following, unchecked: w.of.Unchecked}
+	s := strayRows{table: following, unchecked: w.of.Waives(following.FollowedKey())}
 	for i, c := range w.changes {
 		if err := interrupt.Poll(ctx, i); err != nil {
 			return nil, err

@@ -24,6 +24,9 @@ func (dx *executor) alterTable(ctx context.Context, a *plan.AlterTable) error {
 		if err := dx.Tx.Deferred.CheckBeforeRewrite(ctx, a.Recheck); err != nil {
 			return err
 		}
+		if err := dx.checkReplacedKey(ctx, a); err != nil {
+			return err
+		}
 	}
 	if err := dx.remove(ctx, a.Drop); err != nil {
 		return err
@@ -51,6 +54,19 @@ func (dx *executor) alterTable(ctx context.Context, a *plan.AlterTable) error {
 		if err := dx.alterFollowingTable(ctx, *f); err != nil {
 			return err
 		}
+	}
+	return nil
+}
+
+// checkReplacedKey runs the deferred checks of a followed key that the statement drops, if the table keeps following. They
+// move rows to their parents, which nothing would do later.
+func (dx *executor) checkReplacedKey(ctx context.Context, a *plan.AlterTable) error {
+	old, next := dx.Catalog().Tables.Get(a.Spec.Base.ID), a.Spec.Table
+	if old == nil || !old.Follows() || a.NoOp {
+		return nil
+	}
+	if next.FollowsDroppedKey() || !a.Spec.Rekeyed && next.Placement.Follow != old.Placement.Follow {
+		return dx.Tx.Deferred.Check(ctx, true, old.Placement.Follow)
 	}
 	return nil
 }

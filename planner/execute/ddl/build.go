@@ -13,6 +13,7 @@ import (
 	"github.com/ssmr/ssmr/internal/observe/waits"
 	"github.com/ssmr/ssmr/internal/resource/retry"
 	"github.com/ssmr/ssmr/internal/sql/index"
+	"github.com/ssmr/ssmr/internal/sql/lockmode"
 	"github.com/ssmr/ssmr/planner/execute/constraint"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/execute/routing"
@@ -209,6 +210,9 @@ func (dx *executor) buildOnce(ctx context.Context, t *catalog.Table, own map[obj
 				return err
 			}
 		}
+	}
+	if valid.FollowsDroppedKey() && valid.FollowEqualKey(t.FollowedKey()) {
+		mode = lockmode.AccessExclusive
 	}
 	release, err := dx.lock(ctx, inMode(mode, t))
 	if err != nil {

@@ -70,7 +70,7 @@ func (dx *executor) completeEmptyReplacement(ctx context.Context, a *plan.AlterT
 
 // concernsOnlyOwnRows reports whether a change is complete once the table's own rows conform to the new descriptor.
 func concernsOnlyOwnRows(a *plan.AlterTable) bool {
-	return len(a.Validate)+len(a.Recheck) == 0 && a.Spec.Table.Placement.AwaitedKey == ""
+	return len(a.Validate)+len(a.Recheck) == 0 && a.Spec.Table.Placement.AwaitedKey == "" && !a.Spec.Table.FollowsDroppedKey()
 }
 
 // foreignKeysMayUseNewIndex reports whether a change adds an index to a table that already has foreign keys. A write to

@@ -278,6 +278,11 @@ func (dx *executor) changeEntries(ctx context.Context, c *plan.ChangePrivileges)
 }
 
 func (dx *executor) truncate(ctx context.Context, t *plan.Truncate) error {
+	for _, a := range t.Released {
+		if err := dx.alterTable(ctx, a); err != nil {
+			return err
+		}
+	}
 	tables := dx.tablesOf(t.Spec.Tables)
 	var restarted []object.OID
 	for _, table := range tables {

@@ -84,7 +84,7 @@ func (in *insertExecution) admitOrphan(ctx context.Context, c *constraint.Set, k
 	wr, t := in.wr, in.n.Table
 	k := t.FollowedKey()
 	switch {
-	case in.n.KeepsOrphans, c != nil && c.Unchecked && in.loader.used():
+	case in.n.KeepsOrphans, c != nil && c.Waives(k) && in.loader.used():
 		return wr.Constraints.DeferOrphans(ctx, t, key, constraint.DefaultGroup(t), true)
 	case c == nil, t.Rules.RegionKey != 0 && !in.resolvesConflicts():
 	case !in.loader.used():

@@ -154,7 +154,7 @@ func TestConfinementFailsIfRowsHaveNoTenant(t *testing.T) {
 		s.exec("CREATE TABLE room (name varchar(1) PRIMARY KEY) WITH ('placement.group' = 'name'); INSERT INTO room VALUES ('a'), ('b')")
 		confined.want("SELECT count(*) FROM label", "55000")
 		confined.want("SET ssmr.tenant_group = 'tenant'; SELECT count(*) FROM label, room", "2")
-		s.exec("ALTER TABLE task DROP CONSTRAINT task_tenant_id_fkey")
+		s.exec("ALTER TABLE task DROP CONSTRAINT task_tenant_id_fkey, SET ('placement.follow' = 'task_tenant_id_fkey')") // it awaits the key
 		confined.want("SELECT count(*) FROM comment", "55000")
 		confined.want("SET ssmr.tenant_group = 'room'; SET ssmr.tenant = 'a'; TABLE room", "a")
 		confined.want("SET ssmr.tenant = 'ab'; TABLE room", "")
