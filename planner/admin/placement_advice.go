@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -244,6 +245,9 @@ func adviceRows(advice *advisor.Advice, snap *catalog.Snapshot) (rows [][]datum.
 		add("prerequisite", statement)
 	}
 	for _, c := range advice.Crossings {
+		if c.WriteShare > 0 {
+			c.Reason += fmt.Sprintf(" This concerns %.1f%% of the writes.", 100*c.WriteShare)
+		}
 		add("crossing", c.Reason)[AdviceCrossingShare] = status.Ratio(c.Share)
 	}
 	for _, note := range advice.Notes {

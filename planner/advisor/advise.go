@@ -70,7 +70,7 @@ type Advice struct {
 	// Prerequisites lists statements that would allow better advice. Unlike Changes, they can break an application.
 	// There are none without Input.Tenant.
 	Prerequisites []string
-	// Crossings lists why transactions will still use several partitions, most frequent first.
+	// Crossings lists why transactions will still use several partitions, most frequent first. Frequency among the writes counts too.
 	Crossings []Crossing
 	Notes     []string
 	// Baseline is set by Spread. See catalog.AutoSpread.
@@ -129,6 +129,8 @@ const (
 type Crossing struct {
 	Reason string
 	Share  float64 // of all transactions, from 0 to 1
+	// WriteShare is the share of the transactions that write.
+	WriteShare float64
 }
 
 // Advise computes the advice. It fails only if in.Tenant is unsuitable, if ctx ends, or with an error of in.LookUp or

@@ -1,6 +1,8 @@
 package advisor
 
 import (
+	"slices"
+
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 )
@@ -94,6 +96,26 @@ func (l layout) hasKeyIndex(t *table) bool {
 		return t.key != nil && !t.keyStartsWith(c.columns)
 	}
 	return c.method == follow && t.key != nil && !c.via.inPrimaryKey
+}
+
+// storesInGroup reports whether the entries of x are in the placement groups of their rows.
+func (l layout) storesInGroup(t *table, x *catalog.Index) bool {
+	c := &l[t.position]
+	switch {
+	case !l.rewrites(t):
+		return x.InGroup
+	case c.method == group:
+		return storedInGroup(x, c.columns)
+	}
+	return c.method == follow && c.via.placesEntries && t.DeterminesParent(x, c.via.ForeignKey)
+}
+
+// placesWithKey reports whether the entries of x are in the same partitions as those of the primary key. t must have placement groups.
+func (l layout) placesWithKey(t *table, x *catalog.Index) bool {
+	if !l.rewrites(t) {
+		return t.PlacingIndex(x).Primary
+	}
+	return x.Unique && slices.Contains(x.Columns(), t.GeneratedKey())
 }
 
 // depth returns the number of foreign keys that the rows of t follow to a table with group columns. It returns -1 if

@@ -197,13 +197,12 @@ func (m *model) hashed(a *access) {
 
 // entry adds the visit for an index entry of a table that gets placement groups.
 func (m *model) entry(a *access) {
-	c := &m.layout[a.row.table.position]
-	switch {
+	switch t := a.row.table; {
 	case a.index.Primary && a.ForeignKey != 0 && !a.writes():
 		m.row(a)
 	case a.index.Primary: // the access to the row accounts for it
-	case c.method == group && storedInGroup(a.index, c.columns) && m.visitGroup(a):
-	case c.method == follow && c.via.placesEntries && a.row.table.DeterminesParent(a.index, c.via.ForeignKey) && m.visitGroup(a):
+	case m.layout.storesInGroup(t, a.index) && m.visitGroup(a):
+	case a.writes() && m.layout.placesWithKey(t, a.index): // the access to the row accounts for it too
 	case m.skipsEntry(a):
 	default:
 		m.visitEntry(a, indexEntry)

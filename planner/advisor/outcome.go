@@ -1,6 +1,7 @@
 package advisor
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -13,7 +14,7 @@ type outcome struct {
 	Figures
 	cohesion float64 // see cohesion.share
 	// crossings holds the shares of the transactions that use several partitions.
-	crossings map[crossing]float64
+	crossings map[crossing]Crossing
 }
 
 // crossing is the reason why a transaction uses several partitions.
@@ -21,6 +22,9 @@ type crossing struct {
 	cause cause
 	table *table
 	index *catalog.Index // for indexEntry
+	// The following are set if a transaction of a placement group uses a table that has none.
+	foreignKey object.OID // the key that makes it read the table, or 0
+	written    bool
 }
 
 func newOutcome(s *schema, t *workload.Tally) outcome {
@@ -50,7 +54,7 @@ func (m *model) outcome(s *schema, transactions []*transaction) outcome {
 		all[i] = s.catalog.Partitions[i].ID
 	}
 	var t workload.Tally
-	together, crossings := cohesion{}, make(map[crossing]float64)
+	together, crossings := cohesion{}, make(map[crossing]Crossing)
 	for _, tx := range transactions {
 		visits := m.trace(tx)
 		used := usedPartitions(s.catalog, visits)
@@ -58,7 +62,13 @@ func (m *model) outcome(s *schema, transactions []*transaction) outcome {
 			used = all
 		}
 		if len(used) > 1 {
-			crossings[blame(s.catalog, visits)] += tx.Weight
+			why := blame(s.catalog, visits)
+			weights := crossings[why]
+			weights.Share += tx.Weight
+			if tx.Writes() {
+				weights.WriteShare += tx.Weight
+			}
+			crossings[why] = weights
 		}
 		if tx.Truncated && !slices.ContainsFunc(tx.accesses, func(a access) bool { return m.layout.relocates(a.row.table) }) {
 			used = tx.Partitions // includes the accesses that the sample lacks
@@ -67,8 +77,8 @@ func (m *model) outcome(s *schema, transactions []*transaction) outcome {
 		t.Add(tx.Sample, used, roundTrips(tx, visits, func(v *visit) object.PartitionID { return v.partition(s.catalog) }))
 	}
 	o := newOutcome(s, &t)
-	for c := range crossings {
-		crossings[c] /= o.All.Transactions
+	for why, weights := range crossings {
+		crossings[why] = Crossing{Share: weights.Share / o.All.Transactions, WriteShare: weights.WriteShare / cmp.Or(o.Writes.Transactions, 1)}
 	}
 	o.cohesion, o.crossings = together.share(), crossings
 	return o
@@ -97,6 +107,9 @@ func blame(snap *catalog.Snapshot, visits []visit) crossing {
 	c := crossing{cause: worst.cause, table: worst.access.row.table}
 	if c.cause == indexEntry {
 		c.index = worst.access.index
+	}
+	if main.cause == groupedRow && (c.cause == autoRow || c.cause == individualRow) {
+		c.foreignKey, c.written = worst.access.ForeignKey, worst.access.writes()
 	}
 	return c
 }

@@ -182,21 +182,32 @@ func (r *report) placedTablesNote() []string {
 }
 
 func listNames(tables []*table) string {
-	var names []string
-	for _, t := range tables[:min(len(tables), maxNames)] {
-		names = append(names, expr.QuoteIdent(t.Name))
+	names := make([]string, len(tables))
+	for i, t := range tables {
+		names[i] = t.Name
 	}
-	if len(tables) > maxNames {
-		names = append(names, fmt.Sprintf("and %d more", len(tables)-maxNames))
+	return listIdentifiers(names)
+}
+
+func listIdentifiers(all []string) string {
+	var names []string
+	for _, name := range all[:min(len(all), maxNames)] {
+		names = append(names, expr.QuoteIdent(name))
+	}
+	if len(all) > maxNames {
+		names = append(names, fmt.Sprintf("and %d more", len(all)-maxNames))
 	}
 	return strings.Join(names, ", ")
 }
 
 func (r *report) crossings(l layout, o outcome) (list []Crossing) {
-	for c, share := range o.crossings {
-		list = append(list, Crossing{Reason: c.explain(l), Share: share})
+	for why, c := range o.crossings {
+		c.Reason = why.explain(l) + why.explainUse(r.schema)
+		list = append(list, c)
 	}
-	slices.SortFunc(list, func(a, b Crossing) int { return cmp.Or(cmp.Compare(b.Share, a.Share), cmp.Compare(a.Reason, b.Reason)) })
+	slices.SortFunc(list, func(a, b Crossing) int {
+		return cmp.Or(cmp.Compare(max(b.Share, b.WriteShare), max(a.Share, a.WriteShare)), cmp.Compare(a.Reason, b.Reason))
+	})
 	return list[:min(len(list), maxCrossings)]
 }
 
@@ -214,7 +225,7 @@ func (c crossing) explain(l layout) string {
 	case unknownKey:
 		return fmt.Sprintf("Accesses to table %q use the index of a primary key if the row is absent, or if the node does not know its placement group.", t.Name)
 	case keyEntry:
-		return fmt.Sprintf("Inserts and deletes in table %q write the index of its primary key. It is local only for IDs from a sequence with local_to_group.", t.Name)
+		return fmt.Sprintf("Inserts and deletes in table %q write the index of its primary key. It is local only for IDs from a sequence with local_to_group, and for UUIDs that the server generates.", t.Name)
 	case indexEntry:
 		return fmt.Sprintf("The entries of index %q on table %q are placed by their own keys.", c.index.Name, t.Name)
 	case replicatedRow:
@@ -224,6 +235,20 @@ func (c crossing) explain(l layout) string {
 		return fmt.Sprintf("Searches in table %q ask every partition, because their conditions do not determine a placement group.", t.Name)
 	}
 	return fmt.Sprintf("Searches in table %q ask every partition.%s", t.Name, t.obstacle())
+}
+
+// explainUse returns a sentence, with a leading space, on why a transaction uses a table without placement groups. It returns "" for a
+// plain read.
+func (c crossing) explainUse(s *schema) string {
+	if c.written {
+		return " Transactions write it together with the rows of a placement group."
+	}
+	for _, t := range s.tables {
+		if k := t.ForeignKeyByOID(c.foreignKey); k != nil {
+			return fmt.Sprintf(" Foreign key %q of table %q is checked against it.", k.LastName(), t.Name)
+		}
+	}
+	return ""
 }
 
 // obstacle returns a sentence, with a leading space, if t follows no foreign key because too many rows lack a parent.

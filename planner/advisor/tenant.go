@@ -68,6 +68,9 @@ func (r *report) adviseFor(ctx context.Context, tenant *table) (*Advice, error) 
 	if left := s.tablesWhere(outside); len(left) > 0 {
 		a.Notes = append(a.Notes, "These tables are not under the tenant table, and keep their placement: "+listNames(left)+".")
 	}
+	if a.Prediction == nil { // otherwise the crossings name those that matter
+		a.Notes = append(a.Notes, s.remoteWriteNotes(l, tree)...)
+	}
 	if a.Prerequisites = s.missingKeys(l, tenant); len(a.Prerequisites) > 0 {
 		a.Summary += " After the prerequisites, new advice can place more tables."
 		a.Notes = slices.Insert(a.Notes, 0, "The prerequisites add constraints, so they are not among the statements to run. "+
