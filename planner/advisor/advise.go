@@ -54,6 +54,9 @@ type Input struct {
 	Transparent bool
 	// Fixed reports whether a table must keep its placement. It may be nil.
 	Fixed func(*catalog.Table) bool
+
+	// unplaced holds the tables whose placement groups the advice ignores. See replaceSpreading.
+	unplaced map[object.OID]bool
 }
 
 // LookUp reads the rows of t that have one of the given values in the columns of a unique key. It returns the listed
@@ -135,7 +138,13 @@ type Crossing struct {
 
 // Advise computes the advice. It fails only if in.Tenant is unsuitable, if ctx ends, or with an error of in.LookUp or
 // in.Reserve.
-func Advise(ctx context.Context, in Input) (*Advice, error) { return newSchema(&in).advise(ctx, &in) }
+func Advise(ctx context.Context, in Input) (*Advice, error) {
+	s := newSchema(&in)
+	if advice, err := s.replaceSpreading(ctx, in); advice != nil || err != nil {
+		return advice, err
+	}
+	return s.advise(ctx, &in)
+}
 
 func (s *schema) advise(ctx context.Context, in *Input) (advice *Advice, err error) {
 	var tenant *table

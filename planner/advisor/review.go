@@ -57,8 +57,8 @@ func Review(_ context.Context, in Input) (*Advice, error) {
 	return a, nil
 }
 
-// changesToAuto returns the statements that give tables the default placement. Following tables come before their parents.
-func (s *schema) changesToAuto(tables []*table) (changes []Change) {
+// sortFollowersFirst puts following tables before their parents.
+func (s *schema) sortFollowersFirst(tables []*table) {
 	depth := func(t *table) (n int) {
 		for ; t != nil && t.Follows(); n++ {
 			t = s.byOID[t.FollowedKey().Parent]
@@ -66,15 +66,26 @@ func (s *schema) changesToAuto(tables []*table) (changes []Change) {
 		return n
 	}
 	slices.SortStableFunc(tables, func(a, b *table) int { return depth(b) - depth(a) })
+}
+
+// groupingOption returns the option that gives t its placement groups.
+func (t *table) groupingOption() string {
+	if t.Follows() {
+		return catalog.FollowOption
+	}
+	return catalog.GroupOption
+}
+
+// changesToAuto returns the statements that give tables the default placement.
+func (s *schema) changesToAuto(tables []*table) (changes []Change) {
+	s.sortFollowersFirst(tables)
 	for _, t := range tables {
 		c := Change{Kind: Auto, Statement: t.alter("RESET (placement)")}
 		switch {
 		case t.InSchemaGroup():
 			c = Change{Kind: Schema, Statement: fmt.Sprintf("ALTER SCHEMA %s RESET (placement);", expr.QuoteIdent(t.schemaName))}
-		case t.Follows():
-			c.Statement = t.alter("RESET ('" + catalog.FollowOption + "', placement)")
 		case t.Grouped():
-			c.Statement = t.alter("RESET ('" + catalog.GroupOption + "', placement)")
+			c.Statement = t.alter("RESET ('" + t.groupingOption() + "', placement)")
 		}
 		if !slices.Contains(changes, c) {
 			changes = append(changes, c)

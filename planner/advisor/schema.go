@@ -111,6 +111,9 @@ func newSchema(in *Input) *schema {
 		case !s.actor.MayReadPlacement(t):
 			s.unreadable[t.OID] = true
 		default:
+			if in.unplaced[t.OID] {
+				t = withoutGroups(t)
+			}
 			added := &table{Table: t, position: len(s.tables), schemaName: names[t.Schema], size: in.Sizes[t.ID], key: t.DeclaredKey()}
 			added.fixed = in.Fixed != nil && in.Fixed(t)
 			added.auto = t.Placement.IsAuto() && added.changeable()

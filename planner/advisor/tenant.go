@@ -53,6 +53,9 @@ func (r *report) adviseFor(ctx context.Context, tenant *table) (*Advice, error) 
 		return nil, err
 	}
 	a := r.describe(l)
+	if tenant.Grouped() && tenant.Spread.Reason != "" && !tenant.fixed {
+		a.Changes = slices.Insert(a.Changes, 0, s.adopt(tenant))
+	}
 	a.Summary = fmt.Sprintf("These statements keep the rows of each tenant in table %q together.", tenant.Name)
 	if len(a.Changes) == 0 {
 		a.Summary = fmt.Sprintf("No further table can be placed under table %q as the schema is.", tenant.Name)

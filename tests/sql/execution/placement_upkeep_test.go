@@ -89,6 +89,47 @@ func TestNewTablesJoinTheirTenant(t *testing.T) {
 	})
 }
 
+func TestAdviceReplacesSpreading(t *testing.T) {
+	const byProject = "UPDATE project SET n = 1 WHERE id = %d; UPDATE task SET n = 1 WHERE project_id = %[1]d"
+	for _, c := range []struct {
+		name, request, tenant, chosen, want, stillSpread string
+		orgs                                             int
+	}{
+		{"larger tenants", byProject, "org", "project", "1 1 1 1", "", 1},
+		{"same tenants", byProject, "project", "project", "0 1 1 1", "note,task", 1},
+		{"smaller tenants", "UPDATE org SET n = 1 WHERE id = %d; UPDATE task SET n = 1 WHERE project_id = %[1]d", "project", "org", "0 1 1 1", "", 50},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			testcluster.Run(t, func(t *testing.T) {
+				const roots = "SELECT name FROM ssmr.tables WHERE options ? 'placement.group' AND NOT options ? 'placement.follow'"
+				s := session{T: t, node: testcluster.Start(t, 4).Nodes[0]}.another()
+				s.exec(fmt.Sprintf(`CREATE TABLE org (id int PRIMARY KEY, n int);
+					CREATE TABLE project (id int PRIMARY KEY, org_id int NOT NULL REFERENCES org, n int);
+					CREATE TABLE task (id serial PRIMARY KEY, project_id int NOT NULL REFERENCES project, n int, title text); CREATE INDEX ON task (project_id);
+					CREATE TABLE note (task_id int NOT NULL REFERENCES task);
+					INSERT INTO org SELECT generate_series(0, %d - 1); INSERT INTO project SELECT g, g %% %[1]d FROM generate_series(0, 49) g;
+					INSERT INTO task (project_id, title) SELECT id, repeat('x', 1500) FROM project; INSERT INTO note SELECT id FROM task`, c.orgs))
+				for i := range 300 {
+					s.exec(fmt.Sprintf(c.request, i%50))
+				}
+				s.exec("ALTER CLUSTER SET (split_size = '64kB', auto_split_delay = 0)")
+				s.await(roots, c.chosen)
+				s.exec("ALTER CLUSTER RESET (split_size, auto_split_delay)")
+				s.exec("APPLY PLACEMENT ADVICE FOR " + c.tenant)
+				s.want(roots, c.tenant)
+				s.want("SELECT string_agg((options ?| '{placement.group,placement.follow}')::int::text, ' ' ORDER BY name <> 'org') FROM ssmr.tables", c.want)
+				s.want("SELECT name FROM ssmr.tables WHERE options ? 'spread_reason' ORDER BY 1", c.stillSpread)
+				s.want("SELECT count(reloptions) FROM pg_class WHERE relname IN ('project', 'task', 'note')", "3") // a dump has the placement
+				s.want("SELECT count(*) FROM note JOIN task t ON t.id = task_id JOIN project p ON p.id = project_id JOIN org o ON o.id = org_id", "50")
+				s.checkTables()
+				if c.tenant == "org" { // the server has not chosen this placement
+					s.want("APPLY PLACEMENT ADVICE FOR project", "55000")
+				}
+			})
+		})
+	}
+}
+
 // TestPolicySeesTenantRow creates the tenant table last, as the restore of a dump may.
 func TestPolicySeesTenantRow(t *testing.T) {
 	testcluster.Run(t, func(t *testing.T) {
