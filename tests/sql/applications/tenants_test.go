@@ -30,6 +30,9 @@ const visitsPerSignUp = 20
 // weigh much more in such a run.
 const minPlacedShare = 55
 
+// minPlacedWrites is the target for the writes of a run that has at least visitsPerSignUp visits.
+const minPlacedWrites = 90
+
 // tenantApplication is an installed application with several tenants, which are numbered from 0. It sends each request to a
 // random node, and checks the answers.
 type tenantApplication interface {
@@ -126,6 +129,9 @@ func TestTenants(t *testing.T) {
 				hashed, predicted, placed, migrated, placedAgain)
 			if !w.variant && min(placed.reads, placed.writes, placedAgain.reads, placedAgain.writes) < minPlacedShare {
 				t.Errorf("the advice gave %v and then %v, want at least %d %%", placed, placedAgain, minPlacedShare)
+			}
+			if !w.variant && *visits >= visitsPerSignUp && min(placed.writes, placedAgain.writes) < minPlacedWrites {
+				t.Errorf("the advice gave %v and then %v, want at least %d %% of the writes", placed, placedAgain, minPlacedWrites)
 			}
 		})
 	}

@@ -53,13 +53,16 @@ func TestDumpOfFollowingTables(t *testing.T) {
 		CREATE TABLE d (id serial PRIMARY KEY, c int NOT NULL) WITH ('placement.group' = 'c');
 		ALTER SEQUENCE b_id_seq SET (local_to_group); ALTER SEQUENCE d_id_seq SET (local_to_group);
 		CREATE TABLE a (b int NOT NULL REFERENCES b) WITH ('placement.follow' = 'a_b_fkey');
-		ALTER TABLE a ADD later text;
-		INSERT INTO c SELECT generate_series(1, 20); INSERT INTO b SELECT id, id FROM c; INSERT INTO a SELECT id FROM b`)
+		ALTER TABLE a ADD later text, ADD other int REFERENCES b;
+		INSERT INTO c SELECT generate_series(1, 20); INSERT INTO b SELECT id, id FROM c; INSERT INTO a SELECT id, NULL, id FROM b`)
 	script := filepath.Join(t.TempDir(), "following.sql")
 	run("pg_dump", "-f", script, "following")
 	run("psql", "-Xq", "-v", "ON_ERROR_STOP=1", "-d", "followed", "-f", script)
 	if want, got := run("pg_dump", "following"), run("pg_dump", "followed"); sorted(got) != sorted(want) {
 		t.Errorf("the dump of the restored database differs:\n%s\nwas\n%s", got, want)
+	}
+	if plan := run("psql", "-XAtc", "EXPLAIN SELECT FROM a WHERE other = 1", "followed"); !strings.Contains(plan, "Placement Group Of Parent") {
+		t.Errorf("after the restore, a search by a colocated key has the plan %s", plan)
 	}
 	run("psql", "-Xqc", "MOVE GROUP c WHERE true TO PARTITION 2", "followed")
 	if got := run("psql", "-XAtc", "SELECT _partition, count(*) FROM a GROUP BY 1", "followed"); got != "2|20\n" {
