@@ -82,4 +82,10 @@
 // -clients and -against.
 //
 //	go run ./tests/bench -only scaleout -variants application -cluster-sizes 3,12
+//
+// The variants tenants and unequal-tenants run the same requests from random nodes and at each tenant's leader, after the advice
+// and a minute of load in which the server balances the tenants. The first cluster size is the baseline, and stays unplaced. The
+// unequal tenants follow Zipf's law, so the largest of 40 has 23 percent of the rows and requests.
+//
+//	go run ./tests/bench -only scaleout -variants tenants,unequal-tenants,update -cluster-sizes 3,12
 package main

@@ -42,13 +42,18 @@ var scaleOutVariants = []scaleOutVariant{
 
 // runScaleOut prints the CPU time per transaction on clusters of several sizes.
 func runScaleOut(r *reporter, o options) {
-	variants := slices.DeleteFunc(slices.Clone(scaleOutVariants), func(v scaleOutVariant) bool {
-		return o.variants != "" && !slices.Contains(strings.Split(o.variants, ","), v.name)
-	})
-	if o.variants == "" || slices.Contains(strings.Split(o.variants, ","), applicationVariant) {
+	wanted := func(name string) bool {
+		return o.variants == "" || slices.Contains(strings.Split(o.variants, ","), name)
+	}
+	variants := slices.DeleteFunc(slices.Clone(scaleOutVariants), func(v scaleOutVariant) bool { return !wanted(v.name) })
+	mixes := slices.DeleteFunc(slices.Clone(tenantMixes), func(m tenantMix) bool { return !wanted(m.name) })
+	if wanted(applicationVariant) {
 		runApplicationScaleOut(r, o)
-	} else if len(variants) == 0 {
+	} else if len(variants)+len(mixes) == 0 {
 		r.Fatalf("the scale-out benchmark has no variant %q", o.variants)
+	}
+	if len(mixes) > 0 {
+		runTenantScaleOut(r, o, mixes)
 	}
 	if len(variants) > 0 {
 		runKeyScaleOut(r, o, variants)
@@ -67,12 +72,15 @@ func runKeyScaleOut(r *reporter, o options, variants []scaleOutVariant) {
 	fmt.Printf("# the gain in throughput if each node had its own machine and CPU were the only limit.\n")
 	fmt.Printf("# \"vs default\": the %d nodes have the default layout, and their clients use any node.\n", o.clusterSizes[0])
 	fmt.Printf("# \"vs spread\": each of the %d nodes leads a Raft group, and their clients choose nodes as in this line.\n", o.clusterSizes[0])
+	fmt.Printf("# \"net\" subtracts the CPU time of an idle node, and is otherwise like \"vs default\".\n")
 	fmt.Printf("# %d rows of 100 bytes, %d clients per node, %s per measurement, sum of %d\n", rows, o.clients[0], o.time, o.rounds)
 	for _, c := range clusters {
 		c.printLayout()
+		c.idle = c.measureIdle()
 	}
-	fmt.Printf("%-15s %-16s %12s %11s %9s %10s %10s %14s\n", "variant", "nodes", "transactions", "busiest µs", "total µs", "vs default", "vs spread", "per log entry")
-	baselines := make(map[baseline]float64)
+	fmt.Printf("%-15s %-16s %12s %11s %9s %10s %6s %10s %14s\n",
+		"variant", "nodes", "transactions", "busiest µs", "total µs", "vs default", "net", "vs spread", "per log entry")
+	baselines := make(map[baseline]busiestNode)
 	for _, v := range variants {
 		// If one node leads all rows, it would have all clients, and the other nodes would be idle.
 		measured := slices.DeleteFunc(slices.Clone(clusters), func(c *scaleOutCluster) bool { return v.atLeader && c.raftGroups < len(c.Nodes) })
@@ -96,59 +104,22 @@ type baseline struct {
 
 // printCost prints one line of results. baselines has the busiest node's CPU time in the earlier lines of the first
 // cluster size, and printCost adds to it.
-func (c *scaleOutCluster) printCost(v scaleOutVariant, cost cpuCost, baselines map[baseline]float64) {
+func (c *scaleOutCluster) printCost(v scaleOutVariant, cost cpuCost, baselines map[baseline]busiestNode) {
+	busiest := cost.busiestNode(c.idle)
 	if len(c.Nodes) == c.options.clusterSizes[0] {
-		baselines[baseline{c.program, v.name, c.spread}] = cost.busiest()
+		baselines[baseline{c.program, v.name, c.spread}] = busiest
 		if c.raftGroups >= len(c.Nodes) {
-			baselines[baseline{c.program, v.name, true}] = cost.busiest()
+			baselines[baseline{c.program, v.name, true}] = busiest
 		}
 	}
-	ratio := func(variant string, spread bool) string {
-		if base, found := baselines[baseline{c.program, variant, spread}]; found {
-			return fmt.Sprintf("%.2f", base/cost.busiest())
-		}
-		return "-"
-	}
+	vsDefault, net := busiest.gainsOver(baselines[baseline{c.program, strings.TrimSuffix(v.name, "-leader"), false}])
+	vsSpread, _ := busiest.gainsOver(baselines[baseline{c.program, v.name, true}])
 	perEntry := "-"
 	if v.statement != readKey {
 		perEntry = fmt.Sprintf("%.1f", float64(cost.logged)/float64(cost.entries))
 	}
-	fmt.Printf("%-15s %-16s %12d %11.1f %9.1f %10s %10s %14s\n", v.name, c.name(), cost.transactions, cost.busiest(), cost.total(),
-		ratio(strings.TrimSuffix(v.name, "-leader"), false), ratio(v.name, true), perEntry)
-}
-
-// cpuCost holds the counts of one or more measurements.
-type cpuCost struct {
-	transactions int64
-	nodes        []time.Duration // the CPU time of each node
-	// logged transactions took this many log entries. Both counts include the warm-up.
-	logged, entries int64
-}
-
-func (c *cpuCost) add(other cpuCost) {
-	if c.nodes == nil {
-		c.nodes = make([]time.Duration, len(other.nodes))
-	}
-	for i, used := range other.nodes {
-		c.nodes[i] += used
-	}
-	c.transactions += other.transactions
-	c.logged += other.logged
-	c.entries += other.entries
-}
-
-// busiest returns the CPU time of the busiest node, in microseconds per transaction of the whole cluster.
-func (c *cpuCost) busiest() float64 {
-	return float64(slices.Max(c.nodes).Microseconds()) / float64(c.transactions)
-}
-
-// total returns the CPU time of all nodes, in microseconds per transaction.
-func (c *cpuCost) total() float64 {
-	var sum time.Duration
-	for _, used := range c.nodes {
-		sum += used
-	}
-	return float64(sum.Microseconds()) / float64(c.transactions)
+	fmt.Printf("%-15s %-16s %12d %11.1f %9.1f %10s %6s %10s %14s\n", v.name, c.name(), cost.transactions, busiest.all, cost.total(),
+		vsDefault, net, vsSpread, perEntry)
 }
 
 // scaleOutCluster is a cluster of the scale-out benchmark, together with its client connections.
@@ -158,6 +129,7 @@ type scaleOutCluster struct {
 	program     string // the server binary; empty for that of this checkout
 	spread      bool   // the cluster has a Raft group for each node, although by default it would have fewer
 	raftGroups  int
+	idle        cpuCost
 	partitionOf map[int64]int // by key
 	conns       map[*harness.Node][]*pgx.Conn
 }
@@ -338,7 +310,7 @@ func (c *scaleOutCluster) measure(v scaleOutVariant) cpuCost {
 
 // run runs the clients, and counts their transactions and the nodes' CPU time after the warm-up.
 func (c *scaleOutCluster) run(v scaleOutVariant, clients []keyClient) (cpuCost, error) {
-	cost := cpuCost{entries: -c.logEntries(), nodes: make([]time.Duration, len(c.Nodes))}
+	entries := c.logEntries()
 	ctx, stop := context.WithCancelCause(context.Background())
 	var done atomic.Int64
 	var running sync.WaitGroup
@@ -355,19 +327,15 @@ func (c *scaleOutCluster) run(v scaleOutVariant, clients []keyClient) (cpuCost, 
 	}
 	time.Sleep(scaleOutWarmUp)
 	awaitProfiles := startProfiles(c.options, c.Nodes, v.name+"."+c.name())
-	for i, n := range c.Nodes {
-		cost.nodes[i] = -n.ProcessorTime()
-	}
+	stopClocks := startClocks(c.Nodes)
 	before := done.Load()
 	time.Sleep(c.options.time)
-	for i, n := range c.Nodes {
-		cost.nodes[i] += n.ProcessorTime()
-	}
+	cost := stopClocks()
 	cost.transactions = done.Load() - before
 	err := context.Cause(ctx)
 	stop(nil)
 	running.Wait()
-	cost.logged, cost.entries = done.Load(), cost.entries+c.logEntries()
+	cost.logged, cost.entries = done.Load(), c.logEntries()-entries
 	if err == nil && cost.transactions == 0 {
 		err = errors.New("no transaction completed")
 	}

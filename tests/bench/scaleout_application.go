@@ -45,9 +45,7 @@ func runApplicationScaleOut(r *reporter, o options) {
 				c.followAdvice()
 				c.printCosts("advised", baselines, chart)
 			}
-			for _, n := range c.Nodes {
-				n.Kill()
-			}
+			c.kill()
 		}
 	}
 	if o.chart != "" {
@@ -85,6 +83,12 @@ func startApplicationCluster(r *reporter, o options, nodes, databases int) *appl
 	return c
 }
 
+func (c *applicationCluster) kill() {
+	for _, n := range c.Nodes {
+		n.Kill()
+	}
+}
+
 func (c *applicationCluster) check(err error) {
 	if err != nil {
 		c.r.Fatalf("the application on %d nodes: %v", len(c.Nodes), err)
@@ -95,7 +99,7 @@ func (c *applicationCluster) check(err error) {
 func (c *applicationCluster) followAdvice() {
 	ctx, conn := harness.StepContext(c.r), c.clients[0][0]
 	c.exec("SELECT pg_stat_statements_reset()")
-	c.run(placement.PageScript+placement.TransactionScript, func(done int64) bool { return done < adviceRequests })
+	c.run(c.inAnyDatabase(placement.PageScript+placement.TransactionScript), func(done int64) bool { return done < adviceRequests })
 	advice, err := placement.ShowAdvice(ctx, conn)
 	if c.check(err); len(advice.Statements) == 0 {
 		c.r.Fatalf("there is no advice on %d nodes:\n%s", len(c.Nodes), advice.Text)
@@ -109,16 +113,10 @@ func (c *applicationCluster) printCosts(schema string, baselines map[string]floa
 	if databases > 1 {
 		series = fmt.Sprint(databases, " databases")
 	}
-	for _, conn := range c.clients[0] { // a page counts the comments, so it must not find those of earlier measurements
-		c.check(placement.Apply(harness.StepContext(c.r), conn, "DELETE FROM comment WHERE body = 'hello'"))
-	}
+	c.deleteNewComments()
 	for _, request := range applicationRequests {
-		warmUpRequests := int64(max(500, 2*databases*len(c.clients))) // each connection prepares its statements
-		c.run(request.script, func(done int64) bool { return done < warmUpRequests })
-		end := time.Now().Add(time.Duration(c.options.rounds) * c.options.time)
-		awaitProfiles := startProfiles(c.options, c.Nodes, fmt.Sprintf("%s.%s.%d.%d", request.name, schema, databases, len(c.Nodes)))
-		cost := c.run(request.script, func(int64) bool { return time.Now().Before(end) })
-		c.check(awaitProfiles())
+		name := fmt.Sprintf("%s.%s.%d.%d", request.name, schema, databases, len(c.Nodes))
+		cost := c.measure(name, databases*len(c.clients), c.inAnyDatabase(request.script))
 		if baselines[request.name] == 0 {
 			baselines[request.name] = cost.busiest()
 		}
@@ -129,27 +127,51 @@ func (c *applicationCluster) printCosts(schema string, baselines map[string]floa
 	}
 }
 
-// run lets each client use its databases in turn, for as long as more returns true for the number of completed requests.
-func (c *applicationCluster) run(script string, more func(done int64) bool) (cost cpuCost) {
-	for _, n := range c.Nodes {
-		cost.nodes = append(cost.nodes, -n.ProcessorTime())
+// deleteNewComments must precede a measurement of pages, which count the comments.
+func (c *applicationCluster) deleteNewComments() {
+	for _, conn := range c.clients[0] {
+		c.check(placement.Apply(harness.StepContext(c.r), conn, "DELETE FROM comment WHERE body = 'hello'"))
 	}
+}
+
+// sender sends one request for the client with the given index.
+type sender func(client int) error
+
+// inAnyDatabase sends a script to a random database of the client's node.
+func (c *applicationCluster) inAnyDatabase(script string) sender {
+	return func(client int) error {
+		conns := c.clients[client]
+		return placement.RunPrepared(context.Background(), conns[rand.IntN(len(conns))], script)
+	}
+}
+
+// measure warms up the given number of connections, and then measures the requests. name is the prefix of the profiles.
+func (c *applicationCluster) measure(name string, connections int, send sender) cpuCost {
+	c.run(send, func(done int64) bool { return done < int64(max(500, 4*connections)) }) // each connection prepares its statements
+	end := time.Now().Add(time.Duration(c.options.rounds) * c.options.time)
+	awaitProfiles := startProfiles(c.options, c.Nodes, name)
+	cost := c.run(send, func(int64) bool { return time.Now().Before(end) })
+	c.check(awaitProfiles())
+	return cost
+}
+
+// run lets each client send requests, for as long as more returns true for the number of completed ones.
+func (c *applicationCluster) run(send sender, more func(done int64) bool) (cost cpuCost) {
+	stopClocks := startClocks(c.Nodes)
 	var done atomic.Int64
 	var running sync.WaitGroup
 	errs := make([]error, len(c.clients))
-	for i, conns := range c.clients {
+	for i := range c.clients {
 		running.Go(func() {
-			for d := rand.IntN(len(conns)); errs[i] == nil && more(done.Load()); d = (d + 1) % len(conns) {
-				errs[i] = placement.RunPrepared(context.Background(), conns[d], script)
+			for errs[i] == nil && more(done.Load()) {
+				errs[i] = send(i)
 				done.Add(1)
 			}
 		})
 	}
 	running.Wait()
 	c.check(cmp.Or(errs...))
-	for i, n := range c.Nodes {
-		cost.nodes[i] += n.ProcessorTime()
-	}
+	cost = stopClocks()
 	cost.transactions = done.Load()
 	return cost
 }
