@@ -57,6 +57,7 @@ CREATE TABLE tree (id bigint PRIMARY KEY, orchard bigint NOT NULL REFERENCES orc
 CREATE TABLE apple (id bigserial PRIMARY KEY, tree bigint NOT NULL REFERENCES tree, filler text);
 CREATE INDEX ON tree (orchard);
 CREATE INDEX ON apple (tree);
+CREATE UNIQUE INDEX ON apple (id);
 INSERT INTO orchard SELECT generate_series(0, %[1]d - 1);
 INSERT INTO tree SELECT g, g %% %[1]d, %[3]d FROM generate_series(0, %[2]d - 1) g;
 INSERT INTO apple (tree, filler) SELECT id, repeat('x', 300) FROM tree, generate_series(1, %[3]d)`
@@ -67,6 +68,8 @@ INSERT INTO apple (tree, filler) SELECT id, repeat('x', 300) FROM tree, generate
 type orchardTraffic struct {
 	// For each tree, the added apples that were acknowledged, and those that were not rejected.
 	acknowledged, possible [trees]atomic.Int64
+	// busy lists the orchards that the clients use. If it is nil, they use all.
+	busy atomic.Pointer[[]int]
 }
 
 func (*orchardTraffic) setup(ctx context.Context, conn *pgx.Conn, _ *workloadEnv) error {
@@ -79,6 +82,9 @@ func (*orchardTraffic) tables() []table { return nil }
 
 func (t *orchardTraffic) step(c *client) {
 	tree := c.rnd.IntN(trees)
+	if busy := t.busy.Load(); busy != nil {
+		tree += pick(c.rnd, *busy...) - tree%orchards
+	}
 	if c.rnd.IntN(3) > 0 {
 		_ = t.count(c, fmt.Sprint("orchard = ", tree%orchards), trees/orchards) // the client has recorded any violation
 		return

@@ -37,6 +37,8 @@ type combination struct {
 	subscribes bool
 	// autoSpread makes the server spread tables before the sequence begins.
 	autoSpread bool
+	// autoBalance makes the server move busy tenants after that.
+	autoBalance bool
 }
 
 // smallSettings are the lowest limits that a node accepts.
@@ -82,6 +84,7 @@ func (cfg *config) drawCluster(c *choices) {
 	cfg.groups = min(c.number("raft-groups", 0, 0, 1, 1, 2, 4), cfg.partitions) // 0 is the server's default
 	cfg.roundTrip = time.Duration(c.number("round-trip-ms", 0, 0, 0, 0, 2, 5, 20)) * time.Millisecond
 	cfg.combination.autoSpread = c.enabled("auto-spread", when(cfg.nodes > replicationFactor && cfg.partitions > 1, 0.3))
+	cfg.combination.autoBalance = c.enabled("auto-balance", when(cfg.nodes > replicationFactor && cfg.oldProgram == "", 0.2))
 	if cfg.combination.autoPercent = c.number("auto-percent", 0, 0, 50, 100, 100); cfg.hasAutoTables() || cfg.combination.autoSpread {
 		cfg.settings = append(cfg.settings, "--default-placement", "auto")
 	}
@@ -113,7 +116,7 @@ func (cfg *config) drawTraffic(c *choices) {
 	if c.enabled("online-rewrites", 0.3) {
 		cfg.traffic = append(cfg.traffic, trafficKind{name: "rewrites", make: func() traffic { return new(rewriteTraffic) }})
 	}
-	if cfg.combination.autoSpread {
+	if cfg.combination.autoSpread || cfg.combination.autoBalance {
 		cfg.traffic = append(cfg.traffic, trafficKind{name: "orchards", make: func() traffic { return new(orchardTraffic) }})
 	}
 	for _, b := range backgroundTasks {

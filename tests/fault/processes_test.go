@@ -18,7 +18,7 @@ func TestFailuresOnProcesses(t *testing.T) { testFailures(t, holdOnProcesses) }
 func TestCombinationsOnProcesses(t *testing.T) {
 	for _, seed := range combinationSeeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			holdOnProcesses(t, "-combination", "-seed", fmt.Sprint(seed), "-choose", "auto-spread=0")
+			holdOnProcesses(t, "-combination", "-seed", fmt.Sprint(seed), "-choose", "auto-spread=0,auto-balance=0")
 		})
 	}
 }

@@ -279,6 +279,9 @@ func (r *testRun) driveCombination(stop context.Context, running *sync.WaitGroup
 	if r.cfg.combination.autoSpread { // comes first, because frequent injected errors can restart a job forever
 		r.injector.perform(autoSpreading)
 	}
+	if r.cfg.combination.autoBalance {
+		r.injector.perform(r.autoBalancing())
+	}
 	if err := os.WriteFile(r.injectionFile(), []byte(r.cfg.combination.injected), 0o600); err != nil {
 		r.verdict.markInconclusive("could not inject errors: %v", err)
 	}

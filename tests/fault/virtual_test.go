@@ -78,7 +78,7 @@ func TestCombinations(t *testing.T) {
 		run(testrand.Seed(t), *combinationFlags)
 	default:
 		for _, seed := range combinationSeeds {
-			run(seed, "-choose auto-spread=0")
+			run(seed, "-choose auto-spread=0,auto-balance=0")
 		}
 	}
 }
@@ -131,4 +131,9 @@ func TestNodesForPlacementGroups(t *testing.T) {
 	holdVirtually(t, "-combination", "-seed", fmt.Sprint(testrand.Seed(t)), "-sequence", "move-group,kill,move-group,oracle,backup,restore,move-group,add-partitions,settle",
 		"-choose", "nodes=4,partitions=4,placement-groups,foreign-keys,following-tables,reference-tables,unique-indexes,subscriber,archive,background:moves,"+
 			"clients=3,read-committed,form:statement,others=0")
+}
+
+func TestBalancingUnderFailures(t *testing.T) {
+	holdVirtually(t, "-combination", "-seed", "1", "-sequence", "kill,settle",
+		"-choose", "auto-balance,others=0,nodes=4,partitions=4,raft-groups=4,clients=1,auto-percent=0,round-trip-ms=0,errors-per-mille=0")
 }

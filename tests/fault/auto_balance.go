@@ -1,0 +1,65 @@
+package main
+
+import (
+	"fmt"
+	"slices"
+	"time"
+)
+
+// autoBalancing returns an early step of a combination with the switch auto-balance. The orchards must be the last workload.
+func (r *testRun) autoBalancing() failure {
+	traffic := r.workloads[len(r.workloads)-1].traffic.(*orchardTraffic)
+	hasGroups := func(t table) bool { return t.grouped || t.groupName != "" || t.schema != "" }
+	alone := len(r.workloads) == 2 && !r.cfg.hasAutoTables() && !slices.ContainsFunc(r.tables(), hasGroups)
+	return failure{name: "auto-balance", inject: func(s *injector) { autoBalance(s, traffic, alone) }}
+}
+
+// balanceLimit allows the server two decisions, each after a minute of load.
+const balanceLimit = 150 * time.Second
+
+// autoBalance confines orchardTraffic to the tenants of one partition until the server begins to move them, and then injects a
+// failure. Moves are required only if the orchards are alone, because other load may make them useless. During this step, the
+// apples follow a dropped key.
+func autoBalance(s *injector, traffic *orchardTraffic, alone bool) {
+	splitRaftGroups(s)
+	if !s.settle() {
+		return
+	}
+	c := s.newOperator(s.rnd.Uint64())
+	defer c.close()
+	c.timeout = time.Minute // the advice rewrites the tables, perhaps in tiny batches
+	const dropKey = "ALTER TABLE apple DROP CONSTRAINT IF EXISTS apple_tree_fkey"
+	for _, sql := range []string{
+		"APPLY PLACEMENT ADVICE FOR orchard",
+		dropKey,
+		"ALTER PLACEMENT GROUP orchard SET (move_limit = 1)", // so that the failure hits the plan
+		"ALTER CLUSTER SET (split_load = 10)",
+	} {
+		s.announce("%s", sql)
+		if !c.execUntilDone(sql) {
+			return
+		}
+	}
+	var busy []int
+	var list string
+	const onePartition = "SELECT id FROM orchard WHERE _partition = (SELECT _partition FROM orchard GROUP BY 1 ORDER BY count(*) DESC, 1 LIMIT 1) LIMIT 6"
+	if !c.execUntilDone("SELECT array_agg(id), string_agg(id::text, ',') FROM ("+onePartition+") o", &busy, &list) {
+		return
+	}
+	traffic.busy.Store(&busy)
+	defer traffic.busy.Store(nil)
+	partitions := 1
+	for began := time.Now(); partitions == 1 && time.Since(began) < balanceLimit; time.Sleep(300 * time.Millisecond) {
+		if !c.execUntilDone(fmt.Sprintf("SELECT count(DISTINCT _partition) FROM orchard WHERE id IN (%s)", list), &partitions) {
+			return
+		}
+	}
+	if partitions > 1 {
+		s.announce("the server is moving the orchards %s", list)
+		pick(s.rnd, oracleLost, oracleLost, kill, restart, netsplit)(s) // the oracle's leader runs the plan
+	} else if alone {
+		s.verdict.addf("auto-balance", "the busy orchards %s are still in one partition after %s", list, balanceLimit)
+	}
+	s.requestInBackground("ALTER CLUSTER RESET (split_load)")
+	s.requestInBackground(dropKey + ", ADD CONSTRAINT apple_tree_fkey FOREIGN KEY (tree) REFERENCES tree")
+}
