@@ -61,6 +61,12 @@ func TestOrphansEndDroppedKey(t *testing.T) {
 		s.exec(dropTaskKey)
 		time.Sleep(time.Minute)
 		s.want(awaitingTables, "")
+		s.exec("CREATE DATABASE copy TEMPLATE postgres")
+		copied := s.in("copy")
+		copied.exec(addTaskKey)
+		copied.want(followedKeys, "comment_task_id_fkey again")
+		copied.checkTables()
+
 		s.exec("DELETE FROM label WHERE tenant_id = 7; DELETE FROM tenant WHERE id = 7")
 		s.want("SELECT count(*) FROM task WHERE tenant_id = 7", "3")
 		s.checkTables()

@@ -46,7 +46,10 @@ func TestUniqueKeysHashByLocalID(t *testing.T) {
 			s.checkTables()
 		}
 		s.addPartitions(7)
-		s.want("INSERT INTO desk SELECT 6, person, day FROM desk ON CONFLICT DO NOTHING RETURNING day", "")
-		s.checkTables()
+		s.exec("CREATE DATABASE copy TEMPLATE postgres")
+		for _, s := range []session{s, s.in("copy")} {
+			s.want("INSERT INTO desk SELECT 6, person, day FROM desk ON CONFLICT DO NOTHING RETURNING day", "")
+			s.checkTables()
+		}
 	})
 }
