@@ -123,7 +123,8 @@ func TestRestoresOfPlacementGroups(t *testing.T) {
 // TestLimitsOfPlacementGroups limits placement groups while nodes fail, rows move and a backup is restored.
 func TestLimitsOfPlacementGroups(t *testing.T) {
 	holdVirtually(t, "-combination", "-seed", fmt.Sprint(testrand.Seed(t)), "-sequence", "limit-groups,kill,limit-groups,backup,limit-groups,oracle,restore,settle",
-		"-choose", "nodes=4,partitions=4,round-trip-ms=2,placement-groups,foreign-keys,following-tables,unique-indexes,background:moves,clients=3,read-committed,form:statement,others=0")
+		"-choose", "nodes=4,partitions=4,round-trip-ms=2,placement-groups,foreign-keys,following-tables,unique-indexes,background:moves,"+
+			"action:large-write,action:copy,action:insert-select,action:merge,clients=3,read-committed,form:statement,others=0")
 }
 
 // TestNodesForPlacementGroups gives placement groups nodes while nodes fail, rows move and a backup is restored.
