@@ -14,7 +14,7 @@ import (
 
 // TestBackupGuide runs the shell commands of the backup guide, with a directory and with S3 as the destination.
 func TestBackupGuide(t *testing.T) {
-	script := strings.Join(blocksOf(t, filepath.Join(root, "docs/guides/backup.md"), "sh"), "\n")
+	script := strings.Join(harness.CodeBlocks(t, filepath.Join(root, "docs/guides/backup.md"), "sh"), "\n")
 	run := func(t *testing.T, url string) {
 		node := harness.Start(t, 1).Nodes[0]
 		conn := harness.Connect(t, node)
@@ -48,7 +48,7 @@ func TestUndoMistake(t *testing.T) {
 	url := "file://" + t.TempDir()
 	conn := harness.Connect(t, harness.Start(t, 1, "--backup-url", url, "--backup-archive").Nodes[0])
 	script := strings.NewReplacer("s3://backups/ssmr", url, "2026-03-14 09:26:52+00", "$BEFORE").
-		Replace(strings.Join(blocksOf(t, filepath.Join(root, "docs/guides/backup.md"), "bash"), "\n"))
+		Replace(strings.Join(harness.CodeBlocks(t, filepath.Join(root, "docs/guides/backup.md"), "bash"), "\n"))
 	cmd := exec.CommandContext(harness.StepContext(t), "bash", "-e", "-c", `ssmr-server() { "$SERVER" "$@"; }
 		await() { until [ "$(psql -XAtc "SELECT $1 FROM ssmr.archive")" = t ]; do sleep 0.2; done; }
 		psql -Xqc "CREATE DATABASE shop"

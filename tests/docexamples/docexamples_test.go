@@ -17,27 +17,7 @@ const root = "../.."
 // blocks returns the README's code blocks in the given language.
 func blocks(t *testing.T, language string) []string {
 	t.Helper()
-	return blocksOf(t, filepath.Join(root, "README.md"), language)
-}
-
-func blocksOf(t *testing.T, file, language string) []string {
-	t.Helper()
-	text, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	var out []string
-	for _, part := range strings.Split(string(text), "```"+language+"\n")[1:] {
-		block, _, ok := strings.Cut(part, "```")
-		if !ok {
-			t.Fatalf("a code block of %s is not terminated", language)
-		}
-		out = append(out, block)
-	}
-	if len(out) == 0 {
-		t.Fatalf("%s has no block of %s", file, language)
-	}
-	return out
+	return harness.CodeBlocks(t, filepath.Join(root, "README.md"), language)
 }
 
 // TestSQL builds the README's plugin and pastes the README's SQL into psql.
@@ -88,7 +68,7 @@ func TestDocuments(t *testing.T) {
 	} {
 		t.Run(page, func(t *testing.T) {
 			cluster, backups := harness.Start(t, 1), t.TempDir()
-			for _, block := range blocksOf(t, filepath.Join(root, "docs", page), "sql") {
+			for _, block := range harness.CodeBlocks(t, filepath.Join(root, "docs", page), "sql") {
 				target := cluster
 				if strings.HasPrefix(block, "-- in a new cluster\n") {
 					target = harness.Start(t, 1)
@@ -107,7 +87,7 @@ func TestRegions(t *testing.T) {
 		n.Configure("--labels", []string{"region=eu", "region=us"}[i%2])
 	}
 	cluster.Start()
-	list := blocksOf(t, filepath.Join(root, "docs/guides/regions.md"), "sql")
+	list := harness.CodeBlocks(t, filepath.Join(root, "docs/guides/regions.md"), "sql")
 	paste(t, cluster, list[:1])
 	becomes(t, cluster, "0", "SELECT count(*)::text FROM ssmr.residency")
 	paste(t, cluster, list[1:])

@@ -29,7 +29,7 @@ func exampleOn(t *testing.T, nodes int, name string, flags ...string) *harness.C
 	}
 	// The long timeout keeps a slow machine from triggering the fallback policy.
 	cluster := harness.Start(t, nodes, append(flags, "--plugins-dir", dir, "--plugins-call-timeout", "10s")...)
-	paste(t, cluster, blocksOf(t, filepath.Join(root, "plugins/examples", name, "README.md"), "sql"))
+	paste(t, cluster, harness.CodeBlocks(t, filepath.Join(root, "plugins/examples", name, "README.md"), "sql"))
 	return cluster
 }
 

@@ -72,7 +72,7 @@ func TestPlacementTutorial(t *testing.T) {
 			t.Fatalf("%v\n%s", err, psql(t, dsn, "TABLE ssmr.locality; TABLE ssmr.crossings"))
 		}
 	}
-	steps := blocksOf(t, filepath.Join(root, "docs/placement-tutorial.md"), "sql")
+	steps := harness.CodeBlocks(t, filepath.Join(root, "docs/placement-tutorial.md"), "sql")
 	step := func(mentions ...string) {
 		t.Helper()
 		out := psql(t, dsn, steps[0], "-a")
