@@ -28,9 +28,10 @@ var uncrossedStatements = map[string]string{
 		AlterSequence DropSequence CreateTrigger RenameTrigger DropTrigger CreateEnum CreateDomain CreateComposite
 		SetOwner SetReplicaIdentity SetRowSecurity RenameColumn RenameTable RenameConstraint AlterConstraint SetStorage
 		SetTriggers`,
-	"may drop columns like DROP DOMAIN ... CASCADE": "DropExtension DropSchema DropOwned DropRoutine",
-	"may rewrite tables like ALTER TABLE ... SET":   "AlterSchema SetSchema AlterPlacementGroup ApplyPlacementAdvice",
-	"copies rows as they are stored":                "Backup Restore CreateDatabase MoveDatabase",
+	"may drop columns like DROP DOMAIN ... CASCADE":     "DropExtension DropSchema DropOwned DropRoutine",
+	"may rewrite tables like ALTER TABLE ... SET":       "AlterSchema SetSchema AlterPlacementGroup ApplyPlacementAdvice",
+	"copies rows as they are stored":                    "Backup CreateDatabase MoveDatabase",
+	"runs no code, except in TestRestoreGroupFunctions": "Restore",
 	"manages the cluster or its placement": `
 		CancelJob AlterCluster FinalizeUpgrade AlterNode AlterPartition CreatePlacementPolicy AlterPlacementPolicy DropPlacementPolicy
 		ShowPlacementAdvice ShowPlacementHistory`,
