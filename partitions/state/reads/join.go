@@ -36,7 +36,7 @@ type colocatedJoin struct {
 
 // firstJoinLookUps is the number of key lookups in one placement group after which the join starts a hash table. It extends
 // the hash table whenever that number has doubled.
-const firstJoinLookUps = 8
+const firstJoinLookUps = 2
 
 // rowsPerLookUp is the number of rows that each key lookup allows the join to read for its hash table.
 const rowsPerLookUp = 4
