@@ -6,6 +6,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/admin"
 	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/dialect/lexer"
 	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/portals"
 )
@@ -42,8 +43,10 @@ func (r *statementRun) endBackup(command string, result *portals.StaticResult, e
 	return r.endStandalone(command, err)
 }
 
-// restore executes RESTORE. A restore in place may call user-defined functions.
+// restore executes RESTORE. A restore in place may call the functions of a table's owner, so current_query must not show them
+// the credentials in the URL.
 func (r *statementRun) restore(ctx context.Context, st *ast.Restore) error {
+	r.s.conn.Query = lexer.Redact(r.s.conn.Query, "password")
 	var result *portals.StaticResult
 	err := r.trackEffects(func() (err error) {
 		result, err = r.s.admin().Restore(ctx, st)
