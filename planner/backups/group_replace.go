@@ -218,6 +218,7 @@ func (p *replacement) collectChanges(ctx context.Context, m *tableMatch, sorter 
 			return changes.Add(ctx, c)
 		case c.Old == nil:
 			p.inserted++
+			p.wr.RenewHiddenKey(m.Table, c.New)
 		default:
 			p.updated++
 		}

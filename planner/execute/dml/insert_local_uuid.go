@@ -88,9 +88,7 @@ func (in *insertExecution) redrawUUIDs(ctx context.Context, x *catalog.Index, co
 				wr.svc.localKeys.remote.Add(1)
 				break
 			}
-			key, random := values[column].UUID(), wr.Env.Rand.UUID()
-			copy(key[uuidTail:], random[uuidTail:])
-			values[column] = datum.NewUUID(key)
+			values[column] = wr.redrawTail(values[column])
 		}
 		if in.n.Source == nil {
 			wr.Settings.Values.Release()
@@ -100,4 +98,11 @@ func (in *insertExecution) redrawUUIDs(ctx context.Context, x *catalog.Index, co
 		}
 	}
 	return nil
+}
+
+// redrawTail returns a UUID whose last bytes are drawn again.
+func (wr *Writer) redrawTail(uuid datum.Datum) datum.Datum {
+	key, random := uuid.UUID(), wr.Env.Rand.UUID()
+	copy(key[uuidTail:], random[uuidTail:])
+	return datum.NewUUID(key)
 }

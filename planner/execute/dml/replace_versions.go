@@ -6,6 +6,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/planner/execute/constraint"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -15,6 +16,14 @@ import (
 // final state must satisfy the constraints. No trigger fires.
 //
 // The rows have a value for every column, including the hidden ones. Both versions in a change have the same storage key.
+
+// RenewHiddenKey changes the hidden key of a row that returns to its placement group, if t has one. A row keeps that key when it
+// joins another placement group, and no index prevents two rows from having it. The row keeps its place in the table order.
+func (wr *Writer) RenewHiddenKey(t *catalog.Table, row []datum.Datum) {
+	if last := t.PrimaryKey[len(t.PrimaryKey)-1]; t.Columns[last].Hidden && t.Columns[last].Type.Is(datum.UUID) && !t.Columns[last].GroupCopy {
+		row[last] = wr.redrawTail(row[last])
+	}
+}
 
 // DeleteOldVersions deletes the old rows of changes, which must exist with exactly these values.
 func (wr *Writer) DeleteOldVersions(ctx context.Context, t *catalog.Table, changes []constraint.RowChange) error {

@@ -132,6 +132,11 @@ func testRestoreGroupInPlace(t *testing.T) {
 		{"INSERT INTO mention VALUES (120); UPDATE task SET project = 10 WHERE id = 120; UPDATE task SET blocker = 120 WHERE id = 300", "0 rows inserted, 1 updated"},
 		{"MOVE GROUP firm WHERE id = 1 TO PARTITION 1; DELETE FROM note WHERE firm = 1", "2 rows inserted"},
 		{"MOVE GROUP firm WHERE id = 1 TO PARTITION 4; DELETE FROM note WHERE firm = 1", "2 rows inserted"},
+		{"UPDATE note SET firm = 2 WHERE firm = 1", "2 rows inserted"},
+		{"UPDATE note SET firm = 2 WHERE firm = 1", "2 rows inserted"}, // the restored notes must not have the hidden keys of the first two
+		{"ALTER TABLE task DROP CONSTRAINT task_project_fkey; DELETE FROM task WHERE project = 10; DELETE FROM project WHERE id = 10; DELETE FROM note WHERE firm = 1",
+			"6 rows inserted"},
+		{"ALTER TABLE task ADD FOREIGN KEY (project) REFERENCES project ON DELETE CASCADE; DELETE FROM note WHERE firm = 1", "2 rows inserted"},
 		{"DELETE FROM firm WHERE id = 1; DELETE FROM note WHERE firm = 1", "15 rows inserted"},
 		{"ALTER PLACEMENT GROUP firm SET (placement = 'least_loaded'); DELETE FROM firm WHERE id = 1; DELETE FROM note WHERE firm = 1", "15 rows inserted"},
 	} {
@@ -269,7 +274,8 @@ func testRestoreGroupFunctions(t *testing.T) {
 	f := startFirms(t)
 	f.exec(`CREATE ROLE keeper; CREATE TABLE banned (code text); GRANT SELECT ON banned TO keeper; ALTER TABLE project OWNER TO keeper;
 		CREATE FUNCTION folded(code text) RETURNS text IMMUTABLE LANGUAGE plpgsql AS $$BEGIN
-			IF current_user <> current_setting('test.role', true) THEN RAISE 'running as %', current_user; END IF; RETURN upper(code); END$$;
+			IF current_user <> current_setting('test.role', true) THEN RAISE 'running as %', current_user; END IF;
+			IF current_query() LIKE '%@secret%' THEN RAISE 'the function sees credentials'; END IF; RETURN upper(code); END$$;
 		CREATE FUNCTION allowed(c text) RETURNS bool LANGUAGE plpgsql AS 'BEGIN RETURN NOT EXISTS (SELECT FROM banned WHERE code = folded(c)); END'`)
 	f.exec("CREATE UNIQUE INDEX ON project (folded(code)); ALTER TABLE project ADD CHECK (allowed(code))")
 	f.exec("BACKUP TO " + f.url)
@@ -278,7 +284,11 @@ func testRestoreGroupFunctions(t *testing.T) {
 	f.exec("SET test.role = 'keeper'; SET default_transaction_isolation = serializable")
 	f.wantError(f.restoreSQL(1), "23514", "project_code_check")
 	f.exec("DELETE FROM banned")
-	f.exec(f.restoreSQL(1))
+	withCredentials := filepath.Join(t.TempDir(), "user@secret")
+	if err := os.Symlink(f.dir, withCredentials); err != nil {
+		t.Fatal(err)
+	}
+	f.exec("RESTORE GROUP firm WHERE id = 1 FROM 'file://" + withCredentials + "'")
 	f.wantContents("= 1", want)
 	f.checkFirmTables()
 
