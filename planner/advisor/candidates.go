@@ -188,11 +188,20 @@ func (s *search) addChildren(l layout, c *candidate, parent *table) {
 			if grouped && slices.ContainsFunc(t.Indexes, func(x catalog.Index) bool { return storedInGroup(&x, columns) }) {
 				c.add(t, choice{method: group, columns: columns}) // a lookup in that index then needs no parent
 			}
-			if r.leadsInto(c.tree) {
+			isIncidental := r.nullable && parent != c.tree.root && c.ownsRowsOf(t)
+			if r.leadsInto(c.tree) && !isIncidental {
 				c.add(t, choice{method: follow, via: r})
 			}
 		}
 	}
+}
+
+// ownsRowsOf reports whether each row of a member has its own parent in t. An optional key of t then says little about the tenant of
+// such a row, and the row would have none whenever that key is NULL.
+func (c *candidate) ownsRowsOf(t *table) bool {
+	return slices.ContainsFunc(c.members, func(m *table) bool {
+		return slices.ContainsFunc(m.references, func(r *reference) bool { return r.parent == t && r.oneToOne })
+	})
 }
 
 // childColumns maps columns of the parent to the columns of the foreign key that reference them. It returns nil if the

@@ -30,6 +30,11 @@ func (s *schema) findLookupTables(tenant *table) {
 			for _, child := range children[t.position] {
 				grow(child)
 			}
+			for _, r := range t.references {
+				if r.oneToOne {
+					grow(r.parent)
+				}
+			}
 		}
 	}
 	if tenant != nil {
@@ -71,7 +76,8 @@ func (s *schema) likelyTenant(children [][]*table) (tenant *table) {
 func (t *table) looksLikeLookup(referenced bool, tenant *table) bool {
 	rows := t.size.Objects
 	generatedKey := t.key == nil || slices.ContainsFunc(t.key, func(c int) bool {
-		return t.Columns[c].Serial || t.Columns[c].Type.Kind() == datum.KindUUID
+		column := &t.Columns[c] // some ORMs generate strings as IDs
+		return column.Serial || column.Type.Kind() == datum.KindUUID || column.Type.IsString() && fold(column.Name) == "id"
 	})
 	switch {
 	case t.holdsUserData():

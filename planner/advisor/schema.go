@@ -65,6 +65,8 @@ type reference struct {
 	// conventional means that the key has one column, which is named after the parent.
 	conventional bool
 	nullable     bool
+	// oneToOne means that each row has a parent of its own.
+	oneToOne bool
 	// placesEntries means that unique indexes which include the key are local if the table follows it. inPrimaryKey means
 	// that this applies to the primary key.
 	placesEntries, inPrimaryKey bool
@@ -197,6 +199,7 @@ func (s *schema) findReferences(t *table) {
 				inPrimaryKey: placesEntries && !slices.ContainsFunc(k.Columns, func(c int) bool { return !slices.Contains(t.key, c) }),
 				conventional: len(k.Columns) == 1 && parent.namedAfter(t.Columns[k.Columns[0]].Name),
 				nullable:     t.IsOptional(k),
+				oneToOne:     !t.IsOptional(k) && slices.ContainsFunc(t.uniqueKeys, func(key []int) bool { return slices.Equal(key, k.Columns) }),
 			})
 		}
 	}

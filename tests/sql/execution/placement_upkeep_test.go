@@ -89,6 +89,21 @@ func TestNewTablesJoinTheirTenant(t *testing.T) {
 	})
 }
 
+// An empty schema has no samples that could show how its tables grow, or which keys are NULL.
+func TestAdviceForParentsOfOneRow(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		s := startNode(t)
+		s.exec(`CREATE TABLE org (id text PRIMARY KEY); CREATE TABLE sender (id text PRIMARY KEY, org text NOT NULL REFERENCES org);
+			CREATE TABLE look (id text PRIMARY KEY, sender text REFERENCES sender);
+			CREATE TABLE content (hash text PRIMARY KEY); CREATE TABLE tag (id text PRIMARY KEY); CREATE TABLE country (code text PRIMARY KEY);
+			CREATE TABLE paper (id int PRIMARY KEY, org text NOT NULL REFERENCES org, look text NOT NULL UNIQUE REFERENCES look,
+				content text NOT NULL UNIQUE REFERENCES content, tag text REFERENCES tag, country text REFERENCES country)`)
+		s.exec("APPLY PLACEMENT ADVICE FOR org")
+		s.want("SELECT name FROM ssmr.tables WHERE placement = 'replicated'", "country")
+		s.want(followedKeys, "paper_org_fkey sender_org_fkey")
+	})
+}
+
 func TestAdviceReplacesSpreading(t *testing.T) {
 	const byProject = "UPDATE project SET n = 1 WHERE id = %d; UPDATE task SET n = 1 WHERE project_id = %[1]d"
 	for _, c := range []struct {
