@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ssmr/ssmr/internal/lib/inflect"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 )
 
@@ -77,7 +78,7 @@ func (t *table) looksLikeLookup(referenced bool, tenant *table) bool {
 	rows := t.size.Objects
 	generatedKey := t.key == nil || slices.ContainsFunc(t.key, func(c int) bool {
 		column := &t.Columns[c] // some ORMs generate strings as IDs
-		return column.Serial || column.Type.Kind() == datum.KindUUID || column.Type.IsString() && fold(column.Name) == "id"
+		return column.Serial || column.Type.Kind() == datum.KindUUID || column.Type.IsString() && inflect.Fold(column.Name) == "id"
 	})
 	switch {
 	case t.holdsUserData():
@@ -94,14 +95,14 @@ func (t *table) looksLikeLookup(referenced bool, tenant *table) bool {
 
 // holdsUserData reports whether t has binary content, or names that are typical of users, their sessions and their tenants.
 func (t *table) holdsUserData() bool {
-	for _, word := range singulars(lastWord(t.Name)) {
+	for _, word := range inflect.Singulars(inflect.LastWord(t.Name)) {
 		switch word {
 		case "user", "session", "token", "account", "customer", "member", "tenant", "organization", "company", "team", "workspace", "project":
 			return true
 		}
 	}
 	for i := range t.Columns {
-		name := fold(t.Columns[i].Name)
+		name := inflect.Fold(t.Columns[i].Name)
 		if !t.Columns[i].Dropped && (strings.HasSuffix(name, "email") || strings.HasSuffix(name, "token") || strings.Contains(name, "password")) {
 			return true
 		}

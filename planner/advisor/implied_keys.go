@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ssmr/ssmr/internal/lib/inflect"
 	"github.com/ssmr/ssmr/internal/object"
 )
 
@@ -11,30 +12,6 @@ import (
 type impliedKey struct {
 	column int
 	parent *table
-}
-
-// fold returns a name without its case and underscores, so that account_id and accountId are equal.
-func fold(name string) string { return strings.ReplaceAll(strings.ToLower(name), "_", "") }
-
-// singulars returns the folded name, and the words of which it could be the English plural.
-func singulars(name string) []string {
-	name = fold(name)
-	forms := []string{name}
-	for _, ending := range [][2]string{{"s", ""}, {"es", ""}, {"ies", "y"}, {"people", "person"}} {
-		if stem, ok := strings.CutSuffix(name, ending[0]); ok {
-			forms = append(forms, stem+ending[1])
-		}
-	}
-	return forms
-}
-
-// lastWord returns a table's name without a prefix such as the name of a Django application.
-func lastWord(name string) string { return name[strings.LastIndexByte(name, '_')+1:] }
-
-// namedAfter reports whether a column has the name that an ORM gives to a foreign key to t.
-func (t *table) namedAfter(column string) bool {
-	stem, ok := strings.CutSuffix(fold(column), "id")
-	return ok && (slices.Contains(singulars(t.Name), stem) || slices.Contains(singulars(lastWord(t.Name)), stem))
 }
 
 // columnName is a folded column name, within one schema.
@@ -52,7 +29,7 @@ func (s *schema) parentsByName() map[columnName]*table {
 		found := make(map[columnName]*table)
 		for _, t := range s.tables {
 			names(t, func(name string, parent *table) {
-				key := columnName{parent.Schema, fold(name)}
+				key := columnName{parent.Schema, inflect.Fold(name)}
 				if len(parent.key) != 1 || key.name == "id" {
 					return
 				}
@@ -76,7 +53,7 @@ func (s *schema) parentsByName() map[columnName]*table {
 		}
 	})
 	addSource(func(t *table, add func(string, *table)) {
-		for _, word := range singulars(t.Name) {
+		for _, word := range inflect.Singulars(t.Name) {
 			add(word+"id", t)
 		}
 	})
@@ -86,7 +63,7 @@ func (s *schema) parentsByName() map[columnName]*table {
 		}
 	})
 	addSource(func(t *table, add func(string, *table)) {
-		for _, word := range singulars(lastWord(t.Name)) {
+		for _, word := range inflect.Singulars(inflect.LastWord(t.Name)) {
 			add(word+"id", t)
 		}
 	})
@@ -99,7 +76,7 @@ func (s *schema) findImpliedKeys() {
 	for _, t := range s.tables {
 		for i := range t.Columns {
 			c := &t.Columns[i]
-			parent := parents[columnName{t.Schema, fold(c.Name)}]
+			parent := parents[columnName{t.Schema, inflect.Fold(c.Name)}]
 			if parent != nil && parent != t && !c.Hidden && !c.Dropped && c.Generated == nil && !t.hasOwnMeaning(i) &&
 				!t.polymorphic(c.Name) && c.Type.Kind() == parent.Columns[parent.key[0]].Type.Kind() {
 				t.implied = append(t.implied, impliedKey{i, parent})
@@ -110,9 +87,9 @@ func (s *schema) findImpliedKeys() {
 
 // polymorphic reports whether another column names the table to which a column refers, as owner_type does for owner_id.
 func (t *table) polymorphic(column string) bool {
-	name := strings.TrimSuffix(fold(column), "id") + "type"
+	name := strings.TrimSuffix(inflect.Fold(column), "id") + "type"
 	for i := range t.Columns {
-		if !t.Columns[i].Dropped && fold(t.Columns[i].Name) == name {
+		if !t.Columns[i].Dropped && inflect.Fold(t.Columns[i].Name) == name {
 			return true
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/lib/inflect"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
@@ -197,7 +198,7 @@ func (s *schema) findReferences(t *table) {
 			t.references = append(t.references, &reference{
 				ForeignKey: k, position: len(t.references), parent: parent, placesEntries: placesEntries,
 				inPrimaryKey: placesEntries && !slices.ContainsFunc(k.Columns, func(c int) bool { return !slices.Contains(t.key, c) }),
-				conventional: len(k.Columns) == 1 && parent.namedAfter(t.Columns[k.Columns[0]].Name),
+				conventional: len(k.Columns) == 1 && inflect.NamesKeyOf(t.Columns[k.Columns[0]].Name, parent.Name),
 				nullable:     t.IsOptional(k),
 				oneToOne:     !t.IsOptional(k) && slices.ContainsFunc(t.uniqueKeys, func(key []int) bool { return slices.Equal(key, k.Columns) }),
 			})
