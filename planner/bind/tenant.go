@@ -7,6 +7,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/lib/inflect"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
@@ -121,8 +122,8 @@ func (b *rowSecurityBinder) checkShared(t *catalog.Table, groups string) error {
 	return failure.WithHint("Use APPLY PLACEMENT ADVICE FOR with the tenant table. If all tenants may see the rows, set the option placement to 'auto'.")
 }
 
-// reachesTenants reports whether foreign keys or the queries of views lead from t into the tenants' placement groups. They do not
-// lead through a table whose placement a user has chosen.
+// reachesTenants reports whether foreign keys, a tenant column or the queries of views lead from t into the tenants' placement
+// groups. They do not lead through a table whose placement a user has chosen. A function of a view may read any table.
 func (b *rowSecurityBinder) reachesTenants(t *catalog.Table, groups string, seen map[object.OID]bool) bool {
 	if t == nil || seen[t.OID] {
 		return false
@@ -135,9 +136,17 @@ func (b *rowSecurityBinder) reachesTenants(t *catalog.Table, groups string, seen
 	case groupsName(t) == groups || p.AwaitedKey != "" && !t.Follows():
 		return true
 	case t.View != nil:
-		return slices.ContainsFunc(t.View.Names, func(n catalog.ReferencedTable) bool { return reaches(n.Table) })
+		return slices.ContainsFunc(t.View.Names, func(n catalog.ReferencedTable) bool { return reaches(n.Table) }) ||
+			slices.ContainsFunc(t.View.Uses, b.mayReadTables)
 	case t.Spread.Reason == "" && (t.Grouped() || p.OverridesDefault || !hasDefaultPolicy):
 		return false
 	}
-	return slices.ContainsFunc(t.ForeignKeys, func(k catalog.ForeignKey) bool { return reaches(k.Parent) })
+	isTenantColumn := func(c catalog.Column) bool { return groups != catalog.SchemaColumn && inflect.NamesKeyOf(c.Name, groups) }
+	return slices.ContainsFunc(t.Columns, isTenantColumn) || slices.ContainsFunc(t.ForeignKeys, func(k catalog.ForeignKey) bool { return reaches(k.Parent) })
+}
+
+// mayReadTables reports whether a name in a view refers to a user-defined routine that is not immutable.
+func (b *rowSecurityBinder) mayReadTables(use catalog.NameReference) bool {
+	d := b.config.Catalog.Definitions.Get(use.Routine)
+	return d != nil && d.Routine != nil && d.Routine.Volatility != catalog.ImmutableRoutine
 }

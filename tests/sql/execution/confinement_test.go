@@ -143,7 +143,11 @@ func TestConfinementFailsIfRowsHaveNoTenant(t *testing.T) {
 		s.exec("APPLY PLACEMENT ADVICE FOR tenant")
 		s.exec("CREATE TABLE file (id int PRIMARY KEY, task_id bigint REFERENCES task); CREATE TABLE chunk (file_id int REFERENCES file)")
 		s.exec("CREATE MATERIALIZED VIEW totals AS SELECT count(*) FROM task; CREATE MATERIALIZED VIEW codes AS TABLE country")
-		for _, table := range []string{"file", "chunk", "totals"} {
+		s.exec(`CREATE FUNCTION tasks() RETURNS bigint STABLE LANGUAGE sql AS 'SELECT count(*) FROM task'; CREATE MATERIALIZED VIEW called AS SELECT tasks()`)
+		s.exec(`CREATE TABLE bill (tenant_id bigint NOT NULL) WITH ('placement.group' = 'tenant_id', 'placement.group_name' = 'tenant')`)
+		confined.want("SELECT count(*) FROM bill", "0")
+		s.exec("ALTER TABLE bill ALTER tenant_id DROP NOT NULL") // it leaves the placement groups
+		for _, table := range []string{"file", "chunk", "totals", "called", "bill"} {
 			confined.want("SELECT count(*) FROM "+table, "55000")
 		}
 		confined.want("SELECT count(*) FROM codes", "2")
