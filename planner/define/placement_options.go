@@ -227,7 +227,11 @@ func (b *binder) resolvePlacement(ctx context.Context, t *catalog.Table, policy 
 		return p, nil
 	}
 	if b.Config.PlacementPolicies != nil {
-		return b.Config.PlacementPolicies.Placement(ctx, t, policy, options)
+		p, err := b.Config.PlacementPolicies.Placement(ctx, t, policy, options)
+		if err == nil && p.IsPlugin {
+			b.requireAdminForGovernor(ctx, t, &p)
+		}
+		return p, err
 	}
 	if policy == "hash" && len(options) == 0 {
 		return catalog.Placement{Policy: "hash", Static: true}, nil

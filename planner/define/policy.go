@@ -1,6 +1,7 @@
 package define
 
 import (
+	"context"
 	"encoding/hex"
 	"maps"
 	"slices"
@@ -99,6 +100,31 @@ func (b *binder) dropPolicy(s *ast.DropPlacementPolicy) (*plan.Plan, error) {
 
 func (b *binder) isBuiltinPolicy(policy string) bool {
 	return b.isReplicatedPolicy(policy) || b.isAutoPolicy(policy) || b.Config.PlacementPolicies != nil && b.Config.PlacementPolicies.Builtin(policy)
+}
+
+// pluginGovernors is an optional interface of bind.PlacementPolicies.
+type pluginGovernors interface {
+	// PluginMayGovern reports whether the plugin of a placement would decide the limits and the nodes of the placement groups of t.
+	PluginMayGovern(ctx context.Context, t *catalog.Table, p *catalog.Placement) bool
+}
+
+// requireAdminForGovernor keeps an ordinary role from taking nodes through a plugin. Once an administrator has given the policy to
+// one of the role's tables, its migrations may use the policy too.
+func (b *binder) requireAdminForGovernor(ctx context.Context, t *catalog.Table, p *catalog.Placement) {
+	snap := b.Config.Catalog
+	actor := snap.Actor(b.Config.Role)
+	plugins, ok := b.Config.PlacementPolicies.(pluginGovernors)
+	if !ok || actor.Superuser {
+		return
+	}
+	for other := range snap.Tables.Values() {
+		if other.Placement.Policy == p.Policy && actor.Owns(snap.Entry(other.OID, catalog.TableClass)) {
+			return
+		}
+	}
+	if plugins.PluginMayGovern(ctx, t, p) {
+		b.Privileges.RequireRole(catalog.Admin)
+	}
 }
 
 // findPluginPolicy returns the named placement policy that a plugin implements, or nil if there is none.

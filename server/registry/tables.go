@@ -144,18 +144,34 @@ func (r *Registry) validateWithPlugin(ctx context.Context, t *catalog.Table, pol
 // PluginMayRead reports whether the plugin that places t may read a column. It is true unless the plugin declares the columns
 // that it reads, and omits this one.
 func (r *Registry) PluginMayRead(ctx context.Context, t *catalog.Table, column int) bool {
-	p := r.lookupPlugin(t.Placement.Policy)
+	c := r.askCapabilities(ctx, t, &t.Placement)
+	return c == nil || c.reads == nil || slices.Contains(c.reads, column)
+}
+
+// PluginMayGovern reports whether the plugin of a placement would decide the limits and the nodes of the placement groups of t.
+// It is true if the plugin does not answer.
+func (r *Registry) PluginMayGovern(ctx context.Context, t *catalog.Table, pl *catalog.Placement) bool {
+	c := r.askCapabilities(ctx, t, pl)
+	return c == nil || c.governs
+}
+
+// askCapabilities configures the plugin of a placement for t. It returns nil if that fails.
+func (r *Registry) askCapabilities(ctx context.Context, t *catalog.Table, pl *catalog.Placement) *tableCapabilities {
+	p := r.lookupPlugin(pl.Policy)
 	if p == nil {
-		return true
+		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, r.cfg.StartTimeout)
 	defer cancel()
 	plugin, _ := p.awaitReady(ctx)
 	if plugin == nil {
-		return true
+		return nil
 	}
-	c, err := r.fetchCapabilities(ctx, plugin, t, t.Placement.Options)
-	return err != nil || c.reads == nil || slices.Contains(c.reads, column)
+	c, err := r.fetchCapabilities(ctx, plugin, t, pl.Options)
+	if err != nil {
+		return nil
+	}
+	return c
 }
 
 func errNotRunning(policy string, cause error) error {

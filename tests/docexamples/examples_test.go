@@ -100,6 +100,19 @@ func TestPlans(t *testing.T) {
 	harness.MustExec(t, conn, "UPDATE tenant SET plan = 'starter' WHERE id IN (7, 8)")
 	becomes(t, cluster, "7 100 MB 10000, 8 100 MB 10000", terms)
 	becomes(t, cluster, "0", "SELECT count(*)::text FROM ssmr.groups WHERE pinned")
+
+	// An ordinary role may use the policy only after an administrator has chosen it for one of its tables.
+	harness.MustExec(t, conn, "CREATE ROLE app; CREATE SCHEMA app AUTHORIZATION app; SET ROLE app")
+	const create = "CREATE TABLE app.mine (id int PRIMARY KEY, plan text) WITH (placement = 'plans', 'placement.group' = 'id')"
+	harness.MustExec(t, conn, "CREATE TABLE app.hashed (id int PRIMARY KEY, plan text) WITH ('placement.group' = 'id')")
+	for _, sql := range []string{create, "ALTER PLACEMENT GROUP app.hashed SET (placement = 'plans')", "ALTER TABLE app.hashed SET (placement = 'plans')"} {
+		if _, err := conn.Exec(t.Context(), sql); harness.SQLState(err) != "42501" {
+			t.Errorf("%s returned %v, want SQLSTATE 42501", sql, err)
+		}
+	}
+	for _, sql := range []string{"RESET ROLE", "ALTER PLACEMENT GROUP app.hashed SET (placement = 'plans')", "SET ROLE app", "ALTER TABLE app.hashed ADD note text", create} {
+		harness.MustExec(t, conn, sql)
+	}
 }
 
 // TestRooms follows the README of plugins/examples/rooms, in which busy rooms that share a partition are spread
