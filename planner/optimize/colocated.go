@@ -140,20 +140,16 @@ func (c *colocatedJoin) cheapestFirstTable(g *innerJoin) int {
 	var avoided relationSet
 	for i, item := range g.items {
 		l := onlyTable(item)
-		where, err := c.planner.allOf(l.conds)
-		if err != nil {
+		a := c.trialAccess(l)
+		if a == nil {
 			return -1
 		}
-		scan, err := c.scanOf(l.rel.(*logical.Table), where)
-		if err != nil {
-			return -1
-		}
-		if keys := scan.Access.ParentKeys; keys != nil && keys.IsSingleKey() {
+		if keys := a.ParentKeys; keys != nil && keys.IsSingleKey() {
 			return i // the join then reads a single placement group
 		}
-		looked[i] = c.planner.rowsRead(scan.Access)
+		looked[i] = c.planner.rowsRead(a)
 		found[i] = min(c.leafRows(l), looked[i])
-		if a := scan.Access; a.All && a.Entries == nil && a.Lookup == nil && c.lookUpStaysInGroup(g.all, l, g.conds) {
+		if a.All && a.Entries == nil && a.Lookup == nil && c.lookUpStaysInGroup(g.all, l, g.conds) {
 			avoided.addAll(l.self) // another table confines the join to one placement group
 		}
 	}

@@ -123,16 +123,8 @@ func (j *joinPlanner) readsOneGroup(l *relationLeaf, groups object.TableID) bool
 	if !ok || t.Table.Placement.Group.ID != groups {
 		return false
 	}
-	where, err := j.planner.allOf(l.conds)
-	if err != nil {
-		return false
-	}
-	scan, err := j.scanOf(t, where)
-	if err != nil {
-		return false
-	}
-	a := scan.Access
-	return a.SinglePartition() || a.InOneGroup() || a.BySecondaryKey() || a.ByHintedKey() && a.Entries.IsSingleKey()
+	a := j.trialAccess(l)
+	return a != nil && (a.SinglePartition() || a.InOneGroup() || a.BySecondaryKey() || a.ByHintedKey() && a.Entries.IsSingleKey())
 }
 
 // preferLookUpsInGroup makes the search look up an item by the keys of the other items, instead of scanning it.

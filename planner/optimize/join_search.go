@@ -143,19 +143,33 @@ func lookedUpLeaf(n joinNode, conds []condition) *relationLeaf {
 // rowsExamined estimates the rows of t that the partitions examine to find the rows of l.
 func (j *joinPlanner) rowsExamined(t *logical.Table, l *relationLeaf) float64 {
 	rows := j.planner.tableRows(t.Table)
-	where, err := j.planner.allOf(l.conds)
-	if err != nil {
+	a := j.trialAccess(l)
+	if a == nil {
 		return rows
 	}
-	scan, err := j.scanOf(t, where)
-	if err != nil {
-		return rows
-	}
-	found := j.planner.estimator(t.Table).access(scan.Access)
-	if scan.Access.Lookup != nil {
+	found := j.planner.estimator(t.Table).access(a)
+	if a.Lookup != nil {
 		found *= 4
 	}
 	return min(rows, found)
+}
+
+// trialAccess returns the access path for the conditions of the table l, which the caller must not modify. It returns nil after an
+// error, which recurs when the table is planned. It must follow inheritGroups.
+func (j *joinPlanner) trialAccess(l *relationLeaf) *plan.Access {
+	if l.accessStamp == len(l.conds)+1 {
+		return l.access
+	}
+	where, err := j.planner.allOf(l.conds)
+	if err != nil {
+		return nil
+	}
+	scan, err := j.scanOf(tableOf(l), where)
+	if err != nil {
+		return nil
+	}
+	l.access, l.accessStamp = scan.Access, len(l.conds)+1
+	return l.access
 }
 
 // lookUpPaths returns the ways to look up rows of t by its primary key or an index, given the join conditions.

@@ -22,6 +22,9 @@ type relationLeaf struct {
 	// rows caches the result of joinPlanner.estimateRows. It is valid if rowsStamp is len(conds)+1.
 	rows      float64
 	rowsStamp int
+	// access caches the result of joinPlanner.trialAccess in the same way.
+	access      *plan.Access
+	accessStamp int
 	topN      *topNLimit // nil if all rows are needed
 }
 

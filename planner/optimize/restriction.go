@@ -239,7 +239,9 @@ func (r *restriction) planInner(firstRowOnly bool) (*subplan, error) {
 	defer func() {
 		r.paths = paths
 		for i, l := range leaves {
-			*l = saved[i]
+			if len(l.conds) > len(saved[i].conds) { // the other relations keep their cached estimates
+				*l = saved[i]
+			}
 		}
 	}()
 	for _, c := range r.conds {
