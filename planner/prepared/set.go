@@ -145,7 +145,11 @@ func (set *Set) Release(st *Statement) {
 func (set *Set) List() (list []pgcatalog.PreparedStatement) {
 	for _, name := range slices.Sorted(maps.Keys(set.byName)) {
 		if st := set.Get(name); name != "" {
-			list = append(list, pgcatalog.PreparedStatement{Name: name, Text: st.Source(), Since: st.preparedAt, Params: st.Description.Params, SQL: st.FromSQL})
+			text := st.Source()
+			if st.Subject() == ast.RestoreSubject { // it may call the functions of other roles
+				text = lexer.Redact(text, "password")
+			}
+			list = append(list, pgcatalog.PreparedStatement{Name: name, Text: text, Since: st.preparedAt, Params: st.Description.Params, SQL: st.FromSQL})
 		}
 	}
 	return list

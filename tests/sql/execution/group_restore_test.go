@@ -275,7 +275,8 @@ func testRestoreGroupFunctions(t *testing.T) {
 	f.exec(`CREATE ROLE keeper; CREATE TABLE banned (code text); GRANT SELECT ON banned TO keeper; ALTER TABLE project OWNER TO keeper;
 		CREATE FUNCTION folded(code text) RETURNS text IMMUTABLE LANGUAGE plpgsql AS $$BEGIN
 			IF current_user <> current_setting('test.role', true) THEN RAISE 'running as %', current_user; END IF;
-			IF current_query() LIKE '%@secret%' THEN RAISE 'the function sees credentials'; END IF; RETURN upper(code); END$$;
+			IF current_query() LIKE '%@' || 'secret%' OR EXISTS (SELECT FROM pg_prepared_statements WHERE statement LIKE '%@' || 'secret%')
+			THEN RAISE 'the function sees credentials'; END IF; RETURN upper(code); END$$;
 		CREATE FUNCTION allowed(c text) RETURNS bool LANGUAGE plpgsql AS 'BEGIN RETURN NOT EXISTS (SELECT FROM banned WHERE code = folded(c)); END'`)
 	f.exec("CREATE UNIQUE INDEX ON project (folded(code)); ALTER TABLE project ADD CHECK (allowed(code))")
 	f.exec("BACKUP TO " + f.url)
@@ -288,7 +289,11 @@ func testRestoreGroupFunctions(t *testing.T) {
 	if err := os.Symlink(f.dir, withCredentials); err != nil {
 		t.Fatal(err)
 	}
-	f.exec("RESTORE GROUP firm WHERE id = 1 FROM 'file://" + withCredentials + "'")
+	restore := "RESTORE GROUP firm WHERE id = 1 FROM 'file://" + withCredentials + "'"
+	if _, err := f.conn.Prepare(t.Context(), "restore", restore, nil); err != nil {
+		t.Fatal(err)
+	}
+	f.exec(restore)
 	f.wantContents("= 1", want)
 	f.checkFirmTables()
 
