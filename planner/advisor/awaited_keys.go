@@ -12,9 +12,28 @@ import (
 // replaced the foreign key. The search leaves such a table alone, because its owner has already chosen a placement.
 func (t *table) awaitsKey() bool { return t.Placement.AwaitedKey != "" && !t.Follows() }
 
+// replaceAwaitedKeys returns the changes that let the tables whose awaited keys are gone follow a mandatory key into a tree. The
+// tables that await one of these tables then follow too.
+func (s *schema) replaceAwaitedKeys(tr *tree) (changes []Change) {
+	for _, t := range s.tablesWhere((*table).awaitsKey) {
+		isAwaited := func(k catalog.ForeignKey) bool { return k.Name == t.Placement.AwaitedKey }
+		if r := t.replacementKey(); r != nil && !r.nullable && r.parent.current.tree == tr && !t.fixed && !slices.ContainsFunc(t.ForeignKeys, isAwaited) {
+			changes = append(changes, Change{
+				Kind: Follow, Table: t.Table, Parent: r.parent.Table, RewriteBytes: t.size.Bytes, Statement: t.followStatement(r),
+				Reason: fmt.Sprintf("Table %q has lost its followed key, and is stored with its parent in table %q instead.", t.Name, r.parent.Name),
+			})
+		}
+	}
+	return changes
+}
+
+func (t *table) followStatement(r *reference) string {
+	return t.alter(fmt.Sprintf("SET (%s = %s)", sqlquote.Literal(catalog.FollowOption), sqlquote.Literal(r.Name)))
+}
+
 // reportAwaitedKeys adds the tables that await their keys to the summary, and a note for each of them.
 func (s *schema) reportAwaitedKeys(a *Advice) {
-	awaiting := slices.DeleteFunc(slices.Clone(s.tables), func(t *table) bool { return !t.awaitsKey() })
+	awaiting := s.tablesWhere(func(t *table) bool { return t.awaitsKey() && !a.changes(t) })
 	if len(awaiting) == 0 {
 		return
 	}
@@ -35,7 +54,6 @@ func (t *table) howToFollowAgain() string {
 	if r == nil {
 		return "It needs a valid foreign key to a table with placement groups."
 	}
-	statement := t.alter(fmt.Sprintf("SET (%s = %s)", sqlquote.Literal(catalog.FollowOption), sqlquote.Literal(r.Name)))
 	var first string
 	if r.parent.awaitsKey() {
 		first = fmt.Sprintf("Table %q must follow first. ", r.parent.Name)
@@ -43,7 +61,7 @@ func (t *table) howToFollowAgain() string {
 			return first + "This table then follows too."
 		}
 	}
-	return fmt.Sprintf("%sTo follow table %q, run: %s", first, r.parent.Name, statement)
+	return fmt.Sprintf("%sTo follow table %q, run: %s", first, r.parent.Name, t.followStatement(r))
 }
 
 // replacementKey returns the foreign key that t should follow, or nil. If no key has the awaited name, it returns the
@@ -59,4 +77,9 @@ func (t *table) replacementKey() (newest *reference) {
 		}
 	}
 	return newest
+}
+
+// changes reports whether the advice has a statement for t.
+func (a *Advice) changes(t *table) bool {
+	return slices.ContainsFunc(a.Changes, func(c Change) bool { return c.Table == t.Table })
 }

@@ -52,7 +52,8 @@ func (r *report) adviseFor(ctx context.Context, tenant *table) (*Advice, error) 
 	if err != nil {
 		return nil, err
 	}
-	a := r.describe(l)
+	a, tree := r.describe(l), l[tenant.position].tree
+	a.Changes = append(a.Changes, s.replaceAwaitedKeys(tree)...)
 	if tenant.Grouped() && tenant.Spread.Reason != "" && !tenant.fixed {
 		a.Changes = slices.Insert(a.Changes, 0, s.adopt(tenant))
 	}
@@ -66,8 +67,9 @@ func (r *report) adviseFor(ctx context.Context, tenant *table) (*Advice, error) 
 	} else {
 		a.Summary += fmt.Sprintf(" A prediction needs %d sampled transactions, and there are %d.", minSamples, len(r.history.transactions))
 	}
-	tree := l[tenant.position].tree
-	outside := func(t *table) bool { return l[t.position].tree != tree && l[t.position].method != replicate }
+	outside := func(t *table) bool {
+		return l[t.position].tree != tree && l[t.position].method != replicate && !a.changes(t)
+	}
 	if left := s.tablesWhere(outside); len(left) > 0 {
 		a.Notes = append(a.Notes, "These tables are not under the tenant table, and keep their placement: "+listNames(left)+".")
 	}

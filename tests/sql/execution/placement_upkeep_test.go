@@ -35,6 +35,13 @@ func TestFollowedKeyIsReplaced(t *testing.T) {
 			ALTER TABLE task ADD CONSTRAINT renamed FOREIGN KEY (tenant_id) REFERENCES tenant DEFERRABLE; COMMIT`)
 		s.want(followedKeys, "comment_task_id_fkey renamed")
 		s.wantConsistent("comment")
+
+		s.exec(`BEGIN; ALTER TABLE task ADD owner bigint; UPDATE task SET owner = tenant_id;
+			ALTER TABLE task DROP tenant_id, ALTER owner SET NOT NULL, ADD FOREIGN KEY (owner) REFERENCES tenant; COMMIT`)
+		s.want(followedKeys, "")
+		s.exec("APPLY PLACEMENT ADVICE FOR tenant")
+		s.want(followedKeys, "comment_task_id_fkey task_owner_fkey")
+		s.wantConsistent("comment")
 	})
 }
 
