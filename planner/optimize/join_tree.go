@@ -25,7 +25,7 @@ type relationLeaf struct {
 	// access caches the result of joinPlanner.trialAccess in the same way.
 	access      *plan.Access
 	accessStamp int
-	topN      *topNLimit // nil if all rows are needed
+	topN        *topNLimit // nil if all rows are needed
 }
 
 // innerJoin is an n-way inner join, whose items can be joined in any order, filtered by conds.

@@ -23,6 +23,8 @@ const (
 	lookUpBatchRows = 512
 	// applyBatchRows is the corresponding number for a plan.Apply that repeats its conditions for several outer rows.
 	applyBatchRows = 8
+	// minRowsForTrials is the number of rows that a join must read before it is worth passing it parameters.
+	minRowsForTrials = 32
 	// maxBatchCandidates limits the join conditions that are tried for batches.
 	maxBatchCandidates = 4
 	// maxParameterizedConditions limits the conditions of a parameterized join, because each trial plans all of them.
@@ -114,6 +116,16 @@ func (j *joinPlanner) tryPaths(kind plan.JoinKind, inner joinNode, on []conditio
 		}
 	}
 	var whole *trial
+	tryWhole := func() error {
+		all, err := j.planner.tryPlan(func() (*subplan, error) { return j.planWhole(inner) })
+		whole = &all
+		return err
+	}
+	if hashed && tableOf(inner) == nil && j.knowsValuesOf(own) { // the trials of a join are dearer than reading a few rows
+		if err := tryWhole(); err != nil || whole.rowsRead < minRowsForTrials {
+			return nil, err
+		}
+	}
 	for _, batched := range append(candidates, -1) {
 		if batched < 0 && len(paths) > 0 && len(on) == 1 && hashed && !kind.LeftOnly() { // a batch reads the same rows
 			break
@@ -129,11 +141,9 @@ func (j *joinPlanner) tryPaths(kind plan.JoinKind, inner joinNode, on []conditio
 			continue
 		}
 		if whole == nil {
-			all, err := j.planner.tryPlan(func() (*subplan, error) { return j.planWhole(inner) })
-			if err != nil {
+			if err := tryWhole(); err != nil {
 				return nil, err
 			}
-			whole = &all
 		}
 		if whole.largest == nil && (batched >= 0 || t.fixed > maxRepeatedCatalogRows) { // system catalogs have no fallback
 			continue
@@ -153,6 +163,16 @@ func (j *joinPlanner) tryPaths(kind plan.JoinKind, inner joinNode, on []conditio
 		paths = append(paths, path)
 	}
 	return paths, nil
+}
+
+// knowsValuesOf reports whether all relations of a set are tables whose statistics show their common values.
+func (j *joinPlanner) knowsValuesOf(relations relationSet) bool {
+	for number := range relations.each {
+		if t := tableOf(j.leaves[number]); t == nil || t.RowSecurityFilter != nil || j.planner.statistics(t.Table) == nil {
+			return false
+		}
+	}
+	return true
 }
 
 // planRestricted plans the inner side of a parameterized join. batched is as in parameterizedPath.

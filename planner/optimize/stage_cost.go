@@ -33,7 +33,8 @@ func (c stageCost) total() float64 { return c.keyed + c.fixed }
 // trial is the outcome of building stages only in order to estimate their cost.
 type trial struct {
 	stageCost
-	joined []bool // which subqueries were turned into joins
+	rowsRead float64
+	joined   []bool // which subqueries were turned into joins
 }
 
 // tryPlan calls build, estimates the cost of its stages, and discards them. The parameters that count for
@@ -51,6 +52,7 @@ func (p *Planner) tryPlan(build func() (*subplan, error)) (t trial, err error) {
 	rows, err := build()
 	if err == nil {
 		t.stageCost = costModel{planner: p, firstParam: outerParamBase + saved.outerParamCount}.of(rows.stage)
+		t.rowsRead = costModel{planner: p, countsRows: true}.of(rows.stage).total()
 	}
 	for i, before := range t.joined {
 		t.joined[i], p.subqueries[i].Joined = p.subqueries[i].Joined, before
