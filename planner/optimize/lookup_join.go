@@ -33,7 +33,7 @@ func (j *joinPlanner) lookUpJoin(kind plan.JoinKind, left *subplan, l *relationL
 	}
 	keys, rest := j.lookUpKeys(t, left, l, on)
 	for len(keys) > 0 {
-		scan, err := j.keyScan(t, l, keys)
+		scan, err := j.keyScan(l, keys)
 		if scan == nil || err != nil {
 			return nil, err
 		}
@@ -106,13 +106,8 @@ func (j *joinPlanner) lookUpKeys(t *logical.Table, left *subplan, l *relationLea
 
 // keyScan returns the scan that finds the matches of one left row. It returns nil unless the access has exactly one
 // key alternative.
-func (j *joinPlanner) keyScan(t *logical.Table, l *relationLeaf, keys []lookUpKey) (*plan.Scan, error) {
+func (j *joinPlanner) keyScan(l *relationLeaf, keys []lookUpKey) (*plan.Scan, error) {
 	var conds []condition
-	for _, c := range l.conds {
-		if CanPushDown(c.Expr) {
-			conds = append(conds, c)
-		}
-	}
 	for _, k := range keys {
 		x, err := expr.NewOperator("=", k.right, k.value)
 		if err != nil {
@@ -120,11 +115,7 @@ func (j *joinPlanner) keyScan(t *logical.Table, l *relationLeaf, keys []lookUpKe
 		}
 		conds = append(conds, j.condition(x))
 	}
-	where, err := j.planner.allOf(conds)
-	if err != nil {
-		return nil, err
-	}
-	scan, err := j.scanOf(t, where)
+	scan, err := j.scanWith(l, conds...)
 	if err != nil || scan.Access.All || len(scan.Access.Alternatives) != 1 {
 		return nil, err
 	}
@@ -337,26 +328,11 @@ func (j *joinPlanner) indexJoinOn(kind plan.JoinKind, left *subplan, l *relation
 		if rx == nil || isConstantKey(l, rx) {
 			continue
 		}
-		list, ok := rx.Type().Array()
-		if !ok {
+		among, array := j.planner.amongArray(rx)
+		if among == nil {
 			continue
 		}
-		array := j.planner.NewOuterParam(list)
-		among, err := expr.NewAnyAll(rx, "=", array, false)
-		if err != nil {
-			continue
-		}
-		conds := []condition{{Expr: among}}
-		for _, c := range l.conds {
-			if CanPushDown(c.Expr) {
-				conds = append(conds, c)
-			}
-		}
-		where, err := j.planner.allOf(conds)
-		if err != nil {
-			return nil, err
-		}
-		scan, err := j.scanOf(t, where)
+		scan, err := j.scanWith(l, condition{Expr: among})
 		if err != nil {
 			return nil, err
 		}
@@ -373,6 +349,30 @@ func (j *joinPlanner) indexJoinOn(kind plan.JoinKind, left *subplan, l *relation
 		}
 	}
 	return nil, nil
+}
+
+// amongArray returns the condition key = ANY (array), for a new parameter. It returns nil if the key's type has no such operator.
+func (p *Planner) amongArray(key expr.Expr) (among expr.Expr, array *expr.Param) {
+	list, ok := key.Type().Array()
+	if !ok {
+		return nil, nil
+	}
+	array = p.NewOuterParam(list)
+	among, err := expr.NewAnyAll(key, "=", array, false)
+	if err != nil {
+		return nil, nil
+	}
+	return among, array
+}
+
+// scanWith returns a scan of the table l with those of its conditions that the partitions can evaluate, and with more.
+func (j *joinPlanner) scanWith(l *relationLeaf, more ...condition) (*plan.Scan, error) {
+	conds := slices.DeleteFunc(slices.Clone(l.conds), func(c condition) bool { return !CanPushDown(c.Expr) })
+	where, err := j.planner.allOf(append(conds, more...))
+	if err != nil {
+		return nil, err
+	}
+	return j.scanOf(tableOf(l), where)
 }
 
 // lookUpByArray makes an access path use the index that serves among, which compares a key with the elements of array. The other
@@ -419,20 +419,11 @@ func (j *joinPlanner) filteredScanJoin(kind plan.JoinKind, left *subplan, l *rel
 		if underlyingColumn(rx) == nil || j.planner.statistics(t.Table) != nil && j.joinSelectivity(on[i:i+1])*minKeyValues > 1 {
 			continue
 		}
-		list, ok := rx.Type().Array()
-		if !ok {
+		among, array := j.planner.amongArray(rx)
+		if among == nil {
 			continue
 		}
-		array := j.planner.NewOuterParam(list)
-		among, err := expr.NewAnyAll(rx, "=", array, false)
-		if err != nil {
-			continue
-		}
-		where, err := j.planner.allOf(append(slices.DeleteFunc(slices.Clone(l.conds), func(c condition) bool { return !CanPushDown(c.Expr) }), condition{Expr: among}))
-		if err != nil {
-			return nil, err
-		}
-		scan, err := j.scanOf(t, where)
+		scan, err := j.scanWith(l, condition{Expr: among})
 		if err != nil {
 			return nil, err
 		}

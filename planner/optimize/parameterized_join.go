@@ -122,6 +122,7 @@ func (j *joinPlanner) tryPaths(kind plan.JoinKind, inner joinNode, on []conditio
 		return err
 	}
 	if hashed && tableOf(inner) == nil && j.knowsValuesOf(own) { // the trials of a join are dearer than reading a few rows
+		j.planner.UsesStatistics = true
 		if err := tryWhole(); err != nil || whole.rowsRead < minRowsForTrials {
 			return nil, err
 		}

@@ -413,11 +413,7 @@ const (
 // trialScan returns a scan of table l without output columns. It returns nil after an error, which recurs when the table is
 // planned.
 func (j *joinPlanner) trialScan(l *relationLeaf) *plan.Scan {
-	where, err := j.planner.allOf(slices.DeleteFunc(slices.Clone(l.conds), func(c condition) bool { return !CanPushDown(c.Expr) }))
-	if err != nil {
-		return nil
-	}
-	scan, err := j.scanOf(l.rel.(*logical.Table), where)
+	scan, err := j.scanWith(l)
 	if err != nil {
 		return nil
 	}
