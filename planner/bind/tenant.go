@@ -141,7 +141,9 @@ func (b *rowSecurityBinder) reachesTenants(t *catalog.Table, groups string, seen
 	case t.Spread.Reason == "" && (t.Grouped() || p.OverridesDefault || !hasDefaultPolicy):
 		return false
 	}
-	isTenantColumn := func(c catalog.Column) bool { return groups != catalog.SchemaColumn && inflect.NamesKeyOf(c.Name, groups) }
+	isTenantColumn := func(c catalog.Column) bool {
+		return groups != catalog.SchemaColumn && inflect.NamesKeyOf(c.Name, groups)
+	}
 	return slices.ContainsFunc(t.Columns, isTenantColumn) || slices.ContainsFunc(t.ForeignKeys, func(k catalog.ForeignKey) bool { return reaches(k.Parent) })
 }
 
