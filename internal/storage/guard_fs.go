@@ -28,8 +28,10 @@ func (g *guardFS) check(what, name string, err error) error {
 	if err != nil {
 		g.s.fail(fmt.Errorf("%s %s: %w", what, name, err))
 	}
-	if g.s.Err() != nil && calledFrom("rotateWAL") {
-		blockForever() // even if this call succeeded, Pebble would hit the earlier error
+	// Even if this call has succeeded, Pebble would hit an earlier error. It knows nothing of an error from a SyncGate, and
+	// Close needs the locks that the rotation holds.
+	if (err != nil || g.s.isStuck()) && calledFrom("rotateWAL") {
+		blockForever()
 	}
 	return err
 }
