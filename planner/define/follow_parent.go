@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/lib/inflect"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/sqlquote"
@@ -109,6 +110,38 @@ func (b *binder) identifiesRows(t *catalog.Table, chain []tableColumn, width int
 	})
 }
 
+// groupColumn is a column of the key of a table's placement groups.
+type groupColumn struct {
+	table  *catalog.Table
+	column int
+	chain  []tableColumn // see referencedThrough
+}
+
+// isNamedAfter reports whether c, or a column that it references, has the name by which the application refers to other.
+// The advisor finds a tenant's columns by such names if they lack a foreign key to the tenant's table.
+func (b *binder) isNamedAfter(c, other groupColumn) bool {
+	names := []string{inflect.Fold(other.table.Columns[other.column].Name)}
+	for _, r := range b.Config.Catalog.ReferencingKeys(other.table) {
+		if slices.Equal(r.Key.ParentColumns, []int{other.column}) {
+			names = append(names, inflect.Fold(r.Table.Columns[r.Key.Columns[0]].Name))
+		}
+	}
+	return slices.ContainsFunc(c.chain, func(link tableColumn) bool {
+		t := c.table
+		if link.table != t.OID {
+			t = b.Config.Catalog.TableByOID(link.table)
+		}
+		name := t.Columns[link.column].Name
+		return inflect.NamesKeyOf(name, other.table.Name) || inflect.Fold(name) != "id" && slices.Contains(names, inflect.Fold(name))
+	})
+}
+
+// haveSameMeaning reports whether foreign keys or names connect two columns.
+func (b *binder) haveSameMeaning(x, y groupColumn) bool {
+	return slices.ContainsFunc(x.chain, func(c tableColumn) bool { return slices.Contains(y.chain, c) }) ||
+		b.isNamedAfter(x, y) || b.isNamedAfter(y, x)
+}
+
 // checkGroupMeaning rejects a table that joins existing placement groups if foreign keys show that one of its group
 // columns identifies something else than that of the other tables. Its rows would share groups with unrelated rows.
 func (b *binder) checkGroupMeaning(t *catalog.Table, g catalog.PlacementGroup) error {
@@ -116,20 +149,20 @@ func (b *binder) checkGroupMeaning(t *catalog.Table, g catalog.PlacementGroup) e
 		return m.Follows() || m.Placement.Group.Columns != g.Columns
 	})
 	for i, column := range t.PrimaryKey[:g.Columns] {
-		own := b.referencedThrough(t, column)
+		own := groupColumn{t, column, b.referencedThrough(t, column)}
 		var conflict error
 		for _, m := range members {
-			other := b.referencedThrough(m, m.PrimaryKey[i])
-			if slices.ContainsFunc(own, func(c tableColumn) bool { return slices.Contains(other, c) }) {
+			other := groupColumn{m, m.PrimaryKey[i], b.referencedThrough(m, m.PrimaryKey[i])}
+			if b.haveSameMeaning(own, other) {
 				conflict = nil
 				break
 			}
 			switch {
-			case conflict != nil || !b.identifiesRows(t, own, g.Columns) || !b.identifiesRows(m, other, g.Columns):
-			case len(own) > 1:
-				conflict = b.errGroupMeaning(g, t, column, m, m.PrimaryKey[i])
-			case len(other) > 1: // the table with the wrong column came first
-				conflict = b.errGroupMeaning(g, m, m.PrimaryKey[i], t, column)
+			case conflict != nil || !b.identifiesRows(t, own.chain, g.Columns) || !b.identifiesRows(m, other.chain, g.Columns):
+			case len(own.chain) > 1:
+				conflict = b.errGroupMeaning(g, own, other)
+			case len(other.chain) > 1: // the table with the wrong column came first
+				conflict = b.errGroupMeaning(g, other, own)
 			}
 		}
 		if conflict != nil {
@@ -139,13 +172,14 @@ func (b *binder) checkGroupMeaning(t *catalog.Table, g catalog.PlacementGroup) e
 	return nil
 }
 
-func (b *binder) errGroupMeaning(g catalog.PlacementGroup, t *catalog.Table, column int, member *catalog.Table, memberColumn int) error {
+func (b *binder) errGroupMeaning(g catalog.PlacementGroup, wrong, member groupColumn) error {
+	t, column := wrong.table, wrong.column
 	k := &t.ForeignKeys[slices.IndexFunc(t.ForeignKeys, func(k catalog.ForeignKey) bool { return slices.Contains(k.Columns, column) })]
 	parent := t
 	if k.Parent != t.OID {
 		parent = b.Config.Catalog.TableByOID(k.Parent)
 	}
 	return pgerror.New(pgerror.InvalidTableDefinition, "column %q of table %q does not identify placement groups %q", t.Columns[column].Name, t.Name, g.Name).
-		WithDetail("The column references table %q, and no foreign key connects it with column %q of table %q.", parent.Name, member.Columns[memberColumn].Name, member.Name).
+		WithDetail("The column references table %q, and no foreign key connects it with column %q of table %q.", parent.Name, member.table.Columns[member.column].Name, member.table.Name).
 		WithHint("To keep each row with its parent, set '%s' = %s for table %q instead.", catalog.FollowOption, sqlquote.Literal(k.Name), t.Name)
 }

@@ -166,6 +166,22 @@ func TestPolicySeesTenantRow(t *testing.T) {
 	})
 }
 
+// A tenant's column may reference a table with one row for each tenant, which has no foreign key to the tenant's table.
+func TestGroupColumnThroughUniqueTenantColumn(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		s := startNode(t)
+		s.exec(`CREATE TABLE tenant (id bigint PRIMARY KEY);
+			CREATE TABLE invoice (id bigint PRIMARY KEY, tenant_id bigint NOT NULL);
+			CREATE TABLE account (id bigint PRIMARY KEY, tenant_id bigint NOT NULL UNIQUE);
+			CREATE TABLE member (id bigint PRIMARY KEY, tenant_id bigint NOT NULL REFERENCES tenant);
+			ALTER TABLE invoice ADD FOREIGN KEY (tenant_id) REFERENCES account (tenant_id)`)
+		for _, table := range []string{"tenant SET ('placement.group' = 'id'", "invoice SET ('placement.group' = 'tenant_id'",
+			"member SET ('placement.group' = 'tenant_id'", "account SET ('placement.group' = 'tenant_id'"} {
+			s.exec("ALTER TABLE " + table + ", 'placement.group_name' = 'tenant')")
+		}
+	})
+}
+
 func TestServerAcceptsItsAdvice(t *testing.T) {
 	testcluster.Run(t, func(t *testing.T) {
 		s, random := startNode(t), testrand.New(t)
