@@ -59,3 +59,10 @@ func query(t *testing.T, conn *pgx.Conn, format string, args ...any) string {
 	}
 	return strings.Join(lines, "\n")
 }
+
+func expect(t *testing.T, conn *pgx.Conn, sql, want string) {
+	t.Helper()
+	if got := query(t, conn, "%s", sql); got != want {
+		t.Errorf("%s\ngot:\n%s\nwant:\n%s", sql, got, want)
+	}
+}

@@ -27,13 +27,6 @@ func startSource(t *testing.T) *harness.Node {
 	return fillSource(t, testcluster.Start(t, 1, harness.Hash, "--partitions", "4").Nodes[0])
 }
 
-func expect(t *testing.T, conn *pgx.Conn, sql, want string) {
-	t.Helper()
-	if got := query(t, conn, "%s", sql); got != want {
-		t.Errorf("%s\ngot:\n%s\nwant:\n%s", sql, got, want)
-	}
-}
-
 // expectError checks the SQLSTATE of a statement, and that its message or detail contains each of the texts.
 func expectError(t *testing.T, conn *pgx.Conn, sql, code string, texts ...string) {
 	t.Helper()
