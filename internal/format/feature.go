@@ -86,6 +86,24 @@ var RowsRead = Feature{13}
 // UnicodeIndexKeys lets partitions convert the case of all characters in an index key. See catalog.IndexKey.FoldsUnicode.
 var UnicodeIndexKeys = Feature{13}
 
+// PointType adds the type point with its functions and operators.
+var PointType = Feature{13}
+
+// InquiryFunctions adds has_parameter_privilege, and the functions that return one column of pg_stat_all_tables.
+var InquiryFunctions = Feature{13}
+
+// UnnamedSubqueries allows a subquery in FROM that has no alias.
+var UnnamedSubqueries = Feature{13}
+
+// StableGeneratedCasts lets the conversion of a generated value to its column's type depend on the session's settings.
+var StableGeneratedCasts = Feature{13}
+
+// TypePrivileges allows access control lists and default privileges for TypeClass.
+var TypePrivileges = Feature{13}
+
+// StatisticsObjects adds catalog.Definition.Statistics.
+var StatisticsObjects = Feature{13}
+
 // AllOf returns the Feature that stands for everything in a version that is known only at run time, such as a backup's.
 func AllOf(version int) Feature { return Feature{version} }
 
