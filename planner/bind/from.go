@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -230,6 +231,11 @@ func (b *queryBinder) fromTransitionTable(f *fromClause, t *plan.VirtualTable, e
 
 // fromQuery binds a subquery in FROM.
 func (b *queryBinder) fromQuery(f *fromClause, e *ast.DerivedTable) (logical.Relation, error) {
+	if e.Alias == "" {
+		if err := b.config.Catalog.Cluster.Require(format.UnnamedSubqueries, "a subquery in FROM without an alias"); err != nil {
+			return nil, At(err, e)
+		}
+	}
 	l := f.nonLateralLevel()
 	if e.Lateral {
 		l = f.lateralLevel()

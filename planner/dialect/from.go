@@ -198,13 +198,11 @@ func (p *parser) alias() (string, []ast.Ident, error) {
 	return name, columns, err
 }
 
-// derivedTable parses (query) AS name and adds it to the skeleton.
+// derivedTable parses (query) [AS name] and adds it to the skeleton. The alias is optional, as in PostgreSQL 16.
 func (s *skeleton) derivedTable(position ast.Pos, lateral bool) error {
 	d := &ast.DerivedTable{Pos: position, Lateral: lateral}
-	open := s.pos()
 	s.emit("(")
 	s.i++
-	values := s.atWord("values")
 	if _, err := s.query(queryParts{}, false); err != nil {
 		return err
 	}
@@ -215,12 +213,6 @@ func (s *skeleton) derivedTable(position ast.Pos, lateral bool) error {
 	var err error
 	if d.Alias, d.Columns, err = s.alias(); err != nil {
 		return err
-	}
-	if d.Alias == "" {
-		if values {
-			return s.errorf(open, "VALUES in FROM must have an alias")
-		}
-		return s.errorf(open, "subquery in FROM must have an alias")
 	}
 	s.table(d)
 	return nil
