@@ -36,8 +36,12 @@ func (b *Binder) RowSecurityCondition(t *catalog.Table, c *ast.Condition) (*cata
 		out.Expr, err = EncodeStoredExpr(x)
 		return out, err
 	}
-	n = newRecordingNames(t).recordRegclassLiterals(b.Config.Catalog)
-	if x, err = b.security.policyExpr(c.Expr, t, n, expr.NewLiteralParser(b.views.storedTextFormat())); err != nil {
+	n = newRecordingNames(t).recordLiterals(b.Config.Catalog)
+	stored := b.views.storedTextFormat()
+	if f := b.Config.Format; f != nil {
+		stored.Now = f.Now
+	}
+	if x, err = b.security.policyExpr(c.Expr, t, n, expr.NewLiteralParser(stored)); err != nil {
 		return nil, WithoutPosition(err)
 	}
 	used := map[int]bool{}
@@ -51,7 +55,7 @@ func (b *Binder) RowSecurityCondition(t *catalog.Table, c *ast.Condition) (*cata
 // BindDefiningQuery binds the query of CREATE VIEW, CREATE MATERIALIZED VIEW or CREATE TABLE AS and returns its
 // columns, renamed according to names. If t is a view, it also stores the query in t.View.
 func (b *Binder) BindDefiningQuery(t *catalog.Table, s *ast.Select, text string, offset int, names []ast.Ident) ([]QueryColumn, error) {
-	n := newRecordingNames(t).recordRegclassLiterals(b.Config.Catalog)
+	n := newRecordingNames(t).recordLiterals(b.Config.Catalog)
 	define := b.bindViewDefinition
 	if t.View == nil && s.With != nil && slices.ContainsFunc(s.With.Tables, changesData) {
 		define = b.describeOnly

@@ -20,7 +20,7 @@ func (b *Binder) BodyStatement(name, text string, args routine.Variables) (*cata
 		return nil, WithoutPosition(err)
 	}
 	separate := newBodyBinder(b.Context, b.Config, nil, args)
-	n := newRecordingNames(&catalog.Table{Name: name}).recordRegclassLiterals(b.Config.Catalog)
+	n := newRecordingNames(&catalog.Table{Name: name}).recordLiterals(b.Config.Catalog)
 	n.inRoutine, separate.Names.stored = true, n
 	if _, err := separate.Statement(b.Context, stmt); err != nil {
 		return nil, WithoutPosition(err)

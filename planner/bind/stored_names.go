@@ -10,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/sqlquote"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/dialect/lexer"
 )
@@ -117,11 +118,12 @@ func (n *storedNames) noteColumns(needs []catalog.RequiredPrivilege) {
 }
 
 // textEdit is a place in a view's query that is not stored verbatim: an object name, which is stored as a
-// reference, or a *, which is expanded.
+// reference, a *, which is expanded, or a literal such as 'now', which is replaced by its value.
 type textEdit struct {
 	at           int // 1-based character position
 	use          catalog.NameReference
 	star         []string // the columns that a * expands to; nil for an object name
+	literal      string   // if not empty, the quoted value that replaces a literal
 	isOperator   bool
 	span         ast.Span // the expression that applies the operator
 	bareArgument bool     // the name of an argument, without that of its routine
@@ -192,17 +194,34 @@ func (n *storedNames) noteName(at ast.Node, u catalog.NameReference) {
 	}
 }
 
-// recordRegclassLiterals makes n record the regclass literals that name a table, view or sequence.
-func (n *storedNames) recordRegclassLiterals(snap *catalog.Snapshot) *storedNames {
+// recordLiterals makes n record the literals whose meaning could change: those of type regclass that name a table, view
+// or sequence, and those that depend on the current time.
+func (n *storedNames) recordLiterals(snap *catalog.Snapshot) *storedNames {
 	n.onLiteral = func(l *ast.Literal, v datum.Datum, typ datum.Type) {
-		if !typ.Is(datum.RegClass) {
-			return
-		}
-		if _, ok := snap.RelationName(object.OID(v.Int())); ok {
-			n.noteName(l, catalog.NameReference{Class: object.OID(v.Int())})
+		switch {
+		case typ.Is(datum.RegClass):
+			if _, ok := snap.RelationName(object.OID(v.Int())); ok {
+				n.noteName(l, catalog.NameReference{Class: object.OID(v.Int())})
+			}
+		case needsCurrentTime(l.Text, typ): // the ISO format means the same under all settings
+			n.edits = append(n.edits, textEdit{at: l.Position(), literal: sqlquote.Literal(datum.TextOf(v, typ, nil))})
 		}
 	}
 	return n
+}
+
+// needsCurrentTime reports whether text is an input such as 'now' or 'today' for a date or time type, or for an array
+// of one.
+func needsCurrentTime(text string, typ datum.Type) bool {
+	scalar := typ
+	if elem, ok := typ.Elem(); ok {
+		scalar = elem
+	}
+	if !scalar.IsDateTime() && !scalar.Is(datum.TimeTZ) {
+		return false
+	}
+	_, err := expr.ReadLiteral(text, typ, nil)
+	return pgerror.HasCode(err, pgerror.FeatureNotSupported)
 }
 
 // notePrimaryKeyDependency records that the query is valid only as long as t keeps its primary key.
@@ -257,6 +276,8 @@ func (n *storedNames) splitText(ctx context.Context, text string, offset int) (p
 		switch {
 		case !edited:
 			part.WriteString(source.at(i))
+		case edits[0].literal != "":
+			part.WriteString(edits[0].literal)
 		case edits[0].star == nil:
 			use := edits[0].use
 			for first.IsWord("operator") && edits[0].isOperator && source.at(i) != ")" {
