@@ -10,8 +10,9 @@ type CallStatement struct {
 type VariableType struct {
 	Name TypeName // unset if Of is set
 	// Of holds the dotted name before %TYPE, or before %ROWTYPE if Row is true.
-	Of  []string
-	Row bool
+	Of        []string
+	Row       bool
+	Collation *TableName // nil if there is no COLLATE clause
 }
 
 func (*CallStatement) class() Class { return dml() }

@@ -37,6 +37,9 @@ type RoutineScope struct {
 // OLD.
 func (s *RoutineScope) collationOf(v *plan.Variable) expr.Collation {
 	if len(v.Path) == 0 {
+		if declared, ok := s.Variables.(routine.Collator); ok && declared.Collation(v.Slot) != nil {
+			return *declared.Collation(v.Slot)
+		}
 		return s.Collation
 	}
 	if s.Trigger != nil && len(v.Path) == 1 && (v.Name == "new" || v.Name == "old") {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -23,7 +24,13 @@ func (r *Resolver) VariableType(n ast.VariableType) (routine.Type, error) {
 			return virtualRowType(found.Virtual), nil
 		}
 	}
-	return r.declaredType(t, domain), err
+	declared := r.declaredType(t, domain)
+	if err == nil && n.Collation != nil {
+		var ref CollationRef
+		ref, err = r.Collation(*n.Collation)
+		declared.Collation = &expr.Collation{Name: ref.Name, OID: uint32(ref.OID)}
+	}
+	return declared, err
 }
 
 // copiedType resolves relation%ROWTYPE or relation.column%TYPE. The relation may also be a composite type.
@@ -64,7 +71,11 @@ func (r *Resolver) copiedType(n ast.VariableType) (routine.Type, error) {
 		return routine.Type{}, pgerror.New(pgerror.UndefinedColumn, "column \"%s\" of relation \"%s\" does not exist", column, name.Name)
 	}
 	if fields, ok := r.config.Catalog.Fields(row.Type); ok {
-		return r.declaredType(fields[i].Type, fields[i].Domain), nil
+		declared := r.declaredType(fields[i].Type, fields[i].Domain)
+		if d := columnCollation(&fields[i]); d != nil {
+			declared.Collation = new(d.ofArguments())
+		}
+		return declared, nil
 	}
 	return r.declaredType(row.Fields.Types[i], nil), nil
 }

@@ -15,6 +15,9 @@ func ParseVariableType(ctx context.Context, text string) (t ast.VariableType, er
 	}
 	if n := len(p.toks); n < 4 || !p.toks[n-3].IsSymbol("%") {
 		t.Name, err = p.typeName()
+		if err == nil && p.acceptWord("collate") {
+			err = readInto(&t.Collation, p.qualifiedName)
+		}
 		return t, cmp.Or(err, p.expectEnd())
 	}
 	for t.Of == nil || p.acceptSymbol(".") {

@@ -72,8 +72,13 @@ func (p *parser) declaration(b *block) {
 	default:
 		v.constant = p.accept("constant")
 		p.dataType(v, ";", "collate", "not", ":=", "=", "default")
-		if p.at("collate") {
-			p.fail(pgerror.NotSupported("COLLATE in the declaration of a variable"))
+		if p.accept("collate") {
+			start := p.i
+			p.skipTo("statement", ";", "not", ":=", "=", "default")
+			if p.i == start {
+				p.syntaxError()
+			}
+			v.collation = p.textSince(start)
 		}
 		if v.notNull = p.accept("not"); v.notNull {
 			p.expect("null")
@@ -224,14 +229,13 @@ func (f *frame) initialize(slot int) error {
 
 // resolveType finds the type of a declared variable, once in each call.
 func (f *frame) resolveType(slot int) (err error) {
-	switch v, s := f.prog.variables[slot], &f.vars.slots[slot]; {
+	v, s := f.prog.variables[slot], &f.vars.slots[slot]
+	switch {
 	case s.declared.Type.OID != 0:
-	case v.typeName != "":
-		s.declared, err = f.host.ResolveType(f.ctx, v.typeName)
 	case v.typeOf != nil:
-		s.declared = f.vars.slots[*v.typeOf].declared
+		s.declared, err = v.withCollation(f.ctx, f.vars.slots[*v.typeOf].declared, f.host.ResolveType)
 	default:
-		s.declared = v.typ
+		s.declared, err = v.resolveType(f.ctx, f.host.ResolveType)
 	}
 	return err
 }

@@ -100,10 +100,10 @@ func ParseBlock(ctx context.Context, source string) (*Program, error) {
 // types that do not exist. SQL that ssmr does not support fails only when it is executed.
 func (p *Program) Check(ctx context.Context, resolveType func(ctx context.Context, name string) (routine.Type, error)) error {
 	for _, v := range p.variables {
-		if v.typeName == "" {
+		if v.typeOf != nil {
 			continue
 		}
-		if _, err := resolveType(ctx, v.typeName); err != nil {
+		if _, err := v.resolveType(ctx, resolveType); err != nil {
 			return p.compileError(err, v.line)
 		}
 	}

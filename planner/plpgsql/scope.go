@@ -1,19 +1,55 @@
 package plpgsql
 
-import "github.com/ssmr/ssmr/planner/routine"
+import (
+	"context"
+
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/planner/routine"
+)
 
 // variable is a declaration. The variable's type is given by typeName, typeOf or typ, in that order.
 type variable struct {
-	name     string
-	line     int
-	typeName string // for Host.ResolveType
-	typeOf   *int   // the slot of x in x%TYPE
-	typ      routine.Type
-	constant bool
-	notNull  bool
-	initial  *sqlText
-	isCursor bool
-	bound    *boundCursor
+	name      string
+	line      int
+	typeName  string // for Host.ResolveType
+	typeOf    *int   // the slot of x in x%TYPE
+	typ       routine.Type
+	collation string // the name after COLLATE, as it was written
+	constant  bool
+	notNull   bool
+	initial   *sqlText
+	isCursor  bool
+	bound     *boundCursor
+}
+
+// typeResolver is routine.Host.ResolveType.
+type typeResolver func(ctx context.Context, name string) (routine.Type, error)
+
+// resolveType returns the type of a variable that does not copy the type of another one.
+func (v *variable) resolveType(ctx context.Context, resolve typeResolver) (t routine.Type, err error) {
+	t = v.typ
+	if v.typeName != "" {
+		if t, err = resolve(ctx, v.typeName); err != nil {
+			return routine.Type{}, err
+		}
+	}
+	return v.withCollation(ctx, t, resolve)
+}
+
+// withCollation applies the variable's COLLATE clause, if it has one, to its type t.
+func (v *variable) withCollation(ctx context.Context, t routine.Type, resolve typeResolver) (routine.Type, error) {
+	if v.collation == "" {
+		return t, nil
+	}
+	collated, err := resolve(ctx, "pg_catalog.text COLLATE "+v.collation)
+	if err != nil {
+		return routine.Type{}, err
+	}
+	if !t.Type.IsCollatable() {
+		return routine.Type{}, pgerror.New(pgerror.DatatypeMismatch, "collations are not supported by type %s", t.Type.WithMod(-1))
+	}
+	t.Collation = collated.Collation
+	return t, nil
 }
 
 // scope holds the names that are visible at one point of a body. It is immutable: the scopes of one block share their

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/routine"
 )
 
@@ -40,6 +41,9 @@ func (v *variables) Value(slot int) routine.Value {
 
 // Borrow implements routine.Lender.
 func (v *variables) Borrow(slot int) routine.Value { return v.slots[slot].value }
+
+// Collation implements routine.Collator.
+func (v *variables) Collation(slot int) *expr.Collation { return v.slots[slot].declared.Collation }
 
 // reservationStep is the granularity of reservations. A call whose variables stay below it reserves nothing.
 const reservationStep = 4 << 10

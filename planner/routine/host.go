@@ -5,6 +5,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/checked"
@@ -21,7 +22,7 @@ type Host interface {
 	EvaluateSuffix(ctx context.Context, s *Statement, vars Variables, slot int) (v Value, isSuffix bool, err error)
 	// Execute runs a statement to completion. The caller must close the result.
 	Execute(ctx context.Context, s *Statement, vars Variables) (*Result, error)
-	// ResolveType looks up a type name, including the forms table.column%TYPE and table%ROWTYPE.
+	// ResolveType looks up a type name, including the forms table.column%TYPE, table%ROWTYPE and type COLLATE name.
 	ResolveType(ctx context.Context, name string) (Type, error)
 	// Fields returns the fields of a composite type or of a table's row type, and nil for any other type.
 	Fields(t datum.Type) *datum.RowType
@@ -106,6 +107,12 @@ type Lender interface {
 	Borrow(slot int) Value
 }
 
+// Collator is implemented by Variables that can be declared with a collation.
+type Collator interface {
+	// Collation returns Type.Collation of a variable's declaration.
+	Collation(slot int) *expr.Collation
+}
+
 // Type is the type of a variable or a value.
 type Type struct {
 	catalog.TypeRef
@@ -113,6 +120,8 @@ type Type struct {
 	Fields *datum.RowType
 	// FieldDomains has the domains of the fields of a record. See Host.FieldDomain for composite types.
 	FieldDomains checked.Row
+	// Collation is the declared collation of a variable. If it is nil, the collation of the call's arguments applies.
+	Collation *expr.Collation
 }
 
 // Value is a datum with its type.
