@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/resource/memory"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr/sqlfn"
+	"github.com/ssmr/ssmr/internal/sql/session"
 	"github.com/ssmr/ssmr/planner/bind"
 	"github.com/ssmr/ssmr/planner/deparse"
 	"github.com/ssmr/ssmr/planner/dialect"
@@ -31,6 +32,7 @@ func (s *Session) newCatalogSource(snap *catalog.Snapshot) *pgcatalog.Source {
 			Now: s.backend.deps.Clock.Now, Usage: &s.backend.usage, Access: s.backend.cfg.Access, AvailableLocks: s.cluster.ListAvailableLocks,
 			ReplicationSlots: s.replication.ListSlots, Counters: s.cluster.ReadCounters, Started: datum.Micros(s.backend.started),
 			StatisticsSummary: s.backend.deps.Executor.Statistics().Summary, UnanalyzedChanges: s.cluster.UnanalyzedChanges,
+			ViewColumns: s.viewColumns,
 		},
 	}
 	if s.identity.Login == 0 {
@@ -43,11 +45,24 @@ func (s *Session) newCatalogSource(snap *catalog.Snapshot) *pgcatalog.Source {
 func (s *Session) deparse(view *catalog.Table) (string, bool) {
 	held := memory.Reservation{Account: s.conn.Memory}
 	defer held.Release()
-	take, source := func(bytes int64) error { return held.Add(s.frame.Ctx, bytes) }, s.names.Source()
-	return deparse.View(s.frame.Ctx, view, bind.Config{
-		Catalog: source.Snapshot, Format: s.settings.Derived.Format, Database: s.conn.Database, Role: s.identity.Role(), SearchPath: s.names.Path.Schemas,
+	source := s.names.Source()
+	return deparse.View(s.frame.Ctx, view, s.viewConfig(source.Snapshot, &held), source)
+}
+
+// viewColumns calls bind.ViewColumns and charges the memory to the session.
+func (s *Session) viewColumns(snap *catalog.Snapshot, view *catalog.Table) ([]session.Column, error) {
+	held := memory.Reservation{Account: s.conn.Memory}
+	defer held.Release()
+	return bind.ViewColumns(s.frame.Ctx, view, s.viewConfig(snap, &held))
+}
+
+// viewConfig returns the configuration for binding a view's query in order to describe it.
+func (s *Session) viewConfig(snap *catalog.Snapshot, held *memory.Reservation) bind.Config {
+	take := func(bytes int64) error { return held.Add(s.frame.Ctx, bytes) }
+	return bind.Config{
+		Catalog: snap, Format: s.settings.Derived.Format, Database: s.conn.Database, Role: s.identity.Role(), SearchPath: s.names.Path.Schemas,
 		TempSchema: s.names.TempSchema, Parse: dialect.Parse, Reserve: take, ReservePlanMemory: take, TimeSlices: s.backend.cfg.TimeSlices,
-	}, source)
+	}
 }
 
 // callCatalog implements system information functions such as pg_get_expr.

@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/session"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/logical"
 )
@@ -54,6 +55,17 @@ func BindViewQuery(ctx context.Context, view *catalog.Table, c Config) (*QueryBi
 		return nil, err
 	}
 	return b.recordBindings(s)
+}
+
+// ViewColumns binds a view's stored query and returns its columns.
+func ViewColumns(ctx context.Context, view *catalog.Table, c Config) ([]session.Column, error) {
+	b := New(ctx, c)
+	s, _, err := b.views.enter(view)
+	if err != nil {
+		return nil, err
+	}
+	q, err := b.queries.query(s, nil, nil)
+	return q.columns, WithoutPosition(err)
 }
 
 // BindQueryText parses and binds a query and returns its bindings.

@@ -65,7 +65,9 @@ func (j *joinPlanner) findCatalogLookUp(l *relationLeaf, conds []condition) plan
 func (j *joinPlanner) planCatalogScan(p *subplan, l *relationLeaf, conds []condition) error {
 	scan := &plan.VirtualScan{Table: catalogOf(l.rel)}
 	p.stage = scan
-	p.setAllColumns(l.rel.(*logical.ComputedRows).Base, scan.Width(), j)
+	base := l.rel.(*logical.ComputedRows).Base
+	p.setAllColumns(base, scan.Width(), j)
+	scan.Unused = j.unusedColumns(base, scan.Width(), conds)
 	lookup := j.findRowLookUp(l, conds, func(k plan.RowKey) bool { return isCorrelatedKey(k) && accessPathOf(l, k.Key).Narrow })
 	if lookup == nil {
 		known := conds
@@ -93,6 +95,19 @@ func (j *joinPlanner) planCatalogScan(p *subplan, l *relationLeaf, conds []condi
 	err := p.filter(conds)
 	j.planner.recordEstimate(scan, p.rows)
 	return err
+}
+
+// unusedColumns marks those of width columns, numbered from base, that neither conds nor the rest of the query reads.
+func (j *joinPlanner) unusedColumns(base logical.ColumnID, width int, conds []condition) []bool {
+	tested := map[int]bool{}
+	for _, c := range conds {
+		expr.Columns(c.Expr, tested)
+	}
+	unused := make([]bool, width)
+	for i := range unused {
+		unused[i] = j.needed[base+i] == nil && !tested[base+i]
+	}
+	return unused
 }
 
 // assumedListLength is the assumed number of values in an array of keys, and of names that match a pattern.

@@ -17,6 +17,8 @@ type Scan struct {
 	// AnyOf, if not nil, restricts the scan to the rows that satisfy one of the conditions. The result may include
 	// other rows, but none twice.
 	AnyOf []Condition
+	// Unused, if not nil, marks the columns that the consumer does not read. The scan may leave them unset.
+	Unused []bool
 	// Examined counts the objects and rows that the scan has examined so far.
 	Examined int64
 }
@@ -162,6 +164,11 @@ func (r *rowEmitter) candidates() (list []*classRow) {
 	}
 	r.scan.Examined += int64(len(list))
 	return list
+}
+
+// needs reports whether the consumer reads a column. It is worth asking only if the column is costly to compute.
+func (r *rowEmitter) needs(column string) bool {
+	return r.scan.Unused == nil || !r.scan.Unused[r.relation.index[column]]
 }
 
 // set sets a column of the current row. It panics if the relation has no such column.

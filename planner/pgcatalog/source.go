@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/security/auth"
 	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/session"
 	"github.com/ssmr/ssmr/planner/counters"
 	"github.com/ssmr/ssmr/planner/statistics"
 	"github.com/ssmr/ssmr/planner/usage"
@@ -69,6 +70,8 @@ type Session struct {
 	// Deparse pretty-prints the query of a view as PostgreSQL does, and returns false if it cannot. It is nil if
 	// pretty-printing is not available.
 	Deparse func(view *catalog.Table) (query string, ok bool)
+	// ViewColumns returns the columns of a view's query, with the table columns that they come from. It may be nil.
+	ViewColumns func(snap *catalog.Snapshot, view *catalog.Table) ([]session.Column, error)
 	// Placements selects the tables whose placement the session sees. If it is nil, ExplicitPlacements applies.
 	Placements func() PlacementVisibility
 	// Now returns the time for which pg_timezone_names and pg_timezone_abbrevs are computed. If it is nil, both are

@@ -1,6 +1,7 @@
 package pgcatalog
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -154,10 +155,37 @@ func pgRewrite(r *rowEmitter) {
 		r.set("ev_enabled", text("O"))
 		r.set("is_instead", yes)
 		r.set("ev_qual", text("<>"))
+		if r.needs("ev_action") {
+			action, err := r.ruleAction(c.table)
+			if r.err = err; err != nil {
+				return
+			}
+			r.set("ev_action", text(action))
+		}
 		if !r.emit() {
 			return
 		}
 	}
+}
+
+// ruleAction returns pg_rewrite.ev_action for a view, which is nil for a system view. PostgreSQL stores the whole query
+// tree there. ssmr gives only the origins of the target list, from which tools derive the keys and relationships of views.
+func (s *Source) ruleAction(view *catalog.Table) (string, error) {
+	var targets []string
+	if view != nil && s.ViewColumns != nil {
+		columns, err := s.ViewColumns(s.Snapshot, view)
+		if err != nil {
+			return "", err
+		}
+		for i, c := range columns {
+			targets = append(targets, fmt.Sprintf("{TARGETENTRY :resno %d :ressortgroupref 0 :resorigtbl %d :resorigcol %d :resjunk false}", i+1, c.Table, c.Attribute))
+		}
+	}
+	list := "<>"
+	if targets != nil {
+		list = "(" + strings.Join(targets, " ") + ")"
+	}
+	return "({QUERY :commandType 1 :targetList " + list + " :stmt_len 0})", nil
 }
 
 // viewDependencies returns the dependencies of a view's query.

@@ -101,6 +101,8 @@ type VirtualScan struct {
 	Table *VirtualTable
 	// Lookup, if not nil, selects rows of a CatalogRelation. Each Key is a column.
 	Lookup RowLookup
+	// Unused, if not nil, marks the columns of a CatalogRelation that the query does not read.
+	Unused []bool
 }
 
 // Values produces rows of expressions. One row without columns is SELECT

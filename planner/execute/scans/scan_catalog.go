@@ -50,7 +50,7 @@ func (r *catalogRows) begin(ctx context.Context) error {
 	if source == nil {
 		return err
 	}
-	r.scan = pgcatalog.Scan{Table: r.plan.Table, AnyOf: r.conditions()}
+	r.scan = pgcatalog.Scan{Table: r.plan.Table, AnyOf: r.conditions(), Unused: r.plan.Unused}
 	rows := source.Rows(ctx, &r.scan)
 	if r.plan.Lookup != nil {
 		for row, err := range rows {
