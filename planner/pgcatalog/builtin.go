@@ -16,8 +16,8 @@ import (
 // our own, unless a client compares them: pg_dump does that for the schema public.
 //
 // The files named pg_*, except for pg_description.tsv, hold facts from the system catalogs of PostgreSQL 15, which
-// clients rely on: OIDs, names and flags. Do not edit them. TestBuiltinRows selects their rows for the types that
-// package datum defines, and "go generate" runs it to rewrite them. The other files describe ssmr and are written by
+// clients rely on: OIDs, names and flags. Do not edit them. TestBuiltinRows selects every type, and the operators
+// and casts of those that package datum defines, and "go generate" runs it to rewrite them. The other files describe ssmr and are written by
 // hand.
 //
 //go:generate go test -tags integration -run TestBuiltinRows . -rewrite

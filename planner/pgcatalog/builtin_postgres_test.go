@@ -28,10 +28,9 @@ CREATE VIEW operand_type AS
 	UNION SELECT oid FROM pg_type WHERE typname IN ('any', 'anyarray', 'anyelement', 'anyenum', 'anynonarray',
 		'anycompatible', 'anycompatiblearray', 'anycompatiblenonarray');
 
--- The other types occur only in the signatures of functions and in the columns of system relations.
-CREATE VIEW listed_type AS SELECT * FROM pg_type WHERE oid IN (TABLE operand_type)
-	OR typname IN ('anyrange', 'anymultirange', 'cstring', '_cstring', 'event_trigger', '_int2vector', 'internal', 'language_handler',
-		'_oidvector', 'pg_lsn', '_pg_lsn', 'trigger');
+-- The other types are listed because catalog queries name them. Those of system relations are computed.
+CREATE VIEW listed_type AS SELECT * FROM pg_type t WHERE oid < 10000 AND typrelid = 0
+	AND NOT EXISTS (SELECT FROM pg_type e WHERE e.oid = t.typelem AND e.typrelid <> 0);
 
 CREATE VIEW listed_cast AS SELECT * FROM pg_cast
 	WHERE castsource IN (TABLE supported_type) AND casttarget IN (TABLE supported_type);
@@ -43,7 +42,8 @@ CREATE VIEW listed_operator AS SELECT * FROM pg_operator
 CREATE VIEW listed_opclass AS SELECT c.* FROM pg_opclass c JOIN pg_am a ON a.oid = opcmethod
 	WHERE (opcintype IN (TABLE operand_type) OR opcintype = 'anyrange'::regtype)
 	AND (amname IN ('btree', 'hash') OR amname = 'brin' AND opcname !~ '_(bloom|minmax_multi)_ops$'
-		OR amname || ' ' || opcname IN ('gist inet_ops', 'gist range_ops', 'gin array_ops', 'gin jsonb_ops', 'gin jsonb_path_ops'));
+		OR amname || ' ' || opcname IN ('gist inet_ops', 'gist point_ops', 'spgist quad_point_ops', 'spgist kd_point_ops', 'gist range_ops',
+			'gin array_ops', 'gin jsonb_ops', 'gin jsonb_path_ops'));
 
 CREATE VIEW listed_opfamily AS SELECT * FROM pg_opfamily WHERE oid IN (SELECT opcfamily FROM listed_opclass);
 
@@ -56,6 +56,7 @@ CREATE VIEW listed_amop AS SELECT * FROM pg_amop
 CREATE VIEW listed_proc AS SELECT * FROM pg_proc WHERE oid NOT IN (TABLE callable_function) AND (
 	oid IN (SELECT unnest(ARRAY[typinput, typoutput, typreceive, typsend, typmodin, typmodout, typanalyze, typsubscript]) FROM listed_type
 		UNION SELECT castfunc FROM listed_cast
+		UNION SELECT unnest(ARRAY[rngcanonical, rngsubdiff]) FROM pg_range
 		UNION SELECT unnest(ARRAY[oprrest, oprjoin]) FROM listed_operator)
 	OR proname IN ('enum_in', 'enum_out', 'enum_recv', 'enum_send',
 		'areasel', 'areajoinsel', 'contsel', 'contjoinsel', 'positionsel', 'positionjoinsel', 'generate_series', 'unnest',
@@ -84,6 +85,8 @@ var builtinQueries = map[string]string{
 	"pg_proc": `SELECT oid, proname, pronamespace, proowner, prolang, procost, prorows, prosupport::oid, prokind, proleakproof,
 		proisstrict, proretset, provolatile, proparallel, pronargs, prorettype, proargtypes, proallargtypes, proargmodes, proargnames
 		FROM listed_proc ORDER BY oid`,
+	"pg_range": `SELECT rngtypid, rngsubtype, rngmultitypid, rngcollation, rngsubopc, rngcanonical::oid, rngsubdiff::oid
+		FROM pg_range ORDER BY rngtypid`,
 	"pg_ts_parser": `SELECT oid, prsname, prsnamespace FROM pg_ts_parser ORDER BY oid`,
 	"pg_ts_template": `SELECT CASE tmplname WHEN 'snowball' THEN 13150 ELSE oid END AS oid, tmplname, tmplnamespace
 		FROM pg_ts_template WHERE tmplname IN ('simple', 'snowball') ORDER BY 1`,

@@ -372,10 +372,11 @@ func typeNamed(text string) (uint32, error) {
 	if t, err := datum.ByName(bare, nil); err == nil && !t.IsUserDefined() {
 		return t.OID, nil
 	}
-	for _, row := range builtins("pg_type").rows {
-		if row[1].Text() == bare {
-			return uint32(row[0].Int()), nil
-		}
+	if at := arraySuffix.FindStringIndex(bare); at != nil {
+		bare = "_" + bare[:at[0]]
+	}
+	if rows := builtins("pg_type").byName[bare]; rows != nil {
+		return oidOf(rows[0][0]), nil
 	}
 	return 0, pgerror.New(pgerror.UndefinedObject, "type \"%s\" does not exist", text)
 }

@@ -39,11 +39,12 @@ func (r *rowEmitter) setZeros(columns string) {
 	}
 }
 
-// setEventTime leaves the column NULL if the event has not happened.
-func (r *rowEmitter) setEventTime(column string, micros int64) {
-	if micros != 0 {
-		r.set(column, datum.NewTimestampTZ(micros))
+// eventTime returns NULL if the event has not happened.
+func eventTime(micros int64) datum.Datum {
+	if micros == 0 {
+		return datum.Null
 	}
+	return datum.NewTimestampTZ(micros)
 }
 
 // statTables computes pg_stat_user_tables and the related views.
@@ -56,9 +57,10 @@ func statTables(r *rowEmitter) {
 		r.set("schemaname", text(r.SchemaName(c.schema)))
 		r.set("relname", text(c.name))
 		if _, counts := r.relation.index["n_live_tup"]; counts && c.table != nil {
-			if r.err = r.setTableCounters(c.table); r.err != nil {
+			if r.err = r.tableCounters(c.table, r.set); r.err != nil {
 				return
 			}
+			r.setZeros("n_dead_tup n_tup_hot_upd vacuum_count autovacuum_count")
 		}
 		if !r.emit() {
 			return
@@ -66,34 +68,52 @@ func statTables(r *rowEmitter) {
 	}
 }
 
-func (r *rowEmitter) setTableCounters(t *catalog.Table) error {
-	if r.Size != nil {
-		objects, _, err := r.Size(t.ID)
+// tableCounters calls set for each column of pg_stat_all_tables that has a count or a time for t.
+func (s *Source) tableCounters(t *catalog.Table, set func(column string, v datum.Datum)) error {
+	if s.Size != nil {
+		objects, _, err := s.Size(t.ID)
 		if err != nil {
 			return err
 		}
-		r.set("n_live_tup", integer(objects))
+		set("n_live_tup", integer(objects))
 	}
-	totals, err := r.countersIn(r.DatabaseOID())
+	totals, err := s.countersIn(s.DatabaseOID())
 	v := totals[t.OID]
-	r.set("seq_scan", integer(v[counters.SeqScans]))
-	r.set("seq_tup_read", integer(v[counters.SeqRows]))
+	set("seq_scan", integer(v[counters.SeqScans]))
+	set("seq_tup_read", integer(v[counters.SeqRows]))
 	if !t.HiddenKey() || len(t.Indexes) > 0 || t.Grouped() {
-		r.set("idx_scan", integer(v[counters.IndexScans]))
-		r.set("idx_tup_fetch", integer(v[counters.IndexRows]))
+		set("idx_scan", integer(v[counters.IndexScans]))
+		set("idx_tup_fetch", integer(v[counters.IndexRows]))
 	}
-	r.set("n_tup_ins", integer(v[counters.Inserted]))
-	r.set("n_tup_upd", integer(v[counters.Updated]))
-	r.set("n_tup_del", integer(v[counters.Deleted]))
-	if r.UnanalyzedChanges != nil {
-		r.set("n_mod_since_analyze", integer(r.UnanalyzedChanges(t.OID)))
+	set("n_tup_ins", integer(v[counters.Inserted]))
+	set("n_tup_upd", integer(v[counters.Updated]))
+	set("n_tup_del", integer(v[counters.Deleted]))
+	if s.UnanalyzedChanges != nil {
+		set("n_mod_since_analyze", integer(s.UnanalyzedChanges(t.OID)))
 	}
-	r.set("analyze_count", integer(v[counters.Analyzes]))
-	r.set("autoanalyze_count", integer(v[counters.AutoAnalyzes]))
-	r.setEventTime("last_analyze", v[counters.LastAnalyze])
-	r.setEventTime("last_autoanalyze", v[counters.LastAutoAnalyze])
-	r.setZeros("n_dead_tup n_tup_hot_upd vacuum_count autovacuum_count")
+	set("analyze_count", integer(v[counters.Analyzes]))
+	set("autoanalyze_count", integer(v[counters.AutoAnalyzes]))
+	set("last_analyze", eventTime(v[counters.LastAnalyze]))
+	set("last_autoanalyze", eventTime(v[counters.LastAutoAnalyze]))
 	return err
+}
+
+// tableCounter returns a function such as pg_stat_get_live_tuples, which reads one column of pg_stat_all_tables. Its
+// result is absent if the OID is not that of a table.
+func tableCounter(column string, absent datum.Datum) catalogFunction {
+	return func(s *Source, args []datum.Datum) (datum.Datum, error) {
+		t := s.table(object.OID(oidOf(args[0])))
+		if t == nil || t.IsView() {
+			return absent, nil
+		}
+		result := datum.Null
+		err := s.tableCounters(t, func(name string, v datum.Datum) {
+			if name == column {
+				result = v
+			}
+		})
+		return result, err
+	}
 }
 
 // statViewIncludes reports whether the statistics view being computed lists c. Depending on its name, a view lists
@@ -175,7 +195,7 @@ func statDatabases(r *rowEmitter) {
 		r.set("deadlocks", integer(v[counters.Deadlocks]))
 		r.set("sessions", integer(v[counters.Sessions]))
 		r.setZeros("conflicts blk_read_time blk_write_time") // blks_hit and blks_read stay NULL, because tools divide by their sum
-		r.setEventTime("stats_reset", v[counters.LastReset])
+		r.set("stats_reset", eventTime(v[counters.LastReset]))
 		return r.emit()
 	})
 }
@@ -194,13 +214,13 @@ func statDatabaseConflicts(r *rowEmitter) {
 func statBackgroundWriter(r *rowEmitter) {
 	r.setZeros(`checkpoints_timed checkpoints_req checkpoint_write_time checkpoint_sync_time buffers_checkpoint buffers_clean
 		maxwritten_clean buffers_backend buffers_backend_fsync buffers_alloc`)
-	r.setEventTime("stats_reset", r.Started)
+	r.set("stats_reset", eventTime(r.Started))
 	r.emit()
 }
 
 // statArchiver computes pg_stat_archiver, as for a server that archives no WAL files.
 func statArchiver(r *rowEmitter) {
 	r.setZeros("archived_count failed_count")
-	r.setEventTime("stats_reset", r.Started)
+	r.set("stats_reset", eventTime(r.Started))
 	r.emit()
 }

@@ -38,6 +38,7 @@ var (
 	TSVector    = Type{3614, -1} // holds a textsearch.Vector
 	TSQuery     = Type{3615, -1} // holds a textsearch.Query
 	LSN         = Type{3220, -1} // pg_lsn
+	Point       = Type{600, -1}
 
 	// The types used by the system catalogs. QuotedChar is the one-byte type "char".
 	QuotedChar    = Type{18, -1}
@@ -74,6 +75,7 @@ var (
 	JSONBArray    = Type{3807, -1}
 	RecordArray   = Type{2287, -1}
 	TIDArray      = Type{1010, -1}
+	PointArray    = Type{1017, -1}
 )
 
 // definitions has one element for each built-in type other than the array types, which are derived from it.
@@ -143,6 +145,9 @@ var definitions = [...]typeInfo{
 		kind: KindBytes, len: 6, category: 'U', parse: parseMAC, appendText: appendMAC},
 	{oid: LSN.OID, array: 3221, name: "pg_lsn",
 		kind: KindBytes, len: 8, category: 'U', parse: parseLSN, appendText: appendLSN},
+
+	{oid: Point.OID, array: PointArray.OID, name: "point",
+		kind: KindBytes, len: 16, category: 'G', flags: incomparable, parse: parsePoint, appendText: appendPoint},
 
 	{oid: JSON.OID, array: 199, name: "json",
 		kind: KindJSON, len: -1, category: 'U', flags: incomparable, parse: parseJSON},

@@ -6,7 +6,9 @@ import (
 
 	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr/geofn"
 	"github.com/ssmr/ssmr/internal/sql/expr/sqlfn"
+	"github.com/ssmr/ssmr/internal/sql/expr/systemfn"
 )
 
 // addition lists the OIDs of the built-ins of one feature. Operators are listed by their functions.
@@ -19,9 +21,19 @@ type addition struct {
 // additions returns the built-ins that the baseline lacks. Statements can use them only in a cluster that has their
 // version, because a node with an older binary could not decode them. TestFormatOfFunctions reports missing elements.
 func additions() []addition {
-	var list []addition
+	list := []addition{
+		{feature: format.InquiryFunctions, functions: oidsOf(systemfn.InquiryFunctions())},
+		{feature: format.PointType, functions: oidsOf(geofn.Functions()), types: []uint32{datum.Point.OID, datum.PointArray.OID}},
+	}
 	for _, f := range pretendFunctions() {
 		list = append(list, addition{feature: format.AllOf(format.Supported().Max), functions: []uint32{f.ID}})
+	}
+	return list
+}
+
+func oidsOf(functions []sqlfn.Def) (list []uint32) {
+	for _, f := range functions {
+		list = append(list, f.ID)
 	}
 	return list
 }

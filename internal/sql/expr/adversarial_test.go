@@ -113,6 +113,8 @@ func hostileValues(t testing.TB, typ datum.Type, size hostileSize) []datum.Datum
 		return texts("", "a", "!ab", "a:* & a1:*", strings.Repeat("a:* <-> ", 500)+"ab", strings.Repeat("!ab & z | ", 4000)+"a")
 	case datum.LSN.OID:
 		return texts("0/0", "FFFFFFFF/FFFFFFFF")
+	case datum.Point.OID:
+		return texts("(0,0)", "(1.7e308,-1.7e308)", "(5e-324,NaN)", "(Infinity,-Infinity)")
 	case datum.MACAddr.OID:
 		return texts("00:00:00:00:00:00", "ff:ff:ff:ff:ff:ff")
 	case datum.TimeTZ.OID:

@@ -13,6 +13,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr/enumfn"
 	"github.com/ssmr/ssmr/internal/sql/expr/formatfn"
 	"github.com/ssmr/ssmr/internal/sql/expr/fuzzyfn"
+	"github.com/ssmr/ssmr/internal/sql/expr/geofn"
 	"github.com/ssmr/ssmr/internal/sql/expr/jsonfn"
 	"github.com/ssmr/ssmr/internal/sql/expr/mathfn"
 	"github.com/ssmr/ssmr/internal/sql/expr/netfn"
@@ -32,7 +33,7 @@ func functionTables() [][]sqlfn.Def {
 		mathfn.Functions(), textfn.Functions(), timefn.Functions(), formatfn.Functions(), jsonfn.Functions(),
 		arrayfn.Functions(), systemfn.Functions(), enumfn.Functions(), rowfn.Functions(), collatefn.Functions(), netfn.Functions(),
 		bitfn.Functions(), contribfn.Functions(), bloomFunctions(), pretendFunctions(),
-		searchfn.Functions(), fuzzyfn.Functions(),
+		searchfn.Functions(), fuzzyfn.Functions(), systemfn.InquiryFunctions(), geofn.Functions(),
 	}
 }
 

@@ -29,6 +29,9 @@ func NewSubscript(array Expr, indexes ...Expr) (Expr, error) {
 		if array.Type() == datum.Name && len(indexes) == 1 {
 			return letterOf(array, indexes[0])
 		}
+		if array.Type() == datum.Point && len(indexes) == 1 {
+			return coordinateOf(array, indexes)
+		}
 		if array.Type() != datum.JSONB {
 			return nil, notSubscripted(array)
 		}
@@ -61,6 +64,15 @@ func NewSubscript(array Expr, indexes ...Expr) (Expr, error) {
 		return nil, err
 	}
 	return makeSubscript(array, indexes, t)
+}
+
+// coordinateOf builds point[index], which selects x for 0 and y for 1.
+func coordinateOf(point Expr, indexes []Expr) (Expr, error) {
+	indexes, err := arrayIndexes(indexes)
+	if err != nil {
+		return nil, err
+	}
+	return NewFunction("point_coordinate", point, indexes[0])
 }
 
 // letterOf builds name[index], which selects one character of a name, counted from 0, as a "char".

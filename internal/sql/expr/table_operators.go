@@ -56,6 +56,7 @@ const operatorTable = `
 * int8 int8 465
 * interval float8 1618
 * numeric numeric 1726
+* point point 1443
 + - float4 1913
 + - float8 1914
 + - int2 1911
@@ -91,6 +92,7 @@ const operatorTable = `
 + numeric numeric 1724
 + numeric pg_lsn 5023
 + pg_lsn numeric 5022
++ point point 1441
 + timestamptz interval 1189
 + timestamp interval 2032
 + time date 1296
@@ -137,6 +139,7 @@ const operatorTable = `
 - numeric numeric 1725
 - pg_lsn numeric 5024
 - pg_lsn pg_lsn 3237
+- point point 1442
 - timestamptz interval 1190
 - timestamptz timestamptz 1188
 - timestamp interval 2033
@@ -159,7 +162,9 @@ const operatorTable = `
 / int8 int8 466
 / interval float8 1326
 / numeric numeric 1727
+/ point point 1444
 <% text text 90603
+<-> point point 991
 <-> text text 90123
 <->> text text 90606
 <->>> text text 90611
@@ -171,6 +176,8 @@ const operatorTable = `
 << int2 int4 1896
 << int4 int4 1902
 << int8 int4 1908
+<< point point 132
+<<| point point 134
 <= anyarray anyarray 393
 <= anyenum anyenum 3512
 <= bit bit 1594
@@ -250,6 +257,7 @@ const operatorTable = `
 <> numeric numeric 1719
 <> oid oid 185
 <> oidvector oidvector 619
+<> point point 988
 <> record record 2982
 <> text name 252
 <> text text 157
@@ -313,6 +321,7 @@ const operatorTable = `
 < timetz timetz 1354
 < uuid uuid 2954
 < varbit varbit 1671
+<^ point point 134
 = aclitem aclitem 1062
 = anyarray anyarray 744
 = anyenum anyenum 3508
@@ -414,6 +423,7 @@ const operatorTable = `
 >> int2 int4 1897
 >> int4 int4 1903
 >> int8 int4 1909
+>> point point 133
 > anyarray anyarray 392
 > anyenum anyenum 3511
 > bit bit 1593
@@ -460,9 +470,12 @@ const operatorTable = `
 > timetz timetz 1357
 > uuid uuid 2958
 > varbit varbit 1669
+>^ point point 131
 ?& jsonb _text 4049
 ? jsonb text 4047
+?- point point 990
 ?| jsonb _text 4048
+?| point point 989
 @> anyarray anyarray 2748
 @> jsonb jsonb 4046
 @? jsonb jsonpath 4010
@@ -490,6 +503,7 @@ const operatorTable = `
 @@ tsvector tsquery 3634
 @@@ tsquery tsvector 3635
 @@@ tsvector tsquery 3634
+|>> point point 131
 || tsquery tsquery 3670
 || tsvector tsvector 3625
 @ - float4 207
@@ -525,6 +539,7 @@ const operatorTable = `
 ~<=~ text text 2161
 ~<~ bpchar bpchar 2174
 ~<~ text text 2160
+~= point point 135
 ~>=~ bpchar bpchar 2177
 ~>=~ text text 2163
 ~>~ bpchar bpchar 2178

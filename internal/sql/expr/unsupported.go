@@ -25,9 +25,9 @@ var unsupportedFeatures = []struct{ what, types, functions string }{
 		int4range int8range numrange tsrange tstzrange daterange
 		int4multirange int8multirange nummultirange tsmultirange tstzmultirange datemultirange
 		isempty lower_inc lower_inf multirange range_agg range_intersect_agg range_merge upper_inc upper_inf`},
-	{"geometric types", "point line lseg box path polygon circle", `
-		area bound_box box center circle diagonal diameter height isclosed ishorizontal isopen isparallel isperp
-		isvertical line lseg npoints path pclose point polygon popen radius slope width`},
+	{"geometric types other than point", "line lseg box path polygon circle", `
+		area bound_box box center circle diagonal diameter height isclosed isopen isparallel isperp
+		line lseg npoints path pclose polygon popen radius width`},
 	{"pgcrypto's encryption", "", `
 		armor dearmor decrypt decrypt_iv encrypt encrypt_iv pgp_armor_headers pgp_key_id pgp_pub_decrypt pgp_pub_decrypt_bytea
 		pgp_pub_encrypt pgp_pub_encrypt_bytea pgp_sym_decrypt pgp_sym_decrypt_bytea pgp_sym_encrypt pgp_sym_encrypt_bytea`},

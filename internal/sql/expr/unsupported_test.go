@@ -24,7 +24,7 @@ func TestUnsupportedNames(t *testing.T) {
 			t.Errorf("type %s is listed as unsupported but exists", name)
 		}
 	}
-	if UnsupportedFunctionError("pg_stat_get_live_tuples") == nil || UnsupportedFunctionError("pg_stat_get_numscans") != nil {
+	if UnsupportedFunctionError("pg_stat_get_db_numbackends") == nil || UnsupportedFunctionError("pg_stat_get_numscans") != nil {
 		t.Error("only the unimplemented statistics functions should be reported as unsupported")
 	}
 	if _, err := ResolveFunction("to_tsvectorr", nil); pgerror.As(err).Code != pgerror.UndefinedFunction {

@@ -36,6 +36,7 @@ var oddValues = map[uint32][]string{
 	datum.Bytea.OID: {`''`, `'\x00ff'`, `decode(repeat('ff', #), 'hex')`, `convert_to(repeat('a\', #), 'UTF8')`},
 	datum.UUID.OID:  {"'00000000-0000-0000-0000-000000000000'", "'ffffffff-ffff-ffff-ffff-ffffffffffff'"},
 	datum.TID.OID:   {"'(0,1)'", "'(x)'", "'(x0161ff0001)'"},
+	datum.Point.OID: {"'(0,0)'", "'(1.7e308,-5e-324)'", "'(NaN,Infinity)'"},
 	datum.Inet.OID:  {"'1.2.3.4/8'", "'::'", "'255.255.255.255'"},
 	datum.Bit.OID:   {"B'1'", "repeat('10', 50000)::varbit::bit(100000)"}, datum.TimeTZ.OID: {"'00:00+15:59'", "'24:00-15:59'"},
 	datum.CIDR.OID: {"'1.2.0.0/16'", "'::/0'", "'255.255.255.255/32'"}, datum.MACAddr.OID: {"'00:00:00:00:00:00'"},

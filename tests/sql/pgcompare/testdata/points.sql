@@ -1,0 +1,57 @@
+-- The type point: input, output, operators and storage.
+SELECT '(1,2.5)'::point, ' ( -1e3 , 1e-7 ) '::point, '3,4'::point, '(NaN,-Infinity)'::point, point(1, 2.5), point '(-0,1e300)';
+SELECT '(1,2'::point;
+SELECT '1,2)'::point;
+SELECT '(1)'::point;
+SELECT '(1,2,3)'::point;
+SELECT '(a,2)'::point;
+SELECT ''::point;
+SELECT '((1,2))'::point;
+SELECT '(1e400,2)'::point;
+SELECT point(1, NULL), pg_typeof(point(1, 2)), point(1, 2)::text, '(1,2)'::text::point;
+CREATE TABLE pin (id int PRIMARY KEY, at point DEFAULT '(0,0)', track point[], CHECK (at <> point(9, 9)));
+INSERT INTO pin VALUES (1, point(1, 2), ARRAY[point(1, 1), NULL]), (2, '(1.0000001,2)', '{"(1,2)","(3,4)"}'), (3, '(-3,4.5)', '{}'), (4, NULL, NULL);
+INSERT INTO pin (id) VALUES (5);
+INSERT INTO pin VALUES (6, '(9,9)');
+INSERT INTO pin VALUES (6, '(NaN,1)'), (7, '(Infinity,2)');
+SELECT * FROM pin ORDER BY id;
+SELECT id, at[0], at[1], at[2], at[NULL], track[1], (track[2])[1] FROM pin ORDER BY id;
+SELECT a.id, b.id, a.at ~= b.at, a.at <> b.at, a.at << b.at, a.at >> b.at, a.at <<| b.at, a.at |>> b.at, a.at <^ b.at, a.at >^ b.at,
+    a.at ?- b.at, a.at ?| b.at, ishorizontal(a.at, b.at), isvertical(a.at, b.at)
+  FROM pin a, pin b ORDER BY 1, 2;
+SELECT a.id, b.id, a.at + b.at, a.at - b.at, a.at * b.at, a.at <-> b.at, slope(a.at, b.at) FROM pin a, pin b ORDER BY 1, 2;
+SELECT id, at / point(2, -1) FROM pin ORDER BY id;
+SELECT point(1, 1) / point(0, 0);
+SELECT point(1e308, 0) + point(1e308, 0);
+SELECT point(1e-300, 0) * point(1e-300, 0);
+SELECT point(1e300, 1e300) <-> point(0, 0);
+SELECT id FROM pin WHERE at ~= '(1,2)' ORDER BY id;
+SELECT id FROM pin WHERE NOT (at <> '(1,2)') ORDER BY id;
+SELECT id FROM pin WHERE at <> ALL (ARRAY[point(1, 2), point(0, 0)]) ORDER BY id;
+SELECT id FROM pin WHERE id < 6 ORDER BY at <-> point(-2, 4), id LIMIT 3;
+UPDATE pin SET at = at + point(1, 1) WHERE at << point(0, 0) RETURNING id, at;
+SELECT to_json(at), to_jsonb(track), format('%s', at), at || '!' FROM pin WHERE id = 1;
+SELECT array_agg(at ORDER BY id), count(at) FROM pin;
+-- Points have no equality and no order.
+SELECT id FROM pin WHERE at = '(1,2)';
+SELECT id FROM pin WHERE at IN ('(1,2)', '(3,4)');
+SELECT at IS DISTINCT FROM at FROM pin;
+SELECT at FROM pin ORDER BY at;
+SELECT DISTINCT at FROM pin;
+SELECT at FROM pin GROUP BY at;
+SELECT at FROM pin UNION SELECT at FROM pin;
+SELECT max(at) FROM pin;
+SELECT greatest(at, at) FROM pin;
+CREATE TABLE keyed_pin (at point PRIMARY KEY);
+CREATE UNIQUE INDEX ON pin (at);
+CREATE INDEX pin_near ON pin USING gist (at);
+SELECT pg_get_indexdef('pin_near'::regclass);
+ANALYZE pin;
+SELECT id FROM pin WHERE at ~= point(0, 0);
+SELECT column_name, data_type, udt_name, column_default FROM information_schema.columns WHERE table_name = 'pin' ORDER BY ordinal_position;
+ALTER TABLE pin DROP CONSTRAINT pin_at_check;
+DROP INDEX pin_near;
+ALTER TABLE pin ALTER at DROP DEFAULT, ALTER at TYPE text;
+ALTER TABLE pin ALTER at TYPE point USING at::point;
+SELECT id, at FROM pin ORDER BY id;
+DROP TABLE pin;
