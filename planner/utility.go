@@ -102,6 +102,8 @@ func (r *statementRun) utility(ctx context.Context, u *plan.Utility) error {
 		}
 	case *ast.Reindex:
 		tag, err = "REINDEX", r.reindex(ctx, st)
+	case *ast.Checkpoint:
+		tag, err = "CHECKPOINT", s.admin().Checkpoint()
 	case *ast.Cluster:
 		tag, err = "CLUSTER", s.admin().Cluster(st)
 	case *ast.Backup:

@@ -141,7 +141,7 @@ func (a *Actor) Rights(e *Entry) privilege.Set {
 // rights returns the privileges that the actor has on the object as a whole, from the access control list l and from
 // predefined roles. A nil list stands for defaultACL.
 func (a *Actor) rights(e *Entry, l privilege.ACL) privilege.Set {
-	if l == nil && (e.Class == RoutineClass || a.HasPrivilegesOf(e.Owner)) {
+	if l == nil && (e.Class.isPublicByDefault() || a.HasPrivilegesOf(e.Owner)) {
 		return e.Class.AllPrivileges()
 	}
 	return l.PrivilegesOf(a.HasPrivilegesOf) | a.predefinedRights(e.Class)

@@ -32,11 +32,11 @@ func (s *Schema) Scope() PrivilegeScope {
 }
 
 // defaultACL returns the access control list that gives the owner all privileges. Other roles have none, except that
-// they can execute a routine.
+// they can use a routine or a type.
 func defaultACL(owner object.RoleID, c ObjectClass) privilege.ACL {
 	all := privilege.ACLItem{Grantee: owner, Grantor: owner, Rights: c.AllPrivileges()}
-	if c == RoutineClass {
-		return privilege.ACL{{Grantee: privilege.Public, Grantor: owner, Rights: privilege.Execute}, all}
+	if c.isPublicByDefault() {
+		return privilege.ACL{{Grantee: privilege.Public, Grantor: owner, Rights: all.Rights}, all}
 	}
 	return privilege.ACL{all}
 }

@@ -3,8 +3,8 @@ package catalog
 import "github.com/ssmr/ssmr/internal/object"
 
 // Definition describes a catalog object that holds no rows and that partitions do not need to know about: a
-// sequence, type, routine, operator, extension, publication or database. Its owner and privileges are in its Entry. A published
-// Definition is immutable, so a change creates a new one.
+// sequence, type, routine, operator, extension, publication, statistics object or database. Its owner and privileges are in
+// its Entry. A published Definition is immutable, so a change creates a new one.
 type Definition struct {
 	OID    object.OID  `json:"oid"`
 	Class  ObjectClass `json:"class"`
@@ -29,16 +29,20 @@ type Definition struct {
 	Template *bool `json:"template,omitempty"`
 	// NoConnections is set for a database with ALLOW_CONNECTIONS false.
 	NoConnections bool `json:"no_connections,omitempty"`
+	// Statistics is set for a statistics object. It needs format.StatisticsObjects.
+	Statistics *StatisticsObject `json:"statistics,omitempty"`
 }
 
-// Dependencies returns the OIDs of the tables and definitions that a routine or an operator depends on, or of the
-// functions that a domain calls.
+// Dependencies returns the OIDs of the tables and definitions that a routine, an operator or a statistics object
+// depends on, or of the functions that a domain calls.
 func (d *Definition) Dependencies() (list []object.OID) {
 	switch {
 	case d.Routine != nil:
 		return d.Routine.Dependencies
 	case d.Operator != nil:
 		return d.Operator.Dependencies
+	case d.Statistics != nil:
+		return []object.OID{d.Statistics.Table}
 	case d.Domain != nil:
 		for _, call := range d.Domain.Routines() {
 			list = append(list, object.OID(call.OID))
@@ -94,6 +98,7 @@ const (
 	OperatorNames // see Operator.Signature
 	CollationNames
 	PublicationNames // unique in a database, whose OID takes the place of the schema
+	StatisticsNames
 )
 
 // Space returns the kind of name that definitions of this class have.
@@ -111,6 +116,8 @@ func (c ObjectClass) Space() NameKind {
 		return OperatorNames
 	case CollationClass:
 		return CollationNames
+	case StatisticsClass:
+		return StatisticsNames
 	}
 	return RelationNames
 }

@@ -46,6 +46,7 @@ const (
 	OperatorClass
 	CollationClass
 	PublicationClass
+	StatisticsClass
 )
 
 // Database is the OID of the initial database, regardless of the name under which clients connect to it.
@@ -78,6 +79,8 @@ func (c ObjectClass) String() string {
 		return "collation"
 	case PublicationClass:
 		return "publication"
+	case StatisticsClass:
+		return "statistics object"
 	}
 	return "unknown object"
 }
@@ -92,6 +95,8 @@ func (c ObjectClass) AllPrivileges() privilege.Set {
 		return privilege.Usage | privilege.Create
 	case RoutineClass:
 		return privilege.Execute
+	case TypeClass:
+		return privilege.Usage
 	case SequenceClass:
 		return privilege.Usage | privilege.Select | privilege.Update
 	case DatabaseClass:
@@ -100,11 +105,14 @@ func (c ObjectClass) AllPrivileges() privilege.Set {
 	return 0
 }
 
+// isPublicByDefault reports whether every role has all privileges on a new object of the class.
+func (c ObjectClass) isPublicByDefault() bool { return c == RoutineClass || c == TypeClass }
+
 // ColumnPrivileges is the set of privileges that can be granted on individual columns.
 const ColumnPrivileges = privilege.Insert | privilege.Select | privilege.Update | privilege.References
 
 // Privileges returns the object's access control list. If no privilege was ever granted or revoked, it returns the
-// default list, which gives the owner all privileges, and lets every role execute a routine.
+// default list, which gives the owner all privileges, and lets every role use a routine or a type.
 func (e *Entry) Privileges() privilege.ACL {
 	if e.ACL != nil || e.Class.AllPrivileges() == 0 {
 		return e.ACL

@@ -155,6 +155,15 @@ func (s *Snapshot) EnumValues(t datum.Type) (name string, values []datum.Datum) 
 	return d.Name, values
 }
 
+// GrantableType returns the definition whose privileges apply to t, which may be an array type. It returns nil for the
+// types that every role may use: built-in types, those of extensions, and the row types of tables.
+func (s *Snapshot) GrantableType(t datum.Type) *Definition {
+	if d := s.Definitions.Get(UserTypeOID(t)); d != nil && d.Class == TypeClass {
+		return d
+	}
+	return nil
+}
+
 // ResolveTypeNames returns err with the OIDs of user-defined types replaced by their names. Errors initially show
 // such types by OID, because a datum.Type does not know its name.
 func (s *Snapshot) ResolveTypeNames(err error) error {

@@ -28,6 +28,7 @@ func TestFormats(t *testing.T) {
 		"type class": TypeClass, "extension class": ExtensionClass,
 	})
 	g.Constants("publications", formattest.Names{"class": PublicationClass, "name space": PublicationNames})
+	g.Constants("statistics objects", formattest.Names{"class": StatisticsClass, "name space": StatisticsNames})
 	g.Constants("replica identities", formattest.Names{"full": FullIdentity, "nothing": NoIdentity, "index": IndexIdentity, "key index": KeyIndexIdentity})
 	g.Constants("parts with comments", formattest.Names{
 		"whole part": ObjectComment, "column part": ColumnComment, "constraint part": ConstraintComment, "index part": IndexComment,

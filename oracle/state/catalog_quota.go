@@ -104,7 +104,8 @@ func (h *catalogUsage) add(e *catalog.Entry, described, sign int) {
 	switch e.Class {
 	case catalog.TableClass:
 		h[usageTables] += sign
-	case catalog.SequenceClass, catalog.TypeClass, catalog.RoutineClass, catalog.OperatorClass, catalog.CollationClass, catalog.PublicationClass:
+	case catalog.SequenceClass, catalog.TypeClass, catalog.RoutineClass, catalog.OperatorClass, catalog.CollationClass, catalog.PublicationClass,
+		catalog.StatisticsClass:
 		h[usageDefinitions] += sign
 	case catalog.DatabaseClass:
 		h[usageDefinitions] += sign

@@ -28,7 +28,7 @@ func checkDefinitions(c *catalog.DefinitionChange) error {
 		switch {
 		case err != nil || d.Name == "" || len(d.SQLName()) > maxRoleName || d.Class == 0,
 			(d.Class == catalog.RoutineClass) != (d.Routine != nil), (d.Class == catalog.OperatorClass) != (d.Operator != nil),
-			(d.Class == catalog.PublicationClass) != (d.Publication != nil):
+			(d.Class == catalog.PublicationClass) != (d.Publication != nil), (d.Class == catalog.StatisticsClass) != (d.Statistics != nil):
 			return pgerror.New(pgerror.InternalError, "the definition of a %s is malformed", d.Class)
 		case len(text) > maxDefinitionBytes:
 			return pgerror.New(pgerror.ProgramLimitExceeded, "definition of %s \"%s\" is too large: %d bytes, maximum is %d", d.Class, d.SQLName(), len(text), maxDefinitionBytes)
@@ -110,6 +110,9 @@ func (t *applyContext) validateDefinition(d *catalog.Definition) (err *pgerror.E
 		}
 	}
 	if d.Routine != nil && slices.ContainsFunc(d.Routine.Body.Each(), t.usesDroppedColumn) {
+		return ErrDefinitionChanged(), false
+	}
+	if x := d.Statistics; x != nil && !x.ExistsIn(t.TableByOID(x.Table)) {
 		return ErrDefinitionChanged(), false
 	}
 	if d.Composite != nil && d.Composite.Uses(func(id object.OID) bool { return !t.typeExists(id) }) {

@@ -196,6 +196,15 @@ func (s *Statements) reindexTarget(snap *catalog.Snapshot, r *ast.Reindex) (tabl
 	return table, err
 }
 
+// Checkpoint executes CHECKPOINT. Every commit is durable in a Raft log, and each store decides when to flush, so it
+// only checks the privilege.
+func (s *Statements) Checkpoint() error {
+	if !s.Identity.Actor().Superuser {
+		return pgerror.New(pgerror.InsufficientPrivilege, "must be superuser to do CHECKPOINT")
+	}
+	return nil
+}
+
 // Cluster executes CLUSTER. Rows are always stored in primary key order, so it only checks that the named table and
 // index exist.
 func (s *Statements) Cluster(c *ast.Cluster) error {

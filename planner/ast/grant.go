@@ -10,6 +10,7 @@ type Grant struct {
 	Privileges []Privilege // empty means ALL PRIVILEGES
 	On         GrantTarget
 	Tables     []TableName // the objects, if On is OnTable or OnSequence
+	Types      []TableName // the objects, if On is OnType or OnDomain
 	Names      []Ident     // the schemas or databases, for other values of On
 	// Routines holds the objects if On is OnRoutine. RoutineKind is set for OnRoutine and OnRoutinesOfSchema.
 	Routines    []RoutineName
@@ -33,6 +34,8 @@ const (
 	OnSequencesOfSchema
 	OnRoutinesOfSchema
 	OnRoutine
+	OnType
+	OnDomain
 )
 
 // Privilege is one privilege of a GRANT.

@@ -224,6 +224,9 @@ type RebuildIndexes struct {
 	Indexes []string
 }
 
+// Checkpoint is CHECKPOINT.
+type Checkpoint struct{ Pos }
+
 // Cluster is PostgreSQL's CLUSTER statement.
 type Cluster struct {
 	Pos
@@ -277,6 +280,7 @@ func (*CloseCursor) class() Class    { return Class{Subject: SessionSubject, Cou
 func (*Discard) class() Class        { return Class{Subject: SessionSubject, CountsAsQuery: true} }
 func (*Vacuum) class() Class         { return Class{Subject: MaintenanceSubject, CountsAsQuery: true} }
 func (*Cluster) class() Class        { return Class{Subject: MaintenanceSubject, CountsAsQuery: true} }
+func (*Checkpoint) class() Class     { return Class{Subject: MaintenanceSubject, Replay: ReplayAlways} }
 func (*RebuildIndexes) class() Class { return Class{Subject: MaintenanceSubject} }
 func (*Reindex) class() Class        { return Class{Subject: MaintenanceSubject, CountsAsQuery: true} }
 func (*Channel) class() Class        { return Class{Subject: SessionSubject, Replay: ReplayAlways} }

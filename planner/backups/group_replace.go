@@ -200,7 +200,7 @@ func (p *replacement) sortVersions(ctx context.Context, m *tableMatch, export *s
 
 // collectChanges drains the sorter, and returns the rows whose versions differ.
 func (p *replacement) collectChanges(ctx context.Context, m *tableMatch, sorter *extsort.Sorter) (*queue.Queue[constraint.RowChange], error) {
-	generated, err := plan.AllGeneratedValues(m.Table)
+	generated, err := plan.ImmutableGeneratedValues(m.Table)
 	if err != nil {
 		return nil, err
 	}

@@ -163,6 +163,9 @@ func (n *renumbering) definition(d *catalog.Definition) {
 			p.Tables[i].Table = n.oid(p.Tables[i].Table)
 		}
 	}
+	if s := d.Statistics; s != nil {
+		s.Table = n.oid(s.Table)
+	}
 	if s := d.Sequence; s != nil {
 		s.State, s.Owner.Table = n.oid(s.State), n.oid(s.Owner.Table)
 	}

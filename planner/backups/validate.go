@@ -66,6 +66,9 @@ func validDefinition(d *catalog.Definition) bool {
 	if d.Composite != nil {
 		return d.Class == catalog.TypeClass && d.Enum == nil && d.Domain == nil
 	}
+	if d.Statistics != nil {
+		return d.Class == catalog.StatisticsClass
+	}
 	if d.Class == catalog.CollationClass {
 		return d.Collation != nil
 	}

@@ -153,6 +153,7 @@ func (a *tableAlterer) removeColumnAndDependents(i int, cascade bool) (list []de
 	if err := a.dropKeysOnColumn(i, cascade); err != nil {
 		return nil, err
 	}
+	a.dropStatisticsOn(i)
 	old := t.Columns[i]
 	t.Columns[i] = catalog.Column{Name: catalog.DroppedColumnName(i), Type: old.Type, Dropped: true, Hidden: old.Hidden, Missing: old.Missing}
 	a.changed, a.recheckPlacement = true, true

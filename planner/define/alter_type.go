@@ -16,7 +16,7 @@ import (
 // setType handles ALTER COLUMN ... TYPE. If the stored values are already valid values of the new type (a longer
 // varchar, a wider integer), the rows are left alone. Otherwise the table is rewritten.
 func (a *tableAlterer) setType(x *ast.AlterColumn, i int) error {
-	to, domain, err := a.binder.Names.TypeOrDomain(x.Type)
+	to, domain, err := a.binder.usableType(x.Type)
 	if err != nil {
 		return err
 	}
@@ -298,17 +298,17 @@ func (b *binder) retypeDefault(c *catalog.Column, to datum.Type) error {
 			}
 		}
 	}
-	for cast, ok := x.(*expr.Cast); ok && cast.Context != expr.Explicit; cast, ok = x.(*expr.Cast) { // strip the casts to the old type
-		x = cast.Arg
-	}
+	x = withoutImplicitCasts(x)
 	if !expr.CanCoerce(x.Type(), to, expr.Assignment) {
 		return pgerror.New(pgerror.DatatypeMismatch, "%s for column %q cannot be cast automatically to type %s", what, c.Name, to.WithMod(-1))
 	}
 	if x, err = b.coerceDefault(x, to); err != nil {
 		return err
 	}
-	if c.Generated != nil && (expr.VolatilityOf(x) != expr.Immutable || expr.NeedsSession(x)) {
-		return pgerror.New(pgerror.InvalidObjectDefinition, "generation expression is not immutable")
+	if c.Generated != nil {
+		if err := b.checkGeneratedVolatility(x); err != nil {
+			return err
+		}
 	}
 	*d = &catalog.DefaultExpr{Text: (*d).Text, Expr: expr.Append(nil, x)}
 	return nil

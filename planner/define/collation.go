@@ -186,7 +186,7 @@ func (b *binder) dropCollation(s *ast.DropCollation) (*plan.Plan, error) {
 	d := dropBuilder{binder: b}
 	for _, n := range s.Names {
 		c, err := b.existingCollation(n)
-		if e := pgerror.As(err); e != nil && s.IfExists && (e.Code == pgerror.UndefinedObject || e.Code == pgerror.InvalidSchemaName) {
+		if s.IfExists && isMissingObject(err) {
 			d.notices = append(d.notices, skipNotice("collation %q does not exist", bind.QualifiedName(n)))
 			continue
 		}

@@ -93,7 +93,7 @@ func (d *tableBuilder) columnType(c *catalog.Column, def *ast.ColumnDef) error {
 		c.Type, c.Serial, c.NotNull = t, true, true
 		return nil
 	}
-	t, domain, err := d.binder.Names.TypeOrDomain(n)
+	t, domain, err := d.binder.usableType(n)
 	if err != nil {
 		return err
 	}

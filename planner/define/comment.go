@@ -102,6 +102,12 @@ func (b *binder) resolveCommentTarget(s *ast.Comment, c *catalog.Comment) (objec
 			return 0, 0, err
 		}
 		return d.OID, d.Class, nil
+	case "statistics":
+		d, err := b.existingStatistics(name)
+		if err != nil {
+			return 0, 0, err
+		}
+		return d.OID, d.Class, nil
 	case "index":
 		a, _, err := b.lookupIndex(name, false)
 		if err != nil {

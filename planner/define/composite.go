@@ -60,7 +60,7 @@ func (b *binder) addAttribute(d *catalog.Definition, def *ast.ColumnDef) error {
 }
 
 func (b *binder) setAttributeType(d *catalog.Definition, a *catalog.Column, name ast.TypeName, collation *ast.TableName) error {
-	t, domain, err := b.Names.TypeOrDomain(name)
+	t, domain, err := b.usableType(name)
 	if err != nil {
 		return err
 	}

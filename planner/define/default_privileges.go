@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/privilege"
@@ -25,6 +26,12 @@ func (b *binder) alterDefaultPrivileges(s *ast.AlterDefaults) (*plan.Plan, error
 	}
 	if s.Grant.On == ast.OnRoutinesOfSchema {
 		class, what = catalog.RoutineClass, "function"
+	}
+	if s.Grant.On == ast.OnType {
+		class, what = catalog.TypeClass, "type"
+		if err := b.Config.Catalog.Cluster.Require(format.TypePrivileges, "a privilege on a type"); err != nil {
+			return nil, err
+		}
 	}
 	all := class.AllPrivileges()
 	var rights privilege.Set

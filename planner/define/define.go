@@ -92,6 +92,12 @@ func (b *binder) statement(ctx context.Context, stmt ast.Statement) (*plan.Plan,
 		return b.alterCollation(s)
 	case *ast.DropCollation:
 		return b.dropCollation(s)
+	case *ast.CreateStatistics:
+		return b.createStatistics(s)
+	case *ast.AlterStatistics:
+		return b.alterStatistics(s)
+	case *ast.DropStatistics:
+		return b.dropStatistics(s)
 	case *ast.CreatePublication:
 		return b.createPublication(s)
 	case *ast.AlterPublication:

@@ -36,8 +36,8 @@ type dependentObject struct {
 	// containedIn lists the objects that this one is a part of, such as its table. If one of them is dropped, this
 	// object is dropped with it and is not mentioned in messages.
 	containedIn []dependentID
-	// from is the FROM table of a constraint trigger, or the parent of a dropped key. Dropping it removes the object without CASCADE
-	// or a message.
+	// from is the FROM table of a constraint trigger, the parent of a dropped key, or the table of a statistics object.
+	// Dropping it removes the object without CASCADE or a message.
 	from object.OID
 	// viaArrayType is true if the dependency is on the array type of a type. PostgreSQL lists such dependents
 	// first.
@@ -90,6 +90,9 @@ func (b *binder) definitionDependent(d *catalog.Definition) dependentObject {
 	x := dependentObject{dependentID: dependentID{oid: d.OID}, name: b.describeDefinition(d), definition: d}
 	if d.Sequence != nil {
 		x.containedIn = []dependentID{{oid: d.Sequence.Owner.Table}}
+	}
+	if d.Statistics != nil {
+		x.from = d.Statistics.Table
 	}
 	if isExtensionType(d) {
 		x.containedIn = []dependentID{{oid: b.Config.Catalog.Extension(d.Name).OID}}
@@ -181,7 +184,7 @@ func (w *dependencyWalk) directDependents(x dependentObject) (list []dependentOb
 	case x.table != nil:
 		list, err = w.usersOf(x.oid)
 		list = append(w.referencingObjects(x.table, -1), list...)
-		for _, d := range snap.Sequences(x.table) {
+		for _, d := range slices.Concat(snap.Sequences(x.table), snap.StatisticsOn(x.oid, -1)) {
 			list = append(list, w.definitionDependent(d))
 		}
 	case x.definition != nil && x.definition.Publication == nil:

@@ -24,7 +24,7 @@ func (b *binder) createDomain(s *ast.CreateDomain) (*plan.Plan, error) {
 		return nil, err
 	}
 	b.Privileges.RequireSchema(schema, privilege.Create)
-	base, below, err := b.Names.TypeOrDomain(s.Type)
+	base, below, err := b.usableType(s.Type)
 	if err != nil {
 		return nil, err
 	}

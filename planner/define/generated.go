@@ -59,10 +59,32 @@ func (d *tableBuilder) checkGenerationExpr(x expr.Expr, con *ast.Constraint) err
 				WithDetail("A generated column cannot reference another generated column.").At(con.Expr.Position())
 		}
 	}
-	if expr.VolatilityOf(x) != expr.Immutable || expr.NeedsSession(x) {
+	return d.binder.checkGeneratedVolatility(x)
+}
+
+// checkGeneratedVolatility rejects the value of a generated column unless the written expression is immutable. As in
+// PostgreSQL, its conversion to the column's type may depend on settings such as the time zone.
+func (b *binder) checkGeneratedVolatility(x expr.Expr) error {
+	if expr.VolatilityOf(withoutImplicitCasts(x)) != expr.Immutable || expr.NeedsSession(x) {
 		return pgerror.New(pgerror.InvalidObjectDefinition, "generation expression is not immutable")
 	}
+	if expr.VolatilityOf(x) != expr.Immutable {
+		if err := b.Config.Catalog.Cluster.Require(format.StableGeneratedCasts, "a generated column whose conversion depends on settings"); err != nil {
+			return err
+		}
+	}
 	return nil
+}
+
+// withoutImplicitCasts returns x without the casts that converted it to the type of a column.
+func withoutImplicitCasts(x expr.Expr) expr.Expr {
+	for {
+		cast, ok := x.(*expr.Cast)
+		if !ok || cast.Context == expr.Explicit {
+			return x
+		}
+		x = cast.Arg
+	}
 }
 
 // generatedFrom returns the generated columns that read a column.

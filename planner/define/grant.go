@@ -5,7 +5,9 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/privilege"
 	"github.com/ssmr/ssmr/planner/ast"
@@ -108,6 +110,11 @@ func (g *grantBinder) bindObjects() error {
 			return err
 		}
 	}
+	for _, name := range g.stmt.Types {
+		if err := g.bindType(name); err != nil {
+			return err
+		}
+	}
 	for _, name := range g.stmt.Names {
 		if g.stmt.On == ast.OnDatabase {
 			id, err := g.binder.databaseNamed(name.Name)
@@ -189,6 +196,46 @@ func (g *grantBinder) bindAllRoutines(schema *catalog.Schema) error {
 		}
 	}
 	return nil
+}
+
+// bindType binds privileges on a type or a domain.
+func (g *grantBinder) bindType(name ast.TableName) error {
+	b := g.binder
+	if err := b.Config.Catalog.Cluster.Require(format.TypePrivileges, "a privilege on a type"); err != nil {
+		return err
+	}
+	t, domain, err := b.Names.TypeOrDomain(ast.TypeName{Schema: name.Schema, Name: name.Name})
+	if err != nil {
+		return bind.WithoutPosition(err)
+	}
+	isArray := domain == nil && t.IsArray() || domain != nil && domain.Array
+	d := b.Config.Catalog.GrantableType(newTypeRef(t, domain).Declared())
+	switch {
+	case isArray:
+		return pgerror.New(pgerror.InvalidGrant, "cannot set privileges of array types").WithHint("Set the privileges of the element type instead.")
+	case g.stmt.On == ast.OnDomain && domain == nil:
+		return pgerror.New(pgerror.WrongObjectType, "%q is not a domain", name.Name)
+	case d == nil:
+		return pgerror.NotSupported("changing the privileges on type %s", name.Name).
+			WithDetail("Every role may use the built-in types, those of extensions, and the row types of tables.")
+	}
+	return g.bindObject(d.OID, d.Class, d.Name)
+}
+
+// requireTypeUsage records that the role needs USAGE on a type that it gives to a column, a domain or a routine.
+func (b *binder) requireTypeUsage(t catalog.TypeRef) {
+	if d := b.Config.Catalog.GrantableType(t.Declared()); d != nil {
+		b.Privileges.Require(catalog.RequiredPrivilege{OID: d.OID, Class: d.Class, Rights: privilege.Usage})
+	}
+}
+
+// usableType resolves the type of a new column, attribute or domain, and requires USAGE on it.
+func (b *binder) usableType(n ast.TypeName) (datum.Type, *catalog.ColumnDomain, error) {
+	t, domain, err := b.Names.TypeOrDomain(n)
+	if err == nil {
+		b.requireTypeUsage(newTypeRef(t, domain))
+	}
+	return t, domain, err
 }
 
 // bindSequence binds privileges on a sequence, which the statement may also name with ON TABLE.

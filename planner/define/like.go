@@ -33,6 +33,7 @@ func (d *tableBuilder) applyLike(l *ast.LikeTable) error {
 		if err != nil {
 			return err
 		}
+		d.binder.requireTypeUsage(newTypeRef(c.Type, c.Domain))
 		d.table.Columns = append(d.table.Columns, c)
 		d.likeComment(l, from, catalog.Comment{Target: catalog.ColumnComment, Column: i + 1}, catalog.Comment{Column: to[i] + 1})
 	}

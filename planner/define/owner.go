@@ -100,7 +100,10 @@ func (b *binder) describeEntry(e *catalog.Entry) string {
 
 // describeDefaultPrivileges returns a description of default privileges for messages.
 func (b *binder) describeDefaultPrivileges(of *catalog.Role, d *catalog.DefaultPrivileges) string {
-	on := map[catalog.ObjectClass]string{catalog.TableClass: "relations", catalog.SequenceClass: "sequences", catalog.SchemaClass: "schemas", catalog.RoutineClass: "functions"}
+	on := map[catalog.ObjectClass]string{
+		catalog.TableClass: "relations", catalog.SequenceClass: "sequences", catalog.SchemaClass: "schemas", catalog.RoutineClass: "functions",
+		catalog.TypeClass: "types",
+	}
 	text := "default privileges on new " + on[d.Class] + " belonging to role " + of.Name
 	if d.Schema != 0 {
 		text += " in schema " + b.Names.SchemaName(d.Schema)
@@ -242,7 +245,7 @@ func (b *binder) dropOwned(s *ast.DropOwned) (*plan.Plan, error) {
 				d.addTable(t)
 			}
 		case catalog.SequenceClass, catalog.TypeClass, catalog.CollationClass, catalog.ExtensionClass, catalog.RoutineClass, catalog.OperatorClass,
-			catalog.PublicationClass:
+			catalog.PublicationClass, catalog.StatisticsClass:
 			if x := b.Config.Catalog.Definitions.Get(e.OID); x != nil && (x.Sequence == nil || x.Sequence.Owner.Table == 0) {
 				d.addDefinition(x)
 			}

@@ -102,6 +102,7 @@ func (b *binder) setArguments(r *catalog.Routine, args []ast.RoutineArg) error {
 		} else if err != nil {
 			return err
 		}
+		b.requireTypeUsage(t)
 		a := catalog.RoutineArg{Name: arg.Name, Type: t, Mode: argModes[arg.Mode], Default: arg.DefaultText}
 		if err := checkNextArgument(r, a); err != nil {
 			return err
@@ -193,6 +194,7 @@ func (b *binder) setResult(r *catalog.Routine, declared *ast.RoutineType) (err e
 		if r.Returns, err = b.signatureType(*declared); err != nil {
 			return err
 		}
+		b.requireTypeUsage(r.Returns)
 		if len(outputs) > 0 && r.Returns != required {
 			return errInvalidFunction("function result type must be %s because of OUT parameters", b.typeNames(required))
 		}

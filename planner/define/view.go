@@ -230,6 +230,7 @@ func (d *tableBuilder) inheritDomainAndCollation(i int, of bind.QueryColumn) err
 	if !d.table.IsView() && copied.CheckDomain(d.binder.Env(), datum.Null) != nil { // the domain would reject the NULLs of an outer join
 		c.Domain = nil
 	}
+	d.binder.requireTypeUsage(newTypeRef(c.Type, c.Domain))
 	return of.SetCollation(c)
 }
 

@@ -36,6 +36,8 @@ func (p *parser) drop() (ast.Statement, error) {
 		return p.dropType()
 	case next.IsWord("collation"):
 		return p.dropCollation()
+	case next.IsWord("statistics"):
+		return p.dropStatistics()
 	case next.IsWord("publication"):
 		return p.dropPublication()
 	case next.IsWord("extension"):
@@ -103,6 +105,8 @@ func (p *parser) alter() (ast.Statement, error) {
 		return p.alterType()
 	case next.IsWord("collation"):
 		return p.alterCollation()
+	case next.IsWord("statistics"):
+		return p.alterStatistics()
 	case next.IsWord("publication"):
 		return p.alterPublication()
 	case next.IsWord("domain"):

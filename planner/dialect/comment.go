@@ -10,7 +10,7 @@ import (
 // commentObjectKinds lists the kinds of objects that COMMENT ON identifies by a single, possibly qualified, name.
 // The kinds that belong to a schema come first.
 var commentObjectKinds = [][]string{
-	{"table"}, {"view"}, {"materialized", "view"}, {"sequence"}, {"index"}, {"type"}, {"domain"}, {"collation"},
+	{"table"}, {"view"}, {"materialized", "view"}, {"sequence"}, {"index"}, {"type"}, {"domain"}, {"collation"}, {"statistics"},
 	{"schema"}, {"database"}, {"role"}, {"extension"}, {"publication"},
 }
 

@@ -29,6 +29,9 @@ func (p *parser) create() (ast.Statement, error) {
 	if p.peek(1).IsWord("collation") {
 		return p.createCollation()
 	}
+	if p.peek(1).IsWord("statistics") {
+		return p.createStatistics()
+	}
 	if p.peek(1).IsWord("publication") {
 		return p.createPublication()
 	}
@@ -176,7 +179,7 @@ func (p *parser) likeTable(before int) (ast.LikeTable, error) {
 			l.Indexes = on
 		case "comments":
 			l.Comments = on
-		case "compression", "statistics", "storage": // ssmr has none of these features
+		case "compression", "statistics", "storage": // these have no effect in ssmr
 		case "all":
 			l.Defaults, l.Identity, l.Generated, l.Constraints, l.Indexes, l.Comments = on, on, on, on, on, on
 		default:

@@ -121,7 +121,7 @@ func (p *parser) alterDefaults() (ast.Statement, error) {
 	case t.IsWord("functions"), t.IsWord("routines"):
 		g.On = ast.OnRoutinesOfSchema
 	case t.IsWord("types"):
-		return nil, p.unsupported(a.Pos, "ALTER DEFAULT PRIVILEGES ON %s", upper(t.Text))
+		g.On = ast.OnType
 	default:
 		return nil, p.syntaxErrorAt(t)
 	}
@@ -189,8 +189,7 @@ func (p *parser) privileges() (list []ast.Privilege, err error) {
 
 // unsupportedGrantTargets lists the kinds of objects that GRANT accepts in PostgreSQL but not in ssmr.
 var unsupportedGrantTargets = [][]string{
-	{"domain"}, {"language"}, {"large", "object"}, {"parameter"},
-	{"tablespace"}, {"type"}, {"foreign", "data", "wrapper"}, {"foreign", "server"},
+	{"language"}, {"large", "object"}, {"parameter"}, {"tablespace"}, {"foreign", "data", "wrapper"}, {"foreign", "server"},
 }
 
 // allInSchemaTargets maps the kinds of objects in GRANT ON ALL ... IN SCHEMA to their grant targets.
@@ -226,6 +225,13 @@ func (p *parser) grantTarget(g *ast.Grant) (what string, err error) {
 		p.i++
 		g.On = ast.OnSequence
 		g.Tables, err = p.qualifiedNames()
+		return "", err
+	case p.atAnyWord("type", "domain") && !isTableName:
+		g.On = ast.OnType
+		if p.advance().IsWord("domain") {
+			g.On = ast.OnDomain
+		}
+		g.Types, err = p.qualifiedNames()
 		return "", err
 	case p.atWord("schema") && !p.peek(1).IsSymbol(","):
 		p.i++

@@ -97,6 +97,8 @@ func (p *parser) statement() (ast.Statement, error) {
 		return p.reindex()
 	case "cluster":
 		return p.cluster()
+	case "checkpoint":
+		return &ast.Checkpoint{Pos: at(p.advance())}, nil
 	case "refresh":
 		return p.refreshView()
 	case "do":

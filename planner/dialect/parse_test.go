@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/datadriven"
+
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/dialect/lexer"
@@ -106,7 +107,7 @@ func TestUnsupported(t *testing.T) {
 		"copy t (a, b) from '/etc/passwd'":    "COPY FROM a file",
 		"copy t to program 'cat'":             "COPY with a program",
 		"comment on language sql is 'x'":      "COMMENT ON LANGUAGE",
-		"grant usage on type s to joe":        "GRANT ON TYPE",
+		"grant set on parameter s to joe":     "GRANT ON PARAMETER",
 		"revoke all on language sql from joe": "REVOKE ON LANGUAGE",
 		"prepare transaction 'x'":             "PREPARE TRANSACTION",
 	} {

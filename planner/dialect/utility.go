@@ -127,9 +127,7 @@ func (p *parser) listenOrNotify() (ast.Statement, error) {
 // unsupportedStatements maps the first keyword of each PostgreSQL statement that ssmr does not support to the
 // statement's name.
 var unsupportedStatements = map[string]string{
-	"checkpoint": "CHECKPOINT",
-	"import":     "IMPORT FOREIGN SCHEMA", "load": "LOAD",
-	"security": "SECURITY LABEL",
+	"import": "IMPORT FOREIGN SCHEMA", "load": "LOAD", "security": "SECURITY LABEL",
 }
 
 // unsupportedStatement skips a statement that is listed in unsupportedStatements. Any other statement is a syntax
@@ -152,7 +150,7 @@ var unsupportedObjectKinds = [][]string{
 	{"foreign", "table"}, {"index"}, {"language"}, {"large", "object"},
 	{"operator", "class"}, {"operator", "family"},
 	{"partition"}, {"policy"}, {"rule"},
-	{"sequence"}, {"server"}, {"statistics"}, {"subscription"}, {"system"}, {"tablespace"},
+	{"sequence"}, {"server"}, {"subscription"}, {"system"}, {"tablespace"},
 	{"text", "search", "configuration"}, {"text", "search", "dictionary"}, {"text", "search", "parser"}, {"text", "search", "template"},
 	{"transform"}, {"type"}, {"user", "mapping"},
 }

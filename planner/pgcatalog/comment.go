@@ -80,6 +80,8 @@ func catalogOIDOf(c catalog.ObjectClass) uint32 {
 		return typeRelation
 	case catalog.CollationClass:
 		return collationRelation
+	case catalog.StatisticsClass:
+		return statisticsRelation
 	case catalog.PublicationClass:
 		return publicationRelation
 	case catalog.ExtensionClass:
@@ -141,7 +143,7 @@ func (s *Source) existsInDatabase(e *catalog.Entry) bool {
 		return s.HasPublication(s.Definitions.Get(e.OID))
 	case catalog.SchemaClass:
 		return s.SchemaByID(e.OID) != nil
-	case catalog.TypeClass, catalog.ExtensionClass, catalog.RoutineClass, catalog.OperatorClass, catalog.CollationClass:
+	case catalog.TypeClass, catalog.ExtensionClass, catalog.RoutineClass, catalog.OperatorClass, catalog.CollationClass, catalog.StatisticsClass:
 		d := s.Definitions.Get(e.OID)
 		return d != nil && s.SchemaByID(d.Schema) != nil
 	}

@@ -91,6 +91,8 @@ func (s *Source) dependenciesOf(oid object.OID) []dependency {
 	case d == nil:
 	case d.Sequence != nil:
 		return sequenceDependencies(d)
+	case d.Statistics != nil:
+		return statisticsDependencies(d)
 	case d.Class == catalog.CollationClass:
 		return []dependency{{collationRelation, uint32(d.OID), 0, namespaceRelation, uint32(d.Schema), 0, "n"}}
 	case d.Class == catalog.RoutineClass, d.Class == catalog.OperatorClass:

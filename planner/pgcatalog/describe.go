@@ -55,6 +55,8 @@ func (s *Source) identify(relation, oid uint32, column int) (objectIdentity, err
 		return s.identifyTrigger(oid), nil
 	case collationRelation:
 		return s.identifyCollation(oid), nil
+	case statisticsRelation:
+		return s.identifyStatistics(oid), nil
 	case opclassRelation:
 		return s.identifyTrigramClass(oid), nil
 	case operatorRelation:

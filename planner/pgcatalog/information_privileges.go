@@ -95,11 +95,17 @@ func columnGrants(r *rowEmitter) {
 	}
 }
 
-// publicUsageGrants returns the grants on an object that every role may use, such as a type or a function.
+// publicUsageGrants returns the grants on an object that every role may use, such as a table's row type.
 func (r *rowEmitter) publicUsageGrants(owner object.RoleID) []grant {
 	return r.grantsOf(privilege.ACL{
 		{Grantee: privilege.Public, Grantor: owner, Rights: privilege.Usage}, {Grantee: owner, Grantor: owner, Rights: privilege.Usage},
 	}, privilege.Usage, owner)
+}
+
+// typeUsageGrants returns the grants on a user-defined type.
+func (r *rowEmitter) typeUsageGrants(d *catalog.Definition) []grant {
+	e := r.Entry(d.OID, d.Class)
+	return r.grantsOf(e.Privileges(), privilege.Usage, e.Owner)
 }
 
 // usageGrants computes information_schema.usage_privileges and role_usage_grants.
@@ -118,7 +124,7 @@ func usageGrants(r *rowEmitter) {
 		return pass("COLLATION", schema, name, grant{owner, privilege.Public, privilege.Usage, false})
 	})
 	for _, d := range r.domains() {
-		if !pass("DOMAIN", d.Schema, d.Name, r.publicUsageGrants(r.Entry(d.OID, d.Class).Owner)...) {
+		if !pass("DOMAIN", d.Schema, d.Name, r.typeUsageGrants(d)...) {
 			return
 		}
 	}
@@ -136,7 +142,11 @@ func typeGrants(r *rowEmitter) {
 		if c.table == nil && c.kind != compositeKind || c.kind == indexKind {
 			continue
 		}
-		for _, g := range r.publicUsageGrants(r.ownerOf(c)) {
+		grants := r.publicUsageGrants(r.ownerOf(c))
+		if c.kind == compositeKind {
+			grants = r.typeUsageGrants(c.definition)
+		}
+		for _, g := range grants {
 			r.setRelationName("udt", c)
 			if !r.emitGrantAs(g, "TYPE USAGE") {
 				return

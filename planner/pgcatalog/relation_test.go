@@ -106,7 +106,7 @@ var empty = []string{
 	"pg_stat_statements", "pg_stat_statements_info", "pg_cursors", "pg_prepared_statements", "pg_sequence", "pg_sequences", "pg_seclabel", "pg_seclabels", "sequences", "pg_enum", "pg_shdescription", "applicable_roles", "domains", "domain_constraints",
 	"pg_stat_ssl", "pg_stat_gssapi", "pg_timezone_names", "pg_timezone_abbrevs", "pg_statio_all_sequences", "pg_statio_user_sequences", "administrable_role_authorizations",
 	"column_column_usage", "column_domain_usage", "domain_udt_usage", "pg_hba_file_rules", "pg_shdepend", "pg_stat_replication", "pg_replication_slots",
-	"check_constraint_routine_usage", "routine_routine_usage", "routine_sequence_usage", "view_routine_usage",
+	"check_constraint_routine_usage", "routine_routine_usage", "routine_sequence_usage", "view_routine_usage", "pg_statistic_ext",
 }
 
 // TestRowsMatchColumnTypes generates the rows of every system relation. Each value must match its column's type, and

@@ -167,7 +167,7 @@ func pgDbRoleSetting(r *rowEmitter) {
 
 // pgDefaultACL computes pg_default_acl.
 func pgDefaultACL(r *rowEmitter) {
-	kinds := map[catalog.ObjectClass]string{catalog.TableClass: "r", catalog.SequenceClass: "S", catalog.SchemaClass: "n", catalog.RoutineClass: "f"}
+	kinds := map[catalog.ObjectClass]string{catalog.TableClass: "r", catalog.SequenceClass: "S", catalog.SchemaClass: "n", catalog.RoutineClass: "f", catalog.TypeClass: "T"}
 	for i := range r.Roles {
 		for _, d := range r.Roles[i].DefaultPrivileges {
 			if d.Database != r.Snapshot.Database {

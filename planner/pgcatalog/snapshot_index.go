@@ -163,7 +163,7 @@ func (x *SnapshotIndex) groupDefinitions() map[catalog.ObjectClass][]*catalog.De
 	return all
 }
 
-// definitionsOf returns the types, routines, operators or collations of the current database, in OID order.
+// definitionsOf returns the definitions of one class in the schemas of the current database, in OID order.
 func (x *SnapshotIndex) definitionsOf(class catalog.ObjectClass) []*catalog.Definition {
 	return slices.Clone(x.definitions()[class])
 }

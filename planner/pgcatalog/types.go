@@ -116,6 +116,9 @@ func (s *Source) typeRow(oid uint32) typeRow {
 		})
 		return row
 	}
+	if s.GrantableType(t) != nil {
+		set(map[string]datum.Datum{"typacl": s.acl(s.Entry(d.OID, d.Class).ACL)})
+	}
 	if d.Composite != nil {
 		set(map[string]datum.Datum{
 			"typname": text(d.Name), "typlen": integer(-1), "typtype": text("c"), "typcategory": text("C"),

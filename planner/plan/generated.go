@@ -23,6 +23,12 @@ func generatedOf(t *catalog.Table) (list []command.Assignment, err error) {
 	return list, nil
 }
 
+// dependsOnSettings reports whether a generated column can get another value from the same row in another session. Such a
+// column is computed again only if one of its inputs is assigned.
+func dependsOnSettings(generated command.Assignment) bool {
+	return expr.VolatilityOf(generated.Value) != expr.Immutable
+}
+
 // generate computes the generated columns of a row.
 func generate(t *catalog.Table, list []command.Assignment, env *expr.Env, values []datum.Datum) error {
 	env.Row = values
@@ -56,8 +62,12 @@ func UnbuiltIndexValues(t *catalog.Table, indexes []catalog.Index) (list IndexVa
 	return list, nil
 }
 
-// AllGeneratedValues returns all generated columns of t, which include the value columns of its indexes.
-func AllGeneratedValues(t *catalog.Table) (IndexValues, error) { return generatedOf(t) }
+// ImmutableGeneratedValues returns the generated columns of t that do not depend on settings. They include the value
+// columns of its indexes.
+func ImmutableGeneratedValues(t *catalog.Table) (IndexValues, error) {
+	list, err := generatedOf(t)
+	return slices.DeleteFunc(list, dependsOnSettings), err
+}
 
 // Compute sets the value columns in a row of t, and reports whether any of them had another value. It changes env.Row.
 func (list IndexValues) Compute(env *expr.Env, t *catalog.Table, values []datum.Datum) (changed bool, err error) {

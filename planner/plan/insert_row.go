@@ -28,6 +28,9 @@ func rowRulesOf(t *catalog.Table, event catalog.TriggerEvents, known checked.Row
 		return r, err
 	}
 	triggers := t.IsView() || t.HasRowTriggers(catalog.BeforeTrigger, event)
+	if event == catalog.UpdateEvent && !triggers {
+		r.generated = slices.DeleteFunc(r.generated, func(g command.Assignment) bool { return dependsOnSettings(g) && !isAffected(g, set) })
+	}
 	if slices.ContainsFunc(t.Columns, func(c catalog.Column) bool { return c.Domain.CheckedOnce() || triggers && c.Domain != nil }) {
 		early := &catalog.Table{OID: t.OID, Columns: make([]catalog.Column, len(t.Columns))}
 		t = new(*t)
@@ -63,8 +66,8 @@ func isAffected(generated command.Assignment, set []command.Assignment) bool {
 }
 
 // SkipUnaffectedRoutines makes a table rewrite call user-defined functions only for the generated columns and the
-// constraints that the changed columns affect. Rewriting a row as it is must not depend on user code, nor check
-// its domains again.
+// constraints that the changed columns affect. Rewriting a row as it is must not depend on user code or on
+// settings, nor check its domains again.
 func SkipUnaffectedRoutines(rewrite Root, changed []command.Assignment) {
 	switch r := rewrite.(type) {
 	case *Insert:
@@ -81,7 +84,7 @@ func (r *rowRules) skipUnaffectedRoutines(changed []command.Assignment) {
 		if affected {
 			changed = append(slices.Clip(changed), g)
 		}
-		if affected || !expr.HasRoutine(g.Value) {
+		if affected || !expr.HasRoutine(g.Value) && !dependsOnSettings(g) {
 			generated = append(generated, g)
 		}
 	}

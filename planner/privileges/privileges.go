@@ -43,10 +43,17 @@ func Has(source *pgcatalog.Source, names Resolver, function string, given []datu
 		}
 		actor, given = snap.Actor(id), given[1:]
 	}
-	if function == "has_function_privilege" {
+	switch function {
+	case "has_function_privilege":
 		if d := q.userRoutine(given[0]); d != nil {
-			return hasExecute(actor, snap.Entry(d.OID, d.Class), given[1].Text())
+			return hasOnlyPrivilege(actor, snap.Entry(d.OID, d.Class), given[1].Text())
 		}
+	case "has_type_privilege":
+		if d := q.userType(given[0]); d != nil {
+			return hasOnlyPrivilege(actor, snap.Entry(d.OID, d.Class), given[1].Text())
+		}
+	case "has_parameter_privilege": // GRANT does not support parameters, and any name is valid
+		return anyPrivilege(given[1].Text(), []string{"SET", "ALTER SYSTEM"}, func(bool) bool { return actor.Superuser })
 	}
 	if kind, ok := withoutGrants[function]; ok {
 		return q.hasFixedPrivilege(actor, kind, given[0], given[1].Text())
@@ -78,24 +85,40 @@ func (q inquiry) userRoutine(of datum.Datum) *catalog.Definition {
 	return nil
 }
 
-// hasExecute implements has_function_privilege for a user-defined routine.
-func hasExecute(actor *catalog.Actor, e *catalog.Entry, privileges string) (datum.Datum, error) {
-	return anyPrivilege(privileges, "EXECUTE", func(option bool) bool {
+// userType returns the definition of the type with the given OID or name, or that of its element type. It returns nil
+// if the type has no privileges of its own.
+func (q inquiry) userType(of datum.Datum) *catalog.Definition {
+	var oid uint32
+	if of.Kind() == datum.KindText {
+		oid, _ = q.source.OIDOf(datum.RegType, of.Text()) // the lookup of a built-in type reports the error
+	} else {
+		oid = uint32(of.Int())
+	}
+	if d := q.source.GrantableType(datum.Type{OID: oid, Mod: -1}); d != nil && q.source.SchemaByID(d.Schema) != nil {
+		return d
+	}
+	return nil
+}
+
+// hasOnlyPrivilege evaluates a list of privileges on an object whose class has a single one, such as a routine.
+func hasOnlyPrivilege(actor *catalog.Actor, e *catalog.Entry, privileges string) (datum.Datum, error) {
+	right := e.Class.AllPrivileges()
+	return anyPrivilege(privileges, []string{right.String()}, func(option bool) bool {
 		if option {
-			return actor.CanGrant(e, privilege.Execute, nil)
+			return actor.CanGrant(e, right, nil)
 		}
 		return actor.Rights(e) != 0
 	})
 }
 
-// anyPrivilege evaluates a list of privileges on an object that has only the named one. The argument of has says
-// whether the item of the list ends in WITH GRANT OPTION.
-func anyPrivilege(privileges, name string, has func(option bool) bool) (datum.Datum, error) {
+// anyPrivilege evaluates a list of privileges on an object for which the named ones are equivalent. The argument
+// of has says whether the item of the list ends in WITH GRANT OPTION.
+func anyPrivilege(privileges string, names []string, has func(option bool) bool) (datum.Datum, error) {
 	found := false
 	for text := range strings.SplitSeq(privileges, ",") {
 		text = strings.TrimSpace(text)
 		word, option := strings.CutSuffix(strings.ToUpper(text), " WITH GRANT OPTION")
-		if word != name {
+		if !slices.Contains(names, word) {
 			return datum.Null, pgerror.New(pgerror.InvalidParameterValue, "unrecognized privilege type: \"%s\"", text)
 		}
 		found = found || has(option)
@@ -114,7 +137,7 @@ type fixedPrivilege struct {
 }
 
 // withoutGrants lists the privilege functions for kinds of objects that GRANT does not support, which include the
-// built-in functions.
+// built-in functions and types.
 var withoutGrants = map[string]fixedPrivilege{
 	"has_type_privilege":       {"USAGE", true, findAs(datum.RegType)},
 	"has_function_privilege":   {"EXECUTE", true, findAs(datum.RegProcedure)},
@@ -149,7 +172,7 @@ func (q inquiry) hasFixedPrivilege(actor *catalog.Actor, kind fixedPrivilege, of
 	if found, err := kind.find(q.source, of); !found {
 		return datum.Null, err
 	}
-	return anyPrivilege(privileges, kind.name, func(option bool) bool { return kind.public && !option || actor.Superuser })
+	return anyPrivilege(privileges, []string{kind.name}, func(option bool) bool { return kind.public && !option || actor.Superuser })
 }
 
 // hasPrivilegeByName implements Has after the role has been resolved and OIDs have been converted to names. The

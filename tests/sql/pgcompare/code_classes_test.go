@@ -27,7 +27,7 @@ var uncrossedStatements = map[string]string{
 		AlterOperator DropOperator CreateRowSecurityPolicy AlterRowSecurityPolicy DropRowSecurityPolicy CreateSequence
 		AlterSequence DropSequence CreateTrigger RenameTrigger DropTrigger CreateEnum CreateDomain CreateComposite
 		SetOwner SetReplicaIdentity SetRowSecurity RenameColumn RenameTable RenameConstraint AlterConstraint SetStorage
-		SetTriggers`,
+		SetTriggers CreateStatistics AlterStatistics DropStatistics`,
 	"may drop columns like DROP DOMAIN ... CASCADE":     "DropExtension DropSchema DropOwned DropRoutine",
 	"may rewrite tables like ALTER TABLE ... SET":       "AlterSchema SetSchema AlterPlacementGroup ApplyPlacementAdvice",
 	"copies rows as they are stored":                    "Backup CreateDatabase MoveDatabase",
@@ -41,7 +41,7 @@ var uncrossedStatements = map[string]string{
 	"is a part of REINDEX":                    "RebuildIndexes",
 	"finds its rows like SELECT":              "Move LimitGroups",
 	"runs its elements as the schema's owner": "CreateSchema",
-	"does nothing or fails":                   "DropAbsent Unsupported UnsupportedAction",
+	"does nothing or fails":                   "Checkpoint DropAbsent Unsupported UnsupportedAction",
 }
 
 // TestStatementsAreClassified fails for a new statement until TestRolesOfStoredCode runs it or has a reason not to.
