@@ -29,6 +29,9 @@ var gatedStatements = []string{
 	"CREATE DOMAIN grade AS int; CREATE TABLE exam (g grade); INSERT INTO exam VALUES (0); ALTER DOMAIN grade ADD CHECK (VALUE > 0) NOT VALID",
 	"ALTER CLUSTER SET (auto_balance = off)",
 	"LIMIT ALL SCHEMAS SET (rate_limit = 1000000)",
+	"CREATE TABLE pin (at point)",
+	"CREATE TABLE IF NOT EXISTS address (city text, zip text); CREATE STATISTICS by_place ON city, zip FROM address",
+	"CREATE VIEW unnamed AS SELECT * FROM (SELECT 1)",
 }
 
 // releasedStatements use features of the last release, so they must work in a mixed cluster.

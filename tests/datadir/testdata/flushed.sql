@@ -165,6 +165,15 @@ CREATE TABLE one_group.item (id integer PRIMARY KEY, name text UNIQUE);
 INSERT INTO one_group.item VALUES (1, 'a'), (2, 'b');
 MOVE SCHEMA one_group TO PARTITION 2;
 
+-- A point, a statistics object, privileges on a type, and a generated column whose cast depends on the time zone.
+CREATE DOMAIN guarded AS integer;
+REVOKE USAGE ON DOMAIN guarded FROM PUBLIC;
+CREATE TABLE located (
+  id integer PRIMARY KEY, at point, seconds integer, day date GENERATED ALWAYS AS (to_timestamp(seconds)) STORED
+);
+INSERT INTO located VALUES (1, '(1.5,-2)', 129600);
+CREATE STATISTICS located_days (dependencies) ON seconds, day FROM located;
+
 \connect other;
 CREATE TABLE elsewhere (id integer PRIMARY KEY);
 INSERT INTO elsewhere VALUES (1);
