@@ -287,5 +287,7 @@ func (s *ledgerSession) alterTable() []ledgerStatement {
 		s.migration("CREATE TABLE %s (account bigint REFERENCES ledger_account)", "DROP TABLE %s"),
 		s.migration("ALTER TABLE ledger_account ADD %s int DEFAULT 1", "ALTER TABLE ledger_account DROP %s"),
 		s.migration("ALTER TABLE ledger_counter ADD %s float DEFAULT random()", "ALTER TABLE ledger_counter DROP %s"),
+		s.migration("ALTER TABLE ledger_counter ADD %s point DEFAULT point(random(), 0)", "ALTER TABLE ledger_counter DROP %s"),
+		s.migration("CREATE STATISTICS %s ON balance, branch FROM ledger_account", "DROP STATISTICS %s"),
 	))
 }

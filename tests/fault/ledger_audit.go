@@ -13,7 +13,7 @@ import (
 
 const (
 	receiptKind = "receipt"
-	// migrationPrefix and a number form the names of the relations and columns that transactions create.
+	// migrationPrefix and a number form the names of the relations, columns and statistics objects that transactions create.
 	migrationPrefix = "ledger_made_"
 )
 
@@ -55,6 +55,7 @@ func (l *ledger) auditQueries(catalog bool) []string {
 			"(ARRAY(SELECT id FROM ledger_document WHERE %[1]s > 'c' ORDER BY %[1]s, id LIMIT 5) <> "+
 			"ARRAY(SELECT id FROM ledger_document WHERE %[1]s || '' > 'c' ORDER BY %[1]s || '', id LIMIT 5))::int", documentTitle)),
 		when(catalog, fmt.Sprintf("SELECT 'migration', substr(name, %d)::bigint, 1 FROM (SELECT relname::text FROM pg_class UNION ALL "+
+			"SELECT stxname::text FROM pg_statistic_ext UNION ALL "+
 			"SELECT attname::text FROM pg_attribute WHERE attrelid IN ('ledger_account'::regclass, 'ledger_counter'::regclass)) made (name) "+
 			"WHERE name ~ '^%s[0-9]+$'", len(migrationPrefix)+1, migrationPrefix)),
 	}, func(sql string) bool { return sql == "" })
