@@ -44,7 +44,7 @@ func checkName(name string) error {
 	case name == "":
 		return pgerror.New(pgerror.InvalidName, "replication slot name \"\" is too short")
 	case len(name) > maxNameBytes:
-		return pgerror.New("42622", "replication slot name \"%s\" is too long", name)
+		return pgerror.New(pgerror.NameTooLong, "replication slot name \"%s\" is too long", name)
 	case strings.Trim(name, "abcdefghijklmnopqrstuvwxyz0123456789_") != "":
 		return pgerror.New(pgerror.InvalidName, "replication slot name \"%s\" contains invalid character", name).
 			WithHint("Replication slot names may only contain lower case letters, numbers, and the underscore character.")

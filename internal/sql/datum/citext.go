@@ -6,8 +6,8 @@ import (
 	"unicode/utf8"
 )
 
-// CIText is the case-insensitive text type of the citext extension. PostgreSQL has no fixed OID for this type. ssmr
-// gives it an OID just below the range of user-defined types, which is the same in every database.
+// CIText is the case-insensitive text type of the citext extension. It has a kind of its own, and the OID of the
+// Definition.Number 0.
 var CIText = Type{oidCIText, -1}
 
 const (

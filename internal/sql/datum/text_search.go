@@ -17,7 +17,7 @@ const unaccentDictionary = "unaccent"
 // are resolved without the catalog.
 func (t Type) isTextSearchName() bool { return t.OID == RegConfig.OID || t.OID == RegDictionary.OID }
 
-// formatBudget is the textsearch.Budget of a Format, which may be nil.
+// formatBudget is the Budget of a Format, which may be nil.
 type formatBudget struct{ *Format }
 
 func (b formatBudget) Spend(units int64) error {

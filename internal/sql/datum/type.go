@@ -13,7 +13,7 @@ type Type struct {
 	Mod int32  `json:"mod"`
 }
 
-// BuiltinTypes returns all types that are not defined in a catalog. These include the array types and citext.
+// BuiltinTypes returns all types that are not defined in a catalog. These include the array types and the types of extensions.
 func BuiltinTypes() []Type {
 	list := make([]Type, len(types))
 	for n, i := range types {
@@ -180,7 +180,7 @@ func (t Type) String() string {
 	if n, ok := t.MaxLen(); ok {
 		return i.sql + "(" + strconv.Itoa(n) + ")"
 	}
-	if i.modifier == bitLength && t.Mod >= 0 {
+	if (i.modifier == bitLength || i.modifier == dimensionCount) && t.Mod >= 0 {
 		return i.sql + "(" + strconv.Itoa(int(t.Mod)) + ")"
 	}
 	if p, s, ok := t.PrecisionScale(); ok {

@@ -107,7 +107,7 @@ var definitions = [...]typeInfo{
 		kind:    KindText, len: -1, category: 'S', flags: collatable, modifier: charLength, parse: parseString},
 	{oid: Name.OID, array: NameArray.OID, name: "name",
 		kind: KindText, len: 64, category: 'S', flags: collatable, parse: parseString},
-	{oid: oidCIText, array: oidCITextArray, name: "citext",
+	{oid: oidCIText, array: oidCITextArray, name: "citext", extension: "citext",
 		kind: KindCIText, len: -1, category: 'S', flags: collatable, parse: parseCIText},
 
 	{oid: Date.OID, array: 1182, name: "date",

@@ -24,6 +24,9 @@ type typeInfo struct {
 	sql     string   // as printed by format_type; the default is name
 	aliases []string // further names that SQL accepts
 
+	extension     string // see Type.Extension
+	maxDimensions int32  // the largest modifier of the syntax dimensionCount
+
 	// parse is the text input, which every definition has. It returns errSyntax for the usual 22P02 error. Its
 	// caller applies the type modifier.
 	parse inputFunc
@@ -33,6 +36,8 @@ type typeInfo struct {
 	appendText outputFunc
 	// appendBinary replaces the binary output of KindBytes or KindText, which is the stored string.
 	appendBinary outputFunc
+	// fields is Definition.Fields.
+	fields FieldsFunc
 	// fit implements ApplyMod for KindBytes.
 	fit func(d Datum, t Type, explicit bool) (Datum, error)
 }
@@ -56,30 +61,34 @@ const (
 	elementFlags = pseudo | collatable | incomparable // an array type has these if its element type does
 )
 
-// The indexes of the built-in types, including arrays. They do not change after init.
+// The indexes of the built-in types, including arrays. They do not change after the program's initialization.
 var (
-	types       []*typeInfo
-	typesByName = map[string]*typeInfo{}
-	typeIndex   []*typeInfo  // by OID, which is small for all types but citext
-	citextTypes [2]*typeInfo // citext and its array type
+	types          []*typeInfo
+	typesByName    = map[string]*typeInfo{}
+	typeIndex      []*typeInfo                      // by OID, without the types of extensions
+	extensionTypes [2 * maxExtensionTypes]*typeInfo // by OID, from firstExtensionType
 )
 
 // init builds the indexes. They cannot have initializers, because the functions in definitions use them, which would
 // be an initialization cycle.
 func init() {
 	for n := range definitions {
-		i := &definitions[n]
-		addType(i)
-		if i.array != 0 {
-			addType(&typeInfo{oid: i.array, elem: i.oid, name: "_" + i.name, kind: KindArray, len: -1, category: 'A', flags: i.flags & elementFlags})
-		}
+		addTypeAndArray(&definitions[n])
+	}
+}
+
+func addTypeAndArray(i *typeInfo) {
+	addType(i)
+	if i.array != 0 {
+		addType(&typeInfo{oid: i.array, elem: i.oid, name: "_" + i.name, extension: i.extension,
+			kind: KindArray, len: -1, category: 'A', flags: i.flags & elementFlags})
 	}
 }
 
 func addType(i *typeInfo) {
 	types = append(types, i)
-	if i.oid >= oidCIText {
-		citextTypes[i.oid-oidCIText] = i
+	if i.extension != "" {
+		extensionTypes[i.oid-firstExtensionType] = i
 	} else {
 		typeIndex = append(typeIndex, make([]*typeInfo, max(0, int(i.oid)+1-len(typeIndex)))...)
 		typeIndex[i.oid] = i

@@ -43,6 +43,7 @@ const (
 	precisionAndScale                            // numeric(p, s)
 	secondsPrecision                             // time(p)
 	fieldsAndPrecision                           // interval day to second(p)
+	dimensionCount                               // vector(n)
 )
 
 // modOf encodes the parenthesized modifiers of a type name as a PostgreSQL type modifier.
@@ -58,10 +59,12 @@ func modOf(t Type, name string, mods []int32) (int32, error) {
 	}
 	switch t.info().modifier {
 	case charLength:
-		n, err := lengthMod(strings.TrimPrefix(t.Name(), "bp"), mods, MaxCharLen)
+		n, err := lengthMod("length", strings.TrimPrefix(t.Name(), "bp"), mods, MaxCharLen)
 		return n + 4, err
 	case bitLength:
-		return lengthMod(t.Name(), mods, MaxBits)
+		return lengthMod("length", t.Name(), mods, MaxBits)
+	case dimensionCount:
+		return lengthMod("dimensions", t.Name(), mods, t.info().maxDimensions)
 	case precisionAndScale:
 		return numericMod(mods)
 	case secondsPrecision, fieldsAndPrecision:
@@ -74,15 +77,15 @@ func invalidModifier() error {
 	return pgerror.New(pgerror.InvalidParameterValue, "invalid type modifier")
 }
 
-// lengthMod returns the only modifier, which must be a length up to limit.
-func lengthMod(typ string, mods []int32, limit int32) (int32, error) {
+// lengthMod returns the only modifier, which must be between 1 and limit. Errors call it what.
+func lengthMod(what, typ string, mods []int32, limit int32) (int32, error) {
 	switch {
 	case len(mods) > 1:
 		return -1, invalidModifier()
 	case mods[0] < 1:
-		return -1, pgerror.New(pgerror.InvalidParameterValue, "length for type %s must be at least 1", typ)
+		return -1, pgerror.New(pgerror.InvalidParameterValue, "%s for type %s must be at least 1", what, typ)
 	case mods[0] > limit:
-		return -1, pgerror.New(pgerror.InvalidParameterValue, "length for type %s cannot exceed %d", typ, limit)
+		return -1, pgerror.New(pgerror.InvalidParameterValue, "%s for type %s cannot exceed %d", what, typ, limit)
 	}
 	return mods[0], nil
 }

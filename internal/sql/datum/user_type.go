@@ -42,7 +42,7 @@ func (t Type) IsComposite() bool {
 // IsTableRow reports whether t is the row type of a table or view.
 func (t Type) IsTableRow() bool { return t.IsComposite() && t.OID >= firstTableRow }
 
-// IsUserDefined reports whether t is an enum, a named composite type, citext, or an array of one of them.
+// IsUserDefined reports whether t is an enum, a named composite type, the type of an extension, or an array of one of them.
 func (t Type) IsUserDefined() bool { return userType(t.OID) != nil }
 
 // The type information that all enums, all composite types and all arrays of either share.
@@ -54,8 +54,8 @@ var (
 
 func userType(oid uint32) *typeInfo {
 	switch {
-	case oid-oidCIText < uint32(len(citextTypes)):
-		return citextTypes[oid-oidCIText]
+	case oid-firstExtensionType < uint32(len(extensionTypes)):
+		return extensionTypes[oid-firstExtensionType]
 	case oid < firstUserType || oid >= firstRangeType:
 		return nil
 	case oid&1 == 1:

@@ -18,7 +18,7 @@ func oneDim(d datum.Datum) ([]datum.Datum, error) {
 		return nil, nil
 	}
 	if len(a.Dims) > 1 {
-		return nil, pgerror.New("22000", "argument must be empty or one-dimensional array")
+		return nil, pgerror.New(pgerror.DataException, "argument must be empty or one-dimensional array")
 	}
 	return a.Elems, nil
 }
