@@ -1,6 +1,9 @@
 package catalog
 
-import "github.com/ssmr/ssmr/internal/object"
+import (
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+)
 
 // Definition describes a catalog object that holds no rows and that partitions do not need to know about: a
 // sequence, type, routine, operator, extension, publication, statistics object or database. Its owner and privileges are in
@@ -124,9 +127,11 @@ func (c ObjectClass) Space() NameKind {
 
 // Definition returns the definition with the given name, or nil if there is none.
 func (s *Snapshot) Definition(n QualifiedName) *Definition {
-	if n.Space == TypeNames && n.Name == citext {
-		if d := s.citext(); d != nil && d.Schema == n.Schema {
-			return d
+	if n.Space == TypeNames {
+		if t, ok := datum.ExtensionType(n.Name); ok {
+			if d := s.extensionType(t); d != nil && d.Schema == n.Schema {
+				return d
+			}
 		}
 	}
 	return s.Definitions.Get(s.DefinitionOIDs.Get(n))

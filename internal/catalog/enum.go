@@ -115,8 +115,8 @@ func (d *Definition) OIDFor(n object.OID) object.OID {
 // Type returns the definition of a user-defined or extension type. For an array type it returns that of the element
 // type. It returns nil if the database has no such type. For the row type of a table, see Table.RowDefinition.
 func (s *Snapshot) Type(t datum.Type) *Definition {
-	if t.IsCIText() {
-		return s.citext()
+	if t.Extension() != "" {
+		return s.extensionType(t)
 	}
 	if table := s.TableOfRow(t); table != nil {
 		return table.RowDefinition()
@@ -130,7 +130,7 @@ func (s *Snapshot) Type(t datum.Type) *Definition {
 // UserTypeOID returns the OID of the definition of a user-defined type, or of the element type of an array of one.
 // For the row type of a table it returns the OID of the table. It returns 0 for other types.
 func UserTypeOID(t datum.Type) object.OID {
-	if !t.IsUserDefined() || t.IsCIText() {
+	if !t.IsUserDefined() || t.Extension() != "" {
 		return 0
 	}
 	if elem, ok := t.Elem(); ok {

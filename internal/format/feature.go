@@ -89,6 +89,9 @@ var UnicodeIndexKeys = Feature{13}
 // PointType adds the type point with its functions and operators.
 var PointType = Feature{13}
 
+// ExtensionTypes adds the extensions hstore, ltree and vector, and catalog.Index.Options.
+var ExtensionTypes = Feature{13}
+
 // InquiryFunctions adds has_parameter_privilege, and the functions that return one column of pg_stat_all_tables.
 var InquiryFunctions = Feature{13}
 

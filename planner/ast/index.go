@@ -14,8 +14,19 @@ type CreateIndex struct {
 	// NullsNotDistinct is true if a unique index treats NULLs as equal.
 	NullsNotDistinct bool
 	Scope            string // "global" or empty
-	Where            Expr
-	WhereText        string
+	// Options holds the storage parameters if Method is not one of PostgreSQL's own.
+	Options   []Option
+	Where     Expr
+	WhereText string
+}
+
+// IsBuiltinMethod reports whether a value of CreateIndex.Method selects one of PostgreSQL's own access methods.
+func IsBuiltinMethod(method string) bool {
+	switch method {
+	case "", "btree", "hash", "gin", "gist", "brin", "spgist":
+		return true
+	}
+	return false
 }
 
 // IndexKey is one key of an index: a column or an expression.

@@ -57,14 +57,11 @@ func isSlice(part []ast.Index) bool {
 
 // subscriptType returns the type of the element or slice of column c that the subscripts select.
 func subscriptType(c *catalog.Column, name ast.Ident, part []ast.Index) (datum.Type, error) {
-	elem, array := c.Type.Elem()
-	switch {
-	case c.Type == datum.JSONB:
-		elem = datum.JSONB
-	case !array:
+	elem, ok := expr.AssignableElement(c.Type)
+	if !ok {
 		return elem, pgerror.New(pgerror.DatatypeMismatch, "cannot subscript type %s because it does not support subscripting", c.Type).At(name.Position())
 	}
-	if isSlice(part) {
+	if isSlice(part) && c.Type.IsArray() {
 		elem = c.Type
 	}
 	return elem, nil

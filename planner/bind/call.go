@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/extension/bundled"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/checked"
@@ -39,7 +40,7 @@ func (b *ExprBinder) call(e *ast.Call, p *ClauseContext) (expr.Expr, error) {
 		}
 		return nil, undefinedFunctionError(strings.TrimPrefix(e.Schema+"."+e.Name, "."), e, args)
 	}
-	if expr.ExtensionOf(e.Name) != "" {
+	if bundled.OfFunction(e.Name) != "" && !setReturning(e) {
 		b.names.stored.noteName(e, catalog.NameReference{Function: e.Name})
 	}
 	switch {

@@ -112,6 +112,9 @@ func (b *ExprBinder) Expr(e ast.Expr, p *ClauseContext) (expr.Expr, error) {
 	if err := b.columns.system.leave(e, x, outerXmin); err != nil {
 		return nil, At(err, e)
 	}
+	if err := b.names.checkExtensionType(x.Type()); err != nil {
+		return nil, At(err, e)
+	}
 	b.finishDomain(e, x)
 	return x, b.checkVersion(x, e)
 }

@@ -1,11 +1,15 @@
 package bind
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/extension"
+	"github.com/ssmr/ssmr/internal/sql/extension/bundled"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/pgcatalog"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -16,8 +20,8 @@ import (
 
 // extensionInstalled reports whether an extension was created in the given schema. If so, the plan depends on the
 // extension.
-func (r *Resolver) extensionInstalled(extension string, schema object.OID) bool {
-	d := r.config.Catalog.Definition(catalog.QualifiedName{Schema: schema, Name: extension, Space: catalog.ExtensionNames})
+func (r *Resolver) extensionInstalled(name string, schema object.OID) bool {
+	d := r.config.Catalog.Definition(catalog.QualifiedName{Schema: schema, Name: name, Space: catalog.ExtensionNames})
 	if d != nil {
 		r.dependOnDefinition(d)
 	}
@@ -43,14 +47,26 @@ func (r *Resolver) hasFunction(e *ast.Call) bool {
 	if e.Schema == "" || e.Schema == "pg_catalog" || builtinName(e) != e.Name {
 		return true
 	}
-	extension, schema := expr.ExtensionOf(e.Name), r.LookupSchema(e.Schema)
-	return extension != "" && schema != nil && r.extensionInstalled(extension, schema.ID)
+	owner, schema := bundled.OfFunction(e.Name), r.LookupSchema(e.Schema)
+	return owner != "" && schema != nil && r.extensionInstalled(owner, schema.ID)
 }
 
 // hasOperators reports whether an extension that defines operators was created in the named schema.
 func (r *Resolver) hasOperators(name string) bool {
 	schema := r.SchemaNamed(name)
-	return schema != nil && (r.extensionInstalled("citext", schema.ID) || r.extensionInstalled("pg_trgm", schema.ID))
+	return schema != nil && slices.ContainsFunc(bundled.All(), func(x *extension.Extension) bool {
+		return x.HasOperators && r.extensionInstalled(x.Name, schema.ID)
+	})
+}
+
+// checkExtensionType rejects the result of a function if the extension of its type is not installed. Otherwise a table or a
+// view could get a column of a type that its database lacks.
+func (r *Resolver) checkExtensionType(t datum.Type) error {
+	if t.Extension() == "" || t.IsCIText() || r.config.Catalog.Type(t) != nil {
+		return nil
+	}
+	return pgerror.New(pgerror.UndefinedObject, "type %q does not exist", t.WithMod(-1).String()).
+		WithHint("Run CREATE EXTENSION %s.", t.Extension())
 }
 
 // statStatementsTable returns the virtual table for pg_stat_statements(showtext), or nil if showtext is not a

@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/extension/bundled"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/privilege"
 	"github.com/ssmr/ssmr/planner/ast"
@@ -30,7 +31,7 @@ func (b *ExprBinder) userCall(e *ast.Call, p *ClauseContext) (expr.Expr, error) 
 	case err != nil:
 		return nil, err
 	case m == nil && isPlainBuiltin(e, args): // binding the arguments again would double the work at each nesting level
-		if expr.ExtensionOf(e.Name) != "" {
+		if bundled.OfFunction(e.Name) != "" {
 			b.names.stored.noteName(e, catalog.NameReference{Function: e.Name})
 		}
 		x, err := expr.NewFunction(e.Name, args...)

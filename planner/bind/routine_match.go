@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/extension/bundled"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 )
@@ -155,7 +156,7 @@ func (r *Resolver) builtinRank(e *ast.Call) int {
 	switch {
 	case !isPositional(e) || expr.IsInternal(e.Name) || !r.hasFunction(e):
 		return expr.NoBuiltins
-	case expr.ExtensionOf(e.Name) != "": // the extension may not be installed
+	case bundled.OfFunction(e.Name) != "": // the extension may not be installed
 		return schemaRank * len(r.SearchPath())
 	}
 	return r.rankOfSchema(catalog.CatalogSchema)

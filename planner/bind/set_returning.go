@@ -4,8 +4,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/extension/bundled"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -13,6 +15,9 @@ import (
 
 // setReturning reports whether e calls a set-returning function.
 func setReturning(e *ast.Call) bool {
+	if bundled.SetFunction(e.Name) != nil { // ExprBinder.series checks the schema
+		return true
+	}
 	switch e.Schema {
 	case "", "pg_catalog", "information_schema":
 	case plan.VirtualSchema:
@@ -39,6 +44,9 @@ func outputColumnNames(e ast.Node) []string {
 	call, ok := e.(*ast.Call)
 	if !ok {
 		return nil
+	}
+	if f := bundled.SetFunction(call.Name); f != nil {
+		return f.Columns
 	}
 	switch call.Name {
 	case "_pg_expandarray":
@@ -75,10 +83,10 @@ var arrayEquivalents = map[string][]string{
 	"jsonb_each": {"jsonb_names", "jsonb_values"}, "jsonb_each_text": {"jsonb_names", "jsonb_texts"},
 }
 
-// unnestArrayEquivalents binds a call of a function listed in arrayEquivalents.
-func (b *ExprBinder) unnestArrayEquivalents(call *ast.Call, args []expr.Expr) ([]*plan.Series, error) {
+// unnestArrayEquivalents binds a call of a function whose columns are the elements of the results of the named functions.
+func (b *ExprBinder) unnestArrayEquivalents(call *ast.Call, args []expr.Expr, functions []string) ([]*plan.Series, error) {
 	var list []*plan.Series
-	for _, name := range arrayEquivalents[call.Name] {
+	for _, name := range functions {
 		array, err := expr.NewFunction(name, args...)
 		if pgerror.HasCode(err, pgerror.UndefinedFunction) {
 			return nil, undefinedFunctionError(call.Name, call, args)
@@ -114,8 +122,18 @@ func (b *ExprBinder) series(call *ast.Call, p *ClauseContext) ([]*plan.Series, e
 	if err != nil {
 		return nil, err
 	}
-	if arrayEquivalents[call.Name] != nil {
-		return b.unnestArrayEquivalents(call, args)
+	if functions := arrayEquivalents[call.Name]; functions != nil {
+		return b.unnestArrayEquivalents(call, args, functions)
+	}
+	if f := bundled.SetFunction(call.Name); f != nil {
+		if !b.names.hasFunction(call) {
+			return nil, undefinedFunctionError(call.Schema+"."+call.Name, call, args)
+		}
+		if err := b.config.Catalog.Cluster.Require(bundled.Named(bundled.OfFunction(f.Name)).Feature, "function %s", f.Name); err != nil {
+			return nil, err
+		}
+		b.names.stored.noteName(call, catalog.NameReference{Function: call.Name})
+		return b.unnestArrayEquivalents(call, args, f.Arrays)
 	}
 	if isTextSearchSeries(call, args) {
 		return b.textSearchSeries(call, args)

@@ -64,10 +64,17 @@ func (r *Resolver) TypeOrDomain(n ast.TypeName) (datum.Type, *catalog.ColumnDoma
 		}
 		return datum.Type{}, nil, pgerror.New(pgerror.UndefinedObject, "type %q does not exist", name).At(n.Position())
 	}
+	t := datum.Type{OID: uint32(d.OID), Mod: -1}
 	if len(n.Mods) > 0 {
-		return datum.Type{}, nil, pgerror.New(pgerror.SyntaxError, "type modifier is not allowed for type %q", d.Name).At(n.Position())
+		if d.Extension() == "" {
+			return datum.Type{}, nil, pgerror.New(pgerror.SyntaxError, "type modifier is not allowed for type %q", d.Name).At(n.Position())
+		}
+		var err error
+		if t, err = datum.ByName(d.Name, n.Mods); err != nil {
+			return t, nil, At(err, n)
+		}
 	}
-	r.dependOnType(datum.Type{OID: uint32(d.OID), Mod: -1})
+	r.dependOnType(t)
 	r.stored.noteName(n, catalog.NameReference{Type: d.OID})
 	if d.Domain != nil {
 		domain := r.useDomain(d, array)
@@ -80,7 +87,6 @@ func (r *Resolver) TypeOrDomain(n ast.TypeName) (datum.Type, *catalog.ColumnDoma
 		}
 		return t, domain, nil
 	}
-	t := datum.Type{OID: uint32(d.OID), Mod: -1}
 	if array {
 		t, _ = t.Array()
 	}
@@ -97,7 +103,7 @@ func BuiltinType(n ast.TypeName) (datum.Type, error) {
 		name += "[]"
 	}
 	t, err := datum.ByName(name, n.Mods)
-	if err == nil && t.IsUserDefined() { // an extension's type must be looked up in its schema
+	if t.IsUserDefined() { // an extension's type must be looked up in its schema
 		err = pgerror.New(pgerror.UndefinedObject, "type %q does not exist", n.Name)
 	}
 	if err != nil {

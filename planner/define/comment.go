@@ -6,6 +6,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/extension/bundled"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/bind"
@@ -44,7 +45,7 @@ func (b *binder) comment(s *ast.Comment) (*plan.Plan, error) {
 // commentBuiltinExtension binds a comment on the built-in extension that all databases share. The comment cannot
 // change, but setting it to its current text is accepted because older dumps do so.
 func (b *binder) commentBuiltinExtension(s *ast.Comment, d *catalog.Definition) (*plan.Plan, error) {
-	if !slices.ContainsFunc(catalog.Extensions(), func(x catalog.Extension) bool { return x.Name == d.Name && x.About == s.Text }) {
+	if bundled.Named(d.Name).About != s.Text {
 		return nil, pgerror.NotSupported("changing the comment on extension %q", d.Name)
 	}
 	return &plan.Plan{Tag: "COMMENT", Root: &plan.ChangeDefinitions{}}, nil

@@ -94,8 +94,8 @@ func (b *binder) definitionDependent(d *catalog.Definition) dependentObject {
 	if d.Statistics != nil {
 		x.from = d.Statistics.Table
 	}
-	if isExtensionType(d) {
-		x.containedIn = []dependentID{{oid: b.Config.Catalog.Extension(d.Name).OID}}
+	if d.Extension() != "" {
+		x.containedIn = []dependentID{{oid: b.Config.Catalog.Extension(d.Extension()).OID}}
 	}
 	return x
 }

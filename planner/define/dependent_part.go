@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/extension/bundled"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -132,8 +133,8 @@ func (b *binder) usersOf(id object.OID) ([]dependentObject, error) {
 			definitions, tables = append(definitions, snap.DefinitionsIn(snap.Schemas[i].ID)...), append(tables, snap.TablesIn(snap.Schemas[i].ID)...)
 		}
 	}
-	if d := snap.Type(datum.CIText); d != nil {
-		u.usersByOID[snap.Extension(d.Name).OID] = []dependentObject{b.definitionDependent(d)}
+	for _, d := range snap.ExtensionTypes() {
+		u.add([]objectUse{{oid: snap.Extension(d.Extension()).OID}}, func() dependentObject { return b.definitionDependent(d) })
 	}
 	for _, d := range definitions {
 		if d.Domain != nil && snap.SchemaByID(d.Schema) != nil {
@@ -217,8 +218,9 @@ func (u definitionUsage) addTable(t *catalog.Table) {
 		uses := u.usedByExprs(indexExprs(&t.Indexes[i])...)
 		for _, k := range t.Indexes[i].Keys {
 			uses = append(uses, objectUse{oid: k.UserCollation})
-			if trigrams := u.Config.Catalog.Extension("pg_trgm"); trigrams != nil && strings.HasSuffix(k.Operators, "_trgm_ops") {
-				uses = append(uses, objectUse{oid: trigrams.OID})
+			// A key of an extension's type depends on the extension through its column.
+			if x := u.Config.Catalog.Extension(bundled.OfClass(k.Operators)); x != nil && k.Type.Extension() != x.Name {
+				uses = append(uses, objectUse{oid: x.OID})
 			}
 		}
 		u.add(uses, func() dependentObject { return u.indexDependent(t, &t.Indexes[i]) })

@@ -192,9 +192,9 @@ func (b *binder) dropType(s *ast.DropType) (*plan.Plan, error) {
 			return nil, pgerror.New(pgerror.DependentObjectsStillExist, "cannot drop type %s because %s requires it", b.Names.DisplayTableName(table), name).
 				WithHint("You can drop %s instead.", name)
 		}
-		if isExtensionType(t) {
-			return nil, pgerror.New(pgerror.DependentObjectsStillExist, "cannot drop type %[1]s because extension %[1]s requires it", t.Name).
-				WithHint("You can drop extension %s instead.", t.Name)
+		if t.Extension() != "" {
+			return nil, pgerror.New(pgerror.DependentObjectsStillExist, "cannot drop type %s because extension %s requires it", t.Name, t.Extension()).
+				WithHint("You can drop extension %s instead.", t.Extension())
 		}
 		b.Privileges.Require(catalog.RequiredPrivilege{OID: t.OID, Class: t.Class, Owner: true, OwningSchema: t.Schema})
 		d.addDefinition(t)

@@ -2,10 +2,10 @@ package define
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/extension/bundled"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/privilege"
 	"github.com/ssmr/ssmr/planner/ast"
@@ -25,11 +25,14 @@ func (b *binder) createExtension(s *ast.CreateExtension) (*plan.Plan, error) {
 		out.Notices = []plan.Notice{{Code: exists.Code, Message: exists.Message + ", skipping"}}
 		return p, nil
 	}
-	if !slices.ContainsFunc(catalog.Extensions(), func(x catalog.Extension) bool { return x.Name == s.Name.Name }) {
+	x := bundled.Named(s.Name.Name)
+	if x == nil {
 		return nil, pgerror.NotSupported("extension %q", s.Name.Name).At(s.Name.Position())
 	}
-	trusted := s.Name.Name != catalog.StatementsExtension && s.Name.Name != string(catalog.ModDateTime) // as in PostgreSQL
-	if !trusted && !b.actor().Superuser {
+	if err := b.Config.Catalog.Cluster.Require(x.Feature, "extension %s", x.Name); err != nil {
+		return nil, err
+	}
+	if x.Untrusted && !b.actor().Superuser {
 		return nil, pgerror.New(pgerror.InsufficientPrivilege, "permission denied to create extension %q", s.Name.Name).
 			WithHint("Must be superuser to create this extension.")
 	}
@@ -41,6 +44,14 @@ func (b *binder) createExtension(s *ast.CreateExtension) (*plan.Plan, error) {
 	if err != nil {
 		return nil, bind.WithoutPosition(err)
 	}
+	for _, t := range datum.ExtensionTypes() {
+		if t.Extension() != x.Name {
+			continue
+		}
+		if err := b.checkNewTypeName(&catalog.Definition{Class: catalog.TypeClass, Schema: schema, Name: t.Name()}); err != nil {
+			return nil, err
+		}
+	}
 	b.Privileges.Require(catalog.RequiredPrivilege{OID: b.Config.Catalog.DatabaseOID(), Class: catalog.DatabaseClass, Rights: privilege.Create})
 	out.Change = catalog.DefinitionChange{Owner: b.Config.Role, Set: []catalog.Definition{{Class: catalog.ExtensionClass, Schema: schema, Name: s.Name.Name}}}
 	return p, nil
@@ -48,13 +59,13 @@ func (b *binder) createExtension(s *ast.CreateExtension) (*plan.Plan, error) {
 
 // updateExtension binds ALTER EXTENSION ... UPDATE. Each extension has one version, so there is nothing to do.
 func (b *binder) updateExtension(s *ast.UpdateExtension) (*plan.Plan, error) {
-	name, all := s.Name.Name, catalog.Extensions()
-	d, i := b.Config.Catalog.Extension(name), slices.IndexFunc(all, func(x catalog.Extension) bool { return x.Name == name })
-	if d == nil || i < 0 {
+	name := s.Name.Name
+	d, x := b.Config.Catalog.Extension(name), bundled.Named(name)
+	if d == nil || x == nil {
 		return nil, pgerror.New(pgerror.UndefinedObject, "extension %q does not exist", name)
 	}
 	b.Privileges.RequireOwnership(d.OID, d.Class)
-	version := all[i].Version
+	version := x.Version
 	if s.Version != nil && *s.Version != version {
 		return nil, pgerror.New(pgerror.InvalidParameterValue, "extension %q has no update path from version %q to version %q", name, version, *s.Version)
 	}
@@ -62,13 +73,9 @@ func (b *binder) updateExtension(s *ast.UpdateExtension) (*plan.Plan, error) {
 	return &plan.Plan{Tag: "ALTER EXTENSION", Root: &plan.ChangeDefinitions{Notices: []plan.Notice{notice}}}, nil
 }
 
-// isExtensionType reports whether d is a type that belongs to an extension. Such a type has the name of its
-// extension.
-func isExtensionType(d *catalog.Definition) bool { return datum.Type{OID: uint32(d.OID)}.IsCIText() }
-
 // rejectExtensionType fails if d belongs to an extension, because the oracle stores nothing about such types.
 func rejectExtensionType(d *catalog.Definition, statement string) error {
-	if isExtensionType(d) {
+	if d.Extension() != "" {
 		return pgerror.NotSupported("%s %s, which belongs to an extension,", statement, d.Name)
 	}
 	return nil

@@ -12,12 +12,12 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/extension/bundled"
 	"github.com/ssmr/ssmr/internal/sql/index"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/privilege"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/bind"
-	"github.com/ssmr/ssmr/planner/pgcatalog"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -65,19 +65,16 @@ func (d *tableBuilder) relationExists(name string) bool {
 
 // defineIndex adds the index that s describes to the table.
 func (a *tableAlterer) defineIndex(s *ast.CreateIndex) error {
-	x := catalog.Index{Name: s.Name, Method: s.Method, Unique: s.Unique, NullsNotDistinct: s.Unique && s.NullsNotDistinct, Scope: catalog.IndexScope(s.Scope)}
-	switch x.Method {
-	case "":
-		x.Method = "btree"
-	case "btree", "hash", "gin", "gist", "brin", "spgist":
-	default:
+	x := catalog.Index{Name: s.Name, Method: cmp.Or(s.Method, "btree"), Unique: s.Unique, NullsNotDistinct: s.Unique && s.NullsNotDistinct, Scope: catalog.IndexScope(s.Scope)}
+	method := bundled.MethodNamed(x.Method)
+	if !ast.IsBuiltinMethod(x.Method) && (method == nil || a.binder.Config.Catalog.Extension(method.Extension) == nil) {
 		return pgerror.New(pgerror.UndefinedObject, "access method %q does not exist", x.Method)
 	}
 	if x.Unique && x.Method != "btree" {
 		return pgerror.New(pgerror.FeatureNotSupported, "access method %q does not support unique indexes", x.Method)
 	}
-	if x.Method == "gin" {
-		if err := checkGINOptions(s); err != nil {
+	if x.Method == "gin" || method != nil {
+		if err := checkUnorderedIndex(s); err != nil {
 			return err
 		}
 	}
@@ -93,7 +90,7 @@ func (a *tableAlterer) defineIndex(s *ast.CreateIndex) error {
 		if err != nil {
 			return err
 		}
-		if k.Operators != "" && !pgcatalog.IsOperatorClass(k.Operators) {
+		if k.Operators != "" && !a.binder.hasOperatorClass(k.Operators) {
 			return pgerror.New(pgerror.UndefinedObject, "operator class %q does not exist for access method %q", k.Operators, x.Method)
 		}
 		if x.Global() {
@@ -109,6 +106,13 @@ func (a *tableAlterer) defineIndex(s *ast.CreateIndex) error {
 		x.Keys = append(x.Keys, k)
 	}
 	var err error
+	whyUnused := "Index entries are not maintained for this combination of access method, key types and expressions."
+	if method != nil {
+		if x.Options, err = checkExtensionIndex(method, x.Keys, s.Options); err != nil {
+			return err
+		}
+		whyUnused = method.Notice
+	}
 	if x.Include, err = a.includeColumns(s.Include); err != nil {
 		return err
 	}
@@ -131,13 +135,13 @@ func (a *tableAlterer) defineIndex(s *ast.CreateIndex) error {
 		return err
 	}
 	if !x.Global() && localEntries(a.table, *added) == nil {
-		a.noticeUnusedIndex(added, "Index entries are not maintained for this combination of access method, key types and expressions.")
+		a.noticeUnusedIndex(added, whyUnused)
 	}
 	return nil
 }
 
-// checkGINOptions rejects the clauses that make no sense for an index of terms.
-func checkGINOptions(s *ast.CreateIndex) error {
+// checkUnorderedIndex rejects the clauses that make no sense for an index of terms or of vectors.
+func checkUnorderedIndex(s *ast.CreateIndex) error {
 	var what string
 	switch {
 	case len(s.Include) > 0:
@@ -149,7 +153,7 @@ func checkGINOptions(s *ast.CreateIndex) error {
 	default:
 		return nil
 	}
-	return pgerror.New(pgerror.FeatureNotSupported, "access method \"gin\" does not support %s", what)
+	return pgerror.New(pgerror.FeatureNotSupported, "access method %q does not support %s", s.Method, what)
 }
 
 // exprKeyName returns the part of a generated index name that stands for an expression key.

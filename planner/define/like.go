@@ -160,6 +160,7 @@ func (d *tableBuilder) likeIndexes(l *ast.LikeTable, from *catalog.Table, to map
 		}
 		copied := catalog.Index{Method: x.Method, Unique: x.Unique, NullsNotDistinct: x.NullsNotDistinct, Scope: x.Scope, Include: moveAll(x.Include)}
 		copied.TooCostly = x.TooCostly
+		copied.Options = x.Options
 		var names []string
 		for _, k := range x.Keys {
 			name := "expr"

@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/extension/bundled"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/privilege"
 	"github.com/ssmr/ssmr/planner/ast"
@@ -144,7 +145,7 @@ type supportFunction struct {
 
 // builtinFunctions returns the built-in functions that a possibly qualified name can refer to.
 func builtinFunctions(schema, name string) (list []supportFunction) {
-	if schema != "" && schema != "pg_catalog" && expr.ExtensionOf(name) == "" || expr.IsInternal(name) {
+	if schema != "" && schema != "pg_catalog" && bundled.OfFunction(name) == "" || expr.IsInternal(name) {
 		return nil
 	}
 	for _, s := range expr.Signatures() {

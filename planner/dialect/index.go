@@ -85,7 +85,9 @@ func (p *parser) indexKey() (k ast.IndexKey, err error) {
 			return k, err
 		}
 		if k.Operators = class.Name; p.atSymbol("(") {
-			return k, p.unsupported(p.pos(), "a parameter of an operator class")
+			if err := p.classOptions(); err != nil {
+				return k, err
+			}
 		}
 	}
 	if !p.acceptWord("asc") {
@@ -102,6 +104,17 @@ func (p *parser) indexKey() (k ast.IndexKey, err error) {
 	return k, nil
 }
 
+// classOptions parses the parameters of an operator class. It accepts only siglen, which tunes the storage of a gist index.
+func (p *parser) classOptions() error {
+	options, err := p.options()
+	for _, o := range options {
+		if err == nil && o.Name != "siglen" {
+			err = p.unsupported(o.Pos, "parameter \"%s\" of an operator class", o.Name)
+		}
+	}
+	return err
+}
+
 // indexTail parses the clauses after the column list of CREATE INDEX.
 func (p *parser) indexTail(c *ast.CreateIndex) (err error) {
 	if p.acceptWord("include") {
@@ -116,6 +129,9 @@ func (p *parser) indexTail(c *ast.CreateIndex) (err error) {
 		options, err := p.options() // storage parameters; only scope has an effect
 		if err != nil {
 			return err
+		}
+		if !ast.IsBuiltinMethod(c.Method) {
+			c.Options, options = options, nil
 		}
 		if err := p.checkIndexOptions(options); err != nil {
 			return err

@@ -133,7 +133,7 @@ func dueForSpreading(snap *catalog.Snapshot, now time.Time) map[tableOwner]bool 
 
 // canSpread excludes keys of user-defined types, because the values of an enum cannot be renamed once a table follows them.
 func canSpread(t *catalog.Table) bool {
-	return t.MaySpread() && rewrite.Obstacle(t) == "" && !slices.ContainsFunc(t.PrimaryKey, func(c int) bool { return t.Columns[c].Type.IsUserDefined() })
+	return t.MaySpread() && rewrite.Obstacle(t) == "" && !slices.ContainsFunc(t.PrimaryKey, func(c int) bool { return catalog.UserTypeOID(t.Columns[c].Type) != 0 })
 }
 
 // spreadTables applies the result of advisor.Spread to the tables of one owner.

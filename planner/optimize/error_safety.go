@@ -106,6 +106,9 @@ func countCalls(x expr.Expr) (n int) {
 // callCannotFail reports whether a call succeeds for all argument values. The callback reports whether an argument
 // has the same value for all rows.
 func callCannotFail(x *expr.Call, same func(expr.Expr) bool) bool {
+	if x.Fn.Extension != "" && slices.ContainsFunc(x.Args, func(a expr.Expr) bool { return a.Type().IsArray() }) {
+		return false // ltree rejects NULL elements
+	}
 	switch x.Op {
 	case "":
 	case "+", "-", "*":

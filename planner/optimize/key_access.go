@@ -442,7 +442,7 @@ func (k *keyFinder) nullTest(column int, not bool, term int) []keyConjunction {
 // can fix a prefix of the text. For any other call, it returns plan.NoPattern.
 func patternOf(c *expr.Call) plan.PatternKind {
 	switch {
-	case len(c.Args) != 2:
+	case len(c.Args) != 2, c.Fn.Extension != "": // extensions give these operators other meanings
 	case c.Op == "~~":
 		return plan.LikePattern
 	case c.Op == "~":

@@ -57,7 +57,10 @@ func pgClass(r *rowEmitter) {
 				r.set("relreplident", text("d"))
 			}
 		case indexKind:
-			r.set("relam", integer(accessMethodOIDs[indexOf(c).Method]))
+			r.set("relam", integer(accessMethodOID(indexOf(c).Method)))
+			if options := indexOf(c).Options; options != nil {
+				r.set("reloptions", textArray(options))
+			}
 			r.set("relfilenode", integer(c.oid))
 			r.tableStatistics(c)
 		case sequenceKind:

@@ -6,6 +6,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/extension/bundled"
 )
 
 // comment is a row of pg_description or pg_shdescription.
@@ -57,7 +58,7 @@ func (s *Source) commentsIn(owners []object.OID) (list []comment) {
 
 // extensionComments returns the built-in descriptions of the installed extensions that have no comment.
 func (s *Source) extensionComments() (list []comment) {
-	for _, x := range catalog.Extensions() {
+	for _, x := range bundled.All() {
 		d := s.Extension(x.Name)
 		if d == nil {
 			continue

@@ -13,6 +13,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/extension/bundled"
 	"github.com/ssmr/ssmr/internal/sql/sqlquote"
 	"github.com/ssmr/ssmr/planner/dialect/lexer"
 )
@@ -224,7 +225,7 @@ func operatorClass(method, name string, t datum.Type) uint32 {
 func IsOperatorClass(name string) bool {
 	// pg_opclass omits BRIN's alternatives to the minmax classes.
 	listed := strings.NewReplacer("_minmax_multi_ops", "_minmax_ops", "_bloom_ops", "_minmax_ops").Replace(name)
-	return operatorClassExtensions[name] != "" ||
+	return bundled.OfClass(name) != "" ||
 		slices.ContainsFunc(builtins("pg_opclass").rows, func(row []datum.Datum) bool { return operatorClassName(oidOf(row[0])) == listed })
 }
 

@@ -7,24 +7,26 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/extension/bundled"
 )
 
 // The OIDs of the system catalogs, as used in pg_depend.classid and pg_depend.refclassid.
 const (
-	typeRelation       = 1247
-	procRelation       = 1255
-	opclassRelation    = 2616
-	operatorRelation   = 2617
-	rewriteRelation    = 2618
-	classRelation      = 1259
-	authRelation       = 1260
-	databaseRelation   = 1262
-	attrdefRelation    = 2604
-	constraintRelation = 2606
-	namespaceRelation  = 2615
-	triggerRelation    = 2620
-	extensionRelation  = 3079
-	policyRelation     = 3256
+	typeRelation         = 1247
+	procRelation         = 1255
+	accessMethodRelation = 2601
+	opclassRelation      = 2616
+	operatorRelation     = 2617
+	rewriteRelation      = 2618
+	classRelation        = 1259
+	authRelation         = 1260
+	databaseRelation     = 1262
+	attrdefRelation      = 2604
+	constraintRelation   = 2606
+	namespaceRelation    = 2615
+	triggerRelation      = 2620
+	extensionRelation    = 3079
+	policyRelation       = 3256
 )
 
 // dependency is a row of pg_depend. It identifies the dependent object, the referenced object and the dependency
@@ -173,23 +175,29 @@ func (s *Source) serverDependencies() []dependency {
 		return dependency{class, oid, 0, extensionRelation, uint32(extension.OID), 0, "e"}
 	}
 	list := []dependency{member(namespaceRelation, uint32(catalog.ServerSchema))}
-	if t := s.Type(datum.CIText); t != nil {
-		list = append(list, dependency{typeRelation, uint32(t.OID), 0, extensionRelation, uint32(s.Extension(t.Name).OID), 0, "e"})
+	for _, t := range s.ExtensionTypes() {
+		list = append(list, dependency{typeRelation, uint32(t.OID), 0, extensionRelation, uint32(s.Extension(t.Extension()).OID), 0, "e"})
 		list = append(list, s.typeDependencies(t)...)
 	}
-	for _, x := range catalog.Extensions() {
+	for _, x := range bundled.All() {
 		if d := s.Extension(x.Name); d != nil && d.Schema != catalog.CatalogSchema {
 			list = append(list, dependency{extensionRelation, uint32(d.OID), 0, namespaceRelation, uint32(d.Schema), 0, "n"})
 		}
 	}
 	for _, f := range extensionFunctions() {
-		if d := s.Extension(expr.ExtensionOf(f.Name)); d != nil {
+		if d := s.Extension(bundled.OfFunction(f.Name)); d != nil {
 			list = append(list, dependency{procRelation, f.ID, 0, extensionRelation, uint32(d.OID), 0, "e"})
 		}
 	}
-	classes, trigrams := s.trigramClasses()
-	for _, c := range classes {
-		list = append(list, dependency{opclassRelation, c.oid, 0, extensionRelation, uint32(trigrams.OID), 0, "e"})
+	for i, c := range bundled.Classes() {
+		if d := s.Extension(c.Extension); d != nil {
+			list = append(list, dependency{opclassRelation, extensionClassOID(i), 0, extensionRelation, uint32(d.OID), 0, "e"})
+		}
+	}
+	for _, m := range bundled.Methods() {
+		if d := s.Extension(m.Extension); d != nil {
+			list = append(list, dependency{accessMethodRelation, m.OID, 0, extensionRelation, uint32(d.OID), 0, "e"})
+		}
 	}
 	for _, r := range relations().all {
 		if r.class.schema == catalog.ServerSchema {

@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/extension/bundled"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 )
 
@@ -58,7 +59,7 @@ func (s *Source) identify(relation, oid uint32, column int) (objectIdentity, err
 	case statisticsRelation:
 		return s.identifyStatistics(oid), nil
 	case opclassRelation:
-		return s.identifyTrigramClass(oid), nil
+		return s.identifyExtensionClass(oid), nil
 	case operatorRelation:
 		return s.identifyBuiltinOperator(oid), nil
 	case namespaceRelation:
@@ -68,7 +69,7 @@ func (s *Source) identify(relation, oid uint32, column int) (objectIdentity, err
 	case databaseRelation:
 		return identifyShared("database", s.databaseName(object.OID(oid))), nil
 	case extensionRelation:
-		for _, x := range catalog.Extensions() {
+		for _, x := range bundled.All() {
 			if d := s.Extension(x.Name); d != nil && uint32(d.OID) == oid {
 				return identifyShared("extension", x.Name), nil
 			}

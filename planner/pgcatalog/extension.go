@@ -6,6 +6,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/extension/bundled"
 )
 
 // FunctionName implements catalog.NameFormatter and expr.ExtensionNames.
@@ -13,7 +14,7 @@ func (s *Source) FunctionName(name string) string {
 	if name == "gen_random_uuid" { // also exists in pg_catalog
 		return name
 	}
-	return s.extensionPrefix(expr.ExtensionOf(name)) + expr.QuoteIdent(name)
+	return s.extensionPrefix(bundled.OfFunction(name)) + expr.QuoteIdent(name)
 }
 
 // OperatorName implements expr.ExtensionNames.
@@ -35,59 +36,70 @@ func (s *Source) extensionPrefix(extension string) string {
 	return ""
 }
 
-// operatorClassExtensions maps operator classes to the extensions that provide them.
-var operatorClassExtensions = map[string]string{
-	"gin_trgm_ops": "pg_trgm", "gist_trgm_ops": "pg_trgm", "citext_ops": "citext", "citext_pattern_ops": "citext",
-}
+// extensionClassOID returns the OID of element i of bundled.Classes.
+func extensionClassOID(i int) uint32 { return firstCustomFunctionOID + uint32(i) }
 
-// trigramClass is a row of pg_opclass that pg_trgm adds.
-type trigramClass struct {
-	oid          uint32
-	name, method string
-}
-
-// trigramClasses returns the operator classes of pg_trgm and the extension, or nothing if it is not installed.
-func (s *Source) trigramClasses() ([]trigramClass, *catalog.Definition) {
-	if d := s.Extension("pg_trgm"); d != nil {
-		return []trigramClass{{firstCustomFunctionOID, "gin_trgm_ops", "gin"}, {firstCustomFunctionOID + 1, "gist_trgm_ops", "gist"}}, d
+// keyClass returns the OID of the operator class of an index key. name is empty for the default class of the key's type.
+func (s *Source) keyClass(method, name string, key datum.Type) uint32 {
+	if i := bundled.ClassOf(method, name, key); i >= 0 && s.Extension(bundled.Classes()[i].Extension) != nil {
+		return extensionClassOID(i)
 	}
-	return nil, nil
+	return operatorClass(method, name, key)
 }
 
-// keyClass returns the OID of the operator class of an index key.
-func (s *Source) keyClass(method string, k *catalog.IndexKey) uint32 {
-	classes, _ := s.trigramClasses()
-	for _, c := range classes {
-		if c.name == k.Operators {
-			return c.oid
+// isDefaultClass reports whether the operator class that an index key names is the default for its type.
+func isDefaultClass(method string, k *catalog.IndexKey) bool {
+	if i := bundled.ClassOf(method, "", k.Type); i >= 0 {
+		return bundled.Classes()[i].Name == k.Operators
+	}
+	return k.Operators == operatorClassName(operatorClass(method, "", k.Type))
+}
+
+// accessMethodOID returns the OID of an access method of PostgreSQL or of an extension.
+func accessMethodOID(name string) int {
+	if m := bundled.MethodNamed(name); m != nil {
+		return int(m.OID)
+	}
+	return accessMethodOIDs[name]
+}
+
+// pgAm computes pg_am.
+func pgAm(r *rowEmitter) {
+	more := r.emitBuiltin()
+	for _, m := range bundled.Methods() {
+		if more && r.Extension(m.Extension) != nil {
+			more = r.emitRow([]datum.Datum{integer(m.OID), text(m.Name), integer(0), text("i")})
 		}
 	}
-	return operatorClass(method, k.Operators, k.Type)
 }
 
 // pgOpclass computes pg_opclass.
 func pgOpclass(r *rowEmitter) {
-	classes, extension := r.trigramClasses()
-	for i, more := 0, r.emitBuiltin(); more && i < len(classes); i++ {
-		r.set("oid", integer(classes[i].oid))
-		r.set("opcmethod", integer(accessMethodOIDs[classes[i].method]))
-		r.set("opcname", text(classes[i].name))
+	more := r.emitBuiltin()
+	for i, c := range bundled.Classes() {
+		extension := r.Extension(c.Extension)
+		if !more || extension == nil {
+			continue
+		}
+		r.set("oid", integer(extensionClassOID(i)))
+		r.set("opcmethod", integer(accessMethodOID(c.Method)))
+		r.set("opcname", text(c.Name))
 		r.set("opcnamespace", integer(extension.Schema))
 		r.set("opcowner", integer(r.Entry(extension.OID, extension.Class).Owner))
-		r.set("opcintype", integer(datum.Text.OID))
+		r.set("opcintype", integer(c.Type.OID))
+		r.set("opcdefault", datum.NewBool(c.Default))
 		more = r.emit()
 	}
 }
 
-// identifyTrigramClass describes an operator class of pg_trgm.
-func (s *Source) identifyTrigramClass(oid uint32) objectIdentity {
+// identifyExtensionClass describes an operator class of an extension.
+func (s *Source) identifyExtensionClass(oid uint32) objectIdentity {
 	x := objectIdentity{kind: "operator class"}
-	classes, extension := s.trigramClasses()
-	for _, c := range classes {
-		if c.oid == oid {
-			x.schema, x.name = expr.QuoteIdent(s.SchemaName(extension.Schema)), c.name
-			x.identity = x.schema + "." + c.name + " USING " + c.method
-			x.description = "operator class " + s.extensionPrefix(extension.Name) + c.name + " for access method " + c.method
+	for i, c := range bundled.Classes() {
+		if extension := s.Extension(c.Extension); extension != nil && extensionClassOID(i) == oid {
+			x.schema, x.name = expr.QuoteIdent(s.SchemaName(extension.Schema)), c.Name
+			x.identity = x.schema + "." + c.Name + " USING " + c.Method
+			x.description = "operator class " + s.extensionPrefix(extension.Name) + c.Name + " for access method " + c.Method
 		}
 	}
 	return x
@@ -95,7 +107,7 @@ func (s *Source) identifyTrigramClass(oid uint32) objectIdentity {
 
 // pgExtension computes pg_extension.
 func pgExtension(r *rowEmitter) {
-	for _, x := range catalog.Extensions() {
+	for _, x := range bundled.All() {
 		d := r.Extension(x.Name)
 		if d == nil {
 			continue
@@ -113,7 +125,7 @@ func pgExtension(r *rowEmitter) {
 
 // pgAvailableExtensionVersions computes pg_available_extension_versions.
 func pgAvailableExtensionVersions(r *rowEmitter) {
-	for _, x := range slices.Backward(catalog.Extensions()) {
+	for _, x := range slices.Backward(bundled.All()) {
 		r.set("name", text(x.Name))
 		r.set("version", text(x.Version))
 		r.set("installed", datum.NewBool(r.Extension(x.Name) != nil))
@@ -131,7 +143,7 @@ func pgAvailableExtensionVersions(r *rowEmitter) {
 // has no installed_version column.
 func pgAvailableExtensions(r *rowEmitter) {
 	_, installed := r.relation.index["installed_version"]
-	for _, x := range slices.Backward(catalog.Extensions()) {
+	for _, x := range slices.Backward(bundled.All()) {
 		r.set("name", text(x.Name))
 		r.set("default_version", text(x.Version))
 		if installed && r.Extension(x.Name) != nil {

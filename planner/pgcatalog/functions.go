@@ -12,6 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/extension/bundled"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/privilege"
 	"github.com/ssmr/ssmr/planner/counters"
@@ -417,7 +418,7 @@ func (s *Source) schemaOf(f *function) object.OID {
 	if f.oid < firstCustomFunctionOID {
 		return catalog.CatalogSchema
 	}
-	if d := s.Extension(expr.ExtensionOf(f.name)); d != nil {
+	if d := s.Extension(bundled.OfFunction(f.name)); d != nil {
 		return d.Schema
 	}
 	return 0

@@ -7,6 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/extension/bundled"
 	"github.com/ssmr/ssmr/internal/sql/sqlquote"
 )
 
@@ -91,7 +92,7 @@ func pgIndex(r *rowEmitter) {
 				collation = integer(declared)
 			}
 			collations = append(collations, collation)
-			classes = append(classes, integer(r.keyClass(x.Method, &k)))
+			classes = append(classes, integer(r.keyClass(x.Method, k.Operators, k.Type)))
 			options = append(options, integer(option))
 		}
 		for _, i := range x.Include {
@@ -129,8 +130,8 @@ func (s *Source) keyText(t *catalog.Table, method string, k *catalog.IndexKey, b
 		key += " COLLATE " + s.collationText(own)
 	}
 	// Older versions have stored any name as the operator class. An unknown class has no effect.
-	if k.Operators != "" && IsOperatorClass(k.Operators) && k.Operators != operatorClassName(operatorClass(method, "", k.Type)) {
-		key += " " + s.extensionPrefix(operatorClassExtensions[k.Operators]) + expr.QuoteIdent(k.Operators)
+	if k.Operators != "" && IsOperatorClass(k.Operators) && !isDefaultClass(method, k) {
+		key += " " + s.extensionPrefix(bundled.OfClass(k.Operators)) + expr.QuoteIdent(k.Operators)
 	}
 	if k.Descending {
 		key += " DESC"
@@ -193,8 +194,16 @@ func (s *Source) indexDefinition(c *classRow, full bool) string {
 	if x.NullsNotDistinct {
 		b.WriteString(" NULLS NOT DISTINCT")
 	}
+	var options []string
 	if x.Scope != "" {
-		b.WriteString(" WITH (scope=" + sqlquote.Literal(string(x.Scope)) + ")")
+		options = append(options, "scope="+sqlquote.Literal(string(x.Scope)))
+	}
+	for _, o := range x.Options {
+		name, value, _ := strings.Cut(o, "=")
+		options = append(options, name+"="+sqlquote.Literal(value))
+	}
+	if options != nil {
+		b.WriteString(" WITH (" + strings.Join(options, ", ") + ")")
 	}
 	if x.Where != nil {
 		b.WriteString(" WHERE " + s.encodedExprText(x.Where.Expr, !full))

@@ -7,6 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/extension/bundled"
 )
 
 // internalLanguage is the OID of the language "internal" in pg_language.
@@ -20,7 +21,7 @@ func pgProc(r *rowEmitter) {
 	for _, f := range r.wantedFunctions() {
 		schema := catalog.CatalogSchema
 		if f.ID >= firstCustomFunctionOID {
-			d := r.Extension(expr.ExtensionOf(f.Name))
+			d := r.Extension(bundled.OfFunction(f.Name))
 			if d == nil {
 				continue
 			}
@@ -109,7 +110,7 @@ var functions = sync.OnceValue(func() []expr.Signature {
 // extensionFunctions returns the functions that are listed only if their extension is installed.
 var extensionFunctions = sync.OnceValue(func() []expr.Signature {
 	list := slices.DeleteFunc(expr.Signatures(), func(f expr.Signature) bool {
-		return f.Kind != expr.FunctionSignature || f.ID < firstCustomFunctionOID || expr.ExtensionOf(f.Name) == ""
+		return f.Kind != expr.FunctionSignature || f.ID < firstCustomFunctionOID || bundled.OfFunction(f.Name) == ""
 	})
 	return append(list, expr.Signature{ID: modDateTimeOID, Name: string(catalog.ModDateTime), Result: catalog.TriggerType, Volatility: expr.Volatile})
 })
@@ -120,7 +121,7 @@ func functionVisible(s *Source, a []datum.Datum) (datum.Datum, error) {
 	if f == nil {
 		return datum.Null, nil
 	}
-	return datum.NewBool(f.oid < firstCustomFunctionOID || s.extensionPrefix(expr.ExtensionOf(f.name)) == ""), nil
+	return datum.NewBool(f.oid < firstCustomFunctionOID || s.extensionPrefix(bundled.OfFunction(f.name)) == ""), nil
 }
 
 // pgAggregate computes pg_aggregate.

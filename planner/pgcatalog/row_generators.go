@@ -5,7 +5,7 @@ package pgcatalog
 func rowGenerators() map[string]func(*rowEmitter) {
 	return map[string]func(*rowEmitter){
 		"pg_catalog.pg_aggregate":                  pgAggregate,
-		"pg_catalog.pg_am":                         onlyBuiltin,
+		"pg_catalog.pg_am":                         pgAm,
 		"pg_catalog.pg_amop":                       onlyBuiltin,
 		"pg_catalog.pg_amproc":                     nil,
 		"pg_catalog.pg_attrdef":                    pgAttrdef,

@@ -154,7 +154,7 @@ func (x *SnapshotIndex) groupDefinitions() map[catalog.ObjectClass][]*catalog.De
 			}
 		}
 	}
-	if d := x.Type(datum.CIText); d != nil {
+	for _, d := range x.ExtensionTypes() {
 		all[d.Class] = append(all[d.Class], d)
 	}
 	for _, list := range all {

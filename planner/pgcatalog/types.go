@@ -134,11 +134,14 @@ func (s *Source) typeRow(oid uint32) typeRow {
 		s.domainRow(d, set)
 		return row
 	}
-	if t.Is(datum.CIText) {
+	if t.Extension() != "" { // the support functions are those of text
+		if t.IsCollatable() {
+			set(map[string]datum.Datum{"typcollation": integer(defaultCollation)})
+		}
 		set(map[string]datum.Datum{
-			"typname": text(d.Name), "typlen": integer(-1), "typtype": text("b"), "typcategory": text("S"),
+			"typname": text(d.Name), "typlen": integer(-1), "typtype": text("b"), "typcategory": text(string(t.Category())),
 			"typarray": integer(array.OID), "typinput": integer(46), "typoutput": integer(47),
-			"typreceive": integer(2414), "typsend": integer(2415), "typstorage": text("x"), "typcollation": integer(100),
+			"typreceive": integer(2414), "typsend": integer(2415), "typstorage": text("x"),
 		})
 		return row
 	}

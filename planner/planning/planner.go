@@ -221,7 +221,7 @@ func (pl *Planner) bind(ctx context.Context, st *prepared.Statement) (*plan.Plan
 // BindTo plans a parsed statement against snap. It neither uses the plan cache nor retries.
 func (pl *Planner) BindTo(ctx context.Context, st *prepared.Statement, snap *catalog.Snapshot) (*plan.Plan, error) {
 	for _, t := range st.Declared {
-		if t.IsUserDefined() && !t.IsCIText() && snap.Type(t) == nil {
+		if t.IsUserDefined() && t.Extension() == "" && snap.Type(t) == nil {
 			return nil, pgerror.New(pgerror.UndefinedObject, "type with OID %d does not exist", t.OID)
 		}
 	}

@@ -269,11 +269,12 @@ func (f *frame) replaceElements(name string, whole routine.Value, path []selecto
 // newElements evaluates the subscripts at the start of path, and returns the new value of the part that they select.
 func (f *frame) newElements(name string, whole routine.Value, path []selector, v routine.Value) (*expr.Const, []expr.Expr, error) {
 	t, isSlice := whole.Type.Type, path[0].isSlice
-	partType, isArray := t.Elem()
+	isArray := t.IsArray()
+	partType, ok := expr.AssignableElement(t)
 	switch {
-	case !isArray && !t.Is(datum.JSONB):
+	case !ok:
 		return nil, nil, pgerror.New(pgerror.DatatypeMismatch, "cannot subscript type %s because it does not support subscripting", t.WithMod(-1))
-	case !isArray || isSlice:
+	case isArray && isSlice:
 		partType = t
 	}
 	indexes, err := f.indexes(path[0], isArray)

@@ -39,7 +39,7 @@ ssmr-server migrate cutover --fail-back`,
 			Long: `List every object that ssmr would reject and every missing prerequisite, each with what to do.
 The command only reads the source. It tries the schema in the target, in a transaction that
 it rolls back. It fails unless all findings are warnings.`,
-			Example: "ssmr-server migrate check --skip 'EXTENSION hstore' --skip '*audit_log*'",
+			Example: "ssmr-server migrate check --skip 'EXTENSION postgis' --skip '*audit_log*'",
 		}, environ, migrateFlags{skip: true}, (*migrate.Migration).Check),
 		withMigration(&cobra.Command{
 			Use:   "run",

@@ -9,6 +9,8 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr/geofn"
 	"github.com/ssmr/ssmr/internal/sql/expr/sqlfn"
 	"github.com/ssmr/ssmr/internal/sql/expr/systemfn"
+	"github.com/ssmr/ssmr/internal/sql/extension"
+	"github.com/ssmr/ssmr/internal/sql/extension/bundled"
 )
 
 // addition lists the OIDs of the built-ins of one feature. Operators are listed by their functions.
@@ -25,10 +27,31 @@ func additions() []addition {
 		{feature: format.InquiryFunctions, functions: oidsOf(systemfn.InquiryFunctions())},
 		{feature: format.PointType, functions: oidsOf(geofn.Functions()), types: []uint32{datum.Point.OID, datum.PointArray.OID}},
 	}
+	for _, x := range bundled.All() {
+		if x.Feature.Version() != 0 {
+			list = append(list, additionOf(x))
+		}
+	}
 	for _, f := range pretendFunctions() {
 		list = append(list, addition{feature: format.AllOf(format.Supported().Max), functions: []uint32{f.ID}})
 	}
 	return list
+}
+
+func additionOf(x *extension.Extension) addition {
+	a := addition{feature: x.Feature}
+	for _, f := range x.Functions {
+		a.functions = append(a.functions, f.ID)
+	}
+	for _, f := range x.Aggregates {
+		a.functions = append(a.functions, f.ID)
+	}
+	for _, t := range datum.BuiltinTypes() {
+		if t.Extension() == x.Name {
+			a.types = append(a.types, t.OID)
+		}
+	}
+	return a
 }
 
 func oidsOf(functions []sqlfn.Def) (list []uint32) {

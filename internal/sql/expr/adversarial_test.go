@@ -13,6 +13,9 @@ import (
 
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr/sqlfn"
+	"github.com/ssmr/ssmr/internal/sql/extension/hstore"
+	"github.com/ssmr/ssmr/internal/sql/extension/ltree"
+	"github.com/ssmr/ssmr/internal/sql/extension/vector"
 )
 
 // The tests in this file call every built-in function, operator and cast with the largest and most unusual
@@ -115,6 +118,20 @@ func hostileValues(t testing.TB, typ datum.Type, size hostileSize) []datum.Datum
 		return texts("0/0", "FFFFFFFF/FFFFFFFF")
 	case datum.Point.OID:
 		return texts("(0,0)", "(1.7e308,-1.7e308)", "(5e-324,NaN)", "(Infinity,-Infinity)")
+	case hstore.Type.OID:
+		var many strings.Builder
+		for i := range size.bytes / 32 {
+			fmt.Fprintf(&many, "a%d=>%d,", i, i)
+		}
+		return texts("", "a=>NULL", many.String(), "a=>"+strings.Repeat(`\\`, size.bytes/2))
+	case ltree.Type.OID:
+		return texts("", "a", strings.Repeat("a.", min(size.bytes/2, 65534))+"b", strings.Repeat(strings.Repeat("a_", 500)+".", size.bytes/1001)+"a")
+	case ltree.PatternType.OID:
+		return texts("*", strings.Repeat("*.a.", 30000)+"c", "*."+strings.Repeat(strings.Repeat("b_", 500)+"%@|", 150)+"c.*")
+	case ltree.TextQueryType.OID:
+		return texts("a", strings.Repeat("c_b%@ | ", 1000)+"c", strings.Repeat("!", 1000)+"a")
+	case vector.Type.OID, vector.HalfType.OID:
+		return texts("[0]", "["+strings.Repeat("65504,", 15999)+"-1e-7]")
 	case datum.MACAddr.OID:
 		return texts("00:00:00:00:00:00", "ff:ff:ff:ff:ff:ff")
 	case datum.TimeTZ.OID:

@@ -3,6 +3,7 @@ package expr
 import (
 	"context"
 	"encoding/binary"
+	"slices"
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/lib/wire"
@@ -46,12 +47,7 @@ type AggregateFunction struct {
 
 // IsAggregate reports whether name is the name of an aggregate function.
 func IsAggregate(name string) bool {
-	for i := range aggfn.Aggregates {
-		if aggfn.Aggregates[i].Name == name {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(allAggregates(), func(a aggfn.Def) bool { return a.Name == name })
 }
 
 // NewAggregate builds a call of an aggregate function. star is true for count(*). It fails with the same errors as

@@ -24,8 +24,8 @@ func aggregateFunction(r *aggfn.Def, c overloadCandidate) *AggregateFunction {
 }
 
 func aggregateByID(id uint32) (overloadCandidate, *AggregateFunction) {
-	for i := range aggfn.Aggregates {
-		if r := &aggfn.Aggregates[i]; r.ID == id {
+	for i := range allAggregates() {
+		if r := &allAggregates()[i]; r.ID == id {
 			c := aggregateCandidate(r)
 			return c, aggregateFunction(r, c)
 		}
@@ -36,8 +36,8 @@ func aggregateByID(id uint32) (overloadCandidate, *AggregateFunction) {
 func resolveAggregate(name string, star bool, args []datum.Type) (overloadCandidate, *AggregateFunction, error) {
 	var list []overloadCandidate
 	rows := map[uint32]*aggfn.Def{}
-	for i := range aggfn.Aggregates {
-		r := &aggfn.Aggregates[i]
+	for i := range allAggregates() {
+		r := &allAggregates()[i]
 		if r.Name != name || (r.Args == "*") != star {
 			continue
 		}

@@ -4,13 +4,21 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr/arrayfn"
 	"github.com/ssmr/ssmr/internal/sql/expr/sqlfn"
+	"github.com/ssmr/ssmr/internal/sql/extension/hstore"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 )
 
 // NewElementAssignment builds the new column value for UPDATE ... SET column[index] = value. The first argument is
-// the original array or jsonb, and the result is a copy with one element replaced. The new element must already have
+// the original array, jsonb or hstore, and the result is a copy with one element replaced. The new element must already have
 // the element type.
 func NewElementAssignment(whole, value Expr, indexes []Expr) (Expr, error) {
+	if whole.Type() == hstore.Type {
+		key, err := hstoreKey(indexes)
+		if err != nil {
+			return nil, err
+		}
+		return NewFunction(hstore.AssignFunction, whole, key, value)
+	}
 	name, of := "array_assigned", datum.Int4
 	if whole.Type() == datum.JSONB {
 		name, of = "jsonb_assigned", datum.Text
@@ -36,8 +44,8 @@ func NewElementAssignment(whole, value Expr, indexes []Expr) (Expr, error) {
 // the first array, in which the elements within the bounds are replaced by those of the second array. The bounds
 // have the same layout as Slice.Bounds.
 func NewSliceAssignment(whole, part Expr, bounds []Expr) (Expr, error) {
-	if whole.Type() == datum.JSONB {
-		return NewSlice(whole) // returns the error that jsonb does not support slices
+	if !whole.Type().IsArray() {
+		return NewSlice(whole) // returns the error that the type does not support slices
 	}
 	bounds, err := arrayIndexes(bounds)
 	if err != nil {

@@ -1,10 +1,12 @@
 package expr
 
 import (
+	"slices"
 	"strings"
 	"sync"
 
 	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr/aggfn"
 	"github.com/ssmr/ssmr/internal/sql/expr/arrayfn"
 	"github.com/ssmr/ssmr/internal/sql/expr/bitfn"
 	"github.com/ssmr/ssmr/internal/sql/expr/castfn"
@@ -23,6 +25,8 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr/systemfn"
 	"github.com/ssmr/ssmr/internal/sql/expr/textfn"
 	"github.com/ssmr/ssmr/internal/sql/expr/timefn"
+	"github.com/ssmr/ssmr/internal/sql/extension"
+	"github.com/ssmr/ssmr/internal/sql/extension/bundled"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 )
 
@@ -71,10 +75,36 @@ func buildRegistry() *builtinRegistry {
 	for line := range strings.Lines(castTable) {
 		t.addCast(strings.Fields(line))
 	}
+	for _, x := range bundled.All() {
+		t.addExtension(x)
+	}
 	return t
 }
 
-func (t *builtinRegistry) addFunction(f *sqlfn.Def) {
+func (t *builtinRegistry) addExtension(x *extension.Extension) {
+	for _, f := range x.Functions {
+		fn := t.addFunction(&f.Def)
+		fn.Extension = x.Name
+		for _, op := range f.Operators {
+			key := operatorKey{op, len(fn.Args)}
+			t.operators[key] = append(t.operators[key], overloadCandidate{fn, fn.Args})
+		}
+	}
+	for _, c := range x.Casts {
+		t.casts[castKey{tableType(c.From).OID, tableType(c.To).OID}] = castEntry{castContext(c.Context), byFunction, c.Convert}
+	}
+}
+
+// allAggregates returns the definitions of all aggregate functions, including those of extensions.
+var allAggregates = sync.OnceValue(func() []aggfn.Def {
+	list := slices.Clone(aggfn.Aggregates[:])
+	for _, x := range bundled.All() {
+		list = append(list, x.Aggregates...)
+	}
+	return list
+})
+
+func (t *builtinRegistry) addFunction(f *sqlfn.Def) *Overload {
 	o := &Overload{ID: f.ID, Name: f.Name, Strict: true, Supported: f.Impl != nil, impl: f.Impl}
 	if f.Args != "" {
 		for a := range strings.SplitSeq(f.Args, ",") {
@@ -103,6 +133,7 @@ func (t *builtinRegistry) addFunction(f *sqlfn.Def) {
 	if !hidden {
 		t.byName[f.Name] = append(t.byName[f.Name], o)
 	}
+	return o
 }
 
 // addOperator adds a line of operatorTable, whose fields are "op left right function". left is - for a prefix
@@ -130,13 +161,7 @@ func (t *builtinRegistry) addCast(f []string) {
 	if len(f) != 3 {
 		return
 	}
-	e := castEntry{context: Explicit}
-	switch f[2][0] {
-	case 'i':
-		e.context = Implicit
-	case 'a':
-		e.context = Assignment
-	}
+	e := castEntry{context: castContext(f[2][0])}
 	switch f[2][1] {
 	case 'f':
 		e.method, e.fn = byFunction, castFunctionOf(f[0], f[1])
@@ -147,6 +172,17 @@ func (t *builtinRegistry) addCast(f []string) {
 		e.method = byText
 	}
 	t.casts[castKey{tableType(f[0]).OID, tableType(f[1]).OID}] = e
+}
+
+// castContext converts a value of pg_cast.castcontext.
+func castContext(letter byte) CoercionContext {
+	switch letter {
+	case 'i':
+		return Implicit
+	case 'a':
+		return Assignment
+	}
+	return Explicit
 }
 
 // tableType returns the type for a name used in the function, operator and cast tables.

@@ -49,6 +49,8 @@ type Overload struct {
 	// Supported is false for PostgreSQL functions that ssmr does not implement. They are listed so that a call
 	// fails with "not supported" instead of "does not exist".
 	Supported bool
+	// Extension names the extension that has registered the function, if any. See also bundled.OfFunction.
+	Extension string
 
 	impl  any  // an sqlfn.Implementation
 	byRow bool // see EvaluateByRow

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr/sqlfn"
+	"github.com/ssmr/ssmr/internal/sql/extension/bundled"
 	"github.com/ssmr/ssmr/internal/sql/sqlquote"
 )
 
@@ -258,7 +259,7 @@ func (e *Const) format(p *printer) {
 // sqlType returns the name of a type in a form that parses back to the same type.
 func (p *printer) sqlType(t datum.Type) string {
 	if p.names != nil && t.IsUserDefined() {
-		return p.names.NameOf(datum.RegType, t.OID)
+		return t.AddModifier(p.names.NameOf(datum.RegType, t.OID))
 	}
 	switch t {
 	case datum.Char:
@@ -375,7 +376,7 @@ func (p *printer) operator(name string, fn *Overload) string {
 	case fn.Args[0].IsCIText():
 		return names.OperatorName("citext", name)
 	}
-	return names.OperatorName(ExtensionOf(fn.Name), name)
+	return names.OperatorName(bundled.OfFunction(fn.Name), name)
 }
 
 func isConst(e Expr) bool {

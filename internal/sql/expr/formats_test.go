@@ -101,7 +101,7 @@ func TestFormatOfFunctions(t *testing.T) {
 			functions = append(functions, fmt.Sprintf("%d %s%v %d", id, fn.Name, args, fn.Result.OID))
 		}
 	}
-	for _, a := range slices.Concat(aggfn.Aggregates[:], aggfn.OrderedSets[:]) {
+	for _, a := range slices.Concat(allAggregates(), aggfn.OrderedSets[:]) {
 		aggregates = append(aggregates, fmt.Sprintf("%d %s(%s) state (%s)", a.ID, a.Name, a.Args, a.Partial))
 	}
 	g.Lines("functions", functions...)

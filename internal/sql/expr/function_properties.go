@@ -3,31 +3,9 @@ package expr
 import (
 	"slices"
 	"strings"
-)
 
-// ExtensionOf returns the name of the extension that a function belongs to, or "" if there is none.
-func ExtensionOf(function string) string {
-	switch function {
-	case "digest", "hmac", "crypt", "gen_salt", "gen_random_bytes", "gen_random_uuid":
-		return "pgcrypto"
-	case "show_trgm", "similarity", "similarity_op", "similarity_dist", "show_limit", "set_limit":
-		return "pg_trgm"
-	case "levenshtein", "levenshtein_less_equal", "soundex", "text_soundex", "difference", "metaphone", "dmetaphone", "dmetaphone_alt":
-		return "fuzzystrmatch"
-	case "moddatetime", "unaccent":
-		return function
-	case "pg_stat_statements", "pg_stat_statements_reset":
-		return "pg_stat_statements"
-	}
-	switch strings.TrimPrefix(function, "strict_") {
-	case "word_similarity", "word_similarity_op", "word_similarity_commutator_op", "word_similarity_dist_op", "word_similarity_dist_commutator_op":
-		return "pg_trgm"
-	}
-	if strings.HasPrefix(function, "uuid_generate_") || strings.HasPrefix(function, "uuid_ns_") || function == "uuid_nil" {
-		return "uuid-ossp"
-	}
-	return ""
-}
+	"github.com/ssmr/ssmr/internal/sql/extension/hstore"
+)
 
 // GeneratesUniqueValue reports whether every evaluation of x returns a globally unique value, which is the case for
 // a random UUID.
@@ -44,7 +22,7 @@ func IsInternal(name string) bool {
 	switch name {
 	case "json_elements", "json_elements_text", "json_keys", "json_names", "json_values", "json_texts",
 		"json_objects", "jsonb_objects", "json_record", "json_field", "json_array_of_texts", "json_array_of_values",
-		"jsonb_elements", "jsonb_elements_text", "jsonb_keys", "jsonb_names", "jsonb_values", "jsonb_texts", "regexp_all", "array_assigned", "slice_assigned", "jsonb_assigned",
+		"jsonb_elements", "jsonb_elements_text", "jsonb_keys", "jsonb_names", "jsonb_values", "jsonb_texts", "regexp_all", "array_assigned", "slice_assigned", "jsonb_assigned", hstore.AssignFunction,
 		"row_key", "row_key_part", "row_key_parts", "row_value", "row_values", "row_version", "cursor_key", "in_bloom",
 		"collation_key", "collation_keys", "collation_value", "collation_values", "collation_clause", "collation_index_key", "collation_locale":
 		return true

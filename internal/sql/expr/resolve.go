@@ -1,6 +1,7 @@
 package expr
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/sql/datum"
@@ -179,6 +180,7 @@ func chooseOverload(list []overloadCandidate, args []datum.Type) (c overloadCand
 			fit = append(fit, c)
 		}
 	}
+	fit = withoutUnrelatedExtensions(fit, args)
 	if len(fit) <= 1 {
 		if len(fit) == 1 {
 			c = fit[0]
@@ -213,6 +215,16 @@ func chooseOverload(list []overloadCandidate, args []datum.Type) (c overloadCand
 		}
 	}
 	return chooseByKnownType(fit, args)
+}
+
+// withoutUnrelatedExtensions removes the candidates of extensions if others remain, unless an argument has an extension's type.
+// Otherwise an extension that the database does not use could make a call ambiguous, such as $1 ? 'key'.
+func withoutUnrelatedExtensions(list []overloadCandidate, args []datum.Type) []overloadCandidate {
+	if slices.ContainsFunc(args, func(t datum.Type) bool { return t.Extension() != "" && !t.IsCIText() }) ||
+		!slices.ContainsFunc(list, func(c overloadCandidate) bool { return c.fn.Extension == "" }) {
+		return list
+	}
+	return slices.DeleteFunc(list, func(c overloadCandidate) bool { return c.fn.Extension != "" })
 }
 
 // highestScoring returns the candidates with the highest score.

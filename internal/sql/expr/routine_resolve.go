@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/sql/datum"
-	"github.com/ssmr/ssmr/internal/sql/expr/aggfn"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 )
 
@@ -35,8 +34,8 @@ func ChooseFunction(name string, args []datum.Type, user []UserCandidate, builti
 			list = append(list, c)
 		}
 	}
-	for i := range aggfn.Aggregates {
-		if def := &aggfn.Aggregates[i]; def.Name == name {
+	for i := range allAggregates() {
+		if def := &allAggregates()[i]; def.Name == name {
 			if c := aggregateCandidate(def); len(c.args) == len(args) {
 				list = append(list, c)
 			}

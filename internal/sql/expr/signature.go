@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/sql/datum"
-	"github.com/ssmr/ssmr/internal/sql/expr/aggfn"
 )
 
 // Signature describes how a function, operator or aggregate is called.
@@ -52,8 +51,8 @@ func Signatures() []Signature {
 			}
 		}
 	}
-	for i := range aggfn.Aggregates {
-		c := aggregateCandidate(&aggfn.Aggregates[i])
+	for i := range allAggregates() {
+		c := aggregateCandidate(&allAggregates()[i])
 		list = append(list, Signature{c.fn.ID, c.fn.Name, AggregateSignature, c.args, false, c.fn.Result, Immutable, false})
 	}
 	slices.SortFunc(list, func(a, b Signature) int {

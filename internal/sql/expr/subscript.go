@@ -4,6 +4,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr/arrayfn"
 	"github.com/ssmr/ssmr/internal/sql/expr/sqlfn"
+	"github.com/ssmr/ssmr/internal/sql/extension/hstore"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 )
 
@@ -31,6 +32,13 @@ func NewSubscript(array Expr, indexes ...Expr) (Expr, error) {
 		}
 		if array.Type() == datum.Point && len(indexes) == 1 {
 			return coordinateOf(array, indexes)
+		}
+		if array.Type() == hstore.Type {
+			key, err := hstoreKey(indexes)
+			if err != nil {
+				return nil, err
+			}
+			return NewFunction(hstore.FetchFunction, array, key)
 		}
 		if array.Type() != datum.JSONB {
 			return nil, notSubscripted(array)
@@ -66,6 +74,29 @@ func NewSubscript(array Expr, indexes ...Expr) (Expr, error) {
 	return makeSubscript(array, indexes, t)
 }
 
+// AssignableElement returns the type of the part of a value that a subscript selects in an assignment. It returns false if
+// the type allows no such assignment.
+func AssignableElement(t datum.Type) (datum.Type, bool) {
+	switch t.OID {
+	case datum.JSONB.OID:
+		return t, true
+	case hstore.Type.OID:
+		return datum.Text, true
+	}
+	return t.Elem()
+}
+
+func errHstoreSubscripts() error {
+	return pgerror.New(pgerror.FeatureNotSupported, "hstore allows only one subscript")
+}
+
+func hstoreKey(indexes []Expr) (Expr, error) {
+	if len(indexes) != 1 {
+		return nil, errHstoreSubscripts()
+	}
+	return Coerce(indexes[0], datum.Text, Assignment)
+}
+
 // coordinateOf builds point[index], which selects x for 0 and y for 1.
 func coordinateOf(point Expr, indexes []Expr) (Expr, error) {
 	indexes, err := arrayIndexes(indexes)
@@ -96,6 +127,9 @@ func NewSlice(array Expr, bounds ...Expr) (Expr, error) {
 	if !array.Type().IsArray() {
 		if array.Type() == datum.JSONB {
 			return nil, pgerror.New(pgerror.DatatypeMismatch, "jsonb subscript does not support slices")
+		}
+		if array.Type() == hstore.Type {
+			return nil, errHstoreSubscripts()
 		}
 		return nil, notSubscripted(array)
 	}

@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/sql/datum"
-	"github.com/ssmr/ssmr/internal/sql/expr/aggfn"
 	"github.com/ssmr/ssmr/internal/sql/expr/sqlfn"
 	"github.com/ssmr/ssmr/internal/sql/expr/textfn"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -51,6 +50,11 @@ func samples(t *testing.T) map[uint32][]datum.Datum {
 		"tsquery":     {"", "a", "!a", "a:*A & !b | abc", "a <-> (abc | !b)"},
 		"regconfig":   {"simple", "english", "0"}, "regdictionary": {"simple", "german_stem", "0"},
 		"_char": {"{}", "{a,B}", "{x}", "{NULL}"}, "_float4": {"{}", "{0,-1,0.5,1}", "{2,NaN,1,1}", "{1,1,1,NULL}"},
+		"hstore": {"", "a=>1", `a=>NULL, ""=>t, "b c"=>"\"", abc=>1e5`},
+		"ltree":  {"", "a", "a.b_c.É"}, "_ltree": {"{}", "{a,a.b}", "{NULL}", "{{a},{b}}"},
+		"lquery": {"*", "a.*{1,2}", "!a|B@*%{,3}"}, "_lquery": {"{}", "{a,*.b}", "{NULL}"},
+		"ltxtquery": {"a", "!a & (b% | É@*)"},
+		"vector":    {"[0]", "[1,-2]", "[3e38,1e-45]"}, "halfvec": {"[0]", "[1,-2]", "[65504,6e-8]"},
 		"citext": {"", "a", "Ab", "É", "ab,AB", "a%"},
 		"tid":    {"(0,1)", "(4294967295,65535)", "(x)", "(x01610001)"},
 		"_tid":   {"{}", `{"(0,1)",NULL,"(x01610001)"}`},
@@ -215,8 +219,8 @@ func TestBuiltinTablesAreComplete(t *testing.T) {
 			}
 		}
 	}
-	for i, a := range aggfn.Aggregates {
-		for _, b := range aggfn.Aggregates[:i] {
+	for i, a := range allAggregates() {
+		for _, b := range allAggregates()[:i] {
 			if a.ID == b.ID {
 				t.Errorf("aggregate %d is declared twice", a.ID)
 			}

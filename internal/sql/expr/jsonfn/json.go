@@ -1,6 +1,7 @@
 package jsonfn
 
 import (
+	"iter"
 	"math"
 	"strconv"
 	"strings"
@@ -295,6 +296,11 @@ func WriteValue(w *sqlfn.TextBuilder, v datum.Datum, t datum.Type) {
 	case datum.KindDate, datum.KindTimestamp, datum.KindTimestampTZ:
 		w.JSONString(isoText(w.Env, v, t))
 		return
+	case datum.KindBytes:
+		if fields := t.Fields(); fields != nil {
+			WriteObject(w, fields(v.ByteString()), func(field datum.Datum) { WriteValue(w, field, datum.Text) })
+			return
+		}
 	}
 	s, err := w.Env.TextOf(v, t)
 	switch {
@@ -305,6 +311,24 @@ func WriteValue(w *sqlfn.TextBuilder, v datum.Datum, t datum.Type) {
 	default:
 		w.JSONString(s)
 	}
+}
+
+// WriteObject writes an object. It calls writeValue for the value of each field.
+func WriteObject(w *sqlfn.TextBuilder, fields iter.Seq2[string, datum.Datum], writeValue func(datum.Datum)) {
+	w.Byte('{')
+	separator := ""
+	for name, v := range fields {
+		w.Write(separator)
+		w.JSONString(name)
+		w.Write(": ")
+		writeValue(v)
+		w.Spend(sqlfn.CallWork)
+		if w.Err != nil {
+			return
+		}
+		separator = ", "
+	}
+	w.Byte('}')
 }
 
 // numberText reports whether a number can be written in JSON without quotes.
@@ -445,6 +469,11 @@ func WriteField(w *sqlfn.TextBuilder, name datum.Datum, nameType datum.Type, v d
 		s = isoText(w.Env, name, nameType)
 	case datum.KindBool:
 		s = strconv.FormatBool(name.Bool())
+	case datum.KindBytes:
+		if nameType.Fields() == nil {
+			break
+		}
+		fallthrough
 	case datum.KindArray, datum.KindRecord, datum.KindJSON, datum.KindJSONB:
 		err = ErrInvalidArgument("key value must be scalar, not array, composite, or json")
 	}

@@ -87,6 +87,9 @@ func formatType(env *sqlfn.Env, _ sqlfn.Call, a []datum.Datum) (datum.Datum, err
 		}
 		if env.Format != nil && env.Format.Names != nil {
 			if name := env.Format.Names.NameOf(datum.RegType, uint32(a[0].Int())); name != "" {
+				if !a[1].IsNull() {
+					name = t.WithMod(int32(a[1].Int())).AddModifier(name)
+				}
 				return sqlfn.CheckedText(name)
 			}
 		}

@@ -14,11 +14,16 @@ const (
 	JSONBPaths              // jsonb_path_ops
 	Trigram                 // gin_trgm_ops and gist_trgm_ops
 	TextSearch              // tsvector_ops
+
+	firstExtensionClass
 )
 
 // ClassOf returns the class of a key of an inverted index, given the index's access method and the key's declared
 // operator class and type.
 func ClassOf(method, operators string, t datum.Type) Class {
+	if c := extensionClass(method, operators, t); c != None {
+		return c
+	}
 	switch {
 	case operators == "gin_trgm_ops" || operators == "gist_trgm_ops":
 		if isText(t) || t.Is(datum.Char) || t.IsCIText() {
@@ -78,6 +83,9 @@ const (
 // Operator returns the operator that a call of a built-in function with two arguments stands for, or 0 if the class
 // does not serve it. commuted means that the index key is the second argument. For equality, see ServesEquality.
 func (c Class) Operator(function string, commuted bool) Operator {
+	if x := c.extension(); x != nil && function != "" {
+		return extensionOperator(x, function, commuted)
+	}
 	var op, reversed Operator
 	switch json := c == JSONB || c == JSONBPaths; {
 	case c == Array && function == "arraycontains":

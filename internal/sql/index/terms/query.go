@@ -21,6 +21,8 @@ func Clauses(key int, c Class, op Operator, operand datum.Datum, threshold float
 	switch {
 	case operand.IsNull():
 		q.requireAny(nil)
+	case c.extension() != nil:
+		q.extension(c.extension(), op, operand)
 	case c == Scalar:
 		if term, ok := valueTerm(operand); ok {
 			q.require(term)

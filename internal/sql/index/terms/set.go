@@ -55,6 +55,9 @@ func (s *Set) Add(key int, c Class, v datum.Datum) bool {
 		return len(s.terms) <= MaxTerms && s.bytes <= maxSetBytes && s.work <= maxWork
 	}
 	// While a table is rewritten, a value can still have its column's former type.
+	if x := c.extension(); x != nil {
+		return x.Of(v, add)
+	}
 	switch c {
 	case Scalar:
 		term, ok := valueTerm(v)
