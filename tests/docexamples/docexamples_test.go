@@ -62,6 +62,7 @@ func TestDocuments(t *testing.T) {
 		"guides/security.md",
 		"guides/tenants.md",
 		"guides/text-search.md",
+		"guides/extension-types.md",
 		"reference/imitations.md",
 		"reference/sql.md",
 		"reference/system-views.md",

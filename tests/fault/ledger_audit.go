@@ -49,6 +49,10 @@ func (l *ledger) auditQueries(catalog bool) []string {
 		when(l.triggers, "SELECT 'pages missed by the trigger of document', id, coalesce(d.pages, 0) - coalesce(t.pages, 0) "+
 			"FROM ledger_document d FULL JOIN ledger_tally t USING (id)"),
 		when(l.localIndexes, viaIndex("folder")),
+		when(l.localIndexes, "SELECT 'difference between a scan and a lookup of a path', 0, (SELECT count(*) FROM ledger_document "+
+			"WHERE folder + 0 = 1 AND pages IS NOT NULL) - (SELECT count(*) FROM ledger_document WHERE "+documentPath+" <@ 'f1')"),
+		when(l.localIndexes, "SELECT 'difference between a scan and a lookup of an attribute', 0, (SELECT count(*) FROM ledger_document "+
+			"WHERE pages + 0 = 1) - (SELECT count(*) FROM ledger_document WHERE "+documentAttributes+" @> 'pages=>1')"),
 		when(l.uniqueIndexes, viaIndex("label")),
 		when(l.globalIndexes, viaIndex("pages")),
 		when(l.collatedIndex, fmt.Sprintf("SELECT 'difference between a scan and a page of the collated index', 0, "+

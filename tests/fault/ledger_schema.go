@@ -92,6 +92,12 @@ LANGUAGE sql STABLE AS 'SELECT id, code, balance FROM ledger_account WHERE id >=
 // documentTitle is the key of the collated index. Its order differs from that of its bytes.
 const documentTitle = `(translate(pages::text || label::text, '0123456789', 'aBcDéFgHiJ') COLLATE "en-x-icu")`
 
+// The keys of inverted indexes whose terms extensions define.
+const (
+	documentPath       = `text2ltree('f' || folder || '.p' || pages)`
+	documentAttributes = `hstore('pages', pages::text)`
+)
+
 // tallyFunction keeps the number of pages of all documents in ledger_tally.
 const tallyFunction = `CREATE FUNCTION ledger_count_pages() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN
@@ -134,6 +140,10 @@ func (l *ledger) setup(ctx context.Context, conn *pgx.Conn, w *workloadEnv) erro
 	script = append(script,
 		when(l.uniqueIndexes, "CREATE UNIQUE INDEX ON ledger_document (folder, (id % 32))"),
 		when(l.localIndexes, "CREATE INDEX ON ledger_document (folder)"),
+		when(l.localIndexes, "CREATE EXTENSION IF NOT EXISTS ltree"),
+		when(l.localIndexes, "CREATE EXTENSION IF NOT EXISTS hstore"),
+		when(l.localIndexes, "CREATE INDEX ON ledger_document USING gist ("+documentPath+")"),
+		when(l.localIndexes, "CREATE INDEX ON ledger_document USING gin ("+documentAttributes+")"),
 		when(l.localIndexes, "CREATE INDEX ON ledger_account (balance)"),
 		when(l.localIndexes, "CREATE INDEX ON ledger_entry (currency) WHERE amount > 3"),
 		when(l.globalIndexes, "CREATE INDEX ON ledger_document (pages) WITH (scope = 'global')"),

@@ -68,7 +68,7 @@ func TestRandomStatements(t *testing.T) {
 		r.history = file
 	}
 	conn := harness.Connect(t, cluster.Nodes[0])
-	harness.MustExec(t, conn, "CREATE EXTENSION citext")
+	harness.MustExec(t, conn, "CREATE EXTENSION citext; CREATE EXTENSION hstore; CREATE EXTENSION ltree; CREATE EXTENSION vector")
 	for _, sql := range newGenerator(testrand.Seed(t), 0).begin("victim0") { // a failed setup would silently weaken the test
 		harness.MustExec(t, conn, sql)
 	}

@@ -10,6 +10,9 @@ import (
 
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/extension/hstore"
+	"github.com/ssmr/ssmr/internal/sql/extension/ltree"
+	"github.com/ssmr/ssmr/internal/sql/extension/vector"
 )
 
 // oddValues maps type OIDs to edge-case expressions that are likely to expose bugs. # is replaced by a random size.
@@ -32,13 +35,19 @@ var oddValues = map[uint32][]string{
 	datum.QuotedChar.OID: {"''", "'r'", "'é'"}, datum.XID.OID: {"'0'", "'4294967295'"}, datum.CID.OID: {"'0'"},
 	datum.RegClass.OID: {"'0'", "'1259'", "'pg_class'", "'nope'"}, datum.OIDVector.OID: {"''", "'1 2 4294967295'"},
 	datum.NodeTree.OID: {"NULL"}, datum.ACLItem.OID: {"NULL"},
-	datum.Name.OID:  {"''", "'name'", "'UTF8'", "repeat('n', #)"},
-	datum.Bytea.OID: {`''`, `'\x00ff'`, `decode(repeat('ff', #), 'hex')`, `convert_to(repeat('a\', #), 'UTF8')`},
-	datum.UUID.OID:  {"'00000000-0000-0000-0000-000000000000'", "'ffffffff-ffff-ffff-ffff-ffffffffffff'"},
-	datum.TID.OID:   {"'(0,1)'", "'(x)'", "'(x0161ff0001)'"},
-	datum.Point.OID: {"'(0,0)'", "'(1.7e308,-5e-324)'", "'(NaN,Infinity)'"},
-	datum.Inet.OID:  {"'1.2.3.4/8'", "'::'", "'255.255.255.255'"},
-	datum.Bit.OID:   {"B'1'", "repeat('10', 50000)::varbit::bit(100000)"}, datum.TimeTZ.OID: {"'00:00+15:59'", "'24:00-15:59'"},
+	datum.Name.OID:          {"''", "'name'", "'UTF8'", "repeat('n', #)"},
+	datum.Bytea.OID:         {`''`, `'\x00ff'`, `decode(repeat('ff', #), 'hex')`, `convert_to(repeat('a\', #), 'UTF8')`},
+	datum.UUID.OID:          {"'00000000-0000-0000-0000-000000000000'", "'ffffffff-ffff-ffff-ffff-ffffffffffff'"},
+	datum.TID.OID:           {"'(0,1)'", "'(x)'", "'(x0161ff0001)'"},
+	hstore.Type.OID:         {"''", "'a=>NULL, b=>1'", "'a=>' || repeat('x', #)", "repeat('a=>1,', #)"},
+	ltree.Type.OID:          {"''", "'a.b_c'", "repeat('a.', #) || 'b'"},
+	ltree.PatternType.OID:   {"'*'", "'!a|B@*%{,3}.*'", "repeat('*.a.', #) || 'c'"},
+	ltree.TextQueryType.OID: {"'a & !b%'", "repeat('!', #) || 'a'"},
+	vector.Type.OID:         {"'[0]'", "'[3e38,-1e-45]'", "'[' || repeat('1,', #) || '1]'"},
+	vector.HalfType.OID:     {"'[0]'", "'[65504,-6e-8]'", "'[' || repeat('1,', #) || '1]'"},
+	datum.Point.OID:         {"'(0,0)'", "'(1.7e308,-5e-324)'", "'(NaN,Infinity)'"},
+	datum.Inet.OID:          {"'1.2.3.4/8'", "'::'", "'255.255.255.255'"},
+	datum.Bit.OID:           {"B'1'", "repeat('10', 50000)::varbit::bit(100000)"}, datum.TimeTZ.OID: {"'00:00+15:59'", "'24:00-15:59'"},
 	datum.CIDR.OID: {"'1.2.0.0/16'", "'::/0'", "'255.255.255.255/32'"}, datum.MACAddr.OID: {"'00:00:00:00:00:00'"},
 	datum.Date.OID: {"'2000-02-29'", "'4713-01-01 BC'", "'5874897-12-31'", "'infinity'", "'-infinity'"},
 	datum.Time.OID: {"'00:00'", "'24:00'", "'23:59:59.999999'"},

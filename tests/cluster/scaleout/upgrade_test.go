@@ -30,6 +30,7 @@ var gatedStatements = []string{
 	"ALTER CLUSTER SET (auto_balance = off)",
 	"LIMIT ALL SCHEMAS SET (rate_limit = 1000000)",
 	"CREATE TABLE pin (at point)",
+	"CREATE EXTENSION hstore",
 	"CREATE TABLE IF NOT EXISTS address (city text, zip text); CREATE STATISTICS by_place ON city, zip FROM address",
 	"CREATE VIEW unnamed AS SELECT * FROM (SELECT 1)",
 }

@@ -174,6 +174,16 @@ CREATE TABLE located (
 INSERT INTO located VALUES (1, '(1.5,-2)', 129600);
 CREATE STATISTICS located_days (dependencies) ON seconds, day FROM located;
 
+-- The types of extensions, with their indexes.
+CREATE EXTENSION hstore;
+CREATE EXTENSION ltree;
+CREATE EXTENSION vector;
+CREATE TABLE extended (path ltree PRIMARY KEY, attrs hstore, embedding vector(2), small halfvec, pattern lquery, words ltxtquery);
+CREATE INDEX ON extended USING gist (path);
+CREATE INDEX ON extended USING gin (attrs);
+CREATE INDEX extended_nearest ON extended USING hnsw (embedding vector_l2_ops) WITH (m = 8);
+INSERT INTO extended VALUES ('a.b', 'k=>v, n=>NULL', '[1.5,-2]', '[0.5]', 'a.*', 'a & !c');
+
 \connect other;
 CREATE TABLE elsewhere (id integer PRIMARY KEY);
 INSERT INTO elsewhere VALUES (1);

@@ -16,7 +16,7 @@ type LogicalPostgres struct {
 
 // StartLogicalPostgres starts a server, and stops it when the test ends.
 func StartLogicalPostgres(r Reporter) *LogicalPostgres {
-	p := &LogicalPostgres{Address: startPostgres(r, 1, "wal_level = logical\n")}
+	p := &LogicalPostgres{Address: startPostgres(r, postgresBin(), 1, "wal_level = logical\n")}
 	p.tools = &postgres{r: r, bin: postgresBin(), credential: unprivileged(r, r.TempDir())}
 	host, port, _ := net.SplitHostPort(p.Address)
 	p.data = strings.TrimSpace(p.tools.run("psql", "-h", host, "-p", port, "-U", "postgres", "-XAtc", "SHOW data_directory"))

@@ -29,14 +29,25 @@ func IsolationTester() string {
 // database are named postgres.
 // Each setting is a line for postgresql.conf.
 func StartPostgres(r Reporter, servers int, settings ...string) string {
-	return startPostgres(r, servers, "max_connections = 500\nshared_buffers = '512MB'\nmax_wal_size = '4GB'\n"+strings.Join(settings, "\n")+"\n")
+	return startPostgres(r, postgresBin(), servers, tunedSettings+strings.Join(settings, "\n")+"\n")
+}
+
+const tunedSettings = "max_connections = 500\nshared_buffers = '512MB'\nmax_wal_size = '4GB'\n"
+
+// StartPgvector is like StartPostgres, for one server that has the extension pgvector. The environment variable PGVECTOR_BIN
+// names the directory of its programs. The result is "" if there is no such server.
+func StartPgvector(r Reporter) string {
+	bin := os.Getenv("PGVECTOR_BIN")
+	if _, err := os.Stat(bin); err != nil {
+		return ""
+	}
+	return startPostgres(r, bin, 1, tunedSettings)
 }
 
 // StartDefaultPostgres is like StartPostgres, for one server with the settings that initdb chooses.
-func StartDefaultPostgres(r Reporter) string { return startPostgres(r, 1, "") }
+func StartDefaultPostgres(r Reporter) string { return startPostgres(r, postgresBin(), 1, "") }
 
-func startPostgres(r Reporter, servers int, settings string) string {
-	bin := postgresBin()
+func startPostgres(r Reporter, bin string, servers int, settings string) string {
 	if bin == "" {
 		r.Fatal("no PostgreSQL server is installed (Debian: apt-get install postgresql postgresql-contrib)")
 	}

@@ -68,6 +68,42 @@ func testSimilarityThresholdAppliesToCachedPlans(t *testing.T) {
 	s.want("SELECT count(*) FROM t WHERE name % '8f14e45fc'", "1000")
 }
 
+func TestIndexesOfExtensionsAreUsed(t *testing.T) {
+	testcluster.Run(t, testIndexesOfExtensionsAreUsed)
+}
+
+func testIndexesOfExtensionsAreUsed(t *testing.T) {
+	s := startNode(t, harness.Hash, "--partitions", "2")
+	s.exec(`CREATE EXTENSION hstore; CREATE EXTENSION ltree; CREATE EXTENSION vector;
+		CREATE TABLE t (id int PRIMARY KEY, attrs hstore, path ltree, links ltree[], v vector(1));
+		INSERT INTO t SELECT g, hstore('n', g::text) || hstore('key' || g, NULL) || 'all=>1', text2ltree('top.n' || g || '.leaf'),
+			ARRAY['top', text2ltree('link.n' || g)], ARRAY[g] FROM generate_series(1, 1000) g`)
+	s.exec("CREATE INDEX attrs ON t USING gin (attrs)")
+	s.exec("CREATE INDEX path ON t USING gist (path)")
+	s.exec("CREATE INDEX links ON t USING gist (links)")
+	for _, c := range [][2]string{
+		{"attrs", `attrs @> 'n=>7, all=>1'`},
+		{"attrs", `'key7=>NULL' <@ attrs`},
+		{"attrs", `attrs ? 'key7'`},
+		{"attrs", `attrs ?| '{key7,none}'`},
+		{"attrs", `attrs ?& '{all,key7}'`},
+		{"path", `path <@ 'top.n7'`},
+		{"path", `path @> 'top.n7.leaf.below'`},
+		{"path", `'top.n7' @> path`},
+		{"path", `path = 'top.n7.leaf'`},
+		{"path", `path ~ 'top.n7.*'`},
+		{"path", `path ? '{top.n7.*,none}'`},
+		{"links", `links <@ 'link.n7'::ltree`},
+	} {
+		s.wantLookup(selectIDs+c[1], "7", c[0], 1)
+	}
+	const nearest = "SELECT id FROM t ORDER BY v <-> '[7.2]' LIMIT 1"
+	s.want(nearest, "7")
+	if plan := s.exec("EXPLAIN ANALYZE " + nearest); !strings.Contains(plan, "Gather Merge") {
+		s.Errorf("the partitions do not select the nearest rows: %s", plan)
+	}
+}
+
 func TestInvertedIndexesAreUsed(t *testing.T) { testcluster.Run(t, testInvertedIndexesAreUsed) }
 
 func testInvertedIndexesAreUsed(t *testing.T) {

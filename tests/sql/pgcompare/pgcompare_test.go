@@ -110,7 +110,7 @@ func typeNumber(oid uint32) uint32 {
 
 // fixedScripts lists the scripts that TestMatchesPostgres always runs on each configuration other than single.
 var fixedScripts = map[string][]string{
-	"cluster":  {"aggregates", "constraints", "deferrable", "foreign_keys", "joins", "modify", "referential_sets", "transactions"},
+	"cluster":  {"aggregates", "constraints", "deferrable", "foreign_keys", "hstore", "joins", "ltree", "modify", "referential_sets", "transactions"},
 	"indirect": {"constraints", "foreign_keys", "groups", "modify", "own_writes", "primary_keys", "transactions"},
 	"auto":     {"definitions", "foreign_keys", "modify", "transactions", "trigger_firing"},
 	"tiny":     {"aggregates", "deferred_batches", "joins", "modify", "referential_sets", "trigger_firing", "windows"},
@@ -139,6 +139,24 @@ func TestSerializableMatchesPostgres(t *testing.T) {
 	onConfigurations(t, nightly, func(t *testing.T, s *servers) {
 		s.compareFiles(t, files, nil, "&default_transaction_isolation=serializable")
 	})
+}
+
+// TestMatchesPgvector is like TestMatchesPostgres, with a server that has the extension pgvector.
+func TestMatchesPgvector(t *testing.T) {
+	t.Parallel()
+	for _, c := range configurations {
+		if c.name != single.name && c.name != "cluster" {
+			continue
+		}
+		t.Run(c.name, func(t *testing.T) {
+			peer := harness.StartPgvector(t)
+			if peer == "" {
+				t.Skip("PGVECTOR_BIN names no installation of pgvector")
+			}
+			s := &servers{c.name, c.start(t), peer}
+			s.compareFiles(t, scripts(t, "testdata/pgvector/*.sql"), []string{"vectors"}, "")
+		})
+	}
 }
 
 // compareFiles executes files on both systems. parameters is appended to both connection strings.

@@ -38,6 +38,14 @@ CREATE TABLE tokens (
 CREATE TABLE spelt (a citext CHECK (a = 'X' AND a ~ 'x' AND a = ANY ('{X,Y}')), b text CHECK (b % 'word' AND b <-> 'word' < 1));
 INSERT INTO spelt VALUES ('x', 'words');
 CREATE INDEX ON tokens USING gin (word gin_trgm_ops);
+CREATE EXTENSION hstore SCHEMA shop;
+CREATE EXTENSION ltree;
+CREATE TABLE outline (
+    path ltree PRIMARY KEY CHECK (path <@ 'top' AND nlevel(path) < 9), attrs shop.hstore DEFAULT 'a=>1' CHECK (attrs OPERATOR(shop.?) 'a'));
+CREATE INDEX ON outline USING gist (path);
+CREATE INDEX ON outline USING gin (attrs);
+CREATE VIEW attributes AS SELECT subpath(path, 1) AS below, e.key FROM outline, shop.each(attrs) e;
+INSERT INTO outline VALUES ('top.a', 'a=>"x\"y", b=>NULL');
 CREATE VIEW named AS SELECT uuid_nil() AS none, 'ok'::mood AS m, CAST('{sad}' AS mood[]) AS ms, 1::positive + 1 AS p, 'a'::citext AS c;
 CREATE POLICY of_happy ON tokens USING (owner IN (SELECT id FROM users WHERE mood = 'happy'::mood));
 

@@ -4,6 +4,9 @@ INSERT INTO "Odd Schema"."All ""Types""" VALUES
      '1 year -2 days 3.5 s', 'a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11', '10.0.0.1', '101', '{{1,2},{3,NULL}}', '{"a,b","\"",NULL,"NULL",""}', '(1,"a b")', 7, 'fat:1A cat', 'x'),
     (E'tab\there \\ é', '', NULL, '-Infinity', 1e-30, NULL, 'null', NULL, NULL, NULL, NULL, NULL, NULL, NULL, '{}', NULL, '(,)', 1, NULL, NULL);
 UPDATE "Odd Schema"."All ""Types""" SET n = 2.0, "a key" = upper("a key");
+INSERT INTO outline VALUES ('top', 'a=>NULL'), ('top.a', 'b=>"x\"y"'), ('gone', '');
+UPDATE outline SET path = 'new' || path, attrs = attrs || 'c=>1' WHERE path <@ 'top';
+DELETE FROM outline WHERE path = 'gone';
 SELECT nextval('ticket'), setval('unused', 7, false);
 
 -- Unchanged TOAST values, with a different set of them in each row.

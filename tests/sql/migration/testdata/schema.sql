@@ -1,6 +1,8 @@
 -- A schema with the features that make logical replication difficult. The role app owns the database.
 CREATE EXTENSION citext;
 CREATE EXTENSION pg_trgm;
+CREATE EXTENSION hstore;
+CREATE EXTENSION ltree;
 SET ROLE app;
 CREATE SCHEMA "Odd Schema";
 CREATE TYPE mood AS ENUM ('sad', 'fine');
@@ -37,6 +39,8 @@ CREATE TABLE "Odd Schema"."All ""Types""" (
     ip inet, bits bit(3), grid int[][], words text[], p point2, pos positive DEFAULT 1, v tsvector, c "char",
     PRIMARY KEY ("a key", part) INCLUDE (n)
 );
+CREATE TABLE outline (path ltree PRIMARY KEY, attrs hstore);
+CREATE INDEX ON outline USING gist (path);
 CREATE TABLE tag (post int, name text, PRIMARY KEY (post, name));
 CREATE TABLE audit (what text, detail json, n int);
 ALTER TABLE audit REPLICA IDENTITY FULL;

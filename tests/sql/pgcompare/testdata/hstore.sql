@@ -1,0 +1,83 @@
+-- The extension hstore.
+SELECT 'a=>1'::hstore;
+CREATE EXTENSION hstore;
+SELECT ''::hstore, ' a => 1 ,bb=>"x y",'::hstore, 'a=>=b, c=>"null", d=>nuLL, e\ f=>g"h, ""=>""'::hstore, 'a=>,b=>c'::hstore, 'a,b=>é'::hstore;
+SELECT hstore('a', 'b'), hstore('a', NULL), hstore(NULL, 'a'), hstore(ARRAY['a', '1', 'b', NULL]), hstore(ARRAY[['a', '1'], ['b', '2']]), ARRAY['k', 'v']::hstore;
+SELECT hstore(ARRAY['b', 'a'], ARRAY['1', NULL]), hstore(ARRAY['a'], NULL), hstore(NULL::text[], ARRAY['a']), hstore('{}'::text[], '{}'), hstore(ROW(1, true, NULL));
+SELECT hstore(ARRAY['a']);
+SELECT hstore(ARRAY[NULL, 'a']);
+SELECT hstore(ARRAY[['a', 'b', 'c']]);
+SELECT hstore(ARRAY[[['a']]]);
+SELECT hstore(ARRAY['a'], ARRAY['a', 'b']);
+SELECT hstore(ARRAY[['a']], ARRAY[['a']]);
+CREATE TABLE product (id int PRIMARY KEY, attrs hstore DEFAULT '', history hstore[], CHECK (NOT attrs ? 'bad'));
+INSERT INTO product VALUES (1, 'color=>red, size=>10', ARRAY['a=>1'::hstore, '']), (2, 'color=>blue, size=>NULL, "x y"=>t', NULL), (3, '', '{}'), (4, NULL, NULL), (5, 'size=>1e2, n=>01', NULL);
+INSERT INTO product VALUES (6, 'bad=>1');
+SELECT * FROM product ORDER BY attrs;
+SELECT attrs -> 'color', attrs -> ARRAY[['size', 'no'], [NULL, 'color']], attrs['size'], attrs ? 'size', defined(attrs, 'size'), exist(attrs, 'n') FROM product ORDER BY id;
+SELECT attrs ?| ARRAY['n', 'color'], attrs ?& ARRAY['size', NULL, 'color'], attrs ?& '{}', attrs ?| '{}', attrs @> 'size=>NULL', attrs <@ 'color=>red, size=>10, a=>b' FROM product ORDER BY id;
+SELECT attrs || 'size=>0, z=>1', attrs - 'size'::text, attrs - ARRAY['size', NULL, 'n'], attrs - 'size=>NULL, color=>red'::hstore, delete(attrs, 'color'), slice(attrs, ARRAY['size', 'no']) FROM product ORDER BY id;
+SELECT akeys(attrs), avals(attrs), %% attrs, %# attrs, attrs::text, attrs::json, attrs::jsonb, hstore_to_json_loose(attrs), hstore_to_jsonb_loose(attrs) FROM product ORDER BY id;
+SELECT to_json(p), to_jsonb(attrs), json_build_object('a', attrs), hstore(p) FROM product p ORDER BY id;
+SELECT json_build_object('a=>1'::hstore, 1);
+SELECT id, e.* FROM product, each(attrs) e ORDER BY id, key;
+SELECT id, skeys(attrs), svals(attrs), (each(attrs)).key FROM product ORDER BY 1, 2;
+SELECT each(attrs), public.skeys(attrs) FROM product WHERE id = 1;
+SELECT * FROM pg_catalog.pg_am, information_schema.skeys('a=>1');
+SELECT attrs #<# 'size=>2', attrs #>=# '', attrs <> '', attrs = 'size=>10, color=>red' FROM product ORDER BY id;
+SELECT count(DISTINCT attrs), count(*) FROM (SELECT attrs FROM product UNION ALL SELECT 'size=>10, color=>red') s;
+SELECT attrs['a']['b'] FROM product;
+SELECT attrs['a':'b'] FROM product;
+UPDATE product SET attrs['size'] = 'big', attrs['new'] = NULL WHERE id IN (1, 4) RETURNING id + 0 > 0, attrs ? 'new';
+UPDATE product SET attrs[NULL] = 'x' WHERE id = 1;
+SELECT attrs FROM product ORDER BY id;
+
+-- Rows, as audit triggers use them.
+CREATE TYPE pair AS (n int, label varchar(3), day date);
+SELECT populate_record(NULL::pair, 'n=>1, other=>2'), ROW(1, 'a', '2020-01-01')::pair #= 'label=>b, day=>NULL', populate_record(NULL::pair, NULL), hstore(NULL::pair);
+SELECT * FROM populate_record(NULL::pair, 'n=>1, day=>2020-02-29');
+SELECT populate_record(NULL::pair, 'n=>x');
+SELECT populate_record(NULL::pair, 'label=>long');
+SELECT populate_record(1, 'a=>1');
+CREATE TABLE account (id int PRIMARY KEY, name text, touched text);
+CREATE TABLE audit (id serial PRIMARY KEY, changes hstore);
+CREATE FUNCTION record_changes() RETURNS trigger LANGUAGE plpgsql AS $$ DECLARE changes hstore := hstore(NEW) - hstore(OLD); BEGIN changes['op'] := TG_OP; INSERT INTO audit (changes) VALUES (changes); NEW := NEW #= hstore('touched', TG_OP); RETURN NEW; END $$;
+CREATE TRIGGER record_changes BEFORE INSERT OR UPDATE ON account FOR EACH ROW EXECUTE FUNCTION record_changes();
+INSERT INTO account VALUES (1, 'a');
+UPDATE account SET name = 'b' RETURNING *;
+SELECT changes FROM audit ORDER BY id;
+
+-- Indexes.
+CREATE TABLE tagged (id int PRIMARY KEY, a hstore, b hstore, c hstore UNIQUE);
+INSERT INTO tagged SELECT g, h, h, h FROM (SELECT g, hstore(ARRAY['n', 'k' || g % 50, 'v'], ARRAY[g::text, 'x', nullif(g % 3, 0)::text]) h FROM generate_series(1, 600) g) s;
+CREATE INDEX ON tagged USING gin (a);
+CREATE INDEX ON tagged USING gist (b gist_hstore_ops);
+CREATE INDEX ON tagged ((a -> 'n'));
+UPDATE tagged SET a = a - 'k7'::text || 'moved=>1', b = b - 'k7'::text || 'moved=>1' WHERE id < 200 AND a ? 'k7';
+INSERT INTO tagged (id, c) VALUES (0, 'n=>1, k1=>x, v=>1');
+SELECT id FROM tagged WHERE a @> 'k7=>x, v=>NULL' ORDER BY id;
+SELECT id FROM tagged WHERE 'k7=>x, v=>1' <@ b ORDER BY id;
+SELECT id FROM tagged WHERE a ? 'moved' AND b ?& ARRAY['moved', NULL, 'n'] ORDER BY id;
+SELECT count(*) FROM tagged WHERE a ?| ARRAY['moved', NULL, 'k8'];
+SELECT (SELECT count(*) FROM tagged WHERE a @> ''), (SELECT count(*) FROM tagged WHERE a ?& '{}'), (SELECT count(*) FROM tagged WHERE a ?| '{}');
+SELECT id FROM tagged WHERE a = 'n=>1, k1=>x, v=>1' OR a -> 'n' = '5' ORDER BY id;
+SELECT indexdef FROM pg_indexes WHERE tablename = 'tagged' ORDER BY indexname;
+SELECT opcname, opcdefault FROM pg_index JOIN pg_opclass c ON c.oid = indclass[0] WHERE indrelid = 'tagged'::regclass AND opcname LIKE '%hstore%' ORDER BY 1;
+
+-- The catalogs, and dependencies.
+SELECT typname, typtype, typcategory, typlen, typarray::regtype, typnamespace::regnamespace FROM pg_type WHERE typname IN ('hstore', '_hstore') ORDER BY 1;
+SELECT data_type, udt_name FROM information_schema.columns WHERE table_name = 'product' ORDER BY ordinal_position;
+CREATE VIEW colors AS SELECT id, attrs -> 'color' AS color, e.key FROM product, each(attrs) e;
+SELECT * FROM colors ORDER BY id, key;
+SELECT id FROM product WHERE attrs OPERATOR(public.?) 'n';
+DROP TYPE hstore;
+CREATE TYPE hstore AS ENUM ('a');
+DROP TABLE tagged, audit, account;
+DROP VIEW colors;
+ALTER TABLE product DROP CONSTRAINT product_attrs_check, DROP COLUMN history, ALTER attrs DROP DEFAULT;
+DROP EXTENSION hstore;
+ALTER TABLE product ALTER attrs TYPE jsonb USING attrs::jsonb;
+DROP EXTENSION hstore;
+SELECT * FROM product ORDER BY id;
+CREATE TYPE hstore AS ENUM ('a');
+CREATE EXTENSION hstore;
