@@ -230,6 +230,9 @@ func (b *ExprBinder) field(e *ast.Field, p *ClauseContext) (expr.Expr, error) {
 	case e.Name == "":
 		return nil, pgerror.New(pgerror.FeatureNotSupported, "row expansion via \"*\" is not supported here").At(e.Position())
 	case x.Type().IsComposite() && (row == nil || !slices.Contains(row.Names, e.Name)):
+		if call := b.fieldCall(e, x.Type()); call != nil {
+			return b.Expr(call, p)
+		}
 		return nil, pgerror.New(pgerror.UndefinedColumn, "column \"%s\" not found in data type %s", e.Name, x.Type()).At(e.X.Position())
 	case x.Type().Kind() != datum.KindRecord:
 		return nil, pgerror.New(pgerror.WrongObjectType, "column notation .%s applied to type %s, which is not a composite type", e.Name, x.Type().WithMod(-1)).At(e.X.Position())
@@ -253,12 +256,31 @@ func (b *ExprBinder) attributeCall(e *ast.ColumnRef, s *Scope, err error) *ast.C
 	last := len(e.Parts) - 1
 	row := &ast.ColumnRef{Pos: e.Pos, Parts: e.Parts[:last], Star: true}
 	r, _, _ := b.columns.findRelation(s, row.Parts, row)
-	call := &ast.Call{Pos: e.Pos, Name: e.Parts[last], Args: []ast.Expr{row}}
+	if r == nil {
+		return nil
+	}
+	return b.callWithRow(&ast.Call{Pos: e.Pos, Name: e.Parts[last], Args: []ast.Expr{row}}, r.namedType())
+}
+
+// fieldCall is like attributeCall, for (x).f where x has the composite type t. The call binds x again, so x must be a name or a
+// parameter. Otherwise the work would double with each level of nesting.
+func (b *ExprBinder) fieldCall(e *ast.Field, t datum.Type) *ast.Call {
+	switch e.X.(type) {
+	case *ast.Param, *ast.ColumnRef:
+		if b.names.stored == nil {
+			return b.callWithRow(&ast.Call{Pos: e.Pos, Name: e.Name, Args: []ast.Expr{e.X}}, t)
+		}
+	}
+	return nil
+}
+
+// callWithRow returns call if a user-defined function of its name accepts one row of the given type, and nil otherwise.
+func (b *ExprBinder) callWithRow(call *ast.Call, row datum.Type) *ast.Call {
 	takesRow := func(m routineMatch) bool {
 		t := m.declaredTypes()[0]
-		return !m.isAggregate() && (t.Is(datum.Record) || t == r.namedType())
+		return !m.isAggregate() && (t.Is(datum.Record) || t == row)
 	}
-	if r == nil || !slices.ContainsFunc(b.names.routineMatches(call, false), takesRow) {
+	if !slices.ContainsFunc(b.names.routineMatches(call, false), takesRow) {
 		return nil
 	}
 	return call

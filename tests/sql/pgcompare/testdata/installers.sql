@@ -105,3 +105,11 @@ DO $$ DECLARE a text COLLATE "C" := 'a'; b text COLLATE english := 'b'; BEGIN PE
 DROP FUNCTION orders;
 DROP TABLE word;
 DROP COLLATION english;
+
+-- A computed field that uses another one.
+CREATE TABLE todo (details text);
+INSERT INTO todo VALUES ('abc');
+CREATE FUNCTION details_length(todo) RETURNS int LANGUAGE sql AS 'SELECT length($1.details)';
+CREATE FUNCTION is_long(todo) RETURNS boolean LANGUAGE sql AS 'SELECT $1.details_length > 2';
+SELECT (s.whole).is_long FROM (SELECT t AS whole FROM todo t) s;
+SELECT (s.whole).missing FROM (SELECT t AS whole FROM todo t) s;
