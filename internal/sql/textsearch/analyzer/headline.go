@@ -173,7 +173,7 @@ func (h *headline) showBestExcerpt() {
 	best, bestScore := span{}, -1
 	for cover := range h.covers() {
 		s := h.excerpt(cover)
-		score := 2 * len(h.hitsIn(span{cover.first, s.last}))
+		score := 2 * len(h.hitsIn(s))
 		if s.last >= cover.last {
 			score += 2 * (len(h.hits) + 1)
 		}

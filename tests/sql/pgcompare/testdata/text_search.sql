@@ -91,3 +91,5 @@ select "unnest.positions"('a:1,2'::tsvector);
 select pg_catalog."ts_debug.lexemes"('english'::regconfig, 'cats');
 create operator ### (rightarg = tsvector, function = "unnest.positions");
 create operator ### (rightarg = json, function = json_elements);
+-- A match that an excerpt gains by growing to the left counts for it.
+SELECT ts_headline('english', 'fat well known garden, and then fat of quickly water, fat', 'fat', 'MinWords=4, MaxWords=6');
