@@ -60,6 +60,8 @@ func AppendBinaryMetered(dst []byte, d Datum, t Type, m WorkMeter) []byte {
 		return appendArrayBinary(dst, &d.x.arr, t, m)
 	case KindRecord:
 		return appendRecordBinary(dst, d, m)
+	case KindRange:
+		return appendRangeBinary(dst, d, m)
 	}
 	return dst
 }

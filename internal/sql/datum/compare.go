@@ -44,6 +44,8 @@ func Compare(a, b Datum) int {
 		return compareArray(&a.x.arr, &b.x.arr, nil)
 	case KindRecord:
 		return compareRecord(a.x.arr.Elems, b.x.arr.Elems, nil)
+	case KindRange:
+		return compareRanges(a, b)
 	}
 	return 0
 }
@@ -188,6 +190,8 @@ func Hash(seed uint64, d Datum) uint64 {
 		return hashJSONB(h, d.s, nil)
 	case KindArray, KindRecord:
 		return hashElements(h, &d.x.arr, nil)
+	case KindRange:
+		return hashRanges(h, d)
 	}
 	return mix(h ^ uint64(d.n))
 }

@@ -35,6 +35,7 @@ const (
 	KindEnum             // user-defined enums
 	KindCIText           // citext: case-insensitive text
 	KindRecord           // row values (composites)
+	KindRange            // ranges and multiranges
 
 	// kindEncoded marks a value that is still in its stored encoding. See DecodeRowForUpdate.
 	kindEncoded Kind = 0xff
@@ -43,7 +44,7 @@ const (
 // String returns the name of the kind.
 func (k Kind) String() string {
 	names := [...]string{"null", "bool", "int", "float", "numeric", "text", "bytes", "uuid", "date", "time",
-		"timestamp", "timestamptz", "interval", "json", "jsonb", "array", "enum", "citext", "record"}
+		"timestamp", "timestamptz", "interval", "json", "jsonb", "array", "enum", "citext", "record", "range"}
 	if int(k) < len(names) {
 		return names[k]
 	}

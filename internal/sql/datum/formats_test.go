@@ -31,6 +31,10 @@ var formatSamples = map[string][]string{
 	"bit":   {"101"}, "varbit": {"", "0100000001"}, "tid": {"(1,2)"}, "xid": {"7"}, "cid": {"8"},
 	"int2vector": {"1 2"}, "oidvector": {"1 2"}, "regclass": {"16384"}, "regtype": {"23"},
 	"tsvector": {"", "a b:1,2A"}, "tsquery": {"", "a:*B & !b | c <2> d"}, "regconfig": {"simple", "english"}, "refcursor": {"a"},
+	"int4range": {"empty", "(,)", "[-1,200]"}, "int8range": {"(4294967296,)"}, "numrange": {"(-1.50,NaN]"}, "daterange": {"(,infinity]"},
+	"tsrange": {"[2024-02-29 10:00,2024-02-29 10:00]"}, "tstzrange": {"(2024-03-31 02:30+02,infinity)"},
+	"int4multirange": {"{}", "{(,1),[3,4]}"}, "int8multirange": {"{[1,2)}"}, "nummultirange": {"{[1.0,2),(2,)}"},
+	"datemultirange": {"{[2024-02-29,)}"}, "tsmultirange": {"{(,2024-02-29]}"}, "tstzmultirange": {"{(,)}"},
 	"_int4": {"{}", "{1,NULL}", "[0:1][2:3]={{1,2},{3,4}}"}, "_text": {`{a,""}`},
 }
 
@@ -43,6 +47,8 @@ func TestFormats(t *testing.T) {
 		"int4": tagInt4, "enum": tagEnum, "char": tagChar, "ci text": tagCIText, "record": tagRecord,
 		"short text": tagShortText, "small int": tagSmallInt,
 	})
+	g.Constants("value tag of ranges", formattest.Names{"range": tagRange})
+	g.Constants("bounds of ranges in keys", formattest.Names{"end": keyEndOfRanges, "below all": keyBelowAll, "value": keyBound, "above all": keyAboveAll})
 	g.Constants("forms of numerics", formattest.Names{
 		"positive": formPositive, "negative": formNegative, "na n": formNaN, "infinity": formInfinity,
 		"minus infinity": formMinusInfinity,

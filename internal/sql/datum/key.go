@@ -23,6 +23,7 @@ import (
 //	intervals                days and microseconds, as two integers
 //	numerics                 see appendNumericKey
 //	arrays                   01 before each element, 00, the dimensions
+//	ranges, multiranges      the bounds (see appendRangeKey), 00
 const (
 	keyNull   = 0xfe
 	keyMarker = 0x01
@@ -40,14 +41,14 @@ const (
 // A value of MaxKeyPart bytes or more is truncated. No stored key is that long, so the truncated key sorts among
 // stored keys exactly as the full value would.
 func AppendKey(dst []byte, d Datum, t Type) ([]byte, error) {
-	if len(d.s) > MaxKeyPart || d.kind == KindArray {
+	if len(d.s) > MaxKeyPart || d.kind == KindArray || d.kind == KindRange {
 		key, err := appendLongKey(nil, &d, t, MaxKeyPart, nil) // passing dst would make it escape to the heap
 		return append(dst, key...), err
 	}
 	return appendShortKey(dst, &d, t)
 }
 
-// appendShortKey encodes any value other than an array.
+// appendShortKey encodes any value other than an array, a range or a multirange.
 func appendShortKey(dst []byte, d *Datum, t Type) ([]byte, error) {
 	switch d.kind {
 	case KindNull:
@@ -124,6 +125,8 @@ func appendLongKey(dst []byte, d *Datum, t Type, end int, m WorkMeter) (_ []byte
 		return appendArrayKey(dst, &d.x.arr, end, m)
 	case d.kind == KindJSONB:
 		return appendJSONBKey(dst, d.s, end, m)
+	case d.kind == KindRange:
+		return appendRangeKey(dst, d, end)
 	case d.kind != KindText && d.kind != KindBytes && d.kind != KindCIText:
 		return appendShortKey(dst, d, t)
 	}

@@ -90,6 +90,8 @@ func DecodeKeyPart(b []byte, t Type) (d Datum, rest []byte, err error) {
 		return decodeNumericKey(b, t)
 	case KindArray:
 		return decodeArrayKey(b, t)
+	case KindRange:
+		return decodeRangeKey(b, t)
 	}
 	return Datum{}, nil, malformed("unsupported type in key")
 }

@@ -97,7 +97,7 @@ func HashMetered(seed uint64, d Datum, m WorkMeter) uint64 {
 		return hashJSONB(h, d.s, m)
 	case d.kind == KindArray || d.kind == KindRecord:
 		return hashElements(h, &d.x.arr, m)
-	case len(d.s) <= meterChunkBytes || d.kind == KindEnum:
+	case len(d.s) <= meterChunkBytes || d.kind == KindEnum || d.kind == KindRange:
 		return Hash(seed, d)
 	}
 	sum := xxhash.New()

@@ -8,6 +8,8 @@ func (d *Datum) MinOutputBytes() int64 {
 		return int64(len(d.s)) + d.n
 	case KindJSON, KindJSONB, KindBytes, KindEnum, KindCIText:
 		return int64(len(d.s))
+	case KindRange:
+		return int64(len(d.s) / 4)
 	case KindArray, KindRecord:
 		n := int64(2)
 		if s := d.x.summary(); s != nil {

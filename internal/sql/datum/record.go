@@ -59,6 +59,8 @@ func (d *Datum) escapeCount() int64 {
 		return n
 	case KindRecord:
 		return d.n
+	case KindRange:
+		return int64(len(d.s) / 4) // a timestamp has ten bytes and two quotes
 	}
 	return 0
 }

@@ -44,6 +44,7 @@ const (
 	tagChar        // length, number of trailing spaces (varint), text without them
 	tagCIText      // length, bytes
 	tagRecord      // length, payload
+	tagRange       // length, payload
 
 	tagShortText byte = 0x40 // + length, below 64
 	tagSmallInt  byte = 0x80 // + value, 0 to 127
@@ -71,7 +72,7 @@ func appendDatum(dst []byte, d *Datum) []byte {
 			return append(dst, d.s...)
 		}
 		return appendTagged(dst, tagText, d.s)
-	case KindBytes, KindCIText, KindJSON, KindJSONB:
+	case KindBytes, KindCIText, KindJSON, KindJSONB, KindRange:
 		return appendTagged(dst, d.sizedTag(), d.s)
 	case KindUUID:
 		dst = binary.BigEndian.AppendUint64(append(dst, tagUUID), uint64(d.n))
@@ -113,11 +114,12 @@ func (d *Datum) sizedTag() byte {
 }
 
 var sizedTags = [...]byte{KindText: tagText, KindBytes: tagBytes, KindCIText: tagCIText, KindJSON: tagJSON, KindJSONB: tagJSONB,
-	KindEnum: tagEnum, KindArray: tagArray, KindRecord: tagRecord}
+	KindEnum: tagEnum, KindArray: tagArray, KindRecord: tagRecord, KindRange: tagRange}
 
 // isSized reports whether tag is followed by a length prefix.
 func isSized(tag byte) bool {
-	const sized = 1<<tagNumeric | 1<<tagText | 1<<tagBytes | 1<<tagJSON | 1<<tagJSONB | 1<<tagArray | 1<<tagEnum | 1<<tagChar | 1<<tagCIText | 1<<tagRecord
+	const sized = 1<<tagNumeric | 1<<tagText | 1<<tagBytes | 1<<tagJSON | 1<<tagJSONB | 1<<tagArray | 1<<tagEnum | 1<<tagChar | 1<<tagCIText |
+		1<<tagRecord | 1<<tagRange
 	return uint32(sized)>>tag&1 == 1
 }
 

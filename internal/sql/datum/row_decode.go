@@ -189,6 +189,9 @@ func decodeSized(stop timeslice.Stopper, tag byte, b []byte, how decodeFlags) (D
 	case tagRecord:
 		d, err := decodeRecord(stop, payload, how)
 		return d, rest, err
+	case tagRange:
+		d, err := decodeRange(how.text(payload))
+		return d, rest, err
 	}
 	return Datum{}, nil, malformed("unknown kind of value")
 }

@@ -86,6 +86,8 @@ func AppendTextMetered(dst []byte, d *Datum, t Type, f *Format, m WorkMeter) []b
 		return appendArrayText(dst, &d.x.arr, t, f, m)
 	case KindRecord:
 		return appendRecordText(dst, *d, f, m)
+	case KindRange:
+		return appendRangeText(dst, *d, f, m)
 	}
 	return dst
 }

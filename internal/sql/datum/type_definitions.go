@@ -164,6 +164,13 @@ var definitions = [...]typeInfo{
 		kind: KindBytes, len: -1, category: 'U', flags: longInput,
 		parse: parseTSQuery, appendText: appendTSQuery, parseBinary: parseTSQueryBinary, appendBinary: appendTSQueryBinary},
 
+	defineRange(3904, 3905, "int4range"), defineMultirange(4451, 6150, "int4multirange"),
+	defineRange(3926, 3927, "int8range"), defineMultirange(4536, 6157, "int8multirange"),
+	defineRange(3906, 3907, "numrange"), defineMultirange(4532, 6151, "nummultirange"),
+	defineRange(3912, 3913, "daterange"), defineMultirange(4535, 6155, "datemultirange"),
+	defineRange(3908, 3909, "tsrange"), defineMultirange(4533, 6152, "tsmultirange"),
+	defineRange(3910, 3911, "tstzrange"), defineMultirange(4534, 6153, "tstzmultirange"),
+
 	{oid: RefCursor.OID, array: 2201, name: "refcursor",
 		kind: KindText, len: -1, category: 'U', parse: parseString},
 	{oid: Unknown.OID, name: "unknown",

@@ -56,7 +56,7 @@ const (
 	incomparable                       // see Type.IsComparable
 	oidAlias                           // see Type.IsOIDAlias
 	unsigned                           // the values are unsigned 32-bit integers
-	longInput                          // a KindBytes type whose input may exceed maxShortText, because parse charges the meter
+	longInput                          // a KindBytes or KindRange type whose input may exceed maxShortText, because parse charges the meter
 
 	elementFlags = pseudo | collatable | incomparable // an array type has these if its element type does
 )
