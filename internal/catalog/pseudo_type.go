@@ -11,6 +11,8 @@ var (
 	AnyElement            = datum.Type{OID: 2283, Mod: -1}
 	AnyNonArray           = datum.Type{OID: 2776, Mod: -1}
 	AnyEnum               = datum.Type{OID: 3500, Mod: -1}
+	AnyRange              = datum.Type{OID: 3831, Mod: -1}
+	AnyMultirange         = datum.Type{OID: 4537, Mod: -1}
 	AnyCompatible         = datum.Type{OID: 5077, Mod: -1}
 	AnyCompatibleArray    = datum.Type{OID: 5078, Mod: -1}
 	AnyCompatibleNonArray = datum.Type{OID: 5079, Mod: -1}
@@ -19,6 +21,7 @@ var (
 var signatureTypes = map[string]datum.Type{
 	"trigger": TriggerType, "any": AnyType, "anyarray": AnyArray, "anyelement": AnyElement, "anynonarray": AnyNonArray, "anyenum": AnyEnum,
 	"anycompatible": AnyCompatible, "anycompatiblearray": AnyCompatibleArray, "anycompatiblenonarray": AnyCompatibleNonArray,
+	"anyrange": AnyRange, "anymultirange": AnyMultirange,
 }
 
 // PseudoType returns the pseudo-type with the given name, if only the signature of a routine can have it.
@@ -41,7 +44,7 @@ func PseudoTypeName(t datum.Type) string {
 // types of one family are resolved together.
 func PolymorphicFamily(t datum.Type) datum.Type {
 	switch t.OID {
-	case AnyElement.OID, AnyArray.OID, AnyNonArray.OID, AnyEnum.OID:
+	case AnyElement.OID, AnyArray.OID, AnyNonArray.OID, AnyEnum.OID, AnyRange.OID, AnyMultirange.OID:
 		return AnyElement
 	case AnyCompatible.OID, AnyCompatibleArray.OID, AnyCompatibleNonArray.OID:
 		return AnyCompatible
@@ -51,3 +54,6 @@ func PolymorphicFamily(t datum.Type) datum.Type {
 
 // IsPolymorphic reports whether the arguments of a call determine the actual type of t.
 func IsPolymorphic(t datum.Type) bool { return PolymorphicFamily(t).OID != 0 }
+
+// IsPolymorphicRange reports whether t is anyrange or anymultirange.
+func IsPolymorphicRange(t datum.Type) bool { return t.Is(AnyRange) || t.Is(AnyMultirange) }

@@ -92,6 +92,12 @@ var PointType = Feature{13}
 // ExtensionTypes adds the extensions hstore, ltree and vector, and catalog.Index.Options.
 var ExtensionTypes = Feature{13}
 
+// RangeTypes adds the built-in ranges and multiranges, with their functions and operators.
+var RangeTypes = Feature{13}
+
+// ExclusionConstraints adds catalog.IndexKey.Excludes.
+var ExclusionConstraints = Feature{13}
+
 // InquiryFunctions adds has_parameter_privilege, and the functions that return one column of pg_stat_all_tables.
 var InquiryFunctions = Feature{13}
 

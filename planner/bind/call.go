@@ -176,7 +176,8 @@ func rewriteVariadic(e *ast.Call) ast.Expr {
 		return &ast.Binary{Pos: e.Pos, Op: builtinOperator(op), L: value, R: e.Args[1]}
 	}
 	switch e.Name {
-	case "format", "json_build_array", "json_build_object", "jsonb_build_array", "jsonb_build_object", "num_nulls", "num_nonnulls":
+	case "format", "json_build_array", "json_build_object", "jsonb_build_array", "jsonb_build_object", "num_nulls", "num_nonnulls",
+		"int4multirange", "int8multirange", "nummultirange", "datemultirange", "tsmultirange", "tstzmultirange":
 		list, ok := e.Args[last].(*ast.Array)
 		nested := ok && slices.ContainsFunc(list.Elems, func(x ast.Expr) bool { _, inner := x.(*ast.Array); return inner })
 		if ok && !nested && len(list.Elems) > 0 && len(list.Elems) <= maxVariadicElements {

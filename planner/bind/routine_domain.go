@@ -37,7 +37,7 @@ func (b *ExprBinder) domainsOfCall(d *catalog.Definition, inputs []expr.Expr) (c
 
 // polymorphicDomain returns the domain that the type t stands for in a call of r. All inputs of its family must have it.
 func (b *ExprBinder) polymorphicDomain(r *catalog.Routine, inputs []expr.Expr, t datum.Type) checked.Domain {
-	if !catalog.IsPolymorphic(t) {
+	if !catalog.IsPolymorphic(t) || catalog.IsPolymorphicRange(t) {
 		return checked.Domain{}
 	}
 	isArray := func(t datum.Type) bool { return t.Is(catalog.AnyArray) || t.Is(catalog.AnyCompatibleArray) }
@@ -49,6 +49,8 @@ func (b *ExprBinder) polymorphicDomain(r *catalog.Routine, inputs []expr.Expr, t
 		d := b.columns.domains.ofConverted(inputs[i])
 		if isArray(declared.Type) {
 			d = d.Element()
+		} else if catalog.IsPolymorphicRange(declared.Type) { // a subtype is never a domain
+			d = checked.Domain{}
 		}
 		elements = append(elements, d)
 	}

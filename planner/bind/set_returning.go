@@ -257,6 +257,12 @@ func (b *ExprBinder) replicationSeries(call *ast.Call, args []expr.Expr) (list [
 
 // unnestSeries returns the series for unnest(array).
 func unnestSeries(call *ast.Call, array expr.Expr) (*plan.Series, error) {
+	if call.Name == "unnest" && array.Type().IsMultirange() {
+		var err error
+		if array, err = expr.NewFunction("unnest.ranges", array); err != nil {
+			return nil, At(err, call)
+		}
+	}
 	t := array.Type()
 	elem, ok := t.Elem()
 	if !ok {

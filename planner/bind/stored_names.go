@@ -211,13 +211,13 @@ func (n *storedNames) recordLiterals(snap *catalog.Snapshot) *storedNames {
 }
 
 // needsCurrentTime reports whether text is an input such as 'now' or 'today' for a date or time type, or for an array
-// of one.
+// or a range of one.
 func needsCurrentTime(text string, typ datum.Type) bool {
 	scalar := typ
 	if elem, ok := typ.Elem(); ok {
 		scalar = elem
 	}
-	if !scalar.IsDateTime() && !scalar.Is(datum.TimeTZ) {
+	if !scalar.IsDateTime() && !scalar.Is(datum.TimeTZ) && scalar.Kind() != datum.KindRange {
 		return false
 	}
 	_, err := expr.ReadLiteral(text, typ, nil)

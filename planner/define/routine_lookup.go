@@ -1,6 +1,7 @@
 package define
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -218,6 +219,13 @@ func (f *supportFunction) instantiate(args []catalog.TypeRef) bool {
 				return false
 			}
 		}
+		if catalog.IsPolymorphicRange(declared.Type) {
+			subtype := cmp.Or(actual.RangeType().Subtype, catalog.AnyElement)
+			if rangeType(declared.Type, subtype) != actual {
+				return false
+			}
+			actual = subtype
+		}
 		if known, ok := elements[family]; ok && known != actual {
 			return false
 		}
@@ -226,6 +234,8 @@ func (f *supportFunction) instantiate(args []catalog.TypeRef) bool {
 	if element, ok := elements[catalog.PolymorphicFamily(f.result.Type)]; ok {
 		if isPolymorphicArray(f.result.Type) {
 			element = arrayType(element)
+		} else if catalog.IsPolymorphicRange(f.result.Type) {
+			element = rangeType(f.result.Type, element)
 		}
 		f.result = catalog.TypeRef{Type: element}
 	}
@@ -255,4 +265,9 @@ func arrayType(t datum.Type) datum.Type {
 	}
 	array, _ := t.Array()
 	return array
+}
+
+// rangeType returns the type that anyrange or anymultirange stands for, given a subtype that may be polymorphic itself.
+func rangeType(polymorphic, subtype datum.Type) datum.Type {
+	return expr.Signature{Result: polymorphic}.With(subtype).Result
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -32,7 +33,7 @@ func (b *binder) typeNames(types ...catalog.TypeRef) string {
 
 // unsupportedPseudoTypes lists the pseudo-types of PostgreSQL that a signature cannot have.
 var unsupportedPseudoTypes = []string{
-	"event_trigger", "internal", "cstring", "anyrange", "anymultirange", "anycompatiblerange", "anycompatiblemultirange", "language_handler", "fdw_handler",
+	"event_trigger", "internal", "cstring", "anycompatiblerange", "anycompatiblemultirange", "language_handler", "fdw_handler",
 }
 
 // signatureType resolves a type in the signature of a routine or an operator. Type modifiers are discarded.
@@ -42,6 +43,9 @@ func (b *binder) signatureType(n ast.RoutineType) (catalog.TypeRef, error) {
 	}
 	if (n.Schema == "" || n.Schema == "pg_catalog") && n.Bounds == nil {
 		if t, ok := catalog.PseudoType(n.Name); ok {
+			if err := b.Config.Catalog.Cluster.Require(format.RangeTypes, "type %s", n.Name); err != nil && catalog.IsPolymorphicRange(t) {
+				return catalog.TypeRef{}, err
+			}
 			return catalog.TypeRef{Type: t}, nil
 		}
 		if slices.Contains(unsupportedPseudoTypes, n.Name) {
@@ -209,12 +213,17 @@ func (b *binder) setResult(r *catalog.Routine, declared *ast.RoutineType) (err e
 // checkDeducible rejects a polymorphic type that no input argument of r determines.
 func checkDeducible(r *catalog.Routine, t datum.Type, what string) error {
 	family := catalog.PolymorphicFamily(t)
-	if family.OID == 0 || slices.ContainsFunc(r.InputTypes(), func(in catalog.TypeRef) bool { return catalog.PolymorphicFamily(in.Type) == family }) {
+	determines := func(in catalog.TypeRef) bool {
+		return catalog.PolymorphicFamily(in.Type) == family && (catalog.IsPolymorphicRange(in.Type) || !catalog.IsPolymorphicRange(t))
+	}
+	if family.OID == 0 || slices.ContainsFunc(r.InputTypes(), determines) {
 		return nil
 	}
 	needed := "anyelement, anyarray, anynonarray, anyenum, anyrange, or anymultirange"
 	if family == catalog.AnyCompatible {
 		needed = "anycompatible, anycompatiblearray, anycompatiblenonarray, anycompatiblerange, or anycompatiblemultirange"
+	} else if catalog.IsPolymorphicRange(t) {
+		needed = "anyrange or anymultirange"
 	}
 	return errInvalidFunction("cannot determine %s data type", what).
 		WithDetail("A result of type %s requires at least one input of type %s.", catalog.PseudoTypeName(t), needed)

@@ -25,7 +25,7 @@ const selection = `
 -- The types that operators can have: those of values, and the polymorphic ones.
 CREATE VIEW operand_type AS
 	SELECT oid FROM supported_type
-	UNION SELECT oid FROM pg_type WHERE typname IN ('any', 'anyarray', 'anyelement', 'anyenum', 'anynonarray',
+	UNION SELECT oid FROM pg_type WHERE typname IN ('any', 'anyarray', 'anyelement', 'anyenum', 'anynonarray', 'anyrange', 'anymultirange',
 		'anycompatible', 'anycompatiblearray', 'anycompatiblenonarray');
 
 -- The other types are listed because catalog queries name them. Those of system relations are computed.
@@ -40,10 +40,10 @@ CREATE VIEW listed_operator AS SELECT * FROM pg_operator
 
 -- IsOperatorClass derives the names of the BRIN classes that are left out.
 CREATE VIEW listed_opclass AS SELECT c.* FROM pg_opclass c JOIN pg_am a ON a.oid = opcmethod
-	WHERE (opcintype IN (TABLE operand_type) OR opcintype = 'anyrange'::regtype)
+	WHERE opcintype IN (TABLE operand_type)
 	AND (amname IN ('btree', 'hash') OR amname = 'brin' AND opcname !~ '_(bloom|minmax_multi)_ops$'
 		OR amname || ' ' || opcname IN ('gist inet_ops', 'gist point_ops', 'spgist quad_point_ops', 'spgist kd_point_ops', 'gist range_ops',
-			'gin array_ops', 'gin jsonb_ops', 'gin jsonb_path_ops'));
+			'gist multirange_ops', 'spgist range_ops', 'gin array_ops', 'gin jsonb_ops', 'gin jsonb_path_ops'));
 
 CREATE VIEW listed_opfamily AS SELECT * FROM pg_opfamily WHERE oid IN (SELECT opcfamily FROM listed_opclass);
 

@@ -200,6 +200,10 @@ func operatorClass(method, name string, t datum.Type) uint32 {
 		in = anyArray
 	case t.IsEnum():
 		in = anyEnum
+	case t.IsMultirange():
+		in = catalog.AnyMultirange.OID
+	case t.Kind() == datum.KindRange:
+		in = catalog.AnyRange.OID
 	}
 	index := relations().byName["pg_catalog.pg_opclass"].index
 	var found uint32

@@ -3,25 +3,9 @@ package plpgsql
 import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/routine"
 )
-
-// polymorphicType describes a type such as anyelement. The types of one family are resolved together.
-type polymorphicType struct {
-	family  string
-	isArray bool
-}
-
-// polymorphicTypes is indexed by OID.
-var polymorphicTypes = map[uint32]polymorphicType{
-	2283: {"anyelement", false},
-	2776: {"anyelement", false}, // anynonarray
-	3500: {"anyelement", false}, // anyenum
-	2277: {"anyelement", true},
-	5077: {"anycompatible", false},
-	5079: {"anycompatible", false}, // anycompatiblenonarray
-	5078: {"anycompatible", true},
-}
 
 // triggerVariables declares the variables of a trigger function, in the order of triggerValues.
 var triggerVariables = [...]variable{
@@ -67,8 +51,11 @@ func (f *frame) storeArguments(c *routine.Call) error {
 			v.Datum, v.Type.Type = c.Args[input], c.ArgTypes[input].WithMod(-1)
 			v.Type.Fields = v.Row()
 			input++
-		} else if p, ok := polymorphicTypes[arg.Type.Type.OID]; ok {
-			v.Type.Type = p.resolve(r, c.ArgTypes)
+		} else if catalog.IsPolymorphic(arg.Type.Type) {
+			var err error
+			if v.Type.Type, err = actualType(arg.Type.Type, r, c.ArgTypes); err != nil {
+				return err
+			}
 		}
 		v.Type = f.withFields(v.Type)
 		if err := f.define(i, v); err != nil {
@@ -96,25 +83,17 @@ func (f *frame) define(slot int, v routine.Value) error {
 	return f.store(slot, v)
 }
 
-// resolve returns the type that p stands for in a call with the given input types.
-func (p polymorphicType) resolve(r *catalog.Routine, inputs []datum.Type) datum.Type {
-	for _, arg := range r.Args {
-		if !arg.Mode.IsInput() {
-			continue
-		}
-		t := inputs[0].WithMod(-1)
-		inputs = inputs[1:]
-		switch other := polymorphicTypes[arg.Type.Type.OID]; {
-		case other.family != p.family:
-			continue
-		case other.isArray && !p.isArray:
-			t, _ = t.Elem()
-		case !other.isArray && p.isArray:
-			t, _ = t.Array()
-		}
-		return t
+// actualType returns the type that a polymorphic type stands for in a call with the given input types.
+func actualType(t datum.Type, r *catalog.Routine, inputs []datum.Type) (datum.Type, error) {
+	var declared []datum.Type
+	for _, in := range r.InputTypes() {
+		declared = append(declared, in.Type)
 	}
-	return datum.Text // CREATE FUNCTION rejects such a signature
+	actual, err := expr.ActualTypes(inputs[:len(declared)], declared, []datum.Type{t})
+	if err != nil {
+		return t, err
+	}
+	return actual[0], nil
 }
 
 // withFields fills in the fields of a composite type.

@@ -76,7 +76,7 @@ func Parse(ctx context.Context, r *catalog.Routine, signature string) (*Program,
 			prog.outputs = append(prog.outputs, slot)
 		}
 	}
-	switch _, polymorphic := polymorphicTypes[r.Returns.Type.OID]; {
+	switch polymorphic := catalog.IsPolymorphic(r.Returns.Type); {
 	case prog.kind == triggerFunction && len(r.Args) > 0:
 		return nil, pgerror.New(invalidFunctionDefinition, "trigger functions cannot have declared arguments").
 			WithHint("The arguments of the trigger can be accessed through TG_NARGS and TG_ARGV instead.")

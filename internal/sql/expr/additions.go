@@ -24,6 +24,7 @@ type addition struct {
 // version, because a node with an older binary could not decode them. TestFormatOfFunctions reports missing elements.
 func additions() []addition {
 	list := []addition{
+		rangeAddition(),
 		{feature: format.InquiryFunctions, functions: oidsOf(systemfn.InquiryFunctions())},
 		{feature: format.PointType, functions: oidsOf(geofn.Functions()), types: []uint32{datum.Point.OID, datum.PointArray.OID}},
 	}

@@ -155,6 +155,12 @@ func hostileValues(t testing.TB, typ datum.Type, size hostileSize) []datum.Datum
 			"["+strings.Repeat(`"a", `, size.bytes/5)+`1]`, `["`+strings.Repeat("a", size.bytes)+`"]`,
 			"["+strings.Repeat("["+deep+", 1], ", size.bytes/2000)+"1]", `{"a": "`+strings.Repeat(`\n`, size.bytes/2)+`"}`)
 	}
+	if typ.Kind() == datum.KindRange {
+		if typ.IsMultirange() {
+			return texts("{}", "{(,)}", disjointRanges(typ, min(size.bytes/64, 2000)))
+		}
+		return texts("empty", "(,)", strings.Trim(disjointRanges(typ, 1), "{}"))
+	}
 	if typ.OID == datum.Record.OID {
 		return []datum.Datum{testRow(t), testRow(t, "a", strings.Repeat(`\"`, min(size.bytes/2, 12<<20))), testRow(t, slices.Repeat([]string{"a,"}, min(size.bytes/64, somePieces.elements))...)}
 	}
@@ -172,6 +178,18 @@ func hostileValues(t testing.TB, typ datum.Type, size hostileSize) []datum.Datum
 	}
 }
 
+// disjointRanges returns the literal of a multirange with n ranges.
+func disjointRanges(typ datum.Type, n int) string {
+	pattern, list := "[%d,%d]", make([]string, n)
+	if typ.RangeType().Subtype.IsDateTime() {
+		pattern = "[%d-01-01,%d-06-01]"
+	}
+	for i := range list {
+		list[i] = fmt.Sprintf(pattern, 2000+2*i, 2000+2*i)
+	}
+	return "{" + strings.Join(list, ",") + "}"
+}
+
 // concrete returns a concrete type to substitute for a polymorphic one. It returns other types unchanged.
 func concrete(d datum.Type) datum.Type {
 	switch d.OID {
@@ -181,6 +199,8 @@ func concrete(d datum.Type) datum.Type {
 		return datum.TextArray
 	case oidAnyEnum:
 		return anEnum
+	case oidAnyRange, oidAnyMultirange:
+		return with(d, datum.Numeric)
 	}
 	return d
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr/jsonfn"
 	"github.com/ssmr/ssmr/internal/sql/expr/mathfn"
 	"github.com/ssmr/ssmr/internal/sql/expr/netfn"
+	"github.com/ssmr/ssmr/internal/sql/expr/rangefn"
 	"github.com/ssmr/ssmr/internal/sql/expr/rowfn"
 	"github.com/ssmr/ssmr/internal/sql/expr/searchfn"
 	"github.com/ssmr/ssmr/internal/sql/expr/sqlfn"
@@ -36,7 +37,7 @@ func functionTables() [][]sqlfn.Def {
 	return [][]sqlfn.Def{
 		mathfn.Functions(), textfn.Functions(), timefn.Functions(), formatfn.Functions(), jsonfn.Functions(),
 		arrayfn.Functions(), systemfn.Functions(), enumfn.Functions(), rowfn.Functions(), collatefn.Functions(), netfn.Functions(),
-		bitfn.Functions(), contribfn.Functions(), bloomFunctions(), pretendFunctions(),
+		bitfn.Functions(), rangefn.Functions(), contribfn.Functions(), bloomFunctions(), pretendFunctions(),
 		searchfn.Functions(), fuzzyfn.Functions(), systemfn.InquiryFunctions(), geofn.Functions(),
 	}
 }
@@ -198,6 +199,10 @@ func tableType(name string) datum.Type {
 		return typeOf(oidAnyNonArray)
 	case "anyenum":
 		return typeOf(oidAnyEnum)
+	case "anyrange":
+		return typeOf(oidAnyRange)
+	case "anymultirange":
+		return typeOf(oidAnyMultirange)
 	case "anycompatible":
 		return typeOf(oidAnyCompatible)
 	case "anycompatiblearray":
@@ -232,6 +237,9 @@ func castFunctionOf(from, to string) sqlfn.MeteredFn1 {
 	f, t := tableType(from), tableType(to)
 	if t.IsOIDAlias() && f.IsString() {
 		return func(env *sqlfn.Env, v datum.Datum) (datum.Datum, error) { return env.Parse(v.Text(), t) }
+	}
+	if t.IsMultirange() {
+		return rangefn.ToMultirange
 	}
 	if f.IsOIDAlias() {
 		from = "oid"

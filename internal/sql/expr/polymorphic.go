@@ -7,8 +7,9 @@ import (
 
 // polymorphicTypes holds the actual types of the polymorphic types in one call.
 type polymorphicTypes struct {
-	elem, array         datum.Type // anyelement and anyarray; zero if unused
-	compElem, compArray datum.Type // anycompatible and anycompatiblearray
+	elem, array         datum.Type      // anyelement and anyarray; zero if unused
+	compElem, compArray datum.Type      // anycompatible and anycompatiblearray
+	ranges              datum.RangeType // anyrange and anymultirange
 }
 
 func (g *polymorphicTypes) substitute(t datum.Type) datum.Type {
@@ -17,6 +18,10 @@ func (g *polymorphicTypes) substitute(t datum.Type) datum.Type {
 		return g.elem
 	case oidAnyArray:
 		return g.array
+	case oidAnyRange:
+		return g.ranges.Range
+	case oidAnyMultirange:
+		return g.ranges.Multirange
 	case oidAnyCompatible, oidAnyCompatibleNon:
 		return g.compElem
 	case oidAnyCompatibleArray:
@@ -29,6 +34,9 @@ func (g *polymorphicTypes) substitute(t datum.Type) datum.Type {
 // arguments must be coerced. It corresponds to PostgreSQL's enforce_generic_type_consistency.
 func resolvePolymorphic(args, declared []datum.Type) ([]datum.Type, *polymorphicTypes, error) {
 	g := &polymorphicTypes{}
+	if err := g.bindRanges(args, declared); err != nil {
+		return nil, nil, err
+	}
 	if err := g.bindElements(args, declared); err != nil {
 		return nil, nil, err
 	}
@@ -49,7 +57,7 @@ var errIndeterminate = pgerror.New(pgerror.DatatypeMismatch,
 	"could not determine polymorphic type because input has type unknown")
 
 func (g *polymorphicTypes) bindElements(args, declared []datum.Type) error {
-	used, nonArray := false, false
+	used, nonArray := g.elem.OID != 0, false
 	for i, d := range declared {
 		t := base(args[i])
 		switch d.OID {

@@ -76,6 +76,12 @@ func with(t, elem datum.Type) datum.Type {
 	switch t.OID {
 	case oidAny, oidAnyElement, oidAnyNonArray, oidAnyCompatible, oidAnyCompatibleNon:
 		return elem
+	case oidAnyRange, oidAnyMultirange:
+		for _, r := range datum.RangeTypes {
+			if r.Subtype.Is(elem) {
+				return (&polymorphicTypes{ranges: r}).substitute(t)
+			}
+		}
 	case oidAnyArray, oidAnyCompatibleArray:
 		if array, ok := elem.Array(); ok {
 			return array

@@ -184,6 +184,12 @@ varchar char af
 varchar name if
 varchar regclass if
 varchar text ib
+int4range int4multirange ef
+int8range int8multirange ef
+numrange nummultirange ef
+daterange datemultirange ef
+tsrange tsmultirange ef
+tstzrange tstzmultirange ef
 citext text if
 citext varchar if
 citext bpchar af

@@ -63,6 +63,10 @@ func samples(t *testing.T) map[uint32][]datum.Datum {
 		"_int8":  {"{}", "{1}", "{1,2}", "{-9223372036854775808,9223372036854775807}"},
 		"_name":  {"{a}"},
 	}
+	for _, r := range datum.RangeTypes {
+		texts[r.Range.Name()] = []string{"empty", "(,)", strings.Trim(disjointRanges(r.Range, 1), "{}")}
+		texts[r.Multirange.Name()] = []string{"{}", "{(,)}", disjointRanges(r.Range, 3)}
+	}
 	for alias, of := range map[string]string{"varchar": "text", "bpchar": "text", "name": "text"} {
 		texts[alias] = texts[of]
 	}
@@ -135,6 +139,8 @@ func callAtRandom(t *testing.T, rnd *rand.Rand, fn *Overload, pool map[uint32][]
 			typ = elem
 		case oidAnyEnum:
 			typ = anEnum
+		case oidAnyRange, oidAnyMultirange:
+			typ = with(a, datum.Int4)
 		}
 		list := pool[typ.OID]
 		v := list[rnd.IntN(len(list))]

@@ -9,6 +9,8 @@ const (
 	oidAnyElement         = 2283
 	oidAnyNonArray        = 2776
 	oidAnyEnum            = 3500
+	oidAnyRange           = 3831
+	oidAnyMultirange      = 4537
 	oidAnyCompatible      = 5077
 	oidAnyCompatibleArray = 5078
 	oidAnyCompatibleNon   = 5079
@@ -25,7 +27,8 @@ func base(t datum.Type) datum.Type {
 
 func polymorphic(oid uint32) bool {
 	switch oid {
-	case oidAny, oidAnyArray, oidAnyElement, oidAnyNonArray, oidAnyEnum, oidAnyCompatible, oidAnyCompatibleArray, oidAnyCompatibleNon:
+	case oidAny, oidAnyArray, oidAnyElement, oidAnyNonArray, oidAnyEnum, oidAnyCompatible, oidAnyCompatibleArray, oidAnyCompatibleNon,
+		oidAnyRange, oidAnyMultirange:
 		return true
 	}
 	return false
@@ -55,6 +58,10 @@ func typeName(t datum.Type) string {
 		return "anynonarray"
 	case oidAnyEnum:
 		return "anyenum"
+	case oidAnyRange:
+		return "anyrange"
+	case oidAnyMultirange:
+		return "anymultirange"
 	case oidAnyCompatible:
 		return "anycompatible"
 	case oidAnyCompatibleArray:

@@ -20,11 +20,6 @@ var unsupportedFeatures = []struct{ what, types, functions string }{
 		query_to_xml query_to_xml_and_xmlschema query_to_xmlschema schema_to_xml schema_to_xml_and_xmlschema
 		schema_to_xmlschema table_to_xml table_to_xml_and_xmlschema table_to_xmlschema xml xml_is_well_formed
 		xml_is_well_formed_content xml_is_well_formed_document xmlagg xmlcomment xmlexists xmlvalidate xpath xpath_exists`},
-	{"ranges", `int4range int8range numrange tsrange tstzrange daterange
-		int4multirange int8multirange nummultirange tsmultirange tstzmultirange datemultirange`, `
-		int4range int8range numrange tsrange tstzrange daterange
-		int4multirange int8multirange nummultirange tsmultirange tstzmultirange datemultirange
-		isempty lower_inc lower_inf multirange range_agg range_intersect_agg range_merge upper_inc upper_inf`},
 	{"geometric types other than point", "line lseg box path polygon circle", `
 		area bound_box box center circle diagonal diameter height isclosed isopen isparallel isperp
 		line lseg npoints path pclose polygon popen radius width`},

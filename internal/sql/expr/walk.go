@@ -172,8 +172,8 @@ func castVolatility(from, to datum.Type) Volatility {
 		return Immutable
 	}
 	zoned := from.OID == datum.TimestampTZ.OID || to.OID == datum.TimestampTZ.OID || to.OID == datum.TimeTZ.OID
-	text := category(from) == 'S' && to.IsDateTime() ||
-		category(to) == 'S' && (from.IsDateTime() || from.IsFloat() || from.OID == datum.Bytea.OID)
+	text := category(from) == 'S' && (to.IsDateTime() || to.RangeType().Subtype.IsDateTime()) ||
+		category(to) == 'S' && (from.IsDateTime() || from.RangeType().Subtype.IsDateTime() || from.IsFloat() || from.OID == datum.Bytea.OID)
 	if zoned || text || castNeedsCatalog(from, to) {
 		return Stable
 	}

@@ -67,6 +67,18 @@ var oddValues = map[uint32][]string{
 }
 
 func init() {
+	for _, r := range datum.RangeTypes {
+		bounds := oddValues[r.Subtype.OID]
+		if r.Subtype == datum.TimestampTZ {
+			bounds = oddValues[datum.Timestamp.OID]
+		}
+		ranges := []string{"'empty'", "'(,)'"}
+		for _, b := range bounds {
+			ranges = append(ranges, "'[' || "+b+" || ',)'", "'(,' || "+b+" || ']'")
+		}
+		oddValues[r.Range.OID] = ranges
+		oddValues[r.Multirange.OID] = []string{"'{}'", "'{' || repeat('(,),', #) || 'empty}'", "'{' || " + ranges[2] + " || '}'"}
+	}
 	for like, types := range map[uint32][]datum.Type{
 		datum.Text.OID: {datum.CIText, datum.Varchar, datum.Char, datum.Unknown}, datum.Timestamp.OID: {datum.TimestampTZ}, datum.JSONB.OID: {datum.JSON},
 	} {

@@ -10,7 +10,7 @@ func (e *Env) Compare(a, b datum.Datum) int {
 	switch a.Kind() {
 	case datum.KindArray, datum.KindRecord, datum.KindJSONB, datum.KindCIText:
 		return datum.CompareMetered(a, b, e)
-	case datum.KindText, datum.KindBytes:
+	case datum.KindText, datum.KindBytes, datum.KindRange:
 		n := min(Weight(&a), Weight(&b))
 		if _ = e.Spend(n / 4); n > SmallValue { // the next Spend returns the error again
 			return datum.CompareMetered(a, b, e)

@@ -66,6 +66,8 @@ func TextSize(v datum.Datum, t datum.Type) int {
 		return n
 	case datum.KindRecord:
 		return int(v.MemoryBytes())
+	case datum.KindRange:
+		return 3 * int(v.MemoryBytes())
 	}
 	return 32
 }
@@ -88,7 +90,7 @@ func (w *TextBuilder) value(v datum.Datum, t datum.Type) {
 		w.array(v.Array(), t)
 	case v.Kind() == datum.KindRecord:
 		w.record(v)
-	case v.Kind() == datum.KindNumeric:
+	case v.Kind() == datum.KindNumeric || v.Kind() == datum.KindRange:
 		w.Write(string(datum.AppendTextMetered(nil, &v, t, w.Env.Format, w.Env)))
 	default:
 		w.Write(datum.TextOf(v, t, w.Env.Format))

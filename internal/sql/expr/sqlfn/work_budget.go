@@ -127,7 +127,7 @@ func Weight(d *datum.Datum) int64 {
 		return int64(len(d.ByteString()))
 	case datum.KindArray:
 		return int64(len(d.Array().Elems)) * 16
-	case datum.KindRecord:
+	case datum.KindRecord, datum.KindRange:
 		return d.MemoryBytes()
 	case datum.KindNumeric:
 		if n, _, ok := d.SmallNumeric(); ok {
