@@ -28,8 +28,8 @@ type Index struct {
 	Where *StoredExpr `json:"where,omitempty"`
 	// Reads lists the columns that the keys and the predicate refer to, in ascending order.
 	Reads []int `json:"reads"`
-	// Unique means that no two rows may have equal keys. Constraint means that the index backs a UNIQUE constraint
-	// with the same name.
+	// Unique means that no two rows may have equal keys. Constraint means that the index backs a UNIQUE or EXCLUDE
+	// constraint with the same name.
 	Unique     bool `json:"unique,omitempty"`
 	Constraint bool `json:"constraint,omitempty"`
 	// Deferrable and Deferred apply to the constraint and mean the same as in ForeignKey.
@@ -43,7 +43,7 @@ type Index struct {
 	// different key. This happens if the primary key was added later, or if the placement groups use other columns.
 	Primary bool `json:"primary,omitempty"`
 	// Entries is the ID of the hidden table that holds the entries of a global index. It is 0 for a local index,
-	// and before that table is created.
+	// and before that table is created. See also IsExclusion.
 	Entries object.TableID `json:"entries,omitempty"`
 	// EntriesRevision counts the changes of that table's descriptor. See EntryTable.
 	EntriesRevision object.SchemaVersion `json:"entries_revision,omitempty"`
@@ -96,7 +96,7 @@ const (
 func (x *Index) IsIn(phase IndexPhase) bool { return x.Building && x.Phase == phase }
 
 // DeletesEntries reports whether writers must delete the global entries of the rows that they replace.
-func (x *Index) DeletesEntries() bool { return x.Entries != 0 && !x.IsIn(Unmaintained) }
+func (x *Index) DeletesEntries() bool { return x.HasGlobalEntries() && !x.IsIn(Unmaintained) }
 
 // CreatesEntries reports whether writers must create global entries for new rows.
 func (x *Index) CreatesEntries() bool { return x.DeletesEntries() && !x.IsIn(DeleteOnly) }
@@ -130,6 +130,8 @@ type IndexKey struct {
 	// FoldsUnicode applies to a citext key, and to a call of lower() or upper() that has no value column. It means that partitions
 	// convert the case of all characters. Otherwise a row with a non-ASCII key has the local entry index.Unknown.
 	FoldsUnicode bool `json:"folds_unicode,omitempty"`
+	// Excludes is the operator by which an exclusion constraint compares the key. See Index.IsExclusion.
+	Excludes string `json:"excludes,omitempty"`
 }
 
 // Columns returns the key columns of the index, or nil if any key is an expression.
@@ -231,6 +233,10 @@ func (t *Table) EntryTable(x *Index) *Table {
 	}
 	if e.KeyName = e.Name; x.InGroup {
 		e.Rules = t.Rules
+	}
+	if x.IsExclusion() {
+		e.Columns, e.PrimaryKey = []Column{{Name: "guard", Type: datum.Int8, NotNull: true}}, []int{0}
+		return e
 	}
 	for i, k := range t.EntryColumns(x) {
 		nullable := x.NullsNotDistinct || k.Column >= 0 && t.Columns[k.Column].GroupCopy
@@ -498,7 +504,7 @@ func (t *Table) DeferrableKey(columns []int) *Index {
 	}
 	for i := range t.Indexes {
 		x := &t.Indexes[i]
-		if x.Deferrable && sameColumns(x.Columns(), columns) {
+		if x.Unique && x.Deferrable && sameColumns(x.Columns(), columns) {
 			return x
 		}
 	}

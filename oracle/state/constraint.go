@@ -19,7 +19,7 @@ func (t *applyContext) registerConstraints(j *SchemaJob, d *catalog.Table) {
 		if x.OID == 0 {
 			x.OID = t.newOID()
 		}
-		if x.Global() && x.Entries == 0 {
+		if x.NeedsEntryTable() && x.Entries == 0 {
 			x.Entries = object.TableID(t.newOID())
 		}
 	}

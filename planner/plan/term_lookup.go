@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/command"
@@ -64,6 +65,9 @@ func (l *IndexLookup) estimateTermRows(rows float64) float64 {
 
 // resolveTerms implements Resolve for Terms. Of the conditions that have several alternatives, it uses only the first.
 func (l *IndexLookup) resolveTerms(env *expr.Env) *command.IndexLookup {
+	if clauses := l.scopedClauses(env); clauses != nil {
+		return &command.IndexLookup{Index: l.Index.OID, Terms: []command.TermLookup{{Index: l.Index.OID, Clauses: clauses}}}
+	}
 	var common []command.TermClause
 	alternatives := [][]command.TermClause{nil}
 	for i := range l.Terms {
@@ -93,6 +97,36 @@ func (l *IndexLookup) resolveTerms(env *expr.Env) *command.IndexLookup {
 		found.Terms = append(found.Terms, command.TermLookup{Index: l.Index.OID, Clauses: clauses})
 	}
 	return found
+}
+
+// scopedClauses returns the clauses of a lookup that has a condition on a range and fixes all scalar keys of the index. It
+// returns nil for other lookups.
+func (l *IndexLookup) scopedClauses(env *expr.Env) []command.TermClause {
+	at := slices.IndexFunc(l.Terms, func(c TermCondition) bool { return c.Class == terms.Range && !c.Any })
+	if at < 0 {
+		return nil
+	}
+	var scalars []datum.Datum
+	for key, k := range l.Index.Keys {
+		if terms.ClassOf(l.Index.Method, k.Operators, k.Type) != terms.Scalar {
+			continue
+		}
+		i := slices.IndexFunc(l.Terms, func(c TermCondition) bool { return c.Key == key && !c.Any })
+		if i < 0 {
+			return nil
+		}
+		v, err := l.Terms[i].Operand.Eval(env)
+		if err != nil {
+			return nil
+		}
+		scalars = append(scalars, v)
+	}
+	c, scope := &l.Terms[at], terms.Scope(scalars)
+	operand, err := c.Operand.Eval(env)
+	if err != nil || scope == "" {
+		return nil
+	}
+	return terms.ScopedClauses(c.Key, scope, c.Operator, operand)
 }
 
 // condition formats the conditions of a lookup in one index.

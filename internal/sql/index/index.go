@@ -37,6 +37,8 @@ const (
 	MaxNodes = 512
 	// maxNumericBits is the maximum size of a numeric's coefficient in an index key.
 	maxNumericBits = 4096
+	// maxRangeBytes is the maximum size of a range or multirange in an index key.
+	maxRangeBytes = 2 << 10
 	// maxDocument is the maximum size in bytes of a jsonb value from which a key is extracted. stepNodes is the
 	// cost of each path step into it, in expression nodes.
 	maxDocument = 16 << 10
@@ -279,6 +281,8 @@ func (k *keyExpr) value(env *expr.Env) (v datum.Datum, known bool) {
 		return v, false
 	case v.Kind() == datum.KindNumeric:
 		return v, v.Numeric().Coeff.BitLen() <= maxNumericBits
+	case v.Kind() == datum.KindRange:
+		return v, v.MemoryBytes() <= maxRangeBytes
 	case k.fold == nil || v.IsNull():
 		return truncateValue(v), true
 	}

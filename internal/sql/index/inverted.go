@@ -14,14 +14,16 @@ import (
 const invertedNodes = 24
 
 // ShouldInvert reports whether a new local index should be inverted. That is the case for gin, for gist with a key that
-// is split into terms, and for btree and hash with a key whose encoding has no order. The last kind serves only equality.
+// is split into terms or with an exclusion constraint, and for btree and hash with a key whose encoding has no order. The last kind serves only equality.
 func ShouldInvert(x *catalog.Index) bool {
 	return slices.ContainsFunc(x.Keys, func(k catalog.IndexKey) bool {
 		switch class := ClassOf(x, &k); x.Method {
 		case "gin":
 			return class != terms.None
 		case "gist":
-			return class != terms.None && class != terms.Scalar
+			return class != terms.None && (class != terms.Scalar || x.IsExclusion())
+		case "spgist":
+			return class == terms.Range
 		case "btree", "hash":
 			return class != terms.None && !ordered(k.Type)
 		}
@@ -57,10 +59,35 @@ func (n *Index) appendTerms(dst []byte, env *expr.Env) []byte {
 			return n.AppendUnknown(dst)
 		}
 	}
+	if slices.Contains(n.classes, terms.Range) && !n.addScopedTerms(&set, env) {
+		return n.AppendUnknown(dst)
+	}
 	for _, term := range set.Sorted() {
 		dst = wire.AppendBytes(dst, term)
 	}
 	return dst
+}
+
+// addScopedTerms adds the terms that the ranges of a row have in the scope of its scalar keys. The keys have been evaluated
+// before, so they do not fail.
+func (n *Index) addScopedTerms(set *terms.Set, env *expr.Env) bool {
+	var scalars []datum.Datum
+	for i, c := range n.classes {
+		if c == terms.Scalar {
+			v, _ := n.keys[i].Eval(env)
+			scalars = append(scalars, v)
+		}
+	}
+	scope := terms.Scope(scalars)
+	for i, c := range n.classes {
+		if c != terms.Range || scope == "" {
+			continue
+		}
+		if v, _ := n.keys[i].Eval(env); !set.AddScoped(i, scope, v) {
+			return false
+		}
+	}
+	return true
 }
 
 // AppendUnknown appends the result of Append for a row whose keys cannot be computed.

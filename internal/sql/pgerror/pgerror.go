@@ -189,6 +189,7 @@ const (
 	NotNullViolation                = "23502"
 	ForeignKeyViolation             = "23503"
 	UniqueViolation                 = "23505"
+	ExclusionViolation              = "23P01"
 	CheckViolation                  = "23514"
 	ActiveSQLTransaction            = "25001"
 	ReadOnlySQLTransaction          = "25006"

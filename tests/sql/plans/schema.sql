@@ -57,6 +57,11 @@ CREATE TABLE events (user_id bigint NOT NULL, kind text NOT NULL, at timestamptz
 INSERT INTO events SELECT 1 + g % (:rows / 10), 'login', timestamptz '2024-01-01 00:00+00' + g * interval '1 second' FROM generate_series(1, :rows) g;
 CREATE INDEX ON events (at);
 
+CREATE TABLE promotions (id bigint PRIMARY KEY, during tstzrange NOT NULL);
+INSERT INTO promotions SELECT g, tstzrange(at, at + interval '90 minutes')
+  FROM generate_series(1, :rows) g, LATERAL (SELECT timestamptz '2024-01-01 00:00+00' + g * interval '1 hour') t (at);
+CREATE INDEX ON promotions USING gist (during);
+
 ALTER TABLE posts ADD FOREIGN KEY (author_id) REFERENCES users;
 ALTER TABLE comments ADD FOREIGN KEY (post_id) REFERENCES posts ON DELETE CASCADE;
 ALTER TABLE post_tags ADD FOREIGN KEY (post_id) REFERENCES posts ON DELETE CASCADE;
@@ -68,4 +73,4 @@ CREATE VIEW post_details AS SELECT p.id, p.slug, p.created_at, a.name AS author,
   (SELECT count(*) FROM comments c WHERE c.post_id = p.id) AS comments
   FROM posts p JOIN users a ON a.id = p.author_id LEFT JOIN users e ON e.id = p.editor_id;
 
-ANALYZE users, posts, comments, tags, post_tags, orders, archived_orders, jobs, events
+ANALYZE users, posts, comments, tags, post_tags, orders, archived_orders, jobs, events, promotions

@@ -6,6 +6,12 @@ SELECT users.* FROM users WHERE users.id = 42 LIMIT 21;
 -- name: django/iexact
 SELECT users.* FROM users WHERE UPPER(users.email::text) = UPPER('User42@example.com') LIMIT 21;
 
+-- name: django/range_overlap
+SELECT id FROM promotions WHERE during && '[2024-02-01 00:00+00,2024-02-01 12:00+00)'::tstzrange ORDER BY id;
+
+-- name: django/range_contains
+SELECT id FROM promotions WHERE during @> '2024-02-01 10:15+00'::timestamptz ORDER BY id;
+
 -- name: django/startswith
 SELECT users.id, users.name FROM users WHERE users.name::text LIKE 'Name 4711%';
 

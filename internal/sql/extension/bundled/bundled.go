@@ -18,7 +18,7 @@ var All = sync.OnceValue(func() []*extension.Extension {
 	return []*extension.Extension{
 		{Name: "plpgsql", Version: "1.0", About: "PL/pgSQL procedural language"}, // older dumps set exactly this comment
 		{Name: "btree_gin", Version: "1.3", About: "scalar columns in gin indexes"},
-		{Name: "btree_gist", Version: "1.7", About: "accepted so that existing schemas load"},
+		{Name: "btree_gist", Version: "1.7", About: "scalar columns in gist indexes and exclusion constraints"},
 		{Name: "citext", Version: "1.6", About: "a text type whose comparisons ignore case", HasOperators: true,
 			OperatorClasses: []extension.OperatorClass{
 				{Name: "citext_ops", Method: "btree", Type: datum.CIText, Default: true},

@@ -14,6 +14,7 @@ const (
 	JSONBPaths              // jsonb_path_ops
 	Trigram                 // gin_trgm_ops and gist_trgm_ops
 	TextSearch              // tsvector_ops
+	Range                   // range_ops and multirange_ops
 
 	firstExtensionClass
 )
@@ -32,6 +33,8 @@ func ClassOf(method, operators string, t datum.Type) Class {
 		return None
 	case t.Is(datum.TSVector) && (method == "gin" || method == "gist"):
 		return TextSearch
+	case t.Kind() == datum.KindRange && (method == "gist" || method == "spgist"):
+		return Range
 	case !hasKey(t):
 		return None
 	case method != "gin":
@@ -114,6 +117,8 @@ func (c Class) Operator(function string, commuted bool) Operator {
 		reversed = Similar
 	case c == Trigram && (function == "word_similarity_commutator_op" || function == "strict_word_similarity_commutator_op"):
 		op = Similar
+	case c == Range:
+		op, reversed = rangeOperator(function)
 	case c == TextSearch && function == "ts_match_vq":
 		op = Matches
 	case c == TextSearch && function == "ts_match_qv":

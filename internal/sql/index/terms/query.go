@@ -27,6 +27,8 @@ func Clauses(key int, c Class, op Operator, operand datum.Datum, threshold float
 		if term, ok := valueTerm(operand); ok {
 			q.require(term)
 		}
+	case c == Range:
+		q.ranges("", op, operand)
 	case c == Array:
 		q.array(op, operand.Array().Elems)
 	case c == JSONB || c == JSONBPaths:

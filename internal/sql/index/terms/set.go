@@ -42,18 +42,7 @@ func (s *Set) Add(key int, c Class, v datum.Datum) bool {
 	if v.IsNull() {
 		return true
 	}
-	if s.terms == nil {
-		s.terms = make(map[string]struct{})
-	}
-	var buf []byte
-	add := func(term string) bool {
-		buf = appendTerm(buf[:0], key, term)
-		if _, has := s.terms[string(buf)]; !has {
-			s.terms[string(buf)], s.bytes = struct{}{}, s.bytes+len(buf)
-		}
-		s.work += len(term) + termWork
-		return len(s.terms) <= MaxTerms && s.bytes <= maxSetBytes && s.work <= maxWork
-	}
+	add := s.adder(key)
 	// While a table is rewritten, a value can still have its column's former type.
 	if x := c.extension(); x != nil {
 		return x.Of(v, add)
@@ -62,6 +51,8 @@ func (s *Set) Add(key int, c Class, v datum.Datum) bool {
 	case Scalar:
 		term, ok := valueTerm(v)
 		return ok && add(term)
+	case Range:
+		return s.AddScoped(key, "", v)
 	case Array:
 		return v.Kind() == datum.KindArray && elementTerms(v.Array().Elems, add)
 	case JSONB, JSONBPaths:
@@ -74,6 +65,22 @@ func (s *Set) Add(key int, c Class, v datum.Datum) bool {
 	return true
 }
 
+// adder returns a function that adds a term of a key, and reports whether the set is still within its limits.
+func (s *Set) adder(key int) func(term string) bool {
+	if s.terms == nil {
+		s.terms = make(map[string]struct{})
+	}
+	var buf []byte
+	return func(term string) bool {
+		buf = appendTerm(buf[:0], key, term)
+		if _, has := s.terms[string(buf)]; !has {
+			s.terms[string(buf)], s.bytes = struct{}{}, s.bytes+len(buf)
+		}
+		s.work += len(term) + termWork
+		return len(s.terms) <= MaxTerms && s.bytes <= maxSetBytes && s.work <= maxWork
+	}
+}
+
 // Sorted returns the encoded terms in ascending order. No term is a prefix of another.
 func (s *Set) Sorted() []string { return slices.Sorted(maps.Keys(s.terms)) }
 
@@ -84,6 +91,8 @@ func (c Class) Estimate(rowBytes int) int {
 		return 0
 	case Scalar:
 		return 1
+	case Range:
+		return 2 * maxCells
 	case Trigram:
 		return rowBytes
 	}
