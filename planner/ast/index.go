@@ -39,6 +39,7 @@ type IndexKey struct {
 	Operators string // the operator class
 	Desc      bool
 	Nulls     NullsOrder
+	Excludes  string // the operator after WITH in an exclusion constraint
 }
 
 // DropIndex is DROP INDEX.

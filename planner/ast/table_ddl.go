@@ -88,6 +88,7 @@ type Constraint struct {
 	OnUpdate   string
 	Sets       []Ident // the column list of ON DELETE SET NULL or SET DEFAULT
 	MatchFull  bool
+	Exclusion  *CreateIndex // the method, keys and predicate of EXCLUDE
 	// NullsNotDistinct is true for UNIQUE NULLS NOT DISTINCT.
 	NullsNotDistinct bool
 	// Deferrable, Deferred, NotValid and NoInherit are the attributes that follow the constraint.

@@ -22,8 +22,11 @@ func (n *insertBinder) arbiter(p *plan.Insert, c *ast.OnConflict) error {
 		}
 		for i := range n.table.Indexes {
 			if x := &n.table.Indexes[i]; x.Constraint && x.Name == c.Constraint {
+				if x.IsExclusion() && c.Update {
+					return pgerror.New(pgerror.WrongObjectType, "ON CONFLICT DO UPDATE not supported with exclusion constraints")
+				}
 				p.Arbiters = []*catalog.Index{x}
-				n.target.requirePrivilege(privilege.Select, x.Columns()...)
+				n.target.requirePrivilege(privilege.Select, x.Reads...)
 				return nil
 			}
 		}

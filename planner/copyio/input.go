@@ -196,7 +196,7 @@ func (in *Input) AddErrorContext(env *expr.Env, err error) error {
 	case e.Where != "": // a routine that was called for the current row
 		located.Where += "\n" + in.reader.ErrorContext(in.copy.Table)
 		return &located
-	case e.Code == pgerror.ForeignKeyViolation: // detected only at the end of the statement
+	case e.Code == pgerror.ForeignKeyViolation || e.Code == pgerror.ExclusionViolation: // detected only at the end of the statement
 		return err
 	case e.Code == pgerror.UniqueViolation:
 		located.Where = in.reader.LineContext(in.copy.Table)

@@ -164,7 +164,7 @@ func (a *tableAlterer) revalidateAfterWidening(column int) error {
 		for _, c := range x.Expressions() {
 			if reads, err := readsColumn(c.Expr, column); err != nil {
 				return err
-			} else if reads && x.Global() {
+			} else if reads && x.NeedsEntryTable() {
 				x.Entries, x.Building = 0, true
 			}
 		}
@@ -340,7 +340,10 @@ func (a *tableAlterer) retypeIndexKeys(i int, keepsValues bool) error {
 				return err
 			}
 		}
-		if rebuild && x.Global() {
+		if err := checkExclusion(x); err != nil {
+			return err
+		}
+		if rebuild && x.NeedsEntryTable() {
 			x.Entries, x.Building = 0, true
 		}
 	}

@@ -51,12 +51,12 @@ func collationOf(l ast.Locale) (*catalog.Collation, error) {
 }
 
 // setKeyCollation records the COLLATE clause of an index key whose column and type are set.
-func (a *tableAlterer) setKeyCollation(k *catalog.IndexKey, name *ast.TableName) error {
+func (d *tableBuilder) setKeyCollation(k *catalog.IndexKey, name *ast.TableName) error {
 	if name == nil {
 		return nil
 	}
 	var c catalog.Column
-	if err := a.binder.setCollation(&c, name, k.Type); err != nil {
+	if err := d.binder.setCollation(&c, name, k.Type); err != nil {
 		return bind.WithoutPosition(err)
 	}
 	k.Collation, k.UserCollation = c.Collation, c.UserCollation

@@ -18,7 +18,7 @@ type tableBuilder struct {
 	binder             *binder
 	table              *catalog.Table
 	pendingChecks      []pendingCheck
-	pendingUniques     []pendingKey // UNIQUE and index-backed primary keys, bound once all columns are known
+	pendingUniques     []pendingKey // UNIQUE, EXCLUDE and index-backed primary keys, bound once all columns are known
 	pendingForeignKeys []pendingKey // bound once the table's own keys are known
 	pendingGenerated   []pendingGeneratedColumn
 	hasPrimaryKey      bool
@@ -166,12 +166,11 @@ func conflictingNull(t *catalog.Table, c *catalog.Column, n ast.Node) error {
 func checkConstraintSupported(con *ast.Constraint) error {
 	what := ""
 	switch {
-	case con.Kind == ast.ExcludeConstraint:
-		what = "EXCLUDE"
-	case con.Deferrable && con.Kind != ast.ForeignKeyConstraint && con.Kind != ast.UniqueConstraint && con.Kind != ast.PrimaryKeyConstraint:
+	case con.Deferrable && con.Kind != ast.ForeignKeyConstraint && con.Kind != ast.UniqueConstraint && con.Kind != ast.PrimaryKeyConstraint &&
+		con.Kind != ast.ExcludeConstraint:
 		what = "a deferrable constraint"
 	case con.NotValid && con.Kind != ast.CheckConstraint && con.Kind != ast.ForeignKeyConstraint:
-		what = map[ast.ConstraintKind]string{ast.UniqueConstraint: "UNIQUE", ast.PrimaryKeyConstraint: "PRIMARY KEY"}[con.Kind]
+		what = map[ast.ConstraintKind]string{ast.UniqueConstraint: "UNIQUE", ast.PrimaryKeyConstraint: "PRIMARY KEY", ast.ExcludeConstraint: "EXCLUDE"}[con.Kind]
 		return pgerror.New(pgerror.FeatureNotSupported, "%s constraints cannot be marked NOT VALID", what).At(con.Position())
 	case con.NoInherit && con.Kind != ast.CheckConstraint:
 		what = "NO INHERIT"

@@ -35,7 +35,7 @@ func (d *tableBuilder) defineConstraints(list []ast.Constraint) error {
 			if err := d.setPrimaryKey(con, columns); err != nil {
 				return err
 			}
-		case ast.UniqueConstraint:
+		case ast.UniqueConstraint, ast.ExcludeConstraint:
 			columns, err := d.keyColumns(con)
 			if err != nil {
 				return err

@@ -120,7 +120,7 @@ func (r *enumRenamer) rewriteRows(a *tableAlterer) error {
 		return nil
 	}
 	for n := range a.table.Indexes {
-		if x := &a.table.Indexes[n]; x.Global() && slices.ContainsFunc(x.Keys, func(k catalog.IndexKey) bool { return r.isEnumType(k.Type) }) {
+		if x := &a.table.Indexes[n]; x.NeedsEntryTable() && slices.ContainsFunc(x.Keys, func(k catalog.IndexKey) bool { return r.isEnumType(k.Type) }) {
 			x.Entries, x.Building = 0, true
 		}
 	}

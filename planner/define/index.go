@@ -81,45 +81,16 @@ func (a *tableAlterer) defineIndex(s *ast.CreateIndex) error {
 	if x.Global() && x.Method != "btree" && x.Method != "hash" {
 		return pgerror.NotSupported("a global index with access method %q", x.Method)
 	}
-	if len(s.Keys)+len(s.Include) > maxKeyColumns {
-		return pgerror.New(pgerror.TooManyColumns, "cannot use more than %d columns in an index", maxKeyColumns)
+	names, err := a.bindIndexParts(&x, s)
+	if err != nil {
+		return err
 	}
-	names := make([]string, len(s.Keys))
-	for i := range s.Keys {
-		k, err := a.indexKey(&s.Keys[i])
-		if err != nil {
-			return err
-		}
-		if k.Operators != "" && !a.binder.hasOperatorClass(k.Operators) {
-			return pgerror.New(pgerror.UndefinedObject, "operator class %q does not exist for access method %q", k.Operators, x.Method)
-		}
-		if x.Global() {
-			if err := checkIndexKeyType(k.Type); err != nil {
-				return err
-			}
-		}
-		if k.Column >= 0 {
-			names[i] = a.table.Columns[k.Column].Name
-		} else {
-			names[i] = exprKeyName(s.Keys[i].Expr)
-		}
-		x.Keys = append(x.Keys, k)
-	}
-	var err error
 	whyUnused := "Index entries are not maintained for this combination of access method, key types and expressions."
 	if method != nil {
 		if x.Options, err = checkExtensionIndex(method, x.Keys, s.Options); err != nil {
 			return err
 		}
 		whyUnused = method.Notice
-	}
-	if x.Include, err = a.includeColumns(s.Include); err != nil {
-		return err
-	}
-	if s.Where != nil {
-		if x.Where, err = a.bindIndexExpr(s.Where, s.WhereText, true); err != nil {
-			return err
-		}
 	}
 	if x.Name == "" {
 		x.Name = a.chooseIndexName(a.indexNameParts(names, x.Include), "idx")
@@ -138,6 +109,44 @@ func (a *tableAlterer) defineIndex(s *ast.CreateIndex) error {
 		a.noticeUnusedIndex(added, whyUnused)
 	}
 	return nil
+}
+
+// bindIndexParts sets the keys, the included columns and the predicate of x. It returns the parts of a generated name that
+// stand for the keys.
+func (d *tableBuilder) bindIndexParts(x *catalog.Index, s *ast.CreateIndex) (names []string, err error) {
+	if len(s.Keys)+len(s.Include) > maxKeyColumns {
+		return nil, pgerror.New(pgerror.TooManyColumns, "cannot use more than %d columns in an index", maxKeyColumns)
+	}
+	names = make([]string, len(s.Keys))
+	for i := range s.Keys {
+		k, err := d.indexKey(&s.Keys[i])
+		if err != nil {
+			return nil, err
+		}
+		if k.Operators != "" && !d.binder.hasOperatorClass(k.Operators) {
+			return nil, pgerror.New(pgerror.UndefinedObject, "operator class %q does not exist for access method %q", k.Operators, x.Method)
+		}
+		if x.Global() {
+			if err := checkIndexKeyType(k.Type); err != nil {
+				return nil, err
+			}
+		}
+		if k.Column >= 0 {
+			names[i] = d.table.Columns[k.Column].Name
+		} else {
+			names[i] = exprKeyName(s.Keys[i].Expr)
+		}
+		x.Keys = append(x.Keys, k)
+	}
+	if x.Include, err = d.includeColumns(s.Include); err != nil {
+		return nil, err
+	}
+	if s.Where != nil {
+		if x.Where, err = d.bindIndexExpr(s.Where, s.WhereText, true); err != nil {
+			return nil, err
+		}
+	}
+	return names, nil
 }
 
 // checkUnorderedIndex rejects the clauses that make no sense for an index of terms or of vectors.
@@ -218,8 +227,11 @@ func (a *tableAlterer) limitIndexCost() {
 	}
 }
 
-func (a *tableAlterer) indexKey(k *ast.IndexKey) (catalog.IndexKey, error) {
-	out := catalog.IndexKey{Column: -1, Operators: k.Operators, Descending: k.Desc, NullsFirst: k.Desc}
+func (d *tableBuilder) indexKey(k *ast.IndexKey) (catalog.IndexKey, error) {
+	out := catalog.IndexKey{Column: -1, Operators: k.Operators, Descending: k.Desc, NullsFirst: k.Desc, Excludes: k.Excludes}
+	if isBtreeGistClass(k.Operators) { // each is the default for its type
+		out.Operators = ""
+	}
 	if k.Nulls != ast.NullsDefault {
 		out.NullsFirst = k.Nulls == ast.NullsFirst
 	}
@@ -228,21 +240,21 @@ func (a *tableAlterer) indexKey(k *ast.IndexKey) (catalog.IndexKey, error) {
 		e, collation = clause.X, cmp.Or(collation, &clause.Name)
 	}
 	if k.Column != "" {
-		if out.Column = a.findColumn(k.Column); out.Column < 0 {
+		if out.Column = d.findColumn(k.Column); out.Column < 0 {
 			return out, pgerror.New(pgerror.UndefinedColumn, "column %q does not exist", k.Column)
 		}
-		out.Type = a.table.Columns[out.Column].Type
-		err := a.setKeyCollation(&out, collation)
+		out.Type = d.table.Columns[out.Column].Type
+		err := d.setKeyCollation(&out, collation)
 		return out, err
 	}
 	var err error
-	if out.Value, err = a.bindIndexExpr(e, k.Text, false); err != nil {
+	if out.Value, err = d.bindIndexExpr(e, k.Text, false); err != nil {
 		return out, err
 	}
 	x, err := expr.Decode(out.Value.Expr)
 	if err == nil {
 		out.Type = x.Type()
-		err = a.setKeyCollation(&out, collation)
+		err = d.setKeyCollation(&out, collation)
 	}
 	if c, ok := x.(*expr.Column); ok { // a plain column in parentheses
 		out.Column, out.Value = c.Index, nil
@@ -251,24 +263,24 @@ func (a *tableAlterer) indexKey(k *ast.IndexKey) (catalog.IndexKey, error) {
 }
 
 // bindIndexExpr binds an index predicate if condition is true, and a key expression otherwise.
-func (a *tableAlterer) bindIndexExpr(e ast.Expr, text string, condition bool) (*catalog.StoredExpr, error) {
+func (d *tableBuilder) bindIndexExpr(e ast.Expr, text string, condition bool) (*catalog.StoredExpr, error) {
 	clause, what := "index expressions", "index expression"
 	if condition {
 		clause, what = "index predicates", "index predicate"
 	}
-	p := &bind.ClauseContext{Name: clause, Scope: bind.RowScope(a.table), NoSubqueries: pgerror.New(pgerror.FeatureNotSupported, "cannot use subquery in %s", what),
+	p := &bind.ClauseContext{Name: clause, Scope: bind.RowScope(d.table), NoSubqueries: pgerror.New(pgerror.FeatureNotSupported, "cannot use subquery in %s", what),
 		NoParams: pgerror.New(pgerror.UndefinedParameter, "there is no parameter in an %s", what)}
 	var x expr.Expr
 	var err error
 	if condition {
-		x, err = a.binder.Exprs.Condition(e, "WHERE", p)
-	} else if x, err = a.binder.Exprs.Expr(e, p); err == nil {
+		x, err = d.binder.Exprs.Condition(e, "WHERE", p)
+	} else if x, err = d.binder.Exprs.Expr(e, p); err == nil {
 		x, err = expr.ResolveUnknown(x)
 	}
 	if err != nil {
 		return nil, err
 	}
-	if x, err = a.binder.fold(x); err != nil {
+	if x, err = d.binder.fold(x); err != nil {
 		return nil, err
 	}
 	if !immutable(x) {
@@ -312,7 +324,7 @@ func (d *tableBuilder) addIndex(x catalog.Index) (err error) {
 	if len(d.table.Indexes) >= maxIndexes {
 		return pgerror.New(pgerror.ProgramLimitExceeded, "tables can have at most %d indexes", maxIndexes)
 	}
-	x.Building, x.Ordered = x.Global() && d.table.ID != 0, x.Unique
+	x.Building, x.Ordered = x.NeedsEntryTable() && d.table.ID != 0, x.Unique
 	x.Reads, err = indexReadColumns(&x)
 	at := len(d.table.Indexes)
 	if x.Primary && d.table.ID == 0 { // the primary key comes first, regardless of statement order
@@ -322,9 +334,12 @@ func (d *tableBuilder) addIndex(x catalog.Index) (err error) {
 	return err
 }
 
-// addUniqueConstraint adds a UNIQUE constraint or an index-backed primary key. In CREATE TABLE, a UNIQUE constraint
-// that duplicates the primary key or an earlier constraint is skipped.
+// addUniqueConstraint adds a UNIQUE or EXCLUDE constraint or an index-backed primary key. In CREATE TABLE, a UNIQUE
+// constraint that duplicates the primary key or an earlier constraint is skipped.
 func (d *tableBuilder) addUniqueConstraint(con *ast.Constraint, columns []int) error {
+	if con.Kind == ast.ExcludeConstraint {
+		return d.addExclusion(con)
+	}
 	t := d.table
 	include, err := d.includeColumns(con.Include)
 	if err != nil {
@@ -334,7 +349,9 @@ func (d *tableBuilder) addUniqueConstraint(con *ast.Constraint, columns []int) e
 		return slices.Equal(x.Include, include) && x.Deferrable == con.Deferrable && x.Deferred == con.Deferred && x.NullsNotDistinct == con.NullsNotDistinct
 	}
 	if t.ID == 0 && con.Kind == ast.UniqueConstraint && (!t.HiddenKey() && slices.Equal(t.PrimaryKey, columns) && same(catalog.Index{}) ||
-		slices.ContainsFunc(t.Indexes, func(x catalog.Index) bool { return x.Constraint && slices.Equal(x.Columns(), columns) && same(x) })) {
+		slices.ContainsFunc(t.Indexes, func(x catalog.Index) bool {
+			return x.Constraint && x.Unique && slices.Equal(x.Columns(), columns) && same(x)
+		})) {
 		return nil
 	}
 	if len(columns)+len(include) > maxKeyColumns {

@@ -17,7 +17,7 @@ import (
 
 // needsCompanion reports whether x should have a companion (see catalog.Index.IsCompanion).
 func needsCompanion(snap *catalog.Snapshot, t *catalog.Table, x *catalog.Index) bool {
-	if x.IsCompanion() || x.Primary || x.Method != "btree" || x.Global() && !x.Unique || x.TooCostly || !index.MayHaveEntries(x) {
+	if x.IsCompanion() || x.Primary || x.IsExclusion() || x.Method != "btree" || x.Global() && !x.Unique || x.TooCostly || !index.MayHaveEntries(x) {
 		return false
 	}
 	return slices.ContainsFunc(x.Keys, func(k catalog.IndexKey) bool { return keyLocale(snap, t, &k) != "" })

@@ -97,7 +97,8 @@ func cannotBeStored(e expr.Expr) bool {
 
 // releaseValueColumns is for an index that gets no entries. The caller must drop the unused columns.
 func releaseValueColumns(x *catalog.Index) {
-	x.Keys, x.WhereColumn, x.Building = slices.Clone(x.Keys), 0, false
+	x.Keys, x.WhereColumn = slices.Clone(x.Keys), 0
+	x.Building = x.Building && x.IsExclusion() // the rows must still be validated
 	for i := range x.Keys {
 		x.Keys[i].ValueColumn = 0
 	}
@@ -153,7 +154,7 @@ func (d *tableBuilder) setValueColumn(x *catalog.Index, column *int, value expr.
 	}
 	t.Columns[*column] = catalog.Column{Name: "_index_value_" + strconv.Itoa(*column+1), Type: typ, Hidden: true, IndexValue: true,
 		Generated: &catalog.DefaultExpr{Expr: encoded}}
-	x.Building = t.ID != 0
+	x.Entries, x.Building = 0, t.ID != 0 // a statement builds only the indexes that have no entry table yet
 	return nil
 }
 

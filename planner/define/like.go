@@ -143,7 +143,7 @@ func (d *tableBuilder) likeIndexes(l *ast.LikeTable, from *catalog.Table, to map
 		if x.IsCompanion() {
 			continue
 		}
-		if x.Constraint {
+		if x.Constraint && !x.IsExclusion() {
 			con := &ast.Constraint{Pos: l.Pos, Kind: ast.UniqueConstraint, Deferrable: x.Deferrable, Deferred: x.Deferred, NullsNotDistinct: x.NullsNotDistinct}
 			for _, c := range x.Include {
 				con.Include = append(con.Include, ast.Ident{Name: from.Columns[c].Name})
@@ -183,7 +183,12 @@ func (d *tableBuilder) likeIndexes(l *ast.LikeTable, from *catalog.Table, to map
 		if copied.Where, err = remapCondition(x.Where, to); err != nil {
 			return err
 		}
-		copied.Name = d.chooseIndexName(d.indexNameParts(names, copied.Include), "idx")
+		label := "idx"
+		if x.IsExclusion() {
+			label = "excl"
+			copied.Constraint, copied.Deferrable, copied.Deferred = true, x.Deferrable, x.Deferred
+		}
+		copied.Name = d.chooseIndexName(d.indexNameParts(names, copied.Include), label)
 		if err := d.addIndex(copied); err != nil {
 			return err
 		}

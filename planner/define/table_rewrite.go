@@ -57,7 +57,7 @@ func (a *tableAlterer) scheduleReinsert() {
 	if !a.plan.Spec.Rekeyed {
 		a.plan.Spec.Rekeyed = true
 		for i := range a.table.Indexes { // global index entries refer to rows by storage key
-			if x := &a.table.Indexes[i]; x.Global() {
+			if x := &a.table.Indexes[i]; x.NeedsEntryTable() {
 				x.Entries, x.Building = 0, true
 			}
 		}

@@ -257,8 +257,9 @@ func (p *parser) tableConstraint() (c ast.Constraint, err error) {
 			}
 			err = p.references(&c)
 		}
-	case p.atWord("exclude"):
-		return c, p.unsupported(p.pos(), "EXCLUDE")
+	case p.acceptWord("exclude"):
+		c.Kind = ast.ExcludeConstraint
+		err = p.exclusion(&c)
 	default:
 		return c, p.syntaxError()
 	}

@@ -79,7 +79,7 @@ func (p *parser) indexKey() (k ast.IndexKey, err error) {
 			return k, err
 		}
 	}
-	if !p.atAnyWord("asc", "desc", "nulls") && !p.atSymbol(",") && !p.atSymbol(")") {
+	if !p.atAnyWord("asc", "desc", "nulls", "with") && !p.atSymbol(",") && !p.atSymbol(")") {
 		class, err := p.qualifiedName()
 		if err != nil {
 			return k, err

@@ -52,7 +52,7 @@ func isDefaultClass(method string, k *catalog.IndexKey) bool {
 	if i := bundled.ClassOf(method, "", k.Type); i >= 0 {
 		return bundled.Classes()[i].Name == k.Operators
 	}
-	return k.Operators == operatorClassName(operatorClass(method, "", k.Type))
+	return k.Operators == operatorClassName(operatorClass(method, "", k.Type)) && (method != "gist" || k.Operators != "inet_ops")
 }
 
 // accessMethodOID returns the OID of an access method of PostgreSQL or of an extension.

@@ -272,7 +272,7 @@ func constraintDefinition(s *Source, a []datum.Datum) (datum.Datum, error) {
 			}
 			return text(def), nil
 		}
-		return s.multiRowConstraintDefinition(oid), nil
+		return s.multiRowConstraintDefinition(oid, pretty(a, 1)), nil
 	}
 	if _, g := s.trigger(oid); g != nil && g.Constraint {
 		return text(triggerConstraintDefinition(g)), nil

@@ -2,6 +2,7 @@ package pgcatalog
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -65,6 +66,7 @@ func pgIndex(r *rowEmitter) {
 		r.set("indnatts", integer(len(x.Keys)+len(x.Include)))
 		r.set("indnkeyatts", integer(len(x.Keys)))
 		r.set("indisunique", datum.NewBool(x.Unique))
+		r.set("indisexclusion", datum.NewBool(x.IsExclusion()))
 		r.set("indisprimary", datum.NewBool(x.Primary))
 		r.set("indisreplident", datum.NewBool(c.table.ReplicaIdentity != catalog.DefaultIdentity && uint32(identityIndex(c.table)) == c.oid))
 		r.set("indisvalid", datum.NewBool(!x.Building))
@@ -142,6 +144,8 @@ func (s *Source) keyText(t *catalog.Table, method string, k *catalog.IndexKey, b
 	return key
 }
 
+var callLikeKeywords = []string{"COALESCE", "GREATEST", "LEAST", "NORMALIZE", "NULLIF"}
+
 // isCall reports whether an encoded expression is a function call, which needs no extra parentheses as an index
 // key.
 func isCall(encoded []byte) bool {
@@ -151,7 +155,7 @@ func isCall(encoded []byte) bool {
 	}
 	text := expr.Format(e)
 	name, _, ok := strings.Cut(text, "(")
-	return ok && name != "" && (name == expr.QuoteIdent(name) || name == "NORMALIZE") && strings.HasSuffix(text, ")")
+	return ok && name != "" && (name == expr.QuoteIdent(name) || slices.Contains(callLikeKeywords, name)) && strings.HasSuffix(text, ")")
 }
 
 // indexDefinition implements pg_get_indexdef, for a whole index or for one of its columns.
@@ -257,13 +261,16 @@ func deferrableClause(deferrable, deferred bool) string {
 
 // multiRowConstraintDefinition returns the definition of a foreign key or of a constraint that is enforced by a
 // unique index. It returns NULL if no such constraint has the OID.
-func (s *Source) multiRowConstraintDefinition(oid uint32) datum.Datum {
+func (s *Source) multiRowConstraintDefinition(oid uint32, pretty bool) datum.Datum {
 	t := s.tableOfConstraint(oid)
 	if t == nil {
 		return datum.Null
 	}
 	for i := range t.Indexes {
 		if x := &t.Indexes[i]; x.Constraint && constraintOID(x) == oid {
+			if x.IsExclusion() {
+				return text(s.exclusionDefinition(t, x, pretty))
+			}
 			kind := constraintKind(x)
 			if x.NullsNotDistinct {
 				kind += " NULLS NOT DISTINCT"
@@ -307,6 +314,9 @@ func (r *rowEmitter) emitMultiRowConstraints(t *catalog.Table) (more bool) {
 			kind = "p"
 		}
 		r.setTableConstraint(t, 0, x.Name, kind, x.Columns())
+		if x.IsExclusion() {
+			r.setExclusion(x)
+		}
 		r.set("oid", integer(constraintOID(x)))
 		r.set("conindid", integer(x.OID))
 		r.set("condeferrable", datum.NewBool(x.Deferrable))

@@ -222,7 +222,7 @@ func (r *rowEmitter) constraints() (list []infoConstraint) {
 			list = append(list, infoConstraint{c, c.table.KeyName, "PRIMARY KEY", c.table.PrimaryKey, nil, nil, nil})
 		}
 		for i := range c.table.Indexes {
-			if x := &c.table.Indexes[i]; x.Constraint {
+			if x := &c.table.Indexes[i]; x.Constraint && !x.IsExclusion() {
 				list = append(list, infoConstraint{c, x.Name, constraintKind(x), x.Columns(), nil, nil, x})
 			}
 		}

@@ -60,7 +60,7 @@ type Insert struct {
 
 // IsArbiter reports whether the ON CONFLICT clause applies to index x.
 func (n *Insert) IsArbiter(x *catalog.Index) bool {
-	return x.Unique && (n.AnyKey || slices.ContainsFunc(n.Arbiters, func(a *catalog.Index) bool { return a.OID == x.OID }))
+	return (x.Unique || x.IsExclusion()) && (n.AnyKey || slices.ContainsFunc(n.Arbiters, func(a *catalog.Index) bool { return a.OID == x.OID }))
 }
 
 // InsertedRow is a row that Insert.Build has computed.

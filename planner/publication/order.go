@@ -44,7 +44,7 @@ func decodeChange(b []byte) (c rowChange) {
 }
 
 // orderer turns the net effects of one transaction into a sequence that a subscriber can apply row by row without violating a
-// unique constraint. Each step is an external sort. The last byte of a key orders the records that share the rest of it.
+// unique or exclusion constraint. Each step is an external sort. The last byte of a key orders the records that share the rest of it.
 type orderer struct {
 	rules *rules
 
@@ -125,7 +125,7 @@ func (o *orderer) addUpdate(ctx context.Context, r *relation, c rowChange) error
 		taken, _, err2 := x.Entry(&env, after)
 		if err1 != nil || err2 != nil { // the index calls a user-defined function, so assume that all such updates collide
 			released, taken = "unknown", "unknown"
-		} else if released == taken {
+		} else if released == taken && !x.Def.IsExclusion() { // any two rows with the same guard may collide
 			continue
 		}
 		for use, value := range [...]object.ID{takenValue: taken, releasedValue: released} {

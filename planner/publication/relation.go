@@ -126,7 +126,7 @@ func (r *rules) newRelation(t *catalog.Table) (_ *relation, err error) {
 		}
 	}
 	for i := range t.Indexes {
-		if x := &t.Indexes[i]; x.Unique {
+		if x := &t.Indexes[i]; x.Unique || x.IsExclusion() {
 			index, err := globalindex.New(t, t.BareIndex(x))
 			if err != nil {
 				return nil, err

@@ -86,7 +86,7 @@ func (m *Migration) apply(ctx context.Context, changes []change) error {
 		if err = m.applyEffects(ctx, effects); err == nil {
 			return m.target.run(ctx, "RELEASE batch")
 		}
-		if code := sqlState(err); code != "23505" && code != "23503" && !errors.Is(err, errRowsMissing) {
+		if code := sqlState(err); code != "23505" && code != "23P01" && code != "23503" && !errors.Is(err, errRowsMissing) {
 			return err
 		}
 		if err := m.target.run(ctx, "ROLLBACK TO batch; RELEASE batch"); err != nil {
@@ -102,7 +102,7 @@ func (m *Migration) apply(ctx context.Context, changes []change) error {
 	if c := changes[0]; c.old != nil && c.new != nil && sqlState(err) == "" {
 		err = m.replace(ctx, c)
 	}
-	if errors.Is(err, errRowsMissing) || sqlState(err) == "23505" {
+	if errors.Is(err, errRowsMissing) || sqlState(err) == "23505" || sqlState(err) == "23P01" {
 		return failf("%s\nHINT: If a client has written to the target, use \"ssmr-server migrate abort\" and start again.", Describe(err))
 	}
 	return err

@@ -55,7 +55,7 @@ func (c *tableCheck) run(ctx context.Context) error {
 	for i := range c.table.Indexes {
 		x := &c.table.Indexes[i]
 		local = local || index.New(c.table, x) != nil
-		if x.Entries == 0 || x.Building {
+		if !x.HasGlobalEntries() || x.Building {
 			continue
 		}
 		n, err := globalindex.New(c.table, x)

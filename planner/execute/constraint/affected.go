@@ -13,7 +13,7 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// Set lists the global indexes and foreign keys that a write to a table affects. Such a write runs
+// Set lists the global indexes, exclusion constraints and foreign keys that a write to a table affects. Such a write runs
 // in a transaction. Index entries are maintained and foreign keys enforced after the rows are written, like
 // PostgreSQL's triggers.
 type Set struct {
@@ -58,7 +58,7 @@ func (ce *Enforcer) AffectedByRoot(root plan.Root) *Set {
 // AffectedBy returns the multi-row constraints that a write affects, or nil if there are none. For an update,
 // the result depends on the assigned columns.
 func (ce *Enforcer) AffectedBy(t *catalog.Table, kind command.WriteKind, set []command.Assignment) *Set {
-	if len(t.ForeignKeys)+len(t.Referrers) == 0 && !globalindex.Any(t) || ce.Purpose == stmt.TableRewrite {
+	if len(t.ForeignKeys)+len(t.Referrers) == 0 && !globalindex.Any(t) && !t.HasExclusion() || ce.Purpose == stmt.TableRewrite {
 		return nil
 	}
 	// Index entries contain the row's primary key, so changing it affects every index.
@@ -73,7 +73,7 @@ func (ce *Enforcer) AffectedBy(t *catalog.Table, kind command.WriteKind, set []c
 	}
 	c := &Set{Table: t}
 	for i := range t.Indexes {
-		if x := &t.Indexes[i]; x.DeletesEntries() && touches(x.Reads, rekeys) {
+		if x := &t.Indexes[i]; (x.DeletesEntries() || x.IsExclusion() && kind != command.Delete) && touches(x.Reads, rekeys) {
 			c.Indexes = append(c.Indexes, x)
 		}
 	}

@@ -77,8 +77,11 @@ func rowID(t *catalog.Table, row []datum.Datum) (object.ID, error) {
 }
 
 // CheckDeferredRows checks a deferred unique constraint by updating the index entries of the changed rows. It deletes all
-// stale entries before it creates new ones.
+// stale entries before it creates new ones. It also checks an exclusion constraint.
 func (ce *Enforcer) CheckDeferredRows(ctx context.Context, table *catalog.Table, x *catalog.Index, keys *deferred.Keys) error {
+	if x.IsExclusion() {
+		return ce.checkExclusion(ctx, table, x, keys)
+	}
 	n, err := globalindex.New(table, x)
 	if err != nil {
 		return err

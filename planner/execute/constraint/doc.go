@@ -1,5 +1,5 @@
-// Package constraint enforces the constraints that involve more than one row: global indexes, foreign keys, and the
-// placement groups of following tables. Partitions check all other constraints.
+// Package constraint enforces the constraints that involve more than one row: global indexes, exclusion constraints, foreign
+// keys, and the placement groups of following tables. Partitions check all other constraints.
 //
 // A write that affects such a constraint runs in a transaction, and uses the Enforcer of its statement:
 //

@@ -39,7 +39,7 @@ type Enforcer struct {
 
 	unchecked     pendingQueue // foreign key checks queued by writes and referential actions
 	blocked       pendingQueue // new rows that lack an index entry; see maintainAcrossBatches
-	postponed     []object.OID // deferrable unique constraints that must be checked after the last write
+	postponed     []object.OID // exclusion and deferrable unique constraints that must be checked after the last write
 	reassigned    bool         // true once a referential action has assigned values other than NULL
 	severalWrites bool         // see ExpectSeveralWrites
 	regrouping    bool         // see announceStrays
@@ -73,7 +73,7 @@ func (ce *Enforcer) CheckInserted(ctx context.Context, c *Set, rows []RowChange)
 }
 
 // Finish must be called after the last write of a statement. It enforces the foreign keys, including their actions, and
-// checks the deferrable unique constraints that AfterWrite has postponed.
+// checks the exclusion and deferrable unique constraints that AfterWrite has postponed.
 func (ce *Enforcer) Finish(ctx context.Context) error {
 	if err := ce.createBlockedEntries(ctx); err != nil {
 		return err
@@ -96,7 +96,9 @@ func (ce *Enforcer) AfterWrite(ctx context.Context, c *Set, changes []RowChange)
 	}
 	for _, x := range c.Indexes {
 		keep := ce.MaintainIndexEntries
-		if ce.Tx.Deferred.Defers(x.OID, x.Deferrable, x.Deferred) || x.Deferrable && ce.postpone(x) {
+		if x.IsExclusion() {
+			keep = ce.noteExclusions
+		} else if ce.Tx.Deferred.Defers(x.OID, x.Deferrable, x.Deferred) || x.Deferrable && ce.postpone(x) {
 			keep = ce.deferEntries
 		} else if ce.severalWrites && ce.entriesCanWait(c, x) {
 			keep = ce.maintainAcrossBatches

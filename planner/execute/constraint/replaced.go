@@ -18,12 +18,19 @@ func (c RowChange) Keeps(columns []int) bool {
 }
 
 // CheckReplaced checks the foreign keys from and to changed rows of t, after the statement's last write. Every key counts as
-// NO ACTION and is checked at once, even if it is deferred or if triggers are disabled.
+// NO ACTION and is checked at once, even if it is deferred or if triggers are disabled. The commit checks the exclusion constraints.
 //
 // The caller must not have changed the placement group of a row, and must have put each row of a following table into the
 // placement group of its parent.
 func (ce *Enforcer) CheckReplaced(ctx context.Context, t *catalog.Table, changes []RowChange) error {
 	ce.keepsGroups = true
+	for i := range t.Indexes {
+		if x := &t.Indexes[i]; x.IsExclusion() {
+			if err := ce.noteExclusions(ctx, t, x, changes); err != nil {
+				return err
+			}
+		}
+	}
 	for i := range t.ForeignKeys {
 		if err := ce.FindParents(ctx, t, &t.ForeignKeys[i], changes); err != nil {
 			return err

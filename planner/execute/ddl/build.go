@@ -202,6 +202,11 @@ func (dx *executor) buildOnce(ctx context.Context, t *catalog.Table, own map[obj
 	if err := dx.buildRows(ctx, c, values, progress); err != nil {
 		return err
 	}
+	for i := range local {
+		if err := dx.validateExclusion(ctx, t, &local[i]); err != nil {
+			return err
+		}
+	}
 	valid := markValid(t, own)
 	mode := dx.lockModeOfStep(t, valid)
 	for _, k := range c.Keys {

@@ -28,11 +28,18 @@ type conflictArbiter struct {
 // arbitrate fails, unless the primary key is also an arbiter. It returns the number of rows resolved (see
 // selectRows).
 func (in *insertExecution) arbitrate(ctx context.Context, c *constraint.Set) (int, error) {
+	if slices.ContainsFunc(c.Indexes, in.isExclusionArbiter) {
+		in.newRows = in.newRows[:min(len(in.newRows), constraint.ExclusionBatchRows)]
+	}
 	arbiters, err := in.arbiters(ctx, c)
 	if err != nil || len(in.newRows) == 0 {
 		return 0, err
 	}
 	keys, err := in.lockArbitrated(ctx, c, arbiters)
+	if err != nil {
+		return 0, err
+	}
+	exclusions, err := in.exclusionArbiters(ctx, c)
 	if err != nil {
 		return 0, err
 	}
@@ -49,6 +56,9 @@ func (in *insertExecution) arbitrate(ctx context.Context, c *constraint.Set) (in
 			continue
 		}
 		conflict, err := conflictingRow(arbiters, i)
+		if err == nil && conflict == "" {
+			conflict, err = exclusions.admit(i, row.ID)
+		}
 		if err != nil {
 			return 0, err
 		}
@@ -241,14 +251,18 @@ func (in *insertExecution) placeEarly(ctx context.Context) error {
 func conflictingRow(arbiters []*conflictArbiter, i int) (object.ID, error) {
 	for _, a := range arbiters {
 		if a.Def.Deferrable {
-			return "", command.ConstraintError(pgerror.ObjectNotInPrerequisiteState, a.Table, a.Def.Name,
-				"ON CONFLICT does not support deferrable unique constraints/exclusion constraints as arbiters")
+			return "", errDeferrableArbiter(a.Index)
 		}
 		if id := a.ids[i]; id != "" && a.existing[id] != nil {
 			return a.RowOf(a.existing[id])
 		}
 	}
 	return "", nil
+}
+
+func errDeferrableArbiter(n *globalindex.Index) error {
+	return command.ConstraintError(pgerror.ObjectNotInPrerequisiteState, n.Table, n.Def.Name,
+		"ON CONFLICT does not support deferrable unique constraints/exclusion constraints as arbiters")
 }
 
 // searchRows scans the table for rows with the new rows' keys, if those keys have no entry in the arbiter index.

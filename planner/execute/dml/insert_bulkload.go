@@ -53,6 +53,7 @@ func (in *insertExecution) enableBulkLoad(c *constraint.Set) {
 	case n.Returning || n.Conflict != command.ConflictFails || n.Updates != nil || wr.Plan.HasModifyingCTE():
 	case in.only != nil || in.triggers.insert.HasAfterRow():
 	case wr.Plan.Routines.Has(expr.Volatile):
+	case c != nil && n.Table.HasExclusion():
 	case c != nil && slices.ContainsFunc(c.Keys, func(k *catalog.ForeignKey) bool { return k.Parent == n.Table.OID }):
 	case c != nil && slices.ContainsFunc(c.Indexes, func(x *catalog.Index) bool { return wr.Tx.Deferred.Defers(x.OID, x.Deferrable, x.Deferred) }):
 	default:

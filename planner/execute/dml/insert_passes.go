@@ -148,6 +148,7 @@ func (in *insertExecution) unlockSkipped(ctx context.Context, since int) error {
 	}
 	return tx.Locks.UnlockExcept(ctx, since, func(id object.ID) bool {
 		_, written := tx.ReadWriteSet().OwnWrite(id)
-		return written || id.Table() != t.ID && !slices.ContainsFunc(t.Indexes, func(x catalog.Index) bool { return x.Entries == id.Table() })
+		isEntry := slices.ContainsFunc(t.Indexes, func(x catalog.Index) bool { return x.HasGlobalEntries() && x.Entries == id.Table() })
+		return written || id.Table() != t.ID && !isEntry
 	})
 }

@@ -70,7 +70,7 @@ func (svc *Service) NewTableLoader(t *catalog.Table, settings *stmt.Settings, or
 	l := &TableLoader{svc: svc, table: t, settings: settings, origin: origin, copied: CopiedIndexes(t), held: memory.Reservation{Account: settings.Memory}}
 	l.env.Format, l.env.Reserve, l.env.TimeSlices = settings.Format, settings.Reserve, settings.TimeSlices
 	for i := range t.Indexes {
-		if t.Indexes[i].Entries == 0 {
+		if !t.Indexes[i].HasGlobalEntries() {
 			continue
 		}
 		n, err := globalindex.New(t, &t.Indexes[i])

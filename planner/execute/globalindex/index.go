@@ -21,7 +21,7 @@ type Index struct {
 	where      expr.Expr      // predicate of a partial index; nil if all rows are indexed
 }
 
-// New prepares the global index x of t. It fails if a stored expression cannot be decoded.
+// New prepares the global index or the exclusion constraint x of t. It fails if a stored expression cannot be decoded.
 func New(t *catalog.Table, x *catalog.Index) (*Index, error) {
 	columns := t.EntryColumns(x)
 	n := &Index{Table: t, Def: x, EntryTable: t.EntryTable(x), keys: make([]expr.Expr, len(columns))}
@@ -46,7 +46,7 @@ func New(t *catalog.Table, x *catalog.Index) (*Index, error) {
 // Any reports whether a table has a global index.
 func Any(t *catalog.Table) bool {
 	for i := range t.Indexes {
-		if t.Indexes[i].Entries != 0 {
+		if t.Indexes[i].HasGlobalEntries() {
 			return true
 		}
 	}
@@ -54,7 +54,8 @@ func Any(t *catalog.Table) bool {
 }
 
 // Entry returns the id and values of a row's index entry. The id is empty if the row has no entry, because it is
-// outside a partial index or because a key is NULL and NULLs are distinct.
+// outside a partial index or because a key is NULL and NULLs are distinct. For an exclusion constraint, the id is that
+// of the row's guard.
 func (n *Index) Entry(env *expr.Env, row []datum.Datum) (id object.ID, values []datum.Datum, err error) {
 	if row == nil {
 		return "", nil, nil
@@ -69,13 +70,17 @@ func (n *Index) Entry(env *expr.Env, row []datum.Datum) (id object.ID, values []
 	}
 	for i, k := range n.keys {
 		v, err := expr.EvalOfTable(uint32(n.Table.OID), k, env)
-		if err != nil || v.IsNull() && n.EntryTable.Columns[i].NotNull {
+		if err != nil || v.IsNull() && (n.Def.IsExclusion() || n.EntryTable.Columns[i].NotNull) {
 			return "", nil, err
 		}
 		values = append(values, v)
 	}
 	for _, k := range n.Table.PrimaryKey {
 		values = append(values, row[k])
+	}
+	if n.Def.IsExclusion() {
+		id, err = n.guard(env, values)
+		return id, values, err
 	}
 	if id, err = plan.KeyOf(n.EntryTable, values); err == nil {
 		err = plan.CheckKeyLength(id, n.Def.Name)

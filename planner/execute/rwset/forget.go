@@ -18,6 +18,14 @@ func (f *ReadWriteSet) Mark() ReadMark { return ReadMark{f.added, len(f.ranges)}
 // remaining reads for validation, because a validation request for them may have gone unanswered.
 func (f *ReadWriteSet) Forget(since ReadMark) {
 	f.ForgetObjects(since, func(object.ID) bool { return false })
+	f.ForgetRanges(since)
+	for _, in := range f.byPartition {
+		in.changesUnknown = true
+	}
+}
+
+// ForgetRanges removes the ranges that were first read after a mark. Their scans must have reached the end without an error.
+func (f *ReadWriteSet) ForgetRanges(since ReadMark) {
 	for _, r := range slices.Backward(f.ranges[since.ranges:]) { // each is the last of its lists
 		f.countParams(r.Context.Params, -1)
 		f.bytes -= r.size
@@ -31,7 +39,6 @@ func (f *ReadWriteSet) Forget(since ReadMark) {
 	f.ranges = slices.Delete(f.ranges, since.ranges, len(f.ranges))
 	for _, in := range f.byPartition {
 		in.pendingRanges = slices.DeleteFunc(in.pendingRanges, func(r *TrackedRange) bool { return !r.pending })
-		in.changesUnknown = true
 	}
 }
 

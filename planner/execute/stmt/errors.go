@@ -7,6 +7,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/planner/execute/globalindex"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/txn"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -29,6 +30,9 @@ func (st *Statement) ToClient(err error) error {
 		if !txn.MayRead(st.Settings.Actor, t, txn.ShownColumns(t, failed)) {
 			copied.Detail = ""
 		}
+	}
+	if failed.Code == pgerror.ExclusionViolation && copied.Detail == "" && failed.Detail != "" {
+		copied.Detail = globalindex.HiddenConflict
 	}
 	if failed.Code == pgerror.WithCheckOptionViolation { // the error concerns the view, not the table
 		copied.Schema, copied.Table = "", ""

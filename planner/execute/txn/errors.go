@@ -33,9 +33,9 @@ func MayRead(who func() *catalog.Actor, t *catalog.Table, columns []int) bool {
 }
 
 // ShownColumns returns the columns whose values an error about a row may reveal: the key columns for a unique
-// violation, and otherwise all visible columns.
+// or exclusion violation, and otherwise all visible columns.
 func ShownColumns(t *catalog.Table, failed *pgerror.Error) (columns []int) {
-	if failed.Code == pgerror.UniqueViolation {
+	if failed.Code == pgerror.UniqueViolation || failed.Code == pgerror.ExclusionViolation {
 		for i := range t.Indexes {
 			if t.Indexes[i].Name == failed.Constraint {
 				return t.Indexes[i].Reads

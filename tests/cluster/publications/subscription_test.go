@@ -42,6 +42,8 @@ var writes = []string{
 	"INSERT INTO account VALUES ($a, $n, 0) ON CONFLICT (id) DO UPDATE SET balance = account.balance + 1",
 	"INSERT INTO account VALUES ($a, $n, 0) ON CONFLICT (id) DO NOTHING",
 	"UPDATE account a SET code = b.code FROM account b WHERE (a.id, b.id) IN (($a, $b), ($b, $a))",
+	"INSERT INTO slot VALUES ($a, int4range($a, $a + 1)) ON CONFLICT (id) DO NOTHING; " +
+		"UPDATE slot a SET hours = b.hours FROM slot b WHERE (a.id, b.id) IN (($a, $b), ($b, $a))",
 	"UPDATE account SET id = $b WHERE id = $a",
 	"DELETE FROM account WHERE id = $a AND balance > 2",
 	"INSERT INTO document VALUES ($n, $a, 'draft'); INSERT INTO page VALUES ($n, $n)",
@@ -108,7 +110,7 @@ func testSubscription(t *testing.T, d *databases) {
 	stop()
 	catchUp()
 	catchUp() // without any change
-	for _, table := range []string{"account", "document", "page", "rate", "event", "bulk", "sample", "backfilled", "retyped"} {
+	for _, table := range []string{"account", "document", "page", "rate", "slot", "event", "bulk", "sample", "backfilled", "retyped"} {
 		rows := fmt.Sprintf("SELECT t::text FROM %s t ORDER BY 1", table)
 		wantSameLines(t, "the rows of "+table, run(t, d.pg, rows), run(t, admin, rows))
 	}

@@ -110,7 +110,7 @@ func typeNumber(oid uint32) uint32 {
 
 // fixedScripts lists the scripts that TestMatchesPostgres always runs on each configuration other than single.
 var fixedScripts = map[string][]string{
-	"cluster":  {"aggregates", "constraints", "deferrable", "foreign_keys", "hstore", "joins", "ltree", "modify", "referential_sets", "transactions"},
+	"cluster":  {"aggregates", "constraints", "deferrable", "exclusion", "foreign_keys", "hstore", "joins", "ltree", "modify", "referential_sets", "transactions"},
 	"indirect": {"constraints", "foreign_keys", "groups", "modify", "own_writes", "primary_keys", "transactions"},
 	"auto":     {"definitions", "foreign_keys", "modify", "transactions", "trigger_firing"},
 	"tiny":     {"aggregates", "deferred_batches", "joins", "modify", "referential_sets", "trigger_firing", "windows"},
@@ -132,7 +132,7 @@ func TestSerializableMatchesPostgres(t *testing.T) {
 	var files []string
 	for _, name := range []string{
 		"constraints", "current_of", "cursors_and_writes", "deferrable", "deferred_savepoints", "definitions", "empty_global_indexes",
-		"foreign_keys", "groups", "indexes", "own_writes", "primary_keys", "read_only", "scroll_cursors", "temporary_tables", "transactions", "with_changes",
+		"exclusion", "foreign_keys", "groups", "indexes", "own_writes", "primary_keys", "read_only", "scroll_cursors", "temporary_tables", "transactions", "with_changes",
 	} {
 		files = append(files, filepath.Join("testdata", name+".sql"))
 	}

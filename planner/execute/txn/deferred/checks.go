@@ -84,7 +84,7 @@ func (dc *Checks) Defers(constraint object.OID, deferrable, deferred bool) bool 
 
 // Checker runs the pending checks of a constraint in the transaction that has deferred them.
 type Checker interface {
-	// CheckUnique checks a unique constraint, and updates its index.
+	// CheckUnique checks a unique constraint and updates its index, or checks an exclusion constraint.
 	CheckUnique(ctx context.Context, t *catalog.Table, x *catalog.Index, keys *Keys) error
 	// CheckForeignKey checks foreign key k of table t.
 	CheckForeignKey(ctx context.Context, t *catalog.Table, k *catalog.ForeignKey, keys *Keys) error

@@ -3,6 +3,7 @@ CREATE TABLE document (id int PRIMARY KEY, account int NOT NULL REFERENCES accou
 CREATE TABLE page (id int PRIMARY KEY, document int NOT NULL REFERENCES document ON DELETE CASCADE) WITH ('placement.follow' = 'page_document_fkey');
 CREATE TABLE rate (id int PRIMARY KEY, value int) WITH (placement = 'replicated');
 CREATE TABLE event (kind int);
+CREATE TABLE slot (id int PRIMARY KEY, hours int4range, EXCLUDE USING gist (hours WITH &&) DEFERRABLE);
 CREATE TABLE backfilled (id int PRIMARY KEY);
 CREATE TABLE retyped (n numeric, label text);
 CREATE TABLE bulk (id int PRIMARY KEY, code int UNIQUE DEFERRABLE) WITH (placement = 'hash');

@@ -23,6 +23,8 @@ CREATE TABLE shop.mails (mail citext CONSTRAINT mails_key PRIMARY KEY);
 CREATE TABLE shop.letters (id bigint PRIMARY KEY, mail citext REFERENCES shop.mails);
 INSERT INTO shop.mails VALUES ('A@b.c');
 INSERT INTO shop.letters VALUES (1, 'a@B.c');
+CREATE TABLE shop.sales (days daterange, prices nummultirange DEFAULT '{[1.50,2)}', active bool, EXCLUDE USING gist (days WITH &&) WHERE (active) DEFERRABLE);
+INSERT INTO shop.sales (days, active) VALUES ('[2024-01-01,2024-02-01)', true), ('(,)', false);
 CREATE TABLE shop.keyless (a int, b int);
 ALTER TABLE shop.keyless ADD COLUMN c int;
 INSERT INTO shop.keyless VALUES (1, 2, 3);
