@@ -140,6 +140,8 @@ func isPlausible(err error) bool {
 	switch pg.Code {
 	case "23503", "23505":
 		return strings.Contains(pg.Message, "ledger_document") || strings.Contains(pg.Message, "ledger_claim")
+	case "23P01":
+		return strings.Contains(pg.Message, "ledger_booking")
 	case "53400":
 		return strings.Contains(err.Error(), "size limit of the placement group") // see limitGroups
 	case "40001", "40003", "40P01", "53100", "55P03", "57014", "57P01", "57P03":

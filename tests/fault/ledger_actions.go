@@ -40,6 +40,7 @@ var ledgerActions = []ledgerAction{
 	{name: "set-constraints", weight: 6, statements: (*ledgerSession).setConstraints},
 	{name: "create-table", weight: 4, statements: (*ledgerSession).createTable},
 	{name: "alter-table", weight: 1, statements: (*ledgerSession).alterTable},
+	{name: "book", weight: 20, statements: (*ledgerSession).changeBooking},
 }
 
 func (s *ledgerSession) amount() int64 { return 1 + s.rnd.Int64N(1000) }
@@ -240,6 +241,19 @@ func (s *ledgerSession) changeFolder() []ledgerStatement {
 	remove := statement("DELETE FROM ledger_folder WHERE id = $1", folder)
 	empty := statement("DELETE FROM ledger_document WHERE folder = $1", folder)
 	return pick(s.rnd, [][]ledgerStatement{{insert}, {insert}, {insert}, {remove}, {empty, remove}, {remove, insert}}...)
+}
+
+// changeBooking has no measure of its own. Audits check that bookings do not overlap.
+func (s *ledgerSession) changeBooking() []ledgerStatement {
+	id, room, first := s.rnd.Int64N(ledgerBookings), s.rnd.Int64N(4), s.rnd.Int64N(40)
+	last := first + 1 + s.rnd.Int64N(8)
+	const insert = "INSERT INTO ledger_booking VALUES ($1, $2, $3, $4) ON CONFLICT "
+	return []ledgerStatement{pick(s.rnd,
+		statement(insert+when(s.ledger.deferredExclusion, "(id) ")+"DO NOTHING", id, room, first, last),
+		statement(insert+"(id) DO UPDATE SET first = excluded.first, last = excluded.last", id, room, first, last),
+		statement("UPDATE ledger_booking SET room = $1 WHERE id = $2", room, id),
+		statement("DELETE FROM ledger_booking WHERE room = $1 AND int8range(first, last) && int8range($2, $3)", room, first, last),
+	)}
 }
 
 func (s *ledgerSession) setConstraints() []ledgerStatement {

@@ -45,6 +45,8 @@ func (l *ledger) auditQueries(catalog bool) []string {
 		"SELECT 'duplicate document', id, count(*) - 1 FROM ledger_document GROUP BY id",
 		when(l.foreignKeys, "SELECT 'orphaned document', id, 1 FROM ledger_document WHERE folder NOT IN (SELECT id FROM ledger_folder)"),
 		when(l.uniqueIndexes, "SELECT 'duplicate label', label, count(*) - 1 FROM ledger_document GROUP BY label"),
+		when(l.exclusion, "SELECT 'overlapping booking', a.id, count(*) FROM ledger_booking a JOIN ledger_booking b "+
+			"ON a.id < b.id AND a.room + 0 = b.room AND a.first < b.last AND b.first < a.last GROUP BY a.id"),
 		when(l.sequences, "SELECT 'repeated sequence value', number, 1 FROM ledger_receipt GROUP BY number HAVING count(*) > 1"),
 		when(l.triggers, "SELECT 'pages missed by the trigger of document', id, coalesce(d.pages, 0) - coalesce(t.pages, 0) "+
 			"FROM ledger_document d FULL JOIN ledger_tally t USING (id)"),

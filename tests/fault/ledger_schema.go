@@ -19,6 +19,7 @@ const (
 	ledgerFolders    = 16
 	ledgerDocuments  = 64
 	ledgerLabels     = 256
+	ledgerBookings   = 32
 )
 
 // ledgerFeatures selects the schema and the transactions of a ledger.
@@ -34,7 +35,7 @@ type ledgerFeatures struct {
 // ledgerSchema selects the features of the ledger's tables.
 type ledgerSchema struct {
 	uniqueIndexes, globalIndexes, localIndexes    bool
-	collatedIndex                                 bool
+	collatedIndex, exclusion, deferredExclusion   bool
 	foreignKeys, deferredKeys, cascades           bool
 	triggers, deferredTriggers, sequences         bool
 	placementGroups, following, reference, plugin bool
@@ -79,11 +80,13 @@ func drawLedgerFeatures(c *choices) (f ledgerFeatures) {
 	}
 	f.schemaGroup = c.enabled("schema-group", when(!f.placementGroups, 0.5))
 	f.collatedIndex = c.enabled("collated-index", 0.5)
+	f.exclusion = c.enabled("exclusion", 0.5)
+	f.deferredExclusion = c.enabled("deferred-exclusion", when(f.exclusion, 0.3))
 	return f
 }
 
 // tenantTables lists the tables of ledgerSchema.schemaGroup. Tables with long locks would keep the schema from moving.
-var tenantTables = []string{"ledger_receipt", "ledger_account", "ledger_counter", "ledger_entry", "ledger_folder", "ledger_document", "ledger_tally"}
+var tenantTables = []string{"ledger_receipt", "ledger_account", "ledger_counter", "ledger_entry", "ledger_folder", "ledger_document", "ledger_tally", "ledger_booking"}
 
 // accountsFunction is inlined into the queries that call it.
 const accountsFunction = `CREATE FUNCTION ledger_accounts(low bigint) RETURNS TABLE (id bigint, code bigint, balance bigint)
@@ -134,6 +137,8 @@ func (l *ledger) setup(ctx context.Context, conn *pgx.Conn, w *workloadEnv) erro
 	create("ledger_document", "folder bigint NOT NULL"+references("ledger_folder")+", label bigint"+unique+", pages bigint"+key, "id",
 		when(l.following, "'placement.follow' = 'ledger_document_folder_fkey'"))
 	create("ledger_tally", "pages bigint"+key, "", "")
+	create("ledger_booking", "room bigint, first bigint, last bigint"+key+when(l.exclusion,
+		", EXCLUDE USING gist (room WITH =, int8range(first, last) WITH &&)"+when(l.deferredExclusion, " INITIALLY DEFERRED")), "id", "")
 	create("ledger_escrow", "balance bigint DEFAULT 0"+key, "id", "")
 	create("ledger_voucher", "PRIMARY KEY (id)", "id", "")
 	create("ledger_claim", "voucher bigint REFERENCES ledger_voucher"+key, "", "")
@@ -191,6 +196,7 @@ func (l *ledger) tables() []table {
 		{name: "ledger_folder", key: below(ledgerFolders)},
 		{name: "ledger_document", key: below(ledgerDocuments), indexed: "label", groupName: when(l.following, "ledger_folder")},
 		{name: "ledger_tally", key: below(ledgerDocuments)},
+		{name: "ledger_booking", key: below(ledgerBookings)},
 		{name: "ledger_escrow", key: below(ledgerHolders), longLocks: true},
 		{name: "ledger_voucher", key: l.recentReceipt, longLocks: true},
 		{name: "ledger_claim", key: l.recentReceipt, longLocks: true},
