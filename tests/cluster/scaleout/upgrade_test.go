@@ -31,6 +31,8 @@ var gatedStatements = []string{
 	"LIMIT ALL SCHEMAS SET (rate_limit = 1000000)",
 	"CREATE TABLE pin (at point)",
 	"CREATE EXTENSION hstore",
+	"CREATE TABLE season (days daterange)",
+	"CREATE TABLE seat (number int, EXCLUDE (number WITH =))",
 	"CREATE TABLE IF NOT EXISTS address (city text, zip text); CREATE STATISTICS by_place ON city, zip FROM address",
 	"CREATE VIEW unnamed AS SELECT * FROM (SELECT 1)",
 }

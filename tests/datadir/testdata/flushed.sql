@@ -165,6 +165,10 @@ CREATE TABLE one_group.item (id integer PRIMARY KEY, name text UNIQUE);
 INSERT INTO one_group.item VALUES (1, 'a'), (2, 'b');
 MOVE SCHEMA one_group TO PARTITION 2;
 
+-- Ranges, and an exclusion constraint with its index.
+CREATE TABLE stay (price numrange PRIMARY KEY, room integer, nights daterange, free int4multirange, EXCLUDE USING gist (room WITH =, nights WITH &&));
+INSERT INTO stay VALUES ('[1.50,2)', 1, '[2024-02-28,2024-03-01)', '{(,1),[5,7)}');
+
 -- A point, a statistics object, privileges on a type, and a generated column whose cast depends on the time zone.
 CREATE DOMAIN guarded AS integer;
 REVOKE USAGE ON DOMAIN guarded FROM PUBLIC;
