@@ -136,7 +136,7 @@ func (p pair) expectExit(n *harness.Node, code int, parts ...string) {
 // expectEqualRows compares the tables of testdata/schema.sql without the checksums of the command.
 func (p pair) expectEqualRows() {
 	p.t.Helper()
-	for _, table := range []string{"author", "post", `"Odd Schema"."All ""Types"""`, "tag", "audit", "by_index", "scratch", "reading", "post_count"} {
+	for _, table := range []string{"author", "post", `"Odd Schema"."All ""Types"""`, "tag", "audit", "by_index", "scratch", "reading", "booking", "post_count"} {
 		query := fmt.Sprintf(`SELECT t::text FROM %s t ORDER BY t::text COLLATE "C"`, table)
 		if source, target := p.source.run(query), p.target.run(query); source != target || source == "" {
 			p.t.Errorf("%s is empty or differs:\n%.500s\nin the source, and in the target:\n%.500s", table, source, target)

@@ -61,3 +61,6 @@ UPDATE scratch SET n = n + 1 WHERE id % 3 = 0;
 DELETE FROM scratch WHERE id % 7 = 0;
 DELETE FROM audit WHERE n IS NULL AND ctid IN (SELECT ctid FROM audit WHERE n IS NULL LIMIT 2);
 COMMIT;
+UPDATE booking SET hours = 'empty' WHERE id = 1;
+UPDATE booking SET hours = '[1,2)' WHERE id = 2;
+UPDATE booking SET hours = '[2,3)' WHERE id = 1;

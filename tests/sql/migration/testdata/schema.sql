@@ -64,6 +64,7 @@ BEGIN
     RETURN NULL;
 END $$;
 CREATE TRIGGER log_post AFTER INSERT OR DELETE ON post FOR EACH ROW EXECUTE FUNCTION log_post();
+CREATE TABLE booking (id int PRIMARY KEY, hours int4range, prices nummultirange, EXCLUDE USING gist (hours WITH &&));
 CREATE VIEW titles AS SELECT title FROM post;
 CREATE MATERIALIZED VIEW post_count AS SELECT count(*) AS n FROM post;
 CREATE UNIQUE INDEX ON post_count (n);
@@ -82,3 +83,4 @@ INSERT INTO tag VALUES (1, 'secret'), (1, 'open');
 INSERT INTO by_index VALUES ('a', 1), ('b', 2);
 INSERT INTO scratch VALUES (1, 1);
 INSERT INTO reading SELECT i, i, i FROM generate_series(1, 20) i;
+INSERT INTO booking SELECT i, int4range(i, i + 1), '{[1.5,2)}' FROM generate_series(1, 20) i;
