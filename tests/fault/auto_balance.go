@@ -6,9 +6,14 @@ import (
 	"time"
 )
 
-// autoBalancing returns an early step of a combination with the switch auto-balance. The orchards must be the last workload.
+// autoBalancing returns an early step of a combination with the switch auto-balance.
 func (r *testRun) autoBalancing() failure {
-	traffic := r.workloads[len(r.workloads)-1].traffic.(*orchardTraffic)
+	var traffic *orchardTraffic
+	for _, w := range r.workloads {
+		if orchards, ok := w.traffic.(*orchardTraffic); ok {
+			traffic = orchards
+		}
+	}
 	hasGroups := func(t table) bool { return t.grouped || t.groupName != "" || t.schema != "" }
 	alone := len(r.workloads) == 2 && !r.cfg.hasAutoTables() && !slices.ContainsFunc(r.tables(), hasGroups)
 	return failure{name: "auto-balance", inject: func(s *injector) { autoBalance(s, traffic, alone) }}
