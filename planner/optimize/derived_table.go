@@ -17,6 +17,9 @@ func (p *Planner) planDerivedTable(r *logical.Subquery, conds []condition) (plan
 		return nil, nil, err
 	}
 	stage, err := p.Query(q)
+	if err == nil { // in a long chain of subqueries, most of the work is done after the innermost one has returned
+		err = p.checkCancelled()
+	}
 	return stage, rest, err
 }
 
