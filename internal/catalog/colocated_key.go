@@ -10,10 +10,10 @@ import (
 func (k *ForeignKey) RoutesSearches() bool { return k.Colocated && !k.Unverified && k.Valid() }
 
 // CanColocate reports whether ForeignKey.Colocated applies to the foreign key k of t. The tables must share their
-// placement groups. A key that cannot leave its placement group needs no mark.
+// placement groups. A key that cannot leave its placement group needs no mark. A divided parent has no rows to search.
 func (t *Table) CanColocate(k *ForeignKey, parent *Table) bool {
 	a, b := &t.Placement.Group, &parent.Placement.Group
-	return t.Grouped() && a.ID == b.ID && a.Columns == b.Columns && k.OID != t.Placement.Follow && !t.EquatesGroups(k, parent)
+	return t.Grouped() && parent.Division == nil && a.ID == b.ID && a.Columns == b.Columns && k.OID != t.Placement.Follow && !t.EquatesGroups(k, parent)
 }
 
 // EquatesGroups reports whether the foreign key k of t matches each placement group column with that of the parent table.

@@ -17,7 +17,7 @@ type Publication struct {
 	Schemas   []object.OID     `json:"schemas,omitempty"`
 	// Events has the kinds of changes that are published.
 	Events TriggerEvents `json:"events"`
-	// ViaRoot is publish_via_partition_root. It is only stored for display, because ssmr has no partitioned tables.
+	// ViaRoot is publish_via_partition_root. It sends the changes of a subtable as those of its PublishedRoot.
 	ViaRoot bool `json:"via_root,omitempty"`
 }
 
@@ -62,8 +62,30 @@ func (s *Snapshot) Publishable(t *Table) bool {
 	return t.View == nil && s.SchemaByID(t.Schema) != nil && !s.Temporary(t)
 }
 
-// Publishes reports whether p includes t, and returns the column list if there is one.
+// Publishes reports whether p includes t, and returns the column list if there is one. A divided table stands for the
+// subtables that hold its rows.
 func (s *Snapshot) Publishes(p *Publication, t *Table) (columns []int, ok bool) {
+	if t.Division != nil {
+		return nil, false
+	}
+	if columns, ok = s.lists(p, t); ok {
+		return columns, true
+	}
+	return nil, s.PublishedRoot(p, t) != nil
+}
+
+// PublishedRoot returns the highest divided table above t that p includes, or nil if there is none.
+func (s *Snapshot) PublishedRoot(p *Publication, t *Table) (root *Table) {
+	for _, above := range s.Lineage(t)[1:] {
+		if _, ok := s.lists(p, above); ok {
+			root = above
+		}
+	}
+	return root
+}
+
+// lists is like Publishes, but treats a divided table like any other.
+func (s *Snapshot) lists(p *Publication, t *Table) (columns []int, ok bool) {
 	if p.AllTables || slices.Contains(p.Schemas, t.Schema) {
 		return nil, s.Publishable(t)
 	}

@@ -69,6 +69,10 @@ type Table struct {
 	// Database tells partitions, which know no schemas, whose resources the table uses. It is a result of DatabaseOrInitial, or 0 if
 	// the descriptor predates format.DatabaseIsolation. The oracle sets it. A staged table names the database that will receive it.
 	Database object.OID `json:"database,omitempty"`
+	// Division is set for a table with PARTITION BY, and Subtable for one with PARTITION OF or INHERITS. Both need
+	// format.Subtables.
+	Division *Division `json:"division,omitempty"`
+	Subtable *Subtable `json:"subtable,omitempty"`
 }
 
 // Column describes one column.
@@ -107,6 +111,8 @@ type Column struct {
 	// Missing is the column's value in rows that were written before the column was added, encoded by
 	// datum.AppendDatum. Nil means NULL.
 	Missing []byte `json:"missing,omitempty"`
+	// Redeclared marks a column that a table with INHERITS has declared itself. It stays if the parent drops its column.
+	Redeclared bool `json:"redeclared,omitempty"`
 }
 
 // DefaultExpr is the default expression of a column or domain. Text is its SQL source, for display. Expr is its
@@ -168,11 +174,13 @@ type CheckConstraint struct {
 	Expr []byte `json:"expr"`
 	// NotValid means that rows that existed before the constraint may violate it.
 	NotValid bool `json:"notValid,omitempty"`
-	// NoInherit is only stored for display, because ssmr has no table inheritance.
+	// NoInherit means that subtables do not get the constraint.
 	NoInherit bool `json:"noInherit,omitempty"`
 	// Untested marks a domain's NOT VALID constraint that stored values may violate. Before format.DomainsCheckedOnce, they
 	// had to satisfy even such a constraint.
 	Untested bool `json:"untested,omitempty"`
+	// Redeclared means the same as Column.Redeclared.
+	Redeclared bool `json:"redeclared,omitempty"`
 }
 
 // Placement specifies the placement policy that chooses the partition for a table's new rows.

@@ -28,6 +28,7 @@ const (
 	hasConstraint                     // oid and name are the qualified name of a check, a foreign key or a trigger
 	hasEntryTable                     // oid is the ID of the entry table of a global index
 	inPlacementGroups                 // oid is a PlacementGroup.ID
+	isSubtableOf                      // oid is Subtable.Parent
 )
 
 func compareTerms(a, b term) int {
@@ -80,6 +81,9 @@ func (t *Table) terms() []term {
 	}
 	if t.Grouped() {
 		l = append(l, term{kind: inPlacementGroups, oid: object.OID(t.Placement.Group.ID)})
+	}
+	if t.Subtable != nil {
+		l = append(l, term{kind: isSubtableOf, oid: t.Subtable.Parent})
 	}
 	l.addOIDs(t.Dependencies()...)
 	l.addColumns(t.Columns)

@@ -88,6 +88,9 @@ func (c *RowConstraints) Test(env *expr.Env) error {
 		}
 		if !ok && !null {
 			e := ConstraintError(pgerror.CheckViolation, c.table, k.Name, "new row for relation \"%s\" violates check constraint \"%s\"", c.table.Name, k.Name)
+			if k.Name == "" { // see catalog.CheckConstraint.IsBound
+				e.Message = "new row for relation \"" + c.table.Name + "\" violates partition constraint"
+			}
 			e.Detail = failingRow(c.table, env)
 			return e
 		}

@@ -52,5 +52,11 @@ func ContainsNulls(t *catalog.Table, column string) *pgerror.Error {
 // CheckViolated returns the error (23514) for a schema change that adds a CHECK constraint that an existing row
 // violates.
 func CheckViolated(t *catalog.Table, name string) *pgerror.Error {
+	if name == "" { // see catalog.CheckConstraint.IsBound
+		if t.HasBound() && t.Subtable.Bound.Default {
+			return ConstraintError(pgerror.CheckViolation, t, "", "updated partition constraint for default partition \"%s\" would be violated by some row", t.Name)
+		}
+		return ConstraintError(pgerror.CheckViolation, t, "", "partition constraint of relation \"%s\" is violated by some row", t.Name)
+	}
 	return ConstraintError(pgerror.CheckViolation, t, name, "check constraint \"%s\" of relation \"%s\" is violated by some row", name, t.Name)
 }

@@ -113,6 +113,9 @@ var TypePrivileges = Feature{13}
 // StatisticsObjects adds catalog.Definition.Statistics.
 var StatisticsObjects = Feature{13}
 
+// Subtables adds PARTITION BY and INHERITS, with their functions. See catalog.Division and catalog.Subtable.
+var Subtables = Feature{13}
+
 // AllOf returns the Feature that stands for everything in a version that is known only at run time, such as a backup's.
 func AllOf(version int) Feature { return Feature{version} }
 

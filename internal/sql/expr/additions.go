@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr/geofn"
 	"github.com/ssmr/ssmr/internal/sql/expr/sqlfn"
 	"github.com/ssmr/ssmr/internal/sql/expr/systemfn"
+	"github.com/ssmr/ssmr/internal/sql/expr/textfn"
 	"github.com/ssmr/ssmr/internal/sql/extension"
 	"github.com/ssmr/ssmr/internal/sql/extension/bundled"
 )
@@ -26,6 +27,7 @@ func additions() []addition {
 	list := []addition{
 		rangeAddition(),
 		{feature: format.InquiryFunctions, functions: oidsOf(systemfn.InquiryFunctions())},
+		{feature: format.Subtables, functions: oidsOf(slices.Concat(systemfn.SubtableFunctions(), textfn.PartitionHashFunctions()))},
 		{feature: format.PointType, functions: oidsOf(geofn.Functions()), types: []uint32{datum.Point.OID, datum.PointArray.OID}},
 	}
 	for _, x := range bundled.All() {
