@@ -8,6 +8,7 @@ type CreateIndex struct {
 	IfNotExists  bool
 	Name         string // if empty, derived from the table and column names
 	Table        TableName
+	Only         bool   // ON ONLY
 	Method       string // the access method in USING; empty if omitted
 	Keys         []IndexKey
 	Include      []Ident
@@ -58,6 +59,7 @@ type AlterIndex struct {
 	IfExists bool
 	Name     TableName
 	To       Ident
+	Attach   *TableName // the index of ATTACH PARTITION
 }
 
 func (*CreateIndex) class() Class { return ddl() }

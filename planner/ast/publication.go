@@ -13,6 +13,7 @@ type CreatePublication struct {
 type PublicationObject struct {
 	Pos
 	Table   *TableName // nil for a schema
+	Only    bool
 	Columns []Ident
 	Schema  string // empty for CURRENT_SCHEMA
 }

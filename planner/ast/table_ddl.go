@@ -31,7 +31,43 @@ type CreateTable struct {
 	Likes       []LikeTable
 	Constraints []Constraint // table constraints; column constraints are in ColumnDef
 	Options     []Option     // WITH (...)
+	PartitionBy *PartitionBy
+	// Parent is the table of PARTITION OF if Bound is set, and otherwise that of INHERITS. With a Bound, Columns have no types.
+	Parent *TableName
+	Bound  *PartitionBound
 }
+
+// PartitionBy is the PARTITION BY clause of CREATE TABLE.
+type PartitionBy struct {
+	Pos
+	Strategy string
+	Keys     []IndexKey
+}
+
+// PartitionBound is FOR VALUES or DEFAULT. MINVALUE and MAXVALUE are column references.
+type PartitionBound struct {
+	Pos
+	Strategy           string // "list", "range" or "hash"; empty for DEFAULT
+	In, From, To       []Expr
+	Modulus, Remainder int
+}
+
+// AttachPartition is the ATTACH PARTITION action of ALTER TABLE, or DETACH PARTITION if Bound is nil.
+type AttachPartition struct {
+	Pos
+	Name  TableName
+	Bound *PartitionBound
+}
+
+// SetInherit is the [NO] INHERIT action of ALTER TABLE.
+type SetInherit struct {
+	Pos
+	Parent TableName
+	No     bool
+}
+
+func (*AttachPartition) alterAction() {}
+func (*SetInherit) alterAction()      {}
 
 // LikeTable is LIKE table INCLUDING ... in a CREATE TABLE.
 type LikeTable struct {

@@ -133,6 +133,11 @@ func (p *parser) alter() (ast.Statement, error) {
 		return nil, err
 	}
 	a.Table = *table
+	if p.atWords("attach", "partition") || p.atWords("detach", "partition") {
+		action, err := p.attachPartition()
+		a.Actions = []ast.AlterAction{action}
+		return a, err
+	}
 	if p.atWord("rename") {
 		action, err := p.rename()
 		a.Actions = []ast.AlterAction{action}
@@ -221,6 +226,9 @@ func (p *parser) alterAction() (ast.AlterAction, error) {
 	case t.IsWord("set") && next.IsWord("tablespace") && p.peek(2).Text == defaultTablespace:
 		p.i += 3
 		return &ast.SetStorage{Pos: at(t)}, nil
+	case p.acceptWord("inherit"), p.acceptWords("no", "inherit"):
+		name, err := p.qualifiedName()
+		return &ast.SetInherit{Pos: at(t), Parent: name, No: t.IsWord("no")}, err
 	case p.atSetTriggers():
 		return p.setTriggers()
 	case p.acceptWords("owner", "to"):
@@ -230,7 +238,7 @@ func (p *parser) alterAction() (ast.AlterAction, error) {
 		name, err := p.colID()
 		return &ast.ValidateConstraint{Pos: at(t), Name: name}, err
 	case p.atAnyWord("alter", "drop", "set", "disable", "enable", "cluster", "owner", "force", "no",
-		"inherit", "of", "not", "replica", "attach", "detach", "options", "rename"):
+		"of", "not", "replica", "options", "rename"):
 		return p.unsupportedAction(2)
 	}
 	return nil, p.syntaxError()

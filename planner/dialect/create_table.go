@@ -86,9 +86,10 @@ func (p *parser) create() (ast.Statement, error) {
 		return nil, err
 	}
 	switch {
-	case p.atWord("of"), p.atWord("partition"):
-		return nil, p.unsupported(p.pos(), "CREATE TABLE ... %s OF",
-			map[bool]string{true: "PARTITION", false: ""}[p.atWord("partition")])
+	case p.atWord("of"):
+		return nil, p.unsupported(p.pos(), "CREATE TABLE ... OF")
+	case p.acceptWords("partition", "of"):
+		return c, p.partitionOf(c)
 	case p.atCreateTableAs():
 		return p.createTableAs(c)
 	}
@@ -132,6 +133,12 @@ func (p *parser) tableElements(c *ast.CreateTable) error {
 	}
 	for {
 		switch {
+		case c.Bound != nil && !p.atTableConstraint():
+			def, err := p.columnOptions()
+			if err != nil {
+				return err
+			}
+			c.Columns = append(c.Columns, def)
 		case p.atWord("like"):
 			like, err := p.likeTable(len(c.Columns))
 			if err != nil {
@@ -203,10 +210,14 @@ func (p *parser) tableTail(c *ast.CreateTable) error {
 			}
 			c.Options = append(c.Options, options...)
 		case p.acceptWords("without", "oids"), p.acceptWordAndName("using", "heap"), p.acceptWordAndName("tablespace", defaultTablespace):
-		case p.atWord("inherits"):
-			return p.unsupported(position, "INHERITS")
-		case p.atWord("partition"):
-			return p.unsupported(position, "PARTITION BY")
+		case c.Parent == nil && p.acceptWord("inherits"):
+			if err := p.inherits(c); err != nil {
+				return err
+			}
+		case c.PartitionBy == nil && p.acceptWords("partition", "by"):
+			if err := readInto(&c.PartitionBy, p.partitionBy); err != nil {
+				return err
+			}
 		case p.atWord("using"):
 			return p.unsupported(position, "an access method of a table")
 		case p.acceptWords("on", "commit"):
@@ -252,6 +263,11 @@ func (p *parser) columnDef() (ast.ColumnDef, error) {
 	if def.Type, err = p.typeName(); err != nil {
 		return def, err
 	}
+	return p.columnClauses(def)
+}
+
+// columnClauses parses what follows the type of a column.
+func (p *parser) columnClauses(def ast.ColumnDef) (ast.ColumnDef, error) {
 	for {
 		switch {
 		case p.acceptWord("collate"):

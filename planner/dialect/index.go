@@ -30,7 +30,7 @@ func (p *parser) createIndex() (ast.Statement, error) {
 	if err := p.expectWord("on"); err != nil {
 		return nil, err
 	}
-	p.acceptWord("only")
+	c.Only = p.acceptWord("only")
 	if c.Table, err = p.qualifiedName(); err != nil {
 		return nil, err
 	}
@@ -201,6 +201,8 @@ func (p *parser) alterIndex() (ast.Statement, error) {
 		return nil, err
 	}
 	switch {
+	case p.acceptWords("attach", "partition"):
+		return r, readInto(&r.Attach, p.qualifiedName)
 	case p.acceptWords("rename", "to"):
 		r.To, err = p.colID()
 		return r, err

@@ -44,7 +44,7 @@ func (p *parser) publicationObjects() ([]ast.PublicationObject, error) {
 		if err != nil {
 			return o, err
 		}
-		if o.Table = &table.Name; p.atSymbol("(") {
+		if o.Table, o.Only = &table.Name, table.Only; p.atSymbol("(") {
 			o.Columns, err = p.colIDs()
 		}
 		if err == nil && p.atWord("where") {
