@@ -215,7 +215,7 @@ func (s *proxySession) plan(ctx context.Context, d *delegation.Statement) (p *pl
 		return nil, nil, routing.ErrReplan
 	}
 	s.settings.Derived.Execution.Planning = st.PlanningTime
-	if len(p.Assumptions) > 0 {
+	if p.HasVariants() {
 		p, err = s.planner.VariantFor(ctx, st, params, true)
 	}
 	return p, params, err

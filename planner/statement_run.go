@@ -176,7 +176,7 @@ func (r *statementRun) startOnce(ctx context.Context) error {
 	if params, err = s.catalog.RefreshValues(ctx, params, p.Params); err != nil {
 		return err
 	}
-	if len(p.Assumptions) > 0 && len(params) == len(p.Params) {
+	if p.HasVariants() && len(params) == len(p.Params) {
 		if p, err = s.planner.VariantFor(ctx, r.st, params, reused); err != nil {
 			return err
 		}

@@ -110,7 +110,7 @@ func newSchema(in *Input) *schema {
 	trees := make(map[object.TableID]*tree)
 	for _, t := range slices.SortedFunc(snap.Tables.Values(), func(a, b *catalog.Table) int { return cmp.Compare(a.OID, b.OID) }) {
 		switch {
-		case names[t.Schema] == "" || t.IsView() || t.IndexEntries:
+		case names[t.Schema] == "" || t.IsView() || t.IndexEntries || t.Division != nil:
 		case !s.actor.MayReadPlacement(t):
 			s.unreadable[t.OID] = true
 		default:

@@ -259,6 +259,9 @@ func (b *Binder) finish(p *plan.Plan) error {
 	if err := params.Finish(); err != nil {
 		return err
 	}
+	if err := b.queries.expandSubtables(p); err != nil {
+		return err
+	}
 	if err := b.builder.build(p, len(params.Types())); err != nil {
 		return err
 	}

@@ -47,9 +47,12 @@ func (b *Binder) copyTo(ctx context.Context, s *ast.Copy, c *plan.Copy) (*plan.P
 			if t.Table.IsView() {
 				return nil, pgerror.New(pgerror.WrongObjectType, "cannot copy from view \"%s\"", s.Table.Name).WithHint("Try the COPY (SELECT ...) TO variant.")
 			}
+			if t.Table.Division != nil {
+				return nil, pgerror.New(pgerror.WrongObjectType, "cannot copy from partitioned table \"%s\"", s.Table.Name).WithHint("Try the COPY (SELECT ...) TO variant.")
+			}
 			c.OID = t.Table.OID
 		}
-		all := &ast.Select{Pos: s.Table.Pos, From: []ast.TableExpr{&ast.Table{Pos: s.Table.Pos, Name: s.Table}}}
+		all := &ast.Select{Pos: s.Table.Pos, From: []ast.TableExpr{&ast.Table{Pos: s.Table.Pos, Name: s.Table, Only: true}}}
 		names, err := b.dml.copiedColumns(s)
 		if err != nil {
 			return nil, err
@@ -149,7 +152,7 @@ func (b *dmlBinder) copyFrom(s *ast.Copy, c *plan.Copy) (*plan.Plan, error) {
 		return nil, err
 	}
 	b.builder.registerPushdown(&n.Program)
-	return &plan.Plan{Root: n}, nil
+	return &plan.Plan{Root: n}, b.routeInsert(n)
 }
 
 // copyWhere binds the WHERE clause of COPY FROM. The clause refers to the row as it will be stored, but is

@@ -36,6 +36,9 @@ func (w *writeTarget) currentOfCondition(c *ast.CurrentOf) (x expr.Expr, err err
 	if len(w.views) > 0 {
 		return nil, pgerror.New(pgerror.FeatureNotSupported, "WHERE CURRENT OF on a view is not implemented")
 	}
+	if w.expansion != nil {
+		return nil, errOnSubtables("WHERE CURRENT OF", w.table)
+	}
 	text := func(s string) expr.Expr { return expr.NewConst(datum.NewText(s), datum.Text) }
 	number := func(n int64) expr.Expr { return expr.NewConst(datum.NewInt(n), datum.Int8) }
 	cursor := text(c.Cursor)

@@ -168,12 +168,21 @@ func (b *queryBinder) fromTable(f *fromClause, e *ast.Table) (logical.Relation, 
 		return nil, pgerror.New(pgerror.ObjectNotInPrerequisiteState, "materialized view \"%s\" has not been populated", t.Table.Name).
 			WithHint("Use the REFRESH MATERIALIZED VIEW command.")
 	}
-	first := b.optimizer.NewColumnIDs(len(t.Table.Columns) + len(catalog.SystemColumns))
-	r, err := b.columns.tableRelation(t.Table, e, first)
-	if err != nil {
-		return nil, err
+	var r *scopeRelation
+	var rows logical.Relation
+	table := &logical.Table{Table: t.Table, Alias: e.Alias}
+	if b.reachesSubtables(t.Table, e) {
+		x, err := b.newExpansion(t.Table, e)
+		if err != nil {
+			return nil, err
+		}
+		r, rows, table = x.relation, x.rows, x.named
+	} else {
+		rows, table.Base = table, b.optimizer.NewColumnIDs(len(t.Table.Columns)+len(catalog.SystemColumns))
+		if r, err = b.columns.tableRelation(t.Table, e, table.Base); err != nil {
+			return nil, err
+		}
 	}
-	table := &logical.Table{Base: first, Table: t.Table, Alias: e.Alias}
 	if table.RowSecurityFilter, err = b.security.visibilityCondition(t.Table, catalog.SelectRows); err != nil {
 		return nil, err
 	}
@@ -184,7 +193,7 @@ func (b *queryBinder) fromTable(f *fromClause, e *ast.Table) (logical.Relation, 
 		}
 		b.tableOwnerViews[table] = b.privileges.ownerView
 	}
-	return f.add(r, table), nil
+	return f.add(r, rows), nil
 }
 
 func (b *queryBinder) fromVirtual(f *fromClause, t *plan.VirtualTable, e *ast.Table) (logical.Relation, error) {

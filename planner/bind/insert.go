@@ -114,6 +114,9 @@ func (b *dmlBinder) insert(s *ast.Insert) (*plan.Plan, error) {
 			WithHint("%s", errCorrelatedSubquery().Hint)
 	}
 	checkUpsertOnCoordinator(n)
+	if err := b.routeInsert(n); err != nil {
+		return nil, err
+	}
 	b.builder.registerPushdown(&n.Program)
 	if n.Updates != nil {
 		n.Updates.Program.Checks = n.Program.Checks

@@ -68,7 +68,7 @@ func (n *insertBinder) conflict(p *plan.Insert) error {
 		inPlace = inPlace && optimize.CanPushDown(check.Cond)
 	}
 	n.binder.noteWrite(n.table, catalog.UpdateEvent, a.allAssignments())
-	inPlace = inPlace && !n.table.HasTriggers(catalog.InsertEvent|catalog.UpdateEvent)
+	inPlace = inPlace && n.table.Division == nil && !n.table.HasTriggers(catalog.InsertEvent|catalog.UpdateEvent)
 	if inPlace && !a.needsCoordinator(where) && !n.target.correlatedChecks && !n.rowsNeedNode && !policiesCallRoutines(n.table) {
 		p.Program.ConflictFilter = where
 		p.Program.Set, err = plan.WithGenerated(n.table, a.nonKeyAssignments())

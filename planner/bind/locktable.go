@@ -24,17 +24,23 @@ func (b *Binder) lockTable(s *ast.LockTable) (*plan.Plan, error) {
 	// The function lock adds t to the plan and, if t is a view, also the tables and views that it reads. Its owner
 	// argument is the view whose owner needs the privileges on t, or 0 if the current role needs them.
 	seen, locked := make(map[[2]object.OID]bool), make(map[*catalog.Table]bool)
-	var lock func(t *catalog.Table, owner object.OID)
-	lock = func(t *catalog.Table, owner object.OID) {
+	var lock func(t *catalog.Table, owner object.OID, only bool)
+	lock = func(t *catalog.Table, owner object.OID, only bool) {
 		if seen[[2]object.OID{t.OID, owner}] {
 			return
 		}
 		seen[[2]object.OID{t.OID, owner}] = true
 		b.Privileges.record(catalog.RequiredPrivilege{OID: t.OID, Class: catalog.TableClass, Rights: rights, Any: true, View: owner})
-		if !locked[t] {
-			locked[t] = true
-			b.Names.DependOnTable(t)
-			out.Tables = append(out.Tables, t)
+		tables := []*catalog.Table{t}
+		if !only {
+			tables = append(tables, b.Config.Catalog.Descendants(t)...)
+		}
+		for _, t := range tables {
+			if !locked[t] {
+				locked[t] = true
+				b.Names.DependOnTable(t)
+				out.Tables = append(out.Tables, t)
+			}
 		}
 		if !t.IsView() {
 			return
@@ -44,7 +50,7 @@ func (b *Binder) lockTable(s *ast.LockTable) (*plan.Plan, error) {
 		}
 		for _, n := range t.View.Names[1:] {
 			if read := b.Config.Catalog.TableByOID(n.Table); read != nil && n.Name != "" && (read.View == nil || read.IsView()) {
-				lock(read, owner)
+				lock(read, owner, false)
 			}
 		}
 	}
@@ -54,7 +60,7 @@ func (b *Binder) lockTable(s *ast.LockTable) (*plan.Plan, error) {
 		case err != nil:
 			return nil, WithoutPosition(err)
 		case t.Table != nil:
-			lock(t.Table, 0)
+			lock(t.Table, 0, ref.Only)
 		case t.Sequence == nil && (s.Mode != lockmode.AccessShare || t.Virtual.SuperuserOnlyKind != ""):
 			// A system relation is never locked, but the privilege is required as in PostgreSQL.
 			b.Privileges.Require(catalog.RequiredPrivilege{Class: catalog.TableClass, System: cmp.Or(t.Virtual.SuperuserOnlyKind, "table") + " " + t.Virtual.Name})

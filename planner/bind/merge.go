@@ -57,6 +57,9 @@ func (b *dmlBinder) merge(s *ast.Merge) (*plan.Plan, error) {
 	if b.config.Catalog.Actor(b.config.Role).RowSecurityApplies(m.table) {
 		return nil, pgerror.NotSupported("MERGE into a table with row level security").At(s.Table.Position())
 	}
+	if err := b.checkMergeTarget(m.table, &s.Table); err != nil {
+		return nil, err
+	}
 	if err := m.addQueries(); err != nil {
 		return nil, err
 	}

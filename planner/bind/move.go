@@ -23,6 +23,9 @@ func (b *dmlBinder) move(s *ast.Move) (*plan.Plan, error) {
 		return nil, err
 	}
 	b.privileges.RequireTable(t.OID, privilege.Move)
+	if b.queries.reachesSubtables(t, &s.Table) {
+		return nil, errOnSubtables("MOVE", t)
+	}
 	if t.Placement.Replicated {
 		return nil, pgerror.New(pgerror.WrongObjectType, "cannot move rows of table %q", t.Name).
 			WithDetail("The table is replicated, so every partition has all of its rows.")

@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/optimize"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/subtable"
 )
 
 // decodeStored decodes a default or a row security condition for use in the statement. Its calls of user-defined
@@ -63,7 +64,7 @@ func (b *dmlBinder) noteDependentRoutines(t *catalog.Table) {
 		if i > 0 {
 			calls = append(calls, tables[i].RowRoutines()...)
 		}
-		for _, r := range b.config.Catalog.ReferencingKeys(tables[i]) {
+		for _, r := range subtable.ReferencingKeys(b.config.Catalog, tables[i]) {
 			if r.Key.OnDelete == catalog.SetDefault || r.Key.OnUpdate == catalog.SetDefault {
 				calls = append(calls, defaultRoutines(b.config.Catalog, r)...)
 			}

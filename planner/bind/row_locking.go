@@ -127,6 +127,9 @@ func (b *queryBinder) lockableTables(r logical.Relation, words string, named boo
 		right, err := b.lockableTables(r.Right, words, false)
 		return append(left, right...), err
 	case *logical.Subquery:
+		if x := b.expansionOf(r); x != nil {
+			return []*logical.Table{x.named}, nil
+		}
 		if slices.Contains(b.inlinedCalls, r) {
 			what = "a function"
 			break

@@ -40,6 +40,7 @@ type queryBinder struct {
 	tableOwnerViews map[*logical.Table]object.OID
 	// inlinedCalls holds the subqueries that replace functions. A locking clause does not apply to them.
 	inlinedCalls []*logical.Subquery
+	expansions   []*expansion // the references to tables with subtables
 }
 
 // boundQuery is a fully bound query and the description of its result columns.
@@ -220,6 +221,7 @@ func (b *queryBinder) selectParts(s *ast.Select, sel *selectBuilder, l *queryLev
 			return err
 		}
 	}
+	b.restrict(sel.from.rows, sel.where)
 	if s.Having != nil {
 		sel.grouped = true
 		p := &ClauseContext{Name: "HAVING", Scope: sel.from.scope, aggregates: &sel.aggregates}

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/extension/bundled"
@@ -67,6 +68,8 @@ func outputColumnNames(e ast.Node) []string {
 		return []string{"slot_name", "lsn"}
 	case "pg_replication_slot_advance":
 		return []string{"slot_name", "end_lsn"}
+	case "pg_partition_ancestors":
+		return []string{"relid"}
 	case "pg_partition_tree":
 		return []string{"relid", "parentrelid", "isleaf", "level"}
 	}
@@ -157,10 +160,6 @@ func (b *ExprBinder) series(call *ast.Call, p *ClauseContext) ([]*plan.Series, e
 		if len(args) == 3 {
 			return one(generateSubscriptsReversible(call, args[0], args[1], args[2]))
 		}
-	case "pg_partition_ancestors": // ssmr has no declarative table partitioning
-		return emptySeries(datum.RegClass), nil
-	case "pg_partition_tree":
-		return emptySeries(datum.RegClass, datum.RegClass, datum.Bool, datum.Int4), nil
 	case "_pg_expandarray":
 		if len(args) != 1 {
 			return nil, undefinedFunctionError(call.Name, call, args)
@@ -186,8 +185,11 @@ func (b *ExprBinder) series(call *ast.Call, p *ClauseContext) ([]*plan.Series, e
 			return nil, At(err, call)
 		}
 		return one(unnestSeries(call, names))
-	case "pg_options_to_table", "aclexplode", "pg_identify_object":
+	case "pg_options_to_table", "aclexplode", "pg_identify_object", "pg_partition_ancestors", "pg_partition_tree":
 		fields := outputColumnNames(call)
+		if strings.HasPrefix(call.Name, "pg_partition") && !b.config.Catalog.Cluster.Has(format.Subtables) { // psql calls them for any table
+			return emptySeries([]datum.Type{datum.RegClass, datum.RegClass, datum.Bool, datum.Int4}[:len(fields)]...), nil
+		}
 		list := make([]*plan.Series, len(fields))
 		for i, field := range fields {
 			part, err := expr.NewFunction(call.Name+"."+field, args...)

@@ -31,6 +31,7 @@ type Resolver struct {
 	fillTarget *catalog.Table
 
 	tables           []*catalog.Table
+	watched          []*catalog.Table // see plan.Plan.Watched
 	lockModes        map[object.TableID]lockmode.Mode
 	definitions      []catalog.DefinitionRef
 	schemas          []catalog.SchemaRef                             // schemas named in qualified names
@@ -41,7 +42,7 @@ type Resolver struct {
 // addDependencies stores in p the catalog objects that it depends on.
 func (r *Resolver) addDependencies(p *plan.Plan) {
 	p.Tables, p.Definitions, p.Schemas, p.ShadowingNames = r.tables, r.definitions, r.schemas, r.searchPathMisses
-	p.LockModes = r.lockModes
+	p.LockModes, p.Watched = r.lockModes, append(p.Watched, r.watched...)
 	for name, members := range r.overloads {
 		p.Overloads = append(p.Overloads, catalog.OverloadSet{Name: name, Members: members})
 	}

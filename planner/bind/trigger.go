@@ -88,7 +88,7 @@ func (b *dmlBinder) noteWrite(t *catalog.Table, event catalog.TriggerEvents, set
 
 // noteCascade is like noteWrite, for a write that fires no triggers of t itself.
 func (b *dmlBinder) noteCascade(t *catalog.Table, event catalog.TriggerEvents, set []command.Assignment) {
-	if len(t.Referrers) > 0 && (event == catalog.DeleteEvent || mayChangeUniqueKey(t, set)) {
+	if (len(t.Referrers) > 0 || t.HasBound()) && (event == catalog.DeleteEvent || mayChangeUniqueKey(t, set)) {
 		b.cascades = append(b.cascades, plan.Cascade{Table: t.OID, Event: event})
 	}
 }
@@ -156,6 +156,9 @@ func (b *dmlBinder) resolveTriggeredView(v *catalog.Table, ref *ast.Table, verb 
 
 // targetRows returns the rows that an UPDATE or DELETE chooses from.
 func (m *modifyBinder) targetRows() (logical.Relation, error) {
+	if x := m.target.expansion; x != nil {
+		return x.rows, nil
+	}
 	v := m.table.Table
 	if !v.IsView() {
 		return m.table, nil

@@ -93,6 +93,9 @@ func (b *dmlBinder) newModifyBinder(kind command.WriteKind, verb string, with *a
 		return nil, err
 	}
 	m := &modifyBinder{binder: b, kind: kind, target: target, table: &logical.Table{Table: target.table, Base: target.base}}
+	if target.expansion != nil {
+		m.table = target.expansion.named
+	}
 	m.scope = &Scope{relations: []*scopeRelation{target.relation}}
 	if len(from) == 0 {
 		return m, nil
@@ -168,7 +171,7 @@ func (m *modifyBinder) root(a *setClauseBinder, out *plan.Modify, secure expr.Ex
 		}
 		routines = routines || found
 	}
-	needsQuery := m.from != nil || m.byCTID || volatile || routines || rekeys || m.target.correlatedChecks || m.binder.ctes.hasModifying ||
+	needsQuery := m.from != nil || m.target.expansion != nil || m.byCTID || volatile || routines || rekeys || m.target.correlatedChecks || m.binder.ctes.hasModifying ||
 		a.needsCoordinator(slices.Concat(m.project, []expr.Expr{m.where})...)
 	switch event := plan.TriggerEventOf(m.kind); {
 	case m.isRewrite: // it fires no triggers

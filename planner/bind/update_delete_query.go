@@ -16,7 +16,7 @@ func (m *modifyBinder) planWithQuery(a *setClauseBinder, checks []command.RowChe
 	t := m.table.Table
 	out := &plan.ModifyRows{Kind: m.kind, Table: t, Once: m.binder.ctes.isMerge}
 	set := a.nonKeyAssignments()
-	if rekeys {
+	if rekeys || m.target.expansion != nil {
 		set = a.allAssignments()
 	}
 	m.table.Lock = &plan.Lock{Mode: command.ForUpdate, RequiresUnchanged: m.binder.ctes.isMerge, Implied: true}
@@ -37,10 +37,11 @@ func (m *modifyBinder) planWithQuery(a *setClauseBinder, checks []command.RowChe
 	if m.from != nil {
 		q.From = &logical.Join{Kind: plan.InnerJoin, Left: rows, Right: m.from.rows}
 	}
+	m.binder.queries.restrict(q.From, q.Where)
 	if err := m.mapReturning(q, out); err != nil {
 		return nil, err
 	}
-	if rekeys || m.beforeTriggers {
+	if (rekeys || m.beforeTriggers) && m.target.expansion == nil {
 		out.OldRow = len(q.Output)
 		for i := range t.Columns {
 			c := &t.Columns[i]
@@ -58,6 +59,9 @@ func (m *modifyBinder) planWithQuery(a *setClauseBinder, checks []command.RowChe
 	}
 	if slices.ContainsFunc(checks, checkHasUnpushableRoutine) {
 		out.Checks, out.Program.Checks = slices.Concat(checks, out.Checks), nil
+	}
+	if m.target.expansion != nil {
+		m.reachSubtables(q, out, set)
 	}
 	m.binder.builder.registerPushdown(&out.Program)
 	m.binder.builder.deferPlanning(&out.Source, q)

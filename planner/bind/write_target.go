@@ -13,6 +13,7 @@ import (
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/optimize"
+	"github.com/ssmr/ssmr/planner/plan"
 )
 
 // writeTarget is the table whose rows a statement writes. The statement may name the table directly or through
@@ -33,6 +34,7 @@ type writeTarget struct {
 	views              []updatableView // outermost first, starting with the view that the statement names
 	ownerView          object.OID      // the view whose owner's privileges apply; 0 for the current role
 	verb               string          // the operation in error messages, such as "insert into"
+	expansion          *expansion      // set if an UPDATE or DELETE reaches subtables
 }
 
 // updatableView is a view through which a statement writes to a table.
@@ -77,8 +79,18 @@ func (b *dmlBinder) resolveWriteTarget(ref *ast.Table, verb string, begin func(*
 	if err := b.budget.reserveMemory(b.writeTargetBytes(w.table)); err != nil {
 		return nil, err
 	}
+	if (verb == "update" || verb == "delete from") && b.queries.reachesSubtables(w.table, ref) {
+		if w.expansion, err = b.queries.newExpansion(w.table, ref); err != nil {
+			return nil, err
+		}
+		w.base, w.relation = w.expansion.named.Base, w.expansion.relation
+		return w, nil
+	}
 	w.base = begin(w.table)
 	w.relation, err = b.columns.tableRelation(w.table, ref, w.base)
+	if err == nil && verb == "insert into" && w.table.Division != nil {
+		w.relation.setTableOID(plan.TableOIDColumn(w.table))
+	}
 	return w, err
 }
 

@@ -155,10 +155,13 @@ func canDelegate(p *plan.Plan, settings *stmt.Settings) bool {
 	switch root := p.ExecutedPlan().Root; root.(type) {
 	case *plan.Query, *plan.Insert, *plan.Modify, *plan.ModifyRows:
 		return len(p.Tables) > 0 && !p.Routines.Any() && p.Copy == nil && p.Procedure == nil && !writesReferenceTable(root) &&
-			!settings.Cursor && !settings.Internal && settings.Restarts == 0
+			!writesSubtables(p.ExecutedPlan()) && !settings.Cursor && !settings.Internal && settings.Restarts == 0
 	}
 	return false
 }
+
+// writesSubtables reports whether a statement may write to tables that it has not locked in advance.
+func writesSubtables(p *plan.Plan) bool { return len(p.Watched) > 0 || plan.WritesSubtables(p.Root) }
 
 // needsSeveralRounds reports whether a statement may send more than one round of requests to a single partition.
 func (e *Execution) needsSeveralRounds() bool {

@@ -54,7 +54,7 @@ func situationOf(wr *dml.Writer) situation {
 // chooseMode decides how a statement runs.
 func chooseMode(p *plan.Plan, s situation) mode {
 	root := p.ExecutedPlan().Root
-	severalWrites := s.constrained || writesReferenceTable(root) || root.TransactionMode() == plan.MultiStepDDL
+	severalWrites := s.constrained || plan.WritesSubtables(root) || writesReferenceTable(root) || root.TransactionMode() == plan.MultiStepDDL
 	switch {
 	case s.inTxn && p.LocksRows:
 		return inTxnLockingLater

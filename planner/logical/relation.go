@@ -47,6 +47,17 @@ type SetOperation struct {
 	Op          plan.SetOperator
 	All         bool
 	Left, Right *Select
+	// Locks is set for a union of subtables whose rows must be locked. The branches take no locks, because only the query knows
+	// which rows it keeps.
+	Locks *SubtableLocks
+}
+
+// SubtableLocks identifies the stored row behind each row of a union of subtables.
+type SubtableLocks struct {
+	Lock   *plan.Lock
+	Tables []plan.StoredIn
+	// TableOID and Revision are positions in the rows of the union.
+	TableOID, Revision int
 }
 
 // Windows computes window functions over the rows of a query. Its columns are the query's output, followed by the

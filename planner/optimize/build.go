@@ -15,7 +15,7 @@ func (j *joinPlanner) build(n joinNode, q *logical.Select, locked []*relationLea
 	j.needed, j.scans = map[logical.ColumnID]*expr.Column{}, map[*logical.Table][]*plan.Scan{}
 	j.mayStopEarly = q.Limit != nil && !q.Grouped && len(q.Order) == 0
 	for _, l := range locked {
-		for _, c := range identifyingColumns(l.rel.(*logical.Table)) {
+		for _, c := range l.lockingColumns() {
 			j.markNeeded(c)
 		}
 	}

@@ -28,7 +28,7 @@ func (v *invariance) relation(r logical.Relation) bool {
 	case *logical.Subquery:
 		return v.bind(r.Outer) && v.query(r.Query)
 	case *logical.SetOperation:
-		return v.query(r.Left) && v.query(r.Right)
+		return r.Locks == nil && v.query(r.Left) && v.query(r.Right)
 	case *logical.Windows:
 		return v.query(r.Query) && !slices.ContainsFunc(r.Windows, func(w *plan.Window) bool { return !v.window(w) })
 	case *logical.Join:

@@ -103,7 +103,7 @@ func (j *joinPlanner) buildTree(r logical.Relation, below bool) (joinNode, error
 		return j.pullUpSubquery(r, below)
 	case *logical.Table:
 		if below && r.Lock != nil {
-			return nil, pgerror.New(pgerror.FeatureNotSupported, "%s cannot be applied to the nullable side of an outer join", r.Lock.Mode)
+			return nil, errLockOnNullableSide(r.Lock)
 		}
 		if callsRoutineByRow(r.RowSecurityFilter) {
 			secured, err := securedOnCoordinator(r)
@@ -116,6 +116,9 @@ func (j *joinPlanner) buildTree(r logical.Relation, below bool) (joinNode, error
 	case *logical.ComputedRows:
 		return j.addLeaf(r, r.Base)
 	case *logical.SetOperation:
+		if below && r.Locks != nil {
+			return nil, errLockOnNullableSide(r.Locks.Lock)
+		}
 		return j.addLeaf(r, r.Base)
 	case *logical.Windows:
 		return j.addLeaf(r, r.Base)
@@ -352,4 +355,8 @@ func (j *joinPlanner) splitConditions(x expr.Expr) ([]condition, error) {
 		}
 	}
 	return out, nil
+}
+
+func errLockOnNullableSide(lock *plan.Lock) error {
+	return pgerror.New(pgerror.FeatureNotSupported, "%s cannot be applied to the nullable side of an outer join", lock.Mode)
 }

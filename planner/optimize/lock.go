@@ -19,6 +19,9 @@ func (l *relationLeaf) lockOf() *plan.Lock {
 	if t, ok := l.rel.(*logical.Table); ok {
 		return t.Lock
 	}
+	if r := l.lockedSubtables(); r != nil {
+		return r.Locks.Lock
+	}
 	return nil
 }
 
@@ -36,7 +39,7 @@ func (j *joinPlanner) tablesLockedAboveJoin(tree joinNode, q *logical.Select) (t
 			continue
 		}
 		tables = append(tables, l)
-		drops = drops || !j.preservesRows(tree, l) || l.filteredOnCoordinator()
+		drops = drops || l.lockedSubtables() != nil || !j.preservesRows(tree, l) || l.filteredOnCoordinator()
 		if l.lockOf().SkipsLocked() {
 			skipping.add(number)
 		}
@@ -133,6 +136,12 @@ type pendingRowLocks struct {
 func (j *joinPlanner) lockRows(tables []*relationLeaf, provisional relationSet, rows *subplan) (*pendingRowLocks, error) {
 	out := &pendingRowLocks{stage: &plan.LockRows{}}
 	for _, l := range tables {
+		if r := l.lockedSubtables(); r != nil {
+			if err := j.lockSubtables(r, rows, out); err != nil {
+				return nil, err
+			}
+			continue
+		}
 		t := l.rel.(*logical.Table)
 		for _, scan := range j.scans[t] {
 			scan.LockedBy, scan.Provisional = out.stage, provisional.has(l.number)
@@ -207,6 +216,11 @@ func (p *pipelineBuilder) lockFirst(order []command.SortKey) {
 
 func (p *pipelineBuilder) lock(limit *plan.Limit) {
 	s := p.locks.stage
+	for i := range s.Tables {
+		if t := &s.Tables[i]; t.Subtable { // see subtableColumns
+			t.TableOID, t.Columns = t.Columns[t.Scan.Columns], t.Columns[:t.Scan.Columns]
+		}
+	}
 	s.Input, s.Limit = p.stage, limit
 	p.stage, p.locks = s, nil
 }

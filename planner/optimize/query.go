@@ -103,7 +103,7 @@ func (j *joinPlanner) planJoinQuery(tree joinNode, q *logical.Select) (plan.Stag
 	}
 	rows.skipIfEmpty()
 	var locks *pendingRowLocks
-	if len(locked) > 1 || len(locked) == 1 && (q.Limit != nil || len(q.Order) > 0 || !returnsAllLookedUpRows(rows.stage)) {
+	if len(locked) > 1 || len(locked) == 1 && (q.Limit != nil || len(q.Order) > 0 || locked[0].lockedSubtables() != nil || !returnsAllLookedUpRows(rows.stage)) {
 		if locks, err = j.lockRows(locked, provisional, rows); err != nil {
 			return nil, err
 		}

@@ -268,7 +268,7 @@ func locksRows(r logical.Relation) bool {
 	case *logical.Windows:
 		return locksRows(r.Query.From)
 	case *logical.SetOperation:
-		return locksRows(r.Left.From) || locksRows(r.Right.From)
+		return r.Locks != nil || locksRows(r.Left.From) || locksRows(r.Right.From)
 	case *logical.Join:
 		return locksRows(r.Left) || locksRows(r.Right)
 	case *logical.CTEReference:
@@ -290,6 +290,11 @@ func (r *unusedRemover) removeColumns(l *relationLeaf) (err error) {
 			narrowed.Query, err = r.planner.withOnlyColumns(rel.Query, usedFrom(rel.Base))
 		}
 	case *logical.SetOperation:
+		if rel.Locks != nil {
+			for _, c := range l.lockingColumns() {
+				r.references[c.Index]++
+			}
+		}
 		if isUnionAll(rel) { // the other operations compare all columns
 			narrowed := *rel
 			l.rel = &narrowed

@@ -1,6 +1,8 @@
 package plan
 
 import (
+	"encoding/binary"
+
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 )
@@ -58,8 +60,17 @@ func (p *Plan) VariantKey(params []datum.Datum) string {
 	for i, a := range p.Assumptions {
 		key[i] = byte(outcomeIn(env, a.Cond))
 	}
+	for _, pruning := range p.Prunings {
+		for _, t := range pruning.Tables(params) {
+			key = binary.AppendUvarint(key, uint64(t.OID))
+		}
+		key = append(key, 0)
+	}
 	return string(key)
 }
+
+// HasVariants reports whether the plan to execute depends on the parameter values.
+func (p *Plan) HasVariants() bool { return len(p.Assumptions)+len(p.Prunings) > 0 }
 
 // Suits reports whether the plan is correct for the given parameter values.
 func (p *Plan) Suits(params []datum.Datum) bool {

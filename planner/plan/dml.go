@@ -12,6 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/checked"
+	"github.com/ssmr/ssmr/planner/subtable"
 )
 
 // Insert creates objects. The coordinator computes and checks the rows (see Build), because each row's key
@@ -53,6 +54,10 @@ type Insert struct {
 	AfterRow []expr.Expr
 	// Domains has the domains that the new values have already. It is optional, and must be set before DecodeRules.
 	Domains checked.Row
+	// Tree is set if Table is divided. Each row is then inserted by the result of ForSubtable.
+	Tree *subtable.Node
+	// Named is the table that the statement names, if Table is one of its subtables.
+	Named *catalog.Table
 
 	rules   rowRules
 	newKeys bool

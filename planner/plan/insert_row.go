@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -162,7 +163,7 @@ func (n *Insert) Complete(env *expr.Env, values []datum.Datum) (InsertedRow, err
 	if err := generate(n.Table, n.rules.generated, env, values); err != nil {
 		return InsertedRow{}, err
 	}
-	if err := command.CheckRowSecurity(n.Security, false, env, n.Table.Name); err != nil {
+	if err := command.CheckRowSecurity(n.Security, false, env, cmp.Or(n.Named, n.Table).Name); err != nil {
 		return InsertedRow{}, err
 	}
 	if err := n.rules.constraints.Test(env); err != nil {

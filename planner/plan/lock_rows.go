@@ -24,6 +24,20 @@ type LockedTable struct {
 	Scan *Scan
 	// Columns maps each column of Scan to its position in the input row.
 	Columns []int
+	// Subtable means that only some input rows have an object of this table: those with its OID at the position TableOID. Scan
+	// then has no conditions, and returns the revision after the key. The scans in Input have no locks.
+	Subtable bool
+	TableOID int
+}
+
+// Supplies reports whether an input row has an object of the table.
+func (t *LockedTable) Supplies(input []datum.Datum) bool {
+	return !t.Subtable || input[t.TableOID].Int() == int64(t.Scan.Table.OID)
+}
+
+// HasSubtables reports whether one of the tables is a Subtable.
+func (s *LockRows) HasSubtables() bool {
+	return slices.ContainsFunc(s.Tables, func(t LockedTable) bool { return t.Subtable })
 }
 
 // Row extracts the columns of Scan from an input row.

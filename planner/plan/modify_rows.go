@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -41,6 +42,10 @@ type ModifyRows struct {
 	NewRevision int
 	// Domains has the domains that the new values have already. It is optional, and must be set before DecodeRules.
 	Domains checked.Row
+	// Subtables is set if the rows are in the subtables of Table. Each row is then written by the result of ForSubtable.
+	Subtables *SubtableRows
+	// Named is the table that the statement names, if Table is one of its subtables.
+	Named *catalog.Table
 
 	rules rowRules
 }
@@ -86,10 +91,10 @@ func (n *Insert) UpsertRow(env *expr.Env, was, excluded []datum.Datum) ([]datum.
 	outer := env.Row
 	defer func() { env.Row = outer }()
 	env.Row = slices.Concat(was, excluded)
-	if err := command.CheckRowSecurity(n.Program.Checks, true, env, n.Table.Name); err != nil {
+	if err := command.CheckRowSecurity(n.Program.Checks, true, env, cmp.Or(n.Named, n.Table).Name); err != nil {
 		return nil, err
 	}
-	if err := command.CheckRowSecurity(n.Updates.Visible, true, env, n.Table.Name); err != nil {
+	if err := command.CheckRowSecurity(n.Updates.Visible, true, env, cmp.Or(n.Named, n.Table).Name); err != nil {
 		return nil, err
 	}
 	if f := n.Updates.Where; f != nil {

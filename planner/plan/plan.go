@@ -45,6 +45,8 @@ type Plan struct {
 	SharedNames []string
 	// Tables are the descriptors that the statement was planned against.
 	Tables []*catalog.Table
+	// Watched are subtables that the plan depends on, but that it locks only if it writes to them.
+	Watched []*catalog.Table
 	// LockModes has the table lock that a query or DML statement takes on each of Tables. The default is ACCESS SHARE.
 	LockModes map[object.TableID]lockmode.Mode
 	// Schemas are the schemas that the statement names, as of planning. ShadowingNames are the qualified names that
@@ -109,6 +111,8 @@ type Plan struct {
 	StatsVersion uint64
 	// Assumptions are the conditions on parameters that affect the choice of plan.
 	Assumptions []Assumption
+	// Prunings is set if parameters select the subtables to read. Such a plan only selects a variant, and cannot be executed.
+	Prunings []Pruning
 	// Estimates holds, for EXPLAIN, the row estimates of the stages for which the optimizer computed one.
 	Estimates map[Stage]float64
 	// Normalized identifies the statement in usage statistics. It is zero if the plan is not cached.

@@ -172,7 +172,7 @@ func (p *Plan) HasModifyingCTE() bool {
 // MayChange reports whether a writing statement may change rows of t. That is the case if the statement names t, or
 // if t is a following table or has a foreign key with an action such as CASCADE.
 func (p *Plan) MayChange(t *catalog.Table) bool {
-	if t.Follows() || slices.ContainsFunc(p.Tables, func(named *catalog.Table) bool { return named.ID == t.ID }) {
+	if t.Follows() || t.HasBound() && len(p.Watched) > 0 || slices.ContainsFunc(p.Tables, func(named *catalog.Table) bool { return named.ID == t.ID }) {
 		return true
 	}
 	return slices.ContainsFunc(t.ForeignKeys, func(k catalog.ForeignKey) bool { return max(k.OnDelete, k.OnUpdate) >= catalog.Cascade })

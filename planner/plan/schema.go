@@ -20,6 +20,8 @@ type CreateTable struct {
 	// Exists means that the table already existed at planning time and the statement has IF NOT EXISTS. Execution
 	// then only sends the notice.
 	Exists bool
+	// Parent is the change of the table that gains the new one as a subtable, or nil. It is executed first.
+	Parent *AlterTable
 	// Notices are sent to the client after the table is created.
 	Notices []Notice
 }
@@ -101,7 +103,7 @@ type AlterTable struct {
 	Recheck []object.OID
 	// ValidatesFollowedKey means that the rewrite must find the parent of each row, in place of Validate or Recheck.
 	ValidatesFollowedKey bool
-	// Following lists the changes of the tables that follow this one. They are executed after this change.
+	// Following lists the changes of the tables that follow this one, and of its subtables. They are executed after this change.
 	Following []*AlterTable
 	// InTransaction, if not nil, is executed instead of this change inside a transaction. It rewrites the table.
 	InTransaction *AlterTable

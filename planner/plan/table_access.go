@@ -26,7 +26,7 @@ func (p *Plan) FencedTable() *catalog.Table {
 // needsStableDescriptors reports whether the oracle may reject the statement while any of its tables is fenced.
 func (p *Plan) needsStableDescriptors() bool {
 	if c, ok := p.Root.(*CreateTable); ok {
-		return c.Spec.Table.View != nil || len(c.Spec.Table.ForeignKeys) > 0
+		return c.Spec.Table.View != nil || c.Parent != nil || len(c.Spec.Table.ForeignKeys) > 0
 	}
 	mode := p.Root.TransactionMode()
 	return mode.ChangesSchema() || mode == Standalone

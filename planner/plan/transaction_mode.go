@@ -79,7 +79,7 @@ func (x *Explain) TransactionMode() TransactionMode {
 }
 
 func (c *CreateTable) TransactionMode() TransactionMode {
-	return ddlMode(!c.Exists && slices.ContainsFunc(c.Spec.Table.ForeignKeys, func(k catalog.ForeignKey) bool { return k.Parent != 0 }))
+	return ddlMode(c.Parent != nil || !c.Exists && slices.ContainsFunc(c.Spec.Table.ForeignKeys, func(k catalog.ForeignKey) bool { return k.Parent != 0 }))
 }
 
 func (c *ChangeSchema) TransactionMode() TransactionMode { return ddlMode(c.ChangesPlacement) }

@@ -5,6 +5,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/planner/subtable"
 )
 
 // TriggerEventOf returns the operation whose triggers a write fires.
@@ -44,7 +45,7 @@ func ReachesTriggers(snap *catalog.Snapshot, writes []Cascade) bool {
 		if parent == nil {
 			continue
 		}
-		for _, r := range snap.ReferencingKeys(parent) {
+		for _, r := range subtable.ReferencingKeys(snap, parent) {
 			action, next := r.Key.OnUpdate, Cascade{r.Table.OID, catalog.UpdateEvent}
 			if pending[i].Event == catalog.DeleteEvent {
 				if action = r.Key.OnDelete; action == catalog.Cascade {

@@ -3,6 +3,7 @@ package plancache
 import (
 	"context"
 	"encoding/binary"
+	"slices"
 	"sync"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -203,10 +204,12 @@ func IsValid(p *plan.Plan, snap *catalog.Snapshot) bool {
 			return false
 		}
 	}
-	for _, t := range p.Tables {
-		if now := snap.Tables.Get(t.ID); now == nil || now.Version != t.Version {
-			return false
-		}
+	isOutdated := func(t *catalog.Table) bool {
+		now := snap.Tables.Get(t.ID)
+		return now == nil || now.Version != t.Version
+	}
+	if slices.ContainsFunc(p.Tables, isOutdated) || slices.ContainsFunc(p.Watched, isOutdated) {
+		return false
 	}
 	return !plan.ReachesTriggers(snap, p.Cascades)
 }

@@ -1,12 +1,14 @@
 package planning
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/dialect"
+	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/plancache"
 	"github.com/ssmr/ssmr/planner/prepared"
@@ -32,6 +34,14 @@ func (pl *Planner) VariantFor(ctx context.Context, st *prepared.Statement, param
 		}
 	}
 	p, err := pl.planVariant(ctx, st, params)
+	if len(generic.Prunings) > 0 {
+		if err == nil {
+			err = pl.checkPrunedVariant(ctx, st, p)
+		}
+		if err != nil {
+			return nil, prepared.ShiftErrorPosition(err, st.Offset)
+		}
+	}
 	if err != nil || p == generic || !sameSignature(p, generic) {
 		return generic, context.Cause(ctx) // the generic plan is correct too
 	}
@@ -40,6 +50,19 @@ func (pl *Planner) VariantFor(ctx context.Context, st *prepared.Statement, param
 		pl.Plans.PutVariant(key, st.Text, p)
 	}
 	return p, nil
+}
+
+// checkPrunedVariant is called for the variant of a plan that cannot be executed itself. It returns routing.ErrReplan if the
+// statement must start again, which it must after it has waited for a subtable.
+func (pl *Planner) checkPrunedVariant(ctx context.Context, st *prepared.Statement, p *plan.Plan) error {
+	switch {
+	case p == st.Plan: // the cache has forgotten which literals are parameters
+		st.Plan, st.Literals = nil, nil
+		return routing.ErrReplan
+	case p.FencedTable() != nil:
+		return cmp.Or(pl.waitForSchemaChange(ctx, p, st.Snap), routing.ErrReplan)
+	}
+	return nil
 }
 
 func (pl *Planner) planVariant(ctx context.Context, st *prepared.Statement, params []datum.Datum) (_ *plan.Plan, err error) {

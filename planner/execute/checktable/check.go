@@ -13,6 +13,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/index"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/execute/constraint"
 	"github.com/ssmr/ssmr/planner/execute/globalindex"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
@@ -73,6 +74,10 @@ func (c *tableCheck) run(ctx context.Context) error {
 		p, err := c.sc.NewParentKeyResolver(c.table, k)
 		if err != nil {
 			return err
+		}
+		if p != nil && p.Table.Division != nil {
+			return pgerror.NotSupported("checking a table whose foreign key references a partitioned table").
+				WithHint("Check the reference with a query.")
 		}
 		if p != nil {
 			c.parents = append(c.parents, p)

@@ -11,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/projection"
 	"github.com/ssmr/ssmr/planner/execute/stmt"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/subtable"
 )
 
 // Set lists the global indexes, exclusion constraints and foreign keys that a write to a table affects. Such a write runs
@@ -58,7 +59,8 @@ func (ce *Enforcer) AffectedByRoot(root plan.Root) *Set {
 // AffectedBy returns the multi-row constraints that a write affects, or nil if there are none. For an update,
 // the result depends on the assigned columns.
 func (ce *Enforcer) AffectedBy(t *catalog.Table, kind command.WriteKind, set []command.Assignment) *Set {
-	if len(t.ForeignKeys)+len(t.Referrers) == 0 && !globalindex.Any(t) && !t.HasExclusion() || ce.Purpose == stmt.TableRewrite {
+	hasKeys := len(t.ForeignKeys)+len(t.Referrers) > 0 || t.HasBound() // a key may reference an ancestor of a subtable
+	if !hasKeys && !globalindex.Any(t) && !t.HasExclusion() || ce.Purpose == stmt.TableRewrite {
 		return nil
 	}
 	// Index entries contain the row's primary key, so changing it affects every index.
@@ -97,8 +99,8 @@ func (ce *Enforcer) AffectedBy(t *catalog.Table, kind command.WriteKind, set []c
 		}
 	}
 	onlyInserts := kind == command.Create && len(set) == 0
-	if len(t.Referrers) > 0 && (t.Grouped() || triggers && !onlyInserts) {
-		for _, r := range ce.Catalog().ReferencingKeys(t) {
+	if (len(t.Referrers) > 0 || t.HasBound()) && (t.Grouped() || triggers && !onlyInserts) {
+		for _, r := range subtable.ReferencingKeys(ce.Catalog(), t) {
 			if r.Key.Orphans && r.Followed() && kind != command.Delete && touches(r.Key.ParentColumns, false) {
 				c.adopted = append(c.adopted, r)
 			}

@@ -66,6 +66,15 @@ func (ce *Enforcer) lockParents(ctx context.Context, t *catalog.Table, k *catalo
 	if err := ce.Tx.Tables().UseRelatedTable(ctx, p.Table, lockmode.RowShare); err != nil {
 		return nil, err
 	}
+	if p.Table.Division != nil {
+		return ce.lockRoutedParents(ctx, t, p, n, key)
+	}
+	return ce.lockStoredParents(ctx, t, p, n, key)
+}
+
+// lockStoredParents is lockParents for the rows that p.Table stores itself.
+func (ce *Enforcer) lockStoredParents(ctx context.Context, t *catalog.Table, p *scans.ParentKeyResolver, n int, key func(int) scans.ForeignKeyValue) (orphans []int, err error) {
+	k := p.Key
 	ids, wanted := make([]object.ID, n), make([]object.ID, 0, n)
 	for i := range n {
 		if err := interrupt.Poll(ctx, i); err != nil {

@@ -342,8 +342,9 @@ func (ce *Enforcer) errStillReferenced(b keyBatch) error {
 	if lost.neverExisted {
 		return ce.ErrNoParent(b.Table, b.Key, lost.old)
 	}
-	failed := ce.errForeignKey(b.Table, b.Key,
-		"update or delete on table %q violates foreign key constraint %q on table %q", b.parent.Name, b.Key.Name, b.Table.Name)
-	failed.Detail = ce.keyDetail(b.parent, b.Key.ParentColumns, lost.old) + " is still referenced from table \"" + b.Table.Name + "\"."
+	child, name := declaringTable(ce.Catalog(), b.Table, b.Key.Name)
+	failed := ce.errForeignKey(child, b.Key,
+		"update or delete on table %q violates foreign key constraint %q on table %q", b.parent.Name, name, child.Name)
+	failed.Detail = ce.keyDetail(b.parent, b.Key.ParentColumns, lost.old) + " is still referenced from table \"" + child.Name + "\"."
 	return failed
 }

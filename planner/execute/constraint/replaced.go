@@ -7,6 +7,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/planner/subtable"
 )
 
 // Keeps reports whether c is an update after which the given columns have the same bytes as before.
@@ -37,7 +38,7 @@ func (ce *Enforcer) CheckReplaced(ctx context.Context, t *catalog.Table, changes
 		}
 	}
 	var withOrphans Set
-	for _, r := range ce.Catalog().ReferencingKeys(t) {
+	for _, r := range subtable.ReferencingKeys(ce.Catalog(), t) {
 		for b := range ce.keyBatches(t, r, removedParentKeys(t, changes, r.Key)) {
 			if err := ce.rejectReferencingRows(ctx, b, catalog.NoAction); err != nil {
 				return err

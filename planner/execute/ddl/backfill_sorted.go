@@ -53,6 +53,9 @@ func (b *constraintBuilder) buildSorted(ctx context.Context, dx *executor) error
 		b.Indexes = b.Indexes[1:]
 	}
 	for ; len(b.Keys) > 0; b.Keys = b.Keys[1:] {
+		if parent := dx.Catalog().TableByOID(b.Keys[0].Parent); parent != nil && parent.Division != nil { // its ids have no common order
+			return nil
+		}
 		if err := b.joinParents(ctx, dx, b.Keys[0]); err != nil {
 			return err
 		}

@@ -114,6 +114,11 @@ func (dx *executor) createTable(ctx context.Context, c *plan.CreateTable) error 
 		dx.Settings.Notify(plan.ExistsNotice(c.Spec.Table.Name))
 		return nil
 	}
+	if c.Parent != nil {
+		if err := dx.alterTable(ctx, c.Parent); err != nil {
+			return err
+		}
+	}
 	release, err := dx.lockWithParents(ctx, c.Spec.Table, locking.TableLock{})
 	if err != nil {
 		return err

@@ -58,12 +58,15 @@ type insertExecution struct {
 
 	constraints *constraint.Set // nil if neither constraints nor triggers need the rows
 	triggers    insertTriggers
-	only        *inputRow // the row to insert, if the statement inserts its rows one by one
+	only        *inputRow       // the row to insert, if the statement inserts its rows one by one
+	routed      [][]datum.Datum // the input rows, if they were routed to a subtable
+	// rejectMove is the rowsToModify.divert of ON CONFLICT DO UPDATE in a subtable.
+	rejectMove func(context.Context, []datum.Datum) (bool, error)
 }
 
 // insert executes INSERT.
 func (wr *Writer) insert(ctx context.Context, n *plan.Insert) error {
-	if len(n.Table.Triggers) > 0 || wr.Plan.Routines.MayWrite() || n.RowByRow {
+	if n.Tree != nil || len(n.Table.Triggers) > 0 || wr.Plan.Routines.MayWrite() || n.RowByRow {
 		return wr.insertWithTriggers(ctx, n)
 	}
 	return (&insertExecution{wr: wr, n: n}).execute(ctx)
@@ -79,14 +82,7 @@ func (in *insertExecution) execute(ctx context.Context) error {
 
 func (in *insertExecution) insertRows(ctx context.Context) error {
 	wr, n := in.wr, in.n
-	in.limited = true
-	in.serial = func(column int) (int64, error) {
-		v, err := in.nextSerial(ctx, column)
-		if err == nil {
-			wr.Settings.NoteGenerated(n.Table.Columns[column].Sequence, v)
-		}
-		return v, err
-	}
+	in.limited, in.serial = true, in.serialValues(ctx)
 	c := in.observedBy(afterRowSink(in.triggers.insert), wr, n.Table, command.Create, n.Program.Set)
 	in.constraints, in.arbitrated = c, c != nil && slices.ContainsFunc(c.Indexes, n.IsArbiter)
 	in.keepsValues = !n.Table.Placement.Static || c != nil || n.Updates != nil || n.Table.Follows() || in.triggers.insert != nil
@@ -347,6 +343,14 @@ func (in *insertExecution) trackUpdates() {
 func (in *insertExecution) build(ctx context.Context) error {
 	if in.only != nil {
 		return in.add(ctx, in.only.index, in.only.values)
+	}
+	for _, row := range in.routed {
+		if err := in.add(ctx, 0, row); err != nil {
+			return err
+		}
+	}
+	if in.routed != nil {
+		return nil
 	}
 	if in.n.Source == nil {
 		in.newRows = make([]plan.InsertedRow, 0, len(in.n.Rows))

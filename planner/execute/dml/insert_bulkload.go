@@ -54,7 +54,9 @@ func (in *insertExecution) enableBulkLoad(c *constraint.Set) {
 	case in.only != nil || in.triggers.insert.HasAfterRow():
 	case wr.Plan.Routines.Has(expr.Volatile):
 	case c != nil && n.Table.HasExclusion():
-	case c != nil && slices.ContainsFunc(c.Keys, func(k *catalog.ForeignKey) bool { return k.Parent == n.Table.OID }):
+	case c != nil && slices.ContainsFunc(c.Keys, func(k *catalog.ForeignKey) bool {
+		return k.Parent == n.Table.OID || n.Table.HasBound() && wr.referencesDivided(k)
+	}):
 	case c != nil && slices.ContainsFunc(c.Indexes, func(x *catalog.Index) bool { return wr.Tx.Deferred.Defers(x.OID, x.Deferrable, x.Deferred) }):
 	default:
 		in.keepsValues = in.keepsValues || globalindex.Any(n.Table)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/planner/plan"
 )
 
 // reservedSequenceValues holds the values of a column's sequence that a statement has allocated but not used yet.
@@ -47,4 +48,16 @@ func (in *insertExecution) remainingSerials(column int) (n int) {
 		}
 	}
 	return n
+}
+
+// serialValues returns the source of the values of serial columns.
+func (in *insertExecution) serialValues(ctx context.Context) plan.NextSerialFunc {
+	t := in.n.Table
+	return func(column int) (int64, error) {
+		v, err := in.nextSerial(ctx, column)
+		if err == nil {
+			in.wr.Settings.NoteGenerated(t.Columns[column].Sequence, v)
+		}
+		return v, err
+	}
 }

@@ -48,6 +48,7 @@ func (in *insertExecution) upsert(ctx context.Context) error {
 	}
 	events := upsertEvents{triggers: in.triggers}
 	found := &rowsToModify{wr: wr, m: &m, seen: map[object.ID]struct{}{}, triggers: in.triggers.update, sink: collectInto(&events.updated, in.triggers.update)}
+	found.divert = in.rejectMove
 	var missing []plan.InsertedRow
 	var order []bool // for each written row, whether it was inserted
 	for _, row := range in.newRows {

@@ -15,6 +15,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/projection"
 	"github.com/ssmr/ssmr/planner/execute/stmt"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/subtable"
 )
 
 // A row's primary key determines its id and its location. A row whose primary key changes is therefore deleted and
@@ -104,7 +105,7 @@ func (wr *Writer) removeOldKeys(ctx context.Context, t *catalog.Table, r *rekeye
 func (f *rowsToModify) removeKeys(ctx context.Context) error {
 	wr, r := f.wr, f.rekeyed
 	cascades := func(k catalog.ReferencingKey) bool { return k.Key.OnUpdate == catalog.Cascade }
-	if len(r.made) == 0 || slices.ContainsFunc(wr.Catalog().ReferencingKeys(f.m.Table), cascades) { // see ExpectSeveralWrites
+	if len(r.made) == 0 || slices.ContainsFunc(subtable.ReferencingKeys(wr.Catalog(), f.m.Table), cascades) { // see ExpectSeveralWrites
 		return nil
 	}
 	if f.rekeyed = (rekeyedRows{}); f.unkeyed == nil {

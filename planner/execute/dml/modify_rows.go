@@ -1,9 +1,11 @@
 package dml
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
@@ -25,12 +27,16 @@ func (wr *Writer) modifyRows(ctx context.Context, m *plan.ModifyRows) error {
 		if m.Table.IsView() {
 			return wr.modifyView(ctx, m, triggers)
 		}
+		if m.Subtables != nil {
+			return wr.modifySubtables(ctx, m, triggers)
+		}
 		found := &rowsToModify{wr: wr, m: m, seen: map[object.ID]struct{}{}, triggers: triggers, sink: afterRowSink(triggers)}
-		return found.execute(ctx)
+		return found.execute(ctx, func(fn func([]datum.Datum) error) error { return wr.eachRow(ctx, m.Source, fn) })
 	})
 }
 
-func (found *rowsToModify) execute(ctx context.Context) error {
+// execute writes the rows that eachRow passes to its callback.
+func (found *rowsToModify) execute(ctx context.Context, eachRow func(func([]datum.Datum) error) error) error {
 	wr, m := found.wr, found.m
 	add := found.addToBatch
 	defer func() {
@@ -41,12 +47,11 @@ func (found *rowsToModify) execute(ctx context.Context) error {
 	if found.rowByRow = wr.writesRowByRow(ctx); found.rowByRow {
 		add = found.addAndWrite
 	}
-	if err := wr.eachRow(ctx, m.Source, func(row []datum.Datum) error { return add(ctx, row) }); err != nil {
+	if err := eachRow(func(row []datum.Datum) error { return add(ctx, row) }); err != nil {
 		return err
 	}
-	if wr.Scanner.Outdated() {
-		wr.Tx.Locks.KeepPastSavepoint() // so that the rows cannot change again before the next attempt
-		return routing.MarkRestartable(txn.ErrConflict(m.Table, &command.Conflict{}))
+	if err := wr.restartIfOutdated(m.Table); err != nil {
+		return err
 	}
 	if err := found.fireLocked(ctx); err != nil {
 		return err
@@ -62,6 +67,15 @@ func (found *rowsToModify) execute(ctx context.Context) error {
 		return err
 	}
 	return found.createUnkeyed(ctx)
+}
+
+// restartIfOutdated fails if a row of t has changed between the statement's read and its lock.
+func (wr *Writer) restartIfOutdated(t *catalog.Table) error {
+	if !wr.Scanner.Outdated() {
+		return nil
+	}
+	wr.Tx.Locks.KeepPastSavepoint() // so that the rows cannot change again before the next attempt
+	return routing.MarkRestartable(txn.ErrConflict(t, &command.Conflict{}))
 }
 
 // addToBatch adds a row, and writes the pending rows if they fill a batch.
@@ -191,6 +205,8 @@ type rowsToModify struct {
 	locked      []lockedRow // rows that await their BEFORE ROW triggers
 	lockedBytes int64
 	changed     []command.Assignment // see assignChanged
+	// divert, if not nil, sees each new row after its BEFORE ROW triggers. It returns true if it takes over the row.
+	divert func(ctx context.Context, row []datum.Datum) (bool, error)
 }
 
 func (f *rowsToModify) add(ctx context.Context, row []datum.Datum) error {
@@ -211,14 +227,14 @@ func (f *rowsToModify) add(ctx context.Context, row []datum.Datum) error {
 	}
 	f.seen[id] = struct{}{}
 	for _, c := range f.m.Serial {
-		if err := f.wr.AuthorizeSerial(&f.m.Table.Columns[c]); err != nil {
+		if err := f.wr.AuthorizeSerial(f.m.SerialColumn(c)); err != nil {
 			return err
 		}
-		v, err := f.wr.NextValues(ctx, f.m.Table.Columns[c].Sequence, 1)
+		v, err := f.wr.NextValues(ctx, f.m.SerialColumn(c).Sequence, 1)
 		if err != nil {
 			return err
 		}
-		f.wr.Settings.NoteGenerated(f.m.Table.Columns[c].Sequence, v.First)
+		f.wr.Settings.NoteGenerated(f.m.SerialColumn(c).Sequence, v.First)
 		row[c] = datum.NewInt(v.First)
 	}
 	if err := f.m.CheckBeforeTriggers(&f.wr.Env, row); err != nil {
@@ -232,6 +248,11 @@ func (f *rowsToModify) add(ctx context.Context, row []datum.Datum) error {
 
 // compute checks and encodes the new version of a row, and computes its RETURNING values.
 func (f *rowsToModify) compute(ctx context.Context, id object.ID, row []datum.Datum) error {
+	if f.divert != nil {
+		if taken, err := f.divert(ctx, row); taken || err != nil {
+			return err
+		}
+	}
 	encoded, err := f.m.NewRow(&f.wr.Env, row)
 	if err != nil {
 		return err
@@ -297,7 +318,7 @@ func (f *rowsToModify) checkViewOptions(row []datum.Datum) error {
 	outer := env.Row
 	defer func() { env.Row = outer }()
 	env.Row = row[:len(f.m.Table.Columns)]
-	if err := command.CheckRowSecurity(f.m.Checks, false, env, f.m.Table.Name); err != nil {
+	if err := command.CheckRowSecurity(f.m.Checks, false, env, cmp.Or(f.m.Named, f.m.Table).Name); err != nil {
 		return err
 	}
 	return command.CheckViewOptions(f.m.Checks, env, f.m.Table)

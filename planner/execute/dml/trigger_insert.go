@@ -41,6 +41,8 @@ func (wr *Writer) insertWithTriggers(ctx context.Context, n *plan.Insert) error 
 func (wr *Writer) insertTriggered(ctx context.Context, n *plan.Insert, triggers insertTriggers) error {
 	in, snap := &insertExecution{wr: wr, n: n, triggers: triggers}, wr.Catalog()
 	switch {
+	case n.Tree != nil:
+		return in.executeRouted(ctx)
 	case n.RowByRow:
 		defer wr.hideOwnWrites()()
 		return in.executeOneByOne(ctx)

@@ -76,6 +76,28 @@ func ResolverOfKey(t *catalog.Table, k *catalog.ForeignKey, parent *catalog.Tabl
 // ID returns the id of the object whose existence proves that key has a parent row. It is empty if no parent row
 // can have this key.
 func (p *ParentKeyResolver) ID(key ForeignKeyValue) (object.ID, error) {
+	values, err := p.convert(key)
+	if values == nil {
+		return "", err
+	}
+	return plan.KeyOf(p.LookupTable, values)
+}
+
+// Row returns a row of the parent table that has only the values of key. It is nil if no parent row can have this key.
+func (p *ParentKeyResolver) Row(key ForeignKeyValue) ([]datum.Datum, error) {
+	values, err := p.convert(key)
+	if values == nil {
+		return nil, err
+	}
+	row := make([]datum.Datum, len(p.Table.Columns))
+	for i, column := range p.columns {
+		row[column] = values[i]
+	}
+	return row, nil
+}
+
+// convert returns the values of p.columns, or nil if no parent row can have the key.
+func (p *ParentKeyResolver) convert(key ForeignKeyValue) ([]datum.Datum, error) {
 	defer func(outer []datum.Datum) { p.env.Row = outer }(p.env.Row)
 	p.env.Row = key.Values
 	ordered := make([]datum.Datum, len(p.columns))
@@ -85,17 +107,17 @@ func (p *ParentKeyResolver) ID(key ForeignKeyValue) (object.ID, error) {
 		if p.casts[at] != nil && !key.FromParent {
 			var err error
 			if v, err = p.casts[at].Eval(p.env); outOfRange(err) {
-				return "", nil
+				return nil, nil
 			} else if err != nil {
-				return "", err
+				return nil, err
 			}
 		}
 		var exact bool
 		if ordered[n], exact = plan.ConvertExact(v, p.Table.Columns[column].Type); !exact {
-			return "", nil
+			return nil, nil
 		}
 	}
-	return plan.KeyOf(p.LookupTable, ordered)
+	return ordered, nil
 }
 
 func outOfRange(err error) bool {

@@ -36,7 +36,7 @@ func (sc *Scanner) keepsLockOrder(s *plan.LockRows) bool {
 
 // locksLater reports whether LockRows takes the locks, instead of the scans below it.
 func (sc *Scanner) locksLater(s *plan.LockRows) bool {
-	always := s.SkipsLocked() || sc.keepsLockOrder(s) || sc.Tx.RepeatableRead()
+	always := s.SkipsLocked() || s.HasSubtables() || sc.keepsLockOrder(s) || sc.Tx.RepeatableRead()
 	return sc.Tx != nil && !sc.Tx.ReadOnly() && (always || sc.Settings.Restarts < maxOptimisticAttempts)
 }
 
@@ -69,7 +69,7 @@ func (sc *Scanner) openLockRows(s *plan.LockRows) (operator.Rows, error) {
 		return nil, err
 	}
 	sc.restartLocksOtherRows = sc.restartLocksOtherRows || s.Limit != nil && !sc.Tx.BelowSerializable() && !s.Tables[0].Scan.Access.IsSingleKey()
-	sc.locksInOrder = sc.locksInOrder || sc.keepsLockOrder(s)
+	sc.locksInOrder = sc.locksInOrder || sc.keepsLockOrder(s) || s.HasSubtables()
 	input, err := sc.Run.Open(s.Input)
 	if err != nil {
 		return nil, err
@@ -101,17 +101,19 @@ func (r *lockedRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 			return row, ok, err
 		}
 		ids, err := idsOf(r.tables, row)
-		if err != nil || !slices.ContainsFunc(ids, func(id object.ID) bool { return r.tx.ReadWriteSet().WrittenSince(r.writeSeq, id) }) {
+		if err != nil || !slices.ContainsFunc(ids, func(id object.ID) bool { return id != "" && r.tx.ReadWriteSet().WrittenSince(r.writeSeq, id) }) {
 			return row, err == nil, err
 		}
 	}
 }
 
-// idsOf returns the ids of the objects that make up a joined row.
+// idsOf returns the ids of the objects that make up a joined row. The id of a subtable that has no part in it is empty.
 func idsOf(tables []plan.LockedTable, row []datum.Datum) (ids []object.ID, err error) {
 	ids = make([]object.ID, len(tables))
 	for i := 0; i < len(tables) && err == nil; i++ {
-		ids[i], err = plan.KeyOf(tables[i].Scan.Table, tables[i].Row(row))
+		if tables[i].Supplies(row) {
+			ids[i], err = plan.KeyOf(tables[i].Scan.Table, tables[i].Row(row))
+		}
 	}
 	return ids, err
 }
@@ -234,7 +236,7 @@ func (r *rowLocker) lockRowByRow(ctx context.Context) error {
 	scanOf := make(map[object.ID]*plan.Scan)
 	for _, row := range r.batch {
 		for i, id := range row.ids[:len(tables)] {
-			if scanOf[id] == nil {
+			if id != "" && scanOf[id] == nil {
 				ids, scanOf[id] = append(ids, id), tables[i].Scan
 			}
 		}
@@ -268,9 +270,12 @@ func (r *rowLocker) lockTableRows(ctx context.Context, table int) error {
 	var ids []object.ID
 	seen := make(map[object.ID]bool, len(rows))
 	for i := range rows {
-		if id := rows[i].ids[table]; !seen[id] {
+		if id := rows[i].ids[table]; id != "" && !seen[id] {
 			ids, seen[id] = append(ids, id), true
 		}
+	}
+	if len(ids) == 0 {
+		return nil
 	}
 	read := command.Read{Table: s.Table.ID, Schema: s.Table.Version, PushdownExpr: s.Program.Encoded, Context: sc.EvalContext(&s.Program),
 		Limit: -1, ChunkBytes: sc.svc.cfg.ChunkBytes}
@@ -283,6 +288,10 @@ func (r *rowLocker) lockTableRows(ctx context.Context, table int) error {
 	for _, row := range rows {
 		if err := sc.Env.Spend(lockWork); err != nil {
 			return err
+		}
+		if row.ids[table] == "" {
+			r.batch = append(r.batch, row)
+			continue
 		}
 		now, exists := found[row.ids[table]]
 		if !exists && (s.Lock.SkipsLocked() || r.plan.Limit != nil && sc.Tx.BelowSerializable() && !sc.WatchesRegrouping(s.Table)) {

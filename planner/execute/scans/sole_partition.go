@@ -98,7 +98,7 @@ func (sc *Scanner) guessGroupOfRow(ctx context.Context, t *catalog.Table, row []
 
 func (sc *Scanner) guessParent(ctx context.Context, t *catalog.Table, k *catalog.ForeignKey, values []datum.Datum) (*catalog.Table, object.ID) {
 	p, err := sc.NewParentKeyResolver(t, k)
-	if err != nil || p == nil {
+	if err != nil || p == nil || p.Table.Division != nil {
 		return nil, ""
 	}
 	key, err := p.ID(ForeignKeyValue{Values: values})

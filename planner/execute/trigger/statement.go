@@ -10,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/execute/queue"
 	"github.com/ssmr/ssmr/planner/routine"
+	"github.com/ssmr/ssmr/planner/subtable"
 )
 
 // Host connects a Statement to its execution.
@@ -68,7 +69,7 @@ func (s *Statement) Begin(ctx context.Context, t *catalog.Table, operation catal
 	if known != nil && known.latest.table == t && slices.Equal(known.latest.assigned, assigned) {
 		return known.latest, nil
 	}
-	w, err := newWrite(s, t, operation, assigned)
+	w, err := newWrite(s, t, operation, assigned, false)
 	if w == nil || err != nil {
 		return nil, err
 	}
@@ -79,6 +80,20 @@ func (s *Statement) Begin(ctx context.Context, t *catalog.Table, operation catal
 	w.target = &target{latest: w}
 	s.targets[key] = w.target
 	return w, w.beforeStatement(ctx)
+}
+
+// BeginSubtable is like Begin for the part of a write that concerns one subtable. It fires only row triggers, and passes the rows
+// to the transition tables of named, which is the whole write and may be nil.
+func (s *Statement) BeginSubtable(t *catalog.Table, operation catalog.TriggerEvents, assigned []int, named *Write) (*Write, error) {
+	w, err := newWrite(s, t, operation, assigned, true)
+	if err != nil {
+		return nil, err
+	}
+	w.target, w.keepsOld, w.keepsNew = &target{}, false, false
+	if w.named = named; named != nil {
+		w.target, w.namedColumns = named.target, subtable.Columns(named.table, t)
+	}
+	return w, nil
 }
 
 // StatementTriggersLast moves the queued statement triggers after all row triggers. MERGE needs it, because it is

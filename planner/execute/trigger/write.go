@@ -26,6 +26,10 @@ type Write struct {
 	beforeStatements, beforeRows, afterRows, afterStatements []boundTrigger
 	// keepsOld and keepsNew are true if a trigger has the respective transition table.
 	keepsOld, keepsNew bool
+	// named is the write to the table that the statement names, if this one is to a subtable. namedColumns has the column of the
+	// subtable for each of that table's.
+	named        *Write
+	namedColumns []int
 }
 
 // boundTrigger is a trigger with its decoded WHEN condition.
@@ -34,7 +38,8 @@ type boundTrigger struct {
 	when expr.Expr
 }
 
-func newWrite(s *Statement, t *catalog.Table, operation catalog.TriggerEvents, assigned []int) (*Write, error) {
+// newWrite returns nil if no trigger applies, unless always is true.
+func newWrite(s *Statement, t *catalog.Table, operation catalog.TriggerEvents, assigned []int, always bool) (*Write, error) {
 	w := &Write{statement: s, table: t, operation: operation, assigned: assigned, rowType: &datum.RowType{}}
 	found := false
 	for i := range t.Triggers {
@@ -65,7 +70,7 @@ func newWrite(s *Statement, t *catalog.Table, operation catalog.TriggerEvents, a
 			w.beforeStatements = append(w.beforeStatements, g)
 		}
 	}
-	if !found {
+	if !found && !always {
 		return nil, nil
 	}
 	for i := range t.Columns {
@@ -81,8 +86,11 @@ func (w *Write) HasBeforeRow() bool { return w != nil && len(w.beforeRows) > 0 }
 
 // HasAfterRow reports whether the written rows must be passed to AfterRow.
 func (w *Write) HasAfterRow() bool {
-	return w != nil && (len(w.afterRows) > 0 || w.keepsOld || w.keepsNew)
+	return w != nil && (len(w.afterRows) > 0 || w.HasTransitionTables() || w.named.HasTransitionTables())
 }
+
+// HasTransitionTables reports whether a trigger needs all written rows.
+func (w *Write) HasTransitionTables() bool { return w != nil && (w.keepsOld || w.keepsNew) }
 
 func (w *Write) beforeStatement(ctx context.Context) error {
 	for _, g := range w.beforeStatements {
@@ -155,14 +163,36 @@ func (w *Write) store(result datum.Datum, row []datum.Datum) error {
 // rows may end after their last visible column.
 func (w *Write) AfterRow(ctx context.Context, oldRow, newRow []datum.Datum) error {
 	rows := &rowImages{old: oldRow, new: newRow}
-	err := w.enqueue(ctx, w.afterRows, rows)
-	if err == nil && (w.keepsOld || w.keepsNew) {
+	if err := w.enqueue(ctx, w.afterRows, rows); err != nil {
+		return err
+	}
+	if w.named.HasTransitionTables() {
+		return w.named.keepRows(ctx, &rowImages{old: w.namedRow(oldRow), new: w.namedRow(newRow)})
+	}
+	return w.keepRows(ctx, rows)
+}
+
+// namedRow converts a row, which may be nil, to the columns of w.named.
+func (w *Write) namedRow(row []datum.Datum) []datum.Datum {
+	if row == nil {
+		return nil
+	}
+	converted := make([]datum.Datum, len(w.namedColumns))
+	for _, i := range w.named.visible {
+		converted[i] = row[w.namedColumns[i]]
+	}
+	return converted
+}
+
+// keepRows adds the rows to the transition tables, if there are any.
+func (w *Write) keepRows(ctx context.Context, rows *rowImages) (err error) {
+	if w.HasTransitionTables() {
 		err = w.makeRecords(rows)
 	}
-	if err == nil && w.keepsOld {
+	if err == nil && w.keepsOld && rows.old != nil {
 		err = w.keep(ctx, &w.target.oldRows, rows.oldRecord)
 	}
-	if err == nil && w.keepsNew {
+	if err == nil && w.keepsNew && rows.new != nil {
 		err = w.keep(ctx, &w.target.newRows, rows.newRecord)
 	}
 	return err

@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/planner/subtable"
 )
 
 // A table rewrite increments catalog.Table.Rewrites, which makes replication streams omit the transaction's changes of that table.
@@ -82,7 +83,7 @@ func (ts *SchemaChanges) revealRewrites(ctx context.Context) error {
 // has nothing else for a table whose storage key has changed.
 func checkReload(snap *catalog.Snapshot, t *catalog.Table) error {
 	const reload = catalog.TruncateEvent | catalog.InsertEvent
-	referenced := slices.ContainsFunc(snap.ReferencingKeys(t), func(r catalog.ReferencingKey) bool { return r.Table.OID != t.OID })
+	referenced := slices.ContainsFunc(subtable.ReferencingKeys(snap, t), func(r catalog.ReferencingKey) bool { return r.Table.OID != t.OID })
 	for _, d := range snap.Publications() {
 		if _, ok := snap.Publishes(d.Publication, t); ok && (referenced || d.Publication.Events&reload != reload) {
 			return pgerror.NotSupported("changing both the rows and the key or placement of table \"%s\" in one transaction", t.Name).

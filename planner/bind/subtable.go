@@ -1,0 +1,302 @@
+package bind
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/logical"
+	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/subtable"
+)
+
+// A reference to a table with subtables is bound like a view, whose query is filled in once the whole statement is known. See
+// ../subtable/DESIGN.md.
+
+// expansion is one such reference. Its rows are wide: they have the columns and the system columns of the named table, then
+// tableoid, and then the columns that only some subtables have.
+type expansion struct {
+	named      *logical.Table // holds the lock and the row security filter, and is not a part of any query
+	rows       *logical.Subquery
+	relation   *scopeRelation
+	tree       *subtable.Node
+	types      []datum.Type                // of a wide row
+	conditions []restriction               // all hold for the rows that the statement needs
+	finish     func([]plan.StoredIn) error // completes a write, given the tables that it reads; may be nil
+}
+
+func (x *expansion) tableOID() int { return len(x.named.Table.Columns) + len(catalog.SystemColumns) }
+
+// reachesSubtables reports whether a reference to t must be expanded. A query that is only stored or displayed needs no expansion.
+func (b *queryBinder) reachesSubtables(t *catalog.Table, ref *ast.Table) bool {
+	if ref.Only || b.bindings != nil || b.names.stored != nil && b.names.stored.recording {
+		return false
+	}
+	return t.Division != nil || b.config.Catalog.HasSubtables(t)
+}
+
+// newExpansion starts the expansion of a reference to t, and allocates its column ids.
+func (b *queryBinder) newExpansion(t *catalog.Table, ref *ast.Table) (_ *expansion, err error) {
+	x := &expansion{named: &logical.Table{Table: t, Alias: ref.Alias}}
+	if x.tree, err = b.treeOf(t); err != nil {
+		return nil, err
+	}
+	for _, c := range slices.Concat(t.Columns, catalog.SystemColumns[:]) {
+		x.types = append(x.types, c.Type)
+	}
+	x.types = append(x.types, datum.OID)
+	for _, sub := range x.tree.Tables() {
+		x.layoutOf(sub)
+	}
+	x.named.Base = b.optimizer.NewColumnIDs(len(x.types) + 1) // the extra column is for isNullExtended
+	x.rows = &logical.Subquery{Base: x.named.Base, Query: b.selectFrom(x, x.layoutOf(t), nil)}
+	if x.relation, err = b.columns.tableRelation(t, ref, x.named.Base); err != nil {
+		return nil, err
+	}
+	x.relation.setTableOID(x.named.Base + x.tableOID())
+	b.expansions = append(b.expansions, x)
+	return x, nil
+}
+
+// treeBytes is the approximate memory that a subtable.Node needs for each table. It counts only if the plan keeps the tree,
+// so that the plan cache has room for a variant for each subtable.
+const treeBytes = 512
+
+// treeOf returns the tree below t. All references of a statement share it.
+func (b *queryBinder) treeOf(t *catalog.Table) (*subtable.Node, error) {
+	if i := slices.IndexFunc(b.expansions, func(x *expansion) bool { return x.tree.Table == t }); i >= 0 {
+		return b.expansions[i].tree, nil
+	}
+	return subtable.NewTree(b.config.Catalog, t)
+}
+
+// setTableOID makes the system column tableoid read a column instead of being constant.
+func (r *scopeRelation) setTableOID(id logical.ColumnID) {
+	i := slices.IndexFunc(r.columns, func(c scopeColumn) bool { return c.computedFrom != nil && c.name == "tableoid" })
+	r.columns[i].x = expr.NewColumn(id, datum.OID, "tableoid")
+}
+
+// layoutOf places the columns of t in the wide row. It widens the row if necessary, which it is only at the first call for t.
+func (x *expansion) layoutOf(t *catalog.Table) plan.StoredIn {
+	positions := subtable.Columns(t, x.named.Table)
+	for i := range t.Columns {
+		if positions[i] >= 0 || t.Columns[i].Dropped {
+			continue
+		}
+		at := x.tableOID() + 1
+		for at < len(x.types) && (x.types[at] != t.Columns[i].Type || slices.Contains(positions, at)) {
+			at++
+		}
+		if positions[i] = at; at == len(x.types) {
+			x.types = append(x.types, t.Columns[i].Type)
+		}
+	}
+	return plan.StoredIn{Table: t, Positions: positions}
+}
+
+// selectFrom returns the query for the wide rows of one table.
+func (b *queryBinder) selectFrom(x *expansion, in plan.StoredIn, filter expr.Expr) *logical.Select {
+	t, named := in.Table, x.named.Table
+	from := &logical.Table{Table: t, RowSecurityFilter: filter, Alias: x.named.Alias}
+	from.Base = b.optimizer.NewColumnIDs(len(t.Columns) + len(catalog.SystemColumns))
+	q := &logical.Select{From: from, Output: make([]logical.Column, len(x.types))}
+	for at, typ := range x.types {
+		q.Output[at].Expr = expr.NewConst(datum.Null, typ)
+	}
+	output := func(at, column int, c *catalog.Column) {
+		q.Output[at] = logical.Column{Expr: expr.NewColumn(from.Base+column, c.Type, c.Name), Name: c.Name}
+	}
+	for i, at := range in.Positions {
+		if at >= 0 {
+			output(at, i, &t.Columns[i])
+		}
+	}
+	for i := range catalog.SystemColumns {
+		output(len(named.Columns)+i, len(t.Columns)+i, &catalog.SystemColumns[i])
+	}
+	q.Output[x.tableOID()] = logical.Column{Expr: expr.NewConst(datum.NewInt(int64(t.OID)), datum.OID), Name: "tableoid"}
+	return q
+}
+
+// expansionOf returns the expansion whose rows are r, or nil if there is none.
+func (b *queryBinder) expansionOf(r *logical.Subquery) *expansion {
+	if i := slices.IndexFunc(b.expansions, func(x *expansion) bool { return x.rows == r }); i >= 0 {
+		return b.expansions[i]
+	}
+	return nil
+}
+
+// restrict tells the expansions within r that only the rows that satisfy cond matter, and does the same for the conditions of
+// the joins in r. cond may be nil.
+func (b *queryBinder) restrict(r logical.Relation, cond expr.Expr) {
+	if len(b.expansions) == 0 {
+		return
+	}
+	b.restrictTo(r, cond, false)
+	if j, ok := r.(*logical.Join); ok {
+		onLeft, onRight := j.On, j.On
+		if j.Kind != plan.InnerJoin {
+			onLeft = nil
+		}
+		if j.Kind == plan.FullJoin {
+			onRight = nil
+		}
+		b.restrict(j.Left, onLeft)
+		b.restrict(j.Right, onRight)
+	}
+}
+
+// restrictTo passes one condition down. nullable is true below an outer join.
+func (b *queryBinder) restrictTo(r logical.Relation, cond expr.Expr, nullable bool) {
+	if cond == nil {
+		return
+	}
+	switch r := r.(type) {
+	case *logical.Join:
+		b.restrictTo(r.Left, cond, nullable || r.Kind == plan.FullJoin)
+		b.restrictTo(r.Right, cond, nullable || r.Kind != plan.InnerJoin)
+	case *logical.Subquery:
+		if x := b.expansionOf(r); x != nil {
+			x.conditions = append(x.conditions, restriction{cond, nullable})
+			return
+		}
+		q := r.Query
+		if q.Grouped || q.Distinct || len(q.On) > 0 || q.Limit != nil {
+			return
+		}
+		inner, err := expr.MapColumns(cond, func(id logical.ColumnID) int {
+			if at := id - r.Base; at >= 0 && at < len(q.Output) {
+				if c, ok := q.Output[at].Expr.(*expr.Column); ok {
+					return c.Index
+				}
+			}
+			return id
+		})
+		if err == nil {
+			b.restrictTo(q.From, inner, nullable)
+		}
+	}
+}
+
+// restriction is a condition on the rows of an expansion. nullable means that it also sees rows that an outer join has filled
+// with NULLs.
+type restriction struct {
+	cond     expr.Expr
+	nullable bool
+}
+
+// expandSubtables fills in the queries of all expansions. If parameters decide which tables they read, and their values are not
+// known, it leaves that to the variants of p.
+func (b *queryBinder) expandSubtables(p *plan.Plan) error {
+	for _, x := range b.expansions {
+		if x.relation.readsCTID && !x.tree.SharesKey() {
+			return pgerror.NotSupported("ctid of table %q, whose partitions or children have different keys", x.named.Table.Name).
+				WithHint("Identify the rows by their columns, or name a single table with ONLY.")
+		}
+		pruning := plan.Pruning{Tree: x.tree, Test: subtable.Test{Op: subtable.And}}
+		for _, r := range x.conditions {
+			if t := b.optimizer.PruningTest(x.tree, x.named.Base, r.cond, r.nullable); t.Op == subtable.And {
+				pruning.Test.Args = append(pruning.Test.Args, t.Args...)
+			} else {
+				pruning.Test.Args = append(pruning.Test.Args, t)
+			}
+		}
+		tables := []*catalog.Table{x.named.Table}
+		if b.config.Values != nil || !pruning.Test.HasParams() {
+			tables = pruning.Tables(b.config.Values)
+		} else {
+			all := x.tree.Tables()
+			b.budget.countMemory(len(all) * treeBytes)
+			p.Prunings = append(p.Prunings, pruning)
+			p.Watched = append(p.Watched, slices.DeleteFunc(all, func(t *catalog.Table) bool { return t.Division == nil })...)
+		}
+		if err := b.expand(x, tables); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// expand makes x read the given tables.
+func (b *queryBinder) expand(x *expansion, tables []*catalog.Table) error {
+	named := x.named.Table
+	var stored []plan.StoredIn
+	var branches []*logical.Select
+	for _, t := range tables {
+		if err := cmp.Or(b.security.checkSameTenants(named, t), b.budget.reserveMemory(len(x.types)*columnBytes)); err != nil {
+			return err
+		}
+		for above := t; above != nil && above != named; above = b.config.Catalog.ParentOf(above) {
+			b.names.DependOnTable(above)
+			if mode, ok := b.names.lockModes[named.ID]; ok {
+				b.names.requireLock(above, mode)
+			}
+		}
+		filter, err := x.named.RowSecurityFilter, error(nil)
+		if filter != nil {
+			if len(tables) > 1 {
+				b.exprs.subqueries.markRepeated(filter)
+			}
+			if filter, err = subtable.Translate(filter, named, t); err != nil {
+				return err
+			}
+		}
+		stored = append(stored, x.layoutOf(t))
+		branches = append(branches, b.selectFrom(x, stored[len(stored)-1], filter))
+	}
+	q := b.unionOf(branches)
+	switch from := q.From.(type) {
+	case *logical.Table:
+		from.Lock = x.named.Lock
+	case *logical.SetOperation:
+		if x.named.Lock != nil {
+			from.Locks = &logical.SubtableLocks{Lock: x.named.Lock, Tables: stored, TableOID: x.tableOID(), Revision: len(named.Columns) + catalog.RevisionColumn}
+		}
+	}
+	x.rows.Query.From = q.From
+	copy(x.rows.Query.Output, q.Output)
+	if x.finish != nil {
+		return x.finish(stored)
+	}
+	return nil
+}
+
+// unionOf returns the UNION ALL of the branches, as a balanced tree.
+func (b *queryBinder) unionOf(branches []*logical.Select) *logical.Select {
+	if len(branches) == 1 {
+		return branches[0]
+	}
+	half, columns := len(branches)/2, branches[0].Output
+	union := &logical.SetOperation{Op: plan.Union, All: true, Left: b.unionOf(branches[:half]), Right: b.unionOf(branches[half:])}
+	union.Base = b.optimizer.NewColumnIDs(len(columns))
+	q := &logical.Select{From: union}
+	for i, c := range columns {
+		q.Output = append(q.Output, logical.Column{Expr: expr.NewColumn(union.Base+i, c.Expr.Type(), c.Name), Name: c.Name})
+	}
+	return q
+}
+
+// checkSameTenants fails if the session is confined to a tenant, and the condition for the named table is not the right one for
+// its subtable t.
+func (b *rowSecurityBinder) checkSameTenants(named, t *catalog.Table) error {
+	if !b.config.Tenant.Confined || t == named {
+		return nil
+	}
+	want, err := b.tenantCondition(t)
+	if err != nil {
+		return err
+	}
+	have, err := b.tenantCondition(named)
+	if have != nil {
+		have, err = subtable.Translate(have, named, t)
+	}
+	if err != nil || have == nil && want == nil || have != nil && want != nil && expr.Same(have, want) {
+		return err
+	}
+	return pgerror.NotSupported("%s for table %q, whose partition or child %q has another placement", plan.TenantSetting, named.Name, t.Name).
+		WithHint("Give both tables the same placement groups.")
+}

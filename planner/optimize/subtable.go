@@ -1,0 +1,106 @@
+package optimize
+
+import (
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/planner/logical"
+	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/subtable"
+)
+
+// PruningTest returns the part of a condition that selects subtables of tree. The columns of the tree's top table have the ids
+// from base on. strict is true if the condition is applied after an outer join has added NULLs.
+func (p *Planner) PruningTest(tree *subtable.Node, base logical.ColumnID, cond expr.Expr, strict bool) subtable.Test {
+	if _, isAnd := cond.(*expr.And); !isAnd {
+		if expr.HasSubquery(cond) {
+			return subtable.Test{}
+		}
+		if normal, err := p.foldAndNormalize(cond); err == nil { // planning reports an error, if it matters
+			cond = normal
+		}
+	}
+	combine := func(op string, args []expr.Expr) subtable.Test {
+		t := subtable.Test{Op: op}
+		for _, x := range args {
+			if arg := p.PruningTest(tree, base, x, strict); arg.Op == op {
+				t.Args = append(t.Args, arg.Args...)
+			} else {
+				t.Args = append(t.Args, arg)
+			}
+		}
+		return t
+	}
+	switch x := cond.(type) {
+	case *expr.And:
+		return combine(subtable.And, x.Args)
+	case *expr.Or:
+		return combine(subtable.Or, x.Args)
+	}
+	c, ok := asComparison(cond)
+	isKnown := !slices.ContainsFunc(c.values, func(x expr.Expr) bool { return !isDecidable(x) }) && (c.array == nil || isDecidable(c.array))
+	if !ok || !isKnown || c.op == "<>" || c.op == isNotNull || c.op == isNull && strict {
+		return subtable.Test{}
+	}
+	for _, operand := range []expr.Expr{c.operand, withoutWidening(c.operand)} {
+		key, err := expr.MapColumns(operand, func(id logical.ColumnID) int { return id - base })
+		if err == nil && tree.AnyKey(func(k expr.Expr) bool { return expr.Same(k, key) }) {
+			return subtable.Test{Op: c.op, Key: key, Values: c.values, Array: c.array}
+		}
+	}
+	return subtable.Test{}
+}
+
+// lockedSubtables returns the union of subtables that l locks, or nil if l is anything else.
+func (l *relationLeaf) lockedSubtables() *logical.SetOperation {
+	if r, ok := l.rel.(*logical.SetOperation); ok && r.Locks != nil {
+		return r
+	}
+	return nil
+}
+
+// subtableColumns is like identifyingColumns for the rows that a union has from one table. The OID of the table comes last.
+func subtableColumns(r *logical.SetOperation, in plan.StoredIn) (columns []*expr.Column) {
+	for _, k := range in.Table.PrimaryKey {
+		c := &in.Table.Columns[k]
+		columns = append(columns, expr.NewColumn(r.Base+in.Positions[k], c.Type, c.Name))
+	}
+	revision := &catalog.SystemColumns[catalog.RevisionColumn]
+	return append(columns, expr.NewColumn(r.Base+r.Locks.Revision, revision.Type, revision.Name), expr.NewColumn(r.Base+r.Locks.TableOID, datum.OID, "tableoid"))
+}
+
+// lockingColumns returns the columns that are needed to lock the rows of l.
+func (l *relationLeaf) lockingColumns() (columns []*expr.Column) {
+	r := l.lockedSubtables()
+	if r == nil {
+		return identifyingColumns(l.rel.(*logical.Table))
+	}
+	for _, in := range r.Locks.Tables {
+		columns = append(columns, subtableColumns(r, in)...)
+	}
+	return columns
+}
+
+// lockSubtables adds the tables of a union to out.
+func (j *joinPlanner) lockSubtables(r *logical.SetOperation, rows *subplan, out *pendingRowLocks) error {
+	for _, in := range r.Locks.Tables {
+		t := &logical.Table{Table: in.Table, Lock: r.Locks.Lock}
+		scan, err := j.planner.scan(t, nil)
+		if err != nil {
+			return err
+		}
+		var joined []expr.Expr
+		for _, c := range subtableColumns(r, in) {
+			joined = append(joined, c.At(rows.position(c.Index)))
+		}
+		for i, position := range append(slices.Clone(in.Table.PrimaryKey), len(in.Table.Columns)+catalog.RevisionColumn) {
+			scan.Program.Project = append(scan.Program.Project, joined[i].(*expr.Column).At(position))
+		}
+		scan.Columns = len(scan.Program.Project)
+		j.planner.Programs = append(j.planner.Programs, &scan.Program)
+		out.stage.Tables, out.columns = append(out.stage.Tables, plan.LockedTable{Scan: scan, Subtable: true}), append(out.columns, joined)
+	}
+	return nil
+}
