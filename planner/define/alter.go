@@ -16,6 +16,7 @@ import (
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/bind"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/subtable"
 )
 
 // alterTable binds ALTER TABLE. The plan holds the new descriptor and the conditions that existing rows must
@@ -47,7 +48,8 @@ func (b *binder) alterTable(ctx context.Context, s *ast.AlterTable) (*plan.Plan,
 	a := newTableAlterer(b, base)
 	a.follow.mayStart = true
 	p := &plan.Plan{Tag: alterTag(s), Root: a.plan}
-	if err := a.applyActions(s.Actions); err != nil {
+	below, recurses, err := a.alterHierarchy(ctx, s)
+	if err != nil {
 		return nil, err
 	}
 	if err := a.checkSelfReferenceTypes(); err != nil {
@@ -56,7 +58,12 @@ func (b *binder) alterTable(ctx context.Context, s *ast.AlterTable) (*plan.Plan,
 	if err := a.checkDefaultDependencies(); err != nil {
 		return nil, err
 	}
-	if err := a.finish(ctx); err != nil {
+	if recurses {
+		err = a.finishWithSubtables(ctx, below)
+	} else {
+		err = a.finish(ctx)
+	}
+	if err = cmp.Or(err, a.checkPlacementInHierarchy()); err != nil {
 		return nil, err
 	}
 	if err := a.adaptToNewSchema(ctx); err != nil {
@@ -252,6 +259,7 @@ type tableAlterer struct {
 	tableBuilder
 	base             *catalog.Table
 	plan             *plan.AlterTable
+	parent           *tableAlterer // set by alterAlso for a subtable
 	changed          bool
 	recheckPlacement bool // the placement must be validated again
 	placementChanged bool // the statement changed the placement options
@@ -309,6 +317,8 @@ func (a *tableAlterer) applyAction(action ast.AlterAction) error {
 		return a.setReplicaIdentity(x)
 	case *ast.SetTriggers:
 		return a.setTriggers(x)
+	case *ast.SetInherit:
+		return a.setInherit(x)
 	case *ast.UnsupportedAction:
 		return pgerror.NotSupported("%s", x.What).At(x.Position())
 	}
@@ -329,7 +339,8 @@ func (a *tableAlterer) finish(ctx context.Context) error {
 		a.plan.NoOp = true
 		return nil
 	}
-	if err := cmp.Or(a.binder.checkRowTypeChange(a.base, a.table), a.refreshWholeRows()); err != nil {
+	keepBoundCheckLast(a.table)
+	if err := cmp.Or(a.binder.checkRowTypeChange(a.base, a.table), a.refreshWholeRows(), checkDivided(a.table)); err != nil {
 		return err
 	}
 	if a.table.PrimaryKey == nil || a.table.KeyName == "" {
@@ -444,7 +455,7 @@ func (a *tableAlterer) setSystemTriggers(x *ast.SetTriggers) error {
 	snap := a.binder.Config.Catalog
 	if !snap.Actor(a.binder.Config.Role).Superuser {
 		isDeclared := func(r catalog.ReferencingKey) bool { return !r.Key.Dropped() }
-		if slices.ContainsFunc(snap.KeysFromAndTo(a.table), isDeclared) {
+		if slices.ContainsFunc(append(snap.KeysFromAndTo(a.table), subtable.InheritedReferences(snap, a.table)...), isDeclared) {
 			return pgerror.New(pgerror.InsufficientPrivilege, "permission denied: foreign keys of table %q are enforced by system triggers", a.table.Name)
 		}
 		if x.Disable {

@@ -30,6 +30,15 @@ func (a *tableAlterer) addColumn(x *ast.AddColumn) error {
 	if err := a.defineColumn(&x.Column); err != nil {
 		return err
 	}
+	if err := a.fillNewColumn(); err != nil {
+		return err
+	}
+	return a.addPendingUniques()
+}
+
+// fillNewColumn gives the existing rows their values of the table's last column.
+func (a *tableAlterer) fillNewColumn() error {
+	t := a.table
 	if err := a.fillExistingRows(&t.Columns[len(t.Columns)-1]); err != nil {
 		return err
 	}
@@ -47,7 +56,7 @@ func (a *tableAlterer) addColumn(x *ast.AddColumn) error {
 		}
 		a.rewriteColumn(len(t.Columns)-1, value)
 	}
-	return a.addPendingUniques()
+	return nil
 }
 
 // fillExistingRows determines the value of a new column in existing rows. It either stores a constant in c.Missing
@@ -127,6 +136,9 @@ func (a *tableAlterer) reportCascade(list []dependentObject, cascade bool, what 
 // require CASCADE. If there are any and cascade is false, it stops early and leaves the descriptor partly changed.
 func (a *tableAlterer) removeColumnAndDependents(i int, cascade bool) (list []dependentObject, _ error) {
 	t, name := a.table, a.binder.columnDependent(a.table, i).name
+	if err := a.checkNotInDividingKey(i, "drop"); err != nil {
+		return nil, err
+	}
 	generated, err1 := a.dropGeneratedFrom(i)
 	readers, err2 := a.dropColumnDependents(i, cascade)
 	defaults, err3 := a.dropSequenceDefaults(i, cascade)
@@ -259,6 +271,10 @@ func (a *tableAlterer) renameColumn(x *ast.RenameColumn) error {
 			a.table.Columns[k].Generated = &renamed
 		}
 	}
+	err := rewriteDivision(a.table, func(text *string, encoded *[]byte) error { return renameColumnInExpr(text, encoded, i, x.To.Name) })
+	if err != nil {
+		return err
+	}
 	rename := func(c **catalog.StoredExpr) error {
 		if *c == nil || (*c).Names != nil { // a condition with subqueries resolves the old names through Names
 			return nil
@@ -308,7 +324,7 @@ func (a *tableAlterer) alterColumn(x *ast.AlterColumn) error {
 	case ast.SetColumnStorage:
 		return nil
 	case ast.SetType:
-		return a.setType(x, i)
+		return cmp.Or(a.checkNotInDividingKey(i, "alter"), a.setType(x, i))
 	case ast.DropExpression:
 		return a.dropExpression(x, i)
 	case ast.SetDefault, ast.DropDefault:

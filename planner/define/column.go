@@ -11,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/bind"
+	"github.com/ssmr/ssmr/planner/plan"
 )
 
 // tableBuilder builds a table descriptor from column and constraint definitions.
@@ -24,6 +25,8 @@ type tableBuilder struct {
 	hasPrimaryKey      bool
 	newChecks          map[string]bool   // names of the check constraints to validate against existing rows
 	comments           []catalog.Comment // comments copied by LIKE
+	inherited          int               // the number of columns that a new table has from its parent
+	notices            []plan.Notice     // of a new table
 }
 
 // pendingCheck is a check constraint that is bound once all columns are known.
@@ -44,7 +47,8 @@ func (d *tableBuilder) defineColumns(list []ast.ColumnDef) error {
 // defineColumn adds a column and its column constraints.
 func (d *tableBuilder) defineColumn(def *ast.ColumnDef) error {
 	t := d.table
-	if err := checkNewColumnName(t, def.Name); err != nil {
+	inherited := d.inheritedColumn(def.Name)
+	if err := checkNewColumnName(t, def.Name); err != nil && inherited < 0 {
 		return err
 	}
 	c := catalog.Column{Name: def.Name}
@@ -59,6 +63,9 @@ func (d *tableBuilder) defineColumn(def *ast.ColumnDef) error {
 		if c.NewSequence, err = d.serialSequence(&c, nil); err != nil {
 			return err
 		}
+	}
+	if inherited >= 0 {
+		return cmp.Or(d.mergeColumn(inherited, c), d.constrainInherited(inherited, def))
 	}
 	t.Columns = append(t.Columns, c)
 	return d.columnConstraints(len(t.Columns)-1, def)

@@ -1,6 +1,7 @@
 package define
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -50,6 +51,13 @@ func (b *binder) createTable(ctx context.Context, s *ast.CreateTable) (*plan.Pla
 		return nil, pgerror.New(pgerror.DuplicateTable, "relation %q already exists", s.Name.Name)
 	}
 	d := &tableBuilder{binder: b, table: &catalog.Table{Schema: schema, Name: s.Name.Name}}
+	parent, err := d.parentOfNewTable(s)
+	if err == nil && parent != nil {
+		err = d.inheritColumns(parent)
+	}
+	if err != nil {
+		return nil, err
+	}
 	at := 0
 	for i := range s.Likes {
 		if err := d.defineColumns(s.Columns[at:s.Likes[i].Before]); err != nil {
@@ -60,7 +68,13 @@ func (b *binder) createTable(ctx context.Context, s *ast.CreateTable) (*plan.Pla
 		}
 		at = s.Likes[i].Before
 	}
-	if err := d.defineColumns(s.Columns[at:]); err != nil {
+	if s.Bound != nil {
+		err = d.constrainPartitionColumns(s.Columns)
+		err = cmp.Or(err, d.likeIndexes(&ast.LikeTable{}, parent, columnMap(parent, d.table)))
+	} else {
+		err = d.defineColumns(s.Columns[at:])
+	}
+	if err != nil {
 		return nil, err
 	}
 	if err := d.defineConstraints(s.Constraints); err != nil {
@@ -77,7 +91,10 @@ func (b *binder) createTable(ctx context.Context, s *ast.CreateTable) (*plan.Pla
 			return nil, err
 		}
 	}
-	o := placementOptions{policy: b.defaultPolicy()}
+	o, inherited := d.inheritedPlacement(parent, s.Options)
+	if !inherited {
+		o.policy = b.defaultPolicy()
+	}
 	if err := o.set(s.Options); err != nil {
 		return nil, err
 	}
@@ -87,8 +104,13 @@ func (b *binder) createTable(ctx context.Context, s *ast.CreateTable) (*plan.Pla
 	if err := d.addPendingChecks(); err != nil {
 		return nil, err
 	}
-	if err := d.addPendingKeys(); err != nil {
+	if err := cmp.Or(d.divide(s.PartitionBy), d.addPendingKeys()); err != nil {
 		return nil, err
+	}
+	if parent != nil {
+		if err := d.inheritAtCreation(parent); err != nil {
+			return nil, err
+		}
 	}
 	if err := b.place(ctx, d.table, &o); err != nil {
 		return nil, err
@@ -106,7 +128,11 @@ func (b *binder) createTable(ctx context.Context, s *ast.CreateTable) (*plan.Pla
 	}
 	d.chooseCaseFolding(nil)
 	d.placeIndexEntries(nil)
-	p.Root = &plan.CreateTable{Spec: catalog.TableSpec{Table: d.table, IfNotExists: s.IfNotExists, Owner: b.Config.Role, Comments: d.comments}}
+	create := &plan.CreateTable{Spec: catalog.TableSpec{Table: d.table, IfNotExists: s.IfNotExists, Owner: b.Config.Role, Comments: d.comments}, Notices: d.notices}
+	if create.Parent, err = d.finishSubtable(ctx, parent); err != nil {
+		return nil, err
+	}
+	p.Root = create
 	return p, b.checkTableSize(d.table)
 }
 

@@ -18,6 +18,9 @@ func Statement(ctx context.Context, stmt ast.Statement, c bind.Config) (*plan.Pl
 	if err == nil {
 		err = b.checkSequencesExist()
 	}
+	if err == nil {
+		b.renewReferencedSubtables(p)
+	}
 	return b.Finish(p, err)
 }
 
@@ -28,6 +31,7 @@ type binder struct {
 	namedSequences []*ast.Literal          // sequence names used in the statement's defaults
 	newSequences   []*catalog.Definition   // sequences created for serial and identity columns
 	dropping       map[object.TableID]bool // the tables that a DROP statement removes
+	referenced     []*catalog.Table        // the tables that new foreign keys reference
 }
 
 // actor returns the role that executes the statement.

@@ -36,7 +36,7 @@ type dependentObject struct {
 	// containedIn lists the objects that this one is a part of, such as its table. If one of them is dropped, this
 	// object is dropped with it and is not mentioned in messages.
 	containedIn []dependentID
-	// from is the FROM table of a constraint trigger, the parent of a dropped key, or the table of a statistics object.
+	// from is the FROM table of a constraint trigger, the parent of a dropped key or of a partition, or the table of a statistics object.
 	// Dropping it removes the object without CASCADE or a message.
 	from object.OID
 	// viaArrayType is true if the dependency is on the array type of a type. PostgreSQL lists such dependents
@@ -83,7 +83,11 @@ func compareDependents(a, b dependentObject) int {
 }
 
 func (b *binder) tableDependent(t *catalog.Table) dependentObject {
-	return dependentObject{dependentID: dependentID{oid: t.OID}, name: t.Kind() + " " + b.Names.DisplayTableName(t), table: t}
+	x := dependentObject{dependentID: dependentID{oid: t.OID}, name: t.Kind() + " " + b.Names.DisplayTableName(t), table: t}
+	if t.HasBound() {
+		x.from = t.Subtable.Parent
+	}
+	return x
 }
 
 func (b *binder) definitionDependent(d *catalog.Definition) dependentObject {
@@ -184,6 +188,9 @@ func (w *dependencyWalk) directDependents(x dependentObject) (list []dependentOb
 	case x.table != nil:
 		list, err = w.usersOf(x.oid)
 		list = append(w.referencingObjects(x.table, -1), list...)
+		for _, t := range snap.Subtables(x.table) {
+			list = append(list, w.tableDependent(t))
+		}
 		for _, d := range slices.Concat(snap.Sequences(x.table), snap.StatisticsOn(x.oid, -1)) {
 			list = append(list, w.definitionDependent(d))
 		}

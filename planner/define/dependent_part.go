@@ -208,7 +208,7 @@ func (u definitionUsage) addTable(t *catalog.Table) {
 	if t.View != nil {
 		u.add(namedObjects(t.View.Uses), view)
 	}
-	for i := range t.Checks {
+	for i := range t.DeclaredChecks() {
 		u.add(u.usedByExprs(t.Checks[i].Expr), func() dependentObject { return u.checkDependent(t, i) })
 	}
 	for i := range t.Indexes {

@@ -11,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/bind"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/subtable"
 )
 
 // dropTable binds DROP TABLE and DROP VIEW.
@@ -69,6 +70,16 @@ func (b *binder) truncate(s *ast.Truncate) (*plan.Plan, error) {
 			b.Privileges.RequireOwnership(t.OID, catalog.TableClass)
 		}
 		out.Spec.Tables = addRef(out.Spec.Tables, t)
+		if ref.Only && t.Division != nil {
+			return nil, pgerror.New(pgerror.WrongObjectType, "cannot truncate only a partitioned table").
+				WithHint("Do not specify the ONLY keyword, or use TRUNCATE ONLY on the partitions directly.")
+		}
+		if !ref.Only {
+			for _, sub := range b.Config.Catalog.Descendants(t) {
+				b.Names.DependOnTable(sub)
+				out.Spec.Tables = addRef(out.Spec.Tables, sub)
+			}
+		}
 	}
 	if s.Cascade {
 		b.truncateReferrers(out)
@@ -82,7 +93,7 @@ func (b *binder) truncate(s *ast.Truncate) (*plan.Plan, error) {
 		if t.HasTriggers(catalog.TruncateEvent) {
 			b.Exprs.NoteRoutine(expr.Volatile)
 		}
-		for _, r := range b.Config.Catalog.ReferencingKeys(t) {
+		for _, r := range subtable.ReferencingKeys(b.Config.Catalog, t) {
 			switch {
 			case slices.ContainsFunc(out.Spec.Tables, func(ref catalog.TableRef) bool { return ref.ID == r.Table.ID }):
 			case r.Key.Dropped():
@@ -104,7 +115,7 @@ func (b *binder) truncate(s *ast.Truncate) (*plan.Plan, error) {
 // truncateReferrers adds the tables whose foreign keys reference a truncated table, recursively.
 func (b *binder) truncateReferrers(out *plan.Truncate) {
 	for i := 0; i < len(out.Spec.Tables); i++ {
-		for _, r := range b.Config.Catalog.ReferencingKeys(b.Config.Catalog.Tables.Get(out.Spec.Tables[i].ID)) {
+		for _, r := range subtable.ReferencingKeys(b.Config.Catalog, b.Config.Catalog.Tables.Get(out.Spec.Tables[i].ID)) {
 			if n := len(out.Spec.Tables); r.Key.Dropped() || len(addRef(out.Spec.Tables, r.Table)) == n {
 				continue
 			}

@@ -75,7 +75,11 @@ func (r *enumRenamer) domain(d catalog.Definition, change *catalog.DefinitionCha
 func (r *enumRenamer) table(t *catalog.Table, out *plan.TypeRewrite) error {
 	a := newTableAlterer(r.binder, t)
 	r.found = false
-	if err := cmp.Or(r.Budget.Interrupted(), r.columns(a.table), r.inChecks(&a.table.Checks), r.indexes(a.table), r.policies(a), r.triggers(a.table), r.view(a), r.rewriteRows(a)); err != nil || !r.found {
+	inBounds := rewriteDivision(a.table, func(text *string, encoded *[]byte) error {
+		_, err := r.inExpression(text, encoded)
+		return err
+	})
+	if err := cmp.Or(r.Budget.Interrupted(), inBounds, r.columns(a.table), r.inChecks(&a.table.Checks), r.indexes(a.table), r.policies(a), r.triggers(a.table), r.view(a), r.rewriteRows(a)); err != nil || !r.found {
 		return err
 	}
 	for _, k := range t.ForeignKeys {

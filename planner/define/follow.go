@@ -104,6 +104,8 @@ func (b *binder) followedParent(t, altered *catalog.Table, valid func(*catalog.F
 	case parent == nil || b.followsTransitively(parent, t):
 		return nil, errCannotFollow(t, name).WithDetail("The key leads back to table %q, so the followed keys would form a cycle.", t.Name).
 			WithHint("Follow a key that leads to a table with option %q.", catalog.GroupOption)
+	case parent.Division != nil:
+		return nil, pgerror.NotSupported("following a foreign key that references a partitioned table").WithHint("Use option %q instead.", catalog.GroupOption)
 	case parent.Placement.Group.Columns == 0:
 		return nil, errCannotFollow(t, name).WithDetail("The referenced table %q has no placement groups.", parent.Name).
 			WithHint("Set option %q or %q for table %q first.", catalog.GroupOption, catalog.FollowOption, parent.Name)

@@ -50,6 +50,9 @@ func (d *tableBuilder) addForeignKey(con *ast.Constraint, columns []int) error {
 		return err
 	}
 	if parent.OID != 0 {
+		if err := d.binder.noteReferenced(parent, k.ParentColumns); err != nil {
+			return err
+		}
 		d.binder.Privileges.RequireTable(parent.OID, privilege.References, k.ParentColumns...)
 	}
 	names := make([]string, len(columns))

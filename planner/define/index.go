@@ -40,11 +40,14 @@ func (b *binder) createIndex(ctx context.Context, s *ast.CreateIndex) (*plan.Pla
 		a.plan.NoOp, a.plan.Notices = true, []plan.Notice{plan.ExistsNotice(s.Name)}
 		return p, nil
 	}
+	if s.Concurrently && base.Division != nil {
+		return nil, pgerror.New(pgerror.FeatureNotSupported, "cannot create index on partitioned table %q concurrently", base.Name)
+	}
 	if err := a.defineIndex(s); err != nil {
 		return nil, err
 	}
 	a.changed, a.plan.Concurrently = true, s.Concurrently
-	return p, a.finish(ctx)
+	return p, a.finishWithSubtables(ctx, recursion{only: s.Only})
 }
 
 // relationExists reports whether a table, index or sequence has the name n.
@@ -395,6 +398,12 @@ func (b *binder) dropIndex(ctx context.Context, s *ast.DropIndex) (*plan.Plan, e
 		case a.table == nil:
 			notices = append(notices, a.plan.Notices...)
 			continue
+		case b.inheritedIndex(a.base, n.Name) != "":
+			above := b.inheritedIndex(a.base, n.Name)
+			return nil, pgerror.New(pgerror.DependentObjectsStillExist, "cannot drop index %s because index %s requires it", n.Name, above).
+				WithHint("You can drop index %s instead.", above)
+		case s.Concurrently && a.base.Division != nil:
+			return nil, pgerror.New(pgerror.FeatureNotSupported, "cannot drop partitioned index %q concurrently", n.Name)
 		case x == nil || x.Constraint:
 			return nil, pgerror.New(pgerror.DependentObjectsStillExist, "cannot drop index %s because constraint %s on table %s requires it", n.Name, n.Name, b.Names.DisplayTableName(a.base)).
 				WithHint("You can drop constraint %s on table %s instead.", n.Name, b.Names.DisplayTableName(a.base))
@@ -414,7 +423,7 @@ func (b *binder) dropIndex(ctx context.Context, s *ast.DropIndex) (*plan.Plan, e
 	}
 	out := &plan.AlterTable{NoOp: true}
 	for i, a := range all {
-		if err := a.finish(ctx); err != nil {
+		if err := a.finishWithSubtables(ctx, recursion{}); err != nil {
 			return nil, err
 		}
 		switch {
@@ -424,6 +433,7 @@ func (b *binder) dropIndex(ctx context.Context, s *ast.DropIndex) (*plan.Plan, e
 			out = a.plan
 		default:
 			out.Altered, notices = append(out.Altered, a.plan.Spec), append(notices, a.plan.Notices...)
+			out.Following = append(out.Following, a.plan.Following...)
 		}
 	}
 	out.Notices, out.Concurrently = append(out.Notices, notices...), s.Concurrently
@@ -513,6 +523,11 @@ func (b *binder) alterIndex(ctx context.Context, s *ast.AlterIndex) (*plan.Plan,
 	}
 	if err != nil || a.table == nil {
 		return &plan.Plan{Tag: "ALTER INDEX", Root: a.plan}, err
+	}
+	if s.Attach != nil {
+		if err := b.attachIndex(a.base, s.Name.Name, *s.Attach); err != nil {
+			return nil, err
+		}
 	}
 	if s.To.Name == "" {
 		return &plan.Plan{Tag: "ALTER INDEX", Root: a.plan}, a.finish(ctx)

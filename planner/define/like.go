@@ -7,6 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/privilege"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/bind"
+	"github.com/ssmr/ssmr/planner/subtable"
 )
 
 // applyLike handles a LIKE clause. It copies the columns of the source table, and the properties that INCLUDING
@@ -17,12 +18,17 @@ func (d *tableBuilder) applyLike(l *ast.LikeTable) error {
 		return err
 	}
 	to := make(map[int]int, len(from.Columns))
+	width := len(d.table.Columns)
 	for i := range from.Columns {
-		if c := &from.Columns[i]; !c.Dropped && !c.Hidden {
-			to[i] = len(d.table.Columns) + len(to)
+		if c := &from.Columns[i]; c.Dropped || c.Hidden {
+			continue
+		}
+		if to[i] = d.inheritedColumn(from.Columns[i].Name); to[i] < 0 {
+			to[i] = width
+			width++
 		}
 	}
-	if len(d.table.Columns)+len(to) > maxColumns {
+	if width > maxColumns {
 		return pgerror.New(pgerror.TooManyColumns, "tables can have at most %d columns", maxColumns)
 	}
 	for i := range from.Columns {
@@ -34,18 +40,22 @@ func (d *tableBuilder) applyLike(l *ast.LikeTable) error {
 			return err
 		}
 		d.binder.requireTypeUsage(newTypeRef(c.Type, c.Domain))
-		d.table.Columns = append(d.table.Columns, c)
+		if to[i] >= d.inherited {
+			d.table.Columns = append(d.table.Columns, c)
+		} else if err := d.mergeColumn(to[i], c); err != nil {
+			return err
+		}
 		d.likeComment(l, from, catalog.Comment{Target: catalog.ColumnComment, Column: i + 1}, catalog.Comment{Column: to[i] + 1})
 	}
 	if l.Constraints {
-		for _, c := range from.Checks {
+		for _, c := range from.DeclaredChecks() {
 			if hasConstraint(d.table, c.Name) {
 				return pgerror.New(pgerror.DuplicateObject, "check constraint %q already exists", c.Name)
 			}
 			if c.Expr, err = remapColumns(c.Expr, to); err != nil {
 				return err
 			}
-			c.NotValid = false
+			c.NotValid, c.Redeclared = false, false
 			d.table.Checks = append(d.table.Checks, c)
 			d.likeComment(l, from, catalog.Comment{Target: catalog.ConstraintComment, Name: c.Name}, catalog.Comment{Name: c.Name})
 		}
@@ -93,7 +103,7 @@ func (d *tableBuilder) likeComment(l *ast.LikeTable, from *catalog.Table, part, 
 // identity column gets its own.
 func (d *tableBuilder) likeColumn(l *ast.LikeTable, c *catalog.Column, to map[int]int) (catalog.Column, error) {
 	out := catalog.Column{Name: c.Name, Type: c.Type, NotNull: c.NotNull, Domain: c.Domain, Collation: c.Collation, UserCollation: c.UserCollation, UsesCType: c.UsesCType}
-	if err := checkNewColumnName(d.table, c.Name); err != nil {
+	if err := checkNewColumnName(d.table, c.Name); err != nil && d.inheritedColumn(c.Name) < 0 {
 		return out, err
 	}
 	var err error
@@ -127,6 +137,16 @@ func (d *tableBuilder) likeColumn(l *ast.LikeTable, c *catalog.Column, to map[in
 
 // likeIndexes copies the primary key, UNIQUE constraints and indexes, and generates new names for them.
 func (d *tableBuilder) likeIndexes(l *ast.LikeTable, from *catalog.Table, to map[int]int) error {
+	for _, x := range subtable.Indexes(from) {
+		if err := d.likeIndex(l, from, x, to); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// likeIndex copies one result of subtable.Indexes. A constraint may be left in d.pendingUniques.
+func (d *tableBuilder) likeIndex(l *ast.LikeTable, from *catalog.Table, x catalog.Index, to map[int]int) error {
 	moveAll := func(columns []int) []int {
 		out := make([]int, len(columns))
 		for i, c := range columns {
@@ -134,66 +154,53 @@ func (d *tableBuilder) likeIndexes(l *ast.LikeTable, from *catalog.Table, to map
 		}
 		return out
 	}
-	if !from.HiddenKey() {
-		if err := d.setPrimaryKey(&ast.Constraint{Pos: l.Pos, Kind: ast.PrimaryKeyConstraint}, moveAll(from.PrimaryKey)); err != nil {
-			return err
+	if x.Constraint && !x.IsExclusion() {
+		con := &ast.Constraint{Pos: l.Pos, Kind: ast.UniqueConstraint, Deferrable: x.Deferrable, Deferred: x.Deferred, NullsNotDistinct: x.NullsNotDistinct}
+		for _, c := range x.Include {
+			con.Include = append(con.Include, ast.Ident{Name: from.Columns[c].Name})
 		}
+		if !x.Primary {
+			d.pendingUniques = append(d.pendingUniques, pendingKey{con, moveAll(x.Columns())})
+			return nil
+		}
+		con.Kind = ast.PrimaryKeyConstraint
+		return d.setPrimaryKey(con, moveAll(x.Columns()))
 	}
-	for _, x := range from.Indexes {
-		if x.IsCompanion() {
-			continue
-		}
-		if x.Constraint && !x.IsExclusion() {
-			con := &ast.Constraint{Pos: l.Pos, Kind: ast.UniqueConstraint, Deferrable: x.Deferrable, Deferred: x.Deferred, NullsNotDistinct: x.NullsNotDistinct}
-			for _, c := range x.Include {
-				con.Include = append(con.Include, ast.Ident{Name: from.Columns[c].Name})
-			}
-			if !x.Primary {
-				d.pendingUniques = append(d.pendingUniques, pendingKey{con, moveAll(x.Columns())})
-				continue
-			}
-			con.Kind = ast.PrimaryKeyConstraint
-			if err := d.setPrimaryKey(con, moveAll(x.Columns())); err != nil {
+	copied := catalog.Index{Method: x.Method, Unique: x.Unique, NullsNotDistinct: x.NullsNotDistinct, Scope: x.Scope, Include: moveAll(x.Include)}
+	copied.TooCostly = x.TooCostly
+	copied.Options = x.Options
+	var names []string
+	for _, k := range x.Keys {
+		name := "expr"
+		k.ValueColumn = 0
+		if k.Column >= 0 {
+			k.Column = to[k.Column]
+			name = d.table.Columns[k.Column].Name
+		} else {
+			var err error
+			if k.Value, err = remapCondition(k.Value, to); err != nil {
 				return err
 			}
-			continue
-		}
-		copied := catalog.Index{Method: x.Method, Unique: x.Unique, NullsNotDistinct: x.NullsNotDistinct, Scope: x.Scope, Include: moveAll(x.Include)}
-		copied.TooCostly = x.TooCostly
-		copied.Options = x.Options
-		var names []string
-		for _, k := range x.Keys {
-			name := "expr"
-			k.ValueColumn = 0
-			if k.Column >= 0 {
-				k.Column = to[k.Column]
-				name = d.table.Columns[k.Column].Name
-			} else {
-				var err error
-				if k.Value, err = remapCondition(k.Value, to); err != nil {
-					return err
-				}
-				if stmt, err := d.binder.Config.Parse(d.binder.Context, "SELECT ("+k.Value.Text+"\n)"); err == nil {
-					name = exprKeyName(stmt.(*ast.Select).Items[0].Expr)
-				}
+			if stmt, err := d.binder.Config.Parse(d.binder.Context, "SELECT ("+k.Value.Text+"\n)"); err == nil {
+				name = exprKeyName(stmt.(*ast.Select).Items[0].Expr)
 			}
-			copied.Keys, names = append(copied.Keys, k), append(names, name)
 		}
-		var err error
-		if copied.Where, err = remapCondition(x.Where, to); err != nil {
-			return err
-		}
-		label := "idx"
-		if x.IsExclusion() {
-			label = "excl"
-			copied.Constraint, copied.Deferrable, copied.Deferred = true, x.Deferrable, x.Deferred
-		}
-		copied.Name = d.chooseIndexName(d.indexNameParts(names, copied.Include), label)
-		if err := d.addIndex(copied); err != nil {
-			return err
-		}
-		d.likeComment(l, from, catalog.Comment{Target: catalog.IndexComment, Name: x.Name}, catalog.Comment{Name: copied.Name})
+		copied.Keys, names = append(copied.Keys, k), append(names, name)
 	}
+	var err error
+	if copied.Where, err = remapCondition(x.Where, to); err != nil {
+		return err
+	}
+	label := "idx"
+	if x.IsExclusion() {
+		label = "excl"
+		copied.Constraint, copied.Deferrable, copied.Deferred = true, x.Deferrable, x.Deferred
+	}
+	copied.Name = d.chooseIndexName(d.indexNameParts(names, copied.Include), label)
+	if err := d.addIndex(copied); err != nil {
+		return err
+	}
+	d.likeComment(l, from, catalog.Comment{Target: catalog.IndexComment, Name: x.Name}, catalog.Comment{Name: copied.Name})
 	return nil
 }
 

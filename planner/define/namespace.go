@@ -233,6 +233,11 @@ func (d *dropBuilder) plan(tag string, cascade bool) (*plan.Plan, error) {
 		}
 	}
 	altered, err := d.alterTables(list)
+	if err != nil {
+		return nil, err
+	}
+	parents, err := d.releaseSubtables(all, cascade)
+	altered = append(altered, parents...)
 	return &plan.Plan{Tag: tag, Root: &plan.Drop{Spec: d.spec, Reduced: altered, Referencing: referencing, Notices: append(d.notices, cascadeNotices(reported)...)}}, err
 }
 

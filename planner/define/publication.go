@@ -162,6 +162,12 @@ func (b *binder) publishedTable(o ast.PublicationObject) (t *catalog.Table, colu
 			WithDetail("This operation is not supported for %ss.", kind)
 	}
 	b.Names.DependOnTable(t)
+	switch {
+	case t.Division != nil && o.Columns != nil:
+		return nil, nil, pgerror.NotSupported("a column list for a partitioned table").WithHint("Publish each partition with the column list.")
+	case t.Division == nil && !o.Only && b.Config.Catalog.HasSubtables(t):
+		return nil, nil, pgerror.NotSupported("a table with children in a publication, without ONLY").WithHint("Name each table, with ONLY.")
+	}
 	for _, name := range o.Columns {
 		switch i := slices.IndexFunc(t.Columns, func(c catalog.Column) bool { return !c.Hidden && c.HasName(name.Name) }); {
 		case i < 0 && bind.IsSystemColumn(name.Name):

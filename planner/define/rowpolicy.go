@@ -38,7 +38,7 @@ func (b *binder) alterRowSecurity(ctx context.Context, tag string, name ast.Tabl
 	if err := change(a); err != nil {
 		return nil, err
 	}
-	return p, a.finish(ctx)
+	return p, a.finishWithSubtables(ctx, recursion{})
 }
 
 var rowCommands = map[string]catalog.RowSecurityCommand{

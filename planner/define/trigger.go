@@ -13,6 +13,7 @@ import (
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/bind"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/subtable"
 )
 
 var triggerEvents = map[string]catalog.TriggerEvents{
@@ -46,13 +47,16 @@ func (b *binder) createTrigger(ctx context.Context, s *ast.CreateTrigger) (*plan
 	b.Privileges.RequireTable(t.OID, privilege.Trigger)
 	g, err := b.newTrigger(t, s)
 	a := newTableAlterer(b, t)
+	if err == nil && s.Replace && subtable.InheritedTrigger(b.Config.Catalog.ParentOf(t), g.Name) != nil {
+		err = pgerror.New(pgerror.DuplicateObject, "trigger %q for relation %q is an internal or a child trigger", g.Name, t.Name)
+	}
 	if err == nil {
 		err = a.putTrigger(g, s.Replace)
 	}
 	if err != nil {
 		return nil, b.Privileges.ErrorOr(err)
 	}
-	return &plan.Plan{Tag: "CREATE TRIGGER", Root: a.plan}, a.finish(ctx)
+	return &plan.Plan{Tag: "CREATE TRIGGER", Root: a.plan}, a.finishWithSubtables(ctx, recursion{createsTrigger: true})
 }
 
 // newTrigger returns the descriptor of a trigger, without its number.
@@ -138,6 +142,11 @@ func setTransitionTables(t *catalog.Table, g *catalog.Trigger, s *ast.CreateTrig
 				WithHint("Use OLD TABLE or NEW TABLE for naming transition tables.")
 		case t.IsView():
 			return pgerror.New(pgerror.WrongObjectType, "\"%s\" is a view", t.Name).WithDetail("Triggers on views cannot have transition tables.")
+		case g.Row && t.Division != nil:
+			return pgerror.New(pgerror.FeatureNotSupported, "%q is a partitioned table", t.Name).
+				WithDetail("ROW triggers with transition tables are not supported on partitioned tables.")
+		case g.Row && t.Subtable != nil:
+			return errRowTransitions(t)
 		case g.Timing != catalog.AfterTrigger:
 			return pgerror.New(pgerror.InvalidObjectDefinition, "transition table name can only be specified for an AFTER trigger")
 		case g.Events&catalog.TruncateEvent != 0:
@@ -240,13 +249,17 @@ func (b *binder) renameTrigger(ctx context.Context, s *ast.RenameTrigger) (*plan
 	if err != nil {
 		return nil, err
 	}
+	if parent := b.Config.Catalog.ParentOf(t); subtable.InheritedTrigger(parent, g.Name) != nil {
+		return nil, pgerror.New(pgerror.FeatureNotSupported, "cannot rename trigger %q on table %q", g.Name, t.Name).
+			WithHint("Rename the trigger on the partitioned table %q instead.", parent.Name)
+	}
 	if _, taken := t.Trigger(s.To.Name); s.To.Name != g.Name && (taken || g.Constraint && hasConstraint(t, s.To.Name)) {
 		return nil, b.Privileges.ErrorOr(triggerExists(s.To.Name, t))
 	}
 	a.renameComments(catalog.TriggerComment, g.Name, s.To.Name)
 	g.Name, a.changed = s.To.Name, true
 	slices.SortFunc(a.table.Triggers, func(x, y catalog.Trigger) int { return strings.Compare(x.Name, y.Name) })
-	return &plan.Plan{Tag: "ALTER TRIGGER", Root: a.plan}, a.finish(ctx)
+	return &plan.Plan{Tag: "ALTER TRIGGER", Root: a.plan}, a.finishWithSubtables(ctx, recursion{})
 }
 
 // dropTrigger binds DROP TRIGGER.
@@ -271,8 +284,13 @@ func (b *binder) dropTrigger(ctx context.Context, s *ast.DropTrigger) (*plan.Pla
 		return nil, err
 	}
 	b.Privileges.RequireOwnership(t.OID, catalog.TableClass)
+	if parent, name := b.Config.Catalog.ParentOf(t), s.Name.Name; subtable.InheritedTrigger(parent, name) != nil {
+		return nil, b.Privileges.ErrorOr(pgerror.New(pgerror.DependentObjectsStillExist, "cannot drop trigger %s on table %s because trigger %s on table %s requires it",
+			name, b.Names.DisplayTableName(t), name, b.Names.DisplayTableName(parent)).
+			WithHint("You can drop trigger %s on table %s instead.", name, b.Names.DisplayTableName(parent)))
+	}
 	a.removeTrigger(s.Name.Name)
-	return &plan.Plan{Tag: "DROP TRIGGER", Root: a.plan}, a.finish(ctx)
+	return &plan.Plan{Tag: "DROP TRIGGER", Root: a.plan}, a.finishWithSubtables(ctx, recursion{})
 }
 
 // removeTrigger drops the named trigger with its comment, and reports whether it existed.
@@ -372,4 +390,12 @@ func (r *enumRenamer) triggers(t *catalog.Table) error {
 		}
 	}
 	return nil
+}
+
+func errRowTransitions(t *catalog.Table) error {
+	kind := "inheritance children"
+	if t.HasBound() {
+		kind = "partitions"
+	}
+	return pgerror.New(pgerror.FeatureNotSupported, "ROW triggers with transition tables are not supported on %s", kind)
 }
