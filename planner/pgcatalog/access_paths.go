@@ -69,6 +69,8 @@ func accessPaths() map[string]relationAccess {
 	add("pg_enum", 0.2, "", by("enumtypid", 5, nil))
 	add("pg_sequence", 1, "", by("seqrelid", 1, withOID))
 	add("pg_rewrite", 0.3, "", by("ev_class", 1, withOID))
+	add("pg_inherits", 1, "", by("inhrelid", 1, withOID), by("inhparent", 2, theirSubtables))
+	add("pg_partitioned_table", 1, "", by("partrelid", 1, withOID))
 	add("pg_trigger", 1, "", by("oid", 1, owningObject), by("tgrelid", 2, withOID))
 	add("pg_policy", 1, "", by("oid", 1, owningObject), by("polrelid", 2, withOID))
 	add("pg_seclabel pg_seclabels", 1, "", by("objoid", 1, withOID))

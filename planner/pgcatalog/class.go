@@ -10,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/privilege"
+	"github.com/ssmr/ssmr/planner/subtable"
 )
 
 // collationC is the OID of the collation "C", which the text columns of system relations use.
@@ -72,6 +73,7 @@ func pgClass(r *rowEmitter) {
 				r.set("reloptions", datum.NewArray(datum.Text, []datum.Datum{text(name + "=true")}))
 			}
 		}
+		r.setHierarchy(c)
 		if !r.emit() {
 			return
 		}
@@ -86,7 +88,7 @@ func (r *rowEmitter) tableClass(c *classRow) {
 	}
 	r.set("relhasindex", datum.NewBool(!c.table.HiddenKey() || len(c.table.Indexes) > 0))
 	r.set("relhastriggers", datum.NewBool(len(c.table.Triggers)+len(c.table.ForeignKeys)+len(c.table.Referrers) > 0))
-	r.set("relchecks", integer(len(c.table.Checks)))
+	r.set("relchecks", integer(len(c.table.DeclaredChecks())))
 	r.set("relrowsecurity", datum.NewBool(c.table.Security.Enabled))
 	r.set("relforcerowsecurity", datum.NewBool(c.table.Security.Forced))
 	r.set("relacl", r.acl(r.Entry(c.table.OID, catalog.TableClass).ACL))
@@ -297,6 +299,10 @@ func pgAttribute(r *rowEmitter) {
 			}
 			r.set("attisdropped", datum.NewBool(a.dropped))
 			r.set("attislocal", yes)
+			if c.kind == tableKind && c.table != nil && c.table.Subtable != nil && subtable.InheritsColumn(r.ParentOf(c.table), a.name) {
+				r.set("attislocal", datum.NewBool(c.table.Columns[a.number-1].Redeclared))
+				r.set("attinhcount", integer(1))
+			}
 			if t := r.typeRow(a.typ.OID); t != nil {
 				for _, copied := range [...][2]string{
 					{"attlen", "typlen"}, {"attbyval", "typbyval"}, {"attalign", "typalign"},

@@ -107,7 +107,7 @@ func pgConstraint(r *rowEmitter) {
 				return
 			}
 		}
-		for i := range t.Checks {
+		for i := range t.DeclaredChecks() {
 			check := &t.Checks[i]
 			r.setTableConstraint(t, firstCheck+subobjectNumber(i), check.Name, "c", expr.StoredColumns(check.Expr))
 			r.set("conbin", text(nodeTree(check.Expr, "")))
@@ -135,7 +135,7 @@ func constraintsOf(s *catalog.Snapshot, t *catalog.Table) iter.Seq2[uint32, stri
 		if !t.HiddenKey() && !yield(partOID(t, keyConstraint), t.KeyName) {
 			return
 		}
-		for i := range t.Checks {
+		for i := range t.DeclaredChecks() {
 			if !yield(partOID(t, firstCheck+subobjectNumber(i)), t.Checks[i].Name) {
 				return
 			}
@@ -163,6 +163,7 @@ func (r *rowEmitter) setTableConstraint(t *catalog.Table, p subobjectNumber, nam
 	r.setConstraint(partOID(t, p), t.Schema, name, kind)
 	r.set("conrelid", integer(t.OID))
 	r.set("conkey", attnumArray(columns))
+	r.setInheritedConstraint(t, name)
 }
 
 func (r *rowEmitter) setConstraint(oid uint32, schema object.OID, name, kind string) {

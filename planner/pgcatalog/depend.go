@@ -258,6 +258,11 @@ func (s *Source) dependencies(t *catalog.Table) []dependency {
 	row := t.RowType().OID
 	list := []dependency{{classRelation, table, 0, namespaceRelation, uint32(t.Schema), 0, "n"},
 		{typeRelation, row, 0, classRelation, table, 0, "i"}, {typeRelation, row + 1, 0, typeRelation, row, 0, "i"}}
+	if t.HasBound() {
+		list = append(list, dependency{classRelation, table, 0, classRelation, uint32(t.Subtable.Parent), 0, "a"})
+	} else if t.Subtable != nil {
+		list = append(list, dependency{classRelation, table, 0, classRelation, uint32(t.Subtable.Parent), 0, "n"})
+	}
 	for i := range t.Columns {
 		c := &t.Columns[i]
 		declared := c.Type
@@ -310,7 +315,7 @@ func (s *Source) dependencies(t *catalog.Table) []dependency {
 		}
 		list = append(list, dependency{constraintRelation, uint32(k.OID), 0, classRelation, referencedIndex(s.TableByOID(k.Parent), &k), 0, "n"})
 	}
-	for i := range t.Checks {
+	for i := range t.DeclaredChecks() {
 		for _, kind := range [...]string{"a", "n"} {
 			list = append(list, columnDependencies(constraintRelation, partOID(t, firstCheck+subobjectNumber(i)), table, expr.StoredColumns(t.Checks[i].Expr), kind)...)
 		}

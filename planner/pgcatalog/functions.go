@@ -67,8 +67,8 @@ var catalogFunctions = map[string]catalogFunction{
 	"pg_get_function_sqlbody":              routineFunction(routineStandardBody, constantFunction(datum.Null)),
 	"pg_get_functiondef":                   routineFunction(routineDefinition, functionDefinition),
 	"pg_get_indexdef":                      indexDefinition,
-	"pg_get_partition_constraintdef":       constantFunction(datum.Null),
-	"pg_get_partkeydef":                    constantFunction(datum.Null),
+	"pg_get_partition_constraintdef":       partitionConstraint,
+	"pg_get_partkeydef":                    partitionKey,
 	"pg_get_publication_tables.attrs":      publicationTablesColumn(datum.Text, func(m catalog.PublishedTable) datum.Datum { return attributeNumbers(m.Columns) }),
 	"pg_get_publication_tables.relid":      publicationTablesColumn(datum.OID, func(m catalog.PublishedTable) datum.Datum { return integer(m.Table) }),
 	"pg_get_replica_identity_index":        replicaIdentityIndex,
@@ -90,7 +90,12 @@ var catalogFunctions = map[string]catalogFunction{
 	"pg_opclass_is_visible":                isBuiltin("pg_opclass"),
 	"pg_operator_is_visible":               operatorVisible,
 	"pg_opfamily_is_visible":               isBuiltin("pg_opfamily"),
-	"pg_partition_root":                    constantFunction(datum.Null),
+	"pg_partition_ancestors.relid":         partitionAncestors,
+	"pg_partition_root":                    partitionRoot,
+	"pg_partition_tree.isleaf":             partitionTreeColumn(datum.Bool, func(_ *Source, c *classRow, _ int) datum.Datum { return datum.NewBool(c.table.Division == nil) }),
+	"pg_partition_tree.level":              partitionTreeColumn(datum.Int4, func(_ *Source, _ *classRow, level int) datum.Datum { return integer(level) }),
+	"pg_partition_tree.parentrelid":        partitionTreeColumn(datum.RegClass, parentRelation),
+	"pg_partition_tree.relid":              partitionTreeColumn(datum.RegClass, func(_ *Source, c *classRow, _ int) datum.Datum { return integer(c.oid) }),
 	"pg_relation_filepath":                 constantFunction(datum.Null),
 	"pg_relation_filenode":                 func(_ *Source, a []datum.Datum) (datum.Datum, error) { return a[0], nil },
 	"pg_relation_is_updatable":             relationIsUpdatable,
@@ -280,7 +285,7 @@ func constraintDefinition(s *Source, a []datum.Datum) (datum.Datum, error) {
 	if oid == partOID(t, keyConstraint) {
 		return text("PRIMARY KEY (" + columnNames(t, t.PrimaryKey) + ")"), nil
 	}
-	for i := range t.Checks {
+	for i := range t.DeclaredChecks() {
 		if oid == partOID(t, firstCheck+subobjectNumber(i)) {
 			d := "CHECK (" + s.encodedExprText(t.Checks[i].Expr, pretty(a, 1)) + ")"
 			if t.Checks[i].NoInherit {

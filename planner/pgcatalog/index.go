@@ -10,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/extension/bundled"
 	"github.com/ssmr/ssmr/internal/sql/sqlquote"
+	"github.com/ssmr/ssmr/planner/subtable"
 )
 
 // indexOf returns the index that c represents. For the table's primary key, it constructs a descriptor.
@@ -69,7 +70,7 @@ func pgIndex(r *rowEmitter) {
 		r.set("indisexclusion", datum.NewBool(x.IsExclusion()))
 		r.set("indisprimary", datum.NewBool(x.Primary))
 		r.set("indisreplident", datum.NewBool(c.table.ReplicaIdentity != catalog.DefaultIdentity && uint32(identityIndex(c.table)) == c.oid))
-		r.set("indisvalid", datum.NewBool(!x.Building))
+		r.set("indisvalid", datum.NewBool(!x.Building && subtable.IsComplete(r.Snapshot, c.table, x.Name)))
 		r.set("indimmediate", datum.NewBool(!x.Deferrable))
 		r.set("indnullsnotdistinct", datum.NewBool(x.NullsNotDistinct))
 		for _, is := range [...]string{"indisready", "indislive"} {
@@ -190,7 +191,11 @@ func (s *Source) indexDefinition(c *classRow, full bool) string {
 	for i := range x.Keys {
 		keys[i] = s.keyText(c.table, x.Method, &x.Keys[i], false, !full)
 	}
-	b.WriteString("INDEX " + expr.QuoteIdent(c.name) + " ON " + s.qualified(c.schema, c.table.Name, !full && s.visible(table)) +
+	on := " ON "
+	if c.table.Division != nil {
+		on = " ON ONLY "
+	}
+	b.WriteString("INDEX " + expr.QuoteIdent(c.name) + on + s.qualified(c.schema, c.table.Name, !full && s.visible(table)) +
 		" USING " + x.Method + " (" + strings.Join(keys, ", ") + ")")
 	if len(x.Include) > 0 {
 		b.WriteString(" INCLUDE (" + columnNames(c.table, x.Include) + ")")

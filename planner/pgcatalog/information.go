@@ -229,7 +229,7 @@ func (r *rowEmitter) constraints() (list []infoConstraint) {
 		for _, k := range c.table.DeclaredForeignKeys() {
 			list = append(list, infoConstraint{c, k.Name, "FOREIGN KEY", k.Columns, nil, &k, nil})
 		}
-		for i := range c.table.Checks {
+		for i := range c.table.DeclaredChecks() {
 			check := &c.table.Checks[i]
 			clause := func() string { return "(" + r.encodedExprText(check.Expr, false) + ")" }
 			list = append(list, infoConstraint{c, check.Name, "CHECK", expr.StoredColumns(check.Expr), clause, nil, nil})

@@ -59,7 +59,7 @@ func infoCheckRoutineUsage(r *rowEmitter) {
 		}
 	}
 	for _, t := range r.tablesAndViews() {
-		if emit(r.SchemaName(t.Schema), t.Checks); r.ended {
+		if emit(r.SchemaName(t.Schema), t.DeclaredChecks()); r.ended {
 			return
 		}
 	}

@@ -92,9 +92,29 @@ func (s *Source) publishedTables(p *catalog.Publication) (list []catalog.Publish
 			}
 		}
 	}
-	return append(slices.DeleteFunc(p.Tables, func(m catalog.PublishedTable) bool {
+	list = append(slices.DeleteFunc(slices.Clone(p.Tables), func(m catalog.PublishedTable) bool {
 		return slices.Contains(p.Schemas, s.TableByOID(m.Table).Schema)
 	}), list...)
+	return s.withSubtables(p, list)
+}
+
+// withSubtables replaces the divided tables in a publication's list with the subtables that hold their rows. With
+// publish_via_partition_root, it removes those subtables instead.
+func (s *Source) withSubtables(p *catalog.Publication, listed []catalog.PublishedTable) (list []catalog.PublishedTable) {
+	for _, m := range listed {
+		switch t := s.TableByOID(m.Table); {
+		case s.PublishedRoot(p, t) != nil:
+		case t.Division == nil || p.ViaRoot:
+			list = append(list, m)
+		default:
+			for _, sub := range s.Descendants(t) {
+				if columns, ok := s.Publishes(p, sub); ok {
+					list = append(list, catalog.PublishedTable{Table: sub.OID, Columns: columns})
+				}
+			}
+		}
+	}
+	return list
 }
 
 // pgPublicationTables computes pg_publication_tables.

@@ -10,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/privilege"
 	"github.com/ssmr/ssmr/internal/sql/sqlquote"
 	"github.com/ssmr/ssmr/planner/dialect/lexer"
+	"github.com/ssmr/ssmr/planner/subtable"
 )
 
 // TriggerOID returns the OID of a trigger of t. The constraint of a constraint trigger has the same OID.
@@ -67,6 +68,9 @@ func pgTrigger(r *rowEmitter) {
 		r.set("oid", integer(TriggerOID(c.table, g)))
 		r.set("tgrelid", integer(c.oid))
 		r.set("tgname", text(g.Name))
+		if parent := r.ParentOf(c.table); subtable.InheritedTrigger(parent, g.Name) != nil {
+			r.set("tgparentid", integer(TriggerOID(parent, subtable.InheritedTrigger(parent, g.Name))))
+		}
 		r.set("tgfoid", integer(triggerFunctionOID(g)))
 		r.set("tgtype", integer(kind))
 		r.set("tgenabled", text(string(g.Mode)))
