@@ -158,6 +158,10 @@ func (x *excerpt) addLinks(t *catalog.Table) error {
 	for i := range t.ForeignKeys {
 		k := &t.ForeignKeys[i]
 		parent := x.parts[k.Parent]
+		if parent != nil && parent.stored.Division != nil {
+			return pgerror.NotSupported("extracting a placement group that needs table %q, whose foreign key references a partitioned table", t.Name).
+				WithHint("Back up and restore the whole database.")
+		}
 		if !parent.whole {
 			continue
 		}

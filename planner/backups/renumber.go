@@ -219,6 +219,12 @@ func (n *renumbering) table(t *catalog.Table) {
 		n.column(&t.Columns[i])
 	}
 	n.checks(t.Checks)
+	if t.Subtable != nil {
+		t.Subtable.Parent = n.oid(t.Subtable.Parent)
+	}
+	for _, e := range t.DivisionExprs() {
+		n.expr(e)
+	}
 	for i := range t.Indexes {
 		x := &t.Indexes[i]
 		x.OID, x.Entries = n.oid(x.OID), object.TableID(n.oid(object.OID(x.Entries)))
