@@ -38,7 +38,7 @@ func appendCommit(dst []byte, at hlc.Timestamp) []byte {
 // describe returns the Type messages and the Relation message that must precede the changes of r.
 func describe(snap *catalog.Snapshot, r *relation) (messages [][]byte) {
 	t := r.table
-	m := appendString(appendString(appendUint32([]byte{'R'}, t.OID), snap.SchemaName(t.Schema)), t.Name)
+	m := appendString(appendString(appendUint32([]byte{'R'}, r.sentAs.OID), snap.SchemaName(r.sentAs.Schema)), r.sentAs.Name)
 	m = binary.BigEndian.AppendUint16(append(m, r.identity.Code()), uint16(len(r.columns)))
 	for _, i := range r.columns {
 		c, flags := &t.Columns[i], byte(0)
@@ -74,7 +74,7 @@ func typeName(snap *catalog.Snapshot, c *catalog.Column) (schema, name string) {
 func appendTruncate(dst []byte, list []*relation) []byte {
 	dst = append(appendUint32(append(dst, 'T'), len(list)), 0) // the list is complete, and sequences are not published
 	for _, r := range list {
-		dst = appendUint32(dst, r.table.OID)
+		dst = appendUint32(dst, r.sentAs.OID)
 	}
 	return dst
 }
@@ -93,7 +93,7 @@ func (e rowEncoder) appendChange(dst []byte, r *relation, before, after []datum.
 	} else if after == nil {
 		kind = 'D'
 	}
-	dst = appendUint32(append(dst, kind), r.table.OID)
+	dst = appendUint32(append(dst, kind), r.sentAs.OID)
 	switch {
 	case before == nil:
 	case r.identity == catalog.FullIdentity:

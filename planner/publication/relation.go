@@ -11,12 +11,14 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/execute/globalindex"
+	"github.com/ssmr/ssmr/planner/subtable"
 )
 
 // relation is a published table, as of one catalog.
 type relation struct {
 	table  *catalog.Table
 	events catalog.TriggerEvents
+	sentAs *catalog.Table // table, or the divided table above it that the client sees instead
 	// columns are sent, and key is the part of them that identifies a row.
 	columns, key []int
 	// Each column that has not been dropped is visible or hidden.
@@ -80,7 +82,13 @@ func (r *rules) truncated() (list []*relation, err error) {
 		if err != nil {
 			return nil, err
 		}
-		if rel != nil && rel.publishes(catalog.TruncateEvent) {
+		if rel == nil || !rel.publishes(catalog.TruncateEvent) {
+			continue
+		}
+		// As in PostgreSQL, a client that sees a divided table learns only of the truncation of the whole table.
+		old := r.source.Before.TableByOID(rel.sentAs.OID)
+		isListed := slices.ContainsFunc(list, func(other *relation) bool { return other.sentAs == rel.sentAs })
+		if old != nil && old.ID != rel.sentAs.ID && old.Rewrites == rel.sentAs.Rewrites && !isListed {
 			list = append(list, rel)
 		}
 	}
@@ -109,6 +117,9 @@ func (r *rules) newRelation(t *catalog.Table) (_ *relation, err error) {
 	if !published {
 		return nil, nil
 	}
+	if rel.sentAs = r.sentAs(t); rel.sentAs != t {
+		rel.columns = subtable.Renumber(sentColumns(rel.sentAs, nil), subtable.Columns(rel.sentAs, t))
+	}
 	rel.key, _ = t.IdentityKey()
 	if rel.identity = t.ReplicaIdentity; rel.key == nil || slices.ContainsFunc(rel.key, func(c int) bool { return !slices.Contains(rel.columns, c) }) {
 		rel.key, rel.identity = rel.columns, catalog.FullIdentity
@@ -136,6 +147,17 @@ func (r *rules) newRelation(t *catalog.Table) (_ *relation, err error) {
 	}
 	rel.decoder, err = changelog.NewRowDecoder(t)
 	return rel, err
+}
+
+// sentAs returns the highest table above t that a publication with publish_via_partition_root includes, or else t.
+func (r *rules) sentAs(t *catalog.Table) *catalog.Table {
+	highest := t
+	for _, p := range r.publications {
+		if root := r.catalog.PublishedRoot(p, highest); root != nil && p.ViaRoot {
+			highest = root
+		}
+	}
+	return highest
 }
 
 // sentColumns returns the columns of a column list, or for nil all that are neither hidden nor generated.

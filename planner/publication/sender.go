@@ -192,16 +192,16 @@ func (s *sender) send(ctx context.Context, at hlc.Timestamp, minBytes int64, mes
 
 // announce describes a relation if its description has changed.
 func (s *sender) announce(ctx context.Context, r *relation) error {
-	if r.announced {
+	if r.announced && r.sentAs == r.table { // subtables that share a description may differ in their replica identities
 		return nil
 	}
 	r.announced = true
 	messages := describe(s.orderer.rules.catalog, r)
 	all := string(bytes.Join(messages, nil))
-	if s.described[r.table.OID] == all {
+	if s.described[r.sentAs.OID] == all {
 		return nil
 	}
-	s.described[r.table.OID] = all
+	s.described[r.sentAs.OID] = all
 	for _, m := range messages { // as in PostgreSQL, they have no position
 		if err := s.link.send(ctx, 0, 0, func(b []byte) []byte { return append(b, m...) }); err != nil {
 			return err
