@@ -76,6 +76,11 @@ func (s *Statements) tablesToAnalyze(v *ast.Vacuum) (tables []*catalog.Table, er
 			s.Conn.Notice("WARNING", "01000", fmt.Sprintf("skipping \"%s\" --- cannot %s non-tables or special system tables", t.Name, what))
 		default:
 			tables = append(tables, t)
+			for _, sub := range snap.Descendants(t) {
+				if analyzable(sub) && s.mayAnalyze(snap, sub) {
+					tables = append(tables, sub)
+				}
+			}
 		}
 	}
 	return tables, nil
@@ -145,19 +150,21 @@ func (s *Statements) CheckReindex(r *ast.Reindex) (object.OID, error) {
 	return need.OID, nil
 }
 
-// IndexesToRebuild returns the substatements of a REINDEX whose object has the given OID.
+// IndexesToRebuild returns the substatements of a REINDEX whose object has the given OID. For a partitioned table or one of
+// its indexes, they include all outdated indexes of the subtables.
 func (s *Statements) IndexesToRebuild(r *ast.Reindex, target object.OID) (list []*ast.RebuildIndexes) {
 	snap := s.Names.Snapshot()
 	for t := range snap.TablesByName.Values() {
 		schema := snap.SchemaName(t.Schema)
 		inDatabase := r.Kind == "DATABASE" && snap.Schema(schema) != nil && snap.Schema(schema).ID == t.Schema
-		if !inDatabase && t.OID != target && t.Schema != target || catalog.IsOtherTempSchema(schema, s.Names.TempSchema) {
+		isBelow := slices.ContainsFunc(snap.Lineage(t)[1:], func(above *catalog.Table) bool { return above.OID == target })
+		if !inDatabase && !isBelow && t.OID != target && t.Schema != target || catalog.IsOtherTempSchema(schema, s.Names.TempSchema) {
 			continue
 		}
 		rebuild := &ast.RebuildIndexes{Table: ast.TableName{Schema: schema, Name: t.Name}}
 		for i := range t.Indexes {
 			x := &t.Indexes[i]
-			if define.MayBeOutdated(snap, t, x) && (r.Kind != "INDEX" || x.Name == r.Name.Name) {
+			if define.MayBeOutdated(snap, t, x) && (r.Kind != "INDEX" || isBelow || x.Name == r.Name.Name) {
 				rebuild.Indexes = append(rebuild.Indexes, x.Name)
 			}
 		}
