@@ -43,6 +43,11 @@ func testSource(t *testing.T) *Source {
 	for _, table := range []*catalog.Table{account, testView(16400, "amount", false), testView(16410, "amount_then", true)} {
 		snap.PutTable(table)
 	}
+	columns := []catalog.Column{{Name: "id", Type: datum.Int8, NotNull: true}}
+	snap.PutTable(&catalog.Table{ID: 16440, OID: 16440, Schema: catalog.PublicSchema, Name: "event", KeyName: "event_pkey", PrimaryKey: []int{0},
+		Columns: columns, Division: &catalog.Division{Strategy: catalog.ByList, Keys: []catalog.IndexKey{{Type: datum.Int8}}}})
+	snap.PutTable(&catalog.Table{ID: 16450, OID: 16450, Schema: catalog.PublicSchema, Name: "event_rest", KeyName: "event_rest_pkey", PrimaryKey: []int{0},
+		Columns: columns, Subtable: &catalog.Subtable{Parent: 16440, Bound: &catalog.Bound{Default: true}}})
 	addTestDefinitions(snap)
 	snap.PutDefinition(&catalog.Definition{OID: 16430, Class: catalog.PublicationClass, Name: "changes", Publication: &catalog.Publication{
 		Database: catalog.Database, Tables: []catalog.PublishedTable{{Table: account.OID, Columns: []int{0}}}, Schemas: []object.OID{catalog.PublicSchema},

@@ -50,6 +50,7 @@ func TestDocuments(t *testing.T) {
 		"guides/colocate.md",
 		"guides/console.md",
 		"guides/functions.md",
+		"guides/partitioned-tables.md",
 		"guides/placement.md",
 		"guides/indexes.md",
 		"guides/load-balancing.md",

@@ -295,6 +295,11 @@ func (s *ledgerSession) loadTable() []ledgerStatement {
 // alterTable changes a table that other transactions are writing. The table has no deferred checks, which would make
 // ALTER TABLE fail.
 func (s *ledgerSession) alterTable() []ledgerStatement {
+	if subtables := s.ledger.subtables("ledger_counter"); subtables != nil && s.rnd.IntN(3) == 0 {
+		i := s.rnd.IntN(len(subtables))
+		return []ledgerStatement{statement(fmt.Sprintf("DO 'BEGIN ALTER TABLE ledger_counter DETACH PARTITION %[1]s; "+
+			"ALTER TABLE ledger_counter ATTACH PARTITION %[1]s %s; END'", subtables[i], hashBound(i)))}
+	}
 	return append(s.ledger.takeReversal(), pick(s.rnd,
 		s.migration("CREATE INDEX %s ON ledger_account (balance, branch)", "DROP INDEX %s"),
 		s.migration("CREATE UNIQUE INDEX %s ON ledger_account (balance, code)", "DROP INDEX %s"),

@@ -41,6 +41,8 @@ type ledgerSchema struct {
 	placementGroups, following, reference, plugin bool
 	// schemaGroup puts the tenantTables in a schema that is one placement group.
 	schemaGroup bool
+	// partitioned divides each of the partitionedTables into two subtables.
+	partitioned bool
 }
 
 func drawLedgerFeatures(c *choices) (f ledgerFeatures) {
@@ -82,7 +84,23 @@ func drawLedgerFeatures(c *choices) (f ledgerFeatures) {
 	f.collatedIndex = c.enabled("collated-index", 0.5)
 	f.exclusion = c.enabled("exclusion", 0.5)
 	f.deferredExclusion = c.enabled("deferred-exclusion", when(f.exclusion, 0.3))
+	f.partitioned = c.enabled("partitioned-tables", 0.4)
 	return f
+}
+
+// partitionedTables lists the tables of ledgerSchema.partitioned.
+var partitionedTables = []string{"ledger_counter", "ledger_tally"}
+
+// subtables returns the names of a table's subtables, in the order of their remainders.
+func (s ledgerSchema) subtables(name string) []string {
+	if s.partitioned && slices.Contains(partitionedTables, name) {
+		return []string{name + "_0", name + "_1"}
+	}
+	return nil
+}
+
+func hashBound(remainder int) string {
+	return fmt.Sprintf("FOR VALUES WITH (MODULUS 2, REMAINDER %d)", remainder)
 }
 
 // tenantTables lists the tables of ledgerSchema.schemaGroup. Tables with long locks would keep the schema from moving.
@@ -121,7 +139,12 @@ func (l *ledger) setup(ctx context.Context, conn *pgx.Conn, w *workloadEnv) erro
 			}
 			placement = "placement = " + policy + when(w.grouped[name], ", 'placement.group' = '"+group+"'")
 		}
-		script = append(script, fmt.Sprintf("CREATE TABLE %s (id bigint, %s) WITH (%s)", name, columns, placement))
+		subtables := l.subtables(name)
+		script = append(script, fmt.Sprintf("CREATE TABLE %s (id bigint, %s)%s WITH (%s)",
+			name, columns, when(subtables != nil, " PARTITION BY HASH (id)"), placement))
+		for i, sub := range subtables {
+			script = append(script, fmt.Sprintf("CREATE TABLE %s PARTITION OF %s %s", sub, name, hashBound(i)))
+		}
 	}
 	references := func(parent string) string {
 		return when(l.foreignKeys, " REFERENCES "+parent+when(l.cascades, " ON DELETE CASCADE ON UPDATE CASCADE")+when(l.deferredKeys, " INITIALLY DEFERRED"))
@@ -166,7 +189,9 @@ func (l *ledger) setup(ctx context.Context, conn *pgx.Conn, w *workloadEnv) erro
 		script = append(script, "CREATE SCHEMA tenant", "ALTER ROLE ALL SET search_path = public, tenant",
 			"ALTER SCHEMA tenant SET (placement = "+cmp.Or(when(l.plugin, "'scatter'"), w.policy(true))+")")
 		for _, name := range tenantTables {
-			script = append(script, "ALTER TABLE "+name+" SET SCHEMA tenant")
+			for _, moved := range append(l.subtables(name), name) {
+				script = append(script, "ALTER TABLE "+moved+" SET SCHEMA tenant")
+			}
 		}
 	}
 	for _, sql := range script {
@@ -201,8 +226,16 @@ func (l *ledger) tables() []table {
 		{name: "ledger_voucher", key: l.recentReceipt, longLocks: true},
 		{name: "ledger_claim", key: l.recentReceipt, longLocks: true},
 	}
-	for i := range all {
-		all[i].schema = when(l.schemaGroup && slices.Contains(tenantTables, all[i].name), "tenant")
+	var stored []table
+	for _, t := range all {
+		t.schema = when(l.schemaGroup && slices.Contains(tenantTables, t.name), "tenant")
+		names := l.subtables(t.name)
+		if names == nil {
+			names = []string{t.name}
+		}
+		for _, t.name = range names {
+			stored = append(stored, t)
+		}
 	}
-	return all
+	return stored
 }

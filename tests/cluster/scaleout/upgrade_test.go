@@ -35,6 +35,7 @@ var gatedStatements = []string{
 	"CREATE TABLE seat (number int, EXCLUDE (number WITH =))",
 	"CREATE TABLE IF NOT EXISTS address (city text, zip text); CREATE STATISTICS by_place ON city, zip FROM address",
 	"CREATE VIEW unnamed AS SELECT * FROM (SELECT 1)",
+	"CREATE TABLE divided (n int) PARTITION BY HASH (n)",
 }
 
 // releasedStatements use features of the last release, so they must work in a mixed cluster.

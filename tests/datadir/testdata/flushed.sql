@@ -188,6 +188,18 @@ CREATE INDEX ON extended USING gin (attrs);
 CREATE INDEX extended_nearest ON extended USING hnsw (embedding vector_l2_ops) WITH (m = 8);
 INSERT INTO extended VALUES ('a.b', 'k=>v, n=>NULL', '[1.5,-2]', '[0.5]', 'a.*', 'a & !c');
 
+-- Partitioned tables with each strategy, and inheritance.
+CREATE TABLE divided (id integer, kind text) PARTITION BY RANGE (id);
+CREATE TABLE divided_low PARTITION OF divided FOR VALUES FROM (MINVALUE) TO (10) PARTITION BY LIST (lower(kind));
+CREATE TABLE divided_a PARTITION OF divided_low FOR VALUES IN ('a', NULL);
+CREATE TABLE divided_rest PARTITION OF divided DEFAULT PARTITION BY HASH (id);
+CREATE TABLE divided_0 PARTITION OF divided_rest FOR VALUES WITH (MODULUS 2, REMAINDER 0);
+CREATE TABLE divided_1 PARTITION OF divided_rest FOR VALUES WITH (MODULUS 2, REMAINDER 1);
+INSERT INTO divided VALUES (1, 'A'), (11, 'b'), (12, 'c');
+CREATE TABLE ancestor (id integer CONSTRAINT positive CHECK (id > 0));
+CREATE TABLE descendant (id integer CONSTRAINT positive CHECK (id > 0), more text) INHERITS (ancestor);
+INSERT INTO descendant VALUES (1, 'a');
+
 \connect other;
 CREATE TABLE elsewhere (id integer PRIMARY KEY);
 INSERT INTO elsewhere VALUES (1);

@@ -27,7 +27,7 @@ var uncrossedStatements = map[string]string{
 		AlterOperator DropOperator CreateRowSecurityPolicy AlterRowSecurityPolicy DropRowSecurityPolicy CreateSequence
 		AlterSequence DropSequence CreateTrigger RenameTrigger DropTrigger CreateEnum CreateDomain CreateComposite
 		SetOwner SetReplicaIdentity SetRowSecurity RenameColumn RenameTable RenameConstraint AlterConstraint SetStorage
-		SetTriggers CreateStatistics AlterStatistics DropStatistics`,
+		SetInherit SetTriggers CreateStatistics AlterStatistics DropStatistics`,
 	"may drop columns like DROP DOMAIN ... CASCADE":     "DropExtension DropSchema DropOwned DropRoutine",
 	"may rewrite tables like ALTER TABLE ... SET":       "AlterSchema SetSchema AlterPlacementGroup ApplyPlacementAdvice",
 	"copies rows as they are stored":                    "Backup CreateDatabase MoveDatabase",
@@ -108,6 +108,7 @@ var codeFields = map[string]string{
 	"Aggregate.Combine":       neverRun,
 	"Aggregate.Final":         "final function",
 	"Aggregate.Transition":    "aggregate",
+	"BoundValue.Const":        neverRun,
 	"Column.Default":          "default",
 	"Column.Generated":        "generated column",
 	"Column.Missing":          neverRun,

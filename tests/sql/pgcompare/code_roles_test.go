@@ -163,6 +163,7 @@ var codeOperations = []codeOperation{
 	maintenance("ALTER TABLE t DROP CONSTRAINT t_pkey"),
 	maintenance(foreignKey("NOT VALID") + "; ALTER TABLE t VALIDATE CONSTRAINT fk"),
 	maintenance("CREATE UNIQUE INDEX ON t (other)"),
+	maintenance("CREATE TABLE whole (LIKE t INCLUDING GENERATED) PARTITION BY LIST (id); ALTER TABLE whole ATTACH PARTITION t FOR VALUES IN (1)"),
 	maintenance("DROP VIEW v; ALTER TABLE t ALTER n TYPE d USING n + 1"),
 	maintenance("ALTER TABLE t ALTER other TYPE d"),
 	maintenance("ALTER TABLE t ALTER id TYPE int USING id + 1"),

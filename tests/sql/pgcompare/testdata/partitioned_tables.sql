@@ -1,0 +1,168 @@
+-- PARTITION BY: routing, pruning and writes.
+CREATE TABLE job (id int, state text, n int DEFAULT 7 CHECK (n >= 0), PRIMARY KEY (id, state)) PARTITION BY LIST (state);
+INSERT INTO job VALUES (1, 'new');
+SELECT count(*) FROM job;
+CREATE TABLE job_done PARTITION OF job FOR VALUES IN ('done', 'failed');
+CREATE TABLE job_new (gone int, n int CONSTRAINT job_n_check CHECK (n >= 0), state text NOT NULL, id int NOT NULL);
+ALTER TABLE job_new DROP COLUMN gone;
+INSERT INTO job_new VALUES (1, 'other', 9);
+ALTER TABLE job ATTACH PARTITION job_new FOR VALUES IN ('new');
+DELETE FROM job_new;
+ALTER TABLE job ATTACH PARTITION job_new FOR VALUES IN ('new');
+CREATE TABLE job_other PARTITION OF job (n DEFAULT 3) DEFAULT;
+INSERT INTO job VALUES (1, 'new'), (2, 'done'), (3, 'new'), (4, 'odd'), (5, 'failed') RETURNING tableoid::regclass, *;
+INSERT INTO job_other VALUES (6, 'odder');
+INSERT INTO job_other VALUES (7, 'new');
+INSERT INTO job_done VALUES (7, 'new');
+INSERT INTO job VALUES (8, 'done'), (1, 'new');
+INSERT INTO job VALUES (8, 'done', -1);
+SELECT tableoid::regclass, * FROM job ORDER BY id;
+SELECT count(*) FROM ONLY job;
+SELECT j FROM job j WHERE state IN ('new', 'odd') ORDER BY id;
+SELECT id FROM job WHERE state > 'done' AND state <= 'new' ORDER BY id;
+SELECT id FROM job WHERE state = 'new' OR id = 2 ORDER BY id;
+SELECT id FROM job WHERE state = 'new' AND state = 'done';
+SELECT i, j.id, j IS NULL FROM generate_series(1, 3) i LEFT JOIN job j ON j.id = i AND j.state = 'new' ORDER BY i;
+SELECT i FROM generate_series(4, 8) i LEFT JOIN job j ON j.id = i WHERE j.state IS NULL ORDER BY i;
+SELECT state, sum(n) FROM job GROUP BY state ORDER BY 1;
+CREATE TABLE job_odd PARTITION OF job FOR VALUES IN ('odd');
+CREATE TABLE job_twice PARTITION OF job FOR VALUES IN ('x', 'done');
+CREATE TABLE job_twice PARTITION OF job DEFAULT;
+CREATE TABLE job_twice PARTITION OF job FOR VALUES FROM ('a') TO ('b');
+
+-- Updates, and rows that change their partition.
+UPDATE job SET n = n + 1 WHERE state = 'new';
+UPDATE job SET state = 'done', n = 0 WHERE id = 1 RETURNING tableoid::regclass, *;
+UPDATE job SET state = 'done', id = 2 WHERE id = 3;
+UPDATE job SET state = 'done', n = -1 WHERE id = 3;
+UPDATE job_new SET state = 'done';
+UPDATE job SET id = id + 10 WHERE id IN (3, 4);
+UPDATE job j SET n = v.n FROM (VALUES (13, 100), (2, 200), (2, 200)) v(id, n) WHERE j.id = v.id;
+WITH d AS (DELETE FROM job WHERE id = 5 RETURNING *) INSERT INTO job SELECT id, 'new', n FROM d RETURNING *;
+DELETE FROM job WHERE id IN (SELECT id FROM job ORDER BY id DESC LIMIT 1 FOR UPDATE SKIP LOCKED) RETURNING *;
+SELECT * FROM job ORDER BY id LIMIT 2 FOR UPDATE;
+SELECT * FROM job a JOIN job b USING (id) WHERE a.n > 50 ORDER BY id FOR SHARE;
+INSERT INTO job SELECT id + 100, state FROM job;
+SELECT tableoid::regclass, * FROM job ORDER BY id;
+DELETE FROM job WHERE id > 100;
+UPDATE job SET n = 1 WHERE false RETURNING *;
+
+-- Upserts and MERGE.
+INSERT INTO job VALUES (5, 'new'), (20, 'new'), (2, 'done') ON CONFLICT DO NOTHING RETURNING *;
+INSERT INTO job VALUES (5, 'new', 50), (21, 'x', 51), (2, 'done', 52) ON CONFLICT (id, state) DO UPDATE SET n = job.n + excluded.n RETURNING *;
+INSERT INTO job VALUES (5, 'new'), (2, 'done'), (5, 'new') ON CONFLICT (id, state) DO UPDATE SET n = 1;
+INSERT INTO job VALUES (5, 'new') ON CONFLICT (id, state) DO UPDATE SET state = 'done';
+INSERT INTO job VALUES (2, 'done') ON CONFLICT ON CONSTRAINT job_pkey DO UPDATE SET state = 'failed' RETURNING *, (SELECT count(*) FROM job_new WHERE id > job.id);
+MERGE INTO job j USING (VALUES (5), (20), (30)) v(id) ON j.id = v.id WHEN MATCHED AND v.id = 5 THEN UPDATE SET state = 'done'
+  WHEN MATCHED THEN DELETE WHEN NOT MATCHED THEN INSERT VALUES (v.id, 'new');
+SELECT tableoid::regclass, * FROM job ORDER BY id;
+
+-- Parameters select the partitions, and plans notice new ones.
+PREPARE of_state(text) AS SELECT id FROM job WHERE state = $1 ORDER BY id;
+PREPARE put(int, text) AS INSERT INTO job VALUES ($1, $2) RETURNING tableoid::regclass;
+EXECUTE of_state('new');
+EXECUTE of_state('done');
+EXECUTE of_state('late');
+EXECUTE of_state(NULL);
+EXECUTE put(40, 'new');
+CREATE TABLE job_late PARTITION OF job FOR VALUES IN ('late');
+EXECUTE put(41, 'late');
+EXECUTE of_state('late');
+ALTER TABLE job DETACH PARTITION job_late;
+EXECUTE of_state('late');
+EXECUTE put(42, 'late');
+INSERT INTO job_late VALUES (43, 'anything');
+DROP TABLE job_new;
+EXECUTE put(44, 'new');
+CREATE FUNCTION count_of(states text[]) RETURNS bigint LANGUAGE plpgsql AS $$ BEGIN RETURN (SELECT count(*) FROM job WHERE state = ANY (states)); END $$;
+SELECT count_of('{done}'), count_of('{new,late}'), count_of('{}'), count_of(NULL);
+CREATE VIEW busy AS SELECT id, state FROM job WHERE n > 0 WITH CHECK OPTION;
+SELECT * FROM busy WHERE state = 'done' ORDER BY id;
+UPDATE busy SET state = 'moved' WHERE id = 5 RETURNING *;
+INSERT INTO busy VALUES (50, 'done');
+DROP TABLE job;
+DROP VIEW busy;
+BEGIN;
+CREATE TABLE job_a PARTITION OF job FOR VALUES IN ('a');
+INSERT INTO job VALUES (60, 'a');
+SAVEPOINT s;
+ALTER TABLE job DETACH PARTITION job_a;
+SELECT count(*) FROM job WHERE state = 'a';
+ROLLBACK TO s;
+SELECT count(*) FROM job WHERE state = 'a';
+COMMIT;
+TRUNCATE ONLY job;
+TRUNCATE job;
+SELECT count(*) FROM job_a;
+DROP TABLE job, job_late;
+SELECT to_regclass('job_done');
+
+-- Ranges, several levels and expressions.
+CREATE TABLE reading (id serial, at date, kind int, twice int GENERATED ALWAYS AS (kind * 2) STORED) PARTITION BY RANGE (at);
+CREATE TABLE reading_old PARTITION OF reading FOR VALUES FROM (MINVALUE) TO ('2024-01-01');
+CREATE TABLE reading_24 PARTITION OF reading FOR VALUES FROM ('2024-01-01') TO ('2025-01-01') PARTITION BY LIST ((kind % 2));
+CREATE TABLE reading_24_even PARTITION OF reading_24 FOR VALUES IN (0, NULL);
+CREATE TABLE reading_26 PARTITION OF reading FOR VALUES FROM ('2026-01-01') TO (MAXVALUE);
+CREATE TABLE bad PARTITION OF reading FOR VALUES FROM ('2024-12-31') TO ('2025-02-01');
+CREATE TABLE bad PARTITION OF reading FOR VALUES FROM ('2025-02-01') TO ('2025-02-01');
+CREATE TABLE bad PARTITION OF reading FOR VALUES FROM (NULL) TO ('2025-02-01');
+CREATE TABLE bad PARTITION OF reading FOR VALUES FROM (true) TO ('2025-02-01');
+INSERT INTO reading (at, kind) VALUES ('2023-12-31', 1), ('2024-01-01', 2), ('2024-12-31', NULL), ('2026-01-01', 3), ('infinity', 4);
+INSERT INTO reading (at, kind) VALUES ('2024-06-01', 1);
+INSERT INTO reading (at, kind) VALUES ('2025-01-01', 1);
+INSERT INTO reading (at, kind) VALUES (NULL, 1);
+INSERT INTO reading_24 (at, kind) VALUES ('2026-01-01', 2);
+SELECT id FROM reading WHERE at BETWEEN '2023-12-31' AND '2024-01-01' ORDER BY id;
+SELECT id FROM reading WHERE at < '2024-01-01' OR at > '2026-01-01' ORDER BY id;
+SELECT id FROM reading WHERE at >= timestamp '2023-12-31 12:00' AND kind % 2 = 0 ORDER BY id;
+CREATE TABLE reading_24_rest PARTITION OF reading_24 DEFAULT;
+UPDATE reading SET at = '2024-03-01', kind = kind + 2 WHERE id IN (1, 4);
+UPDATE reading SET at = '2025-03-01' WHERE id = 1;
+UPDATE reading SET id = DEFAULT WHERE id = 2;
+DELETE FROM reading WHERE ctid IN (SELECT ctid FROM reading WHERE kind IS NULL) AND kind IS NULL;
+SELECT tableoid::regclass, at, kind, twice FROM reading ORDER BY id;
+ALTER TABLE reading DETACH PARTITION reading_24;
+INSERT INTO reading_24 (at, kind) VALUES ('1999-01-01', 2);
+ALTER TABLE reading ATTACH PARTITION reading_24 FOR VALUES FROM ('2024-01-01') TO ('2025-01-01');
+CREATE TABLE grid (x int, y int) PARTITION BY RANGE (x, y);
+CREATE TABLE grid_a PARTITION OF grid FOR VALUES FROM (0, MINVALUE) TO (2, 5);
+CREATE TABLE grid_b PARTITION OF grid FOR VALUES FROM (2, 5) TO (2, 8);
+CREATE TABLE grid_c PARTITION OF grid FOR VALUES FROM (2, 9) TO (4, MAXVALUE);
+CREATE TABLE grid_rest PARTITION OF grid DEFAULT;
+INSERT INTO grid SELECT x, y FROM generate_series(-1, 5) x, unnest('{4,5,8,9,NULL}'::int[]) y;
+SELECT tableoid::regclass::text, x, array_agg(y ORDER BY y) FROM grid GROUP BY 1, 2 ORDER BY 1, 2;
+SELECT count(*) FILTER (WHERE x = 2), count(*) FROM grid WHERE x IN (1, 2);
+SELECT count(*) FROM grid WHERE x > 2;
+
+-- Each row has the same hash partition as in PostgreSQL.
+CREATE TABLE chunk (i bigint, t text, u uuid, d date, s timestamptz, b bool, c char(4), y bytea, h smallint) PARTITION BY HASH (i, t, u, d, s, b, c, y, h);
+CREATE TABLE chunk_0 PARTITION OF chunk FOR VALUES WITH (MODULUS 2, REMAINDER 0);
+CREATE TABLE chunk_1 PARTITION OF chunk FOR VALUES WITH (MODULUS 6, REMAINDER 1);
+CREATE TABLE chunk_3 PARTITION OF chunk FOR VALUES WITH (MODULUS 6, REMAINDER 3);
+CREATE TABLE bad PARTITION OF chunk FOR VALUES WITH (MODULUS 6, REMAINDER 2);
+CREATE TABLE bad PARTITION OF chunk FOR VALUES WITH (MODULUS 4, REMAINDER 1);
+CREATE TABLE bad PARTITION OF chunk DEFAULT;
+CREATE TABLE chunk_5 PARTITION OF chunk FOR VALUES WITH (REMAINDER 5, MODULUS 6);
+INSERT INTO chunk SELECT (n - 20) * 3000000000, repeat('x', n), md5(n::text)::uuid, date '1999-12-20' + n, timestamptz '1999-12-01 00:00+00' + n * interval '49 hours',
+  nullif(n % 3, 2) = 0, n, int4send(n), n - 9 FROM generate_series(1, 40) n;
+SELECT tableoid::regclass::text, array_agg(h ORDER BY h) FROM chunk GROUP BY 1 ORDER BY 1;
+CREATE TABLE bucket (id int PRIMARY KEY) PARTITION BY HASH (id);
+CREATE TABLE bucket_0 PARTITION OF bucket FOR VALUES WITH (MODULUS 2, REMAINDER 0);
+CREATE TABLE bucket_1 PARTITION OF bucket FOR VALUES WITH (MODULUS 2, REMAINDER 1);
+INSERT INTO bucket SELECT generate_series(-5, 5) RETURNING id, tableoid::regclass;
+SELECT id FROM bucket WHERE id IN (-3, 2::bigint, 9) OR id IS NULL ORDER BY id;
+SELECT id FROM bucket WHERE id > 3 ORDER BY id;
+INSERT INTO bucket_0 VALUES (6), (7), (8), (9);
+UPDATE bucket SET id = id + 100;
+SELECT tableoid::regclass, id FROM bucket ORDER BY id;
+
+-- Enums keep their partitions when a label is renamed.
+CREATE TYPE mood AS ENUM ('sad', 'fine');
+CREATE TABLE day (m mood, name varchar(5)) PARTITION BY LIST (m);
+CREATE TABLE day_sad PARTITION OF day FOR VALUES IN ('sad') PARTITION BY LIST (name);
+CREATE TABLE day_sad_a PARTITION OF day_sad FOR VALUES IN ('a');
+INSERT INTO day VALUES ('sad', 'a');
+ALTER TYPE mood RENAME VALUE 'sad' TO 'blue';
+INSERT INTO day VALUES ('blue', 'a');
+SELECT m, name FROM day WHERE m = 'blue' AND name = 'a';
+SELECT pg_get_expr(relpartbound, oid) FROM pg_class WHERE relname = 'day_sad';
