@@ -219,18 +219,11 @@ func (n *renumbering) table(t *catalog.Table) {
 		n.column(&t.Columns[i])
 	}
 	n.checks(t.Checks)
-	if t.Subtable != nil {
-		t.Subtable.Parent = n.oid(t.Subtable.Parent)
-	}
-	for _, e := range t.DivisionExprs() {
-		n.expr(e)
-	}
+	n.division(t)
 	for i := range t.Indexes {
 		x := &t.Indexes[i]
 		x.OID, x.Entries = n.oid(x.OID), object.TableID(n.oid(object.OID(x.Entries)))
-		for k := range x.Keys {
-			x.Keys[k].Type, x.Keys[k].UserCollation = n.oids.Type(x.Keys[k].Type), n.oid(x.Keys[k].UserCollation)
-		}
+		n.keyTypes(x.Keys)
 		for _, e := range x.Expressions() {
 			n.storedExpr(e)
 		}
@@ -252,6 +245,32 @@ func (n *renumbering) table(t *catalog.Table) {
 		g := &t.Triggers[i]
 		g.Function, g.From, g.Dependencies = n.oid(g.Function), n.oid(g.From), n.list(g.Dependencies)
 		n.storedExpr(g.When)
+	}
+}
+
+func (n *renumbering) keyTypes(keys []catalog.IndexKey) {
+	for i := range keys {
+		k := &keys[i]
+		k.Type, k.UserCollation = n.oids.Type(k.Type), n.oid(k.UserCollation)
+	}
+}
+
+// division renumbers the parent, the bound and the dividing key of t.
+func (n *renumbering) division(t *catalog.Table) {
+	if t.Subtable != nil {
+		t.Subtable.Parent = n.oid(t.Subtable.Parent)
+	}
+	for _, e := range t.DivisionExprs() {
+		n.expr(e)
+	}
+	if t.Division == nil {
+		return
+	}
+	n.keyTypes(t.Division.Keys)
+	for _, k := range t.Division.Keys {
+		if k.Value != nil {
+			n.names(k.Value.Names, k.Value.Uses)
+		}
 	}
 }
 
