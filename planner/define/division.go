@@ -119,6 +119,8 @@ func checkDivided(t *catalog.Table) error {
 		return nil
 	case t.FollowOptionValue() != "":
 		return pgerror.NotSupported("option %q for a partitioned table", catalog.FollowOption).WithHint("Set it for each partition, or use option %q.", catalog.GroupOption)
+	case t.HasExclusion():
+		return pgerror.New(pgerror.FeatureNotSupported, "exclusion constraints are not supported on partitioned tables")
 	case slices.ContainsFunc(t.Checks, func(c catalog.CheckConstraint) bool { return c.NoInherit }):
 		return pgerror.New(pgerror.InvalidTableDefinition, "cannot add NO INHERIT constraint to partitioned table %q", t.Name)
 	case slices.ContainsFunc(t.DeclaredForeignKeys(), func(k catalog.ForeignKey) bool { return k.NotValid }):

@@ -110,7 +110,7 @@ func Implements(parent *catalog.Table, x *catalog.Index, sub *catalog.Table, y *
 			a.Collation == b.Collation && a.UserCollation == b.UserCollation
 		return sameOrder && sameExpr(a.Value, b.Value) && (a.Column < 0 || columns[a.Column] == b.Column)
 	}
-	sameKind := x.Method == y.Method && x.Unique == y.Unique && x.NullsNotDistinct == y.NullsNotDistinct &&
+	sameKind := x.Method == y.Method && x.Unique == y.Unique && !y.IsExclusion() && x.NullsNotDistinct == y.NullsNotDistinct &&
 		x.Deferrable == y.Deferrable && (y.Constraint || !x.Constraint)
 	isUnfinished := y.Building && y.Entries != 0
 	return sameKind && !isUnfinished && slices.EqualFunc(x.Keys, y.Keys, sameKey) && sameExpr(x.Where, y.Where) &&

@@ -125,7 +125,7 @@ func changeIndexes(s *backgroundState) string {
 }
 
 func changeSchema(s *backgroundState) string {
-	name := pick(s.rnd, s.alterable...).name
+	name := pick(s.rnd, s.alterable...).columnOwner()
 	if added := s.columns[name]; len(added) > 2 || len(added) > 0 && s.rnd.IntN(2) == 0 {
 		s.columns[name] = added[1:]
 		return fmt.Sprintf("ALTER TABLE %s DROP COLUMN IF EXISTS %s", name, added[0])

@@ -18,9 +18,9 @@ func failAtCrashPoint(s *injector) {
 	t := randomMovableTable(s.rnd, s.tables)
 	steps, sql := moveSteps, t.move(s.rnd)
 	if s.rnd.IntN(3) == 0 && !t.longLocks {
-		steps, sql = schemaChangeSteps, fmt.Sprintf("ALTER TABLE %s ADD COLUMN IF NOT EXISTS step text", t.name)
+		steps, sql = schemaChangeSteps, fmt.Sprintf("ALTER TABLE %s ADD COLUMN IF NOT EXISTS step text", t.columnOwner())
 		if s.rnd.IntN(2) == 0 {
-			sql = fmt.Sprintf("ALTER TABLE %s DROP COLUMN IF EXISTS step", t.name)
+			sql = fmt.Sprintf("ALTER TABLE %s DROP COLUMN IF EXISTS step", t.columnOwner())
 		}
 	}
 	how := []string{"kill", "stop"}[s.rnd.IntN(2)]

@@ -74,7 +74,7 @@ func (r *testRun) checkRecovery() {
 		return
 	}
 	for _, t := range r.tables() {
-		c.execUntilDone("ALTER TABLE " + t.name + " ADD COLUMN IF NOT EXISTS recovered boolean")
+		c.execUntilDone("ALTER TABLE " + t.columnOwner() + " ADD COLUMN IF NOT EXISTS recovered boolean")
 	}
 	for _, n := range r.cluster.nodes {
 		c.close()

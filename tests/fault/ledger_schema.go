@@ -231,10 +231,12 @@ func (l *ledger) tables() []table {
 		t.schema = when(l.schemaGroup && slices.Contains(tenantTables, t.name), "tenant")
 		names := l.subtables(t.name)
 		if names == nil {
-			names = []string{t.name}
-		}
-		for _, t.name = range names {
 			stored = append(stored, t)
+		}
+		for _, name := range names {
+			sub := t
+			sub.name, sub.parent = name, t.name
+			stored = append(stored, sub)
 		}
 	}
 	return stored

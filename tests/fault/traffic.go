@@ -51,6 +51,8 @@ type table struct {
 	groupName string
 	// schema names the table's schema if that is one placement group.
 	schema string
+	// parent names the partitioned table, if the table is a subtable.
+	parent string
 	// indexed names the column on which background tasks create indexes. It should be a column that the workload
 	// writes. If the field is empty, the id column is used.
 	indexed string
@@ -209,3 +211,6 @@ func queryPairs(ctx context.Context, conn *pgx.Conn, into map[int64]int64, sql s
 	})
 	return err
 }
+
+// columnOwner returns the table to which columns must be added.
+func (t table) columnOwner() string { return cmp.Or(t.parent, t.name) }

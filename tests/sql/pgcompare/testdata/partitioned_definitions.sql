@@ -158,3 +158,17 @@ TRUNCATE ONLY city;
 SELECT count(*) FROM city;
 DROP TABLE city;
 DROP TABLE city CASCADE;
+
+-- Only a partition can have an exclusion constraint.
+CREATE TABLE stay (room int, days daterange, EXCLUDE USING gist (days WITH &&)) PARTITION BY LIST (room);
+CREATE TABLE stay (room int, days daterange) PARTITION BY LIST (room);
+CREATE TABLE stay_1 PARTITION OF stay (EXCLUDE USING gist (days WITH &&)) FOR VALUES IN (1);
+CREATE TABLE stay_2 PARTITION OF stay FOR VALUES IN (2);
+ALTER TABLE stay ADD EXCLUDE USING gist (days WITH &&);
+CREATE INDEX ON stay USING gist (days);
+SELECT indexname FROM pg_indexes WHERE tablename LIKE 'stay%' ORDER BY indexname COLLATE "C";
+INSERT INTO stay VALUES (1, '[2027-01-01,2027-01-05)'), (2, '[2027-01-02,2027-01-03)');
+INSERT INTO stay VALUES (1, '[2027-01-04,2027-01-06)');
+INSERT INTO stay VALUES (1, '[2027-01-04,2027-01-06)'), (1, '[2027-01-05,2027-01-06)') ON CONFLICT DO NOTHING RETURNING *;
+UPDATE stay SET room = 1 WHERE room = 2;
+SELECT * FROM (SELECT *, count(*) OVER () FROM stay) s WHERE room = 2;
