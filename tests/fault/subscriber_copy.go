@@ -144,8 +144,14 @@ func (copies tableCopies) differenceFrom(tables tableCopies) string {
 func (copies tableCopies) ledgerMeasures(l *ledger) map[measure]int64 {
 	values := make(map[measure]int64)
 	sum := func(kind, table, id string, amount func(copiedRow) int64) {
-		for _, row := range copies["ledger_"+table].rows {
-			values[measure{kind, row.number(id)}] += amount(row)
+		names := l.subtables("ledger_" + table)
+		if names == nil {
+			names = []string{"ledger_" + table}
+		}
+		for _, name := range names {
+			for _, row := range copies[name].rows {
+				values[measure{kind, row.number(id)}] += amount(row)
+			}
 		}
 	}
 	one := func(copiedRow) int64 { return 1 }
