@@ -118,7 +118,7 @@ func (m *Migration) replace(ctx context.Context, c change) error {
 		}
 		keys := t.input([]row{c.old}, t.isKey)
 		text, err := queryValue[string](ctx, m.target,
-			fmt.Sprintf("SELECT concat(t.%s) FROM %s t, %s WHERE %s", t.columns[i].Quoted, t.Name, keys.from, keys.equal(t.isKey)), keys.args...)
+			fmt.Sprintf("SELECT concat(t.%s) FROM %s t, %s WHERE %s", t.columns[i].Quoted, t.only(), keys.from, keys.equal(t.isKey)), keys.args...)
 		if errors.Is(err, pgx.ErrNoRows) {
 			err = errRowsMissing
 		}
@@ -339,15 +339,15 @@ func (t *table) updateStatement(rows []row) (string, []any) {
 	in := t.input(rows, sent)
 	assignments := in.list(func(i int) bool { return sent(i) && !fixed(i) }, "%[1]s = %[2]s", ", ")
 	if assignments == "" {
-		return fmt.Sprintf("SELECT 1 FROM %s t, %s WHERE %s", t.Name, in.from, in.equal(fixed)), in.args
+		return fmt.Sprintf("SELECT 1 FROM %s t, %s WHERE %s", t.only(), in.from, in.equal(fixed)), in.args
 	}
-	return fmt.Sprintf("UPDATE %s t SET %s FROM %s WHERE %s", t.Name, assignments, in.from, in.equal(fixed)), in.args
+	return fmt.Sprintf("UPDATE %s t SET %s FROM %s WHERE %s", t.only(), assignments, in.from, in.equal(fixed)), in.args
 }
 
 func (t *table) deleteStatement(rows []row) (string, []any) {
 	if t.keyed {
 		in := t.input(rows, t.isKey)
-		return fmt.Sprintf("DELETE FROM %s t USING %s WHERE %s", t.Name, in.from, in.equal(t.isKey)), in.args
+		return fmt.Sprintf("DELETE FROM %s t USING %s WHERE %s", t.only(), in.from, in.equal(t.isKey)), in.args
 	}
 	// Delete as many of each set of equal rows as the input has. Rows are compared as text, because not every type has
 	// an equality operator.
@@ -355,5 +355,5 @@ func (t *table) deleteStatement(rows []row) (string, []any) {
 	return fmt.Sprintf(`DELETE FROM %[1]s WHERE ctid = ANY (ARRAY(SELECT id FROM (
 		SELECT t.ctid AS id, wanted.n, row_number() OVER (PARTITION BY wanted.content) AS nth
 		FROM %[1]s t JOIN (SELECT ROW(%[2]s)::text AS content, count(*) AS n FROM %[3]s GROUP BY 1) wanted ON ROW(%[4]s)::text = wanted.content
-		) found WHERE nth <= n))`, t.Name, in.list(everyColumn, "%[2]s", ", "), in.from, in.list(everyColumn, "t.%[1]s", ", ")), in.args
+		) found WHERE nth <= n))`, t.only(), in.list(everyColumn, "%[2]s", ", "), in.from, in.list(everyColumn, "t.%[1]s", ", ")), in.args
 }

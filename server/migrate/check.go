@@ -175,40 +175,27 @@ func (m *Migration) checkSource(ctx context.Context) ([]finding, error) {
 	return findings, err
 }
 
-// tableChecks returns findings about the tables in $1. c is such a table or one of its partitions.
+// tableChecks returns findings about the tables in $1.
 const tableChecks = `
-SELECT DISTINCT 'TABLE ' || nspname || '.' || root.relname, problem, advice, warning
-FROM pg_class root JOIN pg_namespace n ON n.oid = root.relnamespace
-JOIN pg_class c ON coalesce(pg_partition_root(c.oid), c.oid) = root.oid, LATERAL (VALUES
-	(c.relkind = 'r' AND c.relreplident <> 'f' AND (c.relreplident = 'n' OR c.oid <> root.oid AND (c.relreplident <> 'd' OR root.relreplident <> 'd')
-			OR NOT EXISTS (SELECT FROM pg_index i WHERE i.indrelid = root.oid AND indimmediate
-				AND CASE root.relreplident WHEN 'i' THEN indisreplident ELSE indisprimary END
-				AND NOT EXISTS (SELECT FROM pg_attribute WHERE attrelid = root.oid AND attnum = ANY (indkey) AND attgenerated <> ''))),
+SELECT 'TABLE ' || nspname || '.' || relname, problem, advice, warning
+FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace, LATERAL (VALUES
+	(relreplident = 'n' OR relreplident <> 'f' AND NOT EXISTS (SELECT FROM pg_index i WHERE ` + isIdentityIndex + `
+			AND NOT EXISTS (SELECT FROM pg_attribute WHERE attrelid = c.oid AND attnum = ANY (indkey) AND attgenerated <> '')),
 		'it has no usable replica identity, so PostgreSQL would reject its updates and deletes',
 		format('Add a primary key, or run "ALTER TABLE %s REPLICA IDENTITY FULL".', c.oid::regclass), false),
-	(c.relkind = 'r' AND c.relpersistence = 'u', 'it is unlogged, so its changes cannot be followed',
-		format('Run "ALTER TABLE %s SET LOGGED", or leave it out with --skip %L.', c.oid::regclass, 'TABLE ' || nspname || '.' || root.relname), false),
-	(NOT c.relispartition AND EXISTS (SELECT FROM pg_inherits WHERE inhrelid = c.oid),
-		'it inherits from another table, whose changes would be applied to both',
-		format('Run "ALTER TABLE %s NO INHERIT ..." for the time of the migration, or use pg_dump.', c.oid::regclass), false),
-	(c.relkind = 'f', format('its partition %s is a foreign table', c.oid::regclass), 'Detach the partition.', false),
-	(NOT pg_has_role(c.relowner, 'USAGE') OR row_security_active(c.oid),
+	(relpersistence = 'u', 'it is unlogged, so its changes cannot be followed',
+		format('Run "ALTER TABLE %s SET LOGGED", or leave it out with --skip %L.', c.oid::regclass, 'TABLE ' || nspname || '.' || relname), false),
+	(NOT pg_has_role(relowner, 'USAGE') OR row_security_active(c.oid),
 		format('role %I does not own it, or is subject to its row security', current_user),
-		format('Connect as a superuser, or as a member of %s with BYPASSRLS.', c.relowner::regrole), false),
+		format('Connect as a superuser, or as a member of %s with BYPASSRLS.', relowner::regrole), false),
 	(EXISTS (SELECT FROM pg_trigger WHERE tgrelid = c.oid AND tgenabled IN ('A', 'R')),
 		'it has an ALWAYS or REPLICA trigger, whose effects would be applied twice',
-		format('Run "ALTER TABLE %s ENABLE TRIGGER ..." or "DISABLE TRIGGER ..." for the time of the migration.', c.oid::regclass), false),
-	(c.oid = root.oid AND c.relkind = 'p', 'it is partitioned, and becomes one ordinary table',
-		'Make sure that no client names its partitions. Do not attach, detach, drop or truncate a partition that has rows.', true)
+		format('Run "ALTER TABLE %s ENABLE TRIGGER ..." or "DISABLE TRIGGER ..." for the time of the migration.', c.oid::regclass), false)
 ) checks (failed, problem, advice, warning)
-WHERE root.oid = ANY ($1) AND failed ORDER BY 1, 3`
+WHERE c.oid = ANY ($1) AND failed ORDER BY 1, 3`
 
 func (m *Migration) checkTables(ctx context.Context) ([]finding, error) {
-	oids := []uint32{}
-	for _, t := range m.tables {
-		oids = append(oids, t.OID)
-	}
-	return queryStructs[finding](ctx, m.source, tableChecks, oids)
+	return queryStructs[finding](ctx, m.source, tableChecks, m.tableOIDs())
 }
 
 // maxRowBytes is the size of the largest row that ssmr stores.
@@ -241,9 +228,8 @@ func (l *largeRows) Write(row []byte) (int, error) {
 
 // checkRowSizes scans the tables that have TOAST values for rows that are too large.
 func (m *Migration) checkRowSizes(ctx context.Context) (findings []finding, err error) {
-	toasted, err := queryList[uint32](ctx, m.source, `SELECT coalesce(pg_partition_root(oid), oid)::oid FROM pg_class
-		WHERE relkind = 'r' GROUP BY 1
-		HAVING bool_or(pg_relation_size(nullif(reltoastrelid, 0)) > 0) AND bool_and(pg_has_role(relowner, 'USAGE') AND NOT row_security_active(oid))`)
+	toasted, err := queryList[uint32](ctx, m.source, `SELECT oid FROM pg_class
+		WHERE relkind = 'r' AND pg_relation_size(nullif(reltoastrelid, 0)) > 0 AND pg_has_role(relowner, 'USAGE') AND NOT row_security_active(oid)`)
 	if err != nil {
 		return nil, err
 	}

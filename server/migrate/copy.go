@@ -106,17 +106,16 @@ func (m *Migration) copyFromSnapshot(ctx context.Context) error {
 // copyTable replaces the rows of a table in the target with those in the source's snapshot.
 func (m *Migration) copyTable(ctx context.Context, t *table, step string) (rows int64, err error) {
 	// The savepoint releases the lock afterwards, so that a TRUNCATE need not wait for the other tables.
-	if err := m.source.run(ctx, "SAVEPOINT copy; LOCK TABLE "+t.Name+" IN ACCESS SHARE MODE"); err != nil {
+	if err := m.source.run(ctx, "SAVEPOINT copy; LOCK TABLE "+t.only()+" IN ACCESS SHARE MODE"); err != nil {
 		return 0, err
 	}
-	rewritten, err := queryValue[bool](ctx, m.source, `SELECT EXISTS (SELECT FROM pg_class
-		WHERE (oid = $1 OR oid IN (SELECT relid FROM pg_partition_tree($1::oid))) AND relfilenode <> pg_relation_filenode(oid))`, t.OID)
+	rewritten, err := queryValue[bool](ctx, m.source, "SELECT EXISTS (SELECT FROM pg_class WHERE oid = $1 AND relfilenode <> pg_relation_filenode(oid))", t.OID)
 	if err != nil {
 		return 0, err
 	} else if rewritten {
 		return 0, errors.New("it was truncated or rewritten after the snapshot") // the snapshot would see no rows
 	}
-	if err := m.target.run(ctx, "TRUNCATE "+t.Name); err != nil {
+	if err := m.target.run(ctx, "TRUNCATE "+t.only()); err != nil {
 		return 0, err
 	}
 	w := &copyWriter{ctx: ctx, conn: m.target.PgConn(), sql: "COPY " + t.withColumns() + " FROM STDIN", limit: copyBytes,

@@ -21,6 +21,11 @@
 // A snapshot does not survive a failure, so tables may be copied from different ones. Each table records the LSN of
 // its snapshot, and ignores the transactions that committed before it.
 //
+// # Partitions and inheritance
+//
+// Each partition and each child of INHERITS is published, copied and compared as an ordinary table, and a partitioned
+// table is only a schema object. A parent of INHERITS has rows of its own, so statements must name tables with ONLY.
+//
 // # Untrusted owners
 //
 // The source's ordinary roles must not gain the privileges of either session. Read the source's tables only with

@@ -10,8 +10,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-
-	"github.com/ssmr/ssmr/internal/sql/sqlquote"
 )
 
 // object is an entry of the source's schema, such as a table, an index or the privileges on a view.
@@ -32,18 +30,10 @@ type catalogID struct{ Class, OID uint32 }
 // pgClass is the OID of the catalog pg_class.
 const pgClass = 1259
 
-// dumpSchema returns the source's objects in the order of their creation. A partitioned table becomes an ordinary one.
+// dumpSchema returns the source's objects in the order of their creation.
 func (m *Migration) dumpSchema(ctx context.Context) ([]object, error) {
-	partitions, err := queryStructs[struct{ Schema, Name string }](ctx, m.source,
-		"SELECT nspname::text, relname::text FROM pg_class JOIN pg_namespace n ON n.oid = relnamespace WHERE relispartition AND relkind IN ('r', 'p', 'f')")
-	if err != nil {
-		return nil, err
-	}
 	args := []string{"--verbose", "--no-password", "--encoding=UTF8", "--no-tablespaces", "--no-blobs", "--no-publications", "--no-subscriptions",
 		"--section=pre-data", "--section=post-data", "--exclude-schema=" + ownName, "--dbname=" + withoutPasswords(m.cfg.Source)}
-	for _, p := range partitions {
-		args = append(args, "--exclude-table="+sqlquote.Ident(p.Schema)+"."+sqlquote.Ident(p.Name))
-	}
 	var stderr bytes.Buffer
 	cmd := exec.CommandContext(ctx, "pg_dump", args...)
 	cmd.Stderr = &stderr
@@ -88,8 +78,8 @@ func withoutPasswords(connString string) string {
 }
 
 var (
-	// dumpToken matches a comment, a psql command, a partitioning clause, or the start of a quotation.
-	dumpToken   = regexp.MustCompile(`--.*|\n\\(?:un)?restrict .*|\nPARTITION BY |['"]|\$\w*\$|;`)
+	// dumpToken matches a comment, a psql command, or the start of a quotation.
+	dumpToken   = regexp.MustCompile(`--.*|\n\\(?:un)?restrict .*|['"]|\$\w*\$`)
 	entryHeader = regexp.MustCompile(`^-- Name: (.*); Type: ([A-Z ]+); Schema: (.*); Owner: `)
 	indexTable  = regexp.MustCompile(` ON (?:ONLY )?(.+?) USING `)
 	primaryKey  = regexp.MustCompile(`\n    ADD CONSTRAINT (?:\w+|"(?:[^"]|"")*") PRIMARY KEY `)
@@ -99,16 +89,17 @@ var (
 var postDataKinds = []string{"CONSTRAINT", "CHECK CONSTRAINT", "FK CONSTRAINT", "INDEX", "STATISTICS", "TRIGGER", "RULE", "POLICY",
 	"ROW SECURITY", "EVENT TRIGGER", "DEFAULT ACL"}
 
-// parseDump splits pg_dump's script at the comments that introduce its entries, and removes PARTITION BY clauses. It
-// skips quotations, so that the body of a function cannot pose as an entry that a superuser would then execute.
+// parseDump splits pg_dump's script at the comments that introduce its entries. It skips quotations, so that the body
+// of a function cannot pose as an entry that a superuser would then execute.
 func parseDump(script string) []object {
 	var objects []object
 	var sql strings.Builder
-	current, kind, section, inClause := object{}, "", creating, false
+	current, kind, section := object{}, "", creating
 	var number, parent int // pg_dump's numbers of the next entry, and of the entry that it describes
 	var id catalogID       // of the next entry
 	ids := make(map[int]catalogID)
-	late := make(map[catalogID]bool) // the objects that are created after the rows
+	relations := make(map[string]catalogID) // by qualified name
+	late := make(map[catalogID]bool)        // the objects that are created after the rows
 	finish := func() {
 		current.SQL, current.Phase = strings.TrimSpace(sql.String()), section
 		sql.Reset()
@@ -129,34 +120,35 @@ func parseDump(script string) []object {
 		if current.ownsID && current.Phase != creating {
 			late[current.id] = true
 		}
-		if kind != "" && current.SQL != "" {
+		// ssmr attaches an index by its definition. The entry has no ID, so it could not be skipped along with its table.
+		if kind != "" && kind != "INDEX ATTACH" && current.SQL != "" {
 			objects = append(objects, current)
 		}
 	}
 	for at := dumpToken.FindStringIndex(script); at != nil; at = dumpToken.FindStringIndex(script) {
 		before, token := script[:at[0]], script[at[0]:at[1]]
 		script = script[at[1]:]
-		if !inClause {
-			sql.WriteString(before)
-		}
+		sql.WriteString(before)
 		switch token[0] {
-		case '\n':
-			inClause = inClause || token == "\nPARTITION BY "
-		case ';':
-			inClause = false
-			sql.WriteString(token)
+		case '\n': // a psql command
 		case '-':
 			// Sscanf assigns nothing if the comment is of another kind.
 			_, _ = fmt.Sscanf(token, "-- TOC entry %d (class %d OID %d)", &number, &id.Class, &id.OID)
 			_, _ = fmt.Sscanf(token, "-- Dependencies: %d", &parent)
 			if header := entryHeader.FindStringSubmatch(token); header != nil {
 				finish()
-				kind, current.Name = header[2], header[2]+" "+strings.TrimPrefix(header[3]+"."+header[1], "-.")
+				name := strings.TrimPrefix(header[3]+"."+header[1], "-.")
+				kind, current.Name = header[2], header[2]+" "+name
 				current.id, current.ownsID = id, id.Class != 0
-				if id.OID == 0 {
+				switch {
+				case kind == "TABLE ATTACH": // it has the partition's name, but lists no dependency
+					current.id = relations[name]
+				case id.OID == 0:
 					current.id = ids[parent]
-				} else if id.Class == 0 { // the row security of a table, or the rows of a materialized view
+				case id.Class == 0: // the row security of a table, or the rows of a materialized view
 					current.id.Class = pgClass
+				case id.Class == pgClass:
+					relations[name] = id
 				}
 				ids[number], id, parent = current.id, catalogID{}, 0
 				if slices.Contains(postDataKinds, kind) {
@@ -165,9 +157,8 @@ func parseDump(script string) []object {
 			}
 		default:
 			var quoted string
-			if quoted, script, _ = strings.Cut(script, token); !inClause {
-				sql.WriteString(token + quoted + token)
-			}
+			quoted, script, _ = strings.Cut(script, token)
+			sql.WriteString(token + quoted + token)
 		}
 	}
 	finish()
@@ -222,7 +213,7 @@ func (m *Migration) compareSchema(ctx context.Context, stored []object) error {
 		return failf("%w: %s\nHINT: Use \"ssmr-server migrate abort\" and start again. If no rows of a changed table have been written since, "+
 			"you can instead undo the change and repeat the command.", errSchemaChanged, strings.Join(changes, ", "))
 	}
-	return nil
+	return m.checkPublished(ctx)
 }
 
 var trailingSettings = regexp.MustCompile(`(?:\s+SET default_\w+ = \S+;)+$`)
@@ -230,7 +221,7 @@ var trailingSettings = regexp.MustCompile(`(?:\s+SET default_\w+ = \S+;)+$`)
 // catalogFingerprint is a cheap query whose result changes with the source's schema, and with its temporary tables.
 var catalogFingerprint = func() string {
 	var parts []string
-	for _, catalog := range []string{"class", "attribute", "attrdef", "constraint", "index", "trigger", "policy", "rewrite", "proc", "type", "enum", "sequence", "namespace"} {
+	for _, catalog := range []string{"class", "attribute", "attrdef", "constraint", "index", "inherits", "trigger", "policy", "rewrite", "proc", "type", "enum", "sequence", "namespace"} {
 		parts = append(parts, "(SELECT sum(xmin::text::bigint) FROM pg_"+catalog+")")
 	}
 	return "SELECT concat_ws(' ', " + strings.Join(parts, ", ") + ")"

@@ -55,17 +55,35 @@ func TestParseDump(t *testing.T) {
 		return "\n--\n-- Name: " + name + "; Type: " + kind + "; Schema: public; Owner: o'hara\n--\n\n"
 	}
 	function := "CREATE FUNCTION f() AS $_$ $$ '" + header("forged", "TABLE") + "DROP ROLE ada; $_$;"
-	comment := `COMMENT ON FUNCTION "f'"() IS 'it''s` + strings.ReplaceAll(header("forged", "TABLE"), "'", "''") + "\nPARTITION BY ';"
+	comment := `COMMENT ON FUNCTION "f'"() IS 'it''s` + strings.ReplaceAll(header("forged", "TABLE"), "'", "''") + "';"
+	const partitioned = "CREATE TABLE t (\n)\nPARTITION BY LIST ((a || ';'));"
 	const index, key = "CREATE INDEX i ON ONLY public.t USING btree (a);", "ALTER TABLE ONLY public.t\n    ADD CONSTRAINT \"p k\" PRIMARY KEY (a);"
 	got := parseDump("\n\\restrict abc\nSET statement_timeout = 0;" + header("f()", "FUNCTION") + function + header("FUNCTION f()", "COMMENT") + comment +
-		header("t", "TABLE") + "CREATE TABLE t (\n)\nPARTITION BY LIST ((a || ';'));" + header("i", "INDEX") + index + header("t p k", "CONSTRAINT") + key +
+		header("t", "TABLE") + partitioned + header("i", "INDEX") + index + header("t p k", "CONSTRAINT") + key +
 		"\n--\n-- PostgreSQL database dump complete\n--\n\n\\unrestrict abc\n")
 	want := []object{
 		{Name: "FUNCTION public.f()", Phase: creating, SQL: function},
 		{Name: "COMMENT public.FUNCTION f()", Phase: creating, SQL: comment},
-		{Name: "TABLE public.t", Phase: creating, SQL: "CREATE TABLE t (\n);"},
+		{Name: "TABLE public.t", Phase: creating, SQL: partitioned},
 		{Name: "INDEX public.i on public.t", Phase: building, SQL: index},
 		{Name: "CONSTRAINT public.t p k", Phase: creating, SQL: key},
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("parseDump returned\n%+v, want\n%+v", got, want)
+	}
+}
+
+func TestParseDumpOfPartitions(t *testing.T) {
+	entry := func(id, name, kind, sql string) string {
+		return "\n--\n-- TOC entry " + id + "\n-- Name: " + name + "; Type: " + kind + "; Schema: public; Owner: ada\n--\n\n" + sql
+	}
+	const create, attach = "CREATE TABLE public.p (a int);", "ALTER TABLE ONLY public.t ATTACH PARTITION public.p DEFAULT;"
+	got := parseDump(entry("1 (class 1259 OID 20000)", "p", "TABLE", create) + entry("2 (class 0 OID 0)", "p", "TABLE ATTACH", attach) +
+		entry("3 (class 0 OID 0)", "p_pkey", "INDEX ATTACH", "ALTER INDEX public.t_pkey ATTACH PARTITION public.p_pkey;"))
+	id := catalogID{pgClass, 20000}
+	want := []object{
+		{Name: "TABLE public.p", Phase: creating, SQL: create, id: id, ownsID: true},
+		{Name: "TABLE ATTACH public.p", Phase: creating, SQL: attach, id: id},
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("parseDump returned\n%+v, want\n%+v", got, want)

@@ -42,8 +42,15 @@ func (m *Migration) FailBack(ctx context.Context) error {
 			}
 			return m.checkSubscribed(ctx, pairs)
 		},
-		drain:    m.drainTarget,
-		seal:     func(context.Context) error { return nil },
+		drain: m.drainTarget,
+		seal: func(ctx context.Context) error {
+			// An application may have created or dropped a partition before it was stopped.
+			pairs, err := m.comparableTables(ctx, m.target, m.source)
+			if err != nil {
+				return err
+			}
+			return m.checkSubscribed(ctx, pairs)
+		},
 		complete: m.completeFailBack,
 	})
 }
@@ -108,11 +115,7 @@ func (m *Migration) completeFailBack(ctx context.Context) error {
 
 // publishTarget publishes the migrated tables. FOR ALL TABLES would include the state, which the source does not have.
 func (m *Migration) publishTarget(ctx context.Context) error {
-	tables := make([]*table, len(m.tables))
-	for i, t := range m.tables {
-		tables[i] = &table{Name: t.Name}
-	}
-	if err := publish(ctx, m.target, tables); err != nil {
+	if err := publish(ctx, m.target, m.tables); err != nil {
 		return err
 	}
 	m.state.failBack = true

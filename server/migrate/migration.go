@@ -27,9 +27,9 @@ const pollInterval = 25 * time.Millisecond
 type Config struct {
 	// Source and Target are the connection strings of PostgreSQL and ssmr. Abort and Finish accept one that is empty.
 	Source, Target string
-	// Skip lists the objects to leave out, by the names that Check reports. In a name, * matches any text. The parts of a
-	// table are left out with it, as are the foreign keys and views that refer to it. Run records the list when it starts
-	// a migration, and later calls use the recorded one.
+	// Skip lists the objects to leave out, by the names that Check reports. In a name, * matches any text. The parts,
+	// partitions and children of a table are left out with it, as are the foreign keys and views that refer to it. Run
+	// records the list when it starts a migration, and later calls use the recorded one.
 	Skip []string
 }
 
@@ -53,7 +53,7 @@ type Migration struct {
 	source, target *database
 
 	state      state
-	tables     []*table        // of the source, with parents before the tables that reference them
+	tables     []*table        // of the source, each before the tables that reference it
 	skipped    map[string]bool // the names of the objects that have been left out
 	connected  bool            // both databases have been reached, so their connection strings are right
 	progressed bool            // the state has advanced since the last failure

@@ -181,9 +181,10 @@ func (m *Migration) createObjects(ctx context.Context, all []object, step string
 			return fmt.Errorf("could not create %s: %w", objects[i].Name, err)
 		}
 	}
-	// ssmr completes an index that a transaction has created in the background.
+	// ssmr completes an index that a transaction has created in the background. The index of a partitioned table stays
+	// invalid for as long as a partition lacks it.
 	if err := await(ctx, func() (bool, error) {
-		return queryValue[bool](ctx, m.target, "SELECT NOT EXISTS (SELECT FROM pg_index WHERE NOT indisvalid)")
+		return queryValue[bool](ctx, m.target, "SELECT NOT EXISTS (SELECT FROM pg_index JOIN pg_class c ON c.oid = indexrelid WHERE NOT indisvalid AND relkind = 'i')")
 	}); err != nil {
 		return err
 	}

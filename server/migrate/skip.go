@@ -47,16 +47,25 @@ func (m *Migration) withoutSkipped(ctx context.Context, objects []object) ([]obj
 	}), nil
 }
 
-// dependentsQuery returns an object, its parts, and the foreign keys and views that refer to them. It omits other
-// dependents, such as another table or its row security policy, which the user must skip explicitly.
+// dependentsQuery returns an object, its parts, partitions and children, and the foreign keys and views that refer to
+// them. It omits other dependents, such as another table or its row security policy, which the user must skip explicitly.
+//
+// A foreign key to a partitioned table has an internal constraint for each partition. The last branch leads from such a
+// constraint to the declared one, which cannot hold without the partition's rows.
 const dependentsQuery = `WITH RECURSIVE found (class, id) AS (
 	SELECT $1::oid, $2::oid
 	UNION
-	SELECT CASE WHEN r.oid IS NULL THEN classid ELSE 'pg_class'::regclass::oid END, coalesce(ev_class, objid)
-	FROM found JOIN pg_depend ON refclassid = class AND refobjid = id
-	LEFT JOIN pg_rewrite r ON classid = 'pg_rewrite'::regclass AND r.oid = objid AND rulename = '_RETURN'
-	LEFT JOIN pg_constraint c ON classid = 'pg_constraint'::regclass AND c.oid = objid
-	WHERE deptype IN ('a', 'i') OR r.oid IS NOT NULL OR contype = 'f'
+	SELECT dependent.* FROM found, LATERAL (
+		SELECT CASE WHEN r.oid IS NULL THEN classid ELSE 'pg_class'::regclass::oid END, coalesce(ev_class, objid) FROM pg_depend
+		LEFT JOIN pg_rewrite r ON classid = 'pg_rewrite'::regclass AND r.oid = objid AND rulename = '_RETURN'
+		LEFT JOIN pg_constraint c ON classid = 'pg_constraint'::regclass AND c.oid = objid
+		WHERE refclassid = class AND refobjid = id AND (deptype IN ('a', 'i', 'P') OR r.oid IS NOT NULL OR contype = 'f')
+		UNION ALL
+		SELECT class, inhrelid FROM pg_inherits WHERE class = 'pg_class'::regclass AND inhparent = id
+		UNION ALL
+		SELECT class, above.oid FROM pg_constraint c JOIN pg_constraint above ON above.oid = c.conparentid AND above.conrelid = c.conrelid
+		WHERE class = 'pg_constraint'::regclass AND c.oid = id
+	) dependent
 ) SELECT class, id FROM found`
 
 // addDependents adds an object of the source to set, with the objects that cannot exist without it.

@@ -177,7 +177,6 @@ func (s *stream) decode(ctx context.Context, message pglogrepl.Message) error {
 	case *pglogrepl.CommitMessage:
 		s.commitLSN, s.received = 0, message.TransactionEndLSN
 	case *pglogrepl.RelationMessage:
-		// Partitions are described too, but their changes name the partitioned table.
 		if t := s.tables[message.RelationID]; t != nil && !t.matches(message) {
 			return changedRowsError(t.Label + " was altered")
 		}
@@ -200,7 +199,8 @@ func (s *stream) decode(ctx context.Context, message pglogrepl.Message) error {
 		if err := s.flush(ctx); err != nil {
 			return err
 		}
-		return s.m.target.run(ctx, "TRUNCATE "+joinMapped(tables, func(t *table) string { return t.Name }))
+		// The source has truncated all tables that reference these, but it does not list the partitioned ones.
+		return s.m.target.run(ctx, "TRUNCATE "+joinMapped(tables, (*table).only)+" CASCADE")
 	}
 	return nil
 }

@@ -10,15 +10,18 @@ import (
 	"github.com/jackc/pglogrepl"
 )
 
-// table is an ordinary or partitioned table.
+// table is a table of the source or the target. Outside loadTables, it is never a partitioned one.
 type table struct {
 	OID         uint32
 	Label       string // as in the name of its object, such as "TABLE public.users"
 	Name        string // qualified and quoted
 	Partitioned bool
 	Rows        int64    // estimate
-	Parents     []uint32 // the tables that its foreign keys reference
+	References  []uint32 // the tables that its foreign keys reference
+	Inherits    uint32   // the table of which it is a partition or a child, or 0
 
+	// ancestors has the labels of the tables of which it is a partition or a child, with the nearest first.
+	ancestors []string
 	// columns omits generated columns, which the target computes itself.
 	columns []column
 	// keyed is true if the columns with IsKey identify a row, and the source sends them with each change.
@@ -45,9 +48,10 @@ const isUserRelation = `n.nspname !~ '^pg_' AND n.nspname NOT IN ('information_s
 	AND c.oid NOT IN (SELECT objid FROM pg_depend WHERE classid = 'pg_class'::regclass AND deptype = 'e')`
 
 const tablesQuery = `SELECT c.oid, 'TABLE ' || nspname || '.' || relname, format('%I.%I', nspname, relname), relkind = 'p', reltuples::bigint,
-	ARRAY(SELECT confrelid FROM pg_constraint WHERE conrelid = c.oid AND contype = 'f')
+	ARRAY(SELECT confrelid FROM pg_constraint WHERE conrelid = c.oid AND contype = 'f'),
+	coalesce((SELECT inhparent FROM pg_inherits WHERE inhrelid = c.oid ORDER BY inhseqno LIMIT 1), 0::oid)
 FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
-WHERE relkind IN ('r', 'p') AND NOT relispartition AND ` + isUserRelation + ` ORDER BY 2`
+WHERE relkind IN ('r', 'p') AND ` + isUserRelation + ` ORDER BY 2`
 
 // isIdentityIndex is the condition that pg_index i identifies the rows of pg_class c in a stream of changes.
 const isIdentityIndex = `i.indrelid = c.oid AND indimmediate AND CASE relreplident WHEN 'i' THEN indisreplident ELSE indisprimary END`
@@ -58,16 +62,17 @@ const columnsQuery = `SELECT c.oid, attname::text, quote_ident(attname), format_
 FROM pg_class c JOIN pg_attribute ON attrelid = c.oid JOIN pg_type t ON t.oid = atttypid LEFT JOIN pg_index i ON ` + isIdentityIndex + `
 WHERE c.oid = ANY ($1) AND attnum > 0 AND NOT attisdropped ORDER BY c.oid, attnum`
 
-// loadTables returns the tables of a database that are not skipped. Unless foreign keys form a cycle, a table follows
-// those that it references.
+// loadTables returns the tables of a database that can hold rows, unless they or their ancestors are skipped. Unless
+// foreign keys form a cycle, a table follows those that it references.
 func (m *Migration) loadTables(ctx context.Context, d *database) ([]*table, error) {
 	tables, err := queryStructs[table](ctx, d, tablesQuery)
 	if err != nil {
 		return nil, fmt.Errorf("could not list the tables of %s: %w", d.label, err)
 	}
+	setAncestors(tables)
 	byOID, oids := make(map[uint32]*table), []uint32{}
 	for i, t := range tables {
-		if !m.skip(t.Label) {
+		if !t.Partitioned && !m.skip(t.Label) && !slices.ContainsFunc(t.ancestors, m.skip) {
 			byOID[t.OID], oids = &tables[i], append(oids, t.OID)
 		}
 	}
@@ -91,7 +96,7 @@ func (m *Migration) loadTables(ctx context.Context, d *database) ([]*table, erro
 		for _, oid := range oids {
 			if t := byOID[oid]; t != nil {
 				delete(byOID, oid)
-				visit(t.Parents)
+				visit(t.References)
 				sorted = append(sorted, t)
 			}
 		}
@@ -100,24 +105,39 @@ func (m *Migration) loadTables(ctx context.Context, d *database) ([]*table, erro
 	return sorted, nil
 }
 
-// readRows passes each row of t to w, in the text format of COPY. It copies tables and never a query, because
-// PostgreSQL's planner would run the functions of indexes and statistics, and would accept a view in place of the table.
-func (d *database) readRows(ctx context.Context, t *table, columns []column, w io.Writer) (err error) {
-	names := []string{t.Name}
-	if t.Partitioned {
-		names, err = queryList[string](ctx, d, "SELECT relid::text FROM pg_partition_tree($1::oid) JOIN pg_class c ON c.oid = relid WHERE relkind = 'r'", t.OID)
-		if err != nil {
-			return err
+// setAncestors sets the ancestors of each table.
+func setAncestors(tables []table) {
+	byOID := make(map[uint32]*table)
+	for i := range tables {
+		byOID[tables[i].OID] = &tables[i]
+	}
+	for _, t := range byOID {
+		for above := byOID[t.Inherits]; above != nil; above = byOID[above.Inherits] {
+			t.ancestors = append(t.ancestors, above.Label)
 		}
 	}
-	for _, name := range names {
-		leaf := table{Name: name, columns: columns}
-		if _, err := d.PgConn().CopyTo(ctx, w, "COPY "+leaf.withColumns()+" TO STDOUT"); err != nil {
-			return err
-		}
-	}
-	return nil
 }
+
+// tableOIDs returns the OIDs of m.tables. The result is never nil, which a query would receive as NULL.
+func (m *Migration) tableOIDs() []uint32 {
+	oids := []uint32{}
+	for _, t := range m.tables {
+		oids = append(oids, t.OID)
+	}
+	return oids
+}
+
+// readRows passes each row of t to w, in the text format of COPY. It omits the rows of t's children. It copies the table
+// and never a query, because PostgreSQL's planner would run the functions of indexes and statistics, and would accept a
+// view in place of the table.
+func (d *database) readRows(ctx context.Context, t *table, columns []column, w io.Writer) error {
+	selected := table{Name: t.Name, columns: columns}
+	_, err := d.PgConn().CopyTo(ctx, w, "COPY "+selected.withColumns()+" TO STDOUT")
+	return err
+}
+
+// only returns the table's name for a statement that must not reach its children.
+func (t *table) only() string { return "ONLY " + t.Name }
 
 // columnList returns the quoted names of the columns, separated by commas.
 func (t *table) columnList() string {
@@ -155,13 +175,30 @@ func publish(ctx context.Context, d *database, tables []*table) error {
 	}
 	sql := "CREATE PUBLICATION " + ownName
 	if len(tables) > 0 {
-		sql += " FOR TABLE " + joinMapped(tables, func(t *table) string { return t.Name })
-	}
-	if slices.ContainsFunc(tables, func(t *table) bool { return t.Partitioned }) {
-		sql += " WITH (publish_via_partition_root = true)"
+		sql += " FOR TABLE " + joinMapped(tables, (*table).only)
 	}
 	if err := d.write(ctx, sql); err != nil {
 		return fmt.Errorf("could not create a publication in %s: %w", d.label, err)
+	}
+	return nil
+}
+
+// checkPublished fails if the source's publication lacks one of m.tables. A table that was dropped and created again
+// looks unchanged in a dump, but its changes are no longer in the stream.
+func (m *Migration) checkPublished(ctx context.Context) error {
+	if m.state.lsn == 0 { // createSlot has yet to publish the tables
+		return nil
+	}
+	missing, err := queryList[uint32](ctx, m.source, `SELECT unnest($1::oid[]) FROM pg_publication WHERE pubname = $2
+		EXCEPT SELECT prrelid FROM pg_publication_rel JOIN pg_publication p ON p.oid = prpubid WHERE pubname = $2`, m.tableOIDs(), ownName)
+	if err != nil {
+		return err
+	}
+	for _, t := range m.tables {
+		if slices.Contains(missing, t.OID) {
+			return failf("%w: %s was dropped and created again, or was removed from the publication\n"+
+				"HINT: Use \"ssmr-server migrate abort\" and start again.", errSchemaChanged, t.Label)
+		}
 	}
 	return nil
 }

@@ -49,15 +49,12 @@ func (m *Migration) checkUntrustedCode(ctx context.Context, objects []object) (f
 }
 
 // checkSubscriber fails if the source would run the code of ordinary roles as the subscription's owner. The owner of a table
-// can add code to it at any time.
+// can add code to it at any time. The owners of partitioned tables count too, because a write to a partition evaluates their keys.
 func (m *Migration) checkSubscriber(ctx context.Context) error {
-	tables := []uint32{}
-	for _, t := range m.tables {
-		tables = append(tables, t.OID)
-	}
 	owners, err := queryList[string](ctx, m.source, `SELECT DISTINCT quote_ident(rolname) FROM pg_class c JOIN pg_roles r ON r.oid = relowner
-		WHERE current_setting('server_version_num')::int < 160000 AND NOT rolsuper AND coalesce(pg_partition_root(c.oid), c.oid)::oid = ANY ($1)
-		ORDER BY 1`, tables)
+		WHERE current_setting('server_version_num')::int < 160000 AND NOT rolsuper
+			AND (c.oid = ANY ($1::oid[]) OR c.oid IN (SELECT relid FROM unnest($1::oid[]) leaf, pg_partition_ancestors(leaf)))
+		ORDER BY 1`, m.tableOIDs())
 	if err != nil || len(owners) == 0 {
 		return err
 	}

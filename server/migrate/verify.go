@@ -13,8 +13,8 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/sqlquote"
 )
 
-// comparableTables returns the tables of from, each with its counterpart in to. It fails if one is missing there, or
-// has other columns.
+// comparableTables returns the tables of from, each with its counterpart in to. It fails if one is missing there or
+// has other columns, or if the databases have different partitions or children.
 func (m *Migration) comparableTables(ctx context.Context, from, to *database) ([][2]*table, error) {
 	originals, err := m.loadTables(ctx, from)
 	if err != nil {
@@ -24,19 +24,37 @@ func (m *Migration) comparableTables(ctx context.Context, from, to *database) ([
 	if err != nil {
 		return nil, err
 	}
+	hint := "Give both databases the same tables."
+	if to == m.source {
+		hint = "Make the same schema change in PostgreSQL as in ssmr, and repeat the command. " + howToWrite
+	}
 	var pairs [][2]*table
 	for _, t := range originals {
 		i := slices.IndexFunc(copies, func(c *table) bool { return c.Name == t.Name })
 		if i < 0 || !slices.Equal(copies[i].columnNames(), t.columnNames()) {
-			hint := "Give both databases the same tables."
-			if to == m.source {
-				hint = "Make the same schema change in PostgreSQL as in ssmr, and repeat the command. " + howToWrite
-			}
 			return nil, failf("table %s is missing in %s, or has other columns there\nHINT: %s", t.Name, to.label, hint)
 		}
 		pairs = append(pairs, [2]*table{t, copies[i]})
 	}
+	if t := firstMisplaced(originals, copies); t != nil {
+		return nil, failf("table %s was attached, detached or dropped in only one of the databases\nHINT: %s", t.Name, hint)
+	}
 	return pairs, nil
+}
+
+// firstMisplaced returns a table of copies whose ancestors differ from those of its original, or nil if there is none. A
+// missing original has no ancestors. The ancestors of such a table have different rows although all checksums are equal.
+func firstMisplaced(originals, copies []*table) *table {
+	ancestors := make(map[string][]string)
+	for _, t := range originals {
+		ancestors[t.Name] = t.ancestors
+	}
+	for _, t := range copies {
+		if !slices.Equal(t.ancestors, ancestors[t.Name]) {
+			return t
+		}
+	}
+	return nil
 }
 
 func (t *table) columnNames() (names []string) {

@@ -136,7 +136,8 @@ func (p pair) expectExit(n *harness.Node, code int, parts ...string) {
 // expectEqualRows compares the tables of testdata/schema.sql without the checksums of the command.
 func (p pair) expectEqualRows() {
 	p.t.Helper()
-	for _, table := range []string{"author", "post", `"Odd Schema"."All ""Types"""`, "tag", "audit", "by_index", "scratch", "reading", "booking", "post_count"} {
+	for _, table := range []string{"author", "post", `"Odd Schema"."All ""Types"""`, "tag", "audit", "by_index", "scratch", "booking", "post_count",
+		"reading", "reading_old", "reading_new_0", "reading_new_1", "alarm", "job", "job_mail", "animal", "bird", "parrot", "pet_parrot"} {
 		query := fmt.Sprintf(`SELECT t::text FROM %s t ORDER BY t::text COLLATE "C"`, table)
 		if source, target := p.source.run(query), p.target.run(query); source != target || source == "" {
 			p.t.Errorf("%s is empty or differs:\n%.500s\nin the source, and in the target:\n%.500s", table, source, target)
@@ -165,6 +166,9 @@ func TestMigrate(t *testing.T) {
 		{"changes_one_by_one", schema, testChangesOneByOne},
 		{"snapshots", smallSchema, testSnapshots},
 		{"schema_change", smallSchema, testSchemaChange},
+		{"skip_partitions", partitionedSchema, testSkipPartitions},
+		{"partition_change", partitionedSchema, testPartitionChange},
+		{"partition_fail_back", partitionedSchema, testPartitionFailBack},
 		{"failed_cutover", smallSchema, testFailedCutover},
 		{"killed_cutover", smallSchema, testKilledCutover},
 		{"fail_back", schema, testFailBack},
@@ -319,7 +323,7 @@ func testFeatures(t *testing.T, p pair) {
 	lossy.Target = db{t, loseCommits(t, p.target.address, 11), p.target.name}.url("postgres")
 	run := lossy.Start("run")
 	run.WaitLog(following)
-	contains(t, run.Log(100), "resuming in phase creating", "resuming in phase building", "becomes one ordinary table")
+	contains(t, run.Log(100), "resuming in phase creating", "resuming in phase building")
 	run.Kill()
 
 	p.source.run(changes + "\nREFRESH MATERIALIZED VIEW post_count")
@@ -333,7 +337,7 @@ func testFeatures(t *testing.T, p pair) {
 	defer session.Close(context.Background())
 	harness.MustExec(t, session, "BEGIN; INSERT INTO scratch VALUES (-1, 0)")
 
-	contains(t, p.Run(0, "cutover", "--yes"), "copied 5 sequences", "the cutover is complete")
+	contains(t, p.Run(0, "cutover", "--yes"), "copied 6 sequences", "the cutover is complete")
 	p.expectExit(run, 0, "resuming in phase following", "nothing left to follow")
 	if _, err := session.Exec(harness.StepContext(t), "COMMIT"); err == nil {
 		t.Error("a transaction of the source committed after the cutover")
@@ -349,9 +353,15 @@ func testFeatures(t *testing.T, p pair) {
 	p.target.expect("ann", "SHOW search_path", `"Odd Schema", public`)
 	for _, query := range []string{
 		"SELECT rolpassword FROM pg_authid WHERE rolname = 'app'",
-		"SELECT indexrelid::regclass::text COLLATE \"C\" FROM pg_index WHERE indrelid IN ('post'::regclass, 'reading'::regclass) AND indisvalid ORDER BY 1",
+		`SELECT indexrelid::regclass::text COLLATE "C", indisvalid FROM pg_index WHERE indrelid::regclass::text ~ '^(post$|reading|job)' ORDER BY 1`,
+		`SELECT inhrelid::regclass::text COLLATE "C", inhparent::regclass FROM pg_inherits ORDER BY 1`,
+		`SELECT tgrelid::regclass::text COLLATE "C", tgenabled FROM pg_trigger WHERE tgname = 'log_job' ORDER BY 1`,
 	} {
 		p.target.expect("postgres", query, p.source.run(query))
+	}
+	for _, orphan := range []string{"INSERT INTO job VALUES ('none')", "INSERT INTO alarm VALUES (0, 0)"} {
+		out, _ := p.target.try("app", orphan)
+		contains(t, out, "violates foreign key constraint")
 	}
 	contains(t, p.Run(1, "abort"), "the cutover has already happened")
 	contains(t, p.Run(1, "failback", "--yes"), "without --fail-back")
@@ -510,7 +520,9 @@ func testFailBack(t *testing.T, p pair) {
 
 	// PostgreSQL's subscriber cannot compare json, which it must do to find a row of audit.
 	p.target.as("app", `INSERT INTO "Odd Schema"."All ""Types""" VALUES ('k', 'p'); INSERT INTO post (author) VALUES (1); DELETE FROM author WHERE id = 2;
-		UPDATE reading SET day = day + 100; SELECT nextval('ticket'); REFRESH MATERIALIZED VIEW post_count`)
+		DELETE FROM alarm; INSERT INTO alarm VALUES (15, 15); UPDATE reading SET n = -n; UPDATE reading SET day = day + 100 WHERE day < 10 AND day > 1;
+		INSERT INTO job VALUES ('mail'); DELETE FROM job WHERE id = 1; UPDATE animal SET name = 'x' WHERE id = 1; DELETE FROM ONLY animal WHERE id = 2;
+		SELECT nextval('ticket'); REFRESH MATERIALIZED VIEW post_count`)
 	const write = "SET default_transaction_read_only = off; UPDATE scratch SET n = "
 	p.source.run(write + "2")
 	contains(t, p.Run(1, "failback", "--yes"), "the checksums of table public.scratch differ", "ssmr (the target) is open")

@@ -53,6 +53,24 @@ COMMIT;
 -- A row moves to another partition.
 UPDATE reading SET day = day + 100 WHERE day < 3;
 UPDATE reading SET n = 0 WHERE day > 15;
+DELETE FROM alarm WHERE day = 12;
+DELETE FROM reading WHERE day = 12;
+
+-- A partition is truncated, and then a table that a partitioned one references.
+TRUNCATE job_mail;
+TRUNCATE queue CASCADE;
+INSERT INTO queue VALUES ('mail'), ('scan');
+INSERT INTO job VALUES ('mail'), ('mail'), ('scan');
+UPDATE job SET queue = 'scan' WHERE id = 3;
+
+-- The changes of a parent must not reach its children.
+UPDATE ONLY animal SET name = 'cat' WHERE id = 1;
+UPDATE ONLY animal SET id = id WHERE id = 2;
+UPDATE ONLY animal SET id = 4 WHERE id = 3;
+DELETE FROM ONLY parrot WHERE id = 1;
+UPDATE animal SET name = upper(name) WHERE id = 2;
+TRUNCATE ONLY bird;
+INSERT INTO bird VALUES (1, 'owl');
 
 -- A transaction of several batches.
 BEGIN;

@@ -52,8 +52,27 @@ ALTER TABLE no_columns REPLICA IDENTITY FULL;
 CREATE TABLE scratch (id int PRIMARY KEY, n int);
 CREATE TABLE reading (day int, sensor int, n int, PRIMARY KEY (day, sensor)) PARTITION BY RANGE (day);
 CREATE TABLE reading_old PARTITION OF reading FOR VALUES FROM (0) TO (10);
-CREATE TABLE reading_new PARTITION OF reading DEFAULT;
+CREATE TABLE reading_new PARTITION OF reading DEFAULT PARTITION BY HASH (sensor);
+CREATE TABLE reading_new_0 PARTITION OF reading_new FOR VALUES WITH (MODULUS 2, REMAINDER 0);
+CREATE TABLE reading_new_1 (n int, sensor int NOT NULL, day int NOT NULL);
+ALTER TABLE reading_new ATTACH PARTITION reading_new_1 FOR VALUES WITH (MODULUS 2, REMAINDER 1);
 CREATE INDEX ON reading (n);
+CREATE UNIQUE INDEX ON reading_old (sensor);
+CREATE INDEX incomplete ON ONLY reading (sensor, n);
+CREATE TABLE alarm (day int, sensor int, FOREIGN KEY (day, sensor) REFERENCES reading);
+ALTER TABLE alarm REPLICA IDENTITY FULL;
+CREATE TABLE queue (name text PRIMARY KEY);
+CREATE TABLE job (queue text REFERENCES queue, id serial) PARTITION BY LIST (queue);
+CREATE TABLE job_mail PARTITION OF job FOR VALUES IN ('mail');
+CREATE TABLE job_other PARTITION OF job (PRIMARY KEY (id)) DEFAULT;
+ALTER TABLE job_mail REPLICA IDENTITY FULL;
+CREATE TABLE animal (id int PRIMARY KEY, name text, photo text);
+CREATE TABLE bird (wings int, PRIMARY KEY (id)) INHERITS (animal);
+CREATE TABLE parrot () INHERITS (bird);
+CREATE TABLE pet_parrot () INHERITS (parrot);
+ALTER TABLE animal ALTER photo SET STORAGE EXTERNAL;
+ALTER TABLE parrot REPLICA IDENTITY FULL;
+ALTER TABLE pet_parrot REPLICA IDENTITY FULL;
 
 CREATE FUNCTION log_post() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN
@@ -64,6 +83,8 @@ BEGIN
     RETURN NULL;
 END $$;
 CREATE TRIGGER log_post AFTER INSERT OR DELETE ON post FOR EACH ROW EXECUTE FUNCTION log_post();
+CREATE TRIGGER log_job AFTER INSERT ON job FOR EACH ROW EXECUTE FUNCTION log_post();
+ALTER TABLE job_other DISABLE TRIGGER log_job;
 CREATE TABLE booking (id int PRIMARY KEY, hours int4range, prices nummultirange, EXCLUDE USING gist (hours WITH &&));
 CREATE VIEW titles AS SELECT title FROM post;
 CREATE MATERIALIZED VIEW post_count AS SELECT count(*) AS n FROM post;
@@ -83,4 +104,12 @@ INSERT INTO tag VALUES (1, 'secret'), (1, 'open');
 INSERT INTO by_index VALUES ('a', 1), ('b', 2);
 INSERT INTO scratch VALUES (1, 1);
 INSERT INTO reading SELECT i, i, i FROM generate_series(1, 20) i;
+INSERT INTO alarm VALUES (5, 5), (12, 12);
+INSERT INTO queue VALUES ('mail'), ('print');
+INSERT INTO job VALUES ('mail'), ('print');
+-- The parents and their children have the same keys.
+INSERT INTO pet_parrot SELECT i, 'parrot' FROM generate_series(1, 3) i;
+INSERT INTO parrot TABLE pet_parrot;
+INSERT INTO bird SELECT i, 'bird', repeat('b', 3000), 2 FROM generate_series(1, 3) i;
+INSERT INTO animal SELECT i, 'animal', repeat('a', 3000) FROM generate_series(1, 3) i;
 INSERT INTO booking SELECT i, int4range(i, i + 1), '{[1.5,2)}' FROM generate_series(1, 20) i;
