@@ -20,7 +20,7 @@ func CheckGroupSizes(ctx context.Context, conn *pgx.Conn) error {
 	var name, count string
 	var bytes, wantBytes int64
 	_, err = pgx.ForEachRow(rows, []any{&name, &bytes}, func() error {
-		count += " + (SELECT count(*) FROM " + name + ")"
+		count += " + (SELECT count(*) FROM ONLY " + name + ")"
 		wantBytes += bytes
 		return nil
 	})
