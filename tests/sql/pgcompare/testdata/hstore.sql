@@ -81,3 +81,6 @@ DROP EXTENSION hstore;
 SELECT * FROM product ORDER BY id;
 CREATE TYPE hstore AS ENUM ('a');
 CREATE EXTENSION hstore;
+DROP TYPE hstore, pair;
+DROP TABLE product;
+DROP FUNCTION record_changes;

@@ -113,3 +113,4 @@ CREATE FUNCTION details_length(todo) RETURNS int LANGUAGE sql AS 'SELECT length(
 CREATE FUNCTION is_long(todo) RETURNS boolean LANGUAGE sql AS 'SELECT $1.details_length > 2';
 SELECT (s.whole).is_long FROM (SELECT t AS whole FROM todo t) s;
 SELECT (s.whole).missing FROM (SELECT t AS whole FROM todo t) s;
+DROP TABLE todo CASCADE;

@@ -74,6 +74,6 @@ CREATE TABLE folder (path ltree PRIMARY KEY, parent ltree REFERENCES folder, dep
 INSERT INTO folder VALUES ('a', NULL), ('a.b', 'a') RETURNING *;
 INSERT INTO folder VALUES ('x.y', 'x');
 DROP TYPE lquery;
-DROP TABLE node, folder;
+DROP TABLE node, folder, item;
 DROP EXTENSION ltree;
 SELECT 'a'::ltree;

@@ -71,3 +71,4 @@ CREATE PUBLICATION leaves FOR TABLE feed;
 CREATE PUBLICATION root FOR TABLE feed WITH (publish_via_partition_root = true);
 SELECT pubname, tablename FROM pg_publication_tables ORDER BY 1;
 DROP PUBLICATION leaves, root;
+DROP TABLE feed, item_low, promise, sale, wish CASCADE;

@@ -166,3 +166,6 @@ ALTER TYPE mood RENAME VALUE 'sad' TO 'blue';
 INSERT INTO day VALUES ('blue', 'a');
 SELECT m, name FROM day WHERE m = 'blue' AND name = 'a';
 SELECT pg_get_expr(relpartbound, oid) FROM pg_class WHERE relname = 'day_sad';
+DROP TABLE bucket, chunk, day, grid, reading, reading_24 CASCADE;
+DROP FUNCTION count_of;
+DROP TYPE mood;
