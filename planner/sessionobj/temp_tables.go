@@ -136,7 +136,7 @@ func (tmp *Temporary) RunOnCommitActions(ctx context.Context) error {
 		}
 		name := tmp.Names.TempSchema + "." + expr.QuoteIdent(t.Name)
 		if tmp.onCommit[id] == ast.DeleteRows {
-			deletes = append(deletes, fmt.Sprintf("d%d AS (DELETE FROM %s)", id, name))
+			deletes = append(deletes, fmt.Sprintf("d%d AS (DELETE FROM ONLY %s)", id, name))
 		} else if err := tmp.Executor.ExecuteText(ctx, "DROP TABLE "+name+" CASCADE"); err != nil {
 			return err
 		}
