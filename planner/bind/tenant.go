@@ -114,6 +114,10 @@ func (b *rowSecurityBinder) checkShared(t *catalog.Table, groups string) error {
 	if t.Placement.AwaitedKey == "" && !b.reachesTenants(t, groups, make(map[object.OID]bool)) {
 		return nil
 	}
+	if t.Division != nil { // the advice places only its subtables
+		return pgerror.NotSupported("%s for partitioned table %q, which is not in placement groups %q,", plan.TenantSetting, t.Name, groups).
+			WithHint("Name a partition, or give the table and its partitions the option %q.", catalog.GroupOption)
+	}
 	failure := pgerror.New(pgerror.ObjectNotInPrerequisiteState, "cannot confine relation %q to a tenant", t.Name).
 		WithDetail("Its rows depend on tenants, but are not in placement groups %q.", groups)
 	if t.View != nil {

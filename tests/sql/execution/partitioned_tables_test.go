@@ -155,3 +155,19 @@ func testSubtablesShareTenants(t *testing.T) {
 	s.exec("DELETE FROM t; RESET ssmr.tenant")
 	s.want("SELECT * FROM t ORDER BY k", "y 1,y 2")
 }
+
+func TestConfinedSessionRejectsUnplacedParent(t *testing.T) {
+	testcluster.Run(t, testConfinedSessionRejectsUnplacedParent)
+}
+
+func testConfinedSessionRejectsUnplacedParent(t *testing.T) {
+	s := startNode(t)
+	s.exec(`CREATE TABLE org (id int PRIMARY KEY);
+		CREATE TABLE t (org int NOT NULL REFERENCES org, k int PRIMARY KEY) PARTITION BY LIST (k);
+		CREATE TABLE a PARTITION OF t DEFAULT;
+		INSERT INTO org VALUES (1), (2); INSERT INTO t VALUES (1, 1), (2, 2)`)
+	s.exec("APPLY PLACEMENT ADVICE FOR org")
+	s.exec("SET ssmr.tenant = 1")
+	s.want("SELECT k FROM a", "1")
+	s.want("SELECT k FROM t", "0A000")
+}
