@@ -27,6 +27,7 @@ var standaloneWorkloads = []struct {
 	{"scans", "statements that read 500,000 rows", runScans},
 	{"gin", "selective lookups in gin and expression indexes on 100,000 rows", runGIN},
 	{"vectors", "exact search for nearest neighbours, compared with pgvector", runVectors},
+	{"subtables", "a query on one of 1,000 subtables of a partitioned table, and the time to drop one", runSubtables},
 	{indexBuilds, "index builds on 1,000,000 rows under load (ssmr only)", runIndexBuilds},
 	{"scaleout", "CPU time per transaction on 3, 6 and 12 nodes (ssmr only)", runScaleOut},
 	{"noisytenant", "the latency of tenants while another one scans, with and without a rate limit (ssmr only)", runNoisyTenant},
