@@ -201,7 +201,7 @@ func dumpAndRestore(t *testing.T) (archive string) {
 	script := filepath.Join(t.TempDir(), "dumped.sql")
 	run("pg_dump", "--clean", "--if-exists", "-f", script, "dumped")
 	run("psql", "-Xq", "-v", "ON_ERROR_STOP=1", "-d", "restored", "-f", script)
-	run("psql", "-Xqc", "TRUNCATE users, shop.mails, shop.sales, shop.keyless, spelt, packages CASCADE", "restored")
+	run("psql", "-Xqc", "TRUNCATE users, shop.mails, shop.sales, shop.keyless, spelt, outline, packages CASCADE", "restored")
 	run("pg_restore", "--exit-on-error", "--data-only", "--disable-triggers", "-d", "restored", archive)
 	run("psql", "-Xqc", "CREATE TABLE placed (room int, id int, PRIMARY KEY (room, id)) WITH (placement = 'least_loaded', 'placement.group' = 'room')", "dumped")
 	if !strings.Contains(run("pg_dump", "-t", "placed", "dumped"), "least_loaded") {
