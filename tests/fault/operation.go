@@ -146,7 +146,12 @@ func (c *client) execUntilDone(sql string, into ...any) bool {
 func scatter(s *injector) {
 	s.announce("move rows of all tables")
 	s.inBackground(func(c *client) {
+		moved := make(map[string]bool)
 		for _, t := range s.tables {
+			if t.schema != "" && moved[t.schema] { // one statement moves all of its tables
+				continue
+			}
+			moved[t.schema] = true
 			if t.longLocks {
 				c.timeout = 2 * time.Second // a locked row cannot leave its Raft group
 				c.exec(t.moveWhere(c.rnd, "id % 2 = 0"))
