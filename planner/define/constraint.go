@@ -123,12 +123,16 @@ func checkStorageKeyType(t datum.Type) error {
 	return checkIndexKeyType(t)
 }
 
+func noDefaultClassError(t datum.Type, method string) error {
+	return pgerror.New(pgerror.UndefinedObject, "data type %s has no default operator class for access method %q", t.WithMod(-1), method).
+		WithHint("You must specify an operator class for the index or define a default operator class for the data type.")
+}
+
 // checkIndexKeyType rejects types that a global index key cannot hold. These keys only need to support equality
 // lookups.
 func checkIndexKeyType(t datum.Type) error {
 	if !t.IsComparable() && !t.IsArray() {
-		return pgerror.New(pgerror.UndefinedObject, `data type %s has no default operator class for access method "btree"`, t).
-			WithHint("You must specify an operator class for the index or define a default operator class for the data type.")
+		return noDefaultClassError(t, "btree")
 	}
 	if elem, _ := t.Elem(); !t.IsComparable() || t.IsComposite() || elem.IsComposite() {
 		return pgerror.NotSupported("a key of type %s", t)

@@ -2,8 +2,6 @@ package define
 
 import (
 	"cmp"
-	"slices"
-	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/format"
@@ -81,8 +79,7 @@ func checkExclusion(x *catalog.Index) error {
 func checkExclusionKey(method string, k *catalog.IndexKey) error {
 	t, spatial := k.Type, method == "gist" || method == "spgist"
 	if spatial && (t.IsArray() || t.Is(datum.JSONB) || t.IsComposite() || t.IsCIText()) {
-		return pgerror.New(pgerror.UndefinedObject, "data type %s has no default operator class for access method %q", t.WithMod(-1), method).
-			WithHint("You must specify an operator class for the index or define a default operator class for the data type.")
+		return noDefaultClassError(t, method)
 	}
 	if !spatial || !t.Is(datum.Point) {
 		if err := checkIndexKeyType(t); err != nil {
@@ -117,10 +114,3 @@ func checkExclusionKey(method string, k *catalog.IndexKey) error {
 }
 
 func typeInSignature(t datum.Type) string { return cmp.Or(catalog.PseudoTypeName(t), t.String()) }
-
-// isBtreeGistClass reports whether the extension btree_gist has an operator class with the given name.
-func isBtreeGistClass(name string) bool {
-	const types = "bit bool bpchar bytea cidr date enum float4 float8 inet int2 int4 int8 interval macaddr numeric oid text time " +
-		"timestamp timestamptz timetz uuid vbit"
-	return slices.ContainsFunc(strings.Fields(types), func(t string) bool { return name == "gist_"+t+"_ops" })
-}

@@ -29,8 +29,7 @@ func checkExtensionIndex(m *bundled.Method, keys []catalog.IndexKey, options []a
 	k := &keys[0]
 	switch i := bundled.ClassOf(m.Name, k.Operators, k.Type); {
 	case i < 0 && k.Operators == "":
-		return nil, pgerror.New(pgerror.UndefinedObject, "data type %s has no default operator class for access method %q", k.Type.WithMod(-1), m.Name).
-			WithHint("You must specify an operator class for the index or define a default operator class for the data type.")
+		return nil, noDefaultClassError(k.Type, m.Name)
 	case i < 0:
 		return nil, pgerror.New(pgerror.UndefinedObject, "operator class %q does not exist for access method %q", k.Operators, m.Name)
 	case !bundled.Classes()[i].Type.Is(k.Type):

@@ -232,7 +232,7 @@ func (a *tableAlterer) limitIndexCost() {
 
 func (d *tableBuilder) indexKey(k *ast.IndexKey) (catalog.IndexKey, error) {
 	out := catalog.IndexKey{Column: -1, Operators: k.Operators, Descending: k.Desc, NullsFirst: k.Desc, Excludes: k.Excludes}
-	if isBtreeGistClass(k.Operators) { // each is the default for its type
+	if bundled.OfClass(k.Operators) == "btree_gist" { // each is the default for its type
 		out.Operators = ""
 	}
 	if k.Nulls != ast.NullsDefault {

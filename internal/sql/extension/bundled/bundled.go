@@ -18,7 +18,7 @@ var All = sync.OnceValue(func() []*extension.Extension {
 	return []*extension.Extension{
 		{Name: "plpgsql", Version: "1.0", About: "PL/pgSQL procedural language"}, // older dumps set exactly this comment
 		{Name: "btree_gin", Version: "1.3", About: "scalar columns in gin indexes"},
-		{Name: "btree_gist", Version: "1.7", About: "scalar columns in gist indexes and exclusion constraints"},
+		{Name: "btree_gist", Version: "1.7", About: "scalar columns in gist indexes and exclusion constraints", OperatorClasses: btreeGistClasses()},
 		{Name: "citext", Version: "1.6", About: "a text type whose comparisons ignore case", HasOperators: true,
 			OperatorClasses: []extension.OperatorClass{
 				{Name: "citext_ops", Method: "btree", Type: datum.CIText, Default: true},
@@ -51,6 +51,24 @@ var All = sync.OnceValue(func() []*extension.Extension {
 		vector.Extension(),
 	}
 })
+
+func btreeGistClasses() []extension.OperatorClass {
+	anyEnum := datum.Type{OID: 3500, Mod: -1}
+	var classes []extension.OperatorClass
+	add := func(name string, t datum.Type) {
+		classes = append(classes, extension.OperatorClass{Name: "gist_" + name + "_ops", Method: "gist", Type: t, Default: true})
+	}
+	for _, t := range []datum.Type{
+		datum.Bit, datum.Bool, datum.Char, datum.Bytea, datum.CIDR, datum.Date, datum.Float4, datum.Float8, datum.Inet, datum.Int2, datum.Int4,
+		datum.Int8, datum.Interval, datum.MACAddr, datum.Numeric, datum.OID, datum.Text, datum.Time, datum.Timestamp, datum.TimestampTZ,
+		datum.TimeTZ, datum.UUID,
+	} {
+		add(t.Name(), t)
+	}
+	add("enum", anyEnum)
+	add("vbit", datum.Varbit)
+	return classes
+}
 
 // Named returns the extension with the given name, or nil.
 func Named(name string) *extension.Extension {

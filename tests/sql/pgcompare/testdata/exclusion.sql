@@ -1,5 +1,6 @@
 -- Exclusion constraints.
 CREATE EXTENSION btree_gist;
+SELECT opcname, opcintype::regtype, opcdefault FROM pg_opclass WHERE opcname ~ '^gist_' AND opcname !~ 'cash|macaddr8|trgm|ltree|hstore' ORDER BY 1;
 CREATE TABLE booking (id int PRIMARY KEY, room int, nights int4range, EXCLUDE USING gist (room WITH =, nights WITH &&));
 INSERT INTO booking VALUES (1, 1, '[1,5)'), (2, 1, '[5,9)'), (3, 2, '[1,9)'), (4, NULL, '[1,9)'), (5, NULL, '[1,9)'), (6, 1, NULL), (7, 1, 'empty'), (8, 1, 'empty');
 INSERT INTO booking VALUES (9, 1, '[0,2)');
