@@ -56,8 +56,9 @@ WHERE relkind IN ('r', 'p') AND ` + isUserRelation + ` ORDER BY 2`
 // isIdentityIndex is the condition that pg_index i identifies the rows of pg_class c in a stream of changes.
 const isIdentityIndex = `i.indrelid = c.oid AND indimmediate AND CASE relreplident WHEN 'i' THEN indisreplident ELSE indisprimary END`
 
+// columnsQuery describes the columns of the tables in $1. The operators of an extension's type are in the type's schema.
 const columnsQuery = `SELECT c.oid, attname::text, quote_ident(attname), format_type(atttypid, atttypmod), atttypid, atttypmod,
-	CASE WHEN typname IN ('citext', 'hstore', 'ltree', 'vector', 'halfvec') AND typtype = 'b' THEN format('OPERATOR(%s.=)', typnamespace::regnamespace) ELSE '=' END,
+	CASE WHEN typtype = 'b' AND typcategory <> 'A' AND typnamespace <> 'pg_catalog'::regnamespace THEN format('OPERATOR(%s.=)', typnamespace::regnamespace) ELSE '=' END,
 	attgenerated <> '', attidentity = 'a', coalesce(attnum = ANY ((indkey::int2[])[0:indnkeyatts - 1]), false)
 FROM pg_class c JOIN pg_attribute ON attrelid = c.oid JOIN pg_type t ON t.oid = atttypid LEFT JOIN pg_index i ON ` + isIdentityIndex + `
 WHERE c.oid = ANY ($1) AND attnum > 0 AND NOT attisdropped ORDER BY c.oid, attnum`
