@@ -6,7 +6,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// StatisticsObject is what CREATE STATISTICS defines. It is only listed and dumped. The optimizer evaluates conditions
+// StatisticsObject is an object of CREATE STATISTICS. It is only listed and dumped. The optimizer evaluates conditions
 // on a sample of whole rows, which shows the correlation of any columns.
 type StatisticsObject struct {
 	Table object.OID `json:"table"`

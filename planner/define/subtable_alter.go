@@ -59,7 +59,7 @@ func (a *tableAlterer) finishWithSubtables(ctx context.Context, r recursion) err
 	return nil
 }
 
-// followParent applies the change of the parent table. It returns what remains to do for the next level.
+// followParent applies the change of the parent table. It returns the work for the next level of subtables.
 func (a *tableAlterer) followParent(parent *tableAlterer, r recursion) (recursion, error) {
 	old, next := parent.base, parent.table
 	if r.only {

@@ -120,7 +120,7 @@ func (r Range) Merge(other Range) Range {
 // and dates get an inclusive lower bound and an exclusive upper bound.
 func NewRange(t Type, lower, upper Datum, lowerInclusive, upperInclusive bool) (Datum, error) {
 	if !lower.IsNull() && Compare(lower, upper) > 0 {
-		return Datum{}, pgerror.New("22000", "range lower bound must be less than or equal to range upper bound")
+		return Datum{}, pgerror.New(pgerror.DataException, "range lower bound must be less than or equal to range upper bound")
 	}
 	r := Range{newBound(lower, lowerInclusive, JustAbove), newBound(upper, upperInclusive, JustBelow)}
 	if subtype := t.RangeType().Subtype; !r.IsEmpty() {

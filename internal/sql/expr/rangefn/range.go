@@ -8,13 +8,11 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 )
 
-const dataException = "22000"
-
 func newRange(_ *sqlfn.Env, c sqlfn.Call, args []datum.Datum) (datum.Datum, error) {
 	flags := "[)"
 	if len(args) == 3 {
 		if args[2].IsNull() {
-			return datum.Null, pgerror.New(dataException, "range constructor flags argument must not be null")
+			return datum.Null, pgerror.New(pgerror.DataException, "range constructor flags argument must not be null")
 		}
 		flags = args[2].Text()
 	}
@@ -163,7 +161,7 @@ func merge(_ *sqlfn.Env, c sqlfn.Call, args []datum.Datum) (datum.Datum, error) 
 // result returns the value that a set operation has built for the type of like.
 func result(b *datum.RangeBuilder, like datum.Datum, operation string) (datum.Datum, error) {
 	if !b.IsContiguous() && !like.TypeOfRange().IsMultirange() {
-		return datum.Null, pgerror.New(dataException, "result of range %s would not be contiguous", operation)
+		return datum.Null, pgerror.New(pgerror.DataException, "result of range %s would not be contiguous", operation)
 	}
 	return b.Datum()
 }
