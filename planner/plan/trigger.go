@@ -58,6 +58,12 @@ func ReachesTriggers(snap *catalog.Snapshot, writes []Cascade) bool {
 			if r.Table.HasTriggers(next.Event) {
 				return true
 			}
+			if r.Table.HasBound() && next.Event == catalog.UpdateEvent { // a row may move to another subtable
+				if r.Table.HasTriggers(catalog.InsertEvent) || r.Table.HasTriggers(catalog.DeleteEvent) {
+					return true
+				}
+				pending = append(pending, Cascade{r.Table.OID, catalog.DeleteEvent})
+			}
 			seen[next], pending = true, append(pending, next)
 		}
 	}

@@ -29,9 +29,10 @@ func (ce *Enforcer) applyReferentialActions(ctx context.Context, rows pending, r
 			continue
 		}
 		list := removedParentKeys(rows.of.Table, rows.changes, r.Key)
+		chained := false
 		if !restricting && r.Key.OnUpdate == catalog.Cascade && len(list) > 1 {
 			var err error
-			if list, err = ce.orderCascades(ctx, r, list); err != nil {
+			if list, chained, err = ce.orderCascades(ctx, r, list); err != nil {
 				return err
 			}
 		}
@@ -50,7 +51,7 @@ func (ce *Enforcer) applyReferentialActions(ctx context.Context, rows pending, r
 			case restricting:
 				err = ce.rejectReferencingRows(ctx, b, action)
 			default:
-				err = ce.applyReferentialAction(ctx, b, action)
+				err = ce.applyReferentialAction(ctx, b, action, chained)
 			}
 			if err != nil {
 				return err
@@ -63,19 +64,19 @@ func (ce *Enforcer) applyReferentialActions(ctx context.Context, rows pending, r
 // orderCascades orders the key changes for ON UPDATE CASCADE. If one parent takes over another's key, as in SET id =
 // id - 1, the children of the previous owner must leave that key first. Otherwise the two sets of children would be
 // merged and then cascaded together. No such order exists for swapped keys, so they are rejected as duplicates, as
-// in PostgreSQL.
-func (ce *Enforcer) orderCascades(ctx context.Context, r catalog.ReferencingKey, list []removedParentKey) ([]removedParentKey, error) {
+// in PostgreSQL. chained is true if a parent takes over a key.
+func (ce *Enforcer) orderCascades(ctx context.Context, r catalog.ReferencingKey, list []removedParentKey) (_ []removedParentKey, chained bool, _ error) {
 	if !slices.ContainsFunc(list, func(k removedParentKey) bool { return k.new != nil }) {
-		return list, nil
+		return list, false, nil
 	}
 	p, err := ce.scanner.NewParentKeyResolver(r.Table, r.Key)
 	if p == nil || err != nil {
-		return list, err
+		return list, false, err
 	}
 	from, to := make(map[object.ID]int, len(list)), make([]object.ID, len(list))
 	for i, lost := range list {
 		if err := interrupt.Poll(ctx, i); err != nil {
-			return nil, err
+			return nil, false, err
 		}
 		old, err := p.ID(lost.value())
 		if err == nil && lost.new != nil {
@@ -85,7 +86,7 @@ func (ce *Enforcer) orderCascades(ctx context.Context, r catalog.ReferencingKey,
 			err = ce.Held.Add(ctx, stmt.RowOverhead+int64(len(old)+len(to[i])))
 		}
 		if err != nil {
-			return nil, err
+			return nil, false, err
 		}
 		from[old] = i
 	}
@@ -94,16 +95,18 @@ func (ce *Enforcer) orderCascades(ctx context.Context, r catalog.ReferencingKey,
 		start := len(ordered)
 		for i, more := first, true; more && !taken[i]; {
 			if err := interrupt.Poll(ctx, len(ordered)); err != nil {
-				return nil, err
+				return nil, false, err
 			}
 			ordered, taken[i] = append(ordered, list[i]), true
-			if i, more = from[to[i]]; more && i == first && len(ordered)-start > 1 {
-				return nil, ce.errSwapped(p, list[first].new)
+			i, more = from[to[i]]
+			chained = chained || more
+			if more && i == first && len(ordered)-start > 1 {
+				return nil, false, ce.errSwapped(p, list[first].new)
 			}
 		}
 		slices.Reverse(ordered[start:])
 	}
-	return ordered, nil
+	return ordered, chained, nil
 }
 
 func (ce *Enforcer) errSwapped(p *scans.ParentKeyResolver, values []datum.Datum) error {
@@ -151,6 +154,9 @@ type Action struct {
 	Modify *plan.Modify
 	Params []datum.Datum // the parameters of Modify's expressions
 	Serial []int         // the columns that take their values from sequences
+	// Chained means that a new key is another parent's old one. A row must then stay in its subtable, because the action on another
+	// subtable could change it again.
+	Chained bool
 }
 
 // planSearch returns the scan that finds the child rows of a batch of keys. It locks their table in the given mode.
@@ -200,8 +206,9 @@ func searchFor(ctx context.Context, t *catalog.Table, where expr.Expr) (_ *plan.
 	return s, err
 }
 
-// applyReferentialAction applies CASCADE, SET NULL or SET DEFAULT to the child rows of a batch of keys.
-func (ce *Enforcer) applyReferentialAction(ctx context.Context, b keyBatch, action catalog.ReferentialAction) error {
+// applyReferentialAction applies CASCADE, SET NULL or SET DEFAULT to the child rows of a batch of keys. See Action for
+// chained.
+func (ce *Enforcer) applyReferentialAction(ctx context.Context, b keyBatch, action catalog.ReferentialAction, chained bool) error {
 	defer ce.Stats.Recording().ForForeignKey(b.Key)()
 	search, err := ce.planSearch(ctx, b, lockmode.RowExclusive)
 	if err != nil {
@@ -235,13 +242,14 @@ func (ce *Enforcer) applyReferentialAction(ctx context.Context, b keyBatch, acti
 	// The default, or the new key after rounding, may equal the removed key. A trigger may have skipped a row.
 	stays := action == catalog.SetDefault || child.HasRowTriggers(catalog.BeforeTrigger, event)
 	step := &Step{parent: ce, cascades: action == catalog.Cascade, written: func(ctx context.Context, rows pending) error {
-		stays = stays || slices.ContainsFunc(rows.changes, func(c RowChange) bool {
+		stays = stays || rows.of.Table.OID == child.OID && slices.ContainsFunc(rows.changes, func(c RowChange) bool {
 			values, whole := valuesOf(c.New, b.Key.Columns)
 			return whole && c.hadValues(b.Key.Columns, values)
 		})
 		return ce.queueKeyChecks(ctx, rows)
 	}}
-	if err := ce.writer.ApplyAction(ctx, step, &Action{Modify: m, Params: b.params(), Serial: serial}); err != nil {
+	step.Declarer, _ = declaringTable(ce.Catalog(), child, b.Key.Name)
+	if err := ce.writer.ApplyAction(ctx, step, &Action{Modify: m, Params: b.params(), Serial: serial, Chained: chained}); err != nil {
 		return ce.NoteError(child, err)
 	}
 	if err := ce.Tx.Buffer.SpillIfLarge(ctx); err != nil || !stays {

@@ -177,7 +177,11 @@ func (g *regrouper) regroup(ctx context.Context, s strayRows) (orphans []int, er
 	}
 	misplaced := func(i int) bool { return wanted[i] != nil && !SameGroup(s.groups[i], wanted[i]) }
 	return orphans, FindStrays(ctx, s.table, ce.Catalog().TableByOID(k.Parent), s.keys, s.groups, misplaced, func(where expr.Expr) error {
-		return ce.writer.Regroup(ctx, &Step{parent: ce, written: g.note, GathersOrphans: s.gathered}, s.table, where)
+		step := &Step{parent: ce, written: g.note, Declarer: s.table, GathersOrphans: s.gathered}
+		if i := slices.IndexFunc(s.table.ForeignKeys, func(k catalog.ForeignKey) bool { return k.OID == s.table.Placement.Follow }); i >= 0 {
+			step.Declarer, _ = declaringTable(ce.Catalog(), s.table, s.table.ForeignKeys[i].Name)
+		}
+		return ce.writer.Regroup(ctx, step, s.table, where)
 	})
 }
 

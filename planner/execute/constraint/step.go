@@ -1,6 +1,10 @@
 package constraint
 
-import "context"
+import (
+	"context"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+)
 
 // Step connects a write that an Enforcer has requested from its Writer to that Enforcer.
 type Step struct {
@@ -8,6 +12,8 @@ type Step struct {
 	written  func(context.Context, pending) error // receives the changes that affect foreign keys
 	cascades bool                                 // the write is the action CASCADE
 
+	// Declarer is the table on which a user has declared the foreign key. The write is to that table or to one of its subtables.
+	Declarer *catalog.Table
 	// GathersOrphans makes Writer.Regroup move rows whose parents do not exist into the default placement group.
 	GathersOrphans bool
 }

@@ -76,10 +76,22 @@ func (p *indexEntryPlacer) assignPlaces(ctx context.Context, count int, which fu
 	return err
 }
 
-func (cw constraintWrites) ApplyAction(ctx context.Context, s *constraint.Step, a *constraint.Action) error {
+// open returns the writer of a step. The caller must close it.
+func (cw constraintWrites) open(ctx context.Context, s *constraint.Step) *Writer {
 	sub := cw.wr.step(ctx, stmt.AsTableOwner, stmt.ReferentialAction) // the role computes the index entries of deleted rows
+	sub.ActFor(s.Declarer.OID)
+	return sub
+}
+
+func (cw constraintWrites) ApplyAction(ctx context.Context, s *constraint.Step, a *constraint.Action) error {
+	sub := cw.open(ctx, s)
 	defer sub.Close()
-	return sub.Constraints.RunStep(ctx, s, func() error { return cw.applyAction(ctx, sub, a) })
+	return sub.Constraints.RunStep(ctx, s, func() error {
+		if needsDeclarer(s.Declarer, a.Modify) {
+			return cw.applyThrough(ctx, sub, s.Declarer, a)
+		}
+		return cw.applyAction(ctx, sub, a)
+	})
 }
 
 func (cw constraintWrites) applyAction(ctx context.Context, sub *Writer, a *constraint.Action) (err error) {

@@ -19,7 +19,7 @@ import (
 
 // Regroup implements constraint.Writer. The rows keep their values, so no constraint is checked again.
 func (cw constraintWrites) Regroup(ctx context.Context, s *constraint.Step, t *catalog.Table, where expr.Expr) error {
-	sub := cw.wr.step(ctx, stmt.AsTableOwner, stmt.ReferentialAction)
+	sub := cw.open(ctx, s)
 	defer sub.Close()
 	source, err := sub.RowsWhere(ctx, t, where, &plan.Lock{Mode: command.ForUpdate, Implied: true})
 	if err != nil {

@@ -58,6 +58,10 @@ func (st *Statement) UseCodeRole(role CodeRole) (restore func()) {
 	return func() { st.role = outer }
 }
 
+// ActFor makes the statement use the owner of a table in place of the owners of its subtables. That owner can give the
+// subtables code, and must not be able to run it as theirs.
+func (st *Statement) ActFor(table object.OID) { st.actsFor = table }
+
 // CheckStatementCode fails unless the statement has a role for statement code.
 func (st *Statement) CheckStatementCode() error {
 	if st.role != AsCurrentRole && st.role != AsCurrentRoleAndTableOwner {
@@ -78,7 +82,7 @@ func (st *Statement) evalTableExpr(table uint32, x expr.Expr) (datum.Datum, erro
 	case AsTableOwner, AsCurrentRoleAndTableOwner:
 		defer st.UseCodeRole(AsCurrentRoleAndTableOwner)() // the owner is about to be the current role
 		var v datum.Datum
-		err := st.Settings.Roles.AsOwner(object.OID(table), TableExpression, func() (err error) {
+		err := st.Settings.Roles.AsOwner(cmp.Or(st.actsFor, object.OID(table)), TableExpression, func() (err error) {
 			v, err = x.Eval(&st.Env)
 			return err
 		})
@@ -129,7 +133,7 @@ func (st *Statement) ActAsOwner(m *plan.Modify, write func() error) error {
 	if m.Kind == command.Update {
 		work = ReferentialUpdate
 	}
-	return st.Settings.Roles.AsOwner(m.Table.OID, work, write)
+	return st.Settings.Roles.AsOwner(cmp.Or(st.actsFor, m.Table.OID), work, write)
 }
 
 // Actor returns the role that executes the statement, or nil if privileges are not checked.

@@ -72,6 +72,7 @@ type Statement struct {
 	rand        func() uint64
 	seed        uint64 // chosen when a pushed-down expression first needs random values
 	role        CodeRole
+	actsFor     object.OID             // see ActFor
 	failedIn    *catalog.Table         // table of the first write that failed
 	recording   *recording.Transaction // nil unless the statement is its own transaction and is sampled or traced
 	queues      *queue.Store           // nil until Queues is called
