@@ -68,7 +68,7 @@ func (a *tableAlterer) followParent(parent *tableAlterer, r recursion) (recursio
 		}
 		return r, nil
 	}
-	r.actions = slices.DeleteFunc(slices.Clone(r.actions), func(x ast.AlterAction) bool { return !a.repeats(old, x) })
+	r.actions = slices.DeleteFunc(withTriggerNames(old, r.actions), func(x ast.AlterAction) bool { return !a.repeats(old, x) })
 	if err := a.applyActions(r.actions); err != nil {
 		return r, err
 	}
@@ -83,6 +83,21 @@ func (a *tableAlterer) followParent(parent *tableAlterer, r recursion) (recursio
 	return r, a.inheritParts(old, next)
 }
 
+// withTriggerNames returns a copy of actions in which ENABLE and DISABLE TRIGGER name the triggers of parent, instead of ALL or USER.
+func withTriggerNames(parent *catalog.Table, actions []ast.AlterAction) (list []ast.AlterAction) {
+	for _, action := range actions {
+		all, ok := action.(*ast.SetTriggers)
+		if !ok || all.Name != "" {
+			list = append(list, action)
+			continue
+		}
+		for _, g := range parent.Triggers {
+			list = append(list, &ast.SetTriggers{Name: g.Name, Disable: all.Disable})
+		}
+	}
+	return list
+}
+
 // repeats reports whether an action on the parent table also applies to this one.
 func (a *tableAlterer) repeats(parent *catalog.Table, action ast.AlterAction) bool {
 	hasColumn := func(name ast.Ident) bool { return subtable.InheritsColumn(parent, name.Name) }
@@ -91,6 +106,8 @@ func (a *tableAlterer) repeats(parent *catalog.Table, action ast.AlterAction) bo
 		return hasColumn(x.Name) && !a.table.Columns[a.findColumn(x.Name.Name)].Redeclared
 	case *ast.RenameColumn:
 		return hasColumn(x.From)
+	case *ast.SetTriggers:
+		return subtable.InheritedTrigger(parent, x.Name) != nil
 	case *ast.AlterColumn:
 		return hasColumn(x.Name) && x.Change != ast.AddIdentity && x.Change != ast.SetIdentity && x.Change != ast.DropIdentity
 	case *ast.RenameConstraint:
@@ -259,15 +276,26 @@ func (d *tableBuilder) inheritForeignKeys(parent *catalog.Table) {
 
 // inheritTriggers drops, adds and replaces row triggers as the parent has. old is as for inheritParts.
 func (a *tableAlterer) inheritTriggers(old, next *catalog.Table) (err error) {
+	renamed := ""
 	for _, g := range slices.Clone(a.table.Triggers) {
-		if subtable.InheritedTrigger(old, g.Name) != nil && subtable.InheritedTrigger(next, g.Name) == nil {
+		was := subtable.InheritedTrigger(old, g.Name)
+		if was == nil || subtable.InheritedTrigger(next, g.Name) != nil {
+			continue
+		}
+		i := slices.IndexFunc(next.Triggers, func(now catalog.Trigger) bool { return now.Number == was.Number })
+		if i < 0 {
 			a.removeTrigger(g.Name)
+			continue
+		}
+		renamed = next.Triggers[i].Name
+		if err := a.setTriggerName(g.Name, renamed); err != nil {
+			return err
 		}
 	}
 	columns := subtable.Columns(next, a.table)
 	for _, g := range next.Triggers {
 		was := subtable.InheritedTrigger(old, g.Name)
-		if !g.Row || was != nil && reflect.DeepEqual(*was, g) {
+		if !g.Row || g.Name == renamed || was != nil && reflect.DeepEqual(*was, g) {
 			continue
 		}
 		if at, found := a.table.Trigger(g.Name); found && was != nil {

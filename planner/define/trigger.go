@@ -253,13 +253,23 @@ func (b *binder) renameTrigger(ctx context.Context, s *ast.RenameTrigger) (*plan
 		return nil, pgerror.New(pgerror.FeatureNotSupported, "cannot rename trigger %q on table %q", g.Name, t.Name).
 			WithHint("Rename the trigger on the partitioned table %q instead.", parent.Name)
 	}
-	if _, taken := t.Trigger(s.To.Name); s.To.Name != g.Name && (taken || g.Constraint && hasConstraint(t, s.To.Name)) {
-		return nil, b.Privileges.ErrorOr(triggerExists(s.To.Name, t))
+	if err := a.setTriggerName(g.Name, s.To.Name); err != nil {
+		return nil, err
 	}
-	a.renameComments(catalog.TriggerComment, g.Name, s.To.Name)
-	g.Name, a.changed = s.To.Name, true
-	slices.SortFunc(a.table.Triggers, func(x, y catalog.Trigger) int { return strings.Compare(x.Name, y.Name) })
 	return &plan.Plan{Tag: "ALTER TRIGGER", Root: a.plan}, a.finishWithSubtables(ctx, recursion{})
+}
+
+// setTriggerName renames an existing trigger.
+func (a *tableAlterer) setTriggerName(from, to string) error {
+	t := a.table
+	at, _ := t.Trigger(from)
+	if _, taken := t.Trigger(to); to != from && (taken || t.Triggers[at].Constraint && hasConstraint(t, to)) {
+		return a.binder.Privileges.ErrorOr(triggerExists(to, t))
+	}
+	a.renameComments(catalog.TriggerComment, from, to)
+	t.Triggers[at].Name, a.changed = to, true
+	slices.SortFunc(t.Triggers, func(x, y catalog.Trigger) int { return strings.Compare(x.Name, y.Name) })
+	return nil
 }
 
 // dropTrigger binds DROP TRIGGER.
@@ -322,6 +332,7 @@ func (a *tableAlterer) setTriggers(x *ast.SetTriggers) error {
 			g.Mode, a.changed = mode, true
 		}
 	}
+	a.changed = a.changed || a.table.Division != nil // the subtables may be in another state
 	switch {
 	case x.Name != "":
 		_, err := a.existingTrigger(x.Name)
