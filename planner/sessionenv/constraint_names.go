@@ -1,6 +1,7 @@
 package sessionenv
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -9,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/pgcatalog"
+	"github.com/ssmr/ssmr/planner/subtable"
 )
 
 // NamedConstraint is a constraint that matches a name in SET CONSTRAINTS.
@@ -34,7 +36,7 @@ func (r *Names) ConstraintsNamed(n ast.TableName) (list []NamedConstraint, err e
 	}
 	for _, schema := range schemas {
 		for _, t := range snap.TablesWithConstraint(catalog.QualifiedName{Schema: schema, Name: n.Name}) {
-			list = append(list, constraintsOf(t, n.Name)...)
+			list = append(list, constraintsBelow(snap, t, n.Name)...)
 		}
 		for _, d := range snap.DefinitionsIn(schema) {
 			if d.Domain != nil && slices.ContainsFunc(d.Domain.Checks, func(c catalog.CheckConstraint) bool { return c.Name == n.Name }) {
@@ -46,6 +48,24 @@ func (r *Names) ConstraintsNamed(n ast.TableName) (list []NamedConstraint, err e
 		}
 	}
 	return nil, pgerror.New(pgerror.UndefinedObject, "constraint \"%s\" does not exist", n.Name)
+}
+
+// constraintsBelow is like constraintsOf, but includes the constraints that implement the named one in the subtables.
+func constraintsBelow(snap *catalog.Snapshot, t *catalog.Table, name string) []NamedConstraint {
+	list := constraintsOf(t, name)
+	if t.Division == nil {
+		return list
+	}
+	for _, sub := range snap.Subtables(t) {
+		match := cmp.Or(subtable.MatchIndexes(t, sub)[name], subtable.MatchForeignKeys(t, sub)[name])
+		if subtable.InheritedTrigger(t, name) != nil {
+			match = name
+		}
+		if match != "" {
+			list = append(list, constraintsBelow(snap, sub, match)...)
+		}
+	}
+	return list
 }
 
 func constraintsOf(t *catalog.Table, name string) (list []NamedConstraint) {
