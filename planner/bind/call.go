@@ -256,6 +256,9 @@ func (b *ExprBinder) cast(e *ast.Cast, p *ClauseContext) (expr.Expr, error) {
 	if domain != nil {
 		expr.MarkDomainParam(x)
 	}
+	if x, err = b.ancestorRow(x, t); err != nil {
+		return nil, err
+	}
 	if x, err = castTo(x, t, e, e.X); err != nil {
 		return nil, err
 	}

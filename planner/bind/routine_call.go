@@ -93,7 +93,17 @@ func (b *ExprBinder) resolveFunction(e *ast.Call, matches []routineMatch, p *Cla
 	if err != nil {
 		return nil, nil, err
 	}
-	switch choice := b.chooseRoutine(e, args, matches, p); {
+	choice := b.chooseRoutine(e, args, matches, p)
+	if choice == expr.NoCandidate {
+		converted, err := b.withAncestorRows(args, matches)
+		if err != nil {
+			return nil, nil, err
+		}
+		if other := b.chooseRoutine(e, converted, matches, p); other >= 0 {
+			return &matches[other], converted, nil
+		}
+	}
+	switch {
 	case choice >= 0:
 		return &matches[choice], args, nil
 	case choice == expr.NoCandidate && len(matches) == 1 && onlyUnknown(args): // binding reports the undetermined polymorphic type
