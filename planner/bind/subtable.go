@@ -248,7 +248,7 @@ func (b *queryBinder) expand(x *expansion, tables []*catalog.Table) error {
 		stored = append(stored, x.layoutOf(t))
 		branches = append(branches, b.selectFrom(x, stored[len(stored)-1], filter))
 	}
-	q := b.unionOf(branches)
+	q := b.unionOfSubtables(x.tree, tables, branches)
 	switch from := q.From.(type) {
 	case *logical.Table:
 		from.Lock = x.named.Lock
@@ -265,13 +265,49 @@ func (b *queryBinder) expand(x *expansion, tables []*catalog.Table) error {
 	return nil
 }
 
-// unionOf returns the UNION ALL of the branches, as a balanced tree.
-func (b *queryBinder) unionOf(branches []*logical.Select) *logical.Select {
+// unionOfSubtables returns the UNION ALL of the branches, which read the given result of pruning. If the tree is divided by ranges
+// of a column, the unions between those ranges record that. A query for the first rows then need not read the later ranges.
+func (b *queryBinder) unionOfSubtables(tree *subtable.Node, tables []*catalog.Table, branches []*logical.Select) *logical.Select {
+	d := tree.Table.Division
+	if d == nil || d.Strategy != catalog.ByRange || len(d.Keys) > 1 || d.Keys[0].Column < 0 {
+		return b.unionOf(branches, nil)
+	}
+	rangeOf := func(i int) *catalog.Table { // nil for the default subtable and for the divided table
+		lineage := b.config.Catalog.Lineage(tables[i])
+		if at := slices.IndexFunc(lineage, func(t *catalog.Table) bool { return t.OID == tree.Table.OID }); at > 0 && !lineage[at-1].Subtable.Bound.Default {
+			return lineage[at-1]
+		}
+		return nil
+	}
+	var ranges []*logical.Select
+	start := 0
+	for start < len(tables) && rangeOf(start) != nil {
+		end := start + 1
+		for end < len(tables) && rangeOf(end) == rangeOf(start) {
+			end++
+		}
+		ranges = append(ranges, b.unionOf(branches[start:end], nil))
+		start = end
+	}
+	if len(ranges) < 2 {
+		return b.unionOf(branches, nil)
+	}
+	// The remaining tables are read in any case. That also reveals a subtable that is newer than the plan.
+	all := []*logical.Select{b.unionOf(ranges, &d.Keys[0].Column)}
+	if start < len(tables) {
+		all = append(all, b.unionOf(branches[start:], nil))
+	}
+	return b.unionOf(all, nil)
+}
+
+// unionOf returns the UNION ALL of the branches, as a balanced tree. ascending is as in logical.SetOperation.
+func (b *queryBinder) unionOf(branches []*logical.Select, ascending *int) *logical.Select {
 	if len(branches) == 1 {
 		return branches[0]
 	}
 	half, columns := len(branches)/2, branches[0].Output
-	union := &logical.SetOperation{Op: plan.Union, All: true, Left: b.unionOf(branches[:half]), Right: b.unionOf(branches[half:])}
+	union := &logical.SetOperation{Op: plan.Union, All: true, Ascending: ascending,
+		Left: b.unionOf(branches[:half], ascending), Right: b.unionOf(branches[half:], ascending)}
 	union.Base = b.optimizer.NewColumnIDs(len(columns))
 	q := &logical.Select{From: union}
 	for i, c := range columns {

@@ -50,6 +50,9 @@ type SetOperation struct {
 	// Locks is set for a union of subtables whose rows must be locked. The branches take no locks, because only the query knows
 	// which rows it keeps.
 	Locks *SubtableLocks
+	// Ascending, if not nil, is the position of a column that is never NULL, and that is smaller in each row of Left than in any row of
+	// Right.
+	Ascending *int
 }
 
 // SubtableLocks identifies the stored row behind each row of a union of subtables.

@@ -25,8 +25,11 @@ func (p *Planner) planDerivedTable(r *logical.Subquery, conds []condition) (plan
 
 // setOperation plans UNION, INTERSECT or EXCEPT. The goal may be nil.
 func (p *Planner) setOperation(r *logical.SetOperation, goal *logical.Goal) (plan.Stage, error) {
-	if goal != nil && len(goal.Order) > 0 && isMergeable(r) {
-		return p.mergeUnion(r, goal)
+	if goal != nil && isMergeable(r) {
+		return p.mergeUnion(r, goal.Order, goal)
+	}
+	if order := sequentialOrder(r); order != nil {
+		return p.mergeUnion(r, order, nil)
 	}
 	left, err := p.Query(r.Left)
 	if err != nil {

@@ -1,6 +1,8 @@
 package optimize
 
 import (
+	"slices"
+
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/logical"
@@ -10,10 +12,12 @@ import (
 // If a join or a filter may discard rows of a UNION ALL, its branches cannot get a limit (limit_pushdown.go). They get the
 // row goal instead, and their rows are merged in order.
 
-// isMergeable reports whether r is a UNION ALL that can be read lazily, and whose branches are not already limited.
+// isMergeable reports whether r is a UNION ALL that can be read lazily, and whose branches are not already limited. The rows of
+// subtables are locked above their union, so that does not matter.
 func isMergeable(r logical.Relation) bool {
 	set, ok := r.(*logical.SetOperation)
-	return ok && isUnionAll(set) && (set.Left.Limit == nil || set.Right.Limit == nil) && !hasSideEffects(set)
+	return ok && isUnionAll(set) && (set.Left.Limit == nil || set.Right.Limit == nil) &&
+		!hasVolatileQuery(set) && !locksRows(set.Left.From) && !locksRows(set.Right.From)
 }
 
 // unionAsDriver returns how to read the union l lazily. It returns nil if the joins are likely to need most of its rows.
@@ -58,8 +62,9 @@ func (j *joinPlanner) rowsPerKeyValue(r *logical.SetOperation, column int) (rows
 	return rows
 }
 
-// mergeUnion plans a UNION ALL that returns its rows in the order of the goal, unless both branches would need a full sort.
-func (p *Planner) mergeUnion(r *logical.SetOperation, goal *logical.Goal) (plan.Stage, error) {
+// mergeUnion plans a UNION ALL whose rows are wanted in the given order. It returns them so, unless both branches would need a full
+// sort. The goal may be nil.
+func (p *Planner) mergeUnion(r *logical.SetOperation, keys []logical.SortKey, goal *logical.Goal) (plan.Stage, error) {
 	left, err := p.Query(withGoal(r.Left, goal))
 	if err != nil {
 		return nil, err
@@ -69,12 +74,30 @@ func (p *Planner) mergeUnion(r *logical.SetOperation, goal *logical.Goal) (plan.
 		return nil, err
 	}
 	var order []command.SortKey
-	for _, k := range goal.Order {
+	for _, k := range keys {
 		order = append(order, command.SortKey{Column: k.Column, Descending: k.Descending, NullsFirst: k.NullsFirst})
 	}
 	s := &plan.SetOperation{Op: plan.Union, All: true, Left: left, Right: right}
-	if orderingOf(left).presorted(order) > 0 || orderingOf(right).presorted(order) > 0 {
+	if len(order) == 0 {
+		return s, nil
+	}
+	s.Sequential = r.Ascending != nil && *r.Ascending == order[0].Column
+	if s.Sequential && order[0].Descending {
+		left, right = right, left
+	}
+	if s.Sequential || orderingOf(left).presorted(order) > 0 || orderingOf(right).presorted(order) > 0 {
 		s.Left, s.Right, s.Order = sorted(left, order, nil), sorted(right, order, nil), order
 	}
 	return s, nil
+}
+
+// sequentialOrder returns the order that pushLimit has given to both branches of r, if it starts with r.Ascending. Otherwise it
+// returns nil.
+func sequentialOrder(r *logical.SetOperation) []logical.SortKey {
+	order := r.Left.Order
+	isExpr := func(k logical.SortKey) bool { return k.Column < 0 }
+	if r.Ascending == nil || len(order) == 0 || order[0].Column != *r.Ascending || slices.ContainsFunc(order, isExpr) || !slices.Equal(order, r.Right.Order) {
+		return nil
+	}
+	return order
 }

@@ -94,20 +94,28 @@ func (p *pipelineBuilder) aggregate() {
 	if p.scan != nil && (p.scan.Lock != nil || p.scan.Joined != nil || !p.optimizeMinMax(stage)) {
 		if p.scan.Lock == nil && mergeable(q.Aggregates) { // locked rows must reach the coordinator individually
 			stage.Partial, stage.Groups = true, nil
-			p.scan.Program.GroupBy, p.scan.Program.Aggregates = q.Groups, q.Aggregates
-			p.scan.Columns = len(q.Groups)
-			for _, a := range q.Aggregates {
-				p.scan.Columns += a.PartialWidth()
-			}
+			aggregateInScan(p.scan, q.Groups, q.Aggregates)
 		} else {
 			p.projectAggregateInputs(stage)
 		}
 	}
-	if p.scan == nil && q.Sets == nil && len(q.Groups) > 0 {
+	if union := p.partialUnion(); union != nil {
+		p.stage = union
+		stage.Partial, stage.Groups = true, nil
+	} else if p.scan == nil && q.Sets == nil && len(q.Groups) > 0 {
 		stage.Presorted = orderingOf(p.stage).groupingPrefix(q.Groups)
 	}
 	stage.Input = p.stage
 	p.stage, p.scan = stage, nil
+}
+
+// aggregateInScan makes a scan return the keys of groups, and the partial states of their aggregates.
+func aggregateInScan(s *plan.Scan, groups []expr.Expr, calls []*expr.Aggregate) {
+	s.Program.Project, s.Program.GroupBy, s.Program.Aggregates = nil, groups, calls
+	s.Columns = len(groups)
+	for _, a := range calls {
+		s.Columns += a.PartialWidth()
+	}
 }
 
 func mergeable(calls []*expr.Aggregate) bool {

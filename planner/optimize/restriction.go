@@ -259,6 +259,10 @@ func (r *restriction) planInner(firstRowOnly bool) (*subplan, error) {
 	right.filterable = nil
 	if scan, ok := right.stage.(*plan.Scan); ok && firstRowOnly && tableOf(r.inner) != nil && scan.Lock == nil {
 		scan.Limit = &plan.Limit{Count: oneRow()}
+	} else if !ok && firstRowOnly {
+		for _, b := range r.planner.unionBranches(right.stage, nil) {
+			b.scan.Limit = &plan.Limit{Count: oneRow()}
+		}
 	}
 	return right, nil
 }

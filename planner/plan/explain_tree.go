@@ -270,7 +270,7 @@ func (x *explainer) setOperation(s *SetOperation) *explainNode {
 	left, right := x.stage(s.Left), x.stage(s.Right)
 	n := parentNode("Append", s, left, right)
 	n.rows = left.rows + right.rows
-	if s.Order != nil {
+	if s.Order != nil && !s.Sequential {
 		n.kind = "Merge Append"
 		n.addField("Sort Key", orderKeys(s.Order, s))
 	}

@@ -25,6 +25,8 @@ type SetOperation struct {
 	Left, Right Stage
 	// Order may be set for UNION ALL. Both inputs are then in that order, and are merged.
 	Order []command.SortKey
+	// Sequential means that all rows of Left precede those of Right in that order. Right is then read only after Left.
+	Sequential bool
 }
 
 // SharedScan reads the rows of Plan.Shared[Number]. That query runs once, only as far as it is read, and its rows

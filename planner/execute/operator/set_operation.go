@@ -51,7 +51,7 @@ func (r *Runtime) openSetOperation(s *plan.SetOperation) (Rows, error) {
 		e.known = hashTable{run: r, memory: &e.memory, keys: s.Width()}
 		return e, nil
 	}
-	if s.Order != nil {
+	if s.Order != nil && !s.Sequential {
 		return r.Merge([]Rows{left, right}, s.Order), nil
 	}
 	both := Concat(left, right)

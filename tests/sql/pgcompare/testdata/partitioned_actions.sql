@@ -124,4 +124,11 @@ SELECT note FROM event WHERE at > 17 ORDER BY at, kind DESC LIMIT 7 FOR UPDATE S
 SELECT at FROM event ORDER BY kind DESC, at LIMIT 3;
 SELECT min(at), max(at) FROM event WHERE at BETWEEN 12 AND 27;
 SELECT max(at) FROM event WHERE at < 45;
+
+-- The partitions aggregate each subtable.
+SELECT count(*), count(at), sum(kind), avg(at), min(note), bool_or(at IS NULL), count(*) FILTER (WHERE kind > 50) FROM event;
+SELECT count(*), sum(kind) FROM event WHERE kind < 0;
+SELECT tableoid::regclass, kind % 2, count(*), max(at) FROM event GROUP BY ROLLUP (1, 2) HAVING count(*) > 5 ORDER BY 1, 2;
+SELECT at / 10 FROM event GROUP BY 1 ORDER BY 1;
+SELECT n, (SELECT count(*) FROM event WHERE kind = n), EXISTS (SELECT FROM event WHERE kind = n) FROM generate_series(104, 116, 3) n;
 DROP TABLE event;
