@@ -6,8 +6,8 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/privilege"
 )
 
-// Column privileges (RequiredPrivilege.Columns, Entry.Columns) identify a column by PostgreSQL's attribute number
-// minus one. For user columns that is the index in Table.Columns. System columns have negative indexes.
+// Column privileges (RequiredPrivilege.Columns, Entry.Columns) identify a column by its index in Table.Columns.
+// The index of a system column is PostgreSQL's attribute number minus one, which is negative.
 const (
 	// NoColumn is a column index that refers to no column.
 	NoColumn = -1

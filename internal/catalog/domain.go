@@ -100,10 +100,10 @@ func (d *ColumnDomain) CheckedOnce() bool {
 	return d != nil && slices.ContainsFunc(d.Checks, CheckConstraint.CheckedOnce)
 }
 
-// ColumnOf returns the column with the given table OID and attribute number, or nil if there is none.
-func (s *Snapshot) ColumnOf(table object.OID, attribute int) *Column {
-	if t := s.TableByOID(table); t != nil && attribute > 0 && attribute <= len(t.Columns) {
-		return &t.Columns[attribute-1]
+// ColumnOf returns the column of a table at a position, which is its index plus one. It returns nil if there is none.
+func (s *Snapshot) ColumnOf(table object.OID, position int) *Column {
+	if t := s.TableByOID(table); t != nil && position > 0 && position <= len(t.Columns) {
+		return &t.Columns[position-1]
 	}
 	return nil
 }

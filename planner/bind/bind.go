@@ -265,6 +265,10 @@ func (b *Binder) finish(p *plan.Plan) error {
 	if err := b.builder.build(p, len(params.Types())); err != nil {
 		return err
 	}
+	for i := range p.Columns {
+		c := &p.Columns[i]
+		c.Attribute = uint16(b.Config.Catalog.AttributeNumber(object.OID(c.Table), int(c.Position)))
+	}
 	p.Params, p.ParamContextTypes, p.ParamInputTypes = params.Types(), params.TypesWithModifiers(), params.Inputs()
 	if e, ok := p.Root.(*plan.Explain); ok {
 		e.Plan.Params = p.Params

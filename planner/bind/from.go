@@ -270,7 +270,7 @@ func (b *queryBinder) queryRelation(name string, q *boundQuery) (*scopeRelation,
 	first := b.optimizer.NewColumnIDs(len(q.columns) + 1) // the extra column is for isNullExtended
 	for i, c := range q.columns {
 		r.columns = append(r.columns, scopeColumn{name: c.Name, typ: c.Type, index: first + i, derived: true, known: q.domains.At(i),
-			table: object.OID(c.Table), attr: c.Attribute, collation: derivationAt(q.collations, i).asColumn(), fromXmin: slices.Contains(q.fromXmin, i)})
+			table: object.OID(c.Table), attr: c.Position, collation: derivationAt(q.collations, i).asColumn(), fromXmin: slices.Contains(q.fromXmin, i)})
 	}
 	return r, first
 }

@@ -144,7 +144,7 @@ func (b *queryBinder) satisfiesDomains(q *boundQuery, r *catalog.Routine, t datu
 		if d.IsZero() || d.Equal(q.domains.At(i)) {
 			continue
 		}
-		source := b.config.Catalog.ColumnOf(object.OID(q.columns[i].Table), int(q.columns[i].Attribute))
+		source := b.config.Catalog.ColumnOf(object.OID(q.columns[i].Table), int(q.columns[i].Position))
 		if source == nil || !d.Equal(checked.OfColumn(source.Domain)) {
 			return false
 		}

@@ -68,7 +68,7 @@ type scopeColumn struct {
 	hidden    bool      // omitted from the expansion of *
 	merged    bool      // merged by JOIN ... USING; needs a table qualifier
 	table     object.OID
-	attr      uint16         // 1-based attribute number; 0 for a system column
+	attr      uint16         // index into the table's columns plus one; 0 for a system column
 	relation  *scopeRelation // the owning relation, for a table or view column
 	// requirements lists the privileges needed to read the column, if it belongs to a view that the statement
 	// writes through.

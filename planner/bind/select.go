@@ -307,7 +307,7 @@ func resolveItems(sel *selectBuilder, targets []datum.Type) error {
 func resultColumns(items []outputColumn) []session.Column {
 	columns := make([]session.Column, len(items))
 	for i, it := range items {
-		columns[i] = session.Column{Name: it.name, Type: it.x.Type(), Table: uint32(it.table), Attribute: it.attr}
+		columns[i] = session.Column{Name: it.name, Type: it.x.Type(), Table: uint32(it.table), Position: it.attr}
 	}
 	return columns
 }

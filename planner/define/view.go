@@ -219,7 +219,7 @@ func (d *tableBuilder) addQueryColumn(c bind.QueryColumn) error {
 func (d *tableBuilder) inheritDomainAndCollation(i int, of bind.QueryColumn) error {
 	c, snap := &d.table.Columns[i], d.binder.Config.Catalog
 	c.Domain = nil
-	if from := snap.ColumnOf(object.OID(of.Table), int(of.Attribute)); from != nil && from.Type == c.Type {
+	if from := snap.ColumnOf(object.OID(of.Table), int(of.Position)); from != nil && from.Type == c.Type {
 		c.Domain = from.Domain
 	}
 	if def := snap.Definitions.Get(of.Domain.OID); def != nil && c.Domain == nil && !d.table.IsView() {

@@ -205,7 +205,7 @@ func withConstraint(schemaColumns ...string) func(*rowEmitter) []*classRow {
 
 // notNullConstraintName returns the name that information_schema gives the NOT NULL constraint of a column.
 func notNullConstraintName(t *catalog.Table, column int) string {
-	return strconv.Itoa(int(t.Schema)) + "_" + strconv.Itoa(int(t.OID)) + "_" + strconv.Itoa(column+1) + "_not_null"
+	return strconv.Itoa(int(t.Schema)) + "_" + strconv.Itoa(int(t.OID)) + "_" + strconv.Itoa(t.AttributeNumber(column)) + "_not_null"
 }
 
 // notNullConstraintTable returns the table's OID in a result of notNullConstraintName, or 0 for other names.

@@ -166,6 +166,7 @@ func (s *Source) acl(l privilege.ACL) datum.Datum {
 // attribute describes a column of a relation for pg_attribute.
 type attribute struct {
 	number     int
+	column     int // index into the columns of a table, view or system relation
 	name       string
 	typ        datum.Type
 	domain     object.OID // 0 if the type is not a domain
@@ -186,7 +187,7 @@ func (s *Source) columnsOf(c *classRow) []attribute {
 		var list []attribute
 		for i, x := range c.system.Columns {
 			if !x.Hidden {
-				list = append(list, attribute{number: i + 1, name: x.Name, typ: x.Type, notNull: c.system.notNull[i]})
+				list = append(list, attribute{number: i + 1, column: i, name: x.Name, typ: x.Type, notNull: c.system.notNull[i]})
 			}
 		}
 		return list
@@ -252,15 +253,16 @@ func (s *Source) tableColumns(t *catalog.Table) []attribute {
 	list := make([]attribute, 0, len(t.Columns))
 	for i := range t.Columns {
 		c := &t.Columns[i]
-		if c.Hidden && !slices.ContainsFunc(t.Columns[i+1:], func(c catalog.Column) bool { return !c.Hidden }) {
+		if c.Hidden {
 			continue
 		}
-		x := plainColumn(i+1, c) // pg_dump requires consecutive attribute numbers
-		x.notNull, x.dropped = c.NotNull, c.Dropped || c.Hidden
-		x.hasDefault, x.missing, x.acl, x.generated = hasDefault(c), c.Missing != nil, grants[i], c.Generated != nil && !c.Hidden
+		x := plainColumn(t.AttributeNumber(i), c)
+		x.column = i
+		x.notNull, x.dropped = c.NotNull, c.Dropped
+		x.hasDefault, x.missing, x.acl, x.generated = hasDefault(c), c.Missing != nil, grants[i], c.Generated != nil
 		switch {
 		case x.dropped:
-			x.name, x.typ, x.notNull, x.hasDefault = fmt.Sprintf("........pg.dropped.%d........", i+1), datum.Type{Mod: -1}, false, false
+			x.name, x.typ, x.notNull, x.hasDefault = fmt.Sprintf("........pg.dropped.%d........", x.number), datum.Type{Mod: -1}, false, false
 		case c.Identity && c.Always:
 			x.identity = "a"
 		case c.Identity:
@@ -300,7 +302,7 @@ func pgAttribute(r *rowEmitter) {
 			r.set("attisdropped", datum.NewBool(a.dropped))
 			r.set("attislocal", yes)
 			if c.kind == tableKind && c.table != nil && c.table.Subtable != nil && subtable.InheritsColumn(r.ParentOf(c.table), a.name) {
-				r.set("attislocal", datum.NewBool(c.table.Columns[a.number-1].Redeclared))
+				r.set("attislocal", datum.NewBool(c.table.Columns[a.column].Redeclared))
 				r.set("attinhcount", integer(1))
 			}
 			if t := r.typeRow(a.typ.OID); t != nil {
@@ -337,12 +339,12 @@ func pgAttrdef(r *rowEmitter) {
 			continue
 		}
 		for i := range c.table.Columns {
-			if !hasDefault(&c.table.Columns[i]) || r.rejects("adnum", integer(i+1)) {
+			if !hasDefault(&c.table.Columns[i]) || r.rejects("adnum", integer(c.table.AttributeNumber(i))) {
 				continue
 			}
 			r.set("oid", integer(partOID(c.table, firstDefault+subobjectNumber(i))))
 			r.set("adrelid", integer(c.oid))
-			r.set("adnum", integer(i+1))
+			r.set("adnum", integer(c.table.AttributeNumber(i)))
 			r.set("adbin", text(r.defaultOf(c.table, i)))
 			if !r.emit() {
 				return

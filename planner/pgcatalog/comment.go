@@ -113,7 +113,8 @@ func (s *Source) commentOf(e *catalog.Entry, c *catalog.Comment) (x comment, ok 
 	t := table.table
 	switch c.Target {
 	case catalog.ColumnComment:
-		return x, c.Column <= len(t.Columns) && !t.Columns[c.Column-1].Dropped
+		x.column = t.AttributeNumber(c.Column - 1)
+		return x, x.column != 0 && !t.Columns[c.Column-1].Dropped
 	case catalog.ConstraintComment:
 		x.class, x.object = constraintRelation, s.constraintNamed(t, c.Name)
 	case catalog.IndexComment:

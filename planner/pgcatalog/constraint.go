@@ -162,7 +162,7 @@ func constraintsOf(s *catalog.Snapshot, t *catalog.Table) iter.Seq2[uint32, stri
 func (r *rowEmitter) setTableConstraint(t *catalog.Table, p subobjectNumber, name, kind string, columns []int) {
 	r.setConstraint(partOID(t, p), t.Schema, name, kind)
 	r.set("conrelid", integer(t.OID))
-	r.set("conkey", attnumArray(columns))
+	r.set("conkey", attnumArray(t, columns))
 	r.setInheritedConstraint(t, name)
 }
 
@@ -178,13 +178,18 @@ func (r *rowEmitter) setConstraint(oid uint32, schema object.OID, name, kind str
 	}
 }
 
-// attnumArray converts 0-based column indexes to an array of attribute numbers.
-func attnumArray(columns []int) datum.Datum {
+// attributeNumbers converts indexes into t.Columns to attribute numbers.
+func attributeNumbers(t *catalog.Table, columns []int) []datum.Datum {
 	list := make([]datum.Datum, len(columns))
 	for i, c := range columns {
-		list[i] = integer(c + 1)
+		list[i] = integer(t.AttributeNumber(c))
 	}
-	return datum.NewArray(datum.Int2, list)
+	return list
+}
+
+// attnumArray returns attributeNumbers as an array.
+func attnumArray(t *catalog.Table, columns []int) datum.Datum {
+	return datum.NewArray(datum.Int2, attributeNumbers(t, columns))
 }
 
 // operatorClass returns the OID of the operator class for an index key of type t. It tries the named class first,

@@ -30,7 +30,7 @@ const (
 )
 
 // dependency is a row of pg_depend. It identifies the dependent object, the referenced object and the dependency
-// type.
+// type. A column is given by its index plus one, which is converted to an attribute number when the row is emitted.
 type dependency struct {
 	class, object uint32
 	column        int
@@ -216,10 +216,10 @@ func (r *rowEmitter) emitDependencies(list []dependency) bool {
 		}
 		r.set("classid", integer(d.class))
 		r.set("objid", integer(d.object))
-		r.set("objsubid", integer(d.column))
+		r.set("objsubid", integer(r.AttributeNumber(object.OID(d.object), d.column)))
 		r.set("refclassid", integer(d.onClass))
 		r.set("refobjid", integer(d.on))
-		r.set("refobjsubid", integer(d.onColumn))
+		r.set("refobjsubid", integer(r.AttributeNumber(object.OID(d.on), d.onColumn)))
 		r.set("deptype", text(d.kind))
 		if !r.emit() {
 			return false
@@ -265,11 +265,14 @@ func (s *Source) dependencies(t *catalog.Table) []dependency {
 	}
 	for i := range t.Columns {
 		c := &t.Columns[i]
+		if c.Hidden {
+			continue
+		}
 		declared := c.Type
 		if c.Domain != nil {
 			declared = c.Domain.Type()
 		}
-		if !c.Dropped && !c.IndexValue && s.Type(declared) != nil {
+		if !c.Dropped && s.Type(declared) != nil {
 			list = append(list, dependency{classRelation, table, i + 1, typeRelation, declared.OID, 0, "n"})
 		}
 		if !c.Dropped && c.UserCollation != 0 {

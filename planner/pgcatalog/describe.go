@@ -182,7 +182,7 @@ func (s *Source) identifyPart(relation, oid uint32) objectIdentity {
 	c, p, name := s.class(uint32(t.OID)), subobjectNumber(oid-partOID(t, 0)), ""
 	switch column := int(p - firstDefault); {
 	case relation == attrdefRelation && p >= firstDefault && column < len(t.Columns) && s.defaultOf(t, column) != "":
-		of := s.identifyClass(c, column+1)
+		of := s.identifyClass(c, t.AttributeNumber(column))
 		x.identity, x.description = "for "+of.identity, "default value for "+of.description
 		return x
 	case relation == rewriteRelation && p == viewRule && t.View != nil:

@@ -25,13 +25,13 @@ func (s *Source) exclusionDefinition(t *catalog.Table, x *catalog.Index, pretty 
 }
 
 // setExclusion sets the columns of pg_constraint in which an exclusion constraint differs from a unique one.
-func (r *rowEmitter) setExclusion(x *catalog.Index) {
+func (r *rowEmitter) setExclusion(t *catalog.Table, x *catalog.Index) {
 	columns, operators := make([]int, len(x.Keys)), make([]datum.Datum, len(x.Keys))
 	for i, k := range x.Keys {
 		columns[i], operators[i] = k.Column, integer(builtinOperatorOID(k.Excludes, k.Type))
 	}
 	r.set("contype", text("x"))
-	r.set("conkey", attnumArray(columns))
+	r.set("conkey", attnumArray(t, columns))
 	r.set("conexclop", datum.NewArray(datum.OID, operators))
 }
 

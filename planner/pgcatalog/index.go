@@ -89,7 +89,7 @@ func pgIndex(r *rowEmitter) {
 			if k.Value != nil {
 				values = append(values, r.encodedExprText(k.Value.Expr, false))
 			}
-			keys = append(keys, integer(k.Column+1))
+			keys = append(keys, integer(c.table.AttributeNumber(k.Column)))
 			collation := builtinTypeRow(k.Type.OID).get("typcollation")
 			if declared := cmp.Or(keyCollation(&k), columnCollation(c.table, &k)); declared != 0 {
 				collation = integer(declared)
@@ -98,9 +98,7 @@ func pgIndex(r *rowEmitter) {
 			classes = append(classes, integer(r.keyClass(x.Method, k.Operators, k.Type)))
 			options = append(options, integer(option))
 		}
-		for _, i := range x.Include {
-			keys = append(keys, integer(i+1))
-		}
+		keys = append(keys, attributeNumbers(c.table, x.Include)...)
 		r.set("indkey", datum.NewCatalogVector(datum.Int2Vector, keys))
 		r.set("indcollation", datum.NewCatalogVector(datum.OIDVector, collations))
 		r.set("indclass", datum.NewCatalogVector(datum.OIDVector, classes))
@@ -320,7 +318,7 @@ func (r *rowEmitter) emitMultiRowConstraints(t *catalog.Table) (more bool) {
 		}
 		r.setTableConstraint(t, 0, x.Name, kind, x.Columns())
 		if x.IsExclusion() {
-			r.setExclusion(x)
+			r.setExclusion(t, x)
 		}
 		r.set("oid", integer(constraintOID(x)))
 		r.set("conindid", integer(x.OID))
@@ -339,11 +337,11 @@ func (r *rowEmitter) emitMultiRowConstraints(t *catalog.Table) (more bool) {
 		r.set("condeferrable", datum.NewBool(k.Deferrable))
 		r.set("condeferred", datum.NewBool(k.Deferred))
 		r.set("confrelid", integer(parent.OID))
-		r.set("confkey", attnumArray(k.ParentColumns))
+		r.set("confkey", attnumArray(parent, k.ParentColumns))
 		r.set("confupdtype", text(actionLetters[k.OnUpdate]))
 		r.set("confdeltype", text(actionLetters[k.OnDelete]))
 		if k.SetColumns != nil {
-			r.set("confdelsetcols", attnumArray(k.SetColumns))
+			r.set("confdelsetcols", attnumArray(t, k.SetColumns))
 		}
 		r.set("confmatchtype", text(map[bool]string{true: "f", false: "s"}[k.MatchFull]))
 		r.set("connoinherit", yes)

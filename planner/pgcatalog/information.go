@@ -102,7 +102,7 @@ func infoTables(r *rowEmitter) {
 func infoColumns(r *rowEmitter) {
 	for _, c := range r.accessibleRelations(tableKind, viewKind) {
 		for _, a := range r.columnsOf(c) {
-			if a.dropped || r.rejects("column_name", text(a.name)) || !r.hasAnyPrivilege(c, catalog.ColumnPrivileges, a.number-1) {
+			if a.dropped || r.rejects("column_name", text(a.name)) || !r.hasAnyPrivilege(c, catalog.ColumnPrivileges, a.column) {
 				continue
 			}
 			r.setRelationName("table", c)
@@ -115,7 +115,7 @@ func infoColumns(r *rowEmitter) {
 				if a.generated {
 					value = "generation_expression"
 				}
-				r.set(value, textOrNull(r.exprText(r.defaultOf(c.table, a.number-1), false)))
+				r.set(value, textOrNull(r.exprText(r.defaultOf(c.table, a.column), false)))
 			}
 			r.setTypeColumns(a.typ)
 			r.setCollationName(a.collation)
@@ -130,7 +130,7 @@ func infoColumns(r *rowEmitter) {
 				r.identity(c.table, a)
 			}
 			r.set("is_generated", text(map[bool]string{true: "ALWAYS", false: "NEVER"}[a.generated]))
-			r.set("is_updatable", yesOrNo(c.writable() && (c.kind == tableKind || slices.Contains(c.table.View.Writable, a.number-1))))
+			r.set("is_updatable", yesOrNo(c.writable() && (c.kind == tableKind || slices.Contains(c.table.View.Writable, a.column))))
 			if !r.emit() {
 				return
 			}
@@ -174,7 +174,7 @@ func integerText(n int64) datum.Datum { return text(strconv.FormatInt(n, 10)) }
 
 func (r *rowEmitter) identity(t *catalog.Table, a attribute) {
 	r.set("identity_generation", text(map[string]string{"a": "ALWAYS", "d": "BY DEFAULT"}[a.identity]))
-	d := r.SequenceOf(&t.Columns[a.number-1])
+	d := r.SequenceOf(&t.Columns[a.column])
 	if d == nil {
 		return
 	}

@@ -73,7 +73,7 @@ func infoViewColumnUsage(r *rowEmitter) {
 				continue
 			}
 			for _, a := range r.columnsOf(table) {
-				if !slices.Contains(n.Used, a.number-1) {
+				if !slices.Contains(n.Used, a.column) {
 					continue
 				}
 				r.setRelationName("view", c)

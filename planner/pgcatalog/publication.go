@@ -45,7 +45,7 @@ func pgPublicationRel(r *rowEmitter) {
 			r.set("oid", memberOID(d, i))
 			r.set("prpubid", integer(d.OID))
 			r.set("prrelid", integer(m.Table))
-			r.set("prattrs", attributeNumbers(m.Columns))
+			r.set("prattrs", attnumVector(r.TableByOID(m.Table), m.Columns))
 			if !r.emit() {
 				return
 			}
@@ -67,16 +67,12 @@ func pgPublicationNamespace(r *rowEmitter) {
 	}
 }
 
-// attributeNumbers returns a column list as an int2vector, or NULL if there is none.
-func attributeNumbers(columns []int) datum.Datum {
+// attnumVector returns a column list as an int2vector, or NULL if there is none.
+func attnumVector(t *catalog.Table, columns []int) datum.Datum {
 	if columns == nil {
 		return datum.Null
 	}
-	numbers := make([]datum.Datum, len(columns))
-	for i, c := range columns {
-		numbers[i] = integer(c + 1)
-	}
-	return datum.NewCatalogVector(datum.Int2Vector, numbers)
+	return datum.NewCatalogVector(datum.Int2Vector, attributeNumbers(t, columns))
 }
 
 // publishedTables returns all tables that a publication includes.
@@ -143,7 +139,7 @@ func pgPublicationTables(r *rowEmitter) {
 }
 
 // publicationTablesColumn returns the function that computes one output column of pg_get_publication_tables, as an array.
-func publicationTablesColumn(elem datum.Type, value func(catalog.PublishedTable) datum.Datum) catalogFunction {
+func publicationTablesColumn(elem datum.Type, value func(t *catalog.Table, columns []int) datum.Datum) catalogFunction {
 	return func(s *Source, a []datum.Datum) (datum.Datum, error) {
 		d := s.Publication(a[0].Text())
 		if d == nil {
@@ -151,7 +147,7 @@ func publicationTablesColumn(elem datum.Type, value func(catalog.PublishedTable)
 		}
 		var values []datum.Datum
 		for _, m := range s.publishedTables(d.Publication) {
-			values = append(values, value(m))
+			values = append(values, value(s.TableByOID(m.Table), m.Columns))
 		}
 		return datum.NewArray(elem, values), nil
 	}

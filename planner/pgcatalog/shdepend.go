@@ -35,7 +35,7 @@ func pgShdepend(r *rowEmitter) {
 			r.set("dbid", integer(database))
 			r.set("classid", integer(d.class))
 			r.set("objid", integer(d.object))
-			r.set("objsubid", integer(d.column))
+			r.set("objsubid", integer(r.AttributeNumber(object.OID(d.object), d.column)))
 			r.set("refclassid", integer(d.onClass))
 			r.set("refobjid", integer(d.on))
 			r.set("deptype", text(d.kind))

@@ -29,7 +29,7 @@ func pgStatisticExt(r *rowEmitter) {
 		if x.Target != nil {
 			r.set("stxstattarget", integer(*x.Target))
 		}
-		r.set("stxkeys", attributeNumbers(x.Columns))
+		r.set("stxkeys", attnumVector(r.TableByOID(x.Table), x.Columns))
 		r.set("stxkind", datum.NewArray(datum.QuotedChar, kinds))
 		if !r.emit() {
 			return

@@ -204,7 +204,7 @@ func pgPartitionedTable(r *rowEmitter) {
 			if declared := columnCollation(c.table, &k); declared != 0 {
 				collation = integer(declared)
 			}
-			columns, classes, collations = append(columns, integer(k.Column+1)), append(classes, integer(r.keyClass(method, k.Operators, k.Type))), append(collations, collation)
+			columns, classes, collations = append(columns, integer(c.table.AttributeNumber(k.Column))), append(classes, integer(r.keyClass(method, k.Operators, k.Type))), append(collations, collation)
 		}
 		r.set("partattrs", datum.NewCatalogVector(datum.Int2Vector, columns))
 		r.set("partclass", datum.NewCatalogVector(datum.OIDVector, classes))

@@ -86,11 +86,7 @@ func pgTrigger(r *rowEmitter) {
 			args = append(append(args, arg...), 0)
 		}
 		r.set("tgargs", datum.NewBytes(args))
-		columns := make([]datum.Datum, len(g.Columns))
-		for i, column := range g.Columns {
-			columns[i] = integer(column + 1)
-		}
-		r.set("tgattr", datum.NewCatalogVector(datum.Int2Vector, columns))
+		r.set("tgattr", datum.NewCatalogVector(datum.Int2Vector, attributeNumbers(c.table, g.Columns)))
 		if g.When != nil {
 			r.set("tgqual", text(r.triggerCondition(c.table, g, false)))
 		}

@@ -178,7 +178,8 @@ func (s *Source) ruleAction(view *catalog.Table) (string, error) {
 			return "", err
 		}
 		for i, c := range columns {
-			targets = append(targets, fmt.Sprintf("{TARGETENTRY :resno %d :ressortgroupref 0 :resorigtbl %d :resorigcol %d :resjunk false}", i+1, c.Table, c.Attribute))
+			targets = append(targets, fmt.Sprintf("{TARGETENTRY :resno %d :ressortgroupref 0 :resorigtbl %d :resorigcol %d :resjunk false}",
+				i+1, c.Table, s.AttributeNumber(object.OID(c.Table), int(c.Position))))
 		}
 	}
 	list := "<>"

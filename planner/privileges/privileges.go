@@ -240,11 +240,10 @@ func (q inquiry) privilegeNames(snap *catalog.Snapshot, function string, given [
 		switch oid := uint32(a.Int()); {
 		case i > 0: // a column number; args[0] is its table
 			t, err := q.names.FindTable(args[0])
-			column := int(a.Int()) - 1
-			if err != nil || column >= 0 && column < len(t.Columns) && (t.Columns[column].GroupCopy || t.Columns[column].IndexValue) { // pg_attribute shows it as dropped
+			if err != nil {
 				return nil, false
 			}
-			args[i] = t.PrivilegeColumnName(column)
+			args[i] = t.PrivilegeColumnName(t.ColumnIndex(int(a.Int())))
 		case function == "has_schema_privilege":
 			args[i] = snap.SchemaName(object.OID(oid))
 		case function == "has_database_privilege" && object.OID(oid) == snap.DatabaseOID():

@@ -123,9 +123,12 @@ type StatementText struct {
 type Column struct {
 	Name string
 	Type datum.Type
-	// Table (an OID) and Attribute (starting at 1) identify the source column. Both are 0 for computed values.
+	// Table (an OID) and Attribute (as in pg_attribute) identify the source column to the client. Both are 0 for computed values.
 	Table     uint32
 	Attribute uint16
+	// Position is the index into the columns of the table's descriptor plus one, so it also counts hidden columns. Attribute
+	// is derived from it when the plan is finished.
+	Position uint16
 	// Binary makes a simple query send the values in binary format. It is set for a BINARY cursor.
 	Binary bool
 }

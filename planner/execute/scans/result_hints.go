@@ -67,7 +67,7 @@ func (h *ResultHints) findColumns(sc *Scanner) {
 				h.columns = append(h.columns, hintedColumn{position, x.Entries, x.Keys[0].Type})
 			}
 		}
-		t, column := snap.TableByOID(object.OID(c.Table)), int(c.Attribute)-1
+		t, column := snap.TableByOID(object.OID(c.Table)), int(c.Position)-1
 		if t == nil {
 			continue
 		}
