@@ -488,6 +488,18 @@ func (e *MinMax) format(p *printer) {
 }
 
 func (e *In) format(p *printer) {
+	if p.definition && len(e.List) == 1 { // PostgreSQL stores a plain comparison
+		operator := "="
+		if e.Not {
+			operator = "<>"
+		}
+		p.open()
+		p.operand(e.Left, e)
+		p.put(" ", p.operator(operator, e.Eq), " ")
+		p.operand(e.List[0], e)
+		p.close()
+		return
+	}
 	if p.definition { // PostgreSQL stores IN as a comparison with an array
 		p.open()
 		p.operand(e.Left, e)

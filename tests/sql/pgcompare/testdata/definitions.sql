@@ -179,3 +179,7 @@ SELECT * FROM together;
 CREATE TABLE below_zero (a int DEFAULT -1, b bigint DEFAULT -5000000000, c numeric(5,2) DEFAULT -1.5, d float DEFAULT -2, e smallint DEFAULT 3);
 SELECT column_name, column_default FROM information_schema.columns WHERE table_name = 'below_zero' ORDER BY 1;
 DROP TABLE below_zero;
+-- IN with one element is shown as a comparison.
+CREATE TABLE one_in (a int CHECK (a IN (1)), b text CHECK (b NOT IN ('x')), c varchar(5) CHECK (c IN ('x')), d int CHECK (d IN (a + 1)));
+SELECT pg_get_constraintdef(oid), pg_get_constraintdef(oid, true) FROM pg_constraint WHERE conrelid = 'one_in'::regclass ORDER BY conname;
+DROP TABLE one_in;
