@@ -76,7 +76,7 @@ type Index struct {
 	// HashedKeys lists the positions of the keys whose values alone decide the hash slot of an entry of a unique index. Equal
 	// values then have the same slot in all such indexes. If it is empty, the whole ID of the entry is hashed.
 	HashedKeys []int `json:"hashed_keys,omitempty"`
-	// Options holds the storage parameters of an extension's access method, as name=value. They have no effect.
+	// Options holds the storage parameters other than scope, as name=value. They have no effect.
 	Options []string `json:"options,omitempty"`
 }
 

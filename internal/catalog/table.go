@@ -73,6 +73,8 @@ type Table struct {
 	// format.Subtables.
 	Division *Division `json:"division,omitempty"`
 	Subtable *Subtable `json:"subtable,omitempty"`
+	// KeyOptions is like Index.Options for a declared primary key that is the storage key. It needs format.IndexParameters.
+	KeyOptions []string `json:"key_options,omitempty"`
 }
 
 // Column describes one column.

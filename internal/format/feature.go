@@ -116,6 +116,12 @@ var StatisticsObjects = Feature{13}
 // Subtables adds PARTITION BY and INHERITS, with their functions. See catalog.Division and catalog.Subtable.
 var Subtables = Feature{13}
 
+// IndexParameters adds catalog.Table.KeyOptions, and allows catalog.Index.Options for the built-in access methods.
+var IndexParameters = Feature{13}
+
+// MovedExtensions adds ALTER EXTENSION ... SET SCHEMA.
+var MovedExtensions = Feature{13}
+
 // AllOf returns the Feature that stands for everything in a version that is known only at run time, such as a backup's.
 func AllOf(version int) Feature { return Feature{version} }
 

@@ -15,7 +15,7 @@ type CreateIndex struct {
 	// NullsNotDistinct is true if a unique index treats NULLs as equal.
 	NullsNotDistinct bool
 	Scope            string // "global" or empty
-	// Options holds the storage parameters if Method is not one of PostgreSQL's own.
+	// Options holds the storage parameters other than scope.
 	Options   []Option
 	Where     Expr
 	WhereText string
@@ -52,14 +52,15 @@ type DropIndex struct {
 	Cascade      bool
 }
 
-// AlterIndex is ALTER INDEX ... RENAME TO. It also represents the forms of ALTER INDEX that only change PostgreSQL's
-// storage settings. The To field is empty for those forms.
+// AlterIndex is ALTER INDEX. To is empty unless the action is RENAME TO. The actions that have no effect in ssmr set no field.
 type AlterIndex struct {
 	Pos
 	IfExists bool
 	Name     TableName
 	To       Ident
 	Attach   *TableName // the index of ATTACH PARTITION
+	Options  []Option   // the storage parameters of SET or RESET
+	Reset    bool
 }
 
 func (*CreateIndex) class() Class { return ddl() }

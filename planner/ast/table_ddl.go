@@ -124,6 +124,7 @@ type Constraint struct {
 	OnUpdate   string
 	Sets       []Ident // the column list of ON DELETE SET NULL or SET DEFAULT
 	MatchFull  bool
+	Options    []Option     // the storage parameters of a PRIMARY KEY or UNIQUE
 	Exclusion  *CreateIndex // the method, keys and predicate of EXCLUDE
 	// NullsNotDistinct is true for UNIQUE NULLS NOT DISTINCT.
 	NullsNotDistinct bool

@@ -48,6 +48,7 @@ func (a *tableAlterer) replaceHiddenKey() error {
 func (a *tableAlterer) promoteIndexToKey(i int) {
 	t := a.table
 	t.PrimaryKey, t.KeyName = t.Indexes[i].Columns(), t.Indexes[i].Name
+	t.KeyOptions = t.Indexes[i].Options
 	if t.ReplicaIdentity == catalog.IndexIdentity && t.Indexes[i].ReplicaIdentity {
 		t.ReplicaIdentity = catalog.KeyIndexIdentity
 	}

@@ -94,11 +94,16 @@ func (d *tableBuilder) setPrimaryKey(con *ast.Constraint, columns []int) error {
 	if _, err := d.includeColumns(con.Include); err != nil { // only validated: a lookup by key returns all columns anyway
 		return err
 	}
+	options, err := d.binder.indexOptions("btree", con.Options)
+	if err != nil {
+		return err
+	}
 	d.hasPrimaryKey = true
 	if con.Deferrable || t.ID != 0 && t.PrimaryKey != nil || !d.canBeStorageKey(columns) {
 		d.pendingUniques = append(d.pendingUniques, pendingKey{con, columns})
 	} else {
 		t.PrimaryKey, t.KeyName = columns, con.Name
+		t.KeyOptions = options
 	}
 	for _, i := range columns {
 		c := &t.Columns[i]

@@ -114,8 +114,8 @@ func (a *tableAlterer) defineIndex(s *ast.CreateIndex) error {
 	return nil
 }
 
-// bindIndexParts sets the keys, the included columns and the predicate of x. It returns the parts of a generated name that
-// stand for the keys.
+// bindIndexParts sets the keys, the included columns, the built-in storage parameters and the predicate of x. It returns the parts of
+// a generated name that stand for the keys.
 func (d *tableBuilder) bindIndexParts(x *catalog.Index, s *ast.CreateIndex) (names []string, err error) {
 	if len(s.Keys)+len(s.Include) > maxKeyColumns {
 		return nil, pgerror.New(pgerror.TooManyColumns, "cannot use more than %d columns in an index", maxKeyColumns)
@@ -143,6 +143,11 @@ func (d *tableBuilder) bindIndexParts(x *catalog.Index, s *ast.CreateIndex) (nam
 	}
 	if x.Include, err = d.includeColumns(s.Include); err != nil {
 		return nil, err
+	}
+	if ast.IsBuiltinMethod(x.Method) {
+		if x.Options, err = d.binder.indexOptions(x.Method, s.Options); err != nil {
+			return nil, err
+		}
 	}
 	if s.Where != nil {
 		if x.Where, err = d.bindIndexExpr(s.Where, s.WhereText, true); err != nil {
@@ -362,6 +367,9 @@ func (d *tableBuilder) addUniqueConstraint(con *ast.Constraint, columns []int) e
 	}
 	x := catalog.Index{Name: con.Name, Method: "btree", Unique: true, Constraint: true, Primary: con.Kind == ast.PrimaryKeyConstraint,
 		Deferrable: con.Deferrable, Deferred: con.Deferred, NullsNotDistinct: con.NullsNotDistinct, Include: include}
+	if x.Options, err = d.binder.indexOptions(x.Method, con.Options); err != nil {
+		return err
+	}
 	names := make([]string, len(columns))
 	for i, c := range columns {
 		if err := checkIndexKeyType(t.Columns[c].Type); err != nil {
@@ -528,6 +536,9 @@ func (b *binder) alterIndex(ctx context.Context, s *ast.AlterIndex) (*plan.Plan,
 		if err := b.attachIndex(a.base, s.Name.Name, *s.Attach); err != nil {
 			return nil, err
 		}
+	}
+	if err := a.alterIndexOptions(x, s); err != nil {
+		return nil, err
 	}
 	if s.To.Name == "" {
 		return &plan.Plan{Tag: "ALTER INDEX", Root: a.plan}, a.finish(ctx)

@@ -156,6 +156,10 @@ func (d *tableBuilder) likeIndex(l *ast.LikeTable, from *catalog.Table, x catalo
 	}
 	if x.Constraint && !x.IsExclusion() {
 		con := &ast.Constraint{Pos: l.Pos, Kind: ast.UniqueConstraint, Deferrable: x.Deferrable, Deferred: x.Deferred, NullsNotDistinct: x.NullsNotDistinct}
+		con.Options = parsedOptions(x.Options)
+		if x.Primary && !from.HiddenKey() {
+			con.Options = parsedOptions(from.KeyOptions)
+		}
 		for _, c := range x.Include {
 			con.Include = append(con.Include, ast.Ident{Name: from.Columns[c].Name})
 		}

@@ -129,7 +129,9 @@ func (d *tableBuilder) prefixKey(columns []int) error {
 	if hidden {
 		return nil
 	}
-	return d.addUniqueConstraint(&ast.Constraint{Kind: ast.PrimaryKeyConstraint, Name: name}, declared)
+	key := &ast.Constraint{Kind: ast.PrimaryKeyConstraint, Name: name, Options: parsedOptions(t.KeyOptions)}
+	t.KeyOptions = nil
+	return d.addUniqueConstraint(key, declared)
 }
 
 // joinPlacementGroups checks that t may share the placement groups called g.Name, if other tables already use them.

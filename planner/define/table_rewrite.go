@@ -77,5 +77,6 @@ func (a *tableAlterer) dropPrimaryKey(cascade bool) error {
 	}
 	a.changeStorageKey()
 	a.table.PrimaryKey, a.table.KeyName, a.hasPrimaryKey = nil, "", false
+	a.table.KeyOptions = nil
 	return nil
 }

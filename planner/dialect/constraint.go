@@ -2,6 +2,7 @@ package dialect
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
@@ -142,6 +143,12 @@ func (p *parser) indexClauses(c *ast.Constraint) error {
 		options, err := p.options()
 		if err = cmp.Or(err, p.checkIndexOptions(options)); err != nil {
 			return err
+		}
+		options = slices.DeleteFunc(options, func(o ast.Option) bool { return o.Name == "scope" })
+		if c.Exclusion != nil {
+			c.Exclusion.Options = options
+		} else {
+			c.Options = options
 		}
 	}
 	if position := p.pos(); p.acceptWords("using", "index") && !p.acceptWordAndName("tablespace", defaultTablespace) {

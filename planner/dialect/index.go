@@ -126,7 +126,7 @@ func (p *parser) indexTail(c *ast.CreateIndex) (err error) {
 		return err
 	}
 	if p.acceptWord("with") {
-		options, err := p.options() // storage parameters; only scope has an effect
+		options, err := p.options()
 		if err != nil {
 			return err
 		}
@@ -138,6 +138,7 @@ func (p *parser) indexTail(c *ast.CreateIndex) (err error) {
 		}
 		for _, o := range options {
 			if o.Name != "scope" {
+				c.Options = append(c.Options, o)
 				continue
 			}
 			scope, _ := o.Value.(*ast.Literal)
@@ -188,7 +189,7 @@ func (p *parser) dropIndex() (ast.Statement, error) {
 	return d, err
 }
 
-// alterIndex parses ALTER INDEX. Only RENAME has an effect in ssmr.
+// alterIndex parses ALTER INDEX.
 func (p *parser) alterIndex() (ast.Statement, error) {
 	r := &ast.AlterIndex{Pos: p.pos()}
 	p.i += 2
@@ -207,13 +208,13 @@ func (p *parser) alterIndex() (ast.Statement, error) {
 		r.To, err = p.colID()
 		return r, err
 	case p.atAnyWord("set", "reset") && p.peek(1).IsSymbol("("):
-		_, options, err := p.setOrReset()
-		for _, o := range options {
+		r.Reset, r.Options, err = p.setOrReset()
+		for _, o := range r.Options {
 			if o.Name == "scope" {
 				return nil, p.unsupported(o.Pos, "changing the scope of an index")
 			}
 		}
-		return r, cmp.Or(err, p.checkIndexOptions(options))
+		return r, cmp.Or(err, p.checkIndexOptions(r.Options))
 	case p.atWords("set", "tablespace") && p.peek(2).Text == defaultTablespace:
 		p.i += 3
 		return r, nil

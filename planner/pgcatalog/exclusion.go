@@ -18,6 +18,7 @@ func (s *Source) exclusionDefinition(t *catalog.Table, x *catalog.Index, pretty 
 	if len(x.Include) > 0 {
 		d += " INCLUDE (" + columnNames(t, x.Include) + ")"
 	}
+	d += withClause(x)
 	if x.Where != nil {
 		d += " WHERE (" + s.encodedExprText(x.Where.Expr, pretty) + ")"
 	}

@@ -18,7 +18,7 @@ func indexOf(c *classRow) *catalog.Index {
 	if c.index != nil {
 		return c.index
 	}
-	x := &catalog.Index{Name: c.table.KeyName, Method: "btree", Unique: true, Constraint: true, Primary: true}
+	x := &catalog.Index{Name: c.table.KeyName, Method: "btree", Unique: true, Constraint: true, Primary: true, Options: c.table.KeyOptions}
 	for _, k := range c.table.PrimaryKey {
 		x.Keys = append(x.Keys, catalog.IndexKey{Column: k, Type: c.table.Columns[k].Type})
 	}
@@ -201,21 +201,30 @@ func (s *Source) indexDefinition(c *classRow, full bool) string {
 	if x.NullsNotDistinct {
 		b.WriteString(" NULLS NOT DISTINCT")
 	}
+	b.WriteString(withClause(x))
+	if x.Where != nil {
+		b.WriteString(" WHERE " + s.encodedExprText(x.Where.Expr, !full))
+	}
+	return b.String()
+}
+
+// withClause returns the storage parameters in the definition of an index, or "" if it has none.
+func withClause(x *catalog.Index) string {
 	var options []string
 	if x.Scope != "" {
 		options = append(options, "scope="+sqlquote.Literal(string(x.Scope)))
 	}
 	for _, o := range x.Options {
 		name, value, _ := strings.Cut(o, "=")
-		options = append(options, name+"="+sqlquote.Literal(value))
+		if expr.QuoteIdent(value) != value {
+			value = sqlquote.Literal(value)
+		}
+		options = append(options, name+"="+value)
 	}
-	if options != nil {
-		b.WriteString(" WITH (" + strings.Join(options, ", ") + ")")
+	if options == nil {
+		return ""
 	}
-	if x.Where != nil {
-		b.WriteString(" WHERE " + s.encodedExprText(x.Where.Expr, !full))
-	}
-	return b.String()
+	return " WITH (" + strings.Join(options, ", ") + ")"
 }
 
 func columnNames(t *catalog.Table, columns []int) string {
