@@ -15,6 +15,13 @@ type UpdateExtension struct {
 	Version *string
 }
 
+// MoveExtension is ALTER EXTENSION <name> SET SCHEMA <schema>.
+type MoveExtension struct {
+	Pos
+	Name   Ident
+	Schema Ident
+}
+
 // DropExtension is DROP EXTENSION.
 type DropExtension struct {
 	Pos
@@ -25,4 +32,5 @@ type DropExtension struct {
 
 func (*CreateExtension) class() Class { return ddl() }
 func (*UpdateExtension) class() Class { return ddl() }
+func (*MoveExtension) class() Class   { return ddl() }
 func (*DropExtension) class() Class   { return ddl() }

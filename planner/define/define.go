@@ -82,6 +82,8 @@ func (b *binder) statement(ctx context.Context, stmt ast.Statement) (*plan.Plan,
 		return b.dropOwned(s)
 	case *ast.CreateExtension:
 		return b.createExtension(s)
+	case *ast.MoveExtension:
+		return b.moveExtension(s)
 	case *ast.UpdateExtension:
 		return b.updateExtension(s)
 	case *ast.DropExtension:

@@ -4,6 +4,8 @@ import (
 	"fmt"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/format"
+	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/extension/bundled"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -44,17 +46,55 @@ func (b *binder) createExtension(s *ast.CreateExtension) (*plan.Plan, error) {
 	if err != nil {
 		return nil, bind.WithoutPosition(err)
 	}
-	for _, t := range datum.ExtensionTypes() {
-		if t.Extension() != x.Name {
-			continue
-		}
-		if err := b.checkNewTypeName(&catalog.Definition{Class: catalog.TypeClass, Schema: schema, Name: t.Name()}); err != nil {
-			return nil, err
-		}
+	if err := b.checkExtensionTypeNames(x.Name, schema); err != nil {
+		return nil, err
 	}
 	b.Privileges.Require(catalog.RequiredPrivilege{OID: b.Config.Catalog.DatabaseOID(), Class: catalog.DatabaseClass, Rights: privilege.Create})
 	out.Change = catalog.DefinitionChange{Owner: b.Config.Role, Set: []catalog.Definition{{Class: catalog.ExtensionClass, Schema: schema, Name: s.Name.Name}}}
 	return p, nil
+}
+
+// checkExtensionTypeNames fails if the name of one of an extension's types is taken in a schema.
+func (b *binder) checkExtensionTypeNames(extension string, schema object.OID) error {
+	for _, t := range datum.ExtensionTypes() {
+		if t.Extension() != extension {
+			continue
+		}
+		if err := b.checkNewTypeName(&catalog.Definition{Class: catalog.TypeClass, Schema: schema, Name: t.Name()}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// moveExtension binds ALTER EXTENSION ... SET SCHEMA. The members of an extension take their schema from its definition.
+func (b *binder) moveExtension(s *ast.MoveExtension) (*plan.Plan, error) {
+	if err := b.Config.Catalog.Cluster.Require(format.MovedExtensions, "ALTER EXTENSION ... SET SCHEMA"); err != nil {
+		return nil, err
+	}
+	d := b.Config.Catalog.Extension(s.Name.Name)
+	if d == nil {
+		return nil, pgerror.New(pgerror.UndefinedObject, "extension %q does not exist", s.Name.Name)
+	}
+	b.Privileges.RequireOwnership(d.OID, d.Class)
+	if d.Schema == catalog.CatalogSchema {
+		return nil, pgerror.New(pgerror.FeatureNotSupported, "extension %q does not support SET SCHEMA", d.Name)
+	}
+	schema, err := b.setSchemaTarget("extension", d.FullName(), s.Schema.Name)
+	if err != nil {
+		return nil, err
+	}
+	b.Privileges.RequireSchema(schema.ID, privilege.Create)
+	out := &plan.ChangeDefinitions{}
+	if schema.ID != d.Schema {
+		if err := b.checkExtensionTypeNames(d.Name, schema.ID); err != nil {
+			return nil, err
+		}
+		moved := *d
+		moved.Schema = schema.ID
+		out.Change.Set = []catalog.Definition{moved}
+	}
+	return &plan.Plan{Tag: "ALTER EXTENSION", Root: out}, nil
 }
 
 // updateExtension binds ALTER EXTENSION ... UPDATE. Each extension has one version, so there is nothing to do.

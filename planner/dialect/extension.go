@@ -49,6 +49,11 @@ func (p *parser) alterExtension() (ast.Statement, error) {
 	if u.Name, err = p.colID(); err != nil {
 		return nil, err
 	}
+	if p.acceptWords("set", "schema") {
+		m := &ast.MoveExtension{Pos: u.Pos, Name: u.Name}
+		m.Schema, err = p.colID()
+		return m, err
+	}
 	if !p.acceptWord("update") {
 		return p.unsupportedAlter(u.Pos, "EXTENSION")
 	}

@@ -116,6 +116,7 @@ func pgExtension(r *rowEmitter) {
 		r.set("extname", text(d.Name))
 		r.set("extowner", integer(r.Entry(d.OID, d.Class).Owner))
 		r.set("extnamespace", integer(d.Schema))
+		r.set("extrelocatable", datum.NewBool(d.Schema != catalog.CatalogSchema))
 		r.set("extversion", text(x.Version))
 		if !r.emit() {
 			return
@@ -131,7 +132,7 @@ func pgAvailableExtensionVersions(r *rowEmitter) {
 		r.set("installed", datum.NewBool(r.Extension(x.Name) != nil))
 		r.set("superuser", no)
 		r.set("trusted", yes)
-		r.set("relocatable", no)
+		r.set("relocatable", datum.NewBool(x.Name != "plpgsql"))
 		r.set("comment", text(x.About))
 		if !r.emit() {
 			return

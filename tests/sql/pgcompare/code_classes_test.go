@@ -21,7 +21,7 @@ import (
 // uncrossedStatements lists the statements and ALTER TABLE actions that codeOperations lacks, by reason.
 var uncrossedStatements = map[string]string{
 	"changes only the catalog": `
-		CreateCollation DropCollation AlterCollation Comment DropDatabase AlterDatabase CreateExtension UpdateExtension
+		CreateCollation DropCollation AlterCollation Comment DropDatabase AlterDatabase CreateExtension UpdateExtension MoveExtension
 		Grant AlterDefaults DropIndex AlterIndex ReassignOwned CreatePublication AlterPublication DropPublication
 		CreateRole AlterRole AlterSettings DropRole GrantRole CreateRoutine AlterRoutine CreateAggregate CreateOperator
 		AlterOperator DropOperator CreateRowSecurityPolicy AlterRowSecurityPolicy DropRowSecurityPolicy CreateSequence
