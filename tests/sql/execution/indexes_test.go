@@ -93,6 +93,9 @@ func testIndexesOfExtensionsAreUsed(t *testing.T) {
 		{"path", `path = 'top.n7.leaf'`},
 		{"path", `path ~ 'top.n7.*'`},
 		{"path", `path ? '{top.n7.*,none}'`},
+		{"path", `path ~ '*.n7|none.*'`},
+		{"path", `path @ 'leaf & (n7 | none)'`},
+		{"links", `links @ 'n7'::ltxtquery`},
 		{"links", `links <@ 'link.n7'::ltree`},
 	} {
 		s.wantLookup(selectIDs+c[1], "7", c[0], 1)

@@ -23,12 +23,14 @@ func Extension() *extension.Extension {
 				{Function: "ltree_risparent", Commutator: "ltree_isparent", Require: requireDescendant},
 				{Function: "ltq_regex", Commutator: "ltq_rregex", Require: requirePattern},
 				{Function: "lt_q_regex", Commutator: "lt_q_rregex", Require: requireAnyPattern},
+				{Function: "ltxtq_exec", Commutator: "ltxtq_rexec", Require: requireTextQuery},
 			}}},
 			{Name: "gist__ltree_ops", Method: "gist", Type: arrayType, Default: true, Terms: &extension.Terms{Of: termsOf, Searches: []extension.Search{
 				{Function: "_ltree_isparent", Commutator: "_ltree_r_isparent", Require: requireAncestor},
 				{Function: "_ltree_risparent", Commutator: "_ltree_r_risparent", Require: requireDescendant},
 				{Function: "_ltq_regex", Commutator: "_ltq_rregex", Require: requirePattern},
 				{Function: "_lt_q_regex", Commutator: "_lt_q_rregex", Require: requireAnyPattern},
+				{Function: "_ltxtq_exec", Commutator: "_ltxtq_rexec", Require: requireTextQuery},
 			}}},
 		},
 	}

@@ -34,6 +34,9 @@ func (s *scanner) word() (w word, err error) {
 	return w, err
 }
 
+// isPlain reports whether w matches only the label that is equal to its text.
+func (w word) isPlain() bool { return w == word{text: w.text} }
+
 func (w word) write(out *strings.Builder) {
 	out.WriteString(w.text)
 	for i, set := range [...]bool{w.byParts, w.anyCase, w.prefix} {
@@ -265,7 +268,7 @@ func (p pattern) matches(target path, b datum.Budget) (bool, error) {
 func (p pattern) fixedPrefix() path {
 	var out strings.Builder
 	for _, it := range p {
-		if len(it.words) != 1 || it.negated || it.counted || it.words[0] != (word{text: it.words[0].text}) {
+		if len(it.words) != 1 || it.negated || it.counted || !it.words[0].isPlain() {
 			break
 		}
 		out.WriteString(it.words[0].text + labelEnd)

@@ -7,12 +7,17 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/extension"
 )
 
-// A path has one term that stands for itself, and one for each subtree that contains it, apart from the whole tree. An array
-// has the terms of its elements.
+// A path has one term that stands for itself, one for each subtree that contains it, apart from the whole tree, and one for
+// each label. An array has the terms of its elements.
 
 func (p path) exactTerm() string { return "=" + string(p) }
 
 func (p path) subtreeTerm() string { return "<" + string(p) }
+
+func labelTerm(label string) string { return "." + label }
+
+// maxLabelClauses limits the clauses that a query has for its labels. Omitting one only adds candidates.
+const maxLabelClauses = 16
 
 func termsOf(v datum.Datum, add func(string) bool) bool {
 	if v.Kind() == datum.KindArray {
@@ -28,7 +33,15 @@ func termsOf(v datum.Datum, add func(string) bool) bool {
 		ok = ok && (a == "" || add(a.subtreeTerm()))
 		return ok
 	})
-	return ok
+	if !ok {
+		return false
+	}
+	for label := range pathOf(v).labels() {
+		if !add(labelTerm(label)) {
+			return false
+		}
+	}
+	return true
 }
 
 func requireAncestor(q extension.Query, of datum.Datum) {
@@ -49,7 +62,58 @@ func fixedPrefixOf(query datum.Datum) path {
 }
 
 func requirePattern(q extension.Query, query datum.Datum) {
-	requireDescendant(q, fixedPrefixOf(query).datum())
+	p, _ := parsePattern(query.ByteString())
+	root := p.fixedPrefix()
+	requireDescendant(q, root.datum())
+	var clauses [][]string
+	for _, it := range p[root.levels():] {
+		if terms := it.labelTerms(); terms != nil && len(clauses) < maxLabelClauses {
+			clauses = append(clauses, terms)
+		}
+	}
+	requireClauses(q, clauses)
+}
+
+// labelTerms returns terms of which every path that matches the item has one, or nil if there are no such terms.
+func (it item) labelTerms() (terms []string) {
+	if it.negated || it.low == 0 {
+		return nil
+	}
+	for _, w := range it.words {
+		if !w.isPlain() {
+			return nil
+		}
+		terms = append(terms, labelTerm(w.text))
+	}
+	return terms
+}
+
+func requireTextQuery(q extension.Query, query datum.Datum) {
+	if parsed, err := parseTextQuery(query.ByteString()); err == nil {
+		requireClauses(q, parsed.labelClauses())
+	}
+}
+
+// labelClauses returns lists of terms. A path that matches t has a term of each list.
+func (t *textQuery) labelClauses() [][]string {
+	switch {
+	case t.operator == 0 && t.word.isPlain():
+		return [][]string{{labelTerm(t.word.text)}}
+	case t.operator == '&':
+		clauses := append(t.left.labelClauses(), t.right.labelClauses()...)
+		return clauses[:min(len(clauses), maxLabelClauses)]
+	case t.operator == '|':
+		if left, right := t.left.labelClauses(), t.right.labelClauses(); left != nil && right != nil {
+			return [][]string{append(left[0], right[0]...)}
+		}
+	}
+	return nil
+}
+
+func requireClauses(q extension.Query, clauses [][]string) {
+	for _, terms := range clauses {
+		q.RequireAny(slices.Values(terms))
+	}
 }
 
 func requireAnyPattern(q extension.Query, queries datum.Datum) {

@@ -48,7 +48,7 @@ func TestFrozenTerms(t *testing.T) {
 		{JSONBPaths, jsonb(t, `{"a": [1.5, "x"]}`), "[0101702e44df5e468c03980001 0101709b412d5df35895f60001]"},
 		{TextSearch, parse(t, "fat:1A cat", datum.TSVector), "[01016361740001 01016661740001]"},
 		{ClassOf("gin", "", hstore.Type), parse(t, "a=>b", hstore.Type), "[0101610001 01016100ff620001]"},
-		{ClassOf("gist", "", ltree.Type), parse(t, "a.b", ltree.Type), "[01013c61010001 01013c610162010001 01013d610162010001]"},
+		{ClassOf("gist", "", ltree.Type), parse(t, "a.b", ltree.Type), "[01012e610001 01012e620001 01013c61010001 01013c610162010001 01013d610162010001]"},
 		{Trigram, datum.NewText("Aé-☃"), "[01010001 01012020610001 01012020e298830001 01012061c3a90001 010120e29883200001 010161c3a9200001]"},
 	} {
 		var s Set
