@@ -81,6 +81,8 @@ const (
 	ILike                           // ILIKE
 	Similar                         // %, %> and %>>
 	Matches                         // @@
+	Before                          // <<
+	After                           // >>
 )
 
 // Operator returns the operator that a call of a built-in function with two arguments stands for, or 0 if the class

@@ -3,6 +3,7 @@ package terms
 import (
 	"encoding/binary"
 	"math"
+	"math/bits"
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/command"
@@ -22,6 +23,9 @@ import (
 const (
 	maxCells   = 4
 	cellDigits = 22 // of the deepest cells, which have one position
+	digitBits  = 3
+	// lookupDigits resolves a timestamp of this century to a few hours. Each digit costs a lookup about eight seeks.
+	lookupDigits = 6
 	// The first byte of a term, after its scope.
 	cellMark, emptyMark, scopeMark = "c", "e", "s"
 	// numericScale is the number of positions between two integers of type numeric.
@@ -41,18 +45,16 @@ func rangeTerms(scope string, v datum.Datum, add func(string) bool) bool {
 }
 
 func cellTerms(scope string, hull datum.Range, add func(string) bool) bool {
-	first, okFirst := position(hull.Lower)
-	last, okLast := position(hull.Upper)
-	if !okFirst || !okLast || first > last {
+	first, last, ok := positions(hull)
+	if !ok {
 		return false
 	}
-	digits := cellDigits
-	for last-first >= maxCells {
-		first, last, digits = first>>3, last>>3, digits-1
-	}
+	shift := coverShift(first, last)
+	first, last = first>>shift, last>>shift
+	digits := cellDigits - shift/digitBits
 	for i := range last - first + 1 {
 		name := make([]byte, digits)
-		for at, cell := digits-1, first+i; at >= 0; at, cell = at-1, cell>>3 {
+		for at, cell := digits-1, first+i; at >= 0; at, cell = at-1, cell>>digitBits {
 			name[at] = '0' + byte(cell&7)
 		}
 		if !add(scope + cellMark + string(name)) {
@@ -60,6 +62,22 @@ func cellTerms(scope string, hull datum.Range, add func(string) bool) bool {
 		}
 	}
 	return true
+}
+
+// coverShift returns the number of low bits by which the positions within a cell differ, for the deepest cells of which at most
+// maxCells cover the positions from first to last.
+func coverShift(first, last uint64) (shift int) {
+	for last>>shift-first>>shift >= maxCells {
+		shift += digitBits
+	}
+	return shift
+}
+
+// positions returns the positions of the bounds of a range.
+func positions(r datum.Range) (first, last uint64, ok bool) {
+	first, okFirst := position(r.Lower)
+	last, okLast := position(r.Upper)
+	return first, last, okFirst && okLast && first <= last
 }
 
 // position maps bounds to integers, so that a greater bound never has a smaller position. It ignores whether they are inclusive.
@@ -129,18 +147,62 @@ func (q *query) ranges(scope string, op Operator, operand datum.Datum) {
 	if op == ContainedBy || op == Equal && !hasValues {
 		clause.Terms = append(clause.Terms, q.term(scope+emptyMark))
 	}
-	previous := ""
-	known := !hasValues || cellTerms(scope, hull, func(cell string) bool {
-		clause.Terms = append(clause.Terms, command.Term{Key: string(appendPrefix(nil, q.key, cell)), Prefix: true})
-		for n := len(cell) - 1; n > len(scope) && !strings.HasPrefix(previous, cell[:n]); n-- {
-			clause.Terms = append(clause.Terms, q.term(cell[:n]))
+	if hasValues {
+		first, last, ok := positions(hull)
+		if !ok {
+			return
 		}
-		previous = cell
-		return true
-	})
-	if known {
-		q.clauses = append(q.clauses, clause)
+		switch op {
+		case Before:
+			first, last = 0, first
+		case After:
+			first, last = last, math.MaxUint64
+		}
+		lookupCells(scope+cellMark, first, last, func(cell string, whole bool) {
+			term := q.term(cell)
+			if whole {
+				term = command.Term{Key: string(appendPrefix(nil, q.key, cell)), Prefix: true}
+			}
+			clause.Terms = append(clause.Terms, term)
+		})
 	}
+	q.clauses = append(q.clauses, clause)
+}
+
+// lookupCells visits the cells that a lookup of the positions from first to last reads. whole means that it also reads the cell's
+// descendants.
+//
+// The few cells that cover a long range reach far beyond its ends. For "after today", they would include all of the past. The
+// cell at each end is therefore divided until the end is known to lookupDigits significant digits.
+func lookupCells(root string, first, last uint64, visit func(cell string, whole bool)) {
+	cover := coverShift(first, last)
+	firstShift, lastShift := min(cover, precisionShift(first)), min(cover, precisionShift(last))
+	var divide func(cell string, low uint64, shift, children int)
+	divide = func(cell string, start uint64, shift, children int) {
+		visit(cell, false)
+		for digit := range children {
+			low := start + uint64(digit)<<shift
+			high := low + (1<<shift - 1)
+			child := cell + string(rune('0'+digit))
+			switch {
+			case high < first || low > last:
+			case (low >= first || shift <= firstShift) && (high <= last || shift <= lastShift):
+				visit(child, true)
+			default:
+				divide(child, low, shift-digitBits, 1<<digitBits)
+			}
+		}
+	}
+	divide(root, 0, (cellDigits-1)*digitBits, 2) // the first digit has only the highest bit
+}
+
+// precisionShift returns the number of low bits of a position that follow the first lookupDigits digits of its value.
+func precisionShift(position uint64) int {
+	magnitude := position ^ 1<<63
+	if int64(magnitude) < 0 {
+		magnitude = ^magnitude
+	}
+	return max(bits.Len64(magnitude)-lookupDigits*digitBits, 0)
 }
 
 // rangeOperator implements Class.Operator for the class Range. The names of the functions say what they test, as
@@ -154,6 +216,10 @@ func rangeOperator(function string) (op, reversed Operator) {
 		return Contains, ContainedBy
 	case strings.Contains(function, "_contained_by"):
 		return ContainedBy, Contains
+	case strings.Contains(function, "_before"):
+		return Before, After
+	case strings.Contains(function, "_after"):
+		return After, Before
 	}
 	return 0, 0
 }

@@ -37,14 +37,32 @@ func TestRangesThatMeetAreFound(t *testing.T) {
 		}
 		for range 5000 {
 			stored, operand, scope := random(), random(), Scope([]datum.Datum{datum.NewInt(rnd.Int64())})
-			found := slices.ContainsFunc(ScopedClauses(0, scope, Overlaps, operand)[0].Terms, func(wanted command.Term) bool {
-				return slices.ContainsFunc(termsOfRange(t, scope, stored), func(term string) bool { return strings.HasPrefix(term, wanted.Key) })
-			})
 			a, _ := stored.Hull()
 			b, _ := operand.Hull()
-			if meet := !a.Before(b) && !b.Before(a) || a.Touches(b) || b.Touches(a); meet && !found {
-				t.Fatalf("a lookup of %v misses %v", operand, stored)
+			meet := !a.Before(b) && !b.Before(a) || a.Touches(b) || b.Touches(a)
+			for op, holds := range map[Operator]bool{Overlaps: meet, Before: a.Before(b), After: b.Before(a)} {
+				if holds && !lookupFinds(t, scope, op, operand, stored) {
+					t.Fatalf("a lookup of %v with operator %d misses %v", operand, op, stored)
+				}
 			}
+		}
+	}
+}
+
+func lookupFinds(t *testing.T, scope string, op Operator, operand, stored datum.Datum) bool {
+	terms := termsOfRange(t, scope, stored)
+	return slices.ContainsFunc(ScopedClauses(0, scope, op, operand)[0].Terms, func(wanted command.Term) bool {
+		return slices.ContainsFunc(terms, func(term string) bool { return strings.HasPrefix(term, wanted.Key) })
+	})
+}
+
+func TestLongLookupsStopNearTheirEnds(t *testing.T) {
+	for _, c := range []struct{ operand, missed string }{
+		{"[1000,)", "[990,999)"}, {"(,-1000]", "[-990,-980)"}, {"[1000000000,4000000000000000000)", "[999900000,999900010)"},
+	} {
+		ranges := datum.RangeTypes[1].Range
+		if lookupFinds(t, "", Overlaps, parse(t, c.operand, ranges), parse(t, c.missed, ranges)) {
+			t.Errorf("a lookup of %s reads %s", c.operand, c.missed)
 		}
 	}
 }
