@@ -42,8 +42,8 @@ func (db database) exec(sql string) [][][]byte {
 	return results[len(results)-1].Rows
 }
 
-func (db database) load() {
-	for sql := range strings.SplitSeq(strings.TrimSpace(schema), ";\n") {
+func (db database) load(script string) {
+	for sql := range strings.SplitSeq(strings.TrimSpace(script), ";\n") {
 		db.exec(sql)
 	}
 }

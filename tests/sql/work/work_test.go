@@ -32,12 +32,12 @@ func TestGeneratedStatements(t *testing.T) {
 	seed := testrand.Seed(t)
 	address := harness.StartPostgres(t, 1, "max_parallel_workers_per_gather = 0", "jit = off", "autovacuum = off")
 	postgres := connect(t, fmt.Sprintf("postgres://postgres@%s/postgres?sslmode=disable", address))
-	postgres.load()
+	postgres.load(schema)
 	list := measurePostgres(postgres, seed)
 
 	nodes := harness.Start(t, 6).Nodes
 	admin, client := connect(t, nodes[seed%6].DSN()), connect(t, nodes[(seed+3)%6].DSN())
-	admin.load()
+	admin.load(schema)
 	measureUnplaced(client, list)
 	admin.exec("APPLY PLACEMENT ADVICE FOR tenant")
 	admin.exec("ANALYZE")
