@@ -123,7 +123,7 @@ nightly-faults:
 
 nightly-sql:
 	TEST_SEED=$(SEED) $(RUN) -tags integration ./tests/sql/pgcompare -- -timeout 90m -run '^TestRandom|^TestGenerated' \
-		-queries 40000 -agreeing 2000 -writes 10000 -generated 15000
+		-queries 40000 -agreeing 2000 -writes 10000 -generated 15000 -type-queries 5000
 	TEST_SEED=$(SEED) $(RUN) -tags integration ./tests/sql/isolation -- -timeout 60m -scenarios 2000
 	TEST_SEED=$(SEED) $(RUN) -tags integration ./tests/sql/protocol -- -run '^TestRandomMessages$$' -scripts 600
 
