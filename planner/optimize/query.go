@@ -16,7 +16,7 @@ func (p *Planner) Query(q *logical.Select) (plan.Stage, error) {
 	if err := p.countNodes(q.Size()); err != nil {
 		return nil, err
 	}
-	q, err := p.moveHavingToWhere(q)
+	q, err := p.moveHavingToWhere(p.withFilterAsWhere(q))
 	if err == nil {
 		q, err = p.chooseSortKeys(q)
 	}

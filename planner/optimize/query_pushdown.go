@@ -152,6 +152,26 @@ func (p *Planner) beforeGrouping(q *logical.Select, cond expr.Expr) (expr.Expr, 
 	})
 }
 
+// withFilterAsWhere returns q with a copy of its aggregates' FILTER as WHERE, if that clause alone selects the rows that belong to
+// an outer row. The subquery can then look them up, instead of computing all rows of FROM for each outer row. Without GROUP BY,
+// the result does not depend on the rows that every aggregate ignores.
+func (p *Planner) withFilterAsWhere(q *logical.Select) *logical.Select {
+	if q.Where != nil || len(q.Aggregates) == 0 || len(q.Groups) > 0 || q.Sets != nil {
+		return q
+	}
+	filter := q.Aggregates[0].Filter
+	if filter == nil || !hasOuterParam(filter) || expr.HasSubquery(filter) || p.mayFailOrChange(filter) {
+		return q
+	}
+	differs := func(a *expr.Aggregate) bool { return a.Filter == nil || !expr.Equal(a.Filter, filter) }
+	if slices.ContainsFunc(q.Aggregates[1:], differs) || !(&invariance{planner: p}).relation(q.From) {
+		return q
+	}
+	out := *q
+	out.Where = filter
+	return &out
+}
+
 // moveHavingToWhere returns q with the terms of HAVING that use no aggregate moved to WHERE.
 func (p *Planner) moveHavingToWhere(q *logical.Select) (*logical.Select, error) {
 	if q.Having == nil {

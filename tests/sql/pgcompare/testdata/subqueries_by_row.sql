@@ -56,3 +56,14 @@ SELECT id, (SELECT town FROM rshop s WHERE s.id = r.boss AND 10 / (s.id - 5) > 0
 SELECT id, (SELECT count(*) FROM rsale s WHERE s.n = r.id AND 10 / (s.n - 1) > 0) FROM rshop r WHERE id IN (1, 2);
 SELECT r.id, x.* FROM rshop r LEFT JOIN LATERAL (SELECT count(*) c, r.id + 1 AS next, r.town FROM rsale s WHERE s.shop = r.id) x ON true ORDER BY r.id;
 SELECT CASE WHEN id = 3 THEN 0 ELSE (SELECT 10 + count(*) FROM rsale s WHERE s.shop = r.id) END, (SELECT 1 + 1)::int FROM rshop r WHERE id IN (1, 3) ORDER BY id;
+-- A FILTER that all aggregates share selects the rows for the outer row.
+CREATE TABLE filtered (id int PRIMARY KEY, owner int);
+CREATE INDEX ON filtered (owner);
+INSERT INTO filtered SELECT g, nullif(g % 4, 0) FROM generate_series(1, 10) g;
+SELECT o, (SELECT array_agg(id ORDER BY id) FILTER (WHERE owner = o) FROM filtered) FROM (VALUES (1), (2), (7), (NULL)) v (o) ORDER BY 1;
+SELECT o, (SELECT count(*) FILTER (WHERE owner = o) + count(*) FROM filtered) FROM generate_series(0, 2) o ORDER BY 1;
+SELECT o, (SELECT count(*) FILTER (WHERE owner = o) + sum(id) FILTER (WHERE owner > o) FROM filtered) FROM generate_series(0, 2) o ORDER BY 1;
+SELECT o, (SELECT count(*) FROM (SELECT max(id) FILTER (WHERE owner = o) FROM filtered GROUP BY owner) s) FROM generate_series(0, 2) o ORDER BY 1;
+SELECT o, s.* FROM generate_series(0, 2) o, LATERAL (SELECT min(id) FILTER (WHERE owner = o), count(*) FILTER (WHERE owner = o) FROM (TABLE filtered ORDER BY id LIMIT 5) f) s ORDER BY 1;
+SELECT o, (SELECT count(*) FILTER (WHERE b.id IS NULL AND a.owner = o) FROM filtered a LEFT JOIN filtered b ON b.owner = a.id) FROM generate_series(0, 2) o ORDER BY 1;
+DROP TABLE filtered;
