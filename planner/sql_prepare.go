@@ -142,7 +142,7 @@ func (s *Session) evaluateArguments(ctx context.Context, args []ast.Expr, types 
 		}
 		query.Items = append(query.Items, ast.SelectItem{Expr: &ast.Cast{X: a, Type: astTypeName(s.names.Snapshot(), types[i])}})
 	}
-	p, err := s.planner.BindTo(ctx, &prepared.Statement{Tree: query}, s.names.Snapshot())
+	p, err := s.planner.BindTo(ctx, &prepared.Statement{Tree: query, Values: []datum.Datum{}}, s.names.Snapshot())
 	if err != nil {
 		return nil, err
 	}

@@ -189,8 +189,8 @@ type restriction struct {
 	nullable bool
 }
 
-// expandSubtables fills in the queries of all expansions. If parameters decide which tables they read, and their values are not
-// known, it leaves that to the variants of p.
+// expandSubtables fills in the queries of all expansions. If parameters or stable functions decide which tables they read,
+// and p is a generic plan, it leaves that to the variants of p.
 func (b *queryBinder) expandSubtables(p *plan.Plan) error {
 	for _, x := range b.expansions {
 		if x.relation.readsCTID && !x.tree.SharesKey() {
@@ -205,9 +205,16 @@ func (b *queryBinder) expandSubtables(p *plan.Plan) error {
 				pruning.Test.Args = append(pruning.Test.Args, t)
 			}
 		}
+		for _, r := range x.conditions {
+			add(b.optimizer.PruningTest(x.tree, x.named.Base, r.cond, r.nullable))
+		}
+		if filter := x.named.RowSecurityFilter; filter != nil {
+			add(b.optimizer.PruningTest(x.tree, 0, filter, false))
+		}
 		tables := []*catalog.Table{x.named.Table}
-		if b.config.Values != nil || !pruning.Test.HasParams() {
-			tables = pruning.Tables(b.config.Values)
+		if b.config.Values != nil || !pruning.Test.HasParams() && !pruning.Test.NeedsSession() {
+			tables = pruning.Tables(b.config.Values, plan.SessionValues{Format: b.config.Format, Functions: b.config.Session})
+			p.PrunedBySession = p.PrunedBySession || pruning.Test.NeedsSession()
 		} else {
 			all := x.tree.Tables()
 			b.budget.countMemory(len(all) * treeBytes)

@@ -155,7 +155,7 @@ func canDelegate(p *plan.Plan, settings *stmt.Settings) bool {
 	switch root := p.ExecutedPlan().Root; root.(type) {
 	case *plan.Query, *plan.Insert, *plan.Modify, *plan.ModifyRows:
 		return len(p.Tables) > 0 && !p.Routines.Any() && p.Copy == nil && p.Procedure == nil && !writesReferenceTable(root) &&
-			!writesSubtables(p.ExecutedPlan()) && !settings.Cursor && !settings.Internal && settings.Restarts == 0
+			!writesSubtables(p.ExecutedPlan()) && !p.PrunedBySession && !settings.Cursor && !settings.Internal && settings.Restarts == 0
 	}
 	return false
 }

@@ -45,7 +45,13 @@ func (p *Planner) decide(cond expr.Expr) plan.Outcome {
 
 // isDecidable reports whether the client's parameters alone determine the value of x.
 func isDecidable(x expr.Expr) bool {
-	if expr.HasColumns(x) || expr.VolatilityOf(x) != expr.Immutable || expr.HasRoutine(x) || expr.NeedsSession(x) || expr.Size(x) > maxAssumptionSize {
+	return expr.VolatilityOf(x) == expr.Immutable && !expr.NeedsSession(x) && isKnownAtStart(x)
+}
+
+// isKnownAtStart is like isDecidable, but also accepts stable functions.
+func isKnownAtStart(x expr.Expr) bool {
+	if expr.HasColumns(x) || expr.VolatilityOf(x) == expr.Volatile || expr.HasRoutine(x) || expr.HasSubquery(x) || expr.HasVolatileSessionCall(x) ||
+		expr.Size(x) > maxAssumptionSize {
 		return false
 	}
 	ok := true

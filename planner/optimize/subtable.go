@@ -40,17 +40,59 @@ func (p *Planner) PruningTest(tree *subtable.Node, base logical.ColumnID, cond e
 		return combine(subtable.Or, x.Args)
 	}
 	c, ok := asComparison(cond)
-	isKnown := !slices.ContainsFunc(c.values, func(x expr.Expr) bool { return !isDecidable(x) }) && (c.array == nil || isDecidable(c.array))
+	isKnown := !slices.ContainsFunc(c.values, func(x expr.Expr) bool { return !isKnownAtStart(x) }) && (c.array == nil || isKnownAtStart(c.array))
 	if !ok || !isKnown || c.op == "<>" || c.op == isNotNull || c.op == isNull && strict {
 		return subtable.Test{}
 	}
 	for _, operand := range []expr.Expr{c.operand, withoutWidening(c.operand)} {
 		key, err := expr.MapColumns(operand, func(id logical.ColumnID) int { return id - base })
-		if err == nil && tree.AnyKey(func(k expr.Expr) bool { return expr.Same(k, key) }) {
+		switch {
+		case err != nil || !tree.AnyKey(func(k expr.Expr) bool { return expr.Same(k, key) }):
+		case len(c.values) == 1 && plan.MixedTimeTypes(key.Type(), c.values[0].Type()):
+			return mixedTimeTest(key, c.op, c.values[0])
+		default:
 			return subtable.Test{Op: c.op, Key: key, Values: c.values, Array: c.array}
 		}
 	}
 	return subtable.Test{}
+}
+
+// mixedTimeTest returns the Test for a comparison between two of the types date, timestamp and timestamptz.
+//
+// A local time does not determine the order of instants near a change of the zone's offset. Such a change is at most a day, so
+// the test admits that much more if the key is a local time and the value is an instant.
+func mixedTimeTest(key expr.Expr, op string, value expr.Expr) subtable.Test {
+	if key.Type().Is(datum.TimestampTZ) || value.Type().Is(datum.Date) { // the comparison converts the value
+		converted, err := expr.NewCast(value, key.Type().WithMod(-1))
+		if err != nil {
+			return subtable.Test{}
+		}
+		return subtable.Test{Op: op, Key: key, Values: []expr.Expr{converted}}
+	}
+	var margin datum.IntervalValue
+	if value.Type().Is(datum.TimestampTZ) {
+		margin.Days = 1
+	}
+	t := subtable.Test{Op: subtable.And}
+	addLimit := func(op, shift string) {
+		limit, err := expr.NewCast(value, datum.Timestamp)
+		if err == nil {
+			limit, err = expr.NewOperator(shift, limit, expr.NewConst(datum.NewInterval(margin), datum.Interval))
+		}
+		if err == nil {
+			limit, err = expr.NewCast(limit, key.Type().WithMod(-1))
+		}
+		if err == nil {
+			t.Args = append(t.Args, subtable.Test{Op: op, Key: key, Values: []expr.Expr{limit}})
+		}
+	}
+	if op != "<" && op != "<=" {
+		addLimit(">=", "-")
+	}
+	if op != ">" && op != ">=" {
+		addLimit("<=", "+")
+	}
+	return t
 }
 
 // lockedSubtables returns the union of subtables that l locks, or nil if l is anything else.

@@ -55,13 +55,13 @@ func outcomeIn(env *expr.Env, cond expr.Expr) Outcome {
 }
 
 // VariantKey returns the outcomes of a generic plan's assumptions. Values with the same key usually share a variant.
-func (p *Plan) VariantKey(params []datum.Datum) string {
+func (p *Plan) VariantKey(params []datum.Datum, session SessionValues) string {
 	env, key := assumptionEnv(params), make([]byte, len(p.Assumptions))
 	for i, a := range p.Assumptions {
 		key[i] = byte(outcomeIn(env, a.Cond))
 	}
 	for _, pruning := range p.Prunings {
-		for _, t := range pruning.Tables(params) {
+		for _, t := range pruning.Tables(params, session) {
 			key = binary.AppendUvarint(key, uint64(t.OID))
 		}
 		key = append(key, 0)
@@ -69,7 +69,7 @@ func (p *Plan) VariantKey(params []datum.Datum) string {
 	return string(key)
 }
 
-// HasVariants reports whether the plan to execute depends on the parameter values.
+// HasVariants reports whether the plan to execute depends on the parameter values or the session.
 func (p *Plan) HasVariants() bool { return len(p.Assumptions)+len(p.Prunings) > 0 }
 
 // Suits reports whether the plan is correct for the given parameter values.

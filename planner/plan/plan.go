@@ -111,8 +111,11 @@ type Plan struct {
 	StatsVersion uint64
 	// Assumptions are the conditions on parameters that affect the choice of plan.
 	Assumptions []Assumption
-	// Prunings is set if parameters select the subtables to read. Such a plan only selects a variant, and cannot be executed.
+	// Prunings is set if parameters or stable functions select the subtables to read. Such a plan only selects a variant, and
+	// cannot be executed.
 	Prunings []Pruning
+	// PrunedBySession marks a variant whose subtables were selected by stable functions.
+	PrunedBySession bool
 	// Estimates holds, for EXPLAIN, the row estimates of the stages for which the optimizer computed one.
 	Estimates map[Stage]float64
 	// Normalized identifies the statement in usage statistics. It is zero if the plan is not cached.

@@ -9,10 +9,17 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/expr/sqlfn"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/checked"
 	"github.com/ssmr/ssmr/planner/subtable"
 )
+
+// SessionValues supplies the results of stable functions.
+type SessionValues struct {
+	Format    *datum.Format
+	Functions *sqlfn.Session
+}
 
 // Pruning selects the subtables that one reference to a table must read.
 type Pruning struct {
@@ -20,9 +27,11 @@ type Pruning struct {
 	Test subtable.Test
 }
 
-// Tables returns the tables to read for the given parameter values. There is at least one.
-func (p Pruning) Tables(params []datum.Datum) []*catalog.Table {
-	if list := p.Tree.Prune(assumptionEnv(params), p.Test); list != nil {
+// Tables returns the tables to read for the given parameter values and session. There is at least one.
+func (p Pruning) Tables(params []datum.Datum, session SessionValues) []*catalog.Table {
+	env := assumptionEnv(params)
+	env.Format, env.Session = session.Format, session.Functions
+	if list := p.Tree.Prune(env, p.Test); list != nil {
 		return list
 	}
 	return []*catalog.Table{p.Tree.Table}

@@ -22,9 +22,10 @@ const maxVariantDepth = 4
 func (pl *Planner) VariantFor(ctx context.Context, st *prepared.Statement, params []datum.Datum, keep bool) (*plan.Plan, error) {
 	generic := st.Plan
 	var key plancache.Key
+	session := plan.SessionValues{Format: pl.Settings.Derived.Format, Functions: pl.Functions}
 	// A variant may have assumptions that the generic plan lacks. If they fail, their outcomes select another variant.
 	for p, depth := generic, 0; depth < maxVariantDepth; depth++ {
-		key = plancache.Key{VariantOf: p, Variant: p.VariantKey(params)}
+		key = plancache.Key{VariantOf: p, Variant: p.VariantKey(params, session)}
 		p = pl.Plans.Get(key, st.Snap)
 		if p == nil || !pl.canReusePlan(p) {
 			break
@@ -46,7 +47,8 @@ func (pl *Planner) VariantFor(ctx context.Context, st *prepared.Statement, param
 		return generic, context.Cause(ctx) // the generic plan is correct too
 	}
 	p.Normalized = generic.Normalized
-	if keep {
+	// Some stable functions report state that other sessions change. The variant must not be cached for other subtables than its own.
+	if keep && (!p.PrunedBySession || key.VariantOf.VariantKey(params, session) == key.Variant) {
 		pl.Plans.PutVariant(key, st.Text, p)
 	}
 	return p, nil
@@ -82,7 +84,9 @@ func (pl *Planner) planVariant(ctx context.Context, st *prepared.Statement, para
 	if err != nil {
 		return nil, err
 	}
-	variant.Values = params
+	if variant.Values = params; params == nil {
+		variant.Values = []datum.Datum{} // nil would yield the generic plan
+	}
 	variant.Peek = func(p *expr.Param) (datum.Datum, bool) {
 		if p.Index >= len(params) {
 			return datum.Null, false

@@ -16,7 +16,7 @@ type Test struct {
 	Args []Test
 	Key  expr.Expr
 	// Values has the alternatives that Key is compared with. If Array is set, its elements take their place. They depend only on
-	// the client's parameters.
+	// the client's parameters, and on stable functions.
 	Values []expr.Expr
 	Array  expr.Expr
 }
@@ -30,10 +30,20 @@ const (
 
 // HasParams reports whether the result of Prune depends on parameters.
 func (t Test) HasParams() bool {
-	return t.Array != nil && expr.HasParams(t.Array) || slices.ContainsFunc(t.Values, expr.HasParams) || slices.ContainsFunc(t.Args, Test.HasParams)
+	return t.anyValue(expr.HasParams)
 }
 
-// Prune returns the tables that a statement must read to find the rows that pass a test. env supplies the parameters.
+// NeedsSession reports whether the result of Prune depends on the time or on settings.
+func (t Test) NeedsSession() bool {
+	return t.anyValue(func(x expr.Expr) bool { return expr.NeedsSession(x) || expr.VolatilityOf(x) != expr.Immutable })
+}
+
+func (t Test) anyValue(holds func(expr.Expr) bool) bool {
+	return t.Array != nil && holds(t.Array) || slices.ContainsFunc(t.Values, holds) ||
+		slices.ContainsFunc(t.Args, func(arg Test) bool { return arg.anyValue(holds) })
+}
+
+// Prune returns the tables that a statement must read to find the rows that pass a test. env supplies the parameters and the session.
 //
 // The result includes a divided table itself if the test admits keys that have no subtable. That table has no rows. But reading
 // it makes the partitions reject a plan that is older than a new subtable.
