@@ -183,7 +183,7 @@ func (b *queryBinder) fromTable(f *fromClause, e *ast.Table) (logical.Relation, 
 			return nil, err
 		}
 	}
-	if table.RowSecurityFilter, err = b.security.visibilityCondition(t.Table, catalog.SelectRows); err != nil {
+	if err := b.secure(table, catalog.SelectRows); err != nil {
 		return nil, err
 	}
 	f.tables = append(f.tables, table)

@@ -75,15 +75,14 @@ func (b *queryBinder) locking(list []ast.Locking, from *fromClause) error {
 
 // requireLockPrivilege records the UPDATE privilege needed to lock t's rows, and applies t's row security policies
 // for UPDATE.
-func (b *queryBinder) requireLockPrivilege(t *logical.Table) (err error) {
+func (b *queryBinder) requireLockPrivilege(t *logical.Table) error {
 	if t.Table.View != nil {
 		return pgerror.New(pgerror.WrongObjectType, "cannot lock rows in materialized view \"%s\"", t.Table.Name)
 	}
 	defer b.privileges.actAsOwner(b.tableOwnerViews[t])()
 	b.names.requireLock(t.Table, lockmode.RowShare)
 	b.privileges.RequireTable(t.Table.OID, privilege.Update)
-	t.RowSecurityFilter, err = b.security.visibilityCondition(t.Table, catalog.UpdateRows, catalog.SelectRows)
-	return err
+	return b.secure(t, catalog.UpdateRows, catalog.SelectRows)
 }
 
 // lockedTables returns the tables that a locking clause covers: those in its OF list, or else all tables in FROM.

@@ -32,8 +32,9 @@ type rowSecurityBinder struct {
 	dependsOnOwner bool
 	conditions     map[policyConditionKey]expr.Expr // the conditions bound so far
 
-	tenantGroupsName string       // the result of tenantGroups
-	tenant           *plan.Tenant // set once the statement has used a table with a tenant's key
+	tenantGroupsName string                  // the result of tenantGroups
+	hasTenants       map[*catalog.Table]bool // the results of relativesHaveTenants, by the root of the tree
+	tenant           *plan.Tenant            // set once the statement has used a table with a tenant's key
 }
 
 // addDependencies records in p which row security policies it was bound with, so that only roles subject to the same
@@ -74,9 +75,9 @@ func (b *rowSecurityBinder) restrictedActor(t *catalog.Table) (*catalog.Actor, e
 	return actor, nil
 }
 
-// secureModify applies row security policies to an UPDATE or DELETE. It returns the filter on existing rows and
-// stores the checks on new rows in m. If reads is true, the statement reads columns, so the SELECT policies apply
-// as well.
+// secureModify applies row security policies to an UPDATE or DELETE. It returns the policies' filter on existing
+// rows and stores the checks on new rows in m. If reads is true, the statement reads columns, so the SELECT policies
+// apply as well.
 func (b *rowSecurityBinder) secureModify(m *plan.Modify, reads bool) (expr.Expr, error) {
 	commands := []catalog.RowSecurityCommand{catalog.DeleteRows}
 	if m.Kind == command.Update {
@@ -93,7 +94,7 @@ func (b *rowSecurityBinder) secureModify(m *plan.Modify, reads bool) (expr.Expr,
 	if reads {
 		commands = append(commands, catalog.SelectRows)
 	}
-	return b.visibilityCondition(m.Table, commands...)
+	return b.policyFilter(m.Table, commands...)
 }
 
 // secureInsert sets the row security checks for the rows that an INSERT adds, and for those that ON CONFLICT DO
@@ -115,18 +116,20 @@ func (b *rowSecurityBinder) secureInsert(n *plan.Insert, reads bool) (err error)
 // visibilityCondition returns the filter that the session's tenant and the row security policies for the given commands impose on
 // t's rows. It returns nil if neither applies.
 func (b *rowSecurityBinder) visibilityCondition(t *catalog.Table, commands ...catalog.RowSecurityCommand) (expr.Expr, error) {
-	ofTenant, err := b.tenantCondition(t)
+	filter, err := b.policyFilter(t, commands...)
 	if err != nil {
 		return nil, err
 	}
+	return b.confine(t, filter)
+}
+
+// policyFilter is like visibilityCondition, but ignores the session's tenant.
+func (b *rowSecurityBinder) policyFilter(t *catalog.Table, commands ...catalog.RowSecurityCommand) (expr.Expr, error) {
 	actor, err := b.restrictedActor(t)
 	if actor == nil || err != nil {
-		return ofTenant, err
+		return nil, err
 	}
 	var all []expr.Expr
-	if ofTenant != nil {
-		all = append(all, ofTenant)
-	}
 	for _, c := range commands {
 		permissive, restrictive := actor.RowSecurityPolicies(t, c)
 		either, err := b.combinePermissive(t, permissive, usingOf)

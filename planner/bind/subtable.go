@@ -1,7 +1,6 @@
 package bind
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -20,7 +19,7 @@ import (
 // expansion is one such reference. Its rows are wide: they have the columns and the system columns of the named table, then
 // tableoid, and then the columns that only some subtables have.
 type expansion struct {
-	named      *logical.Table // holds the lock and the row security filter, and is not a part of any query
+	named      *logical.Table // holds the lock and the filter of the row security policies, and is not a part of any query
 	rows       *logical.Subquery
 	relation   *scopeRelation
 	tree       *subtable.Node
@@ -130,6 +129,17 @@ func (b *queryBinder) expansionOf(r *logical.Subquery) *expansion {
 	return nil
 }
 
+// secure sets the row security filter of t. That of an expansion leaves out the tenant, because each subtable has its own
+// condition for it.
+func (b *queryBinder) secure(t *logical.Table, commands ...catalog.RowSecurityCommand) (err error) {
+	if slices.ContainsFunc(b.expansions, func(x *expansion) bool { return x.named == t }) {
+		t.RowSecurityFilter, err = b.security.policyFilter(t.Table, commands...)
+	} else {
+		t.RowSecurityFilter, err = b.security.visibilityCondition(t.Table, commands...)
+	}
+	return err
+}
+
 // restrict tells the expansions within r that only the rows that satisfy cond matter, and does the same for the conditions of
 // the joins in r. cond may be nil.
 func (b *queryBinder) restrict(r logical.Relation, cond expr.Expr) {
@@ -198,8 +208,8 @@ func (b *queryBinder) expandSubtables(p *plan.Plan) error {
 				WithHint("Identify the rows by their columns, or name a single table with ONLY.")
 		}
 		pruning := plan.Pruning{Tree: x.tree, Test: subtable.Test{Op: subtable.And}}
-		for _, r := range x.conditions {
-			if t := b.optimizer.PruningTest(x.tree, x.named.Base, r.cond, r.nullable); t.Op == subtable.And {
+		add := func(t subtable.Test) {
+			if t.Op == subtable.And {
 				pruning.Test.Args = append(pruning.Test.Args, t.Args...)
 			} else {
 				pruning.Test.Args = append(pruning.Test.Args, t)
@@ -234,7 +244,7 @@ func (b *queryBinder) expand(x *expansion, tables []*catalog.Table) error {
 	var stored []plan.StoredIn
 	var branches []*logical.Select
 	for _, t := range tables {
-		if err := cmp.Or(b.security.checkSameTenants(named, t), b.budget.reserveMemory(len(x.types)*columnBytes)); err != nil {
+		if err := b.budget.reserveMemory(len(x.types) * columnBytes); err != nil {
 			return err
 		}
 		for above := t; above != nil && above != named; above = b.config.Catalog.ParentOf(above) {
@@ -251,6 +261,9 @@ func (b *queryBinder) expand(x *expansion, tables []*catalog.Table) error {
 			if filter, err = subtable.Translate(filter, named, t); err != nil {
 				return err
 			}
+		}
+		if filter, err = b.security.confine(t, filter); err != nil {
+			return err
 		}
 		stored = append(stored, x.layoutOf(t))
 		branches = append(branches, b.selectFrom(x, stored[len(stored)-1], filter))
@@ -321,25 +334,4 @@ func (b *queryBinder) unionOf(branches []*logical.Select, ascending *int) *logic
 		q.Output = append(q.Output, logical.Column{Expr: expr.NewColumn(union.Base+i, c.Expr.Type(), c.Name), Name: c.Name})
 	}
 	return q
-}
-
-// checkSameTenants fails if the session is confined to a tenant, and the condition for the named table is not the right one for
-// its subtable t.
-func (b *rowSecurityBinder) checkSameTenants(named, t *catalog.Table) error {
-	if !b.config.Tenant.Confined || t == named {
-		return nil
-	}
-	want, err := b.tenantCondition(t)
-	if err != nil {
-		return err
-	}
-	have, err := b.tenantCondition(named)
-	if have != nil {
-		have, err = subtable.Translate(have, named, t)
-	}
-	if err != nil || have == nil && want == nil || have != nil && want != nil && expr.Same(have, want) {
-		return err
-	}
-	return pgerror.NotSupported("%s for table %q, whose partition or child %q has another placement", plan.TenantSetting, named.Name, t.Name).
-		WithHint("Give both tables the same placement groups.")
 }

@@ -22,7 +22,8 @@ func (b *dmlBinder) routeInsert(n *plan.Insert) (err error) {
 	if n.Tree, err = b.queries.treeOf(n.Table); err != nil {
 		return err
 	}
-	if err := b.noteDestinations(n.Tree); err != nil || n.Updates == nil {
+	n.Tenants = make(plan.SubtableTenants)
+	if err := b.noteDestinations(n.Tree, n.Tenants); err != nil || n.Updates == nil {
 		return err
 	}
 	for _, t := range n.Tree.Tables() {
@@ -31,8 +32,8 @@ func (b *dmlBinder) routeInsert(n *plan.Insert) (err error) {
 	return nil
 }
 
-// noteDestinations records that the statement may insert rows into any table of a tree.
-func (b *dmlBinder) noteDestinations(tree *subtable.Node) error {
+// noteDestinations records that the statement may insert rows into any table of a tree. It adds their conditions to tenants.
+func (b *dmlBinder) noteDestinations(tree *subtable.Node, tenants plan.SubtableTenants) error {
 	for _, t := range tree.Tables() {
 		b.budget.countMemory(treeBytes)
 		b.names.watched = append(b.names.watched, t)
@@ -40,7 +41,7 @@ func (b *dmlBinder) noteDestinations(tree *subtable.Node) error {
 		if _, err := b.useRowRoutines(t); err != nil {
 			return err
 		}
-		if err := b.security.checkSameTenants(tree.Table, t); err != nil {
+		if err := b.security.addSubtableTenant(tenants, t); err != nil {
 			return err
 		}
 	}
@@ -60,7 +61,7 @@ func (b *dmlBinder) noteSubtableWrite(named, t *catalog.Table, event catalog.Tri
 // reachSubtables adapts an UPDATE or DELETE to a target that has an expansion. It appends the old wide row to the output of q.
 func (m *modifyBinder) reachSubtables(q *logical.Select, out *plan.ModifyRows, set []command.Assignment) {
 	b, x, start := m.binder, m.target.expansion, len(q.Output)
-	rows := &plan.SubtableRows{TableOID: start + x.tableOID(), Tables: make(map[object.OID]plan.StoredIn)}
+	rows := &plan.SubtableRows{TableOID: start + x.tableOID(), Tables: make(map[object.OID]plan.StoredIn), Tenants: make(plan.SubtableTenants)}
 	for at := len(out.Table.Columns); at < start; at++ {
 		if c, ok := q.Output[at].Expr.(*expr.Column); ok && c.Index == x.named.Base+x.tableOID() {
 			rows.ReturnedOID = at
@@ -95,6 +96,9 @@ func (m *modifyBinder) reachSubtables(q *logical.Select, out *plan.ModifyRows, s
 				if _, err := b.useRowRoutines(t); err != nil {
 					return err
 				}
+				if err := b.security.addSubtableTenant(rows.Tenants, t); err != nil {
+					return err
+				}
 				mayMove = mayMove || out.Table.Division != nil && t.HasRowTriggers(catalog.BeforeTrigger, catalog.UpdateEvent)
 			}
 		}
@@ -105,7 +109,7 @@ func (m *modifyBinder) reachSubtables(q *logical.Select, out *plan.ModifyRows, s
 			b.noteWrite(in.Table, catalog.DeleteEvent, nil)
 		}
 		rows.Tree = x.tree
-		return b.noteDestinations(x.tree)
+		return b.noteDestinations(x.tree, rows.Tenants)
 	}
 }
 

@@ -19,13 +19,13 @@ import (
 // a policy, it applies to every role. If the catalog does not show which rows of a table belong to the tenant, the statement fails.
 
 // tenantCondition returns the condition that a row of t belongs to the session's tenant. It returns nil if the session is not
-// confined, or if all tenants share t.
+// confined, if all tenants share t, or if t is divided and therefore has no rows.
 func (b *rowSecurityBinder) tenantCondition(t *catalog.Table) (expr.Expr, error) {
 	if !b.config.Tenant.Confined || t.IsView() || b.names.stored != nil && b.names.stored.recording {
 		return nil, nil
 	}
 	groups, err := b.tenantGroups()
-	if err != nil {
+	if err != nil || t.Division != nil {
 		return nil, err
 	}
 	if groupsName(t) != groups {
@@ -46,6 +46,27 @@ func (b *rowSecurityBinder) tenantCondition(t *catalog.Table) (expr.Expr, error)
 	}
 	b.tenant = &plan.Tenant{Groups: groups, Key: key}
 	return expr.NewOperator("=", expr.NewColumn(t.PrimaryKey[0], c.Type, c.Name), key)
+}
+
+// confine restricts a filter on the rows of t, which may be nil, to the session's tenant.
+func (b *rowSecurityBinder) confine(t *catalog.Table, filter expr.Expr) (expr.Expr, error) {
+	cond, err := b.tenantCondition(t)
+	switch {
+	case cond == nil:
+		return filter, err
+	case filter == nil:
+		return cond, err
+	}
+	return expr.NewAnd(cond, filter)
+}
+
+// addSubtableTenant records the tenant condition of a subtable that the statement may write.
+func (b *rowSecurityBinder) addSubtableTenant(tenants plan.SubtableTenants, t *catalog.Table) error {
+	cond, err := b.tenantCondition(t)
+	if cond != nil {
+		tenants[t.OID] = cond
+	}
+	return err
 }
 
 // tenantChecks is like writeChecks, for the session's tenant.
@@ -114,14 +135,13 @@ func (b *rowSecurityBinder) checkShared(t *catalog.Table, groups string) error {
 	if t.Placement.AwaitedKey == "" && !b.reachesTenants(t, groups, make(map[object.OID]bool)) {
 		return nil
 	}
-	if t.Division != nil { // the advice places only its subtables
-		return pgerror.NotSupported("%s for partitioned table %q, which is not in placement groups %q,", plan.TenantSetting, t.Name, groups).
-			WithHint("Name a partition, or give the table and its partitions the option %q.", catalog.GroupOption)
-	}
 	failure := pgerror.New(pgerror.ObjectNotInPrerequisiteState, "cannot confine relation %q to a tenant", t.Name).
 		WithDetail("Its rows depend on tenants, but are not in placement groups %q.", groups)
 	if t.View != nil {
 		return failure.WithHint("Query its tables instead, or use RESET %s.", plan.TenantSetting)
+	}
+	if b.relativesHaveTenants(t, groups) {
+		return failure.WithHint("Give the table the option %q or %q, like the other tables of its hierarchy.", catalog.GroupOption, catalog.FollowOption)
 	}
 	return failure.WithHint("Use APPLY PLACEMENT ADVICE FOR with the tenant table. If all tenants may see the rows, set the option placement to 'auto'.")
 }
@@ -137,11 +157,14 @@ func (b *rowSecurityBinder) reachesTenants(t *catalog.Table, groups string, seen
 	reaches := func(table object.OID) bool { return b.reachesTenants(snap.TableByOID(table), groups, seen) }
 	hasDefaultPolicy := p.IsAuto() || p.Policy == catalog.HashPolicy && !p.Replicated
 	switch {
-	case groupsName(t) == groups || p.AwaitedKey != "" && !t.Follows():
+	case groupsName(t) == groups || p.AwaitedKey != "" && !t.Follows() || b.relativesHaveTenants(t, groups):
 		return true
 	case t.View != nil:
-		return slices.ContainsFunc(t.View.Names, func(n catalog.ReferencedTable) bool { return reaches(n.Table) }) ||
-			slices.ContainsFunc(t.View.Uses, b.mayReadTables)
+		readsTenants := func(n catalog.ReferencedTable) bool {
+			read := snap.TableByOID(n.Table)
+			return reaches(n.Table) || read != nil && slices.ContainsFunc(snap.Descendants(read), func(sub *catalog.Table) bool { return reaches(sub.OID) })
+		}
+		return slices.ContainsFunc(t.View.Names, readsTenants) || slices.ContainsFunc(t.View.Uses, b.mayReadTables)
 	case t.Spread.Reason == "" && (t.Grouped() || p.OverridesDefault || !hasDefaultPolicy):
 		return false
 	}
@@ -149,6 +172,26 @@ func (b *rowSecurityBinder) reachesTenants(t *catalog.Table, groups string, seen
 		return groups != catalog.SchemaColumn && inflect.NamesKeyOf(c.Name, groups)
 	}
 	return slices.ContainsFunc(t.Columns, isTenantColumn) || slices.ContainsFunc(t.ForeignKeys, func(k catalog.ForeignKey) bool { return reaches(k.Parent) })
+}
+
+// relativesHaveTenants reports whether t has the same kind of rows as a table in the tenants' placement groups. That holds for all
+// parts of a divided table, and for the tables that inherit from one.
+func (b *rowSecurityBinder) relativesHaveTenants(t *catalog.Table, groups string) bool {
+	snap := b.config.Catalog
+	isPlaced := func(t *catalog.Table) bool { return groupsName(t) == groups }
+	if t.Division == nil && !t.HasBound() {
+		parent := snap.ParentOf(t)
+		return parent != nil && (isPlaced(parent) || b.relativesHaveTenants(parent, groups))
+	}
+	lineage := snap.Lineage(t)
+	root := lineage[len(lineage)-1]
+	if _, known := b.hasTenants[root]; !known {
+		if b.hasTenants == nil {
+			b.hasTenants = make(map[*catalog.Table]bool)
+		}
+		b.hasTenants[root] = isPlaced(root) || slices.ContainsFunc(snap.Descendants(root), isPlaced)
+	}
+	return b.hasTenants[root]
 }
 
 // mayReadTables reports whether a name in a view refers to a user-defined routine that is not immutable.

@@ -134,6 +134,9 @@ func (m *modifyBinder) plan(a *setClauseBinder) (*plan.Plan, error) {
 	var secure expr.Expr
 	err := m.target.asOwner(func() (err error) {
 		secure, err = b.security.secureModify(out, m.scope.relations[0].read)
+		if err == nil && m.target.expansion == nil { // otherwise each subtable is confined
+			secure, err = b.security.confine(t, secure)
+		}
 		return err
 	})
 	if err != nil {

@@ -56,6 +56,8 @@ type Insert struct {
 	Domains checked.Row
 	// Tree is set if Table is divided. Each row is then inserted by the result of ForSubtable.
 	Tree *subtable.Node
+	// Tenants confines the subtables of Tree.
+	Tenants SubtableTenants
 	// Named is the table that the statement names, if Table is one of its subtables.
 	Named *catalog.Table
 

@@ -47,6 +47,8 @@ type SubtableRows struct {
 	Set []int
 	// Tree is set if a row may have to move to another subtable.
 	Tree *subtable.Node
+	// Tenants confines the new rows.
+	Tenants SubtableTenants
 }
 
 // StoredIn is a table that holds some rows of a wider relation.
@@ -183,6 +185,7 @@ func (m *ModifyRows) ForSubtable(t *catalog.Table) (*ModifyRows, error) {
 	tr := newTranslator(m.Table, t)
 	out, err := tr.modifyRows(m, m.Subtables.Set)
 	out.OldRow = len(t.Columns)
+	out.Checks = append(m.Subtables.Tenants.checks(t, false), out.Checks...)
 	if m.NewRevision != 0 {
 		out.NewRevision = 2*len(t.Columns) + m.NewRevision
 	}
@@ -214,13 +217,14 @@ func (n *Insert) ForSubtable(t *catalog.Table) (_ *Insert, err error) {
 	}
 	out := &Insert{Table: t, Named: n.Table, Rows: [][]expr.Expr{row}, Security: tr.checks(n.Security), Conflict: n.Conflict, AnyKey: n.AnyKey,
 		Program: tr.program(&n.Program, nil), Returning: n.Returning, AfterRow: n.AfterRow, Domains: tr.domains(n.Domains)}
+	out.Security = append(n.Tenants.checks(t, false), out.Security...)
 	if n.Conflict != command.ConflictFails && !n.AnyKey {
 		if out.Arbiters, err = n.arbitersIn(t); err != nil {
 			return nil, err
 		}
 	}
 	if u := n.Updates; u != nil {
-		out.Updates = &Upsert{Where: tr.expr(u.Where), Visible: tr.checks(u.Visible)}
+		out.Updates = &Upsert{Where: tr.expr(u.Where), Visible: append(n.Tenants.checks(t, true), tr.checks(u.Visible)...)}
 		var assigned []int
 		for _, s := range u.Assign {
 			out.Updates.Assign = append(out.Updates.Assign, command.Assignment{Column: tr.columns[s.Column], Value: tr.expr(s.Value)})
@@ -229,6 +233,7 @@ func (n *Insert) ForSubtable(t *catalog.Table) (_ *Insert, err error) {
 		if out.Updates.ModifyRows, err = tr.modifyRows(&u.ModifyRows, assigned); err != nil {
 			return nil, err
 		}
+		out.Updates.Checks = append(n.Tenants.checks(t, false), out.Updates.Checks...)
 		out.Updates.OldRow = len(t.Columns) + len(catalog.SystemColumns)
 	}
 	return out, cmp.Or(tr.err, out.DecodeRules())

@@ -2,6 +2,8 @@ package plan
 
 import (
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -25,6 +27,18 @@ type TenantScope struct {
 type Tenant struct {
 	Groups string    // the name of the placement groups
 	Key    expr.Expr // computes the value of their only column
+}
+
+// SubtableTenants has, for each subtable that a write confines, the condition that a row belongs to the session's tenant. A
+// condition refers to the columns of the subtable, and only the coordinator can evaluate it.
+type SubtableTenants map[object.OID]expr.Expr
+
+// checks returns the checks of the existing or the new rows of t.
+func (s SubtableTenants) checks(t *catalog.Table, existing bool) []command.RowCheck {
+	if s[t.OID] == nil || !existing && t.Follows() { // see Tenant
+		return nil
+	}
+	return []command.RowCheck{{Policy: TenantSetting, Existing: existing, Cond: s[t.OID]}}
 }
 
 // TenantKey returns the value of the group column that the rows of t must have. It is NULL if the statement does not confine t. p

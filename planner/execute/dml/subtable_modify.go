@@ -161,7 +161,7 @@ func (s *subtableModify) divert(ctx context.Context, w *subtableWrite, row []dat
 func (s *subtableModify) moveRows(ctx context.Context) error {
 	wr, m := s.wr, s.m
 	deletion := &plan.ModifyRows{Kind: command.Delete, Table: m.Table, Once: m.Once, Subtables: &plan.SubtableRows{}}
-	insert := &plan.Insert{Table: m.Table, Tree: m.Subtables.Tree, Security: m.Checks, Domains: m.Domains}
+	insert := &plan.Insert{Table: m.Table, Tree: m.Subtables.Tree, Tenants: m.Subtables.Tenants, Security: m.Checks, Domains: m.Domains}
 	router := &rowRouter{wr: wr, n: insert, named: insertTriggers{insert: s.named}, result: &s.result}
 	var row []datum.Datum
 	if m.Returning != nil {
