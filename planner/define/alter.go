@@ -260,6 +260,7 @@ type tableAlterer struct {
 	base             *catalog.Table
 	plan             *plan.AlterTable
 	parent           *tableAlterer // set by alterAlso for a subtable
+	named            *tableAlterer // that of the table in the statement, if this table is changed as its subtable
 	changed          bool
 	recheckPlacement bool // the placement must be validated again
 	placementChanged bool // the statement changed the placement options

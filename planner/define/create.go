@@ -91,10 +91,8 @@ func (b *binder) createTable(ctx context.Context, s *ast.CreateTable) (*plan.Pla
 			return nil, err
 		}
 	}
-	o, inherited := d.inheritedPlacement(parent, s.Options)
-	if !inherited {
-		o.policy = b.defaultPolicy()
-	}
+	model := d.placementModel(parent, s.Options)
+	o := d.inheritedPlacement(model)
 	if err := o.set(s.Options); err != nil {
 		return nil, err
 	}
@@ -115,8 +113,11 @@ func (b *binder) createTable(ctx context.Context, s *ast.CreateTable) (*plan.Pla
 	if err := b.place(ctx, d.table, &o); err != nil {
 		return nil, err
 	}
-	if err := d.followAtCreation(s.Options); err != nil {
+	if err := cmp.Or(d.followAtCreation(s.Options), d.followLike(model)); err != nil {
 		return nil, err
+	}
+	if model != nil && model != parent { // if the server undoes the placement of the model, it must include this table
+		d.table.Spread = model.Spread
 	}
 	for i := range d.table.Indexes { // copied by LIKE
 		if err := d.chooseIndexStorage(&d.table.Indexes[i]); err != nil {

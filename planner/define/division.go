@@ -117,8 +117,6 @@ func checkDivided(t *catalog.Table) error {
 	switch {
 	case t.Division == nil:
 		return nil
-	case t.FollowOptionValue() != "":
-		return pgerror.NotSupported("option %q for a partitioned table", catalog.FollowOption).WithHint("Set it for each partition, or use option %q.", catalog.GroupOption)
 	case t.HasExclusion():
 		return pgerror.New(pgerror.FeatureNotSupported, "exclusion constraints are not supported on partitioned tables")
 	case slices.ContainsFunc(t.Checks, func(c catalog.CheckConstraint) bool { return c.NoInherit }):

@@ -1,6 +1,7 @@
 package define
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -218,6 +219,8 @@ func (d *tableBuilder) followAtCreation(options []ast.Option) error {
 	t.Placement.AwaitedKey = key
 	parent, reason := b.followedParent(t, nil, (*catalog.ForeignKey).Valid)
 	switch {
+	case reason == nil && t.Division != nil:
+		return nil
 	case reason == nil:
 		b.requireFollowable(parent)
 		return d.startFollowing(parent)
@@ -320,6 +323,7 @@ func (a *tableAlterer) finishFollow() error {
 	}
 	parent, reason := a.binder.followedParent(t, a.follow.parent, a.keyWillBeValid)
 	switch {
+	case reason == nil && t.Division != nil:
 	case reason == nil:
 		return a.rewriteAsFollowing(parent)
 	case a.follow.declared && !a.binder.mayAwait(reason):
@@ -375,7 +379,7 @@ func (a *tableAlterer) checkStillFollows() error {
 func (a *tableAlterer) rewriteAsFollowing(parent *catalog.Table) error {
 	if a.follow.parent == nil {
 		a.binder.requireFollowable(parent)
-		a.mutableTable(parent) // a statement that does not know the following table must no longer change the parent's rows
+		cmp.Or(a.named, a).mutableTable(parent) // a statement that does not know the following table must no longer change the parent's rows
 	}
 	if err := a.completeStorageKey(); err != nil {
 		return err

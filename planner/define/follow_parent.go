@@ -50,7 +50,7 @@ func (a *tableAlterer) alterFollowingTables(ctx context.Context) error {
 // The current role must own that table, and the table must not lose a requirement.
 func (a *tableAlterer) enablesFollowing(r catalog.ReferencingKey) bool {
 	b := a.binder
-	if r.Table.Placement.AwaitedKey != r.Key.Name || a.base.Grouped() || a.table.Placement.Group.Columns == 0 {
+	if r.Table.Placement.AwaitedKey != r.Key.Name || r.Table.Division != nil || a.base.Grouped() || a.table.Placement.Group.Columns == 0 {
 		return false
 	}
 	return b.actor().Owns(b.Config.Catalog.Entry(r.Table.OID, catalog.TableClass)) && missingRequirement(r.Table, a.table) == ""

@@ -39,6 +39,7 @@ func (a *tableAlterer) finishWithSubtables(ctx context.Context, r recursion) err
 	for _, t := range b.Config.Catalog.Subtables(a.base) {
 		b.Names.DependOnTable(t)
 		c := newTableAlterer(b, t)
+		c.named, c.follow.mayStart = cmp.Or(a.named, a), a.follow.mayStart
 		below, err := c.followParent(a, r)
 		if err = cmp.Or(err, b.Budget.Interrupted()); err != nil {
 			return err
@@ -80,7 +81,10 @@ func (a *tableAlterer) followParent(parent *tableAlterer, r recursion) (recursio
 			return r, err
 		}
 	}
-	return r, a.inheritParts(old, next)
+	if err := a.inheritParts(old, next); err != nil {
+		return r, err
+	}
+	return r, a.inheritFollowOption(parent)
 }
 
 // withTriggerNames returns a copy of actions in which ENABLE and DISABLE TRIGGER name the triggers of parent, instead of ALL or USER.
@@ -442,7 +446,7 @@ func (a *tableAlterer) alterHierarchy(ctx context.Context, s *ast.AlterTable) (r
 	return r, true, a.applyActions(s.Actions)
 }
 
-// checkPlacementInHierarchy is called after ALTER TABLE. A new placement does not reach the existing subtables.
+// checkPlacementInHierarchy is called after ALTER TABLE. Of a new placement, only placement.follow reaches the existing subtables.
 func (a *tableAlterer) checkPlacementInHierarchy() error {
 	snap := a.binder.Config.Catalog
 	if a.placementChanged && a.base.Division != nil && snap.HasSubtables(a.base) {

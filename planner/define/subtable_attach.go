@@ -173,20 +173,6 @@ func (d *tableBuilder) inheritAtCreation(parent *catalog.Table) error {
 	return (&tableAlterer{tableBuilder: *d}).inheritTriggers(nil, parent)
 }
 
-// inheritedPlacement returns the placement options of a new subtable that has none of its own: those of parent. ok is false if they
-// do not apply.
-func (d *tableBuilder) inheritedPlacement(parent *catalog.Table, own []ast.Option) (o placementOptions, ok bool) {
-	placesItself := slices.ContainsFunc(own, func(o ast.Option) bool { return mayBePlacementOption(o.Name) && !isIgnoredStorageOption(o.Name) })
-	if parent == nil || placesItself || parent.InSchemaGroup() || parent.FollowOptionValue() != "" || d.binder.schemaGroupOf(d.table) != nil {
-		return o, false
-	}
-	o = placementOptions{policy: parent.Placement.Policy, policyNamed: parent.Placement.OverridesDefault, options: parent.PlacementOptions(), rules: parent.Rules}
-	if c := parent.RegionColumn(); c >= 0 {
-		o.regionColumn = parent.Columns[c].Name
-	}
-	return o, true
-}
-
 // finishSubtable completes a new table that is divided or has a parent, which may be nil. It returns the change of the parent.
 func (d *tableBuilder) finishSubtable(ctx context.Context, parent *catalog.Table) (*plan.AlterTable, error) {
 	t := d.table
@@ -228,6 +214,7 @@ func (a *tableAlterer) changeSubtables(ctx context.Context, snap *catalog.Snapsh
 // alterAlso applies a change to the table of c and to its subtables at all levels, and adds the results to the plan of a.
 func (a *tableAlterer) alterAlso(ctx context.Context, c *tableAlterer, change func(*tableAlterer) error) error {
 	a.binder.Names.DependOnTable(c.base)
+	c.named = a
 	if err := cmp.Or(a.binder.Budget.Interrupted(), change(c)); err != nil {
 		return err
 	}
@@ -273,11 +260,16 @@ func (a *tableAlterer) attach(ctx context.Context, x *ast.AttachPartition) error
 		return err
 	}
 	snap := b.catalogWith(cloneTable(top.table))
+	model := top.placementModel(parent, nil)
 	err = a.alterAlso(ctx, top, func(c *tableAlterer) error {
-		if c == top {
-			return cmp.Or(c.inheritParts(nil, parent), c.renewBound(snap, true))
+		old, next := (*catalog.Table)(nil), parent
+		if c != top {
+			old, next = c.parent.base, c.parent.table
 		}
-		return cmp.Or(c.inheritParts(c.parent.base, c.parent.table), c.renewBound(snap, true))
+		if err := c.inheritParts(old, next); err != nil {
+			return err
+		}
+		return cmp.Or(c.joinGroupsOf(model), c.renewBound(snap, true))
 	})
 	if err != nil {
 		return err

@@ -198,7 +198,7 @@ func tableRows(ctx context.Context, in Source, snap *catalog.Snapshot, actor *ca
 
 // shownOptions returns the placement options of t. It adds "awaited_key" if placement.follow is set but not in effect.
 func shownOptions(t *catalog.Table) map[string]string {
-	if key := t.FollowOptionValue(); key != "" && !t.Follows() {
+	if key := t.FollowOptionValue(); key != "" && !t.Follows() && t.Division == nil {
 		return map[string]string{catalog.FollowOption: key, "awaited_key": key}
 	}
 	options := t.ForPolicy().PlacementOptions()
