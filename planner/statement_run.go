@@ -146,6 +146,11 @@ func (r *statementRun) startOnce(ctx context.Context) error {
 	if err := s.routines.CheckStatement(r.st, p); err != nil {
 		return err
 	}
+	if a, ok := p.Root.(*plan.AlterTable); ok && a.DetachesConcurrently {
+		if err := s.tx.RejectInBlock("ALTER TABLE ... DETACH CONCURRENTLY"); err != nil {
+			return err
+		}
+	}
 	if done, err := r.rewriteOnline(ctx, p); done {
 		return err
 	}

@@ -57,6 +57,8 @@ type AttachPartition struct {
 	Pos
 	Name  TableName
 	Bound *PartitionBound
+	// Concurrently and Finalize are the options of DETACH PARTITION.
+	Concurrently, Finalize bool
 }
 
 // SetInherit is the [NO] INHERIT action of ALTER TABLE.

@@ -11,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/bind"
@@ -367,11 +368,23 @@ func (a *tableAlterer) detach(ctx context.Context, x *ast.AttachPartition) error
 	if err != nil {
 		return bind.WithoutPosition(err)
 	}
-	if t.Subtable == nil || t.Subtable.Parent != parent.OID {
+	isDefault := func(t *catalog.Table) bool { return t.Subtable.Bound.Default }
+	switch {
+	case x.Concurrently && slices.ContainsFunc(b.Config.Catalog.Subtables(parent), isDefault):
+		return pgerror.New(pgerror.ObjectNotInPrerequisiteState, "cannot detach partitions concurrently when a default partition exists")
+	case t.Subtable == nil || t.Subtable.Parent != parent.OID:
 		return pgerror.New(pgerror.UndefinedTable, "relation %q is not a partition of relation %q", t.Name, parent.Name)
+	case x.Finalize: // CONCURRENTLY is atomic, so it never leaves work behind
+		return pgerror.New(pgerror.ObjectNotInPrerequisiteState, "cannot complete detaching partition %q", t.Name).
+			WithDetail("There's no pending concurrent detach.")
 	}
 	top := newTableAlterer(b, t)
 	top.table.Subtable = nil
+	if a.plan.DetachesConcurrently = x.Concurrently; x.Concurrently {
+		if err := top.declareBound(); err != nil {
+			return err
+		}
+	}
 	snap := b.catalogWith(cloneTable(top.table))
 	err = a.alterAlso(ctx, top, func(c *tableAlterer) error {
 		for _, g := range parent.Triggers {
@@ -379,12 +392,37 @@ func (a *tableAlterer) detach(ctx context.Context, x *ast.AttachPartition) error
 				c.removeTrigger(g.Name)
 			}
 		}
+		if c != top {
+			if err := c.inheritChecks(c.parent.base, c.parent.table); err != nil {
+				return err
+			}
+			clear(c.newChecks) // the rows satisfy the result of declareBound
+		}
 		return c.renewBound(snap, false)
 	})
 	if err != nil {
 		return err
 	}
 	return cmp.Or(a.changeSubtables(ctx, snap, true, false), a.recheckReferences(ctx))
+}
+
+// declareBound gives a subtable that is being detached a check constraint for its former bound, as PostgreSQL does with
+// CONCURRENTLY. The bound of a hash partition names its parent, and is therefore left out.
+func (a *tableAlterer) declareBound() error {
+	snap, t := a.binder.Config.Catalog, a.table
+	if slices.ContainsFunc(snap.Lineage(a.base)[1:], func(above *catalog.Table) bool { return above.Division.Strategy == catalog.ByHash }) {
+		return nil
+	}
+	cond, err := subtable.Condition(snap, a.base)
+	if cond == nil || err != nil {
+		return err
+	}
+	encoded, err := bind.EncodeStoredExpr(cond)
+	isSame := func(c catalog.CheckConstraint) bool { return subtable.SameExpr(t, encoded, t, c.Expr) }
+	if err == nil && !slices.ContainsFunc(t.DeclaredChecks(), isSame) {
+		t.Checks = append(t.Checks, catalog.CheckConstraint{Name: a.defaultCheckName(cond), Text: expr.Format(cond), Expr: encoded})
+	}
+	return err
 }
 
 // setInherit handles INHERIT and NO INHERIT.

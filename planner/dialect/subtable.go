@@ -148,9 +148,7 @@ func (p *parser) attachPartition() (_ ast.AlterAction, err error) {
 	if attaches {
 		return a, readInto(&a.Bound, p.partitionBound)
 	}
-	if p.atAnyWord("concurrently", "finalize") {
-		return nil, pgerror.NotSupported("DETACH PARTITION ... %s", upper(p.tok().Text)).
-			WithHint("Omit the word. Detaching a partition takes the same short time for any size.").At(p.pos().Position())
-	}
+	a.Concurrently = p.acceptWord("concurrently")
+	a.Finalize = !a.Concurrently && p.acceptWord("finalize")
 	return a, nil
 }

@@ -85,7 +85,10 @@ type AlterTable struct {
 	Atomic bool
 	// Concurrently forbids an index build to block writers.
 	Concurrently bool
-	Spec         catalog.TableChange
+	// DetachesConcurrently makes the statement wait for its locks without blocking other sessions. It must be alone in its
+	// transaction.
+	DetachesConcurrently bool
+	Spec                 catalog.TableChange
 	// Drop is executed before the table is changed. It drops the views that depend on a dropped column, and updates
 	// the comments on renamed objects.
 	Drop catalog.DropRequest

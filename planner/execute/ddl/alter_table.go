@@ -28,6 +28,13 @@ func (dx *executor) alterTable(ctx context.Context, a *plan.AlterTable) error {
 			return err
 		}
 	}
+	if a.DetachesConcurrently {
+		release, err := dx.lockForDetach(ctx, a)
+		if err != nil {
+			return err
+		}
+		defer release()
+	}
 	if err := dx.remove(ctx, a.Drop); err != nil {
 		return err
 	}

@@ -17,7 +17,19 @@ func (dx *executor) lock(ctx context.Context, tables []locking.TableLock, object
 }
 
 func (dx *executor) lockWait() locking.LockWait {
-	return locking.LockWait{Timeout: dx.Settings.LockTimeout, Concurrently: dx.Plan.ChangesIndexesConcurrently(), WaitsAs: dx.Settings.WaitsAs}
+	return locking.LockWait{Timeout: dx.Settings.LockTimeout, Concurrently: dx.Tx == nil && dx.Plan.ChangesIndexesConcurrently(), WaitsAs: dx.Settings.WaitsAs}
+}
+
+// lockForDetach locks the tables of DETACH PARTITION CONCURRENTLY in one request. If it locked them in turn, it would block
+// the parent while it waits for a subtable.
+func (dx *executor) lockForDetach(ctx context.Context, a *plan.AlterTable) (release func(), err error) {
+	refs := []catalog.TableRef{a.Spec.Base}
+	for _, f := range a.Following {
+		refs = append(refs, f.Spec.Base)
+	}
+	wait := dx.lockWait()
+	wait.Concurrently = true
+	return dx.svc.deps.Txns.Locks.LockForSchemaChange(ctx, dx.Tx.Tables(), wait, inMode(lockmode.AccessExclusive, dx.tablesOf(refs)...))
 }
 
 func (dx *executor) lockExclusive(ctx context.Context, tables []*catalog.Table, objects ...object.OID) (release func(), err error) {

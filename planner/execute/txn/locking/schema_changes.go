@@ -24,8 +24,8 @@ type TableLock struct {
 // LockWait says how a schema change waits for its locks.
 type LockWait struct {
 	Timeout      time.Duration              // 0 means no limit
-	Concurrently bool                       // as in tablelocks.Request; ignored in a transaction
-	Meanwhile    func() error               // likewise
+	Concurrently bool                       // as in tablelocks.Request
+	Meanwhile    func() error               // likewise; ignored in a transaction
 	WaitsAs      func(object.TransactionID) // as in stmt.Settings; ignored in a transaction
 }
 
@@ -59,7 +59,9 @@ func (mgr *Manager) LockForSchemaChange(ctx context.Context, tl *Tables, wait Lo
 	ctx, stop := routing.WithLockTimeout(ctx, wait.Timeout)
 	defer stop()
 	if tl != nil {
-		release, err = tl.acquire(ctx, tl.lockRequest(locks...), wanted, tl.lockRows)
+		r := tl.lockRequest(locks...)
+		r.Concurrently = wait.Concurrently
+		release, err = tl.acquire(ctx, r, wanted, tl.lockRows)
 		if err == nil {
 			tl.retain(locks)
 		}
