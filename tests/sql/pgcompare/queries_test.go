@@ -25,20 +25,31 @@ func TestRandomQueries(t *testing.T) {
 	onConfigurations(t, nightly, func(t *testing.T, s *servers) {
 		ours := dial(t, s.ours())
 		theirs := dial(t, s.theirs())
-		compareQueries(t, ours, theirs, testrand.Seed(t), *queries)
+		compareQueries(t, ours, theirs, testrand.Seed(t), *queries, false)
+	})
+}
+
+// TestRandomQueriesOnPartitions is like TestRandomQueries, with partitioned tables.
+func TestRandomQueriesOnPartitions(t *testing.T) {
+	t.Parallel()
+	onConfigurations(t, nightly, func(t *testing.T, s *servers) {
+		compareQueries(t, dial(t, s.ours()), dial(t, s.theirs()), testrand.Seed(t), *queries/2, true)
 	})
 }
 
 // perSchema is the number of queries that run against each random schema.
 const perSchema = 40
 
-func compareQueries(t *testing.T, ours, theirs *pgconn.PgConn, seed uint64, count int) {
+func compareQueries(t *testing.T, ours, theirs *pgconn.PgConn, seed uint64, count int, partitioned bool) {
 	r := rand.New(rand.NewPCG(seed, 0))
 	var g *generator
 	different, failed := 0, 0
 	for i := range count {
 		if i%perSchema == 0 {
 			g = newGenerator(r, false)
+			if partitioned {
+				g.partitionTables()
+			}
 			for _, sql := range g.schema {
 				same(t, ours, theirs, sql)
 			}

@@ -19,17 +19,23 @@ var writes = flag.Int("writes", 1000, "the number of random writes of tables wit
 // constraints, they may report different ones.
 func TestRandomWrites(t *testing.T) {
 	t.Parallel()
-	onConfigurations(t, nightly, compareRandomWrites)
+	onConfigurations(t, nightly, func(t *testing.T, s *servers) { compareRandomWrites(t, s, *writes, writer.schema) })
 }
 
-func compareRandomWrites(t *testing.T, s *servers) {
+// TestRandomWritesOnPartitions is like TestRandomWrites, with partitioned tables.
+func TestRandomWritesOnPartitions(t *testing.T) {
+	t.Parallel()
+	onConfigurations(t, nightly, func(t *testing.T, s *servers) { compareRandomWrites(t, s, *writes/2, writer.partitionedSchema) })
+}
+
+func compareRandomWrites(t *testing.T, s *servers, count int, schema func(writer) []string) {
 	ours := dial(t, s.ours())
 	theirs := dial(t, s.theirs())
 	from := testrand.Seed(t)
 	g, rejected := writer{rand.New(rand.NewPCG(from, 0))}, 0
 	const perSchema = 50
-	for range *writes / perSchema {
-		history := g.schema()
+	for range count / perSchema {
+		history := schema(g)
 		for _, sql := range history {
 			same(t, ours, theirs, sql)
 		}
@@ -50,16 +56,22 @@ func compareRandomWrites(t *testing.T, s *servers) {
 				t.Fatalf("%s;\n  ssmr:       %s\n  PostgreSQL: %s", strings.Join(history, ";\n"), got, want)
 			}
 		}
-		if o, err := run(ours, "SELECT p.* FROM unnest('{w0,w1,w2,w3}'::text[]) t, ssmr.check_table(t) p"); err != nil || o.Code != "" || o.Rows != nil {
+		if o, err := run(ours, checkWritten); err != nil || o.Code != "" || o.Rows != nil {
 			t.Fatalf("%s;\n%v %v", strings.Join(history, ";\n"), o, err)
 		}
 	}
-	if rejected < *writes/20 || rejected > *writes*2/3 {
-		t.Errorf("%d of %d writes were rejected: the test has little coverage", rejected, *writes)
+	if rejected < count/20 || rejected > count*2/3 {
+		t.Errorf("%d of %d writes were rejected: the test has little coverage", rejected, count)
 	}
 }
 
-const allWritten = "SELECT 0, * FROM w0 UNION ALL SELECT 1, * FROM w1 UNION ALL SELECT 2, * FROM w2 UNION ALL SELECT 3, * FROM w3"
+const allWritten = `SELECT tableoid::regclass::text, * FROM w0 UNION ALL SELECT tableoid::regclass::text, * FROM w1
+	UNION ALL SELECT 'w2', * FROM w2 UNION ALL SELECT 'w3', * FROM w3`
+
+// checkWritten checks all tables, except those that reference a partitioned table, which ssmr.check_table rejects.
+const checkWritten = `WITH t AS MATERIALIZED (SELECT relname::text FROM pg_class c WHERE relname ~ '^w[0-3]' AND relkind = 'r' AND NOT EXISTS (
+	SELECT FROM pg_constraint k JOIN pg_class p ON p.oid = confrelid WHERE conrelid = c.oid AND p.relkind = 'p'))
+	SELECT p.* FROM t, ssmr.check_table(relname) p`
 
 // writer generates write statements. PostgreSQL checks constraints row by row, so writer generates only statements
 // whose outcome does not depend on the order of rows.
@@ -74,7 +86,7 @@ func (g writer) schema() []string {
 	for i := range 4 {
 		list = append(list,
 			fmt.Sprintf("CREATE TABLE w%d (id int PRIMARY KEY, u int UNIQUE, a int, b int, v int)", i),
-			fmt.Sprintf("INSERT INTO w%d SELECT n, n, 1 + (n + %d) %% 6, 1 + n * %d %% 6, n FROM generate_series(1, 6) n", i, g.IntN(6), g.IntN(6)),
+			g.fill(i),
 			fmt.Sprintf("CREATE %s", fmt.Sprintf(g.pick("INDEX ON w%d (a)", "INDEX ON w%d (b, a)", "UNIQUE INDEX ON w%d (v) NULLS NOT DISTINCT",
 				"UNIQUE INDEX ON w%d ((v %% 6)) WHERE v > 2", "INDEX ON w%d (b) /*ssmr WITH (scope = 'global') ssmr*/"), i)))
 	}
@@ -92,6 +104,11 @@ func (g writer) schema() []string {
 		}
 	}
 	return list
+}
+
+// fill returns the statement that inserts the first rows of a table. Their values in a and b are keys of all tables.
+func (g writer) fill(table int) string {
+	return fmt.Sprintf("INSERT INTO w%d SELECT n, n, 1 + (n + %d) %% 6, 1 + n * %d %% 6, n FROM generate_series(1, 6) n", table, g.IntN(6), g.IntN(6))
 }
 
 func (g writer) value() string {
