@@ -290,7 +290,11 @@ func (g *generator) query(outer []genTable, depth int, kinds string) (*sqlNode, 
 		sets := []string{"ROLLUP (", "CUBE (", "GROUPING SETS (", "GROUPING SETS ((), "}[g.IntN(4)]
 		q = append(q, list(" GROUP BY "+sets, ", ", 1, groups...), word(")"))
 		// PostgreSQL 15 drops a sort key that an equality fixes, although a grouping set can make it NULL. An outer query sorts correctly.
-		return row(word("SELECT * FROM ("), row(q...), word(") AS sets")), kinds
+		names := ""
+		if depth < 2 { // it may be in a view, where * cannot stand for columns of the same name
+			names = " (" + new(genTable).named(kinds, "g") + ")"
+		}
+		return row(word("SELECT * FROM ("), row(q...), word(") AS sets%s", names)), kinds
 	}
 	if groups != nil {
 		q = append(q, list(" GROUP BY ", ", ", 0, groups...))
