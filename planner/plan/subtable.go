@@ -47,6 +47,9 @@ type SubtableRows struct {
 	Set []int
 	// Tree is set if a row may have to move to another subtable.
 	Tree *subtable.Node
+	// ChainedCascade makes such a move fail. It is set for a referential action whose new key is the old key of another parent
+	// row. The action on the destination could take the moved row for a child of that parent.
+	ChainedCascade bool
 	// Tenants confines the new rows.
 	Tenants SubtableTenants
 }

@@ -154,8 +154,7 @@ type Action struct {
 	Modify *plan.Modify
 	Params []datum.Datum // the parameters of Modify's expressions
 	Serial []int         // the columns that take their values from sequences
-	// Chained means that a new key is another parent's old one. A row must then stay in its subtable, because the action on another
-	// subtable could change it again.
+	// Chained means that a new key is the old key of another parent row.
 	Chained bool
 }
 

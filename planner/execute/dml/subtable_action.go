@@ -39,7 +39,7 @@ func (cw constraintWrites) applyThrough(ctx context.Context, sub *Writer, declar
 	if err != nil {
 		return err
 	}
-	if m.Kind == command.Update && !a.Chained {
+	if m.Kind == command.Update {
 		if m.Subtables.Tree, err = subtable.NewTree(sub.Catalog(), declarer); err != nil {
 			return err
 		}
@@ -64,7 +64,7 @@ func throughDeclarer(declarer *catalog.Table, a *constraint.Action) (*plan.Modif
 		return nil, err
 	}
 	source, stored := &plan.Project{Input: own.Source}, plan.StoredIn{Table: t}
-	rows := &plan.SubtableRows{TableOID: len(declarer.Columns)}
+	rows := &plan.SubtableRows{TableOID: len(declarer.Columns), ChainedCascade: a.Chained}
 	m := &plan.ModifyRows{Kind: own.Kind, Table: declarer, Source: source, Subtables: rows,
 		Serial: subtable.Renumber(a.Serial, subtable.Columns(t, declarer))}
 	for i, at := range subtable.Columns(declarer, t) {

@@ -148,6 +148,10 @@ func (s *subtableModify) divert(ctx context.Context, w *subtableWrite, row []dat
 	if stays, err := s.wr.belongsIn(s.m.Subtables.Tree, w.Table, values); stays || err != nil {
 		return false, err
 	}
+	if s.m.Subtables.ChainedCascade {
+		return false, pgerror.NotSupported("moving a row out of partition %q by a cascade to a key that the same statement frees", w.Table.Name).
+			WithHint("Update the referenced rows in separate statements.")
+	}
 	if err := s.wr.checkMovable(w.Table); err != nil {
 		return false, err
 	}

@@ -72,3 +72,26 @@ CREATE PUBLICATION root FOR TABLE feed WITH (publish_via_partition_root = true);
 SELECT pubname, tablename FROM pg_publication_tables ORDER BY 1;
 DROP PUBLICATION leaves, root;
 DROP TABLE feed, item_low, promise, sale, wish CASCADE;
+
+-- A referential action moves rows to other partitions.
+CREATE TABLE shelf (id int PRIMARY KEY);
+CREATE TABLE box (id int, shelf int DEFAULT 9 REFERENCES shelf ON UPDATE CASCADE ON DELETE SET DEFAULT, twice int GENERATED ALWAYS AS (2 * shelf) STORED, UNIQUE (id, shelf)) PARTITION BY RANGE (shelf);
+CREATE TABLE box_low PARTITION OF box FOR VALUES FROM (0) TO (5);
+CREATE TABLE box_high (twice int GENERATED ALWAYS AS (2 * shelf) STORED, shelf int DEFAULT 9, id int);
+ALTER TABLE box ATTACH PARTITION box_high FOR VALUES FROM (5) TO (10);
+INSERT INTO shelf VALUES (1), (2), (3), (6), (9);
+INSERT INTO box VALUES (1, 1), (2, 1), (3, 2), (4, 3), (5, 6), (4, 9);
+UPDATE shelf SET id = 7 WHERE id = 1;
+UPDATE shelf SET id = 10 WHERE id = 2;
+DELETE FROM shelf WHERE id = 3;
+SELECT tableoid::regclass::text, * FROM box ORDER BY id, shelf;
+CREATE TABLE box_log (n serial, entry text);
+CREATE FUNCTION log_box() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN INSERT INTO box_log (entry) VALUES (concat_ws(' ', TG_WHEN, TG_OP, TG_TABLE_NAME, OLD, NEW)); RETURN coalesce(NEW, OLD); END $$;
+CREATE TRIGGER arrived AFTER INSERT ON box_low FOR EACH ROW EXECUTE FUNCTION log_box();
+UPDATE shelf SET id = 0 WHERE id = 6;
+CREATE TRIGGER leaving AFTER DELETE OR UPDATE ON box FOR EACH ROW EXECUTE FUNCTION log_box();
+DELETE FROM shelf WHERE id = 2;
+SELECT entry FROM box_log ORDER BY n;
+SELECT tableoid::regclass::text, * FROM box ORDER BY id, shelf;
+DROP TABLE box, shelf, box_log;
+DROP FUNCTION log_box;
