@@ -88,11 +88,19 @@ func (x *Executor) RunDelegated(ctx context.Context, request *delegation.Request
 	if err != nil && !in.committed {
 		in.reply.Result = command.Result{Err: pgerror.As(err)}
 	}
-	in.reply.Misplaced = in.usesOthers && waits.RoundTripsOf(ctx).Count() > int(request.RoundTrips)
+	expectedRounds := int(request.RoundTrips)
+	if p != nil && readsDividedTable(p) {
+		expectedRounds += dividedTableRounds
+	}
+	in.reply.Misplaced = in.usesOthers && waits.RoundTripsOf(ctx).Count() > expectedRounds
 	in.reply.Accesses = in.recording.Accesses()
 	in.reply.LastUUIDTime = s.Session.LastUUIDTime
 	return &in.reply
 }
+
+// dividedTableRounds is the number of round trips that a statement may spend on the snapshot and the read of a divided table. That
+// table has no rows, so it need not be stored with its subtables.
+const dividedTableRounds = 3
 
 // borrow begins a transaction with the state and the snapshot of the request, if it has either.
 func (in *incoming) borrow(ctx context.Context) (err error) {

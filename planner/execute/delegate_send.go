@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/observe/waits"
@@ -51,6 +52,7 @@ type outgoing struct {
 	node                 object.NodeID
 	key                  uint64 // for delegation.History
 	needsLeader, commits bool
+	prefersLeader        bool          // the statement takes a snapshot of several partitions, which their leaders serve
 	timeout              time.Duration // if positive, the statement runs on this node after this time
 	meanwhile            func()        // if not nil, it runs while the request is in flight
 }
@@ -73,7 +75,7 @@ func (x *Executor) mayDelegate(settings *stmt.Settings, tx *txn.Transaction) boo
 // address chooses the delegate, and has the session describe the statement. It returns false if the statement should stay.
 func (x *Executor) address(out *outgoing, settings *stmt.Settings, tx *txn.Transaction) bool {
 	always := settings.Delegation == delegation.Always
-	out.node = x.deps.Delegations.NodeFor(out.Partition, out.needsLeader)
+	out.node = x.deps.Delegations.NodeFor(out.Partition, out.needsLeader || out.prefersLeader)
 	version := x.deps.Catalog.Catalog().Version
 	if s := tx.Snapshot(); s != nil {
 		out.Snapshot = s.PartFor(out.Partition, version)
@@ -163,6 +165,10 @@ func canDelegate(p *plan.Plan, settings *stmt.Settings) bool {
 // writesSubtables reports whether a statement may write to tables that it has not locked in advance.
 func writesSubtables(p *plan.Plan) bool { return len(p.Watched) > 0 || plan.WritesSubtables(p.Root) }
 
+func readsDividedTable(p *plan.Plan) bool {
+	return slices.ContainsFunc(p.Tables, func(t *catalog.Table) bool { return t.Division != nil })
+}
+
 // needsSeveralRounds reports whether a statement may send more than one round of requests to a single partition.
 func (e *Execution) needsSeveralRounds() bool {
 	p := e.st.Plan.ExecutedPlan()
@@ -233,6 +239,7 @@ func (e *Execution) planDelegation(ctx context.Context) *outgoing {
 		return nil
 	}
 	out := &outgoing{needsLeader: locks || overlays || e.validatesReads(), commits: st.Tx == nil && writesRows(p)}
+	out.prefersLeader = readsDividedTable(p)
 	out.Partition, out.Locality, out.Params = partition, cmp.Or(locality, st.Locality().ID()), st.Env.Params
 	out.Isolation, out.Sampled = uint8(st.Settings.Isolation), st.Stats.Recording() != nil
 	if st.Settings.HasRowLimit && !locks {

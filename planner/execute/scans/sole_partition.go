@@ -16,7 +16,9 @@ import (
 // are in a placement group, it also returns an ID in that group. It reads no row.
 func (sc *Scanner) SolePartition(ctx context.Context) (object.PartitionID, object.ID) {
 	var buf [8]*catalog.Table
-	tables := slices.DeleteFunc(append(buf[:0], sc.Plan.Tables...), func(t *catalog.Table) bool { return t.IsView() || t.Placement.Replicated })
+	tables := slices.DeleteFunc(append(buf[:0], sc.Plan.Tables...), func(t *catalog.Table) bool {
+		return t.IsView() || t.Placement.Replicated || t.Division != nil && len(sc.Plan.Tables) > 1
+	})
 	if len(tables) == 0 {
 		return cmp.Or(sc.Tx.UsedPartition(), sc.Locality().Partition(ctx, sc.svc.router)), ""
 	}
@@ -41,6 +43,9 @@ func (sc *Scanner) guessGroup(ctx context.Context) (*catalog.Table, object.ID) {
 		return sc.guessGroupOfRow(ctx, n.Table, n.Rows[0])
 	}
 	for _, a := range sc.Plan.Accesses() {
+		if a.Table.Division != nil {
+			continue
+		}
 		if t, id, err := sc.guessFirstObject(ctx, a); err == nil && id != "" {
 			return t, id
 		}

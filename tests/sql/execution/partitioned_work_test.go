@@ -17,7 +17,9 @@ func testWorkOnSubtables(t *testing.T) {
 	for i := range 8 {
 		s.exec(fmt.Sprintf("CREATE TABLE event%d PARTITION OF event FOR VALUES FROM (%d) TO (%d)", i, i*2000, (i+1)*2000))
 	}
-	s.exec("INSERT INTO event SELECT i, i % 10 FROM generate_series(0, 15999) i; ANALYZE")
+	s.exec("INSERT INTO event SELECT i, i % 10 FROM generate_series(0, 15999) i")
+	s.awaitIndexBuilds()
+	s.exec("ANALYZE")
 	for _, c := range []struct {
 		sql, want, figure string
 		limit             int
@@ -48,4 +50,41 @@ func testFirstRowsOfNewSubtable(t *testing.T) {
 			s.want("SELECT at FROM event ORDER BY at DESC LIMIT 1", fmt.Sprint(i))
 		}
 	}
+}
+
+// advisedEvents creates a partitioned table with 12 subtables, and places it by tenant.
+func advisedEvents(s session) {
+	s.exec(`CREATE TABLE org (id int PRIMARY KEY); INSERT INTO org SELECT generate_series(1, 4);
+		CREATE TABLE event (id int, org int NOT NULL REFERENCES org, at int, PRIMARY KEY (id, at)) PARTITION BY RANGE (at)`)
+	for i := range 12 {
+		s.exec(fmt.Sprintf("CREATE TABLE event%d PARTITION OF event FOR VALUES FROM (%[1]d) TO (%d)", i, i+1))
+	}
+	s.exec("INSERT INTO event SELECT i, 1 + i % 4, i / 4 FROM generate_series(0, 47) i")
+	s.exec("APPLY PLACEMENT ADVICE FOR org")
+}
+
+// A query for one tenant runs on the tenant's node, instead of asking it for each subtable.
+func TestTenantQueryOnSubtables(t *testing.T) { testcluster.Run(t, testTenantQueryOnSubtables) }
+
+func testTenantQueryOnSubtables(t *testing.T) {
+	nodes := startNodes(t, 6)
+	advisedEvents(nodes[0])
+	for _, s := range nodes {
+		for org := 1; org <= 4; org++ {
+			sql := fmt.Sprintf("SELECT count(*) FROM event WHERE org = %d", org)
+			for range 4 { // a delegation that fails to pay is not repeated
+				s.want(sql, "12")
+			}
+			s.wantAtMost(sql, "Network Round Trips", 5)
+		}
+	}
+}
+
+func TestNewPrimaryKeyAfterAdvice(t *testing.T) { testcluster.Run(t, testNewPrimaryKeyAfterAdvice) }
+
+func testNewPrimaryKeyAfterAdvice(t *testing.T) {
+	s := startNodes(t, 3)[0]
+	advisedEvents(s)
+	s.exec("ALTER TABLE event DROP CONSTRAINT event_pkey, ADD PRIMARY KEY (org, at, id)")
+	s.want("SELECT count(*) FROM event e JOIN org o ON o.id = org JOIN event3 s ON s.id = e.id WHERE s._partition = o._partition", "4")
 }
