@@ -184,7 +184,17 @@ func (j *joinPlanner) planRestricted(kind plan.JoinKind, inner joinNode, on []co
 		return nil, nil, err
 	}
 	right, err = r.planInner(batched < 0 && kind.LeftOnly() && len(r.rest) == 0)
-	return r, right, err
+	if err != nil || batched < 0 || !kind.LeftOnly() || len(on) > 1 {
+		return r, right, err
+	}
+	own := inner.relations()
+	_, key := j.equalSides(on[0], on[0].relations.without(own), own)
+	if _, plain := key.(*expr.Column); plain && tableOf(inner) == nil { // the first match of each key decides
+		for _, b := range j.planner.unionBranches(right.stage, nil) {
+			limitEachKey(b.scan, &plan.Limit{Count: oneRow()}, r.params...)
+		}
+	}
+	return r, right, nil
 }
 
 // planRepeated is planRestricted for applyBatchRows outer rows at once, which saves requests. It returns nil if the path
