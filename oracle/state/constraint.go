@@ -100,6 +100,7 @@ func (s *state) indexNameTaken(d *catalog.Table, index string) bool {
 
 // publishParents unfences and publishes the tables referenced by the new foreign keys of a job's table.
 func (t *applyContext) publishParents(j *SchemaJob) {
+	j.Parents = slices.Clone(j.Parents) // the driver may be reading a copy of the job
 	for i, d := range j.Parents {
 		public := *d
 		public.Version, public.Fenced = object.SchemaVersion(t.tick()), false
