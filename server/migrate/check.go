@@ -68,8 +68,11 @@ func (m *Migration) check(ctx context.Context) ([]object, error) {
 	} else if err != nil {
 		return nil, err
 	}
+	if err := m.createRewritingIndexesEarly(ctx, objects); err != nil {
+		return nil, err
+	}
 	for _, part := range []func(context.Context) ([]finding, error){
-		m.checkSource, m.checkRoles, m.checkTables, m.checkRowSizes, m.checkCollation,
+		m.checkSource, m.checkRoles, m.checkTables, m.checkRowSizes, m.checkCollation, m.checkHiddenSettings,
 		func(ctx context.Context) ([]finding, error) { return m.checkUntrustedCode(ctx, objects) },
 		func(ctx context.Context) ([]finding, error) { return m.checkTarget(ctx, objects) },
 	} {
@@ -79,7 +82,7 @@ func (m *Migration) check(ctx context.Context) ([]object, error) {
 		}
 		findings = append(findings, found...)
 	}
-	findings = slices.DeleteFunc(findings, func(f finding) bool { return m.skip(f.Subject) })
+	findings = slices.DeleteFunc(append(findings, checkMaintain(objects)...), func(f finding) bool { return m.skip(f.Subject) })
 	if !dumpFailed {
 		findings = append(findings, m.reportSkipped()...)
 	}
@@ -148,7 +151,7 @@ FROM pg_largeobject_metadata HAVING count(*) > 0
 UNION ALL
 SELECT 'ROLE ' || rolname, CASE WHEN rolpassword LIKE 'md5%' THEN 'ssmr does not accept its MD5 password' ELSE 'only a superuser can copy its password' END,
 	format('Run "ALTER ROLE %I PASSWORD ..." in ssmr before the cutover.', rolname), true
-FROM authid WHERE rolcanlogin AND rolpassword NOT LIKE 'SCRAM-SHA-256$%' AND rolname::text <> ALL ($2::text[])`
+FROM authid WHERE rolcanlogin AND (NOT rolsuper OR current_setting('is_superuser') = 'on') AND rolpassword NOT LIKE 'SCRAM-SHA-256$%' AND rolname::text <> ALL ($2::text[])`
 
 func (m *Migration) checkSource(ctx context.Context) ([]finding, error) {
 	roles, err := queryList[string](ctx, m.target, "SELECT rolname::text FROM pg_roles")
@@ -175,14 +178,23 @@ func (m *Migration) checkSource(ctx context.Context) ([]finding, error) {
 	return findings, err
 }
 
-// tableChecks returns findings about the tables in $1.
+// tableChecks returns findings about the tables in $1. candidate names the smallest index that can be a table's replica identity.
 const tableChecks = `
 SELECT 'TABLE ' || nspname || '.' || relname, problem, advice, warning
-FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace, LATERAL (VALUES
+FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace LEFT JOIN LATERAL (
+	SELECT quote_ident(x.relname) FROM pg_index JOIN pg_class x ON x.oid = indexrelid
+	WHERE indrelid = c.oid AND indisunique AND indimmediate AND indisvalid AND indpred IS NULL AND indexprs IS NULL
+		AND NOT EXISTS (SELECT FROM pg_attribute WHERE attrelid = c.oid AND attnum = ANY (indkey) AND (NOT attnotnull OR attgenerated <> ''))
+	ORDER BY indnkeyatts, 1 LIMIT 1
+) usable (candidate) ON true, LATERAL (VALUES
 	(relreplident = 'n' OR relreplident <> 'f' AND NOT EXISTS (SELECT FROM pg_index i WHERE ` + isIdentityIndex + `
 			AND NOT EXISTS (SELECT FROM pg_attribute WHERE attrelid = c.oid AND attnum = ANY (indkey) AND attgenerated <> '')),
 		'it has no usable replica identity, so PostgreSQL would reject its updates and deletes',
-		format('Add a primary key, or run "ALTER TABLE %s REPLICA IDENTITY FULL".', c.oid::regclass), false),
+		CASE WHEN candidate IS NULL THEN format('Add a primary key, or run "ALTER TABLE %s REPLICA IDENTITY FULL".', c.oid::regclass)
+			ELSE format('Run "ALTER TABLE %s REPLICA IDENTITY USING INDEX %s".', c.oid::regclass, candidate) END, false),
+	(relreplident = 'f' AND candidate IS NOT NULL AND NOT EXISTS (SELECT FROM pg_index i WHERE ` + isIdentityIndex + `),
+		'its replica identity is FULL, so each batch of updates or deletes scans it',
+		format('Run "ALTER TABLE %s REPLICA IDENTITY USING INDEX %s".', c.oid::regclass, candidate), true),
 	(relpersistence = 'u', 'it is unlogged, so its changes cannot be followed',
 		format('Run "ALTER TABLE %s SET LOGGED", or leave it out with --skip %L.', c.oid::regclass, 'TABLE ' || nspname || '.' || relname), false),
 	(NOT pg_has_role(relowner, 'USAGE') OR row_security_active(c.oid),
@@ -249,6 +261,43 @@ func (m *Migration) checkRowSizes(ctx context.Context) (findings []finding, err 
 	return findings, nil
 }
 
+// checkMaintain reports the grants that withoutMaintain has changed.
+func checkMaintain(objects []object) []finding {
+	changed := slices.DeleteFunc(slices.Clone(objects), func(o object) bool { return !o.dropsMaintain })
+	if len(changed) == 0 {
+		return nil
+	}
+	return []finding{{Subject: "PRIVILEGE MAINTAIN", Warning: true,
+		Problem: fmt.Sprintf("ssmr lacks it, so it is left out of %s, such as %s", count(len(changed), "ACL"), changed[0].Name),
+		Advice:  "Run VACUUM, ANALYZE, REINDEX and REFRESH MATERIALIZED VIEW as the owner."}}
+}
+
+// targetLocale selects the locale of a database of ssmr.
+const targetLocale = "SELECT coalesce(daticulocale, datcollate) FROM pg_database WHERE datname = current_database()"
+
+// rewritingIndexesQuery returns the indexes for which ssmr may add a hidden column to the table, and their constraints. Those are
+// the indexes on an expression or with a collation. $1 is true if the database's own collation counts.
+const rewritingIndexesQuery = `WITH found AS (SELECT indexrelid FROM pg_index
+	WHERE indexprs IS NOT NULL OR EXISTS (SELECT FROM pg_collation
+		WHERE oid = ANY (indcollation) AND collname NOT IN ('C', 'POSIX') AND (collname <> 'default' OR $1)))
+SELECT 'pg_class'::regclass::oid, indexrelid FROM found
+UNION ALL SELECT 'pg_constraint'::regclass::oid, oid FROM pg_constraint JOIN found ON indexrelid = conindid WHERE contype = 'u'`
+
+// createRewritingIndexesEarly moves some indexes before the copy. Building one of them afterwards would rewrite every row.
+func (m *Migration) createRewritingIndexesEarly(ctx context.Context, objects []object) error {
+	locale, err := queryValue[string](ctx, m.target, targetLocale)
+	if err != nil {
+		return err
+	}
+	ids, err := queryStructs[catalogID](ctx, m.source, rewritingIndexesQuery, language(locale) != "C")
+	for i, o := range objects {
+		if o.ownsID && slices.Contains(ids, o.id) {
+			objects[i].Phase = creating
+		}
+	}
+	return err
+}
+
 func (m *Migration) checkCollation(ctx context.Context) ([]finding, error) {
 	// The name of the column with the ICU locale depends on PostgreSQL's version.
 	source, err := queryValue[string](ctx, m.source, `SELECT coalesce(to_jsonb(d) ->> 'daticulocale', to_jsonb(d) ->> 'datlocale', datcollate::text)
@@ -256,7 +305,7 @@ func (m *Migration) checkCollation(ctx context.Context) ([]finding, error) {
 	if err != nil {
 		return nil, err
 	}
-	target, err := queryValue[string](ctx, m.target, "SELECT coalesce(daticulocale, datcollate) FROM pg_database WHERE datname = current_database()")
+	target, err := queryValue[string](ctx, m.target, targetLocale)
 	if err != nil || language(source) == language(target) {
 		return nil, err
 	}
@@ -272,7 +321,7 @@ func language(locale string) string {
 }
 
 // checkTarget creates the roles and the objects in a transaction that it rolls back. It does not try the dependents of
-// a rejected object.
+// a rejected object. It then calls checkCode.
 func (m *Migration) checkTarget(ctx context.Context, objects []object) (findings []finding, err error) {
 	roles, err := m.roleObjects(ctx)
 	if err != nil {
@@ -293,34 +342,38 @@ func (m *Migration) checkTarget(ctx context.Context, objects []object) (findings
 		return nil, err
 	}
 	objects = slices.Concat(roles, inPhase(objects, creating), inPhase(objects, building))
+	var created []object
 	rejected := make(map[catalogID]bool)
 	for i, o := range objects {
 		if rejected[o.id] {
 			continue
 		}
 		m.observer.Progress("checking", int64(i), int64(len(objects)), "objects")
-		if err := m.target.run(ctx, "SAVEPOINT object"); err != nil {
+		failure, err := m.target.attempt(ctx, func() error { return m.target.run(ctx, o.SQL) })
+		if err != nil {
 			return nil, err
 		}
-		end := "RELEASE object"
-		if err := m.target.run(ctx, o.SQL); err != nil {
-			if isTransient(err) {
-				return nil, err
-			}
-			findings, end = append(findings, rejection(o, err, len(findings) > 0)), "ROLLBACK TO object; RELEASE object"
-			if err := m.addDependents(ctx, rejected, o); err != nil {
-				return nil, err
-			}
+		if failure == nil {
+			created = append(created, o)
+			continue
 		}
-		if err := m.target.run(ctx, end); err != nil {
+		findings = append(findings, rejection(o, failure, slices.ContainsFunc(findings, func(f finding) bool { return !f.Warning })))
+		if err := m.addDependents(ctx, rejected, o); err != nil {
 			return nil, err
 		}
 	}
-	return findings, m.target.run(ctx, "ROLLBACK")
+	ofCode, err := m.checkCode(ctx, created)
+	if err != nil {
+		return nil, err
+	}
+	return append(findings, ofCode...), m.target.run(ctx, "ROLLBACK")
 }
 
 // rejection describes the target's error for an object.
 func rejection(o object, err error, afterAnother bool) finding {
+	if o.optional {
+		return finding{Subject: o.Name, Problem: Describe(err), Advice: "It is left out.", Warning: true}
+	}
 	skip := skipFlag(o.Name)
 	advice := "Change or drop it in the source, or leave it out with " + skip + "."
 	// These codes mean that a table, a type, a function, a column or a schema does not exist.

@@ -37,6 +37,10 @@ func (m *Migration) Abort(ctx context.Context) error {
 		if err := m.target.run(ctx, dropState); err != nil {
 			return err
 		}
+	} else if subscribed, err := m.source.isSubscribed(ctx); err != nil {
+		return err
+	} else if subscribed {
+		return failf("the source is subscribed to the target, so a cutover has closed it\nHINT: Use \"ssmr-server migrate failback --without-target\" first.")
 	}
 	// Interrupt Run, which may be about to create the slot.
 	if err := m.source.run(ctx, "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name = $1 AND pid <> pg_backend_pid() AND datid = "+thisDatabase, ownName); err != nil {
@@ -61,6 +65,9 @@ func (m *Migration) Finish(ctx context.Context) error {
 		}
 	}
 	if err := m.openTarget(ctx); err != nil {
+		return err
+	}
+	if err := m.checkNotLeft(ctx); err != nil {
 		return err
 	}
 	switch {

@@ -41,12 +41,14 @@ func (m *Migration) Cutover(ctx context.Context, o CutoverOptions) error {
 	case moved:
 		return m.completeCutover(ctx)
 	}
-	if o.FailBack && !m.source.superuser {
-		return failf("only a superuser can subscribe the source to the target\nHINT: Connect as a superuser, or omit --fail-back.")
-	}
 	objects, err := m.loadSchema(ctx)
 	if err != nil {
 		return err
+	}
+	if o.FailBack {
+		if err := m.checkMaySubscribe(ctx); err != nil {
+			return err
+		}
 	}
 	if o.FailBack && !o.TrustOwners {
 		if err := m.checkSubscriber(ctx); err != nil {

@@ -12,6 +12,8 @@
 //	moved      Cutover     the source is closed, and may subscribe to the target
 //	returned   FailBack    the target is closed, and the source is open
 //
+// FailBackAlone reopens the source while the target is down, so the recorded phase stays moved until Salvage runs.
+//
 // # Exactly once
 //
 // Each schema object and each batch of changes commits together with a compare-and-set of the recorded position. After

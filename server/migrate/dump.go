@@ -22,6 +22,10 @@ type object struct {
 	// describes.
 	id     catalogID
 	ownsID bool
+	// optional means that the migration leaves the object out if the target rejects it.
+	optional bool
+	// dropsMaintain means that the privilege MAINTAIN, which ssmr lacks, was removed from SQL.
+	dropsMaintain bool
 }
 
 // catalogID identifies a row of one of the source's system catalogs.
@@ -103,6 +107,10 @@ func parseDump(script string) []object {
 	finish := func() {
 		current.SQL, current.Phase = strings.TrimSpace(sql.String()), section
 		sql.Reset()
+		current.dropsMaintain = false
+		if kind == "ACL" || kind == "DEFAULT ACL" {
+			current.SQL, current.dropsMaintain = withoutMaintain(current.SQL)
+		}
 		switch {
 		case kind == "CONSTRAINT" && primaryKey.MatchString(current.SQL):
 			current.Phase = creating // adding a primary key rewrites the table
@@ -163,6 +171,26 @@ func parseDump(script string) []object {
 	}
 	finish()
 	return objects
+}
+
+// aclToken matches a quoted name, or a whole GRANT or REVOKE with a list of privileges. The list is the second group.
+var aclToken = regexp.MustCompile(`"[^"]*"|(?m)^((?:ALTER DEFAULT PRIVILEGES (?:"[^"]*"|[^";])*? )?(?:GRANT|REVOKE) )([A-Z,]+)( ON (?:"[^"]*"|[^";])*;)`)
+
+// withoutMaintain removes the privilege MAINTAIN of PostgreSQL 17 from pg_dump's statements. It reports whether there was any.
+func withoutMaintain(sql string) (_ string, found bool) {
+	sql = aclToken.ReplaceAllStringFunc(sql, func(token string) string {
+		parts := aclToken.FindStringSubmatch(token)
+		privileges := strings.Split(parts[2], ",")
+		if !slices.Contains(privileges, "MAINTAIN") {
+			return token
+		}
+		found = true
+		if privileges = slices.DeleteFunc(privileges, func(p string) bool { return p == "MAINTAIN" }); len(privileges) == 0 {
+			return ""
+		}
+		return parts[1] + strings.Join(privileges, ",") + parts[3]
+	})
+	return strings.TrimSpace(sql), found
 }
 
 // storedObjects returns the objects that the source had when the migration started.

@@ -89,3 +89,16 @@ func TestParseDumpOfPartitions(t *testing.T) {
 		t.Errorf("parseDump returned\n%+v, want\n%+v", got, want)
 	}
 }
+
+func TestWithoutMaintain(t *testing.T) {
+	for sql, want := range map[string]string{
+		"GRANT SELECT,MAINTAIN,UPDATE ON TABLE t TO a;":                                       "GRANT SELECT,UPDATE ON TABLE t TO a;",
+		"GRANT MAINTAIN ON TABLE \"t;\" TO a;\nGRANT ALL ON TABLE t TO b;":                    "GRANT ALL ON TABLE t TO b;",
+		"ALTER DEFAULT PRIVILEGES FOR ROLE \"GRANT x\" GRANT MAINTAIN,UPDATE ON TABLES TO a;": "ALTER DEFAULT PRIVILEGES FOR ROLE \"GRANT x\" GRANT UPDATE ON TABLES TO a;",
+		"GRANT SELECT(\"x\nGRANT MAINTAIN ON y;\") ON TABLE t TO a;":                          "GRANT SELECT(\"x\nGRANT MAINTAIN ON y;\") ON TABLE t TO a;",
+	} {
+		if got, found := withoutMaintain(sql); got != want || found != (got != sql) {
+			t.Errorf("withoutMaintain(%q) = %q, %t, want %q", sql, got, found, want)
+		}
+	}
+}

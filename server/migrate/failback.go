@@ -1,6 +1,7 @@
 package migrate
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,7 +19,9 @@ import (
 
 // FailBack is Cutover in reverse. It needs a cutover with CutoverOptions.FailBack.
 func (m *Migration) FailBack(ctx context.Context) error {
-	if err := m.open(ctx, commandLock); err != nil {
+	if err := m.open(ctx, commandLock); err != nil && m.source.Conn != nil && m.target.Conn == nil {
+		return failf("%s\nHINT: If ssmr is down, add --without-target to reopen PostgreSQL with the changes that it has received.", Describe(err))
+	} else if err != nil {
 		return err
 	}
 	switch {
@@ -28,6 +31,9 @@ func (m *Migration) FailBack(ctx context.Context) error {
 		return failf("there has been no cutover to fail back from\nHINT: To end a migration before its cutover, use \"ssmr-server migrate abort\".")
 	case !m.state.failBack:
 		return failf("the source does not have the changes since the cutover, which ran without --fail-back\nHINT: Copy the database with pg_dump.")
+	}
+	if err := m.checkNotLeft(ctx); err != nil {
+		return err
 	}
 	objects, err := m.storedObjects(ctx)
 	if err != nil {
@@ -56,7 +62,7 @@ func (m *Migration) FailBack(ctx context.Context) error {
 }
 
 // howToWrite tells the user how to change the source after the cutover has closed it.
-const howToWrite = `PostgreSQL is closed, so connect to it as a superuser and first run "SET default_transaction_read_only = off".`
+const howToWrite = `PostgreSQL is closed, so connect to it as a superuser or as the migration's role, and first run "SET default_transaction_read_only = off".`
 
 // checkSubscribed fails if the source's subscription lacks one of the target's tables.
 func (m *Migration) checkSubscribed(ctx context.Context, pairs [][2]*table) error {
@@ -130,23 +136,70 @@ func (m *Migration) subscribe(ctx context.Context, publisher string, dryRun bool
 		hint = "If PostgreSQL reaches ssmr at another address, give it with --publisher."
 		publisher = connString(&m.target.config.Config)
 	}
-	// The statement contains a password, so keep it out of PostgreSQL's log.
-	if err := m.source.run(ctx, `SET log_statement = none; SET log_min_error_statement = panic; SET log_min_duration_statement = -1;
-		SET log_min_duration_sample = -1; SET log_transaction_sample_rate = 0; SET track_activities = off; SET pg_stat_statements.track_utility = off`); err != nil {
-		return err
+	if !dryRun {
+		if err := m.target.run(ctx, "SELECT pg_create_logical_replication_slot($1, 'pgoutput')", m.state.slot); err != nil {
+			return fmt.Errorf("could not create a replication slot in the target: %w", err)
+		}
 	}
-	sql := fmt.Sprintf("CREATE SUBSCRIPTION %[1]s CONNECTION %[2]s PUBLICATION %[1]s WITH (copy_data = false, enabled = false, slot_name = %[3]s, create_slot = %[4]t)",
-		ownName, sqlquote.Literal(publisher), sqlquote.Literal(m.state.slot), !dryRun)
+	create := fmt.Sprintf("CREATE SUBSCRIPTION %[1]s CONNECTION %[2]s PUBLICATION %[1]s WITH (copy_data = false, enabled = false, create_slot = false, slot_name = %[3]s)",
+		ownName, sqlquote.Literal(publisher), sqlquote.Literal(m.state.slot))
+	end := fmt.Sprintf("COMMENT ON SUBSCRIPTION %s IS %s; COMMIT", ownName, sqlquote.Literal(m.state.reopenSource)) // for FailBackAlone
 	if dryRun {
-		sql = "BEGIN; " + sql + "; ROLLBACK"
+		end = "ROLLBACK"
 	}
-	err := m.source.write(ctx, sql)
+	err := m.source.writeSecret(ctx, create, end)
 	if sqlState(err) == "42601" { // the message may quote a part of the password
 		return failf("the connection string of --publisher is invalid")
+	} else if sqlState(err) == "2F003" {
+		return failf("could not subscribe the source to the target: %s\nHINT: Without a superuser, PostgreSQL connects only if ssmr asks it for a password. "+
+			"Give the role in ssmr a password, and remove any trust rule for PostgreSQL's address from the setting access.", Describe(err))
 	} else if err != nil {
 		return failf("could not subscribe the source to the target: %s\nHINT: %s", Describe(err), hint)
 	}
 	return nil
+}
+
+// writeSecret executes a statement that contains a password in a transaction of the source, and then executes end.
+//
+// PostgreSQL logs the text of DDL and of failed statements, and only a superuser can turn that off. The statement is therefore
+// passed as a parameter. A block executes it, and replaces its error with one that lacks the text.
+func (d *database) writeSecret(ctx context.Context, statement, end string) error {
+	if d.superuser {
+		if err := d.run(ctx, `SET log_statement = none; SET log_min_error_statement = panic; SET log_min_duration_statement = -1;
+			SET log_min_duration_sample = -1; SET log_transaction_sample_rate = 0; SET track_activities = off; SET pg_stat_statements.track_utility = off`); err != nil {
+			return err
+		}
+	}
+	if err := d.run(ctx, "SELECT length(set_config('ssmr_migration.secret', $1, false))", statement); err != nil {
+		return err
+	}
+	err := d.run(ctx, `BEGIN READ WRITE; DO $$ BEGIN EXECUTE current_setting('ssmr_migration.secret');
+		EXCEPTION WHEN OTHERS THEN RAISE USING ERRCODE = SQLSTATE, MESSAGE = CASE SQLSTATE WHEN '42601' THEN 'invalid connection string' ELSE SQLERRM END;
+		END $$; `+end)
+	if err != nil {
+		_ = d.run(ctx, "ROLLBACK") // if the connection has failed, so has the transaction
+	}
+	return cmp.Or(err, d.run(ctx, "RESET ssmr_migration.secret"))
+}
+
+// checkMaySubscribe fails unless the source's role can create a subscription and apply its changes.
+func (m *Migration) checkMaySubscribe(ctx context.Context) error {
+	if m.source.superuser {
+		return nil
+	}
+	const problem = "only a superuser or, from PostgreSQL 16, a member of pg_create_subscription can subscribe the source to the target"
+	member, err := queryValue[bool](ctx, m.source, "SELECT coalesce(pg_has_role(to_regrole('pg_create_subscription'), 'USAGE'), false)")
+	if err != nil {
+		return err
+	} else if !member {
+		return failf("%s\nHINT: Connect as such a role, or omit --fail-back.", problem)
+	}
+	owners, err := queryList[string](ctx, m.source, `SELECT DISTINCT relowner::regrole::text FROM pg_class
+		WHERE oid = ANY ($1::oid[]) AND NOT pg_has_role(relowner, 'SET') ORDER BY 1`, m.tableOIDs())
+	if err == nil && len(owners) > 0 {
+		return failf("the subscription could not act as the owners of the tables\nHINT: Run \"GRANT %s TO CURRENT_USER WITH SET TRUE\" in PostgreSQL.", strings.Join(owners, ", "))
+	}
+	return err
 }
 
 // connString returns a libpq connection string with the hosts, the login and the TLS mode of config.
@@ -192,9 +245,16 @@ func (m *Migration) unsubscribe(ctx context.Context) error {
 	return nil
 }
 
+// ownSubscription selects the migration's subscription.
+const ownSubscription = "pg_subscription s WHERE subname = '" + ownName + "' AND subdbid = " + thisDatabase
+
+func (d *database) isSubscribed(ctx context.Context) (bool, error) {
+	return queryValue[bool](ctx, d, "SELECT EXISTS (SELECT FROM "+ownSubscription+")")
+}
+
 // dropSubscription drops the migration's subscription if it exists, without contacting the publisher.
 func (d *database) dropSubscription(ctx context.Context) error {
-	exists, err := queryValue[bool](ctx, d, "SELECT EXISTS (SELECT FROM pg_subscription WHERE subname = $1 AND subdbid = "+thisDatabase+")", ownName)
+	exists, err := d.isSubscribed(ctx)
 	if !exists || err != nil {
 		return err
 	}

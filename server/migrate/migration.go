@@ -31,6 +31,8 @@ type Config struct {
 	// partitions and children of a table are left out with it, as are the foreign keys and views that refer to it. Run
 	// records the list when it starts a migration, and later calls use the recorded one.
 	Skip []string
+	// IgnoreSessionsOf lists the roles whose sessions stay open when a database is closed. They must not write.
+	IgnoreSessionsOf []string
 }
 
 // Observer is the user interface of a migration. Its methods are not called concurrently.
@@ -143,7 +145,10 @@ func isTransient(err error) bool {
 		slices.Contains([]string{"53300", objectInUse, "55P03"}, code)
 }
 
-const objectInUse = "55006"
+const (
+	objectInUse           = "55006"
+	insufficientPrivilege = "42501"
+)
 
 func sqlState(err error) string {
 	if e, ok := errors.AsType[*pgconn.PgError](err); ok {
@@ -205,7 +210,8 @@ func newDatabase(label, connString string) (*database, error) {
 	return d, nil
 }
 
-func (d *database) connect(ctx context.Context) error {
+// dial replaces the connection with a new one, which it does not set up.
+func (d *database) dial(ctx context.Context) error {
 	d.close()
 	if d.config == nil {
 		return failf("the connection string of %s is missing", d.label)
@@ -215,6 +221,13 @@ func (d *database) connect(ctx context.Context) error {
 		return fmt.Errorf("could not connect to %s: %w", d.label, connectCause(err))
 	}
 	d.Conn = conn
+	return nil
+}
+
+func (d *database) connect(ctx context.Context) error {
+	if err := d.dial(ctx); err != nil {
+		return err
+	}
 	if err := d.QueryRow(ctx, "SELECT quote_ident(current_database()), current_setting('is_superuser') = 'on'").Scan(&d.name, &d.superuser); err != nil {
 		return err
 	}
@@ -288,6 +301,21 @@ func (d *database) close() {
 func (d *database) run(ctx context.Context, sql string, args ...any) error {
 	_, err := d.Exec(ctx, sql, args...)
 	return err
+}
+
+// attempt calls work under a savepoint of the open transaction. If the server rejects that work, attempt undoes it and returns the
+// error as rejected.
+func (d *database) attempt(ctx context.Context, work func() error) (rejected, err error) {
+	if err := d.run(ctx, "SAVEPOINT attempt"); err != nil {
+		return nil, err
+	}
+	switch rejected = work(); {
+	case rejected == nil:
+		return nil, d.run(ctx, "RELEASE attempt")
+	case isTransient(rejected):
+		return nil, rejected
+	}
+	return rejected, d.run(ctx, "ROLLBACK TO attempt; RELEASE attempt")
 }
 
 // queryValue returns the result of a query with one row and one column.

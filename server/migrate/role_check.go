@@ -63,7 +63,22 @@ func (m *Migration) checkRoles(ctx context.Context) ([]finding, error) {
 	if err != nil {
 		return nil, err
 	}
-	return compareRoles(source, target), nil
+	providers, err := m.providerRoles(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var findings []finding
+	for _, name := range providers {
+		if slices.ContainsFunc(target.roles, func(r role) bool { return r.Name == name }) {
+			continue
+		}
+		source.roles = slices.DeleteFunc(source.roles, func(r role) bool { return r.Name == name })
+		source.memberships = slices.DeleteFunc(source.memberships, func(g membership) bool { return g.Member == name })
+		findings = append(findings, finding{Subject: "ROLE " + name, Warning: true,
+			Problem: "it is a superuser and the migration's role is not, so it is created without attributes, memberships and settings",
+			Advice:  "Nothing is needed if it belongs to the provider. Otherwise, alter it in ssmr before the cutover."})
+	}
+	return append(findings, compareRoles(source, target)...), nil
 }
 
 // compareRoles reports the roles and the memberships of the source that would mean something else in the target.

@@ -2,14 +2,17 @@ package migrate
 
 import (
 	"context"
+	"fmt"
+	"regexp"
 	"slices"
 )
 
 // rolesQuery returns statements for the objects that pg_dump omits: the roles that are not among $1, with their memberships
 // and settings, and the owner, privileges and settings of the database, whose new name is $2. "authid" stands for a
-// relation with the columns of pg_roles.
+// relation with the columns of pg_roles. The roles in $3 get nothing but their names, because objects may refer to them.
 const rolesQuery = `
-, new AS (SELECT * FROM authid WHERE rolname !~ '^pg_' AND rolname::text <> ALL ($1::text[])),
+, absent AS (SELECT * FROM authid WHERE rolname !~ '^pg_' AND rolname::text <> ALL ($1::text[])),
+new AS (SELECT * FROM absent WHERE rolname::text <> ALL ($3::text[])),
 db AS (SELECT * FROM pg_database WHERE datname = current_database())
 SELECT name, 'creating', sql FROM (
 	SELECT 1, 'ROLE ' || rolname, concat_ws(' ', 'CREATE ROLE', quote_ident(rolname),
@@ -20,6 +23,8 @@ SELECT name, 'creating', sql FROM (
 		'VALID UNTIL ' || quote_literal(rolvaliduntil),
 		CASE WHEN rolpassword LIKE 'SCRAM-SHA-256$%' THEN 'PASSWORD ' || quote_literal(rolpassword) END)
 	FROM new
+	UNION ALL
+	SELECT 1, 'ROLE ' || rolname, format('CREATE ROLE %I', rolname) FROM absent WHERE rolname::text = ANY ($3::text[])
 	UNION ALL
 	SELECT 2, format('MEMBERSHIP of %s in %s', rolname, pg_get_userbyid(roleid)),
 		format('GRANT %I TO %I', pg_get_userbyid(roleid), rolname) || CASE WHEN admin_option THEN ' WITH ADMIN OPTION' ELSE '' END
@@ -50,8 +55,56 @@ func (m *Migration) roleObjects(ctx context.Context) ([]object, error) {
 	if err != nil {
 		return nil, err
 	}
-	objects, err := queryStructs[object](ctx, m.source, m.source.withAuthID()+rolesQuery, existing, m.target.name)
-	return slices.DeleteFunc(objects, func(o object) bool { return m.skip(o.Name) }), err
+	providers, err := m.providerRoles(ctx)
+	if err != nil {
+		return nil, err
+	}
+	objects, err := queryStructs[object](ctx, m.source, m.source.withAuthID()+rolesQuery, existing, m.target.name, providers)
+	if err != nil {
+		return nil, err
+	}
+	settings, err := m.serverSettings(ctx)
+	objects = slices.DeleteFunc(append(settings, objects...), func(o object) bool { return m.skip(o.Name) })
+	for i := range objects {
+		objects[i].optional = isOptional(objects[i].Name)
+	}
+	return objects, err
+}
+
+// providerRoles returns the source's superusers if the migration's role is none. In a managed service, they belong to the
+// provider. The result is never nil.
+func (m *Migration) providerRoles(ctx context.Context) ([]string, error) {
+	if m.source.superuser {
+		return []string{}, nil
+	}
+	return queryList[string](ctx, m.source, "SELECT rolname::text FROM pg_roles WHERE rolsuper")
+}
+
+var (
+	settingName          = regexp.MustCompile(`^SETTING (\S+) of `)
+	predefinedMembership = regexp.MustCompile(`^MEMBERSHIP of .* in pg_\w+$`)
+)
+
+// isOptional reports whether applications get the same results without the named object of roleObjects.
+func isOptional(name string) bool {
+	if match := settingName.FindStringSubmatch(name); match != nil {
+		return !changesResults(match[1])
+	}
+	return predefinedMembership.MatchString(name)
+}
+
+// createRoleObjects executes the statements of roleObjects in the target's open transaction.
+func (m *Migration) createRoleObjects(ctx context.Context, objects []object) error {
+	for _, o := range objects {
+		rejected, err := m.target.attempt(ctx, func() error { return m.target.run(ctx, o.SQL) })
+		if err == nil && !o.optional {
+			err = rejected
+		}
+		if err != nil {
+			return fmt.Errorf("could not create %s: %w", o.Name, err)
+		}
+	}
+	return nil
 }
 
 // withAuthID returns a WITH clause that defines authid. It has password hashes only for a superuser.

@@ -114,10 +114,8 @@ func (m *Migration) start(ctx context.Context) error {
 	if err := m.target.run(ctx, "BEGIN; "+stateSchema); err != nil {
 		return err
 	}
-	for _, o := range roles {
-		if err := m.target.run(ctx, o.SQL); err != nil {
-			return fmt.Errorf("could not create %s: %w", o.Name, err)
-		}
+	if err := m.createRoleObjects(ctx, roles); err != nil {
+		return err
 	}
 	admissions, err := m.lockOut(ctx, objects)
 	if err != nil {

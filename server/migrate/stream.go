@@ -53,18 +53,11 @@ func (m *Migration) follow(ctx context.Context, objects []object, until pglogrep
 	} else if err != nil {
 		return err
 	}
-	if err := m.source.releaseSlot(ctx, m.state.slot); err != nil {
-		return err
-	}
-	conn, err := m.source.connectForReplication(ctx)
+	conn, err := m.source.startReplication(ctx, m.state.slot, m.state.lsn)
 	if err != nil {
 		return err
 	}
 	defer conn.Close(ctx)
-	options := pglogrepl.StartReplicationOptions{Mode: pglogrepl.LogicalReplication, PluginArgs: []string{"proto_version '1'", "publication_names '" + ownName + "'"}}
-	if err := pglogrepl.StartReplication(ctx, conn, m.state.slot, m.state.lsn, options); err != nil {
-		return err
-	}
 	s := &stream{m: m, conn: conn, tables: make(map[uint32]*table), received: m.state.lsn}
 	s.watcher = watcher{objects: objects, disabled: m.state.phase == following && until != forever}
 	for _, t := range m.tables {
@@ -135,38 +128,68 @@ func (s *stream) flush(ctx context.Context) error {
 	return err
 }
 
-// receive handles a message of the replication protocol.
-func (s *stream) receive(ctx context.Context, message pgproto3.BackendMessage) error {
+// startReplication takes over a slot, and returns a connection that receives its changes from the given position.
+func (d *database) startReplication(ctx context.Context, slot string, start pglogrepl.LSN) (*pgconn.PgConn, error) {
+	if err := d.releaseSlot(ctx, slot); err != nil {
+		return nil, err
+	}
+	conn, err := d.connectForReplication(ctx)
+	if err != nil {
+		return nil, err
+	}
+	options := pglogrepl.StartReplicationOptions{Mode: pglogrepl.LogicalReplication, PluginArgs: []string{"proto_version '1'", "publication_names '" + ownName + "'"}}
+	if err := pglogrepl.StartReplication(ctx, conn, slot, start, options); err != nil {
+		_ = conn.Close(ctx)
+		return nil, err
+	}
+	return conn, nil
+}
+
+// decodeStreamed returns the message of pgoutput in a message of the replication protocol, or the position of a keepalive. It
+// returns neither for other messages.
+func decodeStreamed(message pgproto3.BackendMessage) (_ pglogrepl.Message, keepalive pglogrepl.LSN, _ error) {
 	switch message := message.(type) {
 	case *pgproto3.ErrorResponse:
-		return fmt.Errorf("could not receive the source's changes: %w", pgconn.ErrorResponseToPgError(message))
+		return nil, 0, pgconn.ErrorResponseToPgError(message)
 	case *pgproto3.CopyDone, *pgproto3.CommandComplete:
-		return errors.New("the source has ended the stream of changes")
+		return nil, 0, errors.New("the server has ended the stream")
 	case *pgproto3.CopyData:
 		switch data := message.Data; {
 		case len(data) > 0 && data[0] == pglogrepl.PrimaryKeepaliveMessageByteID:
-			keepalive, err := pglogrepl.ParsePrimaryKeepaliveMessage(data[1:])
-			if s.commitLSN == 0 {
-				s.received = max(s.received, keepalive.ServerWALEnd)
-			}
-			return err
+			parsed, err := pglogrepl.ParsePrimaryKeepaliveMessage(data[1:])
+			return nil, parsed.ServerWALEnd, err
 		case len(data) > 0 && data[0] == pglogrepl.XLogDataByteID:
 			wal, err := pglogrepl.ParseXLogData(data[1:])
 			if err != nil {
-				return err
+				return nil, 0, err
 			}
 			if len(wal.WALData) < 9 { // pglogrepl mistakes an insert without columns for a truncated message
 				wal.WALData = append(slices.Clip(wal.WALData), 0)
 			}
 			decoded, err := pglogrepl.Parse(wal.WALData)
 			if err != nil {
-				return failf("could not decode a change: %w", err)
+				return nil, 0, failf("could not decode a change: %w", err)
 			}
-			s.bytes += len(data)
-			return s.decode(ctx, decoded)
+			return decoded, 0, nil
 		}
 	}
-	return nil
+	return nil, 0, nil
+}
+
+// receive handles a message of the replication protocol.
+func (s *stream) receive(ctx context.Context, message pgproto3.BackendMessage) error {
+	decoded, keepalive, err := decodeStreamed(message)
+	if err != nil {
+		return fmt.Errorf("could not receive the source's changes: %w", err)
+	}
+	if s.commitLSN == 0 {
+		s.received = max(s.received, keepalive)
+	}
+	if decoded == nil {
+		return nil
+	}
+	s.bytes += len(message.(*pgproto3.CopyData).Data)
+	return s.decode(ctx, decoded)
 }
 
 // decode handles a message of pgoutput.

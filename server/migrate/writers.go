@@ -87,7 +87,7 @@ func (m *Migration) stopWriters(ctx context.Context, d *database, stateColumn st
 	}
 	// The second round finds the sessions that were logging in.
 	for range 2 {
-		pids, err := d.endSessions(ctx)
+		pids, err := d.endSessions(ctx, m.cfg.IgnoreSessionsOf)
 		if err != nil {
 			return err
 		}
@@ -105,13 +105,16 @@ func (m *Migration) stopWriters(ctx context.Context, d *database, stateColumn st
 	return err
 }
 
-// endSessions terminates the other sessions of the database, and returns their process IDs.
-func (d *database) endSessions(ctx context.Context) ([]int32, error) {
-	pids, err := queryList[int32](ctx, d, "SELECT pid FROM "+otherSessions)
+// endSessions terminates the other sessions of the database, except those of the given roles. It returns their process IDs.
+func (d *database) endSessions(ctx context.Context, except []string) ([]int32, error) {
+	pids, err := queryList[int32](ctx, d, "SELECT pid FROM "+otherSessions+" AND usename::text <> ALL ($1::text[])", append([]string{}, except...))
 	if err == nil {
 		err = d.run(ctx, "SELECT pg_terminate_backend(pid) FROM unnest($1::int[]) pid", pids)
 	}
-	if err != nil {
+	if sqlState(err) == insufficientPrivilege {
+		return nil, failf("could not end the sessions of %s: %s\nHINT: Stop the clients that log in as a superuser. "+
+			"If they belong to the provider and do not write, name their role with --ignore-sessions-of.", d.label, Describe(err))
+	} else if err != nil {
 		return nil, fmt.Errorf("could not end the sessions of %s: %w", d.label, err)
 	}
 	return pids, nil

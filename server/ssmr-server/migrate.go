@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"os/signal"
 	"strings"
 	"syscall"
@@ -53,14 +54,8 @@ The source keeps its WAL while the command is not running. If you give up, use
 			Example: "ssmr-server migrate run",
 		}, environ, migrateFlags{skip: true}, (*migrate.Migration).Run),
 		newCutoverCommand(environ),
-		withMigration(&cobra.Command{
-			Use:   "failback",
-			Short: "Return to PostgreSQL after a cutover",
-			Long: `Close the database in ssmr, wait until PostgreSQL has its last changes, copy the sequences
-and compare checksums. Then end the subscription and reopen PostgreSQL. If a step fails,
-ssmr is reopened instead. The cutover must have used --fail-back.`,
-			Example: "ssmr-server migrate failback",
-		}, environ, migrateFlags{confirm: true}, (*migrate.Migration).FailBack),
+		newFailBackCommand(environ),
+		newSalvageCommand(environ),
 		withMigration(&cobra.Command{
 			Use:   "finish",
 			Short: "Clean up after a cutover",
@@ -93,7 +88,7 @@ fails, the source is reopened. Otherwise it stays closed, and "migrate run" ends
 	cmd.Flags().BoolVar(&o.TrustOwners, "trust-owners", false, "allow --fail-back before PostgreSQL 16, which runs the code of the tables' owners as a superuser")
 	cmd.Flags().StringVar(&o.Publisher, "publisher", "",
 		"connection `string` with which PostgreSQL reaches ssmr; the default is SSMR_MIGRATE_PUBLISHER, or else the hosts and the login of --target")
-	return withMigration(cmd, environ, migrateFlags{confirm: true}, func(m *migrate.Migration, ctx context.Context) error {
+	return withMigration(cmd, environ, migrateFlags{confirm: true, sessions: true}, func(m *migrate.Migration, ctx context.Context) error {
 		if o.Publisher != "" && !o.FailBack {
 			return usageErrorf(cmd, "--publisher requires --fail-back")
 		}
@@ -102,10 +97,61 @@ fails, the source is reopened. Otherwise it stays closed, and "migrate run" ends
 	})
 }
 
+func newFailBackCommand(environ []string) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "failback",
+		Short: "Return to PostgreSQL after a cutover",
+		Long: `Close the database in ssmr, wait until PostgreSQL has its last changes, copy the sequences
+and compare checksums. Then end the subscription and reopen PostgreSQL. If a step fails,
+ssmr is reopened instead. The cutover must have used --fail-back.
+
+If ssmr is down, --without-target ends the subscription, advances the sequences and reopens
+PostgreSQL. It then lacks the changes that ssmr has not sent; see "migrate salvage".`,
+		Example: "ssmr-server migrate failback\nssmr-server migrate failback --without-target",
+	}
+	alone := cmd.Flags().Bool("without-target", false, "reopen PostgreSQL without connecting to ssmr")
+	margin := cmd.Flags().Uint64("sequence-margin", migrate.DefaultSequenceMargin, "with --without-target, the `number` of values that each sequence skips")
+	return withMigration(cmd, environ, migrateFlags{confirm: true, optional: "target"}, func(m *migrate.Migration, ctx context.Context) error {
+		if *alone {
+			return m.FailBackAlone(ctx, *margin)
+		}
+		if cmd.Flags().Changed("sequence-margin") {
+			return usageErrorf(cmd, "--sequence-margin requires --without-target")
+		}
+		return m.FailBack(ctx)
+	})
+}
+
+func newSalvageCommand(environ []string) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "salvage",
+		Short: "Save the changes that PostgreSQL has missed",
+		Long: `Use this command when ssmr is running again after "migrate failback --without-target". It closes
+the database in ssmr, and writes the changes that PostgreSQL has not confirmed to a new file,
+as one JSON object for each line. It changes nothing in PostgreSQL.`,
+		Example: "ssmr-server migrate salvage --output unsent.jsonl",
+	}
+	output := cmd.Flags().String("output", "", "the `file` to create")
+	return withMigration(cmd, environ, migrateFlags{}, func(m *migrate.Migration, ctx context.Context) error {
+		if *output == "" {
+			return usageErrorf(cmd, "missing flag --output")
+		}
+		file, err := os.OpenFile(*output, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+		if err != nil {
+			return err
+		}
+		if err := errors.Join(m.Salvage(ctx, file), file.Sync(), file.Close()); err != nil {
+			_ = os.Remove(*output) // it is incomplete, and the command can be repeated
+			return err
+		}
+		return nil
+	})
+}
+
 // migrateFlags selects the flags of a subcommand of "migrate".
 type migrateFlags struct {
-	skip, confirm bool
-	optional      string // "source" or "target" if that flag may be omitted
+	skip, confirm, sessions bool
+	optional                string // "source" or "target" if that flag may be omitted
 }
 
 // withMigration adds flags to cmd and makes it call run. The context ends at the first SIGINT or SIGTERM, and a second
@@ -117,6 +163,10 @@ func withMigration(cmd *cobra.Command, environ []string, flags migrateFlags, run
 	cmd.Flags().StringVar(&cfg.Target, "target", "", "connection `string` of the ssmr database, for a superuser; the default is SSMR_MIGRATE_TARGET")
 	if flags.skip {
 		cmd.Flags().StringArrayVar(&cfg.Skip, "skip", nil, "leave out the objects with this `name`, as the check prints it; * matches any text; can be repeated")
+	}
+	if flags.sessions {
+		cmd.Flags().StringArrayVar(&cfg.IgnoreSessionsOf, "ignore-sessions-of", nil,
+			"leave the sessions of this `role` open, such as a provider's monitoring; they must not write; can be repeated")
 	}
 	if flags.confirm {
 		cmd.Flags().BoolVar(&ui.confirmed, "yes", false, "do not ask for confirmation")

@@ -16,8 +16,13 @@ type LogicalPostgres struct {
 
 // StartLogicalPostgres starts a server, and stops it when the test ends.
 func StartLogicalPostgres(r Reporter) *LogicalPostgres {
-	p := &LogicalPostgres{Address: startPostgres(r, postgresBin(), 1, "wal_level = logical\n")}
-	p.tools = &postgres{r: r, bin: postgresBin(), credential: unprivileged(r, r.TempDir())}
+	return StartLogicalPostgresFrom(r, postgresBin(), "")
+}
+
+// StartLogicalPostgresFrom is like StartLogicalPostgres, for the programs in the directory bin. settings has lines for postgresql.conf.
+func StartLogicalPostgresFrom(r Reporter, bin, settings string) *LogicalPostgres {
+	p := &LogicalPostgres{Address: startPostgres(r, bin, 1, "wal_level = logical\n"+settings)}
+	p.tools = &postgres{r: r, bin: bin, credential: unprivileged(r, r.TempDir())}
 	host, port, _ := net.SplitHostPort(p.Address)
 	p.data = strings.TrimSpace(p.tools.run("psql", "-h", host, "-p", port, "-U", "postgres", "-XAtc", "SHOW data_directory"))
 	return p

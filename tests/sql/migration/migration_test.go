@@ -161,6 +161,8 @@ func TestMigrate(t *testing.T) {
 		run          func(*testing.T, pair)
 	}{
 		{"findings", "", testCheck},
+		{"routine_bodies", "", testRoutineBodies},
+		{"identity_advice", "", testIdentityAdvice},
 		{"skip", smallSchema, testSkip},
 		{"features", schema, testFeatures},
 		{"changes_one_by_one", schema, testChangesOneByOne},
