@@ -3,6 +3,7 @@ module github.com/ssmr/ssmr
 go 1.26.8
 
 require (
+	filippo.io/age v1.3.1
 	github.com/anishathalye/porcupine v1.3.0
 	github.com/blevesearch/bleve/v2 v2.4.4
 	github.com/blevesearch/snowballstem v0.9.0
@@ -33,6 +34,7 @@ require (
 )
 
 require (
+	filippo.io/hpke v0.4.0 // indirect
 	github.com/blevesearch/bleve_index_api v1.1.12 // indirect
 	github.com/blevesearch/geo v0.1.20 // indirect
 	github.com/blevesearch/segment v0.9.1 // indirect

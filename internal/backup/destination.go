@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -26,13 +27,28 @@ type Destination struct {
 	store store
 }
 
-// Open returns the destination at u. It does not access it yet. The caller must call Close.
+// Open returns the destination at u. It reads the key file, but does not access the destination yet. The caller must call Close.
 func Open(u URL) (*Destination, error) {
+	plain, err := openStore(u)
+	if err != nil {
+		return nil, err
+	}
+	d := &Destination{url: u, store: plain}
+	if u.keyFile != "" {
+		if d.store, err = withEncryption(plain, u.keyFile); err != nil {
+			plain.Close()
+			return nil, err
+		}
+	}
+	return d, nil
+}
+
+func openStore(u URL) (store, error) {
 	switch {
 	case u.IsZero():
 		return nil, errors.New("no backup URL was given")
 	case u.IsLocal():
-		return &Destination{url: u, store: localStore(u.path)}, nil
+		return localStore(u.path), nil
 	}
 	full, err := u.withDefaults(os.Getenv)
 	if err != nil {
@@ -46,7 +62,7 @@ func Open(u URL) (*Destination, error) {
 	if err != nil {
 		return nil, fmt.Errorf("could not open %s: %w", u, err)
 	}
-	return &Destination{url: u, store: bucket}, nil
+	return bucket, nil
 }
 
 // Close closes the destination's idle network connections.
@@ -56,8 +72,8 @@ func (d *Destination) Close() { d.store.Close() }
 type Summary struct {
 	ID      string
 	Started time.Time
-	// Err is nil if the backup has a valid manifest. Otherwise it wraps ErrIncomplete, ErrDamaged or
-	// ErrVersion, and the remaining fields are zero.
+	// Err is nil if the backup has a valid manifest. Otherwise it wraps ErrIncomplete, ErrDamaged,
+	// ErrKey or ErrVersion, and the remaining fields are zero.
 	Err error
 	Source
 	Finished         time.Time
@@ -76,7 +92,7 @@ func (d *Destination) List(ctx context.Context) ([]Summary, error) {
 		switch m, err := d.manifest(ctx, id); {
 		case err == nil:
 			list[i] = Summary{ID: id, Started: m.Started, Source: m.Source, Finished: m.Finished, Size: m.Files.Size(), StoredSize: m.Files.StoredSize(), Base: m.Base()}
-		case errors.Is(err, ErrIncomplete), errors.Is(err, ErrDamaged), errors.Is(err, ErrVersion):
+		case errors.Is(err, ErrIncomplete), errors.Is(err, ErrDamaged), errors.Is(err, ErrKey), errors.Is(err, ErrVersion):
 			started, _ := parseID(id)
 			list[i] = Summary{ID: id, Started: started, Err: err}
 		default:
@@ -165,6 +181,9 @@ func (d *Destination) manifest(ctx context.Context, id string) (*Manifest, error
 		return nil, fmt.Errorf("backup %s is %w: file %q is missing", id, ErrIncomplete, manifestName)
 	} else if err != nil {
 		return nil, storageError("read", id, manifestName, err)
+	}
+	if bytes.HasPrefix(data, []byte(ageMagic)) {
+		return nil, fmt.Errorf("could not read backup %s: %w: it is encrypted, so the URL needs the parameter %s", id, ErrKey, paramKeyFile)
 	}
 	return decodeManifest(id, data)
 }

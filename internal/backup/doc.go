@@ -49,9 +49,14 @@
 // A segment's files end with a checksum instead of having a manifest. A backup that names the
 // archive in its [Base] is a starting point for a restore.
 //
+// # Encryption
+//
+// If the URL names a key file, every file is encrypted and authenticated with age, including the manifest. The names and the
+// approximate sizes of the files stay visible. All sizes in this package are those before encryption.
+//
 // # Errors and credentials
 //
 // Errors name the backup and the file. Use errors.Is with [ErrNotFound], [ErrIncomplete],
-// [ErrDamaged] and [ErrVersion] to classify them. Any other error comes from the storage or the context.
+// [ErrDamaged], [ErrKey] and [ErrVersion] to classify them. Any other error comes from the storage or the context.
 // Neither an error nor a printed [URL] contains credentials.
 package backup

@@ -12,6 +12,8 @@ var (
 	ErrIncomplete = errors.New("incomplete")
 	// ErrDamaged means that a file is missing, or differs from the file that was written.
 	ErrDamaged = errors.New("damaged")
+	// ErrKey means that the key of the URL, or the lack of one, does not fit a file.
+	ErrKey = errors.New("wrong key")
 	// ErrVersion means that a manifest has a version that this program cannot read.
 	ErrVersion = errors.New("unsupported format version")
 )

@@ -20,8 +20,11 @@ const (
 	paramToken    = "AWS_SESSION_TOKEN"
 )
 
+// paramKeyFile names the file with the keys for encryption. Any URL can have it.
+const paramKeyFile = "KEY_FILE"
+
 var (
-	paramNames    = []string{paramEndpoint, paramRegion, paramKeyID, paramSecret, paramToken}
+	paramNames    = []string{paramEndpoint, paramRegion, paramKeyID, paramSecret, paramToken, paramKeyFile}
 	bucketPattern = regexp.MustCompile(`^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$`)
 	regionPattern = regexp.MustCompile(`^[A-Za-z0-9_-]{0,64}$`)
 )
@@ -34,12 +37,15 @@ var (
 // An s3:// URL also accepts AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN. All
 // parameters are optional and default to the environment variables of the same names.
 //
+// With KEY_FILE=/absolute/path, either form encrypts and decrypts all files. The URL never contains the key itself.
+//
 // Printing or logging a URL never shows its credentials. The zero URL prints as "".
 type URL struct {
 	bucket   string // empty for file://
 	path     string // the directory, or the key prefix without leading and trailing slashes
 	endpoint string
 	region   string
+	keyFile  string
 	// credentials is nil if the URL has none. It is a function because fmt does not call String on
 	// an unexported field, and would print the contents of a struct.
 	credentials func() credentials
@@ -70,11 +76,16 @@ func parseFileURL(rest string) (URL, error) {
 	if !strings.HasPrefix(rest, "/") {
 		return URL{}, errors.New("the path must be absolute, as in file:///var/backups/ssmr")
 	}
-	if strings.Contains(rest, "?") {
-		return URL{}, errors.New("a file:// URL has no parameters")
+	location, query, hasQuery := strings.Cut(rest, "?")
+	if hasQuery && (!strings.HasPrefix(strings.ToUpper(query), paramKeyFile+"=") || strings.Contains(query, "&")) {
+		return URL{}, errors.New("a file:// URL has no parameters other than " + paramKeyFile)
 	}
-	dir, err := unescape(rest)
-	return URL{path: path.Clean(dir)}, err
+	params, err := parseParams(query)
+	if err != nil {
+		return URL{}, err
+	}
+	dir, err := unescape(location)
+	return URL{path: path.Clean(dir), keyFile: params[paramKeyFile]}, err
 }
 
 func parseS3URL(rest string) (URL, error) {
@@ -94,7 +105,7 @@ func parseS3URL(rest string) (URL, error) {
 	if err != nil {
 		return URL{}, err
 	}
-	u := URL{bucket: bucket, path: path.Clean("/" + prefix)[1:], region: params[paramRegion]}
+	u := URL{bucket: bucket, path: path.Clean("/" + prefix)[1:], region: params[paramRegion], keyFile: params[paramKeyFile]}
 	if !regionPattern.MatchString(u.region) {
 		return URL{}, fmt.Errorf("%s is not the name of a region", paramRegion)
 	}
@@ -125,6 +136,9 @@ func parseParams(query string) (map[string]string, error) {
 		value, err := unescape(escaped)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", name, err)
+		}
+		if name == paramKeyFile && !strings.HasPrefix(value, "/") { // an empty value must not turn encryption off
+			return nil, fmt.Errorf("%s must be the absolute path of a file", paramKeyFile)
 		}
 		params[name] = value
 	}
@@ -178,16 +192,18 @@ func (u URL) WithCredentials() string {
 
 func (u URL) format(c credentials) string {
 	escapedPath := strings.NewReplacer("@", "%40", "&", "%26").Replace((&url.URL{Path: u.path}).EscapedPath())
+	var text string
 	switch {
 	case u.IsZero():
 		return ""
 	case u.IsLocal():
-		return "file://" + escapedPath
+		text = "file://" + escapedPath
+	default:
+		text = strings.TrimSuffix("s3://"+u.bucket+"/"+escapedPath, "/")
 	}
-	text := strings.TrimSuffix("s3://"+u.bucket+"/"+escapedPath, "/")
 	separator := "?"
 	escape := strings.NewReplacer("%", "%25", "&", "%26")
-	for i, value := range []string{u.endpoint, u.region, c.keyID, c.secret, c.token} {
+	for i, value := range []string{u.endpoint, u.region, c.keyID, c.secret, c.token, u.keyFile} {
 		if value != "" {
 			text += separator + paramNames[i] + "=" + escape.Replace(value)
 			separator = "&"

@@ -169,6 +169,8 @@ func clientError(ctx context.Context, command string, err error) error {
 		code = pgerror.UndefinedFile
 	case errors.Is(err, backup.ErrDamaged), errors.Is(err, backup.ErrIncomplete):
 		code = pgerror.DataCorrupted
+	case errors.Is(err, backup.ErrKey):
+		code = pgerror.InvalidParameterValue
 	case errors.Is(err, backup.ErrVersion):
 		code = pgerror.FeatureNotSupported
 	case errors.Is(err, syscall.ENOSPC):

@@ -19,7 +19,8 @@ import (
 )
 
 const backupURLHelp = `URL is file:///PATH or s3://BUCKET/PREFIX. It defaults to the environment variable
-SSMR_BACKUP_URL, which keeps credentials off the command line. See docs/guides/backup.md.`
+SSMR_BACKUP_URL, which keeps credentials off the command line. With the parameter
+?KEY_FILE=/PATH, backups are encrypted. See docs/guides/backup.md.`
 
 func newBackupCommand(environ []string) *cobra.Command {
 	cmd := &cobra.Command{
@@ -40,7 +41,7 @@ ssmr-server backup s3://backups/ssmr --database shop --connect "host=db1 user=ad
 		statement := "BACKUP" + nameClause(" DATABASE", *database) + " TO " + sqlquote.Literal(u.WithCredentials())
 		return runJob(ctx, cmd, environ, *connect, statement, "created")
 	})
-	cmd.AddCommand(newBackupListCommand(environ), newBackupVerifyCommand(environ))
+	cmd.AddCommand(newBackupListCommand(environ), newBackupVerifyCommand(environ), newBackupKeyCommand())
 	return cmd
 }
 
@@ -129,6 +130,8 @@ func printBackups(out io.Writer, list []backup.Summary) error {
 				strings.Trim(strconv.Quote(b.Cluster), `"`), contents)
 		case errors.Is(b.Err, backup.ErrIncomplete):
 			fmt.Fprint(w, "-\t-\t-\t-\tincomplete\n")
+		case errors.Is(b.Err, backup.ErrKey):
+			fmt.Fprint(w, "-\t-\t-\t-\tneeds another KEY_FILE\n")
 		case errors.Is(b.Err, backup.ErrVersion):
 			fmt.Fprint(w, "-\t-\t-\t-\tneeds a newer ssmr-server\n")
 		default:
@@ -143,29 +146,57 @@ func newBackupVerifyCommand(environ []string) *cobra.Command {
 		Use:   "verify [URL]",
 		Short: "Check that a backup is complete and undamaged",
 		Long: `Read and decompress every file of a backup, and compare it with its checksums.
-Then do the same for the archives of changes, and check that they have no gaps.
-The command needs no running node. It fails with the name of the first damaged file.
+Then do the same for the archives of changes and the backups that they start from, and print
+the times that can be restored. The command needs no running node. It fails at the first file
+or interval that is damaged or missing.
 
 ` + backupURLHelp,
 		Example: "ssmr-server backup verify file:///var/backups/ssmr",
 	}
 	id := cmd.Flags().String("backup", "", "`ID` of the backup to check, instead of the latest")
 	withDestination(cmd, environ, func(ctx context.Context, _ backup.URL, dest *backup.Destination) error {
-		r, err := dest.Backup(ctx, *id)
+		verified, err := verifyBackup(ctx, cmd, dest, *id)
 		if err != nil {
 			return err
 		}
-		files := r.Manifest.Files
-		bar, total := newProgressBar(cmd.ErrOrStderr()), files.Size()
-		err = r.Verify(ctx, func(done int64) { bar.show(progress{"verifying", done, total, "bytes"}) })
-		bar.clear()
-		if err != nil {
-			return err
-		}
-		fmt.Fprintf(cmd.OutOrStdout(), "backup %s is intact: %s, %s\n", r.Manifest.ID, count(int64(len(files)), "file"), formatBytes(files.StoredSize()))
-		return verifyArchives(ctx, cmd, dest, *id)
+		return verifyArchives(ctx, cmd, dest, verified, *id != "")
 	})
 	return cmd
+}
+
+// verifyBackup reads a backup, or the latest one if id is empty. It returns the backup's ID.
+func verifyBackup(ctx context.Context, cmd *cobra.Command, dest *backup.Destination, id string) (string, error) {
+	r, err := dest.Backup(ctx, id)
+	if err != nil {
+		return "", err
+	}
+	files := r.Manifest.Files
+	bar, total := newProgressBar(cmd.ErrOrStderr()), files.Size()
+	err = r.Verify(ctx, func(done int64) { bar.show(progress{"verifying", done, total, "bytes"}) })
+	bar.clear()
+	if err != nil {
+		return "", err
+	}
+	fmt.Fprintf(cmd.OutOrStdout(), "backup %s is intact: %s, %s\n", r.Manifest.ID, count(int64(len(files)), "file"), formatBytes(files.StoredSize()))
+	return r.Manifest.ID, nil
+}
+
+func newBackupKeyCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:   "keygen FILE",
+		Short: "Create a key for encrypted backups",
+		Long: `Write a new key to FILE, which must not exist. Give the file to every node, and add
+?KEY_FILE=/PATH to the URL of the backups. Keep a copy elsewhere: without the key, no backup
+can be restored.`,
+		Example: "ssmr-server backup keygen /etc/ssmr/backup.key",
+		Args:    cobra.ArbitraryArgs,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if len(args) != 1 {
+				return usageErrorf(cmd, "expected one argument: the file to create")
+			}
+			return backup.CreateKeyFile(args[0])
+		},
+	}
 }
 
 // withBackupURL makes cmd call run with the URL from its argument or the environment. The context ends at the first

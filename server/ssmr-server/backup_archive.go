@@ -66,15 +66,31 @@ func segmentBytes(list []backup.Segment) (total int64) {
 	return total
 }
 
-// verifyArchives checks all archives, or only the segments after the backup with the given ID.
-func verifyArchives(ctx context.Context, cmd *cobra.Command, dest *backup.Destination, id string) error {
+// verifyArchives reads the archives and their bases, and prints the times that can be restored. The backup with the ID verified has
+// been read already. If only is true, the other backups are ignored.
+func verifyArchives(ctx context.Context, cmd *cobra.Command, dest *backup.Destination, verified string, only bool) error {
 	list, err := dest.List(ctx)
 	if err != nil {
 		return err
 	}
-	archives, err := dest.Archives(ctx, slices.DeleteFunc(list, func(b backup.Summary) bool { return id != "" && b.ID != id }))
+	list = slices.DeleteFunc(list, func(b backup.Summary) bool { return b.Base.Archive == "" || only && b.ID != verified })
+	archives, err := dest.Archives(ctx, list)
 	if err != nil {
 		return err
+	}
+	if len(list) == 0 {
+		fmt.Fprintln(cmd.OutOrStdout(), "no changes were archived, so no later time can be restored")
+	}
+	for _, b := range list {
+		if !slices.ContainsFunc(archives, func(a *backup.Archive) bool { return a.ID == b.Base.Archive }) {
+			return fmt.Errorf("archive %s is missing, so no time after backup %s can be restored; its directories are named changes-%[1]s-DATE", b.Base.Archive, b.ID)
+		}
+		if b.ID == verified {
+			continue
+		}
+		if _, err := verifyBackup(ctx, cmd, dest, b.ID); err != nil {
+			return err
+		}
 	}
 	for _, a := range archives {
 		if len(a.Bases) == 0 {
@@ -93,6 +109,13 @@ func verifyArchives(ctx context.Context, cmd *cobra.Command, dest *backup.Destin
 			return err
 		}
 		fmt.Fprintf(cmd.OutOrStdout(), "archive %s is intact: %s, %s\n", a.ID, count(int64(len(segments)), "segment"), formatBytes(total))
+		windows := a.Windows()
+		if len(windows) == 0 {
+			return fmt.Errorf("archive %s ends before backup %s is consistent, so no time can be restored yet", a.ID, a.Bases[0].ID)
+		}
+		for _, w := range windows {
+			fmt.Fprintf(cmd.OutOrStdout(), "  Restorable %s\n", w)
+		}
 	}
 	return nil
 }

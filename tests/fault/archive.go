@@ -16,7 +16,15 @@ const (
 	instantTolerance = time.Second
 )
 
-func (r *testRun) archiveURL() string { return "file://" + filepath.Join(r.dir, "archive") }
+func (r *testRun) archiveURL() string {
+	url := "file://" + filepath.Join(r.dir, "archive")
+	if r.cfg.combination.encrypted {
+		url += "?KEY_FILE=" + r.archiveKeyFile()
+	}
+	return url
+}
+
+func (r *testRun) archiveKeyFile() string { return filepath.Join(r.dir, "archive.key") }
 
 // auditArchive restores random instants of the traffic, checks their tables, and gives the ledger an audit of each. Such an audit
 // counts as a read that ran at about that instant. Call it after all failures and operations have ended.

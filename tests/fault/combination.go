@@ -33,6 +33,8 @@ type combination struct {
 	autoPercent int
 	// archive makes the cluster archive its changes, from which random instants are restored at the end.
 	archive bool
+	// encrypted gives the archive a key.
+	encrypted bool
 	// subscribes is true if a subscriber follows the tables.
 	subscribes bool
 	// autoSpread makes the server spread tables before the sequence begins.
@@ -92,6 +94,7 @@ func (cfg *config) drawCluster(c *choices) {
 		cfg.settings = append(cfg.settings, "--cluster-leadership", "stay")
 	}
 	cfg.combination.archive = c.enabled("archive", 0.4)
+	cfg.combination.encrypted = c.enabled("encrypted-archive", when(cfg.combination.archive && cfg.oldProgram == "", 0.5))
 	if c.enabled("small-settings", 0.3) {
 		cfg.settings = append(cfg.settings, smallSettings...)
 	}

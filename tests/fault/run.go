@@ -15,6 +15,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/ssmr/ssmr/internal/backup"
 	"github.com/ssmr/ssmr/tests/lib/harness"
 )
 
@@ -133,6 +134,11 @@ func (r *testRun) prepare() error {
 		sc.env, sc.settings = append(sc.env, "FAULT_INJECT="+r.injectionFile()), append(sc.settings, "--plugins-dir", r.dir)
 		if c.archive {
 			sc.settings = append(sc.settings, "--backup-archive", "--backup-url", r.archiveURL())
+		}
+		if c.encrypted {
+			if err := backup.CreateKeyFile(r.archiveKeyFile()); err != nil {
+				return err
+			}
 		}
 		if c.ledger.plugin {
 			if out, err := exec.Command("go", "build", "-o", r.dir, "github.com/ssmr/ssmr/tests/fault/testdata/scatter").CombinedOutput(); err != nil {

@@ -18,6 +18,7 @@ var owners = map[string][]string{
 	"github.com/hashicorp/raft":           {"internal/replication"},
 	"github.com/cockroachdb/pebble/v2":    {"internal/storage"},
 	"github.com/klauspost/compress":       {"internal/replication", "internal/backup"},
+	"filippo.io/age":                      {"internal/backup"},
 	"github.com/minio/minio-go/v7":        {"internal/backup/s3"},
 	"vitess.io/vitess":                    {"planner/dialect/vitess"},
 	"github.com/blevesearch/snowballstem": {"internal/sql/textsearch/analyzer"},

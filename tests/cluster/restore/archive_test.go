@@ -293,3 +293,59 @@ func testArchiveFailures(t *testing.T) {
 	query(t, conn, "%s", restore(outage))
 	expect(t, connect(t, node, "copy"), "SELECT array_agg(id ORDER BY id) FROM t", "[{1,2}]")
 }
+
+// TestEncryptedArchive restores an instant from an encrypted archive, and tries the same with a wrong key, a changed byte and no segments.
+func TestEncryptedArchive(t *testing.T) {
+	t.Parallel()
+	dir, key, other := t.TempDir(), filepath.Join(t.TempDir(), "key"), filepath.Join(t.TempDir(), "key")
+	expectCommand(t, true, "", "backup", "keygen", key)
+	expectCommand(t, true, "", "backup", "keygen", other)
+	url := "file://" + dir + "?KEY_FILE=" + key
+	node := harness.Start(t, 1, "--backup-url", url, "--backup-archive").Nodes[0]
+	conn := connect(t, node, "postgres")
+	waitFor(t, conn, "SELECT restorable_from IS NOT NULL FROM ssmr.archive", "[t]")
+	query(t, conn, "CREATE TABLE item (id int PRIMARY KEY); INSERT INTO item VALUES (7)")
+	instant := now()
+	query(t, conn, "DROP TABLE item")
+	awaitArchived(t, conn, instant)
+	query(t, conn, "RESTORE DATABASE postgres AS copy FROM '%s' AS OF '%s'", url, instant)
+	expect(t, connect(t, node, "copy"), "SELECT id FROM item", "[7]")
+	expectCommand(t, true, "Restorable from", "backup", "verify", url)
+	expectCommand(t, true, "needs another KEY_FILE", "backup", "list", "file://"+dir)
+
+	rejected := func(url, text string) {
+		t.Helper()
+		_, err := conn.Exec(t.Context(), fmt.Sprintf("RESTORE DATABASE postgres AS partial FROM '%s' AS OF '%s'", url, instant))
+		if err == nil || !strings.Contains(err.Error(), text) {
+			t.Errorf("a restore from %s returned %v, want an error with %q", url, err, text)
+		}
+		expect(t, conn, "SELECT count(*) FROM pg_database WHERE datname = 'partial'", "[0]")
+	}
+	rejected("file://"+dir, "needs the parameter KEY_FILE")
+	rejected("file://"+dir+"?KEY_FILE="+other, "another key")
+	segments, _ := filepath.Glob(filepath.Join(dir, "changes-*", "*.zst"))
+	for _, path := range segments {
+		data, err := os.ReadFile(path)
+		if err == nil {
+			data[len(data)-1] ^= 1
+			err = os.WriteFile(path, data, 0o600)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	rejected(url, "damaged")
+	expectCommand(t, false, "damaged", "backup", "verify", url)
+
+	node.Kill()
+	for _, path := range segments {
+		if err := os.RemoveAll(filepath.Dir(path)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	expectCommand(t, false, "is missing, so no time after backup", "backup", "verify", url)
+	secret, _ := os.ReadFile(key)
+	if strings.Contains(node.Log(1000), strings.TrimSpace(string(secret))) {
+		t.Error("the key is in the log")
+	}
+}
