@@ -5,8 +5,8 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/datum"
 )
 
-// LSN is a position in a stream: the timestamp of a transaction, plus an offset below hlc.Tick. The transaction's rows have
-// offset 0.
+// LSN is a position in a stream: the timestamp of a transaction, plus an offset below hlc.Tick. The transaction's last change has
+// offset 0, and the earlier ones count back from there.
 type LSN uint64
 
 // The offsets leave gaps, because some clients confirm one more than the position that they have received.
@@ -17,6 +17,9 @@ const (
 
 // End returns the position that follows all transactions up to a timestamp.
 func End(t hlc.Timestamp) LSN { return LSN(t) + endOffset }
+
+// firstChange returns the position of the first of a transaction's changes.
+func firstChange(t hlc.Timestamp, changes int) LSN { return LSN(t) - LSN(changes-1) }
 
 // covers returns the timestamp of the last possible transaction whose commit is before l.
 func (l LSN) covers() hlc.Timestamp {

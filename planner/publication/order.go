@@ -52,6 +52,7 @@ type orderer struct {
 	values  *extsort.Sorter // the unique values that updates take and release
 	updates *extsort.Sorter // the updates that release a unique value, each after a mark if it must be split
 	result  *extsort.Sorter
+	results int // the changes in result
 }
 
 // The last bytes of the keys.
@@ -157,19 +158,26 @@ func (o *orderer) addResult(ctx context.Context, r *relation, c rowChange) error
 	if !r.publishes(event) {
 		return nil
 	}
+	o.results++
 	return add(ctx, o.result, append(binary.BigEndian.AppendUint32([]byte{phase}, table), c.id...), c.encode())
 }
 
 // relationOf returns the relation of a change that add has accepted.
 func (o *orderer) relationOf(c rowChange) *relation { return o.rules.relations[c.id.Table()] }
 
-// drain passes the ordered changes to use, and leaves the orderer empty.
-func (o *orderer) drain(ctx context.Context, use func(r *relation, before, after []datum.Datum) error) error {
+// finish is called after the last add of a transaction. It returns the number of changes that drain will pass on.
+func (o *orderer) finish(ctx context.Context) (changes int, _ error) {
 	for _, step := range []func(context.Context) error{o.pairHalves, o.markSplits, o.splitUpdates} {
 		if err := step(ctx); err != nil {
-			return err
+			return 0, err
 		}
 	}
+	return o.results, nil
+}
+
+// drain passes the ordered changes to use, and leaves the orderer empty.
+func (o *orderer) drain(ctx context.Context, use func(r *relation, before, after []datum.Datum) error) error {
+	o.results = 0
 	return o.result.Drain(ctx, func(_, value []byte) error {
 		c := decodeChange(value)
 		before, after, err := o.relationOf(c).decode(c)

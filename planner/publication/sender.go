@@ -90,7 +90,7 @@ type sender struct {
 	link    *link
 
 	described map[object.OID]string // the last description that was sent of each table
-	open      hlc.Timestamp         // the transaction whose Begin was sent last
+	next      LSN                   // the position of the next change
 }
 
 // checkPublications fails if the latest catalog lacks one of the publications. The stream would otherwise let the client confirm
@@ -159,35 +159,43 @@ func (s *sender) sendTransaction(ctx context.Context, tx *changelog.Transaction)
 		}
 	}
 	truncated, err := s.orderer.rules.truncated()
+	if err != nil {
+		return err
+	}
+	changes, err := s.orderer.finish(ctx)
+	if len(truncated) > 0 {
+		changes++
+	}
+	if changes == 0 || err != nil {
+		return err
+	}
+	s.next = firstChange(tx.Timestamp, changes)
+	err = s.link.send(ctx, s.next, 0, func(b []byte) []byte { return appendBegin(b, tx.Timestamp) })
 	if err == nil && len(truncated) > 0 {
-		err = s.send(ctx, tx.Timestamp, 0, func(b []byte) []byte { return appendTruncate(b, truncated) }, truncated...)
+		err = s.send(ctx, 0, func(b []byte) []byte { return appendTruncate(b, truncated) }, truncated...)
 	}
 	if err != nil {
 		return err
 	}
 	err = s.orderer.drain(ctx, func(r *relation, before, after []datum.Datum) error {
-		return s.send(ctx, tx.Timestamp, r.minBytes(before, after), func(b []byte) []byte { return s.encoder.appendChange(b, r, before, after) }, r)
+		return s.send(ctx, r.minBytes(before, after), func(b []byte) []byte { return s.encoder.appendChange(b, r, before, after) }, r)
 	})
-	if err != nil || s.open != tx.Timestamp {
+	if err != nil {
 		return err
 	}
 	return s.link.commit(ctx, tx.Timestamp)
 }
 
-// send sends a change, after the Begin and the descriptions that the client still lacks.
-func (s *sender) send(ctx context.Context, at hlc.Timestamp, minBytes int64, message func([]byte) []byte, relations ...*relation) error {
-	if s.open != at {
-		s.open = at
-		if err := s.link.send(ctx, LSN(at), 0, func(b []byte) []byte { return appendBegin(b, at) }); err != nil {
-			return err
-		}
-	}
+// send sends the next change of the open transaction, after the descriptions that the client still lacks.
+func (s *sender) send(ctx context.Context, minBytes int64, message func([]byte) []byte, relations ...*relation) error {
 	for _, r := range relations {
 		if err := s.announce(ctx, r); err != nil {
 			return err
 		}
 	}
-	return s.link.send(ctx, LSN(at), minBytes, message)
+	at := s.next
+	s.next++
+	return s.link.send(ctx, at, minBytes, message)
 }
 
 // announce describes a relation if its description has changed.
