@@ -59,13 +59,13 @@ func (s *Snapshot) LiveMembers(p *Publication) *Publication {
 
 // Publishable reports whether t is a permanent table of the snapshot's database.
 func (s *Snapshot) Publishable(t *Table) bool {
-	return t.View == nil && s.SchemaByID(t.Schema) != nil && !s.Temporary(t)
+	return t.View == nil && !t.Unlogged && s.SchemaByID(t.Schema) != nil && !s.Temporary(t)
 }
 
 // Publishes reports whether p includes t, and returns the column list if there is one. A divided table stands for the
 // subtables that hold its rows.
 func (s *Snapshot) Publishes(p *Publication, t *Table) (columns []int, ok bool) {
-	if t.Division != nil {
+	if t.Division != nil || t.Unlogged {
 		return nil, false
 	}
 	if columns, ok = s.lists(p, t); ok {

@@ -75,6 +75,8 @@ type Table struct {
 	Subtable *Subtable `json:"subtable,omitempty"`
 	// KeyOptions is like Index.Options for a declared primary key that is the storage key. It needs format.IndexParameters.
 	KeyOptions []string `json:"key_options,omitempty"`
+	// Unlogged keeps the table out of publications. Its rows are stored like any others. It needs format.UnloggedTables.
+	Unlogged bool `json:"unlogged,omitempty"`
 }
 
 // Column describes one column.

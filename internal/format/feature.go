@@ -119,6 +119,9 @@ var Subtables = Feature{13}
 // IndexParameters adds catalog.Table.KeyOptions, and allows catalog.Index.Options for the built-in access methods.
 var IndexParameters = Feature{13}
 
+// UnloggedTables adds catalog.Table.Unlogged.
+var UnloggedTables = Feature{13}
+
 // MovedExtensions adds ALTER EXTENSION ... SET SCHEMA.
 var MovedExtensions = Feature{13}
 

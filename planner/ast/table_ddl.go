@@ -276,7 +276,8 @@ type SetOptions struct {
 // SET LOGGED or SET TABLESPACE.
 type SetStorage struct {
 	Pos
-	Index Ident // the index that the action names, if any
+	Index            Ident // the index that the action names, if any
+	Logged, Unlogged bool  // for SET LOGGED and SET UNLOGGED
 }
 
 // UnsupportedAction is an ALTER TABLE action of PostgreSQL that ssmr does not support.

@@ -313,6 +313,9 @@ func (a *tableAlterer) applyAction(action ast.AlterAction) error {
 		if x.Index.Name != "" && !a.table.HasIndex(x.Index.Name) {
 			return pgerror.New(pgerror.UndefinedObject, "index %q for table %q does not exist", x.Index.Name, a.table.Name)
 		}
+		if x.Logged || x.Unlogged {
+			return a.setUnlogged(x.Unlogged)
+		}
 		return nil
 	case *ast.SetReplicaIdentity:
 		return a.setReplicaIdentity(x)

@@ -51,6 +51,7 @@ func (b *binder) createTable(ctx context.Context, s *ast.CreateTable) (*plan.Pla
 		return nil, pgerror.New(pgerror.DuplicateTable, "relation %q already exists", s.Name.Name)
 	}
 	d := &tableBuilder{binder: b, table: &catalog.Table{Schema: schema, Name: s.Name.Name}}
+	d.table.Unlogged = s.Persistence == ast.Unlogged && b.keepsUnlogged()
 	parent, err := d.parentOfNewTable(s)
 	if err == nil && parent != nil {
 		err = d.inheritColumns(parent)

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/privilege"
@@ -156,6 +157,8 @@ func (b *binder) publishedTable(o ast.PublicationObject) (t *catalog.Table, colu
 		kind = t.Kind()
 	case b.Config.Catalog.Temporary(t):
 		kind = "temporary table"
+	case t.Unlogged:
+		kind = "unlogged table"
 	}
 	if kind != "" {
 		return nil, nil, pgerror.New(pgerror.InvalidParameterValue, "cannot add relation %q to publication", o.Table.Name).
@@ -343,5 +346,28 @@ func checkIdentityIndex(t *catalog.Table, x *catalog.Index) error {
 			return pgerror.New(pgerror.WrongObjectType, "index %q cannot be used as replica identity because column %q is nullable", x.Name, t.Columns[c].Name)
 		}
 	}
+	return nil
+}
+
+// keepsUnlogged reports whether a table can be marked as unlogged. Otherwise it is permanent, as in release 0.1.0.
+func (b *binder) keepsUnlogged() bool { return b.Config.Catalog.Cluster.Has(format.UnloggedTables) }
+
+// setUnlogged handles SET LOGGED and SET UNLOGGED. As in PostgreSQL 15, they do not change a partitioned table.
+func (a *tableAlterer) setUnlogged(unlogged bool) error {
+	t, snap := a.table, a.binder.Config.Catalog
+	if snap.Temporary(t) {
+		return pgerror.New(pgerror.InvalidTableDefinition, "cannot change logged status of table %q because it is temporary", t.Name)
+	}
+	if t.Unlogged == unlogged || t.Division != nil || !a.binder.keepsUnlogged() {
+		return nil
+	}
+	isListed := func(d *catalog.Definition) bool {
+		return slices.ContainsFunc(d.Publication.Tables, func(m catalog.PublishedTable) bool { return m.Table == t.OID })
+	}
+	if unlogged && slices.ContainsFunc(snap.Publications(), isListed) {
+		return pgerror.New(pgerror.ObjectNotInPrerequisiteState, "cannot change table %q to unlogged because it is part of a publication", t.Name).
+			WithDetail("Unlogged relations cannot be replicated.")
+	}
+	t.Unlogged, a.changed = unlogged, true
 	return nil
 }

@@ -88,7 +88,7 @@ func (b *binder) readsTemporary(v *catalog.View) bool {
 // statement fills it.
 func (b *binder) createTableAs(ctx context.Context, s *ast.CreateTableAs) (*plan.Plan, error) {
 	p := &plan.Plan{Tag: "CREATE TABLE AS"}
-	t := &catalog.Table{Name: s.Name.Name}
+	t := &catalog.Table{Name: s.Name.Name, Unlogged: s.Persistence == ast.Unlogged && b.keepsUnlogged()}
 	if s.Kind == ast.MaterializedView {
 		p.Tag, t.View = "CREATE MATERIALIZED VIEW", &catalog.View{Materialized: true, Populated: !s.Empty}
 	}

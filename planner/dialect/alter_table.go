@@ -220,8 +220,11 @@ func (p *parser) alterAction() (ast.AlterAction, error) {
 	case p.acceptWords("cluster", "on"):
 		name, err := p.colID()
 		return &ast.SetStorage{Pos: at(t), Index: name}, err
-	case p.acceptWords("set", "without", "cluster"), p.acceptWords("set", "logged"), p.acceptWords("set", "unlogged"),
-		p.acceptWords("set", "without", "oids"):
+	case p.acceptWords("set", "logged"):
+		return &ast.SetStorage{Pos: at(t), Logged: true}, nil
+	case p.acceptWords("set", "unlogged"):
+		return &ast.SetStorage{Pos: at(t), Unlogged: true}, nil
+	case p.acceptWords("set", "without", "cluster"), p.acceptWords("set", "without", "oids"):
 		return &ast.SetStorage{Pos: at(t)}, nil
 	case t.IsWord("set") && next.IsWord("tablespace") && p.peek(2).Text == defaultTablespace:
 		p.i += 3

@@ -34,6 +34,8 @@ func pgClass(r *rowEmitter) {
 		r.set("relpersistence", text("p"))
 		if strings.HasPrefix(r.SchemaName(c.schema), catalog.TemporaryPrefix) {
 			r.set("relpersistence", text("t"))
+		} else if c.table != nil && c.table.Unlogged {
+			r.set("relpersistence", text("u"))
 		}
 		r.set("relispopulated", yes)
 		r.set("relreplident", text("n"))

@@ -4,6 +4,7 @@ package publications
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -177,4 +178,31 @@ func TestLostSlot(t *testing.T) {
 	poll.Equal(t, "the slot is lost", "lost", func() (string, error) { return try(t, conn, "SELECT wal_status FROM pg_replication_slots") })
 	wantError(t, conn, "START_REPLICATION SLOT stalled LOGICAL 0/0 (proto_version '1', publication_names 'p')", "55000")
 	run(t, conn, "SELECT pg_drop_replication_slot('stalled')")
+}
+
+// testPositions resumes like Debezium: it starts at the position of the last row that it has delivered, and skips the rows up to
+// the first one with that position. The rows of an unlogged table are not sent.
+func testPositions(t *testing.T, d *databases) {
+	run(t, d.ssmr, "CREATE TABLE t (id int PRIMARY KEY); CREATE UNLOGGED TABLE staging (id int); CREATE PUBLICATION p FOR ALL TABLES")
+	run(t, d.ssmr, "SELECT pg_create_logical_replication_slot('positions', 'pgoutput')")
+	run(t, d.ssmr, "INSERT INTO t VALUES (0); INSERT INTO staging VALUES (0); INSERT INTO t SELECT generate_series(1, 99)")
+	run(t, d.ssmr, "INSERT INTO t VALUES (100), (101)")
+	end := currentLSN(t, d.ssmr)
+	read := func(node int, from pglogrepl.LSN) []pglogrepl.LSN {
+		s := startStream(t, replicationConn(t, d.node(node)), "positions", from)
+		defer s.stop()
+		s.readTo(end)
+		return s.inserts
+	}
+	all := read(0, 0)
+	if len(all) != 102 || !slices.IsSorted(all) || len(slices.Compact(slices.Clone(all))) != len(all) {
+		t.Fatalf("got the positions %v, want 102 increasing ones", all)
+	}
+	for node, delivered := range []int{1, 10, 100} {
+		again := read(node, all[delivered-1])
+		if rest := again[slices.Index(again, all[delivered-1])+1:]; !slices.Equal(rest, all[delivered:]) {
+			t.Errorf("after %d rows, the stream continues with %d, want %d", delivered, len(rest), len(all)-delivered)
+		}
+	}
+	run(t, d.ssmr, "SELECT pg_drop_replication_slot('positions')")
 }

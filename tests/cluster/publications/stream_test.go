@@ -21,6 +21,7 @@ type stream struct {
 	names     map[uint32]string // of tables and types
 	described map[uint32]string
 	ends      []pglogrepl.LSN // of the transactions so far
+	inserts   []pglogrepl.LSN // the positions of the inserts so far
 }
 
 func replicationConn(t *testing.T, url string) *pgconn.PgConn {
@@ -69,6 +70,9 @@ func (s *stream) readTo(end pglogrepl.LSN) string {
 		m, err := pglogrepl.Parse(x.WALData)
 		if err != nil {
 			s.t.Fatalf("%q: %v", x.WALData, err)
+		}
+		if m.Type() == pglogrepl.MessageTypeInsert {
+			s.inserts = append(s.inserts, x.WALStart)
 		}
 		text.WriteString(s.print(m))
 	}
