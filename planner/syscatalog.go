@@ -98,6 +98,10 @@ func (s *Session) callCatalog(function string, args []datum.Datum) (datum.Datum,
 		return datum.NewInt(int64(s.tx.Txn.TriggerDepth())), nil
 	case "txid_current", "txid_current_if_assigned":
 		return datum.NewInt(s.transactionNumber()), nil
+	case "pg_current_xact_id", "pg_current_xact_id_if_assigned":
+		return datum.NewXID8(uint64(s.transactionNumber())), nil
+	case "pg_last_wal_receive_lsn", "pg_last_wal_replay_lsn", "pg_last_xact_replay_timestamp":
+		return datum.Null, nil // as on a server that has never been a standby
 	}
 	if strings.HasPrefix(function, "to_reg") { // applications test with these functions whether an object exists
 		s.catalog.CatchUpOnce()

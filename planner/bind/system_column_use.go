@@ -59,7 +59,7 @@ func (u *systemColumnUse) leave(e ast.Expr, x expr.Expr, outer bool) error {
 		return pgerror.NotSupported("system column %q", u.unsupported)
 	}
 	if u.fromXmin {
-		if dependsOnOrder(e) || x.Type().Is(datum.Bool) && expr.CallsSessionFunction(x, "txid_current", "txid_current_if_assigned") {
+		if dependsOnOrder(e) || x.Type().Is(datum.Bool) && expr.CallsSessionFunction(x, "txid_current", "txid_current_if_assigned", "pg_current_xact_id", "pg_current_xact_id_if_assigned") {
 			return errXminAsTransactionID()
 		}
 		if keepsXmin(e, x.Type()) {

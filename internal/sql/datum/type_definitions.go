@@ -39,6 +39,7 @@ var (
 	TSQuery     = Type{3615, -1} // holds a textsearch.Query
 	LSN         = Type{3220, -1} // pg_lsn
 	Point       = Type{600, -1}
+	XID8        = Type{5069, -1}
 
 	// The types used by the system catalogs. QuotedChar is the one-byte type "char".
 	QuotedChar    = Type{18, -1}
@@ -76,6 +77,7 @@ var (
 	RecordArray   = Type{2287, -1}
 	TIDArray      = Type{1010, -1}
 	PointArray    = Type{1017, -1}
+	XID8Array     = Type{271, -1}
 )
 
 // definitions has one element for each built-in type other than the array types, which are derived from it.
@@ -145,6 +147,8 @@ var definitions = [...]typeInfo{
 		kind: KindBytes, len: 6, category: 'U', parse: parseMAC, appendText: appendMAC},
 	{oid: LSN.OID, array: 3221, name: "pg_lsn",
 		kind: KindBytes, len: 8, category: 'U', parse: parseLSN, appendText: appendLSN},
+	{oid: XID8.OID, array: XID8Array.OID, name: "xid8",
+		kind: KindBytes, len: 8, category: 'U', parse: parseXID8, appendText: appendXID8},
 
 	{oid: Point.OID, array: PointArray.OID, name: "point",
 		kind: KindBytes, len: 16, category: 'G', flags: incomparable, parse: parsePoint, appendText: appendPoint},

@@ -28,6 +28,8 @@ func additions() []addition {
 		rangeAddition(),
 		{feature: format.InquiryFunctions, functions: oidsOf(systemfn.InquiryFunctions())},
 		{feature: format.Subtables, functions: oidsOf(slices.Concat(systemfn.SubtableFunctions(), textfn.PartitionHashFunctions()))},
+		{feature: format.TransactionIDs, functions: append(oidsOf(systemfn.TransactionIDFunctions()), 5099, 5100), // max and min
+			types: []uint32{datum.XID8.OID, datum.XID8Array.OID}},
 		{feature: format.PointType, functions: oidsOf(geofn.Functions()), types: []uint32{datum.Point.OID, datum.PointArray.OID}},
 	}
 	for _, x := range bundled.All() {

@@ -206,6 +206,7 @@ const operatorTable = `
 <= jsonb jsonb 4041
 <= macaddr macaddr 832
 <= pg_lsn pg_lsn 3232
+<= xid8 xid8 5036
 <= name name 656
 <= name text 242
 <= numeric numeric 1723
@@ -252,6 +253,7 @@ const operatorTable = `
 <> jsonb jsonb 4038
 <> macaddr macaddr 835
 <> pg_lsn pg_lsn 3236
+<> xid8 xid8 5085
 <> name name 659
 <> name text 245
 <> numeric numeric 1719
@@ -303,6 +305,7 @@ const operatorTable = `
 < jsonb jsonb 4039
 < macaddr macaddr 831
 < pg_lsn pg_lsn 3231
+< xid8 xid8 5034
 < name name 655
 < name text 241
 < numeric numeric 1722
@@ -352,6 +355,7 @@ const operatorTable = `
 = jsonb jsonb 4043
 = macaddr macaddr 830
 = pg_lsn pg_lsn 3233
+= xid8 xid8 5084
 = name name 62
 = name text 240
 = numeric numeric 1718
@@ -400,6 +404,7 @@ const operatorTable = `
 >= jsonb jsonb 4042
 >= macaddr macaddr 834
 >= pg_lsn pg_lsn 3234
+>= xid8 xid8 5037
 >= name name 658
 >= name text 243
 >= numeric numeric 1721
@@ -452,6 +457,7 @@ const operatorTable = `
 > jsonb jsonb 4040
 > macaddr macaddr 833
 > pg_lsn pg_lsn 3235
+> xid8 xid8 5035
 > name name 657
 > name text 244
 > numeric numeric 1720

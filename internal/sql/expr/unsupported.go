@@ -32,13 +32,13 @@ var unsupportedFeatures = []struct{ what, types, functions string }{
 		pg_ls_dir pg_ls_logdir pg_ls_tmpdir pg_ls_waldir pg_stat_file pg_tablespace_databases`},
 	{"monetary types", "money", "cash_words money"},
 	{"8-byte MAC addresses", "macaddr8", "macaddr8 macaddr8_set7bit"},
-	{"transaction ID and snapshot types", "xid8 pg_snapshot txid_snapshot", `
-		pg_current_snapshot pg_current_xact_id pg_current_xact_id_if_assigned pg_snapshot_xip pg_snapshot_xmax
+	{"snapshots of transaction IDs", "pg_snapshot txid_snapshot", `
+		pg_current_snapshot pg_snapshot_xip pg_snapshot_xmax
 		pg_snapshot_xmin pg_visible_in_snapshot pg_xact_commit_timestamp pg_xact_status txid_current_snapshot
 		txid_snapshot_xip txid_snapshot_xmax txid_snapshot_xmin txid_status txid_visible_in_snapshot`},
 	{"a PostgreSQL-compatible write-ahead log", "", `
-		pg_backup_start pg_backup_stop pg_create_restore_point pg_get_replication_slots pg_last_wal_receive_lsn pg_last_wal_replay_lsn
-		pg_last_xact_replay_timestamp pg_logical_emit_message pg_switch_wal pg_walfile_name pg_walfile_name_offset
+		pg_backup_start pg_backup_stop pg_create_restore_point pg_get_replication_slots
+		pg_logical_emit_message pg_switch_wal pg_walfile_name pg_walfile_name_offset
 		pg_create_physical_replication_slot`},
 	{"logical decoding through SQL functions", "", `
 		pg_copy_logical_replication_slot pg_logical_slot_get_binary_changes pg_logical_slot_get_changes

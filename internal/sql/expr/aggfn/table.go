@@ -33,6 +33,7 @@ var Aggregates = [...]Def{
 	{2797, "max", "tid", "tid", "=", startMax}, {2798, "min", "tid", "tid", "=", startMin},
 	{3564, "max", "inet", "inet", "=", startMax},
 	{4189, "max", "pg_lsn", "pg_lsn", "=", startMax}, {4190, "min", "pg_lsn", "pg_lsn", "=", startMin},
+	{5099, "max", "xid8", "xid8", "=", startMax}, {5100, "min", "xid8", "xid8", "=", startMin},
 	{2131, "min", "int8", "int8", "=", startMin}, {2132, "min", "int4", "int4", "=", startMin},
 	{2133, "min", "int2", "int2", "=", startMin}, {2134, "min", "oid", "oid", "=", startMin},
 	{2135, "min", "float4", "float4", "=", startMin}, {2136, "min", "float8", "float8", "=", startMin},

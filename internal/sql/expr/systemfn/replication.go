@@ -80,3 +80,25 @@ func offsetLSN(lsn datum.Datum, offset *apd.Decimal) (datum.Datum, error) {
 	}
 	return datum.Null, pgerror.New(pgerror.InvalidParameterValue, "pg_lsn out of range")
 }
+
+// TransactionIDFunctions returns the functions that need format.TransactionIDs.
+func TransactionIDFunctions() []sqlfn.Def {
+	inSession := func(id uint32, name, result, flags string) sqlfn.Def {
+		return sqlfn.Define(id, name, "", result, flags, CatalogFunction(name))
+	}
+	return []sqlfn.Def{
+		sqlfn.Define(5084, "xid8eq", "xid8,xid8", "bool", "", sqlfn.OpEq),
+		sqlfn.Define(5085, "xid8ne", "xid8,xid8", "bool", "", sqlfn.OpNe),
+		sqlfn.Define(5034, "xid8lt", "xid8,xid8", "bool", "", sqlfn.OpLt),
+		sqlfn.Define(5035, "xid8gt", "xid8,xid8", "bool", "", sqlfn.OpGt),
+		sqlfn.Define(5036, "xid8le", "xid8,xid8", "bool", "", sqlfn.OpLe),
+		sqlfn.Define(5037, "xid8ge", "xid8,xid8", "bool", "", sqlfn.OpGe),
+		sqlfn.Define(5096, "xid8cmp", "xid8,xid8", "int4", "", sqlfn.CompareValues),
+
+		inSession(5059, "pg_current_xact_id", "xid8", "sh"),
+		inSession(5060, "pg_current_xact_id_if_assigned", "xid8", "sh"),
+		inSession(3820, "pg_last_wal_receive_lsn", "pg_lsn", "vh"),
+		inSession(3821, "pg_last_wal_replay_lsn", "pg_lsn", "vh"),
+		inSession(3830, "pg_last_xact_replay_timestamp", "timestamptz", "vh"),
+	}
+}
