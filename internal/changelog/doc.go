@@ -18,5 +18,5 @@
 //
 // A transaction follows every transaction whose writes it read or replaced, so the transactions up to any timestamp form a
 // consistent state. partitions.Client.TimestampSnapshot reads that state. A change is the net effect of a transaction on one
-// object, so there is no order within a transaction. Moves and splits leave no trace.
+// object, and only Change.Order ranks it within the transaction. Moves and splits leave no trace.
 package changelog

@@ -74,6 +74,9 @@ type Change struct {
 	ID        object.ID
 	// Old and New are encoded by datum.AppendRow. Old is nil for an insert, and New is nil for a delete.
 	Old, New []byte
+	// Order ranks the change among those of its transaction: by the write that created the object, or else by its last write. It is 0
+	// if that is unknown, as for a single command or a bulk load that was written in place.
+	Order uint32
 }
 
 // ChangeRequest asks a partition for the next records of its change log, in the order of their timestamps and IDs.
@@ -147,7 +150,11 @@ func AppendChangePage(dst []byte, p *ChangePage) []byte {
 	dst = appendUint(dst, uint64(len(p.Changes)))
 	for i := range p.Changes {
 		c := &p.Changes[i]
-		dst = appendNullableBytes(appendNullableBytes(wire.AppendBytes(appendUint(dst, uint64(c.Timestamp)), c.ID), c.Old), c.New)
+		dst = appendUint(dst, uint64(c.Timestamp))
+		if c.Order != 0 { // an empty ID announces it
+			dst = appendUint(wire.AppendBytes(dst, ""), uint64(c.Order))
+		}
+		dst = appendNullableBytes(appendNullableBytes(wire.AppendBytes(dst, c.ID), c.Old), c.New)
 	}
 	for _, d := range p.Databases {
 		dst = wire.AppendBool(binary.AppendVarint(appendDatabaseFloor(dst, d.DatabaseFloor), d.Bytes), d.EntryTooLarge)
@@ -166,7 +173,17 @@ func DecodeChangePage(b []byte) (*ChangePage, error) {
 		p.Changes = make([]Change, n)
 	}
 	for i := range p.Changes {
-		p.Changes[i] = Change{Timestamp: r.timestamp(), ID: object.ID(r.Text()), Old: r.nullableBytes(), New: r.nullableBytes()}
+		c := &p.Changes[i]
+		*c = Change{Timestamp: r.timestamp(), ID: object.ID(r.Text())}
+		if c.ID == "" {
+			c.Order = r.Uvarint32()
+			c.ID = object.ID(r.Text())
+			if c.Order == 0 {
+				r.Reject("change has an invalid order")
+			}
+		}
+		c.Old = r.nullableBytes()
+		c.New = r.nullableBytes()
 	}
 	for r.Len() > 0 && r.Err() == nil {
 		p.Databases = append(p.Databases, DatabaseChanges{DatabaseFloor: r.databaseFloor(), Bytes: r.Varint(), EntryTooLarge: r.Bool()})

@@ -282,6 +282,9 @@ func (r *reader) part(p *TransactionPart, was TransactionPart) {
 // UsedColumns.
 const effectUsed = 0x80
 
+// effectOrdered is like effectUsed, for Effect.Order.
+const effectOrdered = 0x40
+
 // maxUsedWords is the maximum length of the column bitmap in a UsedColumns, in words.
 const maxUsedWords = 1 << 8
 
@@ -318,12 +321,14 @@ func appendEffects(dst []byte, list []Effect) []byte {
 	}
 	for i := range list {
 		dst = appendTarget(dst, &list[i].Target)
-		if list[i].Used.Sum == 0 {
-			dst = appendUint(append(dst, byte(list[i].Kind)), uint64(list[i].Revision))
-			continue
+		switch e := &list[i]; {
+		case e.Used.Sum != 0:
+			dst = appendUsed(appendUint(append(dst, byte(e.Kind)|effectUsed), uint64(e.Revision)), e.Used)
+		case e.Order != 0:
+			dst = appendUint(appendUint(append(dst, byte(e.Kind)|effectOrdered), uint64(e.Revision)), uint64(e.Order))
+		default:
+			dst = appendUint(append(dst, byte(e.Kind)), uint64(e.Revision))
 		}
-		dst = appendUint(append(dst, byte(list[i].Kind)|effectUsed), uint64(list[i].Revision))
-		dst = appendUsed(dst, list[i].Used)
 	}
 	return dst
 }
@@ -340,11 +345,18 @@ func (r *reader) effects(into []Effect) []Effect {
 	for i := range list {
 		r.target(&list[i].Target)
 		kind := r.Byte()
-		list[i].Kind, list[i].Used = EffectKind(kind&^effectUsed), UsedColumns{}
+		list[i].Kind = EffectKind(kind &^ (effectUsed | effectOrdered))
+		list[i].Used, list[i].Order = UsedColumns{}, 0
 		if list[i].Kind > EffectDelete {
 			r.Reject("unknown kind of effect")
 		}
 		list[i].Revision = object.Revision(r.Uvarint())
+		if kind&effectOrdered != 0 {
+			list[i].Order = r.Uvarint32()
+			if list[i].Order == 0 || list[i].Kind == EffectNone {
+				r.Reject("effect has an invalid order")
+			}
+		}
 		if kind&effectUsed != 0 {
 			if list[i].Used = r.used(); list[i].Used.Sum == 0 || list[i].Kind != EffectNone {
 				r.Reject("effect has invalid used columns")

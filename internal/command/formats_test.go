@@ -28,6 +28,8 @@ func openFormats(t *testing.T, name string) *formattest.File {
 	formattest.Skip(g, func(c *EvalContext) []any { return []any{&c.ColocatedKey, &c.OwnRevision} })
 	formattest.Skip(g, func(w *Write) []any { return []any{&w.CountsFiltered, &w.NoGrowth} })
 	formattest.Skip(g, func(r *Result) []any { return []any{&r.Filtered} })
+	formattest.Skip(g, func(e *Effect) []any { return []any{&e.Order} })
+	formattest.Skip(g, func(c *Change) []any { return []any{&c.Order} })
 	return g
 }
 
@@ -153,6 +155,10 @@ func TestFormatOfCommands(t *testing.T) {
 		}
 	})
 	logged[Finalize](g, "conclude")
+	formattest.Binary[Body](g, "command: prepare with an order",
+		&Prepare{Transaction: object.TransactionID{Node: "a", Sequence: 1}, Participants: []object.PartitionID{1},
+			Part: TransactionPart{Effects: []Effect{{Target: Target{ID: "id"}, Kind: EffectDelete, Order: 300}}}},
+		formattest.Appender(AppendBody), DecodeBody)
 	logged(g, "conclude without a limit", func(c *Finalize) { c.Objects = 0 })
 	logged[Resolve](g, "resolve")
 	logged[CancelCommand](g, "withdraw")
@@ -212,6 +218,8 @@ func TestFormatOfReads(t *testing.T) {
 	formattest.Skip(g, func(s *ChangeLogStatus) []any { return []any{&s.Databases} })
 	message(g, "change request", AppendChangeRequest, DecodeChangeRequest)
 	message(g, "change page", AppendChangePage, DecodeChangePage)
+	formattest.Binary(g, "change page with an order", &ChangePage{Changes: []Change{{Timestamp: 8, ID: "id", New: []byte{1}, Order: 300}}},
+		formattest.Appender(AppendChangePage), DecodeChangePage)
 	message(g, "read with a descriptor", uninterrupted(AppendRead), DecodeRead, func(r *Read) { *r = Read{Table: 1, Descriptor: []byte("{}")} })
 	message(g, "read", uninterrupted(AppendRead), DecodeRead)
 	message(g, "plain read", uninterrupted(AppendRead), DecodeRead, func(r *Read) { *r = Read{Table: 1, Limit: -1} })

@@ -141,7 +141,9 @@ const (
 // table's row that the transaction has not read.
 type Effect struct {
 	Target
-	Kind     EffectKind
+	Kind EffectKind
+	// Order becomes Change.Order. It needs format.OrderedChanges.
+	Order    uint32
 	Revision object.Revision
 	// Used may only be set on an effect of kind EffectNone. It lists the columns that the transaction used. If these
 	// columns are unchanged, validation succeeds even if the object's revision has changed.

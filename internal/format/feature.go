@@ -122,6 +122,12 @@ var IndexParameters = Feature{13}
 // UnloggedTables adds catalog.Table.Unlogged.
 var UnloggedTables = Feature{13}
 
+// OrderedChanges adds command.Effect.Order, which partitions stage and record in the change log.
+var OrderedChanges = Feature{13}
+
+// TransactionIDs adds the type xid8, pg_current_xact_id, and the functions that describe a standby.
+var TransactionIDs = Feature{13}
+
 // MovedExtensions adds ALTER EXTENSION ... SET SCHEMA.
 var MovedExtensions = Feature{13}
 

@@ -72,6 +72,7 @@ func (p *prepareExecution) checkBulkLoadObjects() ([]stored.Effect, *command.Vot
 		if changed, err := c.check(e, &effects[i]); changed || err != nil {
 			return nil, &command.Vote{Conflict: &command.Conflict{ID: e.ID, Table: e.ID.Table()}}, err
 		}
+		effects[i].Order = e.Order
 	}
 	if c.rejection != nil {
 		return nil, &command.Vote{Rejection: c.rejection}, nil

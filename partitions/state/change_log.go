@@ -30,7 +30,7 @@ type oldestUnfinished struct {
 
 // capture records that the transaction with the timestamp x.commitTime replaces an object. A nil row means that the object is
 // absent. The batch must still have the old row, if only its summary was read.
-func (x *applyContext) capture(id object.ID, old objects.Record, row []byte) (err error) {
+func (x *applyContext) capture(id object.ID, old objects.Record, row []byte, order uint32) (err error) {
 	l := &x.m.changeLog
 	if !l.Capturing() || x.commitTime <= l.Floor || id.Table().HoldsCopies() || old.Row == nil && row == nil {
 		return nil
@@ -47,19 +47,19 @@ func (x *applyContext) capture(id object.ID, old objects.Record, row []byte) (er
 		}
 	}
 	x.captureLoadedRow(id, old)
-	x.recordChange(x.commitTime, id, old.Row, row)
+	x.recordChange(command.Change{Timestamp: x.commitTime, ID: id, Old: old.Row, New: row, Order: order})
 	return nil
 }
 
 // recordChange writes one record, unless its timestamp is at or below a floor.
-func (x *applyContext) recordChange(at hlc.Timestamp, id object.ID, old, row []byte) {
-	l, s := &x.m.changeLog, x.streamOf(id.Table())
-	if at <= max(l.Floor, s.Floor) {
+func (x *applyContext) recordChange(c command.Change) {
+	l, s := &x.m.changeLog, x.streamOf(c.ID.Table())
+	if c.Timestamp <= max(l.Floor, s.Floor) {
 		return
 	}
-	x.key, x.value = s.AppendKey(x.key[:0], at, id), stored.AppendChangeHeader(x.value[:0], s.End, old)
-	x.batch.SetParts(x.key, x.value, row)
-	size := int64(len(x.key) + len(x.value) + len(row))
+	x.key, x.value = s.AppendKey(x.key[:0], c.Timestamp, c.ID), stored.AppendChangeHeader(x.value[:0], s.End, c.Order, c.Old)
+	x.batch.SetParts(x.key, x.value, c.New)
+	size := int64(len(x.key) + len(x.value) + len(c.New))
 	s.End += size
 	x.m.changeStreams.bytes += size
 	x.changeBytes[s.Database] += size
@@ -82,7 +82,7 @@ func (x *applyContext) captureWrite() error {
 		if u.command == x.command { // an earlier element has the old row
 			continue
 		}
-		if err := x.capture(u.cell.ID, u.record, u.cell.Record.Row); err != nil {
+		if err := x.capture(u.cell.ID, u.record, u.cell.Record.Row, 0); err != nil {
 			return err
 		}
 	}
@@ -98,7 +98,7 @@ func (x *applyContext) captureEffect(id object.ID, old objects.Record, e stored.
 	if !e.Present {
 		e.Record.Row = nil
 	}
-	return x.capture(id, old, e.Record.Row)
+	return x.capture(id, old, e.Record.Row, e.Order)
 }
 
 // retainChanges starts, trims or stops the change log.

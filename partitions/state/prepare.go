@@ -416,6 +416,9 @@ func (p *prepareExecution) bufferEffects() (*command.Vote, error) {
 		if err != nil {
 			return nil, err
 		}
+		if e.Kind != command.EffectNone {
+			c.order = e.Order
+		}
 		switch e.Kind {
 		case command.EffectPut:
 			if len(e.Row) > command.MaxRowBytes {

@@ -125,7 +125,7 @@ func (x *applyContext) captureBulkLoads(t *transaction, budget *writeBudget) err
 		}
 		err := x.visitLoadedRows(l, budget, func(c *writes.BufferedObject) {
 			if c.Record.Revision == l.Revision {
-				x.recordChange(t.Timestamp, c.ID, nil, x.Clone(c.Record.Row)) // the batch retains a large row
+				x.recordChange(command.Change{Timestamp: t.Timestamp, ID: c.ID, New: x.Clone(c.Record.Row)}) // the batch retains a large row
 			}
 		})
 		if err != nil {
@@ -141,7 +141,7 @@ func (x *applyContext) captureLoadedRow(id object.ID, old objects.Record) {
 	for _, t := range x.m.transactions.installing {
 		for _, l := range t.BulkLoads {
 			if old.Revision == l.Revision && l.Next <= id && id < l.End {
-				x.recordChange(t.Timestamp, id, nil, x.Clone(old.Row))
+				x.recordChange(command.Change{Timestamp: t.Timestamp, ID: id, New: x.Clone(old.Row)})
 			}
 		}
 	}

@@ -30,6 +30,7 @@ type stagingObject struct {
 	stagedBefore  bool            // the transaction has already staged a change to this object
 	unmark        bool
 	vacant        bool
+	order         uint32                 // see command.Change
 	markerVersion object.LocationVersion // version of the vacant marker
 }
 
@@ -71,6 +72,7 @@ func (g *stagingBuffer) lookup(id object.ID) (*stagingObject, error) {
 func (c *stagingObject) restore(e *stored.Effect) {
 	c.stagedBefore, c.Present, c.Record = true, e.Present, e.Record
 	c.unmark, c.vacant, c.markerVersion = e.Unmark, e.Vacant, 0
+	c.order = e.Order
 	if !e.Present {
 		c.Record, c.markerVersion = objects.Record{}, e.Record.Version
 	}
@@ -78,7 +80,7 @@ func (c *stagingObject) restore(e *stored.Effect) {
 
 // effect returns the effect to stage for the object.
 func (c *stagingObject) effect(revision object.Revision) stored.Effect {
-	e := stored.Effect{Present: c.Present, Unmark: c.unmark, Vacant: c.vacant}
+	e := stored.Effect{Present: c.Present, Unmark: c.unmark, Vacant: c.vacant, Order: c.order}
 	if c.Present {
 		e.Record = objects.Record{Version: c.Record.Version, Revision: revision, Row: c.Record.Row}
 	} else {

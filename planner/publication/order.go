@@ -2,8 +2,11 @@ package publication
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/binary"
+	"math"
+	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
@@ -13,12 +16,14 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/testhooks/inject"
+	"github.com/ssmr/ssmr/planner/execute/globalindex"
 )
 
 // rowChange is an insert, an update or a delete. The row that it lacks is empty.
 type rowChange struct {
 	id       object.ID
 	old, new []byte
+	order    uint32 // as in command.Change
 }
 
 func appendSized[T ~string | ~[]byte](dst []byte, b T) []byte {
@@ -31,35 +36,36 @@ func cutSized(b []byte) (first, rest []byte) {
 }
 
 func (c rowChange) encode() []byte {
-	dst := make([]byte, 0, 8+len(c.id)+len(c.old)+len(c.new))
+	dst := binary.BigEndian.AppendUint32(make([]byte, 0, 12+len(c.id)+len(c.old)+len(c.new)), c.order)
 	return append(appendSized(appendSized(dst, c.id), c.old), c.new...)
 }
 
 // decodeChange is the inverse of encode. The rows alias b.
 func decodeChange(b []byte) (c rowChange) {
-	id, b := cutSized(b)
+	c.order = binary.BigEndian.Uint32(b)
+	id, b := cutSized(b[4:])
 	c.id = object.ID(id)
 	c.old, c.new = cutSized(b)
 	return c
 }
 
-// orderer turns the net effects of one transaction into a sequence that a subscriber can apply row by row without violating a
-// unique or exclusion constraint. Each step is an external sort. The last byte of a key orders the records that share the rest of it.
+// orderer puts the net effects of one transaction in the order of their writes, as far as a subscriber can then apply them row by
+// row without violating a unique or exclusion constraint. Each step is an external sort. The last byte of a key orders the records that share the rest of it.
 type orderer struct {
 	rules *rules
 
 	halves  *extsort.Sorter // the deletes and inserts that may be one row changing its placement group, by the row's identity
-	values  *extsort.Sorter // the unique values that updates take and release
-	updates *extsort.Sorter // the updates that release a unique value, each after a mark if it must be split
+	values  *extsort.Sorter // the unique values that changes take and release
+	held    *extsort.Sorter // the changes that are in values, each after a mark if it must leave its place
 	result  *extsort.Sorter
 	results int // the changes in result
 }
 
 // The last bytes of the keys.
 const (
-	deletedHalf, insertedHalf = 0, 1
-	takenValue, releasedValue = 0, 1
-	splitMark, heldUpdate     = 0, 1
+	deletedHalf, insertedHalf                   = 0, 1
+	takenByUpdate, releasedValue, takenByInsert = 0, 1, 2
+	conflictMark, heldChange                    = 0, 1
 )
 
 // newOrderer returns an orderer that buffers about maxBytes in memory. The caller must close it.
@@ -67,11 +73,11 @@ func newOrderer(account *memory.Account, disk *spill.Account, maxBytes int64) *o
 	sorter := func() *extsort.Sorter {
 		return extsort.New(account, disk, inject.Shrink(inject.ReadChunks, maxBytes/4, 4<<10))
 	}
-	return &orderer{halves: sorter(), values: sorter(), updates: sorter(), result: sorter()}
+	return &orderer{halves: sorter(), values: sorter(), held: sorter(), result: sorter()}
 }
 
 func (o *orderer) close() {
-	for _, s := range []*extsort.Sorter{o.halves, o.values, o.updates, o.result} {
+	for _, s := range []*extsort.Sorter{o.halves, o.values, o.held, o.result} {
 		s.Close()
 	}
 }
@@ -92,7 +98,7 @@ func (o *orderer) add(ctx context.Context, c rowChange) error {
 	case len(c.old) > 0 && len(c.new) > 0:
 		return o.addUpdate(ctx, r, c)
 	case !r.table.Grouped() || !r.table.HiddenKey():
-		return o.addResult(ctx, r, c)
+		return o.addWholeRow(ctx, r, c)
 	}
 	row, after, err := r.decode(c)
 	if err != nil {
@@ -106,7 +112,7 @@ func (o *orderer) add(ctx context.Context, c rowChange) error {
 	return add(ctx, o.halves, append(appendSized(nil, key), half), c.encode())
 }
 
-// addUpdate records the unique values that an update takes and releases. It drops an update of hidden columns only.
+// addUpdate drops an update of hidden columns only.
 func (o *orderer) addUpdate(ctx context.Context, r *relation, c rowChange) error {
 	if !r.publishes(catalog.UpdateEvent) {
 		return nil
@@ -115,51 +121,91 @@ func (o *orderer) addUpdate(ctx context.Context, r *relation, c rowChange) error
 	if err != nil || r.onlyRelocates(before, after) {
 		return err
 	}
-	before, releases := r.withNewTypes(before), false
+	return o.hold(ctx, r, c, before, after, r.publishes(catalog.DeleteEvent|catalog.InsertEvent))
+}
+
+// addWholeRow accepts an insert or a delete. Without an order, a delete comes first and an insert last, so neither can conflict.
+func (o *orderer) addWholeRow(ctx context.Context, r *relation, c rowChange) error {
+	if c.order == 0 || len(r.unique) == 0 {
+		return o.addResult(ctx, r, c)
+	}
+	before, after, err := r.decode(c)
+	if err != nil {
+		return err
+	}
+	return o.hold(ctx, r, c, before, after, true)
+}
+
+// hold records the unique values that a change takes and releases. If there are any, and the change may leave its place, it keeps
+// the change until all conflicts are known.
+func (o *orderer) hold(ctx context.Context, r *relation, c rowChange, before, after []datum.Datum, movable bool) error {
+	if before != nil {
+		before = r.withNewTypes(before)
+	}
+	isUpdate, taken, held := before != nil && after != nil, byte(takenByInsert), false
+	if isUpdate {
+		taken = takenByUpdate
+	}
 	for _, x := range r.unique {
-		if sameValues(before, after, x.Def.Reads) || !r.publishes(catalog.DeleteEvent|catalog.InsertEvent) {
+		if isUpdate && sameValues(before, after, x.Def.Reads) {
 			continue
 		}
-		var env expr.Env
-		env.Interrupt = ctx
-		released, _, err1 := x.Entry(&env, before)
-		taken, _, err2 := x.Entry(&env, after)
-		if err1 != nil || err2 != nil { // the index calls a user-defined function, so assume that all such updates collide
-			released, taken = "unknown", "unknown"
-		} else if released == taken && !x.Def.IsExclusion() { // any two rows with the same guard may collide
+		old, now := uniqueValue(ctx, x, before), uniqueValue(ctx, x, after)
+		if old == now && old != unknownValue && !x.Def.IsExclusion() { // any two rows with the same guard may collide
 			continue
 		}
-		for use, value := range [...]object.ID{takenValue: taken, releasedValue: released} {
-			if value == "" {
+		for _, use := range []struct {
+			value object.ID
+			kind  byte
+		}{{old, releasedValue}, {now, taken}} {
+			if use.value == "" {
 				continue
 			}
-			key := appendSized(binary.BigEndian.AppendUint32(nil, uint32(x.Def.OID)), value)
-			if err := add(ctx, o.values, append(key, byte(use)), []byte(c.id)); err != nil {
+			key := appendSized(binary.BigEndian.AppendUint32(nil, uint32(x.Def.OID)), use.value)
+			if err := add(ctx, o.values, append(key, use.kind), rowChange{id: c.id, order: c.order}.encode()); err != nil {
 				return err
 			}
+			held = movable
 		}
-		releases = releases || released != ""
 	}
-	if releases {
-		return add(ctx, o.updates, append(appendSized(nil, c.id), heldUpdate), c.encode())
+	if held {
+		return add(ctx, o.held, append(appendSized(nil, c.id), heldChange), c.encode())
 	}
 	return o.addResult(ctx, r, c)
 }
 
-// addResult gives a change its final place: deletes come first, then updates, then inserts. Older tables get their inserts first
-// and their deletes last, which suits most foreign keys.
+// unknownValue stands for all values of an index that calls a user-defined function, which cannot be evaluated here.
+const unknownValue = "unknown"
+
+// uniqueValue returns the index entry of a row, or "" if the row is nil or has none.
+func uniqueValue(ctx context.Context, x *globalindex.Index, row []datum.Datum) object.ID {
+	if row == nil {
+		return ""
+	}
+	var env expr.Env
+	env.Interrupt = ctx
+	value, _, err := x.Entry(&env, row)
+	if err != nil {
+		return unknownValue
+	}
+	return value
+}
+
+// addResult gives a change its final place. Changes without an order surround the others: deletes come first, then updates, and
+// inserts last. Older tables get their inserts first and their deletes last, which suits most foreign keys.
 func (o *orderer) addResult(ctx context.Context, r *relation, c rowChange) error {
-	event, phase, table := catalog.UpdateEvent, byte(1), uint32(r.table.OID)
+	event, phase, table, rank := catalog.UpdateEvent, byte(1), uint32(r.table.OID), uint64(c.order)
 	if len(c.new) == 0 {
 		event, phase, table = catalog.DeleteEvent, 0, ^table
 	} else if len(c.old) == 0 {
-		event, phase = catalog.InsertEvent, 2
+		event, phase, rank = catalog.InsertEvent, 2, cmp.Or(rank, math.MaxUint64)
 	}
 	if !r.publishes(event) {
 		return nil
 	}
 	o.results++
-	return add(ctx, o.result, append(binary.BigEndian.AppendUint32([]byte{phase}, table), c.id...), c.encode())
+	key := append(binary.BigEndian.AppendUint64(nil, rank), phase)
+	return add(ctx, o.result, append(binary.BigEndian.AppendUint32(key, table), c.id...), c.encode())
 }
 
 // relationOf returns the relation of a change that add has accepted.
@@ -167,7 +213,7 @@ func (o *orderer) relationOf(c rowChange) *relation { return o.rules.relations[c
 
 // finish is called after the last add of a transaction. It returns the number of changes that drain will pass on.
 func (o *orderer) finish(ctx context.Context) (changes int, _ error) {
-	for _, step := range []func(context.Context) error{o.pairHalves, o.markSplits, o.splitUpdates} {
+	for _, step := range []func(context.Context) error{o.pairHalves, o.markConflicts, o.resolveConflicts} {
 		if err := step(ctx); err != nil {
 			return 0, err
 		}
@@ -197,7 +243,7 @@ func (o *orderer) pairHalves(ctx context.Context) error {
 		if deleted = (rowChange{}); c.id == "" {
 			return nil
 		}
-		return o.addResult(ctx, o.relationOf(c), c)
+		return o.addWholeRow(ctx, o.relationOf(c), c)
 	}
 	err := o.halves.Drain(ctx, func(key, value []byte) error {
 		c, key := decodeChange(value), key[:len(key)-1]
@@ -209,9 +255,9 @@ func (o *orderer) pairHalves(ctx context.Context) error {
 			return err
 		}
 		if len(c.new) > 0 {
-			return o.addResult(ctx, o.relationOf(c), c)
+			return o.addWholeRow(ctx, o.relationOf(c), c)
 		}
-		identity, deleted = append(identity[:0], key...), rowChange{id: c.id, old: bytes.Clone(c.old)}
+		identity, deleted = append(identity[:0], key...), rowChange{id: c.id, old: bytes.Clone(c.old), order: c.order}
 		return nil
 	})
 	if err != nil {
@@ -220,39 +266,55 @@ func (o *orderer) pairHalves(ctx context.Context) error {
 	return flush()
 }
 
-// markSplits marks each update whose old unique value another updated row takes.
-func (o *orderer) markSplits(ctx context.Context) error {
-	var value, taker []byte
-	takers := 0
-	return o.values.Drain(ctx, func(key, id []byte) error {
-		last := len(key) - 1
+// markConflicts marks the changes that must leave their places, because one row would take a unique value before another has
+// released it. If the taker is an insert, it is marked. Otherwise the releaser is.
+func (o *orderer) markConflicts(ctx context.Context) error {
+	var value []byte
+	var takers []rowChange // the two earliest updates that take the value
+	lastRelease := int64(-1)
+	return o.values.Drain(ctx, func(key, encoded []byte) error {
+		last, c := len(key)-1, decodeChange(encoded)
 		if !bytes.Equal(key[:last], value) {
-			value, takers = append(value[:0], key[:last]...), 0
+			value, takers, lastRelease = append(value[:0], key[:last]...), takers[:0], -1
 		}
-		if key[last] == takenValue {
-			taker, takers = append(taker[:0], id...), takers+1
-		} else if takers > 1 || takers == 1 && !bytes.Equal(taker, id) {
-			return add(ctx, o.updates, append(appendSized(nil, id), splitMark), nil)
+		conflicts := false
+		switch key[last] {
+		case takenByUpdate:
+			takers = append(takers, rowChange{id: c.id, order: c.order})
+			slices.SortFunc(takers, func(a, b rowChange) int { return cmp.Compare(a.order, b.order) })
+			takers = takers[:min(len(takers), 2)]
+		case releasedValue:
+			conflicts = slices.ContainsFunc(takers, func(t rowChange) bool { return t.id != c.id && t.order <= c.order })
+			lastRelease = max(lastRelease, int64(c.order))
+		case takenByInsert:
+			conflicts = int64(c.order) <= lastRelease
+		}
+		if conflicts {
+			return add(ctx, o.held, append(appendSized(nil, c.id), conflictMark), nil)
 		}
 		return nil
 	})
 }
 
-// splitUpdates replaces each marked update with a delete and an insert.
-func (o *orderer) splitUpdates(ctx context.Context) error {
-	marked := false
-	return o.updates.Drain(ctx, func(key, value []byte) error {
-		if key[len(key)-1] == splitMark {
-			marked = true
+// resolveConflicts moves each marked delete to the start, and each marked insert to the end. A marked update becomes both.
+func (o *orderer) resolveConflicts(ctx context.Context) error {
+	var marked []byte // the key of the last mark, without its last byte
+	return o.held.Drain(ctx, func(key, value []byte) error {
+		last := len(key) - 1
+		if key[last] == conflictMark {
+			marked = append(marked[:0], key[:last]...)
 			return nil
 		}
 		c := decodeChange(value)
-		if marked {
-			if err := o.addResult(ctx, o.relationOf(c), rowChange{id: c.id, old: c.old}); err != nil {
+		r := o.relationOf(c)
+		if !bytes.Equal(key[:last], marked) {
+			return o.addResult(ctx, r, c)
+		}
+		if len(c.old) > 0 {
+			if err := o.addResult(ctx, r, rowChange{id: c.id, old: c.old}); err != nil || len(c.new) == 0 {
 				return err
 			}
-			c.old, marked = nil, false
 		}
-		return o.addResult(ctx, o.relationOf(c), c)
+		return o.addResult(ctx, r, rowChange{id: c.id, new: c.new})
 	})
 }

@@ -154,7 +154,7 @@ func (s *sender) sendTransaction(ctx context.Context, tx *changelog.Transaction)
 		if c == nil {
 			break
 		}
-		if err := s.orderer.add(ctx, rowChange{c.ID, c.Old, c.New}); err != nil {
+		if err := s.orderer.add(ctx, rowChange{c.ID, c.Old, c.New, c.Order}); err != nil {
 			return err
 		}
 	}

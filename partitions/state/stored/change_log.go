@@ -105,9 +105,13 @@ func (s *ChangeStream) AppendKey(dst []byte, at hlc.Timestamp, id object.ID) []b
 	return append(binary.BigEndian.AppendUint64(s.AppendPrefix(dst), uint64(at)), id...)
 }
 
-// AppendChangeHeader appends the part of a record's value that precedes the new row. offset is ChangeStream.End.
-func AppendChangeHeader(dst []byte, offset int64, old []byte) []byte {
-	return wire.AppendBytes(binary.AppendVarint(dst, offset), old)
+// AppendChangeHeader appends the part of a record's value that precedes the new row. offset is ChangeStream.End. It is
+// stored as its complement, which is negative, if command.Change.Order follows.
+func AppendChangeHeader(dst []byte, offset int64, order uint32, old []byte) []byte {
+	if order == 0 {
+		return wire.AppendBytes(binary.AppendVarint(dst, offset), old)
+	}
+	return wire.AppendBytes(binary.AppendUvarint(binary.AppendVarint(dst, ^offset), uint64(order)), old)
 }
 
 // DecodeChange decodes a record. The rows alias value.
@@ -117,6 +121,10 @@ func DecodeChange(key, value []byte) (c command.Change, offset int64, err error)
 		k.Take(4)
 	}
 	c.Timestamp, offset = hlc.Timestamp(k.Fixed64()), v.Varint()
+	if offset < 0 {
+		offset = ^offset
+		c.Order = v.Uvarint32()
+	}
 	if old := v.Bytes(); len(old) > 0 {
 		c.Old = old
 	}

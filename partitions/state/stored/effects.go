@@ -1,6 +1,9 @@
 package stored
 
 import (
+	"encoding/binary"
+	"math"
+
 	"github.com/ssmr/ssmr/internal/storage"
 	"github.com/ssmr/ssmr/partitions/state/objects"
 )
@@ -13,6 +16,7 @@ type Effect struct {
 	Record  objects.Record // if Present is false, Version is the marker's version
 	Unmark  bool           // the id's marker is deleted
 	Vacant  bool           // the id gets a vacant marker
+	Order   uint32         // see command.Change
 }
 
 // Creates reports whether the effect only writes a row: it changes no marker, and the row is smaller than
@@ -26,6 +30,7 @@ const (
 	stagedPresent byte = 1 << iota
 	stagedUnmark
 	stagedVacant
+	stagedOrdered // Order follows
 )
 
 // AppendEffectHeader appends the part of an encoded effect that precedes the row.
@@ -40,16 +45,27 @@ func AppendEffectHeader(dst []byte, e *Effect) []byte {
 	if e.Vacant {
 		flags |= stagedVacant
 	}
+	if e.Order != 0 {
+		return objects.AppendRecordHeader(binary.AppendUvarint(append(dst, flags|stagedOrdered), uint64(e.Order)), e.Record)
+	}
 	return objects.AppendRecordHeader(append(dst, flags), e.Record)
 }
 
 // DecodeEffect decodes a staged effect. The row aliases b.
 func DecodeEffect(b []byte) (e Effect, err error) {
-	if len(b) == 0 || b[0] > stagedPresent|stagedUnmark|stagedVacant {
+	if len(b) == 0 || b[0] > stagedPresent|stagedUnmark|stagedVacant|stagedOrdered {
 		return e, Corrupt("staged effect")
 	}
 	e.Present, e.Unmark, e.Vacant = b[0]&stagedPresent != 0, b[0]&stagedUnmark != 0, b[0]&stagedVacant != 0
-	e.Record, err = objects.Decode(b[1:])
+	record := b[1:]
+	if b[0]&stagedOrdered != 0 {
+		order, n := binary.Uvarint(record)
+		if n <= 0 || order == 0 || order > math.MaxUint32 {
+			return e, Corrupt("staged effect")
+		}
+		e.Order, record = uint32(order), record[n:]
+	}
+	e.Record, err = objects.Decode(record)
 	return e, err
 }
 

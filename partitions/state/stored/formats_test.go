@@ -49,6 +49,9 @@ func TestFormats(t *testing.T) {
 	formattest.Skip(g, func(r *objects.Record) []any { return []any{&r.OmittedBytes} })
 	formattest.Binary(g, "object", formattest.Fill[objects.Record](g),
 		func(r objects.Record) []byte { return append(objects.AppendRecordHeader(nil, r), r.Row...) }, objects.Decode)
+	formattest.Binary(g, "staged effect with an order", Effect{Order: 300}, func(e Effect) []byte { return AppendEffectHeader(nil, &e) }, DecodeEffect)
+	g.Bytes("change record with an order", AppendChangeHeader(nil, 5, 300, []byte{1}))
+	formattest.Skip(g, func(e *Effect) []any { return []any{&e.Order} })
 	formattest.Binary(g, "staged effect", formattest.Fill[Effect](g),
 		func(e Effect) []byte { return append(AppendEffectHeader(nil, &e), e.Record.Row...) }, DecodeEffect)
 	formattest.Binary(g, "marker", formattest.Fill[Marker](g), formattest.Appender(AppendMarker), DecodeMarker)

@@ -34,6 +34,7 @@ func (w *writeOperation) bufferEffects(ctx context.Context, batches []routing.Ba
 			return failure
 		}
 	}
+	began := w.tx.ReadWriteSet().WriteSeq() // the order of these changes must not depend on their partitions
 	for i := range answers {
 		a := &answers[i]
 		for n := range a.got.Effects {
@@ -57,7 +58,7 @@ func (w *writeOperation) bufferEffects(ctx context.Context, batches []routing.Ba
 			if e.Kind == command.EffectDelete {
 				w.tx.Keys.NoteDeleted(w.Table, e.ID)
 			}
-			w.tx.ReadWriteSet().Write(e.ID, e.Kind, e.Row)
+			w.tx.ReadWriteSet().WriteInBatch(e.ID, e.Kind, e.Row, began)
 		}
 		if w.evaluation.blocksCreates {
 			for _, n := range a.got.Result.Absent {

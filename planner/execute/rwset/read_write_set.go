@@ -1,9 +1,11 @@
 package rwset
 
 import (
+	"cmp"
 	"context"
 	"iter"
 	"maps"
+	"math"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -45,7 +47,8 @@ type version struct {
 	Row      []byte // for EffectPut
 	writeSeq uint64 // ReadWriteSet.writeSeq after the write
 	Kind     command.EffectKind
-	onDisk   bool // it was loaded from the spilled writes, which still have it
+	onDisk   bool   // it was loaded from the spilled writes, which still have it
+	order    uint32 // see TrackedObject.Order; 0 stands for writeSeq
 }
 
 // savedBytes returns the approximate memory of an undoRecord or a beforeImage.
@@ -306,6 +309,12 @@ func (f *ReadWriteSet) add(id object.ID, at Place) *TrackedObject {
 // Write buffers a write to an object that the transaction has read. If an object is created and then deleted,
 // COMMIT only checks that it does not exist.
 func (f *ReadWriteSet) Write(id object.ID, kind command.EffectKind, row []byte) {
+	f.WriteInBatch(id, kind, row, f.writeSeq)
+}
+
+// WriteInBatch is like Write, for one of several writes that have no order among them. began is the result of WriteSeq before the
+// first.
+func (f *ReadWriteSet) WriteInBatch(id object.ID, kind command.EffectKind, row []byte, began uint64) {
 	o := f.Object(id)
 	if o == nil {
 		return
@@ -316,7 +325,17 @@ func (f *ReadWriteSet) Write(id object.ID, kind command.EffectKind, row []byte) 
 		f.bytes += o.savedBytes()
 	}
 	f.noteWrite(id.Table())
-	f.set(o, version{Kind: kind, Row: row, writeSeq: f.NextWriteSeq()})
+	v := version{Kind: kind, Row: row, writeSeq: f.NextWriteSeq(), order: uint32(min(began+1, math.MaxUint32))}
+	if o.Revision == 0 && o.Kind == command.EffectPut && kind == command.EffectPut {
+		v.order = o.Order()
+	}
+	f.set(o, v)
+}
+
+// Order returns command.Change.Order for the object's buffered write, or 0 if there is none. A new row keeps the rank of its
+// insert, because later rows may reference it.
+func (o *TrackedObject) Order() uint32 {
+	return cmp.Or(o.order, uint32(min(o.writeSeq, math.MaxUint32)))
 }
 
 // WriteSeq returns a counter that each Write increments, for use with WrittenSince.

@@ -1,6 +1,9 @@
 package rwset
 
 import (
+	"cmp"
+	"slices"
+
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/planner/execute/delegation"
@@ -19,7 +22,11 @@ func (f *ReadWriteSet) TransferMark() TransferMark { return TransferMark{f.write
 // and the reads of all objects. It returns false if some writes cannot leave this node.
 func (f *ReadWriteSet) Export(since TransferMark, withReads bool) (data delegation.ReadsAndWrites, ok bool) {
 	b := partBuilder{f: f}
-	for _, o := range f.order {
+	// Import numbers the writes again, so they are passed in their order.
+	byOrder := func(a, b *TrackedObject) int {
+		return cmp.Or(cmp.Compare(a.Order(), b.Order()), cmp.Compare(a.ID, b.ID))
+	}
+	for _, o := range slices.SortedFunc(slices.Values(f.order), byOrder) {
 		e := command.Effect{Target: command.Target{ID: o.ID, Version: o.Version, Arriving: o.Arriving}, Revision: o.Revision, Used: o.Used}
 		switch {
 		case o.Origin != nil:

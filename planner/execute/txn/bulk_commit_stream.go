@@ -144,7 +144,7 @@ func (b *bulkLoadBatch) add(ctx context.Context, rows []spilled.Row) error {
 			b.direct[r.At.Partition] = part
 		}
 		o := rwset.ObjectOf(r)
-		part.effects = append(part.effects, o.Effect(command.Target{ID: r.ID, Version: r.At.Version}, true))
+		part.effects = append(part.effects, b.buffer.state.Effect(&o, command.Target{ID: r.ID, Version: r.At.Version}, true))
 		part.bytes += len(r.ID) + len(r.Row) + rowOverhead
 	}
 	return nil

@@ -165,7 +165,7 @@ func (p *rwsetRouter) buildParts(ctx context.Context) ([]command.ParticipantPart
 			t := it.Target
 			// A cached location must be verified by the partition, unless the transaction creates the object.
 			t.MaybeStale = it.From == plan.FromCache && !(p.write && o.Revision == 0 && o.Kind == command.EffectPut)
-			parts.Add(it.Partition, o.Effect(t, p.write))
+			parts.Add(it.Partition, p.buffer.state.Effect(o, t, p.write))
 		}
 	}
 	return parts.Build(), nil

@@ -125,7 +125,7 @@ func (mgr *Manager) Begin(opts Options) *Transaction {
 	state, catalogs, memory, locks, tables := &t.state, &t.catalogs, &t.Memory, &t.Locks, &t.tables
 	t.state = txnstate.State{
 		Serializable: opts.Isolation == Serializable, Autocommit: opts.Autocommit, Delegated: opts.DelegatedCommit != nil,
-		Set: rwset.New(opts.MaxBytes),
+		Set: rwset.New(opts.MaxBytes), OrdersWrites: mgr.deps.Catalog.Catalog().Cluster.Has(format.OrderedChanges),
 	}
 	t.catalogs.Node = mgr.deps.Catalog
 	t.Events.Memory.Account = opts.Memory

@@ -4,6 +4,7 @@ package publications
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -205,4 +206,40 @@ func testPositions(t *testing.T, d *databases) {
 		}
 	}
 	run(t, d.ssmr, "SELECT pg_drop_replication_slot('positions')")
+}
+
+// testOrder writes an outbox in descending order of its key, through each way in which a transaction can commit.
+func testOrder(t *testing.T, d *databases) {
+	run(t, d.ssmr, "CREATE TABLE t (id int PRIMARY KEY); CREATE PUBLICATION p FOR TABLE t")
+	run(t, d.ssmr, "SELECT pg_create_logical_replication_slot('outbox', 'pgoutput')")
+	var want []string
+	next := 1000
+	for node := range d.cluster.Nodes {
+		conn := connect(t, d.node(node))
+		for _, delegation := range []string{"off", "always"} {
+			run(t, conn, "SET ssmr.delegation = "+delegation)
+			for _, begin := range []string{"BEGIN", "BEGIN ISOLATION LEVEL SERIALIZABLE", ""} {
+				var statements, changes []string
+				for range 6 {
+					next--
+					statements = append(statements, fmt.Sprintf("INSERT INTO t VALUES (%d)", next))
+					changes = append(changes, fmt.Sprintf("insert t N(%d)", next))
+				}
+				if begin == "" {
+					statements = []string{strings.Join(statements, ";")}
+				} else {
+					statements = slices.Concat([]string{begin}, statements, []string{"COMMIT"})
+				}
+				for _, sql := range statements {
+					run(t, conn, sql)
+				}
+				want = append(want, strings.Join(changes, "; ")+"; commit")
+			}
+		}
+	}
+	s := startStream(t, replicationConn(t, d.node(0)), "outbox", 0)
+	got := s.readTo(currentLSN(t, d.ssmr))
+	s.stop()
+	wantSameLines(t, "the messages", regexp.MustCompile(`relation [^;]*; `).ReplaceAllString(got, ""), strings.Join(want, "\n"))
+	run(t, d.ssmr, "SELECT pg_drop_replication_slot('outbox')")
 }

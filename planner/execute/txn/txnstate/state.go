@@ -12,6 +12,7 @@ import (
 	"cmp"
 	"errors"
 
+	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/rwset"
 )
@@ -23,6 +24,7 @@ type State struct {
 	Delegated    bool // the transaction runs a statement of another node
 	Borrowed     bool // it also continues a transaction of that node, which keeps the locks
 	Ended        bool // the transaction has committed or rolled back
+	OrdersWrites bool // the cluster has format.OrderedChanges
 	// Set is replaced when the transaction ends, so a part must not keep it.
 	Set *rwset.ReadWriteSet
 
@@ -32,6 +34,15 @@ type State struct {
 
 // SingleStatement reports whether the transaction is a statement's own and validates its reads.
 func (s *State) SingleStatement() bool { return s.Serializable && s.Autocommit }
+
+// Effect is like rwset.TrackedObject.Effect, but gives a write its order.
+func (s *State) Effect(o *rwset.TrackedObject, target command.Target, write bool) command.Effect {
+	e := o.Effect(target, write)
+	if s.OrdersWrites && e.Kind != command.EffectNone {
+		e.Order = o.Order()
+	}
+	return e
+}
 
 // Err returns the error that prevents the transaction from continuing, or nil.
 func (s *State) Err() error { return s.failed }
