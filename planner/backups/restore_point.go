@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -143,7 +144,10 @@ func errOutsideWindows(ctx context.Context, dest *backup.Destination, list []bac
 			}
 		}
 	}
+	unreadable := slices.IndexFunc(list, func(b backup.Summary) bool { return errors.Is(b.Err, backup.ErrKey) })
 	switch {
+	case unreadable >= 0 && (len(windows) == 0 || at == Latest): // the missing base may be that backup
+		return list[unreadable].Err
 	case len(windows) == 0 && e.Code != pgerror.DataCorrupted:
 		return pgerror.New(pgerror.UndefinedFile, "the destination has no archive that can be restored").
 			WithHint("An archive needs the setting backup.archive, and a backup that was taken since. Without AS OF, RESTORE uses the latest backup.")

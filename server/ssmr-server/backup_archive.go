@@ -73,6 +73,15 @@ func verifyArchives(ctx context.Context, cmd *cobra.Command, dest *backup.Destin
 	if err != nil {
 		return err
 	}
+	for _, b := range list { // without its manifest, a backup cannot be told from a base
+		switch {
+		case only || b.Err == nil || errors.Is(b.Err, backup.ErrIncomplete):
+		case errors.Is(b.Err, backup.ErrDamaged):
+			return b.Err
+		default:
+			fmt.Fprintf(cmd.OutOrStdout(), "backup %s was not checked: %v\n", b.ID, b.Err)
+		}
+	}
 	list = slices.DeleteFunc(list, func(b backup.Summary) bool { return b.Base.Archive == "" || only && b.ID != verified })
 	archives, err := dest.Archives(ctx, list)
 	if err != nil {
