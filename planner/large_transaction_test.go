@@ -117,3 +117,20 @@ func testLargeUpsertMeetsInsert(t *testing.T) {
 		j.want(other, "SELECT '<' || sum(n) || '>' FROM t", "<601>")
 	}
 }
+
+// TestLookupSeesWritesThatItEvicts checks that an index lookup returns a buffered row even if the lookup itself makes that row spill.
+func TestLookupSeesWritesThatItEvicts(t *testing.T) {
+	bubble.Test(t, testLookupSeesWritesThatItEvicts)
+}
+
+func testLookupSeesWritesThatItEvicts(t *testing.T) {
+	const groups, groupRows = 30, 50
+	j := newSpillingJobs(t, "hash")
+	j.connect().do(t, "CREATE INDEX ON t (n)")
+	c := j.started()
+	c.do(t, fmt.Sprintf("INSERT INTO t SELECT g, g %% %d, repeat('x', 2000) FROM generate_series(1, %d) g", groups, groups*groupRows))
+	for n := range groups {
+		c.do(t, fmt.Sprintf("INSERT INTO t VALUES (%d, %d)", 100000+n, n))
+		j.want(c, fmt.Sprintf("SELECT '<' || count(*) || '>' FROM t WHERE n = %d", n), fmt.Sprintf("<%d>", groupRows+1))
+	}
+}

@@ -37,6 +37,7 @@ type windowedScan struct {
 	scan   *scanRows
 	read   command.Read    // its spans are those that remain
 	toLoad command.SpanSet // covers the remaining spilled writes that can affect the read
+	stored []object.ID     // the committed rows that match the lookup of read, if it has one
 	bytes  int64           // size of the next window
 	rows   int64           // number of result rows so far
 }
@@ -50,16 +51,12 @@ func (r *scanRows) readSpilled(ctx context.Context) error {
 	if w.read.Limit >= 0 {
 		w.bytes /= firstWindowShare
 	}
-	narrowed, err := w.narrowToLookup(ctx)
+	err := w.findStoredMatches(ctx)
 	if err == nil {
 		err = w.load(ctx)
 	}
 	if err != nil || len(w.toLoad) == 0 {
 		return err
-	}
-	if !narrowed { // each window would search the whole index range
-		w.read.Lookup = nil
-		w.read.Unneeded.AfterInSpan = 0 // it referred to the spans of the lookup
 	}
 	return w.run(ctx)
 }
@@ -70,6 +67,9 @@ func (r *scanRows) windowBytes() int64 { return r.svc.deps.Txns.BatchBytes() / 2
 func (w *windowedScan) load(ctx context.Context) (err error) {
 	r := w.scan
 	if err := r.tx.Buffer.EvictIfLarge(ctx); err != nil {
+		return err
+	}
+	if err := w.narrowToLookup(ctx); err != nil {
 		return err
 	}
 	w.toLoad, err = r.tx.ReadWriteSet().LoadWindow(ctx, r.table.ID, w.toLoad, w.bytes, w.read.Reverse)
@@ -181,30 +181,49 @@ func (r *scanRows) derive(read command.Read, width int) *scanRows {
 	return d
 }
 
-// narrowToLookup reduces w.toLoad to the objects whose stored or spilled rows may match the read's index lookup. It reports
-// false if the read has no lookup, or if there are too many such objects.
-func (w *windowedScan) narrowToLookup(ctx context.Context) (bool, error) {
-	r, set := w.scan, w.scan.tx.ReadWriteSet()
+// lookupLimit returns the number of stored or spilled rows above which the read does not use its lookup.
+func (w *windowedScan) lookupLimit() int64 {
+	return min(max(w.scan.tx.ReadWriteSet().SpilledCount(w.scan.table.ID)/lookupShare, minLookupRows), maxLookupRows)
+}
+
+// dropLookup makes the remaining windows load all spilled writes. Each of them would otherwise search the whole index range.
+func (w *windowedScan) dropLookup() {
+	w.read.Lookup, w.toLoad = nil, slices.Clone(w.read.Spans)
+	w.read.Unneeded.AfterInSpan = 0 // it referred to the spans of the lookup
+}
+
+// findStoredMatches sets w.stored, or drops the read's lookup.
+func (w *windowedScan) findStoredMatches(ctx context.Context) (err error) {
 	if w.read.Lookup == nil {
-		return false, nil
+		return nil
 	}
-	limit := min(max(set.SpilledCount(r.table.ID)/lookupShare, minLookupRows), maxLookupRows)
-	ids, ok, err := w.storedMatches(ctx, limit)
-	if !ok {
-		return false, err
+	ok := false
+	if w.stored, ok, err = w.storedMatches(ctx, w.lookupLimit()); !ok {
+		w.dropLookup()
 	}
-	written, ok, err := set.SpilledCandidates(ctx, r.table, w.read.Lookup, limit)
+	return err
+}
+
+// narrowToLookup sets w.toLoad to the remaining objects whose stored or spilled rows may match the read's lookup, or drops the
+// lookup. It must be called after every eviction, because that may have spilled further rows that match.
+func (w *windowedScan) narrowToLookup(ctx context.Context) error {
+	r := w.scan
+	if w.read.Lookup == nil {
+		return nil
+	}
+	written, ok, err := r.tx.ReadWriteSet().SpilledCandidates(ctx, r.table, w.read.Lookup, w.lookupLimit())
 	if !ok {
-		return false, err
+		w.dropLookup()
+		return err
 	}
 	var points []command.Span
-	for _, id := range append(ids, written...) {
-		if w.toLoad.Has(id) {
+	for _, id := range append(written, w.stored...) {
+		if command.SpanSet(w.read.Spans).Has(id) {
 			points = append(points, command.Span{Start: id, End: id + "\x00"})
 		}
 	}
 	w.toLoad, w.bytes = command.NewSpanSet(points), r.windowBytes()
-	return true, nil
+	return nil
 }
 
 // storedMatches returns the committed rows that pass the read's filter. Those that the transaction has written are locked, so
