@@ -96,6 +96,8 @@ func hostileValues(t testing.TB, typ datum.Type, size hostileSize) []datum.Datum
 	case datum.Bytea.OID:
 		return []datum.Datum{datum.NewByteString(""), datum.NewByteString("\x00\xff"), datum.NewByteString(strings.Repeat("\xff", size.bytes)),
 			datum.NewByteString(strings.Repeat("a\\", size.bytes/2))}
+	case datum.XID8.OID:
+		return texts("0", "3", "18446744073709551615")
 	case datum.UUID.OID:
 		return texts("00000000-0000-0000-0000-000000000000", "ffffffff-ffff-ffff-ffff-ffffffffffff")
 	case datum.Inet.OID:
