@@ -12,6 +12,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/tests/lib/harness"
 	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
@@ -106,20 +107,29 @@ func testKeysAddNoRoundTrip(t *testing.T) {
 		CREATE TABLE note (id uuid PRIMARY KEY, org int CONSTRAINT n REFERENCES org, n int, UNIQUE (org, n))
 			WITH ('placement.follow' = 'n');
 		INSERT INTO org VALUES (1)`)
-	key := 0
+	admin, key := harness.Connect(t, nodes[0]), 0
+	poll.Until(t, "a leader on each node", func() bool { return rowsOf(t, admin, "SELECT count(DISTINCT leader) FROM ssmr.raft_groups") == "[[3]]" })
+	tenantLeader := rowsOf(t, admin, "SELECT ssmr.leader('org', 1)")
 	for _, node := range nodes {
 		conn := harness.Connect(t, node)
 		for _, begin := range []string{"SELECT", "BEGIN"} {
-			var counts []string
-			for streak := 0; streak < 6; streak++ { // cold caches or a change of leader may interrupt it
+			// Outside a transaction block, the commit is a second round trip from any node. EXPLAIN includes it unless a delegate
+			// has run the statement.
+			want := 1
+			if begin == "SELECT" && tenantLeader == "[["+node.Name+"]]" {
+				want = 2
+			}
+			// The streak is long enough to include entries on all nodes. Cold caches may interrupt it.
+			var counts []int
+			for streak := 0; streak < 40; streak++ {
 				if key++; len(counts) == 200 {
-					t.Fatalf("%s: round trips from %s are %v; want at most 1", begin, node.Name, counts)
+					t.Fatalf("%s: round trips from %s are %v; want at most %d", begin, node.Name, counts, want)
 				}
 				harness.MustExec(t, conn, begin)
 				explained := rowsOf(t, conn, strings.ReplaceAll("EXPLAIN ANALYZE INSERT INTO note VALUES (md5('#')::uuid, 1, #)", "#", strconv.Itoa(key)))
 				harness.MustExec(t, conn, "COMMIT")
-				n := networkRoundTrips.FindStringSubmatch(explained)[1]
-				if counts = append(counts, n); n != "0" && n != "1" {
+				n, _ := strconv.Atoi(networkRoundTrips.FindStringSubmatch(explained)[1])
+				if counts = append(counts, n); n > want {
 					streak = -1
 				}
 			}
