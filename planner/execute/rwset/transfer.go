@@ -22,22 +22,25 @@ func (f *ReadWriteSet) TransferMark() TransferMark { return TransferMark{f.write
 // and the reads of all objects. It returns false if some writes cannot leave this node.
 func (f *ReadWriteSet) Export(since TransferMark, withReads bool) (data delegation.ReadsAndWrites, ok bool) {
 	b := partBuilder{f: f}
-	// Import numbers the writes again, so they are passed in their order.
-	byOrder := func(a, b *TrackedObject) int {
-		return cmp.Or(cmp.Compare(a.Order(), b.Order()), cmp.Compare(a.ID, b.ID))
+	pass := func(o *TrackedObject, kind command.EffectKind, row []byte) {
+		b.effect(command.Effect{Target: command.Target{ID: o.ID, Version: o.Version, Arriving: o.Arriving, Row: row}, Kind: kind, Revision: o.Revision, Used: o.Used})
+		data.Places = append(data.Places, delegation.Place{Partition: o.Partition, InDoubt: o.InDoubt, Relocate: o.relocate})
 	}
-	for _, o := range slices.SortedFunc(slices.Values(f.order), byOrder) {
-		e := command.Effect{Target: command.Target{ID: o.ID, Version: o.Version, Arriving: o.Arriving}, Revision: o.Revision, Used: o.Used}
+	var written []*TrackedObject
+	for _, o := range f.order {
 		switch {
 		case o.Origin != nil:
 			return data, false
 		case o.Kind != command.EffectNone && o.writeSeq > since.writeSeq:
-			e.Kind, e.Row = o.Kind, o.Row
-		case !withReads:
-			continue
+			written = append(written, o)
+		case withReads:
+			pass(o, command.EffectNone, nil)
 		}
-		b.effect(e)
-		data.Places = append(data.Places, delegation.Place{Partition: o.Partition, InDoubt: o.InDoubt, Relocate: o.relocate})
+	}
+	// Import numbers the writes again, so they are passed in their order.
+	slices.SortStableFunc(written, func(a, b *TrackedObject) int { return cmp.Compare(a.Order(), b.Order()) })
+	for _, o := range written {
+		pass(o, o.Kind, o.Row)
 	}
 	for _, r := range f.ranges[since.ranges:] {
 		if withReads && len(r.Spans) > 0 {
