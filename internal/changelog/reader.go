@@ -44,8 +44,8 @@ type Transaction struct {
 
 // Change is a changed object and the partition that had it at the time.
 //
-// Its table is absent from Transaction.After.Tables if the object is an entry of a global index, or if no committed catalog has
-// the table. Copies of reference tables are omitted.
+// Its table is absent from Transaction.After.Tables if the object is an entry of a global index or a logical decoding message,
+// or if no committed catalog has the table. Copies of reference tables are omitted.
 type Change struct {
 	command.Change
 	Partition object.PartitionID

@@ -125,6 +125,9 @@ var UnloggedTables = Feature{13}
 // OrderedChanges adds command.Effect.Order, which partitions stage and record in the change log.
 var OrderedChanges = Feature{13}
 
+// LogicalMessages adds pg_logical_emit_message. Partitions record the rows of catalog.MessageTable without storing them.
+var LogicalMessages = Feature{13}
+
 // TransactionIDs adds the type xid8, pg_current_xact_id, and the functions that describe a standby.
 var TransactionIDs = Feature{13}
 

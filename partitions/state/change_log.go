@@ -35,7 +35,7 @@ func (x *applyContext) capture(id object.ID, old objects.Record, row []byte, ord
 	if !l.Capturing() || x.commitTime <= l.Floor || id.Table().HoldsCopies() || old.Row == nil && row == nil {
 		return nil
 	}
-	if x.commitTime <= x.streamOf(id.Table()).Floor {
+	if x.commitTime <= x.streamOf(id).Floor {
 		return nil
 	}
 	if old.OmittedBytes > 0 {
@@ -53,7 +53,7 @@ func (x *applyContext) capture(id object.ID, old objects.Record, row []byte, ord
 
 // recordChange writes one record, unless its timestamp is at or below a floor.
 func (x *applyContext) recordChange(c command.Change) {
-	l, s := &x.m.changeLog, x.streamOf(c.ID.Table())
+	l, s := &x.m.changeLog, x.streamOf(c.ID)
 	if c.Timestamp <= max(l.Floor, s.Floor) {
 		return
 	}

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/hlc"
 	"github.com/ssmr/ssmr/internal/object"
@@ -40,15 +41,20 @@ func (m *Machine) allStreams() (list []*stored.ChangeStream) {
 	return append(list, &m.changeLog.ChangeStream)
 }
 
-// streamOf returns the stream for the records of a table, and creates it if necessary.
-func (x *applyContext) streamOf(id object.TableID) *stored.ChangeStream {
-	t := x.m.live.Tables.Get(id)
-	if !x.m.changeLog.ByDatabase || t == nil || t.Desc.Database == 0 {
+// streamOf returns the stream for the records of an object, and creates it if necessary.
+func (x *applyContext) streamOf(id object.ID) *stored.ChangeStream {
+	var database object.OID
+	if id.Table() == catalog.MessageTableID {
+		database = catalog.MessageDatabase(id)
+	} else if t := x.m.live.Tables.Get(id.Table()); t != nil {
+		database = t.Desc.Database
+	}
+	if !x.m.changeLog.ByDatabase || database == 0 {
 		return &x.m.changeLog.ChangeStream
 	}
-	s := x.m.changeStreams.byDatabase[t.Desc.Database]
+	s := x.m.changeStreams.byDatabase[database]
 	if s == nil {
-		s = &stored.ChangeStream{Database: t.Desc.Database}
+		s = &stored.ChangeStream{Database: database}
 		x.m.changeStreams.byDatabase[s.Database] = s
 	}
 	return s

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/testhooks/inject"
@@ -193,6 +194,9 @@ func (x *applyContext) countAppliedEffects(t *transaction, n int) {
 
 // applyEffect applies one object's staged effect to the partition's state.
 func (x *applyContext) applyEffect(id object.ID, e stored.Effect, budget *writeBudget) error {
+	if id.Table() == catalog.MessageTableID {
+		return x.applyCreateEffect(id, e, budget, false)
+	}
 	c, err := x.Object(id)
 	if err != nil {
 		return err
@@ -230,6 +234,9 @@ const maxCachedRows = 1024
 // buffer. It writes directly to the batch.
 func (x *applyContext) applyCreateEffect(id object.ID, e stored.Effect, budget *writeBudget, bulk bool) error {
 	budget.charge(x.m.live.Tables.Get(id.Table()), len(e.Record.Row), 0)
+	if id.Table() == catalog.MessageTableID { // a message exists only in the change log
+		return x.captureEffect(id, objects.Record{}, e, budget)
+	}
 	if err := x.claimPlacementGroup(id, e.Record.Version); err != nil {
 		return err
 	}

@@ -113,6 +113,7 @@ func (o *Offline) ResetTables(tables []*catalog.Table, inUse func(object.TableID
 			now := current[t.Desc.OID]
 			hasRows := now != nil && !t.Desc.IndexEntries && x.m.sizes.byTable[id].Objects > 0
 			switch {
+			case id == catalog.MessageTableID: // no catalog lists it
 			case !inUse(id.Original()):
 				if hasRows {
 					damage.Emptied = append(damage.Emptied, now.ID)

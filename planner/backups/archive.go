@@ -137,7 +137,7 @@ func (w *ArchiveWriter) isNeeded(snap *catalog.Snapshot, id object.TableID) bool
 	}
 	needed, known := w.needed[id]
 	if t := snap.RowTable(id); !known && t == nil {
-		return true // a later catalog may have it
+		return id != catalog.MessageTableID // a later catalog may have any other
 	} else if !known {
 		needed = !snap.Temporary(t) && (t.ID == id || slices.ContainsFunc(dml.CopiedIndexes(t), func(x *catalog.Index) bool { return x.Entries == id }))
 		w.needed[id] = needed

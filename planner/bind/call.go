@@ -82,12 +82,22 @@ func (b *ExprBinder) call(e *ast.Call, p *ClauseContext) (expr.Expr, error) {
 			return nil, errXminAsTransactionID()
 		}
 		call, err := expr.NewFunction(builtinName(e), x...)
-		b.callsVolatile = b.callsVolatile || err == nil && (expr.HasVolatileSessionCall(call) || expr.VolatilityOf(call) == expr.Volatile)
-		if err == nil && slices.Contains(stateWriters, e.Name) {
-			b.noteStateChanges(call)
+		if err == nil {
+			b.noteBuiltinCall(e.Name, call)
 		}
 		return call, err
 	})
+}
+
+// noteBuiltinCall records the side effects of a call of a built-in function.
+func (b *ExprBinder) noteBuiltinCall(name string, call expr.Expr) {
+	b.callsVolatile = b.callsVolatile || expr.HasVolatileSessionCall(call) || expr.VolatilityOf(call) == expr.Volatile
+	if slices.Contains(stateWriters, name) {
+		b.noteStateChanges(call)
+	}
+	if name == "pg_logical_emit_message" { // like a routine, it writes in the statement's transaction
+		b.noteCall(expr.Volatile)
+	}
 }
 
 // builtinName returns the name under which package expr knows a scalar function. That of ssmr's own includes the schema.

@@ -35,7 +35,9 @@ func (b *ExprBinder) userCall(e *ast.Call, p *ClauseContext) (expr.Expr, error) 
 			b.names.stored.noteName(e, catalog.NameReference{Function: e.Name})
 		}
 		x, err := expr.NewFunction(e.Name, args...)
-		b.callsVolatile = b.callsVolatile || expr.VolatilityOf(x) == expr.Volatile
+		if err == nil {
+			b.noteBuiltinCall(e.Name, x)
+		}
 		return x, withErrorPosition(err, e, e.Args)
 	case m == nil:
 		b.discardSubqueries(subqueries, p)

@@ -39,10 +39,11 @@ type Command struct {
 	Snapshot  string
 	// Wait belongs to DropSlot.
 	Wait bool
-	// Start, Publications and Binary belong to StartReplication.
+	// Start, Publications, Binary and Messages belong to StartReplication.
 	Start        LSN
 	Publications []string
 	Binary       bool
+	Messages     bool
 }
 
 // IsCommand reports whether a query is a replication command instead of SQL.
@@ -241,7 +242,9 @@ func (p *parser) startReplication(c *Command) {
 			c.Publications = p.nameList(value)
 		case "binary":
 			c.Binary = p.boolean(name, value)
-		case "streaming", "messages": // they only permit messages, which are never needed
+		case "messages":
+			c.Messages = p.boolean(name, value)
+		case "streaming": // it only permits sending open transactions, which is never needed
 			p.boolean(name, value)
 		case "two_phase":
 			if p.boolean(name, value) {

@@ -103,11 +103,11 @@ func (l *link) writeData(ctx context.Context, at LSN, minBytes int64, message fu
 	})
 }
 
-// commit sends the end of a transaction.
-func (l *link) commit(ctx context.Context, at hlc.Timestamp) error {
+// finish sends the last message for a timestamp, which is usually a commit.
+func (l *link) finish(ctx context.Context, at hlc.Timestamp, minBytes int64, message func([]byte) []byte) error {
 	l.writing.Lock()
 	defer l.writing.Unlock()
-	if err := l.writeData(ctx, End(at), 0, func(b []byte) []byte { return appendCommit(b, at) }); err != nil {
+	if err := l.writeData(ctx, End(at), minBytes, message); err != nil {
 		return err
 	}
 	l.advance(at)

@@ -208,6 +208,12 @@ func (o *orderer) addResult(ctx context.Context, r *relation, c rowChange) error
 	return add(ctx, o.result, append(binary.BigEndian.AppendUint32(key, table), c.id...), c.encode())
 }
 
+// addMessage accepts a transactional message. No other change has its order.
+func (o *orderer) addMessage(ctx context.Context, c rowChange) error {
+	o.results++
+	return add(ctx, o.result, append(binary.BigEndian.AppendUint64(nil, uint64(c.order)), c.id...), c.encode())
+}
+
 // relationOf returns the relation of a change that add has accepted.
 func (o *orderer) relationOf(c rowChange) *relation { return o.rules.relations[c.id.Table()] }
 
@@ -222,16 +228,9 @@ func (o *orderer) finish(ctx context.Context) (changes int, _ error) {
 }
 
 // drain passes the ordered changes to use, and leaves the orderer empty.
-func (o *orderer) drain(ctx context.Context, use func(r *relation, before, after []datum.Datum) error) error {
+func (o *orderer) drain(ctx context.Context, use func(context.Context, rowChange) error) error {
 	o.results = 0
-	return o.result.Drain(ctx, func(_, value []byte) error {
-		c := decodeChange(value)
-		before, after, err := o.relationOf(c).decode(c)
-		if err != nil {
-			return err
-		}
-		return use(o.relationOf(c), before, after)
-	})
+	return o.result.Drain(ctx, func(_, value []byte) error { return use(ctx, decodeChange(value)) })
 }
 
 // pairHalves combines the delete and the insert of a row that has changed its placement group into an update.

@@ -79,6 +79,14 @@ func appendTruncate(dst []byte, list []*relation) []byte {
 	return dst
 }
 
+func appendMessage(dst []byte, at LSN, m catalog.Message) []byte {
+	flags := byte(0)
+	if m.Transactional {
+		flags = 1
+	}
+	return appendSized(appendString(appendUint64(append(dst, 'M', flags), at), m.Prefix), m.Content)
+}
+
 // rowEncoder encodes inserts, updates and deletes.
 type rowEncoder struct {
 	binary bool

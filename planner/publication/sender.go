@@ -53,7 +53,7 @@ func (s *Slots) Stream(ctx context.Context, c *Command, cfg StreamConfig) error 
 	}
 	sn := &sender{
 		catalog: cfg.Catalog, database: s.Database, publications: c.Publications, encoder: rowEncoder{binary: c.Binary, format: cfg.Format},
-		described: make(map[object.OID]string),
+		messages: c.Messages, described: make(map[object.OID]string),
 	}
 	if err := sn.checkPublications(ctx); err != nil {
 		return err
@@ -83,6 +83,7 @@ type sender struct {
 	catalog      Catalog
 	database     object.OID
 	publications []string
+	messages     bool // the client wants logical decoding messages
 
 	reader  *changelog.Reader
 	orderer *orderer
@@ -90,7 +91,9 @@ type sender struct {
 	link    *link
 
 	described map[object.OID]string // the last description that was sent of each table
-	next      LSN                   // the position of the next change
+	timestamp hlc.Timestamp         // of the transaction that is being sent
+	next      LSN                   // the position of its next change
+	held      *catalog.Message      // see addMessage
 }
 
 // checkPublications fails if the latest catalog lacks one of the publications. The stream would otherwise let the client confirm
@@ -146,6 +149,7 @@ func (s *sender) sendTransaction(ctx context.Context, tx *changelog.Transaction)
 	if err := s.adoptRules(ctx, tx); err != nil {
 		return err
 	}
+	s.timestamp = tx.Timestamp
 	for {
 		c, err := s.reader.Change(ctx)
 		if err != nil {
@@ -154,7 +158,11 @@ func (s *sender) sendTransaction(ctx context.Context, tx *changelog.Transaction)
 		if c == nil {
 			break
 		}
-		if err := s.orderer.add(ctx, rowChange{c.ID, c.Old, c.New, c.Order}); err != nil {
+		add := s.orderer.add
+		if c.ID.Table() == catalog.MessageTableID {
+			add = s.addMessage
+		}
+		if err := add(ctx, rowChange{c.ID, c.Old, c.New, c.Order}); err != nil {
 			return err
 		}
 	}
@@ -165,6 +173,9 @@ func (s *sender) sendTransaction(ctx context.Context, tx *changelog.Transaction)
 	changes, err := s.orderer.finish(ctx)
 	if len(truncated) > 0 {
 		changes++
+	}
+	if err == nil {
+		err = s.sendHeldMessage(ctx, changes == 0)
 	}
 	if changes == 0 || err != nil {
 		return err
@@ -177,13 +188,28 @@ func (s *sender) sendTransaction(ctx context.Context, tx *changelog.Transaction)
 	if err != nil {
 		return err
 	}
-	err = s.orderer.drain(ctx, func(r *relation, before, after []datum.Datum) error {
-		return s.send(ctx, r.minBytes(before, after), func(b []byte) []byte { return s.encoder.appendChange(b, r, before, after) }, r)
-	})
+	if err := s.orderer.drain(ctx, s.sendChange); err != nil {
+		return err
+	}
+	return s.link.finish(ctx, tx.Timestamp, 0, func(b []byte) []byte { return appendCommit(b, tx.Timestamp) })
+}
+
+// sendChange sends a row change or a transactional message.
+func (s *sender) sendChange(ctx context.Context, c rowChange) error {
+	if c.id.Table() == catalog.MessageTableID {
+		m, err := catalog.DecodeMessage(c.new)
+		if err != nil {
+			return err
+		}
+		at := s.next
+		return s.send(ctx, int64(len(m.Content)), func(b []byte) []byte { return appendMessage(b, at, m) })
+	}
+	r := s.orderer.relationOf(c)
+	before, after, err := r.decode(c)
 	if err != nil {
 		return err
 	}
-	return s.link.commit(ctx, tx.Timestamp)
+	return s.send(ctx, r.minBytes(before, after), func(b []byte) []byte { return s.encoder.appendChange(b, r, before, after) }, r)
 }
 
 // send sends the next change of the open transaction, after the descriptions that the client still lacks.

@@ -108,8 +108,9 @@ func (cfg *config) hasAutoTables() bool {
 func (cfg *config) drawTraffic(c *choices) {
 	cfg.clients = c.number("clients", 3, 6, 10)
 	features := drawLedgerFeatures(c)
-	cfg.combination.ledger = features
 	cfg.combination.subscribes = c.enabled("subscriber", 0.5)
+	features.messages = c.enabled("messages", when(cfg.combination.subscribes && cfg.oldProgram == "", 0.5))
+	cfg.combination.ledger = features
 	cfg.traffic = []trafficKind{{name: "ledger", make: func() traffic { return newLedger(features) }}}
 	for _, k := range trafficKinds {
 		if c.enabled("traffic:"+k.name, when(cfg.partitions >= partitions, 1/float64(len(trafficKinds)))) {

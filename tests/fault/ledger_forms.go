@@ -49,7 +49,11 @@ func (s *ledgerSession) drawActions(interactive bool) (actions []ledgerAction) {
 }
 
 func (s *ledgerSession) insertReceipt() ledgerStatement {
-	return statement("INSERT INTO ledger_receipt (id) VALUES ($1)", s.receipt).adding(receiptKind, s.receipt, 1)
+	source := "VALUES ($1)"
+	if s.ledger.messages {
+		source = "SELECT $1::bigint WHERE pg_logical_emit_message(true, 'receipt', $1::bigint::text) IS NOT NULL"
+	}
+	return statement("INSERT INTO ledger_receipt (id) "+source, s.receipt).adding(receiptKind, s.receipt, 1)
 }
 
 // runActions runs random actions and inserts the receipt, in an open transaction block.

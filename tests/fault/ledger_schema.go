@@ -30,6 +30,8 @@ type ledgerFeatures struct {
 	actions []ledgerAction
 
 	savepoints, longTransactions bool
+	// messages makes each transaction emit its receipt as a logical decoding message.
+	messages bool
 }
 
 // ledgerSchema selects the features of the ledger's tables.

@@ -19,6 +19,7 @@ import (
 
 const (
 	streamSubscriber = 16 << 32
+	receiptTable     = "ledger_receipt"
 	// subscriberSilence is how long the subscriber waits for a message before it tries another node.
 	subscriberSilence = 5 * time.Second
 	// subscriberStay is the longest time for which it uses one connection.
@@ -32,6 +33,8 @@ type subscriber struct {
 	ledger *ledger
 	rnd    *rand.Rand
 	copy   tableCopies
+	// announced has the keys of the receipts that came with the initial copy or with a logical decoding message.
+	announced map[string]bool
 	// position is the LSN up to which copy is complete.
 	position              atomic.Uint64
 	transactions, streams int
@@ -49,6 +52,10 @@ func (r *testRun) startSubscriber(l *ledger) *subscriber {
 	if err := s.subscribe(); err != nil {
 		r.verdict.addf("subscriber", "could not subscribe before the first failure: %s", describeError(err))
 		return nil
+	}
+	s.announced = make(map[string]bool)
+	for key := range s.copy[receiptTable].rows {
+		s.announced[key] = true
 	}
 	var stop context.Context
 	stop, s.cancel = context.WithCancel(context.Background())
@@ -121,7 +128,7 @@ func (s *subscriber) follow(stop context.Context) error {
 		return errors.New(err.Error()) // a node may reject logins for many reasons
 	}
 	defer conn.Conn().Close()
-	options := pglogrepl.StartReplicationOptions{PluginArgs: []string{"proto_version '1'", "publication_names 'everything'"}}
+	options := pglogrepl.StartReplicationOptions{PluginArgs: []string{"proto_version '1'", "publication_names 'everything'", "messages 'true'"}}
 	if err := pglogrepl.StartReplication(ctx, conn, "subscriber", pglogrepl.LSN(s.position.Load()), options); err != nil {
 		return err
 	}
@@ -180,12 +187,36 @@ func (s *subscriber) commit(c *pglogrepl.CommitMessage, messages []pglogrepl.Mes
 			return wrongResultError(fmt.Sprintf("the transaction at %s: %v", c.CommitLSN, err))
 		}
 	}
+	if err := s.checkMessages(messages); err != nil {
+		return wrongResultError(fmt.Sprintf("the transaction at %s: %v", c.CommitLSN, err))
+	}
 	s.position.Store(uint64(c.TransactionEndLSN))
 	if s.transactions++; time.Since(s.audited) > time.Second/2 {
 		s.audited = time.Now()
 		// The stream may lag by any amount, so the audit counts as having begun with the run.
 		span := result{outcome: done, returned: s.run.log.now()}
 		s.ledger.addAudit(audit{result: span, source: "the subscriber at " + c.CommitLSN.String(), values: s.copy.ledgerMeasures(s.ledger)})
+	}
+	return nil
+}
+
+// checkMessages fails unless the transaction that was just applied has exactly one logical decoding message for each new receipt.
+func (s *subscriber) checkMessages(messages []pglogrepl.Message) error {
+	if !s.ledger.messages {
+		return nil
+	}
+	receipts := s.copy[receiptTable]
+	for _, m := range messages {
+		if m, ok := m.(*pglogrepl.LogicalDecodingMessage); ok {
+			key := receipts.keyOf(copiedRow{"id": string(m.Content)})
+			if s.announced[key] || receipts.rows[key] == nil {
+				return fmt.Errorf("the message for receipt %s is repeated, or has no receipt", m.Content)
+			}
+			s.announced[key] = true
+		}
+	}
+	if len(s.announced) != len(receipts.rows) {
+		return fmt.Errorf("%d receipts have no message", len(receipts.rows)-len(s.announced))
 	}
 	return nil
 }

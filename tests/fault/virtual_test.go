@@ -87,7 +87,7 @@ func TestCombinations(t *testing.T) {
 // consumers of the change log.
 func TestAppendsInPlace(t *testing.T) {
 	holdVirtually(t, "-combination", "-seed", fmt.Sprint(testrand.Seed(t)), "-sequence", "crash-in-commit,kill,add-partitions,restart",
-		"-choose", "nodes=3,partitions=4,raft-groups=2,round-trip-ms=2,clients=6,local-indexes,archive,subscriber,read-committed,serializable,"+
+		"-choose", "nodes=3,partitions=4,raft-groups=2,round-trip-ms=2,clients=6,local-indexes,archive,subscriber,messages,read-committed,serializable,"+
 			"form:statement,action:copy,action:insert-select,action:delete,action:read,background:cancels,"+
 			"errors-per-mille=10,error:locks-lost,error:reply-lost,limit:bulk-load,limit:commit-chunks,others=0")
 }

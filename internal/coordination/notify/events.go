@@ -8,7 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 )
 
-// EventKind distinguishes NOTIFY, LISTEN and UNLISTEN.
+// EventKind distinguishes the kinds of Event.
 type EventKind uint8
 
 // The kinds of events.
@@ -16,12 +16,15 @@ const (
 	Notifies EventKind = iota
 	Listens
 	Unlistens // Event.Channel is empty for all channels
+	Emits     // Event.Channel is the prefix of a logical decoding message, and Event.Payload its content
 )
 
-// Event is a NOTIFY, LISTEN or UNLISTEN command, which takes effect when its transaction commits.
+// Event is a NOTIFY, LISTEN or UNLISTEN command or a call of pg_logical_emit_message, which takes effect when its transaction
+// commits.
 type Event struct {
 	Kind             EventKind
 	Channel, Payload string
+	WriteSeq         uint64 // the place of a message among the writes of its transaction
 }
 
 // Limits on the events of a transaction and on the pending notifications of a session.
@@ -44,8 +47,12 @@ type EventBuffer struct {
 func (e *EventBuffer) Add(ctx context.Context, event Event) error {
 	size := eventBytes + len(event.Channel) + len(event.Payload)
 	if len(e.list) >= maxEvents || e.bytes+size > maxEventBytes {
-		return pgerror.New(pgerror.ProgramLimitExceeded, "too many notifications in the NOTIFY queue").
-			WithDetail("A transaction can queue at most %d notifications with a total size of %d MB.", maxEvents, maxEventBytes>>20)
+		problem := "too many notifications in the NOTIFY queue"
+		if event.Kind == Emits {
+			problem = "logical decoding messages are too many or too large"
+		}
+		return pgerror.New(pgerror.ProgramLimitExceeded, "%s", problem).
+			WithDetail("A transaction can queue at most %d notifications and messages with a total size of %d MB.", maxEvents, maxEventBytes>>20)
 	}
 	if err := e.Memory.Add(ctx, int64(size)); err != nil {
 		return err
@@ -75,12 +82,22 @@ func (e *EventBuffer) Len() int { return len(e.list) }
 // events.
 func (e *EventBuffer) Truncate(n int) { e.list = e.list[:min(n, len(e.list))] }
 
-// Take returns all events, omitting duplicate notifications, and empties the buffer.
+// Messages returns the events of the kind Emits.
+func (e *EventBuffer) Messages() (list []Event) {
+	for _, event := range e.list {
+		if event.Kind == Emits {
+			list = append(list, event)
+		}
+	}
+	return list
+}
+
+// Take returns the events other than messages, omitting duplicate notifications, and empties the buffer.
 func (e *EventBuffer) Take() []Event {
 	list := e.list[:0]
 	seen := make(map[Event]bool)
 	for _, event := range e.list {
-		if event.Kind != Notifies || !seen[event] {
+		if event.Kind != Emits && (event.Kind != Notifies || !seen[event]) {
 			list = append(list, event)
 		}
 		seen[event] = true

@@ -30,6 +30,7 @@ func additions() []addition {
 		{feature: format.Subtables, functions: oidsOf(slices.Concat(systemfn.SubtableFunctions(), textfn.PartitionHashFunctions()))},
 		{feature: format.TransactionIDs, functions: append(oidsOf(systemfn.TransactionIDFunctions()), 5099, 5100), // max and min
 			types: []uint32{datum.XID8.OID, datum.XID8Array.OID}},
+		{feature: format.LogicalMessages, functions: oidsOf(systemfn.MessageFunctions())},
 		{feature: format.PointType, functions: oidsOf(geofn.Functions()), types: []uint32{datum.Point.OID, datum.PointArray.OID}},
 	}
 	for _, x := range bundled.All() {

@@ -39,6 +39,7 @@ func functionTables() [][]sqlfn.Def {
 		arrayfn.Functions(), systemfn.Functions(), enumfn.Functions(), rowfn.Functions(), collatefn.Functions(), netfn.Functions(),
 		bitfn.Functions(), rangefn.Functions(), contribfn.Functions(), bloomFunctions(), pretendFunctions(),
 		searchfn.Functions(), fuzzyfn.Functions(), systemfn.InquiryFunctions(), geofn.Functions(), systemfn.TransactionIDFunctions(),
+		systemfn.MessageFunctions(),
 		systemfn.SubtableFunctions(), textfn.PartitionHashFunctions(),
 	}
 }

@@ -38,7 +38,7 @@ var unsupportedFeatures = []struct{ what, types, functions string }{
 		txid_snapshot_xip txid_snapshot_xmax txid_snapshot_xmin txid_status txid_visible_in_snapshot`},
 	{"a PostgreSQL-compatible write-ahead log", "", `
 		pg_backup_start pg_backup_stop pg_create_restore_point pg_get_replication_slots
-		pg_logical_emit_message pg_switch_wal pg_walfile_name pg_walfile_name_offset
+		pg_switch_wal pg_walfile_name pg_walfile_name_offset
 		pg_create_physical_replication_slot`},
 	{"logical decoding through SQL functions", "", `
 		pg_copy_logical_replication_slot pg_logical_slot_get_binary_changes pg_logical_slot_get_changes

@@ -32,6 +32,9 @@ func (t *Transaction) Commit(ctx context.Context) error {
 	if err := t.RunDeferred(ctx); err != nil {
 		return err
 	}
+	if err := t.writeMessages(ctx, true); err != nil {
+		return err
+	}
 	err := t.state.CheckIntact()
 	c := t.newCommitter()
 	switch {

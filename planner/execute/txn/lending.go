@@ -36,7 +36,7 @@ func (t *Transaction) Lend() *delegation.TxnState {
 // LendForCommit is like Lend, and also returns the transaction's only partition. It returns nil unless deferred checks, and
 // nothing else, must precede the commit.
 func (t *Transaction) LendForCommit() (*delegation.TxnState, object.PartitionID) {
-	if t.state.Set.Writes() == 0 || t.Triggers.Queue.Pending(func(*trigger.Event) bool { return true }) {
+	if t.state.Set.Writes() == 0 || len(t.Events.Messages()) > 0 || t.Triggers.Queue.Pending(func(*trigger.Event) bool { return true }) {
 		return nil, 0
 	}
 	state := t.Lend()

@@ -30,7 +30,7 @@ func TestPublications(t *testing.T) {
 	}{
 		{"statements", testStatements}, {"messages", testMessages}, {"repairs", testRepairs}, {"restart", testRestart},
 		{"snapshot", testExportedSnapshot}, {"slots", testSlots}, {"recvlogical", testRecvlogical}, {"backup", testBackup},
-		{"positions", testPositions}, {"outbox", testOrder},
+		{"positions", testPositions}, {"outbox", testOrder}, {"emitted", testEmittedMessages},
 		{"subscription", testSubscription}, // the last one, because it stops nodes
 	} {
 		t.Run(test.name, func(t *testing.T) {

@@ -22,6 +22,7 @@ type stream struct {
 	described map[uint32]string
 	ends      []pglogrepl.LSN // of the transactions so far
 	inserts   []pglogrepl.LSN // the positions of the inserts so far
+	messages  []pglogrepl.LSN // the positions of the logical decoding messages so far
 }
 
 func replicationConn(t *testing.T, url string) *pgconn.PgConn {
@@ -105,6 +106,9 @@ func (s *stream) print(message pglogrepl.Message) string {
 		return fmt.Sprintf("update %s%s%s; ", s.names[m.RelationID], tuple(m.OldTupleType, m.OldTuple), tuple('N', m.NewTuple))
 	case *pglogrepl.DeleteMessage:
 		return fmt.Sprintf("delete %s%s; ", s.names[m.RelationID], tuple(m.OldTupleType, m.OldTuple))
+	case *pglogrepl.LogicalDecodingMessage:
+		s.messages = append(s.messages, m.LSN)
+		return fmt.Sprintf("message %t %s %q; ", m.Transactional, m.Prefix, m.Content)
 	case *pglogrepl.TruncateMessage:
 		text := "truncate"
 		for _, id := range m.RelationIDs {

@@ -13,9 +13,6 @@ import (
 // ReplicationFunctions returns the functions of the type pg_lsn, of replication slots and of publications. A name with a dot
 // computes one output column of a function that returns rows.
 func ReplicationFunctions() []sqlfn.Def {
-	inSession := func(id uint32, name, args, result, flags string) sqlfn.Def {
-		return sqlfn.Define(id, name, args, result, flags, CatalogFunction(name))
-	}
 	return []sqlfn.Def{
 		sqlfn.Define(3231, "pg_lsn_lt", "pg_lsn,pg_lsn", "bool", "", sqlfn.OpLt),
 		sqlfn.Define(3232, "pg_lsn_le", "pg_lsn,pg_lsn", "bool", "", sqlfn.OpLe),
@@ -83,9 +80,6 @@ func offsetLSN(lsn datum.Datum, offset *apd.Decimal) (datum.Datum, error) {
 
 // TransactionIDFunctions returns the functions that need format.TransactionIDs.
 func TransactionIDFunctions() []sqlfn.Def {
-	inSession := func(id uint32, name, result, flags string) sqlfn.Def {
-		return sqlfn.Define(id, name, "", result, flags, CatalogFunction(name))
-	}
 	return []sqlfn.Def{
 		sqlfn.Define(5084, "xid8eq", "xid8,xid8", "bool", "", sqlfn.OpEq),
 		sqlfn.Define(5085, "xid8ne", "xid8,xid8", "bool", "", sqlfn.OpNe),
@@ -95,10 +89,23 @@ func TransactionIDFunctions() []sqlfn.Def {
 		sqlfn.Define(5037, "xid8ge", "xid8,xid8", "bool", "", sqlfn.OpGe),
 		sqlfn.Define(5096, "xid8cmp", "xid8,xid8", "int4", "", sqlfn.CompareValues),
 
-		inSession(5059, "pg_current_xact_id", "xid8", "sh"),
-		inSession(5060, "pg_current_xact_id_if_assigned", "xid8", "sh"),
-		inSession(3820, "pg_last_wal_receive_lsn", "pg_lsn", "vh"),
-		inSession(3821, "pg_last_wal_replay_lsn", "pg_lsn", "vh"),
-		inSession(3830, "pg_last_xact_replay_timestamp", "timestamptz", "vh"),
+		inSession(5059, "pg_current_xact_id", "", "xid8", "sh"),
+		inSession(5060, "pg_current_xact_id_if_assigned", "", "xid8", "sh"),
+		inSession(3820, "pg_last_wal_receive_lsn", "", "pg_lsn", "vh"),
+		inSession(3821, "pg_last_wal_replay_lsn", "", "pg_lsn", "vh"),
+		inSession(3830, "pg_last_xact_replay_timestamp", "", "timestamptz", "vh"),
 	}
+}
+
+// MessageFunctions returns the functions that need format.LogicalMessages.
+func MessageFunctions() []sqlfn.Def {
+	return []sqlfn.Def{
+		inSession(3577, "pg_logical_emit_message", "bool,text,text", "pg_lsn", "vh"),
+		inSession(3578, "pg_logical_emit_message", "bool,text,bytea", "pg_lsn", "vh"),
+	}
+}
+
+// inSession defines a function that sqlfn.Session.Catalog implements.
+func inSession(id uint32, name, args, result, flags string) sqlfn.Def {
+	return sqlfn.Define(id, name, args, result, flags, CatalogFunction(name))
 }

@@ -1,0 +1,65 @@
+package publication
+
+import (
+	"context"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/planner/execute/txn"
+)
+
+// Emit implements pg_logical_emit_message. The position of a transactional message is not known
+// before the commit, so the result is then an earlier position.
+//
+// The statement is bound as if it called a volatile routine. It therefore has a transaction, and is repeated by a replay.
+func (s *Session) Emit(ctx context.Context, transactional bool, prefix, content string) (LSN, error) {
+	slots, err := s.openSlots()
+	if err != nil {
+		return 0, err
+	}
+	if transactional {
+		t := s.Tx.Ensure()
+		s.Frame.Effects.Notify(t.Events.Len(), len(s.Tx.Replay.Steps))
+		return End(slots.Log.Clock().Now()), t.Emit(ctx, prefix, content)
+	}
+	if err := s.Tx.Replay.GuardSideEffect(); err != nil {
+		return 0, err
+	}
+	opts := txn.Options{Isolation: txn.ReadCommitted, Database: s.Catalog.Database, Memory: s.Conn.Memory}
+	at, err := s.Executor.Transactions().EmitAlone(ctx, opts, prefix, content)
+	return End(at), err
+}
+
+// addMessage accepts a row of catalog.MessageTable. A transactional message is ordered with the other changes. Any other is sent
+// before the transaction, but is held back until the next one arrives or the transaction ends.
+func (s *sender) addMessage(ctx context.Context, c rowChange) error {
+	if !s.messages || catalog.MessageDatabase(c.id) != catalog.DatabaseOrInitial(s.database) {
+		return nil
+	}
+	m, err := catalog.DecodeMessage(c.new)
+	if err != nil {
+		return err
+	}
+	if m.Transactional {
+		return s.orderer.addMessage(ctx, c)
+	}
+	if err := s.sendHeldMessage(ctx, false); err != nil {
+		return err
+	}
+	s.held = &m
+	return nil
+}
+
+// sendHeldMessage sends the non-transactional message that is held back, if there is one. If it is the last output for its
+// timestamp, a client confirms the timestamp by confirming the message. Otherwise the message's position confirms nothing new.
+func (s *sender) sendHeldMessage(ctx context.Context, isLast bool) error {
+	m := s.held
+	if m == nil {
+		return nil
+	}
+	s.held = nil
+	encode := func(b []byte) []byte { return appendMessage(b, End(s.timestamp), *m) }
+	if isLast {
+		return s.link.finish(ctx, s.timestamp, int64(len(m.Content)), encode)
+	}
+	return s.link.send(ctx, LSN(s.link.sent.Load()), int64(len(m.Content)), encode)
+}
