@@ -93,7 +93,7 @@ func (b *binder) indexOptions(method string, options []ast.Option) (stored []str
 func parsedOptions(stored []string) (options []ast.Option) {
 	for _, o := range stored {
 		name, value, _ := strings.Cut(o, "=")
-		options = append(options, ast.Option{Name: name, Value: &ast.Literal{Kind: ast.String, Text: value}})
+		options = append(options, textOption(name, value))
 	}
 	return options
 }

@@ -258,7 +258,7 @@ func (s *Source) tableColumns(t *catalog.Table) []attribute {
 		if c.Hidden {
 			continue
 		}
-		x := plainColumn(t.AttributeNumber(i), c)
+		x := plainColumn(len(list)+1, c)
 		x.column = i
 		x.notNull, x.dropped = c.NotNull, c.Dropped
 		x.hasDefault, x.missing, x.acl, x.generated = hasDefault(c), c.Missing != nil, grants[i], c.Generated != nil
