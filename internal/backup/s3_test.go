@@ -33,6 +33,11 @@ func TestS3(t *testing.T) {
 		return d
 	}
 	t.Run("round trip", func(t *testing.T) { testRoundTrip(t, open(t, harness.S3URL(endpoint, "round/trip"))) })
+	t.Run("encrypted", func(t *testing.T) {
+		testRoundTrip(t, open(t, harness.S3URL(endpoint, "encrypted")+"&KEY_FILE="+newKeyFile(t)))
+		_, err := open(t, harness.S3URL(endpoint, "encrypted")).Latest(t.Context(), nil)
+		wantError(t, err, ErrKey, "needs the parameter KEY_FILE")
+	})
 	t.Run("abort", func(t *testing.T) { testAbort(t, open(t, harness.S3URL(endpoint, ""))) })
 
 	t.Run("damage and retention", func(t *testing.T) {
