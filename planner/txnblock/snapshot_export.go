@@ -21,28 +21,28 @@ func (tx *Block) ExportSnapshot(ctx context.Context, all *snapshots.Manager, dat
 	case err != nil:
 		return "", err
 	case kept == nil:
-		return "", pgerror.NotSupported("pg_export_snapshot in a transaction that is not READ ONLY and REPEATABLE READ or SERIALIZABLE")
+		return "", pgerror.NotSupported("pg_export_snapshot after a write, or in a REPEATABLE READ or SERIALIZABLE transaction that is not READ ONLY")
 	}
 	id, end := all.Export(kept, database, "")
 	tx.endExports = append(tx.endExports, end)
 	return id, nil
 }
 
-// ImportSnapshot executes SET TRANSACTION SNAPSHOT.
+// ImportSnapshot executes SET TRANSACTION SNAPSHOT. It makes the transaction read-only, because an exported snapshot cannot detect
+// conflicts with later writes. Copy tools import snapshots without declaring READ ONLY.
 func (tx *Block) ImportSnapshot(ctx context.Context, all *snapshots.Manager, id string, database object.OID, lease snapshots.LeaseFunc) error {
 	switch {
 	case tx.Queried || len(tx.Savepoints) > 0:
 		return pgerror.New(pgerror.ActiveSQLTransaction, "SET TRANSACTION SNAPSHOT must be called before any query")
 	case ReadsCommitted(tx.Modes.Isolation):
 		return pgerror.New(pgerror.FeatureNotSupported, "a snapshot-importing transaction must have isolation level SERIALIZABLE or REPEATABLE READ")
-	case !tx.Modes.ReadOnly:
-		return pgerror.NotSupported("SET TRANSACTION SNAPSHOT in a transaction that is not READ ONLY")
 	}
 	snapshot, err := all.Import(ctx, id, database, lease)
 	if err != nil {
 		tx.Replay.Disable()
 		return err
 	}
+	tx.SetReadOnly(true)
 	tx.UseSnapshot(snapshot)
 	return nil
 }

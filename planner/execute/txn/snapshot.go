@@ -12,9 +12,13 @@ import (
 // takes the snapshot, and it is kept until the transaction ends. Such a transaction records and validates no reads,
 // so other transactions cannot make it fail. For a REPEATABLE READ transaction that may write, see repeatable_read.go.
 
-// ExportSnapshot returns the transaction's snapshot, taking it first if necessary. It returns nil if the transaction
-// is writable or has no snapshot. The caller must release the result.
+// ExportSnapshot returns the transaction's snapshot, taking it first if necessary. Under READ COMMITTED, it returns a new snapshot
+// unless the transaction has written. Otherwise it returns nil if the transaction is writable or has no snapshot. The caller must
+// release the result.
 func (rv *ReadView) ExportSnapshot(ctx context.Context) (*snapshots.Snapshot, error) {
+	if rv.opts.Isolation == ReadCommitted && rv.buffer.isUnused() && !rv.catalogs.Changed() {
+		return rv.mgr.Snapshots.ForReader(ctx, rv.databaseScope, rv.opts.Database, true)
+	}
 	if err := rv.QueryCatalog(ctx); err != nil || rv.beganWritable || rv.snapshot == nil {
 		return nil, err
 	}
