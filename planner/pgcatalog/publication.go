@@ -179,6 +179,7 @@ type ReplicationSlot struct {
 	Temporary, Active, Lost bool
 	PID                     int32
 	Confirmed               uint64 // an LSN, or 0 while the slot is being created
+	Restart                 uint64 // an LSN before all unconfirmed changes, or 0 like Confirmed
 	SafeBytes               int64  // by which the change log can grow before it invalidates a consumer
 }
 
@@ -214,7 +215,7 @@ func pgReplicationSlots(r *rowEmitter) {
 		r.set("confirmed_flush_lsn", lsnOrNull(s.Confirmed))
 		if r.set("wal_status", text("lost")); !s.Lost {
 			r.set("wal_status", text("reserved"))
-			r.set("restart_lsn", lsnOrNull(s.Confirmed))
+			r.set("restart_lsn", lsnOrNull(s.Restart))
 			r.set("safe_wal_size", integer(s.SafeBytes))
 		}
 		r.set("two_phase", datum.NewBool(false))

@@ -220,7 +220,7 @@ func (s *sender) send(ctx context.Context, minBytes int64, message func([]byte) 
 		}
 	}
 	at := s.next
-	s.next++
+	s.next += changeStep
 	return s.link.send(ctx, at, minBytes, message)
 }
 

@@ -184,6 +184,7 @@ func (s *Slots) List(ctx context.Context) (list []pgcatalog.ReplicationSlot, err
 		}
 		if c.Position != 0 {
 			slot.Confirmed = uint64(End(c.Position))
+			slot.Restart = uint64(restartAfter(c.Position))
 		}
 		slot.SafeBytes = max(status.Limits.Bytes-status.Bytes, 0)
 		list = append(list, slot)
