@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -177,7 +178,7 @@ type attribute struct {
 	dropped    bool
 	hasDefault bool
 	identity   string
-	missing    bool
+	missing    []byte // catalog.Column.Missing
 	generated  bool
 	acl        privilege.ACL
 }
@@ -261,7 +262,7 @@ func (s *Source) tableColumns(t *catalog.Table) []attribute {
 		x := plainColumn(len(list)+1, c)
 		x.column = i
 		x.notNull, x.dropped = c.NotNull, c.Dropped
-		x.hasDefault, x.missing, x.acl, x.generated = hasDefault(c), c.Missing != nil, grants[i], c.Generated != nil
+		x.hasDefault, x.missing, x.acl, x.generated = hasDefault(c), c.Missing, grants[i], c.Generated != nil
 		switch {
 		case x.dropped:
 			x.name, x.typ, x.notNull, x.hasDefault = fmt.Sprintf("........pg.dropped.%d........", x.number), datum.Type{Mod: -1}, false, false
@@ -297,6 +298,10 @@ func pgAttribute(r *rowEmitter) {
 			r.set("attcacheoff", integer(-1))
 			r.set("attnotnull", datum.NewBool(a.notNull))
 			r.set("atthasdef", datum.NewBool(a.hasDefault))
+			if value, ok := a.missingValue(); ok {
+				r.set("atthasmissing", yes)
+				r.set("attmissingval", value)
+			}
 			r.set("attidentity", text(a.identity))
 			if a.generated {
 				r.set("attgenerated", text("s"))
@@ -332,6 +337,24 @@ func pgAttribute(r *rowEmitter) {
 			}
 		}
 	}
+}
+
+// missingValue returns an array whose element is the column's value in the rows that are older than the column. Change capture tools
+// read it, because a stream has no changes for those rows. PostgreSQL uses anyarray, but a column in ssmr has one type, so the
+// element is text.
+func (a *attribute) missingValue() (datum.Datum, bool) {
+	if a.missing == nil || a.dropped {
+		return datum.Null, false
+	}
+	value, _, err := datum.DecodeDatum(a.missing)
+	if err != nil || value.IsNull() {
+		return datum.Null, false
+	}
+	element := datum.TextOf(value, a.typ, nil)
+	if a.typ.Is(datum.Bool) { // as to_json shows a boolean
+		element = strconv.FormatBool(value.Bool())
+	}
+	return datum.NewArray(datum.Text, []datum.Datum{text(element)}), true
 }
 
 // pgAttrdef computes pg_attrdef.

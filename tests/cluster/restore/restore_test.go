@@ -240,7 +240,7 @@ func TestUnstorableColumn(t *testing.T) { testcluster.Run(t, testUnstorableColum
 func testUnstorableColumn(t *testing.T) {
 	conn := connect(t, testcluster.Start(t, 1).Nodes[0], "postgres")
 	for _, kind := range []string{"TABLE", "MATERIALIZED VIEW"} {
-		expectError(t, conn, "CREATE "+kind+" t AS SELECT * FROM pg_attribute", "0A000", "attmissingval")
+		expectError(t, conn, "CREATE "+kind+" t AS SELECT * FROM pg_statistic", "0A000", "stavalues1")
 	}
 }
 
