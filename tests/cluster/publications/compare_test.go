@@ -32,6 +32,22 @@ func testStatements(t *testing.T, d *databases) {
 	}
 }
 
+// testTools compares the answers to the statements of change capture tools.
+func testTools(t *testing.T, d *databases) {
+	var outputs []string
+	for _, url := range []string{d.node(1), url(d.postgres, d.name)} {
+		outputs = append(outputs, program(t, "psql", "-X", "-aAt", "-v", "ON_ERROR_STOP=1", "-f", "testdata/tools.sql", url+"&replication=database"))
+	}
+	wantSameLines(t, "the outputs of psql", outputs[0], outputs[1])
+
+	// Debezium imports a slot's snapshot without READ ONLY, locks the tables, and asks for a position and a transaction ID.
+	created := strings.Fields(run(t, replicationConn(t, d.node(0)), "CREATE_REPLICATION_SLOT imported TEMPORARY LOGICAL pgoutput"))
+	run(t, d.ssmr, "DELETE FROM item")
+	wantRows(t, connect(t, d.node(2)), "BEGIN; SET TRANSACTION ISOLATION LEVEL REPEATABLE READ; SET TRANSACTION SNAPSHOT '"+created[2]+`';
+		LOCK TABLE item IN ACCESS SHARE MODE; SELECT pg_current_wal_lsn() > '`+created[1]+`', pg_current_xact_id() IS NULL;
+		SELECT count(*) FROM item; COMMIT`, "t f\n10")
+}
+
 // testMessages compares the messages for transactions whose net effects are in the order of their statements.
 func testMessages(t *testing.T, d *databases) {
 	script, err := os.ReadFile("testdata/messages.sql")

@@ -31,6 +31,7 @@ func TestPublications(t *testing.T) {
 		{"statements", testStatements}, {"messages", testMessages}, {"repairs", testRepairs}, {"restart", testRestart},
 		{"snapshot", testExportedSnapshot}, {"slots", testSlots}, {"recvlogical", testRecvlogical}, {"backup", testBackup},
 		{"positions", testPositions}, {"outbox", testOrder}, {"emitted", testEmittedMessages},
+		{"tools", testTools}, {"consumers", testConsumers},
 		{"subscription", testSubscription}, // the last one, because it stops nodes
 	} {
 		t.Run(test.name, func(t *testing.T) {
