@@ -92,6 +92,8 @@ func (s *Session) callCatalog(function string, args []datum.Datum) (datum.Datum,
 		return lsn.Datum(), err
 	case "pg_create_logical_replication_slot.lsn", "pg_replication_slot_advance.end_lsn", "pg_drop_replication_slot":
 		return s.replication.CallSlotFunction(s.frame.Ctx, function, args)
+	case "pg_control_system.system_identifier":
+		return s.replication.SystemID()
 	case "pg_logical_emit_message":
 		content := args[2].Text()
 		if args[2].Kind() == datum.KindBytes {

@@ -33,7 +33,7 @@ func setReturning(e *ast.Call) bool {
 		"json_populate_recordset", "jsonb_populate_recordset", "json_to_recordset", "jsonb_to_recordset", "json_to_record", "jsonb_to_record",
 		"ts_debug", "ts_token_type",
 		"_pg_expandarray", "pg_partition_ancestors", "pg_partition_tree", "pg_options_to_table", "aclexplode", "pg_listening_channels", "pg_identify_object",
-		"pg_get_publication_tables", "pg_create_logical_replication_slot", "pg_replication_slot_advance":
+		"pg_get_publication_tables", "pg_create_logical_replication_slot", "pg_replication_slot_advance", "pg_control_system":
 		return true
 	}
 	return false
@@ -68,6 +68,8 @@ func outputColumnNames(e ast.Node) []string {
 		return []string{"slot_name", "lsn"}
 	case "pg_replication_slot_advance":
 		return []string{"slot_name", "end_lsn"}
+	case "pg_control_system":
+		return []string{"pg_control_version", "catalog_version_no", "system_identifier", "pg_control_last_modified"}
 	case "pg_partition_ancestors":
 		return []string{"relid"}
 	case "pg_partition_tree":
@@ -176,6 +178,8 @@ func (b *ExprBinder) series(call *ast.Call, p *ClauseContext) ([]*plan.Series, e
 		return []*plan.Series{values, places}, err
 	case "pg_get_publication_tables", "pg_create_logical_replication_slot", "pg_replication_slot_advance":
 		return b.replicationSeries(call, args)
+	case "pg_control_system":
+		return b.controlSystemSeries(call, args)
 	case "pg_listening_channels":
 		if len(args) > 0 {
 			return nil, undefinedFunctionError(call.Name, call, args)
@@ -255,6 +259,26 @@ func (b *ExprBinder) replicationSeries(call *ast.Call, args []expr.Expr) (list [
 		}
 	}
 	return list, nil
+}
+
+// controlSystemSeries binds pg_control_system. There is no control file, so all columns but the identifier are NULL.
+func (b *ExprBinder) controlSystemSeries(call *ast.Call, args []expr.Expr) ([]*plan.Series, error) {
+	if len(args) > 0 {
+		return nil, undefinedFunctionError(call.Name, call, args)
+	}
+	if err := b.config.Catalog.Cluster.Require(format.TransactionIDs, "function %s", call.Name); err != nil {
+		return nil, err
+	}
+	id, err := expr.NewFunction("pg_control_system.system_identifier")
+	if err == nil {
+		id, err = expr.NewArray(b.ctx, id)
+	}
+	if err != nil {
+		return nil, At(err, call)
+	}
+	list := emptySeries(datum.Int4, datum.Int4, datum.Int8, datum.TimestampTZ) // a short series is padded with NULL
+	list[2], err = unnestSeries(call, id)
+	return list, err
 }
 
 // unnestSeries returns the series for unnest(array).

@@ -27,7 +27,7 @@ import (
 type Services struct {
 	Log  *changelog.Log
 	Node object.NodeID
-	// SystemID identifies the cluster in the result of IDENTIFY_SYSTEM.
+	// SystemID identifies the cluster in the results of IDENTIFY_SYSTEM and pg_control_system.
 	SystemID uint64
 	// TimestampSnapshot is partitions.Client.TimestampSnapshot.
 	TimestampSnapshot func(ctx context.Context, parts []object.PartitionID) (routing.Snapshot, hlc.Timestamp, error)
@@ -129,6 +129,14 @@ func (s *Session) CurrentLSN(ctx context.Context) (LSN, error) {
 		return 0, err
 	}
 	return slots.Current(ctx)
+}
+
+// SystemID returns the column system_identifier of pg_control_system.
+func (s *Session) SystemID() (datum.Datum, error) {
+	if s.Services == nil {
+		return datum.Null, pgerror.NotSupported("pg_control_system here")
+	}
+	return datum.NewInt(int64(s.Services.SystemID)), nil
 }
 
 // CallSlotFunction implements the functions that change replication slots.

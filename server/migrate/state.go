@@ -61,9 +61,10 @@ var errPositionChanged = errors.New("another session has changed the migration's
 
 // identify returns an identifier of the source that survives its restarts, and the name of its migration's slot.
 func identify(ctx context.Context, source *database) (id, slot string, err error) {
-	err = source.QueryRow(ctx, `SELECT system_identifier || '/' || oid, 'ssmr_migration_' || oid
-		FROM pg_control_system(), pg_database WHERE datname = current_database()`).Scan(&id, &slot)
-	if sqlState(err) == "0A000" { // ssmr has no pg_control_system
+	var isSSMR bool
+	err = source.QueryRow(ctx, `SELECT system_identifier || '/' || oid, 'ssmr_migration_' || oid, pg_control_version IS NULL
+		FROM pg_control_system(), pg_database WHERE datname = current_database()`).Scan(&id, &slot, &isSSMR)
+	if isSSMR || sqlState(err) == "0A000" { // release 0.1.0 has no pg_control_system
 		err = failf("the source is ssmr, but it must be PostgreSQL\nHINT: Give PostgreSQL as --source and ssmr as --target, even for a fail-back.")
 	}
 	return id, slot, err

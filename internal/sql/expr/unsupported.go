@@ -28,7 +28,7 @@ var unsupportedFeatures = []struct{ what, types, functions string }{
 		pgp_pub_encrypt pgp_pub_encrypt_bytea pgp_sym_decrypt pgp_sym_decrypt_bytea pgp_sym_encrypt pgp_sym_encrypt_bytea`},
 	{"object address functions", "", "pg_get_object_address pg_identify_object pg_identify_object_as_address"},
 	{"PostgreSQL's data files", "", `
-		pg_control_checkpoint pg_control_init pg_control_recovery pg_control_system pg_filenode_relation pg_ls_archive_statusdir
+		pg_control_checkpoint pg_control_init pg_control_recovery pg_filenode_relation pg_ls_archive_statusdir
 		pg_ls_dir pg_ls_logdir pg_ls_tmpdir pg_ls_waldir pg_stat_file pg_tablespace_databases`},
 	{"monetary types", "money", "cash_words money"},
 	{"8-byte MAC addresses", "macaddr8", "macaddr8 macaddr8_set7bit"},

@@ -94,6 +94,7 @@ func TransactionIDFunctions() []sqlfn.Def {
 		inSession(3820, "pg_last_wal_receive_lsn", "", "pg_lsn", "vh"),
 		inSession(3821, "pg_last_wal_replay_lsn", "", "pg_lsn", "vh"),
 		inSession(3830, "pg_last_xact_replay_timestamp", "", "timestamptz", "vh"),
+		inSession(90806, "pg_control_system.system_identifier", "", "int8", "vh"),
 	}
 }
 

@@ -10,6 +10,8 @@ INSERT INTO item SELECT 1, g FROM generate_series(1, 10) g;
 
 -- Checks of the server and the role
 SHOW wal_level;
+IDENTIFY_SYSTEM \gset
+SELECT current_database(), system_identifier = :systemid FROM pg_control_system();
 SELECT name, setting::int >= 2 FROM pg_settings WHERE name IN ('max_wal_senders', 'max_replication_slots') ORDER BY 1;
 SELECT rolcanlogin, rolreplication, rolbypassrls, pg_has_role(oid, 'member') FROM pg_roles WHERE rolname = current_user;
 SELECT array_position(ARRAY(SELECT roleid::regrole::text FROM pg_auth_members), 'absent')::bool, to_regproc('absent'), to_regtype('absent');
@@ -24,6 +26,8 @@ CREATE_REPLICATION_SLOT "tools" LOGICAL pgoutput \gset
 SELECT plugin, active, wal_status, restart_lsn <= confirmed_flush_lsn, confirmed_flush_lsn = :'consistent_point'
   FROM pg_replication_slots WHERE slot_name = 'tools' AND database = current_database();
 SELECT slot_name, end_lsn >= :'consistent_point' FROM pg_replication_slot_advance('tools', pg_current_wal_lsn());
+SELECT pg_logical_emit_message(false, 'heartbeat', '') > :'consistent_point';
+SELECT * FROM pg_logical_emit_message(true, 'heartbeat', 'ping') AS emitted WHERE emitted < :'consistent_point';
 SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_name = 'tools';
 
 -- Keys and types
