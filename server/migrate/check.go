@@ -86,18 +86,22 @@ func (m *Migration) check(ctx context.Context) ([]object, error) {
 	if !dumpFailed {
 		findings = append(findings, m.reportSkipped()...)
 	}
-	failures := 0
+	if failures := m.report(findings); failures > 0 {
+		return nil, failf("the migration cannot start: the check found %s", count(failures, "error"))
+	}
+	m.observer.Log(fmt.Sprintf("checked %s and %s: ready to migrate", count(len(m.tables), "table"), count(len(objects), "schema object")))
+	return objects, nil
+}
+
+// report logs findings, and returns the number of errors among them.
+func (m *Migration) report(findings []finding) (failures int) {
 	for _, f := range findings {
 		m.observer.Log(f.String())
 		if !f.Warning {
 			failures++
 		}
 	}
-	if failures > 0 {
-		return nil, failf("the migration cannot start: the check found %s", count(failures, "error"))
-	}
-	m.observer.Log(fmt.Sprintf("checked %s and %s: ready to migrate", count(len(m.tables), "table"), count(len(objects), "schema object")))
-	return objects, nil
+	return failures
 }
 
 // checkConfinement fails if the target has taken ssmr.confine_code for a custom parameter, which has no effect.

@@ -19,27 +19,49 @@ import (
 // COPY of a table loads it in place.
 const copyBytes = 512 << 20
 
-// copyRows copies the tables that are not complete yet, and brings all tables to the same LSN, so that their foreign
-// keys hold.
-func (m *Migration) copyRows(ctx context.Context, objects []object) error {
+// copyRows follows the changes of the source's partitions, and copies the tables that are not complete yet. It then brings all
+// tables to the same LSN, so that their foreign keys hold. It returns the stored objects.
+func (m *Migration) copyRows(ctx context.Context) ([]object, error) {
+	objects, err := m.followChange(ctx)
+	if err != nil {
+		return nil, err
+	}
 	if m.state.lsn == 0 {
 		if err := m.createSlot(ctx); err != nil {
-			return err
+			return nil, err
 		}
 	}
 	if slices.ContainsFunc(m.tables, func(t *table) bool { return t.copiedAt == 0 }) {
+		if err := m.publishNewTables(ctx); err != nil {
+			return nil, err
+		}
 		if err := m.copyFromSnapshot(ctx); err != nil {
-			return err
+			return nil, err
 		}
 	}
 	var latest pglogrepl.LSN
 	for _, t := range m.tables {
 		latest = max(latest, t.copiedAt)
 	}
-	if err := m.follow(ctx, objects, latest); err != nil {
+	return objects, m.follow(ctx, latest, &watcher{objects: objects})
+}
+
+// publishNewTables adds the tables that have yet to be copied to the source's publication. It must precede their snapshot.
+func (m *Migration) publishNewTables(ctx context.Context) error {
+	tables, err := m.source.unpublished(ctx, m.tables)
+	tables = slices.DeleteFunc(tables, func(t *table) bool { return t.copiedAt != 0 })
+	if err != nil || len(tables) == 0 {
 		return err
 	}
-	return m.enter(ctx, building)
+	return m.source.write(ctx, "ALTER PUBLICATION "+ownName+" ADD TABLE "+joinMapped(tables, (*table).only))
+}
+
+// emptyStatement returns a statement that removes the rows of a table in the target. A foreign key would reject TRUNCATE.
+func (m *Migration) emptyStatement(t *table) string {
+	if m.state.phase == copying {
+		return "TRUNCATE " + t.only()
+	}
+	return "DELETE FROM " + t.only()
 }
 
 const slotStep = "waiting for the source's open transactions"
@@ -115,7 +137,7 @@ func (m *Migration) copyTable(ctx context.Context, t *table, step string) (rows 
 	} else if rewritten {
 		return 0, errors.New("it was truncated or rewritten after the snapshot") // the snapshot would see no rows
 	}
-	if err := m.target.run(ctx, "TRUNCATE "+t.only()); err != nil {
+	if err := m.target.run(ctx, m.emptyStatement(t)); err != nil {
 		return 0, err
 	}
 	w := &copyWriter{ctx: ctx, conn: m.target.PgConn(), sql: "COPY " + t.withColumns() + " FROM STDIN", limit: copyBytes,

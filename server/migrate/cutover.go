@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/jackc/pglogrepl"
@@ -41,8 +43,11 @@ func (m *Migration) Cutover(ctx context.Context, o CutoverOptions) error {
 	case moved:
 		return m.completeCutover(ctx)
 	}
-	objects, err := m.loadSchema(ctx)
+	objects, change, err := m.loadSchema(ctx)
 	if err != nil {
+		return err
+	}
+	if err := m.checkFollowed(ctx, change); err != nil {
 		return err
 	}
 	if o.FailBack {
@@ -67,7 +72,7 @@ func (m *Migration) Cutover(ctx context.Context, o CutoverOptions) error {
 			}
 			return m.subscribe(ctx, o.Publisher, true)
 		},
-		drain: func(ctx context.Context) error { return m.drainSource(ctx, objects) },
+		drain: m.drainSource,
 		seal: func(ctx context.Context) error {
 			if err := m.compareSchema(ctx, objects); err != nil || !o.FailBack {
 				return err
@@ -80,9 +85,8 @@ func (m *Migration) Cutover(ctx context.Context, o CutoverOptions) error {
 
 // drainSource returns when the target has all transactions that the source has committed. It applies them itself if Run
 // is not active.
-func (m *Migration) drainSource(ctx context.Context, objects []object) error {
-	// The marker's commit also flushes the WAL of asynchronous commits.
-	marker, err := queryLSN(ctx, m.source, "SELECT pg_logical_emit_message(true, $1, '')::text", ownName)
+func (m *Migration) drainSource(ctx context.Context) error {
+	marker, err := m.markSource(ctx)
 	if err != nil {
 		return err
 	}
@@ -96,10 +100,29 @@ func (m *Migration) drainSource(ctx context.Context, objects []object) error {
 			return false, err
 		}
 		if m.state.lsn = pglogrepl.LSN(lsn); locked {
-			err = m.follow(ctx, objects, marker)
+			err = m.takeOver(ctx, marker)
 		}
 		return m.state.lsn >= marker, err
 	})
+}
+
+// takeOver applies the source's changes in the place of Run, unless that has replaced a table since m.tables was loaded.
+func (m *Migration) takeOver(ctx context.Context, until pglogrepl.LSN) error {
+	copies, err := m.loadCopies(ctx)
+	if err != nil {
+		return err
+	}
+	var changed []string
+	for _, t := range m.tables {
+		if copies[t.Name] != t.copiedAt {
+			changed = append(changed, t.Name)
+		}
+		delete(copies, t.Name)
+	}
+	if changed = slices.AppendSeq(changed, maps.Keys(copies)); len(changed) > 0 {
+		return tablesChanged(changed)
+	}
+	return m.follow(ctx, until, nil)
 }
 
 // completeCutover does the work that remains after the target has become the database to write to.

@@ -28,6 +28,9 @@
 // Each partition and each child of INHERITS is published, copied and compared as an ordinary table, and a partitioned
 // table is only a schema object. A parent of INHERITS has rows of its own, so statements must name tables with ONLY.
 //
+// In the phases copying and following, Run replaces the partitions that have changed in the source, and drops the tables that are gone.
+// A table that ssmr_migration.copies lacks ignores the stream until it is copied from a new snapshot. A cutover needs all copies.
+//
 // # Untrusted owners
 //
 // The source's ordinary roles must not gain the privileges of either session. Read the source's tables only with

@@ -10,6 +10,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/jackc/pgx/v5"
 )
 
 // object is an entry of the source's schema, such as a table, an index or the privileges on a view.
@@ -18,6 +20,8 @@ type object struct {
 	Phase phase  // in which it is created; following marks the refresh of a materialized view
 	SQL   string
 
+	// table is the label of the table that the object is, or is a part of. It is empty for other objects.
+	table string
 	// id is set only in a fresh dump. ownsID is false if the entry, such as a comment, has the ID of the object that it
 	// describes.
 	id     catalogID
@@ -50,7 +54,11 @@ func (m *Migration) dumpSchema(ctx context.Context) ([]object, error) {
 		}
 		return nil, dumpError{failf("pg_dump failed: %s", strings.TrimSpace(fmt.Sprintf("%v\n%s", err, dumpProgress.ReplaceAll(stderr.Bytes(), nil))))}
 	}
-	return m.withoutSkipped(ctx, parseDump(string(script)))
+	objects := parseDump(string(script))
+	if err := m.setTables(ctx, objects); err != nil {
+		return nil, err
+	}
+	return m.withoutSkipped(ctx, objects)
 }
 
 // dumpProgress matches the messages of --verbose, which is needed for the IDs of the entries. Errors have a second colon.
@@ -193,9 +201,31 @@ func withoutMaintain(sql string) (_ string, found bool) {
 	return strings.TrimSpace(sql), found
 }
 
-// storedObjects returns the objects that the source had when the migration started.
+// storedObjects returns the objects of the source that the target has, or will get. It reads part_of through JSON, because
+// earlier releases did not create that column.
 func (m *Migration) storedObjects(ctx context.Context) ([]object, error) {
-	return queryStructs[object](ctx, m.target, "SELECT name, phase, sql FROM ssmr_migration.objects WHERE phase NOT LIKE $1 ORDER BY n", string(after("%")))
+	rows, _ := m.target.Query(ctx, `SELECT name, phase, sql, coalesce(to_jsonb(o) ->> 'part_of', '')
+		FROM ssmr_migration.objects o WHERE phase NOT LIKE $1 ORDER BY n`, string(after("%")))
+	return pgx.CollectRows(rows, func(row pgx.CollectableRow) (o object, err error) {
+		err = row.Scan(&o.Name, &o.Phase, &o.SQL, &o.table)
+		return o, err
+	})
+}
+
+// storeObjects appends to the stored objects, in the target's open transaction.
+func (m *Migration) storeObjects(ctx context.Context, objects []object) error {
+	if err := m.target.run(ctx, "ALTER TABLE ssmr_migration.objects ADD COLUMN IF NOT EXISTS part_of text"); err != nil {
+		return err
+	}
+	var names, phases, statements, tables []string
+	for _, o := range objects {
+		names = append(names, o.Name)
+		phases = append(phases, string(o.Phase))
+		statements = append(statements, o.SQL)
+		tables = append(tables, o.table)
+	}
+	return m.target.run(ctx, `INSERT INTO ssmr_migration.objects SELECT n + (SELECT coalesce(max(n), 0) FROM ssmr_migration.objects), name, phase, sql, part_of
+		FROM unnest($1::text[], $2::text[], $3::text[], $4::text[]) WITH ORDINALITY o (name, phase, sql, part_of, n)`, names, phases, statements, tables)
 }
 
 func inPhase(objects []object, p phase) []object {
@@ -209,12 +239,40 @@ func changedRowsError(what string) error {
 	return failf("%w: %s\nHINT: Rows were written after the change, so undoing it does not help. Use \"ssmr-server migrate abort\" and start again.", errSchemaChanged, what)
 }
 
-// compareSchema fails if the source's schema differs from the stored one.
+// compareSchema fails if the source's schema differs from the stored one, or if the stream lacks one of m.tables.
 func (m *Migration) compareSchema(ctx context.Context, stored []object) error {
-	current, err := m.dumpSchema(ctx)
+	change, err := m.findChange(ctx, stored)
 	if err != nil {
 		return err
 	}
+	return m.checkFollowed(ctx, change)
+}
+
+// checkFollowed fails unless change is empty, and all of m.tables are copied and published.
+func (m *Migration) checkFollowed(ctx context.Context, change schemaChange) error {
+	unpublished, err := m.source.unpublished(ctx, m.tables)
+	if err != nil {
+		return err
+	}
+	labels := change.replaced
+	for _, t := range m.tables {
+		if (t.copiedAt == 0 || slices.Contains(unpublished, t)) && !slices.Contains(labels, t.Label) {
+			labels = append(labels, t.Label)
+		}
+	}
+	if len(labels) > 0 {
+		return tablesChanged(labels)
+	}
+	return nil
+}
+
+// difference describes an object that was created, dropped or altered.
+type difference struct {
+	text  string
+	table string // as in object
+}
+
+func compareObjects(stored, current []object) (differences []difference) {
 	// pg_dump puts a SET before the first object that needs it, so it moves between entries.
 	definitions := func(objects []object) map[string]string {
 		byName := make(map[string]string)
@@ -224,24 +282,19 @@ func (m *Migration) compareSchema(ctx context.Context, stored []object) error {
 		return byName
 	}
 	before, after := definitions(stored), definitions(current)
-	var changes []string
 	for _, o := range slices.Concat(current, stored) {
 		switch was, is := before[o.Name], after[o.Name]; {
 		case was == is:
 		case was == "":
-			changes = append(changes, o.Name+" was created")
+			differences = append(differences, difference{o.Name + " was created", o.table})
 		case is == "":
-			changes = append(changes, o.Name+" was dropped")
+			differences = append(differences, difference{o.Name + " was dropped", o.table})
 		default:
-			changes = append(changes, o.Name+" was altered")
+			differences = append(differences, difference{o.Name + " was altered", o.table})
 		}
 		after[o.Name] = before[o.Name]
 	}
-	if len(changes) > 0 {
-		return failf("%w: %s\nHINT: Use \"ssmr-server migrate abort\" and start again. If no rows of a changed table have been written since, "+
-			"you can instead undo the change and repeat the command.", errSchemaChanged, strings.Join(changes, ", "))
-	}
-	return m.checkPublished(ctx)
+	return differences
 }
 
 var trailingSettings = regexp.MustCompile(`(?:\s+SET default_\w+ = \S+;)+$`)

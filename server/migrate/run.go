@@ -13,11 +13,15 @@ import (
 // It retries for as long as a database is unavailable, unless it has never reached it.
 func (m *Migration) Run(ctx context.Context) error {
 	return m.retry(ctx, func() error {
-		err := m.resume(ctx)
-		if err == nil || ctx.Err() != nil || m.state.phase == notStarted {
-			return err
+		for {
+			err := m.resume(ctx)
+			if err != nil && ctx.Err() == nil && m.state.phase != notStarted && !errors.Is(err, errTablesChanged) {
+				err = m.diagnose(ctx, err)
+			}
+			if !errors.Is(err, errTablesChanged) {
+				return err
+			}
 		}
-		return m.diagnose(ctx, err)
 	})
 }
 
@@ -46,30 +50,38 @@ func (m *Migration) resume(ctx context.Context) error {
 		}
 		m.observer.Log("resuming in phase " + string(m.state.phase))
 	}
-	objects, err := m.loadSchema(ctx)
-	if err != nil {
-		return err
-	}
 	if m.state.phase == creating {
 		if err := m.target.endOrdinarySessions(ctx); err != nil {
 			return err
 		}
-		if err := m.createObjects(ctx, objects, "creating tables", copying); err != nil {
+		if err := m.createObjects(ctx, "creating tables", copying); err != nil {
 			return err
 		}
 	}
 	if m.state.phase == copying {
-		if err := m.copyRows(ctx, objects); err != nil {
+		objects, err := m.copyRows(ctx)
+		if err != nil {
+			return err
+		}
+		// A foreign key could not be built if it referred to the rows of a partition that the target lacks.
+		if err := m.compareSchema(ctx, objects); err != nil {
+			return err
+		}
+		if err := m.enter(ctx, building); err != nil {
 			return err
 		}
 	}
 	if m.state.phase == building {
-		if err := m.createObjects(ctx, objects, "building indexes", following); err != nil {
+		if err := m.createObjects(ctx, "building indexes", following); err != nil {
 			return err
 		}
 	}
+	objects, err := m.copyRows(ctx)
+	if err != nil {
+		return err
+	}
 	m.observer.Log(`following the source's changes; "ssmr-server migrate cutover" completes the migration`)
-	return m.follow(ctx, objects, forever)
+	return m.follow(ctx, forever, &watcher{objects: objects})
 }
 
 const nothingToFollow = "the cutover is complete, so there is nothing left to follow"
@@ -95,8 +107,11 @@ func (m *Migration) diagnose(ctx context.Context, failure error) error {
 	case current.state.position != m.state.position:
 		return errPositionChanged
 	}
-	if _, err := m.loadSchema(ctx); errors.Is(err, errSchemaChanged) {
+	known := m.tableOIDs()
+	if _, _, err := m.loadSchema(ctx); errors.Is(err, errSchemaChanged) {
 		return err
+	} else if err == nil && len(known) > 0 && !slices.Equal(known, m.tableOIDs()) { // a table may have been dropped before its copy
+		return errTablesChanged
 	}
 	return failure
 }
@@ -121,12 +136,7 @@ func (m *Migration) start(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	var names, phases, statements []string
-	for _, o := range slices.Concat(objects, admissions) {
-		names, phases, statements = append(names, o.Name), append(phases, string(o.Phase)), append(statements, o.SQL)
-	}
-	if err := m.target.run(ctx, `INSERT INTO ssmr_migration.objects
-		SELECT n, name, phase, sql FROM unnest($1::text[], $2::text[], $3::text[]) WITH ORDINALITY o (name, phase, sql, n)`, names, phases, statements); err != nil {
+	if err := m.storeObjects(ctx, slices.Concat(objects, admissions)); err != nil {
 		return err
 	}
 	if err := m.target.run(ctx, "INSERT INTO ssmr_migration.state (version, source, slot, skip, phase) VALUES ($1, $2, $3, $4, '')",
@@ -136,34 +146,47 @@ func (m *Migration) start(ctx context.Context) error {
 	return m.commit(ctx, position{phase: creating})
 }
 
-// loadSchema sets m.tables, checks that the source's schema is unchanged, and returns its objects.
-func (m *Migration) loadSchema(ctx context.Context) ([]object, error) {
-	objects, err := m.storedObjects(ctx)
+// loadSchema sets m.tables, and returns the stored objects and the source's changes to them. It fails if Run cannot follow those.
+func (m *Migration) loadSchema(ctx context.Context) (stored []object, change schemaChange, err error) {
+	if stored, err = m.storedObjects(ctx); err != nil {
+		return nil, change, err
+	}
+	if change, err = m.findChange(ctx, stored); err != nil {
+		return nil, change, err
+	}
+	if m.tables, err = m.describeTables(ctx, m.source, change.inSource); err != nil {
+		return nil, change, err
+	}
+	copies, err := m.loadCopies(ctx)
 	if err != nil {
-		return nil, err
+		return nil, change, err
 	}
-	if m.tables, err = m.loadTables(ctx, m.source); err != nil {
-		return nil, err
+	for _, t := range m.tables {
+		t.copiedAt = copies[t.Name]
 	}
+	return stored, change, nil
+}
+
+// loadCopies returns the LSNs of the snapshots that the tables were copied from, by the names of the tables.
+func (m *Migration) loadCopies(ctx context.Context) (map[string]pglogrepl.LSN, error) {
 	copies, err := queryStructs[struct {
 		Name string
 		LSN  int64
 	}](ctx, m.target, "SELECT name, lsn FROM ssmr_migration.copies")
-	if err != nil {
-		return nil, err
-	}
-	copiedAt := make(map[string]int64)
+	copiedAt := make(map[string]pglogrepl.LSN)
 	for _, c := range copies {
-		copiedAt[c.Name] = c.LSN
+		copiedAt[c.Name] = pglogrepl.LSN(c.LSN)
 	}
-	for _, t := range m.tables {
-		t.copiedAt = pglogrepl.LSN(copiedAt[t.Name])
-	}
-	return objects, m.compareSchema(ctx, objects)
+	return copiedAt, err
 }
 
-// createObjects creates the remaining objects of the current phase, and then enters the next one.
-func (m *Migration) createObjects(ctx context.Context, all []object, step string, next phase) error {
+// createObjects creates the remaining objects of the current phase, and then enters the next one. The recorded step counts the
+// stored objects, so changes of the source's partitions must wait until then.
+func (m *Migration) createObjects(ctx context.Context, step string, next phase) error {
+	all, _, err := m.loadSchema(ctx)
+	if err != nil {
+		return err
+	}
 	objects, done := inPhase(all, m.state.phase), "created the tables"
 	if m.state.phase == building {
 		owner, err := queryStructs[object](ctx, m.target, "SELECT name, phase, sql FROM ssmr_migration.objects WHERE phase = $1", string(schemaComplete))

@@ -30,7 +30,7 @@ CREATE TABLE ssmr_migration.state (
 	version int PRIMARY KEY, source text NOT NULL, slot text NOT NULL, skip text[],
 	phase text NOT NULL, step int NOT NULL DEFAULT 0, lsn bigint NOT NULL DEFAULT 0,
 	reopen_source text NOT NULL DEFAULT '', reopen_target text NOT NULL DEFAULT '', fail_back boolean NOT NULL DEFAULT false);
-CREATE TABLE ssmr_migration.objects (n int PRIMARY KEY, name text NOT NULL, phase text NOT NULL, sql text NOT NULL);
+CREATE TABLE ssmr_migration.objects (n int PRIMARY KEY, name text NOT NULL, phase text NOT NULL, sql text NOT NULL, part_of text);
 CREATE TABLE ssmr_migration.copies (name text PRIMARY KEY, lsn bigint NOT NULL)`
 
 // position is the part of the state that changes by compare-and-set.

@@ -29,7 +29,7 @@ type stream struct {
 	m       *Migration
 	conn    *pgconn.PgConn
 	tables  map[uint32]*table
-	watcher watcher
+	watcher *watcher
 
 	received      pglogrepl.LSN // all transactions before it have been received
 	commitLSN     pglogrepl.LSN // of the transaction that is being received, or 0 between transactions
@@ -40,17 +40,12 @@ type stream struct {
 }
 
 // follow applies the source's changes until the recorded position reaches until. The caller must hold workerLock.
-func (m *Migration) follow(ctx context.Context, objects []object, until pglogrepl.LSN) error {
+// w is nil if the caller compares the schema itself.
+func (m *Migration) follow(ctx context.Context, until pglogrepl.LSN, w *watcher) error {
 	if m.state.lsn >= until {
 		return nil
 	}
-	// PostgreSQL would silently start at the confirmed position if that is later.
-	confirmed, err := queryLSN(ctx, m.source, `SELECT confirmed_flush_lsn::text FROM pg_replication_slots
-		WHERE slot_name = $1 AND wal_status IS DISTINCT FROM 'lost'`, m.state.slot)
-	if errors.Is(err, pgx.ErrNoRows) || err == nil && confirmed > m.state.lsn {
-		return failf("the source no longer has the changes after LSN %s\nDETAIL: The replication slot %s was dropped, advanced or invalidated, "+
-			"or the target was restored from a backup.\nHINT: Use \"ssmr-server migrate abort\" and start again.", m.state.lsn, m.state.slot)
-	} else if err != nil {
+	if err := m.checkSlot(ctx); err != nil {
 		return err
 	}
 	conn, err := m.source.startReplication(ctx, m.state.slot, m.state.lsn)
@@ -58,8 +53,7 @@ func (m *Migration) follow(ctx context.Context, objects []object, until pglogrep
 		return err
 	}
 	defer conn.Close(ctx)
-	s := &stream{m: m, conn: conn, tables: make(map[uint32]*table), received: m.state.lsn}
-	s.watcher = watcher{objects: objects, disabled: m.state.phase == following && until != forever}
+	s := &stream{m: m, conn: conn, tables: make(map[uint32]*table), watcher: w, received: m.state.lsn}
 	for _, t := range m.tables {
 		s.tables[t.OID] = t
 	}
@@ -72,6 +66,18 @@ func (m *Migration) follow(ctx context.Context, objects []object, until pglogrep
 		}
 	}
 	return nil
+}
+
+// checkSlot fails unless the source's slot has all changes after the recorded position.
+func (m *Migration) checkSlot(ctx context.Context) error {
+	// PostgreSQL would silently start at the confirmed position if that is later.
+	confirmed, err := queryLSN(ctx, m.source, `SELECT confirmed_flush_lsn::text FROM pg_replication_slots
+		WHERE slot_name = $1 AND wal_status IS DISTINCT FROM 'lost'`, m.state.slot)
+	if errors.Is(err, pgx.ErrNoRows) || err == nil && confirmed > m.state.lsn {
+		return failf("the source no longer has the changes after LSN %s\nDETAIL: The replication slot %s was dropped, advanced or invalidated, "+
+			"or the target was restored from a backup.\nHINT: Use \"ssmr-server migrate abort\" and start again.", m.state.lsn, m.state.slot)
+	}
+	return err
 }
 
 // applyBatch receives whole transactions for batchDelay or until the batch is full, and commits them in the target.
@@ -200,7 +206,7 @@ func (s *stream) decode(ctx context.Context, message pglogrepl.Message) error {
 	case *pglogrepl.CommitMessage:
 		s.commitLSN, s.received = 0, message.TransactionEndLSN
 	case *pglogrepl.RelationMessage:
-		if t := s.tables[message.RelationID]; t != nil && !t.matches(message) {
+		if t := s.tables[message.RelationID]; t != nil && t.copiedAt != 0 && !t.matches(message) {
 			return changedRowsError(t.Label + " was altered")
 		}
 	case *pglogrepl.InsertMessage:
@@ -212,7 +218,7 @@ func (s *stream) decode(ctx context.Context, message pglogrepl.Message) error {
 	case *pglogrepl.TruncateMessage:
 		var tables []*table
 		for _, oid := range message.RelationIDs {
-			if t := s.tables[oid]; t != nil && s.commitLSN >= t.copiedAt {
+			if t := s.tables[oid]; t.needs(s.commitLSN) {
 				tables = append(tables, t)
 			}
 		}
@@ -222,19 +228,24 @@ func (s *stream) decode(ctx context.Context, message pglogrepl.Message) error {
 		if err := s.flush(ctx); err != nil {
 			return err
 		}
+		if slices.ContainsFunc(s.m.tables, func(t *table) bool { return t.copiedAt > s.commitLSN }) { // CASCADE could reach a later copy
+			for _, t := range tables {
+				if err := s.m.target.run(ctx, s.m.emptyStatement(t)); err != nil {
+					return err
+				}
+			}
+			return nil
+		}
 		// The source has truncated all tables that reference these, but it does not list the partitioned ones.
 		return s.m.target.run(ctx, "TRUNCATE "+joinMapped(tables, (*table).only)+" CASCADE")
 	}
 	return nil
 }
 
-// add appends a change to the batch, unless the table's copy already contains it.
+// add appends a change to the batch, if the target needs it.
 func (s *stream) add(oid uint32, before, after *pglogrepl.TupleData, isUpdate bool) error {
 	t := s.tables[oid]
-	if t == nil {
-		return changedRowsError(fmt.Sprintf("the table with OID %d was dropped, or was added to the publication", oid))
-	}
-	if s.commitLSN < t.copiedAt {
+	if !t.needs(s.commitLSN) {
 		return nil
 	}
 	c := change{table: t, old: newRow(before), new: newRow(after)}
@@ -258,7 +269,6 @@ func (s *stream) add(oid uint32, before, after *pglogrepl.TupleData, isUpdate bo
 
 // watcher reports the lag, and looks for the schema changes that the stream does not show.
 type watcher struct {
-	disabled            bool // in a cutover, which compares the schema itself
 	objects             []object
 	fingerprint         string
 	nextLag, nextSchema time.Time
@@ -267,7 +277,7 @@ type watcher struct {
 // poll does the work that is due. lastCommit is the time of the transaction that is being applied, or zero.
 func (w *watcher) poll(ctx context.Context, m *Migration, lastCommit time.Time) error {
 	began := time.Now()
-	if w.disabled || began.Before(w.nextLag) {
+	if w == nil || began.Before(w.nextLag) {
 		return nil
 	}
 	w.nextLag = began.Add(time.Second)
@@ -290,6 +300,12 @@ func (w *watcher) poll(ctx context.Context, m *Migration, lastCommit time.Time) 
 	// A large schema takes long to dump, so use at most a tenth of the time.
 	w.nextSchema = began.Add(min(10*time.Since(began), time.Minute))
 	return err
+}
+
+// markSource returns an LSN that follows all transactions that the source has committed, and that the stream will reach.
+func (m *Migration) markSource(ctx context.Context) (pglogrepl.LSN, error) {
+	// The marker's commit also flushes the WAL of asynchronous commits.
+	return queryLSN(ctx, m.source, "SELECT pg_logical_emit_message(true, $1, '')::text", ownName)
 }
 
 func queryLSN(ctx context.Context, d *database, sql string, args ...any) (pglogrepl.LSN, error) {

@@ -10,12 +10,13 @@ import (
 	"github.com/jackc/pglogrepl"
 )
 
-// table is a table of the source or the target. Outside loadTables, it is never a partitioned one.
+// table is a table of the source or the target. Only listTables returns partitioned ones.
 type table struct {
 	OID         uint32
 	Label       string // as in the name of its object, such as "TABLE public.users"
 	Name        string // qualified and quoted
 	Partitioned bool
+	IsPartition bool
 	Rows        int64    // estimate
 	References  []uint32 // the tables that its foreign keys reference
 	Inherits    uint32   // the table of which it is a partition or a child, or 0
@@ -47,7 +48,7 @@ type column struct {
 const isUserRelation = `n.nspname !~ '^pg_' AND n.nspname NOT IN ('information_schema', 'ssmr', 'ssmr_migration')
 	AND c.oid NOT IN (SELECT objid FROM pg_depend WHERE classid = 'pg_class'::regclass AND deptype = 'e')`
 
-const tablesQuery = `SELECT c.oid, 'TABLE ' || nspname || '.' || relname, format('%I.%I', nspname, relname), relkind = 'p', reltuples::bigint,
+const tablesQuery = `SELECT c.oid, 'TABLE ' || nspname || '.' || relname, format('%I.%I', nspname, relname), relkind = 'p', relispartition, reltuples::bigint,
 	ARRAY(SELECT confrelid FROM pg_constraint WHERE conrelid = c.oid AND contype = 'f'),
 	coalesce((SELECT inhparent FROM pg_inherits WHERE inhrelid = c.oid ORDER BY inhseqno LIMIT 1), 0::oid)
 FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
@@ -66,11 +67,15 @@ WHERE c.oid = ANY ($1) AND attnum > 0 AND NOT attisdropped ORDER BY c.oid, attnu
 // loadTables returns the tables of a database that can hold rows, unless they or their ancestors are skipped. Unless
 // foreign keys form a cycle, a table follows those that it references.
 func (m *Migration) loadTables(ctx context.Context, d *database) ([]*table, error) {
-	tables, err := queryStructs[table](ctx, d, tablesQuery)
+	tables, err := d.listTables(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("could not list the tables of %s: %w", d.label, err)
+		return nil, err
 	}
-	setAncestors(tables)
+	return m.describeTables(ctx, d, tables)
+}
+
+// describeTables is like loadTables, for a result of listTables.
+func (m *Migration) describeTables(ctx context.Context, d *database, tables []table) ([]*table, error) {
 	byOID, oids := make(map[uint32]*table), []uint32{}
 	for i, t := range tables {
 		if !t.Partitioned && !m.skip(t.Label) && !slices.ContainsFunc(t.ancestors, m.skip) {
@@ -106,6 +111,16 @@ func (m *Migration) loadTables(ctx context.Context, d *database) ([]*table, erro
 	return sorted, nil
 }
 
+// listTables returns all tables of the database, without their columns.
+func (d *database) listTables(ctx context.Context) ([]table, error) {
+	tables, err := queryStructs[table](ctx, d, tablesQuery)
+	if err != nil {
+		return nil, fmt.Errorf("could not list the tables of %s: %w", d.label, err)
+	}
+	setAncestors(tables)
+	return tables, nil
+}
+
 // setAncestors sets the ancestors of each table.
 func setAncestors(tables []table) {
 	byOID := make(map[uint32]*table)
@@ -135,6 +150,12 @@ func (d *database) readRows(ctx context.Context, t *table, columns []column, w i
 	selected := table{Name: t.Name, columns: columns}
 	_, err := d.PgConn().CopyTo(ctx, w, "COPY "+selected.withColumns()+" TO STDOUT")
 	return err
+}
+
+// needs reports whether the target's table lacks the changes of a transaction, and will not get them from a later copy. t is nil
+// if the source has dropped the table.
+func (t *table) needs(commit pglogrepl.LSN) bool {
+	return t != nil && t.copiedAt != 0 && commit >= t.copiedAt
 }
 
 // only returns the table's name for a statement that must not reach its children.
@@ -184,22 +205,9 @@ func publish(ctx context.Context, d *database, tables []*table) error {
 	return nil
 }
 
-// checkPublished fails if the source's publication lacks one of m.tables. A table that was dropped and created again
-// looks unchanged in a dump, but its changes are no longer in the stream.
-func (m *Migration) checkPublished(ctx context.Context) error {
-	if m.state.lsn == 0 { // createSlot has yet to publish the tables
-		return nil
-	}
-	missing, err := queryList[uint32](ctx, m.source, `SELECT unnest($1::oid[]) FROM pg_publication WHERE pubname = $2
-		EXCEPT SELECT prrelid FROM pg_publication_rel JOIN pg_publication p ON p.oid = prpubid WHERE pubname = $2`, m.tableOIDs(), ownName)
-	if err != nil {
-		return err
-	}
-	for _, t := range m.tables {
-		if slices.Contains(missing, t.OID) {
-			return failf("%w: %s was dropped and created again, or was removed from the publication\n"+
-				"HINT: Use \"ssmr-server migrate abort\" and start again.", errSchemaChanged, t.Label)
-		}
-	}
-	return nil
+// unpublished returns those of the database's tables that the migration's publication lacks. A table that was dropped and
+// created again looks unchanged in a dump, but its changes are no longer in the stream.
+func (d *database) unpublished(ctx context.Context, tables []*table) ([]*table, error) {
+	published, err := queryList[uint32](ctx, d, "SELECT prrelid FROM pg_publication_rel JOIN pg_publication p ON p.oid = prpubid WHERE pubname = $1", ownName)
+	return slices.DeleteFunc(slices.Clone(tables), func(t *table) bool { return slices.Contains(published, t.OID) }), err
 }

@@ -170,6 +170,7 @@ func TestMigrate(t *testing.T) {
 		{"schema_change", smallSchema, testSchemaChange},
 		{"skip_partitions", partitionedSchema, testSkipPartitions},
 		{"partition_change", partitionedSchema, testPartitionChange},
+		{"partitions_during_copy", partitionedSchema, testPartitionsDuringCopy},
 		{"partition_fail_back", partitionedSchema, testPartitionFailBack},
 		{"failed_cutover", smallSchema, testFailedCutover},
 		{"killed_cutover", smallSchema, testKilledCutover},

@@ -2,7 +2,15 @@
 
 package migration
 
-import "testing"
+import (
+	"context"
+	"strings"
+	"testing"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/ssmr/ssmr/tests/lib/harness"
+)
 
 const partitionedSchema = `SET ROLE app; CREATE TABLE event (day int PRIMARY KEY, n int) PARTITION BY RANGE (day); CREATE INDEX ON event (n);
 	CREATE TABLE early PARTITION OF event FOR VALUES FROM (0) TO (10);
@@ -24,29 +32,77 @@ func testSkipPartitions(t *testing.T, p pair) {
 	p.target.expect("app", "SELECT day FROM event ORDER BY 1", "1\n2")
 }
 
+// expectSamePartitions waits until the target has the rows of the source's table event. It then compares their partitions.
+func (p pair) expectSamePartitions() {
+	p.t.Helper()
+	const rows = "SELECT tableoid::regclass, * FROM event ORDER BY day"
+	p.target.await(rows, p.source.run(rows))
+	const schema = `SELECT relname::text COLLATE "C", relispartition, coalesce(relacl, acldefault('r', relowner)), pg_get_userbyid(relowner), obj_description(c.oid, 'pg_class'),
+		(SELECT inhparent::regclass FROM pg_inherits WHERE inhrelid = c.oid), (SELECT indisvalid FROM pg_index WHERE indexrelid = c.oid),
+		(SELECT tgenabled FROM pg_trigger WHERE tgrelid = c.oid AND tgname = 'same')
+		FROM pg_class c WHERE relnamespace = 'public'::regnamespace ORDER BY 1`
+	p.target.await(schema, p.source.run(schema))
+}
+
 // testPartitionChange changes the source's partitions during the migration.
 func testPartitionChange(t *testing.T, p pair) {
-	for _, c := range []struct{ change, undo, want string }{
-		{newPartition + "INSERT INTO event VALUES (21)", "DROP TABLE future", "TABLE public.future was created"},
-		{"ALTER TABLE event DETACH PARTITION early; INSERT INTO early VALUES (2)",
-			"ALTER TABLE event ATTACH PARTITION early FOR VALUES FROM (0) TO (10)", "TABLE ATTACH public.early was dropped"},
-	} {
-		run := p.follow()
-		p.source.as("app", c.change)
-		p.expectExit(run, 1, "the source's schema has changed", c.want)
-		contains(t, p.Run(1, "cutover", "--yes"), c.want)
-		p.source.as("app", c.undo)
-	}
+	p.source.run(`ALTER DEFAULT PRIVILEGES GRANT SELECT ON TABLES TO readers; SET ROLE app;
+		CREATE TABLE note (day int PRIMARY KEY REFERENCES event); CREATE TABLE kind (n int PRIMARY KEY); INSERT INTO kind VALUES (1);
+		CREATE TRIGGER same BEFORE UPDATE ON event FOR EACH ROW EXECUTE FUNCTION suppress_redundant_updates_trigger()`)
 	run := p.follow()
-	p.target.await("SELECT sum(day) FROM event", "14")
+	for _, change := range []string{
+		"BEGIN;" + newPartition + "INSERT INTO event VALUES (21); INSERT INTO note VALUES (21); COMMIT",
+		"INSERT INTO event VALUES (22), (15); UPDATE event SET day = 23 WHERE day = 1",
+		// Like pg_partman, move rows from the default partition to a new one.
+		`BEGIN; CREATE TABLE mid (LIKE event INCLUDING ALL, FOREIGN KEY (n) REFERENCES kind); GRANT INSERT ON mid TO ann; COMMENT ON TABLE mid IS 'moved';
+			WITH moved AS (DELETE FROM rest WHERE day = 15 RETURNING *) INSERT INTO mid TABLE moved;
+			ALTER TABLE later ATTACH PARTITION mid FOR VALUES IN (15); ALTER TABLE mid DISABLE TRIGGER same; COMMIT`,
+		`BEGIN; CREATE TABLE far PARTITION OF event FOR VALUES FROM (30) TO (40) PARTITION BY LIST (day);
+			CREATE TABLE far_rest PARTITION OF far DEFAULT; INSERT INTO event VALUES (31); COMMIT`,
+		"BEGIN; INSERT INTO event VALUES (32); ALTER TABLE event DETACH PARTITION far; DROP TABLE far; COMMIT",
+		"ALTER TABLE event DETACH PARTITION early; INSERT INTO early VALUES (2)",
+		"ALTER TABLE event ATTACH PARTITION early FOR VALUES FROM (0) TO (10)",
+		"DELETE FROM note; ALTER TABLE event DETACH PARTITION future",
+		"DROP TABLE future",
+		// The dump is the same afterwards, but the new table is not published.
+		"BEGIN; ALTER TABLE later DETACH PARTITION rest; DROP TABLE rest; CREATE TABLE rest PARTITION OF later DEFAULT; INSERT INTO event VALUES (12); COMMIT",
+	} {
+		p.source.as("app", change)
+		p.expectSamePartitions()
+	}
+	contains(t, run.Log(200), "created TABLE public.future", "replaced TABLE public.early", "dropped TABLE public.future")
 
-	// The dump is the same afterwards, but the new table is not published.
-	p.source.as("app", "BEGIN; DROP TABLE rest; CREATE TABLE rest PARTITION OF later DEFAULT; INSERT INTO event VALUES (12); COMMIT")
-	const want = "TABLE public.rest was dropped and created again"
-	p.expectExit(run, 1, want)
-	contains(t, p.Run(1, "cutover", "--yes"), want)
-	p.Run(0, "abort")
-	p.source.expectNoReplication()
+	// A partition that fails the check stops the command before it is published.
+	p.source.as("app", "BEGIN;"+newPartition+"ALTER TABLE future REPLICA IDENTITY NOTHING; INSERT INTO event VALUES (24); COMMIT")
+	p.expectExit(run, 1, "TABLE public.future: it has no usable replica identity", "It keeps the other tables")
+	p.source.as("app", "UPDATE event SET n = 1; ALTER TABLE future REPLICA IDENTITY DEFAULT")
+	contains(t, p.Run(1, "cutover", "--yes"), "the target lacks the current state of TABLE public.future")
+	run = p.follow()
+	if out := run.Log(100); strings.Count(out, "copied ") != 1 {
+		t.Errorf("the command must copy only the new partition:\n%s", out)
+	}
+	p.Run(0, "cutover", "--yes")
+	p.expectExit(run, 0)
+	p.expectSamePartitions()
+}
+
+// testPartitionsDuringCopy changes the source's partitions while a lock blocks the copy of the first table.
+func testPartitionsDuringCopy(t *testing.T, p pair) {
+	p.source.as("app", `CREATE FUNCTION pass(int) RETURNS boolean LANGUAGE plpgsql IMMUTABLE AS $$ BEGIN PERFORM pg_advisory_xact_lock_shared(1); RETURN true; END $$;
+		CREATE TABLE blocked (n int PRIMARY KEY CHECK (public.pass(n))); INSERT INTO blocked VALUES (1); CREATE TABLE note (day int PRIMARY KEY REFERENCES event)`)
+	gate, err := pgx.Connect(harness.StepContext(t), p.target.url("postgres"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer gate.Close(context.Background())
+	harness.MustExec(t, gate, "SELECT pg_advisory_lock(1)")
+	run := p.Start("run")
+	p.source.await("SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND query LIKE 'COPY public.blocked %'", "1")
+	p.source.as("app", newPartition+"INSERT INTO event VALUES (21); INSERT INTO note VALUES (21); ALTER TABLE event DETACH PARTITION early; DROP TABLE early")
+	harness.MustExec(t, gate, "SELECT pg_advisory_unlock(1)")
+	run.WaitLog(following)
+	p.Run(0, "cutover", "--yes")
+	p.expectSamePartitions()
 }
 
 // testPartitionFailBack changes the target's partitions after the cutover.
