@@ -190,6 +190,10 @@ type database struct {
 	name      string          // as a quoted identifier
 	superuser bool
 	isSource  bool // the session is read-only, except within write
+
+	// These results are kept until the next connection.
+	defaults  map[string]setting // of defaultSettings
+	providers []string           // of providerRoles
 }
 
 func newDatabase(label, connString string) (*database, error) {
@@ -213,6 +217,7 @@ func newDatabase(label, connString string) (*database, error) {
 // dial replaces the connection with a new one, which it does not set up.
 func (d *database) dial(ctx context.Context) error {
 	d.close()
+	d.defaults, d.providers = nil, nil
 	if d.config == nil {
 		return failf("the connection string of %s is missing", d.label)
 	}

@@ -63,7 +63,7 @@ func (m *Migration) checkRoles(ctx context.Context) ([]finding, error) {
 	if err != nil {
 		return nil, err
 	}
-	providers, err := m.providerRoles(ctx)
+	providers, err := m.source.providerRoles(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -55,7 +55,7 @@ func (m *Migration) roleObjects(ctx context.Context) ([]object, error) {
 	if err != nil {
 		return nil, err
 	}
-	providers, err := m.providerRoles(ctx)
+	providers, err := m.source.providerRoles(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -71,13 +71,16 @@ func (m *Migration) roleObjects(ctx context.Context) ([]object, error) {
 	return objects, err
 }
 
-// providerRoles returns the source's superusers if the migration's role is none. In a managed service, they belong to the
-// provider. The result is never nil.
-func (m *Migration) providerRoles(ctx context.Context) ([]string, error) {
-	if m.source.superuser {
+// providerRoles returns the superusers if the migration's role is none. In a managed service, they belong to the provider. The
+// result is never nil.
+func (d *database) providerRoles(ctx context.Context) (_ []string, err error) {
+	if d.superuser {
 		return []string{}, nil
 	}
-	return queryList[string](ctx, m.source, "SELECT rolname::text FROM pg_roles WHERE rolsuper")
+	if d.providers == nil {
+		d.providers, err = queryList[string](ctx, d, "SELECT rolname::text FROM pg_roles WHERE rolsuper")
+	}
+	return d.providers, err
 }
 
 var (

@@ -37,6 +37,9 @@ type setting struct {
 
 // defaultSettings returns the values of resultSettings and localeSettings in a session without options. The keys are in lower case.
 func (d *database) defaultSettings(ctx context.Context) (map[string]setting, error) {
+	if d.defaults != nil {
+		return d.defaults, nil
+	}
 	plain := &database{label: d.label, config: d.config.Copy()}
 	plain.config.RuntimeParams = map[string]string{"application_name": ownName}
 	if err := plain.dial(ctx); err != nil {
@@ -46,13 +49,16 @@ func (d *database) defaultSettings(ctx context.Context) (map[string]setting, err
 	// The search path is not empty here, so every name and operator is qualified.
 	list, err := queryStructs[setting](ctx, plain, `SELECT name, pg_catalog.current_setting(name),
 		source OPERATOR(pg_catalog.~) 'user$', source OPERATOR(pg_catalog.!~) '^(database|user|client)' FROM pg_catalog.pg_settings`)
-	byName := make(map[string]setting)
+	if err != nil {
+		return nil, err
+	}
+	d.defaults = make(map[string]setting)
 	for _, s := range list {
 		if name := strings.ToLower(s.Name); changesResults(name) || slices.Contains(localeSettings, name) {
-			byName[name] = s
+			d.defaults[name] = s
 		}
 	}
-	return byName, err
+	return d.defaults, nil
 }
 
 // serverSettings returns the statements that give the target's database the settings of the source's whole server, as far as
