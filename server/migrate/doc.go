@@ -34,5 +34,5 @@
 // # Untrusted owners
 //
 // The source's ordinary roles must not gain the privileges of either session. Read the source's tables only with
-// readRows, and change the source only with write. In the target, ssmr.confine_code runs a table's code as its owner.
+// readRows or readFurthest, and change the source only with write. In the target, ssmr.confine_code runs a table's code as its owner.
 package migrate

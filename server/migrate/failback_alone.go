@@ -131,7 +131,7 @@ func (m *Migration) advanceSequences(ctx context.Context, margin uint64) error {
 			}
 			if at := slices.IndexFunc(tables, func(t *table) bool { return t.OID == use.Table }); at >= 0 {
 				hasColumn = true
-				if err := d.readRows(ctx, tables[at], []column{{Quoted: use.Column}}, s); err != nil {
+				if err := d.readFurthest(ctx, tables[at], use.Column, s); err != nil {
 					return fmt.Errorf("could not read table %s: %w", tables[at].Name, err)
 				}
 			}
@@ -145,6 +145,42 @@ func (m *Migration) advanceSequences(ctx context.Context, margin uint64) error {
 	}
 	m.observer.Log(fmt.Sprintf("advanced %s by up to %d values", count(len(sequences), "sequence"), margin))
 	return nil
+}
+
+// plainColumnQuery reports whether the planner can read the column $3 of the table $1, whose name is $2, without running the code of
+// a role. It evaluates the expressions of indexes and statistics. Built-in functions, operators and types have no dependencies.
+const plainColumnQuery = `SELECT to_regclass($2) = $1::oid
+	AND EXISTS (SELECT FROM pg_attribute WHERE attrelid = $1 AND quote_ident(attname) = $3 AND attgenerated = ''
+		AND atttypid IN ('int2'::regtype, 'int4'::regtype, 'int8'::regtype))
+	AND NOT EXISTS (SELECT FROM pg_depend WHERE refclassid IN ('pg_proc'::regclass, 'pg_operator'::regclass, 'pg_type'::regclass)
+		AND (classid = 'pg_class'::regclass AND objid IN (SELECT indexrelid FROM pg_index WHERE indrelid = $1)
+			OR classid = 'pg_statistic_ext'::regclass AND objid IN (SELECT oid FROM pg_statistic_ext WHERE stxrelid = $1)))`
+
+// readFurthest advances s.last to the furthest value of a column. It uses a query if that is safe, because an index may then have
+// the answer. Otherwise it reads the whole column.
+func (d *database) readFurthest(ctx context.Context, t *table, quoted string, s *sequence) error {
+	// The lock keeps the owner from adding an index or statistics after the check.
+	if err := d.run(ctx, "BEGIN; SET LOCAL constraint_exclusion = off; LOCK TABLE "+t.only()+" IN SHARE UPDATE EXCLUSIVE MODE"); err != nil {
+		return err
+	}
+	plain, err := queryValue[bool](ctx, d, plainColumnQuery, t.OID, t.Name, quoted)
+	if err != nil {
+		return err
+	}
+	if plain {
+		aggregate := "max"
+		if s.Increment < 0 {
+			aggregate = "min"
+		}
+		_, err = d.PgConn().CopyTo(ctx, s, fmt.Sprintf("COPY (SELECT %[1]s(%[2]s) FROM %[3]s WHERE %[2]s BETWEEN %[4]d AND %[5]d) TO STDOUT",
+			aggregate, quoted, t.only(), s.Min, s.Max))
+	} else {
+		err = d.readRows(ctx, t, []column{{Quoted: quoted}}, s)
+	}
+	if err != nil {
+		return err
+	}
+	return d.run(ctx, "COMMIT")
 }
 
 // Write notes a value that is in use. Each call must pass one row of COPY with one column, as pgconn does.
