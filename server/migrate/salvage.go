@@ -6,15 +6,19 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/jackc/pglogrepl"
 )
 
-// unsentChange is a line in the output of Salvage. Values are in PostgreSQL's text format, or null.
+// unsentChange is a line in the output of Salvage. Values are in PostgreSQL's text format, or null. The rows of a table that was never
+// published are inserts without a transaction and a time.
 type unsentChange struct {
-	Transaction string             `json:"transaction"` // the position of its commit
-	Time        time.Time          `json:"time"`
+	Transaction string             `json:"transaction,omitempty"` // the position of its commit
+	Time        time.Time          `json:"time,omitzero"`
 	Change      string             `json:"change"` // insert, update, delete or truncate
 	Table       string             `json:"table"`
 	Old         map[string]*string `json:"old,omitempty"` // the replica identity, unless an update has kept it
@@ -39,6 +43,11 @@ func (m *Migration) Salvage(ctx context.Context, w io.Writer) error {
 	}
 	m.observer.Log("closed the database in ssmr")
 	changes, err := m.writeUnsent(ctx, w)
+	rows, failure := m.writeUnpublished(ctx, w)
+	if failure != nil {
+		return failure
+	}
+	changes += rows
 	// Even a lost slot must not keep the migration from ending.
 	if err := errors.Join(err, m.target.run(ctx, "UPDATE ssmr_migration.state SET phase = $1", string(returned))); err != nil {
 		return err
@@ -96,6 +105,55 @@ func (m *Migration) writeUnsent(ctx context.Context, w io.Writer) (changes int, 
 		}
 	}
 	return changes, err
+}
+
+// writeUnpublished writes the rows of the tables that were created in the target after the cutover, which are in no stream. It also
+// reports the tables that were dropped.
+func (m *Migration) writeUnpublished(ctx context.Context, w io.Writer) (total int, err error) {
+	tables, err := m.loadTables(ctx, m.target)
+	if err != nil {
+		return 0, err
+	}
+	copies, err := m.loadCopies(ctx)
+	if err != nil {
+		return 0, err
+	}
+	for _, t := range tables {
+		delete(copies, t.Name)
+	}
+	for _, name := range slices.Sorted(maps.Keys(copies)) {
+		m.observer.Log(fmt.Sprintf("warning: table %s was dropped or renamed in ssmr after the cutover", name))
+	}
+	if tables, err = m.target.unpublished(ctx, tables); err != nil {
+		return 0, err
+	}
+	for _, t := range tables {
+		rows, err := m.writeRows(ctx, t, json.NewEncoder(w))
+		if err != nil {
+			return 0, fmt.Errorf("could not read table %s: %w", t.Name, err)
+		}
+		total += rows
+		m.observer.Log(fmt.Sprintf("warning: table %s was created in ssmr after the cutover, so PostgreSQL has received none of its rows; wrote its %s as inserts",
+			t.Name, count(rows, "row")))
+	}
+	return total, nil
+}
+
+// writeRows writes each row of a table in the target as an insert.
+func (m *Migration) writeRows(ctx context.Context, t *table, out *json.Encoder) (rows int, err error) {
+	result := m.target.PgConn().ExecParams(ctx, "SELECT "+t.columnList()+" FROM "+t.only(), nil, nil, nil, nil)
+	for ; err == nil && result.NextRow(); rows++ {
+		values := make(map[string]*string)
+		for i, v := range result.Values() {
+			values[t.columns[i].Name] = nil
+			if v != nil {
+				values[t.columns[i].Name] = new(string(v))
+			}
+		}
+		err = out.Encode(unsentChange{Change: "insert", Table: strings.TrimPrefix(t.Label, "TABLE "), New: values})
+	}
+	_, failure := result.Close()
+	return rows, errors.Join(err, failure)
 }
 
 // namedValues returns the values of a tuple, which may be nil, by the names of their columns.

@@ -64,6 +64,8 @@ func TestManagedSource(t *testing.T) {
 	p.source.run("SET default_transaction_read_only = off; ALTER SUBSCRIPTION ssmr_migration DISABLE")
 	p.target.await("SELECT active FROM pg_replication_slots", "f")
 	p.target.as("app", "UPDATE sale SET note = 'unsent' WHERE id = 1; DELETE FROM shelf WHERE id = 7")
+	p.target.as("app", `CREATE TABLE sale_2040 PARTITION OF sale FOR VALUES FROM ('2040-01-01') TO ('2041-01-01'); DROP TABLE debt;
+		INSERT INTO sale VALUES (9, '2040-06-01 00:00+00')`)
 	for _, n := range cluster.Nodes {
 		n.Kill()
 	}
@@ -81,14 +83,15 @@ func TestManagedSource(t *testing.T) {
 	p.target.await("SELECT count(*) FROM shelf", "766")
 	contains(t, p.Run(1, "finish", "--yes"), "migrate salvage")
 	unsent := filepath.Join(t.TempDir(), "unsent.jsonl")
-	p.Run(0, "salvage", "--output", unsent)
+	contains(t, p.Run(0, "salvage", "--output", unsent), "table public.sale_2040 was created in ssmr", "table public.debt was dropped")
 	p.target.expectClosed()
 	lines, err := os.ReadFile(unsent)
 	if err != nil {
 		t.Fatal(err)
 	}
 	contains(t, string(lines), `"change":"update","table":"public.sale_old","new":{"id":"1","note":"unsent",`,
-		`"change":"delete","table":"public.shelf","old":{"id":"7"}}`)
+		`"change":"delete","table":"public.shelf","old":{"id":"7"}}`,
+		`{"change":"insert","table":"public.sale_2040","new":{"id":"9","note":null,"paid":"2040-06-01 00:00:00+00"}}`)
 	p.Run(0, "failback", "--yes")
 	p.target.expect("postgres", "SELECT count(*) FROM pg_replication_slots", "0")
 	if log, err := os.ReadFile(postgres.LogFile()); err != nil || strings.Contains(string(log), password) {
