@@ -104,7 +104,11 @@ func (m *Migration) Finish(ctx context.Context) error {
 	if m.state.phase == returned {
 		closed, statements = "ssmr", m.state.reopenTarget
 	}
-	m.observer.Log(fmt.Sprintf("the database in %s stays closed; to open it, connect to it as a superuser and run: BEGIN READ WRITE; %s COMMIT;", closed, statements))
+	role := "a superuser"
+	if m.state.phase == moved && m.source.Conn != nil && !m.source.superuser {
+		role = m.source.config.User
+	}
+	m.observer.Log(fmt.Sprintf("the database in %s stays closed; to open it, connect to it as %s and run: BEGIN READ WRITE; %s COMMIT;", closed, role, statements))
 	return nil
 }
 

@@ -167,6 +167,10 @@ func (m *Migration) handOver(ctx context.Context, h handover) error {
 	if err := m.confirm(ctx, h); err != nil {
 		return err
 	}
+	wasClosed, err := h.from.isClosed(ctx)
+	if err != nil {
+		return err
+	}
 	var stopped time.Time
 	pairs, failure := m.approach(ctx, h)
 	if failure == nil {
@@ -184,7 +188,7 @@ func (m *Migration) handOver(ctx context.Context, h handover) error {
 		return m.rollBack(ctx, h, failure)
 	}
 	// The databases are equal, so go forward even if the outcome of the commit is unknown.
-	err := m.retry(ctx, func() error {
+	err = m.retry(ctx, func() error {
 		if failure != nil {
 			if err := m.open(ctx, commandLock); err != nil {
 				return err
@@ -199,7 +203,11 @@ func (m *Migration) handOver(ctx context.Context, h handover) error {
 	if err != nil {
 		return failf("%s\nHINT: The databases are equal, and %s is closed. Repeat the command.", Describe(err), h.from.label)
 	}
-	m.observer.Log(fmt.Sprintf("writers were stopped for %.1fs", time.Since(stopped).Seconds()))
+	pause := fmt.Sprintf("writers were stopped for %.1fs", time.Since(stopped).Seconds())
+	if wasClosed {
+		pause = "writers were stopped since before this command started"
+	}
+	m.observer.Log(pause)
 	return nil
 }
 
@@ -220,6 +228,9 @@ func (m *Migration) confirm(ctx context.Context, h handover) error {
 
 // approach does the work that need not stop the writers. It returns the tables to compare.
 func (m *Migration) approach(ctx context.Context, h handover) ([][2]*table, error) {
+	if err := h.from.checkMayEndSessions(ctx, m.cfg.IgnoreSessionsOf); err != nil {
+		return nil, err
+	}
 	pairs, err := m.comparableTables(ctx, h.from, h.to)
 	if err != nil {
 		return nil, err

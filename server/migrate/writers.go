@@ -3,6 +3,7 @@ package migrate
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -57,6 +58,12 @@ func (d *database) closingStatements(ctx context.Context) (closing, reopening st
 	reopening = fmt.Sprintf("ALTER DATABASE %s RESET default_transaction_read_only;%s", d.name, grant)
 	if !d.superuser {
 		closing += fmt.Sprintf(" GRANT CONNECT ON DATABASE %s TO CURRENT_USER;", d.name)
+		user, err := queryValue[string](ctx, d, "SELECT quote_ident(current_user)")
+		if err != nil {
+			return "", "", err
+		}
+		// This precedes the grants, because one of them may be the role's own.
+		reopening = fmt.Sprintf("REVOKE CONNECT ON DATABASE %s FROM %s; %s", d.name, user, reopening)
 	}
 	return closing, reopening, nil
 }
@@ -105,15 +112,36 @@ func (m *Migration) stopWriters(ctx context.Context, d *database, stateColumn st
 	return err
 }
 
+// sessions returns the process IDs of the database's other sessions, except those of the given roles.
+func (d *database) sessions(ctx context.Context, except []string) ([]int32, error) {
+	return queryList[int32](ctx, d, "SELECT pid FROM "+otherSessions+" AND usename::text <> ALL ($1::text[])", append([]string{}, except...))
+}
+
+const superuserSessionsHint = "Stop the clients that log in as a superuser. " +
+	"If they belong to the provider and do not write, name their role with --ignore-sessions-of."
+
+// checkMayEndSessions fails if endSessions would fail now.
+func (d *database) checkMayEndSessions(ctx context.Context, except []string) error {
+	providers, err := d.providerRoles(ctx)
+	if err != nil {
+		return err
+	}
+	roles, err := queryList[string](ctx, d, "SELECT DISTINCT usename::text FROM "+otherSessions+" AND usename::text = ANY ($1::text[]) ORDER BY 1", providers)
+	roles = slices.DeleteFunc(roles, func(role string) bool { return slices.Contains(except, role) })
+	if err == nil && len(roles) > 0 {
+		return failf("only a superuser can end the sessions of %s in %s\nHINT: %s", strings.Join(roles, " and "), d.label, superuserSessionsHint)
+	}
+	return err
+}
+
 // endSessions terminates the other sessions of the database, except those of the given roles. It returns their process IDs.
 func (d *database) endSessions(ctx context.Context, except []string) ([]int32, error) {
-	pids, err := queryList[int32](ctx, d, "SELECT pid FROM "+otherSessions+" AND usename::text <> ALL ($1::text[])", append([]string{}, except...))
+	pids, err := d.sessions(ctx, except)
 	if err == nil {
 		err = d.run(ctx, "SELECT pg_terminate_backend(pid) FROM unnest($1::int[]) pid", pids)
 	}
 	if sqlState(err) == insufficientPrivilege {
-		return nil, failf("could not end the sessions of %s: %s\nHINT: Stop the clients that log in as a superuser. "+
-			"If they belong to the provider and do not write, name their role with --ignore-sessions-of.", d.label, Describe(err))
+		return nil, failf("could not end the sessions of %s: %s\nHINT: %s", d.label, Describe(err), superuserSessionsHint)
 	} else if err != nil {
 		return nil, fmt.Errorf("could not end the sessions of %s: %w", d.label, err)
 	}
@@ -129,7 +157,12 @@ func (d *database) reopen(ctx context.Context, statements string) error {
 	if closed, err := d.isClosed(ctx); !closed || err != nil {
 		return err
 	}
-	pids, err := queryList[int32](ctx, d, "SELECT pid FROM "+otherSessions)
+	// One session that the role may not end would keep it from ending the others.
+	providers, err := d.providerRoles(ctx)
+	if err != nil {
+		return err
+	}
+	pids, err := d.sessions(ctx, providers)
 	if err != nil {
 		return err
 	}

@@ -67,6 +67,17 @@ func (d db) expect(user, script, want string) {
 	}
 }
 
+// connect opens a session, which is closed when the test ends.
+func (d db) connect(user string) *pgx.Conn {
+	d.t.Helper()
+	conn, err := pgx.Connect(harness.StepContext(d.t), d.url(user))
+	if err != nil {
+		d.t.Fatal(err)
+	}
+	d.t.Cleanup(func() { _ = conn.Close(context.Background()) })
+	return conn
+}
+
 func (d db) await(query, want string) {
 	d.t.Helper()
 	poll.Equal(d.t, query, want, func() (string, error) { return d.try("postgres", query) })
@@ -504,8 +515,43 @@ func testOrdinaryRole(t *testing.T, p pair) {
 	run := p.follow()
 	contains(t, run.Log(100), "only a superuser can copy its password")
 	p.source.as("app", "INSERT INTO item (n) VALUES (3)")
-	contains(t, p.Run(0, "cutover", "--yes"), "1 table with 3 rows")
+
+	// The role cannot end a superuser's session, so the cutover must fail before it stops the writers.
+	monitor, writer := p.source.connect("postgres"), p.source.connect("app")
+	contains(t, p.Run(1, "cutover", "--yes", "--ignore-sessions-of", "ann"), "only a superuser can end the sessions of postgres", "--ignore-sessions-of")
+	harness.MustExec(t, writer, "UPDATE item SET n = n")
+
+	// A session that starts while the source is closed is read-only, so reopening must end it.
+	gate := p.target.connect("postgres")
+	harness.MustExec(t, gate, "BEGIN; LOCK TABLE item")
+	const privileges = "SELECT a::text FROM pg_database, aclexplode(coalesce(datacl, acldefault('d', datdba))) a WHERE datname = current_database() ORDER BY 1"
+	before := p.source.run(privileges)
+	cutover := p.Start("cutover", "--yes", "--ignore-sessions-of", "postgres")
+	cutover.WaitLog("closed the source")
+	var late []*pgx.Conn
+	for range 3 { // the sessions are ended in no particular order
+		p.source.connect("postgres")
+		late = append(late, p.source.connect("mover"))
+	}
+	cutover.Terminate()
+	p.source.await("SELECT count(*) FROM pg_stat_activity WHERE usename = 'mover' AND application_name = ''", "0")
+	for _, conn := range append(late, writer) {
+		if conn.Ping(harness.StepContext(t)) == nil {
+			t.Errorf("a session of %s survived the cutover", conn.Config().User)
+		}
+	}
+	p.source.expect("postgres", privileges, before)
+
+	cutover = p.Start("cutover", "--yes", "--ignore-sessions-of", "postgres")
+	cutover.WaitLog("closed the source")
+	cutover.Kill()
+	harness.MustExec(t, gate, "ROLLBACK")
+	contains(t, p.Run(0, "cutover", "--yes", "--ignore-sessions-of", "postgres"), "1 table with 3 rows", "stopped since before this command")
+	harness.MustExec(t, monitor, "SELECT 1")
 	p.source.expectClosed()
+	_, statements, _ := strings.Cut(p.Run(0, "finish"), "connect to it as mover and run: ")
+	p.source.as("mover", statements)
+	p.source.as("app", "DELETE FROM item")
 }
 
 func testFailBack(t *testing.T, p pair) {

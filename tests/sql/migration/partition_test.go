@@ -3,11 +3,8 @@
 package migration
 
 import (
-	"context"
 	"strings"
 	"testing"
-
-	"github.com/jackc/pgx/v5"
 
 	"github.com/ssmr/ssmr/tests/lib/harness"
 )
@@ -90,11 +87,7 @@ func testPartitionChange(t *testing.T, p pair) {
 func testPartitionsDuringCopy(t *testing.T, p pair) {
 	p.source.as("app", `CREATE FUNCTION pass(int) RETURNS boolean LANGUAGE plpgsql IMMUTABLE AS $$ BEGIN PERFORM pg_advisory_xact_lock_shared(1); RETURN true; END $$;
 		CREATE TABLE blocked (n int PRIMARY KEY CHECK (public.pass(n))); INSERT INTO blocked VALUES (1); CREATE TABLE note (day int PRIMARY KEY REFERENCES event)`)
-	gate, err := pgx.Connect(harness.StepContext(t), p.target.url("postgres"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer gate.Close(context.Background())
+	gate := p.target.connect("postgres")
 	harness.MustExec(t, gate, "SELECT pg_advisory_lock(1)")
 	run := p.Start("run")
 	p.source.await("SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND query LIKE 'COPY public.blocked %'", "1")
