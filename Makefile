@@ -133,6 +133,8 @@ nightly-variants:
 	$(RUN) -tags integration ./tests/sql/applications -- -run '^TestApplications$$' -all -nodes 1
 	$(RUN) -tags integration ./tests/sql/drivers -- -run '^TestTokioPostgres$$' -all
 	$(RUN) -tags cluster ./tests/cluster/scaleout -- -run '^Test(AddPartitions|SplitRaftGroups)$$' -all
+	. .ci/env && $(RUN) -tags integration ./tests/sql/migration -- -run '^TestManagedSource$$' -source $$CI_SERVERS/postgresql-13/bin
+	. .ci/env && $(RUN) -tags integration ./tests/sql/migration -- -run '^TestManagedSource$$' -source $$CI_SERVERS/postgresql-16/bin
 
 nightly-models:
 	$(GO) test -count=1 -timeout 30m ./partitions/state -run '^Test(Model|TransactModel|Views)$$' -model.runs 50

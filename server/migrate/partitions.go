@@ -184,6 +184,13 @@ func (m *Migration) followChange(ctx context.Context) ([]object, error) {
 // checkReplacements applies the checks of a new migration to the tables of c. Publishing a table without a replica identity, for
 // example, would break the application's updates.
 func (m *Migration) checkReplacements(ctx context.Context, c schemaChange) error {
+	for _, t := range c.inSource {
+		isAttachment := func(o object) bool { return o.table == t.Label && o.isAttachment() }
+		if t.IsPartition && slices.Contains(c.replaced, t.Label) && !slices.ContainsFunc(c.objects, isAttachment) {
+			return failf("%w: partition %s was created or altered\nDETAIL: The command can follow this change only if it has started with pg_dump 14 or later.\n"+
+				"HINT: Undo the change and repeat the command, or use \"ssmr-server migrate abort\" and start again.", errSchemaChanged, t.Name)
+		}
+	}
 	oids := []uint32{}
 	for _, t := range m.tables {
 		if slices.Contains(c.replaced, t.Label) {
@@ -205,6 +212,11 @@ func (m *Migration) checkReplacements(ctx context.Context, c schemaChange) error
 	return nil
 }
 
+// isAttachment reports whether o attaches a partition. Before version 14, pg_dump does that in the entry of the table.
+func (o object) isAttachment() bool {
+	return strings.HasPrefix(o.Name, "TABLE ATTACH ") && o.Name != o.table
+}
+
 // replacements returns the objects of the replaced tables, in the order of their creation. Unlike in a dump, a partition is attached
 // after it has its indexes, because it would otherwise get a second copy of those that its parent has already. Its triggers follow,
 // because their entries may refer to the inherited ones.
@@ -213,7 +225,7 @@ func (c schemaChange) replacements() []object {
 	for _, o := range c.objects {
 		switch {
 		case !slices.Contains(c.replaced, o.table):
-		case strings.HasPrefix(o.Name, "TABLE ATTACH ") && o.Name != o.table:
+		case o.isAttachment():
 			attachments = append(attachments, o)
 		default:
 			objects = append(objects, o)

@@ -519,7 +519,8 @@ func testOrdinaryRole(t *testing.T, p pair) {
 	// The role cannot end a superuser's session, so the cutover must fail before it stops the writers.
 	monitor, writer := p.source.connect("postgres"), p.source.connect("app")
 	contains(t, p.Run(1, "cutover", "--yes", "--ignore-sessions-of", "ann"), "only a superuser can end the sessions of postgres", "--ignore-sessions-of")
-	harness.MustExec(t, writer, "UPDATE item SET n = n")
+	harness.MustExec(t, writer, "DELETE FROM item WHERE false")
+	p.target.await("SELECT count(*) FROM item", "3")
 
 	// A session that starts while the source is closed is read-only, so reopening must end it.
 	gate := p.target.connect("postgres")
