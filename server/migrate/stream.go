@@ -283,7 +283,7 @@ func (w *watcher) poll(ctx context.Context, m *Migration, lastCommit time.Time) 
 	w.nextLag = began.Add(time.Second)
 	var now time.Time
 	var behind int64
-	if err := m.source.QueryRow(ctx, "SELECT now(), (pg_current_wal_lsn() - $1::text::pg_lsn)::bigint", m.state.lsn.String()).Scan(&now, &behind); err != nil {
+	if err := m.source.QueryRow(ctx, "SELECT now(), (pg_catalog.pg_current_wal_lsn() - $1::text::pg_lsn)::bigint", m.state.lsn.String()).Scan(&now, &behind); err != nil {
 		return err
 	}
 	if lastCommit.IsZero() {
@@ -304,8 +304,8 @@ func (w *watcher) poll(ctx context.Context, m *Migration, lastCommit time.Time) 
 
 // markSource returns an LSN that follows all transactions that the source has committed, and that the stream will reach.
 func (m *Migration) markSource(ctx context.Context) (pglogrepl.LSN, error) {
-	// The marker's commit also flushes the WAL of asynchronous commits.
-	return queryLSN(ctx, m.source, "SELECT pg_logical_emit_message(true, $1, '')::text", ownName)
+	// The marker's commit also flushes the WAL of asynchronous commits. The schema keeps the call out of statementsQuery.
+	return queryLSN(ctx, m.source, "SELECT pg_catalog.pg_logical_emit_message(true, $1, '')::text", ownName)
 }
 
 func queryLSN(ctx context.Context, d *database, sql string, args ...any) (pglogrepl.LSN, error) {

@@ -101,6 +101,12 @@ func TestManagedSource(t *testing.T) {
 	if version >= 16 {
 		returnWithoutTarget(t, p, cluster)
 	}
+	// A second migration must not take the statements of the first for those of the application.
+	p.target.run("SET default_transaction_read_only = off;\nCREATE DATABASE second")
+	p.Target = db{t, p.target.address, "second"}.url("postgres")
+	if out := p.Run(1, "check"); strings.Count(out, "error: STATEMENT ") != 1 {
+		t.Errorf("the check must reject only the application's statement:\n%s", out)
+	}
 	if log, err := os.ReadFile(postgres.LogFile()); err != nil || strings.Contains(string(log), password) {
 		t.Errorf("PostgreSQL's log contains a password, or cannot be read: %v", err)
 	}
