@@ -47,7 +47,7 @@ it rolls back. It fails unless all findings are warnings.`,
 			Short: "Copy the database and follow its changes",
 			Long: `Check the databases, copy the roles, the schema and the rows, and then apply the source's
 changes until the cutover. The command waits for a server that fails, and resumes if you
-repeat it. It follows changes of partitions, but stops at other changes of the source's schema.
+repeat it. It follows changes of partitions, but stops at other schema changes.
 
 The source keeps its WAL while the command is not running. If you give up, use
 "ssmr-server migrate abort".`,

@@ -69,6 +69,17 @@ func testPartitionChange(t *testing.T, p pair) {
 	}
 	contains(t, run.Log(200), "created TABLE public.future", "replaced TABLE public.early", "dropped TABLE public.future")
 
+	// An open transaction delays the snapshot of a new partition. The TRUNCATE is applied after the copy, and must not cascade to it.
+	gate := p.source.connect("app")
+	harness.MustExec(t, gate, "BEGIN; SELECT txid_current()")
+	p.source.as("app", "CREATE TABLE slow PARTITION OF event (FOREIGN KEY (n) REFERENCES kind) FOR VALUES FROM (40) TO (50)")
+	run.WaitLog("created TABLE public.slow")
+	p.source.as("app", "TRUNCATE kind CASCADE; INSERT INTO kind VALUES (1); INSERT INTO event VALUES (41, 1)")
+	harness.MustExec(t, gate, "COMMIT")
+	p.source.as("app", "INSERT INTO kind VALUES (2)")
+	p.target.await("SELECT count(*) FROM kind", "2")
+	p.expectSamePartitions()
+
 	// A partition that fails the check stops the command before it is published.
 	p.source.as("app", "BEGIN;"+newPartition+"ALTER TABLE future REPLICA IDENTITY NOTHING; INSERT INTO event VALUES (24); COMMIT")
 	p.expectExit(run, 1, "TABLE public.future: it has no usable replica identity", "It keeps the other tables")
