@@ -11,7 +11,7 @@ import (
 // log, and do not store them. A message is thus committed, ordered and retained like any other change.
 
 // MessageTableID is below FirstOID, so no other table has it. It needs format.LogicalMessages.
-const MessageTableID object.TableID = 1
+const MessageTableID = object.TableID(FirstOID - 1)
 
 // MessageTable returns the descriptor of the table of logical decoding messages. The table is not listed in the catalog.
 func MessageTable() *Table {
