@@ -28,6 +28,15 @@ type oldestUnfinished struct {
 	timestamp hlc.Timestamp
 }
 
+// reservePositions advances the clock by one tick for each change, before a transaction takes its timestamp. A stream numbers the
+// changes backwards from that timestamp, so their positions then follow those of the earlier transactions. All replicas must issue
+// the same timestamps, so this begins with ByDatabase, which has the same format version.
+func (x *applyContext) reservePositions(changes int) {
+	if l := &x.m.changeLog; l.Capturing() && l.ByDatabase && x.clock.Last() != 0 {
+		x.clock.Raise(x.clock.Last() + hlc.Timestamp(changes)*hlc.Tick)
+	}
+}
+
 // capture records that the transaction with the timestamp x.commitTime replaces an object. A nil row means that the object is
 // absent. The batch must still have the old row, if only its summary was read.
 func (x *applyContext) capture(id object.ID, old objects.Record, row []byte, order uint32) (err error) {
@@ -77,6 +86,7 @@ func (x *applyContext) captureWrite() error {
 	if !x.m.changeLog.Capturing() {
 		return nil
 	}
+	x.reservePositions(len(x.undoObjects))
 	x.commitTime = x.clock.Next()
 	for _, u := range x.undoObjects {
 		if u.command == x.command { // an earlier element has the old row

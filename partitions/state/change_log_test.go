@@ -255,12 +255,12 @@ func TestChangeLogSeparatesDatabases(t *testing.T) {
 	f.write(create(directoryTable, 2, 20, 10))
 	f.write(increment(staticTable, 1, 0))
 	f.write(increment(directoryTable, 2, 10))
-	f.expect("records", f.changes(), "1:1 >10, 2:2 >20, 3:1 10>11, 4:2 20>21")
+	f.expect("records", f.changes(), "1:1 >10, 3:2 >20, 5:1 10>11, 7:2 20>21")
 
 	retain.Databases = []command.DatabaseFloor{{Database: loudDatabase, Floor: f.clock.Last()}}
 	f.do(retain)
 	f.reopen()
-	f.expect("records after trimming one database", f.changes(), "1:1 >10, 2:2 >20, 4:2 20>21")
+	f.expect("records after trimming one database", f.changes(), "1:1 >10, 3:2 >20, 7:2 20>21")
 
 	for range 100 {
 		f.write(increment(staticTable, 1, 0))

@@ -55,6 +55,7 @@ func (x *applyContext) prepare(b *command.Prepare) (*command.Vote, error) {
 	if len(b.Participants) == 1 && fitsOneEntry && !hasStaged {
 		// This vote is the only one, so the log entry is the decision. No transaction record remains. A coordinator that
 		// misses the answer must resend the command, because Resolve would report an abort.
+		x.reservePositions(len(p.buffer.changed))
 		return p.commitOnePhase(x.clock.Next())
 	}
 	return p.stage()
@@ -567,6 +568,8 @@ func (p *prepareExecution) stage() (*command.Vote, error) {
 		// itself. Before the last command, Resolve can still abort the transaction.
 		state = command.TransactionPrepared
 		x.m.counters.prepared.Add(1)
+		// The transaction takes its latest vote. The participant with the most changes thus reserves enough for all.
+		x.reservePositions((t.Staged + len(p.buffer.changed)) * len(b.Participants))
 		x.setTimestamp(t, x.clock.Next())
 	}
 	x.setTransactionState(t, state)

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/hlc"
 	"github.com/ssmr/ssmr/internal/object"
 )
 
@@ -93,7 +94,8 @@ func (m *Machine) Consider(encoded []byte, earlier []any) (vote any, agreed bool
 	case v == nil && p.incomplete:
 		v = rejectionVote(command.Cancelled) // the part needs more than one log entry
 	case v == nil:
-		v = &command.Vote{Results: p.results, Timestamp: x.clock.Last()}
+		x.reservePositions(len(p.buffer.changed))
+		v = &command.Vote{Results: p.results} // Decide sets the timestamp
 		m.singleEntry.p = p
 	}
 	m.singleEntry.answer = v
@@ -120,6 +122,17 @@ func assignLocationVersion(b *command.Prepare, earlier []any) object.LocationVer
 	return 0
 }
 
+// singleEntryTimestamp returns the timestamp that all parts share. The first part takes it from the clock, after all have reserved
+// their positions. The others must not, because the first may have run commands that it had blocked.
+func (x *applyContext) singleEntryTimestamp(earlier []any) hlc.Timestamp {
+	for _, result := range earlier {
+		if v, ok := result.(*command.Vote); ok {
+			return v.Timestamp
+		}
+	}
+	return x.clock.Last()
+}
+
 // Decide applies or discards the part that the machine has just voted on.
 func (m *Machine) Decide(commit bool, earlier []any) (vote any, err error) {
 	x, j := &m.applyCtx, m.singleEntry
@@ -142,7 +155,9 @@ func (m *Machine) Decide(commit bool, earlier []any) (vote any, err error) {
 	case !commit:
 		j.answer = rejectionVote(command.Aborted)
 	default:
-		if _, err := j.p.commitOnePhase(j.answer.(*command.Vote).Timestamp); err != nil {
+		v := j.answer.(*command.Vote)
+		v.Timestamp = x.singleEntryTimestamp(earlier)
+		if _, err := j.p.commitOnePhase(v.Timestamp); err != nil {
 			return nil, x.wrapError(err)
 		}
 	}

@@ -30,7 +30,7 @@ func TestPublications(t *testing.T) {
 	}{
 		{"statements", testStatements}, {"messages", testMessages}, {"repairs", testRepairs}, {"restart", testRestart},
 		{"snapshot", testExportedSnapshot}, {"slots", testSlots}, {"recvlogical", testRecvlogical}, {"backup", testBackup},
-		{"positions", testPositions}, {"outbox", testOrder}, {"emitted", testEmittedMessages},
+		{"positions", testPositions}, {"batches", testPositionsInBatches}, {"outbox", testOrder}, {"emitted", testEmittedMessages},
 		{"tools", testTools}, {"consumers", testConsumers},
 		{"subscription", testSubscription}, // the last one, because it stops nodes
 	} {

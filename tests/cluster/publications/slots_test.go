@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/jackc/pglogrepl"
@@ -206,6 +207,45 @@ func testPositions(t *testing.T, d *databases) {
 		}
 	}
 	run(t, d.ssmr, "SELECT pg_drop_replication_slot('positions')")
+}
+
+// testPositionsInBatches updates rows from several clients, so that their commands share log entries. The positions must increase for
+// independent transactions in one partition, and for dependent ones in any number.
+func testPositionsInBatches(t *testing.T, d *databases) {
+	const rows, clients, updates = 60, 8, 20
+	run(t, d.ssmr, fmt.Sprintf(`CREATE TABLE spread (id int PRIMARY KEY, n int); INSERT INTO spread SELECT generate_series(1, %d), 0;
+		CREATE TABLE together (id int PRIMARY KEY, n int) WITH (placement = 'auto'); INSERT INTO together SELECT generate_series(0, %d), 0;
+		CREATE PUBLICATION p FOR ALL TABLES`, rows, rows*clients-1))
+	run(t, d.ssmr, "SELECT pg_create_logical_replication_slot('rows', 'pgoutput')")
+	var running sync.WaitGroup
+	for i := range clients {
+		conn := connect(t, d.node(i%len(d.cluster.Nodes)))
+		running.Go(func() {
+			for j := range updates {
+				sql := fmt.Sprintf("UPDATE together SET n = n + 1 WHERE id BETWEEN %d AND %d", i*rows, (i+1)*rows-1)
+				if j >= updates-3 {
+					sql = "UPDATE spread SET n = n + 1"
+				}
+				if _, err := try(t, conn, sql); err != nil {
+					t.Errorf("%s: %v", sql, err)
+				}
+			}
+		})
+	}
+	running.Wait()
+	s := startStream(t, replicationConn(t, d.node(0)), "rows", 0)
+	s.readTo(currentLSN(t, d.ssmr))
+	s.stop()
+	run(t, s.conn, "DROP_REPLICATION_SLOT rows")
+	total := 0
+	for table, positions := range s.updates {
+		if total += len(positions); !slices.IsSorted(positions) || len(slices.Compact(slices.Clone(positions))) != len(positions) {
+			t.Errorf("the positions of the updates of table %s do not increase", table)
+		}
+	}
+	if total != rows*clients*updates {
+		t.Errorf("got %d updates, want %d", total, rows*clients*updates)
+	}
 }
 
 // testOrder writes an outbox in descending order of its key, through each way in which a transaction can commit.

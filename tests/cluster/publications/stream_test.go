@@ -20,9 +20,10 @@ type stream struct {
 	conn      *pgconn.PgConn
 	names     map[uint32]string // of tables and types
 	described map[uint32]string
-	ends      []pglogrepl.LSN // of the transactions so far
-	inserts   []pglogrepl.LSN // the positions of the inserts so far
-	messages  []pglogrepl.LSN // the positions of the logical decoding messages so far
+	ends      []pglogrepl.LSN            // of the transactions so far
+	inserts   []pglogrepl.LSN            // the positions of the inserts so far
+	updates   map[string][]pglogrepl.LSN // the positions of the updates so far, by table
+	messages  []pglogrepl.LSN            // the positions of the logical decoding messages so far
 }
 
 func replicationConn(t *testing.T, url string) *pgconn.PgConn {
@@ -38,7 +39,7 @@ func startStream(t *testing.T, conn *pgconn.PgConn, slot string, from pglogrepl.
 	if err := pglogrepl.StartReplication(harness.StepContext(t), conn, slot, from, pglogrepl.StartReplicationOptions{PluginArgs: options}); err != nil {
 		t.Fatal(err)
 	}
-	return &stream{t: t, conn: conn, names: make(map[uint32]string), described: make(map[uint32]string)}
+	return &stream{t: t, conn: conn, names: make(map[uint32]string), described: make(map[uint32]string), updates: make(map[string][]pglogrepl.LSN)}
 }
 
 func currentLSN(t *testing.T, conn *pgconn.PgConn) pglogrepl.LSN {
@@ -72,8 +73,12 @@ func (s *stream) readTo(end pglogrepl.LSN) string {
 		if err != nil {
 			s.t.Fatalf("%q: %v", x.WALData, err)
 		}
-		if m.Type() == pglogrepl.MessageTypeInsert {
+		switch m := m.(type) {
+		case *pglogrepl.InsertMessage:
 			s.inserts = append(s.inserts, x.WALStart)
+		case *pglogrepl.UpdateMessage:
+			table := s.names[m.RelationID]
+			s.updates[table] = append(s.updates[table], x.WALStart)
 		}
 		text.WriteString(s.print(m))
 	}
