@@ -44,6 +44,8 @@ type ArchiveWriter struct {
 	pending *changelog.Transaction // has been read, but belongs to a later segment
 	// retired lists the sequence states that have ended during the current segment.
 	retired []object.OID
+	// skipped is set if the current segment omits changes. They take space in the change log until a segment is stored.
+	skipped bool
 	// needed caches the results of isNeeded for the catalog neededIn.
 	needed   map[object.TableID]bool
 	neededIn *catalog.Snapshot
@@ -82,6 +84,7 @@ func (w *ArchiveWriter) WriteSegment(ctx context.Context, until hlc.Timestamp, e
 	defer w.held[backup.Schema].Release()
 	w.out.Begin(backup.Interval{From: w.stored, Until: until})
 	w.retired = nil
+	w.skipped = false
 	for w.pending == nil && w.reader.Position() < until || w.pending != nil && w.pending.Timestamp <= until {
 		if w.pending == nil {
 			w.pending, err = w.reader.Next(ctx)
@@ -92,7 +95,7 @@ func (w *ArchiveWriter) WriteSegment(ctx context.Context, until hlc.Timestamp, e
 			return false, err
 		}
 	}
-	if changed = w.out.Has(backup.Rows) || w.out.Has(backup.Schema); !changed && !evenIfEmpty {
+	if changed = w.out.Has(backup.Rows) || w.out.Has(backup.Schema) || w.skipped; !changed && !evenIfEmpty {
 		return false, nil
 	}
 	if err := w.writeSequences(ctx, until); err != nil {
@@ -117,6 +120,7 @@ func (w *ArchiveWriter) writeTransaction(ctx context.Context, tx *changelog.Tran
 			return err
 		}
 		if !w.isNeeded(tx.After, c.ID.Table()) {
+			w.skipped = true
 			continue
 		}
 		kind := byte(rowRecord)

@@ -205,6 +205,29 @@ func metric(t *testing.T, n *harness.Node, name string) (value float64) {
 	return value
 }
 
+// TestArchiveReleasesOmittedChanges writes only changes that the archive does not store. They must not pile up in the change log
+// while the archive takes the cluster for idle.
+func TestArchiveReleasesOmittedChanges(t *testing.T) {
+	testcluster.Run(t, testArchiveReleasesOmittedChanges)
+}
+
+func testArchiveReleasesOmittedChanges(t *testing.T) {
+	node := testcluster.Start(t, 1, "--backup-url", "file://"+t.TempDir(), "--backup-archive").Nodes[0]
+	conn := connect(t, node, "postgres")
+	waitFor(t, conn, "SELECT restorable_from IS NOT NULL FROM ssmr.archive", "[t]")
+	query(t, conn, "CREATE TEMPORARY TABLE scratch (n int)")
+	for _, sql := range []string{"SELECT pg_logical_emit_message(true, 'p', 'x')", "INSERT INTO scratch VALUES (1)"} {
+		for range 100 { // in virtual time
+			query(t, conn, "%s", sql)
+			time.Sleep(time.Second)
+			expect(t, conn, "SELECT lag < '20 s' FROM ssmr.change_log_consumers WHERE kind = 'archive'", "[t]")
+			if t.Failed() {
+				t.Fatalf("the archive lags during %s", sql)
+			}
+		}
+	}
+}
+
 func TestArchiveFailures(t *testing.T) { testcluster.Run(t, testArchiveFailures) }
 
 func testArchiveFailures(t *testing.T) {
