@@ -84,6 +84,13 @@ func TestInvalidKeyFiles(t *testing.T) {
 	}
 }
 
+func TestMisplacedKeyFile(t *testing.T) {
+	for _, text := range []string{"file:///backups&KEY_FILE=/key", "file:///backups/key_file=/key", "s3://bucket/prefix;KEY_FILE=/key"} {
+		_, err := ParseURL(text)
+		wantError(t, err, nil, "KEY_FILE must follow a question mark")
+	}
+}
+
 // No byte of an encrypted backup can be changed or cut off unnoticed.
 func TestEncryptedDamage(t *testing.T) {
 	dir := t.TempDir()

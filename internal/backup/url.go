@@ -66,6 +66,9 @@ func ParseURL(text string) (URL, error) {
 	default:
 		err = errors.New("it must start with file:// or s3://")
 	}
+	if err == nil && strings.Contains(strings.ToUpper(u.path), paramKeyFile+"=") { // the files would not be encrypted
+		err = fmt.Errorf("%s must follow a question mark", paramKeyFile)
+	}
 	if err != nil {
 		return URL{}, fmt.Errorf("invalid backup URL: %w", err)
 	}

@@ -40,10 +40,10 @@ func Redact(text, after string) string {
 }
 
 // MayHoldCredentials reports whether text contains the URL of an S3 bucket, the name of one of its secret parameters,
-// or any URL that is followed by an at sign, as in https://user:password@host.
+// an encryption key, or any URL that is followed by an at sign, as in https://user:password@host.
 func MayHoldCredentials(text string) bool {
 	text = strings.ToLower(text)
 	_, address, _ := strings.Cut(text, "://")
 	return strings.Contains(text, "s3://") || strings.Contains(text, "aws_secret_access_key") || strings.Contains(text, "aws_session_token") ||
-		strings.Contains(address, "@")
+		strings.Contains(text, "age-secret-key-") || strings.Contains(address, "@")
 }

@@ -12,6 +12,7 @@ func TestRedact(t *testing.T) {
 		{"CREATE PLACEMENT POLICY p PROGRAM 'x' WITH (token = 'secret', n = 1)", "", "CREATE PLACEMENT POLICY p PROGRAM '...' WITH (token = '...', n = 1)"},
 		{"BACKUP TO s3://b/x?AWS_ACCESS_KEY_ID=id&AWS_SECRET_ACCESS_KEY=secret", "password", "BACKUP TO ..."},
 		{"BACKUP TO 's3://b/x?AWS_SECRET_ACCESS_KEY=' || 'secret'", "password", "BACKUP TO '...' || '...'"},
+		{"BACKUP TO 'file:///b?KEY_FILE=AGE-SECRET-KEY-1SECRET'", "password", "BACKUP TO '...'"},
 		{"BACKUP TO 's3://b/x' WITH aws_secret_access_key = secret", "password", "BACKUP TO '...' WITH ..."},
 		{"BACKUP TO 'https://id:secret@host/b'", "password", "BACKUP TO '...'"},
 		{"RESTORE FROM 'file:///b' BACKUP 'id'", "password", "RESTORE FROM 'file:///b' BACKUP 'id'"},
