@@ -51,5 +51,12 @@ nfpms:
       preremove: configs/debian/prerm
       postremove: configs/debian/postrm
 
+# Syft lists the modules that each archive's binary contains.
+sboms:
+  - artifacts: archive
+    documents: ["{{ .ArtifactName }}.spdx.json"]
+    args: [$artifact, --output, "spdx-json=$document"]
+    env: [SYFT_CHECK_FOR_APP_UPDATE=false]
+
 checksum:
   name_template: SHA256SUMS

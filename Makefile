@@ -166,7 +166,7 @@ queries:
 	TEST_SEED=$(SEED) $(GO) test -count=1 -vet=off -timeout 15m -tags integration ./tests/sql/pgcompare -run TestRandomQueries -v -queries 4000 -agreeing 200
 
 # Targets outside the tiers.
-.PHONY: formats formats-fixture notices release tenants fuzz
+.PHONY: formats formats-fixture notices release vulnerabilities tenants fuzz
 
 # Rewrites the golden files of stored and sent formats, then records them for a new format version. See docs/formats.md.
 formats:
@@ -181,11 +181,16 @@ formats-fixture:
 notices:
 	GO='$(GO)' tests/notices/generate > THIRD_PARTY_NOTICES
 
-# Builds the archives, the Debian packages and their checksums into dist. It needs no tag, and publishes nothing.
+# Builds the archives, the Debian packages, the bills of materials and their checksums into dist. It needs no tag, and publishes nothing.
 VERSION = $(shell sed -n 's/^const release = "\(.*\)"/\1/p' server/version/version.go)
 release:
 	.ci/install goreleaser
 	. .ci/env && VERSION=$(VERSION) goreleaser release --snapshot --clean --parallelism 1 --timeout 2h
+
+# Fails if the server calls code that has a known vulnerability. VULNDB may name a copy of the database, as a file:// URL.
+VULNDB ?= https://vuln.go.dev
+vulnerabilities:
+	$(GO) run golang.org/x/vuln/cmd/govulncheck@v1.10.0 -db $(VULNDB) ./server/ssmr-server
 
 # The benchmark of multi-tenant applications in docs/reference/performance.md.
 tenants:

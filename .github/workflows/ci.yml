@@ -22,6 +22,12 @@ jobs:
       command: .ci/run
       minutes: 60
 
+  vulnerabilities:
+    uses: ./.github/workflows/stages.yml
+    with:
+      command: .ci/run vulnerabilities
+      minutes: 30
+
   full:
     if: github.event_name != 'pull_request'
     uses: ./.github/workflows/stages.yml
