@@ -1,19 +1,20 @@
 # Builds an image of ssmr-server. See docs/guides/deployment.md.
-FROM golang:1.26-bookworm AS build
+# To use a release's binary, pass its unpacked archive with --build-context build=DIRECTORY. That replaces the first stage.
+FROM docker.io/library/golang:1.26-bookworm AS build
 WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download
 COPY . .
-RUN go build -trimpath -o /usr/local/bin/ssmr-server ./server/ssmr-server
+RUN CGO_ENABLED=0 go build -trimpath -ldflags=-w -o /ssmr-server ./server/ssmr-server
 
-FROM debian:bookworm-slim
+FROM docker.io/library/debian:bookworm-slim
 # psql is for administration, curl runs health checks, and ca-certificates verifies backup destinations.
 RUN apt-get update \
  && apt-get install -y --no-install-recommends ca-certificates curl postgresql-client \
  && rm -rf /var/lib/apt/lists/* \
  && useradd --uid 10001 --user-group --home-dir /var/lib/ssmr ssmr \
  && install -d -o ssmr -g ssmr /var/lib/ssmr /etc/ssmr/certs
-COPY --from=build /usr/local/bin/ssmr-server /usr/local/bin/ssmr-server
+COPY --from=build /ssmr-server /usr/local/bin/ssmr-server
 COPY LICENSE THIRD_PARTY_NOTICES /usr/share/doc/ssmr/
 USER 10001:10001
 WORKDIR /var/lib/ssmr
