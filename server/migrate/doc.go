@@ -35,4 +35,7 @@
 //
 // The source's ordinary roles must not gain the privileges of either session. Read the source's tables only with
 // readRows or readFurthest, and change the source only with write. In the target, ssmr.confine_code runs a table's code as its owner.
+//
+// The state contains statements that both sessions execute. Triggers let only superusers write it, and loadState rejects a schema that
+// another role controls. A new table of the state must be listed in stateTables.
 package migrate

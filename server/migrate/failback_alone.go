@@ -43,6 +43,9 @@ func (m *Migration) FailBackAlone(ctx context.Context, margin uint64) error {
 	case reopening == "":
 		return failf("the cutover has not recorded how to reopen the source\nHINT: Use the statements that it has printed.")
 	}
+	if err := checkReopening(reopening, "the comment on subscription "+ownName); err != nil {
+		return err
+	}
 	if err := m.observer.Confirm(ctx, "Reopen PostgreSQL without the changes that ssmr has not sent yet? No client may write to ssmr from now on."); err != nil {
 		return err
 	}

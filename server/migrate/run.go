@@ -129,6 +129,9 @@ func (m *Migration) start(ctx context.Context) error {
 	if err := m.target.run(ctx, "BEGIN; "+stateSchema); err != nil {
 		return err
 	}
+	if err := m.target.guardState(ctx); err != nil {
+		return err
+	}
 	if err := m.createRoleObjects(ctx, roles); err != nil {
 		return err
 	}

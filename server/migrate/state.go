@@ -75,13 +75,14 @@ func (m *Migration) loadState(ctx context.Context) error {
 	var s state
 	var version int
 	var lsn int64
-	var exists, trusted bool
-	err := m.target.QueryRow(ctx, `SELECT to_regclass('ssmr_migration.state') IS NOT NULL,
-		EXISTS (SELECT FROM pg_namespace JOIN pg_roles r ON r.oid = nspowner WHERE nspname = 'ssmr_migration' AND rolsuper)`).Scan(&exists, &trusted)
-	if exists && !trusted { // the state contains statements that a superuser executes
-		return failf("the schema ssmr_migration of the target does not belong to a superuser\nHINT: Drop it.")
+	exists, guarded, err := m.target.inspectState(ctx)
+	if err == nil && exists && !guarded {
+		err = m.guardOldState(ctx)
 	}
-	if err == nil && exists {
+	if err != nil {
+		return err
+	}
+	if exists {
 		err = m.target.QueryRow(ctx, `SELECT version, source, slot, skip, phase, step, lsn, reopen_source, reopen_target, fail_back
 			FROM ssmr_migration.state`).Scan(&version, &s.source, &s.slot, &s.skip, &s.phase, &s.step, &lsn, &s.reopenSource, &s.reopenTarget, &s.failBack)
 	}
@@ -93,6 +94,10 @@ func (m *Migration) loadState(ctx context.Context) error {
 		s.skip = m.cfg.Skip
 	} else if version != stateVersion {
 		return failf("another version of ssmr-server has started this migration\nHINT: Continue with that version.")
+	}
+	if err := errors.Join(checkReopening(s.reopenSource, "ssmr_migration.state.reopen_source"),
+		checkReopening(s.reopenTarget, "ssmr_migration.state.reopen_target")); err != nil {
+		return err
 	}
 	if m.source.Conn != nil {
 		id, slot, err := identify(ctx, m.source)

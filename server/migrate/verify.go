@@ -148,7 +148,11 @@ func copySequences(ctx context.Context, from, to *database) (copied int, err err
 func (m *Migration) refreshViews(ctx context.Context, d *database, objects []object) error {
 	for _, o := range inPhase(objects, following) {
 		m.observer.Progress("refreshing materialized views", 0, 0, "")
-		if err := d.write(ctx, o.SQL); err != nil {
+		refresh := refreshStatement.FindString(o.SQL)
+		if refresh == "" {
+			return failf("the statement for %s in ssmr_migration.objects has been changed\nDETAIL: It is %q.", o.Name, o.SQL)
+		}
+		if err := d.write(ctx, refresh); err != nil {
 			return fmt.Errorf("could not refresh %s: %w", o.Name, err)
 		}
 	}
