@@ -22,7 +22,7 @@ const (
 type CutoverOptions struct {
 	// FailBack subscribes the source to the target, so that Migration.FailBack can return to it.
 	FailBack bool
-	// TrustOwners allows FailBack although the source would run the code of the tables' owners as a superuser.
+	// TrustOwners allows FailBack although the source would run the code of the tables' owners as the migration's role.
 	TrustOwners bool
 	// Publisher is the connection string with which the source reaches the target. If it is empty, it is derived from
 	// Config.Target.
@@ -50,8 +50,12 @@ func (m *Migration) Cutover(ctx context.Context, o CutoverOptions) error {
 	if err := m.checkFollowed(ctx, change); err != nil {
 		return err
 	}
+	var runAsOwner bool
 	if o.FailBack {
 		if err := m.checkMaySubscribe(ctx); err != nil {
+			return err
+		}
+		if runAsOwner, err = m.chooseApplier(ctx, o.TrustOwners); err != nil {
 			return err
 		}
 	}
@@ -70,14 +74,14 @@ func (m *Migration) Cutover(ctx context.Context, o CutoverOptions) error {
 			if err := m.publishTarget(ctx); err != nil {
 				return err
 			}
-			return m.subscribe(ctx, o.Publisher, true)
+			return m.subscribe(ctx, o.Publisher, runAsOwner, true)
 		},
 		drain: m.drainSource,
 		seal: func(ctx context.Context) error {
 			if err := m.compareSchema(ctx, objects); err != nil || !o.FailBack {
 				return err
 			}
-			return m.subscribe(ctx, o.Publisher, false)
+			return m.subscribe(ctx, o.Publisher, runAsOwner, false)
 		},
 		complete: m.completeCutover,
 	})

@@ -130,7 +130,7 @@ func (m *Migration) publishTarget(ctx context.Context) error {
 
 // subscribe creates the source's subscription and its slot. The subscription stays disabled until the source's own slot
 // is gone, so that no change can circle between the databases. A dry run only tests that the source reaches the publisher.
-func (m *Migration) subscribe(ctx context.Context, publisher string, dryRun bool) error {
+func (m *Migration) subscribe(ctx context.Context, publisher string, runAsOwner, dryRun bool) error {
 	hint := "Correct --publisher or SSMR_MIGRATE_PUBLISHER. PostgreSQL's server must reach ssmr with that connection string."
 	if publisher == "" {
 		hint = "If PostgreSQL reaches ssmr at another address, give it with --publisher."
@@ -141,8 +141,11 @@ func (m *Migration) subscribe(ctx context.Context, publisher string, dryRun bool
 			return fmt.Errorf("could not create a replication slot in the target: %w", err)
 		}
 	}
-	create := fmt.Sprintf("CREATE SUBSCRIPTION %[1]s CONNECTION %[2]s PUBLICATION %[1]s WITH (copy_data = false, enabled = false, create_slot = false, slot_name = %[3]s)",
-		ownName, sqlquote.Literal(publisher), sqlquote.Literal(m.state.slot))
+	options := "copy_data = false, enabled = false, create_slot = false, slot_name = " + sqlquote.Literal(m.state.slot)
+	if runAsOwner {
+		options += ", run_as_owner = true"
+	}
+	create := fmt.Sprintf("CREATE SUBSCRIPTION %[1]s CONNECTION %[2]s PUBLICATION %[1]s WITH (%[3]s)", ownName, sqlquote.Literal(publisher), options)
 	end := fmt.Sprintf("COMMENT ON SUBSCRIPTION %s IS %s; COMMIT", ownName, sqlquote.Literal(m.state.reopenSource)) // for FailBackAlone
 	if dryRun {
 		end = "ROLLBACK"

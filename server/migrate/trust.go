@@ -63,6 +63,56 @@ func (m *Migration) checkSubscriber(ctx context.Context) error {
 		"HINT: Add --trust-owners if you trust these roles, or omit --fail-back.", strings.Join(owners, ", "))
 }
 
+// blockedTablesQuery returns those of the tables in $1 whose changes a subscription could not apply, with the reason and the
+// remedy. From version 16, PostgreSQL applies them as the table's owner, or as the current role if $2 is true. It rejects a role that is
+// subject to row security, whatever the policies allow. A privilege that no role has is not needed.
+const blockedTablesQuery = `SELECT 'TABLE ' || nspname || '.' || relname, problem, remedy
+FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
+JOIN pg_roles r ON CASE WHEN $2 THEN rolname = current_user ELSE r.oid = relowner END,
+LATERAL (SELECT string_agg(DISTINCT privilege_type, ', ') FROM aclexplode(relacl)
+	WHERE privilege_type IN ('SELECT', 'INSERT', 'UPDATE', 'DELETE', 'TRUNCATE') AND NOT has_table_privilege(r.oid, c.oid, privilege_type)) lacks (privileges),
+LATERAL (VALUES
+	(relrowsecurity AND relforcerowsecurity AND NOT rolbypassrls, format('it forces row security on role %I', rolname),
+		format('ALTER ROLE %I BYPASSRLS', rolname)),
+	(privileges IS NOT NULL, format('role %I lacks %s on it', rolname, privileges), format('GRANT %s ON %s TO %I', privileges, c.oid::regclass, rolname))
+) checks (failed, problem, remedy)
+WHERE c.oid = ANY ($1::oid[]) AND failed AND NOT rolsuper AND current_setting('server_version_num')::int >= 160000 ORDER BY 1, 2`
+
+type blockedTable struct{ Label, Problem, Remedy string }
+
+// checkWayBack warns of the tables that would make chooseApplier fail.
+func (m *Migration) checkWayBack(ctx context.Context) (findings []finding, err error) {
+	blocked, err := queryStructs[blockedTable](ctx, m.source, blockedTablesQuery, m.tableOIDs(), false)
+	for _, t := range blocked {
+		findings = append(findings, finding{Subject: t.Label, Warning: true,
+			Problem: t.Problem + ", so PostgreSQL could not apply its changes after \"cutover --fail-back\"",
+			Advice:  fmt.Sprintf("For the way back, run \"%s\" in PostgreSQL, or add --trust-owners to the cutover.", t.Remedy)})
+	}
+	return findings, err
+}
+
+// chooseApplier reports whether the source's subscription needs run_as_owner, with which the code of all tables runs as the
+// migration's role. It fails if the subscription would stall at a table.
+func (m *Migration) chooseApplier(ctx context.Context, trustOwners bool) (runAsOwner bool, err error) {
+	blocked, err := queryStructs[blockedTable](ctx, m.source, blockedTablesQuery, m.tableOIDs(), false)
+	if err == nil && len(blocked) > 0 && trustOwners {
+		runAsOwner = true
+		blocked, err = queryStructs[blockedTable](ctx, m.source, blockedTablesQuery, m.tableOIDs(), true)
+	}
+	if err != nil || len(blocked) == 0 {
+		return runAsOwner, err
+	}
+	t := blocked[0]
+	hint := fmt.Sprintf("Run \"%s\" in PostgreSQL, or omit --fail-back.", t.Remedy)
+	if strings.HasPrefix(t.Remedy, "GRANT ") {
+		hint += " A new privilege changes the schema, so the migration must then start again."
+	}
+	if !trustOwners {
+		hint += " If you trust the owners of all tables with the privileges of the migration's role, you can add --trust-owners instead."
+	}
+	return false, failf("PostgreSQL could not apply the changes of %s after the cutover, because %s\nHINT: %s", t.Label, t.Problem, hint)
+}
+
 // after marks a stored object that is not part of the source's schema. It is created in the transaction that ends p.
 func after(p phase) phase { return "after " + p }
 

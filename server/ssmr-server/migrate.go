@@ -85,7 +85,7 @@ fails, the source is reopened. Otherwise it stays closed, and "migrate run" ends
 	}
 	var o migrate.CutoverOptions
 	cmd.Flags().BoolVar(&o.FailBack, "fail-back", false, `subscribe PostgreSQL to ssmr, so that "migrate failback" can return to it`)
-	cmd.Flags().BoolVar(&o.TrustOwners, "trust-owners", false, "allow --fail-back before PostgreSQL 16, which runs the code of the tables' owners as a superuser")
+	cmd.Flags().BoolVar(&o.TrustOwners, "trust-owners", false, "allow --fail-back even if PostgreSQL must run the code of the tables' owners as the migration's role")
 	cmd.Flags().StringVar(&o.Publisher, "publisher", "",
 		"connection `string` with which PostgreSQL reaches ssmr; the default is SSMR_MIGRATE_PUBLISHER, or else the hosts and the login of --target")
 	return withMigration(cmd, environ, migrateFlags{confirm: true, sessions: true}, func(m *migrate.Migration, ctx context.Context) error {

@@ -193,6 +193,7 @@ func TestMigrate(t *testing.T) {
 		{"state_guard", stateGuardSchema, testStateGuard},
 		{"old_state", stateGuardSchema, testOldState},
 		{"planted_state", smallSchema, testPlantedState},
+		{"forced_row_security", forcedSchema, testForcedRowSecurityIn15},
 		{"lock_out", lockOutSchema, testLockOut},
 		{"role_conflict", smallSchema, testRoleConflict},
 		{"ordinary_role", smallSchema, testOrdinaryRole},
