@@ -153,6 +153,10 @@ SELECT 'LARGE OBJECTS', 'ssmr has no large objects, and the source has ' || coun
 	'Move them to bytea columns, or leave them out with --skip ''LARGE OBJECTS''.', false
 FROM pg_largeobject_metadata HAVING count(*) > 0
 UNION ALL
+SELECT 'SCHEMA ' || nspname, 'the migration keeps its state under that name, so the schema and its contents would be left out',
+	'Rename it, or leave it out with --skip ''SCHEMA ssmr_migration''.', false
+FROM pg_namespace WHERE nspname = 'ssmr_migration'
+UNION ALL
 SELECT 'ROLE ' || rolname, CASE WHEN rolpassword LIKE 'md5%' THEN 'ssmr does not accept its MD5 password' ELSE 'only a superuser can copy its password' END,
 	format('Run "ALTER ROLE %I PASSWORD ..." in ssmr before the cutover.', rolname), true
 FROM authid WHERE rolcanlogin AND (NOT rolsuper OR current_setting('is_superuser') = 'on') AND rolpassword NOT LIKE 'SCRAM-SHA-256$%' AND rolname::text <> ALL ($2::text[])`
@@ -182,6 +186,21 @@ func (m *Migration) checkSource(ctx context.Context) ([]finding, error) {
 	return findings, err
 }
 
+// unreadableColumnQuery returns the first column of pg_class c whose text ssmr cannot convert, and the domain that is the cause.
+// ssmr calls no routines while it parses a composite value. The functions of extensions are built into ssmr.
+const unreadableColumnQuery = `WITH RECURSIVE part (column_name, type, is_field) AS (
+	SELECT attname, atttypid, false FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0 AND attgenerated = ''
+	UNION
+	SELECT column_name, inside.* FROM part JOIN pg_type t ON t.oid = type, LATERAL (
+		SELECT typbasetype, is_field WHERE typbasetype <> 0
+		UNION ALL SELECT typelem, is_field WHERE typelem <> 0
+		UNION ALL SELECT atttypid, true FROM pg_attribute WHERE attrelid = typrelid AND attnum > 0
+	) inside
+) SELECT column_name, type::regtype FROM part JOIN pg_constraint k ON contypid = type JOIN pg_depend d ON classid = k.tableoid AND objid = k.oid
+WHERE is_field AND contypid <> 0 AND refclassid IN ('pg_proc'::regclass, 'pg_operator'::regclass)
+	AND NOT EXISTS (SELECT FROM pg_depend e WHERE e.classid = d.refclassid AND e.objid = d.refobjid AND e.deptype = 'e')
+ORDER BY 1, 2 LIMIT 1`
+
 // tableChecks returns findings about the tables in $1. candidate names the smallest index that can be a table's replica identity.
 const tableChecks = `
 SELECT 'TABLE ' || nspname || '.' || relname, problem, advice, warning
@@ -190,7 +209,10 @@ FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace LEFT JOIN LATERAL (
 	WHERE indrelid = c.oid AND indisunique AND indimmediate AND indisvalid AND indpred IS NULL AND indexprs IS NULL
 		AND NOT EXISTS (SELECT FROM pg_attribute WHERE attrelid = c.oid AND attnum = ANY (indkey) AND (NOT attnotnull OR attgenerated <> ''))
 	ORDER BY indnkeyatts, 1 LIMIT 1
-) usable (candidate) ON true, LATERAL (VALUES
+) usable (candidate) ON true LEFT JOIN LATERAL (` + unreadableColumnQuery + `) unreadable (column_name, domain_name) ON true, LATERAL (VALUES
+	(column_name IS NOT NULL,
+		format('ssmr cannot read the values of column %s, because a field has the domain %s, which calls a user-defined function', quote_ident(column_name), domain_name),
+		format('Write the domain''s constraint with built-in functions, or leave the table out with --skip %L.', 'TABLE ' || nspname || '.' || relname), false),
 	(relreplident = 'n' OR relreplident <> 'f' AND NOT EXISTS (SELECT FROM pg_index i WHERE ` + isIdentityIndex + `
 			AND NOT EXISTS (SELECT FROM pg_attribute WHERE attrelid = c.oid AND attnum = ANY (indkey) AND attgenerated <> '')),
 		'it has no usable replica identity, so PostgreSQL would reject its updates and deletes',

@@ -175,3 +175,16 @@ func testIdentityAdvice(t *testing.T, p pair) {
 	contains(t, p.Run(1, "check"), "found 1 error", `"ALTER TABLE public.seen REPLICA IDENTITY USING INDEX seen_who_device_key"`,
 		"warning: TABLE public.whole: its replica identity is FULL")
 }
+
+func testDomainInComposite(t *testing.T, p pair) {
+	p.source.run(`CREATE FUNCTION positive(int) RETURNS boolean LANGUAGE plpgsql IMMUTABLE AS 'BEGIN RETURN $1 > 0; END';
+		CREATE DOMAIN amount AS int CHECK (positive(VALUE)); CREATE DOMAIN price AS amount; CREATE DOMAIN plain AS int CHECK (VALUE > 0);
+		CREATE TYPE charge AS (n amount); CREATE TYPE offer AS (prices price[]); CREATE TYPE deal AS (o offer); CREATE TYPE simple AS (n plain);
+		CREATE TABLE by_field (id int PRIMARY KEY, l charge); CREATE TABLE by_nesting (id int PRIMARY KEY, deals deal[]);
+		CREATE TABLE fine (id int PRIMARY KEY, n amount, list amount[], s simple); INSERT INTO fine VALUES (1, 1, '{1}', '(1)')`)
+	contains(t, p.Run(1, "check"), "found 2 errors", "TABLE public.by_field: ssmr cannot read the values of column l, because a field has the domain public.amount",
+		"TABLE public.by_nesting: ssmr cannot read the values of column deals")
+	run := p.follow("--skip", "by_*")
+	contains(t, p.Run(0, "cutover", "--yes"), "1 table with 1 row")
+	p.expectExit(run, 0)
+}

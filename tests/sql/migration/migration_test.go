@@ -194,6 +194,8 @@ func TestMigrate(t *testing.T) {
 		{"old_state", stateGuardSchema, testOldState},
 		{"planted_state", smallSchema, testPlantedState},
 		{"forced_row_security", forcedSchema, testForcedRowSecurityIn15},
+		{"domain_in_composite", "", testDomainInComposite},
+		{"reserved_schema", smallSchema, testReservedSchema},
 		{"lock_out", lockOutSchema, testLockOut},
 		{"role_conflict", smallSchema, testRoleConflict},
 		{"ordinary_role", smallSchema, testOrdinaryRole},

@@ -103,3 +103,9 @@ func testPlantedState(t *testing.T, p pair) {
 	p.target.run("GRANT ALL ON SCHEMA ssmr_migration TO planter; SET ROLE planter; CREATE TABLE ssmr_migration.state ()")
 	contains(t, p.Run(1, "run"), "relation state in the schema ssmr_migration of the target does not belong to a superuser")
 }
+
+func testReservedSchema(t *testing.T, p pair) {
+	p.source.run("CREATE SCHEMA ssmr_migration; CREATE TABLE ssmr_migration.kept (id int PRIMARY KEY)")
+	contains(t, p.Run(1, "check"), "error: SCHEMA ssmr_migration: ", "found 1 error")
+	contains(t, p.Run(0, "check", "--skip", "SCHEMA ssmr_migration"), "skipping SCHEMA ssmr_migration")
+}
