@@ -105,6 +105,7 @@ func TestUpgradeFromRelease(t *testing.T) {
 	t.Run("without finalization", func(t *testing.T) { upgrade(t).runWithoutFinalization() })
 	if format.Version > harness.ReleaseFormatVersion {
 		t.Run("with finalization", func(t *testing.T) { upgrade(t).run() })
+		t.Run("with an application", func(t *testing.T) { upgrade(t).runWithApplication() })
 	}
 }
 
@@ -121,8 +122,8 @@ type rollingUpgrade struct {
 }
 
 // start starts three nodes with the old binary, and the client. stopWriter may be called more than once.
-func (u *rollingUpgrade) start() (stopWriter func()) {
-	u.cluster = harness.Prepare(u, 3, harness.Hash, "--raft-groups", "2")
+func (u *rollingUpgrade) start(settings ...string) (stopWriter func()) {
+	u.cluster = harness.Prepare(u, 3, settings...)
 	nodes := slices.Clone(u.cluster.Nodes)
 	for _, n := range nodes {
 		n.UseBinary(u.oldBinary)
@@ -140,7 +141,7 @@ func (u *rollingUpgrade) start() (stopWriter func()) {
 
 // runWithoutFinalization replaces the binaries but keeps the format version, so the old binary must remain usable.
 func (u *rollingUpgrade) runWithoutFinalization() {
-	stopWriter := u.start()
+	stopWriter := u.start(harness.Hash, "--raft-groups", "2")
 	defer stopWriter()
 	n1, n2, n3 := u.cluster.Nodes[0], u.cluster.Nodes[1], u.cluster.Nodes[2]
 	oldBackup := u.backUp(n1)
@@ -184,7 +185,7 @@ func (u *rollingUpgrade) checkMixedCluster() {
 
 // run raises the format version of the cluster.
 func (u *rollingUpgrade) run() {
-	stopWriter := u.start()
+	stopWriter := u.start(harness.Hash, "--raft-groups", "2")
 	defer stopWriter()
 	n1, n2, n3 := u.cluster.Nodes[0], u.cluster.Nodes[1], u.cluster.Nodes[2]
 	u.awaitStatus(n1, "nothing to finalize")

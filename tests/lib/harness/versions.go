@@ -26,6 +26,13 @@ func BuildRelease(t Reporter) string {
 	if given := os.Getenv("SSMR_RELEASE_BINARY"); given != "" {
 		return given
 	}
+	return BuildReleasePackage(t, "server/ssmr-server")
+}
+
+// BuildReleasePackage builds a program of the last release from the Git history, and returns its path. pkg is relative to the
+// root of the module.
+func BuildReleasePackage(t Reporter, pkg string) string {
+	t.Helper()
 	root, err := moduleRoot()
 	if err != nil {
 		t.Fatal(err)
@@ -34,8 +41,9 @@ func BuildRelease(t Reporter) string {
 	runIn(t, root, "git", "archive", "--output", filepath.Join(dir, "source.tar"), releaseCommit)
 	runIn(t, dir, "tar", "-xf", "source.tar")
 	// With -trimpath, the build cache serves the next run, which has another directory.
-	runIn(t, dir, "go", "build", "-trimpath", "-o", "ssmr-server", "./server/ssmr-server")
-	return filepath.Join(dir, "ssmr-server")
+	program := filepath.Join(t.TempDir(), filepath.Base(pkg))
+	runIn(t, dir, "go", "build", "-trimpath", "-o", program, "./"+pkg)
+	return program
 }
 
 // runIn runs a command in a directory.
