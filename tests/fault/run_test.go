@@ -17,7 +17,7 @@ import (
 var duration = flag.Duration("duration", 20*time.Second, "how long each mix runs")
 
 // combinationSeeds choose combinations that together have one to six nodes, injected errors and lowered limits. "make soak"
-// runs new ones, and also automatic spreading, which adds a minute.
+// runs new ones, which may also have automatic spreading and balancing.
 var combinationSeeds = []uint64{104, 107, 111, 113}
 
 // configure returns the configuration of a run. The arguments may override the seed of the test.

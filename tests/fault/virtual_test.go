@@ -138,3 +138,9 @@ func TestBalancingUnderFailures(t *testing.T) {
 	holdVirtually(t, "-combination", "-seed", "1", "-sequence", "kill,settle",
 		"-choose", "auto-balance,others=0,nodes=4,partitions=4,raft-groups=4,clients=1,auto-percent=0,round-trip-ms=0,errors-per-mille=0")
 }
+
+// TestSpreadingThenBalancing follows a database as the defaults treat it: the server spreads its tables, and then balances the tenants.
+func TestSpreadingThenBalancing(t *testing.T) {
+	holdVirtually(t, "-combination", "-seed", "1", "-sequence", "kill,settle",
+		"-choose", "auto-spread,auto-balance,others=0,nodes=4,partitions=4,raft-groups=4,clients=1,auto-percent=100,round-trip-ms=0,errors-per-mille=0")
+}
