@@ -61,7 +61,8 @@
 //
 // Objects that do not fit into one departure continue in a follow-up batch, which is created by the log entry that
 // finishes the previous batch. Ids without an object are reported as NotFound and do not block the others. Objects
-// locked by a transaction stay at the source and are reported as Locked; the caller retries them.
+// locked by a transaction stay at the source and are reported as Locked. The caller retries them, unless
+// the copy of a large placement group has begun.
 //
 // A placement group that is too large for one step is copied by a series of batches. It stays live at its source
 // until a batch switches it over, which completes the move. A final batch discards the rows at the source, and the
