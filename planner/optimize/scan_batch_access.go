@@ -105,12 +105,11 @@ func (r *keyReplacer) access(a *plan.Access, columns []int) *plan.Access {
 	}
 	out := *a
 	out.Alternatives = slices.Clone(a.Alternatives)
-	for i := range out.Alternatives {
+	// A batch gives each row to one key. A row that an alternative finds without the key would belong to all of them.
+	allHaveKey := !slices.ContainsFunc(a.Alternatives, func(alt plan.KeyCondition) bool { return r.position(alt) < 0 })
+	for i := 0; allHaveKey && i < len(out.Alternatives); i++ {
 		alt := &out.Alternatives[i]
-		at := slices.IndexFunc(alt.Prefix, func(v plan.KeyValues) bool { return outerKey(v) == r.key && hashAlike(v.Type, r.key.Typ) })
-		if at < 0 || alt.Paired {
-			continue
-		}
+		at := r.position(*alt)
 		alt.Prefix = slices.Clone(alt.Prefix)
 		alt.Prefix[at].Exprs, alt.Prefix[at].Array = nil, r.keys
 		if columns != nil {
@@ -127,6 +126,14 @@ func (r *keyReplacer) access(a *plan.Access, columns []int) *plan.Access {
 		out.Lookup = &lookup
 	}
 	return &out
+}
+
+// position returns the column of a condition in which an array can replace the key, or -1.
+func (r *keyReplacer) position(c plan.KeyCondition) int {
+	if c.Paired {
+		return -1
+	}
+	return slices.IndexFunc(c.Prefix, func(v plan.KeyValues) bool { return outerKey(v) == r.key && hashAlike(v.Type, r.key.Typ) })
 }
 
 // limitEachKey sets plan.Scan.KeyLimit for a scan whose keys are the elements of the given arrays. It returns false if the

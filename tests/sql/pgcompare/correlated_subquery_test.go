@@ -77,23 +77,29 @@ func (g *generator) number(scope []genTable) string {
 	return g.column('i', scope)
 }
 
-// byRow returns a WHERE clause that correlates a subquery with the outer row by equality conditions.
+// byRow returns a WHERE clause that correlates a subquery with the outer row by equality conditions, some of which have an
+// alternative.
 func (g *generator) byRow(own, outer []genTable, depth int) *sqlNode {
 	var where []*sqlNode
 	for range 1 + g.IntN(2) {
-		x, y := g.column('i', own), g.number(outer)
+		x, y, kind := g.column('i', own), g.number(outer), byte('i')
 		if g.IntN(4) == 0 {
-			x, y = g.column('t', own), g.column('t', outer)
+			x, y, kind = g.column('t', own), g.column('t', outer), 't'
 			if g.IntN(2) == 0 {
 				y = fmt.Sprintf("CAST(%s AS varchar(5))", y)
 			}
 		} else if g.IntN(6) == 0 {
 			x = g.column('n', own)
 		}
+		equality := fmt.Sprintf("%s = %s", x, y)
 		if g.IntN(2) == 0 {
-			x, y = y, x
+			equality = fmt.Sprintf("%s = %s", y, x)
 		}
-		where = append(where, word("%s = %s", x, y))
+		// Some rows match every outer row. The queries on large tables omit this form, because their bound is for a fixed list.
+		if !g.large && g.IntN(5) == 0 {
+			equality = fmt.Sprintf("(%s OR %s %s %s)", equality, x, []string{"=", "=", "<", ">"}[g.IntN(4)], g.constant(kind))
+		}
+		where = append(where, word("%s", equality))
 	}
 	if g.IntN(2) == 0 {
 		where = append(where, g.condition(own, depth-1))

@@ -26,6 +26,14 @@ SELECT id, ARRAY(SELECT ARRAY[id, p.id] FROM cb_child WHERE parent = p.id ORDER 
 SELECT id, (SELECT id FROM cb_child WHERE code = p.code ORDER BY id DESC LIMIT 1) FROM cb_parent p ORDER BY id;
 SELECT id, (SELECT amount FROM cb_child WHERE amount = p.amount ORDER BY id LIMIT 1) FROM cb_parent p ORDER BY id;
 SELECT id, (SELECT id FROM cb_child WHERE grp = p.grp ORDER BY parent, id LIMIT 1) FROM cb_parent p ORDER BY id;
+-- A row that an alternative finds without the key belongs to every outer row.
+SELECT id, ARRAY(SELECT id FROM cb_child WHERE id = p.id OR id = 8 ORDER BY id) FROM cb_parent p ORDER BY id;
+SELECT id, (SELECT count(*) FROM cb_child WHERE id = p.id OR id > 397) FROM cb_parent p ORDER BY id;
+SELECT id, (SELECT count(*) FROM cb_child WHERE parent = p.id OR parent = 9) FROM cb_parent p ORDER BY id;
+SELECT id, ARRAY(SELECT no FROM cb_line WHERE parent = 3 AND (no = p.id OR no = 93) ORDER BY no) FROM cb_parent p ORDER BY id;
+SELECT id, ARRAY(SELECT no FROM cb_line WHERE parent = p.id OR parent = 3 AND no = p.id ORDER BY no) FROM cb_parent p ORDER BY id;
+SELECT id, ARRAY(SELECT no FROM cb_line WHERE parent = p.id OR (parent, no) IN ((1, 1), (2, 2)) ORDER BY no) FROM cb_parent p ORDER BY id;
+SELECT p.id, c.id FROM cb_parent p, LATERAL (SELECT id FROM cb_child WHERE id = p.id OR id = 8 ORDER BY id LIMIT 5) c ORDER BY 1, 2;
 SELECT id, ARRAY(SELECT no FROM cb_line WHERE parent = p.id AND qty > 0 ORDER BY no DESC LIMIT 2) FROM cb_parent p ORDER BY id;
 SELECT id, ARRAY(SELECT no FROM cb_line WHERE parent = p.id ORDER BY qty, no LIMIT 2) FROM cb_parent p ORDER BY id;
 SELECT id, EXISTS (SELECT FROM cb_line WHERE parent = p.id AND qty = 1), EXISTS (SELECT FROM cb_child WHERE parent = p.id AND at < 9) FROM cb_parent p WHERE id > 54 OR id < 6 ORDER BY id;
