@@ -100,6 +100,18 @@ func (j *joinPlanner) tryLookUpJoins(kind plan.JoinKind, left *subplan, n joinNo
 	return found, err
 }
 
+// isWorthCaching reports whether the right side of a lateral join is one subquery whose rows depend only on its parameters. A
+// set-returning function is cheaper to call again.
+func (j *joinPlanner) isWorthCaching(right *subplan) bool {
+	l := j.leaves[right.relations.first()]
+	switch l.rel.(type) {
+	case *logical.Subquery, *logical.SetOperation:
+		return right.relations.subsetOf(l.self) && right.stage.Width() > 0 && j.planner.relationRepeatable(l.rel) &&
+			!slices.ContainsFunc(l.conds, func(c condition) bool { return j.planner.exprMayChange(c.Expr) })
+	}
+	return false
+}
+
 func (j *joinPlanner) joinSubplans(kind plan.JoinKind, left, right *subplan, on []condition) (*subplan, error) {
 	params, bind, err := left.bindLateralParams(right)
 	if err != nil {
@@ -114,7 +126,8 @@ func (j *joinPlanner) joinSubplans(kind plan.JoinKind, left, right *subplan, on 
 		if err != nil {
 			return nil, err
 		}
-		both.stage = j.planner.registerApply(&plan.Apply{Kind: kind, Left: left.stage, Right: right.stage, Bind: bind, Cond: cond}, params)
+		apply := &plan.Apply{Kind: kind, Left: left.stage, Right: right.stage, Bind: bind, Cond: cond, Deterministic: j.isWorthCaching(right)}
+		both.stage = j.planner.registerApply(apply, params)
 	} else {
 		join, err := j.uncorrelatedJoin(kind, left, right, both, on)
 		if err != nil {

@@ -114,6 +114,9 @@ type Apply struct {
 	// equal parts, one for each row. The parameters of unused parts are NULL. Right returns the rows that match any of
 	// the left rows, and Cond tells them apart.
 	BatchRows int
+	// Deterministic means that the same values of Bind always produce the same rows of Right, so they may be cached. Right then has
+	// at least one column, and BatchRows is not set.
+	Deterministic bool
 	// Fallback, if not nil, takes over once there have been so many left rows that a full scan is cheaper, or if a value
 	// of Bind cannot be computed. Its stage is a *Join, which reads the remaining left rows in place of its own Left.
 	Fallback *FullScanFallback

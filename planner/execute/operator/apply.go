@@ -24,7 +24,16 @@ type lateralMatcher struct {
 	runs     int64 // left rows so far
 	fallback fallbackCheck
 	batch    *applyBatch // nil unless the plan has BatchRows
+
+	// cache has the right rows for earlier parameters, one after another. It is used only if the plan is Deterministic.
+	cache resultCache
+	// collected has the current right rows so far, for the cache. It is nil if they will not be cached.
+	collected      []datum.Datum
+	collectedBytes int64
 }
+
+// maxCachedLateralBytes limits the right rows of one left row that are cached.
+const maxCachedLateralBytes = 16 << 10
 
 func (r *Runtime) openApply(s *plan.Apply) (Rows, error) {
 	left, err := r.Open(s.Left)
@@ -114,7 +123,7 @@ func (a *lateralMatcher) bindError(value expr.Expr, err error) error {
 }
 
 func (a *lateralMatcher) begin(ctx context.Context, left []datum.Datum) error {
-	a.close()
+	a.closeRight()
 	if err := a.checkFallback(ctx); err != nil {
 		return err
 	}
@@ -149,10 +158,42 @@ func (a *lateralMatcher) openRight(ctx context.Context, left ...[]datum.Datum) e
 		}
 	}
 	a.run.releaseValuesTo(made)
+	if a.plan.Deterministic && a.useCache(params) {
+		return nil
+	}
 	a.params = params
 	defer a.run.useParams(a.run.useParams(params))
 	a.right, err = a.run.Open(a.plan.Right)
 	return err
+}
+
+// useCache reports whether the cache has supplied the right rows. If it has not, next may collect them.
+func (a *lateralMatcher) useCache(params []datum.Datum) bool {
+	args := make([]datum.Datum, len(a.plan.Bind))
+	for i, b := range a.plan.Bind {
+		args[i] = params[b.Param]
+	}
+	values, known := a.cache.find(args)
+	if known {
+		a.right = &BufferedRows{Rows: slices.Collect(slices.Chunk(values, a.plan.Right.Width()))}
+	} else if a.cache.wantsResult() && a.memory.held.TrySpillable(maxCachedLateralBytes) {
+		a.collected, a.collectedBytes = []datum.Datum{}, 0
+	}
+	return known
+}
+
+// collect notes a result of the right side's Next.
+func (a *lateralMatcher) collect(row []datum.Datum, ok bool) {
+	if !ok {
+		a.cache.add(a.run, a.collected...)
+		a.collected = nil
+		return
+	}
+	if a.collectedBytes += RowBytes(row); a.collectedBytes > maxCachedLateralBytes {
+		a.collected = nil
+		return
+	}
+	a.collected = append(a.collected, row[:a.plan.Right.Width()]...)
 }
 
 func (a *lateralMatcher) next(ctx context.Context) ([]datum.Datum, bool, error) {
@@ -164,16 +205,25 @@ func (a *lateralMatcher) next(ctx context.Context) ([]datum.Datum, bool, error) 
 	if ok && a.batch != nil {
 		a.batch.found++
 	}
+	if a.collected != nil && err == nil {
+		a.collect(row, ok)
+	}
 	return row, ok, err
 }
 
-func (a *lateralMatcher) close() {
+func (a *lateralMatcher) closeRight() {
 	if a.right != nil {
 		a.right.Close()
 		a.right = nil
 	}
-	a.params = nil
+	a.params, a.collected = nil, nil
 	a.memory.Release()
+}
+
+// close implements joinMatcher.
+func (a *lateralMatcher) close() {
+	a.closeRight()
+	a.cache.release()
 }
 
 // useParams sets the parameters that expressions see and returns the previous ones.

@@ -81,8 +81,8 @@ func (b *applyBatch) fill(ctx context.Context, size int) error {
 		return nil
 	}
 	a := b.matcher
-	a.close()
-	defer a.close()
+	a.closeRight()
+	defer a.closeRight()
 	if err := a.openRight(ctx, b.rows...); errors.Is(err, errUseFallback) { // the error recurs when that row is looked up alone
 		return nil
 	} else if err != nil {

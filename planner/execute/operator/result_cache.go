@@ -2,15 +2,14 @@ package operator
 
 import (
 	"github.com/ssmr/ssmr/internal/sql/datum"
-	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// subqueryCache memoizes the results of a correlated subquery by its arguments, since many outer rows often share
-// few distinct values. The zero value is an empty cache.
-type subqueryCache struct {
+// resultCache memoizes the results of a deterministic correlated subquery or LATERAL item by its arguments, since many outer rows
+// often share few distinct values. A result is a list of values. The zero value is an empty cache.
+type resultCache struct {
 	memory  Memory
-	results map[string]datum.Datum // keyed by the arguments, encoded as a tuple
-	key     []byte                 // key of the last lookup; empty if it must not be cached
+	results map[string][]datum.Datum // keyed by the arguments, encoded as a tuple
+	key     []byte                   // key of the last lookup; empty if it must not be cached
 	lookups int
 	hits    int
 }
@@ -28,20 +27,17 @@ const maxCacheKeyBytes = 4 << 10
 
 // find returns the cached result for args. Arguments are compared by their encoding, because equal values such as
 // 1.0 and 1 may produce different results.
-func (a *subqueryCache) find(s *plan.Subquery, args []datum.Datum) (datum.Datum, bool) {
-	if a.key = a.key[:0]; !s.Deterministic || a.lookups >= cacheTrialLookups && a.hits < a.lookups/maxLookupsPerHit {
-		if a.results != nil {
-			a.memory.Release()
-			a.results = nil
-		}
-		return datum.Datum{}, false
+func (a *resultCache) find(args []datum.Datum) ([]datum.Datum, bool) {
+	if a.key = a.key[:0]; a.lookups >= cacheTrialLookups && a.hits < a.lookups/maxLookupsPerHit {
+		a.release()
+		return nil, false
 	}
 	size := int64(0)
 	for i := range args {
 		size += args[i].MinOutputBytes()
 	}
 	if size > maxCacheKeyBytes {
-		return datum.Datum{}, false
+		return nil, false
 	}
 	a.key = datum.AppendTuple(a.key, args)
 	a.lookups++
@@ -52,23 +48,39 @@ func (a *subqueryCache) find(s *plan.Subquery, args []datum.Datum) (datum.Datum,
 	return value, known
 }
 
-// add caches value under the key from the last call of find. If the entry does not fit, add empties the cache
+// wantsResult reports whether the last call of find has left a key for add.
+func (a *resultCache) wantsResult() bool { return len(a.key) > 0 }
+
+// add caches a copy of values under the key from the last call of find. If the entry does not fit, add empties the cache
 // instead.
-func (a *subqueryCache) add(r *Runtime, value datum.Datum) {
-	if len(a.key) == 0 {
+func (a *resultCache) add(r *Runtime, values ...datum.Datum) {
+	if !a.wantsResult() {
 		return
 	}
 	if a.results == nil {
-		a.results, a.memory = map[string]datum.Datum{}, r.Memory("The subquery")
+		a.results, a.memory = map[string][]datum.Datum{}, r.Memory("The subquery")
 	}
-	size := int64(len(a.key)) + value.MemoryBytes() + cacheEntryBytes
+	size := int64(len(a.key)) + RowBytes(values) + cacheEntryBytes
 	if a.memory.used+size > a.memory.limit || !a.memory.held.TrySpillable(size) {
 		a.memory.Release()
 		clear(a.results)
 		return
 	}
 	a.memory.count(size)
-	if own, err := value.Clone(r.Env); err == nil {
-		a.results[string(a.key)] = own
+	own := make([]datum.Datum, len(values))
+	for i := range values {
+		var err error
+		if own[i], err = values[i].Clone(r.Env); err != nil {
+			return
+		}
+	}
+	a.results[string(a.key)] = own
+}
+
+// release empties the cache.
+func (a *resultCache) release() {
+	if a.results != nil {
+		a.memory.Release()
+		a.results = nil
 	}
 }

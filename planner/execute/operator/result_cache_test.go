@@ -58,8 +58,8 @@ func TestSubqueryCache(t *testing.T) {
 // TestLargeArgumentsAreNotCached checks that the cache does not retain a copy of a large argument. A plan may have
 // thousands of subqueries, each with its own cache.
 func TestLargeArgumentsAreNotCached(t *testing.T) {
-	var a subqueryCache
-	a.find(&plan.Subquery{Deterministic: true}, []datum.Datum{datum.NewText(strings.Repeat("x", 2*maxCacheKeyBytes))})
+	var a resultCache
+	a.find([]datum.Datum{datum.NewText(strings.Repeat("x", 2*maxCacheKeyBytes))})
 	if cap(a.key) > maxCacheKeyBytes {
 		t.Errorf("the key takes %d bytes", cap(a.key))
 	}

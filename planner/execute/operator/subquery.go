@@ -14,8 +14,8 @@ import (
 
 // subqueryState is the state of one subquery during an execution.
 type subqueryState struct {
-	cache  subqueryCache // used only if the subquery is correlated
-	last   []byte        // encoded arguments for value, if the plan has KeepsLast
+	cache  resultCache // used only if the subquery is correlated
+	last   []byte      // encoded arguments for value, if the plan has KeepsLast
 	known  bool
 	value  datum.Datum   // result of a scalar, EXISTS or ARRAY subquery
 	set    *subquerySet  // rows of an ANY or ALL subquery
@@ -30,8 +30,10 @@ func (r *Runtime) Subquery(x *expr.Subquery, args []datum.Datum) (datum.Datum, e
 	s := &r.Plan.Subqueries[x.Number]
 	q := &r.subqueries[x.Number]
 	if s.Outer > 0 {
-		if value, known := q.cache.find(s, args); known {
-			return value, nil
+		if s.Deterministic {
+			if result, known := q.cache.find(args); known {
+				return result[0], nil
+			}
 		}
 		var last []byte
 		if s.KeepsLast {

@@ -95,6 +95,17 @@ func TestCorrelatedScansAreBatched(t *testing.T) {
 	})
 }
 
+// The outer rows have two distinct values, and no index serves the condition.
+func TestLateralRowsAreCached(t *testing.T) {
+	forEachForum(t, func(s session, _ int) {
+		const forums = " FROM (SELECT id % 2 AS odd FROM forum OFFSET 0) f, LATERAL "
+		const repeated = "SELECT sum(n)" + forums + "(SELECT count(*) AS n FROM topic WHERE at % 2 = f.odd OR id < 0) t"
+		s.want(repeated, "82000")
+		s.wantAtMost(repeated, "Rows Scanned", 41+2*4000)
+		s.want("SELECT count(DISTINCT r)"+forums+"(SELECT random() + f.odd AS r FROM topic LIMIT 1) t", "41")
+	})
+}
+
 func TestBatchedScansSeeOwnWrites(t *testing.T) {
 	forEachForum(t, func(s session, _ int) {
 		for _, level := range []string{"READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"} {

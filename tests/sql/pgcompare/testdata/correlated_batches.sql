@@ -71,5 +71,10 @@ SELECT id FROM cb_parent p WHERE EXISTS (SELECT FROM cb_child c LEFT JOIN cb_lin
 SELECT id FROM cb_parent p WHERE EXISTS (SELECT FROM (SELECT * FROM cb_child ORDER BY id LIMIT 5) c WHERE parent = p.id) ORDER BY id;
 SELECT id FROM cb_parent p WHERE grp IN (SELECT n FROM (SELECT parent, count(*) % 3 AS n FROM cb_child GROUP BY 1) c WHERE parent = p.id) ORDER BY id;
 SELECT p.id, v.* FROM cb_parent p LEFT JOIN LATERAL (SELECT id, qty FROM cb_view WHERE parent = p.id AND id < 20) v ON true ORDER BY 1, 2;
+-- The rows of a LATERAL item are cached for repeated parameters, unless they are many.
+SELECT p.id, c.* FROM cb_parent p LEFT JOIN LATERAL (SELECT note, at FROM cb_child WHERE at / 4 = p.grp - 1 ORDER BY note LIMIT 3) c ON c.at < p.id ORDER BY 1, 2;
+SELECT p.id, count(c.note) FROM cb_parent p, LATERAL (SELECT note FROM cb_child WHERE id > p.grp ORDER BY id OFFSET 1) c GROUP BY 1 ORDER BY 1;
+SELECT p.id, c.t FROM (VALUES (1, 1.0), (2, 1.00), (3, 1.0)) p (id, n), LATERAL (SELECT max(p.n::text || note) AS t FROM cb_child) c ORDER BY 1;
+SELECT id, (SELECT sum(c.n) FROM cb_line l, LATERAL (SELECT count(*) AS n FROM cb_child WHERE at % 4 = l.qty OR at < p.id) c WHERE l.parent < 3) FROM cb_parent p ORDER BY id;
 DROP VIEW cb_view;
 DROP TABLE cb_parent, cb_child, cb_line;
