@@ -66,8 +66,8 @@ func testUntrustedCode(t *testing.T, p pair) {
 	for _, place := range []string{"index", "default", "check", "generated", "domain", "field", "view"} {
 		contains(t, out, "error: UNTRUSTED CODE in public.by_"+place)
 	}
-	contains(t, out, "found 7 errors")
-	run := p.follow("--skip", "UNTRUSTED CODE *")
+	contains(t, out, "error: TABLE public.by_field: ssmr cannot read the values", "found 8 errors")
+	run := p.follow("--skip", "UNTRUSTED CODE *", "--skip", "TABLE public.by_field")
 	p.Run(0, "cutover", "--yes")
 	p.expectExit(run, 0)
 }
