@@ -110,6 +110,9 @@ func newInCommon(ctx context.Context, left Expr, list []Expr, t datum.Type, not 
 		return nil, err
 	}
 	want := args[1].Type()
+	if t.Mod < 0 { // the first item's precision must not round the others
+		want = base(want)
+	}
 	for i := range list {
 		if err := ctx.Err(); err != nil {
 			return nil, err

@@ -86,3 +86,7 @@ SELECT to_number('-1.2', '9.9S'), to_number('-12.5', '99D9S'), to_number('+1.5-'
 SELECT (1 + 1e-20) ^ 1e20, (1 - 1e-20) ^ 1e21, (1 + 1e-15) ^ 1e17, (1 + 1e-9) ^ 1e11, (-1 - 1e-30) ^ (1e30 + 1), (1 + 1e-20) ^ 2.7;
 SELECT round((1 + 1e-400) ^ 1e400, 20), 1.000 ^ 1e400, (1 - 1e-20) ^ 1e30 = 0;
 SELECT (1 + 1e-20) ^ 1e30;
+
+-- The precision of one item of an IN list does not apply to the others.
+SELECT x IN (p, x), x NOT IN (p, x), x IN (p, 5), 1e20 IN (p, 5), x = ANY (ARRAY[p, x]), d IN (d0, d), d IN (d0, '2021-01-01'), t IN (s, t)
+FROM (SELECT 1.0::numeric(8, 1), 1.04, '2020-01-01'::timestamp(0), '2020-01-01 00:00:00.4'::timestamp, 'abc'::varchar(3), 'abcdef'::varchar OFFSET 0) v (p, x, d0, d, s, t);
