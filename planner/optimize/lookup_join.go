@@ -205,6 +205,7 @@ func lookupWithArrays(l *plan.IndexLookup, keys []lookUpKey, arrays []*expr.Para
 	if l.Keys == nil {
 		return l
 	}
+	l.Keys.Optional = nil // these refer to the placeholders too
 	for i := range l.Keys.Alternatives {
 		prefix, replaced := slices.Clone(l.Keys.Alternatives[i].Prefix), false
 		for n, v := range prefix {

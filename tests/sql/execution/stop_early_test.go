@@ -106,6 +106,21 @@ func TestLateralRowsAreCached(t *testing.T) {
 	})
 }
 
+// The search for the parents has a condition that applies only for some parameters, and which repeats the batch's key.
+func TestBatchOfFollowingTable(t *testing.T) { testcluster.Run(t, testBatchOfFollowingTable) }
+
+func testBatchOfFollowingTable(t *testing.T) {
+	s := startNode(t)
+	s.exec(`CREATE TABLE shelf (room int, no int, PRIMARY KEY (room, no)) WITH ('placement.group' = 'room');
+		CREATE TABLE label (room int, no int, PRIMARY KEY (room, no), CONSTRAINT on_shelf FOREIGN KEY (room, no) REFERENCES shelf)
+			WITH ('placement.follow' = 'on_shelf');
+		CREATE TABLE search (room int PRIMARY KEY, any_shelf bool)`)
+	s.exec(`INSERT INTO shelf SELECT room, no FROM generate_series(1, 200) room, generate_series(1, 9) no; INSERT INTO label TABLE shelf;
+		INSERT INTO search VALUES (1, false), (2, true)`)
+	s.want(`SELECT (SELECT sum((SELECT count(*) FROM label WHERE room = shelf.no AND (no = 4 OR any_shelf))) FROM shelf WHERE room = search.room)
+		FROM search ORDER BY room`, "9,81")
+}
+
 func TestBatchedScansSeeOwnWrites(t *testing.T) {
 	forEachForum(t, func(s session, _ int) {
 		for _, level := range []string{"READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"} {
