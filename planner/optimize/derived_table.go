@@ -89,7 +89,8 @@ func isVolatileQuery(q *logical.Select) bool {
 	if w, ok := q.From.(*logical.Windows); ok && isVolatileQuery(w.Query) {
 		return true
 	}
-	return q.AnyExpr(changes) || slices.ContainsFunc(q.Output, func(c logical.Column) bool { return changes(c.Expr) })
+	return q.AnyExpr(changes) || slices.ContainsFunc(q.Output, func(c logical.Column) bool { return changes(c.Expr) }) ||
+		slices.ContainsFunc(limitExprs(q), changes) || slices.ContainsFunc(q.Aggregates, (*expr.Aggregate).CallsVolatile)
 }
 
 // planCTEReference plans a reference to a WITH query.

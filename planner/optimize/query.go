@@ -16,6 +16,9 @@ func (p *Planner) Query(q *logical.Select) (plan.Stage, error) {
 	if err := p.countNodes(q.Size()); err != nil {
 		return nil, err
 	}
+	if slices.ContainsFunc(limitExprs(q), p.exprMayChange) {
+		return p.planWithVolatileLimit(q)
+	}
 	q, err := p.moveHavingToWhere(p.withFilterAsWhere(q))
 	if err == nil {
 		q, err = p.chooseSortKeys(q)
@@ -91,6 +94,26 @@ func (p *Planner) Query(q *logical.Select) (plan.Stage, error) {
 		}
 	}
 	return j.planJoins(tree, q)
+}
+
+// planWithVolatileLimit computes LIMIT and OFFSET once, into parameters. Several stages evaluate them, and must agree.
+func (p *Planner) planWithVolatileLimit(q *logical.Select) (plan.Stage, error) {
+	own, limit := *q, *q.Limit
+	own.Limit = &limit
+	apply := &plan.Apply{Kind: plan.InnerJoin, Left: &plan.Values{Rows: [][]expr.Expr{nil}}}
+	var params []*expr.Param
+	for _, x := range []*expr.Expr{&limit.Offset, &limit.Count} {
+		if *x != nil && p.exprMayChange(*x) {
+			param := p.NewOuterParam((*x).Type())
+			params, apply.Bind = append(params, param), append(apply.Bind, plan.ParamBinding{Value: *x})
+			*x = param
+		}
+	}
+	var err error
+	if apply.Right, err = p.Query(&own); err != nil {
+		return nil, err
+	}
+	return p.registerApply(apply, params), nil
 }
 
 // planJoinQuery creates the stages of a query over a join tree whose tables are read separately.

@@ -14,9 +14,20 @@ func (p *Planner) Repeatable(q *logical.Select) bool {
 	if q.AnyExpr(p.exprMayChange) || q.Having != nil && p.exprMayChange(q.Having) {
 		return false
 	}
+	if slices.ContainsFunc(limitExprs(q), p.exprMayChange) || slices.ContainsFunc(q.Aggregates, (*expr.Aggregate).CallsVolatile) {
+		return false
+	}
 	return p.relationRepeatable(q.From) &&
 		!slices.ContainsFunc(q.Output, func(c logical.Column) bool { return p.exprMayChange(c.Expr) }) &&
 		!slices.ContainsFunc(q.Order, func(k logical.SortKey) bool { return k.Expr != nil && p.exprMayChange(k.Expr) })
+}
+
+// limitExprs returns the expressions of LIMIT and OFFSET that q has.
+func limitExprs(q *logical.Select) []expr.Expr {
+	if q.Limit == nil {
+		return nil
+	}
+	return slices.DeleteFunc([]expr.Expr{q.Limit.Offset, q.Limit.Count}, func(x expr.Expr) bool { return x == nil })
 }
 
 // DependsOnRowOrder reports whether the result of a repeatable query may depend on the order in which partitions

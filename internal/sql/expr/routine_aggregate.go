@@ -35,6 +35,12 @@ func NewUserAggregate(def *UserAggregate, args []Expr, filter Expr, distinct boo
 // IsUserDefined reports whether a calls a user-defined aggregate.
 func (a *Aggregate) IsUserDefined() bool { return a.Fn.user != nil }
 
+// CallsVolatile reports whether a is a user-defined aggregate with a volatile transition or final function.
+func (a *Aggregate) CallsVolatile() bool {
+	u := a.Fn.user
+	return u != nil && (VolatilityOf(u.Step) == Volatile || VolatilityOf(u.Final) == Volatile)
+}
+
 // userAccumulator computes a UserAggregate.
 type userAccumulator struct {
 	env     *Env

@@ -71,6 +71,20 @@ SELECT id FROM cb_parent p WHERE EXISTS (SELECT FROM cb_child c LEFT JOIN cb_lin
 SELECT id FROM cb_parent p WHERE EXISTS (SELECT FROM (SELECT * FROM cb_child ORDER BY id LIMIT 5) c WHERE parent = p.id) ORDER BY id;
 SELECT id FROM cb_parent p WHERE grp IN (SELECT n FROM (SELECT parent, count(*) % 3 AS n FROM cb_child GROUP BY 1) c WHERE parent = p.id) ORDER BY id;
 SELECT p.id, v.* FROM cb_parent p LEFT JOIN LATERAL (SELECT id, qty FROM cb_view WHERE parent = p.id AND id < 20) v ON true ORDER BY 1, 2;
+-- A condition that applies only for some parameters repeats the key.
+SELECT id, (SELECT sum((SELECT count(*) FROM cb_child WHERE parent = l.no AND (at = 7 OR p.id = 3))) FROM cb_line l WHERE l.parent = p.id) FROM cb_parent p ORDER BY id;
+SELECT id, (SELECT count(*) FROM cb_line l JOIN cb_child c ON c.id = l.no AND c.grp = l.qty AND (c.parent = 9 OR p.id = 3) WHERE l.parent = p.id) FROM cb_parent p ORDER BY id;
+-- A volatile LIMIT or OFFSET is evaluated once each time that its query runs.
+CREATE SEQUENCE cb_counter;
+SELECT id FROM cb_child ORDER BY id LIMIT nextval('cb_counter') OFFSET nextval('cb_counter');
+SELECT id FROM cb_child ORDER BY at, id LIMIT 1 OFFSET nextval('cb_counter') FOR UPDATE;
+SELECT sum((SELECT id FROM cb_child WHERE grp = p.id % 2 ORDER BY id LIMIT 1 OFFSET nextval('cb_counter') % 10)) FROM (SELECT id FROM cb_parent ORDER BY id) p;
+SELECT currval('cb_counter');
+CREATE FUNCTION cb_step(bigint, int) RETURNS bigint LANGUAGE plpgsql AS $$ BEGIN RETURN nextval('cb_counter'); END $$;
+CREATE AGGREGATE cb_last(int) (SFUNC = cb_step, STYPE = bigint);
+SELECT count(DISTINCT (SELECT cb_last(id) FROM cb_child WHERE id = p.grp)) FROM cb_parent p WHERE grp = 1;
+DROP FUNCTION cb_step CASCADE;
+DROP SEQUENCE cb_counter;
 -- The rows of a LATERAL item are cached for repeated parameters, unless they are many.
 SELECT p.id, c.* FROM cb_parent p LEFT JOIN LATERAL (SELECT note, at FROM cb_child WHERE at / 4 = p.grp - 1 ORDER BY note LIMIT 3) c ON c.at < p.id ORDER BY 1, 2;
 SELECT p.id, count(c.note) FROM cb_parent p, LATERAL (SELECT note FROM cb_child WHERE id > p.grp ORDER BY id OFFSET 1) c GROUP BY 1 ORDER BY 1;
