@@ -20,6 +20,9 @@ import (
 	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
+// diskWarning matches a line that depends on the machine that runs the test.
+var diskWarning = regexp.MustCompile(`(?m)^.*level=WARN msg="disk is almost full.*\n`)
+
 // wantStartFailure runs a server that must fail to start. It expects exit code 1, no output on stdout, and a
 // single line on stderr that contains want.
 func wantStartFailure(t *testing.T, want string, args ...string) {
@@ -31,7 +34,7 @@ func wantStartFailure(t *testing.T, want string, args ...string) {
 	var stdout, stderr bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
 	_ = cmd.Run()
-	text := strings.TrimSuffix(stderr.String(), "\n")
+	text := strings.TrimSuffix(diskWarning.ReplaceAllString(stderr.String(), ""), "\n")
 	if code := cmd.ProcessState.ExitCode(); code != 1 || stdout.Len() > 0 || strings.Contains(text, "\n") || !strings.Contains(text, want) {
 		t.Errorf("%v: exit code %d, stdout %q, stderr %q, want 1 and one line with %q", args, code, &stdout, text, want)
 	}
