@@ -9,11 +9,14 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// autoSpreading is the first step of a combination with the switch auto-spread.
-var autoSpreading = failure{name: "auto-spread", inject: autoSpread}
+// autoSpreading returns the first step of a combination with the switch auto-spread.
+func (r *testRun) autoSpreading() failure {
+	return failure{name: "auto-spread", inject: func(s *injector) { autoSpread(s, &r.cfg.combination.awaitsSpreading) }}
+}
 
 // autoSpread lowers the thresholds until the server has spread the tables of orchardTraffic, and injects a failure into its job.
-func autoSpread(s *injector) {
+func autoSpread(s *injector, awaitsJob *atomic.Bool) {
+	defer awaitsJob.Store(false)
 	if !s.settle() {
 		return
 	}
@@ -26,8 +29,10 @@ func autoSpread(s *injector) {
 			if c.execUntilDone(query, &found); found == nil {
 				var progress string // a job that advances has not stalled
 				c.execUntilDone("SELECT coalesce(max(concat_ws(' ', phase, done)), 'none') FROM ssmr.jobs WHERE job = 'AUTO SPREAD'", &progress)
+				awaitsJob.Store(progress == "none")
 				return "the server has not spread table apple; its job: " + progress
 			}
+			awaitsJob.Store(false)
 			s.announce("AUTO SPREAD: %s", *found)
 			return ""
 		})

@@ -7,6 +7,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/testhooks/inject"
@@ -39,6 +40,9 @@ type combination struct {
 	subscribes bool
 	// autoSpread makes the server spread tables before the sequence begins.
 	autoSpread bool
+	// awaitsSpreading is true while the run waits for that job to start. The server starts none in a database that has an online
+	// rewrite, so rewriteTraffic must pause.
+	awaitsSpreading atomic.Bool
 	// autoBalance makes the server move busy tenants after that.
 	autoBalance bool
 }
@@ -86,6 +90,7 @@ func (cfg *config) drawCluster(c *choices) {
 	cfg.groups = min(c.number("raft-groups", 0, 0, 1, 1, 2, 4), cfg.partitions) // 0 is the server's default
 	cfg.roundTrip = time.Duration(c.number("round-trip-ms", 0, 0, 0, 0, 2, 5, 20)) * time.Millisecond
 	cfg.combination.autoSpread = c.enabled("auto-spread", when(cfg.nodes > replicationFactor && cfg.partitions > 1, 0.3))
+	cfg.combination.awaitsSpreading.Store(cfg.combination.autoSpread)
 	cfg.combination.autoBalance = c.enabled("auto-balance", when(cfg.nodes > replicationFactor && cfg.oldProgram == "", 0.2))
 	if cfg.combination.autoPercent = c.number("auto-percent", 0, 0, 50, 100, 100); cfg.hasAutoTables() || cfg.combination.autoSpread {
 		cfg.settings = append(cfg.settings, "--default-placement", "auto")
@@ -118,7 +123,7 @@ func (cfg *config) drawTraffic(c *choices) {
 		}
 	}
 	if c.enabled("online-rewrites", 0.3) {
-		cfg.traffic = append(cfg.traffic, trafficKind{name: "rewrites", make: func() traffic { return new(rewriteTraffic) }})
+		cfg.traffic = append(cfg.traffic, trafficKind{name: "rewrites", make: func() traffic { return &rewriteTraffic{postponed: &cfg.combination.awaitsSpreading} }})
 	}
 	if cfg.combination.autoSpread || cfg.combination.autoBalance {
 		cfg.traffic = append(cfg.traffic, trafficKind{name: "orchards", make: func() traffic { return new(orchardTraffic) }})

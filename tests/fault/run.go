@@ -283,7 +283,7 @@ func (r *testRun) driveCombination(stop context.Context, running *sync.WaitGroup
 		}
 	}
 	if r.cfg.combination.autoSpread { // comes first, because frequent injected errors can restart a job forever
-		r.injector.perform(autoSpreading)
+		r.injector.perform(r.autoSpreading())
 	}
 	if r.cfg.combination.autoBalance {
 		r.injector.perform(r.autoBalancing())

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -22,6 +23,8 @@ const (
 type rewriteTraffic struct {
 	changing sync.Mutex // is held during a change, and guards next
 	next     time.Time  // the earliest start of the next change
+	// postponed is true while no change may start.
+	postponed *atomic.Bool
 }
 
 const rewriteDefinitions = `
@@ -88,7 +91,7 @@ func (t *rewriteTraffic) changePlacement(c *client) {
 		return
 	}
 	defer t.changing.Unlock()
-	if time.Now().Before(t.next) {
+	if time.Now().Before(t.next) || t.postponed.Load() {
 		return
 	}
 	defer func(timeout time.Duration) { c.timeout, t.next = timeout, time.Now().Add(2*time.Second) }(c.timeout)
