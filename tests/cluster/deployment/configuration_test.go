@@ -97,7 +97,7 @@ func TestNoClientIsTrusted(t *testing.T) {
 }
 
 func TestImageHasTheModulesGoVersion(t *testing.T) {
-	image, module := find(t, readFile(t, "Dockerfile"), `^FROM golang:([\d.]+)`), find(t, readFile(t, "go.mod"), `^go (\d+\.\d+)`)
+	image, module := find(t, readFile(t, "Dockerfile"), `^FROM docker\.io/library/golang:([\d.]+)`), find(t, readFile(t, "go.mod"), `^go (\d+\.\d+)`)
 	if image != module {
 		t.Errorf("the Dockerfile uses Go %s, but go.mod asks for %s", image, module)
 	}
