@@ -68,7 +68,7 @@ type ExprBinder struct {
 	variables     []plan.Variable // see plan.Plan.Variables
 	targetUses    int             // the number of references to the variable RoutineScope.SuffixOf
 
-	changesSequences, changesSettings bool // see noteStateChanges
+	changesSequences bool // see noteStateChanges
 
 	format     datum.Format // the session's settings for parsing literals
 	rowTypes   rowTypeRegistry

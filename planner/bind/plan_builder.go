@@ -23,6 +23,7 @@ type planBuilder struct {
 	optimizer      optimize.Planner
 	folder         expr.ConstantFolder
 	pendingQueries []pendingQuery
+	writePrograms  []*plan.PushdownExpr // the elements of optimizer.Programs that do not belong to a scan
 	// clientParams is the number of parameters that the client supplies. Hidden parameters are numbered after them.
 	clientParams     int
 	hiddenParams     []plan.HiddenParam
@@ -40,8 +41,9 @@ func (b *planBuilder) deferPlanning(stage *plan.Stage, q *logical.Select) {
 	b.pendingQueries = append(b.pendingQueries, pendingQuery{q, stage})
 }
 
-// registerPushdown queues a pushed-down expression to be encoded after the statement is planned.
+// registerPushdown queues the pushed-down expression of a write or a move to be encoded after the statement is planned.
 func (b *planBuilder) registerPushdown(p *plan.PushdownExpr) {
+	b.writePrograms = append(b.writePrograms, p)
 	b.optimizer.Programs = append(b.optimizer.Programs, p)
 }
 
@@ -113,7 +115,7 @@ func (b *planBuilder) preparePushdown(p *plan.PushdownExpr) error {
 	if err := b.eachExpr(&p.PushdownExpr, fold); err != nil {
 		return err
 	}
-	if err := b.eachExpr(&p.PushdownExpr, b.extractHiddenParams); err != nil {
+	if err := b.eachExpr(&p.PushdownExpr, func(e expr.Expr) (expr.Expr, error) { return b.extractHiddenParams(p, e) }); err != nil {
 		return err
 	}
 	return b.eachExpr(&p.PushdownExpr, func(e expr.Expr) (expr.Expr, error) {
@@ -135,15 +137,27 @@ func (b *planBuilder) encodePushdown(p *plan.PushdownExpr) error {
 	return b.budget.Interrupted()
 }
 
-func (b *planBuilder) extractHiddenParams(e expr.Expr) (expr.Expr, error) {
+// hiddenParam returns the position of the hidden parameter that stands for a part of p.
+func (b *planBuilder) hiddenParam(p *plan.PushdownExpr, part expr.Expr) int {
+	mayChange := b.optimizer.ReadsChangingSetting(part) || b.optimizer.ChangesSettings && expr.HasSubquery(part)
+	deferred := mayChange && !slices.Contains(b.writePrograms, p)
+	if i, known := b.hiddenParamIndex.Find(part); known && !deferred {
+		return i
+	}
+	i := len(b.hiddenParams)
+	b.hiddenParams = append(b.hiddenParams, plan.HiddenParam{Expr: part, Type: part.Type(), Deferred: deferred})
+	if deferred {
+		p.Deferred = append(p.Deferred, i)
+	} else {
+		b.hiddenParamIndex.Add(part, i)
+	}
+	return i
+}
+
+// extractHiddenParams replaces the session-dependent parts of e, an expression of p, with hidden parameters.
+func (b *planBuilder) extractHiddenParams(p *plan.PushdownExpr, e expr.Expr) (expr.Expr, error) {
 	e, err := expr.ParameterizeSession(b.ctx, e, func(part expr.Expr) (expr.Expr, error) {
-		i, known := b.hiddenParamIndex.Find(part)
-		if !known {
-			i = len(b.hiddenParams)
-			b.hiddenParams = append(b.hiddenParams, plan.HiddenParam{Expr: part, Type: part.Type()})
-			b.hiddenParamIndex.Add(part, i)
-		}
-		return expr.NewParam(b.clientParams+i, part.Type()), b.budget.Interrupted()
+		return expr.NewParam(b.clientParams+b.hiddenParam(p, part), part.Type()), b.budget.Interrupted()
 	})
 	if err == nil && expr.HasSubquery(e) {
 		err = pgerror.NotSupported("a subquery that depends on the row, in a statement that changes data")

@@ -184,5 +184,5 @@ func (b *ExprBinder) adopt(inner *Binder) {
 	b.routines |= inner.Exprs.routines
 	b.callsVolatile = b.callsVolatile || inner.Exprs.callsVolatile
 	b.changesSequences = b.changesSequences || inner.Exprs.changesSequences
-	b.changesSettings = b.changesSettings || inner.Exprs.changesSettings
+	b.optimizer.ChangesSettings = b.optimizer.ChangesSettings || inner.Exprs.optimizer.ChangesSettings
 }

@@ -20,7 +20,7 @@ var (
 
 // noteStateChanges records whether x may change session state.
 func (b *ExprBinder) noteStateChanges(x expr.Expr) {
-	b.changesSettings = b.changesSettings || expr.CallsSessionFunction(x, "set_config")
+	b.optimizer.ChangesSettings = b.optimizer.ChangesSettings || expr.CallsSessionFunction(x, "set_config")
 	b.changesSequences = b.changesSequences || expr.CallsSessionFunction(x, "nextval", "setval")
 }
 
@@ -29,7 +29,7 @@ func (b *ExprBinder) changingReaders() (functions []string) {
 	if b.changesSequences || b.routines.MayWrite() {
 		functions = append(functions, sequenceReaders...)
 	}
-	if b.changesSettings || b.routines.MayWrite() {
+	if b.optimizer.ChangesSettings || b.routines.MayWrite() {
 		functions = append(functions, "current_setting")
 	}
 	return functions
@@ -44,7 +44,7 @@ func (b *ExprBinder) markOutput(x *expr.Expr) (err error) {
 }
 
 // markCondition marks the calls in a WHERE clause. waits is true if the statement may wait for the locks of its rows.
-// current_setting is not marked, because it is stable, and PostgreSQL also evaluates it only once for an index scan.
+// current_setting is not marked, so that it remains usable as a key. See plan.HiddenParam.Deferred.
 func (b *ExprBinder) markCondition(x *expr.Expr, waits bool) (err error) {
 	var functions []string
 	if b.changesSequences {
@@ -65,7 +65,7 @@ func (b *ExprBinder) markQuery(s *ast.Select, sel *selectBuilder) error {
 			continue
 		}
 		functions := slices.Concat(clockFunctions, sequenceReaders) // the consumer of the rows may call nextval
-		if b.changesSettings {                                      // otherwise it must stay usable as a key in the outer query
+		if b.optimizer.ChangesSettings {                            // otherwise it must stay usable as a key in the outer query
 			functions = append(functions, "current_setting")
 		}
 		var err error

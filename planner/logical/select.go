@@ -100,24 +100,35 @@ func (q *Select) AnyExpr(holds func(expr.Expr) bool) bool {
 	return found
 }
 
-// Size returns the total expr.Size of the query's own expressions.
-func (q *Select) Size() int {
-	n := expr.Size(q.Where) + expr.Size(q.Having)
-	add := func(list []expr.Expr) {
-		for _, x := range list {
-			n += expr.Size(x)
-		}
-	}
-	add(q.Groups)
-	add(q.On)
+// Exprs returns the expressions of all clauses but FROM.
+func (q *Select) Exprs() []expr.Expr {
+	list := slices.Concat([]expr.Expr{q.Where, q.Having}, q.Groups, q.On, q.LimitExprs())
 	for _, a := range q.Aggregates {
-		add(a.Exprs())
+		list = append(list, a.Exprs()...)
 	}
 	for _, c := range q.Output {
-		n += expr.Size(c.Expr)
+		list = append(list, c.Expr)
 	}
 	for _, k := range q.Order {
-		n += expr.Size(k.Expr)
+		list = append(list, k.Expr)
+	}
+	return slices.DeleteFunc(list, isNil)
+}
+
+// LimitExprs returns the expressions of LIMIT and OFFSET that q has.
+func (q *Select) LimitExprs() []expr.Expr {
+	if q.Limit == nil {
+		return nil
+	}
+	return slices.DeleteFunc([]expr.Expr{q.Limit.Offset, q.Limit.Count}, isNil)
+}
+
+func isNil(x expr.Expr) bool { return x == nil }
+
+// Size returns the total expr.Size of q.Exprs.
+func (q *Select) Size() (n int) {
+	for _, x := range q.Exprs() {
+		n += expr.Size(x)
 	}
 	return n
 }

@@ -89,8 +89,7 @@ func isVolatileQuery(q *logical.Select) bool {
 	if w, ok := q.From.(*logical.Windows); ok && isVolatileQuery(w.Query) {
 		return true
 	}
-	return q.AnyExpr(changes) || slices.ContainsFunc(q.Output, func(c logical.Column) bool { return changes(c.Expr) }) ||
-		slices.ContainsFunc(limitExprs(q), changes) || slices.ContainsFunc(q.Aggregates, (*expr.Aggregate).CallsVolatile)
+	return clauseMayChange(q, changes)
 }
 
 // planCTEReference plans a reference to a WITH query.

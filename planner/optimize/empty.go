@@ -154,11 +154,16 @@ func (p *subplan) skipIfEmpty() {
 	}
 }
 
+// mayReadRightFirst reports whether plan.Join.RightFirst applies to s.
+func mayReadRightFirst(s *plan.Join) bool {
+	return (s.Kind == plan.InnerJoin || s.Kind == plan.SemiJoin) && !s.Sorted && s.Filter == nil && s.RightFilter == nil
+}
+
 // shouldReadRightFirst reports whether the left side of a hash join may search a whole table for its first row, although
 // a much cheaper right side may show that no row is needed.
 func (j *joinPlanner) shouldReadRightFirst(s *plan.Join) bool {
 	const margin = 4
-	if s.Kind != plan.InnerJoin && s.Kind != plan.SemiJoin || s.Sorted || s.Filter != nil || s.RightFilter != nil || j.driver != nil {
+	if !mayReadRightFirst(s) || j.driver != nil {
 		return false
 	}
 	scan := scanBelow(s.Left)

@@ -46,11 +46,10 @@ func (v *invariance) bind(o logical.Outer) bool {
 }
 
 func (v *invariance) query(q *logical.Select) bool {
-	return v.planner.countStep() == nil && v.relation(q.From) && // if it fails, so does the next planning step
-		!q.AnyExpr(func(x expr.Expr) bool { return !v.exprs(x) }) && v.exprs(q.Having) && v.exprs(q.On...) &&
-		(q.Limit == nil || v.exprs(q.Limit.Count, q.Limit.Offset)) &&
-		!slices.ContainsFunc(q.Output, func(c logical.Column) bool { return !v.exprs(c.Expr) }) &&
-		!slices.ContainsFunc(q.Order, func(k logical.SortKey) bool { return !v.exprs(k.Expr) })
+	if v.planner.countStep() != nil { // the next planning step reports the error
+		return false
+	}
+	return v.relation(q.From) && !clauseMayChange(q, func(x expr.Expr) bool { return !v.exprs(x) })
 }
 
 func (v *invariance) window(w *plan.Window) bool {

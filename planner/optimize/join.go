@@ -117,7 +117,8 @@ func (j *joinPlanner) joinSubplans(kind plan.JoinKind, left, right *subplan, on 
 	if err != nil {
 		return nil, err
 	}
-	if kind == plan.InnerJoin && len(bind) == 0 && left.rows < right.rows && !j.leads(left.relations) && !j.listsColumns(left.relations) {
+	leftIsBetterInMemory := (left.rows < right.rows || j.maySetParameters(left)) && !j.maySetParameters(right)
+	if kind == plan.InnerJoin && len(bind) == 0 && leftIsBetterInMemory && !j.leads(left.relations) && !j.listsColumns(left.relations) {
 		left, right = right, left // the right side is held in memory
 	}
 	both := j.combinedSubplan(kind, left, right, on)
@@ -133,12 +134,26 @@ func (j *joinPlanner) joinSubplans(kind plan.JoinKind, left, right *subplan, on 
 		if err != nil {
 			return nil, err
 		}
-		both.stage, join.RightFirst = join, j.shouldReadRightFirst(join)
+		both.stage, join.RightFirst = join, j.shouldReadRightFirst(join) || mayReadRightFirst(join) && j.maySetParameters(right)
 	}
 	if kind.LeftOnly() {
 		both.columns, both.positions = left.columns, nil
 	}
 	return both, nil
+}
+
+// maySetParameters reports whether the statement calls set_config, and p has no table. Applications join such a relation so that the
+// other scans see a setting. PostgreSQL does not promise to read it first, but usually does.
+func (j *joinPlanner) maySetParameters(p *subplan) bool {
+	if !j.planner.ChangesSettings {
+		return false
+	}
+	for number := range p.relations.each {
+		if tableOf(j.leaves[number]) != nil {
+			return false
+		}
+	}
+	return true
 }
 
 // combinedSubplan returns the subplan for a join of left and right, without a stage. It has the columns of both

@@ -16,7 +16,7 @@ func (p *Planner) Query(q *logical.Select) (plan.Stage, error) {
 	if err := p.countNodes(q.Size()); err != nil {
 		return nil, err
 	}
-	if slices.ContainsFunc(limitExprs(q), p.exprMayChange) {
+	if slices.ContainsFunc(q.LimitExprs(), p.exprMayChange) {
 		return p.planWithVolatileLimit(q)
 	}
 	q, err := p.moveHavingToWhere(p.withFilterAsWhere(q))
@@ -100,20 +100,26 @@ func (p *Planner) Query(q *logical.Select) (plan.Stage, error) {
 func (p *Planner) planWithVolatileLimit(q *logical.Select) (plan.Stage, error) {
 	own, limit := *q, *q.Limit
 	own.Limit = &limit
-	apply := &plan.Apply{Kind: plan.InnerJoin, Left: &plan.Values{Rows: [][]expr.Expr{nil}}}
 	var params []*expr.Param
+	var bind []plan.ParamBinding
 	for _, x := range []*expr.Expr{&limit.Offset, &limit.Count} {
 		if *x != nil && p.exprMayChange(*x) {
 			param := p.NewOuterParam((*x).Type())
-			params, apply.Bind = append(params, param), append(apply.Bind, plan.ParamBinding{Value: *x})
+			params, bind = append(params, param), append(bind, plan.ParamBinding{Value: *x})
 			*x = param
 		}
 	}
-	var err error
-	if apply.Right, err = p.Query(&own); err != nil {
+	stage, err := p.Query(&own)
+	if err != nil {
 		return nil, err
 	}
-	return p.registerApply(apply, params), nil
+	return p.withParams(stage, params, bind), nil
+}
+
+// withParams returns a stage that sets params to values that need no row, and then runs stage.
+func (p *Planner) withParams(stage plan.Stage, params []*expr.Param, bind []plan.ParamBinding) plan.Stage {
+	one := &plan.Values{Rows: [][]expr.Expr{nil}}
+	return p.registerApply(&plan.Apply{Kind: plan.InnerJoin, Left: one, Right: stage, Bind: bind}, params)
 }
 
 // planJoinQuery creates the stages of a query over a join tree whose tables are read separately.

@@ -11,23 +11,12 @@ import (
 // Repeatable reports whether q is known to return the same rows for the same parameters and to have no side
 // effects.
 func (p *Planner) Repeatable(q *logical.Select) bool {
-	if q.AnyExpr(p.exprMayChange) || q.Having != nil && p.exprMayChange(q.Having) {
-		return false
-	}
-	if slices.ContainsFunc(limitExprs(q), p.exprMayChange) || slices.ContainsFunc(q.Aggregates, (*expr.Aggregate).CallsVolatile) {
-		return false
-	}
-	return p.relationRepeatable(q.From) &&
-		!slices.ContainsFunc(q.Output, func(c logical.Column) bool { return p.exprMayChange(c.Expr) }) &&
-		!slices.ContainsFunc(q.Order, func(k logical.SortKey) bool { return k.Expr != nil && p.exprMayChange(k.Expr) })
+	return !clauseMayChange(q, p.exprMayChange) && p.relationRepeatable(q.From)
 }
 
-// limitExprs returns the expressions of LIMIT and OFFSET that q has.
-func limitExprs(q *logical.Select) []expr.Expr {
-	if q.Limit == nil {
-		return nil
-	}
-	return slices.DeleteFunc([]expr.Expr{q.Limit.Offset, q.Limit.Count}, func(x expr.Expr) bool { return x == nil })
+// clauseMayChange reports whether q has a volatile aggregate, or changes is true of an expression in a clause other than FROM.
+func clauseMayChange(q *logical.Select, changes func(expr.Expr) bool) bool {
+	return slices.ContainsFunc(q.Aggregates, (*expr.Aggregate).CallsVolatile) || slices.ContainsFunc(q.Exprs(), changes)
 }
 
 // DependsOnRowOrder reports whether the result of a repeatable query may depend on the order in which partitions
@@ -51,7 +40,7 @@ func relationDependsOnRowOrder(r logical.Relation) bool {
 
 // exprMayChange reports whether x may have a different value when it is evaluated again.
 func (p *Planner) exprMayChange(x expr.Expr) bool {
-	found := expr.VolatilityOf(x) == expr.Volatile
+	found := expr.VolatilityOf(x) == expr.Volatile || p.ReadsChangingSetting(x)
 	expr.Walk(x, func(x expr.Expr) bool {
 		if s, ok := x.(*expr.Subquery); ok && !found {
 			found = !p.Repeatable(p.subqueries[s.Number].Query)
@@ -59,6 +48,14 @@ func (p *Planner) exprMayChange(x expr.Expr) bool {
 		return !found
 	})
 	return found
+}
+
+// ReadsChangingSetting reports whether x, apart from its subqueries, may read a setting that the statement changes.
+func (p *Planner) ReadsChangingSetting(x expr.Expr) bool {
+	if !p.ChangesSettings {
+		return false
+	}
+	return expr.CallsSessionFunction(x, "current_setting") || expr.HasRoutine(x) && expr.VolatilityOf(x) != expr.Immutable
 }
 
 func (p *Planner) relationRepeatable(r logical.Relation) bool {

@@ -15,7 +15,7 @@ import (
 
 // BatchScans gives the correlated scans of a finished plan their batches. It must follow UseTableOrder.
 func (p *Planner) BatchScans(out *plan.Plan) {
-	if p.outerParamCount == 0 || p.locksRows || out.HasModifyingCTE() {
+	if p.outerParamCount == 0 || p.locksRows || p.ChangesSettings || out.HasModifyingCTE() {
 		return
 	}
 	b := &scanBatcher{planner: p, plan: out, outer: map[*expr.Param]outerColumn{}, applyParams: map[*plan.Apply][]*expr.Param{}}

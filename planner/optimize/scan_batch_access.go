@@ -160,42 +160,9 @@ func limitEachKey(s *plan.Scan, limit *plan.Limit, arrays ...*expr.Param) bool {
 	return true
 }
 
-// accessExprs appends all expressions of an access path, which may be nil, and of the paths within it.
-func accessExprs(exprs []expr.Expr, a *plan.Access) []expr.Expr {
-	if a == nil {
-		return exprs
-	}
-	addRange := func(r plan.Range) {
-		for _, b := range slices.Concat(r.Lower, r.Upper) {
-			exprs = append(exprs, b.Expr)
-		}
-	}
-	for _, alt := range a.Alternatives {
-		addRange(alt.Range)
-		for _, v := range alt.Prefix {
-			exprs = append(append(exprs, v.Array), v.Exprs...)
-			addRange(v.Range)
-		}
-	}
-	inner := append([]*plan.Access{a.ParentKeys, a.KeysInGroup, a.Entries}, a.Or...)
-	for _, c := range a.Optional {
-		exprs, inner = append(exprs, c.Unless), append(inner, c.Keys)
-	}
-	if a.JoinedGroup != nil {
-		inner = append(inner, a.JoinedGroup.Anchor)
-	}
-	if l := a.Lookup; l != nil {
-		exprs, inner = append(exprs, l.Preconditions...), append(inner, l.Keys)
-	}
-	for _, path := range inner {
-		exprs = accessExprs(exprs, path)
-	}
-	return exprs
-}
-
 // outerParamsOf returns the outer parameters on which the rows of a scan depend. Its access path must have keyPaths.
 func outerParamsOf(s *plan.Scan) (params []*expr.Param) {
-	exprs := accessExprs(append([]expr.Expr{s.Program.Filter}, s.Program.Project...), s.Access)
+	exprs := s.Access.AppendExprs(append([]expr.Expr{s.Program.Filter}, s.Program.Project...))
 	for _, a := range s.Program.Aggregates {
 		exprs = append(exprs, a.Exprs()...)
 	}

@@ -108,7 +108,6 @@ func (p *subplan) bindConstants() {
 		}
 	}
 	if p.lateralParams = rest; len(bind) > 0 {
-		one := &plan.Values{Rows: [][]expr.Expr{nil}}
-		p.stage = p.planner.registerApply(&plan.Apply{Kind: plan.InnerJoin, Left: one, Right: p.stage, Bind: bind}, params)
+		p.stage = p.planner.withParams(p.stage, params, bind)
 	}
 }

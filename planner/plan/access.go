@@ -53,6 +53,39 @@ type Access struct {
 	SeparateRanges bool
 }
 
+// AppendExprs appends all expressions of a, which may be nil, and of the access paths within it.
+func (a *Access) AppendExprs(exprs []expr.Expr) []expr.Expr {
+	if a == nil {
+		return exprs
+	}
+	addRange := func(r Range) {
+		for _, b := range slices.Concat(r.Lower, r.Upper) {
+			exprs = append(exprs, b.Expr)
+		}
+	}
+	for _, alt := range a.Alternatives {
+		addRange(alt.Range)
+		for _, v := range alt.Prefix {
+			exprs = append(append(exprs, v.Array), v.Exprs...)
+			addRange(v.Range)
+		}
+	}
+	inner := append([]*Access{a.ParentKeys, a.KeysInGroup, a.Entries}, a.Or...)
+	for _, c := range a.Optional {
+		exprs, inner = append(exprs, c.Unless), append(inner, c.Keys)
+	}
+	if a.JoinedGroup != nil {
+		inner = append(inner, a.JoinedGroup.Anchor)
+	}
+	if l := a.Lookup; l != nil {
+		exprs, inner = append(exprs, l.Preconditions...), append(inner, l.Keys)
+	}
+	for _, path := range inner {
+		exprs = path.AppendExprs(exprs)
+	}
+	return exprs
+}
+
 // OptionalCondition represents a condition such as "$1 IS NULL OR key > $1". The Unless field holds the part that
 // depends only on parameters ("$1 IS NULL"), and the Keys field holds the access path for the rest ("key > $1"). If
 // the Unless expression is true, the condition restricts nothing. Otherwise only the objects on that access path can

@@ -135,6 +135,9 @@ type NormalizedStatement struct {
 type HiddenParam struct {
 	Expr expr.Expr // uses no columns, and earlier parameters only within a subquery
 	Type datum.Type
+	// Deferred means that Expr may read a setting that the statement changes. It is then computed each time that its scan starts,
+	// like the key of an index scan in PostgreSQL.
+	Deferred bool
 }
 
 // Root is the top-level operation of a plan. transaction_mode.go lists the implementations.
@@ -207,6 +210,8 @@ type PushdownExpr struct {
 	Encoded []byte
 	// UsesParams means that the expressions refer to parameters. Otherwise commands need not carry them.
 	UsesParams bool
+	// Deferred lists the elements of Plan.Hidden that a scan must compute before it sends the expressions.
+	Deferred []int
 	// Volatile means that the expressions use random values, so commands must carry a seed.
 	Volatile bool
 }

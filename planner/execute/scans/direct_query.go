@@ -40,7 +40,7 @@ func prepareDirect(s *plan.Scan) (_ *directScan, err error) {
 // statement must still be executed.
 func (sc *Scanner) TryDirect(ctx context.Context) (done bool, err error) {
 	s := sc.Plan.SingleKeyScan()
-	if s == nil || !sc.suitsDirect(s) || sc.isLedElsewhere(s.Table) {
+	if s == nil || s.Program.Deferred != nil || !sc.suitsDirect(s) || sc.isLedElsewhere(s.Table) {
 		return false, nil
 	}
 	d, err := prepareDirect(s)

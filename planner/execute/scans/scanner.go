@@ -137,6 +137,9 @@ func (sc *Scanner) OpenScan(s *plan.Scan) (operator.Rows, error) {
 // openFirstRows is OpenScan for a caller that needs the given number of rows, or all if first is -1. The batch may be
 // nil, and does not apply to a scan that takes locks.
 func (sc *Scanner) openFirstRows(s *plan.Scan, first int64, batch *partitionBatch, examined counters.Counter) (operator.Rows, error) {
+	if err := sc.ComputeDeferredParams(&s.Program); err != nil {
+		return nil, err
+	}
 	later := s.LockedBy != nil && sc.locksLater(s.LockedBy)
 	locks, provisional := s.Lock != nil && !later, later && s.Provisional && !sc.Tx.BelowSerializable()
 	objects, err := sc.Resolve(s.Access, locks)

@@ -20,7 +20,7 @@ func (st *Statement) ComputeHiddenParams() error {
 	all := make([]datum.Datum, before+len(st.Plan.Hidden))
 	copy(all, st.Env.Params)
 	for i, h := range st.Plan.Hidden {
-		if h.Expr == nil {
+		if h.Expr == nil || h.Deferred {
 			continue
 		}
 		st.Env.Params = all
@@ -37,6 +37,23 @@ func (st *Statement) ComputeHiddenParams() error {
 	if made := st.Settings.Values; made != nil {
 		st.Held.TakeOver(made) // the values live as long as the statement
 	}
+	return nil
+}
+
+// ComputeDeferredParams evaluates the parameters of p.Deferred.
+func (st *Statement) ComputeDeferredParams(p *plan.PushdownExpr) error {
+	if len(p.Deferred) == 0 {
+		return nil
+	}
+	all := slices.Clone(st.Env.Params) // partitions may still reference the previous slice
+	hidden := all[len(all)-len(st.Plan.Hidden):]
+	for _, i := range p.Deferred {
+		var err error
+		if hidden[i], err = st.Plan.Hidden[i].Expr.Eval(&st.Env); err != nil {
+			return err
+		}
+	}
+	st.Env.Params = all
 	return nil
 }
 
