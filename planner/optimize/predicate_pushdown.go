@@ -41,24 +41,28 @@ func (j *joinPlanner) pushDownInner(g *innerJoin) (joinNode, error) {
 			conds = append(conds[:len(conds):len(conds)], joined...)
 			continue
 		}
-		semi, err := j.semiJoin(c)
-		if err == nil && semi != nil && semi.kind == plan.SemiJoin {
-			conds = append(conds[:len(conds):len(conds)], semi.extractLeftConditions()...)
-		}
-		switch {
-		case err != nil:
+		semis, err := j.semiJoins(c)
+		if err != nil {
 			return nil, err
-		case semi == nil:
+		}
+		for _, semi := range semis {
+			if semi.kind == plan.SemiJoin {
+				conds = append(conds[:len(conds):len(conds)], semi.extractLeftConditions()...)
+			}
+			if !g.pushJoin(semi) {
+				around = append(around, semi)
+			}
+		}
+		if semis != nil {
+			continue
+		}
+		g.push(j, c)
+		more, err := j.deriveOrRestrictions(c)
+		if err != nil {
+			return nil, err
+		}
+		for _, c := range more {
 			g.push(j, c)
-			more, err := j.deriveOrRestrictions(c)
-			if err != nil {
-				return nil, err
-			}
-			for _, c := range more {
-				g.push(j, c)
-			}
-		case !g.pushJoin(semi):
-			around = append(around, semi)
 		}
 	}
 	if len(j.leaves) <= maxReorderedRelations {

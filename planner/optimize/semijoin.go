@@ -8,9 +8,9 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// semiJoin converts an EXISTS, NOT EXISTS, IN or = ANY subquery condition into a semi-join or anti-join. It returns
-// nil if the condition must stay as it is. The caller sets the left side.
-func (j *joinPlanner) semiJoin(c condition) (*outerJoin, error) {
+// semiJoins converts an EXISTS, NOT EXISTS, IN or = ANY subquery condition into semi-joins or an anti-join. It returns
+// nil if the condition must stay as it is. The caller sets the left sides.
+func (j *joinPlanner) semiJoins(c condition) ([]*outerJoin, error) {
 	x, kind := c.Expr, plan.SemiJoin
 	if not, ok := x.(*expr.Not); ok {
 		x, kind = not.Arg, plan.AntiJoin
@@ -41,13 +41,87 @@ func (j *joinPlanner) semiJoin(c condition) (*outerJoin, error) {
 	for i, p := range append(e.Params[:len(e.Params):len(e.Params)], e.Operands...) {
 		j.params[p] = value.Args[i]
 	}
+	before := len(j.leaves)
 	out := &outerJoin{kind: kind}
 	if err := j.buildSemiJoinRight(out, e, &q); err != nil {
 		return nil, err
 	}
-	e.Joined = true
 	out.all.addAll(out.right.relations())
-	return out, nil
+	parts := j.independentParts(out)
+	if kind == plan.AntiJoin && len(parts) > 1 { // running it for each row avoids the cross product
+		j.truncateLeaves(before)
+		return nil, nil
+	}
+	e.Joined = true
+	return parts, nil
+}
+
+// independentParts splits a semi-join whose right side has relations that only the left row connects. Such a right side would
+// be a cross product. A left row has a match in it if the row has a match in each part.
+func (j *joinPlanner) independentParts(n *outerJoin) []*outerJoin {
+	whole := []*outerJoin{n}
+	right, ok := n.right.(*innerJoin)
+	if !ok || len(right.items) < 2 || len(right.items) > maxReorderedRelations {
+		return whole
+	}
+	for number := range right.all.each {
+		if len(j.leaves[number].lateralParams) > 0 {
+			return whole
+		}
+	}
+	conds := slices.Concat(right.conds, n.on)
+	if slices.ContainsFunc(conds, func(c condition) bool { return j.planner.exprMayChange(c.Expr) }) {
+		return whole
+	}
+	var sets []relationSet
+	for _, item := range right.items {
+		sets = append(sets, item.relations())
+	}
+	for _, c := range conds {
+		sets = mergeSets(sets, c.relations.overlaps)
+	}
+	isCorrelated := func(set relationSet) bool {
+		return slices.ContainsFunc(conds, func(c condition) bool { return c.relations.overlaps(set) && !c.relations.subsetOf(set) })
+	}
+	first := slices.IndexFunc(sets, isCorrelated)
+	if first < 0 {
+		return whole
+	}
+	anchor := sets[first] // it gets the uncorrelated relations, and the conditions on the left row alone
+	if sets = mergeSets(sets, func(set relationSet) bool { return set.overlaps(anchor) || !isCorrelated(set) }); len(sets) == 1 {
+		return whole
+	}
+	parts := make([]*outerJoin, len(sets))
+	for i, set := range sets {
+		isForeign := func(c condition) bool {
+			return !c.relations.overlaps(set) && (c.relations.overlaps(right.all) || !set.overlaps(anchor))
+		}
+		own := &innerJoin{conds: slices.DeleteFunc(slices.Clone(right.conds), isForeign)}
+		for _, item := range right.items {
+			if item.relations().overlaps(set) {
+				own.add(item)
+			}
+		}
+		parts[i] = &outerJoin{kind: n.kind, right: own, on: slices.DeleteFunc(slices.Clone(n.on), isForeign)}
+		parts[i].all.addAll(set)
+	}
+	return parts
+}
+
+// mergeSets replaces the selected sets with their union.
+func mergeSets(sets []relationSet, selects func(relationSet) bool) (out []relationSet) {
+	var union relationSet
+	for _, set := range sets {
+		if selects(set) {
+			union.addAll(set)
+		} else {
+			out = append(out, set)
+		}
+	}
+	if !union.empty() {
+		out = append(out, union)
+	}
+	return out
 }
 
 // correlatedOnlyInInnerJoins reports whether r refers to the outer row at most in the conditions of its inner joins, which can be

@@ -363,3 +363,9 @@ WHERE a.attrelid = 'posts'::regclass AND a.attnum > 0 AND NOT a.attisdropped ORD
 -- name: catalog/key_columns
 SELECT k.column_name FROM information_schema.table_constraints c JOIN information_schema.key_column_usage k USING (constraint_schema, constraint_name)
 WHERE c.table_name = 'post_tags' AND c.constraint_type = 'PRIMARY KEY' ORDER BY k.ordinal_position;
+
+-- name: report/exists_of_unconnected_tables
+SELECT p.id FROM posts p WHERE p.status = 'flagged' AND EXISTS (SELECT FROM users u, comments c WHERE u.id = p.author_id AND u.active AND c.post_id = p.id) ORDER BY 1;
+
+-- name: report/not_exists_of_unconnected_tables
+SELECT p.id FROM posts p WHERE p.status = 'flagged' AND NOT EXISTS (SELECT FROM users u, comments c WHERE u.id = p.author_id AND u.active AND c.post_id = p.id) ORDER BY 1;
