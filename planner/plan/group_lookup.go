@@ -55,6 +55,15 @@ func (a *Access) ResolveInGroup(env *expr.Env, group object.ID) ResolvedKeys {
 	return ResolvedKeys{Spans: spans, Home: len(spans) > 0}
 }
 
+// ResolveInGroups is like ResolveInGroup for several placement groups in ascending order. It ignores KeysInGroup.
+func (a *Access) ResolveInGroups(env *expr.Env, groups []object.ID) ResolvedKeys {
+	spans := make([]command.Span, len(groups))
+	for i, group := range groups {
+		spans[i] = command.GroupSpan(a.Table.ID, group)
+	}
+	return ResolvedKeys{Spans: a.narrow(env, spans)}
+}
+
 // UsesGroupHints reports whether a row can be found without the global index x if its placement group is known. That
 // is the case if x enforces the declared primary key at all times, and the storage key consists of the placement group
 // columns followed by the keys of x. x may be nil.

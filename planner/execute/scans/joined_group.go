@@ -55,7 +55,8 @@ func (sc *Scanner) seesRowsWithParents() bool {
 // ignores errors in expressions, because the scan of the anchor's table has the same ones.
 func (sc *Scanner) groupOfAnchor(ctx context.Context, anchor *plan.Access) (object.ID, error) {
 	if anchor.ParentKeys != nil {
-		return sc.groupOfParents(ctx, anchor)
+		p, keys := sc.parentKeys(anchor)
+		return sc.groupOfParents(ctx, anchor, p, keys)
 	}
 	if first, err := sc.firstNamedObject(anchor); first != "" && err == nil {
 		return anchor.Table.DirectoryID(first), nil

@@ -14,13 +14,22 @@ import (
 // maxParentKeys limits the parents whose placement groups a scan looks up. With more, it asks all partitions.
 const maxParentKeys = 1024
 
+// maxNamedGroups limits the placement groups to which a scan is narrowed. A partition compares each index entry with each of them.
+const maxNamedGroups = 64
+
 // childrenOf resolves an access that fixes a followed or colocated key (plan.Access.ParentKeys). If the parents are in one
-// placement group, it returns the table's key range in that group. Otherwise it returns the whole table.
+// placement group, or their keys name a few, it returns the table's key ranges in those. Otherwise it returns the whole table.
 func (sc *Scanner) childrenOf(ctx context.Context, a *plan.Access) (plan.ResolvedKeys, error) {
 	if a.ColocatedKey != 0 && sc.attempt.access == a && sc.attempt.locks && sc.Tx.Wrote(a.Table) {
 		return plan.ResolvedKeys{}, errNotAtHome // an uncommitted child does not show where its parent is
 	}
-	group, err := sc.groupOfParents(ctx, a)
+	p, keys := sc.parentKeys(a)
+	if len(keys) > 1 && a.ColocatedKey == 0 && p.keyContainsGroup() {
+		if groups := groupsOf(p.LookupTable, keys); len(groups) > 1 && len(groups) <= maxNamedGroups {
+			return a.ResolveInGroups(&sc.Env, groups), nil
+		}
+	}
+	group, err := sc.groupOfParents(ctx, a, p, keys)
 	if err != nil {
 		return plan.ResolvedKeys{}, err
 	}
@@ -41,9 +50,8 @@ func (sc *Scanner) mayRelyOnColocatedKey(t *catalog.Table, key object.OID, group
 }
 
 // groupOfParents returns the directory ID of the placement group that holds all parents of an access, or "" if there
-// is none or it cannot be determined cheaply.
-func (sc *Scanner) groupOfParents(ctx context.Context, a *plan.Access) (object.ID, error) {
-	p, keys := sc.parentKeys(a)
+// is none or it cannot be determined cheaply. p and keys are the results of parentKeys.
+func (sc *Scanner) groupOfParents(ctx context.Context, a *plan.Access, p *ParentKeyResolver, keys []object.ID) (object.ID, error) {
 	if len(keys) == 0 {
 		return "", nil
 	}
@@ -110,6 +118,15 @@ func (sc *Scanner) parentKeys(a *plan.Access) (*ParentKeyResolver, []object.ID) 
 	}
 	slices.Sort(keys)
 	return p, slices.Compact(keys)
+}
+
+// groupsOf returns the directory IDs of the placement groups of some objects. Both lists are in ascending order.
+func groupsOf(t *catalog.Table, ids []object.ID) []object.ID {
+	groups := make([]object.ID, len(ids))
+	for i, id := range ids {
+		groups[i] = t.DirectoryID(id)
+	}
+	return slices.Compact(groups)
 }
 
 // commonGroup returns the directory ID of the placement group that all objects belong to, or "" if there is none.

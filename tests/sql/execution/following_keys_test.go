@@ -84,6 +84,25 @@ func (s session) wantLocal(script string) {
 	}
 }
 
+// A search for the children of a few tenants reads only those tenants, although it asks all partitions.
+func TestChildrenOfSeveralTenants(t *testing.T) { testcluster.Run(t, testChildrenOfSeveralTenants) }
+
+func testChildrenOfSeveralTenants(t *testing.T) {
+	s := startNode(t, harness.Hash)
+	s.exec(`CREATE TABLE org (id int PRIMARY KEY) WITH ('placement.group' = 'id', 'placement.group_name' = 'org');
+		CREATE TABLE job (id int PRIMARY KEY, org int NOT NULL CONSTRAINT owner REFERENCES org) WITH ('placement.follow' = 'owner');
+		INSERT INTO org SELECT generate_series(1, 40); INSERT INTO job SELECT i, 1 + i % 40 FROM generate_series(1, 800) i`)
+	for _, list := range []string{"3, 17, 40", "40, 3, 3, NULL, 17, 99"} {
+		sql := "SELECT count(*), min(id) FROM job WHERE org IN (" + list + ")"
+		s.want(sql, "60 2")
+		s.wantAtMost(sql, "Rows Scanned", 60)
+	}
+	s.exec("BEGIN; UPDATE job SET org = 3 WHERE id = 1; UPDATE job SET org = 4 WHERE id IN (2, 16)")
+	s.want("SELECT count(*), min(id) FROM job WHERE org IN (3, 17, 40)", "59 1")
+	s.exec("DELETE FROM job WHERE org IN (3, 17, 40); COMMIT")
+	s.want("SELECT count(*) FROM job", "741")
+}
+
 func TestFollowingKeysStayInOnePartition(t *testing.T) {
 	testcluster.Run(t, testFollowingKeysStayInOnePartition)
 }
