@@ -27,6 +27,7 @@ type lateralMatcher struct {
 
 	// cache has the right rows for earlier parameters, one after another. It is used only if the plan is Deterministic.
 	cache resultCache
+	args  []datum.Datum // a buffer for useCache
 	// collected has the current right rows so far, for the cache. It is nil if they will not be cached.
 	collected      []datum.Datum
 	collectedBytes int64
@@ -169,11 +170,12 @@ func (a *lateralMatcher) openRight(ctx context.Context, left ...[]datum.Datum) e
 
 // useCache reports whether the cache has supplied the right rows. If it has not, next may collect them.
 func (a *lateralMatcher) useCache(params []datum.Datum) bool {
-	args := make([]datum.Datum, len(a.plan.Bind))
-	for i, b := range a.plan.Bind {
-		args[i] = params[b.Param]
+	for _, b := range a.plan.Bind {
+		a.args = append(a.args, params[b.Param])
 	}
-	values, known := a.cache.find(args)
+	values, known := a.cache.find(a.args)
+	clear(a.args)
+	a.args = a.args[:0]
 	if known {
 		a.right = &BufferedRows{Rows: slices.Collect(slices.Chunk(values, a.plan.Right.Width()))}
 	} else if a.cache.wantsResult() && a.memory.held.TrySpillable(maxCachedLateralBytes) {
