@@ -91,8 +91,8 @@ func (m *Migration) findChange(ctx context.Context, stored []object) (c schemaCh
 	return c, nil
 }
 
-// dumpWithTables returns the source's objects and tables. It repeats the dump if a table has come or gone meanwhile, because the
-// two results would not agree.
+// dumpWithTables returns the source's objects and tables. It repeats the dump if a table was created or dropped meanwhile,
+// because the two results would not agree.
 func (m *Migration) dumpWithTables(ctx context.Context) ([]object, []table, error) {
 	before, err := m.source.listTables(ctx)
 	if err != nil {
