@@ -18,8 +18,11 @@ func (b *rowSecurityBinder) statistics(t *catalog.Table) *statistics.Table {
 		return nil
 	}
 	s := b.config.Statistics(t)
-	if s != nil && (b.rowsHidden[t.OID] || b.belowBarrier(t)) {
-		return s.WithoutValues()
+	// A statement that reads t through an ancestor is subject to the policies and views of that ancestor.
+	for above := t; s != nil && above != nil; above = b.config.Catalog.ParentOf(above) {
+		if b.rowsHidden[above.OID] || b.belowBarrier(above) {
+			return s.WithoutValues()
+		}
 	}
 	return s
 }

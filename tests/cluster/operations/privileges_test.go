@@ -169,6 +169,13 @@ func testEstimatesIgnoreHiddenValues(t *testing.T) {
 		"INSERT INTO t SELECT i, i > 150, CASE WHEN i > 150 THEN 'open' ELSE 'SECRET' END FROM generate_series(1, 200) i", "ANALYZE t",
 		"CREATE VIEW inner_view AS SELECT * FROM t", "CREATE VIEW barrier WITH (security_barrier) AS SELECT * FROM inner_view WHERE id > 0",
 		"ALTER TABLE t ENABLE ROW LEVEL SECURITY", "CREATE POLICY p ON t USING (visible)", "GRANT SELECT ON t, barrier TO reader")
+	s.run("postgres", "CREATE TABLE divided (LIKE t) PARTITION BY RANGE (id)", "CREATE TABLE middle PARTITION OF divided DEFAULT PARTITION BY RANGE (id)",
+		"CREATE TABLE leaf PARTITION OF middle DEFAULT", "CREATE TABLE parent (LIKE t)", "CREATE TABLE child () INHERITS (parent)",
+		"INSERT INTO divided TABLE t", "INSERT INTO child TABLE t", "ANALYZE divided, child")
+	for _, table := range []string{"divided", "parent"} {
+		s.run("postgres", fmt.Sprintf(`ALTER TABLE %s ENABLE ROW LEVEL SECURITY; CREATE POLICY p ON %[1]s USING (visible);
+			CREATE VIEW %[1]s_barrier WITH (security_barrier) AS SELECT * FROM %[1]s WHERE id > 0; GRANT SELECT ON %[1]s, %[1]s_barrier TO reader`, table))
+	}
 	estimates := func(role, from, condition, guess string) string {
 		text := s.expect(role, "", "EXPLAIN SELECT * FROM "+from+" WHERE "+strings.ReplaceAll(condition, "?", guess))
 		return fmt.Sprint(regexp.MustCompile(`rows=\d+`).FindAllString(text, -1))
@@ -177,7 +184,7 @@ func testEstimatesIgnoreHiddenValues(t *testing.T) {
 		if right, wrong := estimates("postgres", "t", condition, "SECRET"), estimates("postgres", "t", condition, "wrong"); right == wrong {
 			t.Errorf("%s: a superuser's estimates do not depend on the values: %s", condition, right)
 		}
-		for _, from := range []string{"t", "barrier"} {
+		for _, from := range []string{"t", "barrier", "divided", "divided_barrier", "parent", "parent_barrier"} {
 			if right, wrong := estimates("reader", from, condition, "SECRET"), estimates("reader", from, condition, "wrong"); right != wrong {
 				t.Errorf("%s in %s: estimates %s for a hidden value, but %s for an absent one", condition, from, right, wrong)
 			}
