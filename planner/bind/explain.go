@@ -2,6 +2,7 @@ package bind
 
 import (
 	"context"
+	"slices"
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/sql/datum"
@@ -82,6 +83,7 @@ func (b *Binder) Explain(s *ast.Explain, bindInner func() (*plan.Plan, error)) (
 	}
 	inner.Tables = b.Names.tables
 	root.Plan = inner
+	root.PassesHiddenRows = b.security.filtersOnCoordinator || slices.ContainsFunc(inner.Tables, isBarrier)
 	return &plan.Plan{
 		Tag:       "EXPLAIN",
 		Columns:   ExplainColumns(s),

@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/planner/optimize"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -27,6 +28,8 @@ type rowSecurityBinder struct {
 
 	tables     []*catalog.Table    // the statement's tables that have row-level security enabled
 	rowsHidden map[object.OID]bool // the tables in which row-level security hides rows from the statement
+	// filtersOnCoordinator is true if partitions cannot evaluate a policy, and therefore send rows that it hides.
+	filtersOnCoordinator bool
 	// dependsOnOwner is true if row-level security was evaluated for a view's owner. The owner can change, so the
 	// plan must not be cached.
 	dependsOnOwner bool
@@ -151,6 +154,7 @@ func (b *rowSecurityBinder) policyFilter(t *catalog.Table, commands ...catalog.R
 		}
 		all = append(all, either)
 	}
+	b.filtersOnCoordinator = b.filtersOnCoordinator || slices.ContainsFunc(all, optimize.CallsRoutineByRow)
 	return expr.NewAnd(dedupeConditions(all)...)
 }
 

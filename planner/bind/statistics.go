@@ -46,5 +46,7 @@ func (b *rowSecurityBinder) belowBarrier(t *catalog.Table) bool {
 		}
 		return false
 	}
-	return slices.ContainsFunc(b.names.tables, func(v *catalog.Table) bool { return v.IsView() && v.View.Barrier && reads(v) })
+	return slices.ContainsFunc(b.names.tables, func(v *catalog.Table) bool { return isBarrier(v) && reads(v) })
 }
+
+func isBarrier(t *catalog.Table) bool { return t.IsView() && t.View.Barrier }

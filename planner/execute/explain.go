@@ -40,6 +40,9 @@ func (e *Execution) explain(ctx context.Context, x *plan.Explain) error {
 	if !e.mayExplainLocations(stats.Objects) {
 		stats.OmitLocations()
 		stats.Node = ""
+		if x.PassesHiddenRows {
+			stats.OmitRowCounts()
+		}
 	}
 	stored := slices.DeleteFunc(slices.Clone(e.st.Plan.Tables), (*catalog.Table).IsView)
 	stats.TablesTogether = len(e.st.Catalog().PartitionsOf(stored...)) == 1

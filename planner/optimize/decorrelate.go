@@ -144,7 +144,7 @@ func (r *decorrelator) joinSubquery(x *expr.Subquery) (expr.Expr, error) {
 // would read all matches.
 func (r *decorrelator) prefersProbes(e *logical.SubqueryExpr) bool {
 	t, ok := e.Query.From.(*logical.Table)
-	if !ok || !CanPushDown(e.Query.Where) || callsRoutineByRow(t.RowSecurityFilter) {
+	if !ok || !CanPushDown(e.Query.Where) || CallsRoutineByRow(t.RowSecurityFilter) {
 		return false
 	}
 	scan, err := r.scanOf(t, e.Query.Where)

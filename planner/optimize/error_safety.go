@@ -44,7 +44,7 @@ func (p *Planner) cannotFail(x expr.Expr, outer []*expr.Param) bool {
 			e := p.subqueries[x.Number]
 			total = len(x.Args) == 0 || e.Kind != plan.ScalarSubquery && innerOnly(e.Query.From) && p.conditionsCannotFail(e.Query, outer)
 		}
-		if !total && (callsRoutineByRow(x) || expr.HasColumns(x) || usesParams(x, outer)) {
+		if !total && (CallsRoutineByRow(x) || expr.HasColumns(x) || usesParams(x, outer)) {
 			ok = false
 		}
 		return ok && total
@@ -68,7 +68,7 @@ func (p *Planner) orderTermsByCost(terms []expr.Expr) []expr.Expr {
 	for _, x := range terms {
 		cost := maxTermCost
 		switch {
-		case p.checkCancelled() != nil || expr.HasSubquery(x) || callsRoutineByRow(x):
+		case p.checkCancelled() != nil || expr.HasSubquery(x) || CallsRoutineByRow(x):
 		case p.cannotFail(x, nil):
 			cost = 0
 		default:

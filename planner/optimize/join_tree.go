@@ -105,7 +105,7 @@ func (j *joinPlanner) buildTree(r logical.Relation, below bool) (joinNode, error
 		if below && r.Lock != nil {
 			return nil, errLockOnNullableSide(r.Lock)
 		}
-		if callsRoutineByRow(r.RowSecurityFilter) {
+		if CallsRoutineByRow(r.RowSecurityFilter) {
 			secured, err := securedOnCoordinator(r)
 			if err != nil {
 				return nil, err

@@ -41,7 +41,7 @@ func (p *Planner) Query(q *logical.Select) (plan.Stage, error) {
 		stage, err := p.Query(early)
 		return &plan.Project{Input: stage, Exprs: columns}, err
 	}
-	if t, ok := q.From.(*logical.Table); ok && !hasSubqueryOrCoordinatorExpr(q) && !callsRoutineByRow(t.RowSecurityFilter) && !needsDriver(q) &&
+	if t, ok := q.From.(*logical.Table); ok && !hasSubqueryOrCoordinatorExpr(q) && !CallsRoutineByRow(t.RowSecurityFilter) && !needsDriver(q) &&
 		p.splitOr(t, q.Where) == nil {
 		return p.planSingleTable(q, t, q.Where)
 	}

@@ -9,16 +9,16 @@ import (
 	"github.com/ssmr/ssmr/planner/logical"
 )
 
-// callsRoutineByRow reports whether x, which may be nil, has a call of a user-defined function that keeps it from being
+// CallsRoutineByRow reports whether x, which may be nil, has a call of a user-defined function that keeps it from being
 // pushed down.
-func callsRoutineByRow(x expr.Expr) bool { return expr.HasRoutine(x) && expr.NeedsSessionByRow(x) }
+func CallsRoutineByRow(x expr.Expr) bool { return expr.HasRoutine(x) && expr.NeedsSessionByRow(x) }
 
 // securedOnCoordinator returns a security barrier subquery that has the same columns as t. It applies the terms of t's row
 // security condition that call user-defined functions, and leaves the other terms with the scan.
 func securedOnCoordinator(t *logical.Table) (*logical.Subquery, error) {
 	var pushed, kept []expr.Expr
 	for _, x := range conjuncts(t.RowSecurityFilter) {
-		if callsRoutineByRow(x) {
+		if CallsRoutineByRow(x) {
 			kept = append(kept, x)
 		} else {
 			pushed = append(pushed, x)

@@ -52,6 +52,8 @@ type ExecStats struct {
 	Locating     time.Duration
 	Executing    time.Duration
 	Stages       map[Stage]StageStats
+	// countsOmitted is set by OmitRowCounts.
+	countsOmitted bool
 	// Node is the node that executed the statement, or "" if the cluster has no other. NetworkRounds is the number of
 	// sequential round trips between nodes.
 	Node          object.NodeID
@@ -67,6 +69,9 @@ type ExecStats struct {
 func (f *ExecStats) OmitLocations() {
 	f.Objects, f.Keys, f.Partitions, f.IndexPartitions = nil, 0, nil, nil
 }
+
+// OmitRowCounts removes the measurements of the stages, and the number of rows that partitions have sent.
+func (f *ExecStats) OmitRowCounts() { f.Stages, f.countsOmitted = nil, true }
 
 // MaxExplainedObjects limits the length of ExecStats.Objects.
 const MaxExplainedObjects = 16

@@ -61,7 +61,11 @@ func (p *Plan) summary(f *ExecStats, verbose, times bool) explainFields {
 	add("Redirects", int64(f.Redirects))
 	add("Retries", int64(f.Retries))
 	add("Rows Scanned", f.Scanned)
-	add("Rows Sent By Partitions", f.RowsReceived)
+	if f.countsOmitted {
+		add("Row Counts", "omitted, because they may include hidden rows")
+	} else {
+		add("Rows Sent By Partitions", f.RowsReceived)
+	}
 	if !times {
 		return list
 	}

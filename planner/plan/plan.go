@@ -170,6 +170,9 @@ type Explain struct {
 	NoCosts, NoTiming bool
 	// NoSummary leaves out the times of the whole statement.
 	NoSummary bool
+	// PassesHiddenRows means that stages may pass on rows that a row security policy or a security_barrier view removes later.
+	// A client could count the hidden rows that satisfy its conditions, and so search for their values.
+	PassesHiddenRows bool
 }
 
 // Utility is a statement that the session handles itself, such as SET, SHOW, BEGIN or PREPARE.

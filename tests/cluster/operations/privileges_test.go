@@ -192,6 +192,42 @@ func testEstimatesIgnoreHiddenValues(t *testing.T) {
 	}
 }
 
+// TestMeasurementsIgnoreHiddenValues checks that EXPLAIN ANALYZE does not count the hidden rows that satisfy a condition.
+func TestMeasurementsIgnoreHiddenValues(t *testing.T) {
+	testcluster.Run(t, testMeasurementsIgnoreHiddenValues)
+}
+
+func testMeasurementsIgnoreHiddenValues(t *testing.T) {
+	s := newRoleSession(t, testcluster.Start(t, 1).Nodes[0])
+	s.run("postgres", "CREATE ROLE reader", "CREATE TABLE t (id int PRIMARY KEY, visible bool, v text)", "INSERT INTO t VALUES (1, false, 'SECRET')",
+		"CREATE FUNCTION allows(b bool) RETURNS bool LANGUAGE plpgsql STABLE AS 'BEGIN RETURN b; END'",
+		"CREATE VIEW barrier WITH (security_barrier) AS SELECT * FROM t WHERE allows(visible)", "CREATE TABLE simple AS TABLE t",
+		"ALTER TABLE t ENABLE ROW LEVEL SECURITY", "CREATE POLICY p ON t USING (allows(visible))",
+		"ALTER TABLE simple ENABLE ROW LEVEL SECURITY", "CREATE POLICY p ON simple USING (visible)", "GRANT ALL ON t, barrier, simple TO reader")
+	const explain = "EXPLAIN (ANALYZE, TIMING off, SUMMARY off) "
+	for _, sql := range []string{
+		explain + "SELECT * FROM t WHERE v = '?'",
+		explain + "SELECT (SELECT count(*) FROM t WHERE v = '?')",
+		explain + "UPDATE t SET v = '' WHERE v = '?'",
+		explain + "SELECT * FROM barrier WHERE v = '?'",
+		explain + "DELETE FROM barrier WHERE v = '?'",
+		explain + "SELECT * FROM simple WHERE v = '?'",
+		"DEALLOCATE ALL; PREPARE guess AS SELECT * FROM t WHERE v = $1; " + explain + "EXECUTE guess('?')",
+	} {
+		measure := func(guess string) string {
+			return strings.ReplaceAll(s.expect("reader", "", strings.ReplaceAll(sql, "?", guess)), guess, "?")
+		}
+		if right, wrong := measure("SECRET"), measure("SECRES"); right != wrong {
+			t.Errorf("%s shows\n%s\nfor a hidden value, but\n%s\nfor an absent one", sql, right, wrong)
+		}
+	}
+	for role, from := range map[string]string{"postgres": "barrier", "reader": "simple"} {
+		if plan := s.expect(role, "", explain+"TABLE "+from); !strings.Contains(plan, "actual rows") {
+			t.Errorf("%s gets no row counts for %s:\n%s", role, from, plan)
+		}
+	}
+}
+
 // TestRangesUnderRowSecurity checks that a join on a narrow range uses an index even though the values are withheld.
 func TestRangesUnderRowSecurity(t *testing.T) { testcluster.Run(t, testRangesUnderRowSecurity) }
 
