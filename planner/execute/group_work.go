@@ -4,7 +4,9 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/planner/execute/stmt"
 	"github.com/ssmr/ssmr/planner/execute/traffic"
+	"github.com/ssmr/ssmr/planner/execute/txn"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -18,19 +20,27 @@ func (x *Executor) Limiter() *traffic.Limiter { return x.limiter }
 func (e *Execution) startMeter() {
 	st := e.st
 	p := st.Plan.ExecutedPlan()
+	anyTable := func(test func(*catalog.Table) bool) bool {
+		return slices.ContainsFunc(p.Tables, test) || slices.ContainsFunc(p.Watched, test) // rows are routed to the latter
+	}
 	switch p.Root.(type) {
 	case *plan.Query, *plan.Insert, *plan.Modify, *plan.ModifyRows:
-		if !st.Settings.Internal && !st.Settings.Untracked && slices.ContainsFunc(p.Tables, (*catalog.Table).Grouped) {
+		if !st.Settings.Internal && !st.Settings.Untracked && anyTable((*catalog.Table).Grouped) {
 			st.Meter = traffic.NewMeter(e.x.deps.Clock, st.Settings.Metered)
 		}
 	}
-	if st.Meter != nil && slices.ContainsFunc(p.Tables, e.x.limiter.Limits) {
-		s := traffic.Situation{Delegated: st.Settings.IsDelegated()}
-		if st.Tx != nil {
-			s.HoldsLocks, s.Committing = st.Tx.Locks.HasGrants(), st.Tx.Triggers.FiresForCommit()
-		}
-		st.Meter.Enforce(e.x.limiter, s)
+	if st.Meter != nil && anyTable(e.x.limiter.Limits) {
+		st.Meter.Enforce(e.x.limiter, limitSituation(st.Settings, st.Tx))
 	}
+}
+
+// limitSituation describes a statement to the limiter. tx may be nil.
+func limitSituation(settings *stmt.Settings, tx *txn.Transaction) traffic.Situation {
+	s := traffic.Situation{Delegated: settings.IsDelegated()}
+	if tx != nil {
+		s.HoldsLocks, s.Committing = tx.Locks.HasGrants(), tx.Triggers.FiresForCommit()
+	}
+	return s
 }
 
 // pauseMeter stops the execution's time if the client may take any time to ask for the next row. Otherwise the time keeps

@@ -138,3 +138,26 @@ func testTenantsOfInheritingTables(t *testing.T) {
 	s.exec("DELETE FROM base; RESET ssmr.tenant")
 	s.want("SELECT * FROM base", "2,2")
 }
+
+// TestLimitsApplyToRoutedRows inserts through a parent that has no placement groups itself.
+func TestLimitsApplyToRoutedRows(t *testing.T) { testcluster.Run(t, testLimitsApplyToRoutedRows) }
+
+func testLimitsApplyToRoutedRows(t *testing.T) {
+	s := startNode(t)
+	s.createEvents("project", "")
+	s.exec("APPLY PLACEMENT ADVICE FOR org")
+	s.exec("INSERT INTO event VALUES (13, 1, 1), (14, 2, 1)")
+	s.want("SELECT rows_written FROM ssmr.groups WHERE key = '1'", "2")
+
+	s.exec("LIMIT GROUP org WHERE id = 1 SET (size_limit = '2kB')")
+	s.await("SELECT size_limit FROM ssmr.groups WHERE key = '1'", "2048")
+	const large = "(15, 2, 1, repeat('x', 3000))"
+	s.want("INSERT INTO event VALUES "+large, "53400")
+	s.want("WITH added AS (INSERT INTO event VALUES "+large+") SELECT", "53400")
+	s.want("MERGE INTO event USING (SELECT) one ON month = 9 WHEN NOT MATCHED THEN INSERT VALUES "+large, "53400")
+	err := harness.CopyFrom(t.Context(), s.conn, strings.NewReader("15\t2\t1\t"+strings.Repeat("x", 3000)), "COPY event FROM STDIN")
+	if err == nil || !strings.Contains(err.Error(), "53400") {
+		t.Errorf("COPY beyond the size limit returned %v, want 53400", err)
+	}
+	s.exec("INSERT INTO event VALUES (25, 2, 2, repeat('x', 3000))")
+}
