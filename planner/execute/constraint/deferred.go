@@ -204,9 +204,11 @@ func (ce *Enforcer) CheckDeferredKeys(ctx context.Context, child *catalog.Table,
 		if err != nil {
 			return err
 		}
-		group, err := decodeGroup(child, key.Entry)
-		if err != nil {
-			return err
+		var group []datum.Datum
+		if key.Row == "" { // the Entry of orphans is not their current placement group
+			if group, err = decodeGroup(child, key.Entry); err != nil {
+				return err
+			}
 		}
 		if key.Lost {
 			lost = append(lost, removedParentKey{old: values, group: group})

@@ -37,6 +37,8 @@ type strayRows struct {
 	keys  []scans.ForeignKeyValue // values of the followed key, all with the same FromParent
 	// groups[i] is the placement group that has the rows with keys[i].
 	groups [][]datum.Datum
+	// tenants[i] is the only placement group that these rows may join, or nil if they may join any. It is set for deferred checks.
+	tenants [][]datum.Datum
 	// unchecked is true if the rows need no parents, because triggers were disabled or the key was dropped.
 	unchecked bool
 	// gathered is true if the rows without a parent must move into the default placement group.
@@ -162,6 +164,14 @@ func (g *regrouper) regroup(ctx context.Context, s strayRows) (orphans []int, er
 	}
 	if err := ce.checkTenant(s.table, wanted); err != nil {
 		return nil, err
+	}
+	for i, tenant := range s.tenants {
+		if tenant == nil {
+			continue
+		}
+		if err := plan.CheckTenant(s.table, tenant[0], wanted[i]); err != nil {
+			return nil, err
+		}
 	}
 	if s.gathered {
 		UseDefaultGroup(s.table, wanted)

@@ -30,11 +30,19 @@ func (ce *Enforcer) DeferOrphans(ctx context.Context, t *catalog.Table, key scan
 	if err != nil {
 		return interrupt.Cause(ctx, err)
 	}
-	check := t.Placement.Follow
+	pair := deferred.Key{Values: string(tuple), Lost: key.FromParent, Row: id}
 	if unchecked {
-		check = t.OID
+		return ce.deferCheck(ctx, t, t.OID, pair)
 	}
-	return ce.deferCheck(ctx, t, check, deferred.Key{Values: string(tuple), Lost: key.FromParent, Row: id})
+	// The session may have another tenant when the key is checked.
+	tenant, err := ce.Plan.TenantKey(t, &ce.Env)
+	if err == nil && !tenant.IsNull() {
+		pair.Entry, err = plan.PlacementGroupID(t, []datum.Datum{tenant})
+	}
+	if err != nil {
+		return err
+	}
+	return ce.deferCheck(ctx, t, t.Placement.Follow, pair)
 }
 
 // findOrphans returns the indexes of the keys of s that have no parent, as shown by the result of ParentGroups, and may have rows.
@@ -124,11 +132,16 @@ func (ce *Enforcer) regroupOrphans(ctx context.Context, kind strayRows, keys []d
 		if err != nil {
 			return false, err
 		}
+		tenant, err := decodeGroup(t, key.Entry)
+		if err != nil {
+			return false, err
+		}
 		s := &assigned
 		if key.Lost {
 			s = &lost
 		}
 		s.keys, s.groups = append(s.keys, scans.ForeignKeyValue{Values: values, FromParent: key.Lost}), append(s.groups, group)
+		s.tenants = append(s.tenants, tenant)
 	}
 	strays := slices.DeleteFunc([]strayRows{assigned, lost}, func(s strayRows) bool { return len(s.keys) == 0 })
 	if len(strays) == 0 {

@@ -131,6 +131,36 @@ func testConfinedWrites(s session) {
 	s.wantConsistent("comment")
 }
 
+// TestDeferredParentMustBelongToTenant lets another tenant insert the parent that a confined transaction is still missing.
+func TestDeferredParentMustBelongToTenant(t *testing.T) {
+	testcluster.Run(t, testDeferredParentMustBelongToTenant)
+}
+
+func testDeferredParentMustBelongToTenant(t *testing.T) {
+	s := startTracker(t, 3)
+	s.exec("ALTER TABLE comment ALTER CONSTRAINT comment_task_id_fkey INITIALLY DEFERRED")
+	other := s.another()
+	for _, delegation := range []string{"off", "always"} {
+		s.exec("SET ssmr.tenant = 7; SET ssmr.delegation = " + delegation)
+		for _, write := range []string{"INSERT INTO comment VALUES (1, 999)", "UPDATE comment SET task_id = 999 WHERE id = 70"} {
+			s.exec("BEGIN; " + write)
+			other.exec("INSERT INTO task VALUES (999, 8)")
+			s.want("COMMIT", "42501")
+			other.want("SELECT count(*) FROM comment WHERE task_id = 999", "0")
+			other.exec("DELETE FROM comment WHERE id = 1; UPDATE comment SET task_id = 70 WHERE id = 70; DELETE FROM task WHERE id = 999")
+		}
+
+		// Each row keeps the tenant of the statement that wrote it.
+		s.exec(`BEGIN; INSERT INTO comment VALUES (1, 997); INSERT INTO task VALUES (997, 7);
+			SET LOCAL ssmr.tenant = 8; INSERT INTO comment VALUES (2, 998); INSERT INTO task VALUES (998, 8); COMMIT`)
+		s.want("SELECT id FROM comment WHERE id < 10", "1")
+		s.exec("BEGIN; INSERT INTO comment VALUES (3, 996)")
+		s.want("COMMIT", "23503")
+		other.exec("DELETE FROM comment WHERE id < 10; DELETE FROM task WHERE id > 900")
+	}
+	other.wantConsistent("comment")
+}
+
 // TestConfinementFailsIfRowsHaveNoTenant covers the tables whose rows belong to tenants, although the placement does not show it.
 func TestConfinementFailsIfRowsHaveNoTenant(t *testing.T) {
 	testcluster.Run(t, func(t *testing.T) {

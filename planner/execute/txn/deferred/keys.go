@@ -16,7 +16,9 @@ type Key struct {
 	Values string    // an encoded tuple, in the order of the foreign key's columns
 	Lost   bool      // the parent row was deleted or its key changed
 	Row    object.ID // the row of a unique constraint; for a followed key, the placement group that has its orphans, if any
-	Entry  object.ID // the row's previous index entry, if any; for a colocated key, the placement group of the referencing rows
+	// Entry is the row's previous index entry, if any. For a colocated key, it is the placement group of the referencing rows. For
+	// orphans, it is the only placement group that they may join, if their statement was confined to a tenant.
+	Entry object.ID
 }
 
 func (k *Key) size() int64 { return int64(len(k.Values)+len(k.Row)+len(k.Entry)) + 96 }
