@@ -11,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/expr/sqlfn"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -41,11 +42,57 @@ func (b *rowSecurityBinder) tenantCondition(t *catalog.Table) (expr.Expr, error)
 		return nil, pgerror.NotSupported("%s for placement groups with several columns", plan.TenantSetting)
 	}
 	c := &t.Columns[t.PrimaryKey[0]]
-	if key, err = expr.NewCast(key, c.Type.WithMod(-1)); err != nil { // a modifier would truncate the key
+	if key, err = castTenantKey(key, t); err != nil {
 		return nil, err
 	}
 	b.tenant = &plan.Tenant{Groups: groups, Key: key}
 	return expr.NewOperator("=", expr.NewColumn(t.PrimaryKey[0], c.Type, c.Name), key)
+}
+
+// castTenantKey converts the text of a tenant's key to the type of the placement group column of t.
+func castTenantKey(text expr.Expr, t *catalog.Table) (expr.Expr, error) {
+	return expr.NewCast(text, t.Columns[t.PrimaryKey[0]].Type.WithMod(-1)) // a modifier would truncate the key
+}
+
+// TenantGroup returns the placement group to which a session is confined. key is the value of plan.TenantSetting. The result is
+// empty if the settings name no placement group, in which case the session cannot use the tenants' tables either.
+func TenantGroup(snap *catalog.Snapshot, scope plan.TenantScope, key string, format *datum.Format) object.ID {
+	b := rowSecurityBinder{config: &Config{Catalog: snap, Tenant: scope}}
+	groups, err := b.tenantGroups()
+	if err != nil {
+		return ""
+	}
+	for _, id := range slices.Sorted(maps.Keys(snap.Groups)) {
+		switch g := snap.Groups[id]; {
+		case groupsName(g) != groups || !isPermanentIn(snap, g):
+		case g.InSchemaGroup():
+			if snap.SchemaGroupKey(g) == key {
+				return object.NewID(id, nil)
+			}
+		case g.Placement.Group.Columns == 1:
+			return groupWithKey(g, key, format)
+		}
+	}
+	return ""
+}
+
+// groupWithKey returns the placement group of t whose key has the given text, or "" if the text is invalid.
+func groupWithKey(t *catalog.Table, key string, format *datum.Format) object.ID {
+	x, err := castTenantKey(expr.NewConst(datum.NewText(key), datum.Text), t)
+	if err != nil {
+		return ""
+	}
+	value, err := x.Eval(&expr.Env{Env: sqlfn.Env{Format: format}})
+	if err != nil {
+		return ""
+	}
+	group, _ := plan.PlacementGroupID(t, []datum.Datum{value}) // it is empty after an error
+	return group
+}
+
+// isPermanentIn reports whether t is in the database of snap, and is not temporary.
+func isPermanentIn(snap *catalog.Snapshot, t *catalog.Table) bool {
+	return snap.SchemaByID(t.Schema) != nil && !snap.Temporary(t)
 }
 
 // confine restricts a filter on the rows of t, which may be nil, to the session's tenant.
@@ -110,7 +157,7 @@ func (b *rowSecurityBinder) tenantGroups() (string, error) {
 	}
 	names := make(map[string]bool)
 	for _, g := range snap.Groups {
-		if name := groupsName(g); !names[name] && (wanted == "" || name == wanted) && snap.SchemaByID(g.Schema) != nil && !snap.Temporary(g) {
+		if name := groupsName(g); !names[name] && (wanted == "" || name == wanted) && isPermanentIn(snap, g) {
 			names[name] = true
 		}
 	}

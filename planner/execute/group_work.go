@@ -1,9 +1,11 @@
 package execute
 
 import (
+	"context"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/planner/execute/stmt"
 	"github.com/ssmr/ssmr/planner/execute/traffic"
 	"github.com/ssmr/ssmr/planner/execute/txn"
@@ -41,6 +43,15 @@ func limitSituation(settings *stmt.Settings, tx *txn.Transaction) traffic.Situat
 		s.HoldsLocks, s.Committing = tx.Locks.HasGrants(), tx.Triggers.FiresForCommit()
 	}
 	return s
+}
+
+// ChargeMessage waits until a placement group is within its rate limit, and charges a logical decoding message to it. tx is the
+// session's transaction, or nil if there is none.
+func (x *Executor) ChargeMessage(ctx context.Context, group object.ID, settings *stmt.Settings, tx *txn.Transaction) error {
+	meter := traffic.NewMeter(x.deps.Clock, settings.Metered)
+	defer meter.Charge(x.groupWork, 0)
+	meter.Enforce(x.limiter, limitSituation(settings, tx))
+	return meter.AdmitMessage(ctx, group)
 }
 
 // pauseMeter stops the execution's time if the client may take any time to ask for the next row. Otherwise the time keeps

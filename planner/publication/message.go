@@ -4,7 +4,10 @@ import (
 	"context"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/planner/bind"
 	"github.com/ssmr/ssmr/planner/execute/txn"
+	"github.com/ssmr/ssmr/planner/plan"
 )
 
 // Emit implements pg_logical_emit_message. The position of a transactional message is not known
@@ -15,6 +18,11 @@ func (s *Session) Emit(ctx context.Context, transactional bool, prefix, content 
 	slots, err := s.openSlots()
 	if err != nil {
 		return 0, err
+	}
+	if group := s.tenantGroup(); group != "" {
+		if err := s.Executor.ChargeMessage(ctx, group, s.Settings.Derived.Execution, s.Tx.Txn); err != nil {
+			return 0, err
+		}
 	}
 	if transactional {
 		t := s.Tx.Ensure()
@@ -27,6 +35,29 @@ func (s *Session) Emit(ctx context.Context, transactional bool, prefix, content 
 	opts := txn.Options{Isolation: txn.ReadCommitted, Database: s.Catalog.Database, Memory: s.Conn.Memory}
 	at, err := s.Executor.Transactions().EmitAlone(ctx, opts, prefix, content)
 	return End(at), err
+}
+
+// tenantSettings holds the inputs of bind.TenantGroup.
+type tenantSettings struct {
+	catalog *catalog.Snapshot
+	scope   plan.TenantScope
+	key     string
+}
+
+// tenantGroup returns the placement group to which the session is confined, or "" if there is none. It keeps the result, because
+// the search visits every schema that is a tenant.
+func (s *Session) tenantGroup() object.ID {
+	now := tenantSettings{scope: s.Settings.Derived.Plan.Tenant}
+	if !now.scope.Confined {
+		return ""
+	}
+	now.catalog = s.Catalog.Current()
+	now.key, _ = s.Settings.Value(plan.TenantSetting)
+	if now != s.tenantFor {
+		s.tenant = bind.TenantGroup(now.catalog, now.scope, now.key, s.Settings.Derived.Format)
+		s.tenantFor = now
+	}
+	return s.tenant
 }
 
 // addMessage accepts a row of catalog.MessageTable. A transactional message is ordered with the other changes. Any other is sent

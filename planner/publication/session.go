@@ -48,6 +48,8 @@ type Session struct {
 
 	slots     *Slots // nil until it is needed
 	endExport func()
+	tenant    object.ID // the result of tenantGroup for tenantFor
+	tenantFor tenantSettings
 }
 
 // ForgetExport ends the export of the last command's snapshot. Call it before each query.

@@ -68,6 +68,21 @@ func (m *Meter) Admit(ctx context.Context, t *catalog.Table, objects *plan.Resol
 	return nil
 }
 
+// AdmitMessage waits until a placement group is within its rate limit, and counts a logical decoding message as a row that was
+// written to it. m must enforce limits, and must measure nothing else.
+func (m *Meter) AdmitMessage(ctx context.Context, group object.ID) error {
+	if len(group) > maxCountedKey {
+		return nil
+	}
+	if !m.situation.Committing {
+		if err := m.awaitRate(ctx, group); err != nil {
+			return err
+		}
+	}
+	m.accesses = accesses{current: group, share: share{written: 1}, total: share{written: 1}, written: 1}
+	return nil
+}
+
 func (m *Meter) awaitRate(ctx context.Context, group object.ID) error {
 	pause := m.limiter.pause(group, m.situation.HoldsLocks, false)
 	if pause == 0 {

@@ -252,3 +252,29 @@ func testRateLimitDelays(t *testing.T) {
 	other.exec("LIMIT GROUP accounts RESET (rate_limit)")
 	delayed.Wait()
 }
+
+func TestRateLimitDelaysMessages(t *testing.T) { testcluster.Run(t, testRateLimitDelaysMessages) }
+
+func testRateLimitDelaysMessages(t *testing.T) {
+	s := startNode(t, harness.Hash)
+	s.exec(accountTables + "; CREATE SCHEMA acme; ALTER SCHEMA acme SET (placement = 'hash'); CREATE TABLE acme.item AS SELECT 1 AS id")
+	s.exec("LIMIT GROUP accounts WHERE id = 1 SET (rate_limit = 10)")
+	s.exec("LIMIT SCHEMA acme SET (rate_limit = 10)")
+	for _, c := range []struct {
+		kind, tenant string
+		limited      bool
+	}{
+		{"accounts", "1", true}, {"accounts", "2", false}, {"accounts", "", false}, {"accounts", "no key", false},
+		{"schema", "acme", true}, {"schema", "public", false}, {"", "1", false},
+	} {
+		s.exec(fmt.Sprintf("SET ssmr.tenant_group = '%s'; SET ssmr.tenant = '%s'", c.kind, c.tenant))
+		for _, transactional := range []bool{true, false} {
+			time.Sleep(time.Minute)
+			took := s.timeOf(fmt.Sprintf("SELECT pg_logical_emit_message(%t, 'p', 'm') FROM generate_series(1, 50)", transactional))
+			if delayed := took > 3*time.Second; delayed != c.limited {
+				t.Errorf("50 messages of tenant %q of kind %q have taken %s, want a delay: %t", c.tenant, c.kind, took, c.limited)
+			}
+		}
+	}
+	s.want("SELECT rows_written FROM ssmr.groups WHERE key = 'acme'", "101") // the table's row and the messages
+}
