@@ -131,15 +131,21 @@ func (d *Destination) Latest(ctx context.Context, match func(*Manifest) bool) (*
 		return nil, err
 	}
 	wanted := "complete"
-	var incomplete error // of the newest incomplete backup
+	var skipped string   // the newest incomplete backup
+	var incomplete error // its error
 	for _, id := range slices.Backward(ids) {
 		switch m, err := d.manifest(ctx, id); {
 		case errors.Is(err, ErrIncomplete):
+			skipped = cmp.Or(skipped, id)
 			incomplete = cmp.Or(incomplete, err)
 		case err != nil:
 			return nil, err
 		case match == nil || match(m):
-			return newReader(d.store, m)
+			r, err := newReader(d.store, m)
+			if err == nil {
+				r.Skipped = skipped
+			}
+			return r, err
 		default:
 			wanted = "matching"
 		}

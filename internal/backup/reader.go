@@ -19,6 +19,9 @@ import (
 type Reader struct {
 	// Manifest must not be modified.
 	Manifest *Manifest
+	// Skipped is the ID of the newest incomplete backup that Latest has skipped, or "". That backup may have been complete until
+	// its manifest was deleted, so tell the user.
+	Skipped string
 
 	store   store
 	decoder *zstd.Decoder

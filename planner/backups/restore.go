@@ -162,6 +162,14 @@ func (r *restoreRun) open(ctx context.Context, dest *backup.Destination, req Res
 		return err
 	}
 	r.progress.now.ID = r.reader.Manifest.ID
+	if skipped := r.reader.Skipped; skipped != "" {
+		r.session.Settings.Notice(plan.Notice{
+			Code:    pgerror.Warning,
+			Message: fmt.Sprintf("restoring backup %s, because the newer backup %s is incomplete", r.reader.Manifest.ID, skipped),
+			Detail:  "The newer backup has no manifest. It is still running, it was interrupted, or the file was deleted.",
+			Hint:    "If you need the newer backup, cancel the restore and look for a complete copy of it.",
+		})
+	}
 	if req.ID == "" {
 		if err := r.warnAboutOtherClusters(ctx, dest); err != nil {
 			return err

@@ -170,6 +170,9 @@ func verifyBackup(ctx context.Context, cmd *cobra.Command, dest *backup.Destinat
 	if err != nil {
 		return "", err
 	}
+	if r.Skipped != "" {
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: the newer backup %s is incomplete: it is still running, was interrupted, or has lost its manifest\n", r.Skipped)
+	}
 	files := r.Manifest.Files
 	bar, total := newProgressBar(cmd.ErrOrStderr()), files.Size()
 	err = r.Verify(ctx, func(done int64) { bar.show(progress{"verifying", done, total, "bytes"}) })

@@ -55,6 +55,7 @@ func TestBackupListAndVerify(t *testing.T) {
 		{[]string{"backup", "list"}, 0, incomplete + " 2026-03-14 04:00:00 - - - - incomplete"},
 		{[]string{"backup", "list", url + "/none"}, 0, "there are no backups"},
 		{[]string{"backup", "verify"}, 0, "backup " + intact + " is intact: 1 file, 34 bytes"},
+		{[]string{"backup", "verify"}, 0, "warning: the newer backup " + incomplete + " is incomplete"},
 		{[]string{"backup", "verify", "--backup", damaged}, exitFailure, `file "rows.zst" of backup ` + damaged + " is damaged"},
 		{[]string{"backup", "verify", "--backup", incomplete}, exitFailure, "is incomplete"},
 		{[]string{"backup", "s3://bucket?AWS_ACCESS_KEY_ID=HIDDEN"}, exitUsage, "invalid backup URL"},
