@@ -72,6 +72,7 @@ func (n *Node) openPartitions(context.Context) (err error) {
 		State: state.Limits{Memory: n.resources.Budget, TimeSlices: n.resources.TimeSlices}, DisableLeaderLocality: n.cfg.Cluster.Leadership == "stay", CheckAssign: oraclestate.CheckSingleEntryAssignment, Memory: n.resources.Budget,
 		ObjectCacheBytes: int(n.cfg.Storage.CacheBytes) / 2, ColumnCacheBytes: int(limits.ColumnBytes(&n.cfg.Config)), CheckSpace: n.checkSpace,
 		Disk: n.stores.temporary, Throttle: n.resources.Throttle, Cluster: n.view.Cluster, Logger: n.log.With("part", "partitions"), CrashPoints: n.cfg.Env.CrashPoints,
+		Unreachable: n.reports.probes.Unreachable.Load,
 	}, n.peers.Transport)
 	if err != nil {
 		return err

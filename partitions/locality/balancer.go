@@ -83,6 +83,8 @@ type Config struct {
 	Self object.NodeID
 	// IgnoreTraffic keeps leadership from moving to the node that sends the most commands.
 	IgnoreTraffic bool
+	// Unreachable reports whether the other nodes cannot connect to this one, which then gives up its leadership. It may be nil.
+	Unreachable func() bool
 	// Cluster returns the current cluster record, which has the preferred leaders and the states of the nodes. It may
 	// be nil.
 	Cluster func() *catalog.Cluster
@@ -165,7 +167,7 @@ func (l *Balancer) startTransfer(s *leadershipTracker, p transferCandidate, now 
 		select {
 		case <-s.locks.Drain():
 		case <-time.After(LockDrainTimeout):
-			if p.cause != evacuation && p.cause != pinnedMove { // the new leader copies the remaining locks
+			if p.cause == traffic || p.cause == preference { // otherwise the new leader copies or reclaims the remaining locks
 				log.Info("leadership transfer skipped because transactions hold locks")
 				return
 			}
@@ -180,6 +182,8 @@ func (l *Balancer) startTransfer(s *leadershipTracker, p transferCandidate, now 
 			log.Info("transferring leadership to the preferred leader")
 		case evacuation:
 			log.Info("transferring leadership because this node is draining or being decommissioned")
+		case unreachable:
+			log.Info("transferring leadership because the other nodes cannot connect to this node")
 		}
 		ctx, cancel := context.WithTimeout(l.ctx, leaderTransferTimeout)
 		defer cancel()
@@ -245,7 +249,7 @@ func (s *leadershipTracker) observe(now time.Time) bool {
 func (s *leadershipTracker) transferInputs(cfg *Config, cluster *catalog.Cluster, now time.Time) transferInputs {
 	o := transferInputs{
 		self: cfg.Self, now: now, since: s.since, window: s.window, cooldown: s.cooldown, status: s.group.Status(),
-		ignoreTraffic: cfg.IgnoreTraffic, cluster: *cluster,
+		ignoreTraffic: cfg.IgnoreTraffic, unreachable: cfg.Unreachable != nil && cfg.Unreachable(), cluster: *cluster,
 	}
 	o.newEntries, s.last = o.status.LastIndex-s.last, o.status.LastIndex
 	if g := cluster.RaftGroup(s.id); g != nil {
@@ -274,6 +278,7 @@ type transferInputs struct {
 	newEntries uint64 // log entries appended in the last second
 
 	ignoreTraffic  bool
+	unreachable    bool
 	cluster        catalog.Cluster
 	preferred      object.NodeID // may be empty
 	pinned         bool          // see catalog.RaftGroup.LeaderPinned
@@ -285,10 +290,11 @@ type transferInputs struct {
 type transferCause uint8
 
 const (
-	traffic    transferCause = iota // the other node sends most commands
-	preference                      // the other node is the preferred leader
-	evacuation                      // this node should not lead
-	pinnedMove                      // MOVE ... TO NODE is waiting for the other node to lead
+	traffic     transferCause = iota // the other node sends most commands
+	preference                       // the other node is the preferred leader
+	evacuation                       // this node should not lead
+	pinnedMove                       // MOVE ... TO NODE is waiting for the other node to lead
+	unreachable                      // the other nodes cannot connect to this node
 )
 
 // transferCandidate is a possible new leader, with its share and rate of the commands in a window.
@@ -303,9 +309,11 @@ func (p transferCandidate) dominates() bool { return p.share >= minShare && p.pe
 
 // chooseTransfer reports whether leadership should be transferred, and to which node.
 func chooseTransfer(o transferInputs) (transferCandidate, bool) {
+	if o.unreachable {
+		return o.evacuate(unreachable)
+	}
 	if !o.mayLead(o.self) {
-		to := o.successor()
-		return transferCandidate{node: to, cause: evacuation}, to != "" && o.now.Sub(o.cooldown.last) >= evacuationInterval
+		return o.evacuate(evacuation)
 	}
 	if o.pinned && slices.ContainsFunc(o.cluster.NodePins(), func(p catalog.NodePin) bool { return p.Moving && p.Node == o.preferred }) {
 		return transferCandidate{node: o.preferred, cause: pinnedMove}, o.ready(o.preferred) && o.now.Sub(o.cooldown.last) >= evacuationInterval
@@ -320,6 +328,12 @@ func chooseTransfer(o transferInputs) (transferCandidate, bool) {
 		return p, true
 	}
 	return transferCandidate{node: o.preferred, cause: preference}, o.preferredReady >= minReadyTicks && o.now.Sub(o.dominated) >= dominanceMemory
+}
+
+// evacuate is chooseTransfer for a node that must give up its leadership.
+func (o *transferInputs) evacuate(cause transferCause) (transferCandidate, bool) {
+	to := o.successor()
+	return transferCandidate{node: to, cause: cause}, to != "" && o.now.Sub(o.cooldown.last) >= evacuationInterval
 }
 
 // mayLead reports whether a node is neither draining nor leaving the cluster.

@@ -1,6 +1,7 @@
 // Package locality decides when the leader of a Raft group transfers its leadership. The first rule that applies wins:
 //
-//  1. A node that is draining or being decommissioned gives up its leadership, and never receives any.
+//  1. A node that is draining or being decommissioned gives up its leadership, and never receives any. A node to which
+//     the others cannot connect gives it up too.
 //  2. Leadership moves to the node to which MOVE ... TO NODE has pinned it.
 //  3. Leadership moves to a node that sends most of the commands, and stays there while that lasts. A node that is
 //     reserved for a placement group is exempt.

@@ -60,6 +60,8 @@ type Config struct {
 	CheckAssign func(command []byte) error
 	// DisableLeaderLocality keeps leadership from moving to the node that sends most commands.
 	DisableLeaderLocality bool
+	// Unreachable may be nil; see locality.Config.
+	Unreachable func() bool
 	// Cluster returns the current cluster record. If it is nil, no Raft group has a preferred leader, no node drains, and no
 	// locks are reclaimed.
 	Cluster func() *catalog.Cluster

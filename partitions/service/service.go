@@ -64,7 +64,9 @@ func New(cfg Config, network rpc.Network) (*Service, error) {
 		indexLoads: make(map[indexLoadID]*indexLoader), indexLoadSlots: newIndexLoadSlots(),
 	}
 	s.closing, s.stop = context.WithCancel(context.Background())
-	s.balancer = locality.NewBalancer(locality.Config{Self: s.node, IgnoreTraffic: cfg.DisableLeaderLocality, Cluster: cfg.Cluster, Logger: cfg.Logger})
+	s.balancer = locality.NewBalancer(locality.Config{
+		Self: s.node, IgnoreTraffic: cfg.DisableLeaderLocality, Unreachable: cfg.Unreachable, Cluster: cfg.Cluster, Logger: cfg.Logger,
+	})
 	rpc.RegisterService(network, s, cfg.CheckAssign)
 	s.running.Go(s.maintenanceLoop)
 	return s, nil

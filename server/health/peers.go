@@ -24,20 +24,25 @@ type Introducer interface {
 }
 
 // PeerWatcher logs when a peer or one of its replicas becomes unresponsive, and when it recovers. The cluster keeps
-// running during such an outage, but its fault tolerance is reduced.
+// running during such an outage, but its fault tolerance is reduced. It also detects that the peers cannot reach this node.
 type PeerWatcher struct {
 	peers      *rpc.Peers
 	dir        *datadir.Dir
 	host       *replication.Host
 	introducer Introducer
+	inbound    *inboundMonitor
 	log        *slog.Logger
 }
 
-// NewPeerWatcher starts answering the pings of other nodes.
-func NewPeerWatcher(peers *rpc.Peers, dir *datadir.Dir, host *replication.Host, introducer Introducer, log *slog.Logger) *PeerWatcher {
+// NewPeerWatcher starts answering the pings of other nodes. It keeps probes.Unreachable up to date.
+func NewPeerWatcher(peers *rpc.Peers, dir *datadir.Dir, host *replication.Host, introducer Introducer, probes *Probes, log *slog.Logger) *PeerWatcher {
 	epoch := dir.Identity().Epoch()
-	peers.Transport.HandleInline(rpc.MethodAlive, func(context.Context, object.NodeID, []byte) ([]byte, error) { return []byte(epoch), nil })
-	return &PeerWatcher{peers: peers, dir: dir, host: host, introducer: introducer, log: log}
+	inbound := newInboundMonitor(&probes.Unreachable, log)
+	peers.Transport.HandleInline(rpc.MethodAlive, func(context.Context, object.NodeID, []byte) ([]byte, error) {
+		inbound.pingReceived()
+		return []byte(epoch), nil
+	})
+	return &PeerWatcher{peers: peers, dir: dir, host: host, introducer: introducer, inbound: inbound, log: log}
 }
 
 // Run pings all peers until ctx ends.
@@ -47,6 +52,7 @@ func (w *PeerWatcher) watchPeer(ctx context.Context, node object.NodeID) {
 	p := &peerHealthLog{log: w.log.With("peer", string(node)), lastResponse: time.Now(), leaderSince: make(map[object.RaftGroupID]time.Time)}
 	ticker := time.NewTicker(peerPingInterval)
 	defer ticker.Stop()
+	defer w.inbound.forget(node)
 	for {
 		callCtx, cancel := context.WithTimeout(ctx, 2*peerPingInterval)
 		epoch, err := w.peers.Transport.Call(callCtx, node, rpc.MethodAlive, nil)
@@ -55,7 +61,9 @@ func (w *PeerWatcher) watchPeer(ctx context.Context, node object.NodeID) {
 			return
 		}
 		sameEpoch := string(epoch) == w.dir.Identity().Epoch()
-		p.observeNode(time.Now(), err == nil && sameEpoch)
+		answered := err == nil && sameEpoch
+		p.observeNode(time.Now(), answered)
+		w.inbound.pingSent(node, answered)
 		p.observeReplicas(time.Now(), w.replicaContacts(node))
 		if err != nil || !p.introduced || !sameEpoch { // one of the two member lists may be stale
 			_, visit := w.introducer.IntroduceTo(ctx, node)

@@ -36,6 +36,7 @@ var (
 	errStarting    = errors.New("the node is starting")
 	errStalled     = errors.New("writes are stalled, because the disk is full or too slow")
 	errDiskStalled = errors.New("the disk has stalled")
+	errUnreachable = errors.New("the other nodes cannot connect to this node")
 	errDraining    = errors.New("the node is shutting down")
 	// The cause of a failure is only logged, because it may name files and tables.
 	errFailed = errors.New("the node has failed; see its log")
@@ -45,6 +46,8 @@ var (
 type Probes struct {
 	// The node sets these. Each of them makes it not ready, and Failed also fails the liveness probe.
 	Failed, Draining, DiskStalled atomic.Bool
+	// PeerWatcher sets Unreachable while the other nodes cannot connect to this one, which makes it not ready.
+	Unreachable atomic.Bool
 	// The node sets Leaders when it starts to serve clients.
 	Leaders atomic.Pointer[LeaderCheck]
 
@@ -72,6 +75,8 @@ func (h *Probes) ownProblem() error {
 		return errDraining
 	case h.DiskStalled.Load():
 		return errDiskStalled
+	case h.Unreachable.Load():
+		return errUnreachable
 	}
 	return nil
 }
@@ -98,7 +103,7 @@ func (h *Probes) ready(ctx context.Context) error {
 
 // WasReady is like ready, but uses the last check and never waits.
 func (h *Probes) WasReady() bool {
-	return h.passed.Load() && !h.Failed.Load() && !h.Draining.Load() && !h.DiskStalled.Load()
+	return h.passed.Load() && h.ownProblem() == nil
 }
 
 // CheckPeriodically keeps WasReady current until ctx ends, even if no probes arrive.

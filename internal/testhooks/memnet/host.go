@@ -56,8 +56,8 @@ func (h *Host) Dial(ctx context.Context, _, address string) (net.Conn, error) {
 	if l := n.listeners[at]; l != nil {
 		machine = l.host.name
 	}
-	for _, l := range []*link{n.link(h.name, machine), n.link(machine, h.name)} {
-		if err := h.awaitPacket(ctx, l); err != nil {
+	for i, l := range []*link{n.link(h.name, machine), n.link(machine, h.name)} {
+		if err := h.awaitPacket(ctx, l, i == 0); err != nil {
 			return nil, opError("dial", at, err)
 		}
 	}
@@ -74,8 +74,9 @@ func (h *Host) Dial(ctx context.Context, _, address string) (net.Conn, error) {
 	return client, nil
 }
 
-// awaitPacket waits until one packet of a handshake has crossed a link. The caller holds Network.mu.
-func (h *Host) awaitPacket(ctx context.Context, l *link) error {
+// awaitPacket waits until one packet of a handshake has crossed a link. A blocked link drops only the first packet. The
+// caller holds Network.mu.
+func (h *Host) awaitPacket(ctx context.Context, l *link, first bool) error {
 	changed := new(signal)
 	changed.L = &h.n.mu
 	h.n.dials[changed] = struct{}{}
@@ -88,7 +89,7 @@ func (h *Host) awaitPacket(ctx context.Context, l *link) error {
 			return net.ErrClosed
 		case ctx.Err() != nil:
 			return ctx.Err()
-		case h.suspended || l.cut:
+		case h.suspended || l.cut || first && l.blocked:
 			changed.Wait()
 			arrival = h.n.arrival(l)
 		case time.Now().Before(arrival):

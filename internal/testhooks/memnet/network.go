@@ -23,6 +23,7 @@ type route struct{ from, to string }
 // link carries packets in one direction between two machines.
 type link struct {
 	cut      bool
+	blocked  bool // see Network.SetBlocked
 	delay    time.Duration
 	hasDelay bool // if false, the default delay applies
 }
@@ -81,6 +82,15 @@ func (n *Network) Reset(from, to string) {
 			c.wake()
 		}
 	}
+}
+
+// SetBlocked makes the dials from one machine to another hang, like a firewall, or lets them pass again. It affects
+// neither existing connections nor dials in the other direction.
+func (n *Network) SetBlocked(from, to string, blocked bool) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.link(from, to).blocked = blocked
+	n.wakeAll()
 }
 
 // SetDelay sets the one-way latency of later packets from one machine to another. They never overtake earlier packets

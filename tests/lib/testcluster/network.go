@@ -23,10 +23,11 @@ type Network struct {
 	packets *memnet.Network
 	clients *memnet.Host
 
-	mu    sync.Mutex // guards the fields below
-	names []string
-	ports int // number of addresses in use
-	cut   []link
+	mu      sync.Mutex // guards the fields below
+	names   []string
+	ports   int // number of addresses in use
+	cut     []link
+	blocked []link
 }
 
 type link struct{ from, to string }
@@ -96,6 +97,17 @@ func (n *Network) Split(side ...string) {
 	}
 }
 
+// Block breaks the connections that one node has opened to another, and makes its new ones hang, like a firewall. Connections
+// in the other direction keep working.
+func (n *Network) Block(from, to string) {
+	n.requireNodes(from, to)
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.blocked = append(n.blocked, link{from, to})
+	n.packets.SetBlocked(from, to, true)
+	n.packets.Reset(from, to)
+}
+
 // Heal restores all links between nodes and removes their delays. If reset is true, it breaks the connections on links
 // that were cut.
 func (n *Network) Heal(reset bool) {
@@ -110,6 +122,10 @@ func (n *Network) Heal(reset bool) {
 		n.packets.Heal(l.from, l.to)
 	}
 	n.cut = nil
+	for _, l := range n.blocked {
+		n.packets.SetBlocked(l.from, l.to, false)
+	}
+	n.blocked = nil
 }
 
 // Slow sets the delay from one node to another. It is never less than that of a healthy network.
