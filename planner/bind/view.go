@@ -152,10 +152,8 @@ func (b *viewBinder) enterStoredText(n *storedNames, literals *expr.LiteralParse
 		n.withinRecording = around != nil && (around.recording || around.withinRecording)
 	}
 	b.ctes.scope, b.names.stored, b.exprs.literals, b.exprs.params = nil, n, literals, expr.NewParamTypes(nil)
-	recursiveRefs := b.ctes.recursiveRefs // recursion within the text does not make an enclosing WITH query correlated
 	return func() {
 		b.ctes.scope, b.names.stored, b.exprs.literals, b.exprs.params = with, around, read, params
-		b.ctes.recursiveRefs = recursiveRefs
 	}
 }
 

@@ -1,6 +1,8 @@
 package bind
 
 import (
+	"slices"
+
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -21,9 +23,12 @@ type cteBinder struct {
 	scope *withScope // the WITH queries in scope, or nil
 	// hasModifying is true if WITH contains data-modifying statements. In that case every UPDATE and DELETE finds
 	// its rows with a query.
-	hasModifying  bool
-	recursiveRefs int // counts references to rows that vary between recursive iterations
-	rebinds       int // counts the calls of rebindCTE
+	hasModifying bool
+	// varying lists the references so far to rows that can change during one execution: those of a working table or of a
+	// correlated query.
+	varying []*withQuery
+	started int // counts the queries whose binding has started
+	rebinds int // counts the calls of rebindCTE
 	// recursionBarredBy is set while binding a construct in which a recursive self-reference is forbidden. It names
 	// that construct for the error message, for example "an outer join". At other times it is empty.
 	recursionBarredBy string
@@ -38,10 +43,10 @@ type withQuery struct {
 	columns *boundQuery // nil until the query's columns are known
 	// scope is the WITH clause that defines the query, and index is its position in that clause. level is the
 	// nesting level of the statement that the clause belongs to.
-	scope   *withScope
-	index   int
-	level   *queryLevel
-	started bool // binding has started
+	scope  *withScope
+	index  int
+	level  *queryLevel
+	number int // position in the order in which binding starts, from 1; 0 until then
 	// base is the left operand of the query's UNION, set while the right operand is being bound. If the right
 	// operand references the query, the query is recursive.
 	base *selectBuilder
@@ -112,10 +117,11 @@ func (b *cteBinder) withClause(w *ast.With, l *queryLevel) error {
 
 // bindCTE binds a WITH query, unless a forward reference has already caused it to be bound.
 func (b *cteBinder) bindCTE(q *withQuery) error {
-	if q.started {
+	if q.number > 0 {
 		return nil
 	}
-	q.started = true
+	b.started++
+	q.number = b.started
 	with, binding := b.scope, q.scope.binding
 	b.scope, q.scope.binding = q.scope, q
 	defer func() { b.scope, q.scope.binding = with, binding }()
@@ -124,10 +130,16 @@ func (b *cteBinder) bindCTE(q *withQuery) error {
 		q.nestingDepth, err = b.budget.measureNesting(func() error { return b.bindModifyingCTE(q) })
 		return err
 	}
-	uses, steps := q.level.uses(), b.recursiveRefs
-	q.nestingDepth, err = b.budget.measureNesting(func() error { return b.bindSelectCTE(q) })
-	q.Correlated = q.level.uses() != uses || b.recursiveRefs != steps
-	return err
+	uses, first := q.level.uses(), len(b.varying)
+	if q.nestingDepth, err = b.budget.measureNesting(func() error { return b.bindSelectCTE(q) }); err != nil {
+		return err
+	}
+	// q's own working table and the queries nested in q vary only while q runs, so q has the same result each time.
+	outside := slices.DeleteFunc(b.varying[first:], func(read *withQuery) bool { return read.number >= q.number })
+	b.varying = b.varying[:first+len(outside)]
+	q.Correlated = q.level.uses() != uses || len(outside) > 0
+	q.Volatile = b.optimizer.IsVolatileCTE(q.CTE)
+	return nil
 }
 
 func changesData(c ast.CTE) bool {
@@ -388,7 +400,7 @@ func (b *cteBinder) fromWith(f *fromClause, e *ast.Table) (logical.Relation, err
 	}
 	f.hasRecursiveRef = f.hasRecursiveRef || q.inRecursiveTerm
 	if q.inRecursiveTerm || q.Correlated {
-		b.recursiveRefs++
+		b.varying = append(b.varying, q)
 	}
 	return f.add(r, &logical.CTEReference{Base: first, With: q.CTE, Working: q.inRecursiveTerm}), nil
 }

@@ -19,8 +19,11 @@ type CTE struct {
 	Hint   ast.MaterializeHint
 	// References counts the references to the CTE from outside its own definition.
 	References int
-	// Correlated means that the CTE refers to an outer query's row, so its result differs for each outer row.
+	// Correlated means that the CTE refers to an outer query's row or to the working table of an enclosing recursive CTE, so
+	// its result changes during one execution.
 	Correlated bool
+	// Volatile means that the CTE calls a volatile function. All references must then see the rows of the same run.
+	Volatile bool
 }
 
 // CTEReference reads the rows of a CTE. If Working is set, it reads only the rows from the previous iteration of a

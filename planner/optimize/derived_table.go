@@ -46,7 +46,7 @@ func (p *Planner) setOperation(r *logical.SetOperation, goal *logical.Goal) (pla
 // rule, and also inlines every correlated query, because its result depends on the outer row and cannot be shared.
 func (p *Planner) shouldInlineCTE(w *logical.CTE) bool {
 	wanted := w.Hint == ast.MaterializedNever || w.Hint == ast.MaterializedDefault && w.References <= 1
-	return w.Correlated || wanted && !hasVolatileQuery(&logical.Subquery{Query: w.Query})
+	return w.Correlated || wanted && !w.Volatile
 }
 
 // hasVolatileQuery reports whether any query within a relation is volatile.
@@ -98,7 +98,7 @@ func (p *Planner) planCTEReference(r *logical.CTEReference) (plan.Stage, error) 
 	if r.Working {
 		return &plan.WorkingTable{Number: p.workingTables[w], Columns: w.Columns}, nil
 	}
-	if w.Query == nil && w.Change == nil && (w.Correlated || w.References <= 1) {
+	if w.Query == nil && w.Change == nil && (w.Correlated || w.References <= 1 && !w.Volatile) {
 		return p.planRecursiveCTE(w)
 	}
 	if p.sharedIndex == nil {
