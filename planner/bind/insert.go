@@ -19,7 +19,7 @@ import (
 func (b *dmlBinder) insert(s *ast.Insert) (*plan.Plan, error) {
 	if s.With != nil {
 		defer b.ctes.restoreScope(b.ctes.scope)
-		if err := b.ctes.withClause(s.With, nil); err != nil {
+		if err := b.ctes.withClause(s.With, nil, nil); err != nil {
 			return nil, err
 		}
 	}

@@ -82,6 +82,6 @@ func (s *outerSort) toLogical(sel *selectBuilder) *logical.Select {
 		}
 		q.Order = append(q.Order, logical.SortKey{Column: -1, Expr: s.keys[i], Descending: k.descending, NullsFirst: k.nullsFirst})
 	}
-	q.From = &logical.Subquery{Base: s.base, Query: inner.toLogical()}
+	q.From = &logical.Subquery{Base: s.base, Query: inner.clausesToLogical()}
 	return q
 }

@@ -143,6 +143,8 @@ func (b *queryBinder) lockableTables(r logical.Relation, words string, named boo
 		return b.lockableTables(r.Query.From, words, false)
 	case *logical.SetOperation:
 		return nil, pgerror.New(pgerror.FeatureNotSupported, "%s is not allowed with UNION/INTERSECT/EXCEPT", words)
+	case *logical.WithScope:
+		return b.lockableTables(&logical.Subquery{Query: r.Query}, words, false)
 	case *logical.Windows:
 		return nil, pgerror.New(pgerror.FeatureNotSupported, "%s is not allowed with window functions", words)
 	case *logical.CTEReference:

@@ -85,6 +85,7 @@ type selectBuilder struct {
 	aggregates     aggregateCollector
 	windows        windowCollector
 	series         *setReturningCalls // the set-returning functions in the select list, or nil
+	with           *withScope         // nil without a WITH clause
 }
 
 // sortKey is an ORDER BY key: either an output column or a separate expression.
@@ -118,13 +119,13 @@ func (b *queryBinder) buildSelect(s *ast.Select, l *queryLevel) (*selectBuilder,
 		return nil, err
 	}
 	outerXmin := b.columns.system.enter()
+	sel := &selectBuilder{}
 	if s.With != nil {
 		defer b.ctes.restoreScope(b.ctes.scope)
-		if err := b.ctes.withClause(s.With, l); err != nil {
+		if err := b.ctes.withClause(s.With, l, sel); err != nil {
 			return nil, err
 		}
 	}
-	sel := &selectBuilder{}
 	sel.aggregates.binder = b
 	b.bindings.noteSelection(s, sel)
 	var err error
@@ -183,6 +184,15 @@ func (sel *selectBuilder) query() boundQuery {
 
 // toLogical converts sel to a logical.Select, without the state that was only needed for name resolution.
 func (sel *selectBuilder) toLogical() *logical.Select {
+	q := sel.clausesToLogical()
+	if sel.with == nil || len(sel.with.scoped) == 0 {
+		return q
+	}
+	return sel.aggregates.binder.ctes.enclose(q, sel.with.scoped)
+}
+
+// clausesToLogical is like toLogical, but ignores the WITH clause.
+func (sel *selectBuilder) clausesToLogical() *logical.Select {
 	if sel.outerSort != nil {
 		return sel.outerSort.toLogical(sel)
 	}

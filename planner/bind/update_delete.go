@@ -82,7 +82,7 @@ type modifyBinder struct {
 
 func (b *dmlBinder) newModifyBinder(kind command.WriteKind, verb string, with *ast.With, ref *ast.Table, from []ast.TableExpr) (*modifyBinder, error) {
 	if with != nil {
-		if err := b.ctes.withClause(with, nil); err != nil {
+		if err := b.ctes.withClause(with, nil, nil); err != nil {
 			return nil, err
 		}
 	}

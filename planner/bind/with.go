@@ -28,7 +28,7 @@ type cteBinder struct {
 	// correlated query.
 	varying []*withQuery
 	started int // counts the queries whose binding has started
-	rebinds int // counts the calls of rebindCTE
+	rebinds int // grows whenever a reference to a WITH query gives subqueries parameters
 	// recursionBarredBy is set while binding a construct in which a recursive self-reference is forbidden. It names
 	// that construct for the error message, for example "an outer join". At other times it is empty.
 	recursionBarredBy string
@@ -56,7 +56,9 @@ type withQuery struct {
 	// time the query's name denotes the working table, which holds the rows of the previous iteration.
 	inRecursiveTerm bool
 	selfReferenced  bool // the recursive term has already referenced the query
-	nestingDepth    int  // depth of its expressions; see Budget.checkNesting
+	// readsWorkingTable is true if the query is part of another query's recursive term, and has its self-reference.
+	readsWorkingTable bool
+	nestingDepth      int // depth of its expressions; see Budget.checkNesting
 }
 
 // withScope holds the visible queries of one WITH clause.
@@ -68,6 +70,9 @@ type withScope struct {
 	// rebound, if not nil, is the query that rebindCTE is binding again. Without RECURSIVE, the queries defined
 	// after it are not visible.
 	rebound *withQuery
+	// ofSelect is true if the clause belongs to a SELECT, which can keep the rows of the queries in scoped. See with_scoped.go.
+	ofSelect bool
+	scoped   []*logical.CTE
 }
 
 func newWithQuery(c *ast.CTE, scope *withScope, place int, l *queryLevel) *withQuery {
@@ -92,10 +97,13 @@ func (s *withScope) find(name string) *withQuery {
 func (b *cteBinder) restoreScope(around *withScope) { b.scope = around }
 
 // withClause binds a WITH clause. Its queries have the same nesting level as the statement that the clause belongs
-// to.
-func (b *cteBinder) withClause(w *ast.With, l *queryLevel) error {
-	scope := &withScope{queries: make(map[string]*withQuery, len(w.Tables)), parent: b.scope, recursive: w.Recursive}
+// to. owner is that statement if it is a SELECT, and otherwise nil.
+func (b *cteBinder) withClause(w *ast.With, l *queryLevel, owner *selectBuilder) error {
+	scope := &withScope{queries: make(map[string]*withQuery, len(w.Tables)), parent: b.scope, recursive: w.Recursive, ofSelect: owner != nil}
 	b.scope = scope
+	if owner != nil {
+		owner.with = scope
+	}
 	list, names := make([]*withQuery, len(w.Tables)), make(map[string]bool, len(w.Tables))
 	for i := range w.Tables {
 		c := &w.Tables[i]
@@ -139,6 +147,7 @@ func (b *cteBinder) bindCTE(q *withQuery) error {
 	b.varying = b.varying[:first+len(outside)]
 	q.Correlated = q.level.uses() != uses || len(outside) > 0
 	q.Volatile = b.optimizer.IsVolatileCTE(q.CTE)
+	q.readsWorkingTable = slices.ContainsFunc(outside, func(read *withQuery) bool { return read.inRecursiveTerm })
 	return nil
 }
 
@@ -244,7 +253,7 @@ func (b *cteBinder) bindRecursiveUnion(q *withQuery, s *ast.Select, l *queryLeve
 	q.selfReferenceErr = pgerror.New(pgerror.InvalidRecursion,
 		"recursive reference to query %q must not appear within its non-recursive term", q.Name).At(q.clause.Position())
 	if s.With != nil {
-		if err := b.withClause(s.With, l); err != nil {
+		if err := b.withClause(s.With, l, nil); err != nil {
 			return err
 		}
 	}
@@ -357,16 +366,19 @@ func (b *cteBinder) fromWith(f *fromClause, e *ast.Table) (logical.Relation, err
 			return nil, err
 		}
 	}
+	inSubquery := f.scope.level.paramOwner() != q.level.paramOwner()
 	switch {
 	case q.Change != nil && len(q.columns.columns) == 0:
 		return nil, pgerror.New(pgerror.FeatureNotSupported, "WITH query \"%s\" does not have a RETURNING clause", q.Name).At(e.Position())
-	case q.inRecursiveTerm && f.scope.level.paramOwner() != q.level.paramOwner():
+	case q.inRecursiveTerm && inSubquery:
 		return nil, pgerror.New(pgerror.InvalidRecursion, "recursive reference to query %q must not appear within a subquery", q.Name).At(e.Position())
 	case q.inRecursiveTerm && b.recursionBarredBy != "":
 		return nil, pgerror.New(pgerror.InvalidRecursion, "recursive reference to query %q must not appear within %s", q.Name, b.recursionBarredBy).At(e.Position())
 	case q.inRecursiveTerm && q.selfReferenced:
 		return nil, pgerror.New(pgerror.InvalidRecursion, "recursive reference to query %q must not appear more than once", q.Name).At(e.Position())
-	case q.Correlated && f.scope.level.paramOwner() != q.level.paramOwner():
+	case q.needsScope(inSubquery):
+		b.referenceScoped(q, f)
+	case q.Correlated && inSubquery:
 		var err error
 		if q, err = b.rebindCTE(q, f); err != nil {
 			return nil, err

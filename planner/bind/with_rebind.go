@@ -19,7 +19,7 @@ func (b *cteBinder) rebindCTE(q *withQuery, f *fromClause) (*withQuery, error) {
 	b.rebinds++
 	scope := *q.scope
 	copied := newWithQuery(q.clause, &scope, q.index, f.nonLateralLevel())
-	scope.rebound = copied
+	scope.rebound, scope.ofSelect = copied, false
 	if err := b.bindCTE(copied); err != nil {
 		return nil, err
 	}

@@ -24,6 +24,8 @@ type CTE struct {
 	Correlated bool
 	// Volatile means that the CTE calls a volatile function. All references must then see the rows of the same run.
 	Volatile bool
+	// Scoped means that the CTE is correlated, and that its references share the rows that a WithScope keeps.
+	Scoped bool
 }
 
 // CTEReference reads the rows of a CTE. If Working is set, it reads only the rows from the previous iteration of a
@@ -34,4 +36,13 @@ type CTEReference struct {
 	Working bool
 }
 
+// WithScope is a query that defines scoped CTEs. Each of them runs at most once for each run of the query. The columns are
+// those of the query's output. The optimizer never merges the query into another, because that would change the number of runs.
+type WithScope struct {
+	Base  ColumnID
+	With  []*CTE
+	Query *Select
+}
+
 func (*CTEReference) relation() {}
+func (*WithScope) relation()    {}

@@ -10,7 +10,7 @@ import (
 type ColumnID = int
 
 // Relation is a source of rows for a query: *Table, *ComputedRows, *Subquery, *SetOperation, *Windows,
-// *CTEReference or *Join. All except *Join define their own columns, whose ids start at Base.
+// *CTEReference, *WithScope or *Join. All except *Join define their own columns, whose ids start at Base.
 type Relation interface{ relation() }
 
 // Table is a table that is stored in the partitions. Its columns are those of the descriptor, followed by

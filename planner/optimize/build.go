@@ -146,6 +146,11 @@ func (j *joinPlanner) planLeaf(l *relationLeaf, more []condition) (*subplan, err
 		}
 		conds, invariant = append(conds, searched...), searched != nil
 		p.setAllColumns(r.Base, p.stage.Width(), j)
+	case *logical.WithScope:
+		if p.stage, err = j.planner.planWithScope(r); err != nil {
+			return nil, err
+		}
+		p.setAllColumns(r.Base, len(r.Query.Output), j)
 	case *logical.CTEReference:
 		if p.stage, err = j.planner.planCTEReference(r); err != nil {
 			return nil, err

@@ -43,10 +43,10 @@ func (p *Planner) setOperation(r *logical.SetOperation, goal *logical.Goal) (pla
 }
 
 // shouldInlineCTE reports whether a WITH query is planned separately at each reference. It follows PostgreSQL's
-// rule, and also inlines every correlated query, because its result depends on the outer row and cannot be shared.
+// rule, and also inlines a correlated query unless it is scoped, because its result depends on the outer row.
 func (p *Planner) shouldInlineCTE(w *logical.CTE) bool {
 	wanted := w.Hint == ast.MaterializedNever || w.Hint == ast.MaterializedDefault && w.References <= 1
-	return w.Correlated || wanted && !w.Volatile
+	return !w.Scoped && (w.Correlated || wanted && !w.Volatile)
 }
 
 // hasVolatileQuery reports whether any query within a relation is volatile.
@@ -61,6 +61,8 @@ func hasVolatileQuery(r logical.Relation) bool {
 		return deep(r.Left) || deep(r.Right)
 	case *logical.Join:
 		return hasVolatileQuery(r.Left) || hasVolatileQuery(r.Right)
+	case *logical.WithScope:
+		return deep(r.Query) || slices.ContainsFunc(r.With, func(w *logical.CTE) bool { return w.Volatile })
 	case *logical.ComputedRows:
 		return callsVolatileRoutine(r.Stage)
 	}
@@ -96,41 +98,55 @@ func isVolatileQuery(q *logical.Select) bool {
 func (p *Planner) planCTEReference(r *logical.CTEReference) (plan.Stage, error) {
 	w := r.With
 	if r.Working {
-		return &plan.WorkingTable{Number: p.workingTables[w], Columns: w.Columns}, nil
+		return &plan.WorkingTable{Number: p.workingTable(w), Columns: w.Columns}, nil
 	}
-	if w.Query == nil && w.Change == nil && (w.Correlated || w.References <= 1 && !w.Volatile) {
+	runsAtReference := !w.Scoped && (w.Correlated || w.References <= 1 && !w.Volatile)
+	if w.Query == nil && w.Change == nil && runsAtReference {
 		return p.planRecursiveCTE(w)
 	}
-	if p.sharedIndex == nil {
-		p.sharedIndex = map[*logical.CTE]int{}
+	number, err := p.planSharedCTE(w)
+	return &plan.SharedScan{Number: number, Columns: w.Columns}, err
+}
+
+// planSharedCTE plans a WITH query whose rows are stored, unless it is planned already. It returns its index in plan.Plan.Shared.
+func (p *Planner) planSharedCTE(w *logical.CTE) (number int, err error) {
+	if number, known := p.sharedIndex[w]; known {
+		return number, nil
 	}
-	number, known := p.sharedIndex[w]
-	if !known {
-		var stage plan.Stage
-		var err error
-		if w.Query == nil {
-			stage, err = p.planRecursiveCTE(w)
-		} else {
-			stage, err = p.Query(w.Query)
-		}
-		if err != nil {
+	var stage plan.Stage
+	if w.Query == nil {
+		stage, err = p.planRecursiveCTE(w)
+	} else {
+		stage, err = p.Query(w.Query)
+	}
+	if err != nil {
+		return 0, err
+	}
+	return p.addShared(w, stage), nil
+}
+
+// planWithScope plans a query and its scoped WITH queries.
+func (p *Planner) planWithScope(r *logical.WithScope) (_ plan.Stage, err error) {
+	s := &plan.WithScope{Shared: make([]int, len(r.With))}
+	for i, w := range r.With {
+		if s.Shared[i], err = p.planSharedCTE(w); err != nil {
 			return nil, err
 		}
-		number = p.addShared(w, stage)
 	}
-	return &plan.SharedScan{Number: number, Columns: w.Columns}, nil
+	s.Input, err = p.Query(r.Query)
+	return s, err
 }
 
 // AddModifyingCTE registers a data-modifying WITH statement, which runs whether or not its rows are read.
 func (p *Planner) AddModifyingCTE(w *logical.CTE) {
-	if p.sharedIndex == nil {
-		p.sharedIndex = map[*logical.CTE]int{}
-	}
 	p.addShared(w, &plan.ModifyingCTE{Root: w.Change, Columns: w.Columns})
 }
 
 // addShared registers the stage of a WITH query and returns its index in plan.Plan.Shared.
 func (p *Planner) addShared(w *logical.CTE, stage plan.Stage) int {
+	if p.sharedIndex == nil {
+		p.sharedIndex = map[*logical.CTE]int{}
+	}
 	p.sharedIndex[w] = len(p.shared)
 	p.shared, p.sharedNames = append(p.shared, stage), append(p.sharedNames, w.Name)
 	return p.sharedIndex[w]
@@ -142,12 +158,21 @@ func (p *Planner) planRecursiveCTE(w *logical.CTE) (plan.Stage, error) {
 	if err != nil {
 		return nil, err
 	}
-	p.recursions++
-	s := &plan.Recursive{Number: p.recursions - 1, Base: base, All: w.All}
-	if p.workingTables == nil {
-		p.workingTables = map[*logical.CTE]int{}
-	}
-	p.workingTables[w] = s.Number
+	s := &plan.Recursive{Number: p.workingTable(w), Base: base, All: w.All}
 	s.Step, err = p.Query(w.Step)
 	return s, err
+}
+
+// workingTable returns the number of a recursive query's working table. The number stays the same if the query is planned again,
+// because a scoped query that reads the table is planned only once.
+func (p *Planner) workingTable(w *logical.CTE) int {
+	number, known := p.workingTables[w]
+	if !known {
+		if p.workingTables == nil {
+			p.workingTables = map[*logical.CTE]int{}
+		}
+		number = len(p.workingTables)
+		p.workingTables[w] = number
+	}
+	return number
 }

@@ -275,6 +275,8 @@ func (j *joinPlanner) relationRows(r logical.Relation) float64 {
 		return j.memoizedRows(r.Left, j.branchRows) + j.memoizedRows(r.Right, j.branchRows)
 	case *logical.Windows:
 		return j.queryRows(r.Query)
+	case *logical.WithScope:
+		return j.queryRows(r.Query)
 	case *logical.CTEReference:
 		switch w := r.With; {
 		case r.Working: // a low estimate is safer, because a full scan would be repeated in each iteration

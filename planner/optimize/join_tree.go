@@ -120,6 +120,8 @@ func (j *joinPlanner) buildTree(r logical.Relation, below bool) (joinNode, error
 			return nil, errLockOnNullableSide(r.Locks.Lock)
 		}
 		return j.addLeaf(r, r.Base)
+	case *logical.WithScope:
+		return j.addLeaf(r, r.Base)
 	case *logical.Windows:
 		return j.addLeaf(r, r.Base)
 	}

@@ -62,7 +62,6 @@ type Planner struct {
 	sharedNames     []string
 	sharedIndex     map[*logical.CTE]int // index in shared of each WITH query
 	workingTables   map[*logical.CTE]int // number of each recursive query
-	recursions      int
 
 	rowEstimates map[*logical.Select]float64       // see memoizedRows
 	decorrelated map[*logical.Select]bool          // queries created by decorrelateAggregate

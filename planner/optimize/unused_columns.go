@@ -271,6 +271,8 @@ func locksRows(r logical.Relation) bool {
 		return r.Locks != nil || locksRows(r.Left.From) || locksRows(r.Right.From)
 	case *logical.Join:
 		return locksRows(r.Left) || locksRows(r.Right)
+	case *logical.WithScope:
+		return locksRows(r.Query.From)
 	case *logical.CTEReference:
 		return r.With.References == 1 && r.With.Query != nil && locksRows(r.With.Query.From)
 	}

@@ -35,6 +35,8 @@ func (s volatileSearch) relation(r logical.Relation) bool {
 		return s.query(r.Left) || s.query(r.Right)
 	case *logical.Windows:
 		return s.query(r.Query) || slices.ContainsFunc(r.Windows, s.window)
+	case *logical.WithScope:
+		return s.query(r.Query) || slices.ContainsFunc(r.With, func(w *logical.CTE) bool { return w.Volatile })
 	case *logical.Join:
 		return s.relation(r.Left) || s.relation(r.Right) || s.expr(r.On)
 	}

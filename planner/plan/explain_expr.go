@@ -90,6 +90,8 @@ func columnLabel(s Stage, column int) string {
 		return columnLabel(s.Input, column)
 	case *Materialize:
 		return columnLabel(s.Input, column)
+	case *WithScope:
+		return columnLabel(s.Input, column)
 	case *Distinct:
 		return columnLabel(s.Input, column)
 	case *Colocated:

@@ -236,6 +236,8 @@ func (x *explainer) otherStage(s Stage) *explainNode {
 	case *SharedScan:
 		n.kind, n.on, n.rows = "CTE Scan", x.sharedName(s.Number), 1000
 		n.addStructuredField("CTE Name", x.sharedName(s.Number))
+	case *WithScope:
+		return x.stage(s.Input)
 	case *WorkingTable:
 		n.kind, n.rows = "WorkTable Scan", 100
 	case *Recursive:

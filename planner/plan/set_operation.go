@@ -36,6 +36,13 @@ type SharedScan struct {
 	Columns int
 }
 
+// WithScope returns the rows of Input. Each time that it runs, the listed elements of Plan.Shared start again, and their rows are
+// discarded when it ends. They are WITH queries that depend on an outer row or a working table.
+type WithScope struct {
+	Input  Stage
+	Shared []int
+}
+
 // ModifyingCTE is an INSERT, UPDATE or DELETE in a WITH clause. It produces the RETURNING rows and is always an
 // element of Plan.Shared.
 type ModifyingCTE struct {
@@ -65,6 +72,9 @@ func (s *SetOperation) Width() int { return s.Left.Width() }
 func (s *SharedScan) Width() int { return s.Columns }
 
 // Width implements Stage.
+func (s *WithScope) Width() int { return s.Input.Width() }
+
+// Width implements Stage.
 func (s *ModifyingCTE) Width() int { return s.Columns }
 
 // Width implements Stage.
@@ -75,6 +85,7 @@ func (s *WorkingTable) Width() int { return s.Columns }
 
 func (*SetOperation) stage() {}
 func (*SharedScan) stage()   {}
+func (*WithScope) stage()    {}
 func (*ModifyingCTE) stage() {}
 func (*Recursive) stage()    {}
 func (*WorkingTable) stage() {}

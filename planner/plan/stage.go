@@ -13,7 +13,7 @@ import (
 
 // Stage is a node in a query's operator tree. *Scan, *VirtualScan, *PlacementHistory, *CopyInput, *Values, *Series,
 // *SharedScan and *WorkingTable are leaves. *ModifyingCTE, *Filter, *Aggregate, *Project, *Distinct, *Sort, *Limit,
-// *TrimColumns, *Window, *Materialize, *ReadAhead, *LockRows and *Colocated have one input. *Join, *Apply,
+// *TrimColumns, *Window, *Materialize, *ReadAhead, *LockRows, *WithScope and *Colocated have one input. *Join, *Apply,
 // *SetOperation and *Recursive have two.
 type Stage interface {
 	// Width returns the number of output columns.
@@ -357,6 +357,8 @@ func inputs(s Stage) (first, second Stage) {
 	case *ReadAhead:
 		return s.Input, nil
 	case *LockRows:
+		return s.Input, nil
+	case *WithScope:
 		return s.Input, nil
 	case *Colocated: // report the plan that usually runs
 		return s.Joined, nil

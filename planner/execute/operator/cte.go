@@ -8,7 +8,7 @@ import (
 )
 
 // materializedCTE is a query that several stages read. It runs only as far as its furthest reader has advanced, and
-// its rows are kept until the execution ends.
+// its rows are kept until the execution ends, or the plan.WithScope that lists it.
 type materializedCTE struct {
 	input  Rows // nil once exhausted
 	rows   rowStore

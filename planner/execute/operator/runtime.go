@@ -147,6 +147,8 @@ func (r *Runtime) open(s plan.Stage) (Rows, error) {
 		return r.openSetOperation(s)
 	case *plan.SharedScan:
 		return r.openShared(s)
+	case *plan.WithScope:
+		return r.openWithScope(s)
 	case *plan.Materialize:
 		return r.openMaterialize(s)
 	case *plan.Recursive:
