@@ -277,6 +277,7 @@ func (b *Binder) finish(p *plan.Plan) error {
 		p.StatsVersion = b.Config.StatisticsVersion
 	}
 	p.Assumptions = b.builder.optimizer.Assumptions
+	p.NeedsValues = b.builder.optimizer.NeedsValues
 	b.Names.addDependencies(p)
 	b.security.addDependencies(p)
 	b.dml.finishCascades(p)

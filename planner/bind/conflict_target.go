@@ -8,7 +8,6 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/privilege"
 	"github.com/ssmr/ssmr/planner/ast"
-	"github.com/ssmr/ssmr/planner/optimize"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -96,15 +95,11 @@ func (n *insertBinder) inferArbiters(p *plan.Insert, c *ast.OnConflict) error {
 	if x, ok := n.table.UniqueKey(columns); ok && x == nil && len(values) == 0 { // the primary key matches; no index could find another conflict
 		return nil
 	}
-	for i := range n.table.Indexes {
-		if x := &n.table.Indexes[i]; x.Unique && !x.Building && optimize.IsArbiterIndex(x, columns, values, where) {
-			p.Arbiters = append(p.Arbiters, x)
-		}
-	}
-	if p.Arbiters == nil {
+	var err error
+	if p.Arbiters, err = n.binder.optimizer.Arbiters(n.table, columns, values, where); err == nil && p.Arbiters == nil {
 		return noArbiter()
 	}
-	return nil
+	return err
 }
 
 // asInQuery returns an expression of the conflict target in the form in which the optimizer matches it with an index.

@@ -46,8 +46,8 @@ func (x *Executor) Start(ctx context.Context, p *plan.Plan, params []datum.Datum
 	if err := x.CheckPrivileges(ctx, p, settings); err != nil {
 		return nil, err
 	}
-	if len(p.Prunings) > 0 {
-		return nil, pgerror.New(pgerror.InternalError, "the partitions of the statement have not been selected")
+	if p.OnlySelectsVariant() {
+		return nil, pgerror.New(pgerror.InternalError, "the statement has not been planned for the values of its parameters")
 	}
 	if p.ExecutedPlan() != p {
 		ctx = waits.CountRoundTrips(ctx, 0)

@@ -209,10 +209,10 @@ func decodeIndexExpr(e *catalog.StoredExpr) (expr.Expr, error) {
 	return expr.WithoutCollateClauses(x)
 }
 
-// IsArbiterIndex reports whether the unique index x matches an ON CONFLICT target. columns and values must be
+// isArbiterIndex reports whether the unique index x matches an ON CONFLICT target. columns and values must be
 // exactly its keys, in any order, and where must imply its predicate. where is nil if the target has no WHERE
 // clause.
-func IsArbiterIndex(x *catalog.Index, columns []int, values []expr.Expr, where expr.Expr) bool {
+func isArbiterIndex(x *catalog.Index, columns []int, values []expr.Expr, where expr.Expr) bool {
 	found := make([]bool, len(values))
 	for i := range x.Keys {
 		k := &x.Keys[i]

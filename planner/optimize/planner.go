@@ -27,6 +27,8 @@ type Planner struct {
 	Values []datum.Datum
 	// Assumptions collects the conditions on parameters that the plan depends on.
 	Assumptions []plan.Assumption
+	// NeedsValues is set if the generic plan cannot be executed. See plan.Plan.NeedsValues.
+	NeedsValues bool
 	// Disabled lists the join methods to use only if no other method applies.
 	Disabled DisabledJoins
 	// UsesFollowedKeys lets access paths assume that each row of a following table is in its parent's placement group. That is

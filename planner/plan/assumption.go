@@ -70,7 +70,10 @@ func (p *Plan) VariantKey(params []datum.Datum, session SessionValues) string {
 }
 
 // HasVariants reports whether the plan to execute depends on the parameter values or the session.
-func (p *Plan) HasVariants() bool { return len(p.Assumptions)+len(p.Prunings) > 0 }
+func (p *Plan) HasVariants() bool { return len(p.Assumptions) > 0 || p.OnlySelectsVariant() }
+
+// OnlySelectsVariant reports whether p is a generic plan that cannot be executed itself.
+func (p *Plan) OnlySelectsVariant() bool { return len(p.Prunings) > 0 || p.NeedsValues }
 
 // Suits reports whether the plan is correct for the given parameter values.
 func (p *Plan) Suits(params []datum.Datum) bool {

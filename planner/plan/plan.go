@@ -114,6 +114,8 @@ type Plan struct {
 	// Prunings is set if parameters or stable functions select the subtables to read. Such a plan only selects a variant, and
 	// cannot be executed.
 	Prunings []Pruning
+	// NeedsValues is set if parameters select the indexes of an ON CONFLICT target. Such a plan also only selects a variant.
+	NeedsValues bool
 	// PrunedBySession marks a variant whose subtables were selected by stable functions.
 	PrunedBySession bool
 	// Estimates holds, for EXPLAIN, the row estimates of the stages for which the optimizer computed one.

@@ -35,7 +35,7 @@ func (pl *Planner) VariantFor(ctx context.Context, st *prepared.Statement, param
 		}
 	}
 	p, err := pl.planVariant(ctx, st, params)
-	if len(generic.Prunings) > 0 {
+	if generic.OnlySelectsVariant() {
 		if err == nil {
 			err = pl.checkPrunedVariant(ctx, st, p)
 		}
