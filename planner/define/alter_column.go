@@ -145,7 +145,7 @@ func (a *tableAlterer) removeColumnAndDependents(i int, cascade bool) (list []de
 	if err := cmp.Or(err1, err2, err3); err != nil {
 		return nil, err
 	}
-	list = slices.Concat(defaults, generated, readers, a.binder.columnListsWith(t, i))
+	list = slices.Concat(defaults, generated, readers, a.exclusionsReading(i), a.binder.columnListsWith(t, i))
 	for n := range list {
 		list[n].dependsOn = cmp.Or(list[n].dependsOn, name)
 	}
@@ -170,6 +170,20 @@ func (a *tableAlterer) removeColumnAndDependents(i int, cascade bool) (list []de
 	t.Columns[i] = catalog.Column{Name: catalog.DroppedColumnName(i), Type: old.Type, Dropped: true, Hidden: old.Hidden, Missing: old.Missing}
 	a.changed, a.recheckPlacement = true, true
 	return list, nil
+}
+
+// exclusionsReading returns the exclusion constraints that use a column only in an expression or in their WHERE clause. As in
+// PostgreSQL, dropping these requires CASCADE, whereas a constraint is dropped silently with a column that it lists.
+func (a *tableAlterer) exclusionsReading(column int) (list []dependentObject) {
+	for i := range a.table.Indexes {
+		x := &a.table.Indexes[i]
+		isKey := slices.ContainsFunc(x.Keys, func(k catalog.IndexKey) bool { return k.Column == column })
+		if x.IsExclusion() && slices.Contains(x.Reads, column) && !isKey && !slices.Contains(x.Include, column) {
+			name := "constraint " + x.Name + " on table " + a.binder.Names.DisplayTableName(a.table)
+			list = append(list, a.binder.partDependent(a.table, dependentID{oid: x.OID}, name))
+		}
+	}
+	return list
 }
 
 // dropColumnDependents drops the views and row security policies that depend directly or indirectly on a column,

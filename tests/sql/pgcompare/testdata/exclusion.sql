@@ -158,3 +158,15 @@ DROP TABLE booking, booking_copy, shift, folder, cage, talk, hall;
 DROP FUNCTION detail_of;
 DROP ROLE exclusion_clerk;
 DROP EXTENSION btree_gist;
+
+-- A column that only an expression or the predicate uses cannot be dropped without CASCADE.
+CREATE TABLE slot (rooms int4range, lo int, hi int, firm bool, note text, CONSTRAINT apart EXCLUDE USING gist (rooms WITH &&, int4range(lo, hi) WITH &&) WHERE (firm AND NOT isempty(rooms)));
+ALTER TABLE slot DROP lo;
+ALTER TABLE slot DROP firm;
+ALTER TABLE slot DROP note;
+INSERT INTO slot VALUES ('[1,2)', 1, 5, true), ('[1,2)', 2, 3, true);
+BEGIN;
+ALTER TABLE slot DROP rooms;
+ROLLBACK;
+ALTER TABLE slot DROP firm CASCADE;
+INSERT INTO slot VALUES ('[1,2)', 1, 5), ('[1,2)', 2, 3);
