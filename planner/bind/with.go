@@ -99,9 +99,10 @@ func (b *cteBinder) restoreScope(around *withScope) { b.scope = around }
 // withClause binds a WITH clause. Its queries have the same nesting level as the statement that the clause belongs
 // to. owner is that statement if it is a SELECT, and otherwise nil.
 func (b *cteBinder) withClause(w *ast.With, l *queryLevel, owner *selectBuilder) error {
-	scope := &withScope{queries: make(map[string]*withQuery, len(w.Tables)), parent: b.scope, recursive: w.Recursive, ofSelect: owner != nil}
+	scope := &withScope{queries: make(map[string]*withQuery, len(w.Tables)), parent: b.scope, recursive: w.Recursive}
 	b.scope = scope
 	if owner != nil {
+		scope.ofSelect = true
 		owner.with = scope
 	}
 	list, names := make([]*withQuery, len(w.Tables)), make(map[string]bool, len(w.Tables))
@@ -409,6 +410,7 @@ func (b *cteBinder) fromWith(f *fromClause, e *ast.Table) (logical.Relation, err
 	}
 	if q.selfReferenced = q.inRecursiveTerm; !q.inRecursiveTerm {
 		q.References++
+		q.Nested = q.Nested || f.scope.outer() != (&Scope{level: q.level}).outer()
 	}
 	f.hasRecursiveRef = f.hasRecursiveRef || q.inRecursiveTerm
 	if q.inRecursiveTerm || q.Correlated {

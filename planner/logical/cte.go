@@ -19,6 +19,8 @@ type CTE struct {
 	Hint   ast.MaterializeHint
 	// References counts the references to the CTE from outside its own definition.
 	References int
+	// Nested means that a reference is in a subquery or a LATERAL item, which may run many times.
+	Nested bool
 	// Correlated means that the CTE refers to an outer query's row or to the working table of an enclosing recursive CTE, so
 	// its result changes during one execution.
 	Correlated bool

@@ -100,7 +100,8 @@ func (p *Planner) planCTEReference(r *logical.CTEReference) (plan.Stage, error) 
 	if r.Working {
 		return &plan.WorkingTable{Number: p.workingTable(w), Columns: w.Columns}, nil
 	}
-	runsAtReference := !w.Scoped && (w.Correlated || w.References <= 1 && !w.Volatile)
+	readOnce := w.References <= 1 && !w.Nested
+	runsAtReference := !w.Scoped && (w.Correlated || readOnce && !w.Volatile)
 	if w.Query == nil && w.Change == nil && runsAtReference {
 		return p.planRecursiveCTE(w)
 	}
