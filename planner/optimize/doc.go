@@ -35,6 +35,7 @@
 //     selectivity.go).
 //   - If one side has few rows, a lookup join fetches the matching rows by key (lookup_join.go). Large tables
 //     joined on their primary keys use a merge join (merge_join.go). Other joins use a hash table.
+//   - A join key that contains a subquery is computed below the join (subquery_key.go).
 //   - Any other join condition can become parameters of the inner side, which may be a table, a join or a subquery
 //     (parameterized_join.go). This is chosen by estimating the cost of a trial plan (stage_cost.go).
 //   - If the hashed side has few keys, the partitions prune the other side with a Bloom filter. A small left side

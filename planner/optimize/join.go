@@ -24,6 +24,10 @@ type applyParams struct {
 // planJoin joins the subplan left with the join tree node n, and records the row estimate.
 func (j *joinPlanner) planJoin(kind plan.JoinKind, left *subplan, n joinNode, on []condition) (*subplan, error) {
 	rows := j.joinedRows(kind, left.rows, j.estimateRows(n), on)
+	left, on, err := j.computeSubqueryKeys(left, n.relations(), j.estimateRows(n), on)
+	if err != nil {
+		return nil, err
+	}
 	p, err := j.chooseJoinMethod(kind, left, n, on)
 	if err == nil {
 		p.rows = rows
@@ -48,6 +52,9 @@ func (j *joinPlanner) chooseJoinMethod(kind plan.JoinKind, left *subplan, n join
 	}
 	if scan, ok := right.stage.(*plan.Scan); ok && scan.Lock == nil && kind.LeftOnly() && j.allRowsMatchAlike(n, left.relations, on) {
 		scan.Limit = &plan.Limit{Count: oneRow()}
+	}
+	if right, on, err = j.computeSubqueryKeys(right, left.relations, left.rows, on); err != nil {
+		return nil, err
 	}
 	return j.joinSubplans(kind, left, right, on)
 }

@@ -326,6 +326,14 @@ SELECT id, sum(total) OVER (ORDER BY id) FROM orders ORDER BY id LIMIT 20;
 -- args: {1,2,3,4,5} | {9,8,7,6,5}
 UPDATE posts SET score = v.score FROM unnest($1::bigint[], $2::int[]) AS v (id, score) WHERE posts.id = v.id;
 
+-- name: sql/join_on_subquery
+SELECT p.id, c.body FROM posts p LEFT JOIN comments c ON c.id = (SELECT max(id) FROM comments WHERE post_id = p.id AND user_id <> p.author_id)
+WHERE p.id BETWEEN 9990 AND 10010;
+
+-- name: sql/join_on_subquery_with_limit
+SELECT u.id, p.slug FROM posts p JOIN users u ON p.id = (SELECT id FROM posts WHERE author_id = u.id ORDER BY created_at DESC, id LIMIT 1)
+WHERE u.team_id = 7;
+
 -- name: queue/tied_priority
 SELECT priority FROM jobs ORDER BY priority LIMIT 1 FOR UPDATE SKIP LOCKED;
 
