@@ -49,7 +49,7 @@ func (j *joinPlanner) lookUpJoin(kind plan.JoinKind, left *subplan, l *relationL
 			keys = used
 			continue
 		}
-		if !j.worthLookUp(left, t, scan.Access) && !j.lookUpStaysInGroup(left.relations, l, on) || !canUseKeyArrays(scan.Access, keys) {
+		if !j.worthLookUp(left, l, scan.Access) && !j.lookUpStaysInGroup(left.relations, l, on) || !canUseKeyArrays(scan.Access, keys) {
 			return nil, nil
 		}
 		if len(scan.Access.Alternatives[0].Prefix) <= t.Table.Placement.Group.Columns && !scan.Access.IsPointLookup() {
@@ -153,7 +153,8 @@ func canUseKeyArrays(a *plan.Access, keys []lookUpKey) bool {
 }
 
 // worthLookUp reports whether the left side has few enough rows for one lookup per row.
-func (j *joinPlanner) worthLookUp(left *subplan, t *logical.Table, a *plan.Access) bool {
+func (j *joinPlanner) worthLookUp(left *subplan, l *relationLeaf, a *plan.Access) bool {
+	t := tableOf(l)
 	cost := left.rows * j.planner.prefixLookUpCost(t)
 	if a.IsPointLookup() {
 		cost = left.rows * lookUpCost
@@ -161,7 +162,29 @@ func (j *joinPlanner) worthLookUp(left *subplan, t *logical.Table, a *plan.Acces
 	for _, v := range a.Alternatives[0].Prefix { // one lookup per combination of key values
 		cost *= float64(max(len(v.Exprs), 1))
 	}
-	return j.planner.preferLookUps(cost, j.planner.fullScanCost(t))
+	return j.planner.preferLookUps(cost, j.wholeTableCost(l, t))
+}
+
+// wholeTableCost returns the cost that lookups in l avoid: that of a full scan of its table t, and of the correlated subqueries in
+// its conditions. Those run for each row that the partitions send. They count half, because the rows of lookups need them too.
+func (j *joinPlanner) wholeTableCost(l *relationLeaf, t *logical.Table) float64 {
+	cost := j.planner.fullScanCost(t)
+	if !slices.ContainsFunc(l.conds, func(c condition) bool { return j.planner.runsSubqueryByRow(c.Expr) }) {
+		return cost
+	}
+	sent := &relationLeaf{rel: l.rel, conds: slices.DeleteFunc(slices.Clone(l.conds), func(c condition) bool { return !CanPushDown(c.Expr) })}
+	return cost + j.leafRows(sent)*indexLookUpCost/2
+}
+
+// runsSubqueryByRow reports whether x has a subquery that refers to the current row.
+func (p *Planner) runsSubqueryByRow(x expr.Expr) (found bool) {
+	expr.Walk(x, func(x expr.Expr) bool {
+		if s, ok := x.(*expr.Subquery); ok {
+			found = found || slices.ContainsFunc(s.Args[:len(p.subqueries[s.Number].Params)], expr.HasColumns)
+		}
+		return !found && expr.HasSubquery(x)
+	})
+	return found
 }
 
 // preferLookUps reports whether lookups should be used instead of a full scan, given the cost of each.
@@ -300,7 +323,7 @@ func (j *joinPlanner) fullScanFallback(l *relationLeaf, t *logical.Table) (*plan
 		return nil, err
 	}
 	hashedShare := min(whole.rows/j.planner.tableRows(t.Table), 1)
-	keyCost := lookUpCost / (1 + hashedShare*(transferCost+hashBuildCost))
+	keyCost := lookUpCost / (j.wholeTableCost(l, t)/j.planner.tableRows(t.Table) + hashedShare*(transferCost+hashBuildCost))
 	return &plan.FullScanFallback{Stage: whole.stage, Table: t.Table, KeyCost: int64(math.Ceil(keyCost))}, nil
 }
 
@@ -317,8 +340,9 @@ func (j *joinPlanner) indexJoin(kind plan.JoinKind, left *subplan, l *relationLe
 // indexJoinOn is indexJoin for a table, by the first of the conditions at the given positions that an index serves.
 func (j *joinPlanner) indexJoinOn(kind plan.JoinKind, left *subplan, l *relationLeaf, on []condition, positions []int) (*subplan, error) {
 	t := tableOf(l)
+	whole := j.wholeTableCost(l, t)
 	pays := func(x *catalog.Index) bool {
-		return j.planner.preferLookUps(left.rows*indexKeyLookUpCost(t.Table, x), j.planner.fullScanCost(t)) || j.lookUpStaysInGroup(left.relations, l, on)
+		return j.planner.preferLookUps(left.rows*indexKeyLookUpCost(t.Table, x), whole) || j.lookUpStaysInGroup(left.relations, l, on)
 	}
 	if !pays(t.Table.PrimaryKeyIndex()) { // no index is cheaper
 		return nil, nil
