@@ -60,10 +60,11 @@ func factorOr(x expr.Expr) ([]expr.Expr, error) {
 const maxOrRelations = 16
 
 // deriveOrRestrictions returns the single-relation conditions implied by an OR over several relations. For example,
-// a.x = 1 AND b.y = 2 OR a.x = 3 AND b.y = 4 implies a.x = 1 OR a.x = 3.
+// a.x = 1 AND b.y = 2 OR a.x = 3 AND b.y = 4 implies a.x = 1 OR a.x = 3. The result omits the terms with subqueries,
+// and the terms that could fail without their guard.
 func (j *joinPlanner) deriveOrRestrictions(c condition) ([]condition, error) {
 	or, ok := c.Expr.(*expr.Or)
-	if !ok || len(or.Args) > maxFactoredArgs || expr.HasSubquery(or) || expr.VolatilityOf(or) == expr.Volatile {
+	if !ok || len(or.Args) > maxFactoredArgs || expr.VolatilityOf(or) == expr.Volatile || !j.planner.noVolatileSubquery(or) {
 		return nil, nil
 	}
 	count := 0
@@ -84,6 +85,9 @@ func (j *joinPlanner) deriveOrRestrictions(c condition) ([]condition, error) {
 		for _, a := range or.Args {
 			var own []expr.Expr
 			for _, x := range conjuncts(a) {
+				if expr.HasSubquery(x) || expr.HasSubquery(a) && !j.planner.cannotFail(x, nil) {
+					continue
+				}
 				if of := j.condition(x).relations; !of.empty() && of.subsetOf(only) {
 					own = append(own, x)
 				}

@@ -334,6 +334,10 @@ WHERE p.id BETWEEN 9990 AND 10010;
 SELECT u.id, p.slug FROM posts p JOIN users u ON p.id = (SELECT id FROM posts WHERE author_id = u.id ORDER BY created_at DESC, id LIMIT 1)
 WHERE u.team_id = 7;
 
+-- name: sql/visible_by_either_table
+SELECT p.id FROM posts p JOIN users u ON u.id = p.author_id
+WHERE u.team_id = 7 AND u.id NOT IN (SELECT user_id FROM comments WHERE post_id = 42) AND p.status = 'published' OR u.id = 42;
+
 -- name: queue/tied_priority
 SELECT priority FROM jobs ORDER BY priority LIMIT 1 FOR UPDATE SKIP LOCKED;
 
