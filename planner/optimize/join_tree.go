@@ -82,6 +82,7 @@ type joinPlanner struct {
 	uses           map[logical.ColumnID]columnUseCount
 	conditionCount int                             // source of condition.rank
 	paths          map[pathKey][]parameterizedPath // results of parameterizedPaths
+	reversing      *outerJoin                      // the semi-join whose reversal is on trial, or nil
 }
 
 // buildTree builds the join tree of a relation. The below argument is true if the relation is on the nullable side

@@ -249,7 +249,7 @@ func (j *joinPlanner) reverseSemiJoin(n *outerJoin) (*subplan, error) {
 	if keys == nil && !j.hasAtMostOneRow(n.right) {
 		return nil, nil
 	}
-	s := newJoinSearch(j, &innerJoin{items: []joinNode{n.left, n.right}, conds: n.on, all: n.all}, nil)
+	s := j.searchBothOrders(n)
 	for i := range s.lookUps[1] {
 		s.lookUps[1][i].moreRows = 0 // the first match decides
 	}
@@ -275,8 +275,21 @@ func (j *joinPlanner) reverseSemiJoin(n *outerJoin) (*subplan, error) {
 	return j.planJoin(plan.InnerJoin, right, n.left, n.on)
 }
 
-// maxReversedDepth is the number of semi-joins of one relation that may be reversed. Each plans the ones below it on trial, so
-// the work is exponential in their number.
+// searchBothOrders returns the search that compares the two orders of a semi-join. It plans the left side on trial, including the
+// semi-joins there. Those start no trials of joins for their own reversal, because the work would multiply with each of them.
+func (j *joinPlanner) searchBothOrders(n *outerJoin) *joinSearch {
+	p := j.planner
+	outer, fallback := j.reversing, p.planningFallback
+	defer func() { j.reversing, p.planningFallback = outer, fallback }()
+	if outer != nil && n.all.subsetOf(outer.left.relations()) {
+		p.planningFallback = true
+	} else {
+		j.reversing = n
+	}
+	return newJoinSearch(j, &innerJoin{items: []joinNode{n.left, n.right}, conds: n.on, all: n.all}, nil)
+}
+
+// maxReversedDepth is the number of semi-joins of one relation that may be reversed. Each plans the ones below it on trial.
 const maxReversedDepth = 5
 
 // semiJoinDepth counts the semi-joins in the chain of joins that ends with n.
