@@ -262,6 +262,9 @@ func (b *Binder) finish(p *plan.Plan) error {
 	if err := b.queries.expandSubtables(p); err != nil {
 		return err
 	}
+	if err := b.queries.checkPopulated(); err != nil {
+		return err
+	}
 	if err := b.builder.build(p, len(params.Types())); err != nil {
 		return err
 	}

@@ -22,10 +22,21 @@ func EncodeStoredExpr(x expr.Expr) ([]byte, error) {
 	return encoded, nil
 }
 
+// omitFromPlan prepares to bind queries that the statement stores but does not execute. The returned function removes
+// their subqueries and their reads of unpopulated materialized views from the statement.
+func (b *Binder) omitFromPlan() (done func()) {
+	subqueries := b.builder.optimizer.SubqueryCount()
+	unpopulated := b.queries.unpopulated
+	return func() {
+		b.builder.optimizer.TruncateSubqueries(subqueries)
+		b.queries.unpopulated = unpopulated
+	}
+}
+
 // RowSecurityCondition binds the condition of a new row security policy on t and returns the form to store in the
 // catalog.
 func (b *Binder) RowSecurityCondition(t *catalog.Table, c *ast.Condition) (*catalog.StoredExpr, error) {
-	defer b.builder.optimizer.TruncateSubqueries(b.builder.optimizer.SubqueryCount()) // the subqueries run when the policy is applied, not now
+	defer b.omitFromPlan()() // the subqueries run when the policy is applied, not now
 	n := newRecordingNames(t)
 	x, err := b.security.policyExpr(c.Expr, t, n, b.Exprs.literals)
 	if err != nil {
@@ -125,7 +136,7 @@ func (b *Binder) describeOnly(s *ast.Select, _ *storedNames) (boundQuery, error)
 // bindViewDefinition binds the query of a view that is being created. The creator needs USAGE on the schemas that
 // the query names, but no privileges on the tables that it reads.
 func (b *Binder) bindViewDefinition(s *ast.Select, n *storedNames) (boundQuery, error) {
-	defer b.builder.optimizer.TruncateSubqueries(b.builder.optimizer.SubqueryCount()) // the query runs when the view is read, not now
+	defer b.omitFromPlan()() // the query runs when the view is read, not now
 	defer b.views.enterStoredText(n, b.Exprs.literals)()
 	b.Exprs.params = b.Config.paramTypes() // a prepared query may have parameters
 	restore := b.Privileges.setAside()
@@ -146,7 +157,7 @@ func (b *Binder) bindViewDefinition(s *ast.Select, n *storedNames) (boundQuery, 
 // the error explains why.
 func (b *Binder) UpdatableViewColumns(v *catalog.Table) ([]int, error) {
 	defer b.Privileges.setAside()()
-	defer b.builder.optimizer.TruncateSubqueries(b.builder.optimizer.SubqueryCount())
+	defer b.omitFromPlan()()
 	w, err := b.dml.resolveUpdatableView(v, &ast.Table{Name: ast.TableName{Name: v.Name}}, "insert into", func(t *catalog.Table) logical.ColumnID { return 0 })
 	if err != nil {
 		return nil, err

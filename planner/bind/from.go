@@ -164,9 +164,8 @@ func (b *queryBinder) fromTable(f *fromClause, e *ast.Table) (logical.Relation, 
 		return b.fromView(f, t.Table, e)
 	}
 	b.privileges.RequireTable(t.Table.OID, privilege.Select)
-	if v := t.Table.View; v != nil && !v.Populated && (b.names.stored == nil || !b.names.stored.recording) && b.bindings == nil {
-		return nil, pgerror.New(pgerror.ObjectNotInPrerequisiteState, "materialized view \"%s\" has not been populated", t.Table.Name).
-			WithHint("Use the REFRESH MATERIALIZED VIEW command.")
+	if v := t.Table.View; v != nil && !v.Populated && b.unpopulated == nil {
+		b.unpopulated = t.Table
 	}
 	var r *scopeRelation
 	var rows logical.Relation
@@ -194,6 +193,16 @@ func (b *queryBinder) fromTable(f *fromClause, e *ast.Table) (logical.Relation, 
 		b.tableOwnerViews[table] = b.privileges.ownerView
 	}
 	return f.add(r, rows), nil
+}
+
+// checkPopulated fails if the statement reads a materialized view that has not been populated. A query that is only
+// defined or validated may name such a view, because a dump creates all its objects before it refreshes any.
+func (b *queryBinder) checkPopulated() error {
+	if r := b.config.Routine; b.unpopulated == nil || r != nil && r.ValidateOnly {
+		return nil
+	}
+	return pgerror.New(pgerror.ObjectNotInPrerequisiteState, "materialized view \"%s\" has not been populated", b.unpopulated.Name).
+		WithHint("Use the REFRESH MATERIALIZED VIEW command.")
 }
 
 func (b *queryBinder) fromVirtual(f *fromClause, t *plan.VirtualTable, e *ast.Table) (logical.Relation, error) {

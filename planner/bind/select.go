@@ -41,6 +41,8 @@ type queryBinder struct {
 	// inlinedCalls holds the subqueries that replace functions. A locking clause does not apply to them.
 	inlinedCalls []*logical.Subquery
 	expansions   []*expansion // the references to tables with subtables
+	// unpopulated is the first materialized view without data that the statement reads, or nil if there is none.
+	unpopulated *catalog.Table
 }
 
 // boundQuery is a fully bound query and the description of its result columns.

@@ -29,6 +29,8 @@ type RoutineScope struct {
 	IsExpression bool
 	// SuffixOf, if not nil, is the slot that was passed to routine.Host.EvaluateSuffix.
 	SuffixOf *int
+	// ValidateOnly is true if the routine is being created, so that the plan will not be executed.
+	ValidateOnly bool
 
 	inlined *inlinedArguments // set if the statement is inlined into another one
 }

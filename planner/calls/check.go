@@ -38,7 +38,7 @@ func (cs *Stack) CheckRoutine(ctx context.Context, snap *catalog.Snapshot, d *ca
 			if err != nil || !ast.ClassOf(st.Tree).BindsEarly {
 				return nil, withoutPosition(inQuery(err, "", src.SQL))
 			}
-			st.Scope = &bind.RoutineScope{Variables: vars, Conflict: src.Conflict, Stored: src.Stored}
+			st.Scope = &bind.RoutineScope{Variables: vars, Conflict: src.Conflict, Stored: src.Stored, ValidateOnly: true}
 			described, err := cs.Planner.BindTo(ctx, st, snap)
 			if err != nil {
 				return nil, withoutPosition(inQuery(err, "", src.SQL))

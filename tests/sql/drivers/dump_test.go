@@ -124,6 +124,26 @@ func TestDumpOfReferenceTables(t *testing.T) {
 	run("dropdb", "replicated")
 }
 
+// TestDumpOfLayeredViews checks that views can be restored before the materialized views that they read have data.
+func TestDumpOfLayeredViews(t *testing.T) {
+	run := runner(t)
+	run("createdb", "layered")
+	run("createdb", "relayered")
+	run("psql", "-Xq", "-d", "layered", "-c", `
+		CREATE TABLE sale AS SELECT generate_series(1, 4) AS amount;
+		CREATE MATERIALIZED VIEW snapshot AS SELECT amount FROM sale;
+		CREATE VIEW large AS SELECT amount FROM snapshot WHERE amount > 2;
+		CREATE MATERIALIZED VIEW grand AS SELECT sum(amount) FROM large`)
+	archive := filepath.Join(t.TempDir(), "layered.dump")
+	run("pg_dump", "-Fc", "-f", archive, "layered")
+	run("pg_restore", "--exit-on-error", "-j", "2", "-d", "relayered", archive)
+	if got := run("psql", "-XAtc", "TABLE grand", "relayered"); got != "7\n" {
+		t.Errorf("the restored view has %q, want 7", got)
+	}
+	run("dropdb", "layered")
+	run("dropdb", "relayered")
+}
+
 // TestDumpOfHostileDefinitions checks that the text of a view or a policy cannot smuggle statements into the script that
 // a superuser restores.
 func TestDumpOfHostileDefinitions(t *testing.T) {
