@@ -59,7 +59,7 @@ type Setting struct {
 	Identity    bool
 	Boot        string
 	Description string
-	unit        string // unit of an integer parameter: "ms", "kB" or empty
+	unit        string // unit of an integer parameter: "ms", "s", "kB" or empty
 	min         int64
 	max         int64
 	options     []string // allowed values of an enum parameter
@@ -351,7 +351,7 @@ func parseBool(value string) (b, ok bool) {
 // units returns the units that are allowed in the parameter's values.
 func (s *Setting) units() quantity.Units {
 	switch s.unit {
-	case "ms":
+	case "ms", "s":
 		return quantity.Time
 	case "kB":
 		return quantity.Bytes

@@ -15,6 +15,8 @@ func TestReadSetting(t *testing.T) {
 		{"statement_timeout", "2d", "172800000", "2d"},
 		{"statement_timeout", "1 fortnight", "!22023", ""},
 		{"statement_timeout", "99999999999", "!22023", ""},
+		{"tcp_keepalives_idle", "60s", "60", "1min"},
+		{"tcp_keepalives_interval", "10000ms", "10", "10s"},
 		{"work_mem", "64MB", "65536", "64MB"},
 		{"work_mem", "1GB", "1048576", "1GB"},
 		{"work_mem", "1", "!22023", ""},
