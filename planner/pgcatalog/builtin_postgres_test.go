@@ -52,13 +52,13 @@ CREATE VIEW listed_amop AS SELECT * FROM pg_amop
 	AND amopfamily IN (SELECT oid FROM listed_opfamily) AND amopopr IN (SELECT oid FROM listed_operator);
 
 -- The functions that the rows above refer to, and those that ssmr has outside package expr: the input and output of
--- enums, estimators for CREATE OPERATOR, and set-returning and trigger functions.
+-- enums and domains, estimators for CREATE OPERATOR, and set-returning and trigger functions.
 CREATE VIEW listed_proc AS SELECT * FROM pg_proc WHERE oid NOT IN (TABLE callable_function) AND (
 	oid IN (SELECT unnest(ARRAY[typinput, typoutput, typreceive, typsend, typmodin, typmodout, typanalyze, typsubscript]) FROM listed_type
 		UNION SELECT castfunc FROM listed_cast
 		UNION SELECT unnest(ARRAY[rngcanonical, rngsubdiff]) FROM pg_range
 		UNION SELECT unnest(ARRAY[oprrest, oprjoin]) FROM listed_operator)
-	OR proname IN ('enum_in', 'enum_out', 'enum_recv', 'enum_send',
+	OR proname IN ('enum_in', 'enum_out', 'enum_recv', 'enum_send', 'domain_in', 'domain_recv',
 		'areasel', 'areajoinsel', 'contsel', 'contjoinsel', 'positionsel', 'positionjoinsel', 'generate_series', 'unnest',
 		'suppress_redundant_updates_trigger', 'tsvector_update_trigger', 'tsvector_update_trigger_column'));
 `

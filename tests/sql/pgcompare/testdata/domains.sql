@@ -76,3 +76,5 @@ execute cast_days('30');
 prepare declared(days, shade, shade[]) as select $1, $2, $3;
 execute declared('30', 'dark', '{light}');
 deallocate all;
+-- Drivers recognize a domain by the name of its receive function.
+select typinput::text, typreceive::text, typsend::text from pg_type where oid = 'days'::regtype;
