@@ -68,6 +68,9 @@ func (r *rowEmitter) dependencyOwners() (list []object.OID, err error) {
 		if d, _ := r.domainCheck(oid); d != nil {
 			list = append(list, d.OID)
 		}
+		for _, d := range r.publicationsWithMember(oid) {
+			list = append(list, d.OID)
+		}
 		return list, nil
 	}
 	if on, ok := r.filterValue("refobjid"); ok {
@@ -81,6 +84,9 @@ func (r *rowEmitter) dependencyOwners() (list []object.OID, err error) {
 			list = append(list, d.OID)
 		}
 	}
+	for _, d := range r.Publications() {
+		list = append(list, d.OID)
+	}
 	return list, nil
 }
 
@@ -88,6 +94,9 @@ func (r *rowEmitter) dependencyOwners() (list []object.OID, err error) {
 func (s *Source) dependenciesOf(oid object.OID) []dependency {
 	if t := s.table(oid); t != nil {
 		return s.dependencies(t)
+	}
+	if d := s.Definitions.Get(oid); s.HasPublication(d) {
+		return s.publicationDependencies(d)
 	}
 	switch d := s.definition(oid); {
 	case d == nil:
@@ -328,7 +337,7 @@ func (s *Source) dependencies(t *catalog.Table) []dependency {
 		list = append(list, s.policyDependencies(t, i)...)
 	}
 	for i := range t.Triggers {
-		list = append(list, triggerDependencies(t, &t.Triggers[i])...)
+		list = append(list, s.triggerDependencies(t, &t.Triggers[i])...)
 	}
 	if t.View != nil {
 		list = append(list, s.viewDependencies(t)...)

@@ -58,6 +58,12 @@ func (s *Source) identify(relation, oid uint32, column int) (objectIdentity, err
 		return s.identifyCollation(oid), nil
 	case statisticsRelation:
 		return s.identifyStatistics(oid), nil
+	case publicationRelation:
+		return s.identifyPublication(oid), nil
+	case publishedTableRelation:
+		return s.identifyPublishedTable(oid), nil
+	case publishedSchemaRelation:
+		return s.identifyPublishedSchema(oid), nil
 	case opclassRelation:
 		return s.identifyExtensionClass(oid), nil
 	case operatorRelation:

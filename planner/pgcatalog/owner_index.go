@@ -34,7 +34,7 @@ func (o *ownerIndex[K]) cover(ctx context.Context, x *SnapshotIndex, keysOf func
 		}
 	}
 	for _, d := range persistent.Diff(indexed.Definitions, x.Definitions) {
-		if d != nil && x.SchemaByID(d.Schema) != nil {
+		if d != nil && x.SchemaByID(d.Schema) != nil || x.HasPublication(d) {
 			changed = append(changed, d.OID)
 		}
 	}

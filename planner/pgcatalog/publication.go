@@ -10,8 +10,12 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 )
 
-// publicationRelation is the OID of pg_publication.
-const publicationRelation = 6104
+// The OIDs of pg_publication, pg_publication_rel and pg_publication_namespace.
+const (
+	publicationRelation     = 6104
+	publishedTableRelation  = 6106
+	publishedSchemaRelation = 6237
+)
 
 // pgPublication computes pg_publication.
 func pgPublication(r *rowEmitter) {
@@ -34,15 +38,83 @@ func pgPublication(r *rowEmitter) {
 
 // memberOID derives the OID of a publication's member from its position. See partOID. pg_dump needs these OIDs to be distinct,
 // so a publication with more members than a table can have parts continues in another range.
-func memberOID(d *catalog.Definition, i int) datum.Datum {
-	return integer(subobjectNumber(i%(1<<partBits)).of(uint32(d.OID)) + uint32(i>>partBits)<<30)
+func memberOID(d *catalog.Definition, i int) uint32 {
+	return subobjectNumber(i%(1<<partBits)).of(uint32(d.OID)) + uint32(i>>partBits)<<30
+}
+
+// publicationsWithMember returns the publications that may have a member with the given OID.
+func (s *Source) publicationsWithMember(oid uint32) []*catalog.Definition {
+	if oid>>30 == 0 {
+		return nil
+	}
+	const ownerBits = 1<<30 - 1<<partBits
+	return slices.DeleteFunc(s.Publications(), func(d *catalog.Definition) bool { return memberOID(d, 0)&ownerBits != oid&ownerBits })
+}
+
+// publicationDependencies returns the dependencies of a publication's members. Without them, a parallel pg_restore may add a
+// member before the publication exists.
+func (s *Source) publicationDependencies(d *catalog.Definition) (list []dependency) {
+	p, publication := s.LiveMembers(d.Publication), uint32(d.OID)
+	for i, m := range p.Tables {
+		oid := memberOID(d, i)
+		list = append(list, dependency{publishedTableRelation, oid, 0, publicationRelation, publication, 0, "a"},
+			dependency{publishedTableRelation, oid, 0, classRelation, uint32(m.Table), 0, "a"})
+		list = append(list, columnDependencies(publishedTableRelation, oid, uint32(m.Table), m.Columns, "n")...)
+	}
+	for i, schema := range p.Schemas {
+		oid := memberOID(d, len(d.Publication.Tables)+i)
+		list = append(list, dependency{publishedSchemaRelation, oid, 0, publicationRelation, publication, 0, "a"},
+			dependency{publishedSchemaRelation, oid, 0, namespaceRelation, uint32(schema), 0, "a"})
+	}
+	return list
+}
+
+// identifyPublication describes a publication.
+func (s *Source) identifyPublication(oid uint32) objectIdentity {
+	if d := s.Definitions.Get(object.OID(oid)); s.HasPublication(d) {
+		return identifyShared("publication", d.Name)
+	}
+	return objectIdentity{kind: "publication"}
+}
+
+// identifyPublishedTable describes a row of pg_publication_rel.
+func (s *Source) identifyPublishedTable(oid uint32) objectIdentity {
+	x := objectIdentity{kind: "publication relation"}
+	for _, d := range s.publicationsWithMember(oid) {
+		for i, m := range s.LiveMembers(d.Publication).Tables {
+			if memberOID(d, i) == oid {
+				return x.asMember(s.identifyClass(s.class(uint32(m.Table)), 0), d)
+			}
+		}
+	}
+	return x
+}
+
+// identifyPublishedSchema describes a row of pg_publication_namespace.
+func (s *Source) identifyPublishedSchema(oid uint32) objectIdentity {
+	x := objectIdentity{kind: "publication namespace"}
+	for _, d := range s.publicationsWithMember(oid) {
+		for i, schema := range s.LiveMembers(d.Publication).Schemas {
+			if memberOID(d, len(d.Publication.Tables)+i) == oid {
+				return x.asMember(identifyShared("schema", s.SchemaName(schema)), d)
+			}
+		}
+	}
+	return x
+}
+
+// asMember completes x as the membership of a table or schema in a publication.
+func (x objectIdentity) asMember(member objectIdentity, publication *catalog.Definition) objectIdentity {
+	x.identity = member.identity + " in publication " + publication.Name
+	x.description = "publication of " + member.description + " in publication " + publication.Name
+	return x
 }
 
 // pgPublicationRel computes pg_publication_rel.
 func pgPublicationRel(r *rowEmitter) {
 	for _, d := range r.Publications() {
 		for i, m := range r.LiveMembers(d.Publication).Tables {
-			r.set("oid", memberOID(d, i))
+			r.set("oid", integer(memberOID(d, i)))
 			r.set("prpubid", integer(d.OID))
 			r.set("prrelid", integer(m.Table))
 			r.set("prattrs", attnumVector(r.TableByOID(m.Table), m.Columns))
@@ -57,7 +129,7 @@ func pgPublicationRel(r *rowEmitter) {
 func pgPublicationNamespace(r *rowEmitter) {
 	for _, d := range r.Publications() {
 		for i, schema := range r.LiveMembers(d.Publication).Schemas {
-			r.set("oid", memberOID(d, len(d.Publication.Tables)+i))
+			r.set("oid", integer(memberOID(d, len(d.Publication.Tables)+i)))
 			r.set("pnpubid", integer(d.OID))
 			r.set("pnnspid", integer(schema))
 			if !r.emit() {

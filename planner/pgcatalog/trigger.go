@@ -213,12 +213,18 @@ func (s *Source) identifyTrigger(oid uint32) objectIdentity {
 	return x
 }
 
-// triggerDependencies returns the dependencies of a trigger on its tables, columns and functions.
-func triggerDependencies(t *catalog.Table, g *catalog.Trigger) []dependency {
+// triggerDependencies returns the dependencies of a trigger on its tables, columns and functions, and on the trigger that it
+// inherits.
+func (s *Source) triggerDependencies(t *catalog.Table, g *catalog.Trigger) []dependency {
 	oid, table := uint32(TriggerOID(t, g)), uint32(t.OID)
 	list := []dependency{{triggerRelation, oid, 0, procRelation, triggerFunctionOID(g), 0, "n"}, {triggerRelation, oid, 0, classRelation, table, 0, "a"}}
 	if g.Builtin != "" && g.Builtin != catalog.ModDateTime { // nothing is recorded as depending on pg_catalog
 		list = list[1:]
+	}
+	parent := s.ParentOf(t)
+	if from := subtable.InheritedTrigger(parent, g.Name); from != nil { // so that a dump disables it only after creating it
+		list = append(list, dependency{triggerRelation, oid, 0, triggerRelation, uint32(TriggerOID(parent, from)), 0, "P"},
+			dependency{triggerRelation, oid, 0, classRelation, table, 0, "S"})
 	}
 	if g.From != 0 {
 		list = append(list, dependency{triggerRelation, oid, 0, classRelation, uint32(g.From), 0, "a"})

@@ -1,6 +1,7 @@
 package pgcatalog
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -218,7 +219,29 @@ func (s *Source) queryDependencies(class, oid uint32, v *catalog.View) []depende
 			}
 			list = append(list, dependency{class, oid, 0, constraintRelation, key, 0, "n"})
 		}
+		if of := s.TableByOID(n.Table); n.Written && of != nil {
+			for _, constraint := range s.arbiterConstraints(v, of) {
+				list = append(list, dependency{class, oid, 0, constraintRelation, constraint, 0, "n"})
+			}
+		}
 		list = append(list, columnDependencies(class, oid, uint32(n.Table), n.Used, "n")...)
+	}
+	return list
+}
+
+// arbiterConstraints returns the OIDs of the constraints of t that a statement of a standard body names in ON CONFLICT ON
+// CONSTRAINT. The catalog has these names only in the statement's text.
+func (s *Source) arbiterConstraints(v *catalog.View, t *catalog.Table) (list []uint32) {
+	tokens, _ := lexer.Tokens(context.Background(), v.AsWritten()) // the text was valid when it was stored
+	for i := 2; i < len(tokens); i++ {
+		if !tokens[i-2].IsWord("on") || !tokens[i-1].IsWord("constraint") {
+			continue
+		}
+		for oid, name := range constraintsOf(s.Snapshot, t) {
+			if name == tokens[i].Text {
+				list = append(list, oid)
+			}
+		}
 	}
 	return list
 }

@@ -1,0 +1,28 @@
+-- The rows of pg_depend by which pg_dump and a parallel pg_restore order their statements
+CREATE SCHEMA ro;
+CREATE TABLE ro.stock (gone int, id int PRIMARY KEY, code text CONSTRAINT "One code" UNIQUE);
+ALTER TABLE ro.stock DROP gone;
+CREATE TABLE ro.dropped (id int PRIMARY KEY);
+CREATE TABLE ro.event (day int) PARTITION BY LIST (day);
+CREATE TABLE ro.event_1 PARTITION OF ro.event FOR VALUES IN (1);
+SET client_min_messages = error;
+CREATE PUBLICATION ro_tables FOR TABLE ro.dropped, ro.stock (id, code), ro.event;
+CREATE PUBLICATION ro_schemas FOR TABLES IN SCHEMA ro;
+RESET client_min_messages;
+DROP TABLE ro.dropped;
+CREATE FUNCTION ro.pass() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NEW; END';
+CREATE TRIGGER pass BEFORE INSERT ON ro.event FOR EACH ROW EXECUTE FUNCTION ro.pass();
+CREATE FUNCTION ro.add() RETURNS void LANGUAGE sql BEGIN ATOMIC INSERT INTO ro.stock VALUES (1, 'on constraint stock_pkey') ON CONFLICT ON CONSTRAINT "One code" DO NOTHING; END;
+CREATE VIEW ro.needs AS SELECT classid, objid, refobjid, pg_describe_object(classid, objid, objsubid) COLLATE "C" AS object, pg_describe_object(refclassid, refobjid, refobjsubid) COLLATE "C" AS needs, deptype FROM pg_depend;
+SELECT object, needs, deptype FROM ro.needs WHERE classid IN ('pg_publication_rel'::regclass, 'pg_publication_namespace'::regclass) ORDER BY 1, 2;
+SELECT object, needs FROM ro.needs JOIN pg_publication_rel r ON objid = r.oid WHERE prrelid = 'ro.stock'::regclass ORDER BY 1, 2;
+SELECT object FROM ro.needs WHERE refobjid = (SELECT oid FROM pg_publication WHERE pubname = 'ro_tables') ORDER BY 1;
+SELECT i.* FROM pg_publication_rel r, pg_identify_object(r.tableoid, r.oid, 0) i ORDER BY identity COLLATE "C";
+SELECT i.* FROM pg_publication_namespace r, pg_identify_object(r.tableoid, r.oid, 0) i;
+SELECT i.* FROM pg_publication r, pg_identify_object(r.tableoid, r.oid, 0) i ORDER BY identity COLLATE "C";
+SELECT needs, deptype FROM ro.needs WHERE objid = (SELECT oid FROM pg_trigger WHERE tgrelid = 'ro.event_1'::regclass) ORDER BY 1, deptype::text COLLATE "C";
+SELECT needs FROM ro.needs WHERE objid = 'ro.add'::regproc AND needs LIKE 'constraint%';
+DROP PUBLICATION ro_tables, ro_schemas;
+SET client_min_messages = error;
+DROP SCHEMA ro CASCADE;
+RESET client_min_messages;
