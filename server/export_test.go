@@ -24,3 +24,6 @@ func (n *Node) SettingsFor(dir string) *configs.Config {
 	cfg.DataDir = dir
 	return &cfg
 }
+
+// OnClose adds a component that closes before all others.
+func (n *Node) OnClose(f func() error) { n.life.onClose("test component", f) }

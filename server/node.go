@@ -194,6 +194,8 @@ func (n *Node) stop(ctx context.Context) error {
 	_ = n.reports.leadership.Close() // leadership changes during shutdown are expected
 	n.replicas.service.StopLeaderTransfers()
 	n.drainer.ReleasePeers(ctx)
+	stopAvoiding := n.drainer.AvoidLeadership()
+	defer stopAvoiding()
 	n.history.PublishFinal()
 	if errors.Is(drained, pgwire.ErrStatementStuck) {
 		return drained // a hung session may still use the components

@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"sync"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -24,6 +25,9 @@ const (
 	minReaderGrace = time.Second
 	// handoverTimeout limits the transfer of all leaderships.
 	handoverTimeout = 3 * time.Second
+	// returnPollInterval is how often a stopping node checks whether it leads again. Such a leader may block its Raft
+	// group for this long.
+	returnPollInterval = 100 * time.Millisecond
 	// lockReportTimeout limits the last report of advisory locks, which needs a leader of the oracle.
 	lockReportTimeout = time.Second
 
@@ -86,6 +90,28 @@ func (d *Drainer) ReleasePeers(grace context.Context) {
 		d.Logger.Info("could not transfer leadership", "reason", err)
 	} else if !d.Failed() {
 		d.reportNoLocks(ctx)
+	}
+}
+
+// AvoidLeadership transfers each leadership that this node regains after ReleasePeers, until stop is called.
+//
+// The node's replicas keep up until they close, so they can win an election, and peers return leadership to a preferred
+// leader after a few seconds. But the node grants no more row locks, and its other components close one by one. As a
+// leader, it would block the clients of all nodes for as long as a component takes to close.
+func (d *Drainer) AvoidLeadership() (stop func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	running.Go(func() {
+		for pause := returnPollInterval; backoff.Sleep(ctx, pause); {
+			pause = returnPollInterval
+			if err := d.transferLeadership(ctx); err != nil {
+				pause = handoverTimeout // a leader accepts no commands during an attempt
+			}
+		}
+	})
+	return func() {
+		cancel()
+		running.Wait()
 	}
 }
 
