@@ -81,7 +81,7 @@ func (j *joinPlanner) otherJoinSelectivity(conds []expr.Expr) float64 {
 	for _, x := range conds {
 		s, known := j.matchSelectivity(x)
 		if !known {
-			s = plan.Selectivity(x)
+			s = max(plan.Selectivity(x), j.singleTableBranchSelectivity(x))
 		}
 		selectivity *= s
 	}
@@ -89,6 +89,37 @@ func (j *joinPlanner) otherJoinSelectivity(conds []expr.Expr) float64 {
 		selectivity = min(selectivity, defaultRangeSelectivity)
 	}
 	return selectivity
+}
+
+// singleTableBranchSelectivity estimates a lower bound for the selectivity of a join condition that is an OR, and returns 0 for other
+// conditions. A branch that tests only one table accepts a share of that table's filtered rows, regardless of their join partners.
+// If the table's own conditions fix the tested column, as in p.id = 7 AND (p.id IN (7, 9) OR NOT t.private), the branch is assumed
+// to hold; see withoutRedundantTerms.
+func (j *joinPlanner) singleTableBranchSelectivity(x expr.Expr) (selectivity float64) {
+	or, ok := x.(*expr.Or)
+	if !ok || len(or.Args) > maxOrBranches {
+		return 0
+	}
+	p := j.planner
+	for _, arg := range or.Args {
+		branch := j.condition(arg)
+		if branch.relations.empty() {
+			continue
+		}
+		l := j.leaves[branch.relations.first()]
+		t := tableOf(l)
+		if t == nil || !branch.relations.subsetOf(l.self) {
+			continue
+		}
+		stats := p.statistics(t.Table)
+		if stats == nil {
+			continue
+		}
+		if rows := p.matchingRows(t, stats, l.conds); rows > 0 {
+			selectivity = max(selectivity, p.matchingRows(t, stats, append(slices.Clip(l.conds), branch))/rows)
+		}
+	}
+	return min(selectivity, 1)
 }
 
 // matchSelectivity estimates a join condition that matches a row with a few values or a range. known is false if x is

@@ -338,6 +338,10 @@ WHERE u.team_id = 7;
 SELECT p.id FROM posts p JOIN users u ON u.id = p.author_id
 WHERE u.team_id = 7 AND u.id NOT IN (SELECT user_id FROM comments WHERE post_id = 42) AND p.status = 'published' OR u.id = 42;
 
+-- name: sql/newest_with_permission_checks
+SELECT c.id FROM comments c JOIN posts p ON p.id = c.post_id JOIN users u ON u.id = p.author_id
+WHERE p.score < 200 AND (u.active OR p.editor_id = u.id) AND (p.deleted_at IS NULL OR c.user_id = u.id) ORDER BY c.created_at DESC LIMIT 20;
+
 -- name: queue/tied_priority
 SELECT priority FROM jobs ORDER BY priority LIMIT 1 FOR UPDATE SKIP LOCKED;
 
