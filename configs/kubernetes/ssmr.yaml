@@ -99,7 +99,7 @@ spec:
                   app.kubernetes.io/name: ssmr
       containers:
         - name: ssmr
-          image: registry.example.com/ssmr:0.1.0
+          image: registry.example.com/ssmr:0.2.0
           args: [--config=/etc/ssmr/config/ssmr.yaml]
           env:
             - name: SSMR_NODE

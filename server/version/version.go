@@ -7,7 +7,7 @@ import (
 )
 
 // release is the version that a build reports if it was not made from a tagged commit.
-const release = "0.1.0"
+const release = "0.2.0"
 
 // String returns the version of the program, based on the build information.
 func String() string {
