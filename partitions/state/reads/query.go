@@ -221,7 +221,7 @@ func (q *Query) Next(ctx context.Context) (*command.ReadChunk, error) {
 	if e == nil {
 		return nil, err
 	}
-	failed := &command.ReadChunk{Err: e, Revisions: chunk.Revisions, Changes: chunk.Changes}
+	failed := &command.ReadChunk{Err: e, Revisions: chunk.Revisions, Changes: chunk.Changes, Scanned: q.scanned + q.discarded}
 	if q.read.View.Track && q.queryScope != nil {
 		q.reportReadSet(failed)
 	}

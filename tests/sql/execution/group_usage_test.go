@@ -121,6 +121,27 @@ func testGroupWork(t *testing.T) {
 	s.want(written, "2 22,3 7")
 }
 
+// TestFailedScanIsCharged checks that a query pays for the rows that it has read before an error in a partition.
+func TestFailedScanIsCharged(t *testing.T) { testcluster.Run(t, testFailedScanIsCharged) }
+
+func testFailedScanIsCharged(t *testing.T) {
+	s := startNode(t, harness.Hash)
+	s.exec(accountTables)
+	s.exec("INSERT INTO line SELECT 3, g, g FROM generate_series(1, 5000) g")
+	const read = "SELECT rows_read FROM ssmr.groups WHERE key = '3'"
+	for _, sql := range []string{
+		"SELECT count(*) FROM line WHERE account = 3 AND 1 / (n - 5000) > 1",
+		"SELECT sum(1 / (n - 5000)) FROM line WHERE account = 3",
+		"SELECT * FROM line WHERE account = 3 AND 1 / (n - 5000) > 1",
+	} {
+		before := s.exec(read)
+		s.want(sql, "22012")
+		if got := s.exec("SELECT rows_read >= " + before + " + 4000 FROM ssmr.groups WHERE key = '3'"); got != "t" {
+			t.Errorf("%s raised rows_read from %s to %s, want at least 4000 more", sql, before, s.exec(read))
+		}
+	}
+}
+
 func TestManyGroups(t *testing.T) { testcluster.Run(t, testManyGroups) }
 
 func testManyGroups(t *testing.T) {
