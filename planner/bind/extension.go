@@ -18,14 +18,45 @@ import (
 // The objects of extensions are built into pg_catalog, whether or not CREATE EXTENSION has been run. Tools and
 // dumps qualify them with the schema in which the extension was created, so they are also found in that schema.
 
-// extensionInstalled reports whether an extension was created in the given schema. If so, the plan depends on the
-// extension.
+// extensionInstalled reports whether an extension was created in the given schema. The plan becomes invalid if that
+// changes.
 func (r *Resolver) extensionInstalled(name string, schema object.OID) bool {
-	d := r.config.Catalog.Definition(catalog.QualifiedName{Schema: schema, Name: name, Space: catalog.ExtensionNames})
+	full := catalog.QualifiedName{Schema: schema, Name: name, Space: catalog.ExtensionNames}
+	d := r.config.Catalog.Definition(full)
 	if d != nil {
 		r.dependOnDefinition(d)
+	} else if !slices.Contains(r.searchPathMisses, full) {
+		r.searchPathMisses = append(r.searchPathMisses, full)
 	}
 	return d != nil
+}
+
+// ExtensionSchemaOf returns the schema of the installed extension that has functions of the given name. The plan
+// becomes invalid if the extension changes, or if it is created in the search path.
+func (r *Resolver) ExtensionSchemaOf(function string) (schema object.OID, ok bool) {
+	name := bundled.OfFunction(function)
+	if name == "" || function == "uuid_generate_v7" { // PostgreSQL's uuid-ossp lacks it, so applications define their own
+		return 0, false
+	}
+	for _, id := range r.SearchPath() {
+		if r.extensionInstalled(name, id) {
+			return id, true
+		}
+	}
+	d := r.config.Catalog.Extension(name)
+	if d == nil {
+		return 0, false
+	}
+	r.dependOnDefinition(d)
+	return d.Schema, true
+}
+
+// MayReplaceExtensionFunction reports whether a routine hides an extension's function that has the same schema and
+// signature. Only a superuser's routine does, because any other could capture the calls of more privileged roles.
+func (r *Resolver) MayReplaceExtensionFunction(routine *catalog.Definition) bool {
+	id, exists := r.config.Catalog.OwnerOf(routine.OID, routine.Class)
+	owner := r.config.Catalog.RoleByID(id)
+	return exists && owner != nil && owner.Superuser
 }
 
 // extensionView looks up an extension's view in a user schema. It returns nil if there is none.

@@ -140,11 +140,14 @@ func (r *Resolver) storedOverloads(schema, name string, space catalog.NameKind) 
 }
 
 // The rank of a candidate (see expr.UserCandidate) is determined first by the position of its schema in the search path,
-// then by the number of arguments that do not have the declared domain, and then by whether it is variadic.
+// then by the number of arguments that do not have the declared domain, and then by whether it is variadic. Within its
+// schema, an extension's function ranks after the routines that may replace it, and before all others.
 const (
-	variadicRank = 1
-	domainRank   = 2
-	schemaRank   = domainRank * (expr.MaxArgs + 1)
+	variadicRank  = 1
+	domainRank    = 2
+	extensionRank = domainRank * (expr.MaxArgs + 1)
+	hiddenRank    = extensionRank + 1
+	schemaRank    = hiddenRank + extensionRank
 )
 
 func (r *Resolver) rankOfSchema(id object.OID) int {
@@ -156,10 +159,26 @@ func (r *Resolver) builtinRank(e *ast.Call) int {
 	switch {
 	case !isPositional(e) || expr.IsInternal(e.Name) || !r.hasFunction(e):
 		return expr.NoBuiltins
-	case bundled.OfFunction(e.Name) != "": // the extension may not be installed
-		return schemaRank * len(r.SearchPath())
+	case bundled.OfFunction(e.Name) != "":
+		return r.rankOfExtension(e)
 	}
 	return r.rankOfSchema(catalog.CatalogSchema)
+}
+
+// rankOfExtension returns the rank of the extension's functions that e may call.
+func (r *Resolver) rankOfExtension(e *ast.Call) int {
+	last := schemaRank * len(r.SearchPath())
+	if r.stored != nil && !r.stored.recording { // the routines that stored text names may be older than the extension
+		return last
+	}
+	rank := last
+	if schema, ok := r.ExtensionSchemaOf(e.Name); ok && (e.Schema != "" || slices.Contains(r.SearchPath(), schema)) {
+		rank = r.rankOfSchema(schema) + extensionRank
+	}
+	if e.Name == "gen_random_uuid" && e.Schema == "" { // also exists in pg_catalog
+		rank = min(rank, r.rankOfSchema(catalog.CatalogSchema))
+	}
+	return rank
 }
 
 func isPositional(e *ast.Call) bool { return e.ArgNames == nil && !e.Variadic }
@@ -171,6 +190,9 @@ func (b *ExprBinder) chooseRoutine(e *ast.Call, args []expr.Expr, matches []rout
 	for i := range matches {
 		m, c := &matches[i], &candidates[i]
 		c.Args, c.Rank = m.declaredTypes(), b.names.rankOfSchema(m.def.Schema)
+		if bundled.OfFunction(e.Name) != "" && !b.names.MayReplaceExtensionFunction(m.def) {
+			c.Rank += hiddenRank
+		}
 		if m.collects {
 			c.Rank += variadicRank
 		}
@@ -180,10 +202,20 @@ func (b *ExprBinder) chooseRoutine(e *ast.Call, args []expr.Expr, matches []rout
 			}
 		}
 	}
-	types := typesOf(args)
-	choice := expr.ChooseFunction(e.Name, types, candidates, b.names.builtinRank(e))
-	if choice >= 0 && setReturning(e) && isPositional(e) && !slices.EqualFunc(types, candidates[choice].Args, datum.Type.Is) {
-		return expr.BuiltinCandidate // package expr does not know the overloads of the set-returning functions
+	types, rank := typesOf(args), b.names.builtinRank(e)
+	choice := expr.ChooseFunction(e.Name, types, candidates, rank)
+	if choice < 0 {
+		return choice
+	}
+
+	// ChooseFunction knows neither the set-returning functions nor the functions that implement casts.
+	exact := slices.EqualFunc(types, candidates[choice].Args, datum.Type.Is)
+	if !exact && setReturning(e) && isPositional(e) {
+		return expr.BuiltinCandidate
+	}
+	builtinIsExact := rank != expr.NoBuiltins && (hasSeriesSignature(e.Name, types) || expr.IsCastFunction(e.Name, types))
+	if builtinIsExact && (!exact || rank < candidates[choice].Rank) {
+		return expr.BuiltinCandidate
 	}
 	return choice
 }

@@ -39,6 +39,64 @@ func setReturning(e *ast.Call) bool {
 	return false
 }
 
+// seriesSignatures lists the argument types of the set-returning functions, except for polymorphic ones. Spaces separate
+// the overloads.
+var seriesSignatures = map[string]string{
+	"generate_series": "int4,int4 int4,int4,int4 int8,int8 int8,int8,int8 numeric,numeric numeric,numeric,numeric " +
+		"timestamp,timestamp,interval timestamptz,timestamptz,interval",
+	"unnest":                "tsvector",
+	"string_to_table":       "text,text text,text,text",
+	"regexp_matches":        "text,text text,text,text citext,citext citext,citext,text",
+	"regexp_split_to_table": "text,text text,text,text citext,citext citext,citext,text",
+	"ts_debug":              "text regconfig,text",
+	"ts_token_type":         "oid text",
+
+	"json_array_elements":      "json",
+	"json_array_elements_text": "json",
+	"json_each":                "json",
+	"json_each_text":           "json",
+	"json_object_keys":         "json",
+	"json_to_record":           "json",
+	"json_to_recordset":        "json",
+
+	"jsonb_array_elements":      "jsonb",
+	"jsonb_array_elements_text": "jsonb",
+	"jsonb_each":                "jsonb",
+	"jsonb_each_text":           "jsonb",
+	"jsonb_object_keys":         "jsonb",
+	"jsonb_to_record":           "jsonb",
+	"jsonb_to_recordset":        "jsonb",
+	"jsonb_path_query":          "jsonb,jsonpath jsonb,jsonpath,jsonb jsonb,jsonpath,jsonb,bool",
+
+	"aclexplode":                         "_aclitem",
+	"pg_control_system":                  "",
+	"pg_create_logical_replication_slot": "name,name name,name,bool name,name,bool,bool",
+	"pg_get_publication_tables":          "text",
+	"pg_identify_object":                 "oid,oid,int4",
+	"pg_listening_channels":              "",
+	"pg_options_to_table":                "_text",
+	"pg_partition_ancestors":             "regclass",
+	"pg_partition_tree":                  "regclass",
+	"pg_replication_slot_advance":        "name,pg_lsn",
+
+	"each":  "hstore",
+	"skeys": "hstore",
+	"svals": "hstore",
+}
+
+// hasSeriesSignature reports whether a set-returning function takes exactly the given types.
+func hasSeriesSignature(name string, types []datum.Type) bool {
+	signatures, ok := seriesSignatures[name]
+	if !ok {
+		return false
+	}
+	names := make([]string, len(types))
+	for i, t := range types {
+		names[i] = t.Name()
+	}
+	return slices.Contains(strings.Split(signatures, " "), strings.Join(names, ","))
+}
+
 // outputColumnNames returns the names of a set-returning function's output columns, or nil if the function does not
 // name them.
 func outputColumnNames(e ast.Node) []string {

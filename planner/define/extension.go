@@ -2,6 +2,7 @@ package define
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/format"
@@ -65,6 +66,21 @@ func (b *binder) checkExtensionTypeNames(extension string, schema object.OID) er
 		}
 	}
 	return nil
+}
+
+// hiddenByExtension reports whether d is a routine that the current role cannot create, because an extension in its schema
+// has a function with its signature. A superuser may replace that function, as in PostgreSQL.
+func (b *binder) hiddenByExtension(d *catalog.Definition) bool {
+	if d.Routine == nil {
+		return false
+	}
+	schema, ok := b.Names.ExtensionSchemaOf(d.Routine.Name)
+	if !ok || schema != d.Schema || b.actor().Superuser {
+		return false
+	}
+	return slices.ContainsFunc(builtinFunctions("", d.Routine.Name), func(f supportFunction) bool {
+		return slices.EqualFunc(f.args, d.Routine.InputTypes(), sameType)
+	})
 }
 
 // moveExtension binds ALTER EXTENSION ... SET SCHEMA. The members of an extension take their schema from its definition.

@@ -202,8 +202,11 @@ func (b *binder) routineDefinition(schema object.OID, r *catalog.Routine, replac
 	r.Dependencies = b.dependencyOIDs(b.usedByRoutine(r))
 	d := &catalog.Definition{Class: catalog.RoutineClass, Schema: schema, Name: r.Signature(), Routine: r}
 	old := b.Config.Catalog.Definition(d.FullName())
+	hidden := old == nil && b.hiddenByExtension(d)
 	switch {
-	case old == nil:
+	case hidden && replace:
+		return nil, pgerror.New(pgerror.InsufficientPrivilege, "must be owner of function %s", r.Name)
+	case old == nil && !hidden:
 		return d, nil
 	case !replace:
 		return nil, pgerror.New(duplicateFunction, "function %q already exists with same argument types", r.Name)
@@ -318,7 +321,8 @@ func (b *binder) alterOverload(tag string, d *catalog.Definition, a ast.AlterObj
 	if a.Schema != nil || a.Rename != nil {
 		b.Privileges.RequireSchema(d.Schema, privilege.Create)
 	}
-	if other := b.Config.Catalog.Definition(d.FullName()); other != nil && (other.OID != d.OID || a.Rename != nil) {
+	other := b.Config.Catalog.Definition(d.FullName())
+	if other != nil && (other.OID != d.OID || a.Rename != nil) || other == nil && b.hiddenByExtension(d) {
 		name := d.SQLName()
 		if d.Routine != nil {
 			name += "(" + b.typeNames(d.Routine.InputTypes()...) + ")"

@@ -182,7 +182,8 @@ func (b *binder) setTriggerFunction(g *catalog.Trigger, name ast.TableName) erro
 	snap, signature := b.Config.Catalog, (&catalog.Routine{Name: name.Name}).Signature()
 	for _, schema := range schemas {
 		d := snap.Definition(catalog.QualifiedName{Schema: schema, Name: signature, Space: catalog.RoutineNames})
-		if builtin := catalog.BuiltinTrigger(name.Name); d == nil && schema == snap.BuiltinTriggerSchema(builtin) {
+		builtin := catalog.BuiltinTrigger(name.Name)
+		if schema == snap.BuiltinTriggerSchema(builtin) && (d == nil || !b.Names.MayReplaceExtensionFunction(d)) {
 			g.Builtin = builtin
 			return nil
 		}

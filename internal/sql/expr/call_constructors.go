@@ -29,6 +29,19 @@ func NewFunction(name string, args ...Expr) (Expr, error) {
 // MaxArgs is the maximum number of arguments of a function call.
 const MaxArgs = 100
 
+// IsCastFunction reports whether PostgreSQL implements a cast with a function that has the given name and argument types.
+func IsCastFunction(name string, args []datum.Type) bool {
+	if len(args) != 1 || name == "char" {
+		return false
+	}
+	t, err := datum.ByName(name, nil)
+	if err != nil || t.Name() != name {
+		return false
+	}
+	cast, ok := builtins().casts[castKey{args[0].OID, t.OID}]
+	return ok && cast.method == byFunction
+}
+
 func functionCast(name string, args []Expr) (Expr, bool) {
 	if len(args) != 1 || name == "char" {
 		return nil, false
