@@ -79,6 +79,20 @@ func TestHolderInsideEscalatedRangeCommits(t *testing.T) {
 	})
 }
 
+func TestEscalatedRangeAdmitsOtherRows(t *testing.T) {
+	withEscalation(t, func(f *fixture, tx *txn.Transaction) {
+		f.must(nil, "DELETE FROM t WHERE id IN (50, 51)")
+		f.must(tx, "SELECT FROM t WHERE id <> 60 FOR UPDATE")
+		f.wantFewLocks()
+		other := f.x.Begin(txn.Options{Isolation: txn.ReadCommitted})
+		f.want(other, "SELECT id FROM t FOR UPDATE SKIP LOCKED", "60")
+		f.must(other, "INSERT INTO t (id, a) VALUES (50, 7)")
+		f.must(nil, "INSERT INTO t (id, a) VALUES (51, 7)")
+		f.commit(other)
+		f.commit(tx)
+	})
+}
+
 func TestInsertedRowsGetNoRange(t *testing.T) {
 	withEscalation(t, func(f *fixture, tx *txn.Transaction) {
 		f.must(tx, "INSERT INTO child SELECT 2 * g, g FROM generate_series(1, 150) g")

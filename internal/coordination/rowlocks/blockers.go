@@ -53,7 +53,7 @@ func (t *Table) holders(r *Request, each func(blocker) bool) bool {
 			return false
 		}
 		for _, s := range table.ranges {
-			if conflict(r.by, r.Mode, s.by, s.Mode) && s.covers(id) && !l.heldBefore(r, s) && !each(blocker{by: s.by}) {
+			if conflict(r.by, r.Mode, s.by, s.Mode) && s.covers(id) && !s.admits(r, id) && !l.heldBefore(r, s) && !each(blocker{by: s.by}) {
 				return false
 			}
 		}

@@ -27,6 +27,10 @@
 //     again. The range's owner still requests each object that it needs, and waits for such a holder.
 //  2. The range omits the conflicting ranges of other transactions. In an overlap, neither could tell its own objects.
 //
+// The keys of different tenants are interleaved in a unique index, so a range can span the keys that all of them insert. A Bloom
+// filter therefore records the replaced locks, and a range admits small transactions to other objects. The filter is not handed
+// over: a range that a leader has inherited excludes all requests.
+//
 // # Lost locks
 //
 // A transaction commits only if it has held each lock without interruption, wherever the row has

@@ -44,7 +44,9 @@ func (t *Table) Escalate(r *Request) (kept []int) {
 		t.forget(o)
 		return nil
 	}
-	ids, earlier := r.IDs, t.dropNamedRanges(o, r.IDs)
+	ids := r.IDs
+	earlier, filtered := t.dropNamedRanges(o, ids)
+	r.filtered = filtered
 	r.ranges = command.NewSpanSet(append(t.withoutOthersRanges(r, bounds(ids, earlier)), earlier...))
 	r.IDs, r.Spans = []object.ID{ids[0]}, r.ranges
 	// The range replaces the locks within one critical section, and covers every lock that is dropped. No waiter needs to be
@@ -57,6 +59,12 @@ func (t *Table) Escalate(r *Request) (kept []int) {
 		} else if !IsRangeName(id) {
 			kept = append(kept, i)
 		}
+	}
+	if o.replaced == nil {
+		o.replaced = new(idFilter)
+	}
+	for _, id := range replaced {
+		o.replaced.add(id)
 	}
 	o.removeObjects(replaced, len(o.objects))
 	t.drop(o, replaced)
@@ -98,19 +106,32 @@ func (t *Table) withoutOthersRanges(r *Request, s command.Span) (free []command.
 	return append(free, s)
 }
 
-// dropNamedRanges removes the escalated ranges of o whose names are among ids, and returns their spans.
-func (t *Table) dropNamedRanges(o *lockOwner, ids []object.ID) (spans []command.Span) {
+// dropNamedRanges removes the escalated ranges of o whose names are among ids, and returns their spans. filtered is true
+// if that field is true for all of them.
+func (t *Table) dropNamedRanges(o *lockOwner, ids []object.ID) (spans []command.Span, filtered bool) {
+	filtered = true
 	for _, id := range ids {
 		if !IsRangeName(id) {
 			continue
 		}
 		if i := slices.IndexFunc(o.ranges, func(r *Request) bool { return r.Escalates() && r.IDs[0] == id }); i >= 0 {
 			spans = append(spans, o.ranges[i].Spans...)
+			filtered = filtered && o.ranges[i].filtered
 			t.dropRanges(o.ranges[i])
 			o.ranges = slices.Delete(o.ranges, i, i+1)
 		}
 	}
-	return spans
+	return spans, filtered
+}
+
+// maxAdmittedLocks is the number of locks up to which a transaction may enter the escalated ranges of others. Locks in such a
+// range cannot be escalated, so a larger transaction must wait.
+const maxAdmittedLocks = 1 << 14
+
+// admits reports whether the range r lets another request lock an object in it, because r replaces no lock on that object.
+func (r *Request) admits(other *Request, id object.ID) bool {
+	small := other.by == nil || len(other.by.objects) <= maxAdmittedLocks
+	return r.filtered && small && !r.by.replaced.mayHave(id)
 }
 
 // heldBefore reports whether r repeats a lock that its transaction took before another one got the conflicting range s around

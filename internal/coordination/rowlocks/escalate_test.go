@@ -1,6 +1,7 @@
 package rowlocks
 
 import (
+	"encoding/binary"
 	"slices"
 	"testing"
 
@@ -33,10 +34,13 @@ func TestEscalatedRangesStayExclusive(t *testing.T) {
 		}
 	}
 	successor.Begin(1, func() []*Request { return table.Export(0) })
+	wantBlocked(t, &table, 1, 1, 4, 8)
+	wantBlocked(t, &table, 2, 3, 6)
+	wantBlocked(t, &table, 3, 1, 3, 4, 6, 8)
+	wantBlocked(t, &successor, 1, 1, 2, 4, 7, 8)
+	wantBlocked(t, &successor, 2, 3, 5, 6)
+	wantBlocked(t, &successor, 3, 1, 2, 3, 4, 5, 6, 7, 8)
 	for _, table := range []*Table{&table, &successor} {
-		wantBlocked(t, table, 1, 1, 2, 4, 7, 8)
-		wantBlocked(t, table, 2, 3, 5, 6)
-		wantBlocked(t, table, 3, 1, 2, 3, 4, 5, 6, 7, 8)
 		if got := table.GrantOf(tx(1)); got != grant {
 			t.Errorf("the grant has changed from %v to %v", grant, got)
 		}
@@ -44,6 +48,50 @@ func TestEscalatedRangesStayExclusive(t *testing.T) {
 		expect(t, table, "10", list...)
 		table.ReleaseObjects(tx(1), []object.ID{rangeName(1)})
 		expect(t, table, "11", list...)
+	}
+}
+
+// A successor's filter lacks the locks that its predecessor has replaced.
+func TestExtendedRangeKeepsInheritedLocks(t *testing.T) {
+	var table, successor Table
+	ask(&table, want(1, command.ForNoKeyUpdate, 1, 3, 6))
+	escalate(&table, 1, 1, ids(1, 3)...)
+	successor.Begin(1, func() []*Request { return table.Export(0) })
+	for _, table := range []*Table{&table, &successor} {
+		escalate(table, 1, 2, rangeName(1), id(6))
+	}
+	wantBlocked(t, &table, 2, 1, 3, 6)
+	wantBlocked(t, &successor, 2, 1, 2, 3, 4, 5, 6)
+}
+
+func TestEscalatedRangeAdmitsOnlySmallTransactions(t *testing.T) {
+	const locks = 100_000
+	key := func(n int) object.ID {
+		return object.NewID(id(0).Table(), binary.BigEndian.AppendUint64(nil, uint64(n)))
+	}
+	var even, odd []object.ID
+	for n := range locks {
+		even, odd = append(even, key(2*n+2)), append(odd, key(2*n+3))
+	}
+	var table Table
+	ask(&table, &Request{Owner: tx(1), Mode: command.ForNoKeyUpdate, IDs: slices.Clone(even)})
+	escalate(&table, 1, 1, even...)
+	blocked := func(list []object.ID, batch int) (count int) {
+		for some := range slices.Chunk(list, batch) {
+			count += len(table.Try(&Request{Owner: tx(2), Mode: command.ForNoKeyUpdate, IDs: slices.Clone(some)}, true))
+			table.Release(tx(2))
+		}
+		return count
+	}
+	if n := blocked(even, 1000); n != locks {
+		t.Errorf("%d of the %d replaced locks exclude others", n, locks)
+	}
+	if n := blocked(odd, 1000); n > 10 {
+		t.Errorf("%d of %d other keys are blocked, want at most 10", n, locks)
+	}
+	table.Try(&Request{Owner: tx(2), Mode: command.ForNoKeyUpdate, IDs: slices.Clone(odd[:maxAdmittedLocks+100])}, true)
+	if n := blocked(odd[locks/2:][:1000], 1000); n != 1000 {
+		t.Errorf("a large transaction was kept from only %d of 1000 keys", n)
 	}
 }
 

@@ -114,7 +114,8 @@ func (t *Table) releaseObjects(id object.TransactionID, ids []object.ID, end int
 	}
 	first = o.removeObjects(ids, end)
 	t.drop(o, ids)
-	tables, escalated := t.dropTableRanges(o, ids), t.dropNamedRanges(o, ids)
+	tables := t.dropTableRanges(o, ids)
+	escalated, _ := t.dropNamedRanges(o, ids)
 	t.forget(o)
 	t.noteDrained()
 	t.wake(ids, tables || len(escalated) > 0)

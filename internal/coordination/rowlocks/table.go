@@ -75,6 +75,7 @@ type lockOwner struct {
 	released      bool                  // all its locks are released, although objects may still list it
 	slow          bool                  // a command gave up waiting for it; see SkipHeld
 	writes        bool                  // it has made a request with Writes set
+	replaced      *idFilter             // the objects whose locks Escalate has replaced; nil if there are none
 }
 
 // holds reports whether the transaction holds any lock. A transaction whose locks were copied counts as a holder until
@@ -106,6 +107,7 @@ type Request struct {
 	commitOf   *lockOwner      // set by BeginCommit for EndCommit
 	commitTerm uint64          // set by BeginCommit
 	ranges     command.SpanSet // Spans, sorted and merged
+	filtered   bool            // it is an escalated range, and by.replaced has all the objects that it stands for
 	state      requestState
 	ticket     uint64
 	term       uint64
