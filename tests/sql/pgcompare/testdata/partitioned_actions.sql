@@ -137,3 +137,14 @@ ANALYZE event, wanted;
 SELECT at FROM wanted w WHERE EXISTS (SELECT FROM event e WHERE e.at = w.at AND kind % 2 = 1) ORDER BY 1;
 SELECT at FROM wanted w WHERE NOT EXISTS (SELECT FROM event e WHERE e.at = w.at) ORDER BY 1;
 DROP TABLE event, wanted;
+
+-- A default subtable without siblings has no bounds.
+CREATE TABLE shelf (id int PRIMARY KEY);
+CREATE TABLE jar (id int, shelf int REFERENCES shelf ON UPDATE CASCADE ON DELETE CASCADE) PARTITION BY LIST (shelf);
+CREATE TABLE any_jar PARTITION OF jar DEFAULT;
+INSERT INTO shelf VALUES (1), (2);
+INSERT INTO jar VALUES (1, 1), (2, 2);
+UPDATE shelf SET id = 3 WHERE id = 1;
+DELETE FROM shelf WHERE id = 2;
+SELECT * FROM jar;
+DROP TABLE jar, shelf;
