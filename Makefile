@@ -18,8 +18,14 @@ check: lint test race
 full:
 	.ci/run install-all build long planted race-rest integration cluster seeds seeds-tagged seeds-faults
 
+# Each of these stages is one command, so that a failure hides no other, and a run can be resumed.
+NIGHTLY_FAULTS = nightly-linearizability nightly-process-failures nightly-virtual-failures nightly-statements
+NIGHTLY_SQL = nightly-queries nightly-isolation nightly-messages
+NIGHTLY_VARIANTS = nightly-corpus nightly-applications nightly-applications-single nightly-tokio nightly-scaling nightly-source-13 nightly-source-16
+NIGHTLY_MODELS = nightly-state nightly-checker nightly-simulation
+NIGHTLY = soak-virtual soak-processes $(NIGHTLY_FAULTS) $(NIGHTLY_SQL) $(NIGHTLY_VARIANTS) $(NIGHTLY_MODELS) nightly-race
 nightly:
-	.ci/run install-all build soak nightly-faults nightly-sql nightly-variants nightly-models nightly-race
+	.ci/run install-all build $(NIGHTLY)
 
 # The stages of .ci/run.
 .PHONY: build lint test faults race processes
@@ -103,7 +109,7 @@ seeds-faults:
 	$(MAKE) -j2 soak SOAK=7m SEED=$(SEED)
 
 # The stages of "make nightly".
-.PHONY: soak soak-virtual soak-processes nightly-faults nightly-sql nightly-variants nightly-models nightly-race
+.PHONY: $(NIGHTLY) soak nightly-faults nightly-sql nightly-variants nightly-models
 
 # The combination test with new seeds, for as long as SOAK says on each platform. See tests/fault/README.md.
 SOAK ?= 15m
@@ -115,30 +121,64 @@ soak-virtual:
 soak-processes:
 	$(GO) run ./tests/fault -soak $(SOAK) -keep
 
-nightly-faults:
+nightly-faults: $(NIGHTLY_FAULTS)
+
+nightly-linearizability:
 	TEST_SEED=$(SEED) $(RUN) -tags cluster ./tests/cluster/consistency -- -run '^TestLinearizableUnderFailures$$' -duration 5m
+
+nightly-process-failures:
 	TEST_SEED=$(SEED) $(RUN) -tags cluster ./tests/fault -- -timeout 90m -run '^TestFailuresOnProcesses$$' -duration 10m
+
+nightly-virtual-failures:
 	TEST_SEED=$(SEED) $(RUN) -tags fault,planted ./tests/fault -- -timeout 90m -run '^(TestFailures|TestPlacement)$$' -duration 5m
+
+nightly-statements:
 	TEST_SEED=$(SEED) $(RUN) -tags cluster ./tests/cluster/operations -- -run '^TestRandomStatements$$' -duration 10m
 
-nightly-sql:
+nightly-sql: $(NIGHTLY_SQL)
+
+nightly-queries:
 	TEST_SEED=$(SEED) $(RUN) -tags integration ./tests/sql/pgcompare -- -timeout 90m -run '^TestRandom|^TestGenerated' \
 		-queries 40000 -agreeing 2000 -writes 10000 -generated 15000 -type-queries 5000
+
+nightly-isolation:
 	TEST_SEED=$(SEED) $(RUN) -tags integration ./tests/sql/isolation -- -timeout 60m -scenarios 2000
+
+nightly-messages:
 	TEST_SEED=$(SEED) $(RUN) -tags integration ./tests/sql/protocol -- -run '^TestRandomMessages$$' -scripts 600
 
-nightly-variants:
+nightly-variants: $(NIGHTLY_VARIANTS)
+
+nightly-corpus:
 	$(RUN) -tags integration ./tests/sql/pgcompare -- -timeout 90m -all
+
+nightly-applications:
 	$(RUN) -tags integration ./tests/sql/applications -- -run '^TestApplications$$' -all
+
+nightly-applications-single:
 	$(RUN) -tags integration ./tests/sql/applications -- -run '^TestApplications$$' -all -nodes 1
+
+nightly-tokio:
 	$(RUN) -tags integration ./tests/sql/drivers -- -run '^TestTokioPostgres$$' -all
+
+nightly-scaling:
 	$(RUN) -tags cluster ./tests/cluster/scaleout -- -run '^Test(AddPartitions|SplitRaftGroups)$$' -all
+
+nightly-source-13:
 	. .ci/env && $(RUN) -tags integration ./tests/sql/migration -- -run '^TestManagedSource$$' -source $$CI_SERVERS/postgresql-13/bin
+
+nightly-source-16:
 	. .ci/env && $(RUN) -tags integration ./tests/sql/migration -- -run '^TestManagedSource$$' -source $$CI_SERVERS/postgresql-16/bin
 
-nightly-models:
+nightly-models: $(NIGHTLY_MODELS)
+
+nightly-state:
 	$(GO) test -count=1 -timeout 30m ./partitions/state -run '^Test(Model|TransactModel|Views)$$' -model.runs 50
+
+nightly-checker:
 	$(GO) test -count=1 ./tests/lib/checker -run '^TestAgainstBruteForce$$' -histories 100000
+
+nightly-simulation:
 	$(GO) run ./tests/simulation -seed $(SEED) -schedules 0 -duration 10m
 
 # Under the race detector, these tests would take many minutes each, or exceed their limits on memory or allocations.
