@@ -91,7 +91,7 @@ func (m *Migration) findChange(ctx context.Context, stored []object) (c schemaCh
 	return c, nil
 }
 
-// dumpWithTables returns the source's objects and tables. It repeats the dump if a table was created or dropped meanwhile,
+// dumpWithTables returns the source's objects and tables. It repeats the dump if a table was created or dropped during it,
 // because the two results would not agree.
 func (m *Migration) dumpWithTables(ctx context.Context) ([]object, []table, error) {
 	before, err := m.source.listTables(ctx)

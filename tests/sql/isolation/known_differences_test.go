@@ -20,7 +20,7 @@ type difference struct {
 // isKnown reports whether docs/reference/compatibility.md lists the difference. Remove a rule together with its cause.
 func (d difference) isKnown() bool {
 	return d.failsWithoutWaiting() || d.keepsUpgrade() || d.acceptsUnchangedKey() ||
-		d.usesReinsertedRow() || d.deadlocksOnDuplicate() || d.honorsNoWait()
+		d.usesReinsertedRow() || d.deadlocksOnDuplicate() || d.honorsNoWait() || d.waitsForNewParent() || d.releasesUnmatchedRow()
 }
 
 // follows reports whether another session has sent a matching statement before the difference, without an error.
@@ -107,6 +107,34 @@ func (d difference) deadlocksOnDuplicate() bool {
 func (d difference) honorsNoWait() bool {
 	e := d.want[d.at]
 	return e.outcome == waiting && strings.HasSuffix(e.sql, "KEY SHARE NOWAIT") && d.got == "ERROR 55P03"
+}
+
+// waitsForNewParent reports whether a foreign key check waits for a parent that another session has inserted and then locked
+// FOR UPDATE or given another key, while PostgreSQL does not see that row.
+func (d difference) waitsForNewParent() bool {
+	e := d.want[d.at]
+	if e.outcome != "ERROR 23503" || d.got != waiting || !checksForeignKey.MatchString(e.sql) {
+		return false
+	}
+	parent := parentOf(e.sql)
+	return d.follows(`^INSERT INTO parent VALUES \(`+parent+`,`) && d.follows(`\b`+parent+`\b.* FOR UPDATE|SET code.* WHERE \D*`+parent)
+}
+
+// releasesUnmatchedRow reports whether only PostgreSQL waits, after another session's UPDATE by ctid has waited for a row and
+// then skipped it. PostgreSQL keeps the lock on that row, whereas ssmr's restarted statement no longer selects it.
+func (d difference) releasesUnmatchedRow() bool {
+	last, before := d.want[d.at], d.want[:d.at]
+	if last.outcome != waiting || strings.HasPrefix(d.got, "ERROR") {
+		return false
+	}
+	for i, e := range before {
+		waited := func(w event) bool { return w.session == e.session && w.sql == e.sql && w.outcome == waiting }
+		skipped := e.session != last.session && strings.Contains(e.sql, "WHERE ctid") && e.outcome == "UPDATE 0"
+		if skipped && slices.ContainsFunc(before[:i], waited) {
+			return true
+		}
+	}
+	return false
 }
 
 // failsWithoutWaiting reports whether ssmr returns 40001 at once, and PostgreSQL after a wait.
