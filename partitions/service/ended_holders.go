@@ -22,7 +22,9 @@ const (
 // and ROLLBACK before other nodes have released the locks, and a no-wait request must not notice that.
 func (r *replica) releaseEndedHolders(ctx context.Context, q *rowlocks.Request) {
 	s := r.locks.service
-	holders := r.locks.ConflictingHolders(q)
+	// This node releases its own locks before it answers. But it may have sent a release to the previous leader, after that one had
+	// handed over the locks.
+	holders := r.locks.ConflictingHolders(q, s.node)
 	if len(holders) == 0 {
 		return
 	}
@@ -30,7 +32,6 @@ func (r *replica) releaseEndedHolders(ctx context.Context, q *rowlocks.Request) 
 	for _, id := range holders {
 		byNode[id.Node] = append(byNode[id.Node], id)
 	}
-	delete(byNode, s.node) // it releases its own locks before it answers
 	ctx, cancel := context.WithTimeout(ctx, endedHolderTimeout+3*s.roundTrip())
 	defer cancel()
 	var asking sync.WaitGroup

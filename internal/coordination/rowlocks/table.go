@@ -228,13 +228,15 @@ func (t *Table) Try(r *Request, skip bool) (taken []int) {
 	return taken
 }
 
-// ConflictingHolders returns the transactions whose locks would block the objects of a new request.
-func (t *Table) ConflictingHolders(r *Request) (holders []object.TransactionID) {
+// ConflictingHolders returns the transactions whose locks would block the objects of a new request. It omits those of the node
+// except, unless they took their locks under an earlier leader.
+func (t *Table) ConflictingHolders(r *Request, except object.NodeID) (holders []object.TransactionID) {
 	defer t.throttleBulk(len(r.IDs))()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.holders(&Request{Mode: r.Mode, IDs: r.IDs, by: t.owners[r.Owner]}, func(b blocker) bool {
-		if b.by != nil && !slices.Contains(holders, b.by.id) {
+		listed := b.by != nil && (b.by.id.Node != except || b.by.carried != command.LockGrant{})
+		if listed && !slices.Contains(holders, b.by.id) {
 			holders = append(holders, b.by.id)
 		}
 		return true
