@@ -110,14 +110,14 @@ func (d difference) honorsNoWait() bool {
 }
 
 // waitsForNewParent reports whether a foreign key check waits for a parent that another session has inserted and then locked
-// FOR UPDATE or given another key, while PostgreSQL does not see that row.
+// FOR UPDATE, deleted or given another key, while PostgreSQL does not see that row.
 func (d difference) waitsForNewParent() bool {
 	e := d.want[d.at]
 	if e.outcome != "ERROR 23503" || d.got != waiting || !checksForeignKey.MatchString(e.sql) {
 		return false
 	}
 	parent := parentOf(e.sql)
-	return d.follows(`^INSERT INTO parent VALUES \(`+parent+`,`) && d.follows(`\b`+parent+`\b.* FOR UPDATE|SET code.* WHERE \D*`+parent)
+	return d.follows(`^INSERT INTO parent VALUES \(`+parent+`,`) && d.follows(`\b`+parent+`\b.* FOR UPDATE|(^DELETE|SET code).* WHERE \D*`+parent)
 }
 
 // releasesUnmatchedRow reports whether only PostgreSQL waits, after another session's UPDATE by ctid has waited for a row and
