@@ -19,7 +19,8 @@ import (
 // has waited, and the write must be evaluated again. since is the number of locks held before the write.
 //
 // It releases a row before it waits, because the holder of FOR KEY SHARE may update that row next. A statement that has
-// already relied on the lock must then restart. If it is its own transaction, it would lose the new lock, so it keeps the row.
+// already relied on the lock must then restart. If it is its own transaction, the restart loses the new lock, so after a few
+// restarts it keeps the row instead.
 func (w *writeOperation) lockChangedKeys(ctx context.Context, answers []partitionEvaluation, since int) (again bool, err error) {
 	ids, found, err := w.rowsWithChangedKeys(ctx, answers)
 	if err != nil || len(ids) == 0 {
@@ -30,9 +31,10 @@ func (w *writeOperation) lockChangedKeys(ctx context.Context, answers []partitio
 	if err != nil || len(shared) == 0 {
 		return false, err
 	}
-	restarts := w.evaluation.lockedEarlier && w.evaluation.wait != command.LockFails && w.tx.OfClient()
+	yields := w.tx.OfClient() || locks.LosesDeadlocks()
+	restarts := w.evaluation.lockedEarlier && w.evaluation.wait != command.LockFails && yields
 	if restarts {
-		since = locks.CountAtSavepoint() // a statement that writes index entries has a savepoint
+		since = locks.CountAtSavepoint() // a statement that writes index entries has a savepoint, or is its own transaction
 	}
 	released, err := locking.IDSet(ctx, shared)
 	if err == nil {

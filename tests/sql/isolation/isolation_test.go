@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -67,6 +68,7 @@ func TestInterleavingsMatchPostgres(t *testing.T) {
 						run("unmatched", func(t *testing.T) { compareUnmatched(t, ours, theirs) })
 					}
 					run("changed_first_row", func(t *testing.T) { compareChangedFirstRow(t, ours, theirs) })
+					run("changed_key", func(t *testing.T) { compareChangedKey(t, ours, theirs) })
 					run("two_waiters", func(t *testing.T) {
 						compare(t, p.name, family{newGenerator().twoWaiters, *scenarios / 8, 2}, ours, theirs)
 					})
@@ -134,6 +136,24 @@ func compareChangedFirstRow(t *testing.T, ours, theirs *player) {
 			end := []step{{2, "COMMIT"}, {0, "ROLLBACK"}}
 			compareSteps(t, slices.Concat(begin, []step{commit, lock}, end), ours, theirs)
 			compareSteps(t, slices.Concat(begin, []step{lock, commit}, end), ours, theirs)
+		}
+	}
+}
+
+// compareChangedKey changes the key of a row that another session has referenced. That session can still lock the row while the
+// UPDATE waits.
+func compareChangedKey(t *testing.T, ours, theirs *player) {
+	for _, begin := range []string{autocommit, readCommitted} {
+		for _, path := range accessPaths {
+			update := "UPDATE parent SET code = 9 WHERE " + strings.ReplaceAll(path, "$key", "1")
+			steps := []step{
+				{0, readCommitted}, {0, "INSERT INTO child VALUES (9, 1)"}, {1, update},
+				{0, "SELECT id FROM parent WHERE id = 1 FOR SHARE NOWAIT"}, {0, "COMMIT"},
+			}
+			if begin != autocommit {
+				steps = append(append([]step{{1, begin}}, steps...), step{1, "COMMIT"})
+			}
+			compareSteps(t, steps, ours, theirs)
 		}
 	}
 }

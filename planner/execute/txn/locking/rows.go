@@ -83,8 +83,12 @@ func (l *Rows) RollbackTo(savepoints int) {
 	_ = l.UnlockOthers(context.Background(), l.savepoints[savepoints-1], nil)
 }
 
-// KeepPastSavepoint makes the current locks survive a rollback to the latest savepoint.
-func (l *Rows) KeepPastSavepoint() { l.savepoints[len(l.savepoints)-1] = l.Count() }
+// KeepPastSavepoint makes the current locks survive a rollback to the latest savepoint, if there is one.
+func (l *Rows) KeepPastSavepoint() {
+	if len(l.savepoints) > 0 {
+		l.savepoints[len(l.savepoints)-1] = l.Count()
+	}
+}
 
 // UnlockExcept releases the locks taken after Count returned since, except those for which keep returns true. The lock
 // of a copy is kept with that of its original, and escalated ranges are always kept. If ctx ends, it fails and the
@@ -316,8 +320,16 @@ func (l *Rows) LockIDs(ctx context.Context, stats *routing.Stats, table *catalog
 	}
 }
 
-// CountAtSavepoint returns the result that Count had at the latest savepoint.
-func (l *Rows) CountAtSavepoint() int { return l.savepoints[len(l.savepoints)-1] }
+// CountAtSavepoint returns the result that Count had at the latest savepoint, or 0 if there is none.
+func (l *Rows) CountAtSavepoint() int {
+	if len(l.savepoints) == 0 {
+		return 0
+	}
+	return l.savepoints[len(l.savepoints)-1]
+}
+
+// LosesDeadlocks reports whether the transaction is the preferred victim of a deadlock.
+func (l *Rows) LosesDeadlocks() bool { return l.losesDeadlocks }
 
 // WithTimeout applies the lock_timeout of the latest statement to ctx.
 func (l *Rows) WithTimeout(ctx context.Context) (_ context.Context, stop func()) {
