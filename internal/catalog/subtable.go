@@ -55,10 +55,18 @@ func (t *Table) HasBound() bool { return t.Subtable != nil && t.Subtable.Bound !
 // its ancestors. In a divided table it admits no row. It is always the last of Table.Checks.
 func (c *CheckConstraint) IsBound() bool { return c.Name == "" }
 
+// BoundCheck returns the constraint that enforces the bounds of t, or nil if there is none.
+func (t *Table) BoundCheck() *CheckConstraint {
+	if n := len(t.Checks); n > 0 && t.Checks[n-1].IsBound() {
+		return &t.Checks[n-1]
+	}
+	return nil
+}
+
 // DeclaredChecks returns the check constraints that clients see.
 func (t *Table) DeclaredChecks() []CheckConstraint {
-	if n := len(t.Checks); n > 0 && t.Checks[n-1].IsBound() {
-		return t.Checks[:n-1]
+	if t.BoundCheck() != nil {
+		return t.Checks[:len(t.Checks)-1]
 	}
 	return t.Checks
 }

@@ -28,11 +28,11 @@ func needsDeclarer(declarer *catalog.Table, m *plan.Modify) bool {
 	if declarer.HasTriggers(event) || m.Table.HasTriggers(event) {
 		return true
 	}
-	at := slices.IndexFunc(m.Table.Checks, func(c catalog.CheckConstraint) bool { return c.IsBound() })
-	if at < 0 { // it is a default subtable without siblings, which holds all rows
+	check := m.Table.BoundCheck()
+	if check == nil { // it is a default subtable without siblings, which holds all rows
 		return false
 	}
-	bound := expr.StoredColumns(m.Table.Checks[at].Expr)
+	bound := expr.StoredColumns(check.Expr)
 	return slices.ContainsFunc(m.Program.Set, func(s command.Assignment) bool { return slices.Contains(bound, s.Column) })
 }
 
