@@ -124,6 +124,10 @@ func (sc *Scanner) OpenScan(s *plan.Scan) (operator.Rows, error) {
 	for _, t := range s.Joined {
 		countIndexScan(sc.CountersOf(t), t, nil)
 	}
+	// A later batch skips the rows of the earlier ones, so all batches need the same parameters.
+	if err := sc.ComputeDeferredParams(&s.Program); err != nil {
+		return nil, err
+	}
 	if s.Goal != nil && (s.Offset == nil || sc.partitionsSharing(s) > 1) {
 		return sc.openBatched(s, examined)
 	}
@@ -137,9 +141,6 @@ func (sc *Scanner) OpenScan(s *plan.Scan) (operator.Rows, error) {
 // openFirstRows is OpenScan for a caller that needs the given number of rows, or all if first is -1. The batch may be
 // nil, and does not apply to a scan that takes locks.
 func (sc *Scanner) openFirstRows(s *plan.Scan, first int64, batch *partitionBatch, examined counters.Counter) (operator.Rows, error) {
-	if err := sc.ComputeDeferredParams(&s.Program); err != nil {
-		return nil, err
-	}
 	later := s.LockedBy != nil && sc.locksLater(s.LockedBy)
 	locks, provisional := s.Lock != nil && !later, later && s.Provisional && !sc.Tx.BelowSerializable()
 	objects, err := sc.Resolve(s.Access, locks)
