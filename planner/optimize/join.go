@@ -23,8 +23,9 @@ type applyParams struct {
 
 // planJoin joins the subplan left with the join tree node n, and records the row estimate.
 func (j *joinPlanner) planJoin(kind plan.JoinKind, left *subplan, n joinNode, on []condition) (*subplan, error) {
-	rows := j.joinedRows(kind, left.rows, j.estimateRows(n), on)
-	left, on, err := j.computeSubqueryKeys(left, n.relations(), j.estimateRows(n), on)
+	rightRows := j.estimateRows(n)
+	rows := j.joinedRows(kind, left.rows, rightRows, on)
+	left, on, err := j.computeSubqueryKeys(left, n.relations(), rightRows, on)
 	if err != nil {
 		return nil, err
 	}

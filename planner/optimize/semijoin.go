@@ -59,41 +59,17 @@ func (j *joinPlanner) semiJoins(c condition) ([]*outerJoin, error) {
 // independentParts splits a semi-join whose right side has relations that only the left row connects. Such a right side would
 // be a cross product. A left row has a match in it if the row has a match in each part.
 func (j *joinPlanner) independentParts(n *outerJoin) []*outerJoin {
-	whole := []*outerJoin{n}
 	right, ok := n.right.(*innerJoin)
-	if !ok || len(right.items) < 2 || len(right.items) > maxReorderedRelations {
-		return whole
+	if !ok {
+		return []*outerJoin{n}
 	}
-	for number := range right.all.each {
-		if len(j.leaves[number].lateralParams) > 0 {
-			return whole
-		}
-	}
-	conds := slices.Concat(right.conds, n.on)
-	if slices.ContainsFunc(conds, func(c condition) bool { return j.planner.exprMayChange(c.Expr) }) {
-		return whole
-	}
-	var sets []relationSet
-	for _, item := range right.items {
-		sets = append(sets, item.relations())
-	}
-	for _, c := range conds {
-		sets = mergeSets(sets, c.relations.overlaps)
-	}
-	isCorrelated := func(set relationSet) bool {
-		return slices.ContainsFunc(conds, func(c condition) bool { return c.relations.overlaps(set) && !c.relations.subsetOf(set) })
-	}
-	first := slices.IndexFunc(sets, isCorrelated)
-	if first < 0 {
-		return whole
-	}
-	anchor := sets[first] // it gets the uncorrelated relations, and the conditions on the left row alone
-	if sets = mergeSets(sets, func(set relationSet) bool { return set.overlaps(anchor) || !isCorrelated(set) }); len(sets) == 1 {
-		return whole
+	sets, anchor := j.correlatedComponents(right, n.on)
+	if len(sets) < 2 {
+		return []*outerJoin{n}
 	}
 	parts := make([]*outerJoin, len(sets))
 	for i, set := range sets {
-		isForeign := func(c condition) bool {
+		isForeign := func(c condition) bool { // the conditions on the left row alone go to the anchor
 			return !c.relations.overlaps(set) && (c.relations.overlaps(right.all) || !set.overlaps(anchor))
 		}
 		own := &innerJoin{conds: slices.DeleteFunc(slices.Clone(right.conds), isForeign)}
@@ -106,6 +82,38 @@ func (j *joinPlanner) independentParts(n *outerJoin) []*outerJoin {
 		parts[i].all.addAll(set)
 	}
 	return parts
+}
+
+// correlatedComponents returns the connected components of a semi-join's right side. The uncorrelated ones are merged with
+// anchor, which is the first correlated one. It returns nil if the right side must not be split.
+func (j *joinPlanner) correlatedComponents(right *innerJoin, on []condition) (sets []relationSet, anchor relationSet) {
+	if len(right.items) < 2 || len(right.items) > maxReorderedRelations {
+		return nil, anchor
+	}
+	for number := range right.all.each {
+		if len(j.leaves[number].lateralParams) > 0 {
+			return nil, anchor
+		}
+	}
+	conds := slices.Concat(right.conds, on)
+	if slices.ContainsFunc(conds, func(c condition) bool { return j.planner.exprMayChange(c.Expr) }) {
+		return nil, anchor
+	}
+	for _, item := range right.items {
+		sets = append(sets, item.relations())
+	}
+	for _, c := range conds {
+		sets = mergeSets(sets, c.relations.overlaps)
+	}
+	isCorrelated := func(set relationSet) bool {
+		return slices.ContainsFunc(conds, func(c condition) bool { return c.relations.overlaps(set) && !c.relations.subsetOf(set) })
+	}
+	first := slices.IndexFunc(sets, isCorrelated)
+	if first < 0 {
+		return nil, anchor
+	}
+	anchor = sets[first]
+	return mergeSets(sets, func(set relationSet) bool { return set.overlaps(anchor) || !isCorrelated(set) }), anchor
 }
 
 // mergeSets replaces the selected sets with their union.
