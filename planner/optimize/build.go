@@ -120,7 +120,7 @@ func (j *joinPlanner) planLeaf(l *relationLeaf, more []condition) (*subplan, err
 		p.setAllColumns(r.Base, p.stage.Width(), j)
 	case *logical.Subquery:
 		own := *r
-		own.Query = withGoal(r.Query, l.goalFor(r.Base))
+		own.Query = j.planner.withGoal(r.Query, l.goalFor(r.Base))
 		if p.stage, conds, err = j.planner.planDerivedTable(&own, conds); err != nil {
 			return nil, err
 		}

@@ -63,16 +63,3 @@ func (j *joinPlanner) countUses() {
 		count(c.Expr, columnUseCount{inSelectList: 1})
 	}
 }
-
-// noVolatileSubquery reports whether none of the subqueries in x is volatile.
-func (p *Planner) noVolatileSubquery(x expr.Expr) bool {
-	same := true
-	expr.Walk(x, func(x expr.Expr) bool {
-		if s, ok := x.(*expr.Subquery); ok {
-			q := p.subqueries[s.Number].Query
-			same = same && !hasVolatileQuery(&logical.Subquery{Query: q}) && !q.AnyExpr(func(x expr.Expr) bool { return !p.noVolatileSubquery(x) })
-		}
-		return same && expr.HasSubquery(x)
-	})
-	return same
-}

@@ -1,8 +1,6 @@
 package optimize
 
 import (
-	"slices"
-
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/logical"
@@ -25,7 +23,7 @@ func (p *Planner) planDerivedTable(r *logical.Subquery, conds []condition) (plan
 
 // setOperation plans UNION, INTERSECT or EXCEPT. The goal may be nil.
 func (p *Planner) setOperation(r *logical.SetOperation, goal *logical.Goal) (plan.Stage, error) {
-	if goal != nil && isMergeable(r) {
+	if goal != nil && p.isMergeable(r) {
 		return p.mergeUnion(r, goal.Order, goal)
 	}
 	if order := sequentialOrder(r); order != nil {
@@ -47,51 +45,6 @@ func (p *Planner) setOperation(r *logical.SetOperation, goal *logical.Goal) (pla
 func (p *Planner) shouldInlineCTE(w *logical.CTE) bool {
 	wanted := w.Hint == ast.MaterializedNever || w.Hint == ast.MaterializedDefault && w.References <= 1
 	return !w.Scoped && (w.Correlated || wanted && !w.Volatile)
-}
-
-// hasVolatileQuery reports whether any query within a relation is volatile.
-func hasVolatileQuery(r logical.Relation) bool {
-	deep := func(q *logical.Select) bool { return isVolatileQuery(q) || hasVolatileQuery(q.From) }
-	switch r := r.(type) {
-	case *logical.Subquery:
-		return deep(r.Query)
-	case *logical.Windows:
-		return deep(r.Query)
-	case *logical.SetOperation:
-		return deep(r.Left) || deep(r.Right)
-	case *logical.Join:
-		return hasVolatileQuery(r.Left) || hasVolatileQuery(r.Right)
-	case *logical.WithScope:
-		return deep(r.Query) || slices.ContainsFunc(r.With, func(w *logical.CTE) bool { return w.Volatile })
-	case *logical.ComputedRows:
-		return callsVolatileRoutine(r.Stage)
-	}
-	return false
-}
-
-// callsVolatileRoutine reports whether the stage of a function in FROM or of VALUES calls a volatile user-defined function.
-func callsVolatileRoutine(s plan.Stage) bool {
-	calls := func(list []expr.Expr) bool {
-		return slices.ContainsFunc(list, func(x expr.Expr) bool { return expr.HasRoutine(x) && expr.VolatilityOf(x) == expr.Volatile })
-	}
-	switch s := s.(type) {
-	case *plan.Values:
-		return slices.ContainsFunc(s.Rows, calls)
-	case *plan.Series:
-		return calls(s.Args) || s.Routine != nil && s.Routine.Volatility == expr.Volatile
-	case *plan.RowsFrom:
-		return slices.ContainsFunc(s.Series, func(s *plan.Series) bool { return callsVolatileRoutine(s) })
-	}
-	return false
-}
-
-// isVolatileQuery reports whether q has volatile expressions, so that running it again could return different rows.
-func isVolatileQuery(q *logical.Select) bool {
-	changes := func(x expr.Expr) bool { return expr.VolatilityOf(x) == expr.Volatile }
-	if w, ok := q.From.(*logical.Windows); ok && isVolatileQuery(w.Query) {
-		return true
-	}
-	return clauseMayChange(q, changes)
 }
 
 // planCTEReference plans a reference to a WITH query.

@@ -46,7 +46,7 @@ func (j *joinPlanner) pushLimit(tree joinNode, q *logical.Select) error {
 	if _, table := l.rel.(*logical.Table); table || !keys.subsetOf(l.self) || len(l.conds) > 0 || !j.preservesRows(tree, l) {
 		return nil
 	}
-	if slices.ContainsFunc(j.leaves, func(l *relationLeaf) bool { return hasSideEffects(l.rel) }) {
+	if slices.ContainsFunc(j.leaves, func(l *relationLeaf) bool { return j.planner.hasSideEffects(l.rel) }) {
 		return nil
 	}
 	var err error

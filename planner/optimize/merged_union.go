@@ -14,10 +14,10 @@ import (
 
 // isMergeable reports whether r is a UNION ALL that can be read lazily, and whose branches are not already limited. The rows of
 // subtables are locked above their union, so that does not matter.
-func isMergeable(r logical.Relation) bool {
+func (p *Planner) isMergeable(r logical.Relation) bool {
 	set, ok := r.(*logical.SetOperation)
 	return ok && isUnionAll(set) && (set.Left.Limit == nil || set.Right.Limit == nil) &&
-		!hasVolatileQuery(set) && !locksRows(set.Left.From) && !locksRows(set.Right.From)
+		!p.callsVolatile(set) && !locksRows(set.Left.From) && !locksRows(set.Right.From)
 }
 
 // unionAsDriver returns how to read the union l lazily. It returns nil if the joins are likely to need most of its rows.
@@ -65,11 +65,11 @@ func (j *joinPlanner) rowsPerKeyValue(r *logical.SetOperation, column int) (rows
 // mergeUnion plans a UNION ALL whose rows are wanted in the given order. It returns them so, unless both branches would need a full
 // sort. The goal may be nil.
 func (p *Planner) mergeUnion(r *logical.SetOperation, keys []logical.SortKey, goal *logical.Goal) (plan.Stage, error) {
-	left, err := p.Query(withGoal(r.Left, goal))
+	left, err := p.Query(p.withGoal(r.Left, goal))
 	if err != nil {
 		return nil, err
 	}
-	right, err := p.Query(withGoal(r.Right, goal))
+	right, err := p.Query(p.withGoal(r.Right, goal))
 	if err != nil {
 		return nil, err
 	}

@@ -203,7 +203,7 @@ func (j *joinPlanner) chooseDriver(tree joinNode, q *logical.Select) error {
 			goal := d.goal
 			goal.Factor /= max(defaultSelectivity(l.conds), 0.01)
 			first = &topNLimit{order: order, goal: &goal, rows: j.planner.goalRows(&d.goal)}
-		case complete && len(order) > 0 && isMergeable(l.rel):
+		case complete && len(order) > 0 && j.planner.isMergeable(l.rel):
 			first, cost = j.unionAsDriver(l, tree, d, order), math.Inf(1) // a table that has the order is better
 		}
 		if first != nil && (best == nil || cost < bestCost) {
@@ -538,8 +538,8 @@ func (l *relationLeaf) goalFor(base logical.ColumnID) *logical.Goal {
 }
 
 // withGoal returns a copy of q with the given goal. It returns q itself if the goal is nil or does not apply.
-func withGoal(q *logical.Select, goal *logical.Goal) *logical.Select {
-	if goal == nil || q.Limit != nil || hasVolatileQuery(&logical.Subquery{Query: q}) {
+func (p *Planner) withGoal(q *logical.Select, goal *logical.Goal) *logical.Select {
+	if goal == nil || q.Limit != nil || p.volatileSearch().query(q) {
 		return q
 	}
 	if len(goal.Order) > 0 && len(q.Order) > 0 {

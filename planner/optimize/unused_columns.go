@@ -195,7 +195,7 @@ func (j *joinPlanner) matchesAtMostOnce(l *relationLeaf, n *outerJoin) bool {
 	case *logical.Table:
 		return r.Lock == nil && hasUniqueKey(r.Table, func(column int) bool { return slices.Contains(fixed, r.Base+column) })
 	case *logical.Subquery:
-		return !hasSideEffects(r) && isUniqueIn(r.Query, func(column int) bool { return slices.Contains(fixed, r.Base+column) })
+		return !j.planner.hasSideEffects(r) && isUniqueIn(r.Query, func(column int) bool { return slices.Contains(fixed, r.Base+column) })
 	}
 	return false
 }
@@ -257,7 +257,7 @@ func isUniqueIn(q *logical.Select, selected func(column int) bool) bool {
 }
 
 // hasSideEffects reports whether reading a relation locks rows or calls volatile functions.
-func hasSideEffects(r logical.Relation) bool { return hasVolatileQuery(r) || locksRows(r) }
+func (p *Planner) hasSideEffects(r logical.Relation) bool { return p.callsVolatile(r) || locksRows(r) }
 
 func locksRows(r logical.Relation) bool {
 	switch r := r.(type) {

@@ -27,7 +27,7 @@ func (p *Planner) windows(r *logical.Windows, conds []condition, goal *logical.G
 		}
 	}
 	while, bound := runCondition(r, rest)
-	if stage, err = p.Query(withGoal(q, inputGoal(r, goal, bound))); err != nil {
+	if stage, err = p.Query(p.withGoal(q, inputGoal(r, goal, bound))); err != nil {
 		return nil, nil, err
 	}
 	for i, w := range r.Windows {

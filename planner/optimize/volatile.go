@@ -11,14 +11,26 @@ import (
 // IsVolatileCTE reports whether a WITH query calls a volatile function in any clause, relation or subquery. The WITH queries
 // that it references do not count, because a volatile one runs once for all its readers.
 func (p *Planner) IsVolatileCTE(w *logical.CTE) bool {
-	s := volatileSearch{planner: p, visited: map[int]bool{}}
+	s := p.volatileSearch()
 	return s.query(w.Query) || s.query(w.Base) || s.query(w.Step)
+}
+
+// callsVolatile reports whether reading a relation calls a volatile function in any clause, relation or subquery.
+func (p *Planner) callsVolatile(r logical.Relation) bool { return p.volatileSearch().relation(r) }
+
+// noVolatileSubquery reports whether none of the subqueries in x calls a volatile function.
+func (p *Planner) noVolatileSubquery(x expr.Expr) bool {
+	return !expr.HasSubquery(x) || !p.volatileSearch().subqueries(x)
 }
 
 // volatileSearch looks for a call of a volatile function. Its methods report whether they have found one.
 type volatileSearch struct {
 	planner *Planner
 	visited map[int]bool // subqueries, by number; one can appear in many expressions
+}
+
+func (p *Planner) volatileSearch() volatileSearch {
+	return volatileSearch{planner: p, visited: map[int]bool{}}
 }
 
 func (s volatileSearch) query(q *logical.Select) bool {
@@ -67,10 +79,10 @@ func (s volatileSearch) stage(stage plan.Stage) bool {
 func (s volatileSearch) exprs(list []expr.Expr) bool { return slices.ContainsFunc(list, s.expr) }
 
 func (s volatileSearch) expr(x expr.Expr) bool {
-	if x == nil {
-		return false
-	}
-	found := expr.VolatilityOf(x) == expr.Volatile
+	return x != nil && (expr.VolatilityOf(x) == expr.Volatile || s.subqueries(x))
+}
+
+func (s volatileSearch) subqueries(x expr.Expr) (found bool) {
 	expr.Walk(x, func(x expr.Expr) bool {
 		if sub, ok := x.(*expr.Subquery); ok && !found && !s.visited[sub.Number] {
 			s.visited[sub.Number] = true
@@ -79,4 +91,29 @@ func (s volatileSearch) expr(x expr.Expr) bool {
 		return !found && expr.HasSubquery(x)
 	})
 	return found
+}
+
+// callsVolatileRoutine reports whether the stage of a function in FROM or of VALUES calls a volatile user-defined function.
+func callsVolatileRoutine(s plan.Stage) bool {
+	calls := func(list []expr.Expr) bool {
+		return slices.ContainsFunc(list, func(x expr.Expr) bool { return expr.HasRoutine(x) && expr.VolatilityOf(x) == expr.Volatile })
+	}
+	switch s := s.(type) {
+	case *plan.Values:
+		return slices.ContainsFunc(s.Rows, calls)
+	case *plan.Series:
+		return calls(s.Args) || s.Routine != nil && s.Routine.Volatility == expr.Volatile
+	case *plan.RowsFrom:
+		return slices.ContainsFunc(s.Series, func(s *plan.Series) bool { return callsVolatileRoutine(s) })
+	}
+	return false
+}
+
+// isVolatileQuery reports whether q has volatile expressions, so that running it again could return different rows.
+func isVolatileQuery(q *logical.Select) bool {
+	changes := func(x expr.Expr) bool { return expr.VolatilityOf(x) == expr.Volatile }
+	if w, ok := q.From.(*logical.Windows); ok && isVolatileQuery(w.Query) {
+		return true
+	}
+	return clauseMayChange(q, changes)
 }
