@@ -23,7 +23,7 @@ func runCascade(r *reporter, o options) {
 				took[i] = append(took[i], run(i, "DELETE FROM parent"))
 			}
 		}
-		theirs, ours := ms(medianDuration(took[0])), ms(medianDuration(took[1]))
+		theirs, ours := ms(median(took[0])), ms(median(took[1]))
 		fmt.Printf("%-14d %12.1f %12.1f %8.2f\n", children, theirs, ours, ours/theirs)
 	}
 
@@ -37,7 +37,7 @@ func runCascade(r *reporter, o options) {
 			took[i] = append(took[i], run(i, "DELETE FROM revision WHERE id = 1"))
 		}
 	}
-	theirs, ours := ms(medianDuration(took[0])), ms(medianDuration(took[1]))
+	theirs, ours := ms(median(took[0])), ms(median(took[1]))
 	fmt.Printf("# a chain of %d rows, each the child of the one before it; the target for the ratio is at most 10\n", chain)
 	fmt.Printf("%-14d %12.1f %12.1f %8.2f\n", 1, theirs, ours, ours/theirs)
 }

@@ -93,7 +93,7 @@ func compareCapture(r *reporter, o options, name string, without, with system, c
 			verdict = "missed"
 		}
 		fmt.Printf("%-18s %8d %12.0f %10.0f %8.2f %12s %10.2f %14.1f %12.1f %8s\n", name, clients, off.tps, on.tps, on.tps/off.tps,
-			fmt.Sprintf("%.2f-%.2f", slices.Min(ratios), slices.Max(ratios)), on.cpuMillis/off.cpuMillis, ms(medianDuration(lags)), ms(slices.Max(lags)), verdict)
+			fmt.Sprintf("%.2f-%.2f", slices.Min(ratios), slices.Max(ratios)), on.cpuMillis/off.cpuMillis, ms(median(lags)), ms(slices.Max(lags)), verdict)
 	}
 	check(checkTPCB(with))
 }

@@ -7,22 +7,41 @@ import (
 	"slices"
 )
 
-// scaleOutChart plots the estimated capacity against the size of the cluster, with one panel for each kind of request.
+// scaleOutChart plots the estimated capacity against the size of the cluster, with one panel for each kind of request. Its lines
+// connect the medians of several runs, and vertical bars show the ranges.
 type scaleOutChart struct {
-	sizes  []int                   // ascending numbers of nodes
-	series []string                // at most as many as seriesColors
-	ratios map[[2]string][]float64 // by panel and series, with one value for each size
+	sizes  []int                    // ascending numbers of nodes
+	series []string                 // at most as many as seriesColors
+	ratios map[chartPoint][]float64 // one value for each run
+}
+
+type chartPoint struct {
+	panel, series string
+	nodes         int
 }
 
 var seriesColors = []string{"#0072b2", "#d55e00", "#009e73"}
 
-// add appends the ratio of the next size to a line.
-func (c *scaleOutChart) add(panel, series string, ratio float64) {
-	if !slices.Contains(c.series, series) {
-		c.series = append(c.series, series)
+// add records the ratio of one run.
+func (c *scaleOutChart) add(p chartPoint, ratio float64) {
+	if !slices.Contains(c.series, p.series) {
+		c.series = append(c.series, p.series)
 	}
-	line := [2]string{panel, series}
-	c.ratios[line] = append(c.ratios[line], ratio)
+	c.ratios[p] = append(c.ratios[p], ratio)
+}
+
+// print prints the median and the range of each point.
+func (c *scaleOutChart) print(panels ...string) {
+	for _, series := range c.series {
+		for _, panel := range panels {
+			fmt.Printf("%-24s %-22s", series, panel)
+			for _, nodes := range c.sizes {
+				ratios := c.ratios[chartPoint{panel, series, nodes}]
+				fmt.Printf(" %3d nodes: %.2f (%.2f-%.2f)", nodes, median(ratios), slices.Min(ratios), slices.Max(ratios))
+			}
+			fmt.Println()
+		}
+	}
 }
 
 // svg draws the panels side by side.
@@ -57,9 +76,15 @@ func (c *scaleOutChart) svg(panels ...string) []byte {
 			text(x(nodes), bottom+20, "middle", "#555", fmt.Sprint(nodes, " nodes"))
 		}
 		for s, series := range c.series {
-			ratios := c.ratios[[2]string{panel, series}]
-			for i := 1; i < len(ratios); i++ {
-				line(x(c.sizes[i-1]), y(ratios[i-1]), x(c.sizes[i]), y(ratios[i]), seriesColors[s])
+			var lastX, lastY float64
+			for i, nodes := range c.sizes {
+				ratios := c.ratios[chartPoint{panel, series, nodes}]
+				at := x(nodes) + float64(4*s-4) // so that the bars do not cover each other
+				line(at, y(slices.Min(ratios)), at, y(slices.Max(ratios)), seriesColors[s])
+				if i > 0 {
+					line(lastX, lastY, at, y(median(ratios)), seriesColors[s])
+				}
+				lastX, lastY = at, y(median(ratios))
 			}
 		}
 	}

@@ -49,7 +49,7 @@ func runGIN(r *reporter, o options) {
 				}
 			}
 		}
-		theirs, ours := ms(medianDuration(took[0])), ms(medianDuration(took[1]))
+		theirs, ours := ms(median(took[0])), ms(median(took[1]))
 		fmt.Printf("%-9s %12.3f %12.3f %8.2f\n", lookup.name, theirs, ours, ours/theirs)
 	}
 }

@@ -90,6 +90,7 @@ type options struct {
 	// These options apply only to the scale-out benchmark.
 	clusterSizes []int
 	totalClients int    // of the application, in a cluster of any size
+	runs         int    // of the application, each on new clusters
 	chart        string // if not empty, the path of the SVG file to write
 }
 
@@ -124,6 +125,7 @@ func main() {
 	flag.StringVar(&o.variants, "variants", "", "comma-separated variants for -only scaleout (default all): application, tenants, unequal-tenants, or read, update, multi1 or multi10, each optionally followed by -leader; for -only colocate: friends, shift, posts or random; for -only changelog: postgres, stream or archive; for -only plans and requests: parts of the names")
 	flag.IntVar(&o.totalClients, "total-clients", 24, "clients of the variants application, tenants and unequal-tenants of -only scaleout, rounded up to a multiple of the nodes")
 	flag.StringVar(&o.profileDir, "profile-dir", "", "existing directory that receives a CPU profile of each node, for -only scaleout and requests, and for the transaction workloads")
+	flag.IntVar(&o.runs, "runs", 1, "number of runs of the variant application of -only scaleout, each on new clusters")
 	flag.StringVar(&o.chart, "chart", "", "path of an SVG file that receives a chart of the variant application of -only scaleout")
 	flag.Parse()
 	o.only = strings.Split(only, ",")
@@ -149,6 +151,10 @@ func main() {
 	o.time = cmp.Or(o.time, defaultTime)
 	o.clients = parseCounts(cmp.Or(clients, defaultClients), "clients")
 	o.clusterSizes = parseCounts(clusterSizes, "nodes")
+	if o.runs < 1 {
+		fmt.Fprintln(os.Stderr, "bench: -runs must be at least 1")
+		os.Exit(2)
+	}
 	if o.isolation != "read committed" && o.isolation != "serializable" {
 		fmt.Fprintf(os.Stderr, "bench: -isolation must be 'read committed' or 'serializable', not %q\n", o.isolation)
 		os.Exit(2)

@@ -95,11 +95,11 @@ func printReferenceWrites(r *reporter, cluster *harness.Cluster, network *harnes
 			}
 		}
 		for i, w := range writes {
-			var median [2]float64
+			var medians [2]float64
 			for n, list := range latencies[i] {
-				median[n] = ms(medianDuration(list))
+				medians[n] = ms(median(list))
 			}
-			fmt.Printf("%-14.0f %-10s %12.1f %13.1f %12.2f\n", ms(roundTrip), w.name, median[0], median[1], median[1]/median[0])
+			fmt.Printf("%-14.0f %-10s %12.1f %13.1f %12.2f\n", ms(roundTrip), w.name, medians[0], medians[1], medians[1]/medians[0])
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
@@ -54,7 +55,7 @@ func runPlans(r *reporter, o options) {
 				took[i] = append(took[i], t)
 			}
 		}
-		theirs, ours := ms(medianDuration(took[0][warmUps:])), ms(medianDuration(took[1][warmUps:]))
+		theirs, ours := ms(median(took[0][warmUps:])), ms(median(took[1][warmUps:]))
 		ratios, floored = append(ratios, ours/theirs), append(floored, max(ours, 1)/max(theirs, 1))
 		fmt.Printf("%-32s %12.3f %12.3f %8.2f %8.2f\n", s.Name, theirs, ours, ratios[len(ratios)-1], floored[len(floored)-1])
 	}
@@ -90,9 +91,9 @@ func timeStatement(ctx context.Context, conn *pgconn.PgConn, s plans.Statement, 
 }
 
 // medianDuration sorts list and returns its median.
-func medianDuration(list []time.Duration) time.Duration {
-	slices.Sort(list)
-	return list[len(list)/2]
+// median returns the upper median of a list that is not empty.
+func median[T cmp.Ordered](list []T) T {
+	return slices.Sorted(slices.Values(list))[len(list)/2]
 }
 
 func geometricMean(list []float64) float64 {

@@ -35,21 +35,26 @@ func runApplicationScaleOut(r *reporter, o options) {
 	fmt.Printf("# An application with default settings and %d clients at all nodes, %s per measurement, sum of %d\n", o.totalClients, o.time, o.rounds)
 	fmt.Printf("# The ratio divides the busiest node's CPU time per request on %d nodes, without the advice, by that of this line.\n", o.clusterSizes[0])
 	fmt.Printf("%9s %-10s %5s %-7s %9s %11s %9s %6s\n", "databases", "schema", "nodes", "request", "requests", "busiest µs", "total µs", "ratio")
-	chart := &scaleOutChart{sizes: o.clusterSizes, ratios: make(map[[2]string][]float64)}
-	for _, databases := range []int{1, 12} {
-		baselines := make(map[string]float64)
-		for _, nodes := range o.clusterSizes {
-			c := startApplicationCluster(r, o, nodes, databases)
-			c.printCosts("unchanged", baselines, chart)
-			if databases == 1 {
-				c.followAdvice()
-				c.printCosts("advised", baselines, chart)
+	chart := &scaleOutChart{sizes: o.clusterSizes, ratios: make(map[chartPoint][]float64)}
+	for range o.runs {
+		for _, databases := range []int{1, 12} {
+			baselines := make(map[string]float64)
+			for _, nodes := range o.clusterSizes {
+				c := startApplicationCluster(r, o, nodes, databases)
+				c.printCosts("unchanged", baselines, chart)
+				if databases == 1 {
+					c.followAdvice()
+					c.printCosts("advised", baselines, chart)
+				}
+				c.kill()
 			}
-			c.kill()
 		}
 	}
+	panels := []string{applicationRequests[0].title, applicationRequests[1].title}
+	fmt.Printf("# Median and range of the ratios of %d runs\n", o.runs)
+	chart.print(panels...)
 	if o.chart != "" {
-		if err := os.WriteFile(o.chart, chart.svg(applicationRequests[0].title, applicationRequests[1].title), 0o644); err != nil {
+		if err := os.WriteFile(o.chart, chart.svg(panels...), 0o644); err != nil {
 			r.Fatal(err)
 		}
 	}
@@ -121,7 +126,7 @@ func (c *applicationCluster) printCosts(schema string, baselines map[string]floa
 			baselines[request.name] = cost.busiest()
 		}
 		ratio := baselines[request.name] / cost.busiest()
-		chart.add(request.title, series, ratio)
+		chart.add(chartPoint{request.title, series, len(c.Nodes)}, ratio)
 		fmt.Printf("%9d %-10s %5d %-7s %9d %11.0f %9.0f %6.2f\n", databases, schema, len(c.Nodes), request.name,
 			cost.transactions, cost.busiest(), cost.total(), ratio)
 	}

@@ -112,7 +112,7 @@ func runSchema(r *reporter, o options) {
 					timeScript(r, s, "DROP DATABASE "+fresh.database+" WITH (FORCE)")
 				}
 			}
-			theirs, ours := ms(medianDuration(took[0])), ms(medianDuration(took[1]))
+			theirs, ours := ms(median(took[0])), ms(median(took[1]))
 			fmt.Printf("%-30s %12d %12.0f %12.0f %8.2f\n", v.name, others, theirs, ours, ours/theirs)
 		}
 	}

@@ -47,7 +47,7 @@ func runSubtables(r *reporter, o options) {
 		run(system, "INSERT INTO bench_large SELECT -g, g FROM generate_series(1, 500000) g")
 		run(system, "SELECT count(*) FROM bench_large")
 		small, large := run(system, "DROP TABLE bench_divided_0"), run(system, "DROP TABLE bench_large")
-		plain, divided := ms(medianDuration(took[0])), ms(medianDuration(took[1]))
+		plain, divided := ms(median(took[0])), ms(median(took[1]))
 		fmt.Printf("%-9s %10.3f %12.3f %8.2f %13.1f ms %13.1f ms\n", name, plain, divided, divided/plain, ms(small), ms(large))
 	}
 }

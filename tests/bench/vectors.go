@@ -50,7 +50,7 @@ func runVectors(r *reporter, o options) {
 				}
 			}
 		}
-		theirs, ours := ms(medianDuration(took[0])), ms(medianDuration(took[1]))
+		theirs, ours := ms(median(took[0])), ms(median(took[1]))
 		fmt.Printf("%-9s %12.1f %12.1f %8.2f\n", operator, theirs, ours, ours/theirs)
 	}
 }
