@@ -35,13 +35,16 @@ func (d difference) follows(pattern string) bool {
 func (d difference) acceptsUnchangedKey() bool {
 	e := d.want[d.at]
 	sharesKey := checksForeignKey.MatchString(e.sql) && d.got == "INSERT 0 1" || strings.Contains(e.sql, "KEY SHARE") && strings.HasPrefix(d.got, "SELECT")
-	return e.outcome == "ERROR 40001" && sharesKey && d.follows("FOR UPDATE") && !d.follows(`(^DELETE|SET code).* WHERE \D*`+parentOf(e.sql))
+	return e.outcome == "ERROR 40001" && sharesKey && d.follows("FOR UPDATE") && !d.follows(removesKeyOf(parentOf(e.sql)))
 }
 
 var parentNumber = regexp.MustCompile(`\b[1-3]\b`)
 
 // parentOf returns $key of an INSERT, a DELETE or a query by key.
 func parentOf(sql string) string { return parentNumber.FindString(sql) }
+
+// removesKeyOf returns a pattern for the statements that delete a parent or change its key.
+func removesKeyOf(parent string) string { return `(^DELETE|SET code).* WHERE \D*` + parent }
 
 // usesReinsertedRow reports whether ssmr's statement succeeds on a row whose key another session had deleted, while PostgreSQL
 // still considers the deleted row. The outcome must be correct for the new row.
@@ -117,7 +120,7 @@ func (d difference) waitsForNewParent() bool {
 		return false
 	}
 	parent := parentOf(e.sql)
-	return d.follows(`^INSERT INTO parent VALUES \(`+parent+`,`) && d.follows(`\b`+parent+`\b.* FOR UPDATE|(^DELETE|SET code).* WHERE \D*`+parent)
+	return d.follows(`^INSERT INTO parent VALUES \(`+parent+`,`) && d.follows(`\b`+parent+`\b.* FOR UPDATE|`+removesKeyOf(parent))
 }
 
 // releasesUnmatchedRow reports whether only PostgreSQL waits, after another session's UPDATE by ctid has waited for a row and
