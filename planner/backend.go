@@ -228,7 +228,7 @@ func (b *Backend) DropTemporary(ctx context.Context, own func(pid uint32) bool) 
 }
 
 // Activity returns the current activity of this node's sessions, with passwords redacted from the queries.
-func (b *Backend) Activity() []pgcatalog.Activity { return b.activities.List() }
+func (b *Backend) Activity() []pgcatalog.Activity { return b.activities.List(b.deps.Catalog.Catalog()) }
 
 // allActivity returns the activity of the sessions on all nodes.
 func (b *Backend) allActivity(ctx context.Context) ([]pgcatalog.Activity, error) {

@@ -163,7 +163,7 @@ func (s *Session) register() {
 	c.Activity = s.backend.activities.Register(pgcatalog.Activity{
 		PID: int32(c.PID), User: c.User, Database: c.Database, DatabaseOID: s.catalog.Database,
 		Client: c.Remote, TLS: c.TLS, Cipher: c.Cipher, Began: datum.Micros(s.backend.deps.Clock.Now()), Replication: c.Replication,
-	})
+	}, s.identity.Login)
 	s.refreshSettings()
 }
 

@@ -24,7 +24,7 @@ func (s *Session) newCatalogSource(snap *catalog.Snapshot) *pgcatalog.Source {
 	source := &pgcatalog.Source{
 		SnapshotIndex: s.backend.indexes.Of(snap),
 		Session: pgcatalog.Session{
-			Actor: s.names.Path.Actor, User: s.identity.Acting.Name, Path: s.names.Path.Schemas,
+			Actor: s.names.Path.Actor, User: s.identity.CurrentUser(), Path: s.names.Path.Schemas,
 			Database: s.conn.Database, FirstDatabase: s.backend.firstDatabase(),
 			Settings: s.settings.List, Cursors: s.portals.ListCursors, Prepared: s.statements.List, LastValue: s.sequences.LastValue,
 			Size: s.cluster.TableSize, Sessions: s.cluster.ListActivity, AdvisoryLocks: s.cluster.ListLocks, LockState: s.cluster.ListContention,

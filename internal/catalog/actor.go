@@ -79,13 +79,13 @@ type RequiredPrivilege struct {
 	View object.OID
 	// OwningSchema, if not 0, is a schema whose owner also satisfies the Owner requirement.
 	OwningSchema object.OID
-	// System, if set, names a system relation that only superusers may read, such as "table pg_authid". System
-	// relations have no Entry.
+	// System, if set, names an object that only superusers may use, such as "table pg_authid". The object need not
+	// have an Entry.
 	System string
 }
 
 // CheckPrivilege returns an insufficient privilege error (42501) if the actor does not meet the requirement n, and
-// nil otherwise.
+// nil otherwise. If the actor has been dropped and n would let it create an object, the error is 42704.
 func (a *Actor) CheckPrivilege(n *RequiredPrivilege) *pgerror.Error {
 	if n.View != 0 {
 		if owner, ok := a.snapshot.OwnerOf(n.View, TableClass); ok && owner != a.ID {
@@ -109,7 +109,11 @@ func (a *Actor) CheckPrivilege(n *RequiredPrivilege) *pgerror.Error {
 	switch {
 	case n.Owner && !a.Owns(e) && (n.OwningSchema == 0 || !a.Owns(a.snapshot.Entry(n.OwningSchema, SchemaClass))):
 		why = "must be owner of %s %s"
-	case a.hasRights(e, n):
+	case !a.hasRights(e, n):
+	case n.Rights&(privilege.Create|privilege.Temporary) != 0 && a.snapshot.RoleByID(a.ID) == nil:
+		// The role still has the privileges of PUBLIC, but it cannot own the new object.
+		return pgerror.New(pgerror.UndefinedObject, "role %d was concurrently dropped", a.ID)
+	default:
 		return nil
 	}
 	what, name := n.Class.String(), a.Database

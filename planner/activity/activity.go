@@ -4,6 +4,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/session"
 	"github.com/ssmr/ssmr/planner/dialect/lexer"
@@ -16,10 +17,10 @@ type Registry struct {
 	entries map[uint32]*Entry // by process ID
 }
 
-// Register adds a session that has been idle since info.Began.
-func (r *Registry) Register(info pgcatalog.Activity) *Entry {
+// Register adds a session that has been idle since info.Began. login is 0 if the session's user name has no role.
+func (r *Registry) Register(info pgcatalog.Activity, login object.RoleID) *Entry {
 	info.State, info.Changed = "idle", info.Began
-	e := &Entry{pid: uint32(info.PID), info: info}
+	e := &Entry{pid: uint32(info.PID), login: login, info: info}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.entries == nil {
@@ -50,7 +51,8 @@ func (r *Registry) PIDs() map[uint32]bool {
 }
 
 // List returns the current activity of all sessions, with passwords and credentials redacted from the queries.
-func (r *Registry) List() []pgcatalog.Activity {
+// The user names decide who may see and signal a session, so they are those that the roles have in snap.
+func (r *Registry) List(snap *catalog.Snapshot) []pgcatalog.Activity {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	list := make([]pgcatalog.Activity, 0, len(r.entries))
@@ -58,6 +60,12 @@ func (r *Registry) List() []pgcatalog.Activity {
 		e.mu.Lock()
 		info := e.info
 		e.mu.Unlock()
+		if e.login != 0 {
+			info.User = ""
+			if role := snap.RoleByID(e.login); role != nil {
+				info.User = role.Name
+			}
+		}
 		if info.Query = strings.ToValidUTF8(info.Query, ""); strings.Contains(strings.ToLower(info.Query), "password") || lexer.MayHoldCredentials(info.Query) {
 			info.Query = lexer.Redact(info.Query, "password")
 		}
@@ -68,9 +76,10 @@ func (r *Registry) List() []pgcatalog.Activity {
 
 // Entry is the state of a session that other sessions can see.
 type Entry struct {
-	pid  uint32
-	mu   sync.Mutex // guards info
-	info pgcatalog.Activity
+	pid   uint32
+	login object.RoleID
+	mu    sync.Mutex // guards info
+	info  pgcatalog.Activity
 }
 
 // maxQueryBytes is the length at which queries are truncated.

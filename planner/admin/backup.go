@@ -151,5 +151,5 @@ func (s *Statements) backupSession() backups.Session {
 	if s.Catalog.Database == 0 {
 		alias = s.Conn.Database
 	}
-	return backups.Session{User: s.Identity.Acting.Name, InitialDatabase: s.InitialDatabase, Alias: alias, Settings: s.Settings.Derived.Execution}
+	return backups.Session{User: s.Identity.CurrentUser(), InitialDatabase: s.InitialDatabase, Alias: alias, Settings: s.Settings.Derived.Execution}
 }

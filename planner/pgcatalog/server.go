@@ -248,7 +248,7 @@ func pgSettings(r *rowEmitter) {
 // as NULL.
 type Activity struct {
 	PID         int32      `json:"pid"`
-	User        string     `json:"user"`
+	User        string     `json:"user"`         // the present name of the login role; empty if it has been dropped
 	Database    string     `json:"database"`     // the name that the client connected with
 	DatabaseOID object.OID `json:"database_oid"` // 0 for the cluster's initial database
 	Client      string     `json:"client"`       // the client's network address
@@ -449,7 +449,9 @@ func pgStatActivity(r *rowEmitter) {
 	for _, s := range sessions {
 		role := r.Role(s.User)
 		r.setSessionColumns(&s)
-		r.set("usename", text(s.User))
+		if s.User != "" {
+			r.set("usename", text(s.User))
+		}
 		if role != nil {
 			r.set("usesysid", integer(role.ID))
 		}

@@ -245,7 +245,7 @@ func (pl *Planner) BindConfig(ctx context.Context, st *prepared.Statement, snap 
 		Catalog: snap, PlacementPolicies: pl.Policies, Params: st.Declared, Peek: st.Peek, Values: st.Values, Cursor: st.Cursor,
 		DefaultPlacement: pl.DefaultPlacement, SchemaPlacement: derived.SchemaPlacement,
 		Database: pl.Conn.Database, InitialDatabase: pl.InitialDatabase,
-		User: pl.Identity.Acting.Name, SessionUser: pl.Identity.Owner.Name, Role: pl.Identity.Role(),
+		User: pl.Identity.CurrentUser(), SessionUser: pl.Identity.SessionUser(), Role: pl.Identity.Role(),
 		SearchPath: pl.Names.Path.Schemas, CreationSchema: pl.Names.Path.Target, TempSchema: pl.Names.TempSchema,
 		Format: derived.Format, Disabled: derived.Plan.Disabled, Replica: derived.Plan.Replica, NoRowSecurity: derived.NoRowSecurity, ForwardReferences: derived.NoBodyChecks,
 		Tenant: derived.Plan.Tenant, Parse: dialect.Parse, ParseSetting: pl.Settings.ParseStored, Session: pl.Functions,

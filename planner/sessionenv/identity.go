@@ -46,7 +46,21 @@ func (ident *Identity) RoleOf(id object.RoleID) *catalog.Role {
 	return &catalog.Role{ID: id}
 }
 
-// NamedRole is a role ID together with the name under which the session assumed the role.
+// CurrentUser returns the present name of the current role, or "" if that role has been dropped.
+func (ident *Identity) CurrentUser() string { return ident.presentName(ident.Acting) }
+
+// SessionUser is like CurrentUser, for the session user.
+func (ident *Identity) SessionUser() string { return ident.presentName(ident.Owner) }
+
+func (ident *Identity) presentName(role NamedRole) string {
+	if ident.Login == 0 && role == ident.authenticated() { // the client logged in under a name that has no role
+		return role.Name
+	}
+	return ident.RoleOf(role.ID).Name
+}
+
+// NamedRole is a role ID together with the name under which the session assumed the role. That name may belong to
+// another role by now, so it must not decide what the session may do.
 type NamedRole struct {
 	Name string
 	ID   object.RoleID

@@ -156,6 +156,5 @@ func ErrRestricted(action string) error {
 // statement that made it.
 func (r *Roles) Refresh() {
 	r.Identity.refresh()
-	r.Functions.User, r.Functions.SessionUser = r.Identity.Acting.Name, r.Identity.Owner.Name
 	r.Names.refresh()
 }

@@ -75,12 +75,14 @@ func (r *Names) QueriedSource() *pgcatalog.Source {
 	return r.Path.queried
 }
 
-// Snapshot returns the session's current catalog and brings the search path up to date with it.
+// Snapshot returns the session's current catalog and brings the search path and the names of the session's roles up to
+// date with it.
 func (r *Names) Snapshot() *catalog.Snapshot {
 	snap := r.Catalog.Current()
 	if actor := r.Identity.Actor(); r.Path.Actor != actor {
 		names, _ := settings.SplitNames(r.Values.Get("search_path"))
-		r.Path = newSearchPath(snap, actor, names, r.Identity.Acting.Name, r.TempSchema)
+		r.Functions.User, r.Functions.SessionUser = r.Identity.CurrentUser(), r.Identity.SessionUser()
+		r.Path = newSearchPath(snap, actor, names, r.Functions.User, r.TempSchema)
 		r.Functions.Schemas = r.Path.names
 	}
 	return snap

@@ -12,6 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/privilege"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/sessionenv"
@@ -63,6 +64,10 @@ func (tmp *Temporary) Prepare(ctx context.Context, class ast.Class) error {
 		return sessionenv.ErrRestricted("create temporary objects")
 	case tmp.Names.Snapshot().Schema(tmp.Names.TempSchema) != nil:
 		return nil
+	}
+	need := catalog.RequiredPrivilege{OID: tmp.Catalog.Current().DatabaseOID(), Class: catalog.DatabaseClass, Rights: privilege.Temporary}
+	if denied := tmp.Identity.Actor().CheckPrivilege(&need); denied != nil {
+		return denied
 	}
 	tmp.mayExist = true
 	return tmp.Executor.ExecutePlan(ctx, &plan.Plan{Tag: "CREATE SCHEMA", Root: &plan.ChangeSchema{

@@ -13,8 +13,8 @@ type Session struct {
 	TransactionTime int64        // now(), current_date and related functions
 	StatementTime   int64        // statement_timestamp()
 	Clock           func() int64 // clock_timestamp(); if nil, StatementTime is used
-	User            string       // current_user
-	SessionUser     string       // session_user; if empty, User is used
+	User            string       // current_user; empty if the role has been dropped
+	SessionUser     string       // session_user; empty if the role has been dropped
 	Database        string
 	Schemas         []string // current_schemas; the first is current_schema
 	Version         string   // version()

@@ -16,14 +16,21 @@ func sessionName(get func(s *sqlfn.Session) string) sqlfn.GeneralFn {
 	})
 }
 
+// roleName is like sessionName, but fails if the role has been dropped. Any placeholder for its name could match the
+// rows of a row security policy.
+func roleName(get func(s *sqlfn.Session) string) sqlfn.GeneralFn {
+	return sqlfn.WithSession(func(_ *sqlfn.Env, s *sqlfn.Session, _ []datum.Datum) (datum.Datum, error) {
+		name := get(s)
+		if name == "" {
+			return datum.Null, pgerror.New(pgerror.UndefinedObject, "the role of this session has been dropped")
+		}
+		return sqlfn.CheckedText(name)
+	})
+}
+
 func userOf(s *sqlfn.Session) string { return s.User }
 
-func sessionUser(s *sqlfn.Session) string {
-	if s.SessionUser != "" {
-		return s.SessionUser
-	}
-	return s.User
-}
+func sessionUser(s *sqlfn.Session) string { return s.SessionUser }
 
 func databaseOf(s *sqlfn.Session) string { return s.Database }
 
