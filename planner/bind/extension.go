@@ -82,9 +82,10 @@ func (r *Resolver) hasFunction(e *ast.Call) bool {
 	return owner != "" && schema != nil && r.extensionInstalled(owner, schema.ID)
 }
 
-// hasOperators reports whether an extension that defines operators was created in the named schema.
+// hasOperators reports whether an extension that defines operators was created in the named schema, on which it
+// requires USAGE.
 func (r *Resolver) hasOperators(name string) bool {
-	schema := r.SchemaNamed(name)
+	schema := r.LookupSchema(name)
 	return schema != nil && slices.ContainsFunc(bundled.All(), func(x *extension.Extension) bool {
 		return x.HasOperators && r.extensionInstalled(x.Name, schema.ID)
 	})

@@ -77,9 +77,15 @@ func (p *Privileges) ErrorOr(err error) error {
 }
 
 // Require records a required privilege and returns the stored entry. An equivalent existing entry is reused.
-// Within a view, the requirement applies to the view's owner.
+// Within a view, the requirement applies to the view's owner. Any use of another session's temporary schema requires
+// a superuser, even if that session has the same role.
 func (p *Privileges) Require(n catalog.RequiredPrivilege) *catalog.RequiredPrivilege {
 	n.View = p.ownerView
+	if n.Class == catalog.SchemaClass {
+		if name := p.config.Catalog.SchemaName(n.OID); catalog.IsOtherTempSchema(name, p.config.TempSchema) {
+			n.System = "schema " + name
+		}
+	}
 	return p.record(n)
 }
 
