@@ -203,13 +203,17 @@ func (b *ExprBinder) chooseRoutine(e *ast.Call, args []expr.Expr, matches []rout
 		}
 	}
 	types, rank := typesOf(args), b.names.builtinRank(e)
+	isExact := func(c expr.UserCandidate) bool { return slices.EqualFunc(types, c.Args, datum.Type.Is) }
+	if rank != expr.NoBuiltins && expr.IsCastSyntax(e.Name, types) && !slices.ContainsFunc(candidates, isExact) {
+		return expr.BuiltinCandidate
+	}
 	choice := expr.ChooseFunction(e.Name, types, candidates, rank)
 	if choice < 0 {
 		return choice
 	}
 
 	// ChooseFunction knows neither the set-returning functions nor the functions that implement casts.
-	exact := slices.EqualFunc(types, candidates[choice].Args, datum.Type.Is)
+	exact := isExact(candidates[choice])
 	if !exact && setReturning(e) && isPositional(e) {
 		return expr.BuiltinCandidate
 	}

@@ -16,6 +16,16 @@ func NewFunction(name string, args ...Expr) (Expr, error) {
 	for i, a := range args {
 		types[i] = a.Type()
 	}
+	if name == "text" && len(args) == 1 && types[0] == datum.Unknown { // a cast, not a call of text(inet)
+		return Coerce(args[0], datum.Text, Explicit)
+	}
+	if joinsDateAndTime(name, types) {
+		local, err := NewFunction("timestamp", args...)
+		if err != nil {
+			return nil, err
+		}
+		return NewFunction(name, local)
+	}
 	c, err := resolveFunction(name, types)
 	if err != nil {
 		if cast, ok := functionCast(name, args); ok {
@@ -29,17 +39,44 @@ func NewFunction(name string, args ...Expr) (Expr, error) {
 // MaxArgs is the maximum number of arguments of a function call.
 const MaxArgs = 100
 
-// IsCastFunction reports whether PostgreSQL implements a cast with a function that has the given name and argument types.
+// joinsDateAndTime reports whether a call is timestamptz(date, time), which PostgreSQL defines as a cast of the local
+// timestamp. The overload for timetz would use the time zone's offset of today, instead of that on the date.
+func joinsDateAndTime(name string, args []datum.Type) bool {
+	return name == "timestamptz" && len(args) == 2 && args[0].Is(datum.Date) && args[1].Is(datum.Time)
+}
+
+// IsCastFunction reports whether PostgreSQL has a function with the given name and argument types that NewFunction
+// builds as a cast.
 func IsCastFunction(name string, args []datum.Type) bool {
-	if len(args) != 1 || name == "char" {
-		return false
-	}
-	t, err := datum.ByName(name, nil)
-	if err != nil || t.Name() != name {
-		return false
+	t, ok := castTarget(name, args)
+	if !ok {
+		return joinsDateAndTime(name, args)
 	}
 	cast, ok := builtins().casts[castKey{args[0].OID, t.OID}]
 	return ok && cast.method == byFunction
+}
+
+// IsCastSyntax reports whether PostgreSQL reads a call as a cast that needs no function, such as date('2020-01-01').
+// Only a function that takes exactly the argument's type has precedence over such a cast.
+func IsCastSyntax(name string, args []datum.Type) bool {
+	t, ok := castTarget(name, args)
+	if !ok || t.Extension() != "" || args[0].IsComposite() || args[0].Is(datum.Record) { // the extension may not be installed
+		return false
+	}
+	if args[0] == datum.Unknown {
+		return true
+	}
+	c, ok := findConversion(args[0], t, Explicit)
+	return ok && (c.method == byRelabel || c.method == byText)
+}
+
+// castTarget returns the type after which a function of one argument is named.
+func castTarget(name string, args []datum.Type) (datum.Type, bool) {
+	if len(args) != 1 || name == "char" {
+		return datum.Type{}, false
+	}
+	t, err := datum.ByName(name, nil)
+	return t, err == nil && t.Name() == name
 }
 
 func functionCast(name string, args []Expr) (Expr, bool) {

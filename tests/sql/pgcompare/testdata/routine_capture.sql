@@ -16,6 +16,9 @@ CREATE FUNCTION rc_last.jsonb_to_record(jsonb) RETURNS record LANGUAGE sql AS 'S
 CREATE FUNCTION rc_last.regexp_split_to_table(text, text) RETURNS SETOF text LANGUAGE sql AS $$SELECT 'mine'$$;
 CREATE FUNCTION rc_last.int4(bigint) RETURNS int LANGUAGE sql AS 'SELECT -1';
 CREATE FUNCTION rc_last.text(int) RETURNS text LANGUAGE sql AS $$SELECT 'mine'$$;
+CREATE FUNCTION rc_last.timestamptz(date, time) RETURNS timestamptz LANGUAGE sql AS 'SELECT NULL::timestamptz';
+CREATE FUNCTION rc_last.date(text) RETURNS date LANGUAGE sql AS 'SELECT NULL::date';
+CREATE FUNCTION rc_last.uuid(text) RETURNS uuid LANGUAGE sql AS 'SELECT NULL::uuid';
 CREATE FUNCTION rc_first.gen_random_uuid() RETURNS uuid LANGUAGE sql AS 'SELECT NULL::uuid';
 CREATE FUNCTION rc_last.digest(text, text) RETURNS bytea LANGUAGE sql AS $$SELECT ''::bytea$$;
 CREATE FUNCTION rc_last.skeys(hstore) RETURNS SETOF text LANGUAGE sql AS $$SELECT 'mine'$$;
@@ -37,6 +40,11 @@ SELECT * FROM generate_series(1, 2), generate_series('a'::text, 'b'::text) AS ot
 SELECT jsonb_object_keys('{"a": 1}'::jsonb), regexp_split_to_table('a'::text, ','::text), skeys('a=>b'::hstore);
 SELECT * FROM jsonb_to_record('{"a": 1}'::jsonb) AS r (a int);
 SELECT int4(1::bigint), int4(1::smallint), text(1);
+SELECT date('2020-02-03'), date('2020-02-03'::varchar), date('2020-02-03'::text), rc_last.date('2020-02-03');
+SELECT int4('5'), text('a'), text(1::smallint), uuid('00000000-0000-0000-0000-000000000001');
+SET TIME ZONE 'Europe/Berlin';
+SELECT timestamptz(d, time '12:00') FROM (VALUES (date '2020-01-15'), (date '2020-07-15')) AS days (d) ORDER BY d;
+RESET TIME ZONE;
 SELECT gen_random_uuid() IS NULL, rc_first.gen_random_uuid() IS NULL;
 SELECT digest('a'::text, 'md5'::text), rc_extensions.digest('a'::text, 'md5'::text), rc_last.digest('a', 'md5'), digest(1);
 SELECT gen_salt('bf'), uuid_generate_v7();
